@@ -365,7 +365,7 @@ static bool open_loop(struct bench_worker *worker)
 {
 	struct event_config *config = event_config_new();
 	if (config) {
-		event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK | EVENT_BASE_FLAG_PRECISE_TIMER);
+		event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK);
 		worker->base = event_base_new_with_config(config);
 		event_config_free(config);
 	}

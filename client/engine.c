@@ -12,6 +12,9 @@ enum {
 	MAP_PAUSE_MS = 100, /* between two questions for a map that bring nothing new */
 };
 
+/* Whose completions this thread runs just now. What they submit is taken in the same turn, so nobody has to be woken for it. */
+static _Thread_local struct engine *completing;
+
 static void on_wake(evutil_socket_t fd, short what, void *arg);
 static void on_timer(evutil_socket_t fd, short what, void *arg);
 static void map_done(struct request *r);
@@ -30,7 +33,7 @@ static enum kv_status open_tls(struct engine *e, struct kv_error *err)
 enum kv_status engine_init(struct engine *e, const struct kv_config *config, struct event_base *base,
 			   struct kv_error *err)
 {
-	*e = (struct engine){.config = *config, .base = base};
+	*e = (struct engine){.config = *config, .base = base, .armed_us = USEC_NEVER};
 	enum kv_status status = open_tls(e, err);
 	if (status != KV_OK)
 		return status;
@@ -99,16 +102,14 @@ enum kv_status engine_submit(struct engine *e, struct request *const *requests, 
 	pthread_mutex_lock(&e->lock);
 	bool closing = e->closing;
 	bool full = e->submitted_count + count > SUBMITTED_MAX || e->submitted_bytes + bytes > SUBMITTED_BYTES_MAX;
-	bool wake = false;
 	if (!closing && !full) {
 		for (size_t i = 0; i < count; i++)
 			ilist_push_back(&e->submitted, &requests[i]->place);
 		e->submitted_count += count;
 		e->submitted_bytes += bytes;
-		wake = !e->wake_sent;
-		e->wake_sent = true;
-		if (wake)
+		if (!e->wake_sent && completing != e)
 			(void)eventfd_write(e->wake_fd, 1);
+		e->wake_sent = true;
 	}
 	pthread_mutex_unlock(&e->lock);
 	if (closing)
@@ -185,20 +186,21 @@ static void fire_due(struct engine *e)
 static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct engine *e = arg;
+	e->armed_us = USEC_NEVER;
 	fire_due(e);
 	engine_turn(e);
 }
 
+/* Only ever to an earlier time: deadlines are put off with each request, and a timer that fires early finds nothing to do. */
 static void arm_timer(struct engine *e)
 {
 	struct iheap_item *first = iheap_first(&e->timers);
 	usec_t due_us = first ? first->key : USEC_NEVER;
 	if (e->draining)
 		due_us = MIN(due_us, e->drain_until_us);
-	if (due_us == USEC_NEVER) {
-		event_del(e->timer_event);
+	if (due_us >= e->armed_us)
 		return;
-	}
+	e->armed_us = due_us;
 	usec_t now_us = clock_mono_us();
 	usec_t wait_us = due_us > now_us ? due_us - now_us : 0;
 	struct timeval tv = {
@@ -258,6 +260,11 @@ static bool work(struct engine *e)
 
 void engine_turn(struct engine *e)
 {
+	completing = e;
+	work(e);
+	completing = NULL;
+	/* Once a turn: requests that fail at once and are submitted again must let the loop go round. */
+	take_submitted(e);
 	while (work(e))
 		;
 	if (e->draining) {

@@ -46,6 +46,7 @@ struct engine {
 	struct ilist active;   /* all, in the order of submission */
 	struct ilist dirty;    /* links to flush */
 	struct iheap timers;
+	usec_t armed_us;    /* when timer_event fires: never later than the first timer is due */
 	struct lanes lanes; /* names of writes */
 	usec_t tls_read_us; /* when certificates were read again last */
 	struct request map_request;

@@ -597,18 +597,24 @@ static void threads_share_a_client(void **state)
 
 /* ---- In the caller's loop ---- */
 
+static struct kv_client *open_in(struct event_base *base, struct fake_server *f)
+{
+	struct kv_config *config = kv_config_new();
+	struct kv_client *client = NULL;
+	assert_int_equal(kv_config_set(config, "endpoints", fake_endpoints(f), NULL), KV_OK);
+	assert_int_equal(kv_config_set(config, "timeout_ms", "20000", NULL), KV_OK);
+	kv_config_set_event_base(config, base);
+	assert_int_equal(kv_open(config, &client, NULL), KV_OK);
+	kv_config_free(config);
+	return client;
+}
+
 static void the_callers_event_loop_can_carry_a_client(void **state)
 {
 	struct fake_server *f = fake_start(3);
 	struct event_base *base = event_base_new();
-	struct kv_config *config = kv_config_new();
-	struct kv_client *client = NULL;
+	struct kv_client *client = open_in(base, f);
 	struct kv_error err;
-	assert_int_equal(kv_config_set(config, "endpoints", fake_endpoints(f), NULL), KV_OK);
-	assert_int_equal(kv_config_set(config, "timeout_ms", "20000", NULL), KV_OK);
-	kv_config_set_event_base(config, base);
-	assert_int_equal(kv_open(config, &client, &err), KV_OK);
-	kv_config_free(config);
 	assert_int_equal(kv_get(client, NULL, kv_slice_str("k"), NULL, &err), KV_INVALID);
 	assert_non_null(strstr(err.message, "event loop"));
 
@@ -624,6 +630,44 @@ static void the_callers_event_loop_can_carry_a_client(void **state)
 	assert_int_equal(kv_del_async(client, NULL, key, on_done, &marks[2], &err), KV_OK);
 	kv_close(client, 0);
 	assert_int_equal(t.closed, 1);
+	event_base_free(base);
+	fake_stop(f);
+}
+
+/** Each completion submits the next request. */
+struct chain {
+	uint32_t left;
+	enum kv_status last;
+};
+
+static void on_link_of_chain(struct kv_client *client, const struct kv_error *err, const struct kv_item *item,
+			     void *arg)
+{
+	struct chain *chain = arg;
+	chain->last = err->status;
+	if (--chain->left > 0)
+		assert_int_equal(kv_get_async(client, NULL, kv_slice_str("k"), on_link_of_chain, chain, NULL),
+				 KV_OK);
+}
+
+static enum kv_status run_chain(struct event_base *base, struct kv_client *client, uint32_t length)
+{
+	struct chain chain = {.left = length};
+	assert_int_equal(kv_get_async(client, NULL, kv_slice_str("k"), on_link_of_chain, &chain, NULL), KV_OK);
+	while (chain.left > 0)
+		event_base_loop(base, EVLOOP_ONCE);
+	return chain.last;
+}
+
+static void a_completion_may_submit_the_next_request(void **state)
+{
+	struct fake_server *f = fake_start(1);
+	struct event_base *base = event_base_new();
+	struct kv_client *client = open_in(base, f);
+	assert_int_equal(run_chain(base, client, 100), KV_NOT_FOUND);
+	assert_int_equal(run_chain(base, client, 1), KV_NOT_FOUND); /* who submits from outside still wakes it */
+	assert_int_equal(fake_request_count(f), 101);
+	kv_close(client, 0);
 	event_base_free(base);
 	fake_stop(f);
 }
@@ -701,6 +745,7 @@ int main(void)
 		cmocka_unit_test(closing_lets_requests_finish_in_the_time_given),
 		cmocka_unit_test(threads_share_a_client),
 		cmocka_unit_test(the_callers_event_loop_can_carry_a_client),
+		cmocka_unit_test(a_completion_may_submit_the_next_request),
 		cmocka_unit_test(a_host_name_is_looked_up),
 		cmocka_unit_test(too_much_at_once_is_refused_until_some_is_done),
 	};
