@@ -5,6 +5,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+enum { JOINED_SIZE_MAX = 512 }; /* so few bytes are copied together faster than a stream is set up */
+
 uint64_t hash64(struct slice bytes) { return XXH3_64bits(bytes.data, bytes.size); }
 
 uint64_t hash64_seeded(struct slice bytes, uint64_t seed)
@@ -18,6 +20,12 @@ uint64_t hash64_two(struct slice first, struct slice second)
 		return hash64(first);
 	if (first.size == 0)
 		return hash64(second);
+	uint8_t both[JOINED_SIZE_MAX];
+	if (first.size + second.size <= sizeof both) {
+		memcpy(both, first.data, first.size);
+		memcpy(both + first.size, second.data, second.size);
+		return hash64(slice_of(both, first.size + second.size));
+	}
 	/* Not on the stack: gcc's address sanitizer does not align what it keeps apart there by the 64 bytes that this asks for. */
 	static _Thread_local XXH3_state_t state;
 	XXH3_64bits_reset(&state);

@@ -21,13 +21,18 @@ static enum transport_result result_of(ssize_t size, size_t *ret_size)
 	return errno == ECONNRESET || errno == EPIPE ? TRANSPORT_CLOSED : TRANSPORT_FAILED;
 }
 
+/* One part is the usual case, and the kernel has a shorter way for it: no list to copy, and none of the checks that files need. */
 static enum transport_result tcp_read(struct transport *t, const struct iovec *parts, int count, size_t *ret_size)
 {
+	if (count == 1)
+		return result_of(recv(t->fd, parts->iov_base, parts->iov_len, 0), ret_size);
 	return result_of(readv(t->fd, parts, count), ret_size);
 }
 
 static enum transport_result tcp_write(struct transport *t, const struct iovec *parts, int count, size_t *ret_size)
 {
+	if (count == 1)
+		return result_of(send(t->fd, parts->iov_base, parts->iov_len, MSG_NOSIGNAL), ret_size);
 	struct msghdr header = {.msg_iov = (struct iovec *)parts, .msg_iovlen = (size_t)count};
 	return result_of(sendmsg(t->fd, &header, MSG_NOSIGNAL), ret_size);
 }

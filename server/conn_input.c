@@ -270,7 +270,8 @@ void conn_read(struct conn *c)
 			{.iov_base = scratch, .iov_len = CONN_SCRATCH_SIZE},
 		};
 		size_t size;
-		enum transport_result result = transport_read(&c->transport, parts, 2, &size);
+		int first = gap > 0 ? 0 : 1;
+		enum transport_result result = transport_read(&c->transport, parts + first, 2 - first, &size);
 		if (result == TRANSPORT_AGAIN)
 			return;
 		if (result == TRANSPORT_FAILED && c->state == CONN_HELLO && c->transport.tls) {

@@ -5,8 +5,9 @@
 #include "proto/codec.h"
 
 enum {
-	CHUNK_SIZE = 16 << 10, /* a chunk with fewer bytes takes another message */
-	HELD_SIZE_MIN = 8192,  /* a smaller value is copied: a part of its own costs more */
+	CHUNK_SIZE = 16 << 10,   /* a chunk with fewer bytes takes another message */
+	CHUNK_SIZE_FIRST = 1024, /* most answers fit without its growing */
+	HELD_SIZE_MIN = 8192,    /* a smaller value is copied: a part of its own costs more */
 	PARTS_MAX = 64,
 };
 
@@ -55,7 +56,7 @@ void outq_release(struct outq *q)
 struct buf *outq_open(struct outq *q)
 {
 	if (!q->last || q->last->value || q->last->bytes.size >= CHUNK_SIZE)
-		add_chunk(q);
+		buf_reserve(&add_chunk(q)->bytes, CHUNK_SIZE_FIRST);
 	q->open_size = q->last->bytes.size;
 	return &q->last->bytes;
 }
