@@ -86,12 +86,13 @@
 #define PROBE_TIMEOUT_US (500 * USEC_PER_MSEC)
 #define PROBE_FRESH_US                                                                                             \
 	(800 * USEC_PER_MSEC) /* a node heard within it is reached; below what PING_SUSPECT_US allows */
-#define PROBE_AGAIN_US       (5 * USEC_PER_SEC) /* while it stays silent */
-#define REQUEST_TIMEOUTS_MAX 5u                 /* requests in a row without an answer until SUSPECT */
-#define REQUEST_TIMEOUTS_US  (5 * USEC_PER_SEC) /* and how long that is held against a node */
-#define READ_EXPLORE_ONE_IN  16u /* reads sent to other replicas than the nearest, to see how they do */
-#define READ_REFUSED_US      (100 * USEC_PER_MSEC) /* a replica that refused is asked after others for so long */
-#define READ_HEDGE_MIN_US    (2 * USEC_PER_MSEC) /* the nearest replicas have that long before others are asked too */
+#define PROBE_AGAIN_US        (5 * USEC_PER_SEC) /* while it stays silent */
+#define REQUEST_TIMEOUTS_MAX  5u                 /* requests in a row without an answer until SUSPECT */
+#define REQUEST_TIMEOUTS_US   (5 * USEC_PER_SEC) /* and how long that is held against a node */
+#define READ_EXPLORE_ONE_IN   16u /* reads sent to other replicas than the nearest, to see how they do */
+#define READ_EXPLORE_PAUSE_US (10 * USEC_PER_MSEC)  /* between two strong ones of these */
+#define READ_REFUSED_US       (100 * USEC_PER_MSEC) /* a replica that refused is asked after others for so long */
+#define READ_HEDGE_MIN_US     (2 * USEC_PER_MSEC) /* the nearest replicas have that long before others are asked too */
 
 /* Slow disks. */
 #define DISK_WINDOW_US (1 * USEC_PER_SEC) /* over which commits are measured */

@@ -15,6 +15,8 @@ void ahead_message(const struct node_core *core, const struct msg *m)
 		return;
 	struct slice key = asks_replica ? m->replica.key : m->request.key;
 	record_cache_fetch(&core->slots.cache, asks_replica ? m->replica.bucket : m->request.bucket, key);
+	if (m->opcode == OP_GET || m->opcode == OP_READ)
+		return; /* only writes change the tree */
 	uint64_t hash = key_hash(key);
 	uint32_t partitions = core->map->desc.partitions;
 	const struct tree *t = tree_at(core, hash_partition(hash, partitions));

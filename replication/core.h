@@ -140,6 +140,7 @@ struct node_core {
 
 	usec_t repair_refill_us;
 	uint32_t repair_tokens;
+	usec_t explore_us; /* until then strong reads ask the nearest majority first */
 
 	struct core_stats stats;
 };

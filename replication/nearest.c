@@ -62,6 +62,14 @@ int nearest_reader(const struct node_core *core, const struct row *row, uint32_t
 	return best;
 }
 
+bool nearest_explores(struct node_core *core)
+{
+	if (rng_below(&core->rng, READ_EXPLORE_ONE_IN) != 0 || core->now.mono_us < core->explore_us)
+		return false;
+	core->explore_us = core->now.mono_us + READ_EXPLORE_PAUSE_US;
+	return true;
+}
+
 int nearest_reader_explored(struct node_core *core, const struct row *row, uint32_t bits)
 {
 	int best = nearest_reader(core, row, bits);

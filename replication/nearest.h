@@ -32,4 +32,10 @@ usec_t nearest_patience_us(const struct node_core *core, const struct row *row, 
 /** Position of the replica in BITS that an operation is best sent on to, or -1. */
 int nearest_coordinator(const struct node_core *core, const struct row *row, uint32_t bits);
 
+/**
+ * True if this read is to ask more than the nearest majority: one in READ_EXPLORE_ONE_IN, and then none for READ_EXPLORE_PAUSE_US. On a busy
+ * node the others share their packets, and this one takes two of its own.
+ */
+bool nearest_explores(struct node_core *core);
+
 #endif

@@ -146,7 +146,7 @@ static bool is_too_old(const struct node_core *core, const struct op *op)
 static bool is_sparing(struct node_core *core, const struct op *op)
 {
 	return is_strong(op) && !op->internal && !op->receipt_wanted && !op->wide && op->row.old == op->row.next &&
-	       own_position(core, op) >= 0 && rng_below(&core->rng, READ_EXPLORE_ONE_IN) != 0;
+	       own_position(core, op) >= 0 && !nearest_explores(core);
 }
 
 /** Replicas that were not asked yet in this phase and may be. */

@@ -11,6 +11,7 @@ enum {
 	OVERHEAD = 32,   /* the place in the map and a blob's head, beside what an allocator adds: an eighth */
 	SHARE = 4,       /* no record takes a larger part of what all may have */
 	SMALLEST = 128,  /* bytes that a place takes at least: so many fit at most */
+	MANY = 1 << 18,  /* places, from which on the map has room for all that may come */
 	CHANCES_MAX = 8, /* entries that stay, because they were used, each time that others have to go */
 };
 
@@ -25,8 +26,6 @@ size_t cached_bytes(const struct cached *e)
 void record_cache_init(struct record_cache *c, size_t bytes_max)
 {
 	*c = (struct record_cache){.bytes_max = bytes_max};
-	if (bytes_max > 0) /* else the buckets of millions would be copied in one step */
-		hmap_reserve(&c->map, bytes_max / SMALLEST + SLOTS_MAX);
 	ilist_init(&c->whole);
 	ilist_init(&c->heads);
 }
@@ -137,6 +136,9 @@ static struct cached *new_place(struct record_cache *c, uint16_t partition, uint
 	struct cached *e = xmalloc(sizeof *e + key.size);
 	*e = (struct cached){.bucket = bucket, .partition = partition, .key_size = (uint16_t)key.size};
 	memcpy(e->key, key.data, key.size);
+	/* Else the buckets of millions would be copied in one step. Not sooner: by now new memory has huge pages, if there are any. */
+	if (c->map.count == MANY)
+		hmap_reserve(&c->map, c->bytes_max / SMALLEST + SLOTS_MAX);
 	hmap_add(&c->map, &e->node, name_hash(bucket, key));
 	return e;
 }

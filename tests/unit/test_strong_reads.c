@@ -26,6 +26,22 @@ static void a_strong_read_asks_one_other_replica_and_now_and_then_all(void **sta
 	cluster_free(c);
 }
 
+static void a_busy_node_asks_all_no_more_often_than_time_allows(void **state)
+{
+	struct cluster *c = cluster_new(3, 0);
+	assert_int_equal(call(c, 0, OP_PUT, "k", "one", strong), KV_OK);
+	for (int burst = 0; burst < 3; burst++) {
+		uint64_t before = asked_of_others(c);
+		for (int i = 0; i < READS; i++) {
+			ask(c, 0, OP_GET, "k", NULL, strong);
+			run(c);
+		}
+		assert_int_equal(asked_of_others(c) - before, READS + 1);
+		pass(c, READ_EXPLORE_PAUSE_US);
+	}
+	cluster_free(c);
+}
+
 static void a_receipt_tells_of_all_replicas(void **state)
 {
 	struct cluster *c = cluster_new(3, 0);
@@ -113,6 +129,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_strong_read_asks_one_other_replica_and_now_and_then_all),
+		cmocka_unit_test(a_busy_node_asks_all_no_more_often_than_time_allows),
 		cmocka_unit_test(a_receipt_tells_of_all_replicas),
 		cmocka_unit_test(the_others_are_asked_when_the_nearest_take_long),
 		cmocka_unit_test(with_one_replica_down_a_slow_read_is_not_begun_again),
