@@ -2,13 +2,10 @@
 #include "server/commit.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
-#include <sys/eventfd.h>
 #include <sys/statvfs.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/klog.h"
@@ -31,7 +28,7 @@ struct commit {
 	struct store *store;
 	struct mpsc queue;
 	_Atomic bool awaited; /* somebody waits for what was queued since the thread looked last */
-	int wake_fd;
+	sem_t wakes;          /* no system call unless the thread waits for it */
 	pthread_t thread;
 	_Atomic bool stopping;
 	struct store_op *ops; /* of the group being built */
@@ -85,6 +82,32 @@ static size_t gather(struct commit *c, struct mpsc_node **pending, struct mpsc_n
 	return ops;
 }
 
+/** Tells who queued the writes from NODE up to END that they are durable; a loop is woken once for all in a row. Gives their number. */
+static uint64_t give_back(struct mpsc_node *node, const struct mpsc_node *end, usec_t began_us)
+{
+	uint64_t writes = 0;
+	for (bool asleep = false; node != end; writes++) {
+		struct commit_write *write = container_of(node, struct commit_write, link);
+		struct loop *owner = write->owner;
+		node = node->next; /* its owner may free it as soon as it is queued */
+		if (!owner) {
+			write->done.run(&write->done, /* live: */ true);
+			continue;
+		}
+		const struct commit_write *next =
+			node != end ? container_of(node, struct commit_write, link) : NULL;
+		bool followed = next && next->owner == owner && next->done.run == write->done.run;
+		write->began_us = began_us;
+		write->followed = followed;
+		asleep |= loop_queue(owner, &write->done);
+		if (asleep && !followed) {
+			loop_wake(owner);
+			asleep = false;
+		}
+	}
+	return writes;
+}
+
 static enum kv_status look_for_rows(struct commit *c, const struct store_op *op, bool *ret_any)
 {
 	struct store_scan *scan = NULL;
@@ -114,8 +137,7 @@ static void commit_drop(struct commit *c, struct commit_write *write)
 			fatal_store("commit.failed", status);
 	}
 	count(&c->stats.writes, 1);
-	write->began_us = start_us;
-	loop_post(write->owner, &write->done);
+	give_back(&write->link, write->link.next, start_us);
 }
 
 static void log_room(bool low, uint64_t free)
@@ -155,15 +177,6 @@ static usec_t gather_time(uint64_t writes, usec_t took_us)
 	return MIN(MAX(rest_us, took_us / 2), GATHER_CYCLE_US);
 }
 
-/** Tells whoever queued WRITE that it is durable. */
-static void give_back(struct commit_write *write)
-{
-	if (write->owner)
-		loop_post(write->owner, &write->done);
-	else
-		write->done.run(&write->done, /* live: */ true);
-}
-
 static void commit_group(struct commit *c, struct mpsc_node **pending)
 {
 	struct commit_write *first = container_of(*pending, struct commit_write, link);
@@ -190,15 +203,7 @@ static void commit_group(struct commit *c, struct mpsc_node **pending)
 	hist_add(&c->sync_us, took_us);
 	if (took_us > atomic_load_explicit(&c->stats.group_us_max, memory_order_relaxed))
 		atomic_store_explicit(&c->stats.group_us_max, took_us, memory_order_relaxed);
-	uint64_t writes = 0;
-	struct mpsc_node *node = *pending;
-	while (node != end) {
-		struct commit_write *write = container_of(node, struct commit_write, link);
-		node = node->next; /* its owner may free it as soon as it is posted */
-		write->began_us = start_us;
-		give_back(write);
-		writes++;
-	}
+	uint64_t writes = give_back(*pending, end, start_us);
 	*pending = end;
 	c->gather_us = gather_time(writes, took_us);
 }
@@ -212,23 +217,18 @@ static void gather_more(struct commit *c)
 	c->gather_us = 0;
 }
 
-static void read_wakes(struct commit *c)
-{
-	uint64_t wakes;
-	if (read(c->wake_fd, &wakes, sizeof wakes) < 0)
-		KV_ASSERT(errno == EINTR);
-}
-
 /** Waits for a write and, while nobody waits for any, for more of them, but not for long. */
 static void wait_for_work(struct commit *c)
 {
-	read_wakes(c);
-	if (atomic_load_explicit(&c->awaited, memory_order_relaxed))
+	while (sem_wait(&c->wakes) != 0)
+		KV_ASSERT(errno == EINTR);
+	while (sem_trywait(&c->wakes) == 0)
+		;
+	if (atomic_load(&c->awaited) || atomic_load(&c->stopping))
 		return;
-	struct pollfd wake = {.fd = c->wake_fd, .events = POLLIN};
-	if (poll(&wake, 1, UNSYNCED_WAIT_MS) > 0)
-		read_wakes(c);
-	else
+	usec_t until_us = clock_mono_us() + UNSYNCED_WAIT_MS * USEC_PER_MSEC;
+	const struct timespec until = {(time_t)(until_us / USEC_PER_SEC), (long)(until_us % USEC_PER_SEC) * 1000};
+	if (sem_clockwait(&c->wakes, CLOCK_MONOTONIC, &until) != 0)
 		c->gather_us = 0; /* they had their time */
 }
 
@@ -253,12 +253,8 @@ static void *commit_main(void *data)
 
 static void wake(struct commit *c)
 {
-	uint64_t one = 1;
-	ssize_t size;
-	do
-		size = write(c->wake_fd, &one, sizeof one);
-	while (size < 0 && errno == EINTR);
-	KV_ASSERT(size == sizeof one);
+	int failed = sem_post(&c->wakes);
+	KV_ASSERT(failed == 0);
 }
 
 struct commit *commit_new(struct store *store)
@@ -266,8 +262,7 @@ struct commit *commit_new(struct store *store)
 	struct commit *c = xcalloc(1, sizeof *c);
 	c->store = store;
 	hist_init(&c->sync_us);
-	c->wake_fd = eventfd(0, EFD_CLOEXEC);
-	KV_ASSERT(c->wake_fd >= 0);
+	sem_init(&c->wakes, 0, 0);
 	int failed = pthread_create(&c->thread, NULL, commit_main, c);
 	KV_ASSERT(failed == 0);
 	pthread_setname_np(c->thread, "kvd-commit");
@@ -288,21 +283,25 @@ void commit_free(struct commit *c)
 	atomic_store_explicit(&c->stopping, true, memory_order_release);
 	wake(c);
 	pthread_join(c->thread, NULL);
-	close(c->wake_fd);
+	sem_destroy(&c->wakes);
 	free(c->ops);
 	free(c);
 }
 
-void commit_submit(struct commit *c, struct commit_write *write)
+bool commit_queue(struct commit *c, struct commit_write *write)
 {
 	KV_ASSERT(write->count > 0);
 	KV_ASSERT(write->owner);
 	bool may_wait = write->may_wait; /* it may be gone once it is queued */
-	bool first = mpsc_push(&c->queue, &write->link);
-	if (!may_wait)
-		commit_hurry(c);
-	else if (first)
+	if (mpsc_push(&c->queue, &write->link) && may_wait)
 		wake(c);
+	return !may_wait;
+}
+
+void commit_submit(struct commit *c, struct commit_write *write)
+{
+	if (commit_queue(c, write))
+		commit_hurry(c);
 }
 
 void commit_hurry(struct commit *c)

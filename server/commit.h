@@ -17,8 +17,9 @@
 
 /** One atomic write. Embedded in the caller's struct, which holds the operations' bytes. */
 struct commit_write {
-	struct loop_item done;      /* public: run is called on OWNER's loop when the write is durable */
-	usec_t began_us;            /* read-only in run: the engine got it then, on the monotonic clock */
+	struct loop_item done; /* public: run is called on OWNER's loop when the write is durable */
+	usec_t began_us;       /* read-only in run: the engine got it then, on the monotonic clock */
+	bool followed; /* read-only in run: the same function is called for a later write of the same sync */
 	struct mpsc_node link;      /* private */
 	struct loop *owner;         /* public */
 	const struct store_op *ops; /* public; they and their bytes live until done runs */
@@ -56,6 +57,9 @@ void commit_free(struct commit *c);
 
 /** Queues WRITE. Any thread. */
 void commit_submit(struct commit *c, struct commit_write *write);
+
+/** The same, but leaves it to the caller when the thread is woken: true if commit_hurry is to follow, once for any number of writes. */
+MUST_USE bool commit_queue(struct commit *c, struct commit_write *write);
 
 /** Somebody waits for a write that was queued as one that may wait: it goes now, and all others with it. Any thread. */
 void commit_hurry(struct commit *c);

@@ -18,15 +18,8 @@ static void run_inbox(struct loop *loop, bool live)
 	}
 }
 
-static void on_wake(evutil_socket_t fd, short what, void *data)
-{
-	struct loop *loop = data;
-	uint64_t count;
-	/* The counter is emptied before the inbox: a push in between wakes once too often, never too seldom. */
-	ssize_t size = read(fd, &count, sizeof count);
-	KV_ASSERT(size == sizeof count || errno == EAGAIN || errno == EINTR);
-	run_inbox(loop, /* live: */ true);
-}
+/* The event is edge-triggered: each write raises it, so the counter need not be read. Its 64 bits do not fill up. */
+static void on_wake(evutil_socket_t fd, short what, void *data) { run_inbox(data, /* live: */ true); }
 
 static void run_timers(struct loop *loop)
 {
@@ -73,7 +66,8 @@ enum kv_status loop_init(struct loop *loop, struct error *err)
 	*loop = (struct loop){.wake_fd = -1, .timer_fd = -1, .armed_us = USEC_NEVER};
 	struct event_config *config = event_config_new();
 	KV_ASSERT(config);
-	event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK);
+	event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK | EVENT_BASE_FLAG_IGNORE_ENV);
+	event_config_require_features(config, EV_FEATURE_ET);
 	loop->base = event_base_new_with_config(config);
 	event_config_free(config);
 	if (loop->base)
@@ -85,7 +79,7 @@ enum kv_status loop_init(struct loop *loop, struct error *err)
 		return error_set(err, KV_OVERLOADED,
 				 "cannot create an event loop: %s; raise the limit of open files", strerror(errno));
 	}
-	event_assign(&loop->wake_event, loop->base, loop->wake_fd, EV_READ | EV_PERSIST, on_wake, loop);
+	event_assign(&loop->wake_event, loop->base, loop->wake_fd, EV_READ | EV_ET | EV_PERSIST, on_wake, loop);
 	event_assign(&loop->timer_event, loop->base, loop->timer_fd, EV_READ | EV_PERSIST, on_timer, loop);
 	event_add(&loop->wake_event, NULL);
 	event_add(&loop->timer_event, NULL);
@@ -130,18 +124,26 @@ void loop_run(struct loop *loop)
 
 void loop_stop(struct loop *loop) { loop->stopping = true; }
 
-void loop_post(struct loop *loop, struct loop_item *item)
+bool loop_queue(struct loop *loop, struct loop_item *item)
 {
 	KV_ASSERT(item->run);
-	/* The item is the loop's from here on: only the loop itself may be touched below. */
-	if (!mpsc_push(&loop->inbox, &item->link))
-		return;
+	return mpsc_push(&loop->inbox, &item->link);
+}
+
+void loop_post(struct loop *loop, struct loop_item *item)
+{
+	if (loop_queue(loop, item))
+		loop_wake(loop);
+}
+
+void loop_wake(struct loop *loop)
+{
 	uint64_t one = 1;
 	ssize_t size;
 	do
 		size = write(loop->wake_fd, &one, sizeof one);
 	while (size < 0 && errno == EINTR);
-	KV_ASSERT(size == sizeof one || errno == EAGAIN);
+	KV_ASSERT(size == sizeof one);
 }
 
 void loop_timer_init(struct loop_timer *timer, struct loop *loop, void (*fire)(void *data), void *data)

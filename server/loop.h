@@ -8,7 +8,7 @@
  * timers, and is armed anew only when the first of them moves forward: what is put off again and again, as time-outs
  * are, costs no system call.
  *
- * All calls but loop_post are for the loop's thread, or before it runs.
+ * All calls but loop_post, loop_queue and loop_wake are for the loop's thread, or before it runs.
  */
 #ifndef KV_SERVER_LOOP_H
 #define KV_SERVER_LOOP_H
@@ -59,6 +59,10 @@ void loop_stop(struct loop *loop);
 
 /** Hands ITEM to the loop. Any thread. Items of one thread run in the order in which it posted them. */
 void loop_post(struct loop *loop, struct loop_item *item);
+
+/** The two halves of loop_post, for several items: who was told true for any of them calls loop_wake after the last. */
+MUST_USE bool loop_queue(struct loop *loop, struct loop_item *item);
+void loop_wake(struct loop *loop);
 
 /** A timer that fires once at a point of clock_mono_us. The struct must stay in place between init and release. */
 struct loop_timer {

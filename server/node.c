@@ -204,7 +204,7 @@ void node_start(struct node *n)
 	node_core_start(n->core, moment_now(), &n->actions);
 	finish_step(n);
 	deliver_ready(n);
-	node_arm(n);
+	node_flush(n);
 }
 
 /** What arrived at ARRIVED_US was taken up by the core as EVENT. */
@@ -248,6 +248,12 @@ void node_map_saved(struct node *n, const struct map_desc *map)
 	node_step(n, &event);
 }
 
-void node_arm(struct node *n) { loop_timer_set(&n->tick, node_core_deadline_us(n->core)); }
+void node_flush(struct node *n)
+{
+	if (n->write_awaited)
+		commit_hurry(n->config.commit);
+	n->write_awaited = false;
+	loop_timer_set(&n->tick, node_core_deadline_us(n->core));
+}
 
 uint32_t node_requests_open(const struct node *n) { return n->requests_open; }

@@ -65,6 +65,7 @@ struct node {
 	uint32_t request_count, request_free, requests_open;
 	bool busy; /* in a step or carrying out its actions */
 	bool delivering;
+	bool write_awaited; /* and the commit thread is yet to be told */
 };
 
 /** Makes the core; nothing runs before node_start. */
@@ -87,8 +88,8 @@ void node_unreached(struct node *n, node_id index, struct slice why);
 /** The map is durable and the node's. */
 void node_map_saved(struct node *n, const struct map_desc *map);
 
-/** End of a round: sets the timer to the core's next deadline. */
-void node_arm(struct node *n);
+/** End of a round: sends its writes to the disk, all together, and sets the timer to the core's next deadline. */
+void node_flush(struct node *n);
 
 /** Requests whose answer is still to come. */
 uint32_t node_requests_open(const struct node *n);

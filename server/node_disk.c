@@ -145,7 +145,7 @@ static void submit_scans(struct node *n);
 static void write_done(struct loop_item *item, bool live)
 {
 	struct node_write *w = container_of(item, struct node_write, write.done);
-	if (live) {
+	if (live && !w->write.followed) { /* the event tells of all before it, too */
 		w->node->write_done = w->token;
 		submit_scans(w->node);
 		struct node_event event = {.kind = EV_WRITE_DONE,
@@ -207,7 +207,7 @@ void node_disk_write(struct node *n, const struct action *write)
 	}
 	KV_ASSERT(bytes.data == (uint8_t *)(w->ops + count));
 	w->write.may_wait = write->write.may_wait;
-	commit_submit(n->config.commit, &w->write);
+	n->write_awaited |= commit_queue(n->config.commit, &w->write);
 }
 
 void node_disk_drop(struct node *n, uint64_t token, uint16_t partition)

@@ -125,7 +125,7 @@ static void after_round(void *data)
 	struct shard *s = data;
 	conn_set_flush(&s->conns);
 	peer_set_flush(&s->peers);
-	node_arm(&s->node);
+	node_flush(&s->node);
 	tell_if_quiet(s);
 }
 

@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <semaphore.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -64,6 +65,16 @@ EXPORT int timerfd_settime(int fd, int flags, const struct itimerspec *at, struc
 			real.it_value = (struct timespec){.tv_nsec = 1}; /* long ago; zero would disarm it */
 	}
 	return (int)syscall(SYS_timerfd_settime, fd, flags, &real, ret_old);
+}
+
+/** The same: waits as long as is left, by the kernel's time of day. */
+EXPORT int sem_clockwait(sem_t *sem, clockid_t id, const struct timespec *until)
+{
+	struct timespec now, real;
+	if (clock_gettime(id, &now) != 0 || syscall(SYS_clock_gettime, CLOCK_REALTIME, &real) != 0)
+		return -1;
+	shift(&real, (until->tv_sec - now.tv_sec) * 1000000 + (until->tv_nsec - now.tv_nsec) / 1000);
+	return sem_timedwait(sem, &real);
 }
 
 /* ---- sync ---- */

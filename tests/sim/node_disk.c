@@ -191,6 +191,13 @@ static void tell_written(struct sim_node *n, const struct disk_write *write)
 	costs_end(&sim->costs);
 }
 
+/** As in kvd, one event may stand for a core's writes in a row. Every other sync tells each, and so does who counts what each costs. */
+static bool is_told_with(const struct sim *sim, const struct disk_write *write, const struct disk_write *next)
+{
+	return sim->cover.syncs % 2 == 0 && !sim->costs.counting && write->core == next->core &&
+	       write->map.size == 0 && next->map.size == 0;
+}
+
 /* True if the sync went well. After one that failed nobody knows what is on the disk: the process stops. */
 static bool sync_ends(struct sim_node *n)
 {
@@ -227,8 +234,10 @@ void node_on_sync(struct sim_node *n)
 	q->count -= count;
 	q->syncing = 0;
 	node_sync(n);
-	for (uint32_t i = 0; i < count && !node_dies_here(n); i++)
-		tell_written(n, &done[i]);
+	for (uint32_t i = 0; i < count && !node_dies_here(n); i++) {
+		if (i + 1 == count || !is_told_with(n->sim, &done[i], &done[i + 1]))
+			tell_written(n, &done[i]);
+	}
 	if (n->lose_after_sync)
 		faults_lose_after_sync(n->sim, n);
 	for (uint32_t i = 0; i < count; i++)

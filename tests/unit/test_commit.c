@@ -88,6 +88,8 @@ static void writes_that_gather_while_one_syncs_share_the_next_sync(void **state)
 	sem_post(&gated.gate);
 	loop_run(&loop);
 	assert_int_equal(next, WRITES);
+	for (unsigned i = 0; i < WRITES; i++)
+		assert_int_equal(writes[i].commit.followed, i > 0 && i < WRITES - 1);
 	assert_int_equal(commit_stats(c)->groups, 2);
 	assert_int_equal(commit_stats(c)->writes, WRITES);
 	assert_int_equal(commit_stats(c)->records, WRITES);
@@ -264,6 +266,35 @@ static void the_room_on_the_disk_is_known_after_the_first_write(void **state)
 	store_close(store);
 }
 
+static void each_loop_of_a_group_is_woken_and_told_which_write_is_its_last(void **state)
+{
+	struct gated_store gated = {.store.class = &gated_class, .inner = store_mem_new(1)};
+	struct loop loops[2];
+	struct write writes[2][4];
+	unsigned next[2] = {0};
+	sem_init(&gated.entered, 0, 0);
+	sem_init(&gated.gate, 0, 0);
+	for (int i = 0; i < 2; i++)
+		assert_int_equal(loop_init(&loops[i], NULL), KV_OK);
+	struct commit *c = commit_new(&gated.store);
+	for (unsigned i = 0; i < 8; i++) {
+		unsigned loop = i / 2 % 2, number = i / 4 * 2 + i % 2; /* two of each in turn */
+		submit(c, &writes[loop][number], &loops[loop], number, 3, &next[loop]);
+		if (i == 0)
+			sem_wait(&gated.entered);
+	}
+	sem_post(&gated.gate);
+	sem_post(&gated.gate);
+	commit_free(c);
+	for (int i = 0; i < 2; i++) {
+		loop_run(&loops[i]);
+		assert_true(writes[i][2].commit.followed);
+		assert_false(writes[i][3].commit.followed);
+		loop_release(&loops[i]);
+	}
+	store_close(gated.inner);
+}
+
 static void what_is_queued_at_the_end_is_still_written(void **state)
 {
 	struct store *store = store_mem_new(1);
@@ -288,6 +319,7 @@ int main(void)
 		cmocka_unit_test(writes_that_gather_while_one_syncs_share_the_next_sync),
 		cmocka_unit_test(who_waits_finds_all_that_was_queued_before),
 		cmocka_unit_test(a_removed_range_takes_what_was_queued_before_and_leaves_what_comes_after),
+		cmocka_unit_test(each_loop_of_a_group_is_woken_and_told_which_write_is_its_last),
 		cmocka_unit_test(what_is_queued_at_the_end_is_still_written),
 		cmocka_unit_test(no_write_is_left_behind_and_none_overtakes_another),
 		cmocka_unit_test(a_write_that_hangs_ends_the_process),
