@@ -116,6 +116,7 @@ static void on_house(void *data)
 	}
 	atomic_fetch_add_explicit(&s->beats, 1, memory_order_relaxed);
 	turn_window(s, now_us);
+	shard_sched_choose(&s->sched, now_us);
 	s->house_us = now_us + SHARD_PUBLISH_US;
 	loop_timer_set(&s->house, s->house_us);
 }
@@ -123,6 +124,7 @@ static void on_house(void *data)
 static void after_round(void *data)
 {
 	struct shard *s = data;
+	s->sched.rounds++;
 	conn_set_flush(&s->conns);
 	peer_set_flush(&s->peers);
 	node_flush(&s->node);

@@ -19,6 +19,7 @@
 #include "server/node.h"
 #include "server/peer.h"
 #include "server/server.h"
+#include "server/shard_sched.h"
 #include "server/traces.h"
 
 /** What a shard tells the others about itself, every SHARD_PUBLISH_US. */
@@ -50,8 +51,9 @@ struct shard {
 	struct conn_set conns;
 	struct peer_set peers;
 	struct loop_timer house;
-	usec_t house_us;         /* when it is due */
-	usec_t ask_us;           /* when the core is asked again for what SHARD_ASK_US is for */
+	usec_t house_us; /* when it is due */
+	usec_t ask_us;   /* when the core is asked again for what SHARD_ASK_US is for */
+	struct shard_sched sched;
 	bool has_many;           /* keys: their memory is on huge pages */
 	struct opstats *opstats; /* of this shard; others may read it */
 	struct hot_keys *hot;    /* the present window */

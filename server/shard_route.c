@@ -206,6 +206,7 @@ static void on_message(void *owner, struct conn *c, const struct frame_header *h
 		       struct slice value, const struct msg *msg)
 {
 	struct shard *s = owner;
+	s->sched.messages++;
 	if (msg->opcode == OP_HELLO)
 		conn_send_error(c, 0, msg->id, KV_INVALID, "HELLO is said once, as the first frame");
 	else if (c->kind == HELLO_PEER)

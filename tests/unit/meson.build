@@ -44,6 +44,7 @@ kv_tests += {'name': 'slot', 'suite': 'unit', 'sources': files('test_slot.c'), '
 kv_tests += {'name': 'wal_check', 'suite': 'unit', 'sources': files('test_wal_check.c'), 'deps': [storage_dep, cmocka_dep]}
 kv_tests += {'name': 'mpsc', 'suite': 'server', 'sources': files('test_mpsc.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'shard_memory', 'suite': 'server', 'sources': files('test_shard_memory.c'), 'deps': [server_dep, cmocka_dep, jemalloc_dep]}
+kv_tests += {'name': 'shard_sched', 'suite': 'server', 'sources': files('test_shard_sched.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'commit', 'suite': 'server', 'sources': files('test_commit.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'config', 'suite': 'unit', 'sources': files('test_config.c'), 'deps': [config_dep, cmocka_dep, declare_dependency(compile_args: '-DSOURCE_ROOT="@0@"'.format(meson.project_source_root()))]}
 kv_tests += {'name': 'protocol_doc', 'suite': 'unit', 'sources': files('test_protocol_doc.c', '../support/msg_examples.c'), 'deps': [proto_dep, cmocka_dep], 'args': [files('../../docs/protocol.md', '../../proto/client.proto', '../../proto/map.proto', '../../proto/peer.proto')]}
