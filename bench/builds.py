@@ -1,49 +1,62 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tells whether a change makes kvd faster: clusters of two builds serve the same load at the same time.
+"""Tells whether a change makes kvd faster: clusters of two builds serve the same load in short turns.
 
 usage: builds.py OLD NEW [put_strong|get_strong|get_eventual|put_eventual|put|get] [--seconds N] [--keys N]
 
-The last two are for one node alone. OLD and NEW are build directories with server/kvd, cli/kvctl and bench/compare/counters (-Dbench=true).
+The last two are for one node alone. OLD and NEW are build directories with server/kvd and cli/kvctl.
 
-Both share the processors, so that whatever slows the machine down meets both alike: a minute tells a difference of two per cent, where runs in
-turn need ten times as long. An operation costs more than on a machine of its own; only the difference counts.
+The two take turns of a tenth of a second: one's load generator is stopped while the other's runs. So whatever slows the machine down meets both
+alike, and each has the processors to itself. Compactions go on through the other's turns and count for whom they are.
 """
 
 import argparse
+import json
 import math
 import shutil
+import signal
 import statistics
+import subprocess
 import tempfile
-import threading
 import time
 
+import machine
 import rows
 import run
 import servers
-import slices
 
-TOGETHER = 4  # slices of a second that make one comparison
-
-
-def cost(taken):
-    """CPU us an operation."""
-    return sum(one.cpu_us for one in taken) / sum(one.count for one in taken)
+TURN_SECONDS = 0.1
+COMPARISONS = 6
 
 
-def load(clusters, options):
-    """Slices of each cluster, from the same seconds."""
-    taken = [None] * len(clusters)
+def compare(clusters, options):
+    """Of each cluster: CPU us an operation, and operations a second."""
+    meters = [machine.CpuMeter(cluster.pids()) for cluster in clusters]
+    began_us, loads, seconds = [meter.read_us() for meter in meters], [], [0, 0]
+    try:
+        for cluster in clusters:
+            argv = cluster.load(options.operation, rows.CLIENTS, 1, options.keys, rows.VALUE_SIZE, options.seconds, 1000 * options.seconds)
+            loads.append(subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, env=cluster.environment()))
+            loads[-1].send_signal(signal.SIGSTOP)
+        for index in (0, 1, 1, 0) * math.ceil(options.seconds / COMPARISONS / TURN_SECONDS / 4):
+            began = time.monotonic()
+            loads[index].send_signal(signal.SIGCONT)
+            time.sleep(TURN_SECONDS)
+            loads[index].send_signal(signal.SIGSTOP)
+            seconds[index] += time.monotonic() - began
+    finally:
+        for load in loads:
+            load.send_signal(signal.SIGINT)
+            load.send_signal(signal.SIGCONT)
+    counts = [sum(one['count'] for one in json.loads(load.communicate()[0].splitlines()[-1])['operations']) for load in loads]
+    return [((meters[i].read_us() - began_us[i]) / counts[i], counts[i] / seconds[i]) for i in (0, 1)]
 
-    def one(index):
-        argv = clusters[index].load(options.operation, rows.CLIENTS, 1, options.keys, rows.VALUE_SIZE, options.seconds, 1000)
-        taken[index], _ = slices.take(clusters[index], argv)
-    threads = [threading.Thread(target=one, args=(index,)) for index in range(len(clusters))]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    return taken
+
+def difference(pairs, unit):
+    ratios = [math.log(new / old) for old, new in pairs]
+    old, new = map(statistics.mean, zip(*pairs))
+    error = statistics.stdev(ratios) / math.sqrt(len(ratios))
+    return f'{old:.1f} and {new:.1f} {unit}: {100 * math.expm1(statistics.mean(ratios)):+.1f} % (standard error {100 * error:.1f})'
 
 
 def main():
@@ -59,15 +72,13 @@ def main():
             clusters.append(servers.Kvd(run.Tools(build), folder, nodes=1 if options.operation in ('put', 'get') else 3))
             clusters[-1].preload(options.keys, rows.VALUE_SIZE)
         time.sleep(rows.FULL['rest_seconds'])
-        old, new = load(clusters, options)
+        found = [compare(clusters, options) for _ in range(COMPARISONS)]
     finally:
         for cluster in clusters:
             cluster.stop()
         shutil.rmtree(folder, ignore_errors=True)
-    ratios = [math.log(cost(new[at:at + TOGETHER]) / cost(old[at:at + TOGETHER]))
-              for at in range(0, min(len(old), len(new)) - TOGETHER + 1, TOGETHER)]
-    change, error = statistics.mean(ratios), statistics.stdev(ratios) / math.sqrt(len(ratios))
-    print(f'{options.operation}: {cost(old):.1f} and {cost(new):.1f} us of CPU: {100 * math.expm1(change):+.1f} % (standard error {100 * error:.1f})')
+    for at, unit in enumerate(('us of CPU', 'a second')):
+        print(f'{options.operation}: {difference([(old[at], new[at]) for old, new in found], unit)}')
 
 
 if __name__ == '__main__':

@@ -17,7 +17,9 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 
+import rows
 import run
 import servers
 import slices
@@ -26,22 +28,22 @@ KEYS, CLIENTS, VALUE, SECONDS = 300_000, 64, 100, 20
 THREADS = {'kvd-commit': 'commit', 'kvd-shard-0': 'shard', 'rocksdb:low': 'background', 'rocksdb:high': 'background'}
 
 
-def part(library):
-    """What a reader knows a library as."""
-    if library.startswith('['):
+def part(library, function):
+    """What a reader knows code as. RocksDB may lie inside kvd, where it is all that is C++."""
+    if library.startswith('[kernel'):
         return 'kernel'
-    if library == 'kvd':
-        return 'kvd'
-    return 'RocksDB' if 'rocksdb' in library else 'other libraries'
+    if 'rocksdb' in (library + function).lower() or (library == 'kvd' and '::' in function):
+        return 'RocksDB'
+    return 'kvd' if library == 'kvd' else 'other libraries'
 
 
 def shares(samples):
     """(thread, part) -> per cent of all."""
-    text = subprocess.run(['perf', 'report', '-i', samples, '--no-children', '--sort', 'comm,dso', '-F', 'overhead,comm,dso', '-t', ','],
-                          check=True, capture_output=True, text=True).stdout
+    text = subprocess.run(['perf', 'script', '-i', samples, '-F', 'comm,ip,sym,dso'], check=True, capture_output=True, text=True).stdout
+    lines = re.findall(r'^\s*(\S+)\s+[0-9a-f]+ (.*) \((\S+)\)$', text, re.MULTILINE)
     found = collections.Counter()
-    for share, thread, library in re.findall(r'^\s*([\d.]+)%\s*,([^,]+),(.+)$', text, re.MULTILINE):
-        found[THREADS.get(thread.strip(), 'others'), part(library.strip())] += float(share)
+    for thread, function, library in lines:
+        found[THREADS.get(thread, 'others'), part(os.path.basename(library), function)] += 100 / len(lines)
     return found
 
 
@@ -53,6 +55,7 @@ def main():
         cluster = servers.Kvd(run.Tools(sys.argv[1]), folder, nodes=1 if operation in ('put', 'get') else 3)
         try:
             cluster.preload(KEYS, VALUE)
+            time.sleep(rows.FULL['rest_seconds'])
             samples = os.path.join(folder, 'samples')
             with subprocess.Popen(['perf', 'record', '-q', '-e', 'cpu-clock', '-F', '997', '-o', samples, '-p',
                                    ','.join(map(str, cluster.pids())), '--', 'sleep', str(SECONDS)]) as recorder:
