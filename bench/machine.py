@@ -34,8 +34,9 @@ def resident_bytes(pid):
 class CpuMeter:
     """CPU time of processes in microseconds: nanoseconds of each thread, added up. A thread that ends keeps what was seen of it."""
 
-    def __init__(self, pids):
-        self.pids, self.threads, self.total_ns = list(pids), {}, 0
+    def __init__(self, pids, named=''):
+        """NAMED: only threads whose names begin so."""
+        self.pids, self.named, self.threads, self.total_ns = list(pids), named, {}, 0
         self.read_us()
 
     def read_us(self):
@@ -45,6 +46,8 @@ class CpuMeter:
             except OSError:
                 continue
             for thread in threads:
+                if self.named and not _read(f'/proc/{pid}/task/{thread}/comm').startswith(self.named):
+                    continue
                 text = _read(f'/proc/{pid}/task/{thread}/schedstat')
                 if text:
                     now = int(text.split()[0])

@@ -24,9 +24,9 @@ REST_SECONDS_MAX = 120
 class Plan:
     """How large and how long."""
 
-    def __init__(self, keys, interval_ms, seconds, turn_seconds, get_turns, put_turns, tries, rest_seconds, deadline_seconds):
+    def __init__(self, keys, interval_ms, seconds, turn_seconds, get_turns, put_turns, rest_seconds, deadline_seconds):
         self.keys, self.interval_ms, self.seconds, self.turn_seconds = keys, interval_ms, seconds, turn_seconds
-        self.get_turns, self.put_turns, self.tries, self.rest_seconds = get_turns, put_turns, tries, rest_seconds
+        self.get_turns, self.put_turns, self.rest_seconds = get_turns, put_turns, rest_seconds
         self.deadline = time.monotonic() + deadline_seconds
 
     def turns(self, operation):
@@ -34,12 +34,16 @@ class Plan:
         return self.put_turns if operation.startswith('put') else self.get_turns
 
 
-QUICK = {'keys': 100000, 'interval_ms': 500, 'seconds': 3, 'turn_seconds': 3, 'get_turns': 1, 'put_turns': 1, 'tries': 1, 'rest_seconds': 2,
+QUICK = {'keys': 100000, 'interval_ms': 500, 'seconds': 3, 'turn_seconds': 3, 'get_turns': 1, 'put_turns': 1, 'rest_seconds': 2,
          'deadline_seconds': 240}
-# Turns are short, because the machine's speed changes within a minute. A row of puts has a million of them on kvd's side: as many as it compacts
-# at a time, so that each row has its share of that.
-FULL = {'keys': 1000000, 'interval_ms': 1000, 'seconds': 11, 'turn_seconds': 6, 'get_turns': 2, 'put_turns': 5, 'tries': 2, 'rest_seconds': 15,
+# Turns are short, because the machine's speed changes within seconds. A row of puts has about a million of them on kvd's side: as many as it
+# compacts at a time, so that each row has its share of that.
+FULL = {'keys': 1000000, 'interval_ms': 500, 'seconds': 11, 'turn_seconds': 3, 'get_turns': 4, 'put_turns': 10, 'rest_seconds': 15,
         'deadline_seconds': 3 * 3600}
+
+# Rows that have kvd beside its floor (bench/compare/quorum_floor.c): the operation, and what the floor does for it.
+FLOORS = {'get_floor': ('get_strong', 'the floor: ask one other'), 'get_eventual_floor': ('get_eventual', 'the floor: answer'),
+          'put_floor': ('put_strong', 'the floor: pass on, store, sync'), 'put_eventual_floor': ('put_eventual', 'the floor: pass on, store')}
 
 
 def say(text):
@@ -63,7 +67,7 @@ def row(name, peer, kvd, other, targets=(), ratio=None, ratio_of='cpu', **more):
         ratio = other['cpu_us'] / kvd['cpu_us']
     result = {'row': name, 'kvd_cpu_us': kvd.get('cpu_us'), 'peer': peer, 'peer_cpu_us': other.get('cpu_us'), 'ratio': ratio,
               'kvd_ops': kvd.get('ops'), 'peer_ops': other.get('ops'), 'ratio_of': ratio_of}
-    for field in ('p50_us', 'p99_us', 'p999_us', 'max_us', 'syncs_per_op', 'bytes_per_op', 'errors'):
+    for field in ('p50_us', 'p99_us', 'p999_us', 'max_us', 'syncs_per_op', 'bytes_per_op', 'deferred_us', 'errors'):
         for who, figures in (('kvd', kvd), ('peer', other)):
             result[f'{who}_{field}'] = figures.get(field)
     result['slices_kept'] = sum(figures.get('slices_kept', 0) for figures in (kvd, other))
@@ -80,42 +84,48 @@ class Side:
 
     def __init__(self, server):
         self.server, self.slices, self.syncs = server, [], []
+        self.engine = machine.CpuMeter(server.pids(), named='rocksdb:')
+        self.count, self.deferred_us, self.left_at_us = 0, 0, None
+
+    def note_deferred(self):
+        """Flushes and compactions go on while the other has its turn. They are this side's all the same."""
+        if self.left_at_us is not None:
+            self.deferred_us += self.engine.read_us() - self.left_at_us
+        self.left_at_us = None
 
     def run(self, load, bystanders):
+        self.note_deferred()
         got, whole = slices.take(self.server, load, bystanders)
+        self.left_at_us = self.engine.read_us()
         self.slices += got
+        self.count += whole['count']
         if whole['syncs_per_op'] is not None:
             self.syncs.append(whole['syncs_per_op'])
 
     def summary(self):
+        self.note_deferred()
         result = slices.summary(self.slices)
+        result['deferred_us'] = self.deferred_us / self.count
+        result['cpu_us'] += result['deferred_us']
         result['syncs_per_op'] = sum(self.syncs) / len(self.syncs) if self.syncs else None
         return result
 
 
-def pair(plan, kvd, peer, operation, depth=1, clients=CLIENTS, size=VALUE_SIZE, keys=None, peer_keys=None):
-    """Summaries of both, from A B B A some times, again while too much was disturbed and there is time."""
+def pair(plan, kvd, peer, operation, depth=1, clients=CLIENTS, size=VALUE_SIZE, keys=None, peer_keys=None, turns=None):
+    """Summaries of both, from A B B A some times."""
     all_keys = keys or plan.keys, peer_keys or keys or plan.keys
     sides = Side(kvd), Side(peer)
-    for attempt in range(plan.tries):
-        for index in (0, 1, 1, 0) * plan.turns(operation):
-            side = sides[index]
-            load = side.server.load(operation, clients, depth, all_keys[index], size, plan.turn_seconds, plan.interval_ms)
-            side.run(load, sides[1 - index].server.pids())
-        results = [side.summary() for side in sides]
-        if not any(result['disturbed'] for result in results) or time.monotonic() > plan.deadline:
-            break
-        say(f'{operation}: too much was disturbed ({attempt + 1} of {plan.tries})')
-    return results
+    for index in (0, 1, 1, 0) * (turns or plan.turns(operation)):
+        side = sides[index]
+        load = side.server.load(operation, clients, depth, all_keys[index], size, plan.turn_seconds, plan.interval_ms)
+        side.run(load, sides[1 - index].server.pids())
+    return [side.summary() for side in sides]
 
 
 def alone(plan, kvd, operation, depth=1, clients=CLIENTS, size=VALUE_SIZE, keys=None):
     """A summary of kvd without a peer."""
     side = Side(kvd)
-    for _ in range(plan.tries):
-        side.run(kvd.load(operation, clients, depth, keys or plan.keys, size, plan.seconds, plan.interval_ms), ())
-        if not side.summary()['disturbed'] or time.monotonic() > plan.deadline:
-            break
+    side.run(kvd.load(operation, clients, depth, keys or plan.keys, size, plan.seconds, plan.interval_ms), ())
     return side.summary()
 
 
@@ -199,7 +209,7 @@ class Bench:
 
     def three_nodes(self):
         against_etcd = ('put_strong', 'get_strong', 'get_eventual', 'put_shared', 'get_shared')
-        names = (*against_etcd, 'put_eventual', 'put_strong_redis', 'put_floor', 'unpipelined_floor', 'unpipelined')
+        names = (*against_etcd, 'put_eventual', 'put_strong_redis', *FLOORS, 'unpipelined_floor', 'unpipelined')
         if not self.wants(*names):
             return
         kvd = self.start(servers.Kvd)
@@ -209,8 +219,8 @@ class Bench:
             self.against_replicated_redis(kvd)
         if self.wants('put_eventual'):
             self.against_relaxed_redis(kvd)
-        if self.wants('put_floor', 'unpipelined_floor'):
-            self.against_floor(kvd)
+        for name in () if self.quick else FLOORS:
+            self.against_floor(kvd, name)
         self.unpipelined(kvd)
         self.stop(kvd)
 
@@ -231,14 +241,17 @@ class Bench:
             self.compare('get_shared', kvd, etcd, 'etcd', 'get_strong', clients=1, depth=CLIENTS)
         self.stop(etcd)
 
-    def against_floor(self, kvd):
-        name = 'the floor: pass on, store, sync'
-        floor = self.start(servers.QuorumFloor, records=self.plan.keys)
-        self.compare('put_floor', kvd, floor, name, 'put_strong')
-        if self.wants('unpipelined_floor'):
+    def against_floor(self, kvd, name):
+        operation, peer_name = FLOORS[name]
+        one_client = name == 'put_floor' and self.wants('unpipelined_floor')
+        if not (one_client or self.wants(name)):
+            return
+        floor = self.start(servers.QuorumFloor, operation=operation, records=self.plan.keys)
+        self.compare(name, kvd, floor, peer_name, operation)
+        if one_client:
             say('unpipelined_floor: one client, kvd and the floor in turn')
-            ours, theirs = pair(self.plan, kvd, floor, 'put_strong', clients=1)
-            self.emit(row('unpipelined_floor', name, ours, theirs, ratio=ours['p50_us'] / theirs['p50_us'], ratio_of='p50'))
+            ours, theirs = pair(self.plan, kvd, floor, operation, clients=1, turns=self.plan.get_turns)
+            self.emit(row('unpipelined_floor', peer_name, ours, theirs, ratio=ours['p50_us'] / theirs['p50_us'], ratio_of='p50'))
         self.stop(floor)
 
     def against_replicated_redis(self, kvd):
@@ -327,9 +340,11 @@ class Bench:
         self.stop(less, more)
 
     def more_nodes(self):
-        if self.wants('nine_nodes_floor'):
-            less, more = self.start(servers.QuorumFloor, records=self.plan.keys), self.start(servers.QuorumFloor, records=self.plan.keys, nodes=9)
-            self.growth('nine_nodes_floor', 'the floor with 3 processes', 'put_strong', more, less, None)
+        for name, operation in (('nine_nodes_floor', 'put_strong'), ('nine_nodes_get_floor', 'get_strong')):
+            if not self.wants(name):
+                continue
+            less, more = (self.start(servers.QuorumFloor, operation=operation, records=self.plan.keys, nodes=nodes) for nodes in (3, 9))
+            self.growth(name, 'the floor with 3 processes', operation, more, less, None)
             self.stop(less, more)
         if not self.wants('nine_nodes_put', 'nine_nodes_get'):
             return

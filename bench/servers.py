@@ -206,7 +206,7 @@ class Etcd(Server):
                              int(eventual))
 
     def preload(self, keys, size):
-        self.run(self.peerload('etcd', 'preload', [self.leader], '--clients', 8, '--depth', 2, '--keys', keys, '--size', size))
+        self.run(self.peerload('etcd', 'preload', [self.leader], '--clients', 4, '--depth', 64, '--keys', keys, '--size', size))
 
     def syncs(self):
         return sum(self.commits()) + sum(int(float(self.metrics(port)['etcd_disk_wal_fsync_duration_seconds_count']))
@@ -259,17 +259,18 @@ class Redis(Server):
 
 
 class QuorumFloor(Server):
-    """Replicas that pass records on, store and sync them, and nothing else: what a put on three of them cannot do without."""
+    """Replicas that do for one kind of OPERATION what three of them cannot do without, and nothing else."""
 
     name = 'floor'
     promise = 'a put is synced by a majority; there are no versions, nothing is checked, nothing is tried again'
 
-    def __init__(self, tools, folder, nodes=3, records=1000000, size=100):
+    def __init__(self, tools, folder, operation, nodes=3, records=1000000, size=100):
         super().__init__(tools, folder)
         self.addresses = []
         for i in range(nodes):
             process = subprocess.Popen([tools.path('bench/compare/quorum_floor'), os.path.join(self.dir, f'f{i}'), str(records),
-                                        str(KEY_SIZE + size + 32)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True)
+                                        str(KEY_SIZE + size + 32), operation],
+                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True)
             self.processes.append(process)
             self.addresses.append(process.stdout.readline().decode().strip())
         for i, process in enumerate(self.processes):

@@ -55,7 +55,7 @@ def take(server, argv, bystanders=()):
         process.stderr.close()
     count = sum(row['count'] for row in line['operations'])
     syncs_per_op = (server.syncs() - syncs) / count if syncs is not None and count else None
-    return slices, {'syncs_per_op': syncs_per_op, 'unsent': line.get('unsent', 0)}
+    return slices, {'count': count, 'syncs_per_op': syncs_per_op, 'unsent': line.get('unsent', 0)}
 
 
 def quantile(pairs, share):

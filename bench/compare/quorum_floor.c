@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What a put on three replicas cannot do without, on kvd's own loop, transport, commit thread and engine: whoever is asked passes
- * the record on to two others, all three log, store and sync it in groups, and two that have done so are enough for the answer. There
- * are no versions, promises, checks, retries or time-outs, and nothing is read.
+ * What a request to three replicas cannot do without, on kvd's own loop, transport, commit thread and engine. There are no versions,
+ * promises, checks, retries or time-outs.
  *
- *     quorum_floor DIRECTORY KEYS FRAME_SIZE
+ *     quorum_floor DIRECTORY KEYS FRAME_SIZE OPERATION
+ *
+ *   put_strong    whoever is asked passes the record on to two others, all three log, store and sync it in groups, and two that have
+ *                 done so are enough for the answer; nothing is read
+ *   put_eventual  the same, answered at once
+ *   get_strong    whoever is asked, and one other, take the record out of an array
+ *   get_eventual  only who is asked does
  *
  * Holds KEYS records before it prints its address. Reads the addresses of the two others, a line each; ends with its standard input. A
  * request is FRAME_SIZE bytes and comes back as it is (bench/compare/load_echo.c).
@@ -21,11 +26,14 @@
 #include "net/transport.h"
 #include "server/commit.h"
 #include "server/listener.h"
+#include "server/shard_sched.h"
 #include "storage/store_rocks.h"
 
-enum { OTHERS = 2, KEY_SIZE = 16, ID_SIZE = 4, PUTS_MAX = 1 << 14, INPUT_SIZE = 1 << 18, PRELOAD_BATCH = 1000 };
+enum { OTHERS = 2, KEY_SIZE = 16, ID_SIZE = 4, REQUESTS_MAX = 1 << 14, INPUT_SIZE = 1 << 18, PRELOAD_BATCH = 1000 };
 
 #define HELLO 'r' /* the first byte of a link between replicas; a client's is another */
+
+#define SCHED_CHOOSE_US (100 * USEC_PER_MSEC)
 
 enum kind { NEW, CLIENT, LEADER, FOLLOWER }; /* whoever is at the other end */
 
@@ -54,12 +62,18 @@ static struct {
 	struct loop loop;
 	struct store *store;
 	struct commit *commit;
+	struct shard_sched sched;
+	struct loop_timer sched_timer;
+	bool reads, strong;                   /* the operation */
+	bool awaited;                         /* a write of this round is */
+	uint8_t *records;                     /* for reads */
+	struct stream *readers[REQUESTS_MAX]; /* who waits for the other replica, by id */
 	struct rng rng;
 	uint64_t keys;
 	size_t frame_size;
 	struct stream *others[OTHERS], *with_output;
 	unsigned others_count;
-	struct put *led[PUTS_MAX]; /* by id */
+	struct put *led[REQUESTS_MAX]; /* by id */
 	uint32_t next_id;
 } floor_;
 
@@ -97,6 +111,17 @@ static void flush(void *data)
 			die("a link does not take what it is given");
 		buf_clear(&s->out);
 	}
+	if (floor_.awaited)
+		commit_hurry(floor_.commit);
+	floor_.awaited = false;
+	floor_.sched.rounds++;
+}
+
+static void on_sched_timer(void *data)
+{
+	usec_t now_us = clock_mono_us();
+	shard_sched_choose(&floor_.sched, now_us);
+	loop_timer_set(&floor_.sched_timer, now_us + SCHED_CHOOSE_US);
 }
 
 /* ---- puts ---- */
@@ -109,14 +134,14 @@ static void number_to_key(uint64_t number, uint8_t key[KEY_SIZE])
 
 static void end_of(struct put *p)
 {
-	floor_.led[p->id % PUTS_MAX] = NULL;
+	floor_.led[p->id % REQUESTS_MAX] = NULL;
 	free(p);
 }
 
 /** One more replica has it. */
 static void held(struct put *p)
 {
-	if (++p->held == 2)
+	if (++p->held == 2 && floor_.strong)
 		say(p->from, p->value, floor_.frame_size);
 	if (--p->left == 0)
 		end_of(p);
@@ -151,6 +176,8 @@ static struct put *store_one(struct stream *from, const uint8_t key[KEY_SIZE], c
 				  .key = slice_of(p->key, KEY_SIZE),
 				  .value = slice_of(p->value, floor_.frame_size)};
 	p->write.ops = &p->op;
+	p->write.may_wait = !floor_.strong;
+	floor_.awaited |= commit_queue(floor_.commit, &p->write);
 	return p;
 }
 
@@ -158,30 +185,57 @@ static void lead(struct stream *client, const uint8_t *frame)
 {
 	uint8_t head[ID_SIZE + KEY_SIZE];
 	uint32_t id = floor_.next_id++;
-	if (floor_.led[id % PUTS_MAX])
+	if (floor_.led[id % REQUESTS_MAX])
 		die("too many puts are under way");
 	store_le32(head, id);
 	number_to_key(rng_below(&floor_.rng, floor_.keys), head + ID_SIZE);
 	struct put *p = store_one(client, head + ID_SIZE, frame, id);
 	p->left = 1 + OTHERS;
-	floor_.led[id % PUTS_MAX] = p;
+	floor_.led[id % REQUESTS_MAX] = p;
 	for (int i = 0; i < OTHERS; i++) {
 		say(floor_.others[i], head, sizeof head);
 		say(floor_.others[i], frame, floor_.frame_size);
 	}
-	commit_submit(floor_.commit, &p->write);
+	if (!floor_.strong)
+		say(client, frame, floor_.frame_size);
 }
 
 static void follow(struct stream *leader, const uint8_t *message)
 {
-	struct put *p = store_one(leader, message + ID_SIZE, message + ID_SIZE + KEY_SIZE, load_le32(message));
-	commit_submit(floor_.commit, &p->write);
+	store_one(leader, message + ID_SIZE, message + ID_SIZE + KEY_SIZE, load_le32(message));
+}
+
+/* ---- gets ---- */
+
+static const uint8_t *any_record(void)
+{
+	return floor_.records + rng_below(&floor_.rng, floor_.keys) * floor_.frame_size;
+}
+
+/** Between replicas a question is an id and a key, its answer the id and as many bytes of the record. */
+static void take_get(struct stream *s, const uint8_t *message)
+{
+	if (s->kind == LEADER) {
+		say(s, message, ID_SIZE);
+		say(s, any_record(), KEY_SIZE);
+	} else if (s->kind == FOLLOWER) {
+		say(floor_.readers[load_le32(message) % REQUESTS_MAX], any_record(), floor_.frame_size);
+	} else if (floor_.strong) {
+		uint8_t question[ID_SIZE + KEY_SIZE] = {0};
+		store_le32(question, floor_.next_id);
+		floor_.readers[floor_.next_id++ % REQUESTS_MAX] = s;
+		say(floor_.others[0], question, sizeof question);
+	} else {
+		say(s, any_record(), floor_.frame_size);
+	}
 }
 
 /* ---- input ---- */
 
 static size_t message_size(enum kind kind)
 {
+	if (floor_.reads && kind != CLIENT)
+		return ID_SIZE + KEY_SIZE;
 	return kind == CLIENT   ? floor_.frame_size
 	       : kind == LEADER ? ID_SIZE + KEY_SIZE + floor_.frame_size
 				: ID_SIZE;
@@ -189,12 +243,15 @@ static size_t message_size(enum kind kind)
 
 static void take(struct stream *s, const uint8_t *message)
 {
-	if (s->kind == CLIENT)
+	floor_.sched.messages++;
+	if (floor_.reads)
+		take_get(s, message);
+	else if (s->kind == CLIENT)
 		lead(s, message);
 	else if (s->kind == LEADER)
 		follow(s, message);
 	else
-		held(floor_.led[load_le32(message) % PUTS_MAX]);
+		held(floor_.led[load_le32(message) % REQUESTS_MAX]);
 }
 
 static void on_readable(int fd, short what, void *data)
@@ -283,11 +340,13 @@ static void preload(void)
 
 int main(int argc, char **argv)
 {
-	if (argc != 4)
-		die("usage: quorum_floor DIRECTORY KEYS FRAME_SIZE");
+	if (argc != 5)
+		die("usage: quorum_floor DIRECTORY KEYS FRAME_SIZE OPERATION");
+	floor_.reads = strstr(argv[4], "get");
+	floor_.strong = strstr(argv[4], "strong");
 	floor_.keys = strtoull(argv[2], NULL, 10);
 	floor_.frame_size = strtoul(argv[3], NULL, 10);
-	if (floor_.keys < 1 || floor_.frame_size < 1 || floor_.frame_size > 1 << 20)
+	if (floor_.keys < 1 || floor_.frame_size < KEY_SIZE || floor_.frame_size > 1 << 20)
 		die("a number is out of range");
 	struct rocks_config config = {.path = argv[1],
 				      .cache_size = (uint64_t)128 << 20,
@@ -302,7 +361,13 @@ int main(int argc, char **argv)
 	    listener_bind("127.0.0.1:0", 0, &fd, &bound, &err) != KV_OK)
 		die(err.message);
 	rng_init(&floor_.rng, rng_entropy());
-	preload();
+	size_t size = floor_.keys * floor_.frame_size;
+	if (floor_.reads)
+		floor_.records = memset(xmalloc(size), 'v', size);
+	else
+		preload();
+	loop_timer_init(&floor_.sched_timer, &floor_.loop, on_sched_timer, NULL);
+	on_sched_timer(NULL);
 	floor_.commit = commit_new(floor_.store);
 	loop_set_after_round(&floor_.loop, flush, NULL);
 	listener_start(&listener, &floor_.loop, fd, on_accepted, NULL);
