@@ -24,21 +24,17 @@ REST_SECONDS_MAX = 120
 class Plan:
     """How large and how long."""
 
-    def __init__(self, keys, interval_ms, seconds, turn_seconds, get_turns, put_turns, rest_seconds, deadline_seconds):
+    def __init__(self, keys, interval_ms, seconds, turn_seconds, turns, puts, rest_seconds, deadline_seconds):
+        """TURNS: how often A B B A, at least; PUTS: how many a row of them has on kvd's side, at least."""
         self.keys, self.interval_ms, self.seconds, self.turn_seconds = keys, interval_ms, seconds, turn_seconds
-        self.get_turns, self.put_turns, self.rest_seconds = get_turns, put_turns, rest_seconds
+        self.turns, self.puts, self.rest_seconds = turns, puts, rest_seconds
         self.deadline = time.monotonic() + deadline_seconds
 
-    def turns(self, operation):
-        """How often A B B A."""
-        return self.put_turns if operation.startswith('put') else self.get_turns
 
-
-QUICK = {'keys': 100000, 'interval_ms': 500, 'seconds': 3, 'turn_seconds': 3, 'get_turns': 1, 'put_turns': 1, 'rest_seconds': 2,
-         'deadline_seconds': 240}
-# Turns are short, because the machine's speed changes within seconds. A row of puts has about a million of them on kvd's side: as many as it
-# compacts at a time, so that each row has its share of that.
-FULL = {'keys': 1000000, 'interval_ms': 500, 'seconds': 11, 'turn_seconds': 3, 'get_turns': 4, 'put_turns': 10, 'rest_seconds': 15,
+QUICK = {'keys': 100000, 'interval_ms': 500, 'seconds': 3, 'turn_seconds': 3, 'turns': 1, 'puts': 0, 'rest_seconds': 2, 'deadline_seconds': 240}
+# Turns are short, because the machine's speed changes within seconds. A million puts are as many as kvd compacts at a time, so that each
+# row has its share of that.
+FULL = {'keys': 1000000, 'interval_ms': 500, 'seconds': 11, 'turn_seconds': 3, 'turns': 4, 'puts': 1000000, 'rest_seconds': 15,
         'deadline_seconds': 3 * 3600}
 
 # Rows that have kvd beside its floor (bench/compare/quorum_floor.c): the operation, and what the floor does for it.
@@ -111,14 +107,18 @@ class Side:
         return result
 
 
-def pair(plan, kvd, peer, operation, depth=1, clients=CLIENTS, size=VALUE_SIZE, keys=None, peer_keys=None, turns=None):
+def pair(plan, kvd, peer, operation, depth=1, clients=CLIENTS, size=VALUE_SIZE, keys=None, peer_keys=None):
     """Summaries of both, from A B B A some times."""
     all_keys = keys or plan.keys, peer_keys or keys or plan.keys
     sides = Side(kvd), Side(peer)
-    for index in (0, 1, 1, 0) * (turns or plan.turns(operation)):
-        side = sides[index]
-        load = side.server.load(operation, clients, depth, all_keys[index], size, plan.turn_seconds, plan.interval_ms)
-        side.run(load, sides[1 - index].server.pids())
+    least = plan.puts if operation.startswith('put') and clients * depth > 1 else 0  # one at a time is about latency
+    turns = 0
+    while turns < plan.turns or (sides[0].count < least and time.monotonic() < plan.deadline):
+        turns += 1
+        for index in (0, 1, 1, 0):
+            side = sides[index]
+            load = side.server.load(operation, clients, depth, all_keys[index], size, plan.turn_seconds, plan.interval_ms)
+            side.run(load, sides[1 - index].server.pids())
     return [side.summary() for side in sides]
 
 
@@ -250,7 +250,7 @@ class Bench:
         self.compare(name, kvd, floor, peer_name, operation)
         if one_client:
             say('unpipelined_floor: one client, kvd and the floor in turn')
-            ours, theirs = pair(self.plan, kvd, floor, operation, clients=1, turns=self.plan.get_turns)
+            ours, theirs = pair(self.plan, kvd, floor, operation, clients=1)
             self.emit(row('unpipelined_floor', peer_name, ours, theirs, ratio=ours['p50_us'] / theirs['p50_us'], ratio_of='p50'))
         self.stop(floor)
 
