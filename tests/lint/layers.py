@@ -26,7 +26,7 @@ PROJECT = {
     'docs': ['kv/*'],
     'bench': ['base/*', 'bench/*', 'kv/*'],
     'bench/compare/echo_server.c': ['base/*', 'net/transport.h', 'server/listener.h', 'server/loop.h'],
-    'bench/compare/quorum_floor.c': ['base/*', 'bench/*', 'net/transport.h', 'server/commit.h', 'server/listener.h', 'storage/*'],
+    'bench/compare/quorum_floor.c': ['base/*', 'bench/*', 'net/transport.h', 'server/commit.h', 'server/shard_sched.h', 'server/listener.h', 'storage/*'],
     'bench/compare/rocks_alone.c': ['base/*', 'storage/*'],
     # Counts what single parts cost, so it calls them.
     'bench/micro': ['base/*', 'proto/*', 'replication/*', 'bench/micro/*'],
