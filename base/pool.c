@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "base/fetch.h"
+
 #ifdef __has_feature
 #define SANITIZED __has_feature(address_sanitizer)
 #elif defined(__SANITIZE_ADDRESS__)
@@ -24,6 +26,7 @@ void *pool_take(struct pool *p)
 	KV_ASSERT(p->spares > 0);
 	p->newest = piece->next;
 	p->spares--;
+	fetch(p->newest, p->size); /* for the next who takes one */
 	return piece;
 }
 

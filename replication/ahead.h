@@ -10,7 +10,7 @@
 
 #include "replication/core.h"
 
-/** First step, as soon as M has come: the key's place in the table of keys, and its leaf in the partition's hash tree. */
+/** First step, as soon as M has come: the key's place in the table of keys; for a write its partition's floors and hash tree, too. */
 void ahead_message(const struct node_core *core, const struct msg *m);
 
 /** Second step: the key with what is known of it; third: its record, and its slot if it has one. */

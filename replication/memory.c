@@ -11,10 +11,9 @@ void memories_release(struct memories *m)
 
 static void memories_grow(struct memories *m)
 {
-	/* Most keys are written once in the time that this is kept. */
 	uint32_t capacity = MAX(m->capacity * 2, 1u);
-	struct memory *items = xmalloc(capacity * sizeof *items);
-	for (uint32_t i = 0; i < m->count; i++)
+	struct memory *items = capacity > 1 ? xmalloc(capacity * sizeof *items) : NULL;
+	for (uint32_t i = 0; items && i < m->count; i++)
 		items[i] = *memories_at(m, i);
 	free(m->items);
 	m->bytes += (capacity - m->capacity) * (uint32_t)sizeof *items;

@@ -23,10 +23,11 @@ struct memory {
 };
 
 struct memories {
-	struct memory *items; /* private: a ring */
+	struct memory *items; /* private: a ring; NULL while it has room for one, which is `only` */
 	uint32_t first, capacity;
-	uint32_t count; /* read-only */
-	uint32_t bytes; /* read-only: memory that all this takes */
+	uint32_t count;     /* read-only */
+	uint32_t bytes;     /* read-only: memory that all this takes */
+	struct memory only; /* private: most keys are written once in the time that this is kept */
 };
 
 /** What a coordinator asks about: any of these attempts, or this request id. */
@@ -51,7 +52,7 @@ void memories_release(struct memories *m);
 static inline struct memory *memories_at(const struct memories *m, uint32_t i)
 {
 	KV_ASSERT(i < m->count);
-	return &m->items[(m->first + i) % m->capacity];
+	return m->items ? &m->items[(m->first + i) % m->capacity] : (struct memory *)&m->only;
 }
 
 /** Remembers the strong record OLD, overwritten by NEXT. There must be room: fewer than MEM_MAX. */

@@ -222,8 +222,8 @@ static void fetch_next(const struct slots *s, struct ilink *next)
 	const struct slot *slot = container_of(next, struct slot, age_link);
 	fetch(slot->place, sizeof *slot->place);
 	fetch(slot->bytes, 1);
-	fetch(slot->key_state.mem.items, 1);
 	fetch(slot->of_link.next, 1);
+	fetch(&s->floors[slot->partition], sizeof s->floors[0]);
 	struct ilink *behind = ilist_next(&s->by_age, next);
 	if (behind)
 		fetch(container_of(behind, struct slot, age_link), sizeof *slot);
