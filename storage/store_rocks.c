@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/fetch.h"
 #include "storage/rocks_dir.h"
 #include "storage/rocks_options.h"
 #include "storage/rocks_pace.h"
@@ -11,6 +12,11 @@
 /* The column family "default" holds this one row, for the test at start-up. */
 #define PROBE_KEY   "probe"
 #define PROBE_VALUE "a value that a read from memory alone must not shorten"
+
+enum {
+	BATCH_KEPT_MAX = 1 << 20, /* bytes of a batch whose memory the next one has */
+	VALUE_FETCHED = 256,      /* bytes of a value; the processor finds the rest by itself */
+};
 
 struct store_rocks {
 	struct store store; /* first: struct store is what callers hold */
@@ -21,6 +27,7 @@ struct store_rocks {
 	rocksdb_writeoptions_t *write_unsynced;
 	rocksdb_readoptions_t *read_any;
 	rocksdb_readoptions_t *read_cached;
+	rocksdb_writebatch_t *batch; /* store_write's, empty between its calls; or NULL */
 	struct rocks_pace pace;
 
 	_Atomic uint64_t batches, syncs, ops, reads, reads_again;
@@ -125,13 +132,31 @@ static void batch_add(struct store_rocks *r, rocksdb_writebatch_t *batch, const 
 					  op->value.size > 0 ? (const char *)op->value.data : "", op->value.size);
 }
 
-/** Writes BATCH and frees it. An error is never retried: the kernel forgets pages whose sync failed. */
+/** An error is never retried: the kernel forgets pages whose sync failed. */
 static enum kv_status batch_write(struct store_rocks *r, rocksdb_writebatch_t *batch, bool sync)
 {
 	char *message = NULL;
 	rocksdb_write(r->db, sync ? r->write_synced : r->write_unsynced, batch, &message);
-	rocksdb_writebatch_destroy(batch);
 	return message ? store_rocks_fail(r, "write", message) : KV_OK;
+}
+
+static enum kv_status write_ops(struct store_rocks *r, const struct store_op *ops, size_t ops_count, bool sync)
+{
+	if (!r->batch)
+		r->batch = rocksdb_writebatch_create();
+	KV_ASSERT(rocksdb_writebatch_count(r->batch) == 0);
+	for (size_t i = 0; i < ops_count; i++) /* another thread has made them */
+		fetch(ops[i].value.data, MIN(ops[i].value.size, (size_t)VALUE_FETCHED));
+	for (size_t i = 0; i < ops_count; i++)
+		batch_add(r, r->batch, &ops[i]);
+	enum kv_status status = batch_write(r, r->batch, sync);
+	size_t size;
+	rocksdb_writebatch_data(r->batch, &size);
+	if (size > BATCH_KEPT_MAX)
+		rocksdb_writebatch_destroy(TAKE_PTR(r->batch));
+	else
+		rocksdb_writebatch_clear(r->batch);
+	return status;
 }
 
 static enum kv_status store_rocks_write(struct store *s, const struct store_op *ops, size_t ops_count, bool sync)
@@ -143,12 +168,8 @@ static enum kv_status store_rocks_write(struct store *s, const struct store_op *
 	count(&r->batches, 1);
 	count(&r->syncs, sync);
 	count(&r->ops, ops_count);
-	if (ops_count > 0) {
-		rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
-		for (size_t i = 0; i < ops_count; i++)
-			batch_add(r, batch, &ops[i]);
-		return batch_write(r, batch, sync);
-	}
+	if (ops_count > 0)
+		return write_ops(r, ops, ops_count, sync);
 	char *message = NULL;
 	if (sync)
 		rocksdb_flush_wal(r->db, /* sync= */ 1, &message);
@@ -327,11 +348,10 @@ static enum kv_status store_rocks_remove_range(struct store *s, enum store_table
 						   (const char *)end.data, end.size);
 	if (order <= 0 && to_table_end)
 		rocksdb_writebatch_delete_cf(batch, r->tables[table], (const char *)end.data, end.size);
-	if (rocksdb_writebatch_count(batch) == 0) {
-		rocksdb_writebatch_destroy(batch);
-		return KV_OK;
-	}
-	return batch_write(r, batch, /* sync= */ true);
+	bool any = rocksdb_writebatch_count(batch) > 0;
+	enum kv_status status = any ? batch_write(r, batch, /* sync= */ true) : KV_OK;
+	rocksdb_writebatch_destroy(batch);
+	return status;
 }
 
 static void store_rocks_stats(struct store *s, struct store_stats *ret)
@@ -373,6 +393,8 @@ static void store_rocks_free(struct store_rocks *r)
 		rocksdb_column_family_handle_destroy(r->probe);
 	if (r->db)
 		rocksdb_close(r->db);
+	if (r->batch)
+		rocksdb_writebatch_destroy(r->batch);
 	rocks_pace_release(&r->pace);
 	rocksdb_writeoptions_destroy(r->write_synced);
 	rocksdb_writeoptions_destroy(r->write_unsynced);
