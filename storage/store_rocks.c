@@ -5,37 +5,11 @@
 #include <stdatomic.h>
 
 #include "base/fetch.h"
-#include "storage/rocks_dir.h"
-#include "storage/rocks_options.h"
-#include "storage/rocks_pace.h"
-
-/* The column family "default" holds this one row, for the test at start-up. */
-#define PROBE_KEY   "probe"
-#define PROBE_VALUE "a value that a read from memory alone must not shorten"
+#include "storage/rocks_inside.h"
 
 enum {
 	BATCH_KEPT_MAX = 1 << 20, /* bytes of a batch whose memory the next one has */
 	VALUE_FETCHED = 256,      /* bytes of a value; the processor finds the rest by itself */
-};
-
-struct store_rocks {
-	struct store store; /* first: struct store is what callers hold */
-	rocksdb_t *db;
-	rocksdb_column_family_handle_t *probe; /* column family "default" */
-	rocksdb_column_family_handle_t *tables[STORE_TABLE_COUNT];
-	rocksdb_writeoptions_t *write_synced;
-	rocksdb_writeoptions_t *write_unsynced;
-	rocksdb_readoptions_t *read_any;
-	rocksdb_readoptions_t *read_cached;
-	rocksdb_writebatch_t *batch; /* store_write's, empty between its calls; or NULL */
-	struct rocks_pace pace;
-
-	_Atomic uint64_t batches, syncs, ops, reads, reads_again;
-	_Atomic uint64_t scans_open;
-
-	_Atomic int failed; /* enum kv_status of failure, KV_OK before */
-	pthread_mutex_t failure_mutex;
-	struct error failure; /* guarded by failure_mutex */
 };
 
 struct store_scan {
@@ -75,8 +49,7 @@ static void count(_Atomic uint64_t *counter, uint64_t add)
 
 static bool starts_with(const char *text, const char *prefix) { return strncmp(text, prefix, strlen(prefix)) == 0; }
 
-/* RocksDB's C API tells errors apart by their text alone. */
-static enum kv_status status_of(const char *message)
+enum kv_status rocks_status_of(const char *message)
 {
 	if (starts_with(message, "Corruption"))
 		return KV_CORRUPT;
@@ -85,11 +58,10 @@ static enum kv_status status_of(const char *message)
 	return KV_IO;
 }
 
-/** Takes MESSAGE, keeps it if it is the first, and returns the status. From here on every call fails. */
-static enum kv_status store_rocks_fail(struct store_rocks *r, const char *what, char *message)
+enum kv_status store_rocks_fail(struct store_rocks *r, const char *what, char *message)
 {
 	KV_ASSERT(message);
-	enum kv_status status = status_of(message) == KV_CORRUPT ? KV_CORRUPT : KV_IO;
+	enum kv_status status = rocks_status_of(message) == KV_CORRUPT ? KV_CORRUPT : KV_IO;
 	int error = pthread_mutex_lock(&r->failure_mutex);
 	KV_ASSERT(error == 0);
 	if (r->failure.status == KV_OK) {
@@ -204,7 +176,7 @@ static enum kv_status store_rocks_get(struct store *s, enum store_table table, s
 				      (const char *)key.data, key.size, &message);
 	if (message) {
 		KV_ASSERT(!pinned);
-		if (!cache_only || status_of(message) != KV_AGAIN)
+		if (!cache_only || rocks_status_of(message) != KV_AGAIN)
 			return store_rocks_fail(r, "read", message);
 		count(&r->reads_again, 1);
 		rocksdb_free(message);
@@ -227,7 +199,7 @@ static enum kv_status store_rocks_look(struct store *s, enum store_table table, 
 	if (!message)
 		return take_pinned(pinned, ret);
 	KV_ASSERT(!pinned);
-	enum kv_status status = status_of(message) == KV_CORRUPT ? KV_CORRUPT : KV_IO;
+	enum kv_status status = rocks_status_of(message) == KV_CORRUPT ? KV_CORRUPT : KV_IO;
 	rocksdb_free(message);
 	return status;
 }
@@ -381,8 +353,7 @@ static void store_rocks_stats(struct store *s, struct store_stats *ret)
 	ret->write_stopped |= store_rocks_failed(r) != KV_OK;
 }
 
-/** Frees what there is, of a half-opened store as well. */
-static void store_rocks_free(struct store_rocks *r)
+void store_rocks_free(struct store_rocks *r)
 {
 	if (r->db)
 		rocksdb_cancel_all_background_work(r->db, /* wait= */ 1);
@@ -450,7 +421,7 @@ static const struct store_class store_rocks_class = {
 	.close = store_rocks_close,
 };
 
-static struct store_rocks *store_rocks_alloc(void)
+struct store_rocks *store_rocks_alloc(void)
 {
 	struct store_rocks *r = xcalloc(1, sizeof *r);
 	r->store.class = &store_rocks_class;
@@ -464,146 +435,4 @@ static struct store_rocks *store_rocks_alloc(void)
 	r->read_cached = rocksdb_readoptions_create();
 	rocksdb_readoptions_set_read_tier(r->read_cached, 1); /* kBlockCacheTier */
 	return r;
-}
-
-/** Says what a failure to open means and frees RocksDB's text. */
-static enum kv_status open_error(const char *path, char *message, struct error *err)
-{
-	enum kv_status status = status_of(message);
-	if (strstr(message, "While lock file") || strstr(message, "lock hold by current process"))
-		status = error_set(err, KV_REFUSED,
-				   "the store in %s is open in another process: stop that one first", path);
-	else if (strstr(message, "Column families not opened"))
-		status = error_set(err, KV_VERSION, "the store in %s was written by a newer version (%.80s)", path,
-				   message);
-	else if (status == KV_CORRUPT || strstr(message, "No such file"))
-		status = error_set(err, KV_CORRUPT,
-				   "the store in %.60s is damaged and was left as it is (%.60s): "
-				   "replace this node by an empty one, which copies from the others",
-				   path, message);
-	else
-		status = error_set(err, KV_IO, "cannot open the store in %s: %s", path, message);
-	rocksdb_free(message);
-	return status;
-}
-
-static enum kv_status database_open(struct store_rocks *r, const struct rocks_config *config, struct error *err)
-{
-	enum { DEFAULT = STORE_TABLE_COUNT, COUNT };
-	struct rocks_options options;
-	rocks_options_init(&options, config, r->pace.filter);
-	char *message = NULL;
-	if (config->changes && !rocks_options_change(&options, config->changes, &message)) {
-		rocks_options_release(&options);
-		return open_error(config->path, message, err);
-	}
-	const char *names[COUNT] = {[DEFAULT] = "default"};
-	const rocksdb_options_t *each[COUNT] = {[DEFAULT] = options.db};
-	for (size_t i = 0; i < STORE_TABLE_COUNT; i++) {
-		names[i] = rocks_table_name((enum store_table)i);
-		each[i] = options.tables[i];
-	}
-	rocksdb_column_family_handle_t *handles[COUNT] = {0};
-	r->db = config->read_only
-			? rocksdb_open_for_read_only_column_families(options.db, config->path, COUNT, names, each,
-								     handles,
-								     /* error_if_wal_file_exists= */ 0, &message)
-			: rocksdb_open_column_families(options.db, config->path, COUNT, names, each, handles,
-						       &message);
-	rocks_options_release(&options);
-	if (message)
-		return open_error(config->path, message, err);
-	memcpy(r->tables, handles, sizeof r->tables);
-	r->probe = handles[DEFAULT];
-	rocks_pace_start(&r->pace, r->db, r->tables[STORE_DATA], rocks_files_compacted(config->write_buffer_size));
-	return KV_OK;
-}
-
-/** Reads the probe: KV_OK if it is as written, KV_INTERNAL if it is not, KV_NOT_FOUND, KV_AGAIN or an error. */
-static enum kv_status probe_read(struct store_rocks *r, const rocksdb_readoptions_t *options)
-{
-	char *message = NULL;
-	rocksdb_pinnableslice_t *pinned =
-		rocksdb_get_pinned_cf(r->db, options, r->probe, PROBE_KEY, strlen(PROBE_KEY), &message);
-	if (message && status_of(message) == KV_AGAIN) {
-		rocksdb_free(message);
-		return KV_AGAIN;
-	}
-	if (message)
-		return store_rocks_fail(r, "read of the probe", message);
-	if (!pinned)
-		return KV_NOT_FOUND;
-	size_t size;
-	const char *value = rocksdb_pinnableslice_value(pinned, &size);
-	bool right = slice_equal(slice_of(value, size), slice_str(PROBE_VALUE));
-	rocksdb_pinnableslice_destroy(pinned);
-	return right ? KV_OK : KV_INTERNAL;
-}
-
-/** Writes the probe and moves it into a table file, where a cache-only read could go wrong. */
-static enum kv_status probe_write(struct store_rocks *r)
-{
-	char *message = NULL;
-	rocksdb_put_cf(r->db, r->write_synced, r->probe, PROBE_KEY, strlen(PROBE_KEY), PROBE_VALUE,
-		       strlen(PROBE_VALUE), &message);
-	if (message)
-		return store_rocks_fail(r, "write of the probe", message);
-	rocksdb_flushoptions_t *flush = rocksdb_flushoptions_create();
-	rocksdb_flush_cf(r->db, flush, r->probe, &message);
-	rocksdb_flushoptions_destroy(flush);
-	return message ? store_rocks_fail(r, "flush of the probe", message) : KV_OK;
-}
-
-/**
- * Tests that a cache-only read tells the truth or KV_AGAIN. Some versions of RocksDB answer an empty value when a table
- * file is not open; options rule that out, and this sees to it that they still do.
- */
-static enum kv_status probe_check(struct store_rocks *r, bool read_only)
-{
-	enum kv_status cached = probe_read(r, r->read_cached);
-	enum kv_status any = probe_read(r, r->read_any);
-	if (any == KV_NOT_FOUND && !read_only) { /* new store */
-		any = probe_write(r);
-		if (any != KV_OK)
-			return any;
-		cached = probe_read(r, r->read_cached);
-		any = probe_read(r, r->read_any);
-	}
-	if (any == KV_OK && cached == KV_OK)
-		cached = probe_read(r, r->read_cached);
-	if (any == KV_OK && (cached == KV_OK || cached == KV_AGAIN))
-		return KV_OK;
-	return any == KV_IO || any == KV_CORRUPT ? any : KV_INTERNAL;
-}
-
-enum kv_status store_rocks_open(const struct rocks_config *config, struct store **ret, struct error *err)
-{
-	KV_ASSERT(config->path);
-	struct rocks_config c = *config;
-	if (c.cache_size == 0)
-		c.cache_size = ROCKS_CACHE_SIZE_DEFAULT;
-	if (c.write_buffer_size == 0)
-		c.write_buffer_size = ROCKS_WRITE_BUFFER_SIZE_DEFAULT;
-	if (c.memory == 0)
-		c.memory = c.cache_size + ROCKS_MEMTABLES * c.write_buffer_size;
-	enum kv_status status = rocks_dir_prepare(c.path, c.create_if_missing, err);
-	if (status != KV_OK)
-		return status;
-	struct store_rocks *r = store_rocks_alloc();
-	status = database_open(r, &c, err);
-	if (status == KV_OK) {
-		status = probe_check(r, c.read_only);
-		if (status == KV_INTERNAL)
-			error_set(
-				err, KV_INTERNAL,
-				"this build of RocksDB answers reads from memory wrongly; install the packaged one");
-		else if (status != KV_OK)
-			error_set(err, status, "cannot use the store in %s: %s", c.path, r->failure.message);
-	}
-	if (status != KV_OK) {
-		store_rocks_free(r);
-		return status;
-	}
-	*ret = &r->store;
-	return KV_OK;
 }

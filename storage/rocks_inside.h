@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** What store_rocks.c and rocks_open.c share. */
+#ifndef KV_STORAGE_ROCKS_INSIDE_H
+#define KV_STORAGE_ROCKS_INSIDE_H
+
+#include <pthread.h>
+
+#include "storage/rocks_pace.h"
+#include "storage/store_rocks.h"
+
+struct store_rocks {
+	struct store store; /* first: struct store is what callers hold */
+	rocksdb_t *db;
+	rocksdb_column_family_handle_t *probe; /* column family "default" */
+	rocksdb_column_family_handle_t *tables[STORE_TABLE_COUNT];
+	rocksdb_writeoptions_t *write_synced;
+	rocksdb_writeoptions_t *write_unsynced;
+	rocksdb_readoptions_t *read_any;
+	rocksdb_readoptions_t *read_cached;
+	rocksdb_writebatch_t *batch; /* store_write's, empty between its calls; or NULL */
+	struct rocks_pace pace;
+
+	_Atomic uint64_t batches, syncs, ops, reads, reads_again;
+	_Atomic uint64_t scans_open;
+
+	_Atomic int failed; /* enum kv_status of failure, KV_OK before */
+	pthread_mutex_t failure_mutex;
+	struct error failure; /* guarded by failure_mutex */
+};
+
+/** RocksDB's C API tells errors apart by their text alone. */
+enum kv_status rocks_status_of(const char *message);
+
+/** Takes MESSAGE, keeps it if it is the first, and returns the status. From here on every call fails. */
+enum kv_status store_rocks_fail(struct store_rocks *r, const char *what, char *message);
+
+/** A store without a database yet. */
+struct store_rocks *store_rocks_alloc(void);
+
+/** Frees what there is, of a half-opened store as well. */
+void store_rocks_free(struct store_rocks *r);
+
+#endif

@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Opening the engine on disk: its tables, what a failure means, and a test of its reads from memory. */
+#include "storage/rocks_dir.h"
+#include "storage/rocks_inside.h"
+#include "storage/rocks_options.h"
+
+/* The column family "default" holds this one row, for the test at start-up. */
+#define PROBE_KEY   "probe"
+#define PROBE_VALUE "a value that a read from memory alone must not shorten"
+
+/** Says what a failure to open means and frees RocksDB's text. */
+static enum kv_status open_error(const char *path, char *message, struct error *err)
+{
+	enum kv_status status = rocks_status_of(message);
+	if (strstr(message, "While lock file") || strstr(message, "lock hold by current process"))
+		status = error_set(err, KV_REFUSED,
+				   "the store in %s is open in another process: stop that one first", path);
+	else if (strstr(message, "Column families not opened"))
+		status = error_set(err, KV_VERSION, "the store in %s was written by a newer version (%.80s)", path,
+				   message);
+	else if (status == KV_CORRUPT || strstr(message, "No such file"))
+		status = error_set(err, KV_CORRUPT,
+				   "the store in %.60s is damaged and was left as it is (%.60s): "
+				   "replace this node by an empty one, which copies from the others",
+				   path, message);
+	else
+		status = error_set(err, KV_IO, "cannot open the store in %s: %s", path, message);
+	rocksdb_free(message);
+	return status;
+}
+
+static enum kv_status database_open(struct store_rocks *r, const struct rocks_config *config, struct error *err)
+{
+	enum { DEFAULT = STORE_TABLE_COUNT, COUNT };
+	struct rocks_options options;
+	rocks_options_init(&options, config, r->pace.filter);
+	char *message = NULL;
+	if (config->changes && !rocks_options_change(&options, config->changes, &message)) {
+		rocks_options_release(&options);
+		return open_error(config->path, message, err);
+	}
+	const char *names[COUNT] = {[DEFAULT] = "default"};
+	const rocksdb_options_t *each[COUNT] = {[DEFAULT] = options.db};
+	for (size_t i = 0; i < STORE_TABLE_COUNT; i++) {
+		names[i] = rocks_table_name((enum store_table)i);
+		each[i] = options.tables[i];
+	}
+	rocksdb_column_family_handle_t *handles[COUNT] = {0};
+	r->db = config->read_only
+			? rocksdb_open_for_read_only_column_families(options.db, config->path, COUNT, names, each,
+								     handles,
+								     /* error_if_wal_file_exists= */ 0, &message)
+			: rocksdb_open_column_families(options.db, config->path, COUNT, names, each, handles,
+						       &message);
+	rocks_options_release(&options);
+	if (message)
+		return open_error(config->path, message, err);
+	memcpy(r->tables, handles, sizeof r->tables);
+	r->probe = handles[DEFAULT];
+	rocks_pace_start(&r->pace, r->db, r->tables[STORE_DATA], rocks_files_compacted(config->write_buffer_size));
+	return KV_OK;
+}
+
+/** Reads the probe: KV_OK if it is as written, KV_INTERNAL if it is not, KV_NOT_FOUND, KV_AGAIN or an error. */
+static enum kv_status probe_read(struct store_rocks *r, const rocksdb_readoptions_t *options)
+{
+	char *message = NULL;
+	rocksdb_pinnableslice_t *pinned =
+		rocksdb_get_pinned_cf(r->db, options, r->probe, PROBE_KEY, strlen(PROBE_KEY), &message);
+	if (message && rocks_status_of(message) == KV_AGAIN) {
+		rocksdb_free(message);
+		return KV_AGAIN;
+	}
+	if (message)
+		return store_rocks_fail(r, "read of the probe", message);
+	if (!pinned)
+		return KV_NOT_FOUND;
+	size_t size;
+	const char *value = rocksdb_pinnableslice_value(pinned, &size);
+	bool right = slice_equal(slice_of(value, size), slice_str(PROBE_VALUE));
+	rocksdb_pinnableslice_destroy(pinned);
+	return right ? KV_OK : KV_INTERNAL;
+}
+
+/** Writes the probe and moves it into a table file, where a cache-only read could go wrong. */
+static enum kv_status probe_write(struct store_rocks *r)
+{
+	char *message = NULL;
+	rocksdb_put_cf(r->db, r->write_synced, r->probe, PROBE_KEY, strlen(PROBE_KEY), PROBE_VALUE,
+		       strlen(PROBE_VALUE), &message);
+	if (message)
+		return store_rocks_fail(r, "write of the probe", message);
+	rocksdb_flushoptions_t *flush = rocksdb_flushoptions_create();
+	rocksdb_flush_cf(r->db, flush, r->probe, &message);
+	rocksdb_flushoptions_destroy(flush);
+	return message ? store_rocks_fail(r, "flush of the probe", message) : KV_OK;
+}
+
+/**
+ * Tests that a cache-only read tells the truth or KV_AGAIN. Some versions of RocksDB answer an empty value when a table
+ * file is not open; options rule that out, and this sees to it that they still do.
+ */
+static enum kv_status probe_check(struct store_rocks *r, bool read_only)
+{
+	enum kv_status cached = probe_read(r, r->read_cached);
+	enum kv_status any = probe_read(r, r->read_any);
+	if (any == KV_NOT_FOUND && !read_only) { /* new store */
+		any = probe_write(r);
+		if (any != KV_OK)
+			return any;
+		cached = probe_read(r, r->read_cached);
+		any = probe_read(r, r->read_any);
+	}
+	if (any == KV_OK && cached == KV_OK)
+		cached = probe_read(r, r->read_cached);
+	if (any == KV_OK && (cached == KV_OK || cached == KV_AGAIN))
+		return KV_OK;
+	return any == KV_IO || any == KV_CORRUPT ? any : KV_INTERNAL;
+}
+
+enum kv_status store_rocks_open(const struct rocks_config *config, struct store **ret, struct error *err)
+{
+	KV_ASSERT(config->path);
+	struct rocks_config c = *config;
+	if (c.cache_size == 0)
+		c.cache_size = ROCKS_CACHE_SIZE_DEFAULT;
+	if (c.write_buffer_size == 0)
+		c.write_buffer_size = ROCKS_WRITE_BUFFER_SIZE_DEFAULT;
+	if (c.memory == 0)
+		c.memory = c.cache_size + ROCKS_MEMTABLES * c.write_buffer_size;
+	enum kv_status status = rocks_dir_prepare(c.path, c.create_if_missing, err);
+	if (status != KV_OK)
+		return status;
+	struct store_rocks *r = store_rocks_alloc();
+	status = database_open(r, &c, err);
+	if (status == KV_OK) {
+		status = probe_check(r, c.read_only);
+		if (status == KV_INTERNAL)
+			error_set(
+				err, KV_INTERNAL,
+				"this build of RocksDB answers reads from memory wrongly; install the packaged one");
+		else if (status != KV_OK)
+			error_set(err, status, "cannot use the store in %s: %s", c.path, r->failure.message);
+	}
+	if (status != KV_OK) {
+		store_rocks_free(r);
+		return status;
+	}
+	*ret = &r->store;
+	return KV_OK;
+}
