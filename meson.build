@@ -10,6 +10,8 @@ add_project_arguments(cc.get_supported_arguments(
   '-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla',
   '-Wimplicit-fallthrough', '-Wpointer-arith', '-Wwrite-strings', '-Wno-unused-parameter',
   '-fstack-protector-strong', '-fno-common', '-fvisibility=hidden'), language: 'c')
+# Calls into libraries without a detour, and structures copied by memcpy, not by `rep movs` (docs/decisions/0061).
+add_project_arguments(cc.get_supported_arguments('-fno-plt', '-mstringop-strategy=libcall'), language: 'c')
 add_project_arguments('-D_GNU_SOURCE', '-DKVD_VERSION="@0@"'.format(meson.project_version()), language: 'c')
 if get_option('buildtype') != 'debug' and get_option('b_sanitize') == 'none'
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', language: 'c')
