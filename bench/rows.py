@@ -32,8 +32,8 @@ class Plan:
 
 
 QUICK = {'keys': 100000, 'interval_ms': 500, 'seconds': 3, 'turn_seconds': 3, 'turns': 1, 'puts': 0, 'rest_seconds': 2, 'deadline_seconds': 240}
-# Turns are short, because the machine's speed changes within seconds. A million puts are as many as kvd compacts at a time, so that each
-# row has its share of that.
+# Turns are short, because the machine's speed changes within seconds. A million puts are about as many as kvd compacts at a time, so that most
+# rows have their share of that.
 FULL = {'keys': 1000000, 'interval_ms': 500, 'seconds': 11, 'turn_seconds': 3, 'turns': 4, 'puts': 1000000, 'rest_seconds': 15,
         'deadline_seconds': 3 * 3600}
 
