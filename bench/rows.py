@@ -14,11 +14,10 @@ import time
 import machine
 import servers
 import slices
+from sides import Side, let_rest
 
 CLIENTS = 64
 VALUE_SIZE = 100
-IDLE_US = 50000  # of CPU a second that a process without requests may take
-REST_SECONDS_MAX = 120
 
 
 class Plan:
@@ -32,8 +31,7 @@ class Plan:
 
 
 QUICK = {'keys': 100000, 'interval_ms': 500, 'seconds': 3, 'turn_seconds': 3, 'turns': 1, 'puts': 0, 'rest_seconds': 2, 'deadline_seconds': 240}
-# Turns are short, because the machine's speed changes within seconds. A million puts are about as many as kvd compacts at a time, so that most
-# rows have their share of that.
+# Turns are short, because the machine's speed changes within seconds. A million puts are about as many as kvd compacts at a time.
 FULL = {'keys': 1000000, 'interval_ms': 500, 'seconds': 11, 'turn_seconds': 3, 'turns': 4, 'puts': 1000000, 'rest_seconds': 15,
         'deadline_seconds': 3 * 3600}
 
@@ -63,7 +61,7 @@ def row(name, peer, kvd, other, targets=(), ratio=None, ratio_of='cpu', **more):
         ratio = other['cpu_us'] / kvd['cpu_us']
     result = {'row': name, 'kvd_cpu_us': kvd.get('cpu_us'), 'peer': peer, 'peer_cpu_us': other.get('cpu_us'), 'ratio': ratio,
               'kvd_ops': kvd.get('ops'), 'peer_ops': other.get('ops'), 'ratio_of': ratio_of}
-    for field in ('p50_us', 'p99_us', 'p999_us', 'max_us', 'syncs_per_op', 'bytes_per_op', 'deferred_us', 'errors'):
+    for field in ('p50_us', 'p99_us', 'p999_us', 'max_us', 'syncs_per_op', 'bytes_per_op', 'background_us', 'count', 'compactions', 'errors'):
         for who, figures in (('kvd', kvd), ('peer', other)):
             result[f'{who}_{field}'] = figures.get(field)
     result['slices_kept'] = sum(figures.get('slices_kept', 0) for figures in (kvd, other))
@@ -75,50 +73,21 @@ def row(name, peer, kvd, other, targets=(), ratio=None, ratio_of='cpu', **more):
     return result
 
 
-class Side:
-    """One of the two, and what was measured of it so far."""
-
-    def __init__(self, server):
-        self.server, self.slices, self.syncs = server, [], []
-        self.engine = machine.CpuMeter(server.pids(), named='rocksdb:')
-        self.count, self.deferred_us, self.left_at_us = 0, 0, None
-
-    def note_deferred(self):
-        """Flushes and compactions go on while the other has its turn. They are this side's all the same."""
-        if self.left_at_us is not None:
-            self.deferred_us += self.engine.read_us() - self.left_at_us
-        self.left_at_us = None
-
-    def run(self, load, bystanders):
-        self.note_deferred()
-        got, whole = slices.take(self.server, load, bystanders)
-        self.left_at_us = self.engine.read_us()
-        self.slices += got
-        self.count += whole['count']
-        if whole['syncs_per_op'] is not None:
-            self.syncs.append(whole['syncs_per_op'])
-
-    def summary(self):
-        self.note_deferred()
-        result = slices.summary(self.slices)
-        result['deferred_us'] = self.deferred_us / self.count
-        result['cpu_us'] += result['deferred_us']
-        result['syncs_per_op'] = sum(self.syncs) / len(self.syncs) if self.syncs else None
-        return result
-
-
 def pair(plan, kvd, peer, operation, depth=1, clients=CLIENTS, size=VALUE_SIZE, keys=None, peer_keys=None):
     """Summaries of both, from A B B A some times."""
     all_keys = keys or plan.keys, peer_keys or keys or plan.keys
     sides = Side(kvd), Side(peer)
     least = plan.puts if operation.startswith('put') and clients * depth > 1 else 0  # one at a time is about latency
+    ours = sides if isinstance(peer, servers.Kvd) else sides[:1]
     turns = 0
-    while turns < plan.turns or (sides[0].count < least and time.monotonic() < plan.deadline):
+    while turns < plan.turns or (any(side.lacks(least) for side in ours) and time.monotonic() < plan.deadline):
         turns += 1
         for index in (0, 1, 1, 0):
             side = sides[index]
             load = side.server.load(operation, clients, depth, all_keys[index], size, plan.turn_seconds, plan.interval_ms)
             side.run(load, sides[1 - index].server.pids())
+    if least:
+        let_rest(plan, *(side.server for side in ours))
     return [side.summary() for side in sides]
 
 
@@ -171,19 +140,8 @@ class Bench:
         server = kind(self.tools, self.folder, **options)
         self.up.append(server)
         server.preload(keys, size)
-        self.let_rest(server)
+        let_rest(self.plan, server)
         return server
-
-    def let_rest(self, *those):
-        """What puts have left to do, compactions above all, is no part of what is measured next: waits until that is done."""
-        pids = [pid for server in those for pid in server.pids()]
-        meter, end = machine.CpuMeter(pids), min(time.monotonic() + REST_SECONDS_MAX, self.plan.deadline)
-        last_us, quiet = meter.read_us(), 0
-        while quiet < self.plan.rest_seconds and time.monotonic() < end:
-            time.sleep(1)
-            now_us = meter.read_us()
-            quiet = quiet + 1 if now_us - last_us < IDLE_US * len(pids) else 0
-            last_us = now_us
 
     def stop(self, *those):
         for server in those or list(self.up):
@@ -200,7 +158,7 @@ class Bench:
         if not self.wants(name):
             return
         if operation.startswith('get'):
-            self.let_rest(kvd, peer)
+            let_rest(self.plan, kvd, peer)
         say(f'{name}: kvd and {peer_name} in turn')
         ours, theirs = pair(self.plan, kvd, peer, operation, **load)
         self.emit(row(name, peer_name, ours, theirs, targets(ours, theirs)))
@@ -323,7 +281,7 @@ class Bench:
         if not self.wants(name):
             return
         if operation.startswith('get'):
-            self.let_rest(kvd, peer)
+            let_rest(self.plan, kvd, peer)
         say(f'{name}: kvd with more and with less in turn')
         more, less = pair(self.plan, kvd, peer, operation, **load)
         ratio = more['cpu_us'] / less['cpu_us']
@@ -437,7 +395,7 @@ class Bench:
         self.emit(row('open_loop', None, ours, None, [
             target('p99.9 in times of p50', ours['p999_us'] / ours['p50_us'], 20),
             target('longest stall, us', longest, 250000),
-            target('files compacted meanwhile', len(before - kvd.tables()), 1, at_least=True)],
+            target('files compacted meanwhile', sum(len(old - new) for old, new in zip(before, kvd.tables())), 1, at_least=True)],
             rate=rate, unsent=whole['unsent'], longest_us=longest))
         self.stop(kvd)
 

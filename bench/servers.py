@@ -82,6 +82,10 @@ class Server:
         """Syncs of all processes so far; None: it does not count them."""
         return None
 
+    def tables(self):
+        """The engine's files, a set for each node; none if it does not tell. One that was there and is not any more was merged into others."""
+        return []
+
     def peerload(self, protocol, verb, addresses, *options):
         return [self.tools.path('bench/compare/peerload'), protocol, verb, *map(str, options), *addresses]
 
@@ -149,8 +153,8 @@ class Kvd(Server):
         return self.counters().get('store_syncs')
 
     def tables(self):
-        """The engines' files of all nodes. One that was there and is not any more was merged into others."""
-        return {os.path.join(folder, name) for folder, _, names in os.walk(self.dir) for name in names if name.endswith('.sst')}
+        return [{name for _, _, names in os.walk(os.path.join(self.dir, f'n{i + 1}')) for name in names if name.endswith('.sst')}
+                for i in range(self.nodes)]
 
 
 class Etcd(Server):

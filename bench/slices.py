@@ -10,13 +10,16 @@ import subprocess
 
 import machine
 
+BACKGROUND_THREADS = 'rocksdb:'  # how the names of those begin that flush and compact
+
 
 class Slice:
-    """What happened in an interval."""
+    """What happened in an interval. BACKGROUND_US is a part of CPU_US."""
 
-    def __init__(self, line, cpu_us, foreign, steal, written):
+    def __init__(self, line, cpu_us, foreign, steal, written, background_us=0):
         operations = line['operations']
         self.seconds, self.cpu_us, self.foreign, self.steal, self.written = line['seconds'], cpu_us, foreign, steal, written
+        self.background_us = background_us
         self.count = sum(row['count'] for row in operations)
         self.histogram = [pair for row in operations for pair in row['histogram']]
         self.max_us = max(row['max_us'] for row in operations)
@@ -33,17 +36,18 @@ def take(server, argv, bystanders=()):
     """
     syncs = server.syncs()
     pids = server.pids()
-    meter = machine.CpuMeter(pids)
+    meter, background_meter = machine.CpuMeter(pids), machine.CpuMeter(pids, named=BACKGROUND_THREADS)
     process = subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=server.environment(), start_new_session=True)
     others = machine.Others([*pids, *bystanders, process.pid])
-    last_cpu, last_written, slices, line = meter.read_us(), machine.written_bytes(pids), [], {}
+    last_cpu, last_background, last_written = meter.read_us(), background_meter.read_us(), machine.written_bytes(pids)
+    slices, line = [], {}
     try:
         for text in process.stdout:
             line = json.loads(text)
-            cpu, written, shares = meter.read_us(), machine.written_bytes(pids), others.shares()
+            cpu, background, written, shares = meter.read_us(), background_meter.read_us(), machine.written_bytes(pids), others.shares()
             if line.get('interval', 0) > 0:
-                slices.append(Slice(line, cpu - last_cpu, *shares, written - last_written))
-            last_cpu, last_written = cpu, written
+                slices.append(Slice(line, cpu - last_cpu, *shares, written - last_written, background - last_background))
+            last_cpu, last_background, last_written = cpu, background, written
         talk = process.stderr.read().decode(errors='replace')
         if process.wait() != 0 and not slices:
             raise RuntimeError(f'{os.path.basename(argv[0])} ended with {process.returncode}: {talk[-1000:]}')
@@ -82,4 +86,4 @@ def summary(slices):
             'p50_us': quantile(pairs, 0.5), 'p99_us': quantile(pairs, 0.99), 'p999_us': quantile(pairs, 0.999),
             'max_us': max(one.max_us for one in used), 'bytes_per_op': sum(one.written for one in used) / count,
             'errors': sum(one.bad for one in slices), 'slices_kept': len(kept), 'slices_thrown': len(slices) - len(kept),
-            'disturbed': not enough}
+            'background_us': sum(one.background_us for one in used) / count, 'disturbed': not enough}

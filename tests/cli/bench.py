@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import types
 
 from cluster import equal, run_tests
 
@@ -45,10 +46,10 @@ def what_other_processes_use_is_seen(*_):
         spinning.wait()
 
 
-def a_slice(count, cpu_us, foreign):
+def a_slice(count, cpu_us, foreign, background_us=0):
     import slices
     line = {'seconds': 1, 'statuses': {'OK': count}, 'operations': [{'count': count, 'histogram': [[100, count]], 'max_us': 110}]}
-    return slices.Slice(line, cpu_us, foreign, 0.0, 0)
+    return slices.Slice(line, cpu_us, foreign, 0.0, 0, background_us)
 
 
 def disturbed_slices_are_left_out_and_counted(*_):
@@ -57,6 +58,30 @@ def disturbed_slices_are_left_out_and_counted(*_):
     equal((got['cpu_us'], got['slices_kept'], got['slices_thrown'], got['disturbed']), (11, 2, 1, False))
     got = slices.summary([a_slice(100, 1000, 0.5), a_slice(100, 3000, 0.5)])
     equal((got['cpu_us'], got['slices_kept'], got['slices_thrown'], got['disturbed']), (20, 0, 2, True))
+
+
+def a_side(tables):
+    """Of a server without processes, whose files are what TABLES holds at the time."""
+    import sides
+    return sides.Side(types.SimpleNamespace(pids=list, tables=lambda: list(tables)))
+
+
+def a_compaction_counts_though_its_slice_is_thrown_away(*_):
+    side = a_side([])
+    side.slices, side.count = [a_slice(100, 1100, 0, 100), a_slice(100, 1800, 0.5, 800), a_slice(100, 1000, 0)], 300
+    side.background = types.SimpleNamespace(read_us=lambda: 1200)  # 300 of them in the other side's turn
+    got = side.summary()
+    equal((got['cpu_us'], got['background_us']), (14, 4))
+
+
+def puts_go_on_until_each_node_has_compacted_but_not_for_ever(*_):
+    tables = [set(range(50)), set(range(50))]
+    side = a_side(tables)
+    side.count = 1000
+    tables[:] = [{50}, set(range(5, 51))]
+    equal((side.lacks(1000), side.lacks(600)), (True, False))
+    tables[1] = {51}
+    equal((side.lacks(1000), side.lacks(1001), side.compactions), (False, True, [1, 1]))
 
 
 def quantiles_are_of_all_slices_together(*_):
@@ -68,4 +93,5 @@ def quantiles_are_of_all_slices_together(*_):
 if __name__ == '__main__':
     sys.path.insert(0, sys.argv[1])
     sys.exit(run_tests([quantiles_are_of_all_slices_together, disturbed_slices_are_left_out_and_counted,
+                        a_compaction_counts_though_its_slice_is_thrown_away, puts_go_on_until_each_node_has_compacted_but_not_for_ever,
                         what_other_processes_use_is_seen, a_row_says_what_an_operation_costs], *sys.argv[1:]))
