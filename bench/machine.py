@@ -2,6 +2,8 @@
 """What processes used, and what else the machine did meanwhile, from /proc."""
 
 import os
+import tempfile
+import threading
 import time
 
 TICK_US = 1000000 // os.sysconf('SC_CLK_TCK')
@@ -103,6 +105,30 @@ class Others:
         self.last = at, spent, steal
         whole = max(at - last_at, 1e-6) * 1e6 * CORES / TICK_US
         return max(spent - last_spent, 0) / whole, max(steal - last_steal, 0) / whole
+
+
+class SyncWatch(threading.Thread):
+    """Within a with: appends a byte to a file in FOLDER and syncs it, fifty times a second. LONGEST_US: the longest that the disk took."""
+
+    def __init__(self, folder):
+        super().__init__()
+        self.file, self.ended, self.longest_us = tempfile.TemporaryFile(dir=folder, buffering=0), threading.Event(), 0
+
+    def run(self):
+        while not self.ended.wait(0.02):
+            began = time.monotonic()
+            self.file.write(b'.')
+            os.fdatasync(self.file)
+            self.longest_us = max(self.longest_us, round((time.monotonic() - began) * 1e6))
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *_):
+        self.ended.set()
+        self.join()
+        self.file.close()
 
 
 def settings():

@@ -387,16 +387,17 @@ class Bench:
         rate, seconds = max(1, int(0.7 * capacity)), max(60, self.plan.seconds) if self.plan.seconds > 3 else 5
         say(f'open_loop: {rate} requests a second are due, for {seconds} s')
         before = kvd.tables()
-        got, whole = slices.take(kvd, kvd.bench(kvd.MIXES['mixed'], '--clients', CLIENTS, '--threads', 1, '--inflight', 64, '--keys',
-                                                self.plan.keys, '--size', size, '--duration', f'{seconds}s', '--rate', rate,
-                                                '--interval', '1s', '-o', 'jsonl'))
+        with machine.SyncWatch(self.folder) as disk:
+            got, whole = slices.take(kvd, kvd.bench(kvd.MIXES['mixed'], '--clients', CLIENTS, '--threads', 1, '--inflight', 64, '--keys',
+                                                    self.plan.keys, '--size', size, '--duration', f'{seconds}s', '--rate', rate,
+                                                    '--interval', '1s', '-o', 'jsonl'))
         ours = slices.summary(got)
         longest = max(one.max_us for one in got)
         self.emit(row('open_loop', None, ours, None, [
             target('p99.9 in times of p50', ours['p999_us'] / ours['p50_us'], 20),
             target('longest stall, us', longest, 250000),
             target('files compacted meanwhile', sum(len(old - new) for old, new in zip(before, kvd.tables())), 1, at_least=True)],
-            rate=rate, unsent=whole['unsent'], longest_us=longest))
+            rate=rate, unsent=whole['unsent'], longest_us=longest, longest_sync_us=disk.longest_us))
         self.stop(kvd)
 
     # ---- Point 7: memory ----
