@@ -339,7 +339,8 @@ class Bench:
                 one.foreign = 0  # the fourth node's work is what is to be seen
             return got
         say(f'moving: {rate} requests a second, before a node joins and while it does')
-        before = slices.summary(ask(max(10, self.plan.seconds)))
+        # The quietest of several: whatever disturbs the time before would make the join look harmless.
+        before = min((slices.summary(ask(10)) for _ in range(6 if self.plan.seconds > 3 else 1)), key=lambda run: run['p99_us'])
         joining, got = kvd.join(), []
         try:
             while not got or (joining.poll() is None and time.monotonic() < self.plan.deadline):
