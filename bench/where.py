@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tells which part of the servers' CPU time each thread and each library takes while a cluster answers requests.
 
-usage: where.py BUILD [put_strong|get_strong|get_eventual|put_eventual|put|get]
+usage: where.py BUILD [put_strong|get_strong|get_eventual|put_eventual|put|get [NODES]]
 
-The last two are for one node alone.
+NODES is 3, or 1 for the last two. TCP segments and context switches are those of the whole machine, the clients' included.
 
 BUILD is what scripts/bench made (build-bench). Needs perf (Debian: linux-perf) and the right to look at the processes. Samples by time, so that no
 processor counters are needed.
@@ -47,22 +47,31 @@ def shares(samples):
     return found
 
 
+def segments_and_switches():
+    """TCP segments sent and context switches since the machine started."""
+    with open('/proc/net/snmp', encoding='ascii') as network, open('/proc/stat', encoding='ascii') as scheduler:
+        tcp = dict(zip(*(line.split() for line in network if line.startswith('Tcp:'))))
+        return int(tcp['OutSegs']), next(int(line.split()[1]) for line in scheduler if line.startswith('ctxt'))
+
+
 def main():
-    if len(sys.argv) not in (2, 3) or not shutil.which('perf'):
+    if len(sys.argv) not in (2, 3, 4) or not shutil.which('perf'):
         sys.exit(__doc__)
-    operation = sys.argv[2] if len(sys.argv) == 3 else 'put_strong'
+    operation = sys.argv[2] if len(sys.argv) > 2 else 'put_strong'
+    nodes = int(sys.argv[3]) if len(sys.argv) > 3 else 1 if operation in ('put', 'get') else 3
     with tempfile.TemporaryDirectory() as folder:
-        cluster = servers.Kvd(run.Tools(sys.argv[1]), folder, nodes=1 if operation in ('put', 'get') else 3)
+        cluster = servers.Kvd(run.Tools(sys.argv[1]), folder, nodes=nodes)
         try:
             cluster.preload(KEYS, VALUE)
             time.sleep(rows.FULL['rest_seconds'])
-            samples = os.path.join(folder, 'samples')
+            samples, before = os.path.join(folder, 'samples'), segments_and_switches()
             with subprocess.Popen(['perf', 'record', '-q', '-e', 'cpu-clock', '-F', '997', '-o', samples, '-p',
                                    ','.join(map(str, cluster.pids())), '--', 'sleep', str(SECONDS)]) as recorder:
-                taken, _ = slices.take(cluster, cluster.load(operation, CLIENTS, 1, KEYS, VALUE, SECONDS, 1000))
+                taken, whole = slices.take(cluster, cluster.load(operation, CLIENTS, 1, KEYS, VALUE, SECONDS, 1000))
                 recorder.wait()
             cpu_us = sum(one.cpu_us for one in taken) / sum(one.count for one in taken)
-            print(f'{operation}: {cpu_us:.1f} us of CPU an operation on all servers')
+            segments, switches = ((new - old) / whole['count'] for old, new in zip(before, segments_and_switches()))
+            print(f'{operation}: {cpu_us:.1f} us of CPU an operation on all servers, {segments:.2f} TCP segments, {switches:.2f} context switches')
             print('| thread | part | share | us |\n| --- | --- | ---: | ---: |')
             for (thread, name), share in shares(samples).most_common():
                 if share < 0.5:
