@@ -62,4 +62,13 @@ char *xstrdup(const char *text) __attribute__((malloc, returns_nonnull));
 /** CLEANUP helper for plain heap memory: CLEANUP(free_ptr) char *x = ...; */
 void free_ptr(void *ptr_to_ptr);
 
+/* With the address sanitizer no memory is used a second time, so that it sees who goes on using the first. */
+#ifdef __has_feature
+#define ADDRESS_SANITIZED __has_feature(address_sanitizer)
+#elif defined(__SANITIZE_ADDRESS__)
+#define ADDRESS_SANITIZED 1
+#else
+#define ADDRESS_SANITIZED 0
+#endif
+
 #endif

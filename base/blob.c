@@ -22,6 +22,14 @@ struct blob *blob_new(struct slice bytes)
 	return blob;
 }
 
+struct blob *blob_renew(struct blob *old, size_t size)
+{
+	if (!ADDRESS_SANITIZED && old && old->refs == 1 && old->size == size)
+		return old;
+	blob_unref(old);
+	return blob_new_uninit(size);
+}
+
 struct blob *blob_ref(struct blob *blob)
 {
 	if (!blob)

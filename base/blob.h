@@ -22,6 +22,9 @@ MUST_USE struct blob *blob_new(struct slice bytes);
 /** As blob_new, but the caller fills data[0..size) before anyone else sees the blob. NULL when out of memory. */
 MUST_USE struct blob *blob_new_uninit(size_t size);
 
+/** As blob_new_uninit, but in OLD if that has SIZE bytes and no other reference. The caller's reference to OLD (NULL is allowed) is taken over. */
+MUST_USE struct blob *blob_renew(struct blob *old, size_t size);
+
 /** Adds a reference and returns BLOB. NULL gives NULL. */
 struct blob *blob_ref(struct blob *blob);
 

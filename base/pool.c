@@ -5,14 +5,6 @@
 
 #include "base/fetch.h"
 
-#ifdef __has_feature
-#define SANITIZED __has_feature(address_sanitizer)
-#elif defined(__SANITIZE_ADDRESS__)
-#define SANITIZED 1
-#else
-#define SANITIZED 0
-#endif
-
 struct pool_piece {
 	struct pool_piece *next;
 };
@@ -32,7 +24,7 @@ void *pool_take(struct pool *p)
 
 void pool_give(struct pool *p, void *piece)
 {
-	if (SANITIZED || !piece || p->spares >= p->spares_max) {
+	if (ADDRESS_SANITIZED || !piece || p->spares >= p->spares_max) {
 		free(piece);
 		return;
 	}

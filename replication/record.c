@@ -97,7 +97,9 @@ struct blob *record_head(const struct blob *record, uint32_t value_size)
 	return head;
 }
 
-struct blob *record_encode(const struct record *r)
+struct blob *record_encode(const struct record *r) { return record_encode_over(r, NULL); }
+
+struct blob *record_encode_over(const struct record *r, struct blob *old)
 {
 	KV_ASSERT(!version_is_none(r->ver));
 	KV_ASSERT(r->tombstone || r->has_value);
@@ -105,7 +107,7 @@ struct blob *record_encode(const struct record *r)
 	uint8_t flags = record_flags(r);
 	size_t value_size = r->tombstone ? 0 : r->value.size;
 	size_t lin_size = r->lin_count * (size_t)LINEAGE_SIZE;
-	struct blob *bytes = blob_new_uninit(record_size(r));
+	struct blob *bytes = blob_renew(old, record_size(r));
 	if (!bytes)
 		return NULL;
 	uint8_t *at = bytes->data;

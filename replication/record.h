@@ -30,6 +30,9 @@
 /** Encodes R into a new blob; NULL when out of memory. The value must be there unless it is a tombstone. */
 MUST_USE struct blob *record_encode(const struct record *r);
 
+/** The same in the memory of OLD, where blob_renew can do that; takes the caller's reference to it. */
+MUST_USE struct blob *record_encode_over(const struct record *r, struct blob *old);
+
 /**
  * Reads a record out of BYTES, whose data must be 8-aligned (a blob's is). RET points into BYTES.
  * KV_CORRUPT if the bytes are no record or do not match their checksum.

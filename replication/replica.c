@@ -38,7 +38,7 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	struct record to_store = *rec;
 	to_store.weak = weak;
 	to_store.fence = MAX(rec->fence, slot->key_state.rec.fence); /* a fence only rises, whatever is written */
-	struct blob *bytes = record_encode(&to_store);
+	struct blob *bytes = record_encode_over(&to_store, TAKE_PTR(core->slots.replaced));
 	if (!bytes)
 		return false;
 	struct record stored;
@@ -48,7 +48,10 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	acceptor_store(&slot->key_state, &stored, core->now.mono_us);
 	if (BUGGIFY(core, memory_short))
 		acceptor_forget(&slot->key_state, (uint32_t)rng_below(&core->rng, 2));
-	blob_unref(slot->bytes);
+	if (blob_slice(slot->bytes).size <= SLOT_VALUE_KEEP)
+		core->slots.replaced = slot->bytes;
+	else
+		blob_unref(slot->bytes);
 	slot->bytes = bytes;
 	slot->state = SLOT_READY;
 

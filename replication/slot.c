@@ -56,6 +56,7 @@ void slots_release(struct slots *s)
 	while ((link = ilist_first(&s->by_age)))
 		slot_free(s, container_of(link, struct slot, age_link));
 	pool_release(&s->pool);
+	blob_unref(TAKE_PTR(s->replaced));
 	record_cache_release(&s->cache);
 	free(s->floors);
 	free(s->of);

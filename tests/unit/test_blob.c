@@ -65,6 +65,21 @@ static void a_blob_has_what_lies_in_it(void **state)
 	blob_unref(blob);
 }
 
+static void a_blob_is_renewed_only_if_it_fits_and_nobody_else_has_it(void **state)
+{
+	struct blob *shared = blob_new(slice_str("value"));
+	struct blob *other = blob_renew(blob_ref(shared), 5);
+	assert_ptr_not_equal(other, shared);
+	assert_int_equal(shared->refs, 1);
+	other = blob_renew(other, 4);
+	assert_int_equal(other->size, 4);
+	blob_unref(other);
+	struct blob *again = blob_renew(shared, 5);
+	assert_true(ADDRESS_SANITIZED || again == shared);
+	assert_int_equal(again->refs, 1);
+	blob_unref(again);
+}
+
 static void losing_count_dies(void **state)
 {
 	struct blob *blob = blob_new(slice_str("value"));
@@ -87,6 +102,7 @@ int main(void)
 		cmocka_unit_test(an_uninitialised_blob_is_filled_by_its_maker),
 		cmocka_unit_test(a_size_that_overflows_is_out_of_memory),
 		cmocka_unit_test(a_blob_has_what_lies_in_it),
+		cmocka_unit_test(a_blob_is_renewed_only_if_it_fits_and_nobody_else_has_it),
 		cmocka_unit_test(losing_count_dies),
 	};
 	return test_run("blob", tests);
