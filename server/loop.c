@@ -50,12 +50,10 @@ static void arm(struct loop *loop)
 	KV_ASSERT(failed == 0);
 }
 
+/* Edge-triggered, too: the timer fires once, and setting it anew clears its count. */
 static void on_timer(evutil_socket_t fd, short what, void *data)
 {
 	struct loop *loop = data;
-	uint64_t count;
-	ssize_t size = read(fd, &count, sizeof count);
-	KV_ASSERT(size == sizeof count || errno == EAGAIN || errno == EINTR);
 	loop->armed_us = USEC_NEVER;
 	run_timers(loop);
 	arm(loop);
@@ -80,7 +78,7 @@ enum kv_status loop_init(struct loop *loop, struct error *err)
 				 "cannot create an event loop: %s; raise the limit of open files", strerror(errno));
 	}
 	event_assign(&loop->wake_event, loop->base, loop->wake_fd, EV_READ | EV_ET | EV_PERSIST, on_wake, loop);
-	event_assign(&loop->timer_event, loop->base, loop->timer_fd, EV_READ | EV_PERSIST, on_timer, loop);
+	event_assign(&loop->timer_event, loop->base, loop->timer_fd, EV_READ | EV_ET | EV_PERSIST, on_timer, loop);
 	event_add(&loop->wake_event, NULL);
 	event_add(&loop->timer_event, NULL);
 	return KV_OK;
