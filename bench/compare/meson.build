@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # What scripts/bench runs beside kvd and kvctl. Nothing here is installed, nor built without being asked for.
-echo_server = executable('echo_server', 'echo_server.c', include_directories: root_inc, dependencies: [server_dep, event_dep],
+# The floors are linked as kvd is: else they would pay for what it does not.
+echo_server = executable('echo_server', 'echo_server.c', include_directories: root_inc, dependencies: [server_part_dep, jemalloc_dep],
   build_by_default: false)
 quorum_floor = executable('quorum_floor', 'dial.c', 'quorum_floor.c', include_directories: root_inc,
-  dependencies: [server_dep, storage_rocks_dep, event_dep], build_by_default: false)
+  dependencies: [server_part_dep, rocksdb_inside_dep, jemalloc_dep], build_by_default: false)
 rocks_alone = executable('rocks_alone', 'rocks_alone.c', include_directories: root_inc,
-  dependencies: [base_dep, storage_rocks_dep], build_by_default: false)
+  dependencies: [storage_rocks_part_dep, rocksdb_inside_dep, jemalloc_dep], build_by_default: false)
 probe = executable('probe', 'dial.c', 'probe.c', include_directories: root_inc, dependencies: base_dep, build_by_default: false)
 standstill = executable('standstill', 'standstill.c', include_directories: root_inc, dependencies: [base_dep, threads_dep],
   build_by_default: false)
