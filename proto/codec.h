@@ -44,6 +44,15 @@ MUST_USE enum kv_status codec_decode(const struct frame_header *header, struct s
 				     struct arena *arena, struct msg *ret);
 
 /**
+ * Which key a frame asks about, without checking anything: any bytes will do, and of damaged ones it may tell anything. False if it is
+ * no request for a key. ret->key points into META.
+ */
+bool codec_glance(const struct frame_header *header, struct slice meta, struct msg_glance *ret);
+
+/** The same for the whole frames with which FRAMES begins, until COUNT_MAX of them ask about a key. Returns how many bytes they take. */
+size_t codec_glance_frames(struct slice frames, struct msg_glance *ret, size_t count_max, size_t *ret_count);
+
+/**
  * Cap for the arena of one decode: enough for every message that keeps the rules, and a bound for those that do
  * not. Short elements unpack to many times their size, but the rules bound how many there are. Only what is used is
  * allocated.

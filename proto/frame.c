@@ -26,6 +26,18 @@ static uint32_t header_sum(const uint8_t *bytes)
 	return (uint32_t)hash64(slice_of(summed, sizeof summed));
 }
 
+struct frame_header frame_header_unchecked(const uint8_t *bytes)
+{
+	return (struct frame_header){
+		.request_id = load_le64(bytes + AT_REQUEST_ID),
+		.opcode = load_le16(bytes + AT_OPCODE),
+		.flags = load_le16(bytes + AT_FLAGS),
+		.meta_size = load_le32(bytes + AT_META_SIZE),
+		.value_size = load_le32(bytes + AT_VALUE_SIZE),
+		.body_sum = load_le32(bytes + AT_BODY_SUM),
+	};
+}
+
 enum frame_error frame_header_decode(const uint8_t *bytes, const struct frame_limits *limits,
 				     struct frame_header *ret)
 {
@@ -37,14 +49,7 @@ enum frame_error frame_header_decode(const uint8_t *bytes, const struct frame_li
 		return FRAME_BAD_SUM;
 	if (bytes[AT_WORDS] != FRAME_HEADER_WORDS)
 		return FRAME_BAD_VERSION;
-	struct frame_header h = {
-		.request_id = load_le64(bytes + AT_REQUEST_ID),
-		.opcode = load_le16(bytes + AT_OPCODE),
-		.flags = load_le16(bytes + AT_FLAGS),
-		.meta_size = load_le32(bytes + AT_META_SIZE),
-		.value_size = load_le32(bytes + AT_VALUE_SIZE),
-		.body_sum = load_le32(bytes + AT_BODY_SUM),
-	};
+	struct frame_header h = frame_header_unchecked(bytes);
 	*ret = h;
 	if (h.meta_size > META_SIZE_ADMIN_MAX || h.value_size > PAGE_SIZE_MAX)
 		return FRAME_HUGE;

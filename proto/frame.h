@@ -87,6 +87,9 @@ enum frame_error {
 MUST_USE enum frame_error frame_header_decode(const uint8_t *bytes, const struct frame_limits *limits,
 					      struct frame_header *ret);
 
+/** The fields of FRAME_HEADER_SIZE bytes, whether they are a header or not. */
+struct frame_header frame_header_unchecked(const uint8_t *bytes);
+
 /** Writes FRAME_HEADER_SIZE bytes, the header sum included. */
 void frame_header_encode(const struct frame_header *header, uint8_t *ret_bytes);
 

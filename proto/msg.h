@@ -55,6 +55,13 @@ struct msg {
 	};
 };
 
+/** What a request that is not checked yet seems to ask about: a reason to fetch memory, and for nothing else. */
+struct msg_glance {
+	struct slice key;
+	uint32_t bucket;
+	uint16_t opcode;
+};
+
 /** "strong", "eventual"; "unknown" for others. Static storage. */
 const char *level_text(enum msg_level level);
 

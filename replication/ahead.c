@@ -3,10 +3,12 @@
 
 #include "base/fetch.h"
 #include "proto/keyhash.h"
-#include "replication/request.h"
 #include "replication/tree_inside.h"
 
-enum { RECORD_HEAD = 128 }; /* bytes of a record that are looked at in any case, with the blob's own */
+/* Bytes of a key, and of a record with the blob's own: small ones as a whole, since the next record is written over them. */
+enum { KEY_FETCHED = 16, RECORD_FETCHED = 192 };
+
+static bool writes(const struct msg_glance *g) { return g->opcode != OP_GET && g->opcode != OP_READ; }
 
 /** All addresses first, then all fetches in a row: the processor looks up several pages at a time, but goes no further until it has them. */
 static void ahead_write(const struct node_core *core, uint32_t bucket, struct slice key)
@@ -26,43 +28,63 @@ static void ahead_write(const struct node_core *core, uint32_t bucket, struct sl
 	fetch(last_slot, 1);
 }
 
-void ahead_message(const struct node_core *core, const struct msg *m)
+/** First step: where the table of keys begins to look for it. */
+static void ahead_bucket(const struct node_core *core, const struct msg_glance *g)
 {
-	bool asks_replica = opcode_is_replica(m->opcode);
-	if (!core->map || m->reply || !(asks_replica || request_is_forwardable(m->opcode)))
-		return;
-	struct slice key = asks_replica ? m->replica.key : m->request.key;
-	uint32_t bucket = asks_replica ? m->replica.bucket : m->request.bucket;
-	if (m->opcode == OP_GET || m->opcode == OP_READ)
-		record_cache_fetch(&core->slots.cache, bucket, key);
+	if (writes(g))
+		ahead_write(core, g->bucket, g->key);
 	else
-		ahead_write(core, bucket, key);
+		record_cache_fetch(&core->slots.cache, g->bucket, g->key);
 }
 
-void ahead_key(const struct node_core *core, uint32_t bucket, struct slice key)
+/** Third step: the record, or the slot that has it. */
+static void ahead_record(const struct cached *place, const struct msg_glance *g)
 {
-	const struct cached *place = record_cache_guess(&core->slots.cache, bucket, key);
-	if (place)
-		fetch(place, sizeof *place + key.size);
-}
-
-void ahead_record(const struct node_core *core, uint32_t bucket, struct slice key)
-{
-	const struct cached *place = record_cache_guess(&core->slots.cache, bucket, key);
-	if (!place)
+	fetch(place->record, RECORD_FETCHED);
+	fetch(place->slot, sizeof *place->slot);
+	if (place->slot || !writes(g))
 		return;
-	fetch(place->record, RECORD_HEAD);
-	if (place->slot) {
-		fetch(place->slot, sizeof *place->slot);
-		return;
-	}
 	/* Its neighbours are told when it is lent. */
 	fetch(place->link.prev, 1);
 	fetch(place->link.next, 1);
 }
 
-void ahead_slot(const struct slot *slot)
+/** Last step, for a key with a slot: what that points to. */
+static void ahead_slot(const struct slot *slot)
 {
-	fetch(slot->bytes, 1);
+	fetch(slot->bytes, RECORD_FETCHED);
 	fetch(slot->key_state.mem.items, 1);
+}
+
+static bool is_of_this_shard(const struct node_core *core, struct slice key)
+{
+	uint32_t shards = core->config.shard_count;
+	return shards == 1 ||
+	       hash_partition(key_hash(key), core->map->desc.partitions) % shards == core->config.shard;
+}
+
+void ahead_many(const struct node_core *core, const struct msg_glance *glances, size_t count)
+{
+	KV_ASSERT(count <= AHEAD_MANY);
+	const struct record_cache *cache = &core->slots.cache;
+	const struct msg_glance *own[AHEAD_MANY];
+	const struct cached *places[AHEAD_MANY];
+	size_t own_count = 0;
+	for (size_t i = 0; core->map && i < count; i++) {
+		if (is_of_this_shard(core, glances[i].key))
+			own[own_count++] = &glances[i];
+	}
+	for (size_t i = 0; i < own_count; i++)
+		ahead_bucket(core, own[i]);
+	for (size_t i = 0; i < own_count; i++)
+		fetch(record_cache_guess(cache, own[i]->bucket, own[i]->key), sizeof(struct cached) + KEY_FETCHED);
+	for (size_t i = 0; i < own_count; i++) {
+		places[i] = record_cache_find(cache, own[i]->bucket, own[i]->key);
+		if (places[i])
+			ahead_record(places[i], own[i]);
+	}
+	for (size_t i = 0; i < own_count; i++) {
+		if (places[i] && places[i]->slot)
+			ahead_slot(places[i]->slot);
+	}
 }

@@ -3,7 +3,6 @@
 
 #include "base/mutant.h"
 #include "proto/keyhash.h"
-#include "replication/ahead.h"
 #include "replication/answer.h"
 
 /** Where the key's record is on disk, for an action: the slot may be gone when that is carried out. */
@@ -348,7 +347,6 @@ void replica_request(struct node_core *core, node_id from, const struct msg *m, 
 	const struct msg_replica *r = &m->replica;
 	KV_ASSERT(opcode_is_replica(m->opcode) && !m->reply);
 	core->stats.replica_requests++;
-	ahead_key(core, r->bucket, r->key);
 	if (is_expired(core, m, arrived_us)) {
 		core->stats.replica_expired++;
 		return;
@@ -362,7 +360,6 @@ void replica_request(struct node_core *core, node_id from, const struct msg *m, 
 		answer_plain(core, from, m, refusal);
 		return;
 	}
-	ahead_record(core, r->bucket, r->key);
 	struct slot *slot = slots_find(&core->slots, r->bucket, r->key);
 	if (!slot && m->opcode == OP_READ && serve_cached(core, from, m, arrived_us))
 		return;
@@ -371,7 +368,6 @@ void replica_request(struct node_core *core, node_id from, const struct msg *m, 
 		slot = slots_add(&core->slots, r->partition, leaf, r->bucket, r->key, core->now.mono_us);
 		core->stats.record_cache_hits += slot->state != SLOT_COLD && !lacks_value(slot, m);
 	}
-	ahead_slot(slot);
 	slots_touch(&core->slots, slot, core->now.mono_us);
 	if (COVER_IF(lacks_value(slot, m), head_is_not_enough))
 		slot_forget_record(slot);

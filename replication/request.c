@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/request.h"
 
-#include "replication/ahead.h"
 #include "replication/form.h"
 #include "replication/level.h"
 #include "replication/op_trace.h"
@@ -209,7 +208,6 @@ static void handle_request(struct node_core *core, const struct node_event *ev, 
 	enum kv_status status = check_state(core, m, &text);
 	if (status == KV_OK)
 		status = check_request(core, m, &text);
-	ahead_key(core, m->request.bucket, m->request.key);
 	struct op *op = status == KV_OK ? op_new(core, class_of(m), m, arrived_us) : NULL;
 	if (status == KV_OK && !op) {
 		status = KV_OVERLOADED;
@@ -224,7 +222,6 @@ static void handle_request(struct node_core *core, const struct node_event *ev, 
 		op_from_client(op, ev->request.client);
 	else
 		op_from_node(op, from, m);
-	ahead_record(core, m->request.bucket, m->request.key);
 	if (op_is_late(core, op)) {
 		op_fail(core, op, KV_DEADLINE, /* in_doubt= */ false,
 			"the deadline had passed when the request was taken up");

@@ -5,7 +5,7 @@
  * A connection says HELLO first, within HELLO_TIMEOUT_US. Every frame is checked (header sum, limits, body sum) before
  * it is decoded; what is wrong is answered by a typed error and, where the stream cannot be followed any further, by closing.
  * An idle connection holds no buffer: input is read into one scratch buffer of the shard, and only the part of a frame
- * that has not arrived in full is kept.
+ * that has not arrived in full is kept. A round of the loop reads all that has come first, and serves it then.
  *
  * Back-pressure: with `inflight_max` requests unanswered, or much unsent output, the connection is not read. A client that
  * takes no answers is closed when its output passes CONN_OUTPUT_MAX, or after standing still for CONN_STALL_US.
@@ -27,6 +27,7 @@
 #include "server/stats.h"
 
 #define CONN_SCRATCH_SIZE ((size_t)256 << 10) /* read at once */
+#define CONN_ARRIVALS_MAX 64u                 /* reads that wait to be served */
 #define CONN_STALL_US     (30 * USEC_PER_SEC) /* unsent output without progress */
 #define CONN_INPUT_US                                                                                              \
 	(60 * USEC_PER_SEC) /* for a large frame to arrive: what it will take is set aside from the start */
@@ -53,6 +54,7 @@ struct conn {
 	struct transport transport; /* private, and all below */
 	struct event read_event, write_event;
 	bool reading, writing, ended;
+	bool arrived;               /* among the arrivals */
 	bool plain;                 /* said HELLO without encryption, and is counted for it */
 	struct buf in;              /* the beginning of a frame; while reading is paused, whole frames too */
 	size_t need;                /* bytes until `in` can be looked at again */
@@ -72,6 +74,8 @@ struct conn_events {
 	void (*hello)(void *owner, struct conn *c, const struct msg_hello *hello, struct msg *ret_reply);
 	/* It is closed; not called again. NULL: nobody wants to know. */
 	void (*closed)(void *owner, struct conn *c);
+	/* FRAMES, unchecked and of any connections, are next. Returns how many of these bytes it need not be shown again. May be NULL. */
+	size_t (*coming)(void *owner, struct slice frames);
 	/* Any message after HELLO. HEADER, META and VALUE are the frame it came from. */
 	void (*message)(void *owner, struct conn *c, const struct frame_header *header, struct slice meta,
 			struct slice value, const struct msg *msg);
@@ -98,6 +102,12 @@ struct conn_silent {
 	uint32_t count;
 };
 
+/** What one read put into the scratch buffer, behind the one before. */
+struct conn_arrival {
+	struct conn *conn;
+	size_t size;
+};
+
 struct conn_set {
 	struct conn_config config; /* read-only, and count */
 	uint32_t count;
@@ -107,6 +117,9 @@ struct conn_set {
 	struct ilist stall_watch, linger_watch, input_watch; /* each in the order of expiry */
 	struct conn_silent silent[HELLO_KINDS]; /* by kind: a crowd at one door ends nobody at the other */
 	uint8_t *scratch;
+	size_t filled, shown; /* bytes of it that the arrivals take; that the owner has seen coming */
+	struct conn_arrival arrivals[CONN_ARRIVALS_MAX];
+	uint32_t arrival_count;
 	struct arena arena; /* of the message being decoded */
 	bool draining;
 };
@@ -145,7 +158,7 @@ void conn_finish(struct conn *c);
 /** Closes at once. */
 void conn_close(struct conn *c);
 
-/** End of a round: writes output, goes on with connections whose window opened, frees the closed ones. */
+/** End of a round: serves what was read, writes output, goes on with connections whose window opened, frees the closed ones. */
 void conn_set_flush(struct conn_set *set);
 
 /** Closes what overstayed a time limit. Call every 100 ms or so. */
@@ -168,6 +181,9 @@ void conn_start(struct conn *c);
 void conn_read(struct conn *c);
 void conn_resume(struct conn *c);
 void conn_flush(struct conn *c);
+
+/** Internal: serves what was read and empties the scratch buffer. */
+void conn_set_serve(struct conn_set *set);
 
 /** Internal: gives back what was taken from the budget for input. */
 void conn_give_back_input(struct conn *c);

@@ -206,6 +206,14 @@ static size_t complete_kept(struct conn *c, const uint8_t *data, size_t size)
 	return taken;
 }
 
+/** A frame begins at DATA: if it was just read, the owner sees it and what follows it coming. */
+static void show_coming(struct conn_set *set, const uint8_t *data)
+{
+	size_t at = (uintptr_t)data - (uintptr_t)set->scratch;
+	if (at >= set->shown && at < set->filled && set->config.events->coming)
+		set->shown = at + set->config.events->coming(set->config.owner, slice_of(data, set->filled - at));
+}
+
 static void process(struct conn *c, const uint8_t *data, size_t size)
 {
 	while (size > 0 && takes_input(c) && !conn_is_paused(c)) {
@@ -216,6 +224,7 @@ static void process(struct conn *c, const uint8_t *data, size_t size)
 		} else if (c->in.size > 0) {
 			taken = complete_kept(c, data, size);
 		} else {
+			show_coming(c->set, data);
 			taken = take_one(c, data, size);
 			if (taken == 0) {
 				keep_or_refuse(c, data, size);
@@ -257,40 +266,67 @@ static void refuse_handshake(struct conn *c)
 	conn_finish(c);
 }
 
+void conn_set_serve(struct conn_set *set)
+{
+	const uint8_t *data = set->scratch;
+	for (uint32_t i = 0; i < set->arrival_count; i++) {
+		const struct conn_arrival *arrival = &set->arrivals[i];
+		arrival->conn->arrived = false;
+		process(arrival->conn, data, arrival->size);
+		conn_update_reading(arrival->conn);
+		data += arrival->size;
+	}
+	KV_ASSERT(data == set->scratch + set->filled);
+	set->arrival_count = 0;
+	set->filled = set->shown = 0;
+}
+
+/** Reads once: the rest of a kept frame into its place, all else into the scratch buffer. True if the socket may have more. */
+static bool read_once(struct conn *c)
+{
+	struct conn_set *set = c->set;
+	uint8_t *room = set->scratch + set->filled;
+	size_t room_size = CONN_SCRATCH_SIZE - set->filled;
+	KV_ASSERT(room_size >= TRANSPORT_ROOM_MIN);
+	KV_ASSERT(set->arrival_count < CONN_ARRIVALS_MAX);
+	KV_ASSERT(!c->arrived);
+	bool kept = takes_input(c) && c->in.size > 0;
+	size_t gap = kept ? c->need - c->in.size : 0;
+	if (kept)
+		buf_reserve(&c->in, gap);
+	const struct iovec parts[] = {
+		{.iov_base = kept ? c->in.data + c->in.size : room, .iov_len = gap},
+		{.iov_base = room, .iov_len = room_size},
+	};
+	size_t size;
+	int first = gap > 0 ? 0 : 1;
+	enum transport_result result = transport_read(&c->transport, parts + first, 2 - first, &size);
+	if (result == TRANSPORT_FAILED && c->state == CONN_HELLO && c->transport.tls)
+		refuse_handshake(c);
+	else if (result != TRANSPORT_OK && result != TRANSPORT_AGAIN)
+		conn_close(c);
+	if (result != TRANSPORT_OK)
+		return false;
+	stats_add(&set->config.stats->bytes_received, size);
+	size_t filled = MIN(size, gap);
+	c->in.size += filled;
+	if (filled > 0 && filled == gap)
+		complete_kept(c, NULL, 0);
+	set->arrivals[set->arrival_count++] = (struct conn_arrival){.conn = c, .size = size - filled};
+	set->filled += size - filled;
+	c->arrived = true;
+	return size == gap + room_size;
+}
+
 void conn_read(struct conn *c)
 {
-	uint8_t *scratch = c->set->scratch;
-	for (int i = 0; i < READS_MAX && c->state != CONN_DEAD && c->reading; i++) {
-		bool kept = takes_input(c) && c->in.size > 0;
-		size_t gap = kept ? c->need - c->in.size : 0;
-		if (kept)
-			buf_reserve(&c->in, gap);
-		const struct iovec parts[] = {
-			{.iov_base = kept ? c->in.data + c->in.size : scratch, .iov_len = gap},
-			{.iov_base = scratch, .iov_len = CONN_SCRATCH_SIZE},
-		};
-		size_t size;
-		int first = gap > 0 ? 0 : 1;
-		enum transport_result result = transport_read(&c->transport, parts + first, 2 - first, &size);
-		if (result == TRANSPORT_AGAIN)
-			return;
-		if (result == TRANSPORT_FAILED && c->state == CONN_HELLO && c->transport.tls) {
-			refuse_handshake(c);
-			return;
-		}
-		if (result != TRANSPORT_OK) {
-			conn_close(c);
-			return;
-		}
-		stats_add(&c->set->config.stats->bytes_received, size);
-		size_t filled = MIN(size, gap);
-		c->in.size += filled;
-		if (filled > 0 && filled == gap)
-			complete_kept(c, NULL, 0);
-		process(c, scratch, size - filled);
-		if (c->state != CONN_DEAD)
-			conn_update_reading(c);
-		if (size < gap + CONN_SCRATCH_SIZE)
-			return; /* the socket is empty: its next bytes raise the event again */
+	struct conn_set *set = c->set;
+	if (c->arrived)
+		conn_set_serve(set); /* else what follows could go into a kept frame before it */
+	bool more = true;
+	for (int i = 0; more && i < READS_MAX && c->state != CONN_DEAD && c->reading; i++) {
+		more = read_once(c);
+		if (set->arrival_count == CONN_ARRIVALS_MAX || set->filled > CONN_SCRATCH_SIZE / 2)
+			conn_set_serve(set);
 	}
 }

@@ -155,6 +155,7 @@ void conn_set_release(struct conn_set *set)
 
 void conn_set_flush(struct conn_set *set)
 {
+	conn_set_serve(set);
 	/* Each turn of the loop consumes kept input or output, so it ends. */
 	struct ilink *link;
 	do {

@@ -28,6 +28,12 @@ struct loop_item {
 	void (*run)(struct loop_item *item, bool live);
 };
 
+/** From inside an item's run: the one that is run right after ITEM, which is that item or a later one. NULL: none is known yet. */
+static inline struct loop_item *loop_item_next(const struct loop_item *item)
+{
+	return item->link.next ? container_of(item->link.next, struct loop_item, link) : NULL;
+}
+
 struct loop {
 	struct event_base *base; /* read-only */
 	struct mpsc inbox;       /* private, and all below */

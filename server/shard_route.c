@@ -17,6 +17,7 @@ struct crossing {
 	struct loop_item item;
 	struct shard *to;
 	bool is_request;
+	bool glanced;              /* its key's memory was asked for */
 	struct node_origin origin; /* of a request */
 	node_id from;              /* of a peer's message */
 	usec_t arrived_us;
@@ -24,18 +25,34 @@ struct crossing {
 	uint8_t body[];
 };
 
+static void crossing_run(struct loop_item *item, bool live);
+
+/** Asks for the memory of what ITEM and the crossings right behind it are about. */
+static void glance_at_crossings(struct shard *s, struct loop_item *item)
+{
+	struct msg_glance glances[AHEAD_MANY];
+	size_t count = 0;
+	for (; item && item->run == crossing_run && count < AHEAD_MANY; item = loop_item_next(item)) {
+		struct crossing *x = container_of(item, struct crossing, item);
+		x->glanced = true;
+		count += codec_glance(&x->header, slice_of(x->body, x->header.meta_size), &glances[count]);
+	}
+	ahead_many(s->node.core, glances, count);
+}
+
 static void crossing_run(struct loop_item *item, bool live)
 {
 	struct crossing *x = container_of(item, struct crossing, item);
 	struct shard *s = x->to;
 	if (live) {
+		if (!x->glanced)
+			glance_at_crossings(s, item);
 		struct slice meta = slice_of(x->body, x->header.meta_size);
 		struct slice value = slice_of(x->body + x->header.meta_size, x->header.value_size);
 		struct msg msg = {0};
 		s->arena.limit = codec_arena_max(x->header.meta_size);
 		enum kv_status status = codec_decode(&x->header, meta, value, &s->arena, &msg);
 		KV_ASSERT(status == KV_OK); /* it was decoded once already */
-		ahead_message(s->node.core, &msg);
 		if (x->is_request)
 			node_request(&s->node, &x->origin, &msg, x->arrived_us);
 		else
@@ -79,8 +96,6 @@ static void take_request(struct shard *s, struct conn *c, const struct frame_hea
 	const struct node_origin origin = {
 		.shard = s->index, .conn = c->handle, .id = msg->id, .opcode = msg->opcode};
 	uint32_t to = dispatch_shard(msg, node_core_partitions(s->node.core), s->server->shard_count);
-	if (to == s->index)
-		ahead_message(s->node.core, msg);
 	conn_request_began(c);
 	usec_t now_us = clock_mono_us();
 	if (opcode_needs_key(msg->opcode))
@@ -195,7 +210,6 @@ static void take_peer_message(struct shard *s, struct conn *c, const struct fram
 	}
 	uint32_t to = dispatch_shard(msg, node_core_partitions(s->node.core), s->server->shard_count);
 	if (to == s->index) {
-		ahead_message(s->node.core, msg);
 		node_message(&s->node, from, msg, now_us);
 		return;
 	}
@@ -229,7 +243,17 @@ static void on_closed(void *owner, struct conn *c)
 		lives_leave(&s->server->lives, c->peer, c->life);
 }
 
-const struct conn_events shard_conn_events = {.hello = on_hello, .closed = on_closed, .message = on_message};
+static size_t on_coming(void *owner, struct slice frames)
+{
+	struct shard *s = owner;
+	struct msg_glance glances[AHEAD_MANY];
+	size_t count, size = codec_glance_frames(frames, glances, AHEAD_MANY, &count);
+	ahead_many(s->node.core, glances, count);
+	return size;
+}
+
+const struct conn_events shard_conn_events = {
+	.hello = on_hello, .closed = on_closed, .coming = on_coming, .message = on_message};
 
 static void deliver_answer(struct shard *s, uint64_t handle, const struct msg *msg, struct slice frame)
 {

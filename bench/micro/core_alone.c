@@ -144,7 +144,7 @@ static void ask(struct alone *a, uint16_t opcode, uint64_t key, struct slice val
 	struct msg msg = {.opcode = opcode,
 			  .id = 1,
 			  .request = {.key = slice_of(name, KEY_SIZE), .value = value, .level = LEVEL_STRONG}};
-	ahead_message(a->core, &msg);
+	ahead_many(a->core, &(struct msg_glance){.key = msg.request.key, .opcode = opcode}, 1);
 	step(a, (struct node_event){.kind = EV_REQUEST,
 				    .request = {.client = 1, .msg = &msg, .arrived_us = a->now.mono_us}});
 }

@@ -55,10 +55,22 @@ static size_t take_frame(struct slice stream, const struct frame_limits *limits)
 	return frame_size(&h);
 }
 
+static void glance(struct slice stream)
+{
+	struct msg_glance glances[4];
+	size_t count;
+	KV_ASSERT(codec_glance_frames(stream, glances, ARRAY_SIZE(glances), &count) <= stream.size);
+	for (size_t i = 0; i < count; i++) {
+		KV_ASSERT(glances[i].key.data >= stream.data);
+		KV_ASSERT(glances[i].key.data + glances[i].key.size <= stream.data + stream.size);
+	}
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	if (size < 1)
 		return 0;
+	glance(slice_of(data + 1, size - 1));
 	CLEANUP(buf_release) struct buf stream = BUF_INIT;
 	buf_append(&stream, data + 1, size - 1);
 	struct frame_limits limits = data[0] & LIMITS_HELLO ? FRAME_LIMITS_HELLO : FRAME_LIMITS_OPEN(1u << 16);

@@ -54,6 +54,7 @@ kv_tests += {'name': 'backups', 'suite': 'server', 'sources': files('test_backup
 kv_tests += {'name': 'recovery', 'suite': 'server', 'sources': files('test_recovery.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'join', 'suite': 'server', 'sources': files('test_join.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'conn', 'suite': 'server', 'sources': files('test_conn.c', '../support/wire.c'), 'deps': [server_dep, cmocka_dep]}
+kv_tests += {'name': 'conn_round', 'suite': 'server', 'sources': files('test_conn_round.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'server', 'suite': 'server', 'sources': files('test_server.c', '../support/wire.c'), 'deps': [server_dep, cmocka_dep], 'timeout': 180}
 kv_tests += {'name': 'identity', 'suite': 'unit', 'sources': files('test_identity.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'dispatch', 'suite': 'unit', 'sources': files('test_dispatch.c'), 'deps': [server_dep, cmocka_dep]}

@@ -69,6 +69,28 @@ static void every_message_comes_back_within_the_arena_it_is_promised(void **stat
 		}
 }
 
+static void a_glance_finds_the_key_of_every_request_for_one(void **state)
+{
+	CLEANUP(bench_release) struct bench b = bench_start(1);
+	for (size_t k = 0; k < msg_kind_count * SEEDS; k++) {
+		struct msg m;
+		struct frame_parts parts;
+		struct msg_glance glance;
+		size_t count;
+		bench_make(&b, msg_kinds[k / SEEDS], &m, &parts);
+		assert_int_equal(codec_glance_frames(slice_of(b.frame.data, b.frame.size - 1), &glance, 1, &count),
+				 0);
+		assert_int_equal(codec_glance_frames(buf_slice(&b.frame), &glance, 1, &count), b.frame.size);
+		bool of_replica = opcode_is_replica(m.opcode);
+		assert_int_equal(count, !m.reply && (of_replica || opcode_needs_key(m.opcode)));
+		if (count == 0)
+			continue;
+		assert_int_equal(glance.opcode, m.opcode);
+		assert_int_equal(glance.bucket, of_replica ? m.replica.bucket : m.request.bucket);
+		assert_true(slice_equal(glance.key, of_replica ? m.replica.key : m.request.key));
+	}
+}
+
 static void a_decoded_message_does_not_point_into_its_meta_part(void **state)
 {
 	CLEANUP(bench_release) struct bench b = bench_start(2);
@@ -554,6 +576,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(every_message_comes_back_within_the_arena_it_is_promised),
+		cmocka_unit_test(a_glance_finds_the_key_of_every_request_for_one),
 		cmocka_unit_test(a_decoded_message_does_not_point_into_its_meta_part),
 		cmocka_unit_test(a_head_and_its_value_are_the_whole_frame),
 		cmocka_unit_test(frames_are_appended_behind_what_is_there),
