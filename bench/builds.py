@@ -11,7 +11,6 @@ alike, and each has the processors to itself. Compactions go on through the othe
 """
 
 import argparse
-import json
 import math
 import shutil
 import signal
@@ -48,7 +47,7 @@ def compare(clusters, options):
         for load in loads:
             load.send_signal(signal.SIGINT)
             load.send_signal(signal.SIGCONT)
-    counts = [sum(one['count'] for one in json.loads(load.communicate()[0].splitlines()[-1])['operations']) for load in loads]
+    counts = [servers.answered(load.communicate()[0]) for load in loads]
     return [((meters[i].read_us() - began_us[i]) / counts[i], counts[i] / seconds[i]) for i in (0, 1)]
 
 

@@ -224,6 +224,15 @@ class Bench:
                      lambda ours, theirs: [target('CPU us an eventual put without sync', ours['cpu_us'], 46)])
         self.stop(redis)
 
+    def floor_against_redis(self):
+        """How much of Redis' CPU is left for a protocol, once a put is passed on, stored in RocksDB and synced."""
+        if not self.wants('floor_redis'):
+            return
+        floor = self.start(servers.QuorumFloor, operation='put_strong', records=self.plan.keys)
+        redis = self.start(servers.Redis, replicas=2)
+        self.growth('floor_redis', 'redis 1+2 WAIT 1', 'put_strong', floor, redis, None)
+        self.stop(floor, redis)
+
     # ---- Point 4: one client ----
 
     def unpipelined(self, kvd):
@@ -282,7 +291,7 @@ class Bench:
             return
         if operation.startswith('get'):
             let_rest(self.plan, kvd, peer)
-        say(f'{name}: kvd with more and with less in turn')
+        say(f'{name}: in turn with {peer_name}')
         more, less = pair(self.plan, kvd, peer, operation, **load)
         ratio = more['cpu_us'] / less['cpu_us']
         targets = [target('times the CPU of the smaller', ratio, limit)] if limit else []
@@ -430,7 +439,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.memory, self.large_values, self.open_loop, self.anti_entropy, self.moving, self.more_nodes, self.more_keys]
+            groups += [self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.anti_entropy, self.moving, self.more_nodes, self.more_keys]
         good = True
         for group in groups:
             try:

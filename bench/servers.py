@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """kvd and the systems it is compared with: start, preload, ask, stop. All on loopback, at ports the system chose."""
 
+import json
 import os
 import re
 import shutil
@@ -36,6 +37,11 @@ def wait_for(what, condition, seconds=60):
         if time.monotonic() > end:
             raise RuntimeError(f'not within {seconds} s: {what}')
         time.sleep(0.05)
+
+
+def answered(told):
+    """How many requests a load generator that TOLD this has had answered."""
+    return sum(one['count'] for one in json.loads(told.splitlines()[-1])['operations'])
 
 
 class Server:
@@ -140,13 +146,18 @@ class Kvd(Server):
         self.run(self.bench('get@strong=1', '--preload', '--ops', 1, '--clients', 4, '--inflight', 64, '--keys', keys,
                             '--size', size))
 
+    def restart(self, node, tools):
+        """NODE runs the kvd of TOOLS from now on, as will any that starts later."""
+        self.variables['KVD'] = tools.path('server/kvd')
+        for verb in ('kill', 'start'):
+            self.run([self.tools.path('cli/kvctl'), 'dev', verb, node, '--dir', self.dir])
+
     def join(self):
         """Starts one node more and lets it join: the process that ends when it has its share."""
         return subprocess.Popen([self.tools.path('cli/kvctl'), 'dev', 'add', '--dir', self.dir], env=self.environment(),
                                 stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
 
     def counters(self):
-        import json
         return json.loads(self.run([self.tools.path('bench/compare/counters'), *self.addresses.split(',')]))
 
     def syncs(self):

@@ -6,7 +6,7 @@ usage: where.py BUILD [put_strong|get_strong|get_eventual|put_eventual|put|get [
 
 NODES is 3, or 1 for the last two. TCP segments and context switches are those of the whole machine, the clients' included.
 
-BUILD is what scripts/bench made (build-bench). Needs perf (Debian: linux-perf) and the right to look at the processes. Samples by time, so that no
+BUILD is what scripts/bench made (build-bench). Needs perf (Debian: linux-perf) and the right to look at all processors. Samples by time, so that no
 processor counters are needed.
 """
 
@@ -17,14 +17,14 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 
 import rows
 import run
 import servers
 import slices
+from sides import let_rest
 
-KEYS, CLIENTS, VALUE, SECONDS = 300_000, 64, 100, 20
+KEYS, CLIENTS, VALUE, SECONDS = 1_000_000, 64, 100, 20
 THREADS = {'kvd-commit': 'commit', 'kvd-shard-0': 'shard', 'rocksdb:low': 'background', 'rocksdb:high': 'background'}
 
 
@@ -37,9 +37,10 @@ def part(library, function):
     return 'kvd' if library == 'kvd' else 'other libraries'
 
 
-def shares(samples):
-    """(thread, part) -> per cent of all."""
-    text = subprocess.run(['perf', 'script', '-i', samples, '-F', 'comm,ip,sym,dso'], check=True, capture_output=True, text=True).stdout
+def shares(samples, pids):
+    """(thread, part) -> per cent of all that PIDS took."""
+    text = subprocess.run(['perf', 'script', '-i', samples, '--pid', ','.join(map(str, pids)), '-F', 'comm,ip,sym,dso'], check=True,
+                          capture_output=True, text=True).stdout
     lines = re.findall(r'^\s*(\S+)\s+[0-9a-f]+ (.*) \((\S+)\)$', text, re.MULTILINE)
     found = collections.Counter()
     for thread, function, library in lines:
@@ -63,17 +64,18 @@ def main():
         cluster = servers.Kvd(run.Tools(sys.argv[1]), folder, nodes=nodes)
         try:
             cluster.preload(KEYS, VALUE)
-            time.sleep(rows.FULL['rest_seconds'])
+            let_rest(rows.Plan(**rows.FULL), cluster)
             samples, before = os.path.join(folder, 'samples'), segments_and_switches()
-            with subprocess.Popen(['perf', 'record', '-q', '-e', 'cpu-clock', '-F', '997', '-o', samples, '-p',
-                                   ','.join(map(str, cluster.pids())), '--', 'sleep', str(SECONDS)]) as recorder:
+            # Of all processors: a timer for each thread would be set at each switch of threads, and make that thrice as dear.
+            with subprocess.Popen(['perf', 'record', '-q', '-e', 'cpu-clock', '-F', '997', '-o', samples, '-a', '--', 'sleep',
+                                   str(SECONDS)]) as recorder:
                 taken, whole = slices.take(cluster, cluster.load(operation, CLIENTS, 1, KEYS, VALUE, SECONDS, 1000))
                 recorder.wait()
             cpu_us = sum(one.cpu_us for one in taken) / sum(one.count for one in taken)
             segments, switches = ((new - old) / whole['count'] for old, new in zip(before, segments_and_switches()))
             print(f'{operation}: {cpu_us:.1f} us of CPU an operation on all servers, {segments:.2f} TCP segments, {switches:.2f} context switches')
             print('| thread | part | share | us |\n| --- | --- | ---: | ---: |')
-            for (thread, name), share in shares(samples).most_common():
+            for (thread, name), share in shares(samples, cluster.pids()).most_common():
                 if share < 0.5:
                     break
                 print(f'| {thread} | {name} | {share:.0f} % | {share * cpu_us / 100:.1f} |')
