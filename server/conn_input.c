@@ -214,9 +214,10 @@ static void show_coming(struct conn_set *set, const uint8_t *data)
 		set->shown = at + set->config.events->coming(set->config.owner, slice_of(data, set->filled - at));
 }
 
+/** What is to be skipped goes at once, also while the connection is paused: what is kept always begins with a frame. */
 static void process(struct conn *c, const uint8_t *data, size_t size)
 {
-	while (size > 0 && takes_input(c) && !conn_is_paused(c)) {
+	while (size > 0 && takes_input(c) && (c->skip > 0 || !conn_is_paused(c))) {
 		size_t taken;
 		if (c->skip > 0) {
 			taken = (size_t)MIN((uint64_t)size, c->skip);
@@ -318,13 +319,19 @@ static bool read_once(struct conn *c)
 	return size == gap + room_size;
 }
 
+/** Not while whole frames that were kept wait for their turn. */
+static bool may_read(const struct conn *c)
+{
+	return c->state != CONN_DEAD && c->reading && !ilink_is_linked(&c->resume_link);
+}
+
 void conn_read(struct conn *c)
 {
 	struct conn_set *set = c->set;
 	if (c->arrived)
 		conn_set_serve(set); /* else what follows could go into a kept frame before it */
 	bool more = true;
-	for (int i = 0; more && i < READS_MAX && c->state != CONN_DEAD && c->reading; i++) {
+	for (int i = 0; more && i < READS_MAX && may_read(c); i++) {
 		more = read_once(c);
 		if (set->arrival_count == CONN_ARRIVALS_MAX || set->filled > CONN_SCRATCH_SIZE / 2)
 			conn_set_serve(set);

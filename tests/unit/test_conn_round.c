@@ -172,6 +172,38 @@ static void what_waits_behind_a_window_that_closes_is_kept(void **state)
 	assert_served_in_order(5);
 }
 
+static void a_refused_body_is_skipped_though_the_window_closes_meanwhile(void **state)
+{
+	CLEANUP(buf_release) struct buf frames = BUF_INIT;
+	add_put(&frames, 100, LARGE);
+	t.budget.limit = LARGE / 2;
+	t.conns.config.inflight_max = 1;
+	arrive(0, frames.data, LARGE / 4);
+	conn_set_flush(&t.conns);
+	arrive(0, frames.data + LARGE / 4, frames.size - LARGE / 4);
+	conn_request_began(t.of[0]);
+	conn_set_flush(&t.conns);
+	assert_int_equal(t.of[0]->state, CONN_OPEN);
+	conn_request_ended(t.of[0]);
+	arrive_puts(0, 1, 1, 10);
+	conn_set_flush(&t.conns);
+	assert_served_in_order(1);
+}
+
+static void nothing_is_read_behind_whole_frames_that_were_kept(void **state)
+{
+	t.conns.config.inflight_max = 1;
+	arrive_puts(0, 1, 4, 10);
+	conn_set_serve(&t.conns);
+	t.conns.config.inflight_max = SEEN_MAX;
+	conn_request_ended(t.of[0]);
+	arrive_puts(0, 5, 1, 10);
+	conn_set_flush(&t.conns);
+	conn_read(t.of[0]);
+	conn_set_flush(&t.conns);
+	assert_served_in_order(5);
+}
+
 /** Two frames in three pieces, cut anywhere; the last two are read in one round, with another client's request between them. */
 static void a_second_read_does_not_overtake_the_first(void **state)
 {
@@ -202,6 +234,8 @@ int main(void)
 		round_test(more_than_can_wait_is_served_meanwhile),
 		round_test(what_a_connection_sent_that_is_closed_meanwhile_is_passed_over),
 		round_test(what_waits_behind_a_window_that_closes_is_kept),
+		round_test(a_refused_body_is_skipped_though_the_window_closes_meanwhile),
+		round_test(nothing_is_read_behind_whole_frames_that_were_kept),
 		round_test(a_second_read_does_not_overtake_the_first),
 	};
 	return test_run("conn_round", tests);
