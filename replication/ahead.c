@@ -28,7 +28,7 @@ static void ahead_write(const struct node_core *core, uint32_t bucket, struct sl
 	fetch(last_slot, 1);
 }
 
-/** First step: where the table of keys begins to look for it. */
+/** Where the table of keys begins to look for it. */
 static void ahead_bucket(const struct node_core *core, const struct msg_glance *g)
 {
 	if (writes(g))
@@ -37,7 +37,7 @@ static void ahead_bucket(const struct node_core *core, const struct msg_glance *
 		record_cache_fetch(&core->slots.cache, g->bucket, g->key);
 }
 
-/** Third step: the record, or the slot that has it. */
+/** The record, or the slot that has it. */
 static void ahead_record(const struct cached *place, const struct msg_glance *g)
 {
 	fetch(place->record, RECORD_FETCHED);
@@ -49,7 +49,7 @@ static void ahead_record(const struct cached *place, const struct msg_glance *g)
 	fetch(place->link.next, 1);
 }
 
-/** Last step, for a key with a slot: what that points to. */
+/** What a slot points to. */
 static void ahead_slot(const struct slot *slot)
 {
 	fetch(slot->bytes, RECORD_FETCHED);

@@ -62,8 +62,7 @@ struct slots {
 	struct partition_floors *floors; /* one a partition */
 	struct ilist *of;                /* the same: its slots */
 	struct pool pool;                /* of struct slot */
-	struct blob
-		*replaced; /* the small record that was written over last, for the next one to lie in; or NULL */
+	struct blob *replaced;           /* the last small record written over, to be reused; or NULL */
 	uint64_t evicted;
 	size_t parked_bytes;       /* of all requests that wait */
 	size_t memory_bytes;       /* of all memories of overwritten copies */
