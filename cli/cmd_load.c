@@ -30,7 +30,8 @@ struct ticket {
 	struct ticket *next_free;
 	uint64_t line;
 	struct buf key;
-	size_t size; /* bytes of key and value */
+	size_t size;  /* bytes of key and value */
+	bool expired; /* the row's value has expired, and only its fencing token is written */
 };
 
 struct load {
@@ -98,7 +99,9 @@ static void on_answer(struct kv_client *client, const struct kv_error *err, cons
 	struct ticket *ticket = arg;
 	struct load *load = ticket->load;
 	pthread_mutex_lock(&load->lock);
-	if (err->status == KV_OK) {
+	if (ticket->expired && (err->status == KV_OK || err->status == KV_CONDITION_FAILED)) {
+		load->ended++;
+	} else if (err->status == KV_OK) {
 		load->records++;
 		load->bytes += ticket->size;
 	} else if (err->status == KV_CONDITION_FAILED && load->options.if_absent) {
@@ -155,8 +158,11 @@ static bool time_left(const struct row *row, uint64_t *ret_ttl_ms)
 static void send_row(struct load *load, const struct row *row)
 {
 	uint64_t ttl_ms = 0;
-	if (!row->tombstone && !time_left(row, &ttl_ms)) {
+	bool expired = !row->tombstone && !time_left(row, &ttl_ms);
+	if (expired && !row->fence) {
+		pthread_mutex_lock(&load->lock);
 		load->ended++;
+		pthread_mutex_unlock(&load->lock);
 		return;
 	}
 	size_t size = row->key.size + row->value.size;
@@ -170,11 +176,20 @@ static void send_row(struct load *load, const struct row *row)
 		options.ttl_ms = ttl_ms;
 	if (row->has_bucket)
 		options.bucket = row->bucket;
+	if (row->fence) { /* only a strong write can carry a token */
+		options.fence = row->fence;
+		options.level = KV_LEVEL_STRONG;
+		options.no_sync = false;
+	}
+	/* A token outlives its value. Deleting the key only if it is absent sets the token and harms no value. */
+	ticket->expired = expired;
+	options.if_absent |= expired;
 	struct kv_slice key = ctl_slice(buf_slice(&row->key)), value = ctl_slice(buf_slice(&row->value));
 	struct kv_error err;
 	enum kv_status status =
-		row->tombstone ? kv_del_async(load->ctl->client, &options, key, on_answer, ticket, &err)
-			       : kv_put_async(load->ctl->client, &options, key, value, on_answer, ticket, &err);
+		row->tombstone || expired
+			? kv_del_async(load->ctl->client, &options, key, on_answer, ticket, &err)
+			: kv_put_async(load->ctl->client, &options, key, value, on_answer, ticket, &err);
 	if (status == KV_OK)
 		return;
 	pthread_mutex_lock(&load->lock);

@@ -10,12 +10,6 @@
 #include "cli/json_text.h"
 #include "cli/text.h"
 
-const char *rows_format_name(enum rows_format format)
-{
-	KV_ASSERT(format != ROWS_GUESS);
-	return format == ROWS_TSV ? "tsv" : "jsonl";
-}
-
 void row_release(struct row *row)
 {
 	buf_release(&row->key);
@@ -73,11 +67,20 @@ static enum kv_status read_time(const char *name, const json_t *value, uint64_t 
 	return KV_OK;
 }
 
+static enum kv_status read_fence(const json_t *value, uint64_t *ret, struct error *err)
+{
+	if (json_is_integer(value) && json_integer_value(value) >= 0)
+		*ret = (uint64_t)json_integer_value(value);
+	else if (!json_is_string(value) || !text_count(json_string_value(value), 0, UINT64_MAX, ret))
+		return error_set(err, KV_INVALID, "fence is not an unsigned 64-bit number");
+	return KV_OK;
+}
+
 static enum kv_status read_field(struct slice line, const char *name, const json_t *value, struct row *row,
 				 struct seen *seen, struct error *err)
 {
-	static const char *const names[] = {"key",    "key_b64", "value",    "value_b64",
-					    "ttl_ms", "bucket",  "tombstone"};
+	static const char *const names[] = {"key",    "key_b64", "value", "value_b64",
+					    "ttl_ms", "bucket",  "fence", "tombstone"};
 	if (strcmp(name, "key") == 0 || strcmp(name, "key_b64") == 0) {
 		if (seen->key)
 			return error_set(err, KV_INVALID, "the key is given twice");
@@ -94,6 +97,8 @@ static enum kv_status read_field(struct slice line, const char *name, const json
 		return read_time(name, value, &row->ttl_ms, err);
 	if (strcmp(name, "expires_ms") == 0)
 		return read_time(name, value, &row->expires_ms, err);
+	if (strcmp(name, "fence") == 0)
+		return read_fence(value, &row->fence, err);
 	if (strcmp(name, "bucket") == 0) {
 		if (!json_is_integer(value) || json_integer_value(value) < 0 ||
 		    json_integer_value(value) > UINT32_MAX)
@@ -181,10 +186,11 @@ static enum kv_status parse_tsv(struct slice line, struct row *row, struct error
 
 enum kv_status rows_parse(enum rows_format format, struct slice line, struct row *row, struct error *err)
 {
-	KV_ASSERT(format != ROWS_GUESS);
+	KV_ASSERT(format == ROWS_JSONL || format == ROWS_TSV);
 	buf_clear(&row->key);
 	buf_clear(&row->value);
-	row->ttl_ms = row->expires_ms = 0;
+	row->ttl_ms = row->expires_ms = row->fence = 0;
+	row->bucket = 0;
 	row->has_bucket = false;
 	row->tombstone = false;
 	enum kv_status status = format == ROWS_TSV ? parse_tsv(line, row, err) : parse_json(line, row, err);
@@ -195,9 +201,24 @@ enum kv_status rows_parse(enum rows_format format, struct slice line, struct row
 
 /* ---- Writing ------------------------------------------------------------------------------------------------------ */
 
+/** JSON readers commonly stop at 2^63 - 1, so a greater token is written as a string. */
+static void set_fence(json_t *object, uint64_t fence)
+{
+	if (fence <= INT64_MAX)
+		json_set_number(object, "fence", fence);
+	else
+		json_set(object, "fence", json_sprintf("%llu", (unsigned long long)fence));
+}
+
+void rows_format_header(enum rows_format format, struct buf *out)
+{
+	if (format == ROWS_CSV)
+		buf_append_str(out, "key,value,ttl_ms,bucket,fence,base64\n");
+}
+
 void rows_format_row(enum rows_format format, const struct row *row, struct buf *out)
 {
-	KV_ASSERT(format != ROWS_GUESS);
+	KV_ASSERT(format == ROWS_JSONL || format == ROWS_TSV);
 	if (format == ROWS_JSONL) {
 		CLEANUP(json_release) json_t *object = json_object();
 		json_set_bytes(object, "key", buf_slice(&row->key));
@@ -207,6 +228,10 @@ void rows_format_row(enum rows_format format, const struct row *row, struct buf 
 			json_set_bytes(object, "value", buf_slice(&row->value));
 		if (row->ttl_ms)
 			json_set_number(object, "ttl_ms", row->ttl_ms);
+		if (row->bucket)
+			json_set_number(object, "bucket", row->bucket);
+		if (row->fence)
+			set_fence(object, row->fence);
 		dump_compact(object, out);
 	} else {
 		KV_ASSERT(!row->tombstone);

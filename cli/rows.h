@@ -7,12 +7,14 @@
  *   value                may be an object or array: its text without white space is stored
  *   ttl_ms               forget the value after so many milliseconds
  *   bucket               number of the key's bucket; without it the reader's
+ *   fence                the key's fencing token; a string of digits if it is above 2^63 - 1
  *   tombstone: true      instead of a value: the key is deleted
  *   expires_ms           instead of ttl_ms, as a raw export writes it: when the value ends, since 1970
  *   version, copy, partition, value_hash: as a raw export writes them; read over
  *   Any other field is a mistake.
  * TSV:         key TAB value [TAB ttl_ms]
  *   with \t \n \r \\ for tab, newline, carriage return and backslash; every other byte stands for itself.
+ * CSV:         key,value,ttl_ms,bucket,fence,base64 (RFC 4180), below a header line that names these columns
  */
 #ifndef KV_CLI_ROWS_H
 #define KV_CLI_ROWS_H
@@ -20,18 +22,16 @@
 #include "base/buf.h"
 #include "base/status.h"
 
-enum rows_format { ROWS_GUESS, ROWS_JSONL, ROWS_TSV };
-
-/** "jsonl" or "tsv"; not for ROWS_GUESS. */
-const char *rows_format_name(enum rows_format format);
+enum rows_format { ROWS_GUESS, ROWS_JSONL, ROWS_TSV, ROWS_CSV };
 
 /** One row. Zero-initialised is valid; reused from row to row. */
 struct row {
 	struct buf key, value;
 	uint64_t ttl_ms;     /* 0: none */
 	uint64_t expires_ms; /* since 1970; 0: not told */
-	uint32_t bucket;     /* if it has one */
-	bool has_bucket;
+	uint64_t fence;      /* fencing token; 0: none */
+	uint32_t bucket;     /* written if it is not 0 */
+	bool has_bucket;     /* set by reading: the row names its bucket, which may be 0 */
 	bool tombstone;
 };
 
@@ -41,7 +41,10 @@ void row_release(struct row *row);
 /** Reads one line without its newline. KV_INVALID with the reason in ERR; then ROW holds nothing useful. */
 MUST_USE enum kv_status rows_parse(enum rows_format format, struct slice line, struct row *row, struct error *err);
 
-/** Appends the row and a newline. ROWS_TSV cannot tell a tombstone. */
+/** Appends what precedes the first row of a file: the header line of CSV, nothing for the other formats. */
+void rows_format_header(enum rows_format format, struct buf *out);
+
+/** Appends the row and a newline. Only ROWS_JSONL takes a tombstone. ROWS_TSV drops the bucket and the fencing token. */
 void rows_format_row(enum rows_format format, const struct row *row, struct buf *out);
 
 /** Longest line that is read: a value of 16 MiB, with every byte escaped, fits. */

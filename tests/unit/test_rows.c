@@ -135,6 +135,8 @@ static void what_was_written_is_read(void **state)
 		fill_random(&rng, &row.value, 0);
 		row.ttl_ms = rng_chance(&rng, 500000) ? rng_between(&rng, 1, INT64_MAX) : 0;
 		row.tombstone = format == ROWS_JSONL && rng_chance(&rng, 200000);
+		row.bucket = format == ROWS_JSONL && rng_chance(&rng, 500000) ? (uint32_t)rng_next(&rng) : 0;
+		row.fence = format == ROWS_JSONL && rng_chance(&rng, 500000) ? rng_next(&rng) : 0;
 		buf_clear(&text);
 		rows_format_row(format, &row, &text);
 		assert_ptr_equal(memchr(text.data, '\n', text.size), text.data + text.size - 1);
@@ -142,6 +144,9 @@ static void what_was_written_is_read(void **state)
 		assert_slice_equal(buf_slice(&back.key), buf_slice(&row.key));
 		assert_int_equal(back.tombstone, row.tombstone);
 		assert_int_equal(back.ttl_ms, row.ttl_ms);
+		assert_int_equal(back.bucket, row.bucket);
+		assert_int_equal(back.has_bucket, row.bucket != 0);
+		assert_int_equal(back.fence, row.fence);
 		if (!row.tombstone)
 			assert_slice_equal(buf_slice(&back.value), buf_slice(&row.value));
 	}
