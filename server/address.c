@@ -10,7 +10,7 @@
 struct address_lookup {
 	struct aside aside;
 	enum kv_status status;
-	struct address found;
+	struct address_list found;
 	struct error error;
 	char text[ADDRESS_SIZE_MAX + 1];
 };
@@ -51,7 +51,7 @@ bool address_split(struct slice text, char ret_host[ADDRESS_SIZE_MAX], uint16_t 
 	return true;
 }
 
-enum kv_status address_resolve(struct slice text, bool numeric_only, struct address *ret, struct error *err)
+static enum kv_status resolve_all(struct slice text, bool numeric_only, struct address_list *ret, struct error *err)
 {
 	char host[ADDRESS_SIZE_MAX];
 	uint16_t port;
@@ -71,17 +71,31 @@ enum kv_status address_resolve(struct slice text, bool numeric_only, struct addr
 	if (failed != 0)
 		return error_set(err, KV_UNAVAILABLE, "host \"%.80s\" is not known: %s", host,
 				 gai_strerror(failed));
-	KV_ASSERT(found->ai_addrlen <= sizeof ret->storage);
-	*ret = (struct address){.size = found->ai_addrlen};
-	memcpy(&ret->storage, found->ai_addr, found->ai_addrlen);
+	ret->count = 0;
+	for (const struct addrinfo *at = found; at && ret->count < ADDRESS_LIST_MAX; at = at->ai_next) {
+		struct address *address = &ret->items[ret->count++];
+		KV_ASSERT(at->ai_addrlen <= sizeof address->storage);
+		*address = (struct address){.size = at->ai_addrlen};
+		memcpy(&address->storage, at->ai_addr, at->ai_addrlen);
+	}
 	freeaddrinfo(found);
+	KV_ASSERT(ret->count > 0);
 	return KV_OK;
+}
+
+enum kv_status address_resolve(struct slice text, bool numeric_only, struct address *ret, struct error *err)
+{
+	struct address_list all = {0};
+	enum kv_status status = resolve_all(text, numeric_only, &all, err);
+	if (status == KV_OK)
+		*ret = all.items[0];
+	return status;
 }
 
 static void look_up(struct aside *aside)
 {
 	struct address_lookup *l = container_of(aside, struct address_lookup, aside);
-	l->status = address_resolve(slice_str(l->text), /* numeric_only: */ false, &l->found, &l->error);
+	l->status = resolve_all(slice_str(l->text), /* numeric_only: */ false, &l->found, &l->error);
 }
 
 static void release(struct aside *aside) { free(container_of(aside, struct address_lookup, aside)); }
@@ -102,10 +116,16 @@ enum kv_status address_lookup_poll(struct address_lookup *lookup, struct address
 	if (!aside_is_done(&lookup->aside))
 		return KV_AGAIN;
 	if (lookup->status == KV_OK)
-		*ret = lookup->found;
+		*ret = lookup->found.items[0];
 	else if (err)
 		*err = lookup->error;
 	return lookup->status;
+}
+
+const struct address_list *address_lookup_all(const struct address_lookup *lookup)
+{
+	KV_ASSERT(lookup->status == KV_OK && lookup->found.count > 0);
+	return &lookup->found;
 }
 
 void address_lookup_free(struct address_lookup *lookup)

@@ -16,6 +16,14 @@ struct address {
 	socklen_t size;
 };
 
+#define ADDRESS_LIST_MAX 16 /* addresses of one name that are tried */
+
+/** The addresses of a name, in the resolver's order of preference. */
+struct address_list {
+	struct address items[ADDRESS_LIST_MAX];
+	uint32_t count;
+};
+
 #define ADDRESS_TEXT_SIZE 64 /* of a numeric address with port and NUL */
 
 /** Takes TEXT apart without looking the host up. Port 0 is allowed. False if it is not host:port. */
@@ -36,6 +44,9 @@ MUST_USE struct address_lookup *address_lookup_start(const char *text, int wake_
 
 /** KV_AGAIN: not done yet. Otherwise as address_resolve. */
 MUST_USE enum kv_status address_lookup_poll(struct address_lookup *lookup, struct address *ret, struct error *err);
+
+/** Every address of the name, at least one, once address_lookup_poll has returned KV_OK. Valid until the lookup is freed. */
+const struct address_list *address_lookup_all(const struct address_lookup *lookup);
 
 /** Ends or abandons it; WAKE_FD is not touched any more when this returns. NULL is allowed. */
 void address_lookup_free(struct address_lookup *lookup);
