@@ -12,6 +12,7 @@ subdir('cli')
 subdir('docs')
 subdir('fuzz')
 subdir('lint')
+subdir('model')
 
 # Tests make and drop whole nodes all the time: the C library keeps their memory instead of giving each back to the system.
 kv_test_env = {'CMOCKA_MESSAGE_OUTPUT': 'TAP', 'MALLOC_TRIM_THRESHOLD_': '268435456'}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every C file is as clang-format leaves it.
+"""Every C and C++ file is as clang-format leaves it.
 
 usage: format.py ROOT CLANG_FORMAT    (an empty CLANG_FORMAT skips the test)
 """
@@ -9,7 +9,7 @@ import re
 import subprocess
 import sys
 
-from lint import Tap, c_files
+from lint import Tap, tracked_files
 
 VIOLATION = re.compile(r'^(.+?):(\d+):\d+: (?:error|warning): code should be clang-formatted')
 
@@ -27,8 +27,9 @@ def problems(root, clang_format, paths):
 def main(root, clang_format):
     tap = Tap()
     folders = {}
-    for path in c_files(root):
-        folders.setdefault(os.path.dirname(path), []).append(path)
+    for path in tracked_files(root):
+        if path.endswith(('.c', '.h', '.cc', '.hh')):
+            folders.setdefault(os.path.dirname(path), []).append(path)
     for folder, paths in sorted(folders.items()):
         name = f'{folder} is formatted'
         if clang_format:

@@ -10,7 +10,7 @@ import sys
 from lint import Tap, read_lines, tracked_files
 
 SPDX = 'SPDX-License-Identifier: Apache-2.0'
-TEXT = ('.c', '.h', '.py', '.sh', '.md', '.proto', '.build', '.txt', '.yaml', '.yml', '.conf', '.map', '.in', '.supp',
+TEXT = ('.c', '.h', '.cc', '.hh', '.py', '.sh', '.md', '.proto', '.build', '.txt', '.yaml', '.yml', '.conf', '.map', '.in', '.supp',
         '.clang-format', '.clang-tidy', '.editorconfig', '.gitignore')
 
 # A pause in C, in Python, and as a command of a shell script.
@@ -54,7 +54,7 @@ def main(root):
     tap = Tap()
     files = tracked_files(root)
     text = [path for path in files if is_text(path)]
-    sources = [path for path in files if path.endswith(('.c', '.h'))]
+    sources = [path for path in files if path.endswith(('.c', '.h', '.cc', '.hh'))]
     tap.check('every source file names its licence', collect(root, sources, lambda path, lines: spdx_problem(lines)))
     tap.check('no line ends in white space and every file in one newline',
               collect(root, text, lambda path, lines: space_problems(lines) if lines != [''] else []))

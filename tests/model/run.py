@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs lists of scenarios, one at a time, and reports as TAP.
+
+usage: run.py KVMODEL LIST...
+
+A scenario in a list whose name ends in mutants.txt must end in a violation, any other in none.
+One that reaches KV_MODEL_STATES states (default 20 million) is undecided and counts as skipped.
+"""
+
+import os
+import subprocess
+import sys
+
+OK, VIOLATION, CUT = 0, 1, 4
+
+
+def scenarios(path):
+    with open(path, encoding='utf-8') as lines:
+        return [line.strip() for line in lines if line.strip() and not line.startswith('#')]
+
+
+def main(program, paths):
+    cases = [(line, VIOLATION if path.endswith('mutants.txt') else OK)
+             for path in paths for line in scenarios(path)]
+    bound = os.environ.get('KV_MODEL_STATES', '20000000')
+    print(f'1..{len(cases)}')
+    failed = False
+    for number, (line, expected) in enumerate(cases, 1):
+        run = subprocess.run([program, '-max', bound, *line.split()], stdout=subprocess.PIPE,
+                             stderr=subprocess.STDOUT, text=True, check=False)
+        passed = run.returncode in (expected, CUT)
+        failed |= not passed
+        skip = f' # SKIP undecided after {bound} states' if run.returncode == CUT else ''
+        print(f'{"ok" if passed else "not ok"} {number} - {line}{skip}')
+        for output in run.stdout.splitlines()[:1 if passed else None]:
+            print(f'# {output}', flush=True)
+    return int(failed)
+
+
+if __name__ == '__main__':
+    if len(sys.argv) < 3:
+        sys.exit(__doc__)
+    sys.exit(main(sys.argv[1], sys.argv[2:]))

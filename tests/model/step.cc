@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/model/step.hh"
+
+#include <cstdarg>
+#include <cstdio>
+
+static std::vector<Step> steps;
+static bool labelling;
+
+void emit(const State &state, const Label &label) { steps.push_back({state, label}); }
+
+Label text(const char *format, ...)
+{
+	if (!labelling)
+		return {};
+	char buffer[256];
+	va_list arguments;
+	va_start(arguments, format);
+	std::vsnprintf(buffer, sizeof buffer, format, arguments);
+	va_end(arguments);
+	return buffer;
+}
+
+std::vector<Step> &successors(const State &state, bool with_labels)
+{
+	steps.clear();
+	labelling = with_labels;
+	for (int op = 0; op < scenario.op_count; op++) {
+		if (state.ops[op].phase == Phase::IDLE)
+			invocation_steps(state, op);
+		else if (state.ops[op].active())
+			coordinator_steps(state, op);
+	}
+	late_request_steps(state);
+	fault_steps(state);
+	if (scenario.gc)
+		gc_steps(state);
+	if (scenario.membership)
+		membership_steps(state);
+	return steps;
+}
