@@ -247,7 +247,8 @@ void check_certificate(const struct doctor_survey *s, const struct rule *rule, s
 			text_append_ms(&f->what, n->certificate_left_s * 1000);
 		if (n->certificate_left_s < CERTIFICATE_CRITICAL_S)
 			f->severity = DOCTOR_CRITICAL;
-		buf_printf(&f->next, "put a new one in its place and send %s SIGHUP", n->name);
+		buf_printf(&f->next, "renew it, or the CA in its chain that expires first, and send %s SIGHUP",
+			   n->name);
 	}
 }
 

@@ -26,7 +26,8 @@ _Static_assert(TRANSPORT_ROOM_MIN >= 2 * RECORD_MAX, "a read has room for a reco
 struct tls {
 	struct tls_files files;
 	pthread_mutex_t mutex;
-	SSL_CTX *context; /* under the mutex */
+	SSL_CTX *context;   /* under the mutex */
+	uint64_t expires_s; /* of the context's chain; under the mutex */
 };
 
 /** One connection. */
@@ -145,16 +146,79 @@ static enum kv_status read_key(SSL_CTX *context, const char *path, struct error 
 	return good ? KV_OK : bad_file(err, path);
 }
 
-static uint64_t expires(const SSL_CTX *context)
+/** The first certificate of a chain to expire. */
+struct expiry {
+	uint64_t at_s; /* since 1970; 0: there is no certificate */
+	bool leaf;
+	char subject[64];
+};
+
+static uint64_t not_after_s(const X509 *cert)
 {
-	const X509 *cert = SSL_CTX_get0_certificate(context);
-	ASN1_TIME *begin = ASN1_TIME_set(NULL, 0);
-	int days = 0, seconds = 0;
-	KV_ASSERT(begin);
-	if (cert)
-		ASN1_TIME_diff(&days, &seconds, begin, X509_get0_notAfter(cert));
-	ASN1_TIME_free(begin);
-	return (uint64_t)days * 86400 + (uint64_t)seconds;
+	struct tm parts;
+	time_t at = ASN1_TIME_to_tm(X509_get0_notAfter(cert), &parts) == 1 ? timegm(&parts) : 0;
+	return at > 0 ? (uint64_t)at : 1;
+}
+
+static int keep_building(int good, X509_STORE_CTX *check) { return 1; }
+
+/** Builds our chain as a peer with our trusted CAs would at WHEN_S (0: now), or as much of it as can be found. */
+static struct expiry chain_expiry_at(SSL_CTX *context, uint64_t when_s)
+{
+	STACK_OF(X509) *intermediates = NULL;
+	SSL_CTX_get0_chain_certs(context, &intermediates);
+	X509_STORE_CTX *check = X509_STORE_CTX_new();
+	KV_ASSERT(check);
+	int ready = X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context), SSL_CTX_get0_certificate(context),
+					intermediates);
+	KV_ASSERT(ready == 1);
+	X509_STORE_CTX_set_flags(check, X509_V_FLAG_PARTIAL_CHAIN);
+	X509_STORE_CTX_set_verify_cb(check, keep_building);
+	if (when_s)
+		X509_STORE_CTX_set_time(check, 0, (time_t)when_s);
+	(void)X509_verify_cert(check);
+	struct expiry first = {.at_s = not_after_s(SSL_CTX_get0_certificate(context)), .leaf = true};
+	const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
+	for (int i = 1; i < sk_X509_num(chain); i++) {
+		const X509 *cert = sk_X509_value(chain, i);
+		if (not_after_s(cert) >= first.at_s)
+			continue;
+		first = (struct expiry){.at_s = not_after_s(cert)};
+		X509_NAME_oneline(X509_get_subject_name(cert), first.subject, sizeof first.subject);
+	}
+	X509_STORE_CTX_free(check);
+	ERR_clear_error();
+	return first;
+}
+
+/** The files may hold a CA both before and after its renewal. The chain then outlasts the older copy. */
+static struct expiry chain_expiry(SSL_CTX *context)
+{
+	if (!SSL_CTX_get0_certificate(context))
+		return (struct expiry){0};
+	struct expiry first = chain_expiry_at(context, 0);
+	while (!first.leaf) {
+		struct expiry later = chain_expiry_at(context, first.at_s + 1);
+		if (later.at_s <= first.at_s)
+			break;
+		first = later;
+	}
+	return first;
+}
+
+static enum kv_status check_expiry(SSL_CTX *context, const char *path, struct error *err)
+{
+	struct expiry first = chain_expiry(context);
+	ASN1_TIME *end = ASN1_TIME_set(NULL, (time_t)first.at_s);
+	KV_ASSERT(end);
+	bool expired = X509_cmp_current_time(end) < 0;
+	ASN1_TIME_free(end);
+	if (!expired)
+		return KV_OK;
+	if (first.leaf)
+		return error_set(err, KV_INVALID, "%.150s: the certificate has expired", path);
+	return error_set(err, KV_INVALID, "%.100s: the CA certificate %s in its chain has expired; renew that CA",
+			 path, first.subject);
 }
 
 static enum kv_status read_own(SSL_CTX *context, const struct tls_files *files, struct error *err)
@@ -163,9 +227,8 @@ static enum kv_status read_own(SSL_CTX *context, const struct tls_files *files, 
 		return error_set(err, KV_IO, "%.150s: cannot be read: %s", files->cert, strerror(errno));
 	if (SSL_CTX_use_certificate_chain_file(context, files->cert) != 1)
 		return bad_file(err, files->cert);
-	if (X509_cmp_current_time(X509_get0_notAfter(SSL_CTX_get0_certificate(context))) < 0)
-		return error_set(err, KV_INVALID, "%.150s: the certificate has expired", files->cert);
-	return read_key(context, files->key, err);
+	enum kv_status status = check_expiry(context, files->cert, err);
+	return status == KV_OK ? read_key(context, files->key, err) : status;
 }
 
 static enum kv_status read_trusted(SSL_CTX *context, const char *path, struct error *err)
@@ -205,6 +268,8 @@ static enum kv_status context_new(const struct tls_files *files, SSL_CTX **ret, 
 	SSL_CTX_set_num_tickets(context, 0);
 	/* A CA between the root and us may be all that is trusted. */
 	X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
+	/* Only subjectAltName names a host (RFC 9525). The CN of a client's certificate can be any text. */
+	X509_VERIFY_PARAM_set_hostflags(SSL_CTX_get0_param(context), X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
 	enum kv_status status = read_files(context, files, err);
 	if (status == KV_OK)
 		*ret = context;
@@ -224,6 +289,7 @@ enum kv_status tls_new(const struct tls_files *files, struct tls **ret, struct e
 	struct tls *tls = xcalloc(1, sizeof *tls);
 	tls->files = *files;
 	tls->context = context;
+	tls->expires_s = chain_expiry(context).at_s;
 	pthread_mutex_init(&tls->mutex, NULL);
 	*ret = tls;
 	return KV_OK;
@@ -244,8 +310,10 @@ enum kv_status tls_reload(struct tls *tls, struct error *err)
 	enum kv_status status = context_new(&tls->files, &fresh, err);
 	if (status != KV_OK)
 		return status;
+	uint64_t expires_s = chain_expiry(fresh).at_s;
 	pthread_mutex_lock(&tls->mutex);
 	SSL_CTX *old = tls->context;
+	tls->expires_s = expires_s;
 	tls->context = fresh;
 	pthread_mutex_unlock(&tls->mutex);
 	SSL_CTX_free(old); /* connections keep it as long as they need it */
@@ -255,7 +323,7 @@ enum kv_status tls_reload(struct tls *tls, struct error *err)
 uint64_t tls_expires(struct tls *tls)
 {
 	pthread_mutex_lock(&tls->mutex);
-	uint64_t at = expires(tls->context);
+	uint64_t at = tls->expires_s;
 	pthread_mutex_unlock(&tls->mutex);
 	return at;
 }
@@ -275,7 +343,7 @@ static const struct reason verify_reasons[] = {
 	{X509_V_ERR_CERT_SIGNATURE_FAILURE, "its certificate is of another CA with the name of ours"},
 	{X509_V_ERR_CERT_HAS_EXPIRED, "its certificate has expired"},
 	{X509_V_ERR_CERT_NOT_YET_VALID, "its certificate is not valid yet; compare the clocks"},
-	{X509_V_ERR_HOSTNAME_MISMATCH, "its certificate is not for that name"},
+	{X509_V_ERR_HOSTNAME_MISMATCH, "its certificate is not for that name (only subjectAltName counts)"},
 	{X509_V_ERR_IP_ADDRESS_MISMATCH, "its certificate is not for that address"},
 	{X509_V_ERR_INVALID_PURPOSE, "its certificate may not be used for this (extendedKeyUsage)"},
 	{0, NULL},

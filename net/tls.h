@@ -36,7 +36,7 @@ void tls_free(struct tls *tls);
 /** Reads the files again, for connections that begin from now on. After an error all stays as it was. */
 MUST_USE enum kv_status tls_reload(struct tls *tls, struct error *err);
 
-/** When our certificate ends, in seconds since 1970; 0 without one. */
+/** When the first certificate of our chain expires (ours, an intermediate or the CA), in seconds since 1970; 0 without one. */
 uint64_t tls_expires(struct tls *tls);
 
 /** Takes FD, a non-blocking socket that was accepted. CERTIFIED: the other side has to show a certificate of the CA. */
@@ -45,7 +45,10 @@ void tls_accept(struct tls *tls, struct transport *t, int fd, bool certified);
 /** After tls_accept, before any other call: the other side may speak without encryption, too. What it says first decides. */
 void tls_allow_plain(struct transport *t);
 
-/** Takes FD, which is connected. The other side's certificate is of the CA and, unless HOST is NULL, for that name or address. */
+/**
+ * Takes FD, which is connected. The other side's certificate must be signed by the CA and, unless HOST is NULL, list that name or
+ * address in subjectAltName. The CN never counts.
+ */
 void tls_connect(struct tls *tls, struct transport *t, int fd, const char *host);
 
 /**

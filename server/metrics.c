@@ -36,7 +36,7 @@ static const struct metric metrics[] = {
 	WRITTEN("kvd_state", METRIC_GAUGE, "state", metric_flags,
 		"1 if the node is that: ready (what /readyz says), joined, draining, insecure, encrypted, map_old, config_refused"),
 	WRITTEN("kvd_certificate_remaining_seconds", METRIC_GAUGE, NULL, metric_certificate,
-		"Time until the node's certificate ends; absent if connections are not encrypted"),
+		"Time until the node's certificate or a CA in its chain expires; absent if connections are not encrypted"),
 	GAUGE("kvd_shards", MODEL(shards), METRIC_ONE, "Threads that serve requests"),
 	/* The cluster as this node sees it. */
 	GAUGE("kvd_map_epoch", MODEL(map_epoch), METRIC_ONE,

@@ -29,7 +29,7 @@ def certify(c, days):
 
 class Encrypted(Cluster):
     def __enter__(self):
-        openssl('req', '-x509', *KEY, '-days', '9', '-subj', '/CN=ca', '-keyout', self.path('ca.key'), '-out', self.path('ca.pem'))
+        openssl('req', '-x509', *KEY, '-days', '900', '-subj', '/CN=ca', '-keyout', self.path('ca.key'), '-out', self.path('ca.pem'))
         certify(self, 400)
         self.files = {'KVCTL_CA_FILE': self.path('ca.pem'), 'KVCTL_CERT_FILE': self.path('all.pem'),
                       'KVCTL_KEY_FILE': self.path('all.key')}
@@ -101,9 +101,16 @@ def doctor_tells_in_time_that_a_certificate_ends(c):
     wait_for('nothing to say', lambda: findings(c) == set())
 
 
+def doctor_tells_in_time_that_the_ca_ends(c):
+    openssl('req', '-x509', '-key', c.path('ca.key'), '-days', '20', '-subj', '/CN=ca', '-out', c.path('ca.pem'))
+    renew(c, 400)
+    wait_for('a warning', lambda: findings(c) == {'warning'})
+
+
 def main(kvctl, kvd):
     tests = [what_is_put_is_read_and_status_says_encrypted, who_has_no_certificate_hears_what_to_do,
-             a_context_keeps_certificates_wherever_it_is_used, doctor_tells_in_time_that_a_certificate_ends]
+             a_context_keeps_certificates_wherever_it_is_used, doctor_tells_in_time_that_a_certificate_ends,
+             doctor_tells_in_time_that_the_ca_ends]
     if not shutil.which('openssl'):
         def certificates_can_be_made():
             raise Skipped('openssl is not installed')

@@ -10,7 +10,7 @@
 
 #include "base/base.h"
 
-enum { DAY_S = 86400 };
+enum { DAY_S = 86400, CA_VALID_S = 3650 * DAY_S };
 
 static FILE *file_open(const char *dir, const char *name, const char *end, const char *mode)
 {
@@ -41,7 +41,7 @@ static void write_key(const char *dir, const char *name, EVP_PKEY *key)
 
 /** Signed by ISSUER, or by itself if that is NULL. */
 static void make(const char *dir, const char *name, X509 *issuer, EVP_PKEY *issuer_key, const char *names,
-		 int64_t valid_s)
+		 int64_t valid_s, bool is_ca)
 {
 	static long serial;
 	EVP_PKEY *key = EVP_EC_gen("P-256");
@@ -55,7 +55,7 @@ static void make(const char *dir, const char *name, X509 *issuer, EVP_PKEY *issu
 	X509_set_issuer_name(cert, X509_get_subject_name(issuer ? issuer : cert));
 	X509_set_pubkey(cert, key);
 	extend(cert, issuer ? issuer : cert, NID_basic_constraints,
-	       issuer ? "critical,CA:FALSE" : "critical,CA:TRUE");
+	       is_ca ? "critical,CA:TRUE" : "critical,CA:FALSE");
 	if (names)
 		extend(cert, issuer, NID_subject_alt_name, names);
 	int size = X509_sign(cert, issuer ? issuer_key : key, EVP_sha256());
@@ -68,9 +68,10 @@ static void make(const char *dir, const char *name, X509 *issuer, EVP_PKEY *issu
 	EVP_PKEY_free(key);
 }
 
-void certs_make_ca(const char *dir, const char *name) { make(dir, name, NULL, NULL, NULL, DAY_S); }
+void certs_make_ca(const char *dir, const char *name) { make(dir, name, NULL, NULL, NULL, CA_VALID_S, true); }
 
-void certs_make(const char *dir, const char *name, const char *ca, const char *names, int64_t valid_s)
+static void make_signed(const char *dir, const char *name, const char *ca, const char *names, int64_t valid_s,
+			bool is_ca)
 {
 	FILE *file = file_open(dir, ca, ".pem", "re");
 	X509 *issuer = PEM_read_X509(file, NULL, NULL, NULL);
@@ -80,8 +81,46 @@ void certs_make(const char *dir, const char *name, const char *ca, const char *n
 	fclose(file);
 	KV_ASSERT(issuer);
 	KV_ASSERT(key);
-	make(dir, name, issuer, key, names, valid_s);
+	make(dir, name, issuer, key, names, valid_s, is_ca);
 	X509_free(issuer);
+	EVP_PKEY_free(key);
+}
+
+void certs_make(const char *dir, const char *name, const char *ca, const char *names, int64_t valid_s)
+{
+	make_signed(dir, name, ca, names, valid_s, /* is_ca: */ false);
+}
+
+void certs_make_intermediate(const char *dir, const char *name, const char *ca, int64_t valid_s)
+{
+	make_signed(dir, name, ca, NULL, valid_s, /* is_ca: */ true);
+}
+
+void certs_append(const char *dir, const char *name, const char *other)
+{
+	FILE *from = file_open(dir, other, ".pem", "re"), *to = file_open(dir, name, ".pem", "ae");
+	for (int c; (c = fgetc(from)) != EOF;)
+		fputc(c, to);
+	fclose(from);
+	fclose(to);
+}
+
+void certs_reissue_ca(const char *dir, const char *name, const char *ca, int64_t valid_s)
+{
+	FILE *file = file_open(dir, ca, ".pem", "re");
+	X509 *cert = PEM_read_X509(file, NULL, NULL, NULL);
+	fclose(file);
+	file = file_open(dir, ca, ".key", "re");
+	EVP_PKEY *key = PEM_read_PrivateKey(file, NULL, NULL, NULL);
+	fclose(file);
+	KV_ASSERT(cert && key);
+	X509_gmtime_adj(X509_getm_notAfter(cert), valid_s);
+	int size = X509_sign(cert, key, EVP_sha256());
+	KV_ASSERT(size > 0);
+	file = file_open(dir, name, ".pem", "we");
+	PEM_write_X509(file, cert);
+	fclose(file);
+	X509_free(cert);
 	EVP_PKEY_free(key);
 }
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/clock.h"
 #include "base/rng.h"
 #include "net/tls.h"
 #include "tests/support/certs.h"
@@ -394,7 +395,8 @@ static void both_sides_say_why_they_refuse(void **state)
 {
 	assert_refused("other", "client", NULL, "ca", "node", "its certificate is of a CA that is not trusted here",
 		       "it does not trust the CA of our certificate");
-	assert_refused("ca", "client", "db2.example", "ca", "node", "its certificate is not for that name",
+	assert_refused("ca", "client", "db2.example", "ca", "node",
+		       "its certificate is not for that name (only subjectAltName counts)",
 		       "it refuses our certificate");
 	assert_refused("ca", "client", "127.0.0.2", "ca", "node", "its certificate is not for that address",
 		       "it refuses our certificate");
@@ -402,6 +404,17 @@ static void both_sides_say_why_they_refuse(void **state)
 		       "its certificate is of a CA that is not trusted here");
 	assert_refused("ca", NULL, NULL, "ca", "node", "it asks for a certificate: set cert_file and key_file",
 		       "it shows no certificate");
+}
+
+static void a_common_name_is_no_host_name(void **state)
+{
+	const char *const other_names[] = {NULL, "IP:127.0.0.1,URI:kvd-node:*"};
+	for (size_t i = 0; i < ARRAY_SIZE(other_names); i++) {
+		certs_make(dir, "localhost", "ca", other_names[i], HOUR_S);
+		assert_refused("ca", "client", "localhost", "ca", "localhost",
+			       "its certificate is not for that name (only subjectAltName counts)",
+			       "it refuses our certificate");
+	}
 }
 
 static void a_certificate_that_expired_meanwhile_is_refused(void **state)
@@ -541,6 +554,59 @@ static void bad_files_are_named(void **state)
 	assert_bad_files("ca", "open", KV_INVALID, "open.key: different key types");
 }
 
+static void assert_expires_in(const char *ca, const char *own, uint64_t seconds)
+{
+	struct side s;
+	side_make(&s, ca, own);
+	uint64_t expected = clock_wall_us() / USEC_PER_SEC + seconds;
+	assert_in_range(tls_expires(s.tls), expected - 600, expected + 1);
+	tls_free(s.tls);
+}
+
+static void make_chain(int64_t intermediate_s, int64_t leaf_s)
+{
+	certs_make_intermediate(dir, "middle", "ca", intermediate_s);
+	certs_make(dir, "leaf", "middle", CERTS_NAMES, leaf_s);
+	certs_append(dir, "leaf", "middle");
+}
+
+static void a_chain_expires_with_its_first_certificate(void **state)
+{
+	make_chain(5 * HOUR_S, 3 * HOUR_S);
+	assert_expires_in("ca", "leaf", 3 * HOUR_S);
+	make_chain(2 * HOUR_S, 3 * HOUR_S);
+	assert_expires_in("ca", "leaf", 2 * HOUR_S);
+	assert_expires_in("middle", "leaf", 2 * HOUR_S);
+	assert_expires_in("other", "leaf", 2 * HOUR_S); /* the root is not at hand */
+	certs_reissue_ca(dir, "short", "ca", HOUR_S);
+	assert_expires_in("short", "leaf", HOUR_S);
+}
+
+static void certificates_outside_the_chain_do_not_count(void **state)
+{
+	make_chain(5 * HOUR_S, 3 * HOUR_S);
+	certs_append(dir, "leaf", "expired");
+	certs_reissue_ca(dir, "bundle", "other", -1);
+	certs_append(dir, "bundle", "ca");
+	assert_expires_in("bundle", "leaf", 3 * HOUR_S);
+	const int64_t before_renewal_s[] = {-1, HOUR_S};
+	for (size_t i = 0; i < ARRAY_SIZE(before_renewal_s); i++) {
+		certs_reissue_ca(dir, "bundle", "ca", before_renewal_s[i]);
+		certs_append(dir, "bundle", "ca");
+		assert_expires_in("bundle", "leaf", 3 * HOUR_S);
+	}
+}
+
+static void an_expired_ca_in_the_chain_is_named(void **state)
+{
+	make_chain(-1, HOUR_S);
+	assert_bad_files("ca", "leaf", KV_INVALID,
+			 "leaf.pem: the CA certificate /CN=middle in its chain has expired");
+	certs_reissue_ca(dir, "short", "ca", -1);
+	assert_bad_files("short", "node", KV_INVALID,
+			 "node.pem: the CA certificate /CN=ca in its chain has expired");
+}
+
 static void files_are_read_again_unless_they_are_bad(void **state)
 {
 	struct pair p = {0};
@@ -579,7 +645,11 @@ int main(int argc, char **argv)
 		cmocka_unit_test(who_does_not_speak_tls_can_be_told),
 		cmocka_unit_test(who_does_not_speak_tls_can_be_let_in),
 		cmocka_unit_test(no_damage_gets_through),
+		cmocka_unit_test(a_common_name_is_no_host_name),
 		cmocka_unit_test(bad_files_are_named),
+		cmocka_unit_test(a_chain_expires_with_its_first_certificate),
+		cmocka_unit_test(certificates_outside_the_chain_do_not_count),
+		cmocka_unit_test(an_expired_ca_in_the_chain_is_named),
 		cmocka_unit_test(files_are_read_again_unless_they_are_bad),
 	};
 	cmocka_set_message_output(CM_OUTPUT_TAP);
