@@ -2,8 +2,9 @@
 /**
  * Sends the traces that the shards keep to a collector, as OTLP over HTTP (server/otlp.h), POST /v1/traces.
  *
- * A thread with a loop of its own, so that a collector that is slow or gone costs nothing but its traces: one request is under
- * way at a time, with a time-out; what it does not take is dropped and counted, and nothing is sent twice.
+ * It runs on its own thread and event loop, so a slow or absent collector costs nothing but traces. One request is in flight at a
+ * time, and requests follow each other faster as traces arrive faster. Every address of the collector's name is tried. A batch is
+ * retried where the OTLP specification asks for it (server/otlp_reply.h). Every trace is counted once, as exported or as dropped.
  */
 #ifndef KV_SERVER_EXPORTER_H
 #define KV_SERVER_EXPORTER_H

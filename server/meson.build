@@ -16,12 +16,12 @@ page_data = custom_target('page_data.h', output: 'page_data.h',
 
 # server_dep: everything but main, for the tests. server_part_dep: the same without RocksDB.
 server_deps = [base_dep, net_dep, proto_dep, replication_dep, storage_rocks_part_dep, config_dep, http_request_dep, event_dep, event_http_dep,
-  threads_dep]
+  jansson_dep, threads_dep]
 server_lib = static_library('server', page_data,
   'admin.c', 'backup_merge.c', 'backup_read.c', 'backups.c', 'commit.c', 'conn.c', 'conn_input.c', 'conn_set.c', 'diskkey.c', 'dispatch.c', 'doors.c', 'exporter.c', 'fatal.c',
   'files.c', 'greeting.c', 'hot_keys.c', 'http.c', 'identity.c', 'insight.c', 'join.c', 'latency_window.c', 'listener.c', 'loop.c',
   'map_log.c', 'map_store.c', 'metrics.c', 'metrics_parts.c', 'mpsc.c', 'node.c', 'node_disk.c', 'notify.c',
-  'opstats.c', 'otlp.c', 'outq.c', 'lives.c', 'pages.c', 'peer.c', 'reader.c', 'recovery.c', 'recovery_order.c', 'release.c', 'server.c',
+  'opstats.c', 'otlp.c', 'otlp_reply.c', 'outq.c', 'lives.c', 'pages.c', 'peer.c', 'reader.c', 'recovery.c', 'recovery_order.c', 'release.c', 'server.c',
   'settings.c', 'shard.c', 'shard_memory.c', 'shard_route.c', 'shard_sched.c', 'slow_ops.c', 'status.c', 'status_health.c', 'status_json.c', 'traces.c',
   'trend.c', 'watchdog.c',
   include_directories: root_inc, dependencies: server_deps)

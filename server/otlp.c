@@ -1,90 +1,98 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/otlp.h"
 
+#include "base/jsonw.h"
+
 /* Numbers of the protocol. */
 enum { KIND_INTERNAL = 1, KIND_SERVER = 2, KIND_CLIENT = 3 };
 enum { STATUS_ERROR = 2 };
 enum { FLAG_SAMPLED = 1 };
 
-static void put_string(struct buf *out, const char *text)
+static void put_decimal(struct jsonw *w, const char *name, uint64_t value)
 {
-	buf_append_u8(out, '"');
-	for (const uint8_t *at = (const uint8_t *)text; *at; at++) {
-		if (*at == '"' || *at == '\\')
-			buf_printf(out, "\\%c", *at);
-		else if (*at < 0x20 || *at >= 0x7f)
-			buf_printf(out, "\\u%04x", *at);
-		else
-			buf_append_u8(out, *at);
-	}
-	buf_append_u8(out, '"');
+	char text[21];
+	snprintf(text, sizeof text, "%llu", (unsigned long long)value);
+	jsonw_str(w, name, text);
 }
 
-/** A comma unless something opens right before. */
-static void put_comma(struct buf *out)
+static void put_span_id(struct jsonw *w, const char *name, uint64_t id)
 {
-	uint8_t last = out->size > 0 ? out->data[out->size - 1] : '[';
-	if (last != '[' && last != '{')
-		buf_append_u8(out, ',');
+	char text[17];
+	snprintf(text, sizeof text, "%016llx", (unsigned long long)id);
+	jsonw_str(w, name, text);
 }
 
-static void put_text_attribute(struct buf *out, const char *key, const char *value)
+static void attribute_begin(struct jsonw *w, const char *key)
 {
-	put_comma(out);
-	buf_printf(out, "{\"key\":\"%s\",\"value\":{\"stringValue\":", key);
-	put_string(out, value);
-	buf_append_str(out, "}}");
+	jsonw_object(w, NULL);
+	jsonw_str(w, "key", key);
+	jsonw_object(w, "value");
 }
 
-static void put_number_attribute(struct buf *out, const char *key, uint64_t value)
+static void attribute_end(struct jsonw *w)
 {
-	put_comma(out);
-	buf_printf(out, "{\"key\":\"%s\",\"value\":{\"intValue\":\"%llu\"}}", key, (unsigned long long)value);
+	jsonw_object_end(w);
+	jsonw_object_end(w);
 }
 
-static void put_bool_attribute(struct buf *out, const char *key, bool value)
+static void put_text_attribute(struct jsonw *w, const char *key, const char *value)
 {
-	put_comma(out);
-	buf_printf(out, "{\"key\":\"%s\",\"value\":{\"boolValue\":%s}}", key, value ? "true" : "false");
+	attribute_begin(w, key);
+	jsonw_str(w, "stringValue", value);
+	attribute_end(w);
 }
 
-static void put_whole_attributes(struct buf *out, const struct msg_timeline *t)
+static void put_number_attribute(struct jsonw *w, const char *key, uint64_t value)
 {
-	put_text_attribute(out, "kvd.opcode", opcode_name(t->opcode));
-	put_number_attribute(out, "kvd.partition", t->partition);
-	put_number_attribute(out, "kvd.map_epoch", t->epoch);
+	attribute_begin(w, key);
+	put_decimal(w, "intValue", value);
+	attribute_end(w);
+}
+
+static void put_bool_attribute(struct jsonw *w, const char *key, bool value)
+{
+	attribute_begin(w, key);
+	jsonw_bool(w, "boolValue", value);
+	attribute_end(w);
+}
+
+static void put_whole_attributes(struct jsonw *w, const struct msg_timeline *t)
+{
+	put_text_attribute(w, "kvd.opcode", opcode_name(t->opcode));
+	put_number_attribute(w, "kvd.partition", t->partition);
+	put_number_attribute(w, "kvd.map_epoch", t->epoch);
 	if (t->slow)
-		put_bool_attribute(out, "kvd.slow", true);
+		put_bool_attribute(w, "kvd.slow", true);
 	if (t->spans[0].kind == SPAN_SERVE) {
-		put_text_attribute(out, "kvd.answer", answer_name((enum replica_answer)t->spans[0].result));
+		put_text_attribute(w, "kvd.answer", answer_name((enum replica_answer)t->spans[0].result));
 		return;
 	}
-	put_text_attribute(out, "kvd.level", level_text(t->level));
-	put_text_attribute(out, "kvd.status", status_name(t->status));
-	put_number_attribute(out, "kvd.rounds", t->rounds);
+	put_text_attribute(w, "kvd.level", level_text(t->level));
+	put_text_attribute(w, "kvd.status", status_name(t->status));
+	put_number_attribute(w, "kvd.rounds", t->rounds);
 	if (t->in_doubt)
-		put_bool_attribute(out, "kvd.in_doubt", true);
+		put_bool_attribute(w, "kvd.in_doubt", true);
 	if (t->ballot.hlc != 0) {
 		char ballot[34];
 		snprintf(ballot, sizeof ballot, "%016llx-%016llx", (unsigned long long)t->ballot.hlc,
 			 (unsigned long long)t->ballot.id);
-		put_text_attribute(out, "kvd.ballot", ballot);
+		put_text_attribute(w, "kvd.ballot", ballot);
 	}
 	if (t->left_out)
-		put_number_attribute(out, "kvd.events_left_out", t->left_out);
+		put_number_attribute(w, "kvd.events_left_out", t->left_out);
 }
 
-static void put_part_attributes(struct buf *out, const struct timeline_span *s)
+static void put_part_attributes(struct jsonw *w, const struct timeline_span *s)
 {
 	if (s->peer == NODE_NONE)
 		return;
-	put_number_attribute(out, "kvd.peer", s->peer);
+	put_number_attribute(w, "kvd.peer", s->peer);
 	if (s->open)
-		put_text_attribute(out, "kvd.answer", "unanswered");
+		put_text_attribute(w, "kvd.answer", "unanswered");
 	else if (s->kind == SPAN_REPLICA)
-		put_text_attribute(out, "kvd.answer", answer_name((enum replica_answer)s->result));
+		put_text_attribute(w, "kvd.answer", answer_name((enum replica_answer)s->result));
 	else
-		put_text_attribute(out, "kvd.status", status_name((enum kv_status)s->result));
+		put_text_attribute(w, "kvd.status", status_name((enum kv_status)s->result));
 }
 
 static bool is_answer(enum kv_status status)
@@ -93,7 +101,7 @@ static bool is_answer(enum kv_status status)
 }
 
 /** Says that the span failed, if it did. */
-static void put_status(struct buf *out, const struct msg_timeline *t, const struct timeline_span *s)
+static void put_status(struct jsonw *w, const struct msg_timeline *t, const struct timeline_span *s)
 {
 	const char *why = NULL;
 	if (s == &t->spans[0] && s->kind == SPAN_REQUEST && !is_answer(t->status))
@@ -102,9 +110,10 @@ static void put_status(struct buf *out, const struct msg_timeline *t, const stru
 		why = "no answer";
 	if (!why)
 		return;
-	buf_printf(out, ",\"status\":{\"code\":%u,\"message\":", STATUS_ERROR);
-	put_string(out, why);
-	buf_append_u8(out, '}');
+	jsonw_object(w, "status");
+	jsonw_u64(w, "code", STATUS_ERROR);
+	jsonw_str(w, "message", why);
+	jsonw_object_end(w);
 }
 
 static unsigned span_side(enum span_kind kind)
@@ -114,57 +123,82 @@ static unsigned span_side(enum span_kind kind)
 	return kind == SPAN_REPLICA || kind == SPAN_FORWARD ? KIND_CLIENT : KIND_INTERNAL;
 }
 
-static void put_name(struct buf *out, const struct msg_timeline *t, const struct timeline_span *s)
+static void put_name(struct jsonw *w, const struct msg_timeline *t, const struct timeline_span *s)
 {
-	buf_append_str(out, ",\"name\":\"");
-	if (s->kind == SPAN_REQUEST || s->kind == SPAN_SERVE)
-		buf_printf(out, "kvd %s", opcode_name(t->opcode));
-	else
-		buf_append_str(out, span_name(s->kind));
-	buf_append_u8(out, '"');
+	char name[64];
+	snprintf(name, sizeof name, "kvd %s", opcode_name(t->opcode));
+	jsonw_str(w, "name", s->kind == SPAN_REQUEST || s->kind == SPAN_SERVE ? name : span_name(s->kind));
 }
 
-static void put_span(struct buf *out, const struct kept_trace *trace, const struct timeline_span *s)
+static void put_span(struct jsonw *w, const struct kept_trace *trace, const struct timeline_span *s)
 {
 	const struct msg_timeline *t = &trace->timeline;
 	bool whole = s == &t->spans[0];
 	uint64_t parent = whole ? t->context.span : t->spans[s->parent].id;
 	uint64_t start_ns = (trace->wall_us + s->start_us) * 1000;
-	put_comma(out);
-	buf_printf(out, "{\"traceId\":\"%016llx%016llx\",\"spanId\":\"%016llx\"",
-		   (unsigned long long)t->context.trace_hi, (unsigned long long)t->context.trace_lo,
-		   (unsigned long long)s->id);
+	char trace_id[33];
+	snprintf(trace_id, sizeof trace_id, "%016llx%016llx", (unsigned long long)t->context.trace_hi,
+		 (unsigned long long)t->context.trace_lo);
+	jsonw_object(w, NULL);
+	jsonw_str(w, "traceId", trace_id);
+	put_span_id(w, "spanId", s->id);
 	if (parent)
-		buf_printf(out, ",\"parentSpanId\":\"%016llx\"", (unsigned long long)parent);
-	buf_printf(out, ",\"flags\":%u", t->context.sampled ? FLAG_SAMPLED : 0);
-	put_name(out, t, s);
-	buf_printf(out, ",\"kind\":%u,\"startTimeUnixNano\":\"%llu\",\"endTimeUnixNano\":\"%llu\"",
-		   span_side(s->kind), (unsigned long long)start_ns,
-		   (unsigned long long)(start_ns + s->took_us * 1000));
-	buf_append_str(out, ",\"attributes\":[");
+		put_span_id(w, "parentSpanId", parent);
+	jsonw_u64(w, "flags", t->context.sampled ? FLAG_SAMPLED : 0);
+	put_name(w, t, s);
+	jsonw_u64(w, "kind", span_side(s->kind));
+	put_decimal(w, "startTimeUnixNano", start_ns);
+	put_decimal(w, "endTimeUnixNano", start_ns + s->took_us * 1000);
+	jsonw_array(w, "attributes");
 	if (whole)
-		put_whole_attributes(out, t);
+		put_whole_attributes(w, t);
 	else
-		put_part_attributes(out, s);
-	buf_append_u8(out, ']');
-	put_status(out, t, s);
-	buf_append_u8(out, '}');
+		put_part_attributes(w, s);
+	jsonw_array_end(w);
+	put_status(w, t, s);
+	jsonw_object_end(w);
+}
+
+static void put_resource(struct jsonw *w, const struct otlp_source *source)
+{
+	jsonw_object(w, "resource");
+	jsonw_array(w, "attributes");
+	put_text_attribute(w, "service.name", "kvd");
+	put_text_attribute(w, "service.version", source->version);
+	put_text_attribute(w, "service.instance.id", source->name);
+	jsonw_array_end(w);
+	jsonw_object_end(w);
+}
+
+static void put_scope_spans(struct jsonw *w, const char *version, struct kept_trace *const *traces, size_t count)
+{
+	jsonw_object(w, NULL);
+	jsonw_object(w, "scope");
+	jsonw_str(w, "name", "kvd");
+	jsonw_str(w, "version", version);
+	jsonw_object_end(w);
+	jsonw_array(w, "spans");
+	for (size_t i = 0; i < count; i++) {
+		for (uint32_t k = 0; k < traces[i]->timeline.span_count; k++) {
+			if (traces[i]->spans[k].id != 0)
+				put_span(w, traces[i], &traces[i]->spans[k]);
+		}
+	}
+	jsonw_array_end(w);
+	jsonw_object_end(w);
 }
 
 void otlp_encode(const struct otlp_source *source, struct kept_trace *const *traces, size_t count, struct buf *out)
 {
-	buf_append_str(out, "{\"resourceSpans\":[{\"resource\":{\"attributes\":[");
-	put_text_attribute(out, "service.name", "kvd");
-	put_text_attribute(out, "service.version", source->version);
-	put_text_attribute(out, "service.instance.id", source->name);
-	buf_append_str(out, "]},\"scopeSpans\":[{\"scope\":{\"name\":\"kvd\",\"version\":");
-	put_string(out, source->version);
-	buf_append_str(out, "},\"spans\":[");
-	for (size_t i = 0; i < count; i++) {
-		for (uint32_t k = 0; k < traces[i]->timeline.span_count; k++) {
-			if (traces[i]->spans[k].id != 0)
-				put_span(out, traces[i], &traces[i]->spans[k]);
-		}
-	}
-	buf_append_str(out, "]}]}]}");
+	struct jsonw w = JSONW_INIT(out);
+	jsonw_object(&w, NULL);
+	jsonw_array(&w, "resourceSpans");
+	jsonw_object(&w, NULL);
+	put_resource(&w, source);
+	jsonw_array(&w, "scopeSpans");
+	put_scope_spans(&w, source->version, traces, count);
+	jsonw_array_end(&w);
+	jsonw_object_end(&w);
+	jsonw_array_end(&w);
+	jsonw_object_end(&w);
 }

@@ -209,10 +209,10 @@ def what_nodes_kept_is_found_and_shown(ctl, _):
 
 
 def a_collector_that_fails_costs_only_traces(ctl, collector):
-    collector.status = 503
+    collector.status = 500
     ctl.must('put', 'k', 'v', '-c', 'strong', '--trace')
     line = wait_for('a word about it', lambda: log_lines(ctl, 'n1', 'event=trace.export_failed'))[0]
-    contains(line, 'http_status=503')
+    contains(line, 'http_status=500')
     collector.status = 200
     row = ctl.json('put', 'k', 'v', '-c', 'strong', '--trace')
     wait_for('traces again', lambda: collector.trace(row['timeline']['trace_id']))

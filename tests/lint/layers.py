@@ -63,7 +63,7 @@ EXTERNAL = {
     'yaml.h': ['server/config*.[ch]'],
     'openssl/*': ['net/tls*.c', 'tests/support/*'],
     'jemalloc/*': ['server/shard_memory.c'],
-    'jansson.h': ['cli/*', 'tests/*'],
+    'jansson.h': ['cli/*', 'server/otlp_reply.c', 'tests/*'],
     'libsmartcols/*': ['cli/*'],
     'nghttp2/*': ['bench/compare/load_etcd.c'],
     'histedit.h': ['cli/editor.c'],
