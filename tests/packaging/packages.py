@@ -260,6 +260,18 @@ def the_unit_stops_reloads_and_watches_as_kvd_does(w):
     for line in ['Type=notify', 'WatchdogSec=20s', 'ExecReload=/bin/sh -c "kill -HUP $MAINPID"', 'User=kvd', 'StateDirectory=kvd',
                  'RestartPreventExitStatus=2 11', 'ExecStart=/usr/bin/kvd --config /etc/kvd/kvd.yaml']:
         contains(text, line + '\n')
+    equal(re.findall(r'^ProcSubset=.*', text, re.M), [])  # it would hide overcommit_memory from jemalloc
+
+
+def every_package_has_the_notices_of_the_code_in_it(w):
+    for name in 'kvd', 'kvctl', 'libkvclient1', 'libkvclient-dev':
+        tree = os.path.join(w.scratch, 'notices-' + name)
+        must('dpkg-deb', '-x', package(w.debs, name), tree)
+        with open(os.path.join(tree, 'usr/share/doc', name, 'copyright'), encoding='utf-8') as file:
+            text = file.read()
+        for notice in 'Facebook', 'The LevelDB Authors', 'Neither the name of Google', 'Yann Collet':
+            contains(text, notice)
+        equal(text.count('Redistributions in binary form must reproduce'), 2)
 
 
 def the_documents_are_there_with_all_they_lead_to(w):
@@ -391,6 +403,7 @@ def the_unit_runs_a_node_under_all_it_forbids(w):
         status = machine.must('cat', f'/proc/{pid}/status')
         for line in 'Seccomp:\t2', 'NoNewPrivs:\t1', 'CapEff:\t0000000000000000':
             contains(status, line + '\n')
+        machine.must('cat', f'/proc/{pid}/root/proc/sys/vm/overcommit_memory')  # jemalloc reads it
         machine.must('kvctl', 'cluster', 'init', '127.0.0.1:7101', '--partitions', '16')
         wait_for('a cluster that serves', lambda: machine.run('kvctl', 'put', 'before', 'restart', '-c', 'strong')[0] == 0)
 
@@ -442,7 +455,7 @@ def the_newcomers_page_runs_from_the_packages(w):
 
 
 ALONE = [lintian_finds_no_error, the_documents_are_there_with_all_they_lead_to, the_unit_is_understood_and_closed, the_unit_stops_reloads_and_watches_as_kvd_does,
-         symbols_of_the_library_are_those_of_its_map]
+         every_package_has_the_notices_of_the_code_in_it, symbols_of_the_library_are_those_of_its_map]
 INSTALLED = [an_older_release_installs_and_waits_to_be_formed, an_upgrade_keeps_data_and_the_configuration_that_was_changed,
              a_configuration_that_does_not_hold_is_told_and_stays, removing_leaves_configuration_and_data,
              purging_takes_the_configuration_and_says_that_data_is_left, installed_again_the_node_has_all_it_had,
