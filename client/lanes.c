@@ -18,7 +18,7 @@ struct request_id lanes_take(struct lanes *l)
 	uint64_t lane = l->free_count > 0 ? l->free[--l->free_count] : l->next++;
 	/* A sum that wraps to 0 would mean "no name"; no client lives long enough to meet it twice. */
 	uint64_t client = l->client + lane ? l->client + lane : l->client + l->next++;
-	return (struct request_id){.client = client, .seq = REQUEST_LANE | ++l->seq};
+	return (struct request_id){.client = client, .seq = REQUEST_LANE | REQUEST_LANE_SETTLED | ++l->seq};
 }
 
 void lanes_end(struct lanes *l, struct request_id rid, bool in_doubt)

@@ -40,6 +40,12 @@ struct request_id {
  */
 #define REQUEST_LANE (UINT64_C(1) << 63)
 
+/**
+ * Set together with REQUEST_LANE by clients that abandon a lane when one of its writes ends in doubt. Every earlier write of the
+ * lane then had a definite response before this one was sent, so none of them can have overwritten it.
+ */
+#define REQUEST_LANE_SETTLED (UINT64_C(1) << 62)
+
 /* Results of strong writes that records keep, besides 0, the sums of ADD and the sizes of APPEND. */
 #define RESULT_FAILED    ((uint64_t)INT64_MIN)       /* the condition did not hold */
 #define RESULT_CANCELLED ((uint64_t)(INT64_MIN + 1)) /* OUTCOME made sure that it never happens */

@@ -61,6 +61,17 @@ static struct version seal_above(const struct key_state *k, const struct partiti
 	return VERSION_NONE;
 }
 
+/**
+ * The memory floor that a promise reports. Stored versions only rise, so a restart cannot have erased anything newer than the
+ * record on disk. That says nothing about the time before this replica joined, or about purged records.
+ */
+static struct version forgotten_up_to(const struct key_state *k, const struct partition_floors *f)
+{
+	struct version by_disk = version_max(k->rec.ver, version_max(f->fence, f->drop));
+	struct version by_memory = acceptor_memory_floor(k, f);
+	return version_less(by_disk, by_memory) ? by_disk : by_memory;
+}
+
 void acceptor_prepare(struct key_state *k, const struct partition_floors *f, const struct msg_replica *req,
 		      struct carrier *carriers, struct msg_replica_reply *ret)
 {
@@ -85,7 +96,7 @@ void acceptor_prepare(struct key_state *k, const struct partition_floors *f, con
 	ret->carrier_count = found.count;
 	ret->above = found.later;
 	/* Where not all carriers could be named, this replica can prove nothing dead. */
-	ret->memory_floor = COVER_IF(found.more, carriers_too_many) ? b : acceptor_memory_floor(k, f);
+	ret->memory_floor = COVER_IF(found.more, carriers_too_many) ? b : forgotten_up_to(k, f);
 	KV_ASSERT(MUTANT(prepver) || version_less(k->rec.ver, k->promised));
 }
 

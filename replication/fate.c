@@ -109,6 +109,16 @@ static bool ancestor_result(const struct record *m, struct version a, uint64_t *
 }
 
 /**
+ * True if M is a blind strong write that had its definite response before OP was first sent. A quorum held M or something newer
+ * by then and refuses every attempt below it. An eventual write proves nothing: it may have reached the replicas later.
+ */
+static bool was_settled_before(const struct op *op, const struct record *m)
+{
+	bool blind = m->strong && m->lin_count == 0 && version_is_none(m->lin_floor);
+	return blind && request_id_is_later(op->rid, m->rid) && (op->rid.seq & m->rid.seq & REQUEST_LANE_SETTLED);
+}
+
+/**
  * True if M's lineage reaches back beyond V: then every version above V that was or will be effective below this ballot is in it.
  * Take the first ballot of the lineage above such a version. One of the replicas that promised it held the version before, for
  * later it would have refused it, so the ballot was built on that version or on a newer one; and it is the first.
@@ -120,6 +130,11 @@ static bool lineage_covers(const struct op *op, const struct record *m, struct v
 	/* That there is no record tells only of what is too new to have been deleted and collected: a replica that joined since may not know. */
 	if (version_is_none(m->ver) && v.hlc <= op->collected)
 		return false;
+	/* A floor below V is the ancestor that was cut off last, or the absence that the first ballot found. */
+	if (!version_is_none(m->lin_floor) && v.hlc > op->collected)
+		return true;
+	if (was_settled_before(op, m))
+		return true;
 	return version_less(m->ver, v) || (m->lin_count > 0 && version_less(m->lin[m->lin_count - 1].ver, v));
 }
 

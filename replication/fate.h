@@ -20,7 +20,7 @@ struct fate_of {
 	struct version attempt; /* EFFECTIVE, ANCESTOR: which one */
 	uint64_t result;        /* and its result */
 	bool traced;            /* there are attempts, of this coordinator or of another one */
-	bool expired; /* OPEN: because memories do not reach back to the request, which waiting cannot mend */
+	bool expired; /* OPEN: because memories do not reach back to the request, which only more replicas can mend */
 	bool over;    /* OPEN: the client has sent a later request in the same lane */
 };
 

@@ -195,7 +195,9 @@ void update_evaluate(struct node_core *core, struct op *op)
 	}
 	bool gone = version_at_most(op->best.rec.ver, op->drop_max);
 	/* What was dropped may have been built on, or have been, an attempt that someone asks for later. */
-	struct record absent = {.lin_floor = MUTANT(gclin) ? VERSION_NONE : op->drop_max};
+	struct version dropped = MUTANT(gclin) ? VERSION_NONE : op->drop_max;
+	/* A floor also distinguishes a ballot that found no record from a blind write, which did not look. */
+	struct record absent = {.lin_floor = version_max(dropped, VERSION_LEAST)};
 	const struct record *m = gone ? &absent : &op->best.rec;
 	op->promised = true;
 	if (update_is_read(op))

@@ -79,11 +79,18 @@ static void update_give_up(struct node_core *core, struct op *op)
 	op_free(core, op);
 }
 
+/** True if OUTCOME has not heard a replica that is up: it refused this ballot or was slow, and may hold the evidence. */
+static bool update_misses_witness(const struct node_core *core, const struct op *op)
+{
+	return op->opcode == OP_OUTCOME && (op_reachable(core, op) & ~op->quorum.yes) != 0;
+}
+
 void update_again(struct node_core *core, struct op *op)
 {
 	bool hopeless = !op_reaches_majority(core, op) || op->attempt_count == ATTEMPTS_MAX;
+	bool undecidable = op->unknowable && !update_misses_witness(core, op);
 	core->stats.ballot_retries++;
-	if (hopeless || op->unknowable || !op_back_off(core, op))
+	if (hopeless || undecidable || !op_back_off(core, op))
 		update_give_up(core, op);
 }
 

@@ -9,7 +9,8 @@
 #include "proto/msg.h"
 
 #define VERSION_NONE        ((struct version){0, 0})
-#define VERSION_NODE_CLIENT 0xFFFFu /* node part of versions whose time a client fixed */
+#define VERSION_LEAST       ((struct version){0, 1}) /* above "never written", below every real version */
+#define VERSION_NODE_CLIENT 0xFFFFu                  /* node part of versions whose time a client fixed */
 
 /** <0, 0, >0 as A is below, equal to, above B. */
 static inline int version_compare(struct version a, struct version b)

@@ -45,6 +45,7 @@ cluster_tests = {
   'membership': [],
   'move_crash': [],
   'notify': [],
+  'outcome': [],
   'partition': [],
   'pause': [],
   'repair': [],

@@ -163,6 +163,11 @@ static void client_identify(struct sim *sim, struct sim_client *c, struct histor
 	/* Half of them say that they never have two requests under way. */
 	if (c->index % 2)
 		c->rid.seq |= REQUEST_LANE;
+	/* Half of those abandon a lane after a write in doubt, as libkvclient does. */
+	if (c->index % 4 == 1) {
+		c->rid.client += (uint64_t)c->lanes << 32;
+		c->rid.seq |= REQUEST_LANE_SETTLED;
+	}
 	c->t0 = c->seen ? c->seen + (sim->now_us - c->seen_us) * HLC_UNITS_PER_MS / USEC_PER_MSEC : 0;
 	if (c->t0 && o->lag_max_ms && !sim->work.final && rng_chance(&sim->rng, 500000))
 		c->t0 -= rng_below(&sim->rng, o->lag_max_ms) * HLC_UNITS_PER_MS;
@@ -254,6 +259,7 @@ static void client_finish(struct sim *sim, struct sim_client *c, enum history_ou
 		[HISTORY_REFUSED] = &sim->cover.ops_refused,    [HISTORY_FAILED] = &sim->cover.ops_failed,
 	};
 	++*counters[outcome];
+	c->lanes += history_is_write(client_op(sim, c)) && (outcome == HISTORY_DOUBT || outcome == HISTORY_PENDING);
 	if (sim->work.final && outcome != HISTORY_DONE && outcome != HISTORY_ABSENT) {
 		sim->work.final_failed++;
 		sim->work.final_key = sim->history.ops[c->op].key;

@@ -49,6 +49,7 @@ struct sim_client {
 	} wrote;
 	bool dies;      /* before it has an answer */
 	uint32_t lives; /* clients before it */
+	uint32_t lanes; /* abandoned after a write in doubt */
 	bool asks;      /* for its outcome, next */
 	uint64_t hash;  /* of the value that its operation demands, if it does */
 };

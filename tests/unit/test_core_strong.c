@@ -315,7 +315,7 @@ static void lanes_keep_the_lineage_short(void **state)
 	}
 	pass(c, 50 * USEC_PER_MSEC);
 	assert_in_range(on_disk(c, 1, "n").lin_count, 1, 4);
-	assert_true(version_is_none(on_disk(c, 1, "n").lin_floor));
+	assert_true(version_equal(on_disk(c, 1, "n").lin_floor, VERSION_LEAST));
 	/* The client has moved on from an earlier request: its late retry is told nothing and does nothing. */
 	struct msg_request old = STRONG(FROM_CLIENT(c, REQUEST_LANE | 2), .delta = 1, .attempt = 1);
 	old.rid.client = 100;

@@ -394,7 +394,7 @@ static void a_retry_after_the_purge_is_never_done_twice(void **state)
 	assert_reads(c, 0, "n", NULL);
 	/* Nor once the key is there again, by a ballot that found nothing. */
 	assert_int_equal(call(c, 0, OP_PUT, "n", "100", STRONG(.has_expected = true)), KV_OK);
-	assert_false(version_is_none(on_disk(c, 0, "n").lin_floor));
+	assert_true(version_less(VERSION_LEAST, on_disk(c, 0, "n").lin_floor));
 	assert_int_equal(call(c, 2, OP_ADD, "n", NULL, again), KV_IN_DOUBT);
 	assert_reads(c, 1, "n", "100");
 	cluster_free(c);
