@@ -41,7 +41,8 @@
 	F(BYTES, 51, r->cursor)                                                                                    \
 	F(BYTES, 52, r->prefix)                                                                                    \
 	F(U32, 53, r->limit)                                                                                       \
-	F(BOOL, 54, r->raw)
+	F(BOOL, 54, r->raw)                                                                                        \
+	F(BOOL, 55, r->all_buckets)
 
 enum kv_status codec_write_request(struct codec_out *out, const struct msg *m)
 {
@@ -158,7 +159,9 @@ static void get_receipt(struct wire *outer, const struct msg_receipt **ret)
 	F(BOOL, 9, item->tombstone)                                                                                \
 	F(BOOL, 10, item->weak)                                                                                    \
 	F(BOOL, 11, item->strong)                                                                                  \
-	F(U32, 12, item->cause)
+	F(U32, 12, item->cause)                                                                                    \
+	F(U32, 13, item->bucket)                                                                                   \
+	F(U64, 14, item->fence)
 
 /* The origin is told where it is not the version: both its fields, or none. */
 #define WIRE_PUT_ORG(number, field) codec_put_origin(w, number, field, item->ver)
@@ -249,7 +252,8 @@ static enum kv_status cut_values(struct codec_in *codec, const struct msg_result
 	F(U32, 17, r->staleness_ms)                                                                                \
 	F(TIMELINE, 18, r->timeline)                                                                               \
 	F(ITEMS, 50, *r)                                                                                           \
-	F(CURSOR, 51, r->cursor)
+	F(CURSOR, 51, r->cursor)                                                                                   \
+	F(BOOL, 52, r->all_buckets)
 
 /* Indexes of nodes, one after the other in one field. */
 #define WIRE_PUT_ROW(number, field) put_row(w, number, &(field))

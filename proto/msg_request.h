@@ -127,8 +127,9 @@ struct msg_request {
 	uint16_t partition;
 	struct slice cursor; /* opaque, from the page before */
 	struct slice prefix;
-	uint32_t limit; /* items; 0 = SCAN_ITEMS_MAX */
-	bool raw;       /* also tombstones, expired and weak copies: what is on this replica */
+	uint32_t limit;   /* items; 0 = SCAN_ITEMS_MAX */
+	bool raw;         /* also tombstones, expired and weak copies: what is on this replica */
+	bool all_buckets; /* keys of every bucket; `bucket` is ignored */
 };
 
 struct receipt_replica {
@@ -159,6 +160,8 @@ struct scan_item {
 	bool tombstone, weak, strong;
 	uint32_t
 		cause; /* LEDGER: enum ledger_cause; org is then the version it lost to, expires_ms the entry's end */
+	uint32_t bucket; /* SCAN with all_buckets */
+	uint64_t fence;  /* SCAN: highest fencing token of the key; 0 = none */
 };
 
 /** Why an eventual value is in the ledger. Numbers never change. */
@@ -198,6 +201,7 @@ struct msg_result {
 	uint32_t item_count;
 	const struct scan_item *items;
 	struct slice cursor; /* empty: the partition is done */
+	bool all_buckets;    /* SCAN: the request's all_buckets was honoured; older nodes ignore it */
 };
 
 /** Coordinator to replica: READ, PREPARE, ACCEPT, COPY, PUSH. */

@@ -6,6 +6,7 @@
 /** What the page needs of the request; lives in op->value. */
 struct scan_request {
 	bool raw;
+	bool all_buckets;
 	uint32_t limit;
 	uint32_t prefix_size;
 	uint8_t prefix[];
@@ -17,7 +18,10 @@ static void keep_request(struct op *op, const struct msg_request *r)
 	op->value = blob_new_uninit(sizeof(struct scan_request) + r->prefix.size);
 	KV_ASSERT(op->value);
 	struct scan_request *kept = (struct scan_request *)(void *)op->value->data;
-	*kept = (struct scan_request){.raw = r->raw, .limit = limit, .prefix_size = (uint32_t)r->prefix.size};
+	*kept = (struct scan_request){.raw = r->raw,
+				      .all_buckets = r->all_buckets,
+				      .limit = limit,
+				      .prefix_size = (uint32_t)r->prefix.size};
 	if (r->prefix.size > 0)
 		memcpy(kept->prefix, r->prefix.data, r->prefix.size);
 }
@@ -41,7 +45,7 @@ void op_scan_start(struct node_core *core, struct op *op, const struct msg *m)
 
 static bool is_wanted(const struct op *op, const struct scan_request *want, const struct disk_row *row)
 {
-	return row->key.bucket == op->bucket && row->key.key.size >= want->prefix_size &&
+	return (want->all_buckets || row->key.bucket == op->bucket) && row->key.key.size >= want->prefix_size &&
 	       memcmp(row->key.key.data, want->prefix, want->prefix_size) == 0;
 }
 
@@ -68,13 +72,29 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 		.tombstone = rec.tombstone,
 		.weak = rec.weak,
 		.strong = rec.strong,
+		.bucket = want->all_buckets ? row->key.bucket : 0,
+		.fence = rec.fence,
 	};
 	return true;
 }
 
+/** The disk stops after the row that fills a page. If that row is very large, no frame holds it and those before it. */
+static bool overflows_frame(const struct disk_row *rows, uint32_t count)
+{
+	size_t size = 0;
+	for (uint32_t i = 0; i < count; i++)
+		size += rows[i].value.size;
+	return count > 1 && size > VALUE_SIZE_MAX;
+}
+
 void op_scan_done(struct node_core *core, struct op *op, const struct disk_row *rows, uint32_t count, bool done)
 {
+	if (overflows_frame(rows, count)) {
+		count--;
+		done = false;
+	}
 	struct msg *m = op_result(core, op, KV_OK);
+	m->result.all_buckets = ((const struct scan_request *)(const void *)op->value->data)->all_buckets;
 	struct scan_item *items = actions_alloc(core->out, MAX(count, 1u) * sizeof *items);
 	uint32_t item_count = 0;
 	for (uint32_t i = 0; i < count; i++) {

@@ -69,6 +69,7 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME_BYTES(prefix);
 	SAME(limit);
 	SAME(raw);
+	SAME(all_buckets);
 	return NULL;
 }
 
@@ -177,7 +178,10 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 		SAME(items[i].weak);
 		SAME(items[i].strong);
 		SAME(items[i].cause);
+		SAME(items[i].bucket);
+		SAME(items[i].fence);
 	}
+	SAME(all_buckets);
 	SAME_BYTES(cursor);
 	return NULL;
 }

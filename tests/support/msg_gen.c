@@ -175,6 +175,7 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->prefix = bytes(rng, arena, 0, KEY_SIZE_MAX);
 	r->limit = length(rng, 0, SCAN_ITEMS_MAX);
 	r->raw = coin(rng);
+	r->all_buckets = coin(rng);
 }
 
 static void gen_receipt(struct rng *rng, struct msg_receipt *r)
@@ -264,8 +265,11 @@ static void gen_page(struct rng *rng, struct arena *arena, struct msg_result *r)
 		item->weak = coin(rng);
 		item->strong = coin(rng);
 		item->cause = number32(rng);
+		item->bucket = number32(rng);
+		item->fence = number(rng, 64);
 	}
 	r->items = items;
+	r->all_buckets = coin(rng);
 	r->cursor = bytes(rng, arena, 0, CURSOR_SIZE_MAX);
 }
 
