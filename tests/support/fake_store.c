@@ -37,6 +37,7 @@ struct fake_store {
 	uint32_t lost_count;
 	struct scan_item items[PAGE_ITEMS];
 	char cursor[16];
+	struct buf scan_cursor;
 	uint8_t token[26];
 };
 
@@ -58,6 +59,7 @@ void fake_store_free(struct fake_store *s)
 		buf_release(&s->lost[i].key);
 		buf_release(&s->lost[i].value);
 	}
+	buf_release(&s->scan_cursor);
 	free(s->pairs);
 	free(s->writes);
 	free(s);
@@ -265,22 +267,57 @@ static void end_page(struct fake_store *s, uint32_t count, uint32_t at, uint32_t
 	result->cursor = slice_str(s->cursor);
 }
 
+/* The place of KEY in a node's order, as bytes that compare in that order: leaf, then key. */
+static void append_rank(struct buf *out, struct slice key, uint32_t partitions)
+{
+	buf_printf(out, "%04u", hash_leaf(key_hash(key), partitions));
+	buf_append_slice(out, key);
+}
+
+/* The first pair of the request that comes after the key AFTER, which may be empty; NULL if there is none. */
+static const struct pair *next_pair(const struct fake_store *s, const struct msg_request *m, uint32_t partitions,
+				    struct slice after)
+{
+	CLEANUP(buf_release) struct buf low = BUF_INIT, best = BUF_INIT, rank = BUF_INIT;
+	const struct pair *next = NULL;
+	if (after.size > 0)
+		append_rank(&low, after, partitions);
+	for (uint32_t i = 0; i < s->pair_count; i++) {
+		struct slice key = buf_slice(&s->pairs[i].key);
+		buf_clear(&rank);
+		append_rank(&rank, key, partitions);
+		if (!is_asked_for(key, m, partitions) || slice_compare(buf_slice(&rank), buf_slice(&low)) <= 0 ||
+		    (next && slice_compare(buf_slice(&rank), buf_slice(&best)) > 0))
+			continue;
+		next = &s->pairs[i];
+		buf_clear(&best);
+		buf_append_slice(&best, buf_slice(&rank));
+	}
+	return next;
+}
+
+/* Order and cursor are those of a real node. Like one of release 0.1.0, it ignores all_buckets. */
 void fake_store_scan(struct fake_store *s, const struct msg_request *m, uint32_t partitions,
 		     struct msg_result *result)
 {
-	uint32_t at = cursor_index(m), count = 0;
-	for (; at < s->pair_count && count < PAGE_ITEMS; at++) {
-		struct slice key = buf_slice(&s->pairs[at].key);
-		if (!is_asked_for(key, m, partitions))
-			continue;
-		s->items[count++] = (struct scan_item){
-			.key = key,
-			.value = buf_slice(&s->pairs[at].value),
-			.ver = s->pairs[at].version,
-			.org = s->pairs[at].version,
-		};
+	enum { HEADER_SIZE = 6 };
+	struct slice last = {0};
+	if (m->cursor.size > HEADER_SIZE)
+		last = slice_of(m->cursor.data + HEADER_SIZE, m->cursor.size - HEADER_SIZE);
+	const struct pair *pair;
+	result->items = s->items;
+	while ((pair = next_pair(s, m, partitions, last)) && result->item_count < PAGE_ITEMS) {
+		last = buf_slice(&pair->key);
+		s->items[result->item_count++] = (struct scan_item){
+			.key = last, .value = buf_slice(&pair->value), .ver = pair->version, .org = pair->version};
 	}
-	end_page(s, count, at, s->pair_count, result);
+	if (!pair)
+		return;
+	buf_clear(&s->scan_cursor);
+	buf_append_le16(&s->scan_cursor, hash_leaf(key_hash(last), partitions));
+	buf_append_le32(&s->scan_cursor, m->bucket);
+	buf_append_slice(&s->scan_cursor, last);
+	result->cursor = buf_slice(&s->scan_cursor);
 }
 
 void fake_store_ledger(struct fake_store *s, uint32_t node, const struct msg_request *m, uint32_t partitions,

@@ -549,11 +549,17 @@ struct kv_scan_options {
 		cursor; /* from kv_scan_cursor of an earlier scan with the same prefix; absent: from the start */
 	uint16_t node; /* only what this node holds, asked of itself; KV_NODE_NONE: any replica of each partition */
 	bool raw;      /* also deleted, expired and weak copies: what is on that replica */
+	uint8_t padding[5]; /* ignored: programs built against 0.1.0 leave these bytes undefined */
+	/* KV_LEVEL_EVENTUAL or KV_LEVEL_STRONG; see kv_scan_open. Strong excludes node and raw. KV_LEVEL_DEFAULT: strong if that
+	 * is the client's level and neither node nor raw is set, else eventual. */
+	enum kv_level level;
+	uint32_t all_buckets; /* not 0: keys of every bucket instead of one; see kv_scan_bucket */
 };
 
 #define KV_SCAN_OPTIONS_INIT                                                                                       \
 	{                                                                                                          \
-		sizeof(struct kv_scan_options), 0, 0, 0, {NULL, 0}, {NULL, 0}, KV_NODE_NONE, false                 \
+		sizeof(struct kv_scan_options), 0, 0, 0, {NULL, 0}, {NULL, 0}, KV_NODE_NONE, false, {0},           \
+			KV_LEVEL_DEFAULT, 0                                                                        \
 	}
 
 struct kv_entry {
@@ -569,19 +575,32 @@ struct kv_entry {
 	bool strong;    /* written by a strong request */
 };
 
-/** Each page is an eventual read of one replica. OPTIONS NULL: everything. Close with kv_scan_close. */
+/**
+ * OPTIONS NULL: all keys of bucket 0. Close with kv_scan_close.
+ *
+ * An eventual scan reads each page from one replica, which may have missed writes and deletions. A strong scan reads a quorum:
+ * it reflects every strong write and deletion that was acknowledged before it began, or kv_scan_next fails. Neither is a
+ * snapshot: a write made during the scan may or may not appear. No key is returned twice.
+ */
 enum kv_status kv_scan_open(struct kv_client *client, const struct kv_scan_options *options,
 			    struct kv_scan **ret_scan, struct kv_error *err);
 
 /**
  * The next entry; its bytes live until the next call on the same scan. KV_NOT_FOUND: there are no more. After another error
- * the same call may be repeated: it goes on where it failed.
+ * the same call may be repeated: it goes on where it failed. KV_UNSUPPORTED: all_buckets is set and the page needs a node of
+ * release 0.1.0; a scan of one bucket can continue from the cursor.
  */
 enum kv_status kv_scan_next(struct kv_scan *scan, struct kv_entry *ret_entry, struct kv_error *err);
 
+/** The bucket of the entry that kv_scan_next returned last. */
+uint32_t kv_scan_bucket(const struct kv_scan *scan);
+
+/** The highest fencing token used on that entry's key. 0: none, or the nodes are of release 0.1.0 and do not report it. */
+uint64_t kv_scan_fence(const struct kv_scan *scan);
+
 /**
  * Where to start a later scan to see every entry not yet returned: opaque bytes, at most 4400, lent until the next call.
- * It may repeat up to one page of entries that were returned. Absent when the scan is at its end.
+ * That scan repeats no entry that was returned. Absent when the scan is at its end.
  */
 struct kv_slice kv_scan_cursor(struct kv_scan *scan);
 
