@@ -153,20 +153,35 @@ static bool was_deleted(const struct backup_source *sources, size_t count, const
 	return false;
 }
 
+/** A fencing token only rises, and the replica with the newest record need not be the one that saw the highest. */
+static uint64_t highest_fence(const struct backup_source *sources, size_t count, const struct backup_source *best)
+{
+	uint64_t fence = 0;
+	for (size_t i = 0; i < count; i++) {
+		if (slice_equal(buf_slice(&sources[i].key), buf_slice(&best->key)))
+			fence = MAX(fence, sources[i].record.fence);
+	}
+	return fence;
+}
+
 static enum kv_status take_best(struct backup_source *sources, size_t count, const struct backup_source *best,
 				backup_clock *now_ms, backup_take *take, void *arg, struct error *err)
 {
 	struct keyspace_key key;
-	const struct record *record = &best->record;
+	struct record record = best->record;
 	bool parsed = keyspace_data_parse(buf_slice(&best->key), &key);
 	KV_ASSERT(parsed); /* it was before */
-	bool expires = record->expires_ms != 0;
+	bool expires = record.expires_ms != 0;
 	uint64_t at_ms = expires ? now_ms() : 0;
-	if (record->tombstone || (expires && record->expires_ms <= at_ms) ||
-	    was_deleted(sources, count, best, key.partition))
+	record.fence = highest_fence(sources, count, best);
+	record.tombstone |=
+		(expires && record.expires_ms <= at_ms) || was_deleted(sources, count, best, key.partition);
+	if (record.tombstone && record.fence == 0)
 		return KV_OK;
-	return take(arg, &key, record, record->expires_ms - at_ms) ? KV_OK
-								   : error_set(err, KV_CLOSED, "it was stopped");
+	if (record.tombstone)
+		record = (struct record){.tombstone = true, .fence = record.fence};
+	uint64_t ttl_ms = record.tombstone ? 0 : record.expires_ms - at_ms;
+	return take(arg, &key, &record, ttl_ms) ? KV_OK : error_set(err, KV_CLOSED, "it was stopped");
 }
 
 /** Moves all sources on that stand at KEY. */

@@ -48,6 +48,7 @@ typedef uint64_t backup_clock(void);
 
 /**
  * Calls TAKE for every value that still lives when its turn comes, by the clock NOW_MS: there may be hours between the first and the last.
+ * A fencing token outlives its value: a deleted or expired key that has one is taken as a tombstone with only the token.
  * Sources are of one cluster, and each is read once.
  */
 MUST_USE enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_clock *now_ms,

@@ -102,6 +102,17 @@ static bool flush(struct reading *r)
 
 static uint64_t wall_ms(void) { return clock_wall_us() / USEC_PER_MSEC; }
 
+/** As `kvctl load` reads it: a string if it is above 2^63 - 1, where JSON readers commonly stop. */
+static void write_fence(struct jsonw *w, uint64_t fence)
+{
+	char digits[sizeof "18446744073709551615"];
+	snprintf(digits, sizeof digits, "%llu", (unsigned long long)fence);
+	if (fence <= INT64_MAX)
+		jsonw_u64(w, "fence", fence);
+	else
+		jsonw_bytes(w, "fence", slice_str(digits));
+}
+
 static bool write_value(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms)
 {
 	struct reading *r = arg;
@@ -110,12 +121,17 @@ static bool write_value(void *arg, const struct keyspace_key *key, const struct 
 	if (key->bucket != 0)
 		jsonw_u64(&w, "bucket", key->bucket);
 	jsonw_bytes(&w, "key", key->key);
-	jsonw_bytes(&w, "value", record->value);
+	if (record->tombstone)
+		jsonw_bool(&w, "tombstone", true);
+	else
+		jsonw_bytes(&w, "value", record->value);
 	if (ttl_ms != 0)
 		jsonw_u64(&w, "ttl_ms", ttl_ms);
+	if (record->fence != 0)
+		write_fence(&w, record->fence);
 	jsonw_object_end(&w);
 	buf_append_str(&r->out, "\n");
-	r->values++;
+	r->values += !record->tombstone;
 	return r->out.size < OUTPUT_SIZE || flush(r);
 }
 

@@ -11,6 +11,7 @@
 enum { NODES = 4, PARTITIONS = 16, REPLICAS = 3, NOW_MS = 5000 };
 
 static uint64_t clock_ms, take_ms; /* what the time is, and how long it takes to write a value */
+static uint64_t fence;             /* of the records that put_record writes */
 
 static const char *const names[NODES] = {"n0", "n1", "n2", "n3"};
 
@@ -44,6 +45,7 @@ static int set_up(void **state)
 	struct fixture *f = xcalloc(1, sizeof *f);
 	clock_ms = NOW_MS;
 	take_ms = 0;
+	fence = 0;
 	for (node_id i = 0; i < NODES; i++)
 		f->nodes[i] = (struct map_node){.index = i,
 						.uuid = {.bytes = {(uint8_t)(i + 1)}},
@@ -101,6 +103,7 @@ static void put_record(struct fixture *f, node_id node, const char *key, uint64_
 				      .tombstone = !value,
 				      .has_value = value,
 				      .expires_ms = expires_ms,
+				      .fence = fence,
 				      .value_hash = value ? hash64(slice_str(value)) : 0,
 				      .value_size = value ? (uint32_t)strlen(value) : 0,
 				      .value = value ? slice_str(value) : slice_of(NULL, 0)};
@@ -128,6 +131,9 @@ static bool take(void *arg, const struct keyspace_key *key, const struct record 
 	struct fixture *f = arg;
 	buf_printf(&f->got, "%u/%.*s=%.*s@%llu ", key->bucket, (int)key->key.size, (const char *)key->key.data,
 		   (int)record->value.size, (const char *)record->value.data, (unsigned long long)ttl_ms);
+	if (record->fence != 0)
+		buf_printf(&f->got, "%s#%llu ", record->tombstone ? "deleted" : "",
+			   (unsigned long long)record->fence);
 	clock_ms += take_ms;
 	return true;
 }
@@ -210,6 +216,17 @@ static void what_a_node_has_of_partitions_that_are_not_its_own_does_not_count(vo
 	assert_merged(f, "9/a=value@0 ");
 }
 
+static void the_highest_fencing_token_is_taken_and_outlives_its_value(void **state)
+{
+	struct fixture *f = *state;
+	put_record(f, 0, "a", 11, "new", 0);
+	fence = 7;
+	put_record(f, 1, "a", 10, "old", 0);
+	put_record(f, 1, "b", 10, NULL, 0);
+	put_record(f, 1, "c", 10, "over", NOW_MS);
+	assert_merged(f, "9/a=new@0 #7 9/b=@0 deleted#7 9/c=@0 deleted#7 ");
+}
+
 static void a_damaged_record_names_its_source(void **state)
 {
 	struct fixture *f = *state;
@@ -264,6 +281,7 @@ int main(void)
 		WITH_STORES(values_that_expire_while_others_are_written_are_left_out),
 		WITH_STORES(a_deletion_that_was_dropped_everywhere_does_not_come_back),
 		WITH_STORES(what_a_node_has_of_partitions_that_are_not_its_own_does_not_count),
+		WITH_STORES(the_highest_fencing_token_is_taken_and_outlives_its_value),
 		WITH_STORES(a_damaged_record_names_its_source),
 		WITH_STORES(a_majority_of_every_partition_is_told_from_less),
 		WITH_STORES(a_store_from_before_a_partition_moved_does_not_count_for_it),
