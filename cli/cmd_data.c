@@ -5,6 +5,7 @@
 #include "cli/json.h"
 #include "cli/output.h"
 #include "cli/receipt.h"
+#include "cli/scan_options.h"
 #include "cli/text.h"
 #include "cli/trace.h"
 #include "cli/write.h"
@@ -257,20 +258,15 @@ int cmd_scan(struct ctl *ctl)
 	CLEANUP(buf_release) struct buf cursor = BUF_INIT;
 	if (ctl->args.cursor && !base64_decode(&cursor, slice_str(ctl->args.cursor)))
 		return ctl_usage(ctl, "--cursor takes what an earlier scan told");
-	if (!ctl_open(ctl, NULL))
-		return ctl_not_open();
-	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
-	options.bucket = ctl->args.bucket;
-	options.timeout_ms = ctl_timeout_ms(ctl);
-	options.raw = ctl->args.raw;
+	struct kv_scan_options options;
+	int code = scan_options_from_flags(ctl, /* prefer_strong= */ ctl->args.level == KV_LEVEL_STRONG, &options);
+	if (code != 0)
+		return code;
 	options.cursor = ctl_slice(buf_slice(&cursor));
 	if (ctl->operand_count > 0)
 		options.prefix = kv_slice_str(ctl->operands[0]);
 	if (ctl->args.limit && ctl->args.limit < 1000)
 		options.page_items = (uint32_t)ctl->args.limit;
-	int code = 0;
-	if (ctl->args.replica && (options.node = ctl_find_node(ctl, ctl->args.replica, &code)) == KV_NODE_NONE)
-		return code;
 	struct kv_scan *scan;
 	struct kv_error err;
 	if (kv_scan_open(ctl->client, &options, &scan, &err) != KV_OK)

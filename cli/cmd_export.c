@@ -7,8 +7,25 @@
 #include "cli/output.h"
 #include "cli/progress.h"
 #include "cli/rows.h"
+#include "cli/scan_options.h"
 
-enum { RETRIES = 5 };
+enum { RETRIES = 5, BUCKETS_NAMED_MAX = 16 };
+
+struct export_run {
+	struct ctl *ctl;
+	struct kv_scan_options options;
+	struct kv_scan *scan;
+	enum rows_format format;
+	struct row row;
+	struct buf line;
+	uint64_t count; /* rows written */
+	bool narrowed;  /* it began with all buckets and had to continue with bucket 0 */
+	/* What the format cannot hold. */
+	uint64_t keys_left_out, fences_left_out;
+	uint32_t buckets[BUCKETS_NAMED_MAX];
+	size_t bucket_count;
+	bool more_buckets;
+};
 
 static void set_row(struct row *row, const struct kv_entry *entry)
 {
@@ -27,7 +44,7 @@ static void set_row(struct row *row, const struct kv_entry *entry)
  * A replica's copy with its marks. What replicas in step may differ in is left out: whether a promise stood above the copy
  * when it came, and by which of the two kinds of write it came.
  */
-static void write_raw(const struct kv_entry *entry)
+static void write_raw(const struct kv_entry *entry, uint32_t bucket)
 {
 	json_t *row = json_object();
 	char text[KV_VERSION_TEXT_SIZE];
@@ -43,6 +60,8 @@ static void write_raw(const struct kv_entry *entry)
 	if (entry->expires_ms)
 		json_set_number(row, "expires_ms", entry->expires_ms);
 	json_set_number(row, "partition", entry->partition);
+	if (bucket != 0)
+		json_set_number(row, "bucket", bucket);
 	output_one(OUTPUT_JSONL, NULL, 0, row);
 }
 
@@ -55,61 +74,130 @@ static enum kv_status next_entry(struct kv_scan *scan, struct kv_entry *entry, s
 	return status;
 }
 
-static int run_export(struct ctl *ctl, struct kv_scan *scan, enum rows_format format)
+/** Continues with bucket 0 alone, which is all that a node of an older release lists unless it is given a bucket's number. */
+static enum kv_status narrow_scan(struct export_run *x, struct kv_error *err)
 {
-	CLEANUP(row_release) struct row row = {0};
-	CLEANUP(buf_release) struct buf line = BUF_INIT;
+	struct kv_scan *narrow;
+	x->options.all_buckets = false;
+	x->options.cursor = kv_scan_cursor(x->scan);
+	enum kv_status status = kv_scan_open(x->ctl->client, &x->options, &narrow, err);
+	if (status != KV_OK)
+		return status;
+	kv_scan_close(x->scan);
+	x->scan = narrow;
+	x->narrowed = true;
+	return KV_OK;
+}
+
+static void note_bucket_left_out(struct export_run *x, uint32_t bucket)
+{
+	x->keys_left_out++;
+	for (size_t i = 0; i < x->bucket_count; i++) {
+		if (x->buckets[i] == bucket)
+			return;
+	}
+	if (x->bucket_count < BUCKETS_NAMED_MAX)
+		x->buckets[x->bucket_count++] = bucket;
+	else
+		x->more_buckets = true;
+}
+
+/** Rows name their bucket only in an export of all buckets: those of one bucket can be loaded into any other. */
+static void write_entry(struct export_run *x, const struct kv_entry *entry)
+{
+	uint32_t bucket = x->options.all_buckets ? kv_scan_bucket(x->scan) : 0;
+	if (x->options.raw) {
+		write_raw(entry, bucket);
+	} else if (x->format == ROWS_TSV && bucket != 0) {
+		note_bucket_left_out(x, bucket);
+		return;
+	} else {
+		set_row(&x->row, entry);
+		x->row.bucket = bucket;
+		x->row.fence = kv_scan_fence(x->scan);
+		x->fences_left_out += x->format == ROWS_TSV && x->row.fence != 0;
+		buf_clear(&x->line);
+		rows_format_row(x->format, &x->row, &x->line);
+		output_bytes(buf_slice(&x->line));
+	}
+	x->count++;
+}
+
+/** Returns the exit code: a strong export that should hold all buckets and may not has failed. */
+static int report_left_out(const struct export_run *x)
+{
+	CLEANUP(buf_release) struct buf names = BUF_INIT;
+	for (size_t i = 0; i < x->bucket_count; i++)
+		buf_printf(&names, "%s%u", i ? ", " : "", x->buckets[i]);
+	if (x->keys_left_out)
+		ctl_say(x->ctl,
+			"TSV has no column for the bucket: left out %llu key%s of bucket%s %s%s. Use --format jsonl, or "
+			"export each with --bucket N",
+			(unsigned long long)x->keys_left_out, x->keys_left_out > 1 ? "s" : "",
+			x->bucket_count > 1 ? "s" : "", buf_cstr(&names), x->more_buckets ? " and others" : "");
+	if (x->fences_left_out)
+		ctl_say(x->ctl,
+			"TSV has no column for fencing tokens: left out those of %llu key%s. Use --format jsonl",
+			(unsigned long long)x->fences_left_out, x->fences_left_out > 1 ? "s" : "");
+	if (!x->narrowed)
+		return 0;
+	ctl_say(x->ctl,
+		"nodes of an older release cannot list all buckets: keys outside bucket 0 were left out, if there "
+		"are any. Upgrade the nodes, or export each bucket with --bucket N (the default bucket is 0)");
+	return x->options.level == KV_LEVEL_STRONG && x->format != ROWS_TSV ? status_exit_code(KV_UNSUPPORTED) : 0;
+}
+
+static int run_export(struct export_run *x)
+{
 	struct progress progress;
 	struct kv_error err;
 	enum kv_status status = KV_OK;
-	uint64_t count = 0;
+	rows_format_header(x->format, &x->line);
+	if (x->line.size > 0)
+		output_bytes(buf_slice(&x->line));
 	progress_start(&progress, "export", "records");
-	while (!interrupt_pending() && !ferror(stdout)) {
+	while (status == KV_OK && !interrupt_pending() && !ferror(stdout)) {
 		struct kv_entry entry;
-		status = next_entry(scan, &entry, &err);
-		if (status != KV_OK)
-			break;
-		if (ctl->args.raw) {
-			write_raw(&entry);
-		} else {
-			set_row(&row, &entry);
-			buf_clear(&line);
-			rows_format_row(format, &row, &line);
-			output_bytes(buf_slice(&line));
-		}
-		count++;
+		status = next_entry(x->scan, &entry, &err);
+		if (status == KV_OK)
+			write_entry(x, &entry);
+		else if (status == KV_UNSUPPORTED && x->options.all_buckets)
+			status = narrow_scan(x, &err);
 		if (!output_is_terminal())
-			progress_update(&progress, count, 0, 0);
+			progress_update(&progress, x->count, 0, 0);
 	}
 	progress_clear(&progress);
-	int code = 0;
-	if (status != KV_OK && status != KV_NOT_FOUND)
-		code = ctl_fail(ctl, "not everything was written", &err);
-	ctl_say(ctl, "%llu records%s", (unsigned long long)count, interrupt_pending() ? ", interrupted" : "");
+	int code = report_left_out(x);
+	if (status != KV_OK && status != KV_NOT_FOUND) {
+		code = ctl_fail(x->ctl, "not everything was written", &err);
+		if (x->options.level == KV_LEVEL_STRONG)
+			ctl_say(x->ctl,
+				"-c eventual needs only one replica of each partition, but may miss writes");
+	}
+	ctl_say(x->ctl, "%llu records%s", (unsigned long long)x->count, interrupt_pending() ? ", interrupted" : "");
 	return interrupt_pending() ? INTERRUPT_EXIT_CODE : code;
 }
 
 int cmd_export(struct ctl *ctl)
 {
-	enum rows_format format = ctl->args.format == ROWS_GUESS ? ROWS_JSONL : ctl->args.format;
-	if (ctl->args.raw && format == ROWS_TSV && args_typed(&ctl->args, FLAG_FORMAT))
-		return ctl_usage(ctl, "--raw writes JSON lines only: TSV cannot tell deletions and versions");
-	if (!ctl_open(ctl, NULL))
-		return ctl_not_open();
-	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
-	options.bucket = ctl->args.bucket;
-	options.timeout_ms = ctl_timeout_ms(ctl);
-	options.raw = ctl->args.raw;
-	options.prefix = kv_slice_str(ctl->args.prefix);
-	int code = 0;
-	if (ctl->args.replica && (options.node = ctl_find_node(ctl, ctl->args.replica, &code)) == KV_NODE_NONE)
+	struct export_run x = {.ctl = ctl, .format = ctl->args.format};
+	if (ctl->args.raw && x.format != ROWS_JSONL && args_typed(&ctl->args, FLAG_FORMAT))
+		return ctl_usage(ctl,
+				 "--raw writes JSON lines only: other formats cannot hold deletions and versions");
+	if (ctl->args.raw || x.format == ROWS_GUESS)
+		x.format = ROWS_JSONL;
+	int code = scan_options_from_flags(ctl, /* prefer_strong= */ true, &x.options);
+	if (code != 0)
 		return code;
-	struct kv_scan *scan;
+	x.options.all_buckets = !args_given(&ctl->args, FLAG_BUCKET);
+	x.options.prefix = kv_slice_str(ctl->args.prefix);
 	struct kv_error err;
-	if (kv_scan_open(ctl->client, &options, &scan, &err) != KV_OK)
+	if (kv_scan_open(ctl->client, &x.options, &x.scan, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	interrupt_defer();
-	code = run_export(ctl, scan, format);
-	kv_scan_close(scan);
+	code = run_export(&x);
+	kv_scan_close(x.scan);
+	row_release(&x.row);
+	buf_release(&x.line);
 	return code;
 }

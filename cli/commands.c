@@ -17,7 +17,7 @@
 	 FLAG_BIT(FLAG_IF_VALUE) | FLAG_BIT(FLAG_IF_HASH))
 #define UPDATE (READ | FLAG_BIT(FLAG_FENCE))
 #define CHANGE (ASK | FLAG_BIT(FLAG_PLAN))
-#define PAGES  (BUCKET | FLAG_BIT(FLAG_REPLICA) | FLAG_BIT(FLAG_RAW))
+#define PAGES  (BUCKET | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_REPLICA) | FLAG_BIT(FLAG_RAW))
 
 #define ALL_OUTPUTS (OUTPUT_TABLE | OUTPUT_JSON | OUTPUT_JSONL | OUTPUT_RAW)
 #define DOCUMENTS   (OUTPUT_TABLE | OUTPUT_JSON | OUTPUT_JSONL)
@@ -87,8 +87,10 @@ static const struct command table[] = {
 	 ALL_OUTPUTS, OUTPUT_TABLE, 0, 2, -1, cmd_mput},
 	{DATA, "scan", "[PREFIX]", "list keys and values, partition by partition",
 	 "Keys come in no order across partitions. A table stops after 1000 entries, or --limit, and tells the cursor\n"
-	 "to go on with, which may list some of them again; other formats list everything. -o raw prints key TAB value,\n"
-	 "escaped as in TSV.\n"
+	 "to continue from, which repeats nothing; other formats list everything. -o raw prints key TAB value, escaped as\n"
+	 "in TSV.\n"
+	 "-c eventual (the default) reads one replica, which may have missed writes. -c strong reads a quorum: it reflects\n"
+	 "every strong write and deletion acknowledged before the scan began, or fails.\n"
 	 "--replica reads what one node itself holds, and --raw shows deletions, expired values and marks as well.\n",
 	 ASK | PAGES | FLAG_BIT(FLAG_LIMIT) | FLAG_BIT(FLAG_CURSOR) | FLAG_BIT(FLAG_KEYS_ONLY), ALL_OUTPUTS,
 	 OUTPUT_TABLE, 5000, 0, 1, cmd_scan},
@@ -120,6 +122,10 @@ static const struct command table[] = {
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_load},
 	{DATA, "export", "", "write rows as kvctl load reads them",
 	 "Rows are JSON lines, or TSV with --format tsv. A value that expires has its remaining time as ttl_ms.\n"
+	 "The export is strong unless the command line has -c eventual, --replica or --raw: it reflects every strong write\n"
+	 "and deletion acknowledged before it began, or fails. It is not a snapshot of one moment.\n"
+	 "It covers all buckets, and a row outside bucket 0 names its bucket. With --bucket it covers that one, and rows name\n"
+	 "none. Rows carry their key's fencing token. TSV can hold neither, and what it leaves out is reported.\n"
 	 "--replica writes what one node itself holds. --raw adds versions and tells deletions, as JSON lines only; two\n"
 	 "replicas in step give the same lines, sorted.\n",
 	 CONNECT | PAGES | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_FORMAT), 0, OUTPUT_JSONL, 10000, 0, 0, cmd_export},
@@ -280,6 +286,7 @@ static const struct command table[] = {
 	 "acknowledged writes may be missing, because no majority of some partition's replicas is there: --yes restores the\n"
 	 "rest. Also refused in the cluster that was backed up. A key that has a value already keeps it, so the command may be\n"
 	 "run again; what was deleted since the last time comes back. Another backup needs another cluster.\n"
+	 "Fencing tokens are restored, also those of deleted and expired keys.\n"
 	 "kvd, which reads the files, is $KVD, else the one beside kvctl, else the one in PATH.\n",
 	 ASK | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES), DOCUMENTS, OUTPUT_TABLE, 10000, 1, -1,
 	 cmd_backup_restore},

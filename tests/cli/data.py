@@ -110,18 +110,18 @@ def several_keys_each_have_their_result(c):
 def a_scan_goes_on_at_its_cursor(c):
     expected = {f's/{i}' for i in range(50)}
     c.must('load', '-', '--acks', 'all', stdin=''.join(f'{key}\tv\n' for key in sorted(expected)).encode())
-    seen, cursor, pages = set(), [], 0
+    seen, cursor, pages = [], [], 0
     while True:
         code, out, talk = c.run('scan', 's/', '--limit', '7', '--keys-only', '-o', 'raw', *cursor)
         equal(code, 0)
-        seen.update(out.decode().split())
+        seen += out.decode().split()
         pages += 1
         if '--cursor' not in talk:
             break
         cursor = ['--cursor', talk.split('--cursor ')[1].split()[0]]
         if pages > 60:
             raise AssertionError('the scan does not end')
-    equal(seen, expected)
+    equal(sorted(seen), sorted(expected))
 
 
 def bare_text_has_the_bytes_themselves(c):
@@ -190,7 +190,7 @@ def a_raw_export_of_each_replica_is_the_same_and_can_be_loaded(c):
     wait_for('no hints are left', lambda: c.json('status')['state'] == 'healthy')
     exports = [sorted(c.must('export', '--replica', node, '--raw').splitlines()) for node in ['n1', 'n2', 'n3']]
     equal(exports[0] == exports[1] and exports[1] == exports[2], True)
-    equal(sorted(json.loads(exports[0][0]).keys() - {'key', 'key_b64', 'value', 'value_b64', 'tombstone', 'expires_ms'}),
+    equal(sorted(json.loads(exports[0][0]).keys() - {'key', 'key_b64', 'value', 'value_b64', 'tombstone', 'expires_ms', 'bucket'}),
           ['copy', 'partition', 'version'])
     before = sorted(c.must('export', '--prefix', 'r/').splitlines())
     code, _, talk = c.run('load', '-', '--acks', 'all', stdin=b'\n'.join(exports[0]))

@@ -5,6 +5,7 @@ cli_tests = {
   'kvctl_golden': [files('golden.py'), kvctl, kvd, files('golden.txt')],
   'kvctl_shell': [files('shell.py'), kvctl, kvd],
   'kvctl_data': [files('data.py'), kvctl, kvd],
+  'kvctl_export': [files('export.py'), kvctl, kvd],
   'kvctl_tls': [files('tls.py'), kvctl, kvd],
   'kvctl_updates': [files('updates.py'), kvctl, kvd],
   'kvctl_trace': [files('trace.py'), kvctl, kvd],
