@@ -19,6 +19,7 @@ enum { READ_SIZE = TRANSPORT_ROOM_MIN, WARN_INTERVAL_US = 10 * 1000 * 1000 };
 enum link_state {
 	LINK_WAITING,   /* for the timer to try again */
 	LINK_RESOLVING, /* the name is being looked up */
+	LINK_NEXT,      /* for the timer to dial the name's next address */
 	LINK_CONNECTING,
 	LINK_GREETING, /* HELLO is on its way */
 	LINK_UP,
@@ -33,6 +34,12 @@ struct peer_link {
 	uint64_t attempt;              /* counts them: tells if a call has ended the connection */
 	struct address_lookup *lookup; /* of the name, under way; perhaps since an earlier attempt */
 	uint32_t failures;             /* in a row */
+	struct address_list addresses; /* of this attempt, dialled in turn */
+	uint32_t dialled;              /* how many of them */
+	uint32_t at;                   /* index of the present one */
+	struct address good;           /* where the node was found last: dialled first */
+	char refusal[240];             /* why an address of this attempt failed after it had connected */
+	usec_t refusal_wait_us;
 	struct transport transport;
 	struct event read_event, write_event;
 	bool has_events, writing;
@@ -80,8 +87,24 @@ static void retry_in(struct peer_link *link, usec_t wait_us)
 	loop_timer_set(&link->timer, clock_mono_us() + wait_us);
 }
 
+/** Ends the connection. An attempt fails only with the last address of the name. */
 static void fail(struct peer_link *link, const char *why, usec_t wait_us)
 {
+	bool dialling = link->state == LINK_CONNECTING || link->state == LINK_GREETING;
+	if (dialling && link->dialled < link->addresses.count) {
+		if (link->state == LINK_GREETING) {
+			snprintf(link->refusal, sizeof link->refusal, "%s", why);
+			link->refusal_wait_us = wait_us;
+		}
+		disconnect(link);
+		link->state = LINK_NEXT;
+		loop_timer_set(&link->timer, clock_mono_us());
+		return;
+	}
+	if (link->state == LINK_CONNECTING && link->refusal[0]) {
+		why = link->refusal; /* says more than "Connection refused" at an address where nobody listens */
+		wait_us = link->refusal_wait_us;
+	}
 	uint64_t suppressed;
 	if (log_limit_pass(&link->warn_limit, clock_mono_us(), WARN_INTERVAL_US, &suppressed))
 		log_warn("peer.disconnected", L_U64("node", link->index), L_STR("address", link->address),
@@ -152,6 +175,7 @@ static void came_up(struct peer_link *link)
 {
 	link->state = LINK_UP;
 	link->failures = 0;
+	link->good = link->addresses.items[link->at];
 	loop_timer_set(&link->timer, USEC_NEVER);
 	stats_add(&link->set->config.stats->peer_connects, 1);
 	log_info("peer.connected", L_U64("node", link->index), L_STR("address", link->address),
@@ -292,8 +316,15 @@ static void on_writable(evutil_socket_t fd, short what, void *data)
 	greet(link);
 }
 
-static void connect_to(struct peer_link *link, const struct address *address)
+static void dial_next(struct peer_link *link)
 {
+	KV_ASSERT(link->dialled < link->addresses.count);
+	if (link->dialled++ > 0) {
+		link->at = (link->at + 1) % link->addresses.count;
+		loop_timer_set(&link->timer, clock_mono_us() + PEER_CONNECT_TIMEOUT_US);
+	}
+	const struct address *address = &link->addresses.items[link->at];
+	link->state = LINK_CONNECTING;
 	int fd = socket(address->storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0) {
 		fail(link, strerror(errno), 0);
@@ -312,12 +343,24 @@ static void connect_to(struct peer_link *link, const struct address *address)
 	event_assign(&link->write_event, link->set->config.loop->base, fd, EV_WRITE | EV_PERSIST, on_writable,
 		     link);
 	link->has_events = true;
-	link->state = LINK_CONNECTING;
 	if (connect(fd, (const struct sockaddr *)&address->storage, address->size) != 0 && errno != EINPROGRESS) {
 		fail(link, strerror(errno), 0);
 		return;
 	}
 	set_writing(link, true);
+}
+
+static void dial_first(struct peer_link *link)
+{
+	link->dialled = 0;
+	link->at = 0;
+	link->refusal[0] = '\0';
+	for (uint32_t i = 0; i < link->addresses.count; i++) {
+		const struct address *a = &link->addresses.items[i];
+		if (a->size == link->good.size && memcmp(&a->storage, &link->good.storage, a->size) == 0)
+			link->at = i;
+	}
+	dial_next(link);
 }
 
 /** Goes on once the name is known, which may be long after the attempt that asked for it has failed. */
@@ -328,10 +371,12 @@ static void poll_lookup(struct peer_link *link)
 	enum kv_status status = address_lookup_poll(link->lookup, &address, &error);
 	if (link->state != LINK_RESOLVING || status == KV_AGAIN)
 		return;
+	if (status == KV_OK)
+		link->addresses = *address_lookup_all(link->lookup);
 	address_lookup_free(link->lookup);
 	link->lookup = NULL;
 	if (status == KV_OK)
-		connect_to(link, &address);
+		dial_first(link);
 	else
 		fail(link, error.message, 0);
 }
@@ -369,7 +414,8 @@ static void start_attempt(struct peer_link *link)
 	enum kv_status status =
 		address_resolve(slice_str(link->address), /* numeric_only: */ true, &address, &error);
 	if (status == KV_OK) {
-		connect_to(link, &address);
+		link->addresses = (struct address_list){.items = {address}, .count = 1};
+		dial_first(link);
 	} else if (status == KV_AGAIN) {
 		look_up(link);
 	} else {
@@ -383,6 +429,9 @@ static void on_timer(void *data)
 	switch (link->state) {
 	case LINK_WAITING:
 		start_attempt(link);
+		return;
+	case LINK_NEXT:
+		dial_next(link);
 		return;
 	case LINK_RESOLVING:
 	case LINK_CONNECTING:

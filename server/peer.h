@@ -7,6 +7,9 @@
  * lost: the core's time-outs cover it. A link that cannot connect drops what waits for it with each failed attempt,
  * one whose node does not take messages fast enough drops the newest; both are counted.
  *
+ * An attempt dials every address of the node's name in turn, beginning with the one that worked last, until the right node
+ * answers HELLO.
+ *
  * All calls on the loop's thread.
  */
 #ifndef KV_SERVER_PEER_H
@@ -22,7 +25,7 @@
 #define PEER_BACKOFF_MIN_US     (50 * USEC_PER_MSEC)
 #define PEER_BACKOFF_MAX_US     (1 * USEC_PER_SEC)
 #define PEER_REFUSED_RETRY_US   (5 * USEC_PER_SEC) /* after an answer that a quick retry cannot change */
-#define PEER_CONNECT_TIMEOUT_US (2 * USEC_PER_SEC) /* until HELLO is answered */
+#define PEER_CONNECT_TIMEOUT_US (2 * USEC_PER_SEC) /* until HELLO is answered, for each address */
 #define PEER_QUEUE_MAX          ((size_t)32 << 20) /* unsent bytes a link */
 #define PEER_WAITING_MAX        ((size_t)1 << 20)  /* of them before the link is up */
 

@@ -260,6 +260,69 @@ static void a_name_is_looked_up(void **state)
 	run_until(stats_get(&stats.peer_failures) == 1 || has_input(listening));
 }
 
+/** Points the link at a name that stands for 127.0.0.2 and then for the node's address. */
+static void point_at_two(void)
+{
+	char by_name[ADDRESS_TEXT_SIZE];
+	snprintf(by_name, sizeof by_name, "node.two%s", strrchr(address, ':'));
+	peer_point(&peers, THE_NODE, slice_str(by_name));
+}
+
+static int listen_at_first_of_two(void)
+{
+	char first[ADDRESS_TEXT_SIZE];
+	struct address bound;
+	int fd;
+	snprintf(first, sizeof first, "127.0.0.2%s", strrchr(address, ':'));
+	assert_int_equal(listener_bind(first, 0, &fd, &bound, NULL), KV_OK);
+	return fd;
+}
+
+static void assert_comes_up_without_loss(void)
+{
+	struct msg hello;
+	take_hello(&hello);
+	answer_hello(hello.id, KV_OK, THE_NODE);
+	assert_heartbeat(1);
+	assert_int_equal(stats_get(&stats.peer_failures), 0);
+}
+
+static void after_an_address_that_refuses_the_next_is_dialled(void **state)
+{
+	point_at_two();
+	send_heartbeat(1);
+	assert_comes_up_without_loss();
+}
+
+static void after_a_silent_address_the_next_is_dialled_and_remembered(void **state)
+{
+	struct msg hello;
+	int silent = listen_at_first_of_two();
+	point_at_two();
+	send_heartbeat(1);
+	assert_comes_up_without_loss();
+	close(accept4(silent, NULL, NULL, SOCK_CLOEXEC));
+	wire_close(&wire);
+	take_hello(&hello);
+	assert_false(has_input(silent));
+	close(silent);
+}
+
+static void after_an_address_of_another_cluster_the_next_is_dialled(void **state)
+{
+	struct msg hello;
+	int right = listening;
+	listening = listen_at_first_of_two();
+	point_at_two();
+	send_heartbeat(1);
+	take_hello(&hello);
+	answer_hello(hello.id, KV_WRONG_CLUSTER, THE_NODE);
+	wire_close(&wire);
+	close(listening);
+	listening = right;
+	assert_comes_up_without_loss();
+}
+
 static void a_slow_resolver_is_asked_once_however_often_the_link_tries(void **state)
 {
 	char by_name[ADDRESS_TEXT_SIZE];
@@ -298,6 +361,9 @@ int main(void)
 		link_test(another_node_at_the_address_gets_nothing),
 		link_test(a_changed_hello_is_said_on_a_new_connection),
 		link_test(a_name_is_looked_up),
+		link_test(after_an_address_that_refuses_the_next_is_dialled),
+		link_test(after_a_silent_address_the_next_is_dialled_and_remembered),
+		link_test(after_an_address_of_another_cluster_the_next_is_dialled),
 		link_test(a_slow_resolver_is_asked_once_however_often_the_link_tries),
 		link_test(a_link_ends_while_its_name_is_looked_up),
 	};
