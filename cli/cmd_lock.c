@@ -2,29 +2,23 @@
 /* lock, elect: hold a key, by oneself or while a command runs. */
 #include <errno.h>
 #include <poll.h>
-#include <signal.h>
-#include <spawn.h>
-#include <sys/pidfd.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "cli/hold.h"
 #include "cli/interrupt.h"
+#include "cli/job.h"
 #include "cli/json.h"
 #include "cli/output.h"
 #include "cli/write.h"
 
 enum { TTL_MS = 10000, ASK_MS = 200, RETRY_MS = 500 };
 
-extern char **environ;
+/* Between SIGTERM and SIGKILL when the key is being lost: this share of the TTL, up to a limit. */
+enum { GRACE_SHARE = 10, GRACE_MAX_MS = 10000 };
 
-/** Waits for MS milliseconds, for the end of the process PIDFD is of (-1: none), or for Ctrl-C. */
-static void pause_ms(int pidfd, uint64_t ms)
-{
-	struct pollfd ended = {.fd = pidfd, .events = POLLIN};
-	poll(&ended, pidfd >= 0, (int)MIN(ms, (uint64_t)60000));
-}
+/** Waits for MS milliseconds or for Ctrl-C. */
+static void pause_ms(uint64_t ms) { poll(NULL, 0, (int)MIN(ms, (uint64_t)60000)); }
 
 /* ---- Until it is held --------------------------------------------------------------------------------------------- */
 
@@ -86,7 +80,7 @@ static int acquire(struct ctl *ctl, struct hold *h, struct holder *last)
 		if (status == KV_CONDITION_FAILED)
 			tell_holder(ctl, h, present.version, last);
 		uint64_t left_ms = end == USEC_NEVER ? ASK_MS : (end - clock_mono_us()) / USEC_PER_MSEC + 1;
-		pause_ms(-1, MIN(left_ms, (uint64_t)ASK_MS));
+		pause_ms(MIN(left_ms, (uint64_t)ASK_MS));
 	}
 }
 
@@ -135,65 +129,52 @@ static int hold_alone(struct ctl *ctl, struct hold *h)
 		uint64_t ms = hold_is_lost(h) ? 0 : keep_ms(ctl, h);
 		if (ms == 0)
 			return say_lost(ctl);
-		pause_ms(-1, ms);
+		pause_ms(ms);
 	}
 	return 0;
 }
 
-/** Starts the command of the operands from FIRST on. Its identity, or 0 after an error, which it has told. */
-static pid_t start(struct ctl *ctl, const struct hold *h, int first)
+/** The command is dead when the key's time is over, and is asked to end a little earlier. */
+static struct job_lease lease_of(const struct hold *h)
+{
+	usec_t grace_us = MIN(h->ttl_ms / GRACE_SHARE, (uint64_t)GRACE_MAX_MS) * USEC_PER_MSEC;
+	usec_t kill_us = h->until_us ? h->until_us : clock_mono_us() + grace_us; /* 0: it was taken away */
+	return (struct job_lease){.term_us = kill_us - grace_us, .kill_us = kill_us};
+}
+
+/** Starts the command of the operands from FIRST on. False after an error, which it has reported. */
+static bool start(struct ctl *ctl, const struct hold *h, int first, struct job *job)
 {
 	char fence[24];
-	pid_t child = 0;
-	posix_spawnattr_t attributes;
-	sigset_t defaults;
 	snprintf(fence, sizeof fence, "%llu", (unsigned long long)h->fence);
 	setenv("KVCTL_LOCK_KEY", ctl->operands[0], 1);
 	setenv("KVCTL_LOCK_FENCE", fence, 1);
-	sigemptyset(&defaults);
-	sigaddset(&defaults, SIGPIPE); /* ignored here, which would be inherited */
-	posix_spawnattr_init(&attributes);
-	posix_spawnattr_setsigdefault(&attributes, &defaults);
-	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGDEF);
-	int failed = posix_spawnp(&child, ctl->operands[first], NULL, &attributes, ctl->operands + first, environ);
-	posix_spawnattr_destroy(&attributes);
+	bool started =
+		job_start(job, ctl->operands + first, lease_of(h), /* linger_us= */ h->ttl_ms * USEC_PER_MSEC);
+	if (!started)
+		ctl_say(ctl, "%s: %s", ctl->operands[first], strerror(errno));
 	unsetenv("KVCTL_LOCK_KEY");
 	unsetenv("KVCTL_LOCK_FENCE");
-	if (failed)
-		ctl_say(ctl, "%s: %s", ctl->operands[first], strerror(failed));
-	return failed ? 0 : child;
+	return started;
 }
 
-static int exit_code_of(int wait_status)
-{
-	return WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : 128 + WTERMSIG(wait_status);
-}
-
-/** Holds it while a command runs, which is ended if the key is lost, and told if kvctl is to end. */
+/** Holds it until the last process of a command has ended. */
 static int hold_during(struct ctl *ctl, struct hold *h, int first)
 {
-	int wait_status, code = -1;
-	bool told = false;
-	pid_t child = start(ctl, h, first);
-	if (child == 0)
+	struct job job;
+	if (interrupt_pending())
+		return INTERRUPT_EXIT_CODE;
+	if (clock_mono_us() >= lease_of(h).term_us)
+		return say_lost(ctl);
+	if (!start(ctl, h, first, &job))
 		return 1;
-	int pidfd = pidfd_open(child, 0);
-	while (waitpid(child, &wait_status, WNOHANG) == 0) {
-		uint64_t ms = hold_is_lost(h) ? 0 : keep_ms(ctl, h);
-		if (ms == 0 && code < 0) {
-			code = say_lost(ctl);
-			kill(child, SIGTERM);
-		}
-		if (!told && interrupt_was_terminate()) {
-			told = true;
-			kill(child, SIGTERM);
-		}
-		/* Without a descriptor to wait on it is looked at now and then. */
-		pause_ms(pidfd, pidfd < 0 || ms == 0 ? MIN(ms + 50, (uint64_t)100) : ms);
-	}
-	if (pidfd >= 0)
-		close(pidfd);
-	return code < 0 ? exit_code_of(wait_status) : code;
+	uint64_t ms;
+	do {
+		ms = job.expired ? ASK_MS : keep_ms(ctl, h);
+		job_set_lease(&job, lease_of(h));
+	} while (!job_wait(&job, ms));
+	int code = job_finish(&job);
+	return job.expired ? say_lost(ctl) : code;
 }
 
 /** FIRST is the operand that begins the command. */

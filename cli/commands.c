@@ -72,8 +72,12 @@ static const struct command table[] = {
 	 "COMMAND the fence is printed and the key is held until Ctrl-C. The key ends --ttl (10s) after its holder is\n"
 	 "gone; while it is held it is renewed. KVCTL_LOCK_FENCE is a number that every later holder has a greater one\n"
 	 "of: give it to kvctl put --fence and the like, and a holder that lost the key without knowing changes nothing.\n"
-	 "If the key is lost COMMAND is sent SIGTERM (exit code 4, as when --within ends the waiting); a SIGTERM that kvctl\n"
-	 "gets is passed on to it. Flags of COMMAND stand behind --. Nothing else may write the key.\n",
+	 "Flags of COMMAND stand behind --. Nothing else may write the key.\n"
+	 "COMMAND runs in a process group of its own, and the whole group ends before the lock passes on. Signals to\n"
+	 "kvctl are passed to the group; a second SIGINT or SIGTERM kills it. Processes that COMMAND leaves behind get\n"
+	 "SIGTERM, and SIGKILL one --ttl later. If the key cannot be renewed, also because kvctl was killed or stopped,\n"
+	 "the group gets SIGTERM, and SIGKILL before the key expires (exit code 4, as when --within ends the waiting).\n"
+	 "A process that leaves the group, as a daemon does, is not followed.\n",
 	 ASK | BUCKET | FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, -1, cmd_lock},
 	{DATA, "elect", "KEY NAME [COMMAND]...", "lead, if nobody does",
 	 "As kvctl lock, the key's value being NAME while this is the leader: kvctl get KEY -c strong tells who leads.\n",

@@ -39,5 +39,3 @@ void interrupt_begin_line(void)
 }
 
 bool interrupt_pending(void) { return pending; }
-
-bool interrupt_was_terminate(void) { return pending == SIGTERM; }

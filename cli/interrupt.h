@@ -21,7 +21,4 @@ bool interrupt_pending(void);
 /** SIGTERM does what Ctrl-C does, until the next line. */
 void interrupt_on_terminate(void);
 
-/** What is pending came as SIGTERM: to kvctl alone, while a Ctrl-C reaches the commands it runs, too. */
-bool interrupt_was_terminate(void);
-
 #endif

@@ -4,6 +4,7 @@ cli_tests = {
   'kvctl_usage': [files('usage.py'), kvctl, kvd],
   'kvctl_golden': [files('golden.py'), kvctl, kvd, files('golden.txt')],
   'kvctl_shell': [files('shell.py'), kvctl, kvd],
+  'kvctl_lock': [files('lock.py'), kvctl, kvd],
   'kvctl_data': [files('data.py'), kvctl, kvd],
   'kvctl_export': [files('export.py'), kvctl, kvd],
   'kvctl_tls': [files('tls.py'), kvctl, kvd],
