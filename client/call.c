@@ -2,6 +2,7 @@
 #include "client/call.h"
 
 #include "base/hash.h"
+#include "client/fork.h"
 #include "client/trace.h"
 #include "proto/keyhash.h"
 
@@ -19,9 +20,12 @@ void call_done(struct request *r)
 
 enum kv_status call_may_wait(struct kv_client *client, struct kv_error *err)
 {
-	if (!client->own_base)
+	if (client->engine.config.base)
 		return client_error(err, KV_INVALID,
 				    "this client runs in the caller's event loop: use the _async calls");
+	enum kv_status status = fork_resume(&client->engine, err);
+	if (status != KV_OK)
+		return status;
 	if (pthread_equal(pthread_self(), client->thread))
 		return client_error(err, KV_INVALID,
 				    "a callback must not wait for its own thread: use the _async calls");

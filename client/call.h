@@ -14,6 +14,9 @@ struct kv_client {
 	struct kv_session *session;  /* used when none is given */
 };
 
+/** Makes an inherited client work in this process; see fork.h. After an error it is still inherited. */
+MUST_USE enum kv_status client_restart(struct kv_client *client, struct kv_error *err);
+
 /** Counts down to the end of the calls a thread waits for. */
 struct waiter {
 	pthread_mutex_t lock;

@@ -6,6 +6,7 @@
 #include <signal.h>
 
 #include "base/hash.h"
+#include "client/fork.h"
 
 const char *kv_status_name(enum kv_status status) { return status_name(status); }
 
@@ -89,9 +90,48 @@ static int start_thread(struct kv_client *client)
 	return failed;
 }
 
-/* What is left without the engine. */
+/* Puts the engine into its event loop. Errors leave nothing behind. */
+static enum kv_status client_start(struct kv_client *client, struct kv_error *err)
+{
+	struct engine *e = &client->engine;
+	if (e->config.base)
+		return engine_attach(e, e->config.base, err);
+	client->own_base = new_base();
+	if (!client->own_base)
+		return client_error(err, KV_OVERLOADED, "cannot make an event loop: out of descriptors");
+	enum kv_status status = engine_attach(e, client->own_base, err);
+	int failed = status == KV_OK ? start_thread(client) : 0;
+	if (failed)
+		status = client_error(err, KV_OVERLOADED, "cannot start a thread: %s", strerror(failed));
+	if (status != KV_OK) {
+		engine_detach(e);
+		event_base_free(TAKE_PTR(client->own_base));
+	}
+	return status;
+}
+
+/* The parent's own loop cannot be freed: its thread was inside it, and its epoll instance is shared with the parent. */
+static void client_forget(struct kv_client *client)
+{
+	engine_forget(&client->engine);
+	client->own_base = NULL;
+}
+
+enum kv_status client_restart(struct kv_client *client, struct kv_error *err)
+{
+	struct event_base *base = client->engine.config.base;
+	client_forget(client);
+	/* Harmless if the program has done it. Without it the new sockets would be added to the parent's epoll instance. */
+	if (base && event_reinit(base) != 0)
+		return client_error(err, KV_INVALID,
+				    "the event loop cannot be used after fork(): event_reinit failed; "
+				    "open a new client in a new loop");
+	return client_start(client, err);
+}
+
 static void client_free(struct kv_client *client)
 {
+	engine_release(&client->engine);
 	if (client->own_base)
 		event_base_free(client->own_base);
 	session_unref(client->session);
@@ -104,26 +144,18 @@ enum kv_status kv_open(const struct kv_config *config, struct kv_client **ret_cl
 		return client_error(err, KV_INVALID,
 				    "no endpoints: set \"endpoints\" to host:port of one or more nodes");
 	struct kv_client *client = xcalloc(1, sizeof *client);
-	client->session = kv_session_new();
-	if (!config->base) {
-		client->own_base = new_base();
-		if (!client->own_base) {
-			client_free(client);
-			return client_error(err, KV_OVERLOADED, "cannot make an event loop: out of descriptors");
-		}
+	enum kv_status status = engine_init(&client->engine, config, err);
+	if (status != KV_OK) {
+		free(client);
+		return status;
 	}
-	enum kv_status status =
-		engine_init(&client->engine, config, config->base ? config->base : client->own_base, err);
+	client->session = kv_session_new();
+	status = client_start(client, err);
 	if (status != KV_OK) {
 		client_free(client);
 		return status;
 	}
-	int failed = client->own_base ? start_thread(client) : 0;
-	if (failed) {
-		engine_release(&client->engine);
-		client_free(client);
-		return client_error(err, KV_OVERLOADED, "cannot start a thread: %s", strerror(failed));
-	}
+	fork_watch(&client->engine);
 	*ret_client = client;
 	return client_ok(err);
 }
@@ -132,12 +164,17 @@ void kv_close(struct kv_client *client, unsigned drain_ms)
 {
 	if (!client)
 		return;
-	engine_close(&client->engine, drain_ms);
-	if (client->own_base) {
-		KV_ASSERT(!pthread_equal(pthread_self(), client->thread));
-		pthread_join(client->thread, NULL);
+	struct engine *e = &client->engine;
+	if (!e->inherited) {
+		engine_close(e, drain_ms);
+		if (client->own_base) {
+			KV_ASSERT(!pthread_equal(pthread_self(), client->thread));
+			pthread_join(client->thread, NULL);
+		}
+		engine_fail_all(e);
 	}
-	engine_fail_all(&client->engine);
-	engine_release(&client->engine);
+	fork_unwatch(e);
+	if (e->inherited) /* also if one of the callbacks above has forked */
+		client_forget(client);
 	client_free(client);
 }

@@ -11,7 +11,7 @@
 #include "base/slice.h"
 #include "proto/limits.h"
 
-#define ENDPOINT_ADDRESSES_MAX 4u
+#define ENDPOINT_ADDRESSES_MAX 16u
 
 /** What an endpoint's name stands for, to be tried in order. */
 struct endpoint_addresses {

@@ -3,9 +3,11 @@
 
 #include <errno.h>
 #include <event2/event.h>
+#include <fcntl.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "client/fork.h"
 #include "proto/opcode.h"
 
 enum {
@@ -30,41 +32,105 @@ static enum kv_status open_tls(struct engine *e, struct kv_error *err)
 	return status == KV_OK ? KV_OK : client_error(err, status, "%s", why.message);
 }
 
-enum kv_status engine_init(struct engine *e, const struct kv_config *config, struct event_base *base,
-			   struct kv_error *err)
+static void init_lists(struct engine *e)
 {
-	*e = (struct engine){.config = *config, .base = base, .armed_us = USEC_NEVER};
-	enum kv_status status = open_tls(e, err);
-	if (status != KV_OK)
-		return status;
-	e->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-	if (e->wake_fd < 0) {
-		tls_free(e->tls);
-		return client_error(err, KV_OVERLOADED, "cannot make an eventfd: %s", strerror(errno));
-	}
-	rng_init(&e->rng, rng_entropy());
-	uint64_t name;
-	do
-		name = rng_entropy();
-	while (name == 0);
-	lanes_init(&e->lanes, name);
-	retry_budget_init(&e->budget, MAX(config->max_inflight, 10u));
-	ilist_init(&e->links);
 	ilist_init(&e->ready);
 	ilist_init(&e->parked);
 	ilist_init(&e->finished);
 	ilist_init(&e->active);
 	ilist_init(&e->dirty);
 	ilist_init(&e->submitted);
+}
+
+enum kv_status engine_init(struct engine *e, const struct kv_config *config, struct kv_error *err)
+{
+	*e = (struct engine){.config = *config, .wake_fd = -1};
+	enum kv_status status = open_tls(e, err);
+	if (status != KV_OK)
+		return status;
+	retry_budget_init(&e->budget, MAX(config->max_inflight, 10u));
+	e->hedge_budget = e->budget;
+	ilist_init(&e->links);
+	init_lists(e);
 	pthread_mutex_init(&e->lock, NULL);
+	pthread_mutex_init(&e->turn_lock, NULL);
+	for (uint32_t i = 0; i < config->endpoint_count; i++)
+		engine_link(e, config->endpoints[i])->aside = false;
+	return KV_OK;
+}
+
+enum kv_status engine_attach(struct engine *e, struct event_base *base, struct kv_error *err)
+{
+	KV_ASSERT(e->wake_fd < 0);
+	e->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+	if (e->wake_fd < 0)
+		return client_error(err, KV_OVERLOADED, "cannot make an eventfd: %s", strerror(errno));
+	rng_init(&e->rng, rng_entropy());
+	uint64_t name;
+	do
+		name = rng_entropy();
+	while (name == 0);
+	lanes_init(&e->lanes, name);
+	e->base = base;
+	e->armed_us = USEC_NEVER;
 	e->wake_event = event_new(base, e->wake_fd, EV_READ | EV_PERSIST, on_wake, e);
 	e->timer_event = evtimer_new(base, on_timer, e);
 	KV_ASSERT(e->wake_event);
 	KV_ASSERT(e->timer_event);
 	event_add(e->wake_event, NULL);
-	for (uint32_t i = 0; i < config->endpoint_count; i++)
-		engine_link(e, config->endpoints[i])->aside = false;
 	return KV_OK;
+}
+
+void engine_detach(struct engine *e)
+{
+	if (e->wake_event)
+		event_free(TAKE_PTR(e->wake_event));
+	if (e->timer_event)
+		event_free(TAKE_PTR(e->timer_event));
+	if (e->wake_fd >= 0)
+		close(e->wake_fd);
+	e->wake_fd = -1;
+	lanes_release(&e->lanes);
+}
+
+/*
+ * The caller's loop still has events on our descriptors, and shares its epoll instance with the parent until event_reinit. So the
+ * numbers stay open, but on a stand-in: event_reinit finds them valid, and deleting their events cannot delete the parent's.
+ */
+static int make_stand_in(int number)
+{
+	int fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+	if (fd < 0 || fd == number)
+		return fd;
+	number = dup3(fd, number, O_CLOEXEC);
+	close(fd);
+	return number;
+}
+
+void engine_disown(struct engine *e)
+{
+	completing = NULL;
+	if (e->inherited)
+		return; /* the parent had not used it either */
+	e->inherited = true;
+	close(e->wake_fd);
+	e->wake_fd = e->config.base ? make_stand_in(e->wake_fd) : -1;
+	if (!e->config.base)
+		e->wake_event = e->timer_event = NULL; /* they stay behind with the loop of the parent's thread */
+	for (struct ilink *l = ilist_first(&e->links); l; l = ilist_next(&e->links, l))
+		link_disown(container_of(l, struct link, in_pool), e->wake_fd);
+}
+
+void engine_forget(struct engine *e)
+{
+	KV_ASSERT(e->inherited);
+	init_lists(e);
+	iheap_release(&e->timers);
+	for (struct ilink *l = ilist_first(&e->links); l; l = ilist_next(&e->links, l))
+		link_forget(container_of(l, struct link, in_pool));
+	e->submitted_count = e->submitted_bytes = 0;
+	e->wake_sent = e->map_wanted = false;
+	engine_detach(e);
 }
 
 void engine_release(struct engine *e)
@@ -75,13 +141,11 @@ void engine_release(struct engine *e)
 	while ((l = ilist_pop_front(&e->links)))
 		link_free(container_of(l, struct link, in_pool));
 	tls_free(e->tls);
-	event_free(e->wake_event);
-	event_free(e->timer_event);
-	close(e->wake_fd);
+	engine_detach(e);
 	route_release(&e->route);
-	lanes_release(&e->lanes);
 	iheap_release(&e->timers);
 	pthread_mutex_destroy(&e->lock);
+	pthread_mutex_destroy(&e->turn_lock);
 }
 
 /* ---- Handing in ---- */
@@ -96,6 +160,9 @@ static size_t request_bytes(const struct request *r)
 
 enum kv_status engine_submit(struct engine *e, struct request *const *requests, size_t count, struct kv_error *err)
 {
+	enum kv_status status = fork_resume(e, err);
+	if (status != KV_OK)
+		return status;
 	size_t bytes = 0;
 	for (size_t i = 0; i < count; i++)
 		bytes += request_bytes(requests[i]);
@@ -151,6 +218,8 @@ static void take_submitted(struct engine *e)
 static void on_wake(evutil_socket_t fd, short what, void *arg)
 {
 	struct engine *e = arg;
+	if (!engine_enter(e))
+		return;
 	eventfd_t count;
 	(void)eventfd_read(e->wake_fd, &count);
 	take_submitted(e);
@@ -186,6 +255,8 @@ static void fire_due(struct engine *e)
 static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct engine *e = arg;
+	if (!engine_enter(e))
+		return;
 	e->armed_us = USEC_NEVER;
 	fire_due(e);
 	engine_turn(e);
@@ -218,15 +289,42 @@ void engine_mark_dirty(struct engine *e, struct link *link)
 		ilist_push_back(&e->dirty, &link->dirty);
 }
 
-/* Requests whose completion is due are gone once it ran; the count goes down first, so that it may submit again. */
-static void run_finished(struct engine *e)
+bool engine_enter(struct engine *e)
+{
+	/* The thread of a restarted client may begin before `inherited` is cleared; only the caller's loop survives a fork. */
+	if (e->config.base && e->inherited) {
+		(void)!fork_resume(e, NULL); /* the next call reports an error */
+		return false;
+	}
+	pthread_mutex_lock(&e->turn_lock);
+	return true;
+}
+
+/* False: the program's callback has forked, and this is the child, which holds no lock and must leave the turn alone. */
+static bool complete(struct engine *e, struct request *r)
+{
+	if (r->internal) {
+		r->done(r);
+		return true;
+	}
+	unsigned generation = fork_generation();
+	pthread_mutex_unlock(&e->turn_lock);
+	r->done(r);
+	if (fork_generation() != generation)
+		return false;
+	pthread_mutex_lock(&e->turn_lock);
+	return true;
+}
+
+/* Requests whose completion is due are gone once it ran; the count goes down first, so that it may submit again. As `complete`. */
+static bool run_finished(struct engine *e)
 {
 	size_t count = 0, own = 0, bytes = 0;
 	for (struct ilink *l = ilist_first(&e->finished); l; l = ilist_next(&e->finished, l)) {
 		count++;
 		const struct request *r = container_of(l, struct request, place);
-		own += r == &e->map_request;
-		bytes += request_bytes(r);
+		own += r->internal;
+		bytes += r->internal ? 0 : request_bytes(r);
 	}
 	pthread_mutex_lock(&e->lock);
 	KV_ASSERT(e->submitted_count >= count - own);
@@ -234,58 +332,76 @@ static void run_finished(struct engine *e)
 	e->submitted_bytes -= bytes;
 	pthread_mutex_unlock(&e->lock);
 	while (count-- > 0) {
-		struct request *r = container_of(ilist_pop_front(&e->finished), struct request, place);
-		r->done(r);
+		if (!complete(e, container_of(ilist_pop_front(&e->finished), struct request, place)))
+			return false;
 	}
+	return true;
 }
 
+static bool has_work(const struct engine *e)
+{
+	return !ilist_is_empty(&e->ready) || !ilist_is_empty(&e->dirty) || !ilist_is_empty(&e->finished);
+}
+
+/* This and the next two return false as `complete` does. */
 static bool work(struct engine *e)
 {
 	struct ilink *l;
-	bool worked = false;
-	while ((l = ilist_pop_front(&e->ready))) {
+	while ((l = ilist_pop_front(&e->ready)))
 		request_route(container_of(l, struct request, place));
-		worked = true;
-	}
-	while ((l = ilist_pop_front(&e->dirty))) {
+	while ((l = ilist_pop_front(&e->dirty)))
 		link_flush(container_of(l, struct link, dirty));
-		worked = true;
-	}
-	if (!ilist_is_empty(&e->finished)) {
-		run_finished(e);
-		worked = true;
-	}
-	return worked;
+	return ilist_is_empty(&e->finished) || run_finished(e);
 }
 
-void engine_turn(struct engine *e)
-{
-	completing = e;
-	work(e);
-	completing = NULL;
-	/* Once a turn: requests that fail at once and are submitted again must let the loop go round. */
-	take_submitted(e);
-	while (work(e))
-		;
-	if (e->draining) {
-		if (!ilist_is_empty(&e->active) && clock_mono_us() >= e->drain_until_us)
-			engine_fail_all(e);
-		if (ilist_is_empty(&e->active)) {
-			event_base_loopbreak(e->base);
-			return;
-		}
-	}
-	arm_timer(e);
-}
-
-void engine_fail_all(struct engine *e)
+static bool fail_all(struct engine *e)
 {
 	take_submitted(e);
 	struct ilink *l;
 	while ((l = ilist_first(&e->active)))
 		request_fail(container_of(l, struct request, active), KV_CLOSED, "the client was closed");
-	while (!ilist_is_empty(&e->finished))
-		run_finished(e);
+	while (!ilist_is_empty(&e->finished)) {
+		if (!run_finished(e))
+			return false;
+	}
+	return true;
+}
+
+static bool turn(struct engine *e)
+{
+	completing = e;
+	if (!work(e))
+		return false;
+	completing = NULL;
+	/* Once a turn: requests that fail at once and are submitted again must let the loop go round. */
+	take_submitted(e);
+	while (has_work(e)) {
+		if (!work(e))
+			return false;
+	}
+	if (e->draining && !ilist_is_empty(&e->active) && clock_mono_us() >= e->drain_until_us && !fail_all(e))
+		return false;
+	if (e->draining && ilist_is_empty(&e->active))
+		event_base_loopbreak(e->base);
+	else
+		arm_timer(e);
+	return true;
+}
+
+void engine_turn(struct engine *e)
+{
+	bool own_thread = !e->config.base;
+	if (turn(e))
+		pthread_mutex_unlock(&e->turn_lock);
+	else if (own_thread)
+		pthread_exit(NULL); /* a child's copy of the I/O thread must not return to the parent's loop */
+}
+
+void engine_fail_all(struct engine *e)
+{
+	pthread_mutex_lock(&e->turn_lock);
+	if (fail_all(e))
+		pthread_mutex_unlock(&e->turn_lock);
 }
 
 /* ---- Links ---- */
@@ -375,6 +491,7 @@ void engine_fetch_map(struct engine *e, struct link *prefer)
 	r->timeout_ms = e->config.timeout_ms;
 	r->tries_max = e->config.retry_attempts;
 	r->prefer = prefer;
+	r->internal = true;
 	request_start(r, e);
 }
 

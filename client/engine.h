@@ -3,7 +3,7 @@
  * What all parts of a client share: the event loop, the links, the map, the clock, the lists of requests by phase, and the
  * one queue through which other threads hand requests in.
  *
- * Every callback of the event loop ends with engine_turn, which works until nothing is left to do: routes READY
+ * Every callback of the event loop begins with engine_enter and ends with engine_turn, which works until nothing is left to do: routes READY
  * requests, flushes dirty links (one write for all requests of the turn), runs completions with no lock held, and
  * arms the one timer. Only `lock` and what stands under it is touched by other threads.
  */
@@ -11,6 +11,7 @@
 #define KV_CLIENT_ENGINE_H
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "base/clock.h"
 #include "client/cluster_clock.h"
@@ -27,15 +28,23 @@
 struct engine {
 	/* Immutable after engine_init. */
 	struct kv_config config;
+	struct tls *tls; /* NULL: connections are not encrypted */
+
+	/* Immutable while attached. */
 	struct event_base *base;
 	int wake_fd;
-	struct tls *tls; /* NULL: connections are not encrypted */
+
+	/* For fork.h. */
+	struct ilink watched;
+	atomic_bool inherited; /* from the parent process, and not yet restarted */
+	pthread_mutex_t
+		turn_lock; /* held by the I/O thread while it works, but not while the program's callbacks run */
 
 	/* I/O thread only. */
 	struct event *wake_event, *timer_event;
 	struct rng rng;
 	struct cluster_clock clock;
-	struct retry_budget budget;
+	struct retry_budget budget, hedge_budget;
 	struct route route;
 	struct ilist links;
 	uint32_t link_count;
@@ -65,12 +74,20 @@ struct engine {
 	unsigned drain_ms;
 };
 
-/**
- * BASE is the loop to run in. KV_OVERLOADED: out of descriptors. KV_IO, KV_REFUSED, KV_INVALID: certificates. On errors
- * nothing is left behind.
- */
-MUST_USE enum kv_status engine_init(struct engine *e, const struct kv_config *config, struct event_base *base,
-				    struct kv_error *err);
+/** KV_IO, KV_REFUSED, KV_INVALID: certificates. On errors nothing is left behind. */
+MUST_USE enum kv_status engine_init(struct engine *e, const struct kv_config *config, struct kv_error *err);
+
+/** Enters the loop BASE, with request IDs that no other client or process has. KV_OVERLOADED: out of descriptors. */
+MUST_USE enum kv_status engine_attach(struct engine *e, struct event_base *base, struct kv_error *err);
+
+/** Leaves the loop, if it is in one. No link is connected. */
+void engine_detach(struct engine *e);
+
+/** In a child, inside fork(): lets go of the parent's descriptors and sets `inherited`. Allocates and frees nothing. */
+void engine_disown(struct engine *e);
+
+/** Drops the requests and connections of an inherited engine, and detaches it. Sends nothing and runs no completion. */
+void engine_forget(struct engine *e);
 
 /** Frees everything. No request is active. */
 void engine_release(struct engine *e);
@@ -84,10 +101,13 @@ MUST_USE enum kv_status engine_submit(struct engine *e, struct request *const *r
 /** Any thread: nothing new is taken, and once all is done or DRAIN_MS have passed the loop is left. */
 void engine_close(struct engine *e, unsigned drain_ms);
 
-/** I/O thread: ends all active requests with KV_CLOSED and runs their completions. */
+/** Outside the loop, which has ended or runs on this thread: ends all active requests with KV_CLOSED and runs their completions. */
 void engine_fail_all(struct engine *e);
 
 /* ---- For the parts of the client, on the I/O thread ---- */
+
+/** The first thing in each callback of the event loop. False: the event was the parent process's; return at once. */
+MUST_USE bool engine_enter(struct engine *e);
 
 /** Works off all lists. The last thing in each callback of the event loop. */
 void engine_turn(struct engine *e);

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <event2/event.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <unistd.h>
@@ -16,6 +17,7 @@ enum {
 	PAUSE_FIRST_MS = 100,
 	PAUSE_MAX_MS = 2000,
 	GIVE_UP_COUNTS_MS = 100, /* who waits less learns nothing about the node */
+	PATIENCE_MIN_MS = 100,   /* silence of a node that owes an answer, until it is suspect */
 	INPUT_SIZE = 64 << 10,
 	READS_MAX = 16,               /* a turn, so that one busy node does not starve the others */
 	OUTPUT_HIGH = 1 << 20,        /* unwritten bytes at which requests wait in the queue */
@@ -59,6 +61,7 @@ static void link_close(struct link *link)
 	reply_unref(link->incoming);
 	link->incoming = NULL;
 	link->abandoned = 0;
+	link->pinged_us = link->owed_since_us = 0;
 	link->draining = false;
 	link->state = LINK_IDLE;
 }
@@ -75,10 +78,36 @@ void link_free(struct link *link)
 	free(link);
 }
 
-static void link_pause(struct link *link, uint32_t doublings)
+void link_disown(struct link *link, int stand_in)
+{
+	link->lookup = NULL; /* its thread is gone, perhaps with the lock held */
+	if (!link->transport.class || (stand_in >= 0 && dup3(stand_in, link->transport.fd, O_CLOEXEC) >= 0))
+		return;
+	close(link->transport.fd);
+	link->transport.fd = -1;
+	if (!link->engine->config.base)
+		link->readable = link->writable = NULL;
+}
+
+void link_forget(struct link *link)
+{
+	ilist_init(&link->queue);
+	hmap_release(&link->sent);
+	link->dirty = (struct ilink){0};
+	link->timer.item = (struct iheap_item){0};
+	link->dial_next = link->probe_wanted = false;
+	link_close(link);
+}
+
+static usec_t backoff_until_us(struct link *link, uint32_t doublings)
 {
 	usec_t cap_us = MIN((usec_t)PAUSE_FIRST_MS << MIN(doublings, 8u), (usec_t)PAUSE_MAX_MS) * USEC_PER_MSEC;
-	link->paused_until_us = clock_mono_us() + cap_us / 2 + rng_below(&link->engine->rng, cap_us / 2);
+	return clock_mono_us() + cap_us / 2 + rng_below(&link->engine->rng, cap_us / 2);
+}
+
+static void link_pause(struct link *link, uint32_t doublings)
+{
+	link->paused_until_us = backoff_until_us(link, doublings);
 }
 
 static void link_note_failure(struct link *link)
@@ -94,16 +123,32 @@ static bool is_unwritten(const struct link *link, const struct request *r)
 	return r->frame_start >= link->written_total;
 }
 
-/* The connection is over, or never came to be: tells every request of this link. */
+/* The connection is over, or never came to be. Tells every request of this link, unless the name has another address to try. */
 static void link_break(struct link *link, enum kv_status status, const char *format, ...)
 {
-	va_list args;
-	va_start(args, format);
-	vsnprintf(link->why, sizeof link->why, format, args);
-	va_end(args);
-
-	if (link->state != LINK_OPEN)
+	/* What a node said is worth more than "Connection refused" at an address where nobody listens. */
+	if (link->state < LINK_GREETING && link->refusal != KV_OK) {
+		status = link->refusal;
+	} else {
+		va_list args;
+		va_start(args, format);
+		vsnprintf(link->why, sizeof link->why, format, args);
+		va_end(args);
+	}
+	if (link->state != LINK_OPEN && link->address_index + 1 < link->addresses.count) {
+		if (link->state == LINK_GREETING)
+			link->refusal = status;
+		link_close(link);
+		link->address_index++;
+		link->dial_next = true;
+		engine_mark_dirty(link->engine, link);
+		return;
+	}
+	if (link->state != LINK_OPEN) {
+		link->suspect = true;
+		link->probe_at_us = backoff_until_us(link, link->failures);
 		link_note_failure(link);
+	}
 	struct hmap_node *node;
 	while ((node = hmap_first(&link->sent))) {
 		struct request *r = container_of(node, struct request, by_id);
@@ -118,13 +163,22 @@ static void link_break(struct link *link, enum kv_status status, const char *for
 
 /* ---- Connecting ---- */
 
+/* Its requests are routed anew. */
+static void link_requeue(struct link *link)
+{
+	struct ilink *first;
+	while ((first = ilist_pop_front(&link->queue)))
+		request_requeue(container_of(first, struct request, place));
+}
+
 static void on_connect_timeout(struct timer *timer)
 {
 	struct link *link = container_of(timer, struct link, timer);
-	if (link->state != LINK_RESOLVING)
-		link->address_first += link->address_index + 1;
 	link_break(link, KV_UNAVAILABLE, "no connection to %s within %u ms", link->address,
 		   link->engine->config.connect_timeout_ms);
+	/* Requests that have another node to go to do not wait for the remaining addresses. */
+	link->suspect = true;
+	link_requeue(link);
 }
 
 static void set_socket_options(int fd)
@@ -179,26 +233,16 @@ static bool link_connect_one(struct link *link)
 	return true;
 }
 
-static void link_connect(struct link *link)
+static void link_connect_failed(struct link *link, int failed)
 {
-	while (link->address_index < link->addresses.count) {
-		if (link_connect_one(link))
-			return;
-		link->address_index++;
-	}
-	link_break(link, KV_UNAVAILABLE, "cannot connect to %s: %s", link->address, strerror(errno));
+	link_break(link, KV_UNAVAILABLE, "cannot connect to %s: %s", link->address, strerror(failed));
 }
 
-/* The present address did not answer: the next one, with the time that is left. */
-static void link_connect_next(struct link *link, int failed)
+static void link_connect(struct link *link)
 {
-	event_free(link->readable);
-	event_free(link->writable);
-	link->readable = link->writable = NULL;
-	transport_close(&link->transport);
-	link->address_index++;
-	errno = failed;
-	link_connect(link);
+	KV_ASSERT(link->address_index < link->addresses.count);
+	if (!link_connect_one(link))
+		link_connect_failed(link, errno);
 }
 
 static void link_start(struct link *link)
@@ -206,9 +250,14 @@ static void link_start(struct link *link)
 	KV_ASSERT(link->state == LINK_IDLE);
 	struct engine *e = link->engine;
 	engine_timer_set(e, &link->timer, clock_mono_us() + e->config.connect_timeout_ms * USEC_PER_MSEC);
+	if (link->dial_next) {
+		link->dial_next = false;
+		link_connect(link);
+		return;
+	}
 	link->address_index = 0;
 	link->addresses.count = 0;
-	errno = EINVAL;
+	link->refusal = KV_OK;
 	if (endpoint_numeric(link->address, &link->addresses)) {
 		link_connect(link);
 		return;
@@ -262,21 +311,20 @@ static void link_greet(struct link *link)
 	KV_ASSERT(status == KV_OK);
 	link->next_id += 2;
 	link->state = LINK_GREETING;
+	link->owed_since_us = clock_mono_us();
 	event_add(link->readable, NULL);
 	engine_mark_dirty(e, link);
-}
-
-/* Its requests are routed anew. */
-static void link_requeue(struct link *link)
-{
-	struct ilink *first;
-	while ((first = ilist_pop_front(&link->queue)))
-		request_requeue(container_of(first, struct request, place));
 }
 
 static bool has_address_of(const struct link *link, const struct map_node *node)
 {
 	return slice_equal(node->client_address, slice_str(link->address));
+}
+
+static void link_heard(struct link *link)
+{
+	link->suspect = false;
+	link->pinged_us = link->owed_since_us = 0;
 }
 
 static void link_welcome(struct link *link, const struct reply *reply)
@@ -304,6 +352,9 @@ static void link_welcome(struct link *link, const struct reply *reply)
 	link->node = hello->node;
 	link->window = MIN(e->config.max_inflight, hello->window ? hello->window : CONN_INFLIGHT_MAX);
 	link->state = LINK_OPEN;
+	link->address_first = (link->address_first + link->address_index) % link->addresses.count;
+	latency_add(&link->latency, clock_mono_us() - link->owed_since_us);
+	link_heard(link);
 	link->failures = 0;
 	link->paused_until_us = 0;
 	engine_mark_dirty(e, link);
@@ -388,6 +439,8 @@ static void link_take_frame(struct link *link, struct reply *reply)
 	link->failures = 0;
 	link->paused_until_us = 0;
 	request_answered(r, reply);
+	if (r->msg.opcode == OP_GET)
+		latency_add(&link->latency, r->took_us);
 	engine_mark_dirty(link->engine, link);
 }
 
@@ -473,6 +526,8 @@ static void link_read(struct link *link)
 			link_lose(link);
 			return;
 		}
+		if (link->state == LINK_OPEN)
+			link_heard(link);
 		link_take_bytes(link, got);
 		if (got < room)
 			return;
@@ -529,14 +584,35 @@ static void link_fill(struct link *link)
 			continue;
 		link->next_id += 2;
 		link->moved_us = r->sent_us;
+		if (link->owed_since_us == 0)
+			link->owed_since_us = r->sent_us;
 		r->frame_start = start;
 		hmap_add(&link->sent, &r->by_id, hash_u64(id));
 	}
 }
 
+/* Nobody waits for the answer, which counts as that of an abandoned request. With a full window the late answers are the probe. */
+static void link_ping(struct link *link)
+{
+	link->pinged_us = clock_mono_us();
+	if (link->sent.count + link->abandoned >= link->window)
+		return;
+	const struct msg m = {.opcode = OP_PING, .id = link->next_id, .epoch = route_epoch(&link->engine->route)};
+	enum kv_status status = codec_encode(&m, &link->output);
+	KV_ASSERT(status == KV_OK);
+	link->next_id += 2;
+	link->abandoned++;
+}
+
 void link_flush(struct link *link)
 {
-	if (link->state == LINK_IDLE && !ilist_is_empty(&link->queue))
+	bool probe = link->probe_wanted;
+	link->probe_wanted = false;
+	if (probe && link_is_open(link) && link->pinged_us == 0)
+		link_ping(link);
+	else if (probe && link_is_open(link) && link->sent.count == 0)
+		link_break(link, KV_UNAVAILABLE, "%s does not answer", link->address);
+	if (link->state == LINK_IDLE && (probe || link->dial_next || !ilist_is_empty(&link->queue)))
 		link_start(link);
 	if (link_is_open(link))
 		link_fill(link);
@@ -552,13 +628,15 @@ static void on_writable(evutil_socket_t fd, short what, void *arg)
 {
 	struct link *link = arg;
 	struct engine *e = link->engine;
+	if (!engine_enter(e))
+		return;
 	if (link->state == LINK_CONNECTING) {
 		int failed = 0;
 		socklen_t size = sizeof failed;
 		if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &failed, &size) != 0)
 			failed = errno;
 		if (failed)
-			link_connect_next(link, failed);
+			link_connect_failed(link, failed);
 		else
 			link_greet(link);
 	} else {
@@ -572,8 +650,45 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
 {
 	struct link *link = arg;
 	struct engine *e = link->engine;
+	if (!engine_enter(e))
+		return;
 	link_read(link);
 	engine_turn(e);
+}
+
+/* ---- Failure detection ---- */
+
+usec_t link_patience_us(const struct link *link)
+{
+	return MAX(latency_high_us(&link->latency), PATIENCE_MIN_MS * USEC_PER_MSEC);
+}
+
+static bool is_suspect(const struct link *link, usec_t now_us)
+{
+	return link->suspect || (link->owed_since_us != 0 && now_us > link->owed_since_us + link_patience_us(link));
+}
+
+bool link_is_paused(const struct link *link, usec_t now_us)
+{
+	return link->draining || now_us < link->paused_until_us || is_suspect(link, now_us);
+}
+
+static bool probe_is_due(const struct link *link, usec_t now_us)
+{
+	if (!link_is_open(link))
+		return link->state == LINK_IDLE && now_us >= link->probe_at_us;
+	/* A proxy may keep a connection open that leads nowhere: after a long silence a new one is tried. */
+	return link->pinged_us == 0 ||
+	       (link->sent.count == 0 && now_us > link->pinged_us + DEAD_PEER_TIMEOUT_MS * USEC_PER_MSEC);
+}
+
+void link_probe(struct link *link, usec_t now_us)
+{
+	if (!is_suspect(link, now_us) || !probe_is_due(link, now_us))
+		return;
+	link->suspect = true;
+	link->probe_wanted = true;
+	engine_mark_dirty(link->engine, link);
 }
 
 /* ---- Requests ---- */
@@ -594,8 +709,11 @@ bool link_is_stuck(const struct link *link, const struct request *r)
 
 static void link_note_silence(struct link *link, usec_t since_us)
 {
-	if (clock_mono_us() - since_us >= GIVE_UP_COUNTS_MS * USEC_PER_MSEC)
+	usec_t now_us = clock_mono_us();
+	if (now_us - since_us >= GIVE_UP_COUNTS_MS * USEC_PER_MSEC)
 		link_note_failure(link);
+	link->suspect = true;
+	link_probe(link, now_us);
 }
 
 void link_remove(struct link *link, struct request *r, bool gave_up)
@@ -606,6 +724,8 @@ void link_remove(struct link *link, struct request *r, bool gave_up)
 		ilist_remove(&r->place);
 		if (gave_up && link_is_stuck(link, r))
 			link_note_silence(link, r->queued_us);
+		else if (gave_up && !link_is_open(link))
+			link->suspect = true; /* until the attempt to connect succeeds */
 		return;
 	}
 	KV_ASSERT(r->phase == REQUEST_SENT);

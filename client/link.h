@@ -10,6 +10,13 @@
  * 2 s, doubled and with jitter: others are preferred until then. A node that says GOAWAY finishes what it has
  * (draining) and gets nothing new on that connection.
  *
+ * A node that is paused or cut off breaks no connection, so the link also has a failure detector. It is suspect from the moment
+ * that connecting failed, a request was given up, or the node has owed an answer for longer than link_patience_us without sending
+ * a byte; and until the node sends one. Other links are preferred meanwhile. A request that passes it by triggers a probe, a PING
+ * or a new connection, so no user's request is spent on finding out, and an idle client sends nothing.
+ *
+ * An attempt to connect dials every address of the name in turn, beginning with the one that worked last.
+ *
  * Owned by the I/O thread. Frames are written when the engine flushes the link at the end of a turn.
  */
 #ifndef KV_CLIENT_LINK_H
@@ -17,6 +24,7 @@
 
 #include "base/buf.h"
 #include "client/endpoint.h"
+#include "client/latency.h"
 #include "client/request.h"
 #include "net/transport.h"
 
@@ -46,8 +54,10 @@ struct link {
 	struct timer timer;             /* while connecting */
 	struct endpoint_lookup *lookup; /* goes on when the time to connect is over */
 	struct endpoint_addresses addresses;
-	uint32_t address_first; /* where an attempt begins: after the last that did not answer in time */
+	uint32_t address_first; /* where an attempt begins: the one that worked last */
 	uint32_t address_index; /* tried before in this attempt */
+	bool dial_next;         /* IDLE between two addresses of one attempt */
+	enum kv_status refusal; /* of an address of this attempt that had connected; `why` is its reason */
 	struct transport transport;
 	struct event *readable, *writable;
 	struct buf output; /* not yet written: from output_done on */
@@ -59,6 +69,12 @@ struct link {
 	size_t incoming_size;
 	uint32_t failures;
 	usec_t paused_until_us;
+	bool suspect;
+	bool probe_wanted;    /* with the next flush */
+	usec_t probe_at_us;   /* no new connection as a probe before */
+	usec_t pinged_us;     /* when the unanswered PING was sent; 0: there is none */
+	usec_t owed_since_us; /* when the first request was sent after the last byte came; 0: none was */
+	struct latency latency;
 	char why[160]; /* why connecting failed last */
 };
 
@@ -66,6 +82,12 @@ struct link *link_new(struct engine *engine, const char *address);
 
 /** Closes and frees it; no request is on it any more. */
 void link_free(struct link *link);
+
+/** Part of engine_disown. The socket's number is pointed at STAND_IN; with -1 it is closed and its events are left behind. */
+void link_disown(struct link *link, int stand_in);
+
+/** Part of engine_forget: back to IDLE, without touching its requests. */
+void link_forget(struct link *link);
 
 /** Takes R (in no list) into the queue. */
 void link_submit(struct link *link, struct request *r);
@@ -86,9 +108,12 @@ void link_poll_lookup(struct link *link);
 static inline bool link_is_open(const struct link *link) { return link->state == LINK_OPEN && !link->draining; }
 
 /** Not to be preferred at NOW_US. */
-static inline bool link_is_paused(const struct link *link, usec_t now_us)
-{
-	return link->draining || now_us < link->paused_until_us;
-}
+bool link_is_paused(const struct link *link, usec_t now_us);
+
+/** A request passed this link by. If it is suspect and a probe is due, the next flush sends one. */
+void link_probe(struct link *link, usec_t now_us);
+
+/** How long the node may be silent before that is unusual. */
+usec_t link_patience_us(const struct link *link);
 
 #endif

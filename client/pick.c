@@ -9,9 +9,15 @@ static bool was_tried(const struct request *r, const struct link *link)
 	return r->tried[link->number / 64] & UINT64_C(1) << link->number % 64;
 }
 
-static bool is_candidate(const struct request *r, const struct link *link, usec_t now_us, bool also_paused)
+/* A link that is passed by gets a probe in place of the request. */
+static bool is_candidate(const struct request *r, struct link *link, usec_t now_us, bool also_paused)
 {
-	return link && !link->draining && !was_tried(r, link) && (also_paused || !link_is_paused(link, now_us));
+	if (!link || link->draining || was_tried(r, link))
+		return false;
+	if (also_paused || !link_is_paused(link, now_us))
+		return true;
+	link_probe(link, now_us);
+	return false;
 }
 
 /** Strong writes that build on what is there meet their rivals at the row's first, wherever that is. */
@@ -74,6 +80,15 @@ static struct link *pick_of_all(const struct request *r, usec_t now_us, bool als
 	if (first_open)
 		return next_open ? next_open : first_open;
 	return next_other ? next_other : first_other;
+}
+
+struct link *pick_hedge(const struct request *r)
+{
+	KV_ASSERT(r->target == TARGET_KEY);
+	usec_t now_us = clock_mono_us();
+	if (r->engine->config.route == ROUTE_TO_ENDPOINT || !r->engine->route.map)
+		return pick_of_endpoints(r, now_us, /* also_paused= */ false);
+	return pick_of_row(r, now_us, /* also_paused= */ false);
 }
 
 struct link *pick_link(struct request *r)

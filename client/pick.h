@@ -11,4 +11,7 @@
 /** NULL: none is left. Uses up r->prefer. A request for one node finds it in the map, which is there. */
 struct link *pick_link(struct request *r);
 
+/** A healthy link that R, a read of a key, has not tried: a replica, or an endpoint where requests go to those. NULL: none. */
+struct link *pick_hedge(const struct request *r);
+
 #endif

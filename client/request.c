@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "client/engine.h"
+#include "client/hedge.h"
 #include "client/pick.h"
 #include "proto/codec.h"
 #include "proto/keyhash.h"
@@ -89,6 +90,7 @@ static void request_finish(struct request *r, bool answered_in_doubt)
 	engine_timer_clear(e, &r->timer);
 	ilist_remove(&r->active);
 	ilist_push_back(&e->finished, &r->place);
+	hedge_cancel(r);
 }
 
 static void set_error(struct request *r, enum kv_status status, const char *format, ...) PRINTF_LIKE(3, 4);
@@ -127,6 +129,18 @@ void request_fail(struct request *r, enum kv_status status, const char *format, 
 	vsnprintf(r->error.message, sizeof r->error.message, format, args);
 	va_end(args);
 	r->error.status = status;
+	request_finish(r, /* answered_in_doubt= */ false);
+}
+
+void request_adopt(struct request *r, struct request *hedge)
+{
+	KV_ASSERT(!request_is_write(r));
+	request_detach(r, /* gave_up= */ true);
+	drop_reply(r);
+	r->reply = TAKE_PTR(hedge->reply);
+	r->error = hedge->error;
+	r->sent_count += hedge->sent_count;
+	r->took_us = hedge->took_us;
 	request_finish(r, /* answered_in_doubt= */ false);
 }
 
@@ -190,7 +204,7 @@ static void deadline_passed(struct request *r)
 
 static void begin_round(struct request *r) { memset(r->tried, 0, sizeof r->tried); }
 
-static void mark_tried(struct request *r, struct link *link)
+void request_mark_tried(struct request *r, const struct link *link)
 {
 	if (link)
 		r->tried[link->number / 64] |= UINT64_C(1) << link->number % 64;
@@ -209,7 +223,7 @@ static void attempt_passed(struct request *r)
 		return;
 	}
 	r->tries++;
-	mark_tried(r, from);
+	request_mark_tried(r, from);
 	r->answered_in_round = true;
 	link_remove(from, r, /* gave_up= */ true);
 	make_ready(r);
@@ -225,10 +239,17 @@ static usec_t attempt_deadline_us(const struct request *r, usec_t now_us)
 	return now_us + left_us * 3 / 5;
 }
 
+/* Waits for the link R is on until END_US, or until a hedge is due. */
+static void wait_for_node(struct request *r, usec_t now_us, usec_t end_us)
+{
+	r->attempt_end_us = end_us;
+	engine_timer_set(r->engine, &r->timer, MIN(end_us, hedge_due_us(r, now_us)));
+}
+
 static void wait_in_queue(struct request *r)
 {
 	r->queued_us = clock_mono_us();
-	engine_timer_set(r->engine, &r->timer, attempt_deadline_us(r, r->queued_us));
+	wait_for_node(r, r->queued_us, attempt_deadline_us(r, r->queued_us));
 }
 
 /* A node that takes nothing leaves the request to another: no byte of it is on its way. */
@@ -240,16 +261,25 @@ static void turn_passed(struct request *r)
 		return;
 	}
 	set_error(r, KV_UNAVAILABLE, "not sent: %.80s takes nothing", from->address);
-	mark_tried(r, from);
+	request_mark_tried(r, from);
 	link_remove(from, r, /* gave_up= */ true);
 	make_ready(r);
+}
+
+static void hedge_passed(struct request *r)
+{
+	hedge_start(r);
+	engine_timer_set(r->engine, &r->timer, r->attempt_end_us);
 }
 
 static void on_timer(struct timer *timer)
 {
 	struct request *r = container_of(timer, struct request, timer);
-	if (clock_mono_us() >= r->deadline_us)
+	usec_t now_us = clock_mono_us();
+	if (now_us >= r->deadline_us)
 		deadline_passed(r);
+	else if (r->at && now_us < r->attempt_end_us)
+		hedge_passed(r);
 	else if (r->phase == REQUEST_PAUSED)
 		make_ready(r);
 	else if (r->phase == REQUEST_SENT)
@@ -430,8 +460,7 @@ bool request_encode(struct request *r, uint64_t id, struct buf *out)
 	r->phase = REQUEST_SENT;
 	r->sent_count++;
 	r->sent_us = now_us;
-	engine_timer_set(e, &r->timer,
-			 retry_unanswered(r->safety) ? attempt_deadline_us(r, now_us) : r->deadline_us);
+	wait_for_node(r, now_us, retry_unanswered(r->safety) ? attempt_deadline_us(r, now_us) : r->deadline_us);
 	return true;
 }
 
@@ -526,7 +555,7 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 	if (request_is_write(r) && a->in_doubt)
 		r->maybe_applied = true;
 	if (!retry_is_contention(a->status, a->in_doubt))
-		mark_tried(r, from);
+		request_mark_tried(r, from);
 	if (a->status == KV_STALE && r->reply->msg.epoch > route_epoch(&e->route)) {
 		begin_round(r); /* the new row decides */
 		park(r);
@@ -558,6 +587,8 @@ void request_answered(struct request *r, struct reply *reply)
 	if (status_class(a.status) == STATUS_DONE) {
 		observe_versions(&e->clock, &reply->msg);
 		retry_budget_succeeded(&e->budget);
+		if (!r->hedged)
+			retry_budget_succeeded(&e->hedge_budget);
 		request_finish(r, false);
 		return;
 	}
@@ -569,7 +600,7 @@ void request_answered(struct request *r, struct reply *reply)
 void request_lost(struct request *r, bool sent, enum kv_status status, const char *why)
 {
 	struct link *from = TAKE_PTR(r->at);
-	mark_tried(r, from);
+	request_mark_tried(r, from);
 	set_error(r, status, "%s", why);
 	if (!sent) {
 		make_ready(r);

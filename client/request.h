@@ -89,6 +89,10 @@ struct request {
 	struct timer timer;     /* end of pause or attempt, or deadline */
 	struct link *at;        /* while QUEUED or SENT */
 	struct link *prefer;    /* go here first; cleared when used */
+	struct request *hedge;  /* the copy of this read that is in flight, see hedge.h */
+	bool hedged;            /* there was one, or this is one */
+	bool internal;          /* the engine's own, not submitted */
+	usec_t attempt_end_us;  /* while QUEUED or SENT; the timer fires earlier if a hedge is due */
 	usec_t deadline_us;
 	usec_t queued_us; /* it has waited on its link since, while QUEUED */
 	usec_t sent_us;
@@ -141,6 +145,12 @@ void request_lost(struct request *r, bool sent, enum kv_status status, const cha
 
 /** A READY list entry again, without penalty: its link takes no more requests. */
 void request_requeue(struct request *r);
+
+/** R does not go to LINK (may be NULL) again in this round. */
+void request_mark_tried(struct request *r, const struct link *link);
+
+/** Ends R, from any phase, with the outcome and the reply of its copy HEDGE. */
+void request_adopt(struct request *r, struct request *hedge);
 
 /** Ends R from any phase. in_doubt is added here if a write was sent. FORMAT makes the message. */
 void request_fail(struct request *r, enum kv_status status, const char *format, ...) PRINTF_LIKE(3, 4);

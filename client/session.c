@@ -2,13 +2,33 @@
 #include "client/session.h"
 
 #include "base/bytes.h"
+#include "client/fork.h"
 #include "client/options.h"
+
+/* Sessions share a few locks, so that fork() can take them all however many sessions there are. */
+static struct {
+	_Alignas(64) pthread_mutex_t mutex;
+} locks[16] = {[0 ... 15] = {PTHREAD_MUTEX_INITIALIZER}};
+
+void session_lock_all(void)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(locks); i++)
+		pthread_mutex_lock(&locks[i].mutex);
+}
+
+void session_unlock_all(void)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(locks); i++)
+		pthread_mutex_unlock(&locks[i].mutex);
+}
 
 struct kv_session *kv_session_new(void)
 {
+	static atomic_uint made;
+	fork_init();
 	struct kv_session *s = xcalloc(1, sizeof *s);
 	atomic_init(&s->refs, 1);
-	pthread_mutex_init(&s->lock, NULL);
+	s->lock = &locks[made++ % ARRAY_SIZE(locks)].mutex;
 	return s;
 }
 
@@ -24,7 +44,6 @@ void session_unref(struct kv_session *session)
 {
 	if (!session || atomic_fetch_sub_explicit(&session->refs, 1, memory_order_acq_rel) != 1)
 		return;
-	pthread_mutex_destroy(&session->lock);
 	free(session);
 }
 
@@ -91,9 +110,9 @@ void session_note(struct kv_session *session, uint64_t key_hash, struct version 
 {
 	if (ver.hlc == 0 && ver.id == 0)
 		return;
-	pthread_mutex_lock(&session->lock);
+	pthread_mutex_lock(session->lock);
 	note(session, (struct session_entry){.key_hash = key_hash, .ver = ver}, SESSION_SINCE_EVER);
-	pthread_mutex_unlock(&session->lock);
+	pthread_mutex_unlock(session->lock);
 }
 
 /* ---- Tokens ---- */
@@ -116,30 +135,30 @@ static uint8_t *put_head(uint8_t *at, const struct kv_session *s)
 
 size_t session_key_token(struct kv_session *session, uint64_t key_hash, uint8_t token[SESSION_KEY_TOKEN_SIZE])
 {
-	pthread_mutex_lock(&session->lock);
+	pthread_mutex_lock(session->lock);
 	uint8_t *at = put_head(token, session);
 	uint32_t found = find(session, key_hash);
 	if (found < session->count)
 		at = put_entry(at, &session->entries[found]);
-	pthread_mutex_unlock(&session->lock);
+	pthread_mutex_unlock(session->lock);
 	return (size_t)(at - token);
 }
 
 size_t kv_session_export(struct kv_session *session, uint8_t token[KV_SESSION_TOKEN_SIZE_MAX])
 {
-	pthread_mutex_lock(&session->lock);
+	pthread_mutex_lock(session->lock);
 	uint8_t *at = put_head(token, session);
 	for (uint32_t i = 0; i < session->count; i++)
 		at = put_entry(at, &session->entries[i]);
-	pthread_mutex_unlock(&session->lock);
+	pthread_mutex_unlock(session->lock);
 	return (size_t)(at - token);
 }
 
 uint64_t session_evictions(struct kv_session *session)
 {
-	pthread_mutex_lock(&session->lock);
+	pthread_mutex_lock(session->lock);
 	uint64_t evictions = session->evictions;
-	pthread_mutex_unlock(&session->lock);
+	pthread_mutex_unlock(session->lock);
 	return evictions;
 }
 
@@ -152,7 +171,7 @@ bool session_absorb(struct kv_session *session, struct slice token, uint64_t sin
 	if (r.failed || format != SESSION_FORMAT || (flags & ~SESSION_OVERFLOWED) != 0 ||
 	    r.rest.size % SESSION_ENTRY_SIZE != 0 || token.size > SESSION_TOKEN_SIZE_MAX)
 		return false;
-	pthread_mutex_lock(&session->lock);
+	pthread_mutex_lock(session->lock);
 	session->overflowed |= flags & SESSION_OVERFLOWED;
 	while (r.rest.size > 0) {
 		struct session_entry entry = {.key_hash = reader_le64(&r)};
@@ -160,7 +179,7 @@ bool session_absorb(struct kv_session *session, struct slice token, uint64_t sin
 		entry.ver.id = reader_le64(&r);
 		note(session, entry, since);
 	}
-	pthread_mutex_unlock(&session->lock);
+	pthread_mutex_unlock(session->lock);
 	return true;
 }
 

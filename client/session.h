@@ -39,13 +39,17 @@ struct session_entry {
 
 struct kv_session {
 	atomic_uint refs;
-	pthread_mutex_t lock;
+	pthread_mutex_t *lock; /* shared with other sessions */
 	bool overflowed;
 	uint64_t evictions;
 	struct version evicted; /* greatest of all that had to make room */
 	uint32_t count;
 	struct session_entry entries[SESSION_ENTRIES_MAX]; /* used longest ago first */
 };
+
+/** Around fork(): no thread is inside any session in between. */
+void session_lock_all(void);
+void session_unlock_all(void);
 
 struct kv_session *session_ref(struct kv_session *session);
 

@@ -10,6 +10,8 @@ struct kv_client *bed_open_client(const char *endpoints, const char *timeout_ms)
 	assert_int_equal(kv_config_set(config, "endpoints", endpoints, NULL), KV_OK);
 	assert_int_equal(kv_config_set(config, "timeout_ms", timeout_ms, NULL), KV_OK);
 	assert_int_equal(kv_config_set(config, "connect_timeout_ms", "5000", NULL), KV_OK);
+	/* Tests count requests, which a hedge on a busy machine would upset. */
+	assert_int_equal(kv_config_set(config, "hedge_ms", "0", NULL), KV_OK);
 	assert_int_equal(kv_open(config, &client, NULL), KV_OK);
 	kv_config_free(config);
 	return client;

@@ -192,6 +192,168 @@ static void after_an_address_that_is_silent_the_next_one_is_tried(void **state)
 	view_free(&v);
 }
 
+static void after_an_address_that_fails_the_same_try_goes_on_with_the_next(void **state)
+{
+	struct fake_server *f = fake_start(1);
+	struct sockaddr_in a = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK + 1)};
+	a.sin_port = htons((uint16_t)strtoul(strchr(fake_address(f, 0), ':') + 1, NULL, 10));
+	int rude = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), fd;
+	assert_int_equal(bind(rude, (struct sockaddr *)&a, sizeof a), 0);
+	assert_int_equal(listen(rude, 8), 0);
+	struct view v = view_by_name(f, "node.two");
+	v.client->engine.config.retry_attempts = 1;
+	begin_put(&v, "k", kv_slice_str("v"));
+	while ((fd = accept(rude, NULL, NULL)) < 0)
+		event_base_loop(v.base, EVLOOP_NONBLOCK);
+	close(fd);
+	wait_done(&v, 1);
+	assert_int_equal(v.ok, 1);
+	close(rude);
+	view_free(&v);
+}
+
+/* ---- A paused node ---- */
+
+/** Three nodes; the map is known, and the link to the first replica of "k" is open. */
+static struct view view_warm(const char *option, const char *value)
+{
+	struct fake_server *f = fake_start(3);
+	struct view v = view_make(f, fake_endpoints(f), option, value);
+	do {
+		begin_put(&v, "k", kv_slice_str("v"));
+		wait_done(&v, v.done + 1);
+	} while (!v.client->engine.route.map ||
+		 fake_request(f, fake_request_count(f) - 1).node != fake_owner(f, "k"));
+	v.done = v.ok = 0;
+	return v;
+}
+
+static void begin_get(struct view *v)
+{
+	assert_int_equal(kv_get_async(v->client, NULL, kv_slice_str("k"), on_done, v, NULL), KV_OK);
+}
+
+static void a_paused_node_gets_one_request_and_then_only_a_probe(void **state)
+{
+	struct view v = view_warm("timeout_ms", "2000");
+	uint32_t owner = fake_owner(v.f, "k");
+	struct link *link = link_to(&v, owner);
+	uint64_t first_id = link->next_id;
+	fake_freeze(v.f, owner);
+	for (uint32_t i = 1; i <= 20; i++) {
+		begin_put(&v, "k", kv_slice_str("v"));
+		wait_done(&v, i);
+	}
+	assert_int_equal(v.ok, 20);
+	assert_int_equal((link->next_id - first_id) / 2, 2);
+	assert_true(link_is_paused(link, clock_mono_us() + 3600 * USEC_PER_SEC));
+	view_free(&v);
+}
+
+static void new_requests_avoid_a_node_that_is_silent_before_any_has_timed_out(void **state)
+{
+	struct view v = view_warm("timeout_ms", "60000");
+	struct link *link = link_to(&v, fake_owner(v.f, "k"));
+	fake_freeze(v.f, fake_owner(v.f, "k"));
+	begin_put(&v, "k", kv_slice_str("v"));
+	while (!link_is_paused(link, clock_mono_us()))
+		event_base_loop(v.base, EVLOOP_NONBLOCK);
+	begin_put(&v, "k", kv_slice_str("v"));
+	wait_done(&v, 1);
+	assert_int_equal(v.ok, 1);
+	assert_int_equal(link->sent.count, 1); /* the first still waits */
+	view_free(&v);
+}
+
+static void a_node_that_answers_the_probe_is_used_again(void **state)
+{
+	struct view v = view_warm("timeout_ms", "2000");
+	uint32_t owner = fake_owner(v.f, "k");
+	fake_script(v.f, owner, (struct fake_step){.action = FAKE_IGNORE, .count = 1});
+	begin_put(&v, "k", kv_slice_str("v"));
+	wait_done(&v, 1);
+	while (link_is_paused(link_to(&v, owner), clock_mono_us()))
+		event_base_loop(v.base, EVLOOP_ONCE);
+	begin_put(&v, "k", kv_slice_str("v"));
+	wait_done(&v, 2);
+	assert_int_equal(fake_request(v.f, fake_request_count(v.f) - 1).node, owner);
+	view_free(&v);
+}
+
+static void a_node_that_does_not_greet_is_probed_with_new_connections(void **state)
+{
+	struct view v = view_warm(NULL, NULL);
+	uint32_t owner = fake_owner(v.f, "k");
+	struct link *link = link_to(&v, owner);
+	fake_goaway(v.f, owner);
+	while (link->state != LINK_IDLE)
+		event_base_loop(v.base, EVLOOP_ONCE);
+	fake_freeze(v.f, owner);
+	while (link->failures < 2) {
+		bool noticed = link->failures > 0;
+		begin_put(&v, "k", kv_slice_str("v"));
+		for (uint32_t done = v.done; v.done == done;) {
+			event_base_loop(v.base, EVLOOP_ONCE);
+			assert_true(!noticed || ilist_is_empty(&link->queue));
+		}
+	}
+	assert_int_equal(v.ok, v.done);
+	view_free(&v);
+}
+
+static void a_slow_read_is_answered_by_another_replica(void **state)
+{
+	struct view v = view_warm("timeout_ms", "60000");
+	uint32_t owner = fake_owner(v.f, "k");
+	fake_freeze(v.f, owner);
+	begin_get(&v);
+	wait_done(&v, 1);
+	assert_int_equal(v.ok, 1);
+	/* A retry would come with 24 s left. */
+	assert_true(fake_request(v.f, fake_request_count(v.f) - 1).deadline_ms > 30000);
+	assert_true(link_is_paused(link_to(&v, owner), clock_mono_us()));
+	view_free(&v);
+}
+
+/** The first replica holds its answer back until the copy has met SECOND at the next one. */
+static void assert_first_answer_counts(struct fake_step second)
+{
+	struct view v = view_warm("timeout_ms", "60000");
+	uint32_t owner = fake_owner(v.f, "k"), before = fake_request_count(v.f);
+	fake_script(v.f, owner, (struct fake_step){.action = FAKE_HOLD, .count = 1});
+	fake_script(v.f, (owner + 1) % 3, second);
+	fake_script(v.f, (owner + 2) % 3, second);
+	begin_get(&v);
+	while (fake_request_count(v.f) < before + 2)
+		event_base_loop(v.base, EVLOOP_NONBLOCK);
+	fake_release(v.f);
+	wait_done(&v, 1);
+	assert_int_equal(v.ok, 1);
+	assert_int_equal(fake_request_count(v.f), before + 2);
+	assert_int_equal(v.client->engine.submitted_count + v.client->engine.submitted_bytes, 0);
+	view_free(&v);
+	assert_int_equal(v.done, 1);
+}
+
+static void a_hedge_that_fails_or_hangs_leaves_the_read_to_the_first_replica(void **state)
+{
+	assert_first_answer_counts((struct fake_step){.action = FAKE_IGNORE, .count = 1});
+	assert_first_answer_counts((struct fake_step){.action = FAKE_STATUS, .status = KV_OVERLOADED, .count = 1});
+}
+
+static void hedges_stop_when_their_budget_is_spent(void **state)
+{
+	struct view v = view_warm("timeout_ms", "2000");
+	while (retry_budget_allows(&v.client->engine.hedge_budget))
+		retry_budget_failed(&v.client->engine.hedge_budget);
+	fake_freeze(v.f, fake_owner(v.f, "k"));
+	begin_get(&v);
+	wait_done(&v, 1);
+	assert_int_equal(v.ok, 1);
+	assert_true(fake_request(v.f, fake_request_count(v.f) - 1).deadline_ms < 1000); /* a retry */
+	view_free(&v);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -201,6 +363,14 @@ int main(void)
 		cmocka_unit_test(a_request_that_needs_a_new_map_gets_it_while_the_client_closes),
 		cmocka_unit_test(a_name_that_is_looked_up_for_longer_than_an_attempt_is_found),
 		cmocka_unit_test(after_an_address_that_is_silent_the_next_one_is_tried),
+		cmocka_unit_test(after_an_address_that_fails_the_same_try_goes_on_with_the_next),
+		cmocka_unit_test(a_paused_node_gets_one_request_and_then_only_a_probe),
+		cmocka_unit_test(new_requests_avoid_a_node_that_is_silent_before_any_has_timed_out),
+		cmocka_unit_test(a_node_that_answers_the_probe_is_used_again),
+		cmocka_unit_test(a_node_that_does_not_greet_is_probed_with_new_connections),
+		cmocka_unit_test(a_slow_read_is_answered_by_another_replica),
+		cmocka_unit_test(a_hedge_that_fails_or_hangs_leaves_the_read_to_the_first_replica),
+		cmocka_unit_test(hedges_stop_when_their_budget_is_spent),
 	};
 	return test_run("link", tests);
 }

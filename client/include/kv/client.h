@@ -38,6 +38,10 @@
  * Threads: a client has one I/O thread of its own; all calls may be made from any thread except where noted, but not from
  * a callback if they wait. With kv_config_set_event_base the client runs in the caller's libevent loop instead and
  * starts no thread (a host name lookup excepted); then only the _async calls, kv_open and kv_close work.
+ *
+ * fork(): a child may use or close a client that it inherited. The first call gives it connections and write IDs of its own;
+ * the parent's are not disturbed. Requests in flight complete in the parent only. With kv_config_set_event_base the child's
+ * first call belongs on the loop's thread, and calls event_reinit on the loop.
  */
 #ifndef KV_CLIENT_H
 #define KV_CLIENT_H
@@ -160,6 +164,8 @@ void kv_config_free(struct kv_config *config);
  *   connect_timeout_ms  300         for one attempt to connect to one node, 1 to 60000
  *   max_inflight        256         unanswered requests on one connection, 1 to 4096; the node may set it lower
  *   retry_attempts      3           tries of one request, the first included, 1 to 16
+ *   hedge_ms            20          a get without an answer after this time, or after the node's usual latency if that is
+ *                                   longer, is also sent to another replica; 0 (never) to 60000
  *   route               replica     where a request about a key goes first: to a replica of it, or to an "endpoint", one
  *                                   of those given, which forwards it (for tests, and where only these can be reached)
  *   tls                 off         "on": connections are encrypted (TLS 1.3). So they are with any of the files below
