@@ -411,6 +411,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	reserve_clock(core);
 	watch_disk(core, ev->tick.disk_free_pct);
 	core->disk.state.low = ev->tick.disk_low || BUGGIFY(core, disk_low);
+	core->disk.state.exhausted = ev->tick.disk_exhausted;
 	form_tick(core);
 	newcomer_tick(core);
 	membership_tick(core);
@@ -541,6 +542,14 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->move_rate = core->pace.rate;
 	ret->ranges_left = core->leaving.left_count;
 	ret->trees_building = trees_building(core);
+	ret->record_count = ret->record_bytes = 0;
+	for (uint32_t p = core->config.shard; p < core->trees.count; p += core->config.shard_count) {
+		uint64_t keys, bytes;
+		if (!tree_totals(core, (uint16_t)p, &keys, &bytes, NULL))
+			continue;
+		ret->record_count += keys;
+		ret->record_bytes += bytes;
+	}
 	ret->hints_pending = 0;
 	ret->partitions_dirty = 0;
 	ret->peer_count = 0;

@@ -181,6 +181,8 @@ struct core_stats {
 #define CORE_COUNTER_FIELD_(name) uint64_t name;
 	CORE_COUNTERS(CORE_COUNTER_FIELD_)
 #undef CORE_COUNTER_FIELD_
+	/* Stored records, and the size of these and their keys, in the partitions whose hash tree is ready. */
+	uint64_t record_count, record_bytes;
 	uint32_t peer_count;
 	struct status_peer peers[NODES_MAX];
 	/* Of the peer at the same place, as last told; 0 before, and of this node. */

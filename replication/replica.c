@@ -176,12 +176,18 @@ static void trim_value(const struct msg_replica *req, struct msg_replica_reply *
 /**
  * On a disk that is nearly full nothing may grow. What a read writes back is stored all the same, deletions are, and whatever takes no
  * more than what it replaces.
+ *
+ * A purge is the exception. It frees expired values only once all replicas hold the same, so the records that it transfers may use
+ * half of the reserve. A move also transfers records, but it frees nothing here.
  */
 static bool lacks_room(const struct node_core *core, const struct slot *slot, const struct msg *req)
 {
 	bool stores = req->opcode == OP_ACCEPT || (req->opcode == OP_PUSH && !req->replica.purge);
 	const struct record *next = &req->replica.record, *here = &slot->key_state.rec;
-	return core->disk.state.low && stores && next->value_size > here->value_size;
+	if (!core->disk.state.low || !stores || next->value_size <= here->value_size)
+		return false;
+	bool for_purge = req->replica.transfer && !cluster_map_row(core->map, slot->partition).move;
+	return !for_purge || core->disk.state.exhausted;
 }
 
 static struct msg answer_of(const struct node_core *core, const struct msg *req)

@@ -115,6 +115,7 @@ struct node_event {
 		struct {
 			uint32_t disk_free_pct; /* room on the disk, 1 to 100; 0: not known */
 			bool disk_low;          /* so little that nothing may grow */
+			bool disk_exhausted;    /* so little that not even a purge may store what it needs */
 		} tick;
 	};
 };

@@ -162,7 +162,9 @@ static void look_at_room(struct commit *c, usec_t now_us)
 	uint64_t free = (uint64_t)room.f_bavail * room.f_frsize, all = (uint64_t)room.f_blocks * room.f_frsize;
 	uint64_t keep = atomic_load_explicit(&c->keep_free, memory_order_relaxed);
 	bool was_low = atomic_load_explicit(&c->stats.room_low, memory_order_relaxed);
-	keep = keep ? keep : MIN(all / 20, (uint64_t)DISK_RESERVE_MAX);
+	uint64_t usual = MIN(all / 20, (uint64_t)DISK_RESERVE_MAX);
+	keep = keep ? keep : usual;
+	atomic_store_explicit(&c->stats.room_exhausted, free < MIN(keep, usual) / 2, memory_order_relaxed);
 	bool low = free < keep || (was_low && free - keep < keep / 10); /* not on and off all the time */
 	if (low != was_low)
 		log_room(low, free);

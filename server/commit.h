@@ -39,6 +39,7 @@ struct commit_stats {
 	_Atomic usec_t writing_since_us; /* the engine has a batch since then; 0: it has none */
 	_Atomic uint32_t free_pct;       /* room on the disk, 1 to 100; 0: not known */
 	_Atomic bool room_low;           /* less than is to stay free */
+	_Atomic bool room_exhausted;     /* less than half of that, and of the default reserve */
 };
 
 struct commit;

@@ -57,6 +57,7 @@ struct node {
 	bool hold_writes, hold_reads;
 	bool unreadable;           /* looks find the disk so */
 	bool disk_low;             /* nearly full */
+	bool disk_exhausted;       /* and half of its reserve is used up */
 	struct cluster_map *saved; /* a map on its way to its disk */
 	struct stored *rows;
 	size_t row_count;

@@ -102,6 +102,32 @@ static void disks_that_have_just_become_full_are_found_out(void **state)
 	cluster_free(c);
 }
 
+/** Disks fill up at different moments, so the first one lacks values that the others took. */
+static void expired_values_are_purged_although_a_full_replica_missed_writes(void **state)
+{
+	struct cluster *c = cluster_make(3);
+	c->gc_grace_ms = 20000;
+	c->gc_interval_us = USEC_PER_SEC;
+	for (node_id i = 0; i < 3; i++)
+		start_node(c, i, &c->map);
+	pass(c, 2 * USEC_PER_SEC);
+	c->nodes[2].disk_low = c->nodes[2].disk_exhausted = true;
+	pass(c, 3 * USEC_PER_SEC);
+	struct msg_request expiring = strong;
+	expiring.ttl_ms = 1000;
+	assert_int_equal(call(c, 0, OP_PUT, "k", "expires", expiring), KV_OK);
+	c->nodes[0].disk_low = c->nodes[1].disk_low = true;
+	pass(c, 40 * USEC_PER_SEC);
+	assert_true(version_is_none(on_disk(c, 2, "k").ver)); /* an exhausted disk takes nothing */
+	assert_false(version_is_none(on_disk(c, 0, "k").ver));
+	c->nodes[2].disk_exhausted = false;
+	pass(c, 40 * USEC_PER_SEC);
+	for (node_id i = 0; i < 3; i++)
+		assert_true(version_is_none(on_disk(c, i, "k").ver));
+	assert_int_equal(call(c, 0, OP_PUT, "new", "v", strong), KV_NO_SPACE);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -110,6 +136,7 @@ int main(void)
 		cmocka_unit_test(reads_and_deletions_go_on),
 		cmocka_unit_test(a_value_that_does_not_grow_is_stored),
 		cmocka_unit_test(disks_that_have_just_become_full_are_found_out),
+		cmocka_unit_test(expired_values_are_purged_although_a_full_replica_missed_writes),
 	};
 	return test_run("full_disks", tests);
 }
