@@ -18,9 +18,10 @@ static pid_t start_reader(struct ctl *ctl, const char *kvd, int *ret_fd)
 	int ends[2];
 	pid_t child = -1;
 	size_t count = 0;
-	CLEANUP(free_ptr) const char **arguments = xcalloc((size_t)ctl->operand_count + 5, sizeof *arguments);
+	CLEANUP(free_ptr) const char **arguments = xcalloc((size_t)ctl->operand_count + 6, sizeof *arguments);
 	arguments[count++] = "kvd";
 	arguments[count++] = "--read-backup";
+	arguments[count++] = "--fences";
 	if (ctl->args.yes)
 		arguments[count++] = "--yes";
 	arguments[count++] = "--";

@@ -18,6 +18,7 @@ struct reading {
 	struct backup_info *infos;
 	struct buf out;
 	uint64_t values;
+	bool fences;
 };
 
 /* ---- Opening ------------------------------------------------------------------------------------------------------ */
@@ -116,6 +117,8 @@ static void write_fence(struct jsonw *w, uint64_t fence)
 static bool write_value(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms)
 {
 	struct reading *r = arg;
+	if (record->tombstone && !r->fences)
+		return true;
 	struct jsonw w = JSONW_INIT(&r->out);
 	jsonw_object(&w, NULL);
 	if (key->bucket != 0)
@@ -127,7 +130,7 @@ static bool write_value(void *arg, const struct keyspace_key *key, const struct 
 		jsonw_bytes(&w, "value", record->value);
 	if (ttl_ms != 0)
 		jsonw_u64(&w, "ttl_ms", ttl_ms);
-	if (record->fence != 0)
+	if (r->fences && record->fence != 0)
 		write_fence(&w, record->fence);
 	jsonw_object_end(&w);
 	buf_append_str(&r->out, "\n");
@@ -147,10 +150,10 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 	return status;
 }
 
-int backup_read_run(char *const *paths, size_t count, bool incomplete)
+int backup_read_run(char *const *paths, size_t count, bool incomplete, bool fences)
 {
 	struct error err;
-	struct reading r = {.count = count};
+	struct reading r = {.count = count, .fences = fences};
 	r.sources = xcalloc(count, sizeof *r.sources);
 	r.infos = xcalloc(count, sizeof *r.infos);
 	raise_descriptor_limit();

@@ -9,8 +9,9 @@
 
 /**
  * Checks all files of the directories, which are parts of one backup, then writes every value that they hold together. INCOMPLETE: also where no
- * majority of a partition's replicas is among them. Returns the process's exit code: 10 if a file is damaged, 11 if it refuses.
+ * majority of a partition's replicas is among them. FENCES: also fencing tokens, and a tombstone for each deleted key that has one.
+ * Returns the process's exit code: 10 if a file is damaged, 11 if it refuses.
  */
-int backup_read_run(char *const *paths, size_t count, bool incomplete);
+int backup_read_run(char *const *paths, size_t count, bool incomplete, bool fences);
 
 #endif

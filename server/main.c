@@ -38,6 +38,7 @@ struct options {
 	bool recover;
 	struct recovery_order recovery;
 	bool read_backup;
+	bool fences;
 	char **backups; /* directories */
 	int backup_count;
 };
@@ -46,7 +47,7 @@ static const char usage[] =
 	"Usage: kvd --config FILE\n"
 	"       kvd --dev [--config FILE]\n"
 	"       kvd --config FILE --unsafe-recover --survivors LIST --cluster NAME [--yes]\n"
-	"       kvd --read-backup DIR... [--yes]\n"
+	"       kvd --read-backup DIR... [--fences] [--yes]\n"
 	"\n"
 	"One node of a kvd cluster. Ends with SIGTERM or SIGINT, after running requests are answered. SIGHUP has it\n"
 	"read its configuration again: what may change while it runs does.\n"
@@ -68,6 +69,7 @@ static const char usage[] =
 	"To get data back (kvctl backup restore does both steps):\n"
 	"  --read-backup       write the values that copied backups of some nodes hold together, as kvctl load reads them\n"
 	"                      With --yes also if no majority of a partition's replicas is among them\n"
+	"  --fences            with --read-backup: also write fencing tokens, those of deleted keys as tombstones\n"
 	"\n"
 	"KVD_<SECTION>_<KEY> in the environment overrides a key, e.g. KVD_NODE_DATA_DIR.\n";
 
@@ -98,6 +100,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		OPT_SURVIVORS,
 		OPT_CLUSTER,
 		OPT_YES,
+		OPT_FENCES,
 		OPT_VERSION,
 		OPT_BACKUP
 	};
@@ -112,6 +115,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		{"cluster", required_argument, NULL, OPT_CLUSTER},
 		{"yes", no_argument, NULL, OPT_YES},
 		{"read-backup", no_argument, NULL, OPT_BACKUP},
+		{"fences", no_argument, NULL, OPT_FENCES},
 		{"help", no_argument, NULL, 'h'},
 		{0},
 	};
@@ -138,6 +142,9 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		case OPT_CLUSTER:
 			ret->recovery.cluster = optarg;
 			break;
+		case OPT_FENCES:
+			ret->fences = true;
+			break;
 		case OPT_YES:
 			ret->recovery.confirmed = true;
 			break;
@@ -159,6 +166,10 @@ static int parse_options(int argc, char **argv, struct options *ret)
 	ret->backup_count = argc - optind;
 	if (ret->read_backup && ret->backup_count > 0)
 		return -1;
+	if (ret->fences && !ret->read_backup) {
+		fputs("kvd: --fences needs --read-backup\nTry kvd --help.\n", stderr);
+		return EXIT_USAGE;
+	}
 	if (ret->read_backup) {
 		fputs("kvd: --read-backup needs the directories of a backup\nTry kvd --help.\n", stderr);
 		return EXIT_USAGE;
@@ -278,7 +289,8 @@ int main(int argc, char **argv)
 	if (code >= 0)
 		return code;
 	if (options.read_backup)
-		return backup_read_run(options.backups, (size_t)options.backup_count, options.recovery.confirmed);
+		return backup_read_run(options.backups, (size_t)options.backup_count, options.recovery.confirmed,
+				       options.fences);
 	char path[64];
 	const char *temporary = options.dev && !options.check_only ? dev_directory(path) : NULL;
 	CLEANUP(config_release) struct config config = {0};

@@ -12,7 +12,7 @@ kvd - node of a replicated key-value store
 
 *kvd* *--config* _FILE_ *--unsafe-recover* *--survivors* _LIST_ *--cluster* _NAME_ [*--yes*]
 
-*kvd* *--read-backup* _DIR_... [*--yes*]
+*kvd* *--read-backup* _DIR_... [*--fences*] [*--yes*]
 
 # DESCRIPTION
 
@@ -51,6 +51,10 @@ error. A node that is in no cluster waits to be formed into one (*kvctl cluster 
 	Write the values that copied backups of some nodes hold together, as *kvctl load* reads them. *kvctl backup restore* does both
 	steps. Exit code 10 if a file is damaged, 11 if acknowledged writes may be missing, because no majority of a partition's replicas is
 	among them; *--yes* writes the rest.
+
+*--fences*
+	With *--read-backup*: also write fencing tokens, as a restore needs them.
+	A deleted or expired key that has one is written as a tombstone.
 
 *--version*
 	Print the version and exit.

@@ -148,8 +148,12 @@ def a_restore_keeps_fencing_tokens(kvctl, kvd):
         old.must('put', 'overwritten', 'w', '-c', 'strong')
         wait_for('it expires', lambda: old.run('get', 'expired')[0] == 3)
         old.must('backup', 'create', 'b')
+        part = os.path.join(old.dir, 'n1', 'data', 'backups', 'b')
+        # These rows are also loaded into live clusters, where a tombstone would delete a newer value.
+        plain = subprocess.run([kvd, '--read-backup', part], capture_output=True, check=True).stdout
+        equal([sorted(json.loads(line)) for line in plain.splitlines()], [['key', 'value']] * 3)
         for _ in range(2):
-            new.must('backup', 'restore', os.path.join(old.dir, 'n1', 'data', 'backups', 'b'))
+            new.must('backup', 'restore', part)
         equal([row['key'] for row in export(new)], ['greatest', 'live', 'overwritten'])
         equal(export(new), export(old))
         for key, token in tokens.items():
