@@ -63,7 +63,8 @@ struct history_condition {
 struct history_op {
 	uint32_t index; /* position in the history */
 	uint32_t client;
-	uint32_t key; /* number of the key */
+	uint32_t life; /* how often that client had been replaced by one that knows nothing of its writes */
+	uint32_t key;  /* number of the key */
 	enum history_kind kind;
 	enum history_level level;
 	enum history_acks acks;
@@ -87,6 +88,7 @@ struct history_op {
 	bool found_ends;      /* FAILED: what was found has an end */
 	uint64_t found;       /* FAILED: the content that was there */
 	bool may_be_lost;     /* whoever had it alone crashed before it was on disk (no_sync), or left too late */
+	bool relayed;         /* the acknowledgement went to another client than the one that sent the write */
 	bool fenced_off;      /* FAILED because a higher fence had been used */
 	bool has_result;      /* ADD, APPEND and ASK about them: `result` was told */
 	int64_t result;       /* ADD: the sum, APPEND: the size, after it */
@@ -118,6 +120,8 @@ struct history {
 	bool purges;            /* deletions are forgotten after a while: what is absent then has no version */
 	bool rows_change; /* keys get other replicas meanwhile: one that has left may be the only one with a write still */
 	usec_t stale_slack_us; /* how far off clocks may put a bound of staleness; USEC_NEVER: do not judge bounds */
+	/* How much earlier a write may be than another client's and still have the greater version; USEC_NEVER: any. */
+	usec_t clock_bound_us;
 };
 
 void history_init(struct history *h, uint32_t key_count, usec_t skew_us);

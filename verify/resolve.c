@@ -12,6 +12,7 @@ static void resolve_op(struct history_op *op, const struct history_op *ask)
 		return;
 	op->outcome = HISTORY_DONE;
 	op->status = KV_OK;
+	op->relayed |= open && ask->client != op->client;
 	op->version = ask->version;
 	op->has_result = ask->has_result;
 	op->result = ask->result;

@@ -468,6 +468,7 @@ void sim_init(struct sim *sim, const struct sim_options *options)
 	history_init(&sim->history, options->key_count, skew_us);
 	sim->history.purges = sim->history.rows_change = options->membership;
 	sim->history.stale_slack_us = options->jump_every_us ? USEC_NEVER : skew_us;
+	sim->history.clock_bound_us = sim->history.stale_slack_us; /* grows with the age of clients' readings */
 	for (uint32_t i = 0; i < options->node_count; i++)
 		sim_node_init(&sim->nodes[i], sim, (uint16_t)i);
 	workload_init(sim);

@@ -131,7 +131,7 @@ bool sim_close(struct sim *sim)
 		usec_t us = 0;
 		do
 			sim_until(sim, NULL, USEC_PER_SEC);
-		while ((us += USEC_PER_SEC) < SETTLE_MAX_US && !copies_agree(sim));
+		while ((us += USEC_PER_SEC) < SETTLE_MAX_US && !(copies_agree(sim) && sim_is_quiet(sim)));
 		if (sim->work.final_failed == 0 && copies_agree(sim))
 			break;
 	}

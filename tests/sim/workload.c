@@ -146,6 +146,7 @@ static void client_send(struct sim *sim, struct sim_client *c)
 	char key[16];
 	struct buf value = BUF_INIT, token = BUF_INIT;
 	op->attempts++;
+	c->sent_us = sim->now_us;
 	client_wait(sim, c);
 	struct msg m = {.opcode = opcode_of(op), .id = c->turn, .request = {.key = value_key(op->key, key)}};
 	fill_request(sim, c, op, &value, &token, &m.request);
@@ -155,10 +156,19 @@ static void client_send(struct sim *sim, struct sim_client *c)
 	buf_release(&token);
 }
 
+/* As request_assign_time in libkvclient. A client that has heard no node yet leaves the time to the coordinator. */
+static hlc_t client_time(struct sim *sim, struct sim_client *c, const struct history_op *op)
+{
+	if (!history_is_write(op) || !cluster_clock_is_set(&c->clock))
+		return 0;
+	hlc_t seen = op->session ? sim->work.sessions[op->session - 1].copies[op->key].hi : 0;
+	hlc_t issued = cluster_clock_issue(&c->clock, sim->now_us);
+	return MAX(issued, seen + 1);
+}
+
 /* What the operation sends besides what was drawn: an id of its own and a reading of the clock, or those asked about. */
 static void client_identify(struct sim *sim, struct sim_client *c, struct history_op *op)
 {
-	const struct sim_options *o = &sim->options;
 	c->rid = (struct request_id){.client = 1000 + c->index + 100 * c->lives, .seq = op->index + 1};
 	/* Half of them say that they never have two requests under way. */
 	if (c->index % 2)
@@ -168,9 +178,7 @@ static void client_identify(struct sim *sim, struct sim_client *c, struct histor
 		c->rid.client += (uint64_t)c->lanes << 32;
 		c->rid.seq |= REQUEST_LANE_SETTLED;
 	}
-	c->t0 = c->seen ? c->seen + (sim->now_us - c->seen_us) * HLC_UNITS_PER_MS / USEC_PER_MSEC : 0;
-	if (c->t0 && o->lag_max_ms && !sim->work.final && rng_chance(&sim->rng, 500000))
-		c->t0 -= rng_below(&sim->rng, o->lag_max_ms) * HLC_UNITS_PER_MS;
+	c->t0 = client_time(sim, c, op);
 	if (op->kind == HISTORY_ASK) {
 		const struct sim_client *whose = &sim->work.clients[sim->history.ops[op->about].client];
 		KV_ASSERT(whose->wrote.op == op->about);
@@ -191,6 +199,7 @@ static void client_begin(struct sim *sim, struct sim_client *c, struct history_o
 {
 	c->busy = true;
 	c->op = op->index;
+	op->life = c->lives;
 	c->doubt = false;
 	client_identify(sim, c, op);
 }
@@ -404,13 +413,27 @@ static void client_on_error(struct sim *sim, struct sim_client *c, const struct 
 {
 	struct history_op *op = client_op(sim, c);
 	c->doubt |= history_is_write(op) && r->in_doubt;
-	if (r->status == KV_CLOCK)
-		c->seen = 0; /* some node's clock was far ahead; start over with the next one's */
 	if (client_retry(sim, c))
 		return;
 	if (c->doubt && history_is_strong(op))
 		c->asks = percent(sim, sim->options.mix.ask_pct);
 	client_finish(sim, c, c->doubt ? HISTORY_DOUBT : HISTORY_REFUSED, r->status);
+}
+
+/* As libkvclient does with a response. With lag, the reading is as old as if the response had taken that much longer. */
+static void client_on_clock(struct sim *sim, struct sim_client *c, const struct msg *m)
+{
+	uint64_t lag_ms = 0;
+	if (m->hlc && sim->options.lag_max_ms && !sim->work.final && rng_chance(&sim->rng, 500000))
+		lag_ms = rng_below(&sim->rng, sim->options.lag_max_ms);
+	cluster_clock_observe(&c->clock, m->hlc - hlc_from_ms(lag_ms), sim->now_us);
+	if (status_class(m->result.status) == STATUS_DONE)
+		cluster_clock_observe_version(&c->clock, m->result.version.hlc);
+	if (m->result.status == KV_CLOCK)
+		cluster_clock_correct(&c->clock, m->hlc, sim->now_us);
+	struct history *h = &sim->history;
+	usec_t age_us = sim->now_us - c->sent_us + lag_ms * USEC_PER_MSEC;
+	h->clock_bound_us = MAX(h->clock_bound_us, h->skew_us + age_us);
 }
 
 void workload_on_answer(struct sim *sim, struct sim_event *event)
@@ -424,10 +447,7 @@ void workload_on_answer(struct sim *sim, struct sim_event *event)
 	const struct msg_result *r = &m.result;
 	struct history_op *op = client_op(sim, c);
 	trace_add(&sim->trace, sim->now_us, TRACE_answer, c->index, op->index, r->status, r->in_doubt);
-	if (m.hlc > c->seen) {
-		c->seen = m.hlc;
-		c->seen_us = sim->now_us;
-	}
+	client_on_clock(sim, c, &m);
 	if (r->status == KV_OK || r->status == KV_NOT_FOUND)
 		client_on_success(sim, c, op, r);
 	else if (r->status == KV_CONDITION_FAILED && !r->in_doubt)
@@ -442,7 +462,7 @@ static void client_die(struct sim *sim, struct sim_client *c)
 {
 	sim->cover.clients_died++;
 	c->lives++;
-	c->seen = 0;
+	c->clock = (struct cluster_clock){0};
 	c->saw.known = c->chains = c->asks = false;
 	client_finish(sim, c, HISTORY_PENDING, KV_OK);
 }

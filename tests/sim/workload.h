@@ -10,6 +10,7 @@
 #ifndef KV_SIM_WORKLOAD_H
 #define KV_SIM_WORKLOAD_H
 
+#include "client/cluster_clock.h"
 #include "proto/msg.h"
 #include "tests/sim/options.h"
 #include "tests/sim/session.h"
@@ -30,8 +31,8 @@ struct sim_client {
 	hlc_t t0;
 	bool doubt; /* an attempt of this operation may have taken effect */
 	uint32_t deadline_ms;
-	hlc_t seen;     /* greatest clock reading in answers */
-	usec_t seen_us; /* when */
+	usec_t sent_us;             /* of the latest attempt */
+	struct cluster_clock clock; /* libkvclient's own estimate */
 	/* Its last strong get. */
 	struct {
 		bool known;

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Is every acknowledged write kept until another write displaces it? Linearizability allows an eventual write never to take
+ * effect, so the other checkers accept a store in which a read or a failed condition brings an older value back.
+ *
+ * Each observation of a key is traced to the writes that can have left what it saw. One of them must not precede any write
+ * that the observation has to reflect:
+ *
+ *   observation                                    has to reflect
+ *   a strong read, a condition (held or failed),   every write acknowledged before it began that was strong, or synced
+ *   the value that an increment or append used     with acks=majority or acks=all
+ *   a replica's copy in the settled cluster        every acknowledged write, including acks=1 and no_sync
+ *
+ * Write A precedes write B if A was acknowledged before B was invoked. The one exception is for the clocks of different
+ * clients: A has the greater version and was acknowledged at most `clock_bound_us` before B was invoked. A write in doubt
+ * precedes nothing, because it may take effect at any time. A write that was refused, failed its condition or was reported as
+ * not applied leaves nothing. An absent key is explained by a delete, by expiry, or by no write having to be reflected.
+ *
+ * Both functions take a resolved history (verify/resolve.h), in which a write that a crash or a lost disk may have taken is in
+ * doubt. They keep no pointer. A value that no write can have left is for check_honest to report.
+ */
+#ifndef KV_VERIFY_CHECK_KEPT_H
+#define KV_VERIFY_CHECK_KEPT_H
+
+#include "verify/replicas.h"
+
+#define KEPT_ENFORCED false
+
+/** Whether verify_history and verify_replicas run this checker. Starts as KEPT_ENFORCED. */
+extern bool kept_enforced;
+
+/** Judges what strong operations saw. Returns false and fills V on a violation. */
+bool check_kept(const struct history *h, struct verdict *v);
+
+/** Judges the copies in R, which must be read when the nodes are idle. Returns false and fills V on a violation. */
+bool check_kept_replicas(const struct history *h, const struct replicas *r, struct verdict *v);
+
+#endif
