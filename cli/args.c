@@ -152,10 +152,14 @@ static const char *read_ttl(const char *text, uint64_t *ret)
 
 static const char *read_format(const char *text, enum rows_format *ret)
 {
-	static const struct word words[] = {{"jsonl", ROWS_JSONL}, {"tsv", ROWS_TSV}};
+	static const struct word words[] = {{"jsonl", ROWS_JSONL},
+					    {"tsv", ROWS_TSV},
+					    {"csv", ROWS_CSV},
+					    {"json", ROWS_JSON},
+					    {"map", ROWS_MAP}};
 	int value;
 	if (!choose(text, words, ARRAY_SIZE(words), &value))
-		return "allowed are jsonl and tsv";
+		return "allowed are jsonl, tsv and csv, and for load json and map";
 	*ret = (enum rows_format)value;
 	return NULL;
 }
@@ -198,6 +202,25 @@ static const char *read_switch(const char *text, bool *ret)
 	if (text && !choose(text, words, ARRAY_SIZE(words), &value))
 		return "allowed are true and false";
 	*ret = value;
+	return NULL;
+}
+
+static const char *read_choice(const char *text, enum rows_choice *ret)
+{
+	bool yes;
+	if (read_switch(text, &yes))
+		return "allowed are yes and no";
+	*ret = yes ? ROWS_YES : ROWS_NO;
+	return NULL;
+}
+
+static const char *read_delimiter(const char *text, char *ret)
+{
+	if (strcmp(text, "\\t") == 0)
+		text = "\t";
+	if (strlen(text) != 1 || (unsigned char)text[0] > '~' || strchr("\"\r\n", text[0]))
+		return "write one ASCII character other than a quote, like ';'";
+	*ret = text[0];
 	return NULL;
 }
 
@@ -266,6 +289,18 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_switch(text, &args->keys_only);
 	case FLAG_FORMAT:
 		return read_format(text, &args->format);
+	case FLAG_ENCODING:
+		return read_text(text, &args->rows.encoding);
+	case FLAG_DELIMITER:
+		return read_delimiter(text, &args->rows.delimiter);
+	case FLAG_HEADER:
+		return read_choice(text, &args->rows.header);
+	case FLAG_QUOTES:
+		return read_choice(text, &args->rows.quotes);
+	case FLAG_ESCAPES:
+		return read_choice(text, &args->rows.escapes);
+	case FLAG_TTL_COLUMN:
+		return read_choice(text, &args->rows.ttl_column);
 	case FLAG_PREFIX:
 		return read_text(text, &args->prefix);
 	case FLAG_REPLICA:

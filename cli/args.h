@@ -50,6 +50,7 @@ struct args {
 	const char *cursor;
 	bool keys_only;
 	enum rows_format format;
+	struct rows_options rows;
 	const char *prefix;
 	const char *replica;
 	bool raw;

@@ -181,6 +181,8 @@ static int run_export(struct export_run *x)
 int cmd_export(struct ctl *ctl)
 {
 	struct export_run x = {.ctl = ctl, .format = ctl->args.format};
+	if (x.format == ROWS_JSON || x.format == ROWS_MAP)
+		return ctl_usage(ctl, "json and map can only be loaded; give --format jsonl, tsv or csv");
 	if (ctl->args.raw && x.format != ROWS_JSONL && args_typed(&ctl->args, FLAG_FORMAT))
 		return ctl_usage(ctl,
 				 "--raw writes JSON lines only: other formats cannot hold deletions and versions");

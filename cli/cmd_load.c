@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * load: one thread reads rows and sends them, the client's thread counts what becomes of them. A window of requests bounds
- * what is under way, in number and bytes.
+ * what is under way, in number and bytes. A row waits while an earlier row of its key is in flight, so the last one wins.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -10,12 +10,14 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
+#include "base/hmap.h"
 #include "cli/commands.h"
 #include "cli/interrupt.h"
 #include "cli/json.h"
 #include "cli/output.h"
 #include "cli/progress.h"
-#include "cli/rows.h"
+#include "cli/rows_reader.h"
 #include "cli/text.h"
 
 enum { INFLIGHT_DEFAULT = 256, ERRORS_SHOWN = 20, KEY_SHOWN = 64, WAKE_MS = 100 };
@@ -28,6 +30,7 @@ struct load;
 struct ticket {
 	struct load *load;
 	struct ticket *next_free;
+	struct hmap_node node; /* in load.keys */
 	uint64_t line;
 	struct buf key;
 	size_t size;  /* bytes of key and value */
@@ -47,6 +50,7 @@ struct load {
 	pthread_cond_t changed;
 	/* Under lock. */
 	struct ticket *free_tickets;
+	struct hmap keys; /* tickets in flight, by the hash of their key; a collision only costs a wait */
 	uint32_t inflight;
 	size_t inflight_bytes;
 	uint64_t records, bytes; /* stored */
@@ -86,6 +90,7 @@ static void note_failure(struct load *load, const struct ticket *ticket, const s
 static void give_back(struct load *load, struct ticket *ticket)
 {
 	KV_ASSERT(load->inflight > 0);
+	hmap_remove(&load->keys, &ticket->node);
 	load->inflight--;
 	load->inflight_bytes -= ticket->size;
 	ticket->next_free = load->free_tickets;
@@ -121,24 +126,27 @@ static void wait_a_moment(struct load *load)
 	until.tv_sec = (time_t)(at_us / USEC_PER_SEC);
 	until.tv_nsec = (long)(at_us % USEC_PER_SEC * 1000);
 	pthread_cond_timedwait(&load->changed, &load->lock, &until);
-	progress_update(&load->progress, load->records, load->reader.size, load->file_size);
+	progress_update(&load->progress, load->records, load->reader.input.size, load->file_size);
 }
 
-/** A ticket for SIZE bytes, when there is room. NULL after Ctrl-C. */
-static struct ticket *take_ticket(struct load *load, uint64_t line, size_t size)
+/** A ticket for ROW, when there is room and no other row of its key is in flight. NULL after Ctrl-C. */
+static struct ticket *take_ticket(struct load *load, const struct row *row)
 {
+	size_t size = row->key.size + row->value.size;
+	uint64_t hash = hash64(buf_slice(&row->key));
 	pthread_mutex_lock(&load->lock);
-	while (!interrupt_pending() &&
-	       (!load->free_tickets || (load->inflight > 0 && load->inflight_bytes + size > INFLIGHT_BYTES_MAX)))
+	while (!interrupt_pending() && (!load->free_tickets || hmap_first_same(&load->keys, hash) ||
+					(load->inflight > 0 && load->inflight_bytes + size > INFLIGHT_BYTES_MAX)))
 		wait_a_moment(load);
 	struct ticket *ticket = interrupt_pending() ? NULL : load->free_tickets;
 	if (ticket) {
 		load->free_tickets = ticket->next_free;
 		load->inflight++;
 		load->inflight_bytes += size;
-		ticket->line = line;
+		hmap_add(&load->keys, &ticket->node, hash);
+		ticket->line = load->reader.input.row_line;
 		ticket->size = size;
-		progress_update(&load->progress, load->records, load->reader.size, load->file_size);
+		progress_update(&load->progress, load->records, load->reader.input.size, load->file_size);
 	}
 	pthread_mutex_unlock(&load->lock);
 	return ticket;
@@ -165,14 +173,13 @@ static void send_row(struct load *load, const struct row *row)
 		pthread_mutex_unlock(&load->lock);
 		return;
 	}
-	size_t size = row->key.size + row->value.size;
-	struct ticket *ticket = take_ticket(load, load->reader.line_count, size);
+	struct ticket *ticket = take_ticket(load, row);
 	if (!ticket)
 		return;
 	buf_clear(&ticket->key);
 	buf_append_slice(&ticket->key, buf_slice(&row->key));
 	struct kv_options options = load->options;
-	if (ttl_ms)
+	if (ttl_ms || row->no_expiry)
 		options.ttl_ms = ttl_ms;
 	if (row->has_bucket)
 		options.bucket = row->bucket;
@@ -198,13 +205,41 @@ static void send_row(struct load *load, const struct row *row)
 	pthread_mutex_unlock(&load->lock);
 }
 
-static void note_bad_line(struct load *load, const struct error *why)
+static void note_bad_line(struct load *load, const char *outcome, const struct error *why)
 {
 	pthread_mutex_lock(&load->lock);
-	say_line(load, load->reader.line_count, "not stored", why->message);
+	say_line(load, load->reader.input.row_line, outcome, why->message);
 	load->bad_lines++;
 	load->code = ctl_worse(load->code, why->status == KV_IO ? 1 : 2);
 	pthread_mutex_unlock(&load->lock);
+}
+
+static void on_notice(void *arg, const char *message)
+{
+	struct load *load = arg;
+	pthread_mutex_lock(&load->lock);
+	progress_clear(&load->progress);
+	ctl_say(load->ctl, "%s", message);
+	pthread_mutex_unlock(&load->lock);
+}
+
+/** False, after a message, if the file is refused. */
+static bool open_rows(struct load *load, int fd, const char *name)
+{
+	const struct args *args = &load->ctl->args;
+	struct rows_file file = {.fd = fd,
+				 .name = name,
+				 .format = args->format,
+				 .options = args->rows,
+				 .on_notice = on_notice,
+				 .notice_arg = load};
+	struct error why;
+	if (rows_reader_open(&load->reader, &file, &why) == KV_OK)
+		return true;
+	if (!interrupt_pending())
+		note_bad_line(load, "nothing was stored", &why);
+	load->bad_lines = MAX(load->bad_lines, load->reader.bad_count);
+	return false;
 }
 
 static void read_rows(struct load *load)
@@ -217,7 +252,7 @@ static void read_rows(struct load *load)
 		if (status == KV_OK)
 			send_row(load, &row);
 		else if (status != KV_NOT_FOUND && !interrupt_pending())
-			note_bad_line(load, &why);
+			note_bad_line(load, status == KV_INVALID ? "not stored" : "the load stops here", &why);
 	}
 	pthread_mutex_lock(&load->lock);
 	while (load->inflight > 0)
@@ -245,14 +280,13 @@ static void summarise(const struct load *load)
 	output_one(load->ctl->args.output, columns, ARRAY_SIZE(columns), row);
 }
 
-static void init(struct load *load, struct ctl *ctl, int fd, const char *name)
+static void init(struct load *load, struct ctl *ctl, int fd)
 {
 	uint32_t count = ctl->args.inflight ? ctl->args.inflight : INFLIGHT_DEFAULT;
 	struct stat info;
 	*load = (struct load){.ctl = ctl};
 	if (fstat(fd, &info) == 0 && S_ISREG(info.st_mode))
 		load->file_size = (uint64_t)info.st_size;
-	rows_reader_init(&load->reader, fd, name, ctl->args.format);
 	load->tickets = xcalloc(count, sizeof *load->tickets);
 	load->ticket_count = count;
 	for (uint32_t i = 0; i < count; i++) {
@@ -270,11 +304,12 @@ static void init(struct load *load, struct ctl *ctl, int fd, const char *name)
 int ctl_load(struct ctl *ctl, int fd, const char *name, const struct kv_options *options)
 {
 	struct load load;
-	init(&load, ctl, fd, name);
+	init(&load, ctl, fd);
 	load.options = *options;
 	interrupt_defer();
 	progress_start(&load.progress, "load", "records");
-	read_rows(&load);
+	if (open_rows(&load, fd, name))
+		read_rows(&load);
 	progress_clear(&load.progress);
 	summarise(&load);
 	if (load.kept > 0)
@@ -286,6 +321,7 @@ int ctl_load(struct ctl *ctl, int fd, const char *name, const struct kv_options 
 	for (size_t i = 0; i < load.ticket_count; i++)
 		buf_release(&load.tickets[i].key);
 	free(load.tickets);
+	hmap_release(&load.keys);
 	pthread_cond_destroy(&load.changed);
 	pthread_mutex_destroy(&load.lock);
 	return interrupt_pending() ? INTERRUPT_EXIT_CODE : load.code;

@@ -111,21 +111,31 @@ static const struct command table[] = {
 	{DATA, "load", "FILE | -", "store the rows of a file",
 	 "JSON lines:  {\"key\":\"k\",\"value\":\"v\"}\n"
 	 "  key_b64, value_b64   instead, in base64, for bytes that are not UTF-8\n"
-	 "  value                may be an object or array: its text without white space is stored\n"
-	 "  ttl_ms               forget the value after so many milliseconds\n"
+	 "  value                a number, boolean, object or array is stored as its text without white space\n"
+	 "  ttl_ms               the value expires after so many milliseconds; 0, -1 and null mean never\n"
 	 "  expires_ms           instead, as a raw export has it: at that time since 1970\n"
 	 "  bucket               where the key is, instead of --bucket\n"
+	 "  fence                the key's fencing token; such a row is a strong write\n"
 	 "  tombstone            true, instead of a value: delete the key\n"
+	 "JSON:        an array of such rows, a map {\"k\":\"v\"}, or the output of etcdctl get -w json or consul kv export\n"
 	 "TSV:         key TAB value [TAB ttl_ms]\n"
 	 "  with \\t \\n \\r \\\\ for tab, newline, carriage return and backslash\n"
-	 "The format is told by --format, else by the name (.jsonl, .ndjson, .json, .tsv), else by the first byte: { is JSON.\n"
-	 "Bad lines are reported with their numbers and the rest is loaded. If a key stands in several rows, any of them\n"
-	 "may win. The exit code is that of the worst row; 2 if a line was bad. Each request may take 10s (--timeout).\n",
+	 "CSV:         key,value by RFC 4180, with commas or semicolons\n"
+	 "A header in TSV or CSV names the columns: key, value, ttl_ms, expires_ms, bucket, fence.\n"
+	 "The format comes from --format, else from the file's name, else from its content. gzip, UTF-16 and byte order\n"
+	 "marks are recognized. Where a file can be read in two ways, a notice names the flag that decides.\n"
+	 "A file in the wrong format is refused before the first write. Otherwise bad lines are reported with their numbers\n"
+	 "and the rest is loaded. If a key has several rows, the last one wins. The exit code is that of the worst row;\n"
+	 "2 if a line was bad. Each request may take 10s (--timeout).\n",
 	 ASK | BUCKET | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_NO_SYNC) |
-		 FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_FORMAT) | FLAG_BIT(FLAG_INFLIGHT),
+		 FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_FORMAT) | FLAG_BIT(FLAG_ENCODING) | FLAG_BIT(FLAG_DELIMITER) |
+		 FLAG_BIT(FLAG_HEADER) | FLAG_BIT(FLAG_QUOTES) | FLAG_BIT(FLAG_ESCAPES) |
+		 FLAG_BIT(FLAG_TTL_COLUMN) | FLAG_BIT(FLAG_INFLIGHT),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_load},
 	{DATA, "export", "", "write rows as kvctl load reads them",
-	 "Rows are JSON lines, or TSV with --format tsv. A value that expires has its remaining time as ttl_ms.\n"
+	 "Rows are JSON lines, or TSV or CSV with --format. A value that expires has its remaining time as ttl_ms.\n"
+	 "In CSV, a cell that a spreadsheet would take for a formula gets a leading apostrophe, and bytes that are not text\n"
+	 "are written in base64. kvctl load undoes both.\n"
 	 "The export is strong unless the command line has -c eventual, --replica or --raw: it reflects every strong write\n"
 	 "and deletion acknowledged before it began, or fails. It is not a snapshot of one moment.\n"
 	 "It covers all buckets, and a row outside bucket 0 names its bucket. With --bucket it covers that one, and rows name\n"

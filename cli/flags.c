@@ -34,7 +34,14 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_LIMIT] = {"limit", 0, "N", false, "at most so many entries"},
 	[FLAG_CURSOR] = {"cursor", 0, "CURSOR", false, "go on where an earlier scan stopped"},
 	[FLAG_KEYS_ONLY] = {"keys-only", 0, NULL, false, "leave the values out"},
-	[FLAG_FORMAT] = {"format", 0, "FORMAT", true, "of the rows: jsonl or tsv"},
+	[FLAG_FORMAT] = {"format", 0, "FORMAT", true, "of the rows: jsonl, tsv or csv; for load also json or map"},
+	[FLAG_ENCODING] = {"encoding", 0, "NAME", false, "of the file, like windows-1252; binary converts nothing"},
+	[FLAG_DELIMITER] = {"delimiter", 0, "CHAR", false, "between the columns of CSV"},
+	[FLAG_HEADER] = {"header", 0, "yes|no", false, "the first line names the columns"},
+	[FLAG_QUOTES] = {"quotes", 0, "yes|no", false, "remove the double quotes around a cell"},
+	[FLAG_ESCAPES] = {"escapes", 0, "yes|no", false, "decode backslash escapes in a cell"},
+	[FLAG_TTL_COLUMN] = {"ttl-column", 0, "yes|no", false,
+			     "the third column is a TTL in milliseconds; no ignores it"},
 	[FLAG_PREFIX] = {"prefix", 0, "PREFIX", false, "only keys that begin with it"},
 	[FLAG_REPLICA] = {"replica", 0, "NODE", false, "only what this node itself holds"},
 	[FLAG_RAW] = {"raw", 0, NULL, false, "also deletions and expired values, with versions"},
@@ -105,7 +112,12 @@ const char *flag_choices(enum flag flag)
 	case FLAG_ACKS:
 		return "1 majority all";
 	case FLAG_FORMAT:
-		return "jsonl tsv";
+		return "jsonl tsv csv json map";
+	case FLAG_HEADER:
+	case FLAG_QUOTES:
+	case FLAG_ESCAPES:
+	case FLAG_TTL_COLUMN:
+		return "yes no";
 	case FLAG_WRITE:
 		return "put cas incr append";
 	default:

@@ -1,71 +1,74 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/json_text.h"
 
-#include <string.h>
-
 static bool is_space(uint8_t c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; }
 
-static size_t skip_space(struct slice text, size_t at)
+static struct slice after(struct slice text, size_t size)
 {
+	return size < text.size ? slice_of(text.data + size, text.size - size) : (struct slice){0};
+}
+
+struct slice json_text_trim(struct slice text)
+{
+	size_t at = 0;
 	while (at < text.size && is_space(text.data[at]))
 		at++;
-	return at;
+	return after(text, at);
 }
 
-/** Behind the string that begins AT. */
-static size_t skip_string(struct slice text, size_t at)
+bool json_text_scan(struct json_text_scan *scan, struct slice text)
 {
-	for (at++; at < text.size && text.data[at] != '"'; at++)
-		at += text.data[at] == '\\';
-	return MIN(at + 1, text.size);
-}
-
-/** Behind the value that begins AT: at the comma or brace that ends it, or at white space before that. */
-static size_t skip_value(struct slice text, size_t at)
-{
-	size_t depth = 0;
-	while (at < text.size) {
-		uint8_t c = text.data[at];
-		if (c == '"') {
-			at = skip_string(text, at);
-			if (depth == 0)
-				return at;
-			continue;
-		}
-		if (depth == 0 && (c == ',' || c == '}' || is_space(c)))
-			return at;
-		depth += c == '{' || c == '[';
-		depth -= c == '}' || c == ']';
-		at++;
-		if (depth == 0 && (c == '}' || c == ']'))
-			return at;
-	}
-	return at;
-}
-
-static void append_compact(struct slice value, struct buf *out)
-{
-	for (size_t at = 0; at < value.size;) {
-		size_t end = value.data[at] == '"' ? skip_string(value, at) : at + 1;
-		if (!is_space(value.data[at]))
-			buf_append(out, value.data + at, end - at);
-		at = end;
-	}
-}
-
-bool json_text_member(struct slice object, const char *name, struct buf *out)
-{
-	size_t at = skip_space(object, 0) + 1; /* the brace */
-	while ((at = skip_space(object, at)) < object.size && object.data[at] == '"') {
-		size_t end = skip_string(object, at);
-		struct slice said = slice_of(object.data + at + 1, end - at - 2);
-		at = skip_space(object, skip_space(object, end) + 1); /* the colon */
-		end = skip_value(object, at);
-		if (slice_equal(said, slice_str(name))) {
-			append_compact(slice_of(object.data + at, end - at), out);
+	while (scan->size < text.size) {
+		uint8_t c = text.data[scan->size];
+		bool closes = c == '}' || c == ']';
+		if (!scan->in_string && scan->depth == 0 && (closes || c == ',' || is_space(c)))
 			return true;
+		scan->size++;
+		if (scan->in_string) {
+			closes = c == '"' && !scan->escaped;
+			scan->escaped = c == '\\' && !scan->escaped;
+			scan->in_string = !closes;
+		} else {
+			scan->in_string = c == '"';
+			scan->depth += c == '{' || c == '[';
+			scan->depth -= closes;
 		}
-		at = skip_space(object, end) + 1; /* the comma */
+		if (closes && scan->depth == 0)
+			return true;
 	}
 	return false;
+}
+
+/** The value with which TEXT begins, or as much of it as there is. */
+static struct slice first_value(struct slice text)
+{
+	struct json_text_scan scan = {0};
+	json_text_scan(&scan, text);
+	return slice_of(text.data, scan.size);
+}
+
+bool json_text_next_member(struct slice *rest, struct slice *ret_name, struct slice *ret_value)
+{
+	struct slice text = json_text_trim(*rest);
+	if (text.size == 0 || (text.data[0] != '{' && text.data[0] != ','))
+		return false;
+	text = json_text_trim(after(text, 1));
+	struct slice name = first_value(text);
+	text = json_text_trim(after(text, name.size));
+	if (name.size < 2 || name.data[0] != '"' || text.size == 0 || text.data[0] != ':')
+		return false;
+	text = json_text_trim(after(text, 1));
+	*ret_name = slice_of(name.data + 1, name.size - 2);
+	*ret_value = first_value(text);
+	*rest = after(text, ret_value->size);
+	return true;
+}
+
+void json_text_compact(struct slice value, struct buf *out)
+{
+	while ((value = json_text_trim(value)).size > 0) {
+		size_t size = value.data[0] == '"' ? first_value(value).size : 1;
+		buf_append(out, value.data, size);
+		value = after(value, size);
+	}
 }

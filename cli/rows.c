@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/rows.h"
 
-#include <errno.h>
-#include <jansson.h>
-#include <unistd.h>
+#include <csv.h>
+#include <strings.h>
 
 #include "base/base64.h"
 #include "cli/json.h"
-#include "cli/json_text.h"
 #include "cli/text.h"
 
 void row_release(struct row *row)
@@ -16,312 +14,156 @@ void row_release(struct row *row)
 	buf_release(&row->value);
 }
 
-/* ---- JSON lines --------------------------------------------------------------------------------------------------- */
-
-static bool is_read_over(const char *field)
+void row_clear(struct row *row)
 {
-	static const char *const fields[] = {"version", "copy", "partition", "value_hash"};
-	for (size_t i = 0; i < ARRAY_SIZE(fields); i++) {
-		if (strcmp(field, fields[i]) == 0)
-			return true;
-	}
-	return false;
-}
-
-static void dump_compact(const json_t *value, struct buf *out)
-{
-	size_t size = json_dumpb(value, NULL, 0, JSON_COMPACT);
-	uint8_t *at = buf_extend(out, size);
-	json_dumpb(value, (char *)at, size, JSON_COMPACT);
-}
-
-static enum kv_status read_bytes(struct slice line, const char *name, const json_t *value, struct buf *ret,
-				 struct error *err)
-{
-	bool is_value = strncmp(name, "value", 5) == 0, is_base64 = strstr(name, "_b64") != NULL;
-	if (json_is_string(value) && is_base64) {
-		if (!base64_decode(ret, slice_of(json_string_value(value), json_string_length(value))))
-			return error_set(err, KV_INVALID, "%s is not base64", name);
-	} else if (json_is_string(value)) {
-		buf_append(ret, json_string_value(value), json_string_length(value));
-	} else if (is_value && !is_base64 && (json_is_object(value) || json_is_array(value))) {
-		if (!json_text_member(line, name, ret))
-			dump_compact(value, ret); /* the name is written with escapes */
-	} else {
-		return error_set(err, KV_INVALID, "%s is not a string%s", name,
-				 is_value && !is_base64 ? ", object or array" : "");
-	}
-	return KV_OK;
-}
-
-/** What a line of JSON has told so far. */
-struct seen {
-	bool key, value;
-};
-
-static enum kv_status read_time(const char *name, const json_t *value, uint64_t *ret, struct error *err)
-{
-	if (!json_is_integer(value) || json_integer_value(value) < 1)
-		return error_set(err, KV_INVALID, "%s is not a number above 0", name);
-	*ret = (uint64_t)json_integer_value(value);
-	return KV_OK;
-}
-
-static enum kv_status read_fence(const json_t *value, uint64_t *ret, struct error *err)
-{
-	if (json_is_integer(value) && json_integer_value(value) >= 0)
-		*ret = (uint64_t)json_integer_value(value);
-	else if (!json_is_string(value) || !text_count(json_string_value(value), 0, UINT64_MAX, ret))
-		return error_set(err, KV_INVALID, "fence is not an unsigned 64-bit number");
-	return KV_OK;
-}
-
-static enum kv_status read_field(struct slice line, const char *name, const json_t *value, struct row *row,
-				 struct seen *seen, struct error *err)
-{
-	static const char *const names[] = {"key",    "key_b64", "value", "value_b64",
-					    "ttl_ms", "bucket",  "fence", "tombstone"};
-	if (strcmp(name, "key") == 0 || strcmp(name, "key_b64") == 0) {
-		if (seen->key)
-			return error_set(err, KV_INVALID, "the key is given twice");
-		seen->key = true;
-		return read_bytes(line, name, value, &row->key, err);
-	}
-	if (strcmp(name, "value") == 0 || strcmp(name, "value_b64") == 0) {
-		if (seen->value)
-			return error_set(err, KV_INVALID, "the value is given twice");
-		seen->value = true;
-		return read_bytes(line, name, value, &row->value, err);
-	}
-	if (strcmp(name, "ttl_ms") == 0)
-		return read_time(name, value, &row->ttl_ms, err);
-	if (strcmp(name, "expires_ms") == 0)
-		return read_time(name, value, &row->expires_ms, err);
-	if (strcmp(name, "fence") == 0)
-		return read_fence(value, &row->fence, err);
-	if (strcmp(name, "bucket") == 0) {
-		if (!json_is_integer(value) || json_integer_value(value) < 0 ||
-		    json_integer_value(value) > UINT32_MAX)
-			return error_set(err, KV_INVALID, "bucket is not a number of 32 bits");
-		row->bucket = (uint32_t)json_integer_value(value);
-		row->has_bucket = true;
-		return KV_OK;
-	}
-	if (strcmp(name, "tombstone") == 0) {
-		if (!json_is_boolean(value))
-			return error_set(err, KV_INVALID, "tombstone is neither true nor false");
-		row->tombstone = json_is_true(value);
-		return KV_OK;
-	}
-	if (is_read_over(name))
-		return KV_OK;
-	const char *nearest = text_nearest(name, names, ARRAY_SIZE(names));
-	return error_set(err, KV_INVALID, "unknown field \"%.40s\"%s%s%s", name, nearest ? "; did you mean \"" : "",
-			 nearest ? nearest : "", nearest ? "\"?" : "");
-}
-
-static enum kv_status parse_json(struct slice line, struct row *row, struct error *err)
-{
-	json_error_t why;
-	CLEANUP(json_release)
-	json_t *object =
-		json_loadb((const char *)line.data, line.size, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &why);
-	if (!object)
-		return error_set(err, KV_INVALID, "not JSON: %.160s", why.text);
-	if (!json_is_object(object))
-		return error_set(err, KV_INVALID, "not a JSON object");
-	struct seen seen = {0};
-	const char *name;
-	json_t *value;
-	json_object_foreach(object, name, value)
-	{
-		enum kv_status status = read_field(line, name, value, row, &seen, err);
-		if (status != KV_OK)
-			return status;
-	}
-	if (!seen.key)
-		return error_set(err, KV_INVALID, "there is no \"key\"");
-	if (seen.value == row->tombstone)
-		return error_set(err, KV_INVALID,
-				 row->tombstone ? "a tombstone has a value" : "there is no \"value\"");
-	return KV_OK;
-}
-
-/* ---- TSV ---------------------------------------------------------------------------------------------------------- */
-
-/** Cuts the part before the next tab off REST. False if there is none left. */
-static bool next_column(struct slice *rest, struct slice *ret_column)
-{
-	if (!rest->data)
-		return false;
-	const uint8_t *tab = rest->size ? memchr(rest->data, '\t', rest->size) : NULL;
-	if (!tab) {
-		*ret_column = *rest;
-		*rest = (struct slice){0};
-		return true;
-	}
-	size_t size = (size_t)(tab - rest->data);
-	*ret_column = slice_of(rest->data, size);
-	*rest = slice_of(tab + 1, rest->size - size - 1);
-	return true;
-}
-
-static enum kv_status parse_tsv(struct slice line, struct row *row, struct error *err)
-{
-	struct slice key, value, ttl;
-	if (!next_column(&line, &key) || !next_column(&line, &value))
-		return error_set(err, KV_INVALID, "there is no tab between key and value");
-	if (!text_unescape(&row->key, key) || !text_unescape(&row->value, value))
-		return error_set(err, KV_INVALID, "a backslash is followed by something else than t, n, r or \\");
-	if (next_column(&line, &ttl)) {
-		CLEANUP(buf_release) struct buf text = BUF_INIT;
-		buf_append_slice(&text, ttl);
-		if (line.data || strlen(buf_cstr(&text)) != ttl.size ||
-		    !text_count(buf_cstr(&text), 1, INT64_MAX, &row->ttl_ms))
-			return error_set(err, KV_INVALID,
-					 "after key and value only a number of milliseconds may follow");
-	}
-	return KV_OK;
-}
-
-enum kv_status rows_parse(enum rows_format format, struct slice line, struct row *row, struct error *err)
-{
-	KV_ASSERT(format == ROWS_JSONL || format == ROWS_TSV);
+	*row = (struct row){.key = row->key, .value = row->value};
 	buf_clear(&row->key);
 	buf_clear(&row->value);
-	row->ttl_ms = row->expires_ms = row->fence = 0;
-	row->bucket = 0;
-	row->has_bucket = false;
-	row->tombstone = false;
-	enum kv_status status = format == ROWS_TSV ? parse_tsv(line, row, err) : parse_json(line, row, err);
-	if (status == KV_OK && row->key.size == 0)
-		return error_set(err, KV_INVALID, "the key is empty");
-	return status;
+}
+
+const char *row_number_name(enum row_number field)
+{
+	static const char *const names[ROW_NUMBER_COUNT] = {"ttl_ms", "expires_ms", "bucket", "fence"};
+	KV_ASSERT(field < ROW_NUMBER_COUNT);
+	return names[field];
+}
+
+enum kv_status row_set_number(struct row *row, enum row_number field, struct slice text, struct error *err)
+{
+	static const uint64_t limits[ROW_NUMBER_COUNT] = {INT64_MAX, INT64_MAX, UINT32_MAX, UINT64_MAX};
+	CLEANUP(buf_release) struct buf copy = BUF_INIT;
+	/* Data frames write a column of integers as 5000.0 once it has a gap. */
+	if (text.size > 2 && memcmp(text.data + text.size - 2, ".0", 2) == 0)
+		text.size -= 2;
+	text_escape_all(&copy, text);
+	const char *digits = buf_cstr(&copy);
+	bool is_time = field == ROW_TTL_MS || field == ROW_EXPIRES_MS;
+	bool is_null = strcasecmp(digits, "null") == 0;
+	uint64_t number = 0;
+	if (!is_null && !(is_time && strcmp(digits, "-1") == 0) && !text_count(digits, 0, limits[field], &number)) {
+		if (is_time)
+			return error_set(err, KV_INVALID,
+					 "%s is \"%.30s\"; write a number of milliseconds, or 0 for no expiry",
+					 row_number_name(field), digits);
+		return error_set(err, KV_INVALID, "%s is \"%.30s\"; write a number from 0 to %llu",
+				 row_number_name(field), digits, (unsigned long long)limits[field]);
+	}
+	row->no_expiry |= is_time && number == 0;
+	if (field == ROW_TTL_MS) {
+		row->ttl_ms = number;
+	} else if (field == ROW_EXPIRES_MS) {
+		row->expires_ms = number;
+	} else if (field == ROW_FENCE) {
+		row->fence = number;
+	} else {
+		row->bucket = (uint32_t)number;
+		row->has_bucket = !is_null;
+	}
+	return KV_OK;
 }
 
 /* ---- Writing ------------------------------------------------------------------------------------------------------ */
 
-/** JSON readers commonly stop at 2^63 - 1, so a greater token is written as a string. */
-static void set_fence(json_t *object, uint64_t fence)
+static void format_json(const struct row *row, struct buf *out)
 {
-	if (fence <= INT64_MAX)
-		json_set_number(object, "fence", fence);
+	CLEANUP(json_release) json_t *object = json_object();
+	json_set_bytes(object, "key", buf_slice(&row->key));
+	if (row->tombstone)
+		json_set_bool(object, "tombstone", true);
 	else
-		json_set(object, "fence", json_sprintf("%llu", (unsigned long long)fence));
+		json_set_bytes(object, "value", buf_slice(&row->value));
+	if (row->ttl_ms)
+		json_set_number(object, "ttl_ms", row->ttl_ms);
+	if (row->bucket)
+		json_set_number(object, "bucket", row->bucket);
+	if (row->fence > INT64_MAX) /* where JSON readers commonly stop */
+		json_set(object, "fence", json_sprintf("%llu", (unsigned long long)row->fence));
+	else if (row->fence)
+		json_set_number(object, "fence", row->fence);
+	size_t size = json_dumpb(object, NULL, 0, JSON_COMPACT);
+	json_dumpb(object, (char *)buf_extend(out, size), size, JSON_COMPACT);
+}
+
+static void format_tsv(const struct row *row, struct buf *out)
+{
+	text_escape(out, buf_slice(&row->key));
+	buf_append_u8(out, '\t');
+	text_escape(out, buf_slice(&row->value));
+	if (row->ttl_ms)
+		buf_printf(out, "\t%llu", (unsigned long long)row->ttl_ms);
+}
+
+static bool is_one_of(uint8_t byte, const char *set) { return byte != 0 && strchr(set, byte) != NULL; }
+
+static bool is_negative_number(struct slice cell)
+{
+	bool is_number = cell.size > 1 && cell.data[0] == '-';
+	for (size_t i = 1; is_number && i < cell.size; i++)
+		is_number = is_one_of(cell.data[i], "0123456789.");
+	return is_number;
+}
+
+bool rows_needs_guard(struct slice cell)
+{
+	size_t at = 0;
+	while (at < cell.size && is_one_of(cell.data[at], "' "))
+		at++;
+	return at < cell.size && is_one_of(cell.data[at], "=+-@\t\r\n") && !is_negative_number(cell);
+}
+
+/** Appends one cell and the comma after it. True if it had to be written in base64. */
+static bool format_cell(struct slice bytes, struct buf *out)
+{
+	CLEANUP(buf_release) struct buf encoded = BUF_INIT, cell = BUF_INIT;
+	bool is_binary = !text_is_utf8(bytes) || (bytes.size > 0 && memchr(bytes.data, 0, bytes.size));
+	if (is_binary) {
+		base64_encode(&encoded, bytes);
+		bytes = buf_slice(&encoded);
+	}
+	if (rows_needs_guard(bytes))
+		buf_append_u8(&cell, '\'');
+	buf_append_slice(&cell, bytes);
+	if (strpbrk(buf_cstr(&cell), ",;\"\t\r\n ")) {
+		size_t size = csv_write(NULL, 0, cell.data, cell.size);
+		csv_write(buf_extend(out, size), size, cell.data, cell.size);
+	} else {
+		buf_append_slice(out, buf_slice(&cell));
+	}
+	buf_append_u8(out, ',');
+	return is_binary;
+}
+
+static void format_csv(const struct row *row, struct buf *out)
+{
+	bool key_encoded = format_cell(buf_slice(&row->key), out);
+	bool value_encoded = format_cell(buf_slice(&row->value), out);
+	const uint64_t numbers[] = {row->ttl_ms, row->bucket, row->fence};
+	for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
+		if (numbers[i])
+			buf_printf(out, "%llu", (unsigned long long)numbers[i]);
+		buf_append_u8(out, ',');
+	}
+	if (key_encoded)
+		buf_append_str(out, value_encoded ? "key " : "key");
+	if (value_encoded)
+		buf_append_str(out, "value");
 }
 
 void rows_format_header(enum rows_format format, struct buf *out)
 {
 	if (format == ROWS_CSV)
-		buf_append_str(out, "key,value,ttl_ms,bucket,fence,base64\n");
+		buf_append_str(out, ROWS_CSV_HEADER "\n");
 }
 
 void rows_format_row(enum rows_format format, const struct row *row, struct buf *out)
 {
-	KV_ASSERT(format == ROWS_JSONL || format == ROWS_TSV);
-	if (format == ROWS_JSONL) {
-		CLEANUP(json_release) json_t *object = json_object();
-		json_set_bytes(object, "key", buf_slice(&row->key));
-		if (row->tombstone)
-			json_object_set_new(object, "tombstone", json_true());
-		else
-			json_set_bytes(object, "value", buf_slice(&row->value));
-		if (row->ttl_ms)
-			json_set_number(object, "ttl_ms", row->ttl_ms);
-		if (row->bucket)
-			json_set_number(object, "bucket", row->bucket);
-		if (row->fence)
-			set_fence(object, row->fence);
-		dump_compact(object, out);
-	} else {
-		KV_ASSERT(!row->tombstone);
-		text_escape(out, buf_slice(&row->key));
-		buf_append_u8(out, '\t');
-		text_escape(out, buf_slice(&row->value));
-		if (row->ttl_ms)
-			buf_printf(out, "\t%llu", (unsigned long long)row->ttl_ms);
-	}
+	KV_ASSERT(format == ROWS_JSONL || format == ROWS_TSV || format == ROWS_CSV);
+	KV_ASSERT(format == ROWS_JSONL || !row->tombstone);
+	if (format == ROWS_JSONL)
+		format_json(row, out);
+	else if (format == ROWS_TSV)
+		format_tsv(row, out);
+	else
+		format_csv(row, out);
 	buf_append_u8(out, '\n');
-}
-
-/* ---- Reading a stream --------------------------------------------------------------------------------------------- */
-
-static bool ends_with(const char *name, const char *ending)
-{
-	size_t size = strlen(name), end = strlen(ending);
-	return size >= end && strcmp(name + size - end, ending) == 0;
-}
-
-void rows_reader_init(struct rows_reader *reader, int fd, const char *name, enum rows_format format)
-{
-	*reader = (struct rows_reader){.fd = fd, .format = format};
-	if (format != ROWS_GUESS || !name)
-		return;
-	if (ends_with(name, ".tsv"))
-		reader->format = ROWS_TSV;
-	else if (ends_with(name, ".jsonl") || ends_with(name, ".ndjson") || ends_with(name, ".json"))
-		reader->format = ROWS_JSONL;
-}
-
-void rows_reader_release(struct rows_reader *reader) { buf_release(&reader->pending); }
-
-/** Reads what there is of the file, behind what is pending: lines of a pipe are taken as they come. */
-static enum kv_status fill(struct rows_reader *reader, struct error *err)
-{
-	enum { READ_SIZE = 256 << 10 };
-	if (reader->consumed > 0) {
-		buf_consume(&reader->pending, reader->consumed);
-		reader->consumed = 0;
-	}
-	if (reader->pending.size > ROWS_LINE_SIZE_MAX)
-		return error_set(err, KV_TOO_LARGE, "the line is longer than %u MiB", ROWS_LINE_SIZE_MAX >> 20);
-	uint8_t *at = buf_extend(&reader->pending, READ_SIZE);
-	ssize_t got = read(reader->fd, at, READ_SIZE);
-	reader->pending.size -= READ_SIZE - (size_t)MAX(got, (ssize_t)0);
-	if (got < 0)
-		return error_set(err, KV_IO, "cannot read: %s", strerror(errno));
-	reader->size += (size_t)got;
-	reader->at_end = got == 0;
-	return KV_OK;
-}
-
-/** The next line without its newline, lent until the next call. KV_NOT_FOUND at the end. */
-static enum kv_status next_line(struct rows_reader *reader, struct slice *ret_line, struct error *err)
-{
-	size_t searched = 0;
-	for (;;) {
-		size_t left = reader->pending.size - reader->consumed;
-		const uint8_t *start = reader->pending.data + reader->consumed;
-		const uint8_t *newline = left > searched ? memchr(start + searched, '\n', left - searched) : NULL;
-		if (newline || (reader->at_end && left > 0)) {
-			size_t size = newline ? (size_t)(newline - start) : left;
-			*ret_line = slice_of(start, size);
-			reader->consumed += size + (newline != NULL);
-			reader->line_count++;
-			return KV_OK;
-		}
-		if (reader->at_end)
-			return KV_NOT_FOUND;
-		searched = left;
-		enum kv_status status = fill(reader, err);
-		if (status != KV_OK)
-			return status;
-	}
-}
-
-enum kv_status rows_read(struct rows_reader *reader, struct row *row, struct error *err)
-{
-	for (;;) {
-		struct slice line;
-		enum kv_status status = next_line(reader, &line, err);
-		if (status != KV_OK)
-			return status;
-		if (line.size > 0 && line.data[line.size - 1] == '\r')
-			line.size--;
-		if (line.size == 0)
-			continue;
-		if (reader->format == ROWS_GUESS)
-			reader->format = line.data[0] == '{' ? ROWS_JSONL : ROWS_TSV;
-		return rows_parse(reader->format, line, row, err);
-	}
 }

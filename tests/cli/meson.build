@@ -7,6 +7,7 @@ cli_tests = {
   'kvctl_lock': [files('lock.py'), kvctl, kvd],
   'kvctl_data': [files('data.py'), kvctl, kvd],
   'kvctl_export': [files('export.py'), kvctl, kvd],
+  'kvctl_load': [files('load.py'), kvctl, kvd],
   'kvctl_tls': [files('tls.py'), kvctl, kvd],
   'kvctl_updates': [files('updates.py'), kvctl, kvd],
   'kvctl_trace': [files('trace.py'), kvctl, kvd],

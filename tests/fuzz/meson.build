@@ -10,6 +10,7 @@ fuzz_targets = [
   {'name': 'record', 'sources': [], 'deps': [replication_dep]},
   {'name': 'backup', 'sources': [], 'deps': [base_dep]},
   {'name': 'config', 'sources': [], 'deps': [config_dep]},
+  {'name': 'rows', 'sources': [], 'deps': [cli_dep]},
   {'name': 'http', 'sources': [], 'deps': [http_request_dep]},
 ]
 

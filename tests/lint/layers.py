@@ -63,6 +63,8 @@ EXTERNAL = {
     'yaml.h': ['server/config*.[ch]'],
     'openssl/*': ['net/tls*.c', 'tests/support/*'],
     'jemalloc/*': ['server/shard_memory.c'],
+    'csv.h': ['cli/rows*.c'],
+    'zlib.h': ['cli/rows_input.c'],
     'jansson.h': ['cli/*', 'server/otlp_reply.c', 'tests/*'],
     'libsmartcols/*': ['cli/*'],
     'nghttp2/*': ['bench/compare/load_etcd.c'],
@@ -74,7 +76,7 @@ EXTERNAL = {
 SYSTEM = set('''
     assert.h ctype.h errno.h float.h inttypes.h limits.h locale.h math.h setjmp.h signal.h stdalign.h stdarg.h stdatomic.h
     stdbool.h stddef.h stdint.h stdio.h stdlib.h stdnoreturn.h string.h threads.h time.h wchar.h
-    arpa/inet.h dirent.h dlfcn.h endian.h fcntl.h fnmatch.h ftw.h getopt.h glob.h grp.h langinfo.h libgen.h malloc.h netdb.h
+    arpa/inet.h dirent.h dlfcn.h endian.h fcntl.h fnmatch.h ftw.h getopt.h glob.h grp.h iconv.h langinfo.h libgen.h malloc.h netdb.h
     net/if.h netinet/in.h netinet/ip.h netinet/tcp.h poll.h pthread.h pwd.h regex.h sched.h semaphore.h spawn.h strings.h
     sys/auxv.h sys/epoll.h sys/eventfd.h sys/file.h sys/inotify.h sys/ioctl.h sys/mman.h sys/mount.h sys/pidfd.h sys/prctl.h sys/ptrace.h sys/random.h
     sys/resource.h sys/select.h sys/signalfd.h sys/socket.h sys/stat.h sys/statvfs.h sys/syscall.h sys/time.h

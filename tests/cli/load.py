@@ -1,0 +1,227 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Files as people bring them: what kvctl load stores, says and refuses.
+
+usage: load.py KVCTL KVD
+"""
+
+import base64
+import csv
+import gzip
+import io
+import itertools
+import json
+import subprocess
+import sys
+import zipfile
+
+from cluster import Cluster, contains, equal, run_tests, wait_for
+
+BUCKETS = itertools.count(1)
+USERS = {'user/1': 'Alice', 'user/2': 'Bob'}
+USERS_TSV = 'user/1\tAlice\r\nuser/2\tBob\r\n'
+
+
+def exported(c, bucket):
+    return [json.loads(line) for line in c.must('export', '--bucket', bucket).splitlines()]
+
+
+def bytes_of(row, name):
+    return row[name].encode() if name in row else base64.b64decode(row[name + '_b64'])
+
+
+def as_bytes(text):
+    return text.encode() if isinstance(text, str) else text
+
+
+def check(c, name, data, expected, *flags, says=(), code=0):
+    """Loads a file (a pipe if NAME is -) into a fresh bucket and returns the rows. Without SAYS, nothing may be said."""
+    bucket, data = str(next(BUCKETS)), as_bytes(data)
+    path = name if name == '-' else c.path(name)
+    if name != '-':
+        with open(path, 'wb') as file:
+            file.write(data)
+    got, _, talk = c.run('load', path, '--bucket', bucket, '-c', 'strong', *flags, stdin=data)
+    rows = exported(c, bucket)
+    equal((name, talk, got, {bytes_of(row, 'key'): bytes_of(row, 'value') for row in rows}),
+          (name, talk, code, {as_bytes(key): as_bytes(value) for key, value in expected.items()}))
+    for part in says:
+        contains(talk, part)
+    if not says:
+        equal([line for line in talk.splitlines() if not line.startswith('load: ')], [])
+    return rows
+
+
+def refused(c, name, data, *says, flags=()):
+    check(c, name, data, {}, *flags, says=('nothing was stored', *says), code=2)
+
+
+def marks_encodings_and_line_endings_are_undone(c):
+    for encoding in ['utf-8', 'utf-16-le', 'utf-16-be', 'utf-32-le', 'utf-32-be']:
+        check(c, 'a.txt', ('\ufeff' + USERS_TSV).encode(encoding), USERS)
+        check(c, '-', '\ufeff{"key":"ä","value":"😀"}\r\n'.encode(encoding), {'ä': '😀'})
+    check(c, 'a.tsv', USERS_TSV.encode('utf-16-le'), USERS)
+    check(c, 'a.tsv', USERS_TSV.replace('\n', ''), USERS)
+    check(c, 'a.tsv', '\ufeffk\tv\n', {'k': 'v'}, says=['byte order mark'])
+    refused(c, 'a.txt', USERS_TSV.encode('utf-16')[:-1], 'not valid UTF-16')
+    latin = 'café\tMüller\r\n'.encode('cp1252')
+    refused(c, 'a.tsv', b'k\tv\r\n' * 300000 + latin, 'line 300001', 'not UTF-8', '--encoding')
+    refused(c, 'a.jsonl', '{"key":"é","value":""}'.encode('cp1252'), 'not UTF-8', '--encoding')
+    check(c, 'a.tsv', latin, {'café': 'Müller'}, '--encoding', 'windows-1252')
+    check(c, 'a.tsv', latin, {b'caf\xe9': b'M\xfcller'}, '--encoding', 'binary')
+    refused(c, 'a.tsv', latin, 'iconv -l', flags=['--encoding', 'none'])
+
+
+def gzip_is_unpacked_and_checked_first(c):
+    packed = gzip.compress(USERS_TSV.encode())
+    check(c, 'a.tsv.gz', packed, USERS)
+    check(c, '-', packed + gzip.compress(b'k\tv\r\n') + bytes(9), {**USERS, 'k': 'v'})
+    long = {'a': '😀' * 250000, 'b': 'é' * 300001}
+    check(c, 'a.gz', gzip.compress(json.dumps(long, ensure_ascii=False).encode('utf-16')), long, says=['one JSON object'])
+    large = gzip.compress(b'{"key":"k","value":"v"}\n' * 60000)
+    refused(c, 'a.gz', large[:-4], 'truncated')
+    refused(c, 'a.gz', large[:-8] + bytes(8), 'damaged')
+
+
+def a_header_is_skipped_and_names_the_columns(c):
+    check(c, 'a.tsv', 'key\tvalue\nk\tv\n', {'k': 'v'}, says=['line 1 is a header', '--header no'])
+    check(c, 'a.tsv', 'key\tvalue\nk\tv\n', {'key': 'value', 'k': 'v'}, '--header', 'no')
+    check(c, 'a.csv', 'user,mail\nk,v\n', {'k': 'v'}, '--header', 'yes')
+    check(c, 'a.csv', 'k,v\n', {'k': 'v'}, says=['--header yes'])
+    check(c, 'a.csv', 'Users,,\n\nNote,Value,KEY\nx,v,k\n,,\n', {'k': 'v'}, says=['title', '"Note"'])
+    check(c, '-', 'key, value\nk, "a, b"\n', {'k': 'a, b'}, says=['header'])
+    refused(c, 'a.csv', 'key,value,ttl\nk,v,60\n', 'no unit', '--ttl-column')
+    refused(c, 'a.csv', 'key,value,value\nk,v,w\n', 'columns 2 and 3')
+    rows = check(c, 'a.csv', 'key,value,ttl_ms\nk,v,600000\n', {'k': 'v'}, '--header', 'yes')
+    equal(0 < rows[0]['ttl_ms'] <= 600000, True)
+
+
+def csv_follows_rfc_4180(c):
+    rows = {'a,b': 'x;y', 'quote': 'say "hi"', 'lines': 'one\r\n\ntwo', 'spaces': ' a ', 'path': 'C:\\temp', 'empty': ''}
+    for delimiter, quoting in itertools.product(',;', [csv.QUOTE_MINIMAL, csv.QUOTE_ALL]):
+        text = io.StringIO()
+        csv.writer(text, delimiter=delimiter, quoting=quoting).writerows([('key', 'value'), *rows.items()])
+        check(c, 'a.csv', '\ufeff' + text.getvalue(), rows, says=['header'])
+    check(c, 'a.csv', 'sep=;\na,b;c\n', {'a,b': 'c'}, '--header', 'no')
+    check(c, 'a.csv', 'a;1,5\n', {'a': '1,5'}, says=['--delimiter'])
+    check(c, 'a.csv', 'a;1,5\n', {'a;1': '5'}, '--delimiter', ',', '--header', 'no')
+    check(c, 'a.csv', "key,value\na,'=1\n", {'a': "'=1"}, says=['apostrophe'])
+    check(c, 'a.csv', 'key,value\na,"1\n2"\nb,2,3\nc,3\n', {'a': '1\n2', 'c': '3'}, says=['line 4', '3 columns'], code=2)
+    refused(c, 'a.csv', 'key,value\na,1\nb,"2\nc,3\n', 'line 3', 'not closed')
+    refused(c, 'a.csv', 'user/1,Alice,42\n', '--ttl-column')
+
+
+def what_tsv_leaves_open_is_reported_with_its_flag(c):
+    quoted = 'a\t"Smith, Alice"\r\nb\t"{""a"":1}"\r\n'
+    check(c, 'a.tsv', quoted, {'a': 'Smith, Alice', 'b': '{"a":1}'}, says=['quotes', '--quotes no'])
+    check(c, 'a.tsv', quoted, {'a': '"Smith, Alice"', 'b': '"{""a"":1}"'}, '--quotes', 'no')
+    check(c, 'a.tsv', 'a\t"b"\n', {'a': '"b"'}, says=['quotes', '--quotes yes'])
+    check(c, 'a.tsv', 'a\t"b"\n', {'a': 'b'}, '--quotes', 'yes')
+    rows = check(c, 'a.tsv', 'a\tb\t420000\n', {'a': 'b'}, says=['third column', 'TTL', '--ttl-column no'])
+    equal('ttl_ms' in rows[0], True)
+    equal(check(c, 'a.tsv', 'a\tb\t42\n', {'a': 'b'}, '--ttl-column', 'no'), [{'key': 'a', 'value': 'b'}])
+    check(c, 'a.tsv', 'a\tC:\\temp\n', {'a': 'C:\temp'}, says=['escapes', '--escapes no'])
+    paths = 'a\tC:\\temp\nb\tC:\\Users\n'
+    check(c, 'a.tsv', paths, {'a': 'C:\\temp', 'b': 'C:\\Users'}, '--escapes', 'no')
+    refused(c, 'a.tsv', paths, 'line 2', '--escapes no')
+    refused(c, 'a.tsv', 'b\tC:\\Users\n', '--escapes no')
+    check(c, 'a.tsv', 'a\t1\t\nb\t\t\t\n', {'a': '1', 'b': ''})
+    check(c, 'a.txt', '{user1}:name\tAlice\n', {'{user1}:name': 'Alice'})
+
+
+def a_tsv_export_is_never_taken_for_another_dialect(c):
+    for key in [b'\xff\xfe', b'\xfe\xff\x00k', b'\x1f\x8b', b'PK\x03\x04', b'[{"a":1}]', b'k\x00', b'"a', b'a,b;c']:
+        check(c, 'export', key + b'\t"\xe9"\nkey\tvalue\n', {key: b'"\xe9"', 'key': 'value'}, says=['not UTF-8'])
+
+
+def json_comes_in_several_layouts(c):
+    rows = [{'key': key, 'value': value} for key, value in USERS.items()]
+    check(c, 'a.json', json.dumps(rows), USERS)
+    check(c, '-', json.dumps(rows, indent='\t'), USERS)
+    check(c, '-', '\n'.join(json.dumps(row, indent=2) for row in rows), USERS)
+    check(c, 'a.json', '[]', {})
+    check(c, 'a.json', '{"a":"1","b":0.10,"c":{"d": [1]},"a":"2"}', {'a': '2', 'b': '0.10', 'c': '{"d":[1]}'},
+          says=['one JSON object'])
+    check(c, 'a.json', '{"key":"k","value":"v"}', {'key': 'k', 'value': 'v'}, '--format', 'map')
+    check(c, 'a.jsonl', '{"key":7,"value":1e2}\n{"key":"z","value":null}\n{"Key":"b","Value":true}\n'
+          '{"key":"n","value":18446744073709551616}\n', {'7': '1e2', 'b': 'true', 'n': '18446744073709551616'},
+          says=['line 2', 'null'], code=2)
+    lines = ''.join(f'{{"key":"{ttl}","value":"v","ttl_ms":{ttl}}}\n' for ttl in ['0', 'null', '-1'])
+    rows = check(c, 'a.jsonl', lines, {'0': 'v', 'null': 'v', '-1': 'v'}, '--ttl', '1h')
+    equal([row for row in rows if 'ttl_ms' in row], [])
+
+
+def exports_of_etcd_and_consul_are_decoded(c):
+    entries = [{'key': 'Zm9v', 'create_revision': 2, 'mod_revision': 2, 'version': 1, 'value': 'YmFy'},
+               {'key': 'ZW1wdHk=', 'create_revision': 3, 'mod_revision': 3, 'version': 1, 'lease': 2**62}]
+    response = {'header': {'cluster_id': 2**64 - 1, 'revision': 3}, 'kvs': entries, 'more': True, 'count': 3}
+    expected = {'foo': 'bar', 'empty': ''}
+    for indent in [None, 2]:
+        check(c, 'a.json', json.dumps(response, indent=indent), expected, says=['etcd', 'lease', '--limit'])
+    check(c, 'a.jsonl', '\n'.join(map(json.dumps, entries)), expected, says=['etcd'])
+    check(c, 'a.json', json.dumps({'header': response['header']}), {})
+    check(c, 'a.json', '[{"key":"app/db","flags":0,"value":"cG9zdGdyZXM="}]', {'app/db': 'postgres'}, says=['Consul'])
+    check(c, 'a.json', '[{"LockIndex":0,"Key":"app/","Flags":7,"Value":null,"CreateIndex":1,"ModifyIndex":1}]',
+          {'app/': ''}, says=['Consul', 'Flags'])
+
+
+def a_file_in_the_wrong_format_stores_nothing(c):
+    archive = io.BytesIO()
+    with zipfile.ZipFile(archive, 'w') as book:
+        book.writestr('sheet', 'a\tb\n' * 9)
+    for name in ['a.txt', '-']:
+        refused(c, name, archive.getvalue(), 'ZIP')
+        refused(c, name, 'int main()\n{\n  x\t= 1;\n}\n', 'line 1')
+        refused(c, name, 'Well, prose\nhas commas, too\n', '--format csv')
+        refused(c, name, '[{"key":"a","value":"1"},{"key":"b"', 'truncated')
+        refused(c, name, '[{"key":"a","value":"1"} {"key":"b","value":"1"}]', "','")
+        refused(c, name, '{"id":1,"name":"a"}\n{"id":2,"name":"b"}\n', 'unknown field "id"')
+    refused(c, 'a.tsv', 'key,value\na,b\n', '--format csv')
+    refused(c, 'a.tsv', '{"key":"a","value":"1"}\n', '--format json')
+    refused(c, 'a.json', 'a\tb\n', 'not JSON')
+
+
+def the_last_row_of_a_key_wins(c):
+    rows = ''.join(f'k{i % 3}\t{i}\n' for i in range(60)).encode()
+    for level in ['eventual', 'session', 'strong']:
+        bucket = str(next(BUCKETS))
+        c.must('load', '-', '--bucket', bucket, '-c', level, stdin=rows)
+        wait_for(f'the last rows at {level}', lambda: sorted(row['value'] for row in exported(c, bucket)) == ['57', '58', '59'])
+
+
+def a_slow_pipe_is_loaded_as_it_comes(c):
+    with subprocess.Popen([c.kvctl, 'load', '-'], env=c.environment, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as load:
+        for key in ['slow/1', 'slow/2']:
+            load.stdin.write(f'{key}\tv\n'.encode())
+            load.stdin.flush()
+            wait_for(key, lambda: c.run('get', key)[0] == 0)
+    equal(load.returncode, 0)
+
+
+def a_csv_export_holds_no_formula_and_loads_back(c):
+    values = {'=k': '=1+1', 'b': "'@x", 'c': b'\xfb\xff', 'd': 'a\r\n"b"', 'e': '-5', 'f': '\x00'}
+    bucket = str(next(BUCKETS))
+    for key, value in values.items():
+        c.must('put', '--bucket', bucket, '-c', 'strong', key, '-', stdin=as_bytes(value))
+    c.must('put', '--bucket', bucket, '--fence', '9', 'e', '-', stdin=b'-5')
+    text = c.must('export', '--bucket', bucket, '--format', 'csv')
+    cells = [cell for row in csv.reader(io.StringIO(text.decode(), newline='')) for cell in row]
+    equal([cell for cell in cells if cell.startswith(tuple('=+-@\t\r'))], ['-5'])
+    equal([row['fence'] for row in check(c, '-', text, values) if 'fence' in row], [9])
+    c.must('load', '-', '-c', 'strong', stdin=b'key,value,bucket\nown,v,4000\n')
+    contains(c.must('export', '--prefix', 'own', '--format', 'csv'), b'\nown,v,,4000,,\n')
+    equal(c.run('export', '--format', 'map')[0], 2)
+
+
+def main():
+    tests = [marks_encodings_and_line_endings_are_undone, gzip_is_unpacked_and_checked_first,
+             a_header_is_skipped_and_names_the_columns, csv_follows_rfc_4180,
+             what_tsv_leaves_open_is_reported_with_its_flag, a_tsv_export_is_never_taken_for_another_dialect,
+             json_comes_in_several_layouts, exports_of_etcd_and_consul_are_decoded,
+             a_file_in_the_wrong_format_stores_nothing, the_last_row_of_a_key_wins, a_slow_pipe_is_loaded_as_it_comes,
+             a_csv_export_holds_no_formula_and_loads_back]
+    with Cluster(sys.argv[1], sys.argv[2]) as cluster:
+        return run_tests(tests, cluster)
+
+
+if __name__ == '__main__':
+    sys.exit(main())
