@@ -35,7 +35,8 @@ def start_holder(ctl, key, manner, script='"$@"; echo done', words=('lock',)):
     holder = subprocess.Popen([ctl.kvctl, words[0], key, *words[1:], '--ttl', '3s', '--', 'sh', '-c', script, 'sh',
                                sys.executable, '-c', WORKER, ctl.path(key), manner],
                               env=ctl.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                              start_new_session=True, preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL))
+                              start_new_session=True,
+                              preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL))
     equal(holder.stdout.readline(), b'working\n')
     return holder
 
@@ -45,14 +46,16 @@ def next_holder_is_alone(ctl, key):
 
 
 def guard_of(holder):
-    def name(pid):
-        with open(f'/proc/{pid}/comm', encoding='utf-8') as file:
-            return file.read().strip()
+    def is_guard(pid):
+        try:
+            with open(f'/proc/{pid}/stat', 'rb') as file:
+                words = file.read().split()
+        except OSError:  # it has ended
+            return False
+        return words[1] == b'(kv-lock-guard)' and int(words[3]) == holder.pid
 
     def find():
-        children = subprocess.run(['grep', '-ls', f'^PPid:.{holder.pid}$'] + [
-            f'/proc/{pid}/status' for pid in os.listdir('/proc') if pid.isdigit()], stdout=subprocess.PIPE).stdout
-        return [pid for pid in (int(path.split(b'/')[2]) for path in children.split()) if name(pid) == 'kv-lock-guard']
+        return [int(pid) for pid in os.listdir('/proc') if pid.isdigit() and is_guard(pid)]
     return wait_for('the guard runs', find)[0]
 
 
@@ -138,7 +141,8 @@ def main():
              the_group_ends_when_kvctl_and_its_guard_are_both_killed,
              what_the_command_leaves_behind_ends_and_its_exit_code_stays,
              a_stubborn_command_is_killed_when_its_key_is_taken_away,
-             a_command_reads_the_terminal_and_is_stopped_and_continued, a_script_gets_the_terminal_back_and_ctrl_c_too]
+             a_command_reads_the_terminal_and_is_stopped_and_continued,
+             a_script_gets_the_terminal_back_and_ctrl_c_too]
     with Cluster(sys.argv[1], sys.argv[2]) as ctl:
         return run_tests(tests, ctl)
 

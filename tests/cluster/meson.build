@@ -38,6 +38,7 @@ cluster_tests = {
   'drain': [],
   'example': example_args,
   'failover': [],
+  'fork': [],
   'full_disk': [],
   'group_commit': [],
   'identity': [],

@@ -213,6 +213,8 @@ static void *put_until_stopped(void *arg)
 
 static void a_fork_while_other_threads_are_busy_leaves_no_lock_held(void **state)
 {
+	if (ADDRESS_SANITIZED)
+		skip(); /* its allocator is not safe across a fork while other threads allocate */
 	pthread_t threads[2];
 	for (size_t i = 0; i < ARRAY_SIZE(threads); i++)
 		assert_int_equal(pthread_create(&threads[i], NULL, put_until_stopped, NULL), 0);
