@@ -226,6 +226,33 @@ static void draw_quiet(struct rng *r, struct sim_options *o)
 				  .condition_pct = (uint32_t)rng_between(r, 80, 100)};
 }
 
+/**
+ * Few clients whose requests seldom overlap, whose readings of the clock are older than the last ballot, and whose conditions
+ * mostly fail; in half of the runs nodes restart. A lost eventual write shows only if no concurrent write explains it.
+ */
+static void draw_distant(struct rng *r, struct sim_options *o)
+{
+	o->key_count = (uint32_t)rng_between(r, 1, 2);
+	o->client_count = (uint32_t)rng_between(r, 2, 3);
+	o->op_count = 400;
+	o->think_us = rng_between(r, 1, 10) * USEC_PER_MSEC;
+	o->lag_max_ms = (uint32_t)rng_between(r, 20, 200);
+	o->strong_pct = (uint32_t)rng_between(r, 45, 70);
+	o->get_pct = (uint32_t)rng_between(r, 25, 45);
+	o->net_base_us = rng_between(r, 50, 1000);
+	o->net_tail_us = rng_between(r, 20, 1000);
+	o->disk_min_us = 10;
+	o->disk_max_us = rng_between(r, 100, 2000);
+	o->death_ppm = 0;
+	o->no_sync_pct = MIN(o->no_sync_pct, 20u);
+	o->crash_every_us = percent(r, 50) ? rng_between(r, 300, 1500) * USEC_PER_MSEC : 0;
+	o->down_max_us = rng_between(r, 10, 300) * USEC_PER_MSEC;
+	o->crash_many = true;
+	o->mix.roles[0] = o->mix.roles[1] = SIM_ROLE_ANY;
+	o->mix.add_pct = o->mix.append_pct = o->mix.chain_pct = o->mix.fence_pct = 0;
+	o->mix.condition_pct = (uint32_t)rng_between(r, 80, 100);
+}
+
 /** Every third run: as good as all records stay, or two or three keys' do. Of a stream of its own: nothing else is drawn differently. */
 static uint32_t draw_cache(uint64_t seed)
 {
@@ -270,6 +297,8 @@ void sim_options_draw(uint64_t seed, uint32_t nodes, struct sim_options *ret)
 	sim_mix_draw(seed, &ret->mix);
 	if (seed % 8 == 5)
 		draw_crowd(&r, ret);
+	if (seed % 8 == 6)
+		draw_distant(&r, ret);
 	if (seed % 8 == 1 && nodes <= 3)
 		draw_quiet(&r, ret);
 }
