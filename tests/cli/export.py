@@ -11,13 +11,15 @@ import subprocess
 import sys
 
 from cluster import Cluster, contains, equal, pause, run_tests, wait_for
+from look import wait_until_heard
 from members import PATIENCE, Node
 
 CONDITION_FAILED, USAGE = 4, 2
 
 
 def load(c, rows, *flags):
-    c.must('load', '-', *(flags or ('-c', 'strong')), stdin=''.join(json.dumps(row) + '\n' for row in rows).encode())
+    lines = ''.join(json.dumps(row) + '\n' for row in rows)
+    c.must('load', '-', *(flags or ('-c', 'strong')), stdin=lines.encode())
 
 
 def keys(prefix, count, **fields):
@@ -42,11 +44,6 @@ def scan_in_steps(c, *flags):
         if '--cursor' not in talk:
             return seen
         cursor = ['--cursor', talk.split('--cursor ')[1].split()[0]]
-
-
-def wait_until_ready(c, *nodes):
-    for node in nodes:
-        wait_for(f'{node} is healthy', lambda: c.run('health', '--node', node)[0] == 0)
 
 
 def a_replica_that_missed_writes_does_not_decide(kvctl, kvd):
@@ -89,7 +86,7 @@ def an_export_is_complete_while_partitions_move(kvctl, kvd):
         node = Node(c, 'n4')
         try:
             c.must('node', 'add', node.peer())
-            wait_until_ready(c, 'n1', 'n2', 'n3')
+            wait_until_heard(c, 'n4')
             pause(node.process.pid)  # moves to it begin, and go no further
             commit = subprocess.Popen([c.kvctl, 'cluster', 'commit', '--wait'], env=c.environment,
                                       stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
@@ -124,6 +121,12 @@ def all_buckets_are_exported_or_named_as_left_out(kvctl, kvd):
         equal([row.get('bucket') for row in export(old, '--raw', '--prefix', 'k')], [None, 1, 2**32 - 1])
         new.must('load', '-', '-c', 'strong', stdin=old.must('export'))
         equal(export(new), rows)
+        new.must('del', 'k', '--bucket', '1', '-c', 'strong')
+        new.must('load', '-', '--format', 'csv', '-c', 'strong', stdin=old.must('export', '--format', 'csv'))
+        equal(export(new), rows)
+        new.must('load', '-', '--format', 'csv', '-c', 'strong', '--bucket', '9',
+                 stdin=old.must('export', '--format', 'csv', '--bucket', '1'))
+        equal(export(new, '--bucket', '9'), [{'key': 'k', 'value': 'v1'}])
         code, out, talk = old.run('export', '--format', 'tsv')
         equal((code, sorted(out.splitlines())), (0, [b'fenced\tf', b'k\tv0']))
         contains(talk, 'left out 2 keys of buckets 1, 4294967295')
@@ -162,7 +165,7 @@ def a_restore_keeps_fencing_tokens(kvctl, kvd):
 
 
 if __name__ == '__main__':
-    sys.exit(run_tests([a_replica_that_missed_writes_does_not_decide, a_scan_continued_from_its_cursor_repeats_nothing,
-                        an_export_is_complete_while_partitions_move, all_buckets_are_exported_or_named_as_left_out,
-                        the_largest_value_is_exported_among_small_ones, a_restore_keeps_fencing_tokens],
-                       sys.argv[1], sys.argv[2]))
+    sys.exit(run_tests([
+        a_replica_that_missed_writes_does_not_decide, a_scan_continued_from_its_cursor_repeats_nothing,
+        an_export_is_complete_while_partitions_move, all_buckets_are_exported_or_named_as_left_out,
+        the_largest_value_is_exported_among_small_ones, a_restore_keeps_fencing_tokens], sys.argv[1], sys.argv[2]))
