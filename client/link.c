@@ -668,9 +668,14 @@ static bool is_suspect(const struct link *link, usec_t now_us)
 	return link->suspect || (link->owed_since_us != 0 && now_us > link->owed_since_us + link_patience_us(link));
 }
 
-bool link_is_paused(const struct link *link, usec_t now_us)
+enum link_health link_health(const struct link *link, usec_t now_us)
 {
-	return link->draining || now_us < link->paused_until_us || is_suspect(link, now_us);
+	if (link->draining || now_us < link->paused_until_us)
+		return LINK_FAILING;
+	if (!is_suspect(link, now_us))
+		return LINK_HEALTHY;
+	bool missed_probe = link->pinged_us != 0 && now_us > link->pinged_us + link_patience_us(link);
+	return missed_probe || (link->suspect && !link_is_open(link)) ? LINK_FAILING : LINK_LATE;
 }
 
 static bool probe_is_due(const struct link *link, usec_t now_us)

@@ -107,8 +107,20 @@ void link_poll_lookup(struct link *link);
 /** Takes new requests now. */
 static inline bool link_is_open(const struct link *link) { return link->state == LINK_OPEN && !link->draining; }
 
+/** From best to worst. */
+enum link_health {
+	LINK_HEALTHY,
+	LINK_LATE,    /* suspect, but it has not missed a probe: perhaps only busy */
+	LINK_FAILING, /* the last resort */
+};
+
+enum link_health link_health(const struct link *link, usec_t now_us);
+
 /** Not to be preferred at NOW_US. */
-bool link_is_paused(const struct link *link, usec_t now_us);
+static inline bool link_is_paused(const struct link *link, usec_t now_us)
+{
+	return link_health(link, now_us) != LINK_HEALTHY;
+}
 
 /** A request passed this link by. If it is suspect and a probe is due, the next flush sends one. */
 void link_probe(struct link *link, usec_t now_us);

@@ -204,10 +204,14 @@ static void a_callback_may_fork(void **state)
 
 static atomic_bool stop;
 
-static void *put_until_stopped(void *arg)
+static void *take_locks_until_stopped(void *arg)
 {
-	while (!stop)
-		KV_ASSERT(put());
+	uint8_t token[KV_SESSION_TOKEN_SIZE_MAX];
+	while (!stop) {
+		KV_ASSERT(kv_ping(client, NULL, 0, NULL, NULL) == KV_OK);
+		for (int i = 0; i < 1000; i++)
+			kv_session_export(client->session, token);
+	}
 	return NULL;
 }
 
@@ -217,7 +221,7 @@ static void a_fork_while_other_threads_are_busy_leaves_no_lock_held(void **state
 		skip(); /* its allocator is not safe across a fork while other threads allocate */
 	pthread_t threads[2];
 	for (size_t i = 0; i < ARRAY_SIZE(threads); i++)
-		assert_int_equal(pthread_create(&threads[i], NULL, put_until_stopped, NULL), 0);
+		assert_int_equal(pthread_create(&threads[i], NULL, take_locks_until_stopped, NULL), 0);
 	bool all = true;
 	for (int i = 0; i < 30 && all; i++)
 		all = succeeds(start_child(put_and_close));

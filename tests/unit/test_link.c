@@ -265,6 +265,26 @@ static void new_requests_avoid_a_node_that_is_silent_before_any_has_timed_out(vo
 	view_free(&v);
 }
 
+static void a_busy_node_is_preferred_to_one_that_missed_its_probe(void **state)
+{
+	struct view v = view_warm("timeout_ms", "2000");
+	uint32_t owner = fake_owner(v.f, "k");
+	struct link *link = link_to(&v, owner);
+	fake_freeze(v.f, owner);
+	begin_put(&v, "k", kv_slice_str("v"));
+	wait_done(&v, 1);
+	while (link_health(link, clock_mono_us()) != LINK_FAILING)
+		event_base_loop(v.base, EVLOOP_NONBLOCK);
+	uint64_t next_id = link->next_id;
+	for (uint32_t i = 1; i < 3; i++)
+		link_to(&v, (owner + i) % 3)->suspect = true;
+	begin_put(&v, "k", kv_slice_str("v"));
+	wait_done(&v, 2);
+	assert_int_equal(v.ok, 2);
+	assert_int_equal(link->next_id, next_id);
+	view_free(&v);
+}
+
 static void a_node_that_answers_the_probe_is_used_again(void **state)
 {
 	struct view v = view_warm("timeout_ms", "2000");
@@ -289,13 +309,17 @@ static void a_node_that_does_not_greet_is_probed_with_new_connections(void **sta
 	while (link->state != LINK_IDLE)
 		event_base_loop(v.base, EVLOOP_ONCE);
 	fake_freeze(v.f, owner);
-	while (link->failures < 2) {
-		bool noticed = link->failures > 0;
-		begin_put(&v, "k", kv_slice_str("v"));
-		for (uint32_t done = v.done; v.done == done;) {
-			event_base_loop(v.base, EVLOOP_ONCE);
-			assert_true(!noticed || ilist_is_empty(&link->queue));
-		}
+	while (link_is_paused(link, clock_mono_us()))
+		event_base_loop(v.base, EVLOOP_NONBLOCK);
+	begin_put(&v, "k", kv_slice_str("v"));
+	wait_done(&v, 1);
+	assert_int_equal(link->failures, 1);
+	while (clock_mono_us() < link->probe_at_us)
+		event_base_loop(v.base, EVLOOP_NONBLOCK);
+	begin_put(&v, "k", kv_slice_str("v"));
+	while (v.done < 2 || link->failures < 2) {
+		event_base_loop(v.base, EVLOOP_ONCE);
+		assert_true(ilist_is_empty(&link->queue));
 	}
 	assert_int_equal(v.ok, v.done);
 	view_free(&v);
@@ -366,6 +390,7 @@ int main(void)
 		cmocka_unit_test(after_an_address_that_fails_the_same_try_goes_on_with_the_next),
 		cmocka_unit_test(a_paused_node_gets_one_request_and_then_only_a_probe),
 		cmocka_unit_test(new_requests_avoid_a_node_that_is_silent_before_any_has_timed_out),
+		cmocka_unit_test(a_busy_node_is_preferred_to_one_that_missed_its_probe),
 		cmocka_unit_test(a_node_that_answers_the_probe_is_used_again),
 		cmocka_unit_test(a_node_that_does_not_greet_is_probed_with_new_connections),
 		cmocka_unit_test(a_slow_read_is_answered_by_another_replica),
