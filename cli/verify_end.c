@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "cli/verify_request.h"
 #include "cli/verify_value.h"
-#include "verify/check_agree.h"
+#include "verify/verify.h"
 
 enum { CLEAN_ROUNDS = 3, SETTLE_PAUSE_MS = 200, NODE_INDEXES = 65536 };
 
@@ -233,10 +233,9 @@ bool verify_end_settle(const struct verify_end *e, unsigned ms, struct replicas 
 {
 	usec_t until_us = clock_mono_us() + ms * USEC_PER_MSEC;
 	for (;;) {
-		struct verdict v = {0};
 		if (!verify_end_copies(e, ret, why))
 			return false;
-		if (check_agree(ret, &v) || clock_mono_us() >= until_us || e->stops())
+		if (verify_is_settled(&e->load->history, ret) || clock_mono_us() >= until_us || e->stops())
 			return true;
 		replicas_release(ret);
 		rest(SETTLE_PAUSE_MS);

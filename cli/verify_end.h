@@ -31,7 +31,7 @@ enum kv_status verify_end_read(const struct verify_end *e, struct kv_error *err)
  */
 MUST_USE bool verify_end_copies(const struct verify_end *e, struct replicas *ret, struct buf *why);
 
-/** The same until they are equal, but not longer than MS milliseconds. */
+/** The same until they have settled (verify_is_settled), but not longer than MS milliseconds. */
 MUST_USE bool verify_end_settle(const struct verify_end *e, unsigned ms, struct replicas *ret, struct buf *why);
 
 /** Deletes every key, and looks for what is left, a few times if need be. Returns how many keys are left or may be. */

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "cli/verify_request.h"
+#include "verify/check_kept.h"
 
 enum {
 	SHORT_PERCENT = 10, /* deadlines that may not be met */
@@ -78,6 +79,7 @@ static void client_finish(struct verify_client *c, const struct kv_error *err, c
 	pthread_mutex_lock(&l->lock);
 	struct history_op *op = &l->history.ops[c->op.index];
 	op->attempts = c->op.attempts;
+	op->relayed = op->attempts > 1; /* a retry goes through another client's connection */
 	verify_request_record(l, c->op.index, c->doubt, err, item);
 	if (op->outcome == HISTORY_DOUBT && history_is_strong(op) && err->write.client &&
 	    verify_plan_percent(&l->plan, ASK_PERCENT)) {
@@ -180,6 +182,7 @@ static void load_init(struct verify_load *l, uint64_t seed, uint32_t busy_keys)
 	verify_plan_init(&l->plan, seed, busy_keys);
 	history_init(&l->history, busy_keys, /* skew_us: */ 0);
 	l->history.stale_slack_us = STALE_SLACK_MS * USEC_PER_MSEC;
+	l->history.clock_bound_us = kept_clock_bound_us(l->timeout_ms);
 	l->clients = xcalloc(l->client_count, sizeof l->clients[0]);
 	for (uint32_t i = 0; i < VERIFY_SESSIONS; i++)
 		l->sessions[i] = kv_session_new();

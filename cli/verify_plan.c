@@ -170,6 +170,20 @@ static void draw_mixed(struct verify_plan *p, struct verify_busy *b, struct hist
 		be_bounded(p, op);
 }
 
+/* Eventual writes between strong reads and conditions that cannot hold: only the eventual writes may change the key. */
+static void draw_contested(struct verify_plan *p, struct history_op *op)
+{
+	uint64_t at = rng_below(&p->rng, 100);
+	if (at < 45)
+		return;
+	if (at < 75) {
+		be_write(p, op, HISTORY_PUT);
+		op->when = (struct history_condition){.has_version = true, .version = {.hi = 1, .lo = 1}};
+	} else {
+		be_eventual_write(p, op, at < 97 ? HISTORY_PUT : HISTORY_DELETE);
+	}
+}
+
 static void draw_grown(struct verify_plan *p, struct history_op *op, enum history_kind kind)
 {
 	uint64_t at = rng_below(&p->rng, 100);
@@ -208,7 +222,10 @@ void verify_plan_draw(struct verify_plan *p, struct history_op *op, uint64_t *re
 		draw_register(p, b, op, ret_hash);
 		return;
 	case VERIFY_MIXED:
-		draw_mixed(p, b, op, ret_hash);
+		if (b->key / p->busy_count % 2)
+			draw_contested(p, op);
+		else
+			draw_mixed(p, b, op, ret_hash);
 		return;
 	case VERIFY_COUNTER:
 		draw_grown(p, op, HISTORY_ADD);

@@ -4,7 +4,8 @@
  * key is left as it is and a fresh one takes its place, so that no history gets long and every key is also new once.
  *
  *   register  strong alone: get, put, delete, compare and set (version, hash, absence), fences
- *   mixed     strong and eventual get, put, delete, and bounded reads, on the same key
+ *   mixed     strong and eventual get, put, delete, and bounded reads, on the same key; on every other such key all
+ *             strong writes fail their condition, so that none hides the loss of an eventual write
  *   counter   additions and reads
  *   log       appends and reads
  *   session   session and eventual get and put: whose versions are those of their copies, so that sessions can be judged

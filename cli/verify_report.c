@@ -6,11 +6,12 @@
 #include "cli/json.h"
 #include "cli/output.h"
 #include "cli/verify_example.h"
+#include "verify/check_kept.h"
 #include "verify/shorten.h"
 
 /* In the order in which they judge. */
-static const char *const history_checks[] = {"honest", "once",    "gone",    "version",
-					     "fence",  "session", "bounded", "linear"};
+static const char *const history_checks[] = {"honest",  "once",    "gone", "version", "fence",
+					     "session", "bounded", "kept", "linear"};
 static const char *const copy_checks[] = {"durable", "agree"};
 
 static const char *const kind_names[] = {"get", "put", "delete", "add", "append", "outcome"};
@@ -77,7 +78,8 @@ static json_t *checks_json(const struct verify_result *r)
 {
 	json_t *names = json_array();
 	for (size_t i = 0; r->judged && i < ARRAY_SIZE(history_checks); i++)
-		json_array_append_new(names, json_string(history_checks[i]));
+		if (kept_enforced || strcmp(history_checks[i], "kept") != 0)
+			json_array_append_new(names, json_string(history_checks[i]));
 	for (size_t i = 0; r->copies_judged && i < ARRAY_SIZE(copy_checks); i++)
 		json_array_append_new(names, json_string(copy_checks[i]));
 	return names;

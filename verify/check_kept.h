@@ -29,6 +29,15 @@
 /** Whether verify_history and verify_replicas run this checker. Starts as KEPT_ENFORCED. */
 extern bool kept_enforced;
 
+/** How far the clocks of two nodes may be apart, plus how far a version may be ahead of a replica's clock. */
+#define KEPT_CLOCK_ERROR_MS 1000u
+
+/** The `clock_bound_us` of a real cluster. A client's reading of the clock is as old as a response, TIMEOUT_MS at most. */
+static inline usec_t kept_clock_bound_us(uint32_t timeout_ms)
+{
+	return ((usec_t)KEPT_CLOCK_ERROR_MS + timeout_ms) * USEC_PER_MSEC;
+}
+
 /** Judges what strong operations saw. Returns false and fills V on a violation. */
 bool check_kept(const struct history *h, struct verdict *v);
 

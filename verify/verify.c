@@ -38,3 +38,13 @@ bool verify_replicas(const struct history *h, const struct replicas *r, struct v
 	resolve_release(&resolved);
 	return holds;
 }
+
+bool verify_is_settled(const struct history *h, const struct replicas *r)
+{
+	struct history resolved;
+	struct verdict v = {0};
+	resolve(h, &resolved);
+	bool settled = check_agree(r, &v) && (!kept_enforced || check_kept_replicas(&resolved, r, &v));
+	resolve_release(&resolved);
+	return settled;
+}

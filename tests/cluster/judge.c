@@ -181,7 +181,8 @@ static bool replicas_agree(void *arg)
 		contents_scan(&p->contents, c, p->load, status->index);
 	}
 	p->verdict = (struct verdict){0};
-	return check_agree(&p->contents.replicas, &p->verdict);
+	return check_agree(&p->contents.replicas, &p->verdict) &&
+	       verify_is_settled(load_history(p->load), &p->contents.replicas);
 }
 
 static void check(struct load *l, const struct contents *t, struct verdict v)

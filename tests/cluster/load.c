@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "tests/cluster/harness.h"
 #include "tests/cluster/load_inside.h"
+#include "verify/check_kept.h"
 
 enum { PROGRESS_MS = 20000, BOUND_SLACK_MS = 1000 };
 
@@ -126,6 +127,8 @@ static void load_prepare(struct load *l, const struct load_options *options)
 	pthread_mutex_init(&l->lock, NULL);
 	history_init(&l->history, l->options.busy_keys + l->options.single_keys, /* skew_us: */ 0);
 	l->history.stale_slack_us = options->clocks_are_right ? BOUND_SLACK_MS * USEC_PER_MSEC : USEC_NEVER;
+	l->history.clock_bound_us =
+		options->clocks_are_right ? kept_clock_bound_us(l->options.timeout_ms) : USEC_NEVER;
 }
 
 /** The whole cluster is up when a load starts; later its threads might have to wait for a map. */

@@ -24,6 +24,9 @@ struct load_options {
 	unsigned timeout_ms;   /* of each operation; 0: 1000 */
 	bool clocks_are_right; /* of all nodes, all the time: bounds of staleness are judged */
 	unsigned pause_us_max; /* between two operations of a thread; 0: 12000 */
+	/* On keys that take everything, strong writes fail their condition and eventual ones mostly wait for a quorum: no
+	 * strong write hides the loss of an eventual one. */
+	bool conditions_fail;
 };
 
 struct load;

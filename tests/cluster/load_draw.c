@@ -67,9 +67,10 @@ static void draw_weak(struct load_thread *t, struct history_op *op)
 {
 	/* Mostly of one replica: what other numbers of acknowledgements ask for is not there in every fault. */
 	if (op->kind != HISTORY_GET)
-		op->acks = percent(t, 80) ? HISTORY_ACKS_ONE
-					  : (enum history_acks)rng_between(&t->rng, HISTORY_ACKS_MAJORITY,
-									   HISTORY_ACKS_ALL);
+		op->acks =
+			percent(t, t->load->options.conditions_fail ? 20 : 80)
+				? HISTORY_ACKS_ONE
+				: (enum history_acks)rng_between(&t->rng, HISTORY_ACKS_MAJORITY, HISTORY_ACKS_ALL);
 	if (op->key >= t->load->options.busy_keys)
 		return;
 	if (percent(t, SESSION_PCT)) {
@@ -89,6 +90,8 @@ static void draw_any(struct load_thread *t, struct asked *a)
 		draw_put_or_delete(t, &a->op, DELETE_PCT);
 	if (a->op.level != HISTORY_STRONG)
 		draw_weak(t, &a->op);
+	else if (a->op.kind != HISTORY_GET && t->load->options.conditions_fail)
+		a->op.when = (struct history_condition){.has_version = true, .version = {.hi = 1, .lo = 1}};
 	else if (a->op.kind != HISTORY_GET && percent(t, CONDITION_PCT))
 		draw_condition(t, a);
 }

@@ -2,9 +2,12 @@
 /* Acknowledged writes stay until a concurrent or later write displaces them. Order numbers are milliseconds. */
 #include "tests/support/test.h"
 
+#include "proto/limits.h"
 #include "tests/sim/script.h"
 #include "verify/check_kept.h"
 #include "verify/resolve.h"
+
+_Static_assert(KEPT_CLOCK_ERROR_MS == 2 * MAX_DRIFT_MS, "verify/ cannot include the limits of the protocol");
 
 enum { CLOCK_BOUND_MS = 100 };
 
