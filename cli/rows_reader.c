@@ -58,6 +58,18 @@ static enum rows_format format_by_content(const struct rows_input *input)
 	return rows_json_recognize(input) ? ROWS_JSON : rows_table_recognize(input);
 }
 
+/** The format that the content clearly shows, or ROWS_GUESS. Broken JSON has commas too. */
+static enum rows_format suggested_format(const struct rows_input *input)
+{
+	enum rows_format shown = format_by_content(input);
+	struct slice text = rows_input_text(input);
+	if (shown == ROWS_JSON || text.size == 0)
+		return shown;
+	bool clear =
+		shown == ROWS_TSV ? memchr(text.data, '\t', text.size) != NULL : !memchr(text.data, '{', text.size);
+	return clear ? shown : ROWS_GUESS;
+}
+
 static enum rows_format choose_format(const struct rows_file *file, const struct rows_input *input)
 {
 	if (file->format != ROWS_GUESS)
@@ -124,7 +136,7 @@ static enum kv_status start_parser(struct rows_reader *reader, const struct rows
 
 struct trial {
 	bool whole;             /* the reader sees the end of the file, not of a sample */
-	enum rows_format shown; /* by the content */
+	enum rows_format shown; /* by the content; ROWS_GUESS: none clearly */
 	const char *advice;     /* if it begins like a file that holds no rows */
 	uint64_t good, bad;
 	uint64_t first_bad_line;
@@ -148,7 +160,7 @@ static enum kv_status refuse_format(struct rows_reader *reader, const struct tri
 {
 	reader->input.row_line = trial->first_bad_line;
 	if (trial->good == 0 && strcmp(name_of(trial->shown), name_of(reader->format)) != 0 &&
-	    trial->shown != ROWS_TSV)
+	    trial->shown != ROWS_GUESS)
 		return error_set(err, KV_INVALID, "%.170s; the content suggests --format %s",
 				 trial->first_bad.message, name_of(trial->shown));
 	if (trial->bad == 1)
@@ -255,7 +267,7 @@ enum kv_status rows_reader_open(struct rows_reader *reader, const struct rows_fi
 	if (status != KV_OK)
 		return status;
 	reader->format = choose_format(file, &reader->input);
-	struct trial trial = {.shown = format_by_content(&reader->input),
+	struct trial trial = {.shown = suggested_format(&reader->input),
 			      .advice = advice_for(rows_input_text(&reader->input))};
 	status =
 		start >= 0 ? judge_file(reader, file, start, &trial, err) : judge_sample(reader, file, &trial, err);

@@ -298,6 +298,9 @@ static uint64_t find_header(struct rows_table *table, struct rows_input *input, 
 		bool is_title = table->foreign ? record->filled == 1 : record->count == 1;
 		if (table->options.header == ROWS_NO)
 			break;
+		bool is_alone = i == 0 && input->at_end && rows_input_text(&sample).size == 0;
+		if (is_alone && !table->foreign && record->count == 2 && table->options.header == ROWS_AUTO)
+			break; /* the export of a store whose only key is "key" */
 		if (is_header(table) || (!is_title && table->options.header == ROWS_YES))
 			return sample.row_line;
 		if (!is_title)
