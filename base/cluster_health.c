@@ -2,11 +2,18 @@
 #include "base/cluster_health.h"
 
 #include "base/base.h"
+#include "base/duration.h"
 
-static bool serves(const struct node_health *node) { return node->answers && node->ready; }
+static bool serves(const struct node_health *node)
+{
+	return node->answers && (node->ready || node->clock_wait_ms > 0);
+}
 
 /** Counts in the majority of a strong request. */
-static bool votes(const struct node_health *node) { return serves(node) && !node->clock_wrong && !node->cut_off; }
+static bool votes(const struct node_health *node)
+{
+	return serves(node) && node->ready && !node->clock_wrong && !node->cut_off;
+}
 
 /** Nodes that do not reach it although it serves. */
 static uint32_t missed_by(const struct node_health *node)
@@ -108,7 +115,7 @@ static void append_names(const struct cluster_health *h,
 static bool is_down(const struct cluster_health *h, const struct node_health *node) { return !node->answers; }
 static bool is_starting(const struct cluster_health *h, const struct node_health *node)
 {
-	return node->answers && !node->ready;
+	return node->answers && !serves(node);
 }
 /** Whom others miss most: a node whose port is closed misses all others, too, because no answers come through. */
 static bool is_cut_off(const struct cluster_health *h, const struct node_health *node)
@@ -137,6 +144,26 @@ static bool is_behind(const struct cluster_health *h, const struct node_health *
 	return serves(node) && (node->hints_pending > 0 || node->partitions_dirty > 0);
 }
 
+static bool waits_for_clock(const struct cluster_health *h, const struct node_health *node)
+{
+	return serves(node) && node->clock_wait_ms > 0 && !node->clock_wrong;
+}
+
+static void append_clock_wait(const struct cluster_health *h, struct buf *out)
+{
+	uint64_t wait_ms = 0;
+	for (size_t i = 0; i < h->node_count; i++) {
+		if (h->nodes[i].member && waits_for_clock(h, &h->nodes[i]))
+			wait_ms = MAX(wait_ms, h->nodes[i].clock_wait_ms);
+	}
+	if (wait_ms == 0)
+		return;
+	append_names(h, waits_for_clock, "has a clock that went back and serves only reads for ",
+		     "have clocks that went back and serve only reads for ", out);
+	duration_append_us(out, wait_ms * USEC_PER_MSEC);
+	buf_append_str(out, " (see kvctl doctor)");
+}
+
 static void append_nodes(const struct cluster_health *h, struct buf *out)
 {
 	append_names(h, is_down, "is down", "are down", out);
@@ -148,6 +175,7 @@ static void append_nodes(const struct cluster_health *h, struct buf *out)
 		     "have disks that are nearly full and refuse values that grow", out);
 	append_names(h, has_wrong_clock, "has a wrong clock and takes no part in strong requests",
 		     "have wrong clocks and take no part in strong requests", out);
+	append_clock_wait(h, out);
 	append_names(h, is_damaged, "has a damaged record and is to be replaced",
 		     "have damaged records and are to be replaced", out);
 }

@@ -32,7 +32,8 @@ struct node_health {
 	bool clock_wrong; /* too far from the others': it takes no part in strong requests */
 	bool damaged;     /* it has a record that does not match its checksum: for that key it is no replica, and it
 			     stops when it needs the record */
-	bool insecure;    /* whoever reaches it may ask for anything */
+	uint64_t clock_wait_ms; /* its clock went back: it is not ready for this long, but serves reads */
+	bool insecure;          /* whoever reaches it may ask for anything */
 };
 
 struct cluster_health {

@@ -116,6 +116,8 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->seen_down_by = MAX(health->seen_down_by, health->unreached_by);
 	n->seen_down_by_one = name_who_misses(&c->second, c->second.nodes[i].index);
 	n->clock_known = survey_clock(&c->second, i, &n->clock_ms, &n->clock_error_ms);
+	n->clock_wait_ms = health->clock_wait_ms;
+	n->clock_offset_ms = survey_counter(answer, "clock_offset_ms");
 	n->disk_free_pct = myself ? myself->disk_free_pct : 0;
 	n->disk_slow = health->disk_slow;
 	n->disk_low = health->disk_low;

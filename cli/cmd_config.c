@@ -8,6 +8,7 @@
 #include "cli/each_node.h"
 #include "cli/json.h"
 #include "cli/output.h"
+#include "cli/survey.h"
 #include "cli/text.h"
 
 static const char log_level_key[] = "log.level";
@@ -332,13 +333,33 @@ static int change_nodes(struct ctl *ctl, const char *name, const char *value)
 	return code;
 }
 
+/** A node allows as much clock.offset as it needs itself, so the one that waits longest is asked. NULL: any node. */
+static const char *longest_clock_wait(struct ctl *ctl, struct survey *survey)
+{
+	const char *address = NULL;
+	uint64_t longest_ms = 0;
+	struct kv_error err;
+	if (survey_take(ctl, survey, &err) != KV_OK)
+		return NULL;
+	for (size_t i = 0; i < survey->node_count; i++) {
+		uint64_t wait_ms = survey_counter(survey->answers[i], "clock_wait_ms");
+		if (wait_ms > longest_ms) {
+			longest_ms = wait_ms;
+			address = survey->nodes[i].client_address;
+		}
+	}
+	return address;
+}
+
 /** S belongs to the whole cluster: any node takes the change to the map. */
 static int change_everywhere(struct ctl *ctl, const struct kv_setting *s, const char *value)
 {
 	struct kv_error err;
 	if (ctl->args.node)
 		return ctl_usage(ctl, "%s is the same on all nodes of a cluster: leave --node out", s->name);
-	if (kv_setting_set(ctl->client, NULL, s->name, value, ctl_timeout_ms(ctl), &err) != KV_OK)
+	CLEANUP(survey_release) struct survey survey = {0};
+	const char *target = strcmp(s->name, "clock.offset") == 0 ? longest_clock_wait(ctl, &survey) : NULL;
+	if (kv_setting_set(ctl->client, target, s->name, value, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	ctl_say(ctl,
 		"in force in the whole cluster, and kept in its map; a node that is down has it when it is back");

@@ -8,6 +8,7 @@
 #include "cli/progress.h"
 #include "cli/rows.h"
 #include "cli/scan_options.h"
+#include "cli/survey.h"
 
 enum { RETRIES = 5, BUCKETS_NAMED_MAX = 16 };
 
@@ -18,8 +19,10 @@ struct export_run {
 	enum rows_format format;
 	struct row row;
 	struct buf line;
-	uint64_t count; /* rows written */
-	bool narrowed;  /* it began with all buckets and had to continue with bucket 0 */
+	uint64_t count;          /* rows written */
+	bool narrowed;           /* it began with all buckets and had to continue with bucket 0 */
+	bool clock_offset_known; /* asked for at the first value that expires */
+	uint64_t clock_offset_ms;
 	/* What the format cannot hold. */
 	uint64_t keys_left_out, fences_left_out;
 	uint32_t buckets[BUCKETS_NAMED_MAX];
@@ -27,17 +30,24 @@ struct export_run {
 	bool more_buckets;
 };
 
-static void set_row(struct row *row, const struct kv_entry *entry)
+static uint64_t ttl_left_ms(struct export_run *x, uint64_t expires_ms)
 {
+	if (!x->clock_offset_known)
+		x->clock_offset_ms = survey_clock_offset_ms(x->ctl);
+	x->clock_offset_known = true;
+	uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC + x->clock_offset_ms;
+	return expires_ms > now_ms ? expires_ms - now_ms : 1;
+}
+
+static void set_row(struct export_run *x, const struct kv_entry *entry)
+{
+	struct row *row = &x->row;
 	buf_clear(&row->key);
 	buf_clear(&row->value);
 	buf_append_slice(&row->key, ctl_bytes(entry->key));
 	buf_append_slice(&row->value, ctl_bytes(entry->value));
 	row->tombstone = false;
-	row->ttl_ms = 0;
-	uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC;
-	if (entry->expires_ms)
-		row->ttl_ms = entry->expires_ms > now_ms ? entry->expires_ms - now_ms : 1;
+	row->ttl_ms = entry->expires_ms ? ttl_left_ms(x, entry->expires_ms) : 0;
 }
 
 /**
@@ -112,7 +122,7 @@ static void write_entry(struct export_run *x, const struct kv_entry *entry)
 		note_bucket_left_out(x, bucket);
 		return;
 	} else {
-		set_row(&x->row, entry);
+		set_row(x, entry);
 		x->row.bucket = bucket;
 		x->row.fence = kv_scan_fence(x->scan);
 		x->fences_left_out += x->format == ROWS_TSV && x->row.fence != 0;

@@ -40,6 +40,7 @@ static json_t *node_row(const struct survey *s, const struct node_health *health
 	json_set(row, "degraded", json_boolean(health->disk_slow));
 	json_set(row, "disk_low", json_boolean(health->disk_low));
 	json_set(row, "clock_wrong", json_boolean(health->clock_wrong));
+	json_set_number(row, "clock_wait_ms", health->clock_wait_ms);
 	json_set(row, "damaged", json_boolean(health->damaged));
 	json_set(row, "insecure", json_boolean(health->insecure));
 	json_set_text(row, "zone", node->zone);

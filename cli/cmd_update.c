@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "cli/json.h"
 #include "cli/output.h"
+#include "cli/survey.h"
 #include "cli/text.h"
 #include "cli/write.h"
 
@@ -64,10 +65,13 @@ int cmd_append(struct ctl *ctl)
 
 /* ---- Time to live ------------------------------------------------------------------------------------------------- */
 
-static int64_t ms_left(const struct kv_item *item)
+static int64_t ms_left(struct ctl *ctl, const struct kv_item *item)
 {
-	int64_t now_ms = (int64_t)(clock_wall_us() / USEC_PER_MSEC);
-	return item->expires_ms ? MAX((int64_t)item->expires_ms - now_ms, INT64_C(0)) : -1;
+	if (item->expires_ms == 0)
+		return -1;
+	uint64_t offset_ms = survey_clock_offset_ms(ctl);
+	int64_t now_ms = (int64_t)(clock_wall_us() / USEC_PER_MSEC + offset_ms);
+	return MAX((int64_t)item->expires_ms - now_ms, INT64_C(0));
 }
 
 int cmd_ttl(struct ctl *ctl)
@@ -85,7 +89,7 @@ int cmd_ttl(struct ctl *ctl)
 		return ctl_fail(ctl, ctl->operands[0], &err);
 	json_t *row = json_object();
 	json_set_bytes(row, "key", slice_str(ctl->operands[0]));
-	json_set(row, "ttl_ms", json_integer(ms_left(&item)));
+	json_set(row, "ttl_ms", json_integer(ms_left(ctl, &item)));
 	json_set_version(row, "version", item.version);
 	output_one(ctl->args.output, columns, ARRAY_SIZE(columns), row);
 	return 0;

@@ -33,8 +33,10 @@ struct doctor_node {
 	const char *seen_down_by_one; /* one of them */
 
 	bool clock_known;
-	int64_t clock_ms;        /* its clock, less ours */
-	uint64_t clock_error_ms; /* and how wrong that may be */
+	int64_t clock_ms;         /* its clock, less ours */
+	uint64_t clock_error_ms;  /* and how wrong that may be */
+	uint64_t clock_wait_ms;   /* its clock went back: it takes no writes for this long */
+	uint64_t clock_offset_ms; /* clock.offset */
 
 	uint32_t disk_free_pct; /* 0: not known */
 	bool disk_slow;

@@ -22,6 +22,37 @@ enum {
 
 /* ---- Nodes ---- */
 
+/** The clock.offset, in seconds, with which no node waits for its clock; 0 if none waits. */
+static uint64_t offset_to_resume_s(const struct doctor_survey *s)
+{
+	uint64_t offset_ms = 0;
+	EACH_ANSWERING(n, s)
+	{
+		if (n->clock_wait_ms > 0)
+			offset_ms = MAX(offset_ms, n->clock_offset_ms + n->clock_wait_ms);
+	}
+	return (offset_ms + 999) / 1000;
+}
+
+/** True if most nodes wait for their clocks. Otherwise the cluster's clock has run on, and an offset would expire values early. */
+static bool waits_for_clocks(const struct doctor_survey *s)
+{
+	size_t waiting = 0;
+	for (size_t i = 0; i < s->node_count; i++)
+		waiting += s->nodes[i].answers && s->nodes[i].clock_wait_ms > 0;
+	return 2 * waiting > s->node_count;
+}
+
+static void advise_on_setback(const struct doctor_survey *s, struct buf *next)
+{
+	buf_append_str(next, "check the clocks (chronyc tracking); if they are right now, wait");
+	if (waits_for_clocks(s))
+		buf_printf(next, ", or resume writes at once with kvctl config set clock.offset %llus",
+			   (unsigned long long)offset_to_resume_s(s));
+	else
+		buf_append_str(next, ", or replace the node");
+}
+
 void check_majority(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	if (s->without_majority == 0)
@@ -29,6 +60,10 @@ void check_majority(const struct doctor_survey *s, const struct rule *rule, stru
 	struct doctor_finding *f = doctor_find(d, rule, "cluster");
 	buf_printf(&f->what, "%u of %u partitions have no majority of their replicas", s->without_majority,
 		   s->partitions);
+	if (waits_for_clocks(s)) {
+		advise_on_setback(s, &f->next);
+		return;
+	}
 	buf_append_str(&f->next,
 		       "start the nodes that are down; if they are gone for ever, see kvctl help unsafe recover");
 }
@@ -68,6 +103,16 @@ void check_ready(const struct doctor_survey *s, const struct rule *rule, struct 
 		if (n->ready)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		if (n->clock_wait_ms > 0) {
+			buf_printf(&f->what,
+				   "%s's clock went back: it does not serve requests that write for another ",
+				   n->name);
+			text_append_ms(&f->what, n->clock_wait_ms);
+			f->why =
+				"versions must never go back, so it waits until its clock has passed those it has used";
+			advise_on_setback(s, &f->next);
+			continue;
+		}
 		buf_printf(&f->what, "%s runs for ", n->name);
 		text_append_ms(&f->what, n->uptime_ms);
 		buf_append_str(&f->what, " and does not serve requests");

@@ -82,6 +82,16 @@ bool survey_clock(const struct survey *s, size_t i, int64_t *ret_ms, uint64_t *r
 	return true;
 }
 
+uint64_t survey_clock_offset_ms(struct ctl *ctl)
+{
+	struct kv_node_status *answer;
+	if (kv_status_get(ctl->client, NULL, ctl_timeout_ms(ctl), &answer, NULL) != KV_OK)
+		return 0;
+	uint64_t offset_ms = survey_counter(answer, "clock_offset_ms");
+	kv_node_status_free(answer);
+	return offset_ms;
+}
+
 const struct kv_peer_status *survey_myself(const struct kv_node_status *answer)
 {
 	for (size_t i = 0; answer && i < answer->peer_count; i++) {

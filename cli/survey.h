@@ -32,6 +32,9 @@ uint64_t survey_counter(const struct kv_node_status *answer, const char *name);
 /** Node I's clock less this machine's, and how wrong that may be: half of the time the answer took. False: not known. */
 MUST_USE bool survey_clock(const struct survey *s, size_t i, int64_t *ret_ms, uint64_t *ret_error_ms);
 
+/** The cluster's clock.offset, as any node reports it. 0 if none answers: a time to live is then overstated, never cut short. */
+uint64_t survey_clock_offset_ms(struct ctl *ctl);
+
 /** What ANSWER's node tells of itself, or NULL. */
 const struct kv_peer_status *survey_myself(const struct kv_node_status *answer);
 

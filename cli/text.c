@@ -3,6 +3,7 @@
 
 #include <limits.h>
 
+#include "base/duration.h"
 #include "base/types.h"
 
 struct unit {
@@ -82,24 +83,7 @@ bool text_size(const char *text, uint64_t min, uint64_t max, uint64_t *ret)
 
 void text_append_ms(struct buf *out, uint64_t ms) { text_append_us(out, ms * USEC_PER_MSEC); }
 
-void text_append_us(struct buf *out, uint64_t us)
-{
-	if (us < USEC_PER_MSEC)
-		buf_printf(out, "%llu us", (unsigned long long)us);
-	else if (us < USEC_PER_SEC)
-		buf_printf(out, "%.1f ms", (double)us / (double)USEC_PER_MSEC);
-	else if (us < USEC_PER_MINUTE)
-		buf_printf(out, "%.1f s", (double)us / (double)USEC_PER_SEC);
-	else if (us < USEC_PER_HOUR)
-		buf_printf(out, "%llum%02llus", (unsigned long long)(us / USEC_PER_MINUTE),
-			   (unsigned long long)(us % USEC_PER_MINUTE / USEC_PER_SEC));
-	else if (us < USEC_PER_DAY)
-		buf_printf(out, "%lluh%02llum", (unsigned long long)(us / USEC_PER_HOUR),
-			   (unsigned long long)(us % USEC_PER_HOUR / USEC_PER_MINUTE));
-	else
-		buf_printf(out, "%llud%02lluh", (unsigned long long)(us / USEC_PER_DAY),
-			   (unsigned long long)(us % USEC_PER_DAY / USEC_PER_HOUR));
-}
+void text_append_us(struct buf *out, uint64_t us) { duration_append_us(out, us); }
 
 void text_append_size(struct buf *out, uint64_t size)
 {

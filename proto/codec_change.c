@@ -19,6 +19,8 @@ enum kv_status codec_encode_change(struct codec_out *out, const struct msg *m)
 	CODEC_SET(&pb, features, c->features);
 	CODEC_SET(&pb, deletes_keep_ms, c->settings.deletes_keep_ms);
 	CODEC_SET(&pb, value_size_max, c->settings.value_size_max);
+	pb.has_clock_offset_ms = c->settings.has_clock_offset;
+	pb.clock_offset_ms = c->settings.clock_offset_ms;
 	return codec_emit(out, &pb.base, slice_of(NULL, 0));
 }
 
@@ -37,8 +39,10 @@ enum kv_status codec_decode_change(struct codec_in *in, const ProtobufCMessage *
 	c->epoch = pb->planned;
 	c->deadline_ms = pb->deadline_ms;
 	c->features = pb->features;
-	c->settings =
-		(struct map_settings){.deletes_keep_ms = pb->deletes_keep_ms, .value_size_max = pb->value_size_max};
+	c->settings = (struct map_settings){.deletes_keep_ms = pb->deletes_keep_ms,
+					    .value_size_max = pb->value_size_max,
+					    .has_clock_offset = pb->has_clock_offset_ms,
+					    .clock_offset_ms = pb->clock_offset_ms};
 	return KV_OK;
 }
 

@@ -141,6 +141,8 @@ static void set_map(const struct map_desc *map, struct map_scratch *s, Kv__Clust
 	CODEC_SET(pb, paused, map->paused);
 	CODEC_SET(pb, deletes_keep_ms, map->settings.deletes_keep_ms);
 	CODEC_SET(pb, value_size_max, map->settings.value_size_max);
+	pb->has_clock_offset_ms = map->settings.has_clock_offset;
+	pb->clock_offset_ms = map->settings.clock_offset_ms;
 }
 
 static enum kv_status get_nodes(const Kv__ClusterMap *pb, struct arena *arena, struct map_desc *ret)
@@ -223,8 +225,10 @@ static enum kv_status get_map(const Kv__ClusterMap *pb, struct arena *arena, str
 	ret->name = codec_get_bytes(&pb->name);
 	ret->epoch = pb->epoch;
 	ret->feature_level = pb->feature_level;
-	ret->settings =
-		(struct map_settings){.deletes_keep_ms = pb->deletes_keep_ms, .value_size_max = pb->value_size_max};
+	ret->settings = (struct map_settings){.deletes_keep_ms = pb->deletes_keep_ms,
+					      .value_size_max = pb->value_size_max,
+					      .has_clock_offset = pb->has_clock_offset_ms,
+					      .clock_offset_ms = pb->clock_offset_ms};
 	enum kv_status status = get_table(pb, arena, ret);
 	if (status == KV_OK)
 		status = get_nodes(pb, arena, ret);

@@ -185,6 +185,7 @@ enum kv_status msg_check_map(const struct map_desc *map)
 {
 	CHECK(check_shape(map));
 	CHECK(at_most(map->settings.value_size_max, VALUE_SIZE_MAX));
+	CHECK(at_most(map->settings.clock_offset_ms, CLOCK_OFFSET_MAX_MS));
 	for (uint32_t i = 0; i < map->node_count; i++) {
 		CHECK(valid(map->nodes[i].index == i));
 		CHECK(valid(node_state_is_valid(map->nodes[i].state)));
@@ -321,6 +322,7 @@ static enum kv_status check_change(const struct msg *m)
 	CHECK(valid(c->ttl_ms <= TTL_MS_MAX));
 	CHECK(valid(c->deadline_ms <= DEADLINE_MAX_MS));
 	CHECK(at_most(c->settings.value_size_max, VALUE_SIZE_MAX));
+	CHECK(at_most(c->settings.clock_offset_ms, CLOCK_OFFSET_MAX_MS));
 	switch (c->kind) {
 	case NODE_ADD:
 		return valid(c->address.size > 0);

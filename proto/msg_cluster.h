@@ -62,12 +62,17 @@ struct map_token {
 };
 
 /** Feature levels that the map itself depends on. */
-enum { FEATURE_SETTINGS = 2 /* the map has the settings below */ };
+enum {
+	FEATURE_SETTINGS = 2,    /* the map has the settings below */
+	FEATURE_CLOCK_OFFSET = 3 /* clock.offset among them */
+};
 
 /** What all nodes have to do alike, as in conf/kvd.yaml. 0: nothing is said, each node goes by its own configuration. */
 struct map_settings {
 	uint32_t deletes_keep_ms; /* deletes.keep */
 	uint32_t value_size_max;  /* limits.value_size, bytes */
+	bool has_clock_offset;    /* 0 is a value of clock.offset, so its presence is explicit */
+	uint64_t clock_offset_ms; /* clock.offset: the cluster's clock minus the machines' clocks */
 };
 
 /** The cluster map as a value. rows is partitions x replicas, config_epochs one a partition. */

@@ -2,6 +2,7 @@
 #include "replication/core.h"
 
 #include "proto/keyhash.h"
+#include "replication/setback.h"
 
 uint64_t core_next_id(struct node_core *core) { return ++core->id_last; }
 
@@ -20,7 +21,8 @@ bool core_yields(const struct node_core *core)
 bool core_fresh_version(struct node_core *core, struct version *ret)
 {
 	hlc_t hlc;
-	if (BUGGIFY(core, clock_waits) || !hlc_now(&core->clock, core->now.wall_us, &hlc)) {
+	if (BUGGIFY(core, clock_waits) || setback_wait_ms(core) > 0 ||
+	    !hlc_now(&core->clock, core->now.wall_us, &hlc)) {
 		core->stats.clock_waits++;
 		return false;
 	}
@@ -50,12 +52,12 @@ struct msg *core_msg(struct node_core *core, uint16_t opcode, uint64_t id, bool 
 
 bool core_clock_is_current(const struct node_core *core)
 {
-	return hlc_from_wall_us(core->now.wall_us) > core->boot_limit;
+	return hlc_from_wall_us(core->now.wall_us) > core->boot_limit && setback_wait_ms(core) == 0;
 }
 
 /**
  * The reading that messages carry. Until physical time has passed the limit of the life before, the clock stands at that
- * limit, and others must not be drawn up to a second ahead by it.
+ * limit, and others must not be drawn up to a second ahead by it. During a setback others must see the wall clock too, to judge it.
  */
 hlc_t core_stamp(const struct node_core *core)
 {
@@ -104,7 +106,7 @@ void core_reply(struct node_core *core, uint64_t client, const struct msg *m)
 {
 	struct msg *sent = actions_copy(core->out, m, sizeof *m);
 	/* A client's writes are made with the time it is told: with an old one they would lose to what was there long before. */
-	sent->hlc = detector_clock_is_off(core) ? 0 : core_stamp(core);
+	sent->hlc = detector_clock_is_off(core) || setback_wait_ms(core) > 0 ? 0 : core_stamp(core);
 	sent->epoch = core->map ? core->map->desc.epoch : 0;
 	struct action *a = actions_add(core->out, ACT_REPLY);
 	a->reply.client = client;

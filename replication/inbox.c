@@ -11,6 +11,7 @@
 #include "replication/op.h"
 #include "replication/replica.h"
 #include "replication/request.h"
+#include "replication/setback.h"
 
 /** A reply whose versions no correct clock can have made is treated as lost. */
 static bool answer_is_sane(const struct node_core *core, const struct msg *m)
@@ -20,6 +21,8 @@ static bool answer_is_sane(const struct node_core *core, const struct msg *m)
 	bool tells_time = m->opcode == OP_READ || m->opcode == OP_PREPARE;
 	if (tells_time && core_is_ahead(core, (struct version){.hlc = m->hlc}))
 		return false;
+	if (m->opcode == OP_READ && setback_allows_reads(core))
+		return true;
 	return !core_is_ahead(core, a->record.ver) && !core_is_ahead(core, a->promise) &&
 	       !core_is_ahead(core, a->stored);
 }

@@ -4,7 +4,14 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 
-enum { FORMAT_PLAIN = 1, FORMAT_SETTINGS = 2, NODE_LEAVES = 1, NODE_IS_GONE = 2, NODE_STAYS = 4 };
+enum {
+	FORMAT_PLAIN = 1,
+	FORMAT_SETTINGS = 2,
+	FORMAT_CLOCK_OFFSET = 3,
+	NODE_LEAVES = 1,
+	NODE_IS_GONE = 2,
+	NODE_STAYS = 4
+};
 
 static void put_text(struct buf *out, struct slice text)
 {
@@ -52,7 +59,10 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 	KV_ASSERT(map->voter_count <= VOTERS_MAX && map->token_count <= TOKENS_MAX);
 	/* A release that knows no settings reads what it can. */
 	bool settings = map->settings.deletes_keep_ms != 0 || map->settings.value_size_max != 0;
-	buf_append_u8(out, settings ? FORMAT_SETTINGS : FORMAT_PLAIN);
+	uint8_t format = settings ? FORMAT_SETTINGS : FORMAT_PLAIN;
+	if (map->settings.has_clock_offset)
+		format = FORMAT_CLOCK_OFFSET;
+	buf_append_u8(out, format);
 	buf_append(out, map->cluster.bytes, sizeof map->cluster.bytes);
 	put_text(out, map->name);
 	buf_append_le64(out, map->epoch);
@@ -76,10 +86,12 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 		buf_append_le64(out, map->tokens[i].hash);
 		buf_append_le64(out, map->tokens[i].expires_ms);
 	}
-	if (settings) {
+	if (format >= FORMAT_SETTINGS) {
 		buf_append_le32(out, map->settings.deletes_keep_ms);
 		buf_append_le32(out, map->settings.value_size_max);
 	}
+	if (format >= FORMAT_CLOCK_OFFSET)
+		buf_append_le64(out, map->settings.clock_offset_ms);
 }
 
 static struct slice get_text(struct reader *r)
@@ -168,7 +180,7 @@ bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *
 	struct reader r = reader_of(bytes);
 	struct map_desc map = {0};
 	uint8_t format = reader_u8(&r);
-	r.failed |= format != FORMAT_PLAIN && format != FORMAT_SETTINGS;
+	r.failed |= format < FORMAT_PLAIN || format > FORMAT_CLOCK_OFFSET;
 	get_uuid(&r, &map.cluster);
 	map.name = get_text(&r);
 	map.epoch = reader_le64(&r);
@@ -185,9 +197,12 @@ bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *
 	r.failed |= map.token_count > TOKENS_MAX;
 	for (uint32_t i = 0; i < map.token_count && !r.failed; i++)
 		map.tokens[i] = (struct map_token){.hash = reader_le64(&r), .expires_ms = reader_le64(&r)};
-	if (format == FORMAT_SETTINGS)
+	if (format >= FORMAT_SETTINGS)
 		map.settings = (struct map_settings){.deletes_keep_ms = reader_le32(&r),
 						     .value_size_max = reader_le32(&r)};
+	map.settings.has_clock_offset = format >= FORMAT_CLOCK_OFFSET;
+	if (map.settings.has_clock_offset)
+		map.settings.clock_offset_ms = reader_le64(&r);
 	if (r.failed || r.rest.size != 0)
 		return false;
 	*ret = map;

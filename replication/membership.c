@@ -6,6 +6,7 @@
 #include "replication/form.h"
 #include "replication/membership_rules.h"
 #include "replication/prediction.h"
+#include "replication/setback.h"
 
 enum { CHANGE_ARENA_MAX = 16 << 10 };
 
@@ -235,6 +236,7 @@ static void change_propose(struct node_core *core, struct change *c)
 	c->order.live = live;
 	c->order.told = told;
 	c->order.now_ms = hlc_ms(core_clock(core));
+	c->order.clock_offset_max_ms = setback_offset_max_ms(core);
 	map_draft_init(&draft, &core->map->desc);
 	enum change_effect effect = change_apply(&draft, &c->order, &err);
 	c->order.live = NULL;

@@ -436,18 +436,51 @@ static enum change_effect finalize(struct map_draft *d, const struct change_orde
 	return CHANGE_DRAFTED;
 }
 
+/** Raising the offset too far expires values early, and lowering it pauses writes: both are bounded. */
+static enum change_effect check_clock_offset(const struct map_draft *d, const struct change_order *o,
+					     struct error *err)
+{
+	uint64_t now_ms = d->desc.settings.clock_offset_ms, asked_ms = o->settings.clock_offset_ms;
+	if (d->desc.feature_level < FEATURE_CLOCK_OFFSET)
+		return refuse(err, KV_REFUSED,
+			      "nodes of an older version would ignore clock.offset: upgrade them all, then run "
+			      "'kvctl upgrade finalize'");
+	if (asked_ms > o->clock_offset_max_ms) {
+		(void)!error_set(
+			err, KV_REFUSED,
+			"clock.offset can be %llus at most: more would move the cluster's clock past where "
+			"it has been, and values would expire early",
+			(unsigned long long)(o->clock_offset_max_ms / 1000));
+		return CHANGE_REFUSED;
+	}
+	if (asked_ms + CLOCK_OFFSET_DROP_MS < now_ms) {
+		(void)!error_set(err, KV_REFUSED,
+				 "lowering clock.offset pauses all writes for as long as it is lowered by, so one "
+				 "change lowers it by %us at most: to %llums",
+				 CLOCK_OFFSET_DROP_MS / 1000, (unsigned long long)(now_ms - CLOCK_OFFSET_DROP_MS));
+		return CHANGE_REFUSED;
+	}
+	return CHANGE_DRAFTED;
+}
+
 static enum change_effect set_settings(struct map_draft *d, const struct change_order *o, struct error *err)
 {
 	struct map_settings *now = &d->desc.settings;
 	const struct map_settings next = {
 		.deletes_keep_ms = o->settings.deletes_keep_ms ? o->settings.deletes_keep_ms : now->deletes_keep_ms,
 		.value_size_max = o->settings.value_size_max ? o->settings.value_size_max : now->value_size_max,
+		.has_clock_offset = o->settings.has_clock_offset || now->has_clock_offset,
+		.clock_offset_ms =
+			o->settings.has_clock_offset ? o->settings.clock_offset_ms : now->clock_offset_ms,
 	};
+	if (o->settings.has_clock_offset && check_clock_offset(d, o, err) == CHANGE_REFUSED)
+		return CHANGE_REFUSED;
 	if (d->desc.feature_level < FEATURE_SETTINGS)
 		return refuse(err, KV_REFUSED,
 			      "nodes of an older version would forget it: upgrade them all, then "
 			      "'kvctl upgrade finalize'; until then the file of each node says what counts there");
-	if (next.deletes_keep_ms == now->deletes_keep_ms && next.value_size_max == now->value_size_max)
+	if (next.deletes_keep_ms == now->deletes_keep_ms && next.value_size_max == now->value_size_max &&
+	    next.clock_offset_ms == now->clock_offset_ms)
 		return CHANGE_NOTHING;
 	*now = next;
 	return CHANGE_DRAFTED;

@@ -17,6 +17,7 @@ struct change_order {
 	uint64_t features;                    /* ADDRESS: of the node */
 	uint32_t weight;
 	struct map_settings settings; /* SETTINGS; FINALIZE: for a map that has none yet */
+	uint64_t clock_offset_max_ms; /* SETTINGS: see setback_offset_max_ms */
 	uint64_t token_hash;          /* TOKEN, ADD by token */
 	uint64_t expires_ms;          /* TOKEN */
 	uint64_t epoch;               /* COMMIT: of the map that was planned on; 0: any */

@@ -12,6 +12,7 @@
 #include "replication/op.h"
 #include "replication/replica.h"
 #include "replication/request.h"
+#include "replication/setback.h"
 
 enum { CORE_TEXTS_MAX = 16 * 1024 };
 
@@ -197,6 +198,12 @@ bool node_core_is_ready(const struct node_core *core)
 
 /* ---- the map ---- */
 
+/** The wall clock that everything in the core goes by: the machine's plus clock.offset. */
+static usec_t with_offset(const struct node_core *core, usec_t machine_us)
+{
+	return machine_us + setback_offset_ms(core) * USEC_PER_MSEC;
+}
+
 /** A node that gave everything away has left as it was asked to; any other one that was removed may not go on. */
 static void stop_removed(struct node_core *core, const struct map_desc *before)
 {
@@ -230,7 +237,9 @@ static void take_map(struct node_core *core, const struct map_desc *desc)
 	struct cluster_map *before = core->map;
 	if (before)
 		actions_hold_map(core->out, before); /* answers may still point to it */
+	usec_t machine_us = core->now.wall_us - setback_offset_ms(core) * USEC_PER_MSEC;
 	core->map = cluster_map_new(desc);
+	core->now.wall_us = with_offset(core, machine_us);
 	const struct map_node *self = cluster_map_find(core->map, &core->config.node);
 	core->self = self ? self->index : NODE_NONE;
 	if (!self || self->state == NODE_REMOVED) {
@@ -290,6 +299,7 @@ uint32_t node_core_partitions(const struct node_core *core) { return core->map ?
 
 hlc_t node_core_clock(const struct node_core *core, usec_t wall_us)
 {
+	wall_us = with_offset(core, wall_us);
 	hlc_t wall = hlc_from_wall_us(wall_us);
 	return wall > core->boot_limit ? hlc_peek(&core->clock, wall_us) : wall;
 }
@@ -488,6 +498,7 @@ void node_core_step(struct node_core *core, const struct node_event *event, stru
 	KV_ASSERT(event->now.mono_us >= core->now.mono_us);
 	health_step(core, event->now.mono_us - core->now.mono_us);
 	core->now = event->now;
+	core->now.wall_us = with_offset(core, event->now.wall_us);
 	core->out = out;
 	switch (event->kind) {
 	case EV_REQUEST:

@@ -6,6 +6,7 @@
 #include "replication/map_spread.h"
 #include "replication/op.h"
 #include "replication/op_trace.h"
+#include "replication/setback.h"
 
 /** What a phase asks replicas for; 0 where it asks none. An answer to anything else has another body. */
 static uint16_t phase_opcode(enum op_phase phase)
@@ -76,7 +77,8 @@ const char *op_unreachable_text(const struct node_core *core, const struct op *o
 		if (detector_link_is_bad(core, op->row.nodes[i]))
 			return "this node does not reach replicas of the key that are alive; use another node";
 	}
-	return text;
+	/* A strong read that has to write back cannot do so. */
+	return setback_wait_ms(core) > 0 && op_reaches_majority(core, op) ? setback_text(core) : text;
 }
 
 void op_replica_answer(struct node_core *core, node_id from, const struct msg *m)

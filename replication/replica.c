@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "proto/keyhash.h"
 #include "replication/answer.h"
+#include "replication/setback.h"
 
 /** Where the key's record is on disk, for an action: the slot may be gone when that is carried out. */
 static struct disk_key disk_key_of(struct node_core *core, const struct slot *slot)
@@ -302,12 +303,16 @@ static enum replica_answer refuse(struct node_core *core, node_id from, const st
 	struct version v = req->opcode == OP_PREPARE ? r->ballot : r->record.ver;
 	if (req->opcode == OP_READ)
 		v.hlc = req->hlc;
-	if (core_is_ahead(core, v)) {
+	/* During a setback replies carry the wall clock, which hides earlier readings from a ballot that judges expiry. */
+	bool setback = setback_wait_ms(core) > 0;
+	bool waits =
+		setback && (req->opcode == OP_PREPARE || (req->opcode == OP_READ && !setback_allows_reads(core)));
+	if (core_is_ahead(core, v) || waits) {
 		core->stats.replica_clock_refused++;
 		return ANSWER_CLOCK;
 	}
-	/* Readings taken over in the life before must be known to whoever reads now. */
-	if (req->opcode == OP_READ && from != core->self &&
+	/* Readings taken over in the life before must be known to whoever reads now, where that is a short wait. */
+	if (req->opcode == OP_READ && from != core->self && !setback &&
 	    COVER_IF(!core_clock_is_current(core), read_before_clock))
 		return ANSWER_BUSY;
 	bool stores = req->opcode == OP_ACCEPT || req->opcode == OP_COPY || req->opcode == OP_PUSH;

@@ -6,6 +6,7 @@
 #include "replication/op_trace.h"
 #include "replication/prediction.h"
 #include "replication/recent.h"
+#include "replication/setback.h"
 
 bool request_is_forwardable(uint16_t opcode)
 {
@@ -124,7 +125,12 @@ static enum kv_status check_state(struct node_core *core, const struct msg *m, c
 			"this node's clock is more than 500 ms from the others'; correct it (NTP) or use another node";
 		return KV_CLOCK;
 	}
-	if (needs_clock && !node_core_is_ready(core)) {
+	bool setback = setback_wait_ms(core) > 0;
+	if (COVER_IF(needs_clock && setback && m->opcode != OP_GET, setback_refuses)) {
+		*ret_text = setback_text(core);
+		return KV_CLOCK;
+	}
+	if (needs_clock && !setback && !node_core_is_ready(core)) {
 		*ret_text = "the node has just started and waits for its clock; try again shortly";
 		return KV_NOT_READY;
 	}

@@ -126,7 +126,7 @@ bool admin_change_config(struct server *server, struct conn *c, const struct msg
 	struct map_settings *cluster = &ret_change->settings;
 	reply.result.status = settings_set(&server->settings, request->config_set.name, request->config_set.value,
 					   cluster, &error);
-	if (cluster->deletes_keep_ms != 0 || cluster->value_size_max != 0)
+	if (cluster->deletes_keep_ms != 0 || cluster->value_size_max != 0 || cluster->has_clock_offset)
 		return true;
 	if (reply.result.status != KV_OK)
 		reply.result.message = slice_str(error.message);

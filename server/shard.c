@@ -8,13 +8,20 @@
 #include "base/rng.h"
 #include "proto/codec.h"
 #include "replication/hello.h"
+#include "replication/setback.h"
 #include "server/shard_memory.h"
 
 static void publish(struct shard *s)
 {
 	struct msg_hello hello = {0};
 	hello_fill(s->node.core, &hello);
+	uint64_t wait_ms = setback_wait_ms(s->node.core);
+	if (s->index == 0 && wait_ms > 0 && s->status.clock_wait_ms == 0)
+		log_warn("clock.went_back", L_U64("wait_ms", wait_ms),
+			 L_STR("action", "writes wait until the clock has caught up; see kvctl doctor"));
 	pthread_mutex_lock(&s->status_mutex);
+	s->status.clock_wait_ms = wait_ms;
+	s->status.clock_offset_ms = setback_offset_ms(s->node.core);
 	node_core_stats(s->node.core, &s->status.core);
 	s->status.cluster = hello.cluster;
 	s->status.index = node_core_index(s->node.core);

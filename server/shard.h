@@ -29,6 +29,7 @@ struct shard_status {
 	node_id index;
 	uint64_t epoch;
 	bool ready;
+	uint64_t clock_wait_ms, clock_offset_ms; /* see replication/setback.h */
 };
 
 #define SHARD_PUBLISH_US (100 * USEC_PER_MSEC)

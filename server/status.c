@@ -121,15 +121,18 @@ void status_collect_counts(struct server *server, struct status *ret)
 	memset(&ret->core, 0, sizeof ret->core);
 	fill_who(server, ret);
 	ret->ready = true;
+	ret->numbers.clock_wait_ms = 0;
 	for (uint32_t i = 0; i < server->shard_count; i++) {
 		shard_status_copy(server->shards[i], &one);
 		merge_core(&ret->core, &one.core);
 		ret->ready = ret->ready && one.ready;
+		ret->numbers.clock_wait_ms = MAX(ret->numbers.clock_wait_ms, one.clock_wait_ms);
 		if (i > 0)
 			continue;
 		ret->cluster = one.cluster;
 		ret->index = one.index;
 		ret->map_epoch = one.epoch;
+		ret->numbers.clock_offset_ms = one.clock_offset_ms;
 	}
 	fill_numbers(server, &ret->numbers);
 	ret->disk_free_pct = atomic_load_explicit(&commit_stats(server->commit)->free_pct, memory_order_relaxed);

@@ -240,6 +240,16 @@ static void changes_keep(struct sim *sim)
 			 .settings = {.deletes_keep_ms = (uint32_t)rng_between(&sim->change_rng, 50, most)}});
 }
 
+/* The cluster's clock is shifted, ahead or back. Nodes refuse an offset that no correction calls for. */
+static void changes_clock_offset(struct sim *sim)
+{
+	uint64_t most_ms = percent(sim, 50) ? CLOCK_SETBACK_MS : sim->options.jump_max_us / USEC_PER_MSEC;
+	ask(sim, (struct msg_change){.kind = CHANGE_SETTINGS,
+				     .node = NODE_NONE,
+				     .settings = {.has_clock_offset = true,
+						  .clock_offset_ms = rng_between(&sim->change_rng, 0, most_ms)}});
+}
+
 /* True if a majority of the voters would still be there without one more node, and everyone knows who they are. */
 static bool voters_can_spare_one(const struct sim *sim)
 {
@@ -347,6 +357,10 @@ static void does_something(struct sim *sim)
 	if (percent(sim, d->paused ? 60 : o->pause_pct)) {
 		sim->cover.changes_pause++;
 		ask_kind(sim, d->paused ? CHANGE_RESUME : CHANGE_PAUSE, NODE_NONE);
+		return;
+	}
+	if (sim->options.jump_every_us != 0 && percent(sim, 25)) {
+		changes_clock_offset(sim);
 		return;
 	}
 	if (percent(sim, SETTINGS_PCT)) {

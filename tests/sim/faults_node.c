@@ -138,7 +138,10 @@ static void jump_ends(struct sim *sim, struct sim_event *event)
 		fault_set_clock(sim, &sim->nodes[event->node], 0);
 }
 
-/* One node's clock is wrong at a time: a majority with right clocks is what the protocol counts on for progress. */
+/*
+ * One node's clock is wrong at a time: a majority with right clocks is what the protocol counts on for progress. Sometimes all
+ * share its error, as under a wrong time server, and the next jump corrects them together.
+ */
 static void jump_begins(struct sim *sim, struct sim_event *event)
 {
 	if (sim->healed)
@@ -149,7 +152,10 @@ static void jump_begins(struct sim *sim, struct sim_event *event)
 	int64_t max_us = (int64_t)sim->options.jump_max_us;
 	fault_set_clock(sim, n, (int64_t)rng_between(&sim->fault_rng, 0, 2 * (uint64_t)max_us) - max_us);
 	sim->cover.clock_jumps++;
-	if (rng_chance(&sim->fault_rng, 500000))
+	if (n->offset_us > 0 && rng_chance(&sim->fault_rng, 300000)) {
+		for (uint32_t i = 0; i < sim->options.node_count; i++)
+			fault_set_clock(sim, &sim->nodes[i], n->offset_us);
+	} else if (rng_chance(&sim->fault_rng, 500000))
 		fault_after(sim, jump_ends, rng_between(&sim->fault_rng, 100, 10000) * USEC_PER_MSEC)->node =
 			n->index;
 	fault_repeat(sim, jump_begins, sim->options.jump_every_us);

@@ -63,6 +63,8 @@ const char *msg_map_difference(const struct map_desc *a, const struct map_desc *
 	SAME(feature_level);
 	SAME(settings.deletes_keep_ms);
 	SAME(settings.value_size_max);
+	SAME(settings.has_clock_offset);
+	SAME(settings.clock_offset_ms);
 	return NULL;
 }
 
@@ -151,6 +153,8 @@ static const char *differ_change(const struct msg_change *a, const struct msg_ch
 	SAME(deadline_ms);
 	SAME(settings.deletes_keep_ms);
 	SAME(settings.value_size_max);
+	SAME(settings.has_clock_offset);
+	SAME(settings.clock_offset_ms);
 	return NULL;
 }
 

@@ -49,8 +49,12 @@ static void gen_moves(struct rng *rng, struct arena *arena, struct map_desc *map
 
 static struct map_settings gen_settings(struct rng *rng)
 {
-	return (struct map_settings){.deletes_keep_ms = number32(rng),
-				     .value_size_max = (uint32_t)rng_between(rng, 0, VALUE_SIZE_MAX)};
+	struct map_settings s = {.deletes_keep_ms = number32(rng),
+				 .value_size_max = (uint32_t)rng_between(rng, 0, VALUE_SIZE_MAX)};
+	s.has_clock_offset = rng_chance(rng, 500000);
+	if (s.has_clock_offset && rng_chance(rng, 800000))
+		s.clock_offset_ms = rng_between(rng, 0, CLOCK_OFFSET_MAX_MS);
+	return s;
 }
 
 void msg_gen_map(struct rng *rng, struct arena *arena, struct map_desc *ret)

@@ -105,6 +105,7 @@ kv_tests += {'name': 'core_steps', 'suite': 'unit', 'sources': files('test_core_
 kv_tests += {'name': 'core_peers', 'suite': 'unit', 'sources': files('test_core_peers.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'core_strong', 'suite': 'unit', 'sources': files('test_core_strong.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'outcome', 'suite': 'unit', 'sources': files('test_outcome.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'setback', 'suite': 'unit', 'sources': files('test_setback.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'strong_reads', 'suite': 'unit', 'sources': files('test_strong_reads.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'core_explain', 'suite': 'unit', 'sources': files('test_core_explain.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'hot_keys', 'suite': 'unit', 'sources': files('test_hot_keys.c'), 'deps': [server_dep, cmocka_dep]}

@@ -108,6 +108,27 @@ static void rules_about_nodes(void **state)
 	assert_found("versions.mixed", DOCTOR_NOTE, "cluster", "n1 runs version 1.0 and n3 version 1.1", "upgrade");
 }
 
+static void a_clock_that_went_back_gets_an_offset_only_if_most_did(void **state)
+{
+	make_healthy();
+	nodes[1].ready = false;
+	nodes[1].clock_wait_ms = 3598200;
+	assert_found("node.not_ready", DOCTOR_WARNING, "n2",
+		     "n2's clock went back: it does not serve requests that write for another 59m58s",
+		     "replace the node");
+	for (int i = 0; i < NODES; i++) {
+		nodes[i].ready = false;
+		nodes[i].clock_wait_ms = 3598200 - 5000 * (uint64_t)i;
+		nodes[i].clock_offset_ms = 10000;
+	}
+	survey.without_majority = survey.partitions;
+	CLEANUP(doctor_release) struct doctor d;
+	doctor_examine(&d, &survey);
+	assert_int_equal(d.count, 1 + NODES);
+	for (size_t i = 0; i < d.count; i++)
+		assert_non_null(strstr(buf_cstr(&d.findings[i].next), "kvctl config set clock.offset 3609s"));
+}
+
 static void rules_about_clocks(void **state)
 {
 	make_healthy();
@@ -275,6 +296,7 @@ int main(void)
 		cmocka_unit_test(a_healthy_cluster_gives_nothing),
 		cmocka_unit_test(rules_about_nodes),
 		cmocka_unit_test(rules_about_clocks),
+		cmocka_unit_test(a_clock_that_went_back_gets_an_offset_only_if_most_did),
 		cmocka_unit_test(rules_about_disks),
 		cmocka_unit_test(a_certificate_that_ends_is_told_in_time),
 		cmocka_unit_test(rules_about_settings),
