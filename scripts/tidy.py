@@ -23,7 +23,7 @@ def sources(build):
 
 
 def tidy(build, path):
-    run = subprocess.run(['clang-tidy-14', '--quiet', '-p', build, path], capture_output=True, check=False)
+    run = subprocess.run(['clang-tidy', '--quiet', '-p', build, path], capture_output=True, check=False)
     return path, run.returncode, run.stdout.decode(errors='replace'), run.stderr.decode(errors='replace')
 
 

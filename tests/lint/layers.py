@@ -45,6 +45,7 @@ PROJECT = {
     'tests/cluster/release_first.c': ['proto/frame.h', 'server/release.h'],
     'tests/cluster/release_next.c': ['proto/frame.h', 'server/release.h'],
     'tests/cluster/release_before.c': ['proto/opcode.h'],
+    'tests/compat': ['kv/*'],
     'tests/cli': ['base/*', 'kv/*', 'tests/support/*', 'tests/cli/*'],
     'tests/fuzz': ['base/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*',
                    'tests/support/*', 'tests/fuzz/*'],

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What was written for the release works unchanged: its kvctl, scripts around kvctl, C programs and dashboards.
+
+usage: programs.py CACHE BUILD
+"""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import urllib.request
+
+import builds
+import golden
+from builds import PATIENCE
+from cluster import contains, equal
+
+# Commands whose standard output is data, which stays the same byte for byte unless it is a table.
+DATA_COMMANDS = 'get', 'put', 'cas', 'incr', 'append', 'mget', 'mput', 'del', 'ttl', 'export'
+
+
+def read(*path):
+    with open(os.path.join(*path), encoding='utf-8') as file:
+        return file.read()
+
+
+def fields(value, path=''):
+    """The paths of all members of a JSON value."""
+    if isinstance(value, list):
+        return {name for entry in value for name in fields(entry, path + '[]')}
+    if isinstance(value, dict):
+        return {name for key, entry in value.items() for name in fields(entry, f'{path}.{key}')} | {path}
+    return {path}
+
+
+def promised(command, block):
+    """What programs may rely on in a block of the transcript. Sentences for people are no part of it."""
+    lines = [line for line in block.splitlines() if line and not line.startswith('! ')]
+    found = {lines.pop() if lines and lines[-1].startswith('[exit code') else '[exit code 0]'}
+    if '-o jsonl' in command:
+        return found | fields([json.loads(line) for line in lines])
+    if '-o json' in command:
+        return found | fields(json.loads('\n'.join(lines)) if lines else [])
+    if command.split()[1] in DATA_COMMANDS and '-o table' not in command:
+        found.add('\n'.join(lines))
+    return found
+
+
+def replay(old, new, kvctl):
+    """Runs the commands of the released transcript against present nodes."""
+    commands = golden.blocks(read(old.source, 'tests/cli/golden.txt'))[1]
+    equal(len(commands) > 50, True)
+    with new.cluster(kvctl) as ctl:
+        ctl.environment['KVCTL_DIR'] = ctl.dir
+        golden.prepare(ctl)
+        for command, expected in commands:
+            got = golden.run(ctl, command)
+            missing = promised(command, expected) - promised(command, got)
+            if missing:
+                raise AssertionError(f'{command} lacks {sorted(missing)}:\n{got}')
+        contains(ctl.must('verify', '--ops', '300', '--timeout', '10s', seconds=PATIENCE).decode(), 'PASS')
+
+
+def the_released_kvctl_works_with_present_nodes(old, new):
+    replay(old, new, old.kvctl)
+
+
+def the_present_kvctl_keeps_exit_codes_data_and_json_fields(old, new):
+    replay(old, new, new.kvctl)
+
+
+def flags(program, *command):
+    text = subprocess.check_output([program, *command, '--help'], text=True)
+    return {flag for line in re.findall(r'^ +((?:-\w, )?--[\w-]+)', text, re.M) for flag in line.split(', ')}
+
+
+def every_command_and_flag_is_still_there(old, new):
+    listing = subprocess.check_output([old.kvctl, '--help'], text=True)
+    commands = [words.split() for words in re.findall(r'^  ([a-z]+(?: [a-z]+)?)(?:  | [A-Z\[])', listing, re.M)]
+    equal(len(commands) > 60, True)
+    for command in commands:
+        equal((command, flags(old.kvctl, *command) - flags(new.kvctl, *command)), (command, set()))
+    equal(flags(old.kvd) - flags(new.kvd), set())
+
+
+def names_offered(build):
+    """The configuration keys and metrics of a running node."""
+    with build.cluster() as ctl:
+        golden.prepare(ctl)
+        with urllib.request.urlopen(f'http://{read(ctl.dir, "http").split()[0]}/metrics') as page:
+            metrics = set(re.findall(r'^# TYPE (.*)', page.read().decode(), re.M))
+        return metrics | {row['key'] for row in ctl.json('config', 'get')}
+
+
+def every_configuration_key_and_metric_is_still_there(old, new):
+    released = names_offered(old)
+    equal({'limits.memory', 'kvd_traces_total counter'} - released, set())
+    equal(released - names_offered(new), set())
+    subprocess.run([new.kvctl, 'config', 'check', os.path.join(old.source, 'conf/kvd.yaml')],
+                   env={**os.environ, 'KVD': new.kvd}, stdout=subprocess.DEVNULL, check=True)
+
+
+def compile_against(release, source, folder):
+    program = os.path.join(folder, os.path.basename(source) + '.out')
+    subprocess.run(['cc', '-g', '-Wall', '-Werror', source, *(f'-I{path}' for path in release.includes),
+                    release.library, '-o', program], check=True)
+    return program
+
+
+def programs_built_against_the_released_header_run_with_either_library(old, new):
+    with tempfile.TemporaryDirectory() as folder:
+        hello = compile_against(old, os.path.join(old.source, 'docs/examples/hello.c'), folder)
+        caller = compile_against(old, os.path.join(builds.ROOT, 'tests/compat/caller.c'), folder)
+        for library, nodes in (new, new), (old, new), (new, old):
+            environment = {'LD_LIBRARY_PATH': os.path.dirname(library.library), 'LD_BIND_NOW': '1'}
+            contains(subprocess.check_output(['/usr/bin/ldd', caller], env=environment, text=True), library.library)
+            with nodes.cluster() as ctl:
+                golden.prepare(ctl)
+                for program, expected in (caller, 'all calls worked'), (hello, 'strong read: world'):
+                    contains(subprocess.check_output([program, ctl.environment['KVCTL_ENDPOINTS']], env=environment,
+                                                     text=True, timeout=PATIENCE), expected)
+
+
+if __name__ == '__main__':
+    sys.exit(builds.run([the_released_kvctl_works_with_present_nodes,
+                         the_present_kvctl_keeps_exit_codes_data_and_json_fields,
+                         every_command_and_flag_is_still_there, every_configuration_key_and_metric_is_still_there,
+                         programs_built_against_the_released_header_run_with_either_library]))

@@ -1,0 +1,162 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Data directories, backups and export files that the release wrote open whole in the present build.
+
+usage: stored.py CACHE BUILD
+"""
+
+import base64
+import json
+import os
+import random
+import shutil
+import sys
+
+import builds
+from builds import PATIENCE, RELEASE_LEVEL
+from cluster import contains, equal, wait_for
+
+NODES = 'n1', 'n2', 'n3'
+BUCKETS = 0, 7
+HOUR_MS = 3600_000
+# Values that one format or another could take for something else.
+TEXTS = {b'empty': b'', b'tab\tand\nnewline\\': b'a\tb\r\n\\n"c",', 'grüße'.encode(): '世界'.encode(),
+         b'formula': b'=1+1', b'json': b'{ "a": 1 }', b'key': b'value', b'k' * 4096: b'longest key'}
+BINARY = {b'\xff\x00key': bytes(range(256)), b'large': random.Random(1).randbytes(900_000)}
+
+
+def load(ctl, rows, *flags):
+    lines = (json.dumps({'key_b64': base64.b64encode(key).decode(), 'value_b64': base64.b64encode(value).decode()})
+             for key, value in rows.items())
+    ctl.must('load', '-', *flags, stdin='\n'.join(lines).encode() + b'\n', seconds=PATIENCE)
+
+
+def fill(ctl, name, acks):
+    """Writes every kind of record, with NAME in the keys. Returns what bucket 0 and bucket 7 hold of them."""
+    def numbered(kind):
+        return {f'{name}/{kind}{i}'.encode(): f'{kind} {i}'.encode() for i in range(150)}
+    strong, eventual, gone = numbered('strong'), numbered('eventual'), numbered('gone')
+    load(ctl, {**dict.fromkeys(strong, b'overwritten'), **gone}, '-c', 'strong')
+    load(ctl, {**strong, **TEXTS, **BINARY}, '-c', 'strong')
+    load(ctl, eventual, '--acks', acks)
+    load(ctl, numbered('other'), '--bucket', '7', '-c', 'strong')
+    ctl.must('del', *(key.decode() for key in gone), '-c', 'strong', '--timeout', '30s')
+    singles = {'ttl': ('put', 'x', '--ttl', '1h', '-c', 'strong'), 'fenced': ('put', 'x', '--fence', '9'),
+               'counter': ('incr', '41')}
+    for key, (command, *words) in singles.items():
+        ctl.must(command, f'{name}/{key}', *words, '--timeout', '30s')
+    named = {f'{name}/{key}'.encode(): words[1].encode() for key, words in singles.items()}
+    return {0: {**strong, **eventual, **TEXTS, **BINARY, **named}, 7: numbered('other')}
+
+
+def field(row, name):
+    return row[name].encode() if name in row else base64.b64decode(row[name + '_b64'])
+
+
+def held(ctl, node, bucket):
+    rows = map(json.loads, ctl.must('export', '--replica', node, '--bucket', str(bucket)).splitlines())
+    return {field(row, 'key'): field(row, 'value') for row in rows}
+
+
+def wait_until_replicas_hold(ctl, expected):
+    """Each replica by itself has these values, and no others."""
+    def holds(node, bucket):
+        got = held(ctl, node, bucket)
+        equal(sorted(key[:40] for key, _ in got.items() ^ expected[bucket].items()), [])
+        return True
+    for node in NODES:
+        for bucket in expected:
+            wait_for(f'{node} holds bucket {bucket}', lambda: holds(node, bucket), PATIENCE)
+
+
+def assert_whole(ctl, expected, name):
+    wait_until_replicas_hold(ctl, expected)
+    equal(ctl.must('get', f'{name}/strong0', '-c', 'strong', '--timeout', '30s'), b'strong 0')
+    equal(ctl.run('get', f'{name}/gone0', '-c', 'strong', '--timeout', '30s')[0], 3)
+    equal(HOUR_MS / 2 < int(ctl.must('ttl', f'{name}/ttl')) <= HOUR_MS, True)
+    equal(int(ctl.must('incr', f'{name}/counter', '--timeout', '30s')), 42)
+
+
+def records(ctl, node):
+    """Everything that one replica stores, with versions, expiry times and tombstones."""
+    return {line for bucket in BUCKETS
+            for line in ctl.must('export', '--raw', '--replica', node, '--bucket', str(bucket)).splitlines()}
+
+
+def start_as(ctl, build):
+    ctl.environment['KVD'] = build.kvd
+    ctl.must('dev', 'up', '--dir', ctl.dir, seconds=PATIENCE)
+
+
+def a_data_directory_opens_after_a_clean_stop(old, new):
+    with old.cluster() as ctl:
+        expected = fill(ctl, 'a', 'all')
+        ctl.must('config', 'set', 'deletes.keep', '5h')
+        wait_until_replicas_hold(ctl, expected)
+        before = {node: records(ctl, node) for node in NODES}
+        version = ctl.json('get', 'a/strong1', '-c', 'strong')['version']
+        identities = [node['uuid'] for node in ctl.json('node', 'ls')]
+        ctl.must('dev', 'down', '--dir', ctl.dir)
+        start_as(ctl, new)
+        for node in NODES:
+            equal([line[:200] for line in records(ctl, node) ^ before[node]], [])
+        ctl.kvctl = new.kvctl
+        assert_whole(ctl, expected, 'a')
+        equal([node['uuid'] for node in ctl.json('node', 'ls')], identities)
+        equal([row['value'] for row in ctl.json('config', 'get', 'deletes.keep')], ['5h'])
+        equal(ctl.json('upgrade', 'status')['feature_level'], RELEASE_LEVEL)
+        equal(ctl.run('put', 'a/fenced', 'late', '--fence', '8')[0], 4)
+        ctl.must('put', 'a/strong1', 'newer', '--if-version', version)
+
+
+def a_data_directory_opens_after_a_crash_with_tables_a_log_and_hints(old, new):
+    with old.cluster() as ctl:
+        flushed = fill(ctl, 'a', 'all')
+        ctl.must('backup', 'create', 'kept')  # which flushes the log into table files
+        ctl.kill('n3')
+        logged = fill(ctl, 'b', 'majority')
+        wait_for('hints for n3', lambda: ctl.json('hint', 'ls', codes=(0, 5)))
+        ctl.kill('n1')
+        ctl.kill('n2')
+        ctl.kvctl = new.kvctl
+        start_as(ctl, new)
+        assert_whole(ctl, {bucket: {**flushed[bucket], **logged[bucket]} for bucket in BUCKETS}, 'b')
+        ctl.must('backup', 'verify', 'kept')
+
+
+def a_backup_verifies_and_restores_with_either_kvctl(old, new):
+    with old.cluster() as source:
+        expected = fill(source, 'a', 'all')
+        source.must('backup', 'create', 'nightly')
+        source.must('dev', 'down', '--dir', source.dir)
+        copies = [shutil.copytree(os.path.join(source.dir, node, 'data/backups/nightly'), source.path(node))
+                  for node in NODES]
+        for kvctl in new.kvctl, old.kvctl:
+            with new.cluster(kvctl) as ctl:
+                ctl.must('backup', 'verify', *copies)
+                ctl.must('backup', 'restore', *copies, seconds=PATIENCE)
+                assert_whole(ctl, expected, 'a')
+
+
+def export_files_load_in_every_format(old, new):
+    exports = {'rows.jsonl': [], 'rows.tsv': ['--format', 'tsv'], 'raw.jsonl': ['--raw']}
+    with old.cluster() as source:
+        expected = fill(source, 'a', 'all')
+        wait_until_replicas_hold(source, expected)
+        for name, flags in exports.items():
+            for bucket in BUCKETS:
+                with open(source.path(f'{bucket}-{name}'), 'wb') as file:
+                    file.write(source.must('export', '--bucket', str(bucket), *flags))
+        with open(source.path('0-raw.jsonl'), encoding='utf-8') as file:
+            contains(file.read(), '"tombstone":true')
+        source.must('dev', 'down', '--dir', source.dir)
+        for name in exports:
+            with new.cluster() as ctl:
+                for bucket in BUCKETS:
+                    ctl.must('load', source.path(f'{bucket}-{name}'), '--bucket', str(bucket), '-c', 'strong')
+                assert_whole(ctl, expected, 'a')
+
+
+if __name__ == '__main__':
+    sys.exit(builds.run([a_data_directory_opens_after_a_clean_stop,
+                         a_data_directory_opens_after_a_crash_with_tables_a_log_and_hints,
+                         a_backup_verifies_and_restores_with_either_kvctl, export_files_load_in_every_format]))
