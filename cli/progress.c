@@ -23,7 +23,7 @@ usec_t progress_elapsed_us(const struct progress *p) { return clock_mono_us() - 
 
 static void append_bar(struct buf *line, uint64_t part, uint64_t whole)
 {
-	unsigned full = (unsigned)((double)part * BAR_WIDTH / (double)whole);
+	unsigned full = (unsigned)((double)part * (double)BAR_WIDTH / (double)whole);
 	buf_append_u8(line, '[');
 	for (unsigned i = 0; i < BAR_WIDTH; i++)
 		buf_append_u8(line, i < full ? '=' : i == full ? '>' : ' ');

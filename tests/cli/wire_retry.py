@@ -85,7 +85,8 @@ class Client:
     def new_write(self, key, **fields):
         self.seq += 1
         self.floor = max(self.send(0, PING, {})['hlc'], self.floor + 1)
-        return {'key': key, 'deadline_ms': 30000, 'rid_client': 0x1234, 'rid_seq': self.seq, 't0': self.floor, **fields}
+        return {'key': key, 'deadline_ms': 30000, 'rid_client': 0x1234, 'rid_seq': self.seq, 't0': self.floor,
+                **fields}
 
     def get(self, key):
         return self.send(0, GET, {'key': key, 'level': STRONG, 'deadline_ms': 30000})['value']

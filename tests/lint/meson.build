@@ -1,7 +1,8 @@
 # Checks of the source tree itself. Debian's own Python, which meson runs on too; another may come first in PATH.
 python = find_program('/usr/bin/python3')
 nm = find_program('nm')
-clang_format = find_program('clang-format-14', 'clang-format', required: false)
+# Other versions lay some code out differently, so without this one the check of the format is skipped.
+clang_format = find_program('clang-format-14', 'clang-format', version: ['>=14', '<15'], required: false)
 clang_format_path = clang_format.found() ? clang_format.full_path() : ''
 root_path = meson.project_source_root()
 

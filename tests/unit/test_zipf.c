@@ -24,12 +24,12 @@ static double chi_squared(uint64_t count, double exponent)
 	for (uint64_t k = 1; k <= count; k++)
 		sum += pow((double)k, -exponent);
 	for (uint64_t k = 1; k <= MIN(count, (uint64_t)RANKS); k++) {
-		double share = pow((double)k, -exponent) / sum, expected = share * DRAWS;
+		double share = pow((double)k, -exponent) / sum, expected = share * (double)DRAWS;
 		result += ((double)seen[k - 1] - expected) * ((double)seen[k - 1] - expected) / expected;
 		rest -= share;
 	}
 	if (count > RANKS) {
-		double expected = rest * DRAWS;
+		double expected = rest * (double)DRAWS;
 		result += ((double)seen[RANKS] - expected) * ((double)seen[RANKS] - expected) / expected;
 	}
 	return result;
@@ -58,7 +58,7 @@ static void another_law_is_noticed(void **state)
 	double sum = 0;
 	for (uint64_t k = 1; k <= 1000; k++)
 		sum += pow((double)k, -1.1);
-	assert_true((double)first > 1.1 * DRAWS / sum);
+	assert_true((double)first > 1.1 * (double)DRAWS / sum);
 }
 
 static void one_rank_is_always_drawn(void **state)
