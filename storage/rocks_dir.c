@@ -4,17 +4,19 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/buf.h"
-#include "storage/wal_check.h"
+
+#define MANIFEST_PREFIX "MANIFEST-"
 
 enum kv_status rocks_dir_damaged(const char *path, const char *what, struct error *err)
 {
 	return error_set(err, KV_CORRUPT,
-			 "the store in %.60s is damaged and was left as it is (%.60s): "
-			 "replace this node by an empty one, which copies from the others",
+			 "the store in %.60s is damaged (%.70s): replace this node by an empty one; "
+			 "if a majority is damaged, see kvd --salvage",
 			 path, what);
 }
 
@@ -36,61 +38,121 @@ static enum kv_status directory_create(const char *path, struct error *err)
 	return KV_OK;
 }
 
-/** What is in a data directory before RocksDB looks at it. */
-struct directory_state {
-	bool has_current;
-	bool has_data;       /* table files or logs that hold something: the store was written to */
-	enum kv_status logs; /* KV_CORRUPT if one is damaged where RocksDB would not notice */
-};
-
-static enum kv_status log_check(int directory, const char *name)
+/** RocksDB takes its own lock only when it opens, after our checks. An older release holds nothing but that one. */
+static bool is_in_use(int directory)
 {
-	int fd = openat(directory, name, O_RDONLY | O_CLOEXEC);
+	if (flock(directory, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+		return true;
+	int fd = openat(directory, "LOCK", O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
-		return errno == ENOENT ? KV_OK : KV_IO; /* a process that has it open may just delete it */
-	enum kv_status status = wal_check_file(fd);
+		return false;
+	struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+	bool held = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 	close(fd);
-	return status;
+	return held;
 }
 
-static void directory_entry(int directory, const char *name, struct directory_state *state)
-{
-	if (strcmp(name, "CURRENT") == 0)
-		state->has_current = true;
-	const char *dot = strrchr(name, '.');
-	if (!dot || strspn(name, "0123456789") != (size_t)(dot - name))
-		return;
-	bool is_log = strcmp(dot, ".log") == 0;
-	struct stat st;
-	if ((is_log || strcmp(dot, ".sst") == 0) && fstatat(directory, name, &st, 0) == 0 && st.st_size > 0)
-		state->has_data = true;
-	if (is_log && state->logs == KV_OK)
-		state->logs = log_check(directory, name);
-}
-
-enum kv_status rocks_dir_prepare(const char *path, bool create_if_missing, struct error *err)
+enum kv_status rocks_dir_open(const char *path, bool create_if_missing, bool lock, int *ret_fd, struct error *err)
 {
 	struct stat st;
 	if (stat(path, &st) != 0 && errno == ENOENT) {
 		if (!create_if_missing)
 			return error_set(err, KV_NOT_FOUND, "there is no data directory %s", path);
-		return directory_create(path, err);
+		enum kv_status status = directory_create(path, err);
+		if (status != KV_OK)
+			return status;
 	}
-	DIR *directory = opendir(path);
-	if (!directory)
+	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (fd < 0)
 		return error_set(err, KV_IO, "cannot read the data directory %s: %s", path, strerror(errno));
-	struct directory_state state = {.logs = KV_OK};
-	struct dirent *entry;
-	while ((entry = readdir(directory)))
-		directory_entry(dirfd(directory), entry->d_name, &state);
-	closedir(directory);
-	if (state.logs == KV_IO)
-		return error_set(err, KV_IO, "cannot read a log file in %s", path);
-	if (state.logs == KV_CORRUPT)
-		return rocks_dir_damaged(path, "a log file is damaged before its end", err);
-	if (!state.has_current && state.has_data)
-		return rocks_dir_damaged(path, "the file CURRENT is missing", err);
-	if (!state.has_current && !create_if_missing)
-		return error_set(err, KV_NOT_FOUND, "there is no store in %s", path);
+	if (lock && is_in_use(fd)) {
+		close(fd);
+		return error_set(err, KV_REFUSED, "the store in %s is open in another process: stop that one first",
+				 path);
+	}
+	*ret_fd = fd;
 	return KV_OK;
+}
+
+enum kv_status rocks_dir_find_store(int directory, const char *path, struct error *err)
+{
+	static const char *const suffixes[] = {".log", ".sst"};
+	struct stat st;
+	if (fstatat(directory, "CURRENT", &st, 0) == 0)
+		return KV_OK;
+	for (size_t kind = 0; kind < ARRAY_SIZE(suffixes); kind++) {
+		CLEANUP(rocks_files_release) struct rocks_files files = {0};
+		if (!rocks_dir_list(directory, suffixes[kind], &files))
+			return error_set(err, KV_IO, "cannot read the data directory %s: %s", path,
+					 strerror(errno));
+		for (size_t i = 0; i < files.count; i++) {
+			char name[ROCKS_NAME_SIZE];
+			rocks_file_name(files.numbers[i], suffixes[kind], name);
+			if (fstatat(directory, name, &st, 0) == 0 && st.st_size > 0)
+				return rocks_dir_damaged(path, "the file CURRENT is missing", err);
+		}
+	}
+	return error_set(err, KV_NOT_FOUND, "there is no store in %s", path);
+}
+
+/** True if TEXT is a decimal number and SUFFIX. */
+static bool parse_number(const char *text, const char *suffix, uint64_t *ret)
+{
+	size_t digits = strspn(text, "0123456789");
+	if (digits == 0 || strcmp(text + digits, suffix) != 0)
+		return false;
+	*ret = strtoull(text, NULL, 10);
+	return true;
+}
+
+enum kv_status rocks_dir_manifest(int directory, uint64_t *ret_number, char ret_name[static ROCKS_NAME_SIZE])
+{
+	char text[ROCKS_NAME_SIZE] = {0};
+	int fd = openat(directory, "CURRENT", O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return errno == ENOENT ? KV_NOT_FOUND : KV_IO;
+	ssize_t size = read(fd, text, sizeof text - 1);
+	close(fd);
+	if (size < 0)
+		return KV_IO;
+	size_t prefix = strlen(MANIFEST_PREFIX);
+	if (strncmp(text, MANIFEST_PREFIX, prefix) != 0 || !parse_number(text + prefix, "\n", ret_number))
+		return KV_CORRUPT;
+	text[strcspn(text, "\n")] = '\0';
+	memcpy(ret_name, text, sizeof text);
+	return KV_OK;
+}
+
+static int compare_numbers(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+	return (x > y) - (x < y);
+}
+
+bool rocks_dir_list(int directory, const char *suffix, struct rocks_files *ret)
+{
+	KV_ASSERT(ret->count == 0);
+	struct dirent **entries;
+	int count = scandirat(directory, ".", &entries, NULL, NULL);
+	if (count < 0)
+		return false;
+	ret->numbers = xcalloc((size_t)count + 1, sizeof *ret->numbers);
+	for (int i = 0; i < count; i++) {
+		ret->count += parse_number(entries[i]->d_name, suffix, &ret->numbers[ret->count]);
+		free(entries[i]);
+	}
+	free(entries);
+	qsort(ret->numbers, ret->count, sizeof *ret->numbers, compare_numbers);
+	return true;
+}
+
+void rocks_files_release(struct rocks_files *files)
+{
+	free(files->numbers);
+	*files = (struct rocks_files){0};
+}
+
+void rocks_file_name(uint64_t number, const char *suffix, char ret[static ROCKS_NAME_SIZE])
+{
+	snprintf(ret, ROCKS_NAME_SIZE, "%06llu%s", (unsigned long long)number, suffix);
 }

@@ -1,20 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * A look at the data directory before RocksDB opens it, for what RocksDB would get wrong.
+ * The store's directory as files: its lock, the names in it, and whether it holds a store at all.
  *
- * RocksDB takes a directory whose CURRENT file is lost for a new one and begins an empty store on top of the old data, and
- * takes some damaged logs for complete ones (storage/wal_check.h).
+ * RocksDB takes a directory whose CURRENT file is lost for a new one and begins an empty store on top of the old data.
  */
 #ifndef KV_STORAGE_ROCKS_DIR_H
 #define KV_STORAGE_ROCKS_DIR_H
 
 #include "base/status.h"
 
+enum { ROCKS_NAME_SIZE = 32 }; /* of a file's name, with its NUL */
+
 /**
- * KV_OK if RocksDB may open PATH. Makes the directory, and its name durable, if it is missing and may be made. KV_NOT_FOUND,
- * KV_CORRUPT or KV_IO as in store_rocks_open; changes nothing then.
+ * Opens the directory PATH; the caller closes *RET_FD. Makes it, and its name durable, if it is missing and may be made. With LOCK no other
+ * process may use the store until then. KV_NOT_FOUND, KV_REFUSED or KV_IO as in store_rocks_open.
  */
-MUST_USE enum kv_status rocks_dir_prepare(const char *path, bool create_if_missing, struct error *err);
+MUST_USE enum kv_status rocks_dir_open(const char *path, bool create_if_missing, bool lock, int *ret_fd,
+				       struct error *err);
+
+/** KV_OK if the DIRECTORY at PATH holds a store, KV_NOT_FOUND if it never did. KV_CORRUPT: data without CURRENT. KV_IO. */
+MUST_USE enum kv_status rocks_dir_find_store(int directory, const char *path, struct error *err);
+
+/** Number and name of the MANIFEST that CURRENT names. KV_NOT_FOUND without CURRENT, KV_CORRUPT, or KV_IO with errno set. */
+MUST_USE enum kv_status rocks_dir_manifest(int directory, uint64_t *ret_number,
+					   char ret_name[static ROCKS_NAME_SIZE]);
+
+/** The numbers of the files of one kind, in ascending order. */
+struct rocks_files {
+	uint64_t *numbers;
+	size_t count;
+};
+
+/** Fills the empty *RET with the files whose name is a number and SUFFIX. False with errno set. */
+MUST_USE bool rocks_dir_list(int directory, const char *suffix, struct rocks_files *ret);
+void rocks_files_release(struct rocks_files *files);
+
+void rocks_file_name(uint64_t number, const char *suffix, char ret[static ROCKS_NAME_SIZE]);
 
 /**
  * Fills ERR with what to do about a damaged store and returns KV_CORRUPT. Acknowledged writes may be gone, and a node that

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/** What store_rocks.c and rocks_open.c share. */
+/** What store_rocks.c, rocks_open.c and rocks_space.c share. */
 #ifndef KV_STORAGE_ROCKS_INSIDE_H
 #define KV_STORAGE_ROCKS_INSIDE_H
 
 #include <pthread.h>
 
 #include "storage/rocks_pace.h"
+#include "storage/rocks_starts.h"
 #include "storage/store_rocks.h"
+#include "storage/sync_mark.h"
 
 struct store_rocks {
 	struct store store; /* first: struct store is what callers hold */
@@ -19,6 +21,11 @@ struct store_rocks {
 	rocksdb_readoptions_t *read_cached;
 	rocksdb_writebatch_t *batch; /* store_write's, empty between its calls; or NULL */
 	struct rocks_pace pace;
+	int directory;             /* open, and locked unless the store is read-only; -1 before that */
+	struct sync_marker marker; /* inactive if the store is read-only */
+	struct rocks_torn torn;
+	struct rocks_starts starts;
+	uint64_t step_limit; /* rocks_step_limit of its configuration */
 
 	_Atomic uint64_t batches, syncs, ops, reads, reads_again;
 	_Atomic uint64_t scans_open;
@@ -27,6 +34,8 @@ struct store_rocks {
 	pthread_mutex_t failure_mutex;
 	struct error failure; /* guarded by failure_mutex */
 };
+
+struct store_rocks *store_rocks_of(struct store *s);
 
 /** RocksDB's C API tells errors apart by their text alone. */
 enum kv_status rocks_status_of(const char *message);

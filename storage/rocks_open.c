@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Opening the engine on disk: its tables, what a failure means, and a test of its reads from memory. */
+#include <errno.h>
+
 #include "storage/rocks_dir.h"
 #include "storage/rocks_inside.h"
 #include "storage/rocks_options.h"
+#include "storage/rocks_verify.h"
 
 /* The column family "default" holds this one row, for the test at start-up. */
 #define PROBE_KEY   "probe"
@@ -19,10 +22,7 @@ static enum kv_status open_error(const char *path, char *message, struct error *
 		status = error_set(err, KV_VERSION, "the store in %s was written by a newer version (%.80s)", path,
 				   message);
 	else if (status == KV_CORRUPT || strstr(message, "No such file"))
-		status = error_set(err, KV_CORRUPT,
-				   "the store in %.60s is damaged and was left as it is (%.60s): "
-				   "replace this node by an empty one, which copies from the others",
-				   path, message);
+		status = rocks_dir_damaged(path, message, err);
 	else
 		status = error_set(err, KV_IO, "cannot open the store in %s: %s", path, message);
 	rocksdb_free(message);
@@ -57,7 +57,8 @@ static enum kv_status database_open(struct store_rocks *r, const struct rocks_co
 		return open_error(config->path, message, err);
 	memcpy(r->tables, handles, sizeof r->tables);
 	r->probe = handles[DEFAULT];
-	rocks_pace_start(&r->pace, r->db, r->tables[STORE_DATA], rocks_files_compacted(config->write_buffer_size));
+	rocks_pace_start(&r->pace, r->db, r->tables[STORE_DATA], rocks_data_files(config));
+	r->step_limit = rocks_step_limit(config);
 	return KV_OK;
 }
 
@@ -118,6 +119,19 @@ static enum kv_status probe_check(struct store_rocks *r, bool read_only)
 	return any == KV_IO || any == KV_CORRUPT ? any : KV_INTERNAL;
 }
 
+/** Locks the directory, and makes sure that RocksDB will find in it all that was durable. */
+static enum kv_status directory_open(struct store_rocks *r, const struct rocks_config *c, struct error *err)
+{
+	enum kv_status status = rocks_dir_open(c->path, c->create_if_missing, !c->read_only, &r->directory, err);
+	if (status != KV_OK)
+		return status;
+	status = rocks_dir_find_store(r->directory, c->path, err);
+	if (status == KV_NOT_FOUND && c->create_if_missing)
+		return KV_OK;
+	/* A checkpoint has no mark; a backup's list has the hashes of its files. */
+	return status == KV_OK && !c->read_only ? rocks_verify(r->directory, c->path, &r->torn, err) : status;
+}
+
 enum kv_status store_rocks_open(const struct rocks_config *config, struct store **ret, struct error *err)
 {
 	KV_ASSERT(config->path);
@@ -128,11 +142,11 @@ enum kv_status store_rocks_open(const struct rocks_config *config, struct store 
 		c.write_buffer_size = ROCKS_WRITE_BUFFER_SIZE_DEFAULT;
 	if (c.memory == 0)
 		c.memory = c.cache_size + ROCKS_MEMTABLES * c.write_buffer_size;
-	enum kv_status status = rocks_dir_prepare(c.path, c.create_if_missing, err);
-	if (status != KV_OK)
-		return status;
+	c.write_buffer_size = rocks_write_buffer_size(&c);
 	struct store_rocks *r = store_rocks_alloc();
-	status = database_open(r, &c, err);
+	enum kv_status status = directory_open(r, &c, err);
+	if (status == KV_OK)
+		status = database_open(r, &c, err);
 	if (status == KV_OK) {
 		status = probe_check(r, c.read_only);
 		if (status == KV_INTERNAL)
@@ -142,6 +156,9 @@ enum kv_status store_rocks_open(const struct rocks_config *config, struct store 
 		else if (status != KV_OK)
 			error_set(err, status, "cannot use the store in %s: %s", c.path, r->failure.message);
 	}
+	if (status == KV_OK && !c.read_only &&
+	    !sync_marker_begin(&r->marker, r->directory, rocksdb_get_latest_sequence_number(r->db)))
+		status = error_set(err, KV_IO, "cannot write %s/" SYNC_MARK_FILE ": %s", c.path, strerror(errno));
 	if (status != KV_OK) {
 		store_rocks_free(r);
 		return status;

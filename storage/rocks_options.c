@@ -14,6 +14,12 @@
 /* What a compaction reads of a file at a time, instead of a block of 8 KiB; it has some twenty files open. */
 #define COMPACTION_READ (256 << 10)
 
+/* Parts of the headroom. A compaction of the first level takes that level and the next, a step each. */
+#define HEADROOM_STEPS        3
+#define HEADROOM_FILES        16
+#define STEP_SIZE_MAX         (25 * FILE_SIZE_MIN) /* RocksDB's default */
+#define WRITE_BUFFER_SIZE_MIN (MIB / 4)
+
 enum {
 	BLOOM_BITS_PER_KEY = 10,
 	LEVELS_BASE_FILES = 4, /* memtables' worth of a table file */
@@ -85,6 +91,27 @@ unsigned rocks_files_compacted(uint64_t write_buffer_size)
 	return first_level_files(LEVEL0_DATA_SIZE, write_buffer_size);
 }
 
+/** SIZE, or one of so many PARTS of the headroom if that is less. */
+static uint64_t fitted(const struct rocks_config *config, uint64_t size, unsigned parts)
+{
+	return config->headroom == 0 ? size : MIN(size, MAX(config->headroom / parts, WRITE_BUFFER_SIZE_MIN));
+}
+
+uint64_t rocks_write_buffer_size(const struct rocks_config *config)
+{
+	return fitted(config, config->write_buffer_size, HEADROOM_FILES);
+}
+
+unsigned rocks_data_files(const struct rocks_config *config)
+{
+	return first_level_files(fitted(config, LEVEL0_DATA_SIZE, HEADROOM_STEPS), config->write_buffer_size);
+}
+
+uint64_t rocks_step_limit(const struct rocks_config *config)
+{
+	return fitted(config, STEP_SIZE_MAX, HEADROOM_STEPS);
+}
+
 static void set_first_level(rocksdb_options_t *o, unsigned files)
 {
 	rocksdb_options_set_level0_file_num_compaction_trigger(o, (int)files);
@@ -125,6 +152,34 @@ static rocksdb_options_t *table_options(rocksdb_cache_t *cache, uint64_t write_b
 	return o;
 }
 
+static void set_data_sizes(rocksdb_options_t *o, const struct rocks_config *config)
+{
+	set_first_level(o, rocks_data_files(config));
+	uint64_t file_size = rocksdb_options_get_target_file_size_base(o);
+	uint64_t level_size = rocksdb_options_get_max_bytes_for_level_base(o);
+	rocksdb_options_set_target_file_size_base(o, fitted(config, file_size, HEADROOM_FILES));
+	rocksdb_options_set_max_bytes_for_level_base(o, fitted(config, level_size, HEADROOM_STEPS));
+	rocksdb_options_set_max_compaction_bytes(o, rocks_step_limit(config));
+}
+
+/** Replaces *O by a copy with the changes of TEXT. */
+static void change_options(rocksdb_options_t **o, const char *text, char **message)
+{
+	rocksdb_options_t *changed = rocksdb_options_create();
+	rocksdb_get_options_from_string(*o, text, changed, message);
+	rocksdb_options_destroy(*o);
+	*o = changed;
+}
+
+/** With any filter RocksDB rewrites every file after 30 days, so that the filter sees it. Ours only sets the pace. */
+static void set_filter(rocksdb_options_t **o, rocksdb_compactionfilter_t *filter)
+{
+	char *message = NULL;
+	change_options(o, "periodic_compaction_seconds=0", &message); /* c.h has no setter */
+	KV_ASSERT(!message);
+	rocksdb_options_set_compaction_filter(*o, filter);
+}
+
 void rocks_options_init(struct rocks_options *o, const struct rocks_config *config,
 			rocksdb_compactionfilter_t *filter)
 {
@@ -143,8 +198,8 @@ void rocks_options_init(struct rocks_options *o, const struct rocks_config *conf
 
 	/* Most reads of data are for one key, and many for keys that do not exist yet. */
 	o->tables[STORE_DATA] = table_options(o->cache, config->write_buffer_size, 8192, /* bloom= */ true);
-	set_first_level(o->tables[STORE_DATA], rocks_files_compacted(config->write_buffer_size));
-	rocksdb_options_set_compaction_filter(o->tables[STORE_DATA], filter);
+	set_data_sizes(o->tables[STORE_DATA], config);
+	set_filter(&o->tables[STORE_DATA], filter);
 	if (config->compression == ROCKS_ZSTD)
 		rocksdb_options_set_bottommost_compression(o->tables[STORE_DATA], rocksdb_zstd_compression);
 	o->tables[STORE_META] = table_options(o->cache, MIB, 4096, /* bloom= */ false);
@@ -157,10 +212,7 @@ bool rocks_options_change(struct rocks_options *o, const char *text, char **mess
 {
 	rocksdb_options_t **each[] = {&o->db, &o->tables[STORE_DATA]};
 	for (size_t i = 0; i < ARRAY_SIZE(each); i++) {
-		rocksdb_options_t *changed = rocksdb_options_create();
-		rocksdb_get_options_from_string(*each[i], text, changed, message);
-		rocksdb_options_destroy(*each[i]);
-		*each[i] = changed;
+		change_options(each[i], text, message);
 		if (*message)
 			return false;
 	}

@@ -31,6 +31,19 @@ void rocks_options_release(struct rocks_options *o);
 /** Files of the first level of STORE_DATA that are compacted together. */
 unsigned rocks_files_compacted(uint64_t write_buffer_size);
 
+/*
+ * On a small disk, sizes shrink so that a compaction fits into config->headroom: ENOSPC in a compaction stops the node.
+ */
+
+/** The size of a memtable of STORE_DATA: the configured one, or less. */
+uint64_t rocks_write_buffer_size(const struct rocks_config *config);
+
+/** As rocks_files_compacted, or fewer. */
+unsigned rocks_data_files(const struct rocks_config *config);
+
+/** Bytes of input that a compaction below the first level aims not to exceed. */
+uint64_t rocks_step_limit(const struct rocks_config *config);
+
 /** Replaces options of the database and of the data as TEXT says ("name=value;name=value"). False: *MESSAGE, to free, says why not. */
 MUST_USE bool rocks_options_change(struct rocks_options *o, const char *text, char **message);
 

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/store_rocks.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <unistd.h>
 
 #include "base/fetch.h"
 #include "storage/rocks_inside.h"
@@ -16,6 +18,9 @@ struct store_scan {
 	struct store_rocks *r;
 	rocksdb_readoptions_t *options; /* lives as long as the iterator, which points into it */
 	rocksdb_iterator_t *iterator;
+	enum store_table table;
+	struct buf file_start; /* the next first key of a table file; empty: there is none */
+	size_t end_size;
 	bool started;
 	bool ended;
 	uint8_t end[]; /* the bound's bytes; RocksDB keeps the pointer */
@@ -23,7 +28,7 @@ struct store_scan {
 
 static const struct store_class store_rocks_class;
 
-static struct store_rocks *store_rocks_of(struct store *s)
+struct store_rocks *store_rocks_of(struct store *s)
 {
 	KV_ASSERT(s);
 	KV_ASSERT(s->class == &store_rocks_class);
@@ -92,6 +97,22 @@ bool store_rocks_failure(struct store *s, struct error *ret)
 	return any;
 }
 
+bool store_rocks_torn(struct store *s, struct rocks_torn *ret)
+{
+	const struct store_rocks *r = store_rocks_of(s);
+	if (r->torn.size > 0)
+		*ret = r->torn;
+	return r->torn.size > 0;
+}
+
+/** All writes so far are durable. The mark says so before any of them is acknowledged. */
+static enum kv_status mark_synced(struct store_rocks *r)
+{
+	if (sync_marker_advance(&r->marker, rocksdb_get_latest_sequence_number(r->db)))
+		return KV_OK;
+	return store_rocks_fail(r, "write of " SYNC_MARK_FILE, xstrdup(strerror(errno)));
+}
+
 static void batch_add(struct store_rocks *r, rocksdb_writebatch_t *batch, const struct store_op *op)
 {
 	KV_ASSERT(op->table < STORE_TABLE_COUNT);
@@ -109,7 +130,9 @@ static enum kv_status batch_write(struct store_rocks *r, rocksdb_writebatch_t *b
 {
 	char *message = NULL;
 	rocksdb_write(r->db, sync ? r->write_synced : r->write_unsynced, batch, &message);
-	return message ? store_rocks_fail(r, "write", message) : KV_OK;
+	if (message)
+		return store_rocks_fail(r, "write", message);
+	return sync ? mark_synced(r) : KV_OK;
 }
 
 static enum kv_status write_ops(struct store_rocks *r, const struct store_op *ops, size_t ops_count, bool sync)
@@ -142,10 +165,11 @@ static enum kv_status store_rocks_write(struct store *s, const struct store_op *
 	count(&r->ops, ops_count);
 	if (ops_count > 0)
 		return write_ops(r, ops, ops_count, sync);
+	if (!sync)
+		return KV_OK;
 	char *message = NULL;
-	if (sync)
-		rocksdb_flush_wal(r->db, /* sync= */ 1, &message);
-	return message ? store_rocks_fail(r, "sync", message) : KV_OK;
+	rocksdb_flush_wal(r->db, /* sync= */ 1, &message);
+	return message ? store_rocks_fail(r, "sync", message) : mark_synced(r);
 }
 
 /** Takes PINNED over. */
@@ -225,7 +249,9 @@ static enum kv_status store_rocks_scan_open(struct store *s, enum store_table ta
 		return store_rocks_failed(r);
 	stop_counting();
 	struct store_scan *scan = xmalloc(sizeof *scan + end.size);
-	*scan = (struct store_scan){.r = r};
+	*scan = (struct store_scan){.r = r, .table = table, .end_size = end.size};
+	buf_append_slice(&scan->file_start, first);
+	rocks_starts_next(&r->starts, r->db, table, &scan->file_start);
 	if (end.size > 0)
 		memcpy(scan->end, end.data, end.size);
 	scan->options = scan_options(slice_of(scan->end, end.size));
@@ -236,6 +262,27 @@ static enum kv_status store_rocks_scan_open(struct store *s, enum store_table ta
 	else
 		rocksdb_iter_seek(scan->iterator, first.size > 0 ? (const char *)first.data : "", first.size);
 	*ret = scan;
+	return KV_OK;
+}
+
+/** Makes sure that the files which begin up to KEY, or before the scan's end if KEY is empty, were entered: see rocks_starts.h. */
+static enum kv_status check_files_passed(struct store_scan *scan, struct slice key)
+{
+	struct store_rocks *r = scan->r;
+	while (scan->file_start.size > 0) {
+		struct slice start = buf_slice(&scan->file_start), end = slice_of(scan->end, scan->end_size);
+		if (key.size > 0 ? slice_compare(start, key) > 0 : end.size > 0 && slice_compare(start, end) >= 0)
+			break;
+		char *message = NULL;
+		rocksdb_iterator_t *second =
+			rocksdb_create_iterator_cf(r->db, scan->options, r->tables[scan->table]);
+		rocksdb_iter_seek(second, (const char *)start.data, start.size);
+		rocksdb_iter_get_error(second, &message);
+		rocksdb_iter_destroy(second);
+		if (message)
+			return store_rocks_fail(r, "scan", message);
+		rocks_starts_next(&r->starts, r->db, scan->table, &scan->file_start);
+	}
 	return KV_OK;
 }
 
@@ -251,13 +298,16 @@ static bool store_rocks_scan_next(struct store_scan *scan, struct store_row *ret
 		scan->ended = true;
 		char *message = NULL;
 		rocksdb_iter_get_error(scan->iterator, &message);
-		if (message)
-			*ret_status = store_rocks_fail(scan->r, "scan", message);
+		*ret_status = message ? store_rocks_fail(scan->r, "scan", message)
+				      : check_files_passed(scan, (struct slice){0});
 		return false;
 	}
 	size_t key_size, value_size;
 	const char *key = rocksdb_iter_key(scan->iterator, &key_size);
 	const char *value = rocksdb_iter_value(scan->iterator, &value_size);
+	*ret_status = check_files_passed(scan, slice_of(key, key_size));
+	if (*ret_status != KV_OK)
+		return false;
 	*ret = (struct store_row){.key = slice_of(key, key_size), .value = slice_of(value, value_size)};
 	return true;
 }
@@ -266,6 +316,7 @@ static void store_rocks_scan_close(struct store_scan *scan)
 {
 	rocksdb_iter_destroy(scan->iterator);
 	rocksdb_readoptions_destroy(scan->options);
+	buf_release(&scan->file_start);
 	uint64_t before = atomic_fetch_sub_explicit(&scan->r->scans_open, 1, memory_order_relaxed);
 	KV_ASSERT(before > 0);
 	free(scan);
@@ -364,9 +415,13 @@ void store_rocks_free(struct store_rocks *r)
 		rocksdb_column_family_handle_destroy(r->probe);
 	if (r->db)
 		rocksdb_close(r->db);
+	sync_marker_end(&r->marker, /* clean= */ store_rocks_failed(r) == KV_OK);
+	if (r->directory >= 0)
+		close(r->directory);
 	if (r->batch)
 		rocksdb_writebatch_destroy(r->batch);
 	rocks_pace_release(&r->pace);
+	rocks_starts_release(&r->starts);
 	rocksdb_writeoptions_destroy(r->write_synced);
 	rocksdb_writeoptions_destroy(r->write_unsynced);
 	rocksdb_readoptions_destroy(r->read_any);
@@ -400,12 +455,9 @@ static void store_rocks_close(struct store *s)
 {
 	struct store_rocks *r = store_rocks_of(s);
 	KV_ASSERT(atomic_load(&r->scans_open) == 0);
-	if (store_rocks_failed(r) == KV_OK) {
-		/* Nobody was promised the unsynced tail, so an error here takes nothing from anyone. */
-		char *message = NULL;
-		rocksdb_flush_wal(r->db, /* sync= */ 1, &message);
-		rocksdb_free(message);
-	}
+	/* Nobody was promised the unsynced tail, so an error here takes nothing from anyone. */
+	if (r->marker.active)
+		(void)store_rocks_write(s, NULL, 0, /* sync= */ true);
 	store_rocks_free(r);
 }
 
@@ -425,6 +477,8 @@ struct store_rocks *store_rocks_alloc(void)
 {
 	struct store_rocks *r = xcalloc(1, sizeof *r);
 	r->store.class = &store_rocks_class;
+	r->directory = -1;
+	r->starts = ROCKS_STARTS_INIT;
 	int error = pthread_mutex_init(&r->failure_mutex, NULL);
 	KV_ASSERT(error == 0);
 	rocks_pace_init(&r->pace);

@@ -30,6 +30,7 @@ struct rocks_config {
 	uint64_t memory;            /* bytes of cache and memtables together; 0: the cache's and ROCKS_MEMTABLES */
 	uint64_t cache_size;        /* bytes of the block cache, less than memory; 0: the default */
 	uint64_t write_buffer_size; /* bytes of one memtable of the data table, up to six exist; 0: the default */
+	uint64_t headroom; /* bytes of the disk that stay free: files and compactions are sized to fit; 0: plenty */
 	enum rocks_compression compression;
 	const char *changes; /* RocksDB's options in its own words, in place of ours: to measure them; NULL: none */
 	bool read_only;      /* of a checkpoint: changes nothing there, and nothing can be written */
@@ -41,8 +42,8 @@ struct rocks_config {
  *
  *   KV_NOT_FOUND  there is no store at the path, and create_if_missing is off
  *   KV_REFUSED    another process has it open
- *   KV_CORRUPT    a file is damaged or missing, the log in its middle; nothing on disk was changed. A log
- *                 that merely ends in the middle of a record is what a crash leaves: that record is dropped
+ *   KV_CORRUPT    a file is damaged, cut short or missing; nothing on disk was changed. A torn last record is what
+ *                 a crash leaves: it is dropped, and store_rocks_torn reports it
  *   KV_VERSION    written by a newer version
  *   KV_INTERNAL   this build of RocksDB failed the test
  *   KV_IO         anything else: rights, full disk, no such parent directory
@@ -50,6 +51,16 @@ struct rocks_config {
  * On success *RET is closed with store_close. On failure *RET is untouched and ERR (may be NULL) says what to do.
  */
 MUST_USE enum kv_status store_rocks_open(const struct rocks_config *config, struct store **ret, struct error *err);
+
+/** What store_rocks_open cut off the ends of the logs and the MANIFEST. */
+struct rocks_torn {
+	char file[32];       /* the last of them */
+	uint64_t size;       /* bytes, of all together */
+	bool unacknowledged; /* proven; otherwise it only looks like a write that a power cut interrupted */
+};
+
+/** False, and *RET untouched, if nothing was cut off. S was made by store_rocks_open. */
+MUST_USE bool store_rocks_torn(struct store *s, struct rocks_torn *ret);
 
 /**
  * Makes the directory PATH, in one that is there, a store of its own that holds what S held at some moment of the call: every write that had

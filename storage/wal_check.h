@@ -1,14 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Tells a write-ahead log that a crash cut short from one that is damaged, where RocksDB itself does not.
+ * A reader for RocksDB's log format, which both the write-ahead log and the MANIFEST use.
  *
- * RocksDB checks each record's checksum and refuses a wrong one. But in two places it takes damage for a log's natural
- * end and drops acknowledged records in silence: a length, in the last block, that points past the file's end; and
- * a header of zeros. After a crash nothing follows such a place. So: if a record with a right checksum follows, the log
- * is damaged.
- *
- * What no one can tell apart is damage to the very last record from a record that was never finished. And an unfinished
- * record whose value holds bytes of some RocksDB log is refused: wrong, but on the safe side.
+ * RocksDB's own reader gets the end of a file wrong in both directions. It takes a length that points past the end, or a header of
+ * zeros, for the natural end and silently drops the records behind it. And it refuses a last record that a power cut tore. This reader
+ * reports how far a file is intact and what the rest looks like. The caller decides what that means (storage/rocks_verify.h).
  */
 #ifndef KV_STORAGE_WAL_CHECK_H
 #define KV_STORAGE_WAL_CHECK_H
@@ -18,17 +14,31 @@
 
 #define WAL_BLOCK_SIZE  32768u
 #define WAL_HEADER_SIZE 7u
+#define WAL_SECTOR_SIZE 512u /* the unit that a disk writes completely or not at all */
 
-/** Checks one log file, open for reading at FD. KV_OK, KV_CORRUPT, or KV_IO with errno set. */
-MUST_USE enum kv_status wal_check_file(int fd);
+/** What follows the intact records at the start of a file. */
+enum wal_tail {
+	WAL_CLEAN,   /* nothing */
+	WAL_TORN,    /* a record that is cut short or has a sector of zeros, as an interrupted write leaves it */
+	WAL_GARBLED, /* a last record that is wrong in any other way */
+	/* A bad record, and behind it the start of a good one. An unfinished record whose value holds a RocksDB log looks the same. */
+	WAL_DAMAGED,
+};
 
-/**
- * Where the chain of records in a block breaks: the offset of the first header that is no header or whose record does
- * not fit, or the block's size if there is none. Checksums are not looked at.
- */
-size_t wal_block_break(struct slice block);
+struct wal_report {
+	uint64_t size;        /* of the file */
+	uint64_t intact_size; /* the end of the last record before the first bad one */
+	enum wal_tail tail;
+};
 
-/** True if a record with a right checksum begins anywhere at or behind FROM in the block. */
-MUST_USE bool wal_block_has_record(struct slice block, size_t from);
+/** Takes one complete record with correct checksums. RECORD is borrowed for the call. */
+typedef void wal_record_fn(void *arg, struct slice record);
+
+/** Checks the bytes of a file. VISIT, which may be NULL, gets every good record in order, also those behind damage. */
+struct wal_report wal_check(struct slice log, wal_record_fn *visit, void *arg);
+
+/** The same for the file NAME in the open DIRECTORY. KV_NOT_FOUND, or KV_IO with errno set. */
+MUST_USE enum kv_status wal_check_file(int directory, const char *name, wal_record_fn *visit, void *arg,
+				       struct wal_report *ret);
 
 #endif

@@ -4,3 +4,5 @@ kv_tests += {'name': 'conformance_mem', 'suite': 'storage', 'deps': [storage_dep
   'sources': [storage_suite, files('test_conformance_mem.c')]}
 kv_tests += {'name': 'conformance_rocks', 'suite': 'storage', 'deps': [storage_rocks_dep, cmocka_dep],
   'sources': [storage_suite, files('test_conformance_rocks.c')], 'timeout': 180, 'priority': 1}
+kv_tests += {'name': 'damage', 'suite': 'storage', 'deps': [storage_rocks_dep, cmocka_dep],
+  'sources': files('numbered.c', 'test_damage.c'), 'timeout': 180}

@@ -19,6 +19,7 @@
 #include "storage/rocks_options.h"
 #include "storage/rocks_pace.h"
 #include "storage/store_rocks.h"
+#include "storage/sync_mark.h"
 #include "tests/storage/conformance.h"
 
 extern char **environ;
@@ -346,6 +347,14 @@ static off_t make_log(uint32_t count, char ret_log[static PATH_SIZE])
 	return last_at;
 }
 
+/** A crash cuts only what the sync mark does not cover. */
+static void forget_what_was_synced(void)
+{
+	char path[PATH_SIZE + 16];
+	snprintf(path, sizeof path, "%s/" SYNC_MARK_FILE, test_path);
+	assert_int_equal(unlink(path), 0);
+}
+
 static void torn_end_of_the_log_costs_only_the_torn_batch(void **state)
 {
 	struct rng rng;
@@ -356,6 +365,8 @@ static void torn_end_of_the_log_costs_only_the_torn_batch(void **state)
 		off_t last_at = make_log(COUNT, log);
 		off_t cut = (off_t)rng_between(&rng, (uint64_t)last_at, (uint64_t)file_size(log) - 1);
 		assert_int_equal(truncate(log, cut), 0);
+		assert_corrupt("acknowledged");
+		forget_what_was_synced();
 		struct store *s = open_or_fail(/* create= */ false);
 		assert_int_equal(numbered_check(s, COUNT - 1, COUNT - 1), COUNT - 1);
 		/* It goes on from there. */
@@ -376,6 +387,7 @@ static void log_cut_anywhere_leaves_a_prefix(void **state)
 	uint32_t last = COUNT;
 	for (int round = 0; round < 6 && last > 0; round++) {
 		assert_int_equal(truncate(log, (off_t)rng_below(&rng, (uint64_t)file_size(log))), 0);
+		forget_what_was_synced();
 		struct store *s = open_or_fail(/* create= */ false);
 		last = numbered_check(s, 0, last);
 		discard(s);
@@ -433,7 +445,7 @@ static void damage_that_looks_like_the_end_of_the_log_is_refused(void **state)
 		assert_int_equal(store_write(s, &op, 1, true), KV_OK);
 	}
 	store_close(s);
-	for (size_t i = 0; i < COUNT - 1; i++) {
+	for (size_t i = 0; i < COUNT; i++) {
 		uint8_t length[2] = {0xFF, 0xFF}; /* past the file's end */
 		swap_bytes(log, starts[i] + 4, length, sizeof length);
 		assert_corrupt("damaged");
@@ -443,15 +455,7 @@ static void damage_that_looks_like_the_end_of_the_log_is_refused(void **state)
 		assert_corrupt("damaged");
 		swap_bytes(log, starts[i], header, sizeof header);
 	}
-	/* The last record: what a crash may leave as well. */
-	uint8_t length[2] = {0xFF, 0xFF};
-	swap_bytes(log, starts[COUNT - 1] + 4, length, sizeof length);
-	s = open_or_fail(/* create= */ false);
-	CLEANUP(buf_release) struct buf got = BUF_INIT;
-	for (uint32_t i = 0; i < COUNT; i++)
-		assert_int_equal(store_get(s, STORE_META, slice_of(&i, sizeof i), false, &got),
-				 i < COUNT - 1 ? KV_OK : KV_NOT_FOUND);
-	discard(s);
+	remove_path();
 }
 
 static void lost_files_are_refused(void **state)
@@ -739,6 +743,14 @@ static void each_compression_reads_what_the_other_wrote(void **state)
 	remove_path();
 }
 
+static void the_pacing_filter_brings_no_periodic_compaction(void **state)
+{
+	struct store *s = open_empty();
+	assert_int_equal(tables_told("compaction_filter=kvd.pace"), 1);
+	assert_int_equal(tables_told("periodic_compaction_seconds=0"), STORE_TABLE_COUNT + 1);
+	discard(s);
+}
+
 /** That of the data, too, which is what is measured. */
 static void options_that_are_changed_reach_the_tables(void **state)
 {
@@ -778,6 +790,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(compactions_rest_unless_they_fall_behind),
 		cmocka_unit_test(larger_files_are_compacted_sooner),
 		cmocka_unit_test(each_compression_reads_what_the_other_wrote),
+		cmocka_unit_test(the_pacing_filter_brings_no_periodic_compaction),
 		cmocka_unit_test(options_that_are_changed_reach_the_tables),
 		cmocka_unit_test(a_checkpoint_holds_what_was_written_before_and_the_store_goes_on),
 	};

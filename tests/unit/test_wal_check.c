@@ -1,118 +1,151 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
-#include <unistd.h>
+#include <fcntl.h>
 
 #include "base/buf.h"
 #include "storage/wal_check.h"
 
-/* As RocksDB writes them: checksum, length, type, bytes. */
-static const uint8_t hello[] = {0x0B, 0xB9, 0x57, 0x58, 0x05, 0x00, 0x01, 'h', 'e', 'l', 'l', 'o'};
-static const uint8_t world[] = {0xEE, 0x8D, 0x45, 0xD6, 0x06, 0x00, 0x02, 'w', 'o', 'r', 'l', 'd', '!'};
+enum { FULL = 1, FIRST, MIDDLE, LAST };
 
-static enum kv_status check(const struct buf *log)
-{
-	char path[] = "/tmp/kvd-wal-XXXXXX";
-	int fd = mkstemp(path);
-	assert_true(fd >= 0);
-	unlink(path);
-	assert_int_equal(write(fd, log->data, log->size), log->size);
-	enum kv_status status = wal_check_file(fd);
-	close(fd);
-	return status;
-}
+/* As RocksDB writes it: checksum, length, type, bytes. */
+static const uint8_t hello[] = {0x0B, 0xB9, 0x57, 0x58, 0x05, 0x00, FULL, 'h', 'e', 'l', 'l', 'o'};
 
-static void add(struct buf *log, const uint8_t *record, size_t size) { buf_append(log, record, size); }
+static void add_hello(struct buf *log) { buf_append(log, hello, sizeof hello); }
 
 static void add_zeros(struct buf *log, size_t count) { memset(buf_extend(log, count), 0, count); }
+
+/** Appends a fragment of SIZE letters. */
+static void add(struct buf *log, uint8_t type, size_t size)
+{
+	uint32_t crc = UINT32_MAX;
+	for (size_t i = 0; i <= size; i++) {
+		crc ^= i == 0 ? type : (uint8_t)'x';
+		for (int bit = 0; bit < 8; bit++)
+			crc = crc >> 1 ^ (0x82F63B78u & -(crc & 1));
+	}
+	crc = ~crc;
+	buf_append_le32(log, (crc >> 15 | crc << 17) + 0xA282EAD8u);
+	buf_append_le16(log, (uint16_t)size);
+	buf_append_u8(log, type);
+	memset(buf_extend(log, size), 'x', size);
+}
+
+/** "hello", and a record that spans three blocks. */
+static void add_hello_and_long(struct buf *log)
+{
+	add_hello(log);
+	add(log, FIRST, WAL_BLOCK_SIZE - sizeof hello - WAL_HEADER_SIZE);
+	add(log, MIDDLE, WAL_BLOCK_SIZE - WAL_HEADER_SIZE);
+	add(log, LAST, 2000);
+}
+
+static void expect(const struct buf *log, enum wal_tail tail, size_t intact_size)
+{
+	struct wal_report report = wal_check(buf_slice(log), NULL, NULL);
+	assert_int_equal(report.tail, tail);
+	assert_int_equal(report.intact_size, intact_size);
+	assert_int_equal(report.size, log->size);
+}
 
 static void whole_records_pass(void **state)
 {
 	CLEANUP(buf_release) struct buf log = BUF_INIT;
-	assert_int_equal(check(&log), KV_OK);
-	add(&log, hello, sizeof hello);
-	add(&log, world, sizeof world);
-	assert_int_equal(wal_block_break(buf_slice(&log)), log.size);
-	assert_int_equal(check(&log), KV_OK);
+	expect(&log, WAL_CLEAN, 0);
+	add_hello_and_long(&log);
+	expect(&log, WAL_CLEAN, log.size);
 }
 
-static void log_cut_at_any_byte_passes(void **state)
+static void log_cut_at_any_byte_is_torn(void **state)
 {
 	CLEANUP(buf_release) struct buf log = BUF_INIT;
-	add(&log, hello, sizeof hello);
-	add(&log, world, sizeof world);
-	add(&log, hello, sizeof hello);
-	while (log.size > 0) {
-		log.size--;
-		assert_int_equal(check(&log), KV_OK);
+	for (int i = 0; i < 3; i++)
+		add_hello(&log);
+	while (log.size-- > 0)
+		expect(&log, log.size % sizeof hello ? WAL_TORN : WAL_CLEAN, log.size - log.size % sizeof hello);
+	log.size = 0;
+	add_hello_and_long(&log);
+	log.size = WAL_BLOCK_SIZE; /* behind a fragment that is whole */
+	expect(&log, WAL_TORN, sizeof hello);
+}
+
+static void any_unwritten_sector_of_the_last_record_is_torn(void **state)
+{
+	CLEANUP(buf_release) struct buf log = BUF_INIT;
+	for (size_t at = 0; at < 2 * WAL_BLOCK_SIZE + 2000; at += WAL_SECTOR_SIZE) {
+		buf_clear(&log);
+		add_hello_and_long(&log);
+		size_t from = MAX(at, sizeof hello);
+		memset(log.data + from, 0, MIN(at + WAL_SECTOR_SIZE, log.size) - from);
+		expect(&log, WAL_TORN, sizeof hello);
 	}
 }
 
-static void record_behind_a_break_is_damage(void **state)
+static void no_flipped_bit_passes_for_a_torn_write(void **state)
 {
 	CLEANUP(buf_release) struct buf log = BUF_INIT;
-	add(&log, hello, sizeof hello);
-	add(&log, world, sizeof world);
-	add(&log, hello, sizeof hello);
-	log.data[sizeof hello + 5] = 0x7F; /* length of the second */
-	assert_int_equal(wal_block_break(buf_slice(&log)), sizeof hello);
-	assert_true(wal_block_has_record(buf_slice(&log), sizeof hello));
-	assert_int_equal(check(&log), KV_CORRUPT);
-	memset(log.data + sizeof hello, 0, WAL_HEADER_SIZE);
-	assert_int_equal(check(&log), KV_CORRUPT);
-	log.size -= 1; /* with the third cut short, nothing proves that the second was whole */
-	assert_int_equal(check(&log), KV_OK);
+	for (int i = 0; i < 3; i++)
+		add_hello(&log);
+	for (size_t bit = 0; bit < 8 * log.size; bit++) {
+		size_t record = bit / 8 / sizeof hello;
+		log.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
+		expect(&log, record < 2 ? WAL_DAMAGED : WAL_GARBLED, record * sizeof hello);
+		log.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
+	}
 }
 
 static void break_in_one_block_and_record_in_the_next_is_damage(void **state)
 {
 	CLEANUP(buf_release) struct buf log = BUF_INIT;
-	add(&log, hello, sizeof hello);
+	add_hello(&log);
 	add_zeros(&log, WAL_BLOCK_SIZE - sizeof hello);
-	assert_int_equal(check(&log), KV_OK);
-	add(&log, world, sizeof world);
-	assert_int_equal(check(&log), KV_CORRUPT);
+	expect(&log, WAL_TORN, sizeof hello);
+	add(&log, FIRST, 6);
+	expect(&log, WAL_DAMAGED, sizeof hello);
 }
 
 static void padding_at_a_block_end_is_no_break(void **state)
 {
 	CLEANUP(buf_release) struct buf log = BUF_INIT;
-	while (log.size + sizeof hello + 2 * sizeof world <= WAL_BLOCK_SIZE)
-		add(&log, hello, sizeof hello);
-	add(&log, world, sizeof world);
-	add(&log, world, sizeof world);
-	size_t padding = WAL_BLOCK_SIZE - log.size;
-	assert_in_range(padding, 1, WAL_HEADER_SIZE - 1);
-	add_zeros(&log, padding);
-	add(&log, world, sizeof world);
-	assert_int_equal(log.size, WAL_BLOCK_SIZE + sizeof world);
-	assert_int_equal(wal_block_break(slice_of(log.data, WAL_BLOCK_SIZE)), WAL_BLOCK_SIZE);
-	assert_int_equal(check(&log), KV_OK);
+	for (size_t padding = 1; padding < WAL_HEADER_SIZE; padding++) {
+		buf_clear(&log);
+		add(&log, FULL, WAL_BLOCK_SIZE - WAL_HEADER_SIZE - padding);
+		add_zeros(&log, padding);
+		add_hello(&log);
+		expect(&log, WAL_CLEAN, log.size);
+	}
 }
 
-static void wrong_checksum_is_no_record(void **state)
+static void note_size(void *arg, struct slice record) { buf_printf(arg, "%zu ", record.size); }
+
+static void records_behind_damage_are_visited(void **state)
 {
-	CLEANUP(buf_release) struct buf log = BUF_INIT;
-	add_zeros(&log, 3);
-	add(&log, hello, sizeof hello);
-	assert_true(wal_block_has_record(buf_slice(&log), 0));
-	assert_true(wal_block_has_record(buf_slice(&log), 3));
-	assert_false(wal_block_has_record(buf_slice(&log), 4));
-	log.data[log.size - 1] ^= 1;
-	assert_false(wal_block_has_record(buf_slice(&log), 0));
+	CLEANUP(buf_release) struct buf log = BUF_INIT, sizes = BUF_INIT;
+	add_hello_and_long(&log);
+	add(&log, FULL, 9);
+	(void)wal_check(buf_slice(&log), note_size, &sizes);
+	log.data[WAL_BLOCK_SIZE + 100] ^= 1;
+	(void)wal_check(buf_slice(&log), note_size, &sizes);
+	assert_string_equal(buf_cstr(&sizes), "5 67510 9 5 9 ");
 }
 
-static void unreadable_file_is_an_io_error(void **state) { assert_int_equal(wal_check_file(-1), KV_IO); }
+static void unreadable_file_is_an_io_error(void **state)
+{
+	struct wal_report report;
+	assert_int_equal(wal_check_file(AT_FDCWD, "/", NULL, NULL, &report), KV_IO);
+	assert_int_equal(wal_check_file(AT_FDCWD, "no such log", NULL, NULL, &report), KV_NOT_FOUND);
+}
 
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(whole_records_pass),
-		cmocka_unit_test(log_cut_at_any_byte_passes),
-		cmocka_unit_test(record_behind_a_break_is_damage),
+		cmocka_unit_test(log_cut_at_any_byte_is_torn),
+		cmocka_unit_test(any_unwritten_sector_of_the_last_record_is_torn),
+		cmocka_unit_test(no_flipped_bit_passes_for_a_torn_write),
 		cmocka_unit_test(break_in_one_block_and_record_in_the_next_is_damage),
 		cmocka_unit_test(padding_at_a_block_end_is_no_break),
-		cmocka_unit_test(wrong_checksum_is_no_record),
+		cmocka_unit_test(records_behind_damage_are_visited),
 		cmocka_unit_test(unreadable_file_is_an_io_error),
 	};
 	return test_run("wal_check", tests);

@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "storage/rocks_space.h"
+
+#include "storage/rocks_inside.h"
+
+enum {
+	KEY_TRAILER_SIZE = 8, /* sequence number and type, which RocksDB counts as part of each key */
+	BOTTOMMOST_SKIP = 0,  /* BottommostLevelCompaction::kSkip; c.h has no name for it */
+};
+
+static uint64_t property(struct store_rocks *r, enum store_table table, const char *name)
+{
+	uint64_t value;
+	return rocksdb_property_int_cf(r->db, r->tables[table], name, &value) == 0 ? value : 0;
+}
+
+/** The number behind LABEL in TEXT, which may be NULL; 0 if there is none. */
+static uint64_t field(const char *text, const char *label)
+{
+	const char *at = text ? strstr(text, label) : NULL;
+	return at ? strtoull(at + strlen(label), NULL, 10) : 0;
+}
+
+/** Level 0 is merged with the base level in one step. Below it a step reads about step_limit, and up to twice that. */
+static uint64_t step_size(struct store_rocks *r, enum store_table table, uint64_t file_size)
+{
+	uint64_t base = property(r, table, "rocksdb.base-level"), first = 0;
+	rocksdb_column_family_metadata_t *all = rocksdb_get_column_family_metadata_cf(r->db, r->tables[table]);
+	size_t levels = rocksdb_column_family_metadata_get_level_count(all);
+	for (size_t i = 0; i < levels && i <= base; i++) {
+		rocksdb_level_metadata_t *level = rocksdb_column_family_metadata_get_level_metadata(all, i);
+		first += rocksdb_level_metadata_get_size(level);
+		rocksdb_level_metadata_destroy(level);
+	}
+	rocksdb_column_family_metadata_destroy(all);
+	return MAX(first, MIN(file_size, 2 * r->step_limit));
+}
+
+void rocks_space_measure(struct store *s, enum store_table table, struct rocks_space *ret)
+{
+	struct store_rocks *r = store_rocks_of(s);
+	KV_ASSERT(table < STORE_TABLE_COUNT);
+	char *text = rocksdb_property_value_cf(r->db, r->tables[table], "rocksdb.aggregated-table-properties");
+	uint64_t entries = field(text, "# entries=");
+	uint64_t size = field(text, "raw key size=") + field(text, "raw value size=");
+	uint64_t in_memory = property(r, table, "rocksdb.cur-size-all-mem-tables");
+	*ret = (struct rocks_space){
+		.stored_size = size - MIN(size, entries * KEY_TRAILER_SIZE) + in_memory,
+		.entries = entries + property(r, table, "rocksdb.num-entries-active-mem-table"),
+		.deletions =
+			field(text, "# deletions=") + property(r, table, "rocksdb.num-deletes-active-mem-table"),
+		.file_size = property(r, table, "rocksdb.live-sst-files-size"),
+	};
+	rocksdb_free(text);
+	ret->step_size = step_size(r, table, ret->file_size) + in_memory;
+	for (size_t i = 0; i < STORE_TABLE_COUNT; i++)
+		ret->flush_size += property(r, (enum store_table)i, "rocksdb.cur-size-all-mem-tables");
+}
+
+void rocks_space_compact(struct store *s, enum store_table table)
+{
+	struct store_rocks *r = store_rocks_of(s);
+	KV_ASSERT(table < STORE_TABLE_COUNT);
+	char *message = NULL;
+	rocksdb_flushoptions_t *flush = rocksdb_flushoptions_create();
+	for (size_t i = 0; i < STORE_TABLE_COUNT && !message; i++)
+		rocksdb_flush_cf(r->db, flush, r->tables[i], &message);
+	rocksdb_flushoptions_destroy(flush);
+	if (message) {
+		rocksdb_free(message); /* cancelled, or an error that RocksDB returns to the next write */
+		return;
+	}
+	rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
+	rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
+	/* Without snapshots the last level has no obsolete versions. */
+	rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_SKIP);
+	rocksdb_compact_range_cf_opt(r->db, r->tables[table], options, NULL, 0, NULL, 0);
+	rocksdb_compactoptions_destroy(options);
+}
+
+void rocks_space_cancel(struct store *s)
+{
+	rocksdb_cancel_all_background_work(store_rocks_of(s)->db, /* wait= */ 0);
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Disk space of the engine on disk: what a table takes, and manual compaction. server/reclaim.h decides when to compact.
+ *
+ * Any thread, beside everything but store_close. S was made by store_rocks_open.
+ */
+#ifndef KV_STORAGE_ROCKS_SPACE_H
+#define KV_STORAGE_ROCKS_SPACE_H
+
+#include "storage/store.h"
+
+/** All counts include the table's memtables. */
+struct rocks_space {
+	uint64_t stored_size; /* uncompressed keys and values of all versions, the obsolete ones included */
+	uint64_t entries;     /* versions, deletion markers included */
+	uint64_t deletions;   /* deletion markers */
+	uint64_t file_size;   /* of the table files alone */
+	uint64_t flush_size;  /* what rocks_space_compact writes first, for all tables together, at most */
+	uint64_t step_size;   /* what one step of it then writes before it deletes the step's input, at most */
+};
+
+void rocks_space_measure(struct store *s, enum store_table table, struct rocks_space *ret);
+
+/**
+ * Flushes all memtables, which frees the logs, and compacts TABLE into its last level, which drops obsolete versions. May take
+ * hours. A disk error, ENOSPC included, makes the next write to the store fail.
+ */
+void rocks_space_compact(struct store *s, enum store_table table);
+
+/** Makes rocks_space_compact return soon, now and in the future. No write to the store may follow. */
+void rocks_space_cancel(struct store *s);
+
+#endif
