@@ -149,6 +149,17 @@ static void log_room(bool low, uint64_t free)
 		log_info("disk.enough", L_U64("free_bytes", free));
 }
 
+static uint64_t default_reserve(const struct statvfs *room)
+{
+	return MIN((uint64_t)room->f_blocks * room->f_frsize / 20, (uint64_t)DISK_RESERVE_MAX);
+}
+
+uint64_t commit_default_reserve(const char *directory)
+{
+	struct statvfs room;
+	return statvfs(directory, &room) == 0 ? default_reserve(&room) : 0;
+}
+
 static void look_at_room(struct commit *c, usec_t now_us)
 {
 	struct statvfs room;
@@ -159,10 +170,11 @@ static void look_at_room(struct commit *c, usec_t now_us)
 		return;
 	uint32_t pct = (uint32_t)(room.f_bavail * 100 / room.f_blocks);
 	atomic_store_explicit(&c->stats.free_pct, MAX(pct, 1u), memory_order_relaxed);
-	uint64_t free = (uint64_t)room.f_bavail * room.f_frsize, all = (uint64_t)room.f_blocks * room.f_frsize;
+	uint64_t free = (uint64_t)room.f_bavail * room.f_frsize;
+	atomic_store_explicit(&c->stats.free_bytes, free, memory_order_relaxed);
 	uint64_t keep = atomic_load_explicit(&c->keep_free, memory_order_relaxed);
 	bool was_low = atomic_load_explicit(&c->stats.room_low, memory_order_relaxed);
-	uint64_t usual = MIN(all / 20, (uint64_t)DISK_RESERVE_MAX);
+	uint64_t usual = default_reserve(&room);
 	keep = keep ? keep : usual;
 	atomic_store_explicit(&c->stats.room_exhausted, free < MIN(keep, usual) / 2, memory_order_relaxed);
 	bool low = free < keep || (was_low && free - keep < keep / 10); /* not on and off all the time */

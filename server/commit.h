@@ -38,6 +38,7 @@ struct commit_stats {
 	_Atomic uint64_t group_us_max;
 	_Atomic usec_t writing_since_us; /* the engine has a batch since then; 0: it has none */
 	_Atomic uint32_t free_pct;       /* room on the disk, 1 to 100; 0: not known */
+	_Atomic uint64_t free_bytes;     /* the same in bytes */
 	_Atomic bool room_low;           /* less than is to stay free */
 	_Atomic bool room_exhausted;     /* less than half of that, and of the default reserve */
 };
@@ -52,6 +53,9 @@ void commit_watch_room(struct commit *c, const char *directory);
 
 /** So many bytes are to stay free there; 0: a twentieth of the disk, at most DISK_RESERVE_MAX. Any thread, any time. */
 void commit_keep_free(struct commit *c, uint64_t bytes);
+
+/** What commit_keep_free with 0 keeps free on the disk of DIRECTORY; 0 if that is not known. */
+uint64_t commit_default_reserve(const char *directory);
 
 /** Ends the thread after everything queued is durable and posted back. NULL is allowed. */
 void commit_free(struct commit *c);

@@ -17,6 +17,7 @@
 #include "server/join.h"
 #include "server/recovery.h"
 #include "server/release.h"
+#include "server/salvage.h"
 #include "server/server.h"
 
 /*
@@ -38,6 +39,7 @@ struct options {
 	bool recover;
 	struct recovery_order recovery;
 	bool read_backup;
+	bool salvage;
 	bool fences;
 	char **backups; /* directories */
 	int backup_count;
@@ -48,6 +50,7 @@ static const char usage[] =
 	"       kvd --dev [--config FILE]\n"
 	"       kvd --config FILE --unsafe-recover --survivors LIST --cluster NAME [--yes]\n"
 	"       kvd --read-backup DIR... [--fences] [--yes]\n"
+	"       kvd --salvage DATA_DIR BACKUP_DIR\n"
 	"\n"
 	"One node of a kvd cluster. Ends with SIGTERM or SIGINT, after running requests are answered. SIGHUP has it\n"
 	"read its configuration again: what may change while it runs does.\n"
@@ -70,6 +73,7 @@ static const char usage[] =
 	"  --read-backup       write the values that copied backups of some nodes hold together, as kvctl load reads them\n"
 	"                      With --yes also if no majority of a partition's replicas is among them\n"
 	"  --fences            with --read-backup: also write fencing tokens, those of deleted keys as tombstones\n"
+	"  --salvage           copy what is intact in the damaged DATA_DIR of a stopped node into a new backup, BACKUP_DIR\n"
 	"\n"
 	"KVD_<SECTION>_<KEY> in the environment overrides a key, e.g. KVD_NODE_DATA_DIR.\n";
 
@@ -102,6 +106,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		OPT_YES,
 		OPT_FENCES,
 		OPT_VERSION,
+		OPT_SALVAGE,
 		OPT_BACKUP
 	};
 	static const struct option known[] = {
@@ -116,6 +121,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		{"yes", no_argument, NULL, OPT_YES},
 		{"read-backup", no_argument, NULL, OPT_BACKUP},
 		{"fences", no_argument, NULL, OPT_FENCES},
+		{"salvage", no_argument, NULL, OPT_SALVAGE},
 		{"help", no_argument, NULL, 'h'},
 		{0},
 	};
@@ -151,6 +157,9 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		case OPT_BACKUP:
 			ret->read_backup = true;
 			break;
+		case OPT_SALVAGE:
+			ret->salvage = true;
+			break;
 		case OPT_VERSION:
 			printf("kvd %s\n", release.version);
 			return 0;
@@ -164,6 +173,14 @@ static int parse_options(int argc, char **argv, struct options *ret)
 	}
 	ret->backups = argv + optind;
 	ret->backup_count = argc - optind;
+	if (ret->salvage && ret->backup_count == 2 && !ret->read_backup && !ret->recover)
+		return -1;
+	if (ret->salvage) {
+		fputs("kvd: --salvage needs a data directory and a new directory for the backup, and no other mode\n"
+		      "Try kvd --help.\n",
+		      stderr);
+		return EXIT_USAGE;
+	}
 	if (ret->read_backup && ret->backup_count > 0)
 		return -1;
 	if (ret->fences && !ret->read_backup) {
@@ -288,6 +305,8 @@ int main(int argc, char **argv)
 	int code = parse_options(argc, argv, &options);
 	if (code >= 0)
 		return code;
+	if (options.salvage)
+		return salvage_run(options.backups[0], options.backups[1]);
 	if (options.read_backup)
 		return backup_read_run(options.backups, (size_t)options.backup_count, options.recovery.confirmed,
 				       options.fences);

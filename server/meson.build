@@ -23,7 +23,7 @@ server_lib = static_library('server', page_data,
   'map_log.c', 'map_store.c', 'metrics.c', 'metrics_parts.c', 'mpsc.c', 'node.c', 'node_disk.c', 'notify.c',
   'opstats.c', 'otlp.c', 'otlp_reply.c', 'outq.c', 'lives.c', 'pages.c', 'peer.c', 'reader.c', 'recovery.c', 'recovery_order.c', 'release.c', 'server.c',
   'settings.c', 'shard.c', 'shard_memory.c', 'shard_route.c', 'shard_sched.c', 'slow_ops.c', 'status.c', 'status_health.c', 'status_json.c', 'traces.c',
-  'trend.c', 'watchdog.c',
+  'reclaim.c', 'salvage.c', 'trend.c', 'upkeep.c', 'watchdog.c',
   include_directories: root_inc, dependencies: server_deps)
 server_part_dep = declare_dependency(link_with: server_lib, dependencies: server_deps)
 server_dep = declare_dependency(dependencies: [server_part_dep, rocksdb_dep])

@@ -64,15 +64,19 @@ static enum kv_status open_store(struct server *s, struct error *err)
 		return status;
 	CLEANUP(buf_release) struct buf path = BUF_INIT;
 	buf_printf(&path, "%s/store", s->config->node_data_dir);
+	uint64_t headroom = MAX(commit_default_reserve(s->config->node_data_dir), s->config->limits_disk_reserve);
 	status = store_rocks_open(&(struct rocks_config){.path = buf_cstr(&path),
 							 .memory = config_storage_memory(s->config),
 							 .cache_size = s->config->storage_cache_size,
 							 .write_buffer_size = s->config->storage_write_buffer_size,
+							 .headroom = headroom,
 							 .compression = s->config->storage_compression,
 							 .create_if_missing = true},
 				  &s->store, err);
-	if (status == KV_OK)
+	if (status == KV_OK) {
 		fatal_set_store(s->store, store_rocks_failure);
+		upkeep_init(&s->upkeep, s);
+	}
 	fatal_set_data_dir(s->config->node_data_dir);
 	return status;
 }
@@ -433,8 +437,9 @@ int server_run(struct server *s)
 	bool signalled = false;
 	while (!signalled && !atomic_load(&s->failed) && !atomic_load(&s->retired)) {
 		tell_if_ready(s);
-		signalled = wait_for_signal(s, signal_fd,
-					    s->notify.ready ? USEC_NEVER : clock_mono_us() + SHARD_PUBLISH_US);
+		usec_t until_us = s->notify.ready ? USEC_NEVER : clock_mono_us() + SHARD_PUBLISH_US;
+		usec_t upkeep_us = upkeep_tick(&s->upkeep, s);
+		signalled = wait_for_signal(s, signal_fd, MIN(until_us, upkeep_us));
 	}
 	notify_stopping(&s->notify);
 	if (!atomic_load(&s->failed))
@@ -459,6 +464,7 @@ void server_close(struct server *s)
 	reader_free(s->backup_reader);
 	backups_free(s->backups);
 	commit_free(s->commit);
+	upkeep_release(&s->upkeep);
 	doors_close(s);
 	for (uint32_t i = 0; i < s->shard_count; i++)
 		shard_free(s->shards[i]);

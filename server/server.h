@@ -25,6 +25,7 @@
 #include "server/reader.h"
 #include "server/settings.h"
 #include "server/stats.h"
+#include "server/upkeep.h"
 
 struct exporter;
 struct insight;
@@ -63,6 +64,7 @@ struct server {
 	struct server_stats stats;                            /* shared */
 	uint32_t next_shard;                                  /* private to shard 0's thread */
 	struct notify notify;                                 /* private to server_run */
+	struct upkeep upkeep;                                 /* private to server_run */
 	int wake_fd;                                          /* of server_run: a shard went quiet, or failed */
 	_Atomic bool failed, refused; /* refused: failed because of its identity or version */
 	_Atomic bool retired;         /* left the cluster, as it was told to */

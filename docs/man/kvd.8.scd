@@ -14,6 +14,8 @@ kvd - node of a replicated key-value store
 
 *kvd* *--read-backup* _DIR_... [*--fences*] [*--yes*]
 
+*kvd* *--salvage* _DATA_DIR_ _BACKUP_DIR_
+
 # DESCRIPTION
 
 kvd is one node of a cluster that keeps keys and values on several machines. It stays in the foreground and logs to standard
@@ -55,6 +57,10 @@ error. A node that is in no cluster waits to be formed into one (*kvctl cluster 
 *--fences*
 	With *--read-backup*: also write fencing tokens, as a restore needs them.
 	A deleted or expired key that has one is written as a tombstone.
+
+*--salvage*
+	Copy what is intact in the damaged _DATA_DIR_ of a stopped node into a new backup, _BACKUP_DIR_, for *kvctl backup restore*.
+	_DATA_DIR_ is not changed. Exit code 11 if the node runs or _BACKUP_DIR_ exists.
 
 *--version*
 	Print the version and exit.

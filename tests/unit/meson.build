@@ -51,6 +51,7 @@ kv_tests += {'name': 'protocol_doc', 'suite': 'unit', 'sources': files('test_pro
 kv_tests += {'name': 'backup_merge', 'suite': 'unit', 'sources': files('test_backup_merge.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'backups', 'suite': 'server', 'sources': files('test_backups.c'), 'deps': [server_dep, cmocka_dep],
   'link_args': '-Wl,--wrap=unlinkat'}
+kv_tests += {'name': 'reclaim', 'suite': 'server', 'sources': files('test_reclaim.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'recovery', 'suite': 'server', 'sources': files('test_recovery.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'join', 'suite': 'server', 'sources': files('test_join.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'conn', 'suite': 'server', 'sources': files('test_conn.c', '../support/wire.c'), 'deps': [server_dep, cmocka_dep]}

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Gives back the disk space of deleted, expired, overwritten and moved data, without waiting for further writes.
+ *
+ * An LSM tree drops obsolete versions only when it compacts, and it compacts only when writes fill its levels. Deletions are small, so a
+ * store that was emptied would keep its size. The Merkle trees know the exact size of the live records. What the store holds beyond
+ * that is garbage, and a thread compacts the store once there is enough of it. The estimate needs no state on disk.
+ *
+ * A compaction writes its output before it deletes its input, and ENOSPC stops the node. So none starts unless its largest step fits.
+ */
+#ifndef KV_SERVER_RECLAIM_H
+#define KV_SERVER_RECLAIM_H
+
+#include "base/types.h"
+#include "storage/rocks_space.h"
+
+#define RECLAIM_LOOK_US (2 * USEC_PER_SEC) /* between two calls of reclaim_look */
+
+/** The node's state at one moment. */
+struct reclaim_facts {
+	uint64_t live_size;    /* of the keys and values in STORE_DATA that are in use */
+	uint64_t written_size; /* of all keys and values written since the start */
+	uint64_t free_size;    /* on the disk */
+	bool disk_low;         /* the node refuses new values */
+};
+
+/** One table, as reclaim_decide sees it. */
+struct reclaim_table {
+	struct rocks_space space;
+	uint64_t live_size;
+	uint64_t left_size;   /* apparent garbage that the last compaction did not remove */
+	uint64_t recent_size; /* written to the store since the last look */
+};
+
+enum reclaim_verdict {
+	RECLAIM_WAIT, /* too little garbage, or writes bring compactions by themselves */
+	RECLAIM_COMPACT,
+	RECLAIM_BLOCKED, /* worthwhile, but the disk lacks the space for it */
+};
+
+/** The policy; a pure function. Unless it returns RECLAIM_WAIT, *RET_NEEDED_SIZE is the free space that the compaction needs. */
+enum reclaim_verdict reclaim_decide(const struct reclaim_table *table, const struct reclaim_facts *facts,
+				    uint64_t *ret_needed_size);
+
+struct reclaim;
+
+/** Starts the thread. STORE was made by store_rocks_open and outlives it. Never NULL. */
+struct reclaim *reclaim_new(struct store *store);
+
+/** Has the thread look at the store, unless it is busy. Copies FACTS and does not block. */
+void reclaim_look(struct reclaim *r, const struct reclaim_facts *facts);
+
+/** Cancels a running compaction and ends the thread. No write to the store may follow. NULL is allowed. */
+void reclaim_free(struct reclaim *r);
+
+#endif

@@ -1,0 +1,242 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Damaged, torn and full disks under real nodes: what starts, what is salvaged, and what space comes back.
+
+usage: disks.py KVCTL KVD
+"""
+
+import base64
+import ctypes
+import glob
+import json
+import os
+import random
+import shutil
+import struct
+import subprocess
+import sys
+
+from cluster import Cluster, contains, equal, run_tests, wait_for
+
+PATIENCE = 60
+MIB = 1 << 20
+CLONE_NEWNS = 0x20000
+STRONG = ('-c', 'strong')  # an eventual value that is deleted within a second stays in the conflict ledger
+NODES = ['n1', 'n2', 'n3']
+
+
+def make_rows(prefix, count, size):
+    rng = random.Random(prefix)
+    return {f'{prefix}{i}': base64.b64encode(rng.randbytes(size * 3 // 4)).decode() for i in range(count)}
+
+
+def load(ctl, rows, how=('--acks', 'all'), **more):
+    lines = ''.join(json.dumps({'key': key, 'value': value, **more}) + '\n' for key, value in rows.items())
+    ctl.must('load', '-', *how, stdin=lines.encode(), seconds=PATIENCE)
+
+
+def delete(ctl, keys):
+    lines = ''.join(json.dumps({'key': key, 'tombstone': True}) + '\n' for key in keys)
+    ctl.must('load', '-', '--acks', 'all', stdin=lines.encode())
+
+
+def export(ctl):
+    """All keys and values, or None if the cluster does not answer."""
+    code, out, _ = ctl.run('export')
+    return {row['key']: row['value'] for row in map(json.loads, out.splitlines())} if code == 0 else None
+
+
+def data(ctl, node):
+    return os.path.join(ctl.dir, node, 'data')
+
+
+def store_files(ctl, node, pattern):
+    return sorted(glob.glob(os.path.join(data(ctl, node), 'store', pattern)))
+
+
+def log_of(ctl, node):
+    with open(os.path.join(ctl.dir, node, 'log'), encoding='utf-8') as file:
+        return file.read()
+
+
+def starts(ctl, node):
+    return ctl.run('dev', 'start', node, '--dir', ctl.dir)[0] == 0
+
+
+def flip(path, at, bit=0):
+    with open(path, 'r+b') as file:
+        file.seek(at)
+        byte = file.read(1)[0]
+        file.seek(at)
+        file.write(bytes([byte ^ 1 << bit]))
+
+
+def fill_tables_and_log(ctl, nodes):
+    """A restart moves the log into table files. Leaves the nodes killed, and returns what they hold."""
+    early, late = make_rows('early', 300, 1000), make_rows('late', 50, 1000)
+    load(ctl, {**early, 'gone': 'x'})
+    for node in nodes:
+        ctl.kill(node)
+        ctl.start(node)
+    wait_for('writes to all nodes', lambda: ctl.run('put', 'early0', 'newer', '--acks', 'all')[0] == 0, PATIENCE)
+    delete(ctl, ['gone'])
+    load(ctl, late)
+    for node in nodes:
+        ctl.kill(node)
+    return {**early, **late, 'early0': 'newer'}
+
+
+def after_a_flip_or_a_cut_in_any_file_the_node_refuses_or_has_everything(kvctl, kvd):
+    rng = random.Random(int(os.environ.get('KVD_TEST_SEED', '1')))
+    with Cluster(kvctl, kvd, nodes=1) as ctl:
+        rows = fill_tables_and_log(ctl, ['n1'])
+        whole = shutil.copytree(data(ctl, 'n1'), ctl.path('whole'))
+        sizes = {p: os.path.getsize(f'{whole}/{p}') for p in glob.glob('**', root_dir=whole, recursive=True)
+                 if os.path.isfile(f'{whole}/{p}')}
+        # The largest file of each kind.
+        kinds = {''.join(c for c in p if not c.isdigit()): p for p in sorted(sizes, key=sizes.get) if sizes[p] > 0}
+        assert {'IDENTITY', 'store/CURRENT', 'store/MANIFEST-', 'store/.log', 'store/.sst'} < kinds.keys()
+        for (kind, path), cut in [(item, cut) for item in sorted(kinds.items()) for cut in (False, True)]:
+            shutil.rmtree(data(ctl, 'n1'))
+            shutil.copytree(whole, data(ctl, 'n1'))
+            path = os.path.join(data(ctl, 'n1'), path)
+            at = rng.randrange(os.path.getsize(path))
+            if cut:
+                os.truncate(path, at)
+            else:
+                flip(path, at, rng.randrange(8))
+            if not starts(ctl, 'n1'):
+                continue
+            # A damaged block stops the node when it is read.
+            damaged = os.path.join(data(ctl, 'n1'), 'IDENTITY.damaged')
+            got = wait_for(f'an answer or a stop, {kind} at {at}',
+                           lambda: os.path.exists(damaged) or export(ctl), PATIENCE)
+            ctl.run('dev', 'kill', 'n1', '--dir', ctl.dir)
+            assert got is True or got == rows, f'{kind} at {at}: {len(got)} of {len(rows)} keys'
+
+
+def tear(path):
+    """Appends the start of a record; the rest of it, and of its page, never reached the disk."""
+    room = 32768 - os.path.getsize(path) % 32768
+    size = min(6000, max(room - 7, 0))
+    with open(path, 'ab') as file:
+        file.write((struct.pack('<IHB', 0x12345678, size, 1) + b'torn' + bytes(size))[:7 + size])
+
+
+def all_nodes_start_after_a_shared_power_cut_and_repair(kvctl, kvd):
+    with Cluster(kvctl, kvd) as ctl:
+        ctl.must('put', 'kept', '1', '-c', 'strong')
+        for node in NODES:
+            ctl.kill(node)
+            tear(store_files(ctl, node, '*.log')[-1])
+        for node in NODES:
+            ctl.start(node)
+        value = wait_for('a strong read', lambda: ctl.must('get', 'kept', '-c', 'strong', '-o', 'raw'), PATIENCE)
+        equal(value.strip(), b'1')
+        for node in NODES:
+            contains(log_of(ctl, node), 'event=store.torn_write')
+            wait_for('the repair', lambda node=node: 'event=repair.started' in log_of(ctl, node), PATIENCE)
+
+
+def what_three_differently_damaged_nodes_hold_is_salvaged_whole(kvctl, kvd):
+    with Cluster(kvctl, kvd) as ctl, Cluster(kvctl, kvd, nodes=1) as new:
+        def salvage(node, to):
+            return subprocess.run([kvd, '--salvage', data(ctl, node), ctl.path(to)],
+                                  capture_output=True, text=True, timeout=PATIENCE)
+
+        def restored(*nodes):
+            out = subprocess.run([kvd, '--read-backup', '--yes', *map(ctl.path, nodes)],
+                                 capture_output=True, check=True).stdout
+            return {row['key']: row['value'] for row in map(json.loads, out.splitlines())}
+
+        equal(salvage('n1', 'running').returncode, 11)
+        rows = fill_tables_and_log(ctl, NODES)
+        flip(store_files(ctl, 'n1', 'MANIFEST-*')[-1], 20)
+        log = store_files(ctl, 'n2', '*.log')[-1]
+        flip(log, os.path.getsize(log) // 2)
+        table = max(store_files(ctl, 'n3', '*.sst'), key=os.path.getsize)
+        flip(table, os.path.getsize(table) // 2)
+        equal([starts(ctl, 'n1'), starts(ctl, 'n2')], [False, False])
+        contains(log_of(ctl, 'n1'), 'kvd --salvage')
+        for node, finding in zip(NODES, ['MANIFEST: unusable', 'damaged logs: 1', 'unreadable key ranges: 1']):
+            before = {path: os.path.getsize(path) for path in store_files(ctl, node, '*')}
+            done = salvage(node, node)
+            equal((done.returncode, done.stderr), (0, ''))
+            contains(' '.join(done.stdout.split()), finding)
+            equal({path: os.path.getsize(path) for path in store_files(ctl, node, '*')}, before)
+        equal(salvage('n1', 'n1').returncode, 11)
+        assert restored('n1') == rows, 'a damaged MANIFEST costs no record'
+        lost = len(rows.keys() - restored('n3').keys())
+        assert 0 < lost < 20, f'a damaged block costs the records in it, not {lost}'
+        new.must('backup', 'restore', *map(ctl.path, NODES), seconds=PATIENCE)
+        assert export(new) == rows
+
+
+def size_of(ctl):
+    return sum(os.path.getsize(path) for path in store_files(ctl, 'n1', '*'))
+
+
+def deleted_and_expired_values_free_their_space_without_further_writes(kvctl, kvd):
+    with Cluster(kvctl, kvd, nodes=1) as ctl:
+        kept, doomed = make_rows('kept', 20, 65536), make_rows('doomed', 400, 65536)
+        load(ctl, {**kept, **doomed}, STRONG)
+        assert size_of(ctl) > 24 * MIB
+        delete(ctl, doomed)
+        wait_for('the space of deleted values', lambda: size_of(ctl) < 8 * MIB, PATIENCE)
+        load(ctl, doomed, STRONG, ttl_ms=1000)
+        assert size_of(ctl) > 24 * MIB
+        ctl.must('config', 'set', 'deletes.keep', '1s')
+        wait_for('the space of expired values', lambda: size_of(ctl) < 12 * MIB, PATIENCE)
+        assert export(ctl) == kept
+
+
+def a_full_disk_that_is_emptied_takes_writes_again_without_a_restart(kvctl, kvd):
+    """On a small file system of its own, which only this program and its children see."""
+    if not own_mounts():
+        return 'no right to mount a file system'
+    ctl = Cluster(kvctl, kvd, nodes=1)
+    os.mkdir(ctl.dir)
+    mount = ['mount', '-t', 'tmpfs', '-o', 'size=192m', 'kvd-test', ctl.dir]
+    if subprocess.run(mount, capture_output=True).returncode != 0:
+        shutil.rmtree(ctl.base)
+        return 'no right to mount a file system'
+    mounted, ctl.dir = ctl.dir, os.path.join(ctl.dir, 'cluster')
+    with ctl:
+        try:
+            rows = make_rows('row', 1600, 65536)
+            load(ctl, rows, STRONG)
+            ballast(mounted, leave=8 * MIB)
+            wait_for('NO_SPACE', lambda: 'event=disk.low' in log_of(ctl, 'n1'), PATIENCE)
+            wait_for('a refused write', lambda: ctl.run('put', f'k{random.random()}', 'v')[0] != 0, PATIENCE)
+            delete(ctl, list(rows)[::2])
+            wait_for('a write that is accepted', lambda: ctl.run('put', 'new', 'v')[0] == 0, PATIENCE)
+            equal(log_of(ctl, 'n1').count('event=server.started'), 1)
+            assert {k: v for k, v in export(ctl).items() if k in rows} == {k: rows[k] for k in list(rows)[1::2]}
+        finally:
+            ctl.run('dev', 'down', '--dir', ctl.dir)
+            subprocess.run(['umount', '--lazy', mounted], check=True)
+
+
+def own_mounts():
+    if ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
+        return False
+    # This fails in a chroot, whose mounts are private anyway.
+    subprocess.run(['mount', '--make-rprivate', '/'], capture_output=True)
+    return True
+
+
+def ballast(directory, leave):
+    """Fills the file system up to LEAVE bytes."""
+    with open(os.path.join(directory, 'ballast'), 'wb') as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(directory).free - leave)
+
+
+TESTS = [
+    after_a_flip_or_a_cut_in_any_file_the_node_refuses_or_has_everything,
+    all_nodes_start_after_a_shared_power_cut_and_repair,
+    what_three_differently_damaged_nodes_hold_is_salvaged_whole,
+    deleted_and_expired_values_free_their_space_without_further_writes,
+    a_full_disk_that_is_emptied_takes_writes_again_without_a_restart,
+]
+
+if __name__ == '__main__':
+    sys.exit(run_tests(TESTS, *sys.argv[1:]))
