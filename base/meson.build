@@ -3,3 +3,8 @@ base_lib = static_library('base',
   'status.c', 'uuid.c',
   include_directories: root_inc, dependencies: [xxhash_dep, threads_dep], pic: true)
 base_dep = declare_dependency(link_with: base_lib, include_directories: root_inc)
+
+# Apart from base, so that the client library does not link libyaml.
+yaml_dep = dependency('yaml-0.1')
+yaml_tree_lib = static_library('yaml_tree', 'yaml_tree.c', dependencies: [base_dep, yaml_dep])
+yaml_tree_dep = declare_dependency(link_with: yaml_tree_lib, dependencies: [base_dep, yaml_dep])

@@ -1,78 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/context.h"
 
-#include <cyaml/cyaml.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <yaml.h>
 
+#include "base/yaml_tree.h"
 #include "cli/text.h"
 #include "cli/user_dir.h"
 
-enum { FILE_SIZE_MAX = 1 << 20, TEXT_SIZE_MAX = 4096 };
-
 /* ---- The file ----------------------------------------------------------------------------------------------------- */
 
-static const cyaml_schema_field_t context_fields[] = {
-	CYAML_FIELD_STRING_PTR("name", CYAML_FLAG_POINTER, struct context, name, 1, 64),
-	CYAML_FIELD_STRING_PTR("endpoints", CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL, struct context, endpoints, 0,
-			       TEXT_SIZE_MAX),
-	CYAML_FIELD_STRING_PTR("zone", CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL, struct context, zone, 0, 64),
-	CYAML_FIELD_STRING_PTR("tls", CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL, struct context, tls, 0, 64),
-	CYAML_FIELD_STRING_PTR("ca_file", CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL, struct context, ca_file, 0,
-			       TEXT_SIZE_MAX),
-	CYAML_FIELD_STRING_PTR("cert_file", CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL, struct context, cert_file, 0,
-			       TEXT_SIZE_MAX),
-	CYAML_FIELD_STRING_PTR("key_file", CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL, struct context, key_file, 0,
-			       TEXT_SIZE_MAX),
-	CYAML_FIELD_STRING_PTR("consistency", CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL, struct context, consistency,
-			       0, 64),
-	CYAML_FIELD_STRING_PTR("timeout", CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL, struct context, timeout, 0, 64),
-	CYAML_FIELD_STRING_PTR("output", CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL, struct context, output, 0, 64),
-	CYAML_FIELD_END};
-
-static const cyaml_schema_value_t context_entry = {
-	CYAML_VALUE_MAPPING(CYAML_FLAG_DEFAULT, struct context, context_fields)};
-
-static const cyaml_schema_field_t file_fields[] = {
-	CYAML_FIELD_STRING_PTR("current", CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL, struct contexts, current, 0,
-			       64),
-	CYAML_FIELD_SEQUENCE_COUNT("contexts", CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL, struct contexts, list,
-				   count, &context_entry, 0, CONTEXTS_MAX),
-	CYAML_FIELD_END};
-
-static const cyaml_schema_value_t file_schema = {
-	CYAML_VALUE_MAPPING(CYAML_FLAG_POINTER, struct contexts, file_fields)};
-
-/** libcyaml speaks in log lines: the first names the mistake, the first with a line the place. */
-struct mistake {
-	char text[160];
-	unsigned line;
-};
-
-static void on_cyaml_log(cyaml_log_t level, void *data, const char *format, va_list arguments)
-{
-	struct mistake *mistake = data;
-	char line[160];
-	(void)level;
-	vsnprintf(line, sizeof line, format, arguments);
-	line[strcspn(line, "\n")] = '\0';
-	const char *place = strstr(line, "line: ");
-	if (!mistake->text[0])
-		memcpy(mistake->text, line, sizeof line);
-	if (place && mistake->line == 0)
-		mistake->line = (unsigned)strtoul(place + strlen("line: "), NULL, 10);
-}
-
-static cyaml_config_t cyaml_settings(struct mistake *mistake)
-{
-	return (cyaml_config_t){.log_fn = on_cyaml_log,
-				.log_ctx = mistake,
-				.mem_fn = cyaml_mem,
-				.log_level = CYAML_LOG_ERROR,
-				.flags = CYAML_CFG_NO_ALIAS};
-}
+/** The keys of a context besides its name. */
+static const struct {
+	const char *name;
+	enum flag flag;
+} fields[] = {{"endpoints", FLAG_ENDPOINTS},     {"zone", FLAG_ZONE},           {"tls", FLAG_TLS},
+	      {"ca_file", FLAG_CA_FILE},         {"cert_file", FLAG_CERT_FILE}, {"key_file", FLAG_KEY_FILE},
+	      {"consistency", FLAG_CONSISTENCY}, {"timeout", FLAG_TIMEOUT},     {"output", FLAG_OUTPUT}};
 
 static enum kv_status io_error(struct error *err, const char *path)
 {
@@ -96,28 +44,110 @@ static enum kv_status read_file(const char *path, struct buf *out, struct error 
 		uint8_t *at = buf_extend(out, 4096);
 		got = read(fd, at, 4096);
 		out->size -= 4096 - (size_t)MAX(got, (ssize_t)0);
-	} while (got > 0 && out->size <= FILE_SIZE_MAX);
+	} while (got > 0 && out->size <= YAML_TREE_SIZE_MAX);
 	enum kv_status status = got < 0 ? io_error(err, path) : KV_OK;
 	close(fd);
-	if (status == KV_OK && out->size > FILE_SIZE_MAX)
-		status = error_set(err, KV_INVALID, "%s: larger than contexts can be", path);
 	return status;
 }
 
-/** Nothing but blank lines and comments: libcyaml refuses a text without a document. */
-static bool is_blank(struct slice text)
+static bool is_key(const struct yaml_tree *key, const char *name)
 {
-	bool comment = false;
-	for (size_t i = 0; i < text.size; i++) {
-		char c = ((const char *)text.data)[i];
-		if (c == '\n')
-			comment = false;
-		else if (c == '#')
-			comment = true;
-		else if (!comment && c != ' ' && c != '\t' && c != '\r')
-			return false;
+	return key->text && strcmp(key->text, name) == 0;
+}
+
+/** Reads the value that follows KEY into *TEXT. FLAG says what it means; FLAG_COUNT: it is a name. */
+static enum kv_status read_text(const struct yaml_tree *key, enum flag flag, const char *path, char **text,
+				struct error *err)
+{
+	CLEANUP(buf_release) struct buf joined = BUF_INIT;
+	const struct yaml_tree *value = key + 1;
+	if (*text)
+		return error_set(err, KV_INVALID, "%s:%u: %s is given twice", path, key->line, key->text);
+	/* A context may be called null, and earlier releases wrote that without quotes. */
+	if (value->kind == YAML_TREE_EMPTY || (value->kind == YAML_TREE_NULL && flag != FLAG_COUNT))
+		return KV_OK;
+	if (value->text)
+		buf_append_str(&joined, value->text);
+	else if (flag != FLAG_ENDPOINTS || !yaml_tree_join(value, &joined))
+		return error_set(err, KV_INVALID, "%s:%u: %s needs %s", path, key->line, key->text,
+				 flag == FLAG_ENDPOINTS ? "a list of host:port" : "one value");
+	const char *home = getenv("HOME");
+	bool on;
+	if (flag == FLAG_TLS && yaml_tree_bool(value->text, &on)) {
+		buf_clear(&joined);
+		buf_append_str(&joined, on ? "true" : "false");
+	} else if (flag_set_has(FLAGS_TLS_FILES, flag) && home && strncmp(value->text, "~/", 2) == 0) {
+		buf_clear(&joined);
+		buf_printf(&joined, "%s%s", home, value->text + 1);
 	}
-	return true;
+	*text = xstrdup(buf_cstr(&joined));
+	return KV_OK;
+}
+
+static enum kv_status read_field(const struct yaml_tree *key, const char *path, struct context *context,
+				 struct error *err)
+{
+	CLEANUP(buf_release) struct buf allowed = BUF_INIT;
+	if (is_key(key, "name"))
+		return read_text(key, FLAG_COUNT, path, &context->name, err);
+	for (size_t i = 0; i < ARRAY_SIZE(fields); i++) {
+		if (is_key(key, fields[i].name))
+			return read_text(key, fields[i].flag, path, context_text(context, fields[i].flag), err);
+		buf_printf(&allowed, " %s", fields[i].name);
+	}
+	return error_set(err, KV_INVALID, "%s:%u: unknown key \"%.40s\"; allowed here: name%s", path, key->line,
+			 key->text ? key->text : "", buf_cstr(&allowed));
+}
+
+static enum kv_status read_list(const struct yaml_tree *list, const char *path, struct contexts *ret,
+				struct error *err)
+{
+	if (ret->list)
+		return error_set(err, KV_INVALID, "%s:%u: contexts is given twice", path, list->line);
+	if ((list->kind != YAML_TREE_LIST && !yaml_tree_is_unset(list)) || list->count > CONTEXTS_MAX)
+		return error_set(err, KV_INVALID,
+				 "%s:%u: contexts needs a list of at most %u entries like \"- name: prod\"", path,
+				 list->line, CONTEXTS_MAX);
+	ret->list = xcalloc(list->count + 1, sizeof *ret->list);
+	for (size_t i = 0; i < list->count; i++) {
+		const struct yaml_tree *entry = &list->items[i];
+		struct context *context = &ret->list[ret->count++];
+		for (size_t k = 0; entry->kind == YAML_TREE_MAP && k < entry->count; k += 2) {
+			if (read_field(&entry->items[k], path, context, err) != KV_OK)
+				return KV_INVALID;
+		}
+		if (!context->name)
+			return error_set(err, KV_INVALID, "%s:%u: a context needs a name, like \"- name: prod\"",
+					 path, entry->line);
+	}
+	return KV_OK;
+}
+
+static enum kv_status read_contexts(struct slice text, const char *path, struct contexts *ret, struct error *err)
+{
+	CLEANUP(yaml_tree_release) struct yaml_tree top = {0};
+	CLEANUP(buf_release) struct buf why = BUF_INIT;
+	if (yaml_tree_parse(text, path, &top, &why) != KV_OK)
+		return error_set(err, KV_INVALID, "%.*s", (int)why.size - 1, buf_cstr(&why));
+	if (top.kind != YAML_TREE_MAP && !yaml_tree_is_unset(&top))
+		return error_set(err, KV_INVALID, "%s:%u: the file needs the keys current and contexts", path,
+				 top.line);
+	enum kv_status status = KV_OK;
+	for (size_t i = 0; status == KV_OK && i < top.count; i += 2) {
+		const struct yaml_tree *key = &top.items[i];
+		if (is_key(key, "current"))
+			status = read_text(key, FLAG_COUNT, path, &ret->current, err);
+		else if (is_key(key, "contexts"))
+			status = read_list(key + 1, path, ret, err);
+		else
+			status = error_set(err, KV_INVALID,
+					   "%s:%u: unknown key \"%.40s\"; allowed here: current contexts", path,
+					   key->line, key->text ? key->text : "");
+	}
+	bool is_null = ret->current && (strcmp(ret->current, "~") == 0 || strcasecmp(ret->current, "null") == 0);
+	if (status == KV_OK && is_null && !contexts_find(ret, ret->current))
+		free(TAKE_PTR(ret->current));
+	return status;
 }
 
 static enum kv_status check_names(const struct contexts *c, const char *path, struct error *err)
@@ -142,19 +172,10 @@ enum kv_status contexts_load(struct contexts *ret, struct error *err)
 		return KV_OK;
 	buf_append_str(&path, "/config.yaml");
 	enum kv_status status = read_file(buf_cstr(&path), &text, err);
-	if (status != KV_OK || is_blank(buf_slice(&text)))
-		return status;
-	struct mistake mistake = {0};
-	cyaml_config_t settings = cyaml_settings(&mistake);
-	struct contexts *loaded = NULL;
-	cyaml_err_t failed =
-		cyaml_load_data(text.data, text.size, &settings, &file_schema, (cyaml_data_t **)&loaded, NULL);
-	if (failed != CYAML_OK)
-		return error_set(err, KV_INVALID, "%s:%u: %s", buf_cstr(&path), MAX(mistake.line, 1u),
-				 mistake.text[0] ? mistake.text : cyaml_strerror(failed));
-	*ret = *loaded;
-	free(loaded); /* cyaml_mem is realloc */
-	status = check_names(ret, buf_cstr(&path), err);
+	if (status == KV_OK)
+		status = read_contexts(buf_slice(&text), buf_cstr(&path), ret, err);
+	if (status == KV_OK)
+		status = check_names(ret, buf_cstr(&path), err);
 	if (status != KV_OK)
 		contexts_release(ret);
 	return status;
@@ -181,6 +202,51 @@ static enum kv_status replace_file(const char *path, const char *text, size_t si
 	return status;
 }
 
+static int add_text(yaml_document_t *document, const char *text)
+{
+	bool looks_null = strcmp(text, "~") == 0 || strcasecmp(text, "null") == 0;
+	return yaml_document_add_scalar(document, NULL, (const yaml_char_t *)text, -1,
+					looks_null ? YAML_SINGLE_QUOTED_SCALAR_STYLE : YAML_ANY_SCALAR_STYLE);
+}
+
+/** Adds NAME: TEXT to MAP, unless TEXT is NULL. False if it is not UTF-8. */
+static bool add_pair(yaml_document_t *document, int map, const char *name, const char *text)
+{
+	int value = text ? add_text(document, text) : 0;
+	return !text ||
+	       (value && yaml_document_append_mapping_pair(document, map, add_text(document, name), value));
+}
+
+static int on_output(void *out, unsigned char *bytes, size_t size)
+{
+	buf_append(out, bytes, size);
+	return 1;
+}
+
+static bool write_contexts(const struct contexts *contexts, struct buf *out)
+{
+	CLEANUP(yaml_document_delete) yaml_document_t document;
+	CLEANUP(yaml_emitter_delete) yaml_emitter_t emitter;
+	bool good =
+		yaml_document_initialize(&document, NULL, NULL, NULL, 1, 1) && yaml_emitter_initialize(&emitter);
+	KV_ASSERT(good);
+	int top = yaml_document_add_mapping(&document, NULL, YAML_BLOCK_MAPPING_STYLE);
+	int list = yaml_document_add_sequence(&document, NULL, YAML_BLOCK_SEQUENCE_STYLE);
+	good = add_pair(&document, top, "current", contexts->current) &&
+	       yaml_document_append_mapping_pair(&document, top, add_text(&document, "contexts"), list);
+	for (unsigned i = 0; good && i < contexts->count; i++) {
+		struct context *context = &contexts->list[i];
+		int entry = yaml_document_add_mapping(&document, NULL, YAML_BLOCK_MAPPING_STYLE);
+		good = yaml_document_append_sequence_item(&document, list, entry) &&
+		       add_pair(&document, entry, "name", context->name);
+		for (size_t k = 0; good && k < ARRAY_SIZE(fields); k++)
+			good = add_pair(&document, entry, fields[k].name, *context_text(context, fields[k].flag));
+	}
+	yaml_emitter_set_output(&emitter, on_output, out);
+	yaml_emitter_set_unicode(&emitter, 1);
+	return good && yaml_emitter_dump(&emitter, &document) && yaml_emitter_flush(&emitter);
+}
+
 enum kv_status contexts_save(const struct contexts *contexts, struct error *err)
 {
 	CLEANUP(buf_release) struct buf path = BUF_INIT;
@@ -190,17 +256,10 @@ enum kv_status contexts_save(const struct contexts *contexts, struct error *err)
 	if (status != KV_OK)
 		return status;
 	buf_append_str(&path, "/config.yaml");
-	struct mistake mistake = {0};
-	cyaml_config_t settings = cyaml_settings(&mistake);
-	char *text = NULL;
-	size_t size = 0;
-	cyaml_err_t failed = cyaml_save_data(&text, &size, &settings, &file_schema, contexts, 0);
-	if (failed != CYAML_OK)
-		return error_set(err, KV_IO, "%s: %s", buf_cstr(&path),
-				 mistake.text[0] ? mistake.text : cyaml_strerror(failed));
-	status = replace_file(buf_cstr(&path), text, size, err);
-	free(text);
-	return status;
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	if (!write_contexts(contexts, &text))
+		return error_set(err, KV_IO, "%s: a value is not UTF-8 and cannot be saved", buf_cstr(&path));
+	return replace_file(buf_cstr(&path), buf_cstr(&text), text.size, err);
 }
 
 /* ---- The list ----------------------------------------------------------------------------------------------------- */

@@ -14,8 +14,8 @@ cli_lib = static_library('cli',
   'session_file.c', 'shell.c', 'survey.c', 'survey_health.c', 'text.c', 'trace.c', 'user_dir.c', 'words.c',
   'cmd_verify.c', 'verify_end.c', 'verify_example.c', 'verify_load.c', 'verify_plan.c', 'verify_report.c',
   'verify_request.c', 'verify_value.c', 'write.c', 'zipf.c',
-  include_directories: root_inc, dependencies: [base_dep, client_dep, verify_dep, event_dep, jansson_dep, csv_dep, zlib_dep, smartcols_dep, cyaml_dep, edit_dep, threads_dep, math_dep])
+  include_directories: root_inc, dependencies: [base_dep, client_dep, verify_dep, event_dep, jansson_dep, csv_dep, zlib_dep, smartcols_dep, yaml_tree_dep, edit_dep, threads_dep, math_dep])
 cli_dep = declare_dependency(link_with: cli_lib,
-  dependencies: [base_dep, client_dep, verify_dep, event_dep, jansson_dep, csv_dep, zlib_dep, smartcols_dep, cyaml_dep, edit_dep, threads_dep, math_dep])
+  dependencies: [base_dep, client_dep, verify_dep, event_dep, jansson_dep, csv_dep, zlib_dep, smartcols_dep, yaml_tree_dep, edit_dep, threads_dep, math_dep])
 
 kvctl = executable('kvctl', 'main.c', dependencies: cli_dep, include_directories: root_inc, install: true)

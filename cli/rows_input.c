@@ -320,9 +320,9 @@ enum kv_status rows_input_line(struct rows_input *input, struct slice *ret_line,
 {
 	for (size_t searched = 0;;) {
 		struct slice text = rows_input_text(input);
-		const uint8_t *newline =
-			text.size > searched ? memchr(text.data + searched, input->newline, text.size - searched)
-					     : NULL;
+		const uint8_t *newline = NULL;
+		if (text.data && text.size > searched)
+			newline = memchr(text.data + searched, input->newline, text.size - searched);
 		if (newline || (input->at_end && text.size > 0)) {
 			*ret_line = slice_of(text.data, newline ? (size_t)(newline - text.data) : text.size);
 			input->taken += ret_line->size + (newline != NULL);

@@ -8,10 +8,9 @@
 #include <unistd.h>
 
 #include "base/machine.h"
+#include "base/yaml_tree.h"
 #include "proto/limits.h"
 #include "server/config_inside.h"
-
-enum { FILE_SIZE_MAX = 1 << 20 };
 
 #define KEY_(scope_, section_, name_, kind_, fallback_, min_, max_, field_, help_)                                 \
 	{                                                                                                          \
@@ -293,14 +292,13 @@ static enum kv_status read_file(const char *file, struct buf *ret, struct buf *w
 		ret->size += (size_t)size;
 		buf_reserve(ret, 4096);
 		size = read(fd, ret->data + ret->size, 4096);
-	} while (size > 0 && ret->size <= FILE_SIZE_MAX);
+	} while (size > 0 && ret->size <= YAML_TREE_SIZE_MAX);
 	int failed = errno;
 	close(fd);
-	if (size == 0)
-		return KV_OK;
-	buf_printf(why, "%s: %s\n", file,
-		   size < 0 ? strerror(failed) : "larger than 1 MiB; this is no configuration");
-	return size < 0 ? KV_IO : KV_INVALID;
+	if (size >= 0)
+		return KV_OK; /* parsing refuses a text that is too large */
+	buf_printf(why, "%s: %s\n", file, strerror(failed));
+	return KV_IO;
 }
 
 enum kv_status config_load(const char *file, const char *const *environment, struct config *ret, struct buf *why)

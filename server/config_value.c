@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <errno.h>
 
+#include "base/yaml_tree.h"
 #include "proto/limits.h"
 #include "server/address.h"
 
@@ -54,8 +55,10 @@ void config_tell_allowed(const struct config_key *key, struct buf *why)
 	const struct unit *units = no_units;
 	switch (key->kind) {
 	case CONFIG_TEXT:
-		buf_printf(why, "allowed are %llu to %llu characters", (unsigned long long)key->min,
-			   (unsigned long long)key->max);
+		buf_printf(
+			why,
+			"write a path of %llu to %llu characters in full: a leading ~ or $ is not expanded (./~ names a directory called ~)",
+			(unsigned long long)key->min, (unsigned long long)key->max);
 		return;
 	case CONFIG_NAME:
 		buf_printf(why, "allowed are up to %llu letters, digits, '-', '_' and '.'",
@@ -68,7 +71,7 @@ void config_tell_allowed(const struct config_key *key, struct buf *why)
 		buf_append_str(why, "write host:port, like 127.0.0.1:7201, or off");
 		return;
 	case CONFIG_ADDRESSES:
-		buf_printf(why, "write up to %u host:port, separated by commas", JOIN_SEEDS_MAX);
+		buf_printf(why, "write up to %u host:port, as a list or separated by commas", JOIN_SEEDS_MAX);
 		return;
 	case CONFIG_BOOL:
 		buf_append_str(why, "write true or false");
@@ -138,6 +141,8 @@ static bool text_store(const struct config_key *key, const char *text, char **re
 	size_t size = strlen(text);
 	if (size < key->min || size > key->max)
 		return false;
+	if (key->kind == CONFIG_TEXT && (text[0] == '~' || text[0] == '$')) /* a path that expects a shell */
+		return false;
 	if (key->kind == CONFIG_NAME && !config_name_is_valid(text))
 		return false;
 	char host[ADDRESS_SIZE_MAX];
@@ -152,12 +157,6 @@ static bool text_store(const struct config_key *key, const char *text, char **re
 	free(*ret);
 	*ret = xstrdup(text);
 	return true;
-}
-
-static bool bool_store(const char *text, bool *ret)
-{
-	*ret = strcmp(text, "true") == 0;
-	return *ret || strcmp(text, "false") == 0;
 }
 
 static const char *const tls_modes[] = {
@@ -212,6 +211,9 @@ static bool number_store(const struct config_key *key, const char *text, const s
 bool config_store(struct config *c, const struct config_key *key, const char *text)
 {
 	void *field = (char *)c + key->offset;
+	char word[16] = ""; /* TEXT in lower case, for keys that take one of a few words */
+	for (size_t i = 0; text[i] && i + 1 < sizeof word; i++)
+		word[i] = (char)tolower((unsigned char)text[i]);
 	switch (key->kind) {
 	case CONFIG_TEXT:
 	case CONFIG_NAME:
@@ -228,15 +230,15 @@ bool config_store(struct config *c, const struct config_key *key, const char *te
 	case CONFIG_OFFSET:
 		return offset_store(key, text, field);
 	case CONFIG_BOOL:
-		return bool_store(text, field);
+		return yaml_tree_bool(text, field);
 	case CONFIG_LEVEL:
-		return log_level_parse(text, field);
+		return log_level_parse(word, field);
 	case CONFIG_FORMAT:
-		return log_format_parse(text, field);
+		return log_format_parse(word, field);
 	case CONFIG_TLS_MODE:
-		return tls_mode_store(text, field);
+		return tls_mode_store(word, field);
 	case CONFIG_COMPRESSION:
-		return compression_store(text, field);
+		return compression_store(word, field);
 	}
 	KV_UNREACHABLE("config kind");
 }

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/config_yaml.h"
 
-#include <cyaml/cyaml.h>
-#include <yaml.h>
+#include "base/yaml_tree.h"
 
-enum { TEXT_SIZE_MAX = 4096, SECTIONS_MAX = 16, MISTAKES_MAX = 20 };
+enum { MISTAKES_MAX = 20 };
 
 struct walk {
 	const char *file;
@@ -12,20 +11,12 @@ struct walk {
 	size_t count;
 	struct config_text *texts;
 	struct buf *why;
-	yaml_parser_t parser;
 	unsigned mistakes; /* told so far; the reading goes on to find the others */
 	size_t section_lines
 		[CONFIG_KEYS_MAX]; /* where the section of each key began, at the place of its first key; 0: not yet */
 };
 
-/** Of what makes it impossible to read on. */
-static enum kv_status refuse(struct walk *w, size_t line)
-{
-	buf_printf(w->why, "%s:%zu: ", w->file, line);
-	return KV_INVALID;
-}
-
-/** Of what does not: the caller goes on behind it. */
+/** Begins the message of a mistake; the caller goes on behind it. */
 static void note(struct walk *w, size_t line)
 {
 	buf_printf(w->why, "%s:%zu: ", w->file, line);
@@ -86,272 +77,95 @@ static void note_word(struct walk *w, const char *section, const char *word, siz
 	buf_append_str(w->why, "\n");
 }
 
-static enum kv_status next(struct walk *w, yaml_event_t *ret)
+/** Takes the value of a key: one scalar, or for a key that takes several addresses a list of them. Null leaves it unset. */
+static void walk_value(struct walk *w, size_t index, unsigned line, const struct yaml_tree *value)
 {
-	if (yaml_parser_parse(&w->parser, ret)) {
-		if (ret->type != YAML_ALIAS_EVENT)
-			return KV_OK;
-		enum kv_status status = refuse(w, ret->start_mark.line + 1);
-		buf_append_str(w->why, "aliases are not allowed; write the value out\n");
-		yaml_event_delete(ret);
-		return status;
-	}
-	enum kv_status status = refuse(w, w->parser.problem_mark.line + 1);
-	const char *problem = w->parser.problem ? w->parser.problem : "unreadable";
-	bool tab = strstr(problem, "cannot start any token"); /* also others, but rarely */
-	buf_printf(w->why, "not YAML: %s%s\n", problem, tab ? "; YAML is indented with blanks, not tabs" : "");
-	return status;
-}
-
-/** Passes over what began with an event of that type. */
-static enum kv_status pass_over(struct walk *w, yaml_event_type_t type)
-{
-	int depth = 0;
-	for (;;) {
-		bool begins = type == YAML_MAPPING_START_EVENT || type == YAML_SEQUENCE_START_EVENT;
-		bool ends = type == YAML_MAPPING_END_EVENT || type == YAML_SEQUENCE_END_EVENT;
-		depth += begins - ends;
-		if (depth <= 0)
-			return KV_OK;
-		yaml_event_t event;
-		enum kv_status status = next(w, &event);
-		if (status != KV_OK)
-			return status;
-		type = event.type;
-		yaml_event_delete(&event);
-	}
-}
-
-/** Reads the value of a key, which must be one scalar. */
-static enum kv_status walk_value(struct walk *w, size_t index, size_t line)
-{
-	yaml_event_t event;
-	enum kv_status status = next(w, &event);
-	if (status != KV_OK)
-		return status;
-	bool scalar = event.type == YAML_SCALAR_EVENT;
-	bool empty = scalar && event.data.scalar.length == 0 && event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
-	bool has_nul = scalar && memchr(event.data.scalar.value, 0, event.data.scalar.length);
-	yaml_event_type_t type = event.type;
-	yaml_event_delete(&event);
+	CLEANUP(buf_release) struct buf joined = BUF_INIT;
+	const struct config_key *key = &w->keys[index];
 	struct config_text *text = &w->texts[index];
-	if (!scalar || empty || has_nul) {
+	bool takes_list = key->kind == CONFIG_ADDRESSES;
+	bool unset = value->kind == YAML_TREE_NULL || (takes_list && value->kind == YAML_TREE_EMPTY);
+	if (!unset && ((value->kind == YAML_TREE_LIST && !takes_list) || !yaml_tree_join(value, &joined))) {
 		note(w, line);
-		buf_printf(w->why, "%s needs one value\n", w->keys[index].name);
+		buf_printf(w->why, "%s needs %s\n", key->name, takes_list ? "a list of host:port" : "one value");
 	} else if (text->line) {
 		note(w, line);
-		buf_printf(w->why, "%s is given twice, first in line %u\n", w->keys[index].name, text->line);
+		buf_printf(w->why, "%s is given twice, first in line %u\n", key->name, text->line);
+	} else if (!unset) {
+		text->value = xstrdup(buf_cstr(&joined));
 	}
-	text->line = (unsigned)line;
-	return pass_over(w, type);
+	text->line = line;
 }
 
-static enum kv_status walk_mapping(struct walk *w, const char *section);
+/** The place of the key or of the first key of the section that WORD names; if there is none, the count, after a message. */
+static size_t find_word(struct walk *w, const char *section, const struct yaml_tree *word)
+{
+	const char *text = word->text ? word->text : "";
+	for (size_t i = 0; i < w->count; i++) {
+		if (word_at(w, section, i) && strcmp(word_at(w, section, i), text) == 0)
+			return i;
+	}
+	note_word(w, section, text, word->line);
+	return w->count;
+}
 
-/** FIRST: the place of the section's first key. */
-static enum kv_status walk_section(struct walk *w, size_t first, size_t line)
+/** False, with a last message, once there are too many mistakes. */
+static bool may_go_on(struct walk *w, unsigned line)
+{
+	if (w->mistakes == MISTAKES_MAX) {
+		note(w, line);
+		buf_append_str(
+			w->why,
+			"so many mistakes that the rest is not looked at; is this a configuration of kvd?\n");
+	}
+	return w->mistakes < MISTAKES_MAX;
+}
+
+/** FIRST: the place of the section's first key. An empty section leaves its keys at their defaults. */
+static void walk_section(struct walk *w, size_t first, unsigned line, const struct yaml_tree *keys)
 {
 	const char *section = w->keys[first].section;
-	yaml_event_t event;
-	enum kv_status status = next(w, &event);
-	if (status != KV_OK)
-		return status;
-	yaml_event_type_t type = event.type;
-	yaml_event_delete(&event);
 	if (w->section_lines[first] != 0) {
 		note(w, line);
 		buf_printf(w->why, "section %s is given twice, first in line %zu; put its keys together\n", section,
 			   w->section_lines[first]);
-		return pass_over(w, type);
+		return;
 	}
 	w->section_lines[first] = line;
-	if (type == YAML_MAPPING_START_EVENT)
-		return walk_mapping(w, section);
-	note(w, line);
-	buf_printf(w->why, "%s is a section: its keys stand indented below it, or as {key: value}\n", section);
-	return pass_over(w, type);
-}
-
-static enum kv_status walk_key(struct walk *w, const char *section, const char *word, size_t line)
-{
-	for (size_t i = 0; i < w->count; i++) {
-		const char *allowed = word_at(w, section, i);
-		if (!allowed || strcmp(allowed, word) != 0)
-			continue;
-		bool is_section = !section && w->keys[i].section[0] != '\0';
-		return is_section ? walk_section(w, i, line) : walk_value(w, i, line);
+	if (keys->kind != YAML_TREE_MAP && !yaml_tree_is_unset(keys)) {
+		note(w, line);
+		buf_printf(w->why, "%s is a section: its keys stand indented below it, or as {key: value}\n",
+			   section);
+		return;
 	}
-	note_word(w, section, word, line);
-	yaml_event_t event;
-	enum kv_status status = next(w, &event);
-	if (status != KV_OK)
-		return status;
-	yaml_event_type_t type = event.type;
-	yaml_event_delete(&event);
-	return pass_over(w, type);
-}
-
-/** The start of the mapping has been read; reads to its end. Two levels deep at most. */
-static enum kv_status walk_mapping(struct walk *w, const char *section)
-{
-	for (;;) {
-		yaml_event_t event;
-		enum kv_status status = next(w, &event);
-		if (status != KV_OK)
-			return status;
-		size_t line = event.start_mark.line + 1;
-		bool end = event.type == YAML_MAPPING_END_EVENT;
-		char word[64] = "";
-		if (event.type == YAML_SCALAR_EVENT)
-			snprintf(word, sizeof word, "%s", (const char *)event.data.scalar.value);
-		yaml_event_delete(&event);
-		if (end)
-			return KV_OK;
-		if (w->mistakes >= MISTAKES_MAX) {
-			status = refuse(w, line);
-			buf_append_str(
-				w->why,
-				"so many mistakes that the rest is not looked at; is this a configuration of kvd?\n");
-			return status;
-		}
-		status = walk_key(w, section, word, line);
-		if (status != KV_OK)
-			return status;
+	for (size_t i = 0; i < keys->count && may_go_on(w, keys->items[i].line); i += 2) {
+		size_t index = find_word(w, section, &keys->items[i]);
+		if (index < w->count)
+			walk_value(w, index, keys->items[i].line, &keys->items[i + 1]);
 	}
-}
-
-static enum kv_status walk_document(struct walk *w)
-{
-	for (;;) {
-		yaml_event_t event;
-		enum kv_status status = next(w, &event);
-		if (status != KV_OK)
-			return status;
-		yaml_event_type_t type = event.type;
-		size_t line = event.start_mark.line + 1;
-		yaml_event_delete(&event);
-		if (type == YAML_STREAM_START_EVENT || type == YAML_DOCUMENT_START_EVENT)
-			continue;
-		if (type == YAML_STREAM_END_EVENT)
-			return KV_NOT_FOUND; /* nothing but comments */
-		if (type == YAML_MAPPING_START_EVENT)
-			return walk_mapping(w, NULL);
-		status = refuse(w, line);
-		buf_append_str(w->why, "the file is a mapping of sections, like node: {data_dir: /var/lib/kvd}\n");
-		return status;
-	}
-}
-
-struct cyaml_report {
-	char message[160];
-	unsigned line;
-};
-
-/** libcyaml speaks in log lines: the first names the mistake, the first of the backtrace the place. */
-static void on_cyaml_log(cyaml_log_t level, void *data, const char *format, va_list args)
-{
-	struct cyaml_report *report = data;
-	char line[160];
-	vsnprintf(line, sizeof line, format, args);
-	line[strcspn(line, "\n")] = '\0';
-	const char *place = strstr(line, "(line: ");
-	if (!report->message[0])
-		memcpy(report->message, line, sizeof line);
-	else if (place && report->line == 0)
-		report->line = (unsigned)strtoul(place + strlen("(line: "), NULL, 10);
-}
-
-/** The schema libcyaml loads by, built from the keys: an array of texts, one a key, sections being runs of it. */
-struct schema {
-	cyaml_schema_field_t fields[CONFIG_KEYS_MAX + SECTIONS_MAX]; /* of sections, each run ended */
-	cyaml_schema_field_t top[CONFIG_KEYS_MAX + SECTIONS_MAX + 1];
-	cyaml_schema_value_t root;
-};
-
-static cyaml_schema_field_t scalar_field(const char *name, size_t slot)
-{
-	return (cyaml_schema_field_t){.key = name,
-				      .data_offset = (uint32_t)(slot * sizeof(char *)),
-				      .value = {.type = CYAML_STRING,
-						.flags = CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL,
-						.data_size = sizeof(char),
-						.string = {.min = 0, .max = TEXT_SIZE_MAX}}};
-}
-
-static void schema_build(struct schema *s, const struct config_key *keys, size_t count)
-{
-	*s = (struct schema){0};
-	size_t fields = 0, top = 0;
-	for (size_t i = 0; i < count;) {
-		const char *section = keys[i].section;
-		if (section[0] == '\0') {
-			s->top[top++] = scalar_field(keys[i].name, i);
-			i++;
-			continue;
-		}
-		size_t first = i;
-		cyaml_schema_field_t *run = &s->fields[fields];
-		for (; i < count && strcmp(keys[i].section, section) == 0; i++)
-			s->fields[fields++] = scalar_field(keys[i].name, i - first);
-		fields++; /* the zeroed end mark */
-		s->top[top++] =
-			(cyaml_schema_field_t){.key = section,
-					       .data_offset = (uint32_t)(first * sizeof(char *)),
-					       .value = {.type = CYAML_MAPPING,
-							 .flags = CYAML_FLAG_OPTIONAL,
-							 .data_size = (uint32_t)((i - first) * sizeof(char *)),
-							 .mapping = {.fields = run}}};
-	}
-	s->root = (cyaml_schema_value_t){.type = CYAML_MAPPING,
-					 .flags = CYAML_FLAG_POINTER,
-					 .data_size = (uint32_t)(count * sizeof(char *)),
-					 .mapping = {.fields = s->top}};
-}
-
-static enum kv_status load_values(struct walk *w, struct slice yaml)
-{
-	struct schema schema;
-	schema_build(&schema, w->keys, w->count);
-	struct cyaml_report report = {0};
-	cyaml_config_t config = {.log_fn = on_cyaml_log,
-				 .log_ctx = &report,
-				 .mem_fn = cyaml_mem,
-				 .log_level = CYAML_LOG_ERROR,
-				 .flags = CYAML_CFG_NO_ALIAS};
-	char **values = NULL;
-	cyaml_err_t failed =
-		cyaml_load_data(yaml.data, yaml.size, &config, &schema.root, (cyaml_data_t **)&values, NULL);
-	if (failed != CYAML_OK) {
-		enum kv_status status = refuse(w, report.line);
-		buf_printf(w->why, "%s\n", report.message[0] ? report.message : cyaml_strerror(failed));
-		return status;
-	}
-	for (size_t i = 0; i < w->count; i++) {
-		if (values[i])
-			w->texts[i].value = xstrdup(values[i]);
-	}
-	cyaml_free(&config, &schema.root, values, 0);
-	return KV_OK;
 }
 
 enum kv_status config_yaml_parse(struct slice yaml, const char *file, const struct config_key *keys, size_t count,
 				 struct config_text *ret, struct buf *why)
 {
 	KV_ASSERT(count <= CONFIG_KEYS_MAX);
-	if (yaml.size == 0)
-		return KV_OK; /* libyaml takes no absent text */
+	CLEANUP(yaml_tree_release) struct yaml_tree top = {0};
 	struct walk w = {.file = file, .keys = keys, .count = count, .texts = ret, .why = why};
-	if (!yaml_parser_initialize(&w.parser))
-		return KV_OVERLOADED;
-	yaml_parser_set_input_string(&w.parser, yaml.data, yaml.size);
-	enum kv_status status = walk_document(&w);
-	yaml_parser_delete(&w.parser);
-	if (status == KV_NOT_FOUND)
-		return KV_OK;
-	/* The walk gave every mistake its exact line; libcyaml loads the values by the schema. */
-	if (status == KV_OK && w.mistakes > 0)
-		status = KV_INVALID;
-	return status == KV_OK ? load_values(&w, yaml) : status;
+	if (yaml_tree_parse(yaml, file, &top, why) != KV_OK)
+		return KV_INVALID;
+	if (top.kind != YAML_TREE_MAP && !yaml_tree_is_unset(&top)) {
+		note(&w, top.line);
+		buf_append_str(why, "the file is a mapping of sections, like node: {data_dir: /var/lib/kvd}\n");
+		return KV_INVALID;
+	}
+	for (size_t i = 0; i < top.count && may_go_on(&w, top.items[i].line); i += 2) {
+		size_t index = find_word(&w, NULL, &top.items[i]);
+		if (index < count && keys[index].section[0] != '\0')
+			walk_section(&w, index, top.items[i].line, &top.items[i + 1]);
+		else if (index < count)
+			walk_value(&w, index, top.items[i].line, &top.items[i + 1]);
+	}
+	return w.mistakes > 0 ? KV_INVALID : KV_OK;
 }
 
 void config_yaml_release(struct config_text *texts, size_t count)

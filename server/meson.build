@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-yaml_dep = dependency('yaml-0.1') # libcyaml does not pull it in
 # config_dep: the configuration alone, for its fuzzer.
 config_lib = static_library('config', 'address.c', 'config.c', 'config_check.c', 'config_value.c', 'config_yaml.c',
-  include_directories: root_inc, dependencies: [base_dep, cyaml_dep, yaml_dep])
-config_dep = declare_dependency(link_with: config_lib, dependencies: [base_dep, cyaml_dep, yaml_dep])
+  include_directories: root_inc, dependencies: [base_dep, yaml_tree_dep])
+config_dep = declare_dependency(link_with: config_lib, dependencies: [base_dep, yaml_tree_dep])
 
 # http_request_dep: the head of an HTTP request alone, for its fuzzer.
 http_request_lib = static_library('http_request', 'http_request.c', include_directories: root_inc, dependencies: base_dep)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Files as people bring them: what kvctl load stores, says and refuses.
+"""Files as people bring them: what kvctl load stores, says and refuses, and YAML in context files.
 
 usage: load.py KVCTL KVD
 """
@@ -10,6 +10,7 @@ import gzip
 import io
 import itertools
 import json
+import os
 import subprocess
 import sys
 import zipfile
@@ -34,7 +35,7 @@ def as_bytes(text):
 
 
 def check(c, name, data, expected, *flags, says=(), code=0):
-    """Loads a file (a pipe if NAME is -) into a fresh bucket and returns the rows. Without SAYS, nothing may be said."""
+    """Loads a file (a pipe if NAME is -) into a fresh bucket and returns the rows. SAYS lists what is said."""
     bucket, data = str(next(BUCKETS)), as_bytes(data)
     path = name if name == '-' else c.path(name)
     if name != '-':
@@ -76,7 +77,8 @@ def gzip_is_unpacked_and_checked_first(c):
     check(c, 'a.tsv.gz', packed, USERS)
     check(c, '-', packed + gzip.compress(b'k\tv\r\n') + bytes(9), {**USERS, 'k': 'v'})
     long = {'a': '😀' * 250000, 'b': 'é' * 300001}
-    check(c, 'a.gz', gzip.compress(json.dumps(long, ensure_ascii=False).encode('utf-16')), long, says=['one JSON object'])
+    wide = json.dumps(long, ensure_ascii=False).encode('utf-16')
+    check(c, 'a.gz', gzip.compress(wide), long, says=['one JSON object'])
     large = gzip.compress(b'{"key":"k","value":"v"}\n' * 60000)
     refused(c, 'a.gz', large[:-4], 'truncated')
     refused(c, 'a.gz', large[:-8] + bytes(8), 'damaged')
@@ -96,7 +98,8 @@ def a_header_is_skipped_and_names_the_columns(c):
 
 
 def csv_follows_rfc_4180(c):
-    rows = {'a,b': 'x;y', 'quote': 'say "hi"', 'lines': 'one\r\n\ntwo', 'spaces': ' a ', 'path': 'C:\\temp', 'empty': ''}
+    rows = {'a,b': 'x;y', 'quote': 'say "hi"', 'lines': 'one\r\n\ntwo', 'spaces': ' a ',
+            'path': 'C:\\temp', 'empty': ''}
     for delimiter, quoting in itertools.product(',;', [csv.QUOTE_MINIMAL, csv.QUOTE_ALL]):
         text = io.StringIO()
         csv.writer(text, delimiter=delimiter, quoting=quoting).writerows([('key', 'value'), *rows.items()])
@@ -105,7 +108,8 @@ def csv_follows_rfc_4180(c):
     check(c, 'a.csv', 'a;1,5\n', {'a': '1,5'}, says=['--delimiter'])
     check(c, 'a.csv', 'a;1,5\n', {'a;1': '5'}, '--delimiter', ',', '--header', 'no')
     check(c, 'a.csv', "key,value\na,'=1\n", {'a': "'=1"}, says=['apostrophe'])
-    check(c, 'a.csv', 'key,value\na,"1\n2"\nb,2,3\nc,3\n', {'a': '1\n2', 'c': '3'}, says=['line 4', '3 columns'], code=2)
+    check(c, 'a.csv', 'key,value\na,"1\n2"\nb,2,3\nc,3\n', {'a': '1\n2', 'c': '3'},
+          says=['line 4', '3 columns'], code=2)
     refused(c, 'a.csv', 'key,value\na,1\nb,"2\nc,3\n', 'line 3', 'not closed')
     refused(c, 'a.csv', 'user/1,Alice,42\n', '--ttl-column')
 
@@ -131,6 +135,7 @@ def what_tsv_leaves_open_is_reported_with_its_flag(c):
 def a_tsv_export_is_never_taken_for_another_dialect(c):
     for key in [b'\xff\xfe', b'\xfe\xff\x00k', b'\x1f\x8b', b'PK\x03\x04', b'[{"a":1}]', b'k\x00', b'"a', b'a,b;c']:
         check(c, 'export', key + b'\t"\xe9"\nkey\tvalue\n', {key: b'"\xe9"', 'key': 'value'}, says=['not UTF-8'])
+    check(c, 'export', 'key\tvalue\n', {'key': 'value'})
 
 
 def json_comes_in_several_layouts(c):
@@ -159,7 +164,8 @@ def exports_of_etcd_and_consul_are_decoded(c):
         check(c, 'a.json', json.dumps(response, indent=indent), expected, says=['etcd', 'lease', '--limit'])
     check(c, 'a.jsonl', '\n'.join(map(json.dumps, entries)), expected, says=['etcd'])
     check(c, 'a.json', json.dumps({'header': response['header']}), {})
-    check(c, 'a.json', '[{"key":"app/db","flags":0,"value":"cG9zdGdyZXM="}]', {'app/db': 'postgres'}, says=['Consul'])
+    check(c, 'a.json', '[{"key":"app/db","flags":0,"value":"cG9zdGdyZXM="}]', {'app/db': 'postgres'},
+          says=['Consul'])
     check(c, 'a.json', '[{"LockIndex":0,"Key":"app/","Flags":7,"Value":null,"CreateIndex":1,"ModifyIndex":1}]',
           {'app/': ''}, says=['Consul', 'Flags'])
 
@@ -177,7 +183,7 @@ def a_file_in_the_wrong_format_stores_nothing(c):
         refused(c, name, '{"id":1,"name":"a"}\n{"id":2,"name":"b"}\n', 'unknown field "id"')
     refused(c, 'a.tsv', 'key,value\na,b\n', '--format csv')
     refused(c, 'a.tsv', '{"key":"a","value":"1"}\n', '--format json')
-    refused(c, 'a.json', 'a\tb\n', 'not JSON')
+    refused(c, 'a.json', 'a\tb\n', 'not JSON', '--format tsv')
 
 
 def the_last_row_of_a_key_wins(c):
@@ -185,11 +191,13 @@ def the_last_row_of_a_key_wins(c):
     for level in ['eventual', 'session', 'strong']:
         bucket = str(next(BUCKETS))
         c.must('load', '-', '--bucket', bucket, '-c', level, stdin=rows)
-        wait_for(f'the last rows at {level}', lambda: sorted(row['value'] for row in exported(c, bucket)) == ['57', '58', '59'])
+        wait_for(f'the last rows at {level}',
+                 lambda: sorted(row['value'] for row in exported(c, bucket)) == ['57', '58', '59'])
 
 
 def a_slow_pipe_is_loaded_as_it_comes(c):
-    with subprocess.Popen([c.kvctl, 'load', '-'], env=c.environment, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as load:
+    with subprocess.Popen([c.kvctl, 'load', '-'], env=c.environment, stdin=subprocess.PIPE,
+                          stdout=subprocess.DEVNULL) as load:
         for key in ['slow/1', 'slow/2']:
             load.stdin.write(f'{key}\tv\n'.encode())
             load.stdin.flush()
@@ -212,13 +220,41 @@ def a_csv_export_holds_no_formula_and_loads_back(c):
     equal(c.run('export', '--format', 'map')[0], 2)
 
 
+def context_files_take_lists_and_have_limits(c):
+    endpoints = c.environment['KVCTL_ENDPOINTS']
+    os.makedirs(c.path('other/kvctl'))
+
+    def run(text, *words):
+        if text:
+            with open(c.path('other/kvctl/config.yaml'), 'w', encoding='utf-8') as file:
+                file.write(text)
+        environment = {k: v for k, v in c.environment.items() if k != 'KVCTL_ENDPOINTS'}
+        done = subprocess.run([c.kvctl, *words], env={**environment, 'XDG_CONFIG_HOME': c.path('other')},
+                              capture_output=True, text=True, timeout=60, check=False)
+        return done.returncode, done.stdout + done.stderr
+
+    text = f'current: p\ncontexts:\n- name: p\n  endpoints: [{endpoints}]\n  tls: False\n  zone: null\n'
+    equal(run(text, 'get', 'absent')[0], 3)
+    equal(run(None, 'ctx', 'use', 'p')[0], 0)
+    equal(run(None, 'get', 'absent')[0], 3)
+    equal(run('current: ~\ncontexts:\n', 'ctx', 'ls')[0], 0)
+    for text, says in [('contexts: ' + '[' * 100000 + ']' * 100000, 'nested deeper'),
+                       ('#' * (2 << 20), 'larger than 1 MiB'),
+                       ('contexts:\n- name: p\n  zone: [a]\n', ':3: zone needs one value'),
+                       ('contexts:\n- zone: a\n', ':2: a context needs a name')]:
+        code, talk = run(text, 'get', 'k')
+        equal(code, 2)
+        contains(talk, says)
+
+
 def main():
     tests = [marks_encodings_and_line_endings_are_undone, gzip_is_unpacked_and_checked_first,
              a_header_is_skipped_and_names_the_columns, csv_follows_rfc_4180,
              what_tsv_leaves_open_is_reported_with_its_flag, a_tsv_export_is_never_taken_for_another_dialect,
              json_comes_in_several_layouts, exports_of_etcd_and_consul_are_decoded,
-             a_file_in_the_wrong_format_stores_nothing, the_last_row_of_a_key_wins, a_slow_pipe_is_loaded_as_it_comes,
-             a_csv_export_holds_no_formula_and_loads_back]
+             a_file_in_the_wrong_format_stores_nothing, the_last_row_of_a_key_wins,
+             a_slow_pipe_is_loaded_as_it_comes, a_csv_export_holds_no_formula_and_loads_back,
+             context_files_take_lists_and_have_limits]
     with Cluster(sys.argv[1], sys.argv[2]) as cluster:
         return run_tests(tests, cluster)
 

@@ -48,6 +48,7 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 		"node: {data_dir: /d}\nlog: {level: debug, format: json}\ntest: {wall_offset_ms: -600000}\n",
 		"node: &a {data_dir: /d}\nlog: *a\n",
 		"- [{, }]\n",
+		"---\nnode: {data_dir: /d, zone: ~}\nlimits:\njoin: {seeds: [a:1, b:2]}\ninsecure: False\n---\n",
 	};
 	if (index >= ARRAY_SIZE(seeds))
 		return false;

@@ -61,7 +61,7 @@ EXTERNAL = {
     'rocksdb/*': ['storage/store_rocks.c', 'storage/rocks_options.[ch]', 'storage/rocks_pace.[ch]', 'tests/cluster/plant_record.c'],
     'event2/*': ['server/*', 'client/*', 'cli/bench_worker.c', 'docs/*', 'tests/unit/*', 'tests/cluster/*'],
     'cyaml/*': ['server/config*.[ch]', 'cli/context.c'],
-    'yaml.h': ['server/config*.[ch]'],
+    'yaml.h': ['base/yaml_tree.c', 'cli/context.c'],
     'openssl/*': ['net/tls*.c', 'tests/support/*'],
     'jemalloc/*': ['server/shard_memory.c'],
     'csv.h': ['cli/rows*.c'],

@@ -252,6 +252,48 @@ static void shapes_that_are_no_configuration_are_refused(void **state)
 	assert_refused("# nothing\n", "node.data_dir is missing");
 }
 
+static void yaml_means_what_it_means_elsewhere(void **state)
+{
+	CLEANUP(config_release) struct config config = {0};
+	CLEANUP(buf_release) struct buf why = BUF_INIT;
+	assert_int_equal(
+		parse("---\nnode: {data_dir: 'null', zone: ~, weight: NULL}\nlimits:\n#  memory: 1GiB\ntrace: null\nlog: {level: WARN}\n"
+		      "join:\n  seeds:\n  - 127.0.0.1:1\n  - '[::1]:2'\ninsecure: True\ntls: {client_auth: FALSE}\n---\n",
+		      NULL, &config, &why),
+		KV_OK);
+	assert_string_equal(config.node_data_dir, "null");
+	assert_string_equal(config.node_zone, "");
+	assert_int_equal(config.node_weight, 100);
+	assert_int_equal(config.limits_memory, 256 << 20);
+	assert_string_equal(config.join_seeds, "127.0.0.1:1,[::1]:2");
+	assert_true(config.insecure);
+	assert_false(config.tls_client_auth);
+	assert_int_equal(config.log_level, LOG_WARN);
+	assert_refused("node: {data_dir: null}\n", "node.data_dir is missing");
+	assert_refused("node: {data_dir: ~}\n", "node.data_dir is missing");
+	assert_refused("join: {seeds: [[a]]}\n", "seeds needs a list of host:port");
+	assert_refused("node: {data_dir: /d}\n---\nshards: 2\n", "kvd.yaml:3: a second document");
+	assert_refused("node: {data_dir: /d}\n# M\xFCller\n", "kvd.yaml:2: not YAML");
+}
+
+static void a_path_that_expects_a_shell_is_refused(void **state)
+{
+	assert_refused("node:\n  data_dir: ~/kvd\n", "~ or $ is not expanded");
+	assert_refused("node: {data_dir: /d}\njoin: {token_file: $HOME/token}\n", "~ or $ is not expanded");
+}
+
+static void size_and_depth_are_limited(void **state)
+{
+	enum { DEPTH = 100000 };
+	CLEANUP(buf_release) struct buf deep = BUF_INIT, large = BUF_INIT;
+	buf_append_str(&deep, "node: ");
+	memset(buf_extend(&deep, DEPTH), '[', DEPTH);
+	memset(buf_extend(&deep, DEPTH), ']', DEPTH);
+	assert_refused(buf_cstr(&deep), "kvd.yaml:1: nested deeper than 16 levels");
+	memset(buf_extend(&large, 2 << 20), '#', 2 << 20);
+	assert_refused(buf_cstr(&large), "larger than 1 MiB");
+}
+
 static void open_networks_need_a_word(void **state)
 {
 	assert_refused("node: {data_dir: /d}\nlisten:\n  client: 10.0.0.1:7001\n",
@@ -574,6 +616,9 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_file_of_mistakes_is_not_read_to_its_end),
 		cmocka_unit_test(every_mistake_is_told_at_once),
 		cmocka_unit_test(shapes_that_are_no_configuration_are_refused),
+		cmocka_unit_test(yaml_means_what_it_means_elsewhere),
+		cmocka_unit_test(a_path_that_expects_a_shell_is_refused),
+		cmocka_unit_test(size_and_depth_are_limited),
 		cmocka_unit_test(open_networks_need_a_word),
 		cmocka_unit_test(certificates_take_the_place_of_a_trusted_network),
 		cmocka_unit_test(what_is_advertised_can_be_dialled),
