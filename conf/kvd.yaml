@@ -102,6 +102,12 @@ node:
   # alone has acknowledged may come too late when that node leaves the cluster at once.
 #  keep: 4h
 
+# The cluster's clock, which orders writes and expires values.
+#clock:
+  # How far it runs ahead of the machines' clocks, after clocks that were ahead have been corrected. Cluster-wide, and set
+  # only with kvctl config set; kvctl doctor gives the value.
+#  offset: 0s
+
 # To standard error, where the journal takes it.
 #log:
   # Least important lines to write: debug, info, warn or error.

@@ -117,6 +117,9 @@ static const struct config_key keys[] = {
 	     "how long a deletion, or a value whose life has ended, is kept at least before its space "
 	     "is given back, 1s to 24h. Below 15m what one node alone has acknowledged may come too late "
 	     "when that node leaves the cluster at once"),
+	WIDE("clock", "offset", CONFIG_DURATION, "0s", 0, CLOCK_OFFSET_MAX_MS *USEC_PER_MSEC, clock_offset_us,
+	     "how far the cluster's clock runs ahead of the machines' clocks. It ends the wait after clocks that "
+	     "were ahead have been corrected; `kvctl doctor` gives the value. Only `kvctl config set` sets it"),
 	LIVE("log", "level", CONFIG_LEVEL, "info", 0, 0, log_level,
 	     "least important lines to write: debug, info, warn or error"),
 	LIVE("log", "format", CONFIG_FORMAT, "logfmt", 0, 0, log_format, "logfmt or json; always to stderr"),
@@ -238,6 +241,18 @@ unsigned config_line_of(const struct config_text *texts, size_t offset)
 	KV_UNREACHABLE("no such field");
 }
 
+/** A node that shifted its clock alone would only disagree with the others. */
+static bool check_clock_offset(const struct config *c, const char *file, struct buf *why)
+{
+	if (c->clock_offset_us == 0)
+		return true;
+	buf_printf(why,
+		   "%s: clock.offset belongs to the cluster: remove it from the file and the environment, and "
+		   "use 'kvctl config set clock.offset'\n",
+		   file);
+	return false;
+}
+
 static void fill_automatic(struct config *c)
 {
 	if (c->shards == 0) {
@@ -264,6 +279,7 @@ enum kv_status config_parse(struct slice yaml, const char *file, const char *con
 		for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
 			good &= take_value(&c, &keys[i], &texts[i], file, environment, why);
 		good &= config_check(&c, texts, file, why);
+		good &= check_clock_offset(&c, file, why);
 		if (!good)
 			status = KV_INVALID;
 	}

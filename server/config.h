@@ -63,6 +63,8 @@ struct config {
 	uint64_t storage_reader_threads;
 	/* deletes */
 	usec_t deletes_keep_us;
+	/* clock */
+	usec_t clock_offset_us; /* only the cluster map sets it */
 	/* log */
 	enum log_level log_level;
 	enum log_format log_format;

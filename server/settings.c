@@ -55,7 +55,9 @@ static enum kv_status for_cluster(const struct config_key *key, const char *valu
 	if (!config_change(&only, key, value, CONFIG_SET, why))
 		return KV_INVALID;
 	*ret = (struct map_settings){.deletes_keep_ms = (uint32_t)(only.deletes_keep_us / USEC_PER_MSEC),
-				     .value_size_max = (uint32_t)only.limits_value_size};
+				     .value_size_max = (uint32_t)only.limits_value_size,
+				     .has_clock_offset = key->offset == offsetof(struct config, clock_offset_us),
+				     .clock_offset_ms = only.clock_offset_us / USEC_PER_MSEC};
 	return KV_OK;
 }
 
@@ -155,7 +157,7 @@ static bool take_one(struct config *c, const char *name, uint64_t value)
 	const struct config_key *keys = config_keys(&count), *key = config_find(slice_str(name));
 	uint64_t *field = (uint64_t *)(void *)((char *)c + key->offset);
 	uint8_t *source = &c->sources[key - keys];
-	if (value == 0 || (*field == value && *source == CONFIG_MAP))
+	if (*field == value && *source == CONFIG_MAP)
 		return false;
 	CLEANUP(buf_release) struct buf from = BUF_INIT, to = BUF_INIT;
 	config_value(c, key, &from);
@@ -171,9 +173,12 @@ static bool take_one(struct config *c, const char *name, uint64_t value)
 void settings_take_map(struct settings *s, const struct map_settings *map)
 {
 	pthread_mutex_lock(&s->mutex);
-	bool keep = take_one(&s->now, "deletes.keep", map->deletes_keep_ms * USEC_PER_MSEC);
-	bool size = take_one(&s->now, "limits.value_size", map->value_size_max);
-	if (keep || size)
+	bool keep = map->deletes_keep_ms != 0 &&
+		    take_one(&s->now, "deletes.keep", map->deletes_keep_ms * USEC_PER_MSEC);
+	bool size = map->value_size_max != 0 && take_one(&s->now, "limits.value_size", map->value_size_max);
+	bool offset =
+		map->has_clock_offset && take_one(&s->now, "clock.offset", map->clock_offset_ms * USEC_PER_MSEC);
+	if (keep || size || offset)
 		log_overruled(s);
 	pthread_mutex_unlock(&s->mutex);
 }

@@ -7,6 +7,7 @@ usage: doctor.py KVCTL KVD PRELOAD
 """
 
 import contextlib
+import json
 import mmap
 import os
 import shutil
@@ -236,6 +237,50 @@ def one_copy_is_few(ctl):
         contains(found(alone, 'copies.few')['what'], 'every key has 1 replica: no node can be lost')
 
 
+def clocks_that_were_ahead_are_told_with_the_way_out(ctl):
+    with Cluster(ctl.kvctl, ctl.environment['KVD']) as ahead:
+        def shift(offset_ms):
+            """Starts the nodes directly: kvctl dev start would wait until they are ready."""
+            environment = {**ahead.environment, 'KVD_TEST_WALL_OFFSET_MS': str(offset_ms)}
+            return [subprocess.Popen([environment['KVD'], '--config', f'{ahead.dir}/{node}/kvd.yaml'],
+                                     env=environment, stderr=subprocess.DEVNULL) for node in nodes]
+
+        def stop(processes):
+            for process in processes:
+                process.kill()
+                process.wait()
+
+        def set_offset(value):
+            code, _, talk = ahead.run('config', 'set', 'clock.offset', value)
+            return code, talk
+
+        def writes(value):
+            return ahead.run('put', 'k', value, '--acks', 'all', '--ttl', '10m')[0] == 0
+        nodes = 'n1', 'n2', 'n3'
+        contains(set_offset('1h')[1], 'values would expire early')
+        for node in nodes:
+            ahead.kill(node)
+        processes = shift(3600 * 1000)
+        try:
+            wait_for('a write an hour ahead', lambda: writes('old'), PATIENCE)
+            stop(processes)
+            processes = shift(0)
+            wait_for('status tells', lambda: b'n1, n2 and n3 have clocks that went back and serve only reads for '
+                     in ahead.run('status')[1], PATIENCE)
+            contains(ahead.run('put', 'k', 'lost')[2], 'takes no writes for ')
+            equal(ahead.must('get', 'k'), b'old')
+            offset = found(ahead, 'quorum.lost')['next'].split('kvctl config set clock.offset ')[1]
+            contains(set_offset('2h')[1], 'values would expire early')
+            equal(set_offset(offset)[0], 0)
+            wait_for('writes resume', lambda: writes('new'), PATIENCE)
+            equal(ahead.must('get', 'k', '-c', 'strong'), b'new')
+            equal(0 < int(ahead.must('ttl', 'k')) <= 600 * 1000 + 1000, True)
+            equal(0 < json.loads(ahead.must('export', '--format', 'jsonl'))['ttl_ms'] <= 600 * 1000 + 1000, True)
+            contains(set_offset('0s')[1], 'pauses all writes')
+        finally:
+            stop(processes)
+
+
 def main():
     global PRELOAD
     PRELOAD = os.path.abspath(sys.argv[3])
@@ -244,7 +289,8 @@ def main():
              values_that_lose_all_the_time_do_not_fit_into_the_ledger, a_port_that_only_clients_reach_is_told,
              old_deletions_wait_for_a_node_that_is_down, a_node_that_misses_more_than_hints_hold_is_compared_as_a_whole,
              a_replica_that_was_not_compared_for_an_hour_is_told, a_move_of_which_nothing_is_heard_is_told,
-             moves_that_are_paused_are_told, uneven_zones_cannot_be_balanced, one_copy_is_few]
+             moves_that_are_paused_are_told, uneven_zones_cannot_be_balanced, one_copy_is_few,
+             clocks_that_were_ahead_are_told_with_the_way_out]
     with Cluster(sys.argv[1], sys.argv[2]) as ctl:
         return run_tests(tests, ctl)
 

@@ -155,7 +155,7 @@ static void unknown_keys_are_refused_with_line_and_suggestion(void **state)
 		       "kvd.yaml:3: unknown key \"limit\"; did you mean \"limits\"?");
 	assert_refused(
 		"zzzzzz: 1\n",
-		"allowed here: node listen advertise join shards insecure tls limits storage deletes log trace test");
+		"allowed here: node listen advertise join shards insecure tls limits storage deletes clock log trace test");
 }
 
 static void bad_values_are_refused_with_line_and_what_is_allowed(void **state)
