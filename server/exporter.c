@@ -254,6 +254,7 @@ static void try_batch(struct exporter *e)
 static size_t gather(struct exporter *e, struct kept_trace **batch)
 {
 	size_t count = 0;
+	KV_ASSERT(e->config.count > 0);
 	for (uint32_t i = 0; i < e->config.count; i++) {
 		uint64_t lost;
 		struct traces *shard = e->traces[(e->first_shard + i) % e->config.count];
