@@ -137,6 +137,20 @@ def all_nodes_start_after_a_shared_power_cut_and_repair(kvctl, kvd):
             wait_for('the repair', lambda node=node: 'event=repair.started' in log_of(ctl, node), PATIENCE)
 
 
+def a_cut_acknowledged_write_is_refused_or_without_proof_reported_and_repaired(kvctl, kvd):
+    with Cluster(kvctl, kvd) as ctl:
+        ctl.must('put', 'kept', 'on all three', '--acks', 'all')
+        ctl.kill('n3')
+        with open(store_files(ctl, 'n3', '*.log')[-1], 'r+b') as file:
+            file.truncate(file.read().index(b'on all three'))
+        assert not starts(ctl, 'n3')
+        contains(log_of(ctl, 'n3'), 'has lost acknowledged writes')
+        os.remove(*store_files(ctl, 'n3', 'SYNCED'))
+        ctl.start('n3')
+        contains(log_of(ctl, 'n3'), 'acknowledged=unknown')
+        wait_for('the repair', lambda: b'kept' in ctl.must('scan', '--replica', 'n3', '--keys-only'), PATIENCE)
+
+
 def what_three_differently_damaged_nodes_hold_is_salvaged_whole(kvctl, kvd):
     with Cluster(kvctl, kvd) as ctl, Cluster(kvctl, kvd, nodes=1) as new:
         def salvage(node, to):
@@ -233,6 +247,7 @@ def ballast(directory, leave):
 TESTS = [
     after_a_flip_or_a_cut_in_any_file_the_node_refuses_or_has_everything,
     all_nodes_start_after_a_shared_power_cut_and_repair,
+    a_cut_acknowledged_write_is_refused_or_without_proof_reported_and_repaired,
     what_three_differently_damaged_nodes_hold_is_salvaged_whole,
     deleted_and_expired_values_free_their_space_without_further_writes,
     a_full_disk_that_is_emptied_takes_writes_again_without_a_restart,

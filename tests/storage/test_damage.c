@@ -265,6 +265,57 @@ static void a_scan_reports_a_damaged_first_block_of_any_table_file(void **state)
 	remove_root();
 }
 
+/** The bug that hides such a block from scans must not make a compaction drop the rest of the level. */
+static void a_compaction_loses_nothing_behind_a_damaged_first_block(void **state)
+{
+	CLEANUP(image_release) struct image image = {0};
+	make_image(&image);
+	for (struct file *f = image.files; f < image.files + image.count; f++) {
+		struct store *s = NULL;
+		if (!strstr(f->name, ".sst"))
+			continue;
+		f->bytes.data[10] ^= 1;
+		image_put(&image, NULL);
+		f->bytes.data[10] ^= 1;
+		if (open_store(&s, NULL) != KV_OK)
+			continue;
+		/* Rows on both sides of all files, so that the compaction takes them all. */
+		const struct store_op ops[] = {{.table = STORE_DATA, .key = slice_str("a")},
+					       {.table = STORE_DATA, .key = slice_str("z")}};
+		if (store_write(s, ops, ARRAY_SIZE(ops), /* sync= */ true) == KV_OK)
+			rocks_space_compact(s, STORE_DATA);
+		assert_int_equal(read_everything(s), KV_CORRUPT);
+		store_close(s);
+	}
+	remove_root();
+}
+
+/** The checks rest on how RocksDB numbers changes and logs: removals and a new MANIFEST must raise no false alarm. */
+static void an_undamaged_store_opens_whatever_its_last_change_was(void **state)
+{
+	struct rng rng;
+	rng_init(&rng, seed);
+	struct store *s = make_store();
+	const struct rocks_config config = {.path = root, .changes = "max_manifest_file_size=1"};
+	for (int round = 0; round < 4 * TRIALS; round++) {
+		enum store_table table = (enum store_table)rng_below(&rng, STORE_TABLE_COUNT);
+		const struct store_op op = {.table = table, .key = slice_str("x"), .remove = round % 2};
+		assert_int_equal(store_write(s, &op, 1, /* sync= */ true), KV_OK);
+		if (rng_below(&rng, 2))
+			assert_int_equal(store_remove_range(s, table, slice_str("x"), slice_str("y")), KV_OK);
+		if (rng_below(&rng, 2))
+			rocks_space_compact(s, table);
+		for (uint64_t starts = rng_below(&rng, 3); starts > 0; starts--) {
+			store_close(s);
+			assert_int_equal(round % 4 ? open_store(&s, NULL) : store_rocks_open(&config, &s, NULL),
+					 KV_OK);
+		}
+	}
+	numbered_check(s, BATCHES, BATCHES);
+	store_close(s);
+	remove_root();
+}
+
 static void assert_opens_torn(const struct image *image, const struct file *lost, bool unacknowledged)
 {
 	struct store *s;
@@ -334,6 +385,8 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_cut_between_two_records_is_refused_or_harmless),
 		cmocka_unit_test(without_a_mark_damage_to_the_manifest_is_still_refused),
 		cmocka_unit_test(a_scan_reports_a_damaged_first_block_of_any_table_file),
+		cmocka_unit_test(a_compaction_loses_nothing_behind_a_damaged_first_block),
+		cmocka_unit_test(an_undamaged_store_opens_whatever_its_last_change_was),
 		cmocka_unit_test(a_torn_last_record_is_dropped_and_reported),
 		cmocka_unit_test(a_garbled_last_record_is_dropped_only_if_the_mark_proves_it_unacknowledged),
 		cmocka_unit_test(an_acknowledged_record_that_looks_torn_is_refused),
