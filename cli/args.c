@@ -55,7 +55,11 @@ static const char *read_output(const char *text, enum output_format *ret)
 static const char *read_level(const char *text, enum kv_level *ret, uint32_t *ret_staleness_ms)
 {
 	static const struct word words[] = {
-		{"strong", KV_LEVEL_STRONG}, {"session", KV_LEVEL_SESSION}, {"eventual", KV_LEVEL_EVENTUAL}};
+		{"strong", KV_LEVEL_STRONG},
+		{"quorum", KV_LEVEL_STRONG},
+		{"session", KV_LEVEL_SESSION},
+		{"eventual", KV_LEVEL_EVENTUAL},
+	};
 	int value = KV_LEVEL_BOUNDED;
 	uint64_t bound_ms = 0;
 	if (strcmp(text, "bounded") == 0)
@@ -64,7 +68,7 @@ static const char *read_level(const char *text, enum kv_level *ret, uint32_t *re
 		if (!text_duration_ms(text + 8, &bound_ms) || bound_ms < 1 || bound_ms > 3600000)
 			return "write a time from 1ms to 1h, like bounded=2s";
 	} else if (!choose(text, words, ARRAY_SIZE(words), &value)) {
-		return "allowed are strong, session, bounded=TIME and eventual";
+		return "allowed are strong (or quorum), session, bounded=TIME and eventual";
 	}
 	*ret = (enum kv_level)value;
 	*ret_staleness_ms = (uint32_t)bound_ms;

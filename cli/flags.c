@@ -16,7 +16,7 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_TIMEOUT] = {"timeout", 0, "TIME", true, "for each request, like 500ms or 5s"},
 	[FLAG_BUCKET] = {"bucket", 0, "N", false, "number of the bucket the keys are in (0)"},
 	[FLAG_CONSISTENCY] = {"consistency", 'c', "LEVEL", true,
-			      "strong, session, bounded=TIME or eventual (eventual)"},
+			      "strong (or quorum), session, bounded=TIME or eventual (eventual)"},
 	[FLAG_ACKS] = {"acks", 0, "N", true, "replicas an eventual write waits for: 1, majority, all (1)"},
 	[FLAG_NO_SYNC] = {"no-sync", 0, NULL, false,
 			  "do not wait for disks: a crash may take an eventual write back"},

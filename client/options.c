@@ -39,6 +39,7 @@ static const struct choice level_choices[] = {
 	{"session", KV_LEVEL_SESSION},
 	{"bounded", KV_LEVEL_BOUNDED},
 	{"strong", KV_LEVEL_STRONG},
+	{"quorum", KV_LEVEL_STRONG},
 	{NULL, 0},
 };
 

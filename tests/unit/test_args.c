@@ -87,6 +87,8 @@ static void levels_and_conditions_are_read(void **state)
 	assert_string_equal(args.if_value, "-5");
 	assert_true(args.if_hash == kv_hash(kv_slice_str("-5")));
 	assert_int_equal(args.write, WRITE_INCR);
+	assert_int_not_equal(parse(&line, "kvctl -c quorum", &args, ALL, false, &why), 0);
+	assert_int_equal(args.level, KV_LEVEL_STRONG);
 }
 
 static void negative_numbers_are_operands(void **state)
@@ -134,7 +136,7 @@ static void mistakes_are_explained(void **state)
 		{"kvctl -c bounded", "like bounded=2s"},
 		{"kvctl -c bounded=2", "1ms to 1h"},
 		{"kvctl -c bounded=2h", "1ms to 1h"},
-		{"kvctl -c quorum", "allowed are strong, session, bounded=TIME and eventual"},
+		{"kvctl -c serial", "allowed are strong (or quorum), session, bounded=TIME and eventual"},
 		{"kvctl --if-version 7", "write a version"},
 		{"kvctl --if-hash xyz", "hexadecimal"},
 		{"kvctl --if-hash 00112233445566778", "up to 16"},

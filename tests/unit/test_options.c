@@ -22,6 +22,9 @@ static void good_values_are_taken(void **state)
 	assert_string_equal(c->endpoints[1], "[::1]:7401");
 	assert_int_equal(kv_config_set(c, "timeout_ms", "60000", NULL), KV_OK);
 	assert_int_equal(c->timeout_ms, 60000);
+	assert_int_equal(kv_config_set(c, "level", "quorum", NULL), KV_OK);
+	assert_int_equal(c->level, KV_LEVEL_STRONG);
+	assert_int_equal(kv_config_set(c, "level", "eventual", NULL), KV_OK);
 	assert_int_equal(kv_config_set(c, "level", "strong", NULL), KV_OK);
 	assert_int_equal(c->level, KV_LEVEL_STRONG);
 	assert_int_equal(kv_config_set(c, "acks", "majority", NULL), KV_OK);
