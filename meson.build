@@ -27,47 +27,63 @@ if get_option('fuzz')
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
 
+# A subproject builds only libkvclient unless it is asked for the server. The tests need the server.
+with_server = get_option('server') == 'auto' ? not meson.is_subproject() : get_option('server') == 'true'
+with_kvctl = with_server or not meson.is_subproject()
+with_tests = with_server and get_option('tests')
+
 root_inc = include_directories('.')
 threads_dep = dependency('threads')
 math_dep = cc.find_library('m', required: false)
 openssl_dep = dependency('openssl', version: '>=3.0')
 xxhash_dep = dependency('libxxhash')
 protobuf_c_dep = dependency('libprotobuf-c', version: '>=1.4.1')
-rocksdb_dep = dependency('rocksdb', version: '>=7.8')
-# What kvd itself is linked with: the archive, where there is one (docs/decisions/0059).
-rocksdb_inside_dep = cc.find_library('rocksdb', static: true,
-  required: get_option('engine_inside').disable_auto_if(get_option('b_sanitize') != 'none'))
-if rocksdb_inside_dep.found()
-  foreach name : ['bz2', 'lz4', 'snappy', 'stdc++', 'z', 'zstd']
-    rocksdb_inside_dep = declare_dependency(dependencies: [rocksdb_inside_dep, cc.find_library(name)])
-  endforeach
-  rocksdb_inside_dep = declare_dependency(dependencies: [rocksdb_inside_dep, math_dep])
-else
-  rocksdb_inside_dep = rocksdb_dep
-endif
 event_dep = dependency('libevent_core', version: '>=2.1.12')
-event_http_dep = dependency('libevent_extra', version: '>=2.1.12')
-cyaml_dep = dependency('libcyaml')
-jansson_dep = dependency('jansson')
-csv_dep = cc.find_library('csv', has_headers: ['csv.h'])
-zlib_dep = dependency('zlib')
-smartcols_dep = dependency('smartcols')
-edit_dep = dependency('libedit')
-cmocka_dep = dependency('cmocka', required: get_option('tests'))
+if with_kvctl
+  cyaml_dep = dependency('libcyaml')
+  jansson_dep = dependency('jansson')
+  csv_dep = cc.find_library('csv', has_headers: ['csv.h'])
+  zlib_dep = dependency('zlib')
+  smartcols_dep = dependency('smartcols')
+  edit_dep = dependency('libedit')
+endif
+if with_server
+  rocksdb_dep = dependency('rocksdb', version: '>=7.8')
+  # What kvd itself is linked with: the archive, where there is one (docs/decisions/0059).
+  rocksdb_inside_dep = cc.find_library('rocksdb', static: true,
+    required: get_option('engine_inside').disable_auto_if(get_option('b_sanitize') != 'none'))
+  if rocksdb_inside_dep.found()
+    foreach name : ['bz2', 'lz4', 'snappy', 'stdc++', 'z', 'zstd']
+      rocksdb_inside_dep = declare_dependency(dependencies: [rocksdb_inside_dep, cc.find_library(name)])
+    endforeach
+    rocksdb_inside_dep = declare_dependency(dependencies: [rocksdb_inside_dep, math_dep])
+  else
+    rocksdb_inside_dep = rocksdb_dep
+  endif
+  event_http_dep = dependency('libevent_extra', version: '>=2.1.12')
+endif
+if with_tests
+  cmocka_dep = dependency('cmocka')
+endif
 
 # Each folder adds its library and a declared dependency of the same name; the order is the architecture.
 subdir('base')
 subdir('net')
-subdir('verify')
 subdir('proto')
-subdir('replication')
-subdir('storage')
-subdir('server')
 subdir('client')
+if not with_kvctl
+  subdir_done()
+endif
+subdir('verify')
+if with_server
+  subdir('replication')
+  subdir('storage')
+  subdir('server')
+  subdir('packaging')
+endif
 subdir('cli')
 subdir('docs/man')
-subdir('packaging')
-if not get_option('tests')
+if not with_tests
   subdir_done()
 endif
 subdir('bench/compare')

@@ -26,5 +26,22 @@ client_shared_dep = declare_dependency(link_with: client_shared, include_directo
 import('pkgconfig').generate(client_shared, filebase: 'kvclient', name: 'kvclient',
   description: 'Client library of kvd, a replicated key-value store')
 
+meson.override_dependency('kvclient', client_shared_dep)
+
+# find_package(kvclient). Written from templates, so that building kvd does not need CMake.
+client_cmake_dir = get_option('libdir') / 'cmake/kvclient'
+client_cmake = {
+  'version': meson.project_version(),
+  'pointer_size': cc.sizeof('void *'),
+  'cmakedir': get_option('prefix') / client_cmake_dir,
+  'includedir': get_option('prefix') / get_option('includedir'),
+}
+foreach name : ['kvclient-config.cmake', 'kvclient-config-version.cmake']
+  configure_file(input: name + '.in', output: name, configuration: client_cmake, format: 'cmake@',
+    install: true, install_dir: client_cmake_dir)
+endforeach
+
 # The program of docs/client-api.md, built as a user builds it.
-client_hello = executable('hello', '../docs/examples/hello.c', dependencies: client_shared_dep, install: false)
+if with_tests
+  client_hello = executable('hello', '../docs/examples/hello.c', dependencies: client_shared_dep, install: false)
+endif

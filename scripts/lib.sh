@@ -10,7 +10,7 @@ BUILD_PACKAGES="gcc g++ libc6-dev pkg-config meson ninja-build librocksdb-dev li
 	libssl-dev libcsv-dev zlib1g-dev libedit-dev libcmocka-dev scdoc"
 # What scripts/test needs besides.
 TEST_PACKAGES="ccache clang clang-format clang-tidy libclang-rt-dev llvm python3 iproute2 procps
-	man-db openssl zsh fish chromium valgrind git abigail-tools"
+	man-db openssl zsh fish chromium valgrind git abigail-tools cmake"
 # What scripts/bench needs besides: a way to talk to etcd, and Redis, whose server is in its package of tools.
 BENCH_PACKAGES="libnghttp2-dev redis-tools python3"
 

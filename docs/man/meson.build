@@ -6,12 +6,17 @@ man_pages = []
 man_kvctl = can_run_kvctl ? ['kvctl', 'kvctl-data', 'kvctl-cluster', 'kvctl-dev', 'kvctl-tool'] : []
 
 if scdoc.found()
-  man_sources = {'kvd.8': files('kvd.8.scd')}
+  man_sources = {}
+  man_derived = {'kv_client.3': ['header', '../../client/include/kv/client.h']}
+  if with_server
+    man_sources += {'kvd.8': files('kvd.8.scd')}
+    man_derived += {'kvd.yaml.5': ['config', '../configuration.md']}
+  endif
   foreach page : man_kvctl
     man_sources += {page + '.1': custom_target(page + '.1.scd', output: page + '.1.scd', command: [kvctl, 'man', page],
       capture: true)}
   endforeach
-  foreach page, source : {'kvd.yaml.5': ['config', '../configuration.md'], 'kv_client.3': ['header', '../../client/include/kv/client.h']}
+  foreach page, source : man_derived
     man_sources += {page: custom_target(page + '.scd', output: page + '.scd', input: [files('scdoc.py'), files(source[1])],
       command: [find_program('/usr/bin/python3'), '-B', '@INPUT0@', source[0], '@INPUT1@'], capture: true)}
   endforeach

@@ -28,3 +28,6 @@ test('docs_named', find_program('/usr/bin/python3'), suite: 'docs', protocol: 't
 
 test('docs_demo', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap', timeout: 300, depends: [kvctl, kvd],
   args: ['-B', files('demo.py'), kvd, kvctl, meson.project_source_root()])
+
+test('docs_snippets', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap',
+  args: ['-B', files('snippets.py'), meson.project_source_root(), meson.project_build_root(), cc.cmd_array()])
