@@ -150,7 +150,7 @@ static void mistakes_are_explained(void **state)
 		{"kvctl --ratio 0:0", "not both 0"},
 		{"kvctl --partitions 15", "power of two"},
 		{"kvctl --size 17MiB", "16MiB"},
-		{"kvctl --format csv", "jsonl and tsv"},
+		{"kvctl --format xml", "jsonl, tsv and csv"},
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
 		struct line line;
