@@ -5,6 +5,7 @@ base_lib = static_library('base',
 base_dep = declare_dependency(link_with: base_lib, include_directories: root_inc)
 
 # Apart from base, so that the client library does not link libyaml.
-yaml_dep = dependency('yaml-0.1')
-yaml_tree_lib = static_library('yaml_tree', 'yaml_tree.c', dependencies: [base_dep, yaml_dep])
-yaml_tree_dep = declare_dependency(link_with: yaml_tree_lib, dependencies: [base_dep, yaml_dep])
+if with_kvctl
+  yaml_tree_lib = static_library('yaml_tree', 'yaml_tree.c', dependencies: [base_dep, yaml_dep])
+  yaml_tree_dep = declare_dependency(link_with: yaml_tree_lib, dependencies: [base_dep, yaml_dep])
+endif
