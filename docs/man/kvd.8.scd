@@ -18,49 +18,49 @@ kvd - node of a replicated key-value store
 
 # DESCRIPTION
 
-kvd is one node of a cluster that keeps keys and values on several machines. It stays in the foreground and logs to standard
-error. A node that is in no cluster waits to be formed into one (*kvctl cluster init*) or admitted to one (*kvctl node add*).
+kvd runs one node of a replicated key-value store. It stays in the foreground and logs to standard error. A new node waits until
+you form a cluster with it (*kvctl cluster init*) or add it to one (*kvctl node add*).
 
 # OPTIONS
 
 *-c*, *--config* _FILE_
-	The configuration, see *kvd.yaml*(5).
+	Read the configuration from _FILE_. See *kvd.yaml*(5).
 
 *--check-config*
-	Check the configuration and exit: 0 good, 2 not. Certificates, token and data directory that are not as they should be on this machine are
-	told, and are no mistake of the configuration.
+	Check the configuration and exit with 0 if it is valid, or 2 if not. Problems with the certificates, token or data directory
+	on this machine are reported but do not make it invalid.
 
 *--dev*
-	A cluster of one node in a temporary directory, which is removed at the end.
+	Run a one-node cluster in a temporary directory, which is removed on exit.
 
 *--moved*
-	The node is to be found at another peer address than before; it tells the others.
+	Confirm that the node's peer address has changed. The node notifies the others.
 
 *--unsafe-recover*
-	Make a cluster of the survivors, whatever is lost: what only the lost nodes had is gone, also if it was acknowledged. Without
-	*--yes* it only tells what would happen (exit code 11).
+	Rebuild the cluster from the surviving nodes after a permanent loss of quorum. Writes that only the lost nodes had are gone,
+	even if they were acknowledged. Without *--yes*, print what would happen and exit with 11.
 
 *--survivors* _LIST_
-	Names, numbers or identities of all nodes that stay, separated by commas.
+	The names, numbers or identities of all surviving nodes, separated by commas.
 
 *--cluster* _NAME_
-	The cluster's name or identity, so that no other one is meant.
+	The cluster's name or identity, as a guard against recovering the wrong cluster.
 
 *--yes*
-	Do it.
+	Proceed although data may be lost.
 
 *--read-backup*
-	Write the values that copied backups of some nodes hold together, as *kvctl load* reads them. *kvctl backup restore* does both
-	steps. Exit code 10 if a file is damaged, 11 if acknowledged writes may be missing, because no majority of a partition's replicas is
-	among them; *--yes* writes the rest.
+	Merge the nodes' backups in _DIR_... and print the values in the format of *kvctl load*. *kvctl backup restore* does both
+	steps. Exit with 10 if a file is damaged. Exit with 11 if the backups lack a quorum of some partition, so that acknowledged
+	writes may be missing; *--yes* prints the remaining data.
 
 *--fences*
-	With *--read-backup*: also write fencing tokens, as a restore needs them.
-	A deleted or expired key that has one is written as a tombstone.
+	With *--read-backup*, also print fencing tokens, which a restore needs. A deleted or expired key that has a token is
+	printed as a tombstone.
 
 *--salvage*
-	Copy what is intact in the damaged _DATA_DIR_ of a stopped node into a new backup, _BACKUP_DIR_, for *kvctl backup restore*.
-	_DATA_DIR_ is not changed. Exit code 11 if the node runs or _BACKUP_DIR_ exists.
+	Copy the intact data from the damaged _DATA_DIR_ of a stopped node into a new backup, _BACKUP_DIR_, for *kvctl backup restore*.
+	_DATA_DIR_ is not changed. Exit with 11 if the node is running or _BACKUP_DIR_ exists.
 
 *--version*
 	Print the version and exit.
@@ -71,8 +71,11 @@ error. A node that is in no cluster waits to be formed into one (*kvctl cluster 
 # SIGNALS
 
 *SIGTERM*, *SIGINT*
-	No new connections; clients are told to go elsewhere; running requests are answered for up to *limits.drain*; everything
-	written is durable; then exit code 0. A second one ends the waiting.
+	Shut down cleanly. The node stops accepting connections, redirects its clients and waits up to *limits.drain* for requests
+	in flight. It makes all writes durable and exits with 0. A second signal ends the wait.
+
+*SIGHUP*
+	Reload the configuration file and the TLS certificates.
 
 # FILES
 
@@ -80,17 +83,30 @@ _/etc/kvd/kvd.yaml_
 	The configuration of the packaged service.
 
 _DATA_DIR/addresses_
-	The addresses the node listens on, one a line.
+	The addresses that the node listens on, one per line.
 
 _DATA_DIR/IDENTITY_
-	The node's identity, for ever. A copied directory does not start.
+	The node's permanent identity. A copy of the directory does not start.
 
 _DATA_DIR/backups_
-	Copies of the node's data, made by *kvctl backup create*.
+	Backups made by *kvctl backup create*.
 
 # EXIT STATUS
 
-0 drained, or left the cluster as it was told to; 1 failed; 2 usage or configuration; 11 refused for safety.
+*0*
+	The node shut down cleanly, or left the cluster as requested.
+
+*1*
+	The node failed.
+
+*2*
+	The command line or the configuration is invalid.
+
+*10*
+	A backup is damaged.
+
+*11*
+	The operation was refused for safety.
 
 # SEE ALSO
 
