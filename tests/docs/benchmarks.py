@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The tables and the plot of docs/benchmarks.md are those of docs/benchmarks.json: no figure is written by hand.
+"""Checks that the tables and the plot of docs/benchmarks.md match the results in docs/benchmarks.json.
 
 usage: benchmarks.py ROOT      (TAP on stdout)
 """

@@ -6,7 +6,7 @@ usage: mutants.py KVSIM [--seeds N] [--first N] [--jobs N] [--table] [--quick] [
   --seeds N   runs a mutant at most N seeds (100000)
   --first N   begins at seed N (1)
   --jobs N    mutants at a time (as many as there are processors)
-  --table     prints a table for docs/testing.md instead of TAP
+  --table     prints a Markdown table instead of TAP
   --quick     leaves out those that take long: scripts/mutants hunts them, and unit tests know most of them
 """
 

@@ -3,7 +3,7 @@
 
 usage: seeds.py KVSIM COUNT [--first N] [--jobs N] [--batch N] [--nodes M] [--membership] [--marks]
 
-Prints each failing seed with the command that replays it, and figures for docs/testing.md. Fails if a seed violates a check, and
+Prints each failing seed with the command that replays it, and totals for the batch. Fails if a seed violates a check, and
 with --marks if a COVER mark was never hit: clusters that do not change hit none of those about changes.
 """
 
