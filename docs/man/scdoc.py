@@ -109,7 +109,8 @@ def comment_text(comment):
 def prose(lines):
     """Lines laid out by hand, which are indented or have columns, stay as they are."""
     for _, block in blocks(lines):
-        if any(re.match(r' {3}|\t', line) or re.search(r'\S {3,}\S', line) for line in block):
+        is_list = any(line.startswith(' - ') for line in block)
+        if not is_list and any(re.match(r' {3}|\t', line) or re.search(r'\S {3,}\S', line) for line in block):
             yield from literal(block)
         else:
             yield from paragraphs(block)

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * libkvclient, for those who run a cluster: nodes that come and go, what that moves, and how replicas are kept equal. The
- * conventions are those of <kv/client.h>.
+ * The administration API of libkvclient: membership changes, rebalancing, repair, settings, backups and
+ * diagnostics. The conventions of <kv/client.h> apply.
  *
- * A change is staged first (kv_node_add, kv_node_remove, kv_node_keep) and moves nothing; kv_plan_get tells what it will cost; a commit lets
- * all that is staged begin. From then on the cluster goes on by itself, whoever asked for it. Asking twice for the same
- * change is no error.
+ * A membership change has two steps. First stage it with kv_node_add, kv_node_remove or kv_node_keep. This moves no
+ * data, and kv_plan_get estimates the cost. Then kv_changes_commit starts all staged changes, and the cluster
+ * completes them without the client. Requesting the same change twice is not an error.
  *
- * TARGET, where there is one, is a node as in kv_status_get; without one any node is asked. TIMEOUT_MS 0 means the client's
+ * TARGET names a node, as for kv_status_get. Calls without a TARGET go to any node. TIMEOUT_MS 0 means the client's
  * default.
  */
 #ifndef KV_ADMIN_H
@@ -21,217 +21,231 @@ extern "C" {
 
 #pragma GCC visibility push(default)
 
-/** A node whose clock is further than that from the others', in milliseconds, takes no part in strong requests. */
+/** A node whose clock differs from the others' by more than this takes no part in strong requests. */
 #define KV_CLOCK_DRIFT_MAX_MS 500u
 
-/* ---- Changes ---------------------------------------------------------------------------------------------------- */
+/* ---- Membership changes -------------------------------------------------------------------------------------- */
 
 /**
- * Stages the empty node that listens for peers at PEER_ADDRESS. REPLACES: the index of a dead node whose place it takes, or
- * KV_NODE_NONE. KV_REFUSED: it cannot be added, the message says why. KV_UNAVAILABLE: no majority of the voters.
+ * Stages the addition of the empty node at PEER_ADDRESS. REPLACES is the index of a dead node that it replaces, or
+ * KV_NODE_NONE. KV_REFUSED: the node cannot be added, and the message says why. KV_UNAVAILABLE: a quorum of the
+ * voters is not reachable.
  */
 enum kv_status kv_node_add(struct kv_client *client, const char *peer_address, uint16_t replaces,
 			   unsigned timeout_ms, struct kv_error *err);
 
 /**
- * Stages that NODE gives its partitions away and leaves; GONE: that it is dead and does not come back, and nothing is copied
- * from it.
+ * Stages the removal of NODE, which hands off its partitions and leaves. Set GONE if the node is permanently dead;
+ * no data is then copied from it.
  */
 enum kv_status kv_node_remove(struct kv_client *client, uint16_t node, bool gone, unsigned timeout_ms,
 			      struct kv_error *err);
 
 /**
- * Forgets what is staged about NODE. If it is leaving already, stages that it stays: a commit ends the moves that take something
- * from it, and gives it its share back. KV_REFUSED: it has left.
+ * Discards any staged change to NODE. If the node is already leaving, stages a cancellation: the commit stops the
+ * moves away from it and gives it back its share of partitions. KV_REFUSED: it has already left.
  */
 enum kv_status kv_node_keep(struct kv_client *client, uint16_t node, unsigned timeout_ms, struct kv_error *err);
 
-/** Lets what is staged begin, if the map still has EPOCH (of the plan that was looked at; 0: any). KV_CONFLICT otherwise. */
+/**
+ * Starts the staged changes. EPOCH is the epoch of the plan that you reviewed, or 0 to skip the check. KV_CONFLICT:
+ * the cluster map no longer has that epoch.
+ */
 enum kv_status kv_changes_commit(struct kv_client *client, uint64_t epoch, unsigned timeout_ms,
 				 struct kv_error *err);
 
-/** Forgets what is staged. The identities of nodes that were to be added are spent: they start anew with empty directories. */
+/**
+ * Discards the staged changes. Nodes that were staged for addition cannot reuse their identities, and must start
+ * again with empty data directories.
+ */
 enum kv_status kv_changes_discard(struct kv_client *client, unsigned timeout_ms, struct kv_error *err);
 
-/** PAUSE: gives up the moves under way and begins no more, until it is called without. */
+/** With PAUSE true, abandons the running partition moves and starts no new ones. With false, resumes. */
 enum kv_status kv_moves_pause(struct kv_client *client, bool pause, unsigned timeout_ms, struct kv_error *err);
 
 /**
- * Ends a rolling upgrade: the cluster may use all that every node can do, and no node goes back to an older version. KV_REFUSED: a node
- * can do less than others, the message says which. Does nothing if there is nothing to raise.
+ * Finishes a rolling upgrade by enabling the features that all nodes support. After this, no node can be
+ * downgraded. Does nothing if the feature level is already current. KV_REFUSED: a node supports less than the
+ * others, and the message names it.
  */
 enum kv_status kv_upgrade_finalize(struct kv_client *client, unsigned timeout_ms, struct kv_error *err);
 
 #define KV_TOKEN_SIZE 129
 
-/** A token that admits one node, which asks by itself (join.seeds), within TTL_MS (0: an hour; 7 days at most). */
+/**
+ * Creates a token with which one node can join by itself (see the setting join.seeds). It expires after TTL_MS,
+ * which is at most 7 days; 0 means one hour.
+ */
 enum kv_status kv_join_token(struct kv_client *client, uint64_t ttl_ms, char ret_token[KV_TOKEN_SIZE],
 			     unsigned timeout_ms, struct kv_error *err);
 
-/* ---- What they cost --------------------------------------------------------------------------------------------- */
+/* ---- Plans --------------------------------------------------------------------------------------------------- */
 
 struct kv_plan_node {
 	uint16_t node;          /* index in kv_nodes */
-	uint32_t before, after; /* partitions it holds */
+	uint32_t before, after; /* partitions that it holds */
 	uint32_t moves_in, moves_out;
 	uint64_t bytes_in, bytes_out;
 };
 
 struct kv_plan {
-	uint64_t epoch;       /* of the map it is for */
-	bool staged;          /* of what is staged; false: of the change under way */
-	uint32_t moves;       /* partitions that change replicas */
-	uint64_t bytes;       /* to copy */
-	uint64_t duration_ms; /* an estimate, with nothing else to do; 0: not known */
-	uint64_t
-		duration_busy_ms; /* while clients keep nodes so busy that copying is slowed down to the least; 0: not known */
-	uint32_t survives;   /* nodes that may fail at any time of it without an acknowledged strong write lost */
-	const char *message; /* what to mind; may be empty */
+	uint64_t epoch;            /* epoch of the cluster map that the plan is based on */
+	bool staged;               /* true: describes the staged changes; false: the running change */
+	uint32_t moves;            /* partitions whose replica set changes */
+	uint64_t bytes;            /* bytes to copy */
+	uint64_t duration_ms;      /* estimate for an idle cluster; 0: unknown */
+	uint64_t duration_busy_ms; /* estimate if client load throttles copying to its minimum; 0: unknown */
+	uint32_t survives;         /* node failures tolerated throughout, losing no acknowledged strong write */
+	const char *message;       /* warnings; may be empty */
 	size_t node_count;
 	const struct kv_plan_node *nodes;
 };
 
-/** What is staged, or what is under way, will do. *ret_plan is freed with kv_plan_free. KV_REFUSED: it cannot be done. */
+/**
+ * Describes the staged or running change. Free *ret_plan with kv_plan_free. KV_REFUSED: the change is impossible.
+ */
 enum kv_status kv_plan_get(struct kv_client *client, unsigned timeout_ms, struct kv_plan **ret_plan,
 			   struct kv_error *err);
 void kv_plan_free(struct kv_plan *plan);
 
-/* ---- How far they are ------------------------------------------------------------------------------------------- */
+/* ---- Partition moves ----------------------------------------------------------------------------------------- */
 
 enum kv_move_stage {
-	KV_MOVE_WAITING = 0, /* nothing heard of it yet */
+	KV_MOVE_WAITING = 0, /* no progress reported yet */
 	KV_MOVE_OPENING = 1,
 	KV_MOVE_COPYING = 2,
 	KV_MOVE_CHECKING = 3,
 	KV_MOVE_DONE = 4,
 };
 
-/** A partition on its way to one new replica. */
+/** The move of a partition to one new replica. */
 struct kv_move {
 	uint16_t partition;
 	uint16_t node;   /* the new replica; index in kv_nodes */
-	uint16_t source; /* it copies from; KV_NODE_NONE: none */
+	uint16_t source; /* the node that it copies from, or KV_NODE_NONE */
 	enum kv_move_stage stage;
-	uint64_t keys, bytes; /* to copy, an estimate */
+	uint64_t keys, bytes; /* estimated totals to copy */
 	uint64_t keys_done, bytes_done, bytes_per_sec;
 	uint32_t retries;
-	uint64_t age_ms; /* of what is told; of the move, if nothing was heard of it yet */
+	uint64_t age_ms; /* age of this report, or of the move if there is no report yet */
 	uint32_t old_count, new_count;
 	uint16_t old_nodes[7], new_nodes[7];
 	const char *message; /* last error; may be empty */
 };
 
 struct kv_moves {
-	uint64_t epoch;   /* of the map it is for */
-	uint32_t waiting; /* partitions that still have to move and have not begun */
+	uint64_t epoch;   /* cluster map epoch */
+	uint32_t waiting; /* partitions whose move has not started */
 	bool paused;
 	size_t count;
 	const struct kv_move *moves;
 };
 
-/** *ret_moves is freed with kv_moves_free. */
+/** Lists the partition moves in progress. Free *ret_moves with kv_moves_free. */
 enum kv_status kv_moves_get(struct kv_client *client, const char *target, unsigned timeout_ms,
 			    struct kv_moves **ret_moves, struct kv_error *err);
 void kv_moves_free(struct kv_moves *moves);
 
-/* ---- Repair ----------------------------------------------------------------------------------------------------- */
+/* ---- Anti-entropy repair ------------------------------------------------------------------------------------- */
 
 #define KV_AGE_NEVER UINT64_MAX
 
-/** How one partition stands with one of its other replicas. */
+/** The repair state of one partition with one other replica. */
 struct kv_repair_pair {
 	uint16_t partition;
 	uint16_t peer;         /* index in kv_nodes */
-	uint64_t equal_age_ms; /* since both held the same; KV_AGE_NEVER: not since the start */
+	uint64_t equal_age_ms; /* time since both were equal; KV_AGE_NEVER: not since startup */
 };
 
-/** One core of one node. */
+/** The repair state of one shard of a node. */
 struct kv_repair {
-	uint32_t core, cores; /* which one, of how many */
+	uint32_t core, cores; /* this shard's index, and the number of shards */
 	uint32_t partitions;
-	uint32_t building;  /* partitions that cannot be compared yet */
-	uint64_t oldest_ms; /* greatest age of all pairs; KV_AGE_NEVER */
-	uint64_t exchanges, differing,
-		repaired;           /* since the start: comparisons, keys found to differ, records sent */
-	uint64_t scrubbed, corrupt; /* records read and checked, and of them damaged */
-	uint64_t tombstones;        /* deletions that are kept */
-	uint64_t purge_age_ms;      /* since the least recently purged partition was; KV_AGE_NEVER */
-	uint32_t purge_blocked;     /* partitions with old deletions that cannot be purged */
-	uint16_t purge_blocked_by;  /* a node they wait for; KV_NODE_NONE */
-	size_t pair_count;          /* never equal or oldest first, at most 64 */
+	uint32_t building;                       /* partitions whose Merkle tree is not ready */
+	uint64_t oldest_ms;                      /* the greatest equal_age_ms of all pairs, or KV_AGE_NEVER */
+	uint64_t exchanges, differing, repaired; /* since startup: comparisons, differing keys, records sent */
+	uint64_t scrubbed, corrupt;              /* records checked, and those found damaged */
+	uint64_t tombstones;                     /* deletion markers that are still stored */
+	uint64_t purge_age_ms;                   /* longest time since any partition was purged, or KV_AGE_NEVER */
+	uint32_t purge_blocked;                  /* partitions with old tombstones that cannot be purged */
+	uint16_t purge_blocked_by;               /* a node that they are waiting for, or KV_NODE_NONE */
+	size_t pair_count;                       /* at most 64; never-equal pairs first, then the oldest */
 	const struct kv_repair_pair *pairs;
 };
 
 enum kv_repair_what {
-	KV_REPAIR_ASK = 0,   /* only tells */
-	KV_REPAIR_RUN = 1,   /* and begins to compare all with the other replicas */
-	KV_REPAIR_SCRUB = 3, /* and to read and check every record */
+	KV_REPAIR_ASK = 0,   /* only report */
+	KV_REPAIR_RUN = 1,   /* also start comparing all partitions with the other replicas */
+	KV_REPAIR_SCRUB = 3, /* also start reading and checking every record */
 };
 
-/** Core CORE (0, and then below the `cores` it tells) of the node TARGET. *ret_repair is freed with kv_repair_free. */
+/**
+ * Reports on shard CORE of the node TARGET. Start with 0; the result's `cores` is the number of shards. Free
+ * *ret_repair with kv_repair_free.
+ */
 enum kv_status kv_repair_get(struct kv_client *client, const char *target, uint32_t core, enum kv_repair_what what,
 			     unsigned timeout_ms, struct kv_repair **ret_repair, struct kv_error *err);
 void kv_repair_free(struct kv_repair *repair);
 
 /* ---- One key on one node ----------------------------------------------------------------------------------------- */
 
-/** What is found on a node's disk in the place of a key. */
+/** What a node's disk holds for a key. */
 enum kv_on_disk {
 	KV_ON_DISK_NOTHING = 1,
 	KV_ON_DISK_RECORD = 2,
 	KV_ON_DISK_DAMAGED = 3,    /* a record that does not match its checksum */
-	KV_ON_DISK_UNREADABLE = 4, /* the storage engine cannot read the block it is in */
+	KV_ON_DISK_UNREADABLE = 4, /* the storage engine cannot read its block */
 };
 
-/** What a node keeps to tell TARGET about the key, or about all of its partition. */
+/** A pending hint for the node TARGET, about the key or its whole partition. */
 struct kv_explained_hint {
 	uint16_t target;           /* index in kv_nodes */
-	bool key;                  /* a hint of the key itself: it lacks VERSION, as was noted at CREATED_MS */
-	bool partition;            /* a mark: anything of the partition may be missing there */
-	struct kv_version version; /* {0, 0}: whatever it is now */
-	uint64_t created_ms;       /* since 1970, by the cluster's clock */
+	bool key;                  /* a hint for this key: the target lacked VERSION at CREATED_MS */
+	bool partition;            /* the target may lack any key of the partition */
+	struct kv_version version; /* {0, 0}: the current version */
+	uint64_t created_ms;       /* on the cluster's clock */
 };
 
 #define KV_EXPLAINED_HINTS_MAX 16
 
-/** A node's part in a key. A version of {0, 0} means none. */
+/** A node's state for one key. A version of {0, 0} means none. */
 struct kv_explanation {
 	uint16_t partition, leaf;
-	uint64_t epoch, config_epoch; /* of its map, and of the partition's row in it */
-	uint64_t clock_ms;            /* since 1970: the cluster's clock as it reads it */
-	bool is_replica, is_to_be;    /* by its map: of the present replicas, of those a move is to make */
-	bool serves;                  /* as a replica */
-	enum kv_move_stage stage;     /* of its own joining the partition; 0: was there from the start */
+	uint64_t epoch, config_epoch; /* epochs of its cluster map and of the partition's replica set */
+	uint64_t clock_ms;            /* its reading of the cluster's clock */
+	bool is_replica, is_to_be;    /* in its map: a replica now; a replica after the current move */
+	bool serves;                  /* it is serving as a replica */
+	enum kv_move_stage stage;     /* progress of its move into the partition; 0: an original replica */
 	enum kv_on_disk disk;
 	uint32_t stored_size;      /* bytes on disk */
-	bool in_memory;            /* the record below is the one in memory, which the disk has or will have */
-	bool writing;              /* a write of the key is not durable yet */
-	struct kv_version copy;    /* of this copy; {0, 0}: it has none, or one that cannot be told */
-	struct kv_version version; /* of the value, as clients see it */
-	bool weak;                 /* stored below a promise: counts for no majority */
-	bool tombstone, strong;    /* a deletion; written by a strong operation */
+	bool in_memory;            /* the fields below come from memory; the disk has or will get them */
+	bool writing;              /* a write to the key is not durable yet */
+	struct kv_version copy;    /* this copy's version; {0, 0}: none or unknown */
+	struct kv_version version; /* the value's version, as clients see it */
+	bool weak;                 /* stored under a newer Paxos promise, so it counts for no quorum */
+	bool tombstone, strong;    /* a deletion; written by a strong request */
 	uint64_t value_hash;       /* XXH3 */
 	uint32_t value_size;
-	uint64_t expires_ms; /* since 1970; 0: never */
+	uint64_t expires_ms; /* expiry time; 0: never */
 	uint64_t fence;
-	uint32_t lineage;             /* ancestors that the record remembers */
-	uint32_t memories;            /* overwritten copies that the node remembers */
-	struct kv_version promised;   /* highest ballot promised on the key */
-	struct kv_version promise;    /* nothing below is promised or accepted in the partition */
-	struct kv_version memory;     /* copies up to it may have been forgotten */
-	struct kv_version seal, drop; /* nothing up to it is stored; deletions up to it may be gone */
-	bool tree_here, tree_ready;   /* its hash tree of the partition, by which replicas are compared */
-	bool tree_saved;              /* and on disk: a restart does not read the records for it */
-	bool more_hints;              /* than are told */
+	uint32_t lineage;             /* number of ancestors listed in the record */
+	uint32_t memories;            /* number of overwritten copies that the node remembers */
+	struct kv_version promised;   /* the highest Paxos ballot promised for the key */
+	struct kv_version promise;    /* the partition promises and accepts no lower ballot */
+	struct kv_version memory;     /* copies up to this version may have been forgotten */
+	struct kv_version seal, drop; /* up to seal, writes are rejected; up to drop, tombstones may be purged */
+	bool tree_here, tree_ready;   /* the partition's Merkle tree exists; it is ready for comparison */
+	bool tree_saved;              /* the tree is on disk, so a restart need not rebuild it */
+	bool more_hints;              /* there are more hints than listed */
 	uint32_t hint_count;
 	struct kv_explained_hint hints[KV_EXPLAINED_HINTS_MAX];
-	uint32_t pair_count; /* how long ago it was the same as each other replica */
+	uint32_t pair_count; /* pairs: when it last matched each other replica */
 	struct kv_repair_pair pairs[KV_ROW_MAX];
 };
 
 /**
- * What TARGET holds and remembers of KEY. Changes nothing there. KV_NOT_READY: it has just started. KV_UNSUPPORTED: an older
- * version.
+ * Reports the state of KEY on TARGET, without changing it. KV_NOT_READY: the node has just started. KV_UNSUPPORTED:
+ * it runs an older release.
  */
 enum kv_status kv_explain(struct kv_client *client, const char *target, uint32_t bucket, struct kv_slice key,
 			  unsigned timeout_ms, struct kv_explanation *ret_explanation, struct kv_error *err);
@@ -239,50 +253,50 @@ enum kv_status kv_explain(struct kv_client *client, const char *target, uint32_t
 /* ---- Settings ---------------------------------------------------------------------------------------------------- */
 
 enum kv_setting_scope {
-	KV_SETTING_STATIC = 1,  /* changed by a restart */
-	KV_SETTING_LIVE = 2,    /* while the node runs */
-	KV_SETTING_FORMED = 3,  /* never: the cluster was formed with it */
-	KV_SETTING_CLUSTER = 4, /* while the cluster runs, on all its nodes */
+	KV_SETTING_STATIC = 1,  /* changing it needs a restart */
+	KV_SETTING_LIVE = 2,    /* can change while the node runs */
+	KV_SETTING_FORMED = 3,  /* fixed when the cluster was formed */
+	KV_SETTING_CLUSTER = 4, /* can change while the cluster runs; applies to all nodes */
 };
 
 enum kv_setting_source {
 	KV_SETTING_DEFAULT = 1,
 	KV_SETTING_FILE = 2,
 	KV_SETTING_ENVIRONMENT = 3,
-	KV_SETTING_SET = 4, /* by kv_setting_set: until the node restarts or reads its file again */
+	KV_SETTING_SET = 4, /* kv_setting_set; lasts until the node restarts or reloads its file */
 	KV_SETTING_MAP = 5, /* the cluster map */
 };
 
-/** Texts are as the configuration file would have them. */
+/** One setting, in the syntax of the configuration file. `fallback` is its default. */
 struct kv_setting {
 	const char *name; /* "limits.memory" */
 	const char *value, *fallback;
-	const char *waits; /* what the file says, and a restart is needed for it; NULL: nothing */
+	const char *waits; /* a value in the file that needs a restart to apply, or NULL */
 	enum kv_setting_scope scope;
 	enum kv_setting_source source;
 };
 
 struct kv_settings {
-	const char *file; /* of the node; empty: none */
+	const char *file; /* the node's configuration file; empty: none */
 	size_t count;
 	const struct kv_setting *settings;
 };
 
-/** *ret_settings is freed with kv_settings_free. */
+/** Lists the settings of TARGET. Free *ret_settings with kv_settings_free. */
 enum kv_status kv_settings_get(struct kv_client *client, const char *target, unsigned timeout_ms,
 			       struct kv_settings **ret_settings, struct kv_error *err);
 void kv_settings_free(struct kv_settings *settings);
 
 /**
- * Changes a live setting of TARGET until it restarts or reads its file again; or, asked of any node, one of the whole cluster, which keeps it.
- * KV_INVALID: the message tells what is allowed.
+ * Changes a setting. A live setting changes on TARGET until it restarts or reloads its file. A cluster setting can
+ * be sent to any node and is stored permanently. KV_INVALID: the message says what is allowed.
  */
 enum kv_status kv_setting_set(struct kv_client *client, const char *target, const char *name, const char *value,
 			      unsigned timeout_ms, struct kv_error *err);
 
-/* ---- Keys asked for most ----------------------------------------------------------------------------------------- */
+/* ---- Hot keys ------------------------------------------------------------------------------------------------ */
 
-/** Counts are at least that, and ERROR more in all at most. */
+/** The counts are lower bounds. Together they are at most ERROR too low. */
 struct kv_hot_key {
 	uint32_t bucket;
 	struct kv_slice key;
@@ -290,64 +304,66 @@ struct kv_hot_key {
 };
 
 struct kv_hot_keys {
-	uint64_t window_ms; /* what is counted happened within it */
-	uint64_t total;     /* requests for keys, of all keys */
-	size_t count;       /* most asked for first */
+	uint64_t window_ms; /* the period that the counts cover */
+	uint64_t total;     /* requests for all keys */
+	size_t count;       /* the most requested key comes first */
 	const struct kv_hot_key *keys;
 };
 
-/** Keys that clients ask TARGET for. *ret_keys is freed with kv_hot_keys_free. */
+/** Lists the keys that clients request most often from TARGET. Free *ret_keys with kv_hot_keys_free. */
 enum kv_status kv_hot_keys_get(struct kv_client *client, const char *target, unsigned timeout_ms,
 			       struct kv_hot_keys **ret_keys, struct kv_error *err);
 void kv_hot_keys_free(struct kv_hot_keys *keys);
 
 /* ---- Backups ------------------------------------------------------------------------------------------------------ */
 
-/** What a node is to do. */
+/** A backup operation. */
 enum kv_backup_work {
 	KV_BACKUP_LIST = 1,
 	KV_BACKUP_CREATE = 2,
-	KV_BACKUP_VERIFY = 3, /* reads all files again and compares them with their hashes */
+	KV_BACKUP_VERIFY = 3, /* reads all files and checks their hashes */
 	KV_BACKUP_REMOVE = 4,
 };
 
 /** A backup on one node. */
 struct kv_backup_entry {
 	const char *name;
-	enum kv_status status; /* KV_OK, or why nothing more is known of it */
-	uint64_t began_ms;     /* since 1970: as it was told to all nodes */
+	enum kv_status status; /* KV_OK, or why its details are unavailable */
+	uint64_t began_ms;     /* start time, the same on all nodes */
 	uint64_t size, map_epoch;
 	uint32_t files;
 };
 
 struct kv_backups {
-	enum kv_backup_work
-		work; /* CREATE or VERIFY: the last one, under way or not; 0: none since the node started */
-	const char *work_name; /* and its backup */
+	enum kv_backup_work work; /* the latest CREATE or VERIFY, running or not; 0: none since startup */
+	const char *work_name;    /* the backup that it applies to */
 	bool working;
-	uint64_t work_size, work_size_done; /* bytes, as far as it is known */
-	enum kv_status work_status;         /* how it ended */
+	uint64_t work_size, work_size_done; /* in bytes, where known */
+	enum kv_status work_status;         /* its result */
 	const char *work_message;
-	size_t count; /* latest first */
+	size_t count; /* the newest entry comes first */
 	const struct kv_backup_entry *entries;
 };
 
 /**
- * Has TARGET do WORK on its backup NAME (NULL to list) and tells its backups. Creating and verifying only begin here: list until they end.
- * BEGAN_MS, to create, is the time, the same for all nodes. KV_REFUSED: there is one of that name, or other work is under way.
- * KV_NOT_FOUND: there is none. KV_UNSUPPORTED: an older version. *ret_backups is freed with kv_backups_free.
+ * Runs WORK on the backup NAME (NULL for listing) on TARGET, and returns that node's backups. Free *ret_backups
+ * with kv_backups_free. Creating and verifying continue in the background; poll with KV_BACKUP_LIST until they
+ * finish. To create a backup, pass the same start time BEGAN_MS to every node.
+ *
+ * KV_REFUSED: the name is taken, or another operation is running. KV_NOT_FOUND: the backup does not exist.
+ * KV_UNSUPPORTED: the node runs an older release.
  */
 enum kv_status kv_backup(struct kv_client *client, const char *target, enum kv_backup_work work, const char *name,
 			 uint64_t began_ms, unsigned timeout_ms, struct kv_backups **ret_backups,
 			 struct kv_error *err);
 void kv_backups_free(struct kv_backups *backups);
 
-/* ---- Timelines that nodes kept ------------------------------------------------------------------------------------ */
+/* ---- Stored traces ------------------------------------------------------------------------------------------- */
 
 struct kv_kept_trace {
-	uint64_t arrived_us; /* when the request came to the node, since 1970, by the node's clock */
+	uint64_t arrived_us; /* when the request arrived, on the node's clock */
 	bool slow;           /* it took trace.slow or longer */
-	bool replica; /* the node served it for a coordinator, maybe itself; level, rounds and status tell nothing then */
+	bool replica;        /* served for a coordinator (possibly itself); ignore level, rounds and status */
 	const struct kv_timeline *timeline; /* client_us is 0 */
 };
 
@@ -357,9 +373,9 @@ struct kv_traces {
 };
 
 /**
- * What TARGET kept in memory: requests that were sampled, failed or were slow. TRACE_ID (32 hexadecimal digits): of that trace, whole;
- * NULL: the newest of all, each timeline with its first span alone. None is no error. KV_INVALID: TRACE_ID is none. *ret_traces is freed
- * with kv_traces_free.
+ * Returns the traces that TARGET keeps in memory, of sampled, failed and slow requests. With a TRACE_ID (32 hex
+ * digits), returns that trace in full. With NULL, returns the newest traces with only their first span. An empty
+ * result is not an error. Free *ret_traces with kv_traces_free. KV_INVALID: TRACE_ID is malformed.
  */
 enum kv_status kv_traces_get(struct kv_client *client, const char *target, const char *trace_id,
 			     unsigned timeout_ms, struct kv_traces **ret_traces, struct kv_error *err);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * libkvclient: talks to a kvd cluster. This header is the manual.
+ * libkvclient, the C client library for kvd. This header is its reference manual.
  *
  *     struct kv_error err;
  *     struct kv_config *config = kv_config_new();
@@ -12,36 +12,42 @@
  *     kv_close(client, 0);
  *     kv_config_free(config);
  *
- * A client finds all nodes through any of its endpoints, keeps one connection a node, and sends each request to a
- * replica of its key. Requests share the connections: any number of threads may call at once, and a thread that has
- * many keys should use the batch or the asynchronous calls.
+ * A client discovers the cluster through any of its endpoints, keeps one connection per node, and sends each
+ * request to a replica of its key. Requests share the connections, and any number of threads may call at once. For
+ * many keys, use the batch or asynchronous calls.
  *
- * Conventions
- *  - Every call that can fail returns an enum kv_status and fills a struct kv_error, which may be NULL. Outputs are named
- *    ret_x and are written only on success, unless said otherwise. Nothing uses errno or global state.
- *  - Bytes given to a call are borrowed until it returns; asynchronous calls copy them.
- *  - All structs that a caller fills begin with `size`, set by their INIT macro: a program built against an older header
- *    keeps its meaning with a newer library. All other fields may be left zero.
- *  - A time-out covers everything a call does: name lookup, connecting, waiting for room, every retry. Milliseconds.
+ * Conventions:
+ *  - A call that can fail returns an enum kv_status and fills in a struct kv_error, which may be NULL. Output
+ *    parameters are named ret_x and are written only on success, unless noted. The library does not report errors
+ *    through errno or global state.
+ *  - Arguments need to stay valid only until the call returns. Asynchronous calls copy them.
+ *  - Each struct that the caller fills in starts with `size`, which its INIT macro sets. This keeps programs built
+ *    with an older header working with a newer library. Other fields can keep their initial values.
+ *  - Timeouts are in milliseconds and cover the whole call: name lookup, connecting, queueing and all retries.
+ *  - Timestamps count from the Unix epoch. A quorum is a majority of a key's replicas.
  *
- * What the outcome of a write means
- *   KV_OK                          applied, as durable as asked
- *   any error, in_doubt false      not applied, and never will be
- *   any error, in_doubt true       it may have been applied, or may still be: read before you decide
+ * A write has three possible outcomes:
+ *   KV_OK                       It was applied, with the requested durability.
+ *   an error, in_doubt false    It was not applied and never will be.
+ *   an error, in_doubt true     It may have been applied, or may be applied later. See kv_outcome.
  *
- * Retries happen inside the library, where they are safe. Reads go to another replica. Every write has an id and a time, fixed
- * before its first try, so sending it again is the same write: it takes effect at most once, and a repeated kv_add gets
- * the sum of the first. Refusals that changed nothing (overload, not enough replicas, an old map, contention) are retried
- * with growing random pauses, within the time-out and a budget that keeps retries from feeding an overload. A write that is
- * in doubt nevertheless can be settled: see kv_outcome.
+ * Retries: the library retries when that is safe. A failed read goes to another replica. Each write gets a request
+ * ID (an idempotency key) and a timestamp before its first attempt, so it takes effect at most once, and a retried
+ * kv_add returns the original result. Requests rejected without effect (overload, too few replicas, a stale cluster
+ * map, contention) are retried with randomized exponential backoff within the timeout. A retry budget keeps retries
+ * from making an overload worse.
  *
- * Threads: a client has one I/O thread of its own; all calls may be made from any thread except where noted, but not from
- * a callback if they wait. With kv_config_set_event_base the client runs in the caller's libevent loop instead and
- * starts no thread (a host name lookup excepted); then only the _async calls, kv_open and kv_close work.
+ * Threads: each client has one I/O thread. Any thread may make any call, unless noted, but a callback must not make
+ * a blocking call. With kv_config_set_event_base, the client runs in your libevent loop and starts threads only for
+ * host name lookups. Blocking calls then return KV_INVALID; use the _async calls, kv_open and kv_close.
  *
- * fork(): a child may use or close a client that it inherited. The first call gives it connections and write IDs of its own;
- * the parent's are not disturbed. Requests in flight complete in the parent only. With kv_config_set_event_base the child's
- * first call belongs on the loop's thread, and calls event_reinit on the loop.
+ * fork(): a child process may use or close an inherited client. Its first call creates new connections and request
+ * IDs, without affecting the parent's connections or TLS sessions.
+ *  - Requests in flight complete only in the parent. Their callbacks do not run in the child.
+ *  - With kv_config_set_event_base, make the child's first call on the loop's thread. That call runs event_reinit.
+ *    If the loop runs before it, call event_reinit yourself.
+ *  - An ID from kv_write_id_new identifies one write. Do not use it for different writes in parent and child.
+ *  - The library relies on pthread_atfork, which _Fork and a raw clone bypass.
  */
 #ifndef KV_CLIENT_H
 #define KV_CLIENT_H
@@ -64,16 +70,16 @@ struct event_base;
 /** A connection to a cluster. */
 struct kv_client;
 
-/** How to open one. */
+/** The settings for opening a client. */
 struct kv_config;
 
-/** Borrowed bytes. Absent is {NULL, 0}. */
+/** A byte string that the struct does not own. {NULL, 0} means absent. */
 struct kv_slice {
 	const void *data;
 	size_t size;
 };
 
-/** The bytes of a string without its NUL. */
+/** Returns the bytes of a C string, without the terminating NUL. */
 static inline struct kv_slice kv_slice_str(const char *text)
 {
 	struct kv_slice s = {text, strlen(text)};
@@ -87,174 +93,185 @@ static inline struct kv_slice kv_slice_of(const void *data, size_t size)
 }
 
 /**
- * Names one write for ever, together with its key: all its retries, by whatever client, are that write. All zero: none.
- * Comes with every write that is done (kv_item), with every one in doubt (kv_error), or beforehand from kv_write_id_new.
+ * A request ID. Together with the key, it permanently identifies one write and all its retries, from any client.
+ * All zeros means none. You get it from a completed write (kv_item), from a write in doubt (kv_error), or in
+ * advance from kv_write_id_new.
  */
 struct kv_write_id {
-	uint64_t t0;      /* the cluster's clock before its first try */
-	uint64_t client;  /* that tried it first */
-	uint64_t seq;     /* of that client's writes */
-	uint32_t attempt; /* 0: was never sent; otherwise the next try is a retry */
+	uint64_t t0;      /* cluster time before the first attempt */
+	uint64_t client;  /* the client that made the first attempt */
+	uint64_t seq;     /* sequence number within that client */
+	uint32_t attempt; /* 0: never sent; otherwise the next attempt is a retry */
 };
 
 /**
- * Why a call failed. message says what, why and what to do next, in one line without full stop.
- * After KV_OK the message is empty.
+ * Why a call failed. The message is one line without a final period: what failed, why, and what to do next. It is
+ * empty after KV_OK.
  */
 struct kv_error {
 	enum kv_status status;
-	bool in_doubt; /* a write that may have been applied */
+	bool in_doubt; /* the write may have been applied */
 	char message[240];
-	struct kv_write_id write; /* with in_doubt: for kv_outcome, or to try it again; otherwise zero */
+	struct kv_write_id write; /* if in_doubt, the ID for kv_outcome or a retry; otherwise zero */
 };
 
-/** "NOT_FOUND"; "UNKNOWN" for numbers of a newer node. Static storage. */
+/** Returns a static string such as "NOT_FOUND", or "UNKNOWN" for a status from a newer release. */
 const char *kv_status_name(enum kv_status status);
 
-/** One sentence in lower case without full stop. Static storage. */
+/** Returns a static one-line description, in lower case and without a final period. */
 const char *kv_status_text(enum kv_status status);
 
-/** "0.1.0". Static storage. */
+/** Returns a static string such as "0.1.0". */
 const char *kv_library_version(void);
 
 /**
- * One point in the one order of all values of a key: greater hlc first, then greater id. {0, 0} means "never written".
- * hlc is milliseconds since 1970 above 16 bits of fraction, on the cluster's clock.
+ * The version of a value. A key's versions are totally ordered by hlc, then by id. {0, 0} means never written. hlc
+ * is a hybrid logical clock: cluster time in milliseconds, followed by 16 fractional bits.
  */
 struct kv_version {
 	uint64_t hlc;
 	uint64_t id;
 };
 
-/** Room for the text form and its NUL: 16 hex digits, a dash, 16 hex digits. */
+/** Buffer size for a version as text: 16 hex digits, a dash, 16 hex digits and a NUL. */
 #define KV_VERSION_TEXT_SIZE 34
 
 void kv_version_format(struct kv_version version, char text[KV_VERSION_TEXT_SIZE]);
 
-/** Reads exactly the text form. False, and *ret_version untouched, for anything else. */
+/** Parses the output of kv_version_format. For other text, returns false and leaves *ret_version unchanged. */
 bool kv_version_parse(const char *text, struct kv_version *ret_version);
 
-/** <0, 0, >0 as A is older than, equal to, newer than B. */
+/** Returns a negative number, 0 or a positive number if A is older than, equal to or newer than B. */
 int kv_version_compare(struct kv_version a, struct kv_version b);
 
-/** XXH3 (64 bits) of VALUE: what kv_options.expected_hash is compared with, and kv_entry.value_hash. */
+/** Returns the 64-bit XXH3 hash of VALUE, as used by kv_options.expected_hash and kv_entry.value_hash. */
 uint64_t kv_hash(struct kv_slice value);
 
 /* ---- Configuration ---------------------------------------------------------------------------------------------- */
 
-/** A configuration with every default. Never NULL. Free it with kv_config_free; an open client does not need it. */
+/** Returns a configuration with default settings, never NULL. You may free it as soon as kv_open returns. */
 struct kv_config *kv_config_new(void);
 
-/** NULL is allowed. */
+/** Frees a configuration. Accepts NULL. */
 void kv_config_free(struct kv_config *config);
 
 /**
- * Sets one key from text. Checked at once: KV_INVALID for an unknown key or a bad value, and nothing is changed.
+ * Sets one option. For an unknown key or a bad value, returns KV_INVALID and changes nothing.
  *
- *   key                 default     meaning
- *   endpoints           (none)      "host:port,host:port" of any nodes, at most 64; "[::1]:7001" for IPv6. Required
- *   name                kvclient    what the node's logs call this client, at most 64 bytes
- *   zone                (none)      where the client is: nodes whose zone is the same are asked first, but for strong writes
- *                                   that compare or add, which keep the order of the key's replicas; at most 64 bytes
- *   level               eventual    default level: strong, session, bounded, eventual
- *   acks                1           default acks of eventual writes: 1, majority, all
- *   no_sync             false       true: eventual puts and deletes do not wait for disks (kv_options.no_sync)
- *   staleness_ms        1000        default bound of the level bounded, 1 to 3600000
- *   timeout_ms          1000        default time-out of a call, 1 to 60000
- *   connect_timeout_ms  300         for one attempt to connect to one node, 1 to 60000
- *   max_inflight        256         unanswered requests on one connection, 1 to 4096; the node may set it lower
- *   retry_attempts      3           tries of one request, the first included, 1 to 16
- *   hedge_ms            20          a get without an answer after this time, or after the node's usual latency if that is
- *                                   longer, is also sent to another replica; 0 (never) to 60000
- *   route               replica     where a request about a key goes first: to a replica of it, or to an "endpoint", one
- *                                   of those given, which forwards it (for tests, and where only these can be reached)
- *   tls                 off         "on": connections are encrypted (TLS 1.3). So they are with any of the files below
- *   ca_file             the system's   PEM file with the CA that the nodes' certificates must be of
- *   cert_file, key_file none        this client's certificate and its key, PEM, for nodes that ask for one; nobody but its
- *                                   owner may read the key. New connections use what the files hold, read again after a
- *                                   minute at the earliest
- *   server_name         the host    that the nodes' certificates must be for, instead of the one each is reached at
+ *   Key                 Default    Meaning
+ *   endpoints           required   Client addresses of up to 64 nodes: "host:port,host:port". For IPv6, write
+ *                                  "[::1]:7001".
+ *   name                kvclient   This client's name in the nodes' logs, up to 64 bytes.
+ *   zone                none       The client's zone, up to 64 bytes. Nodes in that zone are tried first, except
+ *                                  by strong writes that compare or add, which follow the key's replica order.
+ *   level               eventual   Default consistency level: strong (or quorum), session, bounded or eventual.
+ *   acks                1          Replicas that must acknowledge an eventual write: 1, majority or all.
+ *   no_sync             false      If true, eventual puts and deletes do not wait for fsync. See kv_options.
+ *   staleness_ms        1000       Default staleness limit of bounded reads, 1 to 3600000.
+ *   timeout_ms          1000       Default timeout of a call, 1 to 60000.
+ *   connect_timeout_ms  300        Timeout of one connection attempt, 1 to 60000.
+ *   max_inflight        256        Requests in flight per connection, 1 to 4096. The node may lower it.
+ *   retry_attempts      3          Attempts per request, including the first, 1 to 16.
+ *   hedge_ms            20         A get with no response after this time, or after the node's usual latency if
+ *                                  that is longer, is also sent to another replica. 0 (never) to 60000.
+ *   route               replica    Where a request goes first: to a "replica" of its key, or to a configured
+ *                                  "endpoint", which forwards it. Use "endpoint" for tests, or if only the
+ *                                  endpoints are reachable.
+ *   tls                 off        "on" encrypts connections with TLS 1.3. Setting any file below does so too.
+ *   ca_file             system's   PEM file of the CA that must have signed the nodes' certificates.
+ *   cert_file, key_file none       The client's PEM certificate and private key, for mutual TLS. Only its owner
+ *                                  may have access to the key. The files are reloaded for new connections, at
+ *                                  most once a minute.
+ *   server_name         the host   The name to verify in the nodes' certificates, in place of the dialed host.
  */
 enum kv_status kv_config_set(struct kv_config *config, const char *key, const char *value, struct kv_error *err);
 
 /**
- * Runs the client in BASE instead of a thread of its own. BASE must outlive the client. The callbacks then run in BASE's
- * loop. kv_open and kv_close must be called on its thread; the _async calls may be made from any.
+ * Runs the client in the libevent loop BASE, not in its own thread. BASE must outlive the client. Callbacks run in
+ * that loop. Call kv_open and kv_close on the loop's thread; any thread may make _async calls. The client keeps its
+ * connections open, so the loop does not exit by itself when all requests have completed.
  */
 void kv_config_set_event_base(struct kv_config *config, struct event_base *base);
 
 /* ---- Open and close --------------------------------------------------------------------------------------------- */
 
 /**
- * Opens a client; copies what it needs from CONFIG. Does not wait for a connection: that nodes are unreachable shows in
- * the first call, or in kv_ping. KV_INVALID: no endpoints, or a certificate that is no good; KV_IO: one that cannot be read;
- * KV_REFUSED: a key that others can read. KV_OVERLOADED: out of threads or descriptors.
+ * Opens a client, copying what it needs from CONFIG. It does not wait for a connection, so unreachable nodes are
+ * reported by the first request or by kv_ping.
+ *
+ * KV_INVALID: there are no endpoints, or a certificate is invalid. KV_IO: a certificate cannot be read. KV_REFUSED:
+ * other users can read the private key. KV_OVERLOADED: out of threads or file descriptors.
  */
 enum kv_status kv_open(const struct kv_config *config, struct kv_client **ret_client, struct kv_error *err);
 
 /**
- * Ends a client and frees it. New requests are refused with KV_CLOSED at once; those in flight have DRAIN_MS to finish, what
- * is left then fails with KV_CLOSED, a write that was sent with KV_IN_DOUBT. Every callback has run when this returns.
- * All iterators of the client must be closed before. Not from a callback. In the caller's event loop nothing
- * is waited for: unfinished requests fail inside this call. NULL is allowed.
+ * Closes and frees a client. Accepts NULL. Close the client's iterators first, and do not call this from a
+ * callback.
+ *
+ * New requests fail with KV_CLOSED. Requests in flight have DRAIN_MS to finish. After that they fail with
+ * KV_CLOSED, or with KV_IN_DOUBT for a write that was already sent. In your own event loop there is no wait, and
+ * unfinished requests fail inside this call. All callbacks have run when it returns.
  */
 void kv_close(struct kv_client *client, unsigned drain_ms);
 
 /* ---- Options ---------------------------------------------------------------------------------------------------- */
 
 enum kv_level {
-	KV_LEVEL_DEFAULT = 0, /* the client's default */
-	KV_LEVEL_EVENTUAL =
-		1, /* nearest replica; writes durable on `acks` replicas (but see no_sync), the rest follows */
-	KV_LEVEL_SESSION = 2, /* reads never older than what the session saw; writes as eventual */
-	KV_LEVEL_BOUNDED = 3, /* reads at most staleness_ms old; not for writes, whose default is then eventual */
-	KV_LEVEL_STRONG = 4   /* linearizable; writes durable on a majority */
+	KV_LEVEL_DEFAULT = 0,  /* the client's default */
+	KV_LEVEL_EVENTUAL = 1, /* reads the nearest replica; writes wait for `acks` replicas */
+	KV_LEVEL_SESSION = 2,  /* read-your-writes and monotonic reads; writes are eventual */
+	KV_LEVEL_BOUNDED = 3,  /* reads only, at most staleness_ms old; as the default, writes are eventual */
+	KV_LEVEL_STRONG = 4    /* linearizable; writes are durable on a quorum */
 };
 
 enum kv_acks { KV_ACKS_DEFAULT = 0, KV_ACKS_ONE = 1, KV_ACKS_MAJORITY = 2, KV_ACKS_ALL = 3 };
 
-/** What one thread of work has seen of the data. See kv_session_new. */
+/** The versions that a sequence of requests has read and written. See kv_session_new. */
 struct kv_session;
 
 /**
- * How one request is carried out. What the node does not offer yet answers KV_UNSUPPORTED.
+ * Options for one request. A node that does not support an option returns KV_UNSUPPORTED.
  *
- * Conditions (expected, expected_hash, if_absent, if_present) are for kv_put, kv_cas, kv_del and their batches; all given must
- * hold. If one does not, nothing is changed and the answer is KV_CONDITION_FAILED with the present version and value.
- * A request with a condition or a fence, and kv_cas, kv_add, kv_append and kv_outcome, are strong: the level may be left
- * at its default, and every other one gives KV_INVALID.
+ * The conditions (expected, expected_hash, if_absent, if_present) apply to kv_put, kv_cas, kv_del and their batch
+ * forms. All given conditions must hold. Otherwise nothing changes, and the call returns KV_CONDITION_FAILED with
+ * the current version and value.
+ *
+ * kv_cas, kv_add, kv_append, kv_outcome and requests with a condition or a fencing token are always strong. Leave
+ * their level at the default or set it to strong; any other level returns KV_INVALID.
  */
 struct kv_options {
 	uint32_t size; /* sizeof(struct kv_options) */
 	enum kv_level level;
-	enum kv_acks acks;     /* writes of the levels eventual and session */
-	uint32_t timeout_ms;   /* 0: the client's default; at most 60000 */
-	uint64_t ttl_ms;       /* kv_put, kv_cas: forget the value after; 0: keep for ever */
-	uint32_t bucket;       /* 0: the default bucket */
-	uint32_t staleness_ms; /* KV_LEVEL_BOUNDED; 0: the client's default */
-	const struct kv_version
-		*expected; /* only if this is the present version, {0, 0}: absent; NULL: any. Borrowed */
-	bool if_absent;    /* only if the key is not there */
-	bool if_present;   /* only if the key is there */
-	bool receipt;      /* ask for a receipt with the answer */
-	const uint64_t *expected_hash; /* only if kv_hash of the present value is this; NULL: any. Borrowed */
-	/* Writes: refused with KV_CONDITION_FAILED if a higher fence was used on the key; else the key's fence becomes this
-	 * one. For holders of a lock whose number grows: one that lost it without knowing changes nothing. 0: none. */
+	enum kv_acks acks;                 /* for eventual and session writes */
+	uint32_t timeout_ms;               /* 0: the client's default; at most 60000 */
+	uint64_t ttl_ms;                   /* kv_put, kv_cas: time to live; 0: never expires */
+	uint32_t bucket;                   /* 0: the default bucket */
+	uint32_t staleness_ms;             /* for KV_LEVEL_BOUNDED; 0: the client's default */
+	const struct kv_version *expected; /* required current version; {0, 0}: absent; NULL: any */
+	bool if_absent;                    /* write only if the key does not exist */
+	bool if_present;                   /* write only if the key exists */
+	bool receipt;                      /* return a receipt in the item */
+	const uint64_t *expected_hash;     /* required kv_hash of the current value; NULL: any */
+	/* Fencing token of a write; 0: none. The write fails with KV_CONDITION_FAILED if the key has seen a
+	 * higher token. Otherwise the key records this one. This stops a process that has lost its lock without
+	 * noticing. */
 	uint64_t fence;
-	/* Reads and writes note in it what they saw; with it the default level is KV_LEVEL_SESSION. NULL: none or, at that
-	 * level, the client's own. It may be freed while requests are under way. */
+	/* The session that records what this request reads or writes. It makes KV_LEVEL_SESSION the default
+	 * level. NULL: no session, or the client's own at that level. You may free it while requests are in
+	 * flight. */
 	struct kv_session *session;
-	/* Writes of one key: be this write, tried again if its attempt is not 0. Key, value and conditions must be those of
-	 * the first try. NULL: a new one. Borrowed. */
+	/* Request ID for a single-key write; NULL: a new one. If its attempt is not 0, this call is a retry, and
+	 * the key, value and conditions must match the first attempt. */
 	const struct kv_write_id *write;
-	/* The caller's W3C trace context, "00-<32 digits>-<16 digits>-01" as a traceparent header has it: the spans of the nodes
-	 * that carry the request out belong to that trace, below that span; with the flag 01 they are kept and exported. KV_INVALID
-	 * for anything else. NULL: none. Borrowed */
+	/* Your W3C trace context as a traceparent header, "00-<32 hex digits>-<16 hex digits>-01"; NULL: none.
+	 * The nodes' spans become children of that span. With the flag 01, they are kept and exported. Any other
+	 * format returns KV_INVALID. */
 	const char *traceparent;
-	bool timeline; /* ask for a timeline with the answer: kv_item_timeline; the request is traced then in any case */
-	/* kv_put and kv_del at the level eventual: the answer comes when `acks` replicas have it in memory. It is on their disks some
-	 * milliseconds later, about a second at most: it can be lost if all of them crash before that. For caches, sessions,
-	 * metrics. KV_INVALID with another level, a condition, a fence or a session. */
+	bool timeline; /* trace this request and return its timeline; see kv_item_timeline */
+	/* For eventual kv_put and kv_del: return once `acks` replicas have the write in memory, without waiting
+	 * for fsync. It usually reaches their disks within milliseconds, and in about a second at most. It can
+	 * be lost if they all crash before then, so use this for data such as caches and metrics. Returns
+	 * KV_INVALID with another level, a condition, a fencing token or a session. */
 	bool no_sync;
 };
 
@@ -264,226 +281,255 @@ struct kv_options {
 			false, NULL, 0, NULL, NULL, NULL, false, false                                             \
 	}
 
-/* ---- Answers ---------------------------------------------------------------------------------------------------- */
+/* ---- Results ------------------------------------------------------------------------------------------------- */
 
-/** "No such node" where a node's index is expected. */
+/** The node index that means "no node". */
 #define KV_NODE_NONE 0xFFFFu
 
-/** Most replicas a receipt or a row of the map names. */
+/** The maximum number of replicas in a receipt or a replica set. */
 #define KV_ROW_MAX 14
 
 struct kv_receipt_replica {
 	uint16_t node; /* index in kv_nodes */
-	enum kv_status
-		status; /* KV_OK: it has what was written or read; KV_CONFLICT: it refused; KV_UNAVAILABLE: it was not
-				* asked, or had not answered when this answer was given */
+	/* KV_OK: has the value; KV_CONFLICT: rejected; KV_UNAVAILABLE: no response or not asked */
+	enum kv_status status;
 	struct kv_version version;
 };
 
-/** How a request was carried out. */
+/** How a request was executed. */
 struct kv_receipt {
 	enum kv_level asked, achieved;
 	struct kv_version version;
-	uint64_t epoch;        /* of the cluster map it was carried out in */
-	uint32_t acks;         /* replicas that hold it: on disk, but see no_sync */
-	uint32_t hinted;       /* replicas that will be told later */
-	uint32_t rounds;       /* phases of messages it took */
-	uint32_t staleness_ms; /* bound on how old the answer may be; 0: not known, or a write */
+	uint64_t epoch;        /* epoch of the cluster map that was used */
+	uint32_t acks;         /* replicas that have the value (on disk, unless no_sync) */
+	uint32_t hinted;       /* replicas that will get it by hinted handoff */
+	uint32_t rounds;       /* message rounds */
+	uint32_t staleness_ms; /* upper bound on the value's age; 0: unknown, or a write */
 	bool repaired;
-	bool no_sync;      /* a write that did not wait for the disks: `acks` of them have it in memory */
-	uint32_t attempts; /* times this library sent the request */
+	bool no_sync;      /* the write did not wait for fsync */
+	uint32_t attempts; /* how many times the library sent the request */
 	uint32_t replica_count;
 	struct kv_receipt_replica replicas[KV_ROW_MAX];
 };
 
-/** "No node" in a span. */
+/** The node index that means "no node" in a span. */
 #define KV_SPAN_NODE_NONE 0xFFFFu
 
-/** A stretch of the time that a request took. Names may be added with later versions. */
+/**
+ * One timed step of a request. Its name is request, queue, backoff, turn, read, copy, prepare, accept, direct,
+ * push, forward, scan, replica, serve, disk, commit or sync; see docs/tracing.md. Later releases may add names.
+ */
 struct kv_span {
-	const char
-		*name; /* request, queue, backoff, turn, read, copy, prepare, accept, direct, push, forward, scan,
-			     replica, serve, disk, commit, sync: docs/tracing.md. Static storage */
-	const char *result; /* of a message: ack, reject, ..., "unanswered"; of a request: its status. NULL: none */
-	uint32_t parent;    /* index of an earlier span; the first is nobody's child */
-	uint16_t node;      /* index of where it was spent */
-	uint16_t peer;      /* of who was asked; KV_SPAN_NODE_NONE: nobody */
-	bool open;          /* it had not ended when it was told */
-	uint64_t start_us;  /* since the request came to the node that tells */
+	const char *name;   /* a static string */
+	const char *result; /* a message's "ack", "reject", "unanswered", ..., a request's status, or NULL */
+	uint32_t parent;    /* index of an earlier span; the first span has no parent */
+	uint16_t node;      /* index of the node that spent the time */
+	uint16_t peer;      /* index of the node it contacted, or KV_SPAN_NODE_NONE */
+	bool open;          /* still running when it was reported */
+	uint64_t start_us;  /* since the request reached the reporting node */
 	uint64_t took_us;
 };
 
-/** Where the time of a request went, as the node that coordinated it tells. */
+/** Where a request spent its time, as reported by its coordinator. */
 struct kv_timeline {
 	char trace_id[33];     /* 32 hexadecimal digits */
-	const char *operation; /* "PUT". Static storage */
-	uint16_t node;         /* who tells */
+	const char *operation; /* a static string such as "PUT" */
+	uint16_t node;         /* the reporting node */
 	uint16_t partition;
 	enum kv_level level;
-	uint64_t epoch;           /* of the cluster map */
-	struct kv_version ballot; /* the last one; {0, 0}: none */
-	uint32_t rounds;          /* of messages to replicas */
+	uint64_t epoch;           /* cluster map epoch */
+	struct kv_version ballot; /* the last Paxos ballot; {0, 0}: none */
+	uint32_t rounds;          /* message rounds with replicas */
 	enum kv_status status;
 	bool in_doubt;
-	uint64_t took_us;   /* at the node */
-	uint64_t client_us; /* here, from the last sending to its answer */
-	uint32_t left_out;  /* events that there was no room for */
+	uint64_t took_us;   /* measured by the node */
+	uint64_t client_us; /* measured by the client, for the last attempt */
+	uint32_t left_out;  /* events dropped for lack of space */
 	uint32_t span_count;
-	const struct kv_span *spans; /* the first is the whole; parents come before children */
+	const struct kv_span *spans; /* the first covers the request; parents precede children */
 };
 
 struct kv_memory;
 
 /**
- * A value read, or what is known of a value written (then value is absent). Everything it points to lives until
- * kv_item_release.
+ * The result of a read or a write. After a write, value is absent. Its pointers are valid until kv_item_release.
  */
 struct kv_item {
 	struct kv_slice value;
 	struct kv_version version;
-	uint64_t expires_ms;              /* since 1970 on the cluster's clock; 0: never */
-	const struct kv_receipt *receipt; /* NULL unless asked for */
+	uint64_t expires_ms;              /* expiry time on the cluster's clock; 0: never */
+	const struct kv_receipt *receipt; /* NULL unless requested */
 	struct kv_memory *memory;         /* private */
-	struct kv_write_id write;         /* of the write; zero after a read */
-	uint32_t staleness_ms;            /* of a read: the value is at most that old; 0: not known */
+	struct kv_write_id write;         /* the write's request ID; zero after a read */
+	uint32_t staleness_ms;            /* for a read, an upper bound on the value's age; 0: unknown */
 	uint32_t reserved;
 };
 
-/** Gives the memory back and clears *ITEM. A zeroed or cleared item and NULL are allowed. Any thread. */
+/** Releases the item's memory and clears *ITEM. Accepts NULL and zeroed or cleared items. Thread-safe. */
 void kv_item_release(struct kv_item *item);
 
-/** A second item on the same memory, released on its own: to keep what a callback was shown. Any thread. */
+/**
+ * Returns a new reference to the item, which you release separately. Use it to keep an item after a callback
+ * returns. Thread-safe.
+ */
 struct kv_item kv_item_ref(const struct kv_item *item);
 
-/** The timeline that came with the answer, as long as ITEM lives. NULL: none was asked for, or the node knows of none. */
+/** Returns the item's timeline, valid as long as ITEM is. NULL if none was requested or the node sent none. */
 const struct kv_timeline *kv_item_timeline(const struct kv_item *item);
 
-/** The number in an answer to kv_add (the sum), kv_append (the size) or kv_outcome of one. False if there is none. */
+/**
+ * Gets the new number after kv_add or the new size after kv_append, also from a kv_outcome of either. Returns false
+ * if the item has no number.
+ */
 bool kv_item_number(const struct kv_item *item, int64_t *ret_number);
 
-/* ---- One key, waiting ------------------------------------------------------------------------------------------- */
-/* OPTIONS NULL means all defaults. Keys have 1 to 4096 bytes: an empty one gives KV_INVALID, a longer one KV_TOO_LARGE.
+/* ---- Blocking calls on one key ------------------------------------------------------------------------------- */
+/*
+ * OPTIONS may be NULL for the defaults. A key has 1 to 4096 bytes. An empty key returns KV_INVALID, and a longer
+ * one KV_TOO_LARGE.
  *
- * RET_ITEM is the caller's to release, and may be NULL for writes. It is filled with KV_OK (writes: version and write id) and
- * with KV_CONDITION_FAILED (present version, {0, 0} if the key is absent; the value where value.data is not NULL); with a
- * receipt wanted KV_NOT_FOUND fills it too; with a timeline wanted every error does that a node answered, to the last
- * try or an earlier one, for kv_item_timeline alone.
- * After any other error it is cleared. */
+ * The caller releases RET_ITEM, which may be NULL for writes. It is filled in for these results and cleared for all
+ * others:
+ *  - KV_OK. After a write it holds the version and the request ID.
+ *  - KV_CONDITION_FAILED. It holds the current version ({0, 0} if the key is absent) and, if value.data is not
+ *    NULL, the current value.
+ *  - KV_NOT_FOUND, if a receipt was requested.
+ *  - Any error, if a timeline was requested and a node responded to some attempt. Only kv_item_timeline is
+ *    meaningful then.
+ */
 
-/** KV_NOT_FOUND: no such key. */
+/** Reads a key. KV_NOT_FOUND: the key does not exist. */
 enum kv_status kv_get(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 		      struct kv_item *ret_item, struct kv_error *err);
 
-/** Values over 16 MiB, or over what the node takes, give KV_TOO_LARGE. KV_CONFLICT: other strong writes of the key kept it
- *  from finishing in the time given; not applied, like every error that is not in doubt. */
+/**
+ * Writes a key. KV_TOO_LARGE: the value exceeds 16 MiB or the node's limit. KV_CONFLICT: concurrent strong writes
+ * to the key kept this one from finishing in time, and it was not applied.
+ */
 enum kv_status kv_put(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 		      struct kv_slice value, struct kv_item *ret_item, struct kv_error *err);
 
-/** Deleting what is not there is KV_OK, unless a condition says otherwise. */
+/** Deletes a key. Deleting an absent key returns KV_OK, unless a condition fails. */
 enum kv_status kv_del(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 		      struct kv_item *ret_item, struct kv_error *err);
 
-/** kv_put if the present version is *EXPECTED, which kv_get told; NULL: if the key is absent. KV_INVALID: the options have
- *  expected or if_absent as well. KV_CONDITION_FAILED as told above. */
+/**
+ * Compare-and-swap: writes VALUE if the current version is *EXPECTED, or, if EXPECTED is NULL, if the key is
+ * absent. Otherwise returns KV_CONDITION_FAILED. KV_INVALID: the options also set expected or if_absent.
+ */
 enum kv_status kv_cas(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 		      const struct kv_version *expected, struct kv_slice value, struct kv_item *ret_item,
 		      struct kv_error *err);
 
 /**
- * Adds DELTA to the number that the value is, in decimal; an absent key is 0. *RET_SUM (may be NULL) is set with KV_OK.
- * A time to live stays as it is; options with one, or with conditions, give KV_INVALID. KV_CONDITION_FAILED: the value
- * is no number of 64 bits, or the sum would pass -2^63+1 or 2^63-1.
+ * Atomically adds DELTA to a value that is a decimal integer. An absent key counts as 0, and the key's time to live
+ * is kept. On KV_OK, stores the result in *RET_SUM, which may be NULL.
+ *
+ * KV_INVALID: the options set a time to live or a condition. KV_CONDITION_FAILED: the value is not a 64-bit
+ * integer, or the result would be outside -2^63+1 to 2^63-1.
  */
 enum kv_status kv_add(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 		      int64_t delta, int64_t *ret_sum, struct kv_item *ret_item, struct kv_error *err);
 
-/** Appends VALUE to the value; an absent key is empty. *RET_SIZE (may be NULL) is the new size in bytes, set with KV_OK. As to
- *  options like kv_add. KV_TOO_LARGE: the value would be; nothing is changed. */
+/**
+ * Atomically appends VALUE. An absent key counts as empty. On KV_OK, stores the new size in bytes in *RET_SIZE,
+ * which may be NULL. Options are as for kv_add. KV_TOO_LARGE: the result would be too large, and nothing changed.
+ */
 enum kv_status kv_append(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 			 struct kv_slice value, uint64_t *ret_size, struct kv_item *ret_item, struct kv_error *err);
 
-/* ---- Writes and what became of them ----------------------------------------------------------------------------- */
+/* ---- Request IDs and outcomes -------------------------------------------------------------------------------- */
 
 /**
- * A new id for a write to come, to be kept somewhere safe before kv_options.write uses it: after a crash the same write can be
- * tried again, by another process too, without a second effect. Waits for a node to tell the cluster's time;
- * TIMEOUT_MS 0 means the client's default. KV_NOT_READY, KV_UNAVAILABLE, KV_DEADLINE: no node tells it.
+ * Creates a request ID for a future write. Save it durably, then pass it in kv_options.write. After a crash, any
+ * process can retry that write without applying it twice.
+ *
+ * Blocks until a node reports the cluster time. TIMEOUT_MS 0 means the client's default. KV_NOT_READY,
+ * KV_UNAVAILABLE, KV_DEADLINE: no node reported the time.
  */
 enum kv_status kv_write_id_new(struct kv_client *client, unsigned timeout_ms, struct kv_write_id *ret_id,
 			       struct kv_error *err);
 
-/** Room for the text of a write to a key of that many bytes, and its NUL. */
+/** Buffer size for kv_write_id_format with a key of that size, including the NUL. */
 #define KV_WRITE_TEXT_SIZE(key_size) (3 * (size_t)(key_size) + 52)
 
 /**
- * The write as one word of printable ASCII that holds the key too, cut at ROOM bytes with its NUL. Returns the size of the
- * whole text without its NUL, as snprintf does.
+ * Formats a request ID and its key as one word of printable ASCII. Like snprintf, it writes at most ROOM bytes
+ * including the NUL, and returns the full length without the NUL.
  */
 size_t kv_write_id_format(const struct kv_write_id *id, struct kv_slice key, char *text, size_t room);
 
-/** Reads exactly that form; RET_KEY has room for strlen(TEXT) bytes. The attempt is 1, as it may have been sent. False, and
- *  the id untouched, for anything else. */
+/**
+ * Parses the output of kv_write_id_format. RET_KEY needs space for strlen(TEXT) bytes. Sets attempt to 1, because
+ * the write may have been sent. For other text, returns false and leaves the ID unchanged.
+ */
 bool kv_write_id_parse(const char *text, struct kv_write_id *ret_id, void *ret_key, size_t *ret_key_size);
 
-/** What became of a write. */
+/** The outcome of a write. */
 enum kv_write_outcome {
-	KV_WRITE_COMMITTED = 1,   /* took effect, once */
-	KV_WRITE_NOT_APPLIED = 2, /* did not, and never will: this answer makes it final */
-	KV_WRITE_EXPIRED = 3      /* too long ago, or too much has happened since, to tell */
+	KV_WRITE_COMMITTED = 1,   /* applied exactly once */
+	KV_WRITE_NOT_APPLIED = 2, /* not applied; this result guarantees that it never will be */
+	KV_WRITE_EXPIRED = 3      /* unknown: too old, or too much has happened since */
 };
 
-/** "committed", "not_applied", "expired"; "unknown" for others. Static storage. */
+/** Returns a static string: "committed", "not_applied", "expired" or "unknown". */
 const char *kv_write_outcome_name(enum kv_write_outcome outcome);
 
 /**
- * Asks what became of the strong write of that id (KV_INVALID: NULL, or without t0 or client) to KEY; for eventual ones it cannot
- * be told. Repeating it gives the same answer until it is expired. RET_ITEM (may be NULL, the caller's to release) has
- * version and kv_item_number of a committed write. A retry of a write that was found not applied answers
- * KV_CONDITION_FAILED. Of the options time-out, bucket and receipt count.
+ * Determines the outcome of the strong write to KEY with request ID *ID. It cannot do so for eventual writes.
+ * Repeated calls return the same outcome until it expires. After KV_WRITE_NOT_APPLIED, a retry of the write returns
+ * KV_CONDITION_FAILED.
+ *
+ * For a committed write, RET_ITEM holds the version and kv_item_number. It may be NULL; the caller releases it.
+ * Only the options timeout_ms, bucket and receipt apply. KV_INVALID: ID is NULL, or its t0 or client is 0.
  */
 enum kv_status kv_outcome(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 			  const struct kv_write_id *id, enum kv_write_outcome *ret_outcome,
 			  struct kv_item *ret_item, struct kv_error *err);
 
-/** The same for the text of kv_write_id_format. KV_INVALID: it is not one. */
+/** Like kv_outcome, for the output of kv_write_id_format. KV_INVALID: TEXT is not in that format. */
 enum kv_status kv_outcome_text(struct kv_client *client, const struct kv_options *options, const char *text,
 			       enum kv_write_outcome *ret_outcome, struct kv_item *ret_item, struct kv_error *err);
 
-/** kv_outcome's answer in an item that a callback was shown; 0 if it is none. */
+/** Returns the outcome in the item passed to a kv_outcome_async callback, or 0 if the item has none. */
 enum kv_write_outcome kv_item_outcome(const struct kv_item *item);
 
 /* ---- Sessions --------------------------------------------------------------------------------------------------- */
 /*
- * A session remembers for the last 170 keys which versions it wrote and read. A read at KV_LEVEL_SESSION through any node and
- * any client then never shows less: it waits or asks other replicas instead. For keys that it has forgotten every read asks
- * all replicas. Each client has one of its own, used at that level when none is given. Any number of threads may use
- * one at once.
+ * A session remembers the versions that it read and wrote for its last 170 keys. A read at KV_LEVEL_SESSION never
+ * returns an older version, through any node or client; it waits or asks other replicas instead. For a key that the
+ * session has evicted, a read asks all replicas.
+ *
+ * Each client has its own session, which it uses at that level if the options name none. Sessions are thread-safe.
  */
 
-/** Largest token of kv_session_export, in bytes. */
+/** The maximum size of a token from kv_session_export, in bytes. */
 #define KV_SESSION_TOKEN_SIZE_MAX 4096
 
-/** An empty session. Never NULL. Free it with kv_session_free. */
+/** Returns an empty session, never NULL. Free it with kv_session_free. */
 struct kv_session *kv_session_new(void);
 
-/** NULL is allowed. Requests under way keep what they need. */
+/** Frees a session, even if requests that use it are in flight. Accepts NULL. */
 void kv_session_free(struct kv_session *session);
 
-/** Writes the session as opaque bytes, to go on with it elsewhere or later, and returns how many. */
+/** Serializes the session as an opaque token for kv_session_import. Returns the token's size. */
 size_t kv_session_export(struct kv_session *session, uint8_t token[KV_SESSION_TOKEN_SIZE_MAX]);
 
-/** Adds what an exported session had seen. An empty token adds nothing. KV_INVALID, and nothing is added: it is no token. */
+/**
+ * Merges an exported session into SESSION. An empty token adds nothing. KV_INVALID: the token is malformed, and
+ * nothing was merged.
+ */
 enum kv_status kv_session_import(struct kv_session *session, struct kv_slice token, struct kv_error *err);
 
-/* ---- Many keys, waiting ----------------------------------------------------------------------------------------- */
-/* Single requests sent together: each has its own outcome, and they are not atomic across keys. */
+/* ---- Blocking calls on many keys ----------------------------------------------------------------------------- */
+/* A batch sends one request per key, concurrently. Each has its own result; a batch is not atomic. */
 
 struct kv_pair {
 	struct kv_slice key;
 	struct kv_slice value;
 };
 
-/** What became of one key of a batch. */
+/** The result for one key of a batch. */
 struct kv_outcome {
 	struct kv_error error;
 	struct kv_item item;
@@ -493,11 +539,14 @@ struct kv_outcome {
 void kv_outcomes_release(struct kv_outcome *outcomes, size_t count);
 
 /**
- * Fills all COUNT OUTCOMES (caller's array, released with kv_outcomes_release) in any case. Returns KV_OK if every key gave
- * KV_OK or, for reads, KV_NOT_FOUND; otherwise the status of the first that did not, and ERR is its error.
- * More than 1000 keys or 16 MiB of keys and values: KV_TOO_LARGE for each, nothing is sent.
+ * These calls always fill in all COUNT entries of the caller's array OUTCOMES. Release them with
+ * kv_outcomes_release. They return KV_OK if every key returned KV_OK or, for reads, KV_NOT_FOUND. Otherwise they
+ * return the status and error of the first key that failed.
+ *
+ * A batch holds at most 1000 keys and 16 MiB of keys and values. If it is larger, nothing is sent and every key
+ * gets KV_TOO_LARGE.
  */
-/* Conditions, fence and session hold for each key; kv_options.write gives KV_INVALID. */
+/* Conditions, the fencing token and the session apply to each key. Setting kv_options.write returns KV_INVALID. */
 enum kv_status kv_mget(struct kv_client *client, const struct kv_options *options, const struct kv_slice *keys,
 		       size_t count, struct kv_outcome *outcomes, struct kv_error *err);
 enum kv_status kv_mput(struct kv_client *client, const struct kv_options *options, const struct kv_pair *pairs,
@@ -505,20 +554,23 @@ enum kv_status kv_mput(struct kv_client *client, const struct kv_options *option
 enum kv_status kv_mdel(struct kv_client *client, const struct kv_options *options, const struct kv_slice *keys,
 		       size_t count, struct kv_outcome *outcomes, struct kv_error *err);
 
-/* ---- Not waiting ------------------------------------------------------------------------------------------------ */
+/* ---- Asynchronous calls -------------------------------------------------------------------------------------- */
 
 /**
- * Called exactly once for each accepted request, also on time-out and kv_close, on the client's I/O thread or in the caller's
- * event loop, never inside the call that submitted it and never under a lock. ERROR and ITEM are lent for the call
- * (kv_item_ref keeps an item); ITEM is never NULL, and empty where there is nothing to tell.
- * It may submit further requests but must not wait, nor close the client.
+ * A callback runs exactly once for each accepted request, including on timeout and kv_close. It runs on the
+ * client's I/O thread or in your event loop, never inside the submitting call and never under a lock. It may submit
+ * requests, but must not block or close the client.
+ *
+ * ERROR and ITEM are valid only during the callback; use kv_item_ref to keep the item. ITEM is never NULL, but is
+ * empty if there is no result.
  */
 typedef void (*kv_callback)(struct kv_client *client, const struct kv_error *error, const struct kv_item *item,
 			    void *arg);
 
 /**
- * As their namesakes. Key and value are copied. If one of these fails (KV_INVALID, KV_TOO_LARGE, KV_CLOSED, or KV_OVERLOADED
- * when 65536 requests or 256 MiB of keys and values are waiting already) the callback never runs.
+ * These work like the blocking calls, and copy the key and value. If the call itself fails, the callback never
+ * runs. It can fail with KV_INVALID, KV_TOO_LARGE, KV_CLOSED, or KV_OVERLOADED if 65536 requests or 256 MiB of keys
+ * and values are already pending.
  */
 enum kv_status kv_get_async(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 			    kv_callback callback, void *arg, struct kv_error *err);
@@ -529,37 +581,40 @@ enum kv_status kv_del_async(struct kv_client *client, const struct kv_options *o
 enum kv_status kv_cas_async(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 			    const struct kv_version *expected, struct kv_slice value, kv_callback callback,
 			    void *arg, struct kv_error *err);
-/** The sum is kv_item_number of the item. */
+/** Get the result with kv_item_number. */
 enum kv_status kv_add_async(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 			    int64_t delta, kv_callback callback, void *arg, struct kv_error *err);
-/** The size is kv_item_number of the item. */
+/** Get the new size with kv_item_number. */
 enum kv_status kv_append_async(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 			       struct kv_slice value, kv_callback callback, void *arg, struct kv_error *err);
-/** The outcome is kv_item_outcome of the item. */
+/** Get the outcome with kv_item_outcome. */
 enum kv_status kv_outcome_async(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 				const struct kv_write_id *id, kv_callback callback, void *arg,
 				struct kv_error *err);
 
 /* ---- Scan ------------------------------------------------------------------------------------------------------- */
 
-/** An iterator over the keys of all partitions, one partition after the other: unordered across them. One thread a time. */
+/**
+ * An iterator over keys. It visits one partition at a time, so keys are not ordered across partitions. Only one
+ * thread may use it at a time.
+ */
 struct kv_scan;
 
 struct kv_scan_options {
 	uint32_t size;          /* sizeof(struct kv_scan_options) */
 	uint32_t bucket;        /* 0: the default bucket */
-	uint32_t timeout_ms;    /* of each page; 0: the client's default */
-	uint32_t page_items;    /* entries fetched at once, at most 1000; 0: 1000 */
-	struct kv_slice prefix; /* only keys that begin with it; absent: all */
-	struct kv_slice
-		cursor; /* from kv_scan_cursor of an earlier scan with the same prefix; absent: from the start */
-	uint16_t node; /* only what this node holds, asked of itself; KV_NODE_NONE: any replica of each partition */
-	bool raw;      /* also deleted, expired and weak copies: what is on that replica */
-	uint8_t padding[5]; /* ignored: programs built against 0.1.0 leave these bytes undefined */
-	/* KV_LEVEL_EVENTUAL or KV_LEVEL_STRONG; see kv_scan_open. Strong excludes node and raw. KV_LEVEL_DEFAULT: strong if that
-	 * is the client's level and neither node nor raw is set, else eventual. */
+	uint32_t timeout_ms;    /* per page; 0: the client's default */
+	uint32_t page_items;    /* entries per page, at most 1000; 0: 1000 */
+	struct kv_slice prefix; /* only keys with this prefix; absent: all keys */
+	struct kv_slice cursor; /* kv_scan_cursor of a scan with the same prefix; absent: the start */
+	uint16_t node;          /* read only this node's data; KV_NODE_NONE: any replica */
+	bool raw;               /* include the replica's deleted, expired and weak copies */
+	uint8_t padding[5];     /* ignored: programs built against 0.1.0 leave these bytes undefined */
+	/* KV_LEVEL_EVENTUAL or KV_LEVEL_STRONG; see kv_scan_open. A strong scan cannot set node or raw.
+	 * KV_LEVEL_DEFAULT means strong if that is the client's level and neither is set, and otherwise
+	 * eventual. */
 	enum kv_level level;
-	uint32_t all_buckets; /* not 0: keys of every bucket instead of one; see kv_scan_bucket */
+	uint32_t all_buckets; /* nonzero: scan every bucket; see kv_scan_bucket */
 };
 
 #define KV_SCAN_OPTIONS_INIT                                                                                       \
@@ -571,29 +626,30 @@ struct kv_scan_options {
 struct kv_entry {
 	struct kv_slice key;
 	struct kv_slice value;
-	struct kv_version version; /* of the value: what kv_get shows */
-	struct kv_version copy;    /* of this replica's copy of it */
+	struct kv_version version; /* the value's version, as kv_get returns it */
+	struct kv_version copy;    /* the version of this replica's copy */
 	uint64_t expires_ms;       /* 0: never */
 	uint64_t value_hash;       /* XXH3 of the value */
 	uint16_t partition;
 	bool tombstone; /* deleted; only with raw */
-	bool weak;      /* stored below a promise; only with raw */
+	bool weak;      /* stored under a newer Paxos promise, so it counts for no quorum; only with raw */
 	bool strong;    /* written by a strong request */
 };
 
 /**
- * OPTIONS NULL: all keys of bucket 0. Close with kv_scan_close.
+ * Starts a scan. With OPTIONS NULL, it lists all keys of bucket 0. Close it with kv_scan_close.
  *
- * An eventual scan reads each page from one replica, which may have missed writes and deletions. A strong scan reads a quorum:
- * it reflects every strong write and deletion that was acknowledged before it began, or kv_scan_next fails. Neither is a
- * snapshot: a write made during the scan may or may not appear. No key is returned twice.
+ * An eventual scan reads each page from one replica, which may have missed writes and deletions. A strong scan
+ * reads a quorum: it reflects every strong write and deletion that was acknowledged before it began, or
+ * kv_scan_next fails. Neither is a snapshot: a write made during the scan may or may not appear. No key is returned
+ * twice.
  */
 enum kv_status kv_scan_open(struct kv_client *client, const struct kv_scan_options *options,
 			    struct kv_scan **ret_scan, struct kv_error *err);
 
 /**
- * The next entry; its bytes live until the next call on the same scan. KV_NOT_FOUND: there are no more. After another error
- * the same call may be repeated: it goes on where it failed. KV_UNSUPPORTED: all_buckets is set and the page needs a node of
+ * Returns the next entry, which is valid until the next call on this scan. KV_NOT_FOUND: the scan is complete.
+ * After any other error, call again to resume. KV_UNSUPPORTED: all_buckets is set and the page needs a node of
  * release 0.1.0; a scan of one bucket can continue from the cursor.
  */
 enum kv_status kv_scan_next(struct kv_scan *scan, struct kv_entry *ret_entry, struct kv_error *err);
@@ -601,42 +657,42 @@ enum kv_status kv_scan_next(struct kv_scan *scan, struct kv_entry *ret_entry, st
 /** The bucket of the entry that kv_scan_next returned last. */
 uint32_t kv_scan_bucket(const struct kv_scan *scan);
 
-/** The highest fencing token used on that entry's key. 0: none, or the nodes are of release 0.1.0 and do not report it. */
+/** The highest fencing token used on that entry's key. 0: none, or the nodes run 0.1.0 and do not report it. */
 uint64_t kv_scan_fence(const struct kv_scan *scan);
 
 /**
- * Where to start a later scan to see every entry not yet returned: opaque bytes, at most 4400, lent until the next call.
- * That scan repeats no entry that was returned. Absent when the scan is at its end.
+ * Returns a cursor from which a later scan returns exactly the remaining entries. It is opaque, at most 4400 bytes
+ * long, and valid until the next call. It is absent once the scan is complete.
  */
 struct kv_slice kv_scan_cursor(struct kv_scan *scan);
 
-/** NULL is allowed. */
+/** Closes a scan. Accepts NULL. */
 void kv_scan_close(struct kv_scan *scan);
 
-/* ---- The ledger of conflicts ------------------------------------------------------------------------------------ */
+/* ---- The conflict ledger ------------------------------------------------------------------------------------- */
 /*
- * An eventual value that lost to a concurrent one is kept for a time in a ledger of the replicas that saw it lose. To restore
- * it, put it again.
+ * Concurrent eventual writes are resolved by last-write-wins. The replicas that saw a value lose keep it in a
+ * conflict ledger, which is limited in size and age. To restore a value, write it again.
  */
 
-/** An iterator over the ledgers of all nodes, one partition after the other. One thread a time. */
+/** An iterator over the ledgers of all nodes, partition by partition. Only one thread may use it at a time. */
 struct kv_ledger;
 
 /** Why a value is in the ledger. */
 enum kv_ledger_cause {
-	KV_LEDGER_LATE = 1,        /* a newer version was there when it came */
-	KV_LEDGER_OVERWRITTEN = 2, /* an eventual write that had not seen it took its place */
-	KV_LEDGER_STRONG = 3       /* a strong write took its place at about the same time */
+	KV_LEDGER_LATE = 1,        /* a newer version already existed when it arrived */
+	KV_LEDGER_OVERWRITTEN = 2, /* replaced by an eventual write that had not seen it */
+	KV_LEDGER_STRONG = 3       /* replaced by a strong write at about the same time */
 };
 
-/** "late", "overwritten", "strong"; "unknown" for numbers of a newer node. Static storage. */
+/** Returns a static string: "late", "overwritten", "strong", or "unknown" for a cause from a newer release. */
 const char *kv_ledger_cause_name(enum kv_ledger_cause cause);
 
 struct kv_ledger_options {
 	uint32_t size;       /* sizeof(struct kv_ledger_options) */
 	uint32_t bucket;     /* 0: the default bucket */
-	uint32_t timeout_ms; /* of each page; 0: the client's default */
-	struct kv_slice key; /* only of this key; absent: of all */
+	uint32_t timeout_ms; /* per page; 0: the client's default */
+	struct kv_slice key; /* only entries for this key; absent: all keys */
 };
 
 #define KV_LEDGER_OPTIONS_INIT                                                                                     \
@@ -646,104 +702,113 @@ struct kv_ledger_options {
 
 struct kv_ledger_entry {
 	struct kv_slice key;
-	struct kv_slice value;     /* absent, with a value_hash, if it was too large to be kept */
-	struct kv_version version; /* of this value */
-	struct kv_version winner;  /* it lost to */
+	struct kv_slice value;     /* absent if it was too large to keep; value_hash is still set */
+	struct kv_version version; /* the losing version */
+	struct kv_version winner;  /* the version that it lost to */
 	enum kv_ledger_cause cause;
-	uint64_t expires_ms; /* of the entry, since 1970 on the cluster's clock */
+	uint64_t expires_ms; /* when the entry expires, on the cluster's clock */
 	uint64_t value_hash; /* XXH3 of the value */
 	uint16_t partition;
-	uint16_t node; /* that told of it first; others may have it too */
+	uint16_t node; /* the first node that reported it; others may also have it */
 };
 
-/** OPTIONS NULL: everything. KV_NOT_READY as in kv_cluster_info. Close with kv_ledger_close. */
+/**
+ * Opens the ledger. With OPTIONS NULL, it uses the defaults. Close it with kv_ledger_close. KV_NOT_READY: see
+ * kv_cluster_info.
+ */
 enum kv_status kv_ledger_open(struct kv_client *client, const struct kv_ledger_options *options,
 			      struct kv_ledger **ret_ledger, struct kv_error *err);
 
 /**
- * The next entry, each once though several replicas hold it; its bytes live until the next call on the same ledger.
- * KV_NOT_FOUND: there are no more. Another error tells that a node could not be asked, once a node: calls after it go on
- * without that node.
+ * Returns the next entry, which is valid until the next call on this ledger. An entry held by several replicas is
+ * returned once. KV_NOT_FOUND: there are no more entries. Any other error means that a node could not be queried.
+ * It is reported once per node, and later calls skip that node.
  */
 enum kv_status kv_ledger_next(struct kv_ledger *ledger, struct kv_ledger_entry *ret_entry, struct kv_error *err);
 
-/** NULL is allowed. */
+/** Closes the iterator. Accepts NULL. */
 void kv_ledger_close(struct kv_ledger *ledger);
 
 /* ---- The cluster ------------------------------------------------------------------------------------------------ */
 
-/** Text of a 16-byte identity with its NUL. */
+/** Buffer size for a UUID as text, including the NUL. */
 #define KV_UUID_TEXT_SIZE 37
 
 struct kv_cluster_info {
 	char uuid[KV_UUID_TEXT_SIZE];
 	char name[65];
-	uint64_t epoch; /* of the cluster map */
+	uint64_t epoch; /* cluster map epoch */
 	uint32_t partitions;
-	uint32_t replicas; /* of each partition */
+	uint32_t replicas; /* the replication factor */
 	uint32_t node_count;
-	uint32_t move_count; /* partitions on the way to other nodes */
+	uint32_t move_count; /* partitions that are moving */
 	uint32_t voter_count;
-	uint16_t voters[5];     /* nodes that keep the map */
-	uint64_t feature_level; /* what came up to it is in use; see kv_upgrade_finalize */
+	uint16_t voters[5];     /* the nodes that store the cluster map */
+	uint64_t feature_level; /* features up to this level are enabled; see kv_upgrade_finalize */
 };
 
-/** The cluster as its map tells. KV_NOT_READY: the nodes are not part of a cluster yet. */
+/** Describes the cluster, from its map. KV_NOT_READY: the nodes have not formed a cluster yet. */
 enum kv_status kv_cluster_info(struct kv_client *client, struct kv_cluster_info *ret_info, struct kv_error *err);
 
 enum kv_node_state {
-	KV_NODE_JOINING = 1, /* gets partitions */
+	KV_NODE_JOINING = 1, /* receiving partitions */
 	KV_NODE_NORMAL = 2,
-	KV_NODE_LEAVING = 3, /* gives its partitions away */
-	KV_NODE_REMOVED = 4, /* for ever */
-	KV_NODE_STAGED = 5,  /* waits for a commit, holds nothing */
+	KV_NODE_LEAVING = 3, /* handing off its partitions */
+	KV_NODE_REMOVED = 4, /* permanently removed */
+	KV_NODE_STAGED = 5,  /* waiting for a commit; holds no data */
 };
 
 struct kv_node {
 	uint16_t index;
 	enum kv_node_state state;
 	uint32_t weight;
-	uint32_t partitions; /* whose row names it */
+	uint32_t partitions; /* partitions that it is a replica of */
 	char uuid[KV_UUID_TEXT_SIZE];
 	char name[65];
 	char zone[65];
 	char client_address[257]; /* host:port */
 	char peer_address[257];
-	bool leave_staged;      /* a commit makes it leave */
-	bool gone_staged;       /* a commit removes it at once */
-	bool keep_staged;       /* LEAVING: a commit makes it stay */
-	uint16_t replaces;      /* STAGED: whose place it takes at the commit; KV_NODE_NONE */
-	uint32_t feature_level; /* greatest that its version can do */
+	bool leave_staged;      /* the next commit starts its removal */
+	bool gone_staged;       /* the next commit removes it immediately */
+	bool keep_staged;       /* if LEAVING: the next commit cancels its removal */
+	uint16_t replaces;      /* if STAGED: the node that it will replace, or KV_NODE_NONE */
+	uint32_t feature_level; /* the highest level that its release supports */
 };
 
-/** All nodes of the map, by index. *ret_nodes is freed with kv_nodes_free. KV_NOT_READY as in kv_cluster_info. */
+/**
+ * Lists the nodes of the cluster map by index. Free *ret_nodes with kv_nodes_free. KV_NOT_READY: see
+ * kv_cluster_info.
+ */
 enum kv_status kv_nodes(struct kv_client *client, struct kv_node **ret_nodes, size_t *ret_count,
 			struct kv_error *err);
 void kv_nodes_free(struct kv_node *nodes);
 
-/** Where a key or partition lives. */
+/** The replica set of a key or partition. */
 struct kv_location {
-	uint64_t hash;  /* of the key; 0 from kv_locate_partition */
-	uint64_t epoch; /* of the map that says so */
+	uint64_t hash;  /* the key's hash; 0 from kv_locate_partition */
+	uint64_t epoch; /* cluster map epoch */
 	uint16_t partition;
-	uint16_t leaf; /* slice of the partition; 0 from kv_locate_partition */
+	uint16_t leaf; /* Merkle tree leaf within the partition; 0 from kv_locate_partition */
 	uint16_t node_count;
 	uint16_t nodes[KV_ROW_MAX]; /* indexes in kv_nodes, preferred coordinator first */
-	/* Bit I: nodes[I] is a replica now, and will be one after the move under way; both the same without one. While they
-	 * differ a strong request needs a majority of each. */
+	/* Bit I of members is set if nodes[I] is a replica now. Bit I of members_next is set if it will be one
+	 * after the current move. They differ only during a move, and a strong request then needs a quorum of
+	 * both sets. */
 	uint16_t members, members_next;
 };
 
 enum kv_status kv_locate(struct kv_client *client, struct kv_slice key, struct kv_location *ret_location,
 			 struct kv_error *err);
-/** KV_INVALID: no such partition. */
+/** KV_INVALID: the partition does not exist. */
 enum kv_status kv_locate_partition(struct kv_client *client, uint32_t partition, struct kv_location *ret_location,
 				   struct kv_error *err);
 
-/* The calls below go to one node. TARGET is "host:port", the name of a node in the map, or NULL for any endpoint.
- * TIMEOUT_MS 0 means the client's default. */
+/*
+ * The following calls go to one node. TARGET is "host:port", a node's name, or NULL for any endpoint. TIMEOUT_MS 0
+ * means the client's default.
+ */
 
-/** Asks for a sign of life; *ret_us (may be NULL) is the time it took in microseconds, without connecting. */
+/** Pings a node. *ret_us (may be NULL) is the round-trip time in microseconds, not counting connection setup. */
 enum kv_status kv_ping(struct kv_client *client, const char *target, unsigned timeout_ms, uint64_t *ret_us,
 		       struct kv_error *err);
 
@@ -753,14 +818,14 @@ struct kv_peer_status {
 	uint16_t node; /* index in kv_nodes */
 	enum kv_peer_state state;
 	uint64_t round_trip_us;
-	uint64_t hints_pending;    /* keys to tell it about when it is back */
-	uint32_t partitions_dirty; /* partitions with more changes than hints could hold */
-	bool link_bad;             /* it is alive and does not answer the node that tells this */
-	bool degraded;             /* its disk has been slow for a while: it is asked last */
-	uint32_t health;           /* how far it trusts itself: 0 fully, to 7 */
-	uint32_t disk_p99_us;      /* slowest hundredth of its synced writes; 0: not known */
-	uint32_t disk_free_pct;    /* 0: not known */
-	bool disk_low; /* its disk is nearly full: it stores no value that takes more room than what was there */
+	uint64_t hints_pending;    /* keys waiting for hinted handoff to it */
+	uint32_t partitions_dirty; /* partitions where it missed more writes than hints can hold */
+	bool link_bad;             /* alive, but not responding to the reporting node */
+	bool degraded;             /* its disk is persistently slow, so it is asked last */
+	uint32_t health;           /* its own health score, from 0 (healthy) to 7 */
+	uint32_t disk_p99_us;      /* 99th percentile latency of its synced writes; 0: unknown */
+	uint32_t disk_free_pct;    /* 0: unknown */
+	bool disk_low;             /* its disk is nearly full, so it rejects writes that need more space */
 };
 
 struct kv_counter {
@@ -768,15 +833,15 @@ struct kv_counter {
 	uint64_t value;
 };
 
-/** A node as it sees itself and the others. */
+/** A node's view of itself and its peers. */
 struct kv_node_status {
-	char cluster[KV_UUID_TEXT_SIZE]; /* empty: part of no cluster yet */
+	char cluster[KV_UUID_TEXT_SIZE]; /* empty if it has not joined a cluster */
 	char node[KV_UUID_TEXT_SIZE];
 	char name[65];
 	char version[65];
 	uint16_t index;       /* KV_NODE_NONE: none */
-	bool ready;           /* serves requests */
-	uint64_t incarnation; /* starts so far */
+	bool ready;           /* it is serving requests */
+	uint64_t incarnation; /* how many times it has started */
 	uint64_t map_epoch;
 	uint64_t uptime_ms;
 	uint32_t shards;
@@ -786,18 +851,18 @@ struct kv_node_status {
 	const struct kv_counter *counters;
 };
 
-/** *ret_status is one block of memory, freed with kv_node_status_free. Never asks another node than TARGET. */
+/** Gets the status of TARGET, never of another node. Free *ret_status with kv_node_status_free. */
 enum kv_status kv_status_get(struct kv_client *client, const char *target, unsigned timeout_ms,
 			     struct kv_node_status **ret_status, struct kv_error *err);
 void kv_node_status_free(struct kv_node_status *status);
 
-/** A cluster to be. */
+/** The parameters of a new cluster. */
 struct kv_cluster_spec {
 	uint32_t size;                     /* sizeof(struct kv_cluster_spec) */
 	uint32_t partitions;               /* power of two, 16 to 4096; 0: 1024 */
-	uint32_t replicas;                 /* odd, 1 to 7; 0: the smaller of 3 and the nodes, made odd */
+	uint32_t replicas;                 /* replication factor: odd, 1 to 7; 0: 3, or 1 with under 3 nodes */
 	const char *name;                  /* at most 64 bytes */
-	const char *const *peer_addresses; /* host:port of empty nodes, the asked one among them */
+	const char *const *peer_addresses; /* host:port of each empty node, including the target */
 	size_t address_count;              /* 1 to 256 */
 };
 
@@ -807,8 +872,9 @@ struct kv_cluster_spec {
 	}
 
 /**
- * Forms a cluster: asks the node TARGET (NULL: the first endpoint) to do so. Sent once; in_doubt if no answer came, then
- * kv_status_get tells. KV_REFUSED: a node is part of a cluster already or holds data.
+ * Asks the node TARGET (NULL: the first endpoint) to form a cluster. The request is not retried. If no response
+ * arrives, in_doubt is set; check the result with kv_status_get. KV_REFUSED: a node already belongs to a cluster or
+ * holds data.
  */
 enum kv_status kv_cluster_init(struct kv_client *client, const char *target, const struct kv_cluster_spec *spec,
 			       unsigned timeout_ms, struct kv_error *err);
