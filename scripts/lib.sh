@@ -6,7 +6,7 @@ ROOT=$(cd "$(dirname "$0")/.." && pwd)
 
 # Names that Debian 12 and 13 share. What kvd and kvctl are built from, cmocka included because the tests are configured with them.
 BUILD_PACKAGES="gcc g++ libc6-dev pkg-config meson ninja-build librocksdb-dev libevent-dev libprotobuf-c-dev
-	protobuf-c-compiler libxxhash-dev libjemalloc-dev libcyaml-dev libyaml-dev libjansson-dev libsmartcols-dev
+	protobuf-c-compiler libxxhash-dev libjemalloc-dev libyaml-dev libjansson-dev libsmartcols-dev
 	libssl-dev libcsv-dev zlib1g-dev libedit-dev libcmocka-dev scdoc"
 # What scripts/test needs besides.
 TEST_PACKAGES="ccache clang clang-format clang-tidy libclang-rt-dev llvm python3 iproute2 procps
