@@ -40,7 +40,6 @@ xxhash_dep = dependency('libxxhash')
 protobuf_c_dep = dependency('libprotobuf-c', version: '>=1.4.1')
 event_dep = dependency('libevent_core', version: '>=2.1.12')
 if with_kvctl
-  cyaml_dep = dependency('libcyaml')
   yaml_dep = dependency('yaml-0.1')
   jansson_dep = dependency('jansson')
   csv_dep = cc.find_library('csv', has_headers: ['csv.h'])
