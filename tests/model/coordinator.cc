@@ -5,6 +5,7 @@
 
 #include "tests/model/quorum.hh"
 #include "tests/model/replica.hh"
+#include "tests/model/rescue.hh"
 #include "tests/model/spec.hh"
 
 void broadcast(Coordinator &op, Phase phase)
@@ -27,6 +28,8 @@ static void abandon_requests(State &state, int o)
 		state.versions[op.ballot].late_accept[op.epoch] |= awaited;
 	else if (op.phase == Phase::WRITE_BACK)
 		state.versions[op.base].late_accept[op.epoch] |= awaited;
+	else if (op.phase == Phase::PUSH)
+		state.versions[op.target].late_push[OLD_EPOCH] |= awaited;
 	else if (op.phase == Phase::PREPARE && scenario.late_prepares)
 		state.versions[op.ballot].late_prepare |= awaited;
 }
@@ -45,6 +48,8 @@ void respond(State state, int o, int result, const Label &label)
 	bool client_left = o == 0 && state.retry_started;
 	if (kind_of(o) == Kind::TRANSFER) {
 		state.transferred = true;
+	} else if (state.ops[o].target) {
+		note_finished(state, o);
 	} else if (!client_left) {
 		state.first_try_answered |= o == 0 && shares_request_id(o);
 		state.history = spec::respond(state.history, request_of(o), result);
@@ -69,6 +74,9 @@ void send_accept(State &state, int o, int base, Purpose purpose, int value, int 
 	Version &version = state.versions[op.ballot];
 	version.value = value;
 	version.result = result;
+	bool recorded_failure = kind_of(o) == Kind::CAS && result != CAS_SUCCEEDED;
+	if (purpose != Purpose::ATTEMPT || recorded_failure)
+		version.origin = state.versions[base].origin;
 	version.lineage = mutant(Mutant::NOLIN) ? 0 : state.versions[base].lineage | bit(base);
 	op.seen = std::max(op.seen, op.ballot);
 	op.purpose = purpose;
@@ -188,6 +196,10 @@ static Label serve(State &state, int o, int r)
 	case Phase::WRITE_BACK:
 		answer.reply = reply_of(on_accept(state, r, op.base, Write::WRITE_BACK));
 		return text("op%d write-back rank %d at r%d", o, op.base, r);
+	case Phase::PUSH:
+		on_push(state, r, op.target);
+		answer = on_read(state, r);
+		return text("op%d push rank %d at r%d", o, op.target, r);
 	case Phase::PREPARE:
 		learn_shared_attempts(state, o);
 		answer = on_prepare(state, r, op.ballot, op.attempts);

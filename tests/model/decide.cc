@@ -200,6 +200,38 @@ static void fail_condition(const State &state, int o, Base base, const Label &la
 	identity_round(state, o, base.version, Purpose::STABILIZE_FAILURE, value, label);
 }
 
+static bool is_older_than_target(const State &state, int o, int version)
+{
+	return state.versions[version].origin < state.ops[o].target;
+}
+
+/* acks=majority: one version that is not older is a strong copy at a quorum. Otherwise a ballot finishes the write. */
+static void after_push(const State &state, int o, const Label &label)
+{
+	const Coordinator &op = state.ops[o];
+	if (!is_quorum(op.epoch, granted(op)))
+		return emit(state, label);
+	for (int v = 1; v < state.version_count; v++)
+		if ((is_quorum(op.epoch, strong_holders(op, v)) && !is_older_than_target(state, o, v)) ||
+		    mutant(Mutant::ANYACK))
+			return respond(state, o, 0, label);
+	if (!all_replied(op))
+		emit(state, label);
+	start_ballot(state, o, label);
+}
+
+/* The write keeps its origin, and origins only rise, so it takes effect at most once however many finish it. */
+static void finish_eventual(State state, int o, Base base, const Label &label)
+{
+	const Coordinator &op = state.ops[o];
+	if (!is_older_than_target(state, o, base.version) && !mutant(Mutant::REFINISH))
+		return base.stable ? respond(state, o, 0, label)
+				   : identity_round(state, o, base.version, Purpose::STABILIZE_READ, 0, label);
+	send_accept(state, o, base.version, Purpose::STABILIZE_READ, state.versions[op.target].value, 0);
+	state.versions[op.ballot].origin = op.target;
+	emit(state, label + text("; op%d writes rank %d again", o, op.target));
+}
+
 static void after_prepare(const State &state, int o, const Label &label)
 {
 	const Coordinator &op = state.ops[o];
@@ -207,6 +239,8 @@ static void after_prepare(const State &state, int o, const Label &label)
 		return blocks_quorum(op.epoch, rejected(op)) ? start_ballot(state, o, label) : emit(state, label);
 	Base base = choose_base(state, op);
 	int value = state.versions[base.version].value;
+	if (op.target)
+		return finish_eventual(state, o, base, label);
 	if (is_read(o) && base.stable)
 		return respond(state, o, value, label);
 	if (is_read(o))
@@ -256,6 +290,8 @@ void decide(State state, int o, const Label &label)
 		return after_read(state, o, label);
 	case Phase::WRITE_BACK:
 		return after_write_back(state, o, label);
+	case Phase::PUSH:
+		return after_push(state, o, label);
 	case Phase::PREPARE:
 		return after_prepare(state, o, label);
 	default:

@@ -3,6 +3,7 @@
 #include "tests/model/coordinator.hh"
 #include "tests/model/quorum.hh"
 #include "tests/model/replica.hh"
+#include "tests/model/rescue.hh"
 #include "tests/model/spec.hh"
 
 /* Eventual put or delete: any version, pushed to one replica now and to the others at any time or never. */
@@ -18,6 +19,8 @@ static void eventual_write(const State &state, int o)
 			next.versions[rank].late_push[OLD_EPOCH] = all_replicas() & ~bit(r);
 			next.ops[o].phase = Phase::DONE;
 			on_push(next, r, rank);
+			if (kind_of(o) == Kind::ONE_PUT)
+				acknowledge_one(next, r, rank);
 			emit(next, text("invoke op%d: eventual write rank %d (value %d) at r%d", o, rank,
 					value_written_by(o), r));
 		}
@@ -68,6 +71,30 @@ static void begin_write(State state, int o, int rank)
 	deliver_first_request(state, o);
 }
 
+/* Eventual put with acks=majority: its coordinator collects the responses. */
+static void majority_write(const State &state, int o)
+{
+	for (int rank = 1; rank <= state.version_count; rank++) {
+		State next = state;
+		insert_version(next, rank, false);
+		next.versions[rank].value = value_written_by(o);
+		next.ops[o].target = next.ops[o].seen = rank;
+		broadcast(next.ops[o], Phase::PUSH);
+		deliver_first_request(next, o);
+	}
+}
+
+/* A replica has a ballot finish the write that it rescued. Its clock has passed that write. */
+static void finish_rescued(const State &state, int o)
+{
+	for (int r = 0; r < scenario.replicas; r++) {
+		State next = state;
+		int target = next.ops[o].target = state.replicas[r].rescued;
+		for (int rank = target + 1; target && rank <= state.version_count; rank++)
+			begin_write(next, o, rank);
+	}
+}
+
 static void begin_strong(State state, int o, int epoch)
 {
 	state.ops[o].epoch = epoch;
@@ -101,6 +128,8 @@ void invocation_steps(const State &state, int o)
 		return;
 	if (kind_of(o) == Kind::REPAIR)
 		return repair(state, o);
+	if (kind_of(o) == Kind::FINISH)
+		return finish_rescued(state, o);
 	if (kind_of(o) == Kind::TRANSFER) { /* a strong get in the joint epoch that no client sees */
 		if (state.epoch >= JOINT_EPOCH)
 			begin_strong(state, o, JOINT_EPOCH);
@@ -114,8 +143,10 @@ void invocation_steps(const State &state, int o)
 	} else if (path_of(o) != Path::CACHED_PROMISE) {
 		next.history = spec::invoke(state.history, o);
 	}
-	if (kind_of(o) == Kind::EVENTUAL_PUT || kind_of(o) == Kind::EVENTUAL_DELETE)
+	if (kind_of(o) == Kind::EVENTUAL_PUT || kind_of(o) == Kind::EVENTUAL_DELETE || kind_of(o) == Kind::ONE_PUT)
 		return eventual_write(next, o);
+	if (kind_of(o) == Kind::MAJORITY_PUT)
+		return majority_write(next, o);
 	for (int epoch = OLD_EPOCH; epoch <= state.epoch; epoch++) /* the coordinator may know any epoch so far */
 		begin_strong(next, o, epoch);
 }

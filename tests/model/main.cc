@@ -32,6 +32,9 @@ static const std::map<std::string, Operation> OPERATIONS = {
 	{"C0!", {Kind::CAS, Path::ONE_ROUND_CAS}},
 	{"E", {Kind::EVENTUAL_PUT}},
 	{"Ed", {Kind::EVENTUAL_DELETE}},
+	{"A", {Kind::ONE_PUT}},
+	{"M", {Kind::MAJORITY_PUT}},
+	{"F", {Kind::FINISH}},
 	{"R", {Kind::REPAIR}},
 	{"X", {Kind::TRANSFER}},
 };
@@ -114,6 +117,7 @@ static void parse_arguments(const std::vector<std::string> &words)
 			require(scenario.op_count < MAX_OPS,
 				"more than " + std::to_string(MAX_OPS) + " operations");
 			scenario.ops[scenario.op_count++] = op;
+			scenario.acknowledges |= op.kind == Kind::ONE_PUT || op.kind == Kind::MAJORITY_PUT;
 		}
 	}
 	if (scenario.membership)
@@ -122,6 +126,7 @@ static void parse_arguments(const std::vector<std::string> &words)
 	require(scenario.replicas >= 1 && scenario.replicas <= MAX_REPLICAS,
 		"-n is from 1 to " + std::to_string(MAX_REPLICAS));
 	require(!(scenario.gc && scenario.membership), "-gc and -mem exclude each other");
+	require(!scenario.acknowledges || !(scenario.gc || scenario.membership), "A and M exclude -gc and -mem");
 	require(!(scenario.walks && mutant(Mutant::GCDUP)), "with gcdup a random walk never ends: leave out -sim");
 }
 

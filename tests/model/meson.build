@@ -2,7 +2,7 @@
 add_languages('cpp', native: false)
 kvmodel = executable('kvmodel',
   files('coordinator.cc', 'decide.cc', 'faults.cc', 'gc.cc', 'invoke.cc', 'main.cc', 'membership.cc', 'replica.cc',
-    'search.cc', 'spec.cc', 'state.cc', 'step.cc'),
+    'rescue.cc', 'search.cc', 'spec.cc', 'state.cc', 'step.cc'),
   include_directories: root_inc, dependencies: xxhash_dep, install: false,
   override_options: ['cpp_std=c++17', 'optimization=2', 'b_sanitize=none', 'b_coverage=false'])
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/model/replica.hh"
 
+#include "tests/model/rescue.hh"
+
 /* SEAL: versions up to the floor of a tombstone collection are refused. */
 static bool is_sealed(const State &state, int r, int version)
 {
@@ -88,6 +90,7 @@ bool on_accept(State &state, int r, int version, Write write)
 	bool ignores_record = mutant(Mutant::NOVER) && !write_back;
 	if (version == replica.stored || (version < replica.stored && !ignores_record))
 		return false;
+	rescue_overwritten(state, replica, version, false);
 	store(replica, version, false);
 	return true;
 }
@@ -115,5 +118,7 @@ void on_push(State &state, int r, int version)
 	Replica &replica = state.replicas[r];
 	if (version <= replica.stored || is_sealed(state, r, version))
 		return;
-	store(replica, version, version < replica.promise && !mutant(Mutant::PUSHSTRONG));
+	bool weak = version < replica.promise && !mutant(Mutant::PUSHSTRONG);
+	rescue_overwritten(state, replica, version, weak);
+	store(replica, version, weak);
 }

@@ -55,6 +55,12 @@ constexpr int MAX_VERSIONS = 15; /* alive at one time */
 	X(YFAIL, "yfail", "a retry answers a failed condition without recording it")                               \
 	X(YBLIND, "yblind", "a retry ignores the request id")                                                      \
 	X(FAILSHORT, "failshort", "a CAS with an attempt outstanding fails on a stable record at once")            \
+	X(NORESCUE, "norescue", "no eventual write is rescued")                                                    \
+	X(NOGUARD, "noguard", "a write that is overwritten by a newer attempt is not rescued")                     \
+	X(NOREFUSED, "norefused", "a write that meets a strong operation's record is not rescued")                 \
+	X(WEAKSAFE, "weaksafe", "a weak copy of an eventual write counts as safe")                                 \
+	X(ANYACK, "anyack", "any quorum of responses acknowledges acks=majority")                                  \
+	X(REFINISH, "refinish", "a ballot writes a rescued value whatever it finds")                               \
 	X(PREPVER, "prepver", "prepare checks the promise only, not the stored version")
 
 enum class Mutant {
@@ -64,7 +70,20 @@ enum class Mutant {
 		COUNT
 };
 
-enum class Kind { GET, PUT, DELETE, SWAP, CAS, EVENTUAL_PUT, EVENTUAL_DELETE, REPAIR, TRANSFER };
+enum class Kind {
+	GET,
+	PUT,
+	DELETE,
+	SWAP,
+	CAS,
+	EVENTUAL_PUT,
+	EVENTUAL_DELETE,
+	ONE_PUT,
+	MAJORITY_PUT,
+	FINISH,
+	REPAIR,
+	TRANSFER
+};
 
 /* How a strong write begins. */
 enum class Path {
@@ -94,7 +113,8 @@ struct Scenario {
 	int memory_losses = 0;
 	bool timeouts = false;
 	bool late_prepares = true;
-	bool reads_wait = false; /* a read may wait for more replies than a quorum */
+	bool reads_wait = false;   /* a read may wait for more replies than a quorum */
+	bool acknowledges = false; /* some eventual write is acknowledged */
 	bool gc = false;
 	bool membership = false;
 	std::bitset<size_t(Mutant::COUNT)> mutants;

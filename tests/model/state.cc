@@ -28,17 +28,19 @@ static void renumber(State &state, const RankMap &to, int new_count)
 			continue;
 		versions[to[v]] = state.versions[v];
 		map_set(versions[to[v]].lineage);
+		versions[to[v]].origin = to[state.versions[v].origin];
 	}
 	std::memcpy(state.versions, versions, sizeof versions);
 	for (Replica &replica : state.replicas) {
-		for (Rank *rank : {&replica.stored, &replica.promise, &replica.memory_floor, &replica.drop_floor})
+		for (Rank *rank : {&replica.stored, &replica.promise, &replica.memory_floor, &replica.drop_floor,
+				   &replica.rescued})
 			*rank = to[*rank];
 		map_set(replica.memory);
 	}
 	for (Coordinator &op : state.ops) {
 		if (!op.active())
 			continue;
-		for (Rank *rank : {&op.ballot, &op.base, &op.seen})
+		for (Rank *rank : {&op.ballot, &op.base, &op.seen, &op.target})
 			*rank = to[*rank];
 		map_set(op.attempts);
 		for (Answer &answer : op.from) {
@@ -50,6 +52,8 @@ static void renumber(State &state, const RankMap &to, int new_count)
 	}
 	state.gc_floor = to[state.gc_floor];
 	map_set(state.shared_attempts);
+	map_set(state.acknowledged);
+	map_set(state.settled);
 	state.version_count = new_count;
 }
 
@@ -62,6 +66,7 @@ void insert_version(State &state, int rank, bool strong)
 		to[v] = v >= rank ? v + 1 : v;
 	renumber(state, to, state.version_count + 1);
 	state.versions[rank].strong = strong;
+	state.versions[rank].origin = scenario.acknowledges ? rank : 0;
 }
 
 /* The attempts that some coordinator may still ask about. */
@@ -145,14 +150,14 @@ static RankSet valued_ranks(const State &state)
 {
 	RankSet ranks = state.shared_attempts;
 	for (int r = 0; r < scenario.replicas; r++)
-		ranks |= bit(state.replicas[r].stored) | state.replicas[r].memory;
+		ranks |= bit(state.replicas[r].stored) | state.replicas[r].memory | bit(state.replicas[r].rescued);
 	for (int v = 0; v < state.version_count; v++)
 		if (has_late_write(state.versions[v]))
 			ranks |= bit(v);
 	for (const Coordinator &op : state.ops) {
 		if (!op.active())
 			continue;
-		ranks |= bit(op.ballot) | bit(op.base) | op.attempts;
+		ranks |= bit(op.ballot) | bit(op.base) | bit(op.target) | op.attempts;
 		for (const Answer &answer : op.from)
 			ranks |= bit(answer.stored);
 	}
@@ -162,12 +167,15 @@ static RankSet valued_ranks(const State &state)
 /* The versions that anything refers to. Lineages hold only open attempts, which are among the valued. */
 static RankSet used_ranks(const State &state, RankSet valued)
 {
-	RankSet ranks = valued | bit(0) | bit(state.gc_floor);
+	RankSet ranks = valued | bit(0) | bit(state.gc_floor) | state.acknowledged | state.settled;
 	for (const Replica &replica : state.replicas)
 		ranks |= bit(replica.promise) | bit(replica.drop_floor) | bit(replica.memory_floor);
-	for (int v = 0; v < state.version_count; v++)
+	for (int v = 0; v < state.version_count; v++) {
 		if (state.versions[v].late_prepare)
 			ranks |= bit(v);
+		if (has(valued, v))
+			ranks |= bit(state.versions[v].origin);
+	}
 	for (const Coordinator &op : state.ops) {
 		if (!op.active())
 			continue;
@@ -186,8 +194,8 @@ static void drop_dead_versions(State &state)
 	for (int v = 0; v < state.version_count; v++) {
 		Version &version = state.versions[v];
 		if (!has(valued, v))
-			version.value = version.result = version.lineage = 0;
-		if (!has(valued, v) || !scenario.membership)
+			version.value = version.result = version.lineage = version.origin = 0;
+		if (!has(valued, v) || !(scenario.membership || scenario.acknowledges))
 			version.strong = false;
 		to[v] = has(used, v) ? count++ : DEAD;
 	}

@@ -22,7 +22,7 @@ constexpr bool has(unsigned set, int index) { return set >> index & 1; }
 
 enum Epoch : uint8_t { OLD_EPOCH, JOINT_EPOCH, NEW_EPOCH, EPOCHS };
 enum class GcStage : uint8_t { IDLE, SEALING, DROPPING };
-enum class Phase : uint8_t { IDLE, READ, WRITE_BACK, PREPARE, ACCEPT, DONE };
+enum class Phase : uint8_t { IDLE, READ, WRITE_BACK, PREPARE, ACCEPT, PUSH, DONE };
 enum class Reply : uint8_t { NOT_ASKED, AWAITED, GRANTED, REJECTED };
 
 /* Why a coordinator sends an accept. The last three are identity rounds: an old value under a new version. */
@@ -40,7 +40,9 @@ enum ReplyFlag : uint8_t {
 struct Version {
 	uint8_t value;
 	uint8_t result; /* what the operation answers if this attempt takes effect */
-	bool strong;    /* written by a strong operation; kept only with a change of membership */
+	bool strong;    /* written by a strong operation; kept only with membership or acknowledged writes */
+	Rank origin;    /* the version that wrote the value; kept only with acknowledged writes */
+	uint8_t unused;
 	/* Requests that nobody waits for. They may arrive at any time or never. */
 	ReplicaSet late_prepare;
 	ReplicaSet late_accept[EPOCHS];
@@ -56,6 +58,8 @@ struct Replica {
 	RankSet memory;    /* versions that were strong copies here */
 	Rank memory_floor; /* the memory may lack versions up to this one */
 	Rank drop_floor;
+	Rank rescued; /* an eventual write that a ballot has to finish */
+	bool unsure;  /* it may hold an acknowledged write that no quorum has */
 };
 constexpr uint8_t SEALED = 1;
 
@@ -78,6 +82,8 @@ struct Coordinator {
 	uint8_t result; /* to answer after an identity round */
 	uint8_t rounds;
 	uint8_t epoch;
+	Rank target; /* the eventual write to finish */
+	uint8_t unused;
 	RankSet attempts;
 	bool invoked_late; /* Path::CACHED_PROMISE: the operation has been invoked */
 	bool needs_all;    /* mutant cas1all */
@@ -98,6 +104,8 @@ struct State {
 	uint8_t epoch;
 	bool transferred;
 	RankSet shared_attempts; /* of operation 0 and its retry */
+	RankSet acknowledged;    /* eventual writes with acks=1 */
+	RankSet settled;         /* eventual writes with acks=majority */
 	bool retry_started;
 	bool first_try_answered;
 };

@@ -4,10 +4,20 @@
 #include <cstdarg>
 #include <cstdio>
 
+#include "tests/model/rescue.hh"
+#include "tests/model/spec.hh"
+
 static std::vector<Step> steps;
 static bool labelling;
 
-void emit(const State &state, const Label &label) { steps.push_back({state, label}); }
+void emit(const State &state, const Label &label)
+{
+	steps.push_back({state, label});
+	if (!scenario.acknowledges || acknowledged_writes_are_kept(state))
+		return;
+	steps.back().state.history = spec::VIOLATION;
+	steps.back().label += text(" => an acknowledged eventual write is lost");
+}
 
 Label text(const char *format, ...)
 {
@@ -33,6 +43,7 @@ std::vector<Step> &successors(const State &state, bool with_labels)
 	}
 	late_request_steps(state);
 	fault_steps(state);
+	comparison_steps(state);
 	if (scenario.gc)
 		gc_steps(state);
 	if (scenario.membership)
