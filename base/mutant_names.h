@@ -69,6 +69,11 @@
 	X(nodrop, "a node that becomes a member again keeps what it had")                                          \
 	X(restdrop, "records in memory outlive the removal of their range")                                        \
 	X(dropearly, "a node that left a partition removes its copy before others know and have what it had")      \
+	X(norescue, "an eventual write that a strong operation's record replaces is not rescued")                  \
+	X(noguard, "an eventual write is rescued only from an older value, not from an attempt that may fail")     \
+	X(anyack, "an eventual write is acknowledged before it is settled")                                        \
+	X(goneorigin, "a ballot that finds no value writes a tombstone with the ballot as its origin")             \
+	X(aheadlow, "a ballot that was promised ahead is used below the client's eventual writes")                 \
 	X(norid, "a client repeats a write as a new one, without its request id")                                  \
 	X(mapearly, "a node takes the next cluster map for decided when it has accepted it")                       \
 	X(mapforget, "a restart forgets what the node voted for as the next cluster map")                          \

@@ -78,8 +78,7 @@ static json_t *checks_json(const struct verify_result *r)
 {
 	json_t *names = json_array();
 	for (size_t i = 0; r->judged && i < ARRAY_SIZE(history_checks); i++)
-		if (kept_enforced || strcmp(history_checks[i], "kept") != 0)
-			json_array_append_new(names, json_string(history_checks[i]));
+		json_array_append_new(names, json_string(history_checks[i]));
 	for (size_t i = 0; r->copies_judged && i < ARRAY_SIZE(copy_checks); i++)
 		json_array_append_new(names, json_string(copy_checks[i]));
 	return names;

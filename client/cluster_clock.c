@@ -16,6 +16,8 @@ void cluster_clock_observe(struct cluster_clock *c, hlc_t reading, usec_t now_us
 	 * behind has a wrong clock, and values made by it would lie under what others wrote long ago. */
 	if (c->seen != 0 && reading + hlc_from_ms(2 * MAX_DRIFT_MS) < estimate(c, now_us))
 		return;
+	if (c->seen == 0)
+		c->eventual = reading;
 	c->seen = reading;
 	c->seen_at_us = now_us;
 }
@@ -24,7 +26,7 @@ void cluster_clock_correct(struct cluster_clock *c, hlc_t reading, usec_t now_us
 {
 	if (reading == 0 || reading >= estimate(c, now_us))
 		return;
-	*c = (struct cluster_clock){.seen = reading, .seen_at_us = now_us};
+	*c = (struct cluster_clock){.seen = reading, .seen_at_us = now_us, .eventual = reading};
 }
 
 void cluster_clock_observe_version(struct cluster_clock *c, hlc_t version_hlc)

@@ -16,6 +16,7 @@ struct cluster_clock {
 	hlc_t seen;        /* private: reading it goes on from, 0 = none yet */
 	usec_t seen_at_us; /* private: time then */
 	hlc_t floor;       /* private: greatest value issued, or version observed */
+	hlc_t eventual; /* the time of the latest eventual write, or the first reading: strong writes must lie above it */
 };
 
 /** True once a node was heard: before, nothing can be issued. */

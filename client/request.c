@@ -423,6 +423,10 @@ void request_assign_time(struct request *r)
 	/* The session may come from another client, whose clock is ahead of this one's or, in a damaged token, of all: other writes go by ours. */
 	hlc_t seen = session_token_hlc(r->msg.request.session);
 	r->msg.request.t0 = MAX(cluster_clock_issue(&e->clock, clock_boot_us()), seen + 1);
+	if (r->msg.request.level == LEVEL_STRONG)
+		r->msg.request.after = e->clock.eventual;
+	else
+		e->clock.eventual = MAX(e->clock.eventual, r->msg.request.t0);
 	r->has_time = true;
 }
 

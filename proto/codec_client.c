@@ -22,6 +22,7 @@
 	F(U64, 14, r->ttl_ms)                                                                                      \
 	F(BOOL, 15, r->forwarded)                                                                                  \
 	F(BOOL, 16, r->no_sync)                                                                                    \
+	F(FIXED64, 17, r->after)                                                                                   \
 	F(BOOL, 20, r->has_expected)                                                                               \
 	F(VERSION, 21, r->expected)                                                                                \
 	F(BOOL, 23, r->if_present)                                                                                 \

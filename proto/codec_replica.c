@@ -194,6 +194,7 @@ static enum kv_status finish_record(struct codec_in *in, const struct record_rea
 	F(VERSION, 17, r->next)                                                                                    \
 	F(BOOL, 19, r->direct)                                                                                     \
 	F(BOOL, 20, r->no_sync)                                                                                    \
+	F(BOOL, 21, r->keep)                                                                                       \
 	F(FIXED64, 40, r->trace.trace_hi)                                                                          \
 	F(FIXED64, 41, r->trace.trace_lo)                                                                          \
 	F(FIXED64, 42, r->trace.span)                                                                              \

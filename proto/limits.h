@@ -221,6 +221,13 @@
 #define LEDGER_SWEEP_ITEMS 32u         /* removed a tick */
 #define LEDGER_LOAD_ITEMS  128u        /* a page at start */
 
+/* Rescued eventual writes, a core. When the list is full, whatever needs another rescue is answered BUSY. */
+#define RESCUE_ENTRIES_MAX 4096u
+#define RESCUE_BYTES_MAX   (32u << 20)
+#define RESCUE_RUNNING_MAX 64u /* being finished at one time; rows of a page at start */
+#define RESCUE_RETRY_US    (100 * USEC_PER_MSEC)
+#define RESCUE_CELLS       4096u /* groups of leaves whose doubts are kept apart */
+
 /* Limits of one shard's core. */
 #define OPS_MAX                  4096u        /* client operations in flight */
 #define OP_BYTES_MAX             (256u << 20) /* values of client operations in flight */

@@ -63,8 +63,9 @@ struct map_token {
 
 /** Feature levels that the map itself depends on. */
 enum {
-	FEATURE_SETTINGS = 2,    /* the map has the settings below */
-	FEATURE_CLOCK_OFFSET = 3 /* clock.offset among them */
+	FEATURE_SETTINGS = 2,     /* the map has the settings below */
+	FEATURE_CLOCK_OFFSET = 3, /* clock.offset among them */
+	FEATURE_RESCUE = 3        /* rescued eventual writes are stored */
 };
 
 /** What all nodes have to do alike, as in conf/kvd.yaml. 0: nothing is said, each node goes by its own configuration. */

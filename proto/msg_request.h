@@ -104,7 +104,8 @@ struct msg_request {
 	uint64_t value_hash; /* XXH3 of value computed by the client; 0 = none given */
 	enum msg_level level;
 	enum msg_acks acks;
-	bool no_sync;          /* eventual PUT, DEL: acks counts replicas that have it in memory */
+	hlc_t after;  /* strong writes: no earlier eventual write of the client has a later t0; 0: assume t0 */
+	bool no_sync; /* eventual PUT, DEL: acks counts replicas that have it in memory */
 	uint32_t deadline_ms;  /* remaining when sent; 0 = DEADLINE_DEFAULT_MS */
 	uint32_t staleness_ms; /* LEVEL_BOUNDED */
 	struct request_id rid;
@@ -212,6 +213,7 @@ struct msg_replica {
 	uint32_t deadline_ms; /* remaining when sent */
 	bool want_value;      /* READ: answer the value, not only its hash */
 	bool no_sync;         /* PUSH, READ: the answer need not wait for the disk */
+	bool keep;            /* PUSH: the replica answers for this eventual write until a quorum has it */
 	bool hinted;          /* PUSH: replay of a hint */
 	bool transfer; /* PUSH: of a move or a tombstone session. Only from a core to itself, never on the wire */
 	bool purge; /* PUSH: removes the record, if it is still this version. Only from a core to itself as well */
@@ -253,8 +255,9 @@ struct msg_replica_reply {
 	struct version drop_floor;
 	struct version
 		promise; /* REJECT, ACK; OLD, PROMISE: the seal, if what was pushed or asked about is below it and newer than the copy here */
-	struct version stored;       /* REJECT, ACK, STORED, OLD: version now here */
-	bool above, no_promise, out; /* REJECT, as in docs/consistency.md */
+	struct version stored; /* REJECT, ACK, STORED, OLD: version now here */
+	bool above, no_promise,
+		out; /* REJECT, as in docs/consistency.md. STORED, OLD: above, the value here has an older origin; out, it is a weak copy */
 	bool no_room;                /* BUSY: the disk is nearly full, and the record would take more of it */
 	struct version memory_floor; /* PROMISE */
 	uint32_t carrier_count;

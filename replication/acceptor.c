@@ -188,6 +188,8 @@ enum acceptor_verdict acceptor_push(const struct key_state *k, const struct part
 	KV_ASSERT(!version_is_none(rec->ver));
 	ret->answer = ANSWER_OLD;
 	ret->stored = k->rec.ver;
+	ret->out = k->rec.weak;
+	ret->above = version_less(rec->ver, k->rec.ver) && version_less(k->rec.org, rec->org);
 	bool ingested = MUTANT(ingest) && way->transfer && version_less(rec->ver, k->rec.ver);
 	if (version_at_most(rec->ver, k->rec.ver) && !ingested)
 		return ACCEPTOR_ANSWER;
@@ -208,6 +210,7 @@ enum acceptor_verdict acceptor_push(const struct key_state *k, const struct part
 	 */
 	struct version promise = way->copied ? version_max(k->promised, f->promise) : acceptor_promise(k, f);
 	*ret_weak = COVER_IF(version_less(rec->ver, promise), push_weak) && !MUTANT(pushstrong);
+	ret->out = *ret_weak;
 	return ACCEPTOR_STORE;
 }
 

@@ -39,6 +39,7 @@
 #include "replication/partition.h"
 #include "replication/relocation.h"
 #include "replication/repair.h"
+#include "replication/rescue.h"
 #include "replication/scrub.h"
 #include "replication/slot.h"
 #include "replication/staleness.h"
@@ -113,6 +114,7 @@ struct node_core {
 	struct hints hints;
 	struct staleness staleness;
 	struct ledger ledger;
+	struct rescues rescues;
 	struct pace pace;
 	struct moves moves;
 	struct leaving leaving;
@@ -215,6 +217,7 @@ enum disk_wait_kind {
 	WAIT_TREE_KEYS,
 	WAIT_EXCHANGE_SCAN,
 	WAIT_EXPLAIN,
+	WAIT_RESCUES,
 };
 
 struct disk_wait {

@@ -34,10 +34,10 @@ static bool is_sequel(const struct record *loser, const struct record *winner)
 	return loser->rid.client == winner->rid.client && version_less(loser->org, winner->org);
 }
 
-/** An eventual value that is not in WINNER in any form. */
+/** An eventual value that a later write has displaced. One that lost to an older value is rescued (rescue.h). */
 static bool is_lost(const struct record *loser, const struct record *winner)
 {
-	return !version_is_none(loser->ver) && !loser->strong && !version_equal(loser->org, winner->org) &&
+	return !version_is_none(loser->ver) && !loser->strong && version_less(loser->org, winner->org) &&
 	       !same_content(loser, winner) && !is_sequel(loser, winner);
 }
 

@@ -34,7 +34,9 @@ void level_take(struct op *op, const struct msg_request *r)
 bool level_session_is_met(const struct op *op)
 {
 	struct version seen = op->session.seen;
-	return version_at_most(seen, op->best.rec.ver) || version_at_most(seen, op->drop_max);
+	/* A ballot may have put an older value above an eventual write that it had not seen. */
+	struct version here = version_is_of_request(seen) ? op->best.rec.org : op->best.rec.ver;
+	return version_at_most(seen, here) || version_at_most(seen, op->drop_max);
 }
 
 /** What the session has seen of the key with this answer. */

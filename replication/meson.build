@@ -6,7 +6,7 @@ replication_lib = static_library('replication',
   'membership.c', 'membership_rules.c', 'memory.c', 'move.c', 'move_copy.c', 'move_source.c', 'move_status.c',
   'nearest.c', 'newcomer.c', 'node_core.c', 'op.c', 'op_decide.c', 'op_direct.c', 'op_forward.c', 'op_get.c', 'op_heard.c', 'op_internal.c', 'op_ledger.c',
   'op_put.c', 'op_row.c', 'op_scan.c', 'op_trace.c', 'op_update.c', 'pace.c', 'page.c', 'partition.c', 'placement.c',
-  'prediction.c', 'probe.c', 'receipt.c', 'record.c', 'record_cache.c', 'relocation.c', 'repair.c', 'replica.c', 'request.c',
+  'prediction.c', 'probe.c', 'receipt.c', 'record.c', 'record_cache.c', 'relocation.c', 'repair.c', 'replica.c', 'request.c', 'rescue.c',
   'scrub.c', 'served.c', 'session.c', 'setback.c', 'slot.c', 'staleness.c', 'timeline.c', 'tree.c', 'tree_load.c', 'tree_rows.c', 'tree_serve.c', 'turn.c', 'voters.c',
   include_directories: root_inc, dependencies: [base_dep], pic: true)
 replication_dep = declare_dependency(link_with: replication_lib, include_directories: root_inc, dependencies: [base_dep])

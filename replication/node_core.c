@@ -80,6 +80,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	membership_init(core);
 	gc_member_init(core);
 	explains_init(core);
+	rescues_init(core);
 	return core;
 }
 
@@ -114,6 +115,7 @@ void node_core_free(struct node_core *core)
 	hints_release(core);
 	staleness_release(core);
 	ledger_release(core);
+	rescues_release(core);
 	moves_release(core);
 	leaving_release(core);
 	exchanges_release(core);
@@ -260,6 +262,7 @@ static void take_map(struct node_core *core, const struct map_desc *desc)
 	staleness_set_map(core, before);
 	hints_set_map(core);
 	ledger_set_map(core);
+	rescues_set_map(core);
 	trees_set_map(core);
 	repair_set_map(core);
 	move_status_set_map(core);
@@ -361,6 +364,8 @@ static void on_scan_done(struct node_core *core, const struct node_event *ev)
 		tree_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_GC_SCAN)
 		gc_scan_done(core, ev->scan.token, ev->scan.rows, ev->scan.count, ev->scan.done);
+	else if (wait.kind == WAIT_RESCUES)
+		rescues_scanned(core, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_PARTITIONS)
 		partitions_scanned(core, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else
@@ -434,6 +439,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	detector_tick(core);
 	hint_replay_tick(core);
 	ledger_tick(core);
+	rescues_tick(core);
 	trees_tick(core);
 	exchanges_tick(core);
 	repair_tick(core);
@@ -547,6 +553,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->record_cache_bytes = core->slots.cache.bytes;
 	ret->record_cache_bytes_max = core->slots.cache.bytes_max;
 	ret->ledger_entries = core->ledger.entries.count;
+	ret->rescues_pending = core->rescues.entries.count;
 	ret->gc_blocked = core->gc.blocked;
 	ret->moves_in = core->moves.in_count;
 	ret->move_bytes_left = moves_bytes_left(core);

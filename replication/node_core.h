@@ -143,6 +143,8 @@ node_id node_core_index(const struct node_core *core);
 	X(hints_expired)                                                                                           \
 	X(hints_overflowed) /* keys not hinted; their partition is marked dirty */                                 \
 	X(partitions_dirty) /* gauge, all targets */                                                               \
+	X(rescues)          /* eventual writes saved from the record of a strong operation */                      \
+	X(rescues_pending)  /* gauge: those that are not finished */                                               \
 	X(ledger_entries)   /* gauge: lost values that are kept */                                                 \
 	X(ledger_added)     /* the sum of the next three */                                                        \
 	X(ledger_late)                                                                                             \

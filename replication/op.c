@@ -66,6 +66,7 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	op->receipt_wanted = r->receipt_wanted;
 	op->rid = r->rid;
 	op->t0 = r->t0;
+	op->after = r->after ? r->after : r->t0;
 	op->ttl_ms = r->ttl_ms;
 	op->fence = r->fence;
 	op->retry = r->attempt > 0 || m->opcode == OP_OUTCOME;
@@ -126,6 +127,14 @@ void op_forget_replies(struct node_core *core, struct op *op)
 	op->rejected = 0;
 }
 
+static void free_copy(struct record_copy *copy)
+{
+	if (!copy)
+		return;
+	record_copy_release(copy);
+	free(copy);
+}
+
 void op_free(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(op->answered);
@@ -138,10 +147,14 @@ void op_free(struct node_core *core, struct op *op)
 	blob_unref(op->key);
 	blob_unref(op->made);
 	drop_value(core, op);
-	if (op->handed) {
-		record_copy_release(op->handed);
-		free(op->handed);
+	free_copy(op->handed);
+	free_copy(op->eventual);
+	if (op->partner) {
+		op->partner->partner = NULL;
+		op->partner->done = NULL;
 	}
+	if (op->guards)
+		rescue_unguard(core, op->partition, op->leaf, op->settled);
 	pool_give(&core->op_pool, op);
 }
 

@@ -48,6 +48,7 @@ enum accept_kind {
 	ACCEPT_MINE,     /* the operation's own value */
 	ACCEPT_ADOPT,    /* the record as it is: an attempt of this operation is in it */
 	ACCEPT_IDENTITY, /* the record as it is, for a read */
+	ACCEPT_EVENTUAL, /* the eventual write that the operation finishes */
 	ACCEPT_FAILED,   /* the record as it is, for a condition that does not hold */
 };
 
@@ -83,14 +84,16 @@ struct op {
 	usec_t deadline_us; /* answer by then */
 
 	/* who asked */
-	bool internal;              /* nobody: it repairs */
-	uint64_t probe_id;          /* internal: the hint's push that wants to know, or 0 */
-	bool stabilizes;            /* internal: for op_stabilize */
-	bool every;                 /* internal: weak copies do not do */
-	bool renews;                /* internal: what is stable gets a new version all the same */
-	struct record_copy *handed; /* internal: what a former replica has, for op_hand_over; NULL none */
-	bool handed_late;           /* it is below a seal: a deletion newer than it may be purged */
-	op_done_fn done;            /* internal: who is told of the end; NULL nobody */
+	bool internal;                /* nobody: it repairs */
+	uint64_t probe_id;            /* internal: the hint's push that wants to know, or 0 */
+	bool stabilizes;              /* internal: for op_stabilize */
+	bool every;                   /* internal: weak copies do not do */
+	bool renews;                  /* internal: what is stable gets a new version all the same */
+	struct record_copy *handed;   /* internal: what a former replica has, for op_hand_over; NULL none */
+	bool handed_late;             /* it is below a seal: a deletion newer than it may be purged */
+	struct record_copy *eventual; /* internal: the write that op_finish_eventual finishes; NULL none */
+	struct op *partner; /* an eventual write and the internal operation that finishes it point to each other */
+	op_done_fn done;    /* internal: who is told of the end; NULL nobody */
 	void *done_owner;
 	bool remote;     /* another node forwarded it */
 	uint64_t client; /* !remote */
@@ -106,7 +109,8 @@ struct op {
 	bool receipt_wanted;
 	struct request_id rid;
 	hlc_t t0;
-	bool retry; /* the request may have been tried before, through any node */
+	hlc_t after; /* no earlier eventual write of the client has a later time */
+	bool retry;  /* the request may have been tried before, through any node */
 	uint64_t ttl_ms;
 	uint64_t fence;
 	struct op_condition condition;
@@ -149,6 +153,13 @@ struct op {
 	bool repaired;
 	bool clock_refused; /* a replica found our versions too far ahead */
 	bool no_room;       /* a replica refused the value because its disk is nearly full */
+
+	/* eventual writes */
+	bool guards;       /* rescue_guard was called */
+	bool settled;      /* a quorum holds it, or a later write, strongly */
+	bool insists;      /* a quorum is slow to come: any replica that answers is asked to keep it safe */
+	uint32_t keepers;  /* bits: replicas that answer for it until it is settled */
+	uint32_t shadowed; /* bits: replicas that hold an older value under a newer version */
 
 	/* levels */
 	bool sent_before;        /* the client sends this write again */
@@ -365,6 +376,17 @@ bool op_hands_over_newer(const struct op *op);
 
 /** Ends op_hand_over's operation: a replica has what there was to hand over, or something newer. */
 void op_handed_over(struct node_core *core, struct op *op);
+
+/**
+ * Makes sure that REC, an eventual write whose value lies in VALUE_IN, or a later write has taken effect: reads the key strongly and, if
+ * its value has an older origin, writes REC at a ballot. DONE as of op_stabilize. NULL if too much is in flight.
+ */
+MUST_USE struct op *op_finish_eventual(struct node_core *core, uint32_t bucket, struct slice key,
+				       const struct record *rec, struct blob *value_in, op_done_fn done,
+				       void *owner);
+
+/** True if the operation finishes an eventual write that is newer than the value the replicas told of in this phase. */
+bool op_finishes_newer(const struct node_core *core, const struct op *op);
 
 /** Nobody wants to hear of OWNER's any more: its DONE is not called. */
 void op_stabilize_forget(struct node_core *core, const void *owner);

@@ -169,7 +169,11 @@ static void update_read(struct node_core *core, struct op *op, const struct reco
 {
 	/* A weak copy keeps what was dropped everywhere else: it goes once a new deletion has taken its place. */
 	bool dropped = version_is_none(m->ver) && !version_is_none(op->best.rec.ver);
-	if (dropped && !op->every)
+	if (op_finishes_newer(core, op) && op->eventual->rec.org.hlc >= op->ballot.hlc)
+		update_again(core, op); /* this node's clock has not reached the write yet */
+	else if (COVER_IF(op_finishes_newer(core, op), eventual_by_ballot))
+		update_accept(core, op, m, ACCEPT_EVENTUAL, NULL);
+	else if (dropped && !op->every)
 		update_answer_read(core, op);
 	else if (!update_has_value(core, op, m))
 		return;

@@ -381,7 +381,7 @@ static void get_evaluate(struct node_core *core, struct op *op)
 	struct version m = op->best.rec.ver;
 	bool gone = version_at_most(m, op->drop_max);
 	bool stable = !is_strong(op) || gone || MUTANT(nowb) || row_majority(&op->row, op_strong_holders(op, m));
-	if (op_hands_over_newer(op))
+	if (op_hands_over_newer(op) || op_finishes_newer(core, op))
 		op_update_identity(core, op);
 	else if (op->handed)
 		op_handed_over(core, op);

@@ -40,24 +40,60 @@ bool op_stabilize(struct node_core *core, uint32_t bucket, struct slice key, boo
 	return true;
 }
 
+/** A strong read that begins in a moment, with a copy of REC in *RET_COPY. NULL if too much is in flight. */
+static struct op *start_with_record(struct node_core *core, uint32_t bucket, struct slice key,
+				    const struct record *rec, struct blob *value_in, struct record_copy **ret_copy)
+{
+	struct record_copy *copy = xcalloc(1, sizeof *copy);
+	struct op *op = record_copy_set(copy, rec, value_in) ? internal_new(core, bucket, key, LEVEL_STRONG) : NULL;
+	if (!op) {
+		record_copy_release(copy);
+		free(copy);
+		return NULL;
+	}
+	*ret_copy = copy;
+	op_pause(core, op, PHASE_BACKOFF, core->now.mono_us);
+	return op;
+}
+
+struct op *op_finish_eventual(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec,
+			      struct blob *value_in, op_done_fn done, void *owner)
+{
+	KV_ASSERT(!rec->strong && !version_is_none(rec->org));
+	struct record_copy *copy;
+	struct op *op = start_with_record(core, bucket, key, rec, value_in, &copy);
+	if (!op)
+		return NULL;
+	core_observe(core, rec->org.hlc);
+	op->eventual = copy;
+	op->done = done;
+	op->done_owner = owner;
+	return op;
+}
+
+bool op_finishes_newer(const struct node_core *core, const struct op *op)
+{
+	if (!op->eventual)
+		return false;
+	struct version org = op->eventual->rec.org;
+	/* A replica holds back the purge while it has such a write. Without one, a later deletion may have left no trace. */
+	if (row_position(&op->row, core->self) < 0 && org.hlc <= gc_horizon(core))
+		return false;
+	return version_less(version_max(op->best.rec.org, op->drop_max), org);
+}
+
 bool op_hand_over(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec,
 		  op_done_fn done, void *owner)
 {
 	KV_ASSERT(rec->strong && !version_is_none(rec->ver));
-	struct record_copy *handed = xcalloc(1, sizeof *handed);
-	struct op *op = record_copy_set(handed, rec, /* value_in= */ NULL)
-				? internal_new(core, bucket, key, LEVEL_STRONG)
-				: NULL;
-	if (!op) {
-		record_copy_release(handed);
-		free(handed);
+	struct record_copy *handed;
+	struct op *op = start_with_record(core, bucket, key, rec, /* value_in= */ NULL, &handed);
+	if (!op)
 		return false;
-	}
 	op->handed = handed;
 	op->attempts[op->attempt_count++] = rec->ver; /* asked about: see op_hands_over_newer */
 	op->done = done;
 	op->done_owner = owner;
-	op_pause(core, op, PHASE_BACKOFF, core->now.mono_us);
 	return true;
 }
 

@@ -2,7 +2,12 @@
 /*
  * Eventual put and delete: one version for ever, pushed to all replicas, answered when as many have stored it as the
  * client asked for, on disk or, if it wants no sync, in memory. The rest gets it as well, or a hint.
+ *
+ * A ballot that has not seen the write could still erase it. So the answer also waits until the write is settled: a quorum holds it, or a
+ * later write, strongly. Where the pushes do not show that, op_finish_eventual brings it about. With acks=1 it is enough that one replica,
+ * as a rule the coordinator's own, answers for the write until then (rescue.h).
  */
+#include "base/mutant.h"
 #include "replication/op.h"
 
 /** Chooses the version; the reason in *RET_TEXT if there is none that will do. */
@@ -42,6 +47,12 @@ static void put_fill_record(const struct op *op, struct record *r)
 	r->expires_ms = op->ttl_ms ? hlc_ms(op->version.hlc) + op->ttl_ms : 0;
 }
 
+static uint32_t own_bit(const struct node_core *core, const struct op *op)
+{
+	int own = row_position(&op->row, core->self);
+	return own >= 0 ? 1u << own : 0;
+}
+
 /** To all that have not answered: the same bytes under the same version, so that sending them again is harmless. */
 static void put_send(struct node_core *core, struct op *op)
 {
@@ -50,9 +61,13 @@ static void put_send(struct node_core *core, struct op *op)
 	m->replica.read_epoch = op->row.config_epoch;
 	m->replica.no_sync = op->no_sync;
 	core_lend_value(core, m, op->value);
-	uint32_t others = op_everyone(op) & ~op->quorum.yes;
-	int own = row_position(&op->row, core->self);
-	op_send_all(core, op, own >= 0 && BUGGIFY(core, own_replica_apart) ? others & 1u << own : others, m);
+	uint32_t to = op_everyone(op) & ~op->quorum.yes;
+	if (!BUGGIFY(core, own_replica_apart)) {
+		m->replica.keep = op->insists;
+		op_send_all(core, op, to & ~own_bit(core, op), m);
+	}
+	m->replica.keep = op->guards;
+	op_send_all(core, op, to & own_bit(core, op), m);
 }
 
 static const char sealed_text[] =
@@ -68,6 +83,9 @@ static bool put_is_sealed(struct node_core *core, const struct op *op)
 static void put_begin(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(!version_is_none(op->version));
+	op_forget_replies(core, op);
+	op->keepers = op->shadowed = 0;
+	op->insists |= op->guards && !op_reaches_majority(core, op);
 	op_begin(core, op, PHASE_PUSHING, op_need(op));
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		if (op->quorum.no & 1u << i)
@@ -97,6 +115,9 @@ void op_put_start(struct node_core *core, struct op *op)
 		op_free(core, op);
 		return;
 	}
+	op->guards = op->acks != ACKS_MAJORITY && op->acks != ACKS_ALL;
+	if (op->guards)
+		rescue_guard(core, op->partition, op->leaf);
 	put_begin(core, op);
 }
 
@@ -119,15 +140,49 @@ static void put_give_up(struct node_core *core, struct op *op)
 	op_finish_write(core, op);
 }
 
+/** The replicas that lacked it are asked again, now that a ballot has told them. */
+static void put_finished(struct node_core *core, void *owner, bool complete)
+{
+	struct op *op = owner;
+	op->settled |= complete;
+	if (complete && !op->answered)
+		op_set_timer(core, op, core->now.mono_us);
+}
+
+/** Starts op_finish_eventual, unless that is running. If it fails, the timer comes back here. */
+static void put_settle(struct node_core *core, struct op *op)
+{
+	struct record rec;
+	if (op->partner || !op_reaches_majority(core, op))
+		return;
+	COVER(put_settles);
+	put_fill_record(op, &rec);
+	op->partner = op_finish_eventual(core, op->bucket, blob_slice(op->key), &rec, op->value, put_finished, op);
+	if (op->partner)
+		op->partner->partner = op;
+}
+
+/** Enough replicas have the write, and no ballot can erase it. */
+static bool put_is_done(const struct op *op)
+{
+	bool reached = quorum_verdict(&op->quorum) == QUORUM_REACHED;
+	if (reached && (op->settled || MUTANT(anyack)))
+		return true;
+	/* A keeper that shows an older value has only rescued it: that has to do when no quorum comes. */
+	return (op->keepers & op->row.old & ~(op->insists ? 0 : op->shadowed)) != 0;
+}
+
+/** With acks=1 and no answer from the own replica, any other that has the write is asked to answer for it. */
+static void put_insist(struct node_core *core, struct op *op)
+{
+	COVER(put_insists);
+	op->insists = true;
+	put_begin(core, op);
+}
+
 static void put_advance(struct node_core *core, struct op *op)
 {
-	switch (quorum_verdict(&op->quorum)) {
-	case QUORUM_PENDING:
-		return;
-	case QUORUM_IMPOSSIBLE:
-		put_give_up(core, op);
-		return;
-	case QUORUM_REACHED: {
+	if (put_is_done(op)) {
 		struct msg *m = op_result(core, op, KV_OK);
 		m->result.version = op->version;
 		op_answer(core, op, m);
@@ -135,8 +190,13 @@ static void put_advance(struct node_core *core, struct op *op)
 			op_finish_write(core, op);
 		else
 			op_linger(core, op);
-		return;
-	}
+	} else if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE) {
+		put_give_up(core, op);
+	} else if (op->guards ? (op->shadowed & op->keepers) != 0 : row_majority(&op->row, op->noted)) {
+		if (!op->settled || op->shadowed)
+			put_settle(core, op);
+	} else if (op->guards && !op->insists && quorum_complete(&op->quorum)) {
+		put_insist(core, op);
 	}
 }
 
@@ -146,6 +206,19 @@ static void put_soon_again(struct node_core *core, struct op *op)
 	usec_t soon_us = core->now.mono_us + RETRY_BACKOFF_MAX_US;
 	if (soon_us < op->deadline_us && soon_us < op->timer.key)
 		op_set_timer(core, op, soon_us);
+}
+
+/** The replica at POSITION has stored the write or holds a newer version. */
+static void put_note_record(struct node_core *core, struct op *op, uint32_t position,
+			    const struct msg_replica_reply *a)
+{
+	uint32_t bit = 1u << position;
+	op->noted |= bit;
+	op->replies[position] = (struct op_reply){.valid = true, .ver = a->stored, .strong = !a->out && !a->above};
+	op->settled |= row_majority(&op->row, op_strong_holders(op, a->stored));
+	op->keepers |= op->guards && (op->insists || bit == own_bit(core, op)) ? bit : 0;
+	op->shadowed = COVER_IF(a->above, put_shadowed) ? op->shadowed | bit : op->shadowed & ~bit;
+	op->holders |= a->above ? 0 : bit;
 }
 
 static void put_on_answer(struct node_core *core, struct op *op, uint32_t position, const struct msg *m)
@@ -158,10 +231,13 @@ static void put_on_answer(struct node_core *core, struct op *op, uint32_t positi
 		put_soon_again(core, op);
 		return;
 	}
-	op->holders |= stored ? 1u << position : 0;
+	if (stored)
+		put_note_record(core, op, position, &m->answer);
 	op->rejected |= sealed ? 1u << position : 0;
 	op->clock_refused |= m->answer.answer == ANSWER_CLOCK;
-	quorum_add(&op->quorum, position, stored);
+	/* A replica that shows an older value is asked again. */
+	if (!stored || !m->answer.above || op->answered)
+		quorum_add(&op->quorum, position, stored && !m->answer.above);
 	if (!op->answered)
 		put_advance(core, op);
 	else if (!quorum_complete(&op->quorum))
@@ -174,11 +250,19 @@ static void put_on_timer(struct node_core *core, struct op *op)
 {
 	if (op->answered) {
 		op_finish_write(core, op);
+	} else if (put_is_done(op)) {
+		put_advance(core, op);
 	} else if (op_is_late(core, op)) {
 		put_give_up(core, op);
+	} else if (op->guards && !op->insists && !op->settled) {
+		put_insist(core, op);
 	} else {
 		put_send(core, op);
 		op_set_timer(core, op, op->deadline_us);
+		if (!op->settled && row_majority(&op->row, op->noted)) {
+			put_settle(core, op);
+			op_await(core, op);
+		}
 	}
 }
 

@@ -150,11 +150,25 @@ bool update_is_expired(const struct op *op, const struct record *m)
 	return !version_is_none(m->ver) && !m->tombstone && record_expired(m, op->asked_hlc);
 }
 
+/**
+ * The origin of the tombstone that a ballot writes for M, which is absent or has expired. It lies just above what was there, and not at the
+ * ballot, so that it displaces no eventual write.
+ */
+static struct version origin_of_gone(const struct op *op, const struct record *m)
+{
+	struct version before = version_max(m->org, op->drop_max);
+	if (MUTANT(goneorigin))
+		return op->ballot;
+	if (version_is_none(before))
+		return version_floor(1);
+	return (struct version){.hlc = before.hlc, .id = before.id + (before.id < UINT64_MAX)};
+}
+
 /** The record M as it is, but under the ballot; deleted if its life has ended. */
 static void fill_same(const struct op *op, const struct record *m, struct record *r)
 {
 	bool gone = version_is_none(m->ver) || update_is_expired(op, m);
-	r->org = gone ? op->ballot : m->org;
+	r->org = gone ? origin_of_gone(op, m) : m->org;
 	r->tombstone = gone || m->tombstone;
 	if (r->tombstone)
 		return;
@@ -223,6 +237,9 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 		fill_change(core, op, c, r);
 		core_lend_value(core, req, c->value);
 		update_plan_next(core, op, &req->replica);
+	} else if (kind == ACCEPT_EVENTUAL) {
+		fill_same(op, &op->eventual->rec, r);
+		core_lend_value(core, req, op->eventual->value);
 	} else {
 		fill_same(op, m, r);
 		core_lend_value(core, req, op->best.value);
@@ -282,6 +299,8 @@ static void update_done(struct node_core *core, struct op *op)
 		update_answer_read(core, op);
 		return;
 	}
+	if (op->accept_kind == ACCEPT_EVENTUAL)
+		op->version = op->ballot; /* what hints are about */
 	bool failed = op->accept_kind == ACCEPT_MINE && op->result == RESULT_FAILED;
 	if (failed || op->accept_kind == ACCEPT_FAILED)
 		update_answer_failed(core, op);

@@ -3,6 +3,7 @@
 
 #include "replication/core.h"
 #include "replication/exchange.h"
+#include "replication/quorum.h"
 #include "replication/scrub.h"
 #include "replication/tree_serve.h"
 
@@ -134,6 +135,25 @@ static struct repair_known *add_known(const struct node_core *core, uint16_t par
 	KV_UNREACHABLE("a row has no more than ROW_MAX nodes, this one among them");
 }
 
+/** The latest time at which this node and enough others to make a quorum had the same; 0 if there is none. */
+static usec_t common_us(const struct node_core *core, uint16_t partition)
+{
+	struct row row = cluster_map_row(core->map, partition);
+	usec_t equal_us[ROW_MAX], latest_us = 0;
+	for (uint32_t i = 0; i < row.count; i++) {
+		const struct repair_known *known = find_known(core, partition, row.nodes[i]);
+		equal_us[i] = row.nodes[i] == core->self ? core->now.mono_us : known ? known->equal_us : 0;
+	}
+	for (uint32_t i = 0; i < row.count; i++) {
+		uint32_t same = 0;
+		for (uint32_t j = 0; j < row.count; j++)
+			same |= equal_us[j] >= equal_us[i] ? 1u << j : 0;
+		if (row_majority(&row, same))
+			latest_us = MAX(latest_us, equal_us[i]);
+	}
+	return latest_us;
+}
+
 void repair_note_equal(struct node_core *core, uint16_t partition, node_id node, usec_t at_us, hlc_t at)
 {
 	struct repair_known *known = find_known(core, partition, node);
@@ -143,6 +163,7 @@ void repair_note_equal(struct node_core *core, uint16_t partition, node_id node,
 	known->equal_us = MAX(known->equal_us, at_us);
 	known->equal = MAX(known->equal, at);
 	leaving_note_equal(core, partition);
+	rescue_note_common(core, partition, common_us(core, partition));
 }
 
 void repair_note_all_equal(struct node_core *core, node_id node, uint32_t shard, uint32_t shards)

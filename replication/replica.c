@@ -35,6 +35,9 @@ static void let_write_wait(struct node_core *core, struct slot *slot)
 
 static bool store_record(struct node_core *core, struct slot *slot, const struct record *rec, bool weak)
 {
+	bool rescues = rescue_is_needed(core, slot, rec);
+	if (rescues && COVER_IF(!rescue_has_room(core, slot), rescues_full))
+		return false;
 	struct record to_store = *rec;
 	to_store.weak = weak;
 	to_store.fence = MAX(rec->fence, slot->key_state.rec.fence); /* a fence only rises, whatever is written */
@@ -55,7 +58,7 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	slot->bytes = bytes;
 	slot->state = SLOT_READY;
 
-	struct disk_put puts[1 + TREE_PUTS_MAX] = {{
+	struct disk_put puts[1 + TREE_PUTS_MAX + RESCUE_PUTS_MAX] = {{
 		.key = disk_key_of(core, slot),
 		.value = blob_slice(bytes),
 		.value_in = bytes,
@@ -63,6 +66,11 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	uint32_t count = 1;
 	actions_hold(core->out, bytes);
 	tree_put(core, slot, &before, &stored, puts, &count);
+	if (rescues)
+		count += rescue_save(core, slot, &before, puts + count);
+	/* The weak copy was rescued whatever replaced it; its successor stands for it now. */
+	if (before.weak && !before.strong && !stored.weak && !stored.strong)
+		rescue_doubt(core, slot->partition, slot->leaf);
 	gc_stored(core, slot->partition, &stored);
 	leaving_note_stored(core, slot->partition, stored.ver);
 	note_write(core, slot, ledger_write_over(core, slot, &before, &stored, puts, count));
@@ -109,14 +117,61 @@ static bool compares_and_differs(const struct key_state *k, const struct msg_rep
 	       !version_equal(k->rec.tombstone ? VERSION_NONE : k->rec.org, r->next);
 }
 
+/** True if this replica is to answer for a pushed write: its sender asks for that, or is no replica any more. */
+static bool takes_charge(const struct row *row, node_id from, const struct msg_replica *r)
+{
+	return !r->record.strong && (r->keep || row_position(row, from) < 0);
+}
+
+/** True if REC is an eventual write that loses to HERE, the record of a strong operation. */
+static bool meets_strong_record(const struct record *here, const struct record *rec)
+{
+	return !rec->strong && here->strong && version_less(rec->ver, here->ver);
+}
+
+/** An eventual write that loses to a strong operation's record is rescued if that holds an older value, or IN_CHARGE. */
+static bool rescue_refused(struct node_core *core, struct slot *slot, const struct record *rec, bool in_charge)
+{
+	const struct record *here = &slot->key_state.rec;
+	if (!meets_strong_record(here, rec) || !(in_charge || version_less(here->org, rec->org)))
+		return true;
+	if (!rescue_has_room(core, slot))
+		return false;
+	struct disk_put puts[RESCUE_PUTS_MAX];
+	uint32_t count = rescue_save(core, slot, rec, puts);
+	if (count > 0)
+		note_write(core, slot, core_write(core, puts, count));
+	return true;
+}
+
+static bool serve_push(struct node_core *core, struct slot *slot, node_id from, const struct msg_replica *r,
+		       struct msg_replica_reply *ret)
+{
+	const struct partition_floors *f = slots_floors(&core->slots, slot->partition);
+	struct row row = cluster_map_row(core->map, slot->partition);
+	struct push_way way = {.read_epoch = r->read_epoch,
+			       .config_epoch = row.config_epoch,
+			       .transfer = r->transfer,
+			       .copied = r->transfer && row.move};
+	bool weak = false, in_charge = takes_charge(&row, from, r);
+	if (in_charge && from != core->self) /* the own coordinator guards it */
+		rescue_doubt(core, slot->partition, slot->leaf);
+	if (acceptor_push(&slot->key_state, f, &r->record, &way, ret, &weak) != ACCEPTOR_STORE)
+		return rescue_refused(core, slot, &r->record, in_charge);
+	if (!store_record(core, slot, &r->record, weak))
+		return false;
+	if (r->no_sync)
+		let_write_wait(core, slot);
+	return true;
+}
+
 /** Carries REQ out on a loaded key and fills the answer; false if nothing can be answered but BUSY. */
-static bool serve(struct node_core *core, struct slot *slot, const struct msg *req, struct carrier *carriers,
-		  struct msg_replica_reply *ret)
+static bool serve(struct node_core *core, struct slot *slot, node_id from, const struct msg *req,
+		  struct carrier *carriers, struct msg_replica_reply *ret)
 {
 	struct key_state *k = &slot->key_state;
 	const struct partition_floors *f = slots_floors(&core->slots, slot->partition);
 	const struct msg_replica *r = &req->replica;
-	bool weak = false;
 	acceptor_age(k, core->now.mono_us);
 	switch (req->opcode) {
 	case OP_READ:
@@ -140,25 +195,12 @@ static bool serve(struct node_core *core, struct slot *slot, const struct msg *r
 		if (ret->answer == ANSWER_ACK && !r->direct && !version_is_none(r->next))
 			acceptor_promise_ahead(k, f, r->record.ver, r->next, core->clock.limit, ret);
 		break;
-	case OP_PUSH: {
-		if (r->purge) {
-			purge_record(core, slot, r);
-			ret->answer = ANSWER_STORED;
-			break;
-		}
-		struct row row = cluster_map_row(core->map, slot->partition);
-		struct push_way way = {.read_epoch = r->read_epoch,
-				       .config_epoch = row.config_epoch,
-				       .transfer = r->transfer,
-				       .copied = r->transfer && row.move};
-		if (acceptor_push(k, f, &r->record, &way, ret, &weak) != ACCEPTOR_STORE)
-			break;
-		if (!store_record(core, slot, &r->record, weak))
-			return false;
-		if (r->no_sync)
-			let_write_wait(core, slot);
+	case OP_PUSH:
+		if (!r->purge)
+			return serve_push(core, slot, from, r, ret);
+		purge_record(core, slot, r);
+		ret->answer = ANSWER_STORED;
 		break;
-	}
 	default:
 		KV_UNREACHABLE("replica_request lets only replica opcodes pass");
 	}
@@ -231,26 +273,30 @@ static bool serve_cached(struct node_core *core, node_id from, const struct msg 
 }
 
 /** True if REQ needs the value of a record whose head is here: to tell it, or to keep what is lost by a write. */
-static bool lacks_value(const struct slot *slot, const struct msg *req)
+static bool lacks_value(const struct node_core *core, const struct slot *slot, const struct msg *req)
 {
 	if (slot->state != SLOT_HEAD)
 		return false;
 	bool writes = req->opcode == OP_PUSH || req->opcode == OP_ACCEPT || req->opcode == OP_COPY;
-	return writes ? ledger_judge_overwrite(&slot->key_state.rec, &req->replica.record) != 0
-		      : req->replica.want_value;
+	if (!writes)
+		return req->replica.want_value;
+	const struct record *next = &req->replica.record;
+	/* A slot that writes is whole, also if it only rescues what it refuses. */
+	return meets_strong_record(&slot->key_state.rec, next) ||
+	       ledger_judge_overwrite(&slot->key_state.rec, next) != 0 || rescue_is_needed(core, slot, next);
 }
 
 static void serve_loaded(struct node_core *core, struct slot *slot, node_id from, const struct msg *req,
 			 usec_t arrived_us, usec_t taken_us)
 {
-	KV_ASSERT(slot->state == SLOT_READY || (slot->state == SLOT_HEAD && !lacks_value(slot, req)));
+	KV_ASSERT(slot->state == SLOT_READY || (slot->state == SLOT_HEAD && !lacks_value(core, slot, req)));
 	struct carrier carriers[CARRIERS_MAX];
 	struct msg m = answer_of(core, req);
 	if (COVER_IF(lacks_room(core, slot, req), replica_lacks_room)) {
 		answer_no_room(core, from, req);
 		return;
 	}
-	bool served = serve(core, slot, req, carriers, &m.answer);
+	bool served = serve(core, slot, from, req, carriers, &m.answer);
 	slots_count_memory(&core->slots, slot);
 	if (!served) {
 		answer_plain(core, from, req, ANSWER_BUSY);
@@ -377,10 +423,10 @@ void replica_request(struct node_core *core, node_id from, const struct msg *m, 
 	if (!slot) {
 		uint16_t leaf = hash_leaf(key_hash(r->key), core->map->desc.partitions);
 		slot = slots_add(&core->slots, r->partition, leaf, r->bucket, r->key, core->now.mono_us);
-		core->stats.record_cache_hits += slot->state != SLOT_COLD && !lacks_value(slot, m);
+		core->stats.record_cache_hits += slot->state != SLOT_COLD && !lacks_value(core, slot, m);
 	}
 	slots_touch(&core->slots, slot, core->now.mono_us);
-	if (COVER_IF(lacks_value(slot, m), head_is_not_enough))
+	if (COVER_IF(lacks_value(core, slot, m), head_is_not_enough))
 		slot_forget_record(slot);
 	if (slot->state == SLOT_COLD || slot->state == SLOT_LOADING) {
 		park(core, slot, from, m, arrived_us);

@@ -141,6 +141,9 @@ bool turn_use(const struct node_core *core, struct op *op, struct version *ret_b
 	/* A retry elsewhere looks for attempts above t0, and that much below it; whoever comes late has to look itself. */
 	if (op->retry || op_is_overtaken(core, op) || next.hlc + hlc_from_ms(CACHED_WINDOW_MS) <= op->t0)
 		return false;
+	/* The write has to end up above the client's eventual writes, which may not have reached a quorum yet. */
+	if (next.hlc <= op->after && !MUTANT(aheadlow))
+		return false;
 	*ret_ballot = next;
 	*ret_base = &turn->base.rec;
 	return true;

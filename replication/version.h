@@ -41,6 +41,8 @@ static inline struct version version_of_request(hlc_t t0, struct request_id rid)
 	return (struct version){.hlc = t0, .id = (uint64_t)VERSION_NODE_CLIENT << 48 | hash >> 16};
 }
 
+static inline bool version_is_of_request(struct version v) { return v.id >> 48 == VERSION_NODE_CLIENT; }
+
 /** Above every version with the same or a lower hlc: a floor. */
 static inline struct version version_floor(hlc_t hlc) { return (struct version){.hlc = hlc, .id = UINT64_MAX}; }
 

@@ -132,6 +132,10 @@ static const struct metric metrics[] = {
 	      PART("event=\"written\"", CORE(hints_written)), PART("event=\"replayed\"", CORE(hints_replayed)),
 	      PART("event=\"dropped\"", CORE(hints_dropped)), PART("event=\"expired\"", CORE(hints_expired))),
 	/* Values that lost. */
+	COUNTER("kvd_rescues_total", CORE(rescues),
+		"Eventual writes saved before a strong operation's record replaced them"),
+	GAUGE("kvd_rescues_pending", CORE(rescues_pending), METRIC_ONE,
+	      "Saved eventual writes that wait for a quorum"),
 	GAUGE("kvd_ledger_entries", CORE(ledger_entries), METRIC_ONE, "Lost eventual values that are kept"),
 	PARTS("kvd_ledger_added_total", METRIC_COUNTER, "cause",
 	      "Eventual values that lost, by cause; all is their sum", PART("cause=\"all\"", CORE(ledger_added)),

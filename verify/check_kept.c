@@ -3,8 +3,6 @@
 
 #define CHECK "kept"
 
-bool kept_enforced = KEPT_ENFORCED;
-
 /* The writes that may have taken effect, by key and then in order of invocation. */
 struct kept {
 	const struct history *h;

@@ -24,11 +24,6 @@
 
 #include "verify/replicas.h"
 
-#define KEPT_ENFORCED false
-
-/** Whether verify_history and verify_replicas run this checker. Starts as KEPT_ENFORCED. */
-extern bool kept_enforced;
-
 /** How far the clocks of two nodes may be apart, plus how far a version may be ahead of a replica's clock. */
 #define KEPT_CLOCK_ERROR_MS 1000u
 

@@ -22,7 +22,7 @@ bool verify_history(const struct history *h, struct verdict *v, uint32_t *ret_un
 	/* From the plain statements to the search: the first that fails says most. */
 	bool holds = check_honest(h, v) && check_once(&resolved, v) && check_gone(&resolved, v) &&
 		     check_version(&resolved, v) && check_fence(&resolved, v) && check_session(&resolved, v) &&
-		     check_bounded(&resolved, v) && (!kept_enforced || check_kept(&resolved, v)) &&
+		     check_bounded(&resolved, v) && check_kept(&resolved, v) &&
 		     check_linear(&resolved, v, ret_undecided);
 	resolve_release(&resolved);
 	return holds;
@@ -34,7 +34,7 @@ bool verify_replicas(const struct history *h, const struct replicas *r, struct v
 	resolve(h, &resolved);
 	bool holds = check_honest_replicas(h, r, v) && check_durable(&resolved, r, v) &&
 		     check_gone_replicas(&resolved, r, v) && check_agree(r, v) &&
-		     (!kept_enforced || check_kept_replicas(&resolved, r, v));
+		     check_kept_replicas(&resolved, r, v);
 	resolve_release(&resolved);
 	return holds;
 }
@@ -44,7 +44,7 @@ bool verify_is_settled(const struct history *h, const struct replicas *r)
 	struct history resolved;
 	struct verdict v = {0};
 	resolve(h, &resolved);
-	bool settled = check_agree(r, &v) && (!kept_enforced || check_kept_replicas(&resolved, r, &v));
+	bool settled = check_agree(r, &v) && check_kept_replicas(&resolved, r, &v);
 	resolve_release(&resolved);
 	return settled;
 }

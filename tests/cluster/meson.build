@@ -43,6 +43,7 @@ cluster_tests = {
   'group_commit': [],
   'identity': [],
   'increments': [],
+  'kept': [],
   'membership': [],
   'move_crash': [],
   'notify': [],

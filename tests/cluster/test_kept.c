@@ -225,6 +225,5 @@ int main(int argc, char **argv)
 		harness_test(failing_conditions_do_not_erase_the_last_write),
 		harness_test(a_mixed_load_behind_delayed_links_keeps_every_write),
 	};
-	kept_enforced = true;
 	return harness_run(argc, argv, "kept", tests);
 }

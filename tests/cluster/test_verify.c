@@ -142,7 +142,7 @@ static void a_healthy_cluster_passes_and_nothing_is_left(void **state)
 	assert_int_equal(number_of(row, "keys_at_a_time"), 7);
 	assert_true(number_of(row, "done") > 0);
 	assert_true(number_of(row, "sent_again") > 0);
-	assert_int_equal(json_array_size(json_object_get(row, "checks")), 10 + KEPT_ENFORCED);
+	assert_int_equal(json_array_size(json_object_get(row, "checks")), 11);
 	assert_null(json_object_get(row, "failure"));
 	assert_int_equal(count_keys(number_of(row, "bucket")), 0);
 	assert_int_equal(count_keys(0), 0);

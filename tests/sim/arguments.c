@@ -16,7 +16,6 @@ void arguments_usage(FILE *to)
 	      "  --membership     nodes are added, removed and replaced meanwhile\n"
 	      "  --mutant NAME    with a seeded bug; only in a build with -Dmutants=true\n"
 	      "  --list-mutants   their names and the rules they break\n"
-	      "  --kept           also checks that no acknowledged eventual write is lost\n"
 	      "  --keep-going     goes on after a violation\n"
 	      "  --verbose        prints every event\n"
 	      "  --shrink S       searches S seconds for a smaller failure (20; 0: not at all)\n"
@@ -99,7 +98,6 @@ enum {
 	OPT_MUTANT,
 	OPT_LIST,
 	OPT_KEEP,
-	OPT_KEPT,
 	OPT_VERBOSE,
 	OPT_SHRINK,
 	OPT_WITHOUT,
@@ -127,8 +125,6 @@ static bool take(struct arguments *ret, int option, const char *text)
 		return ret->list_mutants = true;
 	case OPT_KEEP:
 		return ret->keep_going = true;
-	case OPT_KEPT:
-		return kept_enforced = true;
 	case OPT_VERBOSE:
 		return ret->verbose = true;
 	case OPT_SHRINK:
@@ -153,23 +149,14 @@ static bool take(struct arguments *ret, int option, const char *text)
 bool arguments_parse(int argc, char **argv, struct arguments *ret)
 {
 	static const struct option options[] = {
-		{"seed", required_argument, NULL, OPT_SEED},
-		{"count", required_argument, NULL, OPT_COUNT},
-		{"nodes", required_argument, NULL, OPT_NODES},
-		{"membership", no_argument, NULL, OPT_MEMBERSHIP},
-		{"mutant", required_argument, NULL, OPT_MUTANT},
-		{"list-mutants", no_argument, NULL, OPT_LIST},
-		{"keep-going", no_argument, NULL, OPT_KEEP},
-		{"verbose", no_argument, NULL, OPT_VERBOSE},
-		{"shrink", required_argument, NULL, OPT_SHRINK},
-		{"without", required_argument, NULL, OPT_WITHOUT},
-		{"ops", required_argument, NULL, OPT_OPS},
-		{"clients", required_argument, NULL, OPT_CLIENTS},
-		{"keys", required_argument, NULL, OPT_KEYS},
-		{"skip", required_argument, NULL, OPT_SKIP},
-		{"help", no_argument, NULL, OPT_HELP},
-		{"kept", no_argument, NULL, OPT_KEPT},
-		{NULL, 0, NULL, 0},
+		{"seed", required_argument, NULL, OPT_SEED},     {"count", required_argument, NULL, OPT_COUNT},
+		{"nodes", required_argument, NULL, OPT_NODES},   {"membership", no_argument, NULL, OPT_MEMBERSHIP},
+		{"mutant", required_argument, NULL, OPT_MUTANT}, {"list-mutants", no_argument, NULL, OPT_LIST},
+		{"keep-going", no_argument, NULL, OPT_KEEP},     {"verbose", no_argument, NULL, OPT_VERBOSE},
+		{"shrink", required_argument, NULL, OPT_SHRINK}, {"without", required_argument, NULL, OPT_WITHOUT},
+		{"ops", required_argument, NULL, OPT_OPS},       {"clients", required_argument, NULL, OPT_CLIENTS},
+		{"keys", required_argument, NULL, OPT_KEYS},     {"skip", required_argument, NULL, OPT_SKIP},
+		{"help", no_argument, NULL, OPT_HELP},           {NULL, 0, NULL, 0},
 	};
 	*ret = (struct arguments){.seed = 1, .count = 1, .mutant = MUTANT_NONE, .shrink_s = 20};
 	optind = 1;

@@ -446,7 +446,7 @@ bool sim_node_is_quiet(const struct sim_node *n)
 	for (uint32_t i = 0; i < n->sim->options.core_count; i++) {
 		struct core_stats stats;
 		node_core_stats(n->cores[i].core, &stats);
-		if (stats.ops_in_flight || hints_owed(n, &stats))
+		if (stats.ops_in_flight || stats.rescues_pending || hints_owed(n, &stats))
 			return false;
 	}
 	return true;

@@ -104,6 +104,7 @@ static void fill_request(struct sim *sim, const struct sim_client *c, struct his
 	if (op->kind != HISTORY_GET) {
 		r->rid = c->rid;
 		r->t0 = c->t0;
+		r->after = history_is_strong(op) ? c->clock.eventual : 0;
 		if (MUTANT(norid) && op->attempts > 1)
 			r->rid.client = op->attempts;
 	}
@@ -163,7 +164,10 @@ static hlc_t client_time(struct sim *sim, struct sim_client *c, const struct his
 		return 0;
 	hlc_t seen = op->session ? sim->work.sessions[op->session - 1].copies[op->key].hi : 0;
 	hlc_t issued = cluster_clock_issue(&c->clock, sim->now_us);
-	return MAX(issued, seen + 1);
+	hlc_t t0 = MAX(issued, seen + 1);
+	if (!history_is_strong(op))
+		c->clock.eventual = MAX(c->clock.eventual, t0);
+	return t0;
 }
 
 /* What the operation sends besides what was drawn: an id of its own and a reading of the clock, or those asked about. */

@@ -63,6 +63,7 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME(timeline_wanted);
 	SAME(receipt_wanted);
 	SAME(forwarded);
+	SAME(after);
 	SAME(no_sync);
 	SAME(partition);
 	SAME_BYTES(cursor);
@@ -220,6 +221,7 @@ static const char *differ_replica(const struct msg_replica *a, const struct msg_
 	SAME_BYTES(key);
 	SAME(deadline_ms);
 	SAME(want_value);
+	SAME(keep);
 	SAME(hinted);
 	SAME_VERSION(ballot);
 	SAME(rid.client);

@@ -169,6 +169,7 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->timeline_wanted = coin(rng);
 	r->receipt_wanted = coin(rng);
 	r->forwarded = coin(rng);
+	r->after = coin(rng) ? rng_next(rng) : 0;
 	r->no_sync = coin(rng);
 	r->partition = (uint16_t)rng_below(rng, PARTITIONS_MAX);
 	r->cursor = bytes(rng, arena, 0, CURSOR_SIZE_MAX);
@@ -349,6 +350,7 @@ static void gen_replica(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->want_value = coin(rng);
 	r->no_sync = coin(rng);
 	r->hinted = coin(rng);
+	r->keep = coin(rng);
 	r->ballot = opcode == OP_PREPARE ? version_not_zero(rng) : version(rng);
 	r->rid = request_id(rng);
 	r->attempt_count = (uint32_t)rng_between(rng, 0, ATTEMPTS_MAX);
