@@ -114,6 +114,7 @@ static struct version attempt_over_what_only_one_has(struct story *s)
 	assert_true(reach(s, MOVE_DONE, 20000));
 	drop(s->c, LEAVES, ANY, OP_PUSH, FOR_REQUESTS);
 	drop(s->c, LEAVES, ANY, OP_ACCEPT, FOR_REQUESTS);
+	drop(s->c, LEAVES, ANY, OP_READ, FOR_REQUESTS); /* or the rescue of "mine" would spread the attempt */
 	assert_int_equal(call(s->c, LEAVES, OP_PUT, s->keys[0], "mine", EVENTUAL(.acks = ACKS_ONE)), KV_OK);
 	struct version mine = on_disk(s->c, LEAVES, s->keys[0]).ver;
 	assert_int_equal(call(s->c, LEAVES, OP_PUT, s->keys[0], "attempt", STRONG()), KV_IN_DOUBT);

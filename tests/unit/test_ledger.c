@@ -53,13 +53,13 @@ static void the_same_clients_next_write_is_a_successor(void **state)
 	assert_int_equal(ledger_judge_overwrite(&a, &b), 0);
 }
 
-static void an_older_value_made_stable_over_a_newer_one_is_a_conflict_whoever_wrote_it(void **state)
+static void a_write_that_is_rescued_from_an_older_value_is_no_conflict(void **state)
 {
 	struct record older = value_of(1, 0, "a");
 	struct record newer = value_of(1, 1, "b");
 	older.ver = at(5000);
 	older.strong = true;
-	assert_int_equal(ledger_judge_overwrite(&newer, &older), LEDGER_STRONG);
+	assert_int_equal(ledger_judge_overwrite(&newer, &older), 0);
 }
 
 static void a_strong_value_is_not_for_the_ledger(void **state)
@@ -258,7 +258,7 @@ int main(void)
 		cmocka_unit_test(another_clients_write_within_the_window_is_a_conflict),
 		cmocka_unit_test(a_write_after_the_window_is_a_successor),
 		cmocka_unit_test(the_same_clients_next_write_is_a_successor),
-		cmocka_unit_test(an_older_value_made_stable_over_a_newer_one_is_a_conflict_whoever_wrote_it),
+		cmocka_unit_test(a_write_that_is_rescued_from_an_older_value_is_no_conflict),
 		cmocka_unit_test(a_strong_value_is_not_for_the_ledger),
 		cmocka_unit_test(an_absent_record_loses_nothing),
 		cmocka_unit_test(the_same_content_is_no_conflict),
