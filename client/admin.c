@@ -24,8 +24,8 @@ static enum kv_status set_target(struct kv_client *client, struct call *call, co
 	r->node = route_find_name(source->msg.map.map, target);
 	reply_unref(source);
 	if (r->node == NODE_NONE)
-		return client_error(err, KV_INVALID, "\"%.80s\" is neither host:port nor the name of a node",
-				    target);
+		return client_error(err, KV_INVALID,
+				    "\"%.80s\" is neither a host:port address nor the name of a node", target);
 	return KV_OK;
 }
 
@@ -151,7 +151,7 @@ enum kv_status kv_cluster_init(struct kv_client *client, const char *target, con
 	if (status != KV_OK)
 		return status;
 	if (s.address_count == 0 || s.address_count > NODES_MAX || !s.peer_addresses)
-		return client_error(err, KV_INVALID, "a cluster is formed of 1 to %u nodes, not %zu", NODES_MAX,
+		return client_error(err, KV_INVALID, "a cluster needs 1 to %u nodes, not %zu", NODES_MAX,
 				    s.address_count);
 	status = admin_call_init(client, &call, OP_CLUSTER_INIT, RETRY_ONCE,
 				 target ? target : client->engine.config.endpoints[0], timeout_ms, err);

@@ -57,7 +57,8 @@ enum kv_status kv_backup(struct kv_client *client, const char *target, enum kv_b
 {
 	struct call call;
 	if (!target || (work != KV_BACKUP_LIST && (!name || strlen(name) > NAME_SIZE_MAX || !*name)))
-		return client_error(err, KV_INVALID, "a node is asked about a backup, whose name has 1 to %u bytes",
+		return client_error(err, KV_INVALID,
+				    "a backup request needs a target node and a name of 1 to %u bytes",
 				    NAME_SIZE_MAX);
 	/* Asked twice to create or remove, a node says that it is there, or gone, already: that would look like a failure. */
 	bool repeats = work == KV_BACKUP_LIST || work == KV_BACKUP_VERIFY;

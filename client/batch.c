@@ -29,7 +29,7 @@ void kv_outcomes_release(struct kv_outcome *outcomes, size_t count)
 static enum kv_status check_batch(const struct batch *b, const struct kv_options *o, struct kv_error *err)
 {
 	if (o->write)
-		return client_error(err, KV_INVALID, "a write id names the write of one key");
+		return client_error(err, KV_INVALID, "a request ID applies to one key, so a batch cannot set it");
 	if (b->count > BATCH_KEYS_MAX)
 		return client_error(err, KV_TOO_LARGE, "the batch has %zu keys: at most %u are allowed", b->count,
 				    BATCH_KEYS_MAX);

@@ -28,7 +28,7 @@ enum kv_status call_may_wait(struct kv_client *client, struct kv_error *err)
 		return status;
 	if (pthread_equal(pthread_self(), client->thread))
 		return client_error(err, KV_INVALID,
-				    "a callback must not wait for its own thread: use the _async calls");
+				    "a callback cannot make a blocking call: use the _async calls");
 	return KV_OK;
 }
 

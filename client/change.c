@@ -41,7 +41,7 @@ enum kv_status kv_node_add(struct kv_client *client, const char *peer_address, u
 			   unsigned timeout_ms, struct kv_error *err)
 {
 	if (!endpoint_is_valid(slice_str(peer_address)))
-		return client_error(err, KV_INVALID, "\"%.80s\" is no host:port", peer_address);
+		return client_error(err, KV_INVALID, "\"%.80s\" is not a host:port address", peer_address);
 	return change(client,
 		      (struct msg_change){.kind = NODE_ADD, .node = replaces, .address = slice_str(peer_address)},
 		      timeout_ms, err);

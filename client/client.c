@@ -98,7 +98,7 @@ static enum kv_status client_start(struct kv_client *client, struct kv_error *er
 		return engine_attach(e, e->config.base, err);
 	client->own_base = new_base();
 	if (!client->own_base)
-		return client_error(err, KV_OVERLOADED, "cannot make an event loop: out of descriptors");
+		return client_error(err, KV_OVERLOADED, "cannot create an event loop: out of file descriptors");
 	enum kv_status status = engine_attach(e, client->own_base, err);
 	int failed = status == KV_OK ? start_thread(client) : 0;
 	if (failed)
@@ -142,7 +142,7 @@ enum kv_status kv_open(const struct kv_config *config, struct kv_client **ret_cl
 {
 	if (config->endpoint_count == 0)
 		return client_error(err, KV_INVALID,
-				    "no endpoints: set \"endpoints\" to host:port of one or more nodes");
+				    "no endpoints: set \"endpoints\" to the host:port of one or more nodes");
 	struct kv_client *client = xcalloc(1, sizeof *client);
 	enum kv_status status = engine_init(&client->engine, config, err);
 	if (status != KV_OK) {

@@ -107,8 +107,8 @@ enum kv_status kv_locate(struct kv_client *client, struct kv_slice key, struct k
 {
 	struct reply *source;
 	if (key.size == 0 || key.size > KEY_SIZE_MAX)
-		return client_error(err, key.size ? KV_TOO_LARGE : KV_INVALID, "a key has 1 to %u bytes, not %zu",
-				    KEY_SIZE_MAX, key.size);
+		return client_error(err, key.size ? KV_TOO_LARGE : KV_INVALID,
+				    "a key must have 1 to %u bytes, not %zu", KEY_SIZE_MAX, key.size);
 	enum kv_status status = map_get(client, &source, err);
 	if (status != KV_OK)
 		return status;
@@ -132,7 +132,7 @@ enum kv_status kv_locate_partition(struct kv_client *client, uint32_t partition,
 	if (partition < map->partitions)
 		location_fill(ret_location, map, (uint16_t)partition);
 	else
-		status = client_error(err, KV_INVALID, "partition %u does not exist: there are %u", partition,
+		status = client_error(err, KV_INVALID, "partition %u does not exist: the cluster has %u", partition,
 				      map->partitions);
 	reply_unref(source);
 	return status;

@@ -64,7 +64,7 @@ enum kv_status engine_attach(struct engine *e, struct event_base *base, struct k
 	KV_ASSERT(e->wake_fd < 0);
 	e->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 	if (e->wake_fd < 0)
-		return client_error(err, KV_OVERLOADED, "cannot make an eventfd: %s", strerror(errno));
+		return client_error(err, KV_OVERLOADED, "cannot create an eventfd: %s", strerror(errno));
 	rng_init(&e->rng, rng_entropy());
 	uint64_t name;
 	do
@@ -183,7 +183,7 @@ enum kv_status engine_submit(struct engine *e, struct request *const *requests, 
 		return client_error(err, KV_CLOSED, "the client is closed");
 	if (full)
 		return client_error(err, KV_OVERLOADED,
-				    "%u requests or %u MiB are waiting already: let some finish first",
+				    "the client's queue is full (%u requests or %u MiB): wait for some to finish",
 				    SUBMITTED_MAX, SUBMITTED_BYTES_MAX >> 20);
 	return KV_OK;
 }
@@ -524,7 +524,7 @@ static void map_done(struct request *r)
 		e->map_pause_until_us = clock_mono_us() + MAP_PAUSE_MS * USEC_PER_MSEC;
 	if (why.status == KV_OK && !e->route.map)
 		client_error(&why, KV_NOT_READY,
-			     "the node is not part of a cluster yet: kvctl cluster init forms one");
+			     "the node is not part of a cluster yet: form one with kvctl cluster init");
 	reply_unref(r->reply);
 	r->reply = NULL;
 	release_parked(e, &why);

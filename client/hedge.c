@@ -71,5 +71,5 @@ void hedge_cancel(struct request *r)
 		return;
 	container_of(copy, struct hedge, request)->read = NULL;
 	if (copy->phase != REQUEST_DONE)
-		request_fail(copy, KV_CLOSED, "the read has ended");
+		request_fail(copy, KV_CLOSED, "the read has already completed");
 }

@@ -231,7 +231,7 @@ enum kv_status kv_ledger_next(struct kv_ledger *ledger, struct kv_ledger_entry *
 		}
 		leave_page(ledger);
 	}
-	return client_error(err, KV_NOT_FOUND, "the ledger is at its end");
+	return client_error(err, KV_NOT_FOUND, "the ledger has no more entries");
 }
 
 void kv_ledger_close(struct kv_ledger *ledger)

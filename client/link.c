@@ -268,7 +268,7 @@ static void link_start(struct link *link)
 	if (link->lookup)
 		link_poll_lookup(link); /* one begun before may be done */
 	else
-		link_break(link, KV_UNAVAILABLE, "cannot look %s up: no thread can be had", link->address);
+		link_break(link, KV_UNAVAILABLE, "cannot resolve %s: cannot start a thread", link->address);
 }
 
 void link_poll_lookup(struct link *link)
@@ -279,7 +279,7 @@ void link_poll_lookup(struct link *link)
 	endpoint_lookup_free(link->lookup);
 	link->lookup = NULL;
 	if (why)
-		link_break(link, KV_UNAVAILABLE, "cannot look %s up: %s", link->address, why);
+		link_break(link, KV_UNAVAILABLE, "cannot resolve %s: %s", link->address, why);
 	else
 		link_connect(link);
 }
@@ -344,7 +344,7 @@ static void link_welcome(struct link *link, const struct reply *reply)
 	const struct map_node *expected = map && link->expected != NODE_NONE ? &map->nodes[link->expected] : NULL;
 	bool is_other = expected && !uuid_equal(&expected->uuid, &hello->node);
 	if (is_other && has_address_of(link, expected)) {
-		link_break(link, KV_UNAVAILABLE, "%s is not the node that the cluster map names there",
+		link_break(link, KV_UNAVAILABLE, "%s is not the node that the cluster map lists at that address",
 			   link->address);
 		return;
 	}
@@ -390,7 +390,7 @@ static void link_take_push(struct link *link, const struct msg *m)
 		link_goaway(link);
 	else if (m->opcode == OP_GOAWAY || m->opcode == OP_ERROR)
 		link_break(link, m->result.status == KV_OK ? KV_UNAVAILABLE : m->result.status,
-			   "%s ended the connection: %.*s", link->address, (int)MIN(m->result.message.size, 100u),
+			   "%s closed the connection: %.*s", link->address, (int)MIN(m->result.message.size, 100u),
 			   (const char *)m->result.message.data);
 }
 
@@ -404,7 +404,7 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		return;
 	}
 	if (status != KV_OK) {
-		link_break(link, KV_CORRUPT, "%s sent a frame that cannot be read: %s", link->address,
+		link_break(link, KV_CORRUPT, "%s sent a malformed frame: %s", link->address,
 			   kv_status_text(status));
 		reply_unref(reply);
 		return;
@@ -431,7 +431,7 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		return;
 	}
 	if (m->opcode != r->msg.opcode && m->opcode != OP_ERROR) {
-		link_break(link, KV_CORRUPT, "%s answered with another opcode", link->address);
+		link_break(link, KV_CORRUPT, "%s responded with the wrong opcode", link->address);
 		reply_unref(reply);
 		return;
 	}
@@ -448,18 +448,25 @@ static void link_take_frame(struct link *link, struct reply *reply)
 static size_t link_take_header(struct link *link, const uint8_t *bytes, size_t size)
 {
 	static const struct frame_limits limits = FRAME_LIMITS_OPEN(VALUE_SIZE_MAX);
+	if (link->state == LINK_GREETING && size >= 5 && memcmp(bytes, "HTTP/", 5) == 0) {
+		link_break(link, KV_CORRUPT,
+			   "%s speaks HTTP, not the kvd protocol: "
+			   "use the node's client port (listen.client, 7001 by default)",
+			   link->address);
+		return 0;
+	}
 	if (size < FRAME_HEADER_SIZE)
 		return 0;
 	struct frame_header header;
 	enum frame_error error = frame_header_decode(bytes, &limits, &header);
 	if (error != FRAME_OK) {
-		link_break(link, KV_CORRUPT, "%s does not speak this protocol: %s", link->address,
+		link_break(link, KV_CORRUPT, "%s does not speak the kvd protocol: %s", link->address,
 			   frame_error_text(error));
 		return 0;
 	}
 	struct reply *reply = reply_new(&header);
 	if (!reply) {
-		link_break(link, KV_OVERLOADED, "out of memory for an answer of %s", link->address);
+		link_break(link, KV_OVERLOADED, "out of memory for a response from %s", link->address);
 		return 0;
 	}
 	size_t take = MIN(reply_body_size(reply), size - FRAME_HEADER_SIZE);
@@ -611,7 +618,7 @@ void link_flush(struct link *link)
 	if (probe && link_is_open(link) && link->pinged_us == 0)
 		link_ping(link);
 	else if (probe && link_is_open(link) && link->sent.count == 0)
-		link_break(link, KV_UNAVAILABLE, "%s does not answer", link->address);
+		link_break(link, KV_UNAVAILABLE, "%s does not respond", link->address);
 	if (link->state == LINK_IDLE && (probe || link->dial_next || !ilist_is_empty(&link->queue)))
 		link_start(link);
 	if (link_is_open(link))
@@ -739,5 +746,5 @@ void link_remove(struct link *link, struct request *r, bool gave_up)
 	if (gave_up)
 		link_note_silence(link, r->sent_us);
 	if (link->abandoned > link->window / 2 && link->failures >= FAILURES_MAX)
-		link_break(link, KV_UNAVAILABLE, "%s left too many requests without an answer", link->address);
+		link_break(link, KV_UNAVAILABLE, "%s failed to respond to too many requests", link->address);
 }

@@ -250,7 +250,7 @@ enum kv_status kv_traces_get(struct kv_client *client, const char *target, const
 	struct msg_trace_query query = {0};
 	if (trace_id && !trace_id_parse(trace_id, &query.trace_hi, &query.trace_lo))
 		return client_error(err, KV_INVALID,
-				    "\"%.80s\" is no trace id: 32 hexadecimal digits in lower case", trace_id);
+				    "\"%.80s\" is not a trace ID: use 32 lower-case hexadecimal digits", trace_id);
 	enum kv_status status = admin_call_init(client, &call, OP_TRACES, RETRY_READ, target, timeout_ms, err);
 	if (status != KV_OK)
 		return status;

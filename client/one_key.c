@@ -66,7 +66,7 @@ static enum kv_status cas_options(const struct kv_options *options, const struct
 		return status;
 	if (o.expected || o.if_absent)
 		return client_error(err, KV_INVALID,
-				    "kv_cas takes its condition as an argument: leave expected and if_absent out");
+				    "kv_cas takes its condition as an argument: do not set expected or if_absent");
 	o.size = sizeof o;
 	o.expected = expected;
 	o.if_absent = !expected;
@@ -94,7 +94,7 @@ static enum kv_status run_number(struct kv_client *client, const struct call_wha
 	enum kv_status status = run_one(client, what, options, &item, err);
 	if (status == KV_OK && !kv_item_number(&item, ret_number)) {
 		kv_item_release(&item);
-		status = client_error(err, KV_INTERNAL, "the node carried it out and told no number");
+		status = client_error(err, KV_INTERNAL, "the node applied the write but did not return the number");
 		if (err)
 			err->in_doubt = true;
 	}
@@ -132,7 +132,7 @@ enum kv_status kv_append(struct kv_client *client, const struct kv_options *opti
 static enum kv_status check_write(const struct kv_write_id *id, struct kv_error *err)
 {
 	if (!id || !write_id_is_set(id))
-		return client_error(err, KV_INVALID, "the write id is empty");
+		return client_error(err, KV_INVALID, "the request ID is empty");
 	return KV_OK;
 }
 
@@ -166,7 +166,7 @@ enum kv_status kv_outcome_text(struct kv_client *client, const struct kv_options
 		*ret_item = (struct kv_item){0};
 	CLEANUP(free_ptr) uint8_t *key = xmalloc(strlen(text) + 1);
 	if (!kv_write_id_parse(text, &id, key, &key_size))
-		return client_error(err, KV_INVALID, "\"%.100s\" does not name a write", text);
+		return client_error(err, KV_INVALID, "\"%.100s\" is not a valid request ID", text);
 	return kv_outcome(client, options, kv_slice_of(key, key_size), &id, ret_outcome, ret_item, err);
 }
 

@@ -35,12 +35,8 @@ struct choice {
 };
 
 static const struct choice level_choices[] = {
-	{"eventual", KV_LEVEL_EVENTUAL},
-	{"session", KV_LEVEL_SESSION},
-	{"bounded", KV_LEVEL_BOUNDED},
-	{"strong", KV_LEVEL_STRONG},
-	{"quorum", KV_LEVEL_STRONG},
-	{NULL, 0},
+	{"eventual", KV_LEVEL_EVENTUAL}, {"session", KV_LEVEL_SESSION}, {"bounded", KV_LEVEL_BOUNDED},
+	{"strong", KV_LEVEL_STRONG},     {"quorum", KV_LEVEL_STRONG},   {NULL, 0},
 };
 
 static const struct choice acks_choices[] = {
@@ -137,7 +133,8 @@ static enum kv_status set_endpoints(struct kv_config *config, const char *value,
 					    "endpoint \"%.*s\" is not host:port, like 127.0.0.1:7001",
 					    (int)MIN(text.size, 80u), (const char *)text.data);
 		if (next->endpoint_count == ENDPOINTS_MAX)
-			return client_error(err, KV_INVALID, "more than %u endpoints", ENDPOINTS_MAX);
+			return client_error(err, KV_INVALID, "too many endpoints: at most %u are allowed",
+					    ENDPOINTS_MAX);
 		char *to = next->endpoints[next->endpoint_count++];
 		memcpy(to, text.data, text.size);
 		to[text.size] = '\0';
@@ -193,7 +190,7 @@ static enum kv_status set_choice(uint32_t *field, const struct key_row *row, con
 enum kv_status kv_config_set(struct kv_config *config, const char *key, const char *value, struct kv_error *err)
 {
 	if (!key || !value)
-		return client_error(err, KV_INVALID, "a configuration key and its value must be given");
+		return client_error(err, KV_INVALID, "the configuration key and value must not be NULL");
 	if (strcmp(key, "endpoints") == 0)
 		return set_endpoints(config, value, err);
 	for (size_t i = 0; i < ARRAY_SIZE(text_rows); i++) {
@@ -217,12 +214,13 @@ enum kv_status options_copy(const void *given, void *ret, size_t ret_size, struc
 	uint32_t size;
 	memcpy(&size, given, sizeof size);
 	if (size < sizeof size || size > 4096)
-		return client_error(err, KV_INVALID, "options have size %u: start from their INIT macro", size);
+		return client_error(err, KV_INVALID,
+				    "the options have size %u: initialize them with their INIT macro", size);
 	const uint8_t *bytes = given;
 	for (size_t i = ret_size; i < size; i++) {
 		if (bytes[i] != 0)
 			return client_error(err, KV_UNSUPPORTED,
-					    "options of a later version of this library (%s) are set",
+					    "an option is set that needs a newer library than this one (%s)",
 					    kv_library_version());
 	}
 	memset(ret, 0, ret_size);
@@ -248,25 +246,25 @@ bool options_has_condition(const struct kv_options *o)
 static enum kv_status check_ranges(const struct kv_options *o, struct kv_error *err)
 {
 	if ((unsigned)o->level > KV_LEVEL_STRONG)
-		return client_error(err, KV_INVALID, "level %u does not exist", (unsigned)o->level);
+		return client_error(err, KV_INVALID, "%u is not a valid consistency level", (unsigned)o->level);
 	if ((unsigned)o->acks > KV_ACKS_ALL)
-		return client_error(err, KV_INVALID, "acks %u does not exist", (unsigned)o->acks);
+		return client_error(err, KV_INVALID, "%u is not a valid value for acks", (unsigned)o->acks);
 	if (o->ttl_ms > TTL_MS_MAX)
-		return client_error(err, KV_INVALID, "ttl_ms is over %llu", TTL_MS_MAX);
+		return client_error(err, KV_INVALID, "ttl_ms must be at most %llu", TTL_MS_MAX);
 	if (o->staleness_ms > STALENESS_MAX_MS)
 		return client_error(err, KV_INVALID, "staleness_ms is %u; at most %u is allowed", o->staleness_ms,
 				    STALENESS_MAX_MS);
 	if (o->if_absent && (o->if_present || o->expected || o->expected_hash))
-		return client_error(err, KV_INVALID, "if_absent excludes if_present, expected and expected_hash");
+		return client_error(err, KV_INVALID,
+				    "if_absent cannot be combined with if_present, expected or expected_hash");
 	struct trace_context context;
 	if (o->traceparent && !traceparent_parse(o->traceparent, &context))
-		return client_error(
-			err, KV_INVALID,
-			"traceparent \"%.60s\" is not 00-, 32 and 16 hexadecimal digits and flags, like "
-			"00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01",
-			o->traceparent);
+		return client_error(err, KV_INVALID,
+				    "traceparent \"%.60s\" is not a W3C trace context like "
+				    "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01",
+				    o->traceparent);
 	if (o->write && !write_id_is_set(o->write))
-		return client_error(err, KV_INVALID, "the write id is empty: take it from kv_write_id_new");
+		return client_error(err, KV_INVALID, "the request ID is empty: get one from kv_write_id_new");
 	return KV_OK;
 }
 
@@ -276,13 +274,14 @@ static enum kv_status check_use(uint16_t opcode, const struct kv_options *o, str
 {
 	bool write = opcode == OP_PUT || opcode == OP_DEL || is_arithmetic(opcode);
 	if (options_has_condition(o) && opcode != OP_PUT && opcode != OP_DEL)
-		return client_error(err, KV_INVALID, "conditions are for puts and deletes");
+		return client_error(err, KV_INVALID, "conditions apply only to puts and deletes");
 	if (o->fence && !write)
-		return client_error(err, KV_INVALID, "a fence is for writes");
+		return client_error(err, KV_INVALID, "a fencing token applies only to writes");
 	if (o->write && !write)
-		return client_error(err, KV_INVALID, "a write id is for writes");
+		return client_error(err, KV_INVALID, "a request ID applies only to writes");
 	if (o->ttl_ms && is_arithmetic(opcode))
-		return client_error(err, KV_INVALID, "ttl_ms is for puts: kv_add and kv_append leave it as it is");
+		return client_error(err, KV_INVALID,
+				    "ttl_ms applies only to puts: kv_add and kv_append keep the key's TTL");
 	return KV_OK;
 }
 
@@ -293,8 +292,9 @@ static enum kv_status settle_level(const struct kv_config *config, uint16_t opco
 	bool read = opcode == OP_GET;
 	bool strong_only = is_arithmetic(opcode) || opcode == OP_OUTCOME || options_has_condition(o) || o->fence;
 	if (strong_only && o->level != KV_LEVEL_DEFAULT && o->level != KV_LEVEL_STRONG)
-		return client_error(err, KV_INVALID,
-				    "conditions, fences, sums and outcomes are strong: ask for no other level");
+		return client_error(
+			err, KV_INVALID,
+			"conditions, fencing tokens, increments, appends and outcomes need the level strong");
 	if (strong_only) {
 		o->level = KV_LEVEL_STRONG;
 	} else if (o->level == KV_LEVEL_DEFAULT) {
@@ -302,7 +302,7 @@ static enum kv_status settle_level(const struct kv_config *config, uint16_t opco
 		if (o->level == KV_LEVEL_BOUNDED && !read)
 			o->level = KV_LEVEL_EVENTUAL;
 	} else if (o->level == KV_LEVEL_BOUNDED && !read) {
-		return client_error(err, KV_INVALID, "the level bounded is for reads");
+		return client_error(err, KV_INVALID, "the level bounded applies only to reads");
 	}
 	if (o->level != KV_LEVEL_BOUNDED)
 		o->staleness_ms = 0;
@@ -320,7 +320,7 @@ static enum kv_status settle_sync(const struct kv_config *config, uint16_t opcod
 	if (o->no_sync && !may)
 		return client_error(
 			err, KV_INVALID,
-			"no_sync is for eventual puts and deletes without condition, fence and session");
+			"no_sync applies only to eventual puts and deletes with no condition, fencing token or session");
 	o->no_sync |= may && config->no_sync;
 	return KV_OK;
 }

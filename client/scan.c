@@ -53,7 +53,7 @@ static enum kv_status parse_cursor(struct kv_scan *scan, struct slice cursor, st
 	scan->partition = reader_le16(&r);
 	if (r.failed || format != CURSOR_FORMAT || r.rest.size > CURSOR_SIZE_MAX ||
 	    scan->partition >= scan_map(scan)->partitions)
-		return client_error(err, KV_INVALID, "the scan cursor is not one of this cluster");
+		return client_error(err, KV_INVALID, "the scan cursor is not valid for this cluster");
 	buf_append_slice(&scan->page_start, r.rest);
 	return KV_OK;
 }
@@ -75,7 +75,7 @@ static enum kv_status settle_level(const struct kv_config *config, struct kv_sca
 	if (o->level == KV_LEVEL_DEFAULT)
 		o->level = config->level == KV_LEVEL_STRONG && !one_replica ? KV_LEVEL_STRONG : KV_LEVEL_EVENTUAL;
 	if (o->level != KV_LEVEL_EVENTUAL && o->level != KV_LEVEL_STRONG)
-		return client_error(err, KV_INVALID, "the level of a scan is eventual or strong");
+		return client_error(err, KV_INVALID, "the level of a scan must be eventual or strong");
 	if (o->level == KV_LEVEL_STRONG && one_replica)
 		return client_error(err, KV_INVALID, "node and raw read one replica, so the scan cannot be strong");
 	return KV_OK;
@@ -222,7 +222,7 @@ enum kv_status kv_scan_next(struct kv_scan *scan, struct kv_entry *ret_entry, st
 			leave_page(scan);
 		skip_foreign(scan);
 		if (scan->partition >= scan_map(scan)->partitions)
-			return client_error(err, KV_NOT_FOUND, "the scan is at its end");
+			return client_error(err, KV_NOT_FOUND, "the scan has no more entries");
 		enum kv_status status = fetch_page(scan, err);
 		if (status != KV_OK)
 			return status;

@@ -186,6 +186,6 @@ bool session_absorb(struct kv_session *session, struct slice token, uint64_t sin
 enum kv_status kv_session_import(struct kv_session *session, struct kv_slice token, struct kv_error *err)
 {
 	if (!session_absorb(session, slice_in(token), SESSION_SINCE_EVER))
-		return client_error(err, KV_INVALID, "these %zu bytes are no session token", token.size);
+		return client_error(err, KV_INVALID, "these %zu bytes are not a valid session token", token.size);
 	return client_ok(err);
 }

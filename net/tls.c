@@ -105,7 +105,7 @@ static void prepare_openssl(void)
 static const char *openssl_reason(void)
 {
 	const char *reason = ERR_reason_error_string(ERR_peek_error());
-	return reason ? reason : "no certificate or key in it";
+	return reason ? reason : "it contains no certificate or key";
 }
 
 static enum kv_status bad_file(struct error *err, const char *path)
@@ -133,9 +133,10 @@ static enum kv_status read_key(SSL_CTX *context, const char *path, struct error 
 	}
 	if (!is_private(&about)) {
 		fclose(file);
-		return error_set(err, KV_REFUSED,
-				 "%.150s: the key is open to others; allow it to its owner alone (chmod 600)",
-				 path);
+		return error_set(
+			err, KV_REFUSED,
+			"%.150s: other users can access this private key; restrict it to its owner (chmod 600)",
+			path);
 	}
 	EVP_PKEY *key = PEM_read_PrivateKey(file, NULL, refuse_password, NULL);
 	fclose(file);
@@ -244,7 +245,7 @@ static enum kv_status read_files(SSL_CTX *context, const struct tls_files *files
 {
 	enum kv_status status = KV_OK;
 	if (is_given(files->cert) != is_given(files->key))
-		return error_set(err, KV_INVALID, "a certificate (cert_file) and its key (key_file) go together");
+		return error_set(err, KV_INVALID, "cert_file and key_file must be set together");
 	if (is_given(files->ca))
 		status = read_trusted(context, files->ca, err);
 	else
@@ -337,15 +338,16 @@ struct reason {
 
 /* Of checking the other side's certificate. */
 static const struct reason verify_reasons[] = {
-	{X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, "its certificate is of a CA that is not trusted here"},
-	{X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, "its certificate is of a CA that is not trusted here"},
-	{X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, "its certificate is signed by itself, and not trusted here"},
-	{X509_V_ERR_CERT_SIGNATURE_FAILURE, "its certificate is of another CA with the name of ours"},
+	{X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, "its certificate is signed by an untrusted CA"},
+	{X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, "its certificate is signed by an untrusted CA"},
+	{X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, "its certificate is self-signed and not trusted"},
+	{X509_V_ERR_CERT_SIGNATURE_FAILURE,
+	 "its certificate is signed by a different CA with the same name as ours"},
 	{X509_V_ERR_CERT_HAS_EXPIRED, "its certificate has expired"},
 	{X509_V_ERR_CERT_NOT_YET_VALID, "its certificate is not valid yet; compare the clocks"},
-	{X509_V_ERR_HOSTNAME_MISMATCH, "its certificate is not for that name (only subjectAltName counts)"},
-	{X509_V_ERR_IP_ADDRESS_MISMATCH, "its certificate is not for that address"},
-	{X509_V_ERR_INVALID_PURPOSE, "its certificate may not be used for this (extendedKeyUsage)"},
+	{X509_V_ERR_HOSTNAME_MISMATCH, "its certificate is not valid for that name (only subjectAltName counts)"},
+	{X509_V_ERR_IP_ADDRESS_MISMATCH, "its certificate is not valid for that address"},
+	{X509_V_ERR_INVALID_PURPOSE, "its certificate is not valid for this purpose (extendedKeyUsage)"},
 	{0, NULL},
 };
 
@@ -354,14 +356,14 @@ static const struct reason handshake_reasons[] = {
 	{SSL_R_WRONG_VERSION_NUMBER, "it does not speak TLS"},
 	{SSL_R_HTTP_REQUEST, "it does not speak TLS"},
 	{SSL_R_UNSUPPORTED_PROTOCOL, "it does not speak TLS 1.3"},
-	{SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE, "it shows no certificate"},
+	{SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE, "it sent no certificate"},
 	{SSL_AD_REASON_OFFSET + TLS13_AD_CERTIFICATE_REQUIRED,
-	 "it asks for a certificate: set cert_file and key_file"},
+	 "it requires a client certificate: set cert_file and key_file"},
 	{SSL_AD_REASON_OFFSET + SSL_AD_UNKNOWN_CA, "it does not trust the CA of our certificate"},
 	{SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_EXPIRED, "it says that our certificate has expired"},
-	{SSL_AD_REASON_OFFSET + SSL_AD_BAD_CERTIFICATE, "it refuses our certificate"},
-	{SSL_AD_REASON_OFFSET + SSL_AD_UNSUPPORTED_CERTIFICATE, "it refuses our certificate for this use"},
-	{SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_UNKNOWN, "it refuses our certificate"},
+	{SSL_AD_REASON_OFFSET + SSL_AD_BAD_CERTIFICATE, "it rejected our certificate"},
+	{SSL_AD_REASON_OFFSET + SSL_AD_UNSUPPORTED_CERTIFICATE, "it rejected our certificate for this purpose"},
+	{SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_UNKNOWN, "it rejected our certificate"},
 	{SSL_AD_REASON_OFFSET + SSL_AD_PROTOCOL_VERSION, "it does not speak TLS 1.3"},
 	{0, NULL},
 };
@@ -385,7 +387,7 @@ static enum transport_result link_failed(struct tls_link *link)
 	if (link->broken && (link->error == 0 || link->error == ECONNRESET || link->error == EPIPE)) {
 		result = TRANSPORT_CLOSED;
 		why = link->ready ? "closed by the other side"
-				  : "closed by the other side before encryption was agreed on; does it speak TLS?";
+				  : "closed by the other side during the TLS handshake; does it speak TLS?";
 	} else if (link->broken) {
 		why = strerror(link->error);
 	} else if (verified != X509_V_OK) {

@@ -12,7 +12,7 @@ import sys
 import urllib.error
 import urllib.request
 
-from cluster import Cluster, equal, run_tests, wait_for
+from cluster import Cluster, contains, equal, run_tests, wait_for
 from promtool import find_promtool
 
 ROOT = sys.argv[3]
@@ -68,6 +68,14 @@ def the_addresses_are_written_down(cluster):
     with open(os.path.join(cluster.dir, 'n1', 'data', 'addresses'), encoding='utf-8') as file:
         equal(f'http={found[0]}' in file.read().splitlines(), True)
     equal(cluster.json('dev', 'ls', '--dir', cluster.dir)[0]['http_address'], found[0])
+
+
+def the_http_port_as_an_endpoint_is_explained(cluster):
+    address = addresses(cluster)[0]
+    for words in ['get', 'k'], ['put', 'k', 'v'], ['status']:
+        code, _, talk = cluster.run(*words, '-e', address)
+        equal(code, 1)
+        contains(talk, f"{address} speaks HTTP, not the kvd protocol: use the node's client port (listen.client")
 
 
 def a_node_in_good_order_says_so(cluster):
@@ -251,7 +259,8 @@ def a_node_that_dies_shows_on_the_others(cluster):
 
 
 def main():
-    tests = [the_addresses_are_written_down, a_node_in_good_order_says_so,
+    tests = [the_addresses_are_written_down, the_http_port_as_an_endpoint_is_explained,
+             a_node_in_good_order_says_so,
              a_request_is_counted_where_it_was_answered, waiting_and_the_answers_of_replicas_are_measured,
              the_metrics_are_what_prometheus_takes, every_metric_is_in_the_document, status_json_is_the_same_model_as_status,
              what_is_no_reading_is_refused, requests_in_one_packet_are_answered_in_turn,

@@ -205,7 +205,7 @@ def what_nodes_kept_is_found_and_shown(ctl, _):
     contains(talk, 'no node has a timeline')
     code, _, talk = ctl.run('trace', 'show', 'xyz')
     equal(code, 2)
-    contains(talk, 'no trace id')
+    contains(talk, 'not a trace ID')
 
 
 def a_collector_that_fails_costs_only_traces(ctl, collector):

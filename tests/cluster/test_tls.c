@@ -155,8 +155,8 @@ static void strangers_hear_why_they_are_refused(void **state)
 	struct cluster *c = make_cluster(1);
 	certs_make(certs, "foreign", "other", NULL, HOUR_S);
 	assert_told(c, "ca", "foreign", "it does not trust the CA of our certificate");
-	assert_told(c, "ca", NULL, "it asks for a certificate");
-	assert_told(c, "other", "client", "its certificate is of a CA that is not trusted here");
+	assert_told(c, "ca", NULL, "it requires a client certificate");
+	assert_told(c, "other", "client", "its certificate is signed by an untrusted CA");
 	assert_told(c, NULL, NULL, "connections to this address are encrypted: use TLS");
 	cluster_check_serves(c);
 }
@@ -211,9 +211,9 @@ static void a_certificate_is_for_the_host_that_is_dialled(void **state)
 	struct kv_error err;
 	certs_make(certs, "n0", "ca", "DNS:db.example,URI:kvd-node:n0", HOUR_S);
 	reload(&c->nodes[0], "event=certificate.read", 1);
-	assert_told(c, "ca", "client", "its certificate is not for that address");
+	assert_told(c, "ca", "client", "its certificate is not valid for that address");
 	server_name = "db2.example";
-	assert_told(c, "ca", "client", "its certificate is not for that name");
+	assert_told(c, "ca", "client", "its certificate is not valid for that name");
 	server_name = "db.example";
 	ask_as(c, "ca", "client", &err);
 	server_name = NULL;

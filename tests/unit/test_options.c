@@ -76,7 +76,7 @@ static void bad_certificates_are_told_at_the_opening(void **state)
 	assert_int_equal(kv_config_set(c, "ca_file", "", NULL), KV_OK);
 	assert_int_equal(kv_config_set(c, "cert_file", "/c/app.pem", NULL), KV_OK);
 	assert_int_equal(kv_open(c, &client, &err), KV_INVALID);
-	assert_string_equal(err.message, "a certificate (cert_file) and its key (key_file) go together");
+	assert_string_equal(err.message, "cert_file and key_file must be set together");
 	kv_config_free(c);
 }
 

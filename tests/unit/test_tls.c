@@ -393,17 +393,17 @@ static void assert_refused(const char *ca, const char *own, const char *host, co
 
 static void both_sides_say_why_they_refuse(void **state)
 {
-	assert_refused("other", "client", NULL, "ca", "node", "its certificate is of a CA that is not trusted here",
+	assert_refused("other", "client", NULL, "ca", "node", "its certificate is signed by an untrusted CA",
 		       "it does not trust the CA of our certificate");
 	assert_refused("ca", "client", "db2.example", "ca", "node",
-		       "its certificate is not for that name (only subjectAltName counts)",
-		       "it refuses our certificate");
-	assert_refused("ca", "client", "127.0.0.2", "ca", "node", "its certificate is not for that address",
-		       "it refuses our certificate");
+		       "its certificate is not valid for that name (only subjectAltName counts)",
+		       "it rejected our certificate");
+	assert_refused("ca", "client", "127.0.0.2", "ca", "node", "its certificate is not valid for that address",
+		       "it rejected our certificate");
 	assert_refused("ca", "foreign", NULL, "ca", "node", "it does not trust the CA of our certificate",
-		       "its certificate is of a CA that is not trusted here");
-	assert_refused("ca", NULL, NULL, "ca", "node", "it asks for a certificate: set cert_file and key_file",
-		       "it shows no certificate");
+		       "its certificate is signed by an untrusted CA");
+	assert_refused("ca", NULL, NULL, "ca", "node",
+		       "it requires a client certificate: set cert_file and key_file", "it sent no certificate");
 }
 
 static void a_common_name_is_no_host_name(void **state)
@@ -412,8 +412,8 @@ static void a_common_name_is_no_host_name(void **state)
 	for (size_t i = 0; i < ARRAY_SIZE(other_names); i++) {
 		certs_make(dir, "localhost", "ca", other_names[i], HOUR_S);
 		assert_refused("ca", "client", "localhost", "ca", "localhost",
-			       "its certificate is not for that name (only subjectAltName counts)",
-			       "it refuses our certificate");
+			       "its certificate is not valid for that name (only subjectAltName counts)",
+			       "it rejected our certificate");
 	}
 }
 
@@ -538,7 +538,7 @@ static void bad_files_are_named(void **state)
 	certs_make(dir, "open", "ca", NULL, HOUR_S);
 	snprintf(path, sizeof path, "%s/open.key", dir);
 	assert_int_equal(chmod(path, 0644), 0);
-	assert_bad_files("ca", "open", KV_REFUSED, "open.key: the key is open to others");
+	assert_bad_files("ca", "open", KV_REFUSED, "open.key: other users can access this private key");
 	FILE *file = fopen(path, "we");
 	fputs("no key\n", file);
 	fclose(file);
