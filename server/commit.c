@@ -15,7 +15,11 @@
 /* One engine batch at most; a longer queue is split, so that memory for the batch stays bounded. */
 enum { GROUP_BYTES_MAX = 2 << 20, GROUP_OPS_MAX = 16384 };
 
-#define ROOM_LOOK_US (1 * USEC_PER_SEC)
+/* Free space is looked at after either: a fast writer could use up a small reserve within a second. */
+#define ROOM_LOOK_US   (1 * USEC_PER_SEC)
+#define ROOM_LOOK_SIZE (256 << 10)
+
+enum { BACKLOG_RESERVES_MAX = 3 }; /* default reserves that a backlog of compactions may add */
 
 /*
  * A sync costs about the same for one write as for fifty. While many wait for each, the next one does not begin before
@@ -35,8 +39,10 @@ struct commit {
 	size_t ops_capacity;
 	const char *directory; /* whose room is looked at; NULL: none */
 	usec_t room_us;        /* when to look again */
+	size_t room_bytes;     /* written since the last look */
 	_Atomic uint64_t keep_free;
-	usec_t gather_us; /* how long to wait before the next group */
+	uint64_t (*backlog)(struct store *store); /* may be NULL */
+	usec_t gather_us;                         /* how long to wait before the next group */
 	struct commit_stats stats;
 	struct hist sync_us;
 };
@@ -160,11 +166,13 @@ uint64_t commit_default_reserve(const char *directory)
 	return statvfs(directory, &room) == 0 ? default_reserve(&room) : 0;
 }
 
-static void look_at_room(struct commit *c, usec_t now_us)
+static void look_at_room(struct commit *c, usec_t now_us, size_t written)
 {
 	struct statvfs room;
-	if (!c->directory || now_us < c->room_us)
+	c->room_bytes += written;
+	if (!c->directory || (now_us < c->room_us && c->room_bytes < ROOM_LOOK_SIZE))
 		return;
+	c->room_bytes = 0;
 	c->room_us = now_us + ROOM_LOOK_US;
 	if (statvfs(c->directory, &room) != 0 || room.f_blocks == 0)
 		return;
@@ -177,6 +185,8 @@ static void look_at_room(struct commit *c, usec_t now_us)
 	uint64_t usual = default_reserve(&room);
 	keep = keep ? keep : usual;
 	atomic_store_explicit(&c->stats.room_exhausted, free < MIN(keep, usual) / 2, memory_order_relaxed);
+	if (c->backlog && free > keep)
+		keep += MIN(c->backlog(c->store), BACKLOG_RESERVES_MAX * usual);
 	bool low = free < keep || (was_low && free - keep < keep / 10); /* not on and off all the time */
 	if (low != was_low)
 		log_room(low, free);
@@ -208,7 +218,7 @@ static void commit_group(struct commit *c, struct mpsc_node **pending)
 	atomic_store_explicit(&c->stats.writing_since_us, 0, memory_order_relaxed);
 	if (status != KV_OK)
 		fatal_store("commit.failed", status);
-	look_at_room(c, start_us);
+	look_at_room(c, start_us, bytes);
 	usec_t took_us = clock_mono_us() - start_us;
 	count(&c->stats.groups, 1);
 	count(&c->stats.records, ops);
@@ -284,6 +294,8 @@ struct commit *commit_new(struct store *store)
 }
 
 void commit_watch_room(struct commit *c, const char *directory) { c->directory = directory; }
+
+void commit_watch_backlog(struct commit *c, uint64_t (*backlog)(struct store *store)) { c->backlog = backlog; }
 
 void commit_keep_free(struct commit *c, uint64_t bytes)
 {

@@ -51,6 +51,12 @@ struct commit *commit_new(struct store *store);
 /** From now on the room in DIRECTORY, which stays there, is looked at now and then. Before the first write. */
 void commit_watch_room(struct commit *c, const char *directory);
 
+/**
+ * Compactions that are behind are larger than usual, so BACKLOG(store) bytes stay free as well, up to a few times the default reserve.
+ * Before the first write.
+ */
+void commit_watch_backlog(struct commit *c, uint64_t (*backlog)(struct store *store));
+
 /** So many bytes are to stay free there; 0: a twentieth of the disk, at most DISK_RESERVE_MAX. Any thread, any time. */
 void commit_keep_free(struct commit *c, uint64_t bytes);
 

@@ -23,6 +23,7 @@
 #include "server/shard.h"
 #include "server/watchdog.h"
 #include "storage/keyspace.h"
+#include "storage/rocks_space.h"
 #include "storage/store_rocks.h"
 
 enum { DESCRIPTORS_RESERVED = 1024 }; /* for the engine's files, peers and threads */
@@ -214,6 +215,7 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 		return status;
 	s->commit = commit_new(s->store);
 	commit_watch_room(s->commit, s->config->node_data_dir);
+	commit_watch_backlog(s->commit, rocks_space_backlog);
 	commit_keep_free(s->commit, s->config->limits_disk_reserve);
 	s->watchdog = watchdog_new(s->commit, DISK_STUCK_US);
 	s->backups = backups_new(&(struct backups_config){.data_dir = s->config->node_data_dir,

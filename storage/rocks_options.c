@@ -61,6 +61,12 @@ static void set_safety(rocksdb_options_t *o)
 	rocksdb_options_set_wal_compression(o, rocksdb_no_compression);
 }
 
+/** SIZE, or one of so many PARTS of the headroom if that is less. */
+static uint64_t fitted(const struct rocks_config *config, uint64_t size, unsigned parts)
+{
+	return config->headroom == 0 ? size : MIN(size, MAX(config->headroom / parts, WRITE_BUFFER_SIZE_MIN));
+}
+
 /** What bounds memory, disk and noise. */
 static void set_resources(rocksdb_options_t *o, const struct rocks_config *config)
 {
@@ -71,7 +77,8 @@ static void set_resources(rocksdb_options_t *o, const struct rocks_config *confi
 	rocksdb_options_set_bytes_per_sync(o, MIB);
 	rocksdb_options_compaction_readahead_size(o, COMPACTION_READ);
 	/* A table that is hardly written would else keep old logs, and make the next start replay them. */
-	rocksdb_options_set_max_total_wal_size(o, 2 * config->write_buffer_size + 32 * MIB);
+	rocksdb_options_set_max_total_wal_size(o, 2 * config->write_buffer_size +
+							  fitted(config, 32 * MIB, HEADROOM_STEPS));
 	rocksdb_options_set_max_manifest_file_size(o, 16 * MIB);
 	rocksdb_options_set_keep_log_file_num(o, 4);
 	rocksdb_options_set_max_log_file_size(o, 8 * MIB);
@@ -89,12 +96,6 @@ static unsigned first_level_files(uint64_t size, uint64_t write_buffer_size)
 unsigned rocks_files_compacted(uint64_t write_buffer_size)
 {
 	return first_level_files(LEVEL0_DATA_SIZE, write_buffer_size);
-}
-
-/** SIZE, or one of so many PARTS of the headroom if that is less. */
-static uint64_t fitted(const struct rocks_config *config, uint64_t size, unsigned parts)
-{
-	return config->headroom == 0 ? size : MIN(size, MAX(config->headroom / parts, WRITE_BUFFER_SIZE_MIN));
 }
 
 uint64_t rocks_write_buffer_size(const struct rocks_config *config)

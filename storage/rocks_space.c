@@ -57,6 +57,11 @@ void rocks_space_measure(struct store *s, enum store_table table, struct rocks_s
 		ret->flush_size += property(r, (enum store_table)i, "rocksdb.cur-size-all-mem-tables");
 }
 
+uint64_t rocks_space_backlog(struct store *s)
+{
+	return property(store_rocks_of(s), STORE_DATA, "rocksdb.estimate-pending-compaction-bytes");
+}
+
 void rocks_space_compact(struct store *s, enum store_table table)
 {
 	struct store_rocks *r = store_rocks_of(s);

@@ -21,6 +21,9 @@ struct rocks_space {
 
 void rocks_space_measure(struct store *s, enum store_table table, struct rocks_space *ret);
 
+/** Bytes that RocksDB's own compactions have yet to rewrite in STORE_DATA; its estimate, and cheap to ask for. */
+uint64_t rocks_space_backlog(struct store *s);
+
 /**
  * Flushes all memtables, which frees the logs, and compacts TABLE into its last level, which drops obsolete versions. May take
  * hours. A disk error, ENOSPC included, makes the next write to the store fail.

@@ -216,11 +216,10 @@ def a_full_disk_that_is_emptied_takes_writes_again_without_a_restart(kvctl, kvd)
     mounted, ctl.dir = ctl.dir, os.path.join(ctl.dir, 'cluster')
     with ctl:
         try:
-            rows = make_rows('row', 1600, 65536)
-            load(ctl, rows, STRONG)
-            ballast(mounted, leave=8 * MIB)
-            wait_for('NO_SPACE', lambda: 'event=disk.low' in log_of(ctl, 'n1'), PATIENCE)
-            wait_for('a refused write', lambda: ctl.run('put', f'k{random.random()}', 'v')[0] != 0, PATIENCE)
+            rows = fill_until_refused(ctl)
+            # The node may only be waiting for a compaction. With this reserve it stays full.
+            ctl.must('config', 'set', 'limits.disk_reserve', '64MiB')
+            wait_for('a refused write', lambda: 'space' in ctl.run('put', f'k{random.random()}', 'v')[2].lower())
             delete(ctl, list(rows)[::2])
             wait_for('a write that is accepted', lambda: ctl.run('put', 'new', 'v')[0] == 0, PATIENCE)
             equal(log_of(ctl, 'n1').count('event=server.started'), 1)
@@ -238,10 +237,17 @@ def own_mounts():
     return True
 
 
-def ballast(directory, leave):
-    """Fills the file system up to LEAVE bytes."""
-    with open(os.path.join(directory, 'ballast'), 'wb') as file:
-        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(directory).free - leave)
+def fill_until_refused(ctl):
+    """Returns the rows of the loads that succeeded."""
+    rows = {}
+    while True:
+        batch = make_rows(f'row{len(rows)}-', 50, 65536)
+        try:
+            load(ctl, batch, STRONG)
+        except AssertionError:
+            contains(log_of(ctl, 'n1'), 'event=disk.low')
+            return rows
+        rows.update(batch)
 
 
 TESTS = [
