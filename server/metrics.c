@@ -323,9 +323,9 @@ void metrics_document(struct buf *out)
 		"<!-- Written from the table in server/metrics.c by: build/tests/test_metrics --write docs/metrics.md -->\n"
 		"# Metrics\n"
 		"\n"
-		"`http://<listen.http>/metrics`, Prometheus text. Seconds, bytes and counts; labels have few values and never name a key or\n"
-		"a client. A node tells what it did and what it sees: rates of the cluster are sums over its nodes.\n"
-		"`conf/grafana/kvd.json` is a dashboard and `conf/prometheus/kvd.rules.yml` are alerts made of these.\n"
+		"Each node serves its own metrics at `http://<listen.http>/metrics`, in Prometheus text format. Sum over the nodes\n"
+		"for cluster-wide rates. Units are seconds and bytes. Labels never name a key or a client.\n"
+		"[monitoring.md](monitoring.md) describes the dashboard and the alerts.\n"
 		"\n"
 		"| name | type | labels | meaning |\n"
 		"| --- | --- | --- | --- |\n");
