@@ -185,11 +185,11 @@ static void pause_request(struct request *r, uint32_t at_least_ms)
 
 static void deadline_passed(struct request *r)
 {
-	char why[120] = "";
+	char why[128] = "";
 	if (r->phase == REQUEST_SENT)
-		snprintf(why, sizeof why, "no answer from %.80s", r->at->address);
+		snprintf(why, sizeof why, "no response from %.80s", r->at->address);
 	else if (r->phase == REQUEST_QUEUED && link_is_open(r->at))
-		snprintf(why, sizeof why, "not sent: too much is under way to %.80s", r->at->address);
+		snprintf(why, sizeof why, "not sent: too many requests are in flight to %.80s", r->at->address);
 	else if (r->phase == REQUEST_QUEUED)
 		snprintf(why, sizeof why, "not sent: no connection to %.80s", r->at->address);
 	else
@@ -198,7 +198,7 @@ static void deadline_passed(struct request *r)
 		r->maybe_applied = true;
 	request_detach(r, /* gave_up= */ true);
 	drop_reply(r);
-	set_error(r, KV_DEADLINE, "%u ms passed: %s", r->timeout_ms, why);
+	set_error(r, KV_DEADLINE, "timed out after %u ms: %s", r->timeout_ms, why);
 	request_finish(r, false);
 }
 
@@ -216,7 +216,7 @@ static void attempt_passed(struct request *r)
 	struct link *from = r->at;
 	if (request_is_write(r))
 		r->maybe_applied = true;
-	set_error(r, KV_DEADLINE, "no answer from %.80s in time", from->address);
+	set_error(r, KV_DEADLINE, "no response from %.80s in time", from->address);
 	retry_budget_failed(&r->engine->budget);
 	if (!retry_budget_allows(&r->engine->budget)) {
 		engine_timer_set(r->engine, &r->timer, r->deadline_us); /* then wait for this one */
@@ -260,7 +260,7 @@ static void turn_passed(struct request *r)
 		wait_in_queue(r);
 		return;
 	}
-	set_error(r, KV_UNAVAILABLE, "not sent: %.80s takes nothing", from->address);
+	set_error(r, KV_UNAVAILABLE, "not sent: %.80s is not accepting requests", from->address);
 	request_mark_tried(r, from);
 	link_remove(from, r, /* gave_up= */ true);
 	make_ready(r);
@@ -313,7 +313,7 @@ static void settle_clock(struct request *r)
 		return;
 	}
 	if (!r->has_time) {
-		request_fail(r, KV_NOT_READY, "no node has told the time yet");
+		request_fail(r, KV_NOT_READY, "no node has reported the cluster time yet");
 		return;
 	}
 	r->in_lane = false; /* the name is given away: another write in its lane would say that this one is over */
@@ -350,7 +350,7 @@ static bool settle_map_needs(struct request *r)
 		return true;
 	}
 	if (r->target == TARGET_ROW && r->partition >= e->route.map->partitions) {
-		request_fail(r, KV_INVALID, "partition %u does not exist: there are %u", r->partition,
+		request_fail(r, KV_INVALID, "partition %u does not exist: the cluster has %u", r->partition,
 			     e->route.map->partitions);
 		return true;
 	}
