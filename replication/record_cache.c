@@ -93,7 +93,9 @@ static void make_room(struct record_cache *c)
 	uint32_t chances = CHANCES_MAX;
 	while (c->bytes > c->bytes_max) {
 		bool heads = c->heads_bytes > c->bytes_max / 2 || ilist_is_empty(&c->whole);
-		struct cached *e = container_of(ilist_first(heads ? &c->heads : &c->whole), struct cached, link);
+		struct ilink *oldest = ilist_first(heads ? &c->heads : &c->whole);
+		KV_ASSERT(oldest);
+		struct cached *e = container_of(oldest, struct cached, link);
 		if (e->used && chances > 0) {
 			chances--;
 			e->used = false;

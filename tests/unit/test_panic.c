@@ -53,7 +53,7 @@ static void allocation_of_nothing_gives_something_to_free(void **state)
 	ptr = xrealloc(ptr, 0);
 	assert_non_null(ptr);
 	free(ptr);
-	uint8_t *zeroed = xcalloc(0, 8);
+	void *zeroed = xcalloc(0, 8);
 	assert_non_null(zeroed);
 	free(zeroed);
 }
