@@ -11,6 +11,8 @@ BUILD_PACKAGES="gcc g++ libc6-dev pkg-config meson ninja-build librocksdb-dev li
 # What scripts/test needs besides.
 TEST_PACKAGES="ccache clang clang-format clang-tidy libclang-rt-dev llvm python3 iproute2 procps
 	man-db openssl zsh fish chromium valgrind git abigail-tools cmake"
+# What the released commit is built from and the present tree is not, for the phase compat.
+RELEASED_PACKAGES="libcyaml-dev"
 # What scripts/bench needs besides: a way to talk to etcd, and Redis, whose server is in its package of tools.
 BENCH_PACKAGES="libnghttp2-dev redis-tools python3"
 
