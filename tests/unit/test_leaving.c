@@ -128,7 +128,7 @@ static void what_a_strong_attempt_replaced_is_not_lost_with_who_left(void **stat
 	struct story s = story_begin();
 	struct version mine = attempt_over_what_only_one_has(&s);
 	leave_and_hand_over(&s);
-	assert_reads(s.c, JOINS, s.keys[0], "attempt");
+	assert_reads(s.c, JOINS, s.keys[0], "mine");
 	assert_true(version_less(mine, on_disk(s.c, STAYS_A, s.keys[0]).ver));
 	story_end(&s);
 }
@@ -376,7 +376,7 @@ static void a_member_that_restarts_is_waited_for(void **state)
 	pass(s.c, 20 * USEC_PER_SEC);
 	restart(&s, STAYS_A, back);
 	pass(s.c, 20 * USEC_PER_SEC);
-	assert_reads(s.c, STAYS_B, s.keys[0], "attempt");
+	assert_reads(s.c, STAYS_B, s.keys[0], "mine");
 	story_end(&s);
 }
 
@@ -471,7 +471,7 @@ static void ballots_lost_outside_the_row_do_not_count_once_it_names_the_node(voi
 	pass(s.c, 2 * USEC_PER_SEC); /* the ballot under way ends */
 	heal(s.c);
 	pass(s.c, 15 * USEC_PER_SEC);
-	assert_reads(s.c, STAYS_A, s.keys[0], "attempt");
+	assert_reads(s.c, STAYS_A, s.keys[0], "mine");
 	story_end(&s);
 }
 
