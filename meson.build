@@ -68,6 +68,7 @@ endif
 
 # Each folder adds its library and a declared dependency of the same name; the order is the architecture.
 subdir('base')
+subdir('common')
 subdir('net')
 subdir('proto')
 subdir('client')

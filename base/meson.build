@@ -1,6 +1,30 @@
-base_lib = static_library('base',
-  'arena.c', 'aside.c', 'backup_dir.c', 'backup_list.c', 'base64.c', 'blob.c', 'buf.c', 'clock.c', 'cluster_health.c', 'cover.c', 'duration.c', 'fd.c', 'hash.c', 'hist.c', 'hlc.c', 'hmap.c', 'iheap.c', 'jsonw.c', 'klog.c', 'machine.c', 'mutant.c', 'panic.c', 'pool.c', 'rng.c', 'skew.c',
-  'status.c', 'uuid.c',
+# SPDX-License-Identifier: Apache-2.0
+base_sources = files(
+  'arena.c',
+  'aside.c',
+  'base64.c',
+  'blob.c',
+  'buf.c',
+  'clock.c',
+  'cover.c',
+  'duration.c',
+  'fd.c',
+  'hash.c',
+  'hist.c',
+  'hlc.c',
+  'hmap.c',
+  'iheap.c',
+  'jsonw.c',
+  'klog.c',
+  'machine.c',
+  'mutant.c',
+  'panic.c',
+  'pool.c',
+  'rng.c',
+  'status.c',
+  'uuid.c',
+)
+base_lib = static_library('base', base_sources,
   include_directories: root_inc, dependencies: [xxhash_dep, threads_dep], pic: true)
 base_dep = declare_dependency(link_with: base_lib, include_directories: root_inc)
 

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "cli/commands.h"
-#include "cli/context.h"
-#include "cli/json.h"
-#include "cli/output.h"
+#include "cli/ctl/context.h"
+#include "cli/ctl/output.h"
+#include "cli/text/json.h"
 
 /** Tells why the file could not be read or written, and gives the exit code. */
 static int file_failed(const struct ctl *ctl, const struct error *err)

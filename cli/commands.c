@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/commands.h"
 
-#include "cli/text.h"
+#include "cli/text/text.h"
 
 #define CONNECT                                                                                                    \
 	(FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAG_BIT(FLAG_CONTEXT) |                     \

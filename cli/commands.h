@@ -8,7 +8,7 @@
 #include <kv/client.h>
 
 #include "base/status.h"
-#include "cli/args.h"
+#include "cli/ctl/args.h"
 
 struct ctl;
 

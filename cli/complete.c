@@ -6,7 +6,7 @@
 #include <kv/admin.h>
 
 #include "base/clock.h"
-#include "cli/context.h"
+#include "cli/ctl/context.h"
 
 enum { KEYS_MAX = 50, PATIENCE_MS = 1000 };
 

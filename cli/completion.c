@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* completion, complete. The scripts know nothing of kvctl's commands: they ask kvctl complete. */
 #include "cli/complete.h"
-#include "cli/output.h"
+#include "cli/ctl/output.h"
 
 static const char bash[] = "# bash completion for kvctl, which tells itself what may stand at the cursor.\n"
 			   "_kvctl()\n"

@@ -8,7 +8,7 @@
 #include <wchar.h>
 
 #include "cli/history_file.h"
-#include "cli/words.h"
+#include "cli/text/words.h"
 
 enum { COLUMNS = 80, SHOWN_MAX = 100 };
 

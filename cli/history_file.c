@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/user_dir.h"
+#include "cli/text/user_dir.h"
 
 /** With MAKE, its directory is made. False: there is no place for it. */
 static bool history_path(struct buf *out, bool make)

@@ -2,8 +2,8 @@
 #include <locale.h>
 #include <stdlib.h>
 
-#include "cli/interrupt.h"
 #include "cli/run.h"
+#include "cli/text/interrupt.h"
 
 int main(int argc, char **argv)
 {

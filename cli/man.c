@@ -3,8 +3,8 @@
 
 #include <ctype.h>
 
+#include "cli/ctl/output.h"
 #include "cli/help.h"
-#include "cli/output.h"
 
 static const struct man_group {
 	const char *group, *page, *summary;

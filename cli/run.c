@@ -3,10 +3,10 @@
 
 #include <unistd.h>
 
-#include "cli/context.h"
+#include "cli/ctl/context.h"
+#include "cli/ctl/output.h"
+#include "cli/ctl/session_file.h"
 #include "cli/help.h"
-#include "cli/output.h"
-#include "cli/session_file.h"
 
 static int refuse(const char *where, struct buf *why)
 {

@@ -3,12 +3,12 @@
 #include <unistd.h>
 
 #include "cli/complete.h"
-#include "cli/context.h"
+#include "cli/ctl/context.h"
+#include "cli/ctl/output.h"
 #include "cli/editor.h"
-#include "cli/interrupt.h"
-#include "cli/output.h"
 #include "cli/run.h"
-#include "cli/words.h"
+#include "cli/text/interrupt.h"
+#include "cli/text/words.h"
 
 struct shell {
 	struct ctl *ctl;

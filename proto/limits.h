@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Every limit, time-out and default of the protocol and the replication core, in one place. What an operator may
- * change starts from these values in server/config.c; everything else is fixed.
+ * change starts from these values in server/config/config.c; everything else is fixed.
  */
 #ifndef KV_PROTO_LIMITS_H
 #define KV_PROTO_LIMITS_H

@@ -169,7 +169,7 @@ struct msg_move {
 	/* PULL */
 	struct slice cursor; /* empty: the start; reply: where the next page begins */
 	bool done;           /* reply: there is none */
-	struct slice page;   /* reply: records, replication/page.h; travels as the frame's value */
+	struct slice page;   /* reply: records, replication/core/page.h; travels as the frame's value */
 	/* REPORT */
 	enum move_stage stage;
 	uint64_t keys_done, bytes_done, bytes_per_sec;
@@ -196,7 +196,7 @@ struct msg_tree {
 	bool done;
 	struct slice
 		page; /* reply: LEAVES: a u64 a leaf, little-endian, then a bit a leaf: it holds weak copies; KEYS:
-			      keys and versions, replication/page.h; travels as the frame's value */
+			      keys and versions, replication/core/page.h; travels as the frame's value */
 	enum kv_status status;
 };
 
@@ -213,7 +213,7 @@ struct msg_gc {
 	enum gc_step step;
 	struct version floor;
 	struct slice
-		page; /* keys and versions, or records; reply to CHECK: a byte each (replication/gc.h); travels as the value */
+		page; /* keys and versions, or records; reply to CHECK: a byte each (replication/gc/gc.h); travels as the value */
 	enum kv_status status;
 };
 

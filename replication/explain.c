@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/explain.h"
 
-#include "replication/core.h"
-#include "replication/tree_inside.h"
+#include "replication/core/core.h"
+#include "replication/tree/tree_inside.h"
 
 /** One look at the disk: at the key's record (target NODE_NONE), or at a hint of it. */
 struct explain_read {

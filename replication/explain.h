@@ -10,7 +10,7 @@
 #define KV_REPLICATION_EXPLAIN_H
 
 #include "base/ilist.h"
-#include "replication/step.h"
+#include "replication/core/step.h"
 
 struct node_core;
 struct explain_read;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/hello.h"
 
-#include "replication/core.h"
+#include "replication/core/core.h"
 
 /**
  * Whoever goes by this node's identity is kept out: a copy of its directory, or itself by a detour. Which of two processes has to end is

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/inbox.h"
 
-#include "replication/core.h"
-#include "replication/form.h"
-#include "replication/hint_credit.h"
-#include "replication/hint_hand.h"
-#include "replication/hint_push.h"
-#include "replication/hint_replay.h"
-#include "replication/move_copy.h"
-#include "replication/op.h"
-#include "replication/replica.h"
+#include "replication/cluster/form.h"
+#include "replication/core/core.h"
+#include "replication/core/setback.h"
+#include "replication/handoff/hint_credit.h"
+#include "replication/handoff/hint_hand.h"
+#include "replication/handoff/hint_push.h"
+#include "replication/handoff/hint_replay.h"
+#include "replication/move/move_copy.h"
+#include "replication/op/op.h"
+#include "replication/replica/replica.h"
 #include "replication/request.h"
-#include "replication/setback.h"
 
 /** A reply whose versions no correct clock can have made is treated as lost. */
 static bool answer_is_sane(const struct node_core *core, const struct msg *m)

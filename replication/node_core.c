@@ -2,17 +2,17 @@
 #include "replication/node_core.h"
 
 #include "base/bytes.h"
-#include "replication/answer.h"
-#include "replication/core.h"
-#include "replication/form.h"
-#include "replication/hint_push.h"
-#include "replication/hint_replay.h"
+#include "replication/cluster/form.h"
+#include "replication/core/core.h"
+#include "replication/core/setback.h"
+#include "replication/handoff/hint_push.h"
+#include "replication/handoff/hint_replay.h"
 #include "replication/inbox.h"
-#include "replication/move_copy.h"
-#include "replication/op.h"
-#include "replication/replica.h"
+#include "replication/move/move_copy.h"
+#include "replication/op/op.h"
+#include "replication/replica/answer.h"
+#include "replication/replica/replica.h"
 #include "replication/request.h"
-#include "replication/setback.h"
 
 enum { CORE_TEXTS_MAX = 16 * 1024 };
 

@@ -6,13 +6,13 @@
  * failure detector, hints and operations. A core coordinates client requests and serves as a replica at the same time;
  * messages to itself do not leave it.
  *
- * One thread. See replication/step.h for events, actions and who owns what.
+ * One thread. See replication/core/step.h for events, actions and who owns what.
  */
 #ifndef KV_REPLICATION_NODE_CORE_H
 #define KV_REPLICATION_NODE_CORE_H
 
-#include "replication/replica_took.h"
-#include "replication/step.h"
+#include "replication/core/step.h"
+#include "replication/model/replica_took.h"
 
 struct node_core;
 

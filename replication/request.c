@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/request.h"
 
-#include "replication/form.h"
-#include "replication/level.h"
-#include "replication/op_trace.h"
-#include "replication/prediction.h"
-#include "replication/recent.h"
-#include "replication/setback.h"
+#include "replication/cluster/form.h"
+#include "replication/cluster/prediction.h"
+#include "replication/core/setback.h"
+#include "replication/model/recent.h"
+#include "replication/op/level.h"
+#include "replication/op/op_trace.h"
 
 bool request_is_forwardable(uint16_t opcode)
 {

@@ -7,7 +7,7 @@
 #ifndef KV_REPLICATION_REQUEST_H
 #define KV_REPLICATION_REQUEST_H
 
-#include "replication/core.h"
+#include "replication/core/core.h"
 
 /** True for what a node that is no replica sends on, and takes from one. */
 bool request_is_forwardable(uint16_t opcode);

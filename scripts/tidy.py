@@ -10,7 +10,7 @@ import os
 import subprocess
 import sys
 
-FOLDERS = ('base', 'net', 'proto', 'replication', 'storage', 'server', 'client', 'cli')
+FOLDERS = ('base', 'common', 'net', 'proto', 'replication', 'storage', 'server', 'client', 'cli')
 
 
 def sources(build):

@@ -12,13 +12,13 @@
 #include "base/klog.h"
 #include "base/mutant.h"
 #include "net/tls.h"
-#include "server/backup_read.h"
-#include "server/config.h"
-#include "server/join.h"
-#include "server/recovery.h"
-#include "server/release.h"
-#include "server/salvage.h"
+#include "server/backup/backup_read.h"
+#include "server/backup/recovery.h"
+#include "server/backup/salvage.h"
+#include "server/config/config.h"
+#include "server/config/join.h"
 #include "server/server.h"
+#include "server/sys/release.h"
 
 /*
  * Read by jemalloc, if that is linked. Few threads allocate, so few arenas do; pages that were freed go back after ten seconds: the

@@ -7,7 +7,7 @@
  *   hint: target u16 | partition u16 | leaf u16 | bucket u32 | user key
  *   tree: partition u16 | leaf u16
  *   meta: name bytes
- *   ledger: as data; the user key is followed by a version (replication/ledger_row.h)
+ *   ledger: as data; the user key is followed by a version (replication/replica/ledger_row.h)
  */
 #ifndef KV_STORAGE_KEYSPACE_H
 #define KV_STORAGE_KEYSPACE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Disk space of the engine on disk: what a table takes, and manual compaction. server/reclaim.h decides when to compact.
+ * Disk space of the engine on disk: what a table takes, and manual compaction. server/disk/reclaim.h decides when to compact.
  *
  * Any thread, beside everything but store_close. S was made by store_rocks_open.
  */

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "net/transport.h"
-#include "server/listener.h"
-#include "server/loop.h"
+#include "server/sys/listener.h"
+#include "server/sys/loop.h"
 
 enum { INPUT_SIZE = 1 << 18 };
 

@@ -24,9 +24,9 @@
 #include "base/rng.h"
 #include "bench/compare/dial.h"
 #include "net/transport.h"
-#include "server/commit.h"
-#include "server/listener.h"
-#include "server/shard_sched.h"
+#include "server/disk/commit.h"
+#include "server/shard/shard_sched.h"
+#include "server/sys/listener.h"
 #include "storage/store_rocks.h"
 
 enum { OTHERS = 2, KEY_SIZE = 16, ID_SIZE = 4, REQUESTS_MAX = 1 << 14, INPUT_SIZE = 1 << 18, PRELOAD_BATCH = 1000 };

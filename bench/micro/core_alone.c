@@ -9,8 +9,8 @@
 #include <time.h>
 
 #include "base/rng.h"
-#include "replication/ahead.h"
 #include "replication/node_core.h"
+#include "replication/replica/ahead.h"
 
 #define CACHE_BYTES ((size_t)3 << 30) /* for records that stay in memory */
 

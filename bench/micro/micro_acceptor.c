@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The replica's rules on one key, and its record as bytes. */
 #include "bench/micro/micro.h"
-#include "replication/acceptor.h"
+#include "replication/replica/acceptor.h"
 
 enum { VALUE_SIZE = 100 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The answers to one phase of an operation, counted until a majority is there. */
 #include "bench/micro/micro.h"
-#include "replication/quorum.h"
+#include "replication/model/quorum.h"
 
 /** Three answers and a verdict after each. */
 MEASURED static void measure_quorum_of_three(const struct row *row)

@@ -4,7 +4,7 @@
 
 #include "bench/micro/micro.h"
 #include "proto/keyhash.h"
-#include "replication/cluster_map.h"
+#include "replication/model/cluster_map.h"
 
 enum { NODE_COUNT = 9, PARTITION_COUNT = 1024, REPLICA_COUNT = 3, KEY_SIZE = 16 };
 

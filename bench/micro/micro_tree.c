@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "bench/micro/micro.h"
-#include "replication/actions.h"
-#include "replication/tree_inside.h"
+#include "replication/core/actions.h"
+#include "replication/tree/tree_inside.h"
 
 enum { KEY_SIZE = 16, RECORD_SIZE = 180 };
 

@@ -2,7 +2,7 @@
 #include "tests/cluster/plant.h"
 
 #include "base/hash.h"
-#include "replication/record.h"
+#include "replication/model/record.h"
 #include "storage/keyspace.h"
 #include "storage/store_rocks.h"
 #include "tests/cluster/harness.h"

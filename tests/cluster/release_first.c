@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A release that can do the first feature level only: linked in the place of server/release.c. */
+/* A release that can do the first feature level only: linked in the place of server/sys/release.c. */
 #include "proto/frame.h"
-#include "server/release.h"
+#include "server/sys/release.h"
 
 const struct release release = {
 	.version = "first",

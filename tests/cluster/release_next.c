@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The release after this one, as far as a cluster of both can tell: linked in the place of server/release.c. */
+/* The release after this one, as far as a cluster of both can tell: linked in the place of server/sys/release.c. */
 #include "proto/frame.h"
-#include "server/release.h"
+#include "server/sys/release.h"
 
 const struct release release = {
 	.version = "next",

@@ -18,7 +18,7 @@ SPAN = re.compile(r'`(kvctl\s[^`]*|kvd --[^`|]*)`')
 SHOWN = re.compile(r'^(?:\$ )?(kvctl [^#\n]*)', re.MULTILINE)
 # In a message prose may follow at once: the words of the command, then flags, operands and what is filled in.
 NAMED = re.compile(r'\bkvctl(?: [a-z]+){1,3}(?: (?:-[-a-z]+|%s|[A-Z]+\b))*')
-SOURCES = ('cli', 'client', 'replication', 'server', 'storage')
+SOURCES = ('cli', 'client', 'common', 'replication', 'server', 'storage')
 
 
 class Commands:
@@ -90,7 +90,7 @@ def main(kvctl, kvd, root):
     commands = Commands(kvctl, kvd)
     pages = [os.path.join(root, name) for name in ('README.md', 'CONTRIBUTING.md', 'CHANGELOG.md')]
     pages += glob.glob(os.path.join(root, 'docs', '**', '*.md'), recursive=True)
-    sources = [path for folder in SOURCES for path in glob.glob(os.path.join(root, folder, '*.c'))]
+    sources = [path for folder in SOURCES for path in glob.glob(f'{root}/{folder}/**/*.c', recursive=True)]
     tap = Tap(3)
     for paths, find, name in ((pages, named_in_page, 'the pages'), (sources, named_in_source, 'messages')):
         count, mistakes = 0, []

@@ -2,7 +2,7 @@
 /**
  * The text of a configuration file. What is refused says why in whole lines; what is taken keeps the table's limits.
  */
-#include "server/config.h"
+#include "server/config/config.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_numbers(const struct config *config)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** The head of an HTTP request: any bytes give a verdict, and what is taken is taken the same however it arrives. */
-#include "server/http_request.h"
+#include "server/status/http_request.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_parsed(struct slice bytes, const struct http_request *request)

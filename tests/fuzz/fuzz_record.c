@@ -4,7 +4,7 @@
  * rest is the record. What decodes must encode to a record that decodes to the same.
  */
 #include "base/bytes.h"
-#include "replication/record.h"
+#include "replication/model/record.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { SUM_OFFSET = 4, SUM_END = 8 };

@@ -6,7 +6,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "cli/rows_reader.h"
+#include "cli/text/rows_reader.h"
 #include "tests/fuzz/fuzz.h"
 
 /** Appends the rows of BYTES to CSV. False if the file is refused. */

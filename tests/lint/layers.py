@@ -14,59 +14,169 @@ from lint import Tap, c_files, read_lines
 # Folder or file -> what may be included there of this project, as patterns of paths. The longest that matches counts.
 PROJECT = {
     'base': ['base/*'],
+    'common': ['base/*', 'common/*'],
     'net': ['base/*', 'net/*'],
     'verify': ['base/*', 'verify/*'],
     'proto': ['base/*', 'proto/*'],
     'replication': ['base/*', 'replication/*', 'proto/msg.h', 'proto/limits.h', 'proto/keyhash.h'],
     'storage': ['base/*', 'storage/*'],
-    'server': ['base/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
+    'server': ['base/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
     'client': ['base/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
     'client/include': ['kv/*'],
-    'cli': ['base/*', 'cli/*', 'verify/*', 'kv/*'],
+    'cli': ['base/*', 'common/*', 'cli/*', 'verify/*', 'kv/*'],
     'docs': ['kv/*'],
     'bench': ['base/*', 'bench/*', 'kv/*'],
-    'bench/compare/echo_server.c': ['base/*', 'net/transport.h', 'server/listener.h', 'server/loop.h'],
-    'bench/compare/quorum_floor.c': ['base/*', 'bench/*', 'net/transport.h', 'server/commit.h', 'server/shard_sched.h', 'server/listener.h', 'storage/*'],
+    'bench/compare/echo_server.c': ['base/*', 'net/transport.h', 'server/sys/listener.h', 'server/sys/loop.h'],
+    'bench/compare/quorum_floor.c': ['base/*', 'bench/*', 'net/transport.h', 'server/disk/commit.h', 'server/shard/shard_sched.h', 'server/sys/listener.h', 'storage/*'],
     'bench/compare/rocks_alone.c': ['base/*', 'storage/*'],
     # Counts what single parts cost, so it calls them.
     'bench/micro': ['base/*', 'proto/*', 'replication/*', 'bench/micro/*'],
     'tests/support': ['base/*', 'net/*', 'proto/*', 'tests/support/*', 'kv/*'],
     'tests/unit': ['base/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*', 'verify/*',
-                   'kv/*', 'tests/support/*', 'tests/unit/*'],
+                   'common/*', 'kv/*', 'tests/support/*', 'tests/unit/*'],
     'tests/storage': ['base/*', 'storage/*', 'tests/support/*', 'tests/storage/*'],
     'tests/sim': ['base/*', 'proto/*', 'replication/*', 'storage/store.h', 'storage/store_mem.h', 'storage/keyspace.h',
-                  'server/dispatch.h', 'client/cluster_clock.h', 'verify/*', 'tests/support/*', 'tests/sim/*'],
+                  'server/shard/dispatch.h', 'client/cluster_clock.h', 'verify/*', 'tests/support/*', 'tests/sim/*'],
     'tests/cluster': ['base/*', 'verify/*', 'kv/*', 'tests/support/*', 'tests/cluster/*'],
     # Put or damage records below a node that is down; the tests themselves know what clients know.
     'tests/cluster/plant_record.c': ['base/*', 'storage/keyspace.h', 'storage/store_rocks.h'],
-    'tests/cluster/plant.c': ['base/*', 'replication/record.h', 'storage/keyspace.h', 'storage/store_rocks.h',
+    'tests/cluster/plant.c': ['base/*', 'replication/model/record.h', 'storage/keyspace.h', 'storage/store_rocks.h',
                               'tests/cluster/*'],
-    # What the first and the next release can do, linked in the place of server/release.c.
-    'tests/cluster/release_first.c': ['proto/frame.h', 'server/release.h'],
-    'tests/cluster/release_next.c': ['proto/frame.h', 'server/release.h'],
+    # What the first and the next release can do, linked in the place of server/sys/release.c.
+    'tests/cluster/release_first.c': ['proto/frame.h', 'server/sys/release.h'],
+    'tests/cluster/release_next.c': ['proto/frame.h', 'server/sys/release.h'],
     'tests/cluster/release_before.c': ['proto/opcode.h'],
     'tests/compat': ['kv/*'],
     'tests/cli': ['base/*', 'kv/*', 'tests/support/*', 'tests/cli/*'],
-    'tests/fuzz': ['base/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*',
+    'tests/fuzz': ['base/*', 'common/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*',
                    'tests/support/*', 'tests/fuzz/*'],
 }
 
+# Folder -> its sub-folders, lowest first -> the others that each may use. Files at the top of the folder may use all of them, and
+# none of them may use those files.
+SUBSYSTEMS = {
+    'replication': {
+        'model': '',
+        'plan': 'model',
+        'core': 'model',
+        'peers': 'model core',
+        'tree': 'model core',
+        'replica': 'model core peers tree',
+        'op': 'model core peers replica',
+        'repair': 'model core peers tree replica op',
+        'handoff': 'model core peers tree op repair',
+        'gc': 'model core peers tree replica op repair',
+        'move': 'model core peers tree replica op repair',
+        'cluster': 'model plan core peers tree',
+    },
+    'server': {
+        'sys': '',
+        'config': 'sys',
+        'disk': 'sys',
+        'backup': 'sys config disk',
+        'meter': '',
+        'link': 'sys',
+        'shard': 'sys config disk meter link',
+        'status': 'sys config disk meter link shard',
+        'api': 'sys config disk backup meter link shard status',
+    },
+    'cli': {
+        'text': '',
+        'ctl': 'text',
+        'cluster': 'text ctl',
+        'data': 'text ctl cluster',
+        'dev': 'text ctl cluster',
+        'admin': 'text ctl cluster data dev',
+        'inspect': 'text ctl cluster',
+        'bench': 'text ctl',
+        'verify': 'text ctl',
+    },
+}
+
+# Includes that run against that order and are still to be removed. Do not add any.
+BACK_EDGES = {
+    ('cli/admin/cmd_backup.c', 'cli/commands.h'),
+    ('cli/admin/cmd_restore.c', 'cli/commands.h'),
+    ('cli/bench/bench_mix.h', 'cli/commands.h'),
+    ('cli/cluster/change.h', 'cli/commands.h'),
+    ('cli/cluster/cmd_upgrade.c', 'cli/commands.h'),
+    ('cli/cluster/repair_sum.h', 'cli/commands.h'),
+    ('cli/cluster/survey.h', 'cli/commands.h'),
+    ('cli/ctl/ctl.c', 'cli/commands.h'),
+    ('cli/ctl/names.h', 'cli/commands.h'),
+    ('cli/ctl/receipt.h', 'cli/commands.h'),
+    ('cli/ctl/trace.h', 'cli/commands.h'),
+    ('cli/ctl/write.h', 'cli/commands.h'),
+    ('cli/data/cmd_data.c', 'cli/commands.h'),
+    ('cli/data/cmd_export.c', 'cli/commands.h'),
+    ('cli/data/cmd_load.c', 'cli/commands.h'),
+    ('cli/data/hold.h', 'cli/commands.h'),
+    ('cli/data/scan_options.h', 'cli/commands.h'),
+    ('cli/dev/dev.h', 'cli/commands.h'),
+    ('cli/verify/cmd_verify.c', 'cli/commands.h'),
+    ('cli/verify/verify_report.h', 'cli/commands.h'),
+    ('replication/core/core.h', 'replication/cluster/driver.h'),
+    ('replication/core/core.h', 'replication/cluster/map_acceptor.h'),
+    ('replication/core/core.h', 'replication/cluster/map_register.h'),
+    ('replication/core/core.h', 'replication/cluster/membership.h'),
+    ('replication/core/core.h', 'replication/cluster/move_status.h'),
+    ('replication/core/core.h', 'replication/cluster/newcomer.h'),
+    ('replication/core/core.h', 'replication/cluster/relocation.h'),
+    ('replication/core/core.h', 'replication/explain.h'),
+    ('replication/core/core.h', 'replication/gc/gc.h'),
+    ('replication/core/core.h', 'replication/move/leaving.h'),
+    ('replication/core/core.h', 'replication/move/move.h'),
+    ('replication/core/core.h', 'replication/move/move_source.h'),
+    ('replication/core/core.h', 'replication/node_core.h'),
+    ('replication/core/core.h', 'replication/op/hints.h'),
+    ('replication/core/core.h', 'replication/op/staleness.h'),
+    ('replication/core/core.h', 'replication/op/turn.h'),
+    ('replication/core/core.h', 'replication/peers/detector.h'),
+    ('replication/core/core.h', 'replication/peers/health.h'),
+    ('replication/core/core.h', 'replication/peers/map_spread.h'),
+    ('replication/core/core.h', 'replication/repair/exchange.h'),
+    ('replication/core/core.h', 'replication/repair/repair.h'),
+    ('replication/core/core.h', 'replication/repair/tree_serve.h'),
+    ('replication/core/core.h', 'replication/replica/ledger.h'),
+    ('replication/core/core.h', 'replication/replica/partition.h'),
+    ('replication/core/core.h', 'replication/replica/rescue.h'),
+    ('replication/core/core.h', 'replication/replica/slot.h'),
+    ('replication/core/core.h', 'replication/tree/scrub.h'),
+    ('replication/core/core.h', 'replication/tree/tree.h'),
+    ('replication/op/hints.c', 'replication/handoff/hint_hand.h'),
+    ('replication/op/hints.c', 'replication/handoff/hint_push.h'),
+    ('replication/op/hints.c', 'replication/handoff/hint_replay.h'),
+    ('replication/op/op.c', 'replication/handoff/hint_push.h'),
+    ('replication/op/op_decide.c', 'replication/gc/gc.h'),
+    ('replication/peers/map_spread.c', 'replication/cluster/map_register.h'),
+    ('replication/replica/rescue.c', 'replication/op/op.h'),
+    ('server/api/admin.h', 'server/server.h'),
+    ('server/meter/slow_ops.c', 'server/shard/shard.h'),
+    ('server/shard/doors.c', 'server/server.h'),
+    ('server/shard/shard.h', 'server/server.h'),
+    ('server/shard/shard_route.c', 'server/api/admin.h'),
+    ('server/shard/shard_route.c', 'server/api/greeting.h'),
+    ('server/shard/upkeep.c', 'server/server.h'),
+    ('server/status/insight.h', 'server/server.h'),
+    ('server/status/status.h', 'server/server.h'),
+}
+
 # Headers the build makes, and the only files that may include them.
-GENERATED = {'*.pb-c.h': ['proto/codec*.[ch]', 'tests/unit/test_codec_wire.c']}
+GENERATED = {'*.pb-c.h': ['proto/codec*.[ch]', 'tests/unit/proto/test_codec_wire.c']}
 
 # External header -> the only files that may include it.
 EXTERNAL = {
     'xxhash.h': ['base/hash.c'],
-    'protobuf-c/*': ['proto/codec*.[ch]', 'tests/unit/test_codec_wire.c'],
+    'protobuf-c/*': ['proto/codec*.[ch]', 'tests/unit/proto/test_codec_wire.c'],
     'rocksdb/*': ['storage/store_rocks.c', 'storage/rocks_options.[ch]', 'storage/rocks_pace.[ch]', 'tests/cluster/plant_record.c'],
-    'event2/*': ['server/*', 'client/*', 'cli/bench_worker.c', 'docs/*', 'tests/unit/*', 'tests/cluster/*'],
-    'cyaml/*': ['server/config*.[ch]', 'cli/context.c'],
-    'yaml.h': ['base/yaml_tree.c', 'cli/context.c'],
+    'event2/*': ['server/*', 'client/*', 'cli/bench/bench_worker.c', 'docs/*', 'tests/unit/*', 'tests/cluster/*'],
+    'cyaml/*': ['server/config/config*.[ch]', 'cli/ctl/context.c'],
+    'yaml.h': ['base/yaml_tree.c', 'cli/ctl/context.c'],
     'openssl/*': ['net/tls*.c', 'tests/support/*'],
-    'jemalloc/*': ['server/shard_memory.c'],
-    'csv.h': ['cli/rows*.c'],
-    'zlib.h': ['cli/rows_input.c'],
-    'jansson.h': ['cli/*', 'server/otlp_reply.c', 'tests/*'],
+    'jemalloc/*': ['server/shard/shard_memory.c'],
+    'csv.h': ['cli/text/rows*.c'],
+    'zlib.h': ['cli/text/rows_input.c'],
+    'jansson.h': ['cli/*', 'server/status/otlp_reply.c', 'tests/*'],
     'libsmartcols/*': ['cli/*'],
     'nghttp2/*': ['bench/compare/load_etcd.c'],
     'histedit.h': ['cli/editor.c'],
@@ -93,11 +203,11 @@ SYSTEM_ONLY = {'proto': COMPUTING, 'replication': COMPUTING}
 # Folder -> the system headers it must not have: base and storage know no network.
 NETWORK = {'arpa/inet.h', 'netdb.h', 'netinet/in.h', 'netinet/ip.h', 'netinet/tcp.h', 'sys/socket.h', 'sys/un.h',
            'sys/epoll.h', 'poll.h'}
-SYSTEM_NOT = {'base': NETWORK, 'storage': NETWORK}
+SYSTEM_NOT = {'base': NETWORK, 'common': NETWORK, 'storage': NETWORK}
 
 # Where clocks are read: one file, and the header that bans the rest.
 CLOCK_HEADERS = {'time.h', 'sys/time.h', 'sys/timerfd.h'}
-CLOCK_FREE = ['proto/*', 'replication/*', 'storage/*', 'base/*']
+CLOCK_FREE = ['proto/*', 'replication/*', 'storage/*', 'base/*', 'common/*']
 CLOCK_FILES = ['base/clock.[ch]', 'base/banned.h']
 
 DIRECTIVE = re.compile(r'^\s*#\s*(include\w*|import)\s*(.*?)\s*$')
@@ -125,6 +235,26 @@ def generated_problem(path, target):
     return 'unknown'
 
 
+def subsystem_of(path):
+    """(folder, sub-folder) of PATH; the sub-folder is '' at the top of the folder."""
+    parts = path.split('/')
+    return parts[0], parts[1] if len(parts) > 2 else ''
+
+
+def order_problem(path, target):
+    """What is wrong with PATH using TARGET by the order of SUBSYSTEMS, or None."""
+    folder, user = subsystem_of(path)
+    target_folder, used = subsystem_of(target)
+    if folder not in SUBSYSTEMS or not user:
+        return None
+    if user not in SUBSYSTEMS[folder]:
+        return 'its sub-folder has no row in the table of subsystems'
+    allowed = [user, *SUBSYSTEMS[folder][user].split()]
+    if target_folder != folder or used in allowed:
+        return None
+    return f'of {folder}/ this subsystem may use only ' + ', '.join(allowed)
+
+
 def project_problem(path, target):
     """What is wrong with PATH including TARGET of this project, or None."""
     problem = generated_problem(path, target)
@@ -137,7 +267,7 @@ def project_problem(path, target):
         return 'its folder has no row in the table of layers'
     if not matches(target, allowed):
         return 'this layer may include only ' + ', '.join(allowed)
-    return None
+    return None if (path, target) in BACK_EDGES else order_problem(path, target)
 
 
 def system_problem(path, target):

@@ -8,7 +8,7 @@
 #define KV_SIM_AIM_H
 
 #include "base/types.h"
-#include "replication/cluster_map.h"
+#include "replication/model/cluster_map.h"
 #include "tests/sim/options.h"
 
 struct sim;

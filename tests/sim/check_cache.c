@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/check_cache.h"
 
-#include "replication/core.h"
+#include "replication/core/core.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/sim/sim.h"

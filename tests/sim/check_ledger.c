@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/check_ledger.h"
 
-#include "replication/ledger_row.h"
+#include "replication/replica/ledger_row.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/sim/disk.h"

@@ -3,8 +3,8 @@
 
 #include <inttypes.h>
 
-#include "replication/record.h"
-#include "replication/tree.h"
+#include "replication/model/record.h"
+#include "replication/tree/tree.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/sim/sim.h"

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * What a core asks of its disk, carried out on a store: the adapter between replication/step.h and storage/store.h.
+ * What a core asks of its disk, carried out on a store: the adapter between replication/core/step.h and storage/store.h.
  */
 #ifndef KV_SIM_DISK_H
 #define KV_SIM_DISK_H
 
-#include "replication/step.h"
+#include "replication/core/step.h"
 #include "storage/store.h"
 
 /** A read or scan on its way: what was asked and, once carried out, what was found. Owns all bytes. */

@@ -5,8 +5,8 @@
 
 #include "base/hash.h"
 #include "proto/codec.h"
-#include "replication/move_status.h"
-#include "replication/placement.h"
+#include "replication/cluster/move_status.h"
+#include "replication/plan/placement.h"
 #include "tests/sim/sim.h"
 
 #define CHECK "map"

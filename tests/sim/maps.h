@@ -11,7 +11,7 @@
 #define KV_SIM_MAPS_H
 
 #include "base/buf.h"
-#include "replication/cluster_map.h"
+#include "replication/model/cluster_map.h"
 
 struct sim;
 struct sim_node;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Identities of a simulated node: how one ends, what comes after it, and what the cluster's map makes of it. */
 #include "base/mutant.h"
-#include "replication/record.h"
-#include "replication/version.h"
+#include "replication/model/record.h"
+#include "replication/model/version.h"
 #include "storage/store_mem.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/node_inside.h"

@@ -5,8 +5,8 @@
 
 #include "base/hash.h"
 #include "proto/codec.h"
-#include "replication/placement.h"
-#include "replication/version.h"
+#include "replication/model/version.h"
+#include "replication/plan/placement.h"
 #include "tests/sim/check_cache.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/faults.h"

@@ -3,8 +3,8 @@
 #include <inttypes.h>
 
 #include "proto/keyhash.h"
-#include "replication/partition.h"
-#include "replication/record.h"
+#include "replication/model/record.h"
+#include "replication/replica/partition.h"
 #include "storage/keyspace.h"
 #include "tests/sim/check_ledger.h"
 #include "tests/sim/check_settled.h"

@@ -5,7 +5,7 @@
  */
 #include "tests/support/test.h"
 
-#include "replication/core.h"
+#include "replication/core/core.h"
 #include "tests/sim/story.h"
 
 /* Runs of each story: with other delays it is the same. */

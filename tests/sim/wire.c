@@ -3,7 +3,7 @@
 
 #include "proto/codec.h"
 #include "proto/opcode.h"
-#include "server/dispatch.h"
+#include "server/shard/dispatch.h"
 
 void wire_encode(const struct msg *m, struct buf *out)
 {

@@ -1,0 +1,478 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* backup create, ls, verify, rm: what each node keeps is asked of all at once. */
+#include <kv/admin.h>
+#include <poll.h>
+
+#include "base/clock.h"
+#include "cli/admin/backup_cover.h"
+#include "cli/cluster/each_node.h"
+#include "cli/commands.h"
+#include "cli/ctl/output.h"
+#include "cli/ctl/progress.h"
+#include "cli/text/interrupt.h"
+#include "cli/text/json.h"
+#include "cli/text/text.h"
+#include "common/backup_dir.h"
+
+enum { POLL_MS = 200, EXIT_NOT_FOUND = 3, EXIT_LACKS = 5, EXIT_DAMAGED = 10, EXIT_REFUSED = 11 };
+
+/** A node's part in what is asked. */
+struct part {
+	const struct kv_node *node;
+	bool open;               /* to be asked (again) */
+	struct kv_error err;     /* what went wrong with it; KV_OK: nothing */
+	struct kv_backups *told; /* its last answer, or NULL */
+};
+
+struct asking {
+	struct ctl *ctl;
+	enum kv_backup_work work;
+	const char *name;
+	uint64_t began_ms;
+	struct kv_node *nodes;
+	struct part *parts;
+	size_t count;
+};
+
+static void asking_release(struct asking *a)
+{
+	for (size_t i = 0; i < a->count; i++)
+		kv_backups_free(a->parts[i].told);
+	free(a->parts);
+	kv_nodes_free(a->nodes);
+}
+
+/** All nodes that hold data, open. False after an error, which was told. */
+static bool asking_init(struct asking *a, struct ctl *ctl, const char *name, int *ret_code)
+{
+	size_t count;
+	struct kv_error err;
+	*a = (struct asking){.ctl = ctl, .name = name, .began_ms = clock_wall_us() / USEC_PER_MSEC};
+	if (!ctl_open(ctl, NULL)) {
+		*ret_code = ctl_not_open();
+		return false;
+	}
+	if (kv_nodes(ctl->client, &a->nodes, &count, &err) != KV_OK) {
+		*ret_code = ctl_fail(ctl, NULL, &err);
+		return false;
+	}
+	a->parts = xcalloc(count, sizeof *a->parts);
+	for (size_t i = 0; i < count; i++) {
+		if (a->nodes[i].state != KV_NODE_REMOVED && a->nodes[i].state != KV_NODE_STAGED)
+			a->parts[a->count++] = (struct part){.node = &a->nodes[i], .open = true};
+	}
+	return true;
+}
+
+static void ask_one(void *arg, size_t i)
+{
+	const struct asking *a = arg;
+	struct part *part = &a->parts[i];
+	struct kv_backups *told;
+	if (!part->open)
+		return;
+	enum kv_status status = kv_backup(a->ctl->client, part->node->client_address, a->work, a->name, a->began_ms,
+					  ctl_timeout_ms(a->ctl), &told, &part->err);
+	part->open = status == KV_OK;
+	if (status == KV_UNSUPPORTED)
+		snprintf(part->err.message, sizeof part->err.message,
+			 "it runs an older version of kvd, which makes no backups: upgrade it");
+	if (status != KV_OK)
+		return;
+	kv_backups_free(part->told);
+	part->told = told;
+}
+
+/** Has the open parts do WORK. */
+static void ask(struct asking *a, enum kv_backup_work work)
+{
+	a->work = work;
+	each_node(a->count, ask_one, a);
+}
+
+static const struct kv_backup_entry *entry_of(const struct part *part, const char *name)
+{
+	for (size_t i = 0; part->told && i < part->told->count; i++) {
+		if (strcmp(part->told->entries[i].name, name) == 0)
+			return &part->told->entries[i];
+	}
+	return NULL;
+}
+
+/** How many have the backup. */
+static size_t count_holders(const struct asking *a)
+{
+	size_t count = 0;
+	for (size_t i = 0; i < a->count; i++)
+		count += entry_of(&a->parts[i], a->name) != NULL;
+	return count;
+}
+
+/* ---- Work that takes time ----------------------------------------------------------------------------------------- */
+
+/** Notes how the work ended on a node that is not at it any more. */
+static void note_end(const struct asking *a, enum kv_backup_work work, struct part *part)
+{
+	const struct kv_backups *told = part->told;
+	bool same = told->work == work && strcmp(told->work_name, a->name) == 0;
+	if (!part->open || (same && told->working))
+		return;
+	part->open = false;
+	part->err.status = same ? told->work_status : KV_OK;
+	if (same)
+		snprintf(part->err.message, sizeof part->err.message, "%s", told->work_message);
+	if (!same && (work == KV_BACKUP_VERIFY || !entry_of(part, a->name))) {
+		part->err.status = KV_UNAVAILABLE;
+		snprintf(part->err.message, sizeof part->err.message, "the node restarted meanwhile");
+	}
+}
+
+/** True while a node is at it. */
+static bool note_ends(struct asking *a, enum kv_backup_work work, struct progress *progress)
+{
+	uint64_t done = 0, size = 0;
+	bool any = false;
+	for (size_t i = 0; i < a->count; i++) {
+		struct part *part = &a->parts[i];
+		if (part->told) {
+			note_end(a, work, part);
+			done += part->told->work_size_done;
+			size += part->told->work_size;
+		}
+		any |= part->open;
+	}
+	progress_update(progress, done >> 20, done, size);
+	return any;
+}
+
+/** Has the open parts do WORK and waits for its end. False: interrupted. */
+static bool work_and_wait(struct asking *a, enum kv_backup_work work)
+{
+	struct progress progress;
+	interrupt_defer();
+	progress_start(&progress, work == KV_BACKUP_CREATE ? "backup" : "verify", "MiB");
+	ask(a, work);
+	while (note_ends(a, work, &progress) && !interrupt_pending()) {
+		poll(NULL, 0, POLL_MS);
+		ask(a, KV_BACKUP_LIST);
+	}
+	progress_clear(&progress);
+	if (interrupt_pending())
+		ctl_say(a->ctl, "the nodes go on; kvctl backup ls tells how far they are");
+	return !interrupt_pending();
+}
+
+static json_t *part_row(const struct asking *a, const struct part *part, const char *good, const char *bad)
+{
+	const struct kv_backup_entry *entry = entry_of(part, a->name);
+	CLEANUP(buf_release) struct buf size = BUF_INIT;
+	json_t *row = json_object();
+	json_set_text(row, "node", part->node->name);
+	json_set_text(row, "state", part->err.status == KV_OK ? good : bad);
+	if (entry) {
+		text_append_size(&size, entry->size);
+		json_set_text(row, "size", buf_cstr(&size));
+		json_set_number(row, "bytes", entry->size);
+		json_set_number(row, "files", entry->files);
+	}
+	if (part->err.status != KV_OK)
+		json_set_text(row, "error",
+			      *part->err.message ? part->err.message : kv_status_text(part->err.status));
+	return row;
+}
+
+static const struct output_column part_columns[] = {{"NODE", "node", COLUMN_RAW},
+						    {"STATE", "state", COLUMN_RAW},
+						    {"SIZE", "size", COLUMN_RIGHT},
+						    {"FILES", "files", COLUMN_RIGHT},
+						    {"ERROR", "error", 0}};
+
+/* ---- create ------------------------------------------------------------------------------------------------------- */
+
+static bool is_done(const void *arg, uint16_t node)
+{
+	const struct asking *a = arg;
+	for (size_t i = 0; i < a->count; i++) {
+		if (a->parts[i].node->index == node)
+			return a->parts[i].err.status == KV_OK;
+	}
+	return false;
+}
+
+/** The replicas as they are now: by a map as new as any node's that has made its part. */
+static enum kv_status take_cover_after(struct asking *a, struct backup_cover *ret, struct kv_error *err)
+{
+	uint64_t epoch = 0;
+	for (size_t i = 0; i < a->count; i++) {
+		const struct kv_backup_entry *entry = entry_of(&a->parts[i], a->name);
+		epoch = MAX(epoch, entry ? entry->map_epoch : 0);
+	}
+	enum kv_status status = backup_cover_take(a->ctl->client, ret, err);
+	while (status == KV_OK && ret->epoch < epoch && !interrupt_pending()) {
+		/* The client hears of a newer map by an answer, and asks for it. */
+		status = kv_ping(a->ctl->client, NULL, ctl_timeout_ms(a->ctl), NULL, err);
+		poll(NULL, 0, POLL_MS);
+		backup_cover_release(ret);
+		if (status == KV_OK)
+			status = backup_cover_take(a->ctl->client, ret, err);
+	}
+	return status;
+}
+
+/** Says exactly what the backup holds. Gives the exit code. */
+static int tell_cover(const struct asking *a, uint32_t lacks, uint32_t partitions)
+{
+	size_t done = 0;
+	for (size_t i = 0; i < a->count; i++)
+		done += a->parts[i].err.status == KV_OK;
+	if (lacks > 0)
+		ctl_say(a->ctl,
+			"%u of %u partitions have no majority of their replicas in it, or moved meanwhile: acknowledged writes may "
+			"be missing. Make another one when kvctl status is healthy",
+			lacks, partitions);
+	else if (done < a->count)
+		ctl_say(a->ctl,
+			"it holds every write that a majority had acknowledged before it began, all strong ones among "
+			"them; eventual ones that only the other nodes had are missing");
+	else
+		ctl_say(a->ctl, "it holds every write that was acknowledged before it began");
+	return lacks > 0 ? EXIT_LACKS : 0;
+}
+
+static int show_created(const struct asking *a, uint32_t lacks, uint32_t partitions)
+{
+	json_t *document = json_object(), *rows = json_array();
+	struct output out;
+	for (size_t i = 0; i < a->count; i++)
+		json_array_append_new(rows, part_row(a, &a->parts[i], "done", "failed"));
+	if (a->ctl->args.output == OUTPUT_TABLE) {
+		size_t i;
+		json_t *row;
+		output_begin(&out, OUTPUT_TABLE, part_columns, ARRAY_SIZE(part_columns));
+		json_array_foreach(rows, i, row) output_add(&out, json_incref(row));
+		output_end(&out);
+	}
+	json_set_text(document, "name", a->name);
+	json_set_number(document, "began_ms", a->began_ms);
+	json_set_number(document, "partitions", partitions);
+	json_set_number(document, "partitions_without_majority", lacks);
+	json_set(document, "nodes", rows);
+	if (a->ctl->args.output == OUTPUT_TABLE)
+		json_decref(document);
+	else
+		output_one(a->ctl->args.output, NULL, 0, document);
+	return tell_cover(a, lacks, partitions);
+}
+
+static int create(struct asking *a, struct backup_cover *before, struct backup_cover *after)
+{
+	struct kv_error err;
+	ask(a, KV_BACKUP_LIST);
+	if (count_holders(a) > 0) {
+		ctl_say(a->ctl, "there is a backup \"%s\"; kvctl backup rm %s removes it", a->name, a->name);
+		return EXIT_REFUSED;
+	}
+	if (backup_cover_take(a->ctl->client, before, &err) != KV_OK)
+		return ctl_fail(a->ctl, NULL, &err);
+	a->began_ms = clock_wall_us() / USEC_PER_MSEC;
+	if (!work_and_wait(a, KV_BACKUP_CREATE))
+		return INTERRUPT_EXIT_CODE;
+	if (take_cover_after(a, after, &err) != KV_OK)
+		return ctl_fail(a->ctl, NULL, &err);
+	return show_created(a, backup_cover_lacks(before, after, is_done, a), after->partitions);
+}
+
+static int bad_name(struct ctl *ctl, const char *name)
+{
+	return ctl_usage(ctl,
+			 "\"%.80s\" is no name: 1 to 64 letters, digits, '-', '_' and '.', which is not the first",
+			 name);
+}
+
+int cmd_backup_create(struct ctl *ctl)
+{
+	struct asking a;
+	struct backup_cover before = {0}, after = {0};
+	int code = 0;
+	if (!backup_name_is_good(slice_str(ctl->operands[0])))
+		return bad_name(ctl, ctl->operands[0]);
+	if (!asking_init(&a, ctl, ctl->operands[0], &code))
+		return code;
+	code = create(&a, &before, &after);
+	backup_cover_release(&before);
+	backup_cover_release(&after);
+	asking_release(&a);
+	return code;
+}
+
+/* ---- ls ----------------------------------------------------------------------------------------------------------- */
+
+static json_t *entry_row(const struct part *part, const struct kv_backup_entry *entry, const char *state)
+{
+	CLEANUP(buf_release) struct buf size = BUF_INIT, age = BUF_INIT;
+	uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC;
+	json_t *row = json_object();
+	json_set_text(row, "name", entry->name);
+	json_set_text(row, "node", part->node->name);
+	json_set_text(row, "state", state);
+	if (entry->began_ms > 0) {
+		text_append_ms(&age, now_ms - MIN(entry->began_ms, now_ms));
+		text_append_size(&size, entry->size);
+		json_set_text(row, "age", buf_cstr(&age));
+		json_set_text(row, "size", buf_cstr(&size));
+		json_set_number(row, "began_ms", entry->began_ms);
+		json_set_number(row, "bytes", entry->size);
+		json_set_number(row, "files", entry->files);
+		json_set_number(row, "map_epoch", entry->map_epoch);
+	}
+	return row;
+}
+
+static void list_part(const struct part *part, struct output *out)
+{
+	const struct kv_backups *told = part->told;
+	if (told->working && told->work == KV_BACKUP_CREATE) {
+		char state[40];
+		uint64_t percent = told->work_size ? told->work_size_done * 100 / told->work_size : 0;
+		snprintf(state, sizeof state, "being made, %llu%%", (unsigned long long)percent);
+		output_add(out, entry_row(part, &(struct kv_backup_entry){.name = told->work_name}, state));
+	}
+	for (size_t i = 0; i < told->count; i++)
+		output_add(out, entry_row(part, &told->entries[i],
+					  told->entries[i].status == KV_OK ? "complete" : "damaged"));
+}
+
+int cmd_backup_ls(struct ctl *ctl)
+{
+	static const struct output_column columns[] = {{"NAME", "name", COLUMN_RAW},
+						       {"NODE", "node", COLUMN_RAW},
+						       {"STATE", "state", COLUMN_RAW},
+						       {"AGE", "age", COLUMN_RIGHT},
+						       {"SIZE", "size", COLUMN_RIGHT}};
+	struct asking a;
+	struct output out;
+	int code = 0;
+	if (!asking_init(&a, ctl, NULL, &code))
+		return code;
+	ask(&a, KV_BACKUP_LIST);
+	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
+	for (size_t i = 0; i < a.count; i++) {
+		if (a.parts[i].told)
+			list_part(&a.parts[i], &out);
+		else
+			code = ctl_worse(code, ctl_fail(ctl, a.parts[i].node->name, &a.parts[i].err));
+	}
+	output_end(&out);
+	asking_release(&a);
+	return code;
+}
+
+/* ---- verify, rm --------------------------------------------------------------------------------------------------- */
+
+static int exit_code_of(const struct kv_error *err)
+{
+	return err->status == KV_CORRUPT ? EXIT_DAMAGED : ctl_exit_code(err);
+}
+
+struct checking {
+	struct progress progress;
+	uint64_t done;
+};
+
+static bool count_read(void *arg, size_t size)
+{
+	struct checking *c = arg;
+	c->done += size;
+	progress_update(&c->progress, c->done >> 20, 0, 0);
+	return true;
+}
+
+/** A copy on this machine. */
+static int verify_directory(struct ctl *ctl, const char *path)
+{
+	struct checking checking = {0};
+	struct error err;
+	const struct backup_watch watch = {.read = count_read, .arg = &checking};
+	progress_start(&checking.progress, "verify", "MiB");
+	enum kv_status status = backup_dir_check(path, &watch, &err);
+	progress_clear(&checking.progress);
+	if (status == KV_OK) {
+		ctl_say(ctl, "%s is whole", path);
+		return 0;
+	}
+	ctl_say(ctl, "%s", err.message);
+	return status == KV_CORRUPT ? EXIT_DAMAGED : status_exit_code(status);
+}
+
+static int verify_on_nodes(struct asking *a)
+{
+	struct output out;
+	int code = 0;
+	ask(a, KV_BACKUP_LIST);
+	if (count_holders(a) == 0) {
+		ctl_say(a->ctl, "no node has a backup \"%s\"; a directory is named with a slash, ./%s", a->name,
+			a->name);
+		return EXIT_NOT_FOUND;
+	}
+	for (size_t i = 0; i < a->count; i++)
+		a->parts[i].open &= entry_of(&a->parts[i], a->name) != NULL;
+	if (!work_and_wait(a, KV_BACKUP_VERIFY))
+		return INTERRUPT_EXIT_CODE;
+	output_begin(&out, a->ctl->args.output, part_columns, ARRAY_SIZE(part_columns));
+	for (size_t i = 0; i < a->count; i++) {
+		const struct part *part = &a->parts[i];
+		if (!entry_of(part, a->name) && part->err.status == KV_OK)
+			continue; /* it was not there when the backup was made */
+		output_add(&out,
+			   part_row(a, part, "whole", part->err.status == KV_CORRUPT ? "damaged" : "unknown"));
+		if (part->err.status != KV_OK)
+			code = ctl_worse(code, exit_code_of(&part->err));
+	}
+	output_end(&out);
+	return code;
+}
+
+int cmd_backup_verify(struct ctl *ctl)
+{
+	struct asking a;
+	int code = 0;
+	if (strchr(ctl->operands[0], '/')) {
+		for (int i = 0; i < ctl->operand_count; i++)
+			code = ctl_worse(code, verify_directory(ctl, ctl->operands[i]));
+		return code;
+	}
+	if (ctl->operand_count > 1)
+		return ctl_usage(ctl, "one backup at a time, or directories, whose names have a slash");
+	if (!backup_name_is_good(slice_str(ctl->operands[0])))
+		return bad_name(ctl, ctl->operands[0]);
+	if (!asking_init(&a, ctl, ctl->operands[0], &code))
+		return code;
+	code = verify_on_nodes(&a);
+	asking_release(&a);
+	return code;
+}
+
+int cmd_backup_rm(struct ctl *ctl)
+{
+	struct asking a;
+	int code = 0;
+	size_t removed = 0;
+	if (!backup_name_is_good(slice_str(ctl->operands[0])))
+		return bad_name(ctl, ctl->operands[0]);
+	if (!asking_init(&a, ctl, ctl->operands[0], &code))
+		return code;
+	ask(&a, KV_BACKUP_REMOVE);
+	for (size_t i = 0; i < a.count; i++) {
+		const struct part *part = &a.parts[i];
+		bool had_none = part->err.status == KV_NOT_FOUND || part->err.status == KV_UNSUPPORTED;
+		removed += part->err.status == KV_OK;
+		if (part->err.status != KV_OK && !had_none)
+			code = ctl_worse(code, ctl_fail(ctl, part->node->name, &part->err));
+	}
+	if (removed > 0)
+		ctl_say(ctl, "removed from %zu nodes", removed);
+	else if (code == 0)
+		ctl_say(ctl, "no node has a backup \"%s\"", a.name);
+	asking_release(&a);
+	return removed == 0 && code == 0 ? EXIT_NOT_FOUND : code;
+}

@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: Apache-2.0
+cli_sources += files(
+  'backup_cover.c',
+  'cmd_backup.c',
+  'cmd_change.c',
+  'cmd_config.c',
+  'cmd_restore.c',
+)

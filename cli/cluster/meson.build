@@ -1,0 +1,13 @@
+# SPDX-License-Identifier: Apache-2.0
+cli_sources += files(
+  'change.c',
+  'cmd_cluster.c',
+  'cmd_health.c',
+  'cmd_move.c',
+  'cmd_status.c',
+  'cmd_upgrade.c',
+  'each_node.c',
+  'repair_sum.c',
+  'survey.c',
+  'survey_health.c',
+)

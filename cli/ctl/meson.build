@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: Apache-2.0
+cli_sources += files(
+  'args.c',
+  'context.c',
+  'ctl.c',
+  'flags.c',
+  'names.c',
+  'output.c',
+  'progress.c',
+  'receipt.c',
+  'session_file.c',
+  'trace.c',
+  'write.c',
+)

@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* export: what load reads. */
+#include "base/clock.h"
+#include "cli/cluster/survey.h"
+#include "cli/commands.h"
+#include "cli/ctl/output.h"
+#include "cli/ctl/progress.h"
+#include "cli/data/scan_options.h"
+#include "cli/text/interrupt.h"
+#include "cli/text/json.h"
+#include "cli/text/rows.h"
+
+enum { RETRIES = 5, BUCKETS_NAMED_MAX = 16 };
+
+struct export_run {
+	struct ctl *ctl;
+	struct kv_scan_options options;
+	struct kv_scan *scan;
+	enum rows_format format;
+	struct row row;
+	struct buf line;
+	uint64_t count;          /* rows written */
+	bool narrowed;           /* it began with all buckets and had to continue with bucket 0 */
+	bool clock_offset_known; /* asked for at the first value that expires */
+	uint64_t clock_offset_ms;
+	/* What the format cannot hold. */
+	uint64_t keys_left_out, fences_left_out;
+	uint32_t buckets[BUCKETS_NAMED_MAX];
+	size_t bucket_count;
+	bool more_buckets;
+};
+
+static uint64_t ttl_left_ms(struct export_run *x, uint64_t expires_ms)
+{
+	if (!x->clock_offset_known)
+		x->clock_offset_ms = survey_clock_offset_ms(x->ctl);
+	x->clock_offset_known = true;
+	uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC + x->clock_offset_ms;
+	return expires_ms > now_ms ? expires_ms - now_ms : 1;
+}
+
+static void set_row(struct export_run *x, const struct kv_entry *entry)
+{
+	struct row *row = &x->row;
+	buf_clear(&row->key);
+	buf_clear(&row->value);
+	buf_append_slice(&row->key, ctl_bytes(entry->key));
+	buf_append_slice(&row->value, ctl_bytes(entry->value));
+	row->tombstone = false;
+	row->ttl_ms = entry->expires_ms ? ttl_left_ms(x, entry->expires_ms) : 0;
+}
+
+/**
+ * A replica's copy with its marks. What replicas in step may differ in is left out: whether a promise stood above the copy
+ * when it came, and by which of the two kinds of write it came.
+ */
+static void write_raw(const struct kv_entry *entry, uint32_t bucket)
+{
+	json_t *row = json_object();
+	char text[KV_VERSION_TEXT_SIZE];
+	json_set_bytes(row, "key", ctl_bytes(entry->key));
+	if (entry->tombstone)
+		json_set_bool(row, "tombstone", true);
+	else
+		json_set_bytes(row, "value", ctl_bytes(entry->value));
+	kv_version_format(entry->version, text);
+	json_set_text(row, "version", text);
+	kv_version_format(entry->copy, text);
+	json_set_text(row, "copy", text);
+	if (entry->expires_ms)
+		json_set_number(row, "expires_ms", entry->expires_ms);
+	json_set_number(row, "partition", entry->partition);
+	if (bucket != 0)
+		json_set_number(row, "bucket", bucket);
+	output_one(OUTPUT_JSONL, NULL, 0, row);
+}
+
+/** The next entry; an error that may pass is tried again, as the scan goes on where it failed. */
+static enum kv_status next_entry(struct kv_scan *scan, struct kv_entry *entry, struct kv_error *err)
+{
+	enum kv_status status = kv_scan_next(scan, entry, err);
+	for (int i = 0; i < RETRIES && (status_class(status) == STATUS_RETRY || status == KV_DEADLINE); i++)
+		status = kv_scan_next(scan, entry, err);
+	return status;
+}
+
+/** Continues with bucket 0 alone, which is all that a node of an older release lists unless it is given a bucket's number. */
+static enum kv_status narrow_scan(struct export_run *x, struct kv_error *err)
+{
+	struct kv_scan *narrow;
+	x->options.all_buckets = false;
+	x->options.cursor = kv_scan_cursor(x->scan);
+	enum kv_status status = kv_scan_open(x->ctl->client, &x->options, &narrow, err);
+	if (status != KV_OK)
+		return status;
+	kv_scan_close(x->scan);
+	x->scan = narrow;
+	x->narrowed = true;
+	return KV_OK;
+}
+
+static void note_bucket_left_out(struct export_run *x, uint32_t bucket)
+{
+	x->keys_left_out++;
+	for (size_t i = 0; i < x->bucket_count; i++) {
+		if (x->buckets[i] == bucket)
+			return;
+	}
+	if (x->bucket_count < BUCKETS_NAMED_MAX)
+		x->buckets[x->bucket_count++] = bucket;
+	else
+		x->more_buckets = true;
+}
+
+/** Rows name their bucket only in an export of all buckets: those of one bucket can be loaded into any other. */
+static void write_entry(struct export_run *x, const struct kv_entry *entry)
+{
+	uint32_t bucket = x->options.all_buckets ? kv_scan_bucket(x->scan) : 0;
+	if (x->options.raw) {
+		write_raw(entry, bucket);
+	} else if (x->format == ROWS_TSV && bucket != 0) {
+		note_bucket_left_out(x, bucket);
+		return;
+	} else {
+		set_row(x, entry);
+		x->row.bucket = bucket;
+		x->row.fence = kv_scan_fence(x->scan);
+		x->fences_left_out += x->format == ROWS_TSV && x->row.fence != 0;
+		buf_clear(&x->line);
+		rows_format_row(x->format, &x->row, &x->line);
+		output_bytes(buf_slice(&x->line));
+	}
+	x->count++;
+}
+
+/** Returns the exit code: a strong export that should hold all buckets and may not has failed. */
+static int report_left_out(const struct export_run *x)
+{
+	CLEANUP(buf_release) struct buf names = BUF_INIT;
+	for (size_t i = 0; i < x->bucket_count; i++)
+		buf_printf(&names, "%s%u", i ? ", " : "", x->buckets[i]);
+	if (x->keys_left_out)
+		ctl_say(x->ctl,
+			"TSV has no column for the bucket: left out %llu key%s of bucket%s %s%s. Use --format jsonl, or "
+			"export each with --bucket N",
+			(unsigned long long)x->keys_left_out, x->keys_left_out > 1 ? "s" : "",
+			x->bucket_count > 1 ? "s" : "", buf_cstr(&names), x->more_buckets ? " and others" : "");
+	if (x->fences_left_out)
+		ctl_say(x->ctl,
+			"TSV has no column for fencing tokens: left out those of %llu key%s. Use --format jsonl",
+			(unsigned long long)x->fences_left_out, x->fences_left_out > 1 ? "s" : "");
+	if (!x->narrowed)
+		return 0;
+	ctl_say(x->ctl,
+		"nodes of an older release cannot list all buckets: keys outside bucket 0 were left out, if there "
+		"are any. Upgrade the nodes, or export each bucket with --bucket N (the default bucket is 0)");
+	return x->options.level == KV_LEVEL_STRONG && x->format != ROWS_TSV ? status_exit_code(KV_UNSUPPORTED) : 0;
+}
+
+static int run_export(struct export_run *x)
+{
+	struct progress progress;
+	struct kv_error err;
+	enum kv_status status = KV_OK;
+	rows_format_header(x->format, &x->line);
+	if (x->line.size > 0)
+		output_bytes(buf_slice(&x->line));
+	progress_start(&progress, "export", "records");
+	while (status == KV_OK && !interrupt_pending() && !ferror(stdout)) {
+		struct kv_entry entry;
+		status = next_entry(x->scan, &entry, &err);
+		if (status == KV_OK)
+			write_entry(x, &entry);
+		else if (status == KV_UNSUPPORTED && x->options.all_buckets)
+			status = narrow_scan(x, &err);
+		if (!output_is_terminal())
+			progress_update(&progress, x->count, 0, 0);
+	}
+	progress_clear(&progress);
+	int code = report_left_out(x);
+	if (status != KV_OK && status != KV_NOT_FOUND) {
+		code = ctl_fail(x->ctl, "not everything was written", &err);
+		if (x->options.level == KV_LEVEL_STRONG)
+			ctl_say(x->ctl,
+				"-c eventual needs only one replica of each partition, but may miss writes");
+	}
+	ctl_say(x->ctl, "%llu records%s", (unsigned long long)x->count, interrupt_pending() ? ", interrupted" : "");
+	return interrupt_pending() ? INTERRUPT_EXIT_CODE : code;
+}
+
+int cmd_export(struct ctl *ctl)
+{
+	struct export_run x = {.ctl = ctl, .format = ctl->args.format};
+	if (x.format == ROWS_JSON || x.format == ROWS_MAP)
+		return ctl_usage(ctl, "json and map can only be loaded; give --format jsonl, tsv or csv");
+	if (ctl->args.raw && x.format != ROWS_JSONL && args_typed(&ctl->args, FLAG_FORMAT))
+		return ctl_usage(ctl,
+				 "--raw writes JSON lines only: other formats cannot hold deletions and versions");
+	if (ctl->args.raw || x.format == ROWS_GUESS)
+		x.format = ROWS_JSONL;
+	int code = scan_options_from_flags(ctl, /* prefer_strong= */ true, &x.options);
+	if (code != 0)
+		return code;
+	x.options.all_buckets = !args_given(&ctl->args, FLAG_BUCKET);
+	x.options.prefix = kv_slice_str(ctl->args.prefix);
+	struct kv_error err;
+	if (kv_scan_open(ctl->client, &x.options, &x.scan, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	interrupt_defer();
+	code = run_export(&x);
+	kv_scan_close(x.scan);
+	row_release(&x.row);
+	buf_release(&x.line);
+	return code;
+}

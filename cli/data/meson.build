@@ -1,0 +1,13 @@
+# SPDX-License-Identifier: Apache-2.0
+cli_sources += files(
+  'cmd_data.c',
+  'cmd_export.c',
+  'cmd_ledger.c',
+  'cmd_load.c',
+  'cmd_lock.c',
+  'cmd_update.c',
+  'hold.c',
+  'job.c',
+  'job_guard.c',
+  'scan_options.c',
+)

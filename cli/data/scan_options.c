@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/data/scan_options.h"
+
+int scan_options_from_flags(struct ctl *ctl, bool prefer_strong, struct kv_scan_options *ret)
+{
+	const struct args *args = &ctl->args;
+	bool one_replica = args->raw || args->replica;
+	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
+	options.level = prefer_strong && !one_replica ? KV_LEVEL_STRONG : KV_LEVEL_EVENTUAL;
+	if (args_typed(args, FLAG_CONSISTENCY))
+		options.level = args->level;
+	if (options.level != KV_LEVEL_STRONG && options.level != KV_LEVEL_EVENTUAL)
+		return ctl_usage(ctl, "session and bounded apply to single keys: use -c strong or -c eventual");
+	if (options.level == KV_LEVEL_STRONG && one_replica)
+		return ctl_usage(ctl,
+				 "--replica and --raw read one replica, and -c strong needs a quorum: omit one");
+	if (!ctl_open(ctl, NULL))
+		return ctl_not_open();
+	options.bucket = args->bucket;
+	options.timeout_ms = ctl_timeout_ms(ctl);
+	options.raw = args->raw;
+	int code = 0;
+	if (args->replica && (options.node = ctl_find_node(ctl, args->replica, &code)) == KV_NODE_NONE)
+		return code;
+	*ret = options;
+	return 0;
+}

@@ -1,0 +1,367 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Rules about single nodes: whether they answer and reach each other, their clocks, disks and settings. */
+#include "cli/inspect/doctor_rules.h"
+
+#include <kv/admin.h>
+
+#include "base/types.h"
+#include "cli/text/text.h"
+#include "common/skew.h"
+
+/* What the rules hold for too much. */
+enum {
+	SKEW_WARNING_MS = 100,
+	SKEW_CRITICAL_MS = 400, /* requests are refused from 500 ms on */
+	STARTING_MS = 30 * 1000,
+	DISK_WARNING_PCT = 15,
+	DISK_CRITICAL_PCT = 5,
+	KEEP_LEAST_MS = 3 * 3600 * 1000, /* as long as hints are kept */
+	CERTIFICATE_WARNING_S = 30 * 86400,
+	CERTIFICATE_CRITICAL_S = 7 * 86400,
+};
+
+/* ---- Nodes ---- */
+
+/** The clock.offset, in seconds, with which no node waits for its clock; 0 if none waits. */
+static uint64_t offset_to_resume_s(const struct doctor_survey *s)
+{
+	uint64_t offset_ms = 0;
+	EACH_ANSWERING(n, s)
+	{
+		if (n->clock_wait_ms > 0)
+			offset_ms = MAX(offset_ms, n->clock_offset_ms + n->clock_wait_ms);
+	}
+	return (offset_ms + 999) / 1000;
+}
+
+/** True if most nodes wait for their clocks. Otherwise the cluster's clock has run on, and an offset would expire values early. */
+static bool waits_for_clocks(const struct doctor_survey *s)
+{
+	size_t waiting = 0;
+	for (size_t i = 0; i < s->node_count; i++)
+		waiting += s->nodes[i].answers && s->nodes[i].clock_wait_ms > 0;
+	return 2 * waiting > s->node_count;
+}
+
+static void advise_on_setback(const struct doctor_survey *s, struct buf *next)
+{
+	buf_append_str(next, "check the clocks (chronyc tracking); if they are right now, wait");
+	if (waits_for_clocks(s))
+		buf_printf(next, ", or resume writes at once with kvctl config set clock.offset %llus",
+			   (unsigned long long)offset_to_resume_s(s));
+	else
+		buf_append_str(next, ", or replace the node");
+}
+
+void check_majority(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	if (s->without_majority == 0)
+		return;
+	struct doctor_finding *f = doctor_find(d, rule, "cluster");
+	buf_printf(&f->what, "%u of %u partitions have no majority of their replicas", s->without_majority,
+		   s->partitions);
+	if (waits_for_clocks(s)) {
+		advise_on_setback(s, &f->next);
+		return;
+	}
+	buf_append_str(&f->next,
+		       "start the nodes that are down; if they are gone for ever, see kvctl help unsafe recover");
+}
+
+void check_down(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	for (size_t i = 0; i < s->node_count; i++) {
+		const struct doctor_node *n = &s->nodes[i];
+		if (n->answers)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		if (n->replaced && n->normal) {
+			buf_printf(&f->what,
+				   "what runs at %s's address has not its data and is not part of the cluster",
+				   n->name);
+			buf_printf(
+				&f->next,
+				"start it with its data directory; if that is lost, kvctl node add %s --replace %s",
+				n->peer_address, n->name);
+			continue;
+		}
+		buf_printf(&f->what, "%s does not answer (%s)", n->name, n->error ? n->error : "no answer");
+		buf_append_str(&f->next, "look at its log and start it; if it is dead, ");
+		if (n->staged)
+			buf_append_str(&f->next, "kvctl cluster discard");
+		else if (!n->normal) /* nobody has to take its place */
+			buf_printf(&f->next, "kvctl node remove %s --gone, then kvctl cluster commit", n->name);
+		else
+			buf_printf(&f->next, "kvctl node add ADDRESS --replace %s", n->name);
+	}
+}
+
+void check_ready(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->ready)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		if (n->clock_wait_ms > 0) {
+			buf_printf(&f->what,
+				   "%s's clock went back: it does not serve requests that write for another ",
+				   n->name);
+			text_append_ms(&f->what, n->clock_wait_ms);
+			f->why =
+				"versions must never go back, so it waits until its clock has passed those it has used";
+			advise_on_setback(s, &f->next);
+			continue;
+		}
+		buf_printf(&f->what, "%s runs for ", n->name);
+		text_append_ms(&f->what, n->uptime_ms);
+		buf_append_str(&f->what, " and does not serve requests");
+		if (n->uptime_ms < STARTING_MS)
+			f->severity = DOCTOR_NOTE;
+		buf_append_str(&f->next, n->uptime_ms < STARTING_MS
+						 ? "wait: it waits for its clock, or reads what it has"
+						 : "look at its log and at its clock (chronyc tracking)");
+	}
+}
+
+/** True if only one node misses it, and others miss that one: through its closed port no answers come either. */
+static bool missed_by_a_missed_one(const struct doctor_survey *s, const struct doctor_node *n)
+{
+	if (n->seen_down_by != 1 || !n->seen_down_by_one)
+		return false;
+	EACH_ANSWERING(other, s)
+	{
+		if (strcmp(other->name, n->seen_down_by_one) == 0)
+			return other->seen_down_by > 1;
+	}
+	return false;
+}
+
+void check_links(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->seen_down_by == 0 || missed_by_a_missed_one(s, n))
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s answers here, and %u other node%s cannot reach it", n->name,
+			   n->seen_down_by, n->seen_down_by == 1 ? "" : "s");
+		buf_printf(&f->next, "check the network from %s to %s's peer address (kvctl node ls)",
+			   n->seen_down_by_one ? n->seen_down_by_one : "the others", n->name);
+	}
+}
+
+void check_versions(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	const struct doctor_node *first = NULL;
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->version)
+			continue;
+		if (!first)
+			first = n;
+		if (strcmp(first->version, n->version) == 0)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, "cluster");
+		buf_printf(&f->what, "%s runs version %s and %s version %s", first->name, first->version, n->name,
+			   n->version);
+		buf_append_str(&f->next,
+			       "finish the upgrade: restart the older nodes with the newer program, one by one");
+		return;
+	}
+}
+
+/* ---- Clocks ---- */
+
+/** The clock of most of them; false if fewer than two are known. */
+static bool agreed_clock(const struct doctor_survey *s, int64_t *ret)
+{
+	CLEANUP(free_ptr) int64_t *clocks = xcalloc(s->node_count + 1, sizeof *clocks);
+	size_t count = 0;
+	EACH_ANSWERING(n, s)
+	{
+		if (n->clock_known)
+			clocks[count++] = n->clock_ms;
+	}
+	if (count < 2)
+		return false;
+	*ret = skew_agreed(clocks, count, KV_CLOCK_DRIFT_MAX_MS, /* preferred_ms: this machine's */ 0);
+	return true;
+}
+
+void check_clocks(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	int64_t agreed;
+	if (!agreed_clock(s, &agreed))
+		return;
+	EACH_ANSWERING(n, s)
+	{
+		int64_t skew = n->clock_ms - agreed;
+		uint64_t size = (uint64_t)llabs(skew);
+		if (!n->clock_known || size < SKEW_WARNING_MS + n->clock_error_ms)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s's clock is ", n->name);
+		text_append_ms(&f->what, size);
+		buf_printf(&f->what, " %s the others'", skew > 0 ? "ahead of" : "behind");
+		if (size >= SKEW_CRITICAL_MS)
+			f->severity = DOCTOR_CRITICAL;
+		buf_printf(&f->next, "have %s's clock synchronised (chronyc tracking, timedatectl)", n->name);
+	}
+}
+
+/* ---- Disks ---- */
+
+void check_room(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->disk_low && (n->disk_free_pct == 0 || n->disk_free_pct >= DISK_WARNING_PCT))
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%u%% of %s's disk are free%s", n->disk_free_pct, n->name,
+			   n->disk_low ? ", and it refuses values that take more" : "");
+		if (n->disk_low || n->disk_free_pct < DISK_CRITICAL_PCT)
+			f->severity = DOCTOR_CRITICAL;
+		buf_printf(
+			&f->next,
+			"make room on %s's disk (kvctl backup ls tells of copies there), or add a node (kvctl node add ADDRESS)",
+			n->name);
+	}
+}
+
+void check_disk_speed(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->disk_slow && !n->write_stopped)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s's disk is slow", n->name);
+		if (n->disk_p99_us > 0) {
+			buf_append_str(&f->what, ": the slowest hundredth of its synced writes takes ");
+			text_append_us(&f->what, n->disk_p99_us);
+		}
+		if (n->write_stopped)
+			buf_append_str(&f->what, "; the storage engine holds writes back until it has caught up");
+		buf_printf(&f->next, "look at %s's disk (iostat -x 1) and at what else uses it", n->name);
+	}
+}
+
+void check_damage(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->damaged == 0)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s has met a record that does not match its checksum", n->name);
+		if (n->damaged > 1) /* one record or several */
+			buf_printf(&f->what, ", %llu times", (unsigned long long)n->damaged);
+		buf_printf(&f->next, "stop it, then kvctl node add ADDRESS --replace %s, then kvctl cluster commit",
+			   n->name);
+	}
+}
+
+/* ---- Settings ---- */
+
+void check_insecure(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->settings_known || !n->insecure)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s has %s", n->name, n->insecure);
+		buf_append_str(
+			&f->next,
+			"give nodes and clients certificates (docs/operating.md), or let only trusted ones reach its ports");
+	}
+}
+
+void check_certificate(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->encrypted || n->certificate_left_s >= CERTIFICATE_WARNING_S)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s's certificate ", n->name);
+		buf_append_str(&f->what, n->certificate_left_s ? "ends in " : "has ended");
+		if (n->certificate_left_s)
+			text_append_ms(&f->what, n->certificate_left_s * 1000);
+		if (n->certificate_left_s < CERTIFICATE_CRITICAL_S)
+			f->severity = DOCTOR_CRITICAL;
+		buf_printf(&f->next, "renew it, or the CA in its chain that expires first, and send %s SIGHUP",
+			   n->name);
+	}
+}
+
+void check_keep(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->settings_known || n->deletes_keep_ms == 0 || n->deletes_keep_ms >= KEEP_LEAST_MS)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, "cluster");
+		buf_append_str(&f->what, "deletions are kept for ");
+		text_append_ms(&f->what, n->deletes_keep_ms);
+		buf_append_str(&f->what, " (deletes.keep), and hints for ");
+		text_append_ms(&f->what, KEEP_LEAST_MS);
+		buf_append_str(&f->next, "kvctl config set deletes.keep 4h");
+		return; /* the same on all nodes */
+	}
+}
+
+void check_test_settings(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->test_settings || !n->test_settings[0])
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s has %s set", n->name, n->test_settings);
+		buf_printf(&f->next, "take it out of %s's configuration and restart it", n->name);
+	}
+}
+
+void check_waiting_settings(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->waiting_settings || !n->waiting_settings[0])
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s's file has changed: %s", n->name, n->waiting_settings);
+		buf_printf(&f->next, "restart %s when it suits (kvctl config diff)", n->name);
+	}
+}
+
+void check_config(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->config_refused)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s's configuration file has a mistake", n->name);
+		buf_printf(&f->next, "kvctl config check FILE on its machine tells which; then send %s SIGHUP",
+			   n->name);
+	}
+}
+
+void check_files(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->connections_max >= n->connections_wanted)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what,
+			   "%s may open %llu files, which is room for %llu of the %llu connections it is to take",
+			   n->name, (unsigned long long)n->open_files_max, (unsigned long long)n->connections_max,
+			   (unsigned long long)n->connections_wanted);
+		buf_printf(&f->next, "raise the limit of open files (ulimit -n, LimitNOFILE=) on %s and restart it",
+			   n->name);
+	}
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** What the rules of doctor.c are made of. Each adds what it finds in a survey. */
+#ifndef KV_CLI_DOCTOR_RULES_H
+#define KV_CLI_DOCTOR_RULES_H
+
+#include "cli/inspect/doctor.h"
+
+struct rule;
+
+typedef void doctor_check(const struct doctor_survey *s, const struct rule *rule, struct doctor *d);
+
+struct rule {
+	const char *name;
+	enum doctor_severity severity; /* unless the check finds it worse */
+	const char *why;
+	doctor_check *check;
+};
+
+/** A new finding of RULE about SUBJECT, which must outlive D; its texts are for the caller to write. */
+struct doctor_finding *doctor_find(struct doctor *d, const struct rule *rule, const char *subject);
+
+/** NODE of S; the rules are about those that answer. */
+#define EACH_ANSWERING(node, s)                                                                                    \
+	for (const struct doctor_node *node = (s)->nodes, *end_ = node + (s)->node_count; node < end_; node++)     \
+		if (node->answers)
+
+/* cli/inspect/doctor_node.c */
+doctor_check check_majority, check_down, check_ready, check_links, check_versions, check_clocks, check_room,
+	check_disk_speed, check_damage, check_insecure, check_certificate, check_keep, check_test_settings,
+	check_waiting_settings, check_config, check_files;
+
+/* cli/inspect/doctor_cluster.c */
+doctor_check check_copies, check_balance, check_hints, check_hint_overflow, check_unverified, check_purge,
+	check_ledger, check_moves, check_paused, check_staged, check_load;
+
+#endif

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+cli_sources += files(
+  'checkup.c',
+  'cmd_doctor.c',
+  'cmd_explain.c',
+  'cmd_top.c',
+  'cmd_trace.c',
+  'doctor.c',
+  'doctor_cluster.c',
+  'doctor_node.c',
+  'explain.c',
+)

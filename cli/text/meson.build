@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: Apache-2.0
+cli_sources += files(
+  'interrupt.c',
+  'json.c',
+  'json_text.c',
+  'rows.c',
+  'rows_input.c',
+  'rows_json.c',
+  'rows_reader.c',
+  'rows_table.c',
+  'text.c',
+  'user_dir.c',
+  'words.c',
+)

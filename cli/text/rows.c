@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/text/rows.h"
+
+#include <csv.h>
+#include <strings.h>
+
+#include "base/base64.h"
+#include "cli/text/json.h"
+#include "cli/text/text.h"
+
+void row_release(struct row *row)
+{
+	buf_release(&row->key);
+	buf_release(&row->value);
+}
+
+void row_clear(struct row *row)
+{
+	*row = (struct row){.key = row->key, .value = row->value};
+	buf_clear(&row->key);
+	buf_clear(&row->value);
+}
+
+const char *row_number_name(enum row_number field)
+{
+	static const char *const names[ROW_NUMBER_COUNT] = {"ttl_ms", "expires_ms", "bucket", "fence"};
+	KV_ASSERT(field < ROW_NUMBER_COUNT);
+	return names[field];
+}
+
+enum kv_status row_set_number(struct row *row, enum row_number field, struct slice text, struct error *err)
+{
+	static const uint64_t limits[ROW_NUMBER_COUNT] = {INT64_MAX, INT64_MAX, UINT32_MAX, UINT64_MAX};
+	CLEANUP(buf_release) struct buf copy = BUF_INIT;
+	/* Data frames write a column of integers as 5000.0 once it has a gap. */
+	if (text.size > 2 && memcmp(text.data + text.size - 2, ".0", 2) == 0)
+		text.size -= 2;
+	text_escape_all(&copy, text);
+	const char *digits = buf_cstr(&copy);
+	bool is_time = field == ROW_TTL_MS || field == ROW_EXPIRES_MS;
+	bool is_null = strcasecmp(digits, "null") == 0;
+	uint64_t number = 0;
+	if (!is_null && !(is_time && strcmp(digits, "-1") == 0) && !text_count(digits, 0, limits[field], &number)) {
+		if (is_time)
+			return error_set(err, KV_INVALID,
+					 "%s is \"%.30s\"; write a number of milliseconds, or 0 for no expiry",
+					 row_number_name(field), digits);
+		return error_set(err, KV_INVALID, "%s is \"%.30s\"; write a number from 0 to %llu",
+				 row_number_name(field), digits, (unsigned long long)limits[field]);
+	}
+	row->no_expiry |= is_time && number == 0;
+	if (field == ROW_TTL_MS) {
+		row->ttl_ms = number;
+	} else if (field == ROW_EXPIRES_MS) {
+		row->expires_ms = number;
+	} else if (field == ROW_FENCE) {
+		row->fence = number;
+	} else {
+		row->bucket = (uint32_t)number;
+		row->has_bucket = !is_null;
+	}
+	return KV_OK;
+}
+
+/* ---- Writing ------------------------------------------------------------------------------------------------------ */
+
+static void format_json(const struct row *row, struct buf *out)
+{
+	CLEANUP(json_release) json_t *object = json_object();
+	json_set_bytes(object, "key", buf_slice(&row->key));
+	if (row->tombstone)
+		json_set_bool(object, "tombstone", true);
+	else
+		json_set_bytes(object, "value", buf_slice(&row->value));
+	if (row->ttl_ms)
+		json_set_number(object, "ttl_ms", row->ttl_ms);
+	if (row->bucket)
+		json_set_number(object, "bucket", row->bucket);
+	if (row->fence > INT64_MAX) /* where JSON readers commonly stop */
+		json_set(object, "fence", json_sprintf("%llu", (unsigned long long)row->fence));
+	else if (row->fence)
+		json_set_number(object, "fence", row->fence);
+	size_t size = json_dumpb(object, NULL, 0, JSON_COMPACT);
+	json_dumpb(object, (char *)buf_extend(out, size), size, JSON_COMPACT);
+}
+
+static void format_tsv(const struct row *row, struct buf *out)
+{
+	text_escape(out, buf_slice(&row->key));
+	buf_append_u8(out, '\t');
+	text_escape(out, buf_slice(&row->value));
+	if (row->ttl_ms)
+		buf_printf(out, "\t%llu", (unsigned long long)row->ttl_ms);
+}
+
+static bool is_one_of(uint8_t byte, const char *set) { return byte != 0 && strchr(set, byte) != NULL; }
+
+static bool is_negative_number(struct slice cell)
+{
+	bool is_number = cell.size > 1 && cell.data[0] == '-';
+	for (size_t i = 1; is_number && i < cell.size; i++)
+		is_number = is_one_of(cell.data[i], "0123456789.");
+	return is_number;
+}
+
+bool rows_needs_guard(struct slice cell)
+{
+	size_t at = 0;
+	while (at < cell.size && is_one_of(cell.data[at], "' "))
+		at++;
+	return at < cell.size && is_one_of(cell.data[at], "=+-@\t\r\n") && !is_negative_number(cell);
+}
+
+/** Appends one cell and the comma after it. True if it had to be written in base64. */
+static bool format_cell(struct slice bytes, struct buf *out)
+{
+	CLEANUP(buf_release) struct buf encoded = BUF_INIT, cell = BUF_INIT;
+	bool is_binary = !text_is_utf8(bytes) || (bytes.size > 0 && memchr(bytes.data, 0, bytes.size));
+	if (is_binary) {
+		base64_encode(&encoded, bytes);
+		bytes = buf_slice(&encoded);
+	}
+	if (rows_needs_guard(bytes))
+		buf_append_u8(&cell, '\'');
+	buf_append_slice(&cell, bytes);
+	if (strpbrk(buf_cstr(&cell), ",;\"\t\r\n ")) {
+		size_t size = csv_write(NULL, 0, cell.data, cell.size);
+		csv_write(buf_extend(out, size), size, cell.data, cell.size);
+	} else {
+		buf_append_slice(out, buf_slice(&cell));
+	}
+	buf_append_u8(out, ',');
+	return is_binary;
+}
+
+static void format_csv(const struct row *row, struct buf *out)
+{
+	bool key_encoded = format_cell(buf_slice(&row->key), out);
+	bool value_encoded = format_cell(buf_slice(&row->value), out);
+	const uint64_t numbers[] = {row->ttl_ms, row->bucket, row->fence};
+	for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
+		if (numbers[i])
+			buf_printf(out, "%llu", (unsigned long long)numbers[i]);
+		buf_append_u8(out, ',');
+	}
+	if (key_encoded)
+		buf_append_str(out, value_encoded ? "key " : "key");
+	if (value_encoded)
+		buf_append_str(out, "value");
+}
+
+void rows_format_header(enum rows_format format, struct buf *out)
+{
+	if (format == ROWS_CSV)
+		buf_append_str(out, ROWS_CSV_HEADER "\n");
+}
+
+void rows_format_row(enum rows_format format, const struct row *row, struct buf *out)
+{
+	KV_ASSERT(format == ROWS_JSONL || format == ROWS_TSV || format == ROWS_CSV);
+	KV_ASSERT(format == ROWS_JSONL || !row->tombstone);
+	if (format == ROWS_JSONL)
+		format_json(row, out);
+	else if (format == ROWS_TSV)
+		format_tsv(row, out);
+	else
+		format_csv(row, out);
+	buf_append_u8(out, '\n');
+}

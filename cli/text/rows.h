@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Rows of keys and values as files hold them: what a row is, how `export` writes it, and the options with which `load` reads it.
+ * Reading is in cli/text/rows_reader.h.
+ *
+ * JSON lines:  {"key":"k","value":"v"}
+ *   key_b64, value_b64   instead, for bytes that are not UTF-8
+ *   ttl_ms               the value expires after so many milliseconds
+ *   bucket               number of the key's bucket; without it the reader's
+ *   fence                the key's fencing token; a string of digits if it is above 2^63 - 1
+ *   tombstone: true      instead of a value: the key is deleted
+ * TSV:         key TAB value [TAB ttl_ms]
+ *   with \t \n \r \\ for tab, newline, carriage return and backslash; every other byte stands for itself.
+ * CSV:         RFC 4180 below the header ROWS_CSV_HEADER
+ *   The column base64 names the cells ("key", "value" or "key value") that are in base64 because they are not text.
+ *   A cell that a spreadsheet would evaluate as a formula gets a leading apostrophe, which reading removes.
+ */
+#ifndef KV_CLI_ROWS_H
+#define KV_CLI_ROWS_H
+
+#include "base/buf.h"
+#include "base/status.h"
+
+/** ROWS_JSON (any layout, recognized by its content) and ROWS_MAP (one object of keys and values) can only be read. */
+enum rows_format { ROWS_GUESS, ROWS_JSONL, ROWS_TSV, ROWS_CSV, ROWS_JSON, ROWS_MAP };
+
+#define ROWS_CSV_HEADER "key,value,ttl_ms,bucket,fence,base64"
+
+/** One row. Zero-initialised is valid; reused from row to row. */
+struct row {
+	struct buf key, value;
+	uint64_t ttl_ms;     /* 0: none */
+	uint64_t expires_ms; /* since 1970; 0: not told */
+	uint64_t fence;      /* fencing token; 0: none */
+	uint32_t bucket;     /* written if it is not 0 */
+	bool has_bucket;     /* set by reading: the row names its bucket, which may be 0 */
+	bool no_expiry;      /* set by reading: the row says that its value never expires */
+	bool tombstone;
+};
+
+/** Fits CLEANUP. */
+void row_release(struct row *row);
+
+/** Empties the row and keeps its memory. */
+void row_clear(struct row *row);
+
+enum row_number { ROW_TTL_MS, ROW_EXPIRES_MS, ROW_BUCKET, ROW_FENCE, ROW_NUMBER_COUNT };
+
+/** The name of that field in JSON and in a header. Static storage. */
+const char *row_number_name(enum row_number field);
+
+/** Sets a numeric field from its decimal TEXT. For the two times, 0, -1 and null mean no expiry. KV_INVALID. */
+MUST_USE enum kv_status row_set_number(struct row *row, enum row_number field, struct slice text,
+				       struct error *err);
+
+/** True if CELL needs one more leading apostrophe in CSV: it is a formula, or a formula behind apostrophes. */
+bool rows_needs_guard(struct slice cell);
+
+/** Appends what precedes the first row of a file: the header line of CSV, nothing for the other formats. */
+void rows_format_header(enum rows_format format, struct buf *out);
+
+/** Appends the row and a newline. Only ROWS_JSONL takes a tombstone. ROWS_TSV drops the bucket and the fencing token. */
+void rows_format_row(enum rows_format format, const struct row *row, struct buf *out);
+
+enum rows_choice { ROWS_AUTO, ROWS_YES, ROWS_NO };
+
+/** What the user has decided about a file. Zeroed, everything is inferred from the file. */
+struct rows_options {
+	const char *encoding;        /* a name that iconv knows, or "binary"; borrowed */
+	char delimiter;              /* of CSV */
+	enum rows_choice header;     /* the first line names the columns */
+	enum rows_choice quotes;     /* cells may be quoted as in RFC 4180 */
+	enum rows_choice escapes;    /* backslash escapes are decoded */
+	enum rows_choice ttl_column; /* the third column is a TTL in milliseconds */
+};
+
+#endif

@@ -1,0 +1,430 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/text/rows_json.h"
+
+#include <strings.h>
+
+#include "base/base64.h"
+#include "cli/text/json.h"
+#include "cli/text/json_text.h"
+#include "cli/text/text.h"
+
+/* Numbers are taken from the text, so integers are parsed as reals, which do not overflow at 64 bits. */
+#define PARSE_FLAGS (JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL)
+
+/* ---- One row ------------------------------------------------------------------------------------------------------ */
+
+enum origin { FROM_KVD, FROM_ETCD, FROM_CONSUL };
+
+/** A row while its fields are read. */
+struct draft {
+	struct rows_input *input;
+	struct row *row;
+	enum origin origin;
+	bool has_key, has_value;
+};
+
+struct field {
+	const char *name;
+	const json_t *value;
+	struct slice text; /* of the value */
+};
+
+static bool is_named(struct slice name, const char *word)
+{
+	return name.size == strlen(word) && strncasecmp((const char *)name.data, word, name.size) == 0;
+}
+
+static bool is_listed(struct slice name, const char *const *words)
+{
+	while (*words && !is_named(name, *words))
+		words++;
+	return *words != NULL;
+}
+
+static struct slice string_of(const json_t *value)
+{
+	return slice_of(json_string_value(value), json_string_length(value));
+}
+
+static enum kv_status parse(struct slice text, json_t **ret, struct error *err)
+{
+	json_error_t why;
+	*ret = json_loadb(text.size > 0 ? (const char *)text.data : "", text.size, PARSE_FLAGS, &why);
+	if (*ret)
+		return KV_OK;
+	if (json_error_code(&why) == json_error_invalid_utf8)
+		return error_set(
+			err, KV_INVALID,
+			"not JSON: the text is not UTF-8; convert it with --encoding, like --encoding windows-1252");
+	return error_set(err, KV_INVALID, "not JSON: %.160s", why.text);
+}
+
+static enum kv_status read_bytes(const struct field *field, bool is_base64, struct buf *out, struct error *err)
+{
+	if (json_is_null(field->value))
+		return error_set(
+			err, KV_INVALID,
+			"%s is null, which cannot be stored; write \"\" for an empty value, or leave the row out",
+			field->name);
+	if (is_base64 && (!json_is_string(field->value) || !base64_decode(out, string_of(field->value))))
+		return error_set(err, KV_INVALID, "%s is not base64", field->name);
+	if (is_base64)
+		return KV_OK;
+	if (json_is_string(field->value))
+		buf_append_slice(out, string_of(field->value));
+	else
+		json_text_compact(field->text, out);
+	return KV_OK;
+}
+
+static enum kv_status read_key(struct draft *draft, const struct field *field, bool is_base64, struct error *err)
+{
+	if (draft->has_key)
+		return error_set(err, KV_INVALID, "the key is given twice");
+	draft->has_key = true;
+	if (!json_is_string(field->value) && !json_is_number(field->value) && !json_is_boolean(field->value))
+		return error_set(err, KV_INVALID, "%s is not a string or a number", field->name);
+	return read_bytes(field, is_base64 || draft->origin == FROM_ETCD, &draft->row->key, err);
+}
+
+static enum kv_status read_value(struct draft *draft, const struct field *field, bool is_base64, struct error *err)
+{
+	if (draft->has_value)
+		return error_set(err, KV_INVALID, "the value is given twice");
+	draft->has_value = true;
+	if (draft->origin != FROM_KVD && json_is_null(field->value))
+		return KV_OK; /* Consul's empty value */
+	return read_bytes(field, is_base64 || draft->origin != FROM_KVD, &draft->row->value, err);
+}
+
+/** True for a field that describes the entry in the store it came from. Gives a notice if it held something that matters. */
+static bool skip_field(struct draft *draft, const struct field *field)
+{
+	static const char *const bookkeeping[][5] = {[FROM_KVD] = {"version", "copy", "partition", "value_hash"},
+						     [FROM_ETCD] = {"create_revision", "mod_revision", "version"},
+						     [FROM_CONSUL] = {"CreateIndex", "ModifyIndex", "LockIndex"}};
+	static const char *const dropped[][5] = {
+		[FROM_ETCD] = {"lease"}, [FROM_CONSUL] = {"flags", "Session", "namespace", "partition"}};
+	static const char *const unset[] = {"0", "\"0\"", "\"\"", "null", "\"default\"", NULL};
+	struct slice name = slice_str(field->name);
+	if (!is_listed(name, dropped[draft->origin]))
+		return is_listed(name, bookkeeping[draft->origin]);
+	if (!is_listed(field->text, unset))
+		rows_notice(draft->input, NOTICE_DROPPED,
+			    "line %llu: \"%s\" has no counterpart in kvd; such keys are stored without it%s",
+			    (unsigned long long)draft->input->row_line, field->name,
+			    draft->origin == FROM_ETCD ? " and do not expire" : "");
+	return true;
+}
+
+static enum kv_status read_field(struct draft *draft, const struct field *field, struct error *err)
+{
+	static const char *const names[] = {"key",        "key_b64", "value", "value_b64", "ttl_ms",
+					    "expires_ms", "bucket",  "fence", "tombstone"};
+	struct slice name = slice_str(field->name);
+	if (is_named(name, "key") || is_named(name, "key_b64"))
+		return read_key(draft, field, is_named(name, "key_b64"), err);
+	if (is_named(name, "value") || is_named(name, "value_b64"))
+		return read_value(draft, field, is_named(name, "value_b64"), err);
+	for (enum row_number number = 0; number < ROW_NUMBER_COUNT; number++) {
+		if (is_named(name, row_number_name(number)))
+			return row_set_number(draft->row, number,
+					      json_is_string(field->value) ? string_of(field->value) : field->text,
+					      err);
+	}
+	if (is_named(name, "tombstone")) {
+		if (!json_is_boolean(field->value))
+			return error_set(err, KV_INVALID, "tombstone is neither true nor false");
+		draft->row->tombstone = json_is_true(field->value);
+		return KV_OK;
+	}
+	if (skip_field(draft, field))
+		return KV_OK;
+	const char *nearest = text_nearest(field->name, names, ARRAY_SIZE(names));
+	if (nearest)
+		return error_set(err, KV_INVALID, "unknown field \"%.40s\"; did you mean \"%s\"?", field->name,
+				 nearest);
+	return error_set(
+		err, KV_INVALID,
+		"unknown field \"%.40s\"; a row has \"key\" and \"value\" (--format map reads each field as a key)",
+		field->name);
+}
+
+static enum origin origin_of(struct rows_input *input, const json_t *object)
+{
+	if (json_object_get(object, "create_revision") || json_object_get(object, "mod_revision")) {
+		rows_notice(input, NOTICE_LAYOUT,
+			    "read as an export of etcd: keys and values are decoded from base64");
+		return FROM_ETCD;
+	}
+	if (json_object_get(object, "flags") || json_object_get(object, "ModifyIndex")) {
+		rows_notice(input, NOTICE_LAYOUT, "read as an export of Consul: values are decoded from base64");
+		return FROM_CONSUL;
+	}
+	return FROM_KVD;
+}
+
+static enum kv_status parse_row(struct rows_input *input, struct slice text, struct row *row, struct error *err)
+{
+	CLEANUP(json_release) json_t *object = NULL;
+	enum kv_status status = parse(text, &object, err);
+	if (status != KV_OK)
+		return status;
+	if (!json_is_object(object))
+		return error_set(err, KV_INVALID, "not a JSON object like {\"key\":\"k\",\"value\":\"v\"}");
+	struct draft draft = {.input = input, .row = row, .origin = origin_of(input, object)};
+	/* jansson keeps the members in the order of the text. */
+	for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
+		struct field field = {.name = json_object_iter_key(at), .value = json_object_iter_value(at)};
+		struct slice name;
+		if (!json_text_next_member(&text, &name, &field.text))
+			return error_set(err, KV_INVALID, "not JSON: there are stray bytes between the fields");
+		if ((status = read_field(&draft, &field, err)) != KV_OK)
+			return status;
+	}
+	if (!draft.has_key)
+		return error_set(err, KV_INVALID, "there is no \"key\"");
+	if (draft.has_value && row->tombstone)
+		return error_set(err, KV_INVALID, "a tombstone has a value");
+	if (!draft.has_value && !row->tombstone && draft.origin != FROM_ETCD) /* etcd omits an empty value */
+		return error_set(err, KV_INVALID, "there is no \"value\"");
+	return KV_OK;
+}
+
+static enum kv_status read_line(struct rows_input *input, struct row *row, struct error *err)
+{
+	struct slice line = {0};
+	while (line.size == 0) {
+		input->row_line = input->line;
+		enum kv_status status = rows_input_line(input, &line, err);
+		if (status != KV_OK)
+			return status;
+		line = json_text_trim(rows_without_mark(line)); /* files that were concatenated keep their marks */
+	}
+	return parse_row(input, line, row, err);
+}
+
+/* ---- Documents ---------------------------------------------------------------------------------------------------- */
+
+static enum kv_status truncated(struct rows_input *input, struct error *err)
+{
+	input->ends_early = true;
+	return error_set(
+		err, KV_CORRUPT,
+		"not JSON: the file ends inside the document; it is truncated, or a bracket or quote is missing");
+}
+
+/** Skips white space and shows the next byte. KV_NOT_FOUND at the end of the file, if that MAY_END here. */
+static enum kv_status peek(struct rows_input *input, bool may_end, uint8_t *ret, struct error *err)
+{
+	for (;;) {
+		struct slice text = rows_input_text(input), rest = json_text_trim(text);
+		rows_input_take(input, text.size - rest.size);
+		if (rest.size > 0) {
+			*ret = rest.data[0];
+			return KV_OK;
+		}
+		if (input->at_end)
+			return may_end ? KV_NOT_FOUND : truncated(input, err);
+		enum kv_status status = rows_input_fill(input, err);
+		if (status != KV_OK)
+			return status;
+	}
+}
+
+/** Takes the next byte, which must be WANTED. */
+static enum kv_status expect(struct rows_input *input, uint8_t wanted, struct error *err)
+{
+	uint8_t next = 0;
+	enum kv_status status = peek(input, /* may_end= */ false, &next, err);
+	if (status != KV_OK)
+		return status;
+	input->row_line = input->line;
+	if (next != wanted)
+		return error_set(err, KV_CORRUPT, "not JSON: '%c' is expected here", wanted);
+	rows_input_take(input, 1);
+	return KV_OK;
+}
+
+/** Takes the next value, which is borrowed until more is read. */
+static enum kv_status take_value(struct rows_input *input, struct slice *ret, struct error *err)
+{
+	struct json_text_scan scan = {0};
+	uint8_t next = 0;
+	enum kv_status status = peek(input, /* may_end= */ false, &next, err);
+	input->row_line = input->line;
+	while (status == KV_OK && !json_text_scan(&scan, rows_input_text(input)))
+		status = input->at_end ? truncated(input, err) : rows_input_fill(input, err);
+	if (status != KV_OK)
+		return status;
+	if (scan.size == 0)
+		return error_set(err, KV_CORRUPT, "not JSON: a value is expected before '%c'", next);
+	*ret = slice_of(rows_input_text(input).data, scan.size);
+	rows_input_take(input, scan.size);
+	return KV_OK;
+}
+
+/** Takes the name of a member and its colon. */
+static enum kv_status take_name(struct rows_input *input, struct buf *out, struct error *err)
+{
+	CLEANUP(json_release) json_t *name = NULL;
+	struct slice text = {0};
+	enum kv_status status = take_value(input, &text, err);
+	if (status != KV_OK)
+		return status;
+	if (text.size == 0 || text.data[0] != '"')
+		return error_set(err, KV_CORRUPT, "not JSON: a name in double quotes is expected here");
+	if (parse(text, &name, err) != KV_OK)
+		return KV_CORRUPT;
+	buf_append_slice(out, string_of(name));
+	return expect(input, ':', err);
+}
+
+static enum kv_status read_map_member(struct rows_input *input, struct row *row, struct error *err)
+{
+	CLEANUP(json_release) json_t *value = NULL;
+	struct field field = {.name = "the value"};
+	enum kv_status status = take_name(input, &row->key, err);
+	if (status == KV_OK)
+		status = take_value(input, &field.text, err);
+	if (status == KV_OK)
+		status = parse(field.text, &value, err);
+	field.value = value;
+	return status == KV_OK ? read_bytes(&field, /* is_base64= */ false, &row->value, err) : status;
+}
+
+/** Enters the array "kvs" of etcd's response, or skips another member. */
+static enum kv_status read_etcd_member(struct rows_json *json, struct rows_input *input, struct error *err)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	struct slice value = {0};
+	enum kv_status status = take_name(input, &name, err);
+	if (status != KV_OK)
+		return status;
+	if (is_named(buf_slice(&name), "kvs")) {
+		json->in_array = true;
+		json->needs_comma = false;
+		return expect(input, '[', err);
+	}
+	status = take_value(input, &value, err);
+	if (is_named(buf_slice(&name), "more") && is_named(value, "true"))
+		rows_notice(input, NOTICE_INCOMPLETE,
+			    "etcd had more keys than this file holds; export them again without --limit");
+	return status;
+}
+
+/** Moves past brackets and commas to where the next row or member begins. */
+static enum kv_status advance(struct rows_json *json, struct rows_input *input, struct error *err)
+{
+	for (;;) {
+		bool inside = json->in_array || json->in_object;
+		uint8_t next = 0;
+		enum kv_status status = peek(input, /* may_end= */ !inside, &next, err);
+		if (status != KV_OK)
+			return status;
+		input->row_line = input->line;
+		if (json->map_ended)
+			return error_set(
+				err, KV_CORRUPT,
+				"more follows the object that was read as a map; rows on separate lines need the fields \"key\" and \"value\"");
+		uint8_t wanted = next;
+		if (inside && next == (json->in_array ? ']' : '}')) {
+			json->in_object &= json->in_array;
+			json->in_array = false;
+			json->map_ended = json->layout == LAYOUT_MAP;
+			json->needs_comma = json->in_object;
+		} else if (json->needs_comma) {
+			json->needs_comma = false;
+			wanted = ',';
+		} else if (inside || (json->layout == LAYOUT_VALUES && next != '[')) {
+			json->needs_comma = inside;
+			return KV_OK;
+		} else {
+			json->in_array = json->layout == LAYOUT_VALUES;
+			json->in_object = !json->in_array;
+			wanted = json->in_array ? '[' : '{';
+		}
+		if ((status = expect(input, wanted, err)) != KV_OK)
+			return status;
+	}
+}
+
+enum kv_status rows_json_read(struct rows_json *json, struct rows_input *input, struct row *row, struct error *err)
+{
+	if (json->layout == LAYOUT_LINES)
+		return read_line(input, row, err);
+	enum kv_status status = advance(json, input, err);
+	while (status == KV_OK && json->layout == LAYOUT_ETCD && !json->in_array) {
+		status = read_etcd_member(json, input, err);
+		if (status == KV_OK)
+			status = advance(json, input, err);
+	}
+	if (status != KV_OK)
+		return status;
+	if (json->layout == LAYOUT_MAP)
+		return read_map_member(input, row, err);
+	struct slice text = {0};
+	status = take_value(input, &text, err);
+	return status == KV_OK ? parse_row(input, text, row, err) : status;
+}
+
+/* ---- Inferring the layout ----------------------------------------------------------------------------------------- */
+
+static struct slice first_line(const struct rows_input *input, struct slice text)
+{
+	const uint8_t *end = text.size > 0 ? memchr(text.data, input->newline, text.size) : NULL;
+	return end ? slice_of(text.data, (size_t)(end - text.data)) : text;
+}
+
+static bool is_json(struct slice text)
+{
+	CLEANUP(json_release) json_t *value = NULL;
+	return parse(text, &value, NULL) == KV_OK;
+}
+
+bool rows_json_recognize(const struct rows_input *input)
+{
+	struct slice all = rows_input_text(input), text = json_text_trim(all);
+	if (text.size == 0 || (text.data[0] != '{' && text.data[0] != '[') ||
+	    memchr(all.data, '\t', all.size - text.size))
+		return false;
+	struct slice line = first_line(input, text);
+	if (!memchr(line.data, '\t', line.size))
+		return true;
+	return is_json(line) && (line.data[0] == '{' || line.data[line.size - 1] != '\t');
+}
+
+/** The layout of a text that begins with the object TEXT, which the end of the sample may have cut short. */
+static enum rows_json_layout layout_of_object(const struct rows_input *input, struct slice text, bool may_be_map)
+{
+	static const char *const row_fields[] = {"key", "key_b64", "value", "value_b64", "tombstone", NULL};
+	struct json_text_scan scan = {0};
+	bool whole = json_text_scan(&scan, text);
+	struct slice object = slice_of(text.data, scan.size), rest = object, name, value;
+	while (json_text_next_member(&rest, &name, &value)) {
+		bool is_header = is_named(name, "header") && value.size > 0 && value.data[0] == '{';
+		if (is_header && (memmem(value.data, value.size, "\"cluster_id\"", 12) ||
+				  memmem(value.data, value.size, "\"revision\"", 10)))
+			return LAYOUT_ETCD;
+		may_be_map &= !is_listed(name, row_fields);
+	}
+	if (may_be_map && json_text_trim(slice_of(text.data + scan.size, text.size - scan.size)).size == 0)
+		return LAYOUT_MAP;
+	struct slice line = first_line(input, object);
+	bool brace_alone = json_text_trim(slice_of(line.data + 1, line.size - 1)).size == 0;
+	return line.size < object.size && (brace_alone || (whole && is_json(object))) ? LAYOUT_VALUES
+										      : LAYOUT_LINES;
+}
+
+void rows_json_init(struct rows_json *json, const struct rows_input *input, enum rows_format format)
+{
+	KV_ASSERT(format == ROWS_JSON || format == ROWS_JSONL || format == ROWS_MAP);
+	struct slice text = json_text_trim(rows_input_text(input));
+	*json = (struct rows_json){.layout = LAYOUT_LINES};
+	if (format == ROWS_MAP)
+		json->layout = LAYOUT_MAP;
+	else if (text.size > 0 && text.data[0] == '[')
+		json->layout = LAYOUT_VALUES;
+	else if (text.size > 0 && text.data[0] == '{')
+		json->layout = layout_of_object(input, text, /* may_be_map= */ format == ROWS_JSON);
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Rows in JSON: one object a line, an array of objects, one object that maps keys to values, or the output of
+ * `etcdctl get -w json`. An object is a row of cli/text/rows.h, an entry of etcd or an entry of Consul; its fields show which.
+ *
+ * A document may be larger than memory, so it is cut into rows by matching brackets (cli/text/json_text.h), and jansson parses
+ * each row. Numbers and nested documents are stored as they were written.
+ */
+#ifndef KV_CLI_ROWS_JSON_H
+#define KV_CLI_ROWS_JSON_H
+
+#include "cli/text/rows_input.h"
+
+enum rows_json_layout {
+	LAYOUT_LINES,  /* a row on each line; reading resumes after a line that is not JSON */
+	LAYOUT_VALUES, /* arrays of rows, or rows that span lines */
+	LAYOUT_MAP,
+	LAYOUT_ETCD,
+};
+
+/** Owns nothing, so a copy is a second reader at the same place. */
+struct rows_json {
+	enum rows_json_layout layout;                     /* read-only */
+	bool in_object, in_array, needs_comma, map_ended; /* private */
+};
+
+/** True if the text of INPUT, of which nothing has been taken, begins like JSON and not like TSV with a bracket in a key. */
+bool rows_json_recognize(const struct rows_input *input);
+
+/** Infers the layout from the sample. FORMAT is ROWS_JSON, ROWS_JSONL (which is never taken for a map) or ROWS_MAP. */
+void rows_json_init(struct rows_json *json, const struct rows_input *input, enum rows_format format);
+
+/** Fills ROW, which is empty. Results as for rows_read. */
+MUST_USE enum kv_status rows_json_read(struct rows_json *json, struct rows_input *input, struct row *row,
+				       struct error *err);
+
+#endif

@@ -1,0 +1,242 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "common/cluster_health.h"
+
+#include "base/base.h"
+#include "base/duration.h"
+
+static bool serves(const struct node_health *node)
+{
+	return node->answers && (node->ready || node->clock_wait_ms > 0);
+}
+
+/** Counts in the majority of a strong request. */
+static bool votes(const struct node_health *node)
+{
+	return serves(node) && node->ready && !node->clock_wrong && !node->cut_off;
+}
+
+/** Nodes that do not reach it although it serves. */
+static uint32_t missed_by(const struct node_health *node)
+{
+	return serves(node) ? MAX(node->seen_down_by, node->unreached_by) : 0;
+}
+
+void cluster_health_init(struct cluster_health *h, const struct node_health *nodes, size_t node_count,
+			 uint32_t replicas)
+{
+	*h = (struct cluster_health){.nodes = nodes,
+				     .node_count = node_count,
+				     .replicas = replicas,
+				     .present_min = UINT32_MAX,
+				     .losable = UINT32_MAX};
+}
+
+/** How a row stands. */
+struct spare {
+	uint32_t present;
+	int voting; /* nodes beyond the majority; negative: so many are missing */
+	int sure;   /* the same for a key whose record is damaged wherever one is, and for values that grow */
+};
+
+static struct spare spare(const struct cluster_health *h, struct health_row row)
+{
+	int majority = (int)(row.count / 2 + 1);
+	struct spare s = {.voting = -majority, .sure = -majority};
+	for (size_t i = 0; i < row.count; i++) {
+		KV_ASSERT(row.nodes[i] < h->node_count);
+		const struct node_health *node = &h->nodes[row.nodes[i]];
+		s.present += serves(node);
+		s.voting += votes(node);
+		s.sure += votes(node) && !node->damaged && !node->disk_low;
+	}
+	return s;
+}
+
+void cluster_health_add_partition(struct cluster_health *h, struct health_row row, struct health_row next)
+{
+	struct spare now = spare(h, row), then = next.count > 0 ? spare(h, next) : now;
+	h->partitions++;
+	h->without_quorum += MIN(now.voting, then.voting) < 0;
+	h->unreachable += now.present == 0 && then.present == 0;
+	h->under_replicated += now.present < h->replicas;
+	h->present_min = MIN(h->present_min, now.present);
+	h->present_max = MAX(h->present_max, now.present);
+	h->losable = MIN(h->losable, (uint32_t)MAX(MIN(now.sure, then.sure), 0));
+}
+
+void cluster_health_judge(struct cluster_health *h)
+{
+	bool quiet = true;
+	for (size_t i = 0; i < h->node_count; i++) {
+		const struct node_health *node = &h->nodes[i];
+		if (!node->member)
+			continue;
+		h->members++;
+		h->members_up += serves(node);
+		h->missed_by_max = MAX(h->missed_by_max, missed_by(node));
+		h->hints_pending += node->hints_pending;
+		h->partitions_dirty += node->partitions_dirty;
+		quiet = quiet && votes(node) && node->seen_down_by == 0 && node->hints_pending == 0 &&
+			node->partitions_dirty == 0 && !node->disk_low && !node->damaged;
+	}
+	if (h->partitions == 0) {
+		h->state = CLUSTER_NONE;
+		h->present_min = h->losable = 0;
+	} else if (h->without_quorum > 0) {
+		h->state = CLUSTER_QUORUM_LOST;
+	} else {
+		h->state = quiet ? CLUSTER_HEALTHY : CLUSTER_DEGRADED;
+	}
+}
+
+/* ---- Words ---- */
+
+static const char *plural(uint64_t count) { return count == 1 ? "" : "s"; }
+
+/** "; n2 and n3 are down", for the members for which PICK holds. Nothing if there are none. */
+static void append_names(const struct cluster_health *h,
+			 bool (*pick)(const struct cluster_health *, const struct node_health *), const char *one,
+			 const char *many, struct buf *out)
+{
+	size_t count = 0, told = 0;
+	for (size_t i = 0; i < h->node_count; i++)
+		count += h->nodes[i].member && pick(h, &h->nodes[i]);
+	for (size_t i = 0; i < h->node_count; i++) {
+		if (!h->nodes[i].member || !pick(h, &h->nodes[i]))
+			continue;
+		buf_append_str(out, told == 0 ? "; " : told + 1 == count ? " and " : ", ");
+		buf_append_slice(out, h->nodes[i].name);
+		told++;
+	}
+	if (count > 0)
+		buf_printf(out, " %s", count == 1 ? one : many);
+}
+
+static bool is_down(const struct cluster_health *h, const struct node_health *node) { return !node->answers; }
+static bool is_starting(const struct cluster_health *h, const struct node_health *node)
+{
+	return node->answers && !serves(node);
+}
+/** Whom others miss most: a node whose port is closed misses all others, too, because no answers come through. */
+static bool is_cut_off(const struct cluster_health *h, const struct node_health *node)
+{
+	return missed_by(node) > 0 && missed_by(node) == h->missed_by_max;
+}
+static bool has_slow_disk(const struct cluster_health *h, const struct node_health *node)
+{
+	return serves(node) && node->disk_slow;
+}
+static bool has_full_disk(const struct cluster_health *h, const struct node_health *node)
+{
+	return serves(node) && node->disk_low;
+}
+static bool has_wrong_clock(const struct cluster_health *h, const struct node_health *node)
+{
+	return serves(node) && node->clock_wrong;
+}
+static bool is_damaged(const struct cluster_health *h, const struct node_health *node)
+{
+	return serves(node) && node->damaged;
+}
+static bool is_insecure(const struct cluster_health *h, const struct node_health *node) { return node->insecure; }
+static bool is_behind(const struct cluster_health *h, const struct node_health *node)
+{
+	return serves(node) && (node->hints_pending > 0 || node->partitions_dirty > 0);
+}
+
+static bool waits_for_clock(const struct cluster_health *h, const struct node_health *node)
+{
+	return serves(node) && node->clock_wait_ms > 0 && !node->clock_wrong;
+}
+
+static void append_clock_wait(const struct cluster_health *h, struct buf *out)
+{
+	uint64_t wait_ms = 0;
+	for (size_t i = 0; i < h->node_count; i++) {
+		if (h->nodes[i].member && waits_for_clock(h, &h->nodes[i]))
+			wait_ms = MAX(wait_ms, h->nodes[i].clock_wait_ms);
+	}
+	if (wait_ms == 0)
+		return;
+	append_names(h, waits_for_clock, "has a clock that went back and serves only reads for ",
+		     "have clocks that went back and serve only reads for ", out);
+	duration_append_us(out, wait_ms * USEC_PER_MSEC);
+	buf_append_str(out, " (see kvctl doctor)");
+}
+
+static void append_nodes(const struct cluster_health *h, struct buf *out)
+{
+	append_names(h, is_down, "is down", "are down", out);
+	append_names(h, is_starting, "does not serve requests yet", "do not serve requests yet", out);
+	append_names(h, is_cut_off, "is not reached by every other node", "are not reached by every other node",
+		     out);
+	append_names(h, has_slow_disk, "has a slow disk", "have slow disks", out);
+	append_names(h, has_full_disk, "has a disk that is nearly full and refuses values that grow",
+		     "have disks that are nearly full and refuse values that grow", out);
+	append_names(h, has_wrong_clock, "has a wrong clock and takes no part in strong requests",
+		     "have wrong clocks and take no part in strong requests", out);
+	append_clock_wait(h, out);
+	append_names(h, is_damaged, "has a damaged record and is to be replaced",
+		     "have damaged records and are to be replaced", out);
+}
+
+static void append_copies(const struct cluster_health *h, struct buf *out)
+{
+	if (h->without_quorum > 0)
+		buf_printf(
+			out,
+			"; strong requests are refused for keys in %u of %u partitions, which have no majority of their "
+			"replicas",
+			h->without_quorum, h->partitions);
+	if (h->unreachable > 0) {
+		buf_printf(out, "; keys in %u partition%s cannot be reached at all", h->unreachable,
+			   plural(h->unreachable));
+		return;
+	}
+	buf_printf(out, "; every key has %s%u replica%s", h->present_min == h->present_max ? "" : "at least ",
+		   h->present_min, plural(h->present_min));
+	if (h->present_min < h->replicas)
+		buf_printf(out, " of %u", h->replicas);
+}
+
+static void append_work(const struct cluster_health *h, struct buf *out)
+{
+	append_names(h, is_behind, "is being told what it missed", "are being told what they missed", out);
+	if (h->hints_pending > 0)
+		buf_printf(out, "; %llu change%s for delivery", (unsigned long long)h->hints_pending,
+			   h->hints_pending == 1 ? " waits" : "s wait");
+	if (h->moving > 0)
+		buf_printf(out, "; %u partition%s moving to other nodes", h->moving,
+			   h->moving == 1 ? " is" : "s are");
+	if (h->waiting > 0)
+		buf_printf(out, "; %u partition%s to move", h->waiting, h->waiting == 1 ? " waits" : "s wait");
+	if (h->paused)
+		buf_append_str(out, "; moves are paused until kvctl cluster resume");
+}
+
+void cluster_health_words(const struct cluster_health *h, struct buf *out)
+{
+	if (h->state == CLUSTER_NONE) {
+		buf_append_str(out,
+			       "no cluster yet; form one with kvctl cluster init and the nodes' peer addresses");
+		return;
+	}
+	buf_printf(out, "%u of %u nodes up", h->members_up, h->members);
+	append_nodes(h, out);
+	append_copies(h, out);
+	append_work(h, out);
+	if (h->losable > 0)
+		buf_printf(out, "; any %u node%s can be lost", h->losable, plural(h->losable));
+	else if (h->without_quorum == 0)
+		buf_append_str(out, "; no further node can be lost");
+	append_names(h, is_insecure, "has insecure: true", "have insecure: true", out);
+}
+
+const char *cluster_state_name(enum cluster_state state)
+{
+	static const char *const names[] = {[CLUSTER_HEALTHY] = "healthy",
+					    [CLUSTER_DEGRADED] = "degraded",
+					    [CLUSTER_QUORUM_LOST] = "quorum_lost",
+					    [CLUSTER_NONE] = "no_cluster"};
+	return names[state];
+}

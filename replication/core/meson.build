@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: Apache-2.0
+replication_sources += files(
+  'actions.c',
+  'core.c',
+  'disk_watch.c',
+  'pace.c',
+  'page.c',
+  'setback.c',
+  'timeline.c',
+)

@@ -1,0 +1,6 @@
+# SPDX-License-Identifier: Apache-2.0
+replication_sources += files(
+  'gc.c',
+  'gc_member.c',
+  'gc_session.c',
+)

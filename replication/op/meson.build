@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: Apache-2.0
+replication_sources += files(
+  'change.c',
+  'fate.c',
+  'hints.c',
+  'level.c',
+  'op.c',
+  'op_decide.c',
+  'op_direct.c',
+  'op_forward.c',
+  'op_get.c',
+  'op_heard.c',
+  'op_internal.c',
+  'op_ledger.c',
+  'op_put.c',
+  'op_row.c',
+  'op_scan.c',
+  'op_trace.c',
+  'op_update.c',
+  'receipt.c',
+  'staleness.c',
+  'turn.c',
+)

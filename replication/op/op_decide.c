@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What a ballot leads to once a majority has promised it: the operation has happened already, its change is written on top of the
+ * greatest record, or it fails.
+ *
+ * A condition that does not hold is answered from a record that a majority holds strongly. If an attempt of the operation was
+ * ever sent, that record is first written anew at the ballot, so that the attempt cannot come back below it; and if the
+ * request may be at work elsewhere, the failure is written as its outcome.
+ */
+#include "base/mutant.h"
+#include "replication/gc/gc.h"
+#include "replication/op/fate.h"
+#include "replication/op/op_update_inside.h"
+
+/** The record that is to be written anew must be whole; asks for it if not. */
+static bool update_has_value(struct node_core *core, struct op *op, const struct record *m)
+{
+	if (version_is_none(m->ver) || m->tombstone || m->has_value || update_is_expired(op, m))
+		return true;
+	op->values_wanted = true;
+	update_again(core, op);
+	return false;
+}
+
+static bool update_is_stable(const struct op *op, const struct record *m)
+{
+	return version_is_none(m->ver) || row_majority(&op->row, op_strong_holders(op, m->ver));
+}
+
+/** If a fence refuses the operation, a majority knows it; a minority could be out of sight the next time. */
+static bool update_fence_is_stable(const struct op *op)
+{
+	uint32_t told = 0;
+	if (op->fence >= op->fence_max)
+		return true;
+	for (uint32_t i = 0; i < op->row.count; i++)
+		told |= op->replies[i].valid && op->replies[i].fence > op->fence ? 1u << i : 0;
+	return op->fence == 0 || row_majority(&op->row, told);
+}
+
+/** The write happened by an earlier attempt: the replicas that answered are not counted as holders, so hints follow. */
+static void update_finish_found(struct node_core *core, struct op *op, const struct fate_of *f)
+{
+	op->holders = 0;
+	op_answer_written(core, op, f->attempt, f->result);
+	op_finish_write(core, op);
+}
+
+/** An attempt is in the greatest record: it happens once that record is stable. */
+static void update_adopt(struct node_core *core, struct op *op, const struct record *m, const struct fate_of *f)
+{
+	if (update_is_stable(op, m)) {
+		update_finish_found(core, op, f);
+	} else if (update_has_value(core, op, m)) {
+		COVER(update_adopts);
+		op->version = f->attempt;
+		op->result = f->result;
+		update_accept(core, op, m, ACCEPT_ADOPT, NULL);
+	}
+}
+
+/** Looks at what became of earlier attempts; true if there is none or all are dead. */
+static bool update_past_is_settled(struct node_core *core, struct op *op, const struct record *m)
+{
+	op->collected = gc_horizon(core);
+	struct fate_of f = fate_judge(op, m);
+	op->traced = f.traced;
+	switch (f.fate) {
+	case FATE_EFFECTIVE:
+		update_finish_found(core, op, &f);
+		return false;
+	case FATE_ANCESTOR:
+		update_adopt(core, op, m, &f);
+		return false;
+	case FATE_OPEN:
+		op->attempt_open = true;
+		op->unknowable = f.expired || f.over;
+		if (quorum_complete(&op->quorum))
+			update_again(core, op);
+		return false;
+	case FATE_DEAD:
+		/* For as long as this ballot holds: a higher one may still find an attempt alive and finish it. */
+		op->attempt_open = op->attempt_count > 0;
+		op->unknowable = false;
+		return true;
+	}
+	KV_UNREACHABLE("fates are these");
+}
+
+void update_answer_failed(struct node_core *core, struct op *op)
+{
+	const struct record *rec = &op->best.rec;
+	bool visible = op_judge(core, op, op->asked_hlc) != SIGHT_HIDDEN;
+	struct msg *m = op_result(core, op, op->failure.status);
+	m->result.message = slice_str(op->failure.text);
+	if (visible) {
+		core_lend_value(core, m, op->best.value);
+		m->result.version = rec->org;
+		m->result.value = rec->has_value ? rec->value : slice_of(NULL, 0);
+		m->result.value_hash = rec->value_hash;
+		m->result.expires_ms = rec->expires_ms;
+	}
+	op_answer(core, op, m);
+}
+
+/** The condition does not hold on M. */
+static void update_refuse(struct node_core *core, struct op *op, const struct record *m, struct change *c)
+{
+	bool sent = op->attempt_count > 0 || op->traced;
+	bool stable = update_is_stable(op, m) && update_fence_is_stable(op) && !update_is_expired(op, m);
+	op->failure = *c;
+	c->result = RESULT_FAILED;
+	if (op->retry && !MUTANT(yfail)) {
+		if (update_has_value(core, op, m))
+			update_accept(core, op, m, ACCEPT_MINE, c);
+	} else if ((stable && (!sent || MUTANT(failshort))) || MUTANT(casfail)) {
+		update_answer_failed(core, op);
+		op_free(core, op);
+	} else if (update_has_value(core, op, m)) {
+		COVER(update_failed_written);
+		update_accept(core, op, m, ACCEPT_FAILED, NULL);
+	}
+}
+
+/** OUTCOME found no trace of the request and proof that there is none: writes down that it never happens. */
+static void update_cancel(struct node_core *core, struct op *op, const struct record *m)
+{
+	COVER(update_cancels);
+	struct change c = {.status = KV_CONDITION_FAILED, .result = RESULT_CANCELLED};
+	if (update_has_value(core, op, m))
+		update_accept(core, op, m, ACCEPT_MINE, &c);
+}
+
+static void update_write(struct node_core *core, struct op *op, const struct record *m)
+{
+	struct change c;
+	enum op_sight sight = op_judge(core, op, op->asked_hlc);
+	if (sight == SIGHT_AGAIN) {
+		update_again(core, op);
+		return;
+	}
+	bool visible = sight == SIGHT_VISIBLE;
+	if (change_needs_value(op) && visible && !update_has_value(core, op, m))
+		return;
+	if (!change_evaluate(op, m, visible, op->fence_max, core->config.value_size_max, &c)) {
+		op_fail(core, op, KV_OVERLOADED, /* in_doubt= */ op->retry || op->attempt_open,
+			"out of memory for the new value");
+		op_free(core, op);
+		return;
+	}
+	if (c.status == KV_OK)
+		update_accept(core, op, m, ACCEPT_MINE, &c);
+	else
+		update_refuse(core, op, m, &c);
+}
+
+void update_answer_read(struct node_core *core, struct op *op)
+{
+	enum op_sight sight = op_judge(core, op, op->asked_hlc);
+	if (sight == SIGHT_AGAIN) {
+		update_again(core, op);
+		return;
+	}
+	op_answer_record(core, op, sight == SIGHT_VISIBLE);
+	op_free(core, op);
+}
+
+static void update_read(struct node_core *core, struct op *op, const struct record *m)
+{
+	/* A weak copy keeps what was dropped everywhere else: it goes once a new deletion has taken its place. */
+	bool dropped = version_is_none(m->ver) && !version_is_none(op->best.rec.ver);
+	if (op_finishes_newer(core, op) && op->eventual->rec.org.hlc >= op->ballot.hlc)
+		update_again(core, op); /* this node's clock has not reached the write yet */
+	else if (COVER_IF(op_finishes_newer(core, op), eventual_by_ballot))
+		update_accept(core, op, m, ACCEPT_EVENTUAL, NULL);
+	else if (dropped && !op->every)
+		update_answer_read(core, op);
+	else if (!update_has_value(core, op, m))
+		return;
+	else if ((version_is_none(m->ver) && !dropped) ||
+		 (update_is_stable(op, m) && !update_is_expired(op, m) && !op->every && !op->renews))
+		update_answer_read(core, op);
+	else
+		update_accept(core, op, m, ACCEPT_IDENTITY, NULL);
+}
+
+void update_evaluate(struct node_core *core, struct op *op)
+{
+	if (op->handed && !op_hands_over_newer(op)) {
+		op_handed_over(core, op);
+		return;
+	}
+	/* Else a member to be has something newer, which this ballot brings to the others. */
+	bool is_greatest = op->handed && !version_less(op->handed->rec.ver, op->best.rec.ver);
+	if (COVER_IF(is_greatest, update_hands_over) &&
+	    !op_take_best(core, op, &op->handed->rec, op->handed->value)) {
+		update_again(core, op);
+		return;
+	}
+	bool gone = version_at_most(op->best.rec.ver, op->drop_max);
+	/* What was dropped may have been built on, or have been, an attempt that someone asks for later. */
+	struct version dropped = MUTANT(gclin) ? VERSION_NONE : op->drop_max;
+	/* A floor also distinguishes a ballot that found no record from a blind write, which did not look. */
+	struct record absent = {.lin_floor = version_max(dropped, VERSION_LEAST)};
+	const struct record *m = gone ? &absent : &op->best.rec;
+	op->promised = true;
+	if (update_is_read(op))
+		update_read(core, op, m);
+	else if (!update_past_is_settled(core, op, m))
+		return;
+	else if (op->opcode == OP_OUTCOME)
+		update_cancel(core, op, m);
+	else
+		update_write(core, op, m);
+}

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** What op_update.c, the rounds of a ballot, and op_decide.c, what they lead to, share. */
+#ifndef KV_REPLICATION_OP_UPDATE_INSIDE_H
+#define KV_REPLICATION_OP_UPDATE_INSIDE_H
+
+#include "replication/op/op.h"
+
+/** A strong read that needs a ballot: it writes no value of its own. */
+static inline bool update_is_read(const struct op *op) { return op->opcode == OP_GET; }
+
+/** Next ballot after a while, unless no majority can be reached or time is up. */
+void update_again(struct node_core *core, struct op *op);
+
+/** M's life ends before the ballot: whoever says so must first make it so, for a lower ballot may have seen it alive. */
+bool update_is_expired(const struct op *op, const struct record *m);
+
+/** Has a majority accept, on top of M: with C the operation's own attempt (a failed C: M and that outcome), else M itself. */
+void update_accept(struct node_core *core, struct op *op, const struct record *m, enum accept_kind kind,
+		   const struct change *c);
+
+/** A majority has promised: decides what follows. */
+void update_evaluate(struct node_core *core, struct op *op);
+
+/** Answers a read from what a majority holds at the ballot, or asks again if time decides otherwise. */
+void update_answer_read(struct node_core *core, struct op *op);
+
+/** Answers that the condition does not hold, with what is there instead. */
+void update_answer_failed(struct node_core *core, struct op *op);
+
+#endif

@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: Apache-2.0
+replication_sources += files(
+  'detector.c',
+  'health.c',
+  'map_spread.c',
+  'nearest.c',
+  'probe.c',
+)

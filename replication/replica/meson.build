@@ -1,0 +1,15 @@
+# SPDX-License-Identifier: Apache-2.0
+replication_sources += files(
+  'acceptor.c',
+  'ahead.c',
+  'answer.c',
+  'ledger.c',
+  'ledger_row.c',
+  'memory.c',
+  'partition.c',
+  'record_cache.c',
+  'replica.c',
+  'rescue.c',
+  'served.c',
+  'slot.c',
+)

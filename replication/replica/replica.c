@@ -1,0 +1,492 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/replica/replica.h"
+
+#include "base/mutant.h"
+#include "proto/keyhash.h"
+#include "replication/core/setback.h"
+#include "replication/replica/answer.h"
+
+/** Where the key's record is on disk, for an action: the slot may be gone when that is carried out. */
+static struct disk_key disk_key_of(struct node_core *core, const struct slot *slot)
+{
+	return (struct disk_key){.table = DISK_DATA,
+				 .partition = slot->partition,
+				 .leaf = slot->leaf,
+				 .bucket = slot->bucket,
+				 .key = actions_copy_slice(core->out, slot_key(slot))};
+}
+
+/** The write of the slot's key that was started last. */
+static void note_write(struct node_core *core, struct slot *slot, uint64_t token)
+{
+	slot->write_token = token;
+	slot->write_may_wait = false;
+	if (ilink_is_linked(&slot->write_link))
+		ilist_remove(&slot->write_link);
+	ilist_push_back(&core->slots.writing, &slot->write_link);
+}
+
+/** Nobody waits for the write that was started last, of the slot's key. */
+static void let_write_wait(struct node_core *core, struct slot *slot)
+{
+	core_write_may_wait(core);
+	slot->write_may_wait = true;
+}
+
+static bool store_record(struct node_core *core, struct slot *slot, const struct record *rec, bool weak)
+{
+	bool rescues = rescue_is_needed(core, slot, rec);
+	if (rescues && COVER_IF(!rescue_has_room(core, slot), rescues_full))
+		return false;
+	struct record to_store = *rec;
+	to_store.weak = weak;
+	to_store.fence = MAX(rec->fence, slot->key_state.rec.fence); /* a fence only rises, whatever is written */
+	struct blob *bytes = record_encode_over(&to_store, TAKE_PTR(core->slots.replaced));
+	if (!bytes)
+		return false;
+	struct record stored;
+	record_reread(blob_slice(bytes), /* left_out: */ 0, &stored);
+	struct record before = slot->key_state.rec;
+	actions_hold(core->out, slot->bytes); /* where it is */
+	acceptor_store(&slot->key_state, &stored, core->now.mono_us);
+	if (BUGGIFY(core, memory_short))
+		acceptor_forget(&slot->key_state, (uint32_t)rng_below(&core->rng, 2));
+	if (blob_slice(slot->bytes).size <= SLOT_VALUE_KEEP)
+		core->slots.replaced = slot->bytes;
+	else
+		blob_unref(slot->bytes);
+	slot->bytes = bytes;
+	slot->state = SLOT_READY;
+
+	struct disk_put puts[1 + TREE_PUTS_MAX + RESCUE_PUTS_MAX] = {{
+		.key = disk_key_of(core, slot),
+		.value = blob_slice(bytes),
+		.value_in = bytes,
+	}};
+	uint32_t count = 1;
+	actions_hold(core->out, bytes);
+	tree_put(core, slot, &before, &stored, puts, &count);
+	if (rescues)
+		count += rescue_save(core, slot, &before, puts + count);
+	/* The weak copy was rescued whatever replaced it; its successor stands for it now. */
+	if (before.weak && !before.strong && !stored.weak && !stored.strong)
+		rescue_doubt(core, slot->partition, slot->leaf);
+	gc_stored(core, slot->partition, &stored);
+	leaving_note_stored(core, slot->partition, stored.ver);
+	note_write(core, slot, ledger_write_over(core, slot, &before, &stored, puts, count));
+	return true;
+}
+
+/** Removes the key's record if it is REQ's and below the drop floor, which is durable first: writes are so in order. */
+static void purge_record(struct node_core *core, struct slot *slot, const struct msg_replica *req)
+{
+	struct record before = slot->key_state.rec;
+	if (!acceptor_purge(&slot->key_state, slots_floors(&core->slots, slot->partition), req->record.ver))
+		return;
+	COVER(record_purged);
+	actions_hold(core->out, slot->bytes);
+	blob_unref(slot->bytes);
+	slot->bytes = NULL;
+	slot->state = SLOT_READY;
+	struct disk_put puts[1 + TREE_PUTS_MAX] = {{
+		.key = disk_key_of(core, slot),
+		.remove = true,
+	}};
+	uint32_t count = 1;
+	tree_put(core, slot, &before, NULL, puts, &count);
+	note_write(core, slot, core_write(core, puts, count));
+	core->stats.gc_purged++;
+}
+
+static bool value_is_whole(const struct record *rec)
+{
+	return rec->tombstone || (rec->has_value && hash64(rec->value) == rec->value_hash);
+}
+
+static enum accept_way accept_way(const struct msg *req)
+{
+	if (req->opcode == OP_COPY)
+		return ACCEPT_COPY;
+	return req->replica.direct ? ACCEPT_DIRECT : ACCEPT_BALLOT;
+}
+
+/** Mutants cas1 and cas1all: a put that says which version it replaces is refused where another one is. */
+static bool compares_and_differs(const struct key_state *k, const struct msg_replica *r)
+{
+	return (MUTANT(cas1) || MUTANT(cas1all)) && r->direct && r->want_value &&
+	       !version_equal(k->rec.tombstone ? VERSION_NONE : k->rec.org, r->next);
+}
+
+/** True if this replica is to answer for a pushed write: its sender asks for that, or is no replica any more. */
+static bool takes_charge(const struct row *row, node_id from, const struct msg_replica *r)
+{
+	return !r->record.strong && (r->keep || row_position(row, from) < 0);
+}
+
+/** True if REC is an eventual write that loses to HERE, the record of a strong operation. */
+static bool meets_strong_record(const struct record *here, const struct record *rec)
+{
+	return !rec->strong && here->strong && version_less(rec->ver, here->ver);
+}
+
+/** An eventual write that loses to a strong operation's record is rescued if that holds an older value, or IN_CHARGE. */
+static bool rescue_refused(struct node_core *core, struct slot *slot, const struct record *rec, bool in_charge)
+{
+	const struct record *here = &slot->key_state.rec;
+	if (!meets_strong_record(here, rec) || !(in_charge || version_less(here->org, rec->org)))
+		return true;
+	if (!rescue_has_room(core, slot))
+		return false;
+	struct disk_put puts[RESCUE_PUTS_MAX];
+	uint32_t count = rescue_save(core, slot, rec, puts);
+	if (count > 0)
+		note_write(core, slot, core_write(core, puts, count));
+	return true;
+}
+
+static bool serve_push(struct node_core *core, struct slot *slot, node_id from, const struct msg_replica *r,
+		       struct msg_replica_reply *ret)
+{
+	const struct partition_floors *f = slots_floors(&core->slots, slot->partition);
+	struct row row = cluster_map_row(core->map, slot->partition);
+	struct push_way way = {.read_epoch = r->read_epoch,
+			       .config_epoch = row.config_epoch,
+			       .transfer = r->transfer,
+			       .copied = r->transfer && row.move};
+	bool weak = false, in_charge = takes_charge(&row, from, r);
+	if (in_charge && from != core->self) /* the own coordinator guards it */
+		rescue_doubt(core, slot->partition, slot->leaf);
+	if (acceptor_push(&slot->key_state, f, &r->record, &way, ret, &weak) != ACCEPTOR_STORE)
+		return rescue_refused(core, slot, &r->record, in_charge);
+	if (!store_record(core, slot, &r->record, weak))
+		return false;
+	if (r->no_sync)
+		let_write_wait(core, slot);
+	return true;
+}
+
+/** Carries REQ out on a loaded key and fills the answer; false if nothing can be answered but BUSY. */
+static bool serve(struct node_core *core, struct slot *slot, node_id from, const struct msg *req,
+		  struct carrier *carriers, struct msg_replica_reply *ret)
+{
+	struct key_state *k = &slot->key_state;
+	const struct partition_floors *f = slots_floors(&core->slots, slot->partition);
+	const struct msg_replica *r = &req->replica;
+	acceptor_age(k, core->now.mono_us);
+	switch (req->opcode) {
+	case OP_READ:
+		acceptor_read(k, f, ret);
+		break;
+	case OP_PREPARE:
+		/* A promise lives in memory; after a restart the clock's durable limit stands for it. */
+		if (r->ballot.hlc > core->clock.limit)
+			return false;
+		acceptor_prepare(k, f, r, carriers, ret);
+		break;
+	case OP_ACCEPT:
+	case OP_COPY:
+		if (compares_and_differs(k, r)) {
+			*ret = (struct msg_replica_reply){.partition = r->partition, .answer = ANSWER_REJECT};
+			break;
+		}
+		if (acceptor_accept(k, f, &r->record, accept_way(req), ret) == ACCEPTOR_STORE &&
+		    !store_record(core, slot, &r->record, /* weak= */ false))
+			return false;
+		if (ret->answer == ANSWER_ACK && !r->direct && !version_is_none(r->next))
+			acceptor_promise_ahead(k, f, r->record.ver, r->next, core->clock.limit, ret);
+		break;
+	case OP_PUSH:
+		if (!r->purge)
+			return serve_push(core, slot, from, r, ret);
+		purge_record(core, slot, r);
+		ret->answer = ANSWER_STORED;
+		break;
+	default:
+		KV_UNREACHABLE("replica_request lets only replica opcodes pass");
+	}
+	return true;
+}
+
+/** A record goes out whole only where its value is wanted. */
+static void trim_value(const struct msg_replica *req, struct msg_replica_reply *ret)
+{
+	if (req->want_value || !ret->record.has_value)
+		return;
+	ret->record.has_value = false;
+	ret->record.value = slice_of(NULL, 0);
+}
+
+/**
+ * On a disk that is nearly full nothing may grow. What a read writes back is stored all the same, deletions are, and whatever takes no
+ * more than what it replaces.
+ *
+ * A purge is the exception. It frees expired values only once all replicas hold the same, so the records that it transfers may use
+ * half of the reserve. A move also transfers records, but it frees nothing here.
+ */
+static bool lacks_room(const struct node_core *core, const struct slot *slot, const struct msg *req)
+{
+	bool stores = req->opcode == OP_ACCEPT || (req->opcode == OP_PUSH && !req->replica.purge);
+	const struct record *next = &req->replica.record, *here = &slot->key_state.rec;
+	if (!core->disk.state.low || !stores || next->value_size <= here->value_size)
+		return false;
+	bool for_purge = req->replica.transfer && !cluster_map_row(core->map, slot->partition).move;
+	return !for_purge || core->disk.state.exhausted;
+}
+
+static struct msg answer_of(const struct node_core *core, const struct msg *req)
+{
+	return (struct msg){.opcode = req->opcode,
+			    .id = req->id,
+			    .reply = true,
+			    .shard = req->shard,
+			    .epoch = core->map->desc.epoch,
+			    .answer.partition = req->replica.partition};
+}
+
+static struct served served_now(const struct node_core *core, const struct msg *req, usec_t arrived_us,
+				usec_t taken_us)
+{
+	return (struct served){.arrived_us = MIN(arrived_us, taken_us),
+			       .taken_us = taken_us,
+			       .ready_us = core->now.mono_us,
+			       .trace = req->replica.trace,
+			       .awaited = req->replica.deadline_ms != 0};
+}
+
+/** A read of a key without a slot, if the record cache has what it asks for. Nothing about such a key is on its way to the disk. */
+static bool serve_cached(struct node_core *core, node_id from, const struct msg *req, usec_t arrived_us)
+{
+	const struct msg_replica *r = &req->replica;
+	const struct cached *cached = record_cache_use(&core->slots.cache, r->bucket, r->key, r->want_value);
+	if (!COVER_IF(cached, read_from_cache))
+		return false;
+	struct key_state k = {0};
+	struct msg m = answer_of(core, req);
+	if (cached->record)
+		record_reread(blob_slice(cached->record), cached->left_out, &k.rec);
+	acceptor_read(&k, slots_floors(&core->slots, r->partition), &m.answer);
+	trim_value(r, &m.answer);
+	core->stats.record_cache_hits++;
+	struct served times = served_now(core, req, arrived_us, core->now.mono_us);
+	answer_now(core, from, &times, &m, cached->record);
+	return true;
+}
+
+/** True if REQ needs the value of a record whose head is here: to tell it, or to keep what is lost by a write. */
+static bool lacks_value(const struct node_core *core, const struct slot *slot, const struct msg *req)
+{
+	if (slot->state != SLOT_HEAD)
+		return false;
+	bool writes = req->opcode == OP_PUSH || req->opcode == OP_ACCEPT || req->opcode == OP_COPY;
+	if (!writes)
+		return req->replica.want_value;
+	const struct record *next = &req->replica.record;
+	/* A slot that writes is whole, also if it only rescues what it refuses. */
+	return meets_strong_record(&slot->key_state.rec, next) ||
+	       ledger_judge_overwrite(&slot->key_state.rec, next) != 0 || rescue_is_needed(core, slot, next);
+}
+
+static void serve_loaded(struct node_core *core, struct slot *slot, node_id from, const struct msg *req,
+			 usec_t arrived_us, usec_t taken_us)
+{
+	KV_ASSERT(slot->state == SLOT_READY || (slot->state == SLOT_HEAD && !lacks_value(core, slot, req)));
+	struct carrier carriers[CARRIERS_MAX];
+	struct msg m = answer_of(core, req);
+	if (COVER_IF(lacks_room(core, slot, req), replica_lacks_room)) {
+		answer_no_room(core, from, req);
+		return;
+	}
+	bool served = serve(core, slot, from, req, carriers, &m.answer);
+	slots_count_memory(&core->slots, slot);
+	if (!served) {
+		answer_plain(core, from, req, ANSWER_BUSY);
+		return;
+	}
+	if (req->opcode == OP_PUSH && m.answer.answer == ANSWER_OLD)
+		ledger_pushed_late(core, slot, &req->replica);
+	trim_value(&req->replica, &m.answer);
+	core->stats.replica_rejects += m.answer.answer == ANSWER_REJECT;
+	struct served times = served_now(core, req, arrived_us, taken_us);
+	answer_durable(core, from, &times, req, &m, slot);
+}
+
+static bool is_expired(const struct node_core *core, const struct msg *req, usec_t arrived_us)
+{
+	return req->replica.deadline_ms != 0 &&
+	       core->now.mono_us >= arrived_us + req->replica.deadline_ms * USEC_PER_MSEC;
+}
+
+/** Whether this node is a replica of the partition, as the sender believes: 0 if so. */
+static enum replica_answer refuse_row(struct node_core *core, node_id from, const struct msg *req)
+{
+	const struct msg_replica *r = &req->replica;
+	if (req->epoch > core->map->desc.epoch) {
+		COVER(replica_behind);
+		map_spread_pull(core, from);
+		return ANSWER_BUSY;
+	}
+	struct row row = cluster_map_row(core->map, r->partition);
+	bool outdated = COVER_IF(req->epoch < row.config_epoch, replica_fences) && !MUTANT(noepoch);
+	/* Who has left the row may hold what nobody else has, and what the row has decided against since. */
+	bool left = req->opcode == OP_PUSH && r->record.strong && row_position(&row, from) < 0;
+	if (outdated || row_position(&row, core->self) < 0 || COVER_IF(left, push_from_outside)) {
+		core->stats.replica_epoch_refused++;
+		return ANSWER_EPOCH;
+	}
+	/* What is transferred fills a range that is not served yet. */
+	bool serves = partition_serves(core, r->partition) || (r->transfer && from == core->self);
+	return COVER_IF(!serves, replica_joining) ? ANSWER_BUSY : 0;
+}
+
+/** What can be refused without knowing the key: 0 if nothing. */
+static enum replica_answer refuse(struct node_core *core, node_id from, const struct msg *req)
+{
+	const struct msg_replica *r = &req->replica;
+	enum replica_answer refusal = refuse_row(core, from, req);
+	if (refusal)
+		return refusal;
+	/* A READ is judged by its sender's clock, which is taken over here: one that cannot be is refused. */
+	struct version v = req->opcode == OP_PREPARE ? r->ballot : r->record.ver;
+	if (req->opcode == OP_READ)
+		v.hlc = req->hlc;
+	/* During a setback replies carry the wall clock, which hides earlier readings from a ballot that judges expiry. */
+	bool setback = setback_wait_ms(core) > 0;
+	bool waits =
+		setback && (req->opcode == OP_PREPARE || (req->opcode == OP_READ && !setback_allows_reads(core)));
+	if (core_is_ahead(core, v) || waits) {
+		core->stats.replica_clock_refused++;
+		return ANSWER_CLOCK;
+	}
+	/* Readings taken over in the life before must be known to whoever reads now, where that is a short wait. */
+	if (req->opcode == OP_READ && from != core->self && !setback &&
+	    COVER_IF(!core_clock_is_current(core), read_before_clock))
+		return ANSWER_BUSY;
+	bool stores = req->opcode == OP_ACCEPT || req->opcode == OP_COPY || req->opcode == OP_PUSH;
+	/* What is stored may be overwritten and remembered; after a restart the clock's durable limit stands for that memory. */
+	if (stores && v.hlc > core->clock.limit)
+		return ANSWER_BUSY;
+	if (stores && !tree_takes(core, r->partition))
+		return ANSWER_BUSY;
+	if (stores && (!value_is_whole(&r->record) || core->write_bytes >= WRITE_BYTES_MAX))
+		return ANSWER_BUSY;
+	/* A fence is this node's clock: nothing stored may be above it, whatever reading the message itself carried. */
+	if (stores)
+		core_observe(core, v.hlc);
+	return 0;
+}
+
+static void park(struct node_core *core, struct slot *slot, node_id from, const struct msg *req, usec_t arrived_us)
+{
+	bool room = slot->waiting_count < SLOT_QUEUE_MAX && core->slots.parked_bytes < PARKED_BYTES_MAX;
+	struct parked *p = room ? parked_new(from, arrived_us, req) : NULL;
+	if (!p) {
+		answer_plain(core, from, req, ANSWER_BUSY);
+		return;
+	}
+	p->taken_us = core->now.mono_us;
+	slots_park(&core->slots, slot, p);
+	if (slot->state == SLOT_LOADING)
+		return;
+	slot->state = SLOT_LOADING;
+	struct disk_key key = disk_key_of(core, slot);
+	slot->read_token = core_read(core, WAIT_SLOT, slot, &key);
+}
+
+/** True if the message's key and partition belong together: a peer with another idea of placement is refused. */
+static bool is_placed_well(const struct node_core *core, const struct msg_replica *r)
+{
+	return core->map && r->partition < core->map->desc.partitions &&
+	       hash_partition(key_hash(r->key), core->map->desc.partitions) == r->partition;
+}
+
+void replica_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us)
+{
+	const struct msg_replica *r = &m->replica;
+	KV_ASSERT(opcode_is_replica(m->opcode) && !m->reply);
+	core->stats.replica_requests++;
+	if (is_expired(core, m, arrived_us)) {
+		core->stats.replica_expired++;
+		return;
+	}
+	if (!is_placed_well(core, r) || !partitions_are_loaded(core) || BUGGIFY(core, replica_busy)) {
+		answer_plain(core, from, m, ANSWER_BUSY);
+		return;
+	}
+	enum replica_answer refusal = refuse(core, from, m);
+	if (refusal) {
+		answer_plain(core, from, m, refusal);
+		return;
+	}
+	struct slot *slot = slots_find(&core->slots, r->bucket, r->key);
+	if (!slot && m->opcode == OP_READ && serve_cached(core, from, m, arrived_us))
+		return;
+	if (!slot) {
+		uint16_t leaf = hash_leaf(key_hash(r->key), core->map->desc.partitions);
+		slot = slots_add(&core->slots, r->partition, leaf, r->bucket, r->key, core->now.mono_us);
+		core->stats.record_cache_hits += slot->state != SLOT_COLD && !lacks_value(core, slot, m);
+	}
+	slots_touch(&core->slots, slot, core->now.mono_us);
+	if (COVER_IF(lacks_value(core, slot, m), head_is_not_enough))
+		slot_forget_record(slot);
+	if (slot->state == SLOT_COLD || slot->state == SLOT_LOADING) {
+		park(core, slot, from, m, arrived_us);
+		if (slot->state == SLOT_COLD)
+			slots_settle(&core->slots, slot);
+		return;
+	}
+	serve_loaded(core, slot, from, m, arrived_us, core->now.mono_us);
+	slots_settle(&core->slots, slot);
+}
+
+/** While the record was read the map may have changed, and floors with it. */
+static void serve_parked(struct node_core *core, struct slot *slot, const struct parked *p)
+{
+	if (is_expired(core, &p->msg, p->arrived_us)) {
+		core->stats.replica_expired++;
+		return;
+	}
+	enum replica_answer refusal = refuse(core, p->from, &p->msg);
+	if (refusal)
+		answer_plain(core, p->from, &p->msg, refusal);
+	else
+		serve_loaded(core, slot, p->from, &p->msg, p->arrived_us, p->taken_us);
+}
+
+void replica_loaded(struct node_core *core, struct slot *slot, bool found, struct slice bytes)
+{
+	KV_ASSERT(slot->state == SLOT_LOADING);
+	KV_ASSERT(!slot->bytes && version_is_none(slot->key_state.rec.ver));
+	/* The range was dropped while the disk was asked. */
+	found &= !slot->dropped;
+	slot->dropped = false;
+	if (found) {
+		slot->bytes = blob_new(bytes);
+		KV_ASSERT(slot->bytes);
+		if (record_decode(blob_slice(slot->bytes), &slot->key_state.rec) != KV_OK) {
+			core->stats.records_corrupt++;
+			core_stop(core, KV_CORRUPT,
+				  "a stored record does not match its checksum; replace this node");
+			return; /* still loading: until the process ends nobody is told that there is nothing */
+		}
+	}
+	slot->state = SLOT_READY;
+	struct parked *p;
+	while ((p = slots_unpark(&core->slots, slot))) {
+		serve_parked(core, slot, p);
+		parked_free(p);
+	}
+	slots_settle(&core->slots, slot);
+}
+
+void replica_written(struct node_core *core)
+{
+	struct ilink *link;
+	answers_let_go(core);
+	while ((link = ilist_first(&core->slots.writing))) {
+		struct slot *slot = container_of(link, struct slot, write_link);
+		if (slot->write_token > core->write_done)
+			break;
+		ilist_remove(link);
+		slots_settle(&core->slots, slot);
+	}
+}

@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: Apache-2.0
+replication_sources += files(
+  'scrub.c',
+  'tree.c',
+  'tree_load.c',
+  'tree_rows.c',
+)

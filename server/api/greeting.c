@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/api/greeting.h"
+
+#include "base/clock.h"
+#include "base/klog.h"
+#include "replication/hello.h"
+#include "server/sys/release.h"
+
+#define REFUSAL_LOG_INTERVAL_US (1 * USEC_PER_SEC) /* whoever is refused may come again at once */
+
+/**
+ * Whether a node may come in as what HELLO says. Its certificate has to name the node that the map has under that number, not the
+ * one that it says it is: else any node's key would open every other one's place.
+ */
+static enum kv_status judge_peer(struct shard *s, const struct conn *c, const struct msg_hello *hello,
+				 struct error *err)
+{
+	struct slice name = node_core_name_of(s->node.core, hello->index);
+	enum kv_status status = hello_judge(s->node.core, hello, err);
+	if (status == KV_OK)
+		status = tls_check_node(&c->transport, name.size > 0 ? name : hello->name, err);
+	if (status == KV_OK && hello->index < NODES_MAX)
+		status = lives_judge(&s->server->lives, hello->index, hello, clock_mono_us(), err);
+	return status == KV_OK ? hello_admit(s->node.core, hello, err) : status;
+}
+
+static void let_in(struct shard *s, struct conn *c, const struct msg_hello *hello)
+{
+	c->peer = hello->index;
+	if (hello->index >= NODES_MAX || hello->incarnation == 0)
+		return;
+	c->life = hello->incarnation;
+	if (lives_enter(&s->server->lives, c->peer, hello, clock_mono_us()))
+		lives_save(&s->server->lives, s->server->commit, &s->loop);
+}
+
+/** This node has yet to get the map to judge HELLO by: until then its messages come from nobody. */
+static void keep_claim(struct conn *c, const struct msg_hello *hello)
+{
+	c->claim = xmalloc(sizeof *c->claim);
+	*c->claim = (struct msg_hello){.kind = hello->kind,
+				       .cluster = hello->cluster,
+				       .node = hello->node,
+				       .index = hello->index,
+				       .incarnation = hello->incarnation,
+				       .boot_nonce = hello->boot_nonce,
+				       .map_epoch = hello->map_epoch};
+}
+
+void greeting_fill(struct shard *s, struct msg_hello *ret)
+{
+	hello_fill(s->node.core, ret);
+	ret->kind = HELLO_PEER;
+	ret->proto_min = release.proto_min;
+	ret->proto_max = release.proto_max;
+	ret->frame_size_max = FRAME_HEADER_SIZE + META_SIZE_ADMIN_MAX + s->conns.config.value_size_max;
+	ret->window = s->conns.config.inflight_max;
+	ret->shards = s->server->shard_count;
+	ret->http_address = slice_str(s->server->pages.own);
+}
+
+static enum kv_status judge_client(const struct msg_hello *hello, const struct msg_hello *own, struct error *err)
+{
+	if (uuid_is_zero(&hello->cluster) || uuid_equal(&hello->cluster, &own->cluster))
+		return KV_OK;
+	char asked[UUID_TEXT_SIZE], here[UUID_TEXT_SIZE];
+	uuid_format(&hello->cluster, asked);
+	uuid_format(&own->cluster, here);
+	if (uuid_is_zero(&own->cluster))
+		return error_set(err, KV_WRONG_CLUSTER,
+				 "this node is part of no cluster, %s was asked for; check the address", asked);
+	return error_set(err, KV_WRONG_CLUSTER,
+			 "this node is part of cluster %s, %s was asked for; check the address", here, asked);
+}
+
+static enum kv_status judge_hello(struct shard *s, struct conn *c, const struct msg_hello *hello,
+				  const struct msg_hello *own, struct error *err)
+{
+	if (hello->proto_min > release.proto_max || hello->proto_max < release.proto_min)
+		return error_set(err, KV_VERSION,
+				 "protocol versions %u to %u were offered, this node speaks %u to %u",
+				 hello->proto_min, hello->proto_max, release.proto_min, release.proto_max);
+	if (hello->kind != c->kind)
+		return error_set(err, KV_DENIED,
+				 c->kind == HELLO_PEER ? "this address is for nodes; clients connect to %s"
+						       : "this address is for clients; nodes connect to %s",
+				 doors_advertised(s->server, c->kind == HELLO_PEER ? HELLO_CLIENT : HELLO_PEER));
+	if (s->draining)
+		return error_set(err, KV_CLOSED, "the node is shutting down; connect to another node");
+	if (hello->kind != HELLO_PEER)
+		return judge_client(hello, own, err);
+	return judge_peer(s, c, hello, err);
+}
+
+static void log_refusal(const struct shard *s, const struct msg_hello *hello, enum kv_status status)
+{
+	static struct log_limit limit;
+	uint64_t suppressed;
+	if (log_limit_pass(&limit, clock_mono_us(), REFUSAL_LOG_INTERVAL_US, &suppressed))
+		log_warn("hello.refused", L_STR("status", status_name(status)),
+			 L_STR("reason", s->hello_error.message), L_BYTES("name", hello->name),
+			 L_U64("suppressed", suppressed));
+}
+
+void greeting_take(struct shard *s, struct conn *c, const struct msg_hello *hello, struct msg *ret_reply)
+{
+	struct msg_hello *answer = &ret_reply->hello;
+	greeting_fill(s, answer);
+	s->hello_error.message[0] = '\0';
+	answer->status = judge_hello(s, c, hello, answer, &s->hello_error);
+	answer->message = slice_str(s->hello_error.message);
+	if (answer->status != KV_OK) {
+		log_refusal(s, hello, answer->status);
+		return;
+	}
+	answer->proto_min = MIN(hello->proto_max, release.proto_max);
+	answer->proto_max = answer->proto_min;
+	if (c->kind != HELLO_PEER)
+		return;
+	if (hello->index != NODE_NONE && hello_lacks_map(s->node.core, hello))
+		keep_claim(c, hello);
+	else
+		let_in(s, c, hello);
+	pages_note(&s->server->pages, hello->index, hello->http_address);
+}
+
+bool greeting_is_settled(struct shard *s, struct conn *c)
+{
+	struct error err;
+	if (!c->claim || hello_lacks_map(s->node.core, c->claim))
+		return true;
+	CLEANUP(free_ptr) struct msg_hello *claim = TAKE_PTR(c->claim);
+	enum kv_status status = judge_peer(s, c, claim, &err);
+	if (status == KV_OK)
+		let_in(s, c, claim);
+	else
+		conn_close(c); /* it says HELLO again, and hears why */
+	return status == KV_OK;
+}

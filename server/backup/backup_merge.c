@@ -1,0 +1,217 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/backup/backup_merge.h"
+
+#include "replication/model/cluster_map.h"
+#include "replication/model/record.h"
+#include "replication/replica/partition.h"
+#include "server/disk/map_store.h"
+
+static enum kv_status unreadable(const struct backup_source *s, enum kv_status status, struct error *err)
+{
+	return error_set(err, status, "%.120s cannot be read: %s", s->name, status_text(status));
+}
+
+/* ---- Opening ------------------------------------------------------------------------------------------------------ */
+
+static enum kv_status load_map(struct backup_source *s, struct error *err)
+{
+	CLEANUP(arena_release) struct arena arena = {0};
+	struct map_desc map;
+	enum kv_status status = map_store_load(s->store, &arena, &map, err);
+	if (status == KV_NOT_FOUND)
+		return error_set(err, status, "%.120s is of a node in no cluster", s->name);
+	if (status != KV_OK)
+		return status;
+	s->map = cluster_map_new(&map);
+	const struct map_node *node = cluster_map_find(s->map, &s->node);
+	if (!node)
+		return error_set(err, KV_CORRUPT, "%.120s has a map without its own node", s->name);
+	s->index = node->index;
+	return KV_OK;
+}
+
+static enum kv_status load_floors(struct backup_source *s, struct error *err)
+{
+	struct store_row row;
+	enum kv_status status =
+		store_scan_open(s->store, STORE_META, slice_str("partition/"), slice_str("partition0"), &s->scan);
+	if (status != KV_OK)
+		return unreadable(s, status, err);
+	s->drops = xcalloc(s->map->desc.partitions, sizeof *s->drops);
+	while (store_scan_next(s->store, s->scan, &row, &status)) {
+		uint16_t partition;
+		struct version drop;
+		if (!partition_row_read(row.key, row.value, &partition, &drop) ||
+		    partition >= s->map->desc.partitions)
+			return unreadable(s, KV_CORRUPT, err);
+		s->drops[partition] = drop;
+	}
+	store_scan_close(s->store, s->scan);
+	s->scan = NULL;
+	return status == KV_OK ? KV_OK : unreadable(s, status, err);
+}
+
+enum kv_status backup_source_open(struct backup_source *s, struct error *err)
+{
+	enum kv_status status = load_map(s, err);
+	return status == KV_OK ? load_floors(s, err) : status;
+}
+
+void backup_source_release(struct backup_source *s)
+{
+	store_scan_close(s->store, s->scan);
+	cluster_map_free(s->map);
+	free(s->drops);
+	buf_release(&s->key);
+	buf_release(&s->value);
+	s->scan = NULL;
+	s->map = NULL;
+	s->drops = NULL;
+}
+
+/* ---- Who counts --------------------------------------------------------------------------------------------------- */
+
+/** The store has all of the partition: it is no new member that still copies. */
+static bool is_whole(const struct backup_source *s, uint16_t partition)
+{
+	struct row row = cluster_map_row(s->map, partition);
+	int position = row_position(&row, s->index);
+	return position >= 0 && row.old & 1u << position;
+}
+
+/*
+ * By the newest of the maps. A store that had other replicas in its own map does not count: what it had may have moved on before the next
+ * store was copied.
+ */
+uint32_t backup_merge_lacks(const struct backup_source *sources, size_t count, uint32_t *ret_partitions)
+{
+	const struct cluster_map *newest = sources[0].map;
+	uint32_t lacks = 0;
+	for (size_t i = 1; i < count; i++)
+		newest = sources[i].map->desc.epoch > newest->desc.epoch ? sources[i].map : newest;
+	for (uint32_t p = 0; p < newest->desc.partitions; p++) {
+		uint32_t has = 0;
+		for (size_t i = 0; i < count; i++)
+			has += sources[i].map->desc.config_epochs[p] == newest->desc.config_epochs[p] &&
+			       is_whole(&sources[i], (uint16_t)p);
+		lacks += has <= newest->desc.replicas / 2;
+	}
+	*ret_partitions = newest->desc.partitions;
+	return lacks;
+}
+
+/* ---- Merging ------------------------------------------------------------------------------------------------------ */
+
+/** Goes to the next row that counts; KEY is empty behind the last. */
+static enum kv_status next_row(struct backup_source *s, struct error *err)
+{
+	struct store_row row;
+	enum kv_status status;
+	buf_clear(&s->key);
+	while (store_scan_next(s->store, s->scan, &row, &status)) {
+		struct keyspace_key key;
+		if (!keyspace_data_parse(row.key, &key) || key.partition >= s->map->desc.partitions)
+			return unreadable(s, KV_CORRUPT, err);
+		struct row replicas = cluster_map_row(s->map, key.partition);
+		if (row_position(&replicas, s->index) < 0)
+			continue;
+		buf_clear(&s->value);
+		buf_append_slice(&s->value, row.value); /* aligned, as a record is read */
+		if (record_decode(buf_slice(&s->value), &s->record) != KV_OK)
+			return unreadable(s, KV_CORRUPT, err);
+		buf_append_slice(&s->key, row.key);
+		return KV_OK;
+	}
+	return status == KV_OK ? KV_OK : unreadable(s, status, err);
+}
+
+/** The source that has the least key, and of those the newest record; NULL when all are at their end. */
+static const struct backup_source *best_of(const struct backup_source *sources, size_t count)
+{
+	const struct backup_source *best = NULL;
+	for (size_t i = 0; i < count; i++) {
+		const struct backup_source *s = &sources[i];
+		if (s->key.size == 0)
+			continue;
+		int order = best ? slice_compare(buf_slice(&s->key), buf_slice(&best->key)) : -1;
+		if (order < 0 || (order == 0 && version_less(best->record.ver, s->record.ver)))
+			best = s;
+	}
+	return best;
+}
+
+/** A replica that has everything does not have the key any more. */
+static bool was_deleted(const struct backup_source *sources, size_t count, const struct backup_source *best,
+			uint16_t partition)
+{
+	for (size_t i = 0; i < count; i++) {
+		const struct backup_source *s = &sources[i];
+		if (!slice_equal(buf_slice(&s->key), buf_slice(&best->key)) && is_whole(s, partition) &&
+		    version_at_most(best->record.ver, s->drops[partition]))
+			return true;
+	}
+	return false;
+}
+
+/** A fencing token only rises, and the replica with the newest record need not be the one that saw the highest. */
+static uint64_t highest_fence(const struct backup_source *sources, size_t count, const struct backup_source *best)
+{
+	uint64_t fence = 0;
+	for (size_t i = 0; i < count; i++) {
+		if (slice_equal(buf_slice(&sources[i].key), buf_slice(&best->key)))
+			fence = MAX(fence, sources[i].record.fence);
+	}
+	return fence;
+}
+
+static enum kv_status take_best(struct backup_source *sources, size_t count, const struct backup_source *best,
+				backup_clock *now_ms, backup_take *take, void *arg, struct error *err)
+{
+	struct keyspace_key key;
+	struct record record = best->record;
+	bool parsed = keyspace_data_parse(buf_slice(&best->key), &key);
+	KV_ASSERT(parsed); /* it was before */
+	bool expires = record.expires_ms != 0;
+	uint64_t at_ms = expires ? now_ms() : 0;
+	record.fence = highest_fence(sources, count, best);
+	record.tombstone |=
+		(expires && record.expires_ms <= at_ms) || was_deleted(sources, count, best, key.partition);
+	if (record.tombstone && record.fence == 0)
+		return KV_OK;
+	if (record.tombstone)
+		record = (struct record){.tombstone = true, .fence = record.fence};
+	uint64_t ttl_ms = record.tombstone ? 0 : record.expires_ms - at_ms;
+	return take(arg, &key, &record, ttl_ms) ? KV_OK : error_set(err, KV_CLOSED, "it was stopped");
+}
+
+/** Moves all sources on that stand at KEY. */
+static enum kv_status pass(struct backup_source *sources, size_t count, struct slice key, struct error *err)
+{
+	enum kv_status status = KV_OK;
+	for (size_t i = 0; i < count && status == KV_OK; i++) {
+		if (slice_equal(buf_slice(&sources[i].key), key))
+			status = next_row(&sources[i], err);
+	}
+	return status;
+}
+
+enum kv_status backup_merge(struct backup_source *sources, size_t count, backup_clock *now_ms, backup_take *take,
+			    void *arg, struct error *err)
+{
+	CLEANUP(buf_release) struct buf key = BUF_INIT;
+	enum kv_status status = KV_OK;
+	for (size_t i = 0; i < count && status == KV_OK; i++) {
+		struct backup_source *s = &sources[i];
+		status = store_scan_open(s->store, STORE_DATA, slice_of(NULL, 0), slice_of(NULL, 0), &s->scan);
+		status = status == KV_OK ? next_row(s, err) : unreadable(s, status, err);
+	}
+	const struct backup_source *best;
+	while (status == KV_OK && (best = best_of(sources, count))) {
+		buf_clear(&key);
+		buf_append_slice(&key, buf_slice(&best->key));
+		status = take_best(sources, count, best, now_ms, take, arg, err);
+		if (status == KV_OK)
+			status = pass(sources, count, buf_slice(&key), err);
+	}
+	return status;
+}

@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/backup/backup_read.h"
+
+#include <errno.h>
+#include <sys/resource.h>
+
+#include "base/clock.h"
+#include "base/jsonw.h"
+#include "common/backup_dir.h"
+#include "server/backup/backup_merge.h"
+#include "storage/store_rocks.h"
+
+enum { EXIT_DAMAGED = 10, EXIT_REFUSED = 11, OUTPUT_SIZE = 1 << 20, CACHE_SIZE = 8 << 20 };
+
+struct reading {
+	size_t count;
+	struct backup_source *sources;
+	struct backup_info *infos;
+	struct buf out;
+	uint64_t values;
+	bool fences;
+};
+
+/* ---- Opening ------------------------------------------------------------------------------------------------------ */
+
+/** An engine keeps all its files open. */
+static void raise_descriptor_limit(void)
+{
+	struct rlimit limit;
+	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+		return;
+	limit.rlim_cur = limit.rlim_max;
+	setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+/** Parts of different backups are of different moments: together they are no state that the cluster ever had. */
+static enum kv_status check_belongs(const struct reading *r, size_t i, struct error *err)
+{
+	const struct backup_info *own = &r->infos[i], *first = &r->infos[0];
+	if (!uuid_equal(&own->cluster, &first->cluster))
+		return error_set(err, KV_REFUSED, "%.90s and %.90s are of two clusters", r->sources[0].name,
+				 r->sources[i].name);
+	if (strcmp(own->name, first->name) != 0 || own->began_ms != first->began_ms)
+		return error_set(err, KV_REFUSED, "%.90s and %.90s are of two backups", r->sources[0].name,
+				 r->sources[i].name);
+	for (size_t k = 0; k < i; k++) {
+		if (uuid_equal(&own->node, &r->infos[k].node))
+			return error_set(err, KV_REFUSED, "%.90s and %.90s are of one node", r->sources[k].name,
+					 r->sources[i].name);
+	}
+	return KV_OK;
+}
+
+static enum kv_status open_source(struct reading *r, size_t i, struct error *err)
+{
+	struct backup_source *s = &r->sources[i];
+	const struct rocks_config config = {.path = s->name, .cache_size = CACHE_SIZE, .read_only = true};
+	enum kv_status status = backup_dir_check(s->name, NULL, err);
+	if (status == KV_OK)
+		status = store_rocks_open(&config, &s->store, err);
+	return status == KV_OK ? backup_source_open(s, err) : status;
+}
+
+static enum kv_status open_all(struct reading *r, char *const *paths, struct error *err)
+{
+	enum kv_status status = KV_OK;
+	for (size_t i = 0; i < r->count && status == KV_OK; i++) {
+		r->sources[i].name = paths[i];
+		status = backup_dir_read(paths[i], &r->infos[i], err);
+		r->sources[i].node = r->infos[i].node;
+		if (status == KV_OK)
+			status = check_belongs(r, i, err);
+	}
+	for (size_t i = 0; i < r->count && status == KV_OK; i++)
+		status = open_source(r, i, err);
+	return status;
+}
+
+static enum kv_status check_majorities(const struct reading *r, bool incomplete, struct error *err)
+{
+	uint32_t partitions, lacks = backup_merge_lacks(r->sources, r->count, &partitions);
+	if (lacks == 0)
+		return KV_OK;
+	if (!incomplete)
+		return error_set(
+			err, KV_REFUSED,
+			"%u of %u partitions have no majority of their replicas here: acknowledged writes may be missing. "
+			"Give the directories of more nodes, or say --yes",
+			lacks, partitions);
+	fprintf(stderr, "kvd: %u of %u partitions have no majority here: acknowledged writes may be missing\n",
+		lacks, partitions);
+	return KV_OK;
+}
+
+/* ---- Writing ------------------------------------------------------------------------------------------------------ */
+
+static bool flush(struct reading *r)
+{
+	bool written = fwrite(r->out.data, 1, r->out.size, stdout) == r->out.size && fflush(stdout) == 0;
+	buf_clear(&r->out);
+	return written;
+}
+
+static uint64_t wall_ms(void) { return clock_wall_us() / USEC_PER_MSEC; }
+
+/** As `kvctl load` reads it: a string if it is above 2^63 - 1, where JSON readers commonly stop. */
+static void write_fence(struct jsonw *w, uint64_t fence)
+{
+	char digits[sizeof "18446744073709551615"];
+	snprintf(digits, sizeof digits, "%llu", (unsigned long long)fence);
+	if (fence <= INT64_MAX)
+		jsonw_u64(w, "fence", fence);
+	else
+		jsonw_bytes(w, "fence", slice_str(digits));
+}
+
+static bool write_value(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms)
+{
+	struct reading *r = arg;
+	if (record->tombstone && !r->fences)
+		return true;
+	struct jsonw w = JSONW_INIT(&r->out);
+	jsonw_object(&w, NULL);
+	if (key->bucket != 0)
+		jsonw_u64(&w, "bucket", key->bucket);
+	jsonw_bytes(&w, "key", key->key);
+	if (record->tombstone)
+		jsonw_bool(&w, "tombstone", true);
+	else
+		jsonw_bytes(&w, "value", record->value);
+	if (ttl_ms != 0)
+		jsonw_u64(&w, "ttl_ms", ttl_ms);
+	if (r->fences && record->fence != 0)
+		write_fence(&w, record->fence);
+	jsonw_object_end(&w);
+	buf_append_str(&r->out, "\n");
+	r->values += !record->tombstone;
+	return r->out.size < OUTPUT_SIZE || flush(r);
+}
+
+static enum kv_status read_all(struct reading *r, char *const *paths, bool incomplete, struct error *err)
+{
+	enum kv_status status = open_all(r, paths, err);
+	if (status == KV_OK)
+		status = check_majorities(r, incomplete, err);
+	if (status == KV_OK)
+		status = backup_merge(r->sources, r->count, wall_ms, write_value, r, err);
+	if (status == KV_CLOSED || (status == KV_OK && !flush(r)))
+		return error_set(err, KV_IO, "cannot write to standard output: %s", strerror(errno));
+	return status;
+}
+
+int backup_read_run(char *const *paths, size_t count, bool incomplete, bool fences)
+{
+	struct error err;
+	struct reading r = {.count = count, .fences = fences};
+	r.sources = xcalloc(count, sizeof *r.sources);
+	r.infos = xcalloc(count, sizeof *r.infos);
+	raise_descriptor_limit();
+	enum kv_status status = read_all(&r, paths, incomplete, &err);
+	for (size_t i = 0; i < count; i++) {
+		backup_source_release(&r.sources[i]);
+		store_close(r.sources[i].store);
+	}
+	if (status == KV_OK)
+		fprintf(stderr, "kvd: %llu values of the backup \"%s\", from %zu nodes\n",
+			(unsigned long long)r.values, r.infos[0].name, count);
+	else
+		fprintf(stderr, "kvd: %s\n", err.message);
+	free(r.sources);
+	free(r.infos);
+	buf_release(&r.out);
+	return status == KV_CORRUPT ? EXIT_DAMAGED : status == KV_REFUSED ? EXIT_REFUSED : status != KV_OK;
+}

@@ -1,0 +1,9 @@
+# SPDX-License-Identifier: Apache-2.0
+server_sources += files(
+  'backup_merge.c',
+  'backup_read.c',
+  'backups.c',
+  'recovery.c',
+  'recovery_order.c',
+  'salvage.c',
+)

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/backup/salvage.h"
+
+#include <errno.h>
+#include <ftw.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+
+#include "common/backup_dir.h"
+#include "proto/codec.h"
+#include "replication/model/record.h"
+#include "server/disk/identity.h"
+#include "server/disk/map_store.h"
+#include "server/sys/release.h"
+#include "storage/keyspace.h"
+#include "storage/rocks_salvage.h"
+#include "storage/store_rocks.h"
+
+#define SALVAGE_NAME "salvage" /* of every such backup, so that those of several nodes are restored together */
+
+enum { EXIT_FAILED = 1, EXIT_REFUSED = 11 };
+
+struct salvage {
+	struct store *store;   /* the new one */
+	enum kv_status status; /* its first error */
+	struct buf stored;     /* scratch */
+	uint64_t map_epoch;    /* of the map in it */
+	uint64_t records, bad_records;
+	struct rocks_losses losses;
+};
+
+static void put(struct salvage *s, enum store_table table, struct store_row row)
+{
+	const struct store_op op = {.table = table, .key = row.key, .value = row.value};
+	s->status = store_write(s->store, &op, 1, /* sync= */ false);
+}
+
+static void take_record(struct salvage *s, struct store_row row)
+{
+	struct keyspace_key key;
+	struct record found, kept;
+	if (!keyspace_data_parse(row.key, &key) || record_peek(row.value, &found) != KV_OK) {
+		s->bad_records++;
+		return;
+	}
+	buf_clear(&s->stored);
+	enum kv_status status = store_get(s->store, STORE_DATA, row.key, /* cache_only= */ false, &s->stored);
+	s->records += status == KV_NOT_FOUND;
+	if (status == KV_OK)
+		status = record_peek(buf_slice(&s->stored), &kept);
+	if (status == KV_NOT_FOUND || (status == KV_OK && version_less(kept.ver, found.ver)))
+		put(s, STORE_DATA, row);
+	else
+		s->status = status;
+}
+
+static void take_map(struct salvage *s, struct store_row row)
+{
+	CLEANUP(arena_release) struct arena arena = ARENA_INIT(codec_arena_max(row.value.size));
+	struct map_desc map;
+	if (codec_map_decode(row.value, &arena, &map) != KV_OK || map.epoch < s->map_epoch)
+		return;
+	s->map_epoch = map.epoch;
+	put(s, STORE_META, row);
+}
+
+static void take_row(void *arg, enum store_table table, struct store_row row)
+{
+	struct salvage *s = arg;
+	if (s->status != KV_OK)
+		return;
+	if (table == STORE_DATA)
+		take_record(s, row);
+	else if (slice_equal(row.key, slice_str(META_MAP)))
+		take_map(s, row);
+	else if (slice_equal(row.key, slice_str(META_IDENTITY)))
+		put(s, STORE_META, row);
+}
+
+/** Whose backup this is. */
+static enum kv_status describe(const struct salvage *s, struct backup_info *ret, struct error *err)
+{
+	CLEANUP(arena_release) struct arena arena = {0};
+	struct identity identity;
+	struct map_desc map;
+	struct error why;
+	if (identity_read(s->store, &identity, &why) != KV_OK ||
+	    map_store_load(s->store, &arena, &map, &why) != KV_OK)
+		return error_set(err, KV_CORRUPT,
+				 "no intact node identity and cluster map were found; salvage the other nodes, "
+				 "and restore them with --yes if they are no majority");
+	*ret = (struct backup_info){.name = SALVAGE_NAME,
+				    .node_name = SALVAGE_NAME,
+				    .cluster = map.cluster,
+				    .node = identity.node,
+				    .map_epoch = map.epoch};
+	snprintf(ret->version, sizeof ret->version, "%s", release.version);
+	return KV_OK;
+}
+
+/** Copies the intact rows into a new store in WORK, and makes BACKUP_DIR a sealed checkpoint of it. */
+static enum kv_status make_backup(struct salvage *s, const char *data_dir, const char *work, const char *backup_dir,
+				  struct error *err)
+{
+	CLEANUP(buf_release) struct buf from = BUF_INIT, to = BUF_INIT, scratch = BUF_INIT;
+	struct backup_info info;
+	buf_printf(&from, "%s/store", data_dir);
+	buf_printf(&to, "%s/store", work);
+	buf_printf(&scratch, "%s/scratch", work);
+	const struct rocks_config config = {.path = buf_cstr(&to), .create_if_missing = true};
+	enum kv_status status = store_rocks_open(&config, &s->store, err);
+	if (status == KV_OK)
+		status = rocks_salvage(buf_cstr(&from), buf_cstr(&scratch), take_row, s, &s->losses, err);
+	if (status == KV_OK && s->status != KV_OK) {
+		struct error why;
+		bool known = store_rocks_failure(s->store, &why);
+		status = error_set(err, KV_IO, "cannot write to %.80s: %.120s", work,
+				   known ? why.message : status_text(s->status));
+	}
+	if (status == KV_OK)
+		status = describe(s, &info, err);
+	if (status == KV_OK)
+		status = store_rocks_checkpoint(s->store, backup_dir, err);
+	store_close(TAKE_PTR(s->store));
+	return status == KV_OK ? backup_dir_seal(backup_dir, &info, NULL, err) : status;
+}
+
+static int remove_entry(const char *path, const struct stat *about, int kind, struct FTW *at)
+{
+	(void)about, (void)kind, (void)at;
+	return remove(path);
+}
+
+static enum kv_status salvage(struct salvage *s, const char *data_dir, const char *backup_dir, struct error *err)
+{
+	CLEANUP(buf_release) struct buf target = BUF_INIT, work = BUF_INIT;
+	struct stat about;
+	buf_append_str(&target, backup_dir);
+	while (target.size > 1 && target.data[target.size - 1] == '/')
+		target.size--;
+	if (lstat(buf_cstr(&target), &about) == 0)
+		return error_set(err, KV_REFUSED, "%.150s exists; name a new directory for the backup", backup_dir);
+	buf_printf(&work, "%s.work-XXXXXX", buf_cstr(&target));
+	(void)buf_cstr(&work);
+	if (!mkdtemp((char *)work.data))
+		return error_set(err, KV_IO, "cannot create a directory beside %.150s: %s", backup_dir,
+				 strerror(errno));
+	enum kv_status status = make_backup(s, data_dir, buf_cstr(&work), buf_cstr(&target), err);
+	(void)nftw(buf_cstr(&work), remove_entry, 4, FTW_DEPTH | FTW_PHYS);
+	return status;
+}
+
+static void report(const struct salvage *s, const char *backup_dir)
+{
+	printf("salvaged:               %llu records, into %s\n", (unsigned long long)s->records, backup_dir);
+	printf("MANIFEST:               %s\n", s->losses.manifest ? "unusable" : "readable");
+	printf("unreadable table files: %llu\n", (unsigned long long)s->losses.table_files);
+	printf("unreadable key ranges:  %llu\n", (unsigned long long)s->losses.key_ranges);
+	printf("damaged logs:           %llu\n", (unsigned long long)s->losses.logs);
+	printf("damaged records:        %llu\n", (unsigned long long)s->bad_records);
+	puts("Acknowledged writes may be missing, and deleted keys may come back. Salvage every node, then give all\n"
+	     "results to kvctl backup restore on a new cluster.");
+}
+
+int salvage_run(const char *data_dir, const char *backup_dir)
+{
+	struct salvage s = {0};
+	struct error err;
+	struct rlimit limit;
+	if (getrlimit(RLIMIT_NOFILE, &limit) == 0) { /* the new store keeps all its files open */
+		limit.rlim_cur = limit.rlim_max;
+		setrlimit(RLIMIT_NOFILE, &limit);
+	}
+	enum kv_status status = salvage(&s, data_dir, backup_dir, &err);
+	buf_release(&s.stored);
+	if (status != KV_OK) {
+		fprintf(stderr, "kvd: %s\n", err.message);
+		return status == KV_REFUSED ? EXIT_REFUSED : EXIT_FAILED;
+	}
+	report(&s, backup_dir);
+	return 0;
+}

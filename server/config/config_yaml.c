@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/config/config_yaml.h"
+
+#include "base/yaml_tree.h"
+
+enum { MISTAKES_MAX = 20 };
+
+struct walk {
+	const char *file;
+	const struct config_key *keys;
+	size_t count;
+	struct config_text *texts;
+	struct buf *why;
+	unsigned mistakes; /* told so far; the reading goes on to find the others */
+	size_t section_lines
+		[CONFIG_KEYS_MAX]; /* where the section of each key began, at the place of its first key; 0: not yet */
+};
+
+/** Begins the message of a mistake; the caller goes on behind it. */
+static void note(struct walk *w, size_t line)
+{
+	buf_printf(w->why, "%s:%zu: ", w->file, line);
+	w->mistakes++;
+}
+
+unsigned config_distance(const char *a, const char *b)
+{
+	enum { LONGEST = 64 };
+	size_t a_size = strlen(a), b_size = strlen(b);
+	if (a_size >= LONGEST || b_size >= LONGEST)
+		return LONGEST;
+	unsigned row[LONGEST];
+	for (unsigned j = 0; j <= b_size; j++)
+		row[j] = j;
+	for (unsigned i = 1; i <= a_size; i++) {
+		unsigned diagonal = row[0];
+		row[0] = i;
+		for (unsigned j = 1; j <= b_size; j++) {
+			unsigned replaced = diagonal + (a[i - 1] != b[j - 1]);
+			diagonal = row[j];
+			row[j] = MIN(replaced, MIN(row[j], row[j - 1]) + 1);
+		}
+	}
+	return row[b_size];
+}
+
+/** The words that may stand where NAME stands: sections and bare keys at the top, keys inside a section. */
+static const char *word_at(const struct walk *w, const char *section, size_t i)
+{
+	const struct config_key *key = &w->keys[i];
+	if (section)
+		return strcmp(key->section, section) == 0 ? key->name : NULL;
+	if (key->section[0] == '\0')
+		return key->name;
+	return i > 0 && strcmp(w->keys[i - 1].section, key->section) == 0 ? NULL : key->section;
+}
+
+static void note_word(struct walk *w, const char *section, const char *word, size_t line)
+{
+	note(w, line);
+	buf_printf(w->why, "unknown key \"%.40s\"%s%s; ", word, section ? " in section " : "",
+		   section ? section : "");
+	const char *nearest = NULL;
+	for (size_t i = 0; i < w->count; i++) {
+		const char *allowed = word_at(w, section, i);
+		if (allowed && config_distance(word, allowed) <= 2 &&
+		    (!nearest || config_distance(word, allowed) < config_distance(word, nearest)))
+			nearest = allowed;
+	}
+	if (nearest)
+		buf_printf(w->why, "did you mean \"%s\"? ", nearest);
+	buf_append_str(w->why, "allowed here:");
+	for (size_t i = 0; i < w->count; i++) {
+		if (word_at(w, section, i))
+			buf_printf(w->why, " %s", word_at(w, section, i));
+	}
+	buf_append_str(w->why, "\n");
+}
+
+/** Takes the value of a key: one scalar, or for a key that takes several addresses a list of them. Null leaves it unset. */
+static void walk_value(struct walk *w, size_t index, unsigned line, const struct yaml_tree *value)
+{
+	CLEANUP(buf_release) struct buf joined = BUF_INIT;
+	const struct config_key *key = &w->keys[index];
+	struct config_text *text = &w->texts[index];
+	bool takes_list = key->kind == CONFIG_ADDRESSES;
+	bool unset = value->kind == YAML_TREE_NULL || (takes_list && value->kind == YAML_TREE_EMPTY);
+	if (!unset && ((value->kind == YAML_TREE_LIST && !takes_list) || !yaml_tree_join(value, &joined))) {
+		note(w, line);
+		buf_printf(w->why, "%s needs %s\n", key->name, takes_list ? "a list of host:port" : "one value");
+	} else if (text->line) {
+		note(w, line);
+		buf_printf(w->why, "%s is given twice, first in line %u\n", key->name, text->line);
+	} else if (!unset) {
+		text->value = xstrdup(buf_cstr(&joined));
+	}
+	text->line = line;
+}
+
+/** The place of the key or of the first key of the section that WORD names; if there is none, the count, after a message. */
+static size_t find_word(struct walk *w, const char *section, const struct yaml_tree *word)
+{
+	const char *text = word->text ? word->text : "";
+	for (size_t i = 0; i < w->count; i++) {
+		if (word_at(w, section, i) && strcmp(word_at(w, section, i), text) == 0)
+			return i;
+	}
+	note_word(w, section, text, word->line);
+	return w->count;
+}
+
+/** False, with a last message, once there are too many mistakes. */
+static bool may_go_on(struct walk *w, unsigned line)
+{
+	if (w->mistakes == MISTAKES_MAX) {
+		note(w, line);
+		buf_append_str(
+			w->why,
+			"so many mistakes that the rest is not looked at; is this a configuration of kvd?\n");
+	}
+	return w->mistakes < MISTAKES_MAX;
+}
+
+/** FIRST: the place of the section's first key. An empty section leaves its keys at their defaults. */
+static void walk_section(struct walk *w, size_t first, unsigned line, const struct yaml_tree *keys)
+{
+	const char *section = w->keys[first].section;
+	if (w->section_lines[first] != 0) {
+		note(w, line);
+		buf_printf(w->why, "section %s is given twice, first in line %zu; put its keys together\n", section,
+			   w->section_lines[first]);
+		return;
+	}
+	w->section_lines[first] = line;
+	if (keys->kind != YAML_TREE_MAP && !yaml_tree_is_unset(keys)) {
+		note(w, line);
+		buf_printf(w->why, "%s is a section: its keys stand indented below it, or as {key: value}\n",
+			   section);
+		return;
+	}
+	for (size_t i = 0; i < keys->count && may_go_on(w, keys->items[i].line); i += 2) {
+		size_t index = find_word(w, section, &keys->items[i]);
+		if (index < w->count)
+			walk_value(w, index, keys->items[i].line, &keys->items[i + 1]);
+	}
+}
+
+enum kv_status config_yaml_parse(struct slice yaml, const char *file, const struct config_key *keys, size_t count,
+				 struct config_text *ret, struct buf *why)
+{
+	KV_ASSERT(count <= CONFIG_KEYS_MAX);
+	CLEANUP(yaml_tree_release) struct yaml_tree top = {0};
+	struct walk w = {.file = file, .keys = keys, .count = count, .texts = ret, .why = why};
+	if (yaml_tree_parse(yaml, file, &top, why) != KV_OK)
+		return KV_INVALID;
+	if (top.kind != YAML_TREE_MAP && !yaml_tree_is_unset(&top)) {
+		note(&w, top.line);
+		buf_append_str(why, "the file is a mapping of sections, like node: {data_dir: /var/lib/kvd}\n");
+		return KV_INVALID;
+	}
+	for (size_t i = 0; i < top.count && may_go_on(&w, top.items[i].line); i += 2) {
+		size_t index = find_word(&w, NULL, &top.items[i]);
+		if (index < count && keys[index].section[0] != '\0')
+			walk_section(&w, index, top.items[i].line, &top.items[i + 1]);
+		else if (index < count)
+			walk_value(&w, index, top.items[i].line, &top.items[i + 1]);
+	}
+	return w.mistakes > 0 ? KV_INVALID : KV_OK;
+}
+
+void config_yaml_release(struct config_text *texts, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		free(texts[i].value);
+		texts[i] = (struct config_text){0};
+	}
+}

@@ -1,0 +1,371 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/disk/commit.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <sys/statvfs.h>
+#include <time.h>
+
+#include "base/clock.h"
+#include "base/klog.h"
+#include "proto/limits.h"
+#include "server/disk/fatal.h"
+
+/* One engine batch at most; a longer queue is split, so that memory for the batch stays bounded. */
+enum { GROUP_BYTES_MAX = 2 << 20, GROUP_OPS_MAX = 16384 };
+
+/* Free space is looked at after either: a fast writer could use up a small reserve within a second. */
+#define ROOM_LOOK_US   (1 * USEC_PER_SEC)
+#define ROOM_LOOK_SIZE (256 << 10)
+
+enum { BACKLOG_RESERVES_MAX = 3 }; /* default reserves that a backlog of compactions may add */
+
+/*
+ * A sync costs about the same for one write as for fifty. While many wait for each, the next one does not begin before
+ * GATHER_CYCLE_US after the last did, nor before half as long as that one took has passed, so that more writes share it.
+ */
+enum { GATHER_FROM = 8 }; /* writes in a group: below it the next goes at once */
+#define GATHER_CYCLE_US (1 * USEC_PER_MSEC)
+
+struct commit {
+	struct store *store;
+	struct mpsc queue;
+	_Atomic bool awaited; /* somebody waits for what was queued since the thread looked last */
+	sem_t wakes;          /* no system call unless the thread waits for it */
+	pthread_t thread;
+	_Atomic bool stopping;
+	struct store_op *ops; /* of the group being built */
+	size_t ops_capacity;
+	const char *directory; /* whose room is looked at; NULL: none */
+	usec_t room_us;        /* when to look again */
+	size_t room_bytes;     /* written since the last look */
+	_Atomic uint64_t keep_free;
+	uint64_t (*backlog)(struct store *store); /* may be NULL */
+	usec_t gather_us;                         /* how long to wait before the next group */
+	struct commit_stats stats;
+	struct hist sync_us;
+};
+
+static void count(_Atomic uint64_t *counter, uint64_t add)
+{
+	/* One writer: a plain load and store would do; relaxed keeps readers on other threads defined. */
+	atomic_fetch_add_explicit(counter, add, memory_order_relaxed);
+}
+
+static void ops_reserve(struct commit *c, size_t need)
+{
+	if (need <= c->ops_capacity)
+		return;
+	c->ops_capacity = MAX(need, c->ops_capacity * 2);
+	c->ops = xrealloc(c->ops, c->ops_capacity * sizeof *c->ops);
+}
+
+/** Takes writes from *PENDING until the group is full; returns the number of operations in it. */
+static size_t gather(struct commit *c, struct mpsc_node **pending, struct mpsc_node **ret_end, size_t *ret_bytes)
+{
+	size_t ops = 0, bytes = 0;
+	uint64_t writes = 0;
+	struct mpsc_node *node = *pending;
+	while (node) {
+		struct commit_write *write = container_of(node, struct commit_write, link);
+		if (write->drops)
+			break; /* goes alone, in its turn */
+		if (ops > 0 && (bytes >= GROUP_BYTES_MAX || ops + write->count > GROUP_OPS_MAX))
+			break;
+		ops_reserve(c, ops + write->count);
+		if (write->count > 0)
+			memcpy(c->ops + ops, write->ops, write->count * sizeof *write->ops);
+		ops += write->count;
+		for (size_t i = 0; i < write->count; i++)
+			bytes += write->ops[i].key.size + write->ops[i].value.size;
+		writes++;
+		node = node->next;
+	}
+	count(&c->stats.writes, writes);
+	*ret_end = node;
+	*ret_bytes = bytes;
+	return ops;
+}
+
+/** Tells who queued the writes from NODE up to END that they are durable; a loop is woken once for all in a row. Gives their number. */
+static uint64_t give_back(struct mpsc_node *node, const struct mpsc_node *end, usec_t began_us)
+{
+	uint64_t writes = 0;
+	for (bool asleep = false; node != end; writes++) {
+		struct commit_write *write = container_of(node, struct commit_write, link);
+		struct loop *owner = write->owner;
+		node = node->next; /* its owner may free it as soon as it is queued */
+		if (!owner) {
+			write->done.run(&write->done, /* live: */ true);
+			continue;
+		}
+		const struct commit_write *next =
+			node != end ? container_of(node, struct commit_write, link) : NULL;
+		bool followed = next && next->owner == owner && next->done.run == write->done.run;
+		write->began_us = began_us;
+		write->followed = followed;
+		asleep |= loop_queue(owner, &write->done);
+		if (asleep && !followed) {
+			loop_wake(owner);
+			asleep = false;
+		}
+	}
+	return writes;
+}
+
+static enum kv_status look_for_rows(struct commit *c, const struct store_op *op, bool *ret_any)
+{
+	struct store_scan *scan = NULL;
+	struct store_row row;
+	enum kv_status status = store_scan_open(c->store, op->table, op->key, op->value, &scan);
+	*ret_any = status == KV_OK && store_scan_next(c->store, scan, &row, &status);
+	store_scan_close(c->store, scan);
+	return status;
+}
+
+/**
+ * Removes ranges: durable when this returns, and behind everything that was queued earlier. That is synced by now, so a range
+ * without rows needs no tombstone and no sync: partitions move in empty by the hundred.
+ */
+static void commit_drop(struct commit *c, struct commit_write *write)
+{
+	usec_t start_us = clock_mono_us();
+	for (size_t i = 0; i < write->count; i++) {
+		const struct store_op *op = &write->ops[i];
+		bool any;
+		atomic_store_explicit(&c->stats.writing_since_us, clock_mono_us(), memory_order_relaxed);
+		enum kv_status status = look_for_rows(c, op, &any);
+		if (status == KV_OK && any)
+			status = store_remove_range(c->store, op->table, op->key, op->value);
+		atomic_store_explicit(&c->stats.writing_since_us, 0, memory_order_relaxed);
+		if (status != KV_OK)
+			fatal_store("commit.failed", status);
+	}
+	count(&c->stats.writes, 1);
+	give_back(&write->link, write->link.next, start_us);
+}
+
+static void log_room(bool low, uint64_t free)
+{
+	if (low)
+		log_warn("disk.low", L_U64("free_bytes", free),
+			 L_STR("action", "make room: values that take more of it are refused meanwhile"));
+	else
+		log_info("disk.enough", L_U64("free_bytes", free));
+}
+
+static uint64_t default_reserve(const struct statvfs *room)
+{
+	return MIN((uint64_t)room->f_blocks * room->f_frsize / 20, (uint64_t)DISK_RESERVE_MAX);
+}
+
+uint64_t commit_default_reserve(const char *directory)
+{
+	struct statvfs room;
+	return statvfs(directory, &room) == 0 ? default_reserve(&room) : 0;
+}
+
+static void look_at_room(struct commit *c, usec_t now_us, size_t written)
+{
+	struct statvfs room;
+	c->room_bytes += written;
+	if (!c->directory || (now_us < c->room_us && c->room_bytes < ROOM_LOOK_SIZE))
+		return;
+	c->room_bytes = 0;
+	c->room_us = now_us + ROOM_LOOK_US;
+	if (statvfs(c->directory, &room) != 0 || room.f_blocks == 0)
+		return;
+	uint32_t pct = (uint32_t)(room.f_bavail * 100 / room.f_blocks);
+	atomic_store_explicit(&c->stats.free_pct, MAX(pct, 1u), memory_order_relaxed);
+	uint64_t free = (uint64_t)room.f_bavail * room.f_frsize;
+	atomic_store_explicit(&c->stats.free_bytes, free, memory_order_relaxed);
+	uint64_t keep = atomic_load_explicit(&c->keep_free, memory_order_relaxed);
+	bool was_low = atomic_load_explicit(&c->stats.room_low, memory_order_relaxed);
+	uint64_t usual = default_reserve(&room);
+	keep = keep ? keep : usual;
+	atomic_store_explicit(&c->stats.room_exhausted, free < MIN(keep, usual) / 2, memory_order_relaxed);
+	if (c->backlog && free > keep)
+		keep += MIN(c->backlog(c->store), BACKLOG_RESERVES_MAX * usual);
+	bool low = free < keep || (was_low && free - keep < keep / 10); /* not on and off all the time */
+	if (low != was_low)
+		log_room(low, free);
+	atomic_store_explicit(&c->stats.room_low, low, memory_order_relaxed);
+}
+
+static usec_t gather_time(uint64_t writes, usec_t took_us)
+{
+	if (writes < GATHER_FROM)
+		return 0;
+	usec_t rest_us = GATHER_CYCLE_US - MIN(took_us, GATHER_CYCLE_US);
+	return MIN(MAX(rest_us, took_us / 2), GATHER_CYCLE_US);
+}
+
+static void commit_group(struct commit *c, struct mpsc_node **pending)
+{
+	struct commit_write *first = container_of(*pending, struct commit_write, link);
+	if (first->drops) {
+		*pending = (*pending)->next;
+		commit_drop(c, first);
+		return;
+	}
+	struct mpsc_node *end;
+	size_t bytes;
+	size_t ops = gather(c, pending, &end, &bytes);
+	usec_t start_us = clock_mono_us();
+	atomic_store_explicit(&c->stats.writing_since_us, start_us, memory_order_relaxed);
+	enum kv_status status = store_write(c->store, c->ops, ops, /* sync: */ true);
+	atomic_store_explicit(&c->stats.writing_since_us, 0, memory_order_relaxed);
+	if (status != KV_OK)
+		fatal_store("commit.failed", status);
+	look_at_room(c, start_us, bytes);
+	usec_t took_us = clock_mono_us() - start_us;
+	count(&c->stats.groups, 1);
+	count(&c->stats.records, ops);
+	count(&c->stats.bytes, bytes);
+	count(&c->stats.busy_us, took_us);
+	hist_add(&c->sync_us, took_us);
+	if (took_us > atomic_load_explicit(&c->stats.group_us_max, memory_order_relaxed))
+		atomic_store_explicit(&c->stats.group_us_max, took_us, memory_order_relaxed);
+	uint64_t writes = give_back(*pending, end, start_us);
+	*pending = end;
+	c->gather_us = gather_time(writes, took_us);
+}
+
+/** Lets writes come together, if the last group says that many do. */
+static void gather_more(struct commit *c)
+{
+	struct timespec wait = {.tv_nsec = (long)c->gather_us * 1000};
+	if (c->gather_us > 0)
+		nanosleep(&wait, NULL);
+	c->gather_us = 0;
+}
+
+/** Waits for a write and, while nobody waits for any, for more of them, but not for long. */
+static void wait_for_work(struct commit *c)
+{
+	while (sem_wait(&c->wakes) != 0)
+		KV_ASSERT(errno == EINTR);
+	while (sem_trywait(&c->wakes) == 0)
+		;
+	if (atomic_load(&c->awaited) || atomic_load(&c->stopping))
+		return;
+	usec_t until_us = clock_mono_us() + UNSYNCED_WAIT_MS * USEC_PER_MSEC;
+	const struct timespec until = {(time_t)(until_us / USEC_PER_SEC), (long)(until_us % USEC_PER_SEC) * 1000};
+	if (sem_clockwait(&c->wakes, CLOCK_MONOTONIC, &until) != 0)
+		c->gather_us = 0; /* they had their time */
+}
+
+static void *commit_main(void *data)
+{
+	struct commit *c = data;
+	for (;;) {
+		bool stopping = atomic_load_explicit(&c->stopping, memory_order_acquire);
+		if (!stopping)
+			gather_more(c);
+		/* Before the queue is taken: who found it set woke nobody, and what he queued is taken now. */
+		atomic_exchange_explicit(&c->awaited, false, memory_order_acq_rel);
+		struct mpsc_node *pending = mpsc_take_all(&c->queue);
+		if (!pending && stopping)
+			return NULL;
+		while (pending)
+			commit_group(c, &pending);
+		if (!stopping)
+			wait_for_work(c);
+	}
+}
+
+static void wake(struct commit *c)
+{
+	int failed = sem_post(&c->wakes);
+	KV_ASSERT(failed == 0);
+}
+
+struct commit *commit_new(struct store *store)
+{
+	struct commit *c = xcalloc(1, sizeof *c);
+	c->store = store;
+	hist_init(&c->sync_us);
+	sem_init(&c->wakes, 0, 0);
+	int failed = pthread_create(&c->thread, NULL, commit_main, c);
+	KV_ASSERT(failed == 0);
+	pthread_setname_np(c->thread, "kvd-commit");
+	return c;
+}
+
+void commit_watch_room(struct commit *c, const char *directory) { c->directory = directory; }
+
+void commit_watch_backlog(struct commit *c, uint64_t (*backlog)(struct store *store)) { c->backlog = backlog; }
+
+void commit_keep_free(struct commit *c, uint64_t bytes)
+{
+	atomic_store_explicit(&c->keep_free, bytes, memory_order_relaxed);
+}
+
+void commit_free(struct commit *c)
+{
+	if (!c)
+		return;
+	atomic_store_explicit(&c->stopping, true, memory_order_release);
+	wake(c);
+	pthread_join(c->thread, NULL);
+	sem_destroy(&c->wakes);
+	free(c->ops);
+	free(c);
+}
+
+bool commit_queue(struct commit *c, struct commit_write *write)
+{
+	KV_ASSERT(write->count > 0);
+	KV_ASSERT(write->owner);
+	bool may_wait = write->may_wait; /* it may be gone once it is queued */
+	if (mpsc_push(&c->queue, &write->link) && may_wait)
+		wake(c);
+	return !may_wait;
+}
+
+void commit_submit(struct commit *c, struct commit_write *write)
+{
+	if (commit_queue(c, write))
+		commit_hurry(c);
+}
+
+void commit_hurry(struct commit *c)
+{
+	if (!atomic_exchange_explicit(&c->awaited, true, memory_order_acq_rel))
+		wake(c);
+}
+
+struct barrier {
+	struct commit_write write; /* of nothing, without an owner */
+	sem_t reached;
+};
+
+static void barrier_reached(struct loop_item *item, bool live)
+{
+	struct barrier *b = container_of(item, struct barrier, write.done);
+	KV_ASSERT(live);
+	sem_post(&b->reached);
+}
+
+void commit_wait(struct commit *c)
+{
+	struct barrier b = {.write.done.run = barrier_reached};
+	sem_init(&b.reached, 0, 0);
+	(void)mpsc_push(&c->queue, &b.write.link);
+	commit_hurry(c);
+	while (sem_wait(&b.reached) != 0)
+		KV_ASSERT(errno == EINTR);
+	sem_destroy(&b.reached);
+}
+
+bool commit_is_held_back(const struct commit *c)
+{
+	struct store_stats store;
+	store_stats(c->store, &store);
+	return store.write_stopped || store.write_slowed;
+}
+
+const struct commit_stats *commit_stats(const struct commit *c) { return &c->stats; }
+
+const struct hist *commit_sync_us(const struct commit *c) { return &c->sync_us; }

@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: Apache-2.0
+server_sources += files(
+  'commit.c',
+  'diskkey.c',
+  'fatal.c',
+  'identity.c',
+  'lives.c',
+  'map_store.c',
+  'reclaim.c',
+  'watchdog.c',
+)

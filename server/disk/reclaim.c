@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/disk/reclaim.h"
+
+#include <pthread.h>
+
+#include "base/clock.h"
+#include "base/klog.h"
+
+#define MIB ((uint64_t)1 << 20)
+
+/* Garbage that is worth a compaction: a part of the live data, which bounds write amplification, and at least some bytes. */
+#define GARBAGE_PART         4
+#define GARBAGE_SIZE_MIN     (8 * MIB)
+#define LOW_GARBAGE_PART     64 /* while the disk is low */
+#define LOW_GARBAGE_SIZE_MIN MIB
+#define LOW_GARBAGE_SIZE_MAX (64 * MIB) /* so much is then always enough */
+
+#define QUIET_PART   64  /* writes between two looks above this part of the garbage leave the work to RocksDB */
+#define SPARE_SIZE   MIB /* stays free during a compaction, for the log */
+#define WARN_EACH_US (60 * USEC_PER_SEC)
+
+struct reclaim {
+	struct store *store;
+	pthread_t thread;
+	pthread_mutex_t mutex; /* guards the next four */
+	pthread_cond_t changed;
+	struct reclaim_facts facts;
+	bool busy; /* FACTS are new, or the thread is still working on them */
+	bool stopping;
+	/* The thread's own. */
+	uint64_t written_size; /* at the last look */
+	uint64_t left_size[STORE_TABLE_COUNT];
+	usec_t rest_until_us, warn_us;
+};
+
+static uint64_t garbage_size(const struct reclaim_table *t)
+{
+	return t->space.stored_size - MIN(t->space.stored_size, t->live_size);
+}
+
+enum reclaim_verdict reclaim_decide(const struct reclaim_table *t, const struct reclaim_facts *facts,
+				    uint64_t *ret_needed_size)
+{
+	uint64_t garbage = garbage_size(t) - MIN(garbage_size(t), t->left_size);
+	uint64_t enough = facts->disk_low ? MAX(MIN(t->live_size / LOW_GARBAGE_PART, LOW_GARBAGE_SIZE_MAX),
+						LOW_GARBAGE_SIZE_MIN)
+					  : MAX(t->live_size / GARBAGE_PART, GARBAGE_SIZE_MIN);
+	if (garbage < enough || (!facts->disk_low && t->recent_size > garbage / QUIET_PART))
+		return RECLAIM_WAIT;
+	/* Output holds live rows only; an eighth more is for indexes and filters. */
+	uint64_t output = MIN(t->space.step_size, t->live_size);
+	*ret_needed_size = t->space.flush_size + output + output / 8 + SPARE_SIZE;
+	return *ret_needed_size <= facts->free_size ? RECLAIM_COMPACT : RECLAIM_BLOCKED;
+}
+
+/** Rows of the other tables are removed outright, so each deletion marker stands for one obsolete row of average size. */
+static uint64_t guess_live_size(const struct rocks_space *space)
+{
+	uint64_t rows = space->entries - MIN(space->entries, space->deletions);
+	return rows <= space->deletions ? 0 : space->stored_size - space->stored_size / rows * space->deletions;
+}
+
+static void measure(struct reclaim *r, enum store_table table, const struct reclaim_facts *facts,
+		    struct reclaim_table *ret)
+{
+	rocks_space_measure(r->store, table, &ret->space);
+	ret->live_size = table == STORE_DATA ? facts->live_size : guess_live_size(&ret->space);
+}
+
+static void compact(struct reclaim *r, enum store_table table, const struct reclaim_facts *facts,
+		    const struct reclaim_table *before)
+{
+	usec_t began_us = clock_mono_us();
+	rocks_space_compact(r->store, table);
+	usec_t took_us = clock_mono_us() - began_us;
+	r->rest_until_us = began_us + 2 * took_us;
+	struct reclaim_table after;
+	measure(r, table, facts, &after);
+	/* What was written meanwhile is no error of the estimate: the next look finds that garbage, if it is any. */
+	bool unchanged = garbage_size(&after) > garbage_size(before) / 2 && took_us < RECLAIM_LOOK_US;
+	r->left_size[table] = unchanged ? garbage_size(&after) : 0;
+	log_info("disk.reclaimed", L_U64("before_bytes", before->space.file_size),
+		 L_U64("after_bytes", after.space.file_size), L_U64("took_us", took_us));
+}
+
+/** Compacts one table at most, because FACTS are outdated after that. */
+static void look(struct reclaim *r, const struct reclaim_facts *facts)
+{
+	struct reclaim_table t = {.recent_size = facts->written_size - r->written_size};
+	r->written_size = facts->written_size;
+	usec_t now_us = clock_mono_us();
+	for (size_t i = 0; i < STORE_TABLE_COUNT && now_us >= r->rest_until_us; i++) {
+		uint64_t needed_size;
+		measure(r, (enum store_table)i, facts, &t);
+		t.left_size = r->left_size[i] = MIN(r->left_size[i], garbage_size(&t));
+		enum reclaim_verdict verdict = reclaim_decide(&t, facts, &needed_size);
+		if (verdict == RECLAIM_COMPACT) {
+			compact(r, (enum store_table)i, facts, &t);
+			return;
+		}
+		if (verdict == RECLAIM_BLOCKED && now_us >= r->warn_us) {
+			r->warn_us = now_us + WARN_EACH_US;
+			log_warn("disk.reclaim_blocked", L_U64("garbage_bytes", garbage_size(&t)),
+				 L_U64("needed_bytes", needed_size), L_U64("free_bytes", facts->free_size),
+				 L_STR("action",
+				       "a compaction needs more free space: delete more keys, or other files"));
+		}
+	}
+}
+
+static void *reclaim_main(void *data)
+{
+	struct reclaim *r = data;
+	pthread_mutex_lock(&r->mutex);
+	while (!r->stopping) {
+		if (!r->busy) {
+			pthread_cond_wait(&r->changed, &r->mutex);
+			continue;
+		}
+		struct reclaim_facts facts = r->facts;
+		pthread_mutex_unlock(&r->mutex);
+		look(r, &facts);
+		pthread_mutex_lock(&r->mutex);
+		r->busy = false;
+	}
+	pthread_mutex_unlock(&r->mutex);
+	return NULL;
+}
+
+struct reclaim *reclaim_new(struct store *store)
+{
+	struct reclaim *r = xmalloc(sizeof *r);
+	*r = (struct reclaim){
+		.store = store, .mutex = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
+	int failed = pthread_create(&r->thread, NULL, reclaim_main, r);
+	KV_ASSERT(failed == 0);
+	pthread_setname_np(r->thread, "kvd-reclaim");
+	return r;
+}
+
+void reclaim_look(struct reclaim *r, const struct reclaim_facts *facts)
+{
+	pthread_mutex_lock(&r->mutex);
+	if (!r->busy) {
+		r->facts = *facts;
+		r->busy = true;
+		pthread_cond_signal(&r->changed);
+	}
+	pthread_mutex_unlock(&r->mutex);
+}
+
+void reclaim_free(struct reclaim *r)
+{
+	if (!r)
+		return;
+	pthread_mutex_lock(&r->mutex);
+	r->stopping = true;
+	pthread_cond_signal(&r->changed);
+	pthread_mutex_unlock(&r->mutex);
+	rocks_space_cancel(r->store);
+	pthread_join(r->thread, NULL);
+	free(r);
+}

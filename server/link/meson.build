@@ -1,0 +1,9 @@
+# SPDX-License-Identifier: Apache-2.0
+server_sources += files(
+  'conn.c',
+  'conn_input.c',
+  'conn_set.c',
+  'outq.c',
+  'pages.c',
+  'peer.c',
+)

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/shard/doors.h"
+
+#include <unistd.h>
+
+#include "base/klog.h"
+#include "server/server.h"
+#include "server/shard/shard.h"
+#include "server/sys/files.h"
+
+#define ADDRESSES_FILE "addresses"
+
+#define PEER_CONNECTIONS_MAX 16384u /* each core of 256 nodes with 64 cores */
+
+/** The port that the addresses file of an earlier start names for a door, or 0. */
+static uint16_t recorded_port(const char *data_dir, const char *door)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	if (files_read(data_dir, ADDRESSES_FILE, &text, NULL) != KV_OK)
+		return 0;
+	size_t door_size = strlen(door);
+	for (const char *line = buf_cstr(&text); line;) {
+		const char *end = strchrnul(line, '\n');
+		char host[ADDRESS_SIZE_MAX];
+		uint16_t port;
+		if (strncmp(line, door, door_size) == 0 && line[door_size] == '=' &&
+		    address_split(slice_of(line + door_size + 1, (size_t)(end - line) - door_size - 1), host,
+				  &port))
+			return port;
+		line = *end ? end + 1 : NULL;
+	}
+	return 0;
+}
+
+/** KEEP: other nodes know the recorded port, so no other will do. */
+static enum kv_status open_door(struct server *s, struct server_door *door, const char *name, const char *text,
+				bool keep, struct error *err)
+{
+	*door = (struct server_door){
+		.server = s, .kind = strcmp(name, "peer") == 0 ? HELLO_PEER : HELLO_CLIENT, .fd = -1};
+	uint16_t port = recorded_port(s->config->node_data_dir, name);
+	struct address bound;
+	enum kv_status status = listener_bind(text, port, &door->fd, &bound, err);
+	if (status != KV_OK && port != 0 && !keep)
+		status = listener_bind(text, 0, &door->fd, &bound, err);
+	if (status != KV_OK)
+		return status;
+	const char *colon = strrchr(text, ':');
+	snprintf(door->address, sizeof door->address, "%.*s:%u", (int)(colon - text), text, address_port(&bound));
+	return KV_OK;
+}
+
+/** Without the HTTP port the node serves its data all the same: it says what is wrong and goes on. */
+static void open_http(struct server *s)
+{
+	struct error err;
+	s->http_door = (struct server_door){.fd = -1};
+	if (config_http_is_off(s->config))
+		return;
+	if (open_door(s, &s->http_door, "http", s->config->listen_http, /* keep: */ false, &err) != KV_OK) {
+		log_error("http.unavailable", L_STR("reason", err.message),
+			  L_STR("action",
+				"the node runs without metrics and status page; free the port and restart it"));
+		s->http_door = (struct server_door){.fd = -1};
+	}
+}
+
+enum kv_status doors_open(struct server *s, bool moved, struct error *err)
+{
+	enum kv_status status =
+		open_door(s, &s->client_door, "client", s->config->listen_client, /* keep: */ false, err);
+	if (status == KV_OK)
+		status = open_door(s, &s->peer_door, "peer", s->config->listen_peer, s->in_cluster && !moved, err);
+	if (status != KV_OK)
+		return status;
+	open_http(s);
+	pages_init(&s->pages, s->http_door.address, doors_advertised(s, HELLO_PEER));
+	return KV_OK;
+}
+
+const char *doors_advertised(const struct server *s, enum hello_kind kind)
+{
+	const char *text = kind == HELLO_PEER ? s->config->advertise_peer : s->config->advertise_client;
+	if (text[0] != '\0')
+		return text;
+	return kind == HELLO_PEER ? s->peer_door.address : s->client_door.address;
+}
+
+enum kv_status doors_record(struct server *s, struct error *err)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	buf_printf(&text, "client=%s\npeer=%s\n", s->client_door.address, s->peer_door.address);
+	if (s->http_door.address[0] != '\0')
+		buf_printf(&text, "http=%s\n", s->http_door.address);
+	return files_replace(s->config->node_data_dir, ADDRESSES_FILE, buf_slice(&text), err);
+}
+
+static uint64_t places(const struct server *s, enum hello_kind kind)
+{
+	return kind == HELLO_PEER ? PEER_CONNECTIONS_MAX : atomic_load(&s->connections_max);
+}
+
+static bool is_full(const struct server *s, enum hello_kind kind)
+{
+	return stats_get(kind == HELLO_PEER ? &s->stats.connections_peer : &s->stats.connections) >=
+	       places(s, kind);
+}
+
+uint32_t doors_silent_max(const struct server *s, enum hello_kind kind)
+{
+	uint64_t all = MIN(places(s, kind) / 2, (uint64_t)HANDSHAKES_MAX);
+	return (uint32_t)MAX(all / s->config->shards, (uint64_t)1);
+}
+
+/** On shard 0's thread: deals connections out in turn. */
+static void on_accepted(void *owner, int fd)
+{
+	struct server_door *door = owner;
+	struct server *s = door->server;
+	if (is_full(s, door->kind)) {
+		stats_add(&s->stats.connections_refused, 1);
+		if (s->tls)
+			close(fd); /* a reason would cost a handshake */
+		else
+			listener_refuse(
+				fd, KV_OVERLOADED,
+				"the node has as many connections as limits.connections allows; use another node or try later");
+		return;
+	}
+	uint32_t to = s->next_shard++ % s->shard_count;
+	if (to == 0)
+		conn_accept(&s->shards[0]->conns, fd, door->kind);
+	else
+		shard_post_accept(s->shards[to], fd, door->kind);
+}
+
+static void open_listener(struct server *s, struct server_door *door)
+{
+	listener_start(&door->listener, &s->shards[0]->loop, door->fd, on_accepted, door);
+	door->fd = -1;
+}
+
+static void close_door(struct server_door *door)
+{
+	listener_stop(&door->listener);
+	if (door->fd > 0)
+		close(door->fd);
+	door->fd = -1;
+}
+
+void doors_listen(struct server *s)
+{
+	open_listener(s, &s->client_door);
+	open_listener(s, &s->peer_door);
+}
+
+void doors_close(struct server *s)
+{
+	close_door(&s->client_door);
+	close_door(&s->peer_door);
+	close_door(&s->http_door);
+}

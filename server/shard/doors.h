@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Where a node can be reached: its ports for clients, for other nodes and for HTTP. A port that the system chose is written down in
+ * DATA_DIR/addresses and taken again at the next start.
+ *
+ * All of it is for the thread that opens and closes the server, but where it says otherwise.
+ */
+#ifndef KV_SERVER_DOORS_H
+#define KV_SERVER_DOORS_H
+
+#include "proto/msg.h"
+#include "server/sys/listener.h"
+
+struct server;
+
+/** A listening address of the node. */
+struct server_door {
+	struct server *server;
+	enum hello_kind kind;               /* who may come in here */
+	int fd;                             /* bound, not yet listened on by a loop; -1 after that */
+	char address[ADDRESS_SIZE_MAX + 8]; /* host:port with the real port */
+	struct listener listener;           /* on shard 0's thread */
+};
+
+/**
+ * Binds the ports, on which nobody listens yet. MOVED: another peer port than the recorded one will do, although other nodes know that. Without its HTTP port
+ * a node goes on. Afterwards each door is open, or has no descriptor: doors_close takes both.
+ */
+MUST_USE enum kv_status doors_open(struct server *s, bool moved, struct error *err);
+
+/** Writes DATA_DIR/addresses. */
+MUST_USE enum kv_status doors_record(struct server *s, struct error *err);
+
+/** Lets clients and nodes in, dealt out to the shards; before those run. */
+void doors_listen(struct server *s);
+
+void doors_close(struct server *s);
+
+/** What clients (HELLO_CLIENT) or other nodes (HELLO_PEER) are told to dial. After doors_open; lives as long as S. Any thread. */
+const char *doors_advertised(const struct server *s, enum hello_kind kind);
+
+/** How many encrypted connections of a shard may be without HELLO, so that half of a door's places are for others. Any thread. */
+uint32_t doors_silent_max(const struct server *s, enum hello_kind kind);
+
+#endif

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+server_sources += files(
+  'dispatch.c',
+  'doors.c',
+  'node.c',
+  'node_disk.c',
+  'shard.c',
+  'shard_memory.c',
+  'shard_route.c',
+  'shard_sched.c',
+  'upkeep.c',
+)

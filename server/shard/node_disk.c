@@ -1,0 +1,352 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/shard/node_disk.h"
+
+#include "base/blob.h"
+#include "server/disk/diskkey.h"
+#include "server/disk/fatal.h"
+#include "storage/keyspace.h"
+
+enum {
+	SPARES_MAX = 256,
+	SPARE_SIZE_MAX = 64 << 10, /* a spare read keeps no larger buffer */
+	HELD_SIZE_MIN =
+		4096, /* a smaller record is copied: that takes less than to fetch it from another thread's cache */
+};
+
+struct node_read {
+	struct reader_job job;
+	struct node *node;
+	struct ilink link;
+	uint64_t token;
+	enum store_table table;
+	struct buf key, value;
+	bool look, found, unreadable;
+};
+
+static bool is_answer(enum kv_status status) { return status == KV_OK || status == KV_NOT_FOUND; }
+
+static void read_work(struct reader_job *job)
+{
+	struct node_read *read = container_of(job, struct node_read, job);
+	struct store *store = read->node->config.store;
+	struct slice key = buf_slice(&read->key);
+	enum kv_status status = read->look
+					? store_look(store, read->table, key, &read->value)
+					: store_get(store, read->table, key, /* cache_only: */ false, &read->value);
+	read->unreadable = !is_answer(status);
+	if (read->unreadable && !read->look)
+		fatal_store("read.failed", status);
+	read->found = status == KV_OK;
+}
+
+static void read_free(struct node_read *read)
+{
+	buf_release(&read->key);
+	buf_release(&read->value);
+	free(read);
+}
+
+static struct node_event read_event(const struct node_read *read)
+{
+	return (struct node_event){
+		.kind = EV_READ_DONE,
+		.read = {.token = read->token,
+			 .found = read->found,
+			 .unreadable = read->unreadable,
+			 .value = buf_slice(&read->value)},
+	};
+}
+
+static void read_done(struct loop_item *item, bool live)
+{
+	struct node_read *read = container_of(item, struct node_read, job.done);
+	if (!live) {
+		read_free(read);
+		return;
+	}
+	struct node_event event = read_event(read);
+	node_step(read->node, &event);
+	node_disk_recycle(read->node, read);
+}
+
+static struct node_read *read_new(struct node *n)
+{
+	struct ilink *link = ilist_pop_front(&n->spare);
+	if (link) {
+		n->spare_count--;
+		return container_of(link, struct node_read, link);
+	}
+	struct node_read *read = xcalloc(1, sizeof *read);
+	read->node = n;
+	read->job = (struct reader_job){.done.run = read_done, .owner = n->config.loop, .work = read_work};
+	return read;
+}
+
+void node_disk_read(struct node *n, uint64_t token, const struct disk_key *key, bool look)
+{
+	struct node_read *read = read_new(n);
+	read->token = token;
+	read->table = diskkey_table(key->table);
+	buf_clear(&read->key);
+	buf_clear(&read->value);
+	diskkey_encode(&read->key, key);
+	read->look = look;
+	read->unreadable = false;
+	if (look) {
+		reader_submit(n->config.reader, &read->job);
+		return;
+	}
+	enum kv_status status = store_get(n->config.store, read->table, buf_slice(&read->key),
+					  /* cache_only: */ true, &read->value);
+	if (status == KV_AGAIN) {
+		stats_add(&n->config.stats->reads_pooled, 1);
+		reader_submit(n->config.reader, &read->job);
+		return;
+	}
+	if (!is_answer(status))
+		fatal_store("read.failed", status);
+	stats_add(&n->config.stats->reads_cached, 1);
+	read->found = status == KV_OK;
+	ilist_push_back(&n->ready, &read->link);
+}
+
+struct node_read *node_disk_next_ready(struct node *n, struct node_event *ret)
+{
+	struct ilink *link = ilist_pop_front(&n->ready);
+	if (!link)
+		return NULL;
+	struct node_read *read = container_of(link, struct node_read, link);
+	*ret = read_event(read);
+	return read;
+}
+
+void node_disk_recycle(struct node *n, struct node_read *read)
+{
+	if (n->spare_count == SPARES_MAX) {
+		read_free(read);
+		return;
+	}
+	if (read->value.capacity > SPARE_SIZE_MAX)
+		buf_release(&read->value);
+	ilist_push_front(&n->spare, &read->link);
+	n->spare_count++;
+}
+
+struct node_write {
+	struct commit_write write;
+	struct node *node;
+	uint64_t token;
+	struct blob *held;     /* what one of the values lies in; NULL: all follow OPS */
+	struct store_op ops[]; /* and their keys and values */
+};
+
+static void submit_scans(struct node *n);
+
+static void write_done(struct loop_item *item, bool live)
+{
+	struct node_write *w = container_of(item, struct node_write, write.done);
+	if (live && !w->write.followed) { /* the event tells of all before it, too */
+		w->node->write_done = w->token;
+		submit_scans(w->node);
+		struct node_event event = {.kind = EV_WRITE_DONE,
+					   .write = {.token = w->token, .began_us = w->write.began_us}};
+		node_step(w->node, &event);
+	}
+	blob_unref(w->held);
+	free(w);
+}
+
+/** One allocation, for OP_COUNT operations and SIZE bytes; RET_BYTES is for them: it never grows, nor is it released. */
+static struct node_write *write_new(struct node *n, uint64_t token, size_t op_count, size_t size,
+				    struct buf *ret_bytes)
+{
+	struct node_write *w = xmalloc(sizeof *w + op_count * sizeof w->ops[0] + size);
+	w->write = (struct commit_write){
+		.done.run = write_done, .owner = n->config.loop, .ops = w->ops, .count = op_count};
+	w->node = n;
+	w->held = NULL;
+	w->token = n->write_issued = token;
+	*ret_bytes = (struct buf){.data = (uint8_t *)(w->ops + op_count), .capacity = size};
+	return w;
+}
+
+/** A write of a large record, which is not copied; one at most: COUNT if there is none. */
+static uint32_t find_held(const struct disk_put *puts, uint32_t count)
+{
+	uint32_t i = 0;
+	while (i < count && !(puts[i].value.size >= HELD_SIZE_MIN && blob_has(puts[i].value_in, puts[i].value)))
+		i++;
+	return i;
+}
+
+void node_disk_write(struct node *n, const struct action *write)
+{
+	KV_ASSERT(write->kind == ACT_WRITE && write->write.count > 0);
+	const struct disk_put *puts = write->write.puts;
+	uint32_t count = write->write.count, held = find_held(puts, count);
+	size_t size = 0;
+	for (uint32_t i = 0; i < count; i++)
+		size += DISKKEY_PREFIX_MAX + puts[i].key.key.size +
+			(puts[i].remove || i == held ? 0 : puts[i].value.size);
+	struct buf bytes;
+	struct node_write *w = write_new(n, write->write.token, count, size, &bytes);
+	for (uint32_t i = 0; i < count; i++) {
+		size_t start = bytes.size;
+		diskkey_encode(&bytes, &puts[i].key);
+		size_t end = bytes.size;
+		if (!puts[i].remove && i != held)
+			buf_append_slice(&bytes, puts[i].value);
+		w->ops[i] = (struct store_op){.table = diskkey_table(puts[i].key.table),
+					      .remove = puts[i].remove,
+					      .key = slice_of(bytes.data + start, end - start),
+					      .value = slice_of(bytes.data + end, bytes.size - end)};
+	}
+	if (held < count) {
+		w->held = blob_ref(puts[held].value_in);
+		w->ops[held].value = puts[held].value;
+	}
+	KV_ASSERT(bytes.data == (uint8_t *)(w->ops + count));
+	w->write.may_wait = write->write.may_wait;
+	n->write_awaited |= commit_queue(n->config.commit, &w->write);
+}
+
+void node_disk_drop(struct node *n, uint64_t token, uint16_t partition)
+{
+	static const enum store_table tables[] = {STORE_TREE, STORE_DATA, STORE_LEDGER};
+	CLEANUP(buf_release) struct buf first = BUF_INIT, end = BUF_INIT;
+	keyspace_data_range(partition, &first, &end); /* the same for all three: the partition comes first */
+	struct buf bytes;
+	struct node_write *w = write_new(n, token, ARRAY_SIZE(tables), first.size + end.size, &bytes);
+	buf_append_slice(&bytes, buf_slice(&first));
+	buf_append_slice(&bytes, buf_slice(&end));
+	for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
+		w->ops[i] = (struct store_op){.table = tables[i],
+					      .key = slice_of(bytes.data, first.size),
+					      .value = slice_of(bytes.data + first.size, end.size)};
+	}
+	w->write.drops = true;
+	commit_submit(n->config.commit, &w->write);
+}
+
+struct node_scan {
+	struct reader_job job;
+	struct node *node;
+	struct ilink link;    /* in node.scans */
+	uint64_t after_write; /* it shows this write and all before it */
+	uint64_t token;
+	enum disk_table table;
+	uint32_t rows_max, bytes_max;
+	struct buf first, end;
+	struct buf bytes;        /* keys and values of the rows, one after the other */
+	struct store_row *sizes; /* of each row: only the sizes count until the scan is done */
+	struct disk_row *rows;
+	uint32_t count;
+	bool done;
+};
+
+static void scan_free(struct node_scan *scan)
+{
+	buf_release(&scan->first);
+	buf_release(&scan->end);
+	buf_release(&scan->bytes);
+	free(scan->sizes);
+	free(scan->rows);
+	free(scan);
+}
+
+static void scan_work(struct reader_job *job)
+{
+	struct node_scan *scan = container_of(job, struct node_scan, job);
+	struct store *store = scan->node->config.store;
+	struct store_scan *cursor;
+	enum kv_status status = store_scan_open(store, diskkey_table(scan->table), buf_slice(&scan->first),
+						buf_slice(&scan->end), &cursor);
+	if (status != KV_OK)
+		fatal_store("scan.failed", status);
+	struct store_row row;
+	bool more;
+	while ((more = store_scan_next(store, cursor, &row, &status))) {
+		if (scan->count == scan->rows_max || (scan->count > 0 && scan->bytes.size >= scan->bytes_max))
+			break;
+		scan->sizes[scan->count++] = row;
+		buf_append_slice(&scan->bytes, row.key);
+		buf_append_slice(&scan->bytes, row.value);
+	}
+	store_scan_close(store, cursor);
+	if (!more && status != KV_OK)
+		fatal_store("scan.failed", status);
+	scan->done = !more;
+}
+
+/** Points the rows into the bytes. A key of another shape than its table's is damage. */
+static void scan_resolve(struct node_scan *scan)
+{
+	scan->rows = xcalloc(scan->count + 1, sizeof *scan->rows);
+	const uint8_t *at = scan->bytes.data;
+	for (uint32_t i = 0; i < scan->count; i++) {
+		struct slice key = slice_of(at, scan->sizes[i].key.size);
+		if (!diskkey_decode(scan->table, key, &scan->rows[i].key))
+			fatal_store("scan.failed", KV_CORRUPT);
+		at += key.size;
+		scan->rows[i].value = slice_of(at, scan->sizes[i].value.size);
+		at += scan->sizes[i].value.size;
+	}
+}
+
+static void scan_done(struct loop_item *item, bool live)
+{
+	struct node_scan *scan = container_of(item, struct node_scan, job.done);
+	if (live) {
+		scan_resolve(scan);
+		struct node_event event = {
+			.kind = EV_SCAN_DONE,
+			.scan = {.token = scan->token,
+				 .count = scan->count,
+				 .rows = scan->rows,
+				 .done = scan->done},
+		};
+		node_step(scan->node, &event);
+	}
+	scan_free(scan);
+}
+
+/** Those that have waited long enough. */
+static void submit_scans(struct node *n)
+{
+	struct ilink *link;
+	while ((link = ilist_first(&n->scans))) {
+		struct node_scan *scan = container_of(link, struct node_scan, link);
+		if (scan->after_write > n->write_done)
+			return;
+		ilist_remove(link);
+		reader_submit(n->config.reader, &scan->job);
+	}
+}
+
+void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *asked)
+{
+	KV_ASSERT(asked->rows_max > 0);
+	struct node_scan *scan = xcalloc(1, sizeof *scan);
+	scan->job = (struct reader_job){.done.run = scan_done, .owner = n->config.loop, .work = scan_work};
+	scan->node = n;
+	scan->token = token;
+	scan->table = asked->table;
+	scan->rows_max = asked->rows_max;
+	scan->bytes_max = asked->bytes_max;
+	scan->sizes = xcalloc(asked->rows_max, sizeof *scan->sizes);
+	diskkey_range(asked, &scan->first, &scan->end);
+	scan->after_write = n->write_issued;
+	ilist_push_back(&n->scans, &scan->link);
+	if (scan->after_write > n->write_done)
+		commit_hurry(n->config.commit);
+	submit_scans(n);
+}
+
+void node_disk_release(struct node *n)
+{
+	KV_ASSERT(ilist_is_empty(&n->ready));
+	for (struct ilink *link; (link = ilist_pop_front(&n->spare));)
+		read_free(container_of(link, struct node_read, link));
+	for (struct ilink *link; (link = ilist_pop_front(&n->scans));)
+		scan_free(container_of(link, struct node_scan, link));
+}

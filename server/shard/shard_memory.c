@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/shard/shard_memory.h"
+
+#if __has_include(<jemalloc/jemalloc.h>)
+#include <jemalloc/jemalloc.h>
+#include <pthread.h>
+#include <sys/mman.h>
+
+#include "base/base.h"
+
+#define HUGE_PAGE ((size_t)2 << 20)
+
+/* How many free bytes in a row are worth a broken huge page. */
+#define WORTH_BREAKING (HUGE_PAGE / 4)
+
+/* Only the program kvd is linked with jemalloc; elsewhere this is NULL. */
+extern __typeof(mallctl) mallctl __attribute__((weak));
+
+static pthread_once_t once = PTHREAD_ONCE_INIT;
+static extent_hooks_t *usual; /* jemalloc's own; NULL: there is none */
+static extent_hooks_t hooks;  /* for memory of shards */
+
+/** Obtains SIZE bytes of address space from the kernel, as jemalloc(3) says of extent_alloc_t. */
+static void *obtain(extent_hooks_t *unused, void *address, size_t size, size_t alignment, bool *zero, bool *commit,
+		    unsigned arena)
+{
+	(void)unused;
+	if (!address && size >= HUGE_PAGE)
+		alignment = MAX(alignment, HUGE_PAGE);
+	void *memory = usual->alloc(usual, address, size, alignment, zero, commit, arena);
+	if (memory)
+		(void)madvise(memory, size, MADV_HUGEPAGE); /* a kernel without them keeps to small ones */
+	return memory;
+}
+
+/**
+ * Gives back LENGTH bytes at OFFSET that were freed, unless they are few: a huge page is broken by that, and what is left of it has small ones.
+ */
+static bool give_back(extent_hooks_t *unused, void *address, size_t size, size_t offset, size_t length,
+		      unsigned arena)
+{
+	(void)unused;
+	return length < WORTH_BREAKING || usual->purge_forced(usual, address, size, offset, length, arena);
+}
+
+static void find_usual(void)
+{
+	size_t size = sizeof usual;
+	if (!mallctl || mallctl("arena.0.extent_hooks", &usual, &size, NULL, 0) != 0)
+		return;
+	hooks = *usual;
+	hooks.alloc = obtain;
+	hooks.purge_forced = give_back;
+	hooks.purge_lazy = NULL;
+	hooks.dalloc = NULL; /* addresses are kept for the next time */
+}
+
+void shard_memory_begin(void)
+{
+	pthread_once(&once, find_usual);
+	if (!usual)
+		return;
+	extent_hooks_t *own = &hooks;
+	unsigned arena;
+	size_t size = sizeof arena;
+	if (mallctl("arenas.create", &arena, &size, &own, sizeof own) != 0)
+		return;
+	(void)mallctl("thread.arena", NULL, NULL, &arena, sizeof arena);
+}
+
+#else
+
+void shard_memory_begin(void) {}
+
+#endif

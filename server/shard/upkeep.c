@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/shard/upkeep.h"
+
+#include "base/clock.h"
+#include "base/klog.h"
+#include "server/disk/reclaim.h"
+#include "server/server.h"
+#include "server/shard/shard.h"
+#include "storage/keyspace.h"
+#include "storage/store_rocks.h"
+
+void upkeep_init(struct upkeep *u, struct server *s)
+{
+	struct rocks_torn torn;
+	*u = (struct upkeep){.reclaim = reclaim_new(s->store), .repair_due = store_rocks_torn(s->store, &torn)};
+	if (u->repair_due)
+		log_warn(
+			"store.torn_write", L_STR("file", torn.file), L_U64("dropped_bytes", torn.size),
+			L_STR("acknowledged", torn.unacknowledged ? "no" : "unknown"),
+			L_STR("action",
+			      "the incomplete last record was dropped; a repair against the other replicas follows"));
+}
+
+/** Has each shard compare all its partitions with the other replicas, as kvctl repair run does. One that is down is compared on its return. */
+static void start_repair(struct server *s)
+{
+	for (uint32_t i = 0; i < s->shard_count; i++) {
+		const struct msg msg = {.opcode = OP_REPAIR, .id = 1, .repair = {.shard = i, .run = true}};
+		shard_post_request(s->shards[i],
+				   &(struct node_origin){.shard = i, .id = msg.id, .opcode = msg.opcode}, &msg);
+	}
+	log_info("repair.started", L_STR("reason", "torn write"));
+}
+
+usec_t upkeep_tick(struct upkeep *u, struct server *s)
+{
+	usec_t now_us = clock_mono_us();
+	if (now_us < u->next_us)
+		return u->next_us;
+	u->next_us = now_us + (u->repair_due ? SHARD_PUBLISH_US : RECLAIM_LOOK_US);
+	const struct commit_stats *commit = commit_stats(s->commit);
+	struct reclaim_facts facts = {
+		.written_size = atomic_load_explicit(&commit->bytes, memory_order_relaxed),
+		.free_size = atomic_load_explicit(&commit->free_bytes, memory_order_relaxed),
+		.disk_low = atomic_load_explicit(&commit->room_low, memory_order_relaxed),
+	};
+	bool all_counted = true;
+	for (uint32_t i = 0; i < s->shard_count; i++) {
+		struct shard_status status;
+		shard_status_copy(s->shards[i], &status);
+		if (!status.ready || status.core.trees_building > 0)
+			return u->next_us;
+		facts.live_size += status.core.record_bytes + status.core.record_count * DATA_KEY_PREFIX_SIZE;
+		all_counted &= status.core.ranges_left ==
+			       0; /* a partition that moved away has no tree until it is dropped */
+	}
+	if (u->repair_due)
+		start_repair(s);
+	u->repair_due = false;
+	if (all_counted)
+		reclaim_look(u->reclaim, &facts);
+	return u->next_us;
+}
+
+void upkeep_release(struct upkeep *u)
+{
+	reclaim_free(u->reclaim);
+	*u = (struct upkeep){0};
+}

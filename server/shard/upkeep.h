@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Periodic care of a node's store: the repair after a torn write, and the facts that server/disk/reclaim.h decides on. Both wait until all
+ * Merkle trees are loaded.
+ *
+ * On the thread of server_run.
+ */
+#ifndef KV_SERVER_UPKEEP_H
+#define KV_SERVER_UPKEEP_H
+
+#include "base/types.h"
+
+struct server;
+
+/** All members are private. */
+struct upkeep {
+	struct reclaim *reclaim;
+	bool repair_due;
+	usec_t next_us;
+};
+
+/** The server's store has just been opened. Logs what was cut off its files. */
+void upkeep_init(struct upkeep *u, struct server *s);
+
+/** Does what is due. Returns when to call again, on the monotonic clock. The shards run. */
+usec_t upkeep_tick(struct upkeep *u, struct server *s);
+
+/** After the last write to the store. Accepts a zeroed struct. */
+void upkeep_release(struct upkeep *u);
+
+#endif

@@ -1,0 +1,13 @@
+# SPDX-License-Identifier: Apache-2.0
+server_sources += files(
+  'files.c',
+  'listener.c',
+  'loop.c',
+  'mpsc.c',
+  'notify.c',
+  'reader.c',
+  'release.c',
+)
+config_sources += files(
+  'address.c',
+)

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/support/test.h"
+
+#include "cli/admin/backup_cover.h"
+
+enum { ALL = 7, STEADY = 2 };
+
+static bool has(const void *arg, uint16_t node) { return *(const unsigned *)arg >> node & 1; }
+
+/** Of partitions on nodes 0, 1, 2 and on 1, 2, 3, by the nodes whose bits are set. */
+static uint32_t lacks(const struct kv_location *second_after, unsigned nodes)
+{
+	struct kv_location rows[STEADY] = {
+		{.node_count = 3, .nodes = {0, 1, 2}, .members = ALL, .members_next = ALL},
+		{.node_count = 3, .nodes = {1, 2, 3}, .members = ALL, .members_next = ALL}};
+	struct kv_location later[STEADY] = {rows[0], second_after ? *second_after : rows[1]};
+	const struct backup_cover before = {.partitions = STEADY, .rows = rows},
+				  after = {.partitions = STEADY, .rows = later};
+	return backup_cover_lacks(&before, &after, has, &nodes);
+}
+
+static void partitions_without_a_majority_are_counted(void **state)
+{
+	assert_int_equal(lacks(NULL, 0xF), 0);
+	assert_int_equal(lacks(NULL, 1 << 1 | 1 << 2), 0);
+	assert_int_equal(lacks(NULL, 1 << 0 | 1 << 1), 1);
+	assert_int_equal(lacks(NULL, 1 << 1), 2);
+}
+
+static void one_that_moved_meanwhile_does_not_count(void **state)
+{
+	const struct kv_location other_order = {
+		.node_count = 3, .nodes = {3, 1, 2}, .members = ALL, .members_next = ALL};
+	const struct kv_location moved = {.node_count = 3, .nodes = {0, 1, 2}, .members = ALL, .members_next = ALL};
+	const struct kv_location moving = {
+		.node_count = 4, .nodes = {1, 2, 3, 0}, .members = ALL, .members_next = 0xB};
+	assert_int_equal(lacks(&other_order, 0xF), 0);
+	assert_int_equal(lacks(&moved, 0xF), 1);
+	assert_int_equal(lacks(&moving, 0xF), 1);
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(partitions_without_a_majority_are_counted),
+		cmocka_unit_test(one_that_moved_meanwhile_does_not_count),
+	};
+	return test_run("backup_cover", tests);
+}

@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: Apache-2.0
+subdir('model')
+subdir('plan')
+subdir('core')
+subdir('peers')
+subdir('tree')
+subdir('replica')
+subdir('op')
+subdir('repair')
+subdir('gc')
+subdir('move')
+subdir('cluster')
+
+kv_tests += {'name': 'core_explain', 'suite': 'unit', 'sources': files('test_core_explain.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'core_peers', 'suite': 'unit', 'sources': files('test_core_peers.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'core_steps', 'suite': 'unit', 'sources': files('test_core_steps.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'full_disks', 'suite': 'unit', 'sources': files('test_full_disks.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}

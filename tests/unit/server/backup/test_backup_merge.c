@@ -1,0 +1,290 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/support/test.h"
+
+#include "base/bytes.h"
+#include "base/hash.h"
+#include "proto/codec.h"
+#include "replication/model/record.h"
+#include "server/backup/backup_merge.h"
+#include "storage/store_mem.h"
+
+enum { NODES = 4, PARTITIONS = 16, REPLICAS = 3, NOW_MS = 5000 };
+
+static uint64_t clock_ms, take_ms; /* what the time is, and how long it takes to write a value */
+static uint64_t fence;             /* of the records that put_record writes */
+
+static const char *const names[NODES] = {"n0", "n1", "n2", "n3"};
+
+struct fixture {
+	struct map_node nodes[NODES];
+	node_id rows[PARTITIONS * REPLICAS];
+	uint64_t epochs[PARTITIONS];
+	struct map_desc map;
+	struct backup_source sources[NODES];
+	size_t count;
+	struct buf got; /* "bucket/key=value@ttl " of each value */
+	struct error err;
+};
+
+static void put(struct fixture *f, node_id node, enum store_table table, struct slice key, struct slice value)
+{
+	const struct store_op op = {.table = table, .key = key, .value = value};
+	assert_int_equal(store_write(f->sources[node].store, &op, 1, /* sync= */ true), KV_OK);
+}
+
+static void put_map(struct fixture *f, node_id node)
+{
+	CLEANUP(buf_release) struct buf stored = BUF_INIT;
+	assert_int_equal(codec_map_encode(&f->map, &stored), KV_OK);
+	put(f, node, STORE_META, slice_str(META_MAP), buf_slice(&stored));
+}
+
+/** Partition p lives on p, p + 1 and p + 2, on a ring of four. */
+static int set_up(void **state)
+{
+	struct fixture *f = xcalloc(1, sizeof *f);
+	clock_ms = NOW_MS;
+	take_ms = 0;
+	fence = 0;
+	for (node_id i = 0; i < NODES; i++)
+		f->nodes[i] = (struct map_node){.index = i,
+						.uuid = {.bytes = {(uint8_t)(i + 1)}},
+						.state = NODE_NORMAL,
+						.name = slice_str(names[i]),
+						.peer_address = slice_str("h:1"),
+						.client_address = slice_str("h:2")};
+	for (uint32_t p = 0; p < PARTITIONS; p++) {
+		f->epochs[p] = 1;
+		for (uint32_t r = 0; r < REPLICAS; r++)
+			f->rows[p * REPLICAS + r] = (node_id)((p + r) % NODES);
+	}
+	f->map = (struct map_desc){
+		.cluster = {.bytes = {1}},
+		.name = slice_str("test"),
+		.epoch = 7,
+		.partitions = PARTITIONS,
+		.replicas = REPLICAS,
+		.node_count = NODES,
+		.nodes = f->nodes,
+		.rows = f->rows,
+		.config_epochs = f->epochs,
+		.voter_count = 3,
+		.voters = {0, 1, 2},
+	};
+	f->count = NODES;
+	for (node_id i = 0; i < NODES; i++) {
+		f->sources[i] = (struct backup_source){
+			.name = names[i], .store = store_mem_new(i), .node = f->nodes[i].uuid};
+		put_map(f, i);
+	}
+	*state = f;
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	struct fixture *f = *state;
+	for (size_t i = 0; i < NODES; i++) {
+		backup_source_release(&f->sources[i]);
+		store_close(f->sources[i].store);
+	}
+	buf_release(&f->got);
+	free(f);
+	return 0;
+}
+
+/** A record of partition 0, which nodes 0, 1 and 2 have. VALUE NULL: a deletion. */
+static void put_record(struct fixture *f, node_id node, const char *key, uint64_t version, const char *value,
+		       uint64_t expires_ms)
+{
+	CLEANUP(buf_release) struct buf encoded = BUF_INIT;
+	const struct record record = {.ver = {version, 1},
+				      .org = {version, 1},
+				      .tombstone = !value,
+				      .has_value = value,
+				      .expires_ms = expires_ms,
+				      .fence = fence,
+				      .value_hash = value ? hash64(slice_str(value)) : 0,
+				      .value_size = value ? (uint32_t)strlen(value) : 0,
+				      .value = value ? slice_str(value) : slice_of(NULL, 0)};
+	struct blob *blob = record_encode(&record);
+	assert_non_null(blob);
+	keyspace_data_key(&encoded, &(struct keyspace_key){.leaf = 3, .bucket = 9, .key = slice_str(key)});
+	put(f, node, STORE_DATA, buf_slice(&encoded), blob_slice(blob));
+	blob_unref(blob);
+}
+
+/** As in docs/storage-format.md. */
+static void put_drop_floor(struct fixture *f, node_id node, uint64_t version)
+{
+	uint8_t row[68] = {1};
+	store_le64(row + 20, version);
+	store_le64(row + 28, UINT64_MAX);
+	store_le64(row + 60, hash64(slice_of(row, 60)));
+	put(f, node, STORE_META, slice_str("partition/0000"), slice_of(row, sizeof row));
+}
+
+static uint64_t now_ms(void) { return clock_ms; }
+
+static bool take(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms)
+{
+	struct fixture *f = arg;
+	buf_printf(&f->got, "%u/%.*s=%.*s@%llu ", key->bucket, (int)key->key.size, (const char *)key->key.data,
+		   (int)record->value.size, (const char *)record->value.data, (unsigned long long)ttl_ms);
+	if (record->fence != 0)
+		buf_printf(&f->got, "%s#%llu ", record->tombstone ? "deleted" : "",
+			   (unsigned long long)record->fence);
+	clock_ms += take_ms;
+	return true;
+}
+
+static void open_all(struct fixture *f)
+{
+	for (size_t i = 0; i < f->count; i++) {
+		if (backup_source_open(&f->sources[i], &f->err) != KV_OK)
+			fail_msg("%s", f->err.message);
+	}
+}
+
+static void assert_merged(struct fixture *f, const char *expected)
+{
+	open_all(f);
+	if (backup_merge(f->sources, f->count, now_ms, take, f, &f->err) != KV_OK)
+		fail_msg("%s", f->err.message);
+	assert_string_equal(buf_cstr(&f->got), expected);
+}
+
+static void the_newest_version_of_each_key_is_taken(void **state)
+{
+	struct fixture *f = *state;
+	put_record(f, 0, "a", 10, "old", 0);
+	put_record(f, 1, "a", 11, "new", 0);
+	put_record(f, 2, "a", 9, "older", 0);
+	put_record(f, 2, "b", 1, "alone", 0);
+	put_record(f, 0, "c", 5, "", 0);
+	assert_merged(f, "9/a=new@0 9/b=alone@0 9/c=@0 ");
+}
+
+static void a_deletion_newer_than_a_value_wins_and_an_older_one_does_not(void **state)
+{
+	struct fixture *f = *state;
+	put_record(f, 0, "gone", 10, "value", 0);
+	put_record(f, 1, "gone", 11, NULL, 0);
+	put_record(f, 0, "here", 11, "value", 0);
+	put_record(f, 1, "here", 10, NULL, 0);
+	assert_merged(f, "9/here=value@0 ");
+}
+
+static void expired_values_are_left_out_and_do_not_uncover_older_ones(void **state)
+{
+	struct fixture *f = *state;
+	put_record(f, 0, "a", 10, "for ever", 0);
+	put_record(f, 1, "a", 11, "over", NOW_MS);
+	put_record(f, 1, "b", 11, "lives", NOW_MS + 1);
+	assert_merged(f, "9/b=lives@1 ");
+}
+
+static void values_that_expire_while_others_are_written_are_left_out(void **state)
+{
+	struct fixture *f = *state;
+	take_ms = 20;
+	put_record(f, 0, "a", 1, "lives", NOW_MS + 10);
+	put_record(f, 0, "b", 1, "over by then", NOW_MS + 10);
+	put_record(f, 0, "c", 1, "lives", NOW_MS + 50);
+	assert_merged(f, "9/a=lives@10 9/c=lives@30 ");
+}
+
+static void a_deletion_that_was_dropped_everywhere_does_not_come_back(void **state)
+{
+	struct fixture *f = *state;
+	/* Node 0 was copied before it heard of the deletion, node 1 after all had dropped it. */
+	put_record(f, 0, "gone", 10, "value", 0);
+	put_record(f, 0, "later", 12, "value", 0);
+	put_record(f, 0, "both", 10, "value", 0);
+	put_record(f, 1, "both", 10, "value", 0);
+	put_drop_floor(f, 1, 11);
+	f->count = 2;
+	assert_merged(f, "9/both=value@0 9/later=value@0 ");
+}
+
+static void what_a_node_has_of_partitions_that_are_not_its_own_does_not_count(void **state)
+{
+	struct fixture *f = *state;
+	put_record(f, 3, "left", 10, "value", 0);
+	put_drop_floor(f, 3, 99);
+	put_record(f, 0, "a", 10, "value", 0);
+	assert_merged(f, "9/a=value@0 ");
+}
+
+static void the_highest_fencing_token_is_taken_and_outlives_its_value(void **state)
+{
+	struct fixture *f = *state;
+	put_record(f, 0, "a", 11, "new", 0);
+	fence = 7;
+	put_record(f, 1, "a", 10, "old", 0);
+	put_record(f, 1, "b", 10, NULL, 0);
+	put_record(f, 1, "c", 10, "over", NOW_MS);
+	assert_merged(f, "9/a=new@0 #7 9/b=@0 deleted#7 9/c=@0 deleted#7 ");
+}
+
+static void a_damaged_record_names_its_source(void **state)
+{
+	struct fixture *f = *state;
+	CLEANUP(buf_release) struct buf key = BUF_INIT;
+	keyspace_data_key(&key, &(struct keyspace_key){.key = slice_str("a")});
+	put(f, 1, STORE_DATA, buf_slice(&key), slice_str("no record"));
+	open_all(f);
+	assert_int_equal(backup_merge(f->sources, f->count, now_ms, take, f, &f->err), KV_CORRUPT);
+	assert_non_null(strstr(f->err.message, "n1"));
+}
+
+static uint32_t lacks(struct fixture *f)
+{
+	uint32_t partitions;
+	open_all(f);
+	uint32_t count = backup_merge_lacks(f->sources, f->count, &partitions);
+	assert_int_equal(partitions, PARTITIONS);
+	return count;
+}
+
+static void a_majority_of_every_partition_is_told_from_less(void **state)
+{
+	struct fixture *f = *state;
+	f->count = 3; /* of four: two replicas of each partition at least */
+	assert_int_equal(lacks(f), 0);
+	for (size_t i = 0; i < f->count; i++)
+		backup_source_release(&f->sources[i]);
+	f->count = 2; /* nodes 0 and 1 are together in rows 0 and 3 of each four */
+	assert_int_equal(lacks(f), PARTITIONS / 2);
+}
+
+static void a_store_from_before_a_partition_moved_does_not_count_for_it(void **state)
+{
+	struct fixture *f = *state;
+	f->count = 3;
+	/* Partition 2 was on 2, 3 and 0 when node 2 was copied, and is on 2, 0 and 1 since. */
+	f->map.epoch = 9;
+	f->epochs[2] = 9;
+	f->rows[2 * REPLICAS + 1] = 0;
+	f->rows[2 * REPLICAS + 2] = 1;
+	put_map(f, 0);
+	assert_int_equal(lacks(f), 1);
+}
+
+int main(void)
+{
+#define WITH_STORES(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+	static const struct CMUnitTest tests[] = {
+		WITH_STORES(the_newest_version_of_each_key_is_taken),
+		WITH_STORES(a_deletion_newer_than_a_value_wins_and_an_older_one_does_not),
+		WITH_STORES(expired_values_are_left_out_and_do_not_uncover_older_ones),
+		WITH_STORES(values_that_expire_while_others_are_written_are_left_out),
+		WITH_STORES(a_deletion_that_was_dropped_everywhere_does_not_come_back),
+		WITH_STORES(what_a_node_has_of_partitions_that_are_not_its_own_does_not_count),
+		WITH_STORES(the_highest_fencing_token_is_taken_and_outlives_its_value),
+		WITH_STORES(a_damaged_record_names_its_source),
+		WITH_STORES(a_majority_of_every_partition_is_told_from_less),
+		WITH_STORES(a_store_from_before_a_partition_moved_does_not_count_for_it),
+	};
+	return test_run("backup_merge", tests);
+}

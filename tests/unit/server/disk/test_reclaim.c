@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/support/test.h"
+
+#include "server/disk/reclaim.h"
+
+#define MIB ((uint64_t)1 << 20)
+
+static const struct reclaim_facts roomy = {.free_size = 10000 * MIB};
+
+static struct reclaim_table table_of(uint64_t live_mib, uint64_t garbage_mib)
+{
+	return (struct reclaim_table){
+		.space = {.stored_size = (live_mib + garbage_mib) * MIB, .step_size = 300 * MIB},
+		.live_size = live_mib * MIB};
+}
+
+static enum reclaim_verdict decide(struct reclaim_table table, struct reclaim_facts facts)
+{
+	uint64_t needed_size;
+	return reclaim_decide(&table, &facts, &needed_size);
+}
+
+static void garbage_is_compacted_once_it_is_a_quarter_of_the_live_data(void **state)
+{
+	assert_int_equal(decide(table_of(1000, 249), roomy), RECLAIM_WAIT);
+	assert_int_equal(decide(table_of(1000, 250), roomy), RECLAIM_COMPACT);
+	assert_int_equal(decide(table_of(0, 7), roomy), RECLAIM_WAIT);
+}
+
+static void a_busy_store_is_left_to_its_own_compactions(void **state)
+{
+	struct reclaim_table table = table_of(100, 200);
+	table.recent_size = 20 * MIB;
+	assert_int_equal(decide(table, roomy), RECLAIM_WAIT);
+}
+
+static void garbage_that_a_compaction_left_starts_no_other(void **state)
+{
+	struct reclaim_table table = table_of(100, 50);
+	table.left_size = 50 * MIB;
+	assert_int_equal(decide(table, roomy), RECLAIM_WAIT);
+}
+
+static void on_a_low_disk_little_garbage_is_enough(void **state)
+{
+	const struct reclaim_facts low = {.free_size = 900 * MIB, .disk_low = true};
+	assert_int_equal(decide(table_of(1000000, 64), low), RECLAIM_COMPACT);
+	assert_int_equal(decide(table_of(10, 1), low), RECLAIM_COMPACT);
+	assert_int_equal(decide(table_of(10, 0), low), RECLAIM_WAIT);
+}
+
+static void no_compaction_starts_that_could_fill_the_disk(void **state)
+{
+	const struct reclaim_facts tight = {.free_size = 50 * MIB, .disk_low = true};
+	assert_int_equal(decide(table_of(500, 500), tight), RECLAIM_BLOCKED);
+	assert_int_equal(decide(table_of(10, 990), tight), RECLAIM_COMPACT);
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(garbage_is_compacted_once_it_is_a_quarter_of_the_live_data),
+		cmocka_unit_test(a_busy_store_is_left_to_its_own_compactions),
+		cmocka_unit_test(garbage_that_a_compaction_left_starts_no_other),
+		cmocka_unit_test(on_a_low_disk_little_garbage_is_enough),
+		cmocka_unit_test(no_compaction_starts_that_could_fill_the_disk),
+	};
+	return test_run("reclaim", tests);
+}

@@ -1,0 +1,4 @@
+# SPDX-License-Identifier: Apache-2.0
+kv_tests += {'name': 'keyspace', 'suite': 'unit', 'sources': files('test_keyspace.c'), 'deps': [storage_dep, cmocka_dep]}
+kv_tests += {'name': 'omap', 'suite': 'unit', 'sources': files('test_omap.c'), 'deps': [storage_dep, cmocka_dep]}
+kv_tests += {'name': 'wal_check', 'suite': 'unit', 'sources': files('test_wal_check.c'), 'deps': [storage_dep, cmocka_dep]}
