@@ -112,7 +112,10 @@ BAD_INCLUDES = [
     ('bench/kvbench.c', '#include "server/shard/node.h"'),
     ('bench/micro/micro_ring.c', '#include "server/shard/node.h"'),
     ('docs/example.c', '#include "base/buf.h"'),
+    ('tests/compat/program.c', '#include "base/buf.h"'),
     # one library, its own files
+    ('cli/data/cmd_load.c', '#include <csv.h>'),
+    ('cli/data/cmd_load.c', '#include <zlib.h>'),
     ('base/buf.c', '#include <xxhash.h>'),
     ('storage/keyspace.c', '#include <xxhash.h>'),
     ('proto/frame.c', '#include <protobuf-c/protobuf-c.h>'),
