@@ -96,8 +96,6 @@ size_t doctor_to_mend(const struct doctor *d)
 	return count;
 }
 
-const char *doctor_rule_name(size_t i) { return i < ARRAY_SIZE(rules) ? rules[i].name : NULL; }
-
 const char *doctor_severity_name(enum doctor_severity severity)
 {
 	static const char *const names[] = {

@@ -118,9 +118,6 @@ void doctor_release(struct doctor *d);
 /** Findings that are to be mended. */
 size_t doctor_to_mend(const struct doctor *d);
 
-/** The names of all rules, in their order. Static storage. */
-const char *doctor_rule_name(size_t i); /* NULL behind the last */
-
 /** "note", "warning", "critical". */
 const char *doctor_severity_name(enum doctor_severity severity);
 

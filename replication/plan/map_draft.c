@@ -98,12 +98,6 @@ const struct map_move *map_draft_move_of(const struct map_draft *d, uint32_t par
 	return number ? &d->moves[number - 1] : NULL;
 }
 
-const node_id *map_draft_goal(const struct map_draft *d, uint32_t partition)
-{
-	const struct map_move *move = map_draft_move_of(d, partition);
-	return move ? move->new_row : d->rows + (size_t)partition * d->desc.replicas;
-}
-
 void map_draft_move(struct map_draft *d, uint32_t partition, const node_id *new_row, const struct uuid *session)
 {
 	uint32_t replicas = d->desc.replicas;

@@ -30,9 +30,6 @@ MUST_USE bool map_draft_add(struct map_draft *d, const struct map_node *node);
 /** Changes the addresses of a node; texts are copied. */
 void map_draft_address(struct map_draft *d, node_id node, struct slice peer, struct slice client);
 
-/** Where the partition is, or is moving to: replicas indices. */
-const node_id *map_draft_goal(const struct map_draft *d, uint32_t partition);
-
 /** Starts a move of a partition that has none to NEW_ROW, another set of nodes. */
 void map_draft_move(struct map_draft *d, uint32_t partition, const node_id *new_row, const struct uuid *session);
 

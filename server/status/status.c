@@ -288,15 +288,6 @@ const struct map_node *status_node(const struct status *s, node_id index)
 	return s->map && index < s->map->node_count ? &s->map->nodes[index] : NULL;
 }
 
-const struct status_peer *status_peer_of(const struct status *s, node_id index)
-{
-	for (uint32_t i = 0; i < s->core.peer_count; i++) {
-		if (s->core.peers[i].index == index)
-			return &s->core.peers[i];
-	}
-	return NULL;
-}
-
 const char *status_peer_state_name(uint32_t state)
 {
 	static const char *const names[] = {"unknown", "up", "suspect", "down", "myself"};

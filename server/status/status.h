@@ -117,9 +117,6 @@ bool status_is_fit(const struct status *s, const char **ret_why);
 /** The node with that index in the map, or NULL. */
 const struct map_node *status_node(const struct status *s, node_id index);
 
-/** What this node knows of the liveness of a node: its peer entry, or NULL. */
-const struct status_peer *status_peer_of(const struct status *s, node_id index);
-
 /** "up", "suspect", "down", "myself"; "unknown" for other numbers. Static storage. */
 const char *status_peer_state_name(uint32_t state);
 
