@@ -87,7 +87,7 @@ void hello_fill(const struct node_core *core, struct msg_hello *ret)
 		.boot_nonce = core->config.boot_nonce,
 		.name = core->config.name,
 		.peer_address = core->config.peer_address,
-		.map_epoch = node_core_epoch(core),
+		.map_epoch = core_epoch(core),
 		.shards = core->config.shard_count,
 		.features = core->config.features,
 	};

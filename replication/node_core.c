@@ -193,11 +193,6 @@ static void clock_written(struct node_core *core)
 	core->limit_token = 0;
 }
 
-bool node_core_is_ready(const struct node_core *core)
-{
-	return core->map && core->clock.limit > core->boot_limit && core_clock_is_current(core);
-}
-
 /* ---- the map ---- */
 
 /** The wall clock that everything in the core goes by: the machine's plus clock.offset. */
@@ -307,7 +302,9 @@ hlc_t node_core_clock(const struct node_core *core, usec_t wall_us)
 	return wall > core->boot_limit ? hlc_peek(&core->clock, wall_us) : wall;
 }
 
-uint64_t node_core_epoch(const struct node_core *core) { return core->map ? core->map->desc.epoch : 0; }
+uint64_t node_core_epoch(const struct node_core *core) { return core_epoch(core); }
+
+bool node_core_is_ready(const struct node_core *core) { return core_is_ready(core); }
 
 node_id node_core_index(const struct node_core *core) { return core->map ? core->self : NODE_NONE; }
 

@@ -130,7 +130,7 @@ static enum kv_status check_state(struct node_core *core, const struct msg *m, c
 		*ret_text = setback_text(core);
 		return KV_CLOCK;
 	}
-	if (needs_clock && !setback && !node_core_is_ready(core)) {
+	if (needs_clock && !setback && !core_is_ready(core)) {
 		*ret_text = "the node has just started and waits for its clock; try again shortly";
 		return KV_NOT_READY;
 	}
@@ -241,7 +241,7 @@ static void handle_map_request(struct node_core *core, const struct node_event *
 {
 	struct msg *reply = core_msg(core, OP_MAP, m->id, /* reply= */ true);
 	reply->map.status = core->map ? KV_OK : KV_NOT_READY;
-	reply->map.have_epoch = node_core_epoch(core);
+	reply->map.have_epoch = core_epoch(core);
 	if (core->map && m->map.have_epoch < core->map->desc.epoch) {
 		/* Tokens are short hashes; who sees one could make a text for it. */
 		struct map_desc *told = actions_copy(core->out, &core->map->desc, sizeof *told);

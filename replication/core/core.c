@@ -13,6 +13,23 @@ uint64_t core_span(const struct node_core *core, uint64_t id)
 
 hlc_t core_clock(const struct node_core *core) { return hlc_peek(&core->clock, core->now.wall_us); }
 
+bool core_is_ready(const struct node_core *core)
+{
+	return core->map && core->clock.limit > core->boot_limit && core_clock_is_current(core);
+}
+
+hlc_t core_ago(const struct node_core *core, uint64_t ms)
+{
+	hlc_t now = core_clock(core), span = hlc_from_ms(ms);
+	return now > span ? now - span : 0;
+}
+
+hlc_t core_gc_horizon(const struct node_core *core)
+{
+	uint64_t surely_ms = core->config.gc_grace_ms;
+	return core_ago(core, surely_ms - MIN(surely_ms, (uint64_t)2 * MAX_DRIFT_MS));
+}
+
 bool core_yields(const struct node_core *core)
 {
 	return core->op_count > core->config.ops_max / 4 || core->write_bytes > WRITE_BYTES_MAX / 8;

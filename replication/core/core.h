@@ -173,6 +173,18 @@ MUST_USE bool core_fresh_version(struct node_core *core, struct version *ret);
 /** The cluster's clock now. */
 hlc_t core_clock(const struct node_core *core);
 
+/** The cluster's clock MS milliseconds ago, or 0. */
+hlc_t core_ago(const struct node_core *core, uint64_t ms);
+
+/** Deletions above it are all there still, whatever clock they were collected by. */
+hlc_t core_gc_horizon(const struct node_core *core);
+
+/** Epoch of the map in force; 0 without one. */
+static inline uint64_t core_epoch(const struct node_core *core) { return core->map ? core->map->desc.epoch : 0; }
+
+/** True once the core can issue versions: it has a map, and its clock's limit is durable and past the old one. */
+bool core_is_ready(const struct node_core *core);
+
 /** True while clients keep this core so busy that background work waits. */
 bool core_yields(const struct node_core *core);
 

@@ -50,25 +50,13 @@ static uint32_t slack_ms(const struct node_core *core)
 	return MIN(core->config.gc_grace_ms / 16, (uint32_t)(GC_REST_MAX_US / USEC_PER_MSEC));
 }
 
-static hlc_t ago(const struct node_core *core, uint64_t ms)
-{
-	hlc_t now = core_clock(core), span = hlc_from_ms(ms);
-	return now > span ? now - span : 0;
-}
-
-hlc_t gc_horizon(const struct node_core *core)
-{
-	uint64_t surely_ms = core->config.gc_grace_ms;
-	return ago(core, surely_ms - MIN(surely_ms, (uint64_t)2 * MAX_DRIFT_MS));
-}
-
 /** What became of no use before then may be collected. */
-static hlc_t grace_end(const struct node_core *core) { return ago(core, core->config.gc_grace_ms); }
+static hlc_t grace_end(const struct node_core *core) { return core_ago(core, core->config.gc_grace_ms); }
 
 /** What became of no use before then is worth a session: a little more, so that one collects many. */
 static hlc_t worth_end(const struct node_core *core)
 {
-	return ago(core, (uint64_t)core->config.gc_grace_ms + slack_ms(core));
+	return core_ago(core, (uint64_t)core->config.gc_grace_ms + slack_ms(core));
 }
 
 static bool has_mortals(const struct node_core *core, uint16_t partition)
@@ -275,7 +263,7 @@ void gc_tick(struct node_core *core)
 		if (gc->sessions[i])
 			gc_session_tick(core, gc->sessions[i]);
 	}
-	bool able = partitions_are_loaded(core) && node_core_is_ready(core) && !detector_clock_is_off(core);
+	bool able = partitions_are_loaded(core) && core_is_ready(core) && !detector_clock_is_off(core);
 	if (!able || core_yields(core))
 		return;
 	if (gc->next < gc->count) {

@@ -83,9 +83,6 @@ void gc_scan_done(struct node_core *core, uint64_t token, const struct disk_row 
 /** Fills purge_age_ms, purge_blocked and purge_blocked_by with how this core stands. */
 void gc_report(struct node_core *core, struct msg_repair *ret);
 
-/** Deletions above it are all there still, whatever clock they were collected by. */
-hlc_t gc_horizon(const struct node_core *core);
-
 /* The steps at a replica (gc_member.c). */
 
 void gc_member_init(struct node_core *core);

@@ -8,7 +8,6 @@
  * request may be at work elsewhere, the failure is written as its outcome.
  */
 #include "base/mutant.h"
-#include "replication/gc/gc.h"
 #include "replication/op/fate.h"
 #include "replication/op/op_update_inside.h"
 
@@ -62,7 +61,7 @@ static void update_adopt(struct node_core *core, struct op *op, const struct rec
 /** Looks at what became of earlier attempts; true if there is none or all are dead. */
 static bool update_past_is_settled(struct node_core *core, struct op *op, const struct record *m)
 {
-	op->collected = gc_horizon(core);
+	op->collected = core_gc_horizon(core);
 	struct fate_of f = fate_judge(op, m);
 	op->traced = f.traced;
 	switch (f.fate) {

@@ -77,7 +77,7 @@ bool op_finishes_newer(const struct node_core *core, const struct op *op)
 		return false;
 	struct version org = op->eventual->rec.org;
 	/* A replica holds back the purge while it has such a write. Without one, a later deletion may have left no trace. */
-	if (row_position(&op->row, core->self) < 0 && org.hlc <= gc_horizon(core))
+	if (row_position(&op->row, core->self) < 0 && org.hlc <= core_gc_horizon(core))
 		return false;
 	return version_less(version_max(op->best.rec.org, op->drop_max), org);
 }

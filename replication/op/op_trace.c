@@ -80,7 +80,7 @@ static struct msg_timeline *tell(struct node_core *core, const struct op *op)
 	told->opcode = op->opcode;
 	told->level = op->level == LEVEL_DEFAULT ? LEVEL_EVENTUAL : op->level;
 	told->partition = op->partition;
-	told->epoch = node_core_epoch(core);
+	told->epoch = core_epoch(core);
 	told->ballot = version_is_none(op->ballot) ? op->version : op->ballot;
 	told->rounds = op->rounds;
 	return told;
@@ -144,7 +144,7 @@ void op_trace_refused(struct node_core *core, const struct msg *req, usec_t arri
 	timeline_tell(&t, core->self, core->now.mono_us, core->out, told);
 	told->opcode = req->opcode;
 	told->level = op_level(req);
-	told->epoch = node_core_epoch(core);
+	told->epoch = core_epoch(core);
 	if (t.wanted)
 		m->result.timeline = told;
 	actions_add(core->out, ACT_TRACE)->trace.timeline = told;

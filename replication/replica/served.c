@@ -58,7 +58,7 @@ static void tell(struct node_core *core, const struct served *s, const struct se
 		.node = core->self,
 		.opcode = m->opcode,
 		.partition = m->answer.partition,
-		.epoch = node_core_epoch(core),
+		.epoch = core_epoch(core),
 		.took_us = took_us,
 		.span_count = count,
 		.spans = spans,
