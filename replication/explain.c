@@ -2,6 +2,7 @@
 #include "replication/explain.h"
 
 #include "replication/core/core.h"
+#include "replication/peers/reply.h"
 #include "replication/tree/tree_inside.h"
 
 /** One look at the disk: at the key's record (target NODE_NONE), or at a hint of it. */

@@ -3,7 +3,6 @@
 
 #include "replication/cluster/form.h"
 #include "replication/core/core.h"
-#include "replication/core/setback.h"
 #include "replication/handoff/hint_credit.h"
 #include "replication/handoff/hint_hand.h"
 #include "replication/handoff/hint_push.h"
@@ -21,7 +20,7 @@ static bool answer_is_sane(const struct node_core *core, const struct msg *m)
 	bool tells_time = m->opcode == OP_READ || m->opcode == OP_PREPARE;
 	if (tells_time && core_is_ahead(core, (struct version){.hlc = m->hlc}))
 		return false;
-	if (m->opcode == OP_READ && setback_allows_reads(core))
+	if (m->opcode == OP_READ && detector_confirms_setback(core))
 		return true;
 	return !core_is_ahead(core, a->record.ver) && !core_is_ahead(core, a->promise) &&
 	       !core_is_ahead(core, a->stored);

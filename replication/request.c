@@ -7,6 +7,7 @@
 #include "replication/model/recent.h"
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
+#include "replication/peers/reply.h"
 
 bool request_is_forwardable(uint16_t opcode)
 {

@@ -2,6 +2,7 @@
 #include "replication/cluster/form.h"
 
 #include "base/hash.h"
+#include "replication/peers/reply.h"
 #include "replication/plan/placement.h"
 #include "replication/plan/voters.h"
 

@@ -6,6 +6,7 @@
 #include "replication/cluster/prediction.h"
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
+#include "replication/peers/reply.h"
 #include "replication/plan/membership_rules.h"
 
 enum { CHANGE_ARENA_MAX = 16 << 10 };

@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "replication/core/core.h"
+#include "replication/peers/reply.h"
 
 struct move_report {
 	struct hmap_node node;

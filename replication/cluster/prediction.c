@@ -5,6 +5,7 @@
 
 #include "replication/cluster/driver.h"
 #include "replication/core/core.h"
+#include "replication/peers/reply.h"
 #include "replication/plan/voters.h"
 #include "replication/tree/tree.h"
 

@@ -119,17 +119,6 @@ void core_send_first(struct node_core *core, struct msg *m)
 	a->send.msg = m;
 }
 
-void core_reply(struct node_core *core, uint64_t client, const struct msg *m)
-{
-	struct msg *sent = actions_copy(core->out, m, sizeof *m);
-	/* A client's writes are made with the time it is told: with an old one they would lose to what was there long before. */
-	sent->hlc = detector_clock_is_off(core) || setback_wait_ms(core) > 0 ? 0 : core_stamp(core);
-	sent->epoch = core->map ? core->map->desc.epoch : 0;
-	struct action *a = actions_add(core->out, ACT_REPLY);
-	a->reply.client = client;
-	a->reply.msg = sent;
-}
-
 /** Tokens count up by one, so the writes under way fill a ring. */
 static void note_write_size(struct node_core *core, uint64_t token, uint32_t size)
 {

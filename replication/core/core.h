@@ -245,9 +245,6 @@ uint64_t core_read(struct node_core *core, enum disk_wait_kind kind, void *owner
 uint64_t core_look(struct node_core *core, enum disk_wait_kind kind, void *owner, const struct disk_key *key);
 uint64_t core_scan(struct node_core *core, enum disk_wait_kind kind, void *owner, const struct disk_scan *scan);
 
-/** Answers a client of this core. */
-void core_reply(struct node_core *core, uint64_t client, const struct msg *m);
-
 /** Tells the outside how a node is reached. */
 void core_peer(struct node_core *core, node_id index, struct slice address);
 

@@ -17,11 +17,6 @@ uint64_t setback_wait_ms(const struct node_core *core)
 	return wait_ms > CLOCK_SETBACK_MS ? wait_ms : 0;
 }
 
-bool setback_allows_reads(const struct node_core *core)
-{
-	return setback_wait_ms(core) > 0 && !detector_clock_is_off(core);
-}
-
 const char *setback_text(const struct node_core *core)
 {
 	uint64_t wait_ms = setback_wait_ms(core);

@@ -19,12 +19,6 @@ struct node_core;
 /** Milliseconds until the wall clock has caught up; 0 if there is no setback. The short wait after a start is none. */
 uint64_t setback_wait_ms(const struct node_core *core);
 
-/**
- * True during a setback unless most other nodes contradict this node's wall clock. Stored versions that lie in the future are
- * then explained by the correction, and reads may return them.
- */
-bool setback_allows_reads(const struct node_core *core);
-
 /** The error message for a request that has to wait. Only during a step; it lives as long as the step's actions. */
 const char *setback_text(const struct node_core *core);
 

@@ -7,6 +7,7 @@
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
 #include "replication/op/receipt.h"
+#include "replication/peers/reply.h"
 
 static usec_t op_deadline(const struct msg_request *r, usec_t arrived_us)
 {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/core.h"
+#include "replication/core/setback.h"
 
 static struct peer *peer_of(struct node_core *core, node_id node)
 {
@@ -379,4 +380,9 @@ bool detector_is_ahead_of_most(const struct node_core *core, int64_t ms)
 		others += p->known;
 	}
 	return behind * 2 > others + 1;
+}
+
+bool detector_confirms_setback(const struct node_core *core)
+{
+	return setback_wait_ms(core) > 0 && !detector_clock_is_off(core);
 }

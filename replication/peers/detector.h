@@ -126,4 +126,10 @@ bool detector_confirms_clock(const struct node_core *core, usec_t since_us, int6
 /** True if this node's clock is more than MS ahead of those of most nodes. */
 bool detector_is_ahead_of_most(const struct node_core *core, int64_t ms);
 
+/**
+ * True during a setback unless most other nodes contradict this node's wall clock. Stored versions that lie in the future are
+ * then explained by the correction, and reads may return them.
+ */
+bool detector_confirms_setback(const struct node_core *core);
+
 #endif

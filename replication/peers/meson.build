@@ -5,4 +5,5 @@ replication_sources += files(
   'map_spread.c',
   'nearest.c',
   'probe.c',
+  'reply.c',
 )

@@ -3,6 +3,7 @@
 
 #include "replication/core/core.h"
 #include "replication/model/quorum.h"
+#include "replication/peers/reply.h"
 #include "replication/repair/exchange.h"
 #include "replication/repair/tree_serve.h"
 #include "replication/tree/scrub.h"

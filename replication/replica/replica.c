@@ -351,8 +351,8 @@ static enum replica_answer refuse(struct node_core *core, node_id from, const st
 		v.hlc = req->hlc;
 	/* During a setback replies carry the wall clock, which hides earlier readings from a ballot that judges expiry. */
 	bool setback = setback_wait_ms(core) > 0;
-	bool waits =
-		setback && (req->opcode == OP_PREPARE || (req->opcode == OP_READ && !setback_allows_reads(core)));
+	bool waits = setback &&
+		     (req->opcode == OP_PREPARE || (req->opcode == OP_READ && !detector_confirms_setback(core)));
 	if (core_is_ahead(core, v) || waits) {
 		core->stats.replica_clock_refused++;
 		return ANSWER_CLOCK;

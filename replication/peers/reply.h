@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Replies to clients.
+ *
+ * A reply carries the node's clock, from which the client makes the versions of its writes. The clock is left out
+ * while the failure detector finds that most other nodes contradict it, or during a setback.
+ */
+#ifndef KV_REPLICATION_PEERS_REPLY_H
+#define KV_REPLICATION_PEERS_REPLY_H
+
+#include "replication/core/step.h"
+
+struct node_core;
+
+/** Answers a client of this core. M is copied; what it points to must live as long as the actions. */
+void core_reply(struct node_core *core, uint64_t client, const struct msg *m);
+
+#endif
