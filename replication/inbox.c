@@ -49,10 +49,17 @@ static void on_replica_answer(struct node_core *core, node_id from, const struct
 
 static void on_heartbeat(struct node_core *core, node_id from, const struct msg *m)
 {
-	if (m->reply)
-		detector_answer(core, from, m);
-	else
-		detector_heartbeat(core, from, m);
+	if (m->reply) {
+		if (detector_answer(core, from, m))
+			staleness_hear(core, from, m);
+		return;
+	}
+	struct msg *reply = detector_heartbeat(core, from, m);
+	if (!reply)
+		return;
+	reply->heartbeat.drained = leaving_is_drained(core);
+	reply->heartbeat.stored_hlc = staleness_tell(core, from);
+	core_send(core, from, reply);
 }
 
 static void on_probe(struct node_core *core, node_id from, const struct msg *m)
@@ -95,7 +102,8 @@ static void on_map_push(struct node_core *core, node_id from, const struct msg *
 		map_spread_pushed(core, from, m);
 		return;
 	}
-	map_spread_acked(core, from, m);
+	if (map_spread_acked(core, from, m))
+		map_register_heard(core);
 	form_map_acked(core, from, m);
 }
 

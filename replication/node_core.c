@@ -433,7 +433,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	map_register_tick(core);
 	driver_tick(core);
 	refill_repairs(core);
-	detector_tick(core);
+	detector_tick(core, leaving_is_drained(core));
 	hint_replay_tick(core);
 	ledger_tick(core);
 	rescues_tick(core);

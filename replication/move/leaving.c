@@ -486,3 +486,27 @@ void leaving_tick(struct node_core *core)
 	else if (l->phase == LEAVING_NOTHING && l->left_count > 0)
 		look_for_one(core);
 }
+
+static bool has_partitions(const struct node_core *core)
+{
+	uint32_t shards = core->config.shard_count;
+	for (uint32_t p = core->config.shard; p < core->map->desc.partitions; p += shards) {
+		struct row row = cluster_map_row(core->map, (uint16_t)p);
+		if (row_position(&row, core->self) >= 0)
+			return true;
+	}
+	return false;
+}
+
+bool leaving_is_drained(const struct node_core *core)
+{
+	const struct map_node *self = core->map ? cluster_map_node(core->map, core->self) : NULL;
+	if (!self || self->state != NODE_LEAVING || has_partitions(core) || !leaving_is_done(core) ||
+	    !rescues_are_done(core))
+		return false;
+	for (node_id i = 0; i < core->hints.targets_end; i++) {
+		if (core->hints.targets[i] && !hints_are_delivered(core, i))
+			return false;
+	}
+	return true;
+}

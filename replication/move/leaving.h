@@ -90,4 +90,7 @@ bool leaving_push_done(struct node_core *core, const struct msg *m);
 /** True if nothing is left to give up: a node that leaves the cluster may go. */
 bool leaving_is_done(const struct node_core *core);
 
+/** True if this node leaves, and this core has no partition and owes nobody anything any more. */
+bool leaving_is_drained(const struct node_core *core);
+
 #endif

@@ -58,19 +58,19 @@ static void fill(struct node_core *core, struct msg_heartbeat *h)
 	h->disk_p99_us = core->disk.state.p99_us;
 	h->disk_free_pct = core->disk.state.free_pct;
 	h->disk_low = core->disk.state.low;
-	h->drained = hints_are_drained(core);
 }
 
-static void send_heartbeat(struct node_core *core, node_id to, uint32_t shard)
+static void send_heartbeat(struct node_core *core, node_id to, uint32_t shard, bool drained)
 {
 	struct msg *m = core_msg(core, OP_HEARTBEAT, core_next_id(core), /* reply= */ false);
 	m->shard = shard;
-	m->heartbeat = (struct msg_heartbeat){.seq = core->detector.seq, .sent_us = core->now.mono_us};
+	m->heartbeat =
+		(struct msg_heartbeat){.seq = core->detector.seq, .sent_us = core->now.mono_us, .drained = drained};
 	fill(core, &m->heartbeat);
 	core_send(core, to, m);
 }
 
-static void send_heartbeats(struct node_core *core)
+static void send_heartbeats(struct node_core *core, bool drained)
 {
 	struct detector *d = &core->detector;
 	const struct map_node *self = cluster_map_node(core->map, core->self);
@@ -80,9 +80,9 @@ static void send_heartbeats(struct node_core *core)
 	for (node_id i = 0; i < d->peers_end; i++) {
 		if (!d->peers[i].known)
 			continue;
-		send_heartbeat(core, i, core->config.shard);
+		send_heartbeat(core, i, core->config.shard, drained);
 		if (report)
-			send_heartbeat(core, i, /* shard= */ 0);
+			send_heartbeat(core, i, /* shard= */ 0, drained);
 	}
 }
 
@@ -103,7 +103,7 @@ static void judge_silence(struct node_core *core, node_id node)
 	probe_tick(core, node, silent);
 }
 
-void detector_tick(struct node_core *core)
+void detector_tick(struct node_core *core, bool drained)
 {
 	struct detector *d = &core->detector;
 	usec_t now = core->now.mono_us;
@@ -119,7 +119,7 @@ void detector_tick(struct node_core *core)
 	}
 	if (now >= d->ping_us) {
 		health_interval(core);
-		send_heartbeats(core);
+		send_heartbeats(core, drained);
 		d->ping_us = now + PING_INTERVAL_US;
 	}
 }
@@ -174,7 +174,7 @@ static void take_word(struct node_core *core, node_id from, const struct msg_hea
 	take_drained(core, from, h);
 }
 
-void detector_heartbeat(struct node_core *core, node_id from, const struct msg *m)
+struct msg *detector_heartbeat(struct node_core *core, node_id from, const struct msg *m)
 {
 	struct peer *p = peer_of(core, from);
 	if (p) {
@@ -185,13 +185,12 @@ void detector_heartbeat(struct node_core *core, node_id from, const struct msg *
 		take_word(core, from, &m->heartbeat);
 	}
 	if (m->heartbeat.core != m->shard)
-		return; /* only a report; whoever would hear the answer has not asked */
+		return NULL; /* only a report; whoever would hear the answer has not asked */
 	struct msg *reply = core_msg(core, OP_HEARTBEAT, m->id, true);
 	reply->shard = m->shard;
 	reply->heartbeat = m->heartbeat;
 	fill(core, &reply->heartbeat);
-	reply->heartbeat.stored_hlc = staleness_tell(core, from);
-	core_send(core, from, reply);
+	return reply;
 }
 
 static usec_t smooth(usec_t before_us, usec_t sample_us)
@@ -201,11 +200,11 @@ static usec_t smooth(usec_t before_us, usec_t sample_us)
 
 static bool is_slow(const struct peer *p) { return p->timeouts >= REQUEST_TIMEOUTS_MAX; }
 
-void detector_answer(struct node_core *core, node_id from, const struct msg *m)
+bool detector_answer(struct node_core *core, node_id from, const struct msg *m)
 {
 	struct peer *p = peer_of(core, from);
 	if (!p)
-		return;
+		return false;
 	usec_t now = core->now.mono_us;
 	const struct msg_heartbeat *h = &m->heartbeat;
 	take_word(core, from, h);
@@ -213,19 +212,19 @@ void detector_answer(struct node_core *core, node_id from, const struct msg *m)
 	p->heard_us = now;
 	p->map_epoch = h->map_epoch;
 	p->shards = h->shards;
-	staleness_hear(core, from, m);
 	p->clock_ahead_ms = (int64_t)hlc_ms(m->hlc) - (int64_t)(core->now.wall_us / USEC_PER_MSEC);
 	p->clock_us = now;
 	p->answers++;
 	if (p->state == PEER_DOWN && p->answers < PING_UP_COUNT)
-		return;
+		return true;
 	if (is_slow(p)) {
 		p->state = PEER_SUSPECT;
-		return;
+		return true;
 	}
 	if (p->state != PEER_UP)
 		p->up_since_us = now;
 	p->state = PEER_UP;
+	return true;
 }
 
 static void note_read(struct peer *p, usec_t took_us)

@@ -71,14 +71,14 @@ struct detector {
 /** Takes the nodes of the core's map as peers; those already known keep their state, those removed are forgotten. */
 void detector_set_map(struct node_core *core);
 
-/** Sends heartbeats when due and lets silent peers grow suspect. */
-void detector_tick(struct node_core *core);
+/** Sends heartbeats when due and lets silent peers grow suspect. They carry DRAINED: this core may leave the cluster. */
+void detector_tick(struct node_core *core, bool drained);
 
-/** A heartbeat of FROM: answers it. */
-void detector_heartbeat(struct node_core *core, node_id from, const struct msg *m);
+/** A heartbeat of FROM: returns the reply, in which the caller sets drained and stored_hlc, or NULL if none is due. */
+MUST_USE struct msg *detector_heartbeat(struct node_core *core, node_id from, const struct msg *m);
 
-/** The answer to one of ours. */
-void detector_answer(struct node_core *core, node_id from, const struct msg *m);
+/** The answer to one of ours. False if FROM is no peer and it was ignored. */
+MUST_USE bool detector_answer(struct node_core *core, node_id from, const struct msg *m);
 
 /** A process of the peer's identity was heard of. One that is new has no past: what was measured of the one before is forgotten. */
 void detector_hear_life(struct peer *p, uint64_t incarnation);

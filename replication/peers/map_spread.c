@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/peers/map_spread.h"
 
-#include "replication/cluster/map_register.h"
 #include "replication/core/core.h"
 
 /* ---- taking one ---- */
@@ -77,16 +76,16 @@ void map_spread_saved(struct node_core *core)
 	s->asked = false;
 }
 
-void map_spread_acked(struct node_core *core, node_id from, const struct msg *m)
+bool map_spread_acked(struct node_core *core, node_id from, const struct msg *m)
 {
 	if (from >= NODES_MAX || !core->map)
-		return;
+		return false;
 	struct peer *p = &core->detector.peers[from];
 	if (p->known)
 		p->map_epoch = MAX(p->map_epoch, m->map.have_epoch);
 	if (core->map_spread.farewell_us[from] != 0 && m->map.have_epoch >= core->map->desc.epoch)
 		core->map_spread.farewell_us[from] = core->now.mono_us; /* it knows */
-	map_register_heard(core);
+	return true;
 }
 
 static void send_map(struct node_core *core, node_id to, uint64_t id, uint16_t opcode, bool reply)

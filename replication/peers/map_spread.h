@@ -30,9 +30,11 @@ struct map_spread {
  */
 MUST_USE enum kv_status map_spread_take(struct node_core *core, const struct map_desc *map);
 
-/** OP_MAP_PUSH: takes a newer map; tells what this node has. Its answer. */
+/** OP_MAP_PUSH: takes a newer map; tells what this node has. */
 void map_spread_pushed(struct node_core *core, node_id from, const struct msg *m);
-void map_spread_acked(struct node_core *core, node_id from, const struct msg *m);
+
+/** Its answer. False if it was ignored. */
+MUST_USE bool map_spread_acked(struct node_core *core, node_id from, const struct msg *m);
 
 /** OP_MAP_PULL and its answer. */
 void map_spread_pulled(struct node_core *core, node_id from, const struct msg *m);

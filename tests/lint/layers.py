@@ -147,7 +147,6 @@ BACK_EDGES = {
     ('replication/op/hints.c', 'replication/handoff/hint_push.h'),
     ('replication/op/hints.c', 'replication/handoff/hint_replay.h'),
     ('replication/op/op.c', 'replication/handoff/hint_push.h'),
-    ('replication/peers/map_spread.c', 'replication/cluster/map_register.h'),
     ('replication/replica/rescue.c', 'replication/op/op.h'),
     ('server/api/admin.h', 'server/server.h'),
     ('server/meter/slow_ops.c', 'server/shard/shard.h'),

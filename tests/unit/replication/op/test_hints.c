@@ -211,11 +211,11 @@ static void replace_node_0(struct cluster *c)
 static void a_node_that_leaves_hands_on_what_it_owes_to_a_node_that_is_down(void **state)
 {
 	struct cluster *c = cluster_with_hints(4, 0);
-	assert_false(hints_are_drained(c->nodes[0].core));
+	assert_false(leaving_is_drained(c->nodes[0].core));
 	replace_node_0(c);
-	for (uint32_t i = 0; i < 60 && !hints_are_drained(c->nodes[0].core); i++)
+	for (uint32_t i = 0; i < 60 && !leaving_is_drained(c->nodes[0].core); i++)
 		pass(c, USEC_PER_SEC);
-	assert_true(hints_are_drained(c->nodes[0].core));
+	assert_true(leaving_is_drained(c->nodes[0].core));
 	pass(c, USEC_PER_SEC); /* others hear of it */
 	assert_int_equal(hint_rows(c, 0), 0);
 	assert_true(hint_rows(c, 1) + hint_rows(c, 3) > 0);
@@ -243,7 +243,7 @@ static void a_heartbeat_does_not_say_drained_because_no_hints_are_left(void **st
 	c->map_nodes[0].state = NODE_LEAVING;
 	give_map_to_all(c);
 	pass(c, USEC_PER_SEC);
-	assert_false(hints_are_drained(c->nodes[0].core));
+	assert_false(leaving_is_drained(c->nodes[0].core));
 	assert_false(c->nodes[1].core->detector.peers[0].drained);
 	cluster_free(c);
 }
@@ -256,11 +256,11 @@ static void a_node_that_leaves_delivers_what_it_owes(void **state)
 	pass(c, 3 * USEC_PER_SEC);
 	replace_node_0(c);
 	pass(c, 5 * USEC_PER_SEC);
-	assert_false(hints_are_drained(c->nodes[0].core)); /* node 2 is up: nobody else is asked to */
+	assert_false(leaving_is_drained(c->nodes[0].core)); /* node 2 is up: nobody else is asked to */
 	heal(c);
-	for (uint32_t i = 0; i < 60 && !hints_are_drained(c->nodes[0].core); i++)
+	for (uint32_t i = 0; i < 60 && !leaving_is_drained(c->nodes[0].core); i++)
 		pass(c, USEC_PER_SEC);
-	assert_true(hints_are_drained(c->nodes[0].core));
+	assert_true(leaving_is_drained(c->nodes[0].core));
 	assert_slice_equal(on_disk(c, 2, "a").value, slice_str("v"));
 	cluster_free(c);
 }
