@@ -65,7 +65,7 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	}};
 	uint32_t count = 1;
 	actions_hold(core->out, bytes);
-	tree_put(core, slot, &before, &stored, puts, &count);
+	tree_put(core, &puts[0].key, &before, &stored, puts, &count);
 	if (rescues)
 		count += rescue_save(core, slot, &before, puts + count);
 	/* The weak copy was rescued whatever replaced it; its successor stands for it now. */
@@ -93,7 +93,7 @@ static void purge_record(struct node_core *core, struct slot *slot, const struct
 		.remove = true,
 	}};
 	uint32_t count = 1;
-	tree_put(core, slot, &before, NULL, puts, &count);
+	tree_put(core, &puts[0].key, &before, NULL, puts, &count);
 	note_write(core, slot, core_write(core, puts, count));
 	core->stats.gc_purged++;
 }

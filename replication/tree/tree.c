@@ -65,13 +65,13 @@ void tree_take(struct tree *t, uint16_t leaf, const struct tree_item *item)
 
 /* ---- changes ---- */
 
-static struct tree_item item_of(const struct slot *slot, const struct record *rec)
+static struct tree_item item_of(const struct disk_key *key, const struct record *rec)
 {
 	if (!rec || version_is_none(rec->ver))
 		return (struct tree_item){0};
 	return (struct tree_item){
-		.hash = tree_hash(slot->bucket, slot_key(slot), rec->ver, rec->tombstone),
-		.size = slot_key(slot).size + record_size(rec),
+		.hash = tree_hash(key->bucket, key->key, rec->ver, rec->tombstone),
+		.size = key->key.size + record_size(rec),
 		.tombstone = rec->tombstone,
 		.weak = tree_is_weak(rec),
 		.ending = !rec->tombstone && rec->expires_ms != 0,
@@ -89,33 +89,32 @@ bool tree_takes(struct node_core *core, uint16_t partition)
 	return is_known(t);
 }
 
-void tree_put(struct node_core *core, const struct slot *slot, const struct record *before,
+void tree_put(struct node_core *core, const struct disk_key *key, const struct record *before,
 	      const struct record *after, struct disk_put *puts, uint32_t *count)
 {
-	struct tree *t = tree_at(core, slot->partition);
+	struct tree *t = tree_at(core, key->partition);
 	if (!is_known(t)) {
 		/* What is on disk, if anything, is wrong from this write on. */
 		if (t)
 			t->spoiled = true;
-		puts[(*count)++] = tree_mark_put(core, slot->partition, /* remove= */ true);
+		puts[(*count)++] = tree_mark_put(core, key->partition, /* remove= */ true);
 		return;
 	}
-	struct tree_item out = item_of(slot, before), in = item_of(slot, after);
-	struct disk_key key = {.leaf = slot->leaf, .bucket = slot->bucket, .key = slot_key(slot)};
+	struct tree_item out = item_of(key, before), in = item_of(key, after);
 	if (t->state == TREE_BUILDING) {
-		tree_build_change(core, t, &key, &out, &in);
+		tree_build_change(core, t, key, &out, &in);
 		return;
 	}
 	if (t->shadow)
-		tree_build_change(core, t->shadow, &key, &out, &in);
-	tree_take(t, slot->leaf, &out);
-	tree_add(t, slot->leaf, &in);
+		tree_build_change(core, t->shadow, key, &out, &in);
+	tree_take(t, key->leaf, &out);
+	tree_add(t, key->leaf, &in);
 	t->changed_us = core->now.mono_us;
 	if (!t->marked || MUTANT(treemarked))
 		return;
 	t->marked = false;
 	core->trees.unmarked++;
-	puts[(*count)++] = tree_mark_put(core, slot->partition, /* remove= */ true);
+	puts[(*count)++] = tree_mark_put(core, key->partition, /* remove= */ true);
 }
 
 /* ---- what it says ---- */

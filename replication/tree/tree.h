@@ -20,7 +20,6 @@
 #include "replication/core/step.h"
 
 struct node_core;
-struct slot;
 
 /** Leaf of the mark that a partition's rows are complete. */
 #define TREE_MARK_LEAF 0xFFFFu
@@ -73,11 +72,11 @@ void trees_tick(struct node_core *core);
 bool tree_takes(struct node_core *core, uint16_t partition);
 
 /**
- * The record of SLOT's key changes from BEFORE to AFTER (NULL or ver none: absent), in a write that the caller starts with
+ * The record of KEY changes from BEFORE to AFTER (NULL or ver none: absent), in a write that the caller starts with
  * core_write next, within this event. Adds what the tree needs to it: at most TREE_PUTS_MAX entries at PUTS[*COUNT]. BEFORE must be
- * exactly what the slot held.
+ * exactly what was stored.
  */
-void tree_put(struct node_core *core, const struct slot *slot, const struct record *before,
+void tree_put(struct node_core *core, const struct disk_key *key, const struct record *before,
 	      const struct record *after, struct disk_put *puts, uint32_t *count);
 
 /** False while it is loaded or built, and for partitions that are not here. */
