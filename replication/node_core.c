@@ -5,6 +5,7 @@
 #include "replication/cluster/form.h"
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
+#include "replication/handoff/hint_map.h"
 #include "replication/handoff/hint_push.h"
 #include "replication/handoff/hint_replay.h"
 #include "replication/inbox.h"

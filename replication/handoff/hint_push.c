@@ -49,18 +49,6 @@ void hint_push_start(struct node_core *core, struct hint_target *t, const struct
 	p->read_token = core_read(core, WAIT_HINT_READ, p, &key);
 }
 
-void hint_push_renew(struct node_core *core, const struct hint_target *t, uint32_t bucket, struct slice key)
-{
-	if (t->in_flight == 0)
-		return;
-	struct hmap_node *node = hmap_first(&core->hints.pushes);
-	for (; node; node = hmap_next(&core->hints.pushes, node)) {
-		struct hint_push *p = container_of(node, struct hint_push, node);
-		if (p->target == t && p->bucket == bucket && slice_equal(blob_slice(p->key), key))
-			p->renewed = true;
-	}
-}
-
 static struct hint_push *find_push(const struct node_core *core, uint64_t id)
 {
 	struct hmap_node *node = hmap_first_same(&core->hints.pushes, hash_u64(id));
@@ -151,7 +139,7 @@ void hint_push_read_done(struct node_core *core, struct hint_push *p, bool found
 	}
 	/* This node missed the write itself. Whoever has it brings all replicas in step; the hint stays until that is seen. */
 	p->deadline_us = core->now.mono_us + HINT_PROBE_US;
-	if (!op_repair(core, p->bucket, blob_slice(p->key), p->id)) {
+	if (!op_repair(core, p->bucket, blob_slice(p->key), hint_push_probed, p->id)) {
 		end_push(core, p, /* delivered= */ false);
 		hint_replay_continue(core, t);
 	}

@@ -62,18 +62,6 @@ void hint_replay_release(struct node_core *core)
 	}
 }
 
-void hint_replay_renew(struct node_core *core, struct hint_target *t, uint16_t partition, uint32_t bucket,
-		       struct slice key, struct version ver)
-{
-	t->scan_outdated |= t->phase == HINT_SCANNING && t->partition == partition;
-	for (struct ilink *l = ilist_first(&t->rows); l; l = ilist_next(&t->rows, l)) {
-		struct hint_row *row = container_of(l, struct hint_row, link);
-		if (row->bucket == bucket && slice_equal(slice_of(row->key, row->key_size), key))
-			row->ver = version_max(row->ver, ver);
-	}
-	hint_push_renew(core, t, bucket, key);
-}
-
 /* ---- counting, at start ---- */
 
 void hint_replay_count(struct node_core *core, struct hint_target *t)

@@ -17,10 +17,6 @@ void hint_replay_count(struct node_core *core, struct hint_target *target);
 /** Frees what passes hold; the targets are the caller's. */
 void hint_replay_release(struct node_core *core);
 
-/** A hint of the key is written anew: one that is being replayed must not be deleted for an older version's sake. */
-void hint_replay_renew(struct node_core *core, struct hint_target *target, uint16_t partition, uint32_t bucket,
-		       struct slice key, struct version ver);
-
 void hint_replay_tick(struct node_core *core);
 
 /** A push to the target has ended: goes on with the pass, if there is one. */

@@ -3,9 +3,6 @@
 
 #include "base/bytes.h"
 #include "replication/core/core.h"
-#include "replication/handoff/hint_hand.h"
-#include "replication/handoff/hint_push.h"
-#include "replication/handoff/hint_replay.h"
 
 enum { HINT_VALUE_SIZE = 33, HINT_FLAG_STRONG = 2, HINT_FLAG_TOMBSTONE = 4 };
 
@@ -74,69 +71,6 @@ void hints_set_dirty(struct node_core *core, struct hint_target *t, uint32_t par
 	write_mark(core, t, partition, dirty);
 }
 
-/* ---- the map ---- */
-
-void hints_set_map(struct node_core *core)
-{
-	const struct map_desc *d = &core->map->desc;
-	for (uint32_t i = 0; i < d->node_count; i++) {
-		node_id node = d->nodes[i].index;
-		if (node == core->self || core->hints.targets[node])
-			continue;
-		hint_replay_count(core, hints_target(core, node));
-	}
-}
-
-static bool owe_others(const struct node_core *core, const struct row *row, node_id but, uint32_t partition)
-{
-	for (uint32_t i = 0; i < row->count; i++) {
-		if (row->nodes[i] != but && hints_owe_node(core, row->nodes[i], partition))
-			return true;
-	}
-	return false;
-}
-
-static void row_changed(struct node_core *core, uint16_t partition, const struct row *old, const struct row *row)
-{
-	int own = row_position(row, core->self);
-	if (own < 0 || !(row->old & 1u << own) || row_position(old, core->self) < 0)
-		return;
-	for (uint32_t i = 0; i < row->count; i++) {
-		node_id node = row->nodes[i];
-		if (node == core->self || row_position(old, node) >= 0)
-			continue;
-		/* It copies from one member, who may be the one that misses what this node has acknowledged. */
-		if (!COVER_IF(owe_others(core, row, node, partition), hint_for_new_member))
-			continue;
-		staleness_hinted(core, node, /* since_us= */ 0);
-		hints_set_dirty(core, hints_target(core, node), partition, true);
-	}
-}
-
-void hints_map_changed(struct node_core *core, const struct cluster_map *before)
-{
-	uint32_t shards = core->config.shard_count;
-	for (uint32_t p = core->config.shard; before && p < core->map->desc.partitions; p += shards) {
-		struct row old = cluster_map_row(before, (uint16_t)p);
-		struct row row = cluster_map_row(core->map, (uint16_t)p);
-		if (old.config_epoch != row.config_epoch)
-			row_changed(core, (uint16_t)p, &old, &row);
-	}
-}
-
-void hints_release(struct node_core *core)
-{
-	hint_push_release(core);
-	hint_replay_release(core);
-	for (size_t i = 0; i < NODES_MAX; i++) {
-		struct hint_target *t = core->hints.targets[i];
-		if (!t)
-			continue;
-		blob_unref(t->after_key);
-		free(t);
-	}
-}
-
 /* ---- what is owed ---- */
 
 uint64_t hints_pending(const struct node_core *core, node_id target)
@@ -196,6 +130,32 @@ static bool is_removed(const struct node_core *core, node_id node)
 	return !n || n->state == NODE_REMOVED;
 }
 
+/** A hint of the key is written anew: one that is on its way must not be deleted for an older version's sake. */
+static void renew_pushes(struct node_core *core, const struct hint_target *t, uint32_t bucket, struct slice key)
+{
+	if (t->in_flight == 0)
+		return;
+	struct hmap_node *node = hmap_first(&core->hints.pushes);
+	for (; node; node = hmap_next(&core->hints.pushes, node)) {
+		struct hint_push *p = container_of(node, struct hint_push, node);
+		if (p->target == t && p->bucket == bucket && slice_equal(blob_slice(p->key), key))
+			p->renewed = true;
+	}
+}
+
+/** A hint of the key is written anew: one that is being replayed must not be deleted for an older version's sake. */
+static void renew_replay(struct node_core *core, struct hint_target *t, uint16_t partition, uint32_t bucket,
+			 struct slice key, struct version ver)
+{
+	t->scan_outdated |= t->phase == HINT_SCANNING && t->partition == partition;
+	for (struct ilink *l = ilist_first(&t->rows); l; l = ilist_next(&t->rows, l)) {
+		struct hint_row *row = container_of(l, struct hint_row, link);
+		if (row->bucket == bucket && slice_equal(slice_of(row->key, row->key_size), key))
+			row->ver = version_max(row->ver, ver);
+	}
+	renew_pushes(core, t, bucket, key);
+}
+
 void hints_add(struct node_core *core, node_id target, uint16_t partition, uint16_t leaf, uint32_t bucket,
 	       struct slice key, struct version ver, bool strong, bool tombstone)
 {
@@ -213,7 +173,7 @@ void hints_add(struct node_core *core, node_id target, uint16_t partition, uint1
 	if (recent->hash == hash)
 		ver = version_max(ver,
 				  recent->ver); /* writes may come in another order than that of their versions */
-	hint_replay_renew(core, t, partition, bucket, key, ver);
+	renew_replay(core, t, partition, bucket, key, ver);
 	uint8_t *value = actions_alloc(core->out, HINT_VALUE_SIZE);
 	store_le64(value, ver.hlc);
 	store_le64(value + 8, ver.id);

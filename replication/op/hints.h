@@ -94,10 +94,26 @@ struct hint_target {
 	struct hint_hand hand;
 };
 
+/** One key on its way to a target. */
+struct hint_push {
+	struct hmap_node node; /* in hints.pushes, by message id */
+	struct hint_target *target;
+	uint64_t id;
+	uint64_t read_token; /* while the record is read; 0 after */
+	uint64_t epoch;      /* of the partition's row when the record was asked for */
+	uint16_t partition, leaf;
+	uint32_t bucket;
+	struct blob *key;
+	struct version ver;  /* of the hint; none for a record of a dirty partition */
+	struct version sent; /* of the record pushed: all this node can hand over */
+	bool renewed;        /* a newer hint of the key was written meanwhile: keep it */
+	usec_t deadline_us;
+};
+
 struct hints {
 	struct hint_target *targets[NODES_MAX]; /* NULL until needed */
 	node_id targets_end;                    /* none at or above it */
-	struct hmap pushes;                     /* of struct hint_push (hint_push.h) */
+	struct hmap pushes;                     /* of struct hint_push */
 
 	/* As a receiver (hint_credit.h). */
 	usec_t granted_us;               /* when tokens were added last */
@@ -106,13 +122,6 @@ struct hints {
 	usec_t given_us[NODES_MAX];      /* and was granted something */
 	uint64_t mark_tokens[NODES_MAX]; /* of the last mark taken over for each node: the write that keeps it */
 };
-
-/** Takes the nodes of the map as targets and looks for what is left on disk from before. Known targets stay. */
-void hints_set_map(struct node_core *core);
-
-/** Operations of the map BEFORE have ended (NULL: there was none): new members of rows are owed what others are. */
-void hints_map_changed(struct node_core *core, const struct cluster_map *before);
-void hints_release(struct node_core *core);
 
 /** Notes that TARGET may lack VER of a key. */
 void hints_add(struct node_core *core, node_id target, uint16_t partition, uint16_t leaf, uint32_t bucket,

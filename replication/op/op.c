@@ -3,7 +3,6 @@
 
 #include "base/mutant.h"
 #include "proto/keyhash.h"
-#include "replication/handoff/hint_push.h"
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
 #include "replication/op/receipt.h"
@@ -351,8 +350,8 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 	turn_leave(core, op);
 	if (op->internal) {
 		bool complete = m->result.status == KV_OK || m->result.status == KV_NOT_FOUND;
-		if (op->probe_id)
-			hint_push_probed(core, op, complete);
+		if (op->probed)
+			op->probed(core, op, complete);
 		if (op->done)
 			op->done(core, op->done_owner, complete);
 		return;
@@ -407,7 +406,7 @@ void op_finish_write(struct node_core *core, struct op *op)
 	/* Others have what this node's own replica missed; no hint tells the one that would keep it. */
 	if (missed && core->repair_tokens > 0) {
 		core->repair_tokens--;
-		(void)!op_repair(core, op->bucket, blob_slice(op->key), /* probe_id= */ 0);
+		(void)!op_repair(core, op->bucket, blob_slice(op->key), /* probed= */ NULL, /* probe_id= */ 0);
 	}
 	if (missed)
 		repair_missed(core, &op->row);

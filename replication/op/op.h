@@ -15,10 +15,14 @@
 #include "replication/model/session.h"
 #include "replication/op/change.h"
 
+struct op;
 struct turn;
 
 /** Hears of the end of an internal read. */
 typedef void (*op_done_fn)(struct node_core *core, void *owner, bool complete);
+
+/** Hears of the end of op_repair, and may look at what the replicas told. */
+typedef void (*op_probed_fn)(struct node_core *core, const struct op *op, bool complete);
 
 /** What differs between kinds of operations. */
 struct op_class {
@@ -85,6 +89,7 @@ struct op {
 
 	/* who asked */
 	bool internal;                /* nobody: it repairs */
+	op_probed_fn probed;          /* internal: told of the end of op_repair, or NULL */
 	uint64_t probe_id;            /* internal: the hint's push that wants to know, or 0 */
 	bool stabilizes;              /* internal: for op_stabilize */
 	bool every;                   /* internal: weak copies do not do */
@@ -346,10 +351,11 @@ extern const struct op_class op_get_class, op_put_class, op_direct_class, op_upd
 	op_scan_class, op_ledger_class;
 
 /**
- * Reads a key from all its replicas and brings them in step, for nobody in particular. PROBE_ID, if not 0, hears of it by
- * hint_push_probed. False, and nothing happens, if too much is in flight.
+ * Reads a key from all its replicas and brings them in step, for nobody in particular. PROBED, if not NULL, hears of it and finds
+ * PROBE_ID in the operation. False, and nothing happens, if too much is in flight.
  */
-MUST_USE bool op_repair(struct node_core *core, uint32_t bucket, struct slice key, uint64_t probe_id);
+MUST_USE bool op_repair(struct node_core *core, uint32_t bucket, struct slice key, op_probed_fn probed,
+			uint64_t probe_id);
 
 /**
  * Reads a key strongly, for OWNER: what it finds is held by a majority of both sets then, and this node's own copy, if it is a

@@ -16,11 +16,12 @@ static struct op *internal_new(struct node_core *core, uint32_t bucket, struct s
 	return op;
 }
 
-bool op_repair(struct node_core *core, uint32_t bucket, struct slice key, uint64_t probe_id)
+bool op_repair(struct node_core *core, uint32_t bucket, struct slice key, op_probed_fn probed, uint64_t probe_id)
 {
 	struct op *op = internal_new(core, bucket, key, LEVEL_EVENTUAL);
 	if (!op)
 		return false;
+	op->probed = probed;
 	op->probe_id = probe_id;
 	op_get_start(core, op);
 	return true;
