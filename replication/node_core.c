@@ -11,6 +11,7 @@
 #include "replication/inbox.h"
 #include "replication/move/move_copy.h"
 #include "replication/op/op.h"
+#include "replication/op/op_rescue.h"
 #include "replication/replica/answer.h"
 #include "replication/replica/replica.h"
 #include "replication/request.h"
@@ -437,7 +438,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	detector_tick(core, leaving_is_drained(core));
 	hint_replay_tick(core);
 	ledger_tick(core);
-	rescues_tick(core);
+	op_rescue_tick(core);
 	trees_tick(core);
 	exchanges_tick(core);
 	repair_tick(core);

@@ -13,6 +13,7 @@ replication_sources += files(
   'op_internal.c',
   'op_ledger.c',
   'op_put.c',
+  'op_rescue.c',
   'op_row.c',
   'op_scan.c',
   'op_trace.c',

@@ -3,22 +3,10 @@
 
 #include "base/bytes.h"
 #include "base/mutant.h"
-#include "replication/op/op.h"
+#include "replication/core/core.h"
 
 static const char prefix[] = "rescue/";
 enum { PREFIX_SIZE = sizeof prefix - 1, BUCKET_AT = PREFIX_SIZE + 16, KEY_AT = BUCKET_AT + 4 };
-
-struct rescue {
-	struct hmap_node node;
-	struct ilink link; /* in waiting, unless an operation works on it */
-	uint16_t partition;
-	uint32_t bucket;
-	struct blob *key;
-	struct blob *bytes;
-	struct record rec;      /* points into bytes */
-	struct version started; /* the write that the running operation finishes */
-	usec_t due_us;
-};
 
 /* ---- what may be lost ---- */
 
@@ -185,36 +173,36 @@ bool rescues_are_done(const struct node_core *core)
 
 /* ---- finishing them ---- */
 
-static void finished(struct node_core *core, void *owner, bool complete)
+struct rescue *rescue_next(struct node_core *core)
+{
+	struct ilink *link = ilist_first(&core->rescues.waiting);
+	if (!link || core->rescues.running >= RESCUE_RUNNING_MAX)
+		return NULL;
+	struct rescue *r = container_of(link, struct rescue, link);
+	return core->now.mono_us < r->due_us ? NULL : r;
+}
+
+void rescue_begun(struct node_core *core, struct rescue *r)
+{
+	KV_ASSERT(ilink_is_linked(&r->link));
+	ilist_remove(&r->link);
+	r->started = r->rec.org;
+	core->rescues.running++;
+}
+
+bool rescue_ended(struct node_core *core, struct rescue *r, bool complete)
 {
 	struct rescues *all = &core->rescues;
-	struct rescue *r = owner;
 	KV_ASSERT(all->running > 0 && !ilink_is_linked(&r->link));
 	all->running--;
 	if (!complete || !version_equal(r->started, r->rec.org)) {
 		r->due_us = complete ? 0 : core->now.mono_us + RESCUE_RETRY_US;
 		ilist_push_back(&all->waiting, &r->link);
-		return;
+		return false;
 	}
 	remove_row(core, row_key(core, r));
 	forget(all, r);
-	if (all->entries.count > RESCUE_RUNNING_MAX) /* a backlog does not wait for the next tick */
-		rescues_tick(core);
-}
-
-void rescues_tick(struct node_core *core)
-{
-	struct rescues *all = &core->rescues;
-	struct ilink *link;
-	while (all->running < RESCUE_RUNNING_MAX && (link = ilist_first(&all->waiting))) {
-		struct rescue *r = container_of(link, struct rescue, link);
-		if (core->now.mono_us < r->due_us ||
-		    !op_finish_eventual(core, r->bucket, blob_slice(r->key), &r->rec, r->bytes, finished, r))
-			return;
-		ilist_remove(link);
-		r->started = r->rec.org;
-		all->running++;
-	}
+	return true;
 }
 
 /* ---- life ---- */

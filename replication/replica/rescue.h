@@ -30,6 +30,19 @@ struct slot;
 
 enum { RESCUE_PUTS_MAX = 2 /* the new row, and the removal of the key's row before */ };
 
+/** A saved write. Read-only outside rescue.c. */
+struct rescue {
+	struct hmap_node node;
+	struct ilink link; /* in waiting, unless an operation works on it */
+	uint16_t partition;
+	uint32_t bucket;
+	struct blob *key;
+	struct blob *bytes;
+	struct record rec;      /* points into bytes */
+	struct version started; /* the write that the running operation finishes */
+	usec_t due_us;
+};
+
 struct rescues {
 	struct hmap entries;  /* private: one a key */
 	struct ilist waiting; /* private: the entries that no operation works on, oldest first */
@@ -47,7 +60,6 @@ void rescues_release(struct node_core *core);
 /** A map came into force. The first one starts the loading of saved writes. */
 void rescues_set_map(struct node_core *core);
 void rescues_scanned(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done);
-void rescues_tick(struct node_core *core);
 
 /** This node coordinates a write with acks=1, until rescue_unguard. SETTLED: a quorum holds it, or a later write, strongly. */
 void rescue_guard(struct node_core *core, uint16_t partition, uint16_t leaf);
@@ -71,6 +83,15 @@ bool rescue_has_room(const struct node_core *core, const struct slot *slot);
  */
 MUST_USE uint32_t rescue_save(struct node_core *core, const struct slot *slot, const struct record *rec,
 			      struct disk_put ret_puts[RESCUE_PUTS_MAX]);
+
+/** The saved write to finish next; NULL if none is due or RESCUE_RUNNING_MAX are being finished. */
+struct rescue *rescue_next(struct node_core *core);
+
+/** An operation works on R from now on. R stays valid until rescue_ended. */
+void rescue_begun(struct node_core *core, struct rescue *r);
+
+/** That operation has ended. True if R is finished and freed; otherwise rescue_next offers it again. */
+MUST_USE bool rescue_ended(struct node_core *core, struct rescue *r, bool complete);
 
 /** True while a write of PARTITION at or below FLOOR is not finished: no tombstone up to FLOOR may be purged. */
 bool rescue_blocks_purge(const struct node_core *core, uint16_t partition, struct version floor);

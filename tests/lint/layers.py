@@ -143,7 +143,6 @@ BACK_EDGES = {
     ('replication/core/core.h', 'replication/replica/slot.h'),
     ('replication/core/core.h', 'replication/tree/scrub.h'),
     ('replication/core/core.h', 'replication/tree/tree.h'),
-    ('replication/replica/rescue.c', 'replication/op/op.h'),
     ('server/api/admin.h', 'server/server.h'),
     ('server/meter/slow_ops.c', 'server/shard/shard.h'),
     ('server/shard/doors.c', 'server/server.h'),

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/op/op_rescue.h"
+
+#include "replication/op/op.h"
+#include "replication/replica/rescue.h"
+
+static void finished(struct node_core *core, void *owner, bool complete)
+{
+	/* A backlog does not wait for the next tick. */
+	if (rescue_ended(core, owner, complete) && core->rescues.entries.count > RESCUE_RUNNING_MAX)
+		op_rescue_tick(core);
+}
+
+void op_rescue_tick(struct node_core *core)
+{
+	struct rescue *r;
+	while ((r = rescue_next(core)) &&
+	       op_finish_eventual(core, r->bucket, blob_slice(r->key), &r->rec, r->bytes, finished, r))
+		rescue_begun(core, r);
+}
