@@ -18,6 +18,16 @@
 
 enum { CORE_TEXTS_MAX = 16 * 1024 };
 
+/* ---- wiring ---- */
+
+static void on_stored(struct node_core *core, uint16_t partition, const struct record *rec)
+{
+	gc_stored(core, partition, rec);
+	leaving_note_stored(core, partition, rec->ver);
+}
+
+static const struct core_hooks hooks = {.stored = on_stored, .missed = repair_missed, .equal = leaving_note_equal};
+
 /* ---- life ---- */
 
 static struct slice keep_text(struct node_core *core, struct slice text)
@@ -48,6 +58,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	KV_ASSERT(config->shard < config->shard_count);
 	KV_ASSERT(config->incarnation > 0 && !uuid_is_zero(&config->node));
 	struct node_core *core = xcalloc(1, sizeof *core);
+	core->hooks = hooks;
 	core->config = *config;
 	set_defaults(&core->config);
 	core->texts = ARENA_INIT(CORE_TEXTS_MAX);

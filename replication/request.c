@@ -252,6 +252,14 @@ static void handle_map_request(struct node_core *core, const struct node_event *
 	core_reply(core, ev->request.client, reply);
 }
 
+static void handle_repair_request(struct node_core *core, const struct node_event *ev, const struct msg *m)
+{
+	struct msg *reply = repair_asked(core, m);
+	if (reply->repair.status == KV_OK)
+		gc_report(core, &reply->repair);
+	core_reply(core, ev->request.client, reply);
+}
+
 void request_from_client(struct node_core *core, const struct node_event *ev)
 {
 	const struct msg *m = ev->request.msg;
@@ -259,7 +267,7 @@ void request_from_client(struct node_core *core, const struct node_event *ev)
 	if (m->opcode == OP_MAP)
 		handle_map_request(core, ev, m);
 	else if (m->opcode == OP_REPAIR)
-		repair_asked(core, ev->request.client, m);
+		handle_repair_request(core, ev, m);
 	else if (m->opcode == OP_EXPLAIN)
 		explain_asked(core, ev->request.client, m);
 	else if (m->opcode == OP_CLUSTER_INIT)

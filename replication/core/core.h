@@ -23,6 +23,7 @@
 #include "replication/cluster/newcomer.h"
 #include "replication/cluster/relocation.h"
 #include "replication/core/disk_watch.h"
+#include "replication/core/hooks.h"
 #include "replication/core/pace.h"
 #include "replication/explain.h"
 #include "replication/gc/gc.h"
@@ -66,6 +67,7 @@ struct local_msg {
 
 struct node_core {
 	struct core_config config; /* slices point into texts */
+	struct core_hooks hooks;
 	struct arena texts;
 	struct rng rng;
 	struct moment now;   /* of the event being handled */

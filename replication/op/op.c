@@ -409,7 +409,7 @@ void op_finish_write(struct node_core *core, struct op *op)
 		(void)!op_repair(core, op->bucket, blob_slice(op->key), /* probed= */ NULL, /* probe_id= */ 0);
 	}
 	if (missed)
-		repair_missed(core, &op->row);
+		core->hooks.missed(core, &op->row);
 	op_free(core, op);
 }
 

@@ -3,7 +3,6 @@
 
 #include "replication/core/core.h"
 #include "replication/model/quorum.h"
-#include "replication/peers/reply.h"
 #include "replication/repair/exchange.h"
 #include "replication/repair/tree_serve.h"
 #include "replication/tree/scrub.h"
@@ -163,7 +162,7 @@ void repair_note_equal(struct node_core *core, uint16_t partition, node_id node,
 	known->node = node;
 	known->equal_us = MAX(known->equal_us, at_us);
 	known->equal = MAX(known->equal, at);
-	leaving_note_equal(core, partition);
+	core->hooks.equal(core, partition);
 	rescue_note_common(core, partition, common_us(core, partition));
 }
 
@@ -473,16 +472,14 @@ static void report(struct node_core *core, struct msg_repair *ret)
 		report_partition(core, (uint16_t)p, ret, &list);
 	ret->pairs = list.pairs;
 	ret->pair_count = list.count;
-	gc_report(core, ret);
 }
 
-void repair_asked(struct node_core *core, uint64_t client, const struct msg *m)
+struct msg *repair_asked(struct node_core *core, const struct msg *m)
 {
 	struct msg *reply = core_msg(core, OP_REPAIR, m->id, /* reply= */ true);
 	if (!core->map) {
 		reply->repair = (struct msg_repair){.status = KV_NOT_READY, .shards = core->config.shard_count};
-		core_reply(core, client, reply);
-		return;
+		return reply;
 	}
 	for (node_id i = 0; m->repair.run && i < core->detector.peers_end; i++) {
 		struct repair_peer *r = core->detector.peers[i].known ? peer_of(core, i) : NULL;
@@ -494,5 +491,5 @@ void repair_asked(struct node_core *core, uint64_t client, const struct msg *m)
 	if (m->repair.scrub)
 		scrub_all(core);
 	report(core, &reply->repair);
-	core_reply(core, client, reply);
+	return reply;
 }

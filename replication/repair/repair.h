@@ -49,7 +49,7 @@ hlc_t repair_equal_at(const struct node_core *core, uint16_t partition, node_id 
 /** How long ago this node and NODE were last known to hold the same of the partition; UINT64_MAX: never in this life. */
 uint64_t repair_equal_age_ms(const struct node_core *core, uint16_t partition, node_id node);
 
-/** OP_REPAIR of a client: compares everything now if it says so; answers how things stand. */
-void repair_asked(struct node_core *core, uint64_t client, const struct msg *m);
+/** OP_REPAIR of a client: compares everything now if it says so; returns the reply, for the caller to send. */
+MUST_USE struct msg *repair_asked(struct node_core *core, const struct msg *m);
 
 #endif

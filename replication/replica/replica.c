@@ -71,8 +71,7 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	/* The weak copy was rescued whatever replaced it; its successor stands for it now. */
 	if (before.weak && !before.strong && !stored.weak && !stored.strong)
 		rescue_doubt(core, slot->partition, slot->leaf);
-	gc_stored(core, slot->partition, &stored);
-	leaving_note_stored(core, slot->partition, stored.ver);
+	core->hooks.stored(core, slot->partition, &stored);
 	note_write(core, slot, ledger_write_over(core, slot, &before, &stored, puts, count));
 	return true;
 }

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Notifications from a lower subsystem to higher ones, which it may not call by name. replication/node_core.c says
+ * who is told.
+ *
+ * A hook runs within the step and returns nothing. Its arguments are valid only during the call.
+ */
+#ifndef KV_REPLICATION_CORE_HOOKS_H
+#define KV_REPLICATION_CORE_HOOKS_H
+
+#include "replication/model/cluster_map.h"
+#include "replication/model/record.h"
+
+struct node_core;
+
+struct core_hooks {
+	/** The replica stores REC in PARTITION. The write that makes it durable has not started yet. */
+	void (*stored)(struct node_core *core, uint16_t partition, const struct record *rec);
+	/** Other replicas of ROW have a write that this node's own did not take in time. */
+	void (*missed)(struct node_core *core, const struct row *row);
+	/** Anti-entropy found that another node holds the same of PARTITION as this one. */
+	void (*equal)(struct node_core *core, uint16_t partition);
+};
+
+#endif
