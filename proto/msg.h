@@ -55,6 +55,16 @@ struct msg {
 	};
 };
 
+/** The level a request is carried out at: what it says, or strong where it must be and nothing is said. */
+static inline enum msg_level request_level(const struct msg *m)
+{
+	const struct msg_request *r = &m->request;
+	bool strong = m->opcode == OP_CAS || m->opcode == OP_ADD || m->opcode == OP_APPEND ||
+		      m->opcode == OP_OUTCOME || r->has_expected || r->has_expected_hash || r->if_present ||
+		      r->fence != 0;
+	return r->level == LEVEL_DEFAULT && strong ? LEVEL_STRONG : r->level;
+}
+
 /** What a request that is not checked yet seems to ask about: a reason to fetch memory, and for nothing else. */
 struct msg_glance {
 	struct slice key;

@@ -95,6 +95,9 @@ uint32_t node_core_replicas(const struct node_core *core);
 /** Number of partitions in the node's map, 0 without one. */
 uint32_t node_core_partitions(const struct node_core *core);
 
+/** True if most other nodes contradict this node's wall clock. */
+bool node_core_clock_is_off(const struct node_core *core);
+
 /** The cluster's clock as this core reads it, without issuing a value: for messages that are not the core's own. */
 hlc_t node_core_clock(const struct node_core *core, usec_t wall_us);
 

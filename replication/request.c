@@ -51,7 +51,7 @@ static enum kv_status check_strong(const struct msg *m, const char **ret_text)
 	bool changes = m->opcode == OP_ADD || m->opcode == OP_APPEND;
 	bool only_strong =
 		conditional || changes || r->fence != 0 || m->opcode == OP_CAS || m->opcode == OP_OUTCOME;
-	if (only_strong && op_level(m) != LEVEL_STRONG)
+	if (only_strong && request_level(m) != LEVEL_STRONG)
 		*ret_text = "conditions, fences, CAS, ADD, APPEND and OUTCOME need level strong";
 	else if (conditional && m->opcode != OP_PUT && m->opcode != OP_CAS && m->opcode != OP_DEL)
 		*ret_text = "only PUT, CAS and DEL take conditions";
@@ -73,7 +73,7 @@ static enum kv_status check_no_sync(const struct msg *m, const char **ret_text)
 {
 	const struct msg_request *r = &m->request;
 	bool puts = m->opcode == OP_PUT || m->opcode == OP_DEL;
-	enum msg_level level = op_level(m);
+	enum msg_level level = request_level(m);
 	bool eventual = level == LEVEL_DEFAULT || level == LEVEL_EVENTUAL;
 	if (!r->no_sync || (puts && eventual && r->session.size == 0))
 		return KV_OK;
@@ -116,7 +116,7 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 /** Whether the core may take work on now. */
 static enum kv_status check_state(struct node_core *core, const struct msg *m, const char **ret_text)
 {
-	bool needs_clock = op_level(m) == LEVEL_STRONG || (m->opcode != OP_GET && !op_is_page(m->opcode));
+	bool needs_clock = request_level(m) == LEVEL_STRONG || (m->opcode != OP_GET && !op_is_page(m->opcode));
 	if (!core->map) {
 		*ret_text = "the node is not part of a cluster yet; run 'kvctl cluster init'";
 		return KV_NOT_READY;
@@ -204,7 +204,7 @@ static const struct op_class *class_of(const struct msg *m)
 		return &op_ledger_class;
 	if (m->opcode == OP_GET)
 		return &op_get_class;
-	return op_level(m) == LEVEL_STRONG ? &op_direct_class : &op_put_class;
+	return request_level(m) == LEVEL_STRONG ? &op_direct_class : &op_put_class;
 }
 
 /** A client's request, ours (EV) or forwarded by FROM (EV NULL). */

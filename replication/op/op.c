@@ -16,15 +16,6 @@ static usec_t op_deadline(const struct msg_request *r, usec_t arrived_us)
 	return arrived_us + total_us - MIN(total_us / 10, ANSWER_MARGIN_MAX_US);
 }
 
-enum msg_level op_level(const struct msg *m)
-{
-	const struct msg_request *r = &m->request;
-	bool strong = m->opcode == OP_CAS || m->opcode == OP_ADD || m->opcode == OP_APPEND ||
-		      m->opcode == OP_OUTCOME || r->has_expected || r->has_expected_hash || r->if_present ||
-		      r->fence != 0;
-	return r->level == LEVEL_DEFAULT && strong ? LEVEL_STRONG : r->level;
-}
-
 static void drop_value(struct node_core *core, struct op *op)
 {
 	if (op->counted)
@@ -60,7 +51,7 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	memset(op, 0, offsetof(struct op, timeline.marks));
 	op->class = class;
 	op->opcode = m->opcode;
-	op->level = op_level(m);
+	op->level = request_level(m);
 	op->acks = r->acks;
 	op->no_sync = r->no_sync;
 	op->receipt_wanted = r->receipt_wanted;

@@ -208,9 +208,6 @@ struct op {
 	struct version attempts[ATTEMPTS_MAX]; /* attempt_count of them are */
 };
 
-/** The level a request is carried out at: what it says, or strong where it must be and nothing is said. */
-enum msg_level op_level(const struct msg *m);
-
 /** True for operations that answer a page of one partition, on this node, and name no key. */
 static inline bool op_is_page(uint16_t opcode) { return opcode == OP_SCAN || opcode == OP_LEDGER; }
 

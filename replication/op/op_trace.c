@@ -143,7 +143,7 @@ void op_trace_refused(struct node_core *core, const struct msg *req, usec_t arri
 	struct msg_timeline *told = actions_alloc(core->out, sizeof *told);
 	timeline_tell(&t, core->self, core->now.mono_us, core->out, told);
 	told->opcode = req->opcode;
-	told->level = op_level(req);
+	told->level = request_level(req);
 	told->epoch = core_epoch(core);
 	if (t.wanted)
 		m->result.timeline = told;

@@ -45,7 +45,7 @@ struct opstats {
 /** Never NULL; free() ends it. */
 struct opstats *opstats_new(void);
 
-/** An answer with STATUS to OPCODE at LEVEL (as op_level gives it) leaves TOOK_US after the question. Others than clients' are ignored. */
+/** An answer with STATUS to OPCODE at LEVEL (as request_level gives it) leaves TOOK_US after the question. Others than clients' are ignored. */
 void opstats_answered(struct opstats *o, uint16_t opcode, enum msg_level level, enum kv_status status,
 		      uint64_t took_us);
 

@@ -2,7 +2,6 @@
 #include "server/shard/node.h"
 
 #include "base/clock.h"
-#include "replication/op/op.h"
 #include "server/shard/node_disk.h"
 
 enum { REQUESTS_FIRST = 256 };
@@ -218,7 +217,7 @@ static void note_queue(struct node *n, enum opstats_queue queue, usec_t arrived_
 void node_request(struct node *n, const struct node_origin *origin, const struct msg *msg, usec_t arrived_us)
 {
 	enum msg_level level =
-		opcode_is_client(msg->opcode) && msg->opcode != OP_MAP ? op_level(msg) : LEVEL_DEFAULT;
+		opcode_is_client(msg->opcode) && msg->opcode != OP_MAP ? request_level(msg) : LEVEL_DEFAULT;
 	struct node_event event = {
 		.kind = EV_REQUEST,
 		.request = {.client = request_open(n, origin, level, arrived_us),

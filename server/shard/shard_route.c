@@ -4,7 +4,6 @@
 #include "base/klog.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
-#include "replication/peers/detector.h"
 #include "replication/replica/ahead.h"
 #include "server/api/admin.h"
 #include "server/api/greeting.h"
@@ -127,7 +126,7 @@ static void change_config(struct shard *s, struct conn *c, const struct msg *msg
  */
 static void tell_time(const struct shard *s, struct msg *msg)
 {
-	bool ready = node_core_is_ready(s->node.core) && !detector_clock_is_off(s->node.core);
+	bool ready = node_core_is_ready(s->node.core) && !node_core_clock_is_off(s->node.core);
 	msg->hlc = ready ? node_core_clock(s->node.core, clock_wall_us()) : 0;
 	msg->epoch = node_core_epoch(s->node.core);
 }
