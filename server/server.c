@@ -14,6 +14,7 @@
 #include "base/klog.h"
 #include "base/rng.h"
 #include "common/backup_dir.h"
+#include "server/backup/backups.h"
 #include "server/disk/fatal.h"
 #include "server/disk/map_store.h"
 #include "server/disk/watchdog.h"
@@ -322,33 +323,6 @@ void server_start(struct server *s, bool form)
 		 L_U64("epoch", s->in_cluster ? s->map.epoch : 0));
 	if (form && !s->in_cluster)
 		form_alone(s);
-}
-
-static void wake(struct server *s)
-{
-	uint64_t one = 1;
-	ssize_t size = write(s->wake_fd, &one, sizeof one);
-	(void)size; /* the counter cannot be full */
-}
-
-void server_fail(struct server *s, enum kv_status status, struct slice why)
-{
-	log_error("server.failed", L_STR("status", status_name(status)), L_BYTES("reason", why));
-	atomic_store(&s->refused, status == KV_IDENTITY || status == KV_VERSION || status == KV_CORRUPT);
-	if (status == KV_CORRUPT)
-		identity_damage(s->config->node_data_dir);
-	atomic_store(&s->failed, true);
-	wake(s);
-}
-
-void server_retire(struct server *s)
-{
-	if (!atomic_exchange(&s->retired, true)) {
-		identity_retire(s->config->node_data_dir);
-		log_info("server.left", L_STR("name", s->config->node_name),
-			 L_STR("action", "its data directory is of no use any more"));
-	}
-	wake(s);
 }
 
 /** Tells the service manager that the loops turn, if it is time to. */

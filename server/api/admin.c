@@ -2,6 +2,7 @@
 #include "server/api/admin.h"
 
 #include "proto/codec.h"
+#include "server/backup/backups.h"
 #include "server/status/status.h"
 
 enum {

@@ -9,7 +9,7 @@
 
 #include "base/arena.h"
 #include "server/link/conn.h"
-#include "server/server.h"
+#include "server/shard/server_state.h"
 
 /** Fills RET; slices and arrays live in ARENA or as long as the server. KV_OVERLOADED if ARENA's cap is too low. */
 MUST_USE enum kv_status admin_status(struct server *server, struct arena *arena, struct msg_status *ret);

@@ -4,7 +4,6 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/klog.h"
-#include "server/shard/shard.h"
 
 #define SLOW_LOG_INTERVAL_US (200 * USEC_PER_MSEC) /* five lines a second at most */
 
@@ -115,24 +114,4 @@ void slow_op_log(const struct slow_op *op, struct version ballot, struct log_lim
 		 L_STR("in_doubt", op->in_doubt ? "yes" : "no"), L_U64("took_us", op->took_us),
 		 L_U64("queue_us", op->queue_us), L_U64("rounds", op->rounds), L_STR("ballot", version),
 		 L_STR("timeline", op->timeline), L_U64("suppressed", suppressed));
-}
-
-static bool is_newer(const struct slow_op *a, const struct slow_op *b) { return a->wall_us > b->wall_us; }
-
-size_t slow_ops_recent(struct server *server, struct slow_op *ret, size_t max)
-{
-	size_t count = 0;
-	CLEANUP(free_ptr) struct slow_op *one = xcalloc(SLOW_OPS_KEPT, sizeof *one);
-	for (uint32_t i = 0; i < server->shard_count; i++) {
-		size_t more = traces_slow(&server->shards[i]->traces, one, MIN(max, SLOW_OPS_KEPT));
-		for (size_t k = 0; k < more; k++) {
-			size_t at = count < max ? count++ : max;
-			if (at == max && (max == 0 || !is_newer(&one[k], &ret[--at])))
-				continue;
-			for (; at > 0 && is_newer(&one[k], &ret[at - 1]); at--)
-				ret[at] = ret[at - 1];
-			ret[at] = one[k];
-		}
-	}
-	return count;
 }

@@ -11,8 +11,6 @@
 #include "base/klog.h"
 #include "proto/msg.h"
 
-struct server;
-
 /** Remembered a shard. */
 #define SLOW_OPS_KEPT 64u
 
@@ -42,8 +40,5 @@ void slow_op_tell(const struct msg_timeline *timeline, usec_t wall_us, struct sl
 
 /** Writes the line of a slow operation, unless LIMIT says that there were enough. BALLOT: of its timeline. */
 void slow_op_log(const struct slow_op *op, struct version ballot, struct log_limit *limit);
-
-/** Copies at most MAX of them to RET, newest first, and returns how many. Any thread. */
-size_t slow_ops_recent(struct server *server, struct slow_op *ret, size_t max);
 
 #endif

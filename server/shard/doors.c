@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/klog.h"
-#include "server/server.h"
+#include "server/shard/server_state.h"
 #include "server/shard/shard.h"
 #include "server/sys/files.h"
 

@@ -4,6 +4,7 @@ server_sources += files(
   'doors.c',
   'node.c',
   'node_disk.c',
+  'server_state.c',
   'shard.c',
   'shard_memory.c',
   'shard_route.c',

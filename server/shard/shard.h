@@ -18,8 +18,8 @@
 #include "server/meter/hot_keys.h"
 #include "server/meter/latency_window.h"
 #include "server/meter/traces.h"
-#include "server/server.h"
 #include "server/shard/node.h"
+#include "server/shard/server_state.h"
 #include "server/shard/shard_sched.h"
 
 /** What a shard tells the others about itself, every SHARD_PUBLISH_US. */

@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "base/klog.h"
 #include "server/disk/reclaim.h"
-#include "server/server.h"
+#include "server/shard/server_state.h"
 #include "server/shard/shard.h"
 #include "storage/keyspace.h"
 #include "storage/store_rocks.h"

@@ -8,7 +8,7 @@
 #ifndef KV_SERVER_INSIGHT_H
 #define KV_SERVER_INSIGHT_H
 
-#include "server/server.h"
+#include "server/shard/server_state.h"
 
 #define INSIGHT_FRESH_US (100 * USEC_PER_MSEC) /* a model so old is good enough for the next question */
 

@@ -5,6 +5,30 @@
 
 #include "base/clock.h"
 #include "proto/codec.h"
+#include "server/shard/shard.h"
+
+/* ---- Slow operations ---- */
+
+static bool is_newer(const struct slow_op *a, const struct slow_op *b) { return a->wall_us > b->wall_us; }
+
+/** Copies at most MAX slow operations of all shards to RET, newest first, and returns how many. */
+static size_t slow_ops_recent(struct server *server, struct slow_op *ret, size_t max)
+{
+	size_t count = 0;
+	CLEANUP(free_ptr) struct slow_op *one = xcalloc(SLOW_OPS_KEPT, sizeof *one);
+	for (uint32_t i = 0; i < server->shard_count; i++) {
+		size_t more = traces_slow(&server->shards[i]->traces, one, MIN(max, SLOW_OPS_KEPT));
+		for (size_t k = 0; k < more; k++) {
+			size_t at = count < max ? count++ : max;
+			if (at == max && (max == 0 || !is_newer(&one[k], &ret[--at])))
+				continue;
+			for (; at > 0 && is_newer(&one[k], &ret[at - 1]); at--)
+				ret[at] = ret[at - 1];
+			ret[at] = one[k];
+		}
+	}
+	return count;
+}
 
 /* ---- What is counted ---- */
 

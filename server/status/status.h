@@ -11,7 +11,7 @@
 
 #include "base/arena.h"
 #include "common/cluster_health.h"
-#include "server/server.h"
+#include "server/shard/server_state.h"
 #include "server/shard/shard.h"
 
 enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MYSELF }; /* of status_peer.state */

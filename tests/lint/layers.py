@@ -143,15 +143,8 @@ BACK_EDGES = {
     ('replication/core/core.h', 'replication/replica/slot.h'),
     ('replication/core/core.h', 'replication/tree/scrub.h'),
     ('replication/core/core.h', 'replication/tree/tree.h'),
-    ('server/api/admin.h', 'server/server.h'),
-    ('server/meter/slow_ops.c', 'server/shard/shard.h'),
-    ('server/shard/doors.c', 'server/server.h'),
-    ('server/shard/shard.h', 'server/server.h'),
     ('server/shard/shard_route.c', 'server/api/admin.h'),
     ('server/shard/shard_route.c', 'server/api/greeting.h'),
-    ('server/shard/upkeep.c', 'server/server.h'),
-    ('server/status/insight.h', 'server/server.h'),
-    ('server/status/status.h', 'server/server.h'),
 }
 
 # Headers the build makes, and the only files that may include them.

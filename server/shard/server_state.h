@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * What the shards of a node share: immutable after the start, atomic, or behind its own lock. server/server.h fills
+ * it in and owns everything it points to.
+ */
+#ifndef KV_SERVER_SHARD_SERVER_STATE_H
+#define KV_SERVER_SHARD_SERVER_STATE_H
+
+#include "base/arena.h"
+#include "server/config/config.h"
+#include "server/config/join.h"
+#include "server/config/settings.h"
+#include "server/disk/commit.h"
+#include "server/disk/identity.h"
+#include "server/disk/lives.h"
+#include "server/link/pages.h"
+#include "server/meter/map_log.h"
+#include "server/shard/doors.h"
+#include "server/shard/upkeep.h"
+#include "server/sys/budget.h"
+#include "server/sys/notify.h"
+#include "server/sys/reader.h"
+#include "server/sys/stats.h"
+
+struct backups;
+struct exporter;
+struct insight;
+struct shard;
+struct watchdog;
+
+struct server {
+	const struct config *config; /* as it started: read-only after server_open, and down to shards */
+	struct identity identity;
+	struct store *store;
+	struct commit *commit;
+	struct watchdog *watchdog;
+	struct reader *reader;
+	struct backups *backups;
+	struct reader *backup_reader;  /* one thread that answers about them: reads of data wait for none of it */
+	_Atomic uint32_t backup_calls; /* it has to answer */
+	struct tls *tls;               /* of both doors and of links; NULL: nothing is encrypted */
+	struct exporter *exporter;     /* of traces; NULL: nobody takes them */
+	bool in_cluster; /* when it started; then map is what was stored, which the cores read as they start */
+	struct arena map_arena;
+	struct map_desc map;
+	struct map_log map_log; /* private to shard 0's thread once it runs */
+	struct join join;
+	usec_t started_us;
+	_Atomic uint64_t connections_wanted; /* by the configuration in force */
+	_Atomic uint64_t connections_max; /* of clients; config's, or less if the system gives fewer descriptors */
+	_Atomic uint64_t open_files_max;  /* that the system allows */
+	uint32_t shard_count;
+	struct shard **shards;
+	struct server_door client_door, peer_door, http_door; /* http_door.address empty: there is none */
+	struct lives lives;                                   /* shared */
+	struct pages pages;                                   /* shared */
+	struct insight *insight;                              /* the HTTP port, or NULL */
+	struct settings settings;                             /* shared */
+	struct budget budget;                                 /* shared */
+	struct server_stats stats;                            /* shared */
+	uint32_t next_shard;                                  /* private to shard 0's thread */
+	struct notify notify;                                 /* private to server_run */
+	struct upkeep upkeep;                                 /* private to server_run */
+	int wake_fd;                                          /* of server_run: a shard went quiet, or failed */
+	_Atomic bool failed, refused; /* refused: failed because of its identity or version */
+	_Atomic bool retired;         /* left the cluster, as it was told to */
+	_Atomic bool draining;        /* on its way down */
+	_Atomic usec_t map_old_us;    /* since when a peer has had a newer map; 0: none has */
+	bool running;
+};
+
+/** The node has left its cluster as it was told to: server_run drains and returns 0. Any thread. */
+void server_retire(struct server *s);
+
+/** The node cannot go on: logged here, server_run returns SERVER_FAILED, or SERVER_REFUSED for its identity or version. Any thread. */
+void server_fail(struct server *s, enum kv_status status, struct slice why);
+
+#endif
