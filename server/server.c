@@ -14,6 +14,7 @@
 #include "base/klog.h"
 #include "base/rng.h"
 #include "common/backup_dir.h"
+#include "server/api/native.h"
 #include "server/backup/backups.h"
 #include "server/disk/fatal.h"
 #include "server/disk/map_store.h"
@@ -138,7 +139,8 @@ static enum kv_status build_shards(struct server *s, hlc_t hlc_limit, struct err
 	for (; s->shard_count < config->shards; s->shard_count++) {
 		core.seed = rng_entropy();
 		core.shard = s->shard_count;
-		enum kv_status status = shard_new(s, s->shard_count, &core, &s->shards[s->shard_count], err);
+		enum kv_status status = shard_new(s, s->shard_count, &core, &native_conn_events,
+						  &native_peer_events, &s->shards[s->shard_count], err);
 		if (status != KV_OK)
 			return status;
 	}

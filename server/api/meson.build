@@ -2,4 +2,5 @@
 server_sources += files(
   'admin.c',
   'greeting.c',
+  'native.c',
 )

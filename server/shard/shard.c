@@ -144,8 +144,9 @@ static void limit_silent(struct shard *s)
 		s->conns.config.silent_max[kind] = doors_silent_max(s->server, kind);
 }
 
-enum kv_status shard_new(struct server *server, uint32_t index, const struct core_config *core, struct shard **ret,
-			 struct error *err)
+enum kv_status shard_new(struct server *server, uint32_t index, const struct core_config *core,
+			 const struct conn_events *conn_events, const struct peer_events *peer_events,
+			 struct shard **ret, struct error *err)
 {
 	struct shard *s = xcalloc(1, sizeof *s);
 	s->server = server;
@@ -170,7 +171,7 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 	bool dials_plain = server->config->tls_mode == TLS_OFFERED;
 	conn_set_init(&s->conns,
 		      &(struct conn_config){.loop = &s->loop,
-					    .events = &shard_conn_events,
+					    .events = conn_events,
 					    .owner = s,
 					    .budget = &server->budget,
 					    .stats = &server->stats,
@@ -183,7 +184,7 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 	peer_set_init(&s->peers, &(struct peer_config){.loop = &s->loop,
 						       .tls = dials_plain ? NULL : server->tls,
 						       .stats = &server->stats,
-						       .events = &shard_peer_events,
+						       .events = peer_events,
 						       .owner = s,
 						       .seed = rng_entropy()});
 	node_init(&s->node, &(struct node_config){.loop = &s->loop,

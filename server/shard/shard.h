@@ -73,8 +73,12 @@ struct shard {
 	struct hist took_last[LATENCY_GROUPS];
 };
 
-/** Builds shard INDEX; CORE is what its core is told. KV_OVERLOADED without descriptors for its loop. */
+/**
+ * Builds shard INDEX; CORE is what its core is told. The handlers of its connections and links get the shard as their
+ * owner. KV_OVERLOADED without descriptors for its loop.
+ */
 MUST_USE enum kv_status shard_new(struct server *server, uint32_t index, const struct core_config *core,
+				  const struct conn_events *conn_events, const struct peer_events *peer_events,
 				  struct shard **ret, struct error *err);
 
 /** Starts the thread. All shards exist by then. */
@@ -117,9 +121,18 @@ void shard_hot_keys(struct shard *s, struct hot_sum *sum);
 /** Any thread: merges into RET how long the shard took in that window. */
 void shard_took(struct shard *s, struct hist ret[LATENCY_GROUPS]);
 
-/** Of shard_route.c: what the shard's parts do with messages. */
-extern const struct conn_events shard_conn_events;
+/* shard_route.c */
+
+/**
+ * Hands a client's request, or a message of node FROM, to the core of the shard that owns it. MSG is what HEADER, META and
+ * VALUE decode to; the bytes are copied if they cross to another shard.
+ */
+void shard_route_request(struct shard *s, const struct node_origin *origin, const struct frame_header *header,
+			 struct slice meta, struct slice value, const struct msg *msg, usec_t now_us);
+void shard_route_message(struct shard *s, node_id from, const struct frame_header *header, struct slice meta,
+			 struct slice value, const struct msg *msg, usec_t now_us);
+
+/** What becomes of the actions of a shard's core. */
 extern const struct node_events shard_node_events;
-extern const struct peer_events shard_peer_events;
 
 #endif

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What comes in on a shard's connections and what its core wants sent: who gets it, and how it crosses between shards. */
+/* Which shard gets a message, how it crosses between shards, and where a core's replies and messages go. */
 #include "base/clock.h"
 #include "base/klog.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
 #include "replication/replica/ahead.h"
-#include "server/api/admin.h"
-#include "server/api/greeting.h"
 #include "server/disk/map_store.h"
 #include "server/shard/dispatch.h"
 #include "server/shard/shard.h"
@@ -74,185 +72,29 @@ static void cross(struct shard *s, uint32_t to, const struct crossing *about, st
 	loop_post(&x->to->loop, &x->item);
 }
 
-static bool is_read(uint16_t opcode) { return opcode == OP_GET || opcode == OP_WAIT; }
-
-static void note_request(struct shard *s, const struct msg *msg)
+void shard_route_request(struct shard *s, const struct node_origin *origin, const struct frame_header *header,
+			 struct slice meta, struct slice value, const struct msg *msg, usec_t now_us)
 {
-	bool read = is_read(msg->opcode);
-	stats_add(read ? &s->server->stats.requests_read : &s->server->stats.requests_write, 1);
-	if (msg->request.attempt == 0)
-		hot_keys_note(s->hot, msg->request.bucket, msg->request.key, read);
-}
-
-static void take_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
-			 struct slice value, const struct msg *msg)
-{
-	if (s->draining) {
-		conn_send_error(c, msg->opcode, msg->id, KV_CLOSED,
-				"the node is shutting down; send the request to another node");
-		return;
-	}
-	const struct node_origin origin = {
-		.shard = s->index, .conn = c->handle, .id = msg->id, .opcode = msg->opcode};
 	uint32_t to = dispatch_shard(msg, node_core_partitions(s->node.core), s->server->shard_count);
-	conn_request_began(c);
-	usec_t now_us = clock_mono_us();
-	if (opcode_needs_key(msg->opcode))
-		note_request(s, msg);
 	if (to == s->index)
-		node_request(&s->node, &origin, msg, now_us);
+		node_request(&s->node, origin, msg, now_us);
 	else
 		cross(s, to,
 		      &(struct crossing){
-			      .is_request = true, .origin = origin, .arrived_us = now_us, .header = *header},
+			      .is_request = true, .origin = *origin, .arrived_us = now_us, .header = *header},
 		      meta, value);
 }
 
-/** A key of the whole cluster is changed in its map, as nodes are: by the core that looks after it. */
-static void change_config(struct shard *s, struct conn *c, const struct msg *msg)
+void shard_route_message(struct shard *s, node_id from, const struct frame_header *header, struct slice meta,
+			 struct slice value, const struct msg *msg, usec_t now_us)
 {
-	struct msg change = {.opcode = OP_CLUSTER_CHANGE, .id = msg->id};
-	if (!admin_change_config(s->server, c, msg, &change.change))
-		return;
-	const struct node_origin origin = {
-		.shard = s->index, .conn = c->handle, .id = msg->id, .opcode = msg->opcode};
-	conn_request_began(c);
-	shard_post_request(s->server->shards[0], &origin, &change);
-}
-
-/**
- * What every message of a node tells beside its body: a client's first write is made with this clock. Not while the node
- * still waits for it, or others disagree: a write made with a time that is yet to come would be refused, and one made with an old time lost.
- */
-static void tell_time(const struct shard *s, struct msg *msg)
-{
-	bool ready = node_core_is_ready(s->node.core) && !node_core_clock_is_off(s->node.core);
-	msg->hlc = ready ? node_core_clock(s->node.core, clock_wall_us()) : 0;
-	msg->epoch = node_core_epoch(s->node.core);
-}
-
-static void take_client_message(struct shard *s, struct conn *c, const struct frame_header *header,
-				struct slice meta, struct slice value, const struct msg *msg)
-{
-	if (msg->reply) {
-		conn_send_error(c, 0, msg->id, KV_INVALID, "a client sends requests, this %s is a reply",
-				opcode_name(msg->opcode));
-		return;
-	}
-	if (msg->opcode == OP_PING) {
-		struct msg pong = *msg;
-		pong.reply = true;
-		tell_time(s, &pong);
-		conn_send(c, &pong);
-	} else if (msg->opcode == OP_STATUS) {
-		admin_reply_status(s->server, c, msg);
-	} else if (msg->opcode == OP_CONFIG_GET) {
-		admin_reply_config(s, c, msg);
-	} else if (msg->opcode == OP_CONFIG_SET) {
-		change_config(s, c, msg);
-	} else if (msg->opcode == OP_BACKUP) {
-		admin_reply_backup(s, c, msg);
-	} else if (msg->opcode == OP_HOT_KEYS) {
-		admin_reply_hot_keys(s->server, c, msg);
-	} else if (msg->opcode == OP_TRACES) {
-		admin_reply_traces(s->server, c, msg);
-	} else if (opcode_is_client(msg->opcode) || msg->opcode >> 8 == 5) {
-		if (msg->opcode != OP_CLUSTER_CHANGE || admin_check_change(c, msg))
-			take_request(s, c, header, meta, value, msg);
-	} else if (msg->opcode != OP_ERROR && msg->opcode != OP_GOAWAY) {
-		conn_send_error(c, msg->opcode, msg->id, KV_DENIED, "%s is not for clients",
-				opcode_name(msg->opcode));
-	}
-}
-
-/** Whom a message comes from if the node has no index yet: then only a cluster to be, or to be joined, is talked about. */
-static bool newcomer_index(const struct msg *msg, node_id *ret)
-{
-	if (msg->opcode == OP_JOIN && !msg->reply) {
-		*ret = NODE_GUEST;
-		return true;
-	}
-	if (msg->opcode == OP_INIT_RESERVE) {
-		*ret = msg->reply ? msg->init.index : msg->init.from;
-		return true;
-	}
-	*ret = NODE_NONE;
-	return msg->opcode == OP_MAP_PUSH;
-}
-
-static void take_peer_message(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
-			      struct slice value, const struct msg *msg)
-{
-	if (!greeting_is_settled(s, c))
-		return;
-	node_id from = c->peer;
-	usec_t now_us = clock_mono_us();
-	if (c->life != 0 && !lives_hear(&s->server->lives, c->peer, c->life, now_us)) {
-		conn_close(c); /* it says HELLO again, and hears there that it may not go on */
-		return;
-	}
-	if (msg->opcode >> 8 == 0)
-		return; /* ERROR, GOAWAY: nothing was asked over this connection */
-	/* A node tells of itself that its address changed. */
-	bool about_itself = msg->opcode == OP_CLUSTER_CHANGE && !msg->reply && msg->change.kind == CHANGE_ADDRESS;
-	if (msg->opcode >> 8 == 5 && !about_itself) {
-		conn_send_error(c, msg->opcode, msg->id, KV_DENIED, "%s is for clients", opcode_name(msg->opcode));
-		return;
-	}
-	if (from == NODE_NONE && !c->claim && !newcomer_index(msg, &from)) {
-		conn_send_error(c, msg->opcode, 0, KV_NOT_READY,
-				"%s from a node that said it is in no cluster; it says HELLO again "
-				"when it is in one",
-				opcode_name(msg->opcode));
-		conn_finish(c);
-		return;
-	}
 	uint32_t to = dispatch_shard(msg, node_core_partitions(s->node.core), s->server->shard_count);
-	if (to == s->index) {
+	if (to == s->index)
 		node_message(&s->node, from, msg, now_us);
-		return;
-	}
-	cross(s, to, &(struct crossing){.from = from, .arrived_us = now_us, .header = *header}, meta, value);
-}
-
-static void on_message(void *owner, struct conn *c, const struct frame_header *header, struct slice meta,
-		       struct slice value, const struct msg *msg)
-{
-	struct shard *s = owner;
-	s->sched.messages++;
-	if (msg->opcode == OP_HELLO)
-		conn_send_error(c, 0, msg->id, KV_INVALID, "HELLO is said once, as the first frame");
-	else if (c->kind == HELLO_PEER)
-		take_peer_message(s, c, header, meta, value, msg);
 	else
-		take_client_message(s, c, header, meta, value, msg);
+		cross(s, to, &(struct crossing){.from = from, .arrived_us = now_us, .header = *header}, meta,
+		      value);
 }
-
-static void on_hello(void *owner, struct conn *c, const struct msg_hello *hello, struct msg *ret_reply)
-{
-	greeting_take(owner, c, hello, ret_reply);
-	tell_time(owner, ret_reply);
-}
-
-static void on_closed(void *owner, struct conn *c)
-{
-	struct shard *s = owner;
-	free(TAKE_PTR(c->claim));
-	if (c->life != 0)
-		lives_leave(&s->server->lives, c->peer, c->life);
-}
-
-static size_t on_coming(void *owner, struct slice frames)
-{
-	struct shard *s = owner;
-	struct msg_glance glances[AHEAD_MANY];
-	size_t count, size = codec_glance_frames(frames, glances, AHEAD_MANY, &count);
-	ahead_many(s->node.core, glances, count);
-	return size;
-}
-
-const struct conn_events shard_conn_events = {
-	.hello = on_hello, .closed = on_closed, .coming = on_coming, .message = on_message};
 
 static void deliver_answer(struct shard *s, uint64_t handle, const struct msg *msg, struct slice frame)
 {
@@ -409,47 +251,3 @@ const struct node_events shard_node_events = {
 	.save_map = on_save_map,
 	.stop = on_stop,
 };
-
-static void on_link_hello(void *owner, struct msg_hello *ret) { greeting_fill(owner, ret); }
-
-static struct slice on_link_name(void *owner, node_id index)
-{
-	return node_core_name_of(((struct shard *)owner)->node.core, index);
-}
-
-static void on_rejected(void *owner, node_id index, struct slice why)
-{
-	struct shard *s = owner;
-	log_error("identity.rejected", L_U64("node", index), L_BYTES("reason", why));
-	identity_spend(s->server->config->node_data_dir);
-	server_fail(s->server, KV_IDENTITY, why);
-}
-
-/** A failed link, on its way to the core. */
-struct failure {
-	struct loop_item item;
-	struct shard *shard;
-	node_id index;
-	char why[240];
-};
-
-static void failure_run(struct loop_item *item, bool live)
-{
-	struct failure *f = container_of(item, struct failure, item);
-	if (live)
-		node_unreached(&f->shard->node, f->index, slice_str(f->why));
-	free(f);
-}
-
-/** The core may end the link for it, which is in use still. */
-static void on_failed(void *owner, node_id index, const char *why)
-{
-	struct shard *s = owner;
-	struct failure *f = xcalloc(1, sizeof *f);
-	*f = (struct failure){.item.run = failure_run, .shard = s, .index = index};
-	snprintf(f->why, sizeof f->why, "%s", why);
-	loop_post(&s->loop, &f->item);
-}
-
-const struct peer_events shard_peer_events = {
-	.hello = on_link_hello, .name = on_link_name, .rejected = on_rejected, .failed = on_failed};

@@ -143,8 +143,6 @@ BACK_EDGES = {
     ('replication/core/core.h', 'replication/replica/slot.h'),
     ('replication/core/core.h', 'replication/tree/scrub.h'),
     ('replication/core/core.h', 'replication/tree/tree.h'),
-    ('server/shard/shard_route.c', 'server/api/admin.h'),
-    ('server/shard/shard_route.c', 'server/api/greeting.h'),
 }
 
 # Headers the build makes, and the only files that may include them.
