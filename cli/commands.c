@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/commands.h"
 
+#include "cli/admin/commands.h"
+#include "cli/bench/commands.h"
+#include "cli/cluster/commands.h"
+#include "cli/data/commands.h"
+#include "cli/dev/commands.h"
+#include "cli/inspect/commands.h"
 #include "cli/text/text.h"
+#include "cli/verify/commands.h"
 
 #define CONNECT                                                                                                    \
 	(FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAG_BIT(FLAG_CONTEXT) |                     \

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* completion, complete. The scripts know nothing of kvctl's commands: they ask kvctl complete. */
+#include "cli/commands.h"
 #include "cli/complete.h"
 #include "cli/ctl/output.h"
 

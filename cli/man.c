@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 
+#include "cli/commands.h"
 #include "cli/ctl/output.h"
 #include "cli/help.h"
 

@@ -2,6 +2,7 @@
 /* shell: lines that are commands, from a terminal or a file. */
 #include <unistd.h>
 
+#include "cli/commands.h"
 #include "cli/complete.h"
 #include "cli/ctl/context.h"
 #include "cli/ctl/output.h"

@@ -5,8 +5,8 @@
 
 #include "base/clock.h"
 #include "cli/admin/backup_cover.h"
+#include "cli/admin/commands.h"
 #include "cli/cluster/each_node.h"
-#include "cli/commands.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
 #include "cli/text/interrupt.h"

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "cli/admin/commands.h"
 #include "cli/cluster/change.h"
 #include "cli/ctl/output.h"
 #include "cli/dev/dev_node.h"

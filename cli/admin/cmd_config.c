@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "cli/admin/commands.h"
 #include "cli/cluster/change.h"
 #include "cli/cluster/each_node.h"
 #include "cli/cluster/survey.h"

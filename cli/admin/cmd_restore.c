@@ -6,7 +6,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/commands.h"
+#include "cli/admin/commands.h"
+#include "cli/data/commands.h"
 #include "cli/dev/dev_node.h"
 #include "common/backup_dir.h"
 

@@ -6,7 +6,7 @@
 #define KV_CLI_BENCH_MIX_H
 
 #include "base/rng.h"
-#include "cli/commands.h"
+#include "cli/ctl/ctl.h"
 
 enum bench_kind { BENCH_GET, BENCH_PUT, BENCH_DEL, BENCH_CAS, BENCH_INCR, BENCH_APPEND };
 

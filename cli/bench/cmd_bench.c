@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/machine.h"
 #include "cli/bench/bench_worker.h"
+#include "cli/bench/commands.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
 #include "cli/ctl/receipt.h"

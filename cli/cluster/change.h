@@ -8,7 +8,7 @@
 
 #include <kv/admin.h>
 
-#include "cli/commands.h"
+#include "cli/ctl/ctl.h"
 
 /** Shows PLAN on standard output as the flags say. Gives the exit code. */
 int change_show_plan(struct ctl *ctl, const struct kv_plan *plan);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cluster init, node ls, partition ls, partition locate. */
 #include "cli/cluster/change.h"
+#include "cli/cluster/commands.h"
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* health: one line and an exit code, for scripts and probes. */
+#include "cli/cluster/commands.h"
 #include "cli/cluster/survey_health.h"
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "cli/cluster/change.h"
+#include "cli/cluster/commands.h"
 #include "cli/cluster/repair_sum.h"
 #include "cli/ctl/output.h"
 #include "cli/text/interrupt.h"

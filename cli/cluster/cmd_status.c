@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* status, hint ls. */
 #include "base/types.h"
+#include "cli/cluster/commands.h"
 #include "cli/cluster/survey.h"
 #include "cli/cluster/survey_health.h"
 #include "cli/ctl/output.h"

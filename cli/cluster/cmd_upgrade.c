@@ -2,8 +2,8 @@
 /* upgrade status, upgrade finalize. */
 #include <kv/admin.h>
 
+#include "cli/cluster/commands.h"
 #include "cli/cluster/survey.h"
-#include "cli/commands.h"
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"
 

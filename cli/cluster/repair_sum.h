@@ -7,7 +7,7 @@
 
 #include <kv/admin.h>
 
-#include "cli/commands.h"
+#include "cli/ctl/ctl.h"
 
 /** All cores of a node together. */
 struct repair_sum {

@@ -6,7 +6,7 @@
 #define KV_CLI_SURVEY_H
 
 #include "base/types.h"
-#include "cli/commands.h"
+#include "cli/ctl/ctl.h"
 
 struct survey {
 	struct kv_cluster_info cluster;

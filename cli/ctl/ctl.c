@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include <unistd.h>
+#include "cli/ctl/ctl.h"
 
-#include "cli/commands.h"
+#include <unistd.h>
 
 #include <stdarg.h>
 

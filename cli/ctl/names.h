@@ -5,7 +5,7 @@
 #ifndef KV_CLI_NAMES_H
 #define KV_CLI_NAMES_H
 
-#include "cli/commands.h"
+#include "cli/ctl/ctl.h"
 
 /** Room for a name, or for "#65535", and the NUL. */
 #define NODE_NAME_ROOM 72

@@ -7,7 +7,7 @@
 
 #include <jansson.h>
 
-#include "cli/commands.h"
+#include "cli/ctl/ctl.h"
 
 /** Static storage. */
 const char *level_name(enum kv_level level);

@@ -8,7 +8,7 @@
 #include <jansson.h>
 #include <kv/admin.h>
 
-#include "cli/commands.h"
+#include "cli/ctl/ctl.h"
 #include "cli/ctl/names.h"
 
 /** Puts "timeline" into ROW; nothing if TIMELINE is NULL. Node names come from the map, as far as it is known. */

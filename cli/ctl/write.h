@@ -7,7 +7,7 @@
 
 #include <jansson.h>
 
-#include "cli/commands.h"
+#include "cli/ctl/ctl.h"
 #include "cli/ctl/output.h"
 
 /** Sets "NAME" to the version's text. */

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* get, put, del, mget, mput, scan. */
 #include "base/base64.h"
-#include "cli/commands.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/receipt.h"
 #include "cli/ctl/trace.h"
 #include "cli/ctl/write.h"
+#include "cli/data/commands.h"
 #include "cli/data/scan_options.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"

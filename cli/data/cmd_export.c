@@ -2,9 +2,9 @@
 /* export: what load reads. */
 #include "base/clock.h"
 #include "cli/cluster/survey.h"
-#include "cli/commands.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
+#include "cli/data/commands.h"
 #include "cli/data/scan_options.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"

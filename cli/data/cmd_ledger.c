@@ -2,6 +2,7 @@
 /* ledger ls, ledger restore. */
 #include "cli/ctl/output.h"
 #include "cli/ctl/write.h"
+#include "cli/data/commands.h"
 #include "cli/text/json.h"
 
 /** The ledger of all keys or of KEY. NULL after an error, which it has told. */

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/write.h"
+#include "cli/data/commands.h"
 #include "cli/data/hold.h"
 #include "cli/data/job.h"
 #include "cli/text/interrupt.h"

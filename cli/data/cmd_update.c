@@ -4,6 +4,7 @@
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/write.h"
+#include "cli/data/commands.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 

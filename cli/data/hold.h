@@ -9,7 +9,7 @@
 #define KV_CLI_HOLD_H
 
 #include "base/types.h"
-#include "cli/commands.h"
+#include "cli/ctl/ctl.h"
 
 struct hold {
 	struct kv_client *client; /* borrowed, as key and value are */

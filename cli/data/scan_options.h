@@ -5,7 +5,7 @@
 #ifndef KV_CLI_SCAN_OPTIONS_H
 #define KV_CLI_SCAN_OPTIONS_H
 
-#include "cli/commands.h"
+#include "cli/ctl/ctl.h"
 
 /**
  * Fills *RET from -c, --bucket, --timeout, --raw and --replica, and opens the client. Unless -c is on the command line, the level

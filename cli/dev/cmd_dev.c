@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "cli/ctl/output.h"
+#include "cli/dev/commands.h"
 #include "cli/dev/dev.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"

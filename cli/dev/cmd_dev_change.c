@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "cli/cluster/change.h"
+#include "cli/dev/commands.h"
 #include "cli/dev/dev.h"
 
 enum { POLL_MS = 250 };

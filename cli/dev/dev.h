@@ -7,7 +7,7 @@
 #define KV_CLI_DEV_H
 
 #include "base/types.h"
-#include "cli/commands.h"
+#include "cli/ctl/ctl.h"
 #include "cli/dev/dev_node.h"
 
 #define DEV_NODES_MAX 16

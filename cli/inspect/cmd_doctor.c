@@ -2,6 +2,7 @@
 /* doctor: what is wrong, or will be, and what to do about it. */
 #include "cli/ctl/output.h"
 #include "cli/inspect/checkup.h"
+#include "cli/inspect/commands.h"
 #include "cli/text/json.h"
 
 enum { CHECK_FAILED = 10 };

@@ -5,6 +5,7 @@
 #include "cli/cluster/each_node.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/write.h"
+#include "cli/inspect/commands.h"
 #include "cli/inspect/explain.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"

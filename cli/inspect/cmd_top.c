@@ -6,6 +6,7 @@
 #include "cli/cluster/each_node.h"
 #include "cli/cluster/survey_health.h"
 #include "cli/ctl/output.h"
+#include "cli/inspect/commands.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"

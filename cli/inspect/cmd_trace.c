@@ -7,6 +7,7 @@
 #include "cli/ctl/output.h"
 #include "cli/ctl/receipt.h"
 #include "cli/ctl/trace.h"
+#include "cli/inspect/commands.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 

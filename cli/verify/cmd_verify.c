@@ -6,9 +6,9 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
-#include "cli/commands.h"
 #include "cli/ctl/progress.h"
 #include "cli/text/interrupt.h"
+#include "cli/verify/commands.h"
 #include "cli/verify/verify_end.h"
 #include "cli/verify/verify_report.h"
 #include "verify/shorten.h"

@@ -5,7 +5,7 @@
 #ifndef KV_CLI_VERIFY_REPORT_H
 #define KV_CLI_VERIFY_REPORT_H
 
-#include "cli/commands.h"
+#include "cli/ctl/ctl.h"
 #include "cli/verify/verify_load.h"
 #include "verify/replicas.h"
 

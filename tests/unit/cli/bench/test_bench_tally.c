@@ -2,6 +2,7 @@
 #include "tests/support/test.h"
 
 #include "cli/bench/bench_tally.h"
+#include "cli/commands.h"
 
 /* The table of commands, and what --mix gives. */
 static bool mix_of(struct bench_mix *mix, const char *text)

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Commands that change nodes and settings, and manage backups. Each returns its exit code.
+ */
+#ifndef KV_CLI_ADMIN_COMMANDS_H
+#define KV_CLI_ADMIN_COMMANDS_H
+
+#include "cli/ctl/ctl.h"
+
+int cmd_config_get(struct ctl *ctl);
+int cmd_config_set(struct ctl *ctl);
+int cmd_config_diff(struct ctl *ctl);
+int cmd_config_check(struct ctl *ctl);
+int cmd_log_level(struct ctl *ctl);
+int cmd_cluster_plan(struct ctl *ctl);
+int cmd_cluster_commit(struct ctl *ctl);
+int cmd_cluster_discard(struct ctl *ctl);
+int cmd_cluster_pause(struct ctl *ctl);
+int cmd_cluster_resume(struct ctl *ctl);
+int cmd_cluster_token(struct ctl *ctl);
+int cmd_node_add(struct ctl *ctl);
+int cmd_node_replace(struct ctl *ctl);
+int cmd_node_remove(struct ctl *ctl);
+int cmd_node_drain(struct ctl *ctl);
+int cmd_node_keep(struct ctl *ctl);
+int cmd_backup_create(struct ctl *ctl);
+int cmd_backup_ls(struct ctl *ctl);
+int cmd_backup_verify(struct ctl *ctl);
+int cmd_backup_rm(struct ctl *ctl);
+int cmd_backup_restore(struct ctl *ctl);
+int cmd_unsafe_recover(struct ctl *ctl);
+
+#endif

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Commands that read and write keys. Each returns its exit code.
+ */
+#ifndef KV_CLI_DATA_COMMANDS_H
+#define KV_CLI_DATA_COMMANDS_H
+
+#include "cli/ctl/ctl.h"
+
+int cmd_get(struct ctl *ctl);
+int cmd_put(struct ctl *ctl);
+int cmd_del(struct ctl *ctl);
+int cmd_cas(struct ctl *ctl);
+int cmd_incr(struct ctl *ctl);
+int cmd_append(struct ctl *ctl);
+int cmd_outcome(struct ctl *ctl);
+int cmd_ttl(struct ctl *ctl);
+int cmd_expire(struct ctl *ctl);
+int cmd_ledger_ls(struct ctl *ctl);
+int cmd_ledger_restore(struct ctl *ctl);
+int cmd_lock(struct ctl *ctl);
+int cmd_elect(struct ctl *ctl);
+int cmd_mget(struct ctl *ctl);
+int cmd_mput(struct ctl *ctl);
+int cmd_scan(struct ctl *ctl);
+int cmd_load(struct ctl *ctl);
+int cmd_export(struct ctl *ctl);
+
+/**
+ * Stores the rows that FD holds, whose format NAME (NULL: none) or the flags tell, and tells how many. Gives the exit code. The client is
+ * open. With options.if_absent it is no failure if a key has a value: that stays, and how many there were is told.
+ */
+int ctl_load(struct ctl *ctl, int fd, const char *name, const struct kv_options *options);
+
+#endif
