@@ -1,8 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/explain.h"
 
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/op/hints.h"
 #include "replication/peers/reply.h"
+#include "replication/repair/repair.h"
+#include "replication/replica/acceptor.h"
+#include "replication/replica/partition.h"
+#include "replication/replica/record_cache.h"
+#include "replication/replica/slot.h"
+#include "replication/tree/tree.h"
 #include "replication/tree/tree_inside.h"
 
 /** One look at the disk: at the key's record (target NODE_NONE), or at a hint of it. */
@@ -28,12 +36,12 @@ struct explain {
 	struct explain_hint hints[EXPLAIN_HINTS_MAX];
 };
 
-void explains_init(struct node_core *core) { ilist_init(&core->explains.list); }
+void explains_init(struct node_core *core) { ilist_init(&core->explains->list); }
 
 static void explain_free(struct node_core *core, struct explain *e)
 {
-	KV_ASSERT(core->explains.count > 0);
-	core->explains.count--;
+	KV_ASSERT(core->explains->count > 0);
+	core->explains->count--;
 	ilist_remove(&e->link);
 	blob_unref(e->key);
 	free(e);
@@ -42,7 +50,7 @@ static void explain_free(struct node_core *core, struct explain *e)
 void explains_release(struct node_core *core)
 {
 	struct ilink *link;
-	while ((link = ilist_first(&core->explains.list)))
+	while ((link = ilist_first(&core->explains->list)))
 		explain_free(core, container_of(link, struct explain, link));
 }
 
@@ -67,7 +75,7 @@ static bool remembered(const struct node_core *core, const struct explain *e, co
 		*ret = slot->key_state.rec;
 		return slot->state == SLOT_READY || slot->state == SLOT_HEAD;
 	}
-	const struct cached *cached = record_cache_peek(&core->slots.cache, e->bucket, blob_slice(e->key));
+	const struct cached *cached = record_cache_peek(&core->slots->cache, e->bucket, blob_slice(e->key));
 	if (cached && cached->record)
 		record_reread(blob_slice(cached->record), cached->left_out, ret);
 	return cached;
@@ -75,8 +83,8 @@ static bool remembered(const struct node_core *core, const struct explain *e, co
 
 static void tell_key(struct node_core *core, const struct explain *e, struct msg_explanation *ret)
 {
-	const struct slot *slot = slots_find(&core->slots, e->bucket, blob_slice(e->key));
-	const struct partition_floors *f = slots_floors(&core->slots, e->partition);
+	const struct slot *slot = slots_find(core->slots, e->bucket, blob_slice(e->key));
+	const struct partition_floors *f = slots_floors(core->slots, e->partition);
 	struct key_state cold = {.rec = e->stored};
 	const struct key_state *k = slot ? &slot->key_state : &cold;
 	struct record here;
@@ -232,8 +240,8 @@ static void look(struct node_core *core, struct explain *e, enum disk_table tabl
 
 static void look_for_hints(struct node_core *core, struct explain *e)
 {
-	for (node_id i = 0; i < core->hints.targets_end; i++) {
-		const struct hint_target *t = core->hints.targets[i];
+	for (node_id i = 0; i < core->hints->targets_end; i++) {
+		const struct hint_target *t = core->hints->targets[i];
 		if (!t)
 			continue;
 		struct explain_hint *hint = hints_is_dirty(t, e->partition) ? hint_of(e, i) : NULL;
@@ -267,7 +275,7 @@ void explain_asked(struct node_core *core, uint64_t client, const struct msg *m)
 		       "the node has just started and reads the state of its partitions");
 		return;
 	}
-	if (core->explains.count == EXPLAINS_MAX) {
+	if (core->explains->count == EXPLAINS_MAX) {
 		refuse(core, client, m, KV_OVERLOADED,
 		       "too many questions of this kind are under way on this node");
 		return;
@@ -281,8 +289,8 @@ void explain_asked(struct node_core *core, uint64_t client, const struct msg *m)
 	e->leaf = place.leaf;
 	e->key = blob_new(m->explain.key);
 	KV_ASSERT(e->key);
-	ilist_push_back(&core->explains.list, &e->link);
-	core->explains.count++;
+	ilist_push_back(&core->explains->list, &e->link);
+	core->explains->count++;
 	look(core, e, DISK_DATA, NODE_NONE);
 	look_for_hints(core, e);
 	actions_hold(core->out, e->key);

@@ -2,6 +2,7 @@
 #include "replication/hello.h"
 
 #include "replication/core/core.h"
+#include "replication/peers/detector.h"
 
 /**
  * Whoever goes by this node's identity is kept out: a copy of its directory, or itself by a detour. Which of two processes has to end is
@@ -52,7 +53,7 @@ enum kv_status hello_judge(const struct node_core *core, const struct msg_hello 
 				 node->index, hello->index);
 	if (node->index == core->self)
 		return judge_namesake(core, hello, err);
-	const struct peer *p = &core->detector.peers[node->index];
+	const struct peer *p = &core->detector->peers[node->index];
 	if (hello->incarnation < p->incarnation)
 		return error_set(
 			err, KV_IDENTITY,
@@ -71,7 +72,7 @@ enum kv_status hello_admit(struct node_core *core, const struct msg_hello *hello
 	const struct map_node *node = core->map ? cluster_map_find(core->map, &hello->node) : NULL;
 	if (status != KV_OK || !node || uuid_is_zero(&hello->cluster))
 		return status;
-	struct peer *p = &core->detector.peers[node->index];
+	struct peer *p = &core->detector->peers[node->index];
 	detector_hear_life(p, hello->incarnation);
 	p->boot_nonce = hello->boot_nonce;
 	return KV_OK;

@@ -2,23 +2,67 @@
 #include "replication/node_core.h"
 
 #include "base/bytes.h"
+#include "replication/cluster/driver.h"
 #include "replication/cluster/form.h"
+#include "replication/cluster/map_acceptor.h"
+#include "replication/cluster/map_register.h"
+#include "replication/cluster/membership.h"
+#include "replication/cluster/move_status.h"
+#include "replication/cluster/newcomer.h"
+#include "replication/cluster/relocation.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
+#include "replication/explain.h"
+#include "replication/gc/gc.h"
 #include "replication/handoff/hint_map.h"
 #include "replication/handoff/hint_push.h"
 #include "replication/handoff/hint_replay.h"
 #include "replication/inbox.h"
+#include "replication/move/leaving.h"
+#include "replication/move/move.h"
 #include "replication/move/move_copy.h"
+#include "replication/move/move_source.h"
+#include "replication/op/hints.h"
 #include "replication/op/op.h"
 #include "replication/op/op_rescue.h"
+#include "replication/op/staleness.h"
+#include "replication/op/turn.h"
+#include "replication/peers/detector.h"
+#include "replication/peers/health.h"
+#include "replication/peers/map_spread.h"
+#include "replication/repair/exchange.h"
+#include "replication/repair/repair.h"
+#include "replication/repair/tree_serve.h"
 #include "replication/replica/answer.h"
+#include "replication/replica/ledger.h"
+#include "replication/replica/partition.h"
 #include "replication/replica/replica.h"
+#include "replication/replica/rescue.h"
+#include "replication/replica/slot.h"
 #include "replication/request.h"
+#include "replication/tree/scrub.h"
+#include "replication/tree/tree.h"
 
 enum { CORE_TEXTS_MAX = 16 * 1024 };
 
 /* ---- wiring ---- */
+
+struct core_block {
+	struct node_core core; /* first: freeing the core frees the block */
+#define CORE_PART_(type, name) struct type name;
+	CORE_PARTS(CORE_PART_)
+#undef CORE_PART_
+};
+
+static struct node_core *allocate(void)
+{
+	struct core_block *block = xcalloc(1, sizeof *block);
+#define CORE_PART_(type, name) block->core.name = &block->name;
+	CORE_PARTS(CORE_PART_)
+#undef CORE_PART_
+	return &block->core;
+}
 
 static void on_stored(struct node_core *core, uint16_t partition, const struct record *rec)
 {
@@ -57,7 +101,7 @@ struct node_core *node_core_new(const struct core_config *config)
 {
 	KV_ASSERT(config->shard < config->shard_count);
 	KV_ASSERT(config->incarnation > 0 && !uuid_is_zero(&config->node));
-	struct node_core *core = xcalloc(1, sizeof *core);
+	struct node_core *core = allocate();
 	core->hooks = hooks;
 	core->config = *config;
 	set_defaults(&core->config);
@@ -82,8 +126,8 @@ struct node_core *node_core_new(const struct core_config *config)
 	ilist_init(&core->held);
 	answers_init(core);
 	ops_init(core);
-	slots_init(&core->slots, config->record_cache_bytes);
-	turns_init(&core->turns);
+	slots_init(core->slots, config->record_cache_bytes);
+	turns_init(core->turns);
 	exchanges_init(core);
 	tree_served_init(core);
 	pace_init(core);
@@ -119,7 +163,7 @@ void node_core_free(struct node_core *core)
 		op_free(core, op);
 	}
 	hmap_release(&core->ops);
-	turns_release(&core->turns);
+	turns_release(core->turns);
 	iheap_release(&core->timers);
 	form_release(core);
 	for (size_t i = 0; i < NODES_MAX; i++)
@@ -148,7 +192,7 @@ void node_core_free(struct node_core *core)
 	answers_release(core);
 	pool_release(&core->op_pool);
 	free_waits(core);
-	slots_release(&core->slots);
+	slots_release(core->slots);
 	cluster_map_free(core->map);
 	cluster_map_free(core->boot_map);
 	arena_release(&core->texts);
@@ -263,7 +307,7 @@ static void take_map(struct node_core *core, const struct map_desc *desc)
 		return;
 	}
 	take_settings(core, &desc->settings);
-	slots_set_partitions(&core->slots, desc->partitions, version_floor(core->boot_limit));
+	slots_set_partitions(core->slots, desc->partitions, version_floor(core->boot_limit));
 	partitions_set_map(core, before);
 	map_spread_map_changed(core, before ? &before->desc : NULL);
 	detector_set_map(core);
@@ -460,7 +504,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	moves_tick(core);
 	move_source_tick(core); /* behind what is handed over, which has the same budget */
 	gc_tick(core);
-	slots_sweep(&core->slots, core->now.mono_us, BUGGIFY(core, slots_few) ? 0 : core->config.slots_max);
+	slots_sweep(core->slots, core->now.mono_us, BUGGIFY(core, slots_few) ? 0 : core->config.slots_max);
 	turns_sweep(core);
 }
 
@@ -501,7 +545,7 @@ void node_core_start(struct node_core *core, struct moment now, struct actions *
 	core->ticked_us = now.mono_us;
 	core->repair_refill_us = now.mono_us;
 	core->limit_us = now.mono_us;
-	core->hints.granted_us = now.mono_us;
+	core->hints->granted_us = now.mono_us;
 	map_acceptor_start(core);
 	if (core->boot_map)
 		take_map(core, &core->boot_map->desc);
@@ -559,21 +603,21 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	*ret = core->stats;
 	ret->ops_limit = core->config.ops_max;
 	ret->ops_in_flight = core->op_count;
-	ret->slots = core->slots.count;
-	ret->slots_evicted = core->slots.evicted;
-	ret->records_cached = core->slots.cache.map.count - core->slots.count;
-	ret->record_cache_bytes = core->slots.cache.bytes;
-	ret->record_cache_bytes_max = core->slots.cache.bytes_max;
-	ret->ledger_entries = core->ledger.entries.count;
-	ret->rescues_pending = core->rescues.entries.count;
-	ret->gc_blocked = core->gc.blocked;
-	ret->moves_in = core->moves.in_count;
+	ret->slots = core->slots->count;
+	ret->slots_evicted = core->slots->evicted;
+	ret->records_cached = core->slots->cache.map.count - core->slots->count;
+	ret->record_cache_bytes = core->slots->cache.bytes;
+	ret->record_cache_bytes_max = core->slots->cache.bytes_max;
+	ret->ledger_entries = core->ledger->entries.count;
+	ret->rescues_pending = core->rescues->entries.count;
+	ret->gc_blocked = core->gc->blocked;
+	ret->moves_in = core->moves->in_count;
 	ret->move_bytes_left = moves_bytes_left(core);
 	ret->move_rate = core->pace.rate;
-	ret->ranges_left = core->leaving.left_count;
+	ret->ranges_left = core->leaving->left_count;
 	ret->trees_building = trees_building(core);
 	ret->record_count = ret->record_bytes = 0;
-	for (uint32_t p = core->config.shard; p < core->trees.count; p += core->config.shard_count) {
+	for (uint32_t p = core->config.shard; p < core->trees->count; p += core->config.shard_count) {
 		uint64_t keys, bytes;
 		if (!tree_totals(core, (uint16_t)p, &keys, &bytes, NULL))
 			continue;
@@ -587,9 +631,10 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 		node_id index = core->map->desc.nodes[i].index;
 		ret->hints_pending += hints_pending(core, index);
 		ret->partitions_dirty += hints_dirty(core, index);
-		ret->peer_epochs[ret->peer_count] = core->detector.peers[index].map_epoch;
-		ret->peer_ahead_ms[ret->peer_count] = core->detector.peers[index].clock_ahead_ms;
-		memcpy(ret->peer_took[ret->peer_count], core->detector.peers[index].took, sizeof ret->peer_took[0]);
+		ret->peer_epochs[ret->peer_count] = core->detector->peers[index].map_epoch;
+		ret->peer_ahead_ms[ret->peer_count] = core->detector->peers[index].clock_ahead_ms;
+		memcpy(ret->peer_took[ret->peer_count], core->detector->peers[index].took,
+		       sizeof ret->peer_took[0]);
 		struct status_peer *peer = &ret->peers[ret->peer_count++];
 		detector_tell(core, index, peer);
 		peer->hints_pending = hints_pending(core, index);

@@ -2,12 +2,19 @@
 #include "replication/request.h"
 
 #include "replication/cluster/form.h"
+#include "replication/cluster/membership.h"
+#include "replication/cluster/move_status.h"
 #include "replication/cluster/prediction.h"
+#include "replication/core/actions.h"
 #include "replication/core/setback.h"
+#include "replication/explain.h"
+#include "replication/gc/gc.h"
 #include "replication/model/recent.h"
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
+#include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
+#include "replication/repair/repair.h"
 
 bool request_is_forwardable(uint16_t opcode)
 {

@@ -52,7 +52,7 @@ int main(void)
 	struct actions actions;
 	actions_init(&actions);
 	core->out = &actions;
-	core->trees = (struct trees){.of = of, .count = 1};
+	core->trees = &(struct trees){.of = of, .count = 1};
 	t->state = TREE_READY;
 	for (int i = 0; i < MICRO_CALLS; i++)
 		snprintf(keys[i], sizeof keys[i], "bench/%010u", (unsigned)i % 1000000000u);

@@ -2,8 +2,14 @@
 #include "replication/cluster/driver.h"
 
 #include "base/rng.h"
+#include "replication/cluster/map_acceptor.h"
+#include "replication/cluster/map_register.h"
+#include "replication/cluster/membership.h"
+#include "replication/cluster/move_status.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/model/quorum.h"
+#include "replication/peers/detector.h"
 #include "replication/plan/placement.h"
 #include "replication/plan/voters.h"
 
@@ -223,15 +229,15 @@ uint32_t driver_count_waiting(const struct map_desc *map, const node_id *plan)
 
 void driver_release(struct node_core *core)
 {
-	free(core->driver.plan);
-	core->driver.plan = NULL;
+	free(core->driver->plan);
+	core->driver->plan = NULL;
 }
 
-void driver_map_changed(struct node_core *core) { core->driver.plan_epoch = 0; }
+void driver_map_changed(struct node_core *core) { core->driver->plan_epoch = 0; }
 
 static void plan_now(struct node_core *core)
 {
-	struct driver *d = &core->driver;
+	struct driver *d = core->driver;
 	const struct map_desc *map = &core->map->desc;
 	if (d->plan_epoch == map->epoch)
 		return;
@@ -245,12 +251,12 @@ static void plan_now(struct node_core *core)
 uint32_t driver_waiting(struct node_core *core)
 {
 	plan_now(core);
-	return core->driver.waiting;
+	return core->driver->waiting;
 }
 
 static void note_silence(struct node_core *core)
 {
-	struct driver *d = &core->driver;
+	struct driver *d = core->driver;
 	for (node_id i = 0; i < core->map->desc.node_count; i++) {
 		enum peer_state state = detector_state(core, i);
 		if (d->heard_us[i] == 0 || state == PEER_UP || state == PEER_SELF)
@@ -294,16 +300,16 @@ static void fill_view(struct node_core *core, struct driver_view *view, enum mov
 	for (node_id i = 0; i < map->node_count; i++) {
 		enum peer_state state = detector_state(core, i);
 		/* Nobody is known to be down before he was asked. */
-		view->live[i] = state == PEER_SELF || (state == PEER_UP && core->detector.peers[i].map_epoch > 0);
+		view->live[i] = state == PEER_SELF || (state == PEER_UP && core->detector->peers[i].map_epoch > 0);
 		view->clock_off[i] = detector_clock_differs(core, i);
-		view->fit[i] = core->now.mono_us - core->driver.heard_us[i] < VOTER_SILENT_US;
-		view->drained[i] = core->detector.peers[i].drained;
+		view->fit[i] = core->now.mono_us - core->driver->heard_us[i] < VOTER_SILENT_US;
+		view->drained[i] = core->detector->peers[i].drained;
 	}
 	for (uint32_t i = 0; i < map->move_count; i++)
 		moves[i] = judge_move(core, &map->moves[i]);
 	view->moves = moves;
 	view->seed = rng_next(&core->rng);
-	view->plan = core->driver.plan_is_good ? core->driver.plan : NULL;
+	view->plan = core->driver->plan_is_good ? core->driver->plan : NULL;
 }
 
 /** Nodes in any order. */
@@ -350,8 +356,8 @@ static void ignore_verdict(struct node_core *core, void *owner, enum map_verdict
 /** True if the vote for a next map was long ago, and whoever wanted it has not told what came of it. */
 static bool vote_lingers(struct node_core *core)
 {
-	struct driver *d = &core->driver;
-	const struct map_acceptor *a = &core->map_acceptor;
+	struct driver *d = core->driver;
+	const struct map_acceptor *a = core->map_acceptor;
 	bool open = a->value && a->epoch == core->map->desc.epoch + 1;
 	struct version vote = open ? a->accepted : VERSION_NONE;
 	if (!version_equal(vote, d->vote)) {
@@ -365,13 +371,13 @@ static bool vote_lingers(struct node_core *core)
 static void vote_looked_up(struct node_core *core, void *owner, enum map_verdict verdict)
 {
 	(void)owner;
-	core->driver.vote_is_void = verdict == MAP_DONE;
-	core->driver.vote_us = core->now.mono_us;
+	core->driver->vote_is_void = verdict == MAP_DONE;
+	core->driver->vote_us = core->now.mono_us;
 }
 
 void driver_tick(struct node_core *core)
 {
-	struct driver *d = &core->driver;
+	struct driver *d = core->driver;
 	if (core->config.shard != 0)
 		return;
 	note_silence(core);

@@ -2,6 +2,8 @@
 #include "replication/cluster/form.h"
 
 #include "base/hash.h"
+#include "replication/core/actions.h"
+#include "replication/peers/map_spread.h"
 #include "replication/peers/reply.h"
 #include "replication/plan/placement.h"
 #include "replication/plan/voters.h"
@@ -82,7 +84,7 @@ static const char *form_refusal(const struct node_core *core, const struct msg_c
 	}
 	if (core->now.mono_us < core->reserved_until_us)
 		return "this node is taking part in forming another cluster; wait for that, or a minute, and try again";
-	if (core->map_spread.saving)
+	if (core->map_spread->saving)
 		return "this node is being admitted to another cluster";
 	if (core->form)
 		return "this node is forming a cluster right now; wait for the answer to that request";
@@ -180,7 +182,7 @@ static const char *reserve_refusal(const struct node_core *core, const struct ms
 	if (core->map && !uuid_equal(&core->map->desc.cluster, &in->cluster))
 		return "it already belongs to a cluster";
 	if (!core->map && other &&
-	    (core->form || core->map_spread.saving || core->now.mono_us < core->reserved_until_us))
+	    (core->form || core->map_spread->saving || core->now.mono_us < core->reserved_until_us))
 		return "it is taking part in forming another cluster";
 	return NULL;
 }
@@ -254,7 +256,7 @@ static void form_save(struct node_core *core)
 		return;
 	}
 	f->phase = FORM_SAVING;
-	core->map_spread.saving = true;
+	core->map_spread->saving = true;
 	core_save_map(core, &desc);
 }
 

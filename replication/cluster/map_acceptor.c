@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/peers/map_spread.h"
 #include "replication/plan/map_image.h"
@@ -22,7 +23,7 @@ struct held_vote {
 
 static struct disk_key row_key(void) { return (struct disk_key){.table = DISK_META, .key = slice_str(VOTE_ROW)}; }
 
-void map_acceptor_init(struct node_core *core) { ilist_init(&core->map_acceptor.held); }
+void map_acceptor_init(struct node_core *core) { ilist_init(&core->map_acceptor->held); }
 
 void map_acceptor_start(struct node_core *core)
 {
@@ -35,13 +36,13 @@ void map_acceptor_start(struct node_core *core)
 void map_acceptor_release(struct node_core *core)
 {
 	struct ilink *link;
-	while ((link = ilist_pop_front(&core->map_acceptor.held))) {
+	while ((link = ilist_pop_front(&core->map_acceptor->held))) {
 		struct held_vote *held = container_of(link, struct held_vote, link);
 		cluster_map_free(held->value);
 		free(held);
 	}
-	cluster_map_free(core->map_acceptor.value);
-	core->map_acceptor.value = NULL;
+	cluster_map_free(core->map_acceptor->value);
+	core->map_acceptor->value = NULL;
 }
 
 static struct version get_version(struct reader *r)
@@ -71,7 +72,7 @@ static bool parse_row(struct map_acceptor *a, struct slice value)
 
 void map_acceptor_loaded(struct node_core *core, bool found, struct slice value)
 {
-	struct map_acceptor *a = &core->map_acceptor;
+	struct map_acceptor *a = core->map_acceptor;
 	KV_ASSERT(!a->loaded);
 	if (found && !MUTANT(mapforget) && !parse_row(a, value)) {
 		core_stop(core, KV_CORRUPT, "what this node voted for as the next cluster map cannot be read");
@@ -82,7 +83,7 @@ void map_acceptor_loaded(struct node_core *core, bool found, struct slice value)
 
 static void save_row(struct node_core *core)
 {
-	struct map_acceptor *a = &core->map_acceptor;
+	struct map_acceptor *a = core->map_acceptor;
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
 	buf_append_u8(&bytes, VOTE_FORMAT);
 	buf_append_le64(&bytes, a->epoch);
@@ -99,7 +100,7 @@ static void save_row(struct node_core *core)
 /** What was promised and accepted for an epoch that has its map counts no more. */
 static void turn_to(struct node_core *core, uint64_t epoch)
 {
-	struct map_acceptor *a = &core->map_acceptor;
+	struct map_acceptor *a = core->map_acceptor;
 	if (a->epoch == epoch)
 		return;
 	if (a->value)
@@ -116,14 +117,14 @@ static struct msg *vote_reply(struct node_core *core, const struct msg *m, enum 
 	reply->vote = (struct msg_vote){.ballot = m->vote.ballot,
 					.epoch = m->vote.epoch,
 					.status = status,
-					.promised = core->map_acceptor.promised};
+					.promised = core->map_acceptor->promised};
 	return reply;
 }
 
 /** The answer that this ballot has the node's vote, when that is durable. TELL: with what was accepted before. */
 static void answer_yes(struct node_core *core, node_id to, const struct msg *m, bool tell)
 {
-	struct map_acceptor *a = &core->map_acceptor;
+	struct map_acceptor *a = core->map_acceptor;
 	struct msg *reply = vote_reply(core, m, KV_OK);
 	struct cluster_map *value = tell && a->value ? cluster_map_new(&a->value->desc) : NULL;
 	if (tell)
@@ -143,7 +144,7 @@ static void answer_yes(struct node_core *core, node_id to, const struct msg *m, 
 
 void map_acceptor_written(struct node_core *core)
 {
-	struct map_acceptor *a = &core->map_acceptor;
+	struct map_acceptor *a = core->map_acceptor;
 	struct ilink *link;
 	while ((link = ilist_first(&a->held))) {
 		struct held_vote *held = container_of(link, struct held_vote, link);
@@ -160,7 +161,7 @@ void map_acceptor_written(struct node_core *core)
 
 static void prepare(struct node_core *core, node_id from, const struct msg *m)
 {
-	struct map_acceptor *a = &core->map_acceptor;
+	struct map_acceptor *a = core->map_acceptor;
 	if (version_less(m->vote.ballot, a->promised)) {
 		core_send(core, from, vote_reply(core, m, KV_CONFLICT));
 		return;
@@ -181,7 +182,7 @@ static bool is_next(const struct node_core *core, const struct map_desc *map, ui
 
 static void accept(struct node_core *core, node_id from, const struct msg *m)
 {
-	struct map_acceptor *a = &core->map_acceptor;
+	struct map_acceptor *a = core->map_acceptor;
 	if (version_less(m->vote.ballot, a->promised)) {
 		core_send(core, from, vote_reply(core, m, KV_CONFLICT));
 		return;
@@ -202,7 +203,7 @@ static void accept(struct node_core *core, node_id from, const struct msg *m)
 
 void map_acceptor_asked(struct node_core *core, node_id from, const struct msg *m)
 {
-	struct map_acceptor *a = &core->map_acceptor;
+	struct map_acceptor *a = core->map_acceptor;
 	uint64_t present = core->map->desc.epoch;
 	if (!a->loaded || a->held_count >= HELD_MAX || version_is_none(m->vote.ballot))
 		return;

@@ -2,20 +2,22 @@
 #include "replication/cluster/map_register.h"
 
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/model/quorum.h"
+#include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 #include "replication/plan/map_image.h"
 
 _Static_assert(2 * VOTERS_MAX <= 32, "targets are bits of a uint32_t");
 
-bool map_register_is_busy(const struct node_core *core) { return core->map_register.phase != MAP_IDLE; }
+bool map_register_is_busy(const struct node_core *core) { return core->map_register->phase != MAP_IDLE; }
 
 void map_register_release(struct node_core *core)
 {
-	cluster_map_free(core->map_register.wanted);
-	cluster_map_free(core->map_register.proposed);
-	core->map_register = (struct map_register){0};
+	cluster_map_free(core->map_register->wanted);
+	cluster_map_free(core->map_register->proposed);
+	*core->map_register = (struct map_register){0};
 }
 
 /** Messages under way may point into it. */
@@ -27,7 +29,7 @@ static void give_back(struct node_core *core, struct cluster_map **map)
 
 static void finish(struct node_core *core, enum map_verdict verdict)
 {
-	struct map_register *r = &core->map_register;
+	struct map_register *r = core->map_register;
 	KV_ASSERT(r->phase != MAP_IDLE);
 	map_verdict_fn *tell = r->verdict;
 	void *owner = r->owner;
@@ -80,7 +82,7 @@ static bool voters_differ(const struct map_register *r, const struct map_desc *n
 
 static void send_votes(struct node_core *core)
 {
-	struct map_register *r = &core->map_register;
+	struct map_register *r = core->map_register;
 	bool accepting = r->phase == MAP_ACCEPTING;
 	for (uint32_t i = 0; i < r->target_count; i++) {
 		if (r->yes & 1u << i)
@@ -98,7 +100,7 @@ static void send_votes(struct node_core *core)
 
 static void begin_phase(struct node_core *core, enum map_phase phase)
 {
-	struct map_register *r = &core->map_register;
+	struct map_register *r = core->map_register;
 	r->phase = phase;
 	r->message_id = core_next_id(core);
 	r->yes = 0;
@@ -109,7 +111,7 @@ static void begin_phase(struct node_core *core, enum map_phase phase)
 /** Rounds count up in one life of a node, and a life has its number: no ballot is made twice. */
 static void begin_round(struct node_core *core)
 {
-	struct map_register *r = &core->map_register;
+	struct map_register *r = core->map_register;
 	KV_ASSERT(core->map->desc.epoch == r->base);
 	const struct map_desc *asked = MUTANT(mapvoters) && r->wanted ? &r->wanted->desc : &core->map->desc;
 	give_back(core, &r->proposed);
@@ -127,7 +129,7 @@ static void begin_round(struct node_core *core)
 static void begin(struct node_core *core, struct cluster_map *wanted, usec_t give_up_us, map_verdict_fn *verdict,
 		  void *owner)
 {
-	struct map_register *r = &core->map_register;
+	struct map_register *r = core->map_register;
 	KV_ASSERT(r->phase == MAP_IDLE);
 	r->wanted = wanted;
 	r->verdict = verdict;
@@ -155,7 +157,7 @@ void map_register_look(struct node_core *core, usec_t give_up_us, map_verdict_fn
 
 static void pause_round(struct node_core *core)
 {
-	struct map_register *r = &core->map_register;
+	struct map_register *r = core->map_register;
 	usec_t most_us = VOTE_BACKOFF_MIN_US << MIN(r->tries, 6u);
 	r->tries++;
 	r->phase = MAP_PAUSING;
@@ -165,7 +167,7 @@ static void pause_round(struct node_core *core)
 
 static void prepared(struct node_core *core)
 {
-	struct map_register *r = &core->map_register;
+	struct map_register *r = core->map_register;
 	if (MUTANT(mapfresh))
 		give_back(core, &r->proposed);
 	if (!r->proposed && !r->wanted) {
@@ -187,7 +189,7 @@ static void prepared(struct node_core *core)
 /** No other map can have this epoch any more. */
 static void decided(struct node_core *core)
 {
-	struct map_register *r = &core->map_register;
+	struct map_register *r = core->map_register;
 	r->phase = MAP_SAVING;
 	r->message_id = 0;
 	(void)!map_spread_take(core, &r->proposed->desc); /* if another is being saved: tried again */
@@ -195,7 +197,7 @@ static void decided(struct node_core *core)
 
 static void advance(struct node_core *core)
 {
-	struct map_register *r = &core->map_register;
+	struct map_register *r = core->map_register;
 	if (!have_majority(r, r->old_voters, r->old_count))
 		return;
 	if (r->phase == MAP_PREPARING) {
@@ -210,7 +212,7 @@ static void advance(struct node_core *core)
 /** Takes over what was accepted under the greatest ballot told; false if the answer cannot be what it says. */
 static bool note_found(struct node_core *core, const struct msg_vote *v)
 {
-	struct map_register *r = &core->map_register;
+	struct map_register *r = core->map_register;
 	if (version_is_none(v->accepted) || version_at_most(v->accepted, r->found))
 		return true;
 	if (!v->map || v->map->epoch != r->base + 1 || cluster_map_check(v->map, NULL) != KV_OK ||
@@ -224,7 +226,7 @@ static bool note_found(struct node_core *core, const struct msg_vote *v)
 
 void map_register_answered(struct node_core *core, node_id from, const struct msg *m)
 {
-	struct map_register *r = &core->map_register;
+	struct map_register *r = core->map_register;
 	const struct msg_vote *v = &m->vote;
 	if (v->status == KV_STALE && v->map)
 		(void)!map_spread_take(core, v->map);
@@ -255,19 +257,19 @@ static bool is_conveyed(const struct node_core *core)
 	uint32_t have = 0;
 	for (uint32_t i = 0; i < map->voter_count; i++)
 		have += map->voters[i] == core->self ||
-			core->detector.peers[map->voters[i]].map_epoch >= map->epoch;
+			core->detector->peers[map->voters[i]].map_epoch >= map->epoch;
 	return have >= quorum_majority(map->voter_count);
 }
 
 void map_register_heard(struct node_core *core)
 {
-	if (core->map_register.phase == MAP_CONVEYING && is_conveyed(core))
+	if (core->map_register->phase == MAP_CONVEYING && is_conveyed(core))
 		finish(core, MAP_DONE);
 }
 
 void map_register_map_changed(struct node_core *core)
 {
-	struct map_register *r = &core->map_register;
+	struct map_register *r = core->map_register;
 	const struct map_desc *map = &core->map->desc;
 	if (r->phase == MAP_IDLE || map->epoch <= r->base)
 		return;
@@ -293,12 +295,12 @@ void map_register_map_changed(struct node_core *core)
 static void give_up(struct node_core *core)
 {
 	COVER(map_given_up);
-	finish(core, core->map_register.sent ? MAP_OPEN : MAP_FAILED);
+	finish(core, core->map_register->sent ? MAP_OPEN : MAP_FAILED);
 }
 
 void map_register_tick(struct node_core *core)
 {
-	struct map_register *r = &core->map_register;
+	struct map_register *r = core->map_register;
 	usec_t now = core->now.mono_us;
 	switch (r->phase) {
 	case MAP_IDLE:

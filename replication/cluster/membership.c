@@ -3,10 +3,15 @@
 
 #include "base/hash.h"
 #include "replication/cluster/form.h"
+#include "replication/cluster/map_register.h"
 #include "replication/cluster/prediction.h"
+#include "replication/cluster/relocation.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
+#include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
+#include "replication/plan/map_draft.h"
 #include "replication/plan/membership_rules.h"
 
 enum { CHANGE_ARENA_MAX = 16 << 10 };
@@ -45,7 +50,7 @@ struct change {
 	struct arena arena;
 };
 
-void membership_init(struct node_core *core) { ilist_init(&core->membership.changes); }
+void membership_init(struct node_core *core) { ilist_init(&core->membership->changes); }
 
 static void change_free(struct change *c)
 {
@@ -56,16 +61,16 @@ static void change_free(struct change *c)
 void membership_release(struct node_core *core)
 {
 	struct ilink *link;
-	while ((link = ilist_pop_front(&core->membership.changes)))
+	while ((link = ilist_pop_front(&core->membership->changes)))
 		change_free(container_of(link, struct change, link));
-	core->membership.count = 0;
-	core->membership.proposed = NULL;
+	core->membership->count = 0;
+	core->membership->proposed = NULL;
 }
 
 bool membership_is_busy(const struct node_core *core)
 {
-	for (struct ilink *l = ilist_first(&core->membership.changes); l;
-	     l = ilist_next(&core->membership.changes, l)) {
+	for (struct ilink *l = ilist_first(&core->membership->changes); l;
+	     l = ilist_next(&core->membership->changes, l)) {
 		if (container_of(l, struct change, link)->phase >= CHANGE_WAITING)
 			return true;
 	}
@@ -99,7 +104,7 @@ static void answer_newcomer(struct node_core *core, struct slice address, uint64
 
 static void change_end(struct node_core *core, struct change *c, enum kv_status status, const char *text)
 {
-	struct membership *s = &core->membership;
+	struct membership *s = core->membership;
 	if (c->origin == FROM_CLIENT)
 		answer_client(core, c->client, status, text, status == KV_OK ? c->token : slice_of(NULL, 0));
 	else if (c->origin == FROM_PLANNER)
@@ -127,8 +132,8 @@ static void fill_live(const struct node_core *core, bool live[NODES_MAX])
 static void change_decided(struct node_core *core, void *owner, enum map_verdict verdict)
 {
 	struct change *c = owner;
-	KV_ASSERT(core->membership.proposed == c);
-	core->membership.proposed = NULL;
+	KV_ASSERT(core->membership->proposed == c);
+	core->membership->proposed = NULL;
 	c->phase = CHANGE_WAITING;
 	if (verdict == MAP_DONE)
 		change_end(core, c, KV_OK, "");
@@ -141,7 +146,7 @@ static void change_decided(struct node_core *core, void *owner, enum map_verdict
 		change_end(core, c, KV_UNAVAILABLE,
 			   "no majority of the nodes that decide on the map can be reached; nothing was changed");
 	else /* If the next epoch has another map this one was not made; behind a later one it may lie unseen. */
-		c->order.may_have_happened |= core->map->desc.epoch > core->map_register.base + 1;
+		c->order.may_have_happened |= core->map->desc.epoch > core->map_register->base + 1;
 }
 
 /**
@@ -153,15 +158,15 @@ static bool is_overtaken(const struct node_core *core, const struct change *c)
 {
 	KV_ASSERT(c->origin == FROM_NODE && c->order.node < NODES_MAX);
 	const struct map_node *node = cluster_map_node(core->map, c->order.node);
-	return !node || c->life < core->detector.peers[node->index].incarnation ||
+	return !node || c->life < core->detector->peers[node->index].incarnation ||
 	       !slice_equal(node->peer_address, c->was);
 }
 
 static void change_looked(struct node_core *core, void *owner, enum map_verdict verdict)
 {
 	struct change *c = owner;
-	KV_ASSERT(core->membership.proposed == c);
-	core->membership.proposed = NULL;
+	KV_ASSERT(core->membership->proposed == c);
+	core->membership->proposed = NULL;
 	c->phase = CHANGE_WAITING;
 	if (verdict == MAP_DONE)
 		c->looked = true;
@@ -180,7 +185,7 @@ static bool change_look(struct node_core *core, struct change *c)
 		return false;
 	COVER(map_looked_for);
 	c->phase = CHANGE_PROPOSED;
-	core->membership.proposed = c;
+	core->membership->proposed = c;
 	map_register_look(core, c->deadline_us, change_looked, c);
 	return true;
 }
@@ -189,8 +194,8 @@ static bool change_look(struct node_core *core, struct change *c)
 static void fill_told(const struct node_core *core, const struct change_order *told[NODES_MAX])
 {
 	memset(told, 0, NODES_MAX * sizeof *told);
-	for (struct ilink *l = ilist_first(&core->membership.changes); l;
-	     l = ilist_next(&core->membership.changes, l)) {
+	for (struct ilink *l = ilist_first(&core->membership->changes); l;
+	     l = ilist_next(&core->membership->changes, l)) {
 		const struct change *c = container_of(l, struct change, link);
 		if (c->origin == FROM_NODE && !is_overtaken(core, c))
 			told[c->order.node] = &c->order;
@@ -208,8 +213,8 @@ static void hold(const struct node_core *core, struct change *c)
 /** Somebody moved: what was held may be possible now. */
 static void let_go(struct node_core *core)
 {
-	for (struct ilink *l = ilist_first(&core->membership.changes); l;
-	     l = ilist_next(&core->membership.changes, l)) {
+	for (struct ilink *l = ilist_first(&core->membership->changes); l;
+	     l = ilist_next(&core->membership->changes, l)) {
 		struct change *c = container_of(l, struct change, link);
 		if (c->phase == CHANGE_HELD)
 			c->phase = CHANGE_WAITING;
@@ -254,17 +259,17 @@ static void change_propose(struct node_core *core, struct change *c)
 		change_end(core, c, err.status, err.message);
 	} else {
 		c->phase = CHANGE_PROPOSED;
-		core->membership.proposed = c;
+		core->membership->proposed = c;
 		map_register_propose(core, &draft.desc, c->deadline_us, change_decided, c);
 	}
 }
 
 static void propose_first(struct node_core *core)
 {
-	struct ilink *link = ilist_first(&core->membership.changes);
+	struct ilink *link = ilist_first(&core->membership->changes);
 	while (link && !map_register_is_busy(core)) {
 		struct change *c = container_of(link, struct change, link);
-		link = ilist_next(&core->membership.changes, link);
+		link = ilist_next(&core->membership->changes, link);
 		if (c->phase == CHANGE_WAITING)
 			change_propose(core, c);
 	}
@@ -275,7 +280,7 @@ static void propose_first(struct node_core *core)
 static struct change *change_new(struct node_core *core, enum change_origin origin, enum change_kind kind,
 				 usec_t deadline_us)
 {
-	struct membership *s = &core->membership;
+	struct membership *s = core->membership;
 	if (origin != FROM_NODE && s->count == CHANGES_MAX)
 		return NULL;
 	struct change *c = xcalloc(1, sizeof *c);
@@ -322,8 +327,8 @@ static void send_reserve(struct node_core *core, struct change *c)
 static node_id free_index(const struct node_core *core)
 {
 	uint32_t index = core->map->desc.node_count;
-	for (struct ilink *l = ilist_first(&core->membership.changes); l;
-	     l = ilist_next(&core->membership.changes, l)) {
+	for (struct ilink *l = ilist_first(&core->membership->changes); l;
+	     l = ilist_next(&core->membership->changes, l)) {
 		const struct change *c = container_of(l, struct change, link);
 		if (c->index != NODE_NONE)
 			index = MAX(index, c->index + 1u);
@@ -422,8 +427,8 @@ bool membership_reserved(struct node_core *core, const struct msg *m)
 	const struct msg_init *in = &m->init;
 	if (!core->map || !uuid_equal(&in->cluster, &core->map->desc.cluster))
 		return false;
-	for (struct ilink *l = ilist_first(&core->membership.changes); l;
-	     l = ilist_next(&core->membership.changes, l)) {
+	for (struct ilink *l = ilist_first(&core->membership->changes); l;
+	     l = ilist_next(&core->membership->changes, l)) {
 		struct change *c = container_of(l, struct change, link);
 		if (c->phase != CHANGE_RESERVING || c->index != in->index)
 			continue;
@@ -450,7 +455,7 @@ void membership_told(struct node_core *core, node_id from, const struct msg *m)
 	const struct map_node *node = cluster_map_node(core->map, from);
 	if (in->kind != CHANGE_ADDRESS || in->node != from || !node)
 		return;
-	struct peer *p = &core->detector.peers[from];
+	struct peer *p = &core->detector->peers[from];
 	if (life < p->incarnation)
 		return; /* late or doubled: the node has been started anew since, maybe elsewhere */
 	if (from != core->self) {
@@ -461,8 +466,8 @@ void membership_told(struct node_core *core, node_id from, const struct msg *m)
 	}
 	if (relocation_is_known(node, in->address, in->client_address, in->features))
 		return; /* only this node's link was wrong */
-	for (struct ilink *l = ilist_first(&core->membership.changes); l;
-	     l = ilist_next(&core->membership.changes, l)) {
+	for (struct ilink *l = ilist_first(&core->membership->changes); l;
+	     l = ilist_next(&core->membership->changes, l)) {
 		struct change *c = container_of(l, struct change, link);
 		if (c->origin != FROM_NODE || c->order.node != from || c->life != life)
 			continue;
@@ -486,8 +491,8 @@ void membership_told(struct node_core *core, node_id from, const struct msg *m)
 
 void membership_unreached(struct node_core *core, node_id node, struct slice why)
 {
-	for (struct ilink *l = ilist_first(&core->membership.changes); l;
-	     l = ilist_next(&core->membership.changes, l)) {
+	for (struct ilink *l = ilist_first(&core->membership->changes); l;
+	     l = ilist_next(&core->membership->changes, l)) {
 		struct change *c = container_of(l, struct change, link);
 		if (c->phase == CHANGE_RESERVING && c->index == node)
 			snprintf(c->why, sizeof c->why, "%.*s", (int)MIN(why.size, sizeof c->why),
@@ -507,8 +512,8 @@ void membership_admit(struct node_core *core, const struct msg *m)
 				"the node asked is not part of a cluster itself");
 		return;
 	}
-	for (struct ilink *l = ilist_first(&core->membership.changes); l;
-	     l = ilist_next(&core->membership.changes, l)) {
+	for (struct ilink *l = ilist_first(&core->membership->changes); l;
+	     l = ilist_next(&core->membership->changes, l)) {
 		const struct change *c = container_of(l, struct change, link);
 		if (c->order.kind == NODE_ADD && uuid_equal(&c->order.self.uuid, &in->self.uuid))
 			return; /* asked again */
@@ -529,7 +534,7 @@ void membership_admit(struct node_core *core, const struct msg *m)
 
 void membership_map_changed(struct node_core *core)
 {
-	struct membership *s = &core->membership;
+	struct membership *s = core->membership;
 	if (core->config.shard != 0)
 		return;
 	let_go(core);
@@ -584,10 +589,10 @@ void membership_tick(struct node_core *core)
 	if (core->config.shard != 0 || !core->map)
 		return;
 	relocation_tick(core);
-	struct ilink *link = ilist_first(&core->membership.changes);
+	struct ilink *link = ilist_first(&core->membership->changes);
 	while (link) {
 		struct change *c = container_of(link, struct change, link);
-		link = ilist_next(&core->membership.changes, link);
+		link = ilist_next(&core->membership->changes, link);
 		change_tick(core, c);
 	}
 	propose_first(core);

@@ -2,6 +2,8 @@
 #include "replication/cluster/move_status.h"
 
 #include "base/mutant.h"
+#include "replication/cluster/driver.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/peers/reply.h"
 
@@ -19,7 +21,7 @@ static uint64_t report_hash(uint16_t partition, node_id node) { return hash_u64(
 
 static struct move_report *find(const struct node_core *core, uint16_t partition, node_id node)
 {
-	struct hmap_node *at = hmap_first_same(&core->move_reports.heard, report_hash(partition, node));
+	struct hmap_node *at = hmap_first_same(&core->move_reports->heard, report_hash(partition, node));
 	for (; at; at = hmap_next_same(at)) {
 		struct move_report *r = container_of(at, struct move_report, node);
 		if (r->move.partition == partition && r->from == node)
@@ -30,16 +32,16 @@ static struct move_report *find(const struct node_core *core, uint16_t partition
 
 static void forget(struct node_core *core, struct move_report *r)
 {
-	hmap_remove(&core->move_reports.heard, &r->node);
+	hmap_remove(&core->move_reports->heard, &r->node);
 	free(r);
 }
 
 void move_status_release(struct node_core *core)
 {
 	struct hmap_node *at;
-	while ((at = hmap_first(&core->move_reports.heard)))
+	while ((at = hmap_first(&core->move_reports->heard)))
 		forget(core, container_of(at, struct move_report, node));
-	hmap_release(&core->move_reports.heard);
+	hmap_release(&core->move_reports->heard);
 }
 
 static bool is_new_member(const struct map_move *move, node_id node)
@@ -54,10 +56,10 @@ static bool is_new_member(const struct map_move *move, node_id node)
 
 static void forget_ended(struct node_core *core)
 {
-	struct hmap_node *at = hmap_first(&core->move_reports.heard);
+	struct hmap_node *at = hmap_first(&core->move_reports->heard);
 	while (at) {
 		struct move_report *r = container_of(at, struct move_report, node);
-		at = hmap_next(&core->move_reports.heard, at);
+		at = hmap_next(&core->move_reports->heard, at);
 		const struct map_move *move = cluster_map_row(core->map, r->move.partition).move;
 		if (!move || !uuid_equal(&move->session, &r->session) || !is_new_member(move, r->from))
 			forget(core, r);
@@ -73,7 +75,7 @@ static void expect(struct node_core *core, const struct map_move *move, node_id 
 	r->from = node;
 	r->session = move->session;
 	r->heard_us = r->progress_us = core->now.mono_us;
-	hmap_add(&core->move_reports.heard, &r->node, report_hash(move->partition, node));
+	hmap_add(&core->move_reports->heard, &r->node, report_hash(move->partition, node));
 }
 
 void move_status_set_map(struct node_core *core)
@@ -155,7 +157,7 @@ void move_status_list(struct node_core *core, uint64_t client, const struct msg 
 	if (core->map) {
 		const struct map_desc *d = &core->map->desc;
 		struct move_status *items =
-			actions_alloc(core->out, (core->move_reports.heard.count + 1) * sizeof *items);
+			actions_alloc(core->out, (core->move_reports->heard.count + 1) * sizeof *items);
 		list->epoch = d->epoch;
 		list->paused = d->paused;
 		list->waiting = driver_waiting(core);

@@ -6,7 +6,7 @@
 
 void newcomer_tick(struct node_core *core)
 {
-	struct newcomer *s = &core->newcomer;
+	struct newcomer *s = core->newcomer;
 	const struct core_config *config = &core->config;
 	if (config->shard != 0 || core->map || config->join_token.size == 0 || config->seed_count == 0 ||
 	    core->form)
@@ -32,7 +32,7 @@ void newcomer_answered(struct node_core *core, const struct msg *m)
 	if (core->map || !asked)
 		return;
 	if (in->status == KV_OK) {
-		core->newcomer.ask_us = core->now.mono_us + 5 * JOIN_RETRY_US; /* the map is on its way */
+		core->newcomer->ask_us = core->now.mono_us + 5 * JOIN_RETRY_US; /* the map is on its way */
 	} else if (status_class(in->status) == STATUS_FINAL) {
 		char text[240];
 		snprintf(text, sizeof text, "this node was not admitted to the cluster: %.*s",
@@ -43,7 +43,7 @@ void newcomer_answered(struct node_core *core, const struct msg *m)
 
 void newcomer_map_changed(struct node_core *core)
 {
-	struct newcomer *s = &core->newcomer;
+	struct newcomer *s = core->newcomer;
 	if (core->config.shard != 0 || s->seeds == 0)
 		return;
 	/* Links to seeds that the map has not given to a node. */

@@ -4,8 +4,11 @@
 #include <stdarg.h>
 
 #include "replication/cluster/driver.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
+#include "replication/plan/map_draft.h"
 #include "replication/plan/voters.h"
 #include "replication/tree/tree.h"
 

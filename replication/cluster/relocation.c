@@ -2,6 +2,7 @@
 #include "replication/cluster/relocation.h"
 
 #include "replication/core/core.h"
+#include "replication/peers/detector.h"
 
 bool relocation_is_known(const struct map_node *node, struct slice peer, struct slice client, uint64_t features)
 {
@@ -37,7 +38,7 @@ static node_id next_to_tell(const struct node_core *core, node_id after, bool an
 static struct slice next_seed(struct node_core *core)
 {
 	const struct core_config *config = &core->config;
-	uint32_t at = core->relocation.seed++ % (config->seed_count + 1);
+	uint32_t at = core->relocation->seed++ % (config->seed_count + 1);
 	return at < config->seed_count ? config->seeds[at] : cluster_map_node(core->map, core->self)->peer_address;
 }
 
@@ -60,7 +61,7 @@ static void tell_seed(struct node_core *core)
 
 void relocation_tick(struct node_core *core)
 {
-	struct relocation *r = &core->relocation;
+	struct relocation *r = core->relocation;
 	const struct core_config *c = &core->config;
 	const struct map_node *self = cluster_map_node(core->map, core->self);
 	if (!self || self->state == NODE_REMOVED || core->now.mono_us < r->next_us)

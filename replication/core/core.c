@@ -2,6 +2,7 @@
 #include "replication/core/core.h"
 
 #include "proto/keyhash.h"
+#include "replication/core/actions.h"
 #include "replication/core/setback.h"
 
 uint64_t core_next_id(struct node_core *core) { return ++core->id_last; }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The inside of a core: state that its modules share. Only replication/ includes this.
+ * The context of a step: time, the map, messages, the disk, and pointers to each subsystem's state.
+ * Only replication/ includes this.
  *
  * Modules call each other through the functions below; each owns the part of the state that carries its name. One event is
  * handled to its end, with all messages to the own node, before the next.
@@ -15,39 +16,12 @@
 #include "base/ilist.h"
 #include "base/pool.h"
 #include "base/rng.h"
-#include "replication/cluster/driver.h"
-#include "replication/cluster/map_acceptor.h"
-#include "replication/cluster/map_register.h"
-#include "replication/cluster/membership.h"
-#include "replication/cluster/move_status.h"
-#include "replication/cluster/newcomer.h"
-#include "replication/cluster/relocation.h"
+#include "replication/core/core_config.h"
 #include "replication/core/disk_watch.h"
 #include "replication/core/hooks.h"
 #include "replication/core/pace.h"
-#include "replication/explain.h"
-#include "replication/gc/gc.h"
 #include "replication/model/cluster_map.h"
 #include "replication/model/version.h"
-#include "replication/move/leaving.h"
-#include "replication/move/move.h"
-#include "replication/move/move_source.h"
-#include "replication/node_core.h"
-#include "replication/op/hints.h"
-#include "replication/op/staleness.h"
-#include "replication/op/turn.h"
-#include "replication/peers/detector.h"
-#include "replication/peers/health.h"
-#include "replication/peers/map_spread.h"
-#include "replication/repair/exchange.h"
-#include "replication/repair/repair.h"
-#include "replication/repair/tree_serve.h"
-#include "replication/replica/ledger.h"
-#include "replication/replica/partition.h"
-#include "replication/replica/rescue.h"
-#include "replication/replica/slot.h"
-#include "replication/tree/scrub.h"
-#include "replication/tree/tree.h"
 
 struct form;
 struct recent;
@@ -64,6 +38,39 @@ struct local_msg {
 	struct ilink link;
 	const struct msg *msg;
 };
+
+/**
+ * The state of the subsystems above core/, as X(struct tag, member). The types are incomplete here, so a file can look only
+ * into those whose header its layer may include. node_core_new allocates all of them, zeroed, in one block with the core.
+ */
+#define CORE_PARTS(X)                                                                                              \
+	X(detector, detector)                                                                                      \
+	X(health, health)                                                                                          \
+	X(map_spread, map_spread)                                                                                  \
+	X(trees, trees)                                                                                            \
+	X(scrub, scrub)                                                                                            \
+	X(slots, slots)                                                                                            \
+	X(partitions, partitions)                                                                                  \
+	X(ledger, ledger)                                                                                          \
+	X(rescues, rescues)                                                                                        \
+	X(turns, turns)                                                                                            \
+	X(hints, hints)                                                                                            \
+	X(staleness, staleness)                                                                                    \
+	X(tree_served, served)                                                                                     \
+	X(exchanges, exchanges)                                                                                    \
+	X(repair, repair)                                                                                          \
+	X(gc, gc)                                                                                                  \
+	X(moves, moves)                                                                                            \
+	X(leaving, leaving)                                                                                        \
+	X(move_source, move_source)                                                                                \
+	X(move_reports, move_reports)                                                                              \
+	X(map_acceptor, map_acceptor)                                                                              \
+	X(map_register, map_register)                                                                              \
+	X(membership, membership)                                                                                  \
+	X(newcomer, newcomer)                                                                                      \
+	X(relocation, relocation)                                                                                  \
+	X(driver, driver)                                                                                          \
+	X(explains, explains)
 
 struct node_core {
 	struct core_config config; /* slices point into texts */
@@ -95,56 +102,33 @@ struct node_core {
 	struct ilist held; /* of struct held_reply, in order of token: answers that wait for a write */
 	struct pool held_pool;
 
-	struct slots slots;
-	struct partitions partitions;
 	struct hmap reads;   /* of struct disk_wait, by token */
 	uint64_t token_last; /* reads and scans */
 
 	struct hmap ops; /* of struct op, by message id */
 	struct pool op_pool;
 	struct iheap timers; /* of struct op */
-	struct turns turns;
 	uint32_t op_count;
 	uint64_t op_bytes; /* values of operations in flight */
 	uint64_t id_last;  /* message ids */
 
 	struct recent *recent[NODES_MAX]; /* forwarded requests taken from each node; NULL until the first */
 
-	struct detector detector;
-	struct health health;
 	struct disk_watch disk;
-	struct hints hints;
-	struct staleness staleness;
-	struct ledger ledger;
-	struct rescues rescues;
 	struct pace pace;
-	struct moves moves;
-	struct leaving leaving;
-	struct move_source move_source;
-	struct move_reports move_reports;
-	struct trees trees;
-	struct gc gc;
-	struct tree_served served;
-	struct exchanges exchanges;
-	struct repair repair;
-	struct scrub scrub;
-	struct explains explains;
 	struct form *form;        /* a cluster being formed, or NULL */
 	struct uuid reserved_for; /* the cluster this empty node agreed to join */
 	usec_t reserved_until_us;
 	uint64_t reserved_asker; /* hash of the address of who formed it */
 	usec_t guest_until_us;   /* then NODE_GUEST's link is given up; 0: there is none */
-	struct map_acceptor map_acceptor;
-	struct map_register map_register;
-	struct map_spread map_spread;
-	struct membership membership;
-	struct newcomer newcomer;
-	struct relocation relocation;
-	struct driver driver;
 
 	usec_t repair_refill_us;
 	uint32_t repair_tokens;
 	usec_t explore_us; /* until then strong reads ask the nearest majority first */
+
+#define CORE_PART_POINTER_(type, name) struct type *name;
+	CORE_PARTS(CORE_PART_POINTER_)
+#undef CORE_PART_POINTER_
 
 	struct core_stats stats;
 };

@@ -2,6 +2,7 @@
 #include "replication/core/setback.h"
 
 #include "base/duration.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 
 static uint64_t ms_until(const struct node_core *core, hlc_t time)

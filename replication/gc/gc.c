@@ -6,6 +6,9 @@
 
 #include "base/mutant.h"
 #include "replication/gc/gc_session.h"
+#include "replication/peers/detector.h"
+#include "replication/replica/partition.h"
+#include "replication/tree/tree.h"
 
 enum {
 	LOOKS_A_TICK = 64, /* partitions */
@@ -26,7 +29,7 @@ void gc_stored(struct node_core *core, uint16_t partition, const struct record *
 	hlc_t end = gc_end_of(rec);
 	if (end == GC_NOTHING) /* most are so, and the partition's memory is not needed */
 		return;
-	struct gc_partition *g = &core->gc.items[partition];
+	struct gc_partition *g = &core->gc->items[partition];
 	g->oldest = MIN(g->oldest, end);
 }
 
@@ -119,7 +122,7 @@ static void nothing_to_do(const struct node_core *core, struct gc_partition *g)
 
 void gc_looked_after(struct node_core *core, uint16_t partition)
 {
-	struct gc_partition *g = &core->gc.items[partition];
+	struct gc_partition *g = &core->gc->items[partition];
 	/* Longer than it takes between two steps that are heard of here. */
 	usec_t while_us = MAX(2 * look_interval_us(core), GC_STEP_US);
 	g->due_us = 0;
@@ -131,9 +134,9 @@ void gc_looked_after(struct node_core *core, uint16_t partition)
 static struct gc_session **session_of(struct node_core *core, uint16_t partition)
 {
 	for (uint32_t i = 0; i < GC_SESSIONS_MAX; i++) {
-		struct gc_session *s = core->gc.sessions[i];
+		struct gc_session *s = core->gc->sessions[i];
 		if (s && s->partition == partition)
-			return &core->gc.sessions[i];
+			return &core->gc->sessions[i];
 	}
 	return NULL;
 }
@@ -141,8 +144,8 @@ static struct gc_session **session_of(struct node_core *core, uint16_t partition
 static struct gc_session **free_place(struct node_core *core)
 {
 	for (uint32_t i = 0; i < GC_SESSIONS_MAX; i++) {
-		if (!core->gc.sessions[i])
-			return &core->gc.sessions[i];
+		if (!core->gc->sessions[i])
+			return &core->gc->sessions[i];
 	}
 	return NULL;
 }
@@ -158,7 +161,7 @@ static void end_session(struct node_core *core, struct gc_session *s)
 void gc_session_looked(struct node_core *core, struct gc_session *s)
 {
 	uint16_t partition = s->partition;
-	struct gc_partition *g = &core->gc.items[partition];
+	struct gc_partition *g = &core->gc->items[partition];
 	struct row row = cluster_map_row(core->map, partition);
 	g->oldest = MIN(g->oldest, s->found);
 	if (g->oldest <= s->old && others_let(core, g, &row)) {
@@ -172,7 +175,7 @@ void gc_session_looked(struct node_core *core, struct gc_session *s)
 
 void gc_session_complete(struct node_core *core, struct gc_session *s)
 {
-	struct gc_partition *g = &core->gc.items[s->partition];
+	struct gc_partition *g = &core->gc->items[s->partition];
 	COVER(gc_complete);
 	core->stats.gc_sessions++;
 	g->oldest = MIN(g->oldest, s->found);
@@ -183,7 +186,7 @@ void gc_session_complete(struct node_core *core, struct gc_session *s)
 
 void gc_session_abort(struct node_core *core, struct gc_session *s, node_id node)
 {
-	struct gc_partition *g = &core->gc.items[s->partition];
+	struct gc_partition *g = &core->gc->items[s->partition];
 	COVER(gc_aborted);
 	core->stats.gc_aborted++;
 	g->oldest = 0;
@@ -203,7 +206,7 @@ static bool can_be_looked_at(struct node_core *core, uint16_t partition, const s
 /** True if the partition has, or may have, something that is worth a session. */
 static bool is_due(struct node_core *core, uint16_t partition)
 {
-	struct gc_partition *g = &core->gc.items[partition];
+	struct gc_partition *g = &core->gc->items[partition];
 	if (g->oldest == 0 && !has_mortals(core, partition))
 		g->oldest = GC_NOTHING;
 	if (g->oldest > worth_end(core) && !is_unfinished(core, partition)) {
@@ -217,7 +220,7 @@ static bool is_due(struct node_core *core, uint16_t partition)
 
 static void look_at(struct node_core *core, uint16_t partition, struct gc_session **place)
 {
-	struct gc_partition *g = &core->gc.items[partition];
+	struct gc_partition *g = &core->gc->items[partition];
 	struct row row = cluster_map_row(core->map, partition);
 	if (row_position(&row, core->self) < 0)
 		nothing_to_do(core, g);
@@ -243,7 +246,7 @@ static void end_pass(struct gc *gc)
 
 static void walk(struct node_core *core)
 {
-	struct gc *gc = &core->gc;
+	struct gc *gc = core->gc;
 	struct gc_session **place;
 	for (uint32_t looks = 0; gc->next < gc->count && looks < LOOKS_A_TICK; looks++) {
 		if (!(place = free_place(core)))
@@ -257,7 +260,7 @@ static void walk(struct node_core *core)
 
 void gc_tick(struct node_core *core)
 {
-	struct gc *gc = &core->gc;
+	struct gc *gc = core->gc;
 	gc_member_tick(core);
 	for (uint32_t i = 0; i < GC_SESSIONS_MAX; i++) {
 		if (gc->sessions[i])
@@ -286,7 +289,7 @@ void gc_answered(struct node_core *core, node_id from, const struct msg *m)
 void gc_scan_done(struct node_core *core, uint64_t token, const struct disk_row *rows, uint32_t count, bool done)
 {
 	for (uint32_t i = 0; i < GC_SESSIONS_MAX; i++) {
-		struct gc_session *s = core->gc.sessions[i];
+		struct gc_session *s = core->gc->sessions[i];
 		if (s && s->scan_token == token) {
 			gc_session_scanned(core, s, rows, count, done);
 			return;
@@ -299,14 +302,14 @@ void gc_scan_done(struct node_core *core, uint64_t token, const struct disk_row 
 static void end_sessions(struct node_core *core)
 {
 	for (uint32_t i = 0; i < GC_SESSIONS_MAX; i++) {
-		if (core->gc.sessions[i])
-			gc_session_abort(core, core->gc.sessions[i], NODE_NONE);
+		if (core->gc->sessions[i])
+			gc_session_abort(core, core->gc->sessions[i], NODE_NONE);
 	}
 }
 
 void gc_set_map(struct node_core *core)
 {
-	struct gc *gc = &core->gc;
+	struct gc *gc = core->gc;
 	end_sessions(core);
 	if (gc->items)
 		return;
@@ -321,12 +324,12 @@ void gc_set_map(struct node_core *core)
 void gc_release(struct node_core *core)
 {
 	for (uint32_t i = 0; i < GC_SESSIONS_MAX; i++) {
-		if (core->gc.sessions[i])
-			end_session(core, core->gc.sessions[i]);
+		if (core->gc->sessions[i])
+			end_session(core, core->gc->sessions[i]);
 	}
 	gc_member_release(core);
-	free(core->gc.items);
-	core->gc.items = NULL;
+	free(core->gc->items);
+	core->gc->items = NULL;
 }
 
 static uint64_t clean_age_ms(const struct node_core *core, const struct gc_partition *g)
@@ -341,8 +344,8 @@ void gc_report(struct node_core *core, struct msg_repair *ret)
 	ret->purge_age_ms = 0;
 	ret->purge_blocked = 0;
 	ret->purge_blocked_by = NODE_NONE;
-	for (uint32_t i = core->config.shard; i < core->gc.count; i += core->config.shard_count) {
-		const struct gc_partition *g = &core->gc.items[i];
+	for (uint32_t i = core->config.shard; i < core->gc->count; i += core->config.shard_count) {
+		const struct gc_partition *g = &core->gc->items[i];
 		ret->purge_age_ms = MAX(ret->purge_age_ms, clean_age_ms(core, g));
 		if (g->blocked_by == NODE_NONE)
 			continue;

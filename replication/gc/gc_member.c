@@ -7,10 +7,14 @@
  * below the floor is then known to be nothing but that session's SYNC.
  */
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/core/page.h"
 #include "replication/gc/gc.h"
 #include "replication/peers/map_spread.h"
+#include "replication/replica/acceptor.h"
+#include "replication/replica/partition.h"
+#include "replication/replica/rescue.h"
 
 struct gc_task {
 	struct ilink link;
@@ -34,12 +38,12 @@ struct gc_task {
 	uint8_t checks[GC_KEYS_MAX];      /* CHECK: enum gc_check */
 };
 
-void gc_member_init(struct node_core *core) { ilist_init(&core->gc.tasks); }
+void gc_member_init(struct node_core *core) { ilist_init(&core->gc->tasks); }
 
 static void task_free(struct node_core *core, struct gc_task *t)
 {
 	ilist_remove(&t->link);
-	core->gc.task_count--;
+	core->gc->task_count--;
 	blob_unref(t->page);
 	free(t);
 }
@@ -47,7 +51,7 @@ static void task_free(struct node_core *core, struct gc_task *t)
 void gc_member_release(struct node_core *core)
 {
 	struct ilink *link;
-	while ((link = ilist_first(&core->gc.tasks)))
+	while ((link = ilist_first(&core->gc->tasks)))
 		task_free(core, container_of(link, struct gc_task, link));
 }
 
@@ -173,9 +177,9 @@ static bool is_in_step(const struct gc_task *t, uint32_t key, const struct msg_r
 
 bool gc_member_answered(struct node_core *core, const struct msg *m)
 {
-	struct ilink *link = ilist_first(&core->gc.tasks);
+	struct ilink *link = ilist_first(&core->gc->tasks);
 	while (link && container_of(link, struct gc_task, link)->id != m->id)
-		link = ilist_next(&core->gc.tasks, link);
+		link = ilist_next(&core->gc->tasks, link);
 	if (!link)
 		return false;
 	struct gc_task *t = container_of(link, struct gc_task, link);
@@ -186,7 +190,7 @@ bool gc_member_answered(struct node_core *core, const struct msg *m)
 	else if (t->step == GC_SYNC && COVER_IF(!is_in_step(t, m->shard, &m->answer), gc_sync_refused))
 		t->status = KV_NOT_READY;
 	else if (t->step == GC_DROP && COVER_IF(m->answer.answer != ANSWER_STORED, gc_drop_refused))
-		core->gc.items[t->partition].oldest = 0; /* it stays here: look again */
+		core->gc->items[t->partition].oldest = 0; /* it stays here: look again */
 	go_on(core, t);
 	return true;
 }
@@ -205,13 +209,13 @@ static enum kv_status may_take_part(struct node_core *core, node_id from, const 
 	}
 	bool ready = partitions_are_loaded(core) && partition_serves(core, m->gc.partition);
 	ready = ready && !rescue_blocks_purge(core, m->gc.partition, m->gc.floor);
-	return ready && core->gc.task_count < GC_TASKS_MAX ? KV_OK : KV_NOT_READY;
+	return ready && core->gc->task_count < GC_TASKS_MAX ? KV_OK : KV_NOT_READY;
 }
 
 /** True if M belongs to the session that sealed last, in this life. */
 static bool is_of_session(const struct node_core *core, node_id from, const struct msg *m)
 {
-	const struct gc_partition *g = &core->gc.items[m->gc.partition];
+	const struct gc_partition *g = &core->gc->items[m->gc.partition];
 	struct row row = cluster_map_row(core->map, m->gc.partition);
 	return (g->runner == from && g->row_epoch == row.config_epoch && version_equal(g->floor, m->gc.floor)) ||
 	       MUTANT(gctime);
@@ -219,7 +223,7 @@ static bool is_of_session(const struct node_core *core, node_id from, const stru
 
 static enum kv_status seal(struct node_core *core, node_id from, const struct msg *m)
 {
-	struct gc_partition *g = &core->gc.items[m->gc.partition];
+	struct gc_partition *g = &core->gc->items[m->gc.partition];
 	struct partition *p = partition_at(core, m->gc.partition);
 	if (core_is_ahead(core, m->gc.floor))
 		return KV_CLOCK;
@@ -282,27 +286,27 @@ void gc_member_asked(struct node_core *core, node_id from, const struct msg *m)
 	t->page = page;
 	t->rest = reader_of(m->gc.step == GC_SEAL ? slice_of(NULL, 0) : blob_slice(page));
 	t->until_us = core->now.mono_us + GC_STEP_US;
-	ilist_push_back(&core->gc.tasks, &t->link);
-	core->gc.task_count++;
+	ilist_push_back(&core->gc->tasks, &t->link);
+	core->gc->task_count++;
 	go_on(core, t);
 }
 
 void gc_member_written(struct node_core *core)
 {
-	struct ilink *link = ilist_first(&core->gc.tasks);
+	struct ilink *link = ilist_first(&core->gc->tasks);
 	while (link) {
 		struct gc_task *t = container_of(link, struct gc_task, link);
-		link = ilist_next(&core->gc.tasks, link);
+		link = ilist_next(&core->gc->tasks, link);
 		(void)finish(core, t);
 	}
 }
 
 void gc_member_tick(struct node_core *core)
 {
-	struct ilink *link = ilist_first(&core->gc.tasks);
+	struct ilink *link = ilist_first(&core->gc->tasks);
 	while (link) {
 		struct gc_task *t = container_of(link, struct gc_task, link);
-		link = ilist_next(&core->gc.tasks, link);
+		link = ilist_next(&core->gc->tasks, link);
 		if (core->now.mono_us >= t->until_us)
 			task_free(core, t);
 	}

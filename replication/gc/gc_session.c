@@ -2,9 +2,12 @@
 #include "replication/gc/gc_session.h"
 
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/core/page.h"
+#include "replication/gc/gc.h"
 #include "replication/op/op.h"
 #include "replication/repair/exchange.h"
+#include "replication/tree/tree.h"
 
 static uint32_t everyone(const struct gc_session *s) { return (1u << s->size) - 1; }
 
@@ -87,7 +90,7 @@ static bool seek_leaf(struct node_core *core, struct gc_session *s)
 
 static void begin_scan(struct node_core *core, struct gc_session *s)
 {
-	core->gc.items[s->partition].oldest = GC_NOTHING;
+	core->gc->items[s->partition].oldest = GC_NOTHING;
 	s->barrier = core->write_issued;
 	s->leaf = 0;
 	s->has_after = false;

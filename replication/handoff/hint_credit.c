@@ -2,6 +2,10 @@
 #include "replication/handoff/hint_credit.h"
 
 #include "replication/core/core.h"
+#include "replication/op/hints.h"
+#include "replication/op/staleness.h"
+#include "replication/peers/detector.h"
+#include "replication/peers/health.h"
 
 /** A degraded disk takes one key in so many. */
 enum { SLOW_DIVISOR = 8 };
@@ -14,7 +18,7 @@ static uint32_t rate_of(const struct node_core *core)
 
 static void refill(struct node_core *core)
 {
-	struct hints *h = &core->hints;
+	struct hints *h = core->hints;
 	uint32_t rate = rate_of(core);
 	usec_t passed_us = MIN(core->now.mono_us - h->granted_us, USEC_PER_SEC);
 	uint32_t fresh = (uint32_t)(passed_us * rate / USEC_PER_SEC);
@@ -28,8 +32,8 @@ static void refill(struct node_core *core)
 static uint32_t sender_count(const struct node_core *core, node_id from)
 {
 	uint32_t count = 1;
-	for (node_id i = 0; i < core->detector.peers_end; i++) {
-		usec_t asked_us = core->hints.asked_us[i];
+	for (node_id i = 0; i < core->detector->peers_end; i++) {
+		usec_t asked_us = core->hints->asked_us[i];
 		count += i != from && asked_us != 0 && core->now.mono_us < asked_us + HINT_SENDER_US;
 	}
 	return count;
@@ -38,13 +42,13 @@ static uint32_t sender_count(const struct node_core *core, node_id from)
 /** What FROM may have of the budget: its part of what has come in since it was granted something. */
 static uint32_t share_of(const struct node_core *core, node_id from)
 {
-	usec_t passed_us = MIN(core->now.mono_us - core->hints.given_us[from], USEC_PER_SEC);
+	usec_t passed_us = MIN(core->now.mono_us - core->hints->given_us[from], USEC_PER_SEC);
 	return (uint32_t)(passed_us * rate_of(core) / sender_count(core, from) / USEC_PER_SEC);
 }
 
 static uint32_t grant(struct node_core *core, node_id from, uint64_t pending)
 {
-	struct hints *h = &core->hints;
+	struct hints *h = core->hints;
 	refill(core);
 	h->asked_us[from] = MAX(core->now.mono_us, (usec_t)1);
 	if (COVER_IF(health_is_overloaded(core), hint_credit_refused))
@@ -74,10 +78,10 @@ static bool take_mark(struct node_core *core, node_id from, const struct msg_hin
 		COVER(hint_mark_taken);
 		staleness_hinted(core, ask->target, /* since_us= */ 0);
 		hints_set_dirty(core, t, ask->partition, true);
-		core->hints.mark_tokens[ask->target] = core->write_issued;
+		core->hints->mark_tokens[ask->target] = core->write_issued;
 	}
 	/* The sender asks again. */
-	return core->write_done >= core->hints.mark_tokens[ask->target];
+	return core->write_done >= core->hints->mark_tokens[ask->target];
 }
 
 void hint_credit_asked(struct node_core *core, node_id from, const struct msg *m)

@@ -3,6 +3,7 @@
 
 #include "replication/core/core.h"
 #include "replication/handoff/hint_replay.h"
+#include "replication/peers/detector.h"
 
 static struct row row_of(const struct node_core *core, uint32_t partition)
 {
@@ -88,7 +89,7 @@ static node_id choose_keeper(const struct node_core *core, const struct hint_tar
 		node_id node = row.nodes[i];
 		bool full = row.old & 1u << i && node != t->node;
 		if (full && detector_state(core, node) == PEER_UP && !hints_owe_node(core, node, partition) &&
-		    core->detector.peers[node].shards == core->config.shard_count)
+		    core->detector->peers[node].shards == core->config.shard_count)
 			return node;
 	}
 	return NODE_NONE;
@@ -143,7 +144,7 @@ bool hint_hand_tick(struct node_core *core, struct hint_target *t)
 
 void hint_hand_answered(struct node_core *core, node_id from, const struct msg *m)
 {
-	struct hint_target *t = m->hint.target < NODES_MAX ? core->hints.targets[m->hint.target] : NULL;
+	struct hint_target *t = m->hint.target < NODES_MAX ? core->hints->targets[m->hint.target] : NULL;
 	if (!t || t->hand.id == 0 || t->hand.id != m->id || t->hand.to != from)
 		return;
 	t->hand.id = 0;

@@ -4,13 +4,14 @@
 #include "replication/core/core.h"
 #include "replication/handoff/hint_push.h"
 #include "replication/handoff/hint_replay.h"
+#include "replication/op/staleness.h"
 
 void hints_set_map(struct node_core *core)
 {
 	const struct map_desc *d = &core->map->desc;
 	for (uint32_t i = 0; i < d->node_count; i++) {
 		node_id node = d->nodes[i].index;
-		if (node == core->self || core->hints.targets[node])
+		if (node == core->self || core->hints->targets[node])
 			continue;
 		hint_replay_count(core, hints_target(core, node));
 	}
@@ -58,7 +59,7 @@ void hints_release(struct node_core *core)
 	hint_push_release(core);
 	hint_replay_release(core);
 	for (size_t i = 0; i < NODES_MAX; i++) {
-		struct hint_target *t = core->hints.targets[i];
+		struct hint_target *t = core->hints->targets[i];
 		if (!t)
 			continue;
 		blob_unref(t->after_key);

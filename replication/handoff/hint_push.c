@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/handoff/hint_push.h"
 
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/handoff/hint_replay.h"
 #include "replication/op/op.h"
@@ -9,7 +10,7 @@ static void push_free(struct node_core *core, struct hint_push *p)
 {
 	KV_ASSERT(p->target->in_flight > 0);
 	p->target->in_flight--;
-	hmap_remove(&core->hints.pushes, &p->node);
+	hmap_remove(&core->hints->pushes, &p->node);
 	blob_unref(p->key);
 	free(p);
 }
@@ -17,9 +18,9 @@ static void push_free(struct node_core *core, struct hint_push *p)
 void hint_push_release(struct node_core *core)
 {
 	struct hmap_node *node;
-	while ((node = hmap_first(&core->hints.pushes)))
+	while ((node = hmap_first(&core->hints->pushes)))
 		push_free(core, container_of(node, struct hint_push, node));
-	hmap_release(&core->hints.pushes);
+	hmap_release(&core->hints->pushes);
 }
 
 static struct disk_key push_key(const struct hint_push *p)
@@ -40,7 +41,7 @@ void hint_push_start(struct node_core *core, struct hint_target *t, const struct
 	KV_ASSERT(p->key);
 	p->ver = row->ver;
 	p->deadline_us = core->now.mono_us + core->config.replica_timeout_us;
-	hmap_add(&core->hints.pushes, &p->node, hash_u64(p->id));
+	hmap_add(&core->hints->pushes, &p->node, hash_u64(p->id));
 	t->in_flight++;
 	struct disk_key key = push_key(p);
 	key.table = DISK_DATA;
@@ -51,7 +52,7 @@ void hint_push_start(struct node_core *core, struct hint_target *t, const struct
 
 static struct hint_push *find_push(const struct node_core *core, uint64_t id)
 {
-	struct hmap_node *node = hmap_first_same(&core->hints.pushes, hash_u64(id));
+	struct hmap_node *node = hmap_first_same(&core->hints->pushes, hash_u64(id));
 	for (; node; node = hmap_next_same(node)) {
 		struct hint_push *p = container_of(node, struct hint_push, node);
 		if (p->id == id)
@@ -88,10 +89,10 @@ static void end_push(struct node_core *core, struct hint_push *p, bool delivered
 
 void hint_push_tick(struct node_core *core)
 {
-	struct hmap_node *node = hmap_first(&core->hints.pushes);
+	struct hmap_node *node = hmap_first(&core->hints->pushes);
 	while (node) {
 		struct hint_push *p = container_of(node, struct hint_push, node);
-		node = hmap_next(&core->hints.pushes, node);
+		node = hmap_next(&core->hints->pushes, node);
 		if (p->read_token != 0 || core->now.mono_us < p->deadline_us)
 			continue;
 		COVER(hint_push_expires);

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/handoff/hint_replay.h"
 
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/handoff/hint_hand.h"
 #include "replication/handoff/hint_push.h"
+#include "replication/op/staleness.h"
+#include "replication/peers/detector.h"
 #include "replication/repair/exchange.h"
 #include "replication/tree/tree.h"
 
@@ -57,8 +60,8 @@ static void drop_rows(struct hint_target *t)
 void hint_replay_release(struct node_core *core)
 {
 	for (size_t i = 0; i < NODES_MAX; i++) {
-		if (core->hints.targets[i])
-			drop_rows(core->hints.targets[i]);
+		if (core->hints->targets[i])
+			drop_rows(core->hints->targets[i]);
 	}
 }
 
@@ -279,7 +282,7 @@ static void stop_pass(struct node_core *core, struct hint_target *t)
 /** The target answers and has done so for a while. */
 static bool is_settled(const struct node_core *core, const struct hint_target *t)
 {
-	usec_t since_us = core->detector.peers[t->node].up_since_us;
+	usec_t since_us = core->detector->peers[t->node].up_since_us;
 	return core->now.mono_us >= since_us + HINT_REPLAY_DELAY_US;
 }
 
@@ -322,15 +325,15 @@ static void tick_target(struct node_core *core, struct hint_target *t)
 void hint_replay_tick(struct node_core *core)
 {
 	hint_push_tick(core);
-	for (size_t i = 0; i < core->hints.targets_end; i++) {
-		if (core->hints.targets[i])
-			tick_target(core, core->hints.targets[i]);
+	for (size_t i = 0; i < core->hints->targets_end; i++) {
+		if (core->hints->targets[i])
+			tick_target(core, core->hints->targets[i]);
 	}
 }
 
 void hint_replay_granted(struct node_core *core, node_id from, const struct msg *m)
 {
-	struct hint_target *t = from < NODES_MAX ? core->hints.targets[from] : NULL;
+	struct hint_target *t = from < NODES_MAX ? core->hints->targets[from] : NULL;
 	if (!t || t->phase != HINT_ASKING || t->ask_id != m->id)
 		return;
 	t->credit = m->hint.granted;

@@ -2,9 +2,16 @@
 #include "replication/move/leaving.h"
 
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/core/page.h"
 #include "replication/model/quorum.h"
+#include "replication/move/move.h"
+#include "replication/op/hints.h"
 #include "replication/op/op.h"
+#include "replication/peers/detector.h"
+#include "replication/repair/repair.h"
+#include "replication/replica/partition.h"
+#include "replication/replica/rescue.h"
 
 enum { AGAIN_US = 1000 * 1000, PASSES_MAX = 3 };
 
@@ -14,24 +21,27 @@ enum { AGAIN_US = 1000 * 1000, PASSES_MAX = 3 };
 
 void leaving_release(struct node_core *core)
 {
-	free(core->leaving.items);
-	blob_unref(core->leaving.cursor);
-	core->leaving = (struct leaving){0};
+	free(core->leaving->items);
+	blob_unref(core->leaving->cursor);
+	*core->leaving = (struct leaving){0};
 }
 
 bool leaving_owes(const struct node_core *core, uint16_t partition)
 {
-	KV_ASSERT(partition < core->leaving.count);
-	return core->leaving.items[partition].left;
+	KV_ASSERT(partition < core->leaving->count);
+	return core->leaving->items[partition].left;
 }
 
-bool leaving_is_done(const struct node_core *core) { return core->leaving.items && core->leaving.left_count == 0; }
+bool leaving_is_done(const struct node_core *core)
+{
+	return core->leaving->items && core->leaving->left_count == 0;
+}
 
 /* ---- what is left over ---- */
 
 static void set_left(struct node_core *core, struct leaving_partition *item, bool left)
 {
-	core->leaving.left_count += (uint32_t)left - (uint32_t)item->left;
+	core->leaving->left_count += (uint32_t)left - (uint32_t)item->left;
 	item->left = left;
 	item->failures = 0;
 }
@@ -50,13 +60,13 @@ static hlc_t hand_over_from(const struct leaving_partition *item)
 void leaving_note_stored(struct node_core *core, uint16_t partition, struct version ver)
 {
 	/* Before this node has looked at its ranges nothing is known of them that could become wrong. */
-	if (!core->leaving.items)
+	if (!core->leaving->items)
 		return;
 	hlc_t now = core_clock(core);
 	bool late = ver.hlc + hlc_from_ms(LATE_MS) < now;
-	if (!late && now >= core->leaving.common_max) /* most are so, and the partition's memory is not needed */
+	if (!late && now >= core->leaving->common_max) /* most are so, and the partition's memory is not needed */
 		return;
-	struct leaving_partition *item = &core->leaving.items[partition];
+	struct leaving_partition *item = &core->leaving->items[partition];
 	/* A clock that was ahead and has been corrected makes everything late until others are compared with again. */
 	if (late || now < item->common)
 		item->late = MAX(now, item->common);
@@ -65,7 +75,7 @@ void leaving_note_stored(struct node_core *core, uint16_t partition, struct vers
 static void set_common(struct node_core *core, struct leaving_partition *item, hlc_t common)
 {
 	item->common = common;
-	core->leaving.common_max = MAX(core->leaving.common_max, common);
+	core->leaving->common_max = MAX(core->leaving->common_max, common);
 }
 
 void leaving_note_equal(struct node_core *core, uint16_t partition)
@@ -73,9 +83,9 @@ void leaving_note_equal(struct node_core *core, uint16_t partition)
 	struct row row = cluster_map_row(core->map, partition);
 	int own = row_position(&row, core->self);
 	hlc_t equal[ROW_MAX] = {0};
-	if (!core->leaving.items || own < 0 || row.move)
+	if (!core->leaving->items || own < 0 || row.move)
 		return;
-	struct leaving_partition *item = &core->leaving.items[partition];
+	struct leaving_partition *item = &core->leaving->items[partition];
 	for (uint32_t i = 0; i < row.count; i++)
 		equal[i] = repair_equal_at(core, partition, row.nodes[i]);
 	for (uint32_t i = 0; i < row.count; i++) {
@@ -98,7 +108,7 @@ static bool has_begun(struct node_core *core, const struct row *row, uint16_t pa
 
 static void note_partition(struct node_core *core, uint16_t partition, bool first)
 {
-	struct leaving_partition *item = &core->leaving.items[partition];
+	struct leaving_partition *item = &core->leaving->items[partition];
 	struct row row = cluster_map_row(core->map, partition);
 	bool begun = has_begun(core, &row, partition);
 	if (!begun && !item->left && (first || item->member)) {
@@ -122,7 +132,7 @@ static void note_partition(struct node_core *core, uint16_t partition, bool firs
 
 void leaving_set_map(struct node_core *core)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	bool first = !l->items;
 	if (first) {
 		l->count = core->map->desc.partitions;
@@ -144,8 +154,8 @@ void leaving_set_map(struct node_core *core)
 
 static bool is_known_everywhere(const struct node_core *core, uint64_t epoch)
 {
-	for (node_id i = 0; i < core->detector.peers_end; i++) {
-		const struct peer *p = &core->detector.peers[i];
+	for (node_id i = 0; i < core->detector->peers_end; i++) {
+		const struct peer *p = &core->detector->peers[i];
 		if (p->known && p->state != PEER_DOWN && p->map_epoch < epoch)
 			return false;
 	}
@@ -155,7 +165,7 @@ static bool is_known_everywhere(const struct node_core *core, uint64_t epoch)
 /** Whoever does not know the new row may send requests of the old one. A node that never takes the map is not waited for. */
 static bool may_begin(struct node_core *core)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	if (is_known_everywhere(core, cluster_map_row(core->map, l->partition).config_epoch)) {
 		l->lagging_us = 0;
 		return true;
@@ -168,7 +178,7 @@ static bool may_begin(struct node_core *core)
 static void remove_range(struct node_core *core)
 {
 	static const struct uuid none;
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	struct row row = cluster_map_row(core->map, l->partition);
 	if (row_position(&row, core->self) < 0) { /* else the move that waits empties it */
 		COVER(range_left_is_removed);
@@ -182,7 +192,7 @@ static void remove_range(struct node_core *core)
 /** The present partition has to wait: others first. */
 static void put_off(struct node_core *core)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	l->phase = LEAVING_NOTHING;
 	uint32_t next = l->partition + core->config.shard_count;
 	bool round = next >= l->count;
@@ -194,7 +204,7 @@ static void put_off(struct node_core *core)
 /** The range could not be handed over now: again later, but not for ever. */
 static void pass_failed(struct node_core *core)
 {
-	struct leaving_partition *item = &core->leaving.items[core->leaving.partition];
+	struct leaving_partition *item = &core->leaving->items[core->leaving->partition];
 	if (item->failed_us == 0)
 		item->failed_us = core->now.mono_us;
 	if (core->now.mono_us >= item->failed_us + LEAVING_WAIT_US)
@@ -205,7 +215,7 @@ static void pass_failed(struct node_core *core)
 
 static void read_rows(struct node_core *core, enum leaving_phase phase, uint32_t rows_max)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	struct disk_scan scan = {
 		.table = DISK_DATA, .partition = l->partition, .rows_max = rows_max, .bytes_max = MOVE_PAGE_SIZE};
 	bool found = page_seek(blob_slice(l->cursor), &scan);
@@ -227,7 +237,7 @@ static void rewind_cursor(struct leaving *l)
 /** Something is there. */
 static void found_rows(struct node_core *core)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	if (MUTANT(dropearly)) {
 		remove_range(core);
 	} else if (!may_begin(core)) {
@@ -244,7 +254,7 @@ static void found_rows(struct node_core *core)
 /** Reads a row if it is to be handed over, a strong operation's or an eventual write. What is damaged here has to come from elsewhere. */
 static bool take_row(struct node_core *core, const struct disk_row *in, bool strong, struct record *ret)
 {
-	hlc_t since = core->leaving.items[core->leaving.partition].since;
+	hlc_t since = core->leaving->items[core->leaving->partition].since;
 	return record_peek(in->value, ret) == KV_OK && ret->strong == strong && since <= ret->ver.hlc &&
 	       record_decode(actions_copy_slice(core->out, in->value), ret) == KV_OK;
 }
@@ -263,7 +273,7 @@ static void push(struct node_core *core, node_id to, uint64_t id, const struct d
 
 static void keep_cursor(struct node_core *core, const struct disk_key *key)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	struct blob *cursor = blob_new(page_cursor(core->out, key));
 	KV_ASSERT(cursor);
 	blob_unref(l->cursor);
@@ -276,7 +286,7 @@ static void keep_cursor(struct node_core *core, const struct disk_key *key)
  */
 static bool is_hopeless(const struct node_core *core)
 {
-	const struct leaving *l = &core->leaving;
+	const struct leaving *l = core->leaving;
 	struct row row = cluster_map_row(core->map, l->partition);
 	return l->items[l->partition].failures >= PASSES_MAX && row_position(&row, core->self) >= 0;
 }
@@ -284,7 +294,7 @@ static bool is_hopeless(const struct node_core *core)
 /** A ballot that is lost ends the pass over the range, so that failures of a page and successes of those before it are not mixed up. */
 static void judge_ballots(struct node_core *core)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	if (l->ballots_lost == 0)
 		return;
 	struct row row = cluster_map_row(core->map, l->partition);
@@ -301,7 +311,7 @@ static void judge_ballots(struct node_core *core)
 
 static void page_done(struct node_core *core)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	struct row row = cluster_map_row(core->map, l->partition);
 	judge_ballots(core);
 	bool handed_over = row_old_majority(&row, row.old & ~l->lacking);
@@ -320,7 +330,7 @@ static void page_done(struct node_core *core)
 /** Who has not answered lacks the page, and a majority may have it nevertheless. */
 static void give_up_page(struct node_core *core)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	uint32_t pushes = 0;
 	for (uint32_t i = 0; i < l->push_count; i++) {
 		l->lacking |= l->waits[i];
@@ -336,8 +346,8 @@ static void give_up_page(struct node_core *core)
 /** One row less is on its way. */
 static void row_done(struct node_core *core)
 {
-	KV_ASSERT(core->leaving.left > 0);
-	if (--core->leaving.left == 0)
+	KV_ASSERT(core->leaving->left > 0);
+	if (--core->leaving->left == 0)
 		page_done(core);
 }
 
@@ -353,7 +363,7 @@ static void strong_done(struct node_core *core, void *owner, bool complete)
 /** Has strong operations' records of a page looked after. Returns how many rows it came to: others have to wait. */
 static uint32_t hand_over_strong(struct node_core *core, const struct disk_row *rows, uint32_t count)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	struct record rec;
 	if (COVER_IF(is_hopeless(core), leaving_without_ballots))
 		return count;
@@ -370,7 +380,7 @@ static uint32_t hand_over_strong(struct node_core *core, const struct disk_row *
 
 static void push_row(struct node_core *core, const struct row *row, const struct disk_row *in)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	struct record rec;
 	if (!take_row(core, in, /* strong= */ false, &rec))
 		return;
@@ -396,7 +406,7 @@ static void push_row(struct node_core *core, const struct row *row, const struct
 /** A move that waits for this is not stuck, unless the same rows come again. */
 static void tell_progress(struct node_core *core, const struct row *row, uint32_t rows)
 {
-	const struct leaving *l = &core->leaving;
+	const struct leaving *l = core->leaving;
 	struct move *move = row->move ? moves_find(core, l->partition, &row->move->session) : NULL;
 	if (move && l->items[l->partition].failed_us == 0)
 		move->keys_done += rows;
@@ -404,7 +414,7 @@ static void tell_progress(struct node_core *core, const struct row *row, uint32_
 
 static void push_page(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	struct row row = cluster_map_row(core->map, l->partition);
 	l->left = l->push_count = l->ballots_lost = 0;
 	l->push_us = core->now.mono_us +
@@ -429,7 +439,7 @@ static void push_page(struct node_core *core, const struct disk_row *rows, uint3
 
 bool leaving_push_done(struct node_core *core, const struct msg *m)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	if (l->phase != LEAVING_PUSHING || m->id < l->push_id ||
 	    m->id - l->push_id >= (uint64_t)l->push_count * ROW_MAX)
 		return false;
@@ -447,7 +457,7 @@ bool leaving_push_done(struct node_core *core, const struct msg *m)
 
 void leaving_scan_done(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	KV_ASSERT(l->phase == LEAVING_LOOKING || l->phase == LEAVING_READING);
 	if (l->outdated) {
 		l->phase = LEAVING_NOTHING;
@@ -465,7 +475,7 @@ void leaving_scan_done(struct node_core *core, const struct disk_row *rows, uint
 
 static void look_for_one(struct node_core *core)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	for (uint32_t i = 0; i < l->count && core->now.mono_us >= l->next_us; i += core->config.shard_count) {
 		if (l->items[l->partition].left) {
 			rewind_cursor(l);
@@ -478,7 +488,7 @@ static void look_for_one(struct node_core *core)
 
 void leaving_tick(struct node_core *core)
 {
-	struct leaving *l = &core->leaving;
+	struct leaving *l = core->leaving;
 	if (l->phase == LEAVING_PUSHING && core->now.mono_us >= l->push_us)
 		give_up_page(core);
 	else if (l->phase == LEAVING_WAITING)
@@ -504,8 +514,8 @@ bool leaving_is_drained(const struct node_core *core)
 	if (!self || self->state != NODE_LEAVING || has_partitions(core) || !leaving_is_done(core) ||
 	    !rescues_are_done(core))
 		return false;
-	for (node_id i = 0; i < core->hints.targets_end; i++) {
-		if (core->hints.targets[i] && !hints_are_delivered(core, i))
+	for (node_id i = 0; i < core->hints->targets_end; i++) {
+		if (core->hints->targets[i] && !hints_are_delivered(core, i))
 			return false;
 	}
 	return true;

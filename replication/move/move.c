@@ -6,7 +6,14 @@
 #include "replication/model/quorum.h"
 #include "replication/move/leaving.h"
 #include "replication/move/move_copy.h"
+#include "replication/op/staleness.h"
+#include "replication/peers/detector.h"
 #include "replication/repair/exchange.h"
+#include "replication/replica/acceptor.h"
+#include "replication/replica/ledger.h"
+#include "replication/replica/partition.h"
+#include "replication/replica/slot.h"
+#include "replication/tree/tree.h"
 
 enum {
 	RETRY_MIN_US = 100 * 1000,
@@ -17,28 +24,28 @@ enum {
 
 /* ---- life ---- */
 
-void moves_init(struct node_core *core) { ilist_init(&core->moves.in); }
+void moves_init(struct node_core *core) { ilist_init(&core->moves->in); }
 
 static void move_free(struct node_core *core, struct move *move)
 {
 	exchange_cancel(core, move);
 	move_copy_release(move);
 	ilist_remove(&move->link);
-	KV_ASSERT(core->moves.in_count > 0);
-	core->moves.in_count--;
+	KV_ASSERT(core->moves->in_count > 0);
+	core->moves->in_count--;
 	free(move);
 }
 
 void moves_release(struct node_core *core)
 {
 	struct ilink *link;
-	while ((link = ilist_first(&core->moves.in)))
+	while ((link = ilist_first(&core->moves->in)))
 		move_free(core, container_of(link, struct move, link));
 }
 
 struct move *moves_find(struct node_core *core, uint16_t partition, const struct uuid *session)
 {
-	for (struct ilink *l = ilist_first(&core->moves.in); l; l = ilist_next(&core->moves.in, l)) {
+	for (struct ilink *l = ilist_first(&core->moves->in); l; l = ilist_next(&core->moves->in, l)) {
 		struct move *move = container_of(l, struct move, link);
 		if (move->partition == partition)
 			return uuid_equal(&move->session, session) || MUTANT(nosession) ? move : NULL;
@@ -49,7 +56,7 @@ struct move *moves_find(struct node_core *core, uint16_t partition, const struct
 uint64_t moves_bytes_left(const struct node_core *core)
 {
 	uint64_t left = 0;
-	for (struct ilink *l = ilist_first(&core->moves.in); l; l = ilist_next(&core->moves.in, l)) {
+	for (struct ilink *l = ilist_first(&core->moves->in); l; l = ilist_next(&core->moves->in, l)) {
 		const struct move *move = container_of(l, struct move, link);
 		bool copies = move->step < MOVE_IS_CHECKING && move->bytes > move->bytes_done;
 		left += copies ? move->bytes - move->bytes_done : 0;
@@ -70,9 +77,9 @@ void move_fails(struct node_core *core, struct move *move, const char *why)
 uint64_t moves_empty(struct node_core *core, uint16_t partition, const struct uuid *session)
 {
 	struct partition *p = partition_at(core, partition);
-	struct partition_floors *f = slots_floors(&core->slots, partition);
+	struct partition_floors *f = slots_floors(core->slots, partition);
 	if (!MUTANT(nodrop) || uuid_is_zero(session)) {
-		slots_drop(&core->slots, partition);
+		slots_drop(core->slots, partition);
 		ledger_forget(core, partition);
 		core_drop(core, partition);
 		tree_clear(core, partition);
@@ -366,10 +373,10 @@ static bool is_new_member(const struct node_core *core, const struct row *row)
 
 static void end_moves(struct node_core *core)
 {
-	struct ilink *link = ilist_first(&core->moves.in);
+	struct ilink *link = ilist_first(&core->moves->in);
 	while (link) {
 		struct move *move = container_of(link, struct move, link);
-		link = ilist_next(&core->moves.in, link);
+		link = ilist_next(&core->moves->in, link);
 		struct row row = cluster_map_row(core->map, move->partition);
 		if (is_new_member(core, &row) && uuid_equal(&row.move->session, &move->session))
 			continue;
@@ -383,7 +390,7 @@ static void end_moves(struct node_core *core)
 
 static bool has_move(const struct node_core *core, uint16_t partition)
 {
-	for (struct ilink *l = ilist_first(&core->moves.in); l; l = ilist_next(&core->moves.in, l)) {
+	for (struct ilink *l = ilist_first(&core->moves->in); l; l = ilist_next(&core->moves->in, l)) {
 		if (container_of(l, struct move, link)->partition == partition)
 			return true;
 	}
@@ -402,17 +409,17 @@ static void add_moves(struct node_core *core)
 		move->partition = d->moves[i].partition;
 		move->session = d->moves[i].session;
 		move->source = NODE_NONE;
-		ilist_push_back(&core->moves.in, &move->link);
-		core->moves.in_count++;
+		ilist_push_back(&core->moves->in, &move->link);
+		core->moves->in_count++;
 		begin(core, move);
 	}
 }
 
 static void follow_map(struct node_core *core)
 {
-	if (!core->moves.map_changed || !partitions_are_loaded(core))
+	if (!core->moves->map_changed || !partitions_are_loaded(core))
 		return;
-	core->moves.map_changed = false;
+	core->moves->map_changed = false;
 	leaving_set_map(core); /* first: who joins anew may have to hand over before */
 	end_moves(core);
 	add_moves(core);
@@ -420,7 +427,7 @@ static void follow_map(struct node_core *core)
 
 void moves_set_map(struct node_core *core)
 {
-	core->moves.map_changed = true;
+	core->moves->map_changed = true;
 	follow_map(core);
 }
 
@@ -458,8 +465,8 @@ static void go_on(struct node_core *core, struct move *move)
 static void work(struct node_core *core)
 {
 	uint32_t at_work = 0;
-	core->moves.burst = BURST_MAX;
-	for (struct ilink *l = ilist_first(&core->moves.in); l; l = ilist_next(&core->moves.in, l)) {
+	core->moves->burst = BURST_MAX;
+	for (struct ilink *l = ilist_first(&core->moves->in); l; l = ilist_next(&core->moves->in, l)) {
 		struct move *move = container_of(l, struct move, link);
 		if (move->step != MOVE_IS_REPORTING && at_work++ >= MOVES_IN_MAX)
 			continue;
@@ -470,16 +477,16 @@ static void work(struct node_core *core)
 void moves_tick(struct node_core *core)
 {
 	follow_map(core);
-	if (core->moves.map_changed)
+	if (core->moves->map_changed)
 		return;
 	work(core);
-	for (struct ilink *l = ilist_first(&core->moves.in); l; l = ilist_next(&core->moves.in, l))
+	for (struct ilink *l = ilist_first(&core->moves->in); l; l = ilist_next(&core->moves->in, l))
 		report(core, container_of(l, struct move, link));
 	leaving_tick(core);
 }
 
 void moves_written(struct node_core *core)
 {
-	if (!core->moves.map_changed && !ilist_is_empty(&core->moves.in))
+	if (!core->moves->map_changed && !ilist_is_empty(&core->moves->in))
 		work(core);
 }

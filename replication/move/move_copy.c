@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/move/move_copy.h"
 
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/core/page.h"
+#include "replication/peers/detector.h"
+#include "replication/replica/partition.h"
+#include "replication/tree/tree.h"
 
 enum {
 	ROWS_OUT_MAX = 32,    /* rows of a page pushed and not durable */
@@ -27,7 +31,7 @@ static bool is_better(const struct node_core *core, const struct row *row, uint3
 	bool a_leaves = !(row->next & 1u << a), b_leaves = !(row->next & 1u << b);
 	if (a_leaves != b_leaves)
 		return a_leaves;
-	const struct peer *peers = core->detector.peers;
+	const struct peer *peers = core->detector->peers;
 	return peers[row->nodes[a]].round_trip_us < peers[row->nodes[b]].round_trip_us;
 }
 
@@ -240,11 +244,11 @@ static void page_done(struct node_core *core, struct move *move)
 
 static void push_rows(struct node_core *core, struct move *move)
 {
-	while (move->row_next < move->row_count && move->rows_out < ROWS_OUT_MAX && core->moves.burst > 0) {
+	while (move->row_next < move->row_count && move->rows_out < ROWS_OUT_MAX && core->moves->burst > 0) {
 		uint32_t i = move->row_next++;
 		if (move->rows[i].state == ROW_IN)
 			continue;
-		core->moves.burst--;
+		core->moves->burst--;
 		if (!push_row(core, move, i)) {
 			/* The check compares with others and finds that it is missing. */
 			move->rows[i].state = ROW_IN;
@@ -287,7 +291,7 @@ void move_copy_go_on(struct node_core *core, struct move *move)
 
 bool moves_push_done(struct node_core *core, const struct msg *m)
 {
-	for (struct ilink *l = ilist_first(&core->moves.in); l; l = ilist_next(&core->moves.in, l)) {
+	for (struct ilink *l = ilist_first(&core->moves->in); l; l = ilist_next(&core->moves->in, l)) {
 		struct move *move = container_of(l, struct move, link);
 		uint64_t i = m->id - move->row_id;
 		if (!move->rows || m->id < move->row_id || i >= move->row_count)

@@ -2,9 +2,12 @@
 #include "replication/move/move_source.h"
 
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/core/page.h"
 #include "replication/peers/map_spread.h"
+#include "replication/replica/partition.h"
+#include "replication/replica/slot.h"
 #include "replication/tree/tree.h"
 
 enum { PAGES_MAX = 4 * MOVES_OUT_MAX, PAGE_ROWS_MAX = 2048 };
@@ -22,13 +25,13 @@ struct move_page {
 	bool dropped; /* the asker has given it up: read and forget */
 };
 
-void move_source_init(struct node_core *core) { ilist_init(&core->move_source.pages); }
+void move_source_init(struct node_core *core) { ilist_init(&core->move_source->pages); }
 
 static void page_free(struct node_core *core, struct move_page *page)
 {
-	KV_ASSERT(core->move_source.page_count > 0);
+	KV_ASSERT(core->move_source->page_count > 0);
 	ilist_remove(&page->link);
-	core->move_source.page_count--;
+	core->move_source->page_count--;
 	blob_unref(page->cursor);
 	free(page);
 }
@@ -36,7 +39,7 @@ static void page_free(struct node_core *core, struct move_page *page)
 void move_source_release(struct node_core *core)
 {
 	struct ilink *link;
-	while ((link = ilist_first(&core->move_source.pages)))
+	while ((link = ilist_first(&core->move_source->pages)))
 		page_free(core, container_of(link, struct move_page, link));
 }
 
@@ -81,8 +84,8 @@ static struct msg *answer_to(struct node_core *core, uint16_t opcode, uint64_t i
 /** No ballot above it was ever promised by this core in the partition. */
 static hlc_t promised_most(struct node_core *core, uint16_t partition)
 {
-	hlc_t most = MAX(core_clock(core), slots_floors(&core->slots, partition)->promise.hlc);
-	return MAX(most, slots_promised(&core->slots, partition).hlc);
+	hlc_t most = MAX(core_clock(core), slots_floors(core->slots, partition)->promise.hlc);
+	return MAX(most, slots_promised(core->slots, partition).hlc);
 }
 
 void move_source_opened(struct node_core *core, node_id from, const struct msg *m)
@@ -119,8 +122,8 @@ static void read_page(struct node_core *core, struct move_page *page)
 
 void move_source_tick(struct node_core *core)
 {
-	struct ilink *link = ilist_first(&core->move_source.pages);
-	for (; link && pace_allows(core, PACE_OUT); link = ilist_next(&core->move_source.pages, link)) {
+	struct ilink *link = ilist_first(&core->move_source->pages);
+	for (; link && pace_allows(core, PACE_OUT); link = ilist_next(&core->move_source->pages, link)) {
 		struct move_page *page = container_of(link, struct move_page, link);
 		if (page->reading)
 			continue;
@@ -133,10 +136,10 @@ void move_source_tick(struct node_core *core)
 /** Whoever asks again has given up waiting for what it asked before. */
 static void drop_earlier(struct node_core *core, node_id from, uint16_t partition)
 {
-	struct ilink *link = ilist_first(&core->move_source.pages);
+	struct ilink *link = ilist_first(&core->move_source->pages);
 	while (link) {
 		struct move_page *page = container_of(link, struct move_page, link);
-		link = ilist_next(&core->move_source.pages, link);
+		link = ilist_next(&core->move_source->pages, link);
 		if (page->from != from || page->partition != partition)
 			continue;
 		page->dropped = true;
@@ -157,8 +160,8 @@ static void add_page(struct node_core *core, node_id from, const struct msg *m)
 		page->cursor = blob_new(m->move.cursor);
 		KV_ASSERT(page->cursor);
 	}
-	ilist_push_back(&core->move_source.pages, &page->link);
-	core->move_source.page_count++;
+	ilist_push_back(&core->move_source->pages, &page->link);
+	core->move_source->page_count++;
 	move_source_tick(core);
 }
 
@@ -169,7 +172,7 @@ void move_source_pulled(struct node_core *core, node_id from, const struct msg *
 	if (status == KV_OK && !page_seek(m->move.cursor, &scan))
 		status = KV_INVALID;
 	drop_earlier(core, from, m->move.partition);
-	if (status == KV_OK && core->move_source.page_count >= PAGES_MAX)
+	if (status == KV_OK && core->move_source->page_count >= PAGES_MAX)
 		status = KV_NOT_READY;
 	if (status == KV_OK)
 		add_page(core, from, m);

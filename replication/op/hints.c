@@ -2,6 +2,7 @@
 #include "replication/op/hints.h"
 
 #include "base/bytes.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 
 enum { HINT_VALUE_SIZE = 33, HINT_FLAG_STRONG = 2, HINT_FLAG_TOMBSTONE = 4 };
@@ -9,12 +10,12 @@ enum { HINT_VALUE_SIZE = 33, HINT_FLAG_STRONG = 2, HINT_FLAG_TOMBSTONE = 4 };
 struct hint_target *hints_target(struct node_core *core, node_id node)
 {
 	KV_ASSERT(node < NODES_MAX && node != core->self);
-	struct hint_target **at = &core->hints.targets[node];
+	struct hint_target **at = &core->hints->targets[node];
 	if (!*at) {
 		*at = xcalloc(1, sizeof **at);
 		(*at)->node = node;
 		ilist_init(&(*at)->rows);
-		core->hints.targets_end = MAX(core->hints.targets_end, (node_id)(node + 1));
+		core->hints->targets_end = MAX(core->hints->targets_end, (node_id)(node + 1));
 	}
 	return *at;
 }
@@ -75,30 +76,30 @@ void hints_set_dirty(struct node_core *core, struct hint_target *t, uint32_t par
 
 uint64_t hints_pending(const struct node_core *core, node_id target)
 {
-	return core->hints.targets[target] ? core->hints.targets[target]->pending : 0;
+	return core->hints->targets[target] ? core->hints->targets[target]->pending : 0;
 }
 
 uint32_t hints_dirty(const struct node_core *core, node_id target)
 {
-	return core->hints.targets[target] ? core->hints.targets[target]->dirty_count : 0;
+	return core->hints->targets[target] ? core->hints->targets[target]->dirty_count : 0;
 }
 
 bool hints_are_counted(const struct node_core *core, node_id target)
 {
-	const struct hint_target *t = core->hints.targets[target];
+	const struct hint_target *t = core->hints->targets[target];
 	return t && t->phase != HINT_COUNTING;
 }
 
 bool hints_are_delivered(const struct node_core *core, node_id target)
 {
-	const struct hint_target *t = core->hints.targets[target];
+	const struct hint_target *t = core->hints->targets[target];
 	return t && t->phase == HINT_IDLE && t->pending == 0 && t->keyed_count == 0 && t->dirty_count == 0 &&
 	       t->in_flight == 0;
 }
 
 bool hints_owe_node(const struct node_core *core, node_id node, uint32_t partition)
 {
-	const struct hint_target *t = core->hints.targets[node];
+	const struct hint_target *t = core->hints->targets[node];
 	if (!t)
 		return false;
 	bool under_way = t->phase != HINT_IDLE && t->phase != HINT_COUNTING && t->partition == partition;
@@ -135,8 +136,8 @@ static void renew_pushes(struct node_core *core, const struct hint_target *t, ui
 {
 	if (t->in_flight == 0)
 		return;
-	struct hmap_node *node = hmap_first(&core->hints.pushes);
-	for (; node; node = hmap_next(&core->hints.pushes, node)) {
+	struct hmap_node *node = hmap_first(&core->hints->pushes);
+	for (; node; node = hmap_next(&core->hints->pushes, node)) {
 		struct hint_push *p = container_of(node, struct hint_push, node);
 		if (p->target == t && p->bucket == bucket && slice_equal(blob_slice(p->key), key))
 			p->renewed = true;

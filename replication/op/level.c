@@ -2,6 +2,8 @@
 #include "replication/op/level.h"
 
 #include "proto/keyhash.h"
+#include "replication/core/actions.h"
+#include "replication/op/staleness.h"
 
 enum kv_status level_check(const struct msg_request *r, uint16_t opcode, const char **ret_text)
 {

@@ -3,10 +3,16 @@
 
 #include "base/mutant.h"
 #include "proto/keyhash.h"
+#include "replication/core/actions.h"
+#include "replication/op/hints.h"
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
 #include "replication/op/receipt.h"
+#include "replication/op/staleness.h"
+#include "replication/op/turn.h"
+#include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
+#include "replication/replica/rescue.h"
 
 static usec_t op_deadline(const struct msg_request *r, usec_t arrived_us)
 {

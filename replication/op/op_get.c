@@ -11,8 +11,11 @@
  * it. A bounded read asks a majority unless the own copy is known to be fresh enough.
  */
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/op/level.h"
+#include "replication/op/staleness.h"
 #include "replication/peers/nearest.h"
+#include "replication/replica/partition.h"
 
 static void get_read(struct node_core *core, struct op *op);
 

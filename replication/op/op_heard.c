@@ -6,6 +6,7 @@
 #include "replication/core/setback.h"
 #include "replication/op/op.h"
 #include "replication/op/op_trace.h"
+#include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 
 /** What a phase asks replicas for; 0 where it asks none. An answer to anything else has another body. */

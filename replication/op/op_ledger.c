@@ -7,6 +7,7 @@
  */
 #include "base/bytes.h"
 #include "proto/keyhash.h"
+#include "replication/core/actions.h"
 #include "replication/op/op_trace.h"
 #include "replication/replica/ledger_row.h"
 

@@ -9,6 +9,9 @@
  */
 #include "base/mutant.h"
 #include "replication/op/op.h"
+#include "replication/op/staleness.h"
+#include "replication/replica/rescue.h"
+#include "replication/replica/slot.h"
 
 /** Chooses the version; the reason in *RET_TEXT if there is none that will do. */
 static enum kv_status put_choose_version(struct node_core *core, struct op *op, const char **ret_text)
@@ -77,7 +80,7 @@ static const char sealed_text[] =
 static bool put_is_sealed(struct node_core *core, const struct op *op)
 {
 	return row_position(&op->row, core->self) >= 0 &&
-	       version_at_most(op->version, slots_floors(&core->slots, op->partition)->seal);
+	       version_at_most(op->version, slots_floors(core->slots, op->partition)->seal);
 }
 
 static void put_begin(struct node_core *core, struct op *op)

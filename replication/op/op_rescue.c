@@ -7,7 +7,7 @@
 static void finished(struct node_core *core, void *owner, bool complete)
 {
 	/* A backlog does not wait for the next tick. */
-	if (rescue_ended(core, owner, complete) && core->rescues.entries.count > RESCUE_RUNNING_MAX)
+	if (rescue_ended(core, owner, complete) && core->rescues->entries.count > RESCUE_RUNNING_MAX)
 		op_rescue_tick(core);
 }
 

@@ -7,6 +7,7 @@
  * new row. Only replicas coordinate (staleness.h counts on it), so a node that is none any more ends the operation.
  */
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/op/op.h"
 
 void op_take_row(struct node_core *core, struct op *op, const struct row *row)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One page of one partition as this node has it: no quorum, no order but the disk's. */
+#include "replication/core/actions.h"
 #include "replication/core/page.h"
 #include "replication/op/op_trace.h"
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/op/op_trace.h"
 
+#include "replication/core/actions.h"
+
 static void begin(struct node_core *core, struct timeline *t, const struct msg *m, uint64_t id, usec_t arrived_us)
 {
 	t->arrived_us = MIN(arrived_us, core->now.mono_us);

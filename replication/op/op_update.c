@@ -8,7 +8,9 @@
  * What the promises lead to is decided in op_decide.c.
  */
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/op/op_update_inside.h"
+#include "replication/op/turn.h"
 
 static void update_prepare(struct node_core *core, struct op *op);
 

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/op/staleness.h"
 
+#include "replication/op/hints.h"
 #include "replication/op/op.h"
+#include "replication/replica/partition.h"
 
 static uint64_t hash_of(const struct op *op) { return hash64_seeded(blob_slice(op->key), op->bucket) | 1; }
 
 void staleness_release(struct node_core *core)
 {
-	free(core->staleness.checked);
-	core->staleness.checked = NULL;
+	free(core->staleness->checked);
+	core->staleness->checked = NULL;
 }
 
 /* ---- telling ---- */
@@ -58,7 +60,7 @@ void staleness_set_map(struct node_core *core, const struct cluster_map *before)
 
 void staleness_hinted(struct node_core *core, node_id node, usec_t since_us)
 {
-	struct staleness_peer *p = &core->staleness.peers[node];
+	struct staleness_peer *p = &core->staleness->peers[node];
 	since_us = MAX(since_us, (usec_t)1);
 	p->missed_us = p->missed_us ? MIN(p->missed_us, since_us) : since_us;
 }
@@ -67,7 +69,7 @@ static hlc_t hlc_of_span(usec_t span_us) { return hlc_from_wall_us(span_us) + 1;
 
 hlc_t staleness_tell(struct node_core *core, node_id peer)
 {
-	struct staleness_peer *p = &core->staleness.peers[peer];
+	struct staleness_peer *p = &core->staleness->peers[peer];
 	if (!hints_are_counted(core, peer))
 		return 0;
 	if (hints_are_delivered(core, peer))
@@ -84,7 +86,7 @@ hlc_t staleness_tell(struct node_core *core, node_id peer)
 void staleness_hear(struct node_core *core, node_id from, const struct msg *m)
 {
 	const struct msg_heartbeat *h = &m->heartbeat;
-	struct staleness_peer *p = &core->staleness.peers[from];
+	struct staleness_peer *p = &core->staleness->peers[from];
 	/* An answer to an earlier life of this core carries the time of another clock. */
 	bool ours = m->id > core->config.incarnation << 40 && h->sent_us <= core->now.mono_us;
 	if (!ours || h->incarnation < p->incarnation)
@@ -125,12 +127,12 @@ static void own_has(struct staleness *s, uint64_t hash, struct version ver)
 
 void staleness_doubt(struct node_core *core, uint16_t partition)
 {
-	core->staleness.joined_us[partition] = MAX(core->now.mono_us, (usec_t)1);
+	core->staleness->joined_us[partition] = MAX(core->now.mono_us, (usec_t)1);
 }
 
 void staleness_write_answered(struct node_core *core, const struct op *op)
 {
-	struct staleness *s = &core->staleness;
+	struct staleness *s = core->staleness;
 	int own = row_position(&op->row, core->self);
 	if (!is_write(op) || own < 0 || op->phase == PHASE_FORWARDING || op->holders & 1u << own)
 		return;
@@ -151,8 +153,8 @@ void staleness_write_answered(struct node_core *core, const struct op *op)
 void staleness_write_over(struct node_core *core, const struct op *op)
 {
 	int own = row_position(&op->row, core->self);
-	if (core->staleness.own_count > 0 && own >= 0 && op->holders & 1u << own)
-		own_has(&core->staleness, hash_of(op), op->version);
+	if (core->staleness->own_count > 0 && own >= 0 && op->holders & 1u << own)
+		own_has(core->staleness, hash_of(op), op->version);
 }
 
 /**
@@ -176,7 +178,7 @@ static int own_copy(const struct node_core *core, const struct op *op)
 
 void staleness_read_over(struct node_core *core, const struct op *op)
 {
-	struct staleness *s = &core->staleness;
+	struct staleness *s = core->staleness;
 	int own = own_copy(core, op);
 	if (own < 0 || !told_majority(op))
 		return;
@@ -203,7 +205,7 @@ static usec_t checked_us(const struct staleness *s, uint64_t hash)
 
 usec_t staleness_known_us(struct node_core *core, const struct op *op)
 {
-	const struct staleness *s = &core->staleness;
+	const struct staleness *s = core->staleness;
 	uint64_t hash = hash_of(op);
 	if (own_copy(core, op) < 0 || own_find(s, hash) >= 0)
 		return 0;

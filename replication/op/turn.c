@@ -55,7 +55,7 @@ void turns_release(struct turns *t)
 
 bool turn_take(struct node_core *core, struct op *op)
 {
-	struct turns *t = &core->turns;
+	struct turns *t = core->turns;
 	KV_ASSERT(!op->turn);
 	struct turn *turn = turn_find(t, op->bucket, blob_slice(op->key));
 	if (!turn)
@@ -76,7 +76,7 @@ bool turn_take(struct node_core *core, struct op *op)
 
 void turn_leave(struct node_core *core, struct op *op)
 {
-	struct turns *t = &core->turns;
+	struct turns *t = core->turns;
 	struct turn *turn = op->turn;
 	if (!turn)
 		return;
@@ -101,7 +101,7 @@ void turn_leave(struct node_core *core, struct op *op)
 void turns_run(struct node_core *core)
 {
 	struct ilink *link;
-	while ((link = ilist_pop_front(&core->turns.ready)))
+	while ((link = ilist_pop_front(&core->turns->ready)))
 		op_update_run(core, container_of(link, struct op, turn_link));
 }
 
@@ -151,7 +151,7 @@ bool turn_use(const struct node_core *core, struct op *op, struct version *ret_b
 
 void turns_sweep(struct node_core *core)
 {
-	struct turns *t = &core->turns;
+	struct turns *t = core->turns;
 	struct ilink *link;
 	while ((link = ilist_first(&t->idle))) {
 		struct turn *turn = container_of(link, struct turn, idle_link);

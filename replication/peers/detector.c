@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/peers/detector.h"
+
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
 
 static struct peer *peer_of(struct node_core *core, node_id node)
 {
-	return node < NODES_MAX && core->detector.peers[node].known ? &core->detector.peers[node] : NULL;
+	return node < NODES_MAX && core->detector->peers[node].known ? &core->detector->peers[node] : NULL;
 }
 
 static bool zone_is_ours(const struct node_core *core, const struct map_node *node)
@@ -15,7 +17,7 @@ static bool zone_is_ours(const struct node_core *core, const struct map_node *no
 
 static void take_node(struct node_core *core, const struct map_node *node)
 {
-	struct peer *p = &core->detector.peers[node->index];
+	struct peer *p = &core->detector->peers[node->index];
 	if (node->index == core->self)
 		return;
 	if (node->state == NODE_REMOVED) {
@@ -23,7 +25,7 @@ static void take_node(struct node_core *core, const struct map_node *node)
 		*p = (struct peer){.incarnation = p->incarnation, .boot_nonce = p->boot_nonce};
 		return;
 	}
-	core->detector.peers_end = MAX(core->detector.peers_end, (node_id)(node->index + 1));
+	core->detector->peers_end = MAX(core->detector->peers_end, (node_id)(node->index + 1));
 	if (!p->known) {
 		/* Optimistic: what is not known to be down is asked. */
 		*p = (struct peer){.known = true,
@@ -32,7 +34,7 @@ static void take_node(struct node_core *core, const struct map_node *node)
 				   .up_since_us = core->now.mono_us,
 				   .incarnation = p->incarnation,
 				   .boot_nonce = p->boot_nonce};
-		core->detector.ping_us = core->now.mono_us;
+		core->detector->ping_us = core->now.mono_us;
 	}
 	p->same_zone = zone_is_ours(core, node);
 }
@@ -43,8 +45,8 @@ void detector_set_map(struct node_core *core)
 	const struct map_desc *d = &core->map->desc;
 	for (uint32_t i = 0; i < d->node_count; i++)
 		take_node(core, &d->nodes[i]);
-	if (core->detector.looked_us == 0)
-		core->detector.looked_us = core->detector.ping_us = core->now.mono_us;
+	if (core->detector->looked_us == 0)
+		core->detector->looked_us = core->detector->ping_us = core->now.mono_us;
 }
 
 static void fill(struct node_core *core, struct msg_heartbeat *h)
@@ -53,8 +55,8 @@ static void fill(struct node_core *core, struct msg_heartbeat *h)
 	h->map_epoch = core->map ? core->map->desc.epoch : 0;
 	h->shards = core->config.shard_count;
 	h->core = core->config.shard;
-	h->health = core->health.value;
-	h->queue_us = (uint32_t)MIN(core->health.queue_us, (usec_t)UINT32_MAX);
+	h->health = core->health->value;
+	h->queue_us = (uint32_t)MIN(core->health->queue_us, (usec_t)UINT32_MAX);
 	h->disk_p99_us = core->disk.state.p99_us;
 	h->disk_free_pct = core->disk.state.free_pct;
 	h->disk_low = core->disk.state.low;
@@ -64,15 +66,15 @@ static void send_heartbeat(struct node_core *core, node_id to, uint32_t shard, b
 {
 	struct msg *m = core_msg(core, OP_HEARTBEAT, core_next_id(core), /* reply= */ false);
 	m->shard = shard;
-	m->heartbeat =
-		(struct msg_heartbeat){.seq = core->detector.seq, .sent_us = core->now.mono_us, .drained = drained};
+	m->heartbeat = (struct msg_heartbeat){
+		.seq = core->detector->seq, .sent_us = core->now.mono_us, .drained = drained};
 	fill(core, &m->heartbeat);
 	core_send(core, to, m);
 }
 
 static void send_heartbeats(struct node_core *core, bool drained)
 {
-	struct detector *d = &core->detector;
+	struct detector *d = core->detector;
 	const struct map_node *self = cluster_map_node(core->map, core->self);
 	/* Whoever may remove this node looks at it from a first core, which must hear all of ours. */
 	bool report = self && self->state == NODE_LEAVING && core->config.shard != 0;
@@ -89,7 +91,7 @@ static void send_heartbeats(struct node_core *core, bool drained)
 /** SILENT: for how long no heartbeat of ours was answered. */
 static void judge_silence(struct node_core *core, node_id node)
 {
-	struct peer *p = &core->detector.peers[node];
+	struct peer *p = &core->detector->peers[node];
 	usec_t silent_us = core->now.mono_us - MIN(p->heard_us, core->now.mono_us);
 	bool silent = silent_us >= health_patience_us(core, PING_SUSPECT_US);
 	if (p->state == PEER_UP && silent)
@@ -105,7 +107,7 @@ static void judge_silence(struct node_core *core, node_id node)
 
 void detector_tick(struct node_core *core, bool drained)
 {
-	struct detector *d = &core->detector;
+	struct detector *d = core->detector;
 	usec_t now = core->now.mono_us;
 	/* Time that this core itself slept through says nothing about the others. */
 	usec_t gap_us = now - d->looked_us;
@@ -144,7 +146,7 @@ void detector_hear_life(struct peer *p, uint64_t incarnation)
 /** Only while it leaves: other cores than the first report no more once it stays, and what they said last is no word for later. */
 static void take_drained(struct node_core *core, node_id from, const struct msg_heartbeat *h)
 {
-	struct peer *p = &core->detector.peers[from];
+	struct peer *p = &core->detector->peers[from];
 	const struct map_node *node = cluster_map_node(core->map, from);
 	if (!node || node->state != NODE_LEAVING) {
 		p->drained_cores = 0;
@@ -161,7 +163,7 @@ static void take_drained(struct node_core *core, node_id from, const struct msg_
 /** What a node says about itself, asking or answering. */
 static void take_word(struct node_core *core, node_id from, const struct msg_heartbeat *h)
 {
-	struct peer *p = &core->detector.peers[from];
+	struct peer *p = &core->detector->peers[from];
 	if (h->incarnation < p->incarnation || h->shards == 0)
 		return;
 	detector_hear_life(p, h->incarnation);
@@ -181,7 +183,7 @@ struct msg *detector_heartbeat(struct node_core *core, node_id from, const struc
 		p->asked_us = core->now.mono_us;
 		/* It has the map by now; perhaps it had not when it was asked first, and this node waits for its word. */
 		if (p->clock_us == 0 && core->clock.limit == 0)
-			core->detector.ping_us = core->now.mono_us;
+			core->detector->ping_us = core->now.mono_us;
 		take_word(core, from, &m->heartbeat);
 	}
 	if (m->heartbeat.core != m->shard)
@@ -286,9 +288,9 @@ enum peer_state detector_state(const struct node_core *core, node_id node)
 {
 	if (node == core->self)
 		return PEER_SELF;
-	if (node >= NODES_MAX || !core->detector.peers[node].known)
+	if (node >= NODES_MAX || !core->detector->peers[node].known)
 		return PEER_DOWN;
-	return core->detector.peers[node].state;
+	return core->detector->peers[node].state;
 }
 
 bool detector_is_reachable(const struct node_core *core, node_id node)
@@ -298,9 +300,9 @@ bool detector_is_reachable(const struct node_core *core, node_id node)
 
 bool detector_link_is_bad(const struct node_core *core, node_id node)
 {
-	if (node >= NODES_MAX || !core->detector.peers[node].known)
+	if (node >= NODES_MAX || !core->detector->peers[node].known)
 		return false;
-	const struct peer *p = &core->detector.peers[node];
+	const struct peer *p = &core->detector->peers[node];
 	usec_t now = core->now.mono_us;
 	bool silent = now >= p->heard_us + PING_SUSPECT_US;
 	bool asks = p->asked_us != 0 && now < p->asked_us + PING_SUSPECT_US;
@@ -312,20 +314,20 @@ bool detector_disk_is_low(const struct node_core *core, node_id node)
 {
 	if (node == core->self)
 		return core->disk.state.low;
-	return node < NODES_MAX && core->detector.peers[node].disk.low;
+	return node < NODES_MAX && core->detector->peers[node].disk.low;
 }
 
 bool detector_is_degraded(const struct node_core *core, node_id node)
 {
 	if (node == core->self)
 		return core->disk.state.degraded;
-	return node < NODES_MAX && core->detector.peers[node].disk.degraded;
+	return node < NODES_MAX && core->detector->peers[node].disk.degraded;
 }
 
 void detector_tell(const struct node_core *core, node_id node, struct status_peer *ret)
 {
 	KV_ASSERT(node < NODES_MAX);
-	const struct peer *p = &core->detector.peers[node];
+	const struct peer *p = &core->detector->peers[node];
 	const struct disk_state *disk = node == core->self ? &core->disk.state : &p->disk;
 	*ret = (struct status_peer){
 		.index = node,
@@ -333,7 +335,7 @@ void detector_tell(const struct node_core *core, node_id node, struct status_pee
 		.round_trip_us = p->round_trip_us,
 		.link_bad = detector_link_is_bad(core, node),
 		.degraded = disk->degraded,
-		.health = node == core->self ? core->health.value : p->health,
+		.health = node == core->self ? core->health->value : p->health,
 		.disk_p99_us = disk->p99_us,
 		.disk_free_pct = disk->free_pct,
 		.disk_low = disk->low,
@@ -344,15 +346,15 @@ bool detector_clock_differs(const struct node_core *core, node_id node)
 {
 	KV_ASSERT(node < NODES_MAX);
 	/* A hybrid clock may run ahead of its physical one by the drift it allows, never behind it. */
-	int64_t ahead_ms = core->detector.peers[node].clock_ahead_ms;
+	int64_t ahead_ms = core->detector->peers[node].clock_ahead_ms;
 	return ahead_ms > 2 * (int64_t)MAX_DRIFT_MS || ahead_ms < -(int64_t)MAX_DRIFT_MS;
 }
 
 bool detector_clock_is_off(const struct node_core *core)
 {
 	uint32_t disagree = 0, others = 0;
-	for (node_id i = 0; i < core->detector.peers_end; i++) {
-		const struct peer *p = &core->detector.peers[i];
+	for (node_id i = 0; i < core->detector->peers_end; i++) {
+		const struct peer *p = &core->detector->peers[i];
 		disagree += p->known && p->state == PEER_UP && detector_clock_differs(core, i);
 		others += p->known;
 	}
@@ -362,8 +364,8 @@ bool detector_clock_is_off(const struct node_core *core)
 bool detector_confirms_clock(const struct node_core *core, usec_t since_us, int64_t ms)
 {
 	uint32_t agree = 0, others = 0;
-	for (node_id i = 0; i < core->detector.peers_end; i++) {
-		const struct peer *p = &core->detector.peers[i];
+	for (node_id i = 0; i < core->detector->peers_end; i++) {
+		const struct peer *p = &core->detector->peers[i];
 		agree += p->known && p->clock_us != 0 && p->clock_us >= since_us && p->clock_ahead_ms >= -ms;
 		others += p->known;
 	}
@@ -373,8 +375,8 @@ bool detector_confirms_clock(const struct node_core *core, usec_t since_us, int6
 bool detector_is_ahead_of_most(const struct node_core *core, int64_t ms)
 {
 	uint32_t behind = 0, others = 0;
-	for (node_id i = 0; i < core->detector.peers_end; i++) {
-		const struct peer *p = &core->detector.peers[i];
+	for (node_id i = 0; i < core->detector->peers_end; i++) {
+		const struct peer *p = &core->detector->peers[i];
 		behind += p->known && p->state == PEER_UP && p->clock_ahead_ms < -ms;
 		others += p->known;
 	}

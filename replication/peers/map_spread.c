@@ -2,6 +2,7 @@
 #include "replication/peers/map_spread.h"
 
 #include "replication/core/core.h"
+#include "replication/peers/detector.h"
 
 /* ---- taking one ---- */
 
@@ -34,9 +35,9 @@ enum kv_status map_spread_take(struct node_core *core, const struct map_desc *ma
 	bool newer = !core->map || map->epoch > core->map->desc.epoch;
 	if (status != KV_OK || !newer)
 		return status;
-	if (core->map_spread.saving)
+	if (core->map_spread->saving)
 		return KV_AGAIN;
-	core->map_spread.saving = true;
+	core->map_spread->saving = true;
 	core_save_map(core, map);
 	return KV_OK;
 }
@@ -54,7 +55,7 @@ static void tell_epoch(struct node_core *core, node_id to, uint64_t id, uint32_t
 
 void map_spread_pushed(struct node_core *core, node_id from, const struct msg *m)
 {
-	struct map_spread *s = &core->map_spread;
+	struct map_spread *s = core->map_spread;
 	enum kv_status status = m->map.map ? map_spread_take(core, m->map.map) : KV_OK;
 	if (from == NODE_NONE || !core->map)
 		return; /* a first map is acknowledged when the push comes again and finds it there */
@@ -69,7 +70,7 @@ void map_spread_pushed(struct node_core *core, node_id from, const struct msg *m
 
 void map_spread_saved(struct node_core *core)
 {
-	struct map_spread *s = &core->map_spread;
+	struct map_spread *s = core->map_spread;
 	s->saving = false;
 	if (s->asked)
 		tell_epoch(core, s->asker, s->ask_id, s->ask_shard, KV_OK);
@@ -80,11 +81,11 @@ bool map_spread_acked(struct node_core *core, node_id from, const struct msg *m)
 {
 	if (from >= NODES_MAX || !core->map)
 		return false;
-	struct peer *p = &core->detector.peers[from];
+	struct peer *p = &core->detector->peers[from];
 	if (p->known)
 		p->map_epoch = MAX(p->map_epoch, m->map.have_epoch);
-	if (core->map_spread.farewell_us[from] != 0 && m->map.have_epoch >= core->map->desc.epoch)
-		core->map_spread.farewell_us[from] = core->now.mono_us; /* it knows */
+	if (core->map_spread->farewell_us[from] != 0 && m->map.have_epoch >= core->map->desc.epoch)
+		core->map_spread->farewell_us[from] = core->now.mono_us; /* it knows */
 	return true;
 }
 
@@ -104,11 +105,11 @@ void map_spread_push(struct node_core *core, node_id to)
 
 void map_spread_push_all(struct node_core *core)
 {
-	core->map_spread.offer_us = core->now.mono_us + FORM_OFFER_US;
+	core->map_spread->offer_us = core->now.mono_us + FORM_OFFER_US;
 	for (node_id i = 0; i < core->map->desc.node_count; i++) {
-		const struct peer *p = &core->detector.peers[i];
+		const struct peer *p = &core->detector->peers[i];
 		bool lacks = p->known && p->map_epoch < core->map->desc.epoch;
-		if (lacks || core->map_spread.farewell_us[i] != 0)
+		if (lacks || core->map_spread->farewell_us[i] != 0)
 			map_spread_push(core, i);
 	}
 }
@@ -123,9 +124,9 @@ void map_spread_pulled(struct node_core *core, node_id from, const struct msg *m
 
 void map_spread_pull(struct node_core *core, node_id from)
 {
-	if (core->now.mono_us < core->map_spread.pull_us)
+	if (core->now.mono_us < core->map_spread->pull_us)
 		return;
-	core->map_spread.pull_us = core->now.mono_us + FORM_PULL_US;
+	core->map_spread->pull_us = core->now.mono_us + FORM_PULL_US;
 	struct msg *pull = core_msg(core, OP_MAP_PULL, core_next_id(core), /* reply= */ false);
 	pull->map.have_epoch = core->map->desc.epoch;
 	core_send(core, from, pull);
@@ -136,7 +137,7 @@ void map_spread_pull(struct node_core *core, node_id from)
 void map_spread_map_changed(struct node_core *core, const struct map_desc *before)
 {
 	const struct map_desc *map = &core->map->desc;
-	struct map_spread *s = &core->map_spread;
+	struct map_spread *s = core->map_spread;
 	/* Others have it from the node that decided it; who does not is offered it in a while. */
 	s->offer_us = core->now.mono_us + FORM_OFFER_US;
 	for (uint32_t i = 0; i < map->node_count; i++) {
@@ -156,9 +157,9 @@ void map_spread_map_changed(struct node_core *core, const struct map_desc *befor
 static void end_farewells(struct node_core *core)
 {
 	for (node_id i = 0; i < core->map->desc.node_count; i++) {
-		if (core->map_spread.farewell_us[i] == 0 || core->now.mono_us < core->map_spread.farewell_us[i])
+		if (core->map_spread->farewell_us[i] == 0 || core->now.mono_us < core->map_spread->farewell_us[i])
 			continue;
-		core->map_spread.farewell_us[i] = 0;
+		core->map_spread->farewell_us[i] = 0;
 		core_peer(core, i, slice_of(NULL, 0));
 	}
 }
@@ -168,6 +169,6 @@ void map_spread_tick(struct node_core *core)
 	if (core->config.shard != 0 || !core->map)
 		return;
 	end_farewells(core);
-	if (core->now.mono_us >= core->map_spread.offer_us)
+	if (core->now.mono_us >= core->map_spread->offer_us)
 		map_spread_push_all(core);
 }

@@ -3,6 +3,7 @@
 
 #include "replication/core/core.h"
 #include "replication/model/quorum.h"
+#include "replication/peers/detector.h"
 
 enum trouble { TROUBLE_NONE, TROUBLE_SUSPECT, TROUBLE_DEGRADED, TROUBLE_DOWN };
 
@@ -20,7 +21,7 @@ static enum trouble trouble_of(const struct node_core *core, node_id node)
 		return TROUBLE_DOWN;
 	if (detector_is_degraded(core, node))
 		return TROUBLE_DEGRADED;
-	bool poor = state != PEER_SELF && core->detector.peers[node].health >= HEALTH_POOR;
+	bool poor = state != PEER_SELF && core->detector->peers[node].health >= HEALTH_POOR;
 	return state == PEER_SUSPECT || poor ? TROUBLE_SUSPECT : TROUBLE_NONE;
 }
 
@@ -29,7 +30,7 @@ static struct rank rank_of(const struct node_core *core, node_id node)
 	struct rank r = {.trouble = trouble_of(core, node)};
 	if (node == core->self || r.trouble == TROUBLE_DOWN)
 		return r;
-	const struct peer *p = &core->detector.peers[node];
+	const struct peer *p = &core->detector->peers[node];
 	if (p->refused_us && core->now.mono_us - p->refused_us < READ_REFUSED_US)
 		r.trouble = MAX(r.trouble, TROUBLE_SUSPECT);
 	r.distance = p->same_zone ? 1 : 2;
@@ -100,7 +101,7 @@ uint32_t nearest_majority(const struct node_core *core, const struct row *row, u
 /** How long a read from the replica takes at most, mostly; 0 of this node's own copy, and if it is not known. */
 static usec_t usual_us(const struct node_core *core, node_id node)
 {
-	const struct peer *p = &core->detector.peers[node];
+	const struct peer *p = &core->detector->peers[node];
 	return node == core->self || p->read_us == 0 ? 0 : p->read_us + 4 * p->read_off_us;
 }
 

@@ -2,10 +2,12 @@
 #include "replication/peers/probe.h"
 
 #include "replication/core/core.h"
+#include "replication/peers/detector.h"
+#include "replication/peers/health.h"
 
 static bool is_helper(const struct node_core *core, node_id node, node_id target)
 {
-	const struct peer *p = &core->detector.peers[node];
+	const struct peer *p = &core->detector->peers[node];
 	return p->known && p->state == PEER_UP && node != target;
 }
 
@@ -13,7 +15,7 @@ static bool is_helper(const struct node_core *core, node_id node, node_id target
 static uint32_t choose_helpers(struct node_core *core, node_id target, node_id ret_helpers[PROBE_HELPERS])
 {
 	uint32_t count = 0, seen = 0;
-	for (node_id i = 0; i < core->detector.peers_end; i++) {
+	for (node_id i = 0; i < core->detector->peers_end; i++) {
 		if (!is_helper(core, i, target))
 			continue;
 		seen++;
@@ -47,7 +49,7 @@ static void begin(struct node_core *core, node_id target, struct probe *p)
 
 void probe_tick(struct node_core *core, node_id node, bool silent)
 {
-	struct probe *p = &core->detector.peers[node].probe;
+	struct probe *p = &core->detector->peers[node].probe;
 	if (!silent) {
 		*p = (struct probe){0};
 		return;
@@ -70,8 +72,8 @@ void probe_asked(struct node_core *core, node_id from, const struct msg *m)
 	reply->probe.target = target;
 	if (target == core->self) {
 		reply->probe.reached = true;
-	} else if (target < NODES_MAX && core->detector.peers[target].known) {
-		usec_t heard_us = core->detector.peers[target].heard_us;
+	} else if (target < NODES_MAX && core->detector->peers[target].known) {
+		usec_t heard_us = core->detector->peers[target].heard_us;
 		reply->probe.reached = core->now.mono_us < heard_us + PROBE_FRESH_US;
 	}
 	core_send(core, from, reply);
@@ -81,7 +83,7 @@ void probe_answered(struct node_core *core, node_id from, const struct msg *m)
 {
 	if (m->probe.target >= NODES_MAX)
 		return;
-	struct probe *p = &core->detector.peers[m->probe.target].probe;
+	struct probe *p = &core->detector->peers[m->probe.target].probe;
 	if (p->id == 0 || p->id != m->id)
 		return;
 	KV_ASSERT(p->asked <= PROBE_HELPERS);

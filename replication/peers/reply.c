@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/peers/reply.h"
 
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
 #include "replication/peers/detector.h"

@@ -5,33 +5,34 @@
 #include "base/mutant.h"
 #include "replication/repair/exchange_inside.h"
 #include "replication/repair/tree_serve.h"
+#include "replication/tree/tree.h"
 
 void exchanges_init(struct node_core *core)
 {
-	ilist_init(&core->exchanges.running);
-	ilist_init(&core->exchanges.scans);
+	ilist_init(&core->exchanges->running);
+	ilist_init(&core->exchanges->scans);
 }
 
 static void exchange_free(struct node_core *core, struct exchange *x)
 {
-	KV_ASSERT(core->exchanges.count > 0);
+	KV_ASSERT(core->exchanges->count > 0);
 	exchange_forget_keys(core, x);
 	blob_unref(x->cursor_key);
 	blob_unref(x->own);
 	ilist_remove(&x->link);
-	core->exchanges.count--;
-	core->exchanges.background -= x->background;
+	core->exchanges->count--;
+	core->exchanges->background -= x->background;
 	free(x);
 }
 
 void exchanges_release(struct node_core *core)
 {
 	struct ilink *link;
-	while ((link = ilist_first(&core->exchanges.running)))
+	while ((link = ilist_first(&core->exchanges->running)))
 		exchange_free(core, container_of(link, struct exchange, link));
-	while ((link = ilist_pop_front(&core->exchanges.scans)))
+	while ((link = ilist_pop_front(&core->exchanges->scans)))
 		free(container_of(link, struct exchange_scan, link));
-	hmap_release(&core->exchanges.moving);
+	hmap_release(&core->exchanges->moving);
 }
 
 void exchange_finish(struct node_core *core, struct exchange *x, bool complete)
@@ -49,7 +50,7 @@ void exchange_finish(struct node_core *core, struct exchange *x, bool complete)
 
 static struct exchange *find_by_partition(const struct node_core *core, uint16_t partition)
 {
-	const struct ilist *running = &core->exchanges.running;
+	const struct ilist *running = &core->exchanges->running;
 	for (struct ilink *l = ilist_first(running); l; l = ilist_next(running, l)) {
 		struct exchange *x = container_of(l, struct exchange, link);
 		if (x->partition == partition)
@@ -65,7 +66,7 @@ bool exchange_is_running(const struct node_core *core, uint16_t partition)
 
 static struct exchange *find_by_id(const struct node_core *core, uint64_t id)
 {
-	const struct ilist *running = &core->exchanges.running;
+	const struct ilist *running = &core->exchanges->running;
 	for (struct ilink *l = ilist_first(running); l; l = ilist_next(running, l)) {
 		struct exchange *x = container_of(l, struct exchange, link);
 		if (x->id == id)
@@ -107,7 +108,7 @@ static bool make_room(struct node_core *core, uint16_t partition, bool backgroun
 		return false;
 	if (COVER_IF(x != NULL, exchange_gives_way))
 		exchange_finish(core, x, /* complete= */ false);
-	return core->exchanges.count < EXCHANGES_MAX;
+	return core->exchanges->count < EXCHANGES_MAX;
 }
 
 static bool start(struct node_core *core, uint16_t partition, uint32_t peers, enum exchange_way way,
@@ -133,9 +134,9 @@ static bool start(struct node_core *core, uint16_t partition, uint32_t peers, en
 		if (peers & 1u << i)
 			x->members[x->member_count++] = row.nodes[i];
 	}
-	ilist_push_back(&core->exchanges.running, &x->link);
-	core->exchanges.count++;
-	core->exchanges.background += background;
+	ilist_push_back(&core->exchanges->running, &x->link);
+	core->exchanges->count++;
+	core->exchanges->background += background;
 	core->stats.exchanges++;
 	ask_leaves(core, x, EXCHANGE_FIRST);
 	return true;
@@ -155,8 +156,8 @@ bool exchange_start_background(struct node_core *core, uint16_t partition, uint3
 
 uint64_t exchange_keys_over(const struct node_core *core, const void *owner)
 {
-	for (struct ilink *l = ilist_first(&core->exchanges.running); l;
-	     l = ilist_next(&core->exchanges.running, l)) {
+	for (struct ilink *l = ilist_first(&core->exchanges->running); l;
+	     l = ilist_next(&core->exchanges->running, l)) {
 		const struct exchange *x = container_of(l, struct exchange, link);
 		if (x->owner == owner)
 			return x->keys_over;
@@ -166,10 +167,10 @@ uint64_t exchange_keys_over(const struct node_core *core, const void *owner)
 
 void exchange_cancel(struct node_core *core, const void *owner)
 {
-	struct ilink *link = ilist_first(&core->exchanges.running);
+	struct ilink *link = ilist_first(&core->exchanges->running);
 	while (link) {
 		struct exchange *x = container_of(link, struct exchange, link);
-		link = ilist_next(&core->exchanges.running, link);
+		link = ilist_next(&core->exchanges->running, link);
 		if (x->owner == owner)
 			exchange_free(core, x);
 	}
@@ -273,14 +274,14 @@ void exchange_answered(struct node_core *core, node_id from, const struct msg *m
 
 void exchanges_written(struct node_core *core)
 {
-	struct ilink *link = ilist_first(&core->exchanges.running);
+	struct ilink *link = ilist_first(&core->exchanges->running);
 	while (link) {
 		struct exchange *x = container_of(link, struct exchange, link);
-		link = ilist_next(&core->exchanges.running, link);
+		link = ilist_next(&core->exchanges->running, link);
 		if (x->phase != EXCHANGE_FLUSHING || x->barrier > core->write_done)
 			continue;
 		exchange_finish(core, x, /* complete= */ true);
-		link = ilist_first(&core->exchanges.running); /* whoever it was for may have ended others */
+		link = ilist_first(&core->exchanges->running); /* whoever it was for may have ended others */
 	}
 }
 
@@ -304,13 +305,13 @@ static void tick(struct node_core *core, struct exchange *x)
 void exchanges_tick(struct node_core *core)
 {
 	/* An end may start or cancel others: each is looked up again by its place. */
-	for (uint32_t i = 0; i < core->exchanges.count;) {
-		struct ilink *link = ilist_first(&core->exchanges.running);
+	for (uint32_t i = 0; i < core->exchanges->count;) {
+		struct ilink *link = ilist_first(&core->exchanges->running);
 		for (uint32_t k = 0; k < i; k++)
-			link = ilist_next(&core->exchanges.running, link);
+			link = ilist_next(&core->exchanges->running, link);
 		struct exchange *x = container_of(link, struct exchange, link);
-		uint32_t count = core->exchanges.count;
+		uint32_t count = core->exchanges->count;
 		tick(core, x);
-		i += core->exchanges.count >= count;
+		i += core->exchanges->count >= count;
 	}
 }

@@ -6,10 +6,13 @@
  * have more behind them. The next window begins behind it.
  */
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/core/page.h"
 #include "replication/op/op.h"
+#include "replication/repair/exchange.h"
 #include "replication/repair/exchange_inside.h"
 #include "replication/repair/tree_serve.h"
+#include "replication/replica/slot.h"
 
 /* ---- memory ---- */
 
@@ -24,10 +27,10 @@ static void drop_lists(struct exchange *x)
 static void set_key_id(struct node_core *core, struct exchange_key *k, uint64_t id)
 {
 	if (k->id)
-		hmap_remove(&core->exchanges.moving, &k->node);
+		hmap_remove(&core->exchanges->moving, &k->node);
 	k->id = id;
 	if (id)
-		hmap_add(&core->exchanges.moving, &k->node, hash_u64(id));
+		hmap_add(&core->exchanges->moving, &k->node, hash_u64(id));
 }
 
 static void key_free(struct node_core *core, struct exchange_key *k)
@@ -69,7 +72,7 @@ static void list_own(struct node_core *core, struct exchange *x)
 				 .bytes_max = SCAN_SIZE_MAX};
 	x->scan = xcalloc(1, sizeof *x->scan);
 	x->scan->x = x;
-	ilist_push_back(&core->exchanges.scans, &x->scan->link);
+	ilist_push_back(&core->exchanges->scans, &x->scan->link);
 	actions_hold(core->out, x->cursor_key);
 	core_scan(core, WAIT_EXCHANGE_SCAN, x->scan, &scan);
 }
@@ -370,7 +373,7 @@ static void send_record(struct node_core *core, struct exchange_key *k, const st
 			m = core_msg(core, OP_GC, k->id, /* reply= */ false);
 			m->gc.partition = k->x->partition;
 			m->gc.step = GC_SYNC;
-			m->gc.floor = slots_floors(&core->slots, k->x->partition)->seal;
+			m->gc.floor = slots_floors(core->slots, k->x->partition)->seal;
 			m->gc.page = page;
 		} else {
 			m = key_message(core, k, OP_PUSH);
@@ -425,7 +428,7 @@ static void push_answered(struct node_core *core, struct exchange_key *k, node_i
 
 bool exchange_key_answered(struct node_core *core, node_id from, const struct msg *m)
 {
-	struct hmap_node *node = hmap_first_same(&core->exchanges.moving, hash_u64(m->id));
+	struct hmap_node *node = hmap_first_same(&core->exchanges->moving, hash_u64(m->id));
 	while (node && container_of(node, struct exchange_key, node)->id != m->id)
 		node = hmap_next_same(node);
 	if (!node)

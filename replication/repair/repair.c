@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/repair/repair.h"
 
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/model/quorum.h"
+#include "replication/op/hints.h"
+#include "replication/peers/detector.h"
 #include "replication/repair/exchange.h"
 #include "replication/repair/tree_serve.h"
+#include "replication/replica/rescue.h"
 #include "replication/tree/scrub.h"
+#include "replication/tree/tree.h"
 
 enum { WORD_BITS = 64, WORDS = PARTITIONS_MAX / WORD_BITS };
 
@@ -71,7 +76,7 @@ static void want_no_more(struct repair_peer *r, uint32_t p)
 
 static struct repair_peer *peer_of(struct node_core *core, node_id node)
 {
-	struct repair_peer **at = &core->repair.peers[node];
+	struct repair_peer **at = &core->repair->peers[node];
 	if (!*at) {
 		*at = xcalloc(1, sizeof **at);
 		(*at)->node = node;
@@ -83,16 +88,16 @@ static struct repair_peer *peer_of(struct node_core *core, node_id node)
 void repair_release(struct node_core *core)
 {
 	for (size_t i = 0; i < NODES_MAX; i++)
-		free(core->repair.peers[i]);
-	free(core->repair.known);
-	core->repair = (struct repair){0};
+		free(core->repair->peers[i]);
+	free(core->repair->known);
+	*core->repair = (struct repair){0};
 }
 
 /** Who left the row and joins it again has a range of its own by then. */
 static void forget_strangers(const struct node_core *core, uint16_t partition)
 {
 	struct row row = cluster_map_row(core->map, partition);
-	struct repair_known *known = &core->repair.known[(size_t)partition * ROW_MAX];
+	struct repair_known *known = &core->repair->known[(size_t)partition * ROW_MAX];
 	for (uint32_t i = 0; i < ROW_MAX; i++) {
 		if (known[i].equal_us != 0 && row_position(&row, known[i].node) < 0)
 			known[i] = (struct repair_known){0};
@@ -101,7 +106,7 @@ static void forget_strangers(const struct node_core *core, uint16_t partition)
 
 void repair_set_map(struct node_core *core)
 {
-	struct repair *r = &core->repair;
+	struct repair *r = core->repair;
 	uint32_t partitions = core->map->desc.partitions;
 	KV_ASSERT(!r->known || r->count == partitions);
 	if (!r->known)
@@ -115,7 +120,7 @@ void repair_set_map(struct node_core *core)
 
 static struct repair_known *find_known(const struct node_core *core, uint16_t partition, node_id node)
 {
-	struct repair_known *known = &core->repair.known[(size_t)partition * ROW_MAX];
+	struct repair_known *known = &core->repair->known[(size_t)partition * ROW_MAX];
 	for (uint32_t i = 0; i < ROW_MAX; i++) {
 		if (known[i].equal_us != 0 && known[i].node == node)
 			return &known[i];
@@ -127,7 +132,7 @@ static struct repair_known *find_known(const struct node_core *core, uint16_t pa
 static struct repair_known *add_known(const struct node_core *core, uint16_t partition)
 {
 	struct row row = cluster_map_row(core->map, partition);
-	struct repair_known *known = &core->repair.known[(size_t)partition * ROW_MAX];
+	struct repair_known *known = &core->repair->known[(size_t)partition * ROW_MAX];
 	for (uint32_t i = 0; i < ROW_MAX; i++) {
 		if (known[i].equal_us == 0 || row_position(&row, known[i].node) < 0)
 			return &known[i];
@@ -239,7 +244,7 @@ static bool fill_roots(struct node_core *core, struct repair_peer *r, uint32_t s
 /** Asks core r->core, or the next one that shares anything; ends the round behind the last. */
 static void ask(struct node_core *core, struct repair_peer *r)
 {
-	uint32_t shards = core->detector.peers[r->node].shards;
+	uint32_t shards = core->detector->peers[r->node].shards;
 	for (; r->core < shards; r->core++, r->whole = false) {
 		struct msg *m = core_msg(core, OP_TREE_ROOTS, core_next_id(core), /* reply= */ false);
 		if (!fill_roots(core, r, shards, m))
@@ -260,7 +265,7 @@ static void ask(struct node_core *core, struct repair_peer *r)
 
 void repair_roots_told(struct node_core *core, node_id from, const struct msg *m)
 {
-	struct repair_peer *r = core->repair.peers[from];
+	struct repair_peer *r = core->repair->peers[from];
 	if (!r || !r->asking || m->id == 0 || m->id != r->id)
 		return;
 	r->id = 0;
@@ -304,7 +309,7 @@ static void exchanged(struct node_core *core, void *owner, bool complete, hlc_t 
 
 static bool is_marked(const struct node_core *core, node_id node, uint32_t partition)
 {
-	const struct hint_target *t = core->hints.targets[node];
+	const struct hint_target *t = core->hints->targets[node];
 	return t && hints_is_dirty(t, partition);
 }
 
@@ -336,7 +341,7 @@ static struct repair_task *free_task(struct repair_peer *r)
 /** An exchange mostly waits for writes under way to settle: several go on beside each other. */
 static void start_some(struct node_core *core, struct repair_peer *r)
 {
-	while (r->wanted_count > 0 && core->exchanges.background < EXCHANGE_BACKGROUND_MAX) {
+	while (r->wanted_count > 0 && core->exchanges->background < EXCHANGE_BACKGROUND_MAX) {
 		uint32_t p = pick(core, r);
 		if (p == core->map->desc.partitions)
 			return;
@@ -367,14 +372,14 @@ static void tick_peer(struct node_core *core, node_id node)
 {
 	struct repair_peer *r = peer_of(core, node);
 	usec_t now = core->now.mono_us;
-	bool up = detector_state(core, node) == PEER_UP && core->detector.peers[node].shards > 0;
+	bool up = detector_state(core, node) == PEER_UP && core->detector->peers[node].shards > 0;
 	if (r->asking && (!up || (r->id != 0 && now >= r->until_us)))
 		end_round(core, r, /* done= */ false);
 	if (!up || core_yields(core))
 		return;
 	/* What has come back is compared soon. */
-	if (r->up_us != core->detector.peers[node].up_since_us) {
-		r->up_us = core->detector.peers[node].up_since_us;
+	if (r->up_us != core->detector->peers[node].up_since_us) {
+		r->up_us = core->detector->peers[node].up_since_us;
 		r->next_us = MIN(r->next_us, now + core->config.exchange_settle_us);
 	}
 	make_up(core, r);
@@ -393,10 +398,10 @@ static void tick_peer(struct node_core *core, node_id node)
 void repair_tick(struct node_core *core)
 {
 	/* Whoever comes first may take all exchanges there may be. */
-	uint32_t end = core->detector.peers_end, first = core->repair.first++;
+	uint32_t end = core->detector->peers_end, first = core->repair->first++;
 	for (uint32_t i = 0; i < end; i++) {
 		node_id node = (node_id)((first + i) % end);
-		if (core->detector.peers[node].known)
+		if (core->detector->peers[node].known)
 			tick_peer(core, node);
 	}
 }
@@ -481,8 +486,8 @@ struct msg *repair_asked(struct node_core *core, const struct msg *m)
 		reply->repair = (struct msg_repair){.status = KV_NOT_READY, .shards = core->config.shard_count};
 		return reply;
 	}
-	for (node_id i = 0; m->repair.run && i < core->detector.peers_end; i++) {
-		struct repair_peer *r = core->detector.peers[i].known ? peer_of(core, i) : NULL;
+	for (node_id i = 0; m->repair.run && i < core->detector->peers_end; i++) {
+		struct repair_peer *r = core->detector->peers[i].known ? peer_of(core, i) : NULL;
 		if (!r)
 			continue;
 		r->forced = true;

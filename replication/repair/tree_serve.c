@@ -3,10 +3,13 @@
 
 #include "base/bytes.h"
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/core/page.h"
+#include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 #include "replication/repair/repair.h"
+#include "replication/tree/tree.h"
 
 /** A page of keys that is being read for someone. */
 struct served_scan {
@@ -29,13 +32,13 @@ struct held_tree {
 
 void tree_served_init(struct node_core *core)
 {
-	ilist_init(&core->served.scans);
-	ilist_init(&core->served.held);
+	ilist_init(&core->served->scans);
+	ilist_init(&core->served->held);
 }
 
 static void held_free(struct node_core *core, struct held_tree *held)
 {
-	core->served.count--;
+	core->served->count--;
 	blob_unref(held->page);
 	free(held);
 }
@@ -43,9 +46,9 @@ static void held_free(struct node_core *core, struct held_tree *held)
 void tree_served_release(struct node_core *core)
 {
 	struct ilink *link;
-	while ((link = ilist_pop_front(&core->served.scans)))
+	while ((link = ilist_pop_front(&core->served->scans)))
 		free(container_of(link, struct served_scan, link));
-	while ((link = ilist_pop_front(&core->served.held)))
+	while ((link = ilist_pop_front(&core->served->held)))
 		held_free(core, container_of(link, struct held_tree, link));
 }
 
@@ -74,8 +77,8 @@ static void send_durable(struct node_core *core, node_id to, const struct msg *m
 	if (roots_size > 0)
 		memcpy(held->roots, m->tree.roots, roots_size);
 	held->msg.tree.roots = held->roots;
-	ilist_push_back(&core->served.held, &held->link);
-	core->served.count++;
+	ilist_push_back(&core->served->held, &held->link);
+	core->served->count++;
 }
 
 void tree_send_durable(struct node_core *core, node_id to, const struct msg *m) { send_durable(core, to, m, NULL); }
@@ -83,7 +86,7 @@ void tree_send_durable(struct node_core *core, node_id to, const struct msg *m) 
 void tree_served_written(struct node_core *core)
 {
 	struct ilink *link;
-	while ((link = ilist_first(&core->served.held))) {
+	while ((link = ilist_first(&core->served->held))) {
 		struct held_tree *held = container_of(link, struct held_tree, link);
 		if (held->token > core->write_done)
 			return;
@@ -124,7 +127,7 @@ static enum kv_status judge(struct node_core *core, node_id from, const struct m
 		return KV_STALE;
 	if (!tree_is_ready(core, m->tree.partition))
 		return KV_NOT_READY;
-	return core->served.count < TREE_SERVED_MAX ? KV_OK : KV_OVERLOADED;
+	return core->served->count < TREE_SERVED_MAX ? KV_OK : KV_OVERLOADED;
 }
 
 /* ---- leaves and keys ---- */
@@ -169,8 +172,8 @@ static void keys_asked(struct node_core *core, node_id from, const struct msg *m
 	struct served_scan *served = xcalloc(1, sizeof *served);
 	*served = (struct served_scan){
 		.from = from, .id = m->id, .shard = m->shard, .partition = m->tree.partition, .leaf = m->tree.leaf};
-	ilist_push_back(&core->served.scans, &served->link);
-	core->served.count++;
+	ilist_push_back(&core->served->scans, &served->link);
+	core->served->count++;
 	core_scan(core, WAIT_TREE_KEYS, served, &scan);
 }
 
@@ -209,7 +212,7 @@ void tree_served_scan_done(struct node_core *core, struct served_scan *scan, con
 			.tree = {.partition = scan->partition, .leaf = scan->leaf}};
 	node_id from = scan->from;
 	ilist_remove(&scan->link);
-	core->served.count--;
+	core->served->count--;
 	free(scan);
 	struct blob *page;
 	if (!page_of_keys(rows, count, &page)) {
@@ -256,7 +259,7 @@ bool roots_sum(struct node_core *core, node_id node, uint32_t shard, uint32_t sh
 static void sum_asked(struct node_core *core, node_id from, const struct msg *m)
 {
 	const struct tree_root *asked = &m->tree.roots[0];
-	uint32_t shards = core->detector.peers[from].shards;
+	uint32_t shards = core->detector->peers[from].shards;
 	uint64_t sum;
 	bool equal = shards > 0 && m->shard < shards && roots_sum(core, from, m->shard, shards, &sum) &&
 		     sum == asked->hash;

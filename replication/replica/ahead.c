@@ -3,6 +3,8 @@
 
 #include "base/fetch.h"
 #include "proto/keyhash.h"
+#include "replication/replica/record_cache.h"
+#include "replication/replica/slot.h"
 #include "replication/tree/tree_inside.h"
 
 /* Bytes of a key, and of a record with the blob's own: small ones as a whole, since the next record is written over them. */
@@ -13,7 +15,7 @@ static bool writes(const struct msg_glance *g) { return g->opcode != OP_GET && g
 /** All addresses first, then all fetches in a row: the processor looks up several pages at a time, but goes no further until it has them. */
 static void ahead_write(const struct node_core *core, uint32_t bucket, struct slice key)
 {
-	const struct slots *slots = &core->slots;
+	const struct slots *slots = core->slots;
 	uint64_t hash = key_hash(key);
 	uint32_t partitions = core->map->desc.partitions;
 	uint16_t partition = hash_partition(hash, partitions), leaf = hash_leaf(hash, partitions);
@@ -34,7 +36,7 @@ static void ahead_bucket(const struct node_core *core, const struct msg_glance *
 	if (writes(g))
 		ahead_write(core, g->bucket, g->key);
 	else
-		record_cache_fetch(&core->slots.cache, g->bucket, g->key);
+		record_cache_fetch(&core->slots->cache, g->bucket, g->key);
 }
 
 /** The record, or the slot that has it. */
@@ -66,7 +68,7 @@ static bool is_of_this_shard(const struct node_core *core, struct slice key)
 void ahead_many(const struct node_core *core, const struct msg_glance *glances, size_t count)
 {
 	KV_ASSERT(count <= AHEAD_MANY);
-	const struct record_cache *cache = &core->slots.cache;
+	const struct record_cache *cache = &core->slots->cache;
 	const struct msg_glance *own[AHEAD_MANY];
 	const struct cached *places[AHEAD_MANY];
 	size_t own_count = 0;

@@ -2,6 +2,8 @@
 #include "replication/replica/answer.h"
 
 #include "base/mutant.h"
+#include "replication/core/actions.h"
+#include "replication/replica/slot.h"
 
 /** An answer that waits until a write is durable. */
 struct held_reply {

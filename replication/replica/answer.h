@@ -8,6 +8,7 @@
 
 #include "replication/core/core.h"
 #include "replication/replica/served.h"
+#include "replication/replica/slot.h"
 
 /** Answers REQ without a word about its key. */
 void answer_plain(struct node_core *core, node_id to, const struct msg *req, enum replica_answer answer);

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/replica/ledger.h"
 
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/replica/acceptor.h"
 #include "replication/replica/ledger_row.h"
+#include "replication/replica/memory.h"
+#include "replication/replica/slot.h"
 
 /** One row of the table. */
 struct ledger_entry {
@@ -107,7 +111,7 @@ static struct ledger_entry *first_to_end(const struct ledger *l)
 
 void ledger_forget(struct node_core *core, uint16_t partition)
 {
-	struct ledger *l = &core->ledger;
+	struct ledger *l = core->ledger;
 	struct hmap_node *node = hmap_first(&l->entries);
 	while (node) {
 		struct ledger_entry *e = container_of(node, struct ledger_entry, node);
@@ -119,7 +123,7 @@ void ledger_forget(struct node_core *core, uint16_t partition)
 
 void ledger_release(struct node_core *core)
 {
-	struct ledger *l = &core->ledger;
+	struct ledger *l = core->ledger;
 	struct ledger_entry *e;
 	while ((e = first_to_end(l)))
 		forget_entry(l, e);
@@ -146,7 +150,7 @@ static struct disk_put *add_put(struct node_core *core, struct put_list *list)
 
 static void remove_first(struct node_core *core, struct put_list *puts)
 {
-	struct ledger *l = &core->ledger;
+	struct ledger *l = core->ledger;
 	struct ledger_entry *e = first_to_end(l);
 	*add_put(core, puts) = (struct disk_put){
 		.key = {.table = DISK_LEDGER,
@@ -162,7 +166,7 @@ static void remove_first(struct node_core *core, struct put_list *puts)
 /** Drops entries until another of SIZE bytes, if not 0, has room. */
 static void make_room(struct node_core *core, uint32_t size, struct put_list *puts)
 {
-	const struct ledger *l = &core->ledger;
+	const struct ledger *l = core->ledger;
 	while (l->entries.count + (size > 0) > LEDGER_ENTRIES_MAX || l->bytes + size > LEDGER_BYTES_MAX) {
 		remove_first(core, puts);
 		core->stats.ledger_dropped++;
@@ -195,7 +199,7 @@ static void add_entry(struct node_core *core, const struct slot *slot, const str
 			       .leaf = slot->leaf,
 			       .bucket = slot->bucket,
 			       .key = slice_of(name, name_size)};
-	if (find_entry(&core->ledger, &key))
+	if (find_entry(core->ledger, &key))
 		return;
 	struct ledger_row row = {
 		.cause = cause,
@@ -213,7 +217,7 @@ static void add_entry(struct node_core *core, const struct slot *slot, const str
 	uint32_t size = (uint32_t)(name_size + ledger_row_size(&row));
 	make_room(core, size, puts);
 	*add_put(core, puts) = (struct disk_put){.key = key, .value = slice_of(value, ledger_row_size(&row))};
-	remember_entry(&core->ledger, &key, row.ends_ms, size);
+	remember_entry(core->ledger, &key, row.ends_ms, size);
 	count_added(core, cause);
 }
 
@@ -253,7 +257,7 @@ void ledger_tick(struct node_core *core)
 	uint64_t now_ms = hlc_ms(core_clock(core));
 	struct put_list puts = {0};
 	const struct ledger_entry *e;
-	while (puts.count < LEDGER_SWEEP_ITEMS && (e = first_to_end(&core->ledger)) && e->end.key <= now_ms) {
+	while (puts.count < LEDGER_SWEEP_ITEMS && (e = first_to_end(core->ledger)) && e->end.key <= now_ms) {
 		remove_first(core, &puts);
 		core->stats.ledger_expired++;
 	}
@@ -265,7 +269,7 @@ void ledger_tick(struct node_core *core)
 
 static void load_page(struct node_core *core)
 {
-	struct ledger *l = &core->ledger;
+	struct ledger *l = core->ledger;
 	struct disk_scan scan = {.table = DISK_LEDGER,
 				 .partition = (uint16_t)l->load_partition,
 				 .has_after = l->has_after,
@@ -278,7 +282,7 @@ static void load_page(struct node_core *core)
 
 void ledger_set_map(struct node_core *core)
 {
-	struct ledger *l = &core->ledger;
+	struct ledger *l = core->ledger;
 	if (l->load_begun)
 		return;
 	l->load_begun = true;
@@ -294,8 +298,8 @@ static bool load_row(struct node_core *core, const struct disk_row *in)
 	struct version loser;
 	if (!ledger_key_decode(in->key.key, &key, &loser) || ledger_row_decode(in->value, &row) != KV_OK)
 		return false;
-	if (!find_entry(&core->ledger, &in->key))
-		remember_entry(&core->ledger, &in->key, row.ends_ms, (uint32_t)(in->key.key.size + in->value.size));
+	if (!find_entry(core->ledger, &in->key))
+		remember_entry(core->ledger, &in->key, row.ends_ms, (uint32_t)(in->key.key.size + in->value.size));
 	return true;
 }
 
@@ -312,7 +316,7 @@ static void remember_after(struct ledger *l, const struct disk_key *key)
 
 void ledger_loaded(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
 {
-	struct ledger *l = &core->ledger;
+	struct ledger *l = core->ledger;
 	for (uint32_t i = 0; i < count; i++) {
 		if (load_row(core, &rows[i]))
 			continue;

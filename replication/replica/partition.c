@@ -4,7 +4,10 @@
 #include "base/bytes.h"
 #include "base/cover.h"
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/replica/acceptor.h"
+#include "replication/replica/slot.h"
 
 enum {
 	ROW_FORMAT = 1,
@@ -108,7 +111,7 @@ static bool parse_name(struct slice name, uint32_t *ret)
 
 void partitions_release(struct node_core *core)
 {
-	struct partitions *all = &core->partitions;
+	struct partitions *all = core->partitions;
 	for (uint32_t i = 0; i < all->count; i++)
 		blob_unref(all->items[i].cursor);
 	free(all->items);
@@ -129,7 +132,7 @@ static void load_page(struct node_core *core, struct slice after)
 /** Rows that have changed since the cluster began, or since the map before. */
 static void note_changes(struct node_core *core, const struct cluster_map *before)
 {
-	const struct partitions *all = &core->partitions;
+	const struct partitions *all = core->partitions;
 	for (uint32_t p = 0; p < all->count; p++) {
 		uint64_t old = before ? before->desc.config_epochs[p] : 1;
 		if (core->map->desc.config_epochs[p] != old)
@@ -139,7 +142,7 @@ static void note_changes(struct node_core *core, const struct cluster_map *befor
 
 void partitions_set_map(struct node_core *core, const struct cluster_map *before)
 {
-	struct partitions *all = &core->partitions;
+	struct partitions *all = core->partitions;
 	if (!all->items) {
 		all->count = core->map->desc.partitions;
 		all->items = xcalloc(all->count, sizeof all->items[0]);
@@ -152,7 +155,7 @@ void partitions_set_map(struct node_core *core, const struct cluster_map *before
 static void apply_floors(struct node_core *core, uint16_t partition)
 {
 	const struct partition *p = partition_at(core, partition);
-	struct partition_floors *f = slots_floors(&core->slots, partition);
+	struct partition_floors *f = slots_floors(core->slots, partition);
 	struct version joined = version_floor(p->joined);
 	f->seal = version_max(f->seal, p->seal);
 	f->drop = p->drop;
@@ -168,7 +171,7 @@ static bool load_row(struct node_core *core, const struct disk_row *row)
 {
 	uint32_t number;
 	struct partition loaded;
-	if (!parse_name(row->key.key, &number) || number >= core->partitions.count ||
+	if (!parse_name(row->key.key, &number) || number >= core->partitions->count ||
 	    !row_decode(row->value, &loaded))
 		return false;
 	struct partition *p = partition_at(core, (uint16_t)number);
@@ -181,7 +184,7 @@ static bool load_row(struct node_core *core, const struct disk_row *row)
 
 void partitions_scanned(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
 {
-	KV_ASSERT(!core->partitions.loaded);
+	KV_ASSERT(!core->partitions->loaded);
 	for (uint32_t i = 0; i < count; i++) {
 		if (!is_row_name(rows[i].key.key)) {
 			done = true;
@@ -194,7 +197,7 @@ void partitions_scanned(struct node_core *core, const struct disk_row *rows, uin
 		return;
 	}
 	if (done || count == 0)
-		core->partitions.loaded = true;
+		core->partitions->loaded = true;
 	else
 		load_page(core, rows[count - 1].key.key);
 }
@@ -211,12 +214,12 @@ bool partition_row_read(struct slice name, struct slice row, uint16_t *ret_parti
 	return true;
 }
 
-bool partitions_are_loaded(const struct node_core *core) { return core->partitions.loaded; }
+bool partitions_are_loaded(const struct node_core *core) { return core->partitions->loaded; }
 
 struct partition *partition_at(struct node_core *core, uint16_t partition)
 {
-	KV_ASSERT(partition < core->partitions.count);
-	return &core->partitions.items[partition];
+	KV_ASSERT(partition < core->partitions->count);
+	return &core->partitions->items[partition];
 }
 
 /* ---- changing ---- */
@@ -224,7 +227,7 @@ struct partition *partition_at(struct node_core *core, uint16_t partition)
 uint64_t partition_save(struct node_core *core, uint16_t partition)
 {
 	struct partition *p = partition_at(core, partition);
-	KV_ASSERT(core->partitions.loaded);
+	KV_ASSERT(core->partitions->loaded);
 	KV_ASSERT(!p->cursor || p->cursor->size <= CURSOR_SIZE_MAX);
 	apply_floors(core, partition);
 	struct disk_put put = {.key = {.table = DISK_META, .key = row_name(core, partition)},

@@ -3,8 +3,18 @@
 
 #include "base/mutant.h"
 #include "proto/keyhash.h"
+#include "replication/core/actions.h"
 #include "replication/core/setback.h"
+#include "replication/peers/detector.h"
+#include "replication/peers/map_spread.h"
+#include "replication/replica/acceptor.h"
 #include "replication/replica/answer.h"
+#include "replication/replica/ledger.h"
+#include "replication/replica/partition.h"
+#include "replication/replica/record_cache.h"
+#include "replication/replica/rescue.h"
+#include "replication/replica/slot.h"
+#include "replication/tree/tree.h"
 
 /** Where the key's record is on disk, for an action: the slot may be gone when that is carried out. */
 static struct disk_key disk_key_of(struct node_core *core, const struct slot *slot)
@@ -23,7 +33,7 @@ static void note_write(struct node_core *core, struct slot *slot, uint64_t token
 	slot->write_may_wait = false;
 	if (ilink_is_linked(&slot->write_link))
 		ilist_remove(&slot->write_link);
-	ilist_push_back(&core->slots.writing, &slot->write_link);
+	ilist_push_back(&core->slots->writing, &slot->write_link);
 }
 
 /** Nobody waits for the write that was started last, of the slot's key. */
@@ -41,7 +51,7 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	struct record to_store = *rec;
 	to_store.weak = weak;
 	to_store.fence = MAX(rec->fence, slot->key_state.rec.fence); /* a fence only rises, whatever is written */
-	struct blob *bytes = record_encode_over(&to_store, TAKE_PTR(core->slots.replaced));
+	struct blob *bytes = record_encode_over(&to_store, TAKE_PTR(core->slots->replaced));
 	if (!bytes)
 		return false;
 	struct record stored;
@@ -52,7 +62,7 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	if (BUGGIFY(core, memory_short))
 		acceptor_forget(&slot->key_state, (uint32_t)rng_below(&core->rng, 2));
 	if (blob_slice(slot->bytes).size <= SLOT_VALUE_KEEP)
-		core->slots.replaced = slot->bytes;
+		core->slots->replaced = slot->bytes;
 	else
 		blob_unref(slot->bytes);
 	slot->bytes = bytes;
@@ -80,7 +90,7 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 static void purge_record(struct node_core *core, struct slot *slot, const struct msg_replica *req)
 {
 	struct record before = slot->key_state.rec;
-	if (!acceptor_purge(&slot->key_state, slots_floors(&core->slots, slot->partition), req->record.ver))
+	if (!acceptor_purge(&slot->key_state, slots_floors(core->slots, slot->partition), req->record.ver))
 		return;
 	COVER(record_purged);
 	actions_hold(core->out, slot->bytes);
@@ -146,7 +156,7 @@ static bool rescue_refused(struct node_core *core, struct slot *slot, const stru
 static bool serve_push(struct node_core *core, struct slot *slot, node_id from, const struct msg_replica *r,
 		       struct msg_replica_reply *ret)
 {
-	const struct partition_floors *f = slots_floors(&core->slots, slot->partition);
+	const struct partition_floors *f = slots_floors(core->slots, slot->partition);
 	struct row row = cluster_map_row(core->map, slot->partition);
 	struct push_way way = {.read_epoch = r->read_epoch,
 			       .config_epoch = row.config_epoch,
@@ -169,7 +179,7 @@ static bool serve(struct node_core *core, struct slot *slot, node_id from, const
 		  struct carrier *carriers, struct msg_replica_reply *ret)
 {
 	struct key_state *k = &slot->key_state;
-	const struct partition_floors *f = slots_floors(&core->slots, slot->partition);
+	const struct partition_floors *f = slots_floors(core->slots, slot->partition);
 	const struct msg_replica *r = &req->replica;
 	acceptor_age(k, core->now.mono_us);
 	switch (req->opcode) {
@@ -256,14 +266,14 @@ static struct served served_now(const struct node_core *core, const struct msg *
 static bool serve_cached(struct node_core *core, node_id from, const struct msg *req, usec_t arrived_us)
 {
 	const struct msg_replica *r = &req->replica;
-	const struct cached *cached = record_cache_use(&core->slots.cache, r->bucket, r->key, r->want_value);
+	const struct cached *cached = record_cache_use(&core->slots->cache, r->bucket, r->key, r->want_value);
 	if (!COVER_IF(cached, read_from_cache))
 		return false;
 	struct key_state k = {0};
 	struct msg m = answer_of(core, req);
 	if (cached->record)
 		record_reread(blob_slice(cached->record), cached->left_out, &k.rec);
-	acceptor_read(&k, slots_floors(&core->slots, r->partition), &m.answer);
+	acceptor_read(&k, slots_floors(core->slots, r->partition), &m.answer);
 	trim_value(r, &m.answer);
 	core->stats.record_cache_hits++;
 	struct served times = served_now(core, req, arrived_us, core->now.mono_us);
@@ -296,7 +306,7 @@ static void serve_loaded(struct node_core *core, struct slot *slot, node_id from
 		return;
 	}
 	bool served = serve(core, slot, from, req, carriers, &m.answer);
-	slots_count_memory(&core->slots, slot);
+	slots_count_memory(core->slots, slot);
 	if (!served) {
 		answer_plain(core, from, req, ANSWER_BUSY);
 		return;
@@ -376,14 +386,14 @@ static enum replica_answer refuse(struct node_core *core, node_id from, const st
 
 static void park(struct node_core *core, struct slot *slot, node_id from, const struct msg *req, usec_t arrived_us)
 {
-	bool room = slot->waiting_count < SLOT_QUEUE_MAX && core->slots.parked_bytes < PARKED_BYTES_MAX;
+	bool room = slot->waiting_count < SLOT_QUEUE_MAX && core->slots->parked_bytes < PARKED_BYTES_MAX;
 	struct parked *p = room ? parked_new(from, arrived_us, req) : NULL;
 	if (!p) {
 		answer_plain(core, from, req, ANSWER_BUSY);
 		return;
 	}
 	p->taken_us = core->now.mono_us;
-	slots_park(&core->slots, slot, p);
+	slots_park(core->slots, slot, p);
 	if (slot->state == SLOT_LOADING)
 		return;
 	slot->state = SLOT_LOADING;
@@ -416,25 +426,25 @@ void replica_request(struct node_core *core, node_id from, const struct msg *m, 
 		answer_plain(core, from, m, refusal);
 		return;
 	}
-	struct slot *slot = slots_find(&core->slots, r->bucket, r->key);
+	struct slot *slot = slots_find(core->slots, r->bucket, r->key);
 	if (!slot && m->opcode == OP_READ && serve_cached(core, from, m, arrived_us))
 		return;
 	if (!slot) {
 		uint16_t leaf = hash_leaf(key_hash(r->key), core->map->desc.partitions);
-		slot = slots_add(&core->slots, r->partition, leaf, r->bucket, r->key, core->now.mono_us);
+		slot = slots_add(core->slots, r->partition, leaf, r->bucket, r->key, core->now.mono_us);
 		core->stats.record_cache_hits += slot->state != SLOT_COLD && !lacks_value(core, slot, m);
 	}
-	slots_touch(&core->slots, slot, core->now.mono_us);
+	slots_touch(core->slots, slot, core->now.mono_us);
 	if (COVER_IF(lacks_value(core, slot, m), head_is_not_enough))
 		slot_forget_record(slot);
 	if (slot->state == SLOT_COLD || slot->state == SLOT_LOADING) {
 		park(core, slot, from, m, arrived_us);
 		if (slot->state == SLOT_COLD)
-			slots_settle(&core->slots, slot);
+			slots_settle(core->slots, slot);
 		return;
 	}
 	serve_loaded(core, slot, from, m, arrived_us, core->now.mono_us);
-	slots_settle(&core->slots, slot);
+	slots_settle(core->slots, slot);
 }
 
 /** While the record was read the map may have changed, and floors with it. */
@@ -470,22 +480,22 @@ void replica_loaded(struct node_core *core, struct slot *slot, bool found, struc
 	}
 	slot->state = SLOT_READY;
 	struct parked *p;
-	while ((p = slots_unpark(&core->slots, slot))) {
+	while ((p = slots_unpark(core->slots, slot))) {
 		serve_parked(core, slot, p);
 		parked_free(p);
 	}
-	slots_settle(&core->slots, slot);
+	slots_settle(core->slots, slot);
 }
 
 void replica_written(struct node_core *core)
 {
 	struct ilink *link;
 	answers_let_go(core);
-	while ((link = ilist_first(&core->slots.writing))) {
+	while ((link = ilist_first(&core->slots->writing))) {
 		struct slot *slot = container_of(link, struct slot, write_link);
 		if (slot->write_token > core->write_done)
 			break;
 		ilist_remove(link);
-		slots_settle(&core->slots, slot);
+		slots_settle(core->slots, slot);
 	}
 }

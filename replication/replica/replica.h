@@ -4,6 +4,7 @@
 #define KV_REPLICATION_REPLICA_H
 
 #include "replication/core/core.h"
+#include "replication/replica/slot.h"
 
 /** Handles a request from FROM (the own node included). M is borrowed. */
 void replica_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us);

@@ -3,7 +3,9 @@
 
 #include "base/bytes.h"
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/replica/slot.h"
 
 static const char prefix[] = "rescue/";
 enum { PREFIX_SIZE = sizeof prefix - 1, BUCKET_AT = PREFIX_SIZE + 16, KEY_AT = BUCKET_AT + 4 };
@@ -17,17 +19,17 @@ static size_t cell_of(uint16_t partition, uint16_t leaf)
 
 void rescue_guard(struct node_core *core, uint16_t partition, uint16_t leaf)
 {
-	core->rescues.guards[cell_of(partition, leaf)]++;
+	core->rescues->guards[cell_of(partition, leaf)]++;
 }
 
 void rescue_doubt(struct node_core *core, uint16_t partition, uint16_t leaf)
 {
-	core->rescues.doubt_us[cell_of(partition, leaf)] = core->now.mono_us;
+	core->rescues->doubt_us[cell_of(partition, leaf)] = core->now.mono_us;
 }
 
 void rescue_unguard(struct node_core *core, uint16_t partition, uint16_t leaf, bool settled)
 {
-	uint32_t *guards = &core->rescues.guards[cell_of(partition, leaf)];
+	uint32_t *guards = &core->rescues->guards[cell_of(partition, leaf)];
 	KV_ASSERT(*guards > 0);
 	(*guards)--;
 	if (COVER_IF(!settled, write_unsettled))
@@ -36,13 +38,13 @@ void rescue_unguard(struct node_core *core, uint16_t partition, uint16_t leaf, b
 
 void rescue_note_common(struct node_core *core, uint16_t partition, usec_t at_us)
 {
-	usec_t *common_us = &core->rescues.common_us[partition];
+	usec_t *common_us = &core->rescues->common_us[partition];
 	*common_us = MAX(*common_us, at_us);
 }
 
 static bool is_unsure(const struct node_core *core, const struct slot *slot)
 {
-	const struct rescues *all = &core->rescues;
+	const struct rescues *all = core->rescues;
 	size_t cell = cell_of(slot->partition, slot->leaf);
 	if (all->guards[cell] == 0 && all->doubt_us[cell] < all->common_us[slot->partition])
 		return false;
@@ -78,8 +80,8 @@ static struct rescue *add(struct node_core *core, uint16_t partition, uint32_t b
 	r->bucket = bucket;
 	r->key = blob_new(key);
 	KV_ASSERT(r->key);
-	hmap_add(&core->rescues.entries, &r->node, hash64_seeded(key, bucket));
-	ilist_push_back(&core->rescues.waiting, &r->link);
+	hmap_add(&core->rescues->entries, &r->node, hash64_seeded(key, bucket));
+	ilist_push_back(&core->rescues->waiting, &r->link);
 	return r;
 }
 
@@ -124,7 +126,7 @@ static void remove_row(struct node_core *core, struct disk_key key)
 
 bool rescue_has_room(const struct node_core *core, const struct slot *slot)
 {
-	const struct rescues *all = &core->rescues;
+	const struct rescues *all = core->rescues;
 	return (all->entries.count < RESCUE_ENTRIES_MAX && all->bytes < RESCUE_BYTES_MAX) ||
 	       find(all, slot->bucket, slot_key(slot));
 }
@@ -134,7 +136,7 @@ uint32_t rescue_save(struct node_core *core, const struct slot *slot, const stru
 {
 	KV_ASSERT(!rec->strong && !version_is_none(rec->ver));
 	KV_ASSERT(rec->tombstone || rec->has_value);
-	struct rescue *r = find(&core->rescues, slot->bucket, slot_key(slot));
+	struct rescue *r = find(core->rescues, slot->bucket, slot_key(slot));
 	if ((r && version_at_most(rec->org, r->rec.org)) || MUTANT(norescue))
 		return 0;
 	uint32_t count = 0;
@@ -144,7 +146,7 @@ uint32_t rescue_save(struct node_core *core, const struct slot *slot, const stru
 		r = add(core, slot->partition, slot->bucket, slot_key(slot));
 	struct blob *bytes = record_encode(rec);
 	KV_ASSERT(bytes);
-	set_record(&core->rescues, r, bytes);
+	set_record(core->rescues, r, bytes);
 	COVER(write_rescued);
 	core->stats.rescues++;
 	if (core->map->desc.feature_level < FEATURE_RESCUE)
@@ -157,7 +159,7 @@ uint32_t rescue_save(struct node_core *core, const struct slot *slot, const stru
 
 bool rescue_blocks_purge(const struct node_core *core, uint16_t partition, struct version floor)
 {
-	const struct rescues *all = &core->rescues;
+	const struct rescues *all = core->rescues;
 	for (struct hmap_node *node = hmap_first(&all->entries); node; node = hmap_next(&all->entries, node)) {
 		const struct rescue *r = container_of(node, struct rescue, node);
 		if (r->partition == partition && version_at_most(r->rec.org, floor))
@@ -168,15 +170,15 @@ bool rescue_blocks_purge(const struct node_core *core, uint16_t partition, struc
 
 bool rescues_are_done(const struct node_core *core)
 {
-	return core->rescues.loaded && core->rescues.entries.count == 0;
+	return core->rescues->loaded && core->rescues->entries.count == 0;
 }
 
 /* ---- finishing them ---- */
 
 struct rescue *rescue_next(struct node_core *core)
 {
-	struct ilink *link = ilist_first(&core->rescues.waiting);
-	if (!link || core->rescues.running >= RESCUE_RUNNING_MAX)
+	struct ilink *link = ilist_first(&core->rescues->waiting);
+	if (!link || core->rescues->running >= RESCUE_RUNNING_MAX)
 		return NULL;
 	struct rescue *r = container_of(link, struct rescue, link);
 	return core->now.mono_us < r->due_us ? NULL : r;
@@ -187,12 +189,12 @@ void rescue_begun(struct node_core *core, struct rescue *r)
 	KV_ASSERT(ilink_is_linked(&r->link));
 	ilist_remove(&r->link);
 	r->started = r->rec.org;
-	core->rescues.running++;
+	core->rescues->running++;
 }
 
 bool rescue_ended(struct node_core *core, struct rescue *r, bool complete)
 {
-	struct rescues *all = &core->rescues;
+	struct rescues *all = core->rescues;
 	KV_ASSERT(all->running > 0 && !ilink_is_linked(&r->link));
 	all->running--;
 	if (!complete || !version_equal(r->started, r->rec.org)) {
@@ -229,7 +231,7 @@ static bool load_row(struct node_core *core, const struct disk_row *row)
 	uint16_t partition = core_locate(core, key).partition;
 	if (partition % core->config.shard_count != core->config.shard)
 		return true;
-	struct rescue *r = find(&core->rescues, bucket, key);
+	struct rescue *r = find(core->rescues, bucket, key);
 	if (r && version_equal(rec.org, r->rec.org))
 		return true;
 	if (r && version_less(rec.org, r->rec.org)) {
@@ -241,13 +243,13 @@ static bool load_row(struct node_core *core, const struct disk_row *row)
 	struct blob *bytes = blob_new(row->value);
 	KV_ASSERT(bytes);
 	COVER(rescue_loaded);
-	set_record(&core->rescues, r ? r : add(core, partition, bucket, key), bytes);
+	set_record(core->rescues, r ? r : add(core, partition, bucket, key), bytes);
 	return true;
 }
 
 void rescues_scanned(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
 {
-	KV_ASSERT(!core->rescues.loaded);
+	KV_ASSERT(!core->rescues->loaded);
 	for (uint32_t i = 0; i < count; i++) {
 		struct slice name = rows[i].key.key;
 		if (name.size < PREFIX_SIZE || memcmp(name.data, prefix, PREFIX_SIZE) != 0) {
@@ -260,14 +262,14 @@ void rescues_scanned(struct node_core *core, const struct disk_row *rows, uint32
 		}
 	}
 	if (done || count == 0)
-		core->rescues.loaded = true;
+		core->rescues->loaded = true;
 	else
 		load_page(core, rows[count - 1].key.key);
 }
 
 void rescues_set_map(struct node_core *core)
 {
-	struct rescues *all = &core->rescues;
+	struct rescues *all = core->rescues;
 	if (all->common_us)
 		return;
 	all->common_us = xcalloc(core->map->desc.partitions, sizeof all->common_us[0]);
@@ -279,7 +281,7 @@ void rescues_set_map(struct node_core *core)
 
 void rescues_init(struct node_core *core)
 {
-	struct rescues *all = &core->rescues;
+	struct rescues *all = core->rescues;
 	ilist_init(&all->waiting);
 	all->guards = xcalloc(RESCUE_CELLS, sizeof all->guards[0]);
 	all->doubt_us = xcalloc(RESCUE_CELLS, sizeof all->doubt_us[0]);
@@ -287,7 +289,7 @@ void rescues_init(struct node_core *core)
 
 void rescues_release(struct node_core *core)
 {
-	struct rescues *all = &core->rescues;
+	struct rescues *all = core->rescues;
 	struct hmap_node *node;
 	while ((node = hmap_first(&all->entries)))
 		forget(all, container_of(node, struct rescue, node));

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/replica/served.h"
 
+#include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/core/timeline.h"
 

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/tree/scrub.h"
 
+#include "replication/tree/tree.h"
 #include "replication/tree/tree_inside.h"
 
 static void drop_shadow(struct node_core *core)
 {
-	struct scrub *s = &core->scrub;
+	struct scrub *s = core->scrub;
 	struct tree *main = tree_at(core, s->shadow->partition);
 	KV_ASSERT(!s->shadow->scanning);
 	if (main && main->shadow == s->shadow)
@@ -17,16 +18,16 @@ static void drop_shadow(struct node_core *core)
 
 void scrub_release(struct node_core *core)
 {
-	if (!core->scrub.shadow)
+	if (!core->scrub->shadow)
 		return;
-	tree_build_free(core->scrub.shadow);
-	free(core->scrub.shadow);
-	core->scrub.shadow = NULL;
+	tree_build_free(core->scrub->shadow);
+	free(core->scrub->shadow);
+	core->scrub->shadow = NULL;
 }
 
 void scrub_all(struct node_core *core)
 {
-	struct scrub *s = &core->scrub;
+	struct scrub *s = core->scrub;
 	bool under_way = s->shadow || s->partition != core->config.shard;
 	s->again = under_way;
 	s->hurried = true;
@@ -37,7 +38,7 @@ void scrub_all(struct node_core *core)
 
 static void end_pass(struct node_core *core)
 {
-	struct scrub *s = &core->scrub;
+	struct scrub *s = core->scrub;
 	s->partition = core->config.shard;
 	s->pass_us = s->again ? core->now.mono_us : s->pass_us + SCRUB_INTERVAL_MS * USEC_PER_MSEC;
 	s->hurried = s->again;
@@ -47,14 +48,14 @@ static void end_pass(struct node_core *core)
 /** Begins with the next partition whose tree is ready. */
 static void begin_partition(struct node_core *core)
 {
-	struct scrub *s = &core->scrub;
+	struct scrub *s = core->scrub;
 	struct tree *main = NULL;
-	for (; s->partition < core->trees.count; s->partition += core->config.shard_count) {
+	for (; s->partition < core->trees->count; s->partition += core->config.shard_count) {
 		main = tree_at(core, (uint16_t)s->partition);
 		if (main && main->state == TREE_READY)
 			break;
 	}
-	if (s->partition >= core->trees.count) {
+	if (s->partition >= core->trees->count) {
 		end_pass(core);
 		return;
 	}
@@ -68,7 +69,7 @@ static void begin_partition(struct node_core *core)
 
 void scrub_tick(struct node_core *core)
 {
-	struct scrub *s = &core->scrub;
+	struct scrub *s = core->scrub;
 	usec_t now = core->now.mono_us;
 	if (s->pass_us == 0) {
 		s->pass_us = now + core->config.exchange_interval_us;
@@ -105,13 +106,13 @@ static void compare(struct node_core *core, struct tree *main, const struct tree
 		return;
 	struct disk_put put = tree_mark_put(core, main->partition, /* remove= */ true);
 	main->marked = false;
-	core->trees.unmarked++;
+	core->trees->unmarked++;
 	core_write(core, &put, 1);
 }
 
 void scrub_read(struct node_core *core, struct tree *shadow, uint32_t count, bool done)
 {
-	struct scrub *s = &core->scrub;
+	struct scrub *s = core->scrub;
 	KV_ASSERT(shadow == s->shadow);
 	core->stats.records_scrubbed += count;
 	if (!s->hurried)

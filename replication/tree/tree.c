@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/mutant.h"
+#include "replication/core/actions.h"
 #include "replication/tree/tree_inside.h"
 
 uint64_t tree_hash(uint32_t bucket, struct slice key, struct version ver, bool tombstone)
@@ -113,7 +114,7 @@ void tree_put(struct node_core *core, const struct disk_key *key, const struct r
 	if (!t->marked || MUTANT(treemarked))
 		return;
 	t->marked = false;
-	core->trees.unmarked++;
+	core->trees->unmarked++;
 	puts[(*count)++] = tree_mark_put(core, key->partition, /* remove= */ true);
 }
 
@@ -159,8 +160,8 @@ bool tree_totals(const struct node_core *core, uint16_t partition, uint64_t *ret
 uint32_t trees_building(const struct node_core *core)
 {
 	uint32_t building = 0;
-	for (uint32_t p = core->config.shard; p < core->trees.count; p += core->config.shard_count)
-		building += core->trees.of[p] && core->trees.of[p]->state != TREE_READY;
+	for (uint32_t p = core->config.shard; p < core->trees->count; p += core->config.shard_count)
+		building += core->trees->of[p] && core->trees->of[p]->state != TREE_READY;
 	return building;
 }
 
@@ -169,10 +170,10 @@ uint32_t trees_building(const struct node_core *core)
 /** Back to nothing known, in STATE. */
 static void forget(struct node_core *core, struct tree *t, enum tree_state state)
 {
-	core->trees.waiting -= t->state == TREE_WAITING;
-	core->trees.building -= t->state == TREE_BUILDING;
-	core->trees.unmarked -= t->state == TREE_READY && !t->marked;
-	core->trees.waiting += state == TREE_WAITING;
+	core->trees->waiting -= t->state == TREE_WAITING;
+	core->trees->building -= t->state == TREE_BUILDING;
+	core->trees->unmarked -= t->state == TREE_READY && !t->marked;
+	core->trees->waiting += state == TREE_WAITING;
 	tree_build_free(t);
 	if (t->shadow) {
 		t->shadow->state = TREE_AWAY;
@@ -193,7 +194,7 @@ static void leave(struct node_core *core, struct tree *t)
 	forget(core, t, TREE_AWAY);
 	if (t->scanning)
 		return;
-	core->trees.of[t->partition] = NULL;
+	core->trees->of[t->partition] = NULL;
 	free(t);
 }
 
@@ -223,12 +224,12 @@ void tree_set_ready(struct node_core *core, struct tree *t, bool marked)
 	t->state = TREE_READY;
 	t->marked = marked;
 	t->changed_us = core->now.mono_us;
-	core->trees.unmarked += !marked;
+	core->trees->unmarked += !marked;
 }
 
 void trees_set_map(struct node_core *core)
 {
-	struct trees *trees = &core->trees;
+	struct trees *trees = core->trees;
 	uint32_t partitions = core->map->desc.partitions;
 	KV_ASSERT(!trees->of || trees->count == partitions);
 	if (!trees->of)
@@ -250,13 +251,13 @@ void trees_set_map(struct node_core *core)
 
 void trees_release(struct node_core *core)
 {
-	for (uint32_t p = 0; p < core->trees.count; p++) {
-		struct tree *t = core->trees.of[p];
+	for (uint32_t p = 0; p < core->trees->count; p++) {
+		struct tree *t = core->trees->of[p];
 		if (!t)
 			continue;
 		tree_build_free(t);
 		free(t);
 	}
-	free(core->trees.of);
-	core->trees = (struct trees){0};
+	free(core->trees->of);
+	*core->trees = (struct trees){0};
 }

@@ -4,6 +4,7 @@
 #define KV_REPLICATION_TREE_INSIDE_H
 
 #include "replication/core/core.h"
+#include "replication/tree/tree.h"
 
 /** Leaves that share a row on disk: a branch. */
 #define LEAVES_PER_BRANCH      32u
@@ -101,7 +102,7 @@ void tree_build_free(struct tree *t);
 /** A partition's tree in whatever state, or NULL. */
 static inline struct tree *tree_at(const struct node_core *core, uint16_t partition)
 {
-	return partition < core->trees.count ? core->trees.of[partition] : NULL;
+	return partition < core->trees->count ? core->trees->of[partition] : NULL;
 }
 
 #endif

@@ -9,6 +9,9 @@
  */
 #include "base/bytes.h"
 #include "base/mutant.h"
+#include "replication/core/actions.h"
+#include "replication/tree/scrub.h"
+#include "replication/tree/tree.h"
 #include "replication/tree/tree_inside.h"
 
 /* ---- order of keys ---- */
@@ -93,14 +96,14 @@ static void start_scan(struct node_core *core, struct tree *t, const struct disk
 	KV_ASSERT(!t->scanning);
 	t->scanning = true;
 	t->scan_outdated = false;
-	core->trees.scanning++;
+	core->trees->scanning++;
 	core_scan(core, WAIT_TREE_SCAN, t, scan);
 }
 
 static void load(struct node_core *core, struct tree *t)
 {
-	KV_ASSERT(t->state == TREE_WAITING && core->trees.waiting > 0);
-	core->trees.waiting--;
+	KV_ASSERT(t->state == TREE_WAITING && core->trees->waiting > 0);
+	core->trees->waiting--;
 	t->state = TREE_LOADING;
 	struct disk_scan scan = {.table = DISK_TREE,
 				 .partition = t->partition,
@@ -159,7 +162,7 @@ static void write_rows(struct node_core *core, struct tree *t)
 {
 	tree_write_rows(core, t);
 	t->marked = true;
-	core->trees.unmarked--;
+	core->trees->unmarked--;
 }
 
 static bool is_at_rest(struct node_core *core, const struct tree *t)
@@ -170,7 +173,7 @@ static bool is_at_rest(struct node_core *core, const struct tree *t)
 
 void trees_tick(struct node_core *core)
 {
-	struct trees *trees = &core->trees;
+	struct trees *trees = core->trees;
 	uint32_t steps = trees->count / core->config.shard_count + 1;
 	uint32_t rows_left = TREE_RESTS_MAX;
 	bool rests_due = trees->unmarked > 0 && core->now.mono_us >= trees->rest_us;
@@ -215,7 +218,7 @@ static void loaded(struct node_core *core, struct tree *t, const struct disk_row
 	/* A mark of another format goes with its rows: the release that wrote it would believe what nobody keeps up any more. */
 	tree_remove_rows(core, rows, count);
 	clear_leaves(t);
-	core->trees.building++;
+	core->trees->building++;
 	COVER(tree_built);
 	tree_build_begin(core, t);
 }
@@ -224,7 +227,7 @@ static void finish_build(struct node_core *core, struct tree *t)
 {
 	KV_ASSERT(t->build->touched.count == 0);
 	tree_build_free(t);
-	core->trees.building--;
+	core->trees->building--;
 	t->spoiled = false;
 	tree_set_ready(core, t, /* marked= */ false);
 }
@@ -296,13 +299,13 @@ static void built_page(struct node_core *core, struct tree *t, const struct disk
 
 void tree_scan_done(struct node_core *core, struct tree *t, const struct disk_row *rows, uint32_t count, bool done)
 {
-	KV_ASSERT(t->scanning && core->trees.scanning > 0);
+	KV_ASSERT(t->scanning && core->trees->scanning > 0);
 	t->scanning = false;
-	core->trees.scanning--;
+	core->trees->scanning--;
 	if (t->state == TREE_AWAY && t->is_shadow) {
 		COVER(scrub_given_up);
 	} else if (t->state == TREE_AWAY) {
-		core->trees.of[t->partition] = NULL;
+		core->trees->of[t->partition] = NULL;
 		free(t);
 	} else if (t->scan_outdated) {
 		t->scan_outdated = false;

@@ -3,6 +3,8 @@
  * How a tree lies on disk: a row for each branch that has keys, and the mark that they hold (docs/storage-format.md, "Tree rows").
  */
 #include "base/bytes.h"
+#include "replication/core/actions.h"
+#include "replication/tree/tree.h"
 #include "replication/tree/tree_inside.h"
 
 #define MARK_FORMAT 3u

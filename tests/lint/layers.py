@@ -95,34 +95,6 @@ SUBSYSTEMS = {
 
 # Includes that run against that order and are still to be removed. Do not add any.
 BACK_EDGES = {
-    ('replication/core/core.h', 'replication/cluster/driver.h'),
-    ('replication/core/core.h', 'replication/cluster/map_acceptor.h'),
-    ('replication/core/core.h', 'replication/cluster/map_register.h'),
-    ('replication/core/core.h', 'replication/cluster/membership.h'),
-    ('replication/core/core.h', 'replication/cluster/move_status.h'),
-    ('replication/core/core.h', 'replication/cluster/newcomer.h'),
-    ('replication/core/core.h', 'replication/cluster/relocation.h'),
-    ('replication/core/core.h', 'replication/explain.h'),
-    ('replication/core/core.h', 'replication/gc/gc.h'),
-    ('replication/core/core.h', 'replication/move/leaving.h'),
-    ('replication/core/core.h', 'replication/move/move.h'),
-    ('replication/core/core.h', 'replication/move/move_source.h'),
-    ('replication/core/core.h', 'replication/node_core.h'),
-    ('replication/core/core.h', 'replication/op/hints.h'),
-    ('replication/core/core.h', 'replication/op/staleness.h'),
-    ('replication/core/core.h', 'replication/op/turn.h'),
-    ('replication/core/core.h', 'replication/peers/detector.h'),
-    ('replication/core/core.h', 'replication/peers/health.h'),
-    ('replication/core/core.h', 'replication/peers/map_spread.h'),
-    ('replication/core/core.h', 'replication/repair/exchange.h'),
-    ('replication/core/core.h', 'replication/repair/repair.h'),
-    ('replication/core/core.h', 'replication/repair/tree_serve.h'),
-    ('replication/core/core.h', 'replication/replica/ledger.h'),
-    ('replication/core/core.h', 'replication/replica/partition.h'),
-    ('replication/core/core.h', 'replication/replica/rescue.h'),
-    ('replication/core/core.h', 'replication/replica/slot.h'),
-    ('replication/core/core.h', 'replication/tree/scrub.h'),
-    ('replication/core/core.h', 'replication/tree/tree.h'),
 }
 
 # Headers the build makes, and the only files that may include them.

@@ -2,6 +2,8 @@
 #include "tests/sim/check_cache.h"
 
 #include "replication/core/core.h"
+#include "replication/replica/record_cache.h"
+#include "replication/replica/slot.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/sim/sim.h"
@@ -14,7 +16,7 @@ struct look {
 
 static const struct slots *slots_of(const struct look *look, uint16_t partition)
 {
-	return &look->node->cores[partition % look->sim->options.core_count].core->slots;
+	return look->node->cores[partition % look->sim->options.core_count].core->slots;
 }
 
 static bool compare_row(void *arg, struct slice name, struct slice value)
@@ -74,7 +76,7 @@ void check_cache(struct sim *sim, const struct sim_node *n)
 	if (!n->up || sim->options.record_cache_bytes == 0)
 		return;
 	for (uint32_t core = 0; core < sim->options.core_count; core++)
-		records += check_sums(&look, &n->cores[core].core->slots);
+		records += check_sums(&look, n->cores[core].core->slots);
 	store_mem_foreach(n->store, STORE_DATA, compare_row, &look);
 	if (look.found != records)
 		verdict_fail(&sim->verdict, "cache", UINT32_MAX,

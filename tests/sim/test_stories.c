@@ -6,6 +6,10 @@
 #include "tests/support/test.h"
 
 #include "replication/core/core.h"
+#include "replication/move/leaving.h"
+#include "replication/move/move.h"
+#include "replication/replica/partition.h"
+#include "replication/tree/tree.h"
 #include "tests/sim/story.h"
 
 /* Runs of each story: with other delays it is the same. */
@@ -245,7 +249,7 @@ static void a_weak_deletion_is_not_forgotten(void **state) { assert_needs(MUTANT
 
 static bool hands_over(const struct story *s, uint16_t node)
 {
-	return story_core(s, node)->leaving.phase == LEAVING_PUSHING;
+	return story_core(s, node)->leaving->phase == LEAVING_PUSHING;
 }
 
 /* Node 0 alone has acknowledged a write, and hears that it is no replica any more before anybody has heard of the write. */

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
+#include "replication/cluster/driver.h"
 #include "replication/core/core.h"
+#include "replication/replica/partition.h"
 #include "tests/unit/replication/core_cluster.h"
 
 static void describe_map(struct cluster *c)
@@ -450,7 +452,7 @@ void start_node(struct cluster *c, node_id i, const struct map_desc *map)
 				     .gc_interval_us = c->gc_interval_us,
 				     .map = map};
 	n->core = node_core_new(&config);
-	n->core->driver.next_us = USEC_NEVER; /* the test changes the map */
+	n->core->driver->next_us = USEC_NEVER; /* the test changes the map */
 	node_core_start(n->core, now_of(c, i), &n->actions);
 	carry_out(c, i);
 }

@@ -2,6 +2,7 @@
 #include "tests/support/test.h"
 
 #include "base/blob.h"
+#include "replication/node_core.h"
 #include "tests/unit/replication/map_world.h"
 
 enum event_at { AT_MESSAGE, AT_DISK, AT_READ, AT_TICK };

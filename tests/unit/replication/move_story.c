@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
+#include "replication/cluster/move_status.h"
+#include "replication/replica/partition.h"
 #include "tests/unit/replication/move_story.h"
 
 enum { MAPS_MAX = 16 };

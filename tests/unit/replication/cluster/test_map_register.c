@@ -11,6 +11,8 @@
 #include "tests/support/death.h"
 
 #include "base/mutant.h"
+#include "replication/cluster/driver.h"
+#include "replication/cluster/map_register.h"
 #include "tests/unit/replication/map_world.h"
 
 enum { EPOCHS = 1000, RUNS = SANITIZED ? 200 : 3000, MUTANT_RUNS = 6000 };
@@ -166,7 +168,7 @@ static void boot(struct run *r, node_id node)
 	world_start(&r->w, node);
 	r->asked[node] = 0;
 	/* Proposals are the test's own. */
-	r->w.nodes[node].core->driver.next_us = USEC_NEVER;
+	r->w.nodes[node].core->driver->next_us = USEC_NEVER;
 }
 
 /** Something that happens to the cluster. */

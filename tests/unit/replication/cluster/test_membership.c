@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 
 #include "base/hash.h"
+#include "replication/node_core.h"
 #include "replication/plan/membership_rules.h"
 #include "tests/unit/replication/member_bed.h"
 

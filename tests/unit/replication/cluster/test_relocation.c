@@ -2,6 +2,9 @@
 /* Whole cores: nodes that are reached elsewhere from now on. */
 #include "tests/support/test.h"
 
+#include "replication/cluster/membership.h"
+#include "replication/node_core.h"
+#include "replication/plan/map_draft.h"
 #include "tests/unit/replication/member_bed.h"
 
 static void a_node_that_comes_back_elsewhere_tells_where(void **state)
@@ -84,7 +87,7 @@ static void a_doubled_address_change_does_not_cut_the_link(void **state)
 	expect_address(b, 2, "m2:10");
 	deliver_address(b, 0, 2, 2, "m2:9");
 	expect_address(b, 2, "m2:10");
-	assert_int_equal(b->w.nodes[0].core->membership.count, 0);
+	assert_int_equal(b->w.nodes[0].core->membership->count, 0);
 	bed_free(b);
 }
 
@@ -192,7 +195,7 @@ static void a_node_does_not_get_the_address_of_one_that_stays(void **state)
 	assert_false(membership_is_busy(b->w.nodes[0].core)); /* the cluster may go on changing */
 	bed_pass(b, 30 * USEC_PER_SEC);
 	expect_address(b, 1, "n1:1");
-	assert_int_equal(b->w.nodes[0].core->membership.count, 0);
+	assert_int_equal(b->w.nodes[0].core->membership->count, 0);
 	bed_free(b);
 }
 

@@ -13,6 +13,7 @@
 #include "base/mutant.h"
 #include "replication/core/core.h"
 #include "replication/core/page.h"
+#include "replication/replica/partition.h"
 #include "tests/unit/replication/core_cluster.h"
 
 #define STRONG(...)   ((struct msg_request){.level = LEVEL_STRONG, __VA_ARGS__})

@@ -2,6 +2,9 @@
 /* What becomes of a replica's copy when its partition has moved elsewhere, on whole cores. */
 #include "tests/support/test.h"
 
+#include "replication/move/leaving.h"
+#include "replication/replica/partition.h"
+#include "replication/replica/slot.h"
 #include "tests/unit/replication/move_story.h"
 
 static void who_left_removes_its_copy_when_all_others_know(void **state)
@@ -170,7 +173,7 @@ static void forget_drop_floors(struct story *s)
 		if (i == LEAVES)
 			continue;
 		struct node_core *core = s->c->nodes[i].core;
-		slots_floors(&core->slots, s->partition)->drop = VERSION_NONE;
+		slots_floors(core->slots, s->partition)->drop = VERSION_NONE;
 		partition_at(core, s->partition)->drop = VERSION_NONE;
 	}
 }

@@ -2,6 +2,8 @@
 /* A partition moves while clients write and nodes die, on whole cores. */
 #include "tests/support/test.h"
 
+#include "replication/replica/partition.h"
+#include "replication/replica/slot.h"
 #include "tests/unit/replication/move_story.h"
 
 /* ---- opening ---- */
@@ -712,7 +714,7 @@ static void a_node_that_becomes_a_member_again_starts_with_nothing(void **state)
 	struct disk_put put = {.key = data_key(s.keys[0]), .value = blob_slice(bytes)};
 	/* Its disk was not cleaned up: it was down when it left. All replicas were sealed before the deletion was forgotten. */
 	for (node_id i = 0; i < JOINS; i++)
-		slots_floors(&s.c->nodes[i].core->slots, s.partition)->seal = (struct version){long_ago, 2};
+		slots_floors(s.c->nodes[i].core->slots, s.partition)->seal = (struct version){long_ago, 2};
 	crash(s.c, JOINS);
 	row_put(&s.c->nodes[JOINS], &put);
 	blob_unref(bytes);

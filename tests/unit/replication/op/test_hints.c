@@ -3,6 +3,9 @@
 #include "tests/support/test.h"
 
 #include "replication/core/core.h"
+#include "replication/move/leaving.h"
+#include "replication/op/hints.h"
+#include "replication/peers/detector.h"
 #include "tests/unit/replication/core_cluster.h"
 
 static const struct msg_request eventual_majority = {.level = LEVEL_EVENTUAL, .acks = ACKS_MAJORITY};
@@ -74,7 +77,7 @@ static void who_is_overloaded_grants_nothing(void **state)
 	pass(c, USEC_PER_SEC);
 	assert_true(granted(c, 1, 10) > 0);
 	pass(c, USEC_PER_SEC);
-	c->nodes[0].core->health.value = HEALTH_MAX;
+	c->nodes[0].core->health->value = HEALTH_MAX;
 	assert_int_equal(granted(c, 1, 10), 0);
 	pass(c, 10 * USEC_PER_SEC);
 	assert_true(granted(c, 1, 10) > 0);
@@ -127,7 +130,7 @@ static void a_count_that_is_too_high_does_not_outlive_the_hints(void **state)
 	assert_int_equal(hint_rows(c, 0), 0);
 	crash(c, 2);
 	pass(c, 3 * USEC_PER_SEC);
-	c->nodes[0].core->hints.targets[2]->pending = 1;
+	c->nodes[0].core->hints->targets[2]->pending = 1;
 	next_state(c, 2, NODE_REMOVED);
 	give_map_to_all(c);
 	pass(c, USEC_PER_SEC);
@@ -186,7 +189,7 @@ static void a_new_member_is_owed_what_another_member_is(void **state)
 	begin_move(c, next);
 	give_map_to_all(c);
 	uint16_t owed = data_key("a").partition;
-	assert_true(hints_is_dirty(c->nodes[0].core->hints.targets[3], owed));
+	assert_true(hints_is_dirty(c->nodes[0].core->hints->targets[3], owed));
 	assert_true(hints_owe_node(c->nodes[0].core, 3, owed));
 	/* Only where something is owed. */
 	assert_true(stats_of(c, 0).partitions_dirty < PARTITIONS);
@@ -219,7 +222,7 @@ static void a_node_that_leaves_hands_on_what_it_owes_to_a_node_that_is_down(void
 	pass(c, USEC_PER_SEC); /* others hear of it */
 	assert_int_equal(hint_rows(c, 0), 0);
 	assert_true(hint_rows(c, 1) + hint_rows(c, 3) > 0);
-	assert_true(c->nodes[1].core->detector.peers[0].drained);
+	assert_true(c->nodes[1].core->detector->peers[0].drained);
 	crash(c, 0); /* it is gone for good */
 	start_node(c, 2, &c->map);
 	for (uint32_t i = 0; i < 60 && hint_rows(c, 1) + hint_rows(c, 3) > 0; i++)
@@ -236,7 +239,7 @@ static void a_heartbeat_does_not_say_drained_because_no_hints_are_left(void **st
 	struct cluster *c = cluster_new(4, 0);
 	pass(c, USEC_PER_SEC);
 	assert_int_equal(hints_pending(c->nodes[0].core, 2), 0);
-	assert_false(c->nodes[1].core->detector.peers[0].drained);
+	assert_false(c->nodes[1].core->detector->peers[0].drained);
 	const node_id next[] = {3, 1, 2};
 	c->hold_moves = true;
 	begin_move(c, next);
@@ -244,7 +247,7 @@ static void a_heartbeat_does_not_say_drained_because_no_hints_are_left(void **st
 	give_map_to_all(c);
 	pass(c, USEC_PER_SEC);
 	assert_false(leaving_is_drained(c->nodes[0].core));
-	assert_false(c->nodes[1].core->detector.peers[0].drained);
+	assert_false(c->nodes[1].core->detector->peers[0].drained);
 	cluster_free(c);
 }
 

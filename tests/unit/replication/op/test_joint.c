@@ -2,6 +2,7 @@
 #include "tests/support/test.h"
 
 #include "replication/op/op.h"
+#include "replication/replica/partition.h"
 #include "tests/unit/replication/core_cluster.h"
 
 /** What the row {0, 1, 2} becomes. */

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
+#include "replication/node_core.h"
+#include "replication/op/hints.h"
 #include "replication/op/op.h"
+#include "replication/op/staleness.h"
 
 enum { NODES = 3, LATER_MS = 700 };
 
@@ -56,7 +59,7 @@ static void bed_init(struct bed *b, uint64_t incarnation)
 		b->op.row_nodes[i] = i;
 	b->op.row.nodes = b->op.row_nodes;
 	for (node_id i = 1; i < NODES; i++)
-		b->core->hints.targets[i]->phase = HINT_IDLE;
+		b->core->hints->targets[i]->phase = HINT_IDLE;
 }
 
 static void bed_release(struct bed *b)
@@ -283,7 +286,7 @@ static void who_owes_nothing_tells_the_present(void **state)
 	struct bed b;
 	bed_init(&b, 1);
 	assert_int_equal(told_lag_ms(&b, 1), 0);
-	b.core->hints.targets[1]->phase = HINT_COUNTING;
+	b.core->hints->targets[1]->phase = HINT_COUNTING;
 	assert_int_equal(told_lag_ms(&b, 1), UINT64_MAX);
 	bed_release(&b);
 }
@@ -292,7 +295,7 @@ static void a_hint_is_owed_until_all_are_delivered(void **state)
 {
 	struct bed b;
 	bed_init(&b, 1);
-	struct hint_target *t = b.core->hints.targets[1];
+	struct hint_target *t = b.core->hints->targets[1];
 	t->pending = 1;
 	staleness_hinted(b.core, 1, b.core->now.mono_us);
 	later(&b, LATER_MS);

@@ -3,6 +3,8 @@
 
 #include "replication/core/core.h"
 #include "replication/hello.h"
+#include "replication/node_core.h"
+#include "replication/peers/detector.h"
 
 /** What the test's nodes answer to a probe. */
 enum helper { HELPER_SILENT, HELPER_HEARS_NOTHING, HELPER_HEARS };
@@ -216,13 +218,13 @@ static void a_core_that_is_late_gives_others_more_time(void **state)
 	struct bed b;
 	bed_init(&b);
 	pass(&b, 1000, 0x6, 0);
-	assert_int_equal(b.core->health.value, 0);
+	assert_int_equal(b.core->health->value, 0);
 	tick_late(&b, 3, 150);
-	assert_int_equal(b.core->health.value, 3);
+	assert_int_equal(b.core->health->value, 3);
 	pass(&b, 1600, 0, 0); /* as long as would make a suspect of them */
 	assert_int_equal(detector_state(b.core, 1), PEER_UP);
 	pass(&b, 10000, 0x6, 0);
-	assert_int_equal(b.core->health.value, 0);
+	assert_int_equal(b.core->health->value, 0);
 	bed_release(&b);
 }
 
@@ -231,7 +233,7 @@ static void health_has_an_end(void **state)
 	struct bed b;
 	bed_init(&b);
 	tick_late(&b, 40, 150);
-	assert_int_equal(b.core->health.value, HEALTH_MAX);
+	assert_int_equal(b.core->health->value, HEALTH_MAX);
 	pass(&b, 2000, 0x6, 0);
 	assert_true(b.last.health > 0); /* others hear of it */
 	bed_release(&b);
@@ -253,7 +255,7 @@ static void a_node_that_others_hear_is_down_here_all_the_same_and_its_link_is_ba
 	pass(&b, 20000, 0x2, 0);
 	assert_true(detector_link_is_bad(b.core, 2)); /* asked again and again */
 	assert_false(detector_link_is_bad(b.core, 1));
-	assert_int_equal(b.core->health.value, 0);
+	assert_int_equal(b.core->health->value, 0);
 	struct core_stats stats;
 	node_core_stats(b.core, &stats);
 	assert_true(stats.peers[2].link_bad);
@@ -280,11 +282,11 @@ static void helpers_that_do_not_answer_speak_against_the_asker(void **state)
 	bed_init(&b);
 	pass(&b, 1000, 0x6, 0);
 	pass(&b, 1400, 0x2, 0);
-	assert_int_equal(b.core->health.value, 0);
+	assert_int_equal(b.core->health->value, 0);
 	uint32_t worst = 0;
 	for (uint32_t i = 0; i < 100; i++) {
 		pass(&b, 10, 0x2, 0);
-		worst = MAX(worst, b.core->health.value);
+		worst = MAX(worst, b.core->health->value);
 	}
 	assert_int_equal(worst, 1);
 	bed_release(&b);
@@ -373,13 +375,13 @@ static void a_disk_that_is_slow_for_a_while_is_degraded_and_a_new_life_has_no_pa
 	assert_false(detector_is_degraded(b.core, 1));
 	pass(&b, 5000, 0x6, 0);
 	assert_true(detector_is_degraded(b.core, 1));
-	assert_int_equal(b.core->detector.peers[1].health, 2);
+	assert_int_equal(b.core->detector->peers[1].health, 2);
 	b.says.incarnation = 2;
 	b.says.disk_p99_us = 0;
-	b.core->detector.peers[1].read_us = 7;
+	b.core->detector->peers[1].read_us = 7;
 	pass(&b, 600, 0x6, 0);
 	assert_false(detector_is_degraded(b.core, 1));
-	assert_int_equal(b.core->detector.peers[1].read_us, 0);
+	assert_int_equal(b.core->detector->peers[1].read_us, 0);
 	bed_release(&b);
 }
 
@@ -404,16 +406,16 @@ static void a_node_is_drained_when_all_its_cores_are(void **state)
 	next_map(&b, NODE_LEAVING);
 	b.says = (struct msg_heartbeat){.incarnation = 1, .map_epoch = 2, .shards = 2, .core = 0, .drained = true};
 	pass(&b, 600, 0x6, 0);
-	assert_false(b.core->detector.peers[2].drained);
+	assert_false(b.core->detector->peers[2].drained);
 	struct msg m = {.opcode = OP_HEARTBEAT, .id = 1, .heartbeat = b.says};
 	m.heartbeat.core = 1; /* a report to the first core, which is not answered */
 	struct node_event ev = {.kind = EV_MESSAGE, .now = b.now, .message = {.from = 2, .msg = &m}};
 	node_core_step(b.core, &ev, &b.out);
 	assert_int_equal(b.out.count, 0);
-	assert_true(b.core->detector.peers[2].drained);
+	assert_true(b.core->detector->peers[2].drained);
 	m.heartbeat.drained = false;
 	node_core_step(b.core, &ev, &b.out);
-	assert_false(b.core->detector.peers[2].drained);
+	assert_false(b.core->detector->peers[2].drained);
 	bed_release(&b);
 }
 
@@ -434,10 +436,10 @@ static void what_a_node_that_stays_said_does_not_count_when_it_leaves_again(void
 	next_map(&b, NODE_LEAVING);
 	b.says.drained = true;
 	pass(&b, 600, 0x6, 0);
-	assert_false(b.core->detector.peers[2].drained); /* core 1 has not said so this time */
+	assert_false(b.core->detector->peers[2].drained); /* core 1 has not said so this time */
 	ev.now = b.now;
 	node_core_step(b.core, &ev, &b.out);
-	assert_true(b.core->detector.peers[2].drained);
+	assert_true(b.core->detector->peers[2].drained);
 	bed_release(&b);
 }
 
@@ -450,7 +452,7 @@ static void a_removed_node_is_no_peer_and_one_that_leaves_is(void **state)
 	assert_int_equal(detector_state(b.core, 2), PEER_UP);
 	next_map(&b, NODE_REMOVED);
 	assert_int_equal(detector_state(b.core, 2), PEER_DOWN);
-	assert_false(b.core->detector.peers[2].known);
+	assert_false(b.core->detector->peers[2].known);
 	bed_release(&b);
 }
 
@@ -544,14 +546,14 @@ static void only_what_others_say_confirms_a_clock(void **state)
 {
 	struct bed b;
 	bed_init(&b);
-	b.core->detector.peers[2].known = false;
+	b.core->detector->peers[2].known = false;
 	assert_false(detector_confirms_clock(b.core, 0, 1000));
 	pass(&b, 1000, 0x2, -5000);
 	assert_false(detector_confirms_clock(b.core, 0, 1000));
 	pass(&b, 1000, 0x2, 0);
 	assert_true(detector_confirms_clock(b.core, 0, 1000));
 	assert_false(detector_confirms_clock(b.core, b.now.mono_us + 1, 1000)); /* it has jumped since */
-	b.core->detector.peers[1].known = false;
+	b.core->detector->peers[1].known = false;
 	assert_false(detector_confirms_clock(b.core, 0, 1000));
 	bed_release(&b);
 }

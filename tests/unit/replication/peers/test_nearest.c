@@ -3,6 +3,8 @@
 
 #include "replication/core/core.h"
 #include "replication/model/quorum.h"
+#include "replication/node_core.h"
+#include "replication/peers/detector.h"
 #include "replication/peers/nearest.h"
 
 enum { COUNT = 4, OWN = 0 };
@@ -61,7 +63,7 @@ static struct row row_of(struct bed *b, uint32_t count)
 	return (struct row){.count = count, .nodes = b->nodes, .old = all, .next = all};
 }
 
-static struct peer *peer(struct bed *b, node_id node) { return &b->core->detector.peers[node]; }
+static struct peer *peer(struct bed *b, node_id node) { return &b->core->detector->peers[node]; }
 
 /** Node that is read from, of the first COUNT of 3, 2, 1, 0. */
 static int reader(struct bed *b, uint32_t count)

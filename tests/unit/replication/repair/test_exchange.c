@@ -4,6 +4,8 @@
 
 #include "base/mutant.h"
 #include "replication/core/core.h"
+#include "replication/repair/exchange.h"
+#include "replication/tree/tree.h"
 #include "tests/unit/replication/core_cluster.h"
 
 #define CYCLES(n) ((n) * (EXCHANGE_INTERVAL_US + EXCHANGE_INTERVAL_US / 4))
@@ -348,9 +350,9 @@ static bool equality_is_claimed_of_a_tree_that_is_not_ready(void)
 	c->nodes[2].hold_reads = true;
 	start_node(c, 2, &c->map);
 	/* META is read, and the first look for trees; then the disk stands still. */
-	for (int i = 0; i < 200 && trees_building(c->nodes[2].core) > 0 && !c->nodes[2].core->trees.building; i++)
+	for (int i = 0; i < 200 && trees_building(c->nodes[2].core) > 0 && !c->nodes[2].core->trees->building; i++)
 		do_one_job(c, 2);
-	assert_true(c->nodes[2].core->trees.building > 0);
+	assert_true(c->nodes[2].core->trees->building > 0);
 	crash(c, 1);
 	start_node(c, 1, &c->map); /* knows nothing of anyone yet */
 	pass(c, CYCLES(2));

@@ -2,6 +2,9 @@
 #include "tests/support/test.h"
 
 #include "replication/core/core.h"
+#include "replication/replica/acceptor.h"
+#include "replication/replica/partition.h"
+#include "replication/replica/slot.h"
 #include "tests/unit/replication/core_cluster.h"
 
 static const struct version seal = {1000, 3}, drop_floor = {900, 2};
@@ -37,7 +40,7 @@ static void what_is_saved_outlives_a_restart(void **state)
 		at->joined = 77;
 		at->cursor = p == 0 ? NULL : blob_new(slice_str("a cursor"));
 		save(c, 0, p);
-		assert_true(version_equal(slots_floors(&c->nodes[0].core->slots, p)->seal, seal));
+		assert_true(version_equal(slots_floors(c->nodes[0].core->slots, p)->seal, seal));
 	}
 	crash(c, 0);
 	start_node(c, 0, &c->map);
@@ -46,7 +49,7 @@ static void what_is_saved_outlives_a_restart(void **state)
 	assert_true(partitions_are_loaded(c->nodes[0].core));
 	for (uint16_t p = 0; p < PARTITIONS; p++) {
 		const struct partition *at = partition_at(c->nodes[0].core, p);
-		const struct partition_floors *f = slots_floors(&c->nodes[0].core->slots, p);
+		const struct partition_floors *f = slots_floors(c->nodes[0].core->slots, p);
 		bool saved = p % 15 == 0;
 		assert_true(version_equal(at->seal, saved ? seal : VERSION_NONE));
 		assert_true(version_equal(f->seal, at->seal));
@@ -115,7 +118,7 @@ static void joining_raises_floors_above_the_fence_and_drops_the_drop_floor(void 
 	assert_true(partition_serves(c->nodes[2].core, 0));
 	hlc_t fence = clock_of(c, 3) + hlc_from_ms(200);
 	join(c, 3, fence);
-	const struct partition_floors *f = slots_floors(&core->slots, 0);
+	const struct partition_floors *f = slots_floors(core->slots, 0);
 	assert_true(version_less((struct version){fence, UINT64_MAX - 1}, f->fence));
 	assert_true(version_less((struct version){fence, UINT64_MAX - 1}, f->memory));
 	assert_true(version_is_none(f->drop));
