@@ -93,10 +93,6 @@ SUBSYSTEMS = {
     },
 }
 
-# Includes that run against that order and are still to be removed. Do not add any.
-BACK_EDGES = {
-}
-
 # Headers the build makes, and the only files that may include them.
 GENERATED = {'*.pb-c.h': ['proto/codec*.[ch]', 'tests/unit/proto/test_codec_wire.c']}
 
@@ -203,7 +199,7 @@ def project_problem(path, target):
         return 'its folder has no row in the table of layers'
     if not matches(target, allowed):
         return 'this layer may include only ' + ', '.join(allowed)
-    return None if (path, target) in BACK_EDGES else order_problem(path, target)
+    return order_problem(path, target)
 
 
 def system_problem(path, target):

@@ -19,3 +19,8 @@ endif
 foreach name, args : lints
   test(name, python, args: args, suite: 'lint', protocol: 'tap', timeout: 120, env: {'PYTHONDONTWRITEBYTECODE': '1'})
 endforeach
+
+test('lint_calls', python, suite: 'lint', protocol: 'tap', timeout: 120, env: {'PYTHONDONTWRITEBYTECODE': '1'},
+  depends: [replication_lib, server_lib, config_lib, cli_lib],
+  args: [files('calls.py'), root_path, nm.full_path(), 'replication=' + replication_lib.full_path(),
+    'server=' + server_lib.full_path(), 'server=' + config_lib.full_path(), 'cli=' + cli_lib.full_path()])

@@ -8,6 +8,7 @@ import os
 import sys
 import tempfile
 
+import calls
 import format as format_lint
 import layers
 import pure
@@ -236,6 +237,15 @@ def test_layers(tap):
     tap.check('every external library has a bad include here', every_library)
 
 
+def test_calls(tap):
+    def found(user, definer):
+        output = f'a[a.p/{user}.c.o]:\nf U\na[a.p/{definer}.c.o]:\nf T 0 10\n'
+        return calls.problems('replication', ['replication/core/core.c', 'replication/op/op.c'], output)
+    tap.check('a call to a lower subsystem passes', found('op_op', 'core_core'))
+    tap.check('a call to a higher subsystem is found', [] if found('core_core', 'op_op') else ['it was let through'])
+    tap.check('an object without a source is found', [] if found('op_op', 'other') else ['it was let through'])
+
+
 def test_pure(tap):
     def found(name):
         return pure.impure(f'libreplication.a[op.c.o]:\nop_get T 0 10\n{name} U         \n', BASE_NM)
@@ -287,6 +297,7 @@ def test_format(tap, root, clang_format):
 def main(root, clang_format):
     tap = Tap()
     test_layers(tap)
+    test_calls(tap)
     test_pure(tap)
     test_style(tap)
     test_format(tap, root, clang_format)
