@@ -102,7 +102,6 @@ EXTERNAL = {
     'protobuf-c/*': ['proto/codec*.[ch]', 'tests/unit/proto/test_codec_wire.c'],
     'rocksdb/*': ['storage/store_rocks.c', 'storage/rocks_options.[ch]', 'storage/rocks_pace.[ch]', 'tests/cluster/plant_record.c'],
     'event2/*': ['server/*', 'client/*', 'cli/bench/bench_worker.c', 'docs/*', 'tests/unit/*', 'tests/cluster/*'],
-    'cyaml/*': ['server/config/config*.[ch]', 'cli/ctl/context.c'],
     'yaml.h': ['base/yaml_tree.c', 'cli/ctl/context.c'],
     'openssl/*': ['net/tls*.c', 'tests/support/*'],
     'jemalloc/*': ['server/shard/shard_memory.c'],
