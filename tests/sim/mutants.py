@@ -20,7 +20,7 @@ import sys
 # Noticed only after many seeds, or not yet: scripts/mutants hunts them.
 SLOW = {
     'failshort', 'prepver', 'linack', 'deadprom', 'crashprom', 'yfail', 'readahead',
-    'noepoch', 'pushepoch', 'earlysource', 'onesource', 'nodrop', 'gcnovirt', 'gclin', 'losedisk2', 'treetwice', 'ylow',
+    'noepoch', 'pushepoch', 'earlysource', 'onesource', 'nodrop', 'gcnovirt', 'gclin', 'losedisk2', 'treetwice', 'ylow', 'norescue',
 }
 # What only a cluster that changes can show: hunted with --membership.
 MEMBERSHIP = {
@@ -37,7 +37,8 @@ STORIES = {'nofloor', 'nosession', 'phasemix', 'gcabsent', 'gcweak', 'dropearly'
 
 # Rules that unit tests know: of the map's register test_map_register.c, of trees test_tree.c and test_exchange.c, and deadmixed, which no
 # simulated cluster was seen to break, test_core_strong.c.
-ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'mapnojoint', 'treemarked', 'treeahead', 'exchangeold'}
+ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'mapnojoint', 'treemarked', 'treeahead', 'exchangeold',
+             'noguard', 'goneorigin', 'aheadlow'}  # test_rescue.c
 
 
 def list_mutants(kvsim):

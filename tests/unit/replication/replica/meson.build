@@ -5,4 +5,5 @@ kv_tests += {'name': 'ledger_pages', 'suite': 'unit', 'sources': files('test_led
 kv_tests += {'name': 'ledger_steps', 'suite': 'unit', 'sources': files('test_ledger_steps.c', '../ledger_bench.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'partition', 'suite': 'unit', 'sources': files('test_partition.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'record_cache', 'suite': 'unit', 'sources': files('test_record_cache.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'rescue', 'suite': 'unit', 'sources': files('test_rescue.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'slot', 'suite': 'unit', 'sources': files('test_slot.c'), 'deps': [replication_dep, cmocka_dep]}
