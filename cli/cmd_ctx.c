@@ -16,7 +16,7 @@ static int file_failed(const struct ctl *ctl, const struct error *err)
 
 static int no_such_context(const struct ctl *ctl, const char *name)
 {
-	return ctl_usage(ctl, "there is no context \"%s\"; kvctl ctx ls shows them", name);
+	return ctl_usage(ctl, "context \"%s\" does not exist; kvctl ctx ls lists the contexts", name);
 }
 
 /** Says which of the current context's flags count for nothing, because a variable goes before them. */
@@ -30,8 +30,7 @@ static void tell_hidden(const struct ctl *ctl, const struct contexts *contexts)
 		flag_variable((enum flag)flag, &variable);
 		const char *value = getenv(buf_cstr(&variable));
 		if (value && *value)
-			ctl_say(ctl,
-				"%s is set and goes before what the context says: unset it, or give --context %s",
+			ctl_say(ctl, "%s is set and overrides the context; unset it, or pass --context %s",
 				buf_cstr(&variable), current->name);
 	}
 }
@@ -57,13 +56,16 @@ int cmd_ctx_add(struct ctl *ctl)
 	CLEANUP(contexts_release) struct contexts contexts = {0};
 	struct error err;
 	if (!context_name_is_good(name))
-		return ctl_usage(ctl, "a name is 1 to 64 letters, digits, '-', '_' or '.', and not \"%s\"",
-				 CONTEXT_DEFAULT);
+		return ctl_usage(
+			ctl,
+			"a context name must be 1 to 64 letters, digits, '-', '_' or '.', and cannot be \"%s\"",
+			CONTEXT_DEFAULT);
 	if (contexts_load(&contexts, &err) != KV_OK)
 		return file_failed(ctl, &err);
 	struct context *context = contexts_find(&contexts, name);
 	if (!context && contexts.count == CONTEXTS_MAX)
-		return ctl_usage(ctl, "there are %u contexts already", contexts.count);
+		return ctl_usage(ctl, "the limit of %u contexts is reached; remove one with kvctl ctx rm",
+				 contexts.count);
 	if (!context) {
 		context = contexts_add(&contexts, name);
 		if (contexts.count == 1 && !contexts.current)

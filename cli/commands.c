@@ -37,85 +37,104 @@
 
 static const struct command table[] = {
 	{DATA, "get", "KEY", "print the value of a key",
-	 "The value is written as it is; a newline follows on a terminal only.\n"
-	 "Exit code 3 if there is no such key.\n",
+	 "Prints the value unchanged, followed by a newline only on a terminal.\n"
+	 "Exit code 3 if the key does not exist.\n",
 	 READ, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_get},
 	{DATA, "put", "KEY [VALUE | -]", "store a value and print its version",
 	 "The value comes from the command line, from standard input (-) or from --file.\n"
-	 "With a condition or a fence the write is strong, and nothing is changed if it does not hold (exit code 4).\n"
-	 "Exit code 8 if the write may or may not have happened; a strong one then tells its id for kvctl outcome.\n",
+	 "Eventual writes are last-write-wins. A condition or a fencing token makes the write strong; if the\n"
+	 "check fails, nothing changes (exit code 4).\n"
+	 "Exit code 8 means that the write is in doubt: it may or may not have been applied. A strong write\n"
+	 "then prints its request ID, which you can pass to kvctl outcome.\n",
 	 WRITE | IF | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_FILE), ALL_OUTPUTS, OUTPUT_RAW, 0,
 	 1, 2, cmd_put},
 	{DATA, "del", "KEY...", "delete keys",
-	 "Deleting what is not there is no error. Several keys are deleted independently of each other, each under the\n"
-	 "conditions given, which make it strong (exit code 4 if one does not hold).\n",
+	 "Deleting a key that does not exist is not an error. Each key is deleted independently. A condition\n"
+	 "applies to every key and makes the deletion strong (exit code 4 if a condition fails).\n",
 	 WRITE | IF | FLAG_BIT(FLAG_FENCE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, -1, cmd_del},
-	{DATA, "cas", "KEY [NEW | -]", "store a value in the place of the one expected, and print its version",
-	 "What is expected is said by --if-version, --if-value, --if-hash, --if-absent or --if-present: one at least, and\n"
-	 "all must hold. Always strong. Exit code 4 if the condition does not hold; standard error and -o json tell what is\n"
-	 "there. NEW comes from the command line, from standard input (-) or from --file.\n",
+	{DATA, "cas", "KEY [NEW | -]",
+	 "compare and swap: store a value if a condition holds, and print its version",
+	 "Give at least one of --if-version, --if-value, --if-hash, --if-absent and --if-present. All of them\n"
+	 "must hold. The write is always strong: a quorum of the key's replicas agrees on it with Paxos.\n"
+	 "NEW comes from the command line, from standard input (-) or from --file.\n"
+	 "Exit code 4 if a condition fails; standard error and -o json then show the current version.\n",
 	 UPDATE | IF | FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_FILE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_cas},
-	{DATA, "incr", "KEY [N]", "add N (1) to a number and print the sum",
-	 "N may be negative. A key that is not there is 0. Always strong, and added once however often it had to be sent.\n"
-	 "Exit code 4 if the value is no number of 64 bits or the sum would be none.\n",
+	{DATA, "incr", "KEY [N]", "add N (default 1) to an integer and print the result",
+	 "N may be negative. A missing key counts as 0. The increment is always strong and is applied only\n"
+	 "once, even if the request is retried.\n"
+	 "Exit code 4 if the value is not a 64-bit integer or the result would overflow.\n",
 	 UPDATE, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_incr},
 	{DATA, "append", "KEY [VALUE | -]", "append to a value and print its new size",
-	 "A key that is not there is empty. Always strong, and appended once however often it had to be sent.\n"
+	 "A missing key counts as empty. The append is always strong and is applied only once, even if the\n"
+	 "request is retried.\n"
 	 "VALUE comes from the command line, from standard input (-) or from --file.\n",
 	 UPDATE | FLAG_BIT(FLAG_FILE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_append},
-	{DATA, "ttl", "KEY", "print how many milliseconds a value has left",
-	 "-1 if it is kept for ever. Exit code 3 if there is no such key. By this machine's clock. Strong unless -c says\n"
-	 "otherwise.\n",
+	{DATA, "ttl", "KEY", "print a key's remaining time to live in milliseconds",
+	 "Prints -1 if the key never expires. The time is computed with this machine's clock. The read is\n"
+	 "strong unless you pass -c.\n"
+	 "Exit code 3 if the key does not exist.\n",
 	 READ, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_ttl},
-	{DATA, "expire", "KEY TIME | never", "change how long a value is kept",
-	 "Reads the value and puts it again under the condition that it is still that one, until that holds. Always strong.\n",
+	{DATA, "expire", "KEY TIME | never", "change a key's time to live",
+	 "Reads the value and writes it back with a compare-and-swap, retrying if another client changes it in\n"
+	 "between. Always strong.\n",
 	 UPDATE, ALL_OUTPUTS, OUTPUT_RAW, 0, 2, 2, cmd_expire},
-	{DATA, "outcome", "ID", "tell what became of a strong write that was in doubt",
-	 "ID is what the write told. committed (exit code 0): it took effect, once. not_applied (3): it did not, and this\n"
-	 "answer makes sure that it never will. expired (8): too long ago to tell.\n",
+	{DATA, "outcome", "ID", "find out whether a strong write that was in doubt was applied",
+	 "ID is the request ID that the write printed. The result is one of:\n"
+	 "  committed     the write was applied exactly once (exit code 0)\n"
+	 "  not_applied   it was not applied, and this query ensures that it never will be (exit code 3)\n"
+	 "  expired       it is too old for its outcome to be known (exit code 8)\n",
 	 ASK | BUCKET, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_outcome},
-	{DATA, "lock", "KEY [COMMAND]...", "hold a key that one holder has at a time",
-	 "Waits until the key is free, then runs COMMAND and gives the key back; the exit code is the command's. Without\n"
-	 "COMMAND the fence is printed and the key is held until Ctrl-C. The key ends --ttl (10s) after its holder is\n"
-	 "gone; while it is held it is renewed. KVCTL_LOCK_FENCE is a number that every later holder has a greater one\n"
-	 "of: give it to kvctl put --fence and the like, and a holder that lost the key without knowing changes nothing.\n"
-	 "Flags of COMMAND stand behind --. Nothing else may write the key.\n"
-	 "COMMAND runs in a process group of its own, and the whole group ends before the lock passes on. Signals to\n"
-	 "kvctl are passed to the group; a second SIGINT or SIGTERM kills it. Processes that COMMAND leaves behind get\n"
-	 "SIGTERM, and SIGKILL one --ttl later. If the key cannot be renewed, also because kvctl was killed or stopped,\n"
-	 "the group gets SIGTERM, and SIGKILL before the key expires (exit code 4, as when --within ends the waiting).\n"
-	 "A process that leaves the group, as a daemon does, is not followed.\n",
+	{DATA, "lock", "KEY [COMMAND]...", "acquire a distributed lock, and hold it while COMMAND runs",
+	 "Waits until the lock is free, runs COMMAND, releases the lock and exits with COMMAND's exit code.\n"
+	 "Without COMMAND, prints the fencing token and holds the lock until Ctrl-C. Put -- before a COMMAND\n"
+	 "that has flags. Do not write to KEY in any other way.\n"
+	 "The lock is a lease: kvctl keeps renewing it, and it expires --ttl (default 10s) after the last\n"
+	 "renewal. COMMAND finds the fencing token in KVCTL_LOCK_FENCE. Every later holder gets a higher\n"
+	 "token. Pass it to writes with --fence, so that a holder that has lost the lock without noticing\n"
+	 "cannot overwrite the next holder's data.\n"
+	 "COMMAND runs in a process group of its own, and the whole group ends before the lock passes on.\n"
+	 "Signals to kvctl are passed to the group; a second SIGINT or SIGTERM kills it. Processes that\n"
+	 "COMMAND leaves behind get SIGTERM, and SIGKILL one --ttl later. If the lease cannot be renewed, even\n"
+	 "because kvctl was killed or stopped, the group gets SIGTERM, and SIGKILL before the lease expires. A\n"
+	 "process that leaves the group, as a daemon does, is not tracked.\n"
+	 "Exit code 4 if the lock is lost, or is not acquired in the time given by --within.\n",
 	 ASK | BUCKET | FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, -1, cmd_lock},
-	{DATA, "elect", "KEY NAME [COMMAND]...", "lead, if nobody does",
-	 "As kvctl lock, the key's value being NAME while this is the leader: kvctl get KEY -c strong tells who leads.\n",
+	{DATA, "elect", "KEY NAME [COMMAND]...", "run for leader, and hold leadership while COMMAND runs",
+	 "Works like kvctl lock, and stores NAME as the value of KEY while this process is the leader. To see\n"
+	 "the current leader, run kvctl get KEY -c strong.\n",
 	 ASK | BUCKET | FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 2, -1, cmd_elect},
 	{DATA, "mget", "KEY...", "print the values of several keys",
-	 "Each key is read on its own. Exit code 3 if one of them does not exist.\n"
-	 "-o raw prints key TAB value for those that do, escaped as in TSV.\n",
+	 "Each key is read independently. -o raw prints key TAB value for the keys that exist, escaped as in\n"
+	 "TSV.\n"
+	 "Exit code 3 if any key does not exist.\n",
 	 READ, ALL_OUTPUTS, OUTPUT_TABLE, 0, 1, -1, cmd_mget},
 	{DATA, "mput", "KEY VALUE [KEY VALUE]...", "store several values",
-	 "Each key is written on its own: some may succeed and others fail.\n", WRITE | FLAG_BIT(FLAG_TTL),
+	 "The writes are not atomic as a group: some may succeed while others fail.\n", WRITE | FLAG_BIT(FLAG_TTL),
 	 ALL_OUTPUTS, OUTPUT_TABLE, 0, 2, -1, cmd_mput},
 	{DATA, "scan", "[PREFIX]", "list keys and values, partition by partition",
-	 "Keys come in no order across partitions. A table stops after 1000 entries, or --limit, and tells the cursor\n"
-	 "to continue from, which repeats nothing; other formats list everything. -o raw prints key TAB value, escaped as\n"
-	 "in TSV.\n"
-	 "-c eventual (the default) reads one replica, which may have missed writes. -c strong reads a quorum: it reflects\n"
-	 "every strong write and deletion acknowledged before the scan began, or fails.\n"
-	 "--replica reads what one node itself holds, and --raw shows deletions, expired values and marks as well.\n",
+	 "Keys are not sorted across partitions. Table output stops after 1000 entries or --limit, and prints\n"
+	 "a cursor that resumes the scan without repeating entries. Other formats list everything. -o raw\n"
+	 "prints key TAB value, escaped as in TSV.\n"
+	 "-c eventual (the default) reads one replica, which may have missed writes. -c strong reads a quorum:\n"
+	 "it reflects every strong write and deletion acknowledged before the scan began, or fails.\n"
+	 "--replica reads one node's local data. --raw also shows tombstones, expired values and marks.\n",
 	 ASK | PAGES | FLAG_BIT(FLAG_LIMIT) | FLAG_BIT(FLAG_CURSOR) | FLAG_BIT(FLAG_KEYS_ONLY), ALL_OUTPUTS,
 	 OUTPUT_TABLE, 5000, 0, 1, cmd_scan},
-	{DATA, "ledger ls", "[KEY]", "list eventual values that lost to concurrent ones",
-	 "Asks all replicas. late: a newer version was there when it came. overwritten: an eventual write took its place\n"
-	 "within a second, and may or may not have seen it. strong: a strong write did. Entries expire. -o raw prints key TAB\n"
-	 "value TAB version, escaped as in TSV. The exit code is that of the worst failure if a node could not be asked.\n",
+	{DATA, "ledger ls", "[KEY]", "list the conflict ledger: eventual writes that lost under last-write-wins",
+	 "Queries all replicas. Each entry shows why the value lost:\n"
+	 "  late          a newer version was already stored when it arrived\n"
+	 "  overwritten   an eventual write replaced it within a second, possibly without having read it\n"
+	 "  strong        a strong write replaced it\n"
+	 "The ledger is limited in size, and its entries expire. -o raw prints key TAB value TAB version,\n"
+	 "escaped as in TSV. If some nodes cannot be queried, the exit code is that of the worst failure.\n",
 	 ASK | BUCKET | FLAG_BIT(FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_ledger_ls},
-	{DATA, "ledger restore", "KEY VERSION", "store a value of the ledger again and print its new version",
-	 "VERSION is that of the entry, as kvctl ledger ls shows it. A put of its value, strong unless -c says otherwise.\n"
-	 "Exit code 3 if there is no such entry.\n",
+	{DATA, "ledger restore", "KEY VERSION",
+	 "write back a value from the conflict ledger and print its new version",
+	 "VERSION identifies the entry, as shown by kvctl ledger ls. The write is strong unless you pass -c.\n"
+	 "Exit code 3 if the entry does not exist.\n",
 	 WRITE | IF | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 5000, 2, 2,
 	 cmd_ledger_restore},
-	{DATA, "load", "FILE | -", "store the rows of a file",
+	{DATA, "load", "FILE | -", "import keys and values from a file",
 	 "JSON lines:  {\"key\":\"k\",\"value\":\"v\"}\n"
 	 "  key_b64, value_b64   instead, in base64, for bytes that are not UTF-8\n"
 	 "  value                a number, boolean, object or array is stored as its text without white space\n"
@@ -139,264 +158,313 @@ static const struct command table[] = {
 		 FLAG_BIT(FLAG_HEADER) | FLAG_BIT(FLAG_QUOTES) | FLAG_BIT(FLAG_ESCAPES) |
 		 FLAG_BIT(FLAG_TTL_COLUMN) | FLAG_BIT(FLAG_INFLIGHT),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_load},
-	{DATA, "export", "", "write rows as kvctl load reads them",
-	 "Rows are JSON lines, or TSV or CSV with --format. A value that expires has its remaining time as ttl_ms.\n"
-	 "In CSV, a cell that a spreadsheet would take for a formula gets a leading apostrophe, and bytes that are not text\n"
-	 "are written in base64. kvctl load undoes both.\n"
-	 "The export is strong unless the command line has -c eventual, --replica or --raw: it reflects every strong write\n"
-	 "and deletion acknowledged before it began, or fails. It is not a snapshot of one moment.\n"
-	 "It covers all buckets, and a row outside bucket 0 names its bucket. With --bucket it covers that one, and rows name\n"
-	 "none. Rows carry their key's fencing token. TSV can hold neither, and what it leaves out is reported.\n"
-	 "--replica writes what one node itself holds. --raw adds versions and tells deletions, as JSON lines only; two\n"
-	 "replicas in step give the same lines, sorted.\n",
+	{DATA, "export", "", "export keys and values in a format that kvctl load reads",
+	 "Rows are JSON lines, or TSV or CSV with --format. A value that expires has its remaining time as\n"
+	 "ttl_ms. In CSV, a cell that a spreadsheet would take for a formula gets a leading apostrophe, and\n"
+	 "bytes that are not text are written in base64. kvctl load undoes both.\n"
+	 "The export is strong unless the command line has -c eventual, --replica or --raw: it reflects every\n"
+	 "strong write and deletion acknowledged before it began, or fails. It is not a point-in-time\n"
+	 "snapshot.\n"
+	 "It covers all buckets, and rows outside bucket 0 include their bucket. With --bucket it covers only\n"
+	 "that bucket, and rows omit it. Rows include their key's fencing token. TSV can hold neither buckets\n"
+	 "nor tokens; kvctl reports what it leaves out.\n"
+	 "--replica exports one node's local data. --raw adds versions and tombstones, as JSON lines only. Two\n"
+	 "replicas that are in sync produce the same lines once sorted.\n",
 	 CONNECT | PAGES | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_FORMAT), 0, OUTPUT_JSONL, 10000, 0, 0, cmd_export},
 	{DATA, "bench", "", "measure throughput and latency",
-	 "Closed loop: each of --clients clients (1) keeps --inflight requests (16) under way and sends the next one when one\n"
-	 "is answered. Open loop, with --rate: so many requests a second are due whatever becomes of them, and latency counts\n"
-	 "from the moment a request was due; --inflight bounds what a client has under way (256), the rest waits its turn.\n"
-	 "What is asked is --mix, kinds get, put, del, cas, incr and append with level and share, like\n"
-	 "get@strong=70,get@bounded=2s=20,put=10; or --ratio and --write. Where no level stands -c counts, but cas, incr and\n"
-	 "append are strong, and so are the reads beside --write cas, incr or append.\n"
-	 "Keys are bench/00000000 and up (--keys 10000), and stay; writes other than put have keys of their own. Reads of\n"
-	 "keys not written yet count as not found; --preload writes all keys first. With --distribution zipf, key 0 is\n"
-	 "asked for most, and the others as Zipf's law says (exponent 0.99). A cas reads the version first; in a closed loop\n"
-	 "only the cas is measured.\n"
-	 "With -o jsonl and --interval there is a line an interval, with histograms: pairs of least latency (us) and count.\n",
+	 "By default the benchmark is a closed loop: each of --clients clients (default 1) keeps --inflight\n"
+	 "requests (default 16) in flight, and sends a new one after each response. With --rate it is an open\n"
+	 "loop: requests are scheduled at a fixed rate, and latency is measured from the scheduled time.\n"
+	 "--inflight (default 256) then limits each client, and further requests queue.\n"
+	 "Set the workload with --ratio and --write, or with --mix. A mix lists operations (get, put, del,\n"
+	 "cas, incr, append) with an optional consistency level and a share, like\n"
+	 "get@strong=70,get@bounded=2s=20,put=10. Operations without a level use -c. cas, incr and append are\n"
+	 "always strong, and so are the reads when --write selects one of them.\n"
+	 "Keys are numbered from bench/00000000 (--keys, default 10000) and are not deleted afterwards. Writes\n"
+	 "other than put use separate keys. A read of a key that has not been written counts as not found;\n"
+	 "--preload writes all keys first. With --distribution zipf, key 0 is the most popular (default\n"
+	 "exponent 0.99). A cas reads the version first; a closed loop measures only the cas.\n"
+	 "With -o jsonl and --interval, one line is printed per interval. Its histograms are pairs of a\n"
+	 "bucket's lower bound in microseconds and its count.\n",
 	 ASK | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_NO_SYNC) | FLAG_BIT(FLAG_CLIENTS) |
 		 FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_OPS) | FLAG_BIT(FLAG_DURATION) | FLAG_BIT(FLAG_RATIO) |
 		 FLAG_BIT(FLAG_WRITE) | FLAG_BIT(FLAG_MIX) | FLAG_BIT(FLAG_SIZE) | FLAG_BIT(FLAG_KEYS) |
 		 FLAG_BIT(FLAG_KEY_SIZE) | FLAG_BIT(FLAG_DISTRIBUTION) | FLAG_BIT(FLAG_PRELOAD) |
 		 FLAG_BIT(FLAG_RATE) | FLAG_BIT(FLAG_THREADS) | FLAG_BIT(FLAG_INTERVAL),
 	 DOCUMENTS, OUTPUT_TABLE, 0, 0, 0, cmd_bench},
-	{CLUSTER, "status", "", "tell how the cluster is and what it can lose",
-	 "Asks every node. Exit code 0 while every key has a majority of its replicas, though nodes may be down; 5 if some\n"
-	 "keys have not, or if there is no cluster or no node answers.\n",
+	{CLUSTER, "status", "", "show the state of the cluster and how many failures it can tolerate",
+	 "Queries every node. Exit code 0 if every key has a quorum (a majority of its replicas), even if some\n"
+	 "nodes are down. Exit code 5 if some keys have no quorum, no cluster has been formed, or no node\n"
+	 "responds.\n",
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 0, 0, 0, cmd_status},
-	{CLUSTER, "health", "", "tell in one line whether the cluster serves, for scripts and probes",
-	 "Exit code 0 while every key has a majority of its replicas, 5 if not, as kvctl status. With --node: whether that\n"
-	 "node (a name, or host:port) answers and serves requests; 5 if not.\n",
+	{CLUSTER, "health", "", "report in one line whether the cluster is available, for scripts and probes",
+	 "Exit code 0 if every key has a quorum, and 5 if not, like kvctl status. With --node (a name or\n"
+	 "host:port), checks only that this node responds and serves requests.\n",
 	 ASK | FLAG_BIT(FLAG_NODE), DOCUMENTS, OUTPUT_TABLE, 2000, 0, 0, cmd_health},
-	{CLUSTER, "top", "", "show what the nodes are doing, each second",
-	 "Rates are of the last second, from the nodes' counters. Latencies are of each node's last whole window of five\n"
-	 "seconds, from a request's arrival to its answer's leaving. HOT_KEY: keys asked for most within that window, as the\n"
-	 "nodes that clients asked counted them, each on 64 counters: a key that makes up more than one request in 64 is\n"
-	 "there, and its figures are never too high. On a terminal it goes on until Ctrl-C; elsewhere it shows --count of\n"
-	 "them (1).\n",
+	{CLUSTER, "top", "", "show live request rates, latencies and hot keys",
+	 "Rates cover the last second. Latencies cover each node's last complete five-second window, and are\n"
+	 "measured from the arrival of a request until its response is sent.\n"
+	 "HOT_KEY lists the most requested keys in that window. Each coordinator tracks them with 64 counters,\n"
+	 "so any key that gets more than 1 in 64 requests appears, and counts are never overestimated.\n"
+	 "On a terminal, the display refreshes every second until you press Ctrl-C. Otherwise it is\n"
+	 "printed --count times (default 1).\n",
 	 ASK | FLAG_BIT(FLAG_TIMES), DOCUMENTS, OUTPUT_TABLE, 2000, 0, 0, cmd_top},
-	{CLUSTER, "trace ls", "", "list requests whose timelines the nodes kept, newest first",
-	 "Kept are requests that were sampled or traced (--trace), that failed, or that took trace.slow or longer: the last\n"
-	 "256 a shard. What a node served as a replica is listed only if it was slow. AT is by the clock of NODE. At most\n"
-	 "--limit (50) are listed. The exit code is that of the worst failure if a node could not be asked.\n",
+	{CLUSTER, "trace ls", "", "list recent request traces, newest first",
+	 "Each shard keeps its last 256 traces: of requests that were sampled, were sent with --trace, failed,\n"
+	 "or took at least trace.slow. Requests that a node served as a replica are listed only if they were\n"
+	 "slow. AT uses the clock of NODE. At most --limit traces (default 50) are listed.\n"
+	 "If some nodes cannot be queried, the exit code is that of the worst failure.\n",
 	 ASK | FLAG_BIT(FLAG_NODE) | FLAG_BIT(FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 0, cmd_trace_ls},
-	{CLUSTER, "trace show", "ID", "tell where the time of a kept request went",
-	 "ID is that of kvctl trace ls, of the log's request.slow, or your own trace's. What each node kept of it, the\n"
-	 "coordinator's part first. See docs/tracing.md. Exit code 3 if no node has it, or has it any more.\n",
+	{CLUSTER, "trace show", "ID", "show the timeline of a traced request",
+	 "ID is a trace ID from kvctl trace ls, from a request.slow log event, or from your own tracing\n"
+	 "system. Shows each node's part of the trace, starting with the coordinator's. See docs/tracing.md.\n"
+	 "Exit code 3 if no node has the trace.\n",
 	 ASK | FLAG_BIT(FLAG_NODE), DOCUMENTS, OUTPUT_TABLE, 2000, 1, 1, cmd_trace_show},
-	{CLUSTER, "explain", "KEY", "tell what every node holds of a key, and why",
-	 "A verdict first, then what is behind, damaged, promised or on its way, and a line for each node that has a part in\n"
-	 "the key. MARK: a weak copy came below a promise and counts for no majority. HINTS_FOR: nodes that this one will\n"
-	 "tell of the key. EQUAL: how long ago its partition was the same as the other replicas'. -o json tells more.\n"
-	 "Asks the nodes what they hold; changes nothing. Exit code 3 if no replica has the key, 5 if no majority serves it,\n"
-	 "10 if a record is damaged.\n",
+	{CLUSTER, "explain", "KEY", "show the state of a key on every replica, and explain differences",
+	 "Prints a verdict, then notes on stale or damaged copies, Paxos promises and partition moves, then\n"
+	 "one line for each node involved. It changes nothing. -o json shows more detail.\n"
+	 "  MARK        a weak copy was stored under a newer Paxos promise and does not count towards a quorum\n"
+	 "  HINTS_FOR   the nodes for which this node holds a pending hint for the key\n"
+	 "  EQUAL       how long ago repair last found the partition in sync with the other replicas\n"
+	 "Exit code 3 if no replica has the key, 5 if the key has no quorum, 10 if a record is damaged.\n",
 	 ASK | BUCKET, DOCUMENTS, OUTPUT_TABLE, 2000, 1, 1, cmd_explain},
-	{CLUSTER, "doctor", "", "look for what is wrong or will be, and tell what to do about it",
-	 "Asks every node twice, a second apart, and applies rules to the answers: nodes, links, clocks, disks, settings,\n"
-	 "hints, repair, moves, deletions. Each finding tells what it is, why it matters and what to do next. Exit code 10 if\n"
-	 "there is something to mend, 0 if there are only hints or nothing.\n",
+	{CLUSTER, "doctor", "", "diagnose problems in the cluster and suggest fixes",
+	 "Queries every node twice, one second apart, and checks nodes, network links, clocks, disks,\n"
+	 "settings, hinted handoff, repair, partition moves and tombstones. Each finding says what is wrong,\n"
+	 "why it matters and what to do next.\n"
+	 "Exit code 10 if there is a problem to fix, 0 if there are only notes or no findings.\n",
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 5000, 0, 0, cmd_doctor},
-	{CLUSTER, "verify", "", "check that the cluster keeps its promises",
-	 "Runs a small mixed load on keys of its own, in a bucket of its own, and checks what it was told: that strong\n"
-	 "operations are linearizable, that each write took effect once or never as told, that sessions and bounds are kept,\n"
-	 "that nothing comes back that was deleted; and at the end that all replicas hold the same. Prints PASS with figures,\n"
-	 "or the shortest counter-example it could find (exit code 10). Takes its keys away afterwards, also when interrupted.\n"
-	 "--clients clients (8) ask one thing after the other for --duration (10s) or --ops operations, through different\n"
-	 "nodes, on --keys keys at a time (5). Some requests have deadlines that are too short, and some are sent twice.\n"
-	 "--timeout is that of the others. What is drawn follows from --seed; how the cluster answers does not.\n",
+	{CLUSTER, "verify", "", "test the cluster's consistency guarantees under load",
+	 "Runs a small mixed workload in a separate bucket and checks the history: strong operations are\n"
+	 "linearizable, each write was applied once or not at all as reported, session and bounded-staleness\n"
+	 "guarantees hold, deleted values do not reappear, and all replicas converge. Prints PASS with\n"
+	 "statistics, or the shortest counterexample it found (exit code 10). It deletes its keys afterwards,\n"
+	 "even if interrupted.\n"
+	 "Each of --clients clients (default 8) sends one request at a time through different nodes, for\n"
+	 "--duration (default 10s) or --ops operations. They use --keys keys at a time (default 5). Some\n"
+	 "requests are deliberately sent twice or given too short a deadline; the rest use --timeout. --seed\n"
+	 "determines the workload, but not the cluster's responses.\n",
 	 ASK | FLAG_BIT(FLAG_CLIENTS) | FLAG_BIT(FLAG_OPS) | FLAG_BIT(FLAG_DURATION) | FLAG_BIT(FLAG_KEYS) |
 		 FLAG_BIT(FLAG_SEED) | FLAG_BIT(FLAG_KEEP),
 	 DOCUMENTS, OUTPUT_TABLE, 2000, 0, 0, cmd_verify},
-	{CLUSTER, "cluster init", "ADDRESS...", "form a cluster of empty nodes",
-	 "The addresses are those the nodes listen on for each other (listen.peer). The first node reached forms it. Each key\n"
-	 "has --replicas replicas for good, also when nodes join later: three by default, one with fewer than three nodes.\n",
+	{CLUSTER, "cluster init", "ADDRESS...", "form a cluster from empty nodes",
+	 "Give the peer address (listen.peer) of each node, separated by spaces or commas. The first node that\n"
+	 "kvctl reaches forms the cluster.\n"
+	 "--replicas sets the replication factor. The default is 3, or 1 with fewer than three nodes. It\n"
+	 "cannot be changed later, even when more nodes join.\n",
 	 CONNECT | FLAG_BIT(FLAG_NAME) | FLAG_BIT(FLAG_PARTITIONS) | FLAG_BIT(FLAG_REPLICAS), 0, OUTPUT_TABLE,
 	 30000, 1, 256, cmd_cluster_init},
-	{CLUSTER, "cluster plan", "", "tell what the staged change will do, or the one under way",
-	 "What moves, how many bytes, how long that takes about, alone and at worst while clients are served, and how many\n"
-	 "nodes may fail meanwhile. Changes nothing.\n",
+	{CLUSTER, "cluster plan", "", "show what the staged or running membership change does",
+	 "Shows which partitions move, how much data is copied, the estimated time on an idle and on a busy\n"
+	 "cluster, and how many nodes may fail during the change. It changes nothing.\n",
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0, cmd_cluster_plan},
-	{CLUSTER, "cluster commit", "", "let the staged change begin",
-	 "With --epoch what begins is what kvctl cluster plan told: if others staged something since, nothing does.\n"
-	 "With --wait it tells how far the moves are and ends when every node has arrived or left; Ctrl-C ends the waiting,\n"
-	 "not the change.\n",
+	{CLUSTER, "cluster commit", "", "start the staged membership change",
+	 "With --epoch, the commit is refused if anything was staged after kvctl cluster plan showed that\n"
+	 "epoch.\n"
+	 "With --wait, shows progress until every node has joined or left. Ctrl-C stops waiting, but the\n"
+	 "change continues.\n",
 	 CHANGE | FLAG_BIT(FLAG_WAIT) | FLAG_BIT(FLAG_EPOCH), DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0,
 	 cmd_cluster_commit},
-	{CLUSTER, "cluster discard", "", "forget the staged change",
-	 "Nodes that were to be added have spent their identities: they start again with empty directories.\n",
+	{CLUSTER, "cluster discard", "", "discard the staged membership change",
+	 "A node that was staged to join cannot reuse its identity. Restart it with an empty data directory\n"
+	 "before you add it again.\n",
 	 CHANGE, DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0, cmd_cluster_discard},
-	{CLUSTER, "cluster pause", "", "give up the moves under way and begin no more",
-	 "Every key stays where it is. What was copied is not lost for good: moves begin anew with kvctl cluster resume.\n",
-	 CHANGE, DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0, cmd_cluster_pause},
-	{CLUSTER, "cluster resume", "", "let moves go on after a pause", "", CHANGE, DOCUMENTS, OUTPUT_TABLE, 10000,
-	 0, 0, cmd_cluster_resume},
-	{CLUSTER, "cluster token", "", "make a token that admits one node",
-	 "For a node that asks by itself (join.seeds and join.token_file in its configuration). Good for one node, for an hour\n"
-	 "or as long as --ttl says, 7d at most. The node is staged then, as by kvctl node add.\n",
+	{CLUSTER, "cluster pause", "", "pause rebalancing: abort running partition moves and start no new ones",
+	 "Every key stays on its current replicas. kvctl cluster resume restarts the aborted moves.\n", CHANGE,
+	 DOCUMENTS, OUTPUT_TABLE, 10000, 0, 0, cmd_cluster_pause},
+	{CLUSTER, "cluster resume", "", "resume rebalancing after a pause", "", CHANGE, DOCUMENTS, OUTPUT_TABLE,
+	 10000, 0, 0, cmd_cluster_resume},
+	{CLUSTER, "cluster token", "", "create a join token for one node",
+	 "The token lets a node request to join by itself (join.seeds and join.token_file in its\n"
+	 "configuration). It admits one node and is valid for --ttl (default 1h, at most 7d). The node is then\n"
+	 "staged, as with kvctl node add.\n",
 	 ASK | FLAG_BIT(FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 10000, 0, 0, cmd_cluster_token},
-	{CLUSTER, "node ls", "", "list the nodes of the cluster map",
-	 "CHANGE tells what a commit does to a node: it joins, leaves, stays, is gone, or takes another one's place.\n",
+	{CLUSTER, "node ls", "", "list the nodes in the cluster map",
+	 "CHANGE shows what kvctl cluster commit will do to a node: it joins, leaves, stays, is gone, or\n"
+	 "replaces another node.\n",
 	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_node_ls},
-	{CLUSTER, "node add", "ADDRESS", "stage an empty node that is to join",
-	 "ADDRESS is the one it listens on for other nodes (listen.peer). Nothing moves until kvctl cluster commit; what will\n"
-	 "is shown. With --replace it takes the place of a dead node, which never comes back then.\n",
+	{CLUSTER, "node add", "ADDRESS", "stage the addition of an empty node",
+	 "ADDRESS is the node's peer address (listen.peer). Prints the rebalancing plan; no data moves until\n"
+	 "you run kvctl cluster commit. With --replace, the node replaces a dead node, which can never rejoin.\n",
 	 ASK | FLAG_BIT(FLAG_REPLACE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_add},
-	{CLUSTER, "node replace", "OLD ADDRESS", "stage an empty node in the place of a dead one",
-	 "As kvctl node add ADDRESS --replace OLD: it gets the partitions of OLD, which never comes back.\n", ASK,
-	 DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_node_replace},
+	{CLUSTER, "node replace", "OLD ADDRESS", "stage the replacement of a dead node with an empty one",
+	 "Same as kvctl node add ADDRESS --replace OLD. The new node takes over the partitions of OLD, which\n"
+	 "can never rejoin.\n",
+	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_node_replace},
 	{CLUSTER, "node remove", "NODE", "stage the removal of a node",
-	 "It gives its partitions away and then leaves: its process ends. With --gone it is dead: nothing is copied from it.\n"
-	 "Nothing moves until kvctl cluster commit; what will is shown. Its identity never comes back.\n",
+	 "The node hands over its partitions, leaves the cluster and exits. Use --gone for a dead node: its\n"
+	 "data is then copied from the other replicas. A removed node can never rejoin under the same\n"
+	 "identity.\n"
+	 "Prints the rebalancing plan; no data moves until you run kvctl cluster commit.\n",
 	 ASK | FLAG_BIT(FLAG_GONE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_remove},
-	{CLUSTER, "node drain", "NODE", "move everything off a node, which then leaves",
-	 "kvctl node remove, cluster commit --wait in one. With --plan it only shows what would move. Ctrl-C ends the waiting,\n"
-	 "not the moves; kvctl node keep takes them back. A node that is only to be restarted needs none of this: stop it\n"
-	 "(SIGTERM, systemctl stop), and it finishes what it is at.\n",
+	{CLUSTER, "node drain", "NODE", "move all data off a node and remove it from the cluster",
+	 "Combines kvctl node remove and kvctl cluster commit --wait. --plan only shows what would move.\n"
+	 "Ctrl-C stops waiting, but the moves continue; kvctl node keep reverses them.\n"
+	 "Do not drain a node just to restart it. Stop it with SIGTERM or systemctl stop, and it finishes the\n"
+	 "requests in flight.\n",
 	 ASK | FLAG_BIT(FLAG_PLAN), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_drain},
-	{CLUSTER, "node keep", "NODE", "take back the removal of a node",
-	 "If it is only staged it is forgotten. If it was committed and the node has not left yet, that it stays is staged:\n"
-	 "with kvctl cluster commit nothing more is taken from it, and what it gave away it gets back. A node that is gone,\n"
-	 "or has left, cannot be kept. One that joins is stopped with kvctl node remove.\n",
+	{CLUSTER, "node keep", "NODE", "cancel the removal of a node",
+	 "A removal that is only staged is discarded. If the removal is committed and the node has not left\n"
+	 "yet, this stages its reversal: after kvctl cluster commit, the node keeps its partitions and gets\n"
+	 "back those it has handed over.\n"
+	 "A node that is gone or has left cannot be kept. To cancel a join, use kvctl node remove.\n",
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_keep},
-	{CLUSTER, "move ls", "", "list the partitions that are moving",
-	 "One line for each new replica: from which replicas to which, how far, how fast, and what went wrong last.\n",
+	{CLUSTER, "move ls", "", "list the partition moves in progress",
+	 "Prints one line for each new replica, with the old and new replica sets, progress, speed and last\n"
+	 "error.\n",
 	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_move_ls},
-	{CLUSTER, "repair status", "", "tell how equal the replicas are",
-	 "OLDEST is how long ago the least recently verified partition of the node was the same as another replica's.\n"
-	 "BLOCKED are partitions with old deletions that cannot be purged, and BY the node they wait for.\n",
+	{CLUSTER, "repair status", "", "show the state of anti-entropy repair",
+	 "PURGED is how long old tombstones have been waiting to be purged, or \"up to date\" if none are.\n"
+	 "OLDEST is the time since the node's least recently verified partition was found in sync with another\n"
+	 "replica. BLOCKED counts partitions whose old tombstones cannot be purged, and BY is the node they\n"
+	 "are waiting for.\n",
 	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 0, cmd_repair_status},
-	{CLUSTER, "repair run", "", "compare all replicas now",
-	 "What differs is repaired, as it is in the background anyway. With --wait it ends when every partition of every node\n"
-	 "was found equal to its other replicas.\n",
+	{CLUSTER, "repair run", "", "start anti-entropy repair of all partitions now",
+	 "Replicas compare Merkle trees and repair any differences, as they also do in the background. With\n"
+	 "--wait, the command returns once every partition on every node has been found in sync with its other\n"
+	 "replicas.\n",
 	 CONNECT | FLAG_BIT(FLAG_SCRUB) | FLAG_BIT(FLAG_WAIT), 0, OUTPUT_TABLE, 5000, 0, 0, cmd_repair_run},
 	{CLUSTER, "partition ls", "", "list the partitions and their replicas", "", ASK, ALL_OUTPUTS, OUTPUT_TABLE,
 	 0, 0, 0, cmd_partition_ls},
-	{CLUSTER, "partition locate", "KEY", "tell where a key lives", "", ASK, ALL_OUTPUTS, OUTPUT_TABLE, 0, 1, 1,
-	 cmd_partition_locate},
-	{CLUSTER, "hint ls", "", "list what nodes keep for others to be told",
-	 "A hint is a key that a node must be told about when it is back. A dirty partition had more changes than hints\n"
-	 "could hold.\n",
+	{CLUSTER, "partition locate", "KEY", "show the partition and the replicas of a key", "", ASK, ALL_OUTPUTS,
+	 OUTPUT_TABLE, 0, 1, 1, cmd_partition_locate},
+	{CLUSTER, "hint ls", "", "list pending hints by node",
+	 "With hinted handoff, a node records a hint for each key whose write a replica missed, and delivers\n"
+	 "the write when that replica is back. A dirty partition missed more writes than hints could record,\n"
+	 "and is repaired as a whole.\n",
 	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_hint_ls},
-	{CLUSTER, "backup create", "NAME", "have every node keep a copy of its data as it is now",
-	 "The nodes go on serving. Each keeps the files of its store in DATA_DIR/backups/NAME, with a list of their hashes:\n"
-	 "links at first, which take room as the store replaces its files. Copy the directories elsewhere, then remove them\n"
-	 "(kvctl backup rm). Tells what the backup holds: every write acknowledged before it began if all nodes have a part in\n"
-	 "it; those that a majority acknowledged, as all strong ones are, if a majority of each partition's replicas has. Exit\n"
-	 "code 5 if not even that. Ctrl-C ends the waiting, not the backup.\n",
+	{CLUSTER, "backup create", "NAME", "create a backup on every node",
+	 "The nodes keep serving requests. Each saves its data files and their checksums in\n"
+	 "DATA_DIR/backups/NAME. The files are hard links, so they use more disk space as the live data\n"
+	 "changes. Copy the directories elsewhere, then delete them with kvctl backup rm.\n"
+	 "If every node takes part, the backup contains every write acknowledged before it began. If a quorum\n"
+	 "of each partition takes part, it contains the writes acknowledged by a quorum, including all strong\n"
+	 "writes. Otherwise the exit code is 5. The output says which case applies.\n"
+	 "Ctrl-C stops waiting, but the backup continues.\n",
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_backup_create},
-	{CLUSTER, "backup ls", "", "list the backups that the nodes keep",
-	 "A line for each node's part, latest first. The exit code is that of the worst failure if a node could not be asked.\n",
+	{CLUSTER, "backup ls", "", "list the backups stored on the nodes",
+	 "Prints one line for each node's part of a backup, newest first. If some nodes cannot be queried, the\n"
+	 "exit code is that of the worst failure.\n",
 	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0, cmd_backup_ls},
-	{CLUSTER, "backup verify", "NAME | DIR...", "read a backup again and compare it with its hashes",
-	 "NAME: on the nodes, each its own part. DIR, which has a slash in it: copies on this machine, without a cluster. Exit\n"
-	 "code 10 if something is damaged or missing.\n",
+	{CLUSTER, "backup verify", "NAME | DIR...", "check a backup against its checksums",
+	 "With NAME, each node verifies its own part. With DIR, which must contain a slash, kvctl verifies a\n"
+	 "copy on this machine and needs no cluster.\n"
+	 "Exit code 10 if anything is damaged or missing.\n",
 	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_verify},
-	{CLUSTER, "backup rm", "NAME", "have every node remove its part of a backup", "", CONNECT, 0, OUTPUT_TABLE,
-	 60000, 1, 1, cmd_backup_rm},
-	{CLUSTER, "backup restore", "DIR...", "store what a backup holds in a new cluster",
-	 "DIR are the parts of one backup, copied to this machine, of as many nodes as there are; the new cluster may have any\n"
-	 "number. Of each key the newest version is stored; deletions and expired values are not. Refused (exit code 11) if\n"
-	 "acknowledged writes may be missing, because no majority of some partition's replicas is there: --yes restores the\n"
-	 "rest. Also refused in the cluster that was backed up. A key that has a value already keeps it, so the command may be\n"
-	 "run again; what was deleted since the last time comes back. Another backup needs another cluster.\n"
-	 "Fencing tokens are restored, also those of deleted and expired keys.\n"
-	 "kvd, which reads the files, is $KVD, else the one beside kvctl, else the one in PATH.\n",
+	{CLUSTER, "backup rm", "NAME", "delete a backup from every node", "", CONNECT, 0, OUTPUT_TABLE, 60000, 1, 1,
+	 cmd_backup_rm},
+	{CLUSTER, "backup restore", "DIR...", "restore a backup into a new cluster",
+	 "Each DIR is one node's part of the same backup, copied to this machine. Give all the parts you have.\n"
+	 "The new cluster may have any number of nodes. The newest version of each key is restored, unless it\n"
+	 "is deleted or expired. Fencing tokens are restored, including those of deleted and expired keys.\n"
+	 "The restore is refused (exit code 11) if the parts lack a quorum of some partition, because\n"
+	 "acknowledged writes may be missing; --yes restores what is there. It is also refused in the cluster\n"
+	 "that was backed up.\n"
+	 "Keys that already have a value are not overwritten, so you can repeat an interrupted restore.\n"
+	 "Repeating it also brings back keys deleted in the meantime. Restore each backup into a separate\n"
+	 "cluster.\n"
+	 "kvctl runs kvd to read the files. It looks for it in $KVD, next to kvctl, then in PATH.\n",
 	 ASK | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES), DOCUMENTS, OUTPUT_TABLE, 10000, 1, -1,
 	 cmd_backup_restore},
-	{CLUSTER, "upgrade status", "", "tell which version each node has and what the cluster may use",
-	 "final: the cluster uses what every node can do. ready: all nodes can do more. rolling: some can. Exit code 5 if a\n"
-	 "node does not answer.\n",
+	{CLUSTER, "upgrade status", "", "show each node's version and the cluster's feature level",
+	 "The state is one of:\n"
+	 "  final     the cluster uses the highest feature level that its nodes support\n"
+	 "  ready     all nodes support a higher level, so the upgrade can be finalized\n"
+	 "  rolling   only some nodes support a higher level\n"
+	 "Exit code 5 if a node does not respond.\n",
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 0, 0, 0, cmd_upgrade_status},
-	{CLUSTER, "upgrade finalize", "", "let the cluster use what every node can do since an upgrade",
-	 "Until then any node may go back to the version it had; afterwards the old one refuses to start. Refused (exit code\n"
-	 "11) while a node can do less than others.\n",
+	{CLUSTER, "upgrade finalize", "", "raise the cluster's feature level after a rolling upgrade",
+	 "Until you finalize, any node can be rolled back to its previous version. Afterwards, versions that\n"
+	 "do not support the new feature level refuse to start.\n"
+	 "Exit code 11 if some nodes have not been upgraded yet.\n",
 	 CONNECT | FLAG_BIT(FLAG_PLAN), 0, OUTPUT_TABLE, 10000, 0, 0, cmd_upgrade_finalize},
-	{CLUSTER, "config get", "[SETTING]", "list the settings the nodes run with",
-	 "CHANGES: live while the node runs, by a restart, cluster for what changes on all nodes at once, or never, because\n"
-	 "the cluster was formed with it. SOURCE: default, file, environment, set (kvctl config set) or cluster. WAITS: what\n"
-	 "the file says since it was read again, and needs a restart. One line for all nodes that have the same. SETTING may\n"
-	 "be a section: limits.\n",
+	{CLUSTER, "config get", "[SETTING]", "list the settings in effect on the nodes",
+	 "Nodes with the same value share a line. SETTING may also be a section, like limits.\n"
+	 "  CHANGES   how to change it: live, restart, cluster (on all nodes at once) or never\n"
+	 "  SOURCE    default, file, environment, set (by kvctl config set) or cluster\n"
+	 "  WAITS     a value from the reloaded file that takes effect at the next restart\n",
 	 ASK | FLAG_BIT(FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 1, cmd_config_get},
-	{CLUSTER, "config set", "SETTING VALUE", "change a live setting of the nodes, or one of the cluster",
-	 "A live setting lasts until the node restarts or reads its file again (SIGHUP): to keep it, write it to the file.\n"
-	 "All nodes, or --node. deletes.keep and limits.value_size belong to the whole cluster, which keeps them: files do\n"
-	 "not count. Exit code 11 if the setting needs a restart, 2 if there is no such setting or value.\n",
+	{CLUSTER, "config set", "SETTING VALUE", "change a live setting or a cluster-wide setting",
+	 "Changes a live setting on all nodes, or only on --node. The change lasts until the node restarts or\n"
+	 "reloads its configuration file (SIGHUP); add it to the file to make it permanent.\n"
+	 "deletes.keep and limits.value_size are cluster-wide. They are stored in the cluster map, which\n"
+	 "overrides the files.\n"
+	 "Exit code 11 if the setting requires a restart, 2 if the setting or the value is invalid.\n",
 	 ASK | FLAG_BIT(FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 2, 2, cmd_config_set},
-	{CLUSTER, "config diff", "", "list the settings in which nodes differ from each other or from the defaults",
-	 "Names, addresses and directories are each node's own and passed over.\n", ASK | FLAG_BIT(FLAG_NODE),
-	 ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 0, cmd_config_diff},
-	{CLUSTER, "config check", "FILE", "check a configuration file of kvd on this machine",
-	 "As kvd --check-config does: exit code 0 if it is good, 2 if not, with every mistake by its line. Certificates,\n"
-	 "token and data directory that are not as they should be on this machine are told, and are no mistake of the file.\n"
-	 "kvd is $KVD, else the one beside kvctl, else the one in PATH.\n",
+	{CLUSTER, "config diff", "", "list settings that differ between nodes or from the defaults",
+	 "Names, addresses and directories are specific to each node and are not compared.\n",
+	 ASK | FLAG_BIT(FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 0, cmd_config_diff},
+	{CLUSTER, "config check", "FILE", "validate a kvd configuration file on this machine",
+	 "Same as kvd --check-config. Exit code 0 if the file is valid, or 2 with the line number of each\n"
+	 "error. Problems with certificates, the token or the data directory on this machine are reported, but\n"
+	 "do not make the file invalid.\n"
+	 "kvctl looks for kvd in $KVD, next to kvctl, then in PATH.\n",
 	 0, 0, OUTPUT_TABLE, 0, 1, 1, cmd_config_check},
-	{CLUSTER, "log level", "[LEVEL]", "show or change how much the nodes log",
-	 "LEVEL is debug, info, warn or error. The same as kvctl config set log.level: it lasts until the node restarts or\n"
-	 "reads its file again.\n",
+	{CLUSTER, "log level", "[LEVEL]", "show or change the log level of the nodes",
+	 "LEVEL is debug, info, warn or error. Same as kvctl config set log.level: the change lasts until the\n"
+	 "node restarts or reloads its configuration file.\n",
 	 ASK | FLAG_BIT(FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 1, cmd_log_level},
-	{CLUSTER, "unsafe recover", "", "make a cluster of the nodes that survived, whatever is lost",
-	 "The last resort, when so many nodes are gone for ever that the rest cannot go on. On each survivor, kvd stopped:\n"
-	 "rewrites the cluster map in its data directory. What only the lost nodes had is lost, also if it was acknowledged.\n"
-	 "Without --yes it only tells what would happen (exit code 11). See docs/configuration.md.\n",
+	{CLUSTER, "unsafe recover", "", "rebuild the cluster from the surviving nodes, at the risk of losing data",
+	 "Use this only as a last resort, when so many nodes are permanently lost that the rest have no\n"
+	 "quorum. Stop kvd on each survivor and run the command there. It rewrites the cluster map in the data\n"
+	 "directory. Writes that only the lost nodes had are lost, even if they were acknowledged.\n"
+	 "Without --yes, it only shows what would happen (exit code 11). See docs/configuration.md.\n",
 	 FLAG_BIT(FLAG_CONFIG) | FLAG_BIT(FLAG_SURVIVORS) | FLAG_BIT(FLAG_CLUSTER) | FLAG_BIT(FLAG_YES), 0,
 	 OUTPUT_TABLE, 0, 0, 0, cmd_unsafe_recover},
-	{DEV, "dev up", "[N]", "start N nodes (3) and form a cluster of them",
-	 "Node n1 lives in DIR/n1: kvd.yaml, data, log and pid. DIR/endpoints holds the client addresses, as KVCTL_ENDPOINTS\n"
-	 "takes them, and DIR/http the addresses of status pages, one a line. Nodes that exist already are started again on\n"
-	 "the same ports. kvd is $KVD, else the one beside kvctl, else the one in PATH. New nodes get the certificate that is\n"
-	 "given here, for themselves; it names 127.0.0.1 and URI:kvd-node:*.\n",
+	{DEV, "dev up", "[N]", "start a local cluster of N nodes (default 3)",
+	 "Node n1 keeps its kvd.yaml, data, log and pid in DIR/n1. DIR/endpoints lists the client addresses in\n"
+	 "the format of KVCTL_ENDPOINTS, and DIR/http lists the addresses of the status pages, one per line.\n"
+	 "Existing nodes are restarted on the same ports.\n"
+	 "New nodes use the certificate given here as their own, so it must name 127.0.0.1 and URI:kvd-node:*.\n"
+	 "kvctl looks for kvd in $KVD, next to kvctl, then in PATH.\n",
 	 FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_PARTITIONS) | FLAGS_TLS_FILES, 0, OUTPUT_TABLE, 0, 0, 1, cmd_dev_up},
 	{DEV, "dev down", "", "stop all nodes, keeping their data", "", FLAG_BIT(FLAG_DIR), 0, OUTPUT_TABLE, 0, 0,
 	 0, cmd_dev_down},
 	{DEV, "dev kill", "NODE", "kill a node without warning (SIGKILL)", "", FLAG_BIT(FLAG_DIR), 0, OUTPUT_TABLE,
 	 0, 1, 1, cmd_dev_kill},
-	{DEV, "dev start", "NODE", "start a node again", "", FLAG_BIT(FLAG_DIR), 0, OUTPUT_TABLE, 0, 1, 1,
+	{DEV, "dev start", "NODE", "start a stopped node", "", FLAG_BIT(FLAG_DIR), 0, OUTPUT_TABLE, 0, 1, 1,
 	 cmd_dev_start},
-	{DEV, "dev add", "", "start another node and let it join",
-	 "Waits until it has its partitions, telling how far it is. With --replace it takes the place of a dead node.\n",
+	{DEV, "dev add", "", "start a new node and add it to the cluster",
+	 "Shows progress until the node has received its partitions. With --replace, it replaces a dead node.\n",
 	 FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_REPLACE) | FLAGS_TLS_FILES, 0, OUTPUT_TABLE, 10000, 0, 0, cmd_dev_add},
-	{DEV, "dev remove", "NODE", "let a node leave",
-	 "Waits until it has given its partitions away and its process has ended. A node that does not run is removed as\n"
-	 "gone: the others copy from each other. One that is no part of the cluster is only forgotten.\n",
+	{DEV, "dev remove", "NODE", "remove a node from the cluster",
+	 "Waits until the node has handed over its partitions and exited. A node that is not running is\n"
+	 "removed as gone, and its data is copied from the other replicas. A node that never joined is only\n"
+	 "dropped from the list of local nodes.\n",
 	 FLAG_BIT(FLAG_DIR) | FLAGS_TLS_FILES, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_dev_remove},
 	{DEV, "dev ls", "", "list the nodes", "", FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_OUTPUT), ALL_OUTPUTS,
 	 OUTPUT_TABLE, 0, 0, 0, cmd_dev_ls},
-	{TOOL, "shell", "", "read commands line by line, over one connection",
-	 "What kvctl without a command does on a terminal. Lines are cut into words as a shell does: \"...\", '...', \\ and\n"
-	 "comments from #. Tab completes commands, flags, keys and nodes. An error ends the line, not the shell; Ctrl-C\n"
-	 "gives up the line; exit, quit or Ctrl-D leave. Flags of kvctl shell hold for all lines that do not say\n"
-	 "otherwise. Lines are kept in ~/.local/state/kvctl/history, but for those that begin with a blank. The exit\n"
-	 "code is that of the last line.\n",
+	{TOOL, "shell", "", "run commands interactively over one connection",
+	 "Running kvctl without a command on a terminal also starts the shell. Quoting works as in a Unix\n"
+	 "shell: \"...\", '...', \\ and # for comments. Tab completes commands, flags, keys and nodes. An\n"
+	 "error does not end the shell. Ctrl-C cancels the line; exit, quit or Ctrl-D ends the shell.\n"
+	 "Flags given to kvctl shell are the defaults for every line. History is saved in\n"
+	 "~/.local/state/kvctl/history, except for lines that begin with a space. The exit code is that of the\n"
+	 "last line.\n",
 	 CONNECT | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_RECEIPT), 0, OUTPUT_TABLE, 0, 0,
 	 0, cmd_shell},
-	{TOOL, "ctx add", "NAME", "keep flags under a name, or change them",
-	 "What is given of -e, --zone, --tls and its files, -c, --timeout and -o is kept in ~/.config/kvctl/config.yaml\n"
-	 "and holds for commands run with --context NAME, or when NAME is the current context, where neither a flag nor a\n"
-	 "variable says otherwise. The first context is the current one until kvctl ctx use.\n",
+	{TOOL, "ctx add", "NAME", "create or update a context, a named set of flags",
+	 "Saves -e, --zone, the TLS flags, -c, --timeout and -o in ~/.config/kvctl/config.yaml. They apply\n"
+	 "when NAME is the current context or is selected with --context. Flags and environment variables\n"
+	 "override them. The first context you add becomes the current one; switch with kvctl ctx use.\n",
 	 FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS |
 		 FLAG_BIT(FLAG_TIMEOUT) | FLAG_BIT(FLAG_CONSISTENCY),
 	 ALL_OUTPUTS, OUTPUT_TABLE, 0, 1, 1, cmd_ctx_add},
-	{TOOL, "ctx use", "NAME", "make a context the current one",
-	 "The context \"default\" is that without any flags.\n", 0, 0, OUTPUT_TABLE, 0, 1, 1, cmd_ctx_use},
+	{TOOL, "ctx use", "NAME", "switch the current context", "The context \"default\" sets no flags.\n", 0, 0,
+	 OUTPUT_TABLE, 0, 1, 1, cmd_ctx_use},
 	{TOOL, "ctx ls", "", "list the contexts", "", FLAG_BIT(FLAG_OUTPUT), ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0,
 	 cmd_ctx_ls},
 	{TOOL, "ctx rm", "NAME", "remove a context", "", 0, 0, OUTPUT_TABLE, 0, 1, 1, cmd_ctx_rm},
-	{TOOL, "completion", "SHELL", "write the completion script of bash, zsh or fish",
-	 "Packages install it. To try it: . <(kvctl completion bash), or kvctl completion fish | source.\n", 0, 0,
-	 OUTPUT_TABLE, 0, 1, 1, cmd_completion},
-	{HIDDEN, "complete", "[WORD]...", "tell what may stand in the place of the last word",
-	 "For completion scripts: one a line, a tab, and what it is. The line \":files\" stands for names of files.\n",
+	{TOOL, "completion", "SHELL", "print the completion script for bash, zsh or fish",
+	 "The packages install these scripts. To load one by hand, run . <(kvctl completion bash) or kvctl\n"
+	 "completion fish | source.\n",
+	 0, 0, OUTPUT_TABLE, 0, 1, 1, cmd_completion},
+	{HIDDEN, "complete", "[WORD]...", "list completions for the last word",
+	 "Used by the completion scripts. Prints one candidate per line, followed by a tab and its\n"
+	 "description. The line \":files\" stands for file names.\n",
 	 0, 0, OUTPUT_TABLE, 0, 0, -1, cmd_complete},
-	{HIDDEN, "man", "PAGE", "write a manual page as scdoc reads it", "For the build.\n", 0, 0, OUTPUT_TABLE, 0,
-	 1, 1, cmd_man},
+	{HIDDEN, "man", "PAGE", "print a manual page in scdoc format", "Used by the build.\n", 0, 0, OUTPUT_TABLE,
+	 0, 1, 1, cmd_man},
 };
 
 const struct command *commands_all(size_t *ret_count)
@@ -423,37 +491,39 @@ static void list_verbs(const char *noun, struct buf *out)
 }
 
 #define NO_USERS                                                                                                   \
-	"there are no users: whoever has a certificate of the cluster's CA, or reaches a node without TLS, may do everything"
+	"kvd has no user accounts; anyone with a certificate from the cluster's CA, or who can "                   \
+	"connect without TLS, has full access"
 
 /** What people know from elsewhere and look for here, with what there is instead. */
 static const struct {
 	const char *command, *instead;
 } elsewhere[] = {
-	{"bucket",
-	 "no bucket has to be made: --bucket NUMBER, 0 to 4294967295, names one to every command about keys; they have no "
-	 "settings of their own"},
+	{"bucket", "buckets do not need to be created and have no settings; pass --bucket NUMBER (0 to "
+		   "4294967295) to any data command"},
 	{"user", NO_USERS},
 	{"role", NO_USERS},
-	{"fault",
-	 "nodes have no faults on demand; kvctl dev kill ends a node of this machine, kvctl dev start brings it back"},
-	{"set", "kvctl put stores a value"},
-	{"delete", "kvctl del deletes keys"},
-	{"rm", "kvctl del deletes keys"},
-	{"ls", "kvctl scan lists keys, kvctl node ls nodes"},
-	{"keys", "kvctl scan lists keys"},
-	{"watch", "changes of a key are not told; kvctl lock waits for a key that others hold"},
-	{"txn", "a change is of one key: kvctl cas, incr, and put with --if-version or --if-absent"},
-	{"lease", "kvctl put --ttl lets a value end, kvctl lock holds a key while a program runs"},
-	{"member", "kvctl node ls, add and remove"},
-	{"endpoint", "kvctl health asks one node or all, kvctl status tells of each"},
-	{"ring", "kvctl partition ls tells who has what"},
-	{"decommission", "kvctl node drain lets a node leave"},
-	{"node decommission", "kvctl node drain lets a node leave"},
-	{"node status", "kvctl status tells of every node, kvctl health --node of one"},
-	{"cluster status", "it is kvctl status"},
-	{"cluster health", "it is kvctl health"},
-	{"config list", "kvctl config get lists all settings"},
-	{"version", "kvctl --version; kvctl upgrade status tells those of the nodes"},
+	{"fault", "nodes have no fault injection; use kvctl dev kill and kvctl dev start to crash and "
+		  "restart a local node"},
+	{"set", "use kvctl put to store a value"},
+	{"delete", "use kvctl del to delete keys"},
+	{"rm", "use kvctl del to delete keys"},
+	{"ls", "use kvctl scan to list keys, or kvctl node ls to list nodes"},
+	{"keys", "use kvctl scan to list keys"},
+	{"watch", "keys cannot be watched; to wait for a lock, use kvctl lock"},
+	{"txn", "there are no multi-key transactions; for one key, use kvctl cas, incr, or put with "
+		"--if-version or --if-absent"},
+	{"lease",
+	 "use kvctl put --ttl for a value that expires, or kvctl lock to hold a lease while a program runs"},
+	{"member", "use kvctl node ls, node add and node remove"},
+	{"endpoint", "use kvctl health to check one node or all, or kvctl status for details"},
+	{"ring", "use kvctl partition ls to list the replicas of each partition"},
+	{"decommission", "use kvctl node drain to remove a node"},
+	{"node decommission", "use kvctl node drain to remove a node"},
+	{"node status", "use kvctl status for all nodes, or kvctl health --node for one"},
+	{"cluster status", "use kvctl status"},
+	{"cluster health", "use kvctl health"},
+	{"config list", "use kvctl config get to list all settings"},
+	{"version", "use kvctl --version, or kvctl upgrade status for the versions of the nodes"},
 };
 
 static bool explain_elsewhere(const char *command, struct buf *why)
@@ -485,9 +555,9 @@ static void explain_verb(const char *noun, const char *verb, struct buf *why)
 		return;
 	}
 	if (verb)
-		buf_printf(why, "unknown command \"%s %s\"; there are: ", noun, verb);
+		buf_printf(why, "unknown command \"%s %s\"; choose one of: ", noun, verb);
 	else
-		buf_printf(why, "\"%s\" needs a second word; there are: ", noun);
+		buf_printf(why, "\"%s\" needs a subcommand; choose one of: ", noun);
 	list_verbs(noun, why);
 }
 

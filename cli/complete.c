@@ -401,7 +401,7 @@ void complete_words(struct completions *ret, const struct args *base, struct ctl
 		add_commands(&c, words[first]);
 	} else if (behind == 1 && c.begun[0] != '-') {
 		add_commands(&c, NULL);
-		add(&c, "help", "tell more about a command");
+		add(&c, "help", "show help for a command");
 	} else if (behind == 0 && flag_choices(valued_flag(words[count - 2]))) {
 		add_each(&c, flag_choices(valued_flag(words[count - 2])));
 	} else if (behind == 1) {

@@ -87,7 +87,7 @@ int cmd_completion(struct ctl *ctl)
 			return 0;
 		}
 	}
-	return ctl_usage(ctl, "\"%s\" is no shell it knows; there are: bash, zsh, fish", ctl->operands[0]);
+	return ctl_usage(ctl, "unsupported shell \"%s\"; expected bash, zsh or fish", ctl->operands[0]);
 }
 
 int cmd_complete(struct ctl *ctl)

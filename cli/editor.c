@@ -169,7 +169,7 @@ struct editor *editor_new(editor_complete_fn complete, void *arg)
 	el_wset(e->el, EL_HIST, history_w, e->history);
 	/* Wide as well: of other names libedit makes copies that it never frees. */
 	el_wset(e->el, EL_ADDFN, L"kvctl-complete", L"Complete the word", on_tab);
-	el_wset(e->el, EL_ADDFN, L"kvctl-give-up", L"Give the line up", on_give_up);
+	el_wset(e->el, EL_ADDFN, L"kvctl-give-up", L"Cancel the line", on_give_up);
 	el_set(e->el, EL_BIND, "^I", "kvctl-complete", NULL);
 	el_set(e->el, EL_BIND, "^R", "em-inc-search-prev", NULL);
 	/* Ctrl-C is a key while a line is typed, and a signal while a command runs. */

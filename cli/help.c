@@ -10,9 +10,9 @@ void help_exit_codes(struct buf *out)
 {
 	buf_append_str(
 		out,
-		"Exit codes: 0 ok, 1 other, 2 usage, 3 not found, 4 condition failed, 5 unavailable, 6 deadline,\n"
-		"7 overloaded, 8 in doubt (a write that may or may not have happened), 9 not allowed, 10 check failed,\n"
-		"11 refused for safety, 130 interrupted.\n");
+		"Exit codes: 0 success, 1 other error, 2 usage error, 3 not found, 4 condition failed, 5 unavailable,\n"
+		"6 timeout, 7 overloaded, 8 in doubt (a write may or may not have been applied), 9 not allowed,\n"
+		"10 check failed, 11 refused for safety, 130 interrupted.\n");
 }
 
 static void append_command(const struct command *command, struct buf *out)
@@ -36,7 +36,7 @@ bool noun_help(const char *noun, struct buf *out)
 		append_command(&table[i], out);
 	}
 	if (found > 0)
-		buf_printf(out, "\nkvctl help %s COMMAND tells more.\n", noun);
+		buf_printf(out, "\nRun kvctl help %s COMMAND for details.\n", noun);
 	return found > 0;
 }
 
@@ -55,8 +55,10 @@ void commands_help(struct buf *out)
 		}
 		append_command(&table[i], out);
 	}
-	buf_append_str(out, "\nkvctl help COMMAND tells more, kvctl --version the version.\n"
-			    "Most flags can be set by a variable too: KVCTL_ENDPOINTS for --endpoints.\n");
+	buf_append_str(out,
+		       "\n"
+		       "Run kvctl help COMMAND for details, or kvctl --version for the version.\n"
+		       "Many flags can also be set in the environment, like KVCTL_ENDPOINTS for --endpoints.\n");
 	help_exit_codes(out);
 }
 
@@ -73,7 +75,7 @@ static void append_outputs(const struct command *command, struct buf *out)
 	}
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		if (command->output == 1u << i)
-			buf_printf(out, " (%s)", names[i]);
+			buf_printf(out, " (default %s)", names[i]);
 	}
 }
 
@@ -85,7 +87,7 @@ void help_flag(const struct command *command, enum flag flag, struct buf *out)
 	else
 		buf_append_str(out, info->help);
 	if (flag == FLAG_TIMEOUT)
-		buf_printf(out, " (%us)", command->timeout_ms ? command->timeout_ms / 1000 : 1);
+		buf_printf(out, " (default %us)", command->timeout_ms ? command->timeout_ms / 1000 : 1);
 	if (info->environment) {
 		buf_append_str(out, "; ");
 		flag_variable(flag, out);

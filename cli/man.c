@@ -10,11 +10,11 @@
 static const struct man_group {
 	const char *group, *page, *summary;
 } groups[] = {
-	{"Data", "kvctl-data", "read and write keys of a kvd cluster"},
-	{"Cluster", "kvctl-cluster", "form, watch, change and repair a kvd cluster"},
+	{"Data", "kvctl-data", "read and write keys in a kvd cluster"},
+	{"Cluster", "kvctl-cluster", "form, monitor, resize and repair a kvd cluster"},
 	{"Cluster on this machine, for development", "kvctl-dev",
 	 "run a kvd cluster on one machine, for development"},
-	{"kvctl itself", "kvctl-tool", "shell, contexts and completion of kvctl"},
+	{"kvctl itself", "kvctl-tool", "the kvctl shell, contexts and completion"},
 };
 
 const char *man_page_of(const char *group)
@@ -127,17 +127,17 @@ static void append_see_also(struct buf *out, const char *but)
 
 static void main_page(struct buf *out)
 {
-	append_header(out, "kvctl", "command line of kvd, a replicated key-value store");
-	buf_append_str(
-		out,
-		"# SYNOPSIS\n\n"
-		"*kvctl* _COMMAND_ [_FLAGS_] [_OPERANDS_]\n\n"
-		"*kvctl*\n\n"
-		"# DESCRIPTION\n\n"
-		"kvctl reads and writes the keys of a kvd cluster, and shows and changes its state. Without a command, on a\n"
-		"terminal, it is a shell. Results go to standard output, everything else to standard error. A flag counts, then its\n"
-		"variable, then the context (*kvctl ctx*), then the default.\n\n"
-		"# COMMANDS\n\n");
+	append_header(out, "kvctl", "command-line client for kvd, a replicated key-value store");
+	buf_append_str(out,
+		       "# SYNOPSIS\n\n"
+		       "*kvctl* _COMMAND_ [_FLAGS_] [_OPERANDS_]\n\n"
+		       "*kvctl*\n\n"
+		       "# DESCRIPTION\n\n"
+		       "kvctl reads and writes keys in a kvd cluster, and inspects and administers the cluster.\n"
+		       "Run on a terminal without a command, it starts an interactive shell.\n"
+		       "Results go to standard output, and all other messages to standard error.\n"
+		       "A flag overrides its environment variable, which overrides the context (*kvctl ctx*).\n\n"
+		       "# COMMANDS\n\n");
 	append_list(out);
 	buf_append_str(out, "# ENVIRONMENT\n\n");
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
@@ -151,13 +151,14 @@ static void main_page(struct buf *out)
 		append_text(out, info->help);
 		buf_append_str(out, "\n\n");
 	}
-	buf_append_str(
-		out,
-		"*NO\\_COLOR*\n\tno colours, also on a terminal\n\n"
-		"# FILES\n\n"
-		"_~/.config/kvctl/config.yaml_\n\tthe contexts; below $XDG\\_CONFIG\\_HOME if that is set\n\n"
-		"_~/.local/state/kvctl/history_\n\tlines of the shell; below $XDG\\_STATE\\_HOME if that is set\n\n"
-		"# EXIT STATUS\n\n");
+	buf_append_str(out, "*NO\\_COLOR*\n"
+			    "\tdisables colours, even on a terminal\n\n"
+			    "# FILES\n\n"
+			    "_~/.config/kvctl/config.yaml_\n"
+			    "\tsaved contexts; under $XDG\\_CONFIG\\_HOME if that is set\n\n"
+			    "_~/.local/state/kvctl/history_\n"
+			    "\tshell history; under $XDG\\_STATE\\_HOME if that is set\n\n"
+			    "# EXIT STATUS\n\n");
 	help_exit_codes(out);
 	buf_append_str(out, "\n# EXAMPLES\n\n```\n"
 			    "kvctl dev up 3\n"
@@ -208,7 +209,7 @@ int cmd_man(struct ctl *ctl)
 {
 	CLEANUP(buf_release) struct buf page = BUF_INIT;
 	if (!man_page(ctl->operands[0], &page))
-		return ctl_usage(ctl, "there is no page \"%s\"", ctl->operands[0]);
+		return ctl_usage(ctl, "unknown manual page \"%s\"", ctl->operands[0]);
 	output_bytes(buf_slice(&page));
 	return 0;
 }

@@ -45,7 +45,7 @@ static int choose_output(struct ctl *ctl)
 	if (args_given(&ctl->args, FLAG_OUTPUT) && (command->outputs & ctl->args.output))
 		return 0;
 	if (args_typed(&ctl->args, FLAG_OUTPUT))
-		return ctl_usage(ctl, "this command does not write that output format");
+		return ctl_usage(ctl, "this command does not support that output format");
 	ctl->args.output = command->output;
 	return 0;
 }
@@ -54,9 +54,13 @@ static int check_operands(const struct ctl *ctl)
 {
 	const struct command *command = ctl->command;
 	if (ctl->operand_count < command->operands_min)
-		return ctl_usage(ctl, "something is missing");
+		return ctl_usage(
+			ctl, "%s",
+			strcmp(command->name, "cluster init") == 0
+				? "missing argument: give the peer address of each node, like 10.0.0.1:7101"
+				: "missing argument");
 	if (command->operands_max >= 0 && ctl->operand_count > command->operands_max)
-		return ctl_usage(ctl, "\"%s\" is too much", ctl->operands[command->operands_max]);
+		return ctl_usage(ctl, "unexpected argument \"%s\"", ctl->operands[command->operands_max]);
 	return 0;
 }
 
@@ -67,8 +71,7 @@ static int run_in_session(struct ctl *ctl)
 	struct error err;
 	bool keeps = flag_set_has(ctl->command->flags, FLAG_SESSION_FILE);
 	if (!path && keeps && ctl->args.level == KV_LEVEL_SESSION && args_typed(&ctl->args, FLAG_CONSISTENCY))
-		return ctl_usage(ctl,
-				 "-c session needs --session-file PATH, where the session is kept between runs");
+		return ctl_usage(ctl, "-c session needs --session-file PATH to store the session between runs");
 	if (!path)
 		return ctl->command->run(ctl);
 	ctl->session = kv_session_new();
@@ -150,7 +153,7 @@ static bool takes_flags(const struct ctl *ctl, struct buf *why)
 	flag_set extra = ctl->args.typed & ~(ctl->command->flags | FLAG_BIT(FLAG_HELP));
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
 		if (flag_set_has(extra, (enum flag)flag)) {
-			buf_printf(why, "it takes no --%s", flag_info((enum flag)flag)->name);
+			buf_printf(why, "this command does not accept --%s", flag_info((enum flag)flag)->name);
 			return false;
 		}
 	}

@@ -101,13 +101,13 @@ static bool take_line(struct shell *s, const char *line)
 int cmd_shell(struct ctl *ctl)
 {
 	if (ctl->shared)
-		return ctl_usage(ctl, "this is one");
+		return ctl_usage(ctl, "you are already in the shell");
 	struct shell s = {.ctl = ctl};
 	run_inherit(&s.base, &ctl->args);
 	begin_line();
 	if (isatty(STDIN_FILENO) && output_is_terminal()) {
 		s.editor = editor_new(complete, &s);
-		fprintf(stderr, "kvctl %s; help lists the commands, exit leaves\n", KVD_VERSION);
+		fprintf(stderr, "kvctl %s; type help to list the commands, or exit to quit\n", KVD_VERSION);
 	}
 	const char *line;
 	do

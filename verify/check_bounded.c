@@ -85,7 +85,7 @@ static bool check_read(const struct bounds *b, const struct history_op *get, uin
 	if (!write || !stamp_less(get->version, write->version) || history_was_forgotten(b->h, get, write->version))
 		return true;
 	return verdict_fail(v, "bounded", get->key,
-			    "#%u, with a bound of %" PRIu64 " ms %s, does not show #%u, done %" PRIu64
+			    "#%u, with a bound of %" PRIu64 " ms %s, does not reflect #%u, which completed %" PRIu64
 			    " us before it began",
 			    get->index, bound_ms, whose, write->index, get->invoke_us - write->complete_us);
 }

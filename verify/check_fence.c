@@ -28,7 +28,7 @@ static int by_complete(const void *a, const void *b)
 static bool fail_order(const struct history_op *low, const struct history_op *high, struct verdict *v)
 {
 	return verdict_fail(v, CHECK, low->key,
-			    "#%u was carried out with fence %" PRIu64 " after #%u with %" PRIu64, low->index,
+			    "#%u was applied with fencing token %" PRIu64 " after #%u with %" PRIu64, low->index,
 			    low->fence, high->index, high->fence);
 }
 
@@ -72,9 +72,10 @@ static bool check_reasons(const struct history *h, uint32_t key, struct verdict 
 			reason = other->key == key && history_is_write(other) && other->fence > op->fence;
 		}
 		if (!reason)
-			return verdict_fail(v, CHECK, key,
-					    "#%u was refused for its fence, and nobody had used a higher one",
-					    op->index);
+			return verdict_fail(
+				v, CHECK, key,
+				"#%u was refused for its fencing token, but no higher token had been used",
+				op->index);
 	}
 	return true;
 }

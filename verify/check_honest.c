@@ -101,7 +101,7 @@ static const char *part_problem(const struct seen *s, const struct place *at, ui
 	if (!write || write->key != at->key)
 		return "a value that nobody wrote";
 	if (s->never[write->index] && (at->strong || !history_is_strong(write)))
-		return "a value whose write was said not to be applied";
+		return "a value whose write was reported as not applied";
 	return at->by < write->invoke ? "a value that was not yet written" : NULL;
 }
 
@@ -111,7 +111,7 @@ static const char *content_problem(const struct seen *s, const struct place *at,
 	const struct history_link *link;
 	const char *problem = NULL;
 	if (content == CONTENT_FOREIGN)
-		return "bytes that no operation leaves";
+		return "bytes that no operation could have written";
 	for (; !problem && (link = history_link_of(s->h, content)); content = link->base)
 		problem = part_problem(s, at, link->piece);
 	if (problem || content_is_number(content, &number))

@@ -544,8 +544,10 @@ bool check_linear(const struct history *h, struct verdict *v, uint32_t *ret_unde
 		uint32_t stuck = 0;
 		enum linear_answer answer = check_linear_key(h, key, &stuck);
 		if (answer == LINEAR_NO)
-			verdict_fail(v, "linear", key,
-				     "no order of the operations explains the answers; stuck at #%u", stuck);
+			verdict_fail(
+				v, "linear", key,
+				"not linearizable: no order of the operations explains the responses; stuck at #%u",
+				stuck);
 		undecided += answer == LINEAR_UNDECIDED;
 	}
 	*ret_undecided = undecided;

@@ -42,7 +42,8 @@ static bool check_pieces_differ(const struct history *h, const struct history_op
 	for (uint32_t i = 1; i < count; i++)
 		twice |= pieces[i] == pieces[i - 1];
 	free(pieces);
-	return !twice || verdict_fail(v, CHECK, get->key, "#%u read one piece twice", get->index);
+	return !twice ||
+	       verdict_fail(v, CHECK, get->key, "#%u read a value in which one append appears twice", get->index);
 }
 
 /* First version that a strong get showed each put under. */
@@ -143,14 +144,15 @@ static bool check_gaps(const struct sums *s, uint32_t key, struct verdict *v)
 		int64_t gap = (op->result - op->delta - before) * s->sign;
 		if (gap < 0)
 			return verdict_fail(v, CHECK, key,
-					    "#%u made the sum %" PRId64 ", but before that it was %" PRId64
-					    " already",
+					    "increment #%u returned %" PRId64
+					    ", but the counter was already %" PRId64,
 					    op->index, op->result, before);
 		gaps += gap;
 		before = op->result;
 		if (!s->unknown && gaps > s->doubt_sum * s->sign)
 			return verdict_fail(v, CHECK, key,
-					    "the sum of #%u holds %" PRId64 " more than was added, even in doubt",
+					    "the result of #%u is %" PRId64
+					    " more than was added, even counting increments in doubt",
 					    op->index, (gaps - s->doubt_sum * s->sign) * s->sign);
 	}
 	return true;
@@ -160,8 +162,8 @@ static bool check_sum_read(const struct sums *s, const struct history_op *get, s
 {
 	int64_t number;
 	if (!content_is_number(get->outcome == HISTORY_DONE ? get->value : CONTENT_NONE, &number))
-		return verdict_fail(v, CHECK, get->key, "#%u read no number on a key that has additions alone",
-				    get->index);
+		return verdict_fail(v, CHECK, get->key,
+				    "#%u read a non-integer from a key that was only incremented", get->index);
 	if (number * s->sign > (s->done_sum + s->doubt_sum) * s->sign)
 		return verdict_fail(v, CHECK, get->key, "#%u read %" PRId64 ", but only %" PRId64 " was ever added",
 				    get->index, number, s->done_sum + s->doubt_sum);
@@ -209,7 +211,8 @@ static bool check_piece(const struct history *h, const struct writes *writes, co
 				    append->index);
 	if (known && append->has_result && append->result != size)
 		return verdict_fail(v, CHECK, append->key,
-				    "#%u was told size %" PRId64 ", but #%u shows its piece at the end of %" PRId64,
+				    "#%u returned size %" PRId64
+				    ", but #%u shows its append ending at byte %" PRId64,
 				    append->index, append->result, get->index, size);
 	return true;
 }

@@ -63,7 +63,7 @@ static bool check_read(const struct session_ops *s, const struct history_op *op,
 	if (s->h->rows_change && stamp_is_none(op->floor) && !stamp_is_none(f->copy))
 		return true;
 	if (stamp_less(op->token, op->floor))
-		return fail(op, "that was demanded", op->token, op->floor, v);
+		return fail(op, "that the request required", op->token, op->floor, v);
 	if (stamp_less(op->token, f->copy))
 		return fail(op, "that the session has seen", op->token, f->copy, v);
 	if (!s->mixed[op->key] && stamp_less(op->version, f->value))

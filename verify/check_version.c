@@ -172,11 +172,11 @@ static bool check_same_version(const struct view *view, struct verdict *v)
 		if (stamp_is_none(a->version) || !stamp_equal(a->version, b->version))
 			continue;
 		if (a->wrote && b->wrote)
-			return verdict_fail(v, CHECK, view->key, "#%u and #%u wrote under one version",
-					    a->op->index, b->op->index);
+			return verdict_fail(v, CHECK, view->key, "#%u and #%u wrote the same version", a->op->index,
+					    b->op->index);
 		if (!same_content(a, b))
 			return verdict_fail(v, CHECK, view->key,
-					    "#%u and #%u show different contents of one version", a->op->index,
+					    "#%u and #%u show different values for the same version", a->op->index,
 					    b->op->index);
 	}
 	return true;
@@ -221,12 +221,13 @@ static bool check_expected(const struct view *view, const struct sight *s, struc
 	const struct sight *before = predecessor(view, s->version);
 	if (when->has_version && !stamp_is_none(when->version)) {
 		if (!stamp_less(when->version, s->version))
-			return verdict_fail(v, CHECK, view->key, "#%u has no higher version than it demanded",
+			return verdict_fail(v, CHECK, view->key,
+					    "#%u wrote a version no higher than the one its condition required",
 					    s->op->index);
 		if (before && stamp_less(when->version, before->version))
 			return verdict_fail(v, CHECK, view->key,
-					    "#%u demanded version %" PRIx64 ".%" PRIx64
-					    " and replaced the one that #%u shows",
+					    "#%u required version %" PRIx64 ".%" PRIx64
+					    " but replaced the version that #%u saw",
 					    s->op->index, when->version.hi, when->version.lo, before->op->index);
 		return true;
 	}
@@ -241,8 +242,8 @@ static bool check_expected(const struct view *view, const struct sight *s, struc
 	/* A number or a longer content may come again; the search judges those. */
 	if (!absent && !is_put_number(wanted))
 		return true;
-	return verdict_fail(v, CHECK, view->key, "#%u demanded %s and replaced something else", s->op->index,
-			    absent ? "that nothing is there" : "a value");
+	return verdict_fail(v, CHECK, view->key, "#%u required %s but replaced something else", s->op->index,
+			    absent ? "an absent key" : "a specific value");
 }
 
 static bool check_predecessors(const struct view *view, struct verdict *v)

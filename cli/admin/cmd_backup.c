@@ -76,7 +76,7 @@ static void ask_one(void *arg, size_t i)
 	part->open = status == KV_OK;
 	if (status == KV_UNSUPPORTED)
 		snprintf(part->err.message, sizeof part->err.message,
-			 "it runs an older version of kvd, which makes no backups: upgrade it");
+			 "this node's version of kvd does not support backups; upgrade it");
 	if (status != KV_OK)
 		return;
 	kv_backups_free(part->told);
@@ -123,7 +123,7 @@ static void note_end(const struct asking *a, enum kv_backup_work work, struct pa
 		snprintf(part->err.message, sizeof part->err.message, "%s", told->work_message);
 	if (!same && (work == KV_BACKUP_VERIFY || !entry_of(part, a->name))) {
 		part->err.status = KV_UNAVAILABLE;
-		snprintf(part->err.message, sizeof part->err.message, "the node restarted meanwhile");
+		snprintf(part->err.message, sizeof part->err.message, "the node restarted during the operation");
 	}
 }
 
@@ -158,7 +158,7 @@ static bool work_and_wait(struct asking *a, enum kv_backup_work work)
 	}
 	progress_clear(&progress);
 	if (interrupt_pending())
-		ctl_say(a->ctl, "the nodes go on; kvctl backup ls tells how far they are");
+		ctl_say(a->ctl, "the nodes continue in the background; follow their progress with kvctl backup ls");
 	return !interrupt_pending();
 }
 
@@ -227,15 +227,15 @@ static int tell_cover(const struct asking *a, uint32_t lacks, uint32_t partition
 		done += a->parts[i].err.status == KV_OK;
 	if (lacks > 0)
 		ctl_say(a->ctl,
-			"%u of %u partitions have no majority of their replicas in it, or moved meanwhile: acknowledged writes may "
-			"be missing. Make another one when kvctl status is healthy",
+			"the backup may lack acknowledged writes: %u of %u partitions have no quorum in it, or "
+			"moved while it was taken. Create another backup when kvctl status reports healthy",
 			lacks, partitions);
 	else if (done < a->count)
 		ctl_say(a->ctl,
-			"it holds every write that a majority had acknowledged before it began, all strong ones among "
-			"them; eventual ones that only the other nodes had are missing");
+			"the backup contains every write acknowledged by a quorum before it began, including all "
+			"strong writes; eventual writes stored only on the missing nodes are not included");
 	else
-		ctl_say(a->ctl, "it holds every write that was acknowledged before it began");
+		ctl_say(a->ctl, "the backup contains every write acknowledged before it began");
 	return lacks > 0 ? EXIT_LACKS : 0;
 }
 
@@ -269,7 +269,9 @@ static int create(struct asking *a, struct backup_cover *before, struct backup_c
 	struct kv_error err;
 	ask(a, KV_BACKUP_LIST);
 	if (count_holders(a) > 0) {
-		ctl_say(a->ctl, "there is a backup \"%s\"; kvctl backup rm %s removes it", a->name, a->name);
+		ctl_say(a->ctl,
+			"backup \"%s\" already exists; choose another name, or delete it with kvctl backup rm %s",
+			a->name, a->name);
 		return EXIT_REFUSED;
 	}
 	if (backup_cover_take(a->ctl->client, before, &err) != KV_OK)
@@ -285,7 +287,8 @@ static int create(struct asking *a, struct backup_cover *before, struct backup_c
 static int bad_name(struct ctl *ctl, const char *name)
 {
 	return ctl_usage(ctl,
-			 "\"%.80s\" is no name: 1 to 64 letters, digits, '-', '_' and '.', which is not the first",
+			 "\"%.80s\" is not a valid backup name; use 1 to 64 letters, digits, '-', '_' or '.', and "
+			 "do not begin with '.'",
 			 name);
 }
 
@@ -397,7 +400,7 @@ static int verify_directory(struct ctl *ctl, const char *path)
 	enum kv_status status = backup_dir_check(path, &watch, &err);
 	progress_clear(&checking.progress);
 	if (status == KV_OK) {
-		ctl_say(ctl, "%s is whole", path);
+		ctl_say(ctl, "%s is intact", path);
 		return 0;
 	}
 	ctl_say(ctl, "%s", err.message);
@@ -410,8 +413,8 @@ static int verify_on_nodes(struct asking *a)
 	int code = 0;
 	ask(a, KV_BACKUP_LIST);
 	if (count_holders(a) == 0) {
-		ctl_say(a->ctl, "no node has a backup \"%s\"; a directory is named with a slash, ./%s", a->name,
-			a->name);
+		ctl_say(a->ctl, "no node has a backup \"%s\"; to verify a directory, include a slash, like ./%s",
+			a->name, a->name);
 		return EXIT_NOT_FOUND;
 	}
 	for (size_t i = 0; i < a->count; i++)
@@ -442,7 +445,7 @@ int cmd_backup_verify(struct ctl *ctl)
 		return code;
 	}
 	if (ctl->operand_count > 1)
-		return ctl_usage(ctl, "one backup at a time, or directories, whose names have a slash");
+		return ctl_usage(ctl, "expected one backup name, or directories whose paths contain a slash");
 	if (!backup_name_is_good(slice_str(ctl->operands[0])))
 		return bad_name(ctl, ctl->operands[0]);
 	if (!asking_init(&a, ctl, ctl->operands[0], &code))
@@ -470,7 +473,7 @@ int cmd_backup_rm(struct ctl *ctl)
 			code = ctl_worse(code, ctl_fail(ctl, part->node->name, &part->err));
 	}
 	if (removed > 0)
-		ctl_say(ctl, "removed from %zu nodes", removed);
+		ctl_say(ctl, "removed from %zu node%s", removed, text_plural(removed));
 	else if (code == 0)
 		ctl_say(ctl, "no node has a backup \"%s\"", a.name);
 	asking_release(&a);

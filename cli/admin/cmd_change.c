@@ -25,8 +25,8 @@ static int add_node(struct ctl *ctl, const char *address, const char *old)
 	if (kv_node_add(ctl->client, address, replaces, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, address, &err);
 	if (!change_wait_known(ctl, address))
-		ctl_say(ctl, "%s is staged, but the map does not show it yet", address);
-	ctl_say(ctl, "%s is staged; nothing moves until kvctl cluster commit", address);
+		ctl_say(ctl, "%s is staged, but does not appear in the cluster map yet", address);
+	ctl_say(ctl, "%s is staged; no data moves until you run kvctl cluster commit", address);
 	return change_tell_plan(ctl);
 }
 
@@ -50,7 +50,8 @@ int cmd_node_remove(struct ctl *ctl)
 		return code;
 	if (kv_node_remove(ctl->client, node, ctl->args.gone, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, ctl->operands[0], &err);
-	ctl_say(ctl, "the removal of %s is staged; nothing moves until kvctl cluster commit", ctl->operands[0]);
+	ctl_say(ctl, "the removal of %s is staged; no data moves until you run kvctl cluster commit",
+		ctl->operands[0]);
 	return change_tell_plan(ctl);
 }
 
@@ -67,8 +68,8 @@ static bool others_are_staged(struct ctl *ctl, int *ret_code)
 		err = (struct kv_error){
 			.status = KV_REFUSED,
 			.message =
-				"other changes are staged and would begin with this one: look at kvctl cluster plan, then "
-				"commit or discard them first"};
+				"other changes are staged and would start together with this one; review them with kvctl "
+				"cluster plan, then commit or discard them first"};
 	}
 	*ret_code = ctl_fail(ctl, NULL, &err);
 	return true;
@@ -110,9 +111,9 @@ int cmd_node_keep(struct ctl *ctl)
 	if (kv_plan_get(ctl->client, ctl_timeout_ms(ctl), &plan, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	if (plan->staged)
-		ctl_say(ctl, "%s stays from kvctl cluster commit on", ctl->operands[0]);
+		ctl_say(ctl, "%s will stay in the cluster once you run kvctl cluster commit", ctl->operands[0]);
 	else
-		ctl_say(ctl, "%s stays", ctl->operands[0]);
+		ctl_say(ctl, "%s stays in the cluster", ctl->operands[0]);
 	code = change_show_plan(ctl, plan);
 	kv_plan_free(plan);
 	return code;
@@ -131,7 +132,7 @@ int cmd_cluster_commit(struct ctl *ctl)
 	if (code == 0 && ctl->args.wait)
 		code = change_wait(ctl, plan);
 	else if (code == 0 && plan)
-		ctl_say(ctl, "kvctl move ls tells how far it is");
+		ctl_say(ctl, "follow the progress with kvctl move ls");
 	kv_plan_free(plan);
 	return code;
 }
@@ -145,7 +146,7 @@ int cmd_cluster_discard(struct ctl *ctl)
 		return change_tell_plan(ctl);
 	if (kv_changes_discard(ctl->client, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
-	ctl_say(ctl, "nothing is staged any more");
+	ctl_say(ctl, "no change is staged any longer");
 	return 0;
 }
 
@@ -158,7 +159,8 @@ static int pause_moves(struct ctl *ctl, bool pause)
 		return change_tell_plan(ctl);
 	if (kv_moves_pause(ctl->client, pause, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
-	ctl_say(ctl, pause ? "moves are given up and none begins; every key stays where it is" : "moves go on");
+	ctl_say(ctl, pause ? "partition moves are paused; every key stays on its current replicas"
+			   : "partition moves have resumed");
 	return 0;
 }
 
@@ -185,7 +187,7 @@ int cmd_unsafe_recover(struct ctl *ctl)
 {
 	const struct args *args = &ctl->args;
 	if (!args->config || !args->survivors || !args->cluster)
-		return ctl_usage(ctl, "--config, --survivors and --cluster are all needed");
+		return ctl_usage(ctl, "--config, --survivors and --cluster are all required");
 	char kvd[DEV_PATH_SIZE];
 	struct error err;
 	if (dev_find_kvd(kvd, &err) != KV_OK) {

@@ -206,8 +206,8 @@ static int no_such_key(const struct ctl *ctl, const struct kv_settings *s, const
 		names[i] = s->settings[i].name;
 	const char *nearest = text_nearest(wanted, names, s->count);
 	if (nearest)
-		return ctl_usage(ctl, "there is no key \"%s\"; did you mean \"%s\"?", wanted, nearest);
-	return ctl_usage(ctl, "there is no key \"%s\"; kvctl config get lists them", wanted);
+		return ctl_usage(ctl, "unknown setting \"%s\"; did you mean \"%s\"?", wanted, nearest);
+	return ctl_usage(ctl, "unknown setting \"%s\"; kvctl config get lists all settings", wanted);
 }
 
 int cmd_config_get(struct ctl *ctl)
@@ -290,7 +290,8 @@ int cmd_config_diff(struct ctl *ctl)
 	}
 	output_end(&out);
 	if (count == 0)
-		ctl_say(ctl, "all nodes run with the defaults, but for their own names, addresses and directories");
+		ctl_say(ctl,
+			"all nodes use the default settings, apart from their names, addresses and directories");
 	return code;
 }
 
@@ -312,8 +313,9 @@ static void tell_set(const struct panel *p)
 	if (count == 0)
 		return;
 	ctl_say(p->ctl,
-		"in force on %s, until %s restarts or reads its file again (SIGHUP); to keep it, write it to %s%s%s",
-		buf_cstr(&names), count > 1 ? "each" : "it", count > 1 ? "the file of each node" : "that file",
+		"in effect on %s until %s restarts or reloads its configuration file (SIGHUP); to make it"
+		" permanent, add it to %s%s%s",
+		buf_cstr(&names), count > 1 ? "each" : "it", count > 1 ? "each node's file" : "that file",
 		!file       ? ""
 		: count > 1 ? ", like "
 			    : ": ",
@@ -357,13 +359,13 @@ static int change_everywhere(struct ctl *ctl, const struct kv_setting *s, const 
 {
 	struct kv_error err;
 	if (ctl->args.node)
-		return ctl_usage(ctl, "%s is the same on all nodes of a cluster: leave --node out", s->name);
+		return ctl_usage(ctl, "%s is a cluster-wide setting; omit --node", s->name);
 	CLEANUP(survey_release) struct survey survey = {0};
 	const char *target = strcmp(s->name, "clock.offset") == 0 ? longest_clock_wait(ctl, &survey) : NULL;
 	if (kv_setting_set(ctl->client, target, s->name, value, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
-	ctl_say(ctl,
-		"in force in the whole cluster, and kept in its map; a node that is down has it when it is back");
+	ctl_say(ctl, "in effect on the whole cluster and stored in the cluster map; nodes that are down apply "
+		     "it when they return");
 	struct kv_setting now = *s;
 	now.value = value;
 	now.source = KV_SETTING_MAP;
@@ -386,7 +388,7 @@ int cmd_config_set(struct ctl *ctl)
 	const struct kv_setting *s = find(any, name);
 	int code;
 	if (s && s->scope == KV_SETTING_FORMED)
-		code = ctl_usage(ctl, "%s was chosen when the cluster was formed, and never changes", name);
+		code = ctl_usage(ctl, "%s was fixed when the cluster was formed and cannot be changed", name);
 	else if (s && s->scope == KV_SETTING_CLUSTER)
 		code = change_everywhere(ctl, s, value);
 	else

@@ -11,7 +11,7 @@
 #include "cli/dev/dev_node.h"
 #include "common/backup_dir.h"
 
-enum { EXIT_REFUSED = 11 };
+enum { EXIT_DAMAGED = 10, EXIT_REFUSED = 11 };
 
 /** Starts kvd --read-backup with the directories. *ret_fd is what it writes. -1 after an error, which was told. */
 static pid_t start_reader(struct ctl *ctl, const char *kvd, int *ret_fd)
@@ -63,9 +63,9 @@ static int check_cluster(struct ctl *ctl)
 	uuid_format(&info.cluster, id);
 	if (strcmp(id, cluster.uuid) != 0)
 		return 0;
-	ctl_say(ctl,
-		"this is the cluster that was backed up: what was deleted since would come back. Restore into a "
-		"new cluster; kvd --read-backup DIR... | grep ... | kvctl load - brings single keys back");
+	ctl_say(ctl, "cannot restore into the cluster that was backed up, because keys deleted since then "
+		     "would reappear. Restore into a new cluster, or recover single keys with kvd "
+		     "--read-backup DIR... | grep ... | kvctl load -");
 	return EXIT_REFUSED;
 }
 
@@ -98,6 +98,12 @@ int cmd_backup_restore(struct ctl *ctl)
 	int read_code = WIFEXITED(ended) ? WEXITSTATUS(ended) : 1;
 	if (code == 0 && read_code == 0)
 		return 0;
-	ctl_say(ctl, "not everything was restored; run it again for the rest");
+	if (read_code == EXIT_REFUSED)
+		ctl_say(ctl, "the restore was refused for the reason above; nothing was restored");
+	else if (read_code == EXIT_DAMAGED)
+		ctl_say(ctl,
+			"the restore is incomplete because the backup is damaged; find the damaged part with kvctl backup verify DIR, and restore without it");
+	else
+		ctl_say(ctl, "the restore is incomplete; fix the cause and run it again to restore the rest");
 	return ctl_worse(code, read_code);
 }

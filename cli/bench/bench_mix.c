@@ -87,14 +87,14 @@ static bool parse(struct bench_mix *mix, struct ctl *ctl)
 		if (!add_text(mix, ctl, slice_of(at, size))) {
 			ctl_usage(
 				ctl,
-				"--mix: \"%.*s\" is not KIND[@LEVEL]=SHARE, like get@strong=70; kinds are get, put, "
-				"del, cas, incr, append, of which the last three are strong",
+				"--mix: \"%.*s\" is not KIND[@LEVEL]=SHARE, like get@strong=70; KIND is get, put, del, "
+				"cas, incr or append, and the last three are always strong",
 				(int)size, at);
 			return false;
 		}
 		at += size + (at[size] == ',');
 	}
-	return mix->count > 0 || (ctl_usage(ctl, "--mix: write KIND=SHARE, like get=70,put=30"), false);
+	return mix->count > 0 || (ctl_usage(ctl, "--mix: expected KIND=SHARE, like get=70,put=30"), false);
 }
 
 static void from_ratio(struct bench_mix *mix, const struct ctl *ctl)
@@ -135,13 +135,13 @@ bool bench_mix_init(struct bench_mix *mix, struct ctl *ctl)
 	if (!ctl->args.mix) {
 		from_ratio(mix, ctl);
 	} else if (args_given(&ctl->args, FLAG_RATIO) || args_given(&ctl->args, FLAG_WRITE)) {
-		ctl_usage(ctl, "--mix says all that --ratio and --write do");
+		ctl_usage(ctl, "--mix cannot be combined with --ratio or --write");
 		return false;
 	} else if (!parse(mix, ctl)) {
 		return false;
 	}
 	if (ctl->args.no_sync && !mix->unsynced) {
-		ctl_usage(ctl, "--no-sync is for eventual puts and deletes, and there are none");
+		ctl_usage(ctl, "--no-sync applies only to eventual puts and deletes, and this workload has none");
 		return false;
 	}
 	/* Reads are of what the first kind of write writes. */

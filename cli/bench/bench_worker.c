@@ -381,7 +381,7 @@ static bool worker_open(struct bench_worker *worker, struct kv_config *options)
 	const struct bench_config *config = worker->config;
 	struct kv_error err;
 	if (!open_loop(worker)) {
-		ctl_say(config->ctl, "no event loop: out of file descriptors");
+		ctl_say(config->ctl, "cannot create an event loop: out of file descriptors; raise ulimit -n");
 		return false;
 	}
 	kv_config_set_event_base(options, worker->base);

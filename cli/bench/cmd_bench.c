@@ -11,6 +11,7 @@
 #include "cli/ctl/receipt.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
+#include "cli/text/text.h"
 
 enum { INFLIGHT_CLOSED = 16, INFLIGHT_OPEN = 256, DURATION_DEFAULT_MS = 10000, WAKE_MS = 100 };
 
@@ -34,7 +35,7 @@ static bool check_key_size(const struct bench_config *config)
 	for (size_t i = 0; config->key_size && i < config->mix.count; i++) {
 		size_t needed = strlen(config->mix.ops[i].prefix) + 1 + MAX(digits, 1u);
 		if (needed > config->key_size) {
-			ctl_usage(config->ctl, "--key-size: keys like %s/%llu have %zu bytes",
+			ctl_usage(config->ctl, "--key-size is too small: keys like %s/%llu need %zu bytes",
 				  config->mix.ops[i].prefix, (unsigned long long)config->keys - 1, needed);
 			return false;
 		}
@@ -111,8 +112,9 @@ static void show_table(const struct bench_config *config, json_t *row)
 		{"P50_US", "p50_us", COLUMN_RIGHT},    {"P99_US", "p99_us", COLUMN_RIGHT},
 		{"P99.9_US", "p999_us", COLUMN_RIGHT}, {"MAX_US", "max_us", COLUMN_RIGHT}};
 	const struct ctl *ctl = config->ctl;
-	ctl_say(ctl, "%u clients with %u requests each, values of %zu bytes, %.1f s, %.0f requests/s",
-		config->clients, config->inflight, config->size, json_real_value(json_object_get(row, "seconds")),
+	ctl_say(ctl, "%u client%s with %u request%s in flight each, %zu-byte values, %.1f s, %.0f requests/s",
+		config->clients, text_plural(config->clients), config->inflight, text_plural(config->inflight),
+		config->size, json_real_value(json_object_get(row, "seconds")),
 		json_real_value(json_object_get(row, "per_second")));
 	struct output out;
 	output_begin(&out, OUTPUT_TABLE, columns, ARRAY_SIZE(columns));
@@ -125,11 +127,13 @@ static void show_table(const struct bench_config *config, json_t *row)
 	json_object_foreach(json_object_get(row, "statuses"), name, count)
 	{
 		if (strcmp(name, "OK") != 0)
-			ctl_say(ctl, "%lld answered %s", (long long)json_integer_value(count), name);
+			ctl_say(ctl, "%lld request%s returned %s", (long long)json_integer_value(count),
+				text_plural((uint64_t)json_integer_value(count)), name);
 	}
 	json_int_t unsent = json_integer_value(json_object_get(row, "unsent"));
 	if (unsent > 0)
-		ctl_say(ctl, "%lld were due and could not be sent in time", (long long)unsent);
+		ctl_say(ctl, "%lld scheduled request%s could not be sent in time", (long long)unsent,
+			text_plural((uint64_t)unsent));
 }
 
 static void report(const struct bench_config *config, const struct bench_tally *tally, usec_t took_us)
@@ -217,8 +221,8 @@ static bool preload(const struct bench_config *config, struct bench_worker **wor
 	uint64_t stored = sum.statuses[KV_OK];
 	bench_tally_release(&sum);
 	if (stored < count)
-		ctl_say(config->ctl, "only %llu of %llu keys could be stored before", (unsigned long long)stored,
-			(unsigned long long)count);
+		ctl_say(config->ctl, "--preload stored only %llu of %llu key%s", (unsigned long long)stored,
+			(unsigned long long)count, text_plural(count));
 	return stored == count;
 }
 

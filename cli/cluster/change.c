@@ -71,11 +71,11 @@ static json_t *plan_node_row(const struct kv_plan_node *n, const struct kv_node 
 static void append_words(struct buf *out, const struct kv_plan *plan)
 {
 	if (!plan->staged && plan->moves == 0) {
-		buf_append_str(out, "nothing is staged, and nothing moves");
+		buf_append_str(out, "no change is staged and no partitions are moving");
 		return;
 	}
-	buf_printf(out, "%s: %u partition%s get%s other replicas, ", plan->staged ? "staged" : "under way",
-		   plan->moves, plan->moves == 1 ? "" : "s", plan->moves == 1 ? "s" : "");
+	buf_printf(out, "%s: %u partition%s move%s, ", plan->staged ? "staged" : "in progress", plan->moves,
+		   plan->moves == 1 ? "" : "s", plan->moves == 1 ? "s" : "");
 	text_append_size(out, plan->bytes);
 	buf_append_str(out, " to copy");
 	if (plan->duration_ms > 0) {
@@ -85,14 +85,14 @@ static void append_words(struct buf *out, const struct kv_plan *plan)
 	if (plan->duration_busy_ms > plan->duration_ms) {
 		buf_append_str(out, ", up to ");
 		text_append_ms(out, plan->duration_busy_ms);
-		buf_append_str(out, " if clients keep the nodes busy");
+		buf_append_str(out, " under client load");
 	}
-	buf_printf(out, "; meanwhile %u node%s may fail without an acknowledged strong write lost", plan->survives,
-		   plan->survives == 1 ? "" : "s");
+	buf_printf(out, "; during the change, %u node%s can fail without losing an acknowledged strong write",
+		   plan->survives, plan->survives == 1 ? "" : "s");
 	if (plan->message[0])
 		buf_printf(out, "\n%s", plan->message);
 	if (plan->staged)
-		buf_printf(out, "\nkvctl cluster commit --epoch %llu begins this and nothing else",
+		buf_printf(out, "\nto start exactly this change, run kvctl cluster commit --epoch %llu",
 			   (unsigned long long)plan->epoch);
 }
 
@@ -185,13 +185,14 @@ int change_commit(struct ctl *ctl, struct kv_plan **ret_plan)
 		return ctl_fail(ctl, NULL, &err);
 	}
 	if (!plan->staged) {
-		ctl_say(ctl, "nothing is staged");
+		ctl_say(ctl, "no change is staged");
 		kv_plan_free(plan);
 		return 0;
 	}
 	CLEANUP(buf_release) struct buf words = BUF_INIT;
 	text_append_size(&words, plan->bytes);
-	ctl_say(ctl, "committed: %u partitions get other replicas, %s to copy", plan->moves, buf_cstr(&words));
+	ctl_say(ctl, "committed: %u partition%s to move, %s to copy", plan->moves, text_plural(plan->moves),
+		buf_cstr(&words));
 	*ret_plan = plan;
 	return 0;
 }
@@ -284,7 +285,7 @@ static int end_well(struct ctl *ctl, struct progress *progress, uint32_t total)
 	CLEANUP(buf_release) struct buf took = BUF_INIT;
 	text_append_us(&took, progress_elapsed_us(progress));
 	progress_clear(progress);
-	ctl_say(ctl, "done in %s: %u partitions moved", buf_cstr(&took), total);
+	ctl_say(ctl, "done in %s: %u partition%s moved", buf_cstr(&took), total, text_plural(total));
 	return 0;
 }
 
@@ -301,7 +302,7 @@ void change_say_obstacles(struct ctl *ctl)
 		const struct kv_peer_status *peer = &status->peers[i];
 		const struct kv_node *node = peer->node < count ? &nodes[peer->node] : NULL;
 		if (peer->state == KV_PEER_DOWN && node && node->state != KV_NODE_REMOVED)
-			ctl_say(ctl, "node %s does not answer: partitions that need it wait", node->name);
+			ctl_say(ctl, "node %s is not responding; the moves that need it are waiting", node->name);
 	}
 	kv_nodes_free(nodes);
 	kv_node_status_free(status);
@@ -340,20 +341,23 @@ int change_wait(struct ctl *ctl, const struct kv_plan *plan)
 	for (;; poll(NULL, 0, POLL_MS)) {
 		if (interrupt_pending()) {
 			progress_clear(&progress);
-			ctl_say(ctl, "the change goes on; kvctl move ls tells how far it is");
+			ctl_say(ctl, "the change continues in the background; follow it with kvctl move ls");
 			return INTERRUPT_EXIT_CODE;
 		}
 		if (take_look(ctl, plan ? plan->epoch + 1 : 0, &look, &err) != KV_OK) {
 			if (clock_mono_us() - answered_us < TROUBLE_US)
 				continue;
 			progress_clear(&progress);
-			return ctl_fail(ctl, "the change goes on, but nobody tells how far it is", &err);
+			return ctl_fail(
+				ctl,
+				"the change continues, but no node is reporting its progress; check kvctl status",
+				&err);
 		}
 		answered_us = clock_mono_us();
 		if (look.done)
 			return end_well(ctl, &progress, total);
 		if (look.paused && !told_pause)
-			ctl_say(ctl, "moves are paused; kvctl cluster resume lets them go on");
+			ctl_say(ctl, "partition moves are paused; run kvctl cluster resume to continue");
 		told_pause = look.paused;
 		watch_motion(ctl, &progress, &motion, &look);
 		tell(&progress, &look, &total);

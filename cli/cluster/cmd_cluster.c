@@ -4,35 +4,59 @@
 #include "cli/cluster/commands.h"
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"
+#include "cli/text/text.h"
 
-int cmd_cluster_init(struct ctl *ctl)
+static int form_cluster(struct ctl *ctl, const char *const *addresses, int count)
 {
 	const struct args *args = &ctl->args;
 	if (args->partitions & (args->partitions - 1))
-		return ctl_usage(ctl, "--partitions %u is no power of two", args->partitions);
+		return ctl_usage(ctl, "--partitions %u is not a power of two", args->partitions);
 	if (args->replicas && args->replicas % 2 == 0)
-		return ctl_usage(ctl, "--replicas %u is even: a majority of an odd number costs no more",
-				 args->replicas);
-	if (args->replicas > (uint32_t)ctl->operand_count)
-		return ctl_usage(ctl, "--replicas %u needs as many nodes, and %d are given", args->replicas,
-				 ctl->operand_count);
+		return ctl_usage(
+			ctl,
+			"--replicas %u is even, and tolerates no more failures than the odd number below it; use "
+			"an odd number",
+			args->replicas);
+	if (args->replicas > (uint32_t)count)
+		return ctl_usage(ctl, "--replicas %u needs at least as many nodes, but you listed %d",
+				 args->replicas, count);
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	struct kv_cluster_spec spec = KV_CLUSTER_SPEC_INIT;
 	spec.name = args->name;
 	spec.partitions = args->partitions;
 	spec.replicas = args->replicas;
-	spec.peer_addresses = (const char *const *)ctl->operands;
-	spec.address_count = (size_t)ctl->operand_count;
+	spec.peer_addresses = addresses;
+	spec.address_count = (size_t)count;
 	struct kv_error err;
 	if (kv_cluster_init(ctl->client, NULL, &spec, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
-	ctl_say(ctl, "the cluster of %d node%s is formed%s", ctl->operand_count, ctl->operand_count == 1 ? "" : "s",
-		ctl->operand_count >= 3
+	ctl_say(ctl, "formed a cluster of %d node%s%s", count, text_plural((uint64_t)count),
+		args->replicas > 1 || (args->replicas == 0 && count >= 3)
 			? ""
-			: "; each key has one replica, also when more nodes join: form one of three nodes "
-			  "to have three");
+			: "; the replication factor is 1 and stays 1 when more nodes join. To tolerate a failure, "
+			  "form the cluster with three nodes and --replicas 3");
 	return 0;
+}
+
+int cmd_cluster_init(struct ctl *ctl)
+{
+	CLEANUP(buf_release) struct buf list = BUF_INIT;
+	for (int i = 0; i < ctl->operand_count; i++)
+		buf_printf(&list, "%s,", ctl->operands[i]);
+	CLEANUP(free_ptr) char *text = xstrdup(buf_cstr(&list));
+	/* Every address is followed by a separator, so there are fewer addresses than bytes. */
+	CLEANUP(free_ptr) const char **addresses = xcalloc(list.size, sizeof *addresses);
+	int count = 0;
+	char *rest = NULL;
+	for (char *address = strtok_r(text, ", ", &rest); address; address = strtok_r(NULL, ", ", &rest))
+		addresses[count++] = address;
+	if (count == 0)
+		return ctl_usage(ctl, "give the peer address of each node, like 10.0.0.1:7101");
+	if (count > ctl->command->operands_max)
+		return ctl_usage(ctl, "too many addresses: a cluster has at most %d nodes",
+				 ctl->command->operands_max);
+	return form_cluster(ctl, addresses, count);
 }
 
 /** What a commit does to it. */

@@ -107,11 +107,11 @@ static void show_moves(struct ctl *ctl, const struct kv_moves *list, const struc
 		output_add(&out, move_row(&list->moves[i], nodes, count));
 	output_end(&out);
 	if (list->waiting > 0)
-		ctl_say(ctl, "%u more partitions wait", list->waiting);
+		ctl_say(ctl, "%u more partition%s waiting to move", list->waiting, text_plural(list->waiting));
 	if (list->paused)
-		ctl_say(ctl, "moves are paused; kvctl cluster resume lets them go on");
+		ctl_say(ctl, "partition moves are paused; run kvctl cluster resume to continue");
 	else if (list->count == 0 && list->waiting == 0)
-		ctl_say(ctl, "no partition moves");
+		ctl_say(ctl, "no partitions are moving");
 }
 
 int cmd_move_ls(struct ctl *ctl)
@@ -170,6 +170,8 @@ static json_t *repair_row(const struct kv_node *node, const struct repair_sum *s
 	json_set_number(row, "corrupt", s->sum.corrupt);
 	json_set_number(row, "tombstones", s->sum.tombstones);
 	set_age(row, "purge_age_ms", "purged", s->sum.purge_age_ms);
+	if (s->sum.purge_age_ms == 0) /* no old tombstone is waiting */
+		json_set_text(row, "purged", "up to date");
 	json_set_number(row, "purge_blocked", s->sum.purge_blocked);
 	if (s->sum.purge_blocked_by != KV_NODE_NONE)
 		json_set_text(row, "purge_blocked_by", change_node_name(nodes, count, s->sum.purge_blocked_by));
@@ -256,13 +258,13 @@ static int wait_equal(struct ctl *ctl, const struct kv_node *nodes, size_t count
 	interrupt_defer();
 	for (;; poll(NULL, 0, POLL_MS)) {
 		if (interrupt_pending()) {
-			ctl_say(ctl, "the comparing goes on; kvctl repair status tells how far it is");
+			ctl_say(ctl, "repair continues in the background; follow it with kvctl repair status");
 			return INTERRUPT_EXIT_CODE;
 		}
 		size_t equal = count_equal(ctl, nodes, count, began_us);
 		if (equal != last)
-			ctl_say(ctl, "%zu of %zu nodes have compared everything and found it equal", equal,
-				holders);
+			ctl_say(ctl, "%zu of %zu node%s repaired and in sync", equal, holders,
+				text_plural(holders));
 		last = equal;
 		if (equal == holders)
 			return 0;
@@ -289,7 +291,7 @@ int cmd_repair_run(struct ctl *ctl)
 	if (code == 0 && ctl->args.wait)
 		code = wait_equal(ctl, nodes, count, began_us);
 	else if (code == 0)
-		ctl_say(ctl, "all nodes compare their partitions now; kvctl repair status tells how far they are");
+		ctl_say(ctl, "repair has started on all nodes; follow it with kvctl repair status");
 	kv_nodes_free(nodes);
 	return code;
 }

@@ -34,10 +34,11 @@ static const char *state_word(const struct survey *s)
 static const char *next_step(const char *state)
 {
 	if (strcmp(state, "rolling") == 0)
-		return "some nodes can do more than others: upgrade the rest, or take those back";
+		return "only some nodes support a higher feature level; upgrade the rest, or roll those back";
 	if (strcmp(state, "ready") == 0)
-		return "every node can do more than the cluster uses: kvctl upgrade finalize, once nobody wants to go back";
-	return "the cluster uses what every node can do";
+		return "all nodes support a higher feature level; run kvctl upgrade finalize once you no longer "
+		       "need to roll back";
+	return "the cluster uses the highest feature level that its nodes support";
 }
 
 /** The nodes as an array; *ret_silent counts those that do not answer, which are told. */
@@ -57,7 +58,8 @@ static json_t *node_rows(const struct ctl *ctl, const struct survey *s, size_t *
 		json_array_append_new(rows, row);
 		*ret_silent += s->answers[i] == NULL;
 		if (!s->answers[i])
-			ctl_say(ctl, "%s does not answer: what it can do is as last told", s->nodes[i].name);
+			ctl_say(ctl, "%s is not responding; showing the feature level it last reported",
+				s->nodes[i].name);
 	}
 	return rows;
 }
@@ -108,7 +110,7 @@ static int plan_finalize(struct ctl *ctl)
 		return ctl_fail(ctl, NULL, &err);
 	const char *state = state_word(&s);
 	if (strcmp(state, "ready") == 0)
-		printf("feature level %llu to %u; afterwards versions that can do less do not start here any more\n",
+		printf("would raise the feature level from %llu to %u; versions that do not support it could no longer start in this cluster\n",
 		       (unsigned long long)s.cluster.feature_level, levels_of(&s).lowest);
 	else
 		printf("nothing: %s\n", next_step(state));
@@ -124,6 +126,7 @@ int cmd_upgrade_finalize(struct ctl *ctl)
 		return plan_finalize(ctl);
 	if (kv_upgrade_finalize(ctl->client, ctl_timeout_ms(ctl), &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
-	ctl_say(ctl, "the cluster uses what every node can do; older versions do not start here any more");
+	ctl_say(ctl, "the upgrade is finalized; versions that do not support the new feature level can no "
+		     "longer start in this cluster");
 	return 0;
 }

@@ -47,7 +47,7 @@ static const char *read_output(const char *text, enum output_format *ret)
 		{"table", OUTPUT_TABLE}, {"json", OUTPUT_JSON}, {"jsonl", OUTPUT_JSONL}, {"raw", OUTPUT_RAW}};
 	int value;
 	if (!choose(text, words, ARRAY_SIZE(words), &value))
-		return "allowed are table, json, jsonl, raw";
+		return "expected table, json, jsonl or raw";
 	*ret = (enum output_format)value;
 	return NULL;
 }
@@ -63,12 +63,12 @@ static const char *read_level(const char *text, enum kv_level *ret, uint32_t *re
 	int value = KV_LEVEL_BOUNDED;
 	uint64_t bound_ms = 0;
 	if (strcmp(text, "bounded") == 0)
-		return "say how old the value may be, like bounded=2s";
+		return "expected a staleness bound, like bounded=2s";
 	if (strncmp(text, "bounded=", 8) == 0) {
 		if (!text_duration_ms(text + 8, &bound_ms) || bound_ms < 1 || bound_ms > 3600000)
-			return "write a time from 1ms to 1h, like bounded=2s";
+			return "expected a duration from 1ms to 1h, like bounded=2s";
 	} else if (!choose(text, words, ARRAY_SIZE(words), &value)) {
-		return "allowed are strong (or quorum), session, bounded=TIME and eventual";
+		return "expected strong (or quorum), session, bounded=TIME or eventual";
 	}
 	*ret = (enum kv_level)value;
 	*ret_staleness_ms = (uint32_t)bound_ms;
@@ -89,11 +89,11 @@ static const char *read_distribution(const char *text, double *ret_zipf)
 		return NULL;
 	}
 	if (strncmp(text, "zipf", 4) != 0)
-		return "allowed are uniform, zipf and zipf=EXPONENT";
+		return "expected uniform, zipf or zipf=EXPONENT";
 	if (text[4]) {
 		exponent = text[4] == '=' ? strtod(text + 5, &end) : 0;
 		if (!(exponent >= 0.01 && exponent <= 10) || !end || *end)
-			return "write an exponent from 0.01 to 10, like zipf=0.99";
+			return "expected an exponent from 0.01 to 10, like zipf=0.99";
 	}
 	*ret_zipf = exponent;
 	return NULL;
@@ -103,7 +103,7 @@ static const char *read_hash(const char *text, uint64_t *ret)
 {
 	size_t digits = strspn(text, "0123456789abcdefABCDEF");
 	if (digits == 0 || digits > 16 || text[digits])
-		return "write up to 16 hexadecimal digits";
+		return "expected up to 16 hexadecimal digits";
 	*ret = strtoull(text, NULL, 16);
 	return NULL;
 }
@@ -122,7 +122,7 @@ static const char *read_write(const char *text, enum write_kind *ret)
 		{"put", WRITE_PUT}, {"cas", WRITE_CAS}, {"incr", WRITE_INCR}, {"append", WRITE_APPEND}};
 	int value;
 	if (!choose(text, words, ARRAY_SIZE(words), &value))
-		return "allowed are put, cas, incr, append";
+		return "expected put, cas, incr or append";
 	*ret = (enum write_kind)value;
 	return NULL;
 }
@@ -133,7 +133,7 @@ static const char *read_acks(const char *text, enum kv_acks *ret)
 		{"1", KV_ACKS_ONE}, {"majority", KV_ACKS_MAJORITY}, {"all", KV_ACKS_ALL}};
 	int value;
 	if (!choose(text, words, ARRAY_SIZE(words), &value))
-		return "allowed are 1, majority, all";
+		return "expected 1, majority or all";
 	*ret = (enum kv_acks)value;
 	return NULL;
 }
@@ -142,7 +142,7 @@ static const char *read_timeout(const char *text, uint32_t *ret)
 {
 	uint64_t ms;
 	if (!text_duration_ms(text, &ms) || ms < 1 || ms > 60000)
-		return "write a time from 1ms to 60s, like 500ms or 5s";
+		return "expected a duration from 1ms to 60s, like 500ms or 5s";
 	*ret = (uint32_t)ms;
 	return NULL;
 }
@@ -150,7 +150,7 @@ static const char *read_timeout(const char *text, uint32_t *ret)
 static const char *read_ttl(const char *text, uint64_t *ret)
 {
 	if (!text_duration_ms(text, ret) || *ret < 1)
-		return "write a time with its unit, like 500ms, 30s, 5m, 12h or 7d";
+		return "expected a duration with its unit, like 500ms, 30s, 5m, 12h or 7d";
 	return NULL;
 }
 
@@ -163,7 +163,7 @@ static const char *read_format(const char *text, enum rows_format *ret)
 					    {"map", ROWS_MAP}};
 	int value;
 	if (!choose(text, words, ARRAY_SIZE(words), &value))
-		return "allowed are jsonl, tsv and csv, and for load json and map";
+		return "expected jsonl, tsv or csv; load also reads json and map";
 	*ret = (enum rows_format)value;
 	return NULL;
 }
@@ -174,12 +174,12 @@ static const char *read_ratio(const char *text, uint32_t *ret_put, uint32_t *ret
 	const char *colon = strchr(text, ':');
 	uint64_t put_share, get_share;
 	if (!colon || (size_t)(colon - text) >= sizeof put)
-		return "write two numbers, like 1:4";
+		return "expected two numbers, like 1:4";
 	memcpy(put, text, (size_t)(colon - text));
 	put[colon - text] = '\0';
 	if (!text_count(put, 0, 1000, &put_share) || !text_count(colon + 1, 0, 1000, &get_share) ||
 	    put_share + get_share == 0)
-		return "write two numbers from 0 to 1000, like 1:4, not both 0";
+		return "expected two numbers from 0 to 1000, like 1:4, not both 0";
 	*ret_put = (uint32_t)put_share;
 	*ret_get = (uint32_t)get_share;
 	return NULL;
@@ -196,7 +196,7 @@ static const char *read_small(const char *text, uint64_t min, uint64_t max, cons
 
 static const char *read_count(const char *text, uint64_t *ret)
 {
-	return text_count(text, 1, UINT64_C(1) << 48, ret) ? NULL : "write a number above 0";
+	return text_count(text, 1, UINT64_C(1) << 48, ret) ? NULL : "expected a number above 0";
 }
 
 static const char *read_switch(const char *text, bool *ret)
@@ -204,7 +204,7 @@ static const char *read_switch(const char *text, bool *ret)
 	static const struct word words[] = {{"1", 1}, {"true", 1}, {"yes", 1}, {"0", 0}, {"false", 0}, {"no", 0}};
 	int value = 1;
 	if (text && !choose(text, words, ARRAY_SIZE(words), &value))
-		return "allowed are true and false";
+		return "expected true or false";
 	*ret = value;
 	return NULL;
 }
@@ -213,7 +213,7 @@ static const char *read_choice(const char *text, enum rows_choice *ret)
 {
 	bool yes;
 	if (read_switch(text, &yes))
-		return "allowed are yes and no";
+		return "expected yes or no";
 	*ret = yes ? ROWS_YES : ROWS_NO;
 	return NULL;
 }
@@ -223,7 +223,7 @@ static const char *read_delimiter(const char *text, char *ret)
 	if (strcmp(text, "\\t") == 0)
 		text = "\t";
 	if (strlen(text) != 1 || (unsigned char)text[0] > '~' || strchr("\"\r\n", text[0]))
-		return "write one ASCII character other than a quote, like ';'";
+		return "expected one ASCII character other than a quote, like ';'";
 	*ret = text[0];
 	return NULL;
 }
@@ -241,9 +241,10 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 	case FLAG_OUTPUT:
 		return read_output(text, &args->output);
 	case FLAG_ENDPOINTS:
-		return *text ? read_text(text, &args->endpoints) : "write host:port,host:port";
+		return *text ? read_text(text, &args->endpoints)
+			     : "expected host:port, or several separated by commas";
 	case FLAG_ZONE:
-		return strlen(text) <= 64 ? read_text(text, &args->zone) : "at most 64 bytes";
+		return strlen(text) <= 64 ? read_text(text, &args->zone) : "expected at most 64 bytes";
 	case FLAG_TLS:
 		return read_switch(text, &args->tls);
 	case FLAG_CA_FILE:
@@ -259,7 +260,7 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 	case FLAG_CONSISTENCY:
 		return read_level(text, &args->level, &args->staleness_ms);
 	case FLAG_BUCKET:
-		return read_small(text, 0, UINT32_MAX, "write a number up to 4294967295", &args->bucket);
+		return read_small(text, 0, UINT32_MAX, "expected a number up to 4294967295", &args->bucket);
 	case FLAG_ACKS:
 		return read_acks(text, &args->acks);
 	case FLAG_NO_SYNC:
@@ -273,16 +274,17 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 	case FLAG_IF_PRESENT:
 		return read_switch(text, &args->if_present);
 	case FLAG_IF_VERSION:
-		return kv_version_parse(text, &args->if_version) ? NULL
-								 : "write a version as kvctl get -o json shows it";
+		return kv_version_parse(text, &args->if_version)
+			       ? NULL
+			       : "expected a version as shown by kvctl get -o json";
 	case FLAG_IF_VALUE:
 		return read_value_hash(text, args);
 	case FLAG_IF_HASH:
 		return read_hash(text, &args->if_hash);
 	case FLAG_FENCE:
-		return text_count(text, 1, UINT64_MAX, &args->fence) ? NULL : "write a number above 0";
+		return text_count(text, 1, UINT64_MAX, &args->fence) ? NULL : "expected a number above 0";
 	case FLAG_SESSION_FILE:
-		return *text ? read_text(text, &args->session_file) : "write a path";
+		return *text ? read_text(text, &args->session_file) : "expected a path";
 	case FLAG_FILE:
 		return read_text(text, &args->file);
 	case FLAG_LIMIT:
@@ -312,9 +314,9 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 	case FLAG_RAW:
 		return read_switch(text, &args->raw);
 	case FLAG_INFLIGHT:
-		return read_small(text, 1, 4096, "write a number from 1 to 4096", &args->inflight);
+		return read_small(text, 1, 4096, "expected a number from 1 to 4096", &args->inflight);
 	case FLAG_CLIENTS:
-		return read_small(text, 1, 20000, "write a number from 1 to 20000", &args->clients);
+		return read_small(text, 1, 20000, "expected a number from 1 to 20000", &args->clients);
 	case FLAG_OPS:
 		return read_count(text, &args->ops);
 	case FLAG_DURATION:
@@ -325,25 +327,27 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_write(text, &args->write);
 	case FLAG_SIZE:
 		return text_size(text, 0, 16u << 20, &args->size) ? NULL
-								  : "write a size up to 16MiB, like 100 or 4KiB";
+								  : "expected a size up to 16MiB, like 100 or 4KiB";
 	case FLAG_KEYS:
 		return read_count(text, &args->keys);
 	case FLAG_SEED:
-		return text_count(text, 0, UINT64_C(1) << 63, &args->seed) ? NULL : "write a number";
+		return text_count(text, 0, UINT64_C(1) << 63, &args->seed) ? NULL : "expected a number";
 	case FLAG_KEEP:
 		return read_switch(text, &args->keep);
 	case FLAG_NAME:
-		return strlen(text) <= 64 ? read_text(text, &args->name) : "at most 64 bytes";
+		return strlen(text) <= 64 ? read_text(text, &args->name) : "expected at most 64 bytes";
 	case FLAG_PARTITIONS:
-		return read_small(text, 16, 4096, "write a power of two from 16 to 4096", &args->partitions);
+		return read_small(text, 16, 4096, "expected a power of two from 16 to 4096", &args->partitions);
 	case FLAG_REPLICAS:
-		return read_small(text, 1, 7, "write an odd number from 1 to 7", &args->replicas);
+		return read_small(text, 1, 7, "expected an odd number from 1 to 7", &args->replicas);
 	case FLAG_REPLACE:
-		return *text ? read_text(text, &args->replace) : "write the name of a node";
+		return *text ? read_text(text, &args->replace) : "expected a node name";
 	case FLAG_GONE:
 		return read_switch(text, &args->gone);
 	case FLAG_EPOCH:
-		return text_count(text, 1, UINT64_MAX, &args->epoch) ? NULL : "write the epoch that the plan tells";
+		return text_count(text, 1, UINT64_MAX, &args->epoch)
+			       ? NULL
+			       : "expected the epoch shown by kvctl cluster plan";
 	case FLAG_PLAN:
 		return read_switch(text, &args->plan);
 	case FLAG_WAIT:
@@ -351,15 +355,15 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 	case FLAG_SCRUB:
 		return read_switch(text, &args->scrub);
 	case FLAG_NODE:
-		return *text ? read_text(text, &args->node) : "name a node, as kvctl node ls shows it";
+		return *text ? read_text(text, &args->node) : "expected a node name as shown by kvctl node ls";
 	case FLAG_TIMES:
 		return read_count(text, &args->times);
 	case FLAG_CONFIG:
-		return *text ? read_text(text, &args->config) : "write a path";
+		return *text ? read_text(text, &args->config) : "expected a path";
 	case FLAG_SURVIVORS:
-		return *text ? read_text(text, &args->survivors) : "write names of nodes, separated by commas";
+		return *text ? read_text(text, &args->survivors) : "expected node names separated by commas";
 	case FLAG_CLUSTER:
-		return *text ? read_text(text, &args->cluster) : "write a name";
+		return *text ? read_text(text, &args->cluster) : "expected a name";
 	case FLAG_YES:
 		return read_switch(text, &args->yes);
 	case FLAG_TRACE:
@@ -369,19 +373,19 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 	case FLAG_WITHIN:
 		return read_ttl(text, &args->within_ms);
 	case FLAG_DIR:
-		return *text ? read_text(text, &args->dir) : "write a path";
+		return *text ? read_text(text, &args->dir) : "expected a path";
 	case FLAG_MIX:
 		return read_text(text, &args->mix);
 	case FLAG_DISTRIBUTION:
 		return read_distribution(text, &args->zipf);
 	case FLAG_KEY_SIZE:
-		return read_small(text, 1, 64, "write a number from 1 to 64", &args->key_size);
+		return read_small(text, 1, 64, "expected a number from 1 to 64", &args->key_size);
 	case FLAG_PRELOAD:
 		return read_switch(text, &args->preload);
 	case FLAG_RATE:
-		return text_count(text, 1, 10000000, &args->rate) ? NULL : "write a number from 1 to 10000000";
+		return text_count(text, 1, 10000000, &args->rate) ? NULL : "expected a number from 1 to 10000000";
 	case FLAG_THREADS:
-		return read_small(text, 1, 64, "write a number from 1 to 64", &args->threads);
+		return read_small(text, 1, 64, "expected a number from 1 to 64", &args->threads);
 	case FLAG_INTERVAL:
 		return read_ttl(text, &args->interval_ms);
 	case FLAG_HELP:

@@ -31,7 +31,7 @@ static enum kv_status directory_path(struct buf *out, struct error *err)
 {
 	if (user_dir("XDG_CONFIG_HOME", ".config", out))
 		return KV_OK;
-	return error_set(err, KV_IO, "contexts are kept in the home directory, and HOME is not set");
+	return error_set(err, KV_IO, "cannot locate the contexts file because HOME is not set");
 }
 
 static enum kv_status read_file(const char *path, struct buf *out, struct error *err)
@@ -130,8 +130,8 @@ static enum kv_status read_contexts(struct slice text, const char *path, struct 
 	if (yaml_tree_parse(text, path, &top, &why) != KV_OK)
 		return error_set(err, KV_INVALID, "%.*s", (int)why.size - 1, buf_cstr(&why));
 	if (top.kind != YAML_TREE_MAP && !yaml_tree_is_unset(&top))
-		return error_set(err, KV_INVALID, "%s:%u: the file needs the keys current and contexts", path,
-				 top.line);
+		return error_set(err, KV_INVALID, "%s:%u: expected a mapping with the keys current and contexts",
+				 path, top.line);
 	enum kv_status status = KV_OK;
 	for (size_t i = 0; status == KV_OK && i < top.count; i += 2) {
 		const struct yaml_tree *key = &top.items[i];
@@ -154,10 +154,10 @@ static enum kv_status check_names(const struct contexts *c, const char *path, st
 {
 	for (unsigned i = 0; i < c->count; i++) {
 		if (!context_name_is_good(c->list[i].name))
-			return error_set(err, KV_INVALID, "%s: \"%.64s\" is no name of a context", path,
+			return error_set(err, KV_INVALID, "%s: \"%.64s\" is not a valid context name", path,
 					 c->list[i].name);
 		if (contexts_find(c, c->list[i].name) != &c->list[i])
-			return error_set(err, KV_INVALID, "%s: there are two contexts \"%.64s\"", path,
+			return error_set(err, KV_INVALID, "%s: context \"%.64s\" is defined twice", path,
 					 c->list[i].name);
 	}
 	return KV_OK;
@@ -376,8 +376,8 @@ bool contexts_apply(struct contexts *contexts, struct args *args, flag_set allow
 	for (unsigned i = 0; i < contexts->count; i++)
 		names[i] = contexts->list[i].name;
 	const char *nearest = text_nearest(name, names, contexts->count);
-	buf_printf(why, "there is no context \"%s\"%s; kvctl ctx ls shows them", name,
-		   args->context ? "" : ", though it is the current one");
+	buf_printf(why, "context \"%s\" does not exist%s; kvctl ctx ls lists the contexts", name,
+		   args->context ? "" : ", although it is set as the current one");
 	if (nearest)
 		buf_printf(why, "; did you mean \"%s\"?", nearest);
 	return false;

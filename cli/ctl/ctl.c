@@ -147,23 +147,24 @@ bool ctl_write_options(struct ctl *ctl, bool strong_only, struct kv_options *ret
 	options.no_sync = args->no_sync; /* the library says what it does not go with */
 	set_conditions(args, &options);
 	if (args->if_value && args_given(args, FLAG_IF_HASH)) {
-		ctl_usage(ctl, "--if-value and --if-hash say the same in two ways");
+		ctl_usage(ctl, "--if-value cannot be combined with --if-hash");
 		return false;
 	}
 	if (args->if_absent && (args->if_present || options.expected || options.expected_hash)) {
-		ctl_usage(ctl, "--if-absent excludes every other condition");
+		ctl_usage(ctl, "--if-absent cannot be combined with another condition");
 		return false;
 	}
 	if (strong_only || conditional) {
 		if (args_typed(args, FLAG_CONSISTENCY) && args->level != KV_LEVEL_STRONG) {
-			ctl_usage(ctl, "%s strong: leave -c out, or ask for strong",
-				  conditional ? "a write with a condition or fence is" : "this command is always");
+			ctl_usage(ctl, "%s strong; omit -c, or use -c strong",
+				  conditional ? "a write with a condition or a fencing token is always"
+					      : "this command is always");
 			return false;
 		}
 		options.level = KV_LEVEL_STRONG;
 	} else if (options.level == KV_LEVEL_BOUNDED) {
 		if (args_typed(args, FLAG_CONSISTENCY)) {
-			ctl_usage(ctl, "-c bounded is for reads");
+			ctl_usage(ctl, "-c bounded applies only to reads");
 			return false;
 		}
 		options.level = KV_LEVEL_EVENTUAL;
@@ -187,7 +188,7 @@ bool ctl_may_read_stdin(const struct ctl *ctl)
 {
 	if (!ctl->shared || isatty(STDIN_FILENO))
 		return true;
-	ctl_usage(ctl, "standard input holds the shell's own lines: name a file instead of -");
+	ctl_usage(ctl, "the shell reads its commands from standard input; give a file name instead of -");
 	return false;
 }
 
@@ -215,7 +216,7 @@ static void tell_default(const struct ctl *ctl)
 	if (told || !flag_set_has(ctl->command->flags, FLAG_ENDPOINTS) || args_given(&ctl->args, FLAG_ENDPOINTS))
 		return;
 	told = true;
-	ctl_say(ctl, "nothing says where the nodes are, so %s was asked: give -e or set KVCTL_ENDPOINTS",
+	ctl_say(ctl, "no endpoints are configured, so kvctl tried %s; pass -e or set KVCTL_ENDPOINTS",
 		ctl->args.endpoints);
 }
 
@@ -262,8 +263,8 @@ uint16_t ctl_find_node(struct ctl *ctl, const char *name, int *ret_exit_code)
 	}
 	kv_nodes_free(nodes);
 	if (found == KV_NODE_NONE && was_removed)
-		*ret_exit_code = ctl_usage(ctl, "node \"%s\" was removed from the cluster, for ever", name);
+		*ret_exit_code = ctl_usage(ctl, "node \"%s\" was permanently removed from the cluster", name);
 	else if (found == KV_NODE_NONE)
-		*ret_exit_code = ctl_usage(ctl, "there is no node \"%s\"; kvctl node ls shows them", name);
+		*ret_exit_code = ctl_usage(ctl, "unknown node \"%s\"; kvctl node ls lists the nodes", name);
 	return found;
 }

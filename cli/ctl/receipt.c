@@ -3,6 +3,7 @@
 
 #include "cli/ctl/names.h"
 #include "cli/text/json.h"
+#include "cli/text/text.h"
 
 const char *level_name(enum kv_level level)
 {
@@ -63,7 +64,7 @@ static void say_replica(struct ctl *ctl, const char *name, const struct kv_recei
 {
 	char version[KV_VERSION_TEXT_SIZE];
 	if (is_silent(replica)) {
-		ctl_say(ctl, "  %s: not asked, or no answer by then", name);
+		ctl_say(ctl, "  %s: not contacted, or did not respond in time", name);
 		return;
 	}
 	kv_version_format(replica->version, version);
@@ -78,14 +79,15 @@ void receipt_say(struct ctl *ctl, const struct kv_receipt *receipt)
 	names_load(ctl, &names);
 	char text[KV_VERSION_TEXT_SIZE];
 	kv_version_format(receipt->version, text);
-	ctl_say(ctl, "asked %s, achieved %s, version %s, map epoch %llu", level_name(receipt->asked),
+	ctl_say(ctl, "requested %s, achieved %s, version %s, map epoch %llu", level_name(receipt->asked),
 		level_name(receipt->achieved), text, (unsigned long long)receipt->epoch);
 	char age[40] = "";
 	if (receipt->staleness_ms)
 		snprintf(age, sizeof age, ", at most %u ms old", receipt->staleness_ms);
-	ctl_say(ctl, "held %sby %u, hinted for %u, %u rounds, sent %u times%s%s",
-		receipt->no_sync ? "in memory " : "", receipt->acks, receipt->hinted, receipt->rounds,
-		receipt->attempts, age, receipt->repaired ? ", repaired" : "");
+	ctl_say(ctl, "stored %son %u replica%s, hinted for %u, %u round%s, %u attempt%s%s%s",
+		receipt->no_sync ? "in memory " : "", receipt->acks, text_plural(receipt->acks), receipt->hinted,
+		receipt->rounds, text_plural(receipt->rounds), receipt->attempts, text_plural(receipt->attempts),
+		age, receipt->repaired ? ", repaired" : "");
 	for (uint32_t i = 0; i < receipt->replica_count; i++) {
 		char name[NODE_NAME_ROOM];
 		names_node(&names, receipt->replicas[i].node, name);

@@ -29,7 +29,7 @@ static enum kv_status load_fd(int fd, const char *path, struct kv_session *sessi
 	struct kv_error why;
 	if ((size_t)size >= sizeof text || !base64_decode(&token, slice_of(text, (size_t)size)) ||
 	    kv_session_import(session, kv_slice_of(token.data, token.size), &why) != KV_OK)
-		return error_set(err, KV_INVALID, "%s holds no session", path);
+		return error_set(err, KV_INVALID, "%s is not a session file", path);
 	return KV_OK;
 }
 

@@ -5,6 +5,7 @@
 
 #include "cli/ctl/receipt.h"
 #include "cli/text/json.h"
+#include "cli/text/text.h"
 
 enum { BAR_WIDTH = 40, NAME_ROOM = 22 };
 
@@ -140,7 +141,7 @@ static void say_picture(FILE *to, const struct names *names, const struct kv_tim
 	say(to, "%-*s %-10s %9s %9s", NAME_ROOM, "WHAT", "NODE", "START_MS", "TOOK_MS");
 	say_tree(to, names, t, 0, total_us);
 	if (t->left_out)
-		say(to, "%u more events were left out", t->left_out);
+		say(to, "%u more event%s omitted", t->left_out, text_plural(t->left_out));
 }
 
 void trace_say(struct ctl *ctl, const struct kv_timeline *t)

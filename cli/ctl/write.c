@@ -38,8 +38,10 @@ bool write_value(struct ctl *ctl, int index, struct buf *bytes, struct slice *re
 	bool has_operand = ctl->operand_count > index;
 	if (has_operand == (ctl->args.file != NULL)) {
 		*ret_exit_code = ctl_usage(
-			ctl, has_operand ? "there are two values: one of --file, one on the command line"
-					 : "there is no value: give it, or - for standard input, or --file");
+			ctl,
+			has_operand
+				? "the value is given twice, with --file and on the command line; use only one"
+				: "missing value; give it as an argument, as - for standard input, or with --file");
 		return false;
 	}
 	const char *text = has_operand ? ctl->operands[index] : NULL;
@@ -53,7 +55,8 @@ bool write_value(struct ctl *ctl, int index, struct buf *bytes, struct slice *re
 		return false;
 	}
 	if (bytes->size > VALUE_SIZE_MAX) {
-		ctl_say(ctl, "the value has more than %d bytes, the most that any cluster takes", VALUE_SIZE_MAX);
+		ctl_say(ctl, "the value is larger than %d bytes, the maximum that any cluster accepts",
+			VALUE_SIZE_MAX);
 		*ret_exit_code = status_exit_code(KV_TOO_LARGE);
 		return false;
 	}
@@ -131,14 +134,15 @@ int write_fail(const struct ctl *ctl, const char *key, const struct kv_error *er
 	int code = ctl_fail(ctl, key, err);
 	if (err->status == KV_CONDITION_FAILED && !is_absent(item->version)) {
 		kv_version_format(item->version, version);
-		ctl_say(ctl, "%s: the present version is %s", key, version);
+		ctl_say(ctl, "%s: the current version is %s", key, version);
 	}
 	if (ctl->strong_write && err->write.client) {
 		CLEANUP(buf_release) struct buf id = BUF_INIT;
 		append_id(&id, &err->write, slice_str(key));
 		if (ctl->args.bucket)
 			buf_printf(&id, " --bucket %u", ctl->args.bucket);
-		ctl_say(ctl, "%s: this tells what became of it: kvctl outcome %s", key, buf_cstr(&id));
+		ctl_say(ctl, "%s: to find out whether the write was applied, run kvctl outcome %s", key,
+			buf_cstr(&id));
 	}
 	return code;
 }

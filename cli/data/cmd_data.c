@@ -248,7 +248,7 @@ static int run_scan(struct ctl *ctl, struct kv_scan *scan)
 	if (status == KV_OK) {
 		base64_encode(&cursor, ctl_bytes(kv_scan_cursor(scan)));
 		if (cursor.size > 0)
-			ctl_say(ctl, "there may be more; go on with --cursor %s", buf_cstr(&cursor));
+			ctl_say(ctl, "there may be more entries; continue with --cursor %s", buf_cstr(&cursor));
 	}
 	return status == KV_OK || status == KV_NOT_FOUND ? 0 : ctl_fail(ctl, NULL, &err);
 }
@@ -257,7 +257,7 @@ int cmd_scan(struct ctl *ctl)
 {
 	CLEANUP(buf_release) struct buf cursor = BUF_INIT;
 	if (ctl->args.cursor && !base64_decode(&cursor, slice_str(ctl->args.cursor)))
-		return ctl_usage(ctl, "--cursor takes what an earlier scan told");
+		return ctl_usage(ctl, "--cursor needs a cursor printed by an earlier scan");
 	struct kv_scan_options options;
 	int code = scan_options_from_flags(ctl, /* prefer_strong= */ ctl->args.level == KV_LEVEL_STRONG, &options);
 	if (code != 0)

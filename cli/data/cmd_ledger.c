@@ -82,7 +82,8 @@ int cmd_ledger_restore(struct ctl *ctl)
 	struct kv_version version;
 	struct kv_options options;
 	if (!kv_version_parse(ctl->operands[1], &version))
-		return ctl_usage(ctl, "\"%s\" is no version as kvctl ledger ls shows it", ctl->operands[1]);
+		return ctl_usage(ctl, "\"%s\" is not a valid version; copy one from kvctl ledger ls",
+				 ctl->operands[1]);
 	bool strong_only = !args_given(&ctl->args, FLAG_CONSISTENCY) && !ctl->session;
 	if (!ctl_write_options(ctl, strong_only, &options))
 		return 2;
@@ -96,7 +97,7 @@ int cmd_ledger_restore(struct ctl *ctl)
 	while (!found && next_entry(ctl, ledger, &entry, &code))
 		found = kv_version_compare(entry.version, version) == 0;
 	if (found && !is_kept(&entry)) {
-		ctl_say(ctl, "%s: the value was too large to be kept; only its hash is known", key);
+		ctl_say(ctl, "%s: the value was too large for the conflict ledger, which kept only its hash", key);
 		code = 1;
 	} else if (found) {
 		CLEANUP(kv_item_release) struct kv_item item = {0};
@@ -104,7 +105,7 @@ int cmd_ledger_restore(struct ctl *ctl)
 		kv_put(ctl->client, &options, kv_slice_str(key), entry.value, &item, &err);
 		code = write_finish(ctl, key, NULL, &err, &item);
 	} else {
-		ctl_say(ctl, "%s: the ledger has no such version of it", key);
+		ctl_say(ctl, "%s: the conflict ledger has no entry with this version; see kvctl ledger ls", key);
 		code = ctl_worse(code, status_exit_code(KV_NOT_FOUND));
 	}
 	kv_ledger_close(ledger);

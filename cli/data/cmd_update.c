@@ -17,7 +17,9 @@ int cmd_cas(struct ctl *ctl)
 	int code;
 	struct kv_options options;
 	if (!ctl_has_condition(ctl))
-		return ctl_usage(ctl, "what is expected? Say it with --if-version, --if-value or --if-absent");
+		return ctl_usage(
+			ctl,
+			"a condition is required: pass --if-version, --if-value, --if-hash, --if-absent or --if-present");
 	if (!write_value(ctl, 1, &bytes, &value, &code))
 		return code;
 	if (!ctl_write_options(ctl, /* strong_only= */ true, &options))
@@ -35,7 +37,7 @@ int cmd_incr(struct ctl *ctl)
 	int64_t delta = 1;
 	struct kv_options options;
 	if (ctl->operand_count > 1 && !text_int64(ctl->operands[1], &delta))
-		return ctl_usage(ctl, "\"%s\" is no whole number of 64 bits", ctl->operands[1]);
+		return ctl_usage(ctl, "\"%s\" is not a 64-bit integer", ctl->operands[1]);
 	if (!ctl_write_options(ctl, /* strong_only= */ true, &options))
 		return 2;
 	if (!ctl_open(ctl, NULL))
@@ -119,7 +121,7 @@ int cmd_expire(struct ctl *ctl)
 	const char *time = ctl->operands[1];
 	struct kv_options options;
 	if (strcmp(time, "never") != 0 && (!text_duration_ms(time, &ttl_ms) || ttl_ms < 1))
-		return ctl_usage(ctl, "write a time with its unit, like 500ms, 30s or 7d, or never");
+		return ctl_usage(ctl, "expected a duration with its unit, like 500ms, 30s or 7d, or never");
 	if (!ctl_write_options(ctl, /* strong_only= */ true, &options))
 		return 2;
 	options.ttl_ms = ttl_ms;
@@ -161,7 +163,9 @@ int cmd_outcome(struct ctl *ctl)
 	size_t key_size;
 	struct kv_write_id id;
 	if (!kv_write_id_parse(text, &id, key, &key_size))
-		return ctl_usage(ctl, "\"%.100s\" is no id of a write; a write in doubt tells its id", text);
+		return ctl_usage(
+			ctl, "\"%.100s\" is not a request ID; use the ID printed by the write that was in doubt",
+			text);
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	struct kv_options options = KV_OPTIONS_INIT;

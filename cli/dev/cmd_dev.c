@@ -20,7 +20,7 @@ static enum kv_status form_cluster(struct dev *dev, struct error *err)
 	const char *addresses[DEV_NODES_MAX];
 	for (unsigned i = 0; i < dev->count; i++) {
 		if (!dev_node_addresses(&dev->nodes[i], client[i], peer[i]))
-			return error_set(err, KV_IO, "%s lost its addresses", dev->nodes[i].name);
+			return error_set(err, KV_IO, "cannot read the addresses of %s", dev->nodes[i].name);
 		addresses[i] = peer[i];
 	}
 	struct kv_cluster_spec spec = KV_CLUSTER_SPEC_INIT;
@@ -31,7 +31,7 @@ static enum kv_status form_cluster(struct dev *dev, struct error *err)
 	struct kv_error why;
 	enum kv_status status = kv_cluster_init(dev->ctl->client, client[0], &spec, FORM_MS, &why);
 	if (status != KV_OK)
-		return error_set(err, status, "the cluster cannot be formed: %.180s", why.message);
+		return error_set(err, status, "cannot form the cluster: %.180s", why.message);
 	return KV_OK;
 }
 
@@ -40,11 +40,11 @@ static enum kv_status refuse_outsider(struct dev_node *node, struct error *err)
 {
 	dev_node_signal(node, SIGTERM);
 	(void)!dev_wait_stopped(node, 1, DEV_STOP_US);
-	return error_set(
-		err, KV_IDENTITY,
-		"%s is in no cluster: its data is gone, or it never joined. While the others run, kvctl dev add --replace %s "
-		"puts an empty node in its place, and kvctl dev remove %s forgets it",
-		node->name, node->name, node->name);
+	return error_set(err, KV_IDENTITY,
+			 "%s is not in a cluster: its data is lost, or it never joined. While the other nodes are "
+			 "running, replace it with kvctl dev add --replace %s, or remove it with kvctl dev remove "
+			 "%s",
+			 node->name, node->name, node->name);
 }
 
 /** All nodes answer; forms the cluster if there is none, and waits until every node serves requests. */
@@ -97,7 +97,8 @@ static int run_up(struct dev *dev, unsigned count)
 	char http[DEV_ADDRESS_SIZE];
 	if (dev_node_http(&dev->nodes[0], http))
 		ctl_say(dev->ctl, "status page: http://%s/", http);
-	ctl_say(dev->ctl, "%u nodes are up in %s; to reach them:", dev->count, dev->dir);
+	ctl_say(dev->ctl, "%u node%s running in %s; to connect, run:", dev->count, text_plural(dev->count),
+		dev->dir);
 	printf("export KVCTL_ENDPOINTS=%s\n", buf_cstr(&endpoints));
 	return 0;
 }
@@ -106,9 +107,10 @@ int cmd_dev_up(struct ctl *ctl)
 {
 	uint64_t count = NODES_DEFAULT;
 	if (ctl->operand_count > 0 && !text_count(ctl->operands[0], 1, DEV_NODES_MAX, &count))
-		return ctl_usage(ctl, "\"%s\" is no number of nodes from 1 to %d", ctl->operands[0], DEV_NODES_MAX);
+		return ctl_usage(ctl, "\"%s\" is not a valid number of nodes; expected 1 to %d", ctl->operands[0],
+				 DEV_NODES_MAX);
 	if (ctl->args.partitions & (ctl->args.partitions - 1))
-		return ctl_usage(ctl, "--partitions %u is no power of two", ctl->args.partitions);
+		return ctl_usage(ctl, "--partitions %u is not a power of two", ctl->args.partitions);
 	if (mkdir(ctl->args.dir, 0755) != 0 && errno != EEXIST) {
 		ctl_say(ctl, "cannot create %s: %s", ctl->args.dir, strerror(errno));
 		return 1;
@@ -118,8 +120,9 @@ int cmd_dev_up(struct ctl *ctl)
 		return 1;
 	int code;
 	if (dev.count > 0 && ctl->operand_count > 0 && dev.count != count)
-		code = ctl_usage(ctl, "%s holds a cluster of %u nodes; take another --dir, or leave the number out",
-				 dev.dir, dev.count);
+		code = ctl_usage(ctl,
+				 "%s already holds a cluster of %u node%s; use another --dir, or omit the number",
+				 dev.dir, dev.count, text_plural(dev.count));
 	else
 		code = run_up(&dev, dev.count > 0 ? dev.count : (unsigned)count);
 	dev_close(&dev);
@@ -145,9 +148,10 @@ int cmd_dev_down(struct ctl *ctl)
 		code = dev_wait_stopped(dev.nodes, dev.count, DEV_STOP_US) ? 0 : 1;
 	}
 	if (code == 0)
-		ctl_say(ctl, "%u nodes are down; their data stays in %s", dev.count, dev.dir);
+		ctl_say(ctl, "stopped %u node%s; the data remains in %s", dev.count, text_plural(dev.count),
+			dev.dir);
 	else
-		ctl_say(ctl, "not all nodes have ended");
+		ctl_say(ctl, "some nodes are still running; see kvctl dev ls");
 	dev_close(&dev);
 	return code;
 }
@@ -160,11 +164,11 @@ int cmd_dev_kill(struct ctl *ctl)
 	int code = 1;
 	struct dev_node *node = dev_find_node(&dev, ctl->operands[0]);
 	if (node && dev_node_pid(node) == 0) {
-		ctl_say(ctl, "%s does not run", node->name);
+		ctl_say(ctl, "%s is not running", node->name);
 	} else if (node) {
 		dev_node_signal(node, SIGKILL);
 		code = dev_wait_stopped(node, 1, DEV_STOP_US) ? 0 : 1;
-		ctl_say(ctl, code == 0 ? "%s is dead" : "%s has not ended", node->name);
+		ctl_say(ctl, code == 0 ? "killed %s" : "%s has not exited", node->name);
 	}
 	dev_close(&dev);
 	return code;
@@ -175,7 +179,7 @@ static int run_start(struct dev *dev, struct dev_node *node)
 	char kvd[DEV_PATH_SIZE], client[DEV_ADDRESS_SIZE] = "", peer[DEV_ADDRESS_SIZE];
 	struct error err;
 	if (dev_node_pid(node) != 0) {
-		ctl_say(dev->ctl, "%s runs already", node->name);
+		ctl_say(dev->ctl, "%s is already running", node->name);
 		return 0;
 	}
 	enum kv_status status = dev_find_kvd(kvd, &err);

@@ -23,7 +23,7 @@ static bool open_running(struct dev *dev)
 	}
 	if (endpoints.size > 0)
 		return ctl_open(dev->ctl, buf_cstr(&endpoints));
-	ctl_say(dev->ctl, "no node runs in %s; start them with kvctl dev up", dev->dir);
+	ctl_say(dev->ctl, "no node is running in %s; start the nodes with kvctl dev up", dev->dir);
 	return false;
 }
 
@@ -58,7 +58,8 @@ static struct dev_node *find_replaced(struct dev *dev, uint16_t *ret_index, int 
 	if (!node)
 		return NULL;
 	if (dev_node_pid(node) != 0) {
-		ctl_say(dev->ctl, "%s runs: kill it first, or let it leave with kvctl dev remove", node->name);
+		ctl_say(dev->ctl, "%s is still running; kill it first, or remove it with kvctl dev remove",
+			node->name);
 		return NULL;
 	}
 	*ret_index = ctl_find_node(dev->ctl, node->name, ret_code);
@@ -90,7 +91,7 @@ static int start_and_stage(struct dev *dev, uint16_t replaces, char peer[DEV_ADD
 		status = dev_wait_addresses(node, &err);
 	/* It is asked by the others: this client knows its cluster, to which the node does not belong yet. */
 	if (status == KV_OK && !dev_node_addresses(node, client, peer))
-		status = error_set(&err, KV_IO, "%s lost its addresses", node->name);
+		status = error_set(&err, KV_IO, "cannot read the addresses of %s", node->name);
 	if (status != KV_OK)
 		return dev_fail(dev, &err);
 	struct kv_error why;
@@ -121,13 +122,13 @@ static int run_add(struct dev *dev)
 		return code;
 	}
 	if (!change_wait_known(dev->ctl, peer))
-		ctl_say(dev->ctl, "%s is not in the map yet", name);
+		ctl_say(dev->ctl, "%s is not in the cluster map yet", name);
 	code = carry_out(dev->ctl);
 	if (code != 0)
 		return code;
 	if (replaced && dev_drop_node(dev, replaced, &err) != KV_OK)
 		return dev_fail(dev, &err);
-	ctl_say(dev->ctl, "%s is part of the cluster", name);
+	ctl_say(dev->ctl, "%s has joined the cluster", name);
 	return write_endpoints(dev);
 }
 
@@ -138,7 +139,7 @@ int cmd_dev_add(struct ctl *ctl)
 		return 1;
 	int code = 1;
 	if (dev.count == DEV_NODES_MAX)
-		ctl_say(ctl, "%s holds %u nodes, which is the most", dev.dir, dev.count);
+		ctl_say(ctl, "%s already holds the maximum of %u nodes", dev.dir, dev.count);
 	else if (open_running(&dev))
 		code = run_add(&dev);
 	dev_close(&dev);
@@ -168,7 +169,7 @@ static int forget(struct dev *dev, struct dev_node *node)
 	struct error err;
 	dev_node_signal(node, SIGTERM);
 	(void)!dev_wait_stopped(node, 1, DEV_STOP_US);
-	ctl_say(dev->ctl, "%s is no part of the cluster, and is not started any more", node->name);
+	ctl_say(dev->ctl, "%s is not a member of the cluster and will no longer be started", node->name);
 	if (dev_drop_node(dev, node, &err) != KV_OK)
 		return dev_fail(dev, &err);
 	return write_endpoints(dev);
@@ -191,7 +192,7 @@ static int run_remove(struct dev *dev, struct dev_node *node)
 	if (code != 0)
 		return code;
 	if (!dev_wait_stopped(node, 1, DEV_STOP_US)) {
-		ctl_say(dev->ctl, "%s has left and still runs; stopping it", node->name);
+		ctl_say(dev->ctl, "%s has left the cluster but is still running; stopping it", node->name);
 		dev_node_signal(node, SIGTERM);
 	}
 	ctl_say(dev->ctl, "%s has left the cluster", node->name);

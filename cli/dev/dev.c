@@ -128,26 +128,26 @@ enum kv_status dev_start_nodes(struct dev *dev, struct error *err)
 			status = dev_node_start(&dev->nodes[i], kvd, err);
 	}
 	for (unsigned i = 0; status == KV_OK && i < dev->count; i++) {
-		status = wait_until(&dev->nodes[i], has_addresses, NULL, "did not tell its addresses", err);
+		status = wait_until(&dev->nodes[i], has_addresses, NULL, "did not report its addresses", err);
 		if (status == KV_IO)
-			ctl_say(dev->ctl, "to go on without it: kvctl dev remove %s", dev->nodes[i].name);
+			ctl_say(dev->ctl, "to continue without it, run kvctl dev remove %s", dev->nodes[i].name);
 	}
 	return status;
 }
 
 enum kv_status dev_wait_addresses(struct dev_node *node, struct error *err)
 {
-	return wait_until(node, has_addresses, NULL, "did not tell its addresses", err);
+	return wait_until(node, has_addresses, NULL, "did not report its addresses", err);
 }
 
 enum kv_status dev_wait_answer(struct dev_node *node, struct dev_question *question, struct error *err)
 {
 	enum kv_status status = wait_until(node, has_answered, question,
-					   question->ready ? "did not get ready" : "did not answer", err);
+					   question->ready ? "did not become ready" : "did not respond", err);
 	const struct kv_error *why = &question->why;
 	if (status == KV_IO || why->status == KV_OK)
 		return status;
-	return error_set(err, why->status, "%s did not answer: %.180s", node->name, why->message);
+	return error_set(err, why->status, "%s did not respond: %.180s", node->name, why->message);
 }
 
 /** One address a line, of the nodes that have a status page. */
@@ -167,7 +167,7 @@ enum kv_status dev_write_endpoints(const struct dev *dev, struct buf *endpoints,
 	for (unsigned i = 0; i < dev->count; i++) {
 		char client[DEV_ADDRESS_SIZE], peer[DEV_ADDRESS_SIZE];
 		if (!dev_node_addresses(&dev->nodes[i], client, peer))
-			return error_set(err, KV_IO, "%s lost its addresses", dev->nodes[i].name);
+			return error_set(err, KV_IO, "cannot read the addresses of %s", dev->nodes[i].name);
 		buf_printf(endpoints, "%s%s", i ? "," : "", client);
 	}
 	CLEANUP(buf_release) struct buf line = BUF_INIT;

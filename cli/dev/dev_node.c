@@ -180,7 +180,7 @@ enum kv_status dev_node_start(struct dev_node *node, const char *kvd, struct err
 	node_path(node, "kvd.yaml", config);
 	node_path(node, "log", log);
 	if (pipe2(report, O_CLOEXEC) != 0)
-		return error_set(err, KV_IO, "cannot make a pipe: %s", strerror(errno));
+		return error_set(err, KV_IO, "cannot create a pipe: %s", strerror(errno));
 	pid_t pid = fork();
 	if (pid == 0)
 		become_kvd(kvd, config, log, report[1]);
@@ -240,7 +240,7 @@ bool dev_node_has_failed(struct dev_node *node, struct error *err)
 	node->child = 0;
 	last_words(node, &words);
 	keep_reason(&words);
-	error_set(err, KV_IO, "%s ended at once: %s", node->name, buf_cstr(&words));
+	error_set(err, KV_IO, "%s exited during startup: %s", node->name, buf_cstr(&words));
 	return true;
 }
 
@@ -317,9 +317,9 @@ enum kv_status dev_find_kvd(char ret[DEV_PATH_SIZE], struct error *err)
 	if (named && *named) {
 		if (snprintf(ret, DEV_PATH_SIZE, "%s", named) < DEV_PATH_SIZE && access(ret, X_OK) == 0)
 			return KV_OK;
-		return error_set(err, KV_NOT_FOUND, "KVD=%.160s is no program", named);
+		return error_set(err, KV_NOT_FOUND, "KVD=%.160s is not an executable file", named);
 	}
 	if (find_beside(ret) || find_in_path(ret))
 		return KV_OK;
-	return error_set(err, KV_NOT_FOUND, "there is no kvd beside kvctl or in PATH; name it with KVD=...");
+	return error_set(err, KV_NOT_FOUND, "cannot find kvd next to kvctl or in PATH; set KVD to its path");
 }

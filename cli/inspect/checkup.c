@@ -64,7 +64,7 @@ static void fill_settings(struct checkup_node *asked, struct doctor_node *n)
 	if (encrypted && client_auth && strcmp(client_auth, "false") == 0)
 		n->insecure = "tls.client_auth: false";
 	if (encrypted && mode && strcmp(mode, "required") != 0)
-		n->insecure = "a tls.mode that lets in who does not encrypt";
+		n->insecure = "a tls.mode that accepts unencrypted connections";
 	if (keep && text_duration_ms(keep, &number))
 		n->deletes_keep_ms = number;
 	n->test_settings = buf_cstr(&asked->test_settings);

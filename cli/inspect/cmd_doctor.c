@@ -38,9 +38,9 @@ static void append_verdict(const struct doctor *d, const struct doctor_survey *s
 {
 	size_t mend = doctor_to_mend(d), notes = d->count - mend;
 	if (mend == 0)
-		buf_printf(out, "nothing to mend on %zu node%s", s->node_count, s->node_count == 1 ? "" : "s");
+		buf_printf(out, "no problems found on %zu node%s", s->node_count, s->node_count == 1 ? "" : "s");
 	else
-		buf_printf(out, "%zu finding%s to mend", mend, mend == 1 ? "" : "s");
+		buf_printf(out, "%zu problem%s to fix", mend, mend == 1 ? "" : "s");
 	if (notes > 0)
 		buf_printf(out, "; %zu note%s", notes, notes == 1 ? "" : "s");
 }

@@ -320,7 +320,7 @@ static void show(struct ctl *ctl, const struct inquiry *q, const struct explain 
 	print_words(x, buf_cstr(&words), &notes);
 	if (ctl->args.bucket)
 		printf("bucket %u, ", ctl->args.bucket);
-	printf("partition %u, leaf %u, map %llu\n", q->location.partition, q->location.leaf,
+	printf("partition %u, Merkle tree leaf %u, map epoch %llu\n", q->location.partition, q->location.leaf,
 	       (unsigned long long)q->location.epoch);
 	struct output out;
 	output_begin(&out, OUTPUT_TABLE, columns, ARRAY_SIZE(columns));

@@ -188,7 +188,9 @@ int cmd_trace_show(struct ctl *ctl)
 		return code;
 	if (f.count == 0) {
 		if (code == 0)
-			ctl_say(ctl, "no node has a timeline of trace %s, or has it any more", f.trace_id);
+			ctl_say(ctl,
+				"no node has trace %s; nodes keep only recent traces, which kvctl trace ls lists",
+				f.trace_id);
 		return code ? code : 3;
 	}
 	qsort(f.list, f.count, sizeof(struct kv_kept_trace *), compare_part);

@@ -27,9 +27,11 @@ void check_copies(const struct doctor_survey *s, const struct rule *rule, struct
 	if (!all_up)
 		return; /* that is told already */
 	struct doctor_finding *f = doctor_find(d, rule, "cluster");
-	buf_printf(&f->what, "every key has %u replica%s: no node can be lost", s->replicas,
-		   s->replicas == 1 ? "" : "s");
-	buf_append_str(&f->next, "three replicas survive one node; the number is chosen when a cluster is formed");
+	buf_printf(&f->what, "the replication factor is %u: the cluster cannot tolerate a node failure",
+		   s->replicas);
+	buf_append_str(&f->next,
+		       "form a new cluster with --replicas 3 to tolerate one failure; the replication factor "
+		       "cannot be changed");
 }
 
 void check_balance(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
@@ -48,11 +50,11 @@ void check_balance(const struct doctor_survey *s, const struct rule *rule, struc
 		if (!n->normal || off <= 2 || off * 100 <= share * UNBALANCED_PCT)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "%s holds %u partitions; its share by weight is %llu", n->name, n->partitions,
-			   (unsigned long long)share);
+		buf_printf(&f->what, "%s holds %u partition%s, but its share by weight is %llu", n->name,
+			   n->partitions, text_plural(n->partitions), (unsigned long long)share);
 		buf_append_str(
 			&f->next,
-			"see kvctl cluster plan; zones of unequal size cannot be balanced, add nodes to the small ones");
+			"see kvctl cluster plan; if the zones differ in size, add nodes to the smaller ones");
 	}
 }
 
@@ -64,11 +66,13 @@ void check_hints(const struct doctor_survey *s, const struct rule *rule, struct 
 		if (!n->ready || n->hints_pending < most)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "%llu changes wait to be told to %s, which is up",
-			   (unsigned long long)n->hints_pending, n->name);
+		buf_printf(&f->what, "%llu hint%s pending for %s, although it is up",
+			   (unsigned long long)n->hints_pending, text_plural(n->hints_pending), n->name);
 		if (n->hints_growth > 0)
-			buf_printf(&f->what, ", and %lld more than a second ago", (long long)n->hints_growth);
-		buf_printf(&f->next, "see kvctl hint ls; %s cannot keep up: look at its load and disk", n->name);
+			buf_printf(&f->what, " (up by %lld in the last second)", (long long)n->hints_growth);
+		buf_printf(&f->next,
+			   "%s cannot keep up with hinted handoff; check its load and disk, and see kvctl hint ls",
+			   n->name);
 	}
 }
 
@@ -80,13 +84,14 @@ void check_hint_overflow(const struct doctor_survey *s, const struct rule *rule,
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		if (n->partitions_dirty > 0) /* too many, too old, or what it copies was owed to another */
-			buf_printf(&f->what, "%s may lack changes of %u partition%s that no hint names", n->name,
-				   n->partitions_dirty, n->partitions_dirty == 1 ? "" : "s");
+			buf_printf(&f->what, "%s may have missed writes in %u partition%s that hints do not cover",
+				   n->name, n->partitions_dirty, n->partitions_dirty == 1 ? "" : "s");
 		else
-			buf_printf(&f->what, "%s has no room for hints", n->name);
-		buf_append_str(&f->next,
-			       n->answers ? "wait: these partitions are compared as a whole (kvctl repair status)"
-					  : "start it; these partitions are then compared as a whole");
+			buf_printf(&f->what, "%s has no space left for hints", n->name);
+		buf_append_str(
+			&f->next,
+			n->answers ? "wait for anti-entropy repair of these partitions (kvctl repair status)"
+				   : "start the node; anti-entropy repair then brings these partitions up to date");
 	}
 }
 
@@ -99,14 +104,15 @@ void check_unverified(const struct doctor_survey *s, const struct rule *rule, st
 		if (!n->repair_known || age_ms < UNVERIFIED_MS)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "a partition of %s was not compared", n->name);
+		buf_printf(&f->what, "a partition of %s has not been compared", n->name);
 		if (n->unverified_peer)
 			buf_printf(&f->what, " with %s", n->unverified_peer);
 		buf_append_str(&f->what, " for ");
 		text_append_ms(&f->what, age_ms);
 		if (n->building > 0)
-			buf_printf(&f->what, "; %u cannot be yet", n->building);
-		buf_append_str(&f->next, "kvctl repair run --wait");
+			buf_printf(&f->what, "; %u partition%s cannot be compared yet", n->building,
+				   text_plural(n->building));
+		buf_append_str(&f->next, "run kvctl repair run --wait");
 	}
 }
 
@@ -117,11 +123,11 @@ void check_purge(const struct doctor_survey *s, const struct rule *rule, struct 
 		if (n->purge_blocked == 0)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "old deletions in %u partition%s of %s cannot be removed", n->purge_blocked,
+		buf_printf(&f->what, "old tombstones in %u partition%s of %s cannot be purged", n->purge_blocked,
 			   n->purge_blocked == 1 ? "" : "s", n->name);
 		if (n->purge_blocked_by)
-			buf_printf(&f->what, ": they wait for %s", n->purge_blocked_by);
-		buf_printf(&f->next, "start or replace %s; all replicas must take part",
+			buf_printf(&f->what, ": waiting for %s", n->purge_blocked_by);
+		buf_printf(&f->next, "start or replace %s; purging needs every replica",
 			   n->purge_blocked_by ? n->purge_blocked_by : "the node that is down");
 	}
 }
@@ -133,11 +139,11 @@ void check_ledger(const struct doctor_survey *s, const struct rule *rule, struct
 		if (n->ledger_dropped == 0)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "%s has dropped %llu values from its ledger before their time; %llu are kept",
-			   n->name, (unsigned long long)n->ledger_dropped, (unsigned long long)n->ledger_entries);
-		buf_append_str(
-			&f->next,
-			"see kvctl ledger ls for the keys; write keys that several clients write with -c strong");
+		buf_printf(&f->what, "%s has evicted %llu value%s from its conflict ledger early, and holds %llu",
+			   n->name, (unsigned long long)n->ledger_dropped, text_plural(n->ledger_dropped),
+			   (unsigned long long)n->ledger_entries);
+		buf_append_str(&f->next,
+			       "find the contended keys with kvctl ledger ls, and write them with -c strong");
 	}
 }
 
@@ -151,14 +157,14 @@ void check_moves(const struct doctor_survey *s, const struct rule *rule, struct 
 		if (!silent && (m->retries < MOVE_RETRIES || !m->error || !m->error[0]))
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, m->node);
-		buf_printf(&f->what, "partition %u gets no further on its way to %s", m->partition, m->node);
+		buf_printf(&f->what, "the move of partition %u to %s is stalled", m->partition, m->node);
 		if (silent) {
-			buf_append_str(&f->what, ": nothing heard for ");
+			buf_append_str(&f->what, ": no progress report for ");
 			text_append_ms(&f->what, m->age_ms);
 		} else if (m->error && m->error[0]) {
-			buf_printf(&f->what, ": %s (%u tries)", m->error, m->retries);
+			buf_printf(&f->what, ": %s (retries: %u)", m->error, m->retries);
 		}
-		buf_printf(&f->next, "kvctl move ls; look at %s and at the nodes it copies from", m->node);
+		buf_printf(&f->next, "see kvctl move ls; check %s and the nodes it copies from", m->node);
 	}
 }
 
@@ -167,9 +173,9 @@ void check_paused(const struct doctor_survey *s, const struct rule *rule, struct
 	if (!s->moves_paused)
 		return;
 	struct doctor_finding *f = doctor_find(d, rule, "cluster");
-	buf_printf(&f->what, "moves are paused; %u partition%s", s->moves_waiting,
+	buf_printf(&f->what, "partition moves are paused; %u partition%s", s->moves_waiting,
 		   s->moves_waiting == 1 ? " waits" : "s wait");
-	buf_append_str(&f->next, "kvctl cluster resume");
+	buf_append_str(&f->next, "run kvctl cluster resume");
 }
 
 void check_staged(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
@@ -177,8 +183,9 @@ void check_staged(const struct doctor_survey *s, const struct rule *rule, struct
 	if (!s->staged || !s->staged[0])
 		return;
 	struct doctor_finding *f = doctor_find(d, rule, "cluster");
-	buf_printf(&f->what, "a change is staged and not begun: %s", s->staged);
-	buf_append_str(&f->next, "kvctl cluster plan, then kvctl cluster commit or kvctl cluster discard");
+	buf_printf(&f->what, "a change is staged but not committed: %s", s->staged);
+	buf_append_str(&f->next,
+		       "review it with kvctl cluster plan, then run kvctl cluster commit or kvctl cluster discard");
 }
 
 void check_load(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
@@ -188,8 +195,8 @@ void check_load(const struct doctor_survey *s, const struct rule *rule, struct d
 		if (n->overloaded == 0)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "%s refused %llu requests within the last second: it has too much to do",
-			   n->name, (unsigned long long)n->overloaded);
-		buf_append_str(&f->next, "kvctl top shows what it is asked for; slow clients down, or add nodes");
+		buf_printf(&f->what, "%s is overloaded and refused %llu request%s in the last second", n->name,
+			   (unsigned long long)n->overloaded, text_plural(n->overloaded));
+		buf_append_str(&f->next, "inspect its load with kvctl top; reduce the request rate, or add nodes");
 	}
 }

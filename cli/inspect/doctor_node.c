@@ -45,9 +45,9 @@ static bool waits_for_clocks(const struct doctor_survey *s)
 
 static void advise_on_setback(const struct doctor_survey *s, struct buf *next)
 {
-	buf_append_str(next, "check the clocks (chronyc tracking); if they are right now, wait");
+	buf_append_str(next, "check the clocks (chronyc tracking); if they are now correct, wait");
 	if (waits_for_clocks(s))
-		buf_printf(next, ", or resume writes at once with kvctl config set clock.offset %llus",
+		buf_printf(next, ", or resume writes immediately with kvctl config set clock.offset %llus",
 			   (unsigned long long)offset_to_resume_s(s));
 	else
 		buf_append_str(next, ", or replace the node");
@@ -58,14 +58,14 @@ void check_majority(const struct doctor_survey *s, const struct rule *rule, stru
 	if (s->without_majority == 0)
 		return;
 	struct doctor_finding *f = doctor_find(d, rule, "cluster");
-	buf_printf(&f->what, "%u of %u partitions have no majority of their replicas", s->without_majority,
-		   s->partitions);
+	buf_printf(&f->what, "%u of %u partitions have no quorum", s->without_majority, s->partitions);
 	if (waits_for_clocks(s)) {
 		advise_on_setback(s, &f->next);
 		return;
 	}
-	buf_append_str(&f->next,
-		       "start the nodes that are down; if they are gone for ever, see kvctl help unsafe recover");
+	buf_append_str(
+		&f->next,
+		"start the nodes that are down; if they are permanently lost, see kvctl help unsafe recover");
 }
 
 void check_down(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
@@ -76,17 +76,18 @@ void check_down(const struct doctor_survey *s, const struct rule *rule, struct d
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		if (n->replaced && n->normal) {
-			buf_printf(&f->what,
-				   "what runs at %s's address has not its data and is not part of the cluster",
-				   n->name);
+			buf_printf(
+				&f->what,
+				"the process at %s's address does not have that node's data and is not a member of the cluster",
+				n->name);
 			buf_printf(
 				&f->next,
-				"start it with its data directory; if that is lost, kvctl node add %s --replace %s",
+				"restart it with its data directory; if that is lost, run kvctl node add %s --replace %s",
 				n->peer_address, n->name);
 			continue;
 		}
-		buf_printf(&f->what, "%s does not answer (%s)", n->name, n->error ? n->error : "no answer");
-		buf_append_str(&f->next, "look at its log and start it; if it is dead, ");
+		buf_printf(&f->what, "%s is not responding (%s)", n->name, n->error ? n->error : "no answer");
+		buf_append_str(&f->next, "check its log and start it; if it is permanently lost, run ");
 		if (n->staged)
 			buf_append_str(&f->next, "kvctl cluster discard");
 		else if (!n->normal) /* nobody has to take its place */
@@ -105,22 +106,22 @@ void check_ready(const struct doctor_survey *s, const struct rule *rule, struct 
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		if (n->clock_wait_ms > 0) {
 			buf_printf(&f->what,
-				   "%s's clock went back: it does not serve requests that write for another ",
+				   "%s's clock went backwards: it refuses requests that write for another ",
 				   n->name);
 			text_append_ms(&f->what, n->clock_wait_ms);
 			f->why =
-				"versions must never go back, so it waits until its clock has passed those it has used";
+				"versions must never decrease, so the node waits until its clock passes the last version it issued";
 			advise_on_setback(s, &f->next);
 			continue;
 		}
-		buf_printf(&f->what, "%s runs for ", n->name);
+		buf_printf(&f->what, "%s has been running for ", n->name);
 		text_append_ms(&f->what, n->uptime_ms);
-		buf_append_str(&f->what, " and does not serve requests");
+		buf_append_str(&f->what, " but is not serving requests");
 		if (n->uptime_ms < STARTING_MS)
 			f->severity = DOCTOR_NOTE;
 		buf_append_str(&f->next, n->uptime_ms < STARTING_MS
-						 ? "wait: it waits for its clock, or reads what it has"
-						 : "look at its log and at its clock (chronyc tracking)");
+						 ? "wait; it is loading its data or waiting for its clock"
+						 : "check its log and its clock (chronyc tracking)");
 	}
 }
 
@@ -144,10 +145,10 @@ void check_links(const struct doctor_survey *s, const struct rule *rule, struct 
 		if (n->seen_down_by == 0 || missed_by_a_missed_one(s, n))
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "%s answers here, and %u other node%s cannot reach it", n->name,
+		buf_printf(&f->what, "%s responds to kvctl, but %u other node%s cannot reach it", n->name,
 			   n->seen_down_by, n->seen_down_by == 1 ? "" : "s");
 		buf_printf(&f->next, "check the network from %s to %s's peer address (kvctl node ls)",
-			   n->seen_down_by_one ? n->seen_down_by_one : "the others", n->name);
+			   n->seen_down_by_one ? n->seen_down_by_one : "the other nodes", n->name);
 	}
 }
 
@@ -163,10 +164,11 @@ void check_versions(const struct doctor_survey *s, const struct rule *rule, stru
 		if (strcmp(first->version, n->version) == 0)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, "cluster");
-		buf_printf(&f->what, "%s runs version %s and %s version %s", first->name, first->version, n->name,
-			   n->version);
-		buf_append_str(&f->next,
-			       "finish the upgrade: restart the older nodes with the newer program, one by one");
+		buf_printf(&f->what, "%s runs version %s, but %s runs version %s", first->name, first->version,
+			   n->name, n->version);
+		buf_append_str(
+			&f->next,
+			"finish the rolling upgrade: restart the older nodes with the new version, one at a time");
 		return;
 	}
 }
@@ -206,7 +208,7 @@ void check_clocks(const struct doctor_survey *s, const struct rule *rule, struct
 		buf_printf(&f->what, " %s the others'", skew > 0 ? "ahead of" : "behind");
 		if (size >= SKEW_CRITICAL_MS)
 			f->severity = DOCTOR_CRITICAL;
-		buf_printf(&f->next, "have %s's clock synchronised (chronyc tracking, timedatectl)", n->name);
+		buf_printf(&f->next, "synchronize %s's clock (chronyc tracking, timedatectl)", n->name);
 	}
 }
 
@@ -219,13 +221,13 @@ void check_room(const struct doctor_survey *s, const struct rule *rule, struct d
 		if (!n->disk_low && (n->disk_free_pct == 0 || n->disk_free_pct >= DISK_WARNING_PCT))
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "%u%% of %s's disk are free%s", n->disk_free_pct, n->name,
-			   n->disk_low ? ", and it refuses values that take more" : "");
+		buf_printf(&f->what, "%u%% of %s's disk is free%s", n->disk_free_pct, n->name,
+			   n->disk_low ? ", and it refuses writes that need more space" : "");
 		if (n->disk_low || n->disk_free_pct < DISK_CRITICAL_PCT)
 			f->severity = DOCTOR_CRITICAL;
 		buf_printf(
 			&f->next,
-			"make room on %s's disk (kvctl backup ls tells of copies there), or add a node (kvctl node add ADDRESS)",
+			"free disk space on %s (kvctl backup ls lists its backups), or add a node (kvctl node add ADDRESS)",
 			n->name);
 	}
 }
@@ -239,12 +241,12 @@ void check_disk_speed(const struct doctor_survey *s, const struct rule *rule, st
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		buf_printf(&f->what, "%s's disk is slow", n->name);
 		if (n->disk_p99_us > 0) {
-			buf_append_str(&f->what, ": the slowest hundredth of its synced writes takes ");
+			buf_append_str(&f->what, ": the p99 latency of writes with fsync is ");
 			text_append_us(&f->what, n->disk_p99_us);
 		}
 		if (n->write_stopped)
-			buf_append_str(&f->what, "; the storage engine holds writes back until it has caught up");
-		buf_printf(&f->next, "look at %s's disk (iostat -x 1) and at what else uses it", n->name);
+			buf_append_str(&f->what, "; the storage engine is stalling writes until it catches up");
+		buf_printf(&f->next, "check %s's disk (iostat -x 1) and what else is using it", n->name);
 	}
 }
 
@@ -255,10 +257,11 @@ void check_damage(const struct doctor_survey *s, const struct rule *rule, struct
 		if (n->damaged == 0)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "%s has met a record that does not match its checksum", n->name);
+		buf_printf(&f->what, "%s has found a record that does not match its checksum", n->name);
 		if (n->damaged > 1) /* one record or several */
 			buf_printf(&f->what, ", %llu times", (unsigned long long)n->damaged);
-		buf_printf(&f->next, "stop it, then kvctl node add ADDRESS --replace %s, then kvctl cluster commit",
+		buf_printf(&f->next,
+			   "stop the node, then run kvctl node add ADDRESS --replace %s and kvctl cluster commit",
 			   n->name);
 	}
 }
@@ -275,7 +278,7 @@ void check_insecure(const struct doctor_survey *s, const struct rule *rule, stru
 		buf_printf(&f->what, "%s has %s", n->name, n->insecure);
 		buf_append_str(
 			&f->next,
-			"give nodes and clients certificates (docs/operating.md), or let only trusted ones reach its ports");
+			"set up mutual TLS (docs/operating.md), or allow only trusted hosts to reach its ports");
 	}
 }
 
@@ -287,7 +290,7 @@ void check_certificate(const struct doctor_survey *s, const struct rule *rule, s
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		buf_printf(&f->what, "%s's certificate ", n->name);
-		buf_append_str(&f->what, n->certificate_left_s ? "ends in " : "has ended");
+		buf_append_str(&f->what, n->certificate_left_s ? "expires in " : "has expired");
 		if (n->certificate_left_s)
 			text_append_ms(&f->what, n->certificate_left_s * 1000);
 		if (n->certificate_left_s < CERTIFICATE_CRITICAL_S)
@@ -304,11 +307,11 @@ void check_keep(const struct doctor_survey *s, const struct rule *rule, struct d
 		if (!n->settings_known || n->deletes_keep_ms == 0 || n->deletes_keep_ms >= KEEP_LEAST_MS)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, "cluster");
-		buf_append_str(&f->what, "deletions are kept for ");
+		buf_append_str(&f->what, "tombstones are kept for only ");
 		text_append_ms(&f->what, n->deletes_keep_ms);
-		buf_append_str(&f->what, " (deletes.keep), and hints for ");
+		buf_append_str(&f->what, " (deletes.keep), but hints are kept for ");
 		text_append_ms(&f->what, KEEP_LEAST_MS);
-		buf_append_str(&f->next, "kvctl config set deletes.keep 4h");
+		buf_append_str(&f->next, "run kvctl config set deletes.keep 4h");
 		return; /* the same on all nodes */
 	}
 }
@@ -321,7 +324,7 @@ void check_test_settings(const struct doctor_survey *s, const struct rule *rule,
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		buf_printf(&f->what, "%s has %s set", n->name, n->test_settings);
-		buf_printf(&f->next, "take it out of %s's configuration and restart it", n->name);
+		buf_printf(&f->next, "remove it from %s's configuration and restart the node", n->name);
 	}
 }
 
@@ -332,8 +335,9 @@ void check_waiting_settings(const struct doctor_survey *s, const struct rule *ru
 		if (!n->waiting_settings || !n->waiting_settings[0])
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "%s's file has changed: %s", n->name, n->waiting_settings);
-		buf_printf(&f->next, "restart %s when it suits (kvctl config diff)", n->name);
+		buf_printf(&f->what, "%s's configuration file has changes that need a restart: %s", n->name,
+			   n->waiting_settings);
+		buf_printf(&f->next, "restart %s when convenient (see kvctl config diff)", n->name);
 	}
 }
 
@@ -344,8 +348,9 @@ void check_config(const struct doctor_survey *s, const struct rule *rule, struct
 		if (!n->config_refused)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
-		buf_printf(&f->what, "%s's configuration file has a mistake", n->name);
-		buf_printf(&f->next, "kvctl config check FILE on its machine tells which; then send %s SIGHUP",
+		buf_printf(&f->what, "%s's configuration file is invalid", n->name);
+		buf_printf(&f->next,
+			   "run kvctl config check FILE on that machine, fix the errors, then send %s SIGHUP",
 			   n->name);
 	}
 }
@@ -358,10 +363,10 @@ void check_files(const struct doctor_survey *s, const struct rule *rule, struct 
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
 		buf_printf(&f->what,
-			   "%s may open %llu files, which is room for %llu of the %llu connections it is to take",
+			   "%s may open only %llu files, enough for %llu of its %llu configured connections",
 			   n->name, (unsigned long long)n->open_files_max, (unsigned long long)n->connections_max,
 			   (unsigned long long)n->connections_wanted);
-		buf_printf(&f->next, "raise the limit of open files (ulimit -n, LimitNOFILE=) on %s and restart it",
+		buf_printf(&f->next, "raise the open file limit (ulimit -n, LimitNOFILE=) on %s and restart it",
 			   n->name);
 	}
 }

@@ -140,30 +140,30 @@ static void append_newest(const struct explain *x, struct buf *out)
 {
 	char version[KV_VERSION_TEXT_SIZE];
 	if (!x->newest) {
-		buf_append_str(out, "there is no such key");
+		buf_append_str(out, "the key does not exist");
 		return;
 	}
 	const struct kv_explanation *e = &x->newest->e;
 	kv_version_format(e->version, version);
 	if (e->tombstone) {
-		buf_printf(out, "it is deleted, version %s", version);
+		buf_printf(out, "the key is deleted, version %s", version);
 		return;
 	}
 	buf_printf(out, "version %s, ", version);
 	text_append_size(out, e->value_size);
 	if (is_expired(x, x->newest))
-		buf_append_str(out, ", whose time to live has ended");
+		buf_append_str(out, ", expired");
 }
 
 static void append_missing_majority(const struct explain *x, struct buf *out)
 {
 	if (x->moving)
-		buf_printf(out, "%u of %u present and %u of %u new replicas serve it", x->old_serving, x->old_count,
-			   x->next_serving, x->next_count);
+		buf_printf(out, "%u of %u current and %u of %u new replicas are available", x->old_serving,
+			   x->old_count, x->next_serving, x->next_count);
 	else
-		buf_printf(out, "%u of %u replicas serve%s it", x->old_serving, x->old_count,
-			   x->old_serving == 1 ? "s" : "");
-	buf_append_str(out, ": no majority, so strong requests for it fail; eventual ones ");
+		buf_printf(out, "%u of %u replica%s %s available", x->old_serving, x->old_count,
+			   text_plural(x->old_count), x->old_serving == 1 ? "is" : "are");
+	buf_append_str(out, ": no quorum, so strong requests for this key fail; eventual requests ");
 	CLEANUP(buf_release) struct buf names = BUF_INIT;
 	if (append_names(x, pick_serving, &names) > 0)
 		buf_printf(out, "are served by %s", buf_cstr(&names));
@@ -177,9 +177,9 @@ static void append_behind_names(const struct explain *x, struct buf *out)
 		buf_append_str(out, " is behind");
 	else
 		buf_append_str(out, " are behind");
-	buf_append_str(out, "; the newest is ");
+	buf_append_str(out, "; the newest copy is ");
 	if (x->newest->e.tombstone)
-		buf_append_str(out, "a deletion: ");
+		buf_append_str(out, "a tombstone: ");
 	append_newest(x, out);
 	buf_append_str(out, ", on ");
 	append_names(x, pick_holder, out);
@@ -191,16 +191,18 @@ void explain_words(const struct explain *x, struct buf *out)
 	const char *which = x->filling > 0 ? "present " : "";
 	switch (x->state) {
 	case EXPLAIN_AGREE:
-		buf_printf(out, "all %u %sreplicas agree: ", filled, which);
+		if (filled == 1)
+			buf_printf(out, "the only %sreplica reports: ", which);
+		else
+			buf_printf(out, "all %u %sreplicas agree: ", filled, which);
 		append_newest(x, out);
 		return;
 	case EXPLAIN_NOWHERE:
-		buf_printf(out,
-			   "none of the %u %sreplicas has it: it was never written, or its deletion is forgotten",
-			   filled, which);
+		buf_printf(out, "no %sreplica has the key: it was never written, or its tombstone was purged",
+			   which);
 		return;
 	case EXPLAIN_PARTIAL:
-		buf_printf(out, "%u of %u replicas answer and agree: ", x->answering, x->members);
+		buf_printf(out, "%u of %u replicas responded and agree: ", x->answering, x->members);
 		append_newest(x, out);
 		return;
 	case EXPLAIN_BEHIND:
@@ -213,7 +215,7 @@ void explain_words(const struct explain *x, struct buf *out)
 		CLEANUP(buf_release) struct buf names = BUF_INIT;
 		size_t count = append_names(x, pick_damaged, &names);
 		if (count == 0)
-			buf_append_str(out, "replicas hold different values under one version");
+			buf_append_str(out, "replicas hold different values with the same version");
 		else
 			buf_printf(out, "the record%s on %s %s damaged", count == 1 ? "" : "s", buf_cstr(&names),
 				   count == 1 ? "is" : "are");
@@ -236,7 +238,8 @@ static bool append_keepers(const struct explain *x, const struct explain_node *n
 			if (hint->target != n->index)
 				continue;
 			buf_printf(out, "%s%s", any ? " and " : "",
-				   hint->key ? "a hint waits on " : "its whole partition is marked on ");
+				   hint->key ? "a hint is pending on "
+					     : "the whole partition is marked for repair on ");
 			buf_append_str(out, keeper->name);
 			any = true;
 		}
@@ -249,21 +252,21 @@ static void note_behind(const struct explain *x, const struct explain_node *n, s
 	char version[KV_VERSION_TEXT_SIZE];
 	kv_version_format(n->e.version, version);
 	if (is_none(n->e.copy))
-		buf_printf(out, "%s has nothing of it; ", n->name);
+		buf_printf(out, "%s has no copy; ", n->name);
 	else
-		buf_printf(out, "%s has %s %s; ", n->name, n->e.tombstone ? "deletion" : "version", version);
+		buf_printf(out, "%s has %s %s; ", n->name, n->e.tombstone ? "a tombstone with version" : "version",
+			   version);
 	if (append_keepers(x, n, out))
-		buf_append_str(out, " and is delivered when it is reached\n");
+		buf_append_str(out, "; the write is delivered when the node is reachable\n");
 	else
 		buf_append_str(
 			out,
-			"no hint waits for it: a strong read of the key brings it up to date, and so does the next "
-			"comparison (kvctl repair run)\n");
+			"no hint is pending; a strong read of the key or the next anti-entropy repair (kvctl repair run) will update it\n");
 }
 
 static void note_silent(const struct explain *x, const struct explain_node *n, struct buf *out)
 {
-	buf_printf(out, "%s does not answer (%s)", n->name, n->error ? n->error : "no answer");
+	buf_printf(out, "%s is not responding (%s)", n->name, n->error ? n->error : "no answer");
 	CLEANUP(buf_release) struct buf keepers = BUF_INIT;
 	if (append_keepers(x, n, &keepers))
 		buf_printf(out, "; %s", buf_cstr(&keepers));
@@ -275,22 +278,21 @@ static void note_damaged(const struct explain *x, const struct explain_node *n, 
 	CLEANUP(buf_release) struct buf holders = BUF_INIT;
 	buf_printf(out,
 		   n->e.disk == KV_ON_DISK_UNREADABLE
-			   ? "%s cannot read the block its record is in (its checksum is wrong)"
+			   ? "%s cannot read the block that holds the record (checksum mismatch)"
 			   : "%s has a record that does not match its checksum",
 		   n->name);
 	if (n->e.in_memory)
 		buf_append_str(out, "; it still has the value in memory");
-	buf_append_str(
-		out,
-		". It stops when it needs the record, and does not take it from others as if nothing had been: "
-		"what it promised is lost with it. Stop and replace it: kvctl node add ADDRESS --replace ");
+	buf_append_str(out, ". The node stops when it needs this record. It cannot safely copy it from other "
+			    "replicas, because the record may have held a Paxos promise. Stop the node and replace "
+			    "it: kvctl node add ADDRESS --replace ");
 	buf_printf(out, "%s, then kvctl cluster commit", n->name);
 	size_t count = append_names(x, pick_holder, &holders);
 	if (count > 0)
-		buf_printf(out, ". Nothing is lost: %s %s whole", buf_cstr(&holders),
-			   count == 1 ? "has it" : "have it");
+		buf_printf(out, ". No data is lost: %s %s an intact copy", buf_cstr(&holders),
+			   count == 1 ? "has" : "have");
 	else
-		buf_append_str(out, ". No other replica that answers has the key");
+		buf_append_str(out, ". No other responding replica has the key");
 	buf_append_str(out, "\n");
 }
 
@@ -298,17 +300,17 @@ static const char *stage_word(enum kv_move_stage stage)
 {
 	switch (stage) {
 	case KV_MOVE_WAITING:
-		return "has not begun";
+		return "has not started copying";
 	case KV_MOVE_OPENING:
-		return "asks the present ones for their floors";
+		return "is fetching the Paxos ballot floors from the current replicas";
 	case KV_MOVE_COPYING:
-		return "copies";
+		return "is copying the data";
 	case KV_MOVE_CHECKING:
-		return "compares what it copied";
+		return "is verifying the copied data";
 	case KV_MOVE_DONE:
-		return "has everything and waits for the map";
+		return "has all the data and is waiting for the new cluster map";
 	}
-	return "is at a stage this kvctl does not know";
+	return "is in a stage that this version of kvctl does not know";
 }
 
 static void note_moving(const struct explain *x, const struct explain_node *n, struct buf *out)
@@ -319,7 +321,7 @@ static void note_moving(const struct explain *x, const struct explain_node *n, s
 			buf_printf(out, " and %s", stage_word(n->e.stage));
 		buf_append_str(out, "\n");
 	} else if (n->old && !n->next) {
-		buf_printf(out, "%s is a replica until the move of the partition is done\n", n->name);
+		buf_printf(out, "%s remains a replica until the partition move finishes\n", n->name);
 	}
 }
 
@@ -327,21 +329,21 @@ static void note_copy(const struct explain *x, const struct explain_node *n, str
 {
 	const struct kv_explanation *e = &n->e;
 	if (contradicts(x, n))
-		buf_printf(out, "%s has another value than %s under the same version: report this\n", n->name,
-			   x->newest->name);
+		buf_printf(out,
+			   "%s and %s hold different values with the same version; please report this as a bug\n",
+			   n->name, x->newest->name);
 	if (has_copy(n) && e->weak)
 		buf_printf(
 			out,
-			"%s's copy is weak: it came below a ballot promised before and counts for no majority until a "
-			"strong read or write settles the key\n",
+			"%s's copy is weak: it was stored under a newer Paxos promise, and does not count towards a quorum until a strong read or write settles the key\n",
 			n->name);
 	if (has_copy(n) && kv_version_compare(e->copy, e->promised) < 0)
 		buf_printf(
 			out,
-			"%s has promised a ballot above its copy: a conditional write is under way or was given up\n",
+			"%s has promised a Paxos ballot newer than its copy: a conditional write is in flight or was abandoned\n",
 			n->name);
 	if (e->writing)
-		buf_printf(out, "%s is just writing it to its disk\n", n->name);
+		buf_printf(out, "%s is writing the key to disk\n", n->name);
 	if (!e->serves && is_member(n) && !is_joining(n))
 		buf_printf(out, "%s does not serve the partition yet\n", n->name);
 }
@@ -350,9 +352,10 @@ static void note_node(const struct explain *x, const struct explain_node *n, str
 {
 	if (!is_member(n)) {
 		if (has_copy(n))
-			buf_printf(out,
-				   "%s is no replica and still has a copy, which is removed when nobody needs it\n",
-				   n->name);
+			buf_printf(
+				out,
+				"%s is not a replica but still has a copy, which will be removed once it is no longer needed\n",
+				n->name);
 		return;
 	}
 	if (x->moving)
@@ -377,8 +380,10 @@ static void note_maps(const struct explain *x, struct buf *out)
 	for (size_t i = 0; i < x->count; i++) {
 		const struct explain_node *n = &x->nodes[i];
 		if (n->answers && is_member(n) && n->e.config_epoch < newest)
-			buf_printf(out, "%s knows the partition's replicas as of map %llu, others as of %llu\n",
-				   n->name, (unsigned long long)n->e.config_epoch, (unsigned long long)newest);
+			buf_printf(
+				out,
+				"%s has the partition's replica set from map epoch %llu, while other nodes have epoch %llu\n",
+				n->name, (unsigned long long)n->e.config_epoch, (unsigned long long)newest);
 	}
 }
 
@@ -391,19 +396,18 @@ void explain_notes(const struct explain *x, struct buf *out)
 	if (x->moving)
 		buf_append_str(
 			out,
-			"the partition is moving: strong requests need a majority of its present and of its new "
-			"replicas\n");
+			"the partition is moving: strong requests need a quorum of both the current and the new replicas\n");
 	for (size_t i = 0; i < x->count; i++)
 		note_node(x, &x->nodes[i], out);
 	note_maps(x, out);
 	if (x->state == EXPLAIN_BEHIND && x->holders * 2 <= x->members && x->answering == x->members)
 		buf_printf(
 			out,
-			"the newest version is on %u of %u replicas: an eventual write on its way, or a strong one that met "
-			"no majority; the next strong read settles it\n",
+			"the newest version is on %u of %u replicas: either an eventual write is still replicating, or a strong write did not reach a quorum; the next strong read settles it\n",
 			x->holders, x->members);
 	if (x->newest && x->newest->e.fence != 0)
-		buf_printf(out, "writes with a fence need at least %llu\n", (unsigned long long)x->newest->e.fence);
+		buf_printf(out, "writes with a fencing token need a token of at least %llu\n",
+			   (unsigned long long)x->newest->e.fence);
 }
 
 /* ---- Names ---- */

@@ -26,6 +26,9 @@ void text_append_ms(struct buf *out, uint64_t ms);
 /** Appends a number of bytes for people: "812 B", "3.4 MiB". */
 void text_append_size(struct buf *out, uint64_t size);
 
+/** The ending of a regular English noun after COUNT: "" for 1, otherwise "s". */
+static inline const char *text_plural(uint64_t count) { return count == 1 ? "" : "s"; }
+
 /** True if BYTES are well-formed UTF-8 (NUL is a character like others). */
 bool text_is_utf8(struct slice bytes);
 

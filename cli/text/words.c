@@ -66,7 +66,7 @@ bool words_split(struct words *words, const char *line, struct buf *why)
 {
 	if (split(words, line, /* begun= */ false))
 		return true;
-	buf_append_str(why, "a quote is left open");
+	buf_append_str(why, "unterminated quote");
 	return false;
 }
 

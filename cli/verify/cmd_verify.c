@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "cli/ctl/progress.h"
 #include "cli/text/interrupt.h"
+#include "cli/text/text.h"
 #include "cli/verify/commands.h"
 #include "cli/verify/verify_end.h"
 #include "cli/verify/verify_report.h"
@@ -121,7 +122,7 @@ static int run_checks(struct run *run)
 	if (interrupt_pending())
 		return INTERRUPT_EXIT_CODE;
 	if (run->load.refused.status != KV_OK)
-		return ctl_fail(run->ctl, "the load", &run->load.refused);
+		return ctl_fail(run->ctl, "the workload", &run->load.refused);
 	enum kv_status status = verify_end_read(&run->end, &err);
 	if (interrupt_pending())
 		return INTERRUPT_EXIT_CODE;
@@ -133,25 +134,26 @@ static int run_checks(struct run *run)
 	/* What was answered is right, but the end is not known: that is no PASS. */
 	run->result.judged = status == KV_OK && was_any_done(&run->load.history);
 	if (status != KV_OK)
-		return ctl_fail(run->ctl, "a closing read", &err);
-	return run->result.judged ? 0
-				  : ctl_fail(run->ctl, "no write was carried out",
-					     &(struct kv_error){.status = KV_UNAVAILABLE});
+		return ctl_fail(run->ctl, "a final read", &err);
+	return run->result.judged
+		       ? 0
+		       : ctl_fail(run->ctl, "no write succeeded", &(struct kv_error){.status = KV_UNAVAILABLE});
 }
 
 static int clean(struct run *run)
 {
 	struct kv_error err;
 	if (run->ctl->args.keep) {
-		ctl_say(run->ctl, "kept %u keys in bucket %u", run->load.plan.key_count, run->load.bucket);
+		ctl_say(run->ctl, "kept %u key%s in bucket %u", run->load.plan.key_count,
+			text_plural(run->load.plan.key_count), run->load.bucket);
 		return 0;
 	}
 	uint32_t left = verify_end_clean(&run->end, &err);
 	run->result.cleaned = left == 0;
 	if (left == 0)
 		return 0;
-	ctl_say(run->ctl, "%u keys are left in bucket %u", left, run->load.bucket);
-	return err.status == KV_OK ? 1 : ctl_fail(run->ctl, "taking the keys away", &err);
+	ctl_say(run->ctl, "could not delete %u key%s from bucket %u", left, text_plural(left), run->load.bucket);
+	return err.status == KV_OK ? 1 : ctl_fail(run->ctl, "deleting the test keys", &err);
 }
 
 /* --- the command --- */
@@ -205,7 +207,7 @@ int cmd_verify(struct ctl *ctl)
 	struct run run = {.ctl = ctl};
 	struct kv_error err;
 	if (args_given(&ctl->args, FLAG_KEYS) && ctl->args.keys > VERIFY_BUSY_MAX)
-		return ctl_usage(ctl, "at most %u keys at a time", VERIFY_BUSY_MAX);
+		return ctl_usage(ctl, "--keys must be at most %u", VERIFY_BUSY_MAX);
 	if (!ctl_open(ctl, NULL))
 		return status_exit_code(KV_INVALID);
 	if (kv_nodes(ctl->client, &run.nodes, &run.node_count, &err) != KV_OK)

@@ -2,6 +2,7 @@
 #include "cli/verify/verify_end.h"
 
 #include "base/clock.h"
+#include "cli/text/text.h"
 #include "cli/verify/verify_request.h"
 #include "cli/verify/verify_value.h"
 #include "verify/verify.h"
@@ -90,7 +91,7 @@ static bool survey_locate(struct survey *s, uint32_t key)
 	verify_plan_key(&s->end->load->plan, key, text);
 	s->first[key] = s->replicas->count;
 	if (kv_locate(s->end->client, kv_slice_str(text), &location, &err) != KV_OK) {
-		buf_printf(s->why, "where the keys live: %s", err.message);
+		buf_printf(s->why, "cannot locate the keys: %s", err.message);
 		return false;
 	}
 	for (uint32_t i = 0; i < location.node_count; i++) {
@@ -156,7 +157,7 @@ static bool survey_scan(const struct survey *s, uint16_t node)
 	}
 	if (err.status == KV_NOT_FOUND)
 		return true;
-	buf_printf(s->why, "what %s holds: %s", name_of(e, node), err.message);
+	buf_printf(s->why, "cannot read the copies on %s: %s", name_of(e, node), err.message);
 	return false;
 }
 
@@ -193,7 +194,8 @@ static bool survey_run(struct survey *s)
 	struct kv_cluster_info info;
 	struct kv_error err;
 	if (kv_cluster_info(s->end->client, &info, &err) == KV_OK && info.move_count > 0) {
-		buf_printf(s->why, "%u partitions are moving to other nodes", info.move_count);
+		buf_printf(s->why, "%u partition%s moving to other nodes", info.move_count,
+			   text_plural(info.move_count));
 		return false;
 	}
 	for (uint32_t key = 0; key < count; key++) {

@@ -155,7 +155,7 @@ static void put_content(const struct verify_example *x, uint64_t content, struct
 			more++;
 	}
 	if (content == CONTENT_FOREIGN)
-		buf_append_str(out, "foreign bytes");
+		buf_append_str(out, "unrecognized bytes");
 	else if (content == CONTENT_NONE)
 		buf_append_str(out, "nothing");
 	else if (content_is_number(content, &number))
@@ -211,7 +211,7 @@ static void put_asked(const struct verify_example *x, const struct history_op *o
 static void put_answer(const struct verify_example *x, const struct history_op *op, struct buf *out)
 {
 	if (op->outcome == HISTORY_PENDING) {
-		buf_append_str(out, "may have happened");
+		buf_append_str(out, "may have been applied");
 		return;
 	}
 	if (op->kind == HISTORY_GET && op->outcome == HISTORY_DONE)
@@ -308,10 +308,10 @@ static void put_hidden(const struct verify_example *x, struct buf *out)
 		sum += x->shown[i] ? 0 : x->history->ops[i].delta;
 	if (hidden == 0)
 		return;
-	buf_printf(out, "  and %" PRIu32 " write%s more", hidden, hidden == 1 ? "" : "s");
+	buf_printf(out, "  and %" PRIu32 " more write%s", hidden, hidden == 1 ? "" : "s");
 	if (sum != 0)
-		buf_printf(out, ", which add %" PRId64 " in all", sum);
-	buf_append_str(out, "; whether they happened or not, it does not help\n");
+		buf_printf(out, ", adding %" PRId64 " in total", sum);
+	buf_append_str(out, "; the check fails whether or not they were applied\n");
 }
 
 static usec_t first_shown_us(const struct verify_example *x)

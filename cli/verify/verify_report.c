@@ -5,6 +5,7 @@
 
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"
+#include "cli/text/text.h"
 #include "cli/verify/verify_example.h"
 #include "verify/check_kept.h"
 #include "verify/shorten.h"
@@ -161,9 +162,10 @@ static void show_failure(const struct verify_load *l, const struct verify_result
 	buf_printf(out, "FAIL  %s: ", r->verdict.check);
 	verify_example_message(&x, out);
 	buf_printf(out,
-		   "\n\nKey %s, %" PRIu32 " of %" PRIu32
-		   " operations; milliseconds, and versions numbered from the oldest:\n",
-		   key, x.shown_count, r->key_ops);
+		   "\n\n"
+		   "Key %s, %" PRIu32 " of %" PRIu32
+		   " operation%s; times are in milliseconds, and versions are numbered from the oldest:\n",
+		   key, x.shown_count, r->key_ops, text_plural(r->key_ops));
 	verify_example_text(&x, out);
 	buf_append_u8(out, '\n');
 	verify_example_release(&x);
@@ -204,11 +206,13 @@ static void show(const struct verify_load *l, const struct verify_result *r, con
 	else
 		buf_printf(&text, "%s  ", r->judged ? "PASS" : "----");
 	buf_printf(&text,
-		   "%" PRIu64 " operations in %.1f s (%.0f/s) by %" PRIu32 " clients on %" PRIu32 " keys, %" PRIu32
-		   " at a time; %" PRIu64 " in doubt, %" PRIu64 " sent again; seed %" PRIu64 ", bucket %" PRIu32
-		   "\n",
-		   f->operations, seconds, seconds > 0 ? (double)f->operations / seconds : 0, l->client_count,
-		   l->plan.key_count, l->plan.busy_count, f->all[HISTORY_DOUBT], f->retried, r->seed, l->bucket);
+		   "%" PRIu64 " operation%s in %.1f s (%.0f/s) by %" PRIu32 " client%s on %" PRIu32
+		   " key%s, %" PRIu32 " at a time; %" PRIu64 " in doubt, %" PRIu64 " resent; seed %" PRIu64
+		   ", bucket %" PRIu32 "\n",
+		   f->operations, text_plural(f->operations), seconds,
+		   seconds > 0 ? (double)f->operations / seconds : 0, l->client_count, text_plural(l->client_count),
+		   l->plan.key_count, text_plural(l->plan.key_count), l->plan.busy_count, f->all[HISTORY_DOUBT],
+		   f->retried, r->seed, l->bucket);
 	output_bytes(buf_slice(&text));
 	show_table(json_object_get(row, "operations"));
 	text.size = 0;
@@ -230,9 +234,9 @@ void verify_report(const struct ctl *ctl, const struct verify_load *l, const str
 		output_one(ctl->args.output, NULL, 0, row);
 	}
 	if (r->undecided > 0)
-		ctl_say(ctl, "the search for an order of operations was given up for %" PRIu32 " keys",
-			r->undecided);
+		ctl_say(ctl, "the linearizability check reached its search limit for %" PRIu32 " key%s",
+			r->undecided, text_plural(r->undecided));
 	if (r->judged && !r->copies_judged && !r->verdict.violated)
-		ctl_say(ctl, "not checked: the copies of the replicas (%.*s)", (int)r->no_copies.size,
+		ctl_say(ctl, "replica convergence was not checked (%.*s)", (int)r->no_copies.size,
 			(const char *)r->no_copies.data);
 }

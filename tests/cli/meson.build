@@ -3,6 +3,7 @@ cli_tests = {
   'kvctl_doc': [files('doc.py'), kvctl, files('../../docs/kvctl.md')],
   'kvctl_usage': [files('usage.py'), kvctl, kvd],
   'kvctl_golden': [files('golden.py'), kvctl, kvd, files('golden.txt')],
+  'kvctl_messages': [files('messages.py'), kvctl, kvd],
   'kvctl_shell': [files('shell.py'), kvctl, kvd],
   'kvctl_lock': [files('lock.py'), kvctl, kvd],
   'kvctl_data': [files('data.py'), kvctl, kvd],

@@ -99,8 +99,8 @@ def lines_run_over_one_client_and_errors_do_not_end_it(ctl):
         contains(t.line("get 'shell/a' -c strong"), 'two words')
         contains(t.line('get shell/none'), 'NOT_FOUND')
         contains(t.line('nonsense'), 'unknown command')
-        contains(t.line('put "open'), 'a quote is left open')
-        contains(t.line('shell'), 'this is one')
+        contains(t.line('put "open'), 'unterminated quote')
+        contains(t.line('shell'), 'already in the shell')
         contains(t.line('kvctl get shell/a -c strong  # as pasted'), 'two words')
         t.send('exit\r')
         equal(t.end(), 0)
@@ -186,7 +186,7 @@ def lines_of_a_file_run_like_a_script(ctl):
     equal(ctl.run('shell', '-c', 'strong', stdin=b'get shell/b\nget shell/none\n')[:2], (3, b'5'))
     code, out, talk = ctl.run('shell', '-c', 'strong', stdin=b'put shell/c -\nget shell/b\n')
     equal((code, out), (0, b'5'))
-    contains(talk, 'name a file instead of -')
+    contains(talk, 'give a file name instead of -')
 
 
 # ---- Holding a key -----------------------------------------------------------------------------------------------------

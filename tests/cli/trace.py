@@ -202,7 +202,7 @@ def what_nodes_kept_is_found_and_shown(ctl, _):
         contains(text, part)
     code, _, talk = ctl.run('trace', 'show', 'f' * 32)
     equal(code, 3)
-    contains(talk, 'no node has a timeline')
+    contains(talk, 'no node has trace')
     code, _, talk = ctl.run('trace', 'show', 'xyz')
     equal(code, 2)
     contains(talk, 'not a trace ID')

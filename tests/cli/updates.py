@@ -27,7 +27,7 @@ def a_put_happens_only_if_its_condition_holds(c):
     code, out, talk = c.run('put', 'c/1', 'two', '--if-absent')
     equal((code, out), (4, b''))
     contains(talk, 'CONDITION_FAILED')
-    contains(talk, f'the present version is {first}')
+    contains(talk, f'the current version is {first}')
     second = version_of(c.must('put', 'c/1', 'two', '--if-version', first))
     equal(c.run('put', 'c/1', 'three', '--if-version', first)[0], 4)
     equal(c.run('put', 'c/1', 'three', '--if-value', 'one')[0], 4)

@@ -36,7 +36,7 @@ def nodes_of_two_releases_serve_and_nothing_new_is_used(ctl):
     equal(state(ctl), ('final', 3, [3, 3, 3]))
     upgrade(ctl, 'n1')
     wait_for_state(ctl, ('rolling', 3, [4, 3, 3]))
-    contains(ctl.must('upgrade', 'status').decode(), 'some nodes can do more than others')
+    contains(ctl.must('upgrade', 'status').decode(), 'only some nodes support a higher feature level')
     found = {f['rule']: f['what'] for f in ctl.json('doctor')['findings']}
     contains(found['versions.mixed'], 'n1 runs version next and n2 version ')
     code, out, _ = ctl.run('upgrade', 'finalize', '--plan')
@@ -59,7 +59,7 @@ def the_end_is_said_by_an_operator_and_is_for_ever(ctl):
         upgrade(ctl, node)
     wait_for_state(ctl, ('ready', 3, [4, 4, 4]))
     contains(ctl.must('upgrade', 'status').decode(), 'kvctl upgrade finalize')
-    contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'feature level 3 to 4; afterwards')
+    contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'would raise the feature level from 3 to 4;')
     contains(ctl.must('upgrade', 'status').decode(), 'kvctl upgrade finalize')  # nothing was done
     ctl.must('upgrade', 'finalize')
     wait_for_state(ctl, ('final', 4, [4, 4, 4]))

@@ -15,35 +15,35 @@ from cluster import Cluster, contains, equal, run_tests
 
 def mistakes_end_with_2_and_say_what_was_meant(ctl):
     for words, says in [(['gett', 'k'], 'did you mean "get"?'), (['partition', 'lss'], 'did you mean "partition ls"?'),
-                        (['cluster'], 'cluster init'), (['get'], 'usage: kvctl get KEY'), (['get', 'a', 'b'], '"b" is too much'),
+                        (['cluster'], 'cluster init'), (['get'], 'usage: kvctl get KEY'), (['get', 'a', 'b'], 'unexpected argument "b"'),
                         (['get', 'k', '--tiemout', '1s'], 'did you mean --timeout?'), (['get', 'k', '--acks', '1'], '--acks'),
-                        (['--acks', '1', 'get', 'k'], 'takes no --acks'), (['put', 'k'], 'there is no value'),
-                        (['put', 'k', 'v', '--file', 'f'], 'two values'), (['mput', 'k', 'v', 'l'], '"l" has no value'),
+                        (['--acks', '1', 'get', 'k'], 'does not accept --acks'), (['put', 'k'], 'missing value'),
+                        (['put', 'k', 'v', '--file', 'f'], 'given twice'), (['mput', 'k', 'v', 'l'], '"l" has no value'),
                         (['get', 'k', '-c', 'bounded'], 'like bounded=2s'), (['get', 'k', '--bucket', '-1'], 'up to 4294967295'),
                         (['bench', '--bucket', '1'], 'unknown flag --bucket'),
                         (['get', 'k', '-c', 'session'], 'needs --session-file'),
-                        (['put', 'k', 'v', '-c', 'bounded=2s'], 'for reads'),
-                        (['put', 'k', 'v', '--if-absent', '-c', 'eventual'], 'strong: leave -c out'),
-                        (['put', 'k', 'v', '--fence', '3', '-c', 'eventual'], 'strong: leave -c out'),
-                        (['del', 'k', '--if-absent', '--if-present'], 'excludes every other'),
-                        (['put', 'k', 'v', '--if-value', 'a', '--if-hash', '1'], 'in two ways'),
-                        (['put', 'k', 'v', '--if-version', '7'], 'write a version'),
-                        (['cas', 'k', 'v'], 'what is expected?'), (['cas', 'k', '--if-absent'], 'there is no value'),
-                        (['incr', 'k', '1.5'], 'no whole number'), (['incr', 'k', '-c', 'eventual'], 'always strong'),
-                        (['append', 'k'], 'there is no value'), (['append', 'k', 'v', '--if-absent'], 'unknown flag --if-absent'),
-                        (['expire', 'k', '5'], 'with its unit'), (['outcome', 'k'], 'no id of a write'),
-                        (['ledger'], 'ledger ls, ledger restore'), (['ledger', 'restore', 'k', '7'], 'no version'),
-                        (['bench', '--write', 'del'], 'put, cas, incr, append'),
+                        (['put', 'k', 'v', '-c', 'bounded=2s'], 'only to reads'),
+                        (['put', 'k', 'v', '--if-absent', '-c', 'eventual'], 'strong; omit -c'),
+                        (['put', 'k', 'v', '--fence', '3', '-c', 'eventual'], 'strong; omit -c'),
+                        (['del', 'k', '--if-absent', '--if-present'], 'cannot be combined with another condition'),
+                        (['put', 'k', 'v', '--if-value', 'a', '--if-hash', '1'], 'cannot be combined with --if-hash'),
+                        (['put', 'k', 'v', '--if-version', '7'], 'expected a version'),
+                        (['cas', 'k', 'v'], 'a condition is required'), (['cas', 'k', '--if-absent'], 'missing value'),
+                        (['incr', 'k', '1.5'], 'not a 64-bit integer'), (['incr', 'k', '-c', 'eventual'], 'always strong'),
+                        (['append', 'k'], 'missing value'), (['append', 'k', 'v', '--if-absent'], 'unknown flag --if-absent'),
+                        (['expire', 'k', '5'], 'with its unit'), (['outcome', 'k'], 'not a request ID'),
+                        (['ledger'], 'ledger ls, ledger restore'), (['ledger', 'restore', 'k', '7'], 'not a valid version'),
+                        (['bench', '--write', 'del'], 'put, cas, incr or append'),
                         (['bench', '--mix', 'get'], 'KIND[@LEVEL]=SHARE'), (['bench', '--distribution', 'zipf=0'], 'exponent'),
-                        (['bench', '--mix', 'get=1', '--ratio', '1:1'], 'all that'), (['bench', '--key-size', '4'], '--key-size'),
-                        (['status', '-o', 'raw'], 'does not write that output format'),
+                        (['bench', '--mix', 'get=1', '--ratio', '1:1'], 'cannot be combined'), (['bench', '--key-size', '4'], '--key-size'),
+                        (['status', '-o', 'raw'], 'does not support that output format'),
                         (['scan', '--cursor', '!'], '--cursor'), (['export', '--raw', '--format', 'tsv'], 'JSON lines only'),
                         (['cluster', 'init', 'a:1', '--replicas', '3'], 'as many nodes'),
-                        (['cluster', 'init', 'a:1', '--partitions', '17'], 'no power of two'),
+                        (['cluster', 'init', 'a:1', '--partitions', '17'], 'not a power of two'),
                         (['node', 'add'], 'usage: kvctl node add ADDRESS'), (['node', 'remove'], 'usage: kvctl node remove NODE'),
                         (['node', 'add', 'a:1', '--gone'], 'unknown flag --gone'), (['move'], 'move ls'),
                         (['repair'], 'repair status, repair run'), (['cluster', 'comit'], 'did you mean "cluster commit"?'),
-                        (['unsafe', 'recover', '--config', 'f'], 'are all needed'), (['help', 'nonsense'], 'unknown')]:
+                        (['unsafe', 'recover', '--config', 'f'], 'are all required'), (['help', 'nonsense'], 'unknown')]:
         code, out, talk = ctl.run(*words)
         equal((code, out), (2, b''))
         contains(talk, says)
@@ -66,7 +66,7 @@ def a_file_that_holds_no_session_is_refused(ctl):
         file.flush()
         code, out, talk = ctl.run('get', 'k', '--session-file', file.name)
         equal((code, out), (2, b''))
-        contains(talk, 'holds no session')
+        contains(talk, 'is not a session file')
 
 
 def a_bad_variable_is_a_usage_error(ctl):
@@ -86,7 +86,7 @@ def without_a_node_the_answer_is_unavailable(ctl):
             equal((code, out), (5, b''))
             contains(talk, 'UNAVAILABLE')
     code, _, talk = ctl.run('mget', 'a', 'b', '--timeout', '200ms')
-    equal((code, talk.count('give -e or set KVCTL_ENDPOINTS')), (5, 1))
+    equal((code, talk.count('pass -e or set KVCTL_ENDPOINTS')), (5, 1))
 
 
 def ctrl_c_ends_with_130(ctl):

@@ -132,25 +132,25 @@ static void mistakes_are_explained(void **state)
 		{"kvctl --receipt=x x", "--receipt takes no value"},
 		{"kvctl --timeout 5", "1ms to 60s"},
 		{"kvctl --timeout 61s", "1ms to 60s"},
-		{"kvctl -o yaml", "table, json, jsonl, raw"},
+		{"kvctl -o yaml", "table, json, jsonl or raw"},
 		{"kvctl -c bounded", "like bounded=2s"},
 		{"kvctl -c bounded=2", "1ms to 1h"},
 		{"kvctl -c bounded=2h", "1ms to 1h"},
-		{"kvctl -c serial", "allowed are strong (or quorum), session, bounded=TIME and eventual"},
-		{"kvctl --if-version 7", "write a version"},
+		{"kvctl -c serial", "expected strong (or quorum), session, bounded=TIME or eventual"},
+		{"kvctl --if-version 7", "expected a version"},
 		{"kvctl --if-hash xyz", "hexadecimal"},
 		{"kvctl --if-hash 00112233445566778", "up to 16"},
 		{"kvctl --fence 0", "above 0"},
 		{"kvctl --fence -5", "above 0"},
-		{"kvctl --session-file=", "write a path"},
-		{"kvctl --write del", "put, cas, incr, append"},
-		{"kvctl --acks 2", "1, majority, all"},
+		{"kvctl --session-file=", "expected a path"},
+		{"kvctl --write del", "put, cas, incr or append"},
+		{"kvctl --acks 2", "1, majority or all"},
 		{"kvctl --ttl 0s", "30s"},
 		{"kvctl --ratio 1", "1:4"},
 		{"kvctl --ratio 0:0", "not both 0"},
 		{"kvctl --partitions 15", "power of two"},
 		{"kvctl --size 17MiB", "16MiB"},
-		{"kvctl --format xml", "jsonl, tsv and csv"},
+		{"kvctl --format xml", "jsonl, tsv or csv"},
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
 		struct line line;
@@ -234,10 +234,9 @@ static void commands_have_one_or_two_words(void **state)
 	assert_non_null(strstr(buf_cstr(&why), "kvctl node drain"));
 	buf_clear(&why);
 	assert_null(find("bucket", &words, &why));
-	assert_string_equal(
-		buf_cstr(&why),
-		"no command \"bucket\": no bucket has to be made: --bucket NUMBER, 0 to 4294967295, names one "
-		"to every command about keys; they have no settings of their own");
+	assert_string_equal(buf_cstr(&why),
+			    "no command \"bucket\": buckets do not need to be created and have no settings; pass "
+			    "--bucket NUMBER (0 to 4294967295) to any data command");
 }
 
 static void every_command_can_write_its_own_format(void **state)

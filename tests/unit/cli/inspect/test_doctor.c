@@ -71,41 +71,44 @@ static void rules_about_nodes(void **state)
 {
 	make_healthy();
 	survey.without_majority = 12;
-	assert_found("quorum.lost", DOCTOR_CRITICAL, "cluster",
-		     "12 of 64 partitions have no majority of their replicas", "unsafe recover");
+	assert_found("quorum.lost", DOCTOR_CRITICAL, "cluster", "12 of 64 partitions have no quorum",
+		     "unsafe recover");
 	nodes[1] = (struct doctor_node){
 		.name = "n2", .error = "UNAVAILABLE", .normal = true, .weight = 100, .partitions = 64};
-	assert_found("node.down", DOCTOR_WARNING, "n2", "n2 does not answer (UNAVAILABLE)",
+	assert_found("node.down", DOCTOR_WARNING, "n2", "n2 is not responding (UNAVAILABLE)",
 		     "kvctl node add ADDRESS --replace n2");
 	nodes[1] = (struct doctor_node){
 		.name = "n2", .error = "WRONG_CLUSTER", .replaced = true, .peer_address = "h:7101", .normal = true};
-	assert_found("node.down", DOCTOR_WARNING, "n2",
-		     "what runs at n2's address has not its data and is not part of the cluster",
-		     "kvctl node add h:7101 --replace n2");
+	assert_found(
+		"node.down", DOCTOR_WARNING, "n2",
+		"the process at n2's address does not have that node's data and is not a member of the cluster",
+		"kvctl node add h:7101 --replace n2");
 	nodes[1] = (struct doctor_node){.name = "n2", .error = "UNAVAILABLE", .weight = 100}; /* joins, or leaves */
-	assert_found("node.down", DOCTOR_WARNING, "n2", "n2 does not answer (UNAVAILABLE)",
+	assert_found("node.down", DOCTOR_WARNING, "n2", "n2 is not responding (UNAVAILABLE)",
 		     "kvctl node remove n2 --gone, then kvctl cluster commit");
 	nodes[1] = (struct doctor_node){.name = "n2", .error = "UNAVAILABLE", .staged = true};
-	assert_found("node.down", DOCTOR_WARNING, "n2", "n2 does not answer (UNAVAILABLE)",
+	assert_found("node.down", DOCTOR_WARNING, "n2", "n2 is not responding (UNAVAILABLE)",
 		     "kvctl cluster discard");
 	nodes[1].ready = false;
-	assert_found("node.not_ready", DOCTOR_WARNING, "n2", "n2 runs for 5m00s and does not serve requests",
-		     "its log");
+	assert_found("node.not_ready", DOCTOR_WARNING, "n2",
+		     "n2 has been running for 5m00s but is not serving requests", "its log");
 	nodes[1].ready = false;
 	nodes[1].uptime_ms = 2000;
-	assert_found("node.not_ready", DOCTOR_NOTE, "n2", "n2 runs for 2.0 s and does not serve requests", "wait");
+	assert_found("node.not_ready", DOCTOR_NOTE, "n2",
+		     "n2 has been running for 2.0 s but is not serving requests", "wait");
 	nodes[1].seen_down_by = 2;
 	nodes[1].seen_down_by_one = "n1";
-	assert_found("link.bad", DOCTOR_WARNING, "n2", "n2 answers here, and 2 other nodes cannot reach it",
+	assert_found("link.bad", DOCTOR_WARNING, "n2", "n2 responds to kvctl, but 2 other nodes cannot reach it",
 		     "from n1 to n2's peer address");
 	nodes[0].seen_down_by = nodes[1].seen_down_by = 1; /* by n3, which hears no answers */
 	nodes[0].seen_down_by_one = nodes[1].seen_down_by_one = "n3";
 	nodes[2].seen_down_by = 2;
 	nodes[2].seen_down_by_one = "n2";
-	assert_found("link.bad", DOCTOR_WARNING, "n3", "n3 answers here, and 2 other nodes cannot reach it",
+	assert_found("link.bad", DOCTOR_WARNING, "n3", "n3 responds to kvctl, but 2 other nodes cannot reach it",
 		     "from n2 to n3's peer address");
 	nodes[2].version = "1.1";
-	assert_found("versions.mixed", DOCTOR_NOTE, "cluster", "n1 runs version 1.0 and n3 version 1.1", "upgrade");
+	assert_found("versions.mixed", DOCTOR_NOTE, "cluster", "n1 runs version 1.0, but n3 runs version 1.1",
+		     "upgrade");
 }
 
 static void a_clock_that_went_back_gets_an_offset_only_if_most_did(void **state)
@@ -114,7 +117,7 @@ static void a_clock_that_went_back_gets_an_offset_only_if_most_did(void **state)
 	nodes[1].ready = false;
 	nodes[1].clock_wait_ms = 3598200;
 	assert_found("node.not_ready", DOCTOR_WARNING, "n2",
-		     "n2's clock went back: it does not serve requests that write for another 59m58s",
+		     "n2's clock went backwards: it refuses requests that write for another 59m58s",
 		     "replace the node");
 	for (int i = 0; i < NODES; i++) {
 		nodes[i].ready = false;
@@ -148,19 +151,20 @@ static void rules_about_disks(void **state)
 	make_healthy();
 	nodes[0].disk_low = true; /* whatever share that is */
 	assert_found("disk.full", DOCTOR_CRITICAL, "n1",
-		     "60% of n1's disk are free, and it refuses values that take more", "make room");
+		     "60% of n1's disk is free, and it refuses writes that need more space", "free disk space");
 	nodes[0].disk_low = false;
 	nodes[0].disk_free_pct = 9;
-	assert_found("disk.full", DOCTOR_WARNING, "n1", "9% of n1's disk are free", "kvctl node add");
+	assert_found("disk.full", DOCTOR_WARNING, "n1", "9% of n1's disk is free", "kvctl node add");
 	nodes[0].disk_free_pct = 3;
-	assert_found("disk.full", DOCTOR_CRITICAL, "n1", "3% of n1's disk are free", "make room");
+	assert_found("disk.full", DOCTOR_CRITICAL, "n1", "3% of n1's disk is free", "free disk space");
 	nodes[0].disk_slow = true;
 	nodes[0].disk_p99_us = 350000;
 	assert_found("disk.slow", DOCTOR_WARNING, "n1",
-		     "n1's disk is slow: the slowest hundredth of its synced writes takes 350.0 ms", "iostat");
+		     "n1's disk is slow: the p99 latency of writes with fsync is 350.0 ms", "iostat");
 	nodes[1].damaged = 1;
 	assert_found("record.damaged", DOCTOR_CRITICAL, "n2",
-		     "n2 has met a record that does not match its checksum", "kvctl node add ADDRESS --replace n2");
+		     "n2 has found a record that does not match its checksum",
+		     "kvctl node add ADDRESS --replace n2");
 }
 
 static void a_certificate_that_ends_is_told_in_time(void **state)
@@ -168,34 +172,36 @@ static void a_certificate_that_ends_is_told_in_time(void **state)
 	make_healthy();
 	nodes[0].encrypted = true;
 	nodes[0].certificate_left_s = 29 * 86400;
-	assert_found("certificate.ends", DOCTOR_WARNING, "n1", "n1's certificate ends in 29d00h", "SIGHUP");
+	assert_found("certificate.ends", DOCTOR_WARNING, "n1", "n1's certificate expires in 29d00h", "SIGHUP");
 	nodes[0].encrypted = true;
 	nodes[0].certificate_left_s = 6 * 86400;
-	assert_found("certificate.ends", DOCTOR_CRITICAL, "n1", "n1's certificate ends in 6d00h", "SIGHUP");
+	assert_found("certificate.ends", DOCTOR_CRITICAL, "n1", "n1's certificate expires in 6d00h", "SIGHUP");
 	nodes[0].encrypted = true;
-	assert_found("certificate.ends", DOCTOR_CRITICAL, "n1", "n1's certificate has ended", "SIGHUP");
+	assert_found("certificate.ends", DOCTOR_CRITICAL, "n1", "n1's certificate has expired", "SIGHUP");
 }
 
 static void rules_about_settings(void **state)
 {
 	make_healthy();
 	nodes[0].insecure = "insecure: true";
-	assert_found("settings.insecure", DOCTOR_WARNING, "n1", "n1 has insecure: true", "certificates");
+	assert_found("settings.insecure", DOCTOR_WARNING, "n1", "n1 has insecure: true", "mutual TLS");
 	for (int i = 0; i < NODES; i++)
 		nodes[i].deletes_keep_ms = 60 * 1000;
 	assert_found("settings.deletes_keep", DOCTOR_WARNING, "cluster",
-		     "deletions are kept for 1m00s (deletes.keep), and hints for 3h00m", "config set deletes.keep");
+		     "tombstones are kept for only 1m00s (deletes.keep), but hints are kept for 3h00m",
+		     "config set deletes.keep");
 	nodes[1].test_settings = "test.compare_interval=1s";
 	assert_found("settings.test", DOCTOR_WARNING, "n2", "n2 has test.compare_interval=1s set", "restart");
 	nodes[0].config_refused = true;
-	assert_found("config.refused", DOCTOR_WARNING, "n1", "n1's configuration file has a mistake",
+	assert_found("config.refused", DOCTOR_WARNING, "n1", "n1's configuration file is invalid",
 		     "kvctl config check");
 	nodes[1].waiting_settings = "shards=4";
-	assert_found("settings.waiting", DOCTOR_NOTE, "n2", "n2's file has changed: shards=4", "restart n2");
+	assert_found("settings.waiting", DOCTOR_NOTE, "n2",
+		     "n2's configuration file has changes that need a restart: shards=4", "restart n2");
 	nodes[2].connections_max = 500;
 	nodes[2].open_files_max = 1024;
 	assert_found("files.limit", DOCTOR_WARNING, "n3",
-		     "n3 may open 1024 files, which is room for 500 of the 12000 connections it is to take",
+		     "n3 may open only 1024 files, enough for 500 of its 12000 configured connections",
 		     "ulimit -n");
 }
 
@@ -204,7 +210,8 @@ static void rules_about_copies(void **state)
 	make_healthy();
 	survey.replicas = 1;
 	survey.losable = 0;
-	assert_found("copies.few", DOCTOR_NOTE, "cluster", "every key has 1 replica: no node can be lost", "three");
+	assert_found("copies.few", DOCTOR_NOTE, "cluster",
+		     "the replication factor is 1: the cluster cannot tolerate a node failure", "--replicas 3");
 	nodes[0].partitions = 90;
 	nodes[1].partitions = 38;
 	nodes[2].normal = false;
@@ -218,7 +225,7 @@ static void rules_about_copies(void **state)
 	nodes[1].partitions = 60;
 	nodes[2].partitions = 60;
 	assert_found("ownership.unbalanced", DOCTOR_WARNING, "n1",
-		     "n1 holds 90 partitions; its share by weight is 70", "kvctl cluster plan");
+		     "n1 holds 90 partitions, but its share by weight is 70", "kvctl cluster plan");
 	nodes[1].hints_pending = 999;
 	nodes[1].hints_growth = 20;
 	CLEANUP(doctor_release) struct doctor busy;
@@ -226,15 +233,14 @@ static void rules_about_copies(void **state)
 	assert_int_equal(busy.count, 0); /* so it is wherever much is written */
 	nodes[1].hints_pending = 1000;
 	assert_found("hints.growing", DOCTOR_WARNING, "n2",
-		     "1000 changes wait to be told to n2, which is up, and 20 more than a second ago",
-		     "kvctl hint ls");
+		     "1000 hints pending for n2, although it is up (up by 20 in the last second)", "kvctl hint ls");
 	nodes[1].partitions_dirty = 3;
 	assert_found("hints.overflowed", DOCTOR_NOTE, "n2",
-		     "n2 may lack changes of 3 partitions that no hint names", "kvctl repair status");
+		     "n2 may have missed writes in 3 partitions that hints do not cover", "kvctl repair status");
 	nodes[2].unverified_ms = 2 * 3600 * 1000;
 	nodes[2].unverified_peer = "n1";
-	assert_found("repair.late", DOCTOR_WARNING, "n3", "a partition of n3 was not compared with n1 for 2h00m",
-		     "kvctl repair run");
+	assert_found("repair.late", DOCTOR_WARNING, "n3",
+		     "a partition of n3 has not been compared with n1 for 2h00m", "kvctl repair run");
 	nodes[2].unverified_ms = DOCTOR_NEVER; /* and it has run for five minutes */
 	CLEANUP(doctor_release) struct doctor young;
 	doctor_examine(&young, &survey);
@@ -243,12 +249,12 @@ static void rules_about_copies(void **state)
 	nodes[0].purge_blocked_by = "n3";
 	nodes[2].unverified_ms = 0;
 	assert_found("purge.blocked", DOCTOR_WARNING, "n1",
-		     "old deletions in 4 partitions of n1 cannot be removed: they wait for n3",
+		     "old tombstones in 4 partitions of n1 cannot be purged: waiting for n3",
 		     "start or replace n3");
 	nodes[0].ledger_dropped = 7;
 	nodes[0].ledger_entries = 1024;
 	assert_found("ledger.dropped", DOCTOR_NOTE, "n1",
-		     "n1 has dropped 7 values from its ledger before their time; 1024 are kept", "kvctl ledger ls");
+		     "n1 has evicted 7 values from its conflict ledger early, and holds 1024", "kvctl ledger ls");
 }
 
 static void rules_about_changes_and_load(void **state)
@@ -257,22 +263,22 @@ static void rules_about_changes_and_load(void **state)
 	survey.move_count = 1;
 	move.age_ms = 90 * 1000;
 	assert_found("moves.stuck", DOCTOR_WARNING, "n2",
-		     "partition 9 gets no further on its way to n2: nothing heard for 1m30s", "kvctl move ls");
+		     "the move of partition 9 to n2 is stalled: no progress report for 1m30s", "kvctl move ls");
 	survey.move_count = 1;
 	move.retries = 25;
 	move.error = "no source answers";
 	assert_found("moves.stuck", DOCTOR_WARNING, "n2",
-		     "partition 9 gets no further on its way to n2: no source answers (25 tries)", "kvctl move ls");
+		     "the move of partition 9 to n2 is stalled: no source answers (retries: 25)", "kvctl move ls");
 	survey.moves_paused = true;
 	survey.moves_waiting = 2;
-	assert_found("moves.paused", DOCTOR_NOTE, "cluster", "moves are paused; 2 partitions wait",
+	assert_found("moves.paused", DOCTOR_NOTE, "cluster", "partition moves are paused; 2 partitions wait",
 		     "kvctl cluster resume");
 	survey.staged = "n4 joins";
-	assert_found("changes.staged", DOCTOR_NOTE, "cluster", "a change is staged and not begun: n4 joins",
+	assert_found("changes.staged", DOCTOR_NOTE, "cluster", "a change is staged but not committed: n4 joins",
 		     "kvctl cluster commit");
 	nodes[1].overloaded = 41;
 	assert_found("load.refused", DOCTOR_WARNING, "n2",
-		     "n2 refused 41 requests within the last second: it has too much to do", "kvctl top");
+		     "n2 is overloaded and refused 41 requests in the last second", "kvctl top");
 }
 
 static void the_worst_comes_first(void **state)

@@ -93,12 +93,11 @@ static void a_deletion_and_an_ended_life_are_agreed_on_too(void **state)
 	three_that_agree();
 	for (int i = 0; i < 3; i++)
 		nodes[i].e.tombstone = true;
-	assert_verdict(EXPLAIN_AGREE, 0, "all 3 replicas agree: it is deleted, version " V7, NULL);
+	assert_verdict(EXPLAIN_AGREE, 0, "all 3 replicas agree: the key is deleted, version " V7, NULL);
 	three_that_agree();
 	for (int i = 0; i < 3; i++)
 		nodes[i].e.expires_ms = 1000;
-	assert_verdict(EXPLAIN_AGREE, 0, "all 3 replicas agree: version " V7 ", 5 B, whose time to live has ended",
-		       NULL);
+	assert_verdict(EXPLAIN_AGREE, 0, "all 3 replicas agree: version " V7 ", 5 B, expired", NULL);
 }
 
 static void a_key_that_nobody_has_is_nowhere(void **state)
@@ -107,7 +106,7 @@ static void a_key_that_nobody_has_is_nowhere(void **state)
 	for (unsigned i = 0; i < 3; i++)
 		empty(i);
 	assert_verdict(EXPLAIN_NOWHERE, 3,
-		       "none of the 3 replicas has it: it was never written, or its deletion is forgotten", NULL);
+		       "no replica has the key: it was never written, or its tombstone was purged", NULL);
 }
 
 static void who_is_behind_is_named_with_where_its_hint_waits(void **state)
@@ -115,13 +114,14 @@ static void who_is_behind_is_named_with_where_its_hint_waits(void **state)
 	three_that_agree();
 	make_older(1);
 	keep_hint(0, 1, true);
-	assert_verdict(EXPLAIN_BEHIND, 0, "n2 is behind; the newest is version " V7 ", 5 B, on n1 and n3",
-		       "n2 has version " V6 "; a hint waits on n1 and is delivered when it is reached\n");
+	assert_verdict(EXPLAIN_BEHIND, 0, "n2 is behind; the newest copy is version " V7 ", 5 B, on n1 and n3",
+		       "n2 has version " V6
+		       "; a hint is pending on n1; the write is delivered when the node is reachable\n");
 	three_that_agree();
 	empty(1);
 	keep_hint(2, 1, false);
-	assert_verdict(EXPLAIN_BEHIND, 0, "n2 is behind; the newest is version " V7 ", 5 B, on n1 and n3",
-		       "n2 has nothing of it; its whole partition is marked on n3");
+	assert_verdict(EXPLAIN_BEHIND, 0, "n2 is behind; the newest copy is version " V7 ", 5 B, on n1 and n3",
+		       "n2 has no copy; the whole partition is marked for repair on n3");
 }
 
 static void without_a_hint_it_is_said_what_heals(void **state)
@@ -129,9 +129,9 @@ static void without_a_hint_it_is_said_what_heals(void **state)
 	three_that_agree();
 	make_older(0);
 	make_older(1);
-	assert_verdict(EXPLAIN_BEHIND, 0, "n1 and n2 are behind; the newest is version " V7 ", 5 B, on n3",
-		       "no hint waits for it: a strong read of the key brings it up to date");
-	assert_verdict(EXPLAIN_BEHIND, 0, "n1 and n2 are behind; the newest is version " V7 ", 5 B, on n3",
+	assert_verdict(EXPLAIN_BEHIND, 0, "n1 and n2 are behind; the newest copy is version " V7 ", 5 B, on n3",
+		       "no hint is pending; a strong read of the key or the next anti-entropy repair");
+	assert_verdict(EXPLAIN_BEHIND, 0, "n1 and n2 are behind; the newest copy is version " V7 ", 5 B, on n3",
 		       "the newest version is on 1 of 3 replicas");
 }
 
@@ -143,11 +143,11 @@ static void a_deletion_forgotten_by_all_rules_is_not_missing(void **state)
 		empty(i);
 		nodes[i].e.drop = version(8);
 	}
-	assert_verdict(EXPLAIN_AGREE, 0, "all 3 replicas agree: it is deleted, version " V7, NULL);
+	assert_verdict(EXPLAIN_AGREE, 0, "all 3 replicas agree: the key is deleted, version " V7, NULL);
 	nodes[1].e.drop = version(6);
 	assert_verdict(EXPLAIN_BEHIND, 0,
-		       "n2 is behind; the newest is a deletion: it is deleted, version " V7 ", on n1",
-		       "n2 has nothing of it");
+		       "n2 is behind; the newest copy is a tombstone: the key is deleted, version " V7 ", on n1",
+		       "n2 has no copy");
 }
 
 static void a_node_that_is_down_leaves_a_majority(void **state)
@@ -155,8 +155,8 @@ static void a_node_that_is_down_leaves_a_majority(void **state)
 	three_that_agree();
 	silence(1);
 	keep_hint(0, 1, true);
-	assert_verdict(EXPLAIN_PARTIAL, 0, "2 of 3 replicas answer and agree: version " V7 ", 5 B",
-		       "n2 does not answer (UNAVAILABLE); a hint waits on n1\n");
+	assert_verdict(EXPLAIN_PARTIAL, 0, "2 of 3 replicas responded and agree: version " V7 ", 5 B",
+		       "n2 is not responding (UNAVAILABLE); a hint is pending on n1\n");
 }
 
 static void without_a_majority_strong_requests_fail(void **state)
@@ -165,15 +165,14 @@ static void without_a_majority_strong_requests_fail(void **state)
 	silence(1);
 	silence(2);
 	assert_verdict(EXPLAIN_NO_MAJORITY, 5,
-		       "1 of 3 replicas serves it: no majority, so strong requests for it fail; eventual ones are "
-		       "served by n1",
-		       "n3 does not answer");
+		       "1 of 3 replicas is available: no quorum, so strong requests for this key fail; eventual "
+		       "requests are served by n1",
+		       "n3 is not responding");
 	silence(0);
-	assert_verdict(
-		EXPLAIN_NO_MAJORITY, 5,
-		"0 of 3 replicas serve it: no majority, so strong requests for it fail; eventual ones fail as "
-		"well",
-		"n1 does not answer");
+	assert_verdict(EXPLAIN_NO_MAJORITY, 5,
+		       "0 of 3 replicas are available: no quorum, so strong requests for this key fail; eventual"
+		       " requests fail as well",
+		       "n1 is not responding");
 }
 
 static void a_damaged_record_says_who_has_it_whole(void **state)
@@ -183,11 +182,10 @@ static void a_damaged_record_says_who_has_it_whole(void **state)
 	nodes[2].e.disk = KV_ON_DISK_DAMAGED;
 	assert_verdict(
 		EXPLAIN_DAMAGED, 10, "the record on n3 is damaged",
-		"Stop and replace it: kvctl node add ADDRESS --replace n3, then kvctl cluster commit. Nothing is lost: n1 and "
-		"n2 have it whole\n");
+		"Stop the node and replace it: kvctl node add ADDRESS --replace n3, then kvctl cluster commit. No data is lost: n1 and n2 have an intact copy\n");
 	nodes[2].e.disk = KV_ON_DISK_UNREADABLE;
 	assert_verdict(EXPLAIN_DAMAGED, 10, "the record on n3 is damaged",
-		       "n3 cannot read the block its record is in");
+		       "n3 cannot read the block that holds the record");
 }
 
 static void damage_and_a_dead_node_leave_no_majority(void **state)
@@ -197,15 +195,15 @@ static void damage_and_a_dead_node_leave_no_majority(void **state)
 	nodes[2].e.disk = KV_ON_DISK_DAMAGED;
 	silence(1);
 	assert_verdict(EXPLAIN_DAMAGED, 10, "the record on n3 is damaged",
-		       "1 of 3 replicas serves it: no majority");
+		       "1 of 3 replicas is available: no quorum");
 }
 
 static void two_values_under_one_version_are_an_alarm(void **state)
 {
 	three_that_agree();
 	nodes[1].e.value_hash = 78;
-	assert_verdict(EXPLAIN_DAMAGED, 10, "replicas hold different values under one version",
-		       "n2 has another value than n1 under the same version");
+	assert_verdict(EXPLAIN_DAMAGED, 10, "replicas hold different values with the same version",
+		       "n2 and n1 hold different values with the same version");
 }
 
 static void a_move_tells_who_comes_and_who_goes(void **state)
@@ -217,12 +215,12 @@ static void a_move_tells_who_comes_and_who_goes(void **state)
 	nodes[3].e.stage = KV_MOVE_COPYING;
 	nodes[3].e.serves = nodes[3].e.is_to_be = true;
 	assert_verdict(EXPLAIN_AGREE, 0, "all 3 present replicas agree: version " V7 ", 5 B",
-		       "n4 is becoming a replica and copies\n");
+		       "n4 is becoming a replica and is copying the data\n");
 	assert_verdict(EXPLAIN_AGREE, 0, "all 3 present replicas agree: version " V7 ", 5 B",
-		       "n3 is a replica until the move of the partition is done\n");
+		       "n3 remains a replica until the partition move finishes\n");
 	nodes[3].e.stage = KV_MOVE_DONE; /* then it must have it */
-	assert_verdict(EXPLAIN_BEHIND, 0, "n4 is behind; the newest is version " V7 ", 5 B, on n1, n2 and n3",
-		       "n4 has nothing of it");
+	assert_verdict(EXPLAIN_BEHIND, 0, "n4 is behind; the newest copy is version " V7 ", 5 B, on n1, n2 and n3",
+		       "n4 has no copy");
 }
 
 static void a_move_needs_majorities_of_both_sets(void **state)
@@ -232,11 +230,10 @@ static void a_move_needs_majorities_of_both_sets(void **state)
 	nodes[1].next = nodes[2].next = false;
 	nodes[3].next = true;
 	silence(3);
-	assert_verdict(
-		EXPLAIN_NO_MAJORITY, 5,
-		"3 of 3 present and 1 of 2 new replicas serve it: no majority, so strong requests for it fail; "
-		"eventual ones are served by n1, n2 and n3",
-		"n4 is becoming a replica\n");
+	assert_verdict(EXPLAIN_NO_MAJORITY, 5,
+		       "3 of 3 current and 1 of 2 new replicas are available: no quorum, so strong requests for "
+		       "this key fail; eventual requests are served by n1, n2 and n3",
+		       "n4 is becoming a replica\n");
 }
 
 static void marks_of_a_copy_are_told(void **state)
@@ -247,11 +244,11 @@ static void marks_of_a_copy_are_told(void **state)
 	nodes[2].e.writing = true;
 	const char *words = "all 3 replicas agree: version " V7 ", 5 B";
 	assert_verdict(EXPLAIN_AGREE, 0, words, "n1's copy is weak");
-	assert_verdict(EXPLAIN_AGREE, 0, words, "n2 has promised a ballot above its copy");
-	assert_verdict(EXPLAIN_AGREE, 0, words, "n3 is just writing it to its disk");
+	assert_verdict(EXPLAIN_AGREE, 0, words, "n2 has promised a Paxos ballot newer than its copy");
+	assert_verdict(EXPLAIN_AGREE, 0, words, "n3 is writing the key to disk");
 	three_that_agree();
 	nodes[2].e.fence = nodes[0].e.fence = 4;
-	assert_verdict(EXPLAIN_AGREE, 0, words, "writes with a fence need at least 4\n");
+	assert_verdict(EXPLAIN_AGREE, 0, words, "writes with a fencing token need a token of at least 4\n");
 }
 
 static void an_older_map_and_a_copy_left_behind_are_told(void **state)
@@ -259,10 +256,11 @@ static void an_older_map_and_a_copy_left_behind_are_told(void **state)
 	three_that_agree();
 	nodes[1].e.config_epoch = 4;
 	const char *words = "all 3 replicas agree: version " V7 ", 5 B";
-	assert_verdict(EXPLAIN_AGREE, 0, words, "n2 knows the partition's replicas as of map 4, others as of 5\n");
+	assert_verdict(EXPLAIN_AGREE, 0, words,
+		       "n2 has the partition's replica set from map epoch 4, while other nodes have epoch 5\n");
 	three_that_agree();
 	nodes[3].e = nodes[0].e;
-	assert_verdict(EXPLAIN_AGREE, 0, words, "n4 is no replica and still has a copy");
+	assert_verdict(EXPLAIN_AGREE, 0, words, "n4 is not a replica but still has a copy");
 }
 
 int main(void)

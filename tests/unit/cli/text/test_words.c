@@ -40,7 +40,7 @@ static void an_open_quote_is_a_mistake(void **state)
 		CLEANUP(words_release) struct words words = {0};
 		CLEANUP(buf_release) struct buf why = BUF_INIT;
 		assert_false(words_split(&words, lines[i], &why));
-		assert_string_equal(buf_cstr(&why), "a quote is left open");
+		assert_string_equal(buf_cstr(&why), "unterminated quote");
 	}
 }
 

@@ -62,11 +62,10 @@ static void versions_are_numbered_and_writes_that_nobody_tells_of_are_left_out(v
 	assert_int_equal(x.shown_count, 3);
 	check_text(
 		&x, "#3 wrote @1, below @2, and f.f",
-		"  #0       0.000 ..            client 0  n1  strong put v7 -> may have happened\n"
+		"  #0       0.000 ..            client 0  n1  strong put v7 -> may have been applied\n"
 		"  #2       2.000 ..     2.250  client 0  n1  strong get -> v7, version @2\n"
-		"  #3       2.500 ..     3.000  client 3  n2  strong put v9 if version @2 (sent 2 times) -> done, version "
-		"@1\n"
-		"  and 1 write more; whether they happened or not, it does not help\n");
+		"  #3       2.500 ..     3.000  client 3  n2  strong put v9 if version @2 (sent 2 times) -> done, version @1\n"
+		"  and 1 more write; the check fails whether or not they were applied\n");
 	verify_example_release(&x);
 	history_release(&h);
 }
