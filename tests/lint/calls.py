@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Subsystems call each other only in the order of layers.SUBSYSTEMS. Includes alone do not show that: a header may include
-another, or declare a function that a higher subsystem defines. So this checks the symbols of the compiled archives.
+"""Subsystems call each other only in the order of layers.SUBSYSTEMS. Includes alone do not show that: a header may
+include another, or declare a function that a higher subsystem defines. So this checks the archives' symbols.
 
 usage: calls.py ROOT NM FOLDER=ARCHIVE...
 """
