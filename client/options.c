@@ -272,7 +272,7 @@ static bool is_arithmetic(uint16_t opcode) { return opcode == OP_ADD || opcode =
 
 static enum kv_status check_use(uint16_t opcode, const struct kv_options *o, struct kv_error *err)
 {
-	bool write = opcode == OP_PUT || opcode == OP_DEL || is_arithmetic(opcode);
+	bool write = opcode_has(opcode, IS_WRITE);
 	if (options_has_condition(o) && opcode != OP_PUT && opcode != OP_DEL)
 		return client_error(err, KV_INVALID, "conditions apply only to puts and deletes");
 	if (o->fence && !write)
@@ -290,7 +290,7 @@ static enum kv_status settle_level(const struct kv_config *config, uint16_t opco
 				   struct kv_error *err)
 {
 	bool read = opcode == OP_GET;
-	bool strong_only = is_arithmetic(opcode) || opcode == OP_OUTCOME || options_has_condition(o) || o->fence;
+	bool strong_only = opcode_has(opcode, IS_STRONG) || options_has_condition(o) || o->fence;
 	if (strong_only && o->level != KV_LEVEL_DEFAULT && o->level != KV_LEVEL_STRONG)
 		return client_error(
 			err, KV_INVALID,

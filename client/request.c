@@ -477,37 +477,26 @@ struct answer {
 	struct slice message;
 };
 
+/* The outcome column of MSG_BODIES. */
+#define ANSWER_OF_NONE(body)    .status = KV_OK
+#define ANSWER_OF_STATUS(body)  .status = (body).status
+#define ANSWER_OF_MESSAGE(body) ANSWER_OF_STATUS(body), .message = (body).message
+#define ANSWER_OF_RESULT(body)                                                                                     \
+	ANSWER_OF_MESSAGE(body), .in_doubt = (body).in_doubt, .retry_after_ms = (body).retry_after_ms
+#define ANSWER_CASE(name, member, type, proto, codec, outcome)                                                     \
+	case BODY_##name:                                                                                          \
+		return (struct answer){ANSWER_OF_##outcome(m->member)};
+
 static struct answer answer_of(const struct msg *m)
 {
-	switch (m->opcode) {
-	case OP_MAP:
-		return (struct answer){.status = m->map.status};
-	case OP_STATUS:
-		return (struct answer){.status = m->status.status, .message = m->status.message};
-	case OP_CLUSTER_PLAN:
-		return (struct answer){.status = m->plan.status, .message = m->plan.message};
-	case OP_MOVE_LIST:
+	switch (opcode_body(m->opcode, /* reply= */ true)) {
+		MSG_BODIES(ANSWER_CASE) /* NOLINT(bugprone-branch-clone): many bodies have no status */
+	case BODY_NONE:
 		return (struct answer){.status = KV_OK};
-	case OP_REPAIR:
-		return (struct answer){.status = m->repair.status};
-	case OP_EXPLAIN:
-		return (struct answer){.status = m->explanation.status, .message = m->explanation.message};
-	case OP_CONFIG_GET:
-		return (struct answer){.status = m->config.status};
-	case OP_BACKUP:
-		return (struct answer){.status = m->backups.status, .message = m->backups.message};
-	case OP_HOT_KEYS:
-		return (struct answer){.status = m->hot_keys.status};
-	case OP_TRACES:
-		return (struct answer){.status = m->traces.status};
-	default:
-		return (struct answer){
-			.status = m->result.status,
-			.in_doubt = m->result.in_doubt,
-			.retry_after_ms = m->result.retry_after_ms,
-			.message = m->result.message,
-		};
+	case BODY_UNKNOWN:
+		break;
 	}
+	KV_UNREACHABLE("a decoded reply has a body");
 }
 
 /* Versions that exist now lie below the next ones of this client. */

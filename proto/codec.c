@@ -17,44 +17,12 @@ struct codec_class {
 	enum kv_status (*read)(struct codec_in *in, struct slice meta);
 };
 
-#define GENERATED(type, body)                                                                                      \
-	{                                                                                                          \
-		.meta = &kv__##type##__descriptor, .encode = codec_encode_##body, .decode = codec_decode_##body    \
-	}
+#define CLASS_PROTOBUF(member, message)                                                                            \
+	.meta = &kv__##message##__descriptor, .encode = codec_encode_##member, .decode = codec_decode_##member
+#define CLASS_WIRE(member, message)                        .encode = codec_write_##member, .read = codec_read_##member
+#define CLASS(name, member, type, message, codec, outcome) [BODY_##name] = {CLASS_##codec(member, message)},
 
-static const struct codec_class classes[] = {
-	[BODY_NONE] = GENERATED(bare, none),
-	[BODY_HELLO] = GENERATED(hello, hello),
-	[BODY_REQUEST] = {.encode = codec_write_request, .read = codec_read_request},
-	[BODY_RESULT] = {.encode = codec_write_result, .read = codec_read_result},
-	[BODY_REPLICA] = {.encode = codec_write_replica, .read = codec_read_replica},
-	[BODY_ANSWER] = {.encode = codec_write_answer, .read = codec_read_answer},
-	[BODY_HEARTBEAT] = GENERATED(heartbeat, heartbeat),
-	[BODY_HINT] = GENERATED(hint, hint),
-	[BODY_MAP] = GENERATED(map_message, map),
-	[BODY_INIT] = GENERATED(init, init),
-	[BODY_CLUSTER_INIT] = GENERATED(cluster_init, cluster_init),
-	[BODY_STATUS] = GENERATED(status, status),
-	[BODY_VOTE] = GENERATED(vote, vote),
-	[BODY_JOIN] = GENERATED(join, join),
-	[BODY_MOVE] = GENERATED(move, move),
-	[BODY_TREE] = GENERATED(tree, tree),
-	[BODY_GC] = GENERATED(gc, gc),
-	[BODY_PROBE] = GENERATED(probe, probe),
-	[BODY_CHANGE] = GENERATED(change, change),
-	[BODY_PLAN] = GENERATED(plan, plan),
-	[BODY_MOVE_LIST] = GENERATED(move_list, move_list),
-	[BODY_REPAIR] = GENERATED(repair, repair),
-	[BODY_EXPLAIN] = GENERATED(explain, explain),
-	[BODY_EXPLANATION] = GENERATED(explanation, explanation),
-	[BODY_CONFIG] = GENERATED(config, config),
-	[BODY_CONFIG_SET] = GENERATED(config_set, config_set),
-	[BODY_HOT_KEYS] = GENERATED(hot_keys, hot_keys),
-	[BODY_BACKUP] = GENERATED(backup, backup),
-	[BODY_BACKUPS] = GENERATED(backups, backups),
-	[BODY_TRACE_QUERY] = {.encode = codec_write_trace_query, .read = codec_read_trace_query},
-	[BODY_TRACES] = {.encode = codec_write_traces, .read = codec_read_traces},
-};
+static const struct codec_class classes[] = {[BODY_NONE] = {CLASS_PROTOBUF(none, bare)}, MSG_BODIES(CLASS)};
 
 static size_t meta_size_max(uint16_t opcode)
 {

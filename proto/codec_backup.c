@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/client.pb-c.h"
 #include "proto/codec_internal.h"
+#include "proto/msg_rules.h"
 
 enum kv_status codec_encode_backup(struct codec_out *out, const struct msg *m)
 {
@@ -95,5 +96,27 @@ enum kv_status codec_decode_backups(struct codec_in *in, const ProtobufCMessage 
 	read_work(pb, b);
 	b->count = (uint32_t)pb->n_entries;
 	b->entries = entries;
+	return KV_OK;
+}
+
+enum kv_status body_check_backup(const struct msg *m)
+{
+	const struct msg_backup *b = &m->backup;
+	CHECK(valid(b->work >= BACKUP_LIST && b->work <= BACKUP_REMOVE));
+	CHECK(valid((b->name.size > 0) == (b->work != BACKUP_LIST)));
+	return at_most(b->name.size, NAME_SIZE_MAX);
+}
+
+enum kv_status body_check_backups(const struct msg *m)
+{
+	const struct msg_backups *b = &m->backups;
+	CHECK(at_most(b->message.size, MESSAGE_SIZE_MAX));
+	CHECK(at_most(b->work_message.size, MESSAGE_SIZE_MAX));
+	CHECK(at_most(b->name.size, NAME_SIZE_MAX));
+	CHECK(at_most(b->count, BACKUPS_MAX));
+	for (uint32_t i = 0; i < b->count; i++) {
+		CHECK(valid(b->entries[i].name.size > 0));
+		CHECK(at_most(b->entries[i].name.size, NAME_SIZE_MAX));
+	}
 	return KV_OK;
 }

@@ -190,71 +190,15 @@ static inline uint8_t *codec_put_origin(uint8_t *w, uint32_t number, struct vers
 		(has_it) = true;                                                                                   \
 		break;
 
-/* By hand. */
-enum kv_status codec_write_request(struct codec_out *out, const struct msg *m);
-enum kv_status codec_write_result(struct codec_out *out, const struct msg *m);
-enum kv_status codec_write_replica(struct codec_out *out, const struct msg *m);
-enum kv_status codec_write_answer(struct codec_out *out, const struct msg *m);
-enum kv_status codec_write_trace_query(struct codec_out *out, const struct msg *m);
-enum kv_status codec_write_traces(struct codec_out *out, const struct msg *m);
-enum kv_status codec_read_request(struct codec_in *codec, struct slice meta);
-enum kv_status codec_read_result(struct codec_in *codec, struct slice meta);
-enum kv_status codec_read_replica(struct codec_in *codec, struct slice meta);
-enum kv_status codec_read_answer(struct codec_in *codec, struct slice meta);
-enum kv_status codec_read_trace_query(struct codec_in *codec, struct slice meta);
-enum kv_status codec_read_traces(struct codec_in *codec, struct slice meta);
-
-/* By generated code. One pair a kind of body; see the table in codec.c. */
-enum kv_status codec_encode_hello(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_heartbeat(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_hint(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_map(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_init(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_cluster_init(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_status(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_vote(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_join(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_move(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_tree(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_gc(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_probe(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_change(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_plan(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_move_list(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_repair(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_explain(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_explanation(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_config(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_config_set(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_hot_keys(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_backup(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_backups(struct codec_out *out, const struct msg *m);
-enum kv_status codec_encode_none(struct codec_out *out, const struct msg *m);
-
-enum kv_status codec_decode_hello(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_heartbeat(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_hint(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_map(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_init(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_cluster_init(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_status(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_vote(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_join(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_move(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_tree(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_gc(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_probe(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_change(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_plan(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_move_list(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_repair(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_explain(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_explanation(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_config(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_config_set(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_hot_keys(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_backup(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_backups(struct codec_in *in, const ProtobufCMessage *meta);
-enum kv_status codec_decode_none(struct codec_in *in, const ProtobufCMessage *meta);
+/* The two functions of every body in proto/opcodes.h. */
+#define CODEC_DECLARE_WIRE(member)                                                                                 \
+	enum kv_status codec_write_##member(struct codec_out *out, const struct msg *m);                           \
+	enum kv_status codec_read_##member(struct codec_in *codec, struct slice meta);
+#define CODEC_DECLARE_PROTOBUF(member)                                                                             \
+	enum kv_status codec_encode_##member(struct codec_out *out, const struct msg *m);                          \
+	enum kv_status codec_decode_##member(struct codec_in *in, const ProtobufCMessage *meta);
+#define CODEC_DECLARE(name, member, type, message, codec, outcome) CODEC_DECLARE_##codec(member)
+MSG_BODIES(CODEC_DECLARE)
+CODEC_DECLARE_PROTOBUF(none)
 
 #endif

@@ -21,37 +21,10 @@ struct msg {
 	uint32_t shard; /* background messages: which core of the sender asked, echoed in the reply */
 	struct blob *
 		value_in; /* holds the value, for who keeps it without a copy; NULL: it lives as all the rest. Not sent */
-	union {
-		struct msg_hello hello;     /* HELLO */
-		struct msg_request request; /* 0x01xx but MAP, !reply */
-		struct msg_result result;   /* 0x01xx but MAP, reply; PING, ERROR, GOAWAY; CLUSTER_INIT reply */
-		struct msg_replica replica; /* 0x02xx, !reply */
-		struct msg_replica_reply answer;      /* 0x02xx, reply */
-		struct msg_heartbeat heartbeat;       /* HEARTBEAT */
-		struct msg_hint hint;                 /* HINT_OPEN */
-		struct msg_map map;                   /* MAP, MAP_PUSH, MAP_PULL */
-		struct msg_init init;                 /* INIT_RESERVE */
-		struct msg_cluster_init cluster_init; /* CLUSTER_INIT, !reply */
-		struct msg_status status;             /* STATUS reply; request has no body */
-		struct msg_vote vote;                 /* MAP_PREPARE, MAP_ACCEPT */
-		struct msg_join join;                 /* JOIN */
-		struct msg_move move;                 /* MOVE_OPEN, MOVE_PULL, MOVE_REPORT */
-		struct msg_tree tree;                 /* TREE_ROOTS, TREE_LEAVES, TREE_KEYS */
-		struct msg_gc gc;                     /* GC */
-		struct msg_probe probe;               /* PROBE */
-		struct msg_change change;             /* CLUSTER_CHANGE, !reply; the reply is result */
-		struct msg_plan plan;                 /* CLUSTER_PLAN reply; request has no body */
-		struct msg_move_list move_list;       /* MOVE_LIST reply; request has no body */
-		struct msg_repair repair;             /* REPAIR */
-		struct msg_explain explain;           /* EXPLAIN, !reply */
-		struct msg_explanation explanation;   /* EXPLAIN, reply */
-		struct msg_config config;             /* CONFIG_GET reply; request has no body */
-		struct msg_config_set config_set;     /* CONFIG_SET, !reply; the reply is result */
-		struct msg_backup backup;             /* BACKUP, !reply */
-		struct msg_backups backups;           /* BACKUP, reply */
-		struct msg_hot_keys hot_keys;         /* HOT_KEYS reply; request has no body */
-		struct msg_trace_query trace_query;   /* TRACES, !reply */
-		struct msg_traces traces;             /* TRACES, reply */
+	union { /* one member for each row of MSG_BODIES; OPCODES says which is in use (proto/opcodes.h) */
+#define MSG_MEMBER(name, member, type, ...) struct type member;
+		MSG_BODIES(MSG_MEMBER)
+#undef MSG_MEMBER
 	};
 };
 
@@ -59,9 +32,8 @@ struct msg {
 static inline enum msg_level request_level(const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
-	bool strong = m->opcode == OP_CAS || m->opcode == OP_ADD || m->opcode == OP_APPEND ||
-		      m->opcode == OP_OUTCOME || r->has_expected || r->has_expected_hash || r->if_present ||
-		      r->fence != 0;
+	bool strong = opcode_has(m->opcode, IS_STRONG) || r->has_expected || r->has_expected_hash ||
+		      r->if_present || r->fence != 0;
 	return r->level == LEVEL_DEFAULT && strong ? LEVEL_STRONG : r->level;
 }
 

@@ -1,34 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/msg_check.h"
 
+#include "proto/msg_rules.h"
 #include "proto/opcode.h"
 
-/** Leaves the calling function with a status other than KV_OK. */
-#define CHECK(expr)                                                                                                \
-	do {                                                                                                       \
-		enum kv_status checked_ = (expr);                                                                  \
-		if (checked_ != KV_OK)                                                                             \
-			return checked_;                                                                           \
-	} while (0)
-
-static enum kv_status valid(bool holds) { return holds ? KV_OK : KV_INVALID; }
-
-static enum kv_status at_most(uint64_t number, uint64_t max) { return number <= max ? KV_OK : KV_TOO_LARGE; }
-
 static bool version_is_zero(struct version v) { return v.hlc == 0 && v.id == 0; }
-
-static enum kv_status check_key(struct slice key)
-{
-	CHECK(valid(key.size > 0));
-	return at_most(key.size, KEY_SIZE_MAX);
-}
 
 static bool partition_is_valid(uint16_t partition)
 {
 	return partition < PARTITIONS_MAX || partition == PARTITION_META;
 }
 
-static enum kv_status check_hello(const struct msg *m)
+enum kv_status body_check_hello(const struct msg *m)
 {
 	const struct msg_hello *h = &m->hello;
 	CHECK(valid(h->kind == HELLO_CLIENT || h->kind == HELLO_PEER));
@@ -41,7 +24,7 @@ static enum kv_status check_hello(const struct msg *m)
 	return at_most(h->message.size, MESSAGE_SIZE_MAX);
 }
 
-static enum kv_status check_request(const struct msg *m)
+enum kv_status body_check_request(const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
 	if (opcode_needs_key(m->opcode))
@@ -87,7 +70,7 @@ static enum kv_status check_timeline(const struct msg_timeline *t)
 	return KV_OK;
 }
 
-static enum kv_status check_result(const struct msg *m)
+enum kv_status body_check_result(const struct msg *m)
 {
 	const struct msg_result *r = &m->result;
 	CHECK(at_most(r->message.size, MESSAGE_SIZE_MAX));
@@ -116,7 +99,7 @@ static enum kv_status check_record(const struct record *r)
 	return valid(!r->tombstone && !version_is_zero(r->ver) && r->value.size == r->value_size);
 }
 
-static enum kv_status check_replica(const struct msg *m)
+enum kv_status body_check_replica(const struct msg *m)
 {
 	const struct msg_replica *r = &m->replica;
 	CHECK(check_key(r->key));
@@ -132,7 +115,7 @@ static enum kv_status check_replica(const struct msg *m)
 	return check_record(&r->record);
 }
 
-static enum kv_status check_answer(const struct msg *m)
+enum kv_status body_check_answer(const struct msg *m)
 {
 	const struct msg_replica_reply *r = &m->answer;
 	CHECK(valid(r->answer >= ANSWER_RECORD && r->answer <= ANSWER_BUSY));
@@ -206,7 +189,7 @@ enum kv_status msg_check_map(const struct map_desc *map)
 	return valid(row_is_valid(map->voters, map->voter_count, map->node_count));
 }
 
-static enum kv_status check_init(const struct msg *m)
+enum kv_status body_check_init(const struct msg *m)
 {
 	const struct msg_init *i = &m->init;
 	CHECK(valid(i->from < NODES_MAX && i->index < NODES_MAX));
@@ -219,7 +202,7 @@ static enum kv_status check_init(const struct msg *m)
 	return check_node_texts(&i->self);
 }
 
-static enum kv_status check_cluster_init(const struct msg *m)
+enum kv_status body_check_cluster_init(const struct msg *m)
 {
 	const struct msg_cluster_init *c = &m->cluster_init;
 	CHECK(at_most(c->name.size, NAME_SIZE_MAX));
@@ -237,7 +220,7 @@ static enum kv_status check_cluster_init(const struct msg *m)
 	return KV_OK;
 }
 
-static enum kv_status check_status(const struct msg *m)
+enum kv_status body_check_status(const struct msg *m)
 {
 	const struct msg_status *s = &m->status;
 	CHECK(at_most(s->message.size, MESSAGE_SIZE_MAX));
@@ -254,7 +237,7 @@ static enum kv_status check_status(const struct msg *m)
 	return KV_OK;
 }
 
-static enum kv_status check_vote(const struct msg *m)
+enum kv_status body_check_vote(const struct msg *m)
 {
 	const struct msg_vote *v = &m->vote;
 	CHECK(valid(v->epoch > 0));
@@ -266,7 +249,7 @@ static enum kv_status check_vote(const struct msg *m)
 	return v->map ? msg_check_map(v->map) : KV_OK;
 }
 
-static enum kv_status check_join(const struct msg *m)
+enum kv_status body_check_join(const struct msg *m)
 {
 	const struct msg_join *j = &m->join;
 	CHECK(at_most(j->token.size, TOKEN_SIZE_MAX));
@@ -278,7 +261,7 @@ static enum kv_status check_join(const struct msg *m)
 	return check_node_texts(&j->self);
 }
 
-static enum kv_status check_move(const struct msg *m)
+enum kv_status body_check_move(const struct msg *m)
 {
 	const struct msg_move *v = &m->move;
 	CHECK(valid(v->partition < PARTITIONS_MAX));
@@ -289,7 +272,7 @@ static enum kv_status check_move(const struct msg *m)
 	return at_most(v->page.size, PAGE_SIZE_MAX);
 }
 
-static enum kv_status check_tree(const struct msg *m)
+enum kv_status body_check_tree(const struct msg *m)
 {
 	const struct msg_tree *t = &m->tree;
 	CHECK(at_most(t->root_count, PARTITIONS_MAX));
@@ -305,14 +288,14 @@ static enum kv_status check_tree(const struct msg *m)
 	return at_most(t->page.size, PAGE_SIZE_MAX);
 }
 
-static enum kv_status check_gc(const struct msg *m)
+enum kv_status body_check_gc(const struct msg *m)
 {
 	CHECK(valid(m->gc.partition < PARTITIONS_MAX));
 	CHECK(valid(m->gc.step >= GC_SEAL && m->gc.step <= GC_SYNC));
 	return at_most(m->gc.page.size, PAGE_SIZE_MAX);
 }
 
-static enum kv_status check_change(const struct msg *m)
+enum kv_status body_check_change(const struct msg *m)
 {
 	const struct msg_change *c = &m->change;
 	CHECK(valid(c->kind >= NODE_ADD && c->kind <= CHANGE_SETTINGS));
@@ -337,7 +320,7 @@ static enum kv_status check_change(const struct msg *m)
 	}
 }
 
-static enum kv_status check_plan(const struct msg *m)
+enum kv_status body_check_plan(const struct msg *m)
 {
 	CHECK(at_most(m->plan.message.size, MESSAGE_SIZE_MAX));
 	CHECK(at_most(m->plan.node_count, NODES_MAX));
@@ -346,7 +329,7 @@ static enum kv_status check_plan(const struct msg *m)
 	return KV_OK;
 }
 
-static enum kv_status check_move_list(const struct msg *m)
+enum kv_status body_check_move_list(const struct msg *m)
 {
 	CHECK(at_most(m->move_list.count, MOVE_LIST_MAX));
 	for (uint32_t i = 0; i < m->move_list.count; i++) {
@@ -361,7 +344,7 @@ static enum kv_status check_move_list(const struct msg *m)
 	return KV_OK;
 }
 
-static enum kv_status check_repair(const struct msg *m)
+enum kv_status body_check_repair(const struct msg *m)
 {
 	CHECK(at_most(m->repair.pair_count, REPAIR_PAIRS_MAX));
 	CHECK(valid(m->repair.pair_count == 0 || m->reply));
@@ -370,7 +353,7 @@ static enum kv_status check_repair(const struct msg *m)
 	return KV_OK;
 }
 
-static enum kv_status check_explanation(const struct msg *m)
+enum kv_status body_check_explanation(const struct msg *m)
 {
 	const struct msg_explanation *e = &m->explanation;
 	CHECK(at_most(e->message.size, MESSAGE_SIZE_MAX));
@@ -384,7 +367,7 @@ static enum kv_status check_explanation(const struct msg *m)
 	return KV_OK;
 }
 
-static enum kv_status check_config(const struct msg *m)
+enum kv_status body_check_config(const struct msg *m)
 {
 	CHECK(at_most(m->config.file.size, CONFIG_VALUE_MAX));
 	CHECK(at_most(m->config.count, CONFIG_ENTRIES_MAX));
@@ -399,14 +382,14 @@ static enum kv_status check_config(const struct msg *m)
 	return KV_OK;
 }
 
-static enum kv_status check_config_set(const struct msg *m)
+enum kv_status body_check_config_set(const struct msg *m)
 {
 	CHECK(valid(m->config_set.name.size > 0));
 	CHECK(at_most(m->config_set.name.size, NAME_SIZE_MAX));
 	return at_most(m->config_set.value.size, CONFIG_VALUE_MAX);
 }
 
-static enum kv_status check_hot_keys(const struct msg *m)
+enum kv_status body_check_hot_keys(const struct msg *m)
 {
 	CHECK(at_most(m->hot_keys.count, HOT_KEYS_MAX));
 	for (uint32_t i = 0; i < m->hot_keys.count; i++)
@@ -414,29 +397,7 @@ static enum kv_status check_hot_keys(const struct msg *m)
 	return KV_OK;
 }
 
-static enum kv_status check_backup(const struct msg *m)
-{
-	const struct msg_backup *b = &m->backup;
-	CHECK(valid(b->work >= BACKUP_LIST && b->work <= BACKUP_REMOVE));
-	CHECK(valid((b->name.size > 0) == (b->work != BACKUP_LIST)));
-	return at_most(b->name.size, NAME_SIZE_MAX);
-}
-
-static enum kv_status check_backups(const struct msg *m)
-{
-	const struct msg_backups *b = &m->backups;
-	CHECK(at_most(b->message.size, MESSAGE_SIZE_MAX));
-	CHECK(at_most(b->work_message.size, MESSAGE_SIZE_MAX));
-	CHECK(at_most(b->name.size, NAME_SIZE_MAX));
-	CHECK(at_most(b->count, BACKUPS_MAX));
-	for (uint32_t i = 0; i < b->count; i++) {
-		CHECK(valid(b->entries[i].name.size > 0));
-		CHECK(at_most(b->entries[i].name.size, NAME_SIZE_MAX));
-	}
-	return KV_OK;
-}
-
-static enum kv_status check_traces(const struct msg *m)
+enum kv_status body_check_traces(const struct msg *m)
 {
 	CHECK(at_most(m->traces.count, TRACES_TOLD_MAX));
 	for (uint32_t i = 0; i < m->traces.count; i++) {
@@ -446,73 +407,39 @@ static enum kv_status check_traces(const struct msg *m)
 	return KV_OK;
 }
 
+enum kv_status body_check_hint(const struct msg *m)
+{
+	return valid(!m->hint.mark || (m->hint.partition < PARTITIONS_MAX && m->hint.target < NODES_MAX));
+}
+
+enum kv_status body_check_heartbeat(const struct msg *m)
+{
+	return valid(m->heartbeat.health <= 7 && m->heartbeat.disk_free_pct <= 100);
+}
+
+enum kv_status body_check_map(const struct msg *m) { return m->map.map ? msg_check_map(m->map.map) : KV_OK; }
+
+enum kv_status body_check_probe(const struct msg *m) { return valid(m->probe.target < NODES_MAX); }
+
+enum kv_status body_check_explain(const struct msg *m) { return check_key(m->explain.key); }
+
+enum kv_status body_check_trace_query(const struct msg *m)
+{
+	(void)m; /* any trace id may be asked for */
+	return KV_OK;
+}
+
 enum kv_status msg_check(const struct msg *m)
 {
+#define CHECK_CASE(name, member, ...)                                                                              \
+	case BODY_##name:                                                                                          \
+		return body_check_##member(m);
 	switch (opcode_body(m->opcode, m->reply)) {
+		MSG_BODIES(CHECK_CASE)
 	case BODY_UNKNOWN:
 		return KV_UNSUPPORTED;
 	case BODY_NONE:
 		return KV_OK;
-	case BODY_HINT:
-		return valid(!m->hint.mark || (m->hint.partition < PARTITIONS_MAX && m->hint.target < NODES_MAX));
-	case BODY_HELLO:
-		return check_hello(m);
-	case BODY_REQUEST:
-		return check_request(m);
-	case BODY_RESULT:
-		return check_result(m);
-	case BODY_REPLICA:
-		return check_replica(m);
-	case BODY_ANSWER:
-		return check_answer(m);
-	case BODY_HEARTBEAT:
-		return valid(m->heartbeat.health <= 7 && m->heartbeat.disk_free_pct <= 100);
-	case BODY_MAP:
-		return m->map.map ? msg_check_map(m->map.map) : KV_OK;
-	case BODY_INIT:
-		return check_init(m);
-	case BODY_CLUSTER_INIT:
-		return check_cluster_init(m);
-	case BODY_STATUS:
-		return check_status(m);
-	case BODY_VOTE:
-		return check_vote(m);
-	case BODY_JOIN:
-		return check_join(m);
-	case BODY_MOVE:
-		return check_move(m);
-	case BODY_TREE:
-		return check_tree(m);
-	case BODY_GC:
-		return check_gc(m);
-	case BODY_PROBE:
-		return valid(m->probe.target < NODES_MAX);
-	case BODY_CHANGE:
-		return check_change(m);
-	case BODY_PLAN:
-		return check_plan(m);
-	case BODY_MOVE_LIST:
-		return check_move_list(m);
-	case BODY_REPAIR:
-		return check_repair(m);
-	case BODY_EXPLAIN:
-		return check_key(m->explain.key);
-	case BODY_EXPLANATION:
-		return check_explanation(m);
-	case BODY_CONFIG:
-		return check_config(m);
-	case BODY_CONFIG_SET:
-		return check_config_set(m);
-	case BODY_HOT_KEYS:
-		return check_hot_keys(m);
-	case BODY_BACKUP:
-		return check_backup(m);
-	case BODY_BACKUPS:
-		return check_backups(m);
-	case BODY_TRACE_QUERY:
-		return KV_OK;
-	case BODY_TRACES:
-		return check_traces(m);
 	}
 	KV_UNREACHABLE("message body");
 }

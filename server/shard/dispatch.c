@@ -4,13 +4,13 @@
 #include "proto/keyhash.h"
 #include "proto/opcode.h"
 
-static uint32_t request_shard(const struct msg *msg, uint32_t partitions, uint32_t shards)
+static uint32_t key_shard(const struct msg *msg, enum msg_body body, uint32_t partitions, uint32_t shards)
 {
-	if (partitions == 0)
+	if (partitions == 0 || msg->reply)
 		return 0;
-	if (opcode_has_page(msg->opcode))
-		return msg->request.partition % shards;
-	return hash_partition(key_hash(msg->request.key), partitions) % shards;
+	KV_ASSERT(body == BODY_REQUEST || body == BODY_EXPLAIN);
+	struct slice key = body == BODY_REQUEST ? msg->request.key : msg->explain.key;
+	return hash_partition(key_hash(key), partitions) % shards;
 }
 
 /** Copying, comparing, cleaning: a request goes to the partition, its reply to the core that asked. */
@@ -27,32 +27,40 @@ static uint32_t tree_shard(const struct msg *msg, uint32_t shards)
 	return partition_shard(msg, msg->tree.partition, shards);
 }
 
-uint32_t dispatch_shard(const struct msg *msg, uint32_t partitions, uint32_t shards)
+static uint32_t named_partition_shard(const struct msg *msg, enum msg_body body, uint32_t partitions,
+				      uint32_t shards)
 {
-	KV_ASSERT(shards > 0);
-	switch (opcode_body(msg->opcode, msg->reply)) {
+	switch (body) {
 	case BODY_REQUEST:
-		return request_shard(msg, partitions, shards);
+		return partitions == 0 ? 0 : msg->request.partition % shards;
 	case BODY_REPLICA:
 		return msg->replica.partition % shards;
 	case BODY_ANSWER:
 		return msg->answer.partition % shards;
 	case BODY_MOVE:
-		/* Where all moves are known, so that any node can list them. */
-		return msg->opcode == OP_MOVE_REPORT ? 0 : partition_shard(msg, msg->move.partition, shards);
+		return partition_shard(msg, msg->move.partition, shards);
 	case BODY_TREE:
 		return tree_shard(msg, shards);
 	case BODY_GC:
 		return partition_shard(msg, msg->gc.partition, shards);
-	case BODY_EXPLAIN:
-		return partitions == 0 ? 0 : hash_partition(key_hash(msg->explain.key), partitions) % shards;
-	case BODY_REPAIR:
-		return msg->repair.shard % shards;
-	case BODY_RESULT:    /* of a request that a core of ours sent on: it said which it is */
-	case BODY_HEARTBEAT: /* core to core */
-	case BODY_HINT:
-	case BODY_PROBE:
-		return msg->shard % shards;
+	default:
+		KV_UNREACHABLE("ROUTE_PARTITION for a body that names no partition");
+	}
+}
+
+uint32_t dispatch_shard(const struct msg *msg, uint32_t partitions, uint32_t shards)
+{
+	KV_ASSERT(shards > 0);
+	enum msg_body body = opcode_body(msg->opcode, msg->reply);
+	if (body == BODY_RESULT)
+		return msg->shard % shards; /* of a request that a core of ours forwarded: it said which it is */
+	switch (opcode_route(msg->opcode)) {
+	case ROUTE_KEY:
+		return key_shard(msg, body, partitions, shards);
+	case ROUTE_PARTITION:
+		return named_partition_shard(msg, body, partitions, shards);
+	case ROUTE_SHARD:
+		return (body == BODY_REPAIR ? msg->repair.shard : msg->shard) % shards;
 	default:
 		return 0;
 	}

@@ -404,6 +404,6 @@ const char *msg_change_difference(const struct msg *a, const struct msg *b)
 	case BODY_BACKUPS:
 		return differ_backups(&a->backups, &b->backups);
 	default:
-		return NULL;
+		return "a body without a comparison";
 	}
 }
