@@ -58,7 +58,8 @@ def json_field_names_are_stable(c):
     status = c.json('status')
     equal(sorted(status), ['cluster', 'hints_pending', 'nodes', 'nodes_losable', 'nodes_total', 'nodes_up',
                            'partitions_dirty', 'partitions_without_quorum', 'state', 'verdict'])
-    equal(sorted(status['nodes'][0]), ['client_address', 'clock_wrong', 'damaged', 'degraded', 'disk_low', 'encrypted', 'hints_pending', 'incarnation',
+    equal(sorted(status['nodes'][0]), ['client_address', 'clock_wait_ms', 'clock_wrong',
+                                       'damaged', 'degraded', 'disk_low', 'encrypted', 'hints_pending', 'incarnation',
                                        'index', 'insecure', 'map_epoch', 'name', 'partitions_dirty', 'peer_address', 'seen_down_by', 'state', 'unreached_by',
                                        'uptime', 'uptime_ms', 'version', 'zone'])
     equal(sorted(c.json('node', 'ls')[0]), ['client_address', 'index', 'name', 'partitions', 'peer_address', 'state', 'uuid',

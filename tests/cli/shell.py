@@ -181,7 +181,7 @@ def lines_of_a_file_run_like_a_script(ctl):
     script = b'put shell/b 1 -c strong\n\n# nothing\nincr shell/b 4; echo\nincr shell/b 4\nget shell/none\nget shell/b -c strong\n'
     code, out, talk = ctl.run('shell', stdin=script)
     equal((code, out.splitlines()[1:]), (0, [b'5', b'5']))
-    contains(talk, '"echo" is too much')
+    contains(talk, 'unexpected argument "echo"')
     contains(talk, 'NOT_FOUND')
     equal(ctl.run('shell', '-c', 'strong', stdin=b'get shell/b\nget shell/none\n')[:2], (3, b'5'))
     code, out, talk = ctl.run('shell', '-c', 'strong', stdin=b'put shell/c -\nget shell/b\n')

@@ -220,7 +220,7 @@ def receipts_say_how_each_level_was_kept(c):
     receipt = c.json('cas', 'b/2', 'v', '--if-absent', '--receipt')['receipt']
     equal((receipt['achieved'], receipt['acks'] >= 2), ('strong', True))
     talk = c.run('incr', 'b/3', '--receipt')[2]
-    contains(talk, 'asked strong, achieved strong')
+    contains(talk, 'requested strong, achieved strong')
 
 
 def a_value_that_lost_is_listed_and_restored(c):
