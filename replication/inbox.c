@@ -133,6 +133,8 @@ static void on_vote(struct node_core *core, node_id from, const struct msg *m)
 
 static void on_gc(struct node_core *core, node_id from, const struct msg *m)
 {
+	if (m->reply && exchange_key_answered(core, from, m))
+		return;
 	if (m->gc.partition >= core->map->desc.partitions)
 		return;
 	if (m->reply)
@@ -151,57 +153,93 @@ static void on_tree(struct node_core *core, node_id from, const struct msg *m)
 		exchange_answered(core, from, m);
 }
 
+static void on_init_reserve(struct node_core *core, node_id from, const struct msg *m)
+{
+	(void)from; /* the message names its sender, which may have no index yet */
+	if (!m->reply)
+		form_reserve(core, m);
+	else if (!membership_reserved(core, m))
+		form_reserved(core, m);
+}
+
+static void on_join(struct node_core *core, node_id from, const struct msg *m)
+{
+	(void)from;
+	if (m->reply)
+		newcomer_answered(core, m);
+	else
+		membership_admit(core, m);
+}
+
+static void on_change(struct node_core *core, node_id from, const struct msg *m)
+{
+	if (!m->reply)
+		membership_told(core, from, m);
+}
+
+typedef void handler_fn(struct node_core *core, node_id from, const struct msg *m);
+
+/** Takes the requests and the replies of OPCODE. NULL for replica and client opcodes, which are taken by range. */
+static handler_fn *handler_of(uint16_t opcode)
+{
+	switch (opcode) {
+	case OP_MAP_PUSH:
+		return on_map_push;
+	case OP_MAP_PULL:
+		return map_spread_pulled;
+	case OP_INIT_RESERVE:
+		return on_init_reserve;
+	case OP_MAP_PREPARE:
+	case OP_MAP_ACCEPT:
+		return on_vote;
+	case OP_JOIN:
+		return on_join;
+	case OP_HINT_OPEN:
+		return on_hint_open;
+	case OP_HEARTBEAT:
+		return on_heartbeat;
+	case OP_MOVE_REPORT:
+	case OP_MOVE_OPEN:
+	case OP_MOVE_PULL:
+		return on_move;
+	case OP_TREE_ROOTS:
+	case OP_TREE_LEAVES:
+	case OP_TREE_KEYS:
+		return on_tree;
+	case OP_GC:
+		return on_gc;
+	case OP_PROBE:
+		return on_probe;
+	case OP_CLUSTER_CHANGE:
+		return on_change;
+	default:
+		return NULL;
+	}
+}
+
+static enum opcode_sender sender_of(const struct node_core *core, node_id from)
+{
+	const struct map_node *node = core->map ? cluster_map_node(core->map, from) : NULL;
+	if (!node)
+		return SENDER_STRANGER;
+	return node->state == NODE_REMOVED ? SENDER_REMOVED : SENDER_MEMBER;
+}
+
 void inbox_take(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us)
 {
 	core_observe(core, m->hlc);
-	switch (m->opcode) {
-	case OP_INIT_RESERVE:
-		if (!m->reply)
-			form_reserve(core, m);
-		else if (!membership_reserved(core, m))
-			form_reserved(core, m);
+	/* Past this check only the handlers of SENT_BY_ANY_NODE can find no map, or a sender that is not in it. */
+	if (!opcode_accepts(m->opcode, sender_of(core, from)))
 		return;
-	case OP_JOIN:
-		if (m->reply)
-			newcomer_answered(core, m);
-		else
-			membership_admit(core, m);
-		return;
-	case OP_MAP_PUSH:
-		on_map_push(core, from, m);
-		return;
-	default:
-		break;
-	}
-	const struct map_node *sender = core->map ? cluster_map_node(core->map, from) : NULL;
-	if (!sender || (sender->state == NODE_REMOVED && m->opcode != OP_MAP_PULL))
-		return; /* not one of us */
-	if (m->opcode == OP_MAP_PULL)
-		map_spread_pulled(core, from, m);
-	else if (m->opcode == OP_MAP_PREPARE || m->opcode == OP_MAP_ACCEPT)
-		on_vote(core, from, m);
-	else if (m->opcode == OP_CLUSTER_CHANGE && !m->reply)
-		membership_told(core, from, m);
-	else if (m->opcode == OP_HEARTBEAT)
-		on_heartbeat(core, from, m);
-	else if (m->opcode == OP_TREE_ROOTS || m->opcode == OP_TREE_LEAVES || m->opcode == OP_TREE_KEYS)
-		on_tree(core, from, m);
-	else if (m->opcode == OP_GC && m->reply && exchange_key_answered(core, from, m))
-		return;
-	else if (m->opcode == OP_HINT_OPEN)
-		on_hint_open(core, from, m);
-	else if (m->opcode == OP_MOVE_OPEN || m->opcode == OP_MOVE_PULL || m->opcode == OP_MOVE_REPORT)
-		on_move(core, from, m);
-	else if (m->opcode == OP_PROBE)
-		on_probe(core, from, m);
-	else if (m->opcode == OP_GC)
-		on_gc(core, from, m);
+	handler_fn *handler = handler_of(m->opcode);
+	if (handler)
+		handler(core, from, m);
 	else if (opcode_is_replica(m->opcode) && m->reply)
 		on_replica_answer(core, from, m);
 	else if (opcode_is_replica(m->opcode))
 		replica_request(core, from, m, arrived_us);
 	else if (opcode_is_client(m->opcode) && m->reply)
 		op_forward_answer(core, from, m);
-	else if (request_is_forwardable(m->opcode))
+	else if (opcode_has(m->opcode, IS_OPERATION))
 		request_forwarded(core, from, m, arrived_us);
 }

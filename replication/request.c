@@ -16,24 +16,6 @@
 #include "replication/peers/reply.h"
 #include "replication/repair/repair.h"
 
-bool request_is_forwardable(uint16_t opcode)
-{
-	switch (opcode) {
-	case OP_GET:
-	case OP_PUT:
-	case OP_DEL:
-	case OP_CAS:
-	case OP_ADD:
-	case OP_APPEND:
-	case OP_OUTCOME:
-	case OP_SCAN:
-	case OP_LEDGER:
-		return true;
-	default:
-		return false;
-	}
-}
-
 static void answer_error(struct node_core *core, const struct node_event *ev, node_id from, const struct msg *req,
 			 usec_t arrived_us, enum kv_status status, const char *text)
 {
@@ -56,8 +38,7 @@ static enum kv_status check_strong(const struct msg *m, const char **ret_text)
 	const struct msg_request *r = &m->request;
 	bool conditional = r->has_expected || r->has_expected_hash || r->if_present;
 	bool changes = m->opcode == OP_ADD || m->opcode == OP_APPEND;
-	bool only_strong =
-		conditional || changes || r->fence != 0 || m->opcode == OP_CAS || m->opcode == OP_OUTCOME;
+	bool only_strong = conditional || r->fence != 0 || opcode_has(m->opcode, IS_STRONG);
 	if (only_strong && request_level(m) != LEVEL_STRONG)
 		*ret_text = "conditions, fences, CAS, ADD, APPEND and OUTCOME need level strong";
 	else if (conditional && m->opcode != OP_PUT && m->opcode != OP_CAS && m->opcode != OP_DEL)
@@ -94,7 +75,7 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 {
 	const struct msg_request *r = &m->request;
 	*ret_text = NULL;
-	if (!request_is_forwardable(m->opcode)) {
+	if (!opcode_has(m->opcode, IS_OPERATION)) {
 		*ret_text = "this version does not know that operation; upgrade the node";
 		return KV_UNSUPPORTED;
 	}
@@ -271,22 +252,31 @@ void request_from_client(struct node_core *core, const struct node_event *ev)
 {
 	const struct msg *m = ev->request.msg;
 	core_observe(core, m->hlc);
-	if (m->opcode == OP_MAP)
+	switch (m->opcode) {
+	case OP_MAP:
 		handle_map_request(core, ev, m);
-	else if (m->opcode == OP_REPAIR)
+		break;
+	case OP_REPAIR:
 		handle_repair_request(core, ev, m);
-	else if (m->opcode == OP_EXPLAIN)
+		break;
+	case OP_EXPLAIN:
 		explain_asked(core, ev->request.client, m);
-	else if (m->opcode == OP_CLUSTER_INIT)
+		break;
+	case OP_CLUSTER_INIT:
 		form_start(core, ev->request.client, m, ev->request.arrived_us);
-	else if (m->opcode == OP_CLUSTER_CHANGE)
+		break;
+	case OP_CLUSTER_CHANGE:
 		membership_change(core, ev->request.client, m, ev->request.arrived_us);
-	else if (m->opcode == OP_CLUSTER_PLAN)
+		break;
+	case OP_CLUSTER_PLAN:
 		membership_plan(core, ev->request.client, ev->request.arrived_us);
-	else if (m->opcode == OP_MOVE_LIST)
+		break;
+	case OP_MOVE_LIST:
 		move_status_list(core, ev->request.client, m);
-	else
+		break;
+	default:
 		handle_request(core, ev, NODE_NONE, m, ev->request.arrived_us);
+	}
 }
 
 static bool take_forwarded(struct node_core *core, node_id from, const struct msg *m)

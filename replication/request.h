@@ -9,10 +9,7 @@
 
 #include "replication/core/core.h"
 
-/** True for what a node that is no replica sends on, and takes from one. */
-bool request_is_forwardable(uint16_t opcode);
-
-/** EV is an EV_REQUEST: a client opcode, MAP or CLUSTER_INIT. */
+/** EV is an EV_REQUEST: any request of a client that the opcode table routes to a core. */
 void request_from_client(struct node_core *core, const struct node_event *ev);
 
 /** A client's request that FROM, no replica of its key, sent on. One that comes twice is carried out once. */

@@ -209,7 +209,7 @@ struct op {
 };
 
 /** True for operations that answer a page of one partition, on this node, and name no key. */
-static inline bool op_is_page(uint16_t opcode) { return opcode == OP_SCAN || opcode == OP_LEDGER; }
+static inline bool op_is_page(uint16_t opcode) { return opcode_has(opcode, HAS_PAGE); }
 
 void ops_init(struct node_core *core);
 

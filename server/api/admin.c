@@ -83,8 +83,9 @@ enum kv_status admin_status(struct server *server, struct arena *arena, struct m
 	return KV_OK;
 }
 
-void admin_reply_status(struct server *server, struct conn *c, const struct msg *request)
+static void admin_reply_status(struct shard *shard, struct conn *c, const struct msg *request)
 {
+	struct server *server = shard->server;
 	CLEANUP(arena_release) struct arena arena = ARENA_INIT(ARENA_LIMIT);
 	struct msg reply = {.opcode = OP_STATUS, .reply = true, .id = request->id};
 	enum kv_status status = admin_status(server, &arena, &reply.status);
@@ -104,7 +105,7 @@ static void add_cluster_entry(struct arena *arena, struct msg_config *config, co
 							 .source = CONFIG_MAP};
 }
 
-void admin_reply_config(struct shard *shard, struct conn *c, const struct msg *request)
+static void admin_reply_config(struct shard *shard, struct conn *c, const struct msg *request)
 {
 	CLEANUP(arena_release) struct arena arena = ARENA_INIT(CONFIG_ARENA_LIMIT);
 	struct msg reply = {.opcode = OP_CONFIG_GET, .reply = true, .id = request->id};
@@ -118,8 +119,9 @@ void admin_reply_config(struct shard *shard, struct conn *c, const struct msg *r
 	conn_send(c, &reply);
 }
 
-bool admin_change_config(struct server *server, struct conn *c, const struct msg *request,
-			 struct msg_change *ret_change)
+/** Carries CONFIG_SET out and answers it. True, with no answer yet, if the cluster must be asked for RET_CHANGE. */
+static bool admin_change_config(struct server *server, struct conn *c, const struct msg *request,
+				struct msg_change *ret_change)
 {
 	struct error error = {0};
 	struct msg reply = {.opcode = OP_CONFIG_SET, .reply = true, .id = request->id};
@@ -135,6 +137,18 @@ bool admin_change_config(struct server *server, struct conn *c, const struct msg
 	return false;
 }
 
+/** A key of the whole cluster is changed in its map, as nodes are: by the core that looks after it. */
+static void change_config(struct shard *s, struct conn *c, const struct msg *msg)
+{
+	struct msg change = {.opcode = OP_CLUSTER_CHANGE, .id = msg->id};
+	if (!admin_change_config(s->server, c, msg, &change.change))
+		return;
+	const struct node_origin origin = {
+		.shard = s->index, .conn = c->handle, .id = msg->id, .opcode = msg->opcode};
+	conn_request_began(c);
+	shard_post_request(s->server->shards[0], &origin, &change);
+}
+
 bool admin_check_change(struct conn *c, const struct msg *request)
 {
 	struct error error;
@@ -147,8 +161,10 @@ bool admin_check_change(struct conn *c, const struct msg *request)
 	return false;
 }
 
-void admin_reply_hot_keys(struct server *server, struct conn *c, const struct msg *request)
+/** What all shards counted in the last whole window. */
+static void admin_reply_hot_keys(struct shard *shard, struct conn *c, const struct msg *request)
 {
+	struct server *server = shard->server;
 	CLEANUP(arena_release) struct arena arena = ARENA_INIT(HOT_ARENA_LIMIT);
 	struct msg reply = {.opcode = OP_HOT_KEYS, .reply = true, .id = request->id};
 	struct hot_sum *sum = arena_alloc(&arena, sizeof *sum);
@@ -195,7 +211,8 @@ static void backup_done(struct loop_item *item, bool live)
 	free(call);
 }
 
-void admin_reply_backup(struct shard *shard, struct conn *c, const struct msg *request)
+/** Answers from a thread of its own. */
+static void admin_reply_backup(struct shard *shard, struct conn *c, const struct msg *request)
 {
 	struct server *server = shard->server;
 	if (atomic_fetch_add(&server->backup_calls, 1) >= BACKUP_CALLS_MAX) {
@@ -250,8 +267,10 @@ static struct kept_trace **find_traces(struct server *server, const struct msg_t
 	return all;
 }
 
-void admin_reply_traces(struct server *server, struct conn *c, const struct msg *request)
+/** Of what all shards kept, the newest, or one trace. */
+static void admin_reply_traces(struct shard *shard, struct conn *c, const struct msg *request)
 {
+	struct server *server = shard->server;
 	const struct msg_trace_query *query = &request->trace_query;
 	bool whole = query->trace_hi != 0 || query->trace_lo != 0;
 	size_t count;
@@ -269,4 +288,33 @@ void admin_reply_traces(struct server *server, struct conn *c, const struct msg 
 	conn_send(c, &reply);
 	for (size_t i = 0; i < count; i++)
 		kept_trace_unref(found[i]);
+}
+
+/* ---- Dispatch ---- */
+
+/** One entry for every opcode with ROUTE_SERVER. */
+static const struct {
+	uint16_t opcode;
+	void (*serve)(struct shard *shard, struct conn *c, const struct msg *request);
+} handlers[] = {
+	{.opcode = OP_STATUS, .serve = admin_reply_status}, {.opcode = OP_CONFIG_GET, .serve = admin_reply_config},
+	{.opcode = OP_CONFIG_SET, .serve = change_config},  {.opcode = OP_HOT_KEYS, .serve = admin_reply_hot_keys},
+	{.opcode = OP_BACKUP, .serve = admin_reply_backup}, {.opcode = OP_TRACES, .serve = admin_reply_traces},
+};
+
+/* NOLINTNEXTLINE(bugprone-macro-parentheses): one term of a sum */
+#define COUNT_SERVED(name, number, request, reply, senders, permission, route, traits)                             \
+	+(ROUTE_##route == ROUTE_SERVER)
+_Static_assert(ARRAY_SIZE(handlers) == 0 OPCODES(COUNT_SERVED), "every opcode with ROUTE_SERVER needs a handler");
+
+void admin_serve(struct shard *shard, struct conn *c, const struct msg *request)
+{
+	KV_ASSERT(!request->reply);
+	for (size_t i = 0; i < ARRAY_SIZE(handlers); i++) {
+		if (handlers[i].opcode == request->opcode) {
+			handlers[i].serve(shard, c, request);
+			return;
+		}
+	}
+	KV_UNREACHABLE("an opcode without a handler");
 }

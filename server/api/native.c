@@ -37,18 +37,6 @@ static void take_request(struct shard *s, struct conn *c, const struct frame_hea
 	shard_route_request(s, &origin, header, meta, value, msg, now_us);
 }
 
-/** A key of the whole cluster is changed in its map, as nodes are: by the core that looks after it. */
-static void change_config(struct shard *s, struct conn *c, const struct msg *msg)
-{
-	struct msg change = {.opcode = OP_CLUSTER_CHANGE, .id = msg->id};
-	if (!admin_change_config(s->server, c, msg, &change.change))
-		return;
-	const struct node_origin origin = {
-		.shard = s->index, .conn = c->handle, .id = msg->id, .opcode = msg->opcode};
-	conn_request_began(c);
-	shard_post_request(s->server->shards[0], &origin, &change);
-}
-
 /**
  * What every message of a node tells beside its body: a client's first write is made with this clock. Not while the node
  * still waits for it, or others disagree: a write made with a time that is yet to come would be refused, and one made with an old time lost.
@@ -60,6 +48,14 @@ static void tell_time(const struct shard *s, struct msg *msg)
 	msg->epoch = node_core_epoch(s->node.core);
 }
 
+static void answer_ping(const struct shard *s, struct conn *c, const struct msg *ping)
+{
+	struct msg pong = *ping;
+	pong.reply = true;
+	tell_time(s, &pong);
+	conn_send(c, &pong);
+}
+
 static void take_client_message(struct shard *s, struct conn *c, const struct frame_header *header,
 				struct slice meta, struct slice value, const struct msg *msg)
 {
@@ -68,30 +64,31 @@ static void take_client_message(struct shard *s, struct conn *c, const struct fr
 				opcode_name(msg->opcode));
 		return;
 	}
-	if (msg->opcode == OP_PING) {
-		struct msg pong = *msg;
-		pong.reply = true;
-		tell_time(s, &pong);
-		conn_send(c, &pong);
-	} else if (msg->opcode == OP_STATUS) {
-		admin_reply_status(s->server, c, msg);
-	} else if (msg->opcode == OP_CONFIG_GET) {
-		admin_reply_config(s, c, msg);
-	} else if (msg->opcode == OP_CONFIG_SET) {
-		change_config(s, c, msg);
-	} else if (msg->opcode == OP_BACKUP) {
-		admin_reply_backup(s, c, msg);
-	} else if (msg->opcode == OP_HOT_KEYS) {
-		admin_reply_hot_keys(s->server, c, msg);
-	} else if (msg->opcode == OP_TRACES) {
-		admin_reply_traces(s->server, c, msg);
-	} else if (opcode_is_client(msg->opcode) || msg->opcode >> 8 == 5) {
-		if (msg->opcode != OP_CLUSTER_CHANGE || admin_check_change(c, msg))
-			take_request(s, c, header, meta, value, msg);
-	} else if (msg->opcode != OP_ERROR && msg->opcode != OP_GOAWAY) {
+	if (!opcode_accepts(msg->opcode, SENDER_CLIENT)) {
 		conn_send_error(c, msg->opcode, msg->id, KV_DENIED, "%s is not for clients",
 				opcode_name(msg->opcode));
+		return;
 	}
+	switch (opcode_route(msg->opcode)) {
+	case ROUTE_LINK:
+		if (msg->opcode == OP_PING) /* ERROR and GOAWAY get no reply */
+			answer_ping(s, c, msg);
+		break;
+	case ROUTE_SERVER:
+		admin_serve(s, c, msg);
+		break;
+	default:
+		if (msg->opcode != OP_CLUSTER_CHANGE || admin_check_change(c, msg))
+			take_request(s, c, header, meta, value, msg);
+	}
+}
+
+/** The only change that a node may ask for is that of its own address. */
+static bool peer_may_send(const struct msg *msg)
+{
+	if (msg->opcode == OP_CLUSTER_CHANGE && (msg->reply || msg->change.kind != CHANGE_ADDRESS))
+		return false;
+	return opcode_accepts(msg->opcode, SENDER_MEMBER); /* the core checks that it is one */
 }
 
 /** Whom a message comes from if the node has no index yet: then only a cluster to be, or to be joined, is talked about. */
@@ -120,11 +117,9 @@ static void take_peer_message(struct shard *s, struct conn *c, const struct fram
 		conn_close(c); /* it says HELLO again, and hears there that it may not go on */
 		return;
 	}
-	if (msg->opcode >> 8 == 0)
+	if (opcode_route(msg->opcode) == ROUTE_LINK)
 		return; /* ERROR, GOAWAY: nothing was asked over this connection */
-	/* A node tells of itself that its address changed. */
-	bool about_itself = msg->opcode == OP_CLUSTER_CHANGE && !msg->reply && msg->change.kind == CHANGE_ADDRESS;
-	if (msg->opcode >> 8 == 5 && !about_itself) {
+	if (!peer_may_send(msg)) {
 		conn_send_error(c, msg->opcode, msg->id, KV_DENIED, "%s is for clients", opcode_name(msg->opcode));
 		return;
 	}
