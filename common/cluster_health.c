@@ -167,30 +167,26 @@ static void append_clock_wait(const struct cluster_health *h, struct buf *out)
 static void append_nodes(const struct cluster_health *h, struct buf *out)
 {
 	append_names(h, is_down, "is down", "are down", out);
-	append_names(h, is_starting, "does not serve requests yet", "do not serve requests yet", out);
-	append_names(h, is_cut_off, "is not reached by every other node", "are not reached by every other node",
-		     out);
+	append_names(h, is_starting, "is not ready yet", "are not ready yet", out);
+	append_names(h, is_cut_off, "is unreachable from some nodes", "are unreachable from some nodes", out);
 	append_names(h, has_slow_disk, "has a slow disk", "have slow disks", out);
-	append_names(h, has_full_disk, "has a disk that is nearly full and refuses values that grow",
-		     "have disks that are nearly full and refuse values that grow", out);
-	append_names(h, has_wrong_clock, "has a wrong clock and takes no part in strong requests",
-		     "have wrong clocks and take no part in strong requests", out);
+	append_names(h, has_full_disk, "has a nearly full disk and refuses writes that need more space",
+		     "have nearly full disks and refuse writes that need more space", out);
+	append_names(h, has_wrong_clock, "has a wrong clock and is excluded from quorums",
+		     "have wrong clocks and are excluded from quorums", out);
 	append_clock_wait(h, out);
-	append_names(h, is_damaged, "has a damaged record and is to be replaced",
-		     "have damaged records and are to be replaced", out);
+	append_names(h, is_damaged, "has a damaged record and must be replaced",
+		     "have damaged records and must be replaced", out);
 }
 
 static void append_copies(const struct cluster_health *h, struct buf *out)
 {
 	if (h->without_quorum > 0)
-		buf_printf(
-			out,
-			"; strong requests are refused for keys in %u of %u partitions, which have no majority of their "
-			"replicas",
-			h->without_quorum, h->partitions);
+		buf_printf(out,
+			   "; strong requests are refused for keys in %u of %u partitions, which have no quorum",
+			   h->without_quorum, h->partitions);
 	if (h->unreachable > 0) {
-		buf_printf(out, "; keys in %u partition%s cannot be reached at all", h->unreachable,
-			   plural(h->unreachable));
+		buf_printf(out, "; keys in %u partition%s are unavailable", h->unreachable, plural(h->unreachable));
 		return;
 	}
 	buf_printf(out, "; every key has %s%u replica%s", h->present_min == h->present_max ? "" : "at least ",
@@ -201,15 +197,16 @@ static void append_copies(const struct cluster_health *h, struct buf *out)
 
 static void append_work(const struct cluster_health *h, struct buf *out)
 {
-	append_names(h, is_behind, "is being told what it missed", "are being told what they missed", out);
+	append_names(h, is_behind, "is catching up", "are catching up", out);
 	if (h->hints_pending > 0)
-		buf_printf(out, "; %llu change%s for delivery", (unsigned long long)h->hints_pending,
-			   h->hints_pending == 1 ? " waits" : "s wait");
+		buf_printf(out, "; %llu pending hint%s", (unsigned long long)h->hints_pending,
+			   plural(h->hints_pending));
 	if (h->moving > 0)
 		buf_printf(out, "; %u partition%s moving to other nodes", h->moving,
 			   h->moving == 1 ? " is" : "s are");
 	if (h->waiting > 0)
-		buf_printf(out, "; %u partition%s to move", h->waiting, h->waiting == 1 ? " waits" : "s wait");
+		buf_printf(out, "; %u partition%s to move", h->waiting,
+			   h->waiting == 1 ? " is waiting" : "s are waiting");
 	if (h->paused)
 		buf_append_str(out, "; moves are paused until kvctl cluster resume");
 }
@@ -221,7 +218,7 @@ void cluster_health_words(const struct cluster_health *h, struct buf *out)
 			       "no cluster yet; form one with kvctl cluster init and the nodes' peer addresses");
 		return;
 	}
-	buf_printf(out, "%u of %u nodes up", h->members_up, h->members);
+	buf_printf(out, "%u of %u node%s up", h->members_up, h->members, plural(h->members));
 	append_nodes(h, out);
 	append_copies(h, out);
 	append_work(h, out);

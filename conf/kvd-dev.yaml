@@ -1,4 +1,4 @@
-# A node to try things on, on any free ports: kvd --config conf/kvd-dev.yaml --dev
+# A test node that listens on free ports: kvd --config conf/kvd-dev.yaml --dev
 node: {name: dev, data_dir: kvd-dev-data}          # with --dev a temporary directory is used instead
 listen: {client: "127.0.0.1:0", peer: "127.0.0.1:0", http: "127.0.0.1:0"} # the real ports are in data_dir/addresses
 log: {level: debug}

@@ -1,130 +1,138 @@
-# One node of a kvd cluster. Every key is here, as a comment with its default: to change one, take the # away from its line and
-# from that of its section (#limits:). Only node.data_dir has no default.
+# Configuration of one kvd node. Every key is listed with its default, commented out. To change a key, uncomment
+# its line and the line of its section (such as #limits:). Only node.data_dir is required.
 #
-# After a change: kvd --config FILE --check-config, then restart the node; for limits, log and trace.slow a reload (SIGHUP) will do.
-# KVD_<SECTION>_<KEY> in the environment comes before
-# the file (KVD_NODE_DATA_DIR). Sizes have a unit (B, KiB, MiB, GiB), durations too (us, ms, s, m, h).
+# After a change, run kvd --config FILE --check-config and restart the node. For limits, log and trace.slow, a
+# reload (SIGHUP) is enough. An environment variable KVD_<SECTION>_<KEY>, such as KVD_NODE_DATA_DIR, overrides
+# this file. Sizes need a unit (B, KiB, MiB, GiB), and so do durations (us, ms, s, m, h).
 
-# Who this node is. Name, zone and weight are put into the cluster map when the node joins: a later change here does not reach the cluster.
+# The node's identity. Name, zone and weight are copied to the cluster map when the node joins; later changes here
+# do not affect the cluster.
 node:
-  # Identity, data and addresses of the node. Made if it is missing; never shared, never copied to another node.
+  # Holds the node's identity, data and addresses. Created if missing. Never share it or copy it to another node.
   data_dir: /var/lib/kvd
-  # How people call it. The cluster tells nodes apart by their identity. Empty: the host's name.
+  # Display name; the cluster identifies nodes by their identity. Empty means the host name.
 #  name: ""
-  # Failure domain: a rack, a power line, a zone. The replicas of a key are spread over zones.
+  # Failure domain, such as a rack or an availability zone. The replicas of a key are spread across zones.
 #  zone: ""
-  # Share of the partitions, relative to the other nodes. 1 to 10000
+  # This node's share of the partitions relative to other nodes, 1 to 10000.
 #  weight: 100
 
-# Where it listens. Port 0: any free port, kept over restarts; the real ones are in <data_dir>/addresses.
+# Listen addresses. Port 0 picks a free port and keeps it across restarts; <data_dir>/addresses has the result.
 #listen:
   # For clients and kvctl.
 #  client: 127.0.0.1:7001
-  # For the other nodes. The cluster map names it, so it stays as it is once the node is in a cluster (kvd --moved tells of a new one).
+  # For other nodes. It is stored in the cluster map: after changing it, start the node once with kvd --moved.
 #  peer: 127.0.0.1:7101
-  # For browsers and Prometheus: the status page, /metrics, /healthz, /readyz. off: none.
+  # For the status page, /metrics, /healthz and /readyz. off disables them.
 #  http: 127.0.0.1:7201
 
-# What others are told to dial, if that differs from where the node listens: behind a port mapping, a tunnel, a proxy.
+# Addresses that others use to reach this node, if they differ from the listen addresses (0.0.0.0, port mapping,
+# tunnel, proxy).
 #advertise:
-  # By clients and kvctl. Empty: listen.client
+  # For clients and kvctl. Empty means listen.client.
 #  client: ""
-  # By the other nodes. Empty: listen.peer
+  # For other nodes. Empty means listen.peer.
 #  peer: ""
 
-# How an empty node becomes part of a cluster by itself. A node that is in a cluster does not need these keys.
+# Lets an empty node join a cluster automatically. Members do not need these keys.
 #join:
-  # Peer addresses of nodes, separated by commas: who is asked to admit this one.
+  # Peer addresses of the nodes to ask for admission, separated by commas.
 #  seeds: ""
-  # File, readable by its owner only, with the token that kvctl cluster token printed.
+  # File containing a token from kvctl cluster token. It must be readable only by its owner.
 #  token_file: ""
 
-# Threads that serve requests, each with its part of the partitions. 0: 1 on up to 4 cores, else half of them, at most 16
+# Number of request threads; each owns a share of the partitions. 0 means 1 on up to 4 cores, otherwise half the
+# cores, at most 16.
 #shards: 0
 
-# Addresses other than loopback are refused unless connections are encrypted (tls below) or this says that the network is trusted.
+# Addresses other than loopback require TLS (see below). Set this to true to allow plaintext on a trusted network.
 #insecure: false
 
-# Encrypts connections of clients and between nodes. All three files, PEM; docs/operating.md makes them. Read again on SIGHUP.
+# TLS for client and peer connections. Set all three PEM files; docs/operating.md shows how to create them. SIGHUP
+# reloads them.
 #tls:
-  # Certificate of the CA that signs those of the nodes and clients.
+  # CA certificate that signs the node and client certificates.
 #  ca_file: ""
-  # This node's: for the addresses that clients dial, and for URI:kvd-node:NAME, its node.name.
+  # This node's certificate. It must list the addresses that clients use, and URI:kvd-node:NAME (node.name).
 #  cert_file: ""
-  # Its key, readable by its owner only.
+  # Private key. It must be readable only by its owner.
 #  key_file: ""
-  # Clients have to show a certificate, too. false: whoever reaches the node can read and change everything.
+  # Require client certificates (mutual TLS). With false, anyone who can connect has full access.
 #  client_auth: true
-  # required: every connection is encrypted. Others are steps in which a running cluster gets certificates (docs/operating.md): offered takes
-  # both kinds and dials nodes without, preferred takes both and dials encrypted.
+  # required encrypts every connection. Two modes help to enable TLS on a running cluster (docs/operating.md); both
+  # accept plaintext and TLS. offered connects to other nodes in plaintext, preferred with TLS.
 #  mode: required
 
-# What is refused, or waits, when there is too much of it.
+# Resource limits.
 #limits:
-  # Connections of clients. Further ones are told OVERLOADED, or with tls just closed.
+  # Maximum number of client connections. Further ones get OVERLOADED, or are closed if TLS is on.
 #  connections: 12000
-  # Requests that one connection may have unanswered; beyond them it is not read.
+  # Maximum number of requests in flight per connection. At the limit, the node stops reading from it.
 #  inflight: 256
-  # Client operations that one shard works on at once. Further ones are told OVERLOADED.
+  # Maximum number of concurrent client operations per shard. Further ones get OVERLOADED.
 #  operations: 4096
-  # Largest value. Up to 16MiB. Cluster-wide: counts when the cluster is formed, later kvctl config set changes it on all nodes.
+  # Maximum value size, up to 16MiB. Cluster-wide: this value applies when the cluster is formed; afterwards, change
+  # it with kvctl config set.
 #  value_size: 1MiB
-  # Buffers of all connections together.
+  # Total memory for connection buffers.
 #  memory: 256MiB
-  # Changes that a shard notes for each node that misses them. Beyond them whole partitions are compared once the node is back.
+  # Maximum number of pending hints per shard and target node. Beyond it, anti-entropy repairs whole partitions when
+  # the target returns.
 #  hints: 1000000
-  # So much of the disk stays free: with less, new values are refused with NO_SPACE. 0B: a twentieth of the disk, at most 1GiB
+  # Disk space to keep free. Below it, writes that need more space fail with NO_SPACE. 0B means 5% of the disk, at
+  # most 1GiB.
 #  disk_reserve: 0B
-  # How long running requests may take to finish after SIGTERM.
+  # Time that requests in flight get to finish after SIGTERM.
 #  drain: 10s
 
-# The store on disk.
+# The storage engine.
 #storage:
-  # Bounds both caches and the writes kept in memory together. 0B: their sizes and eight times write_buffer_size.
+  # Total memory for both caches and the write buffers. 0B means the cache sizes plus 8 times write_buffer_size.
 #  memory: 0B
-  # Cache of data blocks.
+  # Size of the block cache.
 #  cache_size: 128MiB
-  # Records that were asked for or written lately, some 170 bytes each beside key and value: requests for them do not ask the
-  # storage engine. 0B: an eighth of the machine's memory, from 64MiB to 16GiB, or half of what memory leaves if that is less;
-  # 1B: none.
+  # Size of the cache of recently used records; each takes about 170 bytes plus its key and value. 0B means an
+  # eighth of the machine's memory, from 64MiB to 16GiB, and at most half of what storage.memory leaves. 1B disables
+  # the cache.
 #  record_cache_size: 0B
-  # Writes kept in memory before they become a file; sooner where memory asks for it. Small ones stay in the processor's
-  # caches: each write and many reads search them.
+  # Size at which a write buffer (memtable) is flushed to a file, or sooner if storage.memory requires. Every write
+  # and many reads search these buffers, so small ones that fit the CPU caches are faster.
 #  write_buffer_size: 4MiB
-  # lz4 or zstd: zstd takes a third less room on disk, and twice the CPU when files are merged.
+  # lz4 or zstd. zstd uses a third less disk space and twice the CPU during compaction.
 #  compression: lz4
-  # Threads for reads that memory cannot answer, and for scans.
+  # Number of threads for disk reads and scans.
 #  reader_threads: 2
 
-# What is deleted is kept for a while: a replica that was away has to hear of it.
+# A delete leaves a tombstone, so that a replica that was down learns about it.
 #deletes:
-  # At least so long, and until all replicas are up and agree. Cluster-wide, like limits.value_size. Below 15m what one node
-  # alone has acknowledged may come too late when that node leaves the cluster at once.
+  # Tombstones are kept at least this long, and until all replicas are up and agree. Cluster-wide, like
+  # limits.value_size. Below 15m, a write that only one node acknowledged may be lost if that node leaves the
+  # cluster right away.
 #  keep: 4h
 
-# The cluster's clock, which orders writes and expires values.
+# The cluster clock, which orders writes and expires values.
 #clock:
-  # How far it runs ahead of the machines' clocks, after clocks that were ahead have been corrected. Cluster-wide, and set
-  # only with kvctl config set; kvctl doctor gives the value.
+  # How far it runs ahead of the system clocks, after correcting clocks that were ahead. Cluster-wide, and set only
+  # with kvctl config set; kvctl doctor shows the value.
 #  offset: 0s
 
-# To standard error, where the journal takes it.
+# Logs go to standard error, where the journal collects them.
 #log:
-  # Least important lines to write: debug, info, warn or error.
+  # Minimum log level: debug, info, warn or error.
 #  level: info
   # logfmt or json.
 #  format: logfmt
 
-# What requests took their time for.
+# Request tracing.
 #trace:
-  # Requests that took as long are logged with all that happened. 0: every one is.
+  # Requests that take at least this long are logged with their timeline. 0 logs every request.
 #  slow: 100ms
-  # host:port of a collector of traces (OTLP over HTTP). Empty: none.
+  # host:port of a trace collector (OTLP over HTTP). Empty disables export.
 #  collector: ""
 
 # For tests only.
 #test:
-  # Shifts the node's clock by so many milliseconds.
+  # Shifts the node's clock by this many milliseconds.
 #  wall_offset_ms: 0
-  # How often two nodes compare what they share.
+  # Interval between anti-entropy comparisons of two nodes.
 #  compare_interval: 60s

@@ -112,15 +112,15 @@ const char *frame_error_text(enum frame_error error)
 	case FRAME_OK:
 		return "ok";
 	case FRAME_BAD_MAGIC:
-		return "the bytes do not begin with the magic of this protocol";
+		return "the data does not start with the magic number of the kvd protocol";
 	case FRAME_BAD_VERSION:
-		return "the frame format is of another version";
+		return "the frame format version is not supported";
 	case FRAME_BAD_SUM:
 		return "the header does not match its checksum";
 	case FRAME_HUGE:
-		return "the frame is larger than any node takes";
+		return "the frame exceeds the maximum frame size";
 	case FRAME_TOO_LARGE:
-		return "the frame is larger than this connection takes";
+		return "the frame exceeds the size limit of this connection";
 	}
 	KV_UNREACHABLE("frame error");
 }

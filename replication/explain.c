@@ -272,12 +272,12 @@ void explain_asked(struct node_core *core, uint64_t client, const struct msg *m)
 	}
 	if (!partitions_are_loaded(core)) {
 		refuse(core, client, m, KV_NOT_READY,
-		       "the node has just started and reads the state of its partitions");
+		       "the node has just started and is loading its partitions; retry shortly");
 		return;
 	}
 	if (core->explains->count == EXPLAINS_MAX) {
 		refuse(core, client, m, KV_OVERLOADED,
-		       "too many questions of this kind are under way on this node");
+		       "too many requests of this kind are in flight on this node; retry shortly");
 		return;
 	}
 	struct place place = core_locate(core, m->explain.key);

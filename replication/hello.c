@@ -10,11 +10,10 @@
  */
 static enum kv_status judge_namesake(const struct node_core *core, const struct msg_hello *hello, struct error *err)
 {
-	return error_set(
-		err, KV_NOT_READY,
-		"start %llu of this node runs here and this is start %llu: stop the other process, or this one if its "
-		"data directory is a copy",
-		(unsigned long long)core->config.incarnation, (unsigned long long)hello->incarnation);
+	return error_set(err, KV_NOT_READY,
+			 "incarnation %llu of this node is running here, and this is incarnation %llu; stop the "
+			 "other process, or this one if its data directory is a copy",
+			 (unsigned long long)core->config.incarnation, (unsigned long long)hello->incarnation);
 }
 
 bool hello_lacks_map(const struct node_core *core, const struct msg_hello *hello)
@@ -31,7 +30,7 @@ bool hello_lacks_map(const struct node_core *core, const struct msg_hello *hello
 enum kv_status hello_judge(const struct node_core *core, const struct msg_hello *hello, struct error *err)
 {
 	if (uuid_is_zero(&hello->cluster) && hello->index != NODE_NONE)
-		return error_set(err, KV_DENIED, "a node that is in no cluster has no number in one, not %u either",
+		return error_set(err, KV_DENIED, "a node that is not in a cluster cannot have index %u",
 				 hello->index);
 	if (hello_lacks_map(core, hello))
 		return KV_OK;
@@ -45,11 +44,13 @@ enum kv_status hello_judge(const struct node_core *core, const struct msg_hello 
 	const struct map_node *node = cluster_map_find(core->map, &hello->node);
 	uuid_format(&hello->node, theirs);
 	if (!node || node->state == NODE_REMOVED)
-		return error_set(err, KV_IDENTITY,
-				 "node identity %s is not part of the cluster; it may not come back under it",
-				 theirs);
+		return error_set(
+			err, KV_IDENTITY,
+			"node identity %s is not part of the cluster and cannot rejoin; start with an empty data "
+			"directory",
+			theirs);
 	if (node->index != hello->index)
-		return error_set(err, KV_DENIED, "node identity %s is number %u of the cluster, not %u", theirs,
+		return error_set(err, KV_DENIED, "node identity %s has index %u in the cluster, not %u", theirs,
 				 node->index, hello->index);
 	if (node->index == core->self)
 		return judge_namesake(core, hello, err);
@@ -57,12 +58,14 @@ enum kv_status hello_judge(const struct node_core *core, const struct msg_hello 
 	if (hello->incarnation < p->incarnation)
 		return error_set(
 			err, KV_IDENTITY,
-			"node identity %s was seen in start %llu, this is start %llu: an older or copied data directory",
+			"node identity %s was already seen at incarnation %llu, but this is incarnation %llu: "
+			"the data directory is outdated or a copy",
 			theirs, (unsigned long long)p->incarnation, (unsigned long long)hello->incarnation);
 	if (hello->incarnation == p->incarnation && p->boot_nonce != 0 && hello->boot_nonce != p->boot_nonce)
-		return error_set(err, KV_IDENTITY,
-				 "another process already runs as node identity %s: a copied data directory",
-				 theirs);
+		return error_set(
+			err, KV_IDENTITY,
+			"another process is already running as node identity %s: one data directory is a copy",
+			theirs);
 	return KV_OK;
 }
 

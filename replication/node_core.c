@@ -269,9 +269,9 @@ static void stop_removed(struct node_core *core, const struct map_desc *before)
 	bool left = before && core->self < before->node_count && before->nodes[core->self].state == NODE_LEAVING &&
 		    !cluster_map_holds(map, core->self);
 	if (left)
-		core_stop(core, KV_OK, "this node has given its partitions away and left the cluster");
+		core_stop(core, KV_OK, "this node has handed off its partitions and left the cluster");
 	else
-		core_stop(core, KV_IDENTITY, "this node's identity is not, or no longer, part of the cluster");
+		core_stop(core, KV_IDENTITY, "this node's identity is not a member of the cluster");
 }
 
 /** What the map says counts for all nodes, whatever this one was configured with. */
@@ -301,9 +301,9 @@ static void take_map(struct node_core *core, const struct map_desc *desc)
 		return;
 	}
 	if (desc->feature_level > feature_level_of(core->config.features)) {
-		core_stop(
-			core, KV_VERSION,
-			"the cluster's upgrade was finalized and this version cannot do what others do since: install theirs");
+		core_stop(core, KV_VERSION,
+			  "the cluster was finalized at a feature level that this version does not support; "
+			  "install the version that the other nodes run");
 		return;
 	}
 	take_settings(core, &desc->settings);

@@ -40,15 +40,15 @@ static enum kv_status check_strong(const struct msg *m, const char **ret_text)
 	bool changes = m->opcode == OP_ADD || m->opcode == OP_APPEND;
 	bool only_strong = conditional || r->fence != 0 || opcode_has(m->opcode, IS_STRONG);
 	if (only_strong && request_level(m) != LEVEL_STRONG)
-		*ret_text = "conditions, fences, CAS, ADD, APPEND and OUTCOME need level strong";
+		*ret_text = "conditions, fencing tokens, CAS, ADD, APPEND and OUTCOME need level strong";
 	else if (conditional && m->opcode != OP_PUT && m->opcode != OP_CAS && m->opcode != OP_DEL)
 		*ret_text = "only PUT, CAS and DEL take conditions";
 	else if (m->opcode == OP_CAS && !conditional)
 		*ret_text = "CAS needs a condition: a version, a value's hash, absent or present";
 	else if (changes && r->ttl_ms != 0)
-		*ret_text = "ADD and APPEND keep the key's time to live and take none";
+		*ret_text = "ADD and APPEND keep the key's time to live and do not accept a new one";
 	else if (r->fence != 0 && (m->opcode == OP_GET || op_is_page(m->opcode) || m->opcode == OP_OUTCOME))
-		*ret_text = "only writes take a fence";
+		*ret_text = "only writes accept a fencing token";
 	else if (m->opcode == OP_OUTCOME && request_id_is_none(r->rid))
 		*ret_text = "OUTCOME needs the request id of the write";
 	else
@@ -65,8 +65,7 @@ static enum kv_status check_no_sync(const struct msg *m, const char **ret_text)
 	bool eventual = level == LEVEL_DEFAULT || level == LEVEL_EVENTUAL;
 	if (!r->no_sync || (puts && eventual && r->session.size == 0))
 		return KV_OK;
-	*ret_text =
-		"only eventual puts and deletes that are no part of a session can be answered before their sync";
+	*ret_text = "only eventual puts and deletes outside a session can be acknowledged before fsync";
 	return KV_INVALID;
 }
 
@@ -76,7 +75,7 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 	const struct msg_request *r = &m->request;
 	*ret_text = NULL;
 	if (!opcode_has(m->opcode, IS_OPERATION)) {
-		*ret_text = "this version does not know that operation; upgrade the node";
+		*ret_text = "this version does not support that operation; upgrade the node";
 		return KV_UNSUPPORTED;
 	}
 	enum kv_status status = level_check(r, m->opcode, ret_text);
@@ -87,7 +86,7 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 	if (status != KV_OK)
 		return status;
 	if (op_is_page(m->opcode)) {
-		*ret_text = "the partition is not below the map's number of partitions";
+		*ret_text = "the partition number is out of range";
 		return r->partition < core->map->desc.partitions ? KV_OK : KV_INVALID;
 	}
 	if (r->value.size > core->config.value_size_max) {
@@ -110,8 +109,8 @@ static enum kv_status check_state(struct node_core *core, const struct msg *m, c
 		return KV_NOT_READY;
 	}
 	if (needs_clock && detector_clock_is_off(core)) {
-		*ret_text =
-			"this node's clock is more than 500 ms from the others'; correct it (NTP) or use another node";
+		*ret_text = "this node's clock differs from the other nodes' by more than 500 ms; correct it (NTP) "
+			    "or use another node";
 		return KV_CLOCK;
 	}
 	bool setback = setback_wait_ms(core) > 0;
@@ -120,7 +119,7 @@ static enum kv_status check_state(struct node_core *core, const struct msg *m, c
 		return KV_CLOCK;
 	}
 	if (needs_clock && !setback && !core_is_ready(core)) {
-		*ret_text = "the node has just started and waits for its clock; try again shortly";
+		*ret_text = "the node has just started and is waiting for its clock; try again shortly";
 		return KV_NOT_READY;
 	}
 	if (BUGGIFY(core, overloaded) || core->op_count >= core->config.ops_max || core->op_bytes >= OP_BYTES_MAX ||
@@ -150,7 +149,7 @@ static void start_strong(struct node_core *core, struct op *op)
 		return;
 	}
 	op_fail(core, op, KV_CLOCK, /* in_doubt= */ op->retry,
-		"the client's reading of the cluster's clock is ahead of this node's clock by more than 500 ms");
+		"the client's estimate of the cluster clock is more than 500 ms ahead of this node's clock");
 	op_free(core, op);
 }
 
@@ -167,7 +166,7 @@ static void start_op(struct node_core *core, struct op *op, const struct msg *m)
 		op_forward_start(core, op, m);
 	} else if (!own || m->opcode == OP_SCAN) {
 		op_fail(core, op, KV_STALE, /* in_doubt= */ false,
-			"this node is no replica of the key; refresh the map");
+			"this node is not a replica of the key; refresh the map");
 		op_free(core, op);
 	} else if (m->opcode == OP_GET) {
 		op_get_start(core, op);
@@ -219,7 +218,7 @@ static void handle_request(struct node_core *core, const struct node_event *ev, 
 		op_from_node(op, from, m);
 	if (op_is_late(core, op)) {
 		op_fail(core, op, KV_DEADLINE, /* in_doubt= */ false,
-			"the deadline had passed when the request was taken up");
+			"the deadline passed before the request was processed");
 		op_free(core, op);
 		return;
 	}

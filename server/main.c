@@ -50,32 +50,27 @@ static const char usage[] =
 	"       kvd --dev [--config FILE]\n"
 	"       kvd --config FILE --unsafe-recover --survivors LIST --cluster NAME [--yes]\n"
 	"       kvd --read-backup DIR... [--fences] [--yes]\n"
-	"       kvd --salvage DATA_DIR BACKUP_DIR\n"
-	"\n"
-	"One node of a kvd cluster. Ends with SIGTERM or SIGINT, after running requests are answered. SIGHUP has it\n"
-	"read its configuration again: what may change while it runs does.\n"
-	"\n"
-	"  -c, --config FILE   configuration (YAML); docs/configuration.md lists the keys\n"
-	"      --check-config  check the configuration and exit: 0 good, 2 not\n"
-	"      --dev           a cluster of one node in a temporary directory, which is removed at the end\n"
-	"      --moved         the node is to be found at another peer address than before; it tells the others\n"
+	"       kvd --salvage DATA_DIR BACKUP_DIR\n\n"
+	"Run one node of a kvd cluster. SIGTERM or SIGINT stops it after requests in flight finish.\n"
+	"SIGHUP reloads the settings that can change at run time.\n\n"
+	"  -c, --config FILE   configuration file (YAML); docs/configuration.md lists the keys\n"
+	"      --check-config  check the configuration and exit with 0 if it is valid, 2 if not\n"
+	"      --dev           run a one-node cluster in a temporary directory that is removed on exit\n"
+	"      --moved         announce a changed peer address to the other nodes\n"
 	"      --version       print the version and exit\n"
-	"  -h, --help          print this and exit\n"
-	"\n"
-	"When so many nodes are gone for ever that the cluster cannot go on, with kvd stopped on each survivor:\n"
-	"  --unsafe-recover    make a cluster of the survivors. What only the lost nodes had is lost, also if it was\n"
-	"                      acknowledged. Without --yes only tells what would happen (exit code 11)\n"
-	"  --survivors LIST    names, numbers or identities of all nodes that stay, separated by commas\n"
-	"  --cluster NAME      the cluster's name or identity, so that no other one is meant\n"
-	"  --yes               do it\n"
-	"\n"
-	"To get data back (kvctl backup restore does both steps):\n"
-	"  --read-backup       write the values that copied backups of some nodes hold together, as kvctl load reads them\n"
-	"                      With --yes also if no majority of a partition's replicas is among them\n"
-	"  --fences            with --read-backup: also write fencing tokens, those of deleted keys as tombstones\n"
-	"  --salvage           copy what is intact in the damaged DATA_DIR of a stopped node into a new backup, BACKUP_DIR\n"
-	"\n"
-	"KVD_<SECTION>_<KEY> in the environment overrides a key, e.g. KVD_NODE_DATA_DIR.\n";
+	"  -h, --help          print this help and exit\n\n"
+	"Recover from a permanent loss of quorum (stop kvd on every surviving node first):\n"
+	"  --unsafe-recover    rebuild the cluster from the survivors. Data held only by the lost nodes is lost, even\n"
+	"                      acknowledged writes. Without --yes, print the plan and exit with code 11\n"
+	"  --survivors LIST    names, indexes or identities of all surviving nodes, separated by commas\n"
+	"  --cluster NAME      name or identity of the cluster, as a safety check\n"
+	"  --yes               apply the plan\n\n"
+	"Recover data (kvctl backup restore reads a backup and loads it in one step):\n"
+	"  --read-backup       merge the backup directories of several nodes and print the values for kvctl load.\n"
+	"                      With --yes, continue even if a partition lacks a quorum of replicas among them\n"
+	"  --fences            with --read-backup: also print fencing tokens, as tombstones for deleted keys\n"
+	"  --salvage           copy the intact data of a stopped node's damaged DATA_DIR to a new backup, BACKUP_DIR\n\n"
+	"An environment variable KVD_<SECTION>_<KEY> overrides that key, for example KVD_NODE_DATA_DIR.\n";
 
 static const char mutant_variable[] = "KVD_MUTANT";
 
@@ -88,7 +83,9 @@ static int check_recovery(const struct options *o)
 		return -1;
 	if (o->recover && order->survivors && order->cluster && o->config_file && !o->dev)
 		return -1;
-	fputs("kvd: --unsafe-recover needs --config, --survivors and --cluster, and they need it\nTry kvd --help.\n",
+	fputs("kvd: --unsafe-recover needs --config, --survivors and --cluster; the last two are valid "
+	      "only with it\n"
+	      "Try kvd --help.\n",
 	      stderr);
 	return EXIT_USAGE;
 }
@@ -176,7 +173,8 @@ static int parse_options(int argc, char **argv, struct options *ret)
 	if (ret->salvage && ret->backup_count == 2 && !ret->read_backup && !ret->recover)
 		return -1;
 	if (ret->salvage) {
-		fputs("kvd: --salvage needs a data directory and a new directory for the backup, and no other mode\n"
+		fputs("kvd: --salvage needs a data directory and a new directory for the backup, and cannot be "
+		      "combined with another mode\n"
 		      "Try kvd --help.\n",
 		      stderr);
 		return EXIT_USAGE;
@@ -196,7 +194,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		return EXIT_USAGE;
 	}
 	if (!ret->config_file && !ret->dev && !ret->check_only) {
-		fputs("kvd: no configuration; give --config FILE, or --dev for a node to try things on\n", stderr);
+		fputs("kvd: no configuration; pass --config FILE, or --dev for a temporary test node\n", stderr);
 		return EXIT_USAGE;
 	}
 	return check_recovery(ret);
@@ -266,7 +264,7 @@ static const char *dev_directory(char path[64])
 		return NULL;
 	snprintf(path, 64, "/tmp/kvd-dev-XXXXXX");
 	if (!mkdtemp(path)) {
-		fprintf(stderr, "kvd: cannot make a temporary directory: %s\n", strerror(errno));
+		fprintf(stderr, "kvd: cannot create a temporary directory: %s\n", strerror(errno));
 		return NULL;
 	}
 	setenv("KVD_NODE_DATA_DIR", path, /* overwrite: */ 1);
@@ -295,7 +293,8 @@ static void warn_of_files(const struct config *c)
 	if (join_load_token(c, &join, &err) != KV_OK)
 		fprintf(stderr, "kvd would not join here: %s\n", err.message);
 	if (stat(c->node_data_dir, &info) == 0 && !S_ISDIR(info.st_mode))
-		fprintf(stderr, "kvd would not start here: node.data_dir %s is no directory\n", c->node_data_dir);
+		fprintf(stderr, "kvd would not start here: node.data_dir %s is not a directory\n",
+			c->node_data_dir);
 	tls_free(tls);
 }
 

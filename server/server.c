@@ -49,8 +49,7 @@ static uint64_t raise_descriptor_limit(uint64_t wanted, _Atomic uint64_t *ret_op
 	uint64_t fits = limit.rlim_cur > 2 * DESCRIPTORS_RESERVED ? limit.rlim_cur - DESCRIPTORS_RESERVED
 								  : limit.rlim_cur / 2;
 	log_warn("connections.lowered", L_U64("limits_connections", wanted), L_U64("connections_max", fits),
-		 L_U64("open_files_max", limit.rlim_cur),
-		 L_STR("action", "raise the limit of open files (ulimit -n)"));
+		 L_U64("open_files_max", limit.rlim_cur), L_STR("action", "raise the open file limit (ulimit -n)"));
 	return fits;
 }
 
@@ -104,7 +103,7 @@ static enum kv_status load_hlc_limit(struct server *s, hlc_t *ret, struct error 
 		store_scan_close(s->store, scan);
 	}
 	if (status != KV_OK)
-		return error_set(err, status, "the stored clock limits cannot be read: %s", status_text(status));
+		return error_set(err, status, "cannot read the stored clock limits: %s", status_text(status));
 	return KV_OK;
 }
 
@@ -152,10 +151,10 @@ static enum kv_status check_level(const struct map_desc *map, struct error *err)
 {
 	if (map->feature_level <= release.feature_level)
 		return KV_OK;
-	return error_set(
-		err, KV_REFUSED,
-		"the cluster was finalized at feature level %llu, kvd %s can do %u: install the version that the node had",
-		(unsigned long long)map->feature_level, release.version, release.feature_level);
+	return error_set(err, KV_REFUSED,
+			 "the cluster was finalized at feature level %llu, but kvd %s supports only level %u; "
+			 "reinstall the version that this node ran before",
+			 (unsigned long long)map->feature_level, release.version, release.feature_level);
 }
 
 static enum kv_status open_tls(struct server *s, struct error *err)
@@ -175,7 +174,7 @@ static void reload_tls(struct server *s)
 		return;
 	if (tls_reload(s->tls, &err) != KV_OK)
 		log_error("certificate.refused", L_STR("reason", err.message),
-			  L_STR("action", "the one before stays in use; correct the file and send SIGHUP again"));
+			  L_STR("action", "the previous one stays in use; fix the file and send SIGHUP again"));
 	else
 		log_info("certificate.read", L_STR("file", s->config->tls_cert_file),
 			 L_U64("expires", tls_expires(s->tls)));
@@ -303,7 +302,7 @@ static void start_http(struct server *s)
 	s->http_door.fd = -1;
 	if (fd >= 0 && insight_start(s, fd, &s->insight, &err) != KV_OK)
 		log_error("http.unavailable", L_STR("reason", err.message),
-			  L_STR("action", "the node runs without metrics and status page; restart it"));
+			  L_STR("action", "the node runs without metrics and the status page; restart it"));
 }
 
 void server_start(struct server *s, bool form)
@@ -376,7 +375,7 @@ static void tell_if_ready(struct server *s)
 		if (!status.ready)
 			return;
 	}
-	notify_ready(&s->notify, s->in_cluster ? "serving" : "waiting to become part of a cluster");
+	notify_ready(&s->notify, s->in_cluster ? "serving" : "waiting to join a cluster");
 }
 
 static bool all_quiet(const struct server *s)

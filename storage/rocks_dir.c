@@ -15,8 +15,8 @@
 enum kv_status rocks_dir_damaged(const char *path, const char *what, struct error *err)
 {
 	return error_set(err, KV_CORRUPT,
-			 "the store in %.60s is damaged (%.70s): replace this node by an empty one; "
-			 "if a majority is damaged, see kvd --salvage",
+			 "the store in %.60s is damaged (%.70s): replace this node with an empty one; if a quorum "
+			 "is damaged, see kvd --salvage",
 			 path, what);
 }
 
@@ -24,7 +24,7 @@ enum kv_status rocks_dir_damaged(const char *path, const char *what, struct erro
 static enum kv_status directory_create(const char *path, struct error *err)
 {
 	if (mkdir(path, 0700) != 0)
-		return error_set(err, KV_IO, "cannot make the data directory %s: %s", path, strerror(errno));
+		return error_set(err, KV_IO, "cannot create the data directory %s: %s", path, strerror(errno));
 	CLEANUP(buf_release) struct buf parent = BUF_INIT;
 	buf_printf(&parent, "%s/..", path);
 	int fd = open(buf_cstr(&parent), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -32,7 +32,7 @@ static enum kv_status directory_create(const char *path, struct error *err)
 		int error = errno;
 		if (fd >= 0)
 			close(fd);
-		return error_set(err, KV_IO, "cannot sync the parent directory of %s: %s", path, strerror(error));
+		return error_set(err, KV_IO, "cannot fsync the parent directory of %s: %s", path, strerror(error));
 	}
 	close(fd);
 	return KV_OK;
@@ -57,7 +57,7 @@ enum kv_status rocks_dir_open(const char *path, bool create_if_missing, bool loc
 	struct stat st;
 	if (stat(path, &st) != 0 && errno == ENOENT) {
 		if (!create_if_missing)
-			return error_set(err, KV_NOT_FOUND, "there is no data directory %s", path);
+			return error_set(err, KV_NOT_FOUND, "the data directory %s does not exist", path);
 		enum kv_status status = directory_create(path, err);
 		if (status != KV_OK)
 			return status;
@@ -67,8 +67,8 @@ enum kv_status rocks_dir_open(const char *path, bool create_if_missing, bool loc
 		return error_set(err, KV_IO, "cannot read the data directory %s: %s", path, strerror(errno));
 	if (lock && is_in_use(fd)) {
 		close(fd);
-		return error_set(err, KV_REFUSED, "the store in %s is open in another process: stop that one first",
-				 path);
+		return error_set(err, KV_REFUSED,
+				 "the store in %s is open in another process; stop that process first", path);
 	}
 	*ret_fd = fd;
 	return KV_OK;

@@ -17,7 +17,7 @@ static enum kv_status open_error(const char *path, char *message, struct error *
 	enum kv_status status = rocks_status_of(message);
 	if (strstr(message, "While lock file") || strstr(message, "lock hold by current process"))
 		status = error_set(err, KV_REFUSED,
-				   "the store in %s is open in another process: stop that one first", path);
+				   "the store in %s is open in another process; stop that process first", path);
 	else if (strstr(message, "Column families not opened"))
 		status = error_set(err, KV_VERSION, "the store in %s was written by a newer version (%.80s)", path,
 				   message);
@@ -152,7 +152,8 @@ enum kv_status store_rocks_open(const struct rocks_config *config, struct store 
 		if (status == KV_INTERNAL)
 			error_set(
 				err, KV_INTERNAL,
-				"this build of RocksDB answers reads from memory wrongly; install the packaged one");
+				"this build of RocksDB returns wrong results for cache-only reads; install the packaged "
+				"build");
 		else if (status != KV_OK)
 			error_set(err, status, "cannot use the store in %s: %s", c.path, r->failure.message);
 	}

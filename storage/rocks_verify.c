@@ -78,7 +78,7 @@ static enum kv_status check_manifest(struct verify *v)
 	if (v->manifest.tail != WAL_CLEAN && v->manifest.tail != WAL_TORN)
 		return damaged(v, v->manifest_name, "has a bad record");
 	if (v->mark_is_current && v->manifest.intact_size < v->mark.manifest_size)
-		return damaged(v, v->manifest_name, "has lost its end");
+		return damaged(v, v->manifest_name, "is truncated");
 	return KV_OK;
 }
 
@@ -132,7 +132,7 @@ static enum kv_status check_oldest_log(struct verify *v)
 		return KV_OK;
 	rocks_file_name(v->oldest_log, ".log", name);
 	if (faccessat(v->directory, name, F_OK, 0) != 0)
-		return damaged(v, name, "is missing, or the MANIFEST has lost its end");
+		return damaged(v, name, "is missing, or the MANIFEST is truncated");
 	return KV_OK;
 }
 
@@ -152,7 +152,7 @@ static enum kv_status check_logs(struct verify *v, const struct rocks_files *log
 			return damaged(v, name, "has a bad record before its end");
 		/* Only an exact mark can show that such a record was never acknowledged. */
 		if (reports[i].tail == WAL_GARBLED && !v->mark_is_exact)
-			return damaged(v, name, "has a bad last record that may be acknowledged");
+			return damaged(v, name, "has a bad last record that may have been acknowledged");
 		/* RocksDB starts a new log only when the last one holds something. */
 		if (v->gap || (v->mark_is_current && after_empty && reports[i].intact_size > 0))
 			return damaged(v, name, "follows a gap in the log");

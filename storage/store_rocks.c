@@ -446,7 +446,8 @@ enum kv_status store_rocks_checkpoint(struct store *s, const char *path, struct 
 		rocksdb_checkpoint_object_destroy(checkpoint);
 	if (!message)
 		return KV_OK;
-	enum kv_status status = error_set(err, KV_IO, "cannot make a checkpoint in %.100s: %.100s", path, message);
+	enum kv_status status =
+		error_set(err, KV_IO, "cannot create a checkpoint in %.100s: %.100s", path, message);
 	rocksdb_free(message);
 	return status;
 }

@@ -1,4 +1,4 @@
-# Alerts for kvd clusters, each of them scraped under a job of its own: "kvd", "kvd-orders" (docs/monitoring.md).
+# Alerts for kvd clusters, each scraped under its own job: "kvd", "kvd-orders" (docs/monitoring.md).
 groups:
   - name: kvd
     rules:
@@ -7,22 +7,22 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'half of the nodes of {{ $labels.job }} or more do not answer'
-          description: Strong requests need a majority. Start nodes first of all. If they run, Prometheus does not reach them.
-      # A node that is cut off holds all others for down: most of those that answer have to say so.
+          summary: 'at least half of the nodes of {{ $labels.job }} are not responding'
+          description: Strong requests need a quorum. Start the nodes. If they are running, check that Prometheus can reach them.
+      # An isolated node sees all others as down, so a majority of the reporting nodes must agree.
       - alert: KvdNodeDown
         expr: up{job=~"kvd.*"} == 0 or avg by (job, peer) (kvd_peer_up == bool 0) > 0.5
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: 'node {{ or $labels.peer $labels.instance }} is down'
-          description: The others keep what it misses for three hours. Start it; what it lacks comes by itself. One that refuses to start because of a damaged record is replaced (kvctl node add ADDRESS --replace).
+          description: Start the node; it catches up automatically. The other nodes keep hints for it for three hours. If it refuses to start because of a damaged record, replace it (kvctl node add ADDRESS --replace).
       - alert: KvdQuorumLost
         expr: min by (job) (kvd_partitions_without_quorum and on (job, instance) kvd_map_epoch > 0) > 0
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: '{{ $value }} partitions of {{ $labels.job }} have no majority of their replicas up'
+          summary: '{{ $value }} partitions of {{ $labels.job }} have no quorum'
           description: Strong requests for their keys are refused until nodes come back.
       - alert: KvdNoNodeToLose
         expr: >-
@@ -32,8 +32,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'one more failure ends strong requests for some keys of {{ $labels.job }}'
-          description: A replica has been missing for ten minutes. Start the node, or replace it with kvctl node add --replace.
+          summary: 'one more node failure would cause a loss of quorum in {{ $labels.job }}'
+          description: Some partitions have been under-replicated for ten minutes. Start the node, or replace it with kvctl node add --replace.
       - alert: KvdRequestsFail
         expr: >-
           sum by (job) (rate(kvd_requests_total{result=~"unavailable|deadline|in_doubt|clock|internal|io|corrupt|no_space"}[5m]))
@@ -42,21 +42,21 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail'
-          description: Clients get errors that are not about their requests. See kvctl status and the logs.
+          description: Requests fail because of server-side errors. See kvctl status and the logs.
       - alert: KvdSlow
         expr: >-
           histogram_quantile(0.99, sum by (job, instance, le) (rate(kvd_request_duration_seconds_bucket[5m]))) > 0.5
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'the slowest hundredth of requests at {{ $labels.instance }} takes {{ $value | humanizeDuration }}'
-          description: Compare kvd_wal_sync_duration_seconds and kvd_event_loop_lag_seconds, to tell the disk from the processor.
+          summary: 'p99 request latency at {{ $labels.instance }} is {{ $value | humanizeDuration }}'
+          description: Check kvd_wal_sync_duration_seconds for a slow disk and kvd_event_loop_lag_seconds for a lack of CPU.
       - alert: KvdOverloaded
         expr: sum by (job, instance, reason) (rate(kvd_shed_total[5m])) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} refuses {{ $value | humanize }} requests a second ({{ $labels.reason }})'
+          summary: '{{ $labels.instance }} refuses {{ $value | humanize }} requests per second ({{ $labels.reason }})'
           description: A limit is reached. Add nodes, raise the limit or slow the clients down.
       - alert: KvdDiskFull
         expr: kvd_disk_free_ratio > 0 and kvd_disk_free_ratio < 0.1
@@ -64,59 +64,59 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left'
-          description: Make room or add nodes. With less than limits.disk_reserve left values that grow are refused; a node whose disk is full all the same ends itself rather than lose what it acknowledged.
+          description: Free disk space or add nodes. Below limits.disk_reserve, writes that need more space are refused. If the disk still fills up, the node stops to protect acknowledged writes.
       - alert: KvdDiskSlow
         expr: max by (job, peer) (kvd_peer_disk_slow) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: 'the disk of {{ $labels.peer }} is slow'
-          description: It is asked last while that lasts.
+          description: Requests prefer other replicas until the disk recovers. Check the disk.
       - alert: KvdHintsPile
         expr: sum by (job, target) (kvd_hints_pending) > 1000 and deriv(sum by (job, target) (kvd_hints_pending)[15m:1m]) >= 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $value }} changes wait for {{ $labels.target }} and do not get fewer'
-          description: Is it up, and do the others reach it? After three hours it is compared as a whole instead.
+          summary: '{{ $value }} hints are pending for {{ $labels.target }} and the backlog is not shrinking'
+          description: Check that the node is up and that the other nodes can reach it. After three hours, anti-entropy repair replaces hinted handoff.
       - alert: KvdUnverified
         expr: kvd_aae_oldest_equal_seconds > 86400
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: 'replicas at {{ $labels.instance }} have not been compared for {{ $value | humanizeDuration }}'
-          description: kvctl repair status names them. A replica that is down cannot be compared.
+          summary: 'replicas at {{ $labels.instance }} have not been verified by anti-entropy for {{ $value | humanizeDuration }}'
+          description: kvctl repair status lists them. A replica that is down cannot be verified.
       - alert: KvdDeletesWait
         expr: kvd_gc_watermark_age_seconds > 7 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: 'deletions at {{ $labels.instance }} have waited for {{ $value | humanizeDuration }}'
-          description: Space of deleted keys is given back once all replicas agree. One of them is missing; start or replace it.
+          summary: 'tombstones at {{ $labels.instance }} have been waiting to be purged for {{ $value | humanizeDuration }}'
+          description: Tombstones are purged once all replicas agree. A replica is missing; start or replace it.
       - alert: KvdCorruption
         expr: increase(kvd_corruption_total{where="record"}[1h]) > 0
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} has a damaged record'
-          description: It was looked at (kvctl explain) and not needed yet. When it is, the node stops, because what it promised may be lost with it. Replace the node by an empty one.
+          description: An inspection (kvctl explain) found the record. The node will stop when a request needs it, because its Paxos promises may be lost. Replace the node with an empty one.
       - alert: KvdClock
         expr: abs(kvd_peer_clock_ahead_seconds) > 0.5
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: 'the clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by {{ $value | humanizeDuration }}'
-          description: A node whose clock disagrees with the majority issues no versions. Mend its time synchronisation.
+          description: A node whose clock disagrees with the majority refuses to coordinate writes. Fix its time synchronization (NTP).
       - alert: KvdCertificateEnds
         expr: kvd_certificate_remaining_seconds < 14 * 86400
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'the certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}'
-          description: Without a valid one a node can neither connect nor be connected to. Put a new one in its place and reload the node (SIGHUP).
+          summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+          description: A node without a valid certificate cannot make or accept connections. Install a new one and reload the node (SIGHUP).
       - alert: KvdMoveStuck
         expr: max by (job) (kvd_moves_waiting + kvd_moves_running) > 0 and sum by (job) (rate(kvd_moves_bytes_total[15m])) == 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $value }} partitions of {{ $labels.job }} have to move and nothing is copied'
-          description: kvctl move ls says what they wait for. Are moves paused? Is a new node down?
+          summary: '{{ $value }} partitions of {{ $labels.job }} need to move, but no data is being copied'
+          description: kvctl move ls shows what they are waiting for. Check whether moves are paused or a new node is down.

@@ -77,27 +77,26 @@ static const char *form_refusal(const struct node_core *core, const struct msg_c
 	char cluster[UUID_TEXT_SIZE];
 	if (core->map) {
 		uuid_format(&core->map->desc.cluster, cluster);
-		snprintf(text, 240,
-			 "this node already belongs to cluster %s; a cluster is formed of empty nodes only",
+		snprintf(text, 240, "this node already belongs to cluster %s; only empty nodes can form a cluster",
 			 cluster);
 		return text;
 	}
 	if (core->now.mono_us < core->reserved_until_us)
-		return "this node is taking part in forming another cluster; wait for that, or a minute, and try again";
+		return "this node is forming another cluster; retry when that finishes, or in a minute";
 	if (core->map_spread->saving)
 		return "this node is being admitted to another cluster";
 	if (core->form)
-		return "this node is forming a cluster right now; wait for the answer to that request";
+		return "this node is already forming a cluster; wait for that request to finish";
 	if (own_position(core, in) < 0) {
 		snprintf(text, 240,
-			 "this node's peer address %.*s is not in the list; name all nodes, this one included",
+			 "this node's peer address %.*s is not in the list; list every node, including this one",
 			 (int)core->config.peer_address.size, (const char *)core->config.peer_address.data);
 		return text;
 	}
 	for (uint32_t i = 0; i < in->address_count; i++) {
 		for (uint32_t j = 0; j < i; j++) {
 			if (slice_equal(in->addresses[i], in->addresses[j]))
-				return "the list names one address twice";
+				return "the list contains the same address twice";
 		}
 	}
 	return NULL;
@@ -183,7 +182,7 @@ static const char *reserve_refusal(const struct node_core *core, const struct ms
 		return "it already belongs to a cluster";
 	if (!core->map && other &&
 	    (core->form || core->map_spread->saving || core->now.mono_us < core->reserved_until_us))
-		return "it is taking part in forming another cluster";
+		return "it is forming another cluster";
 	return NULL;
 }
 
@@ -278,7 +277,7 @@ void form_reserved(struct node_core *core, const struct msg *m)
 		return;
 	if (in->status != KV_OK) {
 		char text[240];
-		snprintf(text, sizeof text, "node %.*s cannot take part: %.*s", (int)in->self.peer_address.size,
+		snprintf(text, sizeof text, "node %.*s cannot join: %.*s", (int)in->self.peer_address.size,
 			 (const char *)in->self.peer_address.data, (int)in->message.size,
 			 (const char *)in->message.data);
 		form_end(core, KV_REFUSED, false, text);
@@ -356,11 +355,13 @@ void form_tick(struct node_core *core)
 			core->self = NODE_NONE;
 			form_end(
 				core, KV_UNAVAILABLE, false,
-				"not every node answered in time; check that each runs and its peer address is reachable");
+				"not every node responded in time; check that each is running and that its peer address "
+				"is reachable");
 		} else {
 			form_end(
 				core, KV_IN_DOUBT, true,
-				"the cluster is formed but some node has not confirmed the map yet; it gets it when reachable");
+				"the cluster is formed, but a node has not confirmed the map yet; it will receive the "
+				"map once it is reachable");
 		}
 		return;
 	}

@@ -75,7 +75,7 @@ void map_acceptor_loaded(struct node_core *core, bool found, struct slice value)
 	struct map_acceptor *a = core->map_acceptor;
 	KV_ASSERT(!a->loaded);
 	if (found && !MUTANT(mapforget) && !parse_row(a, value)) {
-		core_stop(core, KV_CORRUPT, "what this node voted for as the next cluster map cannot be read");
+		core_stop(core, KV_CORRUPT, "cannot read this node's stored vote for the next cluster map");
 		return;
 	}
 	a->loaded = true;

@@ -138,13 +138,11 @@ static void change_decided(struct node_core *core, void *owner, enum map_verdict
 	if (verdict == MAP_DONE)
 		change_end(core, c, KV_OK, "");
 	else if (verdict == MAP_OPEN)
-		change_end(
-			core, c, KV_IN_DOUBT,
-			"no majority of the nodes that decide on the map answered in time; the change may or may not have "
-			"been made: look at 'kvctl status', and ask again");
+		change_end(core, c, KV_IN_DOUBT,
+			   "a quorum of the map voters did not respond in time, so the change may or may not have "
+			   "been applied; check 'kvctl status' and retry");
 	else if (verdict == MAP_FAILED)
-		change_end(core, c, KV_UNAVAILABLE,
-			   "no majority of the nodes that decide on the map can be reached; nothing was changed");
+		change_end(core, c, KV_UNAVAILABLE, "cannot reach a quorum of the map voters; nothing was changed");
 	else /* If the next epoch has another map this one was not made; behind a later one it may lie unseen. */
 		c->order.may_have_happened |= core->map->desc.epoch > core->map_register->base + 1;
 }
@@ -172,7 +170,7 @@ static void change_looked(struct node_core *core, void *owner, enum map_verdict 
 		c->looked = true;
 	else if (verdict != MAP_OTHER)
 		change_end(core, c, c->order.may_have_happened ? KV_IN_DOUBT : KV_UNAVAILABLE,
-			   "no majority of the nodes that decide on the map can be reached");
+			   "cannot reach a quorum of the map voters");
 }
 
 /**
@@ -341,7 +339,7 @@ static void start_reserve(struct node_core *core, struct change *c)
 	node_id index = free_index(core);
 	if (index == NODE_NONE) {
 		change_end(core, c, KV_REFUSED,
-			   "the cluster has had as many nodes as it can ever have: form a new one");
+			   "the cluster has used all its node indexes, which are never reused; form a new cluster");
 		return;
 	}
 	c->index = index;
@@ -374,19 +372,20 @@ void membership_change(struct node_core *core, uint64_t client, const struct msg
 		return;
 	}
 	if (in->kind == NODE_ADD && in->address.size == 0) {
-		answer_client(core, client, KV_INVALID, "the address of the node to be added is missing",
+		answer_client(core, client, KV_INVALID, "the address of the node to add is missing",
 			      slice_of(NULL, 0));
 		return;
 	}
 	if (in->kind == CHANGE_TOKEN && in->ttl_ms > TOKEN_TTL_MAX_MS) {
-		answer_client(core, client, KV_INVALID, "a join token is good for 7 days at most",
+		answer_client(core, client, KV_INVALID, "a join token can be valid for at most 7 days",
 			      slice_of(NULL, 0));
 		return;
 	}
 	usec_t patience_us = (in->deadline_ms ? in->deadline_ms : CHANGE_DEADLINE_MS) * USEC_PER_MSEC;
 	struct change *c = change_new(core, FROM_CLIENT, in->kind, arrived_us + patience_us);
 	if (!c) {
-		answer_client(core, client, KV_OVERLOADED, "this node carries out many changes already; try again",
+		answer_client(core, client, KV_OVERLOADED,
+			      "too many membership changes are in progress on this node; retry shortly",
 			      slice_of(NULL, 0));
 		return;
 	}
@@ -415,7 +414,7 @@ void membership_plan(struct node_core *core, uint64_t client, usec_t arrived_us)
 	struct change *c = change_new(core, FROM_PLANNER, 0, arrived_us + PLAN_DEADLINE_MS * USEC_PER_MSEC);
 	if (!c) {
 		prediction_answer(core, client, KV_OVERLOADED,
-				  "this node carries out many changes already; try again");
+				  "too many membership changes are in progress on this node; retry shortly");
 		return;
 	}
 	c->client = client;
@@ -434,7 +433,7 @@ bool membership_reserved(struct node_core *core, const struct msg *m)
 			continue;
 		if (in->status != KV_OK) {
 			char text[240];
-			snprintf(text, sizeof text, "the node at %.*s cannot be added: %.*s",
+			snprintf(text, sizeof text, "cannot add the node at %.*s: %.*s",
 				 (int)MIN(c->order.address.size, 100u), (const char *)c->order.address.data,
 				 (int)MIN(in->message.size, 100u), (const char *)in->message.data);
 			change_end(core, c, KV_REFUSED, text);
@@ -509,7 +508,7 @@ void membership_admit(struct node_core *core, const struct msg *m)
 		return;
 	if (!core->map) {
 		answer_newcomer(core, in->self.peer_address, m->id, m->shard, KV_NOT_READY,
-				"the node asked is not part of a cluster itself");
+				"the contacted node is not in a cluster itself");
 		return;
 	}
 	for (struct ilink *l = ilist_first(&core->membership->changes); l;
@@ -551,18 +550,18 @@ void membership_map_changed(struct node_core *core)
 static void end_reserve(struct node_core *core, struct change *c)
 {
 	const struct map_desc *map = &core->map->desc;
-	const char *why = c->why[0] ? c->why : "it did not answer in time; check that it runs";
+	const char *why = c->why[0] ? c->why : "it did not respond in time; check that it is running";
 	bool staged = false;
 	for (uint32_t i = 0; i < map->node_count; i++) {
 		const struct map_node *node = &map->nodes[i];
 		if (node->state == NODE_REMOVED || node->index == c->order.node ||
 		    !slice_equal(node->peer_address, c->order.address))
 			continue;
-		why = "it is part of the cluster";
+		why = "it is already part of the cluster";
 		staged = node->state == NODE_STAGED && node->replaces == c->order.node;
 	}
 	char text[sizeof c->why + ADDRESS_SIZE_MAX + 64];
-	snprintf(text, sizeof text, "the node at %.*s cannot be added: %s", (int)c->order.address.size,
+	snprintf(text, sizeof text, "cannot add the node at %.*s: %s", (int)c->order.address.size,
 		 (const char *)c->order.address.data, why);
 	change_end(core, c, staged ? KV_OK : KV_REFUSED, staged ? "" : text);
 }
@@ -581,7 +580,7 @@ static void change_tick(struct node_core *core, struct change *c)
 		change_end(core, c, KV_REFUSED, "another node has that address");
 	else if (c->phase == CHANGE_WAITING && late)
 		change_end(core, c, c->order.may_have_happened ? KV_IN_DOUBT : KV_UNAVAILABLE,
-			   "other changes of the cluster came first; try again");
+			   "the change conflicted with other membership changes; retry");
 }
 
 void membership_tick(struct node_core *core)

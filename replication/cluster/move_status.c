@@ -143,7 +143,7 @@ static void fill_status(struct node_core *core, const struct map_move *move, con
 		.source = r->move.source,
 		.retries = r->move.retries,
 		.age_ms = age_us / USEC_PER_MSEC,
-		.message = silent ? slice_str("the new replica has not been heard of lately")
+		.message = silent ? slice_str("the new replica has not reported progress recently")
 				  : actions_copy_slice(core->out, r->move.message),
 	};
 	memcpy(ret->old_row, move->old_row, sizeof ret->old_row);

@@ -157,12 +157,11 @@ static void mind_zones(struct draft_plan *d)
 	uint32_t least, most, replicas = d->draft.desc.replicas;
 	uint32_t zones = measure_zones(&d->draft.desc, &least, &most);
 	if (zones > 1 && zones < replicas)
-		mind(d, "%u zones for %u replicas: some zones hold more than one replica of a key", zones,
-		     replicas);
+		mind(d, "fewer zones (%u) than replicas (%u): some zones hold more than one replica of a key",
+		     zones, replicas);
 	if (zones > 1 && zones <= replicas && most > least)
-		mind(d,
-		     "zones are uneven: each zone holds a replica of every key, so nodes of small zones hold more than their "
-		     "share");
+		mind(d, "zones are uneven: each zone holds a replica of every key, so nodes in small zones hold "
+			"more than their share");
 }
 
 static void mind_nodes(struct draft_plan *d, const struct node_core *core)
@@ -175,23 +174,25 @@ static void mind_nodes(struct draft_plan *d, const struct node_core *core)
 		bool here = state == PEER_UP || state == PEER_SELF;
 		usable += is_usable(node);
 		if (is_usable(node) && !here)
-			mind(d, "node %.*s does not answer: what it is to take waits for it", (int)node->name.size,
-			     (const char *)node->name.data);
+			mind(d, "node %.*s is not responding: moves to it wait until it is back",
+			     (int)node->name.size, (const char *)node->name.data);
 		/* It was down when it was staged. */
 		if (node->state == NODE_REMOVED && core->map->desc.nodes[i].state != NODE_REMOVED && here)
 			mind(d,
-			     "node %.*s answers again: given up, it takes with it what it has not told others; "
+			     "node %.*s is up again: forced removal loses the writes that it has not replicated yet; "
 			     "'kvctl cluster discard' keeps it",
 			     (int)node->name.size, (const char *)node->name.data);
 		if (node->state == NODE_LEAVING && !here)
-			mind(d, "node %.*s does not answer: it leaves only when it is back, or given up",
+			mind(d,
+			     "node %.*s is not responding: it leaves only when it is back, or when it is removed by "
+			     "force",
 			     (int)node->name.size, (const char *)node->name.data);
 	}
 	if (usable == map->replicas)
-		mind(d,
-		     "as many nodes as replicas: every node holds every key, and none can take over for another");
+		mind(d, "the node count equals the replication factor: every node holds every key, and none can "
+			"take over for another");
 	if (map->paused)
-		mind(d, "moves are paused: nothing begins until 'kvctl cluster resume'");
+		mind(d, "moves are paused: none starts until 'kvctl cluster resume'");
 }
 
 /** 1 if the plan goes beyond what a node can keep up with in the balance of the table, in thousandths of the mean. */
@@ -238,9 +239,9 @@ static void draw_up(struct node_core *core, struct draft_plan *d)
 	d->plan->duration_busy_ms = estimate_ms(d, (uint64_t)MOVE_RATE_MIN * core->config.shard_count);
 	d->plan->survives = count_spare(core, map);
 	if (d->plan->survives == 0 && map->replicas > 1)
-		mind(d,
-		     "replicas are missing, of nodes that are down or given up: until they are back or made anew, the loss of "
-		     "another node may lose acknowledged writes");
+		mind(d, "some partitions are under-replicated because nodes are down or were removed by force: "
+			"until those replicas are back or rebuilt, losing another node may lose acknowledged "
+			"writes");
 	mind_zones(d);
 	mind_nodes(d, core);
 	mind_balance(d);
@@ -291,7 +292,7 @@ void prediction_answer(struct node_core *core, uint64_t client, enum kv_status s
 	struct msg *reply = core_msg(core, OP_CLUSTER_PLAN, 0, /* reply= */ true);
 	if (status == KV_OK && !holds_anything(core)) {
 		status = KV_NOT_READY;
-		message = "this node holds nothing and cannot tell what there is to move; ask another one";
+		message = "this node holds no data and cannot estimate the size of the moves; ask another node";
 	}
 	reply->plan.status = status;
 	reply->plan.message = actions_copy_slice(core->out, slice_str(message));

@@ -24,7 +24,7 @@ const char *setback_text(const struct node_core *core)
 	KV_ASSERT(wait_ms > 0);
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	buf_append_str(&text,
-		       "the node's clock went back behind timestamps it has used, so it takes no writes for ");
+		       "the node's clock went back behind timestamps it has used, so it refuses writes for ");
 	duration_append_us(&text, wait_ms * USEC_PER_MSEC);
 	buf_append_str(&text, "; 'kvctl doctor' shows how to resume sooner");
 	return actions_copy(core->out, buf_cstr(&text), text.size + 1);

@@ -11,12 +11,12 @@ static enum kv_status check_sizes(const struct map_desc *d, struct error *err)
 		return error_set(err, KV_INVALID, "partitions is %u: must be a power of two from %u to %u",
 				 d->partitions, PARTITIONS_MIN, PARTITIONS_MAX);
 	if (d->replicas < 1 || d->replicas > REPLICAS_MAX || d->replicas % 2 == 0)
-		return error_set(err, KV_INVALID, "replicas is %u: must be odd and at most %u", d->replicas,
-				 REPLICAS_MAX);
+		return error_set(err, KV_INVALID, "the replication factor is %u: must be odd and at most %u",
+				 d->replicas, REPLICAS_MAX);
 	if (d->node_count < d->replicas || d->node_count > NODES_MAX)
 		return error_set(err, KV_INVALID,
-				 "%u nodes for %u replicas: must be at least as many and at most %u", d->node_count,
-				 d->replicas, NODES_MAX);
+				 "the node count is %u: must be from the replication factor, %u, to %u",
+				 d->node_count, d->replicas, NODES_MAX);
 	if (d->epoch == 0 || uuid_is_zero(&d->cluster))
 		return error_set(err, KV_INVALID, "the map has no epoch or no cluster identity");
 	if (d->voter_count < 1 || d->voter_count > ARRAY_SIZE(d->voters) || d->token_count > TOKENS_MAX)
@@ -49,11 +49,11 @@ static enum kv_status check_nodes(const struct map_desc *d, struct error *err)
 			if (uuid_equal(&d->nodes[j].uuid, &node->uuid))
 				return error_set(
 					err, KV_INVALID,
-					"nodes %u and %u have one identity: one data directory is a copy of the other",
+					"nodes %u and %u have the same identity: one data directory is a copy of the other",
 					d->nodes[j].index, node->index);
 		}
 		if (node->index != i)
-			return error_set(err, KV_INVALID, "node %u is at place %u", node->index, i);
+			return error_set(err, KV_INVALID, "node %u is at position %u", node->index, i);
 	}
 	return KV_OK;
 }
@@ -84,7 +84,8 @@ static enum kv_status check_row(const struct map_desc *d, uint32_t partition, st
 		}
 	}
 	if (d->config_epochs[partition] == 0 || d->config_epochs[partition] > d->epoch)
-		return error_set(err, KV_INVALID, "partition %u has an epoch outside 1 to the map's", partition);
+		return error_set(err, KV_INVALID,
+				 "partition %u has an epoch outside the range from 1 to the map epoch", partition);
 	return KV_OK;
 }
 
@@ -94,10 +95,12 @@ static enum kv_status check_move(const struct map_desc *d, uint32_t number, stru
 	const struct map_move *move = &d->moves[number];
 	if (move->partition >= d->partitions || move->old_count != d->replicas || move->new_count != d->replicas ||
 	    uuid_is_zero(&move->session))
-		return error_set(err, KV_INVALID, "move %u has no valid partition, rows or session", number);
+		return error_set(err, KV_INVALID, "move %u has an invalid partition, replica set or session",
+				 number);
 	const node_id *row = d->rows + (size_t)move->partition * d->replicas;
 	if (memcmp(row, move->old_row, d->replicas * sizeof row[0]) != 0)
-		return error_set(err, KV_INVALID, "the move of partition %u does not start from its row",
+		return error_set(err, KV_INVALID,
+				 "the move of partition %u does not start from its current replica set",
 				 move->partition);
 	for (uint32_t i = 0; i < d->replicas; i++) {
 		if (!may_be_named(d, move->new_row[i]))
@@ -157,8 +160,8 @@ static enum kv_status check_next_row(const struct map_desc *present, const struc
 		    same_move(desc_move(present, partition), desc_move(next, partition));
 	uint64_t before = present->config_epochs[partition], after = next->config_epochs[partition];
 	if (after < before || (!same && after == before))
-		return error_set(err, KV_INVALID,
-				 "partition %u has other replicas under an epoch that did not rise", partition);
+		return error_set(err, KV_INVALID, "the replica set of partition %u changed without a new epoch",
+				 partition);
 	return KV_OK;
 }
 
@@ -166,14 +169,15 @@ static enum kv_status check_next_node(const struct map_node *present, const stru
 				      struct error *err)
 {
 	if (!next)
-		return error_set(err, KV_INVALID, "node %u is gone: a node stays in the map when it is removed",
+		return error_set(err, KV_INVALID, "node %u is missing: removed nodes must stay in the map",
 				 present->index);
 	if (!uuid_equal(&next->uuid, &present->uuid))
-		return error_set(err, KV_INVALID, "index %u has another identity", next->index);
+		return error_set(err, KV_INVALID, "the identity of node %u changed", next->index);
 	if (present->state == NODE_REMOVED && next->state != NODE_REMOVED)
-		return error_set(err, KV_INVALID, "node %u was removed and may not come back", next->index);
+		return error_set(err, KV_INVALID, "node %u was removed and cannot rejoin", next->index);
 	if (present->state != NODE_STAGED && next->state == NODE_STAGED)
-		return error_set(err, KV_INVALID, "node %u is admitted and may not be staged again", next->index);
+		return error_set(err, KV_INVALID, "node %u is already admitted and cannot be staged again",
+				 next->index);
 	return KV_OK;
 }
 
@@ -181,11 +185,12 @@ enum kv_status cluster_map_check_next(const struct map_desc *present, const stru
 				      struct error *err)
 {
 	if (!uuid_equal(&present->cluster, &next->cluster))
-		return error_set(err, KV_WRONG_CLUSTER, "the map is of another cluster");
+		return error_set(err, KV_WRONG_CLUSTER, "the map belongs to another cluster");
 	if (present->partitions != next->partitions || present->replicas != next->replicas)
-		return error_set(err, KV_INVALID, "partitions and replicas of a cluster never change");
+		return error_set(err, KV_INVALID,
+				 "the partition count and replication factor of a cluster cannot change");
 	if (next->feature_level < present->feature_level)
-		return error_set(err, KV_INVALID, "the feature level never goes back");
+		return error_set(err, KV_INVALID, "the feature level cannot decrease");
 	for (uint32_t i = 0; i < present->node_count; i++) {
 		enum kv_status status = check_next_node(&present->nodes[i], desc_node(next, (node_id)i), err);
 		if (status != KV_OK)

@@ -21,12 +21,12 @@ enum kv_status session_decode(struct slice token, uint64_t key_hash, struct sess
 	struct reader r = reader_of(token);
 	uint8_t format = reader_u8(&r), flags = reader_u8(&r);
 	if (r.failed)
-		return refuse(ret_why, "the session token is cut short");
+		return refuse(ret_why, "the session token is truncated");
 	if (format != SESSION_FORMAT || (flags & ~SESSION_OVERFLOWED) != 0)
 		return refuse(ret_why,
-			      "the session token is of a kind this version does not know; begin a new session");
+			      "this version does not support the session token's format; start a new session");
 	if (r.rest.size % SESSION_ENTRY_SIZE != 0)
-		return refuse(ret_why, "the session token is cut short");
+		return refuse(ret_why, "the session token is truncated");
 	if (r.rest.size / SESSION_ENTRY_SIZE > SESSION_ENTRIES_MAX)
 		return refuse(ret_why, "the session token has more than 170 entries");
 	found.overflowed = flags & SESSION_OVERFLOWED;

@@ -103,7 +103,7 @@ static void begin(struct node_core *core, struct move *move)
 	const struct partition *p = partition_at(core, move->partition);
 	if (COVER_IF(leaving_owes(core, move->partition), move_waits_for_leaving)) {
 		move->step = MOVE_IS_AWAITED;
-		move->message = "what this node still has from before is handed over first";
+		move->message = "this node is first handing off its earlier data for the partition";
 	} else if (!uuid_equal(&p->session, &move->session)) {
 		move->step = MOVE_IS_EMPTYING;
 		move->token = moves_empty(core, move->partition, &move->session);
@@ -144,7 +144,7 @@ static void opened(struct node_core *core, struct move *move)
 		/* Promises up to the fence may be asked about after a restart: the clock's durable limit then stands for them. */
 		if (move->fence > core->clock.limit ||
 		    !partition_join(core, move->partition, move->fence, move->seal)) {
-			move_fails(core, move, "the clocks of old members are ahead of this node's");
+			move_fails(core, move, "the clocks of the old replicas are ahead of this node's");
 			return;
 		}
 		core->stats.moves_opened++;
@@ -167,8 +167,8 @@ void moves_opened(struct node_core *core, node_id from, const struct msg *m)
 	if (!move || move->step != MOVE_IS_OPENING || position < 0 || !(row.old & 1u << position))
 		return;
 	if (m->move.status != KV_OK || core_is_ahead(core, version_floor(m->move.fence))) {
-		move->message = m->move.status == KV_OK ? "an old member's clock is far ahead"
-							: "an old member does not know the move yet";
+		move->message = m->move.status == KV_OK ? "an old replica's clock is far ahead"
+							: "an old replica does not know about the move yet";
 		move->next_us = MIN(move->next_us, core->now.mono_us + RETRY_MIN_US);
 		return;
 	}
@@ -234,7 +234,7 @@ static void checked(struct node_core *core, void *owner, bool complete, hlc_t be
 	KV_ASSERT(move->step == MOVE_IS_CHECKING && move->exchanging);
 	move->exchanging = false;
 	if (COVER_IF(!complete, move_check_fails)) {
-		move_fails(core, move, "the comparison with old members was not finished");
+		move_fails(core, move, "the comparison with the old replicas did not finish");
 		return;
 	}
 	move->failed = 0;
@@ -252,7 +252,7 @@ static void check(struct node_core *core, struct move *move)
 	struct row row = cluster_map_row(core->map, move->partition);
 	uint32_t peers = peers_to_check(core, move, &row);
 	if (peers == 0) {
-		move_fails(core, move, "a majority of the old members cannot be reached");
+		move_fails(core, move, "cannot reach a quorum of the old replicas");
 		return;
 	}
 	/* Otherwise the own tree is being read still, or too many are at it. */

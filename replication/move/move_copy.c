@@ -71,7 +71,7 @@ static void pull(struct node_core *core, struct move *move)
 		return;
 	if (move->source == NODE_NONE && !choose_source(core, move)) {
 		move->tried = 0;
-		move_fails(core, move, "no old member can be reached");
+		move_fails(core, move, "cannot reach any old replica");
 		return;
 	}
 	move->pull_id = core_next_id(core);
@@ -158,7 +158,7 @@ static void take_page(struct node_core *core, struct move *move, const struct ms
 	move->page = keep(r->page);
 	if (!ends || !parse_page(move)) {
 		page_free(move);
-		source_fails(core, move, "a page from an old member is damaged");
+		source_fails(core, move, "a page from an old replica is corrupt");
 		return;
 	}
 	pace_spend(core, PACE_IN, r->page.size);
@@ -182,9 +182,9 @@ void moves_pulled(struct node_core *core, node_id from, const struct msg *m)
 	if (m->move.status == KV_OK)
 		take_page(core, move, m);
 	else if (m->move.status == KV_NOT_READY)
-		source_fails(core, move, "an old member is not ready to be copied from");
+		source_fails(core, move, "an old replica is not ready to send its data");
 	else
-		source_fails(core, move, "an old member does not know the move");
+		source_fails(core, move, "an old replica does not know about the move");
 }
 
 /* ---- rows ---- */
@@ -252,7 +252,7 @@ static void push_rows(struct node_core *core, struct move *move)
 		if (!push_row(core, move, i)) {
 			/* The check compares with others and finds that it is missing. */
 			move->rows[i].state = ROW_IN;
-			move->message = "an old member has a damaged record";
+			move->message = "an old replica has a corrupt record";
 		}
 	}
 	if (move->row_next < move->row_count || move->rows_out > 0)
@@ -278,7 +278,7 @@ void move_copy_go_on(struct node_core *core, struct move *move)
 	KV_ASSERT(move->step == MOVE_IS_COPYING);
 	if (move->pull_id != 0) {
 		if (core->now.mono_us >= move->pull_us || detector_state(core, move->source) == PEER_DOWN)
-			source_fails(core, move, "an old member does not answer");
+			source_fails(core, move, "an old replica is not responding");
 		return;
 	}
 	if (core->now.mono_us < move->next_us)

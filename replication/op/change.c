@@ -26,13 +26,13 @@ static bool fail(struct change *c, enum kv_status status, const char *text)
 static const char *broken_condition(const struct op_condition *c, const struct record *m, bool visible)
 {
 	if (c->has_expected && version_is_none(c->expected) && visible)
-		return "the key is present";
+		return "the key exists";
 	if (c->has_expected && !version_is_none(c->expected) && !(visible && version_equal(m->org, c->expected)))
-		return visible ? "the key has another version" : "the key is absent";
+		return visible ? "the key has a different version" : "the key does not exist";
 	if (c->present && !visible)
-		return "the key is absent";
+		return "the key does not exist";
 	if (c->has_hash && !(visible && m->value_hash == c->hash))
-		return visible ? "the key has another value" : "the key is absent";
+		return visible ? "the key has a different value" : "the key does not exist";
 	return NULL;
 }
 
@@ -73,9 +73,9 @@ static bool change_add(struct op *op, const struct record *m, bool visible, stru
 {
 	int64_t sum = 0;
 	if (visible && !number_parse(m->value, &sum))
-		return fail(ret, KV_CONDITION_FAILED, "the value is not a decimal 64-bit number");
+		return fail(ret, KV_CONDITION_FAILED, "the value is not a 64-bit decimal integer");
 	if (__builtin_add_overflow(sum, op->delta, &sum) || sum < RESULT_SUM_MIN)
-		return fail(ret, KV_CONDITION_FAILED, "the sum does not fit into 64 bits");
+		return fail(ret, KV_CONDITION_FAILED, "the result would overflow a 64-bit integer");
 	char text[CHANGE_NUMBER_SIZE];
 	struct blob *made = blob_new(change_number(OP_ADD, (uint64_t)sum, text));
 	return write_value(op, m, visible, made, (uint64_t)sum, ret);
@@ -86,8 +86,7 @@ static bool change_append(struct op *op, const struct record *m, bool visible, u
 {
 	size_t before = visible ? m->value.size : 0, size = before + op->value->size;
 	if (size > value_size_max)
-		return fail(ret, KV_TOO_LARGE,
-			    "the value would become larger than this node's limit (limits.value_size)");
+		return fail(ret, KV_TOO_LARGE, "the value would exceed this node's size limit (limits.value_size)");
 	struct blob *made = blob_new_uninit(size);
 	if (made && before > 0)
 		memcpy(made->data, m->value.data, before);

@@ -8,7 +8,7 @@
 enum kv_status level_check(const struct msg_request *r, uint16_t opcode, const char **ret_text)
 {
 	if (r->level == LEVEL_BOUNDED && opcode != OP_GET) {
-		*ret_text = "bounded is a level of reads; write with eventual, session or strong";
+		*ret_text = "bounded applies only to reads; write with eventual, session or strong";
 		return KV_INVALID;
 	}
 	if (r->level == LEVEL_BOUNDED && r->staleness_ms == 0) {
@@ -16,7 +16,7 @@ enum kv_status level_check(const struct msg_request *r, uint16_t opcode, const c
 		return KV_INVALID;
 	}
 	if (r->level == LEVEL_SESSION && opcode != OP_GET && opcode != OP_PUT && opcode != OP_DEL) {
-		*ret_text = "session is a level of get, put and delete";
+		*ret_text = "session consistency applies only to get, put and delete";
 		return KV_INVALID;
 	}
 	struct session session;

@@ -258,7 +258,8 @@ uint32_t op_reachable(const struct node_core *core, const struct op *op)
 }
 
 const char op_no_room_text[] =
-	"the disks of too many replicas are nearly full: they store nothing that grows; make room or add nodes";
+	"too many replicas have nearly full disks and refuse writes that need more space; free "
+	"disk space or add nodes";
 
 bool op_lacks_room(const struct node_core *core, const struct op *op)
 {
@@ -446,8 +447,9 @@ void op_answer_written(struct node_core *core, struct op *op, struct version ver
 		m->result.status = KV_CONDITION_FAILED;
 		m->result.version = VERSION_NONE;
 		m->result.message = slice_str(
-			result == RESULT_CANCELLED ? "cancelled: its outcome was asked for before it was applied"
-						   : "its first try was refused: a condition, a fence or a limit");
+			result == RESULT_CANCELLED
+				? "cancelled: its outcome was queried before it was applied"
+				: "the first attempt was refused by a condition, a fencing token or a limit");
 	}
 	if (!refused && (numbered || op->opcode == OP_OUTCOME)) {
 		char text[CHANGE_NUMBER_SIZE];

@@ -23,7 +23,7 @@ void op_forward_start(struct node_core *core, struct op *op, const struct msg *m
 	int position = choose(core, op);
 	if (position < 0) {
 		op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false,
-			op_unreachable_text(core, op, "no replica of the key can be reached"));
+			op_unreachable_text(core, op, "cannot reach any replica of the key; see 'kvctl status'"));
 		op_free(core, op);
 		return;
 	}
@@ -53,7 +53,7 @@ static void forward_on_timer(struct node_core *core, struct op *op)
 {
 	bool writes = op->opcode != OP_GET && !op_is_page(op->opcode) && op->opcode != OP_OUTCOME;
 	op_fail(core, op, writes ? KV_DEADLINE : KV_UNAVAILABLE, /* in_doubt= */ writes,
-		"the replica that the request was sent on to did not answer in time");
+		"the request was forwarded to a replica that did not respond in time");
 	op_free(core, op);
 }
 

@@ -102,10 +102,10 @@ static void get_unavailable(struct node_core *core, struct op *op)
 {
 	const char *text =
 		is_session(op)
-			? "no replica that answered in time has what this session has seen; try another node"
+			? "no replica that responded in time has caught up with this session; try another node"
 			: op_unreachable_text(
 				  core, op,
-				  "not enough replicas of the key answered; see 'kvctl status' for the nodes that are down");
+				  "not enough replicas of the key responded; see 'kvctl status' for the nodes that are down");
 	op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false, text);
 	op_free(core, op);
 }

@@ -76,7 +76,7 @@ const char *op_unreachable_text(const struct node_core *core, const struct op *o
 {
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		if (detector_link_is_bad(core, op->row.nodes[i]))
-			return "this node does not reach replicas of the key that are alive; use another node";
+			return "this node cannot reach replicas of the key that are up; use another node";
 	}
 	/* A strong read that has to write back cannot do so. */
 	return setback_wait_ms(core) > 0 && op_reaches_majority(core, op) ? setback_text(core) : text;

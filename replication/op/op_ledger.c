@@ -56,7 +56,8 @@ void op_ledger_start(struct node_core *core, struct op *op, const struct msg *m)
 	if (op->key->size > 0)
 		begin_at_key(core, op, &scan);
 	if (r->cursor.size > 0 && !parse_cursor(r->cursor, op->partition, &scan)) {
-		op_fail(core, op, KV_INVALID, false, "the cursor is not one that this partition's ledger gave");
+		op_fail(core, op, KV_INVALID, false,
+			"the cursor does not come from this partition's conflict ledger");
 		op_free(core, op);
 		return;
 	}

@@ -20,7 +20,8 @@ static enum kv_status put_choose_version(struct node_core *core, struct op *op, 
 	/* A client that fixed time and id makes every retry, through any node, the same write. */
 	if (op->t0 != 0 && !request_id_is_none(op->rid)) {
 		op->version = version_of_request(op->t0, op->rid);
-		*ret_text = "the write's time is not above the session's token; read the cluster's clock anew";
+		*ret_text =
+			"the write's timestamp is not later than the session token; read the cluster clock again";
 		return op->level == LEVEL_SESSION && version_less(op->version, seen) ? KV_INVALID : KV_OK;
 	}
 	if (op->level == LEVEL_SESSION)
@@ -28,7 +29,7 @@ static enum kv_status put_choose_version(struct node_core *core, struct op *op, 
 	*ret_text = "the node's clock is not ready; try again shortly";
 	if (!core_fresh_version(core, &op->version))
 		return KV_NOT_READY;
-	*ret_text = "the session has seen a time that is ahead of this node's clock";
+	*ret_text = "the session token has a timestamp that is ahead of this node's clock";
 	return op->level == LEVEL_SESSION && version_less(op->version, seen) ? KV_CLOCK : KV_OK;
 }
 
@@ -74,7 +75,8 @@ static void put_send(struct node_core *core, struct op *op)
 }
 
 static const char sealed_text[] =
-	"the write's time lies so far back that deletions since are forgotten; read the cluster's clock anew";
+	"the write's timestamp is so old that later tombstones may have been purged; read the "
+	"cluster clock again";
 
 /** True if this node's replica of the key refuses the version for good. */
 static bool put_is_sealed(struct node_core *core, const struct op *op)
@@ -102,7 +104,7 @@ void op_put_start(struct node_core *core, struct op *op)
 	KV_ASSERT(op->opcode == OP_PUT || op->opcode == OP_DEL);
 	if (!row_meets(&op->row, op_reachable(core, op), op_need(op))) {
 		op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false,
-			"fewer replicas than acks asks for can be reached; ask for fewer or see 'kvctl status'");
+			"fewer replicas are reachable than acks requires; lower acks or see 'kvctl status'");
 		op_free(core, op);
 		return;
 	}
@@ -128,9 +130,11 @@ void op_put_start(struct node_core *core, struct op *op)
 static void put_give_up(struct node_core *core, struct op *op)
 {
 	enum kv_status status = op->clock_refused ? KV_CLOCK : KV_DEADLINE;
-	const char *text = op->clock_refused
-				   ? "replicas refused the write: the clock it was made with is ahead of theirs"
-				   : "fewer replicas than acks asks for answered in time";
+	const char *text =
+		op->clock_refused
+			? "replicas refused the write because its timestamp is ahead of their clocks; check the "
+			  "clocks (NTP)"
+			: "fewer replicas than acks requires responded in time";
 	if (op->no_room) {
 		status = KV_NO_SPACE;
 		text = op_no_room_text;

@@ -33,7 +33,7 @@ static void end_elsewhere(struct node_core *core, struct op *op)
 	COVER(op_ends_elsewhere);
 	bool sent = may_have_happened(op);
 	op_fail(core, op, sent ? KV_IN_DOUBT : KV_STALE, sent,
-		"this node is no replica of the key any more; ask one that is");
+		"this node is no longer a replica of the key; refresh the map and retry");
 	op_free(core, op);
 }
 

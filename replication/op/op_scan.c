@@ -34,7 +34,7 @@ void op_scan_start(struct node_core *core, struct op *op, const struct msg *m)
 	op_trace_phase(core, op);
 	struct disk_scan scan = {.table = DISK_DATA, .partition = op->partition, .bytes_max = SCAN_SIZE_MAX};
 	if (!page_seek(r->cursor, &scan)) {
-		op_fail(core, op, KV_INVALID, false, "the cursor is not one that a scan of this partition gave");
+		op_fail(core, op, KV_INVALID, false, "the cursor does not come from a scan of this partition");
 		op_free(core, op);
 		return;
 	}

@@ -40,7 +40,7 @@ static enum kv_status update_excuse(const struct node_core *core, const struct o
 	bool majority = op_reaches_majority(core, op);
 	if (op->clock_refused && !op->rejected) {
 		*ret_text =
-			"a clock of this node or of the key's replicas is off; see 'kvctl status' and correct it (NTP)";
+			"the clock of this node or of a replica is wrong; see 'kvctl status' and correct it (NTP)";
 		return KV_CLOCK;
 	}
 	if (op->no_room) {
@@ -48,14 +48,14 @@ static enum kv_status update_excuse(const struct node_core *core, const struct o
 		return KV_NO_SPACE;
 	}
 	if (majority && (op->rejected || op->phase == PHASE_QUEUED)) {
-		*ret_text = "other strong operations on the key kept overtaking this one";
+		*ret_text = "concurrent strong operations on the key kept preempting this one; retry";
 		return KV_CONFLICT;
 	}
 	if (majority && op->promised) {
-		*ret_text = "the deadline passed before a majority of the replicas had confirmed";
+		*ret_text = "the deadline passed before a quorum of the replicas confirmed";
 		return KV_DEADLINE;
 	}
-	*ret_text = "not enough replicas of the key answered; see 'kvctl status' for the nodes that are down";
+	*ret_text = "not enough replicas of the key responded; see 'kvctl status' for the nodes that are down";
 	return KV_UNAVAILABLE;
 }
 
@@ -71,8 +71,9 @@ static void update_give_up(struct node_core *core, struct op *op)
 		update_doubt(
 			core, op,
 			op->unknowable
-				? "the request is older than what the replicas remember; read the key to find out"
-				: "replicas may have accepted the write but too few confirmed it in time; ask for its outcome");
+				? "the request is too old for the replicas to know its outcome; read the key to find out"
+				: "the write may have been applied, but too few replicas confirmed it in time; query its "
+				  "outcome");
 		return;
 	}
 	const char *text;

@@ -29,10 +29,9 @@ static enum change_effect refuse_node(const struct map_desc *map, struct error *
  */
 static enum change_effect refuse_in_doubt(struct error *err)
 {
-	return refuse(
-		err, KV_IN_DOUBT,
-		"other changes of the cluster came in between; this one may or may not have been made: look at "
-		"'kvctl status', and ask again");
+	return refuse(err, KV_IN_DOUBT,
+		      "the change conflicted with other membership changes and may or may not have been "
+		      "applied; check 'kvctl status' and retry");
 }
 
 /* ---- what would be left ---- */
@@ -69,7 +68,8 @@ static bool enough_stay(const struct map_desc *map, struct error *err)
 	}
 	if (usable >= map->replicas)
 		return true;
-	(void)!error_set(err, KV_REFUSED, "%u nodes would be left for %u replicas of each key: add others first",
+	(void)!error_set(err, KV_REFUSED,
+			 "the node count would drop to %u, below the replication factor of %u; add nodes first",
 			 usable, map->replicas);
 	return false;
 }
@@ -86,8 +86,8 @@ static bool majorities_stay(const struct map_desc *map, struct error *err)
 	if (voters < quorum_majority(map->voter_count)) {
 		(void)!error_set(
 			err, KV_REFUSED,
-			"%u of the %u nodes that decide on the map would be left, no majority: give up fewer at a time "
-			"('kvctl node keep' takes one back)",
+			"only %u of the %u map voters would remain, which is not a quorum; remove fewer nodes at "
+			"a time ('kvctl node keep' cancels a removal)",
 			voters, map->voter_count);
 		return false;
 	}
@@ -100,8 +100,8 @@ static bool majorities_stay(const struct map_desc *map, struct error *err)
 			continue;
 		(void)!error_set(
 			err, KV_REFUSED,
-			"partition %u would have %u of %u replicas left, no majority: what was acknowledged may be "
-			"lost; 'kvctl unsafe recover' does that",
+			"partition %u would keep only %u of %u replicas, which is not a quorum, so acknowledged "
+			"writes could be lost; to accept that, see 'kvctl unsafe recover'",
 			p, alive, map->replicas);
 		return false;
 	}
@@ -137,10 +137,10 @@ static bool may_be_given_up(const struct map_desc *map, const struct change_orde
 		(void)refuse_node(map, err, KV_INVALID, o->node, "is not in the cluster");
 	else if (map->nodes[o->node].state == NODE_STAGED)
 		(void)refuse_node(map, err, KV_REFUSED, o->node,
-				  "is only staged: 'kvctl cluster discard' takes that back");
+				  "is only staged; 'kvctl cluster discard' cancels that");
 	else if (o->live[o->node])
 		(void)refuse_node(map, err, KV_REFUSED, o->node,
-				  "answers: let it give its data away with 'kvctl node remove', or stop it first");
+				  "is still up; move its data away with 'kvctl node remove', or stop it first");
 	else
 		return true;
 	return false;
@@ -180,8 +180,9 @@ static enum change_effect add_again(struct map_draft *d, const struct map_node *
 				    struct error *err)
 {
 	if (known->state == NODE_REMOVED)
-		return refuse_node(&d->desc, err, KV_REFUSED, known->index,
-				   "had that identity, which is spent: start it with an empty data directory");
+		return refuse_node(
+			&d->desc, err, KV_REFUSED, known->index,
+			"had that identity, which cannot be reused; start the node with an empty data directory");
 	enum change_effect effect = move_newcomer(d, known, o, err);
 	if (effect == CHANGE_REFUSED || o->node == NODE_NONE ||
 	    (known->state == NODE_STAGED && known->replaces == o->node))
@@ -201,7 +202,8 @@ static enum change_effect add_node(struct map_draft *d, const struct change_orde
 		return add_again(d, known, o, err);
 	if (o->by_token && !use_token(&d->desc, o))
 		return refuse(err, KV_DENIED,
-			      "the join token is unknown, used up or expired: 'kvctl cluster token' makes another");
+			      "the join token is unknown, already used or expired; create a new one with 'kvctl "
+			      "cluster token'");
 	if (replaces && !may_be_given_up(map, o, err))
 		return CHANGE_REFUSED;
 	const struct map_node *rival = replaces ? replacement_of(map, o->node) : NULL;
@@ -215,11 +217,11 @@ static enum change_effect add_node(struct map_draft *d, const struct change_orde
 		if (other)
 			return refuse_node(
 				&d->desc, err, KV_REFUSED, other->index,
-				"already has that address: if it is dead, put the new one in its place with 'kvctl node replace'");
+				"already has that address; if it is dead, replace it with 'kvctl node replace'");
 		if (feature_level_of(o->self.features) < map->feature_level) {
 			(void)!error_set(
 				err, KV_REFUSED,
-				"the cluster is at feature level %llu and that node can do %u: install a newer version there",
+				"the cluster is at feature level %llu, but that node supports only level %u; upgrade it",
 				(unsigned long long)map->feature_level, feature_level_of(o->self.features));
 			return CHANGE_REFUSED;
 		}
@@ -230,8 +232,9 @@ static enum change_effect add_node(struct map_draft *d, const struct change_orde
 		node.weight = MAX(node.weight, 1u);
 		node.leave_staged = node.gone_staged = node.keep_staged = false;
 		if (!map_draft_add(d, &node))
-			return refuse(err, KV_REFUSED,
-				      "the cluster has had as many nodes as it can ever have: form a new one");
+			return refuse(
+				err, KV_REFUSED,
+				"the cluster has used all its node indexes, which are never reused; form a new cluster");
 	}
 	if (effect == CHANGE_DRAFTED && replaces && !majorities_stay(map, err))
 		return CHANGE_REFUSED;
@@ -247,9 +250,9 @@ static enum change_effect leave(struct map_draft *d, const struct change_order *
 	struct map_node *node = &d->nodes[o->node];
 	if (node->state == NODE_STAGED)
 		return refuse_node(&d->desc, err, KV_REFUSED, o->node,
-				   "is only staged: 'kvctl cluster discard' takes that back");
+				   "is only staged; 'kvctl cluster discard' cancels that");
 	if (node->gone_staged)
-		return refuse_node(&d->desc, err, KV_REFUSED, o->node, "is staged to be given up");
+		return refuse_node(&d->desc, err, KV_REFUSED, o->node, "is staged for forced removal");
 	bool leaves = node->leave_staged || node->state == NODE_LEAVING || node->state == NODE_REMOVED;
 	if (leaves && !node->keep_staged)
 		return CHANGE_NOTHING;
@@ -265,15 +268,16 @@ static enum change_effect keep(struct map_draft *d, const struct change_order *o
 		return refuse_node(&d->desc, err, KV_INVALID, o->node, "is not in the cluster");
 	struct map_node *node = &d->nodes[o->node];
 	if (node->state == NODE_REMOVED)
-		return refuse_node(&d->desc, err, KV_REFUSED, o->node,
-				   "is removed, and its identity is spent: start it with an empty data directory "
-				   "and add it");
+		return refuse_node(
+			&d->desc, err, KV_REFUSED, o->node,
+			"was removed and its identity cannot be reused; start it with an empty data directory "
+			"and add it again");
 	if (node->state == NODE_STAGED)
 		return refuse_node(&d->desc, err, KV_REFUSED, o->node,
-				   "is only staged: 'kvctl cluster commit' lets it join");
+				   "is only staged; run 'kvctl cluster commit' to let it join");
 	if (replacement_of(&d->desc, o->node))
 		return refuse_node(&d->desc, err, KV_REFUSED, o->node,
-				   "is being replaced: 'kvctl cluster discard' takes that back");
+				   "is being replaced; 'kvctl cluster discard' cancels that");
 	bool was_staged = node->leave_staged || node->gone_staged;
 	bool leaves = node->state == NODE_LEAVING && !node->keep_staged;
 	node->leave_staged = node->gone_staged = false;
@@ -307,10 +311,11 @@ static enum change_effect commit(struct map_draft *d, const struct change_order 
 		return refuse(err, KV_INVALID, "nothing is staged: add, remove or replace a node first");
 	uint64_t present = d->desc.epoch - 1;
 	if (o->epoch > present)
-		return refuse(err, KV_UNAVAILABLE, "this node has yet to hear of the map that the plan is of");
+		return refuse(err, KV_UNAVAILABLE,
+			      "this node has not yet received the map that the plan is based on; retry shortly");
 	if (o->epoch != 0 && o->epoch != present)
 		return refuse(err, KV_CONFLICT,
-			      "the cluster has changed since that plan was made: look at it again");
+			      "the cluster has changed since that plan was made; review the plan again");
 	if (!enough_stay(&d->desc, err) || !majorities_stay(&d->desc, err))
 		return CHANGE_REFUSED;
 	(void)map_draft_commit(d);
@@ -360,7 +365,8 @@ static enum change_effect make_token(struct map_draft *d, const struct change_or
 	}
 	drop_expired(&d->desc, o->now_ms);
 	if (d->desc.token_count == TOKENS_MAX)
-		return refuse(err, KV_REFUSED, "16 join tokens are open: use them, or wait until they expire");
+		return refuse(err, KV_REFUSED,
+			      "the limit of 16 unused join tokens is reached; use them, or wait until they expire");
 	d->desc.tokens[d->desc.token_count++] =
 		(struct map_token){.hash = o->token_hash, .expires_ms = o->expires_ms};
 	return CHANGE_DRAFTED;
@@ -423,9 +429,10 @@ static enum change_effect finalize(struct map_draft *d, const struct change_orde
 	}
 	if (lowest < highest) {
 		const struct map_node *node = &d->nodes[behind];
-		(void)!error_set(err, KV_REFUSED,
-				 "node %.*s can do feature level %u, others %u: upgrade every node first",
-				 (int)MIN(node->name.size, 64u), (const char *)node->name.data, lowest, highest);
+		(void)!error_set(
+			err, KV_REFUSED,
+			"node %.*s supports feature level %u, but others support %u; upgrade every node first",
+			(int)MIN(node->name.size, 64u), (const char *)node->name.data, lowest, highest);
 		return CHANGE_REFUSED;
 	}
 	if (lowest <= d->desc.feature_level)
@@ -448,16 +455,17 @@ static enum change_effect check_clock_offset(const struct map_draft *d, const st
 	if (asked_ms > o->clock_offset_max_ms) {
 		(void)!error_set(
 			err, KV_REFUSED,
-			"clock.offset can be %llus at most: more would move the cluster's clock past where "
-			"it has been, and values would expire early",
+			"clock.offset can be at most %llus: more would move the cluster clock past its highest "
+			"reading, and values would expire early",
 			(unsigned long long)(o->clock_offset_max_ms / 1000));
 		return CHANGE_REFUSED;
 	}
 	if (asked_ms + CLOCK_OFFSET_DROP_MS < now_ms) {
-		(void)!error_set(err, KV_REFUSED,
-				 "lowering clock.offset pauses all writes for as long as it is lowered by, so one "
-				 "change lowers it by %us at most: to %llums",
-				 CLOCK_OFFSET_DROP_MS / 1000, (unsigned long long)(now_ms - CLOCK_OFFSET_DROP_MS));
+		(void)!error_set(
+			err, KV_REFUSED,
+			"lowering clock.offset pauses all writes for the same amount of time, so one change can "
+			"lower it by at most %us, to %llums",
+			CLOCK_OFFSET_DROP_MS / 1000, (unsigned long long)(now_ms - CLOCK_OFFSET_DROP_MS));
 		return CHANGE_REFUSED;
 	}
 	return CHANGE_DRAFTED;
@@ -476,9 +484,10 @@ static enum change_effect set_settings(struct map_draft *d, const struct change_
 	if (o->settings.has_clock_offset && check_clock_offset(d, o, err) == CHANGE_REFUSED)
 		return CHANGE_REFUSED;
 	if (d->desc.feature_level < FEATURE_SETTINGS)
-		return refuse(err, KV_REFUSED,
-			      "nodes of an older version would forget it: upgrade them all, then "
-			      "'kvctl upgrade finalize'; until then the file of each node says what counts there");
+		return refuse(
+			err, KV_REFUSED,
+			"nodes of an older version would lose this setting; upgrade them all, then run 'kvctl "
+			"upgrade finalize'. Until then, each node uses its own configuration file");
 	if (next.deletes_keep_ms == now->deletes_keep_ms && next.value_size_max == now->value_size_max &&
 	    next.clock_offset_ms == now->clock_offset_ms)
 		return CHANGE_NOTHING;
@@ -530,7 +539,7 @@ static enum change_effect apply(struct map_draft *draft, const struct change_ord
 	case CHANGE_SETTINGS:
 		return set_settings(draft, order, err);
 	}
-	return refuse(err, KV_UNSUPPORTED, "this version does not know that change; upgrade the node");
+	return refuse(err, KV_UNSUPPORTED, "this version does not support that change; upgrade the node");
 }
 
 /** Changes that mean something else when they are made again after others. The rest sets what is to be, or is known by its node. */

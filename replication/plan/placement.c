@@ -363,16 +363,18 @@ static enum kv_status plan_check(struct plan *p, struct error *err)
 		return error_set(err, KV_INVALID, "partitions is %u: must be a power of two from %u to %u",
 				 in->partitions, PARTITIONS_MIN, PARTITIONS_MAX);
 	if (in->replicas < 1 || in->replicas > REPLICAS_MAX || in->replicas % 2 == 0)
-		return error_set(err, KV_INVALID, "replicas is %u: must be odd and at most %u", in->replicas,
-				 REPLICAS_MAX);
+		return error_set(err, KV_INVALID, "the replication factor is %u: must be odd and at most %u",
+				 in->replicas, REPLICAS_MAX);
 	for (uint32_t i = 0; i < in->node_count && p->usable < NODES_MAX; i++) {
 		if (is_usable(&in->nodes[i]))
 			p->nodes[p->usable++] = &in->nodes[i];
 	}
 	if (p->usable < in->replicas)
-		return error_set(err, KV_INVALID,
-				 "%u nodes cannot hold %u replicas of each key: add nodes or ask for fewer",
-				 p->usable, in->replicas);
+		return error_set(
+			err, KV_INVALID,
+			"the node count, %u, is below the replication factor of %u; add nodes or lower the "
+			"replication factor",
+			p->usable, in->replicas);
 	return KV_OK;
 }
 

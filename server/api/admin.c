@@ -218,7 +218,8 @@ static void admin_reply_backup(struct shard *shard, struct conn *c, const struct
 	if (atomic_fetch_add(&server->backup_calls, 1) >= BACKUP_CALLS_MAX) {
 		atomic_fetch_sub(&server->backup_calls, 1);
 		conn_send_error(c, request->opcode, request->id, KV_OVERLOADED,
-				"%u requests about backups are under way", BACKUP_CALLS_MAX);
+				"%u backup requests are already in progress; retry when they finish",
+				BACKUP_CALLS_MAX);
 		return;
 	}
 	struct backup_call *call = xcalloc(1, sizeof *call);

@@ -68,22 +68,26 @@ static enum kv_status judge_client(const struct msg_hello *hello, const struct m
 	uuid_format(&own->cluster, here);
 	if (uuid_is_zero(&own->cluster))
 		return error_set(err, KV_WRONG_CLUSTER,
-				 "this node is part of no cluster, %s was asked for; check the address", asked);
+				 "this node is not in a cluster, but cluster %s was requested; check the address",
+				 asked);
 	return error_set(err, KV_WRONG_CLUSTER,
-			 "this node is part of cluster %s, %s was asked for; check the address", here, asked);
+			 "this node belongs to cluster %s, but cluster %s was requested; check the address", here,
+			 asked);
 }
 
 static enum kv_status judge_hello(struct shard *s, struct conn *c, const struct msg_hello *hello,
 				  const struct msg_hello *own, struct error *err)
 {
 	if (hello->proto_min > release.proto_max || hello->proto_max < release.proto_min)
-		return error_set(err, KV_VERSION,
-				 "protocol versions %u to %u were offered, this node speaks %u to %u",
-				 hello->proto_min, hello->proto_max, release.proto_min, release.proto_max);
+		return error_set(
+			err, KV_VERSION,
+			"protocol versions %u to %u were offered, but this node supports %u to %u; upgrade the "
+			"older side",
+			hello->proto_min, hello->proto_max, release.proto_min, release.proto_max);
 	if (hello->kind != c->kind)
 		return error_set(err, KV_DENIED,
-				 c->kind == HELLO_PEER ? "this address is for nodes; clients connect to %s"
-						       : "this address is for clients; nodes connect to %s",
+				 c->kind == HELLO_PEER ? "this is the peer address; clients must connect to %s"
+						       : "this is the client address; nodes must connect to %s",
 				 doors_advertised(s->server, c->kind == HELLO_PEER ? HELLO_CLIENT : HELLO_PEER));
 	if (s->draining)
 		return error_set(err, KV_CLOSED, "the node is shutting down; connect to another node");

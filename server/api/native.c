@@ -60,12 +60,12 @@ static void take_client_message(struct shard *s, struct conn *c, const struct fr
 				struct slice meta, struct slice value, const struct msg *msg)
 {
 	if (msg->reply) {
-		conn_send_error(c, 0, msg->id, KV_INVALID, "a client sends requests, this %s is a reply",
+		conn_send_error(c, 0, msg->id, KV_INVALID, "clients must send requests, but this %s is a response",
 				opcode_name(msg->opcode));
 		return;
 	}
 	if (!opcode_accepts(msg->opcode, SENDER_CLIENT)) {
-		conn_send_error(c, msg->opcode, msg->id, KV_DENIED, "%s is not for clients",
+		conn_send_error(c, msg->opcode, msg->id, KV_DENIED, "clients may not send %s",
 				opcode_name(msg->opcode));
 		return;
 	}
@@ -120,14 +120,15 @@ static void take_peer_message(struct shard *s, struct conn *c, const struct fram
 	if (opcode_route(msg->opcode) == ROUTE_LINK)
 		return; /* ERROR, GOAWAY: nothing was asked over this connection */
 	if (!peer_may_send(msg)) {
-		conn_send_error(c, msg->opcode, msg->id, KV_DENIED, "%s is for clients", opcode_name(msg->opcode));
+		conn_send_error(c, msg->opcode, msg->id, KV_DENIED, "only clients may send %s",
+				opcode_name(msg->opcode));
 		return;
 	}
 	if (from == NODE_NONE && !c->claim && !newcomer_index(msg, &from)) {
-		conn_send_error(c, msg->opcode, 0, KV_NOT_READY,
-				"%s from a node that said it is in no cluster; it says HELLO again "
-				"when it is in one",
-				opcode_name(msg->opcode));
+		conn_send_error(
+			c, msg->opcode, 0, KV_NOT_READY,
+			"%s came from a node that is not in a cluster; it must send HELLO again after joining",
+			opcode_name(msg->opcode));
 		conn_finish(c);
 		return;
 	}
@@ -140,7 +141,7 @@ static void on_message(void *owner, struct conn *c, const struct frame_header *h
 	struct shard *s = owner;
 	s->sched.messages++;
 	if (msg->opcode == OP_HELLO)
-		conn_send_error(c, 0, msg->id, KV_INVALID, "HELLO is said once, as the first frame");
+		conn_send_error(c, 0, msg->id, KV_INVALID, "HELLO is allowed only once, as the first frame");
 	else if (c->kind == HELLO_PEER)
 		take_peer_message(s, c, header, meta, value, msg);
 	else

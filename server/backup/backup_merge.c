@@ -8,7 +8,7 @@
 
 static enum kv_status unreadable(const struct backup_source *s, enum kv_status status, struct error *err)
 {
-	return error_set(err, status, "%.120s cannot be read: %s", s->name, status_text(status));
+	return error_set(err, status, "cannot read %.120s: %s", s->name, status_text(status));
 }
 
 /* ---- Opening ------------------------------------------------------------------------------------------------------ */
@@ -19,13 +19,14 @@ static enum kv_status load_map(struct backup_source *s, struct error *err)
 	struct map_desc map;
 	enum kv_status status = map_store_load(s->store, &arena, &map, err);
 	if (status == KV_NOT_FOUND)
-		return error_set(err, status, "%.120s is of a node in no cluster", s->name);
+		return error_set(err, status, "%.120s comes from a node that was not in a cluster", s->name);
 	if (status != KV_OK)
 		return status;
 	s->map = cluster_map_new(&map);
 	const struct map_node *node = cluster_map_find(s->map, &s->node);
 	if (!node)
-		return error_set(err, KV_CORRUPT, "%.120s has a map without its own node", s->name);
+		return error_set(err, KV_CORRUPT, "the cluster map in %.120s does not list the node it belongs to",
+				 s->name);
 	s->index = node->index;
 	return KV_OK;
 }
@@ -181,7 +182,7 @@ static enum kv_status take_best(struct backup_source *sources, size_t count, con
 	if (record.tombstone)
 		record = (struct record){.tombstone = true, .fence = record.fence};
 	uint64_t ttl_ms = record.tombstone ? 0 : record.expires_ms - at_ms;
-	return take(arg, &key, &record, ttl_ms) ? KV_OK : error_set(err, KV_CLOSED, "it was stopped");
+	return take(arg, &key, &record, ttl_ms) ? KV_OK : error_set(err, KV_CLOSED, "interrupted");
 }
 
 /** Moves all sources on that stand at KEY. */

@@ -38,15 +38,15 @@ static enum kv_status check_belongs(const struct reading *r, size_t i, struct er
 {
 	const struct backup_info *own = &r->infos[i], *first = &r->infos[0];
 	if (!uuid_equal(&own->cluster, &first->cluster))
-		return error_set(err, KV_REFUSED, "%.90s and %.90s are of two clusters", r->sources[0].name,
-				 r->sources[i].name);
+		return error_set(err, KV_REFUSED, "%.90s and %.90s belong to different clusters",
+				 r->sources[0].name, r->sources[i].name);
 	if (strcmp(own->name, first->name) != 0 || own->began_ms != first->began_ms)
-		return error_set(err, KV_REFUSED, "%.90s and %.90s are of two backups", r->sources[0].name,
+		return error_set(err, KV_REFUSED, "%.90s and %.90s belong to different backups", r->sources[0].name,
 				 r->sources[i].name);
 	for (size_t k = 0; k < i; k++) {
 		if (uuid_equal(&own->node, &r->infos[k].node))
-			return error_set(err, KV_REFUSED, "%.90s and %.90s are of one node", r->sources[k].name,
-					 r->sources[i].name);
+			return error_set(err, KV_REFUSED, "%.90s and %.90s come from the same node",
+					 r->sources[k].name, r->sources[i].name);
 	}
 	return KV_OK;
 }
@@ -84,10 +84,12 @@ static enum kv_status check_majorities(const struct reading *r, bool incomplete,
 	if (!incomplete)
 		return error_set(
 			err, KV_REFUSED,
-			"%u of %u partitions have no majority of their replicas here: acknowledged writes may be missing. "
-			"Give the directories of more nodes, or say --yes",
+			"%u of %u partitions lack a quorum of replicas in these directories, so acknowledged "
+			"writes may be missing; add the directories of more nodes, or pass --yes",
 			lacks, partitions);
-	fprintf(stderr, "kvd: %u of %u partitions have no majority here: acknowledged writes may be missing\n",
+	fprintf(stderr,
+		"kvd: %u of %u partitions lack a quorum in these directories: acknowledged writes may be "
+		"missing\n",
 		lacks, partitions);
 	return KV_OK;
 }
@@ -163,7 +165,7 @@ int backup_read_run(char *const *paths, size_t count, bool incomplete, bool fenc
 		store_close(r.sources[i].store);
 	}
 	if (status == KV_OK)
-		fprintf(stderr, "kvd: %llu values of the backup \"%s\", from %zu nodes\n",
+		fprintf(stderr, "kvd: read %llu values of backup \"%s\" (nodes: %zu)\n",
 			(unsigned long long)r.values, r.infos[0].name, count);
 	else
 		fprintf(stderr, "kvd: %s\n", err.message);

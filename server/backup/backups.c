@@ -102,7 +102,7 @@ static enum kv_status prepare_directory(struct backups *b, struct error *err)
 	    parent.st_dev != own.st_dev)
 		return error_set(
 			err, KV_REFUSED,
-			"%.120s is on another file system than the store: a backup begins as links to its files",
+			"%.120s must be on the same file system as the store, because backups use hard links",
 			b->directory);
 	return status;
 }
@@ -141,7 +141,8 @@ static enum kv_status describe(struct backups *b, struct backup_info *ret, struc
 	struct map_desc map;
 	enum kv_status status = map_store_load(c->store, &arena, &map, err);
 	if (status == KV_NOT_FOUND)
-		return error_set(err, KV_NOT_READY, "this node is in no cluster: there is nothing to back up");
+		return error_set(err, KV_NOT_READY,
+				 "this node is not in a cluster, so there is nothing to back up");
 	if (status != KV_OK)
 		return status;
 	*ret = (struct backup_info){
@@ -293,14 +294,16 @@ static enum kv_status may_create(struct backups *b, const struct msg_backups *al
 	CLEANUP(buf_release) struct buf path = BUF_INIT;
 	path_of(b, "", name, &path);
 	if (access(buf_cstr(&path), F_OK) == 0)
-		return error_set(err, KV_REFUSED, "there is a backup \"%s\"; kvctl backup rm %s removes it", name,
-				 name);
+		return error_set(err, KV_REFUSED, "backup \"%s\" already exists; remove it with kvctl backup rm %s",
+				 name, name);
 	if (all->count == BACKUPS_MAX)
-		return error_set(err, KV_REFUSED, "there are %u backups: remove one first", BACKUPS_MAX);
+		return error_set(err, KV_REFUSED, "the limit of %u backups is reached; remove one first",
+				 BACKUPS_MAX);
 	if (atomic_load_explicit(&b->config.room->room_low, memory_order_relaxed))
 		return error_set(
 			err, KV_NO_SPACE,
-			"the disk is nearly full, and a backup keeps files that would be deleted: make room first");
+			"the disk is nearly full, and a backup would keep obsolete files on it; free disk space "
+			"first");
 	return prepare_directory(b, err);
 }
 
@@ -323,12 +326,13 @@ static enum kv_status carry_out(struct backups *b, const struct msg_backup *aske
 	if (!backup_name_is_good(asked->name))
 		return error_set(
 			err, KV_INVALID,
-			"the name of a backup has 1 to 64 letters, digits, '-', '_' and '.', which is not the first");
+			"a backup name must have 1 to 64 letters, digits, '-', '_' or '.', and must not start "
+			"with '.'");
 	snprintf(name, sizeof name, "%.*s", (int)asked->name.size, (const char *)asked->name.data);
 	if (b->working)
-		return error_set(err, KV_REFUSED, "the node is still at work on its backup \"%s\"", b->name);
+		return error_set(err, KV_REFUSED, "backup \"%s\" is still in progress on this node", b->name);
 	if (asked->work != BACKUP_CREATE && !is_listed(all, asked->name))
-		return error_set(err, KV_NOT_FOUND, "there is no backup \"%s\"", name);
+		return error_set(err, KV_NOT_FOUND, "backup \"%s\" does not exist", name);
 	if (asked->work == BACKUP_REMOVE)
 		return remove_backup(b, name, err);
 	enum kv_status status = asked->work == BACKUP_CREATE ? may_create(b, all, name, err) : KV_OK;

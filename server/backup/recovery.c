@@ -41,12 +41,12 @@ static enum kv_status find_survivor(struct bench *b, const char *name, struct er
 		if (found != NODE_NONE)
 			return error_set(
 				err, KV_INVALID,
-				"\"%.60s\" may be node %u or %u; write its identity, as in DATA_DIR/IDENTITY", name,
-				found, i);
+				"\"%.60s\" matches both node %u and node %u; use the identity from DATA_DIR/IDENTITY",
+				name, found, i);
 		found = (node_id)i;
 	}
 	if (found == NODE_NONE)
-		return error_set(err, KV_INVALID, "\"%.60s\" is no node of the cluster map here", name);
+		return error_set(err, KV_INVALID, "\"%.60s\" is not in this node's cluster map", name);
 	b->stays[found] = true;
 	return KV_OK;
 }
@@ -63,7 +63,7 @@ static enum kv_status find_survivors(struct bench *b, const struct uuid *self, c
 		if (b->stays[i] && uuid_equal(&b->from->nodes[i].uuid, self))
 			return KV_OK;
 	}
-	return error_set(err, KV_INVALID, "the node of this data directory is not in the list of survivors");
+	return error_set(err, KV_INVALID, "the node that owns this data directory is not in the list of survivors");
 }
 
 static void set_nodes(struct bench *b)

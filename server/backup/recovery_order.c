@@ -38,7 +38,7 @@ static enum kv_status check_cluster(const struct map_desc *map, const char *clus
 	uuid_format(&map->cluster, id);
 	if (strcmp(id, cluster) == 0 || (map->name.size > 0 && slice_equal(map->name, slice_str(cluster))))
 		return KV_OK;
-	return error_set(err, KV_REFUSED, "this node is of cluster \"%.*s\" (%s), not of \"%.60s\"",
+	return error_set(err, KV_REFUSED, "this node belongs to cluster \"%.*s\" (%s), not \"%.60s\"",
 			 (int)map->name.size, (const char *)map->name.data, id, cluster);
 }
 
@@ -76,10 +76,10 @@ static void describe(const struct map_desc *before, const struct recovery *r, st
 		   (unsigned long long)r->map.epoch);
 	buf_printf(out, "replicas:    %u -> %u\n", before->replicas, r->map.replicas);
 	buf_printf(out, "partitions:  %u\n", before->partitions);
-	buf_printf(out, "  %u keep a majority: nothing that a majority has acknowledged is lost\n", r->kept);
-	buf_printf(out, "  %u do not: acknowledged writes may be lost, and deleted keys may come back\n",
+	buf_printf(out, "  %u keep a quorum: no write acknowledged by a quorum is lost\n", r->kept);
+	buf_printf(out, "  %u lose their quorum: acknowledged writes may be lost, and deleted keys may come back\n",
 		   r->without_majority - r->lost);
-	buf_printf(out, "  %u have no copy left: their data is gone\n", r->lost);
+	buf_printf(out, "  %u have no replica left: their data is lost\n", r->lost);
 }
 
 static enum kv_status write_map(struct store *store, const struct recovery *r, struct error *err)
@@ -92,7 +92,7 @@ static enum kv_status write_map(struct store *store, const struct recovery *r, s
 		status = store_write(store, &op, 1, /* sync: */ true);
 	}
 	if (status != KV_OK)
-		return error_set(err, status, "the map cannot be written: %s", status_text(status));
+		return error_set(err, status, "cannot write the cluster map: %s", status_text(status));
 	return KV_OK;
 }
 
@@ -123,7 +123,7 @@ static enum kv_status carry_out(const struct config *config, const struct recove
 	if (status == KV_OK)
 		status = map_store_load(store, &arena, &map, err);
 	if (status == KV_NOT_FOUND)
-		return error_set(err, KV_REFUSED, "this node is in no cluster: there is nothing to recover");
+		return error_set(err, KV_REFUSED, "this node is not in a cluster, so there is nothing to recover");
 	if (status == KV_OK)
 		status = check_cluster(&map, order->cluster, err);
 	if (status == KV_OK)
@@ -133,8 +133,9 @@ static enum kv_status carry_out(const struct config *config, const struct recove
 	describe(&map, &recovery, &text);
 	fwrite(text.data, 1, text.size, stdout);
 	if (!order->confirmed)
-		return error_set(err, KV_REFUSED,
-				 "nothing was changed; if the removed nodes are gone for ever, say --yes");
+		return error_set(
+			err, KV_REFUSED,
+			"nothing was changed; if the removed nodes are permanently lost, run again with --yes");
 	status = note(config->node_data_dir, buf_slice(&text), err);
 	if (status == KV_OK)
 		status = write_map(store, &recovery, err);

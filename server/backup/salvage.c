@@ -87,8 +87,8 @@ static enum kv_status describe(const struct salvage *s, struct backup_info *ret,
 	if (identity_read(s->store, &identity, &why) != KV_OK ||
 	    map_store_load(s->store, &arena, &map, &why) != KV_OK)
 		return error_set(err, KV_CORRUPT,
-				 "no intact node identity and cluster map were found; salvage the other nodes, "
-				 "and restore them with --yes if they are no majority");
+				 "no intact node identity and cluster map were found; salvage the other nodes, and "
+				 "restore them with --yes if they are not a quorum");
 	*ret = (struct backup_info){.name = SALVAGE_NAME,
 				    .node_name = SALVAGE_NAME,
 				    .cluster = map.cluster,
@@ -139,11 +139,12 @@ static enum kv_status salvage(struct salvage *s, const char *data_dir, const cha
 	while (target.size > 1 && target.data[target.size - 1] == '/')
 		target.size--;
 	if (lstat(buf_cstr(&target), &about) == 0)
-		return error_set(err, KV_REFUSED, "%.150s exists; name a new directory for the backup", backup_dir);
+		return error_set(err, KV_REFUSED, "%.150s already exists; choose a new directory for the backup",
+				 backup_dir);
 	buf_printf(&work, "%s.work-XXXXXX", buf_cstr(&target));
 	(void)buf_cstr(&work);
 	if (!mkdtemp((char *)work.data))
-		return error_set(err, KV_IO, "cannot create a directory beside %.150s: %s", backup_dir,
+		return error_set(err, KV_IO, "cannot create a directory next to %.150s: %s", backup_dir,
 				 strerror(errno));
 	enum kv_status status = make_backup(s, data_dir, buf_cstr(&work), buf_cstr(&target), err);
 	(void)nftw(buf_cstr(&work), remove_entry, 4, FTW_DEPTH | FTW_PHYS);
@@ -158,7 +159,8 @@ static void report(const struct salvage *s, const char *backup_dir)
 	printf("unreadable key ranges:  %llu\n", (unsigned long long)s->losses.key_ranges);
 	printf("damaged logs:           %llu\n", (unsigned long long)s->losses.logs);
 	printf("damaged records:        %llu\n", (unsigned long long)s->bad_records);
-	puts("Acknowledged writes may be missing, and deleted keys may come back. Salvage every node, then give all\n"
+	puts("Acknowledged writes may be missing, and deleted keys may come back. Salvage every node, "
+	     "then pass all\n"
 	     "results to kvctl backup restore on a new cluster.");
 }
 

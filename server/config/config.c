@@ -29,110 +29,118 @@
 /* Keys of one section stand together. */
 static const struct config_key keys[] = {
 	KEY("node", "name", CONFIG_NAME, "", 0, NAME_SIZE_MAX, node_name,
-	    "how people call the node: up to 64 letters, digits, `-`, `_`, `.`; without one the host's name"),
+	    "Node name: up to 64 letters, digits, `-`, `_` or `.`. Defaults to the host name"),
 	KEY("node", "data_dir", CONFIG_TEXT, NULL, 1, 3072, node_data_dir,
-	    "directory of identity, data, backups and addresses; made if missing. Must be given (`--dev` makes one)"),
+	    "Directory for the node's identity, data, backups and addresses, created if missing. "
+	    "Required, except with `--dev`"),
 	KEY("node", "zone", CONFIG_NAME, "", 0, NAME_SIZE_MAX, node_zone,
-	    "failure domain, a name like the node's; replicas are spread over zones"),
+	    "Failure domain, such as a rack; same syntax as `node.name`. Replicas are spread across "
+	    "zones"),
 	KEY("node", "weight", CONFIG_COUNT, "100", 1, 10000, node_weight,
-	    "share of the partitions relative to other nodes, 1 to 10000"),
+	    "This node's share of the partitions relative to other nodes, 1 to 10000"),
 	KEY("listen", "client", CONFIG_ADDRESS, "127.0.0.1:7001", 1, ADDRESS_SIZE_MAX - 1, listen_client,
-	    "where clients connect"),
+	    "Address for client connections"),
 	KEY("listen", "peer", CONFIG_ADDRESS, "127.0.0.1:7101", 1, ADDRESS_SIZE_MAX - 1, listen_peer,
-	    "where other nodes connect; the cluster map names it, so a node in a cluster keeps it, "
-	    "or is started once with `--moved`"),
+	    "Address for connections from other nodes. It is stored in the cluster map: after "
+	    "changing it, start the node once with `--moved`"),
 	KEY("listen", "http", CONFIG_DOOR, "127.0.0.1:7201", 0, ADDRESS_SIZE_MAX - 1, listen_http,
-	    "where `/metrics`, `/healthz`, `/readyz`, `/status.json` and the status page are; `off`: "
-	    "nowhere. A node whose http port is taken says so in its log and serves without "
+	    "Address for `/metrics`, `/healthz`, `/readyz`, `/status.json` and the status page; "
+	    "`off` disables them. If the port is in use, the node logs that and runs without them "
 	    "([monitoring.md](monitoring.md))"),
 	KEY("advertise", "client", CONFIG_ADDRESS, "", 0, ADDRESS_SIZE_MAX - 1, advertise_client,
-	    "what clients are told to dial; without it `listen.client`"),
+	    "Address that clients use to reach this node. Defaults to `listen.client`"),
 	KEY("advertise", "peer", CONFIG_ADDRESS, "", 0, ADDRESS_SIZE_MAX - 1, advertise_peer,
-	    "what other nodes are told to dial; without it `listen.peer`"),
+	    "Address that other nodes use to reach this node. Defaults to `listen.peer`"),
 	KEY("join", "seeds", CONFIG_ADDRESSES, "", 0, 3072, join_seeds,
-	    "peer addresses of nodes, separated by commas, up to 16: a node that is in no cluster "
-	    "asks them in turn to be admitted; one that is in a cluster and reaches none of its "
-	    "nodes tells its address there"),
+	    "Up to 16 peer addresses, separated by commas. A new node asks each in turn to admit it. "
+	    "A member that cannot reach any other node announces its address to them"),
 	KEY("join", "token_file", CONFIG_TEXT, "", 0, 3072, join_token_file,
-	    "file with the token that admits it, made by `kvctl cluster token`; no one but its owner "
-	    "may read it"),
+	    "File containing a join token from `kvctl cluster token`. It must be readable only by "
+	    "its owner"),
 	KEY("", "shards", CONFIG_COUNT, "0", 0, SHARDS_MAX, shards,
-	    "threads that serve requests, each with its part of the partitions, up to 64; 0: 1 on up "
-	    "to 4 cores, else half the cores, at most 16; a container's limit counts"),
+	    "Number of request threads, up to 64; each owns a share of the partitions. 0 means 1 on "
+	    "up to 4 cores, otherwise half the cores, at most 16. Container CPU limits are respected"),
 	KEY("", "insecure", CONFIG_BOOL, "false", 0, 0, insecure,
-	    "allow addresses other than loopback although connections are not encrypted"),
+	    "Allow unencrypted connections on addresses other than loopback"),
 	KEY("tls", "ca_file", CONFIG_TEXT, "", 0, 3072, tls_ca_file,
-	    "certificate of the CA that signs those of the nodes and clients, PEM"),
+	    "CA certificate (PEM) that signs the node and client certificates"),
 	KEY("tls", "cert_file", CONFIG_TEXT, "", 0, 3072, tls_cert_file,
-	    "this node's certificate and those between it and the CA, PEM. It names the addresses that clients "
-	    "dial and `URI:kvd-node:` with the node's name"),
+	    "This node's certificate and any intermediates (PEM). It must list the addresses that "
+	    "clients use, and `URI:kvd-node:` followed by the node name"),
 	KEY("tls", "key_file", CONFIG_TEXT, "", 0, 3072, tls_key_file,
-	    "its key, PEM without a password; no one but its owner may read it"),
+	    "Private key (PEM, without a passphrase). It must be readable only by its owner"),
 	KEY("tls", "client_auth", CONFIG_BOOL, "true", 0, 0, tls_client_auth,
-	    "clients have to show a certificate of the CA. With `false` whoever reaches the node can read and "
-	    "change everything"),
+	    "Require a client certificate signed by the CA (mutual TLS). With `false`, anyone who "
+	    "can connect has full access"),
 	KEY("tls", "mode", CONFIG_TLS_MODE, "required", 0, 0, tls_mode,
-	    "required: all connections are encrypted. While a running cluster gets certificates: `offered` takes both kinds and dials "
-	    "nodes without, `preferred` takes both and dials encrypted"),
+	    "`required` encrypts all connections. Two modes help to enable TLS on a running cluster; "
+	    "both accept plaintext and TLS. `offered` connects to other nodes in plaintext, "
+	    "`preferred` with TLS"),
 	LIVE("limits", "connections", CONFIG_COUNT, "12000", 16, 1000000, limits_connections,
-	     "client connections, 16 to 1000000; further ones are told OVERLOADED, or with tls just closed. Lowered, with a "
-	     "warning, to what the limit of open files allows"),
+	     "Maximum number of client connections, 16 to 1000000. Further connections get "
+	     "OVERLOADED, or are closed if TLS is on. Reduced, with a warning, to fit the open file "
+	     "limit"),
 	LIVE("limits", "inflight", CONFIG_COUNT, "256", 1, 65536, limits_inflight,
-	     "requests a connection may have unanswered, 1 to 65536; beyond them it is not read"),
+	     "Maximum number of requests in flight per connection, 1 to 65536. At the limit, the node "
+	     "stops reading from the connection"),
 	LIVE("limits", "operations", CONFIG_COUNT, "4096", 16, 1000000, limits_operations,
-	     "client operations a shard works on at once, 16 to 1000000; further ones are told OVERLOADED"),
+	     "Maximum number of concurrent client operations per shard, 16 to 1000000. Further "
+	     "operations get OVERLOADED"),
 	WIDE("limits", "value_size", CONFIG_SIZE, "1MiB", 1024, VALUE_SIZE_MAX, limits_value_size,
-	     "largest value a client may write, 1KiB to 16MiB"),
+	     "Maximum value size, 1KiB to 16MiB"),
 	LIVE("limits", "memory", CONFIG_SIZE, "256MiB", 64 * MIB, MIB << 20, limits_memory,
-	     "buffers of all connections together, 64MiB or more"),
+	     "Total memory for connection buffers, at least 64MiB"),
 	LIVE("limits", "hints", CONFIG_COUNT, "1000000", 1, HINT_KEYS_MAX, limits_hints,
-	     "changes that a shard notes for each node that misses them, 1 to 1000000; beyond them whole "
-	     "partitions are compared once the node is back"),
+	     "Maximum number of pending hints per shard and target node, 1 to 1000000. Beyond it, "
+	     "anti-entropy repairs whole partitions when the target returns"),
 	LIVE("limits", "disk_reserve", CONFIG_SIZE, "0B", 0, UINT64_MAX, limits_disk_reserve,
-	     "so much of the disk stays free: with less, the node stores no value that takes more "
-	     "room than what it replaces, and writes that need it are refused with NO_SPACE; reads "
-	     "and deletions go on. 0: a twentieth of the disk, at most 1GiB"),
+	     "Disk space to keep free. Below it, writes that need more space fail with NO_SPACE; "
+	     "reads and deletes continue. 0 means 5% of the disk, at most 1GiB"),
 	LIVE("limits", "drain", CONFIG_DURATION, "10s", 0, 600 * USEC_PER_SEC, limits_drain_us,
-	     "how long running requests may take to finish after SIGTERM, up to 10m"),
+	     "Time that requests in flight get to finish after SIGTERM, up to 10m"),
 	KEY("storage", "memory", CONFIG_SIZE, "0B", 0, MIB << 20, storage_memory,
-	    "bounds both caches and the writes kept in memory together; at least 16MiB more than the "
-	    "sizes given for the caches. 0B: the caches' and eight times `storage.write_buffer_size`"),
+	    "Total memory for both caches and the write buffers; at least 16MiB more than the "
+	    "configured cache sizes. 0B means the cache sizes plus eight times "
+	    "`storage.write_buffer_size`"),
 	KEY("storage", "cache_size", CONFIG_SIZE, "128MiB", 8 * MIB, MIB << 20, storage_cache_size,
-	    "cache of data blocks, 8MiB or more"),
+	    "Size of the block cache, at least 8MiB"),
 	KEY("storage", "record_cache_size", CONFIG_SIZE, "0B", 0, MIB << 20, storage_record_cache_size,
-	    "memory for records that were asked for or written lately, some 170 bytes each beside key and "
-	    "value: requests for them do not ask the storage engine. Where it is short, values go first: writes need "
-	    "only the rest. 0B: an eighth of the machine's "
-	    "memory, from 64MiB to 16GiB, and at most half of what `storage.memory` leaves beside "
-	    "`storage.cache_size` and 16MiB; 1B: none"),
+	    "Size of the cache of recently used records, which bypasses the storage engine. A record "
+	    "takes about 170 bytes plus its key and value. Values are evicted first, because writes "
+	    "need only the metadata. 0B means an eighth of the machine's memory, from 64MiB to "
+	    "16GiB, and at most half of `storage.memory` less `storage.cache_size` and 16MiB. 1B "
+	    "disables the cache"),
 	KEY("storage", "write_buffer_size", CONFIG_SIZE, "4MiB", 1 * MIB, 4096 * MIB, storage_write_buffer_size,
-	    "writes kept in memory before they become a file, 1MiB to 4GiB; sooner where "
-	    "`storage.memory` asks for it"),
+	    "Size at which a write buffer (memtable) is flushed to a file, 1MiB to 4GiB. It is "
+	    "flushed sooner if `storage.memory` requires"),
 	KEY("storage", "compression", CONFIG_COMPRESSION, "lz4", 0, 0, storage_compression,
-	    "lz4 or zstd. zstd takes a third less room on disk and twice the CPU when files are merged; "
-	    "changed, it counts for files written from then on"),
+	    "lz4 or zstd. zstd uses a third less disk space and twice the CPU during compaction. A "
+	    "change applies to files written afterwards"),
 	KEY("storage", "reader_threads", CONFIG_COUNT, "2", 1, 64, storage_reader_threads,
-	    "threads for reads that memory cannot answer and for scans, 1 to 64"),
+	    "Number of threads for disk reads and scans, 1 to 64"),
 	WIDE("deletes", "keep", CONFIG_DURATION, "4h", USEC_PER_SEC, 24 * 3600 * USEC_PER_SEC, deletes_keep_us,
-	     "how long a deletion, or a value whose life has ended, is kept at least before its space "
-	     "is given back, 1s to 24h. Below 15m what one node alone has acknowledged may come too late "
-	     "when that node leaves the cluster at once"),
+	     "Minimum time to keep tombstones and expired values before reclaiming their space, 1s to "
+	     "24h. Below 15m, a write that only one node acknowledged may be lost if that node leaves "
+	     "the cluster right away"),
 	WIDE("clock", "offset", CONFIG_DURATION, "0s", 0, CLOCK_OFFSET_MAX_MS *USEC_PER_MSEC, clock_offset_us,
-	     "how far the cluster's clock runs ahead of the machines' clocks. It ends the wait after clocks that "
-	     "were ahead have been corrected; `kvctl doctor` gives the value. Only `kvctl config set` sets it"),
+	     "How far the cluster clock runs ahead of the system clocks. Use it to resume writes "
+	     "after correcting clocks that were ahead; `kvctl doctor` shows the value. It can be set "
+	     "only with `kvctl config set`"),
 	LIVE("log", "level", CONFIG_LEVEL, "info", 0, 0, log_level,
-	     "least important lines to write: debug, info, warn or error"),
-	LIVE("log", "format", CONFIG_FORMAT, "logfmt", 0, 0, log_format, "logfmt or json; always to stderr"),
+	     "Minimum log level: debug, info, warn or error"),
+	LIVE("log", "format", CONFIG_FORMAT, "logfmt", 0, 0, log_format,
+	     "logfmt or json. Logs always go to stderr"),
 	LIVE("trace", "slow", CONFIG_DURATION, "100ms", 0, 60 * USEC_PER_SEC, trace_slow_us,
-	     "an operation that takes so long is logged with all that happened, up to 60s; 0: every one is"),
+	     "Operations that take at least this long are logged with their timeline, up to 60s. 0 "
+	     "logs every operation"),
 	KEY("trace", "collector", CONFIG_ADDRESS, "", 0, ADDRESS_SIZE_MAX - 1, trace_collector,
-	    "host:port that takes traces as OTLP over HTTP, `POST /v1/traces`; empty: nobody gets them"),
+	    "host:port of a trace collector (OTLP over HTTP, `POST /v1/traces`). Empty disables export"),
 	KEY("test", "wall_offset_ms", CONFIG_OFFSET, "0", 0, 3600 * 1000, test_wall_offset_ms,
-	    "shifts the node's clock by as many milliseconds, up to an hour either way. For tests of "
-	    "wrong clocks only"),
+	    "For tests only: shifts the node's clock by this many milliseconds, up to an hour either "
+	    "way"),
 	KEY("test", "compare_interval", CONFIG_DURATION, "60s", 100 * USEC_PER_MSEC, 3600 * USEC_PER_SEC,
 	    test_compare_interval_us,
-	    "how often two nodes compare what they share, 100ms to 60m. For tests that cannot wait so long"),
+	    "For tests only: interval between anti-entropy comparisons of two nodes, 100ms to 60m"),
 };
 
 _Static_assert(ARRAY_SIZE(keys) <= CONFIG_KEYS_MAX, "tables sized by it");
@@ -207,7 +215,7 @@ static bool take_value(struct config *c, const struct config_key *key, const str
 			   buf_cstr(&variable));
 		return false;
 	}
-	buf_printf(why, "\"%.60s\" is not allowed; ", value);
+	buf_printf(why, "invalid value \"%.60s\"; ", value);
 	config_tell_allowed(key, why);
 	buf_append_str(why, "\n");
 	/* So that the other mistakes are told, too. */
@@ -247,8 +255,8 @@ static bool check_clock_offset(const struct config *c, const char *file, struct 
 	if (c->clock_offset_us == 0)
 		return true;
 	buf_printf(why,
-		   "%s: clock.offset belongs to the cluster: remove it from the file and the environment, and "
-		   "use 'kvctl config set clock.offset'\n",
+		   "%s: clock.offset is a cluster-wide setting; remove it from the file and the "
+		   "environment, and use 'kvctl config set clock.offset'\n",
 		   file);
 	return false;
 }
@@ -298,7 +306,7 @@ static enum kv_status read_file(const char *file, struct buf *ret, struct buf *w
 	int fd = open(file, O_RDONLY | O_CLOEXEC);
 	struct stat about;
 	if (fd < 0 || fstat(fd, &about) != 0) {
-		buf_printf(why, "%s: cannot be read: %s\n", file, strerror(errno));
+		buf_printf(why, "%s: cannot read the file: %s\n", file, strerror(errno));
 		if (fd >= 0)
 			close(fd);
 		return KV_IO;
@@ -405,7 +413,7 @@ bool config_change(struct config *c, const struct config_key *key, const char *t
 	}
 	CLEANUP(buf_release) struct buf path = BUF_INIT;
 	config_key_path(key, &path);
-	buf_printf(why, "%s: \"%.60s\" is not allowed; ", buf_cstr(&path), text);
+	buf_printf(why, "%s: invalid value \"%.60s\"; ", buf_cstr(&path), text);
 	config_tell_allowed(key, why);
 	return false;
 }

@@ -27,7 +27,8 @@ static bool check_address(bool safe, const char *path, const char *text, const c
 	if (numeric && address_is_any(&address) && advertised[0] == '\0') {
 		buf_printf(
 			why,
-			"%s:%u: %s: %s stands for every interface; write the address that clients and nodes dial\n",
+			"%s:%u: %s: %s means every interface, so others cannot connect to it; set "
+			"advertise.client and advertise.peer to this node's real addresses, or listen on those\n",
 			file, line, path, text);
 		return false;
 	}
@@ -58,7 +59,9 @@ static bool check_advertised(const char *path, const char *text, unsigned line, 
 		   address_is_any(&address);
 	if (port != 0 && !any)
 		return true;
-	buf_printf(why, "%s:%u: %s: %s cannot be dialled; write the host and port that others reach this node at\n",
+	buf_printf(why,
+		   "%s:%u: %s: others cannot connect to %s; use the host and port at which they reach this "
+		   "node\n",
 		   file, line, path, text);
 	return false;
 }
@@ -70,13 +73,12 @@ static bool check_storage(const struct config *c, const struct config_text *text
 	uint64_t caches = c->storage_cache_size + c->storage_record_cache_size;
 	if (c->storage_memory == 0 || c->storage_memory >= caches + STORAGE_WRITES_MIN)
 		return true;
-	buf_printf(
-		why,
-		"%s:%u: storage.memory: %llu MiB with caches of %llu MiB leave less than %llu MiB for writes; raise it, "
-		"or lower storage.cache_size or storage.record_cache_size\n",
-		file, config_line_of(texts, offsetof(struct config, storage_memory)),
-		(unsigned long long)(c->storage_memory / MIB), (unsigned long long)(caches / MIB),
-		(unsigned long long)(STORAGE_WRITES_MIN / MIB));
+	buf_printf(why,
+		   "%s:%u: storage.memory: %llu MiB with %llu MiB of caches leaves less than %llu MiB for "
+		   "writes; raise it, or lower storage.cache_size or storage.record_cache_size\n",
+		   file, config_line_of(texts, offsetof(struct config, storage_memory)),
+		   (unsigned long long)(c->storage_memory / MIB), (unsigned long long)(caches / MIB),
+		   (unsigned long long)(STORAGE_WRITES_MIN / MIB));
 	return false;
 }
 
@@ -86,8 +88,7 @@ static bool check_tls(const struct config *c, const struct config_text *texts, c
 	bool ca = c->tls_ca_file[0], cert = c->tls_cert_file[0], key = c->tls_key_file[0];
 	unsigned mode_line = config_line_of(texts, offsetof(struct config, tls_mode));
 	if (mode_line > 0 && !ca && !cert && !key) {
-		buf_printf(why, "%s:%u: tls.mode: nothing is encrypted without ca_file, cert_file and key_file\n",
-			   file, mode_line);
+		buf_printf(why, "%s:%u: tls.mode: TLS needs ca_file, cert_file and key_file\n", file, mode_line);
 		return false;
 	}
 	if (ca == cert && cert == key)
@@ -95,7 +96,7 @@ static bool check_tls(const struct config *c, const struct config_text *texts, c
 	unsigned line = config_line_of(texts, offsetof(struct config, tls_ca_file));
 	line = MAX(line, config_line_of(texts, offsetof(struct config, tls_cert_file)));
 	line = MAX(line, config_line_of(texts, offsetof(struct config, tls_key_file)));
-	buf_printf(why, "%s:%u: tls: %s is missing; ca_file, cert_file and key_file go together\n", file, line,
+	buf_printf(why, "%s:%u: tls: %s is missing; set ca_file, cert_file and key_file together\n", file, line,
 		   !ca     ? "ca_file"
 		   : !cert ? "cert_file"
 			   : "key_file");
@@ -118,7 +119,7 @@ bool config_check(const struct config *c, const struct config_text *texts, const
 	good &= check_advertised("advertise.peer", c->advertise_peer,
 				 config_line_of(texts, offsetof(struct config, advertise_peer)), file, why);
 	if (c->join_token_file[0] && !c->join_seeds[0]) {
-		buf_printf(why, "%s:%u: join.token_file needs join.seeds: whom to show it to\n", file,
+		buf_printf(why, "%s:%u: join.token_file needs join.seeds, the nodes to send the token to\n", file,
 			   config_line_of(texts, offsetof(struct config, join_token_file)));
 		good = false;
 	}
@@ -127,7 +128,7 @@ bool config_check(const struct config *c, const struct config_text *texts, const
 	bool split = address_split(slice_str(c->listen_peer), host, &port);
 	KV_ASSERT(split);
 	if (port != 0 && strcmp(c->listen_client, c->listen_peer) == 0) {
-		buf_printf(why, "%s:%u: listen.client and listen.peer are both %s; give them two ports\n", file,
+		buf_printf(why, "%s:%u: listen.client and listen.peer are both %s; use different ports\n", file,
 			   config_line_of(texts, offsetof(struct config, listen_peer)), c->listen_peer);
 		good = false;
 	}

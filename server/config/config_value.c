@@ -55,53 +55,54 @@ void config_tell_allowed(const struct config_key *key, struct buf *why)
 	const struct unit *units = no_units;
 	switch (key->kind) {
 	case CONFIG_TEXT:
-		buf_printf(
-			why,
-			"write a path of %llu to %llu characters in full: a leading ~ or $ is not expanded (./~ names a directory called ~)",
-			(unsigned long long)key->min, (unsigned long long)key->max);
+		buf_printf(why,
+			   "expected a path of %llu to %llu characters; a leading ~ or $ is not expanded (use ./~ "
+			   "for a directory called ~)",
+			   (unsigned long long)key->min, (unsigned long long)key->max);
 		return;
 	case CONFIG_NAME:
-		buf_printf(why, "allowed are up to %llu letters, digits, '-', '_' and '.'",
+		buf_printf(why, "expected up to %llu letters, digits, '-', '_' or '.'",
 			   (unsigned long long)key->max);
 		return;
 	case CONFIG_ADDRESS:
-		buf_append_str(why, "write host:port, like 127.0.0.1:7001 or [::1]:7001");
+		buf_append_str(why, "expected host:port, like 127.0.0.1:7001 or [::1]:7001");
 		return;
 	case CONFIG_DOOR:
-		buf_append_str(why, "write host:port, like 127.0.0.1:7201, or off");
+		buf_append_str(why, "expected host:port, like 127.0.0.1:7201, or off");
 		return;
 	case CONFIG_ADDRESSES:
-		buf_printf(why, "write up to %u host:port, as a list or separated by commas", JOIN_SEEDS_MAX);
+		buf_printf(why, "expected up to %u host:port addresses, as a list or separated by commas",
+			   JOIN_SEEDS_MAX);
 		return;
 	case CONFIG_BOOL:
-		buf_append_str(why, "write true or false");
+		buf_append_str(why, "expected true or false");
 		return;
 	case CONFIG_LEVEL:
-		buf_append_str(why, "allowed are debug, info, warn, error");
+		buf_append_str(why, "expected debug, info, warn or error");
 		return;
 	case CONFIG_FORMAT:
-		buf_append_str(why, "allowed are logfmt, json");
+		buf_append_str(why, "expected logfmt or json");
 		return;
 	case CONFIG_TLS_MODE:
-		buf_append_str(why, "allowed are required, preferred, offered");
+		buf_append_str(why, "expected required, preferred or offered");
 		return;
 	case CONFIG_COMPRESSION:
-		buf_append_str(why, "allowed are lz4, zstd");
+		buf_append_str(why, "expected lz4 or zstd");
 		return;
 	case CONFIG_OFFSET:
-		buf_printf(why, "allowed are whole numbers from -%llu to %llu", (unsigned long long)key->max,
+		buf_printf(why, "expected an integer from -%llu to %llu", (unsigned long long)key->max,
 			   (unsigned long long)key->max);
 		return;
 	case CONFIG_SIZE:
 		units = size_units;
-		buf_append_str(why, "write a whole number with B, KiB, MiB or GiB, from ");
+		buf_append_str(why, "expected an integer with B, KiB, MiB or GiB, from ");
 		break;
 	case CONFIG_DURATION:
 		units = duration_units;
-		buf_append_str(why, "write a whole number with us, ms, s, m or h, from ");
+		buf_append_str(why, "expected an integer with us, ms, s, m or h, from ");
 		break;
 	case CONFIG_COUNT:
-		buf_append_str(why, "write a whole number from ");
+		buf_append_str(why, "expected an integer from ");
 		break;
 	}
 	number_format(why, key->min, units);

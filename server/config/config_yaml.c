@@ -69,7 +69,7 @@ static void note_word(struct walk *w, const char *section, const char *word, siz
 	}
 	if (nearest)
 		buf_printf(w->why, "did you mean \"%s\"? ", nearest);
-	buf_append_str(w->why, "allowed here:");
+	buf_append_str(w->why, "valid keys:");
 	for (size_t i = 0; i < w->count; i++) {
 		if (word_at(w, section, i))
 			buf_printf(w->why, " %s", word_at(w, section, i));
@@ -90,7 +90,7 @@ static void walk_value(struct walk *w, size_t index, unsigned line, const struct
 		buf_printf(w->why, "%s needs %s\n", key->name, takes_list ? "a list of host:port" : "one value");
 	} else if (text->line) {
 		note(w, line);
-		buf_printf(w->why, "%s is given twice, first in line %u\n", key->name, text->line);
+		buf_printf(w->why, "%s is set twice, first on line %u\n", key->name, text->line);
 	} else if (!unset) {
 		text->value = xstrdup(buf_cstr(&joined));
 	}
@@ -114,9 +114,7 @@ static bool may_go_on(struct walk *w, unsigned line)
 {
 	if (w->mistakes == MISTAKES_MAX) {
 		note(w, line);
-		buf_append_str(
-			w->why,
-			"so many mistakes that the rest is not looked at; is this a configuration of kvd?\n");
+		buf_append_str(w->why, "too many errors, stopping; is this a kvd configuration file?\n");
 	}
 	return w->mistakes < MISTAKES_MAX;
 }
@@ -127,15 +125,14 @@ static void walk_section(struct walk *w, size_t first, unsigned line, const stru
 	const char *section = w->keys[first].section;
 	if (w->section_lines[first] != 0) {
 		note(w, line);
-		buf_printf(w->why, "section %s is given twice, first in line %zu; put its keys together\n", section,
+		buf_printf(w->why, "section %s appears twice, first on line %zu; merge the two\n", section,
 			   w->section_lines[first]);
 		return;
 	}
 	w->section_lines[first] = line;
 	if (keys->kind != YAML_TREE_MAP && !yaml_tree_is_unset(keys)) {
 		note(w, line);
-		buf_printf(w->why, "%s is a section: its keys stand indented below it, or as {key: value}\n",
-			   section);
+		buf_printf(w->why, "%s is a section; indent its keys below it, or use {key: value}\n", section);
 		return;
 	}
 	for (size_t i = 0; i < keys->count && may_go_on(w, keys->items[i].line); i += 2) {
@@ -155,7 +152,8 @@ enum kv_status config_yaml_parse(struct slice yaml, const char *file, const stru
 		return KV_INVALID;
 	if (top.kind != YAML_TREE_MAP && !yaml_tree_is_unset(&top)) {
 		note(&w, top.line);
-		buf_append_str(why, "the file is a mapping of sections, like node: {data_dir: /var/lib/kvd}\n");
+		buf_append_str(why,
+			       "the file must be a mapping of sections, like node: {data_dir: /var/lib/kvd}\n");
 		return KV_INVALID;
 	}
 	for (size_t i = 0; i < top.count && may_go_on(&w, top.items[i].line); i += 2) {

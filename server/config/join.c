@@ -15,7 +15,7 @@ static enum kv_status read_token(const char *path, char ret[TOKEN_SIZE_MAX + 1],
 		int failed = errno;
 		if (fd >= 0)
 			close(fd);
-		return error_set(err, KV_IO, "join.token_file %.150s cannot be read: %s", path, strerror(failed));
+		return error_set(err, KV_IO, "cannot read join.token_file %.150s: %s", path, strerror(failed));
 	}
 	char text[TOKEN_SIZE_MAX + 2];
 	ssize_t size = read(fd, text, sizeof text);
@@ -23,13 +23,15 @@ static enum kv_status read_token(const char *path, char ret[TOKEN_SIZE_MAX + 1],
 	if (about.st_mode & (S_IRWXG | S_IRWXO))
 		return error_set(
 			err, KV_REFUSED,
-			"join.token_file %.150s is open to others; allow it to its owner alone (chmod 600)", path);
+			"join.token_file %.150s is accessible to other users; restrict it to its owner (chmod 600)",
+			path);
 	while (size > 0 && isspace((unsigned char)text[size - 1]))
 		size--;
 	if (size <= 0 || size > (ssize_t)TOKEN_SIZE_MAX || memchr(text, '\0', (size_t)size))
-		return error_set(err, KV_INVALID,
-				 "join.token_file %.150s holds no token; write what kvctl cluster token printed",
-				 path);
+		return error_set(
+			err, KV_INVALID,
+			"join.token_file %.150s contains no token; save the output of kvctl cluster token in it",
+			path);
 	memcpy(ret, text, (size_t)size);
 	ret[size] = '\0';
 	return KV_OK;

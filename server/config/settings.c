@@ -32,7 +32,7 @@ void settings_set_file(struct settings *s, const char *file, const char *const *
 static enum kv_status refuse_unknown(struct slice name, struct error *err)
 {
 	const char *nearest = config_nearest(name);
-	return error_set(err, KV_INVALID, "there is no key \"%.*s\"%s%s%s", (int)MIN(name.size, (size_t)60),
+	return error_set(err, KV_INVALID, "unknown key \"%.*s\"%s%s%s", (int)MIN(name.size, (size_t)60),
 			 (const char *)name.data, nearest ? "; did you mean " : "", nearest ? nearest : "",
 			 nearest ? "?" : "");
 }
@@ -75,7 +75,7 @@ enum kv_status settings_set(struct settings *s, struct slice name, struct slice 
 			"%.*s cannot change while the node runs; change it in the node's file and restart the node",
 			(int)name.size, (const char *)name.data);
 	if (memchr(text.data ? (const char *)text.data : "", 0, text.size))
-		return error_set(err, KV_INVALID, "a value has no zero bytes");
+		return error_set(err, KV_INVALID, "a value must not contain NUL bytes");
 	buf_append_slice(&value, text);
 	bool live = key->scope == CONFIG_LIVE;
 	enum kv_status status = live ? set_live(s, key, buf_cstr(&value), &why)
@@ -142,11 +142,12 @@ static void log_overruled(const struct settings *s)
 		    slice_equal(buf_slice(&file), buf_slice(&now)))
 			continue;
 		config_key_path(&keys[i], &path);
-		log_warn("config.overruled", L_BYTES("key", buf_slice(&path)),
-			 L_BYTES("configured", buf_slice(&file)), L_BYTES("cluster", buf_slice(&now)),
-			 L_STR("action",
-			       "the cluster's value counts: change it with kvctl config set, and take the key "
-			       "out of this node's configuration"));
+		log_warn(
+			"config.overruled", L_BYTES("key", buf_slice(&path)),
+			L_BYTES("configured", buf_slice(&file)), L_BYTES("cluster", buf_slice(&now)),
+			L_STR("action",
+			      "the cluster-wide value applies; change it with kvctl config set, and remove the key "
+			      "from this node's configuration"));
 	}
 }
 
@@ -166,7 +167,7 @@ static bool take_one(struct config *c, const char *name, uint64_t value)
 	config_value(c, key, &to);
 	if (!slice_equal(buf_slice(&from), buf_slice(&to)))
 		log_info("config.changed", L_STR("key", name), L_BYTES("from", buf_slice(&from)),
-			 L_BYTES("to", buf_slice(&to)), L_STR("action", "in force in the whole cluster"));
+			 L_BYTES("to", buf_slice(&to)), L_STR("action", "applied to the whole cluster"));
 	return true;
 }
 
@@ -208,11 +209,11 @@ void settings_reload(struct settings *s)
 	atomic_store(&s->refused, refused);
 	if (refused) {
 		log_error("config.refused", L_BYTES("reason", buf_slice(&why)),
-			  L_STR("action", "everything stays as it is; correct the file and send SIGHUP again"));
+			  L_STR("action", "no setting was changed; fix the file and send SIGHUP again"));
 		return;
 	}
 	pthread_mutex_lock(&s->mutex);
-	size_t changed = log_changes(&s->now, &read, CONFIG_LIVE, "config.changed", "in force");
+	size_t changed = log_changes(&s->now, &read, CONFIG_LIVE, "config.changed", "applied");
 	size_t waiting = log_changes(&s->now, &read, CONFIG_STATIC, "config.waits", "restart the node");
 	take_live(s, &read);
 	config_release(&s->file_says);

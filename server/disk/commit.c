@@ -150,7 +150,7 @@ static void log_room(bool low, uint64_t free)
 {
 	if (low)
 		log_warn("disk.low", L_U64("free_bytes", free),
-			 L_STR("action", "make room: values that take more of it are refused meanwhile"));
+			 L_STR("action", "free disk space; until then, writes that need more space are refused"));
 	else
 		log_info("disk.enough", L_U64("free_bytes", free));
 }

@@ -29,10 +29,11 @@ void fatal_store(const char *event, enum kv_status status)
 	struct error error;
 	fatal_begin();
 	bool known = explained && explain_fn(explained, &error);
-	log_error(event, L_STR("status", status_name(status)),
-		  L_STR("reason", known ? error.message : status_text(status)),
-		  L_STR("action",
-			"the process stops: what is on disk is uncertain; check the disk, then start it again"));
+	log_error(
+		event, L_STR("status", status_name(status)),
+		L_STR("reason", known ? error.message : status_text(status)),
+		L_STR("action",
+		      "stopping because the state of the disk is unknown; check the disk, then restart the node"));
 	if (marked && status == KV_CORRUPT)
 		identity_damage(marked);
 	abort();

@@ -154,8 +154,8 @@ static bool is_spent(const char *data_dir, struct error *err)
 		(void)!error_set(
 			err, KV_IDENTITY,
 			"%.100s/" IDENTITY_DAMAGED_FILE
-			": this node met a damaged record: replace it with an empty one (kvctl node add ADDRESS "
-			"--replace NODE). Renamed to IDENTITY it goes on, at your own risk",
+			": this node found a corrupt record; replace it with an empty node (kvctl node add "
+			"ADDRESS --replace NODE), or rename the file to IDENTITY at your own risk",
 			data_dir);
 		return true;
 	}
@@ -163,7 +163,7 @@ static bool is_spent(const char *data_dir, struct error *err)
 		(void)!error_set(
 			err, KV_IDENTITY,
 			"%.100s/" IDENTITY_LEFT_FILE
-			": this node was removed from the cluster; to come back, start with an empty data directory",
+			": this node was removed from the cluster; to rejoin, start with an empty data directory",
 			data_dir);
 		return true;
 	}
@@ -171,8 +171,8 @@ static bool is_spent(const char *data_dir, struct error *err)
 		return false;
 	(void)!error_set(err, KV_IDENTITY,
 			 "%.100s/" IDENTITY_SPENT_FILE
-			 ": the cluster did not let this directory in, because it is a copy, from a "
-			 "backup, or of a node that was removed; start with an empty directory in its place",
+			 ": the cluster rejected this directory because it is a copy, a backup, or from a removed "
+			 "node; start with an empty directory instead",
 			 data_dir);
 	return true;
 }
@@ -196,20 +196,21 @@ enum kv_status identity_start(const char *data_dir, struct store *store, struct 
 	if (file == KV_OK && record == KV_NOT_FOUND)
 		return error_set(
 			err, KV_IDENTITY,
-			"%.100s/IDENTITY names a node whose store is gone; a node that lost its data may not go on under "
-			"its identity: remove it from the cluster and start with an empty directory",
+			"%.100s/IDENTITY exists but the store is gone; a node that lost its data cannot keep its "
+			"identity: remove it from the cluster and start with an empty directory",
 			data_dir);
 	if (file == KV_OK && !uuid_equal(&named, &stored.node))
 		return error_set(
 			err, KV_IDENTITY,
-			"%.100s/IDENTITY and the store beside it are of two nodes; put back the files that belong together",
+			"%.100s/IDENTITY and the store belong to different nodes; restore the matching files",
 			data_dir);
 	if (file == KV_NOT_FOUND && record == KV_NOT_FOUND)
 		status = mint(data_dir, store, &begun, &stored, err);
 	else if (file == KV_NOT_FOUND && !uuid_equal(&begun, &stored.node))
-		return error_set(err, KV_IDENTITY,
-				 "%.100s/IDENTITY is missing beside the store; restore the whole directory",
-				 data_dir);
+		return error_set(
+			err, KV_IDENTITY,
+			"%.100s/IDENTITY is missing although the store exists; restore the whole directory",
+			data_dir);
 	if (status != KV_OK)
 		return status;
 	stored.incarnation++;
@@ -234,7 +235,7 @@ enum kv_status identity_check_map(const struct identity *identity, const struct 
 		if (node->state == NODE_REMOVED)
 			return error_set(
 				err, KV_IDENTITY,
-				"node %s was removed from the cluster; to come back, start with an empty data directory",
+				"node %s was removed from the cluster; to rejoin, start with an empty data directory",
 				id);
 		if (moved || slice_equal(node->peer_address, slice_str(peer_address)))
 			return KV_OK;
@@ -246,5 +247,5 @@ enum kv_status identity_check_map(const struct identity *identity, const struct 
 			peer_address);
 	}
 	return error_set(err, KV_IDENTITY,
-			 "node %s is not in the cluster map beside it; restore the whole data directory", id);
+			 "node %s is not in its own cluster map; restore the whole data directory", id);
 }

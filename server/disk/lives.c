@@ -35,18 +35,20 @@ enum kv_status lives_judge(struct lives *l, node_id node, const struct msg_hello
 	if (start < known)
 		return error_set(
 			err, KV_IDENTITY,
-			"this node was seen in start %llu, this is start %llu: an older or copied data directory",
+			"this node was already seen at incarnation %llu, but this is incarnation %llu: the data "
+			"directory is outdated or a copy",
 			(unsigned long long)known, (unsigned long long)start);
 	if (other)
 		return error_set(
 			err, KV_IDENTITY,
-			"another process was let in as start %llu of this node: a copied data directory, or an older one",
+			"another process was admitted as incarnation %llu of this node: the data directory is "
+			"outdated or a copy",
 			(unsigned long long)start);
 	if (start > known && alive)
 		return error_set(
 			err, KV_NOT_READY,
-			"start %llu of this node is still connected here and this is start %llu: stop the other process, "
-			"or this one if its data directory is a copy",
+			"incarnation %llu of this node is still connected, and this is incarnation %llu; stop "
+			"the other process, or this one if its data directory is a copy",
 			(unsigned long long)known, (unsigned long long)start);
 	return KV_OK;
 }
@@ -104,9 +106,10 @@ enum kv_status lives_load(struct lives *l, struct store *store, struct error *er
 	if (status == KV_NOT_FOUND)
 		return KV_OK;
 	if (status != KV_OK)
-		return error_set(err, status, "the starts of other nodes cannot be read");
+		return error_set(err, status, "cannot read the stored incarnations of other nodes");
 	if (row.size % ENTRY_SIZE != 0 || row.size > ROW_SIZE)
-		return error_set(err, KV_CORRUPT, "the starts of other nodes are damaged; replace this node");
+		return error_set(err, KV_CORRUPT,
+				 "the stored incarnations of other nodes are corrupt; replace this node");
 	for (size_t i = 0; i < row.size / ENTRY_SIZE; i++) {
 		const uint8_t *entry = (const uint8_t *)row.data + ENTRY_SIZE * i;
 		atomic_store_explicit(&l->nodes[i].start, load_le64(entry), memory_order_relaxed);

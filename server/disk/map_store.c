@@ -15,7 +15,7 @@ enum kv_status map_store_load(struct store *store, struct arena *arena, struct m
 		status = codec_map_decode(buf_slice(&stored), arena, ret);
 	}
 	if (status != KV_OK)
-		return error_set(err, status, "the stored cluster map cannot be read: %s", status_text(status));
+		return error_set(err, status, "cannot read the stored cluster map: %s", status_text(status));
 	return KV_OK;
 }
 

@@ -103,7 +103,7 @@ static void look(struct reclaim *r, const struct reclaim_facts *facts)
 			log_warn("disk.reclaim_blocked", L_U64("garbage_bytes", garbage_size(&t)),
 				 L_U64("needed_bytes", needed_size), L_U64("free_bytes", facts->free_size),
 				 L_STR("action",
-				       "a compaction needs more free space: delete more keys, or other files"));
+				       "compaction needs more free disk space; delete more keys or other files"));
 		}
 	}
 }

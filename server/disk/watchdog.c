@@ -35,10 +35,8 @@ static void look(struct watchdog *w, usec_t look_us)
 		fatal_cancel();
 		return;
 	}
-	log_error(
-		"commit.stuck", L_U64("took_us", clock_mono_us() - since_us),
-		L_STR("action",
-		      "the process stops: a write to the disk does not end; check the disk, then start it again"));
+	log_error("commit.stuck", L_U64("took_us", clock_mono_us() - since_us),
+		  L_STR("action", "stopping because a disk write is stuck; check the disk, then restart the node"));
 	abort();
 }
 

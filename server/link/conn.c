@@ -88,7 +88,7 @@ static void send_unencodable(struct conn *c, const struct msg *msg, enum kv_stat
 		log_error("answer.unencodable", L_STR("opcode", opcode_name(msg->opcode)),
 			  L_STR("status", status_name(status)), L_U64("suppressed", suppressed));
 	if (c->state != CONN_DEAD)
-		conn_send_error(c, 0, msg->id, status, "the answer to %s cannot be sent: %s",
+		conn_send_error(c, 0, msg->id, status, "cannot send the response to %s: %s",
 				opcode_name(msg->opcode), status_text(status));
 }
 

@@ -29,11 +29,11 @@ static size_t take_bad_header(struct conn *c, enum frame_error error, const stru
 	bool closes = frame_error_closes(error) || c->state == CONN_HELLO;
 	struct frame_limits limits = limits_of(c);
 	if (answerable)
-		conn_send_error(
-			c, header->opcode, header->request_id, KV_TOO_LARGE,
-			"the value has %u bytes, what comes with it %u; allowed are %u (kvctl config set limits.value_size) and %u",
-			header->value_size, header->meta_size, limits.value_max,
-			opcode_is_admin_sized(header->opcode) ? limits.meta_admin_max : limits.meta_max);
+		conn_send_error(c, header->opcode, header->request_id, KV_TOO_LARGE,
+				"the value has %u bytes and its metadata %u; the limits are %u (kvctl config set "
+				"limits.value_size) and %u",
+				header->value_size, header->meta_size, limits.value_max,
+				opcode_is_admin_sized(header->opcode) ? limits.meta_admin_max : limits.meta_max);
 	else if (error != FRAME_BAD_MAGIC)
 		conn_send_error(c, 0, 0, frame_error_status(error), "%s", frame_error_text(error));
 	if (!closes) {
@@ -80,7 +80,7 @@ static void take_frame(struct conn *c, const struct frame_header *header, const 
 	if (!frame_body_check(header, meta, value)) {
 		stats_add(&set->config.stats->frames_bad, 1);
 		conn_send_error(c, header->opcode, header->request_id, KV_CORRUPT,
-				"the frame's body does not match its checksum");
+				"the frame body does not match its checksum");
 		conn_finish(c);
 		return;
 	}
@@ -166,14 +166,14 @@ static void refuse_frame(struct conn *c, const uint8_t *data, size_t size)
 	bool known = (c->in.size ? c->in.size : size) >= FRAME_HEADER_SIZE &&
 		     frame_header_decode(start, &limits, &header) == FRAME_OK;
 	if (!known || have > frame_size(&header)) {
-		conn_send_error(c, 0, 0, KV_OVERLOADED, "no memory left for input; connect again later");
+		conn_send_error(c, 0, 0, KV_OVERLOADED, "out of memory for input buffers; reconnect later");
 		conn_finish(c);
 		return;
 	}
 	c->skip = frame_size(&header) - have;
 	forget_input(c);
 	conn_send_error(c, header.opcode, header.request_id, KV_OVERLOADED,
-			"no memory left for a request of %zu bytes; the limit for all connections is limits.memory",
+			"out of buffer memory for a request of %zu bytes; retry later, or raise limits.memory",
 			frame_size(&header));
 }
 
@@ -262,8 +262,7 @@ static void refuse_handshake(struct conn *c)
 		log_warn("handshake.failed", L_STR("door", c->kind == HELLO_PEER ? "peer" : "client"),
 			 L_STR("reason", transport_why(&c->transport)), L_U64("suppressed", suppressed));
 	if (tls_give_up(&c->transport))
-		conn_send_error(c, 0, 0, KV_DENIED,
-				"connections to this address are encrypted: use TLS (kvctl --ca-file, or --tls)");
+		conn_send_error(c, 0, 0, KV_DENIED, "this address requires TLS (kvctl --ca-file, or --tls)");
 	conn_finish(c);
 }
 

@@ -228,7 +228,8 @@ void conn_set_drain(struct conn_set *set)
 {
 	set->draining = true;
 	static const char why[] =
-		"the node is shutting down; answers to running requests still come, send others elsewhere";
+		"the node is shutting down; requests in flight will finish, but send new ones to another "
+		"node";
 	const struct msg goaway = {.opcode = OP_GOAWAY,
 				   .result = {.status = KV_CLOSED, .message = slice_of(why, sizeof why - 1)}};
 	struct ilink *following;

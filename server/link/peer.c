@@ -215,7 +215,7 @@ static void take_greeting(struct peer_link *link, const struct msg_hello *hello)
 		fail(link, error.message, PEER_REFUSED_RETRY_US);
 	} else if (hello->index != NODE_NONE && hello->index != link->index && link->said_index != NODE_NONE &&
 		   link->index != NODE_GUEST) {
-		snprintf(why, sizeof why, "the node at this address is number %u of the cluster, not %u",
+		snprintf(why, sizeof why, "the node at this address has index %u in the cluster, not %u",
 			 hello->index, link->index);
 		fail(link, why, PEER_REFUSED_RETRY_US);
 	} else {
@@ -264,7 +264,7 @@ static bool take_frame(struct peer_link *link)
 	CLEANUP(arena_release) struct arena arena = ARENA_INIT(codec_arena_max(header.meta_size));
 	struct msg msg = {0};
 	if (!frame_body_check(&header, meta, value) || codec_decode(&header, meta, value, &arena, &msg) != KV_OK) {
-		fail(link, "its answer is damaged", PEER_REFUSED_RETRY_US);
+		fail(link, "its response is corrupt", PEER_REFUSED_RETRY_US);
 		return false;
 	}
 	uint64_t attempt = link->attempt;
@@ -401,7 +401,7 @@ static void look_up(struct peer_link *link)
 	if (link->lookup)
 		poll_lookup(link);
 	else
-		fail(link, "no thread can be had to look its name up", 0);
+		fail(link, "no thread is available to resolve its name", 0);
 }
 
 static void start_attempt(struct peer_link *link)
@@ -436,10 +436,10 @@ static void on_timer(void *data)
 	case LINK_RESOLVING:
 	case LINK_CONNECTING:
 	case LINK_GREETING:
-		fail(link, "no answer in time", 0);
+		fail(link, "timed out waiting for a response", 0);
 		return;
 	case LINK_ENDING:
-		fail(link, "the rest could not be sent in time", 0);
+		fail(link, "timed out sending the remaining data", 0);
 		return;
 	case LINK_UP:
 		return;

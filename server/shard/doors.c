@@ -58,9 +58,10 @@ static void open_http(struct server *s)
 	if (config_http_is_off(s->config))
 		return;
 	if (open_door(s, &s->http_door, "http", s->config->listen_http, /* keep: */ false, &err) != KV_OK) {
-		log_error("http.unavailable", L_STR("reason", err.message),
-			  L_STR("action",
-				"the node runs without metrics and status page; free the port and restart it"));
+		log_error(
+			"http.unavailable", L_STR("reason", err.message),
+			L_STR("action",
+			      "the node runs without metrics and the status page; free the port and restart the node"));
 		s->http_door = (struct server_door){.fd = -1};
 	}
 }
@@ -122,9 +123,8 @@ static void on_accepted(void *owner, int fd)
 		if (s->tls)
 			close(fd); /* a reason would cost a handshake */
 		else
-			listener_refuse(
-				fd, KV_OVERLOADED,
-				"the node has as many connections as limits.connections allows; use another node or try later");
+			listener_refuse(fd, KV_OVERLOADED,
+					"the node has reached limits.connections; use another node or retry later");
 		return;
 	}
 	uint32_t to = s->next_shard++ % s->shard_count;

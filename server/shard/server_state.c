@@ -27,7 +27,7 @@ void server_retire(struct server *s)
 	if (!atomic_exchange(&s->retired, true)) {
 		identity_retire(s->config->node_data_dir);
 		log_info("server.left", L_STR("name", s->config->node_name),
-			 L_STR("action", "its data directory is of no use any more"));
+			 L_STR("action", "its data directory cannot be used again"));
 	}
 	wake(s);
 }

@@ -18,7 +18,7 @@ static void publish(struct shard *s)
 	uint64_t wait_ms = setback_wait_ms(s->node.core);
 	if (s->index == 0 && wait_ms > 0 && s->status.clock_wait_ms == 0)
 		log_warn("clock.went_back", L_U64("wait_ms", wait_ms),
-			 L_STR("action", "writes wait until the clock has caught up; see kvctl doctor"));
+			 L_STR("action", "writes are refused until the clock catches up; see kvctl doctor"));
 	pthread_mutex_lock(&s->status_mutex);
 	s->status.clock_wait_ms = wait_ms;
 	s->status.clock_offset_ms = setback_offset_ms(s->node.core);

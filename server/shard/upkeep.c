@@ -18,7 +18,8 @@ void upkeep_init(struct upkeep *u, struct server *s)
 			"store.torn_write", L_STR("file", torn.file), L_U64("dropped_bytes", torn.size),
 			L_STR("acknowledged", torn.unacknowledged ? "no" : "unknown"),
 			L_STR("action",
-			      "the incomplete last record was dropped; a repair against the other replicas follows"));
+			      "the incomplete last record was dropped; anti-entropy repair with the other replicas "
+			      "follows"));
 }
 
 /** Has each shard compare all its partitions with the other replicas, as kvctl repair run does. One that is down is compared on its return. */

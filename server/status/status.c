@@ -300,9 +300,9 @@ void status_collect(struct server *server, struct arena *arena, struct status *r
 bool status_is_fit(const struct status *s, const char **ret_why)
 {
 	*ret_why = s->draining  ? "the node is shutting down"
-		   : !s->joined ? "the node is part of no cluster"
-		   : !s->ready  ? "the node cannot issue versions yet"
-		   : s->map_old ? "the node does not get the newest cluster map"
+		   : !s->joined ? "the node is not in a cluster"
+		   : !s->ready  ? "the node cannot issue write timestamps yet"
+		   : s->map_old ? "the node has not received the latest cluster map"
 				: "";
 	return **ret_why == '\0';
 }

@@ -57,7 +57,7 @@ static enum kv_status resolve_all(struct slice text, bool numeric_only, struct a
 	uint16_t port;
 	if (!address_split(text, host, &port))
 		return error_set(err, KV_INVALID,
-				 "\"%.*s\" is not an address: write host:port, like 127.0.0.1:7001",
+				 "\"%.*s\" is not a valid address; use host:port, like 127.0.0.1:7001",
 				 (int)MIN(text.size, 80u), (const char *)text.data);
 	struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
 	if (numeric_only)
@@ -69,7 +69,7 @@ static enum kv_status resolve_all(struct slice text, bool numeric_only, struct a
 	if (failed == EAI_NONAME && numeric_only)
 		return KV_AGAIN;
 	if (failed != 0)
-		return error_set(err, KV_UNAVAILABLE, "host \"%.80s\" is not known: %s", host,
+		return error_set(err, KV_UNAVAILABLE, "cannot resolve host \"%.80s\": %s", host,
 				 gai_strerror(failed));
 	ret->count = 0;
 	for (const struct addrinfo *at = found; at && ret->count < ADDRESS_LIST_MAX; at = at->ai_next) {

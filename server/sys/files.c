@@ -39,7 +39,7 @@ enum kv_status files_check_owner(const char *path, struct error *err)
 {
 	struct stat about;
 	if (stat(path, &about) != 0)
-		return io_error(err, "look at", path);
+		return io_error(err, "access", path);
 	if (about.st_uid == geteuid())
 		return KV_OK;
 	char user[32];
@@ -48,10 +48,10 @@ enum kv_status files_check_owner(const char *path, struct error *err)
 		snprintf(user, sizeof user, "%s", entry->pw_name);
 	else
 		snprintf(user, sizeof user, "#%u", about.st_uid);
-	return error_set(
-		err, KV_REFUSED,
-		"%.100s belongs to user %s, who could not open files of another: run kvd as that user (sudo -u %s)",
-		path, user, user);
+	return error_set(err, KV_REFUSED,
+			 "%.100s belongs to user %s, who could not open files created by this user; run kvd as "
+			 "the owner (sudo -u %s)",
+			 path, user, user);
 }
 
 static bool sync_directory(const char *directory)
@@ -95,7 +95,7 @@ enum kv_status files_check_room(const char *directory, struct error *err)
 	errno = failed;
 	if (!written)
 		return error_set(err, KV_IO,
-				 "cannot write to %.150s: %s; the node starts once 1 MiB can be written there",
+				 "cannot write to %.150s: %s; the node needs 1 MiB of free space there to start",
 				 directory, strerror(errno));
 	return KV_OK;
 }
@@ -134,7 +134,8 @@ enum kv_status files_read(const char *directory, const char *name, struct buf *r
 	if (size < 0)
 		return io_error(err, "read", buf_cstr(&path));
 	if (size > TEXT_SIZE_MAX)
-		return error_set(err, KV_IO, "%.150s is longer than 64 KiB; it is no file of kvd", buf_cstr(&path));
+		return error_set(err, KV_IO, "%.150s is larger than 64 KiB, so kvd did not write it",
+				 buf_cstr(&path));
 	ret->size = before + (size_t)size;
 	return KV_OK;
 }

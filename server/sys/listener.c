@@ -54,10 +54,11 @@ static void pause_accepting(struct listener *l)
 	uint64_t suppressed;
 	usec_t now_us = clock_mono_us();
 	if (log_limit_pass(&limit, now_us, 10 * USEC_PER_SEC, &suppressed))
-		log_warn("listener.paused", L_STR("reason", strerror(errno)),
-			 L_STR("action",
-			       "new connections wait; raise the limit of open files or lower limits.connections"),
-			 L_U64("suppressed", suppressed));
+		log_warn(
+			"listener.paused", L_STR("reason", strerror(errno)),
+			L_STR("action",
+			      "new connections have to wait; raise the open file limit or lower limits.connections"),
+			L_U64("suppressed", suppressed));
 	l->paused = true;
 	event_del(&l->event);
 	loop_timer_set(&l->resume, now_us + LISTENER_PAUSE_US);

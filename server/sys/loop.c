@@ -74,8 +74,8 @@ enum kv_status loop_init(struct loop *loop, struct error *err)
 		loop->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
 	if (loop->timer_fd < 0) {
 		loop_release(loop);
-		return error_set(err, KV_OVERLOADED,
-				 "cannot create an event loop: %s; raise the limit of open files", strerror(errno));
+		return error_set(err, KV_OVERLOADED, "cannot create an event loop: %s; raise the open file limit",
+				 strerror(errno));
 	}
 	event_assign(&loop->wake_event, loop->base, loop->wake_fd, EV_READ | EV_ET | EV_PERSIST, on_wake, loop);
 	event_assign(&loop->timer_event, loop->base, loop->timer_fd, EV_READ | EV_ET | EV_PERSIST, on_timer, loop);

@@ -19,7 +19,7 @@ static int connect_to(const char *name)
 	struct sockaddr_un to = {.sun_family = AF_UNIX};
 	size_t size = strlen(name);
 	if ((name[0] != '/' && name[0] != '@') || size >= sizeof to.sun_path) {
-		log_warn("notify.refused", L_STR("socket", name), L_STR("reason", "no path of a socket"));
+		log_warn("notify.refused", L_STR("socket", name), L_STR("reason", "not a socket path"));
 		return -1;
 	}
 	memcpy(to.sun_path, name, size);
@@ -112,9 +112,10 @@ bool notify_watch(struct notify *n, const uint64_t *beats)
 		n->beats[i] = beats[i];
 	}
 	if (still > 0 && !n->stuck)
-		log_warn("loop.stuck", L_U64("loops", still), L_U64("looked_us", n->turn_us),
-			 L_STR("action",
-			       "the watchdog is not told; the service manager restarts the node if it lasts"));
+		log_warn(
+			"loop.stuck", L_U64("loops", still), L_U64("looked_us", n->turn_us),
+			L_STR("action",
+			      "cannot notify the watchdog; the service manager will restart the node if this continues"));
 	n->stuck = still > 0;
 	return still == 0 && tell(n, "WATCHDOG=1");
 }

@@ -61,15 +61,15 @@ tests:
           - exp_labels: {severity: warning, job: kvd, peer: n2}
             exp_annotations:
               summary: node n2 is down
-              description: The others keep what it misses for three hours. Start it; what it lacks comes by itself. One that refuses to start because of a damaged record is replaced (kvctl node add ADDRESS --replace).
+              description: Start the node; it catches up automatically. The other nodes keep hints for it for three hours. If it refuses to start because of a damaged record, replace it (kvctl node add ADDRESS --replace).
       - {eval_time: 8m, alertname: KvdNoNodeToLose, exp_alerts: []}
       - eval_time: 17m
         alertname: KvdNoNodeToLose
         exp_alerts:
           - exp_labels: {severity: warning, job: kvd}
             exp_annotations:
-              summary: one more failure ends strong requests for some keys of kvd
-              description: A replica has been missing for ten minutes. Start the node, or replace it with kvctl node add --replace.
+              summary: one more node failure would cause a loss of quorum in kvd
+              description: Some partitions have been under-replicated for ten minutes. Start the node, or replace it with kvctl node add --replace.
   - name: nobody answers any more
     interval: 1m
     input_series:
@@ -84,8 +84,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: kvd}
             exp_annotations:
-              summary: half of the nodes of kvd or more do not answer
-              description: Strong requests need a majority. Start nodes first of all. If they run, Prometheus does not reach them.
+              summary: at least half of the nodes of kvd are not responding
+              description: Strong requests need a quorum. Start the nodes. If they are running, check that Prometheus can reach them.
   - name: one node of three is cut off and holds the others for down
     interval: 1m
     input_series:

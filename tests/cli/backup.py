@@ -102,7 +102,7 @@ def two_of_three_nodes_are_enough_for_a_new_cluster_of_four(kvctl, kvd, _):
         with Cluster(kvctl, kvd, nodes=4) as new:
             code, _, talk = new.run('backup', 'restore', copies[0])
             equal(code, 11)
-            contains(talk, 'have no majority of their replicas here')
+            contains(talk, 'lack a quorum of replicas in these directories')
             new.must('backup', 'restore', *copies, seconds=PATIENCE)
             assert_restored(new, written)
             new.must('put', 'key1', 'newer', '-c', 'strong')
@@ -163,7 +163,7 @@ def a_node_down_or_too_old_is_named_and_the_rest_is_told(kvctl, kvd, before):
         ctl.kill('n2')
         code, _, talk = ctl.run('backup', 'create', 'less', '--timeout', '2s')
         equal(code, 5)
-        contains(talk, '16 of 16 partitions have no majority')
+        contains(talk, '16 of 16 partitions lack a quorum')
 
 
 def start_by_hand(ctl, node, data):

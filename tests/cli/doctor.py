@@ -267,7 +267,7 @@ def clocks_that_were_ahead_are_told_with_the_way_out(ctl):
             processes = shift(0)
             wait_for('status tells', lambda: b'n1, n2 and n3 have clocks that went back and serve only reads for '
                      in ahead.run('status')[1], PATIENCE)
-            contains(ahead.run('put', 'k', 'lost')[2], 'takes no writes for ')
+            contains(ahead.run('put', 'k', 'lost')[2], 'refuses writes for ')
             equal(ahead.must('get', 'k'), b'old')
             offset = found(ahead, 'quorum.lost')['next'].split('kvctl config set clock.offset ')[1]
             contains(set_offset('2h')[1], 'values would expire early')

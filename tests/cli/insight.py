@@ -230,9 +230,9 @@ def a_node_without_a_cluster_is_alive_and_not_ready(cluster):
             http = dict(line.split('=') for line in file.read().split())['http']
         equal(get(http, '/healthz')[0], 200)
         code, _, text = get(http, '/readyz')
-        equal((code, 'the node is part of no cluster' in text), (503, True))
+        equal((code, 'the node is not in a cluster' in text), (503, True))
         equal(status(http)['verdict']['state'], 'no_cluster')
-        equal((status(http)['node']['fit'], status(http)['node']['unfit_because']), (False, 'the node is part of no cluster'))
+        equal((status(http)['node']['fit'], status(http)['node']['unfit_because']), (False, 'the node is not in a cluster'))
     finally:
         node.terminate()
         node.communicate(timeout=60)

@@ -136,7 +136,7 @@ def settings_change_while_nodes_run(ctl):
     ctl.must('log', 'level', 'warn')
     equal([r['value'] for r in ctl.json('log', 'level')], ['warn'] * 3)
     for words, code, part in ((['log.levle', 'debug'], 2, 'did you mean log.level?'),
-                              (['log.level', 'loud'], 2, 'allowed are debug, info, warn, error'),
+                              (['log.level', 'loud'], 2, 'expected debug, info, warn or error'),
                               (['limits.memory', '1MiB'], 2, 'from 64MiB'),
                               (['storage.cache_size', '1GiB'], 11, 'restart the node'),
                               (['cluster.replicas', '5'], 2, 'never changes')):
@@ -164,7 +164,7 @@ def a_setting_of_the_cluster_is_everywhere_and_stays(ctl):
     ctl.kill('n3')
     code, out, talk = ctl.run('config', 'set', 'deletes.keep', '150m', '-o', 'json')
     equal((code, [(r['node'], r['value'], r['source']) for r in json.loads(out)]), (0, [('all', '150m', 'cluster')]))
-    contains(talk, 'in force in the whole cluster')
+    contains(talk, 'applied to the whole cluster')
     found = rules(ctl, 10)['settings.deletes_keep']
     equal((found['subject'], found['next']), ('cluster', 'kvctl config set deletes.keep 4h'))
     config = os.path.join(ctl.dir, 'n3', 'kvd.yaml')
@@ -216,7 +216,7 @@ def a_file_is_read_again_by_sighup(ctl):
     code, out, talk = ctl.run('config', 'check', path, KVD_JOIN_SEEDS='127.0.0.1:1', KVD_JOIN_TOKEN_FILE='/nowhere')
     equal(code, 0)
     contains(out.decode(), 'good')
-    contains(talk, 'kvd would not join here: join.token_file /nowhere cannot be read')
+    contains(talk, 'kvd would not join here: cannot read join.token_file /nowhere')
     os.kill(pid_of(ctl, 'n1'), signal.SIGHUP)
     wait_for('all is as before', lambda: ctl.json('log', 'level', '--node', 'n1')[0]['source'] == 'default')
     ctl.must('log', 'level', 'info')
@@ -429,7 +429,7 @@ def a_block_damaged_by_hand_is_told_and_not_met(ctl):
     equal(explain(ctl, 'by-hand-in-the-table', (10,))['state'], 'damaged')  # the look did not stop it
     whole = wait_for('status knows it', lambda: [s for s in [ctl.json('status')] if 'damaged' in s['verdict']])[0]
     equal((whole['state'], whole['nodes_losable'], [n['damaged'] for n in whole['nodes']]), ('degraded', 0, [False, True, False]))
-    contains(whole['verdict'], '3 of 3 nodes up; n2 has a damaged record and is to be replaced; every key has 3 replicas')
+    contains(whole['verdict'], '3 of 3 nodes up; n2 has a damaged record and must be replaced; every key has 3 replicas')
     wait_for('its own page says so', lambda: 'n2 has a damaged record' in status_json(ctl, 1)['verdict']['words'])
     ctl.kill('n2')
 
@@ -454,7 +454,7 @@ def a_damaged_record_is_told_until_the_node_meets_it(ctl):
     contains(whole['verdict'], 'n2 and n3 are down; strong requests are refused for keys in 16 of 16 partitions')
     wait_for('its process is gone', lambda: not os.path.exists(f'/proc/{pid_of(ctl, "n3")}'))
     equal(ctl.run('dev', 'start', 'n3', '--dir', ctl.dir)[0] != 0, True)  # nor does it come back as if nothing had been
-    contains(log_of(ctl, 'n3'), 'IDENTITY.damaged: this node met a damaged record: replace it with an empty one')
+    contains(log_of(ctl, 'n3'), 'IDENTITY.damaged: this node found a corrupt record; replace it with an empty node')
     equal(ctl.json('status', codes=(5,))['nodes_up'], 1)
 
 

@@ -167,7 +167,7 @@ def a_node_that_left_does_not_come_back_under_its_identity(ctl):
     config = os.path.join(ctl.dir, 'n2', 'kvd.yaml')
     done = subprocess.run([ctl.environment['KVD'], '--config', config], stderr=subprocess.PIPE, timeout=60)
     equal(done.returncode, 11)
-    contains(done.stderr.decode(), 'was removed from the cluster; to come back, start with an empty data directory')
+    contains(done.stderr.decode(), 'was removed from the cluster; to rejoin, start with an empty data directory')
 
 
 def a_dead_node_is_replaced(ctl):
@@ -238,8 +238,8 @@ def a_change_that_a_dead_node_holds_up_says_so(ctl):
         with subprocess.Popen([ctl.kvctl, 'node', 'drain', 'held'], env=ctl.environment, stdout=subprocess.DEVNULL,
                               stderr=subprocess.PIPE, encoding='utf-8') as drain:
             said = next(line for line in drain.stderr if 'does not answer' in line)
-            contains(said, 'node n4 does not answer: partitions that need it wait')
-            contains(ctl.run('move', 'ls')[2], 'node n4 does not answer')
+            contains(said, 'node n4 is not responding: partitions that need it wait')
+            contains(ctl.run('move', 'ls')[2], 'node n4 is not responding')
             ctl.start('n4')
             drain.communicate(timeout=PATIENCE)
         equal((drain.returncode, node.process.wait(60)), (0, 0))

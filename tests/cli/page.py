@@ -60,13 +60,13 @@ def the_verdict_comes_first(ctl, browser):
     contains(text(browser, '#verdict-list'), '3 of 3 nodes up')
     equal(browser.run('document.querySelector("main").firstElementChild.id'), 'verdict')
     contains(browser.run('document.title'), 'Healthy')
-    contains(text(browser, '#figures').replace('\n', ' '), 'may still fail')
+    contains(text(browser, '#figures').replace('\n', ' '), 'can lose')
 
 
 def every_node_and_partition_is_shown(ctl, browser):
     equal(browser.run('[...document.querySelectorAll("#nodes tbody th")].map(e => e.textContent.split(" ")[0])'), ['n1', 'n2', 'n3'])
     equal(browser.run('[...document.querySelectorAll("#nodes tbody .state")].map(e => e.textContent)'), ['up', 'up', 'up'])
-    contains(browser.run('document.getElementById("map").getAttribute("aria-label")'), '16 partitions: 16 whole')
+    contains(browser.run('document.getElementById("map").getAttribute("aria-label")'), '16 partitions: 16 fully replicated')
     equal(browser.run('document.getElementById("map").width > 300'), True)
 
 
@@ -79,7 +79,7 @@ def a_node_leads_to_its_own_page(ctl, browser):
     wait_for('the rows are new', lambda: not browser.run('window.before.isConnected'))
     equal(browser.run('document.activeElement.textContent'), 'n2')
     browser.run('document.querySelector("#nodes tbody th a").click()')
-    wait_for('it is the page of n2', lambda: browser.run('location.host') == address(ctl, 1) and 'n2 this' in (
+    wait_for('it is the page of n2', lambda: browser.run('location.host') == address(ctl, 1) and 'n2 (this node)' in (
         browser.run('(document.querySelector("#nodes tbody tr:nth-child(2) th") || {}).innerText') or ''))
     browser.asked.clear()
     browser.open(f'http://{address(ctl)}/')
@@ -109,7 +109,7 @@ def it_is_worked_by_keyboard(ctl, browser):
     for _ in range(14):
         browser.press('Tab', number=9)
         reached.append(browser.run('document.activeElement.id || document.activeElement.innerText'))
-    for expected in ('Skip to the verdict', 'pause', 'n2', 'n3', 'all', 'map', 'rate', 'latency', 'metrics'):
+    for expected in ('Skip to cluster health', 'pause', 'n2', 'n3', 'all', 'map', 'rate', 'latency', 'metrics'):
         equal(expected in reached, True)
     browser.run('document.getElementById("map").focus()')
     browser.press('ArrowRight', number=39)
@@ -157,7 +157,7 @@ def text_is_legible_in_light_and_dark(ctl, browser):
 
 
 def moves_that_are_paused_say_how_to_go_on(ctl, browser):
-    contains(text(browser, '#moves-note'), 'All partitions are where the plan wants them')
+    contains(text(browser, '#moves-note'), 'No partitions need to move')
     ctl.must('cluster', 'pause')
     wait_for('the page tells the pause', lambda: 'kvctl cluster resume' in text(browser, '#moves-note'))
     ctl.must('cluster', 'resume')
@@ -172,18 +172,18 @@ def a_move_shows_its_progress(ctl, browser):
           bytes_per_sec: 100000, retries: 2, message: 'n2 does not answer'}];
         s.moves.waiting = 3;
         return {json: async () => s}; }; return true; })()''')
-    wait_for('the move', lambda: '1 under way, 3 waiting' in text(browser, '#moves-note'))
+    wait_for('the move', lambda: '1 in progress, 3 waiting' in text(browser, '#moves-note'))
     shown = text(browser, '#moves')
     for part in 'Partition 7', 'to n2', 'copy', '977 KiB of 3.81 MiB', '30 s left', '2 retries', 'n2 does not answer':
         contains(shown, part)
     equal(browser.run('document.querySelector("#moves progress").value'), 0.25)
     equal(browser.run('document.querySelector("#moves progress").getAttribute("aria-label")'), 'partition 7 to n2')
     browser.run('(() => { window.fetch = window.answered; return true; })()')
-    wait_for('the truth again', lambda: 'All partitions are' in text(browser, '#moves-note'))
+    wait_for('the truth again', lambda: 'No partitions need' in text(browser, '#moves-note'))
 
 
 def slow_operations_and_old_comparisons_are_listed(ctl, browser):
-    contains(text(browser, '#repair'), 'Oldest comparison of two replicas')
+    contains(text(browser, '#repair'), 'Oldest replica comparison')
     wait_for('pairs of replicas', lambda: ' with n' in text(browser, '#pairs'))
     ctl.must('config', 'set', 'trace.slow', '0')
 
@@ -205,9 +205,9 @@ def a_dead_node_is_said_at_once(ctl, browser):
     for i in range(50):
         ctl.must('put', f'missed/{i}', 'value')
     wait_for('the row of n3', lambda: 'down' in text(browser, '#nodes tbody tr:nth-child(3)'))
-    wait_for('what waits for it', lambda: text(browser, '#nodes tbody tr:nth-child(3) td[data-label="Waiting changes"]') not in ('0', '–', ''))
+    wait_for('what waits for it', lambda: text(browser, '#nodes tbody tr:nth-child(3) td[data-label="Pending hints"]') not in ('0', '–', ''))
     equal(browser.run('document.querySelectorAll("#nodes tbody tr:nth-child(3) a").length'), 0)
-    wait_for('squares short of a replica', lambda: '16 short of a replica' in browser.run(
+    wait_for('squares short of a replica', lambda: '16 under-replicated' in browser.run(
         'document.getElementById("map").getAttribute("aria-label")'))
     equal(browser.run(CONTRAST), [])
     shoot(browser, 'page-dark.png')
@@ -220,7 +220,7 @@ def no_window_needs_scrolling_sideways(ctl, browser):
         for (const node of s.nodes) node.client_address = `kvd-production-${node.index}.eu-central-1.example.com:7001`;
         s.requests = [];
         return {json: async () => s}; }; return true; })()''')
-    wait_for('long names', lambda: 'example.com' in text(browser, '#nodes') and 'No client has asked' in text(browser, '#requests'))
+    wait_for('long names', lambda: 'example.com' in text(browser, '#nodes') and 'No client requests' in text(browser, '#requests'))
     too_wide = []
     for width in (320, 360, 412, 480, 600, 720, 799, 801, 859, 861, 940, 1000, 1100):
         browser.look(width, 800)
@@ -252,7 +252,7 @@ def a_page_whose_node_is_gone_says_so(ctl, browser):
     equal(browser.complaints, [])
     ctl.kill('n1')
     wait_for('the page says so', lambda: browser.run('document.getElementById("stale").checkVisibility()'))
-    contains(text(browser, '#stale'), 'has not answered since')
+    contains(text(browser, '#stale'), 'has not responded since')
     ctl.start('n1')
     wait_for('it goes on by itself', lambda: not browser.run('document.getElementById("stale").checkVisibility()'))
     wait_verdict(browser, 'Healthy')

@@ -54,7 +54,7 @@ def told(c, expected, part, **variables):
 
 def who_has_no_certificate_hears_what_to_do(c):
     none = dict.fromkeys(c.files, '')
-    told(c, 9, 'connections to this address are encrypted: use TLS', **none)
+    told(c, 9, 'this address requires TLS', **none)
     told(c, 5, 'it requires a client certificate: set cert_file and key_file', **{**none, 'KVCTL_CA_FILE': c.path('ca.pem')})
     told(c, 5, 'its certificate is signed by an untrusted CA', **{**none, 'KVCTL_TLS': 'true'})
     told(c, 2, '/nowhere: cannot be read', KVCTL_CERT_FILE='/nowhere')

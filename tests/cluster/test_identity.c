@@ -167,7 +167,7 @@ static void a_copy_that_says_it_moved_is_kept_out_while_the_original_lives(void 
 	struct process copy;
 	make_later_copy(c, &copy);
 	process_spawn(&copy);
-	await_log(&copy, "is still connected here");
+	await_log(&copy, "is still connected, and");
 	assert_true(harness_holds(lives, &c->nodes[2], THIEF_MS));
 	assert_false(harness_file_has(copy.log, "event=peer.connected"));
 	cluster_check_serves(c);
@@ -186,7 +186,7 @@ static void whoever_was_replaced_while_it_stood_still_is_heard_no_more(void **st
 	await_log(&copy, "event=peer.connected");
 	process_resume(&c->nodes[2]);
 	assert_int_not_equal(process_wait(&c->nodes[2], END_MS), 0);
-	assert_true(harness_file_has(c->nodes[2].log, "an older or copied data directory"));
+	assert_true(harness_file_has(c->nodes[2].log, "the data directory is outdated or a copy"));
 	assert_true(process_is_alive(&copy));
 	process_kill(&copy);
 }
@@ -208,11 +208,11 @@ static void a_backup_is_known_for_one_after_the_others_restarted(void **state)
 	cluster_await_ready(c, 0);
 	process_spawn(p);
 	assert_int_not_equal(process_wait(p, END_MS), 0);
-	assert_true(harness_file_has(p->log, "a copied data directory, or an older one"));
+	assert_true(harness_file_has(p->log, "another process was admitted as incarnation"));
 	/* A later start of it is no better, though its number would be new. */
 	process_spawn(p);
 	assert_int_equal(process_wait(p, END_MS), EXIT_REFUSED);
-	assert_true(harness_file_has(p->log, "the cluster did not let this directory in"));
+	assert_true(harness_file_has(p->log, "the cluster rejected this directory"));
 	cluster_check_serves(c);
 }
 
@@ -223,7 +223,7 @@ static void a_node_that_lost_its_store_does_not_go_on_under_its_name(void **stat
 	run("rm -r '%s/%s'", c->nodes[1].data_dir, "store");
 	process_spawn(&c->nodes[1]);
 	assert_int_equal(process_wait(&c->nodes[1], END_MS), EXIT_REFUSED);
-	assert_true(harness_file_has(c->nodes[1].log, "whose store is gone"));
+	assert_true(harness_file_has(c->nodes[1].log, "but the store is gone"));
 	cluster_check_serves(c);
 }
 

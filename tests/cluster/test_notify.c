@@ -80,7 +80,8 @@ static void a_node_says_when_it_may_be_used_that_it_lives_and_that_it_ends(void 
 	static struct manager m; /* outlives the test: closed after it */
 	manager_open(&m);
 	struct cluster *c = cluster_new_unformed(&(struct cluster_options){.nodes = 1});
-	assert_told(&m, "READY=1\nSTATUS=waiting to become part of a cluster");
+	assert_told(&m, "READY=1\n"
+			"STATUS=waiting to join a cluster");
 	assert_told(&m, "WATCHDOG=1");
 	struct kv_error err;
 	assert_int_equal(cluster_form(c, 0, 16, &err), KV_OK);

@@ -157,7 +157,7 @@ static void strangers_hear_why_they_are_refused(void **state)
 	assert_told(c, "ca", "foreign", "it does not trust the CA of our certificate");
 	assert_told(c, "ca", NULL, "it requires a client certificate");
 	assert_told(c, "other", "client", "its certificate is signed by an untrusted CA");
-	assert_told(c, NULL, NULL, "connections to this address are encrypted: use TLS");
+	assert_told(c, NULL, NULL, "this address requires TLS");
 	cluster_check_serves(c);
 }
 
@@ -202,7 +202,7 @@ static void a_running_cluster_gets_certificates(void **state)
 	load = load_start(c, &(struct load_options){.prefix = "tls", .clocks_are_right = true});
 	roll(c, "required", load);
 	judge(c, load);
-	assert_told(c, NULL, NULL, "connections to this address are encrypted: use TLS");
+	assert_told(c, NULL, NULL, "this address requires TLS");
 }
 
 static void a_certificate_is_for_the_host_that_is_dialled(void **state)

@@ -117,7 +117,7 @@ static void nodes_go_to_the_next_release_and_back_until_that_is_finalized(void *
 	p->kvd = NULL;
 	process_spawn(p);
 	assert_int_equal(process_wait(p, END_MS), REFUSED);
-	assert_true(harness_file_has(p->log, "install the version that the node had"));
+	assert_true(harness_file_has(p->log, "reinstall the version that this node ran before"));
 	p->kvd = next;
 	cluster_restart(c, 2);
 	cluster_await_together(c);

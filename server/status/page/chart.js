@@ -131,7 +131,7 @@ class Chart {
 				this.drawLine(svg, s, y);
 		}
 		if (this.count === 0)
-			svg.append(svgText(this.margin + (this.width - this.margin) / 2, this.height / 2, 'middle', 'the first figures come in a moment', 'empty'));
+			svg.append(svgText(this.margin + (this.width - this.margin) / 2, this.height / 2, 'middle', 'waiting for data', 'empty'));
 		this.cross = svgElement('line', {y1: 6, y2: this.height - 20, class: 'cross', visibility: 'hidden'});
 		svg.append(this.cross);
 		fill(this.box, svg);
@@ -199,7 +199,7 @@ class Chart {
 		fill(this.legend, ...rows.map(([s, text]) =>
 			element('li', {}, element('i', {style: `--c: var(${s.color})`}), s.name, element('b', {}, text))));
 		this.box.setAttribute('aria-label', this.label + (back ? ', ' + this.at.textContent : ', now') + ': ' +
-			(rows.map(([s, text]) => s.name + ' ' + text).join(', ') || 'no figures yet') + '. Arrow keys go back in time.');
+			(rows.map(([s, text]) => s.name + ' ' + text).join(', ') || 'no data yet') + '. Use the arrow keys to go back in time.');
 	}
 }
 

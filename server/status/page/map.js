@@ -2,9 +2,9 @@
 'use strict';
 
 const MAP_KINDS = [
-	{name: 'whole', color: '--cell', note: 'all replicas up'},
-	{name: 'short of a replica', color: '--warn-fill', note: 'a replica is down'},
-	{name: 'without a majority', color: '--bad-fill', note: 'strong requests are refused'},
+	{name: 'fully replicated', color: '--cell', note: 'all replicas up'},
+	{name: 'under-replicated', color: '--warn-fill', note: 'a replica is down'},
+	{name: 'without quorum', color: '--bad-fill', note: 'strong requests are refused'},
 ];
 
 const MAP_CELL_MIN = 5, MAP_CELL_MAX = 36, MAP_HEIGHT = 110; /* pixels */
@@ -178,7 +178,7 @@ class PartitionMap {
 	tell() {
 		$('map-note').textContent = this.at === null ? this.tellAll() : this.tellOne(this.at);
 		this.canvas.setAttribute('aria-label', plural(this.rows.length, 'partition') + ': ' +
-			(this.summary || []).map(([kind, number]) => number + ' ' + kind.name).join(', ') + '. Arrow keys go through them.');
+			(this.summary || []).map(([kind, number]) => number + ' ' + kind.name).join(', ') + '. Use the arrow keys to select one.');
 	}
 
 	tellAll() {
@@ -192,6 +192,6 @@ class PartitionMap {
 		const names = row => row.map(index => this.nodes[index].name + (this.isUp(index) ? '' : ' (down)')).join(', ');
 		const move = this.moves.get(partition);
 		return `Partition ${partition}: ${names(this.rows[partition])}` +
-			(move ? `; moves to ${names(move.new_row)}` : '') + `. ${MAP_KINDS[this.kind(partition)].note}.`;
+			(move ? `; moving to ${names(move.new_row)}` : '') + `. ${MAP_KINDS[this.kind(partition)].note}.`;
 	}
 }

@@ -6,8 +6,8 @@ const POLL_MS = 2000, POLL_SLOW_MS = 5000;
 const VERDICTS = {
 	healthy: {tone: 'good', text: 'Healthy'},
 	degraded: {tone: 'warn', text: 'Degraded'},
-	quorum_lost: {tone: 'bad', text: 'Some keys have no majority'},
-	no_cluster: {tone: 'none', text: 'In no cluster'},
+	quorum_lost: {tone: 'bad', text: 'Quorum lost'},
+	no_cluster: {tone: 'none', text: 'Not in a cluster'},
 };
 const GROUPS = [
 	{id: 'reads', name: 'reads', color: '--reads'},
@@ -17,8 +17,8 @@ const GROUPS = [
 ];
 
 let paused = false, answeredAt = null, timer = null, asking = false;
-const rateChart = new Chart('rate', 'Answers a second', {stacked: true, least: 1, format: value => rate(value * 1000)});
-const latencyChart = new Chart('latency', 'Latency, the slowest hundredth', {least: 1000, most: 10000, format: duration});
+const rateChart = new Chart('rate', 'Requests/s', {stacked: true, least: 1, format: value => rate(value * 1000)});
+const latencyChart = new Chart('latency', 'Latency, p99', {least: 1000, most: 10000, format: duration});
 const partitionMap = new PartitionMap();
 
 function isMember(node) {
@@ -44,7 +44,7 @@ function showVerdict(s) {
 	}
 	const words = s.verdict.words.split('; ');
 	if (!s.node.fit && s.node.unfit_because)
-		words.push('this node takes no clients: ' + s.node.unfit_because);
+		words.push('this node is not ready for clients: ' + s.node.unfit_because);
 	if ($('verdict-list').textContent !== words.join(''))
 		fill($('verdict-list'), ...words.map(word => element('li', {}, word)));
 	document.title = `${verdict.text} · ${s.cluster.name || 'kvd'} at ${s.node.name}`;
@@ -61,16 +61,16 @@ function showFigures(s) {
 	const v = s.verdict;
 	fill($('figures'),
 		figure('nodes up', `${v.members_up} of ${v.members}`, v.members_up < v.members ? 'is-warn' : ''),
-		figure('may still fail', s.rows.length ? plural(v.losable, 'node') : '–', v.without_quorum ? 'is-bad' : v.losable === 0 ? 'is-warn' : ''),
-		figure('answers a second here', total === null ? '–' : rate(total)),
-		figure('of them failed', failed === null ? '–' : rate(failed), failed > 0 ? 'is-bad' : ''));
+		figure('can lose', s.rows.length ? plural(v.losable, 'node') : '–', v.without_quorum ? 'is-bad' : v.losable === 0 ? 'is-warn' : ''),
+		figure('requests/s on this node', total === null ? '–' : rate(total)),
+		figure('failures/s', failed === null ? '–' : rate(failed), failed > 0 ? 'is-bad' : ''));
 }
 
 function showBar(s) {
 	$('cluster-name').textContent = s.cluster.name || 'no cluster';
 	$('node-name').textContent = s.node.name;
-	$('about').textContent = `kvd ${s.node.version} · up ${long(s.node.uptime_ms / 1000)} · map ${s.cluster.epoch}` +
-		(s.cluster.replicas ? ` · ${plural(s.cluster.replicas, 'replica')}` : '') + (s.node.insecure ? ' · insecure' : '') + (s.node.encrypted ? ' · encrypted' : '');
+	$('about').textContent = `kvd ${s.node.version} · up ${long(s.node.uptime_ms / 1000)} · map epoch ${s.cluster.epoch}` +
+		(s.cluster.replicas ? ` · replication factor ${s.cluster.replicas}` : '') + (s.node.insecure ? ' · insecure' : '') + (s.node.encrypted ? ' · encrypted' : '');
 }
 
 /* ---- Nodes ---- */
@@ -84,7 +84,7 @@ function stateOf(node) {
 		return ['warn', 'starting'];
 	const doubts = [];
 	if (node.liveness === 'suspect')
-		doubts.push('silent');
+		doubts.push('suspect');
 	if (node.link_bad)
 		doubts.push('bad link');
 	if (node.disk_low)
@@ -112,7 +112,7 @@ function waitingOf(node) {
 /** The name, and where the node's own page is known, the way there. */
 function nameOf(node, self, told) {
 	if (self)
-		return element('span', {}, node.name, element('span', {className: 'dim'}, ' this'));
+		return element('span', {}, node.name, element('span', {className: 'dim'}, ' (this node)'));
 	if (!told || !node.http_address)
 		return element('span', {}, node.name);
 	return element('a', {href: `http://${node.http_address}/`, 'data-node': String(node.index)}, node.name);
@@ -135,12 +135,12 @@ function nodeRow(node) {
 		element('td', {'data-label': 'State'}, element('span', {className: 'state is-' + (tone === 'none' ? 'dim' : tone)}, icon(tone), text)),
 		cell('Zone', node.zone || '–'),
 		cell('Partitions', String(node.partitions), 'n'),
-		cell('Waiting changes', waiting, 'n' + (waiting === '0' ? ' zero' : ' is-warn')),
+		cell('Pending hints', waiting, 'n' + (waiting === '0' ? ' zero' : ' is-warn')),
 		cell('Round trip', told && node.round_trip_us ? duration(node.round_trip_us) : '–', 'n'),
-		cell('Commits p99', told && node.disk_p99_us ? duration(node.disk_p99_us) : '–', 'n' + (told && node.disk_slow ? ' is-warn' : '')),
+		cell('Commit p99', told && node.disk_p99_us ? duration(node.disk_p99_us) : '–', 'n' + (told && node.disk_slow ? ' is-warn' : '')),
 		cell('Disk free', told && node.disk_free_pct ? node.disk_free_pct + ' %' : '–', 'n' + (told && node.disk_free_pct && node.disk_free_pct < 10 ? ' is-bad' : '')),
-		cell('Clock', self || !told ? '–' : (ahead > 0 ? '+' : ahead < 0 ? '−' : '') + Math.abs(ahead) + ' ms', 'n' + (Math.abs(ahead) > 500 ? ' is-bad' : '')),
-		element('td', {className: 'full', 'data-label': 'Clients at'}, element('span', {className: 'address'}, node.client_address)));
+		cell('Clock skew', self || !told ? '–' : (ahead > 0 ? '+' : ahead < 0 ? '−' : '') + Math.abs(ahead) + ' ms', 'n' + (Math.abs(ahead) > 500 ? ' is-bad' : '')),
+		element('td', {className: 'full', 'data-label': 'Client address'}, element('span', {className: 'address'}, node.client_address)));
 }
 
 /* ---- Charts and requests ---- */
@@ -167,23 +167,23 @@ function requestRow(r) {
 	const told = failed.map(([name, number]) => `${count(number)} ${name.toLowerCase().replace(/_/g, ' ')}`).join(', ');
 	const recent = value => r.recent.count ? duration(value) : '–';
 	return element('tr', {},
-		element('th', {scope: 'row'}, r.op), cell('Level', r.level), cell('Answers', count(r.recent.count), 'n'),
+		element('th', {scope: 'row'}, r.op), cell('Level', r.level), cell('Requests', count(r.recent.count), 'n'),
 		cell('p50', recent(r.recent.p50_us), 'n'), cell('p99', recent(r.recent.p99_us), 'n'), cell('p99.9', recent(r.recent.p999_us), 'n'),
-		cell('Longest', recent(r.recent.max_us), 'n'), cell('Since the start', count(r.since_start.count), 'n'),
+		cell('Max', recent(r.recent.max_us), 'n'), cell('Total since start', count(r.since_start.count), 'n'),
 		cell('Failed', told || '0', 'n full' + (told ? ' is-bad' : ' zero')));
 }
 
 function showRequests(s) {
 	const rows = s.requests.map(requestRow);
 	if (rows.length === 0)
-		rows.push(element('tr', {}, element('td', {colSpan: 9, className: 'dim full'}, 'No client has asked this node anything since it started.')));
+		rows.push(element('tr', {}, element('td', {colSpan: 9, className: 'dim full'}, 'No client requests since this node started.')));
 	fill($('requests').tBodies[0], ...rows);
 }
 
 /* ---- Moves, repair, slow operations ---- */
 
 function moveRow(move, nodes) {
-	const name = index => index === null ? 'nobody yet' : nodes[index].name;
+	const name = index => index === null ? 'a node not chosen yet' : nodes[index].name;
 	const part = move.stage === 'done' ? 1 : move.bytes ? Math.min(move.bytes_done / move.bytes, 1) : 0;
 	const rest = move.bytes_per_sec ? (move.bytes - move.bytes_done) / move.bytes_per_sec : 0;
 	const label = `partition ${move.partition} to ${name(move.to)}`;
@@ -199,8 +199,8 @@ function moveRow(move, nodes) {
 
 function showMoves(s) {
 	const {items, waiting, paused: held} = s.moves;
-	$('moves-note').textContent = (items.length === 0 && waiting === 0 ? 'All partitions are where the plan wants them.' :
-		`${items.length} under way, ${waiting} waiting.`) + (held ? ' Moves are paused: kvctl cluster resume.' : '');
+	$('moves-note').textContent = (items.length === 0 && waiting === 0 ? 'No partitions need to move.' :
+		`${items.length} in progress, ${waiting} waiting.`) + (held ? ' Moves are paused; resume them with kvctl cluster resume.' : '');
 	fill($('moves'), ...items.slice(0, MOVES_SHOWN).map(move => moveRow(move, s.nodes)));
 }
 
@@ -210,17 +210,17 @@ function fact(name, value, kind) {
 
 function showRepair(s) {
 	const r = s.repair, oldest = s.repair.oldest[0];
-	const age = ms => ms === null ? 'not since the start' : long(ms / 1000) + ' ago';
+	const age = ms => ms === null ? 'not since this node started' : long(ms / 1000) + ' ago';
 	const old = oldest && (oldest.equal_age_ms === null ? s.node.uptime_ms : oldest.equal_age_ms) > 86400e3;
-	const blocked = r.purge_blocked ? plural(r.purge_blocked, 'partition') + ' wait' + (r.purge_blocked === 1 ? 's' : '') +
-		(r.purge_blocked_by === null ? '' : ' for ' + s.nodes[r.purge_blocked_by].name) : 'none waits';
+	const blocked = r.purge_blocked ? plural(r.purge_blocked, 'partition') + ' waiting' +
+		(r.purge_blocked_by === null ? '' : ' for ' + s.nodes[r.purge_blocked_by].name) : 'not blocked';
 	fill($('repair'),
-		...fact('Oldest comparison of two replicas', oldest ? age(oldest.equal_age_ms) : '–', old ? 'is-warn' : ''),
-		...fact('Copies mended by comparing', count(r.repaired)),
+		...fact('Oldest replica comparison', oldest ? age(oldest.equal_age_ms) : '–', old ? 'is-warn' : ''),
+		...fact('Records repaired', count(r.repaired)),
 		...fact('Damaged records found', count(r.corrupt), r.corrupt ? 'is-bad' : ''),
-		...fact('Hash trees not ready', String(r.building)),
-		...fact('Deletions kept', count(r.tombstones)),
-		...fact('Old deletions', blocked, r.purge_blocked ? 'is-warn' : ''));
+		...fact('Merkle trees not ready', String(r.building)),
+		...fact('Tombstones', count(r.tombstones)),
+		...fact('Tombstone purge', blocked, r.purge_blocked ? 'is-warn' : ''));
 	fill($('pairs'), ...s.repair.oldest.slice(0, 6).map(pair => element('li', {},
 		`partition ${pair.partition} with ${s.nodes[pair.peer] ? s.nodes[pair.peer].name : '?'}: ${age(pair.equal_age_ms)}`)));
 }
@@ -231,11 +231,11 @@ function showSlow(s) {
 		return;
 	const rows = s.slow.slice(0, SLOW_SHOWN).map(one => element('tr', {},
 		element('th', {scope: 'row'}, long(Math.max(s.at_ms - one.at_ms, 0) / 1000) + ' ago'), cell('Operation', one.op.toLowerCase()),
-		cell('Level', one.level), cell('Partition', String(one.partition), 'n'), cell('Took', duration(one.took_us), 'n'),
-		cell('Queued', duration(one.queue_us), 'n'), cell('Ended', one.result.toLowerCase().replace(/_/g, ' ')),
-		element('td', {className: 'full', 'data-label': 'Spent on'}, element('span', {className: 'phases'}, one.phases))));
+		cell('Level', one.level), cell('Partition', String(one.partition), 'n'), cell('Duration', duration(one.took_us), 'n'),
+		cell('Queued', duration(one.queue_us), 'n'), cell('Result', one.result.toLowerCase().replace(/_/g, ' ')),
+		element('td', {className: 'full', 'data-label': 'Phases'}, element('span', {className: 'phases'}, one.phases))));
 	if (rows.length === 0)
-		rows.push(element('tr', {}, element('td', {colSpan: 8, className: 'dim full'}, 'None lately.')));
+		rows.push(element('tr', {}, element('td', {colSpan: 8, className: 'dim full'}, 'No recent slow operations.')));
 	fill($('slow').tBodies[0], ...rows);
 }
 
@@ -264,8 +264,8 @@ function clockTime(date) {
 
 function showFailure() {
 	$('stale').hidden = false;
-	$('stale').textContent = answeredAt === null ? 'The node does not answer.' :
-		`The node has not answered since ${clockTime(answeredAt)}. What is shown is from then.`;
+	$('stale').textContent = answeredAt === null ? 'The node is not responding.' :
+		`The node has not responded since ${clockTime(answeredAt)}. The page shows data from that time.`;
 }
 
 async function ask() {

@@ -41,7 +41,7 @@ static void a_healthy_cluster_says_what_it_can_lose(void **state)
 		       "5 of 5 nodes up; every key has 5 replicas; any 2 nodes can be lost");
 	const struct node_health one[] = {UP("n1")};
 	assert_verdict(one, 1, 1, CLUSTER_HEALTHY,
-		       "1 of 1 nodes up; every key has 1 replica; no further node can be lost");
+		       "1 of 1 node up; every key has 1 replica; no further node can be lost");
 }
 
 static void a_wrong_clock_takes_a_node_out_of_strong_requests(void **state)
@@ -49,16 +49,14 @@ static void a_wrong_clock_takes_a_node_out_of_strong_requests(void **state)
 	(void)state;
 	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3")};
 	nodes[1].clock_wrong = true;
-	assert_verdict(
-		nodes, 3, 3, CLUSTER_DEGRADED,
-		"3 of 3 nodes up; n2 has a wrong clock and takes no part in strong requests; every key has 3 replicas; "
-		"no further node can be lost");
+	assert_verdict(nodes, 3, 3, CLUSTER_DEGRADED,
+		       "3 of 3 nodes up; n2 has a wrong clock and is excluded from quorums; every key has 3 "
+		       "replicas; no further node can be lost");
 	nodes[2] = (struct node_health)DOWN("n3");
-	assert_verdict(
-		nodes, 3, 3, CLUSTER_QUORUM_LOST,
-		"2 of 3 nodes up; n3 is down; n2 has a wrong clock and takes no part in strong requests; strong requests "
-		"are refused for keys in 16 of 16 partitions, which have no majority of their replicas; every key has 2 "
-		"replicas of 3");
+	assert_verdict(nodes, 3, 3, CLUSTER_QUORUM_LOST,
+		       "2 of 3 nodes up; n3 is down; n2 has a wrong clock and is excluded from quorums; strong "
+		       "requests are refused for keys in 16 of 16 partitions, which have no quorum; every key "
+		       "has 2 replicas of 3");
 }
 
 static void nodes_that_anybody_may_use_are_named(void **state)
@@ -143,10 +141,9 @@ static void a_slow_disk_is_named_and_nothing_is_missing(void **state)
 	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3")};
 	nodes[0].disk_slow = true;
 	nodes[1].unreached_by = 1;
-	assert_verdict(
-		nodes, 3, 3, CLUSTER_HEALTHY,
-		"3 of 3 nodes up; n2 is not reached by every other node; n1 has a slow disk; every key has 3 replicas; "
-		"any 1 node can be lost");
+	assert_verdict(nodes, 3, 3, CLUSTER_HEALTHY,
+		       "3 of 3 nodes up; n2 is unreachable from some nodes; n1 has a slow disk; every key has 3 "
+		       "replicas; any 1 node can be lost");
 }
 
 static void a_disk_that_is_nearly_full_is_named(void **state)
@@ -154,10 +151,9 @@ static void a_disk_that_is_nearly_full_is_named(void **state)
 	(void)state;
 	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3")};
 	nodes[2].disk_low = true;
-	assert_verdict(
-		nodes, 3, 3, CLUSTER_DEGRADED,
-		"3 of 3 nodes up; n3 has a disk that is nearly full and refuses values that grow; every key has 3 "
-		"replicas; no further node can be lost");
+	assert_verdict(nodes, 3, 3, CLUSTER_DEGRADED,
+		       "3 of 3 nodes up; n3 has a nearly full disk and refuses writes that need more space; "
+		       "every key has 3 replicas; no further node can be lost");
 }
 
 /** Nobody says in which partition the record is: another node lost, and its key may have no majority. */
@@ -166,15 +162,13 @@ static void a_damaged_record_leaves_its_key_one_replica_less(void **state)
 	(void)state;
 	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3")};
 	nodes[2].damaged = true;
-	assert_verdict(
-		nodes, 3, 3, CLUSTER_DEGRADED,
-		"3 of 3 nodes up; n3 has a damaged record and is to be replaced; every key has 3 replicas; no "
-		"further node can be lost");
+	assert_verdict(nodes, 3, 3, CLUSTER_DEGRADED,
+		       "3 of 3 nodes up; n3 has a damaged record and must be replaced; every key has 3 "
+		       "replicas; no further node can be lost");
 	nodes[1] = (struct node_health)DOWN("n2"); /* the other keys have theirs */
-	assert_verdict(
-		nodes, 3, 3, CLUSTER_DEGRADED,
-		"2 of 3 nodes up; n2 is down; n3 has a damaged record and is to be replaced; every key has 2 "
-		"replicas of 3; no further node can be lost");
+	assert_verdict(nodes, 3, 3, CLUSTER_DEGRADED,
+		       "2 of 3 nodes up; n2 is down; n3 has a damaged record and must be replaced; every key "
+		       "has 2 replicas of 3; no further node can be lost");
 }
 
 static void one_of_three_down_is_degraded(void **state)
@@ -185,7 +179,7 @@ static void one_of_three_down_is_degraded(void **state)
 		       "2 of 3 nodes up; n3 is down; every key has 2 replicas of 3; no further node can be lost");
 	nodes[2].hints_pending = 7;
 	assert_verdict(nodes, 3, 3, CLUSTER_DEGRADED,
-		       "2 of 3 nodes up; n3 is down; every key has 2 replicas of 3; 7 changes wait for delivery; "
+		       "2 of 3 nodes up; n3 is down; every key has 2 replicas of 3; 7 pending hints; "
 		       "no further node can be lost");
 }
 
@@ -193,20 +187,18 @@ static void two_of_three_down_is_a_lost_quorum(void **state)
 {
 	(void)state;
 	const struct node_health nodes[] = {UP("n1"), DOWN("n2"), DOWN("n3")};
-	assert_verdict(
-		nodes, 3, 3, CLUSTER_QUORUM_LOST,
-		"1 of 3 nodes up; n2 and n3 are down; strong requests are refused for keys in 16 of 16 partitions, "
-		"which have no majority of their replicas; every key has 1 replica of 3");
+	assert_verdict(nodes, 3, 3, CLUSTER_QUORUM_LOST,
+		       "1 of 3 nodes up; n2 and n3 are down; strong requests are refused for keys in 16 of 16 "
+		       "partitions, which have no quorum; every key has 1 replica of 3");
 }
 
 static void all_replicas_down_is_said(void **state)
 {
 	(void)state;
 	const struct node_health nodes[] = {DOWN("n1"), DOWN("n2"), DOWN("n3"), UP("n4")};
-	assert_verdict(
-		nodes, 4, 3, CLUSTER_QUORUM_LOST,
-		"1 of 4 nodes up; n1, n2 and n3 are down; strong requests are refused for keys in 16 of 16 partitions, "
-		"which have no majority of their replicas; keys in 16 partitions cannot be reached at all");
+	assert_verdict(nodes, 4, 3, CLUSTER_QUORUM_LOST,
+		       "1 of 4 nodes up; n1, n2 and n3 are down; strong requests are refused for keys in 16 of "
+		       "16 partitions, which have no quorum; keys in 16 partitions are unavailable");
 }
 
 static void a_node_that_catches_up_is_named(void **state)
@@ -214,10 +206,9 @@ static void a_node_that_catches_up_is_named(void **state)
 	(void)state;
 	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3")};
 	nodes[2].hints_pending = 1;
-	assert_verdict(
-		nodes, 3, 3, CLUSTER_DEGRADED,
-		"3 of 3 nodes up; every key has 3 replicas; n3 is being told what it missed; 1 change waits for "
-		"delivery; any 1 node can be lost");
+	assert_verdict(nodes, 3, 3, CLUSTER_DEGRADED,
+		       "3 of 3 nodes up; every key has 3 replicas; n3 is catching up; 1 pending hint; any 1 "
+		       "node can be lost");
 }
 
 static void a_node_that_others_cannot_reach_is_named(void **state)
@@ -225,25 +216,22 @@ static void a_node_that_others_cannot_reach_is_named(void **state)
 	(void)state;
 	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3")};
 	nodes[1].seen_down_by = 1;
-	assert_verdict(
-		nodes, 3, 3, CLUSTER_DEGRADED,
-		"3 of 3 nodes up; n2 is not reached by every other node; every key has 3 replicas; any 1 node can be "
-		"lost");
+	assert_verdict(nodes, 3, 3, CLUSTER_DEGRADED,
+		       "3 of 3 nodes up; n2 is unreachable from some nodes; every key has 3 replicas; any 1 "
+		       "node can be lost");
 	/* Its port is closed: no answers of the others come through either, and it misses them. */
 	nodes[1].seen_down_by = 2;
 	nodes[1].cut_off = true;
 	nodes[0].seen_down_by = nodes[2].seen_down_by = 1;
-	assert_verdict(
-		nodes, 3, 3, CLUSTER_DEGRADED,
-		"3 of 3 nodes up; n2 is not reached by every other node; every key has 3 replicas; no further node can be "
-		"lost");
+	assert_verdict(nodes, 3, 3, CLUSTER_DEGRADED,
+		       "3 of 3 nodes up; n2 is unreachable from some nodes; every key has 3 replicas; no "
+		       "further node can be lost");
 	nodes[0] = (struct node_health)UP("n1");
 	nodes[2] = (struct node_health)UP("n3");
 	nodes[1] = (struct node_health){.name = slice_str("n2"), .member = true, .answers = true};
-	assert_verdict(
-		nodes, 3, 3, CLUSTER_DEGRADED,
-		"2 of 3 nodes up; n2 does not serve requests yet; every key has 2 replicas of 3; no further node can be "
-		"lost");
+	assert_verdict(nodes, 3, 3, CLUSTER_DEGRADED,
+		       "2 of 3 nodes up; n2 is not ready yet; every key has 2 replicas of 3; no further node "
+		       "can be lost");
 }
 
 static void the_weakest_partition_decides(void **state)

@@ -30,7 +30,7 @@ static void an_address_where_nobody_answers_is_told(void **state)
 	struct bed *b = bed_new(4, 3);
 	struct msg_change c = bed_add("n9:1");
 	c.deadline_ms = 2000;
-	bed_expect_refused(b, 0, c, KV_REFUSED, "did not answer");
+	bed_expect_refused(b, 0, c, KV_REFUSED, "did not respond");
 	bed_expect_refused(b, 0, bed_add(""), KV_INVALID, "missing");
 	bed_free(b);
 }
@@ -51,7 +51,7 @@ static void why_a_node_cannot_be_reached_is_told_soon(void **state)
 	bed_pass(b, JOIN_REACH_US + USEC_PER_SEC);
 	assert_true(a->there);
 	assert_int_equal(a->status, KV_REFUSED);
-	assert_string_equal(a->message, "the node at n0:2 cannot be added: this address is for clients");
+	assert_string_equal(a->message, "cannot add the node at n0:2: this address is for clients");
 	bed_free(b);
 }
 
@@ -192,7 +192,7 @@ static void a_token_is_good_for_a_week_at_most(void **state)
 {
 	struct bed *b = bed_new(3, 3);
 	struct msg_change c = {.kind = CHANGE_TOKEN, .node = NODE_NONE, .ttl_ms = TOKEN_TTL_MAX_MS + 1};
-	bed_expect_refused(b, 0, c, KV_INVALID, "7 days at most");
+	bed_expect_refused(b, 0, c, KV_INVALID, "at most 7 days");
 	assert_int_equal(bed_map(b, 0)->token_count, 0);
 	c.ttl_ms--;
 	assert_int_equal(bed_change(b, 0, c), KV_OK);
@@ -228,7 +228,8 @@ static void a_node_may_leave_if_enough_stay(void **state)
 	bed_expect_refused(b, 0, bed_about(NODE_LEAVE, 9), KV_INVALID, "not in the cluster");
 	assert_int_equal(bed_change(b, 0, bed_about(NODE_LEAVE, 3)), KV_OK);
 	assert_int_equal(bed_change(b, 1, bed_about(NODE_LEAVE, 3)), KV_OK);
-	bed_expect_refused(b, 1, bed_about(NODE_LEAVE, 2), KV_REFUSED, "2 nodes would be left for 3 replicas");
+	bed_expect_refused(b, 1, bed_about(NODE_LEAVE, 2), KV_REFUSED,
+			   "the node count would drop to 2, below the replication factor of 3");
 	assert_int_equal(bed_node(b, 3)->state, NODE_NORMAL);
 	assert_int_equal(bed_change(b, 1, bed_about(CHANGE_COMMIT, NODE_NONE)), KV_OK);
 	assert_int_equal(bed_map(b, 1)->nodes[3].state, NODE_LEAVING);
@@ -259,7 +260,7 @@ static void what_is_staged_about_one_node_is_taken_back_alone(void **state)
 	assert_int_equal(bed_change(b, 2, replace), KV_OK);
 	bed_expect_refused(b, 2, bed_about(NODE_KEEP, 4), KV_REFUSED, "is being replaced");
 	assert_int_equal(bed_change(b, 2, bed_about(CHANGE_COMMIT, NODE_NONE)), KV_OK);
-	bed_expect_refused(b, 2, bed_about(NODE_KEEP, 4), KV_REFUSED, "is removed");
+	bed_expect_refused(b, 2, bed_about(NODE_KEEP, 4), KV_REFUSED, "was removed");
 	bed_free(b);
 }
 
@@ -275,7 +276,8 @@ static void a_node_that_leaves_may_be_kept(void **state)
 	assert_false(bed_map(b, 1)->nodes[3].keep_staged);
 	assert_int_equal(bed_change(b, 1, bed_about(NODE_KEEP, 3)), KV_OK);
 	assert_int_equal(bed_change(b, 2, bed_about(NODE_LEAVE, 2)), KV_OK); /* three stay */
-	bed_expect_refused(b, 2, bed_about(NODE_LEAVE, 3), KV_REFUSED, "2 nodes would be left for 3 replicas");
+	bed_expect_refused(b, 2, bed_about(NODE_LEAVE, 3), KV_REFUSED,
+			   "the node count would drop to 2, below the replication factor of 3");
 	assert_int_equal(bed_change(b, 1, bed_about(NODE_KEEP, 2)), KV_OK);
 	assert_int_equal(bed_change(b, 1, bed_about(NODE_LEAVE, 3)), KV_OK); /* it leaves after all */
 	assert_false(map_node_is_staged(&bed_map(b, 1)->nodes[3]));
@@ -289,7 +291,7 @@ static void a_node_that_leaves_may_be_kept(void **state)
 static void a_node_that_answers_is_not_given_up(void **state)
 {
 	struct bed *b = bed_new(5, 5);
-	bed_expect_refused(b, 0, bed_about(NODE_GONE, 4), KV_REFUSED, "answers");
+	bed_expect_refused(b, 0, bed_about(NODE_GONE, 4), KV_REFUSED, "is still up");
 	bed_stop(b, 4);
 	assert_int_equal(bed_change(b, 0, bed_about(NODE_GONE, 4)), KV_OK);
 	assert_int_equal(bed_change(b, 0, bed_about(CHANGE_COMMIT, NODE_NONE)), KV_OK);
@@ -307,7 +309,7 @@ static void no_majority_of_a_partition_is_given_up(void **state)
 	bed_stop(b, 5);
 	assert_int_equal(bed_change(b, 0, bed_about(NODE_GONE, 5)), KV_OK);
 	bed_stop(b, 4);
-	bed_expect_refused(b, 0, bed_about(NODE_GONE, 4), KV_REFUSED, "no majority");
+	bed_expect_refused(b, 0, bed_about(NODE_GONE, 4), KV_REFUSED, "quorum");
 	bed_free(b);
 }
 
@@ -329,7 +331,7 @@ static void no_majority_of_those_who_decide_on_the_map_is_given_up(void **state)
 	for (gone.node = 4; gone.node > 2; gone.node--)
 		assert_int_equal(change_apply(&draft, &gone, &err), CHANGE_DRAFTED);
 	assert_int_equal(change_apply(&draft, &gone, &err), CHANGE_REFUSED);
-	assert_non_null(strstr(err.message, "2 of the 5 nodes that decide on the map would be left"));
+	assert_non_null(strstr(err.message, "only 2 of the 5 map voters would remain"));
 	bed_free(b);
 }
 
@@ -342,8 +344,7 @@ static void a_dead_node_is_replaced_by_one_at_its_address(void **state)
 	b->w.nodes[4].address[0] = '\0';
 	world_start(&b->w, 5);
 	struct msg_change c = bed_add("n4:1");
-	bed_expect_refused(b, 0, c, KV_REFUSED,
-			   "already has that address: if it is dead, put the new one in its place");
+	bed_expect_refused(b, 0, c, KV_REFUSED, "already has that address; if it is dead, replace it");
 	c.node = 4;
 	assert_int_equal(bed_change(b, 0, c), KV_OK);
 	assert_int_equal(bed_node(b, 5)->state, NODE_STAGED);
@@ -404,9 +405,9 @@ static void a_plan_that_others_overtook_is_not_committed(void **state)
 	struct msg_change c = bed_about(CHANGE_COMMIT, NODE_NONE);
 	c.epoch = bed_map(b, 0)->epoch;
 	assert_int_equal(bed_change(b, 1, bed_about(NODE_LEAVE, 3)), KV_OK);
-	bed_expect_refused(b, 0, c, KV_CONFLICT, "look at it again");
+	bed_expect_refused(b, 0, c, KV_CONFLICT, "review the plan again");
 	c.epoch = bed_map(b, 1)->epoch + 1; /* this node is not told yet: ask again */
-	bed_expect_refused(b, 1, c, KV_UNAVAILABLE, "has yet to hear");
+	bed_expect_refused(b, 1, c, KV_UNAVAILABLE, "has not yet received");
 	c.epoch = bed_map(b, 1)->epoch;
 	assert_int_equal(bed_change(b, 1, c), KV_OK);
 	bed_free(b);
@@ -559,7 +560,7 @@ static void a_plan_tells_what_a_commit_will_do(void **state)
 	expect_plan(b, 0, false);
 	assert_int_equal(bed_last(b)->plan.moves, 0);
 	assert_int_equal(bed_last(b)->plan.survives, 1);
-	assert_non_null(strstr(bed_last(b)->message, "as many nodes as replicas"));
+	assert_non_null(strstr(bed_last(b)->message, "the node count equals the replication factor"));
 	assert_int_equal(bed_change(b, 0, bed_add("n3:1")), KV_OK);
 	expect_plan(b, 0, true);
 	assert_int_equal(bed_last(b)->plan.moves, WORLD_PARTITIONS * WORLD_REPLICAS / 4);
@@ -594,7 +595,7 @@ static void a_plan_needs_a_majority_of_those_who_decide_on_the_map(void **state)
 	bed_stop(b, 1);
 	bed_stop(b, 2);
 	assert_int_equal(ask_plan(b, 0), KV_UNAVAILABLE);
-	assert_non_null(strstr(bed_last(b)->message, "no majority"));
+	assert_non_null(strstr(bed_last(b)->message, "quorum"));
 	bed_free(b);
 }
 
@@ -612,11 +613,11 @@ static void a_plan_tells_what_may_be_lost_meanwhile(void **state)
 	assert_int_equal(bed_last(b)->plan.survives, 0);
 	assert_non_null(strstr(bed_last(b)->message, "may lose acknowledged writes"));
 	assert_int_equal(bed_last(b)->plan.node_count, 5);
-	assert_null(strstr(bed_last(b)->message, "answers again"));
+	assert_null(strstr(bed_last(b)->message, "is up again"));
 	world_start(&b->w, 4);
 	bed_pass(b, 3 * USEC_PER_SEC);
 	expect_plan(b, 0, true);
-	assert_non_null(strstr(bed_last(b)->message, "answers again"));
+	assert_non_null(strstr(bed_last(b)->message, "is up again"));
 	assert_int_equal(bed_change(b, 0, bed_about(CHANGE_COMMIT, NODE_NONE)), KV_OK);
 	expect_plan(b, 0, false);
 	assert_int_equal(bed_last(b)->plan.node_count, 4);
@@ -639,7 +640,7 @@ static void levels_rise_when_every_node_can_and_never_fall(void **state)
 		assert_int_equal(change_apply(&draft, &told, &err), CHANGE_NOTHING);
 	}
 	assert_int_equal(change_apply(&draft, &finalize, &err), CHANGE_REFUSED);
-	assert_non_null(strstr(err.message, "can do feature level 1, others 2"));
+	assert_non_null(strstr(err.message, "supports feature level 1, but others support 2"));
 	assert_int_equal(draft.desc.feature_level, 0);
 	struct change_order told = {.kind = CHANGE_ADDRESS, .node = 1, .live = live, .features = 3};
 	assert_int_equal(change_apply(&draft, &told, &err), CHANGE_DRAFTED);
@@ -652,13 +653,13 @@ static void levels_rise_when_every_node_can_and_never_fall(void **state)
 	struct map_desc after = *bed_map(b, 0);
 	after.epoch += 2;
 	assert_int_equal(cluster_map_check_next(&draft.desc, &after, &err), KV_INVALID);
-	assert_non_null(strstr(err.message, "never goes back"));
+	assert_non_null(strstr(err.message, "cannot decrease"));
 
 	struct change_order add_old = {.kind = NODE_ADD, .node = NODE_NONE, .live = live, .self = {.features = 1}};
 	add_old.self.uuid.bytes[0] = 77;
 	add_old.self.peer_address = slice_str("n9");
 	assert_int_equal(change_apply(&draft, &add_old, &err), CHANGE_REFUSED);
-	assert_non_null(strstr(err.message, "install a newer version"));
+	assert_non_null(strstr(err.message, "; upgrade it"));
 	bed_free(b);
 }
 

@@ -132,7 +132,7 @@ static void each_broken_rule_of_moves_and_voters_is_named(void **state)
 	bed_move(&b);
 	assert_int_equal(cluster_map_check(&b.desc, NULL), KV_OK);
 	b.moves[0].old_row[1] = 3;
-	expect_broken_move(&b, "does not start from its row");
+	expect_broken_move(&b, "does not start from its current replica set");
 	b.moves[0].new_row[1] = 5;
 	expect_broken_move(&b, "unknown node 5");
 	b.nodes[4].state = NODE_STAGED;
@@ -236,16 +236,16 @@ static void a_later_map_keeps_nodes_and_raises_epochs(void **state)
 	expect_no_next(&now.desc, &next.desc, "node 4 is gone");
 	next.desc.node_count = 5;
 	next.nodes[4].uuid.bytes[0] = 99;
-	expect_no_next(&now.desc, &next.desc, "another identity");
+	expect_no_next(&now.desc, &next.desc, "the identity of node");
 	next.nodes[4].uuid = now.nodes[4].uuid;
 	now.nodes[4].state = NODE_REMOVED;
-	expect_no_next(&now.desc, &next.desc, "may not come back");
+	expect_no_next(&now.desc, &next.desc, "cannot rejoin");
 	now.nodes[4].state = NODE_NORMAL;
 	next.nodes[4].state = NODE_STAGED;
 	expect_no_next(&now.desc, &next.desc, "staged again");
 	next.nodes[4].state = NODE_NORMAL;
 	next.epochs[1] = 0;
-	expect_no_next(&now.desc, &next.desc, "did not rise");
+	expect_no_next(&now.desc, &next.desc, "without a new epoch");
 }
 
 static void a_move_that_begins_ends_or_is_another_raises_its_partitions_epoch(void **state)
@@ -255,19 +255,19 @@ static void a_move_that_begins_ends_or_is_another_raises_its_partitions_epoch(vo
 	bed_move(&next);
 	next.desc.epoch = 3;
 	next.moves[0].session.bytes[0] = 8; /* another try */
-	expect_no_next(&now.desc, &next.desc, "did not rise");
+	expect_no_next(&now.desc, &next.desc, "without a new epoch");
 	next.epochs[0] = 3;
 	assert_int_equal(cluster_map_check_next(&now.desc, &next.desc, NULL), KV_OK);
 	next.desc.move_count = 0; /* given up */
 	assert_int_equal(cluster_map_check_next(&now.desc, &next.desc, NULL), KV_OK);
 	next.epochs[0] = 2;
-	expect_no_next(&now.desc, &next.desc, "did not rise");
+	expect_no_next(&now.desc, &next.desc, "without a new epoch");
 	bed_init(&now);
 	now.desc.node_count = 5;
 	bed_move(&next);
 	assert_int_equal(cluster_map_check_next(&now.desc, &next.desc, NULL), KV_OK); /* begun */
 	next.epochs[0] = 1;
-	expect_no_next(&now.desc, &next.desc, "did not rise");
+	expect_no_next(&now.desc, &next.desc, "without a new epoch");
 }
 
 /* ---- as bytes ---- */

@@ -48,11 +48,11 @@ static void an_old_member_answers_under_the_joint_map_only(void **state)
 	install(&s, JOINS, joint);
 	pass(s.c, USEC_PER_SEC);
 	assert_int_equal(stage_at(&s, JOINS), 0);
-	assert_string_equal(told_at(&s, STAYS_A), "an old member does not know the move yet");
+	assert_string_equal(told_at(&s, STAYS_A), "an old replica does not know about the move yet");
 	install(&s, LEAVES, joint);
 	pass(s.c, USEC_PER_SEC);
 	assert_true(stage_at(&s, JOINS) >= MOVE_COPYING);
-	assert_string_not_equal(told_at(&s, STAYS_A), "an old member does not know the move yet");
+	assert_string_not_equal(told_at(&s, STAYS_A), "an old replica does not know about the move yet");
 	story_end(&s);
 }
 
@@ -606,7 +606,7 @@ static void moves_are_listed_with_their_progress(void **state)
 	pass(s.c, MOVE_SILENT_US + USEC_PER_SEC);
 	m = listed(&s, STAYS_A);
 	assert_int_equal(m.bytes_per_sec, 0); /* which tells nobody when it will be done */
-	assert_true(slice_equal(m.message, slice_str("the new replica has not been heard of lately")));
+	assert_true(slice_equal(m.message, slice_str("the new replica has not reported progress recently")));
 	story_end(&s);
 }
 

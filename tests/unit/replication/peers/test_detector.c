@@ -476,7 +476,7 @@ static void an_older_or_doubled_identity_is_refused(void **state)
 	assert_int_equal(admit(&b, 1, 5, 77, &err), KV_OK);
 	assert_int_equal(admit(&b, 1, 5, 78, &err), KV_IDENTITY); /* a second process */
 	assert_int_equal(admit(&b, 1, 4, 70, &err), KV_IDENTITY); /* an older copy */
-	assert_non_null(strstr(err.message, "copied data directory"));
+	assert_non_null(strstr(err.message, "one data directory is a copy"));
 	assert_int_equal(admit(&b, 1, 6, 80, &err), KV_OK);
 	assert_int_equal(admit(&b, 7, 1, 1, &err), KV_IDENTITY); /* unknown, or removed */
 	struct msg_hello other = {.kind = HELLO_PEER, .cluster = {{8}}, .node = identity(1), .incarnation = 9};

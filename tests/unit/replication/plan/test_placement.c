@@ -157,7 +157,7 @@ static void what_cannot_be_placed_is_refused_with_a_reason(void **state)
 	bed_init(&b, 2, 2);
 	struct placement_input in = input(&b, 2, 64, 3);
 	assert_int_equal(placement_plan(&in, b.rows, &err), KV_INVALID);
-	assert_non_null(strstr(err.message, "2 nodes cannot hold 3 replicas"));
+	assert_non_null(strstr(err.message, "the node count, 2, is below the replication factor of 3"));
 	in = input(&b, 2, 63, 1);
 	assert_int_equal(placement_plan(&in, b.rows, &err), KV_INVALID);
 	assert_non_null(strstr(err.message, "power of two"));

@@ -89,7 +89,7 @@ static void compression_is_one_that_the_engine_has(void **state)
 	config_release(&config);
 	assert_int_equal(parse("node: {data_dir: /d}\nstorage: {compression: zstd}\n", NULL, &config, &why), KV_OK);
 	assert_int_equal(config.storage_compression, ROCKS_ZSTD);
-	assert_refused("node: {data_dir: /d}\nstorage: {compression: gzip}\n", "allowed are lz4, zstd");
+	assert_refused("node: {data_dir: /d}\nstorage: {compression: gzip}\n", "expected lz4 or zstd");
 }
 
 static void a_variable_that_looks_like_an_override_is_told(void **state)
@@ -144,7 +144,7 @@ static void a_bad_override_names_its_variable(void **state)
 	struct config config;
 	CLEANUP(buf_release) struct buf why = BUF_INIT;
 	assert_int_equal(parse("node: {data_dir: /d}\n", environment, &config, &why), KV_INVALID);
-	assert_non_null(strstr(buf_cstr(&why), "KVD_SHARDS in the environment: \"many\" is not allowed"));
+	assert_non_null(strstr(buf_cstr(&why), "KVD_SHARDS in the environment: invalid value \"many\""));
 }
 
 static void unknown_keys_are_refused_with_line_and_suggestion(void **state)
@@ -153,26 +153,27 @@ static void unknown_keys_are_refused_with_line_and_suggestion(void **state)
 		       "kvd.yaml:3: unknown key \"nam\" in section node; did you mean \"name\"?");
 	assert_refused("# comment\nnode: {data_dir: /d}\nlimit: {}\n",
 		       "kvd.yaml:3: unknown key \"limit\"; did you mean \"limits\"?");
-	assert_refused(
-		"zzzzzz: 1\n",
-		"allowed here: node listen advertise join shards insecure tls limits storage deletes clock log trace test");
+	assert_refused("zzzzzz: 1\n",
+		       "valid keys: node listen advertise join shards insecure tls limits storage deletes clock "
+		       "log trace test");
 }
 
 static void bad_values_are_refused_with_line_and_what_is_allowed(void **state)
 {
-	assert_refused(
-		"node:\n  data_dir: /d\nstorage:\n  cache_size: 64 MB\n",
-		"kvd.yaml:4: storage.cache_size: \"64 MB\" is not allowed; write a whole number with B, KiB, MiB or GiB");
+	assert_refused("node:\n  data_dir: /d\nstorage:\n  cache_size: 64 MB\n",
+		       "kvd.yaml:4: storage.cache_size: invalid value \"64 MB\"; expected an integer with B, "
+		       "KiB, MiB or GiB");
 	assert_refused("node: {data_dir: /d}\nlimits:\n  value_size: 17MiB\n",
-		       "kvd.yaml:3: limits.value_size: \"17MiB\"");
-	assert_refused(
-		"node: {data_dir: /d}\nstorage: {memory: 100MiB}\n",
-		"kvd.yaml:2: storage.memory: 100 MiB with caches of 128 MiB leave less than 16 MiB for writes");
-	assert_refused(
-		"node: {data_dir: /d}\nstorage: {record_cache_size: 1GiB, memory: 1GiB}\n",
-		"kvd.yaml:2: storage.memory: 1024 MiB with caches of 1152 MiB leave less than 16 MiB for writes");
-	assert_refused("node: {data_dir: /d}\nlog: {level: loud}\n", "allowed are debug, info, warn, error");
-	assert_refused("node: {data_dir: /d}\nlisten: {peer: 7101}\n", "kvd.yaml:2: listen.peer: \"7101\"");
+		       "kvd.yaml:3: limits.value_size: invalid value \"17MiB\"");
+	assert_refused("node: {data_dir: /d}\nstorage: {memory: 100MiB}\n",
+		       "kvd.yaml:2: storage.memory: 100 MiB with 128 MiB of caches leaves less than 16 MiB for "
+		       "writes");
+	assert_refused("node: {data_dir: /d}\nstorage: {record_cache_size: 1GiB, memory: 1GiB}\n",
+		       "kvd.yaml:2: storage.memory: 1024 MiB with 1152 MiB of caches leaves less than 16 MiB "
+		       "for writes");
+	assert_refused("node: {data_dir: /d}\nlog: {level: loud}\n", "expected debug, info, warn or error");
+	assert_refused("node: {data_dir: /d}\nlisten: {peer: 7101}\n",
+		       "kvd.yaml:2: listen.peer: invalid value \"7101\"");
 	assert_refused("node: {data_dir: /d, name: \"a b\"}\n", "kvd.yaml:1: node.name:");
 	assert_refused("node: {data_dir: /d}\ntest: {wall_offset_ms: 4000000}\n", "from -3600000 to 3600000");
 	assert_refused("node: {data_dir: /d}\nlimits: {drain: 99999999999999999999s}\n",
@@ -198,9 +199,9 @@ static void what_the_file_does_not_know_or_has_twice_is_told_with_all_the_rest(v
 		"kvd.yaml:1: unknown key \"wieght\" in section node; did you mean \"weight\"?",
 		"kvd.yaml:2: unknown key \"storrage\"; did you mean \"storage\"?",
 		"kvd.yaml:4: level needs one value",
-		"kvd.yaml:6: section node is given twice, first in line 1; put its keys together",
+		"kvd.yaml:6: section node appears twice, first on line 1; merge the two",
 		"kvd.yaml:7: limits is a section",
-		"kvd.yaml:9: shards is given twice, first in line 8",
+		"kvd.yaml:9: shards is set twice, first on line 8",
 	};
 	const char *at = buf_cstr(&why);
 	for (size_t i = 0; i < ARRAY_SIZE(expected); i++) {
@@ -221,7 +222,7 @@ static void a_file_of_mistakes_is_not_read_to_its_end(void **state)
 		buf_printf(&yaml, "k%u: 1\n", i);
 	assert_int_equal(parse(buf_cstr(&yaml), NULL, &config, &why), KV_INVALID);
 	assert_non_null(strstr(buf_cstr(&why), "kvd.yaml:20: unknown key \"k19\""));
-	assert_non_null(strstr(buf_cstr(&why), "kvd.yaml:21: so many mistakes"));
+	assert_non_null(strstr(buf_cstr(&why), "kvd.yaml:21: too many errors"));
 	assert_true(why.size < 16384);
 }
 
@@ -243,8 +244,8 @@ static void shapes_that_are_no_configuration_are_refused(void **state)
 	assert_refused("node: 3\n", "kvd.yaml:1: node is a section");
 	assert_refused("shards:\nnode: {data_dir: /d}\n", "kvd.yaml:1: shards needs one value");
 	assert_refused("shards: [1, 2]\n", "kvd.yaml:1: shards needs one value");
-	assert_refused("shards: 1\nshards: 2\n", "kvd.yaml:2: shards is given twice, first in line 1");
-	assert_refused("- node\n", "kvd.yaml:1: the file is a mapping");
+	assert_refused("shards: 1\nshards: 2\n", "kvd.yaml:2: shards is set twice, first on line 1");
+	assert_refused("- node\n", "kvd.yaml:1: the file must be a mapping");
 	assert_refused("node: {data_dir: /d\n", "not YAML");
 	assert_refused("node:\n\tdata_dir: /d\n", "blanks, not tabs");
 	assert_refused("node: &a {data_dir: /d}\nlog: *a\n", "kvd.yaml:2: aliases are not allowed");
@@ -299,9 +300,9 @@ static void open_networks_need_a_word(void **state)
 	assert_refused("node: {data_dir: /d}\nlisten:\n  client: 10.0.0.1:7001\n",
 		       "kvd.yaml:3: listen.client: 10.0.0.1:7001 is not loopback");
 	assert_refused("insecure: true\nnode: {data_dir: /d}\nlisten: {peer: \"0.0.0.0:7101\"}\n",
-		       "stands for every interface");
+		       "means every interface, so others cannot connect to it; set advertise.client");
 	assert_refused("node: {data_dir: /d}\nlisten: {peer: \"127.0.0.1:7\", client: \"127.0.0.1:7\"}\n",
-		       "give them two ports");
+		       "use different ports");
 	CLEANUP(config_release) struct config config = {0};
 	CLEANUP(buf_release) struct buf why = BUF_INIT;
 	assert_int_equal(
@@ -327,7 +328,7 @@ static void certificates_take_the_place_of_a_trusted_network(void **state)
 	assert_refused(buf_cstr(&text),
 		       "listen.http: 10.0.0.1:7201 is not loopback and connections are not encrypted");
 	assert_refused("node: {data_dir: /d}\ntls: {ca_file: /c/ca.pem, cert_file: /c/n.pem}\n",
-		       "kvd.yaml:2: tls: key_file is missing; ca_file, cert_file and key_file go together");
+		       "kvd.yaml:2: tls: key_file is missing; set ca_file, cert_file and key_file together");
 	/* While others may still be without, the network has to be trusted. */
 	buf_clear(&text);
 	buf_printf(&text, "node: {data_dir: /d}\nlisten: {peer: \"10.0.0.1:7101\"}\n%.*s, mode: offered}\n",
@@ -340,17 +341,17 @@ static void certificates_take_the_place_of_a_trusted_network(void **state)
 	assert_true(config_has_certificate(&config));
 	assert_false(config_is_encrypted(&config));
 	assert_refused("node: {data_dir: /d}\ntls: {mode: required}\n",
-		       "kvd.yaml:2: tls.mode: nothing is encrypted without ca_file, cert_file and key_file");
-	assert_refused("node: {data_dir: /d}\ntls: {mode: maybe}\n", "allowed are required, preferred, offered");
+		       "kvd.yaml:2: tls.mode: TLS needs ca_file, cert_file and key_file");
+	assert_refused("node: {data_dir: /d}\ntls: {mode: maybe}\n", "expected required, preferred or offered");
 }
 
 static void what_is_advertised_can_be_dialled(void **state)
 {
 	assert_refused("node: {data_dir: /d}\nadvertise: {peer: \"10.0.0.1:0\"}\n",
-		       "kvd.yaml:2: advertise.peer: 10.0.0.1:0 cannot be dialled");
+		       "kvd.yaml:2: advertise.peer: others cannot connect to 10.0.0.1:0");
 	assert_refused("node: {data_dir: /d}\nadvertise: {client: \"0.0.0.0:7001\"}\n",
-		       "kvd.yaml:2: advertise.client: 0.0.0.0:7001 cannot be dialled");
-	assert_refused("node: {data_dir: /d}\nadvertise: {client: here}\n", "write host:port");
+		       "kvd.yaml:2: advertise.client: others cannot connect to 0.0.0.0:7001");
+	assert_refused("node: {data_dir: /d}\nadvertise: {client: here}\n", "expected host:port");
 	assert_refused("node: {data_dir: /d}\nlisten: {peer: \"0.0.0.0:7101\"}\nadvertise: {peer: \"a.b:7101\"}\n",
 		       "is not loopback");
 	CLEANUP(config_release) struct config config = {0};
@@ -368,7 +369,7 @@ static void a_file_that_is_not_there_is_said(void **state)
 	struct config config = {0};
 	CLEANUP(buf_release) struct buf why = BUF_INIT;
 	assert_int_equal(config_load("/nowhere/kvd.yaml", NULL, &config, &why), KV_IO);
-	assert_non_null(strstr(buf_cstr(&why), "/nowhere/kvd.yaml: cannot be read"));
+	assert_non_null(strstr(buf_cstr(&why), "/nowhere/kvd.yaml: cannot read the file"));
 }
 
 static void the_files_that_come_with_it_are_good(void **state)
@@ -544,7 +545,7 @@ static void seeds_are_a_list_of_addresses(void **state)
 	assert_true(config_address_next(&at, &one) && slice_equal(one, slice_str("127.0.0.1:7101")));
 	assert_true(config_address_next(&at, &one) && slice_equal(one, slice_str("b.c:7102")));
 	assert_false(config_address_next(&at, &one));
-	assert_refused("node: {data_dir: /d}\njoin: {seeds: here}\n", "write up to 16 host:port");
+	assert_refused("node: {data_dir: /d}\njoin: {seeds: here}\n", "expected up to 16 host:port");
 	assert_refused("node: {data_dir: /d}\njoin: {seeds: \"a:0\"}\n", "kvd.yaml:2: join.seeds");
 	assert_refused("node: {data_dir: /d}\njoin: {token_file: /t}\n", "join.token_file needs join.seeds");
 }

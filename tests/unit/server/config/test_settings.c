@@ -103,7 +103,7 @@ static void a_live_key_changes_and_others_do_not(void **state)
 	assert_refused(&s, "limits.inflght", "5", KV_INVALID, "did you mean limits.inflight?");
 	assert_refused(&s, "limits.inflight", "0", KV_INVALID, "from 1 to 65536");
 	assert_refused(&s, "shards", "2", KV_REFUSED, "restart the node");
-	assert_refused(&s, "", "2", KV_INVALID, "there is no key");
+	assert_refused(&s, "", "2", KV_INVALID, "unknown key");
 	assert_int_equal(settings_set(&s, slice_str("limits.inflight"), slice_str("5"), &cluster, &error), KV_OK);
 	assert_int_equal(cluster.deletes_keep_ms | cluster.value_size_max, 0);
 	assert_int_equal(applied, 1);

@@ -98,7 +98,7 @@ static void a_node_that_met_damage_starts_again_only_if_told_to(void **state)
 	identity_damage(dir);
 	identity_damage(dir); /* every thread may meet it */
 	assert_int_equal(identity_start(dir, store, &later, &error), KV_IDENTITY);
-	assert_non_null(strstr(error.message, "met a damaged record: replace it with an empty one"));
+	assert_non_null(strstr(error.message, "found a corrupt record; replace it with an empty node"));
 	assert_int_equal(files_rename(dir, IDENTITY_DAMAGED_FILE, IDENTITY_FILE, &error), KV_OK);
 	assert_int_equal(start(&later), KV_OK);
 	assert_true(uuid_equal(&first.node, &later.node));
