@@ -17,6 +17,10 @@ import time
 import traceback
 
 
+# The caller's settings for kvctl and kvd reach no test that imports this file, nor the programs that it starts.
+for variable in [name for name in os.environ if name.startswith(('KVCTL_', 'KVD_'))]:
+    del os.environ[variable]
+
 CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP = 0x40000000, 0x8914, 1
 
 
@@ -39,7 +43,7 @@ class Cluster:
         self.kvctl, self.nodes, self.partitions = os.path.abspath(kvctl), nodes, partitions
         self.base = tempfile.mkdtemp(prefix='kvctl-test-')
         self.dir = os.path.join(self.base, 'cluster')
-        self.environment = {k: v for k, v in os.environ.items() if not k.startswith('KVCTL_')}
+        self.environment = dict(os.environ)
         # What the user of this machine keeps for kvctl is not for tests.
         self.environment.update(KVD=os.path.abspath(kvd), LC_ALL='C.UTF-8', XDG_CONFIG_HOME=self.base, XDG_STATE_HOME=self.base)
 

@@ -86,7 +86,7 @@ def fill_tables_and_log(ctl, nodes):
 
 
 def after_a_flip_or_a_cut_in_any_file_the_node_refuses_or_has_everything(kvctl, kvd):
-    rng = random.Random(int(os.environ.get('KVD_TEST_SEED', '1')))
+    rng = random.Random(int(os.environ.get('KV_TEST_SEED', '1')))
     with Cluster(kvctl, kvd, nodes=1) as ctl:
         rows = fill_tables_and_log(ctl, ['n1'])
         whole = shutil.copytree(data(ctl, 'n1'), ctl.path('whole'))

@@ -40,20 +40,18 @@ static struct {
 	unsigned end_count;
 } harness;
 
-static const char *path_given(int n, const char *variable)
+static const char *path_given(int n)
 {
-	const char *path = harness.argc > n ? harness.argv[n] : getenv(variable);
-	if (!path) {
-		fprintf(stderr, "usage: %s KVD PRELOAD, or KVD and KVD_PRELOAD in the environment\n",
-			harness.argv[0]);
+	if (harness.argc <= n) {
+		fprintf(stderr, "usage: %s KVD PRELOAD\n", harness.argv[0]);
 		exit(2);
 	}
-	return path;
+	return harness.argv[n];
 }
 
-const char *harness_kvd(void) { return path_given(1, "KVD"); }
+const char *harness_kvd(void) { return path_given(1); }
 
-const char *harness_preload(void) { return path_given(2, "KVD_PRELOAD"); }
+const char *harness_preload(void) { return path_given(2); }
 
 const char *harness_argument(int n) { return 2 + n < harness.argc ? harness.argv[2 + n] : NULL; }
 

@@ -8,7 +8,7 @@
  *     static const struct CMUnitTest tests[] = {harness_test(a_sentence)};
  *     return harness_run(argc, argv, "name", tests);
  *
- * argv[1] is kvd, argv[2] the library for faulty nodes; without them the environment's KVD and KVD_PRELOAD. If a test failed, the ends of all logs go to stderr and the directory
+ * argv[1] is kvd, argv[2] the library for faulty nodes. If a test failed, the ends of all logs go to stderr and the directory
  * stays. A log that holds a sanitizer's report or a failed assertion of kvd fails the program, whatever the tests say.
  *
  * KV_TEST_FILTER, a pattern with * and ?, runs only the tests whose names match.

@@ -20,6 +20,10 @@ import subprocess
 import sys
 import tempfile
 
+# The caller's settings for kvctl and kvd reach no test that imports this file, nor the programs that it starts.
+for variable in [name for name in os.environ if name.startswith(('KVCTL_', 'KVD_'))]:
+    del os.environ[variable]
+
 FENCE = re.compile(r'^```([^\n]*)\n(.*?)^```\n', re.DOTALL | re.MULTILINE)
 TIMEOUT_SECONDS = 240
 ALONE = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc']
@@ -116,7 +120,7 @@ def main(kvd, kvctl, page):
                 print(f'ok {tap.number + 1} - {name}:{block.line} # SKIP name spaces cannot be made here')
                 tap.number += 1
             return 1 if tap.failed else 0
-        environment = {key: value for key, value in os.environ.items() if not key.startswith(('KVCTL_', 'KVD_'))}
+        environment = dict(os.environ)
         environment.update(LC_ALL='C.UTF-8', HOME=directory, KVD=kvd, PATH=':'.join(
             [os.path.dirname(kvd), os.path.dirname(kvctl), environment.get('PATH', '/usr/bin:/bin')]))
         done, said = run_script(script(commands, 'ip link set lo up\n'), directory, [*(alone or []), 'sh'], environment)

@@ -25,7 +25,7 @@ def main(kvd, kvctl, root):
             print(f'ok {number} - {name} # SKIP name spaces cannot be made here')
         return 0
     with tempfile.TemporaryDirectory(prefix='kvd-demo-') as directory:
-        environment = {key: value for key, value in os.environ.items() if not key.startswith(('KVCTL_', 'KVD_'))}
+        environment = dict(os.environ)
         environment.update(LC_ALL='C.UTF-8', HOME=directory, ROOT=root, KVD=kvd, KVD_DEMO_KVCTL=kvctl,
                            KVD_DEMO_DIR=os.path.join(directory, 'demo'))
         blocks = [Block('sh', text, 0) for _, text in STEPS]

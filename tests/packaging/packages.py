@@ -24,10 +24,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..'
 from blocks import read_blocks, run_script, script  # noqa: E402
 from cluster import Skipped, contains, equal, run_tests, wait_for  # noqa: E402
 
-MIRROR = os.environ.get('KVD_MIRROR', '')  # empty: debootstrap's own
+MIRROR = os.environ.get('KV_MIRROR', '')  # empty: debootstrap's own
 SUITE = 'bookworm'
 EXPOSURE_MAX = 15  # tenths, of systemd-analyze security; docs/operating.md names it
-INSIDE = 'KVD_PACKAGE_TEST_INSIDE'
+INSIDE = 'KV_PACKAGE_TEST_INSIDE'
 # What the packages depend on, so that the Debian need not be asked again. An empty list only makes its first run slower.
 DEPENDENCIES = ('libstdc++6', 'libsnappy1v5', 'libbz2-1.0', 'liblz4-1', 'libzstd1', 'zlib1g', 'libevent-core-2.1-7', 'libprotobuf-c1', 'libxxhash0',
                 'libcsv3', 'zlib1g', 'libyaml-0-2', 'libjansson4', 'libsmartcols1', 'libedit2', 'libevent-extra-2.1-7', 'libjemalloc2', 'systemd')

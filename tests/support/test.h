@@ -43,9 +43,22 @@
 #endif
 
 #include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "base/mutant.h"
 #include "base/slice.h"
+
+/** Runs before main: the caller's KVCTL_* and KVD_* variables reach neither a test nor the programs it starts. */
+__attribute__((constructor)) static void test_clear_environment(void)
+{
+	char **kept = environ;
+	for (char **entry = environ; *entry; entry++)
+		if (strncmp(*entry, "KVCTL_", strlen("KVCTL_")) != 0 &&
+		    strncmp(*entry, "KVD_", strlen("KVD_")) != 0)
+			*kept++ = *entry;
+	*kept = NULL;
+}
 
 /** Switches on the seeded bug that KV_TEST_MUTANT names, in a build that has them: a test should fail then. */
 static inline void test_break_rule(void)
@@ -57,9 +70,13 @@ static inline void test_break_rule(void)
 #endif
 }
 
-/** Runs TESTS (an array) as the group NAME and speaks TAP on stdout. Gives main's exit code: 1 if a test failed. */
+/**
+ * Runs TESTS (an array) as the group NAME and speaks TAP on stdout. Gives main's exit code: 1 if a test failed.
+ * KV_TEST_FILTER, a pattern with * and ?, runs only the tests whose names match.
+ */
 #define test_run(name, tests)                                                                                      \
 	(test_break_rule(), cmocka_set_message_output(CM_OUTPUT_TAP),                                              \
+	 cmocka_set_test_filter(getenv("KV_TEST_FILTER")),                                                         \
 	 cmocka_run_group_tests_name((name), (tests), NULL, NULL) == 0 ? 0 : 1)
 
 /** True if the two runs of bytes are the same, else a failed test that prints both. */

@@ -10,3 +10,5 @@ subdir('storage')
 subdir('server')
 subdir('client')
 subdir('cli')
+
+kv_tests += {'name': 'environment', 'suite': 'unit', 'sources': files('test_environment.c'), 'deps': [base_dep, cmocka_dep]}
