@@ -59,8 +59,8 @@ def a_count_of_one_is_singular(kvctl, kvd):
             ['dev', 'up', '--dir', ctl.dir], ['put', 'k', 'v', '--receipt'], ['explain', 'k'],
             ['repair', 'run', '--wait'], ['backup', 'create', 'b'], ['backup', 'rm', 'b'],
             ['bench', '--ops', '1', '--inflight', '1'], ['dev', 'down', '--dir', ctl.dir]])
-    for part in ['1 node running', '1 attempt', 'the only replica', 'removed from 1 node', '1 client with 1 request',
-                 'stopped 1 node']:
+    for part in ['1 node running', '1 attempt', 'the only replica', 'removed from 1 node',
+                 '1 client with 1 request', 'stopped 1 node']:
         contains(talk, part)
     equal(re.findall(r'\b1 (?:node|replica|partition|round|attempt|client|request|key)s\b', talk), [])
 

@@ -24,3 +24,11 @@ test('lint_calls', python, suite: 'lint', protocol: 'tap', timeout: 120, env: {'
   depends: [replication_lib, server_lib, config_lib, cli_lib],
   args: [files('calls.py'), root_path, nm.full_path(), 'replication=' + replication_lib.full_path(),
     'server=' + server_lib.full_path(), 'server=' + config_lib.full_path(), 'cli=' + cli_lib.full_path()])
+
+# clang-tidy reads generated headers, which the programs bring with them. On C++ it takes several times as long.
+linters = [files('../../scripts/lint'), '--build', meson.project_build_root()]
+test('linters', python, suite: 'linters', protocol: 'tap', timeout: 600, priority: 2, depends: [kvd, kvctl],
+  args: [linters, '--language', 'c', '--language', 'python', '--language', 'shell'])
+test('linters_cpp', python, suite: ['linters', 'slow'], protocol: 'tap', timeout: 600, priority: 2,
+  args: [linters, '--language', 'c++'])
+test('linters_selftest', python, suite: 'linters', protocol: 'tap', timeout: 120, args: ['-B', files('linters.py'), root_path])

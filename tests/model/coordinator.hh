@@ -27,5 +27,5 @@ void start_ballot(const State &state, int o, const Label &label);
 void retry_direct(const State &state, int o, const Label &label);
 
 /* Replica R handles the request that O awaits from it, and O acts on the reply. */
-void deliver(const State &state, int o, int r, const Label &label);
+void deliver(const State &state, int o, int r, const Label &prefix);
 void decide(State state, int o, const Label &label);

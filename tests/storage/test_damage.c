@@ -89,7 +89,7 @@ static struct file *image_find(struct image *image, const char *part)
 	size_t i = image->count;
 	while (i > 0 && !strstr(image->files[i - 1].name, part))
 		i--;
-	assert_true(i > 0);
+	KV_ASSERT(i > 0);
 	return &image->files[i - 1];
 }
 

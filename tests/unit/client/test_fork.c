@@ -169,7 +169,11 @@ static void requests_in_flight_stay_with_the_parent(void **state)
 
 static bool fork_again(void) { return succeeds(start_child(put_and_close)) && put(); }
 
-static bool fork_before_and_after_use(void) { return fork_again() && fork_again() && only_close(); }
+static bool fork_before_and_after_use(void)
+{
+	bool before_use = fork_again();
+	return before_use && fork_again() && only_close();
+}
 
 static void grandchildren_work_too(void **state)
 {
