@@ -8,9 +8,10 @@ ROOT=$(cd "$(dirname "$0")/.." && pwd)
 BUILD_PACKAGES="gcc g++ libc6-dev pkg-config meson ninja-build librocksdb-dev libevent-dev libprotobuf-c-dev
 	protobuf-c-compiler libxxhash-dev libjemalloc-dev libyaml-dev libjansson-dev libsmartcols-dev
 	libssl-dev libcsv-dev zlib1g-dev libedit-dev libcmocka-dev scdoc"
-# What scripts/test needs besides.
-TEST_PACKAGES="ccache clang clang-format clang-tidy libclang-rt-dev llvm python3 iproute2 procps
-	man-db openssl zsh fish chromium valgrind git abigail-tools cmake"
+# What scripts/test needs besides: for every phase, for the phase slow, and for the phases that build with clang.
+TEST_PACKAGES="ccache clang-format clang-tidy flake8 mypy shellcheck python3 iproute2 procps openssl valgrind git"
+SLOW_TEST_PACKAGES="man-db zsh fish"
+CLANG_PACKAGES="clang libclang-rt-dev llvm"
 # What the released commit is built from and the present tree is not, for the phase compat.
 RELEASED_PACKAGES="libcyaml-dev"
 # What scripts/bench needs besides: a way to talk to etcd, and Redis, whose server is in its package of tools.

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Prints the targets that the tests of some suites need, one a line, as ninja names them.
 
-usage: meson introspect --targets --tests BUILD | targets.py BUILD SUITE...
+usage: meson introspect --targets --tests BUILD | targets.py BUILD SUITE...    (-SUITE leaves its tests out)
 """
 
 import json
@@ -13,7 +13,9 @@ def main(build, suites):
     told = json.load(sys.stdin)
     files = {target['id']: target['filename'] for target in told['targets']}
     wanted = {f'kvd:{suite}' for suite in suites}
-    needed = {name for test in told['tests'] if wanted & set(test['suite']) for name in test['depends']}
+    unwanted = {f'kvd:{suite[1:]}' for suite in suites if suite.startswith('-')}
+    tests = [test for test in told['tests'] if wanted & set(test['suite']) and not unwanted & set(test['suite'])]
+    needed = {name for test in tests for name in test['depends']}
     if not needed:
         sys.exit(f'targets.py: no test of {" ".join(suites)} needs anything built')
     print('\n'.join(sorted(os.path.relpath(file, build) for name in needed for file in files[name])))

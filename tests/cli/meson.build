@@ -4,6 +4,7 @@ cli_tests = {
   'kvctl_usage': [files('usage.py'), kvctl, kvd],
   'kvctl_golden': [files('golden.py'), kvctl, kvd, files('golden.txt')],
   'kvctl_messages': [files('messages.py'), kvctl, kvd],
+  'kvctl_environment': [files('environment.py'), kvctl, kvd],
   'kvctl_shell': [files('shell.py'), kvctl, kvd],
   'kvctl_lock': [files('lock.py'), kvctl, kvd],
   'kvctl_data': [files('data.py'), kvctl, kvd],
@@ -20,8 +21,11 @@ cli_tests = {
 }
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
 cli_sanitized = ['kvctl_shell', 'kvctl_usage']
+# Those that scripts/test leaves to its phase slow.
+cli_slow = ['disks', 'idle', 'insight', 'kvctl_export', 'kvctl_members', 'kvctl_trace']
 foreach name, args : cli_tests
-  test(name, find_program('/usr/bin/python3'), args: args, suite: name in cli_sanitized ? ['cli', 'sanitized'] : 'cli', protocol: 'tap', timeout: 400,
+  suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])
+  test(name, find_program('/usr/bin/python3'), args: args, suite: suite, protocol: 'tap', timeout: 400,
     depends: [kvctl, kvd], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 endforeach
 
@@ -38,8 +42,8 @@ test('kvctl_tools', find_program('/usr/bin/python3'), args: [files('tools.py'), 
   suite: 'insight', protocol: 'tap', timeout: 300, depends: [kvctl, kvd], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('dashboards', find_program('/usr/bin/python3'), args: [files('dashboards.py'), meson.project_source_root()], suite: 'insight',
   protocol: 'tap', env: {'PYTHONDONTWRITEBYTECODE': '1'})
-test('page', find_program('/usr/bin/python3'), priority: 1, args: [files('page.py'), kvctl, kvd], suite: 'insight', protocol: 'tap', timeout: 300,
+test('page', find_program('/usr/bin/python3'), priority: 1, args: [files('page.py'), kvctl, kvd], suite: ['insight', 'browser'], protocol: 'tap', timeout: 300,
   depends: [kvctl, kvd], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('bench', find_program('/usr/bin/python3'), args: [files('bench.py'), meson.project_source_root() / 'bench',
-  meson.project_build_root()], suite: 'cli', protocol: 'tap', timeout: 120, depends: [kvctl, kvd, counters, rocks_alone],
+  meson.project_build_root()], suite: ['cli', 'slow'], protocol: 'tap', timeout: 120, depends: [kvctl, kvd, counters, rocks_alone],
   env: {'PYTHONDONTWRITEBYTECODE': '1'})

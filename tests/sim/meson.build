@@ -19,9 +19,9 @@ kv_tests += {'name': 'sim_costs', 'suite': 'sim', 'sources': files('test_costs.c
 kv_tests += {'name': 'stories', 'suite': get_option('mutants') ? 'mutants' : 'sim', 'sources': files('test_stories.c', 'story.c'),
   'deps': [sim_dep], 'timeout': 180}
 kv_tests += {'name': 'sim_parts', 'suite': 'sim', 'sources': files('test_parts.c'), 'deps': [sim_dep]}
-kv_tests += {'name': 'sim', 'suite': 'sim', 'sources': files('test_sim.c', 'batch.c'), 'deps': [sim_dep], 'timeout': 900,
+kv_tests += {'name': 'sim', 'suite': ['sim', 'seeds'], 'sources': files('test_sim.c', 'batch.c'), 'deps': [sim_dep], 'timeout': 900,
   'priority': 2}
-kv_tests += {'name': 'sim_membership', 'suite': 'sim', 'sources': files('test_sim_membership.c', 'batch.c'), 'deps': [sim_dep],
+kv_tests += {'name': 'sim_membership', 'suite': ['sim', 'seeds'], 'sources': files('test_sim_membership.c', 'batch.c'), 'deps': [sim_dep],
   'timeout': 900, 'priority': 3}
 foreach name : ['linear', 'version', 'once', 'reads', 'honest', 'kept']
   kv_tests += {'name': 'check_' + name, 'suite': 'sim', 'sources': files('test_check_' + name + '.c', 'script.c'),
