@@ -22,17 +22,20 @@ static bool fail(struct change *c, enum kv_status status, const char *text)
 	return true;
 }
 
-/** Text of the condition that does not hold, or NULL. */
+/**
+ * Text of the condition that does not hold, or NULL. `kvctl verify`, also that of earlier releases, looks in the text of
+ * KV_CONDITION_FAILED for "absent" and "fencing token", so these words appear exactly when they are the reason.
+ */
 static const char *broken_condition(const struct op_condition *c, const struct record *m, bool visible)
 {
 	if (c->has_expected && version_is_none(c->expected) && visible)
 		return "the key exists";
 	if (c->has_expected && !version_is_none(c->expected) && !(visible && version_equal(m->org, c->expected)))
-		return visible ? "the key has a different version" : "the key does not exist";
+		return visible ? "the key has a different version" : "the key is absent";
 	if (c->present && !visible)
-		return "the key does not exist";
+		return "the key is absent";
 	if (c->has_hash && !(visible && m->value_hash == c->hash))
-		return visible ? "the key has a different value" : "the key does not exist";
+		return visible ? "the key has a different value" : "the key is absent";
 	return NULL;
 }
 

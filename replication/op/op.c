@@ -446,10 +446,11 @@ void op_answer_written(struct node_core *core, struct op *op, struct version ver
 	} else if (refused) {
 		m->result.status = KV_CONDITION_FAILED;
 		m->result.version = VERSION_NONE;
-		m->result.message = slice_str(
-			result == RESULT_CANCELLED
-				? "cancelled: its outcome was queried before it was applied"
-				: "the first attempt was refused by a condition, a fencing token or a limit");
+		/* The reason is unknown here, so the text avoids the words that name one (change.c). */
+		m->result.message =
+			slice_str(result == RESULT_CANCELLED
+					  ? "cancelled: its outcome was queried before it was applied"
+					  : "the first attempt was refused by a condition, a fence or a limit");
 	}
 	if (!refused && (numbered || op->opcode == OP_OUTCOME)) {
 		char text[CHANGE_NUMBER_SIZE];
