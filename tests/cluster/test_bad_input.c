@@ -204,7 +204,7 @@ static void meta_that_unpacks_to_much(struct buf *out)
 {
 	CLEANUP(buf_release) struct buf meta = BUF_INIT;
 	for (unsigned i = 0; i < UNKNOWN_FIELDS; i++)
-		buf_append(&meta, "\x78", 2); /* field 15, the number 0 */
+		buf_append(&meta, "\xF8\x7F", 3); /* field 2047, the number 0 */
 	frame_append(out, OP_CLUSTER_CHANGE, buf_slice(&meta), slice_of(NULL, 0));
 }
 
