@@ -68,7 +68,7 @@ static const char usage[] =
 	"Recover data (kvctl backup restore reads a backup and loads it in one step):\n"
 	"  --read-backup       merge the backup directories of several nodes and print the values for kvctl load.\n"
 	"                      With --yes, continue even if a partition lacks a quorum of replicas among them\n"
-	"  --fences            with --read-backup: also print fencing tokens, as tombstones for deleted keys\n"
+	"  --fences            with --read-backup, also print fencing tokens, as tombstones for deleted keys\n"
 	"  --salvage           copy the intact data of a stopped node's damaged DATA_DIR to a new backup, BACKUP_DIR\n\n"
 	"An environment variable KVD_<SECTION>_<KEY> overrides that key, for example KVD_NODE_DATA_DIR.\n";
 
