@@ -13,7 +13,7 @@ from blocks import Block, Tap, isolation, run_script, script
 # The lines of the demo's last words between two of them, without their indentation.
 SAID = "sed -n '/^%s:$/,/^%s:$/s/^  //p' said"
 STEPS = (('the demo ends well', '"$ROOT/scripts/demo" >said || { cat said >&2; false; }\n'),
-         ('the cluster is reached as it says', f'{SAID % ("Reach it", "Try")} >reach; test -s reach; . ./reach; kvctl health\n'),
+         ('the cluster is reached as it says', f'{SAID % ("Connect to it", "Try")} >reach; test -s reach; . ./reach; kvctl health\n'),
          ('all that it says to try works', f'{SAID % ("Try", "Stop it")} >try; test -s try; . ./try\n'),
          ('it stops and leaves nothing', '"$ROOT/scripts/demo" --stop; test ! -e "$KVD_DEMO_DIR"\n'))
 
