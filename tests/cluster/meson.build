@@ -62,8 +62,8 @@ cluster_threads = ['chaos', 'drain', 'group_commit', 'shards', 'tls']
 # Those that take longest.
 cluster_long = ['chaos', 'deletes', 'membership', 'move_crash', 'repair']
 # Those that scripts/test leaves to its phase slow.
-cluster_slow = cluster_long + ['clock_jump', 'disk', 'full_disk', 'increments', 'kept', 'pause', 'shards', 'upgrade', 'verify',
-  'wrong_clock']
+cluster_slow = cluster_long + ['clock_jump', 'disk', 'full_disk', 'increments', 'kept', 'partition', 'pause', 'shards',
+  'upgrade', 'verify', 'wrong_clock']
 foreach name, args : cluster_tests
   suite = ['cluster']
   if name in cluster_slow
