@@ -195,7 +195,10 @@ static const struct command table[] = {
 	{CLUSTER, "status", "", "show the state of the cluster and how many failures it can tolerate",
 	 "Queries every node. Exit code 0 if every key has a quorum (a majority of its replicas), even if some\n"
 	 "nodes are down. Exit code 5 if some keys have no quorum, no cluster has been formed, or no node\n"
-	 "responds.\n",
+	 "responds.\n"
+	 "KEYS and DATA are what the node stores as a replica. DATA is the uncompressed size of its keys and\n"
+	 "records. HINTS counts the hints that other nodes hold for it, and DIRTY the partitions that they have\n"
+	 "marked for repair because it missed too many writes.\n",
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 0, 0, 0, cmd_status},
 	{CLUSTER, "health", "", "report in one line whether the cluster is available, for scripts and probes",
 	 "Exit code 0 if every key has a quorum, and 5 if not, like kvctl status. With --node (a name or\n"
@@ -206,7 +209,7 @@ static const struct command table[] = {
 	 "measured from the arrival of a request until its response is sent.\n"
 	 "HOT_KEY lists the most requested keys in that window. Each coordinator tracks them with 64 counters,\n"
 	 "so any key that gets more than 1 in 64 requests appears, and counts are never overestimated.\n"
-	 "On a terminal, the display refreshes every second until you press Ctrl-C. Otherwise it is\n"
+	 "On a terminal, the display refreshes every second until you press q or Ctrl-C. Otherwise it is\n"
 	 "printed --count times (default 1).\n",
 	 ASK | FLAG_BIT(FLAG_TIMES), DOCUMENTS, OUTPUT_TABLE, 2000, 0, 0, cmd_top},
 	{CLUSTER, "trace ls", "", "list recent request traces, newest first",
@@ -281,7 +284,8 @@ static const struct command table[] = {
 	 ASK | FLAG_BIT(FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 10000, 0, 0, cmd_cluster_token},
 	{CLUSTER, "node ls", "", "list the nodes in the cluster map",
 	 "CHANGE shows what kvctl cluster commit will do to a node: it joins, leaves, stays, is gone, or\n"
-	 "replaces another node.\n",
+	 "replaces another node. STATE shows down if the contacted node considers the node down. In JSON,\n"
+	 "state is the membership state in the map, and down is a separate field.\n",
 	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_node_ls},
 	{CLUSTER, "node add", "ADDRESS", "stage the addition of an empty node",
 	 "ADDRESS is the node's peer address (listen.peer). Prints the rebalancing plan; no data moves until\n"

@@ -15,6 +15,9 @@ static bool votes(const struct node_health *node)
 	return serves(node) && node->ready && !node->clock_wrong && !node->cut_off;
 }
 
+/** Counts in the quorum of a strong read, which a node that waits for its clock still serves. */
+static bool reads(const struct node_health *node) { return serves(node) && !node->clock_wrong && !node->cut_off; }
+
 /** Nodes that do not reach it although it serves. */
 static uint32_t missed_by(const struct node_health *node)
 {
@@ -34,19 +37,21 @@ void cluster_health_init(struct cluster_health *h, const struct node_health *nod
 /** How a row stands. */
 struct spare {
 	uint32_t present;
-	int voting; /* nodes beyond the majority; negative: so many are missing */
-	int sure;   /* the same for a key whose record is damaged wherever one is, and for values that grow */
+	int voting;  /* nodes beyond the majority; negative: so many are missing */
+	int reading; /* the same for reads */
+	int sure;    /* the same for a key whose record is damaged wherever one is, and for values that grow */
 };
 
 static struct spare spare(const struct cluster_health *h, struct health_row row)
 {
 	int majority = (int)(row.count / 2 + 1);
-	struct spare s = {.voting = -majority, .sure = -majority};
+	struct spare s = {.voting = -majority, .reading = -majority, .sure = -majority};
 	for (size_t i = 0; i < row.count; i++) {
 		KV_ASSERT(row.nodes[i] < h->node_count);
 		const struct node_health *node = &h->nodes[row.nodes[i]];
 		s.present += serves(node);
 		s.voting += votes(node);
+		s.reading += reads(node);
 		s.sure += votes(node) && !node->damaged && !node->disk_low;
 	}
 	return s;
@@ -57,6 +62,7 @@ void cluster_health_add_partition(struct cluster_health *h, struct health_row ro
 	struct spare now = spare(h, row), then = next.count > 0 ? spare(h, next) : now;
 	h->partitions++;
 	h->without_quorum += MIN(now.voting, then.voting) < 0;
+	h->without_readers += MIN(now.reading, then.reading) < 0;
 	h->unreachable += now.present == 0 && then.present == 0;
 	h->under_replicated += now.present < h->replicas;
 	h->present_min = MIN(h->present_min, now.present);
@@ -179,12 +185,30 @@ static void append_nodes(const struct cluster_health *h, struct buf *out)
 		     "have damaged records and must be replaced", out);
 }
 
+/** Partitions whose quorum is missing only because nodes wait for their clocks. Their reads are served. */
+static void append_refused_writes(const struct cluster_health *h, struct buf *out)
+{
+	if (h->without_quorum == h->without_readers)
+		return;
+	bool all_wait = true;
+	for (size_t i = 0; i < h->node_count; i++)
+		all_wait = all_wait && !(h->nodes[i].member && votes(&h->nodes[i]));
+	if (all_wait)
+		buf_append_str(out, "; writes are refused until the clocks catch up");
+	else
+		buf_printf(
+			out,
+			"; writes that need a quorum are refused in %u of %u partitions until the clocks catch up",
+			h->without_quorum - h->without_readers, h->partitions);
+}
+
 static void append_copies(const struct cluster_health *h, struct buf *out)
 {
-	if (h->without_quorum > 0)
+	append_refused_writes(h, out);
+	if (h->without_readers > 0)
 		buf_printf(out,
 			   "; strong requests are refused for keys in %u of %u partitions, which have no quorum",
-			   h->without_quorum, h->partitions);
+			   h->without_readers, h->partitions);
 	if (h->unreachable > 0) {
 		buf_printf(out, "; keys in %u partition%s are unavailable", h->unreachable, plural(h->unreachable));
 		return;

@@ -47,7 +47,9 @@ struct cluster_health {
 
 	/* Per partition: cluster_health_add_partition. */
 	uint32_t partitions;
-	uint32_t without_quorum;           /* their strong requests are refused */
+	uint32_t without_quorum; /* their strong requests are refused */
+	uint32_t
+		without_readers; /* of them: no quorum even if nodes that wait for their clock, and serve reads, count */
 	uint32_t unreachable;              /* without any replica that serves */
 	uint32_t under_replicated;         /* with fewer of them than REPLICAS */
 	uint32_t present_min, present_max; /* replicas that serve, strong requests or only eventual ones */

@@ -77,6 +77,13 @@ enum kv_status codec_encode_heartbeat(struct codec_out *out, const struct msg *m
 	CODEC_SET(&pb, shards, h->shards);
 	CODEC_SET(&pb, drained, h->drained);
 	CODEC_SET(&pb, core, h->core);
+	uint32_t backlog[2 * PING_BACKLOG_MAX];
+	KV_ASSERT(h->backlog.count <= PING_BACKLOG_MAX);
+	for (uint32_t i = 0; i < h->backlog.count; i++) {
+		backlog[pb.n_backlog++] = h->backlog.items[i].target;
+		backlog[pb.n_backlog++] = h->backlog.items[i].pending;
+	}
+	pb.backlog = backlog;
 	return codec_emit(out, &pb.base, slice_of(NULL, 0));
 }
 
@@ -99,6 +106,13 @@ enum kv_status codec_decode_heartbeat(struct codec_in *in, const ProtobufCMessag
 		.drained = pb->drained,
 		.core = pb->core,
 	};
+	if (pb->n_backlog % 2 != 0 || pb->n_backlog / 2 > PING_BACKLOG_MAX)
+		return KV_INVALID;
+	struct hint_backlog *backlog = &in->msg->heartbeat.backlog;
+	for (size_t i = 0; i < pb->n_backlog; i += 2) {
+		backlog->items[backlog->count].target = pb->backlog[i];
+		backlog->items[backlog->count++].pending = pb->backlog[i + 1];
+	}
 	return in->value.size == 0 ? KV_OK : KV_INVALID;
 }
 

@@ -266,6 +266,16 @@ struct msg_replica_reply {
 	struct served_time served; /* zero unless the request has a trace */
 };
 
+#define PING_BACKLOG_MAX 8u /* target nodes whose pending hints one heartbeat reports */
+
+/** The pending hints of one core, by target node. Only status views use it. */
+struct hint_backlog {
+	uint32_t count;
+	struct {
+		uint32_t target, pending;
+	} items[PING_BACKLOG_MAX];
+};
+
 /** OP_HEARTBEAT and reply: every PING_INTERVAL_US between cores. */
 struct msg_heartbeat {
 	uint64_t seq;
@@ -280,7 +290,8 @@ struct msg_heartbeat {
 	hlc_t stored_hlc; /* what the sender acknowledged before this reading of its clock is at the receiver; 0 = unknown */
 	uint32_t shards; /* cores of the sender */
 	bool drained; /* a node that leaves: this core of it has no partition, and no hint or mark for others, any more */
-	uint32_t core; /* which of the sender's cores tells so */
+	uint32_t core;               /* which of the sender's cores tells so */
+	struct hint_backlog backlog; /* empty in replies, and from older versions */
 };
 
 /** OP_HINT_OPEN: how much a sender wants to replay; the reply grants. */

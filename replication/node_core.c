@@ -455,6 +455,18 @@ static void run_timers(struct node_core *core)
 	}
 }
 
+static void fill_backlog(const struct node_core *core, struct hint_backlog *ret)
+{
+	ret->count = 0;
+	for (node_id i = 0; i < core->detector->peers_end && ret->count < PING_BACKLOG_MAX; i++) {
+		uint64_t pending = hints_pending(core, i);
+		if (pending == 0)
+			continue;
+		ret->items[ret->count].target = i;
+		ret->items[ret->count++].pending = (uint32_t)MIN(pending, (uint64_t)UINT32_MAX);
+	}
+}
+
 static void refill_repairs(struct node_core *core)
 {
 	usec_t passed_us = MIN(core->now.mono_us - core->repair_refill_us, USEC_PER_SEC);
@@ -492,6 +504,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	map_register_tick(core);
 	driver_tick(core);
 	refill_repairs(core);
+	fill_backlog(core, &core->detector->backlog);
 	detector_tick(core, leaving_is_drained(core));
 	hint_replay_tick(core);
 	ledger_tick(core);
@@ -616,13 +629,14 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->move_rate = core->pace.rate;
 	ret->ranges_left = core->leaving->left_count;
 	ret->trees_building = trees_building(core);
-	ret->record_count = ret->record_bytes = 0;
+	ret->record_count = ret->record_bytes = ret->tombstone_count = 0;
 	for (uint32_t p = core->config.shard; p < core->trees->count; p += core->config.shard_count) {
-		uint64_t keys, bytes;
-		if (!tree_totals(core, (uint16_t)p, &keys, &bytes, NULL))
+		uint64_t keys, bytes, tombstones;
+		if (!tree_totals(core, (uint16_t)p, &keys, &bytes, &tombstones))
 			continue;
 		ret->record_count += keys;
 		ret->record_bytes += bytes;
+		ret->tombstone_count += tombstones;
 	}
 	ret->hints_pending = 0;
 	ret->partitions_dirty = 0;
@@ -633,6 +647,8 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 		ret->partitions_dirty += hints_dirty(core, index);
 		ret->peer_epochs[ret->peer_count] = core->detector->peers[index].map_epoch;
 		ret->peer_ahead_ms[ret->peer_count] = core->detector->peers[index].clock_ahead_ms;
+		ret->peer_silent_ms[ret->peer_count] = detector_silent_ms(core, index);
+		ret->peer_hints_elsewhere[ret->peer_count] = backlog_pending(&core->detector->reported, index);
 		memcpy(ret->peer_took[ret->peer_count], core->detector->peers[index].took,
 		       sizeof ret->peer_took[0]);
 		struct status_peer *peer = &ret->peers[ret->peer_count++];

@@ -77,10 +77,30 @@ static void set_change(json_t *row, const struct kv_node *node, const struct kv_
 		json_set_text(row, "change", buf_cstr(&words));
 }
 
+/** "state" is the node's membership in the map. The table also shows whether the node in VIEW sees it as down. */
+static void set_state(json_t *row, const struct kv_node *node, const struct kv_node_status *view)
+{
+	const struct kv_peer_status *peer = NULL;
+	for (size_t i = 0; view && node->state != KV_NODE_REMOVED && i < view->peer_count; i++) {
+		if (view->peers[i].node == node->index)
+			peer = &view->peers[i];
+	}
+	bool down = peer && peer->state == KV_PEER_DOWN && !peer->link_bad;
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	if (down && node->state == KV_NODE_NORMAL)
+		buf_append_str(&text, "down");
+	else
+		buf_printf(&text, "%s%s", change_node_word(node->state), down ? ", down" : "");
+	json_set_text(row, "state", change_node_word(node->state));
+	json_set_text(row, "state_text", buf_cstr(&text));
+	if (peer)
+		json_set_bool(row, "down", down);
+}
+
 int cmd_node_ls(struct ctl *ctl)
 {
 	static const struct output_column columns[] = {{"NODE", "name", COLUMN_RAW},
-						       {"STATE", "state", 0},
+						       {"STATE", "state_text", 0},
 						       {"CHANGE", "change", 0},
 						       {"ZONE", "zone", 0},
 						       {"WEIGHT", "weight", COLUMN_RIGHT},
@@ -95,13 +115,16 @@ int cmd_node_ls(struct ctl *ctl)
 	struct kv_error err;
 	if (kv_nodes(ctl->client, &nodes, &count, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
+	struct kv_node_status *view;
+	if (kv_status_get(ctl->client, NULL, ctl_timeout_ms(ctl), &view, NULL) != KV_OK)
+		view = NULL; /* the map alone is still worth listing */
 	struct output out;
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	for (size_t i = 0; i < count; i++) {
 		json_t *row = json_object();
 		json_set_text(row, "name", nodes[i].name);
 		json_set_number(row, "index", nodes[i].index);
-		json_set_text(row, "state", change_node_word(nodes[i].state));
+		set_state(row, &nodes[i], view);
 		set_change(row, &nodes[i], nodes, count);
 		json_set_text(row, "zone", nodes[i].zone);
 		json_set_number(row, "weight", nodes[i].weight);
@@ -112,6 +135,7 @@ int cmd_node_ls(struct ctl *ctl)
 		output_add(&out, row);
 	}
 	output_end(&out);
+	kv_node_status_free(view);
 	kv_nodes_free(nodes);
 	return 0;
 }

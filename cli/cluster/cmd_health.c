@@ -28,11 +28,11 @@ static int one_node(struct ctl *ctl)
 	if (kv_status_get(ctl->client, ctl->args.node, ctl_timeout_ms(ctl), &answer, &err) != KV_OK) {
 		if (err.status == KV_INVALID)
 			return ctl_fail(ctl, NULL, &err);
-		buf_printf(&words, "%s does not answer (%s)", ctl->args.node, kv_status_name(err.status));
+		buf_printf(&words, "%s is not responding (%s)", ctl->args.node, kv_status_name(err.status));
 		return show(ctl, "down", buf_cstr(&words), unavailable);
 	}
 	bool ready = answer->ready;
-	buf_printf(&words, "%s %s", answer->name, ready ? "serves requests" : "does not serve requests yet");
+	buf_printf(&words, "%s %s", answer->name, ready ? "is ready" : "is not ready yet");
 	kv_node_status_free(answer);
 	return show(ctl, ready ? "up" : "not_ready", buf_cstr(&words), ready ? 0 : unavailable);
 }
@@ -49,7 +49,7 @@ int cmd_health(struct ctl *ctl)
 	struct cluster_health h;
 	enum kv_status status = survey_take(ctl, &s, &err);
 	if (status != KV_OK && status != KV_NOT_READY)
-		return ctl_fail(ctl, "no node can be asked", &err);
+		return ctl_fail(ctl, "cannot reach any node", &err);
 	if (status == KV_NOT_READY) {
 		cluster_health_init(&h, NULL, 0, 0);
 		cluster_health_judge(&h);

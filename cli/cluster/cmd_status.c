@@ -28,6 +28,32 @@ static const char *state_word(const struct survey *s, const struct node_health *
 	return health->disk_slow ? "up, slow disk" : "up";
 }
 
+/** The state as the table shows it: "down for 3m07s". */
+static void set_state_text(json_t *row, const struct survey *s, const struct node_health *health, size_t i)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	uint64_t down_ms = s->answers[i] || !health->member ? 0 : survey_silent_ms(s, i);
+	buf_append_str(&text, state_word(s, health, i));
+	if (down_ms > 0) {
+		buf_append_str(&text, " for ");
+		text_append_ms(&text, down_ms);
+		json_set_number(row, "down_ms", down_ms);
+	}
+	json_set_text(row, "state_text", buf_cstr(&text));
+}
+
+/** Sets nothing while the node is still counting its keys after a start. */
+static void set_data(json_t *row, const struct kv_node_status *answer)
+{
+	if (!survey_has_counter(answer, "keys") || survey_counter(answer, "trees_building") > 0)
+		return;
+	CLEANUP(buf_release) struct buf size = BUF_INIT;
+	text_append_size(&size, survey_counter(answer, "data_bytes"));
+	json_set_number(row, "keys", survey_counter(answer, "keys"));
+	json_set_number(row, "data_bytes", survey_counter(answer, "data_bytes"));
+	json_set_text(row, "data", buf_cstr(&size));
+}
+
 static json_t *node_row(const struct survey *s, const struct node_health *health, size_t i)
 {
 	const struct kv_node *node = &s->nodes[i];
@@ -36,6 +62,7 @@ static json_t *node_row(const struct survey *s, const struct node_health *health
 	json_set_text(row, "name", node->name);
 	json_set_number(row, "index", node->index);
 	json_set_text(row, "state", state_word(s, health, i));
+	set_state_text(row, s, health, i);
 	json_set_number(row, "seen_down_by", health->seen_down_by);
 	json_set_number(row, "unreached_by", health->unreached_by);
 	json_set(row, "degraded", json_boolean(health->disk_slow));
@@ -61,6 +88,7 @@ static json_t *node_row(const struct survey *s, const struct node_health *health
 	json_set_number(row, "uptime_ms", answer->uptime_ms);
 	json_set_number(row, "incarnation", answer->incarnation);
 	json_set_number(row, "map_epoch", answer->map_epoch);
+	set_data(row, answer);
 	return row;
 }
 
@@ -107,10 +135,12 @@ static void print_words(const struct cluster_health *h, const char *words)
 static void show(struct ctl *ctl, const struct survey *s, const struct cluster_health *h)
 {
 	static const struct output_column columns[] = {{"NODE", "name", 0},
-						       {"STATE", "state", 0},
+						       {"STATE", "state_text", 0},
 						       {"ZONE", "zone", 0},
 						       {"ADDRESS", "client_address", 0},
-						       {"HINTS_FOR_IT", "hints_pending", COLUMN_RIGHT},
+						       {"KEYS", "keys", COLUMN_RIGHT},
+						       {"DATA", "data", COLUMN_RIGHT},
+						       {"HINTS", "hints_pending", COLUMN_RIGHT},
 						       {"DIRTY", "partitions_dirty", COLUMN_RIGHT},
 						       {"VERSION", "version", 0},
 						       {"UPTIME", "uptime", 0}};
@@ -157,7 +187,7 @@ int cmd_status(struct ctl *ctl)
 	if (status == KV_NOT_READY)
 		return show_no_cluster(ctl);
 	if (status != KV_OK)
-		return ctl_fail(ctl, "no node can be asked", &err);
+		return ctl_fail(ctl, "cannot reach any node", &err);
 	CLEANUP(free_ptr) struct node_health *nodes = xcalloc(s.node_count, sizeof *nodes);
 	struct cluster_health h;
 	if (survey_health(ctl, &s, nodes, &h, &err) != KV_OK)

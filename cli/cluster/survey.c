@@ -61,13 +61,34 @@ size_t survey_position(const struct survey *s, uint16_t index)
 	return i;
 }
 
-uint64_t survey_counter(const struct kv_node_status *answer, const char *name)
+static const struct kv_counter *find_counter(const struct kv_node_status *answer, const char *name)
 {
 	for (size_t i = 0; answer && i < answer->counter_count; i++) {
 		if (strcmp(answer->counters[i].name, name) == 0)
-			return answer->counters[i].value;
+			return &answer->counters[i];
 	}
-	return 0;
+	return NULL;
+}
+
+uint64_t survey_counter(const struct kv_node_status *answer, const char *name)
+{
+	const struct kv_counter *counter = find_counter(answer, name);
+	return counter ? counter->value : 0;
+}
+
+bool survey_has_counter(const struct kv_node_status *answer, const char *name)
+{
+	return find_counter(answer, name) != NULL;
+}
+
+uint64_t survey_silent_ms(const struct survey *s, size_t i)
+{
+	char name[sizeof "peer_65535_silent_ms"];
+	snprintf(name, sizeof name, "peer_%u_silent_ms", s->nodes[i].index);
+	uint64_t silent_ms = 0;
+	for (size_t other = 0; other < s->node_count; other++)
+		silent_ms = MAX(silent_ms, survey_counter(s->answers[other], name));
+	return silent_ms;
 }
 
 bool survey_clock(const struct survey *s, size_t i, int64_t *ret_ms, uint64_t *ret_error_ms)

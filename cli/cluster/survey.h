@@ -29,6 +29,12 @@ size_t survey_position(const struct survey *s, uint16_t index);
 /** A counter of an answer by its name; 0 if it has none of that name. */
 uint64_t survey_counter(const struct kv_node_status *answer, const char *name);
 
+/** Whether ANSWER has that counter; nodes of an older version lack some. */
+bool survey_has_counter(const struct kv_node_status *answer, const char *name);
+
+/** How long node I has been unresponsive: the longest time that another node reports. 0: none does. */
+uint64_t survey_silent_ms(const struct survey *s, size_t i);
+
 /** Node I's clock less this machine's, and how wrong that may be: half of the time the answer took. False: not known. */
 MUST_USE bool survey_clock(const struct survey *s, size_t i, int64_t *ret_ms, uint64_t *ret_error_ms);
 

@@ -116,6 +116,7 @@ static void print_table(const struct output *out)
 {
 	struct libscols_table *table = scols_new_table();
 	KV_ASSERT(table != NULL);
+	scols_table_enable_nowrap(table, out->no_wrap);
 	for (size_t i = 0; i < out->column_count; i++)
 		scols_table_new_column(table, out->columns[i].title, 0, column_flags(&out->columns[i]));
 	size_t index;

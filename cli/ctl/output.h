@@ -26,6 +26,7 @@ struct output {
 	enum output_format format;
 	const struct output_column *columns; /* borrowed */
 	size_t column_count;
+	bool no_wrap; /* may be set after output_begin: on a terminal, columns that do not fit are left out */
 	json_t *rows; /* private: kept for table and JSON */
 };
 

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* top: what the nodes are doing, from the differences between two looks at their counters. */
-#include <poll.h>
-
 #include "cli/cluster/change.h"
 #include "cli/cluster/each_node.h"
 #include "cli/cluster/survey_health.h"
 #include "cli/ctl/output.h"
 #include "cli/inspect/commands.h"
+#include "cli/inspect/screen.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
@@ -278,16 +277,6 @@ static json_t *document(struct ctl *ctl, const struct look *before, const struct
 	return row;
 }
 
-static void print_rows(const json_t *rows, const struct output_column *columns, size_t count)
-{
-	struct output out;
-	size_t index;
-	json_t *row;
-	output_begin(&out, OUTPUT_TABLE, columns, count);
-	json_array_foreach(rows, index, row) output_add(&out, json_incref(row));
-	output_end(&out);
-}
-
 static void print_tables(const json_t *document)
 {
 	static const struct output_column node_columns[] = {
@@ -299,10 +288,13 @@ static void print_tables(const json_t *document)
 		{"STRONG/S", "strong_per_sec", COLUMN_RIGHT},
 		{"REFUSED/S", "refused_per_sec", COLUMN_RIGHT},
 		{"IN_FLIGHT", "in_flight", COLUMN_RIGHT},
+	};
+	static const struct output_column io_columns[] = {
+		{"NODE", "node", 0},
 		{"COMMITS/S", "commits_per_sec", COLUMN_RIGHT},
 		{"DISK_P99", "disk_p99", COLUMN_RIGHT},
-		{"IN/S", "in", COLUMN_RIGHT},
-		{"OUT/S", "out", COLUMN_RIGHT},
+		{"NET_IN/S", "in", COLUMN_RIGHT},
+		{"NET_OUT/S", "out", COLUMN_RIGHT},
 	};
 	static const struct output_column latency_columns[] = {{"P50/P99", "node", 0},
 							       {"READS", "reads", COLUMN_RIGHT},
@@ -316,21 +308,18 @@ static void print_tables(const json_t *document)
 	static const struct output_column move_columns[] = {{"MOVING", "partition", COLUMN_RIGHT},
 							    {"TO", "node", 0},
 							    {"DONE", "bytes_done", COLUMN_RIGHT},
-							    {"OF", "bytes", COLUMN_RIGHT},
+							    {"TOTAL", "bytes", COLUMN_RIGHT},
 							    {"BYTES/S", "bytes_per_sec", COLUMN_RIGHT}};
-	const json_t *hot = json_object_get(document, "hot_keys"), *moves = json_object_get(document, "moves");
-	printf("%s\n\n", json_string_value(json_object_get(document, "verdict")));
-	print_rows(json_object_get(document, "nodes"), node_columns, ARRAY_SIZE(node_columns));
-	putchar('\n');
-	print_rows(json_object_get(document, "nodes"), latency_columns, ARRAY_SIZE(latency_columns));
-	if (json_array_size(hot) > 0) {
-		putchar('\n');
-		print_rows(hot, hot_columns, ARRAY_SIZE(hot_columns));
-	}
-	if (json_array_size(moves) > 0) {
-		putchar('\n');
-		print_rows(moves, move_columns, ARRAY_SIZE(move_columns));
-	}
+	const json_t *nodes = json_object_get(document, "nodes");
+	const struct screen_table tables[] = {
+		{nodes, node_columns, ARRAY_SIZE(node_columns)},
+		{nodes, latency_columns, ARRAY_SIZE(latency_columns)},
+		{nodes, io_columns, ARRAY_SIZE(io_columns)},
+		{json_object_get(document, "hot_keys"), hot_columns, ARRAY_SIZE(hot_columns)},
+		{json_object_get(document, "moves"), move_columns, ARRAY_SIZE(move_columns)},
+	};
+	const char *verdict = json_string_value(json_object_get(document, "verdict"));
+	screen_draw(verdict ? verdict : "the cluster's health is unknown", tables, ARRAY_SIZE(tables));
 }
 
 /** False if nothing can be written any more. */
@@ -339,8 +328,6 @@ static bool show(struct ctl *ctl, json_t *document)
 	if (ctl->args.output != OUTPUT_TABLE) {
 		output_one(ctl->args.output, NULL, 0, document);
 	} else {
-		if (output_is_terminal())
-			printf("\033[H\033[2J");
 		print_tables(document);
 		json_decref(document);
 	}
@@ -357,20 +344,19 @@ int cmd_top(struct ctl *ctl)
 	if (look_take(ctl, &before, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	interrupt_defer();
-	while (left-- > 0) {
-		poll(NULL, 0, INTERVAL_MS);
-		if (interrupt_pending())
-			return 0;
+	enum kv_status status = KV_OK;
+	bool shown = true;
+	while (status == KV_OK && shown && left-- > 0 && screen_wait(INTERVAL_MS)) {
 		struct look after = {0};
-		if (look_take(ctl, &after, &err) != KV_OK) {
-			look_release(&after);
-			return ctl_fail(ctl, NULL, &err);
-		}
-		bool shown = show(ctl, document(ctl, &before, &after));
+		status = look_take(ctl, &after, &err);
+		if (status == KV_OK)
+			shown = show(ctl, document(ctl, &before, &after));
 		look_release(&before);
 		before = after;
-		if (!shown)
-			return 1;
 	}
-	return 0;
+	if (ctl->args.output == OUTPUT_TABLE && output_is_terminal())
+		putchar('\n'); /* ends the footer */
+	if (status != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	return shown ? 0 : 1;
 }

@@ -9,4 +9,5 @@ cli_sources += files(
   'doctor_cluster.c',
   'doctor_node.c',
   'explain.c',
+  'screen.c',
 )

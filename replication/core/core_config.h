@@ -128,11 +128,14 @@ struct core_stats {
 #undef CORE_COUNTER_FIELD_
 	/* Stored records, and the size of these and their keys, in the partitions whose hash tree is ready. */
 	uint64_t record_count, record_bytes;
+	uint64_t tombstone_count; /* of these records */
 	uint32_t peer_count;
 	struct status_peer peers[NODES_MAX];
 	/* Of the peer at the same place, as last told; 0 before, and of this node. */
 	uint64_t peer_epochs[NODES_MAX];
-	int64_t peer_ahead_ms[NODES_MAX]; /* its clock minus ours */
+	int64_t peer_ahead_ms[NODES_MAX];         /* its clock minus ours */
+	uint64_t peer_silent_ms[NODES_MAX];       /* detector_silent_ms */
+	uint64_t peer_hints_elsewhere[NODES_MAX]; /* pending for it on other nodes */
 	struct replica_took peer_took[NODES_MAX][REPLICA_WORK_COUNT];
 };
 

@@ -21,6 +21,7 @@ static void take_node(struct node_core *core, const struct map_node *node)
 	if (node->index == core->self)
 		return;
 	if (node->state == NODE_REMOVED) {
+		backlog_forget(&core->detector->reported, node->index);
 		/* Its identity is spent, but must not come back under an older start either. */
 		*p = (struct peer){.incarnation = p->incarnation, .boot_nonce = p->boot_nonce};
 		return;
@@ -66,8 +67,10 @@ static void send_heartbeat(struct node_core *core, node_id to, uint32_t shard, b
 {
 	struct msg *m = core_msg(core, OP_HEARTBEAT, core_next_id(core), /* reply= */ false);
 	m->shard = shard;
-	m->heartbeat = (struct msg_heartbeat){
-		.seq = core->detector->seq, .sent_us = core->now.mono_us, .drained = drained};
+	m->heartbeat = (struct msg_heartbeat){.seq = core->detector->seq,
+					      .sent_us = core->now.mono_us,
+					      .drained = drained,
+					      .backlog = core->detector->backlog};
 	fill(core, &m->heartbeat);
 	core_send(core, to, m);
 }
@@ -98,6 +101,7 @@ static void judge_silence(struct node_core *core, node_id node)
 		p->state = PEER_SUSPECT;
 	if (p->state == PEER_SUSPECT && silent_us >= health_patience_us(core, PING_DOWN_US)) {
 		p->state = PEER_DOWN;
+		backlog_forget(&core->detector->reported, node);
 		p->answers = 0;
 	}
 	if (p->timeouts > 0 && core->now.mono_us >= p->timed_out_us + REQUEST_TIMEOUTS_US)
@@ -185,12 +189,15 @@ struct msg *detector_heartbeat(struct node_core *core, node_id from, const struc
 		if (p->clock_us == 0 && core->clock.limit == 0)
 			core->detector->ping_us = core->now.mono_us;
 		take_word(core, from, &m->heartbeat);
+		if (m->heartbeat.core == m->shard && p->state != PEER_DOWN)
+			backlog_hear(&core->detector->reported, from, &m->heartbeat);
 	}
 	if (m->heartbeat.core != m->shard)
 		return NULL; /* only a report; whoever would hear the answer has not asked */
 	struct msg *reply = core_msg(core, OP_HEARTBEAT, m->id, true);
 	reply->shard = m->shard;
 	reply->heartbeat = m->heartbeat;
+	reply->heartbeat.backlog.count = 0;
 	fill(core, &reply->heartbeat);
 	return reply;
 }
@@ -291,6 +298,15 @@ enum peer_state detector_state(const struct node_core *core, node_id node)
 	if (node >= NODES_MAX || !core->detector->peers[node].known)
 		return PEER_DOWN;
 	return core->detector->peers[node].state;
+}
+
+uint64_t detector_silent_ms(const struct node_core *core, node_id node)
+{
+	KV_ASSERT(node < NODES_MAX);
+	const struct peer *p = &core->detector->peers[node];
+	if (!p->known || p->state == PEER_UP)
+		return 0;
+	return (core->now.mono_us - MIN(p->heard_us, core->now.mono_us)) / USEC_PER_MSEC;
 }
 
 bool detector_is_reachable(const struct node_core *core, node_id node)

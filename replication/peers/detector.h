@@ -22,6 +22,7 @@
 #include "replication/core/disk_watch.h"
 #include "replication/core/step.h"
 #include "replication/model/replica_took.h"
+#include "replication/peers/backlog.h"
 #include "replication/peers/health.h"
 #include "replication/peers/probe.h"
 
@@ -66,6 +67,8 @@ struct detector {
 	usec_t ping_us;    /* when the next heartbeats go out */
 	usec_t looked_us;  /* last tick */
 	uint64_t seq;
+	struct hint_backlog backlog;   /* of this core, for the next heartbeats; replication/node_core.c fills it */
+	struct backlog_table reported; /* by the others */
 };
 
 /** Takes the nodes of the core's map as peers; those already known keep their state, those removed are forgotten. */
@@ -98,6 +101,9 @@ void detector_read_abandoned(struct node_core *core, node_id node, usec_t waited
 
 /** State of NODE; unknown nodes are DOWN. */
 enum peer_state detector_state(const struct node_core *core, node_id node);
+
+/** How long NODE has not responded if it is SUSPECT or DOWN, at most since this core started; otherwise 0. */
+uint64_t detector_silent_ms(const struct node_core *core, node_id node);
 
 /** True if requests to NODE are worth sending: itself, UP or SUSPECT. */
 bool detector_is_reachable(const struct node_core *core, node_id node);

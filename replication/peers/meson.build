@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
+  'backlog.c',
   'detector.c',
   'health.c',
   'map_spread.c',

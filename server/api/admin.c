@@ -6,7 +6,7 @@
 #include "server/status/status.h"
 
 enum {
-	COUNTERS_MAX = 192,
+	COUNTERS_MAX = 192 + NODES_MAX, /* fixed ones, and one for each silent peer */
 	ARENA_LIMIT = 128 << 10,
 	CONFIG_ARENA_LIMIT = 1 << 20,
 	CLUSTER_ENTRIES = 2,
@@ -53,6 +53,22 @@ static void add_latencies(struct counters *c, struct server *server)
 	}
 }
 
+/** "peer_3_silent_ms". These are counters because the client's struct kv_peer_status cannot grow. False: out of memory. */
+static bool add_silent_peers(struct counters *c, const struct status *s, struct arena *arena)
+{
+	for (uint32_t i = 0; i < s->core.peer_count; i++) {
+		if (s->core.peer_silent_ms[i] == 0)
+			continue;
+		const size_t size = sizeof "peer_65535_silent_ms";
+		char *name = arena_alloc(arena, size);
+		if (!name)
+			return false;
+		snprintf(name, size, "peer_%u_silent_ms", s->core.peers[i].index);
+		add(c, name, s->core.peer_silent_ms[i]);
+	}
+	return true;
+}
+
 enum kv_status admin_status(struct server *server, struct arena *arena, struct msg_status *ret)
 {
 	struct counters counters = {.items = arena_alloc(arena, COUNTERS_MAX * sizeof *counters.items)};
@@ -63,6 +79,8 @@ enum kv_status admin_status(struct server *server, struct arena *arena, struct m
 	status_collect_counts(server, s);
 	add_all(&counters, s);
 	add_latencies(&counters, server);
+	if (!add_silent_peers(&counters, s, arena))
+		return KV_OVERLOADED;
 	memcpy(peers, s->core.peers, s->core.peer_count * sizeof *peers);
 	*ret = (struct msg_status){
 		.cluster = s->cluster,

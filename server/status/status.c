@@ -83,6 +83,8 @@ static void merge_peer(struct core_stats *into, uint32_t at, const struct core_s
 	to->disk_p99_us = MAX(to->disk_p99_us, other->disk_p99_us);
 	to->disk_free_pct = MAX(to->disk_free_pct, other->disk_free_pct);
 	to->disk_low |= other->disk_low;
+	into->peer_silent_ms[at] = MAX(into->peer_silent_ms[at], from->peer_silent_ms[from_at]);
+	into->peer_hints_elsewhere[at] += from->peer_hints_elsewhere[from_at];
 	into->peer_epochs[at] = MAX(into->peer_epochs[at], from->peer_epochs[from_at]);
 	for (unsigned work = 0; work < REPLICA_WORK_COUNT; work++) {
 		into->peer_took[at][work].count += from->peer_took[from_at][work].count;
@@ -98,6 +100,9 @@ static void merge_core(struct core_stats *into, const struct core_stats *from)
 #define ADD_(name) into->name += from->name;
 	CORE_COUNTERS(ADD_)
 #undef ADD_
+	into->record_count += from->record_count;
+	into->record_bytes += from->record_bytes;
+	into->tombstone_count += from->tombstone_count;
 	for (uint32_t i = 0; i < from->peer_count; i++) {
 		uint32_t at = 0;
 		while (at < into->peer_count && into->peers[at].index != from->peers[i].index)
@@ -159,6 +164,8 @@ void status_collect_counts(struct server *server, struct status *ret)
 		ret->numbers.clock_offset_ms = one.clock_offset_ms;
 	}
 	fill_numbers(server, &ret->numbers);
+	ret->numbers.keys = ret->core.record_count - ret->core.tombstone_count;
+	ret->numbers.data_bytes = ret->core.record_bytes;
 	ret->disk_free_pct = atomic_load_explicit(&commit_stats(server->commit)->free_pct, memory_order_relaxed);
 	ret->joined = ret->index != NODE_NONE;
 	ret->draining = atomic_load(&server->draining);

@@ -35,6 +35,8 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(wall_clock_ms)                                                                                           \
 	X(clock_wait_ms)   /* gauge: until a clock that went back has caught up */                                 \
 	X(clock_offset_ms) /* gauge: clock.offset */                                                               \
+	X(keys)            /* gauge: stored here, without tombstones; too low while trees_building > 0 */          \
+	X(data_bytes)      /* gauge: uncompressed size of keys and records; likewise */                            \
 	X(commit_groups)                                                                                           \
 	X(commit_writes)                                                                                           \
 	X(commit_records)                                                                                          \

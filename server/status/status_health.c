@@ -35,7 +35,7 @@ static void fill_nodes(struct status *s)
 		s->nodes[peer->index] = (struct node_health){
 			.answers = !silent || peer->link_bad,
 			.ready = myself ? s->ready : true,
-			.hints_pending = peer->hints_pending,
+			.hints_pending = peer->hints_pending + s->core.peer_hints_elsewhere[i],
 			.partitions_dirty = peer->partitions_dirty,
 			.seen_down_by = silent && peer->link_bad,
 			.unreached_by = peer->link_bad,

@@ -60,6 +60,15 @@ static void put_node(struct jsonw *w, const struct status *s)
 	jsonw_object_end(w);
 }
 
+/** Hints that this node itself holds for members. */
+static uint64_t own_hints(const struct status *s)
+{
+	uint64_t pending = 0;
+	for (uint32_t i = 0; i < s->core.peer_count; i++)
+		pending += s->nodes[s->core.peers[i].index].member ? s->core.peers[i].hints_pending : 0;
+	return pending;
+}
+
 static void put_verdict(struct jsonw *w, const struct status *s)
 {
 	const struct cluster_health *h = &s->health;
@@ -74,7 +83,8 @@ static void put_verdict(struct jsonw *w, const struct status *s)
 	jsonw_u64(w, "unreachable", h->unreachable);
 	jsonw_u64(w, "under_replicated", h->under_replicated);
 	jsonw_u64(w, "losable", h->losable);
-	jsonw_u64(w, "hints_pending", h->hints_pending);
+	jsonw_u64(w, "hints_pending", own_hints(s));
+	jsonw_u64(w, "cluster_hints_pending", h->hints_pending);
 	jsonw_u64(w, "partitions_dirty", h->partitions_dirty);
 	jsonw_u64(w, "moving", h->moving);
 	jsonw_object_end(w);
@@ -106,6 +116,9 @@ static void put_peer(struct jsonw *w, const struct status *s, node_id index)
 	jsonw_u64(w, "disk_free_pct", peer->disk_free_pct);
 	jsonw_bool(w, "disk_low", peer->disk_low);
 	jsonw_u64(w, "hints_pending", peer->hints_pending);
+	jsonw_u64(w, "cluster_hints_pending", s->nodes[index].hints_pending);
+	if (peer->state == STATUS_PEER_DOWN)
+		jsonw_u64(w, "down_ms", core->peer_silent_ms[at]);
 	jsonw_u64(w, "partitions_dirty", peer->partitions_dirty);
 	jsonw_u64(w, "epoch", peer->state == STATUS_PEER_MYSELF ? s->map_epoch : core->peer_epochs[at]);
 	jsonw_i64(w, "clock_ahead_ms", core->peer_ahead_ms[at]);
@@ -227,9 +240,9 @@ static void put_hist(struct jsonw *w, const char *name, const struct hist *h)
 	jsonw_object_end(w);
 }
 
-static void put_results(struct jsonw *w, const uint64_t results[OPSTATS_STATUS_COUNT])
+static void put_results(struct jsonw *w, const char *name, const uint64_t results[OPSTATS_STATUS_COUNT])
 {
-	jsonw_object(w, "results");
+	jsonw_object(w, name);
 	for (unsigned i = 0; i < OPSTATS_STATUS_COUNT; i++) {
 		if (results[i] > 0)
 			jsonw_u64(w, status_name((enum kv_status)i), results[i]);
@@ -237,9 +250,10 @@ static void put_results(struct jsonw *w, const uint64_t results[OPSTATS_STATUS_C
 	jsonw_object_end(w);
 }
 
-static void put_requests(struct jsonw *w, const struct metrics_view *view)
+static void put_requests(struct jsonw *w, const struct metrics_view *view, const struct trend *trend)
 {
 	const struct status *s = view->now;
+	uint64_t recent[OPSTATS_STATUS_COUNT];
 	jsonw_array(w, "requests");
 	for (unsigned op = 0; op < OPSTATS_OP_COUNT; op++) {
 		for (unsigned level = 0; level < OPSTATS_LEVEL_COUNT; level++) {
@@ -248,7 +262,9 @@ static void put_requests(struct jsonw *w, const struct metrics_view *view)
 			jsonw_object(w, NULL);
 			jsonw_str(w, "op", opstats_op_name((enum opstats_op)op));
 			jsonw_str(w, "level", opstats_level_name(level));
-			put_results(w, s->results[op][level]);
+			put_results(w, "results", s->results[op][level]);
+			trend_recent_results(trend, s, op, level, recent);
+			put_results(w, "recent_results", recent);
 			put_hist(w, "since_start", &s->took_us[op][level]);
 			put_hist(w, "recent", &view->recent_us[op][level]);
 			jsonw_object_end(w);
@@ -334,7 +350,7 @@ void status_json(const struct metrics_view *view, const struct trend *trend, use
 	put_node(&w, view->now);
 	put_cluster(&w, view->now);
 	put_repair(&w, view->now);
-	put_requests(&w, view);
+	put_requests(&w, view, trend);
 	put_counters(&w, view->now);
 	put_history(&w, trend);
 	put_slow(&w, view->now);

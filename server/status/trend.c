@@ -5,6 +5,7 @@
 struct trend_base {
 	usec_t at_us; /* 0: none */
 	uint64_t failed;
+	uint64_t results[OPSTATS_OP_COUNT][OPSTATS_LEVEL_COUNT][OPSTATS_STATUS_COUNT];
 	struct hist took_us[OPSTATS_OP_COUNT][OPSTATS_LEVEL_COUNT];
 };
 
@@ -46,6 +47,7 @@ static void base_set(struct trend_base *b, const struct status *s, usec_t now_us
 {
 	b->at_us = now_us;
 	b->failed = count_failed(s);
+	memcpy(b->results, s->results, sizeof b->results);
 	memcpy(b->took_us, s->took_us, sizeof b->took_us);
 }
 
@@ -113,6 +115,14 @@ void trend_recent(const struct trend *t, const struct status *s,
 		for (unsigned level = 0; level < OPSTATS_LEVEL_COUNT; level++)
 			hist_since(&ret[op][level], &s->took_us[op][level], &t->old->took_us[op][level]);
 	}
+}
+
+void trend_recent_results(const struct trend *t, const struct status *s, unsigned op, unsigned level,
+			  uint64_t ret[OPSTATS_STATUS_COUNT])
+{
+	KV_ASSERT(op < OPSTATS_OP_COUNT && level < OPSTATS_LEVEL_COUNT);
+	for (unsigned i = 0; i < OPSTATS_STATUS_COUNT; i++)
+		ret[i] = s->results[op][level][i] - t->old->results[op][level][i];
 }
 
 const char *trend_group_name(enum trend_group group)

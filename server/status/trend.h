@@ -44,6 +44,10 @@ const struct trend_point *trend_at(const struct trend *t, uint32_t i);
 void trend_recent(const struct trend *t, const struct status *s,
 		  struct hist ret[OPSTATS_OP_COUNT][OPSTATS_LEVEL_COUNT]);
 
+/** The results of OP at LEVEL in the same period, by status. */
+void trend_recent_results(const struct trend *t, const struct status *s, unsigned op, unsigned level,
+			  uint64_t ret[OPSTATS_STATUS_COUNT]);
+
 /** "reads"; "writes_strong". Static storage. */
 const char *trend_group_name(enum trend_group group);
 

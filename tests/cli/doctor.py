@@ -269,6 +269,10 @@ def clocks_that_were_ahead_are_told_with_the_way_out(ctl):
                      in ahead.run('status')[1], PATIENCE)
             contains(ahead.run('put', 'k', 'lost')[2], 'refuses writes for ')
             equal(ahead.must('get', 'k'), b'old')
+            equal(ahead.must('get', 'k', '-c', 'strong'), b'old')
+            verdict = ahead.run('status')[1].decode()
+            contains(verdict, 'writes are refused until the clocks catch up')
+            equal('strong requests' in verdict, False)
             offset = found(ahead, 'quorum.lost')['next'].split('kvctl config set clock.offset ')[1]
             contains(set_offset('2h')[1], 'values would expire early')
             equal(set_offset(offset)[0], 0)

@@ -23,7 +23,8 @@ from cluster import Cluster, contains, equal, or_skip, run_tests, wait_for
 # Figures that are not the same each time, by the name of their field.
 VARIABLE = re.compile(r'(version|present_version|copy|uuid|cluster|peer_address|client_address|uptime|uptime_ms|expires_ms|fence|'
                       r'ttl_ms|seconds?|epoch|map_epoch|incarnation|attempts|rounds|exchanges|oldest\w*|purge\w*|bytes\w*|'
-                      r'size_\w+|age_ms|hash|leaf|id|estimate\w*|duration\w*)$')
+                      r'size_\w+|age_ms|hash|leaf|id|estimate\w*|duration\w*|'
+                      r'keys|data_bytes|down_ms)$')
 TEXT = [
     (re.compile(r'\b[0-9a-f]{16}-[0-9a-f]{16}\b'), 'VERSION'),
     (re.compile(r'\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}\b'), 'UUID'),
@@ -31,6 +32,8 @@ TEXT = [
     (re.compile(r'127\.0\.0\.1:\d+'), 'ADDRESS'),
     (re.compile(r'\b\d+(\.\d+)? (us|ms|s|min|h|B|KiB|MiB)\b'), 'FIGURE'),
     (re.compile(r'\b\d+m\d\ds\b'), 'FIGURE'),
+    (re.compile(r'\bdown for FIGURE'), 'down'),  # only once the other nodes have noticed
+    (re.compile(r'(?<=ADDRESS) +\d+ +FIGURE(?= +\d+ +\d+ )'), '  KEYS  FIGURE'),  # of status, which lags a little
     (re.compile(r'\b\d+\.\d+\.\d+\b'), 'RELEASE'),
     (re.compile(r'\b[0-9a-f]{16}\b'), 'HASH'),
     (re.compile(r'\bn[1-3](,n[1-3])+\b'), lambda m: ','.join(sorted(m[0].split(',')))),

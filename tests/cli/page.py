@@ -97,6 +97,22 @@ def requests_show_as_rates_and_latencies(ctl, browser):
     contains(browser.run('document.getElementById("latency").getAttribute("aria-label")'), 'strong writes')
 
 
+def keys_and_bytes_are_shown(ctl, browser):
+    figures = '[...document.querySelectorAll("#figures div")].map(e => e.textContent)'
+    wait_for('the keys that were put', lambda: 'keys on this node20' in browser.run(figures))
+    contains(browser.run(figures)[-1], 'B')
+
+
+def old_failures_are_not_shown_as_recent(ctl, browser):
+    browser.run('''(() => { window.answered = window.fetch; window.fetch = async (...what) => {
+        const answer = await window.answered(...what), s = await answer.json();
+        Object.assign(s.requests[0], {results: {UNAVAILABLE: 7, DEADLINE: 2}, recent_results: {DEADLINE: 2}});
+        return {json: async () => s}; }; return true; })()''')
+    wait_for('the recent ones', lambda: text(browser, '#requests td[data-label="Failed"]') == '2 deadline')
+    contains(text(browser, '#requests td[data-label="Total since start"]'), '7 unavailable')
+    browser.run('(() => { window.fetch = window.answered; return true; })()')
+
+
 def nothing_comes_from_elsewhere(ctl, browser):
     strange = [url for url in browser.asked if not url.startswith((f'http://{address(ctl)}/', 'data:', 'about:'))]
     equal(strange, [])
@@ -204,7 +220,7 @@ def a_dead_node_is_said_at_once(ctl, browser):
     contains(text(browser, '#verdict-list'), 'no further node can be lost')
     for i in range(50):
         ctl.must('put', f'missed/{i}', 'value')
-    wait_for('the row of n3', lambda: 'down' in text(browser, '#nodes tbody tr:nth-child(3)'))
+    wait_for('the row of n3', lambda: 'down for ' in text(browser, '#nodes tbody tr:nth-child(3)'))
     wait_for('what waits for it', lambda: text(browser, '#nodes tbody tr:nth-child(3) td[data-label="Pending hints"]') not in ('0', '–', ''))
     equal(browser.run('document.querySelectorAll("#nodes tbody tr:nth-child(3) a").length'), 0)
     wait_for('squares short of a replica', lambda: '16 under-replicated' in browser.run(
@@ -259,6 +275,7 @@ def a_page_whose_node_is_gone_says_so(ctl, browser):
 
 
 TESTS = [the_verdict_comes_first, every_node_and_partition_is_shown, a_node_leads_to_its_own_page, requests_show_as_rates_and_latencies,
+         keys_and_bytes_are_shown, old_failures_are_not_shown_as_recent,
          nothing_comes_from_elsewhere, it_is_worked_by_keyboard, a_screen_reader_finds_names,
          moves_that_are_paused_say_how_to_go_on, a_move_shows_its_progress, slow_operations_and_old_comparisons_are_listed,
          text_is_legible_in_light_and_dark, a_dead_node_is_said_at_once, no_window_needs_scrolling_sideways,

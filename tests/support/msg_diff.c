@@ -277,6 +277,11 @@ static const char *differ_heartbeat(const struct msg_heartbeat *a, const struct 
 	SAME(shards);
 	SAME(drained);
 	SAME(core);
+	SAME(backlog.count);
+	for (uint32_t i = 0; i < a->backlog.count; i++) {
+		SAME(backlog.items[i].target);
+		SAME(backlog.items[i].pending);
+	}
 	return NULL;
 }
 

@@ -426,7 +426,12 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 			.shards = number32(rng),
 			.drained = coin(rng),
 			.core = number32(rng),
+			.backlog.count = (uint32_t)rng_between(rng, 0, PING_BACKLOG_MAX),
 		};
+		for (uint32_t i = 0; i < ret->heartbeat.backlog.count; i++) {
+			ret->heartbeat.backlog.items[i].target = number32(rng);
+			ret->heartbeat.backlog.items[i].pending = number32(rng);
+		}
 		return;
 	case BODY_HINT:
 		ret->hint = (struct msg_hint){

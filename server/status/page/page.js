@@ -58,12 +58,14 @@ function showFigures(s) {
 	const last = s.history.failed_milli_per_sec.length - 1;
 	const total = last < 0 ? null : GROUPS.reduce((sum, g) => sum + s.history[g.id + '_milli_per_sec'][last], 0);
 	const failed = last < 0 ? null : s.history.failed_milli_per_sec[last];
-	const v = s.verdict;
+	const v = s.verdict, counted = s.counters.trees_building === 0;
 	fill($('figures'),
 		figure('nodes up', `${v.members_up} of ${v.members}`, v.members_up < v.members ? 'is-warn' : ''),
 		figure('can lose', s.rows.length ? plural(v.losable, 'node') : '–', v.without_quorum ? 'is-bad' : v.losable === 0 ? 'is-warn' : ''),
-		figure('requests/s on this node', total === null ? '–' : rate(total)),
-		figure('failures/s', failed === null ? '–' : rate(failed), failed > 0 ? 'is-bad' : ''));
+		figure('requests/s here', total === null ? '–' : rate(total)),
+		figure('failures/s', failed === null ? '–' : rate(failed), failed > 0 ? 'is-bad' : ''),
+		figure('keys on this node', counted ? count(s.counters.keys) : '–'),
+		figure('data on this node', counted ? size(s.counters.data_bytes) : '–'));
 }
 
 function showBar(s) {
@@ -79,7 +81,7 @@ function stateOf(node) {
 	if (node.state === 'staged')
 		return ['none', 'staged'];
 	if (node.liveness === 'down')
-		return ['bad', 'down'];
+		return ['bad', 'down for ' + long(node.down_ms / 1000)];
 	if (node.liveness === 'myself' && !node.serves)
 		return ['warn', 'starting'];
 	const doubts = [];
@@ -102,8 +104,8 @@ function cell(label, text, kind) {
 
 function waitingOf(node) {
 	const parts = [];
-	if (node.hints_pending)
-		parts.push(count(node.hints_pending));
+	if (node.cluster_hints_pending)
+		parts.push(count(node.cluster_hints_pending));
 	if (node.partitions_dirty)
 		parts.push(plural(node.partitions_dirty, 'partition'));
 	return parts.join(' + ') || '0';
@@ -161,16 +163,20 @@ function showCharts(s) {
 	latencyChart.set(lines, points, h.step_ms);
 }
 
-function requestRow(r) {
+function failuresOf(results) {
 	const done = ['OK', 'NOT_FOUND', 'CONDITION_FAILED'];
-	const failed = Object.entries(r.results).filter(([name]) => !done.includes(name));
-	const told = failed.map(([name, number]) => `${count(number)} ${name.toLowerCase().replace(/_/g, ' ')}`).join(', ');
+	const failed = Object.entries(results).filter(([name]) => !done.includes(name));
+	return failed.map(([name, number]) => `${count(number)} ${name.toLowerCase().replace(/_/g, ' ')}`).join(', ');
+}
+
+function requestRow(r) {
+	const told = failuresOf(r.recent_results), ever = failuresOf(r.results);
 	const recent = value => r.recent.count ? duration(value) : '–';
 	return element('tr', {},
 		element('th', {scope: 'row'}, r.op), cell('Level', r.level), cell('Requests', count(r.recent.count), 'n'),
 		cell('p50', recent(r.recent.p50_us), 'n'), cell('p99', recent(r.recent.p99_us), 'n'), cell('p99.9', recent(r.recent.p999_us), 'n'),
-		cell('Max', recent(r.recent.max_us), 'n'), cell('Total since start', count(r.since_start.count), 'n'),
-		cell('Failed', told || '0', 'n full' + (told ? ' is-bad' : ' zero')));
+		cell('Max', recent(r.recent.max_us), 'n'), cell('Failed', told || '0', 'n full' + (told ? ' is-bad' : ' zero')),
+		cell('Total since start', count(r.since_start.count) + (ever ? ` (${ever})` : ''), 'n full dim'));
 }
 
 function showRequests(s) {

@@ -59,6 +59,24 @@ static void a_wrong_clock_takes_a_node_out_of_strong_requests(void **state)
 		       "has 2 replicas of 3");
 }
 
+static void waiting_for_clocks_refuses_writes_only(void **state)
+{
+	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3")};
+	for (size_t i = 0; i < 2; i++) {
+		nodes[i].ready = false;
+		nodes[i].clock_wait_ms = 5000;
+	}
+	assert_verdict(nodes, 3, 3, CLUSTER_QUORUM_LOST,
+		       "3 of 3 nodes up; n1 and n2 have clocks that went back and serve only reads for 5.0 s (see "
+		       "kvctl doctor); writes that need a quorum are refused in 16 of 16 partitions until the "
+		       "clocks catch up; every key has 3 replicas");
+	nodes[2] = (struct node_health)DOWN("n3");
+	assert_verdict(nodes, 3, 3, CLUSTER_QUORUM_LOST,
+		       "2 of 3 nodes up; n3 is down; n1 and n2 have clocks that went back and serve only reads for "
+		       "5.0 s (see kvctl doctor); writes are refused until the clocks catch up; every key has 2 "
+		       "replicas of 3");
+}
+
 static void nodes_that_anybody_may_use_are_named(void **state)
 {
 	(void)state;
@@ -131,7 +149,7 @@ static void moves_that_wait_are_told(void **state)
 	assert_string_equal(
 		buf_cstr(&text),
 		"5 of 5 nodes up; every key has 3 replicas; 1 partition is moving to other nodes; "
-		"3 partitions wait to move; moves are paused until kvctl cluster resume; any 1 node can be "
+		"3 partitions are waiting to move; moves are paused until kvctl cluster resume; any 1 node can be "
 		"lost");
 }
 
@@ -267,6 +285,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_healthy_cluster_says_what_it_can_lose),
 		cmocka_unit_test(a_wrong_clock_takes_a_node_out_of_strong_requests),
+		cmocka_unit_test(waiting_for_clocks_refuses_writes_only),
 		cmocka_unit_test(nodes_that_anybody_may_use_are_named),
 		cmocka_unit_test(a_removed_node_counts_for_nothing_and_moves_are_told),
 		cmocka_unit_test(a_move_needs_a_majority_of_both_rows),

@@ -410,10 +410,12 @@ static void a_client_that_changes_the_map_itself_has_the_bounds_of_config_set(vo
 {
 	struct wire w;
 	node_dial(&nodes[0], &w);
-	assert_change_refused(&w, (struct map_settings){.deletes_keep_ms = 1}, "deletes.keep: \"1ms\"");
+	assert_change_refused(&w, (struct map_settings){.deletes_keep_ms = 1},
+			      "deletes.keep: invalid value \"1ms\"");
 	assert_change_refused(&w, (struct map_settings){.deletes_keep_ms = UINT32_MAX},
-			      "deletes.keep: \"4294967295ms\"");
-	assert_change_refused(&w, (struct map_settings){.value_size_max = 1}, "limits.value_size: \"1B\"");
+			      "deletes.keep: invalid value \"4294967295ms\"");
+	assert_change_refused(&w, (struct map_settings){.value_size_max = 1},
+			      "limits.value_size: invalid value \"1B\"");
 	wire_close(&w);
 }
 

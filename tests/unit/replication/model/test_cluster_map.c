@@ -66,7 +66,7 @@ static void each_broken_rule_is_named(void **state)
 	b.desc.replicas = 2;
 	expect_broken(&b, "odd");
 	b.desc.node_count = 2;
-	expect_broken(&b, "2 nodes for 3 replicas");
+	expect_broken(&b, "the node count is 2");
 	b.desc.epoch = 0;
 	expect_broken(&b, "no epoch");
 	b.nodes[2].index = 1;
@@ -142,7 +142,7 @@ static void each_broken_rule_of_moves_and_voters_is_named(void **state)
 	b.moves[0].session = (struct uuid){0};
 	expect_broken_move(&b, "session");
 	b.moves[0].new_count = 2;
-	expect_broken_move(&b, "rows");
+	expect_broken_move(&b, "replica set");
 	b.moves[1] = b.moves[0];
 	b.desc.move_count = 2;
 	expect_broken_move(&b, "two moves");
@@ -153,7 +153,7 @@ static void each_broken_rule_of_moves_and_voters_is_named(void **state)
 	b.desc.voters[1] = 9;
 	expect_broken_move(&b, "the voters name unknown node 9");
 	b.nodes[3].index = 5;
-	expect_broken_move(&b, "place 3");
+	expect_broken_move(&b, "position 3");
 }
 
 static void a_moving_row_has_old_and_new_members(void **state)
@@ -233,7 +233,7 @@ static void a_later_map_keeps_nodes_and_raises_epochs(void **state)
 	next.desc.epoch = 3;
 	assert_int_equal(cluster_map_check_next(&now.desc, &next.desc, NULL), KV_OK);
 	next.desc.node_count = 4;
-	expect_no_next(&now.desc, &next.desc, "node 4 is gone");
+	expect_no_next(&now.desc, &next.desc, "node 4 is missing");
 	next.desc.node_count = 5;
 	next.nodes[4].uuid.bytes[0] = 99;
 	expect_no_next(&now.desc, &next.desc, "the identity of node");

@@ -1,3 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
 kv_tests += {'name': 'detector', 'suite': 'unit', 'sources': files('test_detector.c'), 'deps': [replication_dep, cmocka_dep]}
 kv_tests += {'name': 'nearest', 'suite': 'unit', 'sources': files('test_nearest.c'), 'deps': [replication_dep, cmocka_dep]}
+kv_tests += {'name': 'backlog', 'suite': 'unit', 'sources': files('test_backlog.c'), 'deps': [replication_dep, cmocka_dep]}

@@ -476,7 +476,7 @@ static void an_older_or_doubled_identity_is_refused(void **state)
 	assert_int_equal(admit(&b, 1, 5, 77, &err), KV_OK);
 	assert_int_equal(admit(&b, 1, 5, 78, &err), KV_IDENTITY); /* a second process */
 	assert_int_equal(admit(&b, 1, 4, 70, &err), KV_IDENTITY); /* an older copy */
-	assert_non_null(strstr(err.message, "one data directory is a copy"));
+	assert_non_null(strstr(err.message, "the data directory is outdated or a copy"));
 	assert_int_equal(admit(&b, 1, 6, 80, &err), KV_OK);
 	assert_int_equal(admit(&b, 7, 1, 1, &err), KV_IDENTITY); /* unknown, or removed */
 	struct msg_hello other = {.kind = HELLO_PEER, .cluster = {{8}}, .node = identity(1), .incarnation = 9};
@@ -492,7 +492,7 @@ static void a_node_has_its_own_number_or_none(void **state)
 	struct msg_hello hello = {
 		.kind = HELLO_PEER, .cluster = {{9}}, .node = identity(1), .index = 2, .incarnation = 1};
 	assert_int_equal(hello_admit(b.core, &hello, &err), KV_DENIED); /* it would speak for node 2 */
-	assert_non_null(strstr(err.message, "is number 1 of the cluster, not 2"));
+	assert_non_null(strstr(err.message, "has index 1 in the cluster, not 2"));
 	hello.cluster = (struct uuid){0};
 	assert_int_equal(hello_admit(b.core, &hello, &err), KV_DENIED); /* and so it would as a newcomer */
 	hello.index = NODE_NONE;

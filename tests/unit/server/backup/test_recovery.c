@@ -139,7 +139,7 @@ static void a_list_that_may_be_a_mistake_is_refused(void **state)
 	recovery_release(&r);
 	f.nodes[0].name = f.nodes[1].name = slice_str("twin");
 	assert_int_equal(recovery_make(&f.map, &f.nodes[0].uuid, twins, 1, &r, &err), KV_INVALID);
-	assert_non_null(strstr(err.message, "node 0 or 1"));
+	assert_non_null(strstr(err.message, "both node 0 and node 1"));
 	recovery_release(&r);
 	f.nodes[1].state = NODE_REMOVED;
 	assert_int_equal(recovery_make(&f.map, &f.nodes[0].uuid, twins, 1, &r, &err), KV_OK);

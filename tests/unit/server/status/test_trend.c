@@ -85,10 +85,26 @@ static void recent_latencies_forget_what_is_long_ago(void **state)
 	assert_in_range(hist_quantile(&recent_us[OPSTATS_GET][3], 1000), 97, 104);
 }
 
+static void old_failures_are_not_recent(void **state)
+{
+	uint64_t results[OPSTATS_STATUS_COUNT];
+	trend_take(&trend, &model, START);
+	answer(OPSTATS_GET, LEVEL_STRONG, KV_UNAVAILABLE, 100, 10);
+	trend_recent_results(&trend, &model, OPSTATS_GET, 3, results);
+	assert_int_equal(results[KV_UNAVAILABLE], 10);
+	for (unsigned i = 1; i <= 12; i++)
+		trend_take(&trend, &model, START + i * TREND_STEP_US);
+	answer(OPSTATS_GET, LEVEL_STRONG, KV_DEADLINE, 100, 3);
+	trend_recent_results(&trend, &model, OPSTATS_GET, 3, results);
+	assert_int_equal(results[KV_UNAVAILABLE], 0);
+	assert_int_equal(results[KV_DEADLINE], 3);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(what_was_answered_within_a_step_is_its_rate, begin, end),
+		cmocka_unit_test_setup_teardown(old_failures_are_not_recent, begin, end),
 		cmocka_unit_test_setup_teardown(the_oldest_points_make_room, begin, end),
 		cmocka_unit_test_setup_teardown(recent_latencies_forget_what_is_long_ago, begin, end),
 	};
