@@ -117,7 +117,7 @@ def the_names_of_backups_are_kept_apart(ctl):
     equal(ctl.run('backup', 'create', '../up')[0], 2)
     code, _, talk = ctl.run('backup', 'create', 'one')
     equal(code, 0)
-    contains(talk, 'it holds every write that was acknowledged before it began')
+    contains(talk, 'the backup contains every write acknowledged before it began')
     code, _, talk = ctl.run('backup', 'create', 'one')
     equal(code, 11)
     contains(talk, 'kvctl backup rm one')
@@ -158,12 +158,12 @@ def a_node_down_or_too_old_is_named_and_the_rest_is_told(kvctl, kvd, before):
         wait_for('n3 to serve', lambda: ctl.run('health', '--node', 'n3')[0] == 0)
         code, out, talk = ctl.run('backup', 'create', 'part')
         equal(code, 0)
-        contains(out.decode(), 'an older version of kvd')
-        contains(talk, 'every write that a majority had acknowledged')
+        contains(out.decode(), 'does not support backups')
+        contains(talk, 'every write acknowledged by a quorum')
         ctl.kill('n2')
         code, _, talk = ctl.run('backup', 'create', 'less', '--timeout', '2s')
         equal(code, 5)
-        contains(talk, '16 of 16 partitions lack a quorum')
+        contains(talk, '16 of 16 partitions have no quorum')
 
 
 def start_by_hand(ctl, node, data):

@@ -80,7 +80,7 @@ def cluster_in_which_time_passes(ctl):
 def settings_that_are_for_tests_or_trusted_networks_are_told(ctl):
     restart(ctl, 'n2', 'ulimit -n 4096', KVD_INSECURE='true', KVD_TEST_COMPARE_INTERVAL='2s')
     told = wait_for('n2 answers', lambda: [r for r in [rules(ctl)] if 'files.limit' in r])[0]
-    contains(told['files.limit']['what'], 'n2 may open 4096 files, which is room for 3072 of the 12000 connections')
+    contains(told['files.limit']['what'], 'n2 may open only 4096 files, enough for 3072 of its 12000 configured connections')
     contains(told['settings.insecure']['what'], 'n2 has insecure: true')
     contains(told['settings.test']['what'], 'n2 has test.compare_interval=2s set')
     restart(ctl, 'n2')
@@ -93,7 +93,7 @@ def a_node_that_waits_for_its_clock_is_not_ready(ctl):
     try:
         told = found(ctl, 'node.not_ready')
         equal(told['subject'], 'n2')
-        contains(told['what'], 'does not serve requests')
+        contains(told['what'], 'is not serving requests')
     finally:
         start.wait(60)
     restart(ctl, 'n2')
@@ -112,7 +112,7 @@ def a_node_with_a_slow_disk_falls_behind(ctl):
             equal(found(ctl, 'hints.growing')['subject'], 'n3')
             told = found(ctl, 'disk.slow')
         equal(told['subject'], 'n3')
-        contains(told['what'], "n3's disk is slow: the slowest hundredth of its synced writes takes ")
+        contains(told['what'], "n3's disk is slow: the p99 latency of writes with fsync is ")
         block[SYNC_DELAY_AT:SYNC_DELAY_AT + 4] = bytes(4)
     wait_for('the disk is well again', lambda: 'disk.slow' not in rules(ctl), PATIENCE)
     restart(ctl, 'n3')
@@ -121,7 +121,7 @@ def a_node_with_a_slow_disk_falls_behind(ctl):
 def requests_that_are_refused_are_told(ctl):
     ctl.must('config', 'set', 'limits.operations', '16')
     with load(ctl, '--mix', 'put@strong=100', '--clients', '4', '--inflight', '100'):
-        contains(found(ctl, 'load.refused')['what'], 'it has too much to do')
+        contains(found(ctl, 'load.refused')['what'], 'is overloaded')
     ctl.must('config', 'set', 'limits.operations', '4096')
 
 
@@ -154,7 +154,7 @@ def a_port_that_only_clients_reach_is_told(ctl):
     try:  # n3, which hears no answers, doubts the others
         wait_for('n3 alone is told', lambda: [
             f['subject'] for f in ctl.json('doctor', codes=(0, 10))['findings'] if f['rule'] == 'link.bad'] == ['n3'], PATIENCE)
-        contains(rules(ctl)['link.bad']['what'], 'n3 answers here, and 2 other nodes cannot reach it')
+        contains(rules(ctl)['link.bad']['what'], 'n3 responds to kvctl, but 2 other nodes cannot reach it')
     finally:
         ip('rule', 'del', 'pref', '1')
     wait_until_healthy(ctl)
@@ -165,7 +165,7 @@ def old_deletions_wait_for_a_node_that_is_down(ctl):
     ctl.must('put', 'key', 'value', '-c', 'strong')
     ctl.kill('n3')
     ctl.must('del', 'key', '-c', 'strong', '--timeout', '10s')
-    contains(found(ctl, 'purge.blocked')['what'], 'they wait for n3')
+    contains(found(ctl, 'purge.blocked')['what'], 'waiting for n3')
     ctl.start('n3')
     wait_for('they are removed', lambda: 'purge.blocked' not in rules(ctl), PATIENCE)
     ctl.must('config', 'set', 'deletes.keep', '4h')
@@ -178,8 +178,8 @@ def a_node_that_misses_more_than_hints_hold_is_compared_as_a_whole(ctl):
     ctl.must('load', '-', '--format', 'tsv', '--acks', 'majority', stdin=''.join(f'{k}\t{v}\n' for k, v in rows.items()).encode())
     told = found(ctl, 'hints.overflowed')
     equal((told['subject'], told['severity']), ('n3', 'note'))
-    contains(told['what'], 'n3 may lack changes of ')
-    contains(told['next'], 'start it')
+    contains(told['what'], 'n3 may have missed writes in ')
+    contains(told['next'], 'start the node')
     ctl.start('n3')
     wait_for('it is compared', lambda: 'hints.overflowed' not in rules(ctl), PATIENCE)
     wait_until_healthy(ctl)
@@ -194,7 +194,7 @@ def a_replica_that_was_not_compared_for_an_hour_is_told(ctl):
         let_pass(3700)
         told = wait_for('it is told', lambda: [f for f in [rules(cluster).get('repair.late')] if f and 'with n3' in f['what']],
                         PATIENCE)[0]
-        contains(told['what'], 'was not compared with n3 for 1h0')
+        contains(told['what'], 'has not been compared with n3 for 1h0')
         contains(told['next'], 'kvctl repair run')
 
 
@@ -211,7 +211,7 @@ def a_move_of_which_nothing_is_heard_is_told(ctl):
             let_pass(90)
             told = found(cluster, 'moves.stuck')
             equal((told['subject'], told['severity']), ('n4', 'warning'))
-            contains(told['what'], 'gets no further on its way to n4: nothing heard for ')
+            contains(told['what'], 'to n4 is stalled: no progress report for ')
         finally:
             node.process.kill()
             node.process.wait(60)
@@ -229,12 +229,12 @@ def uneven_zones_cannot_be_balanced(ctl):
     equal((code, talk if code else ''), (0, ''))
     ctl.find_nodes()
     told = found(ctl, 'ownership.unbalanced')
-    contains(told['next'], 'zones of unequal size cannot be balanced')
+    contains(told['next'], 'if the zones differ in size')
 
 
 def one_copy_is_few(ctl):
     with Cluster(ctl.kvctl, ctl.environment['KVD'], nodes=1) as alone:
-        contains(found(alone, 'copies.few')['what'], 'every key has 1 replica: no node can be lost')
+        contains(found(alone, 'copies.few')['what'], 'the replication factor is 1: the cluster cannot tolerate a node failure')
 
 
 def clocks_that_were_ahead_are_told_with_the_way_out(ctl):

@@ -75,7 +75,7 @@ def a_key_on_which_all_agree(ctl):
     contains(ctl.must('explain', 'missing').decode(), 'all 3 replicas agree: version ' + version)
     code, out, _ = ctl.run('explain', 'nobody-wrote-it')
     equal(code, 3)
-    contains(out.decode(), 'none of the 3 replicas has it')
+    contains(out.decode(), 'no replica has the key')
 
 
 def deletions_and_lives_are_told(ctl):
@@ -85,13 +85,13 @@ def deletions_and_lives_are_told(ctl):
     wait_for('the deletion is everywhere', lambda: [n['holds'] for n in explain(ctl, 'deleted')['nodes']] == ['deletion'] * 3)
     told = wait_for('its life ends', lambda: [e for e in [explain(ctl, 'short')]
                                               if [n['holds'] for n in e['nodes']] == ['expired'] * 3])[0]
-    contains(told['verdict'], 'whose time to live has ended')
+    contains(told['verdict'], 'expired')
     equal(all(n['expires_ms'] <= told['clock_ms'] for n in told['nodes']), True)
 
 
 def a_healthy_cluster_has_nothing_to_mend(ctl):
     document = wait_for('nothing is to mend', lambda: [d for d in [ctl.json('doctor', codes=(0, 10))] if d['to_mend'] == 0])[0]
-    contains(document['verdict'], 'nothing to mend on 3 nodes')
+    contains(document['verdict'], 'no problems found on 3 nodes')
     code, out, _ = ctl.run('health')
     equal((code, out.decode().split(':')[0]), (0, 'healthy'))
     equal(ctl.json('health', '--node', 'n2')['state'], 'up')
@@ -129,7 +129,7 @@ def settings_change_while_nodes_run(ctl):
     equal([(r['node'], r['value'], r['changes'], r['source']) for r in row], [('all', 'info', 'live', 'default')])
     code, out, talk = ctl.run('config', 'set', 'log.level', 'debug', '--node', 'n2', '-o', 'json')
     equal(code, 0)
-    contains(talk, 'in force on n2, until it restarts or reads its file again (SIGHUP)')
+    contains(talk, 'in effect on n2 until it restarts or reloads its configuration file (SIGHUP)')
     equal({r['node']: (r['value'], r['source']) for r in ctl.json('log', 'level')},
           {'n1': ('info', 'default'), 'n2': ('debug', 'set'), 'n3': ('info', 'default')})
     contains(ctl.must('config', 'diff').decode(), 'log.level')
@@ -139,7 +139,7 @@ def settings_change_while_nodes_run(ctl):
                               (['log.level', 'loud'], 2, 'expected debug, info, warn or error'),
                               (['limits.memory', '1MiB'], 2, 'from 64MiB'),
                               (['storage.cache_size', '1GiB'], 11, 'restart the node'),
-                              (['cluster.replicas', '5'], 2, 'never changes')):
+                              (['cluster.replicas', '5'], 2, 'cannot be changed')):
         got, _, talk = ctl.run('config', 'set', *words)
         equal(got, code)
         contains(talk, part)
@@ -164,7 +164,7 @@ def a_setting_of_the_cluster_is_everywhere_and_stays(ctl):
     ctl.kill('n3')
     code, out, talk = ctl.run('config', 'set', 'deletes.keep', '150m', '-o', 'json')
     equal((code, [(r['node'], r['value'], r['source']) for r in json.loads(out)]), (0, [('all', '150m', 'cluster')]))
-    contains(talk, 'applied to the whole cluster')
+    contains(talk, 'in effect on the whole cluster')
     found = rules(ctl, 10)['settings.deletes_keep']
     equal((found['subject'], found['next']), ('cluster', 'kvctl config set deletes.keep 4h'))
     config = os.path.join(ctl.dir, 'n3', 'kvd.yaml')
@@ -177,7 +177,7 @@ def a_setting_of_the_cluster_is_everywhere_and_stays(ctl):
     contains(log_of(ctl, 'n3'), 'event=config.overruled key=deletes.keep configured=10m cluster=')
     with open(config, 'w', encoding='utf-8') as file:
         file.write(before)
-    for words, code, part in ((['200m', '--node', 'n2'], 2, 'leave --node out'), (['1ms'], 2, 'from 1s')):
+    for words, code, part in ((['200m', '--node', 'n2'], 2, 'omit --node'), (['1ms'], 2, 'from 1s')):
         got, _, talk = ctl.run('config', 'set', 'deletes.keep', *words)
         equal(got, code)
         contains(talk, part)
@@ -256,7 +256,7 @@ def commit_and_go_away(ctl):
     code, seen = until_ctrl_c(ctl, lambda seen: b'%, ' in seen, 'cluster', 'commit', '--wait')
     equal(code, 130)
     contains(seen, 'moving: [')
-    contains(seen, 'the change goes on; kvctl move ls tells how far it is')
+    contains(seen, 'the change continues in the background; follow it with kvctl move ls')
 
 
 def a_partition_that_moves_is_told_with_who_comes_and_goes(ctl):
@@ -273,7 +273,7 @@ def a_partition_that_moves_is_told_with_who_comes_and_goes(ctl):
         equal((node_of(told, 'n4')['role'], node_of(told, 'n4')['holds']), ('joining', 'no answer'))
         equal(sorted(n['role'] for n in told['nodes']), ['joining', 'leaving', 'replica', 'replica'])
         equal('n4' in told['move']['to'], True)
-        contains(' '.join(told['notes']), 'strong requests need a majority of its present and of its new replicas')
+        contains(' '.join(told['notes']), 'strong requests need a quorum of both the current and the new replicas')
         contains(' '.join(told['notes']), 'n4 is becoming a replica')
         whole = ctl.json('status')
         equal((whole['state'], whole['cluster']['moves']), ('degraded', len(moves)))
@@ -356,7 +356,7 @@ def a_disk_that_is_nearly_full_takes_no_new_values(ctl):
 def a_node_that_is_down_is_owed_a_hint(ctl):
     ctl.kill('n2')
     ctl.must('put', 'key', 'newer', '--acks', 'majority', '--timeout', '10s')
-    told = wait_for('a hint for n2', lambda: [e for e in [explain(ctl, 'key')] if 'a hint waits on' in ' '.join(e['notes'])],
+    told = wait_for('a hint for n2', lambda: [e for e in [explain(ctl, 'key')] if 'a hint is pending on' in ' '.join(e['notes'])],
                     PATIENCE)[0]
     equal((told['state'], node_of(told, 'n2')['holds']), ('partial', 'no answer'))
     keepers = [n for n in told['nodes'] if any(h['target'] == 'n2' and h['key'] for h in n.get('hints', []))]
@@ -374,7 +374,7 @@ def without_a_majority_it_says_so(ctl):
     ctl.kill('n3')
     code, out, _ = ctl.run('explain', 'key')
     equal(code, 5)
-    contains(out.decode(), '1 of 3 replicas serves it: no majority, so strong requests for it fail; eventual ones are served by n1')
+    contains(out.decode(), '1 of 3 replicas is available: no quorum, so strong requests for this key fail; eventual requests are served by n1')
     equal(rules(ctl, 10)['quorum.lost']['severity'], 'critical')
     equal(ctl.run('health')[0], 5)
     ctl.start('n2')
@@ -396,8 +396,8 @@ def a_record_that_is_missing_is_behind_until_it_is_read(ctl):
     ctl.start('n2')
     told = wait_for('n2 serves', lambda: [e for e in [explain(ctl, 'missing')] if node_of(e, 'n2')['holds'] != 'no answer'])[0]
     equal((told['state'], node_of(told, 'n2')['holds'], node_of(told, 'n2')['behind']), ('behind', 'nothing', True))
-    contains(told['verdict'], 'n2 is behind; the newest is version')
-    contains(' '.join(told['notes']), 'n2 has nothing of it; no hint waits for it: a strong read of the key brings it up to date')
+    contains(told['verdict'], 'n2 is behind; the newest copy is version')
+    contains(' '.join(told['notes']), 'n2 has no copy; no hint is pending; a strong read of the key or the next anti-entropy repair')
     ctl.must('get', 'missing', '-c', 'strong')
     wait_for('the read has brought it up to date', lambda: ctl.run('get', 'missing', '-c', 'strong') and
              explain(ctl, 'missing')['state'] == 'agree')
@@ -425,7 +425,7 @@ def a_block_damaged_by_hand_is_told_and_not_met(ctl):
     told = wait_for('n2 answers', lambda: [e for e in [explain(ctl, 'by-hand-in-the-table', (0, 10))]
                                            if node_of(e, 'n2')['holds'] != 'no answer'])[0]
     equal((told['state'], node_of(told, 'n2')['holds']), ('damaged', 'unreadable'))
-    contains(' '.join(told['notes']), 'n2 cannot read the block its record is in')
+    contains(' '.join(told['notes']), 'n2 cannot read the block that holds the record')
     equal(explain(ctl, 'by-hand-in-the-table', (10,))['state'], 'damaged')  # the look did not stop it
     whole = wait_for('status knows it', lambda: [s for s in [ctl.json('status')] if 'damaged' in s['verdict']])[0]
     equal((whole['state'], whole['nodes_losable'], [n['damaged'] for n in whole['nodes']]), ('degraded', 0, [False, True, False]))
@@ -442,9 +442,9 @@ def a_damaged_record_is_told_until_the_node_meets_it(ctl):
                                            if node_of(e, 'n3')['holds'] != 'no answer'])[0]
     equal((told['state'], node_of(told, 'n3')['holds'], node_of(told, 'n3')['disk']), ('damaged', 'damaged', 'damaged'))
     contains(told['verdict'], 'the record on n3 is damaged')
-    contains(' '.join(told['notes']), 'n3 has a record that does not match its checksum. It stops when it needs the record')
-    contains(' '.join(told['notes']), 'n1 has it whole')
-    contains(' '.join(told['notes']), '1 of 3 replicas serves it: no majority')
+    contains(' '.join(told['notes']), 'n3 has a record that does not match its checksum. The node stops when it needs this record')
+    contains(' '.join(told['notes']), 'n1 has an intact copy')
+    contains(' '.join(told['notes']), '1 of 3 replicas is available: no quorum')
     found = rules(ctl, 10)['record.damaged']
     equal((found['subject'], found['severity']), ('n3', 'critical'))
     ctl.run('get', 'damaged', '-c', 'strong', '--timeout', '2s')

@@ -77,7 +77,7 @@ def nothing_staged_is_said_and_no_error(ctl):
     equal((plan['staged'], plan['moves']), (False, 0))
     code, _, talk = ctl.run('cluster', 'commit')
     equal(code, 0)
-    contains(talk, 'nothing is staged')
+    contains(talk, 'no change is staged')
     moves = ctl.json('move', 'ls')
     equal((moves['waiting'], moves['paused'], moves['moves']), (0, False, []))
 
@@ -96,9 +96,9 @@ def a_plan_is_told_before_anything_moves_and_can_be_discarded(ctl):
         before = partitions(ctl)
         words = ctl.must('cluster', 'commit', '--plan').decode()
         contains(words, 'staged: 12 partitions')
-        contains(words, ' if clients keep the nodes busy; ')
+        contains(words, ' under client load; ')
         equal(partitions(ctl), before)
-        contains(words, f'kvctl cluster commit --epoch {plan["map_epoch"]} ')
+        contains(words, f'kvctl cluster commit --epoch {plan["map_epoch"]}\n')
         ctl.must('node', 'remove', 'n1')
         code, _, talk = ctl.run('cluster', 'commit', '--epoch', str(plan['map_epoch']))
         equal(code, 5)
@@ -120,7 +120,7 @@ def a_node_that_is_no_node_cannot_be_added(ctl):
     contains(talk, 'kvctl node add')
     code, _, talk = ctl.run('node', 'remove', 'n9')
     equal(code, 2)
-    contains(talk, 'there is no node "n9"')
+    contains(talk, 'unknown node "n9"')
 
 
 def a_node_joins_and_has_its_share(ctl):
@@ -152,7 +152,7 @@ def a_node_leaves_and_its_process_ends_well(ctl):
     equal([n['partitions_after'] for n in plan['nodes'] if n['name'] == 'n2'], [0])
     equal([n.get('change') for n in ctl.json('node', 'ls') if n['name'] == 'n2'], ['leaves'])
     ctl.must('cluster', 'discard')
-    wait_for('nothing is staged', lambda: not ctl.json('cluster', 'plan')['staged'])
+    wait_for('no change is staged', lambda: not ctl.json('cluster', 'plan')['staged'])
     ctl.must('dev', 'remove', 'n2', '--dir', ctl.dir, seconds=PATIENCE)
     ctl.find_nodes()
     equal(states(ctl)['n2'], 'removed')
@@ -195,7 +195,7 @@ def dev_starts_neither_who_left_nor_who_lost_his_data(_):
         contains(talk, 'kvctl dev add --replace n1')
         code, _, talk = ctl.run('dev', 'up', '--dir', ctl.dir)
         equal(code, 11)
-        contains(talk, 'n1 is in no cluster')
+        contains(talk, 'n1 is not in a cluster')
         ctl.must('dev', 'add', '--replace', 'n1', '--dir', ctl.dir, seconds=PATIENCE)
         ctl.find_nodes()
         ctl.must('dev', 'add', '--dir', ctl.dir, seconds=PATIENCE)
@@ -218,7 +218,7 @@ def a_node_is_drained_by_one_command(ctl):
         ctl.must('cluster', 'commit', '--wait', seconds=PATIENCE)
         plan = ctl.json('node', 'drain', 'passing', '--plan')
         equal([n['partitions_after'] for n in plan['nodes'] if n['name'] == 'passing'], [0])
-        wait_for('nothing is staged', lambda: not ctl.json('cluster', 'plan')['staged'])
+        wait_for('no change is staged', lambda: not ctl.json('cluster', 'plan')['staged'])
         equal(states(ctl)['passing'], 'normal')
         ctl.must('node', 'drain', 'passing', seconds=PATIENCE)
         equal((node.process.wait(60), states(ctl)['passing']), (0, 'removed'))
@@ -237,8 +237,8 @@ def a_change_that_a_dead_node_holds_up_says_so(ctl):
         wait_for('n4 is known to be down', lambda: ctl.json('status')['nodes_up'] == 3)
         with subprocess.Popen([ctl.kvctl, 'node', 'drain', 'held'], env=ctl.environment, stdout=subprocess.DEVNULL,
                               stderr=subprocess.PIPE, encoding='utf-8') as drain:
-            said = next(line for line in drain.stderr if 'does not answer' in line)
-            contains(said, 'node n4 is not responding: partitions that need it wait')
+            said = next(line for line in drain.stderr if 'is not responding' in line)
+            contains(said, 'node n4 is not responding; the moves that need it are waiting')
             contains(ctl.run('move', 'ls')[2], 'node n4 is not responding')
             ctl.start('n4')
             drain.communicate(timeout=PATIENCE)
@@ -347,7 +347,7 @@ def a_cluster_without_an_upgrade_under_way_is_final(ctl):
     version = ctl.must('--version').decode().split()[-1]
     equal({(n['version'], n['feature_level'], n['answers']) for n in status['nodes']},
           {(version, status['feature_level'], True)})
-    contains(ctl.must('upgrade', 'status').decode(), 'the cluster uses what every node can do')
+    contains(ctl.must('upgrade', 'status').decode(), 'the cluster uses the highest feature level')
     epoch = ctl.json('status')['cluster']['map_epoch']
     ctl.must('upgrade', 'finalize')
     equal(ctl.json('status')['cluster']['map_epoch'], epoch)

@@ -60,7 +60,7 @@ def who_has_no_certificate_hears_what_to_do(c):
     told(c, 2, '/nowhere: cannot be read', KVCTL_CERT_FILE='/nowhere')
     code, _, talk = c.run('dev', 'up', '--dir', c.dir, **none)
     equal(code, 9)
-    contains(talk, 'n1 did not answer: ')
+    contains(talk, 'n1 did not respond: ')
 
 
 def a_context_keeps_certificates_wherever_it_is_used(c):

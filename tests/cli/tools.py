@@ -78,7 +78,7 @@ def a_flag_goes_before_a_variable_and_that_before_the_context(ctl):
     equal(where(ctl, '--context', 'default', KVCTL_ENDPOINTS='127.0.0.1:3'), {'3'})
     equal(ctl.run('ctx', 'use', 'two')[2], '')
     equal(where(ctl), {'2'})
-    contains(ctl.run('ctx', 'use', 'two', KVCTL_ENDPOINTS='127.0.0.1:3')[2], 'KVCTL_ENDPOINTS is set and goes before')
+    contains(ctl.run('ctx', 'use', 'two', KVCTL_ENDPOINTS='127.0.0.1:3')[2], 'KVCTL_ENDPOINTS is set and overrides')
 
 
 def a_context_sets_level_and_output_where_a_command_has_them(ctl):
@@ -94,15 +94,15 @@ def a_context_sets_level_and_output_where_a_command_has_them(ctl):
 def mistakes_with_contexts_are_told(ctl):
     forget_contexts(ctl)
     ctl.must('ctx', 'add', 'prod')
-    for words, says in [(['get', 'k', '--context', 'prdo'], 'did you mean "prod"?'), (['ctx', 'use', 'x'], 'no context "x"'),
-                        (['ctx', 'rm', 'x'], 'no context "x"'), (['ctx', 'add', 'a b'], 'letters'),
-                        (['ctx', 'add', 'default'], 'not "default"'), (['ctx', 'add', 'y', '--timeout', 'soon'], 'write a time'),
+    for words, says in [(['get', 'k', '--context', 'prdo'], 'did you mean "prod"?'), (['ctx', 'use', 'x'], 'context "x" does not exist'),
+                        (['ctx', 'rm', 'x'], 'context "x" does not exist'), (['ctx', 'add', 'a b'], 'letters'),
+                        (['ctx', 'add', 'default'], 'not "default"'), (['ctx', 'add', 'y', '--timeout', 'soon'], 'expected a duration'),
                         (['ctx'], 'ctx add, ctx use, ctx ls, ctx rm')]:
         code, _, talk = ctl.run(*words)
         equal(code, 2)
         contains(talk, says)
     for text, says in [('contexts:\n- name: a\n  endpoint: b\n', 'endpoint'), ('contexts: [', 'config.yaml:'),
-                       ('contexts:\n- name: a\n- name: a\n', 'two contexts "a"')]:
+                       ('contexts:\n- name: a\n- name: a\n', 'context "a" is defined twice')]:
         with open(config_path(ctl), 'w', encoding='utf-8') as file:
             file.write(text)
         code, _, talk = ctl.run('get', 'k')
@@ -204,7 +204,7 @@ def fish_completes(ctl):
     done = subprocess.run([fish, '--no-config', '-c', script.decode() + "\ncomplete -C 'kvctl cluster co'\ncomplete -C 'kvctl get -o '"],
                           env={**ctl.environment, 'HOME': ctl.base, 'PATH': path_with_kvctl(ctl)},
                           stdout=subprocess.PIPE, check=True, encoding='utf-8')
-    equal(done.stdout.splitlines(), ['commit\tlet the staged change begin', 'json', 'jsonl', 'raw', 'table'])
+    equal(done.stdout.splitlines(), ['commit\tstart the staged membership change', 'json', 'jsonl', 'raw', 'table'])
 
 
 # ---- Manual pages ------------------------------------------------------------------------------------------------------

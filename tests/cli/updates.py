@@ -72,7 +72,7 @@ def numbers_are_added_to(c):
     c.must('put', 'n/2', 'text', '-c', 'strong')
     code, _, talk = c.run('incr', 'n/2')
     equal(code, 4)
-    contains(talk, 'number')
+    contains(talk, 'integer')
     equal(c.must('get', 'n/2', '-c', 'strong'), b'text')
     c.must('put', 'n/3', str(2**63 - 2), '-c', 'strong')
     equal(c.must('incr', 'n/3'), b'9223372036854775807\n')
@@ -165,7 +165,7 @@ def what_became_of_a_write_is_told(c):
 
 
 def a_strong_write_in_doubt_tells_its_id(c):
-    """One node alone sends what it cannot finish, and the client gives up. Nodes that were killed have forgotten what they saw."""
+    """One node alone sends what it cannot finish, and the client gives up. Restarted nodes decide from their records on disk."""
     forgotten = another_id(c.json('incr', 'd/1', '--receipt')['id'])
     c.kill('n2')
     c.kill('n3')
@@ -183,7 +183,7 @@ def a_strong_write_in_doubt_tells_its_id(c):
     if row.get('in_doubt'):
         told = c.run('outcome', row['id'], '--timeout', '10s')[1]
         equal(told in (b'committed\n', b'not_applied\n', b'expired\n'), True)
-    equal(c.run('outcome', forgotten, '--timeout', '10s')[:2], (8, b'expired\n'))
+    equal(c.run('outcome', forgotten, '--timeout', '10s')[:2], (3, b'not_applied\n'))
 
 
 def a_session_never_sees_less_than_it_wrote(c):

@@ -38,9 +38,9 @@ def nodes_of_two_releases_serve_and_nothing_new_is_used(ctl):
     wait_for_state(ctl, ('rolling', 3, [4, 3, 3]))
     contains(ctl.must('upgrade', 'status').decode(), 'only some nodes support a higher feature level')
     found = {f['rule']: f['what'] for f in ctl.json('doctor')['findings']}
-    contains(found['versions.mixed'], 'n1 runs version next and n2 version ')
+    contains(found['versions.mixed'], 'n1 runs version next, but n2 runs version ')
     code, out, _ = ctl.run('upgrade', 'finalize', '--plan')
-    equal((code, 'nothing: some nodes can do more than others' in out.decode()), (11, True))
+    equal((code, 'nothing: only some nodes support a higher feature level' in out.decode()), (11, True))
     code, _, talk = ctl.run('upgrade', 'finalize')
     equal(code, 11)
     contains(talk, 'upgrade every node first')
@@ -63,7 +63,7 @@ def the_end_is_said_by_an_operator_and_is_for_ever(ctl):
     contains(ctl.must('upgrade', 'status').decode(), 'kvctl upgrade finalize')  # nothing was done
     ctl.must('upgrade', 'finalize')
     wait_for_state(ctl, ('final', 4, [4, 4, 4]))
-    contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'nothing: the cluster uses what every node can do')
+    contains(ctl.must('upgrade', 'finalize', '--plan').decode(), 'nothing: the cluster uses the highest feature level')
     ctl.kill('n3')
     code, _, talk = ctl.run('dev', 'start', 'n3', '--dir', ctl.dir)
     equal(code != 0, True)
