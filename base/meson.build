@@ -7,6 +7,7 @@ base_sources = files(
   'buf.c',
   'clock.c',
   'cover.c',
+  'decimal.c',
   'duration.c',
   'fd.c',
   'hash.c',

@@ -43,7 +43,15 @@
 	F(BYTES, 52, r->prefix)                                                                                    \
 	F(U32, 53, r->limit)                                                                                       \
 	F(BOOL, 54, r->raw)                                                                                        \
-	F(BOOL, 55, r->all_buckets)
+	F(BOOL, 55, r->all_buckets)                                                                                \
+	F(ENUM, 56, r->update.action)                                                                              \
+	F(U64, 57, r->update.expires_ms)                                                                           \
+	F(BOOL, 58, r->update.keep_ttl)                                                                            \
+	F(U32, 59, r->update.if_ttl)                                                                               \
+	F(BOOL, 60, r->update.if_match)                                                                            \
+	F(U32, 61, r->update.match_size)                                                                           \
+	F(U32, 62, r->update.offset)                                                                               \
+	F(BOOL, 63, r->update.want_old)
 
 enum kv_status codec_write_request(struct codec_out *out, const struct msg *m)
 {
@@ -254,7 +262,10 @@ static enum kv_status cut_values(struct codec_in *codec, const struct msg_result
 	F(TIMELINE, 18, r->timeline)                                                                               \
 	F(ITEMS, 50, *r)                                                                                           \
 	F(CURSOR, 51, r->cursor)                                                                                   \
-	F(BOOL, 52, r->all_buckets)
+	F(BOOL, 52, r->all_buckets)                                                                                \
+	F(U32, 56, r->update.refusal)                                                                              \
+	F(BOOL, 57, r->update.existed)                                                                             \
+	F(BOOL, 58, r->update.lost)
 
 /* Indexes of nodes, one after the other in one field. */
 #define WIRE_PUT_ROW(number, field) put_row(w, number, &(field))

@@ -35,7 +35,8 @@ enum kv_status body_check_request(const struct msg *m)
 	CHECK(valid(r->level <= LEVEL_STRONG));
 	CHECK(valid(r->acks <= ACKS_ALL));
 	CHECK(valid(r->deadline_ms <= DEADLINE_MAX_MS));
-	CHECK(valid(r->ttl_ms <= TTL_MS_MAX));
+	CHECK(valid(r->ttl_ms <= TTL_MS_MAX && r->update.expires_ms <= TTL_MS_MAX));
+	CHECK(valid(r->update.match_size <= r->value.size));
 	CHECK(at_most(r->session.size, SESSION_TOKEN_SIZE_MAX));
 	CHECK(valid(r->partition < PARTITIONS_MAX));
 	CHECK(at_most(r->cursor.size, CURSOR_SIZE_MAX));

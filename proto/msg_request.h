@@ -6,6 +6,7 @@
 #define KV_PROTO_MSG_REQUEST_H
 
 #include "proto/msg_types.h"
+#include "proto/msg_update.h"
 
 enum hello_kind { HELLO_CLIENT = 1, HELLO_PEER = 2, HELLO_KINDS /* their end */ };
 
@@ -100,7 +101,7 @@ struct msg_timeline {
 struct msg_request {
 	uint32_t bucket; /* 0 = default */
 	struct slice key;
-	struct slice value;  /* PUT, CAS, APPEND: raw bytes outside the meta part */
+	struct slice value;  /* PUT, CAS, APPEND, UPDATE: raw bytes outside the meta part */
 	uint64_t value_hash; /* XXH3 of value computed by the client; 0 = none given */
 	enum msg_level level;
 	enum msg_acks acks;
@@ -118,7 +119,8 @@ struct msg_request {
 	bool has_expected_hash;
 	uint64_t expected_hash; /* XXH3 that the present value must have */
 	bool if_present;
-	int64_t delta;        /* ADD */
+	int64_t delta; /* ADD, UPDATE */
+	struct msg_update update;
 	struct slice session; /* token */
 	struct trace_context trace;
 	bool timeline_wanted;
@@ -191,9 +193,10 @@ struct msg_result {
 	uint64_t value_hash;
 	uint64_t expires_ms;
 	enum msg_outcome outcome; /* OUTCOME */
-	uint32_t staleness_ms;    /* reads: the value is at most that old, rounded up; 0 = not known */
-	bool try_other;           /* another replica may be better connected */
-	uint16_t row_count;       /* with KV_STALE: the replicas of the key's partition */
+	struct msg_update_result update;
+	uint32_t staleness_ms; /* reads: the value is at most that old, rounded up; 0 = not known */
+	bool try_other;        /* another replica may be better connected */
+	uint16_t row_count;    /* with KV_STALE: the replicas of the key's partition */
 	node_id row[ROW_MAX];
 	struct slice session;
 	const struct msg_receipt *receipt;   /* NULL: none */

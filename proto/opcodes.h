@@ -42,6 +42,7 @@
 	X(APPEND,         0x010B, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_UPDATE | HAS_VALUE) \
 	X(OUTCOME,        0x010C, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_READ | IS_STRONG) \
 	X(LEDGER,         0x010D, REQUEST,      RESULT,      BOTH,     SCAN,    PARTITION, IS_OPERATION | HAS_PAGE) \
+	X(UPDATE,         0x010E, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_UPDATE | HAS_VALUE) \
 	/* 0x02xx: from a coordinator to a replica */ \
 	X(READ,           0x0201, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
 	X(PUSH,           0x0202, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, HAS_RECORD) \

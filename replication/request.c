@@ -40,9 +40,10 @@ static enum kv_status check_strong(const struct msg *m, const char **ret_text)
 	bool changes = m->opcode == OP_ADD || m->opcode == OP_APPEND;
 	bool only_strong = conditional || r->fence != 0 || opcode_has(m->opcode, IS_STRONG);
 	if (only_strong && request_level(m) != LEVEL_STRONG)
-		*ret_text = "conditions, fencing tokens, CAS, ADD, APPEND and OUTCOME need level strong";
-	else if (conditional && m->opcode != OP_PUT && m->opcode != OP_CAS && m->opcode != OP_DEL)
-		*ret_text = "only PUT, CAS and DEL take conditions";
+		*ret_text = "conditions, fencing tokens, CAS, ADD, APPEND, UPDATE and OUTCOME need level strong";
+	else if (conditional && m->opcode != OP_PUT && m->opcode != OP_CAS && m->opcode != OP_DEL &&
+		 m->opcode != OP_UPDATE)
+		*ret_text = "only PUT, CAS, DEL and UPDATE take conditions";
 	else if (m->opcode == OP_CAS && !conditional)
 		*ret_text = "CAS needs a condition: a version, a value's hash, absent or present";
 	else if (changes && r->ttl_ms != 0)
@@ -69,6 +70,17 @@ static enum kv_status check_no_sync(const struct msg *m, const char **ret_text)
 	return KV_INVALID;
 }
 
+static enum kv_status check_update(const struct node_core *core, const struct msg *m, const char **ret_text)
+{
+	if (core->map->desc.feature_level < FEATURE_UPDATE) {
+		*ret_text =
+			"this operation needs feature level 3; upgrade every node, then run 'kvctl upgrade finalize'";
+		return KV_UNSUPPORTED;
+	}
+	*ret_text = change_update_flaw(&m->request);
+	return *ret_text ? KV_INVALID : KV_OK;
+}
+
 /** What is wrong with the request itself: KV_OK if nothing. */
 static enum kv_status check_request(const struct node_core *core, const struct msg *m, const char **ret_text)
 {
@@ -83,13 +95,16 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 		status = check_strong(m, ret_text);
 	if (status == KV_OK)
 		status = check_no_sync(m, ret_text);
+	if (status == KV_OK && m->opcode == OP_UPDATE)
+		status = check_update(core, m, ret_text);
 	if (status != KV_OK)
 		return status;
 	if (op_is_page(m->opcode)) {
 		*ret_text = "the partition number is out of range";
 		return r->partition < core->map->desc.partitions ? KV_OK : KV_INVALID;
 	}
-	if (r->value.size > core->config.value_size_max) {
+	size_t compared = m->opcode == OP_UPDATE ? r->update.match_size : 0;
+	if (r->value.size - compared > core->config.value_size_max) {
 		*ret_text = "the value is larger than this node's limit (limits.value_size)";
 		return KV_TOO_LARGE;
 	}

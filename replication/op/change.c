@@ -5,7 +5,20 @@
 
 #include "replication/op/op.h"
 
-bool change_needs_value(const struct op *op) { return op->opcode == OP_ADD || op->opcode == OP_APPEND; }
+const char change_too_large_text[] = "the value would exceed this node's size limit (limits.value_size)";
+
+bool change_needs_value(const struct op *op)
+{
+	const struct msg_update *u = &op->update;
+	if (op->opcode == OP_UPDATE)
+		return u->want_old || u->if_match || (u->action != UPDATE_SET && u->action != UPDATE_DELETE);
+	return op->opcode == OP_ADD || op->opcode == OP_APPEND;
+}
+
+bool change_deletes(const struct op *op)
+{
+	return op->opcode == OP_DEL || (op->opcode == OP_UPDATE && op->update.action == UPDATE_DELETE);
+}
 
 struct slice change_number(uint16_t opcode, uint64_t result, char text[CHANGE_NUMBER_SIZE])
 {
@@ -89,7 +102,7 @@ static bool change_append(struct op *op, const struct record *m, bool visible, u
 {
 	size_t before = visible ? m->value.size : 0, size = before + op->value->size;
 	if (size > value_size_max)
-		return fail(ret, KV_TOO_LARGE, "the value would exceed this node's size limit (limits.value_size)");
+		return fail(ret, KV_TOO_LARGE, change_too_large_text);
 	struct blob *made = blob_new_uninit(size);
 	if (made && before > 0)
 		memcpy(made->data, m->value.data, before);
@@ -98,25 +111,32 @@ static bool change_append(struct op *op, const struct record *m, bool visible, u
 	return write_value(op, m, visible, made, size, ret);
 }
 
-bool change_evaluate(struct op *op, const struct record *m, bool visible, uint64_t fence, uint32_t value_size_max,
+bool change_evaluate(struct op *op, const struct record *m, bool visible, const struct change_limits *limits,
 		     struct change *ret)
 {
-	if (op->fence != 0 && op->fence < fence)
-		return fail(ret, KV_CONDITION_FAILED, "a higher fencing token was used on the key");
-	const char *broken = broken_condition(&op->condition, m, visible);
+	bool fenced = op->fence != 0 && op->fence < limits->fence;
+	const char *broken = fenced ? "a higher fencing token was used on the key"
+				    : broken_condition(&op->condition, m, visible);
+	*ret = (struct change){.status = broken ? KV_CONDITION_FAILED : KV_OK, .text = broken};
+	if (op->opcode == OP_UPDATE) {
+		if (broken)
+			ret->update.refusal = fenced ? REFUSAL_FENCE : REFUSAL_CONDITION;
+		return change_update(op, visible ? m : NULL, limits, ret);
+	}
 	if (broken)
-		return fail(ret, KV_CONDITION_FAILED, broken);
+		return true;
 	switch (op->opcode) {
 	case OP_ADD:
 		return change_add(op, m, visible, ret);
 	case OP_APPEND:
-		return change_append(op, m, visible, value_size_max, ret);
+		return change_append(op, m, visible, limits->value_size_max, ret);
 	case OP_DEL:
-		*ret = (struct change){.status = KV_OK, .tombstone = true};
+		ret->tombstone = true;
 		return true;
 	default:
 		KV_ASSERT(op->opcode == OP_PUT || op->opcode == OP_CAS);
-		*ret = (struct change){.status = KV_OK, .value = op->value};
+		ret->value = op->value;
+		ret->expires_ms = op->ttl_ms ? limits->now_ms + op->ttl_ms : 0;
 		return true;
 	}
 }

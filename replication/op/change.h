@@ -17,18 +17,40 @@ struct change {
 	bool tombstone;
 	struct blob *value;  /* borrowed: op->value or op->made; NULL for a tombstone */
 	uint64_t result;     /* as the record keeps it */
-	uint64_t expires_ms; /* ADD, APPEND: the present end of life, which stays */
+	uint64_t expires_ms; /* of the new value; 0: never */
+	/* UPDATE: its response. The value is borrowed from the record or the operation. */
+	struct msg_update_result update;
+	struct slice returned;
+};
+
+/** What a change depends on besides the operation and the record. */
+struct change_limits {
+	uint64_t fence;  /* of the key */
+	uint64_t now_ms; /* on the cluster's clock */
+	uint32_t value_size_max;
 };
 
 /** True if the present value's bytes decide. */
 bool change_needs_value(const struct op *op);
 
 /**
- * Judges OP on the record M, whose value a reader sees if VISIBLE, on a key with fence FENCE. Sets op->made where a value has
- * to be made. False when out of memory.
+ * Judges OP on the record M, whose value a reader sees if VISIBLE. Sets op->made where a value has to be made.
+ * False when out of memory.
  */
-MUST_USE bool change_evaluate(struct op *op, const struct record *m, bool visible, uint64_t fence,
-			      uint32_t value_size_max, struct change *ret);
+MUST_USE bool change_evaluate(struct op *op, const struct record *m, bool visible,
+			      const struct change_limits *limits, struct change *ret);
+
+/** The part of change_evaluate for UPDATE. OLD is NULL if the key is absent. C has the verdict on fence and conditions. */
+MUST_USE bool change_update(struct op *op, const struct record *old, const struct change_limits *limits,
+			    struct change *c);
+
+/** Why the UPDATE request R is invalid, or NULL. Static storage. */
+const char *change_update_flaw(const struct msg_request *r);
+
+/** True if OP removes its key's value, whatever that is. */
+bool change_deletes(const struct op *op);
+
+extern const char change_too_large_text[];
 
 /** Largest text of change_number. */
 #define CHANGE_NUMBER_SIZE 24u

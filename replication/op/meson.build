@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
   'change.c',
+  'change_update.c',
   'fate.c',
   'hints.c',
   'level.c',
@@ -18,6 +19,7 @@ replication_sources += files(
   'op_scan.c',
   'op_trace.c',
   'op_update.c',
+  'recall.c',
   'receipt.c',
   'staleness.c',
   'turn.c',

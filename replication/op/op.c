@@ -7,6 +7,7 @@
 #include "replication/op/hints.h"
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
+#include "replication/op/recall.h"
 #include "replication/op/receipt.h"
 #include "replication/op/staleness.h"
 #include "replication/op/turn.h"
@@ -46,7 +47,7 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	const struct msg_request *r = &m->request;
 	struct op *op = pool_take(&core->op_pool);
 	struct blob *key = blob_new(r->key);
-	bool has_value = m->opcode == OP_PUT || m->opcode == OP_CAS || m->opcode == OP_APPEND;
+	bool has_value = opcode_has(m->opcode, HAS_VALUE);
 	struct blob *value = has_value ? blob_new(r->value) : NULL;
 	if (!op || !key || (has_value && !value)) {
 		pool_give(&core->op_pool, op);
@@ -73,6 +74,7 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 					      .expected = r->expected,
 					      .hash = r->expected_hash};
 	op->delta = r->delta;
+	op->update = r->update;
 	op->bucket = r->bucket;
 	op->key = key;
 	op->value = value;
@@ -143,6 +145,7 @@ void op_free(struct node_core *core, struct op *op)
 		iheap_remove(&core->timers, &op->timer);
 	blob_unref(op->key);
 	blob_unref(op->made);
+	recall_release(core, op);
 	drop_value(core, op);
 	free_copy(op->handed);
 	free_copy(op->eventual);
@@ -266,7 +269,8 @@ bool op_lacks_room(const struct node_core *core, const struct op *op)
 	uint32_t low = 0;
 	for (uint32_t i = 0; i < op->row.count; i++)
 		low |= detector_disk_is_low(core, op->row.nodes[i]) ? 1u << i : 0;
-	bool stores = op->opcode != OP_DEL && op->opcode != OP_GET && op->opcode != OP_OUTCOME;
+	bool keeps = op->opcode == OP_UPDATE && op->update.action == UPDATE_KEEP; /* each replica decides */
+	bool stores = !change_deletes(op) && !keeps && op->opcode != OP_GET && op->opcode != OP_OUTCOME;
 	if (low == 0 || !stores)
 		return false;
 	uint32_t reachable = op_reachable(core, op);
@@ -389,7 +393,7 @@ void op_hint(struct node_core *core, struct op *op, uint32_t position)
 	op->hinted |= 1u << position;
 	staleness_hinted(core, op->row.nodes[position], op->started_us);
 	hints_add(core, op->row.nodes[position], op->partition, op->leaf, op->bucket, blob_slice(op->key),
-		  op->version, op->level == LEVEL_STRONG, op->opcode == OP_DEL);
+		  op->version, op->level == LEVEL_STRONG, change_deletes(op));
 }
 
 void op_finish_write(struct node_core *core, struct op *op)
@@ -458,6 +462,8 @@ void op_answer_written(struct node_core *core, struct op *op, struct version ver
 		m->result.value = actions_copy_slice(core->out, number);
 		m->result.value_hash = hash64(m->result.value);
 	}
+	if (op->opcode == OP_UPDATE)
+		recall_fill(core, op, version, result, m);
 	op_answer(core, op, m);
 }
 

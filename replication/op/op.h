@@ -16,6 +16,7 @@
 #include "replication/op/change.h"
 
 struct op;
+struct recall_note;
 struct turn;
 
 /** Hears of the end of an internal read. */
@@ -120,6 +121,7 @@ struct op {
 	uint64_t fence;
 	struct op_condition condition;
 	int64_t delta;
+	struct msg_update update;
 	uint32_t bucket;
 	struct blob *key;
 	struct blob *value; /* as sent; NULL for what sends none */
@@ -191,9 +193,11 @@ struct op {
 	bool fenced; /* a replica holds a fence */
 	uint32_t forgotten_count;
 	struct version forgotten[DIRECT_TRIES_MAX]; /* attempts that the answers to them proved dead */
-	struct blob *made;                          /* ADD, APPEND: the new value */
+	struct blob *made;                          /* ADD, APPEND, UPDATE: the new value */
 	uint64_t result;                            /* of the attempt under way, as its record keeps it */
 	struct change failure;                      /* why it fails, while that is made stable */
+	struct recall_note *notes;                  /* UPDATE: the responses to its attempts (recall.h) */
+	char size_text[CHANGE_NUMBER_SIZE];         /* UPDATE: what an append or a splice returns */
 
 	/* its place among the ballots of this core on the key */
 	struct turn *turn; /* NULL: none */

@@ -92,6 +92,7 @@ void update_answer_failed(struct node_core *core, struct op *op)
 	bool visible = op_judge(core, op, op->asked_hlc) != SIGHT_HIDDEN;
 	struct msg *m = op_result(core, op, op->failure.status);
 	m->result.message = slice_str(op->failure.text);
+	m->result.update = op->failure.update;
 	if (visible) {
 		core_lend_value(core, m, op->best.value);
 		m->result.version = rec->org;
@@ -141,7 +142,7 @@ static void update_write(struct node_core *core, struct op *op, const struct rec
 	bool visible = sight == SIGHT_VISIBLE;
 	if (change_needs_value(op) && visible && !update_has_value(core, op, m))
 		return;
-	if (!change_evaluate(op, m, visible, op->fence_max, core->config.value_size_max, &c)) {
+	if (!update_change(core, op, m, visible, op->fence_max, &c)) {
 		op_fail(core, op, KV_OVERLOADED, /* in_doubt= */ op->retry || op->attempt_open,
 			"out of memory for the new value");
 		op_free(core, op);

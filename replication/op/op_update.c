@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/op/op_update_inside.h"
+#include "replication/op/recall.h"
 #include "replication/op/turn.h"
 
 static void update_prepare(struct node_core *core, struct op *op);
@@ -182,7 +183,7 @@ static void fill_same(const struct op *op, const struct record *m, struct record
 	r->expires_ms = m->expires_ms;
 }
 
-static void fill_change(struct node_core *core, const struct op *op, const struct change *c, struct record *r)
+static void fill_change(const struct op *op, const struct change *c, struct record *r)
 {
 	r->org = op->ballot;
 	r->tombstone = c->tombstone;
@@ -190,8 +191,7 @@ static void fill_change(struct node_core *core, const struct op *op, const struc
 	r->value = blob_slice(c->value);
 	r->value_size = (uint32_t)r->value.size;
 	r->value_hash = c->tombstone ? 0 : hash64(r->value);
-	/* The ballot may have been promised long before the write came. */
-	r->expires_ms = op->ttl_ms && !c->tombstone ? hlc_ms(core_clock(core)) + op->ttl_ms : c->expires_ms;
+	r->expires_ms = c->expires_ms;
 }
 
 /** Asks for the promise of the ballot after this one, where that pays. */
@@ -231,13 +231,15 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 		op->attempts[op->attempt_count++] = op->ballot;
 		op->attempt_open = true;
 		op->version = op->ballot;
+		if (op->opcode == OP_UPDATE)
+			recall_note(core, op, c);
 	}
 	record_lineage(m, op->ballot.hlc, lin, r);
 	if (BUGGIFY(core, lineage_short))
 		record_lineage_shorten(r, (uint32_t)rng_below(&core->rng, 2));
 	if (c && c->status == KV_OK) {
 		r->fence = MAX(r->fence, op->fence);
-		fill_change(core, op, c, r);
+		fill_change(op, c, r);
 		core_lend_value(core, req, c->value);
 		update_plan_next(core, op, &req->replica);
 	} else if (kind == ACCEPT_EVENTUAL) {
@@ -349,8 +351,7 @@ static bool update_by_promise(struct node_core *core, struct op *op)
 	if (!op_reaches_majority(core, op))
 		return false;
 	/* A failed condition may not be answered from here: someone else may have taken the promise back. */
-	if (!change_evaluate(op, base, !base->tombstone, base->fence, core->config.value_size_max, &c) ||
-	    c.status != KV_OK)
+	if (!update_change(core, op, base, !base->tombstone, base->fence, &c) || c.status != KV_OK)
 		return false;
 	op->asked_hlc = op->ballot.hlc;
 	COVER(update_by_promise);

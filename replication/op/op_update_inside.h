@@ -8,6 +8,15 @@
 /** A strong read that needs a ballot: it writes no value of its own. */
 static inline bool update_is_read(const struct op *op) { return op->opcode == OP_GET; }
 
+/** change_evaluate with this node's limits. A time to live starts now, since the ballot may have been promised long ago. */
+MUST_USE static inline bool update_change(const struct node_core *core, struct op *op, const struct record *m,
+					  bool visible, uint64_t fence, struct change *ret)
+{
+	struct change_limits limits = {
+		.fence = fence, .now_ms = hlc_ms(core_clock(core)), .value_size_max = core->config.value_size_max};
+	return change_evaluate(op, m, visible, &limits, ret);
+}
+
 /** Next ballot after a while, unless no majority can be reached or time is up. */
 void update_again(struct node_core *core, struct op *op);
 

@@ -17,8 +17,7 @@ void staleness_release(struct node_core *core)
 
 static bool is_write(const struct op *op)
 {
-	return op->opcode == OP_PUT || op->opcode == OP_DEL || op->opcode == OP_CAS || op->opcode == OP_ADD ||
-	       op->opcode == OP_APPEND || (op->opcode == OP_OUTCOME && !version_is_none(op->version));
+	return opcode_has(op->opcode, IS_WRITE) || (op->opcode == OP_OUTCOME && !version_is_none(op->version));
 }
 
 /** True if OP was acknowledged and neither NODE nor a hint has it yet. */

@@ -19,6 +19,7 @@
 	X(CAS, "cas", OP_CAS)                                                                                      \
 	X(INCR, "incr", OP_ADD)                                                                                    \
 	X(APPEND, "append", OP_APPEND)                                                                             \
+	X(UPDATE, "update", OP_UPDATE)                                                                             \
 	X(OUTCOME, "outcome", OP_OUTCOME)                                                                          \
 	X(SCAN, "scan", OP_SCAN)                                                                                   \
 	X(LEDGER, "ledger", OP_LEDGER)
