@@ -93,7 +93,7 @@ def a_node_that_waits_for_its_clock_is_not_ready(ctl):
     try:
         told = found(ctl, 'node.not_ready')
         equal(told['subject'], 'n2')
-        contains(told['what'], 'is not serving requests')
+        contains(told['what'], 'refuses requests that write')
     finally:
         start.wait(60)
     restart(ctl, 'n2')

@@ -166,7 +166,7 @@ def a_setting_of_the_cluster_is_everywhere_and_stays(ctl):
     equal((code, [(r['node'], r['value'], r['source']) for r in json.loads(out)]), (0, [('all', '150m', 'cluster')]))
     contains(talk, 'in effect on the whole cluster')
     found = rules(ctl, 10)['settings.deletes_keep']
-    equal((found['subject'], found['next']), ('cluster', 'kvctl config set deletes.keep 4h'))
+    equal((found['subject'], found['next']), ('cluster', 'run kvctl config set deletes.keep 4h'))
     config = os.path.join(ctl.dir, 'n3', 'kvd.yaml')
     with open(config, encoding='utf-8') as file:
         before = file.read()

@@ -326,7 +326,7 @@ def survivors_go_on_when_told_to(ctl):
         ctl.kill(node)
     code, _, talk = ctl.run(*words, 'other')
     equal(code, 11)
-    contains(talk, 'not of "other"')
+    contains(talk, 'not "other"')
     code, out, talk = ctl.run(*words, 'dev')
     equal(code, 11)
     contains(talk, 'nothing was changed')

@@ -96,7 +96,7 @@ def mistakes_with_contexts_are_told(ctl):
     ctl.must('ctx', 'add', 'prod')
     for words, says in [(['get', 'k', '--context', 'prdo'], 'did you mean "prod"?'), (['ctx', 'use', 'x'], 'context "x" does not exist'),
                         (['ctx', 'rm', 'x'], 'context "x" does not exist'), (['ctx', 'add', 'a b'], 'letters'),
-                        (['ctx', 'add', 'default'], 'not "default"'), (['ctx', 'add', 'y', '--timeout', 'soon'], 'expected a duration'),
+                        (['ctx', 'add', 'default'], 'cannot be "default"'), (['ctx', 'add', 'y', '--timeout', 'soon'], 'expected a duration'),
                         (['ctx'], 'ctx add, ctx use, ctx ls, ctx rm')]:
         code, _, talk = ctl.run(*words)
         equal(code, 2)
