@@ -368,8 +368,8 @@ static const struct command table[] = {
 	 "Repeating it also brings back keys deleted in the meantime. Restore each backup into a separate\n"
 	 "cluster.\n"
 	 "kvctl runs kvd to read the files. It looks for it in $KVD, next to kvctl, then in PATH.\n",
-	 ASK | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES), DOCUMENTS, OUTPUT_TABLE, 10000, 1, -1,
-	 cmd_backup_restore},
+	 ASK | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES) | FLAG_BIT(FLAG_ENCRYPTION_KEY_FILE), DOCUMENTS,
+	 OUTPUT_TABLE, 10000, 1, -1, cmd_backup_restore},
 	{CLUSTER, "upgrade status", "", "show each node's version and the cluster's feature level",
 	 "The state is one of:\n"
 	 "  final     the cluster uses the highest feature level that its nodes support\n"

@@ -100,6 +100,8 @@ node:
 #  write_buffer_size: 4MiB
   # lz4 or zstd. zstd uses a third less disk space and twice the CPU during compaction.
 #  compression: lz4
+  # File with the key that encrypts stored values: 64 hexadecimal digits, readable only by its owner. See docs/encryption.md.
+#  encryption_key_file: ""
   # Number of threads for disk reads and scans.
 #  reader_threads: 2
 

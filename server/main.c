@@ -13,6 +13,7 @@
 #include "base/mutant.h"
 #include "net/tls.h"
 #include "server/backup/backup_read.h"
+#include "server/backup/encryption.h"
 #include "server/backup/recovery.h"
 #include "server/backup/salvage.h"
 #include "server/config/config.h"
@@ -41,7 +42,10 @@ struct options {
 	bool read_backup;
 	bool salvage;
 	bool fences;
-	char **backups; /* directories */
+	const char *key_files; /* of --read-backup and --salvage */
+	bool encrypt, decrypt;
+	const char *old_key_file; /* of --rotate-key */
+	char **backups;           /* directories */
 	int backup_count;
 };
 
@@ -49,8 +53,9 @@ static const char usage[] =
 	"Usage: kvd --config FILE\n"
 	"       kvd --dev [--config FILE]\n"
 	"       kvd --config FILE --unsafe-recover --survivors LIST --cluster NAME [--yes]\n"
-	"       kvd --read-backup DIR... [--fences] [--yes]\n"
-	"       kvd --salvage DATA_DIR BACKUP_DIR\n\n"
+	"       kvd --config FILE --encrypt | --decrypt | --rotate-key OLD_KEY_FILE\n"
+	"       kvd --read-backup DIR... [--fences] [--yes] [--encryption-key-file LIST]\n"
+	"       kvd --salvage DATA_DIR BACKUP_DIR [--encryption-key-file FILE]\n\n"
 	"Run one node of a kvd cluster. SIGTERM or SIGINT stops it after requests in flight finish.\n"
 	"SIGHUP reloads the settings that can change at run time.\n\n"
 	"  -c, --config FILE   configuration file (YAML); docs/configuration.md lists the keys\n"
@@ -69,7 +74,13 @@ static const char usage[] =
 	"  --read-backup       merge the backup directories of several nodes and print the values for kvctl load.\n"
 	"                      With --yes, continue even if a partition lacks a quorum of replicas among them\n"
 	"  --fences            with --read-backup, also print fencing tokens, as tombstones for deleted keys\n"
-	"  --salvage           copy the intact data of a stopped node's damaged DATA_DIR to a new backup, BACKUP_DIR\n\n"
+	"  --salvage           copy the intact data of a stopped node's damaged DATA_DIR to a new backup, BACKUP_DIR\n"
+	"  --encryption-key-file LIST\n"
+	"                      key files for encrypted data, separated by commas\n\n"
+	"Encryption at rest, with the key in storage.encryption_key_file (see docs/encryption.md):\n"
+	"  --encrypt           encrypt the data of a stopped node and delete the unencrypted files\n"
+	"  --decrypt           turn encryption off again on a stopped node\n"
+	"  --rotate-key FILE   change from the old key in FILE to the configured key; the node may be running\n\n"
 	"An environment variable KVD_<SECTION>_<KEY> overrides that key, for example KVD_NODE_DATA_DIR.\n";
 
 static const char mutant_variable[] = "KVD_MUTANT";
@@ -90,6 +101,24 @@ static int check_recovery(const struct options *o)
 	return EXIT_USAGE;
 }
 
+/** -1, or the exit code if the flags of encryption do not fit the others. */
+static int check_encryption(const struct options *o)
+{
+	int commands = o->encrypt + o->decrypt + (o->old_key_file != NULL);
+	bool reads = o->read_backup || o->salvage;
+	const char *problem = NULL;
+	if (commands > 1 ||
+	    (commands == 1 && (reads || o->recover || o->dev || o->check_only || o->moved || !o->config_file)))
+		problem =
+			"--encrypt, --decrypt and --rotate-key need --config and cannot be combined with another mode";
+	else if (o->key_files && !reads)
+		problem =
+			"--encryption-key-file needs --read-backup or --salvage; a node uses storage.encryption_key_file";
+	if (problem)
+		fprintf(stderr, "kvd: %s\nTry kvd --help.\n", problem);
+	return problem ? EXIT_USAGE : -1;
+}
+
 /** Returns -1 to go on, or the exit code. */
 static int parse_options(int argc, char **argv, struct options *ret)
 {
@@ -104,6 +133,10 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		OPT_FENCES,
 		OPT_VERSION,
 		OPT_SALVAGE,
+		OPT_KEY_FILES,
+		OPT_ENCRYPT,
+		OPT_DECRYPT,
+		OPT_ROTATE,
 		OPT_BACKUP
 	};
 	static const struct option known[] = {
@@ -119,6 +152,10 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		{"read-backup", no_argument, NULL, OPT_BACKUP},
 		{"fences", no_argument, NULL, OPT_FENCES},
 		{"salvage", no_argument, NULL, OPT_SALVAGE},
+		{"encryption-key-file", required_argument, NULL, OPT_KEY_FILES},
+		{"encrypt", no_argument, NULL, OPT_ENCRYPT},
+		{"decrypt", no_argument, NULL, OPT_DECRYPT},
+		{"rotate-key", required_argument, NULL, OPT_ROTATE},
 		{"help", no_argument, NULL, 'h'},
 		{0},
 	};
@@ -157,6 +194,18 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		case OPT_SALVAGE:
 			ret->salvage = true;
 			break;
+		case OPT_KEY_FILES:
+			ret->key_files = optarg;
+			break;
+		case OPT_ENCRYPT:
+			ret->encrypt = true;
+			break;
+		case OPT_DECRYPT:
+			ret->decrypt = true;
+			break;
+		case OPT_ROTATE:
+			ret->old_key_file = optarg;
+			break;
 		case OPT_VERSION:
 			printf("kvd %s\n", release.version);
 			return 0;
@@ -168,6 +217,8 @@ static int parse_options(int argc, char **argv, struct options *ret)
 			return EXIT_USAGE;
 		}
 	}
+	if (check_encryption(ret) >= 0)
+		return EXIT_USAGE;
 	ret->backups = argv + optind;
 	ret->backup_count = argc - optind;
 	if (ret->salvage && ret->backup_count == 2 && !ret->read_backup && !ret->recover)
@@ -292,6 +343,9 @@ static void warn_of_files(const struct config *c)
 		fprintf(stderr, "kvd would not start here: %s\n", err.message);
 	if (join_load_token(c, &join, &err) != KV_OK)
 		fprintf(stderr, "kvd would not join here: %s\n", err.message);
+	CLEANUP(master_keys_wipe) struct master_keys keys = {0};
+	if (master_keys_add(&keys, c->storage_encryption_key_file, &err) != KV_OK)
+		fprintf(stderr, "kvd would not start here: %s\n", err.message);
 	if (stat(c->node_data_dir, &info) == 0 && !S_ISDIR(info.st_mode))
 		fprintf(stderr, "kvd would not start here: node.data_dir %s is not a directory\n",
 			c->node_data_dir);
@@ -304,11 +358,12 @@ int main(int argc, char **argv)
 	int code = parse_options(argc, argv, &options);
 	if (code >= 0)
 		return code;
+	const char *key_files = options.key_files ? options.key_files : getenv("KVD_STORAGE_ENCRYPTION_KEY_FILE");
 	if (options.salvage)
-		return salvage_run(options.backups[0], options.backups[1]);
+		return salvage_run(options.backups[0], options.backups[1], key_files);
 	if (options.read_backup)
 		return backup_read_run(options.backups, (size_t)options.backup_count, options.recovery.confirmed,
-				       options.fences);
+				       options.fences, key_files);
 	char path[64];
 	const char *temporary = options.dev && !options.check_only ? dev_directory(path) : NULL;
 	CLEANUP(config_release) struct config config = {0};
@@ -322,6 +377,10 @@ int main(int argc, char **argv)
 		warn_of_files(&config);
 		printf("%s: good\n", options.config_file ? options.config_file : "configuration");
 		code = 0;
+	} else if (options.encrypt || options.decrypt) {
+		code = encryption_convert(&config, options.encrypt);
+	} else if (options.old_key_file) {
+		code = encryption_rotate(&config, options.old_key_file);
 	} else {
 		log_configure(config.log_level, config.log_format);
 		warn_of_strays();

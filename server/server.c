@@ -25,6 +25,7 @@
 #include "server/sys/files.h"
 #include "server/sys/release.h"
 #include "storage/keyspace.h"
+#include "storage/rocks_convert.h"
 #include "storage/rocks_space.h"
 #include "storage/store_rocks.h"
 
@@ -55,7 +56,10 @@ static uint64_t raise_descriptor_limit(uint64_t wanted, _Atomic uint64_t *ret_op
 
 static enum kv_status open_store(struct server *s, struct error *err)
 {
-	enum kv_status status = backup_dir_refuse(s->config->node_data_dir, err);
+	CLEANUP(master_keys_wipe) struct master_keys keys = {0};
+	enum kv_status status = master_keys_add(&keys, s->config->storage_encryption_key_file, err);
+	if (status == KV_OK)
+		status = backup_dir_refuse(s->config->node_data_dir, err);
 	if (status == KV_OK)
 		status = files_make_directory(s->config->node_data_dir, err);
 	if (status == KV_OK)
@@ -73,8 +77,11 @@ static enum kv_status open_store(struct server *s, struct error *err)
 							 .write_buffer_size = s->config->storage_write_buffer_size,
 							 .headroom = headroom,
 							 .compression = s->config->storage_compression,
-							 .create_if_missing = true},
+							 .create_if_missing = true,
+							 .keys = &keys},
 				  &s->store, err);
+	if (status == KV_OK)
+		status = rocks_convert_clean(buf_cstr(&path), err);
 	if (status == KV_OK) {
 		fatal_set_store(s->store, store_rocks_failure);
 		upkeep_init(&s->upkeep, s);
@@ -321,6 +328,7 @@ void server_start(struct server *s, bool form)
 		 L_STR("client", s->client_door.address), L_STR("peer", s->peer_door.address),
 		 L_STR("http", s->http_door.address[0] ? s->http_door.address : "off"),
 		 L_STR("data_dir", s->config->node_data_dir), L_U64("shards", s->shard_count),
+		 L_STR("encrypted", store_rocks_is_encrypted(s->store) ? "yes" : "no"),
 		 L_U64("epoch", s->in_cluster ? s->map.epoch : 0));
 	if (form && !s->in_cluster)
 		form_alone(s);

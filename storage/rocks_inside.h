@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/** What store_rocks.c, rocks_open.c and rocks_space.c share. */
+/** What store_rocks.c, rocks_open.c, rocks_space.c and rocks_convert.c share. */
 #ifndef KV_STORAGE_ROCKS_INSIDE_H
 #define KV_STORAGE_ROCKS_INSIDE_H
 
@@ -14,12 +14,16 @@ struct store_rocks {
 	struct store store; /* first: struct store is what callers hold */
 	rocksdb_t *db;
 	rocksdb_column_family_handle_t *probe; /* column family "default" */
+	rocksdb_column_family_handle_t *guard; /* column family "encrypted", or NULL */
 	rocksdb_column_family_handle_t *tables[STORE_TABLE_COUNT];
 	rocksdb_writeoptions_t *write_synced;
 	rocksdb_writeoptions_t *write_unsynced;
 	rocksdb_readoptions_t *read_any;
 	rocksdb_readoptions_t *read_cached;
 	rocksdb_writebatch_t *batch; /* store_write's, empty between its calls; or NULL */
+	struct cipher *cipher;       /* NULL: the store is not encrypted */
+	struct buf sealed;           /* store_write's scratch */
+	char *path;
 	struct rocks_pace pace;
 	int directory;             /* open, and locked unless the store is read-only; -1 before that */
 	struct sync_marker marker; /* inactive if the store is read-only */

@@ -11,6 +11,17 @@
 #define PROBE_KEY   "probe"
 #define PROBE_VALUE "a value that a read from memory alone must not shorten"
 
+/* An encrypted store has this empty column family. Releases without encryption do not know it and refuse the store. */
+#define GUARD_FAMILY "encrypted"
+
+static enum kv_status keyring_lost(const char *path, struct error *err)
+{
+	return error_set(err, KV_CORRUPT,
+			 "the store in %.90s is encrypted, but its file " KEYRING_FILE
+			 " is missing; copy it from a backup of this node, or replace the node",
+			 path);
+}
+
 /** Says what a failure to open means and frees RocksDB's text. */
 static enum kv_status open_error(const char *path, char *message, struct error *err)
 {
@@ -18,6 +29,8 @@ static enum kv_status open_error(const char *path, char *message, struct error *
 	if (strstr(message, "While lock file") || strstr(message, "lock hold by current process"))
 		status = error_set(err, KV_REFUSED,
 				   "the store in %s is open in another process; stop that process first", path);
+	else if (strstr(message, "Column families not opened: " GUARD_FAMILY))
+		status = keyring_lost(path, err);
 	else if (strstr(message, "Column families not opened"))
 		status = error_set(err, KV_VERSION, "the store in %s was written by a newer version (%.80s)", path,
 				   message);
@@ -31,32 +44,36 @@ static enum kv_status open_error(const char *path, char *message, struct error *
 
 static enum kv_status database_open(struct store_rocks *r, const struct rocks_config *config, struct error *err)
 {
-	enum { DEFAULT = STORE_TABLE_COUNT, COUNT };
+	enum { DEFAULT = STORE_TABLE_COUNT, GUARD, COUNT };
 	struct rocks_options options;
 	rocks_options_init(&options, config, r->pace.filter);
+	if (r->cipher)
+		rocks_options_skip_compression(&options);
 	char *message = NULL;
 	if (config->changes && !rocks_options_change(&options, config->changes, &message)) {
 		rocks_options_release(&options);
 		return open_error(config->path, message, err);
 	}
-	const char *names[COUNT] = {[DEFAULT] = "default"};
-	const rocksdb_options_t *each[COUNT] = {[DEFAULT] = options.db};
+	const char *names[COUNT] = {[DEFAULT] = "default", [GUARD] = GUARD_FAMILY};
+	const rocksdb_options_t *each[COUNT] = {[DEFAULT] = options.db, [GUARD] = options.db};
+	int count = r->cipher ? COUNT : GUARD;
 	for (size_t i = 0; i < STORE_TABLE_COUNT; i++) {
 		names[i] = rocks_table_name((enum store_table)i);
 		each[i] = options.tables[i];
 	}
 	rocksdb_column_family_handle_t *handles[COUNT] = {0};
 	r->db = config->read_only
-			? rocksdb_open_for_read_only_column_families(options.db, config->path, COUNT, names, each,
+			? rocksdb_open_for_read_only_column_families(options.db, config->path, count, names, each,
 								     handles,
 								     /* error_if_wal_file_exists= */ 0, &message)
-			: rocksdb_open_column_families(options.db, config->path, COUNT, names, each, handles,
+			: rocksdb_open_column_families(options.db, config->path, count, names, each, handles,
 						       &message);
 	rocks_options_release(&options);
 	if (message)
 		return open_error(config->path, message, err);
 	memcpy(r->tables, handles, sizeof r->tables);
 	r->probe = handles[DEFAULT];
+	r->guard = handles[GUARD];
 	rocks_pace_start(&r->pace, r->db, r->tables[STORE_DATA], rocks_data_files(config));
 	r->step_limit = rocks_step_limit(config);
 	return KV_OK;
@@ -119,7 +136,49 @@ static enum kv_status probe_check(struct store_rocks *r, bool read_only)
 	return any == KV_IO || any == KV_CORRUPT ? any : KV_INTERNAL;
 }
 
-/** Locks the directory, and makes sure that RocksDB will find in it all that was durable. */
+static bool has_guard(const char *path)
+{
+	rocksdb_options_t *options = rocksdb_options_create();
+	char *message = NULL;
+	size_t count = 0;
+	char **names = rocksdb_list_column_families(options, path, &count, &message);
+	bool found = false;
+	for (size_t i = 0; i < count; i++)
+		found |= strcmp(names[i], GUARD_FAMILY) == 0;
+	rocksdb_list_column_families_destroy(names, count);
+	rocksdb_free(message);
+	rocksdb_options_destroy(options);
+	return found;
+}
+
+/** Sets r->cipher if the store is encrypted. A NEW store gets its KEYRING here, before RocksDB writes any file. */
+static enum kv_status cipher_prepare(struct store_rocks *r, const struct rocks_config *c, bool is_new,
+				     struct error *err)
+{
+	CLEANUP(keyring_wipe) struct keyring ring = {0};
+	enum kv_status status = keyring_load(c->path, c->keys, &ring, err);
+	if (status == KV_NOT_FOUND) {
+		if (!c->keys || c->keys->count == 0)
+			return KV_OK;
+		if (!is_new && has_guard(c->path))
+			return keyring_lost(c->path, err);
+		if (!is_new && c->accept_unencrypted)
+			return KV_OK;
+		if (!is_new)
+			return error_set(
+				err, KV_REFUSED,
+				"storage.encryption_key_file is set, but the store in %.90s is not encrypted; "
+				"convert it with kvd --config FILE --encrypt, or remove the setting",
+				c->path);
+		cipher_key_generate(&ring.data_key);
+		status = keyring_store(c->path, &ring.data_key, &c->keys->keys[0], err);
+	}
+	if (status == KV_OK)
+		r->cipher = cipher_new(&ring.data_key);
+	return status;
+}
+
+/** Locks the directory, checks the key, and makes sure that RocksDB will find in it all that was durable. */
 static enum kv_status directory_open(struct store_rocks *r, const struct rocks_config *c, struct error *err)
 {
 	enum kv_status status = rocks_dir_open(c->path, c->create_if_missing, !c->read_only, &r->directory, err);
@@ -127,7 +186,9 @@ static enum kv_status directory_open(struct store_rocks *r, const struct rocks_c
 		return status;
 	status = rocks_dir_find_store(r->directory, c->path, err);
 	if (status == KV_NOT_FOUND && c->create_if_missing)
-		return KV_OK;
+		return cipher_prepare(r, c, /* is_new= */ true, err);
+	if (status == KV_OK)
+		status = cipher_prepare(r, c, /* is_new= */ false, err);
 	/* A checkpoint has no mark; a backup's list has the hashes of its files. */
 	return status == KV_OK && !c->read_only ? rocks_verify(r->directory, c->path, &r->torn, err) : status;
 }
@@ -144,6 +205,7 @@ enum kv_status store_rocks_open(const struct rocks_config *config, struct store 
 		c.memory = c.cache_size + ROCKS_MEMTABLES * c.write_buffer_size;
 	c.write_buffer_size = rocks_write_buffer_size(&c);
 	struct store_rocks *r = store_rocks_alloc();
+	r->path = xstrdup(c.path);
 	enum kv_status status = directory_open(r, &c, err);
 	if (status == KV_OK)
 		status = database_open(r, &c, err);

@@ -209,6 +209,14 @@ void rocks_options_init(struct rocks_options *o, const struct rocks_config *conf
 	o->tables[STORE_LEDGER] = table_options(o->cache, small, 4096, /* bloom= */ false);
 }
 
+void rocks_options_skip_compression(struct rocks_options *o)
+{
+	for (size_t i = 0; i < STORE_TABLE_COUNT; i++) {
+		rocksdb_options_set_compression(o->tables[i], rocksdb_no_compression);
+		rocksdb_options_set_bottommost_compression(o->tables[i], rocksdb_no_compression);
+	}
+}
+
 bool rocks_options_change(struct rocks_options *o, const char *text, char **message)
 {
 	rocksdb_options_t **each[] = {&o->db, &o->tables[STORE_DATA]};

@@ -28,6 +28,9 @@ void rocks_options_init(struct rocks_options *o, const struct rocks_config *conf
 			rocksdb_compactionfilter_t *filter);
 void rocks_options_release(struct rocks_options *o);
 
+/** For an encrypted store: ciphertext does not compress, and trying costs CPU. */
+void rocks_options_skip_compression(struct rocks_options *o);
+
 /** Files of the first level of STORE_DATA that are compacted together. */
 unsigned rocks_files_compacted(uint64_t write_buffer_size);
 

@@ -14,12 +14,19 @@ enum {
 	VALUE_FETCHED = 256,      /* bytes of a value; the processor finds the rest by itself */
 };
 
+/* Table numbers are cipher domains, which makes them part of an encrypted store's format. */
+_Static_assert(STORE_DATA == 0 && STORE_META == 1 && STORE_TREE == 2 && STORE_HINT == 3 && STORE_LEDGER == 4,
+	       "tables keep their numbers");
+
+#define NOT_AUTHENTIC "Corruption: an encrypted value failed authentication"
+
 struct store_scan {
 	struct store_rocks *r;
 	rocksdb_readoptions_t *options; /* lives as long as the iterator, which points into it */
 	rocksdb_iterator_t *iterator;
 	enum store_table table;
 	struct buf file_start; /* the next first key of a table file; empty: there is none */
+	struct buf value;      /* of the current row, decrypted */
 	size_t end_size;
 	bool started;
 	bool ended;
@@ -97,6 +104,8 @@ bool store_rocks_failure(struct store *s, struct error *ret)
 	return any;
 }
 
+bool store_rocks_is_encrypted(struct store *s) { return store_rocks_of(s)->cipher != NULL; }
+
 bool store_rocks_torn(struct store *s, struct rocks_torn *ret)
 {
 	const struct store_rocks *r = store_rocks_of(s);
@@ -118,11 +127,18 @@ static void batch_add(struct store_rocks *r, rocksdb_writebatch_t *batch, const 
 	KV_ASSERT(op->table < STORE_TABLE_COUNT);
 	KV_ASSERT(op->key.size > 0);
 	const char *key = (const char *)op->key.data;
-	if (op->remove)
+	if (op->remove) {
 		rocksdb_writebatch_delete_cf(batch, r->tables[op->table], key, op->key.size);
-	else
-		rocksdb_writebatch_put_cf(batch, r->tables[op->table], key, op->key.size,
-					  op->value.size > 0 ? (const char *)op->value.data : "", op->value.size);
+		return;
+	}
+	struct slice value = op->value;
+	if (r->cipher) {
+		buf_clear(&r->sealed);
+		cipher_seal(r->cipher, (uint8_t)op->table, op->key, value, &r->sealed);
+		value = buf_slice(&r->sealed);
+	}
+	rocksdb_writebatch_put_cf(batch, r->tables[op->table], key, op->key.size,
+				  value.size > 0 ? (const char *)value.data : "", value.size);
 }
 
 /** An error is never retried: the kernel forgets pages whose sync failed. */
@@ -172,16 +188,21 @@ static enum kv_status store_rocks_write(struct store *s, const struct store_op *
 	return message ? store_rocks_fail(r, "sync", message) : mark_synced(r);
 }
 
-/** Takes PINNED over. */
-static enum kv_status take_pinned(rocksdb_pinnableslice_t *pinned, struct buf *ret)
+/** Takes PINNED over, the stored value of KEY. KV_CORRUPT if it is not authentic. */
+static enum kv_status take_pinned(struct store_rocks *r, enum store_table table, struct slice key,
+				  rocksdb_pinnableslice_t *pinned, struct buf *ret)
 {
 	if (!pinned)
 		return KV_NOT_FOUND;
 	size_t size;
 	const char *value = rocksdb_pinnableslice_value(pinned, &size);
-	buf_append(ret, value, size);
+	bool authentic = true;
+	if (r->cipher)
+		authentic = cipher_open(r->cipher, (uint8_t)table, key, slice_of(value, size), ret);
+	else
+		buf_append(ret, value, size);
 	rocksdb_pinnableslice_destroy(pinned);
-	return KV_OK;
+	return authentic ? KV_OK : KV_CORRUPT;
 }
 
 static enum kv_status store_rocks_get(struct store *s, enum store_table table, struct slice key, bool cache_only,
@@ -206,7 +227,8 @@ static enum kv_status store_rocks_get(struct store *s, enum store_table table, s
 		rocksdb_free(message);
 		return KV_AGAIN;
 	}
-	return take_pinned(pinned, ret);
+	enum kv_status status = take_pinned(r, table, key, pinned, ret);
+	return status == KV_CORRUPT ? store_rocks_fail(r, "read", xstrdup(NOT_AUTHENTIC)) : status;
 }
 
 /** No failure of the store: it is told, and whoever needs the key finds out for himself. */
@@ -221,7 +243,7 @@ static enum kv_status store_rocks_look(struct store *s, enum store_table table, 
 	rocksdb_pinnableslice_t *pinned = rocksdb_get_pinned_cf(r->db, r->read_any, r->tables[table],
 								(const char *)key.data, key.size, &message);
 	if (!message)
-		return take_pinned(pinned, ret);
+		return take_pinned(r, table, key, pinned, ret);
 	KV_ASSERT(!pinned);
 	enum kv_status status = rocks_status_of(message) == KV_CORRUPT ? KV_CORRUPT : KV_IO;
 	rocksdb_free(message);
@@ -308,7 +330,16 @@ static bool store_rocks_scan_next(struct store_scan *scan, struct store_row *ret
 	*ret_status = check_files_passed(scan, slice_of(key, key_size));
 	if (*ret_status != KV_OK)
 		return false;
-	*ret = (struct store_row){.key = slice_of(key, key_size), .value = slice_of(value, value_size)};
+	struct store_row row = {.key = slice_of(key, key_size), .value = slice_of(value, value_size)};
+	if (scan->r->cipher) {
+		buf_clear(&scan->value);
+		if (!cipher_open(scan->r->cipher, (uint8_t)scan->table, row.key, row.value, &scan->value)) {
+			*ret_status = store_rocks_fail(scan->r, "scan", xstrdup(NOT_AUTHENTIC));
+			return false;
+		}
+		row.value = buf_slice(&scan->value);
+	}
+	*ret = row;
 	return true;
 }
 
@@ -317,6 +348,7 @@ static void store_rocks_scan_close(struct store_scan *scan)
 	rocksdb_iter_destroy(scan->iterator);
 	rocksdb_readoptions_destroy(scan->options);
 	buf_release(&scan->file_start);
+	buf_release(&scan->value);
 	uint64_t before = atomic_fetch_sub_explicit(&scan->r->scans_open, 1, memory_order_relaxed);
 	KV_ASSERT(before > 0);
 	free(scan);
@@ -413,6 +445,8 @@ void store_rocks_free(struct store_rocks *r)
 			rocksdb_column_family_handle_destroy(r->tables[i]);
 	if (r->probe)
 		rocksdb_column_family_handle_destroy(r->probe);
+	if (r->guard)
+		rocksdb_column_family_handle_destroy(r->guard);
 	if (r->db)
 		rocksdb_close(r->db);
 	sync_marker_end(&r->marker, /* clean= */ store_rocks_failed(r) == KV_OK);
@@ -420,6 +454,9 @@ void store_rocks_free(struct store_rocks *r)
 		close(r->directory);
 	if (r->batch)
 		rocksdb_writebatch_destroy(r->batch);
+	cipher_free(r->cipher);
+	buf_release(&r->sealed);
+	free(r->path);
 	rocks_pace_release(&r->pace);
 	rocks_starts_release(&r->starts);
 	rocksdb_writeoptions_destroy(r->write_synced);
@@ -445,7 +482,7 @@ enum kv_status store_rocks_checkpoint(struct store *s, const char *path, struct 
 	if (checkpoint)
 		rocksdb_checkpoint_object_destroy(checkpoint);
 	if (!message)
-		return KV_OK;
+		return r->cipher ? keyring_copy(r->path, path, err) : KV_OK;
 	enum kv_status status =
 		error_set(err, KV_IO, "cannot create a checkpoint in %.100s: %.100s", path, message);
 	rocksdb_free(message);

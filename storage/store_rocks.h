@@ -6,6 +6,9 @@
  * options are set and why is in docs/storage-format.md. RocksDB's build may keep its own assertions, which abort the
  * process on misuse; so every scan is closed before the store is, and that is asserted here first.
  *
+ * An encrypted store seals the value of every row in every table (storage/cipher.h) before RocksDB sees it, with the
+ * table's number as the domain and the row's key as the name. A value that is not authentic is KV_CORRUPT.
+ *
  * Never fork after opening and go on in the child: RocksDB's threads do not exist there. fork and exec is fine.
  *
  * Threads: as in the contract. store_rocks_failure may be called from any.
@@ -13,6 +16,7 @@
 #ifndef KV_STORAGE_STORE_ROCKS_H
 #define KV_STORAGE_STORE_ROCKS_H
 
+#include "storage/keyring.h"
 #include "storage/store.h"
 
 #define ROCKS_CACHE_SIZE_DEFAULT        (64u << 20)
@@ -35,13 +39,16 @@ struct rocks_config {
 	const char *changes; /* RocksDB's options in its own words, in place of ours: to measure them; NULL: none */
 	bool read_only;      /* of a checkpoint: changes nothing there, and nothing can be written */
 	bool create_if_missing; /* make the directory (its parent must exist) and an empty store in it */
+	/* Borrowed; NULL or empty: no encryption. A new store is encrypted under the first key. */
+	const struct master_keys *keys;
+	bool accept_unencrypted; /* an existing store without encryption opens although there are keys */
 };
 
 /**
  * Opens, replays the write-ahead log and tests that reads answered from memory alone can be trusted.
  *
  *   KV_NOT_FOUND  there is no store at the path, and create_if_missing is off
- *   KV_REFUSED    another process has it open
+ *   KV_REFUSED    another process has it open, or the keys do not fit it; nothing on disk was changed
  *   KV_CORRUPT    a file is damaged, cut short or missing; nothing on disk was changed. A torn last record is what
  *                 a crash leaves: it is dropped, and store_rocks_torn reports it
  *   KV_VERSION    written by a newer version
@@ -51,6 +58,9 @@ struct rocks_config {
  * On success *RET is closed with store_close. On failure *RET is untouched and ERR (may be NULL) says what to do.
  */
 MUST_USE enum kv_status store_rocks_open(const struct rocks_config *config, struct store **ret, struct error *err);
+
+/** S was made by store_rocks_open. */
+bool store_rocks_is_encrypted(struct store *s);
 
 /** What store_rocks_open cut off the ends of the logs and the MANIFEST. */
 struct rocks_torn {

@@ -19,12 +19,16 @@ static pid_t start_reader(struct ctl *ctl, const char *kvd, int *ret_fd)
 	int ends[2];
 	pid_t child = -1;
 	size_t count = 0;
-	CLEANUP(free_ptr) const char **arguments = xcalloc((size_t)ctl->operand_count + 6, sizeof *arguments);
+	CLEANUP(free_ptr) const char **arguments = xcalloc((size_t)ctl->operand_count + 8, sizeof *arguments);
 	arguments[count++] = "kvd";
 	arguments[count++] = "--read-backup";
 	arguments[count++] = "--fences";
 	if (ctl->args.yes)
 		arguments[count++] = "--yes";
+	if (ctl->args.encryption_key_files) {
+		arguments[count++] = "--encryption-key-file";
+		arguments[count++] = ctl->args.encryption_key_files;
+	}
 	arguments[count++] = "--";
 	for (int i = 0; i < ctl->operand_count; i++)
 		arguments[count++] = ctl->operands[i];

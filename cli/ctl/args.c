@@ -360,6 +360,8 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_count(text, &args->times);
 	case FLAG_CONFIG:
 		return *text ? read_text(text, &args->config) : "expected a path";
+	case FLAG_ENCRYPTION_KEY_FILE:
+		return *text ? read_text(text, &args->encryption_key_files) : "expected a path";
 	case FLAG_SURVIVORS:
 		return *text ? read_text(text, &args->survivors) : "expected node names separated by commas";
 	case FLAG_CLUSTER:

@@ -70,6 +70,7 @@ struct args {
 	const char *node;                         /* NULL: all */
 	uint64_t times;                           /* 0: not given */
 	const char *config, *survivors, *cluster; /* of kvctl unsafe recover */
+	const char *encryption_key_files;         /* of kvctl backup restore, separated by commas */
 	bool yes;
 	uint64_t within_ms; /* 0: for ever */
 	const char *dir;

@@ -75,6 +75,8 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_SURVIVORS] = {"survivors", 0, "LIST", false, "all surviving nodes, separated by commas"},
 	[FLAG_CLUSTER] = {"cluster", 0, "NAME", false, "name or ID of the cluster, as a safety check"},
 	[FLAG_YES] = {"yes", 0, NULL, false, "proceed even though data may be lost"},
+	[FLAG_ENCRYPTION_KEY_FILE] = {"encryption-key-file", 0, "PATH", false,
+				      "key file of an encrypted backup; separate several with commas"},
 	[FLAG_WITHIN] = {"within", 0, "TIME", false, "give up after waiting this long (default: wait forever)"},
 	[FLAG_DIR] = {"dir", 0, "DIR", true, "directory of the local cluster (default kvd-dev)"},
 	[FLAG_TRACE] = {"trace", 0, NULL, true, "show a timeline of the request"},

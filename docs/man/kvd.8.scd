@@ -12,9 +12,11 @@ kvd - node of a replicated key-value store
 
 *kvd* *--config* _FILE_ *--unsafe-recover* *--survivors* _LIST_ *--cluster* _NAME_ [*--yes*]
 
-*kvd* *--read-backup* _DIR_... [*--fences*] [*--yes*]
+*kvd* *--config* _FILE_ *--encrypt* | *--decrypt* | *--rotate-key* _OLD_KEY_FILE_
 
-*kvd* *--salvage* _DATA_DIR_ _BACKUP_DIR_
+*kvd* *--read-backup* _DIR_... [*--fences*] [*--yes*] [*--encryption-key-file* _LIST_]
+
+*kvd* *--salvage* _DATA_DIR_ _BACKUP_DIR_ [*--encryption-key-file* _FILE_]
 
 # DESCRIPTION
 
@@ -61,6 +63,21 @@ you form a cluster with it (*kvctl cluster init*) or add it to one (*kvctl node 
 *--salvage*
 	Copy the intact data from the damaged _DATA_DIR_ of a stopped node into a new backup, _BACKUP_DIR_, for *kvctl backup restore*.
 	_DATA_DIR_ is not changed. Exit with 11 if the node is running or _BACKUP_DIR_ exists.
+
+*--encryption-key-file* _LIST_
+	With *--read-backup* or *--salvage*, the key files for encrypted data, separated by commas. The default is
+	*KVD_STORAGE_ENCRYPTION_KEY_FILE*. Exit with 11 if no key fits.
+
+*--encrypt*
+	Encrypt the data of a stopped node with the key in *storage.encryption_key_file*, and delete the unencrypted files. This needs
+	disk space for a second copy. If it is interrupted, run it again.
+
+*--decrypt*
+	Reverse *--encrypt*.
+
+*--rotate-key* _OLD_KEY_FILE_
+	Change from the key in _OLD_KEY_FILE_ to the one in *storage.encryption_key_file*. No data is rewritten, and the node may be
+	running. Existing backups still need the old key.
 
 *--version*
 	Print the version and exit.

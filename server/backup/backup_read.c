@@ -19,6 +19,7 @@ struct reading {
 	struct buf out;
 	uint64_t values;
 	bool fences;
+	struct master_keys keys;
 };
 
 /* ---- Opening ------------------------------------------------------------------------------------------------------ */
@@ -54,7 +55,11 @@ static enum kv_status check_belongs(const struct reading *r, size_t i, struct er
 static enum kv_status open_source(struct reading *r, size_t i, struct error *err)
 {
 	struct backup_source *s = &r->sources[i];
-	const struct rocks_config config = {.path = s->name, .cache_size = CACHE_SIZE, .read_only = true};
+	const struct rocks_config config = {.path = s->name,
+					    .cache_size = CACHE_SIZE,
+					    .read_only = true,
+					    .keys = &r->keys,
+					    .accept_unencrypted = true};
 	enum kv_status status = backup_dir_check(s->name, NULL, err);
 	if (status == KV_OK)
 		status = store_rocks_open(&config, &s->store, err);
@@ -152,14 +157,17 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 	return status;
 }
 
-int backup_read_run(char *const *paths, size_t count, bool incomplete, bool fences)
+int backup_read_run(char *const *paths, size_t count, bool incomplete, bool fences, const char *key_files)
 {
 	struct error err;
 	struct reading r = {.count = count, .fences = fences};
 	r.sources = xcalloc(count, sizeof *r.sources);
 	r.infos = xcalloc(count, sizeof *r.infos);
 	raise_descriptor_limit();
-	enum kv_status status = read_all(&r, paths, incomplete, &err);
+	enum kv_status status = master_keys_add_list(&r.keys, key_files, &err);
+	if (status == KV_OK)
+		status = read_all(&r, paths, incomplete, &err);
+	master_keys_wipe(&r.keys);
 	for (size_t i = 0; i < count; i++) {
 		backup_source_release(&r.sources[i]);
 		store_close(r.sources[i].store);

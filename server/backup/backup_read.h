@@ -10,8 +10,9 @@
 /**
  * Checks all files of the directories, which are parts of one backup, then writes every value that they hold together. INCOMPLETE: also where no
  * majority of a partition's replicas is among them. FENCES: also fencing tokens, and a tombstone for each deleted key that has one.
+ * KEY_FILES (may be NULL) names the keys of encrypted parts, separated by commas.
  * Returns the process's exit code: 10 if a file is damaged, 11 if it refuses.
  */
-int backup_read_run(char *const *paths, size_t count, bool incomplete, bool fences);
+int backup_read_run(char *const *paths, size_t count, bool incomplete, bool fences, const char *key_files);
 
 #endif

@@ -3,6 +3,7 @@ server_sources += files(
   'backup_merge.c',
   'backup_read.c',
   'backups.c',
+  'encryption.c',
   'recovery.c',
   'recovery_order.c',
   'salvage.c',

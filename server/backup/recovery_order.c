@@ -18,7 +18,10 @@ enum { EXIT_FAILED = 1, EXIT_REFUSED = 11 };
 static enum kv_status open_store(const struct config *config, struct store **ret, struct error *err)
 {
 	CLEANUP(buf_release) struct buf path = BUF_INIT;
-	enum kv_status status = backup_dir_refuse(config->node_data_dir, err);
+	CLEANUP(master_keys_wipe) struct master_keys keys = {0};
+	enum kv_status status = master_keys_add(&keys, config->storage_encryption_key_file, err);
+	if (status == KV_OK)
+		status = backup_dir_refuse(config->node_data_dir, err);
 	if (status == KV_OK)
 		status = files_check_owner(config->node_data_dir, err);
 	if (status != KV_OK)
@@ -28,7 +31,8 @@ static enum kv_status open_store(const struct config *config, struct store **ret
 						       .memory = config_storage_memory(config),
 						       .cache_size = config->storage_cache_size,
 						       .write_buffer_size = config->storage_write_buffer_size,
-						       .compression = config->storage_compression},
+						       .compression = config->storage_compression,
+						       .keys = &keys},
 				ret, err);
 }
 

@@ -21,10 +21,13 @@
 enum { EXIT_FAILED = 1, EXIT_REFUSED = 11 };
 
 struct salvage {
-	struct store *store;   /* the new one */
-	enum kv_status status; /* its first error */
-	struct buf stored;     /* scratch */
-	uint64_t map_epoch;    /* of the map in it */
+	struct store *store;     /* the new one */
+	enum kv_status status;   /* its first error */
+	struct buf stored;       /* scratch */
+	struct master_keys keys; /* the first encrypts the new store */
+	struct cipher *cipher;   /* of the damaged store; NULL: it is not encrypted */
+	struct buf plain;        /* scratch */
+	uint64_t map_epoch;      /* of the map in it */
 	uint64_t records, bad_records;
 	struct rocks_losses losses;
 };
@@ -69,6 +72,14 @@ static void take_row(void *arg, enum store_table table, struct store_row row)
 	struct salvage *s = arg;
 	if (s->status != KV_OK)
 		return;
+	if (s->cipher) {
+		buf_clear(&s->plain);
+		if (!cipher_open(s->cipher, (uint8_t)table, row.key, row.value, &s->plain)) {
+			s->bad_records += table == STORE_DATA;
+			return;
+		}
+		row.value = buf_slice(&s->plain);
+	}
 	if (table == STORE_DATA)
 		take_record(s, row);
 	else if (slice_equal(row.key, slice_str(META_MAP)))
@@ -98,6 +109,21 @@ static enum kv_status describe(const struct salvage *s, struct backup_info *ret,
 	return KV_OK;
 }
 
+/** Unwraps the data key of the store at PATH, if it is encrypted, and makes its master key the first. */
+static enum kv_status unlock(struct salvage *s, const char *path, struct error *err)
+{
+	CLEANUP(keyring_wipe) struct keyring ring = {0};
+	enum kv_status status = keyring_load(path, &s->keys, &ring, err);
+	if (status != KV_OK)
+		return status == KV_NOT_FOUND ? KV_OK : status;
+	s->cipher = cipher_new(&ring.data_key);
+	for (size_t i = 1; i < s->keys.count; i++) {
+		if (cipher_key_id(&s->keys.keys[i]) == ring.master_id)
+			s->keys.keys[0] = s->keys.keys[i];
+	}
+	return KV_OK;
+}
+
 /** Copies the intact rows into a new store in WORK, and makes BACKUP_DIR a sealed checkpoint of it. */
 static enum kv_status make_backup(struct salvage *s, const char *data_dir, const char *work, const char *backup_dir,
 				  struct error *err)
@@ -107,8 +133,10 @@ static enum kv_status make_backup(struct salvage *s, const char *data_dir, const
 	buf_printf(&from, "%s/store", data_dir);
 	buf_printf(&to, "%s/store", work);
 	buf_printf(&scratch, "%s/scratch", work);
-	const struct rocks_config config = {.path = buf_cstr(&to), .create_if_missing = true};
-	enum kv_status status = store_rocks_open(&config, &s->store, err);
+	const struct rocks_config config = {.path = buf_cstr(&to), .create_if_missing = true, .keys = &s->keys};
+	enum kv_status status = unlock(s, buf_cstr(&from), err);
+	if (status == KV_OK)
+		status = store_rocks_open(&config, &s->store, err);
 	if (status == KV_OK)
 		status = rocks_salvage(buf_cstr(&from), buf_cstr(&scratch), take_row, s, &s->losses, err);
 	if (status == KV_OK && s->status != KV_OK) {
@@ -164,7 +192,7 @@ static void report(const struct salvage *s, const char *backup_dir)
 	     "results to kvctl backup restore on a new cluster.");
 }
 
-int salvage_run(const char *data_dir, const char *backup_dir)
+int salvage_run(const char *data_dir, const char *backup_dir, const char *key_files)
 {
 	struct salvage s = {0};
 	struct error err;
@@ -173,7 +201,12 @@ int salvage_run(const char *data_dir, const char *backup_dir)
 		limit.rlim_cur = limit.rlim_max;
 		setrlimit(RLIMIT_NOFILE, &limit);
 	}
-	enum kv_status status = salvage(&s, data_dir, backup_dir, &err);
+	enum kv_status status = master_keys_add_list(&s.keys, key_files, &err);
+	if (status == KV_OK)
+		status = salvage(&s, data_dir, backup_dir, &err);
+	master_keys_wipe(&s.keys);
+	cipher_free(s.cipher);
+	buf_release(&s.plain);
 	buf_release(&s.stored);
 	if (status != KV_OK) {
 		fprintf(stderr, "kvd: %s\n", err.message);

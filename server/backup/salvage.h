@@ -13,8 +13,9 @@
 
 /**
  * Reads DATA_DIR, which is not changed, and makes the directory BACKUP_DIR. Reports on standard output and standard error. Returns the
- * process's exit code: 0, 1 if no backup could be made, 11 if the node runs or BACKUP_DIR exists.
+ * process's exit code: 0, 1 if no backup could be made, 11 if the node runs, BACKUP_DIR exists or the key is missing or wrong.
+ * KEY_FILES (may be NULL) names key files, separated by commas. With one, the backup is encrypted under the node's key.
  */
-int salvage_run(const char *data_dir, const char *backup_dir);
+int salvage_run(const char *data_dir, const char *backup_dir, const char *key_files);
 
 #endif

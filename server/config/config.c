@@ -116,6 +116,9 @@ static const struct config_key keys[] = {
 	KEY("storage", "compression", CONFIG_COMPRESSION, "lz4", 0, 0, storage_compression,
 	    "lz4 or zstd. zstd uses a third less disk space and twice the CPU during compaction. A "
 	    "change applies to files written afterwards"),
+	KEY("storage", "encryption_key_file", CONFIG_TEXT, "", 0, 3072, storage_encryption_key_file,
+	    "file with the key that encrypts stored values: 64 hexadecimal digits, readable only by its "
+	    "owner. Convert an existing node with `kvd --encrypt`"),
 	KEY("storage", "reader_threads", CONFIG_COUNT, "2", 1, 64, storage_reader_threads,
 	    "Number of threads for disk reads and scans, 1 to 64"),
 	WIDE("deletes", "keep", CONFIG_DURATION, "4h", USEC_PER_SEC, 24 * 3600 * USEC_PER_SEC, deletes_keep_us,
@@ -442,6 +445,7 @@ void config_release(struct config *c)
 	free(c->advertise_peer);
 	free(c->join_seeds);
 	free(c->join_token_file);
+	free(c->storage_encryption_key_file);
 	free(c->tls_ca_file);
 	free(c->tls_cert_file);
 	free(c->tls_key_file);

@@ -45,13 +45,14 @@ usec_t upkeep_tick(struct upkeep *u, struct server *s)
 		.free_size = atomic_load_explicit(&commit->free_bytes, memory_order_relaxed),
 		.disk_low = atomic_load_explicit(&commit->room_low, memory_order_relaxed),
 	};
+	uint64_t row_overhead = DATA_KEY_PREFIX_SIZE + (store_rocks_is_encrypted(s->store) ? CIPHER_OVERHEAD : 0);
 	bool all_counted = true;
 	for (uint32_t i = 0; i < s->shard_count; i++) {
 		struct shard_status status;
 		shard_status_copy(s->shards[i], &status);
 		if (!status.ready || status.core.trees_building > 0)
 			return u->next_us;
-		facts.live_size += status.core.record_bytes + status.core.record_count * DATA_KEY_PREFIX_SIZE;
+		facts.live_size += status.core.record_bytes + status.core.record_count * row_overhead;
 		all_counted &= status.core.ranges_left ==
 			       0; /* a partition that moved away has no tree until it is dropped */
 	}

@@ -10,6 +10,7 @@ cli_tests = {
   'kvctl_data': [files('data.py'), kvctl, kvd],
   'kvctl_export': [files('export.py'), kvctl, kvd],
   'kvctl_load': [files('load.py'), kvctl, kvd],
+  'encryption': [files('encryption.py'), kvctl, kvd],
   'disks': [files('disks.py'), kvctl, kvd],
   'kvctl_tls': [files('tls.py'), kvctl, kvd],
   'kvctl_updates': [files('updates.py'), kvctl, kvd],

@@ -9,6 +9,7 @@ import json
 import os
 import random
 import shutil
+import subprocess
 import sys
 
 import builds
@@ -156,7 +157,32 @@ def export_files_load_in_every_format(old, new):
                 assert_whole(ctl, expected, 'a')
 
 
+def the_release_refuses_encrypted_data_and_opens_it_once_decrypted(old, new):
+    with old.cluster() as ctl:
+        def kvd(build, *words, **variables):
+            done = subprocess.run([build.kvd, *words], env={**ctl.environment, **variables}, capture_output=True,
+                                  text=True, timeout=PATIENCE, check=False)
+            return done.returncode, done.stderr
+
+        expected = fill(ctl, 'a', 'all')
+        with open(os.open(ctl.path('key'), os.O_WRONLY | os.O_CREAT, 0o600), 'w', encoding='ascii') as file:
+            file.write(os.urandom(32).hex())
+        key = {'KVD_STORAGE_ENCRYPTION_KEY_FILE': ctl.path('key')}
+        config, data = ('--config', f'{ctl.dir}/n1/kvd.yaml'), f'{ctl.dir}/n1/data'
+        ctl.kill('n1')
+        equal(kvd(new, *config, '--encrypt', **key), (0, ''))
+        equal(kvd(new, '--salvage', data, ctl.path('backup'), **key), (0, ''))
+        for words, reason in (config, 'newer version'), (('--read-backup', ctl.path('backup')), 'later version'):
+            code, talk = kvd(old, *words)
+            contains(talk, reason)
+            equal(code, 1)
+        equal(kvd(new, *config, '--decrypt', **key), (0, ''))
+        ctl.start('n1')
+        assert_whole(ctl, expected, 'a')
+
+
 if __name__ == '__main__':
     sys.exit(builds.run([a_data_directory_opens_after_a_clean_stop,
                          a_data_directory_opens_after_a_crash_with_tables_a_log_and_hints,
-                         a_backup_verifies_and_restores_with_either_kvctl, export_files_load_in_every_format]))
+                         a_backup_verifies_and_restores_with_either_kvctl, export_files_load_in_every_format,
+                         the_release_refuses_encrypted_data_and_opens_it_once_decrypted]))

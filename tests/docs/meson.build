@@ -3,6 +3,7 @@
 docs_pages = {
   'comparison': files('../../docs/comparison.md'),
   'concepts': files('../../docs/concepts.md'),
+  'encryption': files('../../docs/encryption.md'),
   'kvctl': files('../../docs/kvctl.md'),
   'getting_started': files('../../docs/getting-started.md'),
   'operating': files('../../docs/operating.md'),

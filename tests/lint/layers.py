@@ -103,7 +103,7 @@ EXTERNAL = {
     'rocksdb/*': ['storage/store_rocks.c', 'storage/rocks_options.[ch]', 'storage/rocks_pace.[ch]', 'tests/cluster/plant_record.c'],
     'event2/*': ['server/*', 'client/*', 'cli/bench/bench_worker.c', 'docs/*', 'tests/unit/*', 'tests/cluster/*'],
     'yaml.h': ['base/yaml_tree.c', 'cli/ctl/context.c'],
-    'openssl/*': ['net/tls*.c', 'tests/support/*'],
+    'openssl/*': ['net/tls*.c', 'storage/cipher.c', 'tests/support/*'],
     'jemalloc/*': ['server/shard/shard_memory.c'],
     'csv.h': ['cli/text/rows*.c'],
     'zlib.h': ['cli/text/rows_input.c'],

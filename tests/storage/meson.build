@@ -6,3 +6,5 @@ kv_tests += {'name': 'conformance_rocks', 'suite': 'storage', 'deps': [storage_r
   'sources': [storage_suite, files('test_conformance_rocks.c')], 'timeout': 180, 'priority': 1}
 kv_tests += {'name': 'damage', 'suite': 'storage', 'deps': [storage_rocks_dep, cmocka_dep],
   'sources': files('numbered.c', 'test_damage.c'), 'timeout': 180}
+kv_tests += {'name': 'encrypted', 'suite': 'storage', 'deps': [storage_rocks_dep, cmocka_dep],
+  'sources': [storage_suite, files('test_encrypted.c')], 'timeout': 180}
