@@ -18,7 +18,8 @@ SECTIONS = {
         'put_strong_redis': 'strong put', 'put_eventual': 'eventual put, no fsync'},
     'One node': {
         'one_node_put': 'put, 1 node', 'one_node_get': 'get, 1 node', 'one_node_get_16': 'get, 1 node, 16 pipelined',
-        'one_node_rocksdb': 'put, 1 node', 'echo': 'get, 1 node', 'echo_16': 'get, 1 node, 16 pipelined'},
+        'one_node_rocksdb': 'put, 1 node', 'echo': 'get, 1 node', 'echo_16': 'get, 1 node, 16 pipelined',
+        'encryption': 'put, 1 node, encrypted at rest'},
     'One request at a time': {
         'unpipelined': 'strong put', 'unpipelined_majority': 'strong put', 'unpipelined_floor': 'strong put'},
     'Scale and background work': {

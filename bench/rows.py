@@ -333,6 +333,18 @@ class Bench:
             target('times its CPU', ours['cpu_us'] / theirs['cpu_us'], 1.1)], ratio=ratio, ratio_of='throughput'))
         self.stop(never, often)
 
+    def encryption(self):
+        """One node, where storing is the largest share of a put, with and without encryption at rest."""
+        if not self.wants('encryption'):
+            return
+        key_file = os.path.join(os.path.abspath(self.folder), 'encryption.key')
+        with open(os.open(key_file, os.O_WRONLY | os.O_CREAT, 0o600), 'w', encoding='ascii') as file:
+            file.write(os.urandom(32).hex())
+        plain = self.start(servers.Kvd, nodes=1)
+        encrypted = self.start(servers.Kvd, nodes=1, KVD_STORAGE_ENCRYPTION_KEY_FILE=key_file)
+        self.growth('encryption', 'no encryption', 'put', encrypted, plain, 1.1)
+        self.stop(plain, encrypted)
+
     def moving(self):
         """How long requests take that are due while a fourth node joins, beside before."""
         if not self.wants('moving'):
@@ -439,7 +451,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.anti_entropy, self.moving, self.more_nodes, self.more_keys]
+            groups += [self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.anti_entropy, self.encryption, self.moving, self.more_nodes, self.more_keys]
         good = True
         for group in groups:
             try:
