@@ -4,8 +4,8 @@ client_inc = include_directories('include')
 
 client_sources = files(
   'admin.c', 'backup.c', 'batch.c', 'call.c', 'change.c', 'client.c', 'cluster.c', 'cluster_clock.c', 'endpoint.c', 'engine.c',
-  'fork.c', 'hedge.c', 'lanes.c', 'ledger.c',
-  'link.c', 'look.c', 'one_key.c', 'options.c', 'pick.c', 'reply.c', 'request.c', 'retry.c', 'route.c', 'scan.c',
+  'fork.c', 'hedge.c', 'ledger.c',
+  'link.c', 'look.c', 'one_key.c', 'options.c', 'pick.c', 'reply.c', 'request.c', 'route.c', 'scan.c',
   'scan_page.c', 'scan_quorum.c', 'session.c',
   'trace.c', 'write_id.c')
 

@@ -594,6 +594,8 @@ enum kv_status tls_check_node(const struct transport *t, struct slice name, stru
 			 (const char *)name.data, (int)name.size, (const char *)name.data);
 }
 
+bool tls_is_established(const struct transport *t) { return t->tls && t->tls->ready; }
+
 bool tls_give_up(struct transport *t)
 {
 	KV_ASSERT(t->tls);

@@ -45,6 +45,9 @@ void tls_accept(struct tls *tls, struct transport *t, int fd, bool certified);
 /** After tls_accept, before any other call: the other side may speak without encryption, too. What it says first decides. */
 void tls_allow_plain(struct transport *t);
 
+/** True once the handshake of an encrypted transport has succeeded. */
+bool tls_is_established(const struct transport *t);
+
 /**
  * Takes FD, which is connected. The other side's certificate must be signed by the CA and, unless HOST is NULL, list that name or
  * address in subjectAltName. The CN never counts.

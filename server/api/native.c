@@ -10,16 +10,6 @@
 #include "server/api/greeting.h"
 #include "server/shard/shard.h"
 
-static bool is_read(uint16_t opcode) { return opcode == OP_GET || opcode == OP_WAIT; }
-
-static void note_request(struct shard *s, const struct msg *msg)
-{
-	bool read = is_read(msg->opcode);
-	stats_add(read ? &s->server->stats.requests_read : &s->server->stats.requests_write, 1);
-	if (msg->request.attempt == 0)
-		hot_keys_note(s->hot, msg->request.bucket, msg->request.key, read);
-}
-
 static void take_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
 			 struct slice value, const struct msg *msg)
 {
@@ -33,7 +23,7 @@ static void take_request(struct shard *s, struct conn *c, const struct frame_hea
 	conn_request_began(c);
 	usec_t now_us = clock_mono_us();
 	if (opcode_needs_key(msg->opcode))
-		note_request(s, msg);
+		shard_note_request(s, msg);
 	shard_route_request(s, &origin, header, meta, value, msg, now_us);
 }
 

@@ -129,9 +129,9 @@ static void on_accepted(void *owner, int fd)
 	}
 	uint32_t to = s->next_shard++ % s->shard_count;
 	if (to == 0)
-		conn_accept(&s->shards[0]->conns, fd, door->kind);
+		conn_accept_stream(&s->shards[0]->conns, fd, door->kind, door->stream);
 	else
-		shard_post_accept(s->shards[to], fd, door->kind);
+		shard_post_accept(s->shards[to], fd, door);
 }
 
 static void open_listener(struct server *s, struct server_door *door)
@@ -152,6 +152,12 @@ void doors_listen(struct server *s)
 {
 	open_listener(s, &s->client_door);
 	open_listener(s, &s->peer_door);
+}
+
+void doors_stop(struct server *s)
+{
+	listener_stop(&s->client_door.listener);
+	listener_stop(&s->peer_door.listener);
 }
 
 void doors_close(struct server *s)

@@ -18,12 +18,18 @@
 #include "server/sys/reader.h"
 #include "server/sys/stats.h"
 
+/** Takes the reply to a request that did not arrive as a frame. It may not call back into the node. */
+struct node_waiter {
+	void (*answered)(struct node_waiter *waiter, const struct msg *reply);
+};
+
 /** Where a client's request came from and where its answer goes. The connection may be gone by then. */
 struct node_origin {
 	uint32_t shard;
 	uint64_t conn; /* handle on that shard; 0: the process itself asked */
 	uint64_t id;   /* the client's, of the request */
 	uint16_t opcode;
+	struct node_waiter *waiter; /* lives as long as the connection; NULL: the reply is sent as a frame */
 };
 
 /** What a core wants done that is not disk. Called while actions are carried out: none may call back into the node. */

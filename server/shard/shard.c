@@ -252,7 +252,7 @@ struct order {
 	struct loop_item item;
 	struct shard *shard;
 	int fd; /* accept */
-	enum hello_kind kind;
+	const struct server_door *door;
 	struct buf bytes;                      /* map: as stored; request: a whole frame */
 	struct node_origin origin;             /* request */
 	uint32_t inflight_max, operations_max; /* limits */
@@ -279,17 +279,17 @@ static void run_accept(struct loop_item *item, bool live)
 {
 	struct order *order = container_of(item, struct order, item);
 	if (live)
-		conn_accept(&order->shard->conns, order->fd, order->kind);
+		conn_accept_stream(&order->shard->conns, order->fd, order->door->kind, order->door->stream);
 	else
 		close(order->fd);
 	order_free(order);
 }
 
-void shard_post_accept(struct shard *s, int fd, enum hello_kind kind)
+void shard_post_accept(struct shard *s, int fd, const struct server_door *door)
 {
 	struct order *order = order_new(s, run_accept);
 	order->fd = fd;
-	order->kind = kind;
+	order->door = door;
 	loop_post(&s->loop, &order->item);
 }
 
@@ -301,10 +301,8 @@ static void run_drain(struct loop_item *item, bool live)
 	if (!live)
 		return;
 	s->draining = true;
-	if (s->index == 0) {
-		listener_stop(&s->server->client_door.listener);
-		listener_stop(&s->server->peer_door.listener);
-	}
+	if (s->index == 0)
+		doors_stop(s->server);
 	conn_set_drain(&s->conns);
 }
 
@@ -317,10 +315,8 @@ static void run_stop(struct loop_item *item, bool live)
 	order_free(order);
 	if (!live)
 		return;
-	if (s->index == 0) {
-		listener_stop(&s->server->client_door.listener);
-		listener_stop(&s->server->peer_door.listener);
-	}
+	if (s->index == 0)
+		doors_stop(s->server);
 	loop_stop(&s->loop);
 }
 

@@ -94,7 +94,7 @@ void shard_free(struct shard *s);
 void shard_post_limits(struct shard *s, const struct config *now);
 
 /** Any thread: takes a connection, drains, ends. */
-void shard_post_accept(struct shard *s, int fd, enum hello_kind kind);
+void shard_post_accept(struct shard *s, int fd, const struct server_door *door);
 void shard_post_drain(struct shard *s);
 void shard_post_stop(struct shard *s);
 
@@ -131,6 +131,12 @@ void shard_route_request(struct shard *s, const struct node_origin *origin, cons
 			 struct slice meta, struct slice value, const struct msg *msg, usec_t now_us);
 void shard_route_message(struct shard *s, node_id from, const struct frame_header *header, struct slice meta,
 			 struct slice value, const struct msg *msg, usec_t now_us);
+
+/** Hands over a request that was built here and passes msg_check. It is encoded only if it crosses to another shard. */
+void shard_route_built(struct shard *s, const struct node_origin *origin, const struct msg *msg, usec_t now_us);
+
+/** Counts a client's request for a key, in the metrics and among the hot keys. */
+void shard_note_request(struct shard *s, const struct msg *msg);
 
 /** What becomes of the actions of a shard's core. */
 extern const struct node_events shard_node_events;
