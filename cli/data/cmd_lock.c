@@ -48,7 +48,7 @@ static void tell_holder(const struct ctl *ctl, const struct hold *h, struct kv_v
 		return;
 	buf_clear(&last->name);
 	buf_append_slice(&last->name, name);
-	ctl_say(ctl, "%s: %.*s has it; waiting", ctl->operands[0], (int)MIN(name.size, (size_t)200),
+	ctl_say(ctl, "%s: %.*s holds the lock; waiting", ctl->operands[0], (int)MIN(name.size, (size_t)200),
 		name.size > 0 ? (const char *)name.data : "");
 }
 
@@ -107,7 +107,7 @@ static uint64_t keep_ms(struct ctl *ctl, struct hold *h)
 
 static int say_lost(const struct ctl *ctl)
 {
-	ctl_say(ctl, "%s is lost: it could not be renewed in time, or was taken away", ctl->operands[0]);
+	ctl_say(ctl, "lock %s is lost: it could not be renewed in time, or its key was changed", ctl->operands[0]);
 	return status_exit_code(KV_CONDITION_FAILED);
 }
 
@@ -184,8 +184,7 @@ static int hold(struct ctl *ctl, const char *value, int first)
 	uint64_t ttl_ms = ctl->args.ttl_ms ? ctl->args.ttl_ms : TTL_MS;
 	struct kv_error err;
 	if (ttl_ms < HOLD_TTL_MS_MIN)
-		return ctl_usage(ctl,
-				 "--ttl must be at least 2s: clocks may differ, and it is to be renewed in time");
+		return ctl_usage(ctl, "--ttl must be at least 2s, to leave time for renewal and for clock skew");
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	struct hold h = {.client = ctl->client,
@@ -203,7 +202,7 @@ static int hold(struct ctl *ctl, const char *value, int first)
 		code = first < ctl->operand_count ? hold_during(ctl, &h, first) : hold_alone(ctl, &h);
 	if (hold_release(&h, &err) != KV_OK) {
 		ctl_fail(ctl, ctl->operands[0], &err);
-		ctl_say(ctl, "it ends by itself when its time is over");
+		ctl_say(ctl, "the lock will expire at the end of its TTL");
 	}
 	return code;
 }

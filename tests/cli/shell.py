@@ -209,7 +209,7 @@ def a_lock_runs_its_command_alone_and_gives_the_key_back(ctl):
     started = [start(ctl, 'lock', 'hold/a', '--', 'sh', '-c', add, ctl.kvctl) for _ in range(4)]
     for process in started:
         _, talk = process.communicate(timeout=60)
-        equal((process.returncode, [line for line in talk.splitlines() if not line.endswith('has it; waiting')]), (0, []))
+        equal((process.returncode, [line for line in talk.splitlines() if not line.endswith('holds the lock; waiting')]), (0, []))
     equal(ctl.must('get', 'hold/count', '-c', 'strong'), b'4')
 
 
@@ -230,7 +230,7 @@ def a_later_holder_has_a_greater_fence(ctl):
     equal(ctl.must('get', 'hold/b', '-c', 'strong'), b'alice')
     code, _, talk = ctl.run('elect', 'hold/b', 'bob', '--within', '300ms')
     equal(code, 4)
-    contains(talk, 'alice has it; waiting')
+    contains(talk, 'alice holds the lock; waiting')
     second = start(ctl, 'elect', 'hold/b', 'bob', '--ttl', '2s', '-o', 'json')
     first.kill()  # it cannot give the key back: its time has to end
     first.communicate()
