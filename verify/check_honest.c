@@ -137,7 +137,7 @@ bool check_honest(const struct history *h, struct verdict *v)
 		const struct history_op *op = &h->ops[i];
 		if (op->kind == HISTORY_GET && op->outcome == HISTORY_DONE)
 			check_seen(&s, op, op->value, v);
-		else if (op->outcome == HISTORY_FAILED && op->has_found)
+		else if (op->has_found)
 			check_seen(&s, op, op->found, v);
 	}
 	seen_release(&s);

@@ -137,7 +137,7 @@ static bool may_leave_absent(const struct kept *k, const struct sight *s, const 
 	if (write->kind == HISTORY_DELETE)
 		return true;
 	/* An increment or an append inherits the expiry time of the value that it changes. */
-	if (write->kind != HISTORY_PUT)
+	if (history_keeps_ttl(write))
 		return k->expires_at[s->key] < write->complete;
 	if (!write->ttl_ms || !s->op)
 		return write->ttl_ms != 0;
@@ -152,6 +152,8 @@ static bool may_leave_value(const struct kept *k, const struct sight *s, const s
 	if (s->content == CONTENT_NONE)
 		return stamp_is_none(s->version) || stamp_is_none(write->version) ||
 		       stamp_equal(s->version, write->version);
+	if (write->kind == HISTORY_EXPIRE)
+		return !write->has_found || write->found == s->content;
 	int64_t number;
 	if (write->kind == HISTORY_ADD)
 		return content_is_number(s->content, &number) && (!write->has_result || write->result == number);
@@ -234,7 +236,9 @@ static bool check_content(const struct kept *k, const struct sight *s, struct ve
 static bool sight_of_write(const struct history_op *op, struct sight *ret)
 {
 	const struct history_condition *when = &op->when;
-	if (when->has_value) {
+	if (op->has_found) {
+		*ret = sight_of_content(op, op->key, op->found);
+	} else if (when->has_value) {
 		*ret = sight_of_content(op, op->key, when->value);
 	} else if (when->has_version && stamp_is_none(when->version)) {
 		*ret = sight_of_content(op, op->key, CONTENT_NONE);

@@ -114,7 +114,8 @@ static void linear_init(struct linear *l, const struct history *h, uint32_t key)
 	l->only_grows = true;
 	for (uint32_t i = 0; i < l->count; i++)
 		if (model_is_change(l->ops[i]))
-			l->only_grows &= l->ops[i]->kind == HISTORY_ADD && l->ops[i]->delta > 0;
+			l->only_grows &=
+				l->ops[i]->kind == HISTORY_ADD && l->ops[i]->delta > 0 && !l->ops[i]->ttl_ms;
 	for (uint32_t i = 0; i < l->count; i++)
 		l->may_empty |= l->ops[i]->ttl_ms || (i >= l->must && l->ops[i]->kind == HISTORY_DELETE);
 	for (uint32_t i = l->must; i < l->count; i++) {
@@ -194,9 +195,12 @@ static bool may_come(const struct linear *l, uint32_t item, const struct history
 
 /* --- time to live --- */
 
-/* Whether the life that put OP gave can have ended when HORIZON was answered. */
+/* Whether the life that OP gave can have ended when HORIZON was answered. */
 static bool life_is_over(const struct linear *l, const struct history_op *op, const struct history_op *horizon)
 {
+	/* Additions in doubt are tried in one order only, so this one stands for any that may have started the time. */
+	if (op->kind == HISTORY_ADD && op->outcome != HISTORY_DONE)
+		return true;
 	usec_t end_us = op->invoke_us + op->ttl_ms * USEC_PER_MSEC;
 	usec_t from_us = end_us > l->h->skew_us ? end_us - l->h->skew_us : 0;
 	return MAX(from_us, op->invoke_us) <= horizon->complete_us;
@@ -218,7 +222,7 @@ static struct want want_number(int64_t number)
 static struct want want_of(const struct linear *l, const struct history_op *op)
 {
 	uint64_t content;
-	if (op->outcome == HISTORY_FAILED)
+	if (op->outcome == HISTORY_FAILED || op->has_found)
 		return op->has_found ? want_content(op->found) : (struct want){0};
 	if (op->kind == HISTORY_GET)
 		return want_content(op->outcome == HISTORY_DONE ? op->value : CONTENT_NONE);
@@ -280,7 +284,7 @@ static bool value_was_read(const struct linear *l, const struct history_op *put)
 	return false;
 }
 
-/* Ways to an empty key: the end of a life, a delete, a put that nobody read and that ended. */
+/* Ways to an empty key: the end of a life, a delete, a write that nobody read and that ended. */
 static bool bridge_to_nothing(struct linear *l, const struct history_op *horizon, uint32_t vague)
 {
 	if (l->state.life != MODEL_NOBODY && life_is_over(l, &l->h->ops[l->state.life], horizon) &&
@@ -299,9 +303,9 @@ static bool bridge_to_nothing(struct linear *l, const struct history_op *horizon
 	}
 	for (uint32_t i = l->must; !plain && i < l->count; i++) {
 		const struct history_op *op = l->ops[i];
-		if (op->kind == HISTORY_PUT && op->ttl_ms && may_come(l, i, horizon) &&
-		    life_is_over(l, op, horizon) && !value_was_read(l, op) &&
-		    bridge_from_empty(l, i, horizon, vague))
+		if (!op->ttl_ms || !may_come(l, i, horizon) || !life_is_over(l, op, horizon))
+			continue;
+		if ((op->kind != HISTORY_PUT || !value_was_read(l, op)) && bridge_from_empty(l, i, horizon, vague))
 			return true;
 	}
 	return false;
@@ -343,7 +347,17 @@ static bool bridge_to_number(struct linear *l, int64_t number, const struct hist
 	return false;
 }
 
-/* Ways to a content that one put left, or one append the last part of. */
+/* Whether the two topmost goals are expires in doubt. A third one before them would change nothing that they depend on. */
+static bool is_below_expire(const struct linear *l)
+{
+	uint32_t count = 0;
+	for (uint32_t i = l->goal_count; i > l->base && l->goals[i - 1].item >= l->must; i--, count++)
+		if (l->ops[l->goals[i - 1].item]->kind != HISTORY_EXPIRE)
+			break;
+	return count >= 2;
+}
+
+/* Ways to a content that one put left, or one append the last part of, and to another version or time to live of it. */
 static bool bridge_to_content(struct linear *l, uint64_t content, const struct history_op *horizon, uint32_t vague)
 {
 	const struct history_link *link = history_link_of(l->h, content);
@@ -354,6 +368,9 @@ static bool bridge_to_content(struct linear *l, uint64_t content, const struct h
 			continue;
 		if (op->kind == HISTORY_PUT && op->value == content &&
 		    bridge_with(l, i, want_of(l, op), horizon, vague))
+			return true;
+		if (op->kind == HISTORY_EXPIRE && !is_below_expire(l) &&
+		    bridge_with(l, i, want_content(content), horizon, vague))
 			return true;
 		bool whole = op->kind == HISTORY_APPEND && op->value == content;
 		bool part = op->kind == HISTORY_APPEND && link && op->value == link->piece;
@@ -409,7 +426,7 @@ static bool goals_take(struct linear *l)
 }
 
 /* An operation whose effect depends on what it finds may need another one before it. */
-static bool builds_on(const struct history_op *op) { return op->kind == HISTORY_ADD || op->kind == HISTORY_APPEND; }
+static bool builds_on(const struct history_op *op) { return history_keeps_ttl(op) || op->kind == HISTORY_EXPIRE; }
 
 /* Looks for operations that, placed before the topmost goal, make it fit. */
 static bool linear_bridge(struct linear *l, const struct history_op *horizon, uint32_t vague)

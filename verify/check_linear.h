@@ -13,8 +13,8 @@
  *   eventual write, not REFUSED      the same, acknowledged or not: a newer copy may already have won
  *   REFUSED, other gets, ASK         plays no part here; what ASK was told is folded in by history_resolve
  *   refused because of a fence       plays no part here (check_fence)
- *   put with a time to live          may turn "absent" once, not before its end less the clocks' skew, and only while the
- *                                    key still holds what was built on it
+ *   write with a time to live        may turn "absent" once, not before its end less the clocks' skew, and only while the
+ *                                    key still holds what was built on it and no later write has changed that time
  *
  * Operations that may never take effect do not enlarge the search: one whose effect nobody observes is left out, and one
  * that is observed takes effect right before its first observer, or before another of its kind that does. So at each observer

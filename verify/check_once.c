@@ -56,7 +56,7 @@ static bool check_one_version(const struct history *h, const struct writes *writ
 		    stamp_is_none(op->version))
 			continue;
 		const struct history_op *put = writes_find(writes, op->value);
-		if (!put)
+		if (!put || history_may_be_renewal(h, op->key, op->version))
 			continue;
 		const struct history_op **seen = &first[put->index];
 		if (*seen && !stamp_equal((*seen)->version, op->version))
@@ -81,7 +81,7 @@ static bool key_has_only(const struct history *h, uint32_t key, enum history_kin
 		any |= op->kind == kind;
 		if (op->outcome == HISTORY_REFUSED || op->outcome == HISTORY_FAILED)
 			continue;
-		if (op->kind != kind || !history_is_strong(op))
+		if (op->kind != kind || !history_is_strong(op) || op->ttl_ms)
 			return false;
 	}
 	return any;

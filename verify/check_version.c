@@ -54,10 +54,10 @@ static struct sight sight_of(const struct view *view, const struct history_op *o
 				(op->kind == HISTORY_ADD && op->has_result);
 		s.content = op->kind == HISTORY_ADD ? content_number(op->result) : op->value;
 	}
-	s.ends = op->outcome == HISTORY_FAILED ? op->found_ends : op->ttl_ms != 0;
+	s.ends = op->outcome == HISTORY_FAILED ? op->found_ends : op->ttl_ms != 0 || op->keep_ttl;
 	s.write = s.wrote ? op->value : s.has_content ? write_of(h, s.content) : 0;
 	const struct history_op *write = s.write ? writes_find(&view->writes, s.write) : NULL;
-	s.ends |= write && write->ttl_ms;
+	s.ends |= write && (write->ttl_ms || write->keep_ttl);
 	return s;
 }
 
@@ -132,11 +132,12 @@ static int by_write(const void *a, const void *b)
 
 /* --- value --- */
 
-static bool check_read(const struct sight *read, const struct sight *write, struct verdict *v)
+static bool check_read(const struct history *h, const struct sight *read, const struct sight *write,
+		       struct verdict *v)
 {
 	/* An eventual get may show an attempt of the write that never took effect, under its own version. */
 	if (!history_is_strong(read->op) || write->op->outcome != HISTORY_DONE || stamp_is_none(read->version) ||
-	    stamp_equal(read->version, write->version))
+	    stamp_equal(read->version, write->version) || history_may_be_renewal(h, read->op->key, read->version))
 		return true;
 	return verdict_fail(v, CHECK, read->op->key, "#%u saw the value of #%u under another version",
 			    read->op->index, write->op->index);
@@ -152,7 +153,7 @@ static bool check_values(struct view *view, struct verdict *v)
 			continue;
 		if (s->wrote)
 			write = s;
-		else if (write && write->write == s->write && !check_read(s, write, v))
+		else if (write && write->write == s->write && !check_read(view->h, s, write, v))
 			return false;
 	}
 	return true;

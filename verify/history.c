@@ -107,7 +107,7 @@ const struct history_link *history_link_of(const struct history *h, uint64_t con
 
 static const char *kind_name(const struct history_op *op)
 {
-	static const char *const names[] = {"get", "put", "delete", "add", "append", "ask"};
+	static const char *const names[] = {"get", "put", "delete", "add", "append", "ask", "expire"};
 	return names[op->kind];
 }
 
@@ -154,8 +154,14 @@ static void print_asked(const struct history_op *op, struct buf *out)
 		buf_printf(out, " delta=%" PRId64, op->delta);
 	if (op->kind == HISTORY_ASK)
 		buf_printf(out, " about=#%u", op->about);
-	if (op->kind == HISTORY_PUT && op->ttl_ms)
+	if (history_is_write(op) && op->ttl_ms)
 		buf_printf(out, " ttl_ms=%" PRIu64, op->ttl_ms);
+	if (op->keep_ttl)
+		buf_append_str(out, " keep_ttl");
+	if (op->form != HISTORY_PLAIN)
+		buf_append_str(out, op->form == HISTORY_UPDATE ? " as_update" : " as_other_update");
+	if (op->when.ttl || op->when.no_ttl)
+		buf_append_str(out, op->when.ttl ? " if_ttl" : " if_no_ttl");
 	if (op->when.has_version)
 		print_stamp("if_version", op->when.version, out);
 	if (op->when.has_value)
@@ -180,6 +186,8 @@ static void print_answer(const struct history_op *op, struct buf *out)
 	buf_printf(out, " -> %s%s", outcome_name(op), told[op->told]);
 	if (op->kind == HISTORY_GET && op->outcome == HISTORY_DONE)
 		print_content("value", op->value, out);
+	if (op->judge_ttl && op->ttl_ms)
+		buf_append_str(out, " expiring");
 	if (op->status != KV_OK)
 		buf_printf(out, " %s%s", status_name(op->status), op->fenced_off ? " (fence)" : "");
 	if (op->may_be_lost)
@@ -220,13 +228,25 @@ bool history_was_forgotten(const struct history *h, const struct history_op *get
 		return false;
 	for (uint32_t i = 0; i < h->count && h->ops[i].invoke < get->complete; i++) {
 		const struct history_op *op = &h->ops[i];
-		bool ends = op->kind == HISTORY_DELETE || (op->kind == HISTORY_PUT && op->ttl_ms);
+		bool ends = op->kind == HISTORY_DELETE || (history_is_write(op) && op->ttl_ms);
 		bool never = op->outcome == HISTORY_REFUSED || op->outcome == HISTORY_FAILED;
 		if (op->key == get->key && ends && !never &&
 		    (stamp_is_none(op->version) || !stamp_less(op->version, version)))
 			return true;
 	}
 	return keeps_an_end(h, get->key, version);
+}
+
+bool history_may_be_renewal(const struct history *h, uint32_t key, struct stamp version)
+{
+	for (uint32_t i = 0; i < h->count; i++) {
+		const struct history_op *op = &h->ops[i];
+		bool never = op->outcome == HISTORY_REFUSED || op->outcome == HISTORY_FAILED;
+		if (op->key == key && op->kind == HISTORY_EXPIRE && !never &&
+		    (stamp_is_none(op->version) || stamp_equal(op->version, version)))
+			return true;
+	}
+	return false;
 }
 
 void history_print_op(const struct history_op *op, struct buf *out)

@@ -35,7 +35,14 @@ enum history_kind {
 	HISTORY_DELETE,
 	HISTORY_ADD,
 	HISTORY_APPEND,
-	HISTORY_ASK, /* what became of another operation */
+	HISTORY_ASK,    /* what became of another operation */
+	HISTORY_EXPIRE, /* gives the value a new version and the time to live ttl_ms, or none; when.present is set */
+};
+/** How a write was sent. It does not change what the write means. */
+enum history_form {
+	HISTORY_PLAIN,
+	HISTORY_UPDATE,
+	HISTORY_UPDATE_OTHER, /* an addition as one of floats, a delete as an expiry in the past */
 };
 enum history_level { HISTORY_EVENTUAL, HISTORY_SESSION, HISTORY_BOUNDED, HISTORY_STRONG };
 enum history_acks { HISTORY_ACKS_DEFAULT, HISTORY_ACKS_ONE, HISTORY_ACKS_MAJORITY, HISTORY_ACKS_ALL };
@@ -51,13 +58,14 @@ enum history_told { HISTORY_TOLD_NOTHING, HISTORY_TOLD_COMMITTED, HISTORY_TOLD_N
 
 #define HISTORY_NEVER UINT64_MAX
 
-/** What must hold for a put or delete to be carried out; all that is set must. */
+/** What must hold for a put, delete or expire to be carried out; all that is set must. */
 struct history_condition {
 	bool has_version;
 	struct stamp version; /* {0,0}: the key must be absent */
 	bool has_value;       /* by hash */
 	uint64_t value;       /* content that must be there */
 	bool present;
+	bool ttl, no_ttl; /* the value has a time to live, or has none */
 };
 
 struct history_op {
@@ -72,7 +80,10 @@ struct history_op {
 	uint64_t value;  /* PUT, APPEND: written; GET: content read, 0 if absent; else 0 */
 	uint32_t size;   /* PUT, APPEND: bytes of the value written; 0: not known */
 	int64_t delta;   /* ADD */
-	uint64_t ttl_ms; /* PUT: 0 keeps it for ever; GET: not 0 if what was found has an end */
+	uint64_t ttl_ms; /* writes: 0 keeps it for ever; GET: not 0 if what was found has an end */
+	bool keep_ttl; /* PUT: like an addition, it keeps a time to live, and ttl_ms applies only if there is none */
+	bool judge_ttl; /* GET: ttl_ms is exact and is to be checked */
+	enum history_form form;
 	struct history_condition when;
 	uint64_t fence;     /* 0: none */
 	struct stamp rid;   /* request id */
@@ -84,16 +95,16 @@ struct history_op {
 	enum history_outcome outcome;
 	enum kv_status status;
 	struct stamp version; /* as answered: written, read, or there when a condition failed; {0,0} if none was */
-	bool has_found;       /* FAILED: `found` was told; a told absence counts */
-	bool found_ends;      /* FAILED: what was found has an end */
-	uint64_t found;       /* FAILED: the content that was there */
-	bool may_be_lost;     /* whoever had it alone crashed before it was on disk (no_sync), or left too late */
-	bool relayed;         /* the acknowledgement went to another client than the one that sent the write */
-	bool fenced_off;      /* FAILED because a higher fence had been used */
-	bool has_result;      /* ADD, APPEND and ASK about them: `result` was told */
-	int64_t result;       /* ADD: the sum, APPEND: the size, after it */
-	struct stamp token;   /* what the answer's session token holds for the key; {0,0} if there was none */
-	uint64_t stale_ms;    /* the staleness bound in a read's answer; 0: none */
+	bool has_found;   /* FAILED, or a write that returns the previous value: `found` was told; absence counts */
+	bool found_ends;  /* FAILED: what was found has an end */
+	uint64_t found;   /* the content that was there */
+	bool may_be_lost; /* whoever had it alone crashed before it was on disk (no_sync), or left too late */
+	bool relayed;     /* the acknowledgement went to another client than the one that sent the write */
+	bool fenced_off;  /* FAILED because a higher fence had been used */
+	bool has_result;  /* ADD, APPEND and ASK about them: `result` was told */
+	int64_t result;   /* ADD: the sum, APPEND: the size, after it */
+	struct stamp token;     /* what the answer's session token holds for the key; {0,0} if there was none */
+	uint64_t stale_ms;      /* the staleness bound in a read's answer; 0: none */
 	enum history_told told; /* ASK, DONE */
 	uint64_t invoke;        /* order numbers; complete is HISTORY_NEVER while PENDING */
 	uint64_t complete;
@@ -160,6 +171,14 @@ static inline bool history_is_conditional(const struct history_op *op)
 {
 	return op->when.has_version || op->when.has_value || op->when.present;
 }
+
+static inline bool history_keeps_ttl(const struct history_op *op)
+{
+	return op->keep_ttl || op->kind == HISTORY_ADD || op->kind == HISTORY_APPEND;
+}
+
+/** True if VERSION may be that of an expire of KEY, which shows an earlier write's value under a new version. */
+bool history_may_be_renewal(const struct history *h, uint32_t key, struct stamp version);
 
 /** A get that was answered, or a write that was carried out. */
 static inline bool history_is_answered(const struct history_op *op)

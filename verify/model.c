@@ -78,7 +78,7 @@ void model_init(struct model *m, const struct history *h, uint32_t key)
 			continue;
 		if (op->kind == HISTORY_GET && op->outcome == HISTORY_DONE)
 			pins_from(m, op->value);
-		if (op->outcome == HISTORY_FAILED && op->has_found)
+		if (op->has_found)
 			pins_from(m, op->found);
 		if (op->when.has_value && op->outcome == HISTORY_DONE)
 			pins_from(m, op->when.value);
@@ -145,7 +145,9 @@ static enum answer version_is(const struct model *m, struct stamp version, const
 		return NO;
 	/* A put's content is its own; the same number may have come about twice, and then only the writer's answer would tell. */
 	int64_t number;
-	return content_is_number(content, &number) ? UNKNOWN : YES;
+	bool ambiguous = content_is_number(content, &number) || m->h->ops[s->writer].kind == HISTORY_EXPIRE ||
+			 history_may_be_renewal(m->h, m->h->ops[s->writer].key, version);
+	return ambiguous ? UNKNOWN : YES;
 }
 
 static enum answer condition_is(const struct model *m, const struct history_op *op, const struct model_state *s)
@@ -154,6 +156,8 @@ static enum answer condition_is(const struct model *m, const struct history_op *
 	if (when->present && s->content == CONTENT_NONE)
 		return NO;
 	if (when->has_value && s->content != when->value)
+		return NO;
+	if (s->life == MODEL_NOBODY ? when->ttl : when->no_ttl)
 		return NO;
 	return when->has_version ? version_is(m, when->version, s) : YES;
 }
@@ -195,8 +199,12 @@ bool model_holds(const struct model *m, const struct history_op *op, const struc
 {
 	if (op->outcome == HISTORY_FAILED)
 		return failure_holds(m, op, s);
+	if (op->has_found && s->content != op->found)
+		return false;
 	switch (op->kind) {
 	case HISTORY_GET:
+		if (op->judge_ttl && (op->ttl_ms != 0) != (s->life != MODEL_NOBODY))
+			return false;
 		return s->content == (op->outcome == HISTORY_DONE ? op->value : CONTENT_NONE);
 	case HISTORY_ADD:
 		return add_holds(op, s);
@@ -204,6 +212,7 @@ bool model_holds(const struct model *m, const struct history_op *op, const struc
 		return append_holds(m, op, s);
 	case HISTORY_PUT:
 	case HISTORY_DELETE:
+	case HISTORY_EXPIRE:
 		return condition_is(m, op, s) != NO;
 	case HISTORY_ASK:
 		break;
@@ -234,12 +243,17 @@ struct model_state model_apply(const struct history_op *op, struct model_state s
 {
 	if (!model_is_change(op))
 		return s;
+	if (!history_keeps_ttl(op) || s.life == MODEL_NOBODY)
+		s.life = op->ttl_ms ? op->index : MODEL_NOBODY;
 	switch (op->kind) {
+	case HISTORY_EXPIRE:
+		s.writer = op->index;
+		return s;
 	case HISTORY_PUT:
 		return (struct model_state){
 			.content = op->value,
 			.writer = op->index,
-			.life = op->ttl_ms ? op->index : MODEL_NOBODY,
+			.life = s.life,
 			.size = op->size ? op->size : MODEL_NO_SIZE,
 		};
 	case HISTORY_DELETE:

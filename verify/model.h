@@ -18,7 +18,7 @@
 struct model_state {
 	uint64_t content;
 	uint32_t writer; /* operation that left it; MODEL_NOBODY if absent */
-	uint32_t life;   /* put whose time to live ends it; MODEL_NOBODY if none */
+	uint32_t life;   /* write whose time to live ends it; MODEL_NOBODY if none */
 	uint32_t size;   /* bytes; MODEL_NO_SIZE if not known */
 };
 

@@ -8,7 +8,7 @@
 
 enum { PIECES_SHOWN = 4 };
 
-static const char *const kind_names[] = {"get", "put", "delete", "add", "append", "outcome"};
+static const char *const kind_names[] = {"get", "put", "delete", "add", "append", "outcome", "expire"};
 static const char *const level_names[] = {"eventual", "session", "bounded", "strong"};
 static const char *const outcome_names[] = {"open", "done", "absent", "in_doubt", "refused", "failed"};
 static const char *const told_names[] = {"", "committed", "not_applied", "expired"};

@@ -68,6 +68,8 @@ enum kv_status verify_request_send(struct verify_client *c, struct kv_client *vi
 		return kv_append_async(via, &o, key, value, callback, c, err);
 	case HISTORY_ASK:
 		return kv_outcome_async(via, &o, key, &c->about_id, callback, c, err);
+	case HISTORY_EXPIRE:
+		break; /* no plan has one */
 	}
 	KV_UNREACHABLE("no such kind");
 }

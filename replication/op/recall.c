@@ -73,7 +73,7 @@ static bool from_notes(struct node_core *core, const struct op *op, struct versi
 	m->result.update = note->update;
 	if (note->text)
 		m->result.message = slice_str(note->text);
-	if (note->value->size > 0) {
+	if (note->value->size > 0 || (op->update.want_old && note->update.existed)) {
 		core_lend_value(core, m, note->value);
 		set_value(m, blob_slice(note->value));
 	}

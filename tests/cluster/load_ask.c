@@ -81,6 +81,8 @@ static void send(struct load_thread *t, const struct asked *a, struct answer *re
 	case HISTORY_ASK:
 		kv_outcome(t->client, NULL, key, &a->about, &ret->outcome, &ret->item, &ret->err);
 		return;
+	case HISTORY_EXPIRE:
+		break; /* never drawn */
 	}
 	KV_UNREACHABLE("history kind");
 }

@@ -66,6 +66,8 @@
 	X(ops_failed)                                                                                              \
 	X(ops_refused)                                                                                             \
 	X(ops_unanswered)                                                                                          \
+	X(updates_done)                                                                                            \
+	X(updates_lost) /* of them with a result that their retry could not recover */                             \
 	X(told_committed)                                                                                          \
 	X(told_never)                                                                                              \
 	X(told_expired)                                                                                            \

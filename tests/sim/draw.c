@@ -135,11 +135,51 @@ static void draw_cas(struct sim *sim, const struct sim_client *c, struct history
 	draw_condition(sim, c, op);
 }
 
+/* Short lives, so that many end while they are being changed. */
+static void draw_expiring(struct sim *sim, struct history_op *op)
+{
+	uint64_t at = rng_below(&sim->rng, 100), ttl_ms = rng_between(&sim->rng, 20, 2000);
+	if (at < 30) {
+		op->kind = HISTORY_GET;
+		op->judge_ttl = true;
+		return;
+	}
+	op->form = HISTORY_UPDATE;
+	if (at < 60) {
+		draw_write(sim, op, HISTORY_EXPIRE);
+		op->ttl_ms = percent(sim, 65) ? ttl_ms : 0;
+		op->when.present = true;
+		op->when.ttl = percent(sim, 25);
+		op->when.no_ttl = !op->when.ttl && percent(sim, 30);
+	} else if (at < 80) {
+		draw_write(sim, op, HISTORY_PUT);
+		op->keep_ttl = percent(sim, 50);
+		op->ttl_ms = !op->keep_ttl && percent(sim, 60) ? ttl_ms : 0;
+	} else if (at < 92) {
+		draw_add(sim, op);
+		op->ttl_ms = ttl_ms;
+	} else {
+		draw_write(sim, op, HISTORY_DELETE);
+		op->when.present = true;
+		op->form = percent(sim, 50) ? HISTORY_UPDATE : HISTORY_UPDATE_OTHER;
+	}
+}
+
+/* Draws nothing in a run without updates, so that its seed keeps its meaning. */
+static void draw_form(struct sim *sim, struct history_op *op)
+{
+	uint32_t pct = sim->options.mix.update_pct;
+	if (pct && op->form == HISTORY_PLAIN && history_is_strong(op) && history_is_write(op) && percent(sim, pct))
+		op->form = percent(sim, 70) ? HISTORY_UPDATE : HISTORY_UPDATE_OTHER;
+}
+
 static void draw_by_role(struct sim *sim, const struct sim_client *c, struct history_op *op)
 {
 	enum sim_role role = sim->options.mix.roles[op->key];
 	op->level = HISTORY_STRONG;
-	if (role == SIM_ROLE_ANY) {
+	if (sim->options.mix.expiring_keys & 1u << op->key) {
+		draw_expiring(sim, op);
+	} else if (role == SIM_ROLE_ANY) {
 		draw_any(sim, c, op);
 	} else if (percent(sim, sim->options.get_pct)) {
 		draw_get(sim, op);
@@ -195,12 +235,14 @@ void draw_op(struct sim *sim, struct sim_client *c, struct history_op *op)
 		c->chains = false;
 		op->key = c->saw.key;
 		draw_cas(sim, c, op);
+		draw_form(sim, op);
 		return;
 	}
 	c->chains = false;
 	draw_by_role(sim, c, op);
 	draw_level(sim, c, op);
 	draw_sync(sim, op);
+	draw_form(sim, op);
 }
 
 void draw_final(struct sim *sim, struct history_op *op)

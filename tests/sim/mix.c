@@ -42,6 +42,8 @@ void sim_mix_draw(uint64_t seed, struct sim_mix *ret)
 	ret->bounded_pct = share(&r, 20, 80);
 	ret->retry_pct = percent(&r, 60) ? 80 : 0;
 	ret->delta = (enum sim_delta)rng_between(&r, SIM_DELTA_ONE, SIM_DELTA_SIGNED);
+	ret->update_pct = share(&r, 20, 100);
+	ret->expiring_keys = ret->update_pct && percent(&r, 50) ? 1u << rng_below(&r, 2) : 0;
 }
 
 void sim_mix_print(const struct sim_mix *m, struct buf *out)
@@ -55,4 +57,5 @@ void sim_mix_print(const struct sim_mix *m, struct buf *out)
 		   m->ask_any_pct);
 	buf_printf(out, " session=%u%%/%u bounded=%u%% strong_retry=%u%% delta=%s", m->session_pct,
 		   m->session_count, m->bounded_pct, m->retry_pct, deltas[m->delta]);
+	buf_printf(out, " update=%u%% expiring_keys=%u", m->update_pct, m->expiring_keys);
 }

@@ -35,6 +35,9 @@ struct sim_mix {
 	uint32_t bounded_pct;         /* of eventual gets: with a bound of staleness */
 	uint32_t retry_pct; /* of strong writes without an answer or in doubt: again through another node */
 	enum sim_delta delta;
+	uint32_t update_pct; /* of strong writes: sent as UPDATE */
+	uint32_t
+		expiring_keys; /* bits: whatever their role, these keys get strong writes that set, keep and clear TTLs */
 };
 
 void sim_mix_draw(uint64_t seed, struct sim_mix *ret);

@@ -442,6 +442,10 @@ static bool take_out_of_rest(struct sim_options *o, enum sim_class class)
 	case SIM_CLASS_swap:
 		CLEAR(o->swap_pct, 0u);
 		break;
+	case SIM_CLASS_update:
+		CLEAR(o->mix.update_pct, 0u);
+		CLEAR(o->mix.expiring_keys, 0u);
+		break;
 	case SIM_CLASS_cache:
 		CLEAR(o->record_cache_bytes, 0u);
 		break;

@@ -46,6 +46,7 @@
 	X(retry, "clients repeat writes")                                                                          \
 	X(lag, "writes are made with a clock that is behind")                                                      \
 	X(ttl, "values with an end")                                                                               \
+	X(update, "strong writes are sent as UPDATE, and times to live are changed")                               \
 	X(limits, "small limits")                                                                                  \
 	X(swap, "two machines get each other's address")                                                           \
 	X(cache, "records stay in memory after use")                                                               \

@@ -34,11 +34,12 @@ static bool is_word(const char *word, const char *const *words, size_t count, ui
 
 static void read_kind(struct history *h, struct history_op *op, const char *word)
 {
-	static const char *const kinds[] = {"get", "put", "delete", "add", "append", "ask"};
+	static const char *const kinds[] = {"get", "put", "delete", "add", "append", "ask", "expire"};
 	uint32_t kind = 0;
 	if (!is_word(word, kinds, ARRAY_SIZE(kinds), &kind))
 		fail_msg("unknown word %s", word);
 	op->kind = (enum history_kind)kind;
+	op->when.present |= op->kind == HISTORY_EXPIRE;
 	if (op->kind == HISTORY_GET && op->outcome == HISTORY_DONE)
 		op->outcome = HISTORY_ABSENT;
 }
@@ -74,6 +75,12 @@ static bool read_word(struct history_op *op, const char *word)
 		op->fenced_off = true;
 	} else if (strcmp(word, "present") == 0) {
 		op->when.present = true;
+	} else if (strcmp(word, "keep_ttl") == 0) {
+		op->keep_ttl = true;
+	} else if (strcmp(word, "if_ttl") == 0) {
+		op->when.ttl = true;
+	} else if (strcmp(word, "judge_ttl") == 0) {
+		op->judge_ttl = true;
 	} else if (strcmp(word, "crashed") == 0) {
 		op->no_sync = op->may_be_lost = true;
 	} else {

@@ -231,6 +231,33 @@ static uint64_t small_content(struct rng *r, struct history *h, uint64_t values)
 	}
 }
 
+static void the_previous_value_is_the_one_that_was_replaced(void **state)
+{
+	GOOD("1-2 put v1 found=\n3-4 put v2 found=v1\n5-6 delete found=v2");
+	GOOD("1- put v1\n3-4 put v2 found=v1");
+	BAD("1-2 put v1\n3-6 put v2 found=v1\n4-7 put v3 found=v1");
+	BAD("1-2 put v1\n3-4 delete found=");
+}
+
+static void an_expire_replaces_the_time_to_live(void **state)
+{
+	GOOD("1-2 put v1\n3-4 expire ttl=10\n20-21 get");
+	GOOD("1-2 put v1\n3- expire ttl=10\n5-6 get v1 ttl=1 judge_ttl\n20-21 get");
+	BAD("1-2 put v1 ttl=10\n3-4 expire ttl=100\n20-21 get");
+	BAD("1-2 put v1 ttl=10\n3-4 expire\n20-21 get");
+	BAD("1-2 put v1\n3-4 expire ttl=10\n5-6 get v1 judge_ttl");
+	BAD("1-2 put v1\n3-4 expire if_ttl");
+	BAD("1-2 expire ttl=10");
+}
+
+static void a_write_may_keep_or_start_a_time_to_live(void **state)
+{
+	GOOD("1-2 put v1 ttl=10\n3-4 put v2 keep_ttl\n20-21 get");
+	BAD("1-2 put v1 ttl=10\n3-4 put v2\n20-21 get");
+	GOOD("1-2 add 1 ttl=10 res=1\n3-4 add 1 ttl=100 res=2\n20-21 add 1 res=1");
+	BAD("1-2 add 1 ttl=100 res=1\n3-4 add 1 ttl=10 res=2\n20-21 add 1 res=1");
+}
+
 static void small_write(struct rng *r, struct history *h, struct history_op *op, uint64_t values)
 {
 	if (op->kind == HISTORY_ADD) {
@@ -346,6 +373,9 @@ int main(void)
 		cmocka_unit_test(an_outcome_decides_a_doubt),
 		cmocka_unit_test(a_write_refused_for_its_fence_says_nothing_of_its_condition),
 		cmocka_unit_test(an_addition_keeps_the_end_of_what_it_adds_to),
+		cmocka_unit_test(the_previous_value_is_the_one_that_was_replaced),
+		cmocka_unit_test(an_expire_replaces_the_time_to_live),
+		cmocka_unit_test(a_write_may_keep_or_start_a_time_to_live),
 		cmocka_unit_test(brute_force_agrees_on_random_small_histories),
 	};
 	return test_run("check_linear", tests);

@@ -29,6 +29,8 @@ static void check_reached(const struct cover *c)
 		c->ops_doubt,
 		c->cores.copies,
 		c->cores.hints_replayed,
+		c->updates_done,
+		c->updates_lost,
 		c->told_never,
 		c->told_expired,
 		c->told_committed,
@@ -61,7 +63,8 @@ static void seeds_that_once_failed_are_clean(void **state)
 					 1405, 1458, 2046, 25347, 255, 450, 479, 799, 802, 38690};
 	struct cover cover = {0};
 	for (size_t i = 0; i < ARRAY_SIZE(seeds); i++)
-		assert_true(batch_seed_is_clean(seeds[i], /* membership= */ false, SIM_CLASS_BIT(SIM_CLASS_cache),
+		assert_true(batch_seed_is_clean(seeds[i], /* membership= */ false,
+						SIM_CLASS_BIT(SIM_CLASS_cache) | SIM_CLASS_BIT(SIM_CLASS_update),
 						&cover));
 }
 

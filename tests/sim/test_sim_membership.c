@@ -88,17 +88,18 @@ static void one_seed_gives_one_run(void **state)
 static void seeds_that_once_failed_are_clean(void **state)
 {
 	static const uint64_t seeds[] = {346, 1676, 2786, 25986, 44130, 52352, 87500, 93344, 200182};
+	const uint64_t later = SIM_CLASS_BIT(SIM_CLASS_update);
 	struct cover cover = {0};
 	for (size_t i = 0; i < ARRAY_SIZE(seeds); i++)
-		assert_true(batch_seed_is_clean(seeds[i], /* membership= */ true,
-						SIM_CLASS_BIT(SIM_CLASS_cache) | SIM_CLASS_BIT(SIM_CLASS_swap),
-						&cover));
-	assert_true(batch_seed_is_clean(22846, /* membership= */ true, 0, &cover));
-	assert_true(batch_seed_is_clean(58684, /* membership= */ true, 0, &cover));
-	assert_true(batch_seed_is_clean(94690, /* membership= */ true, 0, &cover));
-	assert_true(batch_seed_is_clean(49506, /* membership= */ true, 0, &cover));
-	assert_true(batch_seed_is_clean(12161, /* membership= */ true, 0, &cover));
-	assert_true(batch_seed_is_clean(85046, /* membership= */ true, 0, &cover));
+		assert_true(batch_seed_is_clean(
+			seeds[i], /* membership= */ true,
+			SIM_CLASS_BIT(SIM_CLASS_cache) | SIM_CLASS_BIT(SIM_CLASS_swap) | later, &cover));
+	assert_true(batch_seed_is_clean(22846, /* membership= */ true, later, &cover));
+	assert_true(batch_seed_is_clean(58684, /* membership= */ true, later, &cover));
+	assert_true(batch_seed_is_clean(94690, /* membership= */ true, later, &cover));
+	assert_true(batch_seed_is_clean(49506, /* membership= */ true, later, &cover));
+	assert_true(batch_seed_is_clean(12161, /* membership= */ true, later, &cover));
+	assert_true(batch_seed_is_clean(85046, /* membership= */ true, later, &cover));
 }
 
 /* What the seed drew before stays, so that a seed of a fixed cluster means the same run as ever; but for the kinds of runs that

@@ -6,6 +6,7 @@
 #include "tests/sim/draw.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/update.h"
 #include "tests/sim/value.h"
 #include "tests/sim/wire.h"
 
@@ -64,6 +65,8 @@ static uint16_t opcode_of(const struct history_op *op)
 		return OP_ADD;
 	case HISTORY_APPEND:
 		return OP_APPEND;
+	case HISTORY_EXPIRE:
+		return OP_UPDATE;
 	case HISTORY_ASK:
 		break;
 	}
@@ -151,6 +154,8 @@ static void client_send(struct sim *sim, struct sim_client *c)
 	client_wait(sim, c);
 	struct msg m = {.opcode = opcode_of(op), .id = c->turn, .request = {.key = value_key(op->key, key)}};
 	fill_request(sim, c, op, &value, &token, &m.request);
+	if (op->form != HISTORY_PLAIN)
+		update_request(sim, op, &value, &m);
 	trace_add(&sim->trace, sim->now_us, TRACE_invoke, c->index, op->node, op->index, op->attempts);
 	sim_send(sim, sim_client_end(sim, c->index), op->node, &m, c->turn);
 	buf_release(&value);
@@ -345,7 +350,8 @@ static void client_on_outcome(struct sim *sim, struct history_op *op, const stru
 	case OUTCOME_COMMITTED:
 		op->told = HISTORY_TOLD_COMMITTED;
 		op->version = (struct stamp){.hi = r->version.hlc, .lo = r->version.id};
-		if (about->kind == HISTORY_ADD || about->kind == HISTORY_APPEND)
+		if ((about->kind == HISTORY_ADD && about->form != HISTORY_UPDATE_OTHER) ||
+		    about->kind == HISTORY_APPEND)
 			client_on_number(sim, op, r);
 		sim->cover.told_committed++;
 		break;
@@ -381,7 +387,9 @@ static void client_on_success(struct sim *sim, struct sim_client *c, struct hist
 		client_on_outcome(sim, op, r);
 	else
 		op->version = (struct stamp){.hi = r->version.hlc, .lo = r->version.id};
-	if (op->kind == HISTORY_ADD || op->kind == HISTORY_APPEND)
+	if (op->form != HISTORY_PLAIN)
+		update_done(sim, op, r);
+	else if (op->kind == HISTORY_ADD || op->kind == HISTORY_APPEND)
 		client_on_number(sim, op, r);
 	if (history_is_strong(op))
 		faults_answered(sim);

@@ -70,6 +70,14 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME_BYTES(prefix);
 	SAME(limit);
 	SAME(raw);
+	SAME(update.action);
+	SAME(update.expires_ms);
+	SAME(update.offset);
+	SAME(update.match_size);
+	SAME(update.if_ttl);
+	SAME(update.if_match);
+	SAME(update.keep_ttl);
+	SAME(update.want_old);
 	SAME(all_buckets);
 	return NULL;
 }
@@ -161,6 +169,9 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 	for (uint16_t i = 0; i < a->row_count; i++)
 		SAME(row[i]);
 	SAME_BYTES(session);
+	SAME(update.refusal);
+	SAME(update.existed);
+	SAME(update.lost);
 	DIFFER_UNLESS(!a->receipt == !b->receipt, "receipt");
 	if (a->receipt)
 		SAME_PART(differ_receipt(a->receipt, b->receipt));

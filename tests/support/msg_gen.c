@@ -78,6 +78,14 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->prefix = bytes(rng, arena, 0, KEY_SIZE_MAX);
 	r->limit = length(rng, 0, SCAN_ITEMS_MAX);
 	r->raw = coin(rng);
+	r->update.action = (enum update_action)rng_below(rng, UPDATE_INCR_FLOAT + 1);
+	r->update.expires_ms = number(rng, 47);
+	r->update.offset = number32(rng);
+	r->update.match_size = (uint32_t)rng_below(rng, r->value.size + 1);
+	r->update.if_ttl = number32(rng);
+	r->update.if_match = coin(rng);
+	r->update.keep_ttl = coin(rng);
+	r->update.want_old = coin(rng);
 	r->all_buckets = coin(rng);
 }
 
@@ -180,6 +188,9 @@ static void gen_result(struct rng *rng, struct arena *arena, uint16_t opcode, st
 {
 	r->status = status(rng);
 	r->in_doubt = coin(rng);
+	r->update.refusal = (enum update_refusal)rng_below(rng, REFUSAL_TOO_LARGE + 1);
+	r->update.existed = coin(rng);
+	r->update.lost = coin(rng);
 	r->retry_after_ms = number32(rng);
 	r->message = bytes(rng, arena, 0, MESSAGE_SIZE_MAX);
 	r->version = version(rng);

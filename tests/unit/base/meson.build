@@ -7,6 +7,7 @@ kv_tests += {'name': 'buf', 'suite': 'unit', 'sources': files('test_buf.c'), 'de
 kv_tests += {'name': 'bytes', 'suite': 'unit', 'sources': files('test_bytes.c'), 'deps': [base_dep, cmocka_dep]}
 kv_tests += {'name': 'clock', 'suite': 'unit', 'sources': files('test_clock.c'), 'deps': [base_dep, cmocka_dep]}
 kv_tests += {'name': 'cover', 'suite': 'unit', 'sources': files('test_cover.c'), 'deps': [base_dep, cmocka_dep]}
+kv_tests += {'name': 'decimal', 'suite': 'unit', 'sources': files('test_decimal.c'), 'deps': [base_dep, cmocka_dep]}
 kv_tests += {'name': 'fd', 'suite': 'unit', 'sources': files('test_fd.c'), 'deps': [base_dep, cmocka_dep, threads_dep]}
 kv_tests += {'name': 'hash', 'suite': 'unit', 'sources': files('test_hash.c'), 'deps': [base_dep, cmocka_dep]}
 kv_tests += {'name': 'hist', 'suite': 'unit', 'sources': files('test_hist.c'), 'deps': [base_dep, cmocka_dep]}
