@@ -60,7 +60,7 @@ def the_verdict_comes_first(ctl, browser):
     contains(text(browser, '#verdict-list'), '3 of 3 nodes up')
     equal(browser.run('document.querySelector("main").firstElementChild.id'), 'verdict')
     contains(browser.run('document.title'), 'Healthy')
-    contains(text(browser, '#figures').replace('\n', ' '), 'can lose')
+    contains(text(browser, '#figures').replace('\n', ' '), 'can be lost')
 
 
 def every_node_and_partition_is_shown(ctl, browser):

@@ -5,6 +5,7 @@ usage: pictures.py KVCTL KVD DIRECTORY
 """
 
 import os
+import shutil
 import subprocess
 import sys
 
@@ -20,7 +21,8 @@ HEALTHY_S, DEGRADED_S = 60, 20
 def shoot(browser, directory, name):
     path = os.path.join(directory, name)
     browser.screenshot(path, browser.run('document.body.scrollHeight'))
-    subprocess.run(['pngquant', '--force', '--ext', '.png', '64', path], check=False)  # a quarter of the size, if it is there
+    if shutil.which('pngquant'):  # a quarter of the size
+        subprocess.run(['pngquant', '--force', '--ext', '.png', '64', path], check=False)
 
 
 def main():

@@ -61,7 +61,7 @@ function showFigures(s) {
 	const v = s.verdict, counted = s.counters.trees_building === 0;
 	fill($('figures'),
 		figure('nodes up', `${v.members_up} of ${v.members}`, v.members_up < v.members ? 'is-warn' : ''),
-		figure('can lose', s.rows.length ? plural(v.losable, 'node') : '–', v.without_quorum ? 'is-bad' : v.losable === 0 ? 'is-warn' : ''),
+		figure('can be lost', s.rows.length ? plural(v.losable, 'node') : '–', v.without_quorum ? 'is-bad' : v.losable === 0 ? 'is-warn' : ''),
 		figure('requests/s here', total === null ? '–' : rate(total)),
 		figure('failures/s', failed === null ? '–' : rate(failed), failed > 0 ? 'is-bad' : ''),
 		figure('keys on this node', counted ? count(s.counters.keys) : '–'),
