@@ -59,11 +59,11 @@ def json_field_names_are_stable(c):
     equal(sorted(status), ['cluster', 'hints_pending', 'nodes', 'nodes_losable', 'nodes_total', 'nodes_up',
                            'partitions_dirty', 'partitions_without_quorum', 'state', 'verdict'])
     equal(sorted(status['nodes'][0]), ['client_address', 'clock_wait_ms', 'clock_wrong',
-                                       'damaged', 'degraded', 'disk_low', 'encrypted', 'hints_pending', 'incarnation',
-                                       'index', 'insecure', 'map_epoch', 'name', 'partitions_dirty', 'peer_address', 'seen_down_by', 'state', 'unreached_by',
-                                       'uptime', 'uptime_ms', 'version', 'zone'])
-    equal(sorted(c.json('node', 'ls')[0]), ['client_address', 'index', 'name', 'partitions', 'peer_address', 'state', 'uuid',
-                                            'weight', 'zone'])
+                                       'damaged', 'data', 'data_bytes', 'degraded', 'disk_low', 'encrypted', 'hints_pending', 'incarnation',
+                                       'index', 'insecure', 'keys', 'map_epoch', 'name', 'partitions_dirty', 'peer_address', 'seen_down_by', 'state',
+                                       'state_text', 'unreached_by', 'uptime', 'uptime_ms', 'version', 'zone'])
+    equal(sorted(c.json('node', 'ls')[0]), ['client_address', 'down', 'index', 'name', 'partitions', 'peer_address', 'state',
+                                            'state_text', 'uuid', 'weight', 'zone'])
     equal(sorted(c.json('partition', 'locate', 'k')), ['hash', 'key', 'leaf', 'map_epoch', 'nodes', 'partition', 'replicas'])
     equal(len(c.json('partition', 'ls')), 16)
     equal(sorted(c.json('hint', 'ls')[0]), ['hints_pending', 'node', 'partitions_dirty', 'target', 'target_state'])
