@@ -169,11 +169,13 @@
 #define CATALOG_IMAGE_MAX   (CATALOG_SIZE_MAX + (4u << 20)) /* leaves room for every password to grow */
 #define CATALOG_CHANGE_MAX  1024u                           /* bytes of an encoded change */
 #define CATALOG_RECENT      64u                             /* changes whose IDs a catalog remembers */
-#define CATALOG_LOG_MAX     64u                   /* changes stored after the image before it is rewritten */
-#define CATALOG_CALLS_MAX   256u                  /* requests about the catalog that wait in a node */
-#define CATALOG_PAGE_ITEMS  256u                  /* a page of a list ends with the entry that reaches this */
-#define CATALOG_PULL_US     (500 * USEC_PER_MSEC) /* between two requests for a whole catalog */
-#define CATALOG_SETTLE_US   (1 * USEC_PER_SEC)    /* a node that starts waits so long to hear of a newer one */
+#define CATALOG_LOG_MAX     64u  /* changes stored after the image before it is rewritten */
+#define CATALOG_CALLS_MAX   256u /* requests about the catalog that wait in a node */
+#define CATALOG_PAGE_ITEMS  256u /* a page of a list ends with the entry that reaches this */
+#define CATALOG_ITEMS_MAX   (CATALOG_PAGE_ITEMS + ROLE_GRANTS_MAX) /* of a page */
+#define CATALOG_PULL_US     (500 * USEC_PER_MSEC)                  /* between two requests for a whole catalog */
+#define CATALOG_SETTLE_US   (1 * USEC_PER_SEC)  /* a node that starts waits so long to hear of a newer one */
+#define CATALOG_BEHIND_US   (10 * USEC_PER_SEC) /* and so long for one that it has heard of */
 
 /* Anti-entropy and tombstones. */
 #define EXCHANGE_INTERVAL_US (60 * USEC_PER_SEC) /* two nodes compare what they share so often */

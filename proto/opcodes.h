@@ -57,6 +57,8 @@
 	X(MAP_ACCEPT,     0x0305, VOTE,         VOTE,        MEMBER,   PEER,    FIRST,     0) \
 	X(MOVE_REPORT,    0x0306, MOVE,         MOVE,        MEMBER,   PEER,    FIRST,     0) \
 	X(JOIN,           0x0307, JOIN,         JOIN,        ANY_NODE, PEER,    FIRST,     0) \
+	X(CATALOG_SYNC,   0x0308, CATALOG_SYNC, CATALOG_SYNC, MEMBER,  PEER,    FIRST,     0) \
+	X(CATALOG_PULL,   0x0309, CATALOG_SYNC, CATALOG_SYNC, MEMBER,  PEER,    FIRST,     HAS_BULK) \
 	/* 0x04xx: background work */ \
 	X(HINT_OPEN,      0x0401, HINT,         HINT,        MEMBER,   PEER,    SHARD,     0) \
 	X(HEARTBEAT,      0x0402, HEARTBEAT,    HEARTBEAT,   MEMBER,   PEER,    SHARD,     0) \
@@ -79,6 +81,8 @@
 	X(CONFIG_SET,     0x0509, CONFIG_SET,   RESULT,      CLIENT,   ADMIN,   SERVER,    0) \
 	X(HOT_KEYS,       0x050A, NONE,         HOT_KEYS,    CLIENT,   MONITOR, SERVER,    0) \
 	X(BACKUP,         0x050B, BACKUP,       BACKUPS,     CLIENT,   ADMIN,   SERVER,    0) \
+	X(CATALOG_CHANGE, 0x0510, CATALOG_CHANGE, RESULT,    CLIENT,   ADMIN,   FIRST,     0) \
+	X(CATALOG_LIST,   0x0511, CATALOG_LIST, CATALOG_LIST, CLIENT,  USER,    FIRST,     0) \
 	X(TRACES,         0x0540, TRACE_QUERY,  TRACES,      CLIENT,   MONITOR, SERVER,    0)
 
 /** X(name, number): assigned, but without a body. The codec refuses them as KV_UNSUPPORTED. */
@@ -129,6 +133,9 @@
 	X(HOT_KEYS,     hot_keys,     msg_hot_keys,      hot_keys,        PROTOBUF, STATUS) \
 	X(BACKUP,       backup,       msg_backup,        backup,          PROTOBUF, NONE) \
 	X(BACKUPS,      backups,      msg_backups,       backups,         PROTOBUF, MESSAGE) \
+	X(CATALOG_CHANGE, catalog_change, msg_catalog_change, catalog_change, PROTOBUF, NONE) \
+	X(CATALOG_LIST, catalog_list, msg_catalog_list,  catalog_list,    PROTOBUF, MESSAGE) \
+	X(CATALOG_SYNC, catalog_sync, msg_catalog_sync,  catalog_sync,    PROTOBUF, NONE) \
 	X(TRACE_QUERY,  trace_query,  msg_trace_query,   trace_query,     WIRE,     NONE) \
 	X(TRACES,       traces,       msg_traces,        traces,          WIRE,     STATUS)
 

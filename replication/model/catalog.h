@@ -15,6 +15,9 @@
 #define ROLE_ADMIN   "admin"
 #define ROLE_MONITOR "monitor"
 
+/** For clients of a node that does not know the catalog yet. */
+#define CATALOG_UNKNOWN_TEXT "the node is still fetching the catalog of buckets and users; try again shortly"
+
 struct catalog_bucket {
 	struct slice name;
 	uint32_t number; /* never given to another bucket */

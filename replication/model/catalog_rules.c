@@ -460,3 +460,17 @@ const struct catalog *catalog_apply(const struct catalog *c, const struct catalo
 	KV_ASSERT(next); /* the rules keep every invariant that the decoder checks */
 	return next;
 }
+
+const struct catalog *catalog_replay(const struct catalog *c, struct slice log)
+{
+	struct reader r = reader_of(log);
+	for (catalog_ref(c); c && r.rest.size > 0;) {
+		struct catalog_change change;
+		uint64_t id;
+		const struct catalog *next =
+			catalog_change_decode(&r, &change, &id) ? catalog_apply(c, &change, id) : NULL;
+		catalog_unref(c);
+		c = next;
+	}
+	return c;
+}

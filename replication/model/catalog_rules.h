@@ -28,4 +28,7 @@ MUST_USE enum kv_status catalog_check(const struct catalog *c, const struct cata
 /** The next version, with one reference for the caller. NULL if CHANGE does not pass catalog_check. */
 const struct catalog *catalog_apply(const struct catalog *c, const struct catalog_change *change, uint64_t id);
 
+/** C after all the encoded changes in LOG, with one reference for the caller. NULL: LOG is damaged or does not follow C. */
+const struct catalog *catalog_replay(const struct catalog *c, struct slice log);
+
 #endif

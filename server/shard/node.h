@@ -40,6 +40,7 @@ struct node_events {
 	void (*peer)(void *owner, node_id index, struct slice address);
 	void (*trace)(void *owner, const struct msg_timeline *timeline);
 	void (*save_map)(void *owner, const struct map_desc *map);
+	void (*catalog)(void *owner, const struct catalog *catalog); /* borrowed */
 	void (*stop)(void *owner, enum kv_status status, struct slice why);
 };
 
@@ -93,6 +94,7 @@ void node_unreached(struct node *n, node_id index, struct slice why);
 
 /** The map is durable and the node's. */
 void node_map_saved(struct node *n, const struct map_desc *map);
+void node_catalog_saved(struct node *n, const struct catalog *catalog);
 
 /** End of a round: sends its writes to the disk, all together, and sets the timer to the core's next deadline. */
 void node_flush(struct node *n);

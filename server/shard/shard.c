@@ -27,6 +27,9 @@ static void publish(struct shard *s)
 	s->status.index = node_core_index(s->node.core);
 	s->status.epoch = node_core_epoch(s->node.core);
 	s->status.ready = node_core_is_ready(s->node.core);
+	const struct catalog *before = s->catalog;
+	s->catalog = catalog_ref(node_core_catalog(s->node.core));
+	catalog_unref(before);
 	pthread_mutex_unlock(&s->status_mutex);
 }
 
@@ -35,6 +38,14 @@ void shard_status_copy(struct shard *s, struct shard_status *ret)
 	pthread_mutex_lock(&s->status_mutex);
 	*ret = s->status;
 	pthread_mutex_unlock(&s->status_mutex);
+}
+
+const struct catalog *shard_catalog(struct shard *s)
+{
+	pthread_mutex_lock(&s->status_mutex);
+	const struct catalog *catalog = catalog_ref(s->catalog);
+	pthread_mutex_unlock(&s->status_mutex);
+	return catalog;
 }
 
 void shard_told_copy(struct shard *s, enum shard_told what, struct buf *ret)
@@ -235,6 +246,7 @@ void shard_free(struct shard *s)
 	/* First what came back from the threads and was not looked at, then what it refers to. */
 	loop_drop_inbox(&s->loop);
 	node_release(&s->node);
+	catalog_unref(s->catalog);
 	loop_release(&s->loop);
 	arena_release(&s->arena);
 	for (size_t i = 0; i < SHARD_TOLD_COUNT; i++)
@@ -254,6 +266,7 @@ struct order {
 	int fd; /* accept */
 	const struct server_door *door;
 	struct buf bytes;                      /* map: as stored; request: a whole frame */
+	const struct catalog *catalog;         /* a reference */
 	struct node_origin origin;             /* request */
 	uint32_t inflight_max, operations_max; /* limits */
 	uint64_t hints_max;                    /* the same */
@@ -272,6 +285,7 @@ static struct order *order_new(struct shard *s, void (*run)(struct loop_item *it
 static void order_free(struct order *order)
 {
 	buf_release(&order->bytes);
+	catalog_unref(order->catalog);
 	free(order);
 }
 
@@ -373,6 +387,24 @@ void shard_post_map(struct shard *s, struct slice stored)
 {
 	struct order *order = order_new(s, run_map);
 	buf_append_slice(&order->bytes, stored);
+	loop_post(&s->loop, &order->item);
+}
+
+static void run_catalog(struct loop_item *item, bool live)
+{
+	struct order *order = container_of(item, struct order, item);
+	struct shard *s = order->shard;
+	if (live) {
+		node_catalog_saved(&s->node, order->catalog);
+		publish(s);
+	}
+	order_free(order);
+}
+
+void shard_post_catalog(struct shard *s, const struct catalog *catalog)
+{
+	struct order *order = order_new(s, run_catalog);
+	order->catalog = catalog_ref(catalog);
 	loop_post(&s->loop, &order->item);
 }
 

@@ -13,6 +13,7 @@
 
 #include <pthread.h>
 
+#include "replication/model/catalog.h"
 #include "server/link/conn.h"
 #include "server/link/peer.h"
 #include "server/meter/hot_keys.h"
@@ -69,6 +70,7 @@ struct shard {
 	pthread_mutex_t status_mutex;
 	struct shard_status status; /* under the mutex, and told */
 	struct buf told[SHARD_TOLD_COUNT];
+	const struct catalog *catalog; /* under the mutex: a reference to the core's */
 	struct hot_keys *hot_last; /* under the mutex: the window before the present one, and how long it took */
 	struct hist took_last[LATENCY_GROUPS];
 };
@@ -100,6 +102,12 @@ void shard_post_stop(struct shard *s);
 
 /** Any thread: the map STORED (as kept on disk) is the node's. */
 void shard_post_map(struct shard *s, struct slice stored);
+
+/** Any thread: CATALOG is the node's. The shard takes its own reference. */
+void shard_post_catalog(struct shard *s, const struct catalog *catalog);
+
+/** Any thread: a reference to the catalog that the shard goes by, for the caller to give back. NULL: not known yet. */
+const struct catalog *shard_catalog(struct shard *s);
 
 /**
  * Any thread: a request that was made here. If it is the process's own (origin without conn), e.g. to form a cluster, its outcome is logged,

@@ -277,6 +277,13 @@ static void on_save_map(void *owner, const struct map_desc *map)
 	map_store_save(s->server->commit, &s->loop, map, on_map_stored, s);
 }
 
+static void on_catalog(void *owner, const struct catalog *catalog)
+{
+	struct shard *s = owner;
+	for (uint32_t i = 0; i < s->server->shard_count; i++)
+		shard_post_catalog(s->server->shards[i], catalog);
+}
+
 static void on_stop(void *owner, enum kv_status status, struct slice why)
 {
 	struct server *server = ((struct shard *)owner)->server;
@@ -292,5 +299,6 @@ const struct node_events shard_node_events = {
 	.peer = on_peer,
 	.trace = on_trace,
 	.save_map = on_save_map,
+	.catalog = on_catalog,
 	.stop = on_stop,
 };

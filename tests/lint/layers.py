@@ -68,6 +68,7 @@ SUBSYSTEMS = {
         'gc': 'model core peers tree replica op repair',
         'move': 'model core peers tree replica op repair',
         'cluster': 'model plan core peers tree',
+        'catalog': 'model core peers cluster',
     },
     'server': {
         'sys': '',
