@@ -3,16 +3,16 @@
  * One page of the conflict ledger of one partition, as this node has it; of one key, or of keys with one beginning, if
  * the request names it. op->value keeps that beginning, if any.
  *
- * The cursor is the last row looked at: leaf u16, bucket u32 (little-endian), key and version as in ledger_row.h.
+ * The cursor is a position among the rows (replication/core/page.h), whose keys are as in ledger_row.h.
  */
 #include "base/bytes.h"
 #include "proto/keyhash.h"
 #include "replication/core/actions.h"
+#include "replication/core/page.h"
 #include "replication/op/op_trace.h"
 #include "replication/replica/ledger_row.h"
 
-enum { CURSOR_PREFIX_SIZE = 6 };
-_Static_assert(CURSOR_PREFIX_SIZE + KEY_SIZE_MAX + LEDGER_KEY_SUFFIX_SIZE <= CURSOR_SIZE_MAX,
+_Static_assert(PAGE_CURSOR_HEADER_SIZE + KEY_SIZE_MAX + LEDGER_KEY_SUFFIX_SIZE <= CURSOR_SIZE_MAX,
 	       "a cursor holds a row's key");
 
 static bool parse_cursor(struct slice cursor, uint16_t partition, struct disk_scan *scan)
@@ -69,13 +69,16 @@ void op_ledger_start(struct node_core *core, struct op *op, const struct msg *m)
 	/* No timer: the page ends the operation, late or not, because the disk answers in any case. */
 }
 
-static struct slice make_cursor(struct node_core *core, const struct disk_key *key)
+static struct slice make_cursor(struct node_core *core, const struct op *op, const struct disk_row *rows,
+				uint32_t count)
 {
-	uint8_t *bytes = actions_alloc(core->out, CURSOR_PREFIX_SIZE + key->key.size);
-	store_le16(bytes, key->leaf);
-	store_le32(bytes + 2, key->bucket);
-	memcpy(bytes + CURSOR_PREFIX_SIZE, key->key.data, key->key.size);
-	return slice_of(bytes, CURSOR_PREFIX_SIZE + key->key.size);
+	struct page_filter filter = {.bucket = op->bucket,
+				     .prefix = blob_slice(op->key),
+				     .key_size_min = 1 + LEDGER_KEY_SUFFIX_SIZE,
+				     .key_size_max = KEY_SIZE_MAX + LEDGER_KEY_SUFFIX_SIZE};
+	if (filter.prefix.size == 0 && op->value)
+		filter.prefix = blob_slice(op->value);
+	return page_client_cursor(core->out, rows, count, &filter);
 }
 
 /** True if no row from this one on is of the key asked for. */
@@ -138,7 +141,7 @@ void op_ledger_done(struct node_core *core, struct op *op, const struct disk_row
 	m->result.items = items;
 	m->result.item_count = m->result.status == KV_OK ? item_count : 0;
 	if (!done && count > 0 && m->result.status == KV_OK)
-		m->result.cursor = make_cursor(core, &rows[count - 1].key);
+		m->result.cursor = make_cursor(core, op, rows, count);
 	op_answer(core, op, m);
 	op_free(core, op);
 }

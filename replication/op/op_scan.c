@@ -88,6 +88,18 @@ static bool overflows_frame(const struct disk_row *rows, uint32_t count)
 	return count > 1 && size > VALUE_SIZE_MAX;
 }
 
+static struct slice make_cursor(struct node_core *core, const struct op *op, const struct disk_row *rows,
+				uint32_t count)
+{
+	const struct scan_request *want = (const struct scan_request *)(const void *)op->value->data;
+	const struct page_filter filter = {.all_buckets = want->all_buckets,
+					   .bucket = op->bucket,
+					   .prefix = slice_of(want->prefix, want->prefix_size),
+					   .key_size_min = 1,
+					   .key_size_max = KEY_SIZE_MAX};
+	return page_client_cursor(core->out, rows, count, &filter);
+}
+
 void op_scan_done(struct node_core *core, struct op *op, const struct disk_row *rows, uint32_t count, bool done)
 {
 	if (overflows_frame(rows, count)) {
@@ -108,7 +120,7 @@ void op_scan_done(struct node_core *core, struct op *op, const struct disk_row *
 	m->result.items = items;
 	m->result.item_count = m->result.status == KV_OK ? item_count : 0;
 	if (!done && count > 0)
-		m->result.cursor = page_cursor(core->out, &rows[count - 1].key);
+		m->result.cursor = make_cursor(core, op, rows, count);
 	op_answer(core, op, m);
 	op_free(core, op);
 }
