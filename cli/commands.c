@@ -62,8 +62,9 @@ static const struct command table[] = {
 	{DATA, "incr", "KEY [N]", "add N (default 1) to an integer and print the result",
 	 "N may be negative. A missing key counts as 0. The increment is always strong and is applied only\n"
 	 "once, even if the request is retried.\n"
-	 "Exit code 4 if the value is not a 64-bit integer or the result would overflow.\n",
-	 UPDATE, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_incr},
+	 "Exit code 4 if the value is not a 64-bit integer or the result would overflow.\n"
+	 "The key keeps its time to live unless you pass --ttl. The value must then have no leading zeros.\n",
+	 UPDATE | FLAG_BIT(FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_incr},
 	{DATA, "append", "KEY [VALUE | -]", "append to a value and print its new size",
 	 "A missing key counts as empty. The append is always strong and is applied only once, even if the\n"
 	 "request is retried.\n"
@@ -75,14 +76,15 @@ static const struct command table[] = {
 	 "Exit code 3 if the key does not exist.\n",
 	 READ, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_ttl},
 	{DATA, "expire", "KEY TIME | never", "change a key's time to live",
-	 "Reads the value and writes it back with a compare-and-swap, retrying if another client changes it in\n"
-	 "between. Always strong.\n",
+	 "The change is strong and atomic, and gives the key a new version. never removes the time to live.\n"
+	 "Exit code 3 if the key does not exist.\n",
 	 UPDATE, ALL_OUTPUTS, OUTPUT_RAW, 0, 2, 2, cmd_expire},
 	{DATA, "outcome", "ID", "find out whether a strong write that was in doubt was applied",
 	 "ID is the request ID that the write printed. The result is one of:\n"
 	 "  committed     the write was applied exactly once (exit code 0)\n"
 	 "  not_applied   it was not applied, and this query ensures that it never will be (exit code 3)\n"
-	 "  expired       it is too old for its outcome to be known (exit code 8)\n",
+	 "  expired       it is too old for its outcome to be known (exit code 8)\n"
+	 "The number is meaningful only for incr and append.\n",
 	 ASK | BUCKET, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_outcome},
 	{DATA, "lock", "KEY [COMMAND]...", "acquire a distributed lock, and hold it while COMMAND runs",
 	 "Waits until the lock is free, runs COMMAND, releases the lock and exits with COMMAND's exit code.\n"

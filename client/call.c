@@ -145,12 +145,13 @@ static void set_write(struct request *r, const struct call_what *what, const str
 	if (o->level != KV_LEVEL_STRONG)
 		m->acks = (enum msg_acks)o->acks;
 	m->no_sync = o->no_sync;
-	if (what->opcode == OP_PUT || what->opcode == OP_APPEND) {
+	if (opcode_has(what->opcode, HAS_VALUE)) {
 		m->value = what->value;
 		m->value_hash = hash64(what->value);
 		m->ttl_ms = o->ttl_ms;
 	}
 	m->delta = what->delta;
+	m->update = what->update;
 	m->fence = o->fence;
 	set_condition(m, o);
 	if (o->write)

@@ -1,7 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The calls about one key, waiting and not. */
+#include <kv/update.h>
+
 #include "client/call.h"
 #include "client/write_id.h"
+
+/* An update takes the options of a strong put. */
+static enum kv_status complete_options(const struct kv_client *client, uint16_t opcode,
+				       const struct kv_options *given, struct kv_options *ret, struct kv_error *err)
+{
+	if (opcode != OP_UPDATE)
+		return options_complete(&client->engine.config, opcode, given, ret, err);
+	struct kv_options o = KV_OPTIONS_INIT;
+	enum kv_status status = given ? options_copy(given, &o, sizeof o, err) : KV_OK;
+	if (status != KV_OK)
+		return status;
+	if (o.level != KV_LEVEL_DEFAULT && o.level != KV_LEVEL_STRONG)
+		return client_error(err, KV_INVALID, "an update needs the level strong");
+	o.size = sizeof o;
+	o.level = KV_LEVEL_STRONG;
+	return options_complete(&client->engine.config, OP_PUT, &o, ret, err);
+}
 
 /* ---- Waiting ---- */
 
@@ -12,6 +31,21 @@ static bool tells_item(enum kv_status status, const struct kv_item *item)
 	return status == KV_OK || status == KV_CONDITION_FAILED || item->receipt || kv_item_timeline(item);
 }
 
+/* An update whose value is lost must not look like one that found no value. */
+static enum kv_status check_lost(enum kv_status status, const struct kv_item *item, struct kv_error *err)
+{
+	if (status != KV_OK || !kv_item_is_lost(item))
+		return status;
+	status = client_error(err, KV_IN_DOUBT,
+			      "the update was applied, but the value that it returns was lost with its response; "
+			      "do not repeat it");
+	if (err) {
+		err->in_doubt = true;
+		err->write = item->write;
+	}
+	return status;
+}
+
 static enum kv_status run_one(struct kv_client *client, const struct call_what *what,
 			      const struct kv_options *options, struct kv_item *ret_item, struct kv_error *err)
 {
@@ -19,7 +53,7 @@ static enum kv_status run_one(struct kv_client *client, const struct call_what *
 	struct call call;
 	if (ret_item)
 		*ret_item = (struct kv_item){0};
-	enum kv_status status = options_complete(&client->engine.config, what->opcode, options, &o, err);
+	enum kv_status status = complete_options(client, what->opcode, options, &o, err);
 	if (status == KV_OK)
 		status = call_may_wait(client, err);
 	if (status == KV_OK)
@@ -28,7 +62,9 @@ static enum kv_status run_one(struct kv_client *client, const struct call_what *
 		return status;
 	status = call_run(client, &call, err);
 	struct kv_item item = call_take_item(&call.request);
-	if (ret_item && tells_item(status, &item))
+	bool tells = tells_item(status, &item);
+	status = check_lost(status, &item, err);
+	if (ret_item && tells)
 		*ret_item = item;
 	else
 		kv_item_release(&item);
@@ -127,6 +163,54 @@ enum kv_status kv_append(struct kv_client *client, const struct kv_options *opti
 	return status;
 }
 
+_Static_assert(KV_UPDATE_KEEP == (int)UPDATE_KEEP && KV_UPDATE_ADD_FLOAT == (int)UPDATE_INCR_FLOAT &&
+		       KV_IF_TTL_NONE == (int)IF_TTL_NONE && KV_IF_TTL_EARLIER == (int)IF_TTL_EARLIER,
+	       "the public header repeats the protocol's numbers");
+
+/* The request for GIVEN. Its value may lie in BYTES. The node checks that the fields fit the action. */
+static enum kv_status update_what(struct kv_slice key, const struct kv_update *given, struct buf *bytes,
+				  struct call_what *ret, struct kv_error *err)
+{
+	struct kv_update u;
+	if (!given)
+		return client_error(err, KV_INVALID, "the update is NULL: initialize one with KV_UPDATE_INIT");
+	enum kv_status status = options_copy(given, &u, sizeof u, err);
+	if (status != KV_OK)
+		return status;
+	struct slice value = slice_in(u.value), match = u.if_value ? slice_in(*u.if_value) : slice_of(NULL, 0);
+	if (u.expires_ms > TTL_MS_MAX)
+		return client_error(err, KV_INVALID, "expires_ms is above 2^47; use 0 for no expiry");
+	if (value.size > VALUE_SIZE_MAX || match.size > VALUE_SIZE_MAX - value.size)
+		return client_error(err, KV_TOO_LARGE, "value and if_value may have at most %u bytes together",
+				    VALUE_SIZE_MAX);
+	if (match.size > 0) {
+		buf_append(bytes, value.data, value.size);
+		buf_append(bytes, match.data, match.size);
+		value = buf_slice(bytes);
+	}
+	*ret = (struct call_what){.opcode = OP_UPDATE, .key = slice_in(key), .value = value, .delta = u.delta};
+	ret->update = (struct msg_update){.action = (enum update_action)u.action,
+					  .expires_ms = u.expires_ms,
+					  .offset = u.offset,
+					  .match_size = (uint32_t)match.size,
+					  .if_ttl = u.if_ttl,
+					  .if_match = u.if_value != NULL,
+					  .keep_ttl = u.keep_ttl,
+					  .want_old = u.return_old};
+	return KV_OK;
+}
+
+enum kv_status kv_update(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
+			 const struct kv_update *update, struct kv_item *ret_item, struct kv_error *err)
+{
+	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
+	struct call_what what = {0};
+	if (ret_item)
+		*ret_item = (struct kv_item){0};
+	enum kv_status status = update_what(key, update, &bytes, &what, err);
+	return status == KV_OK ? run_one(client, &what, options, ret_item, err) : status;
+}
+
 /* ---- What became of a write ---- */
 
 static enum kv_status check_write(const struct kv_write_id *id, struct kv_error *err)
@@ -199,6 +283,7 @@ static void async_done(struct request *r)
 {
 	struct async_call *call = container_of(r, struct async_call, request);
 	struct kv_item item = call_take_item(r);
+	check_lost(r->error.status, &item, &r->error);
 	call->callback(call->client, &r->error, &item, call->arg);
 	kv_item_release(&item);
 	free(call);
@@ -227,7 +312,7 @@ static enum kv_status start_async(struct kv_client *client, struct call_what *wh
 	if (!callback)
 		return client_error(err, KV_INVALID, "an asynchronous call needs a callback");
 	struct kv_options o;
-	enum kv_status status = options_complete(&client->engine.config, what->opcode, options, &o, err);
+	enum kv_status status = complete_options(client, what->opcode, options, &o, err);
 	if (status == KV_OK)
 		status = call_check_sizes(what, err);
 	if (status != KV_OK)
@@ -294,6 +379,16 @@ enum kv_status kv_append_async(struct kv_client *client, const struct kv_options
 {
 	struct call_what what = {.opcode = OP_APPEND, .key = slice_in(key), .value = slice_in(value)};
 	return start_async(client, &what, options, callback, arg, err);
+}
+
+enum kv_status kv_update_async(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
+			       const struct kv_update *update, kv_callback callback, void *arg,
+			       struct kv_error *err)
+{
+	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
+	struct call_what what = {0};
+	enum kv_status status = update_what(key, update, &bytes, &what, err);
+	return status == KV_OK ? start_async(client, &what, options, callback, arg, err) : status;
 }
 
 enum kv_status kv_outcome_async(struct kv_client *client, const struct kv_options *options, struct kv_slice key,

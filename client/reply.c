@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/reply.h"
 
+#include <kv/update.h>
+
 #include "base/hash.h"
 #include "client/trace.h"
 #include "proto/codec.h"
@@ -139,6 +141,18 @@ enum kv_write_outcome kv_item_outcome(const struct kv_item *item)
 	const struct reply *r = (const struct reply *)item->memory;
 	return r && r->msg.opcode == OP_OUTCOME ? (enum kv_write_outcome)r->msg.result.outcome
 						: (enum kv_write_outcome)0;
+}
+
+bool kv_item_existed(const struct kv_item *item)
+{
+	const struct reply *r = (const struct reply *)item->memory;
+	return r && r->msg.opcode == OP_UPDATE && r->msg.result.update.existed;
+}
+
+bool kv_item_is_lost(const struct kv_item *item)
+{
+	const struct reply *r = (const struct reply *)item->memory;
+	return r && r->msg.opcode == OP_UPDATE && r->msg.result.update.lost;
 }
 
 struct kv_item kv_item_ref(const struct kv_item *item)

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cas, incr, append, ttl, expire, outcome: what reads and writes in one. */
+#include <kv/update.h>
+
 #include "base/clock.h"
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
@@ -32,6 +34,19 @@ int cmd_cas(struct ctl *ctl)
 	return write_finish(ctl, ctl->operands[0], NULL, &err, &item);
 }
 
+/** True if an update was refused because the key does not exist. */
+static bool found_nothing(const struct kv_error *err, const struct kv_item *item)
+{
+	return err->status == KV_CONDITION_FAILED && !kv_item_existed(item) && !kv_item_is_lost(item);
+}
+
+static int fail_not_found(struct ctl *ctl, const struct kv_item *item)
+{
+	struct kv_error err = {.status = KV_NOT_FOUND};
+	snprintf(err.message, sizeof err.message, "%s", kv_status_text(KV_NOT_FOUND));
+	return write_finish(ctl, ctl->operands[0], NULL, &err, item);
+}
+
 int cmd_incr(struct ctl *ctl)
 {
 	int64_t delta = 1;
@@ -44,7 +59,12 @@ int cmd_incr(struct ctl *ctl)
 		return ctl_not_open();
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;
-	kv_add(ctl->client, &options, first_key(ctl), delta, NULL, &item, &err);
+	struct kv_update update = KV_UPDATE_INIT(KV_UPDATE_ADD);
+	update.delta = delta;
+	if (options.ttl_ms)
+		kv_update(ctl->client, &options, first_key(ctl), &update, &item, &err);
+	else
+		kv_add(ctl->client, &options, first_key(ctl), delta, NULL, &item, &err);
 	return write_finish(ctl, ctl->operands[0], "value", &err, &item);
 }
 
@@ -129,7 +149,16 @@ int cmd_expire(struct ctl *ctl)
 		return ctl_not_open();
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;
-	enum kv_status status = KV_CONDITION_FAILED;
+	const struct kv_update update = KV_UPDATE_INIT(KV_UPDATE_KEEP);
+	enum kv_status status = kv_update(ctl->client, &options, first_key(ctl), &update, &item, &err);
+	/* With a fencing token, a refusal may have either reason; reading the key tells. */
+	bool unclear = options.fence && found_nothing(&err, &item);
+	if (found_nothing(&err, &item) && !unclear)
+		return fail_not_found(ctl, &item);
+	if (!unclear && (status != KV_UNSUPPORTED || err.in_doubt))
+		return write_finish(ctl, ctl->operands[0], NULL, &err, &item);
+	/* A cluster below feature level 3 has no updates: write the value back with a compare-and-swap. */
+	status = KV_CONDITION_FAILED;
 	for (int try = 0; status == KV_CONDITION_FAILED && try < TRIES_MAX; try++) {
 		kv_item_release(&item);
 		status = expire_once(ctl, &options, &item, &err);

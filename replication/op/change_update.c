@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The rules of UPDATE (proto/msg_update.h): which requests are valid, and what each makes of a record. */
-#include <math.h>
-
 #include "base/decimal.h"
 #include "replication/op/recall.h"
 
@@ -114,7 +112,7 @@ static bool increment_float(struct op *op, const struct record *old, uint32_t va
 		return refuse(c, REFUSAL_NOT_FLOAT, "the value is not a floating-point number");
 	if (!decimal_parse_float(operand_of(op), &delta))
 		return refuse(c, REFUSAL_NOT_FLOAT, "the increment is not a floating-point number");
-	if (!isfinite(present + delta))
+	if (!__builtin_isfinite(present + delta))
 		return refuse(c, REFUSAL_NOT_FINITE, "the sum would not be a finite number");
 	struct slice sum = decimal_format_float(present + delta, text);
 	if (sum.size > value_size_max)

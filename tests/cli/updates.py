@@ -254,6 +254,8 @@ def a_time_to_live_is_told_and_changed(c):
     c.must('put', 't/2', '5', '--ttl', '1h', '-c', 'strong')
     c.must('incr', 't/2')
     equal(3500000 < int(c.must('ttl', 't/2')) <= 3600000, True)
+    equal(c.must('incr', 't/2', '--ttl', '2h'), b'7\n')
+    equal(3600000 < int(c.must('ttl', 't/2')) <= 7200000, True)
     c.must('expire', 't/1', 'never')
     equal(sorted(c.json('ttl', 't/1')), ['key', 'ttl_ms', 'version'])
     equal(c.json('ttl', 't/1')['ttl_ms'], -1)

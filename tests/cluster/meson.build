@@ -54,6 +54,7 @@ cluster_tests = {
   'repair': [],
   'shards': [],
   'tls': [],
+  'update': [],
   'upgrade': [kvd_next],
   'verify': [kvctl],
   'wrong_clock': [],

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* kv_update against real nodes. */
+#include "tests/cluster/harness.h"
+
+#include <kv/update.h>
+
+#include "tests/cluster/cluster.h"
+
+static struct kv_item item;
+
+static enum kv_status run(struct cluster *c, const struct kv_options *options, const struct kv_update *update)
+{
+	kv_item_release(&item);
+	return kv_update(c->client, options, kv_slice_str("k"), update, &item, NULL);
+}
+
+static void assert_value(const char *text)
+{
+	assert_non_null(item.value.data);
+	assert_slice_equal(slice_of(item.value.data, item.value.size), slice_str(text));
+}
+
+static void updates_compare_return_and_report_a_lost_value(void **state)
+{
+	struct cluster *c = cluster_new(NULL);
+	struct kv_options o = KV_OPTIONS_INIT;
+	struct kv_update add = KV_UPDATE_INIT(KV_UPDATE_ADD_FLOAT), set = KV_UPDATE_INIT(KV_UPDATE_SET);
+	struct kv_slice expected = kv_slice_str("1000000.5");
+	add.value = kv_slice_str("1000000.25");
+	assert_int_equal(run(c, NULL, &add), KV_OK);
+	assert_value("1000000.25");
+
+	set.value = kv_slice_str("new");
+	set.if_value = &expected;
+	set.return_old = true;
+	assert_int_equal(run(c, NULL, &set), KV_CONDITION_FAILED);
+	assert_value("1000000.25");
+	o.level = KV_LEVEL_EVENTUAL;
+	assert_int_equal(run(c, &o, &set), KV_INVALID);
+
+	struct kv_write_id id;
+	assert_int_equal(kv_write_id_new(c->client, 0, &id, NULL), KV_OK);
+	o.level = KV_LEVEL_DEFAULT;
+	o.if_present = true;
+	o.write = &id;
+	expected = add.value;
+	assert_int_equal(run(c, &o, &set), KV_OK);
+	assert_true(kv_item_existed(&item) && !kv_item_is_lost(&item));
+	assert_value("1000000.25");
+
+	id.attempt = 1;
+	assert_int_equal(run(c, &o, &set), KV_IN_DOUBT);
+	assert_true(kv_item_existed(&item) && kv_item_is_lost(&item));
+	assert_null(item.value.data);
+	kv_item_release(&item);
+}
+
+int main(int argc, char **argv)
+{
+	static const struct CMUnitTest tests[] = {
+		harness_test(updates_compare_return_and_report_a_lost_value),
+	};
+	return harness_run(argc, argv, "update", tests);
+}
