@@ -19,6 +19,7 @@
 #include "server/disk/fatal.h"
 #include "server/disk/map_store.h"
 #include "server/disk/watchdog.h"
+#include "server/resp/resp_port.h"
 #include "server/shard/shard.h"
 #include "server/status/exporter.h"
 #include "server/status/insight.h"
@@ -312,8 +313,19 @@ static void start_http(struct server *s)
 			  L_STR("action", "the node runs without metrics and the status page; restart it"));
 }
 
+static void start_redis(struct server *s)
+{
+	if (config_redis_is_off(s->config))
+		return;
+	s->resp = resp_port_new(s->shard_count);
+	s->redis_door.stream = &s->resp->stream;
+	log_info("redis.listening", L_STR("address", s->redis_door.address),
+		 L_STR("bucket", s->config->redis_bucket));
+}
+
 void server_start(struct server *s, bool form)
 {
+	start_redis(s);
 	/* The loop is nobody's yet: the first shard's thread begins with the doors open. */
 	doors_listen(s);
 	s->running = true;
@@ -454,6 +466,7 @@ void server_close(struct server *s)
 	for (uint32_t i = 0; i < s->shard_count; i++)
 		shard_free(s->shards[i]);
 	free(s->shards);
+	resp_port_free(s->resp);
 	tls_free(s->tls);
 	arena_release(&s->map_arena);
 	map_log_release(&s->map_log);

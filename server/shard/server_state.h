@@ -25,6 +25,7 @@
 struct backups;
 struct exporter;
 struct insight;
+struct resp_port;
 struct shard;
 struct watchdog;
 
@@ -52,6 +53,8 @@ struct server {
 	uint32_t shard_count;
 	struct shard **shards;
 	struct server_door client_door, peer_door, http_door; /* http_door.address empty: there is none */
+	struct server_door redis_door;                        /* the same */
+	struct resp_port *resp;                               /* NULL without that door */
 	struct lives lives;                                   /* shared */
 	struct pages pages;                                   /* shared */
 	struct insight *insight;                              /* the HTTP port, or NULL */

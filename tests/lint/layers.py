@@ -80,6 +80,7 @@ SUBSYSTEMS = {
         'shard': 'sys config disk meter link',
         'status': 'sys config disk meter link shard',
         'api': 'sys config disk backup meter link shard status',
+        'resp': 'sys config disk meter link shard',
     },
     'cli': {
         'text': '',
