@@ -68,8 +68,9 @@ bool resp_glob_match(struct slice pattern, struct slice text)
 
 struct slice resp_glob_prefix(struct slice pattern)
 {
+	static const char special[] = {'*', '?', '[', '\\'};
 	size_t size = 0;
-	while (size < pattern.size && !memchr("*?[\\", pattern.data[size], 4))
+	while (size < pattern.size && !memchr(special, pattern.data[size], sizeof special))
 		size++;
 	return slice_of(pattern.data, size);
 }
