@@ -25,6 +25,7 @@
 #define OPCODES(X) \
 	/* 0x00xx: the connection itself */ \
 	X(HELLO,          0x0001, HELLO,        HELLO,       BOTH,     ANYONE,  LINK,      0) \
+	X(AUTH,           0x0002, AUTH,         AUTH,        CLIENT,   ANYONE,  LINK,      0) \
 	X(PING,           0x0003, RESULT,       RESULT,      BOTH,     ANYONE,  LINK,      0) \
 	X(GOAWAY,         0x0004, RESULT,       RESULT,      BOTH,     ANYONE,  LINK,      0) \
 	X(ERROR,          0x0007, RESULT,       RESULT,      BOTH,     ANYONE,  LINK,      0) \
@@ -76,7 +77,7 @@
 	X(CLUSTER_PLAN,   0x0504, NONE,         PLAN,        CLIENT,   MONITOR, FIRST,     0) \
 	X(MOVE_LIST,      0x0505, NONE,         MOVE_LIST,   CLIENT,   MONITOR, FIRST,     0) \
 	X(REPAIR,         0x0506, REPAIR,       REPAIR,      CLIENT,   ADMIN,   SHARD,     0) \
-	X(EXPLAIN,        0x0507, EXPLAIN,      EXPLANATION, CLIENT,   ADMIN,   KEY,       0) \
+	X(EXPLAIN,        0x0507, EXPLAIN,      EXPLANATION, CLIENT,   READ,    KEY,       0) \
 	X(CONFIG_GET,     0x0508, NONE,         CONFIG,      CLIENT,   MONITOR, SERVER,    0) \
 	X(CONFIG_SET,     0x0509, CONFIG_SET,   RESULT,      CLIENT,   ADMIN,   SERVER,    0) \
 	X(HOT_KEYS,       0x050A, NONE,         HOT_KEYS,    CLIENT,   MONITOR, SERVER,    0) \
@@ -87,7 +88,6 @@
 
 /** X(name, number): assigned, but without a body. The codec refuses them as KV_UNSUPPORTED. */
 #define OPCODES_RESERVED(X) \
-	X(AUTH,   0x0002) \
 	X(CREDIT, 0x0005) \
 	X(CANCEL, 0x0006)
 
@@ -106,6 +106,7 @@
  */
 #define MSG_BODIES(X) \
 	X(HELLO,        hello,        msg_hello,         hello,           PROTOBUF, MESSAGE) \
+	X(AUTH,         auth,         msg_auth,          auth,            WIRE,     MESSAGE) \
 	X(REQUEST,      request,      msg_request,       request,         WIRE,     NONE) \
 	X(RESULT,       result,       msg_result,        result,          WIRE,     RESULT) \
 	X(REPLICA,      replica,      msg_replica,       replica_request, WIRE,     NONE) \
@@ -171,7 +172,7 @@ enum {
 	SENT_BY_ANY_NODE = SENDER_MEMBER | SENDER_REMOVED | SENDER_STRANGER,
 };
 
-/** What a client must be allowed to do in order to send the request. The column classifies; no node enforces it. */
+/** What a client must be allowed to do in order to send the request. server/access/check.h enforces it. */
 enum opcode_permission {
 	PERMIT_NOBODY, /* not served */
 	PERMIT_ANYONE, /* part of the handshake or of the connection's upkeep */
@@ -180,7 +181,7 @@ enum opcode_permission {
 	PERMIT_WRITE, /* write the request's key. A stored value in the reply (a failed condition, a sum) is a read. */
 	PERMIT_SCAN,    /* read many keys of the request's bucket */
 	PERMIT_MONITOR, /* see the state of nodes, including keys but no values */
-	PERMIT_ADMIN,   /* change nodes or the cluster, or look at any data */
+	PERMIT_ADMIN,   /* change nodes or the cluster, or handle backups */
 	PERMIT_PEER,    /* no client: only nodes send it */
 };
 

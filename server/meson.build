@@ -11,6 +11,7 @@ subdir('config')
 subdir('disk')
 subdir('backup')
 subdir('meter')
+subdir('access')
 subdir('link')
 subdir('shard')
 subdir('status')
@@ -32,7 +33,7 @@ resp_syntax_dep = declare_dependency(link_with: resp_syntax_lib, dependencies: b
 
 # server_dep: everything but main, for the tests. server_part_dep: the same without RocksDB.
 server_deps = [base_dep, common_dep, net_dep, proto_dep, replication_dep, storage_rocks_part_dep, config_dep, http_request_dep, event_dep, event_http_dep,
-  resp_syntax_dep, jansson_dep, threads_dep]
+  resp_syntax_dep, jansson_dep, openssl_dep, threads_dep]
 server_lib = static_library('server', page_data, server_sources,
   include_directories: root_inc, dependencies: server_deps)
 server_part_dep = declare_dependency(link_with: server_lib, dependencies: server_deps)

@@ -14,6 +14,7 @@
 #include "base/klog.h"
 #include "base/rng.h"
 #include "common/backup_dir.h"
+#include "server/access/access.h"
 #include "server/api/native.h"
 #include "server/backup/backups.h"
 #include "server/disk/fatal.h"
@@ -235,6 +236,7 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 							  .store = s->store,
 							  .commit = s->commit,
 							  .room = commit_stats(s->commit)});
+	s->access = access_new(s->config->insecure);
 	s->backup_reader = reader_new(1);
 	s->reader = reader_new((unsigned)s->config->storage_reader_threads);
 	return build_shards(s, hlc_limit, err);
@@ -457,6 +459,7 @@ void server_close(struct server *s)
 	exporter_free(s->exporter);
 	insight_stop(s->insight);
 	watchdog_free(s->watchdog);
+	access_free(s->access);
 	reader_free(s->reader);
 	reader_free(s->backup_reader);
 	backups_free(s->backups);

@@ -67,6 +67,8 @@ struct conn {
 	node_id peer;                     /* of a peer: its index, NODE_NONE before it has one */
 	uint64_t life;                    /* of a peer with an index: its incarnation, as HELLO said; 0 before */
 	struct msg_hello *claim;          /* of a peer: the owner's, who frees it when told that it is closed */
+	struct caller *caller;            /* of a native client after HELLO; the owner's, like claim */
+	struct auth_wait *auth_wait;      /* the same, while its password is checked */
 	uint32_t inflight;                /* requests not answered yet */
 	const struct conn_stream *stream; /* NULL: the native protocol */
 	void *session;                    /* the stream's */
@@ -180,7 +182,7 @@ void conn_request_ended(struct conn *c);
 struct buf *conn_output_open(struct conn *c);
 void conn_output_close(struct conn *c);
 
-/** For streams: stops or resumes reading. */
+/** Stops or resumes reading. */
 void conn_hold(struct conn *c, bool held);
 
 /** For streams: `take` is called before this round of the loop ends. */
@@ -206,6 +208,9 @@ void conn_set_check_times(struct conn_set *set, usec_t now_us);
 
 /** Tells every client to go elsewhere and answers further requests with KV_CLOSED. Nodes stay connected. */
 void conn_set_drain(struct conn_set *set);
+
+/** Calls VISIT for every connection; it may close the one it is given. */
+void conn_set_each(struct conn_set *set, void (*visit)(void *owner, struct conn *c));
 
 /** True if no client waits for an answer or for bytes of one. */
 bool conn_set_is_quiet(const struct conn_set *set);

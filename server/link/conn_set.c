@@ -59,7 +59,10 @@ static void open_transport(struct conn_set *set, struct conn *c, int fd)
 		stats_add(&set->config.stats->connections_timed_out, 1);
 		conn_close(container_of(ilist_first(&silent->watch), struct conn, watch_link));
 	}
-	tls_accept(set->config.tls, &c->transport, fd, c->kind == HELLO_PEER || set->config.clients_certified);
+	bool certified = c->kind == HELLO_PEER || set->config.clients_certified;
+	tls_accept(set->config.tls, &c->transport, fd, certified);
+	if (!certified)
+		tls_ask_certificate(&c->transport);
 	if (set->config.plain_too)
 		tls_allow_plain(&c->transport);
 }
@@ -248,6 +251,15 @@ void conn_set_drain(struct conn_set *set)
 		struct conn *c = container_of(link, struct conn, all_link);
 		if (c->kind == HELLO_CLIENT && c->state == CONN_OPEN && !c->stream)
 			conn_send(c, &goaway);
+	}
+}
+
+void conn_set_each(struct conn_set *set, void (*visit)(void *owner, struct conn *c))
+{
+	struct ilink *following;
+	for (struct ilink *link = ilist_first(&set->all); link; link = following) {
+		following = ilist_next(&set->all, link);
+		visit(set->config.owner, container_of(link, struct conn, all_link));
 	}
 }
 

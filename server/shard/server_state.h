@@ -22,6 +22,7 @@
 #include "server/sys/reader.h"
 #include "server/sys/stats.h"
 
+struct access;
 struct backups;
 struct exporter;
 struct insight;
@@ -40,7 +41,8 @@ struct server {
 	struct reader *backup_reader;  /* one thread that answers about them: reads of data wait for none of it */
 	_Atomic uint32_t backup_calls; /* it has to answer */
 	struct tls *tls;               /* of both doors and of links; NULL: nothing is encrypted */
-	struct exporter *exporter;     /* of traces; NULL: nobody takes them */
+	struct access *access;
+	struct exporter *exporter; /* of traces; NULL: nobody takes them */
 	bool in_cluster; /* when it started; then map is what was stored, which the cores read as they start */
 	struct arena map_arena;
 	struct map_desc map;

@@ -9,6 +9,7 @@
 #include "proto/codec.h"
 #include "replication/core/setback.h"
 #include "replication/hello.h"
+#include "server/access/caller.h"
 #include "server/shard/shard_memory.h"
 
 static void publish(struct shard *s)
@@ -390,12 +391,22 @@ void shard_post_map(struct shard *s, struct slice stored)
 	loop_post(&s->loop, &order->item);
 }
 
+void shard_end_stale_login(void *shard, struct conn *c)
+{
+	struct shard *s = shard;
+	if (!c->caller || !caller_must_log_in_again(c->caller, node_core_catalog(s->node.core)))
+		return;
+	const struct slice why = slice_str("the login is no longer valid; log in again");
+	conn_send(c, &(struct msg){.opcode = OP_GOAWAY, .result = {.status = KV_DENIED, .message = why}});
+}
+
 static void run_catalog(struct loop_item *item, bool live)
 {
 	struct order *order = container_of(item, struct order, item);
 	struct shard *s = order->shard;
 	if (live) {
 		node_catalog_saved(&s->node, order->catalog);
+		conn_set_each(&s->conns, shard_end_stale_login);
 		publish(s);
 	}
 	order_free(order);

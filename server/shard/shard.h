@@ -129,6 +129,9 @@ void shard_hot_keys(struct shard *s, struct hot_sum *sum);
 /** Any thread: merges into RET how long the shard took in that window. */
 void shard_took(struct shard *s, struct hist ret[LATENCY_GROUPS]);
 
+/** Sends GOAWAY to a native client that has to log in again. SHARD is the struct shard of C. */
+void shard_end_stale_login(void *shard, struct conn *c);
+
 /* shard_route.c */
 
 /**

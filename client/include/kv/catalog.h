@@ -115,6 +115,20 @@ enum kv_status kv_role_revoke(struct kv_client *client, const char *name, unsign
 /** Enables or disables authentication. KV_REFUSED: no user has the role admin. */
 enum kv_status kv_auth_set(struct kv_client *client, bool enabled, unsigned timeout_ms, struct kv_error *err);
 
+/** Who a node takes the client for. */
+struct kv_login {
+	const char *user; /* NULL: anonymous */
+	bool by_certificate;
+	bool auth_enabled;
+	size_t role_count;
+	const char *const *roles;
+};
+
+/** Needs no permission. TIMEOUT_MS 0 is the client's default. Free the result with kv_login_free (NULL is fine). */
+enum kv_status kv_whoami(struct kv_client *client, unsigned timeout_ms, struct kv_login **ret_login,
+			 struct kv_error *err);
+void kv_login_free(struct kv_login *login);
+
 /* ---- Listing ------------------------------------------------------------------------------------------------- */
 
 struct kv_bucket {
