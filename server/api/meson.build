@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'admin.c',
-  'auth.c',
   'greeting.c',
   'native.c',
 )
