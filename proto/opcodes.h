@@ -216,14 +216,16 @@ struct opcode_row {
 /** Inline, so that a test of one column compiles to a few comparisons. */
 static inline struct opcode_row opcode_row(uint16_t op)
 {
+#define OPCODE_PLACE(name, ...)         PLACE_##name,
+#define OPCODE_INDEX(name, number, ...) [(number)] = PLACE_##name,
 #define OPCODE_ROW(name, number, request, reply, senders, permission, route, traits)                               \
-	case OP_##name:                                                                                            \
-		return (struct opcode_row){SENT_BY_##senders, PERMIT_##permission, ROUTE_##route, (traits)};
-	switch (op) {
-		OPCODES(OPCODE_ROW) /* NOLINT(bugprone-branch-clone): rows may be equal */
-	default:
-		return (struct opcode_row){0};
-	}
+	{SENT_BY_##senders, PERMIT_##permission, ROUTE_##route, (traits)},
+	enum { PLACE_OF_UNKNOWN, OPCODES(OPCODE_PLACE) };
+	static const uint8_t places[] = {OPCODES(OPCODE_INDEX)};
+	static const struct opcode_row rows[] = {{0}, OPCODES(OPCODE_ROW)};
+	return rows[op < sizeof places ? places[op] : PLACE_OF_UNKNOWN];
+#undef OPCODE_PLACE
+#undef OPCODE_INDEX
 #undef OPCODE_ROW
 }
 
