@@ -177,7 +177,8 @@ static void draw_by_role(struct sim *sim, const struct sim_client *c, struct his
 {
 	enum sim_role role = sim->options.mix.roles[op->key];
 	op->level = HISTORY_STRONG;
-	if (sim->options.mix.expiring_keys & 1u << op->key) {
+	/* A TTL is only as exact as the clocks, so no value has one where they jump. */
+	if (sim->options.mix.expiring_keys & 1u << op->key && !sim->options.jump_every_us) {
 		draw_expiring(sim, op);
 	} else if (role == SIM_ROLE_ANY) {
 		draw_any(sim, c, op);
