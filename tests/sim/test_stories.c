@@ -235,7 +235,7 @@ static void tell_gcweak(struct story *s)
 	story_ask(s, 0, STORY_STRONG(PUT, .when = {.present = true}));
 	story_until(s, story_met(s, update));
 	story_crash(s, 0);
-	story_ask_at(s, 1, STORY_EVENTUAL(DELETE, .acks = HISTORY_ACKS_MAJORITY), deleted);
+	story_ask_at(s, 1, STORY_EVENTUAL(DELETE, .acks = HISTORY_ACKS_ONE), deleted);
 	story_until(s, all_have_deletion(s));
 	story_until(s, all_have_purged(s, deleted));
 	story_call(s, 2, STORY_STRONG(GET));
@@ -354,6 +354,7 @@ static void tell_deadprom(struct story *s)
 	story_let(s, refusal | mute);
 	story_until(s, core_clock(story_core(s, 1)) > ahead);
 	story_lose(s, 1, 0, OP_PREPARE);
+	story_lose(s, 0, STORY_ANYONE, OP_READ); /* the rescue of the eventual write would spread the update */
 	story_call(s, 1, STORY_STRONG(PUT, .when = {.has_version = true, .version = story_copy(s, 1).ver}));
 	story_let(s, newer);
 	story_until(s, has_copy(s, 2));
