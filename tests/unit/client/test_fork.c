@@ -221,8 +221,6 @@ static void *take_locks_until_stopped(void *arg)
 
 static void a_fork_while_other_threads_are_busy_leaves_no_lock_held(void **state)
 {
-	if (ADDRESS_SANITIZED)
-		skip(); /* its allocator is not safe across a fork while other threads allocate */
 	pthread_t threads[2];
 	for (size_t i = 0; i < ARRAY_SIZE(threads); i++)
 		assert_int_equal(pthread_create(&threads[i], NULL, take_locks_until_stopped, NULL), 0);
@@ -252,5 +250,8 @@ int main(void)
 		both_tests(a_callback_may_fork),
 		thread_test(a_fork_while_other_threads_are_busy_leaves_no_lock_held),
 	};
+	/* The allocator of AddressSanitizer is not safe across a fork while other threads allocate. */
+	if (ADDRESS_SANITIZED)
+		cmocka_set_skip_filter("a_fork_while_other_threads_are_busy*");
 	return test_run("fork", tests);
 }
