@@ -22,7 +22,7 @@ base_sources = files(
   'panic.c',
   'pool.c',
   'rng.c',
-  'status.c',
+  'secret.c', 'status.c',
   'uuid.c',
 )
 base_lib = static_library('base', base_sources,

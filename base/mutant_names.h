@@ -79,6 +79,11 @@
 	X(mapforget, "a restart forgets what the node voted for as the next cluster map")                          \
 	X(mapvoters, "whoever proposes a map asks the voters it names, not those of the map before")               \
 	X(mapfresh, "whoever proposes a map does not finish the one it finds accepted")                            \
+	X(catalogvote, "a voter accepts a map whose catalog it could not rebuild")                                 \
+	X(catalogtwice, "a change of the catalog that may have been made is proposed again unchecked")             \
+	X(catalogstale, "a change of the catalog is refused without asking whether the map is the newest")         \
+	X(catalogshards, "a catalog counts as in force once one shard has it")                                     \
+	X(catalogblind, "a node serves before it has the catalog")                                                 \
 	X(mapnojoint, "a map with other voters is done before they have it")
 
 #endif

@@ -7,6 +7,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "client/credentials.h"
+
 #include "client/fork.h"
 #include "proto/opcode.h"
 
@@ -45,7 +47,9 @@ static void init_lists(struct engine *e)
 enum kv_status engine_init(struct engine *e, const struct kv_config *config, struct kv_error *err)
 {
 	*e = (struct engine){.config = *config, .wake_fd = -1};
-	enum kv_status status = open_tls(e, err);
+	enum kv_status status = credentials_load(&e->config, err);
+	if (status == KV_OK)
+		status = open_tls(e, err);
 	if (status != KV_OK)
 		return status;
 	retry_budget_init(&e->budget, MAX(config->max_inflight, 10u));

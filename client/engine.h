@@ -15,12 +15,12 @@
 
 #include "base/clock.h"
 #include "client/cluster_clock.h"
-#include "client/lanes.h"
 #include "client/link.h"
 #include "client/options.h"
 #include "client/request.h"
 #include "client/route.h"
 #include "net/tls.h"
+#include "proto/lanes.h"
 
 #define SUBMITTED_MAX       65536u       /* requests not yet done */
 #define SUBMITTED_BYTES_MAX (256u << 20) /* of their keys and values */

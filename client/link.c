@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "client/credentials.h"
 #include "client/engine.h"
 #include "proto/codec.h"
 
@@ -22,6 +23,8 @@ enum {
 	READS_MAX = 16,               /* a turn, so that one busy node does not starve the others */
 	OUTPUT_HIGH = 1 << 20,        /* unwritten bytes at which requests wait in the queue */
 	DEAD_PEER_TIMEOUT_MS = 10000, /* unacknowledged bytes until the kernel gives the connection up */
+	LOGIN_TIMEOUT_MS = 60000,     /* a node checks one password at a time, and many may be waiting */
+	LOGIN_PAUSE_MS = 1000,
 };
 
 #define CERTIFICATES_FRESH_US (60 * USEC_PER_SEC)
@@ -60,6 +63,7 @@ static void link_close(struct link *link)
 	link->input_size = 0;
 	reply_unref(link->incoming);
 	link->incoming = NULL;
+	reply_unref(TAKE_PTR(link->hello));
 	link->abandoned = 0;
 	link->pinged_us = link->owed_since_us = 0;
 	link->draining = false;
@@ -175,7 +179,7 @@ static void on_connect_timeout(struct timer *timer)
 {
 	struct link *link = container_of(timer, struct link, timer);
 	link_break(link, KV_UNAVAILABLE, "no connection to %s within %u ms", link->address,
-		   link->engine->config.connect_timeout_ms);
+		   link->hello ? LOGIN_TIMEOUT_MS : link->engine->config.connect_timeout_ms);
 	/* Requests that have another node to go to do not wait for the remaining addresses. */
 	link->suspect = true;
 	link_requeue(link);
@@ -327,7 +331,97 @@ static void link_heard(struct link *link)
 	link->pinged_us = link->owed_since_us = 0;
 }
 
-static void link_welcome(struct link *link, const struct reply *reply)
+/* The node of HELLO takes requests from now on. */
+static void link_open(struct link *link, const struct msg_hello *hello)
+{
+	struct engine *e = link->engine;
+	const struct map_desc *map = e->route.map;
+	bool is_other =
+		map && link->expected != NODE_NONE && !uuid_equal(&map->nodes[link->expected].uuid, &hello->node);
+	engine_timer_clear(e, &link->timer);
+	link->node = hello->node;
+	link->window = MIN(e->config.max_inflight, hello->window ? hello->window : CONN_INFLIGHT_MAX);
+	link->state = LINK_OPEN;
+	link->address_first = (link->address_first + link->address_index) % link->addresses.count;
+	link_heard(link);
+	link->failures = 0;
+	link->paused_until_us = 0;
+	engine_mark_dirty(e, link);
+	if (is_other) {
+		/* The address, of a load balancer for example, leads to several nodes. */
+		link_requeue(link);
+		engine_map_links(e);
+	}
+	if (hello->map_epoch > route_epoch(&e->route))
+		engine_fetch_map(e, link);
+}
+
+#define PASSWORD_KEPT_BACK                                                                                         \
+	"a password is not sent to %.60s without TLS; use TLS, or --insecure if the network is trusted"
+
+/* A wrong password is wrong at every node, so its requests end here. Other refusals leave them to other nodes. */
+static void link_refuse_queue(struct link *link)
+{
+	bool final = status_class(link->login_refusal) == STATUS_FINAL;
+	for (struct ilink *first; (first = ilist_first(&link->queue));) {
+		struct request *r = container_of(first, struct request, place);
+		if (final) {
+			request_fail(r, link->login_refusal, "%s", link->why);
+		} else {
+			ilist_remove(first);
+			request_lost(r, /* sent= */ false, link->login_refusal, link->why);
+		}
+	}
+}
+
+/* `why` holds the reason. */
+static void link_login_failed(struct link *link, enum kv_status status, uint32_t pause_ms)
+{
+	link->login_refusal = status;
+	link->login_at_us = clock_mono_us() + MIN(pause_ms, (uint32_t)LOGIN_TIMEOUT_MS) * USEC_PER_MSEC;
+	link_refuse_queue(link);
+	link_close(link);
+}
+
+static void link_log_in(struct link *link, struct reply *hello)
+{
+	struct engine *e = link->engine;
+	if (!credentials_may_travel(&e->config, &link->transport)) {
+		snprintf(link->why, sizeof link->why, PASSWORD_KEPT_BACK, link->address);
+		link_login_failed(link, KV_REFUSED, LOGIN_PAUSE_MS);
+		return;
+	}
+	credentials_refresh(&e->config);
+	const struct msg m = {
+		.opcode = OP_AUTH,
+		.id = link->next_id,
+		.auth = {.user = slice_str(e->config.user), .password = slice_str(e->config.password)}};
+	enum kv_status status = codec_encode(&m, &link->output);
+	KV_ASSERT(status == KV_OK);
+	link->next_id += 2;
+	link->hello = reply_ref(hello);
+	link_heard(link);
+	engine_timer_set(e, &link->timer, clock_mono_us() + LOGIN_TIMEOUT_MS * USEC_PER_MSEC);
+	engine_mark_dirty(e, link);
+}
+
+/* While users are disabled a failed login does not matter, so applications can get their credentials first. */
+static void link_take_login(struct link *link, const struct msg_auth *a)
+{
+	if (a->status == KV_OK || !a->enabled) {
+		struct reply *hello = TAKE_PTR(link->hello);
+		link_open(link, &hello->msg.hello);
+		reply_unref(hello);
+		return;
+	}
+	snprintf(link->why, sizeof link->why, "%.50s refused the login: %.*s", link->address,
+		 (int)MIN(a->message.size, 85u), (const char *)a->message.data);
+	bool fails = status_class(a->status) != STATUS_DONE;
+	link_login_failed(link, fails ? a->status : KV_INTERNAL,
+			  a->retry_after_ms ? a->retry_after_ms : LOGIN_PAUSE_MS);
+}
+
+static void link_welcome(struct link *link, struct reply *reply)
 {
 	struct engine *e = link->engine;
 	const struct msg_hello *hello = &reply->msg.hello;
@@ -348,23 +442,11 @@ static void link_welcome(struct link *link, const struct reply *reply)
 			   link->address);
 		return;
 	}
-	engine_timer_clear(e, &link->timer);
-	link->node = hello->node;
-	link->window = MIN(e->config.max_inflight, hello->window ? hello->window : CONN_INFLIGHT_MAX);
-	link->state = LINK_OPEN;
-	link->address_first = (link->address_first + link->address_index) % link->addresses.count;
 	latency_add(&link->latency, clock_mono_us() - link->owed_since_us);
-	link_heard(link);
-	link->failures = 0;
-	link->paused_until_us = 0;
-	engine_mark_dirty(e, link);
-	if (is_other) {
-		/* The address, of a load balancer for example, leads to several nodes. */
-		link_requeue(link);
-		engine_map_links(e);
-	}
-	if (hello->map_epoch > route_epoch(&e->route))
-		engine_fetch_map(e, link);
+	if (e->config.user[0] && credentials_are_taken(hello))
+		link_log_in(link, reply);
+	else
+		link_open(link, hello);
 }
 
 /* ---- Frames in ---- */
@@ -411,8 +493,11 @@ static void link_take_frame(struct link *link, struct reply *reply)
 	}
 	const struct msg *m = &reply->msg;
 	engine_observe(link->engine, link, m);
-	if (link->state == LINK_GREETING && is_reply && m->opcode == OP_HELLO) {
-		link_welcome(link, reply);
+	if (link->state == LINK_GREETING && is_reply && m->opcode == (link->hello ? OP_AUTH : OP_HELLO)) {
+		if (link->hello)
+			link_take_login(link, &m->auth);
+		else
+			link_welcome(link, reply);
 		reply_unref(reply);
 		return;
 	}
@@ -585,6 +670,12 @@ static void link_fill(struct link *link)
 {
 	while (has_room(link) && !ilist_is_empty(&link->queue)) {
 		struct request *r = container_of(ilist_pop_front(&link->queue), struct request, place);
+		if (r->msg.opcode == OP_CATALOG_CHANGE && r->msg.catalog_change.password.size > 0 &&
+		    !credentials_may_travel(&link->engine->config, &link->transport)) {
+			r->phase = REQUEST_READY; /* in no list */
+			request_fail(r, KV_REFUSED, PASSWORD_KEPT_BACK, link->address);
+			continue;
+		}
 		uint64_t start = link->written_total + (link->output.size - link->output_done);
 		uint64_t id = link->next_id;
 		if (!request_encode(r, id, &link->output))
@@ -619,7 +710,9 @@ void link_flush(struct link *link)
 		link_ping(link);
 	else if (probe && link_is_open(link) && link->sent.count == 0)
 		link_break(link, KV_UNAVAILABLE, "%s does not respond", link->address);
-	if (link->state == LINK_IDLE && (probe || link->dial_next || !ilist_is_empty(&link->queue)))
+	if (link->state == LINK_IDLE && clock_mono_us() < link->login_at_us)
+		link_refuse_queue(link);
+	else if (link->state == LINK_IDLE && (probe || link->dial_next || !ilist_is_empty(&link->queue)))
 		link_start(link);
 	if (link_is_open(link))
 		link_fill(link);

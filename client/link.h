@@ -15,6 +15,9 @@
  * a byte; and until the node sends one. Other links are preferred meanwhile. A request that passes it by triggers a probe, a PING
  * or a new connection, so no user's request is spent on finding out, and an idle client sends nothing.
  *
+ * With a user configured, GREETING includes the login. A refused login is not tried again for a second, or for as long
+ * as the node asks; meanwhile requests get the same refusal.
+ *
  * An attempt to connect dials every address of the name in turn, beginning with the one that worked last.
  *
  * Owned by the I/O thread. Frames are written when the engine flushes the link at the end of a turn.
@@ -58,6 +61,9 @@ struct link {
 	uint32_t address_index; /* tried before in this attempt */
 	bool dial_next;         /* IDLE between two addresses of one attempt */
 	enum kv_status refusal; /* of an address of this attempt that had connected; `why` is its reason */
+	struct reply *hello;    /* the node's, while the login is unanswered */
+	enum kv_status login_refusal;
+	usec_t login_at_us; /* until then login_refusal holds; `why` is its reason */
 	struct transport transport;
 	struct event *readable, *writable;
 	struct buf output; /* not yet written: from output_done on */

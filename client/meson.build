@@ -1,13 +1,14 @@
-# The public headers as they will be installed: kv/client.h, kv/admin.h and kv/status.h.
+# The public headers as they will be installed: kv/client.h, kv/admin.h, kv/catalog.h and kv/status.h.
 subdir('include/kv')
 client_inc = include_directories('include')
 
 client_sources = files(
-  'admin.c', 'backup.c', 'batch.c', 'call.c', 'change.c', 'client.c', 'cluster.c', 'cluster_clock.c', 'endpoint.c', 'engine.c',
-  'fork.c', 'hedge.c', 'lanes.c', 'ledger.c',
-  'link.c', 'look.c', 'one_key.c', 'options.c', 'pick.c', 'reply.c', 'request.c', 'retry.c', 'route.c', 'scan.c',
+  'admin.c', 'backup.c', 'batch.c', 'call.c', 'catalog.c', 'catalog_get.c',
+  'change.c', 'client.c', 'cluster.c', 'cluster_clock.c', 'credentials.c', 'endpoint.c', 'engine.c',
+  'fork.c', 'hedge.c', 'ledger.c',
+  'link.c', 'look.c', 'one_key.c', 'options.c', 'pick.c', 'reply.c', 'request.c', 'route.c', 'scan.c',
   'scan_page.c', 'scan_quorum.c', 'session.c',
-  'trace.c', 'write_id.c')
+  'trace.c', 'whoami.c', 'write_id.c')
 
 # Static, for kvctl and the tests, which look inside.
 client_lib = static_library('kvclient_static', client_sources,

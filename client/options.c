@@ -74,6 +74,9 @@ static const struct text_row text_rows[] = {
 	{"cert_file", offsetof(struct kv_config, cert_file), 0, CLIENT_PATH_MAX},
 	{"key_file", offsetof(struct kv_config, key_file), 0, CLIENT_PATH_MAX},
 	{"server_name", offsetof(struct kv_config, server_name), 0, ADDRESS_SIZE_MAX - 1},
+	{"user", offsetof(struct kv_config, user), 0, NAME_SIZE_MAX},
+	{"password", offsetof(struct kv_config, password), 0, PASSWORD_SIZE_MAX},
+	{"password_file", offsetof(struct kv_config, password_file), 0, CLIENT_PATH_MAX},
 };
 
 /* Keys with a number (choices NULL) or a word. */
@@ -97,6 +100,7 @@ static const struct key_row key_rows[] = {
 	{"hedge_ms", offsetof(struct kv_config, hedge_ms), 20, 0, DEADLINE_MAX_MS, NULL},
 	{"route", offsetof(struct kv_config, route), ROUTE_TO_REPLICA, 0, 0, route_choices},
 	{"tls", offsetof(struct kv_config, tls), false, 0, 0, tls_choices},
+	{"insecure", offsetof(struct kv_config, insecure), 0, 0, 0, bool_choices},
 };
 
 static uint32_t *key_field(struct kv_config *config, const struct key_row *row)
@@ -113,7 +117,12 @@ struct kv_config *kv_config_new(void)
 	return config;
 }
 
-void kv_config_free(struct kv_config *config) { free(config); }
+void kv_config_free(struct kv_config *config)
+{
+	if (config)
+		explicit_bzero(config->password, sizeof config->password);
+	free(config);
+}
 
 void kv_config_set_event_base(struct kv_config *config, struct event_base *base) { config->base = base; }
 

@@ -37,6 +37,9 @@ struct kv_config {
 	uint32_t tls;      /* 1: encrypted, as with any of the files */
 	char ca_file[CLIENT_PATH_MAX + 1], cert_file[CLIENT_PATH_MAX + 1], key_file[CLIENT_PATH_MAX + 1];
 	char server_name[ADDRESS_SIZE_MAX]; /* that certificates are for; empty: the host dialled */
+	char user[NAME_SIZE_MAX + 1];       /* empty: no login by password */
+	char password[PASSWORD_SIZE_MAX + 1], password_file[CLIENT_PATH_MAX + 1];
+	uint32_t insecure; /* 1: passwords may be sent without encryption */
 };
 
 /** Where requests about a key go first. */

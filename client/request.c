@@ -454,6 +454,10 @@ bool request_encode(struct request *r, uint64_t id, struct buf *out)
 		m->cluster_init.deadline_ms = answer_within_ms(left_ms);
 	} else if (m->opcode == OP_CLUSTER_CHANGE) {
 		m->change.deadline_ms = MIN(answer_within_ms(left_ms), DEADLINE_MAX_MS);
+	} else if (m->opcode == OP_CATALOG_CHANGE) {
+		m->catalog_change.deadline_ms = MIN(answer_within_ms(left_ms), DEADLINE_MAX_MS);
+	} else if (m->opcode == OP_CATALOG_LIST) {
+		m->catalog_list.deadline_ms = MIN(answer_within_ms(left_ms), DEADLINE_MAX_MS);
 	}
 	enum kv_status status = codec_encode(m, out);
 	if (status != KV_OK) {

@@ -21,9 +21,9 @@
 #include "base/ilist.h"
 #include "client/options.h"
 #include "client/reply.h"
-#include "client/retry.h"
 #include "client/session.h"
 #include "proto/msg.h"
+#include "proto/retry.h"
 
 struct engine;
 struct link;

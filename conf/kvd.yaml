@@ -25,6 +25,13 @@ node:
 #  peer: 127.0.0.1:7101
   # For the status page, /metrics, /healthz and /readyz. off disables them.
 #  http: 127.0.0.1:7201
+  # For Redis clients, such as 127.0.0.1:6379.
+#  redis: off
+
+# The Redis port.
+#redis:
+  # The bucket behind database 0. It is created on first use. Use the same value on every node.
+#  bucket: redis
 
 # Addresses that others use to reach this node, if they differ from the listen addresses (0.0.0.0, port mapping,
 # tunnel, proxy).

@@ -551,6 +551,10 @@ void tls_accept(struct tls *tls, struct transport *t, int fd, bool certified)
 	SSL_set_verify(ssl, certified ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT : SSL_VERIFY_NONE, NULL);
 }
 
+static int accept_any(int verified, X509_STORE_CTX *store) { return 1; }
+
+void tls_ask_certificate(struct transport *t) { SSL_set_verify(t->tls->ssl, SSL_VERIFY_PEER, accept_any); }
+
 void tls_allow_plain(struct transport *t) { t->tls->open = true; }
 
 void tls_connect(struct tls *tls, struct transport *t, int fd, const char *host)
@@ -592,6 +596,56 @@ enum kv_status tls_check_node(const struct transport *t, struct slice name, stru
 		return KV_OK;
 	return error_set(err, KV_DENIED, "the certificate of node %.*s lacks URI:kvd-node:%.*s", (int)name.size,
 			 (const char *)name.data, (int)name.size, (const char *)name.data);
+}
+
+bool tls_is_established(const struct transport *t) { return t->tls && t->tls->ready; }
+
+static bool copy_name(const ASN1_STRING *text, size_t skip, char *ret, size_t room)
+{
+	const uint8_t *name = ASN1_STRING_get0_data(text) + skip;
+	size_t size = (size_t)ASN1_STRING_length(text) - skip;
+	if (size == 0 || size >= room)
+		return false;
+	for (size_t i = 0; i < size; i++) {
+		if (name[i] < ' ' || name[i] > '~')
+			return false;
+	}
+	memcpy(ret, name, size);
+	ret[size] = '\0';
+	return true;
+}
+
+static const ASN1_STRING *find_uri(const GENERAL_NAMES *names, const char *prefix)
+{
+	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+		const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+		const ASN1_STRING *uri = name->type == GEN_URI ? name->d.uniformResourceIdentifier : NULL;
+		if (uri && (size_t)ASN1_STRING_length(uri) >= strlen(prefix) &&
+		    memcmp(ASN1_STRING_get0_data(uri), prefix, strlen(prefix)) == 0)
+			return uri;
+	}
+	return NULL;
+}
+
+static bool copy_common_name(const X509 *cert, char *ret, size_t room)
+{
+	const X509_NAME *subject = X509_get_subject_name(cert);
+	int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+	return at >= 0 && X509_NAME_get_index_by_NID(subject, NID_commonName, at) < 0 &&
+	       copy_name(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)), 0, ret, room);
+}
+
+bool tls_user_name(const struct transport *t, char *ret, size_t room)
+{
+	static const char prefix[] = "kvd-user:";
+	const X509 *cert = t->tls ? SSL_get0_peer_certificate(t->tls->ssl) : NULL;
+	if (!cert || SSL_get_verify_result(t->tls->ssl) != X509_V_OK)
+		return false;
+	GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
+	const ASN1_STRING *uri = find_uri(names, prefix);
+	bool named = uri ? copy_name(uri, sizeof prefix - 1, ret, room) : copy_common_name(cert, ret, room);
+	GENERAL_NAMES_free(names);
+	return named;
 }
 
 bool tls_give_up(struct transport *t)

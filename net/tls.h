@@ -42,8 +42,14 @@ uint64_t tls_expires(struct tls *tls);
 /** Takes FD, a non-blocking socket that was accepted. CERTIFIED: the other side has to show a certificate of the CA. */
 void tls_accept(struct tls *tls, struct transport *t, int fd, bool certified);
 
+/** After tls_accept without CERTIFIED: asks for a certificate, which only tls_user_name judges. */
+void tls_ask_certificate(struct transport *t);
+
 /** After tls_accept, before any other call: the other side may speak without encryption, too. What it says first decides. */
 void tls_allow_plain(struct transport *t);
+
+/** True once the handshake of an encrypted transport has succeeded. */
+bool tls_is_established(const struct transport *t);
 
 /**
  * Takes FD, which is connected. The other side's certificate must be signed by the CA and, unless HOST is NULL, list that name or
@@ -56,6 +62,12 @@ void tls_connect(struct tls *tls, struct transport *t, int fd, const char *host)
  * Otherwise KV_DENIED.
  */
 MUST_USE enum kv_status tls_check_node(const struct transport *t, struct slice name, struct error *err);
+
+/**
+ * The user that the other side's certificate names: NAME of URI:kvd-user:NAME, or else its only common name. False if
+ * there is no certificate that the CA signed, or the name is empty, not printable ASCII or too long for ROOM.
+ */
+MUST_USE bool tls_user_name(const struct transport *t, char *ret, size_t room);
 
 /**
  * After a handshake that failed: the transport goes on as plain TCP, so that what is under way can be taken in before it closes.

@@ -2,6 +2,7 @@
 #include "net/transport.h"
 
 #include <errno.h>
+#include <netinet/in.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -60,4 +61,21 @@ void transport_init_tcp(struct transport *t, int fd)
 {
 	KV_ASSERT(fd >= 0);
 	*t = (struct transport){.class = &tcp_class, .fd = fd};
+}
+
+bool transport_is_loopback(const struct transport *t)
+{
+	union {
+		struct sockaddr any;
+		struct sockaddr_in v4;
+		struct sockaddr_in6 v6;
+	} peer = {0};
+	socklen_t size = sizeof peer;
+	if (getpeername(t->fd, &peer.any, &size) != 0)
+		return false;
+	if (peer.any.sa_family == AF_INET)
+		return ntohl(peer.v4.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+	const struct in6_addr *v6 = &peer.v6.sin6_addr;
+	return peer.any.sa_family == AF_INET6 &&
+	       (IN6_IS_ADDR_LOOPBACK(v6) || (IN6_IS_ADDR_V4MAPPED(v6) && v6->s6_addr[12] == IN_LOOPBACKNET));
 }

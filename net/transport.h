@@ -38,6 +38,9 @@ struct transport {
 /* So much room a read has at least: what is encrypted arrives in records and is taken out as a whole. */
 #define TRANSPORT_ROOM_MIN ((size_t)48 << 10)
 
+/** True if the other side of the socket has a loopback address. */
+bool transport_is_loopback(const struct transport *t);
+
 /** Plain TCP over FD, a non-blocking socket that now belongs to the transport. */
 void transport_init_tcp(struct transport *t, int fd);
 

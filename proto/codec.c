@@ -2,6 +2,7 @@
 #include "proto/codec.h"
 
 #include "base/hash.h"
+#include "proto/catalog.pb-c.h"
 #include "proto/client.pb-c.h"
 #include "proto/codec_internal.h"
 #include "proto/map.pb-c.h"

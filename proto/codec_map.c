@@ -143,6 +143,8 @@ static void set_map(const struct map_desc *map, struct map_scratch *s, Kv__Clust
 	CODEC_SET(pb, value_size_max, map->settings.value_size_max);
 	pb->has_clock_offset_ms = map->settings.has_clock_offset;
 	pb->clock_offset_ms = map->settings.clock_offset_ms;
+	CODEC_SET(pb, catalog_version, map->catalog_version);
+	CODEC_SET_BYTES(pb, catalog_change, map->catalog_change);
 }
 
 static enum kv_status get_nodes(const Kv__ClusterMap *pb, struct arena *arena, struct map_desc *ret)
@@ -225,6 +227,8 @@ static enum kv_status get_map(const Kv__ClusterMap *pb, struct arena *arena, str
 	ret->name = codec_get_bytes(&pb->name);
 	ret->epoch = pb->epoch;
 	ret->feature_level = pb->feature_level;
+	ret->catalog_version = pb->catalog_version;
+	ret->catalog_change = codec_get_bytes(&pb->catalog_change);
 	ret->settings = (struct map_settings){.deletes_keep_ms = pb->deletes_keep_ms,
 					      .value_size_max = pb->value_size_max,
 					      .has_clock_offset = pb->has_clock_offset_ms,

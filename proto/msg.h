@@ -9,6 +9,8 @@
 #ifndef KV_PROTO_MSG_H
 #define KV_PROTO_MSG_H
 
+#include "proto/msg_auth.h"
+#include "proto/msg_catalog.h"
 #include "proto/msg_look.h"
 
 struct msg {

@@ -170,6 +170,7 @@ enum kv_status msg_check_map(const struct map_desc *map)
 	CHECK(check_shape(map));
 	CHECK(at_most(map->settings.value_size_max, VALUE_SIZE_MAX));
 	CHECK(at_most(map->settings.clock_offset_ms, CLOCK_OFFSET_MAX_MS));
+	CHECK(at_most(map->catalog_change.size, CATALOG_CHANGE_MAX));
 	for (uint32_t i = 0; i < map->node_count; i++) {
 		CHECK(valid(map->nodes[i].index == i));
 		CHECK(valid(node_state_is_valid(map->nodes[i].state)));

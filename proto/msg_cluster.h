@@ -65,6 +65,7 @@ struct map_token {
 enum {
 	FEATURE_SETTINGS = 2,     /* the map has the settings below */
 	FEATURE_CLOCK_OFFSET = 3, /* clock.offset among them */
+	FEATURE_CATALOG = 3,      /* the map names a version of the catalog */
 	FEATURE_RESCUE = 3        /* rescued eventual writes are stored */
 };
 
@@ -96,6 +97,8 @@ struct map_desc {
 	bool paused;                  /* no move starts */
 	uint64_t feature_level;       /* every node can do what came up to it, and may */
 	struct map_settings settings; /* 0 below FEATURE_SETTINGS */
+	uint64_t catalog_version;     /* of the catalog of buckets, users and roles; 0 below FEATURE_CATALOG */
+	struct slice catalog_change;  /* encoded change that made that version; never shown to clients */
 };
 
 /** OP_MAP and its reply, OP_MAP_PUSH, OP_MAP_PULL. map NULL: have_epoch is current. */

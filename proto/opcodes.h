@@ -25,6 +25,7 @@
 #define OPCODES(X) \
 	/* 0x00xx: the connection itself */ \
 	X(HELLO,          0x0001, HELLO,        HELLO,       BOTH,     ANYONE,  LINK,      0) \
+	X(AUTH,           0x0002, AUTH,         AUTH,        CLIENT,   ANYONE,  LINK,      0) \
 	X(PING,           0x0003, RESULT,       RESULT,      BOTH,     ANYONE,  LINK,      0) \
 	X(GOAWAY,         0x0004, RESULT,       RESULT,      BOTH,     ANYONE,  LINK,      0) \
 	X(ERROR,          0x0007, RESULT,       RESULT,      BOTH,     ANYONE,  LINK,      0) \
@@ -57,6 +58,8 @@
 	X(MAP_ACCEPT,     0x0305, VOTE,         VOTE,        MEMBER,   PEER,    FIRST,     0) \
 	X(MOVE_REPORT,    0x0306, MOVE,         MOVE,        MEMBER,   PEER,    FIRST,     0) \
 	X(JOIN,           0x0307, JOIN,         JOIN,        ANY_NODE, PEER,    FIRST,     0) \
+	X(CATALOG_SYNC,   0x0308, CATALOG_SYNC, CATALOG_SYNC, MEMBER,  PEER,    FIRST,     0) \
+	X(CATALOG_PULL,   0x0309, CATALOG_SYNC, CATALOG_SYNC, MEMBER,  PEER,    FIRST,     HAS_BULK) \
 	/* 0x04xx: background work */ \
 	X(HINT_OPEN,      0x0401, HINT,         HINT,        MEMBER,   PEER,    SHARD,     0) \
 	X(HEARTBEAT,      0x0402, HEARTBEAT,    HEARTBEAT,   MEMBER,   PEER,    SHARD,     0) \
@@ -74,16 +77,17 @@
 	X(CLUSTER_PLAN,   0x0504, NONE,         PLAN,        CLIENT,   MONITOR, FIRST,     0) \
 	X(MOVE_LIST,      0x0505, NONE,         MOVE_LIST,   CLIENT,   MONITOR, FIRST,     0) \
 	X(REPAIR,         0x0506, REPAIR,       REPAIR,      CLIENT,   ADMIN,   SHARD,     0) \
-	X(EXPLAIN,        0x0507, EXPLAIN,      EXPLANATION, CLIENT,   ADMIN,   KEY,       0) \
+	X(EXPLAIN,        0x0507, EXPLAIN,      EXPLANATION, CLIENT,   READ,    KEY,       0) \
 	X(CONFIG_GET,     0x0508, NONE,         CONFIG,      CLIENT,   MONITOR, SERVER,    0) \
 	X(CONFIG_SET,     0x0509, CONFIG_SET,   RESULT,      CLIENT,   ADMIN,   SERVER,    0) \
 	X(HOT_KEYS,       0x050A, NONE,         HOT_KEYS,    CLIENT,   MONITOR, SERVER,    0) \
 	X(BACKUP,         0x050B, BACKUP,       BACKUPS,     CLIENT,   ADMIN,   SERVER,    0) \
+	X(CATALOG_CHANGE, 0x0510, CATALOG_CHANGE, RESULT,    CLIENT,   ADMIN,   FIRST,     0) \
+	X(CATALOG_LIST,   0x0511, CATALOG_LIST, CATALOG_LIST, CLIENT,  USER,    FIRST,     0) \
 	X(TRACES,         0x0540, TRACE_QUERY,  TRACES,      CLIENT,   MONITOR, SERVER,    0)
 
 /** X(name, number): assigned, but without a body. The codec refuses them as KV_UNSUPPORTED. */
 #define OPCODES_RESERVED(X) \
-	X(AUTH,   0x0002) \
 	X(CREDIT, 0x0005) \
 	X(CANCEL, 0x0006)
 
@@ -102,6 +106,7 @@
  */
 #define MSG_BODIES(X) \
 	X(HELLO,        hello,        msg_hello,         hello,           PROTOBUF, MESSAGE) \
+	X(AUTH,         auth,         msg_auth,          auth,            WIRE,     MESSAGE) \
 	X(REQUEST,      request,      msg_request,       request,         WIRE,     NONE) \
 	X(RESULT,       result,       msg_result,        result,          WIRE,     RESULT) \
 	X(REPLICA,      replica,      msg_replica,       replica_request, WIRE,     NONE) \
@@ -129,6 +134,9 @@
 	X(HOT_KEYS,     hot_keys,     msg_hot_keys,      hot_keys,        PROTOBUF, STATUS) \
 	X(BACKUP,       backup,       msg_backup,        backup,          PROTOBUF, NONE) \
 	X(BACKUPS,      backups,      msg_backups,       backups,         PROTOBUF, MESSAGE) \
+	X(CATALOG_CHANGE, catalog_change, msg_catalog_change, catalog_change, PROTOBUF, NONE) \
+	X(CATALOG_LIST, catalog_list, msg_catalog_list,  catalog_list,    PROTOBUF, MESSAGE) \
+	X(CATALOG_SYNC, catalog_sync, msg_catalog_sync,  catalog_sync,    PROTOBUF, NONE) \
 	X(TRACE_QUERY,  trace_query,  msg_trace_query,   trace_query,     WIRE,     NONE) \
 	X(TRACES,       traces,       msg_traces,        traces,          WIRE,     STATUS)
 
@@ -164,7 +172,7 @@ enum {
 	SENT_BY_ANY_NODE = SENDER_MEMBER | SENDER_REMOVED | SENDER_STRANGER,
 };
 
-/** What a client must be allowed to do in order to send the request. The column classifies; no node enforces it. */
+/** What a client must be allowed to do in order to send the request. server/access/check.h enforces it. */
 enum opcode_permission {
 	PERMIT_NOBODY, /* not served */
 	PERMIT_ANYONE, /* part of the handshake or of the connection's upkeep */
@@ -173,7 +181,7 @@ enum opcode_permission {
 	PERMIT_WRITE, /* write the request's key. A stored value in the reply (a failed condition, a sum) is a read. */
 	PERMIT_SCAN,    /* read many keys of the request's bucket */
 	PERMIT_MONITOR, /* see the state of nodes, including keys but no values */
-	PERMIT_ADMIN,   /* change nodes or the cluster, or look at any data */
+	PERMIT_ADMIN,   /* change nodes or the cluster, or handle backups */
 	PERMIT_PEER,    /* no client: only nodes send it */
 };
 

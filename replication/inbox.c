@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/inbox.h"
 
+#include "replication/catalog/catalog_calls.h"
+#include "replication/catalog/catalog_copy.h"
 #include "replication/cluster/form.h"
 #include "replication/cluster/map_acceptor.h"
 #include "replication/cluster/map_register.h"
@@ -131,6 +133,12 @@ static void on_vote(struct node_core *core, node_id from, const struct msg *m)
 		map_acceptor_asked(core, from, m);
 }
 
+static void on_catalog_sync(struct node_core *core, node_id from, const struct msg *m)
+{
+	catalog_copy_synced(core, from, m);
+	catalog_calls_advance(core);
+}
+
 static void on_gc(struct node_core *core, node_id from, const struct msg *m)
 {
 	if (m->reply && exchange_key_answered(core, from, m))
@@ -194,6 +202,10 @@ static handler_fn *handler_of(uint16_t opcode)
 		return on_vote;
 	case OP_JOIN:
 		return on_join;
+	case OP_CATALOG_SYNC:
+		return on_catalog_sync;
+	case OP_CATALOG_PULL:
+		return catalog_copy_pulled;
 	case OP_HINT_OPEN:
 		return on_hint_open;
 	case OP_HEARTBEAT:

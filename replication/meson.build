@@ -19,6 +19,7 @@ subdir('handoff')
 subdir('gc')
 subdir('move')
 subdir('cluster')
+subdir('catalog')
 
 replication_lib = static_library('replication', replication_sources,
   include_directories: root_inc, dependencies: [base_dep], pic: true)

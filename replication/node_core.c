@@ -2,6 +2,9 @@
 #include "replication/node_core.h"
 
 #include "base/bytes.h"
+#include "replication/catalog/catalog_calls.h"
+#include "replication/catalog/catalog_copy.h"
+#include "replication/catalog/catalog_view.h"
 #include "replication/cluster/driver.h"
 #include "replication/cluster/form.h"
 #include "replication/cluster/map_acceptor.h"
@@ -118,6 +121,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	hlc_init(&core->clock, config->hlc_limit);
 	core->boot_limit = config->hlc_limit;
 	core->self = NODE_NONE;
+	core->catalog = catalog_empty();
 	core->boot_map = config->map ? cluster_map_new(config->map) : NULL;
 	core->config.map = NULL;
 	/* Message ids of an earlier life must not be mistaken for ours. */
@@ -135,6 +139,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	move_source_init(core);
 	map_acceptor_init(core);
 	membership_init(core);
+	catalog_calls_init(core);
 	gc_member_init(core);
 	explains_init(core);
 	rescues_init(core);
@@ -184,6 +189,9 @@ void node_core_free(struct node_core *core)
 	move_source_release(core);
 	move_status_release(core);
 	membership_release(core);
+	catalog_calls_release(core);
+	catalog_copy_release(core);
+	catalog_view_release(core);
 	map_register_release(core);
 	map_acceptor_release(core);
 	driver_release(core);
@@ -284,6 +292,10 @@ static void take_settings(struct node_core *core, const struct map_settings *set
 		core->config.value_size_max = settings->value_size_max;
 }
 
+static void take_catalog(struct node_core *core) { (void)catalog_view_update(core); }
+
+const struct catalog *node_core_catalog(const struct node_core *core) { return core->catalog; }
+
 static void take_map(struct node_core *core, const struct map_desc *desc)
 {
 	if (core->map && core->map->desc.epoch >= desc->epoch)
@@ -326,6 +338,9 @@ static void take_map(struct node_core *core, const struct map_desc *desc)
 	newcomer_map_changed(core);
 	membership_map_changed(core);
 	map_register_map_changed(core);
+	take_catalog(core);
+	catalog_copy_map_changed(core);
+	catalog_calls_advance(core);
 }
 
 struct slice node_core_name_of(const struct node_core *core, node_id index)
@@ -363,7 +378,7 @@ bool node_core_clock_is_off(const struct node_core *core) { return detector_cloc
 
 uint64_t node_core_epoch(const struct node_core *core) { return core_epoch(core); }
 
-bool node_core_is_ready(const struct node_core *core) { return core_is_ready(core); }
+bool node_core_is_ready(const struct node_core *core) { return core_is_ready(core) && core->catalog; }
 
 node_id node_core_index(const struct node_core *core) { return core->map ? core->self : NODE_NONE; }
 
@@ -391,6 +406,8 @@ static void on_read_done(struct node_core *core, const struct node_event *ev)
 		hint_push_read_done(core, wait.owner, ev->read.found, ev->read.value);
 	else if (wait.kind == WAIT_MAP_VOTE)
 		map_acceptor_loaded(core, ev->read.found, ev->read.value);
+	else if (wait.kind == WAIT_CATALOG)
+		catalog_copy_loaded(core, ev->read.found, ev->read.value);
 	else if (wait.kind == WAIT_EXPLAIN)
 		explain_read_done(core, wait.owner, ev->read.found, ev->read.unreadable, ev->read.value);
 	else
@@ -439,6 +456,7 @@ static void on_write_done(struct node_core *core, const struct node_event *ev)
 	exchanges_written(core);
 	moves_written(core);
 	map_acceptor_written(core);
+	catalog_copy_written(core);
 	gc_member_written(core);
 }
 
@@ -503,6 +521,9 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	map_spread_tick(core);
 	map_register_tick(core);
 	driver_tick(core);
+	take_catalog(core);
+	catalog_copy_tick(core);
+	catalog_calls_advance(core);
 	refill_repairs(core);
 	fill_backlog(core, &core->detector->backlog);
 	detector_tick(core, leaving_is_drained(core));
@@ -598,6 +619,10 @@ void node_core_step(struct node_core *core, const struct node_event *event, stru
 		reserve_clock(core); /* for the first one */
 		map_spread_saved(core);
 		form_map_saved(core);
+		break;
+	case EV_CATALOG:
+		catalog_view_offered(core, event->catalog);
+		take_catalog(core);
 		break;
 	case EV_UNREACHED:
 		membership_unreached(core, event->unreached.node, event->unreached.why);

@@ -41,8 +41,11 @@ usec_t node_core_deadline_us(const struct node_core *core);
 /** How the map calls node INDEX; empty without a map, or without such a node in it. Lives until the next step. */
 struct slice node_core_name_of(const struct node_core *core, node_id index);
 
-/** True once the core can issue versions: it has a map, its clock limit is durable and its clock has passed the old one. */
+/** True once the core can issue versions: it has a map, its clock limit is durable and its clock has passed the old one, and knows the catalog. */
 bool node_core_is_ready(const struct node_core *core);
+
+/** The catalog that requests go by, until the next step. NULL: not known yet, so clients must retry. */
+const struct catalog *node_core_catalog(const struct node_core *core);
 
 /** Changes what the configuration said of operations in flight. What is under way goes on. */
 void node_core_set_ops_max(struct node_core *core, uint32_t ops_max);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/request.h"
 
+#include "replication/catalog/catalog_calls.h"
 #include "replication/cluster/form.h"
 #include "replication/cluster/membership.h"
 #include "replication/cluster/move_status.h"
@@ -121,6 +122,10 @@ static enum kv_status check_state(struct node_core *core, const struct msg *m, c
 	bool needs_clock = request_level(m) == LEVEL_STRONG || (m->opcode != OP_GET && !op_is_page(m->opcode));
 	if (!core->map) {
 		*ret_text = "the node is not part of a cluster yet; run 'kvctl cluster init'";
+		return KV_NOT_READY;
+	}
+	if (!core->catalog) {
+		*ret_text = CATALOG_UNKNOWN_TEXT;
 		return KV_NOT_READY;
 	}
 	if (needs_clock && detector_clock_is_off(core)) {
@@ -249,6 +254,7 @@ static void handle_map_request(struct node_core *core, const struct node_event *
 		/* Tokens are short hashes; who sees one could make a text for it. */
 		struct map_desc *told = actions_copy(core->out, &core->map->desc, sizeof *told);
 		told->token_count = 0;
+		told->catalog_change = slice_of(NULL, 0); /* it may hold a password hash */
 		reply->map.map = told;
 	}
 	core_reply(core, ev->request.client, reply);
@@ -284,6 +290,10 @@ void request_from_client(struct node_core *core, const struct node_event *ev)
 		break;
 	case OP_CLUSTER_PLAN:
 		membership_plan(core, ev->request.client, ev->request.arrived_us);
+		break;
+	case OP_CATALOG_CHANGE:
+	case OP_CATALOG_LIST:
+		catalog_calls_asked(core, ev->request.client, m, ev->request.arrived_us);
 		break;
 	case OP_MOVE_LIST:
 		move_status_list(core, ev->request.client, m);

@@ -4,16 +4,19 @@ server_sources = files(
 )
 config_sources = []
 http_request_sources = []
+resp_syntax_sources = []
 # Lowest first; tests/lint/layers.py says which may use which.
 subdir('sys')
 subdir('config')
 subdir('disk')
 subdir('backup')
 subdir('meter')
+subdir('access')
 subdir('link')
 subdir('shard')
 subdir('status')
 subdir('api')
+subdir('resp')
 
 # config_dep: the configuration alone, for its fuzzer.
 config_lib = static_library('config', config_sources,
@@ -24,9 +27,13 @@ config_dep = declare_dependency(link_with: config_lib, dependencies: [base_dep, 
 http_request_lib = static_library('http_request', http_request_sources, include_directories: root_inc, dependencies: base_dep)
 http_request_dep = declare_dependency(link_with: http_request_lib, dependencies: base_dep)
 
+# resp_syntax_dep: the syntax of the Redis protocol alone, for its fuzzer.
+resp_syntax_lib = static_library('resp_syntax', resp_syntax_sources, include_directories: root_inc, dependencies: base_dep)
+resp_syntax_dep = declare_dependency(link_with: resp_syntax_lib, dependencies: base_dep)
+
 # server_dep: everything but main, for the tests. server_part_dep: the same without RocksDB.
 server_deps = [base_dep, common_dep, net_dep, proto_dep, replication_dep, storage_rocks_part_dep, config_dep, http_request_dep, event_dep, event_http_dep,
-  jansson_dep, threads_dep]
+  resp_syntax_dep, jansson_dep, openssl_dep, threads_dep]
 server_lib = static_library('server', page_data, server_sources,
   include_directories: root_inc, dependencies: server_deps)
 server_part_dep = declare_dependency(link_with: server_lib, dependencies: server_deps)

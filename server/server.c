@@ -14,11 +14,13 @@
 #include "base/klog.h"
 #include "base/rng.h"
 #include "common/backup_dir.h"
+#include "server/access/access.h"
 #include "server/api/native.h"
 #include "server/backup/backups.h"
 #include "server/disk/fatal.h"
 #include "server/disk/map_store.h"
 #include "server/disk/watchdog.h"
+#include "server/resp/resp_port.h"
 #include "server/shard/shard.h"
 #include "server/status/exporter.h"
 #include "server/status/insight.h"
@@ -234,6 +236,7 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 							  .store = s->store,
 							  .commit = s->commit,
 							  .room = commit_stats(s->commit)});
+	s->access = access_new(s->config->insecure);
 	s->backup_reader = reader_new(1);
 	s->reader = reader_new((unsigned)s->config->storage_reader_threads);
 	return build_shards(s, hlc_limit, err);
@@ -312,8 +315,19 @@ static void start_http(struct server *s)
 			  L_STR("action", "the node runs without metrics and the status page; restart it"));
 }
 
+static void start_redis(struct server *s)
+{
+	if (config_redis_is_off(s->config))
+		return;
+	s->resp = resp_port_new(s->shard_count);
+	s->redis_door.stream = &s->resp->stream;
+	log_info("redis.listening", L_STR("address", s->redis_door.address),
+		 L_STR("bucket", s->config->redis_bucket));
+}
+
 void server_start(struct server *s, bool form)
 {
+	start_redis(s);
 	/* The loop is nobody's yet: the first shard's thread begins with the doors open. */
 	doors_listen(s);
 	s->running = true;
@@ -445,6 +459,7 @@ void server_close(struct server *s)
 	exporter_free(s->exporter);
 	insight_stop(s->insight);
 	watchdog_free(s->watchdog);
+	access_free(s->access);
 	reader_free(s->reader);
 	reader_free(s->backup_reader);
 	backups_free(s->backups);
@@ -454,6 +469,7 @@ void server_close(struct server *s)
 	for (uint32_t i = 0; i < s->shard_count; i++)
 		shard_free(s->shards[i]);
 	free(s->shards);
+	resp_port_free(s->resp);
 	tls_free(s->tls);
 	arena_release(&s->map_arena);
 	map_log_release(&s->map_log);

@@ -95,7 +95,7 @@ static int run_up(struct dev *dev, unsigned count)
 	if (status != KV_OK)
 		return dev_fail(dev, &err);
 	char http[DEV_ADDRESS_SIZE];
-	if (dev_node_http(&dev->nodes[0], http))
+	if (dev_node_port(&dev->nodes[0], "http", http))
 		ctl_say(dev->ctl, "status page: http://%s/", http);
 	ctl_say(dev->ctl, "%u node%s running in %s; to connect, run:", dev->count, text_plural(dev->count),
 		dev->dir);
@@ -245,7 +245,7 @@ int cmd_dev_ls(struct ctl *ctl)
 			json_set_text(row, "client_address", client);
 			json_set_text(row, "peer_address", peer);
 		}
-		if (dev_node_http(node, client))
+		if (dev_node_port(node, "http", client))
 			json_set_text(row, "http_address", client);
 		snprintf(log, sizeof log, "%s/log", node->dir);
 		json_set_text(row, "log", log);

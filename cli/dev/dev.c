@@ -150,16 +150,16 @@ enum kv_status dev_wait_answer(struct dev_node *node, struct dev_question *quest
 	return error_set(err, why->status, "%s did not respond: %.180s", node->name, why->message);
 }
 
-/** One address a line, of the nodes that have a status page. */
-static enum kv_status write_http(const struct dev *dev, struct error *err)
+/** One address a line, in DIR/NAME, of the nodes that have the port NAME. */
+static enum kv_status write_ports(const struct dev *dev, const char *name, struct error *err)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	for (unsigned i = 0; i < dev->count; i++) {
-		char http[DEV_ADDRESS_SIZE];
-		if (dev_node_http(&dev->nodes[i], http))
-			buf_printf(&text, "%s\n", http);
+		char address[DEV_ADDRESS_SIZE];
+		if (dev_node_port(&dev->nodes[i], name, address))
+			buf_printf(&text, "%s\n", address);
 	}
-	return dev_write_file(dev->dir, "http", buf_slice(&text), err);
+	return dev_write_file(dev->dir, name, buf_slice(&text), err);
 }
 
 enum kv_status dev_write_endpoints(const struct dev *dev, struct buf *endpoints, struct error *err)
@@ -173,7 +173,9 @@ enum kv_status dev_write_endpoints(const struct dev *dev, struct buf *endpoints,
 	CLEANUP(buf_release) struct buf line = BUF_INIT;
 	buf_printf(&line, "%s\n", buf_cstr(endpoints));
 	enum kv_status status = dev_write_file(dev->dir, "endpoints", buf_slice(&line), err);
-	return status == KV_OK ? write_http(dev, err) : status;
+	if (status == KV_OK)
+		status = write_ports(dev, "http", err);
+	return status == KV_OK ? write_ports(dev, "redis", err) : status;
 }
 
 /** The node gets the certificate that kvctl was given for itself. */

@@ -180,6 +180,13 @@ static bool is_next(const struct node_core *core, const struct map_desc *map, ui
 	       cluster_map_check_next(&core->map->desc, map, NULL) == KV_OK;
 }
 
+/** A quorum that accepts a map must be able to rebuild its catalog. A voter that cannot is asked again. */
+static bool can_rebuild_catalog(const struct node_core *core, const struct map_desc *map)
+{
+	return core->catalog_durable + (map->catalog_change.size > 0) >= map->catalog_version ||
+	       MUTANT(catalogvote);
+}
+
 static void accept(struct node_core *core, node_id from, const struct msg *m)
 {
 	struct map_acceptor *a = core->map_acceptor;
@@ -188,7 +195,7 @@ static void accept(struct node_core *core, node_id from, const struct msg *m)
 		return;
 	}
 	if (!version_equal(m->vote.ballot, a->accepted)) {
-		if (!is_next(core, m->vote.map, m->vote.epoch))
+		if (!is_next(core, m->vote.map, m->vote.epoch) || !can_rebuild_catalog(core, m->vote.map))
 			return;
 		if (a->value)
 			actions_hold_map(core->out, a->value);

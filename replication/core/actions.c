@@ -1,8 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/actions.h"
 
+#include "replication/model/catalog.h"
+
 /* Bookkeeping only: messages are bounded by the events of one step, values are held by reference. */
 enum { ACTIONS_ARENA_MAX = 256 << 20, ACTIONS_ARENA_KEEP = 64 << 10 };
+
+struct held_catalog {
+	struct held_catalog *next;
+	const struct catalog *catalog;
+};
 
 void actions_init(struct actions *a)
 {
@@ -19,6 +26,8 @@ void actions_reset(struct actions *a)
 		a->map = map->next;
 		cluster_map_free(map);
 	}
+	for (; a->catalogs; a->catalogs = a->catalogs->next)
+		catalog_unref(a->catalogs->catalog);
 	a->count = 0;
 	arena_reset(&a->arena);
 }
@@ -82,6 +91,13 @@ struct action *actions_add(struct actions *a, enum action_kind kind)
 	struct action *action = &a->items[a->count++];
 	*action = (struct action){.kind = kind};
 	return action;
+}
+
+void actions_add_catalog(struct actions *a, const struct catalog *c)
+{
+	struct held_catalog held = {.next = a->catalogs, .catalog = catalog_ref(c)};
+	a->catalogs = actions_copy(a, &held, sizeof held);
+	actions_add(a, ACT_CATALOG)->catalog = c;
 }
 
 struct msg *actions_msg(struct actions *a)

@@ -23,6 +23,9 @@ const struct map_desc *actions_hold_map(struct actions *a, struct cluster_map *m
 /** A new action at the end, zeroed but for its kind. The pointer is good until the next call. */
 struct action *actions_add(struct actions *a, enum action_kind kind);
 
+/** A new ACT_CATALOG, which holds a reference to C until reset. */
+void actions_add_catalog(struct actions *a, const struct catalog *c);
+
 /** A zeroed message. */
 struct msg *actions_msg(struct actions *a);
 

@@ -20,6 +20,7 @@
 #include "replication/core/disk_watch.h"
 #include "replication/core/hooks.h"
 #include "replication/core/pace.h"
+#include "replication/model/catalog.h"
 #include "replication/model/cluster_map.h"
 #include "replication/model/version.h"
 
@@ -70,6 +71,9 @@ struct local_msg {
 	X(newcomer, newcomer)                                                                                      \
 	X(relocation, relocation)                                                                                  \
 	X(driver, driver)                                                                                          \
+	X(catalog_copy, catalog_copy)                                                                              \
+	X(catalog_view, catalog_view)                                                                              \
+	X(catalog_calls, catalog_calls)                                                                            \
 	X(explains, explains)
 
 struct node_core {
@@ -92,6 +96,9 @@ struct node_core {
 	struct cluster_map *map;      /* NULL before the node is part of a cluster */
 	struct cluster_map *boot_map; /* between new and start */
 	node_id self;                 /* index in map, or NODE_NONE */
+
+	const struct catalog *catalog; /* what requests go by; NULL: not known yet (catalog/catalog_view.h) */
+	uint64_t catalog_durable;      /* shard 0: version of the catalog on this node's disk */
 
 	uint64_t write_issued;               /* token of the last ACT_WRITE */
 	uint64_t write_done;                 /* all writes up to it are durable */
@@ -207,6 +214,7 @@ enum disk_wait_kind {
 	WAIT_LEDGER_LOAD,
 	WAIT_LEDGER_PAGE,
 	WAIT_MAP_VOTE,
+	WAIT_CATALOG,
 	WAIT_MOVE_PAGE, /* at the old member */
 	WAIT_LEAVING,
 	WAIT_PARTITIONS,

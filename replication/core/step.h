@@ -15,6 +15,8 @@
 #include "base/arena.h"
 #include "proto/msg.h"
 
+struct catalog;
+
 /** The present, as the caller's clocks tell it. */
 struct moment {
 	usec_t mono_us; /* never goes back: time-outs */
@@ -71,6 +73,7 @@ enum event_kind {
 	EV_WRITE_DONE, /* this write and all before it are durable */
 	EV_SCAN_DONE,
 	EV_MAP_SAVED, /* a map was made durable and is now the node's */
+	EV_CATALOG,   /* a catalog was made durable and is now the node's */
 	EV_UNREACHED, /* the link to a node could not be made, or broke */
 	EV_TICK,      /* no later than node_core_deadline_us */
 };
@@ -108,6 +111,7 @@ struct node_event {
 		struct {
 			const struct map_desc *map;
 		} map;
+		const struct catalog *catalog;
 		struct {
 			node_id node;
 			struct slice why;
@@ -129,6 +133,7 @@ enum action_kind {
 	ACT_HURRY,    /* somebody waits for a write that was handed out as one that may wait */
 	ACT_SCAN,     /* of what all writes of this core before it have left; ends in EV_SCAN_DONE */
 	ACT_SAVE_MAP, /* make the map durable, then EV_MAP_SAVED to every core of the node */
+	ACT_CATALOG,  /* EV_CATALOG to every core of the node, after the maps saved so far */
 	ACT_PEER,  /* node `index`, or NODE_GUEST, is reached at `address` from now on; empty address: forget it */
 	ACT_TRACE, /* what an operation took its time for, if somebody is to know; may be ignored */
 	ACT_STOP, /* stop the process, saying why: the identity may not go on, or, with KV_OK, has left the cluster as asked */
@@ -167,6 +172,7 @@ struct action {
 		struct {
 			const struct map_desc *map;
 		} save_map;
+		const struct catalog *catalog; /* take a reference to keep it beyond the actions */
 		struct {
 			node_id index;
 			struct slice address;
@@ -189,7 +195,8 @@ struct actions {
 	struct arena arena;   /* private */
 	struct blob **held;   /* private: references given back at reset */
 	size_t held_count, held_capacity;
-	struct cluster_map *map; /* private: list, of ACT_SAVE_MAP */
+	struct cluster_map *map;       /* private: list, of ACT_SAVE_MAP */
+	struct held_catalog *catalogs; /* private: list, of ACT_CATALOG */
 };
 
 void actions_init(struct actions *a);

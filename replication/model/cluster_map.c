@@ -253,6 +253,7 @@ struct cluster_map *cluster_map_new(const struct map_desc *desc)
 	struct arena *a = &map->arena;
 	map->desc = *desc;
 	copy_text(a, &map->desc.name);
+	copy_text(a, &map->desc.catalog_change);
 	struct map_node *nodes = copy_array(a, desc->nodes, desc->node_count, sizeof *nodes);
 	for (uint32_t i = 0; i < desc->node_count; i++) {
 		copy_text(a, &nodes[i].name);

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
+  'catalog.c',
+  'catalog_entry.c',
+  'catalog_image.c',
+  'catalog_rules.c',
   'cluster_map.c',
   'record.c',
   'session.c',

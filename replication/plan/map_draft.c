@@ -50,6 +50,7 @@ void map_draft_init(struct map_draft *d, const struct map_desc *from)
 	size_t cells = (size_t)from->partitions * from->replicas;
 	d->desc.epoch = from->epoch + 1;
 	d->desc.name = draft_text(d, from->name);
+	d->desc.catalog_change = draft_text(d, from->catalog_change);
 	d->nodes =
 		draft_copy(d, from->nodes, from->node_count * sizeof d->nodes[0], NODES_MAX * sizeof d->nodes[0]);
 	for (uint32_t i = 0; i < from->node_count; i++)

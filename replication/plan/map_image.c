@@ -8,6 +8,7 @@ enum {
 	FORMAT_PLAIN = 1,
 	FORMAT_SETTINGS = 2,
 	FORMAT_CLOCK_OFFSET = 3,
+	FORMAT_CATALOG = 4,
 	NODE_LEAVES = 1,
 	NODE_IS_GONE = 2,
 	NODE_STAYS = 4
@@ -62,6 +63,8 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 	uint8_t format = settings ? FORMAT_SETTINGS : FORMAT_PLAIN;
 	if (map->settings.has_clock_offset)
 		format = FORMAT_CLOCK_OFFSET;
+	if (map->catalog_version != 0)
+		format = FORMAT_CATALOG;
 	buf_append_u8(out, format);
 	buf_append(out, map->cluster.bytes, sizeof map->cluster.bytes);
 	put_text(out, map->name);
@@ -92,6 +95,11 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 	}
 	if (format >= FORMAT_CLOCK_OFFSET)
 		buf_append_le64(out, map->settings.clock_offset_ms);
+	if (format >= FORMAT_CATALOG) {
+		buf_append_u8(out, map->settings.has_clock_offset);
+		buf_append_le64(out, map->catalog_version);
+		put_text(out, map->catalog_change);
+	}
 }
 
 static struct slice get_text(struct reader *r)
@@ -180,7 +188,7 @@ bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *
 	struct reader r = reader_of(bytes);
 	struct map_desc map = {0};
 	uint8_t format = reader_u8(&r);
-	r.failed |= format < FORMAT_PLAIN || format > FORMAT_CLOCK_OFFSET;
+	r.failed |= format < FORMAT_PLAIN || format > FORMAT_CATALOG;
 	get_uuid(&r, &map.cluster);
 	map.name = get_text(&r);
 	map.epoch = reader_le64(&r);
@@ -203,6 +211,11 @@ bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *
 	map.settings.has_clock_offset = format >= FORMAT_CLOCK_OFFSET;
 	if (map.settings.has_clock_offset)
 		map.settings.clock_offset_ms = reader_le64(&r);
+	if (format >= FORMAT_CATALOG) {
+		map.settings.has_clock_offset = reader_u8(&r) != 0;
+		map.catalog_version = reader_le64(&r);
+		map.catalog_change = get_text(&r);
+	}
 	if (r.failed || r.rest.size != 0)
 		return false;
 	*ret = map;

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'admin.c',
+  'auth.c',
   'greeting.c',
   'native.c',
 )

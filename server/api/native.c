@@ -7,18 +7,9 @@
 #include "proto/opcode.h"
 #include "replication/replica/ahead.h"
 #include "server/api/admin.h"
+#include "server/api/auth.h"
 #include "server/api/greeting.h"
 #include "server/shard/shard.h"
-
-static bool is_read(uint16_t opcode) { return opcode == OP_GET || opcode == OP_WAIT; }
-
-static void note_request(struct shard *s, const struct msg *msg)
-{
-	bool read = is_read(msg->opcode);
-	stats_add(read ? &s->server->stats.requests_read : &s->server->stats.requests_write, 1);
-	if (msg->request.attempt == 0)
-		hot_keys_note(s->hot, msg->request.bucket, msg->request.key, read);
-}
 
 static void take_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
 			 struct slice value, const struct msg *msg)
@@ -33,7 +24,7 @@ static void take_request(struct shard *s, struct conn *c, const struct frame_hea
 	conn_request_began(c);
 	usec_t now_us = clock_mono_us();
 	if (opcode_needs_key(msg->opcode))
-		note_request(s, msg);
+		shard_note_request(s, msg);
 	shard_route_request(s, &origin, header, meta, value, msg, now_us);
 }
 
@@ -69,16 +60,22 @@ static void take_client_message(struct shard *s, struct conn *c, const struct fr
 				opcode_name(msg->opcode));
 		return;
 	}
+	if (!auth_admit(s, c, msg))
+		return;
 	switch (opcode_route(msg->opcode)) {
 	case ROUTE_LINK:
 		if (msg->opcode == OP_PING) /* ERROR and GOAWAY get no reply */
 			answer_ping(s, c, msg);
+		else if (msg->opcode == OP_AUTH)
+			auth_serve(s, c, msg);
 		break;
 	case ROUTE_SERVER:
 		admin_serve(s, c, msg);
 		break;
 	default:
-		if (msg->opcode != OP_CLUSTER_CHANGE || admin_check_change(c, msg))
+		if (msg->opcode == OP_CATALOG_CHANGE && msg->catalog_change.password.size > 0)
+			auth_submit_password(s, c, msg);
+		else if (msg->opcode != OP_CLUSTER_CHANGE || admin_check_change(c, msg))
 			take_request(s, c, header, meta, value, msg);
 	}
 }
@@ -151,6 +148,8 @@ static void on_message(void *owner, struct conn *c, const struct frame_header *h
 static void on_hello(void *owner, struct conn *c, const struct msg_hello *hello, struct msg *ret_reply)
 {
 	greeting_take(owner, c, hello, ret_reply);
+	if (c->kind == HELLO_CLIENT && ret_reply->hello.status == KV_OK)
+		auth_greet(owner, c, &ret_reply->hello);
 	tell_time(owner, ret_reply);
 }
 
@@ -158,6 +157,8 @@ static void on_closed(void *owner, struct conn *c)
 {
 	struct shard *s = owner;
 	free(TAKE_PTR(c->claim));
+	free(TAKE_PTR(c->caller));
+	free(TAKE_PTR(c->auth_wait));
 	if (c->life != 0)
 		lives_leave(&s->server->lives, c->peer, c->life);
 }

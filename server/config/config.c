@@ -47,6 +47,11 @@ static const struct config_key keys[] = {
 	    "Address for `/metrics`, `/healthz`, `/readyz`, `/status.json` and the status page; "
 	    "`off` disables them. If the port is in use, the node logs that and runs without them "
 	    "([monitoring.md](monitoring.md))"),
+	KEY("listen", "redis", CONFIG_DOOR, "off", 0, ADDRESS_SIZE_MAX - 1, listen_redis,
+	    "Address for Redis clients ([redis.md](redis.md)). `off` disables it."),
+	KEY("redis", "bucket", CONFIG_NAME, "redis", 1, NAME_SIZE_MAX, redis_bucket,
+	    "Name or number of the bucket that Redis clients see as database 0. A missing one is created with strong "
+	    "writes and strong reads. Use the same value on every node."),
 	KEY("advertise", "client", CONFIG_ADDRESS, "", 0, ADDRESS_SIZE_MAX - 1, advertise_client,
 	    "Address that clients use to reach this node. Defaults to `listen.client`"),
 	KEY("advertise", "peer", CONFIG_ADDRESS, "", 0, ADDRESS_SIZE_MAX - 1, advertise_peer,
@@ -441,6 +446,8 @@ void config_release(struct config *c)
 	free(c->listen_client);
 	free(c->listen_peer);
 	free(c->listen_http);
+	free(c->listen_redis);
+	free(c->redis_bucket);
 	free(c->advertise_client);
 	free(c->advertise_peer);
 	free(c->join_seeds);

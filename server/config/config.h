@@ -35,6 +35,9 @@ struct config {
 	/* listen */
 	char *listen_client, *listen_peer; /* host:port; port 0: any, kept over restarts */
 	char *listen_http;                 /* the same, or "" or "off": none */
+	char *listen_redis;                /* as listen_http */
+	/* redis */
+	char *redis_bucket;
 	/* advertise */
 	char *advertise_client, *advertise_peer; /* host:port that others dial; empty: the address listened on */
 	/* join */
@@ -138,6 +141,7 @@ bool config_is_encrypted(const struct config *config);
 
 /** True if there is to be no HTTP port. */
 bool config_http_is_off(const struct config *config);
+bool config_redis_is_off(const struct config *config);
 
 /** The key of that path, or NULL. */
 const struct config_key *config_find(struct slice path);

@@ -6,10 +6,11 @@
 
 #define MIB ((uint64_t)1 << 20)
 
-bool config_http_is_off(const struct config *c)
-{
-	return c->listen_http[0] == '\0' || strcmp(c->listen_http, "off") == 0;
-}
+static bool is_off(const char *address) { return address[0] == '\0' || strcmp(address, "off") == 0; }
+
+bool config_http_is_off(const struct config *c) { return is_off(c->listen_http); }
+
+bool config_redis_is_off(const struct config *c) { return is_off(c->listen_redis); }
 
 bool config_has_certificate(const struct config *c) { return c->tls_cert_file[0] != '\0'; }
 
@@ -114,6 +115,9 @@ bool config_check(const struct config *c, const struct config_text *texts, const
 	if (!config_http_is_off(c))
 		good &= check_address(c->insecure, "listen.http", c->listen_http, c->listen_http,
 				      config_line_of(texts, offsetof(struct config, listen_http)), file, why);
+	if (!config_redis_is_off(c))
+		good &= check_address(safe, "listen.redis", c->listen_redis, c->listen_redis,
+				      config_line_of(texts, offsetof(struct config, listen_redis)), file, why);
 	good &= check_advertised("advertise.client", c->advertise_client,
 				 config_line_of(texts, offsetof(struct config, advertise_client)), file, why);
 	good &= check_advertised("advertise.peer", c->advertise_peer,

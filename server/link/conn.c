@@ -13,16 +13,34 @@ enum { OUTPUT_PAUSE = 1 << 20, OUTPUT_FAIR = 64 << 10 };
 
 #define UNENCODABLE_LOG_INTERVAL_US (10 * USEC_PER_SEC)
 
+/* Clients of other protocols may send a whole pipeline before they read any reply, so they are given more room. */
+bool conn_is_backlogged(const struct conn *c)
+{
+	return c->out.size > (c->stream ? c->set->config.output_max / 2 : OUTPUT_PAUSE);
+}
+
 bool conn_is_paused(const struct conn *c)
 {
 	if (c->state == CONN_CLOSING)
 		return false; /* what arrives is thrown away */
-	return c->inflight >= c->set->config.inflight_max || c->out.size > OUTPUT_PAUSE;
+	return c->held || c->inflight >= c->set->config.inflight_max || conn_is_backlogged(c);
+}
+
+void conn_wake(struct conn *c)
+{
+	if (c->state != CONN_DEAD && !ilink_is_linked(&c->resume_link))
+		ilist_push_back(&c->set->resume, &c->resume_link);
+}
+
+void conn_hold(struct conn *c, bool held)
+{
+	c->held = held;
+	conn_update_reading(c);
 }
 
 void conn_update_reading(struct conn *c)
 {
-	bool wanted = !conn_is_paused(c);
+	bool wanted = !conn_is_paused(c) && !c->input_ended;
 	if (c->state == CONN_DEAD || wanted == c->reading)
 		return;
 	c->reading = wanted;
@@ -31,8 +49,8 @@ void conn_update_reading(struct conn *c)
 		return;
 	}
 	event_add(&c->read_event, NULL);
-	if (c->in.size > 0 && !ilink_is_linked(&c->resume_link))
-		ilist_push_back(&c->set->resume, &c->resume_link);
+	if (c->in.size > 0)
+		conn_wake(c);
 }
 
 static void on_readable(evutil_socket_t fd, short what, void *data) { conn_read(data); }
@@ -111,6 +129,14 @@ void conn_send_bytes(struct conn *c, struct slice frame)
 	}
 }
 
+struct buf *conn_output_open(struct conn *c)
+{
+	KV_ASSERT(c->state != CONN_DEAD && c->state != CONN_CLOSING);
+	return outq_open(&c->out);
+}
+
+void conn_output_close(struct conn *c) { output_added(c, outq_close(&c->out)); }
+
 void conn_send_error(struct conn *c, uint16_t opcode, uint64_t request_id, enum kv_status status,
 		     const char *format, ...)
 {
@@ -119,6 +145,10 @@ void conn_send_error(struct conn *c, uint16_t opcode, uint64_t request_id, enum 
 	va_start(args, format);
 	vsnprintf(text, sizeof text, format, args);
 	va_end(args);
+	if (c->stream) {
+		c->stream->refuse(c->session, text);
+		return;
+	}
 	const struct msg msg = {
 		.opcode = opcode_body(opcode, /* reply: */ true) == BODY_RESULT ? opcode : OP_ERROR,
 		.reply = request_id != 0,
@@ -174,6 +204,7 @@ static void set_writing(struct conn *c, bool writing)
 void conn_flush(struct conn *c)
 {
 	size_t sent;
+	bool was_backlogged = conn_is_backlogged(c);
 	enum transport_result result = outq_write(&c->out, &c->transport, &sent);
 	if (sent > 0) {
 		stats_add(&c->set->config.stats->bytes_sent, sent);
@@ -185,6 +216,8 @@ void conn_flush(struct conn *c)
 		return;
 	}
 	set_writing(c, result == TRANSPORT_AGAIN);
+	if (c->stream && was_backlogged && !conn_is_backlogged(c))
+		conn_wake(c);
 	if (c->state == CONN_OPEN) {
 		if (!c->writing && c->watch)
 			conn_watch(c, NULL);

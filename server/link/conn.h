@@ -10,6 +10,9 @@
  * Back-pressure: with `inflight_max` requests unanswered, or much unsent output, the connection is not read. A client that
  * takes no answers is closed when its output passes CONN_OUTPUT_MAX, or after standing still for CONN_STALL_US.
  *
+ * A connection with a conn_stream speaks another protocol. It has the same encryption, memory budget and time limits,
+ * but no HELLO and no frames: the stream is given the bytes.
+ *
  * All calls on the loop's thread. A closed connection stays in memory until conn_set_flush; who keeps it longer keeps a
  * handle, which a closed connection no longer answers to.
  */
@@ -33,7 +36,21 @@
 	(60 * USEC_PER_SEC) /* for a large frame to arrive: what it will take is set aside from the start */
 #define CONN_LINGER_US (1 * USEC_PER_SEC) /* for the other side to read the last answer */
 
+struct conn;
 struct conn_set;
+
+/** A protocol other than the native one. Only `take` may send requests to a core. */
+struct conn_stream {
+	/* A connection was accepted. Returns what c->session is to be. */
+	void *(*open)(const struct conn_stream *stream, void *owner, struct conn *c);
+	/* Returns how many bytes of INPUT it consumed; it is shown the rest again. After conn_wake INPUT may be empty. */
+	size_t (*take)(void *session, struct slice input);
+	/* Sends WHY as an error about the whole connection. */
+	void (*refuse)(void *session, const char *why);
+	/* The connection is closed, and no caller up the stack refers to it. */
+	void (*free)(void *session);
+	const char *full; /* sent to a client that limits.connections has no place for */
+};
 
 enum conn_state {
 	CONN_HELLO, /* nothing but HELLO is taken */
@@ -46,12 +63,18 @@ struct conn {
 	struct conn_set *set; /* read-only, and down to peer */
 	uint64_t handle;
 	enum conn_state state;
-	enum hello_kind kind;       /* what may connect here; which door it came in by */
-	node_id peer;               /* of a peer: its index, NODE_NONE before it has one */
-	uint64_t life;              /* of a peer with an index: its incarnation, as HELLO said; 0 before */
-	struct msg_hello *claim;    /* of a peer: the owner's, who frees it when told that it is closed */
-	uint32_t inflight;          /* requests not answered yet */
-	struct transport transport; /* private, and all below */
+	enum hello_kind kind;             /* what may connect here; which door it came in by */
+	node_id peer;                     /* of a peer: its index, NODE_NONE before it has one */
+	uint64_t life;                    /* of a peer with an index: its incarnation, as HELLO said; 0 before */
+	struct msg_hello *claim;          /* of a peer: the owner's, who frees it when told that it is closed */
+	struct caller *caller;            /* of a native client after HELLO; the owner's, like claim */
+	struct auth_wait *auth_wait;      /* the same, while its password is checked */
+	uint32_t inflight;                /* requests not answered yet */
+	const struct conn_stream *stream; /* NULL: the native protocol */
+	void *session;                    /* the stream's */
+	bool input_ended;                 /* stream: the client sends no more, but may wait for replies */
+	struct transport transport;       /* private, and all below */
+	bool held;                        /* by conn_hold */
 	struct event read_event, write_event;
 	bool reading, writing, ended;
 	bool arrived;               /* among the arrivals */
@@ -132,6 +155,9 @@ void conn_set_release(struct conn_set *set);
 /** Takes a connected non-blocking socket. May close the one of its kind that has been silent longest. */
 void conn_accept(struct conn_set *set, int fd, enum hello_kind kind);
 
+/** The same for a client that speaks STREAM; NULL is the native protocol. */
+void conn_accept_stream(struct conn_set *set, int fd, enum hello_kind kind, const struct conn_stream *stream);
+
 /** The connection that HANDLE was taken from, or NULL if it is closed. */
 struct conn *conn_find(struct conn_set *set, uint64_t handle);
 
@@ -152,6 +178,22 @@ void conn_send_error(struct conn *c, uint16_t opcode, uint64_t request_id, enum 
 void conn_request_began(struct conn *c);
 void conn_request_ended(struct conn *c);
 
+/** For streams: append to the buffer that `open` returns, then call `close`, which may close the connection. */
+struct buf *conn_output_open(struct conn *c);
+void conn_output_close(struct conn *c);
+
+/** Stops or resumes reading. */
+void conn_hold(struct conn *c, bool held);
+
+/** For streams: `take` is called before this round of the loop ends. */
+void conn_wake(struct conn *c);
+
+/** True while so much output is unsent that no more should be produced. A stream is woken when that ends. */
+bool conn_is_backlogged(const struct conn *c);
+
+/** True while nothing more may be taken from the connection. */
+bool conn_is_paused(const struct conn *c);
+
 /** Sends what is queued, then closes. */
 void conn_finish(struct conn *c);
 
@@ -166,6 +208,9 @@ void conn_set_check_times(struct conn_set *set, usec_t now_us);
 
 /** Tells every client to go elsewhere and answers further requests with KV_CLOSED. Nodes stay connected. */
 void conn_set_drain(struct conn_set *set);
+
+/** Calls VISIT for every connection; it may close the one it is given. */
+void conn_set_each(struct conn_set *set, void (*visit)(void *owner, struct conn *c));
 
 /** True if no client waits for an answer or for bytes of one. */
 bool conn_set_is_quiet(const struct conn_set *set);
@@ -182,14 +227,16 @@ void conn_read(struct conn *c);
 void conn_resume(struct conn *c);
 void conn_flush(struct conn *c);
 
+/** Internal: the handshake is over, and its time limit with it. */
+void conn_open(struct conn *c);
+
 /** Internal: serves what was read and empties the scratch buffer. */
 void conn_set_serve(struct conn_set *set);
 
 /** Internal: gives back what was taken from the budget for input. */
 void conn_give_back_input(struct conn *c);
 
-/** Internal: true while nothing more may be taken from the connection; switches the read event accordingly. */
-bool conn_is_paused(const struct conn *c);
+/** Internal: switches the read event on or off. */
 void conn_update_reading(struct conn *c);
 
 #endif

@@ -47,6 +47,15 @@ static size_t take_bad_header(struct conn *c, enum frame_error error, const stru
 	return size;
 }
 
+void conn_open(struct conn *c)
+{
+	KV_ASSERT(c->state == CONN_HELLO);
+	c->state = CONN_OPEN;
+	c->plain = !c->transport.tls;
+	stats_add(&c->set->config.stats->connections_plain, c->plain);
+	conn_watch(c, NULL);
+}
+
 static void take_hello(struct conn *c, const struct msg *msg)
 {
 	if (msg->opcode != OP_HELLO || msg->reply) {
@@ -64,10 +73,7 @@ static void take_hello(struct conn *c, const struct msg *msg)
 		conn_finish(c);
 		return;
 	}
-	c->state = CONN_OPEN;
-	c->plain = !c->transport.tls;
-	stats_add(&c->set->config.stats->connections_plain, c->plain);
-	conn_watch(c, NULL);
+	conn_open(c);
 }
 
 /** One whole frame whose header is good. */
@@ -214,9 +220,43 @@ static void show_coming(struct conn_set *set, const uint8_t *data)
 		set->shown = at + set->config.events->coming(set->config.owner, slice_of(data, set->filled - at));
 }
 
+static bool keep_stream(struct conn *c, const uint8_t *data, size_t size)
+{
+	c->need = 0; /* a stream does not say how much is missing */
+	if (keep(c, data, size)) {
+		c->need = c->in.size;
+		return true;
+	}
+	conn_send_error(c, 0, 0, KV_OVERLOADED, "the node has reached limits.memory; reconnect later");
+	conn_finish(c);
+	return false;
+}
+
+/** Shows the stream what was kept and DATA, and keeps what it leaves. */
+static void process_stream(struct conn *c, const uint8_t *data, size_t size)
+{
+	bool kept = c->in.size > 0;
+	if (c->state != CONN_OPEN || (kept && size > 0 && !keep_stream(c, data, size)))
+		return;
+	struct slice input = kept ? buf_slice(&c->in) : slice_of(data, size);
+	size_t taken = c->stream->take(c->session, input);
+	if (c->state != CONN_OPEN || (kept && taken == 0))
+		return;
+	struct buf before = c->in;
+	c->in = BUF_INIT;
+	conn_give_back_input(c);
+	if (taken < input.size)
+		keep_stream(c, input.data + taken, input.size - taken);
+	buf_release(&before);
+}
+
 /** What is to be skipped goes at once, also while the connection is paused: what is kept always begins with a frame. */
 static void process(struct conn *c, const uint8_t *data, size_t size)
 {
+	if (c->stream) {
+		process_stream(c, data, size);
+		return;
+	}
 	while (size > 0 && takes_input(c) && (c->skip > 0 || !conn_is_paused(c))) {
 		size_t taken;
 		if (c->skip > 0) {
@@ -243,7 +283,9 @@ void conn_resume(struct conn *c)
 {
 	if (!takes_input(c))
 		return;
-	if (!conn_is_paused(c)) { /* again, if a limit was lowered since */
+	if (c->stream) {
+		process_stream(c, NULL, 0);
+	} else if (!conn_is_paused(c)) { /* again, if a limit was lowered since */
 		struct buf kept = c->in;
 		conn_give_back_input(c);
 		c->in = BUF_INIT;
@@ -281,6 +323,14 @@ void conn_set_serve(struct conn_set *set)
 	set->filled = set->shown = 0;
 }
 
+/** Commands that were received still run, and the stream closes the connection after the last reply. */
+static void end_input(struct conn *c)
+{
+	c->input_ended = true;
+	conn_update_reading(c);
+	conn_wake(c);
+}
+
 /** Reads once: the rest of a kept frame into its place, all else into the scratch buffer. True if the socket may have more. */
 static bool read_once(struct conn *c)
 {
@@ -303,8 +353,12 @@ static bool read_once(struct conn *c)
 	enum transport_result result = transport_read(&c->transport, parts + first, 2 - first, &size);
 	if (result == TRANSPORT_FAILED && c->state == CONN_HELLO && c->transport.tls)
 		refuse_handshake(c);
+	else if (result == TRANSPORT_CLOSED && c->state == CONN_OPEN && c->stream)
+		end_input(c);
 	else if (result != TRANSPORT_OK && result != TRANSPORT_AGAIN)
 		conn_close(c);
+	if (c->stream && c->state == CONN_HELLO && (result == TRANSPORT_OK || tls_is_established(&c->transport)))
+		conn_open(c);
 	if (result != TRANSPORT_OK)
 		return false;
 	stats_add(&set->config.stats->bytes_received, size);

@@ -59,12 +59,17 @@ static void open_transport(struct conn_set *set, struct conn *c, int fd)
 		stats_add(&set->config.stats->connections_timed_out, 1);
 		conn_close(container_of(ilist_first(&silent->watch), struct conn, watch_link));
 	}
-	tls_accept(set->config.tls, &c->transport, fd, c->kind == HELLO_PEER || set->config.clients_certified);
+	bool certified = c->kind == HELLO_PEER || set->config.clients_certified;
+	tls_accept(set->config.tls, &c->transport, fd, certified);
+	if (!certified)
+		tls_ask_certificate(&c->transport);
 	if (set->config.plain_too)
 		tls_allow_plain(&c->transport);
 }
 
-void conn_accept(struct conn_set *set, int fd, enum hello_kind kind)
+void conn_accept(struct conn_set *set, int fd, enum hello_kind kind) { conn_accept_stream(set, fd, kind, NULL); }
+
+void conn_accept_stream(struct conn_set *set, int fd, enum hello_kind kind, const struct conn_stream *stream)
 {
 	if (set->slot_free == SLOT_NONE)
 		slots_grow(set);
@@ -84,6 +89,12 @@ void conn_accept(struct conn_set *set, int fd, enum hello_kind kind)
 	stats_add(&set->config.stats->connections_accepted, 1);
 	conn_watch(c, &set->silent[kind].watch);
 	conn_start(c);
+	if (!stream)
+		return;
+	c->stream = stream;
+	c->session = stream->open(stream, set->config.owner, c);
+	if (!c->transport.tls)
+		conn_open(c);
 }
 
 struct conn *conn_find(struct conn_set *set, uint64_t handle)
@@ -134,6 +145,8 @@ static void free_dead(struct conn_set *set)
 {
 	for (struct ilink *link; (link = ilist_pop_front(&set->dead));) {
 		struct conn *c = container_of(link, struct conn, all_link);
+		if (c->stream)
+			c->stream->free(c->session);
 		buf_release(&c->in);
 		outq_release(&c->out);
 		free(c);
@@ -236,8 +249,17 @@ void conn_set_drain(struct conn_set *set)
 	for (struct ilink *link = ilist_first(&set->all); link; link = following) {
 		following = ilist_next(&set->all, link);
 		struct conn *c = container_of(link, struct conn, all_link);
-		if (c->kind == HELLO_CLIENT && c->state == CONN_OPEN)
+		if (c->kind == HELLO_CLIENT && c->state == CONN_OPEN && !c->stream)
 			conn_send(c, &goaway);
+	}
+}
+
+void conn_set_each(struct conn_set *set, void (*visit)(void *owner, struct conn *c))
+{
+	struct ilink *following;
+	for (struct ilink *link = ilist_first(&set->all); link; link = following) {
+		following = ilist_next(&set->all, link);
+		visit(set->config.owner, container_of(link, struct conn, all_link));
 	}
 }
 

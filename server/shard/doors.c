@@ -72,6 +72,8 @@ enum kv_status doors_open(struct server *s, bool moved, struct error *err)
 		open_door(s, &s->client_door, "client", s->config->listen_client, /* keep: */ false, err);
 	if (status == KV_OK)
 		status = open_door(s, &s->peer_door, "peer", s->config->listen_peer, s->in_cluster && !moved, err);
+	if (status == KV_OK && !config_redis_is_off(s->config))
+		status = open_door(s, &s->redis_door, "redis", s->config->listen_redis, /* keep: */ false, err);
 	if (status != KV_OK)
 		return status;
 	open_http(s);
@@ -93,6 +95,8 @@ enum kv_status doors_record(struct server *s, struct error *err)
 	buf_printf(&text, "client=%s\npeer=%s\n", s->client_door.address, s->peer_door.address);
 	if (s->http_door.address[0] != '\0')
 		buf_printf(&text, "http=%s\n", s->http_door.address);
+	if (s->redis_door.address[0] != '\0')
+		buf_printf(&text, "redis=%s\n", s->redis_door.address);
 	return files_replace(s->config->node_data_dir, ADDRESSES_FILE, buf_slice(&text), err);
 }
 
@@ -122,6 +126,8 @@ static void on_accepted(void *owner, int fd)
 		stats_add(&s->stats.connections_refused, 1);
 		if (s->tls)
 			close(fd); /* a reason would cost a handshake */
+		else if (door->stream)
+			listener_refuse_with(fd, slice_str(door->stream->full));
 		else
 			listener_refuse(fd, KV_OVERLOADED,
 					"the node has reached limits.connections; use another node or retry later");
@@ -129,9 +135,9 @@ static void on_accepted(void *owner, int fd)
 	}
 	uint32_t to = s->next_shard++ % s->shard_count;
 	if (to == 0)
-		conn_accept(&s->shards[0]->conns, fd, door->kind);
+		conn_accept_stream(&s->shards[0]->conns, fd, door->kind, door->stream);
 	else
-		shard_post_accept(s->shards[to], fd, door->kind);
+		shard_post_accept(s->shards[to], fd, door);
 }
 
 static void open_listener(struct server *s, struct server_door *door)
@@ -152,6 +158,15 @@ void doors_listen(struct server *s)
 {
 	open_listener(s, &s->client_door);
 	open_listener(s, &s->peer_door);
+	if (s->redis_door.stream)
+		open_listener(s, &s->redis_door);
+}
+
+void doors_stop(struct server *s)
+{
+	listener_stop(&s->client_door.listener);
+	listener_stop(&s->peer_door.listener);
+	listener_stop(&s->redis_door.listener);
 }
 
 void doors_close(struct server *s)
@@ -159,4 +174,5 @@ void doors_close(struct server *s)
 	close_door(&s->client_door);
 	close_door(&s->peer_door);
 	close_door(&s->http_door);
+	close_door(&s->redis_door);
 }

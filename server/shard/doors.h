@@ -11,12 +11,14 @@
 #include "proto/msg.h"
 #include "server/sys/listener.h"
 
+struct conn_stream;
 struct server;
 
 /** A listening address of the node. */
 struct server_door {
 	struct server *server;
 	enum hello_kind kind;               /* who may come in here */
+	const struct conn_stream *stream;   /* their protocol; NULL: the native one */
 	int fd;                             /* bound, not yet listened on by a loop; -1 after that */
 	char address[ADDRESS_SIZE_MAX + 8]; /* host:port with the real port */
 	struct listener listener;           /* on shard 0's thread */
@@ -33,6 +35,9 @@ MUST_USE enum kv_status doors_record(struct server *s, struct error *err);
 
 /** Lets clients and nodes in, dealt out to the shards; before those run. */
 void doors_listen(struct server *s);
+
+/** Stops accepting. On shard 0's thread. */
+void doors_stop(struct server *s);
 
 void doors_close(struct server *s);
 

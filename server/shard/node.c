@@ -109,6 +109,9 @@ static void carry_out(struct node *n, const struct action *action)
 	case ACT_SAVE_MAP:
 		events->save_map(owner, action->save_map.map);
 		return;
+	case ACT_CATALOG:
+		events->catalog(owner, action->catalog);
+		return;
 	case ACT_PEER:
 		events->peer(owner, action->peer.index, action->peer.address);
 		return;
@@ -245,6 +248,12 @@ void node_unreached(struct node *n, node_id index, struct slice why)
 void node_map_saved(struct node *n, const struct map_desc *map)
 {
 	struct node_event event = {.kind = EV_MAP_SAVED, .map = {.map = map}};
+	node_step(n, &event);
+}
+
+void node_catalog_saved(struct node *n, const struct catalog *catalog)
+{
+	struct node_event event = {.kind = EV_CATALOG, .catalog = catalog};
 	node_step(n, &event);
 }
 

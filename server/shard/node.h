@@ -18,12 +18,18 @@
 #include "server/sys/reader.h"
 #include "server/sys/stats.h"
 
+/** Takes the reply to a request that did not arrive as a frame. It may not call back into the node. */
+struct node_waiter {
+	void (*answered)(struct node_waiter *waiter, const struct msg *reply);
+};
+
 /** Where a client's request came from and where its answer goes. The connection may be gone by then. */
 struct node_origin {
 	uint32_t shard;
 	uint64_t conn; /* handle on that shard; 0: the process itself asked */
 	uint64_t id;   /* the client's, of the request */
 	uint16_t opcode;
+	struct node_waiter *waiter; /* lives as long as the connection; NULL: the reply is sent as a frame */
 };
 
 /** What a core wants done that is not disk. Called while actions are carried out: none may call back into the node. */
@@ -34,6 +40,7 @@ struct node_events {
 	void (*peer)(void *owner, node_id index, struct slice address);
 	void (*trace)(void *owner, const struct msg_timeline *timeline);
 	void (*save_map)(void *owner, const struct map_desc *map);
+	void (*catalog)(void *owner, const struct catalog *catalog); /* borrowed */
 	void (*stop)(void *owner, enum kv_status status, struct slice why);
 };
 
@@ -87,6 +94,7 @@ void node_unreached(struct node *n, node_id index, struct slice why);
 
 /** The map is durable and the node's. */
 void node_map_saved(struct node *n, const struct map_desc *map);
+void node_catalog_saved(struct node *n, const struct catalog *catalog);
 
 /** End of a round: sends its writes to the disk, all together, and sets the timer to the core's next deadline. */
 void node_flush(struct node *n);

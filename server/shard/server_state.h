@@ -22,9 +22,11 @@
 #include "server/sys/reader.h"
 #include "server/sys/stats.h"
 
+struct access;
 struct backups;
 struct exporter;
 struct insight;
+struct resp_port;
 struct shard;
 struct watchdog;
 
@@ -39,7 +41,8 @@ struct server {
 	struct reader *backup_reader;  /* one thread that answers about them: reads of data wait for none of it */
 	_Atomic uint32_t backup_calls; /* it has to answer */
 	struct tls *tls;               /* of both doors and of links; NULL: nothing is encrypted */
-	struct exporter *exporter;     /* of traces; NULL: nobody takes them */
+	struct access *access;
+	struct exporter *exporter; /* of traces; NULL: nobody takes them */
 	bool in_cluster; /* when it started; then map is what was stored, which the cores read as they start */
 	struct arena map_arena;
 	struct map_desc map;
@@ -52,6 +55,8 @@ struct server {
 	uint32_t shard_count;
 	struct shard **shards;
 	struct server_door client_door, peer_door, http_door; /* http_door.address empty: there is none */
+	struct server_door redis_door;                        /* the same */
+	struct resp_port *resp;                               /* NULL without that door */
 	struct lives lives;                                   /* shared */
 	struct pages pages;                                   /* shared */
 	struct insight *insight;                              /* the HTTP port, or NULL */

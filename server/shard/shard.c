@@ -9,6 +9,7 @@
 #include "proto/codec.h"
 #include "replication/core/setback.h"
 #include "replication/hello.h"
+#include "server/access/caller.h"
 #include "server/shard/shard_memory.h"
 
 static void publish(struct shard *s)
@@ -27,6 +28,9 @@ static void publish(struct shard *s)
 	s->status.index = node_core_index(s->node.core);
 	s->status.epoch = node_core_epoch(s->node.core);
 	s->status.ready = node_core_is_ready(s->node.core);
+	const struct catalog *before = s->catalog;
+	s->catalog = catalog_ref(node_core_catalog(s->node.core));
+	catalog_unref(before);
 	pthread_mutex_unlock(&s->status_mutex);
 }
 
@@ -35,6 +39,14 @@ void shard_status_copy(struct shard *s, struct shard_status *ret)
 	pthread_mutex_lock(&s->status_mutex);
 	*ret = s->status;
 	pthread_mutex_unlock(&s->status_mutex);
+}
+
+const struct catalog *shard_catalog(struct shard *s)
+{
+	pthread_mutex_lock(&s->status_mutex);
+	const struct catalog *catalog = catalog_ref(s->catalog);
+	pthread_mutex_unlock(&s->status_mutex);
+	return catalog;
 }
 
 void shard_told_copy(struct shard *s, enum shard_told what, struct buf *ret)
@@ -235,6 +247,7 @@ void shard_free(struct shard *s)
 	/* First what came back from the threads and was not looked at, then what it refers to. */
 	loop_drop_inbox(&s->loop);
 	node_release(&s->node);
+	catalog_unref(s->catalog);
 	loop_release(&s->loop);
 	arena_release(&s->arena);
 	for (size_t i = 0; i < SHARD_TOLD_COUNT; i++)
@@ -252,8 +265,9 @@ struct order {
 	struct loop_item item;
 	struct shard *shard;
 	int fd; /* accept */
-	enum hello_kind kind;
+	const struct server_door *door;
 	struct buf bytes;                      /* map: as stored; request: a whole frame */
+	const struct catalog *catalog;         /* a reference */
 	struct node_origin origin;             /* request */
 	uint32_t inflight_max, operations_max; /* limits */
 	uint64_t hints_max;                    /* the same */
@@ -272,6 +286,7 @@ static struct order *order_new(struct shard *s, void (*run)(struct loop_item *it
 static void order_free(struct order *order)
 {
 	buf_release(&order->bytes);
+	catalog_unref(order->catalog);
 	free(order);
 }
 
@@ -279,17 +294,17 @@ static void run_accept(struct loop_item *item, bool live)
 {
 	struct order *order = container_of(item, struct order, item);
 	if (live)
-		conn_accept(&order->shard->conns, order->fd, order->kind);
+		conn_accept_stream(&order->shard->conns, order->fd, order->door->kind, order->door->stream);
 	else
 		close(order->fd);
 	order_free(order);
 }
 
-void shard_post_accept(struct shard *s, int fd, enum hello_kind kind)
+void shard_post_accept(struct shard *s, int fd, const struct server_door *door)
 {
 	struct order *order = order_new(s, run_accept);
 	order->fd = fd;
-	order->kind = kind;
+	order->door = door;
 	loop_post(&s->loop, &order->item);
 }
 
@@ -301,10 +316,8 @@ static void run_drain(struct loop_item *item, bool live)
 	if (!live)
 		return;
 	s->draining = true;
-	if (s->index == 0) {
-		listener_stop(&s->server->client_door.listener);
-		listener_stop(&s->server->peer_door.listener);
-	}
+	if (s->index == 0)
+		doors_stop(s->server);
 	conn_set_drain(&s->conns);
 }
 
@@ -317,10 +330,8 @@ static void run_stop(struct loop_item *item, bool live)
 	order_free(order);
 	if (!live)
 		return;
-	if (s->index == 0) {
-		listener_stop(&s->server->client_door.listener);
-		listener_stop(&s->server->peer_door.listener);
-	}
+	if (s->index == 0)
+		doors_stop(s->server);
 	loop_stop(&s->loop);
 }
 
@@ -377,6 +388,34 @@ void shard_post_map(struct shard *s, struct slice stored)
 {
 	struct order *order = order_new(s, run_map);
 	buf_append_slice(&order->bytes, stored);
+	loop_post(&s->loop, &order->item);
+}
+
+void shard_end_stale_login(void *shard, struct conn *c)
+{
+	struct shard *s = shard;
+	if (!c->caller || !caller_must_log_in_again(c->caller, node_core_catalog(s->node.core)))
+		return;
+	const struct slice why = slice_str("the login is no longer valid; log in again");
+	conn_send(c, &(struct msg){.opcode = OP_GOAWAY, .result = {.status = KV_DENIED, .message = why}});
+}
+
+static void run_catalog(struct loop_item *item, bool live)
+{
+	struct order *order = container_of(item, struct order, item);
+	struct shard *s = order->shard;
+	if (live) {
+		node_catalog_saved(&s->node, order->catalog);
+		conn_set_each(&s->conns, shard_end_stale_login);
+		publish(s);
+	}
+	order_free(order);
+}
+
+void shard_post_catalog(struct shard *s, const struct catalog *catalog)
+{
+	struct order *order = order_new(s, run_catalog);
+	order->catalog = catalog_ref(catalog);
 	loop_post(&s->loop, &order->item);
 }
 

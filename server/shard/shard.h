@@ -13,6 +13,7 @@
 
 #include <pthread.h>
 
+#include "replication/model/catalog.h"
 #include "server/link/conn.h"
 #include "server/link/peer.h"
 #include "server/meter/hot_keys.h"
@@ -69,6 +70,7 @@ struct shard {
 	pthread_mutex_t status_mutex;
 	struct shard_status status; /* under the mutex, and told */
 	struct buf told[SHARD_TOLD_COUNT];
+	const struct catalog *catalog; /* under the mutex: a reference to the core's */
 	struct hot_keys *hot_last; /* under the mutex: the window before the present one, and how long it took */
 	struct hist took_last[LATENCY_GROUPS];
 };
@@ -94,12 +96,18 @@ void shard_free(struct shard *s);
 void shard_post_limits(struct shard *s, const struct config *now);
 
 /** Any thread: takes a connection, drains, ends. */
-void shard_post_accept(struct shard *s, int fd, enum hello_kind kind);
+void shard_post_accept(struct shard *s, int fd, const struct server_door *door);
 void shard_post_drain(struct shard *s);
 void shard_post_stop(struct shard *s);
 
 /** Any thread: the map STORED (as kept on disk) is the node's. */
 void shard_post_map(struct shard *s, struct slice stored);
+
+/** Any thread: CATALOG is the node's. The shard takes its own reference. */
+void shard_post_catalog(struct shard *s, const struct catalog *catalog);
+
+/** Any thread: a reference to the catalog that the shard goes by, for the caller to give back. NULL: not known yet. */
+const struct catalog *shard_catalog(struct shard *s);
 
 /**
  * Any thread: a request that was made here. If it is the process's own (origin without conn), e.g. to form a cluster, its outcome is logged,
@@ -121,6 +129,9 @@ void shard_hot_keys(struct shard *s, struct hot_sum *sum);
 /** Any thread: merges into RET how long the shard took in that window. */
 void shard_took(struct shard *s, struct hist ret[LATENCY_GROUPS]);
 
+/** Sends GOAWAY to a native client that has to log in again. SHARD is the struct shard of C. */
+void shard_end_stale_login(void *shard, struct conn *c);
+
 /* shard_route.c */
 
 /**
@@ -131,6 +142,12 @@ void shard_route_request(struct shard *s, const struct node_origin *origin, cons
 			 struct slice meta, struct slice value, const struct msg *msg, usec_t now_us);
 void shard_route_message(struct shard *s, node_id from, const struct frame_header *header, struct slice meta,
 			 struct slice value, const struct msg *msg, usec_t now_us);
+
+/** Hands over a request that was built here and passes msg_check. It is encoded only if it crosses to another shard. */
+void shard_route_built(struct shard *s, const struct node_origin *origin, const struct msg *msg, usec_t now_us);
+
+/** Counts a client's request for a key, in the metrics and among the hot keys. */
+void shard_note_request(struct shard *s, const struct msg *msg);
 
 /** What becomes of the actions of a shard's core. */
 extern const struct node_events shard_node_events;

@@ -85,6 +85,25 @@ void shard_route_request(struct shard *s, const struct node_origin *origin, cons
 		      meta, value);
 }
 
+void shard_route_built(struct shard *s, const struct node_origin *origin, const struct msg *msg, usec_t now_us)
+{
+	uint32_t to = dispatch_shard(msg, node_core_partitions(s->node.core), s->server->shard_count);
+	if (to == s->index) {
+		node_request(&s->node, origin, msg, now_us);
+		return;
+	}
+	stats_add(&s->server->stats.requests_crossed, 1);
+	shard_post_request(s->server->shards[to], origin, msg);
+}
+
+void shard_note_request(struct shard *s, const struct msg *msg)
+{
+	bool read = msg->opcode == OP_GET || msg->opcode == OP_WAIT;
+	stats_add(read ? &s->server->stats.requests_read : &s->server->stats.requests_write, 1);
+	if (msg->request.attempt == 0)
+		hot_keys_note(s->hot, msg->request.bucket, msg->request.key, read);
+}
+
 void shard_route_message(struct shard *s, node_id from, const struct frame_header *header, struct slice meta,
 			 struct slice value, const struct msg *msg, usec_t now_us)
 {
@@ -96,11 +115,35 @@ void shard_route_message(struct shard *s, node_id from, const struct frame_heade
 		      value);
 }
 
-static void deliver_answer(struct shard *s, uint64_t handle, const struct msg *msg, struct slice frame)
+static void deliver_frame(struct shard *s, struct node_waiter *waiter, struct slice frame)
 {
-	struct conn *c = conn_find(&s->conns, handle);
+	struct frame_header header;
+	enum frame_error error = frame_header_decode(frame.data, &FRAME_LIMITS_OPEN(VALUE_SIZE_MAX), &header);
+	KV_ASSERT(error == FRAME_OK); /* this process encoded it */
+	struct slice meta = slice_of(frame.data + FRAME_HEADER_SIZE, header.meta_size);
+	struct msg msg = {0};
+	s->arena.limit = codec_arena_max(meta.size);
+	enum kv_status status =
+		codec_decode(&header, meta, slice_of(meta.data + meta.size, header.value_size), &s->arena, &msg);
+	KV_ASSERT(status == KV_OK);
+	waiter->answered(waiter, &msg);
+	arena_reset(&s->arena);
+}
+
+/** The answer is MSG, or FRAME if that is NULL. */
+static void deliver_answer(struct shard *s, const struct node_origin *origin, const struct msg *msg,
+			   struct slice frame)
+{
+	struct conn *c = conn_find(&s->conns, origin->conn);
 	if (!c)
 		return; /* nobody waits for it any more */
+	if (origin->waiter) {
+		if (msg)
+			origin->waiter->answered(origin->waiter, msg);
+		else
+			deliver_frame(s, origin->waiter, frame);
+		return;
+	}
 	if (msg)
 		conn_send(c, msg);
 	else
@@ -113,7 +156,7 @@ static void deliver_answer(struct shard *s, uint64_t handle, const struct msg *m
 struct answer {
 	struct loop_item item;
 	struct shard *to;
-	uint64_t conn;
+	struct node_origin origin;
 	struct buf frame;
 };
 
@@ -121,7 +164,7 @@ static void answer_run(struct loop_item *item, bool live)
 {
 	struct answer *a = container_of(item, struct answer, item);
 	if (live)
-		deliver_answer(a->to, a->conn, NULL, buf_slice(&a->frame));
+		deliver_answer(a->to, &a->origin, NULL, buf_slice(&a->frame));
 	buf_release(&a->frame);
 	free(a);
 }
@@ -163,12 +206,12 @@ static void on_reply(void *owner, const struct node_origin *origin, const struct
 	if (origin->conn == 0) {
 		take_own_answer(s, msg);
 	} else if (origin->shard == s->index) {
-		deliver_answer(s, origin->conn, msg, slice_of(NULL, 0));
+		deliver_answer(s, origin, msg, slice_of(NULL, 0));
 	} else {
 		struct answer *a = xcalloc(1, sizeof *a);
 		a->item.run = answer_run;
 		a->to = s->server->shards[origin->shard];
-		a->conn = origin->conn;
+		a->origin = *origin;
 		encode_answer(msg, &a->frame);
 		loop_post(&a->to->loop, &a->item);
 	}
@@ -234,6 +277,13 @@ static void on_save_map(void *owner, const struct map_desc *map)
 	map_store_save(s->server->commit, &s->loop, map, on_map_stored, s);
 }
 
+static void on_catalog(void *owner, const struct catalog *catalog)
+{
+	struct shard *s = owner;
+	for (uint32_t i = 0; i < s->server->shard_count; i++)
+		shard_post_catalog(s->server->shards[i], catalog);
+}
+
 static void on_stop(void *owner, enum kv_status status, struct slice why)
 {
 	struct server *server = ((struct shard *)owner)->server;
@@ -249,5 +299,6 @@ const struct node_events shard_node_events = {
 	.peer = on_peer,
 	.trace = on_trace,
 	.save_map = on_save_map,
+	.catalog = on_catalog,
 	.stop = on_stop,
 };

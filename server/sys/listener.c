@@ -117,10 +117,15 @@ void listener_refuse(int fd, enum kv_status status, const char *why)
 	CLEANUP(buf_release) struct buf frame = BUF_INIT;
 	enum kv_status encoded = codec_encode(&msg, &frame);
 	KV_ASSERT(encoded == KV_OK);
+	listener_refuse_with(fd, buf_slice(&frame));
+}
+
+void listener_refuse_with(int fd, struct slice why)
+{
 	/* One try each: the socket is new, so its buffer takes a small frame; unread input would turn the close into a reset. */
 	uint8_t unread[4096];
 	ssize_t size = recv(fd, unread, sizeof unread, MSG_DONTWAIT);
-	size = send(fd, frame.data, frame.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+	size = send(fd, why.data, why.size, MSG_NOSIGNAL | MSG_DONTWAIT);
 	(void)size;
 	close(fd);
 }

@@ -40,4 +40,7 @@ void listener_stop(struct listener *l);
 /** Says why the node takes no connection, as far as the socket allows without waiting, and closes FD. */
 void listener_refuse(int fd, enum kv_status status, const char *why);
 
+/** The same with WHY as the bytes to send. */
+void listener_refuse_with(int fd, struct slice why);
+
 #endif

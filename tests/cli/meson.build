@@ -15,13 +15,15 @@ cli_tests = {
   'kvctl_tls': [files('tls.py'), kvctl, kvd],
   'kvctl_updates': [files('updates.py'), kvctl, kvd],
   'wire_retry': [files('wire_retry.py'), kvctl, kvd],
+  'redis_diff': [files('redis_diff.py'), kvctl, kvd],
+  'redis_port': [files('redis_port.py'), kvctl, kvd],
   'kvctl_trace': [files('trace.py'), kvctl, kvd],
   'idle': [files('idle.py'), kvctl, kvd],
   'insight': [files('insight.py'), kvctl, kvd, meson.project_source_root()],
   'kvctl_members': [files('members.py'), kvctl, kvd],
 }
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
-cli_sanitized = ['kvctl_shell', 'kvctl_usage']
+cli_sanitized = ['redis_port', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['disks', 'idle', 'insight', 'kvctl_export', 'kvctl_members', 'kvctl_trace']
 foreach name, args : cli_tests

@@ -13,6 +13,7 @@ fuzz_targets = [
   {'name': 'config', 'sources': [], 'deps': [config_dep]},
   {'name': 'rows', 'sources': [], 'deps': [cli_dep]},
   {'name': 'http', 'sources': [], 'deps': [http_request_dep]},
+  {'name': 'resp', 'sources': [], 'deps': [resp_syntax_dep]},
 ]
 
 foreach t : fuzz_targets

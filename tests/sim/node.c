@@ -115,6 +115,8 @@ static void node_act(struct sim_node *n, uint32_t core, const struct action *a)
 	case ACT_SAVE_MAP:
 		node_save_map(n, core, a->save_map.map);
 		return;
+	case ACT_CATALOG:
+		return;
 	case ACT_PEER:
 		links_point(n, a->peer.index, a->peer.address);
 		return;

@@ -119,6 +119,7 @@ static const struct map_desc *copy_map(struct arena *arena, const struct map_des
 	for (uint32_t i = 0; i < map->node_count; i++)
 		copy_node(arena, &nodes[i]);
 	copy_slice(arena, &copy->name);
+	copy_slice(arena, &copy->catalog_change);
 	copy->nodes = nodes;
 	copy->rows = copy_of(arena, map->rows, (size_t)map->partitions * map->replicas * sizeof(map->rows[0]));
 	copy->config_epochs = copy_of(arena, map->config_epochs, map->partitions * sizeof(map->config_epochs[0]));

@@ -133,6 +133,19 @@ static const char *differ_timeline(const struct msg_timeline *a, const struct ms
 	return NULL;
 }
 
+static const char *differ_auth(const struct msg_auth *a, const struct msg_auth *b)
+{
+	SAME_BYTES(user);
+	SAME_BYTES(password);
+	SAME(status);
+	SAME_BYTES(message);
+	SAME(retry_after_ms);
+	SAME(enabled);
+	SAME(by_certificate);
+	SAME_BYTES(roles);
+	return NULL;
+}
+
 static const char *differ_trace_query(const struct msg_trace_query *a, const struct msg_trace_query *b)
 {
 	SAME(trace_hi);
@@ -386,6 +399,8 @@ const char *msg_difference(const struct msg *a, const struct msg *b)
 		return differ_hello(&a->hello, &b->hello);
 	case BODY_REQUEST:
 		return differ_request(&a->request, &b->request);
+	case BODY_AUTH:
+		return differ_auth(&a->auth, &b->auth);
 	case BODY_TRACE_QUERY:
 		return differ_trace_query(&a->trace_query, &b->trace_query);
 	case BODY_TRACES:

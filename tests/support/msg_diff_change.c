@@ -61,6 +61,8 @@ const char *msg_map_difference(const struct map_desc *a, const struct map_desc *
 	}
 	SAME(paused);
 	SAME(feature_level);
+	SAME(catalog_version);
+	SAME_BYTES(catalog_change);
 	SAME(settings.deletes_keep_ms);
 	SAME(settings.value_size_max);
 	SAME(settings.has_clock_offset);
@@ -357,6 +359,48 @@ static const char *differ_backups(const struct msg_backups *a, const struct msg_
 	return NULL;
 }
 
+static const char *differ_catalog_item(const struct catalog_change *a, const struct catalog_change *b)
+{
+	SAME(kind);
+	SAME_BYTES(name);
+	SAME(number);
+	SAME(fields);
+	SAME(policy.level);
+	SAME(policy.staleness_ms);
+	SAME(policy.acks);
+	SAME(policy.ttl_ms);
+	SAME(policy.quota_bytes);
+	SAME(policy.rate);
+	SAME(policy.strong_writes);
+	SAME_BYTES(hash);
+	SAME(rate);
+	SAME_BYTES(role);
+	SAME(access);
+	SAME(all_buckets);
+	SAME_BYTES(bucket);
+	SAME_BYTES(prefix);
+	SAME(has_password);
+	return NULL;
+}
+
+static const char *differ_catalog_list(const struct msg_catalog_list *a, const struct msg_catalog_list *b)
+{
+	SAME(section);
+	SAME_BYTES(name);
+	SAME_BYTES(after);
+	SAME(latest);
+	SAME(deadline_ms);
+	SAME(status);
+	SAME_BYTES(message);
+	SAME(version);
+	SAME(auth_enabled);
+	SAME(more);
+	SAME(count);
+	for (uint32_t i = 0; i < a->count; i++)
+		SAME_PART(differ_catalog_item(&a->items[i], &b->items[i]));
+	return NULL;
+}
+
 const char *msg_change_difference(const struct msg *a, const struct msg *b)
 {
 	switch (opcode_body(a->opcode, a->reply)) {
@@ -370,6 +414,17 @@ const char *msg_change_difference(const struct msg *a, const struct msg *b)
 		return differ_tree(&a->tree, &b->tree);
 	case BODY_GC:
 		return differ_gc(&a->gc, &b->gc);
+	case BODY_CATALOG_CHANGE:
+		SAME_BYTES(catalog_change.password);
+		SAME(catalog_change.deadline_ms);
+		return differ_catalog_item(&a->catalog_change.change, &b->catalog_change.change);
+	case BODY_CATALOG_LIST:
+		return differ_catalog_list(&a->catalog_list, &b->catalog_list);
+	case BODY_CATALOG_SYNC:
+		SAME(catalog_sync.version);
+		SAME(catalog_sync.core);
+		SAME_BYTES(catalog_sync.image);
+		return NULL;
 	case BODY_PROBE:
 		DIFFER_UNLESS(a->probe.target == b->probe.target, "target");
 		DIFFER_UNLESS(a->probe.reached == b->probe.reached, "reached");

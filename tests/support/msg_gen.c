@@ -33,6 +33,18 @@ static void gen_hello(struct rng *rng, struct arena *arena, struct msg_hello *h)
 	h->message = bytes(rng, arena, 0, MESSAGE_SIZE_MAX);
 }
 
+static void gen_auth(struct rng *rng, struct arena *arena, struct msg_auth *a)
+{
+	a->user = bytes(rng, arena, 0, NAME_SIZE_MAX);
+	a->password = bytes(rng, arena, 0, PASSWORD_SIZE_MAX);
+	a->status = status(rng);
+	a->message = bytes(rng, arena, 0, MESSAGE_SIZE_MAX);
+	a->retry_after_ms = number32(rng);
+	a->enabled = coin(rng);
+	a->by_certificate = coin(rng);
+	a->roles = bytes(rng, arena, 0, AUTH_ROLES_SIZE_MAX);
+}
+
 static struct trace_context trace(struct rng *rng)
 {
 	return (struct trace_context){
@@ -405,6 +417,9 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 		return;
 	case BODY_REQUEST:
 		gen_request(rng, arena, kind.opcode, &ret->request);
+		return;
+	case BODY_AUTH:
+		gen_auth(rng, arena, &ret->auth);
 		return;
 	case BODY_TRACE_QUERY:
 		ret->trace_query.trace_hi = number(rng, 64);

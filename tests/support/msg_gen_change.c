@@ -86,6 +86,8 @@ void msg_gen_map(struct rng *rng, struct arena *arena, struct map_desc *ret)
 	ret->paused = rng_chance(rng, 500000);
 	ret->feature_level = number(rng, 64);
 	ret->settings = gen_settings(rng);
+	ret->catalog_version = number(rng, 64);
+	ret->catalog_change = bytes(rng, arena, 0, ret->catalog_version != 0 ? CATALOG_CHANGE_MAX : 0);
 }
 
 static void gen_vote(struct rng *rng, struct arena *arena, const struct msg *m, struct msg_vote *v)
@@ -398,6 +400,49 @@ static void gen_backups(struct rng *rng, struct arena *arena, struct msg_backups
 	b->entries = entries;
 }
 
+static struct catalog_change gen_item(struct rng *rng, struct arena *arena)
+{
+	return (struct catalog_change){.kind = (enum catalog_kind)rng_below(rng, CATALOG_KINDS),
+				       .name = bytes(rng, arena, 1, NAME_SIZE_MAX),
+				       .number = number32(rng),
+				       .fields = number32(rng),
+				       .policy = {.level = (enum msg_level)rng_between(rng, 0, LEVEL_STRONG),
+						  .staleness_ms = number32(rng),
+						  .acks = (enum msg_acks)rng_between(rng, 0, ACKS_ALL),
+						  .ttl_ms = number(rng, 64),
+						  .quota_bytes = number(rng, 64),
+						  .rate = number32(rng),
+						  .strong_writes = coin(rng)},
+				       .rate = number32(rng),
+				       .role = bytes(rng, arena, 0, NAME_SIZE_MAX),
+				       .access = number32(rng),
+				       .all_buckets = coin(rng),
+				       .bucket = bytes(rng, arena, 0, NAME_SIZE_MAX),
+				       .prefix = bytes(rng, arena, 0, GRANT_PREFIX_MAX),
+				       .has_password = coin(rng)};
+}
+
+static void gen_catalog_list(struct rng *rng, struct arena *arena, struct msg_catalog_list *ret)
+{
+	uint32_t count = length(rng, 0, CATALOG_ITEMS_MAX);
+	struct catalog_change *items = allocate(arena, (count + 1) * sizeof *items);
+	for (uint32_t i = 0; i < count; i++)
+		items[i] = gen_item(rng, arena);
+	*ret = (struct msg_catalog_list){
+		.section = (enum catalog_section)rng_between(rng, CATALOG_BUCKETS, CATALOG_ROLES),
+		.name = bytes(rng, arena, 0, NAME_SIZE_MAX),
+		.after = bytes(rng, arena, 0, NAME_SIZE_MAX),
+		.latest = coin(rng),
+		.deadline_ms = (uint32_t)rng_below(rng, DEADLINE_MAX_MS),
+		.status = status(rng),
+		.message = bytes(rng, arena, 0, MESSAGE_SIZE_MAX),
+		.version = number(rng, 64),
+		.auth_enabled = coin(rng),
+		.more = coin(rng),
+		.count = count,
+		.items = items};
+}
+
 void msg_gen_change(struct rng *rng, struct arena *arena, struct msg *ret)
 {
 	switch (opcode_body(ret->opcode, ret->reply)) {
@@ -421,6 +466,22 @@ void msg_gen_change(struct rng *rng, struct arena *arena, struct msg *ret)
 			.page = bytes(rng, arena, 0, 1u << 16),
 			.status = status(rng),
 		};
+		return;
+	case BODY_CATALOG_CHANGE:
+		ret->catalog_change =
+			(struct msg_catalog_change){.change = gen_item(rng, arena),
+						    .password = bytes(rng, arena, 0, PASSWORD_SIZE_MAX),
+						    .deadline_ms = (uint32_t)rng_below(rng, DEADLINE_MAX_MS)};
+		ret->catalog_change.change.hash = bytes(rng, arena, 0, PASSWORD_HASH_MAX);
+		return;
+	case BODY_CATALOG_LIST:
+		gen_catalog_list(rng, arena, &ret->catalog_list);
+		return;
+	case BODY_CATALOG_SYNC:
+		ret->catalog_sync = (struct msg_catalog_sync){.version = number(rng, 64),
+							      .core = (uint32_t)rng_below(rng, SHARDS_MAX)};
+		if (ret->opcode == OP_CATALOG_PULL && ret->reply)
+			ret->catalog_sync.image = bytes(rng, arena, 0, 1u << 16);
 		return;
 	case BODY_PROBE:
 		ret->probe = (struct msg_probe){.target = (node_id)rng_below(rng, NODES_MAX), .reached = coin(rng)};

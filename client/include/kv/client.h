@@ -183,6 +183,12 @@ void kv_config_free(struct kv_config *config);
  *                                  may have access to the key. The files are reloaded for new connections, at
  *                                  most once a minute.
  *   server_name         the host   The name to verify in the nodes' certificates, in place of the dialed host.
+ *   user                none       Log in as this user, with password_file or password. Without it the client is the
+ *                                  user that its certificate names, if any.
+ *   password_file       none       File whose first line is the password. It is read again for each connection.
+ *   password            none       The password itself, for programs that get it elsewhere.
+ *   insecure            false      "true" allows sending passwords without TLS to addresses other than loopback.
+ *                                  Otherwise such requests fail with KV_REFUSED.
  */
 enum kv_status kv_config_set(struct kv_config *config, const char *key, const char *value, struct kv_error *err);
 
@@ -199,8 +205,9 @@ void kv_config_set_event_base(struct kv_config *config, struct event_base *base)
  * Opens a client, copying what it needs from CONFIG. It does not wait for a connection, so unreachable nodes are
  * reported by the first request or by kv_ping.
  *
- * KV_INVALID: there are no endpoints, or a certificate is invalid. KV_IO: a certificate cannot be read. KV_REFUSED:
- * other users can read the private key. KV_OVERLOADED: out of threads or file descriptors.
+ * KV_INVALID: there are no endpoints, a certificate is invalid, or a user has no password. KV_IO: a certificate or
+ * the password file cannot be read. KV_REFUSED: other users can read the private key. KV_OVERLOADED: out of threads
+ * or file descriptors. A wrong password is reported by requests, as KV_DENIED.
  */
 enum kv_status kv_open(const struct kv_config *config, struct kv_client **ret_client, struct kv_error *err);
 

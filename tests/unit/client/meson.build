@@ -8,10 +8,8 @@ kv_tests += {'name': 'client_updates', 'suite': ['unit', 'threads'], 'sources': 
 kv_tests += {'name': 'cluster_clock', 'suite': 'unit', 'sources': files('test_cluster_clock.c'), 'deps': [client_dep, cmocka_dep]}
 # Not in the suite threads: the thread sanitizer allows no new thread after a fork.
 kv_tests += {'name': 'fork', 'suite': 'unit', 'sources': files('test_fork.c', '../../support/fake_server.c', '../../support/fake_store.c'), 'deps': [client_dep, cmocka_dep], 'timeout': 120}
-kv_tests += {'name': 'lanes', 'suite': 'unit', 'sources': files('test_lanes.c'), 'deps': [client_dep, cmocka_dep]}
 kv_tests += {'name': 'link', 'suite': ['unit', 'threads'], 'sources': files('test_link.c', '../../support/fake_server.c', '../../support/fake_store.c', '../../support/resolver.c'), 'deps': [client_dep, cmocka_dep]}
 kv_tests += {'name': 'options', 'suite': 'unit', 'sources': files('test_options.c'), 'deps': [client_dep, cmocka_dep]}
-kv_tests += {'name': 'retry', 'suite': 'unit', 'sources': files('test_retry.c'), 'deps': [client_dep, cmocka_dep]}
 kv_tests += {'name': 'route', 'suite': 'unit', 'sources': files('test_route.c'), 'deps': [client_dep, cmocka_dep]}
 kv_tests += {'name': 'suspend', 'suite': ['unit', 'threads'], 'sources': files('test_suspend.c', '../../support/bed.c', '../../support/fake_server.c', '../../support/fake_store.c'), 'deps': [client_dep, cmocka_dep],
   'link_args': '-Wl,--wrap=clock_gettime'}

@@ -6,3 +6,5 @@ kv_tests += {'name': 'keyhash', 'suite': 'unit', 'sources': files('test_keyhash.
 kv_tests += {'name': 'msg_check', 'suite': 'unit', 'sources': files('test_msg_check.c', '../../support/msg_diff.c', '../../support/msg_diff_change.c', '../../support/msg_examples.c', '../../support/msg_gen.c', '../../support/msg_gen_change.c'), 'deps': [proto_dep, cmocka_dep]}
 kv_tests += {'name': 'opcodes', 'suite': 'unit', 'sources': files('test_opcodes.c'), 'deps': [proto_dep, cmocka_dep]}
 kv_tests += {'name': 'protocol_doc', 'suite': 'unit', 'sources': files('test_protocol_doc.c', '../../support/msg_examples.c'), 'deps': [proto_dep, cmocka_dep], 'args': [files('../../../docs/protocol.md')]}
+kv_tests += {'name': 'lanes', 'suite': 'unit', 'sources': files('test_lanes.c'), 'deps': [proto_dep, cmocka_dep]}
+kv_tests += {'name': 'retry', 'suite': 'unit', 'sources': files('test_retry.c'), 'deps': [proto_dep, cmocka_dep]}

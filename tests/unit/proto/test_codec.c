@@ -266,7 +266,7 @@ static void unknown_opcodes_and_critical_flags_are_unsupported(void **state)
 	}
 	struct frame_header advisory = {.opcode = OP_STATUS, .flags = 0xFF00};
 	assert_int_equal(codec_decode(&advisory, none, none, &b.read, &read), KV_OK);
-	struct msg reserved = {.opcode = OP_AUTH};
+	struct msg reserved = {.opcode = OP_CREDIT};
 	assert_int_equal(codec_encode(&reserved, &b.frame), KV_UNSUPPORTED);
 	assert_int_equal(b.frame.size, 0);
 }

@@ -20,6 +20,8 @@ static const ProtobufCMessageDescriptor *schema_of(struct msg_kind kind)
 		return &kv__request__descriptor;
 	case BODY_RESULT:
 		return &kv__result__descriptor;
+	case BODY_AUTH:
+		return &kv__auth__descriptor;
 	case BODY_TRACE_QUERY:
 		return &kv__trace_query__descriptor;
 	case BODY_TRACES:

@@ -153,9 +153,10 @@ static void unknown_keys_are_refused_with_line_and_suggestion(void **state)
 		       "kvd.yaml:3: unknown key \"nam\" in section node; did you mean \"name\"?");
 	assert_refused("# comment\nnode: {data_dir: /d}\nlimit: {}\n",
 		       "kvd.yaml:3: unknown key \"limit\"; did you mean \"limits\"?");
-	assert_refused("zzzzzz: 1\n",
-		       "valid keys: node listen advertise join shards insecure tls limits storage deletes clock "
-		       "log trace test");
+	assert_refused(
+		"zzzzzz: 1\n",
+		"valid keys: node listen redis advertise join shards insecure tls limits storage deletes clock "
+		"log trace test");
 }
 
 static void bad_values_are_refused_with_line_and_what_is_allowed(void **state)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "client/retry.h"
+#include "proto/retry.h"
 
 enum {
 	PAUSE_FIRST_MS = 20,

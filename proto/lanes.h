@@ -3,10 +3,10 @@
  * Names for writes. A client is a bundle of lanes, and each lane has at most one unanswered write: the next one in a lane tells
  * every replica that the one before is over, so that a key that is written again and again need not remember them all.
  *
- * A lane whose write ended in doubt is never used again: somebody may ask what became of it. Belongs to the I/O thread.
+ * A lane whose write ended in doubt is never used again: somebody may ask what became of it. One thread.
  */
-#ifndef KV_CLIENT_LANES_H
-#define KV_CLIENT_LANES_H
+#ifndef KV_PROTO_LANES_H
+#define KV_PROTO_LANES_H
 
 #include "proto/msg.h"
 

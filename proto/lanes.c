@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "client/lanes.h"
+#include "proto/lanes.h"
 
 void lanes_init(struct lanes *l, uint64_t client)
 {

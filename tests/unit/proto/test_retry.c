@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
-#include "client/retry.h"
+#include "proto/retry.h"
 
 static void refusals_that_changed_nothing_may_be_repeated_by_anyone(void **state)
 {

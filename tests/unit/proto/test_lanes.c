@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
-#include "client/lanes.h"
+#include "proto/lanes.h"
 
 static void a_write_that_is_over_makes_room_in_its_lane(void **state)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * What may be tried again, how soon, and how often in total. Pure: no clock, no I/O. Owned by the I/O thread.
+ * What may be tried again, how soon, and how often in total. Pure: no clock, no I/O. One thread.
  *
  *   what happened                                    reads   eventual writes   strong writes     without an id
  *   not sent (no connection)                         yes     yes               yes               yes
@@ -12,8 +12,8 @@
  * A strong write is looked up by its id before it is carried out a second time, so another node may settle what one left in
  * doubt. For an eventual one that would be the same replicas again.
  */
-#ifndef KV_CLIENT_RETRY_H
-#define KV_CLIENT_RETRY_H
+#ifndef KV_PROTO_RETRY_H
+#define KV_PROTO_RETRY_H
 
 #include "base/rng.h"
 #include "base/status.h"

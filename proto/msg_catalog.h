@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Messages about the catalog of buckets, users and roles. Included by proto/msg.h.
+ */
+#ifndef KV_PROTO_MSG_CATALOG_H
+#define KV_PROTO_MSG_CATALOG_H
+
+#include "proto/msg_types.h"
+
+/** Defaults and limits of a named bucket. 0 means "none" in every field. */
+struct bucket_policy {
+	enum msg_level level;  /* for requests that name no level */
+	uint32_t staleness_ms; /* set exactly when level is LEVEL_BOUNDED */
+	enum msg_acks acks;
+	uint64_t ttl_ms;
+	uint64_t quota_bytes;
+	uint32_t rate;      /* requests a second, across the cluster */
+	bool strong_writes; /* fixed at creation */
+};
+
+/** The parts of a policy that CATALOG_BUCKET_SET replaces. */
+enum {
+	POLICY_LEVEL = 1, /* with staleness_ms */
+	POLICY_ACKS = 2,
+	POLICY_TTL = 4,
+	POLICY_QUOTA = 8,
+	POLICY_RATE = 16,
+	POLICY_ALL = 31,
+};
+
+/** What a grant allows. Neither includes the other. */
+enum { ACCESS_READ = 1, ACCESS_WRITE = 2, ACCESS_ALL = 3 };
+
+/** Numbers never change. The comments name the fields of struct catalog_change that each kind uses. */
+enum catalog_kind {
+	CATALOG_BUCKET_CREATE = 1, /* name, number, policy */
+	CATALOG_BUCKET_SET = 2,    /* name, fields, policy */
+	CATALOG_BUCKET_DROP = 3,   /* name; a number other than 0 must be the bucket's */
+	CATALOG_USER_ADD = 4,      /* name, hash (empty: no password), rate */
+	CATALOG_USER_REMOVE = 5,   /* name */
+	CATALOG_USER_PASSWORD = 6, /* name, hash */
+	CATALOG_USER_RATE = 7,     /* name, rate */
+	CATALOG_USER_GRANT = 8,    /* name, role */
+	CATALOG_USER_REVOKE = 9,   /* name, role */
+	CATALOG_ROLE_ADD = 10,     /* name */
+	CATALOG_ROLE_REMOVE = 11,  /* name */
+	CATALOG_ROLE_GRANT = 12,   /* name, access, prefix, and all_buckets or bucket or else number */
+	CATALOG_ROLE_REVOKE = 13,  /* the same */
+	CATALOG_AUTH_ENABLE = 14,
+	CATALOG_AUTH_DISABLE = 15,
+	CATALOG_ADMIN_RESET = 16, /* name, hash: adds the user if necessary, sets the password, grants admin */
+	CATALOG_KINDS,
+};
+
+/** One change of the catalog. */
+struct catalog_change {
+	enum catalog_kind kind;
+	struct slice name; /* of the bucket, user or role */
+	uint32_t number;
+	uint32_t fields; /* POLICY_* */
+	struct bucket_policy policy;
+	struct slice hash; /* of a password; opaque text */
+	uint32_t rate;
+	struct slice role;
+	uint32_t access; /* ACCESS_* */
+	bool all_buckets;
+	struct slice bucket; /* a name */
+	struct slice prefix;
+	bool has_password; /* lists only, in place of the hash */
+};
+
+/** OP_CATALOG_CHANGE. The reply is a msg_result. */
+struct msg_catalog_change {
+	struct catalog_change change;
+	struct slice password; /* clear text, which the server turns into change.hash before the core sees it */
+	uint32_t deadline_ms;  /* 0 = CHANGE_DEADLINE_MS */
+};
+
+enum catalog_section { CATALOG_BUCKETS = 1, CATALOG_USERS = 2, CATALOG_ROLES = 3 };
+
+/**
+ * OP_CATALOG_LIST and its reply: one page of a section, in order of name. An entry is listed as the changes that
+ * would create it, such as a USER_ADD followed by a USER_GRANT for each role. A page never splits an entry.
+ */
+struct msg_catalog_list {
+	enum catalog_section section;
+	struct slice name;  /* only this entry; empty: all */
+	struct slice after; /* only names above this one */
+	bool latest;        /* confirm with a quorum that this node's catalog is the newest */
+	uint32_t deadline_ms;
+	/* reply */
+	enum kv_status status;
+	struct slice message;
+	uint64_t version;
+	bool auth_enabled;
+	bool more;
+	uint32_t count;
+	const struct catalog_change *items;
+};
+
+/** OP_CATALOG_SYNC, OP_CATALOG_PULL and their replies, between nodes. */
+struct msg_catalog_sync {
+	uint64_t version;   /* SYNC: wanted; its reply: in force on all shards. PULL: what the sender has */
+	uint32_t core;      /* SYNC reply from a shard to shard 0 of its own node: which shard */
+	struct slice image; /* PULL reply: a newer catalog; travels as the frame's value */
+};
+
+#endif

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/catalog/catalog_view.h"
+
+#include "base/mutant.h"
+#include "replication/core/core.h"
+#include "replication/peers/detector.h"
+#include "replication/peers/map_spread.h"
+
+void catalog_view_release(struct node_core *core)
+{
+	catalog_unref(core->catalog_view->offered);
+	catalog_unref(core->catalog);
+}
+
+void catalog_view_offered(struct node_core *core, const struct catalog *c)
+{
+	struct catalog_view *v = core->catalog_view;
+	KV_ASSERT(core->map); /* core 0 had one, and maps reach all cores in order with catalogs */
+	catalog_ref(c);
+	catalog_unref(v->offered);
+	v->offered = c;
+	struct msg *m = core_msg(core, OP_CATALOG_SYNC, core_next_id(core), /* reply= */ true);
+	m->catalog_sync = (struct msg_catalog_sync){.version = c->version, .core = core->config.shard};
+	core_send_first(core, m);
+}
+
+/** Whether a core that has not served yet may begin with C. */
+static bool may_begin(struct node_core *core, const struct catalog *c)
+{
+	const struct catalog_view *v = core->catalog_view;
+	const struct map_desc *map = &core->map->desc;
+	bool behind = c->version < map->catalog_version;
+	if (!v->restarted || map->feature_level < FEATURE_CATALOG)
+		return !behind;
+	uint32_t nodes = 1, heard = 1;
+	for (node_id i = 0; i < map->node_count; i++) {
+		const struct peer *p = &core->detector->peers[i];
+		nodes += p->known;
+		heard += p->known && p->map_epoch != 0;
+		if (p->known && p->map_epoch > map->epoch) {
+			behind = true;
+			map_spread_pull(core, i);
+		}
+	}
+	usec_t waited_us = core->now.mono_us - v->since_us;
+	return behind ? waited_us >= CATALOG_BEHIND_US : heard * 2 > nodes || waited_us >= CATALOG_SETTLE_US;
+}
+
+bool catalog_view_update(struct node_core *core)
+{
+	struct catalog_view *v = core->catalog_view;
+	if (!v->has_map) {
+		v->has_map = true;
+		v->restarted = core->boot_map != NULL;
+		v->since_us = core->now.mono_us;
+		core->catalog = NULL;
+	}
+	const struct catalog *c = v->offered;
+	if (!c && (core->map->desc.catalog_version == 0 || MUTANT(catalogblind)))
+		c = catalog_empty();
+	if (!c || c == core->catalog || !(core->catalog || MUTANT(catalogblind) || may_begin(core, c)))
+		return false;
+	catalog_unref(core->catalog);
+	core->catalog = catalog_ref(c);
+	return true;
+}

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The catalog of buckets, users and roles, as an immutable snapshot.
+ *
+ * Every request consults the catalog, so reading it takes no lock and no I/O: a change makes a new snapshot
+ * (catalog_rules.h), and all shards of a node share it. Lookups are binary searches. Everything that a snapshot
+ * points to lives as long as a reference to it is held. Any thread may read it, take a reference or give one back.
+ */
+#ifndef KV_REPLICATION_CATALOG_H
+#define KV_REPLICATION_CATALOG_H
+
+#include "base/arena.h"
+#include "proto/msg.h"
+
+#define ROLE_ADMIN   "admin"
+#define ROLE_MONITOR "monitor"
+
+/** For clients of a node that does not know the catalog yet. */
+#define CATALOG_UNKNOWN_TEXT "the node is still fetching the catalog of buckets and users; try again shortly"
+
+struct catalog_bucket {
+	struct slice name;
+	uint32_t number; /* never given to another bucket */
+	struct bucket_policy policy;
+};
+
+struct catalog_grant {
+	bool all_buckets;
+	uint32_t bucket; /* a number, which need not have a name; 0 with all_buckets */
+	uint32_t access; /* ACCESS_*, not 0 */
+	struct slice prefix;
+};
+
+struct catalog_role {
+	struct slice name;
+	uint32_t grant_count;
+	const struct catalog_grant *grants;
+};
+
+struct catalog_user {
+	struct slice name;
+	struct slice hash; /* empty: the user has no password */
+	uint64_t since;    /* catalog version that added the user or last set the password */
+	uint32_t rate;     /* requests a second, across the cluster; 0: no limit */
+	bool admin;        /* the built-in roles */
+	bool monitor;
+	uint16_t role_count;
+	uint16_t roles[USER_ROLES_MAX]; /* indexes into catalog.roles, ascending */
+};
+
+struct catalog {
+	uint64_t version; /* counts the changes; 0: there has been none */
+	bool auth_enabled;
+	uint32_t bucket_count, user_count, role_count, dropped_count;
+	const struct catalog_bucket *buckets; /* these three are sorted by name */
+	const struct catalog_user *users;
+	const struct catalog_role *roles; /* without the built-in ones */
+	const uint32_t *dropped;          /* numbers of dropped buckets, ascending */
+	uint64_t recent[CATALOG_RECENT];  /* ID of the change that made version V, at V % CATALOG_RECENT */
+	struct slice image;               /* all of the above, encoded (catalog_image.h) */
+
+	/* private */
+	const struct catalog_bucket **by_number;
+	struct arena memory;
+	_Atomic uint32_t refs;
+};
+
+/** The catalog of version 0. Static storage; references to it are allowed and not needed. */
+const struct catalog *catalog_empty(void);
+
+/** Takes a reference and returns C; gives one back. NULL is allowed. */
+const struct catalog *catalog_ref(const struct catalog *c);
+void catalog_unref(const struct catalog *c);
+
+/** Lookups. NULL: there is none. A number without a name is an ordinary bucket that has no policy. */
+const struct catalog_bucket *catalog_bucket_named(const struct catalog *c, struct slice name);
+const struct catalog_bucket *catalog_bucket_numbered(const struct catalog *c, uint32_t number);
+const struct catalog_user *catalog_user_named(const struct catalog *c, struct slice name);
+const struct catalog_role *catalog_role_named(const struct catalog *c, struct slice name);
+
+/** True if NUMBER belonged to a bucket that was dropped. This is permanent. */
+bool catalog_is_dropped(const struct catalog *c, uint32_t number);
+
+/**
+ * True if USER, an entry of C, has all of ACCESS to KEY in BUCKET. Given a prefix as KEY, it answers for every key
+ * with that prefix. An admin has all access. It does not look at auth_enabled.
+ */
+bool catalog_allows(const struct catalog *c, const struct catalog_user *user, uint32_t bucket, struct slice key,
+		    uint32_t access);
+
+/** In COUNT entries of SIZE bytes, each beginning with its name: the index of the first that is not below NAME. */
+uint32_t catalog_position(const void *entries, uint32_t count, size_t size, struct slice name);
+
+#endif

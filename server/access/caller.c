@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/access/caller.h"
+
+#include <netinet/in.h>
+
+#include "net/tls.h"
+
+static void take_origin(struct caller *caller, const struct address *peer)
+{
+	if (peer->storage.ss_family == AF_INET) {
+		const struct sockaddr_in *v4 = (const void *)&peer->storage;
+		memcpy(caller->origin + CALLER_ORIGIN_SIZE - sizeof v4->sin_addr, &v4->sin_addr,
+		       sizeof v4->sin_addr);
+		return;
+	}
+	const struct in6_addr *v6 = &((const struct sockaddr_in6 *)(const void *)&peer->storage)->sin6_addr;
+	memcpy(caller->origin, v6, IN6_IS_ADDR_V4MAPPED(v6) ? sizeof *v6 : sizeof *v6 / 2);
+}
+
+void caller_init(struct caller *caller, struct access *access, const struct transport *t)
+{
+	*caller = (struct caller){
+		.access = access,
+		.is_private = access->network_is_trusted || t->tls || transport_is_loopback(t),
+		.address = "unknown",
+	};
+	struct address peer = {.size = sizeof peer.storage};
+	if (getpeername(t->fd, (struct sockaddr *)&peer.storage, &peer.size) == 0 &&
+	    (peer.storage.ss_family == AF_INET || peer.storage.ss_family == AF_INET6)) {
+		address_format(&peer, caller->address);
+		take_origin(caller, &peer);
+	}
+	if (tls_user_name(t, caller->name, sizeof caller->name))
+		caller->proof = CALLER_CERTIFICATE;
+}
+
+void caller_log_in(struct caller *caller, const char *name, uint64_t since)
+{
+	KV_ASSERT(name[0] != '\0');
+	snprintf(caller->name, sizeof caller->name, "%s", name);
+	caller->proof = CALLER_PASSWORD;
+	caller->since = since;
+	caller->version = 0; /* the empty catalog, in which nobody is found */
+	caller->found = 0;
+}
+
+static void look_up(struct caller *caller, const struct catalog *catalog)
+{
+	const struct catalog_user *user = catalog_user_named(catalog, slice_str(caller->name));
+	bool valid = user && (caller->proof == CALLER_CERTIFICATE ||
+			      (caller->proof == CALLER_PASSWORD && user->since == caller->since));
+	caller->version = catalog->version;
+	caller->found = valid ? (uint32_t)(user - catalog->users) + 1 : 0;
+}
+
+const struct catalog_user *caller_user(struct caller *caller, const struct catalog *catalog)
+{
+	if (!catalog)
+		return NULL;
+	if (caller->version != catalog->version)
+		look_up(caller, catalog);
+	KV_ASSERT(caller->found <= catalog->user_count);
+	return caller->found > 0 ? &catalog->users[caller->found - 1] : NULL;
+}
+
+bool caller_must_log_in_again(struct caller *caller, const struct catalog *catalog)
+{
+	if (!catalog || !catalog->auth_enabled)
+		return false;
+	return caller->proof == CALLER_PASSWORD ? !caller_user(caller, catalog) : caller->login_failed;
+}

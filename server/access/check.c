@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/access/check.h"
+
+/** What a request needs of its caller. */
+struct need {
+	enum opcode_permission permission;
+	/* PERMIT_READ, PERMIT_WRITE, PERMIT_SCAN */
+	uint32_t access; /* ACCESS_* */
+	bool all_buckets;
+	uint32_t bucket;
+	struct slice key; /* or the prefix of a scan */
+};
+
+/** True if the outcome or the reply of this write tells something about the stored value. */
+static bool write_reads(const struct msg *m)
+{
+	const struct msg_request *r = &m->request;
+	return opcode_has(m->opcode, IS_STRONG) || r->has_expected || r->has_expected_hash || r->if_present ||
+	       r->fence != 0;
+}
+
+static struct need need_of_keys(const struct msg *m, enum opcode_permission permission)
+{
+	const struct msg_request *r = &m->request;
+	struct need need = {.permission = permission, .access = ACCESS_READ, .bucket = r->bucket, .key = r->key};
+	if (permission == PERMIT_WRITE)
+		need.access = write_reads(m) ? ACCESS_ALL : ACCESS_WRITE;
+	if (permission != PERMIT_SCAN)
+		return need;
+	/* The ledger can be asked for one key. A scan ignores that field, so it must not count. */
+	if (m->opcode != OP_LEDGER || r->key.size == 0)
+		need.key = r->prefix;
+	need.all_buckets = r->all_buckets;
+	return need;
+}
+
+static bool sets_own_password(const struct caller *caller, const struct msg_catalog_change *c)
+{
+	return caller->proof == CALLER_PASSWORD && c->change.kind == CATALOG_USER_PASSWORD &&
+	       c->password.size > 0 && slice_equal(c->change.name, slice_str(caller->name));
+}
+
+static struct need need_of(const struct caller *caller, const struct msg *m)
+{
+	enum opcode_permission permission = opcode_permission(m->opcode);
+	if (m->opcode == OP_EXPLAIN && permission == PERMIT_READ)
+		return (struct need){permission, ACCESS_READ, .bucket = m->explain.bucket, .key = m->explain.key};
+	if (permission == PERMIT_READ || permission == PERMIT_WRITE || permission == PERMIT_SCAN) {
+		KV_ASSERT(opcode_is_client(m->opcode));
+		return need_of_keys(m, permission);
+	}
+	if (m->opcode == OP_CATALOG_LIST && m->catalog_list.section != CATALOG_BUCKETS)
+		permission = PERMIT_MONITOR;
+	if (m->opcode == OP_CATALOG_CHANGE && sets_own_password(caller, &m->catalog_change))
+		permission = PERMIT_USER;
+	return (struct need){.permission = permission};
+}
+
+static bool reads_all_buckets(const struct catalog *catalog, const struct catalog_user *user, struct slice prefix)
+{
+	for (uint32_t i = 0; i < user->role_count; i++) {
+		const struct catalog_role *role = &catalog->roles[user->roles[i]];
+		for (const struct catalog_grant *g = role->grants; g != role->grants + role->grant_count; g++) {
+			if (g->all_buckets && (g->access & ACCESS_READ) && g->prefix.size <= prefix.size &&
+			    slice_equal(g->prefix, slice_of(prefix.data, g->prefix.size)))
+				return true;
+		}
+	}
+	return user->admin;
+}
+
+static bool is_met(const struct catalog *catalog, const struct catalog_user *user, const struct need *need)
+{
+	switch (need->permission) {
+	case PERMIT_ANYONE:
+	case PERMIT_USER:
+		return true;
+	case PERMIT_READ:
+	case PERMIT_WRITE:
+	case PERMIT_SCAN:
+		return need->all_buckets ? reads_all_buckets(catalog, user, need->key)
+					 : catalog_allows(catalog, user, need->bucket, need->key, need->access);
+	case PERMIT_MONITOR:
+		return user->monitor || user->admin;
+	case PERMIT_ADMIN:
+		return user->admin;
+	case PERMIT_NOBODY:
+	case PERMIT_PEER:
+		break;
+	}
+	return false;
+}
+
+static void explain_no_user(const struct caller *caller, struct error *err)
+{
+	if (caller->proof == CALLER_PASSWORD)
+		error_set(err, KV_DENIED, "user %s was removed or has a new password; log in again", caller->name);
+	else if (caller->proof == CALLER_CERTIFICATE)
+		error_set(err, KV_DENIED, "the certificate names %s, who is not a user; add that user, or log in",
+			  caller->name);
+	else
+		error_set(err, KV_DENIED, "this cluster requires a login; give a user and a password (--user)");
+}
+
+static void explain_no_grant(const struct caller *caller, const struct catalog *catalog, const struct need *need,
+			     struct error *err)
+{
+	static const char *const verbs[] = {
+		[ACCESS_READ] = "read", [ACCESS_WRITE] = "write", [ACCESS_ALL] = "read and write"};
+	const struct catalog_bucket *named = catalog_bucket_numbered(catalog, need->bucket);
+	char place[NAME_SIZE_MAX + sizeof "bucket "] = "all buckets";
+	if (!need->all_buckets && named)
+		snprintf(place, sizeof place, "bucket %.*s", (int)named->name.size, (const char *)named->name.data);
+	else if (!need->all_buckets)
+		snprintf(place, sizeof place, "bucket %u", need->bucket);
+	if (need->permission == PERMIT_SCAN)
+		error_set(err, KV_DENIED,
+			  "user %s may not read these keys in %s; narrow --prefix, or ask for a grant",
+			  caller->name, place);
+	else
+		error_set(err, KV_DENIED, "user %s needs %s access to this key in %s; ask an admin for a grant",
+			  caller->name, verbs[need->access], place);
+}
+
+/** Every denial ends here. */
+static enum kv_status deny(struct caller *caller, const struct catalog *catalog, const struct need *need,
+			   const char *what, struct error *err)
+{
+	if (!caller_user(caller, catalog))
+		explain_no_user(caller, err);
+	else if (need->access != 0)
+		explain_no_grant(caller, catalog, need, err);
+	else if (need->permission == PERMIT_MONITOR || need->permission == PERMIT_ADMIN)
+		error_set(err, KV_DENIED, "user %s needs the role %s for %s; ask an admin to grant it",
+			  caller->name, need->permission == PERMIT_ADMIN ? ROLE_ADMIN : ROLE_MONITOR, what);
+	else
+		error_set(err, KV_DENIED, "clients may not send %s", what);
+	return KV_DENIED;
+}
+
+static enum kv_status not_ready(struct error *err)
+{
+	return error_set(err, KV_NOT_READY, "the node is still loading its users and buckets; try again shortly");
+}
+
+enum kv_status access_check(struct caller *caller, const struct catalog *catalog, const struct msg *request,
+			    struct error *err)
+{
+	if ((catalog && !catalog->auth_enabled) || opcode_permission(request->opcode) == PERMIT_ANYONE)
+		return KV_OK;
+	if (!catalog)
+		return not_ready(err);
+	const struct need need = need_of(caller, request);
+	const struct catalog_user *user = caller_user(caller, catalog);
+	if (user && is_met(catalog, user, &need))
+		return KV_OK;
+	return deny(caller, catalog, &need, opcode_name(request->opcode), err);
+}
+
+enum kv_status access_require(struct caller *caller, const struct catalog *catalog,
+			      enum opcode_permission permission, const char *what, struct error *err)
+{
+	KV_ASSERT(permission == PERMIT_USER || permission == PERMIT_MONITOR || permission == PERMIT_ADMIN);
+	if (!catalog)
+		return not_ready(err);
+	const struct need need = {.permission = permission};
+	const struct catalog_user *user = caller_user(caller, catalog);
+	if (!catalog->auth_enabled || (user && is_met(catalog, user, &need)))
+		return KV_OK;
+	return deny(caller, catalog, &need, what, err);
+}

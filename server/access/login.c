@@ -1,0 +1,418 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* OpenSSL comes first: its headers use names that base/banned.h poisons. */
+#include <openssl/crypto.h>
+#include <openssl/hmac.h>
+#include <openssl/rand.h>
+
+#include "server/access/login.h"
+
+#include <pthread.h>
+
+#include "base/buf.h"
+#include "base/bytes.h"
+#include "base/clock.h"
+#include "base/hmap.h"
+#include "base/ilist.h"
+
+enum {
+	DIGEST_SIZE = 32,
+	LIMIT_SLOTS = 1 << 16, /* keys that collide share a limit, so no flood of keys can evict one */
+	RETRY_MS = 1000,
+};
+
+struct rate {
+	uint32_t burst;
+	usec_t interval_us;
+};
+
+static const struct rate guess_rate = {LOGIN_GUESSES, LOGIN_GUESS_US};
+static const struct rate failure_rate = {LOGIN_FAILURES, LOGIN_FAILURE_US};
+
+/** One call of login_start or login_hash. */
+struct attempt {
+	struct loop_item item;
+	struct ilink link; /* in job.attempts */
+	struct login_reply_to to;
+	struct caller caller;
+	struct login_result result;
+};
+
+enum job_state { JOB_HASH, JOB_VERIFY, JOB_RIGHT, JOB_WRONG };
+
+/** One run of scrypt. After a verification it stays as the remembered verdict. */
+struct job {
+	enum job_state state;
+	struct ilink link;     /* in logins.queue or logins.verdicts; in neither while it runs */
+	struct hmap_node node; /* in logins.by_digest, unless JOB_HASH */
+	uint8_t digest[DIGEST_SIZE];
+	struct ilist attempts;
+	struct buf password, hash;  /* until it has run */
+	usec_t *guesses, *failures; /* the limits of the attempt that started it */
+	usec_t repeats;             /* the limit of JOB_WRONG */
+};
+
+struct logins {
+	uint8_t key[DIGEST_SIZE];
+	pthread_t thread;
+	pthread_mutex_t mutex; /* guards all below, and the jobs */
+	pthread_cond_t more;
+	bool stopping;
+	struct ilist queue, verdicts;
+	uint32_t queue_count, verdict_count;
+	struct hmap by_digest;
+	usec_t guesses[LIMIT_SLOTS], failures[LIMIT_SLOTS];
+};
+
+/* ---- Limits: each is the time at which its whole burst is available again ---- */
+
+static usec_t limit_wait_us(usec_t limit, struct rate rate, usec_t now_us)
+{
+	usec_t allowed_us = now_us + (rate.burst - 1) * rate.interval_us;
+	return limit > allowed_us ? limit - allowed_us : 0;
+}
+
+static void limit_count(usec_t *limit, struct rate rate, usec_t now_us)
+{
+	*limit = MAX(*limit, now_us) + rate.interval_us;
+}
+
+/* ---- Attempts ---- */
+
+static void attempt_run(struct loop_item *item, bool live)
+{
+	struct attempt *a = container_of(item, struct attempt, item);
+	if (live)
+		a->to.done(a->to.owner, a->to.handle, &a->result);
+	free(a);
+}
+
+static struct attempt *attempt_new(const struct caller *caller, const struct login_reply_to *to)
+{
+	struct attempt *a = xmalloc(sizeof *a);
+	*a = (struct attempt){.item.run = attempt_run, .to = *to, .caller = *caller};
+	return a;
+}
+
+/** Every attempt ends here. One of login_hash has no result.name. */
+static void conclude(struct attempt *a, enum kv_status status, const char *message)
+{
+	a->result.status = status;
+	a->result.message = message;
+	if (status_class(status) == STATUS_RETRY && a->result.retry_after_ms == 0)
+		a->result.retry_after_ms = RETRY_MS;
+	loop_post(a->to.loop, &a->item);
+}
+
+static void conclude_wrong(struct attempt *a) { conclude(a, KV_DENIED, "wrong user name or password"); }
+
+static void conclude_busy(struct attempt *a)
+{
+	conclude(a, KV_OVERLOADED, "too many passwords are waiting to be checked; try again later");
+}
+
+static void conclude_exposed(struct attempt *a)
+{
+	conclude(a, KV_DENIED, "passwords are accepted only over TLS or loopback, or with insecure: true");
+}
+
+static void conclude_throttled(struct attempt *a, usec_t wait_us)
+{
+	a->result.retry_after_ms = (uint32_t)(wait_us / USEC_PER_MSEC + 1);
+	conclude(a, KV_THROTTLED, "too many failed logins; try again in a few seconds");
+}
+
+/* ---- Jobs; the mutex is held ---- */
+
+static void wipe(struct buf *secret)
+{
+	if (secret->data)
+		OPENSSL_cleanse(secret->data, secret->size);
+	buf_release(secret);
+}
+
+static struct job *job_queue(struct logins *l, enum job_state state, struct attempt *a, struct slice password,
+			     bool urgent)
+{
+	KV_ASSERT(l->queue_count < LOGIN_QUEUE_MAX || urgent);
+	struct job *job = xcalloc(1, sizeof *job);
+	job->state = state;
+	buf_append_slice(&job->password, password);
+	ilist_init(&job->attempts);
+	ilist_push_back(&job->attempts, &a->link);
+	(urgent ? ilist_push_front : ilist_push_back)(&l->queue, &job->link);
+	l->queue_count++;
+	pthread_cond_signal(&l->more);
+	return job;
+}
+
+static struct attempt *job_pop_attempt(struct job *job)
+{
+	struct ilink *link = ilist_pop_front(&job->attempts);
+	return link ? container_of(link, struct attempt, link) : NULL;
+}
+
+/** JOB is in no list. */
+static void job_free(struct logins *l, struct job *job)
+{
+	for (struct attempt *a; (a = job_pop_attempt(job));)
+		free(a);
+	if (job->state != JOB_HASH)
+		hmap_remove(&l->by_digest, &job->node);
+	wipe(&job->password);
+	buf_release(&job->hash);
+	free(job);
+}
+
+static struct job *job_find(const struct logins *l, const uint8_t digest[DIGEST_SIZE])
+{
+	for (struct hmap_node *n = hmap_first_same(&l->by_digest, load_le64(digest)); n; n = hmap_next_same(n)) {
+		struct job *job = container_of(n, struct job, node);
+		if (CRYPTO_memcmp(job->digest, digest, DIGEST_SIZE) == 0)
+			return job;
+	}
+	return NULL;
+}
+
+static void job_remember(struct logins *l, struct job *job, enum job_state verdict)
+{
+	job->state = verdict;
+	wipe(&job->password);
+	buf_release(&job->hash);
+	ilist_push_back(&l->verdicts, &job->link);
+	if (l->verdict_count < LOGIN_VERDICTS_MAX)
+		l->verdict_count++;
+	else
+		job_free(l, container_of(ilist_pop_front(&l->verdicts), struct job, link));
+}
+
+/* ---- The thread; it releases the mutex while scrypt runs ---- */
+
+static void run_hash(struct logins *l, struct job *job)
+{
+	struct attempt *a = job_pop_attempt(job);
+	pthread_mutex_unlock(&l->mutex);
+	bool hashed = password_hash(buf_slice(&job->password), a->result.hash);
+	pthread_mutex_lock(&l->mutex);
+	if (hashed)
+		conclude(a, KV_OK, "");
+	else
+		conclude_busy(a);
+	job_free(l, job);
+}
+
+static void run_verify(struct logins *l, struct job *job)
+{
+	usec_t wait_us = limit_wait_us(*job->failures, failure_rate, clock_mono_us());
+	enum password_verdict verdict = PASSWORD_UNCHECKED;
+	if (wait_us == 0) {
+		pthread_mutex_unlock(&l->mutex);
+		verdict = password_verify(buf_slice(&job->password), buf_slice(&job->hash));
+		pthread_mutex_lock(&l->mutex);
+	}
+	for (struct attempt *a; (a = job_pop_attempt(job));) {
+		if (verdict == PASSWORD_RIGHT)
+			conclude(a, KV_OK, "");
+		else if (verdict == PASSWORD_WRONG)
+			conclude_wrong(a);
+		else if (wait_us > 0)
+			conclude_throttled(a, wait_us);
+		else
+			conclude_busy(a);
+	}
+	if (verdict == PASSWORD_UNCHECKED) {
+		job_free(l, job);
+	} else if (verdict == PASSWORD_RIGHT) {
+		*job->guesses -= MIN(*job->guesses, guess_rate.interval_us); /* it was no guess */
+		job_remember(l, job, JOB_RIGHT);
+	} else {
+		usec_t now_us = clock_mono_us();
+		limit_count(job->failures, failure_rate, now_us);
+		limit_count(&job->repeats, guess_rate, now_us);
+		job_remember(l, job, JOB_WRONG);
+	}
+}
+
+static void *logins_main(void *data)
+{
+	struct logins *l = data;
+	pthread_mutex_lock(&l->mutex);
+	while (!l->stopping) {
+		struct ilink *link = ilist_pop_front(&l->queue);
+		if (!link) {
+			pthread_cond_wait(&l->more, &l->mutex);
+			continue;
+		}
+		l->queue_count--;
+		struct job *job = container_of(link, struct job, link);
+		(job->state == JOB_HASH ? run_hash : run_verify)(l, job);
+	}
+	pthread_mutex_unlock(&l->mutex);
+	return NULL;
+}
+
+struct logins *logins_new(void)
+{
+	struct logins *l = xcalloc(1, sizeof *l);
+	bool has_key = RAND_priv_bytes(l->key, sizeof l->key) == 1;
+	KV_ASSERT(has_key);
+	pthread_mutex_init(&l->mutex, NULL);
+	pthread_cond_init(&l->more, NULL);
+	ilist_init(&l->queue);
+	ilist_init(&l->verdicts);
+	int failed = pthread_create(&l->thread, NULL, logins_main, l);
+	KV_ASSERT(failed == 0);
+	pthread_setname_np(l->thread, "kvd-login");
+	return l;
+}
+
+void logins_free(struct logins *l)
+{
+	if (!l)
+		return;
+	pthread_mutex_lock(&l->mutex);
+	l->stopping = true;
+	pthread_cond_signal(&l->more);
+	pthread_mutex_unlock(&l->mutex);
+	pthread_join(l->thread, NULL);
+	for (struct ilink *link; (link = ilist_pop_front(&l->queue)) || (link = ilist_pop_front(&l->verdicts));)
+		job_free(l, container_of(link, struct job, link));
+	hmap_release(&l->by_digest);
+	pthread_cond_destroy(&l->more);
+	pthread_mutex_destroy(&l->mutex);
+	OPENSSL_cleanse(l->key, sizeof l->key);
+	free(l);
+}
+
+/* ---- Starting ---- */
+
+/** The HMAC of three fields. */
+static void digest_of(const struct logins *l, struct slice a, struct slice b, struct slice c,
+		      uint8_t ret[DIGEST_SIZE])
+{
+	struct buf text = BUF_INIT;
+	buf_reserve(&text, 2 * sizeof(uint32_t) + a.size + b.size + c.size); /* so that wipe sees every copy */
+	buf_append_le32(&text, (uint32_t)a.size);
+	buf_append_le32(&text, (uint32_t)b.size);
+	buf_append_slice(&text, a);
+	buf_append_slice(&text, b);
+	buf_append_slice(&text, c);
+	bool done = HMAC(EVP_sha256(), l->key, sizeof l->key, text.data, text.size, ret, NULL) != NULL;
+	KV_ASSERT(done);
+	wipe(&text);
+}
+
+static size_t slot_of(const struct logins *l, const struct caller *caller, struct slice name)
+{
+	uint8_t digest[DIGEST_SIZE];
+	digest_of(l, slice_of(caller->origin, sizeof caller->origin), name, slice_of(NULL, 0), digest);
+	return load_le64(digest) % LIMIT_SLOTS;
+}
+
+/** What an attempt offers, and the limits that apply to it. */
+struct offer {
+	struct slice password, hash;
+	uint8_t digest[DIGEST_SIZE];
+	usec_t *guesses, *failures;
+};
+
+static void judge_repeat(struct job *job, struct attempt *a, usec_t now_us)
+{
+	usec_t wait_us = limit_wait_us(job->repeats, guess_rate, now_us);
+	if (wait_us > 0) {
+		conclude_throttled(a, wait_us);
+		return;
+	}
+	limit_count(&job->repeats, guess_rate, now_us);
+	conclude_wrong(a);
+}
+
+static void judge_new(struct logins *l, struct attempt *a, const struct offer *offer, usec_t now_us)
+{
+	usec_t wait_us = limit_wait_us(*offer->failures, failure_rate, now_us);
+	bool runs = wait_us == 0 && l->queue_count < LOGIN_QUEUE_MAX;
+	/* Missing the cache tells that the guess was wrong. But invented names must not fill the table for free. */
+	if (runs || offer->hash.size > 0)
+		limit_count(offer->guesses, guess_rate, now_us);
+	if (wait_us > 0) {
+		conclude_throttled(a, wait_us);
+	} else if (!runs) {
+		conclude_busy(a);
+	} else {
+		struct job *job = job_queue(l, JOB_VERIFY, a, offer->password, /* urgent= */ false);
+		buf_append_slice(&job->hash, offer->hash);
+		job->guesses = offer->guesses;
+		job->failures = offer->failures;
+		memcpy(job->digest, offer->digest, DIGEST_SIZE);
+		hmap_add(&l->by_digest, &job->node, load_le64(job->digest));
+	}
+}
+
+static void judge(struct logins *l, struct attempt *a, const struct offer *offer)
+{
+	usec_t now_us = clock_mono_us(), wait_us = limit_wait_us(*offer->guesses, guess_rate, now_us);
+	struct job *job = job_find(l, offer->digest);
+	if (job && job->state == JOB_WRONG) {
+		judge_repeat(job, a, now_us);
+	} else if (wait_us > 0) {
+		conclude_throttled(a, wait_us);
+	} else if (!job) {
+		judge_new(l, a, offer, now_us);
+	} else if (job->state == JOB_VERIFY) {
+		ilist_push_back(&job->attempts, &a->link);
+	} else {
+		KV_ASSERT(job->state == JOB_RIGHT);
+		ilist_remove(&job->link);
+		ilist_push_back(&l->verdicts, &job->link);
+		conclude(a, KV_OK, "");
+	}
+}
+
+void login_start(const struct caller *caller, const struct catalog *catalog, struct slice name,
+		 struct slice password, const struct login_reply_to *to)
+{
+	struct logins *l = caller->access->logins;
+	struct attempt *a = attempt_new(caller, to);
+	if (name.size > 0)
+		memcpy(a->result.name, name.data, MIN(name.size, (size_t)NAME_SIZE_MAX));
+	if (!caller->is_private) {
+		conclude_exposed(a);
+	} else if (!catalog) {
+		conclude(a, KV_NOT_READY, "the node is still loading its users; try again shortly");
+	} else if (name.size > NAME_SIZE_MAX || password.size > PASSWORD_SIZE_MAX) {
+		conclude_wrong(a);
+	} else {
+		const struct catalog_user *user = catalog_user_named(catalog, name);
+		struct offer offer = {.password = password,
+				      .hash = user ? user->hash : slice_of(NULL, 0),
+				      .guesses = &l->guesses[slot_of(l, caller, name)],
+				      .failures = &l->failures[slot_of(l, caller, slice_of(NULL, 0))]};
+		digest_of(l, name, offer.hash, password, offer.digest);
+		a->result.since = user ? user->since : 0;
+		pthread_mutex_lock(&l->mutex);
+		judge(l, a, &offer);
+		pthread_mutex_unlock(&l->mutex);
+	}
+}
+
+enum kv_status login_finish(struct caller *caller, const struct login_result *result, struct error *err)
+{
+	caller->login_failed = result->status != KV_OK;
+	if (result->status != KV_OK)
+		return error_set(err, result->status, "%s", result->message);
+	caller_log_in(caller, result->name, result->since);
+	return KV_OK;
+}
+
+void login_hash(const struct caller *caller, struct slice password, bool urgent, const struct login_reply_to *to)
+{
+	struct logins *l = caller->access->logins;
+	struct attempt *a = attempt_new(caller, to);
+	pthread_mutex_lock(&l->mutex);
+	if (!caller->is_private)
+		conclude_exposed(a);
+	else if (l->queue_count >= LOGIN_QUEUE_MAX && !urgent)
+		conclude_busy(a);
+	else
+		job_queue(l, JOB_HASH, a, password, urgent);
+	pthread_mutex_unlock(&l->mutex);
+}

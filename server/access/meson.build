@@ -1,0 +1,9 @@
+# SPDX-License-Identifier: Apache-2.0
+password_sources = files('password.c')
+server_sources += files(
+  'access.c',
+  'caller.c',
+  'check.c',
+  'login.c',
+  'password.c',
+)

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* OpenSSL comes first: its headers use names that base/banned.h poisons. */
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/rand.h>
+
+#include "server/access/password.h"
+
+#define HASH_HEAD   "$scrypt$ln="
+#define HASH_MIDDLE ",r=8,p=1$"
+
+enum { SCRYPT_R = 8, SCRYPT_P = 1 };
+#define SCRYPT_MEMORY_MAX ((uint64_t)2 * 128 * SCRYPT_R << PASSWORD_COST_MAX)
+
+static const char hex_digits[16] = "0123456789abcdef";
+
+static bool take_text(struct slice *in, const char *text)
+{
+	size_t size = strlen(text);
+	if (in->size < size || memcmp(in->data, text, size) != 0)
+		return false;
+	*in = slice_of(in->data + size, in->size - size);
+	return true;
+}
+
+static bool take_digit(struct slice *in, size_t base, uint32_t *ret)
+{
+	const char *digit = in->size > 0 ? memchr(hex_digits, in->data[0], base) : NULL;
+	if (!digit)
+		return false;
+	*ret = (uint32_t)(digit - hex_digits);
+	*in = slice_of(in->data + 1, in->size - 1);
+	return true;
+}
+
+static bool take_cost(struct slice *in, uint32_t *ret)
+{
+	uint32_t first, second;
+	if (!take_digit(in, 10, &first) || first == 0)
+		return false;
+	*ret = take_digit(in, 10, &second) ? first * 10 + second : first;
+	return *ret <= PASSWORD_COST_MAX;
+}
+
+static bool take_hex(struct slice *in, uint8_t *ret, size_t size)
+{
+	for (size_t i = 0; i < size; i++) {
+		uint32_t high, low;
+		if (!take_digit(in, 16, &high) || !take_digit(in, 16, &low))
+			return false;
+		ret[i] = (uint8_t)(high << 4 | low);
+	}
+	return true;
+}
+
+bool password_parse(struct slice hash, struct password_parts *ret)
+{
+	struct password_parts parts;
+	bool good = take_text(&hash, HASH_HEAD) && take_cost(&hash, &parts.cost) && take_text(&hash, HASH_MIDDLE) &&
+		    take_hex(&hash, parts.salt, sizeof parts.salt) && take_text(&hash, "$") &&
+		    take_hex(&hash, parts.key, sizeof parts.key) && hash.size == 0;
+	if (good)
+		*ret = parts;
+	return good;
+}
+
+static void format_hex(const uint8_t *bytes, size_t size, char *ret)
+{
+	for (size_t i = 0; i < size; i++) {
+		*ret++ = hex_digits[bytes[i] >> 4];
+		*ret++ = hex_digits[bytes[i] & 15];
+	}
+	*ret = '\0';
+}
+
+void password_format(const struct password_parts *parts, char ret[PASSWORD_HASH_MAX + 1])
+{
+	KV_ASSERT(parts->cost >= 1 && parts->cost <= PASSWORD_COST_MAX);
+	char salt[2 * PASSWORD_SALT_SIZE + 1], key[2 * PASSWORD_KEY_SIZE + 1];
+	format_hex(parts->salt, sizeof parts->salt, salt);
+	format_hex(parts->key, sizeof parts->key, key);
+	snprintf(ret, PASSWORD_HASH_MAX + 1, HASH_HEAD "%u" HASH_MIDDLE "%s$%s", parts->cost, salt, key);
+}
+
+static bool derive(struct slice password, const struct password_parts *parts, uint8_t ret[PASSWORD_KEY_SIZE])
+{
+	return EVP_PBE_scrypt((const char *)password.data, password.size, parts->salt, sizeof parts->salt,
+			      (uint64_t)1 << parts->cost, SCRYPT_R, SCRYPT_P, SCRYPT_MEMORY_MAX, ret,
+			      PASSWORD_KEY_SIZE) == 1;
+}
+
+bool password_hash(struct slice password, char ret[PASSWORD_HASH_MAX + 1])
+{
+	struct password_parts parts = {.cost = PASSWORD_COST};
+	if (RAND_bytes(parts.salt, sizeof parts.salt) != 1 || !derive(password, &parts, parts.key))
+		return false;
+	password_format(&parts, ret);
+	return true;
+}
+
+enum password_verdict password_verify(struct slice password, struct slice hash)
+{
+	struct password_parts parts = {.cost = PASSWORD_COST};
+	bool exists = password_parse(hash, &parts);
+	uint8_t key[PASSWORD_KEY_SIZE];
+	if (!derive(password, &parts, key))
+		return PASSWORD_UNCHECKED;
+	return CRYPTO_memcmp(key, parts.key, sizeof key) == 0 && exists ? PASSWORD_RIGHT : PASSWORD_WRONG;
+}

@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/api/auth.h"
+
+#include "server/access/check.h"
+#include "server/access/login.h"
+
+/** What a held connection waits for. */
+struct auth_wait {
+	uint64_t id; /* of the request */
+	struct msg_catalog_change change;
+	char name[NAME_SIZE_MAX];
+};
+
+void auth_greet(struct shard *s, struct conn *c, struct msg_hello *reply)
+{
+	KV_ASSERT(!c->caller);
+	c->caller = xmalloc(sizeof *c->caller);
+	caller_init(c->caller, s->server->access, &c->transport);
+	if (c->caller->is_private)
+		reply->auth_mechanisms = slice_str(AUTH_MECHANISM_PASSWORD);
+}
+
+bool auth_admit(struct shard *s, struct conn *c, const struct msg *request)
+{
+	struct error err;
+	enum kv_status status = access_check(c->caller, node_core_catalog(s->node.core), request, &err);
+	if (status == KV_OK)
+		return true;
+	shard_end_stale_login(s, c); /* a login that was being checked during the change has not been told */
+	conn_send_error(c, request->opcode, request->id, status, "%s", err.message);
+	return false;
+}
+
+static void list_roles(const struct catalog *catalog, const struct catalog_user *user, struct buf *out)
+{
+	if (user->admin)
+		buf_append_str(out, ROLE_ADMIN " ");
+	if (user->monitor)
+		buf_append_str(out, ROLE_MONITOR " ");
+	for (uint32_t i = 0; i < user->role_count; i++) {
+		buf_append_slice(out, catalog->roles[user->roles[i]].name);
+		buf_append_u8(out, ' ');
+	}
+	out->size -= out->size > 0;
+}
+
+/** Sends REPLY, with who the connection is now. */
+static void answer(struct shard *s, struct conn *c, uint64_t id, struct msg_auth reply)
+{
+	CLEANUP(buf_release) struct buf roles = BUF_INIT;
+	const struct catalog *catalog = node_core_catalog(s->node.core);
+	const struct catalog_user *user = caller_user(c->caller, catalog);
+	if (!catalog && reply.status == KV_OK)
+		reply.status = KV_NOT_READY;
+	reply.enabled = !catalog || catalog->auth_enabled;
+	if (user) {
+		list_roles(catalog, user, &roles);
+		reply.user = user->name;
+		reply.by_certificate = c->caller->proof == CALLER_CERTIFICATE;
+		reply.roles = buf_slice(&roles);
+	}
+	conn_send(c, &(struct msg){.opcode = OP_AUTH, .reply = true, .id = id, .auth = reply});
+}
+
+static struct login_reply_to begin_wait(struct shard *s, struct conn *c, uint64_t id, login_done_fn *done)
+{
+	KV_ASSERT(!c->auth_wait);
+	c->auth_wait = xcalloc(1, sizeof *c->auth_wait);
+	c->auth_wait->id = id;
+	conn_request_began(c);
+	conn_hold(c, true);
+	return (struct login_reply_to){.loop = &s->loop, .done = done, .owner = s, .handle = c->handle};
+}
+
+static void on_login(void *owner, uint64_t handle, const struct login_result *result)
+{
+	struct shard *s = owner;
+	struct conn *c = conn_find(&s->conns, handle);
+	if (!c)
+		return;
+	CLEANUP(free_ptr) struct auth_wait *wait = TAKE_PTR(c->auth_wait);
+	conn_hold(c, false);
+	conn_request_ended(c);
+	enum kv_status status = login_finish(c->caller, result, NULL);
+	answer(s, c, wait->id,
+	       (struct msg_auth){.status = status,
+				 .message = slice_str(result->message),
+				 .retry_after_ms = result->retry_after_ms});
+}
+
+void auth_serve(struct shard *s, struct conn *c, const struct msg *request)
+{
+	const struct msg_auth *a = &request->auth;
+	if (a->user.size == 0) {
+		answer(s, c, request->id, (struct msg_auth){.status = KV_OK});
+		return;
+	}
+	const struct login_reply_to to = begin_wait(s, c, request->id, on_login);
+	login_start(c->caller, node_core_catalog(s->node.core), a->user, a->password, &to);
+}
+
+static void on_hashed(void *owner, uint64_t handle, const struct login_result *result)
+{
+	struct shard *s = owner;
+	struct conn *c = conn_find(&s->conns, handle);
+	if (!c)
+		return;
+	CLEANUP(free_ptr) struct auth_wait *wait = TAKE_PTR(c->auth_wait);
+	conn_hold(c, false);
+	conn_request_ended(c);
+	struct msg request = {.opcode = OP_CATALOG_CHANGE, .id = wait->id, .catalog_change = wait->change};
+	if (result->status != KV_OK) {
+		conn_send_error(c, request.opcode, request.id, result->status, "%s", result->message);
+		return;
+	}
+	request.catalog_change.password = slice_str("hashed");
+	if (!auth_admit(s, c, &request)) /* again: the right may have been revoked during the wait */
+		return;
+	request.catalog_change.password = slice_of(NULL, 0);
+	request.catalog_change.change.hash = slice_str(result->hash);
+	const struct node_origin origin = {
+		.shard = s->index, .conn = handle, .id = request.id, .opcode = request.opcode};
+	conn_request_began(c);
+	shard_post_request(s->server->shards[0], &origin, &request);
+}
+
+void auth_submit_password(struct shard *s, struct conn *c, const struct msg *request)
+{
+	const struct msg_catalog_change *asked = &request->catalog_change;
+	const struct catalog_change *change = &asked->change;
+	bool takes_one = change->kind == CATALOG_USER_ADD || change->kind == CATALOG_USER_PASSWORD ||
+			 change->kind == CATALOG_ADMIN_RESET;
+	if (!takes_one || change->hash.size > 0 || change->name.size == 0 || change->name.size > NAME_SIZE_MAX) {
+		conn_send_error(c, request->opcode, request->id, KV_INVALID,
+				"a password needs a user name of 1 to %u bytes, and no hash", NAME_SIZE_MAX);
+		return;
+	}
+	const struct login_reply_to to = begin_wait(s, c, request->id, on_hashed);
+	struct auth_wait *wait = c->auth_wait;
+	memcpy(wait->name, change->name.data, change->name.size);
+	wait->change = (struct msg_catalog_change){
+		.change = {.kind = change->kind,
+			   .name = slice_of(wait->name, change->name.size),
+			   .rate = change->rate},
+		.deadline_ms = asked->deadline_ms,
+	};
+	const struct catalog_user *user = caller_user(c->caller, node_core_catalog(s->node.core));
+	login_hash(c->caller, asked->password, /* urgent= */ user && user->admin, &to);
+}

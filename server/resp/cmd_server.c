@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* INFO, CONFIG GET and COMMAND: what clients ask before they start. The node describes itself as a standalone server. */
+#include <inttypes.h>
+
+#include "base/clock.h"
+#include "server/resp/resp_commands.h"
+#include "server/sys/release.h"
+
+/** Appends the heading of section NAME and returns true if the call asks for it. */
+static bool begin_section(const struct resp_call *call, struct buf *text, const char *name)
+{
+	bool wanted = call->argc == 1;
+	for (uint32_t i = 1; i < call->argc; i++) {
+		struct slice asked = call->argv[i];
+		wanted |= resp_is(asked, name) || resp_is(asked, "default") || resp_is(asked, "all") ||
+			  resp_is(asked, "everything");
+	}
+	if (wanted)
+		buf_printf(text, "%s# %c%s\r\n", text->size > 0 ? "\r\n" : "", name[0] - 'a' + 'A', name + 1);
+	return wanted;
+}
+
+void cmd_info(struct resp_call *call)
+{
+	const struct server *server = call->session->shard->server;
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	if (begin_section(call, &text, "server"))
+		buf_printf(&text,
+			   "redis_version:%s\r\nredis_mode:standalone\r\nserver_name:kvd\r\nkvd_version:%s\r\n"
+			   "kvd_node:%s\r\nuptime_in_seconds:%" PRIu64 "\r\n",
+			   RESP_REDIS_VERSION, release.version, server->config->node_name,
+			   (clock_mono_us() - server->started_us) / USEC_PER_SEC);
+	if (begin_section(call, &text, "clients"))
+		buf_printf(&text, "connected_clients:%" PRIu64 "\r\nmaxclients:%" PRIu64 "\r\n",
+			   stats_get(&server->stats.connections), stats_get(&server->connections_max));
+	if (begin_section(call, &text, "memory"))
+		buf_append_str(&text, "maxmemory:0\r\nmaxmemory_policy:noeviction\r\n");
+	if (begin_section(call, &text, "persistence"))
+		buf_append_str(&text, "loading:0\r\n");
+	if (begin_section(call, &text, "replication"))
+		buf_append_str(&text, "role:master\r\nconnected_slaves:0\r\n");
+	if (begin_section(call, &text, "cluster"))
+		buf_append_str(&text, "cluster_enabled:0\r\n");
+	resp_reply_verbatim(resp_out(call), call->session->resp3, buf_slice(&text));
+}
+
+static bool is_asked(const struct resp_call *call, const char *name)
+{
+	for (uint32_t i = 2; i < call->argc; i++) {
+		if (resp_is(call->argv[i], name) || resp_glob_match(call->argv[i], slice_str(name)))
+			return true;
+	}
+	return false;
+}
+
+void cmd_config(struct resp_call *call)
+{
+	static const struct resp_subcommand subcommands[] = {{"get", 3, RESP_ARGS_MAX}, {NULL, 0, 0}};
+	struct resp_session *s = call->session;
+	if (!resp_command_check_sub(call, subcommands))
+		return;
+	char databases[16], value_size[16], clients[24];
+	snprintf(databases, sizeof databases, "%u", RESP_DATABASES);
+	snprintf(value_size, sizeof value_size, "%u", node_core_value_size_max(s->shard->node.core));
+	snprintf(clients, sizeof clients, "%" PRIu64, stats_get(&s->shard->server->connections_max));
+	const char *const settings[][2] = {
+		{"appendfsync", "always"},
+		{"appendonly", "yes"},
+		{"cluster-enabled", "no"},
+		{"databases", databases},
+		{"maxclients", clients},
+		{"maxmemory", "0"},
+		{"maxmemory-policy", "noeviction"},
+		{"notify-keyspace-events", ""},
+		{"proto-max-bulk-len", value_size},
+		{"save", ""},
+		{"timeout", "0"},
+	};
+	CLEANUP(buf_release) struct buf pairs = BUF_INIT;
+	size_t count = 0;
+	for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {
+		if (!is_asked(call, settings[i][0]))
+			continue;
+		resp_reply_text(&pairs, settings[i][0]);
+		resp_reply_text(&pairs, settings[i][1]);
+		count++;
+	}
+	resp_reply_map(resp_out(call), s->resp3, count);
+	buf_append_slice(resp_out(call), buf_slice(&pairs));
+}
+
+/** Name, arity, flags and key positions; the ACL categories, tips, key specifications and subcommands are empty. */
+static void describe(struct buf *out, bool resp3, const struct resp_command *command)
+{
+	if (!command) {
+		resp_reply_null(out, resp3);
+		return;
+	}
+	const char *flag = command->flags & RESP_WRITE ? "write" : command->flags & RESP_READ ? "readonly" : NULL;
+	int step = command->key_step;
+	resp_reply_array(out, 10);
+	resp_reply_text(out, command->name);
+	resp_reply_integer(out, command->arity);
+	resp_reply_set(out, resp3, flag != NULL);
+	if (flag)
+		resp_reply_status(out, flag);
+	resp_reply_integer(out, step >= 0);
+	resp_reply_integer(out, step > 0 ? -1 : step + 1);
+	resp_reply_integer(out, step > 0 ? step : step + 1);
+	for (int i = 0; i < 4; i++)
+		resp_reply_set(out, resp3, 0);
+}
+
+void cmd_command(struct resp_call *call)
+{
+	static const struct resp_subcommand subcommands[] = {{"count", 2, 2},
+							     {"list", 2, 2},
+							     {"info", 2, RESP_ARGS_MAX},
+							     {"docs", 2, RESP_ARGS_MAX},
+							     {NULL, 0, 0}};
+	if (call->argc > 1 && !resp_command_check_sub(call, subcommands))
+		return;
+	struct slice sub = call->argc > 1 ? call->argv[1] : slice_str("info");
+	struct buf *out = resp_out(call);
+	bool resp3 = call->session->resp3;
+	if (resp_is(sub, "count")) {
+		resp_reply_integer(out, (int64_t)resp_command_count);
+	} else if (resp_is(sub, "docs")) {
+		resp_reply_map(out, resp3, 0);
+	} else if (call->argc > 2) {
+		resp_reply_array(out, call->argc - 2);
+		for (uint32_t i = 2; i < call->argc; i++)
+			describe(out, resp3, resp_command_find(call->argv[i]));
+	} else {
+		resp_reply_array(out, resp_command_count);
+		for (size_t i = 0; i < resp_command_count; i++) {
+			if (resp_is(sub, "list"))
+				resp_reply_text(out, resp_commands[i].name);
+			else
+				describe(out, resp3, &resp_commands[i]);
+		}
+	}
+}

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * KEYS, DBSIZE, FLUSHDB and FLUSHALL, which visit every key. Several walkers each take the next partition and read it
+ * page by page. A walker that flushes deletes the keys of a page before it reads the next one.
+ */
+#include "base/bytes.h"
+#include "server/resp/resp_commands.h"
+
+enum walk_kind { WALK_KEYS, WALK_COUNT, WALK_FLUSH, WALK_FLUSH_ALL };
+
+enum { DOOMED_HEAD_SIZE = 6 }; /* bucket u32 | key size u16, before each key */
+
+struct walker {
+	struct resp_task task;
+	uint32_t partition;
+	struct buf cursor;
+	struct buf doomed; /* keys to delete, from `doomed_at` on */
+	size_t doomed_at;
+};
+
+struct walk {
+	enum walk_kind kind;
+	struct slice pattern;
+	uint32_t partitions, next_partition;
+	uint32_t database_0;
+	uint64_t count;
+	struct buf keys;
+	struct walker walkers[RESP_WALKERS];
+};
+
+static void release_walk(void *work)
+{
+	struct walk *walk = work;
+	for (uint32_t i = 0; i < RESP_WALKERS; i++) {
+		buf_release(&walk->walkers[i].cursor);
+		buf_release(&walk->walkers[i].doomed);
+	}
+	buf_release(&walk->keys);
+	free(walk);
+}
+
+static bool is_deleting(const struct walker *w) { return w->doomed_at < w->doomed.size; }
+
+static void prepare_step(struct resp_task *task, struct msg *m)
+{
+	const struct walk *walk = task->call->work;
+	const struct walker *w = container_of(task, struct walker, task);
+	struct msg_request *r = &m->request;
+	if (is_deleting(w)) {
+		const uint8_t *at = w->doomed.data + w->doomed_at;
+		m->opcode = OP_DEL;
+		r->level = LEVEL_STRONG;
+		r->bucket = load_le32(at);
+		r->key = slice_of(at + DOOMED_HEAD_SIZE, load_le16(at + 4));
+		return;
+	}
+	r->partition = (uint16_t)w->partition;
+	r->cursor = buf_slice(&w->cursor);
+	r->prefix = resp_glob_prefix(walk->pattern);
+	r->all_buckets = walk->kind == WALK_FLUSH_ALL;
+}
+
+static void doom(struct walker *w, uint32_t bucket, struct slice key)
+{
+	buf_append_le32(&w->doomed, bucket);
+	buf_append_le16(&w->doomed, (uint16_t)key.size);
+	buf_append_slice(&w->doomed, key);
+}
+
+/* FLUSHALL leaves bucket 0 and the other named buckets alone: their data did not come from a Redis application. */
+static bool is_database(const struct resp_call *call, const struct walk *walk, uint32_t bucket)
+{
+	return bucket == call->request.bucket || bucket == walk->database_0 ||
+	       (bucket > 0 && bucket < RESP_DATABASES);
+}
+
+static void visit(struct resp_call *call, struct walk *walk, struct walker *w, const struct scan_item *item)
+{
+	switch (walk->kind) {
+	case WALK_COUNT:
+		walk->count++;
+		return;
+	case WALK_FLUSH:
+		doom(w, call->request.bucket, item->key);
+		return;
+	case WALK_FLUSH_ALL:
+		if (is_database(call, walk, item->bucket))
+			doom(w, item->bucket, item->key);
+		return;
+	case WALK_KEYS:
+		if (!resp_glob_match(walk->pattern, item->key) || !resp_call_charge(call, item->key.size))
+			return;
+		resp_reply_bulk(&walk->keys, item->key);
+		if (++walk->count > RESP_KEYS_MAX || walk->keys.size > RESP_LIST_SIZE_MAX)
+			resp_call_fail(call, "ERR more than %u keys or %u MiB match; use SCAN", RESP_KEYS_MAX,
+				       RESP_LIST_SIZE_MAX >> 20);
+		return;
+	}
+}
+
+static void take_step(struct resp_task *task, const struct msg_result *result)
+{
+	struct walk *walk = task->call->work;
+	struct walker *w = container_of(task, struct walker, task);
+	if (is_deleting(w)) {
+		w->doomed_at += DOOMED_HEAD_SIZE + (size_t)load_le16(w->doomed.data + w->doomed_at + 4);
+	} else {
+		buf_clear(&w->doomed);
+		w->doomed_at = 0;
+		for (uint32_t i = 0; i < result->item_count && !task->call->failed; i++)
+			visit(task->call, walk, w, &result->items[i]);
+		buf_clear(&w->cursor);
+		buf_append_slice(&w->cursor, result->cursor);
+	}
+	if (!is_deleting(w) && w->cursor.size == 0)
+		w->partition = walk->next_partition++;
+	if (w->partition < walk->partitions)
+		resp_task_again(task);
+}
+
+static void finish_walk(struct resp_call *call)
+{
+	const struct walk *walk = call->work;
+	struct buf *out = resp_out(call);
+	if (walk->kind == WALK_KEYS) {
+		resp_reply_array(out, walk->count);
+		buf_append_slice(out, buf_slice(&walk->keys));
+	} else if (walk->kind == WALK_COUNT) {
+		resp_reply_integer(out, (int64_t)walk->count);
+	} else {
+		resp_reply_status(out, "OK");
+	}
+}
+
+static void start_walk(struct resp_call *call, enum walk_kind kind, struct slice pattern)
+{
+	static const struct resp_plan plan = {
+		.prepare = prepare_step, .answered = take_step, .finish = finish_walk, .release = release_walk};
+	uint32_t partitions;
+	if (!resp_command_partitions(call, &partitions))
+		return;
+	struct walk *walk = xcalloc(1, sizeof *walk);
+	walk->kind = kind;
+	walk->pattern = pattern;
+	walk->partitions = partitions;
+	if (!resp_bucket_of_database_0(call->session, &walk->database_0))
+		walk->database_0 = call->request.bucket;
+	call->work = walk;
+	call->plan = &plan;
+	call->opcode = OP_SCAN;
+	for (; walk->next_partition < MIN(partitions, RESP_WALKERS); walk->next_partition++) {
+		struct walker *w = &walk->walkers[walk->next_partition];
+		w->partition = walk->next_partition;
+		resp_task_start(call, &w->task);
+	}
+}
+
+void cmd_keys(struct resp_call *call)
+{
+	if (resp_command_check_pattern(call, call->argv[1]))
+		start_walk(call, WALK_KEYS, call->argv[1]);
+}
+
+void cmd_dbsize(struct resp_call *call) { start_walk(call, WALK_COUNT, slice_of(NULL, 0)); }
+
+/* ASYNC changes nothing that a client of Redis can see: the keys are gone when the reply arrives. */
+static void flush(struct resp_call *call, enum walk_kind kind)
+{
+	if (call->argc == 1 ||
+	    (call->argc == 2 && (resp_is(call->argv[1], "sync") || resp_is(call->argv[1], "async"))))
+		start_walk(call, kind, slice_of(NULL, 0));
+	else
+		resp_call_fail(call, RESP_SYNTAX_ERROR);
+}
+
+void cmd_flushdb(struct resp_call *call) { flush(call, WALK_FLUSH); }
+
+void cmd_flushall(struct resp_call *call) { flush(call, WALK_FLUSH_ALL); }

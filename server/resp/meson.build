@@ -1,0 +1,24 @@
+# SPDX-License-Identifier: Apache-2.0
+resp_syntax_sources += files(
+  'resp_parse.c',
+  'resp_reply.c',
+  'resp_text.c',
+)
+server_sources += files(
+  'cmd_change.c',
+  'cmd_connection.c',
+  'cmd_login.c',
+  'cmd_read.c',
+  'cmd_scan.c',
+  'cmd_server.c',
+  'cmd_set.c',
+  'cmd_walk.c',
+  'resp_bucket.c',
+  'resp_call.c',
+  'resp_commands.c',
+  'resp_level.c',
+  'resp_port.c',
+  'resp_session.c',
+  'resp_task.c',
+  'resp_update.c',
+)

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The bucket behind a connection's database. Database 0 is the bucket that redis.bucket names, which the first command
+ * that needs it creates. Any other number is the bucket with that number.
+ */
+#ifndef KV_SERVER_RESP_BUCKET_H
+#define KV_SERVER_RESP_BUCKET_H
+
+#include "proto/msg.h"
+
+struct resp_call;
+struct resp_session;
+
+/** Zero-initialised is database 0. */
+struct resp_bucket {
+	bool selected; /* `number` was chosen by SELECT */
+	bool resolved; /* the rest is valid for `catalog_version` */
+	uint64_t catalog_version;
+	uint32_t number;
+	struct bucket_policy policy;
+};
+
+/** Brings s->bucket up to date. False if database 0 has yet to be created, or the catalog is not known yet. */
+MUST_USE bool resp_bucket_resolve(struct resp_session *s);
+
+/** Runs in place of CALL, a barrier, until resp_bucket_resolve succeeds, and then leaves the call waiting again. */
+void resp_bucket_create(struct resp_call *call);
+
+/** The bucket of database 0. False if there is none yet. */
+MUST_USE bool resp_bucket_of_database_0(const struct resp_session *s, uint32_t *ret);
+
+#endif

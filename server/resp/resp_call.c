@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/resp/resp_call.h"
+
+#include <stdarg.h>
+
+#include "server/resp/resp_commands.h"
+
+enum { SMALL_CALL_SIZE = 4096 }; /* never refused for memory: limits.inflight bounds their number */
+
+/** The first argument of an array, without splitting the rest. Empty for an inline command. */
+static struct slice peek_name(struct slice command)
+{
+	if (command.size == 0 || command.data[0] != '*')
+		return slice_of(NULL, 0);
+	const uint8_t *at = rawmemchr(command.data, '$');
+	size_t length = 0;
+	while (*++at != '\r')
+		length = length * 10 + (size_t)(*at - '0');
+	return slice_of(at + 2, length);
+}
+
+static void charge(struct resp_call *call, size_t size)
+{
+	call->size += size;
+	call->session->size += size;
+}
+
+/* One allocation holds the call, its tasks, its arguments and their bytes. */
+struct resp_call *resp_call_new(struct resp_session *s, struct slice command, uint32_t argc)
+{
+	struct slice name = peek_name(command);
+	const struct resp_command *row = resp_command_find(name);
+	uint32_t task_room = MAX(name.data ? resp_command_key_count(row, argc) : argc, 1u);
+	size_t head_size = sizeof(struct resp_call) + task_room * sizeof(struct resp_task);
+	size_t size = head_size + argc * sizeof(struct slice) + command.size;
+	struct resp_call *call = xmalloc(size);
+	memset(call, 0, head_size);
+	call->session = s;
+	call->argc = argc;
+	call->argv = (struct slice *)(void *)((uint8_t *)call + head_size);
+	if (argc > 0) {
+		uint8_t *bytes = memcpy(call->argv + argc, command.data, command.size);
+		resp_split(bytes, command.size, argc, call->argv);
+		call->command = name.data ? row : resp_command_find(call->argv[0]);
+	}
+	ilist_push_back(&s->calls, &call->link);
+	conn_request_began(s->conn);
+	resp_call_charge(call, size);
+	return call;
+}
+
+bool resp_call_charge(struct resp_call *call, size_t size)
+{
+	charge(call, size);
+	if (budget_take_always(&call->session->shard->server->budget, size) || call->size <= SMALL_CALL_SIZE)
+		return true;
+	resp_call_fail(call, "TRYAGAIN the node has reached limits.memory; retry later");
+	return false;
+}
+
+void resp_call_free(struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	KV_ASSERT(s->size >= call->size);
+	s->size -= call->size;
+	budget_give(&s->shard->server->budget, call->size);
+	ilist_remove(&call->link);
+	if (call->work)
+		call->plan->release(call->work);
+	for (uint32_t i = 0; i < call->task_count; i++)
+		buf_release(&call->tasks[i].part);
+	buf_release(&call->reply);
+	free(call);
+}
+
+static bool is_first(const struct resp_call *call) { return ilist_first(&call->session->calls) == &call->link; }
+
+struct buf *resp_out(struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	KV_ASSERT(call->pending <= 1);
+	KV_ASSERT(!call->failed);
+	if (!is_first(call) || !resp_session_is_open(s))
+		return &call->reply;
+	if (!s->output)
+		s->output = conn_output_open(s->conn);
+	return s->output;
+}
+
+void resp_call_fail(struct resp_call *call, const char *format, ...)
+{
+	if (call->failed)
+		return;
+	char text[MESSAGE_SIZE_MAX + 256];
+	va_list args;
+	va_start(args, format);
+	vsnprintf(text, sizeof text, format, args);
+	va_end(args);
+	call->failed = true;
+	buf_clear(&call->reply);
+	resp_reply_error(&call->reply, "%s", text);
+}
+
+static const char *error_code(enum kv_status status)
+{
+	if (status == KV_DENIED)
+		return "NOPERM";
+	if (status == KV_NO_SPACE)
+		return "OOM";
+	return status_class(status) == STATUS_RETRY || status == KV_DEADLINE ? "TRYAGAIN" : "ERR";
+}
+
+void resp_call_fail_result(struct resp_call *call, const struct msg_result *result, bool in_doubt)
+{
+	struct slice why = result->message.size > 0 ? result->message : slice_str(status_text(result->status));
+	bool partial = (call->command->flags & RESP_WRITE) && (call->task_count > 1 || call->work);
+	if (in_doubt || partial)
+		resp_call_fail(call, "%s %s: %.*s", in_doubt ? "INDOUBT" : error_code(result->status),
+			       partial ? "some of the keys may have been changed" : status_text(KV_IN_DOUBT),
+			       (int)why.size, (const char *)why.data);
+	else if (result->update.refusal == REFUSAL_TOO_LARGE)
+		resp_call_fail(call, RESP_SIZE_ERROR);
+	else
+		resp_call_fail(call, "%s %.*s", error_code(result->status), (int)why.size, (const char *)why.data);
+}
+
+bool resp_call_integer(struct resp_call *call, uint32_t index, int64_t *ret)
+{
+	KV_ASSERT(index < call->argc);
+	if (decimal_parse(call->argv[index], ret))
+		return true;
+	resp_call_fail(call, RESP_INTEGER_ERROR);
+	return false;
+}
+
+void resp_call_fail_arity(struct resp_call *call)
+{
+	bool aborts = call->command->run == cmd_exec;
+	if (aborts)
+		call->session->in_multi = false;
+	resp_call_fail(call, "%s wrong number of arguments for '%s' command",
+		       aborts ? "EXECABORT Transaction discarded because of:" : "ERR", call->command->name);
+}
+
+/** False, with the call failed, if it may not run at all. */
+static bool is_admitted(struct resp_call *call)
+{
+	const struct resp_command *command = call->command;
+	if (!command)
+		resp_command_refuse(call);
+	else if (command->arity > 0 ? call->argc != (uint32_t)command->arity
+				    : call->argc < (uint32_t)-command->arity)
+		resp_call_fail_arity(call);
+	else if (call->session->in_multi && !(command->flags & RESP_IN_MULTI))
+		resp_call_fail(call, "ERR kvd does not support transactions; send the commands without MULTI");
+	return !call->failed;
+}
+
+static void run(struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	bool has_data = call->command->flags & (RESP_READ | RESP_WRITE);
+	bool lacks_bucket = has_data && !resp_bucket_resolve(s);
+	if (lacks_bucket || (call->command->flags & RESP_ALONE)) {
+		s->barrier = call;
+		if (!is_first(call))
+			return;
+	}
+	call->state = CALL_RUNNING;
+	call->request = (struct msg_request){.bucket = s->bucket.number};
+	if (lacks_bucket)
+		resp_bucket_create(call);
+	else
+		call->command->run(call);
+}
+
+static void complete(struct resp_call *call)
+{
+	call->state = CALL_DONE;
+	charge(call, call->reply.size);
+	budget_take_always(&call->session->shard->server->budget, call->reply.size);
+}
+
+void resp_call_start(struct resp_call *call)
+{
+	KV_ASSERT(call->state == CALL_WAITING);
+	if (is_admitted(call))
+		run(call);
+	if (call->pending == 0 && (call->failed || call->state == CALL_RUNNING))
+		complete(call);
+}
+
+/** A command with several keys changes none of them if one is invalid. */
+static bool check_task(struct resp_call *call, const struct resp_task *task)
+{
+	uint32_t value_size_max = call->session->conn->set->config.value_size_max;
+	if (task->key.size == 0 || task->key.size > KEY_SIZE_MAX)
+		resp_call_fail(call, "ERR a key must have 1 to %u bytes, but this one has %zu", KEY_SIZE_MAX,
+			       task->key.size);
+	else if (call->opcode == OP_PUT && task->value.size > value_size_max)
+		resp_call_fail(call, "ERR the value has %zu bytes, but limits.value_size is %u", task->value.size,
+			       value_size_max);
+	return !call->failed;
+}
+
+void resp_call_ask(struct resp_call *call, uint16_t opcode, const struct resp_plan *plan)
+{
+	uint32_t step = (uint32_t)call->command->key_step;
+	call->opcode = opcode;
+	call->plan = plan;
+	call->task_count = resp_command_key_count(call->command, call->argc);
+	KV_ASSERT(call->task_count > 0);
+	for (uint32_t i = 0; i < call->task_count; i++) {
+		struct resp_task *task = &call->tasks[i];
+		task->key = call->argv[1 + i * step];
+		task->value = step == 2 ? call->argv[2 + i * step] : call->request.value;
+		if (!check_task(call, task))
+			return;
+	}
+	for (uint32_t i = 0; i < call->task_count; i++)
+		resp_task_start(call, &call->tasks[i]);
+}
+
+void resp_call_task_ended(struct resp_call *call)
+{
+	KV_ASSERT(call->pending > 0);
+	if (--call->pending > 0)
+		return;
+	if (!call->failed && call->plan->finish)
+		call->plan->finish(call);
+	if (call->state == CALL_RUNNING)
+		complete(call);
+}

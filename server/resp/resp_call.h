@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * One command, from its bytes to its reply.
+ *
+ * A command's function checks the arguments. It then either writes the reply to resp_out, or fills in `request` and
+ * starts tasks, whose results go to a resp_plan. The first task that fails makes its error the reply, and the call's
+ * other tasks send nothing further. The session owns the call, which owns a copy of the arguments for retries.
+ */
+#ifndef KV_SERVER_RESP_CALL_H
+#define KV_SERVER_RESP_CALL_H
+
+#include "server/resp/resp_limits.h"
+#include "server/resp/resp_reply.h"
+#include "server/resp/resp_session.h"
+#include "server/resp/resp_text.h"
+
+struct resp_command;
+
+/** What a command does with its tasks. Only `answered` is required. */
+struct resp_plan {
+	/* Adjusts M, which holds the call's request with the task's key and value, before each attempt. */
+	void (*prepare)(struct resp_task *task, struct msg *m);
+	/* Takes a result of KV_OK, KV_NOT_FOUND or KV_CONDITION_FAILED. It may call resp_task_again. */
+	void (*answered)(struct resp_task *task, const struct msg_result *result);
+	/* Writes the reply after the last task, unless one failed. Without it, `answered` writes the reply. */
+	void (*finish)(struct resp_call *call);
+	/* Frees `work`. */
+	void (*release)(void *work);
+};
+
+enum call_state { CALL_WAITING, CALL_RUNNING, CALL_DONE };
+
+struct resp_call {
+	struct resp_session *session;
+	const struct resp_command *command; /* NULL: unknown */
+	uint32_t argc;
+	struct slice *argv; /* argv[0] is the command's name */
+
+	/* For the command. */
+	const struct resp_plan *plan;
+	uint16_t opcode;
+	struct msg_request request; /* the bucket is set already */
+	int64_t numbers[2];
+	void *work;
+
+	struct ilink link;
+	enum call_state state;
+	bool failed;
+	uint32_t pending; /* tasks that have not ended */
+	size_t size;      /* bytes charged to the session */
+	struct buf reply;
+	uint32_t task_count;
+	struct resp_task tasks[]; /* one for each key, and at least one */
+};
+
+/** Copies COMMAND, which resp_parse found to have ARGC arguments, and appends the call to the session's. */
+struct resp_call *resp_call_new(struct resp_session *s, struct slice command, uint32_t argc);
+void resp_call_free(struct resp_call *call);
+
+/** Runs the command, or leaves it waiting as the session's barrier. */
+void resp_call_start(struct resp_call *call);
+
+/** Sends a request with OPCODE for each of the command's keys. */
+void resp_call_ask(struct resp_call *call, uint16_t opcode, const struct resp_plan *plan);
+
+/** Where the reply goes. Write all of it at once, in the call's last step. */
+struct buf *resp_out(struct resp_call *call);
+
+/** Makes an error, which begins with its code, the reply. Only the first counts. */
+void resp_call_fail(struct resp_call *call, const char *format, ...) PRINTF_LIKE(2, 3);
+
+/** The same for a request that failed. */
+void resp_call_fail_result(struct resp_call *call, const struct msg_result *result, bool in_doubt);
+
+/** Reads argument INDEX as an integer, or fails the call. */
+MUST_USE bool resp_call_integer(struct resp_call *call, uint32_t index, int64_t *ret);
+
+/** Fails the call for its number of arguments. */
+void resp_call_fail_arity(struct resp_call *call);
+
+/** Accounts for SIZE more bytes that the call holds. Fails the call and returns false beyond limits.memory. */
+bool resp_call_charge(struct resp_call *call, size_t size);
+
+/** For resp_task: one of the call's tasks has ended. */
+void resp_call_task_ended(struct resp_call *call);
+
+#endif

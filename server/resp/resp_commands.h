@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The command table of the Redis port. A new command is a row here and a function in a cmd_* file, which
+ * resp_call.h describes, and a line in docs/redis.md.
+ */
+#ifndef KV_SERVER_RESP_COMMANDS_H
+#define KV_SERVER_RESP_COMMANDS_H
+
+#include "server/resp/resp_call.h"
+
+#define RESP_REDIS_VERSION "7.0.15" /* whose replies the port gives; clients choose commands by it */
+
+enum resp_command_flag {
+	RESP_READ = 1 << 0,     /* only reads the selected bucket */
+	RESP_WRITE = 1 << 1,    /* may change it */
+	RESP_ALONE = 1 << 2,    /* a barrier: see resp_session.h */
+	RESP_GUEST = 1 << 3,    /* allowed before a login */
+	RESP_IN_MULTI = 1 << 4, /* runs at once after MULTI */
+};
+
+/* clang-format off */
+
+/**
+ * X(name, function, arity, key step, flags), most frequent first.
+ *
+ * The arity counts the name; -N is at least N. The key step is -1 without keys and 0 for one key. Otherwise the
+ * arguments are keys (1), or keys and values (2).
+ */
+#define RESP_COMMANDS(X) \
+	X("get",            cmd_get,         2,  0, RESP_READ) \
+	X("set",            cmd_set,        -3,  0, RESP_WRITE) \
+	X("del",            cmd_del,        -2,  1, RESP_WRITE) \
+	X("incr",           cmd_incr,        2,  0, RESP_WRITE) \
+	X("incrby",         cmd_incrby,      3,  0, RESP_WRITE) \
+	X("decr",           cmd_decr,        2,  0, RESP_WRITE) \
+	X("decrby",         cmd_decrby,      3,  0, RESP_WRITE) \
+	X("incrbyfloat",    cmd_incrbyfloat, 3,  0, RESP_WRITE) \
+	X("mget",           cmd_mget,       -2,  1, RESP_READ) \
+	X("mset",           cmd_mset,       -3,  2, RESP_WRITE) \
+	X("setnx",          cmd_setnx,       3,  0, RESP_WRITE) \
+	X("setex",          cmd_setex,       4,  0, RESP_WRITE) \
+	X("psetex",         cmd_psetex,      4,  0, RESP_WRITE) \
+	X("getset",         cmd_getset,      3,  0, RESP_WRITE) \
+	X("getdel",         cmd_getdel,      2,  0, RESP_WRITE) \
+	X("getex",          cmd_getex,      -2,  0, RESP_WRITE) \
+	X("delifeq",        cmd_delifeq,     3,  0, RESP_WRITE) \
+	X("append",         cmd_append,      3,  0, RESP_WRITE) \
+	X("strlen",         cmd_strlen,      2,  0, RESP_READ) \
+	X("getrange",       cmd_getrange,    4,  0, RESP_READ) \
+	X("setrange",       cmd_setrange,    4,  0, RESP_WRITE) \
+	X("unlink",         cmd_unlink,     -2,  1, RESP_WRITE) \
+	X("exists",         cmd_exists,     -2,  1, RESP_READ) \
+	X("touch",          cmd_touch,      -2,  1, RESP_READ) \
+	X("type",           cmd_type,        2,  0, RESP_READ) \
+	X("expire",         cmd_expire,     -3,  0, RESP_WRITE) \
+	X("pexpire",        cmd_pexpire,    -3,  0, RESP_WRITE) \
+	X("expireat",       cmd_expireat,   -3,  0, RESP_WRITE) \
+	X("pexpireat",      cmd_pexpireat,  -3,  0, RESP_WRITE) \
+	X("ttl",            cmd_ttl,         2,  0, RESP_READ) \
+	X("pttl",           cmd_pttl,        2,  0, RESP_READ) \
+	X("expiretime",     cmd_expiretime,  2,  0, RESP_READ) \
+	X("pexpiretime",    cmd_pexpiretime, 2,  0, RESP_READ) \
+	X("persist",        cmd_persist,     2,  0, RESP_WRITE) \
+	X("scan",           cmd_scan,       -2, -1, RESP_READ | RESP_ALONE) \
+	X("keys",           cmd_keys,        2, -1, RESP_READ | RESP_ALONE) \
+	X("dbsize",         cmd_dbsize,      1, -1, RESP_READ | RESP_ALONE) \
+	X("flushdb",        cmd_flushdb,    -1, -1, RESP_WRITE | RESP_ALONE) \
+	X("flushall",       cmd_flushall,   -1, -1, RESP_WRITE | RESP_ALONE) \
+	X("ping",           cmd_ping,       -1, -1, 0) \
+	X("echo",           cmd_echo,        2, -1, 0) \
+	X("auth",           cmd_auth,       -2, -1, RESP_ALONE | RESP_GUEST) \
+	X("hello",          cmd_hello,      -1, -1, RESP_ALONE | RESP_GUEST) \
+	X("select",         cmd_select,      2, -1, RESP_ALONE) \
+	X("kv.consistency", cmd_consistency,-1, -1, RESP_ALONE) \
+	X("quit",           cmd_quit,       -1, -1, RESP_GUEST | RESP_IN_MULTI) \
+	X("reset",          cmd_reset,       1, -1, RESP_ALONE | RESP_GUEST | RESP_IN_MULTI) \
+	X("multi",          cmd_multi,       1, -1, RESP_ALONE | RESP_IN_MULTI) \
+	X("exec",           cmd_exec,        1, -1, RESP_ALONE | RESP_IN_MULTI) \
+	X("discard",        cmd_discard,     1, -1, RESP_ALONE | RESP_IN_MULTI) \
+	X("time",           cmd_time,        1, -1, 0) \
+	X("wait",           cmd_wait,        3, -1, RESP_ALONE) \
+	X("client",         cmd_client,     -2, -1, RESP_ALONE) \
+	X("info",           cmd_info,       -1, -1, 0) \
+	X("config",         cmd_config,     -2, -1, 0) \
+	X("command",        cmd_command,    -1, -1, 0)
+
+/* clang-format on */
+
+#define RESP_COMMAND_DECLARE(name, function, ...) void function(struct resp_call *call);
+RESP_COMMANDS(RESP_COMMAND_DECLARE)
+#undef RESP_COMMAND_DECLARE
+
+struct resp_command {
+	const char *name;
+	void (*run)(struct resp_call *call);
+	int arity;
+	int key_step;
+	uint32_t flags;
+};
+
+extern const struct resp_command resp_commands[];
+extern const size_t resp_command_count;
+
+/** NULL if there is no such command. */
+const struct resp_command *resp_command_find(struct slice name);
+
+/** How many keys COMMAND, which may be NULL, has among ARGC arguments. */
+uint32_t resp_command_key_count(const struct resp_command *command, uint32_t argc);
+
+/** Fails a call that has no row, with the reason if Redis has the command. */
+void resp_command_refuse(struct resp_call *call);
+
+struct resp_subcommand {
+	const char *name; /* NULL ends a list */
+	uint32_t argc_min, argc_max;
+};
+
+/** Fails the call and returns false unless argv[1] is one of SUBCOMMANDS with a valid number of arguments. */
+MUST_USE bool resp_command_check_sub(struct resp_call *call, const struct resp_subcommand *subcommands);
+
+/** Names the connection, or fails the call. */
+void resp_command_set_name(struct resp_call *call, struct slice name);
+
+/** Fails the call and returns false if PATTERN is too long. */
+MUST_USE bool resp_command_check_pattern(struct resp_call *call, struct slice pattern);
+
+/** The cluster's number of partitions. Fails the call and returns false on a node that is in no cluster. */
+MUST_USE bool resp_command_partitions(struct resp_call *call, uint32_t *ret);
+
+#endif

@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/resp/resp_level.h"
+
+#include "base/clock.h"
+#include "proto/keyhash.h"
+#include "server/resp/resp_call.h"
+
+enum { TOKEN_FLAGS_AT = 1, TOKEN_OVERFLOWED = 1 }; /* see replication/model/session.h */
+
+/** One slot of a direct-mapped table. A key that finds another in its slot may have been evicted. */
+struct resp_seen {
+	uint64_t hash;
+	struct version version;
+};
+
+void resp_level_release(struct resp_level *level)
+{
+	free(level->seen);
+	*level = (struct resp_level){0};
+}
+
+static struct resp_seen *slot_of(struct resp_level *level, uint64_t hash)
+{
+	if (!level->seen)
+		level->seen = xcalloc(RESP_SESSION_KEYS, sizeof *level->seen);
+	return &level->seen[hash % RESP_SESSION_KEYS];
+}
+
+static struct slice token_of(struct resp_level *level, const struct msg_request *r, uint8_t token[SESSION_KEY_SIZE])
+{
+	uint64_t hash = session_key_hash(r->bucket, r->key);
+	const struct resp_seen *slot = slot_of(level, hash);
+	size_t size = session_encode(hash, slot->hash == hash ? slot->version : (struct version){0}, token);
+	if (slot->hash != hash && slot->hash != 0)
+		token[TOKEN_FLAGS_AT] |= TOKEN_OVERFLOWED;
+	return slice_of(token, size);
+}
+
+struct bucket_policy resp_level_in_force(const struct resp_session *s)
+{
+	struct bucket_policy policy = s->bucket.policy;
+	if (s->level.level != LEVEL_DEFAULT) {
+		policy.level = s->level.level;
+		policy.staleness_ms = s->level.staleness_ms;
+	}
+	if (s->level.acks != ACKS_DEFAULT)
+		policy.acks = s->level.acks;
+	if (policy.level == LEVEL_DEFAULT)
+		policy.level = LEVEL_STRONG;
+	return policy;
+}
+
+static void apply_to_write(struct resp_level *own, const struct bucket_policy *policy, struct msg *m)
+{
+	struct msg_request *r = &m->request;
+	if (policy->strong_writes || request_level(m) == LEVEL_STRONG)
+		r->level = LEVEL_STRONG;
+	else
+		r->level = policy->level == LEVEL_BOUNDED ? LEVEL_EVENTUAL : policy->level;
+	if (policy->strong_writes)
+		r->after = 1; /* there is no earlier eventual write to order it after */
+	if (r->level != LEVEL_STRONG)
+		r->acks = policy->acks;
+	enum msg_acks acks = r->acks == ACKS_DEFAULT ? ACKS_MAJORITY : r->acks;
+	own->least_acks = own->least_acks == ACKS_DEFAULT ? acks : MIN(own->least_acks, acks);
+}
+
+void resp_level_apply(struct resp_session *s, struct msg *m, uint8_t token[SESSION_KEY_SIZE])
+{
+	struct bucket_policy policy = resp_level_in_force(s);
+	struct msg_request *r = &m->request;
+	if (!opcode_has(m->opcode, HAS_KEY)) {
+		r->level = policy.level == LEVEL_STRONG ? LEVEL_STRONG : LEVEL_EVENTUAL;
+		return;
+	}
+	if (policy.level == LEVEL_SESSION)
+		r->session = token_of(&s->level, r, token);
+	policy.strong_writes &= r->bucket == s->bucket.number; /* FLUSHALL also writes to others */
+	if (opcode_has(m->opcode, IS_WRITE)) {
+		apply_to_write(&s->level, &policy, m);
+	} else {
+		r->level = policy.level;
+		r->staleness_ms = policy.staleness_ms;
+	}
+}
+
+hlc_t resp_level_issue_time(struct resp_session *s)
+{
+	hlc_t now = node_core_clock(s->shard->node.core, clock_wall_us());
+	s->level.floor = MAX(now, s->level.floor + 1);
+	return s->level.floor;
+}
+
+void resp_level_learn(struct resp_session *s, const struct resp_task *task, const struct msg_result *result)
+{
+	struct resp_level *own = &s->level;
+	/* A floor that came from a wrong clock would have every later write refused. */
+	own->floor = result->status == KV_CLOCK ? 0 : MAX(own->floor, result->version.hlc);
+	if (result->session.size == 0)
+		return;
+	uint64_t hash = session_key_hash(task->call->request.bucket, task->key);
+	struct session told;
+	const char *why;
+	if (session_decode(result->session, hash, &told, &why) != KV_OK || version_is_none(told.seen))
+		return;
+	struct resp_seen *slot = slot_of(own, hash);
+	slot->version = slot->hash == hash ? version_max(slot->version, told.seen) : told.seen;
+	slot->hash = hash;
+	own->floor = MAX(own->floor, told.seen.hlc);
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** The limits and time-outs of the Redis port. Those of proto/limits.h and of the configuration apply as well. */
+#ifndef KV_SERVER_RESP_LIMITS_H
+#define KV_SERVER_RESP_LIMITS_H
+
+#include "proto/limits.h"
+
+/* One command. */
+#define RESP_ARGS_MAX           (1u << 16)
+#define RESP_ARG_SIZE_MAX       VALUE_SIZE_MAX
+#define RESP_COMMAND_SIZE_MAX   (VALUE_SIZE_MAX + (1u << 20))
+#define RESP_INLINE_SIZE_MAX    (64u << 10)
+#define RESP_GUEST_ARGS_MAX     10u /* before a login that is required; as in Redis */
+#define RESP_GUEST_ARG_SIZE_MAX (16u << 10)
+#define RESP_NAME_SIZE_MAX      256u        /* CLIENT SETNAME */
+#define RESP_PATTERN_SIZE_MAX   1024u       /* matching costs pattern size times key size */
+#define RESP_LIST_SIZE_MAX      (16u << 20) /* the reply to MGET, SCAN or KEYS */
+#define RESP_KEYS_MAX           100000u     /* keys in the reply to KEYS */
+
+/* One connection. */
+#define RESP_QUEUE_SIZE_MAX    (16u << 20)  /* bytes of commands and unsent replies from which on it is not read */
+#define RESP_WINDOW_SIZE       (4u << 20)   /* bytes expected in the replies to requests in flight */
+#define RESP_REPLY_GUESS_FIRST (256u << 10) /* the size expected of a reply before any was seen */
+#define RESP_SESSION_KEYS      256u         /* keys whose version is remembered at level session */
+
+/* One request to the core. */
+#define RESP_DEADLINE_US (10 * USEC_PER_SEC) /* including retries */
+
+/* Walks over a bucket. */
+#define RESP_WALKERS       32u                   /* partitions that KEYS, DBSIZE or FLUSHDB reads at a time */
+#define RESP_SCAN_US       (100 * USEC_PER_MSEC) /* SCAN returns what it has found by then */
+#define RESP_SCAN_ROWS_MIN 128u                  /* rows that SCAN reads at a time */
+#define RESP_DATABASES     16u                   /* FLUSHALL empties the databases below this number */
+
+#endif

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/resp/resp_port.h"
+
+#include "server/resp/resp_session.h"
+
+static void *on_open(const struct conn_stream *stream, void *owner, struct conn *c)
+{
+	return resp_session_new(container_of((struct conn_stream *)(uintptr_t)stream, struct resp_port, stream),
+				owner, c);
+}
+
+static size_t on_take(void *session, struct slice input) { return resp_session_take(session, input); }
+
+static void on_refuse(void *session, const char *why) { resp_session_refuse(session, why); }
+
+static void on_free(void *session) { resp_session_free(session); }
+
+struct resp_port *resp_port_new(uint32_t shard_count)
+{
+	struct resp_port *port = xcalloc(1, sizeof *port);
+	port->stream = (struct conn_stream){.open = on_open,
+					    .take = on_take,
+					    .refuse = on_refuse,
+					    .free = on_free,
+					    .full = "-ERR max number of clients reached\r\n"};
+	port->shard_count = shard_count;
+	port->shards = xcalloc(shard_count, sizeof *port->shards);
+	for (uint32_t i = 0; i < shard_count; i++) {
+		lanes_init(&port->shards[i].lanes, rng_entropy() | 1);
+		rng_init(&port->shards[i].rng, rng_entropy());
+	}
+	return port;
+}
+
+void resp_port_free(struct resp_port *port)
+{
+	if (!port)
+		return;
+	for (uint32_t i = 0; i < port->shard_count; i++)
+		lanes_release(&port->shards[i].lanes);
+	free(port->shards);
+	free(port);
+}

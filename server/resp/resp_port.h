@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The Redis-protocol port. It plays the part of a client library inside the node: it turns commands into the requests
+ * that native clients send, and retries them under one request ID. docs/redis.md describes what clients see.
+ *
+ *   resp_parse, resp_reply, resp_text   the syntax
+ *   resp_session                        one connection: reads commands, and sends the replies in order
+ *   resp_call                           one command, from its bytes to its reply
+ *   resp_task                           a command's requests: order on a key, flow control and retries
+ *   resp_level, resp_bucket             a connection's consistency level and database
+ *   resp_commands                       the command table; the cmd_* files implement its rows
+ */
+#ifndef KV_SERVER_RESP_PORT_H
+#define KV_SERVER_RESP_PORT_H
+
+#include "base/rng.h"
+#include "proto/lanes.h"
+#include "server/link/conn.h"
+
+/** What the connections of one shard share. For that shard's thread. */
+struct resp_shard {
+	struct lanes lanes;
+	struct rng rng;
+};
+
+struct resp_port {
+	struct conn_stream stream; /* for the door; the owner of its connections is their shard */
+	_Atomic uint64_t last_id;  /* of a connection */
+	uint32_t shard_count;
+	struct resp_shard *shards;
+};
+
+struct resp_port *resp_port_new(uint32_t shard_count);
+
+/** After the shards and their connections are freed. NULL is allowed. */
+void resp_port_free(struct resp_port *port);
+
+#endif

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * One connection of the Redis port.
+ *
+ * Commands start as they are read and may finish in any order; `calls` keeps them in the order of arrival, and replies
+ * leave from its head. A command marked RESP_ALONE is a barrier: it starts when all earlier ones have finished, and
+ * nothing is read until it has finished. Only such commands change the connection's settings, so these are constant
+ * while other commands are in flight.
+ *
+ * A core may not be called from inside its own reply, so replies only queue further work, and resp_session_take does
+ * it. The connection owns the session. For the shard's thread.
+ */
+#ifndef KV_SERVER_RESP_SESSION_H
+#define KV_SERVER_RESP_SESSION_H
+
+#include "server/resp/resp_bucket.h"
+#include "server/resp/resp_level.h"
+#include "server/resp/resp_parse.h"
+#include "server/resp/resp_port.h"
+#include "server/resp/resp_task.h"
+#include "server/shard/shard.h"
+
+struct resp_session {
+	struct shard *shard;
+	struct resp_shard *shared;
+	struct conn *conn;
+	uint64_t id;
+
+	/* Settings. RESET clears them. */
+	bool resp3;
+	bool in_multi; /* between MULTI and EXEC or DISCARD */
+	struct buf name;
+	struct resp_bucket bucket;
+	struct resp_level level;
+
+	struct resp_parser parser;
+	struct ilist calls;
+	struct resp_call *barrier; /* the last of `calls`, or NULL */
+	struct resp_tasks tasks;
+	size_t size;        /* bytes that the calls hold; counted in limits.memory */
+	struct buf *output; /* the connection's, while a reply is written straight into it */
+	bool taking;        /* inside resp_session_take */
+	bool closing;       /* no more commands are read; the connection closes after the last reply */
+};
+
+/* The functions of struct conn_stream. */
+struct resp_session *resp_session_new(struct resp_port *port, struct shard *shard, struct conn *c);
+size_t resp_session_take(struct resp_session *s, struct slice input);
+void resp_session_refuse(struct resp_session *s, const char *why);
+void resp_session_free(struct resp_session *s);
+
+/** Restores the settings of a new connection. */
+void resp_session_reset(struct resp_session *s);
+
+/** Sends the replies that are due, and arranges for queued work to be done. Call it after a task has ended. */
+void resp_session_settle(struct resp_session *s);
+
+static inline bool resp_session_is_open(const struct resp_session *s) { return s->conn->state == CONN_OPEN; }
+
+/** The cluster's clock, by which keys expire, in milliseconds since 1970. */
+int64_t resp_session_now_ms(const struct resp_session *s);
+
+#endif

@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/resp/resp_task.h"
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "proto/msg_check.h"
+#include "proto/retry.h"
+#include "replication/replica/ahead.h"
+#include "server/resp/resp_call.h"
+
+static struct resp_task *task_of(struct ilink *link)
+{
+	return link ? container_of(link, struct resp_task, link) : NULL;
+}
+
+static void on_timer(void *data)
+{
+	struct resp_session *s = data;
+	struct resp_tasks *tasks = &s->tasks;
+	usec_t now_us = clock_mono_us();
+	tasks->due_us = USEC_NEVER;
+	for (struct resp_task *task = task_of(ilist_first(&tasks->paused)), *next; task; task = next) {
+		next = task_of(ilist_next(&tasks->paused, &task->link));
+		if (task->due_us > now_us) {
+			tasks->due_us = MIN(tasks->due_us, task->due_us);
+			continue;
+		}
+		ilist_remove(&task->link);
+		ilist_push_back(&tasks->ready, &task->link);
+	}
+	loop_timer_set(&tasks->timer, tasks->due_us);
+	conn_wake(s->conn);
+}
+
+void resp_tasks_init(struct resp_session *s)
+{
+	s->tasks = (struct resp_tasks){.due_us = USEC_NEVER, .reply_size = RESP_REPLY_GUESS_FIRST};
+	ilist_init(&s->tasks.ready);
+	ilist_init(&s->tasks.paused);
+	loop_timer_init(&s->tasks.timer, &s->shard->loop, on_timer, s);
+}
+
+void resp_tasks_release(struct resp_session *s)
+{
+	loop_timer_release(&s->tasks.timer);
+	hmap_release(&s->tasks.last_on_key);
+}
+
+/* Keys with the same hash share a chain, which only costs concurrency. */
+void resp_task_start(struct resp_call *call, struct resp_task *task)
+{
+	struct resp_tasks *tasks = &call->session->tasks;
+	struct hmap_node *last = NULL;
+	task->call = call;
+	task->chained = task->key.size > 0;
+	call->pending++;
+	if (task->chained) {
+		uint64_t hash = hash64(task->key);
+		last = hmap_first_same(&tasks->last_on_key, hash);
+		if (last)
+			hmap_remove(&tasks->last_on_key, last);
+		hmap_add(&tasks->last_on_key, &task->last_on_key, hash);
+	}
+	if (last)
+		container_of(last, struct resp_task, last_on_key)->next_on_key = task;
+	else
+		ilist_push_back(&tasks->ready, &task->link);
+}
+
+static void end_request(struct resp_task *task)
+{
+	if (task->attempts.rid.client != 0)
+		lanes_end(&task->call->session->shared->lanes, task->attempts.rid, task->attempts.in_doubt);
+	task->attempts = (struct resp_attempts){0};
+}
+
+static void end_task(struct resp_task *task)
+{
+	struct resp_tasks *tasks = &task->call->session->tasks;
+	end_request(task);
+	if (task->next_on_key)
+		ilist_push_back(&tasks->ready, &task->next_on_key->link);
+	else if (task->chained)
+		hmap_remove(&tasks->last_on_key, &task->last_on_key);
+	resp_call_task_ended(task->call);
+}
+
+bool resp_task_retry(struct resp_task *task, uint32_t at_least_ms)
+{
+	struct resp_session *s = task->call->session;
+	task->due_us = clock_mono_us() + retry_pause_us(&s->shared->rng, task->attempts.count, at_least_ms);
+	if (task->due_us >= task->attempts.deadline_us || s->shard->draining)
+		return false;
+	ilist_push_back(&s->tasks.paused, &task->link);
+	s->tasks.due_us = MIN(s->tasks.due_us, task->due_us);
+	loop_timer_set(&s->tasks.timer, s->tasks.due_us);
+	return true;
+}
+
+static bool may_retry(const struct resp_attempts *a, const struct msg_result *result)
+{
+	enum retry_safety safety = a->rid.client == 0 ? RETRY_READ : a->strong ? RETRY_FOUND : RETRY_SAME;
+	return result->status == KV_DEADLINE || retry_answer(safety, result->status, result->in_doubt);
+}
+
+static void take_result(struct resp_task *task, const struct msg_result *result)
+{
+	struct resp_call *call = task->call;
+	struct resp_attempts *a = &task->attempts;
+	bool done = status_class(result->status) == STATUS_DONE;
+	bool certain = done || result->update.refusal == REFUSAL_TOO_LARGE;
+	a->in_doubt = !certain && a->rid.client != 0 && (a->in_doubt || result->in_doubt);
+	resp_level_learn(call->session, task, result);
+	if (!done && (call->failed || !may_retry(a, result) || !resp_task_retry(task, result->retry_after_ms)))
+		resp_call_fail_result(call, result, a->in_doubt);
+	else if (done && !call->failed)
+		call->plan->answered(task, result);
+	if (ilink_is_linked(&task->link))
+		return; /* it is paused */
+	if (!task->again) {
+		end_task(task);
+		return;
+	}
+	task->again = false;
+	end_request(task);
+	ilist_push_back(&call->session->tasks.ready, &task->link);
+}
+
+static void on_answered(struct node_waiter *waiter, const struct msg *reply)
+{
+	struct resp_task *task = container_of(waiter, struct resp_task, waiter);
+	struct resp_session *s = task->call->session;
+	KV_ASSERT(s->tasks.in_flight > 0);
+	s->tasks.in_flight--;
+	s->tasks.reply_size = MAX(s->tasks.reply_size - s->tasks.reply_size / 8, reply->result.value.size);
+	take_result(task, &reply->result);
+	resp_session_settle(s);
+}
+
+/** Gives M its deadline and, if it writes, the request ID and time that all its attempts share. */
+static void stamp(struct resp_session *s, struct resp_attempts *a, struct msg *m, usec_t now_us)
+{
+	struct msg_request *r = &m->request;
+	uint64_t left_ms = (a->deadline_us - MIN(a->deadline_us, now_us)) / USEC_PER_MSEC;
+	r->deadline_ms = (uint32_t)MAX(MIN(left_ms, (uint64_t)DEADLINE_DEFAULT_MS * a->count), (uint64_t)1);
+	if (!opcode_has(m->opcode, IS_WRITE))
+		return;
+	if (a->rid.client == 0)
+		a->rid = lanes_take(&s->shared->lanes);
+	if (!a->in_doubt)
+		a->t0 = resp_level_issue_time(s); /* the node's clock may have been the reason for a refusal */
+	a->strong = r->level == LEVEL_STRONG;
+	r->rid = a->rid;
+	r->t0 = a->t0;
+	r->attempt = a->in_doubt ? a->count - 1 : 0;
+}
+
+static void send_request(struct resp_session *s, struct resp_task *task)
+{
+	struct resp_call *call = task->call;
+	struct msg m = {.opcode = call->opcode, .id = 1, .request = call->request};
+	uint8_t token[SESSION_KEY_SIZE];
+	usec_t now_us = clock_mono_us();
+	if (task->attempts.count++ == 0)
+		task->attempts.deadline_us = now_us + RESP_DEADLINE_US;
+	m.request.key = task->key;
+	m.request.value = task->value;
+	if (call->plan->prepare)
+		call->plan->prepare(task, &m);
+	if (opcode_has(m.opcode, IS_OPERATION)) {
+		resp_level_apply(s, &m, token);
+		stamp(s, &task->attempts, &m, now_us);
+	}
+	task->waiter.answered = on_answered;
+	s->tasks.in_flight++;
+	enum kv_status status = msg_check(&m);
+	if (status != KV_OK) {
+		on_answered(&task->waiter, &(struct msg){.result.status = status});
+		return;
+	}
+	if (opcode_has(m.opcode, HAS_KEY))
+		shard_note_request(s->shard, &m);
+	const struct node_origin origin = {.shard = s->shard->index,
+					   .conn = s->conn->handle,
+					   .id = m.id,
+					   .opcode = m.opcode,
+					   .waiter = &task->waiter};
+	shard_route_built(s->shard, &origin, &m, now_us);
+}
+
+/** The task that may run next, or NULL. */
+static struct resp_task *next_task(struct resp_session *s)
+{
+	struct resp_tasks *tasks = &s->tasks;
+	if (ilist_is_empty(&tasks->ready) || !resp_session_is_open(s) || conn_is_backlogged(s->conn) ||
+	    tasks->in_flight >= s->conn->set->config.inflight_max ||
+	    tasks->in_flight * tasks->reply_size >= RESP_WINDOW_SIZE)
+		return NULL;
+	struct resp_task *task = task_of(ilist_first(&tasks->ready));
+	while (task && s->size >= RESP_QUEUE_SIZE_MAX && &task->call->link != ilist_first(&s->calls))
+		task = task_of(ilist_next(&tasks->ready, &task->link));
+	return task;
+}
+
+/** Fetches the memory of the first keys that are about to be sent. */
+static void look_ahead(struct resp_session *s)
+{
+	struct msg_glance glances[AHEAD_MANY];
+	size_t count = 0;
+	for (struct resp_task *task = task_of(ilist_first(&s->tasks.ready));
+	     task && task->chained && count < AHEAD_MANY; task = task_of(ilist_next(&s->tasks.ready, &task->link)))
+		glances[count++] = (struct msg_glance){
+			.key = task->key, .bucket = task->call->request.bucket, .opcode = task->call->opcode};
+	if (count > 1)
+		ahead_many(s->shard->node.core, glances, count);
+}
+
+void resp_tasks_send(struct resp_session *s)
+{
+	uint32_t sent = 0;
+	for (struct resp_task *task; (task = next_task(s)); sent++) {
+		if (sent % AHEAD_MANY == 0)
+			look_ahead(s);
+		ilist_remove(&task->link);
+		if (!task->call->failed) {
+			send_request(s, task);
+			continue;
+		}
+		end_task(task);
+		resp_session_settle(s);
+	}
+}

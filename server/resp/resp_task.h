@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * A task sends requests to the cores, one at a time, for one key of a command or for one part of a walk.
+ *
+ * Order: the tasks of one key form a chain, and each starts when the one before it has ended. Tasks of different keys
+ * run concurrently. Flow control: the number in flight shrinks as replies grow, and while replies pile up behind an
+ * unfinished command only that command's tasks run. Retries: a request is repeated by the rules of proto/retry.h until
+ * RESP_DEADLINE_US. A write keeps its request ID, so it takes effect at most once.
+ *
+ * The call owns its tasks. For the shard's thread.
+ */
+#ifndef KV_SERVER_RESP_TASK_H
+#define KV_SERVER_RESP_TASK_H
+
+#include "base/hmap.h"
+#include "server/shard/node.h"
+
+struct resp_call;
+struct resp_session;
+
+/** The state of one request across its attempts. */
+struct resp_attempts {
+	struct request_id rid; /* zero for a read */
+	hlc_t t0;
+	usec_t deadline_us;
+	uint32_t count;
+	bool strong;
+	bool in_doubt; /* an attempt may have been applied */
+};
+
+struct resp_task {
+	struct resp_call *call;
+	struct slice key, value;
+	struct buf part; /* for the command: this task's part of the reply */
+
+	/* private */
+	struct node_waiter waiter;
+	struct ilink link;
+	struct hmap_node last_on_key;
+	struct resp_task *next_on_key;
+	bool chained, again;
+	usec_t due_us; /* while paused */
+	struct resp_attempts attempts;
+};
+
+/** The tasks of one session. */
+struct resp_tasks {
+	struct ilist ready, paused;
+	struct hmap last_on_key;
+	struct loop_timer timer;
+	usec_t due_us;
+	uint32_t in_flight;
+	size_t reply_size; /* expected of the next reply */
+};
+
+void resp_tasks_init(struct resp_session *s);
+void resp_tasks_release(struct resp_session *s);
+
+/** Sends the requests of the tasks that may run. Not from inside a reply. */
+void resp_tasks_send(struct resp_session *s);
+
+/** Queues TASK, which is zeroed but for its key and value. With a key it waits for the key's earlier tasks. */
+void resp_task_start(struct resp_call *call, struct resp_task *task);
+
+/** From resp_plan.answered: the task goes on with another request. */
+static inline void resp_task_again(struct resp_task *task) { task->again = true; }
+
+/** From resp_plan.answered: repeats the request after a pause. False if its deadline has passed. */
+MUST_USE bool resp_task_retry(struct resp_task *task, uint32_t at_least_ms);
+
+#endif

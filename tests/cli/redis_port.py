@@ -1,0 +1,157 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Redis port where it cannot be compared with redis-server: pipelines, cursors, levels, failures and bad input.
+
+usage: redis_port.py KVCTL KVD      (TAP on stdout)
+"""
+
+import contextlib
+import os
+import socket
+import ssl
+import sys
+
+from cluster import Cluster, contains, equal, run_tests
+from resp import Connection, addresses, encode
+from tls import Encrypted
+
+
+def connect(c, node=0):
+    return Connection(addresses(c)[node])
+
+
+def kvctl_sees_the_same_bytes(c):
+    with connect(c) as r:
+        equal(r.pipeline([['SELECT', 7], ['SET', 'same', b'a\x00\r\n']]), ['+OK', '+OK'])
+        equal(c.must('get', 'same', '--bucket', '7', '-c', 'strong'), b'a\x00\r\n')
+        equal(r.pipeline([['SELECT', 0], ['GET', 'same']]), ['+OK', '$-1'])
+
+
+def the_first_commands_create_the_bucket_of_database_0(c):
+    with contextlib.ExitStack() as stack:
+        nodes = [stack.enter_context(connect(c, i % 3)) for i in range(9)]
+        for r in nodes:
+            r.socket.sendall(encode('INCR', 'first'))
+        equal(sorted(r.read() for r in nodes), [f':{i}' for i in range(1, 10)])
+        equal(nodes[0].pipeline([['SELECT', 'redis'], ['GET', 'first']]), ['+OK', b'9'])
+        contains(nodes[0]('SELECT', 'nowhere'), "no bucket is named 'nowhere'")
+    equal(c.run('get', 'first', '-c', 'strong')[0], 3)
+
+
+def a_pipeline_keeps_the_order_of_each_key_and_of_the_replies(c):
+    with connect(c) as r:
+        replies = r.pipeline([['INCR', f'order{i % 7}'] for i in range(700)])
+        equal(replies, [f':{i // 7 + 1}' for i in range(700)])
+
+
+def inline_commands_run_and_are_answered_after_the_client_stops_sending(c):
+    with connect(c) as r:
+        r.socket.sendall(b'SET "in line" \'a b\'\r\n\r\nAPPEND "in\\x20line" "\\n"\nGET "in line"\r\n')
+        r.socket.shutdown(socket.SHUT_WR)
+        equal([r.read() for _ in range(4)], ['+OK', ':4', b'a b\n', None])
+
+
+def any_node_continues_a_cursor(c):
+    keys = sorted([b'scan%d' % i for i in range(400)] + [b'{tag}%d' % i for i in range(200)])
+    with contextlib.ExitStack() as stack:
+        nodes = [stack.enter_context(connect(c, i)) for i in range(3)]
+        equal([r('SELECT', 20) for r in nodes], ['+OK'] * 3)
+        equal(nodes[0]('KV.CONSISTENCY', 'eventual', 'all'), '+OK')
+        equal(nodes[0]('MSET', *[word for key in keys for word in (key, 1)]), '+OK')
+        cursor, found, pages = b'0', [], 0
+        while cursor != b'0' or pages == 0:
+            cursor, page = nodes[pages % 3]('SCAN', cursor, 'COUNT', 25)
+            found, pages = found + page, pages + 1
+        equal(sorted(found), keys)
+        equal(pages > 10, True)
+        equal(nodes[1].pipeline([['DBSIZE'], ['FLUSHDB'], ['EXISTS', *keys]]), [':600', '+OK', ':0'])
+
+
+def every_level_reads_what_all_replicas_have(c):
+    with connect(c) as r:
+        equal(r('KV.CONSISTENCY'), b'strong')
+        for level in ('session all', 'bounded 5000 all', 'eventual all'):
+            equal(r.pipeline([['SELECT', 21], ['KV.CONSISTENCY', *level.split()], ['KV.CONSISTENCY'],
+                              ['SET', 'level', level], ['GET', 'level'], ['WAIT', 2, 0]]),
+                  ['+OK', '+OK', level.encode(), '+OK', level.encode(), ':2'])
+        for wrong in ('bounded', 'bounded 0', 'strong all', 'eventual two', 'quick'):
+            contains(r('KV.CONSISTENCY', *wrong.split()), '-ERR syntax error; expected')
+
+
+def what_is_not_supported_is_refused_and_changes_nothing(c):
+    with connect(c) as r:
+        contains(r('LPUSH', 'no', 1), 'not lists')
+        replies = r.pipeline([['MULTI'], ['SET', 'no', 1], ['EXEC'], ['MSET', 'no', 1, '', 2],
+                              ['SET', 'no', b'x' * (2**20 + 1)], ['GET', 'no']])
+        codes = [reply.split()[0] for reply in replies]
+        equal(codes, ['+OK', '-ERR', '-EXECABORT', '-ERR', '-ERR', '$-1'])
+
+
+def a_malformed_stream_gets_an_error_after_the_earlier_replies(c):
+    for bad, why in [(b'GET / HTTP/1.1\r\nHost: x\r\n\r\n', 'not HTTP'),
+                     (b'*65537\r\n', 'invalid multibulk length'),
+                     (b'*1\r\n$16777217\r\n', 'invalid bulk length'), (b'*1\r\n:1\r\n', "expected '$', got ':'"),
+                     (b'*1\r\n$1\r\nabc', 'expected CRLF'), (b'GET "a\r\n', 'unbalanced quotes'),
+                     (b'x' * 70000, 'too big inline request'), (b'\x16\x03\x01', 'binary data')]:
+        with connect(c) as r:
+            r.socket.sendall(encode('GET', 'never') + bad + encode('SET', 'never', 1))
+            equal(r.read(), '$-1')
+            contains(r.read(), why)
+            equal(r.read(), None)
+
+
+def replies_beyond_the_output_limit_arrive_if_they_are_read(c):
+    value = os.urandom(1 << 20)
+    with connect(c) as r:
+        equal(r('MSET', *[w for i in range(8) for w in (f'large{i}', value)]), '+OK')
+        r.socket.sendall(b''.join(encode('GET', f'large{i % 8}') for i in range(64)))
+        equal(all(r.read() == value for _ in range(64)), True)
+        contains(r('MGET', *['large0'] * 17), 'get fewer keys')
+        r.socket.sendall(b''.join(encode('GET', f'large{i % 8}') for i in range(64)))
+    with connect(c) as r:
+        equal(r('PING'), '+PONG')
+
+
+def the_documented_commands_are_those_of_the_port(c):
+    with open(os.path.join(os.path.dirname(__file__), '../../docs/redis.md'), encoding='utf-8') as file:
+        table = file.read().split('## Commands')[1].split('## Limits')[0]
+    cells = [line.split('|')[1] for line in table.splitlines() if line.startswith('| `')]
+    names = [word.strip('`') for cell in cells for word in cell.split()]
+    with connect(c) as r:
+        equal(sorted(names), sorted(name.decode().upper() for name in r('COMMAND', 'LIST')))
+
+
+def increments_count_once_while_a_node_dies(c):
+    with connect(c) as r:
+        r.socket.sendall(b''.join(encode('INCR', f'once{i % 20}') for i in range(1000)))
+        c.kill('n3')
+        equal([r.read() for _ in range(1000)], [f':{i // 20 + 1}' for i in range(1000)])
+
+
+def the_port_uses_the_certificates_of_the_node(c):
+    with Encrypted(c.kvctl, c.environment['KVD'], nodes=1) as e:
+        context = ssl.create_default_context(cafile=e.path('ca.pem'))
+        context.load_cert_chain(e.path('all.pem'), e.path('all.key'))
+        with Connection(addresses(e)[0], context) as r:
+            equal(r.pipeline([['SET', 'k', 'v'], ['GET', 'k']]), ['+OK', b'v'])
+        with connect(e) as r:
+            contains(r('GET', 'k'), '-ERR this address requires TLS')
+
+
+TESTS = [the_first_commands_create_the_bucket_of_database_0,
+         kvctl_sees_the_same_bytes, a_pipeline_keeps_the_order_of_each_key_and_of_the_replies,
+         inline_commands_run_and_are_answered_after_the_client_stops_sending, any_node_continues_a_cursor,
+         every_level_reads_what_all_replicas_have, what_is_not_supported_is_refused_and_changes_nothing,
+         a_malformed_stream_gets_an_error_after_the_earlier_replies,
+         replies_beyond_the_output_limit_arrive_if_they_are_read, the_documented_commands_are_those_of_the_port,
+         increments_count_once_while_a_node_dies, the_port_uses_the_certificates_of_the_node]
+
+
+def main(kvctl, kvd):
+    cluster = Cluster(kvctl, kvd)
+    cluster.environment['KVD_SHARDS'] = '2'  # requests and replies cross between shards
+    with cluster:
+        return run_tests(TESTS, cluster)
+
+
+if __name__ == '__main__':
+    sys.exit(main(*sys.argv[1:]))

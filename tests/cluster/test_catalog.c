@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The catalog on real nodes: changes reach every node, survive restarts, and follow the cluster's membership. */
+#include "tests/cluster/harness.h"
+
+#include <kv/catalog.h>
+
+#include "tests/cluster/change.h"
+
+enum { ALL = KV_CATALOG_BUCKETS | KV_CATALOG_USERS | KV_CATALOG_ROLES, USERS = 70, CALL_MS = 20000 };
+
+#define MUST(call)                                                                                                 \
+	do {                                                                                                       \
+		if ((call) != KV_OK)                                                                               \
+			fail_msg("%s: %s", #call, err.message);                                                    \
+	} while (0)
+
+static struct kv_error err;
+
+/** What node INDEX itself serves by. Asked on a bare connection, since the library may choose any node. */
+static uint64_t version_at(struct cluster *c, unsigned index)
+{
+	struct wire w;
+	cluster_connect(&w, c->nodes[index].client);
+	struct msg list = {.opcode = OP_CATALOG_LIST, .catalog_list.section = CATALOG_BUCKETS}, reply;
+	assert_int_equal(wire_hello(&w, HELLO_CLIENT), KV_OK);
+	assert_true(wire_call(&w, &list, &reply));
+	assert_int_equal(reply.catalog_list.status, KV_OK);
+	uint64_t version = reply.catalog_list.version;
+	wire_close(&w);
+	return version;
+}
+
+static void a_change_is_everywhere_when_it_returns(void **state)
+{
+	struct cluster *c = cluster_new(&(struct cluster_options){.shards = 2});
+	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
+	struct kv_catalog *catalog;
+	uint32_t number;
+	policy.ttl_ms = 5000;
+	MUST(kv_bucket_create(c->client, "orders", &policy, CALL_MS, &number, &err));
+	for (unsigned i = 0; i < 3; i++)
+		assert_int_equal(version_at(c, i), 1);
+	assert_int_equal(kv_bucket_create(c->client, "orders", NULL, CALL_MS, NULL, &err), KV_CONDITION_FAILED);
+	assert_int_equal(kv_bucket_create(c->client, "7up", NULL, CALL_MS, NULL, &err), KV_INVALID);
+	assert_int_equal(kv_auth_set(c->client, true, CALL_MS, &err), KV_REFUSED);
+	MUST(kv_role_add(c->client, "reader", CALL_MS, &err));
+	MUST(kv_role_grant(c->client, "reader", KV_ACCESS_READ, "orders", kv_slice_str("eu/"), CALL_MS, &err));
+	MUST(kv_user_import(c->client, "ann", "a-hash", CALL_MS, &err));
+	MUST(kv_user_grant(c->client, "ann", "reader", CALL_MS, &err));
+	MUST(kv_role_add(c->client, "auditor", CALL_MS, &err));
+
+	MUST(kv_catalog_get(c->client, ALL, NULL, CALL_MS, &catalog, &err));
+	assert_int_equal(catalog->bucket_count, 1);
+	assert_int_equal(catalog->buckets[0].number, number);
+	assert_int_equal(catalog->buckets[0].policy->ttl_ms, 5000);
+	assert_int_equal(catalog->user_count, 1);
+	assert_true(catalog->users[0].has_password);
+	assert_string_equal(catalog->users[0].roles[0], "reader");
+	assert_int_equal(catalog->role_count, 2);
+	assert_string_equal(catalog->roles[1].grants[0].bucket, "orders");
+	kv_catalog_free(catalog);
+
+	MUST(kv_bucket_drop(c->client, "orders", number, CALL_MS, &err));
+	assert_int_equal(kv_bucket_adopt(c->client, "again", number, NULL, CALL_MS, &err), KV_CONDITION_FAILED);
+	MUST(kv_catalog_get(c->client, ALL, "reader", CALL_MS, &catalog, &err));
+	assert_int_equal(catalog->role_count, 1);
+	assert_int_equal(catalog->roles[0].grant_count, 0);
+	kv_catalog_free(catalog);
+}
+
+static void nodes_that_return_or_join_have_it_before_they_serve(void **state)
+{
+	struct cluster *c = cluster_new(&(struct cluster_options){.partitions = 16});
+	process_kill(&c->nodes[2]);
+	for (unsigned i = 0; i < USERS; i++) {
+		char name[16];
+		snprintf(name, sizeof name, "user%u", i);
+		MUST(kv_user_import(c->client, name, "a-hash", CALL_MS, &err));
+	}
+	cluster_restart(c, 2);
+	assert_int_equal(version_at(c, 2), USERS);
+
+	unsigned added = change_add(c, CHANGE_NOBODY);
+	change_commit(c);
+	change_await_done(c);
+	cluster_await_ready(c, added);
+	assert_int_equal(version_at(c, added), USERS);
+
+	for (unsigned i = 0; i < c->count; i++)
+		process_kill(&c->nodes[i]);
+	cluster_restart(c, 0); /* alone, from its image and the changes after it */
+	assert_int_equal(version_at(c, 0), USERS);
+}
+
+int main(int argc, char **argv)
+{
+	static const struct CMUnitTest tests[] = {
+		harness_test(a_change_is_everywhere_when_it_returns),
+		harness_test(nodes_that_return_or_join_have_it_before_they_serve),
+	};
+	return harness_run(argc, argv, "catalog", tests);
+}
