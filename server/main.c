@@ -41,7 +41,7 @@ struct options {
 	struct recovery_order recovery;
 	bool read_backup;
 	bool salvage;
-	bool fences;
+	enum backup_output output;
 	const char *key_files; /* of --read-backup and --salvage */
 	bool encrypt, decrypt;
 	const char *old_key_file; /* of --rotate-key */
@@ -54,7 +54,7 @@ static const char usage[] =
 	"       kvd --dev [--config FILE]\n"
 	"       kvd --config FILE --unsafe-recover --survivors LIST --cluster NAME [--yes]\n"
 	"       kvd --config FILE --encrypt | --decrypt | --rotate-key OLD_KEY_FILE\n"
-	"       kvd --read-backup DIR... [--fences] [--yes] [--encryption-key-file LIST]\n"
+	"       kvd --read-backup DIR... [--fences | --catalog] [--yes] [--encryption-key-file LIST]\n"
 	"       kvd --salvage DATA_DIR BACKUP_DIR [--encryption-key-file FILE]\n\n"
 	"Run one node of a kvd cluster. SIGTERM or SIGINT stops it after requests in flight finish.\n"
 	"SIGHUP reloads the settings that can change at run time.\n\n"
@@ -74,6 +74,7 @@ static const char usage[] =
 	"  --read-backup       merge the backup directories of several nodes and print the values for kvctl load.\n"
 	"                      With --yes, continue even if a partition lacks a quorum of replicas among them\n"
 	"  --fences            with --read-backup, also print fencing tokens, as tombstones for deleted keys\n"
+	"  --catalog           with --read-backup, print the buckets, roles and users instead of the values\n"
 	"  --salvage           copy the intact data of a stopped node's damaged DATA_DIR to a new backup, BACKUP_DIR\n"
 	"  --encryption-key-file LIST\n"
 	"                      key files for encrypted data, separated by commas\n\n"
@@ -131,6 +132,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		OPT_CLUSTER,
 		OPT_YES,
 		OPT_FENCES,
+		OPT_CATALOG,
 		OPT_VERSION,
 		OPT_SALVAGE,
 		OPT_KEY_FILES,
@@ -151,6 +153,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		{"yes", no_argument, NULL, OPT_YES},
 		{"read-backup", no_argument, NULL, OPT_BACKUP},
 		{"fences", no_argument, NULL, OPT_FENCES},
+		{"catalog", no_argument, NULL, OPT_CATALOG},
 		{"salvage", no_argument, NULL, OPT_SALVAGE},
 		{"encryption-key-file", required_argument, NULL, OPT_KEY_FILES},
 		{"encrypt", no_argument, NULL, OPT_ENCRYPT},
@@ -183,7 +186,8 @@ static int parse_options(int argc, char **argv, struct options *ret)
 			ret->recovery.cluster = optarg;
 			break;
 		case OPT_FENCES:
-			ret->fences = true;
+		case OPT_CATALOG:
+			ret->output = option == OPT_FENCES ? BACKUP_FENCES : BACKUP_CATALOG;
 			break;
 		case OPT_YES:
 			ret->recovery.confirmed = true;
@@ -232,8 +236,9 @@ static int parse_options(int argc, char **argv, struct options *ret)
 	}
 	if (ret->read_backup && ret->backup_count > 0)
 		return -1;
-	if (ret->fences && !ret->read_backup) {
-		fputs("kvd: --fences needs --read-backup\nTry kvd --help.\n", stderr);
+	if (ret->output != BACKUP_VALUES && !ret->read_backup) {
+		fprintf(stderr, "kvd: %s needs --read-backup\nTry kvd --help.\n",
+			ret->output == BACKUP_FENCES ? "--fences" : "--catalog");
 		return EXIT_USAGE;
 	}
 	if (ret->read_backup) {
@@ -363,7 +368,7 @@ int main(int argc, char **argv)
 		return salvage_run(options.backups[0], options.backups[1], key_files);
 	if (options.read_backup)
 		return backup_read_run(options.backups, (size_t)options.backup_count, options.recovery.confirmed,
-				       options.fences, key_files);
+				       options.output, key_files);
 	char path[64];
 	const char *temporary = options.dev && !options.check_only ? dev_directory(path) : NULL;
 	CLEANUP(config_release) struct config config = {0};

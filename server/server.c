@@ -346,6 +346,7 @@ void server_start(struct server *s, bool form)
 		 L_U64("epoch", s->in_cluster ? s->map.epoch : 0));
 	if (form && !s->in_cluster)
 		form_alone(s);
+	admin_reset_start(s);
 }
 
 /** Tells the service manager that the loops turn, if it is time to. */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cli/admin/commands.h"
+#include "cli/admin/restore_catalog.h"
 #include "cli/data/commands.h"
 #include "cli/dev/dev_node.h"
 #include "common/backup_dir.h"
@@ -14,7 +15,7 @@
 enum { EXIT_DAMAGED = 10, EXIT_REFUSED = 11 };
 
 /** Starts kvd --read-backup with the directories. *ret_fd is what it writes. -1 after an error, which was told. */
-static pid_t start_reader(struct ctl *ctl, const char *kvd, int *ret_fd)
+static pid_t start_reader(struct ctl *ctl, const char *kvd, const char *what, int *ret_fd)
 {
 	int ends[2];
 	pid_t child = -1;
@@ -22,7 +23,7 @@ static pid_t start_reader(struct ctl *ctl, const char *kvd, int *ret_fd)
 	CLEANUP(free_ptr) const char **arguments = xcalloc((size_t)ctl->operand_count + 8, sizeof *arguments);
 	arguments[count++] = "kvd";
 	arguments[count++] = "--read-backup";
-	arguments[count++] = "--fences";
+	arguments[count++] = what;
 	if (ctl->args.yes)
 		arguments[count++] = "--yes";
 	if (ctl->args.encryption_key_files) {
@@ -73,12 +74,36 @@ static int check_cluster(struct ctl *ctl)
 	return EXIT_REFUSED;
 }
 
+/** Closes FD, by which the reader ends after an interruption, and returns its exit code. */
+static int end_reader(pid_t reader, int fd)
+{
+	int ended = 0;
+	close(fd);
+	while (waitpid(reader, &ended, 0) < 0 && errno == EINTR)
+		continue;
+	return WIFEXITED(ended) ? WEXITSTATUS(ended) : 1;
+}
+
+static int restore_entries(struct ctl *ctl, const char *kvd)
+{
+	int fd;
+	pid_t reader = start_reader(ctl, kvd, "--catalog", &fd);
+	if (reader < 0)
+		return 1;
+	int code = restore_catalog(ctl, fd);
+	int read_code = end_reader(reader, fd);
+	if (code != 0 || read_code != 0)
+		ctl_say(ctl,
+			"the keys are restored, but not all buckets, users and roles; fix the cause and run it again");
+	return code != 0 ? code : read_code;
+}
+
 int cmd_backup_restore(struct ctl *ctl)
 {
 	char kvd[DEV_PATH_SIZE];
 	struct error why;
 	struct kv_options options;
-	int fd, ended = 0;
+	int fd;
 	if (!ctl_write_options(ctl, /* strong_only= */ true, &options))
 		return 2;
 	options.if_absent = true; /* run again, it undoes nothing that was written meanwhile */
@@ -91,17 +116,14 @@ int cmd_backup_restore(struct ctl *ctl)
 	int code = check_cluster(ctl);
 	if (code != 0)
 		return code;
-	pid_t reader = start_reader(ctl, kvd, &fd);
+	pid_t reader = start_reader(ctl, kvd, "--fences", &fd);
 	if (reader < 0)
 		return 1;
 	ctl->args.format = ROWS_JSONL;
 	code = ctl_load(ctl, fd, NULL, &options);
-	close(fd); /* after an interruption the reader ends by it */
-	while (waitpid(reader, &ended, 0) < 0 && errno == EINTR)
-		continue;
-	int read_code = WIFEXITED(ended) ? WEXITSTATUS(ended) : 1;
+	int read_code = end_reader(reader, fd);
 	if (code == 0 && read_code == 0)
-		return 0;
+		return restore_entries(ctl, kvd);
 	if (read_code == EXIT_REFUSED)
 		ctl_say(ctl, "the restore was refused for the reason above; nothing was restored");
 	else if (read_code == EXIT_DAMAGED)

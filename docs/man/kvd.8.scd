@@ -14,7 +14,7 @@ kvd - node of a replicated key-value store
 
 *kvd* *--config* _FILE_ *--encrypt* | *--decrypt* | *--rotate-key* _OLD_KEY_FILE_
 
-*kvd* *--read-backup* _DIR_... [*--fences*] [*--yes*] [*--encryption-key-file* _LIST_]
+*kvd* *--read-backup* _DIR_... [*--fences* | *--catalog*] [*--yes*] [*--encryption-key-file* _LIST_]
 
 *kvd* *--salvage* _DATA_DIR_ _BACKUP_DIR_ [*--encryption-key-file* _FILE_]
 
@@ -59,6 +59,10 @@ you form a cluster with it (*kvctl cluster init*) or add it to one (*kvctl node 
 *--fences*
 	With *--read-backup*, also print fencing tokens, which a restore needs. A deleted or expired key that has a token is
 	printed as a tombstone.
+
+*--catalog*
+	With *--read-backup*, print the named buckets, roles and users as JSON lines instead of the values. The output includes
+	password hashes.
 
 *--salvage*
 	Copy the intact data from the damaged _DATA_DIR_ of a stopped node into a new backup, _BACKUP_DIR_, for *kvctl backup restore*.

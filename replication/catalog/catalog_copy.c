@@ -151,7 +151,7 @@ void catalog_copy_loaded(struct node_core *core, bool found, struct slice value)
 {
 	struct catalog_copy *s = core->catalog_copy;
 	struct slice row = found ? value : slice_of(NULL, 0);
-	KV_ASSERT(s->load == CATALOG_READS_IMAGE || s->load == CATALOG_READS_LOG);
+	KV_ASSERT(s->load == (s->newest ? CATALOG_READS_LOG : CATALOG_READS_IMAGE));
 	const struct catalog *c = s->newest ? catalog_replay(s->newest, row)
 				  : found   ? catalog_decode(row)
 					    : catalog_empty();
@@ -161,7 +161,7 @@ void catalog_copy_loaded(struct node_core *core, bool found, struct slice value)
 			"the stored catalog of buckets and users is damaged; replace this node with an empty one");
 		return;
 	}
-	if (s->load == CATALOG_READS_IMAGE) {
+	if (!s->newest) {
 		struct disk_key key = row_key(CATALOG_LOG_ROW);
 		s->newest = c;
 		s->load = CATALOG_READS_LOG;

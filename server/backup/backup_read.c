@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "common/backup_dir.h"
+#include "server/backup/backup_catalog.h"
 #include "server/backup/backup_merge.h"
 #include "storage/store_rocks.h"
 
@@ -18,7 +19,8 @@ struct reading {
 	struct backup_info *infos;
 	struct buf out;
 	uint64_t values;
-	bool fences;
+	bool fences, only_catalog;
+	const struct catalog *catalog;
 	struct master_keys keys;
 };
 
@@ -60,7 +62,7 @@ static enum kv_status open_source(struct reading *r, size_t i, struct error *err
 					    .read_only = true,
 					    .keys = &r->keys,
 					    .accept_unencrypted = true};
-	enum kv_status status = backup_dir_check(s->name, NULL, err);
+	enum kv_status status = r->only_catalog ? KV_OK : backup_dir_check(s->name, NULL, err);
 	if (status == KV_OK)
 		status = store_rocks_open(&config, &s->store, err);
 	return status == KV_OK ? backup_source_open(s, err) : status;
@@ -103,7 +105,8 @@ static enum kv_status check_majorities(const struct reading *r, bool incomplete,
 
 static bool flush(struct reading *r)
 {
-	bool written = fwrite(r->out.data, 1, r->out.size, stdout) == r->out.size && fflush(stdout) == 0;
+	bool written = (r->out.size == 0 || fwrite(r->out.data, 1, r->out.size, stdout) == r->out.size) &&
+		       fflush(stdout) == 0;
 	buf_clear(&r->out);
 	return written;
 }
@@ -124,7 +127,7 @@ static void write_fence(struct jsonw *w, uint64_t fence)
 static bool write_value(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms)
 {
 	struct reading *r = arg;
-	if (record->tombstone && !r->fences)
+	if ((record->tombstone && !r->fences) || catalog_is_dropped(r->catalog, key->bucket))
 		return true;
 	struct jsonw w = JSONW_INIT(&r->out);
 	jsonw_object(&w, NULL);
@@ -149,18 +152,24 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 {
 	enum kv_status status = open_all(r, paths, err);
 	if (status == KV_OK)
+		status = backup_catalog_load(r->sources, r->count, &r->catalog, err);
+	if (status == KV_OK && r->only_catalog)
+		backup_catalog_write(r->catalog, &r->out);
+	else if (status == KV_OK)
 		status = check_majorities(r, incomplete, err);
-	if (status == KV_OK)
+	if (status == KV_OK && !r->only_catalog)
 		status = backup_merge(r->sources, r->count, wall_ms, write_value, r, err);
 	if (status == KV_CLOSED || (status == KV_OK && !flush(r)))
 		return error_set(err, KV_IO, "cannot write to standard output: %s", strerror(errno));
 	return status;
 }
 
-int backup_read_run(char *const *paths, size_t count, bool incomplete, bool fences, const char *key_files)
+int backup_read_run(char *const *paths, size_t count, bool incomplete, enum backup_output output,
+		    const char *key_files)
 {
 	struct error err;
-	struct reading r = {.count = count, .fences = fences};
+	struct reading r = {
+		.count = count, .fences = output == BACKUP_FENCES, .only_catalog = output == BACKUP_CATALOG};
 	r.sources = xcalloc(count, sizeof *r.sources);
 	r.infos = xcalloc(count, sizeof *r.infos);
 	raise_descriptor_limit();
@@ -172,10 +181,11 @@ int backup_read_run(char *const *paths, size_t count, bool incomplete, bool fenc
 		backup_source_release(&r.sources[i]);
 		store_close(r.sources[i].store);
 	}
-	if (status == KV_OK)
+	catalog_unref(r.catalog);
+	if (status == KV_OK && !r.only_catalog)
 		fprintf(stderr, "kvd: read %llu values of backup \"%s\" (nodes: %zu)\n",
 			(unsigned long long)r.values, r.infos[0].name, count);
-	else
+	else if (status != KV_OK)
 		fprintf(stderr, "kvd: %s\n", err.message);
 	free(r.sources);
 	free(r.infos);

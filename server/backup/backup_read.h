@@ -7,12 +7,19 @@
 
 #include "base/base.h"
 
+enum backup_output {
+	BACKUP_VALUES,
+	BACKUP_FENCES,  /* also fencing tokens, and a tombstone for each deleted key that has one */
+	BACKUP_CATALOG, /* only buckets, roles and users; the other files are not checked */
+};
+
 /**
  * Checks all files of the directories, which are parts of one backup, then writes every value that they hold together. INCOMPLETE: also where no
- * majority of a partition's replicas is among them. FENCES: also fencing tokens, and a tombstone for each deleted key that has one.
+ * majority of a partition's replicas is among them. Keys of dropped buckets are left out.
  * KEY_FILES (may be NULL) names the keys of encrypted parts, separated by commas.
  * Returns the process's exit code: 10 if a file is damaged, 11 if it refuses.
  */
-int backup_read_run(char *const *paths, size_t count, bool incomplete, bool fences, const char *key_files);
+int backup_read_run(char *const *paths, size_t count, bool incomplete, enum backup_output output,
+		    const char *key_files);
 
 #endif

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
+  'backup_catalog.c',
   'backup_merge.c',
   'backup_read.c',
   'backups.c',

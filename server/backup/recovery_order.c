@@ -5,6 +5,7 @@
 #include "common/backup_dir.h"
 #include "proto/codec.h"
 #include "server/backup/recovery.h"
+#include "server/disk/catalog_store.h"
 #include "server/disk/identity.h"
 #include "server/disk/map_store.h"
 #include "server/sys/files.h"
@@ -132,6 +133,8 @@ static enum kv_status carry_out(const struct config *config, const struct recove
 		status = check_cluster(&map, order->cluster, err);
 	if (status == KV_OK)
 		status = recovery_make(&map, &identity.node, survivors, count, &recovery, err);
+	if (status == KV_OK && recovery.survivors == 1)
+		status = catalog_store_fit_map(store, &recovery.map, err);
 	if (status != KV_OK)
 		return status;
 	describe(&map, &recovery, &text);

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
+  'catalog_store.c',
   'commit.c',
   'diskkey.c',
   'fatal.c',

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
+  'admin_reset.c',
   'dispatch.c',
   'doors.c',
   'node.c',

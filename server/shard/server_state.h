@@ -15,6 +15,7 @@
 #include "server/disk/lives.h"
 #include "server/link/pages.h"
 #include "server/meter/map_log.h"
+#include "server/shard/admin_reset.h"
 #include "server/shard/doors.h"
 #include "server/shard/upkeep.h"
 #include "server/sys/budget.h"
@@ -48,6 +49,7 @@ struct server {
 	struct map_desc map;
 	struct map_log map_log; /* private to shard 0's thread once it runs */
 	struct join join;
+	struct admin_reset admin_reset; /* private to shard 0's thread once it is submitted */
 	usec_t started_us;
 	_Atomic uint64_t connections_wanted; /* by the configuration in force */
 	_Atomic uint64_t connections_max; /* of clients; config's, or less if the system gives fewer descriptors */

@@ -194,7 +194,9 @@ static void take_own_answer(struct shard *s, const struct msg *msg)
 		keep_answer(s, msg->opcode == OP_REPAIR ? SHARD_REPAIR : SHARD_MOVES, msg);
 		return;
 	}
-	if (msg->result.status == KV_OK)
+	if (msg->opcode == OP_CATALOG_CHANGE)
+		admin_reset_answered(s->server, &msg->result);
+	else if (msg->result.status == KV_OK)
 		log_info("request.done", L_STR("opcode", opcode_name(msg->opcode)));
 	else
 		server_fail(s->server, msg->result.status, msg->result.message);

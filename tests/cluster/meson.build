@@ -31,7 +31,7 @@ example_args = [meson.project_source_root(), meson.project_build_root(), cc.cmd_
 
 cluster_tests = {
   'bad_input': [],
-  'catalog': [],
+  'catalog': [kvctl],
   'chaos': [],
   'clock_jump': [],
   'deletes': [],

@@ -3,6 +3,10 @@
 #include "tests/cluster/harness.h"
 
 #include <kv/catalog.h>
+#include <spawn.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "tests/cluster/change.h"
 
@@ -92,11 +96,97 @@ static void nodes_that_return_or_join_have_it_before_they_serve(void **state)
 	assert_int_equal(version_at(c, 0), USERS);
 }
 
+/** Runs kvctl against C and fails the test unless it succeeds. */
+static void backup(struct cluster *c, const char *verb, const char *operand)
+{
+	const char *argv[] = {harness_argument(1), "backup", verb, operand, "--endpoints", c->endpoints, NULL};
+	pid_t child;
+	int ended;
+	posix_spawn_file_actions_t actions;
+	posix_spawn_file_actions_init(&actions);
+	posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO);
+	setenv("KVD", harness_kvd(), 1);
+	assert_int_equal(posix_spawn(&child, argv[0], &actions, NULL, (char *const *)(uintptr_t)argv, environ), 0);
+	posix_spawn_file_actions_destroy(&actions);
+	assert_int_equal(waitpid(child, &ended, 0), child);
+	assert_int_equal(ended, 0);
+}
+
+static enum kv_status use_key(struct cluster *c, uint32_t bucket, bool put)
+{
+	struct kv_options options = KV_OPTIONS_INIT;
+	options.bucket = bucket;
+	options.level = KV_LEVEL_STRONG;
+	options.if_present = !put;
+	return kv_put(c->client, &options, kv_slice_str("key"), kv_slice_str("value"), NULL, &err);
+}
+
+static void a_restore_brings_it_back(void **state)
+{
+	const struct cluster_options options = {.nodes = 1, .partitions = 16};
+	struct cluster *c = cluster_new(&options);
+	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
+	struct kv_catalog *catalog;
+	uint32_t kept, dropped;
+	char path[512];
+	policy.quota_bytes = 1 << 20;
+	MUST(kv_bucket_create(c->client, "kept", &policy, CALL_MS, &kept, &err));
+	MUST(kv_bucket_create(c->client, "dropped", NULL, CALL_MS, &dropped, &err));
+	MUST(use_key(c, kept, true));
+	MUST(use_key(c, dropped, true));
+	MUST(kv_bucket_drop(c->client, "dropped", 0, CALL_MS, &err));
+	MUST(kv_role_add(c->client, "reader", CALL_MS, &err));
+	MUST(kv_role_grant(c->client, "reader", KV_ACCESS_READ, "kept", kv_slice_str("\xff/"), CALL_MS, &err));
+	MUST(kv_user_import(c->client, "ann", "a-hash", CALL_MS, &err));
+	MUST(kv_user_grant(c->client, "ann", "reader", CALL_MS, &err));
+	backup(c, "create", "one");
+	snprintf(path, sizeof path, "%s/backups/one", c->nodes[0].data_dir);
+
+	struct cluster *fresh = cluster_new(&options);
+	backup(fresh, "restore", path);
+	backup(fresh, "restore", path);
+	MUST(use_key(fresh, kept, false));
+	assert_int_equal(use_key(fresh, dropped, false), KV_CONDITION_FAILED);
+	MUST(kv_catalog_get(fresh->client, ALL, NULL, CALL_MS, &catalog, &err));
+	assert_int_equal(catalog->bucket_count, 1);
+	assert_int_equal(catalog->buckets[0].number, kept);
+	assert_int_equal(catalog->buckets[0].policy->quota_bytes, 1 << 20);
+	assert_true(catalog->users[0].has_password);
+	assert_string_equal(catalog->users[0].roles[0], "reader");
+	assert_memory_equal(catalog->roles[0].grants[0].prefix.data, "\xff/", 2);
+	kv_catalog_free(catalog);
+}
+
+static bool is_gone(void *path) { return access(path, F_OK) != 0; }
+
+static void a_file_in_the_data_directory_makes_an_admin(void **state)
+{
+	struct cluster *c = cluster_new(&(struct cluster_options){.nodes = 1, .partitions = 16});
+	struct kv_catalog *catalog;
+	char path[512];
+	snprintf(path, sizeof path, "%s/reset-admin", c->nodes[0].data_dir);
+	process_kill(&c->nodes[0]);
+	FILE *file = fopen(path, "w");
+	assert_non_null(file);
+	fputs("root\nnew password\n", file);
+	fclose(file);
+	assert_int_equal(chmod(path, 0600), 0);
+	cluster_restart(c, 0);
+	harness_await(is_gone, path, CALL_MS, "the node to remove the file");
+	MUST(kv_catalog_get(c->client, KV_CATALOG_USERS, "root", CALL_MS, &catalog, &err));
+	assert_int_equal(catalog->user_count, 1);
+	assert_true(catalog->users[0].has_password);
+	assert_string_equal(catalog->users[0].roles[0], "admin");
+	kv_catalog_free(catalog);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct CMUnitTest tests[] = {
 		harness_test(a_change_is_everywhere_when_it_returns),
 		harness_test(nodes_that_return_or_join_have_it_before_they_serve),
+		harness_test(a_restore_brings_it_back),
+		harness_test(a_file_in_the_data_directory_makes_an_admin),
 	};
 	return harness_run(argc, argv, "catalog", tests);
 }

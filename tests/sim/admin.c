@@ -434,7 +434,8 @@ bool admin_is_done(const struct sim *sim)
 	const struct maps *maps = &sim->maps;
 	if (!sim->options.membership)
 		return true;
-	return !sim->admin.busy && maps_are_settled(maps) && maps_dead_left(maps) == 0 && sim_maps_are_known(sim);
+	return !sim->admin.busy && maps_are_settled(maps) && maps_dead_left(maps) == 0 && sim_maps_are_known(sim) &&
+	       sim_catalog_is_everywhere(sim);
 }
 
 /* --- answers --- */

@@ -49,6 +49,7 @@
 	X(changes_pause)                                                                                           \
 	X(changes_token)                                                                                           \
 	X(changes_weight)                                                                                          \
+	X(catalog_changes)                                                                                         \
 	X(changes_settings)                                                                                        \
 	X(changes_address)                                                                                         \
 	X(swaps_addresses)                                                                                         \

@@ -51,6 +51,7 @@ void faults_start(struct sim *sim)
 	fault_repeat(sim, storm_begins, o->storm_every_us);
 	aim_start(sim);
 	admin_start(sim);
+	sim_catalog_start(sim);
 }
 
 /* All clocks go forward together by as much as any was ever ahead: what a clock ahead of all others has written counts only

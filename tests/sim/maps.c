@@ -211,6 +211,7 @@ void maps_saw(struct sim *sim, struct sim_node *n, const struct map_desc *map)
 	n->epoch = map->epoch;
 	uint64_t *known = hash_of_epoch(maps, map->epoch);
 	uint64_t hash = map_hash(map);
+	sim_catalog_saw_map(n, map, /* first= */ *known == 0);
 	if (*known) {
 		if (*known != hash)
 			fail(sim, "another node has another map of that epoch", map->epoch, n);

@@ -27,6 +27,7 @@ MEMBERSHIP = {
     'noepoch', 'nojoint', 'noxfer', 'ingest', 'nofloor', 'phasemix', 'pushepoch', 'nosession', 'earlysource', 'onesource', 'nodrop',
     'restdrop', 'dropearly', 'gcnoall', 'gcnoseal', 'gcnosync', 'gctime', 'gcweak', 'gcabsent', 'gcnovirt', 'gclin', 'losedisk2',
     'treehalf', 'treetwice', 'treeunready',
+    'catalogvote', 'catalogtwice', 'catalogstale', 'catalogshards', 'catalogblind',
 }
 
 # Nothing in the simulator is known to notice it, nor need be (docs/decisions/0034): hunted like the others but expected to survive.

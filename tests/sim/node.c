@@ -81,6 +81,10 @@ static void act_reply(struct sim_node *n, const struct action *a)
 {
 	uint32_t client = (uint32_t)(a->reply.client >> 48);
 	uint64_t token = a->reply.client & 0xFFFFFFFFFFFF;
+	if (a->reply.msg->opcode == OP_CATALOG_CHANGE || a->reply.msg->opcode == OP_CATALOG_LIST) {
+		sim_catalog_replied(n, token, a->reply.msg);
+		return;
+	}
 	trace_add(&n->sim->trace, n->sim->now_us, TRACE_reply, n->index, client, a->reply.msg->result.status,
 		  token);
 	check_deadline(n, client, token);
@@ -116,6 +120,7 @@ static void node_act(struct sim_node *n, uint32_t core, const struct action *a)
 		node_save_map(n, core, a->save_map.map);
 		return;
 	case ACT_CATALOG:
+		sim_catalog_saved(n, a->catalog);
 		return;
 	case ACT_PEER:
 		links_point(n, a->peer.index, a->peer.address);
@@ -168,6 +173,7 @@ void node_step(struct sim_node *n, uint32_t core, struct node_event *event)
 	event->now = sim_node_now(n);
 	node_core_step(n->cores[core].core, event, &n->actions);
 	node_after(n, core);
+	sim_catalog_stepped(n, core);
 }
 
 /* --- events --- */
@@ -263,6 +269,14 @@ void sim_node_handle(struct sim_node *n, struct sim_event *event)
 	node_dispatch(n, event);
 	if (!reused)
 		sim_event_free(event);
+	if (n->dying)
+		node_die(n);
+}
+
+void sim_node_offer_catalog(struct sim_node *n, uint32_t core, const struct catalog *c)
+{
+	struct node_event ev = {.kind = EV_CATALOG, .catalog = c};
+	node_step(n, core, &ev);
 	if (n->dying)
 		node_die(n);
 }

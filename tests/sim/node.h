@@ -120,6 +120,9 @@ bool sim_node_is_out_of_touch(struct sim_node *n);
 /** True if it is in no map and may be added. */
 bool sim_node_is_spare(const struct sim_node *n);
 
+/** EV_CATALOG for one core. The node is up and not paused. */
+void sim_node_offer_catalog(struct sim_node *n, uint32_t core, const struct catalog *c);
+
 /** Handles FRAME, DISK, SYNC and TICK events of this node. Takes the event. */
 void sim_node_handle(struct sim_node *n, struct sim_event *event);
 

@@ -488,6 +488,7 @@ void sim_release(struct sim *sim)
 	trace_release(&sim->trace);
 	arena_release(&sim->frame_arena);
 	history_release(&sim->history);
+	sim_catalog_release(sim);
 	maps_release(&sim->maps);
 	replicas_release(&sim->replicas);
 }

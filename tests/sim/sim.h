@@ -16,6 +16,7 @@
 #include "base/rng.h"
 #include "tests/sim/admin.h"
 #include "tests/sim/aim.h"
+#include "tests/sim/catalog.h"
 #include "tests/sim/costs.h"
 #include "tests/sim/cover.h"
 #include "tests/sim/maps.h"
@@ -74,6 +75,7 @@ struct sim {
 	struct workload work;
 	struct maps maps;
 	struct admin admin;
+	struct sim_catalog catalog;
 	struct aim aim;
 	struct history history;
 	struct replicas replicas;

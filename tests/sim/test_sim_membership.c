@@ -21,6 +21,7 @@ static void check_reached(const struct cover *c)
 		c->changes_commit,
 		c->changes_weight,
 		c->changes_settings,
+		c->catalog_changes,
 		c->late_maps,
 		c->changes_discard,
 		c->changes_pause,
