@@ -45,8 +45,7 @@ static int save(const struct ctl *ctl, const struct contexts *contexts)
 /** A context is used from any directory. A flag without value is kept as "true". */
 static char *kept_text(const char *text, enum flag flag)
 {
-	bool is_path = flag == FLAG_CA_FILE || flag == FLAG_CERT_FILE || flag == FLAG_KEY_FILE;
-	char *path = is_path ? realpath(text, NULL) : NULL;
+	char *path = flag_set_has(FLAGS_PATHS, flag) ? realpath(text, NULL) : NULL;
 	return path ? path : xstrdup(text ? text : "true");
 }
 

@@ -11,7 +11,7 @@
 #include "cli/verify/commands.h"
 
 #define CONNECT                                                                                                    \
-	(FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAG_BIT(FLAG_CONTEXT) |                     \
+	(FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAGS_LOGIN | FLAG_BIT(FLAG_CONTEXT) |       \
 	 FLAG_BIT(FLAG_TIMEOUT))
 #define ASK    (CONNECT | FLAG_BIT(FLAG_OUTPUT))
 #define BUCKET FLAG_BIT(FLAG_BUCKET)
@@ -26,11 +26,18 @@
 #define CHANGE (ASK | FLAG_BIT(FLAG_PLAN))
 #define PAGES  (BUCKET | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_REPLICA) | FLAG_BIT(FLAG_RAW))
 
+#define GRANT        (CONNECT | FLAG_BIT(FLAG_GRANT_BUCKET) | FLAG_BIT(FLAG_PREFIX))
+#define SET_PASSWORD (CONNECT | FLAG_BIT(FLAG_NEW_PASSWORD_FILE))
+
+#define WHICH_PASSWORD                                                                                             \
+	"After this command, --password-file means --new-password-file, unless it directly follows --user.\n"
+
 #define ALL_OUTPUTS (OUTPUT_TABLE | OUTPUT_JSON | OUTPUT_JSONL | OUTPUT_RAW)
 #define DOCUMENTS   (OUTPUT_TABLE | OUTPUT_JSON | OUTPUT_JSONL)
 
 #define DATA    "Data"
 #define CLUSTER "Cluster"
+#define USERS   "Users and roles"
 #define DEV     "Cluster on this machine, for development"
 #define TOOL    "kvctl itself"
 #define HIDDEN  ""
@@ -417,6 +424,42 @@ static const struct command table[] = {
 	 "Without --yes, it only shows what would happen (exit code 11). See docs/configuration.md.\n",
 	 FLAG_BIT(FLAG_CONFIG) | FLAG_BIT(FLAG_SURVIVORS) | FLAG_BIT(FLAG_CLUSTER) | FLAG_BIT(FLAG_YES), 0,
 	 OUTPUT_TABLE, 0, 0, 0, cmd_unsafe_recover},
+	{USERS, "user add", "NAME", "add a user",
+	 "Reads the password from a file, or asks for it on a terminal. A user without a password can log in\n"
+	 "only with a certificate. A new user has no roles.\n" WHICH_PASSWORD,
+	 SET_PASSWORD, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_add},
+	{USERS, "user passwd", "NAME", "set a user's password",
+	 "Logins with the old password end. Users may change their own password.\n" WHICH_PASSWORD, SET_PASSWORD, 0,
+	 OUTPUT_TABLE, 10000, 1, 1, cmd_user_passwd},
+	{USERS, "user grant", "NAME ROLE", "give a user a role",
+	 "The built-in role admin allows everything. The built-in role monitor allows seeing the state of the\n"
+	 "cluster, including the names of hot keys, but no values.\n",
+	 CONNECT, 0, OUTPUT_TABLE, 10000, 2, 2, cmd_user_grant},
+	{USERS, "user revoke", "NAME ROLE", "take a role from a user", "", CONNECT, 0, OUTPUT_TABLE, 10000, 2, 2,
+	 cmd_user_revoke},
+	{USERS, "user rm", "NAME", "remove a user", "", CONNECT, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_rm},
+	{USERS, "user ls", "", "list the users and their roles", "", ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0,
+	 cmd_user_ls},
+	{USERS, "role add", "ROLE", "add a role", "", CONNECT, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_role_add},
+	{USERS, "role grant", "ROLE ACCESS", "let a role read or write keys",
+	 "ACCESS is read, write or readwrite, and --bucket is required. Write does not include read.\n"
+	 "Conditional writes, increments, appends and locks need both.\n",
+	 GRANT, 0, OUTPUT_TABLE, 10000, 2, 2, cmd_role_grant},
+	{USERS, "role revoke", "ROLE ACCESS", "take a grant from a role",
+	 "Give the same --bucket and --prefix as in the grant. Open connections lose the access too.\n", GRANT, 0,
+	 OUTPUT_TABLE, 10000, 2, 2, cmd_role_revoke},
+	{USERS, "role rm", "ROLE", "remove a role and take it from all users", "", CONNECT, 0, OUTPUT_TABLE, 10000,
+	 1, 1, cmd_role_rm},
+	{USERS, "role ls", "", "list the roles, one line for each grant", "", ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000,
+	 0, 0, cmd_role_ls},
+	{USERS, "auth enable", "", "require every client to be a user",
+	 "Refused while no user has the role admin. Try that user's login with kvctl auth whoami first.\n", CONNECT,
+	 0, OUTPUT_TABLE, 10000, 0, 0, cmd_auth_enable},
+	{USERS, "auth disable", "", "allow every client everything again", "Users and roles are kept.\n", CONNECT,
+	 0, OUTPUT_TABLE, 10000, 0, 0, cmd_auth_disable},
+	{USERS, "auth whoami", "", "show which user you are, and your roles",
+	 "The exit code is 9 if the login fails, or if users are enabled and you are not one.\n", ASK, ALL_OUTPUTS,
+	 OUTPUT_TABLE, 10000, 0, 0, cmd_auth_whoami},
 	{DEV, "dev up", "[N]", "start a local cluster of N nodes (default 3)",
 	 "Node n1 keeps its kvd.yaml, data, log and pid in DIR/n1. DIR/endpoints lists the client addresses in\n"
 	 "the format of KVCTL_ENDPOINTS, and DIR/http lists the addresses of the status pages, one per line.\n"
@@ -432,12 +475,13 @@ static const struct command table[] = {
 	 cmd_dev_start},
 	{DEV, "dev add", "", "start a new node and add it to the cluster",
 	 "Shows progress until the node has received its partitions. With --replace, it replaces a dead node.\n",
-	 FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_REPLACE) | FLAGS_TLS_FILES, 0, OUTPUT_TABLE, 10000, 0, 0, cmd_dev_add},
+	 FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_REPLACE) | FLAGS_TLS_FILES | FLAGS_LOGIN, 0, OUTPUT_TABLE, 10000, 0, 0,
+	 cmd_dev_add},
 	{DEV, "dev remove", "NODE", "remove a node from the cluster",
 	 "Waits until the node has handed over its partitions and exited. A node that is not running is\n"
 	 "removed as gone, and its data is copied from the other replicas. A node that never joined is only\n"
 	 "dropped from the list of local nodes.\n",
-	 FLAG_BIT(FLAG_DIR) | FLAGS_TLS_FILES, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_dev_remove},
+	 FLAG_BIT(FLAG_DIR) | FLAGS_TLS_FILES | FLAGS_LOGIN, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_dev_remove},
 	{DEV, "dev ls", "", "list the nodes", "", FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_OUTPUT), ALL_OUTPUTS,
 	 OUTPUT_TABLE, 0, 0, 0, cmd_dev_ls},
 	{TOOL, "shell", "", "run commands interactively over one connection",
@@ -450,10 +494,11 @@ static const struct command table[] = {
 	 CONNECT | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_RECEIPT), 0, OUTPUT_TABLE, 0, 0,
 	 0, cmd_shell},
 	{TOOL, "ctx add", "NAME", "create or update a context, a named set of flags",
-	 "Saves -e, --zone, the TLS flags, -c, --timeout and -o in ~/.config/kvctl/config.yaml. They apply\n"
-	 "when NAME is the current context or is selected with --context. Flags and environment variables\n"
-	 "override them. The first context you add becomes the current one; switch with kvctl ctx use.\n",
-	 FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS |
+	 "Saves -e, --zone, the TLS and login flags, -c, --timeout and -o in ~/.config/kvctl/config.yaml.\n"
+	 "They apply when NAME is the current context or is selected with --context. Flags and environment\n"
+	 "variables override them. The first context you add becomes the current one; switch with\n"
+	 "kvctl ctx use.\n",
+	 FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAGS_LOGIN |
 		 FLAG_BIT(FLAG_TIMEOUT) | FLAG_BIT(FLAG_CONSISTENCY),
 	 ALL_OUTPUTS, OUTPUT_TABLE, 0, 1, 1, cmd_ctx_add},
 	{TOOL, "ctx use", "NAME", "switch the current context", "The context \"default\" sets no flags.\n", 0, 0,

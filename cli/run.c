@@ -172,7 +172,7 @@ void run_inherit(struct args *args, const struct args *origin)
 int run_line(const struct args *base, struct ctl_shared *shared, int argc, char **argv)
 {
 	static const flag_set leading = FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) |
-					FLAGS_TLS | FLAG_BIT(FLAG_CONTEXT) | FLAG_BIT(FLAG_TIMEOUT) |
+					FLAGS_TLS | FLAGS_LOGIN | FLAG_BIT(FLAG_CONTEXT) | FLAG_BIT(FLAG_TIMEOUT) |
 					FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_RECEIPT) |
 					FLAG_BIT(FLAG_TRACE) | FLAG_BIT(FLAG_TRACEPARENT) | FLAG_BIT(FLAG_HELP) |
 					FLAG_BIT(FLAG_VERSION);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Commands that change nodes and settings, and manage backups. Each returns its exit code.
+ * Commands that change nodes and settings, and manage backups and users. Each returns its exit code.
  */
 #ifndef KV_CLI_ADMIN_COMMANDS_H
 #define KV_CLI_ADMIN_COMMANDS_H
@@ -29,5 +29,19 @@ int cmd_backup_verify(struct ctl *ctl);
 int cmd_backup_rm(struct ctl *ctl);
 int cmd_backup_restore(struct ctl *ctl);
 int cmd_unsafe_recover(struct ctl *ctl);
+int cmd_user_add(struct ctl *ctl);
+int cmd_user_passwd(struct ctl *ctl);
+int cmd_user_rm(struct ctl *ctl);
+int cmd_user_grant(struct ctl *ctl);
+int cmd_user_revoke(struct ctl *ctl);
+int cmd_user_ls(struct ctl *ctl);
+int cmd_role_add(struct ctl *ctl);
+int cmd_role_rm(struct ctl *ctl);
+int cmd_role_grant(struct ctl *ctl);
+int cmd_role_revoke(struct ctl *ctl);
+int cmd_role_ls(struct ctl *ctl);
+int cmd_auth_enable(struct ctl *ctl);
+int cmd_auth_disable(struct ctl *ctl);
+int cmd_auth_whoami(struct ctl *ctl);
 
 #endif

@@ -5,4 +5,6 @@ cli_sources += files(
   'cmd_change.c',
   'cmd_config.c',
   'cmd_restore.c',
+  'cmd_role.c',
+  'cmd_user.c',
 )

@@ -12,6 +12,8 @@ void args_init(struct args *args)
 		.ca_file = "",
 		.cert_file = "",
 		.key_file = "",
+		.user = "",
+		.password_file = "",
 		.level = KV_LEVEL_EVENTUAL,
 		.prefix = "",
 		.clients = 1,
@@ -247,6 +249,18 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return strlen(text) <= 64 ? read_text(text, &args->zone) : "expected at most 64 bytes";
 	case FLAG_TLS:
 		return read_switch(text, &args->tls);
+	case FLAG_USER:
+		return read_text(text, &args->user);
+	case FLAG_PASSWORD_FILE:
+		return read_text(text, &args->password_file);
+	case FLAG_INSECURE:
+		return read_switch(text, &args->insecure);
+	case FLAG_NEW_PASSWORD_FILE:
+		if (args->new_password_file)
+			return "the new password is given twice; put your own --password-file directly after --user";
+		return read_text(text, &args->new_password_file);
+	case FLAG_GRANT_BUCKET:
+		return read_text(text, &args->grant_bucket);
 	case FLAG_CA_FILE:
 		return read_text(text, &args->ca_file);
 	case FLAG_CERT_FILE:
@@ -498,7 +512,7 @@ static int parse_words(struct args *args, int argc, char **argv, flag_set allowe
 	build_tables(&t, allowed, leading);
 	opterr = 0;
 	optind = 0; /* makes glibc start over, also after a scan that stopped early */
-	for (;;) {
+	for (enum flag previous = FLAG_COUNT;;) {
 		int code = getopt_long(argc, argv, t.shorts, t.longs, NULL);
 		if (code == -1)
 			return optind;
@@ -507,6 +521,11 @@ static int parse_words(struct args *args, int argc, char **argv, flag_set allowe
 			return 0;
 		}
 		enum flag flag = flag_of(code);
+		/* For a command that sets a password, only the file that directly follows --user is the login's. */
+		if (flag == FLAG_PASSWORD_FILE && previous != FLAG_USER &&
+		    flag_set_has(allowed, FLAG_NEW_PASSWORD_FILE))
+			flag = FLAG_NEW_PASSWORD_FILE;
+		previous = flag;
 		if (optarg && *optarg == MINUS)
 			*optarg = '-';
 		const char *mistake = set_flag(args, flag, optarg);

@@ -30,8 +30,11 @@ struct args {
 	const char *zone; /* NULL: none */
 	bool tls;
 	const char *ca_file, *cert_file, *key_file; /* "": none */
-	const char *context;                        /* NULL: the current one */
-	uint32_t timeout_ms;                        /* 0: the library's default */
+	const char *user, *password_file;           /* "": none */
+	bool insecure;
+	const char *new_password_file, *grant_bucket; /* NULL: none */
+	const char *context;                          /* NULL: the current one */
+	uint32_t timeout_ms;                          /* 0: the library's default */
 	uint32_t bucket;
 	enum kv_level level;
 	uint32_t staleness_ms; /* with KV_LEVEL_BOUNDED */

@@ -18,9 +18,18 @@
 static const struct {
 	const char *name;
 	enum flag flag;
-} fields[] = {{"endpoints", FLAG_ENDPOINTS},     {"zone", FLAG_ZONE},           {"tls", FLAG_TLS},
-	      {"ca_file", FLAG_CA_FILE},         {"cert_file", FLAG_CERT_FILE}, {"key_file", FLAG_KEY_FILE},
-	      {"consistency", FLAG_CONSISTENCY}, {"timeout", FLAG_TIMEOUT},     {"output", FLAG_OUTPUT}};
+} fields[] = {{"endpoints", FLAG_ENDPOINTS},
+	      {"zone", FLAG_ZONE},
+	      {"tls", FLAG_TLS},
+	      {"ca_file", FLAG_CA_FILE},
+	      {"cert_file", FLAG_CERT_FILE},
+	      {"key_file", FLAG_KEY_FILE},
+	      {"consistency", FLAG_CONSISTENCY},
+	      {"timeout", FLAG_TIMEOUT},
+	      {"output", FLAG_OUTPUT},
+	      {"user", FLAG_USER},
+	      {"password_file", FLAG_PASSWORD_FILE},
+	      {"insecure", FLAG_INSECURE}};
 
 static enum kv_status io_error(struct error *err, const char *path)
 {
@@ -73,10 +82,10 @@ static enum kv_status read_text(const struct yaml_tree *key, enum flag flag, con
 				 flag == FLAG_ENDPOINTS ? "a list of host:port" : "one value");
 	const char *home = getenv("HOME");
 	bool on;
-	if (flag == FLAG_TLS && yaml_tree_bool(value->text, &on)) {
+	if ((flag == FLAG_TLS || flag == FLAG_INSECURE) && yaml_tree_bool(value->text, &on)) {
 		buf_clear(&joined);
 		buf_append_str(&joined, on ? "true" : "false");
-	} else if (flag_set_has(FLAGS_TLS_FILES, flag) && home && strncmp(value->text, "~/", 2) == 0) {
+	} else if (flag_set_has(FLAGS_PATHS, flag) && home && strncmp(value->text, "~/", 2) == 0) {
 		buf_clear(&joined);
 		buf_printf(&joined, "%s%s", home, value->text + 1);
 	}
@@ -279,6 +288,12 @@ char **context_text(struct context *context, enum flag flag)
 		return &context->cert_file;
 	case FLAG_KEY_FILE:
 		return &context->key_file;
+	case FLAG_USER:
+		return &context->user;
+	case FLAG_PASSWORD_FILE:
+		return &context->password_file;
+	case FLAG_INSECURE:
+		return &context->insecure;
 	case FLAG_CONSISTENCY:
 		return &context->consistency;
 	case FLAG_TIMEOUT:
@@ -354,6 +369,8 @@ static bool apply_texts(struct context *context, struct args *args, flag_set all
 		const char *text = *context_text(context, (enum flag)flag);
 		if (!text || !*text)
 			continue;
+		if (flag == FLAG_PASSWORD_FILE && context->user && strcmp(context->user, args->user) != 0)
+			continue; /* it is another user's */
 		const char *mistake = args_default(args, (enum flag)flag, text);
 		if (mistake) {
 			buf_printf(why, "context \"%s\", %s %s: %s", context->name,

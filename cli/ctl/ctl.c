@@ -5,16 +5,22 @@
 
 #include <stdarg.h>
 
+#include "cli/ctl/password.h"
+
 /** What a client is opened with: keys and values of kv_config_set. Empty values are left out. */
 struct setting {
 	const char *key, *value;
 };
 
-enum { SETTINGS = 7 };
+enum { SETTINGS = 11 };
 
-static void collect(const struct ctl *ctl, const char *endpoints, struct setting ret[SETTINGS])
+/** False after an error, which it has told. */
+static bool collect(const struct ctl *ctl, const char *endpoints, struct setting ret[SETTINGS])
 {
 	const struct args *args = &ctl->args;
+	struct password_source password;
+	if (!password_for_login(ctl, &password))
+		return false;
 	const struct setting settings[SETTINGS] = {
 		{"endpoints", endpoints ? endpoints : args->endpoints},
 		{"name", "kvctl"},
@@ -23,8 +29,13 @@ static void collect(const struct ctl *ctl, const char *endpoints, struct setting
 		{"ca_file", args->ca_file},
 		{"cert_file", args->cert_file},
 		{"key_file", args->key_file},
+		{"user", args->user},
+		{"password_file", password.file},
+		{"password", password.text},
+		{"insecure", args->insecure ? "true" : "false"},
 	};
 	memcpy(ret, settings, sizeof settings);
+	return true;
 }
 
 static struct kv_config *configure(const struct setting settings[SETTINGS], struct kv_error *err)
@@ -43,7 +54,8 @@ struct kv_config *ctl_config(struct ctl *ctl)
 {
 	struct kv_error err;
 	struct setting settings[SETTINGS];
-	collect(ctl, NULL, settings);
+	if (!collect(ctl, NULL, settings))
+		return NULL;
 	struct kv_config *config = configure(settings, &err);
 	if (!config)
 		ctl_fail(ctl, NULL, &err);
@@ -66,7 +78,8 @@ bool ctl_open(struct ctl *ctl, const char *endpoints)
 	CLEANUP(buf_release) struct buf where = BUF_INIT;
 	if (ctl->client)
 		return true;
-	collect(ctl, endpoints, settings);
+	if (!collect(ctl, endpoints, settings))
+		return false;
 	for (int i = 0; i < SETTINGS; i++)
 		buf_printf(&where, "%s\n", settings[i].value);
 	if (ctl->shared && ctl->shared->client && strcmp(ctl->shared->where, buf_cstr(&where)) == 0) {

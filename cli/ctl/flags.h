@@ -16,9 +16,14 @@ enum flag {
 	FLAG_CA_FILE,
 	FLAG_CERT_FILE,
 	FLAG_KEY_FILE,
+	FLAG_USER,
+	FLAG_PASSWORD_FILE,
+	FLAG_INSECURE,
 	FLAG_CONTEXT,
 	FLAG_TIMEOUT,
 	FLAG_BUCKET,
+	FLAG_GRANT_BUCKET,
+	FLAG_NEW_PASSWORD_FILE,
 	FLAG_CONSISTENCY,
 	FLAG_ACKS,
 	FLAG_NO_SYNC,
@@ -95,6 +100,12 @@ typedef unsigned __int128 flag_set;
 /** How connections are encrypted. */
 #define FLAGS_TLS_FILES (FLAG_BIT(FLAG_CA_FILE) | FLAG_BIT(FLAG_CERT_FILE) | FLAG_BIT(FLAG_KEY_FILE))
 #define FLAGS_TLS       (FLAG_BIT(FLAG_TLS) | FLAGS_TLS_FILES)
+
+/** Who the client is. */
+#define FLAGS_LOGIN (FLAG_BIT(FLAG_USER) | FLAG_BIT(FLAG_PASSWORD_FILE) | FLAG_BIT(FLAG_INSECURE))
+
+/** Those of a context that name a file. */
+#define FLAGS_PATHS (FLAGS_TLS_FILES | FLAG_BIT(FLAG_PASSWORD_FILE))
 
 _Static_assert(FLAG_COUNT < 128, "every flag has a bit in a flag_set");
 

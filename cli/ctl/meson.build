@@ -6,6 +6,7 @@ cli_sources += files(
   'flags.c',
   'names.c',
   'output.c',
+  'password.c',
   'progress.c',
   'receipt.c',
   'session_file.c',

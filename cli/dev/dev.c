@@ -111,6 +111,12 @@ static bool has_answered(struct dev_node *node, void *arg)
 		question->why.status = KV_OK;
 		return true;
 	}
+	/* A node that accepts the connection but denies its status has users, so it is in a cluster. */
+	if (answer == KV_DENIED && kv_ping(question->client, client, ASK_MS, NULL, NULL) == KV_OK) {
+		question->why.status = KV_OK;
+		question->in_cluster = true;
+		return true;
+	}
 	if (answer != KV_OK)
 		return answer == KV_DENIED; /* and so it would be the next time */
 	bool good = strcmp(status->name, node->name) == 0 && (status->ready || !question->ready);
