@@ -541,18 +541,12 @@ static void list_verbs(const char *noun, struct buf *out)
 	}
 }
 
-#define NO_USERS                                                                                                   \
-	"kvd has no user accounts; anyone with a certificate from the cluster's CA, or who can "                   \
-	"connect without TLS, has full access"
-
 /** What people know from elsewhere and look for here, with what there is instead. */
 static const struct {
 	const char *command, *instead;
 } elsewhere[] = {
 	{"bucket", "buckets do not need to be created and have no settings; pass --bucket NUMBER (0 to "
 		   "4294967295) to any data command"},
-	{"user", NO_USERS},
-	{"role", NO_USERS},
 	{"fault", "nodes have no fault injection; use kvctl dev kill and kvctl dev start to crash and "
 		  "restart a local node"},
 	{"set", "use kvctl put to store a value"},

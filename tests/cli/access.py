@@ -1,0 +1,258 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Users and roles against real nodes: through kvctl, and through a client that sends frames of its own.
+
+usage: access.py KVCTL KVD KVCTL_REMOTE      (TAP on stdout)
+"""
+
+import contextlib
+import os
+import pty
+import resource
+import socket
+import ssl
+import struct
+import subprocess
+import sys
+
+from cluster import Cluster, contains, equal, or_skip, run_tests, wait_for
+from tls import KEY, Encrypted, openssl
+from wire_retry import decode, varint, xxh3
+
+HELLO, AUTH, GOAWAY, GET, SCAN, REPLICA_READ = 1, 2, 4, 0x101, 0x108, 0x201
+OK, DENIED = 0, 7
+CLIENT, PEER = 1, 2
+NOBODY = {'KVCTL_USER': '', 'KVCTL_PASSWORD_FILE': ''}
+LONG = ('--timeout', '30s')
+
+
+class Wire:
+    """One connection. Fields are given by number."""
+
+    def __init__(self, address, kind=CLIENT, tls=None):
+        host, port = address.split(':')
+        self.link = socket.create_connection((host, int(port)), 60)
+        self.link = tls.wrap_socket(self.link, server_hostname=host) if tls else self.link
+        self.stream = self.link.makefile('rb')
+        self.send(HELLO, {4: kind, 5: 1, 6: 1})
+        self.hello = self.receive()[1]
+
+    def close(self):
+        self.stream.close()
+        self.link.close()
+
+    def send(self, opcode, fields):
+        meta = b''.join(varint(n << 3 | 2) + varint(len(v)) + v if isinstance(v, bytes) else
+                        varint(n << 3) + varint(v) for n, v in fields.items())
+        start = struct.pack('<HBB', 0x564B, 1, 8)
+        rest = struct.pack('<QHHIII', 1, opcode, 0, len(meta), 0, xxh3(meta) & 0xFFFFFFFF)
+        self.link.sendall(start + struct.pack('<I', xxh3(start + rest) & 0xFFFFFFFF) + rest + meta)
+
+    def receive(self):
+        opcode, _, meta_size, value_size = struct.unpack_from('<HHII', self.stream.read(32), 16)
+        return opcode, self.stream.read(meta_size), self.stream.read(value_size)
+
+    def status(self, opcode, fields):
+        self.send(opcode, fields)
+        return decode(self.receive()[1])['status']
+
+    def log_in(self, name):
+        self.send(AUTH, {4: name.encode(), 5: f'{name} secret'.encode()})
+        contains(self.receive()[1], name.encode())
+        return self
+
+
+def nodes(c):
+    return c.environment['KVCTL_ENDPOINTS'].split(',')
+
+
+def password_file(c, name, password=None):
+    with open(c.path(name + '.pw'), 'w', encoding='utf-8') as file:
+        file.write((password or f'{name} secret') + '\r\n')
+    return c.path(name + '.pw')
+
+
+def login(c, name):
+    return {'KVCTL_USER': name, 'KVCTL_PASSWORD_FILE': c.path(name + '.pw')}
+
+
+def add_user(c, name, access=None):
+    c.must('user', 'add', name, '--password-file', password_file(c, name))
+    if access:
+        c.must('role', 'add', name)
+        c.must('role', 'grant', name, access, '--bucket', '0', '--prefix', 'a/')
+        c.must('user', 'grant', name, name)
+
+
+def enable(c):
+    add_user(c, 'root')
+    c.must('user', 'grant', 'root', 'admin')
+    c.must('auth', 'enable')
+    c.environment.update(login(c, 'root'), KVCTL_TIMEOUT='30s')
+
+
+def credentials_change_nothing_until_an_admin_enables_users(c):
+    equal(c.run('auth', 'enable')[0], 11)
+    password_file(c, 'ghost')
+    equal(c.run('put', 'a/k', 'mine', '--acks', 'all', *LONG, **login(c, 'ghost'))[0], 0)
+    equal(c.run('auth', 'whoami', *LONG, **login(c, 'ghost'))[0], 9)
+    with contextlib.closing(Wire(nodes(c)[1])) as early:
+        equal(early.status(GET, {4: b'a/k'}), OK)
+        enable(c)
+        equal(early.status(GET, {4: b'a/k'}), DENIED)
+    equal(c.json('auth', 'whoami'), {'user': 'root', 'login': 'password', 'roles': ['admin'], 'auth_enabled': True})
+    equal(c.run('get', 'a/k', **login(c, 'ghost'))[0], 9)
+    equal(c.run('user', 'rm', 'root')[0], 11)
+
+
+def every_denied_command_exits_with_9_and_shows_no_value(c):
+    c.must('put', 'b/k', 'hidden', '--acks', 'all')
+    add_user(c, 'ann', 'readwrite')
+    for words in ('get b/k', 'get a/k --bucket 1', 'mget b/k', 'put b/k v', 'del b/k', 'incr b/k', 'append b/k v',
+                  'put b/k v --if-absent', 'scan', 'scan -c strong', 'scan --replica n1 --raw', 'export',
+                  'ledger ls', 'explain b/k', 'status', 'top', 'trace ls', 'backup create b', 'backup ls',
+                  'config get', 'cluster token', 'user ls', 'role ls', 'user grant ann admin', 'auth disable'):
+        for who in NOBODY, login(c, 'ann'):
+            code, out, talk = c.run(*words.split(), **who)
+            equal((words, code, b'hidden' in out or 'hidden' in talk), (words, 9, False))
+    for words in 'get a/k', 'incr a/n', 'scan a/', 'scan a/ -c strong', 'explain a/k', 'lock a/lock -- true':
+        equal((words, c.run(*words.split(), **login(c, 'ann'))[0]), (words, 0))
+
+
+def a_writer_learns_no_value_and_a_monitor_reads_none(c):
+    add_user(c, 'writer', 'write')
+    equal(c.run('put', 'a/w', '1', '-c', 'strong', **login(c, 'writer'))[0], 0)
+    for words in 'get a/w', 'incr a/w', 'put a/w 2 --if-value 0':
+        equal(c.run(*words.split(), **login(c, 'writer'))[0], 9)
+    c.must('user', 'grant', 'writer', 'monitor')
+    equal([c.run(*words, **login(c, 'writer'))[0] for words in (['user', 'ls'], ['get', 'a/w'])], [0, 9])
+
+
+def raw_pages_and_their_cursors_name_no_other_key(c):
+    c.must('load', '-', '--format', 'tsv', '--acks', 'all', stdin=b''.join(b'other/%d\tv\n' % i for i in range(200)))
+    with contextlib.closing(Wire(nodes(c)[0]).log_in('ann')) as ann:
+        for partition in range(16):
+            ann.send(SCAN, {50: partition, 52: b'a/', 53: 1, 54: 1})
+            meta = ann.receive()[1]
+            equal((decode(meta)['status'], b'other' in meta), (OK, False))
+        equal(ann.status(SCAN, {52: b'a/', 55: 1}), DENIED)
+        equal(ann.status(GET, {4: b'b/k', 15: 1}), DENIED)  # claims to be forwarded
+        equal(ann.status(REPLICA_READ, {4: b'b/k'}), DENIED)
+
+
+def revoking_reaches_open_connections_on_every_node(c):
+    add_user(c, 'bob', 'read')
+    links = [Wire(node).log_in('bob') for node in nodes(c)]
+    for verb, status in ('revoke', DENIED), ('grant', OK):
+        c.must('role', verb, 'bob', 'read', '--bucket', '0', '--prefix', 'a/')
+        equal([link.status(GET, {4: b'a/k'}) for link in links], [status] * 3)
+    c.must('user', 'rm', 'bob')
+    for link in links:
+        equal(link.receive()[0], GOAWAY)
+        link.send(GET, {4: b'a/k'})
+        equal([decode(link.receive()[1])['status'] for _ in range(2)], [DENIED] * 2)
+        link.close()
+
+
+def a_running_client_follows_a_new_password_in_its_file(c):
+    add_user(c, 'eve', 'read')
+    with subprocess.Popen([c.kvctl, 'shell'], env={**c.environment, **login(c, 'eve')}, stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE, bufsize=0) as shell:
+        shell.stdin.write(b'get a/k\n')
+        equal(shell.stdout.read(4), b'mine')
+        c.must('user', 'passwd', 'eve', '--password-file', password_file(c, 'next'), '--user', 'eve',
+               '--password-file', c.path('eve.pw'))
+        equal(c.run('get', 'a/k', **login(c, 'eve'))[0], 9)
+        os.replace(c.path('next.pw'), c.path('eve.pw'))
+        equal(shell.communicate(b'get a/k\n', 60)[0], b'mine')
+
+
+def a_thousand_clients_log_in_at_once_while_requests_are_served(c):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    add_user(c, 'fleet', 'read')
+    with contextlib.ExitStack() as stack:
+        ann, *fleet = (stack.enter_context(contextlib.closing(Wire(nodes(c)[0]))) for _ in range(1001))
+        ann.log_in('ann')
+        for link in fleet:
+            link.send(AUTH, {4: b'fleet', 5: b'fleet secret'})
+            link.send(GET, {4: b'a/k'})  # pipelined behind the login
+        equal(ann.status(GET, {4: b'a/k'}), OK)
+        equal({(link.receive()[0], link.receive()[2]) for link in fleet}, {(AUTH, b'mine')})
+
+
+def failed_logins_are_throttled(c):
+    password_file(c, 'wrong')
+    wrong = {**login(c, 'wrong'), 'KVCTL_USER': 'ann', 'KVCTL_ENDPOINTS': nodes(c)[0]}
+    equal(c.run('get', 'a/k', **wrong)[0], 9)
+    wait_for('exit code 7', lambda: c.run('get', 'a/k', **wrong)[0] == 7)
+
+
+def no_password_is_sent_over_an_open_network(c):
+    def remote(*words, **variables):
+        return subprocess.run([sys.argv[3], *words], env={**c.environment, **variables}, capture_output=True,
+                              stdin=subprocess.DEVNULL, timeout=60).returncode
+    equal(remote('get', 'a/k'), 11)
+    equal(remote('user', 'add', 'x', '--password-file', c.path('ann.pw'), **NOBODY), 11)
+    equal(remote('get', 'a/k', '--insecure'), 0)
+
+
+def a_context_keeps_the_login(c):
+    c.must('ctx', 'add', 'ann', '--user', 'ann', '--password-file', c.path('ann.pw'))
+    equal(c.run('auth', 'whoami', '-o', 'raw', **NOBODY)[:2], (0, b'ann\n'))
+    code, _, talk = c.run('get', 'a/k', '--user', 'root', **NOBODY)
+    equal(code, 2)
+    contains(talk, 'needs --password-file')
+    c.must('ctx', 'rm', 'ann')
+
+
+def the_prompt_does_not_echo(c):
+    ours, theirs = or_skip(pty.openpty)
+    with subprocess.Popen([c.kvctl, 'get', 'a/k', '--user', 'ann'], env={**c.environment, **NOBODY}, stdin=theirs,
+                          stdout=subprocess.PIPE, stderr=theirs) as kvctl:
+        contains(os.read(ours, 100), b'Password for ann')
+        os.write(ours, b'ann secret\n')
+        equal(kvctl.communicate(timeout=60)[0], b'mine')
+    equal(os.read(ours, 100).strip(), b'')
+
+
+def certify_user(c, name, *extra):
+    openssl('req', '-x509', *KEY, '-subj', '/CN=ann', '-keyout', c.path(name + '.key'), '-out', c.path(name + '.pem'),
+            '-addext', 'basicConstraints=critical,CA:FALSE', *extra)
+    return {**NOBODY, 'KVCTL_CERT_FILE': c.path(name + '.pem'), 'KVCTL_KEY_FILE': c.path(name + '.key')}
+
+
+def a_certificate_names_a_user_and_does_not_open_the_peer_port(plain):
+    with Encrypted(*sys.argv[1:3], nodes=1) as c:
+        enable(c)
+        add_user(c, 'ann', 'read')
+        signed = '-CA', c.path('ca.pem'), '-CAkey', c.path('ca.key')
+        ann, unsigned = certify_user(c, 'ann', *signed), certify_user(c, 'unsigned')
+        root = certify_user(c, 'uri', *signed, '-addext', 'subjectAltName=URI:kvd-user:root')
+        equal([c.run('get', key, **ann)[0] for key in ('a/k', 'b/k')], [3, 9])
+        equal(c.run('auth', 'whoami', '-o', 'raw', **root)[1], b'root\n')
+        equal(c.run('get', 'a/k', **NOBODY)[0], 9)
+
+        tls = ssl.create_default_context(cafile=c.path('ca.pem'))
+        tls.load_cert_chain(c.path('ann.pem'), c.path('ann.key'))
+        with open(os.path.join(c.dir, 'n1', 'data', 'addresses'), encoding='utf-8') as file:
+            peer = dict(line.strip().split('=') for line in file)['peer']
+        for kind, why in (CLIENT, b'this is the peer address'), (PEER, b'lacks URI:kvd-node'):
+            with contextlib.closing(Wire(peer, kind, tls)) as link:
+                contains(link.hello, why)
+
+        c.kill('n1')
+        c.environment['KVD_TLS_CLIENT_AUTH'] = 'false'
+        c.must('dev', 'up', '--dir', c.dir)
+        bare = {'KVCTL_CERT_FILE': '', 'KVCTL_KEY_FILE': ''}
+        equal([c.run('get', 'a/k', **who)[0] for who in (ann, bare, unsigned)], [3, 3, 9])
+
+
+if __name__ == '__main__':
+    with Cluster(*sys.argv[1:3]) as cluster:
+        sys.exit(run_tests([
+            credentials_change_nothing_until_an_admin_enables_users,
+            every_denied_command_exits_with_9_and_shows_no_value, a_writer_learns_no_value_and_a_monitor_reads_none,
+            raw_pages_and_their_cursors_name_no_other_key, revoking_reaches_open_connections_on_every_node,
+            a_running_client_follows_a_new_password_in_its_file,
+            a_thousand_clients_log_in_at_once_while_requests_are_served, failed_logins_are_throttled,
+            no_password_is_sent_over_an_open_network, a_context_keeps_the_login, the_prompt_does_not_echo,
+            a_certificate_names_a_user_and_does_not_open_the_peer_port], cluster))

@@ -1,0 +1,208 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/support/test.h"
+
+#include "replication/model/catalog_rules.h"
+#include "server/access/check.h"
+#include "tests/support/msg_gen.h"
+
+enum { BUCKET = 7, SAMPLES = 40 };
+
+static const struct catalog *catalog;
+
+static void change(const char *name, struct catalog_change c)
+{
+	c.name = slice_str(name);
+	const struct catalog *next = catalog_apply(catalog, &c, catalog->version + 1);
+	assert_non_null(next);
+	catalog_unref(catalog);
+	catalog = next;
+}
+
+static void add_user(const char *name, const char *role)
+{
+	change(name, (struct catalog_change){.kind = CATALOG_USER_ADD});
+	if (role)
+		change(name, (struct catalog_change){.kind = CATALOG_USER_GRANT, .role = slice_str(role)});
+}
+
+/** A user with a role of the same name, on the prefix "a/". */
+static void add_tenant(const char *name, uint32_t access, bool all_buckets)
+{
+	change(name, (struct catalog_change){.kind = CATALOG_ROLE_ADD});
+	change(name, (struct catalog_change){.kind = CATALOG_ROLE_GRANT,
+					     .access = access,
+					     .all_buckets = all_buckets,
+					     .number = all_buckets ? 0 : BUCKET,
+					     .prefix = slice_str("a/")});
+	add_user(name, name);
+}
+
+static void build_catalog(void)
+{
+	catalog_unref(catalog);
+	catalog = catalog_empty();
+	add_user("root", ROLE_ADMIN);
+	add_user("watcher", ROLE_MONITOR);
+	add_user("nobody", NULL);
+	add_tenant("reader", ACCESS_READ, false);
+	add_tenant("writer", ACCESS_WRITE, false);
+	add_tenant("both", ACCESS_ALL, false);
+	add_tenant("everywhere", ACCESS_READ, true);
+	change("", (struct catalog_change){.kind = CATALOG_AUTH_ENABLE});
+}
+
+static struct caller caller_of(const char *name)
+{
+	struct caller caller = {0};
+	if (name)
+		caller_log_in(&caller, name, catalog_user_named(catalog, slice_str(name))->since);
+	return caller;
+}
+
+static bool may(const char *name, const struct msg *m)
+{
+	struct caller caller = caller_of(name);
+	enum kv_status status = access_check(&caller, catalog, m, NULL);
+	assert_true(status == KV_OK || status == KV_DENIED);
+	return status == KV_OK;
+}
+
+/* These lists repeat the table on purpose: opening an opcode to more clients must take a second edit. */
+static bool is_for_anyone(const struct msg *m)
+{
+	uint16_t op = m->opcode;
+	return op == OP_HELLO || op == OP_AUTH || op == OP_PING || op == OP_GOAWAY || op == OP_ERROR;
+}
+
+static bool is_for_users(const struct msg *m)
+{
+	return is_for_anyone(m) || m->opcode == OP_MAP ||
+	       (m->opcode == OP_CATALOG_LIST && m->catalog_list.section == CATALOG_BUCKETS);
+}
+
+static bool is_for_monitors(const struct msg *m)
+{
+	uint16_t op = m->opcode;
+	return is_for_users(m) || op == OP_STATUS || op == OP_CLUSTER_PLAN || op == OP_MOVE_LIST ||
+	       op == OP_CONFIG_GET || op == OP_HOT_KEYS || op == OP_TRACES || op == OP_CATALOG_LIST;
+}
+
+static void check_everyone(const struct msg *m)
+{
+	if (may(NULL, m) != is_for_anyone(m) || may("nobody", m) != is_for_users(m) ||
+	    may("both", m) != is_for_users(m) || may("watcher", m) != is_for_monitors(m))
+		fail_msg("%s is open to the wrong clients", opcode_name(m->opcode));
+	if (!opcode_accepts(m->opcode, SENDER_CLIENT))
+		assert_false(may("root", m));
+	struct caller anonymous = {0};
+	assert_int_equal(access_check(&anonymous, catalog_empty(), m, NULL), KV_OK);
+	assert_int_equal(access_check(&anonymous, NULL, m, NULL), is_for_anyone(m) ? KV_OK : KV_NOT_READY);
+}
+
+static void no_opcode_is_open_to_anonymous_or_unprivileged_clients(void **state)
+{
+	build_catalog();
+	struct rng rng;
+	rng_init(&rng, 1);
+	for (size_t i = 0; i < msg_kind_count * SAMPLES; i++) {
+		CLEANUP(arena_release) struct arena arena = ARENA_INIT(MSG_GEN_ARENA_MAX);
+		struct msg m;
+		if (msg_kinds[i / SAMPLES].reply)
+			continue;
+		msg_gen(&rng, msg_kinds[i / SAMPLES], &arena, &m);
+		check_everyone(&m);
+	}
+	for (uint32_t op = 0; op <= UINT16_MAX; op++)
+		check_everyone(&(struct msg){.opcode = (uint16_t)op});
+}
+
+static struct msg about(uint16_t opcode, const char *key, const char *prefix)
+{
+	return (struct msg){.opcode = opcode,
+			    .request = {.bucket = BUCKET, .key = slice_str(key), .prefix = slice_str(prefix)}};
+}
+
+static void a_write_that_reveals_the_value_needs_read_access_too(void **state)
+{
+	build_catalog();
+	for (size_t i = 0; i < msg_kind_count; i++) {
+		uint16_t op = msg_kinds[i].opcode;
+		struct msg m = about(op, "a/k", "");
+		if (!opcode_has(op, IS_OPERATION | HAS_KEY))
+			continue;
+		assert_true(may("both", &m));
+		assert_int_equal(may("reader", &m), op == OP_GET);
+		assert_int_equal(may("writer", &m), op == OP_PUT || op == OP_DEL);
+		for (int condition = 0; condition < 4; condition++) {
+			m.request.has_expected = condition == 0;
+			m.request.has_expected_hash = condition == 1;
+			m.request.if_present = condition == 2;
+			m.request.fence = condition == 3;
+			assert_false(may("writer", &m));
+		}
+		m = about(op, "b/k", "a/");
+		m.request.forwarded = true;
+		assert_false(may("both", &m));
+	}
+}
+
+static void a_page_needs_read_access_to_all_it_could_hold(void **state)
+{
+	build_catalog();
+	static const uint16_t pages[] = {OP_SCAN, OP_LEDGER};
+	for (size_t i = 0; i < ARRAY_SIZE(pages); i++) {
+		struct msg m = about(pages[i], "", "a/x");
+		assert_true(may("reader", &m));
+		assert_false(may("writer", &m));
+		m.request.all_buckets = true;
+		assert_false(may("reader", &m));
+		assert_true(may("everywhere", &m));
+		m.request.prefix = slice_str("a");
+		assert_false(may("everywhere", &m));
+		assert_true(may("root", &m));
+		m = about(pages[i], "a/k", "");
+		assert_int_equal(may("reader", &m), pages[i] == OP_LEDGER);
+	}
+	struct msg m = {.opcode = OP_EXPLAIN, .explain = {.bucket = BUCKET, .key = slice_str("a/k")}};
+	assert_true(may("reader", &m));
+	assert_false(may("writer", &m));
+	m.explain.bucket = 0;
+	assert_false(may("reader", &m));
+}
+
+static void users_may_change_only_their_own_password(void **state)
+{
+	build_catalog();
+	struct msg m = {.opcode = OP_CATALOG_CHANGE,
+			.catalog_change = {.change.name = slice_str("nobody"), .password = slice_str("new")}};
+	for (int kind = 1; kind < CATALOG_KINDS; kind++) {
+		m.catalog_change.change.kind = (enum catalog_kind)kind;
+		assert_int_equal(may("nobody", &m), kind == CATALOG_USER_PASSWORD);
+		assert_false(may("watcher", &m));
+	}
+}
+
+static void a_login_does_not_pass_to_a_new_user_of_the_same_name(void **state)
+{
+	build_catalog();
+	struct caller caller = caller_of("reader");
+	const struct msg m = about(OP_GET, "a/k", "");
+	assert_int_equal(access_check(&caller, catalog, &m, NULL), KV_OK);
+	assert_false(caller_must_log_in_again(&caller, catalog));
+	change("reader", (struct catalog_change){.kind = CATALOG_USER_REMOVE});
+	add_user("reader", ROLE_ADMIN);
+	assert_int_equal(access_check(&caller, catalog, &m, NULL), KV_DENIED);
+	assert_true(caller_must_log_in_again(&caller, catalog));
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(no_opcode_is_open_to_anonymous_or_unprivileged_clients),
+		cmocka_unit_test(a_write_that_reveals_the_value_needs_read_access_too),
+		cmocka_unit_test(a_page_needs_read_access_to_all_it_could_hold),
+		cmocka_unit_test(users_may_change_only_their_own_password),
+		cmocka_unit_test(a_login_does_not_pass_to_a_new_user_of_the_same_name),
+	};
+	return test_run("access_check", tests);
+}
