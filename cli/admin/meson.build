@@ -7,4 +7,5 @@ cli_sources += files(
   'cmd_restore.c',
   'cmd_role.c',
   'cmd_user.c',
+  'restore_catalog.c',
 )
