@@ -31,10 +31,9 @@ usec_t rocks_pace_rest_us(usec_t took_us, unsigned files, unsigned compacted)
 	return MIN(rest_us, (usec_t)REST_MAX_US);
 }
 
-static unsigned files_in_first_level(struct rocks_pace *p)
+static unsigned files_in_first_level(const struct rocks_pace *p, rocksdb_t *db)
 {
-	rocksdb_t *db = atomic_load(&p->db);
-	char *text = db ? rocksdb_property_value_cf(db, p->table, "rocksdb.num-files-at-level0") : NULL;
+	char *text = rocksdb_property_value_cf(db, p->table, "rocksdb.num-files-at-level0");
 	unsigned files = text ? (unsigned)strtoul(text, NULL, 10) : 0;
 	rocksdb_free(text);
 	return files;
@@ -52,7 +51,10 @@ static unsigned char keep(void *state, int level, const char *key, size_t key_si
 		return 0;
 	bytes = 0;
 	struct rocks_pace *p = state;
-	usec_t rest_us = rocks_pace_rest_us(clock_mono_us() - since_us, files_in_first_level(p), p->compacted);
+	rocksdb_t *db = atomic_load(&p->db);
+	if (!db)
+		return 0; /* still opening: the other fields are not set, and no request needs room yet */
+	usec_t rest_us = rocks_pace_rest_us(clock_mono_us() - since_us, files_in_first_level(p, db), p->compacted);
 	if (rest_us > 0)
 		usleep((useconds_t)rest_us);
 	since_us = clock_mono_us();

@@ -187,7 +187,7 @@ class Booted:
     def must(self, *words):
         code, said = self.run(*words)
         if code != 0:
-            raise AssertionError(f'{" ".join(words)} ended with {code}:\n{said}\n{self.run("journalctl", "--no-pager")[1]}')
+            raise AssertionError(f'{" ".join(words)} ended with {code}:\n{said}\n{self.run("journalctl", "-r", "--no-pager")[1]}')
         return said
 
 

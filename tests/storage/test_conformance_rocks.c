@@ -718,6 +718,35 @@ static void compactions_rest_unless_they_fall_behind(void **state)
 	assert_int_equal(rocks_pace_rest_us((usec_t)3600 * 1000 * 1000, 0, compacted), 20 * 1000);
 }
 
+/** RocksDB starts overdue compactions while it opens, before the pace has been told of the database. */
+static void a_compaction_may_run_before_the_pace_is_started(void **state)
+{
+	new_path();
+	struct rocks_pace pace;
+	rocks_pace_init(&pace);
+	rocksdb_options_t *options = rocksdb_options_create();
+	rocksdb_options_set_create_if_missing(options, 1);
+	rocksdb_options_set_compaction_filter(options, pace.filter);
+	rocksdb_writeoptions_t *write = rocksdb_writeoptions_create();
+	char *message = NULL;
+	rocksdb_t *db = rocksdb_open(options, test_path, &message);
+	assert_null(message);
+	static const char value[256 << 10];
+	for (int i = 0; i < 2; i++) { /* the first file is only moved down; the second is merged with it */
+		rocksdb_put(db, write, "k", 1, value, sizeof value, &message);
+		assert_null(message);
+		rocksdb_compact_range(db, NULL, 0, NULL, 0);
+	}
+	char *files = rocksdb_property_value(db, "rocksdb.num-files-at-level0");
+	assert_string_equal(files, "0");
+	rocksdb_free(files);
+	rocksdb_close(db);
+	rocksdb_writeoptions_destroy(write);
+	rocksdb_options_destroy(options);
+	rocks_pace_release(&pace);
+	remove_path();
+}
+
 /** Larger memtables make larger files, of which fewer are compacted together: what a compaction takes stays about the same. */
 static void larger_files_are_compacted_sooner(void **state)
 {
@@ -788,6 +817,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(missing_store_is_not_found),
 		cmocka_unit_test(cold_key_answers_again_until_it_is_read),
 		cmocka_unit_test(compactions_rest_unless_they_fall_behind),
+		cmocka_unit_test(a_compaction_may_run_before_the_pace_is_started),
 		cmocka_unit_test(larger_files_are_compacted_sooner),
 		cmocka_unit_test(each_compression_reads_what_the_other_wrote),
 		cmocka_unit_test(the_pacing_filter_brings_no_periodic_compaction),
