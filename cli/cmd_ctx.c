@@ -29,7 +29,7 @@ static void tell_hidden(const struct ctl *ctl, const struct contexts *contexts)
 		CLEANUP(buf_release) struct buf variable = BUF_INIT;
 		flag_variable((enum flag)flag, &variable);
 		const char *value = getenv(buf_cstr(&variable));
-		if (value && *value)
+		if (value && *value && flag_info((enum flag)flag)->environment)
 			ctl_say(ctl, "%s is set and overrides the context; unset it, or pass --context %s",
 				buf_cstr(&variable), current->name);
 	}

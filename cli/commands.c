@@ -29,6 +29,10 @@
 #define GRANT        (CONNECT | FLAG_BIT(FLAG_GRANT_BUCKET) | FLAG_BIT(FLAG_PREFIX))
 #define SET_PASSWORD (CONNECT | FLAG_BIT(FLAG_NEW_PASSWORD_FILE))
 
+#define POLICY                                                                                                     \
+	(CONNECT | FLAG_BIT(FLAG_POLICY_LEVEL) | FLAG_BIT(FLAG_POLICY_ACKS) | FLAG_BIT(FLAG_POLICY_TTL) |          \
+	 FLAG_BIT(FLAG_QUOTA) | FLAG_BIT(FLAG_POLICY_RATE))
+
 #define WHICH_PASSWORD                                                                                             \
 	"After this command, --password-file means --new-password-file, unless it directly follows --user.\n"
 
@@ -37,6 +41,7 @@
 
 #define DATA    "Data"
 #define CLUSTER "Cluster"
+#define BUCKETS "Buckets"
 #define USERS   "Users and roles"
 #define DEV     "Cluster on this machine, for development"
 #define TOOL    "kvctl itself"
@@ -199,7 +204,7 @@ static const struct command table[] = {
 		 FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_OPS) | FLAG_BIT(FLAG_DURATION) | FLAG_BIT(FLAG_RATIO) |
 		 FLAG_BIT(FLAG_WRITE) | FLAG_BIT(FLAG_MIX) | FLAG_BIT(FLAG_SIZE) | FLAG_BIT(FLAG_KEYS) |
 		 FLAG_BIT(FLAG_KEY_SIZE) | FLAG_BIT(FLAG_DISTRIBUTION) | FLAG_BIT(FLAG_PRELOAD) |
-		 FLAG_BIT(FLAG_RATE) | FLAG_BIT(FLAG_THREADS) | FLAG_BIT(FLAG_INTERVAL),
+		 FLAG_BIT(FLAG_RATE) | FLAG_BIT(FLAG_THREADS) | FLAG_BIT(FLAG_INTERVAL) | BUCKET,
 	 DOCUMENTS, OUTPUT_TABLE, 0, 0, 0, cmd_bench},
 	{CLUSTER, "status", "", "show the state of the cluster and how many failures it can tolerate",
 	 "Queries every node. Exit code 0 if every key has a quorum (a majority of its replicas), even if some\n"
@@ -424,6 +429,17 @@ static const struct command table[] = {
 	 "Without --yes, it only shows what would happen (exit code 11). See docs/configuration.md.\n",
 	 FLAG_BIT(FLAG_CONFIG) | FLAG_BIT(FLAG_SURVIVORS) | FLAG_BIT(FLAG_CLUSTER) | FLAG_BIT(FLAG_YES), 0,
 	 OUTPUT_TABLE, 0, 0, 0, cmd_unsafe_recover},
+	{BUCKETS, "bucket create", "NAME", "create a named bucket",
+	 "A name has up to 64 letters, digits, '-', '_' or '.', and begins with a letter. The default level,\n"
+	 "acks and TTL apply to requests that do not set their own. --strong-writes cannot be changed later.\n"
+	 "Exit code 4 if the name is taken.\n",
+	 POLICY | FLAG_BIT(FLAG_STRONG_WRITES) | FLAG_BIT(FLAG_NUMBER), 0, OUTPUT_TABLE, 10000, 1, 1,
+	 cmd_bucket_create},
+	{BUCKETS, "bucket set", "NAME", "change the policy of a bucket",
+	 "Changes only the parts that you give; none removes one. Existing keys keep their TTL.\n", POLICY, 0,
+	 OUTPUT_TABLE, 10000, 1, 1, cmd_bucket_set},
+	{BUCKETS, "bucket ls", "", "list the named buckets", "", ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0,
+	 cmd_bucket_ls},
 	{USERS, "user add", "NAME", "add a user",
 	 "Reads the password from a file, or asks for it on a terminal. A user without a password can log in\n"
 	 "only with a certificate. A new user has no roles.\n" WHICH_PASSWORD,
@@ -494,12 +510,12 @@ static const struct command table[] = {
 	 CONNECT | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_RECEIPT), 0, OUTPUT_TABLE, 0, 0,
 	 0, cmd_shell},
 	{TOOL, "ctx add", "NAME", "create or update a context, a named set of flags",
-	 "Saves -e, --zone, the TLS and login flags, -c, --timeout and -o in ~/.config/kvctl/config.yaml.\n"
-	 "They apply when NAME is the current context or is selected with --context. Flags and environment\n"
-	 "variables override them. The first context you add becomes the current one; switch with\n"
-	 "kvctl ctx use.\n",
+	 "Saves -e, --zone, the TLS and login flags, --bucket, -c, --timeout and -o in\n"
+	 "~/.config/kvctl/config.yaml. They apply when NAME is the current context or is selected with\n"
+	 "--context. Flags and environment variables override them. The first context you add becomes the\n"
+	 "current one; switch with kvctl ctx use.\n",
 	 FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAGS_LOGIN |
-		 FLAG_BIT(FLAG_TIMEOUT) | FLAG_BIT(FLAG_CONSISTENCY),
+		 FLAG_BIT(FLAG_TIMEOUT) | FLAG_BIT(FLAG_CONSISTENCY) | BUCKET,
 	 ALL_OUTPUTS, OUTPUT_TABLE, 0, 1, 1, cmd_ctx_add},
 	{TOOL, "ctx use", "NAME", "switch the current context", "The context \"default\" sets no flags.\n", 0, 0,
 	 OUTPUT_TABLE, 0, 1, 1, cmd_ctx_use},
@@ -545,8 +561,6 @@ static void list_verbs(const char *noun, struct buf *out)
 static const struct {
 	const char *command, *instead;
 } elsewhere[] = {
-	{"bucket", "buckets do not need to be created and have no settings; pass --bucket NUMBER (0 to "
-		   "4294967295) to any data command"},
 	{"fault", "nodes have no fault injection; use kvctl dev kill and kvctl dev start to crash and "
 		  "restart a local node"},
 	{"set", "use kvctl put to store a value"},

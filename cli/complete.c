@@ -108,7 +108,7 @@ static bool open_as_typed(struct completer *c, struct ctl *ctl, struct contexts 
 	bool good = args_environment(&ctl->args, allowed, &ignored) && contexts_load(contexts, NULL) == KV_OK &&
 		    contexts_apply(contexts, &ctl->args, allowed, &ignored);
 	ctl->args.timeout_ms = PATIENCE_MS;
-	return good && ctl_open(ctl, NULL);
+	return good && ctl_open(ctl, NULL) && ctl_find_bucket(ctl, NULL) == KV_OK;
 }
 
 static void scan_keys(struct completer *c, const struct ctl *ctl)

@@ -91,6 +91,20 @@ static int run_in_session(struct ctl *ctl)
 	return code;
 }
 
+/** An unknown bucket is a usage error, since exit code 3 would say that a key does not exist. */
+static int find_bucket(struct ctl *ctl)
+{
+	struct kv_error err;
+	if (!ctl->args.bucket_name || !flag_set_has(ctl->command->flags, FLAG_CONTEXT))
+		return 0;
+	if (!ctl_open(ctl, NULL))
+		return ctl_not_open();
+	enum kv_status status = ctl_find_bucket(ctl, &err);
+	if (status == KV_NOT_FOUND)
+		return ctl_usage(ctl, "%s", err.message);
+	return status == KV_OK ? 0 : ctl_fail(ctl, NULL, &err);
+}
+
 /** What ARGS lack comes from the context. Gives the exit code. */
 static int take_context(struct ctl *ctl, struct contexts *contexts, flag_set allowed)
 {
@@ -141,6 +155,8 @@ static int run_command(struct ctl *ctl, int argc, char **argv)
 		code = choose_output(ctl);
 	if (code == 0)
 		code = check_operands(ctl);
+	if (code == 0)
+		code = find_bucket(ctl);
 	if (code == 0)
 		code = run_in_session(ctl);
 	ctl_close(ctl);

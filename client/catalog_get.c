@@ -160,3 +160,32 @@ enum kv_status kv_catalog_get(struct kv_client *client, unsigned flags, const ch
 	*ret_catalog = c;
 	return KV_OK;
 }
+
+static enum kv_status read_number(const char *digits, uint32_t *ret_number, struct kv_error *err)
+{
+	unsigned long long number = strtoull(digits, NULL, 10);
+	if (number > UINT32_MAX)
+		return client_error(err, KV_INVALID, "a bucket number is at most %u", UINT32_MAX);
+	*ret_number = (uint32_t)number;
+	return client_ok(err);
+}
+
+enum kv_status kv_bucket_find(struct kv_client *client, const char *bucket, unsigned timeout_ms,
+			      uint32_t *ret_number, struct kv_error *err)
+{
+	if (!bucket || bucket[0] == '\0')
+		return client_error(err, KV_INVALID, "give the name or the number of a bucket");
+	if (bucket[strspn(bucket, "0123456789")] == '\0')
+		return read_number(bucket, ret_number, err);
+	struct kv_catalog *catalog = NULL;
+	enum kv_status status =
+		kv_catalog_get(client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, bucket,
+			       timeout_ms ? timeout_ms : client->engine.config.timeout_ms, &catalog, err);
+	if (catalog && catalog->bucket_count > 0)
+		*ret_number = catalog->buckets[0].number;
+	else if (catalog)
+		status = client_error(err, KV_NOT_FOUND, "there is no bucket \"%s\"; 'kvctl bucket ls' lists them",
+				      bucket);
+	kv_catalog_free(catalog);
+	return status;
+}

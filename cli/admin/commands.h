@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Commands that change nodes and settings, and manage backups and users. Each returns its exit code.
+ * Commands that change nodes and settings, and manage backups, buckets and users. Each returns its exit code.
  */
 #ifndef KV_CLI_ADMIN_COMMANDS_H
 #define KV_CLI_ADMIN_COMMANDS_H
@@ -29,6 +29,9 @@ int cmd_backup_verify(struct ctl *ctl);
 int cmd_backup_rm(struct ctl *ctl);
 int cmd_backup_restore(struct ctl *ctl);
 int cmd_unsafe_recover(struct ctl *ctl);
+int cmd_bucket_create(struct ctl *ctl);
+int cmd_bucket_set(struct ctl *ctl);
+int cmd_bucket_ls(struct ctl *ctl);
 int cmd_user_add(struct ctl *ctl);
 int cmd_user_passwd(struct ctl *ctl);
 int cmd_user_rm(struct ctl *ctl);

@@ -2,6 +2,7 @@
 cli_sources += files(
   'backup_cover.c',
   'cmd_backup.c',
+  'cmd_bucket.c',
   'cmd_change.c',
   'cmd_config.c',
   'cmd_restore.c',

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/ctl/args.h"
 
+#include <ctype.h>
 #include <getopt.h>
 
 #include "cli/text/text.h"
@@ -15,6 +16,7 @@ void args_init(struct args *args)
 		.user = "",
 		.password_file = "",
 		.level = KV_LEVEL_EVENTUAL,
+		.policy = KV_BUCKET_POLICY_INIT,
 		.prefix = "",
 		.clients = 1,
 		.ratio_put = 1,
@@ -236,6 +238,42 @@ static const char *read_text(const char *text, const char **ret)
 	return NULL;
 }
 
+static const char *read_bucket(const char *text, struct args *args)
+{
+	args->bucket = 0;
+	args->bucket_name = isalpha((unsigned char)*text) ? text : NULL;
+	if (args->bucket_name)
+		return strlen(text) <= 64 ? NULL : "expected a name of at most 64 bytes";
+	return read_small(text, 0, UINT32_MAX, "expected a name, or a number up to 4294967295", &args->bucket);
+}
+
+/** Reads the part of POLICY that FLAG sets. "none" clears it. */
+static const char *read_policy(const char *text, enum flag flag, struct kv_bucket_policy *policy)
+{
+	bool none = strcmp(text, "none") == 0;
+	switch ((int)flag) {
+	case FLAG_POLICY_LEVEL:
+		policy->level = KV_LEVEL_DEFAULT;
+		policy->staleness_ms = 0;
+		return none ? NULL : read_level(text, &policy->level, &policy->staleness_ms);
+	case FLAG_POLICY_ACKS:
+		policy->acks = KV_ACKS_DEFAULT;
+		return none ? NULL : read_acks(text, &policy->acks);
+	case FLAG_POLICY_TTL:
+		policy->ttl_ms = 0;
+		return none ? NULL : read_ttl(text, &policy->ttl_ms);
+	case FLAG_QUOTA:
+		policy->quota_bytes = 0;
+		return none || text_size(text, 1, INT64_MAX, &policy->quota_bytes)
+			       ? NULL
+			       : "expected a size above 0, like 500MiB or 10GiB, or none";
+	default:
+		policy->rate = 0;
+		return none ? NULL
+			    : read_small(text, 1, UINT32_MAX, "expected a number above 0, or none", &policy->rate);
+	}
+}
+
 /** Sets one flag from TEXT (NULL for a flag without value). NULL, or what is allowed. */
 static const char *set_flag(struct args *args, enum flag flag, const char *text)
 {
@@ -274,7 +312,18 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 	case FLAG_CONSISTENCY:
 		return read_level(text, &args->level, &args->staleness_ms);
 	case FLAG_BUCKET:
-		return read_small(text, 0, UINT32_MAX, "expected a number up to 4294967295", &args->bucket);
+		return read_bucket(text, args);
+	case FLAG_POLICY_LEVEL:
+	case FLAG_POLICY_ACKS:
+	case FLAG_POLICY_TTL:
+	case FLAG_QUOTA:
+	case FLAG_POLICY_RATE:
+		return read_policy(text, flag, &args->policy);
+	case FLAG_STRONG_WRITES:
+		args->policy.strong_writes = true;
+		return NULL;
+	case FLAG_NUMBER:
+		return read_small(text, 0, UINT32_MAX, "expected a number up to 4294967295", &args->number);
 	case FLAG_ACKS:
 		return read_acks(text, &args->acks);
 	case FLAG_NO_SYNC:
@@ -443,12 +492,12 @@ static void build_tables(struct tables *t, flag_set allowed, bool leading)
 	}
 }
 
-static enum flag flag_of(int code)
+static enum flag flag_of(int code, flag_set allowed)
 {
 	if (code >= LONG_BASE)
 		return (enum flag)(code - LONG_BASE);
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
-		if (flag_info((enum flag)flag)->letter == code)
+		if (flag_set_has(allowed, (enum flag)flag) && flag_info((enum flag)flag)->letter == code)
 			return (enum flag)flag;
 	}
 	KV_UNREACHABLE("a letter getopt was not given");
@@ -474,12 +523,12 @@ static void explain_unknown(const char *word, flag_set allowed, struct buf *why)
 static void explain_mistake(char **argv, int code, flag_set allowed, struct buf *why)
 {
 	if (code == ':' && optopt >= LONG_BASE)
-		buf_printf(why, "--%s needs a value (%s)", flag_info(flag_of(optopt))->name,
-			   flag_info(flag_of(optopt))->help);
+		buf_printf(why, "--%s needs a value (%s)", flag_info(flag_of(optopt, allowed))->name,
+			   flag_info(flag_of(optopt, allowed))->help);
 	else if (code == ':')
-		buf_printf(why, "-%c needs a value (%s)", optopt, flag_info(flag_of(optopt))->help);
+		buf_printf(why, "-%c needs a value (%s)", optopt, flag_info(flag_of(optopt, allowed))->help);
 	else if (optopt >= LONG_BASE)
-		buf_printf(why, "--%s takes no value", flag_info(flag_of(optopt))->name);
+		buf_printf(why, "--%s takes no value", flag_info(flag_of(optopt, allowed))->name);
 	else if (optopt != 0)
 		buf_printf(why, "unknown flag -%c", optopt);
 	else
@@ -520,7 +569,7 @@ static int parse_words(struct args *args, int argc, char **argv, flag_set allowe
 			explain_mistake(argv, code, allowed, why);
 			return 0;
 		}
-		enum flag flag = flag_of(code);
+		enum flag flag = flag_of(code, allowed);
 		/* For a command that sets a password, only the file that directly follows --user is the login's. */
 		if (flag == FLAG_PASSWORD_FILE && previous != FLAG_USER &&
 		    flag_set_has(allowed, FLAG_NEW_PASSWORD_FILE))

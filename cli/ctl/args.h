@@ -9,7 +9,7 @@
 #ifndef KV_CLI_ARGS_H
 #define KV_CLI_ARGS_H
 
-#include <kv/client.h>
+#include <kv/catalog.h>
 
 #include "cli/ctl/flags.h"
 #include "cli/text/rows.h"
@@ -36,6 +36,9 @@ struct args {
 	const char *context;                          /* NULL: the current one */
 	uint32_t timeout_ms;                          /* 0: the library's default */
 	uint32_t bucket;
+	const char *bucket_name; /* NULL: none, or ctl_find_bucket has replaced it with its number */
+	struct kv_bucket_policy policy;
+	uint32_t number; /* if given */
 	enum kv_level level;
 	uint32_t staleness_ms; /* with KV_LEVEL_BOUNDED */
 	enum kv_acks acks;

@@ -29,7 +29,8 @@ static const struct {
 	      {"output", FLAG_OUTPUT},
 	      {"user", FLAG_USER},
 	      {"password_file", FLAG_PASSWORD_FILE},
-	      {"insecure", FLAG_INSECURE}};
+	      {"insecure", FLAG_INSECURE},
+	      {"bucket", FLAG_BUCKET}};
 
 static enum kv_status io_error(struct error *err, const char *path)
 {
@@ -294,6 +295,8 @@ char **context_text(struct context *context, enum flag flag)
 		return &context->password_file;
 	case FLAG_INSECURE:
 		return &context->insecure;
+	case FLAG_BUCKET:
+		return &context->bucket;
 	case FLAG_CONSISTENCY:
 		return &context->consistency;
 	case FLAG_TIMEOUT:

@@ -281,3 +281,11 @@ uint16_t ctl_find_node(struct ctl *ctl, const char *name, int *ret_exit_code)
 		*ret_exit_code = ctl_usage(ctl, "unknown node \"%s\"; kvctl node ls lists the nodes", name);
 	return found;
 }
+
+enum kv_status ctl_find_bucket(struct ctl *ctl, struct kv_error *err)
+{
+	struct args *args = &ctl->args;
+	if (!args->bucket_name)
+		return KV_OK;
+	return kv_bucket_find(ctl->client, TAKE_PTR(args->bucket_name), args->timeout_ms, &args->bucket, err);
+}

@@ -93,6 +93,9 @@ void ctl_say(const struct ctl *ctl, const char *format, ...) PRINTF_LIKE(2, 3);
 /** The node's index; KV_NODE_NONE, with the error told, if there is none of that name or the nodes cannot be asked. */
 uint16_t ctl_find_node(struct ctl *ctl, const char *name, int *ret_exit_code);
 
+/** Replaces the name in --bucket, if there is one, with its number. The client is open. */
+MUST_USE enum kv_status ctl_find_bucket(struct ctl *ctl, struct kv_error *err);
+
 static inline struct kv_slice ctl_slice(struct slice s) { return kv_slice_of(s.data, s.size); }
 static inline struct slice ctl_bytes(struct kv_slice s) { return slice_of(s.data, s.size); }
 

@@ -20,7 +20,7 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_INSECURE] = {"insecure", 0, NULL, true, "allow passwords on a trusted network without TLS"},
 	[FLAG_CONTEXT] = {"context", 0, "NAME", true, "context to use (default: the current context)"},
 	[FLAG_TIMEOUT] = {"timeout", 0, "TIME", true, "timeout for each request, like 500ms or 5s"},
-	[FLAG_BUCKET] = {"bucket", 0, "N", false, "bucket number (default 0)"},
+	[FLAG_BUCKET] = {"bucket", 0, "BUCKET", false, "name or number of the bucket (default 0)"},
 	[FLAG_GRANT_BUCKET] = {"bucket", 0, "BUCKET", false,
 			       "name or number of the bucket, or '*' for all buckets"},
 	[FLAG_NEW_PASSWORD_FILE] = {"new-password-file", 0, "PATH", false,
@@ -97,6 +97,14 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_RATE] = {"rate", 0, "N", false, "requests per second, sent without waiting for responses"},
 	[FLAG_THREADS] = {"threads", 0, "N", false, "number of client threads (default: one per core)"},
 	[FLAG_INTERVAL] = {"interval", 0, "TIME", false, "with -o jsonl, print statistics at this interval"},
+	[FLAG_POLICY_LEVEL] = {"consistency", 'c', "LEVEL", false,
+			       "default level: strong, session, bounded=TIME, eventual or none"},
+	[FLAG_POLICY_ACKS] = {"acks", 0, "N", false, "default acks of eventual writes: 1, majority, all or none"},
+	[FLAG_POLICY_TTL] = {"ttl", 0, "TIME", false, "default time to live, like 30s or 7d, or none"},
+	[FLAG_QUOTA] = {"quota", 0, "SIZE", false, "limit on the size of keys and values, like 10GiB, or none"},
+	[FLAG_POLICY_RATE] = {"rate", 0, "N", false, "limit on requests per second across the cluster, or none"},
+	[FLAG_STRONG_WRITES] = {"strong-writes", 0, NULL, false, "refuse writes that are not strong"},
+	[FLAG_NUMBER] = {"number", 0, "N", false, "name the numbered bucket N, which keeps its keys"},
 	[FLAG_HELP] = {"help", 'h', NULL, false, "show this help"},
 	[FLAG_VERSION] = {"version", 0, NULL, false, "show the version"},
 };
@@ -121,6 +129,10 @@ const char *flag_choices(enum flag flag)
 		return "table json jsonl raw";
 	case FLAG_CONSISTENCY:
 		return "strong session bounded= eventual";
+	case FLAG_POLICY_LEVEL:
+		return "strong session bounded= eventual none";
+	case FLAG_POLICY_ACKS:
+		return "1 majority all none";
 	case FLAG_ACKS:
 		return "1 majority all";
 	case FLAG_FORMAT:

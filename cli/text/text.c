@@ -76,8 +76,8 @@ bool text_int64(const char *text, int64_t *ret)
 
 bool text_size(const char *text, uint64_t min, uint64_t max, uint64_t *ret)
 {
-	static const struct unit units[] = {
-		{"", 1}, {"B", 1}, {"KiB", 1u << 10}, {"MiB", 1u << 20}, {"GiB", 1u << 30}};
+	static const struct unit units[] = {{"", 1},           {"B", 1},          {"KiB", 1u << 10},
+					    {"MiB", 1u << 20}, {"GiB", 1u << 30}, {"TiB", UINT64_C(1) << 40}};
 	return parse_between(text, units, ARRAY_SIZE(units), min, max, ret);
 }
 

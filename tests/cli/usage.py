@@ -20,7 +20,7 @@ def mistakes_end_with_2_and_say_what_was_meant(ctl):
                         (['--acks', '1', 'get', 'k'], 'does not accept --acks'), (['put', 'k'], 'missing value'),
                         (['put', 'k', 'v', '--file', 'f'], 'given twice'), (['mput', 'k', 'v', 'l'], '"l" has no value'),
                         (['get', 'k', '-c', 'bounded'], 'like bounded=2s'), (['get', 'k', '--bucket', '-1'], 'up to 4294967295'),
-                        (['bench', '--bucket', '1'], 'unknown flag --bucket'),
+                        (['status', '--bucket', '1'], 'unknown flag --bucket'),
                         (['get', 'k', '-c', 'session'], 'needs --session-file'),
                         (['put', 'k', 'v', '-c', 'bounded=2s'], 'only to reads'),
                         (['put', 'k', 'v', '--if-absent', '-c', 'eventual'], 'strong; omit -c'),

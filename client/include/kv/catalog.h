@@ -58,6 +58,14 @@ enum kv_status kv_bucket_create(struct kv_client *client, const char *name, cons
 enum kv_status kv_bucket_adopt(struct kv_client *client, const char *name, uint32_t number,
 			       const struct kv_bucket_policy *policy, unsigned timeout_ms, struct kv_error *err);
 
+/**
+ * The number of BUCKET, which is a name or a decimal number, for the field `bucket` of the options of a request. One
+ * node answers, so this needs no quorum. The number stays valid until the bucket is dropped; a new bucket of the same
+ * name has another. TIMEOUT_MS 0 is the client's default. KV_NOT_FOUND: no bucket has that name.
+ */
+enum kv_status kv_bucket_find(struct kv_client *client, const char *bucket, unsigned timeout_ms,
+			      uint32_t *ret_number, struct kv_error *err);
+
 /** Replaces the parts of the policy that FIELDS names (KV_POLICY_*, or-ed). */
 enum kv_status kv_bucket_set(struct kv_client *client, const char *name, const struct kv_bucket_policy *policy,
 			     unsigned fields, unsigned timeout_ms, struct kv_error *err);
