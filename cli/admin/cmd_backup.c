@@ -268,6 +268,10 @@ static int create(struct asking *a, struct backup_cover *before, struct backup_c
 {
 	struct kv_error err;
 	ask(a, KV_BACKUP_LIST);
+	for (size_t i = 0; i < a->count; i++) {
+		if (a->parts[i].err.status == KV_DENIED)
+			return ctl_fail(a->ctl, NULL, &a->parts[i].err);
+	}
 	if (count_holders(a) > 0) {
 		ctl_say(a->ctl,
 			"backup \"%s\" already exists; choose another name, or delete it with kvctl backup rm %s",

@@ -49,7 +49,7 @@ int cmd_health(struct ctl *ctl)
 	struct cluster_health h;
 	enum kv_status status = survey_take(ctl, &s, &err);
 	if (status != KV_OK && status != KV_NOT_READY)
-		return ctl_fail(ctl, "cannot reach any node", &err);
+		return ctl_fail(ctl, status == KV_DENIED ? NULL : "cannot reach any node", &err);
 	if (status == KV_NOT_READY) {
 		cluster_health_init(&h, NULL, 0, 0);
 		cluster_health_judge(&h);

@@ -187,7 +187,7 @@ int cmd_status(struct ctl *ctl)
 	if (status == KV_NOT_READY)
 		return show_no_cluster(ctl);
 	if (status != KV_OK)
-		return ctl_fail(ctl, "cannot reach any node", &err);
+		return ctl_fail(ctl, status == KV_DENIED ? NULL : "cannot reach any node", &err);
 	CLEANUP(free_ptr) struct node_health *nodes = xcalloc(s.node_count, sizeof *nodes);
 	struct cluster_health h;
 	if (survey_health(ctl, &s, nodes, &h, &err) != KV_OK)

@@ -24,6 +24,19 @@ static void ask(void *arg, size_t i)
 	s->answered_us[i] = clock_wall_us();
 }
 
+/** The error of a node that denied the request, if none answered. Such a cluster must not be shown as down. */
+static const struct kv_error *find_denial(const struct survey *s)
+{
+	const struct kv_error *denial = NULL;
+	for (size_t i = 0; i < s->node_count; i++) {
+		if (s->answers[i])
+			return NULL;
+		if (s->errors[i].status == KV_DENIED)
+			denial = &s->errors[i];
+	}
+	return denial;
+}
+
 enum kv_status survey_take(struct ctl *ctl, struct survey *ret, struct kv_error *err)
 {
 	struct survey s = {0};
@@ -38,6 +51,13 @@ enum kv_status survey_take(struct ctl *ctl, struct survey *ret, struct kv_error 
 	s.answered_us = xcalloc(s.node_count, sizeof *s.answered_us);
 	struct asking asking = {.ctl = ctl, .survey = &s};
 	each_node(s.node_count, ask, &asking);
+	const struct kv_error *denial = find_denial(&s);
+	if (denial) {
+		if (err)
+			*err = *denial;
+		survey_release(&s);
+		return KV_DENIED;
+	}
 	*ret = s;
 	return KV_OK;
 }

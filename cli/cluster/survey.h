@@ -17,7 +17,10 @@ struct survey {
 	usec_t *asked_us, *answered_us;  /* one a node: when, by this machine's wall clock */
 };
 
-/** KV_NOT_READY: a node answers and is part of no cluster. Others: no node could be asked for the map. */
+/**
+ * KV_NOT_READY: a node answers and is part of no cluster. KV_DENIED: the user may not ask. Others: no node could be
+ * asked for the map.
+ */
 MUST_USE enum kv_status survey_take(struct ctl *ctl, struct survey *ret, struct kv_error *err);
 
 /** Accepts a zeroed struct. Fits CLEANUP. */

@@ -18,6 +18,7 @@ struct inquiry {
 	struct kv_node *nodes;
 	size_t count;
 	struct explain_node *answers; /* one a node; removed ones are left out: no name */
+	struct kv_error *errors;      /* one a node */
 	bool moving;
 	struct kv_move move; /* if it is */
 };
@@ -26,6 +27,7 @@ static void inquiry_release(struct inquiry *q)
 {
 	kv_nodes_free(q->nodes);
 	free(q->answers);
+	free(q->errors);
 }
 
 static bool names(const uint16_t *row, uint32_t count, uint16_t node)
@@ -41,13 +43,12 @@ static void ask(void *arg, size_t i)
 {
 	const struct inquiry *q = arg;
 	struct explain_node *n = &q->answers[i];
-	struct kv_error err;
 	if (!n->name)
 		return;
 	n->answers = kv_explain(q->ctl->client, q->nodes[i].client_address, q->ctl->args.bucket, q->key,
-				ctl_timeout_ms(q->ctl), &n->e, &err) == KV_OK;
+				ctl_timeout_ms(q->ctl), &n->e, &q->errors[i]) == KV_OK;
 	if (!n->answers)
-		n->error = kv_status_name(err.status);
+		n->error = kv_status_name(q->errors[i].status);
 }
 
 /** A move of the key's partition, if there is one. Who cannot tell of moves tells of none. */
@@ -75,6 +76,7 @@ static enum kv_status inquire(struct inquiry *q, struct kv_error *err)
 		return status;
 	find_move(q);
 	q->answers = xcalloc(q->count, sizeof *q->answers);
+	q->errors = xcalloc(q->count, sizeof *q->errors);
 	for (size_t i = 0; i < q->count; i++) {
 		struct explain_node *n = &q->answers[i];
 		uint16_t index = q->nodes[i].index;
@@ -87,6 +89,12 @@ static enum kv_status inquire(struct inquiry *q, struct kv_error *err)
 			n->name = q->nodes[i].name;
 	}
 	each_node(q->count, ask, q);
+	for (size_t i = 0; i < q->count; i++) {
+		if (!q->answers[i].answers && q->errors[i].status == KV_DENIED) {
+			*err = q->errors[i];
+			return KV_DENIED;
+		}
+	}
 	return KV_OK;
 }
 
