@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* AUTH and HELLO. */
+#include "server/access/login.h"
+#include "server/resp/resp_access.h"
 #include "server/resp/resp_commands.h"
+
+#define DEFAULT_USER "default" /* of AUTH with a password alone */
 
 /** The arguments of HELLO, or of AUTH. */
 struct greeting {
@@ -55,28 +59,79 @@ static void finish_hello(struct resp_call *call, const struct greeting *g)
 	resp_reply_array(out, 0);
 }
 
-static bool log_in(struct resp_call *call, struct slice user)
+static void on_login(void *owner, uint64_t handle, const struct login_result *result)
 {
-	if (!slice_equal(user, slice_str("default")))
+	struct shard *shard = owner;
+	struct conn *c = conn_find(&shard->conns, handle);
+	if (!c)
+		return;
+	struct resp_session *s = c->session;
+	struct resp_call *call = s->barrier;
+	KV_ASSERT(call && call->pending == 1);
+	enum kv_status status = login_finish(&s->caller, result, NULL);
+	if (status == KV_DENIED && s->caller.is_private)
 		resp_call_fail(call, "WRONGPASS invalid username-password pair or user is disabled.");
-	return !call->failed;
+	else if (status == KV_DENIED)
+		resp_call_fail(call, "ERR %s", result->message);
+	else if (status != KV_OK)
+		resp_call_fail(call, "%s %s", status == KV_NOT_READY ? "LOADING" : "TRYAGAIN", result->message);
+	resp_call_task_ended(call);
+	resp_session_settle(s);
+}
+
+/** PLAN->finish writes the reply once the login has succeeded. */
+static void log_in(struct resp_call *call, struct slice user, struct slice password, const struct resp_plan *plan)
+{
+	struct resp_session *s = call->session;
+	KV_ASSERT(call == s->barrier);
+	call->plan = plan;
+	call->pending++;
+	const struct login_reply_to to = {
+		.loop = &s->shard->loop, .done = on_login, .owner = s->shard, .handle = s->conn->handle};
+	login_start(&s->caller, node_core_catalog(s->shard->node.core), user, password, &to);
+}
+
+/** True if USER is what Redis has out of the box: a default user that needs no password. */
+static bool is_open_default(const struct resp_call *call, struct slice user)
+{
+	const struct catalog *catalog = node_core_catalog(call->session->shard->node.core);
+	return slice_equal(user, slice_str(DEFAULT_USER)) && catalog && !catalog->auth_enabled &&
+	       !catalog_user_named(catalog, user);
+}
+
+static void hello_after_login(struct resp_call *call)
+{
+	struct greeting g = {0};
+	if (parse_hello(call, &g))
+		finish_hello(call, &g);
 }
 
 void cmd_hello(struct resp_call *call)
 {
+	static const struct resp_plan plan = {.finish = hello_after_login};
 	struct greeting g = {0};
-	if (parse_hello(call, &g) && (!g.user || log_in(call, *g.user)))
+	if (!parse_hello(call, &g))
+		return;
+	if (g.user && !is_open_default(call, *g.user))
+		log_in(call, *g.user, *g.password, &plan);
+	else if (resp_access_require(call, PERMIT_USER))
 		finish_hello(call, &g);
 }
 
+static void reply_ok(struct resp_call *call) { resp_reply_status(resp_out(call), "OK"); }
+
 void cmd_auth(struct resp_call *call)
 {
+	static const struct resp_plan plan = {.finish = reply_ok};
+	struct slice user = call->argc == 2 ? slice_str(DEFAULT_USER) : call->argv[1];
 	if (call->argc > 3)
 		resp_call_fail(call, RESP_SYNTAX_ERROR);
+	else if (!is_open_default(call, user))
+		log_in(call, user, call->argv[call->argc - 1], &plan);
 	else if (call->argc == 2)
 		resp_call_fail(call,
 			       "ERR AUTH <password> called without any password configured for the default user. "
 			       "Are you sure your configuration is correct?");
-	else if (log_in(call, call->argv[1]))
-		resp_reply_status(resp_out(call), "OK");
+	else
+		reply_ok(call);
 }

@@ -4,6 +4,7 @@
  * page by page. A walker that flushes deletes the keys of a page before it reads the next one.
  */
 #include "base/bytes.h"
+#include "server/resp/resp_access.h"
 #include "server/resp/resp_commands.h"
 
 enum walk_kind { WALK_KEYS, WALK_COUNT, WALK_FLUSH, WALK_FLUSH_ALL };
@@ -173,6 +174,15 @@ static void flush(struct resp_call *call, enum walk_kind kind)
 		resp_call_fail(call, RESP_SYNTAX_ERROR);
 }
 
-void cmd_flushdb(struct resp_call *call) { flush(call, WALK_FLUSH); }
+void cmd_flushdb(struct resp_call *call)
+{
+	const struct slice all = slice_of(NULL, 0);
+	if (resp_access_check_ahead(call, OP_SCAN, all) && resp_access_check_ahead(call, OP_DEL, all))
+		flush(call, WALK_FLUSH);
+}
 
-void cmd_flushall(struct resp_call *call) { flush(call, WALK_FLUSH_ALL); }
+void cmd_flushall(struct resp_call *call)
+{
+	if (resp_access_require(call, PERMIT_ADMIN))
+		flush(call, WALK_FLUSH_ALL);
+}

@@ -13,6 +13,7 @@ server_sources += files(
   'cmd_server.c',
   'cmd_set.c',
   'cmd_walk.c',
+  'resp_access.c',
   'resp_bucket.c',
   'resp_call.c',
   'resp_commands.c',

@@ -72,13 +72,14 @@ static void on_created(struct resp_task *task, const struct msg_result *result)
 static void start_again(struct resp_call *call)
 {
 	call->tasks[0] = (struct resp_task){0};
+	call->plan = NULL;
 	call->state = CALL_WAITING;
 }
 
 void resp_bucket_create(struct resp_call *call)
 {
 	static const struct resp_plan plan = {
-		.prepare = prepare_create, .answered = on_created, .finish = start_again};
+		.prepare = prepare_create, .answered = on_created, .finish = start_again, .for_the_node = true};
 	KV_ASSERT(call == call->session->barrier);
 	call->plan = &plan;
 	resp_task_start(call, &call->tasks[0]);

@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 
+#include "server/resp/resp_access.h"
 #include "server/resp/resp_commands.h"
 
 enum { SMALL_CALL_SIZE = 4096 }; /* never refused for memory: limits.inflight bounds their number */
@@ -142,6 +143,14 @@ void resp_call_fail_arity(struct resp_call *call)
 		       aborts ? "EXECABORT Transaction discarded because of:" : "ERR", call->command->name);
 }
 
+/* A command with data waits for the catalog in place of its bucket, and is admitted again afterwards. */
+static bool needs_login(const struct resp_call *call)
+{
+	uint32_t flags = call->command->flags;
+	bool waits = (flags & (RESP_READ | RESP_WRITE)) && !node_core_catalog(call->session->shard->node.core);
+	return !(flags & RESP_GUEST) && !waits;
+}
+
 /** False, with the call failed, if it may not run at all. */
 static bool is_admitted(struct resp_call *call)
 {
@@ -151,6 +160,8 @@ static bool is_admitted(struct resp_call *call)
 	else if (command->arity > 0 ? call->argc != (uint32_t)command->arity
 				    : call->argc < (uint32_t)-command->arity)
 		resp_call_fail_arity(call);
+	else if (needs_login(call) && !resp_access_require(call, PERMIT_USER))
+		return false;
 	else if (call->session->in_multi && !(command->flags & RESP_IN_MULTI))
 		resp_call_fail(call, "ERR kvd does not support transactions; send the commands without MULTI");
 	return !call->failed;
@@ -190,7 +201,7 @@ void resp_call_start(struct resp_call *call)
 		complete(call);
 }
 
-/** A command with several keys changes none of them if one is invalid. */
+/** A command with several keys changes none of them if one is invalid or denied. */
 static bool check_task(struct resp_call *call, const struct resp_task *task)
 {
 	uint32_t value_size_max = call->session->conn->set->config.value_size_max;
@@ -200,6 +211,8 @@ static bool check_task(struct resp_call *call, const struct resp_task *task)
 	else if (call->opcode == OP_PUT && task->value.size > value_size_max)
 		resp_call_fail(call, "ERR the value has %zu bytes, but limits.value_size is %u", task->value.size,
 			       value_size_max);
+	else if (call->task_count > 1)
+		return resp_access_check_ahead(call, call->opcode, task->key);
 	return !call->failed;
 }
 

@@ -26,6 +26,8 @@ struct resp_plan {
 	void (*finish)(struct resp_call *call);
 	/* Frees `work`. */
 	void (*release)(void *work);
+	/* The requests are the node's own, and their results reach no client, so any user may cause them. */
+	bool for_the_node;
 };
 
 enum call_state { CALL_WAITING, CALL_RUNNING, CALL_DONE };

@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "replication/replica/ahead.h"
-#include "server/resp/resp_call.h"
+#include "server/resp/resp_access.h"
 
 struct resp_session *resp_session_new(struct resp_port *port, struct shard *shard, struct conn *c)
 {
@@ -36,6 +36,7 @@ void resp_session_free(struct resp_session *s)
 
 void resp_session_reset(struct resp_session *s)
 {
+	caller_init(&s->caller, s->shard->server->access, &s->conn->transport);
 	s->resp3 = s->in_multi = false;
 	s->bucket = (struct resp_bucket){0};
 	buf_release(&s->name);
@@ -103,7 +104,9 @@ static void end_with_error(struct resp_session *s, const char *code, const char 
 /** Starts the command at the start of INPUT and returns its size; 0 if it is incomplete or ends the connection. */
 static size_t take_command(struct resp_session *s, struct slice input)
 {
-	enum resp_verdict verdict = resp_parse(&s->parser, input, /* guest= */ false);
+	if (!s->caller.access)
+		resp_session_reset(s);
+	enum resp_verdict verdict = resp_parse(&s->parser, input, resp_access_is_guest(s));
 	if (verdict == RESP_MALFORMED)
 		end_with_error(s, "ERR Protocol error: ", s->parser.why);
 	else if (verdict == RESP_PARSED && s->shard->draining)

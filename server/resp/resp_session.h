@@ -13,6 +13,7 @@
 #ifndef KV_SERVER_RESP_SESSION_H
 #define KV_SERVER_RESP_SESSION_H
 
+#include "server/access/caller.h"
 #include "server/resp/resp_bucket.h"
 #include "server/resp/resp_level.h"
 #include "server/resp/resp_parse.h"
@@ -27,6 +28,7 @@ struct resp_session {
 	uint64_t id;
 
 	/* Settings. RESET clears them. */
+	struct caller caller; /* zero until the first bytes have arrived, which ends the TLS handshake */
 	bool resp3;
 	bool in_multi; /* between MULTI and EXEC or DISCARD */
 	struct buf name;

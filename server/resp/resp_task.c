@@ -6,7 +6,7 @@
 #include "proto/msg_check.h"
 #include "proto/retry.h"
 #include "replication/replica/ahead.h"
-#include "server/resp/resp_call.h"
+#include "server/resp/resp_access.h"
 
 static struct resp_task *task_of(struct ilink *link)
 {
@@ -173,9 +173,14 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 	}
 	task->waiter.answered = on_answered;
 	s->tasks.in_flight++;
+	struct error err;
+	err.message[0] = '\0';
 	enum kv_status status = msg_check(&m);
+	if (status == KV_OK)
+		status = resp_access_check(call, &m, &err);
 	if (status != KV_OK) {
-		on_answered(&task->waiter, &(struct msg){.result.status = status});
+		on_answered(&task->waiter,
+			    &(struct msg){.result = {.status = status, .message = slice_str(err.message)}});
 		return;
 	}
 	if (opcode_has(m.opcode, HAS_KEY))
