@@ -16,7 +16,7 @@ static bool write_reads(const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
 	return opcode_has(m->opcode, IS_STRONG) || r->has_expected || r->has_expected_hash || r->if_present ||
-	       r->fence != 0;
+	       r->fence != 0 || r->update.want_old || r->update.if_match;
 }
 
 static struct need need_of_keys(const struct msg *m, enum opcode_permission permission)
@@ -50,6 +50,8 @@ static struct need need_of(const struct caller *caller, const struct msg *m)
 		return need_of_keys(m, permission);
 	}
 	if (m->opcode == OP_CATALOG_LIST && m->catalog_list.section != CATALOG_BUCKETS)
+		permission = PERMIT_MONITOR;
+	if (m->opcode == OP_REPAIR && !m->repair.run && !m->repair.scrub)
 		permission = PERMIT_MONITOR;
 	if (m->opcode == OP_CATALOG_CHANGE && sets_own_password(caller, &m->catalog_change))
 		permission = PERMIT_USER;

@@ -53,7 +53,7 @@ static void answer(struct shard *s, struct conn *c, uint64_t id, struct msg_auth
 	if (!catalog && reply.status == KV_OK)
 		reply.status = KV_NOT_READY;
 	reply.enabled = !catalog || catalog->auth_enabled;
-	if (user) {
+	if (catalog && user) {
 		list_roles(catalog, user, &roles);
 		reply.user = user->name;
 		reply.by_certificate = c->caller->proof == CALLER_CERTIFICATE;

@@ -75,11 +75,11 @@ def login(c, name):
     return {'KVCTL_USER': name, 'KVCTL_PASSWORD_FILE': c.path(name + '.pw')}
 
 
-def add_user(c, name, access=None):
+def add_user(c, name, access=None, bucket='0'):
     c.must('user', 'add', name, '--password-file', password_file(c, name))
     if access:
         c.must('role', 'add', name)
-        c.must('role', 'grant', name, access, '--bucket', '0', '--prefix', 'a/')
+        c.must('role', 'grant', name, access, '--bucket', bucket, '--prefix', 'a/')
         c.must('user', 'grant', name, name)
 
 
@@ -110,6 +110,7 @@ def every_denied_command_exits_with_9_and_shows_no_value(c):
     for words in ('get b/k', 'get a/k --bucket 1', 'mget b/k', 'put b/k v', 'del b/k', 'incr b/k', 'append b/k v',
                   'put b/k v --if-absent', 'scan', 'scan -c strong', 'scan --replica n1 --raw', 'export',
                   'ledger ls', 'explain b/k', 'status', 'top', 'trace ls', 'backup create b', 'backup ls',
+                  'health', 'doctor', 'hint ls', 'repair status', 'upgrade status', 'lock b/k -- true',
                   'config get', 'cluster token', 'user ls', 'role ls', 'user grant ann admin', 'auth disable'):
         for who in NOBODY, login(c, 'ann'):
             code, out, talk = c.run(*words.split(), **who)
@@ -124,11 +125,13 @@ def a_writer_learns_no_value_and_a_monitor_reads_none(c):
     for words in 'get a/w', 'incr a/w', 'put a/w 2 --if-value 0':
         equal(c.run(*words.split(), **login(c, 'writer'))[0], 9)
     c.must('user', 'grant', 'writer', 'monitor')
-    equal([c.run(*words, **login(c, 'writer'))[0] for words in (['user', 'ls'], ['get', 'a/w'])], [0, 9])
+    for words, code in ('user ls', 0), ('repair status', 0), ('repair run', 9), ('get a/w', 9), ('explain a/w', 9):
+        equal((words, c.run(*words.split(), **login(c, 'writer'))[0]), (words, code))
 
 
 def raw_pages_and_their_cursors_name_no_other_key(c):
-    c.must('load', '-', '--format', 'tsv', '--acks', 'all', stdin=b''.join(b'other/%d\tv\n' % i for i in range(200)))
+    rows = b''.join(b'other/%d\tv\n' % i for i in range(200))
+    c.must('load', '-', '--format', 'tsv', '--acks', 'all', stdin=rows)
     with contextlib.closing(Wire(nodes(c)[0]).log_in('ann')) as ann:
         for partition in range(16):
             ann.send(SCAN, {50: partition, 52: b'a/', 53: 1, 54: 1})
@@ -215,8 +218,8 @@ def the_prompt_does_not_echo(c):
 
 
 def certify_user(c, name, *extra):
-    openssl('req', '-x509', *KEY, '-subj', '/CN=ann', '-keyout', c.path(name + '.key'), '-out', c.path(name + '.pem'),
-            '-addext', 'basicConstraints=critical,CA:FALSE', *extra)
+    openssl('req', '-x509', *KEY, '-subj', '/CN=ann', '-keyout', c.path(name + '.key'),
+            '-out', c.path(name + '.pem'), '-addext', 'basicConstraints=critical,CA:FALSE', *extra)
     return {**NOBODY, 'KVCTL_CERT_FILE': c.path(name + '.pem'), 'KVCTL_KEY_FILE': c.path(name + '.key')}
 
 

@@ -1,3 +1,7 @@
+# kvctl as if the nodes were on another machine.
+kvctl_remote = executable('kvctl_remote', '../../cli/main.c', 'remote.c', include_directories: root_inc, dependencies: cli_dep,
+  link_args: '-Wl,--wrap=transport_is_loopback', install: false)
+
 # kvctl as people run it: alone, and against real nodes.
 cli_tests = {
   'kvctl_doc': [files('doc.py'), kvctl, files('../../docs/kvctl.md')],
@@ -10,6 +14,8 @@ cli_tests = {
   'kvctl_data': [files('data.py'), kvctl, kvd],
   'kvctl_export': [files('export.py'), kvctl, kvd],
   'kvctl_load': [files('load.py'), kvctl, kvd],
+  'access': [files('access.py'), kvctl, kvd, kvctl_remote],
+  'access_redis': [files('access_redis.py'), kvctl, kvd],
   'encryption': [files('encryption.py'), kvctl, kvd],
   'disks': [files('disks.py'), kvctl, kvd],
   'kvctl_tls': [files('tls.py'), kvctl, kvd],

@@ -84,7 +84,8 @@ static bool is_for_monitors(const struct msg *m)
 {
 	uint16_t op = m->opcode;
 	return is_for_users(m) || op == OP_STATUS || op == OP_CLUSTER_PLAN || op == OP_MOVE_LIST ||
-	       op == OP_CONFIG_GET || op == OP_HOT_KEYS || op == OP_TRACES || op == OP_CATALOG_LIST;
+	       op == OP_CONFIG_GET || op == OP_HOT_KEYS || op == OP_TRACES || op == OP_CATALOG_LIST ||
+	       (op == OP_REPAIR && !m->repair.run && !m->repair.scrub);
 }
 
 static void check_everyone(const struct msg *m)
@@ -133,11 +134,13 @@ static void a_write_that_reveals_the_value_needs_read_access_too(void **state)
 		assert_true(may("both", &m));
 		assert_int_equal(may("reader", &m), op == OP_GET);
 		assert_int_equal(may("writer", &m), op == OP_PUT || op == OP_DEL);
-		for (int condition = 0; condition < 4; condition++) {
+		for (int condition = 0; condition < 6; condition++) {
 			m.request.has_expected = condition == 0;
 			m.request.has_expected_hash = condition == 1;
 			m.request.if_present = condition == 2;
 			m.request.fence = condition == 3;
+			m.request.update.want_old = condition == 4;
+			m.request.update.if_match = condition == 5;
 			assert_false(may("writer", &m));
 		}
 		m = about(op, "b/k", "a/");

@@ -38,7 +38,8 @@ struct bed {
 static int setup(void **state)
 {
 	struct bed *b = *state = xcalloc(1, sizeof *b);
-	const struct catalog_change add = {.kind = CATALOG_USER_ADD, .name = slice_str("ann"), .hash = slice_str("right")};
+	const struct catalog_change add = {
+		.kind = CATALOG_USER_ADD, .name = slice_str("ann"), .hash = slice_str("right")};
 	b->catalog = catalog_apply(catalog_empty(), &add, 1);
 	b->caller = (struct caller){.access = access_new(false), .is_private = true};
 	loop_thread = pthread_self();
@@ -149,9 +150,12 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_hash_is_salted_and_matches_only_its_password),
 		cmocka_unit_test_setup_teardown(a_thousand_equal_logins_cost_one_verification, setup, teardown),
-		cmocka_unit_test_setup_teardown(after_many_guesses_even_a_remembered_password_must_wait, setup, teardown),
-		cmocka_unit_test_setup_teardown(a_client_with_an_old_password_locks_out_only_itself, setup, teardown),
-		cmocka_unit_test_setup_teardown(invented_names_get_a_limited_number_of_verifications, setup, teardown),
+		cmocka_unit_test_setup_teardown(after_many_guesses_even_a_remembered_password_must_wait, setup,
+						teardown),
+		cmocka_unit_test_setup_teardown(a_client_with_an_old_password_locks_out_only_itself, setup,
+						teardown),
+		cmocka_unit_test_setup_teardown(invented_names_get_a_limited_number_of_verifications, setup,
+						teardown),
 		cmocka_unit_test_setup_teardown(a_connection_that_can_be_overheard_cannot_log_in, setup, teardown),
 	};
 	return test_run("login", tests);
