@@ -14,6 +14,8 @@
 /* What a compaction reads of a file at a time, instead of a block of 8 KiB; it has some twenty files open. */
 #define COMPACTION_READ (256 << 10)
 
+#define MEMTABLE_BLOOM_RATIO 0.01 /* of a memtable's size: 14 bits for a record of 100 bytes */
+
 /* Parts of the headroom. A compaction of the first level takes that level and the next, a step each. */
 #define HEADROOM_STEPS        3
 #define HEADROOM_FILES        16
@@ -200,6 +202,9 @@ void rocks_options_init(struct rocks_options *o, const struct rocks_config *conf
 	/* Most reads of data are for one key, and many for keys that do not exist yet. */
 	o->tables[STORE_DATA] = table_options(o->cache, config->write_buffer_size, 8192, /* bloom= */ true);
 	set_data_sizes(o->tables[STORE_DATA], config);
+	/* Searching a memtable takes as long as asking twenty files' filters, and it seldom has a key that is not cached. */
+	rocksdb_options_set_memtable_prefix_bloom_size_ratio(o->tables[STORE_DATA], MEMTABLE_BLOOM_RATIO);
+	rocksdb_options_set_memtable_whole_key_filtering(o->tables[STORE_DATA], 1);
 	set_filter(&o->tables[STORE_DATA], filter);
 	if (config->compression == ROCKS_ZSTD)
 		rocksdb_options_set_bottommost_compression(o->tables[STORE_DATA], rocksdb_zstd_compression);

@@ -21,19 +21,20 @@ static uint64_t field(const char *text, const char *label)
 	return at ? strtoull(at + strlen(label), NULL, 10) : 0;
 }
 
-/** Level 0 is merged with the base level in one step. Below it a step reads about step_limit, and up to twice that. */
-static uint64_t step_size(struct store_rocks *r, enum store_table table, uint64_t file_size)
+/** Level 0 is merged with the base level in one step. */
+static void measure_first(struct store_rocks *r, enum store_table table, struct rocks_space *space)
 {
-	uint64_t base = property(r, table, "rocksdb.base-level"), first = 0;
+	uint64_t base = property(r, table, "rocksdb.base-level");
 	rocksdb_column_family_metadata_t *all = rocksdb_get_column_family_metadata_cf(r->db, r->tables[table]);
 	size_t levels = rocksdb_column_family_metadata_get_level_count(all);
 	for (size_t i = 0; i < levels && i <= base; i++) {
 		rocksdb_level_metadata_t *level = rocksdb_column_family_metadata_get_level_metadata(all, i);
-		first += rocksdb_level_metadata_get_size(level);
+		if (i == 0)
+			space->first_files = rocksdb_level_metadata_get_file_count(level);
+		space->first_size += rocksdb_level_metadata_get_size(level);
 		rocksdb_level_metadata_destroy(level);
 	}
 	rocksdb_column_family_metadata_destroy(all);
-	return MAX(first, MIN(file_size, 2 * r->step_limit));
 }
 
 void rocks_space_measure(struct store *s, enum store_table table, struct rocks_space *ret)
@@ -52,7 +53,9 @@ void rocks_space_measure(struct store *s, enum store_table table, struct rocks_s
 		.file_size = property(r, table, "rocksdb.live-sst-files-size"),
 	};
 	rocksdb_free(text);
-	ret->step_size = step_size(r, table, ret->file_size) + in_memory;
+	measure_first(r, table, ret);
+	/* Below the base level a step reads about step_limit, and up to twice that. */
+	ret->step_size = MAX(ret->first_size, MIN(ret->file_size, 2 * r->step_limit)) + in_memory;
 	for (size_t i = 0; i < STORE_TABLE_COUNT; i++)
 		ret->flush_size += property(r, (enum store_table)i, "rocksdb.cur-size-all-mem-tables");
 }
@@ -60,6 +63,17 @@ void rocks_space_measure(struct store *s, enum store_table table, struct rocks_s
 uint64_t rocks_space_backlog(struct store *s)
 {
 	return property(store_rocks_of(s), STORE_DATA, "rocksdb.estimate-pending-compaction-bytes");
+}
+
+/** KEY may be NULL, for all keys. */
+static void compact_range(struct store_rocks *r, enum store_table table, const char *key, size_t key_size)
+{
+	rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
+	rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
+	/* Without snapshots the last level has no obsolete versions. */
+	rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_SKIP);
+	rocksdb_compact_range_cf_opt(r->db, r->tables[table], options, key, key_size, key, key_size);
+	rocksdb_compactoptions_destroy(options);
 }
 
 void rocks_space_compact(struct store *s, enum store_table table)
@@ -75,12 +89,28 @@ void rocks_space_compact(struct store *s, enum store_table table)
 		rocksdb_free(message); /* cancelled, or an error that RocksDB returns to the next write */
 		return;
 	}
-	rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
-	rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
-	/* Without snapshots the last level has no obsolete versions. */
-	rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_SKIP);
-	rocksdb_compact_range_cf_opt(r->db, r->tables[table], options, NULL, 0, NULL, 0);
-	rocksdb_compactoptions_destroy(options);
+	compact_range(r, table, NULL, 0);
+}
+
+/*
+ * The C API cannot compact one level. But keys are ordered by hash, so the files of level 0 overlap, and compacting any key of one
+ * takes them all. Further down it takes one file of each level.
+ */
+void rocks_space_merge_first(struct store *s)
+{
+	struct store_rocks *r = store_rocks_of(s);
+	rocksdb_column_family_metadata_t *all = rocksdb_get_column_family_metadata_cf(r->db, r->tables[STORE_DATA]);
+	rocksdb_level_metadata_t *level = rocksdb_column_family_metadata_get_level_metadata(all, 0);
+	rocksdb_sst_file_metadata_t *file = rocksdb_level_metadata_get_sst_file_metadata(level, 0);
+	if (file) {
+		size_t size;
+		char *key = rocksdb_sst_file_metadata_get_smallestkey(file, &size);
+		compact_range(r, STORE_DATA, key, size);
+		rocksdb_free(key);
+		rocksdb_sst_file_metadata_destroy(file);
+	}
+	rocksdb_level_metadata_destroy(level);
+	rocksdb_column_family_metadata_destroy(all);
 }
 
 void rocks_space_cancel(struct store *s)

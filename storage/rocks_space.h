@@ -17,6 +17,8 @@ struct rocks_space {
 	uint64_t file_size;   /* of the table files alone */
 	uint64_t flush_size;  /* what rocks_space_compact writes first, for all tables together, at most */
 	uint64_t step_size;   /* what one step of it then writes before it deletes the step's input, at most */
+	uint64_t first_files; /* in level 0: a read may have to ask each of them */
+	uint64_t first_size;  /* of the files that rocks_space_merge_first rewrites */
 };
 
 void rocks_space_measure(struct store *s, enum store_table table, struct rocks_space *ret);
@@ -30,7 +32,10 @@ uint64_t rocks_space_backlog(struct store *s);
  */
 void rocks_space_compact(struct store *s, enum store_table table);
 
-/** Makes rocks_space_compact return soon, now and in the future. No write to the store may follow. */
+/** Merges level 0 of STORE_DATA into the level below. Errors as for rocks_space_compact; no step is larger than one of that. */
+void rocks_space_merge_first(struct store *s);
+
+/** Makes both return soon, now and in the future. No write to the store may follow. */
 void rocks_space_cancel(struct store *s);
 
 #endif

@@ -19,6 +19,12 @@
 #define SPARE_SIZE   MIB /* stays free during a compaction, for the log */
 #define WARN_EACH_US (60 * USEC_PER_SEC)
 
+enum {
+	PROBES_PER_ROW = 8,  /* so many looks into a file's Bloom filter cost as much as rewriting a row */
+	READS_PER_WRITE = 4, /* with fewer, writes will merge level 0 soon enough */
+	FIRST_FILES_FEW = 4, /* are not worth a merge */
+};
+
 struct reclaim {
 	struct store *store;
 	pthread_t thread;
@@ -31,6 +37,7 @@ struct reclaim {
 	uint64_t written_size; /* at the last look */
 	uint64_t left_size[STORE_TABLE_COUNT];
 	usec_t rest_until_us, warn_us;
+	struct reclaim_reads reads;
 };
 
 static uint64_t garbage_size(const struct reclaim_table *t)
@@ -51,6 +58,26 @@ enum reclaim_verdict reclaim_decide(const struct reclaim_table *t, const struct 
 	uint64_t output = MIN(t->space.step_size, t->live_size);
 	*ret_needed_size = t->space.flush_size + output + output / 8 + SPARE_SIZE;
 	return *ret_needed_size <= facts->free_size ? RECLAIM_COMPACT : RECLAIM_BLOCKED;
+}
+
+bool reclaim_merges_first(struct reclaim_reads *seen, const struct store_stats *stats,
+			  const struct rocks_space *space, uint64_t free_size)
+{
+	KV_ASSERT(stats->reads >= seen->reads && stats->ops >= seen->ops);
+	uint64_t reads = stats->reads - seen->reads, ops = stats->ops - seen->ops;
+	uint64_t probes = space->first_files < seen->files ? 0 : seen->probes;
+	if (reads >= READS_PER_WRITE * ops)
+		probes += reads * space->first_files;
+	*seen = (struct reclaim_reads){
+		.reads = stats->reads, .ops = stats->ops, .files = space->first_files, .probes = probes};
+	if (space->first_files <= FIRST_FILES_FEW || space->file_size == 0)
+		return false;
+	double rows = (double)space->entries * (double)space->first_size / (double)space->file_size;
+	uint64_t needed_size = space->flush_size + space->step_size + space->step_size / 8 + SPARE_SIZE;
+	if ((double)probes < PROBES_PER_ROW * rows || needed_size > free_size)
+		return false;
+	seen->probes = 0;
+	return true;
 }
 
 /** Rows of the other tables are removed outright, so each deletion marker stands for one obsolete row of average size. */
@@ -83,6 +110,17 @@ static void compact(struct reclaim *r, enum store_table table, const struct recl
 		 L_U64("after_bytes", after.space.file_size), L_U64("took_us", took_us));
 }
 
+/** False if it was not worthwhile. */
+static bool merge_first(struct reclaim *r, const struct rocks_space *space, const struct reclaim_facts *facts)
+{
+	struct store_stats stats;
+	store_stats(r->store, &stats);
+	if (!reclaim_merges_first(&r->reads, &stats, space, facts->free_size))
+		return false;
+	rocks_space_merge_first(r->store);
+	return true;
+}
+
 /** Compacts one table at most, because FACTS are outdated after that. */
 static void look(struct reclaim *r, const struct reclaim_facts *facts)
 {
@@ -98,6 +136,8 @@ static void look(struct reclaim *r, const struct reclaim_facts *facts)
 			compact(r, (enum store_table)i, facts, &t);
 			return;
 		}
+		if (i == STORE_DATA && merge_first(r, &t.space, facts))
+			return;
 		if (verdict == RECLAIM_BLOCKED && now_us >= r->warn_us) {
 			r->warn_us = now_us + WARN_EACH_US;
 			log_warn("disk.reclaim_blocked", L_U64("garbage_bytes", garbage_size(&t)),

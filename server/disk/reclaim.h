@@ -6,6 +6,9 @@
  * store that was emptied would keep its size. The Merkle trees know the exact size of the live records. What the store holds beyond
  * that is garbage, and a thread compacts the store once there is enough of it. The estimate needs no state on disk.
  *
+ * The same thread merges level 0 early when reads have spent as much time on its files as the merge takes (the ski rental rule, like
+ * LevelDB's seek compaction). Level 0 is large to make writes cheap, and without writes it would stay so.
+ *
  * A compaction writes its output before it deletes its input, and ENOSPC stops the node. So none starts unless its largest step fits.
  */
 #ifndef KV_SERVER_RECLAIM_H
@@ -41,6 +44,16 @@ enum reclaim_verdict {
 /** The policy; a pure function. Unless it returns RECLAIM_WAIT, *RET_NEEDED_SIZE is the free space that the compaction needs. */
 enum reclaim_verdict reclaim_decide(const struct reclaim_table *table, const struct reclaim_facts *facts,
 				    uint64_t *ret_needed_size);
+
+/** What reads have cost since level 0 of STORE_DATA was last merged. Starts zeroed. */
+struct reclaim_reads {
+	uint64_t reads, ops, files; /* of the store at the last look */
+	uint64_t probes;            /* files of level 0 that reads have asked */
+};
+
+/** The policy for level 0; pure, but for updating SEEN from STATS. True: merge it now. */
+bool reclaim_merges_first(struct reclaim_reads *seen, const struct store_stats *stats,
+			  const struct rocks_space *space, uint64_t free_size);
 
 struct reclaim;
 

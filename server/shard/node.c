@@ -262,6 +262,9 @@ void node_flush(struct node *n)
 	if (n->write_awaited)
 		commit_hurry(n->config.commit);
 	n->write_awaited = false;
+	if (n->reads_queued)
+		reader_wake(n->config.reader);
+	n->reads_queued = false;
 	loop_timer_set(&n->tick, node_core_deadline_us(n->core));
 }
 

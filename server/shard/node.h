@@ -72,7 +72,10 @@ struct node {
 	uint32_t request_count, request_free, requests_open;
 	bool busy; /* in a step or carrying out its actions */
 	bool delivering;
-	bool write_awaited; /* and the commit thread is yet to be told */
+	bool reads_queued;    /* and the reader threads are yet to be told */
+	unsigned read_misses; /* recent reads that memory could not answer, less those that it could */
+	unsigned read_skips;  /* reads since memory was last tried */
+	bool write_awaited;   /* and the commit thread is yet to be told */
 };
 
 /** Makes the core; nothing runs before node_start. */
@@ -96,7 +99,7 @@ void node_unreached(struct node *n, node_id index, struct slice why);
 void node_map_saved(struct node *n, const struct map_desc *map);
 void node_catalog_saved(struct node *n, const struct catalog *catalog);
 
-/** End of a round: sends its writes to the disk, all together, and sets the timer to the core's next deadline. */
+/** End of a round: sends its reads and writes to the disk, all together, and sets the timer to the core's next deadline. */
 void node_flush(struct node *n);
 
 /** Requests whose answer is still to come. */

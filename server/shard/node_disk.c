@@ -7,6 +7,8 @@
 #include "storage/keyspace.h"
 
 enum {
+	MISSES_MAX = 32, /* of node.read_misses */
+	TRY_ONE_IN = 16,
 	SPARES_MAX = 256,
 	SPARE_SIZE_MAX = 64 << 10, /* a spare read keeps no larger buffer */
 	HELD_SIZE_MIN =
@@ -78,8 +80,24 @@ static struct node_read *read_new(struct node *n)
 	}
 	struct node_read *read = xcalloc(1, sizeof *read);
 	read->node = n;
-	read->job = (struct reader_job){.done.run = read_done, .owner = n->config.loop, .work = read_work};
+	read->job = (struct reader_job){
+		.done.run = read_done, .owner = n->config.loop, .work = read_work, .brief = true};
 	return read;
+}
+
+/** As store_get from memory only. A miss costs half a read, so while most reads miss, only a sample is tried. */
+static enum kv_status try_memory(struct node *n, struct node_read *read)
+{
+	if (n->read_misses > MISSES_MAX / 2 && ++n->read_skips < TRY_ONE_IN)
+		return KV_AGAIN;
+	n->read_skips = 0;
+	enum kv_status status = store_get(n->config.store, read->table, buf_slice(&read->key),
+					  /* cache_only: */ true, &read->value);
+	if (status == KV_AGAIN)
+		n->read_misses += n->read_misses < MISSES_MAX;
+	else
+		n->read_misses -= n->read_misses > 0;
+	return status;
 }
 
 void node_disk_read(struct node *n, uint64_t token, const struct disk_key *key, bool look)
@@ -96,11 +114,11 @@ void node_disk_read(struct node *n, uint64_t token, const struct disk_key *key, 
 		reader_submit(n->config.reader, &read->job);
 		return;
 	}
-	enum kv_status status = store_get(n->config.store, read->table, buf_slice(&read->key),
-					  /* cache_only: */ true, &read->value);
+	enum kv_status status = try_memory(n, read);
 	if (status == KV_AGAIN) {
 		stats_add(&n->config.stats->reads_pooled, 1);
-		reader_submit(n->config.reader, &read->job);
+		reader_queue(n->config.reader, &read->job);
+		n->reads_queued = true;
 		return;
 	}
 	if (!is_answer(status))

@@ -5,6 +5,10 @@
  * A job's work function runs on one of the threads, then the job is posted to its owner's loop. Jobs are taken in the
  * order in which they were queued and may finish in any. How many are queued is bounded by who queues them: the core
  * limits its operations.
+ *
+ * Waking a thread costs as much as a read from the page cache. So a loop submits the point reads of a round together, one thread
+ * works through them, and posts them back together. Once a read has had to wait for the disk, all threads take part and each
+ * result is posted at once. A result thus waits for one slow read at most.
  */
 #ifndef KV_SERVER_READER_H
 #define KV_SERVER_READER_H
@@ -18,6 +22,7 @@ struct reader_job {
 	struct ilink link;                    /* private */
 	struct loop *owner;                   /* public */
 	void (*work)(struct reader_job *job); /* public: may wait; touches nothing but the job and the engine */
+	bool brief;                           /* public: takes microseconds unless it waits for the disk */
 };
 
 struct reader;
@@ -30,5 +35,9 @@ void reader_free(struct reader *r);
 
 /** Queues JOB. Any thread. */
 void reader_submit(struct reader *r, struct reader_job *job);
+
+/** Queues JOB, which is brief, and wakes no thread: call reader_wake after the last one. Any thread. */
+void reader_queue(struct reader *r, struct reader_job *job);
+void reader_wake(struct reader *r);
 
 #endif

@@ -18,6 +18,7 @@
 #include "base/rng.h"
 #include "storage/rocks_options.h"
 #include "storage/rocks_pace.h"
+#include "storage/rocks_space.h"
 #include "storage/store_rocks.h"
 #include "storage/sync_mark.h"
 #include "tests/storage/conformance.h"
@@ -747,6 +748,32 @@ static void a_compaction_may_run_before_the_pace_is_started(void **state)
 	remove_path();
 }
 
+static void merging_level_0_takes_all_its_files(void **state)
+{
+	new_path();
+	enum { FILES = 6 };
+	struct store *s = NULL;
+	for (uint32_t i = 0; i <= FILES; i++) { /* each start writes the log of the one before into a file */
+		store_close(s);
+		s = open_or_fail(/* create= */ i == 0);
+		const char key[] = {(char)('a' + i), 0};
+		const struct store_op ops[] = {
+			{.table = STORE_DATA, .key = slice_str(key), .value = slice_str("v")},
+			{.table = STORE_DATA, .key = slice_str("z"), .value = slice_str(key)}};
+		if (i < FILES)
+			assert_int_equal(store_write(s, ops, ARRAY_SIZE(ops), /* sync= */ true), KV_OK);
+	}
+	struct rocks_space space;
+	rocks_space_measure(s, STORE_DATA, &space);
+	assert_int_equal(space.first_files, FILES);
+	rocks_space_merge_first(s);
+	rocks_space_merge_first(s); /* of nothing */
+	rocks_space_measure(s, STORE_DATA, &space);
+	assert_int_equal(space.first_files, 0);
+	assert_int_equal(space.entries, FILES + 1);
+	discard(s);
+}
+
 /** Larger memtables make larger files, of which fewer are compacted together: what a compaction takes stays about the same. */
 static void larger_files_are_compacted_sooner(void **state)
 {
@@ -818,6 +845,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(cold_key_answers_again_until_it_is_read),
 		cmocka_unit_test(compactions_rest_unless_they_fall_behind),
 		cmocka_unit_test(a_compaction_may_run_before_the_pace_is_started),
+		cmocka_unit_test(merging_level_0_takes_all_its_files),
 		cmocka_unit_test(larger_files_are_compacted_sooner),
 		cmocka_unit_test(each_compression_reads_what_the_other_wrote),
 		cmocka_unit_test(the_pacing_filter_brings_no_periodic_compaction),

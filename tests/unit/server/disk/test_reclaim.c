@@ -56,6 +56,35 @@ static void no_compaction_starts_that_could_fill_the_disk(void **state)
 	assert_int_equal(decide(table_of(10, 990), tight), RECLAIM_COMPACT);
 }
 
+/** A million rows, all of which a merge would rewrite. */
+static bool merges(struct reclaim_reads *seen, uint64_t reads, uint64_t ops, uint64_t files, uint64_t free_size)
+{
+	const struct rocks_space space = {.entries = 1000000,
+					  .file_size = 100 * MIB,
+					  .step_size = 100 * MIB,
+					  .first_size = 100 * MIB,
+					  .first_files = files};
+	const struct store_stats stats = {.reads = seen->reads + reads, .ops = seen->ops + ops};
+	return reclaim_merges_first(seen, &stats, &space, free_size);
+}
+
+static void level_0_is_merged_once_reads_have_paid_for_it(void **state)
+{
+	struct reclaim_reads seen = {0};
+	assert_false(merges(&seen, 150000, 0, 40, roomy.free_size));
+	assert_true(merges(&seen, 50000, 0, 40, roomy.free_size));
+	assert_false(merges(&seen, 150000, 0, 40, roomy.free_size));
+	assert_false(merges(&seen, 100000, 0, 30, roomy.free_size)); /* RocksDB has merged it meanwhile */
+}
+
+static void level_0_stays_under_writes_with_few_files_and_on_a_full_disk(void **state)
+{
+	struct reclaim_reads seen = {0};
+	assert_false(merges(&seen, 9000000, 9000000, 40, roomy.free_size));
+	assert_false(merges(&seen, 9000000, 0, 40, 100 * MIB));
+	assert_false(merges(&seen, 9000000, 0, 4, roomy.free_size));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -64,6 +93,8 @@ int main(void)
 		cmocka_unit_test(garbage_that_a_compaction_left_starts_no_other),
 		cmocka_unit_test(on_a_low_disk_little_garbage_is_enough),
 		cmocka_unit_test(no_compaction_starts_that_could_fill_the_disk),
+		cmocka_unit_test(level_0_is_merged_once_reads_have_paid_for_it),
+		cmocka_unit_test(level_0_stays_under_writes_with_few_files_and_on_a_full_disk),
 	};
 	return test_run("reclaim", tests);
 }

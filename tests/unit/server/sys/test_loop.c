@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 
 #include <pthread.h>
+#include <semaphore.h>
 
 #include "base/clock.h"
 #include "server/sys/loop.h"
@@ -172,6 +173,50 @@ static void jobs_are_done_by_the_readers_and_come_back(void **state)
 	reader_free(r);
 }
 
+static void one_wake_up_serves_all_queued_jobs(void **state)
+{
+	static struct job jobs[JOBS];
+	struct reader *r = reader_new(2);
+	for (unsigned i = 0; i < JOBS; i++) {
+		jobs[i] = (struct job){.number = i,
+				       .job = {.done.run = work_done, .owner = &loop, .work = work, .brief = true}};
+		reader_queue(r, &jobs[i].job);
+	}
+	reader_wake(r);
+	loop_run(&loop);
+	assert_int_equal(ran, JOBS);
+	reader_free(r);
+}
+
+static sem_t scan_may_end;
+
+static void scan(struct reader_job *job) { sem_wait(&scan_may_end); }
+
+static void scan_done(struct loop_item *item, bool live) { dropped += !live; }
+
+/** The scan ends only after the loop has all results. */
+static void brief_jobs_do_not_wait_for_a_long_one(void **state)
+{
+	static struct job jobs[JOBS];
+	static struct reader_job slow = {.done.run = scan_done, .owner = &loop, .work = scan};
+	sem_init(&scan_may_end, 0, 0);
+	struct reader *r = reader_new(2);
+	for (unsigned i = 0; i < JOBS; i++) {
+		if (i == JOBS / 2)
+			reader_submit(r, &slow);
+		jobs[i] = (struct job){.number = i,
+				       .job = {.done.run = work_done, .owner = &loop, .work = work, .brief = true}};
+		reader_queue(r, &jobs[i].job);
+	}
+	reader_wake(r);
+	loop_run(&loop);
+	assert_int_equal(ran, JOBS);
+	sem_post(&scan_may_end);
+	reader_free(r);
+	loop_drop_inbox(&loop);
+	assert_int_equal(dropped, 1);
+}
+
 static void what_readers_have_at_the_end_is_finished(void **state)
 {
 	static struct job jobs[JOBS];
@@ -194,6 +239,8 @@ int main(void)
 		loop_test(timers_fire_in_time_and_not_before),
 		loop_test(a_timer_that_is_disarmed_does_not_fire),
 		loop_test(jobs_are_done_by_the_readers_and_come_back),
+		loop_test(one_wake_up_serves_all_queued_jobs),
+		loop_test(brief_jobs_do_not_wait_for_a_long_one),
 		loop_test(what_readers_have_at_the_end_is_finished),
 	};
 	return test_run("loop", tests);
