@@ -519,11 +519,18 @@ static bool value_is_whole(const struct msg *m)
 	       hash64(m->result.value) == m->result.value_hash;
 }
 
+/* A refusal that is no failure. A scan sends its pages as fast as it can, so a rate limit sets its pace. */
+static bool must_only_wait(const struct request *r, const struct answer *a)
+{
+	return retry_is_contention(a->status, a->in_doubt) ||
+	       (a->status == KV_THROTTLED && opcode_has(r->msg.opcode, HAS_PAGE));
+}
+
 /* Counts the refusal. False if there is to be no further try. */
 static bool may_retry(struct request *r, const struct answer *a)
 {
 	struct engine *e = r->engine;
-	if (retry_is_contention(a->status, a->in_doubt)) {
+	if (must_only_wait(r, a)) {
 		/* A change of the cluster that goes by an outdated map stays in conflict. */
 		if (!opcode_is_client(r->msg.opcode))
 			return false;
@@ -551,7 +558,7 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 	}
 	if (request_is_write(r) && a->in_doubt)
 		r->maybe_applied = true;
-	if (!retry_is_contention(a->status, a->in_doubt))
+	if (!must_only_wait(r, a))
 		request_mark_tried(r, from);
 	if (a->status == KV_STALE && r->reply->msg.epoch > route_epoch(&e->route)) {
 		begin_round(r); /* the new row decides */

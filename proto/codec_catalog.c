@@ -177,3 +177,50 @@ enum kv_status body_check_catalog_sync(const struct msg *m)
 	CHECK(valid(m->catalog_sync.image.size == 0 || (m->opcode == OP_CATALOG_PULL && m->reply)));
 	return at_most(m->catalog_sync.image.size, CATALOG_IMAGE_MAX);
 }
+
+enum kv_status codec_encode_rate_report(struct codec_out *out, const struct msg *m)
+{
+	const struct msg_rate_report *report = &m->rate_report;
+	Kv__RateReport pb = KV__RATE_REPORT__INIT;
+	Kv__RateUse uses[RATE_USES_MAX], *pointers[RATE_USES_MAX];
+	KV_ASSERT(report->count <= RATE_USES_MAX);
+	CODEC_SET_COMMON(&pb, m);
+	for (uint32_t i = 0; i < report->count; i++) {
+		pointers[i] = &uses[i];
+		kv__rate_use__init(&uses[i]);
+		CODEC_SET(&uses[i], id, report->uses[i].id);
+		CODEC_SET(&uses[i], rate, report->uses[i].rate);
+		CODEC_SET(&uses[i], used, report->uses[i].used);
+		CODEC_SET(&uses[i], balance, report->uses[i].balance);
+	}
+	pb.n_uses = report->count;
+	pb.uses = pointers;
+	return codec_emit(out, &pb.base, slice_of(NULL, 0));
+}
+
+enum kv_status codec_decode_rate_report(struct codec_in *in, const ProtobufCMessage *meta)
+{
+	const Kv__RateReport *pb = (const Kv__RateReport *)meta;
+	CODEC_GET_COMMON(pb, in->msg);
+	if (in->value.size > 0)
+		return KV_INVALID;
+	struct rate_use *uses =
+		pb->n_uses <= RATE_USES_MAX ? CODEC_NEW(in->arena, struct rate_use, pb->n_uses) : NULL;
+	if (!uses)
+		return KV_TOO_LARGE;
+	for (size_t i = 0; i < pb->n_uses; i++) {
+		const Kv__RateUse *use = pb->uses[i];
+		uses[i] = (struct rate_use){
+			.id = use->id, .rate = use->rate, .used = use->used, .balance = use->balance};
+	}
+	in->msg->rate_report = (struct msg_rate_report){.count = (uint32_t)pb->n_uses, .uses = uses};
+	return KV_OK;
+}
+
+enum kv_status body_check_rate_report(const struct msg *m)
+{
+	CHECK(at_most(m->rate_report.count, RATE_USES_MAX));
+	for (uint32_t i = 0; i < m->rate_report.count; i++)
+		CHECK(valid(m->rate_report.uses[i].rate > 0));
+	return KV_OK;
+}

@@ -105,4 +105,20 @@ struct msg_catalog_sync {
 	struct slice image; /* PULL reply: a newer catalog; travels as the frame's value */
 };
 
+#define RATE_USES_MAX 256u /* in one report */
+
+/** What one node has admitted under one rate limit (server/access/rate.h). */
+struct rate_use {
+	uint64_t id;
+	uint32_t rate;   /* requests a second; not 0 */
+	uint32_t used;   /* requests admitted since the sender's last report */
+	int64_t balance; /* of the sender's token bucket, in millionths of a request */
+};
+
+/** OP_RATE_REPORT, between nodes. It has no reply, and the server takes it before any core. */
+struct msg_rate_report {
+	uint32_t count;
+	const struct rate_use *uses;
+};
+
 #endif

@@ -70,6 +70,7 @@
 	X(TREE_KEYS,      0x0407, TREE,         TREE,        MEMBER,   PEER,    PARTITION, HAS_BULK) \
 	X(GC,             0x0408, GC,           GC,          MEMBER,   PEER,    PARTITION, HAS_BULK) \
 	X(PROBE,          0x0409, PROBE,        PROBE,       MEMBER,   PEER,    SHARD,     0) \
+	X(RATE_REPORT,    0x0420, RATE_REPORT,  RATE_REPORT, MEMBER,   PEER,    FIRST,     0) \
 	/* 0x05xx: administration. A node sends CLUSTER_CHANGE only to announce its own new address. */ \
 	X(STATUS,         0x0501, NONE,         STATUS,      CLIENT,   MONITOR, SERVER,    0) \
 	X(CLUSTER_INIT,   0x0502, CLUSTER_INIT, RESULT,      CLIENT,   ADMIN,   FIRST,     0) \
@@ -137,6 +138,7 @@
 	X(CATALOG_CHANGE, catalog_change, msg_catalog_change, catalog_change, PROTOBUF, NONE) \
 	X(CATALOG_LIST, catalog_list, msg_catalog_list,  catalog_list,    PROTOBUF, MESSAGE) \
 	X(CATALOG_SYNC, catalog_sync, msg_catalog_sync,  catalog_sync,    PROTOBUF, NONE) \
+	X(RATE_REPORT,  rate_report,  msg_rate_report,   rate_report,     PROTOBUF, NONE) \
 	X(TRACE_QUERY,  trace_query,  msg_trace_query,   trace_query,     WIRE,     NONE) \
 	X(TRACES,       traces,       msg_traces,        traces,          WIRE,     STATUS)
 

@@ -22,6 +22,7 @@
 #include "server/disk/watchdog.h"
 #include "server/resp/resp_port.h"
 #include "server/shard/shard.h"
+#include "server/shard/throttle.h"
 #include "server/status/exporter.h"
 #include "server/status/insight.h"
 #include "server/sys/files.h"
@@ -237,6 +238,7 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 							  .commit = s->commit,
 							  .room = commit_stats(s->commit)});
 	s->access = access_new(s->config->insecure);
+	s->throttle = throttle_new();
 	s->backup_reader = reader_new(1);
 	s->reader = reader_new((unsigned)s->config->storage_reader_threads);
 	return build_shards(s, hlc_limit, err);
@@ -461,6 +463,7 @@ void server_close(struct server *s)
 	insight_stop(s->insight);
 	watchdog_free(s->watchdog);
 	access_free(s->access);
+	throttle_free(s->throttle);
 	reader_free(s->reader);
 	reader_free(s->backup_reader);
 	backups_free(s->backups);

@@ -6,4 +6,5 @@ server_sources += files(
   'check.c',
   'login.c',
   'password.c',
+  'rate.c',
 )

@@ -10,6 +10,20 @@
 #include "server/api/auth.h"
 #include "server/api/greeting.h"
 #include "server/shard/shard.h"
+#include "server/shard/throttle.h"
+
+/** True if the request is within its rate limits. Otherwise it has been answered. */
+static bool is_within_limits(struct shard *s, struct conn *c, const struct msg *msg)
+{
+	struct error err;
+	uint32_t wait_ms = throttle_admit(s, c->caller, msg, &err);
+	if (wait_ms == 0)
+		return true;
+	const struct msg_result result = {
+		.status = KV_THROTTLED, .message = slice_str(err.message), .retry_after_ms = wait_ms};
+	conn_send(c, &(struct msg){.opcode = msg->opcode, .reply = true, .id = msg->id, .result = result});
+	return false;
+}
 
 static void take_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
 			 struct slice value, const struct msg *msg)
@@ -19,6 +33,8 @@ static void take_request(struct shard *s, struct conn *c, const struct frame_hea
 				"the node is shutting down; send the request to another node");
 		return;
 	}
+	if (!is_within_limits(s, c, msg))
+		return;
 	const struct node_origin origin = {
 		.shard = s->index, .conn = c->handle, .id = msg->id, .opcode = msg->opcode};
 	conn_request_began(c);
@@ -129,7 +145,10 @@ static void take_peer_message(struct shard *s, struct conn *c, const struct fram
 		conn_finish(c);
 		return;
 	}
-	shard_route_message(s, from, header, meta, value, msg, now_us);
+	if (msg->opcode != OP_RATE_REPORT)
+		shard_route_message(s, from, header, meta, value, msg, now_us);
+	else if (from != NODE_NONE)
+		throttle_hear(s->server->throttle, &msg->rate_report);
 }
 
 static void on_message(void *owner, struct conn *c, const struct frame_header *header, struct slice meta,

@@ -48,6 +48,7 @@ struct resp_call {
 	struct ilink link;
 	enum call_state state;
 	bool failed;
+	bool begun;       /* one of its requests has passed the rate limits */
 	uint32_t pending; /* tasks that have not ended */
 	size_t size;      /* bytes charged to the session */
 	struct buf reply;

@@ -7,6 +7,7 @@
 #include "proto/retry.h"
 #include "replication/replica/ahead.h"
 #include "server/resp/resp_access.h"
+#include "server/shard/throttle.h"
 
 static struct resp_task *task_of(struct ilink *link)
 {
@@ -19,6 +20,7 @@ static void on_timer(void *data)
 	struct resp_tasks *tasks = &s->tasks;
 	usec_t now_us = clock_mono_us();
 	tasks->due_us = USEC_NEVER;
+	tasks->throttled = false;
 	for (struct resp_task *task = task_of(ilist_first(&tasks->paused)), *next; task; task = next) {
 		next = task_of(ilist_next(&tasks->paused, &task->link));
 		if (task->due_us > now_us) {
@@ -85,15 +87,20 @@ static void end_task(struct resp_task *task)
 	resp_call_task_ended(task->call);
 }
 
+static void pause_task(struct resp_session *s, struct resp_task *task)
+{
+	ilist_push_back(&s->tasks.paused, &task->link);
+	s->tasks.due_us = MIN(s->tasks.due_us, task->due_us);
+	loop_timer_set(&s->tasks.timer, s->tasks.due_us);
+}
+
 bool resp_task_retry(struct resp_task *task, uint32_t at_least_ms)
 {
 	struct resp_session *s = task->call->session;
 	task->due_us = clock_mono_us() + retry_pause_us(&s->shared->rng, task->attempts.count, at_least_ms);
 	if (task->due_us >= task->attempts.deadline_us || s->shard->draining)
 		return false;
-	ilist_push_back(&s->tasks.paused, &task->link);
-	s->tasks.due_us = MIN(s->tasks.due_us, task->due_us);
-	loop_timer_set(&s->tasks.timer, s->tasks.due_us);
+	pause_task(s, task);
 	return true;
 }
 
@@ -155,6 +162,29 @@ static void stamp(struct resp_session *s, struct resp_attempts *a, struct msg *m
 	r->attempt = a->in_doubt ? a->count - 1 : 0;
 }
 
+/** False if M is over a rate limit. Then the command has been refused, or the task waits because it has begun. */
+static bool is_within_limits(struct resp_session *s, struct resp_task *task, const struct msg *m)
+{
+	struct resp_call *call = task->call;
+	struct error err;
+	if (task->attempts.count > 1 || call->plan->for_the_node || (call->begun && s->shard->draining))
+		return true;
+	uint32_t wait_ms = throttle_admit(s->shard, &s->caller, m, &err);
+	if (wait_ms == 0) {
+		call->begun = true;
+	} else if (call->begun) {
+		end_request(task);
+		task->due_us = clock_mono_us() + wait_ms * USEC_PER_MSEC;
+		pause_task(s, task);
+		s->tasks.in_flight--;
+		s->tasks.throttled = true;
+	} else {
+		resp_call_fail(call, "TRYAGAIN %s", err.message);
+		on_answered(&task->waiter, &(struct msg){.result.status = KV_THROTTLED});
+	}
+	return wait_ms == 0;
+}
+
 static void send_request(struct resp_session *s, struct resp_task *task)
 {
 	struct resp_call *call = task->call;
@@ -183,6 +213,8 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 			    &(struct msg){.result = {.status = status, .message = slice_str(err.message)}});
 		return;
 	}
+	if (!is_within_limits(s, task, &m))
+		return;
 	if (opcode_has(m.opcode, HAS_KEY))
 		shard_note_request(s->shard, &m);
 	const struct node_origin origin = {.shard = s->shard->index,
@@ -197,8 +229,8 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 static struct resp_task *next_task(struct resp_session *s)
 {
 	struct resp_tasks *tasks = &s->tasks;
-	if (ilist_is_empty(&tasks->ready) || !resp_session_is_open(s) || conn_is_backlogged(s->conn) ||
-	    tasks->in_flight >= s->conn->set->config.inflight_max ||
+	if (ilist_is_empty(&tasks->ready) || tasks->throttled || !resp_session_is_open(s) ||
+	    conn_is_backlogged(s->conn) || tasks->in_flight >= s->conn->set->config.inflight_max ||
 	    tasks->in_flight * tasks->reply_size >= RESP_WINDOW_SIZE)
 		return NULL;
 	struct resp_task *task = task_of(ilist_first(&tasks->ready));

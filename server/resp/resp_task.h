@@ -5,7 +5,8 @@
  * Order: the tasks of one key form a chain, and each starts when the one before it has ended. Tasks of different keys
  * run concurrently. Flow control: the number in flight shrinks as replies grow, and while replies pile up behind an
  * unfinished command only that command's tasks run. Retries: a request is repeated by the rules of proto/retry.h until
- * RESP_DEADLINE_US. A write keeps its request ID, so it takes effect at most once.
+ * RESP_DEADLINE_US. A write keeps its request ID, so it takes effect at most once. Rate limits: a command whose first
+ * request is over one is refused. After that its requests wait instead, so that no limit leaves a command half done.
  *
  * The call owns its tasks. For the shard's thread.
  */
@@ -49,6 +50,7 @@ struct resp_tasks {
 	struct hmap last_on_key;
 	struct loop_timer timer;
 	usec_t due_us;
+	bool throttled; /* no task runs until the timer fires */
 	uint32_t in_flight;
 	size_t reply_size; /* expected of the next reply */
 };

@@ -10,5 +10,6 @@ server_sources += files(
   'shard_memory.c',
   'shard_route.c',
   'shard_sched.c',
+  'throttle.c',
   'upkeep.c',
 )

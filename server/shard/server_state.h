@@ -29,6 +29,7 @@ struct exporter;
 struct insight;
 struct resp_port;
 struct shard;
+struct throttle;
 struct watchdog;
 
 struct server {
@@ -43,6 +44,7 @@ struct server {
 	_Atomic uint32_t backup_calls; /* it has to answer */
 	struct tls *tls;               /* of both doors and of links; NULL: nothing is encrypted */
 	struct access *access;
+	struct throttle *throttle;
 	struct exporter *exporter; /* of traces; NULL: nobody takes them */
 	bool in_cluster; /* when it started; then map is what was stored, which the cores read as they start */
 	struct arena map_arena;

@@ -11,6 +11,7 @@
 #include "replication/hello.h"
 #include "server/access/caller.h"
 #include "server/shard/shard_memory.h"
+#include "server/shard/throttle.h"
 
 static void publish(struct shard *s)
 {
@@ -129,6 +130,8 @@ static void on_house(void *data)
 		ask_core(s);
 	}
 	publish(s);
+	if (s->index == 0)
+		throttle_report(s);
 	if (!s->has_many && s->status.core.record_cache_bytes >= SHARD_MEMORY_MANY) {
 		s->has_many = true;
 		shard_memory_begin();

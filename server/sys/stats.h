@@ -25,8 +25,10 @@
 	X(requests_read) /* of clients, for keys: as they come in, retries included */                             \
 	X(requests_write)                                                                                          \
 	X(requests_crossed) /* handed to another shard's core */                                                   \
-	X(peer_connects)    /* outgoing links that came up */                                                      \
-	X(peer_failures)    /* attempts that failed and links that broke */                                        \
+	X(throttled_user)   /* requests refused because of a rate limit */                                         \
+	X(throttled_bucket)                                                                                        \
+	X(peer_connects) /* outgoing links that came up */                                                         \
+	X(peer_failures) /* attempts that failed and links that broke */                                           \
 	X(peer_messages_sent)                                                                                      \
 	X(peer_messages_dropped) /* to nodes that cannot be reached or do not take them fast enough */             \
 	X(reads_cached)          /* answered from memory on the loop */                                            \

@@ -22,7 +22,8 @@ FIELDS = {'kind': (4, VARINT), 'proto_min': (5, VARINT), 'proto_max': (6, VARINT
           'level': (5, VARINT), 'acks': (6, VARINT), 'deadline_ms': (7, VARINT), 'rid_client': (8, FIXED64),
           'rid_seq': (9, VARINT), 't0': (10, FIXED64), 'attempt': (11, VARINT), 'has_expected': (20, VARINT),
           'delta': (24, VARINT)}
-RESULT = {1: 'hlc', 4: 'status', 6: 'version_hlc', 7: 'version_id', 8: 'value_hash', 16: 'outcome'}
+RESULT = {1: 'hlc', 4: 'status', 6: 'version_hlc', 7: 'version_id', 8: 'value_hash', 10: 'retry_after_ms',
+          16: 'outcome'}
 
 XXH3 = ctypes.CDLL('libxxhash.so.0').XXH3_64bits
 XXH3.restype, XXH3.argtypes = ctypes.c_uint64, [ctypes.c_char_p, ctypes.c_size_t]

@@ -384,6 +384,18 @@ static const char *differ_status(const struct msg_status *a, const struct msg_st
 	return NULL;
 }
 
+static const char *differ_rate_report(const struct msg_rate_report *a, const struct msg_rate_report *b)
+{
+	SAME(count);
+	for (uint32_t i = 0; i < a->count; i++) {
+		SAME(uses[i].id);
+		SAME(uses[i].rate);
+		SAME(uses[i].used);
+		SAME(uses[i].balance);
+	}
+	return NULL;
+}
+
 const char *msg_difference(const struct msg *a, const struct msg *b)
 {
 	SAME(opcode);
@@ -421,6 +433,8 @@ const char *msg_difference(const struct msg *a, const struct msg *b)
 		return differ_init(&a->init, &b->init);
 	case BODY_CLUSTER_INIT:
 		return differ_cluster_init(&a->cluster_init, &b->cluster_init);
+	case BODY_RATE_REPORT:
+		return differ_rate_report(&a->rate_report, &b->rate_report);
 	case BODY_STATUS:
 		return differ_status(&a->status, &b->status);
 	default:

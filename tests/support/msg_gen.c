@@ -360,6 +360,19 @@ static void gen_cluster_init(struct rng *rng, struct arena *arena, struct msg_cl
 	c->addresses = addresses;
 }
 
+static void gen_rate_report(struct rng *rng, struct arena *arena, struct msg_rate_report *ret)
+{
+	uint32_t count = length(rng, 0, RATE_USES_MAX);
+	struct rate_use *uses = allocate(arena, (count + 1) * sizeof *uses);
+	for (uint32_t i = 0; i < count; i++) {
+		uses[i].id = number(rng, 64);
+		uses[i].rate = number32(rng) | 1;
+		uses[i].used = number32(rng);
+		uses[i].balance = (int64_t)number(rng, 64);
+	}
+	*ret = (struct msg_rate_report){.count = count, .uses = uses};
+}
+
 static void gen_status(struct rng *rng, struct arena *arena, struct msg_status *s)
 {
 	s->status = status(rng);
@@ -479,6 +492,9 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 		return;
 	case BODY_CLUSTER_INIT:
 		gen_cluster_init(rng, arena, &ret->cluster_init);
+		return;
+	case BODY_RATE_REPORT:
+		gen_rate_report(rng, arena, &ret->rate_report);
 		return;
 	case BODY_STATUS:
 		gen_status(rng, arena, &ret->status);

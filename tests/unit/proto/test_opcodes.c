@@ -32,7 +32,7 @@ static void permissions_fit_senders_and_traits(void **state)
 		assert_int_equal(needs == PERMIT_PEER, !opcode_accepts(op, SENDER_CLIENT));
 		assert_int_equal(needs == PERMIT_ANYONE, opcode_route(op) == ROUTE_LINK);
 		if (needs == PERMIT_READ || needs == PERMIT_WRITE)
-			assert_true(opcode_has(op, HAS_KEY));
+			assert_true(opcode_has(op, HAS_KEY) || op == OP_EXPLAIN); /* which has its own body */
 		if (opcode_has(op, IS_WRITE))
 			assert_int_equal(needs, PERMIT_WRITE);
 		if (opcode_has(op, HAS_PAGE))

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/shard/throttle.h"
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/klog.h"
+#include "replication/peers/detector.h"
+#include "server/access/rate.h"
+#include "server/shard/shard.h"
+
+#define USER_BIT        (UINT64_C(1) << 63) /* in the ID of a user's limit; that of a bucket is its number */
+#define LOG_INTERVAL_US (10 * USEC_PER_SEC)
+
+enum { LIMIT_USER, LIMIT_BUCKET };
+
+/* NOLINTNEXTLINE(misc-redundant-expression): they must stay equal */
+_Static_assert(SHARD_PUBLISH_US == RATE_REPORT_US, "shard 0 reports whenever it publishes its status");
+
+struct throttle {
+	pthread_mutex_t mutex; /* the clock is read under it, so that the table's time never goes back */
+	struct rates rates;
+};
+
+struct throttle *throttle_new(void)
+{
+	struct throttle *t = xcalloc(1, sizeof *t);
+	pthread_mutex_init(&t->mutex, NULL);
+	return t;
+}
+
+void throttle_free(struct throttle *t)
+{
+	if (!t)
+		return;
+	rates_release(&t->rates);
+	pthread_mutex_destroy(&t->mutex);
+	free(t);
+}
+
+static uint32_t refuse(struct shard *s, size_t which, struct slice name, uint32_t rate, usec_t wait_us,
+		       struct error *err)
+{
+	static struct log_limit log_limit;
+	struct server_stats *stats = &s->server->stats;
+	const char *kind = which == LIMIT_USER ? "user" : "bucket";
+	uint32_t wait_ms = (uint32_t)MAX((wait_us + USEC_PER_MSEC - 1) / USEC_PER_MSEC, (usec_t)RATE_RETRY_MIN_MS);
+	uint64_t suppressed;
+	stats_add(which == LIMIT_USER ? &stats->throttled_user : &stats->throttled_bucket, 1);
+	if (log_limit_pass(&log_limit, clock_mono_us(), LOG_INTERVAL_US, &suppressed))
+		log_info("rate.exceeded", L_STR("limit", kind), L_BYTES("name", name), L_U64("rate", rate),
+			 L_U64("suppressed", suppressed));
+	error_set(err, KV_THROTTLED, "%s %.*s is over its rate limit of %u requests/s; retry in %u ms", kind,
+		  (int)name.size, (const char *)name.data, rate, wait_ms);
+	return wait_ms;
+}
+
+uint32_t throttle_admit(struct shard *s, struct caller *caller, const struct msg *request, struct error *err)
+{
+	const struct catalog *catalog = node_core_catalog(s->node.core);
+	if (!catalog || catalog->version == 0 || !opcode_has(request->opcode, IS_OPERATION))
+		return 0;
+	const struct msg_request *r = &request->request;
+	bool all_buckets = opcode_has(request->opcode, HAS_PAGE) && r->all_buckets;
+	const struct catalog_user *user = caller_user(caller, catalog);
+	const struct catalog_bucket *bucket = all_buckets ? NULL : catalog_bucket_numbered(catalog, r->bucket);
+	struct rate_limit limits[RATE_LIMITS_MAX] = {0};
+	struct slice names[RATE_LIMITS_MAX] = {0};
+	if (user && user->rate != 0) {
+		limits[LIMIT_USER] = (struct rate_limit){.id = hash64(user->name) | USER_BIT, .rate = user->rate};
+		names[LIMIT_USER] = user->name;
+	}
+	if (bucket) {
+		limits[LIMIT_BUCKET] = (struct rate_limit){.id = bucket->number, .rate = bucket->policy.rate};
+		names[LIMIT_BUCKET] = bucket->name;
+	}
+	if (limits[LIMIT_USER].rate == 0 && limits[LIMIT_BUCKET].rate == 0)
+		return 0;
+	struct throttle *t = s->server->throttle;
+	size_t which = 0;
+	pthread_mutex_lock(&t->mutex);
+	usec_t wait_us = rates_admit(&t->rates, limits, RATE_LIMITS_MAX, clock_mono_us(), &which);
+	pthread_mutex_unlock(&t->mutex);
+	return wait_us == 0 ? 0 : refuse(s, which, names[which], limits[which].rate, wait_us, err);
+}
+
+void throttle_report(struct shard *s)
+{
+	KV_ASSERT(s->index == 0);
+	const struct core_stats *core = &s->status.core;
+	node_id peers[NODES_MAX];
+	uint32_t peer_count = 0;
+	for (uint32_t i = 0; i < core->peer_count; i++) {
+		if (core->peers[i].state == PEER_UP || core->peers[i].state == PEER_SUSPECT)
+			peers[peer_count++] = core->peers[i].index;
+	}
+	struct throttle *t = s->server->throttle;
+	size_t count;
+	pthread_mutex_lock(&t->mutex);
+	t->rates.peers = peer_count;
+	CLEANUP(free_ptr) struct rate_use *uses = rates_report(&t->rates, clock_mono_us(), &count);
+	pthread_mutex_unlock(&t->mutex);
+	for (size_t at = 0; at < count; at += RATE_USES_MAX) {
+		const struct msg msg = {.opcode = OP_RATE_REPORT,
+					.id = 1,
+					.rate_report = {.count = (uint32_t)MIN(count - at, (size_t)RATE_USES_MAX),
+							.uses = uses + at}};
+		for (uint32_t i = 0; i < peer_count; i++)
+			peer_send(&s->peers, peers[i], &msg);
+	}
+}
+
+void throttle_hear(struct throttle *t, const struct msg_rate_report *report)
+{
+	pthread_mutex_lock(&t->mutex);
+	usec_t now_us = clock_mono_us();
+	for (uint32_t i = 0; i < report->count; i++)
+		rates_hear(&t->rates, &report->uses[i], now_us);
+	pthread_mutex_unlock(&t->mutex);
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Applies the rate limits of users and buckets to clients' requests, and exchanges their use with the other nodes.
+ * server/access/rate.h has the algorithm.
+ *
+ * All shards of a node share one table, under a lock that only requests with a limit take. A request is charged on the
+ * node that received it from the client. Limits exist only in the catalog, so no report is sent below its feature
+ * level.
+ */
+#ifndef KV_SERVER_SHARD_THROTTLE_H
+#define KV_SERVER_SHARD_THROTTLE_H
+
+#include "server/access/caller.h"
+
+struct shard;
+struct throttle;
+
+/** Never NULL. */
+struct throttle *throttle_new(void);
+
+/** NULL is allowed. */
+void throttle_free(struct throttle *t);
+
+/**
+ * Charges REQUEST, which access_check has allowed, and returns 0. Over a limit it returns the milliseconds after
+ * which to retry, and ERR says why. On the thread of S.
+ */
+MUST_USE uint32_t throttle_admit(struct shard *s, struct caller *caller, const struct msg *request,
+				 struct error *err);
+
+/** Sends this node's report. On shard 0, every RATE_REPORT_US. */
+void throttle_report(struct shard *s);
+
+/** Takes the report of another node. Any thread. */
+void throttle_hear(struct throttle *t, const struct msg_rate_report *report);
+
+#endif
