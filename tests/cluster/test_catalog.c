@@ -96,6 +96,76 @@ static void nodes_that_return_or_join_have_it_before_they_serve(void **state)
 	assert_int_equal(version_at(c, 0), USERS);
 }
 
+static enum kv_status put_at(struct cluster *c, unsigned index, uint32_t bucket, enum msg_level level)
+{
+	struct wire w;
+	cluster_connect(&w, c->nodes[index].client);
+	struct msg put = {.opcode = OP_PUT, .request = {.bucket = bucket, .key = slice_str("key"), .level = level}};
+	struct msg reply;
+	put.request.deadline_ms = 5000;
+	assert_int_equal(wire_hello(&w, HELLO_CLIENT), KV_OK);
+	assert_true(wire_call(&w, &put, &reply));
+	enum kv_status status = reply.result.status;
+	wire_close(&w);
+	return status;
+}
+
+static bool third_has_version_2(void *c) { return version_at(c, 2) == 2; }
+
+static void a_node_that_is_cut_off_serves_by_the_last_one_it_knew(void **state)
+{
+	struct cluster *c = cluster_new(&(struct cluster_options){.partitions = 16, .proxied = true});
+	MUST(kv_bucket_adopt(c->client, "before", 7, NULL, CALL_MS, &err));
+	for (unsigned i = 0; i < 2; i++) {
+		proxy_set(c->net, i, 2, &(struct proxy_weather){.cut = true});
+		proxy_set(c->net, 2, i, &(struct proxy_weather){.cut = true});
+	}
+	struct wire w;
+	struct msg create = {.opcode = OP_CATALOG_CHANGE}, reply;
+	create.catalog_change.change =
+		(struct catalog_change){.kind = CATALOG_BUCKET_CREATE, .name = slice_str("after"), .number = 8};
+	cluster_connect(&w, c->nodes[0].client);
+	assert_int_equal(wire_hello(&w, HELLO_CLIENT), KV_OK);
+	assert_true(wire_call(&w, &create, &reply));
+	assert_int_equal(reply.result.status, KV_OK);
+	wire_close(&w);
+	assert_int_equal(version_at(c, 1), 2);
+	assert_int_equal(version_at(c, 2), 1);
+	assert_int_equal(put_at(c, 2, 7, LEVEL_EVENTUAL), KV_OK);
+	proxy_heal(c->net);
+	harness_await(third_has_version_2, c, CALL_MS, "the node to catch up");
+}
+
+/* By default there are just enough buckets for two pages of a list. KV_CLUSTER_ROUNDS=10000 reaches both limits. */
+static void a_large_one_is_listed_whole_after_a_restart(void **state)
+{
+	struct cluster *c = cluster_new(&(struct cluster_options){.nodes = 1, .partitions = 16});
+	struct kv_catalog *catalog;
+	char name[16];
+	unsigned users = MIN(harness_rounds(1), USERS_MAX);
+	unsigned buckets = users == USERS_MAX ? BUCKETS_MAX : CATALOG_PAGE_ITEMS + 1;
+	for (unsigned i = 0; i < buckets; i++) {
+		snprintf(name, sizeof name, "bucket%u", i);
+		MUST(kv_bucket_adopt(c->client, name, i, NULL, CALL_MS, &err));
+	}
+	for (unsigned i = 0; i < users; i++) {
+		snprintf(name, sizeof name, "user%u", i);
+		MUST(kv_user_import(c->client, name, "a-hash", CALL_MS, &err));
+	}
+	if (users == USERS_MAX) {
+		assert_int_equal(kv_bucket_create(c->client, "more", NULL, CALL_MS, NULL, &err), KV_TOO_LARGE);
+		assert_non_null(strstr(err.message, "at most 1000 named buckets"));
+		assert_int_equal(kv_user_import(c->client, "more", "a-hash", CALL_MS, &err), KV_TOO_LARGE);
+		assert_non_null(strstr(err.message, "at most 10000 users"));
+	}
+	process_kill(&c->nodes[0]);
+	cluster_restart(c, 0);
+	MUST(kv_catalog_get(c->client, ALL, NULL, CALL_MS, &catalog, &err));
+	assert_int_equal(catalog->bucket_count, buckets);
+	assert_int_equal(catalog->user_count, users);
+	kv_catalog_free(catalog);
+}
+
 /** Runs kvctl against C and fails the test unless it succeeds. */
 static void backup(struct cluster *c, const char *verb, const char *operand)
 {
@@ -128,7 +198,7 @@ static void a_restore_brings_it_back(void **state)
 	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
 	struct kv_catalog *catalog;
 	uint32_t kept, dropped;
-	char path[512];
+	char path[1024];
 	policy.quota_bytes = 1 << 20;
 	MUST(kv_bucket_create(c->client, "kept", &policy, CALL_MS, &kept, &err));
 	MUST(kv_bucket_create(c->client, "dropped", NULL, CALL_MS, &dropped, &err));
@@ -163,7 +233,7 @@ static void a_file_in_the_data_directory_makes_an_admin(void **state)
 {
 	struct cluster *c = cluster_new(&(struct cluster_options){.nodes = 1, .partitions = 16});
 	struct kv_catalog *catalog;
-	char path[512];
+	char path[1024];
 	snprintf(path, sizeof path, "%s/reset-admin", c->nodes[0].data_dir);
 	process_kill(&c->nodes[0]);
 	FILE *file = fopen(path, "w");
@@ -185,6 +255,8 @@ int main(int argc, char **argv)
 	static const struct CMUnitTest tests[] = {
 		harness_test(a_change_is_everywhere_when_it_returns),
 		harness_test(nodes_that_return_or_join_have_it_before_they_serve),
+		harness_test(a_node_that_is_cut_off_serves_by_the_last_one_it_knew),
+		harness_test(a_large_one_is_listed_whole_after_a_restart),
 		harness_test(a_restore_brings_it_back),
 		harness_test(a_file_in_the_data_directory_makes_an_admin),
 	};
