@@ -10,6 +10,7 @@
 #define KV_PROTO_MSG_H
 
 #include "proto/msg_auth.h"
+#include "proto/msg_bucket.h"
 #include "proto/msg_catalog.h"
 #include "proto/msg_look.h"
 

@@ -109,6 +109,7 @@ struct msg_request {
 	bool no_sync; /* eventual PUT, DEL: acks counts replicas that have it in memory */
 	uint32_t deadline_ms;  /* remaining when sent; 0 = DEADLINE_DEFAULT_MS */
 	uint32_t staleness_ms; /* LEVEL_BOUNDED */
+	uint64_t defaults;     /* of the bucket, as the client applied them (msg_bucket.h); 0: it relies on none */
 	struct request_id rid;
 	hlc_t t0;         /* the client's reading of the cluster's clock before its first try; 0 = none */
 	uint32_t attempt; /* 0 on the first try, counts retries */
@@ -198,6 +199,7 @@ struct msg_result {
 	bool try_other;        /* another replica may be better connected */
 	uint16_t row_count;    /* with KV_STALE: the replicas of the key's partition */
 	node_id row[ROW_MAX];
+	uint64_t defaults; /* with KV_STALE: those of the bucket, if the request named others */
 	struct slice session;
 	const struct msg_receipt *receipt;   /* NULL: none */
 	const struct msg_timeline *timeline; /* the same */

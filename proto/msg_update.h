@@ -43,6 +43,7 @@ struct msg_update {
 	uint32_t if_ttl;     /* enum update_if_ttl, or-ed */
 	bool if_match;       /* the key must hold exactly those bytes */
 	bool keep_ttl;       /* an existing expiry stays; the new one applies only to a key without one */
+	bool ttl_if_new;     /* with keep_ttl: the new expiry applies only to an absent key. Never on the wire */
 	bool want_old;       /* KEEP, SET, DELETE: the result's value is the previous one */
 };
 

@@ -8,17 +8,16 @@
 
 void catalog_view_release(struct node_core *core)
 {
-	catalog_unref(core->catalog_view->offered);
+	catalog_unref(core->catalog_stored);
 	catalog_unref(core->catalog);
 }
 
 void catalog_view_offered(struct node_core *core, const struct catalog *c)
 {
-	struct catalog_view *v = core->catalog_view;
 	KV_ASSERT(core->map); /* core 0 had one, and maps reach all cores in order with catalogs */
 	catalog_ref(c);
-	catalog_unref(v->offered);
-	v->offered = c;
+	catalog_unref(core->catalog_stored);
+	core->catalog_stored = c;
 	struct msg *m = core_msg(core, OP_CATALOG_SYNC, core_next_id(core), /* reply= */ true);
 	m->catalog_sync = (struct msg_catalog_sync){.version = c->version, .core = core->config.shard};
 	core_send_first(core, m);
@@ -55,7 +54,7 @@ bool catalog_view_update(struct node_core *core)
 		v->since_us = core->now.mono_us;
 		core->catalog = NULL;
 	}
-	const struct catalog *c = v->offered;
+	const struct catalog *c = core->catalog_stored;
 	if (!c && (core->map->desc.catalog_version == 0 || MUTANT(catalogblind)))
 		c = catalog_empty();
 	if (!c || c == core->catalog || !(core->catalog || MUTANT(catalogblind) || may_begin(core, c)))

@@ -19,7 +19,6 @@
 struct node_core;
 
 struct catalog_view {
-	const struct catalog *offered; /* last EV_CATALOG, or NULL */
 	bool has_map;
 	bool restarted; /* the first map came from the disk */
 	usec_t since_us;
@@ -27,7 +26,7 @@ struct catalog_view {
 
 void catalog_view_release(struct node_core *core);
 
-/** EV_CATALOG. Confirms it to core 0. */
+/** EV_CATALOG. Sets core->catalog_stored, and confirms it to core 0. */
 void catalog_view_offered(struct node_core *core, const struct catalog *c);
 
 /** Call after a new map, an offer or a tick. Returns true if core->catalog is now another snapshot. */

@@ -98,7 +98,8 @@ struct node_core {
 	node_id self;                 /* index in map, or NODE_NONE */
 
 	const struct catalog *catalog; /* what requests go by; NULL: not known yet (catalog/catalog_view.h) */
-	uint64_t catalog_durable;      /* shard 0: version of the catalog on this node's disk */
+	const struct catalog *catalog_stored; /* the newest on this node's disk; NULL: none, or not read yet */
+	uint64_t catalog_durable;             /* shard 0: version of the catalog on this node's disk */
 
 	uint64_t write_issued;               /* token of the last ACT_WRITE */
 	uint64_t write_done;                 /* all writes up to it are durable */
@@ -174,6 +175,20 @@ hlc_t core_gc_horizon(const struct node_core *core);
 
 /** Epoch of the map in force; 0 without one. */
 static inline uint64_t core_epoch(const struct node_core *core) { return core->map ? core->map->desc.epoch : 0; }
+
+/** True if BUCKET is known to be dropped. */
+static inline bool core_is_dropped(const struct node_core *core, uint32_t bucket)
+{
+	return bucket != 0 && core->catalog_stored && catalog_is_dropped(core->catalog_stored, bucket);
+}
+
+/** True if this node is a replica of PARTITION and not only about to become one. The map must be there. */
+static inline bool core_holds_whole(const struct node_core *core, uint16_t partition)
+{
+	struct row row = cluster_map_row(core->map, partition);
+	int own = row_position(&row, core->self);
+	return own >= 0 && (row.old & 1u << own) != 0;
+}
 
 /** True once the core can issue versions: it has a map, and its clock's limit is durable and past the old one. */
 bool core_is_ready(const struct node_core *core);
