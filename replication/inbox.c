@@ -65,6 +65,13 @@ static void on_replica_answer(struct node_core *core, node_id from, const struct
 	op_replica_answer(core, from, m);
 }
 
+static void on_replica_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us)
+{
+	if (m->opcode == OP_PUSH && m->replica.hinted)
+		hint_credit_pushed(core, &m->replica);
+	replica_request(core, from, m, arrived_us);
+}
+
 static void on_heartbeat(struct node_core *core, node_id from, const struct msg *m)
 {
 	if (m->reply) {
@@ -157,7 +164,7 @@ static void on_tree(struct node_core *core, node_id from, const struct msg *m)
 		tree_asked(core, from, m);
 	else if (m->opcode == OP_TREE_ROOTS)
 		repair_roots_told(core, from, m);
-	else
+	else if (!leaving_leaves_told(core, from, m))
 		exchange_answered(core, from, m);
 }
 
@@ -249,7 +256,7 @@ void inbox_take(struct node_core *core, node_id from, const struct msg *m, usec_
 	else if (opcode_is_replica(m->opcode) && m->reply)
 		on_replica_answer(core, from, m);
 	else if (opcode_is_replica(m->opcode))
-		replica_request(core, from, m, arrived_us);
+		on_replica_request(core, from, m, arrived_us);
 	else if (opcode_is_client(m->opcode) && m->reply)
 		op_forward_answer(core, from, m);
 	else if (opcode_has(m->opcode, IS_OPERATION))

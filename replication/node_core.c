@@ -89,7 +89,7 @@ static void set_defaults(struct core_config *c)
 	c->ops_max = c->ops_max ? c->ops_max : OPS_MAX;
 	c->slots_max = c->slots_max ? c->slots_max : SLOTS_MAX;
 	c->hints_max = c->hints_max ? c->hints_max : HINT_KEYS_MAX;
-	c->hint_rate = c->hint_rate ? c->hint_rate : HINT_RATE_PER_SEC;
+	c->transfer_rate = c->transfer_rate ? c->transfer_rate : TRANSFER_RATE_DEFAULT;
 	c->replica_timeout_us = c->replica_timeout_us ? c->replica_timeout_us : REPLICA_TIMEOUT_US;
 	c->gc_grace_ms = c->gc_grace_ms ? c->gc_grace_ms : GC_GRACE_MS;
 	c->slow_us = c->slow_us ? c->slow_us : TRACE_SLOW_US;
@@ -361,6 +361,12 @@ void node_core_set_hints_max(struct node_core *core, uint64_t hints_max)
 	core->config.hints_max = hints_max;
 }
 
+void node_core_set_transfer_rate(struct node_core *core, uint64_t bytes_per_sec)
+{
+	KV_ASSERT(bytes_per_sec > 0 && bytes_per_sec <= TRANSFER_RATE_MAX);
+	core->config.transfer_rate = bytes_per_sec;
+}
+
 uint32_t node_core_value_size_max(const struct node_core *core) { return core->config.value_size_max; }
 
 uint32_t node_core_replicas(const struct node_core *core) { return core->map ? core->map->desc.replicas : 0; }
@@ -449,7 +455,6 @@ static void on_write_done(struct node_core *core, const struct node_event *ev)
 {
 	core->write_began_us = ev->write.began_us;
 	core_written(core, ev->write.token);
-	pace_written(core);
 	clock_written(core);
 	replica_written(core);
 	tree_served_written(core);
@@ -527,14 +532,14 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	refill_repairs(core);
 	fill_backlog(core, &core->detector->backlog);
 	detector_tick(core, leaving_is_drained(core));
-	hint_replay_tick(core);
+	pace_tick(core);
+	hint_replay_tick(core); /* before moves, which get the rest of the budget */
 	ledger_tick(core);
 	op_rescue_tick(core);
 	trees_tick(core);
 	exchanges_tick(core);
 	repair_tick(core);
 	scrub_tick(core);
-	pace_tick(core);
 	moves_tick(core);
 	move_source_tick(core); /* behind what is handed over, which has the same budget */
 	gc_tick(core);
@@ -554,7 +559,7 @@ usec_t node_core_deadline_us(const struct node_core *core)
 {
 	const struct iheap_item *item = iheap_first(&core->timers);
 	/* Counted from the last tick: what else happens meanwhile does not put it off. */
-	usec_t tick_us = core->ticked_us + core->config.tick_us;
+	usec_t tick_us = core->ticked_us + pace_tick_us(core);
 	return item ? MIN(item->key, tick_us) : tick_us;
 }
 
@@ -579,7 +584,6 @@ void node_core_start(struct node_core *core, struct moment now, struct actions *
 	core->ticked_us = now.mono_us;
 	core->repair_refill_us = now.mono_us;
 	core->limit_us = now.mono_us;
-	core->hints->granted_us = now.mono_us;
 	map_acceptor_start(core);
 	if (core->boot_map)
 		take_map(core, &core->boot_map->desc);

@@ -53,6 +53,9 @@ void node_core_set_ops_max(struct node_core *core, uint32_t ops_max);
 /** Changes how many hints a target may have. Those there are stay. */
 void node_core_set_hints_max(struct node_core *core, uint64_t hints_max);
 
+/** Changes the node's ceiling for hinted handoff and moves, from the next tick on. */
+void node_core_set_transfer_rate(struct node_core *core, uint64_t bytes_per_sec);
+
 /** Largest value a client may write: the map's, else the configuration's. */
 uint32_t node_core_value_size_max(const struct node_core *core);
 

@@ -148,7 +148,6 @@ uint64_t core_write(struct node_core *core, const struct disk_put *puts, uint32_
 		size += puts[i].key.key.size + puts[i].value.size;
 	KV_ASSERT(size <= UINT32_MAX);
 	note_write_size(core, core->write_issued, (uint32_t)size);
-	pace_write(core);
 	core->stats.disk_writes++;
 	return core->write_issued;
 }
@@ -160,7 +159,6 @@ void core_write_may_wait(struct node_core *core)
 	KV_ASSERT(a->write.token == core->write_issued);
 	a->write.may_wait = true;
 	core->write_sizes[core->write_issued % core->write_sizes_capacity].may_wait = true;
-	pace_skip(core);
 }
 
 uint64_t core_drop(struct node_core *core, uint16_t partition)

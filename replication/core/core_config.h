@@ -31,7 +31,7 @@ struct core_config {
 	uint32_t slots_max;      /* keys with volatile state; 0 = SLOTS_MAX */
 	size_t record_cache_bytes;   /* for records that stay in memory after use; 0: none do */
 	uint64_t hints_max;          /* pending hints a target; 0 = HINT_KEYS_MAX */
-	uint32_t hint_rate;          /* keys a second granted to senders of hints; 0 = HINT_RATE_PER_SEC */
+	uint64_t transfer_rate;      /* of the node, for hints and moves; 0 = TRANSFER_RATE_DEFAULT */
 	usec_t replica_timeout_us;   /* 0 = REPLICA_TIMEOUT_US */
 	usec_t tick_us;              /* at least that often an EV_TICK; 0 = TICK_US */
 	uint32_t checked_max;        /* keys whose own copy is known to be the newest; 0 = STALENESS_KEYS_MAX */

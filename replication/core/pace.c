@@ -3,63 +3,85 @@
 
 #include "replication/core/core.h"
 
-#define PACE_SLOW_FACTOR  2u                  /* commits that take so many times the usual are slow */
-#define PACE_SLOW_MIN_US  (4 * USEC_PER_MSEC) /* and no faster than this */
-#define PACE_JUDGE_US     (500 * USEC_PER_MSEC)
-#define PACE_RAISE_US     (5 * USEC_PER_SEC)
-#define PACE_LONG_STEP_US (100 * USEC_PER_MSEC)
+#define WINDOW_MIN_US (100 * USEC_PER_MSEC)
+#define WINDOW_MAX_US (1 * USEC_PER_SEC)
+#define ACTIVE_US     (1 * USEC_PER_SEC)  /* a shorter pause is part of the transfer */
+#define SLOW_MIN_US   (2 * USEC_PER_MSEC) /* a p99 below it is never too slow */
+#define STEP_US       (2 * USEC_PER_MSEC) /* between ticks while a transfer waits: a burst delays clients too */
 
 enum {
-	SHORT_SHIFT = 4,
-	LONG_SHIFT = 12
-}; /* weights: a sixteenth a sample; a 4096th each 100 ms, about seven minutes */
+	WINDOW_SAMPLES = 50, /* a window with fewer lasts longer */
+	IDLE_SAMPLES = 10,   /* fewer in the longest window: there are no clients to protect, only probes */
+	SLOW_FACTOR = 2,
+	RESTING_WEIGHT = 8,    /* a window moves the baseline by this fraction of the difference */
+	ACTIVE_WEIGHT = 32,    /* the same during a transfer, which may be the cause of the difference */
+	CEILING_MIN = 64 << 10 /* of one shard among many */
+};
 
-void pace_init(struct node_core *core) { core->pace.rate = MOVE_RATE_MAX; }
+uint64_t pace_ceiling(const struct node_core *core)
+{
+	return MAX(core->config.transfer_rate / core->config.shard_count, (uint64_t)CEILING_MIN);
+}
 
-void pace_write(struct node_core *core)
+uint64_t pace_minimum(const struct node_core *core) { return MIN(pace_ceiling(core), (uint64_t)TRANSFER_RATE_MIN); }
+
+void pace_init(struct node_core *core)
+{
+	core->pace.rate = pace_minimum(core);
+	core->pace.left[PACE_IN] = core->pace.left[PACE_OUT] = 1;
+	hist_init(&core->pace.latency_us);
+}
+
+static void learn(struct pace *p, usec_t p99_us, usec_t weight)
+{
+	if (p->baseline_us == 0)
+		p->baseline_us = p99_us;
+	/* One stall must not make the baseline lenient. */
+	usec_t sample_us = MIN(p99_us, p->baseline_us * SLOW_FACTOR);
+	p->baseline_us = (p->baseline_us * (weight - 1) + sample_us + weight - 1) / weight;
+}
+
+/** The rate after a window in which USED bytes a second were transferred. */
+static uint64_t next_rate(struct node_core *core, uint64_t used)
 {
 	struct pace *p = &core->pace;
-	if (p->probe_token != 0)
-		return;
-	p->probe_token = core->write_issued;
-	p->probe_us = core->now.mono_us;
+	if (p->latency_us.count < IDLE_SAMPLES) {
+		p->baseline_us = 0; /* the next clients may be of another kind */
+		return pace_ceiling(core);
+	}
+	usec_t p99_us = MAX(hist_quantile(&p->latency_us, 990), (usec_t)1);
+	bool active = core->now.mono_us < p->active_until_us;
+	/* A baseline left by a heavier load would let the transfer take all the capacity that has become free. */
+	p->baseline_us = MIN(p->baseline_us, p99_us * SLOW_FACTOR);
+	/* Latency at the minimum rate is as good as it gets. This follows a load that grows during a transfer. */
+	if (!active || p->rate <= pace_minimum(core))
+		learn(p, p99_us, active ? ACTIVE_WEIGHT : RESTING_WEIGHT);
+	if (!active || p->baseline_us == 0)
+		return pace_minimum(core);
+	bool slow = p99_us > MAX(p->baseline_us * SLOW_FACTOR, SLOW_MIN_US);
+	/* Both steps consider what was used: a rate far above that has not been tried. */
+	if (COVER_IF(slow || core_yields(core), pace_slows))
+		return MIN(p->rate, MAX(used, p->rate / 8)) / 2;
+	return used >= p->rate / 2 ? p->rate + p->rate / 4 : p->rate;
 }
 
-void pace_skip(struct node_core *core)
-{
-	if (core->pace.probe_token == core->write_issued)
-		core->pace.probe_token = 0;
-}
-
-static uint64_t smooth(uint64_t value, uint64_t sample, unsigned shift)
-{
-	uint64_t scaled = (value << shift) - value + sample;
-	return (scaled + (1u << (shift - 1))) >> shift;
-}
-
-void pace_written(struct node_core *core)
+static void end_window(struct node_core *core)
 {
 	struct pace *p = &core->pace;
-	if (p->probe_token == 0 || core->write_done < p->probe_token)
+	usec_t took_us = core->now.mono_us - p->window_us;
+	if (took_us < (p->latency_us.count >= WINDOW_SAMPLES ? WINDOW_MIN_US : WINDOW_MAX_US))
 		return;
-	uint64_t took_us = MAX(core->now.mono_us - p->probe_us, (usec_t)1)
-			   << 8; /* a fixed point for slow averages */
-	p->probe_token = 0;
-	p->short_us = p->short_us ? smooth(p->short_us, took_us, SHORT_SHIFT) : took_us;
-	if (p->long_us == 0)
-		p->long_us = took_us;
-	if (core->now.mono_us < p->long_at_us + PACE_LONG_STEP_US)
-		return;
-	p->long_at_us = core->now.mono_us;
-	/* What is better than usual is the usual soon; what is worse takes minutes to be. */
-	p->long_us = smooth(p->long_us, p->short_us, p->short_us < p->long_us ? SHORT_SHIFT : LONG_SHIFT);
+	uint64_t spent = (uint64_t)MAX(MAX(p->spent[PACE_IN], p->spent[PACE_OUT]), (int64_t)0);
+	p->rate = next_rate(core, spent * USEC_PER_SEC / took_us);
+	p->spent[PACE_IN] = p->spent[PACE_OUT] = 0;
+	p->window_us = core->now.mono_us;
+	hist_init(&p->latency_us);
 }
 
-static bool is_suffering(const struct node_core *core)
+usec_t pace_tick_us(const struct node_core *core)
 {
-	const struct pace *p = &core->pace;
-	bool slow = p->short_us > p->long_us * PACE_SLOW_FACTOR && p->short_us > PACE_SLOW_MIN_US << 8;
-	return slow || core->op_count > core->config.ops_max / 2;
+	bool waits = !pace_allows(core, PACE_IN) || !pace_allows(core, PACE_OUT);
+	return waits ? MIN(core->config.tick_us, STEP_US) : core->config.tick_us;
 }
 
 static void fill(struct node_core *core)
@@ -68,28 +90,21 @@ static void fill(struct node_core *core)
 	usec_t passed_us = MIN(core->now.mono_us - p->filled_us, USEC_PER_SEC);
 	p->filled_us = core->now.mono_us;
 	int64_t fresh = (int64_t)(passed_us * p->rate / USEC_PER_SEC);
-	/* What is not used is lost, but for a tenth of a second of it or a page. */
-	int64_t most = MAX((int64_t)p->rate / 10, (int64_t)MOVE_PAGE_SIZE);
-	for (size_t way = 0; way < PACE_WAYS; way++)
+	for (size_t way = 0; way < PACE_WAYS; way++) {
+		/* Unused budget is lost, but a transfer that waits for a late tick keeps its rate. */
+		usec_t kept_us = MIN(MAX(p->left[way] > 0 ? 0 : passed_us, 2 * STEP_US), 2 * core->config.tick_us);
+		int64_t most = BUGGIFY(core, pace_short) ? 1 : (int64_t)(kept_us * p->rate / USEC_PER_SEC);
 		p->left[way] = MIN(p->left[way] + fresh, most);
+	}
 }
 
 void pace_tick(struct node_core *core)
 {
 	struct pace *p = &core->pace;
-	usec_t now_us = core->now.mono_us;
+	end_window(core);
+	p->rate = MIN(MAX(p->rate, pace_minimum(core)), pace_ceiling(core)); /* the setting may have changed */
+	KV_ASSERT(p->rate > 0 && p->rate <= TRANSFER_RATE_MAX);
 	fill(core);
-	if (now_us < p->judged_us + PACE_JUDGE_US)
-		return;
-	p->judged_us = now_us;
-	if (COVER_IF(is_suffering(core), pace_slows)) {
-		p->rate = MAX(p->rate / 2, (uint64_t)MOVE_RATE_MIN);
-		p->raised_us = now_us;
-	} else if (now_us >= p->raised_us + PACE_RAISE_US) {
-		p->rate = MIN(p->rate + p->rate / 10, (uint64_t)MOVE_RATE_MAX);
-		p->raised_us = now_us;
-	}
-	KV_ASSERT(p->rate >= MOVE_RATE_MIN && p->rate <= MOVE_RATE_MAX);
 }
 
 bool pace_allows(const struct node_core *core, enum pace_way way)
@@ -98,14 +113,14 @@ bool pace_allows(const struct node_core *core, enum pace_way way)
 	return core->pace.left[way] > 0;
 }
 
-void pace_spend(struct node_core *core, enum pace_way way, uint64_t bytes)
+void pace_correct(struct node_core *core, enum pace_way way, uint64_t spent, uint64_t actual)
 {
 	KV_ASSERT(way < PACE_WAYS);
-	core->pace.left[way] -= (int64_t)MIN(bytes, (uint64_t)PAGE_SIZE_MAX);
+	KV_ASSERT(spent <= UINT32_MAX && actual <= UINT32_MAX);
+	int64_t more = (int64_t)actual - (int64_t)spent;
+	core->pace.left[way] -= more;
+	core->pace.spent[way] += more;
+	core->pace.active_until_us = core->now.mono_us + ACTIVE_US;
 }
 
-void pace_return(struct node_core *core, enum pace_way way, uint64_t bytes)
-{
-	KV_ASSERT(way < PACE_WAYS);
-	core->pace.left[way] += (int64_t)MIN(bytes, (uint64_t)PAGE_SIZE_MAX);
-}
+void pace_spend(struct node_core *core, enum pace_way way, uint64_t bytes) { pace_correct(core, way, 0, bytes); }

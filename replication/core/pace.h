@@ -1,51 +1,72 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * How much copying of partitions a core may do without hurting its clients: a budget of bytes a second each way.
+ * Rate control for bulk transfers (hinted handoff and partition moves), so that they use spare capacity only.
  *
- * The core sees what copying costs by itself: the time from handing a write out until it is durable. While that is short against
- * what it usually is, the budget grows by a tenth every 5 s up to MOVE_RATE_MAX; while it is long, or client operations pile up,
- * the budget halves every half a second, down to MOVE_RATE_MIN. The budget may be overdrawn by one page, which is then paid off.
+ * Each direction has a token bucket of bytes. Both are filled at one rate, which a multiplicative-increase,
+ * multiplicative-decrease controller sets from the p99 latency of the client operations that this shard coordinates:
+ *
+ * - Without clients, the rate is the ceiling (limits.transfer_rate).
+ * - While nothing is transferred, or only at the minimum rate, the p99 of each window updates the baseline.
+ * - During a transfer, a window whose p99 exceeds twice the baseline halves the rate, and any other raises it by a
+ *   quarter. The rate never falls below the minimum, so every transfer finishes.
+ *
+ * A bucket may be overdrawn; the debt is paid before anything else is sent. The state is part of the core, owns no
+ * memory, and no call fails.
  */
 #ifndef KV_REPLICATION_PACE_H
 #define KV_REPLICATION_PACE_H
 
+#include "base/hist.h"
 #include "replication/core/step.h"
 
 struct node_core;
 
+/* In bytes a second and in each direction. */
+#define TRANSFER_RATE_DEFAULT (256u << 20) /* ceiling of a node */
+#define TRANSFER_RATE_MAX     (64ull << 30)
+#define TRANSFER_RATE_MIN     MOVE_RATE_MIN /* what a shard keeps under any load, unless the ceiling is lower */
+
 enum pace_way { PACE_IN, PACE_OUT, PACE_WAYS };
 
 struct pace {
-	uint64_t rate;              /* read-only: bytes a second, each way */
-	int64_t left[PACE_WAYS];    /* bytes that may be copied now; below 0: overdrawn */
-	usec_t filled_us;           /* bytes were added then */
-	usec_t judged_us;           /* a slow core was slowed down then */
-	usec_t raised_us;           /* or let go faster */
-	uint64_t probe_token;       /* a write whose time is taken; 0 none */
-	usec_t probe_us;            /* when it was handed out */
-	uint64_t short_us, long_us; /* commit time, smoothed over a second or so and over minutes; 0: not known */
-	usec_t long_at_us;          /* the long one was moved then */
+	uint64_t rate;           /* read-only: bytes a second, in each direction */
+	int64_t left[PACE_WAYS]; /* private, and all below: bytes that may be transferred now; below 0: overdrawn */
+	int64_t spent[PACE_WAYS]; /* in the current window */
+	usec_t filled_us;         /* when the buckets were last filled */
+	usec_t window_us;         /* when the current window began */
+	usec_t active_until_us;   /* a transfer counts as running until then */
+	usec_t baseline_us;       /* smoothed p99 without transfers; 0: not known */
+	struct hist latency_us;   /* of client operations in the current window */
 };
 
 void pace_init(struct node_core *core);
 
-/** A write was handed out; all up to core->write_done are durable. */
-void pace_write(struct node_core *core);
-void pace_written(struct node_core *core);
+/** Records the latency of a client operation. */
+static inline void pace_observe(struct pace *pace, usec_t took_us) { hist_add(&pace->latency_us, took_us); }
 
-/** The write that was handed out last may wait: its time says nothing of the disk. */
-void pace_skip(struct node_core *core);
-
-/** Adds to the budgets and judges. */
+/** Adjusts the rate at the end of a window, and fills the buckets. */
 void pace_tick(struct node_core *core);
 
-/** True if something may be copied that way now. */
+/** The time between two ticks: shorter while a bucket is empty, so that a transfer goes in small steps. */
+usec_t pace_tick_us(const struct node_core *core);
+
+/** This shard's part of the node's ceiling, and the rate that it keeps under any load, in bytes a second. */
+uint64_t pace_ceiling(const struct node_core *core);
+uint64_t pace_minimum(const struct node_core *core);
+
+/** True if something may be transferred in that direction now. */
 bool pace_allows(const struct node_core *core, enum pace_way way);
 
-/** BYTES were. */
+/** Takes BYTES from the bucket. */
 void pace_spend(struct node_core *core, enum pace_way way, uint64_t bytes);
 
-/** BYTES of what was spent were not copied after all. */
-void pace_return(struct node_core *core, enum pace_way way, uint64_t bytes);
+/** Corrects an estimate: SPENT bytes were taken for what turned out to be ACTUAL bytes. */
+void pace_correct(struct node_core *core, enum pace_way way, uint64_t spent, uint64_t actual);
+
+/** BYTES of what was spent were not transferred after all. */
+static inline void pace_return(struct node_core *core, enum pace_way way, uint64_t bytes)
+{
+	pace_correct(core, way, bytes, 0);
+}
 
 #endif

@@ -7,25 +7,30 @@
 #include "replication/peers/detector.h"
 #include "replication/peers/health.h"
 
-/** A degraded disk takes one key in so many. */
-enum { SLOW_DIVISOR = 8 };
+enum {
+	SLOW_DIVISOR = 8, /* a degraded disk gets this fraction of the minimum rate */
+	SIZE_GUESS = 256, /* bytes of a key and its record, until one has arrived */
+	SIZE_WEIGHT = 16, /* a push moves the mean size by this fraction of the difference */
+};
 
-static uint32_t rate_of(const struct node_core *core)
+/** The budget that an idle sender saves up. */
+#define SHARE_MAX_US (25 * USEC_PER_MSEC)
+
+static uint64_t rate_of(const struct node_core *core)
 {
-	uint32_t rate = MAX(core->config.hint_rate / core->config.shard_count, 1u);
-	return core->disk.state.degraded ? MAX(rate / SLOW_DIVISOR, 1u) : rate;
+	return core->disk.state.degraded ? pace_minimum(core) / SLOW_DIVISOR : core->pace.rate;
 }
 
-static void refill(struct node_core *core)
+static uint32_t mean_size(const struct node_core *core)
 {
-	struct hints *h = core->hints;
-	uint32_t rate = rate_of(core);
-	usec_t passed_us = MIN(core->now.mono_us - h->granted_us, USEC_PER_SEC);
-	uint32_t fresh = (uint32_t)(passed_us * rate / USEC_PER_SEC);
-	if (fresh == 0)
-		return;
-	h->tokens = MIN(h->tokens + fresh, rate);
-	h->granted_us = core->now.mono_us;
+	return core->hints->mean_size ? core->hints->mean_size : SIZE_GUESS;
+}
+
+void hint_credit_pushed(struct node_core *core, const struct msg_replica *push)
+{
+	uint64_t size = push->key.size + record_size(&push->record);
+	uint64_t before = core->hints->mean_size ? core->hints->mean_size : size;
+	core->hints->mean_size = (uint32_t)((before * (SIZE_WEIGHT - 1) + size) / SIZE_WEIGHT);
 }
 
 /** Senders that share the budget now, FROM among them. */
@@ -39,27 +44,33 @@ static uint32_t sender_count(const struct node_core *core, node_id from)
 	return count;
 }
 
-/** What FROM may have of the budget: its part of what has come in since it was granted something. */
-static uint32_t share_of(const struct node_core *core, node_id from)
+/** Keys that FROM may push: its part of the budget since its last grant. It can always save up for one key. */
+static uint64_t share_of(const struct node_core *core, node_id from, uint32_t senders)
 {
-	usec_t passed_us = MIN(core->now.mono_us - core->hints->given_us[from], USEC_PER_SEC);
-	return (uint32_t)(passed_us * rate_of(core) / sender_count(core, from) / USEC_PER_SEC);
+	usec_t key_us = (usec_t)mean_size(core) * senders * USEC_PER_SEC / rate_of(core);
+	usec_t passed_us = core->now.mono_us - core->hints->given_us[from];
+	if (key_us >= SHARE_MAX_US)
+		return passed_us >= key_us;
+	return MIN(passed_us, SHARE_MAX_US) * rate_of(core) / senders / mean_size(core) / USEC_PER_SEC;
 }
 
-static uint32_t grant(struct node_core *core, node_id from, uint64_t pending)
+static void grant(struct node_core *core, node_id from, struct msg_hint *reply)
 {
 	struct hints *h = core->hints;
-	refill(core);
 	h->asked_us[from] = MAX(core->now.mono_us, (usec_t)1);
 	if (COVER_IF(health_is_overloaded(core), hint_credit_refused))
-		return 0;
-	uint64_t wanted = MIN(MAX(pending, (uint64_t)1), (uint64_t)HINT_SCAN_ITEMS);
-	uint32_t granted = (uint32_t)MIN(wanted, (uint64_t)MIN(h->tokens, share_of(core, from)));
-	if (granted == 0)
-		return 0;
-	h->tokens -= granted;
+		return;
+	uint32_t senders = sender_count(core, from);
+	/* The first push tells how large records are. */
+	uint64_t page = h->mean_size ? MAX(HINT_PAGE_ITEMS / senders, HINT_GRANT_MIN) : 1;
+	uint64_t wanted = MIN(MAX(reply->pending, (uint64_t)1), page);
+	reply->granted = (uint32_t)MIN(wanted, share_of(core, from, senders));
+	reply->pace_ms = reply->granted == wanted ? 0 : HINT_PACE_SHORT_MS;
+	if (reply->granted == 0)
+		return;
+	/* Hints go first: moves get what is left of the budget. */
+	pace_spend(core, PACE_IN, (uint64_t)reply->granted * mean_size(core));
 	h->given_us[from] = core->now.mono_us;
-	return granted;
 }
 
 /** True once it is durable here that TARGET is owed the whole partition. */
@@ -90,7 +101,11 @@ void hint_credit_asked(struct node_core *core, node_id from, const struct msg *m
 	KV_ASSERT(from < NODES_MAX);
 	reply->shard = m->shard;
 	reply->hint = m->hint;
+	reply->hint.granted = 0;
 	reply->hint.pace_ms = HINT_PACE_MS;
-	reply->hint.granted = m->hint.mark ? take_mark(core, from, &m->hint) : grant(core, from, m->hint.pending);
+	if (m->hint.mark)
+		reply->hint.granted = take_mark(core, from, &m->hint);
+	else
+		grant(core, from, &reply->hint);
 	core_send(core, from, reply);
 }

@@ -8,8 +8,13 @@
 
 static void push_free(struct node_core *core, struct hint_push *p)
 {
-	KV_ASSERT(p->target->in_flight > 0);
-	p->target->in_flight--;
+	struct hint_target *t = p->target;
+	KV_ASSERT(t->in_flight > 0 && t->pushing[p->partition] > 0);
+	KV_ASSERT(t->in_flight_bytes >= p->size);
+	t->in_flight--;
+	t->pushing[p->partition]--;
+	t->unsent -= version_is_none(p->sent);
+	t->in_flight_bytes -= p->size;
 	hmap_remove(&core->hints->pushes, &p->node);
 	blob_unref(p->key);
 	free(p);
@@ -29,6 +34,22 @@ static struct disk_key push_key(const struct hint_push *p)
 		.partition = p->partition, .leaf = p->leaf, .bucket = p->bucket, .key = blob_slice(p->key)};
 }
 
+bool hint_push_has_room(struct node_core *core, const struct hint_target *t)
+{
+	uint32_t window = BUGGIFY(core, hint_window_short) ? 1 : t->window;
+	uint32_t reads_max = t->last_size ? HINT_READS_MAX : 1; /* the first record tells how large they are */
+	return t->in_flight < window && t->unsent < reads_max && t->in_flight_bytes < HINT_WINDOW_SIZE &&
+	       pace_allows(core, PACE_OUT);
+}
+
+/** Accounts for the push as SIZE bytes from now on. */
+static void set_size(struct node_core *core, struct hint_push *p, uint32_t size)
+{
+	pace_correct(core, PACE_OUT, p->size, size);
+	p->target->in_flight_bytes = p->target->in_flight_bytes - p->size + size;
+	p->size = size;
+}
+
 void hint_push_start(struct node_core *core, struct hint_target *t, const struct hint_row *row)
 {
 	struct hint_push *p = xcalloc(1, sizeof *p);
@@ -43,6 +64,9 @@ void hint_push_start(struct node_core *core, struct hint_target *t, const struct
 	p->deadline_us = core->now.mono_us + core->config.replica_timeout_us;
 	hmap_add(&core->hints->pushes, &p->node, hash_u64(p->id));
 	t->in_flight++;
+	t->pushing[p->partition]++;
+	t->unsent++;
+	set_size(core, p, t->last_size);
 	struct disk_key key = push_key(p);
 	key.table = DISK_DATA;
 	actions_hold(core->out, p->key);
@@ -103,7 +127,11 @@ void hint_push_tick(struct node_core *core)
 static void send_push(struct node_core *core, struct hint_push *p, const struct record *rec)
 {
 	struct msg *m = core_msg(core, OP_PUSH, p->id, /* reply= */ false);
+	KV_ASSERT(version_is_none(p->sent) && !version_is_none(rec->ver));
 	p->sent = rec->ver;
+	p->target->unsent--;
+	p->target->last_size = (uint32_t)(p->key->size + record_size(rec));
+	set_size(core, p, p->target->last_size);
 	p->deadline_us = core->now.mono_us + core->config.replica_timeout_us;
 	m->replica.record = *rec;
 	m->replica.partition = p->partition;
@@ -134,8 +162,9 @@ void hint_push_read_done(struct node_core *core, struct hint_push *p, bool found
 		hint_replay_continue(core, t);
 		return;
 	}
-	if (!version_less(rec.ver, p->ver) && found) {
+	if (!version_less(rec.ver, p->ver) && !version_is_none(rec.ver)) {
 		send_push(core, p, &rec);
+		hint_replay_continue(core, t);
 		return;
 	}
 	/* This node missed the write itself. Whoever has it brings all replicas in step; the hint stays until that is seen. */

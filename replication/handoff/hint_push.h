@@ -10,6 +10,9 @@
 
 struct op;
 
+/** True if the window and the rate allow another push to the target now. */
+bool hint_push_has_room(struct node_core *core, const struct hint_target *target);
+
 void hint_push_start(struct node_core *core, struct hint_target *target, const struct hint_row *row);
 void hint_push_release(struct node_core *core);
 

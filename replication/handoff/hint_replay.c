@@ -32,7 +32,7 @@ void hint_replay_read(struct node_core *core, struct hint_target *t, enum hint_p
 				 .partition = (uint16_t)t->partition,
 				 .has_after = t->has_after,
 				 .after = t->after,
-				 .rows_max = BUGGIFY(core, hint_page_short) ? 1 : HINT_SCAN_ITEMS,
+				 .rows_max = BUGGIFY(core, hint_page_short) ? 1 : HINT_PAGE_ITEMS,
 				 .bytes_max = SCAN_SIZE_MAX};
 	scan.after.table = scan.table;
 	actions_hold(core->out, t->after_key);
@@ -227,7 +227,14 @@ static void exchanged(struct node_core *core, void *owner, bool complete, hlc_t 
 	end_whole(core, t, complete);
 }
 
-/** The partition's rows are all pushed and answered: goes on to its mark, or to the next one. */
+/** True if the pass may leave the partition with pushes in flight. Settling a mark and ending a pass need their results. */
+static bool may_go_ahead(const struct node_core *core, const struct hint_target *t)
+{
+	return !t->whole && !hints_is_dirty(t, t->partition) &&
+	       next_owed(core, t, t->partition + core->config.shard_count) < core->map->desc.partitions;
+}
+
+/** The partition's rows are all pushed: goes on to its mark, or to the next one. */
 static void end_partition(struct node_core *core, struct hint_target *t)
 {
 	if (t->whole)
@@ -241,8 +248,7 @@ static void end_partition(struct node_core *core, struct hint_target *t)
 static void push_rows(struct node_core *core, struct hint_target *t)
 {
 	struct ilink *link;
-	uint32_t window = BUGGIFY(core, hint_window_short) ? 1 : HINT_WINDOW;
-	while (t->credit > 0 && t->in_flight < window && (link = ilist_pop_front(&t->rows))) {
+	while (t->credit > 0 && hint_push_has_room(core, t) && (link = ilist_pop_front(&t->rows))) {
 		struct hint_row *row = container_of(link, struct hint_row, link);
 		t->credit--;
 		hint_push_start(core, t, row);
@@ -257,7 +263,7 @@ static void push_rows(struct node_core *core, struct hint_target *t)
 		hint_replay_read(core, t, HINT_SCANNING);
 	else if (!t->page_last)
 		scan_partition(core, t); /* the pass has just got its credit */
-	else if (t->in_flight == 0)
+	else if (t->in_flight == 0 || COVER_IF(may_go_ahead(core, t), hint_goes_ahead))
 		end_partition(core, t);
 }
 
@@ -337,6 +343,8 @@ void hint_replay_granted(struct node_core *core, node_id from, const struct msg 
 	if (!t || t->phase != HINT_ASKING || t->ask_id != m->id)
 		return;
 	t->credit = m->hint.granted;
+	/* Two pages, so that one is read while the other is committed. Many senders get small pages each. */
+	t->window = 2 * MIN(MAX(t->credit, HINT_GRANT_MIN), HINT_PAGE_ITEMS);
 	t->next_us = core->now.mono_us + MIN(m->hint.pace_ms, HINT_PACE_MAX_MS) * USEC_PER_MSEC;
 	t->phase = HINT_PUSHING;
 	if (t->credit == 0)

@@ -12,6 +12,7 @@
 #include "replication/repair/repair.h"
 #include "replication/replica/partition.h"
 #include "replication/replica/rescue.h"
+#include "replication/tree/tree.h"
 
 enum { AGAIN_US = 1000 * 1000, PASSES_MAX = 3 };
 
@@ -144,7 +145,7 @@ void leaving_set_map(struct node_core *core)
 	if (l->phase == LEAVING_NOTHING || cluster_map_row(core->map, l->partition).config_epoch == l->epoch)
 		return;
 	l->outdated = true;
-	if (l->phase == LEAVING_PUSHING || l->phase == LEAVING_WAITING) {
+	if (l->phase == LEAVING_COMPARING || l->phase == LEAVING_PUSHING || l->phase == LEAVING_WAITING) {
 		op_stabilize_forget(core, l);
 		l->phase = LEAVING_NOTHING; /* from the start, under the new row */
 	}
@@ -232,6 +233,83 @@ static void rewind_cursor(struct leaving *l)
 	blob_unref(l->cursor);
 	l->cursor = NULL;
 	l->lacking = 0;
+	l->compared = false;
+	memset(l->holders, 0, sizeof l->holders);
+}
+
+/* ---- comparing ---- */
+
+static void found_rows(struct node_core *core);
+
+/** Asks the old members for their leaves. False if that cannot spare any work. */
+static bool begin_comparing(struct node_core *core)
+{
+	struct leaving *l = core->leaving;
+	struct row row = cluster_map_row(core->map, l->partition);
+	uint32_t up = 0;
+	l->compared = true;
+	for (uint32_t i = 0; i < row.count; i++)
+		up |= detector_state(core, row.nodes[i]) == PEER_UP ? 1u << i : 0;
+	if (!tree_is_ready(core, l->partition) || !row_old_majority(&row, up) || BUGGIFY(core, leaving_uncompared))
+		return false;
+	l->phase = LEAVING_COMPARING;
+	l->compare_id = core_next_id(core);
+	l->compare_waits = up & row.old;
+	l->push_us = core->now.mono_us + core->config.replica_timeout_us;
+	for (uint32_t i = 0; i < row.count; i++) {
+		if (!(l->compare_waits & 1u << i))
+			continue;
+		struct msg *m = core_msg(core, OP_TREE_LEAVES, l->compare_id, /* reply= */ false);
+		m->epoch = row.config_epoch; /* a member may lag behind in other rows */
+		m->tree.partition = l->partition;
+		core_send(core, row.nodes[i], m);
+	}
+	return true;
+}
+
+/** True if a majority has made durable the very versions that this node has in LEAF, so none of them can be lost. */
+static bool is_covered(const struct leaving *l, const struct row *row, uint32_t leaf)
+{
+	KV_ASSERT(leaf < LEAVES_PER_PARTITION);
+	return row_old_majority(row, l->holders[leaf]);
+}
+
+/** Notes the leaves that need not be given to the member at POSITION, whose leaves are PAGE. True if all are covered now. */
+static bool note_leaves(struct node_core *core, const struct row *row, uint32_t position, struct slice page)
+{
+	struct leaving *l = core->leaving;
+	const struct tree_leaf *own = tree_leaves(core, l->partition);
+	if (!own || page.size != TREE_LEAVES_SIZE)
+		return false;
+	const uint8_t *weak = page.data + LEAVES_PER_PARTITION * sizeof(uint64_t);
+	bool all = true;
+	for (uint32_t i = 0; i < LEAVES_PER_PARTITION; i++) {
+		/* A weak copy counts towards no quorum. */
+		bool same =
+			load_le64(page.data + i * sizeof(uint64_t)) == own[i].hash && !(weak[i / 8] & 1u << i % 8);
+		if (same || own[i].keys == 0)
+			l->holders[i] = (uint16_t)(l->holders[i] | 1u << position);
+		all = all && is_covered(l, row, i);
+	}
+	return all;
+}
+
+bool leaving_leaves_told(struct node_core *core, node_id from, const struct msg *m)
+{
+	struct leaving *l = core->leaving;
+	if (l->phase != LEAVING_COMPARING || m->opcode != OP_TREE_LEAVES || m->id != l->compare_id)
+		return false;
+	struct row row = cluster_map_row(core->map, l->partition);
+	int position = row_position(&row, from);
+	if (position < 0 || !(l->compare_waits & 1u << position) || m->tree.partition != l->partition)
+		return true;
+	l->compare_waits &= ~(1u << position);
+	bool all = m->tree.status == KV_OK && note_leaves(core, &row, (uint32_t)position, m->tree.page);
+	if (COVER_IF(all, leaving_is_covered))
+		remove_range(core);
+	else if (l->compare_waits == 0)
+		found_rows(core);
+	return true;
 }
 
 /** Something is there. */
@@ -242,6 +320,8 @@ static void found_rows(struct node_core *core)
 		remove_range(core);
 	} else if (!may_begin(core)) {
 		put_off(core);
+	} else if (!l->compared && begin_comparing(core)) {
+		return;
 	} else if (!pace_allows(core, PACE_OUT)) {
 		l->phase = LEAVING_WAITING;
 	} else {
@@ -255,6 +335,9 @@ static void found_rows(struct node_core *core)
 static bool take_row(struct node_core *core, const struct disk_row *in, bool strong, struct record *ret)
 {
 	hlc_t since = core->leaving->items[core->leaving->partition].since;
+	struct row row = cluster_map_row(core->map, core->leaving->partition);
+	if (in->key.leaf < LEAVES_PER_PARTITION && is_covered(core->leaving, &row, in->key.leaf))
+		return false;
 	return record_peek(in->value, ret) == KV_OK && ret->strong == strong && since <= ret->ver.hlc &&
 	       record_decode(actions_copy_slice(core->out, in->value), ret) == KV_OK;
 }
@@ -374,6 +457,7 @@ static uint32_t hand_over_strong(struct node_core *core, const struct disk_row *
 		if (!op_hand_over(core, key->bucket, key->key, &rec, strong_done, l))
 			return i;
 		l->left++;
+		pace_spend(core, PACE_OUT, rows[i].value.size);
 	}
 	return count;
 }
@@ -491,7 +575,7 @@ void leaving_tick(struct node_core *core)
 	struct leaving *l = core->leaving;
 	if (l->phase == LEAVING_PUSHING && core->now.mono_us >= l->push_us)
 		give_up_page(core);
-	else if (l->phase == LEAVING_WAITING)
+	else if (l->phase == LEAVING_WAITING || (l->phase == LEAVING_COMPARING && core->now.mono_us >= l->push_us))
 		found_rows(core);
 	else if (l->phase == LEAVING_NOTHING && l->left_count > 0)
 		look_for_one(core);

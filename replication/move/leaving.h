@@ -4,8 +4,9 @@
  *
  * One at a time, in the background: is there anything? Then, once every node that can be reached has the map, the members are
  * given what this node alone may hold: eventual writes that it acknowledged before it stopped or lost its links, and attempts of strong
- * ones that took the place of such a write. That is what was written since a majority was last known to have the same, or all. Eventual writes
- * are pushed. What strong operations wrote is never pushed from outside the row; op_hand_over looks whether a replica has it. When
+ * ones that took the place of such a write. That is what was written since a majority was last known to have the same, or all. Merkle tree
+ * leaves that a majority has exactly as this node does are skipped, which is usually all of them. Eventual writes are
+ * pushed. What strong operations wrote is never pushed from outside the row; op_hand_over looks whether a replica has it. When
  * a majority of the members has all that, or after LEAVING_WAIT_US, the range goes.
  *
  * A node that becomes a member anew begins with an empty range. If it still had to hand over from that range, it does so first, to
@@ -40,10 +41,11 @@ _Static_assert(ROW_MAX <= 16, "a member a bit");
 
 enum leaving_phase {
 	LEAVING_NOTHING,
-	LEAVING_LOOKING, /* is there a row? */
-	LEAVING_READING, /* a page to hand over from */
-	LEAVING_PUSHING, /* its rows are on their way to the members */
-	LEAVING_WAITING, /* too much is in flight to go on with the page */
+	LEAVING_LOOKING,   /* is there a row? */
+	LEAVING_COMPARING, /* the members are asked for their leaves */
+	LEAVING_READING,   /* a page to hand over from */
+	LEAVING_PUSHING,   /* its rows are on their way to the members */
+	LEAVING_WAITING,   /* too much is in flight to go on with the page */
 };
 
 struct leaving {
@@ -57,6 +59,11 @@ struct leaving {
 	uint64_t epoch;     /* of the row that is told */
 	usec_t next_us;     /* not before */
 	usec_t lagging_us;  /* since when a node that is up has an older map; 0: none has */
+	/* comparing */
+	bool compared;                          /* in this pass over the range */
+	uint64_t compare_id;                    /* of the requests */
+	uint32_t compare_waits;                 /* members, by position, that have not answered */
+	uint16_t holders[LEAVES_PER_PARTITION]; /* of each leaf: members, by position, that have all of it */
 	/* pushing */
 	uint64_t push_id;                  /* of the first message of this page */
 	uint32_t push_count;               /* rows pushed, ROW_MAX ids each */
@@ -64,7 +71,7 @@ struct leaving {
 	uint32_t left;                     /* answers awaited, with those of ballots */
 	uint32_t ballots_lost;             /* of this page: that came to nothing */
 	uint32_t lacking;                  /* members, by position, that did not take all of this page */
-	usec_t push_us;                    /* give up waiting */
+	usec_t push_us;                    /* give up waiting, also for the leaves */
 	bool page_last;
 	struct blob *cursor; /* of the next page; NULL: the start */
 };
@@ -83,6 +90,9 @@ void leaving_release(struct node_core *core);
 
 /** A page is read. */
 void leaving_scan_done(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done);
+
+/** A member's answer to TREE_LEAVES; false if it is not for one of ours. */
+bool leaving_leaves_told(struct node_core *core, node_id from, const struct msg *m);
 
 /** A member's answer to a PUSH; false if it is not for one of ours. */
 bool leaving_push_done(struct node_core *core, const struct msg *m);

@@ -104,7 +104,8 @@ bool hints_owe_node(const struct node_core *core, node_id node, uint32_t partiti
 		return false;
 	bool under_way = t->phase != HINT_IDLE && t->phase != HINT_COUNTING && t->partition == partition;
 	bool unknown = t->phase == HINT_COUNTING && t->partition <= partition;
-	return under_way || unknown || hints_is_keyed(t, partition) || hints_is_dirty(t, partition);
+	return under_way || unknown || t->pushing[partition] > 0 || hints_is_keyed(t, partition) ||
+	       hints_is_dirty(t, partition);
 }
 
 /* ---- rows ---- */
@@ -134,8 +135,6 @@ static bool is_removed(const struct node_core *core, node_id node)
 /** A hint of the key is written anew: one that is on its way must not be deleted for an older version's sake. */
 static void renew_pushes(struct node_core *core, const struct hint_target *t, uint32_t bucket, struct slice key)
 {
-	if (t->in_flight == 0)
-		return;
 	struct hmap_node *node = hmap_first(&core->hints->pushes);
 	for (; node; node = hmap_next(&core->hints->pushes, node)) {
 		struct hint_push *p = container_of(node, struct hint_push, node);
@@ -149,12 +148,14 @@ static void renew_replay(struct node_core *core, struct hint_target *t, uint16_t
 			 struct slice key, struct version ver)
 {
 	t->scan_outdated |= t->phase == HINT_SCANNING && t->partition == partition;
-	for (struct ilink *l = ilist_first(&t->rows); l; l = ilist_next(&t->rows, l)) {
+	struct ilink *l = t->partition == partition ? ilist_first(&t->rows) : NULL;
+	for (; l; l = ilist_next(&t->rows, l)) {
 		struct hint_row *row = container_of(l, struct hint_row, link);
 		if (row->bucket == bucket && slice_equal(slice_of(row->key, row->key_size), key))
 			row->ver = version_max(row->ver, ver);
 	}
-	renew_pushes(core, t, bucket, key);
+	if (t->pushing[partition] > 0)
+		renew_pushes(core, t, bucket, key);
 }
 
 void hints_add(struct node_core *core, node_id target, uint16_t partition, uint16_t leaf, uint32_t bucket,
@@ -212,4 +213,5 @@ void hints_remove(struct node_core *core, struct hint_target *t, const struct di
 	put.key.target = t->node;
 	put.key.key = actions_copy_slice(core->out, key->key);
 	core_write(core, &put, 1);
+	core_write_may_wait(core); /* a hint that survives a crash is only delivered twice */
 }

@@ -30,6 +30,12 @@ struct node_core;
 #define HINT_MARK_LEAF    0xFFFFu
 #define HINT_RECENT_COUNT 4096u
 
+#define HINT_PAGE_ITEMS    512u       /* hints of a page, and the largest grant; two pages may be in flight */
+#define HINT_GRANT_MIN     32u        /* a sender's page, however many share the receiver */
+#define HINT_READS_MAX     64u        /* records being read for a target */
+#define HINT_WINDOW_SIZE   (2u << 20) /* bytes in flight to a target */
+#define HINT_PACE_SHORT_MS 5u         /* until a sender that has used up its share asks for credit again */
+
 /** A hint or, of a dirty partition, a record, read from disk and waiting for credit. One allocation. */
 struct hint_row {
 	struct ilink link;
@@ -78,9 +84,14 @@ struct hint_target {
 	usec_t phase_deadline_us;
 	uint64_t ask_id;
 	uint32_t credit;
-	uint32_t in_flight;
-	uint32_t partition; /* of the pass; the map's count when the pass is over */
-	bool whole;         /* settling a dirty partition */
+	uint32_t window;                  /* pushes that may be in flight: follows the target's grants */
+	uint32_t in_flight;               /* pushes, of this partition and earlier ones */
+	uint32_t unsent;                  /* of them: the record is being read or looked for */
+	uint64_t in_flight_bytes;         /* their sizes, added up */
+	uint32_t last_size;               /* of the last key and record sent: the estimate for the next */
+	uint16_t pushing[PARTITIONS_MAX]; /* pushes in flight, by partition */
+	uint32_t partition;               /* of the pass; the map's count when the pass is over */
+	bool whole;                       /* settling a dirty partition */
 	bool whole_failed;
 	uint32_t exchanges_failed; /* in a row */
 	bool has_after;
@@ -106,6 +117,7 @@ struct hint_push {
 	struct blob *key;
 	struct version ver;  /* of the hint; none for a record of a dirty partition */
 	struct version sent; /* of the record pushed: all this node can hand over */
+	uint32_t size;       /* of key and record; an estimate until it is sent */
 	bool renewed;        /* a newer hint of the key was written meanwhile: keep it */
 	usec_t deadline_us;
 };
@@ -116,8 +128,7 @@ struct hints {
 	struct hmap pushes;                     /* of struct hint_push */
 
 	/* As a receiver (hint_credit.h). */
-	usec_t granted_us;               /* when tokens were added last */
-	uint32_t tokens;                 /* keys that may still be granted */
+	uint32_t mean_size;              /* of the keys and records pushed here lately; 0: none yet */
 	usec_t asked_us[NODES_MAX];      /* when each sender asked last */
 	usec_t given_us[NODES_MAX];      /* and was granted something */
 	uint64_t mark_tokens[NODES_MAX]; /* of the last mark taken over for each node: the write that keeps it */

@@ -92,6 +92,7 @@ void op_trace_answered(struct node_core *core, struct op *op, const struct msg_t
 {
 	struct timeline *t = &op->timeline;
 	t->answered_us = core->now.mono_us;
+	pace_observe(&core->pace, t->answered_us - t->arrived_us);
 	t->status = m->result.status;
 	t->in_doubt = m->result.in_doubt;
 	m->result.timeline = NULL;

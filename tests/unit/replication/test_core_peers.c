@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 
 #include "replication/hello.h"
+#include "replication/op/hints.h"
 #include "tests/unit/replication/core_cluster.h"
 
 /* ---- what a replica refuses ---- */
@@ -118,7 +119,7 @@ static void a_greedy_hint_sender_gets_no_more_than_the_budget(void **state)
 		struct msg m = {.opcode = OP_HINT_OPEN, .id = i + 1, .hint.pending = pending[i]};
 		tell(c, 1, 0, &m);
 		struct arena arena;
-		assert_true(kept_msg(c, &arena).hint.granted <= HINT_SCAN_ITEMS);
+		assert_true(kept_msg(c, &arena).hint.granted <= HINT_PAGE_ITEMS);
 		arena_release(&arena);
 		frames_free(&c->kept);
 	}

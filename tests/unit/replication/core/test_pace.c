@@ -3,92 +3,139 @@
 
 #include "replication/core/core.h"
 
-enum { TICKS_PER_SEC = 100 };
+enum { TICKS_PER_SEC = 100, CLIENTS_PER_TICK = 10, MIB = 1 << 20 };
+
+/** A machine on which client latency is LATENCY_US, and ten times as much while more than SPARE bytes a second move. */
+struct machine {
+	uint32_t clients; /* operations a tick */
+	usec_t latency_us;
+	uint64_t spare;
+	uint64_t demand; /* bytes a second that a transfer would move without a limit */
+};
 
 static struct node_core *core_new(void)
 {
 	struct node_core *core = xcalloc(1, sizeof *core);
-	core->config.ops_max = 100;
+	core->config = (struct core_config){
+		.shard_count = 1, .ops_max = 100, .tick_us = TICK_US, .transfer_rate = TRANSFER_RATE_DEFAULT};
 	core->now.mono_us = 10 * USEC_PER_SEC;
 	pace_init(core);
 	return core;
 }
 
-/** A hundred ticks, in each of which a write is handed out that takes COMMIT_US. */
-static void seconds(struct node_core *core, uint32_t count, usec_t commit_us)
+/** Returns the bytes a second that were transferred. */
+static uint64_t seconds(struct node_core *core, uint32_t count, struct machine m)
 {
+	uint64_t total = 0;
 	for (uint32_t i = 0; i < count * TICKS_PER_SEC; i++) {
-		core->write_issued++;
-		pace_write(core);
-		core->now.mono_us += commit_us;
-		core->write_done = core->write_issued;
-		pace_written(core);
-		core->now.mono_us += commit_us < TICK_US ? TICK_US - commit_us : 0;
+		core->now.mono_us += TICK_US;
 		pace_tick(core);
+		uint64_t moved = 0;
+		for (; moved < m.demand / TICKS_PER_SEC && pace_allows(core, PACE_OUT); moved += 1024)
+			pace_spend(core, PACE_OUT, 1024);
+		for (uint32_t k = 0; k < m.clients; k++)
+			pace_observe(&core->pace, m.latency_us * (moved * TICKS_PER_SEC > m.spare ? 10 : 1));
+		total += moved;
 	}
+	return total / count;
 }
 
-static void commits_that_take_longer_than_usual_slow_copying_down(void **state)
+static const struct machine at_rest = {.clients = CLIENTS_PER_TICK, .latency_us = 3000, .spare = UINT64_MAX};
+
+static struct machine transferring(usec_t latency_us, uint64_t spare)
+{
+	return (struct machine){CLIENTS_PER_TICK, latency_us, spare, UINT64_MAX};
+}
+
+static void without_clients_the_rate_is_the_ceiling_which_may_change(void **state)
 {
 	struct node_core *core = core_new();
-	seconds(core, 20, 2000);
-	assert_int_equal(core->pace.rate, MOVE_RATE_MAX);
-	seconds(core, 2, 9000);
-	assert_true(core->pace.rate <= MOVE_RATE_MAX / 4);
-	seconds(core, 5, 9000);
-	assert_int_equal(core->pace.rate, MOVE_RATE_MIN);
+	struct machine idle = {.demand = UINT64_MAX};
+	assert_in_range(seconds(core, 2, idle), 250 * MIB, 260 * MIB);
+	core->config.transfer_rate = 8 * MIB;
+	assert_in_range(seconds(core, 2, idle), 7 * MIB, 9 * MIB);
+	core->config.shard_count = 16; /* each has less than the usual minimum */
+	assert_in_range(seconds(core, 2, idle), MIB * 4 / 10, MIB * 6 / 10);
 	free(core);
 }
 
-static void copying_recovers_by_a_tenth_every_five_seconds(void **state)
+static void the_rate_settles_below_the_spare_capacity(void **state)
 {
 	struct node_core *core = core_new();
-	seconds(core, 20, 2000);
-	seconds(core, 7, 9000);
-	seconds(core, 2, 2000); /* the short average comes down */
-	uint64_t before = core->pace.rate;
-	seconds(core, 10, 2000);
-	assert_in_range(core->pace.rate, before * 11 / 10, before * 13 / 10);
-	seconds(core, 400, 2000);
-	assert_int_equal(core->pace.rate, MOVE_RATE_MAX);
+	seconds(core, 3, at_rest);
+	assert_in_range(seconds(core, 1, transferring(3000, 20 * MIB)), MIB, 6 * MIB); /* it starts slowly */
+	seconds(core, 2, transferring(3000, 20 * MIB));
+	assert_in_range(seconds(core, 10, transferring(3000, 20 * MIB)), 10 * MIB, 20 * MIB);
+	seconds(core, 1, transferring(3000, 4 * MIB));
+	assert_in_range(seconds(core, 10, transferring(3000, 4 * MIB)), 2 * MIB, 4 * MIB);
 	free(core);
 }
 
-static void a_fast_disk_may_double_its_time(void **state)
+static void a_transfer_gets_the_minimum_under_any_load(void **state)
 {
 	struct node_core *core = core_new();
-	seconds(core, 10, 200);
-	seconds(core, 10, 1500);
-	assert_int_equal(core->pace.rate, MOVE_RATE_MAX);
-	free(core);
-}
-
-static void operations_that_pile_up_slow_copying_down(void **state)
-{
-	struct node_core *core = core_new();
-	seconds(core, 10, 1000);
+	seconds(core, 3, at_rest);
 	core->op_count = 60;
-	seconds(core, 2, 1000);
-	assert_true(core->pace.rate <= MOVE_RATE_MAX / 4);
+	assert_in_range(seconds(core, 5, transferring(3000, 0)), TRANSFER_RATE_MIN * 9 / 10,
+			TRANSFER_RATE_MIN * 11 / 10);
 	free(core);
 }
 
-static void a_budget_is_overdrawn_by_one_page_and_paid_off(void **state)
+static void latency_that_the_transfer_does_not_cause_becomes_the_baseline(void **state)
 {
 	struct node_core *core = core_new();
-	core->pace.rate = MOVE_RATE_MIN;
-	pace_tick(core);
-	core->now.mono_us += USEC_PER_SEC;
+	seconds(core, 3, at_rest);
+	seconds(core, 3, transferring(3000, 20 * MIB));
+	seconds(core, 10, transferring(30000, 20 * MIB));
+	assert_in_range(seconds(core, 10, transferring(30000, 20 * MIB)), 10 * MIB, 20 * MIB);
+	free(core);
+}
+
+static void a_load_that_has_become_lighter_is_protected(void **state)
+{
+	struct node_core *core = core_new();
+	seconds(core, 3, (struct machine){.clients = CLIENTS_PER_TICK, .latency_us = 50000, .spare = UINT64_MAX});
+	seconds(core, 3, transferring(3000, 8 * MIB));
+	assert_in_range(seconds(core, 5, transferring(3000, 8 * MIB)), 4 * MIB, 8 * MIB);
+	free(core);
+}
+
+static void clients_that_arrive_during_a_transfer_slow_it_at_once(void **state)
+{
+	struct node_core *core = core_new();
+	seconds(core, 3, (struct machine){.demand = 100 * MIB});
+	seconds(core, 1, transferring(3000, 8 * MIB));
+	assert_in_range(seconds(core, 5, transferring(3000, 8 * MIB)), 4 * MIB, 8 * MIB);
+	free(core);
+}
+
+static void a_rate_that_is_not_used_does_not_grow(void **state)
+{
+	struct node_core *core = core_new();
+	struct machine m = at_rest;
+	seconds(core, 3, m);
+	m.demand = 2 * MIB;
+	seconds(core, 10, m);
+	assert_in_range(core->pace.rate, 2 * MIB, 6 * MIB);
+	free(core);
+}
+
+static void an_overdraft_is_paid_off(void **state)
+{
+	struct node_core *core = core_new();
+	core->config.transfer_rate = MIB;
 	pace_tick(core);
 	assert_true(pace_allows(core, PACE_IN));
-	pace_spend(core, PACE_IN, 4 * MOVE_RATE_MIN);
+	pace_spend(core, PACE_IN, 4 * MIB);
 	assert_false(pace_allows(core, PACE_IN));
-	assert_true(pace_allows(core, PACE_OUT)); /* the ways do not share */
+	assert_true(pace_tick_us(core) < TICK_US);
+	assert_true(pace_allows(core, PACE_OUT)); /* the directions do not share */
 	uint32_t ticks = 0;
 	for (; !pace_allows(core, PACE_IN); ticks++) {
 		core->now.mono_us += TICK_US;
 		pace_tick(core);
 	}
+	assert_int_equal(pace_tick_us(core), TICK_US);
 	assert_in_range(ticks, 3 * TICKS_PER_SEC, 5 * TICKS_PER_SEC);
 	free(core);
 }
@@ -96,11 +143,14 @@ static void a_budget_is_overdrawn_by_one_page_and_paid_off(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-		cmocka_unit_test(commits_that_take_longer_than_usual_slow_copying_down),
-		cmocka_unit_test(copying_recovers_by_a_tenth_every_five_seconds),
-		cmocka_unit_test(a_fast_disk_may_double_its_time),
-		cmocka_unit_test(operations_that_pile_up_slow_copying_down),
-		cmocka_unit_test(a_budget_is_overdrawn_by_one_page_and_paid_off),
+		cmocka_unit_test(without_clients_the_rate_is_the_ceiling_which_may_change),
+		cmocka_unit_test(the_rate_settles_below_the_spare_capacity),
+		cmocka_unit_test(a_transfer_gets_the_minimum_under_any_load),
+		cmocka_unit_test(latency_that_the_transfer_does_not_cause_becomes_the_baseline),
+		cmocka_unit_test(a_load_that_has_become_lighter_is_protected),
+		cmocka_unit_test(clients_that_arrive_during_a_transfer_slow_it_at_once),
+		cmocka_unit_test(a_rate_that_is_not_used_does_not_grow),
+		cmocka_unit_test(an_overdraft_is_paid_off),
 	};
 	return test_run("pace", tests);
 }

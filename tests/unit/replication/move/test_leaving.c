@@ -93,6 +93,7 @@ static void a_member_that_cannot_be_reached_holds_the_range_for_a_while_only(voi
 	assert_true(reach(&s, MOVE_DONE, 20000));
 	assert_int_equal(call(s.c, STAYS_A, OP_PUT, s.keys[0], "v", EVENTUAL()), KV_OK);
 	install_all(&s, map_after_move(&s));
+	drop(s.c, LEAVES, ANY, OP_TREE_LEAVES, FOR_REQUESTS);
 	drop(s.c, LEAVES, ANY, OP_PUSH, FOR_REQUESTS);
 	pass(s.c, 20 * USEC_PER_SEC);
 	assert_int_equal(rows_at(&s, LEAVES), 1);
@@ -346,9 +347,54 @@ static void what_a_majority_had_is_not_sent_again(void **state)
 	pass(s.c, USEC_PER_HOUR);
 	install_all(&s, map_after_move(&s));
 	heal(s.c);
+	drop(s.c, LEAVES, ANY, OP_TREE_LEAVES, FOR_REQUESTS);
 	drop(s.c, LEAVES, ANY, OP_PUSH, FOR_REQUESTS);
 	pass(s.c, 15 * USEC_PER_SEC);
 	assert_int_equal(rows_at(&s, LEAVES), 0);
+	story_end(&s);
+}
+
+/** Stores an eventual write of the first key at NODES, a bit each. Neither hints nor anti-entropy spread it. */
+static void push_eventual(struct story *s, uint32_t nodes, const char *value)
+{
+	drop(s->c, ANY, ANY, OP_TREE_ROOTS, FOR_BOTH);
+	pass(s->c, TICK_US);
+	struct msg m = replica_msg(s->c, OP_PUSH, s->keys[0]);
+	m.replica.record = whole_record(version_of_node(clock_of(s->c, LEAVES), JOINS_TOO), value);
+	m.replica.record.strong = false;
+	for (node_id i = 0; i < JOINS; i++) {
+		if (nodes & 1u << i)
+			tell(s->c, JOINS, i, &m);
+	}
+	run(s->c);
+}
+
+static void only_leaves_that_a_majority_lacks_are_handed_over(void **state)
+{
+	struct story s = story_begin();
+	fill(&s, "-1", EVENTUAL(.acks = ACKS_ALL));
+	install_all(&s, map_with_move(&s, 1));
+	assert_true(reach(&s, MOVE_DONE, 20000));
+	push_eventual(&s, 1u << LEAVES, "mine");
+	keep(s.c, LEAVES, JOINS, OP_PUSH, FOR_REQUESTS);
+	install_all(&s, map_after_move(&s));
+	pass(s.c, 5 * USEC_PER_SEC);
+	assert_int_equal(kept_count(s.c), 1);
+	assert_int_equal(rows_at(&s, LEAVES), 0);
+	assert_slice_equal(on_disk(s.c, STAYS_A, s.keys[0]).value, slice_str("mine"));
+	story_end(&s);
+}
+
+static void a_leaf_that_only_one_member_has_is_handed_over(void **state)
+{
+	struct story s = story_begin();
+	install_all(&s, map_with_move(&s, 1));
+	assert_true(reach(&s, MOVE_DONE, 20000));
+	push_eventual(&s, 1u << LEAVES | 1u << STAYS_A, "ours");
+	install_all(&s, map_after_move(&s));
+	pass(s.c, 5 * USEC_PER_SEC);
+	assert_int_equal(rows_at(&s, LEAVES), 0);
+	assert_slice_equal(on_disk(s.c, STAYS_B, s.keys[0]).value, slice_str("ours"));
 	story_end(&s);
 }
 
@@ -359,6 +405,7 @@ static void a_majority_that_answers_is_enough(void **state)
 	assert_true(reach(&s, MOVE_DONE, 20000));
 	fill(&s, "-1", EVENTUAL());
 	install_all(&s, map_after_move(&s));
+	drop(s.c, LEAVES, ANY, OP_TREE_LEAVES, FOR_REQUESTS);
 	drop(s.c, STAYS_A, LEAVES, OP_PUSH, FOR_REPLIES);
 	pass(s.c, 15 * USEC_PER_SEC);
 	assert_int_equal(rows_at(&s, LEAVES), 0);
@@ -512,6 +559,8 @@ int main(void)
 		cmocka_unit_test(what_came_in_late_at_the_only_replica_is_handed_on),
 		cmocka_unit_test(who_had_a_clock_that_was_ahead_takes_nothing_for_known),
 		cmocka_unit_test(what_a_majority_had_is_not_sent_again),
+		cmocka_unit_test(only_leaves_that_a_majority_lacks_are_handed_over),
+		cmocka_unit_test(a_leaf_that_only_one_member_has_is_handed_over),
 		cmocka_unit_test(a_majority_that_answers_is_enough),
 		cmocka_unit_test(a_member_that_restarts_is_waited_for),
 		cmocka_unit_test(most_of_a_row_that_left_and_joins_anew_is_soon_back),

@@ -273,7 +273,7 @@ static void copying_goes_on_where_it_was_after_a_restart(void **state)
 	assert_true(reach(&s, MOVE_DONE, 60000));
 	uint64_t after = stats_of(s.c, JOINS).move_bytes_in;
 	assert_true(there > 0 && there < KEYS);
-	assert_in_range(after, 1, all - there * size + size); /* the rest, and a page that was not saved */
+	assert_in_range(after / size, 1, KEYS - there + 1); /* rows: the rest, and a page that was not saved */
 	install_all(&s, map_after_move(&s));
 	crash(s.c, STAYS_A);
 	for (uint32_t i = 0; i < KEYS; i++)

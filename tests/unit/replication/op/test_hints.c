@@ -59,14 +59,17 @@ static void senders_share_the_budget_however_often_they_ask(void **state)
 {
 	struct cluster *c = cluster_new(3, 0);
 	uint32_t keys[3] = {0};
+	const uint32_t rate = 2048; /* keys a second */
+	node_core_set_transfer_rate(c->nodes[0].core, 1 << 20);
+	c->nodes[0].core->hints->mean_size = 512;
 	for (uint32_t i = 0; i < 300; i++) {
 		pass(c, TICK_US);
 		for (uint32_t k = 0; k < 10; k++)
 			keys[1] += granted(c, 1, UINT64_MAX);
 		keys[2] += granted(c, 2, UINT64_MAX);
 	}
-	assert_true(keys[1] + keys[2] <= 4 * HINT_RATE_PER_SEC); /* three seconds, and what had gathered */
-	assert_in_range(keys[2], HINT_RATE_PER_SEC, 4 * HINT_RATE_PER_SEC);
+	assert_true(keys[1] + keys[2] <= 4 * rate); /* three seconds, and what had gathered */
+	assert_in_range(keys[2], rate, 4 * rate);
 	assert_in_range(keys[1], keys[2] / 2, keys[2] * 2);
 	cluster_free(c);
 }
@@ -82,6 +85,79 @@ static void who_is_overloaded_grants_nothing(void **state)
 	pass(c, 10 * USEC_PER_SEC);
 	assert_true(granted(c, 1, 10) > 0);
 	cluster_free(c);
+}
+
+/* ---- pages ---- */
+
+/** Node 2 has missed COUNT keys with values of SIZE bytes, and is back. */
+static struct cluster *cluster_that_missed(uint32_t count, size_t size)
+{
+	struct cluster *c = cluster_new(3, 0);
+	char key[16], *value = memset(xcalloc(1, size + 1), 'v', size);
+	crash(c, 2);
+	pass(c, 3 * USEC_PER_SEC);
+	for (uint32_t i = 0; i < count; i++) {
+		snprintf(key, sizeof key, "k%u", i);
+		assert_int_equal(call(c, 0, OP_PUT, key, value, eventual_majority), KV_OK);
+	}
+	free(value);
+	pass(c, 3 * USEC_PER_SEC);
+	assert_int_equal(hint_rows(c, 0), count);
+	drop(c, ANY, ANY, OP_TREE_ROOTS, FOR_BOTH); /* only hints bring it up to date */
+	start_node(c, 2, &c->map);
+	return c;
+}
+
+/** Lets node 0 push until it waits for answers, which are kept back. */
+static const struct hint_target *push_unanswered(struct cluster *c)
+{
+	const struct hint_target *t = c->nodes[0].core->hints->targets[2];
+	keep(c, 2, 0, OP_PUSH, FOR_REPLIES);
+	for (uint32_t i = 0; i < 1000 && t->in_flight == 0; i++)
+		pass(c, TICK_US);
+	pass(c, 10 * TICK_US);
+	return t;
+}
+
+static void pages_of_many_partitions_are_in_flight_and_stay_owed_until_answered(void **state)
+{
+	struct cluster *c = cluster_that_missed(2 * HINT_PAGE_ITEMS + 100, 1);
+	const struct hint_target *t = push_unanswered(c);
+	assert_int_equal(t->in_flight, 2 * HINT_PAGE_ITEMS);
+	for (uint32_t p = 0; p < PARTITIONS; p++)
+		assert_true(hints_owe_node(c->nodes[0].core, 2, p));
+	frames_free(&c->kept);
+	heal(c);
+	assert_int_equal(hint_rows(c, 0), 2 * HINT_PAGE_ITEMS + 100);
+	pass(c, 3 * USEC_PER_SEC);
+	assert_int_equal(hint_rows(c, 0), 0);
+	assert_true(hints_are_delivered(c->nodes[0].core, 2));
+	cluster_free(c);
+}
+
+static void large_values_narrow_the_window(void **state)
+{
+	enum { SIZE = 256 << 10 };
+	struct cluster *c = cluster_that_missed(40, SIZE);
+	assert_in_range(push_unanswered(c)->in_flight, 2, HINT_WINDOW_SIZE / SIZE + 1);
+	cluster_free(c);
+}
+
+static void the_ceiling_holds_hints_back_until_it_is_raised(void **state)
+{
+	enum { SIZE = 64 << 10, COUNT = 100 };
+	for (node_id limited = 0; limited <= 2; limited += 2) { /* the sender, then the receiver */
+		struct cluster *c = cluster_that_missed(COUNT, SIZE);
+		node_core_set_transfer_rate(c->nodes[limited].core, 16 * SIZE);
+		for (uint32_t i = 0; i < 1000 && hint_rows(c, 0) == COUNT; i++)
+			pass(c, TICK_US);
+		pass(c, 2 * USEC_PER_SEC);
+		assert_in_range(COUNT - hint_rows(c, 0), 24, 48);
+		node_core_set_transfer_rate(c->nodes[limited].core, TRANSFER_RATE_DEFAULT);
+		pass(c, 1500 * USEC_PER_MSEC);
+		assert_int_equal(hint_rows(c, 0), 0);
+		cluster_free(c);
+	}
 }
 
 /* ---- age ---- */
@@ -300,6 +376,9 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(senders_share_the_budget_however_often_they_ask),
 		cmocka_unit_test(who_is_overloaded_grants_nothing),
+		cmocka_unit_test(pages_of_many_partitions_are_in_flight_and_stay_owed_until_answered),
+		cmocka_unit_test(large_values_narrow_the_window),
+		cmocka_unit_test(the_ceiling_holds_hints_back_until_it_is_raised),
 		cmocka_unit_test(hints_that_are_too_old_become_marks),
 		cmocka_unit_test(what_is_owed_to_a_removed_node_goes_with_its_rows),
 		cmocka_unit_test(a_count_that_is_too_high_does_not_outlive_the_hints),
