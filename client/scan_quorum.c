@@ -209,95 +209,13 @@ static enum kv_status poll_run(struct poll *poll, struct kv_error *err)
 
 /* ---- Merging ---- */
 
-struct merge {
-	const struct msg_request *request;
-	uint32_t partitions;
-	struct scan_page *page;
-	uint32_t next[ROW_MAX]; /* index of each reply's first item that is not merged yet */
-};
-
-/** The replicas' pages end at different keys. The merged page ends at the first of these, up to which all are complete. */
-static struct slice merge_cursor(const struct scan_page *page, struct scan_position *ret_end)
-{
-	struct slice first = {0};
-	for (uint32_t i = 0; i < page->reply_count; i++) {
-		struct slice cursor = page->replies[i]->msg.result.cursor;
-		struct scan_position end;
-		if (scan_position_parse(cursor, &end) &&
-		    (first.size == 0 || scan_position_compare(end, *ret_end) < 0)) {
-			first = cursor;
-			*ret_end = end;
-		}
-	}
-	return first;
-}
-
-/** The next item of reply INDEX, or NULL. */
-static const struct scan_item *merge_head(const struct merge *m, uint32_t index, struct scan_position *ret_position)
-{
-	const struct msg_result *result = &m->page->replies[index]->msg.result;
-	if (m->next[index] == result->item_count)
-		return NULL;
-	*ret_position = scan_position_of(&result->items[m->next[index]], m->request, m->partitions);
-	return &result->items[m->next[index]];
-}
-
-static bool merge_least(const struct merge *m, struct scan_position *ret)
-{
-	bool found = false;
-	for (uint32_t i = 0; i < m->page->reply_count; i++) {
-		struct scan_position head;
-		if (merge_head(m, i, &head) && (!found || scan_position_compare(head, *ret) < 0)) {
-			*ret = head;
-			found = true;
-		}
-	}
-	return found;
-}
-
-/** Consumes the copies of the key at POSITION. The result is marked weak unless all replicas hold the same stable copy. */
-static struct scan_item merge_key(struct merge *m, struct scan_position position)
-{
-	struct scan_item merged = {0};
-	uint32_t copies = 0;
-	for (uint32_t i = 0; i < m->page->reply_count; i++) {
-		struct scan_position head;
-		const struct scan_item *item = merge_head(m, i, &head);
-		if (!item || scan_position_compare(head, position) != 0)
-			continue;
-		m->next[i]++;
-		if (copies++ == 0)
-			merged = *item;
-		merged.weak |= item->weak || item->ver.hlc != merged.ver.hlc || item->ver.id != merged.ver.id;
-		merged.strong |= item->strong;
-		merged.fence = MAX(merged.fence, item->fence);
-	}
-	KV_ASSERT(copies > 0);
-	merged.weak |= copies < m->page->reply_count;
-	merged.bucket = position.bucket;
-	return merged;
-}
-
-/** Fills the page with the live keys of its replies, and with those that a strong get has to settle, marked weak. */
 static void merge_replies(struct scan_page *page, const struct msg_request *request, uint32_t partitions)
 {
-	struct merge m = {.request = request, .partitions = partitions, .page = page};
-	struct scan_position position = {0}, end = {0};
-	size_t capacity = 1;
-	hlc_t now = 0;
-	for (uint32_t i = 0; i < page->reply_count; i++) {
-		capacity += page->replies[i]->msg.result.item_count;
-		now = MAX(now, page->replies[i]->msg.hlc);
-	}
-	page->items = xcalloc(capacity, sizeof *page->items);
-	page->cursor = merge_cursor(page, &end);
-	while (merge_least(&m, &position) &&
-	       (page->cursor.size == 0 || scan_position_compare(position, end) <= 0)) {
-		struct scan_item item = merge_key(&m, position);
-		bool expired = item.expires_ms != 0 && hlc_from_ms(item.expires_ms) <= now;
-		if (item.weak || !(item.tombstone || expired))
-			page->items[page->item_count++] = item;
-	}
+	struct scan_merge m = {.request = request, .partitions = partitions, .reply_count = page->reply_count};
+	for (uint32_t i = 0; i < page->reply_count; i++)
+		m.replies[i] = &page->replies[i]->msg;
+	page->items = xcalloc(scan_merge_capacity(&m) + 1, sizeof *page->items);
+	page->item_count = scan_merge_run(&m, page->items, &page->cursor);
 }
 
 /* ---- Settling disagreements ---- */

@@ -2,9 +2,7 @@
 /**
  * A page of a strong scan: a quorum read of a range of keys.
  *
- * One replica may have missed writes and deletions, so the client merges the raw pages of a quorum. Every acknowledged strong
- * write is on a quorum too, and the two intersect. A key of which all these replicas hold the same stable copy is taken as it is.
- * Every other key is settled by a strong get, which knows about weak copies and purged tombstones, and repairs the replicas.
+ * The client collects the raw pages of a quorum, merges them (proto/scan_merge.h), and settles the keys that differ.
  *
  * Replies count together only if each was made under the partition's replica set in the client's map. While a partition moves,
  * the quorum is a majority of the old set and a majority of the new one. Nodes need no support beyond SCAN and GET.

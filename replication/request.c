@@ -179,6 +179,8 @@ static void start_op(struct node_core *core, struct op *op, const struct msg *m)
 	bool own = position >= 0, whole = own && (op->row.old & 1u << position);
 	if (m->opcode == OP_LEDGER) {
 		op_ledger_start(core, op, m);
+	} else if (op->class == &op_gather_class) {
+		op_gather_start(core, op, m);
 	} else if (m->opcode == OP_SCAN && (whole || m->request.raw)) {
 		op_scan_start(core, op, m);
 	} else if ((!own || (m->opcode == OP_SCAN && !whole)) && !m->request.forwarded) {
@@ -206,7 +208,7 @@ static void start_op(struct node_core *core, struct op *op, const struct msg *m)
 static const struct op_class *class_of(const struct msg *m)
 {
 	if (m->opcode == OP_SCAN)
-		return &op_scan_class;
+		return m->request.level == LEVEL_STRONG && !m->request.raw ? &op_gather_class : &op_scan_class;
 	if (m->opcode == OP_LEDGER)
 		return &op_ledger_class;
 	if (m->opcode == OP_GET)

@@ -9,6 +9,7 @@ replication_sources += files(
   'op_decide.c',
   'op_direct.c',
   'op_forward.c',
+  'op_gather.c',
   'op_get.c',
   'op_heard.c',
   'op_internal.c',

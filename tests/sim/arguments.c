@@ -14,6 +14,7 @@ void arguments_usage(FILE *to)
 	      "Simulates a cluster for each of K seeds from N on (1 and 1 if not given) and checks what its clients saw.\n"
 	      "  --nodes M        3 to 9 nodes instead of as the seed draws\n"
 	      "  --membership     nodes are added, removed and replaced meanwhile\n"
+	      "  --scans          half of the strong gets are sent as strong scans\n"
 	      "  --mutant NAME    with a seeded bug; only in a build with -Dmutants=true\n"
 	      "  --list-mutants   their names and the rules they break\n"
 	      "  --keep-going     goes on after a violation\n"
@@ -95,6 +96,7 @@ enum {
 	OPT_COUNT,
 	OPT_NODES,
 	OPT_MEMBERSHIP,
+	OPT_SCANS,
 	OPT_MUTANT,
 	OPT_LIST,
 	OPT_KEEP,
@@ -119,6 +121,8 @@ static bool take(struct arguments *ret, int option, const char *text)
 		return small_parse(text, 3, SIM_FIRST_MAX, &ret->nodes);
 	case OPT_MEMBERSHIP:
 		return ret->membership = true;
+	case OPT_SCANS:
+		return ret->scans = true;
 	case OPT_MUTANT:
 		return mutant_parse(text, &ret->mutant);
 	case OPT_LIST:
@@ -149,14 +153,23 @@ static bool take(struct arguments *ret, int option, const char *text)
 bool arguments_parse(int argc, char **argv, struct arguments *ret)
 {
 	static const struct option options[] = {
-		{"seed", required_argument, NULL, OPT_SEED},     {"count", required_argument, NULL, OPT_COUNT},
-		{"nodes", required_argument, NULL, OPT_NODES},   {"membership", no_argument, NULL, OPT_MEMBERSHIP},
-		{"mutant", required_argument, NULL, OPT_MUTANT}, {"list-mutants", no_argument, NULL, OPT_LIST},
-		{"keep-going", no_argument, NULL, OPT_KEEP},     {"verbose", no_argument, NULL, OPT_VERBOSE},
-		{"shrink", required_argument, NULL, OPT_SHRINK}, {"without", required_argument, NULL, OPT_WITHOUT},
-		{"ops", required_argument, NULL, OPT_OPS},       {"clients", required_argument, NULL, OPT_CLIENTS},
-		{"keys", required_argument, NULL, OPT_KEYS},     {"skip", required_argument, NULL, OPT_SKIP},
-		{"help", no_argument, NULL, OPT_HELP},           {NULL, 0, NULL, 0},
+		{"seed", required_argument, NULL, OPT_SEED},
+		{"count", required_argument, NULL, OPT_COUNT},
+		{"nodes", required_argument, NULL, OPT_NODES},
+		{"membership", no_argument, NULL, OPT_MEMBERSHIP},
+		{"mutant", required_argument, NULL, OPT_MUTANT},
+		{"list-mutants", no_argument, NULL, OPT_LIST},
+		{"keep-going", no_argument, NULL, OPT_KEEP},
+		{"verbose", no_argument, NULL, OPT_VERBOSE},
+		{"shrink", required_argument, NULL, OPT_SHRINK},
+		{"without", required_argument, NULL, OPT_WITHOUT},
+		{"ops", required_argument, NULL, OPT_OPS},
+		{"clients", required_argument, NULL, OPT_CLIENTS},
+		{"keys", required_argument, NULL, OPT_KEYS},
+		{"skip", required_argument, NULL, OPT_SKIP},
+		{"help", no_argument, NULL, OPT_HELP},
+		{"scans", no_argument, NULL, OPT_SCANS},
+		{NULL, 0, NULL, 0},
 	};
 	*ret = (struct arguments){.seed = 1, .count = 1, .mutant = MUTANT_NONE, .shrink_s = 20};
 	optind = 1;
@@ -178,6 +191,7 @@ void arguments_options(const struct arguments *args, uint64_t seed, struct sim_o
 	for (int i = 0; i < SIM_CLASS_COUNT; i++)
 		if (args->without >> i & 1)
 			(void)sim_options_take_out(ret, (enum sim_class)i);
+	ret->scans = args->scans;
 	if (args->op_count)
 		ret->op_count = args->op_count;
 	if (args->client_count)

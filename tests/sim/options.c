@@ -559,6 +559,7 @@ void sim_options_arguments(const struct sim_options *o, uint32_t nodes, struct b
 	struct sim_options drawn;
 	sim_options_draw(o->seed, nodes, &drawn);
 	buf_printf(out, "--seed %" PRIu64 "%s", o->seed, o->membership ? " --membership" : "");
+	buf_append_str(out, o->scans ? " --scans" : "");
 	if (nodes)
 		buf_printf(out, " --nodes %u", nodes);
 	for (uint32_t i = 0, listed = 0; i < SIM_CLASS_COUNT; i++)

@@ -107,6 +107,7 @@ struct sim_options {
 	usec_t tick_us;              /* of the cores; 0 = default */
 	bool buggify;
 	bool codec; /* frames travel as bytes; otherwise messages are copied */
+	bool scans; /* every other strong get is sent as a strong scan for its key */
 	bool costs; /* rounds and writes of each operation are counted */
 
 	/* Changes of the cluster; fixed: none. */

@@ -68,6 +68,21 @@ static void seeds_that_once_failed_are_clean(void **state)
 						&cover));
 }
 
+static void strong_scans_are_linearizable(void **state)
+{
+	struct cover cover = {0};
+	for (uint64_t seed = 1; seed <= (SANITIZED ? 4 : 20); seed++) {
+		struct sim_options options;
+		struct run_result result;
+		batch_options(seed, /* membership= */ seed % 4 == 0, &options);
+		options.scans = true;
+		runner_check(&options, &cover, &result);
+		if (!result.clean)
+			fail_msg("seed %u with --scans: %s", (unsigned)seed, buf_cstr(&result.text));
+		buf_release(&result.text);
+	}
+}
+
 static void one_seed_gives_one_run(void **state)
 {
 	for (uint64_t seed = 1; seed <= 10; seed++) {
@@ -104,6 +119,7 @@ int main(void)
 		cmocka_unit_test(one_seed_gives_one_run),
 		cmocka_unit_test(different_seeds_give_different_runs),
 		cmocka_unit_test(seeds_that_once_failed_are_clean),
+		cmocka_unit_test(strong_scans_are_linearizable),
 		cmocka_unit_test(a_batch_of_seeds_is_clean),
 	};
 	return test_run("sim", tests);

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "proto/keyhash.h"
 #include "tests/sim/draw.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/sim.h"
@@ -144,6 +145,34 @@ static void client_wait(struct sim *sim, struct sim_client *c)
 	client_schedule(sim, c, sim->now_us + us);
 }
 
+static bool is_scan(const struct sim *sim, const struct history_op *op)
+{
+	return sim->options.scans && !sim->work.final && op->kind == HISTORY_GET && history_is_strong(op) &&
+	       !op->session && op->index % 2 == 1;
+}
+
+/* Turns the get M into a scan of the keys that begin with its key. */
+static void scan_request(const struct sim *sim, struct msg *m)
+{
+	m->opcode = OP_SCAN;
+	m->request.partition = hash_partition(key_hash(m->request.key), sim->options.partitions);
+	m->request.prefix = m->request.key;
+	m->request.key = slice_of(NULL, 0);
+}
+
+/* What a get would have been told, going by PAGE. */
+static struct msg_result scan_result(const struct history_op *op, const struct msg_result *page)
+{
+	char text[16];
+	for (uint32_t i = 0; i < page->item_count; i++) {
+		const struct scan_item *item = &page->items[i];
+		if (slice_equal(item->key, value_key(op->key, text)))
+			return (struct msg_result){
+				.version = item->org, .value = item->value, .expires_ms = item->expires_ms};
+	}
+	return (struct msg_result){.status = page->cursor.size == 0 ? KV_NOT_FOUND : KV_UNAVAILABLE};
+}
+
 static void client_send(struct sim *sim, struct sim_client *c)
 {
 	struct history_op *op = client_op(sim, c);
@@ -156,6 +185,8 @@ static void client_send(struct sim *sim, struct sim_client *c)
 	fill_request(sim, c, op, &value, &token, &m.request);
 	if (op->form != HISTORY_PLAIN)
 		update_request(sim, op, &value, &m);
+	if (is_scan(sim, op))
+		scan_request(sim, &m);
 	trace_add(&sim->trace, sim->now_us, TRACE_invoke, c->index, op->node, op->index, op->attempts);
 	sim_send(sim, sim_client_end(sim, c->index), op->node, &m, c->turn);
 	buf_release(&value);
@@ -458,6 +489,8 @@ void workload_on_answer(struct sim *sim, struct sim_event *event)
 	wire_decode(buf_slice(&event->bytes), &arena, &m);
 	const struct msg_result *r = &m.result;
 	struct history_op *op = client_op(sim, c);
+	if (m.opcode == OP_SCAN && r->status == KV_OK)
+		m.result = scan_result(op, r);
 	trace_add(&sim->trace, sim->now_us, TRACE_answer, c->index, op->index, r->status, r->in_doubt);
 	client_on_clock(sim, c, &m);
 	if (r->status == KV_OK || r->status == KV_NOT_FOUND)

@@ -178,6 +178,19 @@ static void note_timeline(struct told *to, node_id node, const struct msg_timeli
 	to->timeline.spans = to->spans;
 }
 
+static void note_page(struct cluster *c, const struct msg_result *page)
+{
+	buf_clear(&c->listed);
+	for (uint32_t i = 0; i < page->item_count; i++) {
+		buf_append_slice(&c->listed, page->items[i].key);
+		buf_append_u8(&c->listed, '=');
+		buf_append_slice(&c->listed, page->items[i].value);
+		buf_append_u8(&c->listed, ' ');
+	}
+	buf_clear(&c->cursor);
+	buf_append_slice(&c->cursor, page->cursor);
+}
+
 static void note_answer(struct cluster *c, node_id node, const struct msg *m)
 {
 	c->answers++;
@@ -201,6 +214,8 @@ static void note_answer(struct cluster *c, node_id node, const struct msg *m)
 	buf_append_slice(&c->value, m->result.value);
 	buf_clear(&c->token);
 	buf_append_slice(&c->token, m->result.session);
+	if (m->opcode == OP_SCAN)
+		note_page(c, &m->result);
 }
 
 static void carry_out(struct cluster *c, node_id i)
@@ -578,6 +593,8 @@ void cluster_free(struct cluster *c)
 	frames_free(&c->kept);
 	buf_release(&c->value);
 	buf_release(&c->token);
+	buf_release(&c->listed);
+	buf_release(&c->cursor);
 	free(c);
 }
 

@@ -105,6 +105,7 @@ struct cluster {
 	uint32_t answers;
 	struct msg_result result; /* of the last; message, value, token and items are gone but for these: */
 	struct buf value, token;
+	struct buf listed, cursor;        /* SCAN: "key=value " for each item */
 	struct msg_receipt receipt;       /* what result.receipt points to */
 	struct told told_client;          /* with it; no spans: none */
 	struct msg_explanation explained; /* the last one */

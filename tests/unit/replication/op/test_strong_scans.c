@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/support/test.h"
+
+#include "replication/core/core.h"
+#include "tests/unit/replication/core_cluster.h"
+
+/** Keys with one hash tag share a leaf, so they are listed in the order of their names. */
+static enum kv_status scan(struct cluster *c, node_id i, struct msg_request r)
+{
+	struct msg m = {.opcode = OP_SCAN, .id = 1, .request = r};
+	m.request.partition = data_key("{t}").partition;
+	m.request.deadline_ms = 2000;
+	uint32_t before = c->answers;
+	step(c, i, &(struct node_event){.kind = EV_REQUEST, .request = {CLIENT, &m, c->mono_us}});
+	run(c);
+	for (int ms = 0; c->answers == before && ms < 2000; ms += 10)
+		pass(c, 10 * USEC_PER_MSEC);
+	assert_int_equal(c->answers, before + 1);
+	return c->result.status;
+}
+
+static void assert_lists(struct cluster *c, node_id i, struct msg_request r, const char *expected)
+{
+	assert_int_equal(scan(c, i, r), KV_OK);
+	assert_string_equal(buf_cstr(&c->listed), expected);
+}
+
+/** Node 0 has missed a change of a, the deletion of b, and the new key d. */
+static struct cluster *one_replica_behind(void)
+{
+	struct cluster *c = cluster_new(5, 0);
+	assert_int_equal(call(c, 1, OP_PUT, "{t}a", "old", strong), KV_OK);
+	assert_int_equal(call(c, 1, OP_PUT, "{t}b", "old", strong), KV_OK);
+	assert_int_equal(call(c, 1, OP_PUT, "{t}c", "old", strong), KV_OK);
+	drop(c, ANY, 0, OP_ACCEPT, FOR_REQUESTS);
+	drop(c, ANY, 0, OP_PUSH, FOR_REQUESTS);
+	assert_int_equal(call(c, 1, OP_PUT, "{t}a", "new", strong), KV_OK);
+	assert_int_equal(call(c, 1, OP_DEL, "{t}b", NULL, strong), KV_OK);
+	assert_int_equal(call(c, 1, OP_PUT, "{t}d", "new", strong), KV_OK);
+	assert_lists(c, 0, (struct msg_request){0}, "{t}a=old {t}b=old {t}c=old ");
+	return c;
+}
+
+static const char current[] = "{t}a=new {t}c=old {t}d=new ";
+
+static void every_node_lists_what_was_acknowledged(void **state)
+{
+	for (node_id i = 0; i < 5; i++) {
+		struct cluster *c = one_replica_behind();
+		assert_lists(c, i, strong, current);
+		assert_int_equal(c->cursor.size, 0);
+		pass(c, USEC_PER_SEC);
+		assert_int_equal(c->nodes[i].core->op_bytes, 0);
+		cluster_free(c);
+	}
+}
+
+static void pages_of_any_size_list_each_key_once(void **state)
+{
+	for (uint32_t limit = 1; limit <= 4; limit++) {
+		struct cluster *c = one_replica_behind();
+		CLEANUP(buf_release) struct buf all = BUF_INIT, cursor = BUF_INIT;
+		do {
+			struct msg_request r = {
+				.level = LEVEL_STRONG, .limit = limit, .cursor = buf_slice(&cursor)};
+			assert_int_equal(scan(c, 0, r), KV_OK);
+			assert_in_range(c->result.item_count, 0, limit);
+			buf_append_slice(&all, buf_slice(&c->listed));
+			buf_clear(&cursor);
+			buf_append_slice(&cursor, buf_slice(&c->cursor));
+		} while (cursor.size > 0);
+		assert_string_equal(buf_cstr(&all), current);
+		cluster_free(c);
+	}
+}
+
+static void a_silent_replica_is_replaced_by_another(void **state)
+{
+	for (node_id silent = 1; silent <= 2; silent++) {
+		struct cluster *c = one_replica_behind();
+		drop(c, 0, silent, OP_SCAN, FOR_REQUESTS);
+		assert_lists(c, 0, strong, current);
+		cluster_free(c);
+	}
+}
+
+static void without_a_quorum_it_fails(void **state)
+{
+	struct cluster *c = one_replica_behind();
+	drop(c, 0, ANY, OP_SCAN, FOR_REQUESTS);
+	assert_int_equal(scan(c, 0, strong), KV_UNAVAILABLE);
+	assert_false(c->result.in_doubt);
+	assert_int_equal(scan(c, 0, (struct msg_request){.level = LEVEL_STRONG, .cursor = slice_str("x")}),
+			 KV_INVALID);
+	cluster_free(c);
+}
+
+/* The old replicas answer, but their newer map shows that they are no quorum any more. */
+static void a_node_with_an_old_map_does_not_list_the_old_replicas(void **state)
+{
+	static const node_id next[] = {2, 3, 4};
+	struct cluster *c = cluster_new(6, 0);
+	c->hold_moves = true;
+	assert_int_equal(call(c, 1, OP_PUT, "{t}a", "old", strong), KV_OK);
+	drop(c, ANY, ANY, OP_MAP_PUSH, FOR_BOTH);
+	drop(c, ANY, ANY, OP_MAP_PULL, FOR_BOTH);
+	begin_move(c, next);
+	for (node_id i = 0; i < 5; i++)
+		give_map(c, i);
+	assert_int_equal(scan(c, 5, strong), KV_UNAVAILABLE);
+	cluster_free(c);
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(every_node_lists_what_was_acknowledged),
+		cmocka_unit_test(pages_of_any_size_list_each_key_once),
+		cmocka_unit_test(a_silent_replica_is_replaced_by_another),
+		cmocka_unit_test(without_a_quorum_it_fails),
+		cmocka_unit_test(a_node_with_an_old_map_does_not_list_the_old_replicas),
+	};
+	return test_run("strong_scans", tests);
+}
