@@ -92,6 +92,10 @@ static int run_up(struct dev *dev, unsigned count)
 	if (!ctl_open(dev->ctl, buf_cstr(&endpoints)))
 		return ctl_not_open();
 	status = bring_up(dev, &err);
+	/* The addresses above may be those of the previous run, which may have had no Redis port. */
+	buf_clear(&endpoints);
+	if (status == KV_OK)
+		status = dev_write_endpoints(dev, &endpoints, &err);
 	if (status != KV_OK)
 		return dev_fail(dev, &err);
 	char http[DEV_ADDRESS_SIZE];

@@ -83,8 +83,7 @@ enum kv_status dev_node_create(const struct dev_node *node, unsigned number, str
 		   "listen:\n"
 		   "  client: 127.0.0.1:0\n"
 		   "  peer: 127.0.0.1:0\n"
-		   "  http: 127.0.0.1:0\n"
-		   "  redis: 127.0.0.1:0\n",
+		   "  http: 127.0.0.1:0\n",
 		   node->name, node->dir, number);
 	buf_append_slice(&text, more);
 	return dev_write_file(node->dir, "kvd.yaml", buf_slice(&text), err);
@@ -154,12 +153,24 @@ void dev_node_signal(const struct dev_node *node, int signal_number)
 		kill(pid, signal_number);
 }
 
+/**
+ * Turns the Redis port on, unless the user has configured it. The variable is used because kvd 0.1.0 refuses a file
+ * with a key that it does not know, and a directory has to work with every release.
+ */
+static void enable_redis(const char *config)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	if (read_path(config, &text) && !strstr(buf_cstr(&text), " redis:"))
+		setenv("KVD_LISTEN_REDIS", "127.0.0.1:0", /* replace= */ 0);
+}
+
 /** In the child: becomes kvd. Tells errno through REPORT if it cannot. */
 NORETURN static void become_kvd(const char *kvd, const char *config, const char *log, int report)
 {
 	char *const arguments[] = {(char *)(uintptr_t) "kvd", (char *)(uintptr_t) "--config",
 				   (char *)(uintptr_t)config, NULL};
 	int in = open("/dev/null", O_RDONLY), out = open(log, O_WRONLY | O_CREAT | O_APPEND, 0644);
+	enable_redis(config);
 	if (in >= 0 && out >= 0 && setsid() >= 0 && dup2(in, 0) >= 0 && dup2(out, 1) >= 0 && dup2(out, 2) >= 0) {
 		signal(SIGINT, SIG_DFL);
 		signal(SIGPIPE, SIG_DFL);
