@@ -32,6 +32,8 @@ node:
 #redis:
   # The bucket behind database 0. It is created on first use. Use the same value on every node.
 #  bucket: redis
+  # FLUSHALL empties the selected database and those below this number.
+#  flushall_databases: 1
 
 # Addresses that others use to reach this node, if they differ from the listen addresses (0.0.0.0, port mapping,
 # tunnel, proxy).

@@ -59,6 +59,8 @@ static void prepare_step(struct resp_task *task, struct msg *m)
 	r->cursor = buf_slice(&w->cursor);
 	r->prefix = resp_glob_prefix(walk->pattern);
 	r->all_buckets = walk->kind == WALK_FLUSH_ALL;
+	if (walk->kind == WALK_FLUSH || walk->kind == WALK_FLUSH_ALL)
+		r->level = LEVEL_STRONG; /* no acknowledged key may survive */
 }
 
 static void doom(struct walker *w, uint32_t bucket, struct slice key)
@@ -68,11 +70,11 @@ static void doom(struct walker *w, uint32_t bucket, struct slice key)
 	buf_append_slice(&w->doomed, key);
 }
 
-/* FLUSHALL leaves bucket 0 and the other named buckets alone: their data did not come from a Redis application. */
+/* Any other bucket, numbered or named, may belong to an application that has nothing to do with Redis. */
 static bool is_database(const struct resp_call *call, const struct walk *walk, uint32_t bucket)
 {
 	return bucket == call->request.bucket || bucket == walk->database_0 ||
-	       (bucket > 0 && bucket < RESP_DATABASES);
+	       (bucket > 0 && bucket < call->session->shard->server->config->redis_flushall_databases);
 }
 
 static void visit(struct resp_call *call, struct walk *walk, struct walker *w, const struct scan_item *item)

@@ -2,6 +2,8 @@
 /* Also the command SELECT. */
 #include "server/resp/resp_bucket.h"
 
+#include "base/clock.h"
+#include "base/hash.h"
 #include "replication/model/catalog.h"
 #include "server/resp/resp_commands.h"
 
@@ -43,36 +45,108 @@ bool resp_bucket_resolve(struct resp_session *s)
 	return true;
 }
 
-/* The number is one of about two billion, so it is not checked for data that was written without a name. */
+/* ---- Creating database 0 ---- */
+
+enum step { STEP_WAIT, STEP_CHECK, STEP_CREATE }; /* what the call has sent; in call->numbers[0] */
+
+static struct slice name_of_database_0(const struct resp_session *s)
+{
+	return slice_str(s->shard->server->config->redis_bucket);
+}
+
+/** The same on every node, so nodes that race propose the same bucket. */
+static uint32_t candidate(const struct resp_session *s)
+{
+	uint64_t hash = hash_u64(hash64(name_of_database_0(s)) + s->shared->creation.rejected);
+	return BUCKET_PICKED_FIRST + (uint32_t)(hash % (BUCKET_VERIFY_FIRST - BUCKET_PICKED_FIRST));
+}
+
+static void reject_candidate(struct resp_creation *creation)
+{
+	creation->rejected++;
+	creation->partition = 0;
+	buf_clear(&creation->cursor);
+}
+
+/** True if it is this connection's turn to take the next step. */
+static bool claim(struct resp_session *s)
+{
+	struct resp_creation *creation = &s->shared->creation;
+	usec_t now_us = clock_mono_us();
+	if (creation->session != s->id && now_us < creation->claimed_until_us)
+		return false;
+	creation->session = s->id;
+	creation->claimed_until_us = now_us + RESP_CREATION_CLAIM_US;
+	return true;
+}
+
 static void prepare_create(struct resp_task *task, struct msg *m)
 {
 	struct resp_session *s = task->call->session;
-	if (s->bucket.selected || !catalog_of(s) || resp_bucket_resolve(s)) {
-		/* Nothing is to be created. The core refuses this read until it has the catalog. */
+	struct resp_creation *creation = &s->shared->creation;
+	const struct catalog *catalog = catalog_of(s);
+	int64_t *step = &task->call->numbers[0];
+	if (s->bucket.selected || !catalog || resp_bucket_resolve(s) || !claim(s)) {
+		/* Nothing is to be done here. The core refuses this read until it has the catalog. */
+		*step = STEP_WAIT;
 		*m = (struct msg){
 			.opcode = OP_SCAN, .id = m->id, .request = {.bucket = s->bucket.number, .limit = 1}};
 		return;
 	}
+	while (catalog_bucket_numbered(catalog, candidate(s)) || catalog_is_dropped(catalog, candidate(s)))
+		reject_candidate(creation);
+	if (creation->partition < node_core_partitions(s->shard->node.core)) {
+		*step = STEP_CHECK;
+		*m = (struct msg){.opcode = OP_SCAN,
+				  .id = m->id,
+				  .request = {.bucket = candidate(s),
+					      .level = LEVEL_STRONG,
+					      .partition = (uint16_t)creation->partition,
+					      .cursor = buf_slice(&creation->cursor)}};
+		return;
+	}
+	*step = STEP_CREATE;
 	*m = (struct msg){.opcode = OP_CATALOG_CHANGE, .id = m->id};
 	m->catalog_change.change = (struct catalog_change){
 		.kind = CATALOG_BUCKET_CREATE,
-		.name = slice_str(s->shard->server->config->redis_bucket),
-		.number = (uint32_t)rng_between(&s->shared->rng, BUCKET_PICKED_FIRST, BUCKET_VERIFY_FIRST - 1),
+		.name = name_of_database_0(s),
+		.number = candidate(s),
 		.policy = {.level = LEVEL_STRONG, .strong_writes = true},
 	};
 }
 
-/* Another connection may have created it first, and this shard may not have heard of that yet. */
+static void take_page(struct resp_creation *creation, const struct msg_result *page)
+{
+	if (page->item_count > 0) {
+		reject_candidate(creation);
+		return;
+	}
+	buf_clear(&creation->cursor);
+	buf_append_slice(&creation->cursor, page->cursor);
+	creation->partition += page->cursor.size == 0;
+}
+
+/* Another connection may be creating it, or may have done so without this shard having heard of that yet. */
 static void on_created(struct resp_task *task, const struct msg_result *result)
 {
-	if (!resp_bucket_resolve(task->call->session) && !resp_task_retry(task, 0))
-		resp_call_fail(task->call, "TRYAGAIN this node has not received the catalog of buckets yet");
+	struct resp_session *s = task->call->session;
+	if (resp_bucket_resolve(s))
+		return;
+	if (task->call->numbers[0] == STEP_CHECK && s->shared->creation.session == s->id) {
+		take_page(&s->shared->creation, result);
+		resp_task_again(task);
+	} else if (!resp_task_retry(task, 0)) {
+		resp_call_fail(task->call,
+			       catalog_of(s) ? "TRYAGAIN the bucket of database 0 is still being created"
+					     : "TRYAGAIN this node has not received the catalog of buckets yet");
+	}
 }
 
 static void start_again(struct resp_call *call)
 {
 	call->tasks[0] = (struct resp_task){0};
 	call->plan = NULL;
+	call->numbers[0] = 0;
 	call->state = CALL_WAITING;
 }
 
@@ -84,6 +158,8 @@ void resp_bucket_create(struct resp_call *call)
 	call->plan = &plan;
 	resp_task_start(call, &call->tasks[0]);
 }
+
+/* ---- SELECT ---- */
 
 void cmd_select(struct resp_call *call)
 {

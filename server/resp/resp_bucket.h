@@ -6,6 +6,7 @@
 #ifndef KV_SERVER_RESP_BUCKET_H
 #define KV_SERVER_RESP_BUCKET_H
 
+#include "base/buf.h"
 #include "proto/msg.h"
 
 struct resp_call;
@@ -18,6 +19,18 @@ struct resp_bucket {
 	uint64_t catalog_version;
 	uint32_t number;
 	struct bucket_policy policy;
+};
+
+/**
+ * One shard's search for a number for database 0. Any number may hold keys that were written without a name, so the
+ * whole store is scanned for them first. One connection at a time does that, and another continues if it goes away.
+ */
+struct resp_creation {
+	uint32_t rejected;  /* numbers that turned out to be in use */
+	uint32_t partition; /* the present number has no keys before this partition and `cursor` */
+	struct buf cursor;
+	uint64_t session; /* the ID of the connection whose turn it is */
+	usec_t claimed_until_us;
 };
 
 /** Brings s->bucket up to date. False if database 0 has yet to be created, or the catalog is not known yet. */

@@ -70,7 +70,9 @@ void resp_level_apply(struct resp_session *s, struct msg *m, uint8_t token[SESSI
 	struct bucket_policy policy = resp_level_in_force(s);
 	struct msg_request *r = &m->request;
 	if (!opcode_has(m->opcode, HAS_KEY)) {
-		r->level = policy.level == LEVEL_STRONG ? LEVEL_STRONG : LEVEL_EVENTUAL;
+		/* A scan is eventual or strong, and only the latter keeps the promises of session and bounded. */
+		if (r->level != LEVEL_STRONG)
+			r->level = policy.level == LEVEL_EVENTUAL ? LEVEL_EVENTUAL : LEVEL_STRONG;
 		return;
 	}
 	if (policy.level == LEVEL_SESSION)

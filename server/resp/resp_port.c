@@ -36,8 +36,10 @@ void resp_port_free(struct resp_port *port)
 {
 	if (!port)
 		return;
-	for (uint32_t i = 0; i < port->shard_count; i++)
+	for (uint32_t i = 0; i < port->shard_count; i++) {
 		lanes_release(&port->shards[i].lanes);
+		buf_release(&port->shards[i].creation.cursor);
+	}
 	free(port->shards);
 	free(port);
 }

@@ -16,11 +16,13 @@
 #include "base/rng.h"
 #include "proto/lanes.h"
 #include "server/link/conn.h"
+#include "server/resp/resp_bucket.h"
 
 /** What the connections of one shard share. For that shard's thread. */
 struct resp_shard {
 	struct lanes lanes;
 	struct rng rng;
+	struct resp_creation creation;
 };
 
 struct resp_port {

@@ -183,7 +183,9 @@ def random_commands_give_the_replies_of_redis(cluster, seeds):
 
 
 def main(kvctl, kvd, first='1', count='6'):
-    with Cluster(kvctl, kvd) as cluster:
+    cluster = Cluster(kvctl, kvd)
+    cluster.environment['KVD_REDIS_FLUSHALL_DATABASES'] = '16'
+    with cluster:
         seeds = range(int(first), int(first) + int(count))
         return run_tests([random_commands_give_the_replies_of_redis], cluster, seeds)
 

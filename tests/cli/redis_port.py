@@ -120,11 +120,59 @@ def the_documented_commands_are_those_of_the_port(c):
         equal(sorted(names), sorted(name.decode().upper() for name in r('COMMAND', 'LIST')))
 
 
+def flushall_empties_only_database_0_and_the_selected_one(c):
+    for bucket in ('0', '1', '2', 'redis'):
+        c.must('put', 'flush', bucket, '--bucket', bucket, '-c', 'strong')
+    with connect(c) as r:
+        equal(r.pipeline([['SELECT', 2], ['FLUSHALL']]), ['+OK', '+OK'])
+    equal([c.run('get', 'flush', '--bucket', bucket, '-c', 'strong')[1] for bucket in ('0', '1', '2', 'redis')],
+          [b'0', b'1', b'', b''])
+
+
+def database_0_does_not_take_a_number_that_holds_keys(c):
+    def number(cluster):
+        return str(next(row['number'] for row in cluster.json('bucket', 'ls') if row['name'] == 'redis'))
+
+    with Cluster(c.kvctl, c.environment['KVD'], nodes=1) as other:
+        other.must('put', 'theirs', 'kept', '--bucket', number(c), '-c', 'strong')
+        with connect(other) as r:
+            equal(r.pipeline([['GET', 'theirs'], ['FLUSHALL']]), ['$-1', '+OK'])
+        equal(other.must('get', 'theirs', '--bucket', number(c)), b'kept')
+        equal(number(other) != number(c), True)
+
+
+def a_node_that_missed_writes_lists_and_flushes_them(c):
+    keys = sorted(b'missed%d' % i for i in range(100))
+    with connect(c) as r:
+        equal(r.pipeline([['SELECT', 22], ['SET', 'deleted', 1]]), ['+OK', '+OK'])
+        c.kill('n3')
+        equal(r.pipeline([['MSET', *[w for key in keys for w in (key, 1)]], ['DEL', 'deleted']]), ['+OK', ':1'])
+    c.kill('n1')  # with the hints that it holds for n3
+    c.start('n3')
+    with connect(c, 2) as r:
+        equal(r.pipeline([['SELECT', 22], ['DBSIZE']]), ['+OK', ':100'])
+        equal(sorted(r('KEYS', '*')), keys)
+        equal(r.pipeline([['FLUSHDB'], ['EXISTS', *keys]]), ['+OK', ':0'])
+    c.start('n1')
+
+
 def increments_count_once_while_a_node_dies(c):
     with connect(c) as r:
         r.socket.sendall(b''.join(encode('INCR', f'once{i % 20}') for i in range(1000)))
         c.kill('n3')
         equal([r.read() for _ in range(1000)], [f':{i // 20 + 1}' for i in range(1000)])
+
+
+def dev_up_turns_the_port_on_without_a_key_that_older_releases_refuse(c):
+    one = Cluster(c.kvctl, c.environment['KVD'], nodes=1)
+    one.environment['KVD_LISTEN_REDIS'] = 'off'
+    with one:
+        equal(addresses(one), [])
+        one.must('dev', 'down', '--dir', one.dir)
+        del one.environment['KVD_LISTEN_REDIS']
+        one.must('dev', 'up', '--dir', one.dir)
+        with connect(one) as r, open(os.path.join(one.dir, 'n1/kvd.yaml'), encoding='utf-8') as file:
+            equal((r('PING'), 'redis:' in file.read()), ('+PONG', False))
 
 
 def the_port_uses_the_certificates_of_the_node(c):
@@ -143,7 +191,10 @@ TESTS = [the_first_commands_create_the_bucket_of_database_0,
          every_level_reads_what_all_replicas_have, what_is_not_supported_is_refused_and_changes_nothing,
          a_malformed_stream_gets_an_error_after_the_earlier_replies,
          replies_beyond_the_output_limit_arrive_if_they_are_read, the_documented_commands_are_those_of_the_port,
-         increments_count_once_while_a_node_dies, the_port_uses_the_certificates_of_the_node]
+         flushall_empties_only_database_0_and_the_selected_one, database_0_does_not_take_a_number_that_holds_keys,
+         a_node_that_missed_writes_lists_and_flushes_them,
+         increments_count_once_while_a_node_dies, the_port_uses_the_certificates_of_the_node,
+         dev_up_turns_the_port_on_without_a_key_that_older_releases_refuse]
 
 
 def main(kvctl, kvd):
