@@ -46,6 +46,7 @@ if with_kvctl
   zlib_dep = dependency('zlib')
   smartcols_dep = dependency('smartcols')
   edit_dep = dependency('libedit')
+  hiredis_dep = dependency('hiredis', version: '>=0.14')
 endif
 if with_server
   rocksdb_dep = dependency('rocksdb', version: '>=7.8')

@@ -7,10 +7,11 @@ ROOT=$(cd "$(dirname "$0")/.." && pwd)
 # Names that Debian 12 and 13 share. What kvd and kvctl are built from, cmocka included because the tests are configured with them.
 BUILD_PACKAGES="gcc g++ libc6-dev pkg-config meson ninja-build librocksdb-dev libevent-dev libprotobuf-c-dev
 	protobuf-c-compiler libxxhash-dev libjemalloc-dev libyaml-dev libjansson-dev libsmartcols-dev
-	libssl-dev libcsv-dev zlib1g-dev libedit-dev libcmocka-dev scdoc"
+	libssl-dev libcsv-dev zlib1g-dev libedit-dev libhiredis-dev libcmocka-dev scdoc"
 # What scripts/test needs besides: for every phase, for the phase slow, and for the phases that build with clang.
-TEST_PACKAGES="ccache clang-format clang-tidy flake8 mypy shellcheck python3 iproute2 procps openssl strace valgrind git redis-server redis-tools"
-SLOW_TEST_PACKAGES="man-db zsh fish"
+TEST_PACKAGES="ccache clang-format clang-tidy flake8 mypy shellcheck python3 iproute2 procps openssl strace valgrind git redis-server redis-tools
+	python3-redis"
+SLOW_TEST_PACKAGES="man-db zsh fish python3-django python3-django-redis ruby ruby-redis"
 CLANG_PACKAGES="clang libclang-rt-dev llvm"
 # What the released commit is built from and the present tree is not, for the phase compat.
 RELEASED_PACKAGES="libcyaml-dev"

@@ -15,6 +15,8 @@
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
 #include "cli/data/commands.h"
+#include "cli/data/redis_bucket.h"
+#include "cli/data/redis_source.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/rows_reader.h"
@@ -41,6 +43,7 @@ struct load {
 	struct ctl *ctl;
 	struct kv_options options; /* of each row */
 	struct rows_reader reader;
+	struct redis_source *redis; /* read instead of `reader`; NULL: none */
 	struct progress progress;
 	uint64_t file_size; /* 0: not known */
 	struct ticket *tickets;
@@ -118,6 +121,16 @@ static void on_answer(struct kv_client *client, const struct kv_error *err, cons
 	pthread_mutex_unlock(&load->lock);
 }
 
+/** Under lock. */
+static void show_progress(struct load *load)
+{
+	if (load->redis)
+		progress_update(&load->progress, load->records, MIN(load->redis->seen, load->redis->total),
+				load->redis->total);
+	else
+		progress_update(&load->progress, load->records, load->reader.input.size, load->file_size);
+}
+
 /** Waits for a change, a moment at most, and shows how far it is. Under lock. */
 static void wait_a_moment(struct load *load)
 {
@@ -126,7 +139,7 @@ static void wait_a_moment(struct load *load)
 	until.tv_sec = (time_t)(at_us / USEC_PER_SEC);
 	until.tv_nsec = (long)(at_us % USEC_PER_SEC * 1000);
 	pthread_cond_timedwait(&load->changed, &load->lock, &until);
-	progress_update(&load->progress, load->records, load->reader.input.size, load->file_size);
+	show_progress(load);
 }
 
 /** A ticket for ROW, when there is room and no other row of its key is in flight. NULL after Ctrl-C. */
@@ -146,7 +159,7 @@ static struct ticket *take_ticket(struct load *load, const struct row *row)
 		hmap_add(&load->keys, &ticket->node, hash);
 		ticket->line = load->reader.input.row_line;
 		ticket->size = size;
-		progress_update(&load->progress, load->records, load->reader.input.size, load->file_size);
+		show_progress(load);
 	}
 	pthread_mutex_unlock(&load->lock);
 	return ticket;
@@ -248,7 +261,8 @@ static void read_rows(struct load *load)
 	enum kv_status status = KV_OK;
 	while ((status == KV_OK || status == KV_INVALID) && !interrupt_pending()) {
 		struct error why;
-		status = rows_read(&load->reader, &row, &why);
+		status = load->redis ? redis_source_read(load->redis, &row, &why)
+				     : rows_read(&load->reader, &row, &why);
 		if (status == KV_OK)
 			send_row(load, &row);
 		else if (status != KV_NOT_FOUND && !interrupt_pending())
@@ -273,6 +287,8 @@ static void summarise(const struct load *load)
 		json_set_number(row, "kept", load->kept);
 	json_set_number(row, "failed", load->failed);
 	json_set_number(row, "bad_lines", load->bad_lines);
+	if (load->redis)
+		json_set(row, "skipped", json_incref(load->redis->skipped));
 	json_set_number(row, "bytes", load->bytes);
 	json_set(row, "seconds", json_real(seconds));
 	json_set(row, "records_per_second", json_real(seconds > 0 ? (double)load->records / seconds : 0));
@@ -280,13 +296,10 @@ static void summarise(const struct load *load)
 	output_one(load->ctl->args.output, columns, ARRAY_SIZE(columns), row);
 }
 
-static void init(struct load *load, struct ctl *ctl, int fd)
+static void init(struct load *load, struct ctl *ctl, const struct kv_options *options)
 {
 	uint32_t count = ctl->args.inflight ? ctl->args.inflight : INFLIGHT_DEFAULT;
-	struct stat info;
-	*load = (struct load){.ctl = ctl};
-	if (fstat(fd, &info) == 0 && S_ISREG(info.st_mode))
-		load->file_size = (uint64_t)info.st_size;
+	*load = (struct load){.ctl = ctl, .options = *options};
 	load->tickets = xcalloc(count, sizeof *load->tickets);
 	load->ticket_count = count;
 	for (uint32_t i = 0; i < count; i++) {
@@ -299,32 +312,77 @@ static void init(struct load *load, struct ctl *ctl, int fd)
 	pthread_mutex_init(&load->lock, NULL);
 	pthread_cond_init(&load->changed, &attributes);
 	pthread_condattr_destroy(&attributes);
+	interrupt_defer();
+	progress_start(&load->progress, "load", "records");
+}
+
+/** Reports the result, releases LOAD and returns the exit code. */
+static int finish(struct load *load)
+{
+	progress_clear(&load->progress);
+	summarise(load);
+	if (load->kept > 0)
+		ctl_say(load->ctl, "keys that have a value already, and keep it: %llu",
+			(unsigned long long)load->kept);
+	if (load->ended > 0)
+		ctl_say(load->ctl, "rows left out because their time to live is over: %llu",
+			(unsigned long long)load->ended);
+	rows_reader_release(&load->reader);
+	for (size_t i = 0; i < load->ticket_count; i++)
+		buf_release(&load->tickets[i].key);
+	free(load->tickets);
+	hmap_release(&load->keys);
+	pthread_cond_destroy(&load->changed);
+	pthread_mutex_destroy(&load->lock);
+	return interrupt_pending() ? INTERRUPT_EXIT_CODE : load->code;
 }
 
 int ctl_load(struct ctl *ctl, int fd, const char *name, const struct kv_options *options)
 {
 	struct load load;
-	init(&load, ctl, fd);
-	load.options = *options;
-	interrupt_defer();
-	progress_start(&load.progress, "load", "records");
+	struct stat info;
+	init(&load, ctl, options);
+	if (fstat(fd, &info) == 0 && S_ISREG(info.st_mode))
+		load.file_size = (uint64_t)info.st_size;
 	if (open_rows(&load, fd, name))
 		read_rows(&load);
-	progress_clear(&load.progress);
-	summarise(&load);
-	if (load.kept > 0)
-		ctl_say(ctl, "keys that have a value already, and keep it: %llu", (unsigned long long)load.kept);
-	if (load.ended > 0)
-		ctl_say(ctl, "rows left out because their time to live is over: %llu",
-			(unsigned long long)load.ended);
-	rows_reader_release(&load.reader);
-	for (size_t i = 0; i < load.ticket_count; i++)
-		buf_release(&load.tickets[i].key);
-	free(load.tickets);
-	hmap_release(&load.keys);
-	pthread_cond_destroy(&load.changed);
-	pthread_mutex_destroy(&load.lock);
-	return interrupt_pending() ? INTERRUPT_EXIT_CODE : load.code;
+	return finish(&load);
+}
+
+static void say_skipped(struct ctl *ctl, const struct redis_source *source)
+{
+	const char *type;
+	json_t *count;
+	json_object_foreach(source->skipped, type, count)
+		ctl_say(ctl, "keys of type %s skipped: %lld", type, (long long)json_integer_value(count));
+	if (source->is_cluster)
+		ctl_say(ctl, "this server holds only its share of a Redis Cluster; load from each primary");
+}
+
+static int load_redis(struct ctl *ctl, const char *text, struct kv_options *options)
+{
+	CLEANUP(redis_url_release) struct redis_url url = {0};
+	CLEANUP(redis_source_release) struct redis_source source = {0};
+	struct error why;
+	struct kv_error err;
+	if (redis_url_parse(text, &url, &why) != KV_OK)
+		return ctl_usage(ctl, "%s", why.message);
+	if (redis_source_open(&source, &url, &why) != KV_OK) {
+		ctl_say(ctl, "%s", why.message);
+		return 1;
+	}
+	if (!ctl_open(ctl, NULL))
+		return ctl_not_open();
+	if (!args_given(&ctl->args, FLAG_BUCKET) &&
+	    redis_bucket_choose(ctl, url.database, &options->bucket, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	struct load load;
+	init(&load, ctl, options);
+	load.redis = &source;
+	read_rows(&load);
+	int code = finish(&load);
+	say_skipped(ctl, &source);
+	return code;
 }
 
 int cmd_load(struct ctl *ctl)
@@ -333,6 +391,8 @@ int cmd_load(struct ctl *ctl)
 	struct kv_options options;
 	if (!ctl_write_options(ctl, /* strong_only= */ false, &options))
 		return 2;
+	if (redis_url_is(path))
+		return load_redis(ctl, path, &options);
 	bool is_stream = strcmp(path, "-") == 0;
 	if (is_stream && !ctl_may_read_stdin(ctl))
 		return 2;

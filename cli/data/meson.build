@@ -9,5 +9,8 @@ cli_sources += files(
   'hold.c',
   'job.c',
   'job_guard.c',
+  'redis_bucket.c',
+  'redis_source.c',
+  'redis_url.c',
   'scan_options.c',
 )

@@ -114,6 +114,7 @@ EXTERNAL = {
     'jansson.h': ['cli/*', 'server/status/otlp_reply.c', 'tests/*'],
     'libsmartcols/*': ['cli/*'],
     'nghttp2/*': ['bench/compare/load_etcd.c'],
+    'hiredis/*': ['cli/data/redis_source.c', 'tests/cluster/test_redis.c'],
     'histedit.h': ['cli/editor.c'],
     'cmocka.h': ['tests/*'],
 }

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** Where `load` puts the keys of a Redis database, so that clients of the Redis port find them under the same number. */
+#ifndef KV_CLI_DATA_REDIS_BUCKET_H
+#define KV_CLI_DATA_REDIS_BUCKET_H
+
+#include "cli/ctl/ctl.h"
+
+/**
+ * The bucket behind DATABASE, which is named on standard error. A missing bucket for database 0 is created as the port
+ * would create it. The client is open.
+ */
+MUST_USE enum kv_status redis_bucket_choose(struct ctl *ctl, uint32_t database, uint32_t *ret,
+					    struct kv_error *err);
+
+#endif

@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: Apache-2.0
+"""kvctl load from a running redis-server.
+
+usage: load_redis.py KVCTL KVD      (TAP on stdout)
+"""
+
+import json
+import socket
+import subprocess
+import sys
+
+from cluster import Cluster, contains, equal, run_tests, wait_for
+from resp import Connection, addresses
+
+PASSWORD, ENCODED = 'p@ss:/w', 'p%40ss%3A%2Fw'
+
+
+def free_port():
+    with socket.create_server(('127.0.0.1', 0)) as server:
+        return server.getsockname()[1]
+
+
+def strings_arrive_with_their_ttls_where_redis_clients_look(c, source, address):
+    strings = {b'key%d' % i: b'value%d' % i for i in range(1000)} | {b'\xff\x00 %s': b'\r\n\x00', b'empty': b''}
+    source.pipeline([['SET', key, value] for key, value in strings.items()] +
+                    [['SET', 'brief', 1, 'EX', 5000], ['HSET', 'h1', 'a', 1], ['HSET', 'h2', 'a', 1],
+                     ['RPUSH', 'list', 1]])
+    code, out, talk = c.run('load', f'redis://:{ENCODED}@{address}', '-o', 'json')
+    report = json.loads(out)
+    equal((code, report['records'], report['skipped']), (0, 1003, {'hash': 2, 'list': 1}))
+    contains(talk, 'loading into bucket redis')
+    contains(talk, 'keys of type hash skipped: 2')
+    with Connection(addresses(c)[0]) as r:
+        equal(r('MGET', *strings), list(strings.values()))
+        equal(r.pipeline([['DBSIZE'], ['TTL', 'key1']]), [':1003', ':-1'])
+        equal(4500 < int(r('TTL', 'brief')[1:]) <= 5000, True)
+
+
+def the_url_names_the_user_and_the_database(c, source, address):
+    equal(source.pipeline([['SELECT', 5], ['SET', 'five', 5],
+                           ['ACL', 'SETUSER', 'reader', 'on', '>secret', '~*', '+@read', '+select']]), ['+OK'] * 3)
+    c.must('load', f'redis://reader:secret@{address}/5')
+    equal(c.must('get', 'five', '--bucket', '5'), b'5')
+    equal(c.run('load', f'redis://{address}/5', '--bucket', '0', REDISCLI_AUTH=PASSWORD)[0], 0)
+    equal(c.must('scan', '--keys-only', '-o', 'raw').split(), [b'five'])
+
+
+def a_key_that_kvd_cannot_store_is_reported_and_the_rest_is_loaded(c, source, address):
+    source.pipeline([['SELECT', 6], ['SET', 'large', b'x' * (2**20 + 1)], ['SET', '', 1], ['SET', 'small', 1]])
+    code, out, talk = c.run('load', f'redis://{ENCODED}@{address}/6', '-o', 'json')
+    equal((code != 0, json.loads(out)['records'], json.loads(out)['failed']), (True, 1, 2))
+    contains(talk, 'large: TOO_LARGE')
+
+
+def errors_say_what_to_do_and_do_not_show_the_password(c, source, address):
+    for url, expected, words in [(f'redis://{address}', 1, 'set REDISCLI_AUTH'),
+                                 (f'redis://:hunter2@{address}', 1, 'WRONGPASS'),
+                                 (f'redis://:{ENCODED}@{address}/99', 1, 'out of range'),
+                                 (f'redis://:hunter2@127.0.0.1:{free_port()}', 1, 'cannot connect'),
+                                 (f'rediss://:hunter2@{address}', 2, 'TLS tunnel'),
+                                 ('redis://:hunter2@127.0.0.1:65536', 2, 'from 1 to 65535'),
+                                 (f'redis://:hunter2@{address}/x', 2, 'expected redis://'),
+                                 ('redis://', 2, 'expected redis://')]:
+        code, _, talk = c.run('load', url, REDISCLI_AUTH='')
+        equal((url, code, 'hunter2' in talk), (url, expected, False))
+        contains(talk, words)
+
+
+def main(kvctl, kvd):
+    with Cluster(kvctl, kvd, nodes=1) as c:
+        port = free_port()
+        words = ['redis-server', '--bind', '127.0.0.1', '--port', str(port), '--save', '', '--dir', c.base,
+                 '--requirepass', PASSWORD]
+        with subprocess.Popen(words, stdout=subprocess.DEVNULL) as server:
+            try:
+                with wait_for('redis-server', lambda: Connection(('127.0.0.1', port))) as source:
+                    equal(source('AUTH', PASSWORD), '+OK')
+                    return run_tests([strings_arrive_with_their_ttls_where_redis_clients_look,
+                                      the_url_names_the_user_and_the_database,
+                                      a_key_that_kvd_cannot_store_is_reported_and_the_rest_is_loaded,
+                                      errors_say_what_to_do_and_do_not_show_the_password],
+                                     c, source, f'127.0.0.1:{port}')
+            finally:
+                server.kill()
+
+
+if __name__ == '__main__':
+    sys.exit(main(*sys.argv[1:]))
