@@ -21,6 +21,8 @@ cli_tests = {
   'kvctl_tls': [files('tls.py'), kvctl, kvd],
   'kvctl_updates': [files('updates.py'), kvctl, kvd],
   'wire_retry': [files('wire_retry.py'), kvctl, kvd],
+  'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
+  'redis_clients': [files('redis_clients.py'), kvctl, kvd],
   'redis_diff': [files('redis_diff.py'), kvctl, kvd],
   'redis_port': [files('redis_port.py'), kvctl, kvd],
   'kvctl_trace': [files('trace.py'), kvctl, kvd],
@@ -31,7 +33,7 @@ cli_tests = {
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
 cli_sanitized = ['redis_port', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
-cli_slow = ['disks', 'idle', 'insight', 'kvctl_export', 'kvctl_members', 'kvctl_trace']
+cli_slow = ['redis_clients', 'disks', 'idle', 'insight', 'kvctl_export', 'kvctl_members', 'kvctl_trace']
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])
   test(name, find_program('/usr/bin/python3'), args: args, suite: suite, protocol: 'tap', timeout: 400,

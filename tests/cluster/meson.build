@@ -51,6 +51,7 @@ cluster_tests = {
   'outcome': [],
   'partition': [],
   'pause': [],
+  'redis': [],
   'repair': [],
   'shards': [],
   'tls': [],
@@ -64,8 +65,8 @@ cluster_threads = ['chaos', 'drain', 'group_commit', 'shards', 'tls']
 # Those that take longest.
 cluster_long = ['chaos', 'deletes', 'membership', 'move_crash', 'repair']
 # Those that scripts/test leaves to its phase slow.
-cluster_slow = cluster_long + ['clock_jump', 'disk', 'full_disk', 'increments', 'kept', 'partition', 'pause', 'shards',
-  'upgrade', 'verify', 'wrong_clock']
+cluster_slow = cluster_long + ['clock_jump', 'disk', 'full_disk', 'increments', 'kept', 'partition', 'pause', 'redis',
+  'shards', 'upgrade', 'verify', 'wrong_clock']
 foreach name, args : cluster_tests
   suite = ['cluster']
   if name in cluster_slow
@@ -78,6 +79,6 @@ foreach name, args : cluster_tests
     suite += 'mutants' # where bugs can be switched on, kvctl verify has to notice some
   endif
   kv_tests += {'name': 'cluster_' + name, 'suite': suite, 'sources': files('test_' + name + '.c'),
-    'deps': [cluster_dep, cmocka_dep, jansson_dep], 'args': [kvd, kvd_preload, args], 'timeout': 180,
+    'deps': [cluster_dep, cmocka_dep, jansson_dep] + (name == 'redis' ? [hiredis_dep] : []), 'args': [kvd, kvd_preload, args], 'timeout': 180,
     'priority': name in cluster_long ? 1 : 0}
 endforeach
