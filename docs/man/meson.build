@@ -1,4 +1,4 @@
-# Manual pages. kvctl's come from its table of commands; kvd.yaml(5) and kv_client(3) from the documents that are tested.
+# Manual pages. kvctl's come from its table of commands; kvd.yaml(5) and those of section 3 from the documents that are tested.
 scdoc = find_program('scdoc', required: false, native: true)
 # A build with sanitizers is not for installing.
 can_run_kvctl = meson.can_run_host_binaries() and get_option('b_sanitize') == 'none'
@@ -7,7 +7,10 @@ man_kvctl = can_run_kvctl ? ['kvctl', 'kvctl-data', 'kvctl-cluster', 'kvctl-dev'
 
 if scdoc.found()
   man_sources = {}
-  man_derived = {'kv_client.3': ['header', '../../client/include/kv/client.h']}
+  man_derived = {}
+  foreach name : ['client', 'update', 'catalog', 'admin']
+    man_derived += {'kv_' + name + '.3': ['header', '../../client/include/kv/' + name + '.h']}
+  endforeach
   if with_server
     man_sources += {'kvd.8': files('kvd.8.scd')}
     man_derived += {'kvd.yaml.5': ['config', '../configuration.md']}

@@ -2,13 +2,17 @@
 """Manual pages from what is documented elsewhere, as scdoc reads them, on standard output.
 
 usage: scdoc.py config docs/configuration.md      kvd.yaml(5): the configuration reference
-       scdoc.py header client/include/kv/client.h  kv_client(3): the client library's header, which is its manual
+       scdoc.py header client/include/kv/client.h  kv_client(3): a header of the client library, which is its manual
 """
 
+import os
 import re
 import sys
 
 MARKUP = re.compile(r'([\\*_`#\[\]|~<>.;:+-])')
+# The page kv_NAME(3) is made from <kv/NAME.h>.
+HEADERS = {'client': 'client library', 'update': 'atomic updates in the client library',
+           'catalog': 'buckets, users and roles in the client library', 'admin': 'administration in the client library'}
 
 
 def text(line):
@@ -122,8 +126,9 @@ def header_page(path):
     manual = re.search(r'/\*\*.*?\*/', source, re.DOTALL)
     body = source[source.index('#pragma GCC visibility push'):source.index('#pragma GCC visibility pop')]
     body = body.split('\n', 1)[1]
-    out = ['kv_client(3) "" "kvd"', '', '# NAME', '', 'kv_client - client library of kvd, a replicated key-value store', '',
-           '# SYNOPSIS', '', *literal(['#include <kv/client.h>', '', 'cc program.c $(pkg-config --cflags --libs kvclient)']),
+    name = os.path.basename(path).removesuffix('.h')
+    out = [f'kv_{name}(3) "" "kvd"', '', '# NAME', '', f'kv_{name} - {HEADERS[name]} of kvd, a replicated key-value store', '',
+           '# SYNOPSIS', '', *literal([f'#include <kv/{name}.h>', '', 'cc program.c $(pkg-config --cflags --libs kvclient)']),
            '# DESCRIPTION', '', *prose(comment_text(manual[0]))]
     # Comments at the margin explain the declarations that follow them.
     for part in re.split(r'(^/\*.*?\*/\n)', body, flags=re.DOTALL | re.MULTILINE):
@@ -134,7 +139,8 @@ def header_page(path):
             out += prose(comment_text(part))
         elif part.strip():
             out += literal([line.expandtabs(8) for line in part.strip('\n').split('\n')])
-    return out + ['# SEE ALSO', '', '*kvctl*(1), *kvd*(8)']
+    others = [f'*kv\\_{other}*(3)' for other in HEADERS if other != name]
+    return out + ['# SEE ALSO', '', ', '.join([*others, '*kvctl*(1)', '*kvd*(8)'])]
 
 
 def main(kind, path):

@@ -3,6 +3,7 @@
 #include "tests/cluster/harness.h"
 
 #include <kv/update.h>
+#include <stdatomic.h>
 
 #include "tests/cluster/cluster.h"
 
@@ -55,10 +56,62 @@ static void updates_compare_return_and_report_a_lost_value(void **state)
 	kv_item_release(&item);
 }
 
+struct answer {
+	atomic_uint calls;
+	enum kv_status status;
+	char value[16];
+};
+
+static void on_answer(struct kv_client *client, const struct kv_error *error, const struct kv_item *result,
+		      void *arg)
+{
+	struct answer *answer = arg;
+	answer->status = error->status;
+	if (result->value.size > 0)
+		memcpy(answer->value, result->value.data, MIN(result->value.size, sizeof answer->value - 1));
+	answer->calls++;
+}
+
+static bool is_answered(void *arg) { return ((struct answer *)arg)->calls > 0; }
+
+static void an_asynchronous_update_copies_its_arguments(void **state)
+{
+	static struct answer applied, refused;
+	struct cluster *c = cluster_new(&(struct cluster_options){.partitions = 16});
+	char key[] = "k", value[] = "new", old[] = "old";
+	struct kv_update set = KV_UPDATE_INIT(KV_UPDATE_SET);
+	struct kv_slice expected = kv_slice_str(old);
+	set.value = expected;
+	assert_int_equal(run(c, NULL, &set), KV_OK);
+
+	set.value = kv_slice_str(value);
+	set.if_value = &expected;
+	set.return_old = true;
+	assert_int_equal(kv_update_async(c->client, NULL, kv_slice_str(key), &set, on_answer, &applied, NULL),
+			 KV_OK);
+	key[0] = value[0] = old[0] = 'x';
+	harness_await(is_answered, &applied, 10000, "the update");
+	assert_int_equal(applied.status, KV_OK);
+	assert_string_equal(applied.value, "old");
+
+	struct kv_options eventual = KV_OPTIONS_INIT;
+	eventual.level = KV_LEVEL_EVENTUAL;
+	assert_int_equal(kv_update_async(c->client, &eventual, kv_slice_str("k"), &set, on_answer, &refused, NULL),
+			 KV_INVALID);
+	assert_int_equal(kv_update_async(c->client, NULL, kv_slice_str("k"), &set, on_answer, &refused, NULL),
+			 KV_OK);
+	harness_await(is_answered, &refused, 10000, "the refusal");
+	assert_int_equal(refused.status, KV_CONDITION_FAILED);
+	assert_string_equal(refused.value, "new");
+	assert_int_equal(applied.calls + refused.calls, 2);
+	kv_item_release(&item);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct CMUnitTest tests[] = {
 		harness_test(updates_compare_return_and_report_a_lost_value),
+		harness_test(an_asynchronous_update_copies_its_arguments),
 	};
 	return harness_run(argc, argv, "update", tests);
 }
