@@ -20,6 +20,9 @@ SECTIONS = {
         'one_node_put': 'put, 1 node', 'one_node_get': 'get, 1 node', 'one_node_get_16': 'get, 1 node, 16 pipelined',
         'one_node_rocksdb': 'put, 1 node', 'echo': 'get, 1 node', 'echo_16': 'get, 1 node, 16 pipelined',
         'encryption': 'put, 1 node, encrypted at rest'},
+    'The Redis port, one node': {
+        name + ending: text for ending in ('', '_redis', '_kvrocks') for name, text in (
+            ('port_get', 'GET'), ('port_get_16', 'GET, 16 pipelined'), ('port_set', 'SET'), ('port_set_16', 'SET, 16 pipelined'))},
     'One request at a time': {
         'unpipelined': 'strong put', 'unpipelined_majority': 'strong put', 'unpipelined_floor': 'strong put'},
     'Scale and background work': {
@@ -36,7 +39,7 @@ TITLES = {name: text for rows in SECTIONS.values() for name, text in rows.items(
 
 # The page's names for the baselines that the results name otherwise.
 BASELINES = {
-    'redis': 'Redis', 'redis 1+2 WAIT 1': 'Redis, WAIT 1', 'redis 1+2 everysec': 'Redis, everysec',
+    'kvrocks': 'Kvrocks', 'redis': 'Redis', 'redis 1+2 WAIT 1': 'Redis, WAIT 1', 'redis 1+2 everysec': 'Redis, everysec',
     'the floor: pass on, store, sync': 'lower bound', 'the floor: pass on, store': 'lower bound', 'the floor: answer': 'lower bound',
     'the floor: ask one other': 'lower bound', 'the floor with 3 processes': '3 processes', 'echo': 'echo server',
     'rocksdb alone, batches of 32': 'RocksDB, batches of 32', 'rocksdb alone, batches of 8': 'RocksDB, batches of 8',
@@ -117,7 +120,8 @@ def text_of(results):
              f'{about["kernel"]}.\nUnless a row says otherwise: three nodes, {about["keys"]:,} keys of 16 bytes, values of '
              f'{about["value_size"]} bytes, {about["clients"]} clients, turns of {about["seconds_a_turn"]} s.\n',
              '![CPU time per operation](benchmarks.svg)\n']
-    parts += [f'### {heading}\n\n{comparison(in_order(rows, titles), about["keys"])}' for heading, titles in SECTIONS.items()]
+    parts += [f'### {heading}\n\n{comparison(in_order(rows, titles), about["keys"])}' for heading, titles in SECTIONS.items()
+              if in_order(rows, titles)]
     return '\n'.join(parts + [f'### Memory and stalls\n\n{other_figures(rows)}'])
 
 

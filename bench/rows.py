@@ -39,6 +39,9 @@ FULL = {'keys': 1000000, 'interval_ms': 500, 'seconds': 11, 'turn_seconds': 3, '
 FLOORS = {'get_floor': ('get_strong', 'the floor: ask one other'), 'get_eventual_floor': ('get_eventual', 'the floor: answer'),
           'put_floor': ('put_strong', 'the floor: pass on, store, sync'), 'put_eventual_floor': ('put_eventual', 'the floor: pass on, store')}
 
+# Rows of the Redis port: the operation and the depth. Each also exists with the endings _redis and _kvrocks.
+REDIS_PORT = {'port_get': ('get', 1), 'port_get_16': ('get', 16), 'port_set': ('put', 1), 'port_set_16': ('put', 16)}
+
 
 def say(text):
     print(f'bench: {text}', file=sys.stderr, flush=True)
@@ -283,6 +286,26 @@ class Bench:
             self.emit(row('one_node_rocksdb', 'rocksdb alone, batches of 32', ours, engine))
         self.stop(kvd)
 
+    def redis_port(self):
+        """One node, where the protocol is the largest share of a request."""
+        peers = [(ending, kind) for ending, kind in (('', servers.Kvd), ('_redis', servers.Redis), ('_kvrocks', servers.Kvrocks))
+                 if self.wants(*(name + ending for name in REDIS_PORT))]
+        if ('_kvrocks', servers.Kvrocks) in peers and not shutil.which('kvrocks'):
+            say('the rows of Kvrocks are left out: it is not in PATH')
+            peers.pop()
+        if not peers:
+            return
+        port = self.start(servers.KvdRedisPort, nodes=1)
+        for ending, kind in peers:
+            peer = self.start(kind) if ending else self.start(kind, nodes=1)
+            for name, (operation, depth) in REDIS_PORT.items():
+                if ending:
+                    self.compare(name + ending, port, peer, kind.name, operation, depth=depth)
+                else:
+                    self.growth(name, 'native port', operation, port, peer, 1.2, depth=depth)
+            self.stop(peer)
+        self.stop(port)
+
     # ---- Point 5: cost growth ----
 
     def growth(self, name, peer_name, operation, kvd, peer, limit, **load):
@@ -451,7 +474,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.anti_entropy, self.encryption, self.moving, self.more_nodes, self.more_keys]
+            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.anti_entropy, self.encryption, self.moving, self.more_nodes, self.more_keys]
         good = True
         for group in groups:
             try:

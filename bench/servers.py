@@ -273,6 +273,41 @@ class Redis(Server):
         self.run(self.peerload('redis', 'preload', [self.address], '--clients', 4, '--depth', 64, '--keys', keys, '--size', size))
 
 
+class KvdRedisPort(Kvd):
+    """kvd, asked through its Redis port by the load that Redis gets."""
+
+    name = 'kvd-redis'
+    replicas, relaxed = 0, False
+    load, preload = Redis.load, Redis.preload
+
+    def __init__(self, tools, folder, **options):
+        super().__init__(tools, folder, **options)
+        with open(os.path.join(self.dir, 'redis'), encoding='utf-8') as file:
+            self.address = file.readline().strip()
+
+
+class Kvrocks(Server):
+    """One server, from PATH, that syncs its log before it replies."""
+
+    name = 'kvrocks'
+    promise = 'a put is synced'
+    replicas, relaxed = 0, False
+    load, preload = Redis.load, Redis.preload
+
+    def __init__(self, tools, folder):
+        super().__init__(tools, folder)
+        self.port = free_ports(1)[0]
+        self.address = f'127.0.0.1:{self.port}'
+        self.spawn(['kvrocks', '--bind', '127.0.0.1', '--port', str(self.port), '--dir', self.dir, '--pidfile',
+                    os.path.join(self.dir, 'pid'), '--rocksdb.write_options.sync', 'yes'])
+        wait_for('kvrocks', self.is_ready)
+
+    def is_ready(self):
+        with socket.create_connection(('127.0.0.1', self.port), 5) as link:
+            link.sendall(b'PING\r\n')
+            return link.recv(16).startswith(b'+PONG')
+
+
 class QuorumFloor(Server):
     """Replicas that do for one kind of OPERATION what three of them cannot do without, and nothing else."""
 
