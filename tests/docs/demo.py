@@ -15,6 +15,7 @@ SAID = "sed -n '/^%s:$/,/^%s:$/s/^  //p' said"
 STEPS = (('the demo ends well', '"$ROOT/scripts/demo" >said || { cat said >&2; false; }\n'),
          ('the cluster is reached as it says', f'{SAID % ("Connect to it", "Try")} >reach; test -s reach; . ./reach; kvctl health\n'),
          ('all that it says to try works', f'{SAID % ("Try", "Stop it")} >try; test -s try; . ./try\n'),
+         ('it ends with the Redis address', 'test "$(redis-cli -u $(tail -n 1 said) INCR visits)" = 1\n'),
          ('it stops and leaves nothing', '"$ROOT/scripts/demo" --stop; test ! -e "$KVD_DEMO_DIR"\n'))
 
 

@@ -7,6 +7,7 @@ docs_pages = {
   'kvctl': files('../../docs/kvctl.md'),
   'getting_started': files('../../docs/getting-started.md'),
   'operating': files('../../docs/operating.md'),
+  'redis': files('../../docs/redis.md'),
   'security': files('../../docs/security.md'),
   'readme': files('../../README.md'),
 }
