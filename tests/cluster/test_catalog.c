@@ -141,7 +141,7 @@ static void a_large_one_is_listed_whole_after_a_restart(void **state)
 {
 	struct cluster *c = cluster_new(&(struct cluster_options){.nodes = 1, .partitions = 16});
 	struct kv_catalog *catalog;
-	char name[16];
+	char name[32];
 	unsigned users = MIN(harness_rounds(1), USERS_MAX);
 	unsigned buckets = users == USERS_MAX ? BUCKETS_MAX : CATALOG_PAGE_ITEMS + 1;
 	for (unsigned i = 0; i < buckets; i++) {
