@@ -33,6 +33,7 @@
 	F(U32, 30, r->staleness_ms)                                                                                \
 	F(BYTES, 31, r->session)                                                                                   \
 	F(BOOL, 32, r->receipt_wanted)                                                                             \
+	F(U64, 33, r->defaults)                                                                                    \
 	F(FIXED64, 40, r->trace.trace_hi)                                                                          \
 	F(FIXED64, 41, r->trace.trace_lo)                                                                          \
 	F(FIXED64, 42, r->trace.span)                                                                              \
@@ -260,6 +261,7 @@ static enum kv_status cut_values(struct codec_in *codec, const struct msg_result
 	F(U32, 16, r->outcome)                                                                                     \
 	F(U32, 17, r->staleness_ms)                                                                                \
 	F(TIMELINE, 18, r->timeline)                                                                               \
+	F(U64, 33, r->defaults)                                                                                    \
 	F(ITEMS, 50, *r)                                                                                           \
 	F(CURSOR, 51, r->cursor)                                                                                   \
 	F(BOOL, 52, r->all_buckets)                                                                                \

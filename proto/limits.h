@@ -154,28 +154,38 @@
 #define WEIGHT_MAX           1000u
 
 /* The catalog of buckets, users and roles. */
-#define BUCKETS_MAX         1000u       /* with a name */
-#define BUCKET_NUMBERS_MAX  100000u     /* named and dropped buckets together */
-#define BUCKET_PICKED_FIRST 0x80000000u /* new buckets get a random number from here to BUCKET_VERIFY_FIRST */
-#define BUCKET_VERIFY_FIRST 0xF0000000u /* kvctl verify uses the numbers from here on */
-#define USERS_MAX           10000u
-#define ROLES_MAX           10000u
-#define USER_ROLES_MAX      16u /* not counting the built-in ones */
-#define ROLE_GRANTS_MAX     1000u
-#define GRANT_PREFIX_MAX    512u /* bytes */
-#define PASSWORD_SIZE_MAX   1024u
-#define PASSWORD_HASH_MAX   256u
-#define CATALOG_SIZE_MAX    (8u << 20)                      /* nothing is added to an image of this size */
-#define CATALOG_IMAGE_MAX   (CATALOG_SIZE_MAX + (4u << 20)) /* leaves room for every password to grow */
-#define CATALOG_CHANGE_MAX  1024u                           /* bytes of an encoded change */
-#define CATALOG_RECENT      64u                             /* changes whose IDs a catalog remembers */
-#define CATALOG_LOG_MAX     64u  /* changes stored after the image before it is rewritten */
-#define CATALOG_CALLS_MAX   256u /* requests about the catalog that wait in a node */
-#define CATALOG_PAGE_ITEMS  256u /* a page of a list ends with the entry that reaches this */
-#define CATALOG_ITEMS_MAX   (CATALOG_PAGE_ITEMS + ROLE_GRANTS_MAX) /* of a page */
-#define CATALOG_PULL_US     (500 * USEC_PER_MSEC)                  /* between two requests for a whole catalog */
-#define CATALOG_SETTLE_US   (1 * USEC_PER_SEC)  /* a node that starts waits so long to hear of a newer one */
-#define CATALOG_BEHIND_US   (10 * USEC_PER_SEC) /* and so long for one that it has heard of */
+#define BUCKETS_MAX              1000u       /* with a name */
+#define BUCKET_NUMBERS_MAX       100000u     /* named and dropped buckets together */
+#define BUCKET_PICKED_FIRST      0x80000000u /* new buckets get a random number from here to BUCKET_VERIFY_FIRST */
+#define BUCKET_VERIFY_FIRST      0xF0000000u /* kvctl verify uses the numbers from here on */
+#define USERS_MAX                10000u
+#define ROLES_MAX                10000u
+#define USER_ROLES_MAX           16u /* not counting the built-in ones */
+#define ROLE_GRANTS_MAX          1000u
+#define GRANT_PREFIX_MAX         512u /* bytes */
+#define PASSWORD_SIZE_MAX        1024u
+#define PASSWORD_HASH_MAX        256u
+#define USAGE_BUCKETS_MAX        4096u                 /* unnamed buckets that are counted in one partition */
+#define CENSUS_CLIENTS_MAX       64u                   /* requests for the size of buckets that wait in a node */
+#define CENSUS_TIMEOUT_US        (250 * USEC_PER_MSEC) /* for the sums of other nodes */
+#define CENSUS_CLIENT_TIMEOUT_US (2 * USEC_PER_SEC)    /* the same if a client asked */
+#define CENSUS_GAP_US            (2 * USEC_PER_MSEC)   /* between two rounds, for each core that was asked */
+#define QUOTA_REFRESH_US         (1 * USEC_PER_SEC)    /* a core asks for the size of buckets with a quota */
+#define SWEEP_INTERVAL_US        (2 * USEC_PER_SEC)    /* between two looks for records of dropped buckets */
+#define SWEEP_LOOKS_MAX          32u                   /* partitions looked at in one step */
+#define SWEEP_ROWS               512u                  /* records a page */
+
+#define CATALOG_SIZE_MAX   (8u << 20)                      /* nothing is added to an image of this size */
+#define CATALOG_IMAGE_MAX  (CATALOG_SIZE_MAX + (4u << 20)) /* leaves room for every password to grow */
+#define CATALOG_CHANGE_MAX 1024u                           /* bytes of an encoded change */
+#define CATALOG_RECENT     64u                             /* changes whose IDs a catalog remembers */
+#define CATALOG_LOG_MAX    64u  /* changes stored after the image before it is rewritten */
+#define CATALOG_CALLS_MAX  256u /* requests about the catalog that wait in a node */
+#define CATALOG_PAGE_ITEMS 256u /* a page of a list ends with the entry that reaches this */
+#define CATALOG_ITEMS_MAX  (CATALOG_PAGE_ITEMS + ROLE_GRANTS_MAX) /* of a page */
+#define CATALOG_PULL_US    (500 * USEC_PER_MSEC)                  /* between two requests for a whole catalog */
+#define CATALOG_SETTLE_US  (1 * USEC_PER_SEC)  /* a node that starts waits so long to hear of a newer one */
+#define CATALOG_BEHIND_US  (10 * USEC_PER_SEC) /* and so long for one that it has heard of */
 
 /* Anti-entropy and tombstones. */
 #define EXCHANGE_INTERVAL_US (60 * USEC_PER_SEC) /* two nodes compare what they share so often */

@@ -16,6 +16,8 @@ struct node_core;
 struct core_hooks {
 	/** The replica stores REC in PARTITION. The write that makes it durable has not started yet. */
 	void (*stored)(struct node_core *core, uint16_t partition, const struct record *rec);
+	/** The keys and values of BUCKET in PARTITION grow by BYTES on this node. NULL: nobody is notified. */
+	void (*grown)(struct node_core *core, uint16_t partition, uint32_t bucket, int64_t bytes);
 	/** Other replicas of ROW have a write that this node's own did not take in time. */
 	void (*missed)(struct node_core *core, const struct row *row);
 	/** Anti-entropy found that another node holds the same of PARTITION as this one. */

@@ -78,6 +78,13 @@ const struct catalog_bucket *catalog_bucket_numbered(const struct catalog *c, ui
 const struct catalog_user *catalog_user_named(const struct catalog *c, struct slice name);
 const struct catalog_role *catalog_role_named(const struct catalog *c, struct slice name);
 
+/** The bucket with the INDEX-th lowest number. */
+static inline const struct catalog_bucket *catalog_bucket_in_order(const struct catalog *c, uint32_t index)
+{
+	KV_ASSERT(index < c->bucket_count);
+	return c->by_number[index];
+}
+
 /** True if NUMBER belonged to a bucket that was dropped. This is permanent. */
 bool catalog_is_dropped(const struct catalog *c, uint32_t number);
 

@@ -4,4 +4,5 @@ replication_sources += files(
   'tree.c',
   'tree_load.c',
   'tree_rows.c',
+  'tree_usage.c',
 )

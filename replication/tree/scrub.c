@@ -11,8 +11,7 @@ static void drop_shadow(struct node_core *core)
 	KV_ASSERT(!s->shadow->scanning);
 	if (main && main->shadow == s->shadow)
 		main->shadow = NULL;
-	tree_build_free(s->shadow);
-	free(s->shadow);
+	tree_free(s->shadow);
 	s->shadow = NULL;
 }
 
@@ -20,8 +19,7 @@ void scrub_release(struct node_core *core)
 {
 	if (!core->scrub->shadow)
 		return;
-	tree_build_free(core->scrub->shadow);
-	free(core->scrub->shadow);
+	tree_free(core->scrub->shadow);
 	core->scrub->shadow = NULL;
 }
 
@@ -34,6 +32,12 @@ void scrub_all(struct node_core *core)
 	if (!under_way)
 		s->pass_us = core->now.mono_us;
 	s->page_us = core->now.mono_us;
+}
+
+void scrub_soon(struct node_core *core)
+{
+	if (!core->scrub->hurried && core->scrub->pass_us != 0)
+		scrub_all(core);
 }
 
 static void end_pass(struct node_core *core)
@@ -85,8 +89,19 @@ void scrub_tick(struct node_core *core)
 		tree_build_page(core, s->shadow, s->hurried ? SCRUB_ROWS_HURRIED : SCRUB_ROWS);
 }
 
+/** Gives MAIN the usage that was counted in SHADOW. True if it had another, or none. */
+static bool take_usage(struct tree *main, struct tree *shadow)
+{
+	bool differs = main->uncounted || !tree_usage_equal(&main->usage, &shadow->usage);
+	tree_usage_clear(&main->usage);
+	main->usage = shadow->usage;
+	main->uncounted = false;
+	shadow->usage = (struct tree_usage){0};
+	return differs;
+}
+
 /** The records are what counts: leaves that tell otherwise are replaced. */
-static void compare(struct node_core *core, struct tree *main, const struct tree *shadow)
+static void compare(struct node_core *core, struct tree *main, struct tree *shadow)
 {
 	uint32_t count = 0;
 	for (uint16_t i = 0; i < LEAVES_PER_PARTITION; i++) {
@@ -96,7 +111,8 @@ static void compare(struct node_core *core, struct tree *main, const struct tree
 		tree_note_change(main, i);
 		count++;
 	}
-	if (!COVER_IF(count > 0, scrub_mends_tree))
+	bool recounted = take_usage(main, shadow);
+	if (!COVER_IF(count > 0, scrub_mends_tree) && !recounted)
 		return;
 	main->keys = shadow->keys;
 	main->bytes = shadow->bytes;
@@ -104,7 +120,7 @@ static void compare(struct node_core *core, struct tree *main, const struct tree
 	core->stats.tree_leaves_mended += count;
 	if (!main->marked)
 		return;
-	struct disk_put put = tree_mark_put(core, main->partition, /* remove= */ true);
+	struct disk_put put = tree_mark_removal(main->partition);
 	main->marked = false;
 	core->trees->unmarked++;
 	core_write(core, &put, 1);

@@ -33,6 +33,9 @@ void scrub_tick(struct node_core *core);
 /** Reads all records now. */
 void scrub_all(struct node_core *core);
 
+/** The same, unless that is under way already. */
+void scrub_soon(struct node_core *core);
+
 /** A page was read into SHADOW; the last one if DONE. */
 void scrub_read(struct node_core *core, struct tree *shadow, uint32_t count, bool done);
 

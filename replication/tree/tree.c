@@ -26,7 +26,7 @@ void tree_note_change(struct tree *t, uint16_t leaf)
 	t->root_known = false;
 }
 
-void tree_add(struct tree *t, uint16_t leaf, const struct tree_item *item)
+void tree_add(const struct node_core *core, struct tree *t, uint16_t leaf, const struct tree_item *item)
 {
 	KV_ASSERT(leaf < LEAVES_PER_PARTITION);
 	if (item->size == 0)
@@ -41,6 +41,8 @@ void tree_add(struct tree *t, uint16_t leaf, const struct tree_item *item)
 	t->keys++;
 	t->bytes += item->size;
 	t->tombstones += item->tombstone;
+	if (!t->uncounted)
+		tree_usage_add(&t->usage, item->bucket, item->live_size, core->catalog_stored);
 	tree_note_change(t, leaf);
 }
 
@@ -61,6 +63,7 @@ void tree_take(struct tree *t, uint16_t leaf, const struct tree_item *item)
 	t->keys--;
 	t->bytes -= item->size;
 	t->tombstones -= item->tombstone;
+	tree_usage_take(&t->usage, item->bucket, item->live_size);
 	tree_note_change(t, leaf);
 }
 
@@ -73,6 +76,8 @@ static struct tree_item item_of(const struct disk_key *key, const struct record 
 	return (struct tree_item){
 		.hash = tree_hash(key->bucket, key->key, rec->ver, rec->tombstone),
 		.size = key->key.size + record_size(rec),
+		.bucket = key->bucket,
+		.live_size = rec->tombstone ? 0 : (uint32_t)key->key.size + rec->value_size,
 		.tombstone = rec->tombstone,
 		.weak = tree_is_weak(rec),
 		.ending = !rec->tombstone && rec->expires_ms != 0,
@@ -98,7 +103,7 @@ void tree_put(struct node_core *core, const struct disk_key *key, const struct r
 		/* What is on disk, if anything, is wrong from this write on. */
 		if (t)
 			t->spoiled = true;
-		puts[(*count)++] = tree_mark_put(core, key->partition, /* remove= */ true);
+		puts[(*count)++] = tree_mark_removal(key->partition);
 		return;
 	}
 	struct tree_item out = item_of(key, before), in = item_of(key, after);
@@ -109,13 +114,15 @@ void tree_put(struct node_core *core, const struct disk_key *key, const struct r
 	if (t->shadow)
 		tree_build_change(core, t->shadow, key, &out, &in);
 	tree_take(t, key->leaf, &out);
-	tree_add(t, key->leaf, &in);
+	tree_add(core, t, key->leaf, &in);
+	if (in.live_size != out.live_size && core->hooks.grown)
+		core->hooks.grown(core, key->partition, key->bucket, (int64_t)in.live_size - out.live_size);
 	t->changed_us = core->now.mono_us;
 	if (!t->marked || MUTANT(treemarked))
 		return;
 	t->marked = false;
 	core->trees->unmarked++;
-	puts[(*count)++] = tree_mark_put(core, key->partition, /* remove= */ true);
+	puts[(*count)++] = tree_mark_removal(key->partition);
 }
 
 /* ---- what it says ---- */
@@ -126,6 +133,12 @@ const struct tree_leaf *tree_leaves(const struct node_core *core, uint16_t parti
 {
 	const struct tree *t = tree_at(core, partition);
 	return is_ready(t) ? t->leaves : NULL;
+}
+
+const struct tree_usage *tree_usage_of(const struct node_core *core, uint16_t partition)
+{
+	const struct tree *t = tree_at(core, partition);
+	return is_ready(t) && !t->uncounted ? &t->usage : NULL;
 }
 
 uint64_t tree_root(struct node_core *core, uint16_t partition)
@@ -167,6 +180,13 @@ uint32_t trees_building(const struct node_core *core)
 
 /* ---- life ---- */
 
+void tree_free(struct tree *t)
+{
+	tree_build_free(t);
+	tree_usage_clear(&t->usage);
+	free(t);
+}
+
 /** Back to nothing known, in STATE. */
 static void forget(struct node_core *core, struct tree *t, enum tree_state state)
 {
@@ -180,6 +200,8 @@ static void forget(struct node_core *core, struct tree *t, enum tree_state state
 		t->shadow = NULL;
 	}
 	memset(t->leaves, 0, sizeof t->leaves);
+	tree_usage_clear(&t->usage);
+	t->uncounted = false;
 	t->changed = 0;
 	t->marked = false;
 	t->keys = t->bytes = t->tombstones = 0;
@@ -195,7 +217,7 @@ static void leave(struct node_core *core, struct tree *t)
 	if (t->scanning)
 		return;
 	core->trees->of[t->partition] = NULL;
-	free(t);
+	tree_free(t);
 }
 
 static bool is_member(const struct node_core *core, uint16_t partition)
@@ -253,10 +275,8 @@ void trees_release(struct node_core *core)
 {
 	for (uint32_t p = 0; p < core->trees->count; p++) {
 		struct tree *t = core->trees->of[p];
-		if (!t)
-			continue;
-		tree_build_free(t);
-		free(t);
+		if (t)
+			tree_free(t);
 	}
 	free(core->trees->of);
 	*core->trees = (struct trees){0};

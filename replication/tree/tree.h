@@ -18,6 +18,7 @@
 #define KV_REPLICATION_TREE_H
 
 #include "replication/core/step.h"
+#include "replication/tree/tree_usage.h"
 
 struct node_core;
 
@@ -84,6 +85,9 @@ bool tree_is_ready(const struct node_core *core, uint16_t partition);
 
 /** LEAVES_PER_PARTITION leaves, or NULL unless ready. Good until the next event. */
 const struct tree_leaf *tree_leaves(const struct node_core *core, uint16_t partition);
+
+/** What each bucket holds of the partition. NULL unless ready, and while a tree of an earlier release has no counts. */
+const struct tree_usage *tree_usage_of(const struct node_core *core, uint16_t partition);
 
 /** Hash over all leaves' hashes; the tree must be ready. Empty partitions have the same one everywhere. */
 uint64_t tree_root(struct node_core *core, uint16_t partition);

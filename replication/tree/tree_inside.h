@@ -23,6 +23,8 @@ enum tree_state {
 struct tree_item {
 	uint64_t hash;
 	uint64_t size;
+	uint32_t bucket;
+	uint32_t live_size; /* of key and value; 0 for a tombstone */
 	bool tombstone, weak, ending;
 };
 
@@ -55,11 +57,13 @@ struct tree {
 	bool root_known;
 	uint64_t root;
 	uint64_t keys, bytes, tombstones; /* sums over the leaves */
-	struct tree_build *build;         /* while BUILDING */
-	struct tree *shadow;              /* scrub.c's, or NULL */
-	bool marked;                      /* READY: the rows on disk are complete and right */
-	usec_t changed_us;                /* last change */
-	uint32_t changed;                 /* a bit for each branch whose row on disk is not what it should be */
+	struct tree_usage usage;
+	bool uncounted;           /* it was loaded without usage, which stays empty until a scrub fills it */
+	struct tree_build *build; /* while BUILDING */
+	struct tree *shadow;      /* scrub.c's, or NULL */
+	bool marked;              /* READY: the rows on disk are complete and right */
+	usec_t changed_us;        /* last change */
+	uint32_t changed;         /* a bit for each branch whose row on disk is not what it should be */
 	struct tree_leaf leaves[LEAVES_PER_PARTITION];
 };
 
@@ -67,11 +71,11 @@ struct tree {
 void tree_note_change(struct tree *t, uint16_t leaf);
 
 /** Adds a copy to its leaf, or takes it away. */
-void tree_add(struct tree *t, uint16_t leaf, const struct tree_item *item);
+void tree_add(const struct node_core *core, struct tree *t, uint16_t leaf, const struct tree_item *item);
 void tree_take(struct tree *t, uint16_t leaf, const struct tree_item *item);
 
-/** The mark that a partition's rows hold, or its removal. The value lives in the actions' memory. */
-struct disk_put tree_mark_put(struct node_core *core, uint16_t partition, bool remove);
+/** The removal of the mark that a partition's rows hold. */
+struct disk_put tree_mark_removal(uint16_t partition);
 
 /** All is known: from now on it is READY, with or without its mark. */
 void tree_set_ready(struct node_core *core, struct tree *t, bool marked);
@@ -98,6 +102,9 @@ bool tree_may_build(const struct node_core *core, const struct tree *t);
 void tree_build_page(struct node_core *core, struct tree *t, uint32_t rows_max);
 
 void tree_build_free(struct tree *t);
+
+/** Frees T with all that it owns. */
+void tree_free(struct tree *t);
 
 /** A partition's tree in whatever state, or NULL. */
 static inline struct tree *tree_at(const struct node_core *core, uint16_t partition)

@@ -72,7 +72,7 @@ void tree_build_change(struct node_core *core, struct tree *t, const struct disk
 	}
 	COVER(tree_changes_before_cursor);
 	tree_take(t, key->leaf, before);
-	tree_add(t, key->leaf, after);
+	tree_add(core, t, key->leaf, after);
 }
 
 void tree_build_free(struct tree *t)
@@ -205,6 +205,8 @@ static void clear_leaves(struct tree *t)
 {
 	memset(t->leaves, 0, sizeof t->leaves);
 	t->keys = t->bytes = t->tombstones = 0;
+	tree_usage_clear(&t->usage);
+	t->uncounted = false;
 	t->root_known = false;
 }
 
@@ -232,7 +234,7 @@ static void finish_build(struct node_core *core, struct tree *t)
 	tree_set_ready(core, t, /* marked= */ false);
 }
 
-static bool add_row(struct tree *t, const struct disk_row *row)
+static bool add_row(const struct node_core *core, struct tree *t, const struct disk_row *row)
 {
 	struct record rec;
 	if (record_peek(row->value, &rec) != KV_OK)
@@ -240,11 +242,13 @@ static bool add_row(struct tree *t, const struct disk_row *row)
 	struct tree_item item = {
 		.hash = tree_hash(row->key.bucket, row->key.key, rec.ver, rec.tombstone),
 		.size = row->key.key.size + row->value.size,
+		.bucket = row->key.bucket,
+		.live_size = rec.tombstone ? 0 : (uint32_t)row->key.key.size + record_value_size(row->value),
 		.tombstone = rec.tombstone,
 		.weak = tree_is_weak(&rec),
 		.ending = !rec.tombstone && rec.expires_ms != 0,
 	};
-	tree_add(t, row->key.leaf, &item);
+	tree_add(core, t, row->key.leaf, &item);
 	return true;
 }
 
@@ -260,7 +264,7 @@ static void move_cursor(struct tree_build *b, const struct disk_key *key)
 }
 
 /** Notes of keys up to LAST, all if NULL, are counted: the page did not. */
-static void count_touched(struct tree *t, const struct disk_key *last)
+static void count_touched(const struct node_core *core, struct tree *t, const struct disk_key *last)
 {
 	struct hmap_node *node = hmap_first(&t->build->touched);
 	while (node) {
@@ -270,7 +274,7 @@ static void count_touched(struct tree *t, const struct disk_key *last)
 		if (last && key_compare(&key, last) > 0)
 			continue;
 		COVER(tree_counts_touched);
-		tree_add(t, k->leaf, &k->item);
+		tree_add(core, t, k->leaf, &k->item);
 		forget_touched(t->build, k);
 	}
 }
@@ -282,13 +286,13 @@ static void built_page(struct node_core *core, struct tree *t, const struct disk
 	for (uint32_t i = 0; i < count; i++) {
 		if (!MUTANT(treetwice) && find_touched(t->build, &rows[i].key))
 			continue;
-		if (!add_row(t, &rows[i])) {
+		if (!add_row(core, t, &rows[i])) {
 			core->stats.records_corrupt++;
 			core_stop(core, KV_CORRUPT, RECORD_CORRUPT_TEXT);
 			return;
 		}
 	}
-	count_touched(t, done ? NULL : &rows[count - 1].key);
+	count_touched(core, t, done ? NULL : &rows[count - 1].key);
 	if (!done)
 		move_cursor(t->build, &rows[count - 1].key);
 	if (t->is_shadow)
@@ -306,7 +310,7 @@ void tree_scan_done(struct node_core *core, struct tree *t, const struct disk_ro
 		COVER(scrub_given_up);
 	} else if (t->state == TREE_AWAY) {
 		core->trees->of[t->partition] = NULL;
-		free(t);
+		tree_free(t);
 	} else if (t->scan_outdated) {
 		t->scan_outdated = false;
 	} else if (t->state == TREE_LOADING) {

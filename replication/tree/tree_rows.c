@@ -7,7 +7,8 @@
 #include "replication/tree/tree.h"
 #include "replication/tree/tree_inside.h"
 
-#define MARK_FORMAT 3u
+#define MARK_FORMAT         3u
+#define MARK_FORMAT_COUNTED 4u /* followed by the usage of buckets; from FEATURE_CATALOG on */
 
 enum { LEAF_SIZE = 32 };
 
@@ -18,14 +19,32 @@ static struct disk_key row_key(uint16_t partition, uint32_t leaf)
 
 /* ---- the mark ---- */
 
-struct disk_put tree_mark_put(struct node_core *core, uint16_t partition, bool remove)
+struct disk_put tree_mark_removal(uint16_t partition)
 {
-	struct disk_put put = {.key = row_key(partition, TREE_MARK_LEAF), .remove = remove};
-	uint8_t *format = actions_alloc(core->out, 1);
-	*format = MARK_FORMAT;
-	if (!remove)
-		put.value = slice_of(format, 1);
-	return put;
+	return (struct disk_put){.key = row_key(partition, TREE_MARK_LEAF), .remove = true};
+}
+
+/** The value lives in the actions' memory. */
+static struct disk_put mark_put(struct node_core *core, const struct tree *t)
+{
+	bool counted = !t->uncounted && t->keys > 0 && core->map->desc.feature_level >= FEATURE_CATALOG;
+	size_t size = 1 + (counted ? tree_usage_size(&t->usage) : 0);
+	uint8_t *bytes = actions_alloc(core->out, size);
+	bytes[0] = counted ? MARK_FORMAT_COUNTED : MARK_FORMAT;
+	if (counted)
+		tree_usage_encode(&t->usage, bytes + 1);
+	return (struct disk_put){.key = row_key(t->partition, TREE_MARK_LEAF), .value = slice_of(bytes, size)};
+}
+
+/** The mark comes after all branches. False if it is not of a known format. */
+static bool take_mark(struct tree *t, struct slice mark)
+{
+	if (mark.size == 1 && mark.data[0] == MARK_FORMAT) {
+		t->uncounted = t->keys > 0;
+		return true;
+	}
+	return mark.size > 0 && mark.data[0] == MARK_FORMAT_COUNTED &&
+	       tree_usage_decode(&t->usage, slice_of(mark.data + 1, mark.size - 1));
 }
 
 /* ---- branches ---- */
@@ -109,7 +128,7 @@ void tree_write_rows(struct node_core *core, struct tree *t)
 		if (t->changed & 1u << branch)
 			puts[count++] = branch_put(core, t, branch);
 	}
-	puts[count++] = tree_mark_put(core, t->partition, /* remove= */ false);
+	puts[count++] = mark_put(core, t);
 	core_write(core, puts, count);
 	t->changed = 0;
 }
@@ -119,7 +138,7 @@ bool tree_take_rows(struct tree *t, const struct disk_row *rows, uint32_t count)
 	bool marked = false, good = true;
 	for (uint32_t i = 0; i < count; i++) {
 		if (rows[i].key.leaf == TREE_MARK_LEAF)
-			marked = rows[i].value.size == 1 && rows[i].value.data[0] == MARK_FORMAT;
+			marked = take_mark(t, rows[i].value);
 		else
 			good &= take_branch(t, &rows[i]);
 	}

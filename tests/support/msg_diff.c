@@ -78,6 +78,7 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME(update.if_match);
 	SAME(update.keep_ttl);
 	SAME(update.want_old);
+	SAME(defaults);
 	SAME(all_buckets);
 	return NULL;
 }
@@ -176,6 +177,7 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 	SAME(value_hash);
 	SAME(expires_ms);
 	SAME(try_other);
+	SAME(defaults);
 	SAME(outcome);
 	SAME(staleness_ms);
 	SAME(row_count);

@@ -98,6 +98,7 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->update.if_match = coin(rng);
 	r->update.keep_ttl = coin(rng);
 	r->update.want_old = coin(rng);
+	r->defaults = number(rng, 64);
 	r->all_buckets = coin(rng);
 }
 
@@ -208,6 +209,7 @@ static void gen_result(struct rng *rng, struct arena *arena, uint16_t opcode, st
 	r->version = version(rng);
 	r->value_hash = number(rng, 64);
 	r->expires_ms = number(rng, 64);
+	r->defaults = number(rng, 64);
 	r->try_other = coin(rng);
 	r->outcome = (enum msg_outcome)rng_between(rng, OUTCOME_NONE, OUTCOME_EXPIRED);
 	r->staleness_ms = number32(rng);
