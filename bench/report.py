@@ -19,6 +19,7 @@ SECTIONS = {
     'One node': {
         'one_node_put': 'put, 1 node', 'one_node_get': 'get, 1 node', 'one_node_get_16': 'get, 1 node, 16 pipelined',
         'one_node_rocksdb': 'put, 1 node', 'echo': 'get, 1 node', 'echo_16': 'get, 1 node, 16 pipelined',
+        'access_get_16': 'get, 1 node, 16 pipelined, with users', 'access_put': 'put, 1 node, with users',
         'encryption': 'put, 1 node, encrypted at rest'},
     'The Redis port, one node': {
         name + ending: text for ending in ('', '_redis', '_kvrocks') for name, text in (

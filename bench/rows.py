@@ -368,6 +368,15 @@ class Bench:
         self.growth('encryption', 'no encryption', 'put', encrypted, plain, 1.1)
         self.stop(plain, encrypted)
 
+    def access(self):
+        """One node, with users enabled and without. Pipelined gets are the cheapest requests, so the check weighs most."""
+        if not self.wants('access_get_16', 'access_put'):
+            return
+        anonymous, users = self.start(servers.Kvd, nodes=1), self.start(servers.KvdWithUsers, nodes=1)
+        self.growth('access_get_16', 'users disabled', 'get', users, anonymous, 1.03, depth=16)
+        self.growth('access_put', 'users disabled', 'put', users, anonymous, 1.03)
+        self.stop(anonymous, users)
+
     def moving(self):
         """How long requests take that are due while a fourth node joins, beside before."""
         if not self.wants('moving'):
@@ -474,7 +483,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.anti_entropy, self.encryption, self.moving, self.more_nodes, self.more_keys]
+            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.anti_entropy, self.encryption, self.access, self.moving, self.more_nodes, self.more_keys]
         good = True
         for group in groups:
             try:

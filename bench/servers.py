@@ -168,6 +168,26 @@ class Kvd(Server):
                 for i in range(self.nodes)]
 
 
+class KvdWithUsers(Kvd):
+    """kvd with users enabled. The load logs in as a user with eight grants, of which one matches."""
+
+    def __init__(self, tools, folder, **options):
+        super().__init__(tools, folder, **options)
+        password = os.path.join(self.dir, 'password')
+        with open(password, 'w', encoding='ascii') as file:
+            file.write(os.urandom(16).hex())
+        commands = [['user', 'add', name, '--password-file', password] for name in ('root', 'app')]
+        commands += [['user', 'grant', 'root', 'admin'], ['role', 'add', 'app'], ['user', 'grant', 'app', 'app']]
+        commands += [['role', 'grant', 'app', 'readwrite', '--bucket', '0', '--prefix', f'other{i}/'] for i in range(7)]
+        commands += [['role', 'grant', 'app', 'readwrite', '--bucket', '*'], ['auth', 'enable']]
+        for words in commands:
+            self.run([tools.path('cli/kvctl'), *words, '-e', self.addresses])
+        self.variables.update(KVCTL_USER='app', KVCTL_PASSWORD_FILE=password)
+
+    def syncs(self):
+        return None  # the counters need a login
+
+
 class Etcd(Server):
     """Three members. Puts and linearizable gets go to the leader, which is cheapest for etcd; serializable gets to all."""
 
