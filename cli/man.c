@@ -12,6 +12,8 @@ static const struct man_group {
 } groups[] = {
 	{"Data", "kvctl-data", "read and write keys in a kvd cluster"},
 	{"Cluster", "kvctl-cluster", "form, monitor, resize and repair a kvd cluster"},
+	{"Buckets", "kvctl-bucket", "manage the buckets of a kvd cluster"},
+	{"Users and roles", "kvctl-user", "manage the users and roles of a kvd cluster"},
 	{"Cluster on this machine, for development", "kvctl-dev",
 	 "run a kvd cluster on one machine, for development"},
 	{"kvctl itself", "kvctl-tool", "the kvctl shell, contexts and completion"},

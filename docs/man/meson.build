@@ -3,7 +3,8 @@ scdoc = find_program('scdoc', required: false, native: true)
 # A build with sanitizers is not for installing.
 can_run_kvctl = meson.can_run_host_binaries() and get_option('b_sanitize') == 'none'
 man_pages = []
-man_kvctl = can_run_kvctl ? ['kvctl', 'kvctl-data', 'kvctl-cluster', 'kvctl-dev', 'kvctl-tool'] : []
+man_kvctl = can_run_kvctl ? ['kvctl', 'kvctl-data', 'kvctl-cluster', 'kvctl-bucket', 'kvctl-user',
+  'kvctl-dev', 'kvctl-tool'] : []
 
 if scdoc.found()
   man_sources = {}

@@ -15,7 +15,7 @@ from cluster import Cluster, Skipped, contains, equal, run_tests
 from shell import Terminal
 
 NOBODY = '127.0.0.1:1'
-PAGES = ['kvctl', 'kvctl-data', 'kvctl-cluster', 'kvctl-dev', 'kvctl-tool']
+PAGES = ['kvctl', 'kvctl-data', 'kvctl-cluster', 'kvctl-bucket', 'kvctl-user', 'kvctl-dev', 'kvctl-tool']
 
 
 def config_path(ctl):
