@@ -57,13 +57,16 @@ static const struct command table[] = {
 	 "Eventual writes are last-write-wins. A condition or a fencing token makes the write strong; if the\n"
 	 "check fails, nothing changes (exit code 4).\n"
 	 "Exit code 8 means that the write is in doubt: it may or may not have been applied. A strong write\n"
-	 "then prints its request ID, which you can pass to kvctl outcome.\n",
-	 WRITE | IF | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_FILE), ALL_OUTPUTS, OUTPUT_RAW, 0,
-	 1, 2, cmd_put},
+	 "then prints its request ID, which you can pass to kvctl outcome.\n"
+	 "--get and --keep-ttl make the write strong. --get prints nothing if the key did not exist.\n",
+	 WRITE | IF | FLAG_BIT(FLAG_GET) | FLAG_BIT(FLAG_KEEP_TTL) | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_TTL) |
+		 FLAG_BIT(FLAG_FILE),
+	 ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_put},
 	{DATA, "del", "KEY...", "delete keys",
 	 "Deleting a key that does not exist is not an error. Each key is deleted independently. A condition\n"
-	 "applies to every key and makes the deletion strong (exit code 4 if a condition fails).\n",
-	 WRITE | IF | FLAG_BIT(FLAG_FENCE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, -1, cmd_del},
+	 "applies to every key and makes the deletion strong (exit code 4 if a condition fails).\n"
+	 "--get deletes one key strongly and prints its value (exit code 3 if it does not exist).\n",
+	 WRITE | IF | FLAG_BIT(FLAG_GET) | FLAG_BIT(FLAG_FENCE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, -1, cmd_del},
 	{DATA, "cas", "KEY [NEW | -]",
 	 "compare and swap: store a value if a condition holds, and print its version",
 	 "Give at least one of --if-version, --if-value, --if-hash, --if-absent and --if-present. All of them\n"
@@ -75,8 +78,9 @@ static const struct command table[] = {
 	 "N may be negative. A missing key counts as 0. The increment is always strong and is applied only\n"
 	 "once, even if the request is retried.\n"
 	 "Exit code 4 if the value is not a 64-bit integer or the result would overflow.\n"
-	 "The key keeps its time to live unless you pass --ttl. The value must then have no leading zeros.\n",
-	 UPDATE | FLAG_BIT(FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_incr},
+	 "The key keeps its time to live unless you pass --ttl. With --keep-ttl too, --ttl applies only to a key\n"
+	 "that has none, as a rate limiter needs. With --ttl the value must not have leading zeros.\n",
+	 UPDATE | FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_KEEP_TTL), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_incr},
 	{DATA, "append", "KEY [VALUE | -]", "append to a value and print its new size",
 	 "A missing key counts as empty. The append is always strong and is applied only once, even if the\n"
 	 "request is retried.\n"
@@ -148,7 +152,7 @@ static const struct command table[] = {
 	 "Exit code 3 if the entry does not exist.\n",
 	 WRITE | IF | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 5000, 2, 2,
 	 cmd_ledger_restore},
-	{DATA, "load", "FILE | -", "import keys and values from a file",
+	{DATA, "load", "FILE | - | URL", "import keys and values from a file or from Redis",
 	 "JSON lines:  {\"key\":\"k\",\"value\":\"v\"}\n"
 	 "  key_b64, value_b64   instead, in base64, for bytes that are not UTF-8\n"
 	 "  value                a number, boolean, object or array is stored as its text without white space\n"
@@ -161,6 +165,9 @@ static const struct command table[] = {
 	 "TSV:         key TAB value [TAB ttl_ms]\n"
 	 "  with \\t \\n \\r \\\\ for tab, newline, carriage return and backslash\n"
 	 "CSV:         key,value by RFC 4180, with commas or semicolons\n"
+	 "Redis:       redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]; the password may be in REDISCLI_AUTH\n"
+	 "  copies the string keys with their TTLs and counts the others; without --bucket, into the bucket that the\n"
+	 "  Redis port serves under the same database number\n"
 	 "A header in TSV or CSV names the columns: key, value, ttl_ms, expires_ms, bucket, fence.\n"
 	 "The format comes from --format, else from the file's name, else from its content. gzip, UTF-16 and byte order\n"
 	 "marks are recognized. Where a file can be read in two ways, a notice names the flag that decides.\n"

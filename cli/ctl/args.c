@@ -354,6 +354,10 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_count(text, &args->limit);
 	case FLAG_CURSOR:
 		return read_text(text, &args->cursor);
+	case FLAG_KEEP_TTL:
+		return read_switch(text, &args->keep_ttl);
+	case FLAG_GET:
+		return read_switch(text, &args->get);
 	case FLAG_KEYS_ONLY:
 		return read_switch(text, &args->keys_only);
 	case FLAG_FORMAT:

@@ -55,6 +55,7 @@ struct args {
 	uint64_t limit; /* 0: none */
 	const char *cursor;
 	bool keys_only;
+	bool keep_ttl, get;
 	enum rows_format format;
 	struct rows_options rows;
 	const char *prefix;

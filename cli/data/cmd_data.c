@@ -68,6 +68,8 @@ int cmd_put(struct ctl *ctl)
 	struct kv_options options;
 	if (!write_value(ctl, 1, &bytes, &value, &code))
 		return code;
+	if (ctl->args.get || ctl->args.keep_ttl)
+		return cmd_replace(ctl, &value);
 	if (!ctl_write_options(ctl, /* strong_only= */ false, &options))
 		return 2;
 	if (!ctl_open(ctl, NULL))
@@ -109,6 +111,9 @@ static int finish_writes(struct ctl *ctl, const struct kv_outcome *outcomes, siz
 int cmd_del(struct ctl *ctl)
 {
 	struct kv_options options;
+	if (ctl->args.get)
+		return ctl->operand_count == 1 ? cmd_replace(ctl, NULL)
+					       : ctl_usage(ctl, "--get takes only one key");
 	if (!ctl_write_options(ctl, /* strong_only= */ false, &options))
 		return 2;
 	if (!ctl_open(ctl, NULL))

@@ -5,6 +5,8 @@
 #include "base/clock.h"
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
+#include "cli/ctl/receipt.h"
+#include "cli/ctl/trace.h"
 #include "cli/ctl/write.h"
 #include "cli/data/commands.h"
 #include "cli/text/json.h"
@@ -47,6 +49,53 @@ static int fail_not_found(struct ctl *ctl, const struct kv_item *item)
 	return write_finish(ctl, ctl->operands[0], NULL, &err, item);
 }
 
+static void show_previous(struct ctl *ctl, const struct kv_error *err, const struct kv_item *item)
+{
+	static const struct output_column columns[] = {
+		{"KEY", "key", 0}, {"STATUS", "status", 0}, {"PREVIOUS", "previous", 0}, {"VERSION", "version", 0}};
+	bool existed = kv_item_existed(item);
+	if (ctl->args.output != OUTPUT_RAW) {
+		json_t *row = write_row(ctl, slice_str(ctl->operands[0]), NULL, err, item);
+		json_set_bool(row, "existed", existed);
+		if (existed)
+			json_set_bytes(row, "previous", ctl_bytes(item->value));
+		output_one(ctl->args.output, columns, ARRAY_SIZE(columns), row);
+	} else if (existed) {
+		output_bytes(ctl_bytes(item->value));
+		if (output_is_terminal())
+			putchar('\n');
+	}
+	if (ctl->args.output == OUTPUT_RAW || ctl->args.output == OUTPUT_TABLE) {
+		receipt_say(ctl, item->receipt);
+		trace_say(ctl, kv_item_timeline(item));
+	}
+}
+
+int cmd_replace(struct ctl *ctl, const struct slice *value)
+{
+	struct kv_options options;
+	if (args_typed(&ctl->args, FLAG_CONSISTENCY) && ctl->args.level != KV_LEVEL_STRONG)
+		return ctl_usage(ctl,
+				 "a write with --get or --keep-ttl is always strong; omit -c, or use -c strong");
+	if (!ctl_write_options(ctl, /* strong_only= */ true, &options))
+		return 2;
+	if (!ctl_open(ctl, NULL))
+		return ctl_not_open();
+	struct kv_update update = KV_UPDATE_INIT(value ? KV_UPDATE_SET : KV_UPDATE_DELETE);
+	if (value)
+		update.value = ctl_slice(*value);
+	update.keep_ttl = ctl->args.keep_ttl;
+	update.return_old = ctl->args.get;
+	CLEANUP(kv_item_release) struct kv_item item = {0};
+	struct kv_error err;
+	if (kv_update(ctl->client, &options, first_key(ctl), &update, &item, &err) != KV_OK || !ctl->args.get)
+		return write_finish(ctl, ctl->operands[0], NULL, &err, &item);
+	if (!value && !kv_item_existed(&item))
+		return fail_not_found(ctl, &item);
+	show_previous(ctl, &err, &item);
+	return 0;
+}
+
 int cmd_incr(struct ctl *ctl)
 {
 	int64_t delta = 1;
@@ -61,6 +110,7 @@ int cmd_incr(struct ctl *ctl)
 	struct kv_error err;
 	struct kv_update update = KV_UPDATE_INIT(KV_UPDATE_ADD);
 	update.delta = delta;
+	update.keep_ttl = ctl->args.keep_ttl;
 	if (options.ttl_ms)
 		kv_update(ctl->client, &options, first_key(ctl), &update, &item, &err);
 	else

@@ -11,6 +11,8 @@ int cmd_get(struct ctl *ctl);
 int cmd_put(struct ctl *ctl);
 int cmd_del(struct ctl *ctl);
 int cmd_cas(struct ctl *ctl);
+/** put and del with --get or --keep-ttl. VALUE is NULL for del. */
+int cmd_replace(struct ctl *ctl, const struct slice *value);
 int cmd_incr(struct ctl *ctl);
 int cmd_append(struct ctl *ctl);
 int cmd_outcome(struct ctl *ctl);

@@ -263,6 +263,29 @@ def a_time_to_live_is_told_and_changed(c):
     equal(c.run('expire', 't/none', '1s')[0], 3)
 
 
+def the_previous_value_is_returned(c):
+    equal(c.json('put', 'g/1', '', '--get')['existed'], False)
+    row = c.json('put', 'g/1', 'one', '--get')
+    equal((row['existed'], row['previous']), (True, ''))
+    equal(c.must('put', 'g/1', 'two', '--get'), b'one')
+    equal(c.run('put', 'g/1', 'three', '--get', '--if-absent')[0], 4)
+    equal(c.must('del', 'g/1', '--get'), b'two')
+    equal(c.run('del', 'g/1', '--get')[0], 3)
+    equal(c.run('del', 'g/1', 'g/2', '--get')[0], 2)
+
+
+def a_write_sets_or_keeps_a_time_to_live(c):
+    def minutes():
+        return round(int(c.must('ttl', 'k/1')) / 600000) * 10
+
+    equal(c.must('incr', 'k/1', '--ttl', '1h', '--keep-ttl'), b'1\n')
+    equal(c.must('incr', 'k/1', '--ttl', '2h', '--keep-ttl'), b'2\n')
+    equal(minutes(), 60)
+    equal(c.must('incr', 'k/1', '--ttl', '2h'), b'3\n')
+    c.must('put', 'k/1', 'v', '--keep-ttl')
+    equal(minutes(), 120)
+
+
 def main():
     tests = [a_put_happens_only_if_its_condition_holds, each_key_of_a_del_has_the_condition, cas_tells_what_is_there_instead,
              numbers_are_added_to, values_grow_at_their_end, what_many_add_at_once_is_added_once,
@@ -270,6 +293,7 @@ def main():
              an_open_loop_keeps_its_rate_and_tells_each_interval, a_higher_fence_shuts_lower_ones_out, what_became_of_a_write_is_told,
              a_session_never_sees_less_than_it_wrote, a_bounded_read_says_how_old_it_may_be,
              receipts_say_how_each_level_was_kept, a_value_that_lost_is_listed_and_restored,
+             the_previous_value_is_returned, a_write_sets_or_keeps_a_time_to_live,
              a_time_to_live_is_told_and_changed, a_strong_write_in_doubt_tells_its_id]
     with Cluster(sys.argv[1], sys.argv[2]) as cluster:
         return run_tests(tests, cluster)
