@@ -37,6 +37,11 @@ static void put_text(struct buf *out, struct slice text)
 			buf_printf(out, "\\%c", c);
 		else if (c < 0x20 || c == 0x7F)
 			buf_printf(out, "\\u%04x", c);
+		else if (c == 0xC2 && text.data[at + 1] < 0xA0) /* C1 controls, which terminals obey */
+			buf_printf(out, "\\u%04x", text.data[at + 1]);
+		else if (c == 0xE2 && text.data[at + 1] == 0x80 && (text.data[at + 2] & 0xFE) == 0xA8)
+			buf_printf(out, "\\u%04x",
+				   0x2028 + (text.data[at + 2] & 1)); /* some readers end a line here */
 		else
 			buf_append(out, text.data + at, size);
 		at += MAX(size, (size_t)1);

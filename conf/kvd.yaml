@@ -71,6 +71,8 @@ node:
   # required encrypts every connection. Two modes help to enable TLS on a running cluster (docs/operating.md); both
   # accept plaintext and TLS. offered connects to other nodes in plaintext, preferred with TLS.
 #  mode: required
+  # Serve listen.http with TLS too.
+#  http: false
 
 # Resource limits.
 #limits:
@@ -133,6 +135,15 @@ node:
 #  level: info
   # logfmt or json.
 #  format: logfmt
+
+# The audit log: administrative acts, logins and denials (docs/security.md).
+#audit:
+  # Directory, absolute or relative to node.data_dir. off disables the log.
+#  dir: audit
+  # Size at which a file is rotated.
+#  file_size: 32MiB
+  # Number of rotated files to keep.
+#  keep: 4
 
 # Request tracing.
 #trace:

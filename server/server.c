@@ -14,7 +14,7 @@
 #include "base/klog.h"
 #include "base/rng.h"
 #include "common/backup_dir.h"
-#include "server/access/access.h"
+#include "server/access/audit.h"
 #include "server/api/native.h"
 #include "server/backup/backups.h"
 #include "server/disk/fatal.h"
@@ -190,9 +190,33 @@ static void reload_tls(struct server *s)
 			 L_U64("expires", tls_expires(s->tls)));
 }
 
+/** A directory inside the data directory is made with the first event. */
+static enum kv_status open_audit(struct server *s, struct error *err)
+{
+	const struct config *c = s->config;
+	CLEANUP(buf_release) struct buf path = BUF_INIT;
+	if (strcmp(c->audit_dir, "off") == 0)
+		return KV_OK;
+	if (c->audit_dir[0] != '/')
+		buf_printf(&path, "%s/", c->node_data_dir);
+	else if (files_make_directory(c->audit_dir, NULL) != KV_OK || access(c->audit_dir, W_OK | X_OK) != 0)
+		return error_set(err, KV_IO,
+				 "audit.dir: cannot write to %.120s; create that directory for kvd's user",
+				 c->audit_dir);
+	buf_append_str(&path, c->audit_dir);
+	s->audit = audit_new(&(struct audit_config){.directory = buf_cstr(&path),
+						    .node = c->node_name,
+						    .file_size = c->audit_file_size,
+						    .keep = (uint32_t)c->audit_keep,
+						    .stats = &s->stats});
+	return KV_OK;
+}
+
 static enum kv_status open_steps(struct server *s, bool moved, struct error *err)
 {
 	enum kv_status status = open_tls(s, err);
+	if (status == KV_OK)
+		status = open_audit(s, err);
 	if (status == KV_OK)
 		status = open_store(s, err);
 	if (status == KV_OK)
@@ -238,6 +262,7 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 							  .commit = s->commit,
 							  .room = commit_stats(s->commit)});
 	s->access = access_new(s->config->insecure);
+	s->access->audit = s->audit;
 	s->throttle = throttle_new();
 	s->backup_reader = reader_new(1);
 	s->reader = reader_new((unsigned)s->config->storage_reader_threads);
@@ -463,6 +488,7 @@ void server_close(struct server *s)
 	insight_stop(s->insight);
 	watchdog_free(s->watchdog);
 	access_free(s->access);
+	insight_free(s->insight);
 	throttle_free(s->throttle);
 	reader_free(s->reader);
 	reader_free(s->backup_reader);
@@ -474,6 +500,7 @@ void server_close(struct server *s)
 		shard_free(s->shards[i]);
 	free(s->shards);
 	resp_port_free(s->resp);
+	audit_free(s->audit);
 	tls_free(s->tls);
 	arena_release(&s->map_arena);
 	map_log_release(&s->map_log);

@@ -12,6 +12,7 @@
 
 struct access {
 	bool network_is_trusted; /* read-only: the setting `insecure` */
+	struct audit *audit;     /* borrowed; set before any caller exists. NULL: there is no audit log */
 	struct logins *logins;   /* any thread */
 };
 

@@ -4,6 +4,7 @@
 #include <netinet/in.h>
 
 #include "net/tls.h"
+#include "server/access/audit_event.h"
 
 static void take_origin(struct caller *caller, const struct address *peer)
 {
@@ -23,6 +24,7 @@ void caller_init(struct caller *caller, struct access *access, const struct tran
 		.access = access,
 		.is_private = access->network_is_trusted || t->tls || transport_is_loopback(t),
 		.address = "unknown",
+		.port = "native",
 	};
 	struct address peer = {.size = sizeof peer.storage};
 	if (getpeername(t->fd, (struct sockaddr *)&peer.storage, &peer.size) == 0 &&
@@ -51,6 +53,10 @@ static void look_up(struct caller *caller, const struct catalog *catalog)
 			      (caller->proof == CALLER_PASSWORD && user->since == caller->since));
 	caller->version = catalog->version;
 	caller->found = valid ? (uint32_t)(user - catalog->users) + 1 : 0;
+	if (valid && caller->proof == CALLER_CERTIFICATE && !caller->certificate_logged) {
+		caller->certificate_logged = true;
+		audit_login(caller, caller->name, CALLER_CERTIFICATE, KV_OK, "");
+	}
 }
 
 const struct catalog_user *caller_user(struct caller *caller, const struct catalog *catalog)

@@ -24,10 +24,13 @@ struct caller {
 	char name[NAME_SIZE_MAX + 1];    /* empty if anonymous; a certificate's name need not be a user */
 	bool is_private;                 /* TLS, loopback or a trusted network: passwords may be sent */
 	char address[ADDRESS_TEXT_SIZE]; /* host:port */
+	const char
+		*port; /* public, for the audit log: "native", unless another port changes it after caller_init */
 
 	/* private to server/access/ */
 	uint8_t origin[CALLER_ORIGIN_SIZE]; /* what failed logins count against: an IPv4 address or an IPv6 /64 */
 	uint64_t since;                     /* catalog_user.since at the login */
+	bool certificate_logged;            /* in the audit log */
 	bool login_failed;                  /* the last login did */
 	uint64_t version;                   /* of the catalog in which `found` was looked up */
 	uint32_t found;                     /* index into its users, plus 1; 0: none */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/access/check.h"
 
+#include "server/access/audit_event.h"
+
 /** What a request needs of its caller. */
 struct need {
 	enum opcode_permission permission;
@@ -124,10 +126,12 @@ static void explain_no_grant(const struct caller *caller, const struct catalog *
 			  caller->name, verbs[need->access], place);
 }
 
-/** Every denial ends here. */
+/** Every denial ends here. REQUEST may be NULL. */
 static enum kv_status deny(struct caller *caller, const struct catalog *catalog, const struct need *need,
-			   const char *what, struct error *err)
+			   const struct msg *request, const char *what, struct error *err)
 {
+	struct error own;
+	err = err ? err : &own;
 	if (!caller_user(caller, catalog))
 		explain_no_user(caller, err);
 	else if (need->access != 0)
@@ -137,6 +141,7 @@ static enum kv_status deny(struct caller *caller, const struct catalog *catalog,
 			  caller->name, need->permission == PERMIT_ADMIN ? ROLE_ADMIN : ROLE_MONITOR, what);
 	else
 		error_set(err, KV_DENIED, "clients may not send %s", what);
+	audit_denial(caller, catalog, request, what, err->message);
 	return KV_DENIED;
 }
 
@@ -156,7 +161,7 @@ enum kv_status access_check(struct caller *caller, const struct catalog *catalog
 	const struct catalog_user *user = caller_user(caller, catalog);
 	if (user && is_met(catalog, user, &need))
 		return KV_OK;
-	return deny(caller, catalog, &need, opcode_name(request->opcode), err);
+	return deny(caller, catalog, &need, request, opcode_name(request->opcode), err);
 }
 
 enum kv_status access_require(struct caller *caller, const struct catalog *catalog,
@@ -169,5 +174,5 @@ enum kv_status access_require(struct caller *caller, const struct catalog *catal
 	const struct catalog_user *user = caller_user(caller, catalog);
 	if (!catalog->auth_enabled || (user && is_met(catalog, user, &need)))
 		return KV_OK;
-	return deny(caller, catalog, &need, what, err);
+	return deny(caller, catalog, &need, NULL, what, err);
 }

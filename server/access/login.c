@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/hmap.h"
 #include "base/ilist.h"
+#include "server/access/audit_event.h"
 
 enum {
 	DIGEST_SIZE = 32,
@@ -34,6 +35,7 @@ struct attempt {
 	struct ilink link; /* in job.attempts */
 	struct login_reply_to to;
 	struct caller caller;
+	bool is_login;
 	struct login_result result;
 };
 
@@ -93,13 +95,15 @@ static struct attempt *attempt_new(const struct caller *caller, const struct log
 	return a;
 }
 
-/** Every attempt ends here. One of login_hash has no result.name. */
+/** Every attempt ends here. */
 static void conclude(struct attempt *a, enum kv_status status, const char *message)
 {
 	a->result.status = status;
 	a->result.message = message;
 	if (status_class(status) == STATUS_RETRY && a->result.retry_after_ms == 0)
 		a->result.retry_after_ms = RETRY_MS;
+	if (a->is_login)
+		audit_login(&a->caller, a->result.name, CALLER_PASSWORD, status, message);
 	loop_post(a->to.loop, &a->item);
 }
 
@@ -372,6 +376,7 @@ void login_start(const struct caller *caller, const struct catalog *catalog, str
 {
 	struct logins *l = caller->access->logins;
 	struct attempt *a = attempt_new(caller, to);
+	a->is_login = true;
 	if (name.size > 0)
 		memcpy(a->result.name, name.data, MIN(name.size, (size_t)NAME_SIZE_MAX));
 	if (!caller->is_private) {

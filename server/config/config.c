@@ -84,6 +84,9 @@ static const struct config_key keys[] = {
 	    "`required` encrypts all connections. Two modes help to enable TLS on a running cluster; "
 	    "both accept plaintext and TLS. `offered` connects to other nodes in plaintext, "
 	    "`preferred` with TLS"),
+	KEY("tls", "http", CONFIG_BOOL, "false", 0, 0, tls_http,
+	    "Serve `listen.http` with TLS too, using the node's certificate "
+	    "([security.md](security.md#the-http-port))"),
 	LIVE("limits", "connections", CONFIG_COUNT, "12000", 16, 1000000, limits_connections,
 	     "Maximum number of client connections, 16 to 1000000. Further connections get "
 	     "OVERLOADED, or are closed if TLS is on. Reduced, with a warning, to fit the open file "
@@ -141,6 +144,13 @@ static const struct config_key keys[] = {
 	     "Minimum log level: debug, info, warn or error"),
 	LIVE("log", "format", CONFIG_FORMAT, "logfmt", 0, 0, log_format,
 	     "logfmt or json. Logs always go to stderr"),
+	KEY("audit", "dir", CONFIG_TEXT, "audit", 1, 3072, audit_dir,
+	    "Directory of the [audit log](security.md#the-audit-log), absolute or relative to `node.data_dir`. "
+	    "`off` disables the log"),
+	KEY("audit", "file_size", CONFIG_SIZE, "32MiB", 64 << 10, MIB << 20, audit_file_size,
+	    "Size at which a file of the audit log is rotated, at least 64KiB"),
+	KEY("audit", "keep", CONFIG_COUNT, "4", 1, 1000, audit_keep,
+	    "Number of rotated files to keep of each of the two audit files, 1 to 1000"),
 	LIVE("trace", "slow", CONFIG_DURATION, "100ms", 0, 60 * USEC_PER_SEC, trace_slow_us,
 	     "Operations that take at least this long are logged with their timeline, up to 60s. 0 "
 	     "logs every operation"),

@@ -50,6 +50,7 @@ struct config {
 	/* tls */
 	char *tls_ca_file, *tls_cert_file, *tls_key_file; /* empty: connections are not encrypted */
 	bool tls_client_auth;
+	bool tls_http;
 	enum tls_mode tls_mode;
 	/* limits */
 	uint64_t limits_connections;
@@ -73,6 +74,9 @@ struct config {
 	/* log */
 	enum log_level log_level;
 	enum log_format log_format;
+	/* audit */
+	char *audit_dir; /* absolute, or relative to node_data_dir; "off": there is no audit log */
+	uint64_t audit_file_size, audit_keep;
 	/* trace */
 	usec_t trace_slow_us;  /* operations that take so long are kept and logged */
 	char *trace_collector; /* host:port for OTLP over HTTP, or empty */

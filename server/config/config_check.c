@@ -40,7 +40,8 @@ static bool check_address(bool safe, const char *path, const char *text, const c
 			"%s:%u: %s: %s is not loopback and connections are not encrypted; use a 127.0.0.1 address%s, "
 			"or set insecure: true if the network is trusted\n",
 			file, line, path, text,
-			strcmp(path, "listen.http") == 0 ? "" : ", give the node a certificate (tls.cert_file)");
+			strcmp(path, "listen.http") == 0 ? ", give the node a certificate and set tls.http"
+							 : ", give the node a certificate (tls.cert_file)");
 		return false;
 	}
 	return true;
@@ -92,6 +93,11 @@ static bool check_tls(const struct config *c, const struct config_text *texts, c
 		buf_printf(why, "%s:%u: tls.mode: TLS needs ca_file, cert_file and key_file\n", file, mode_line);
 		return false;
 	}
+	if (c->tls_http && !ca && !cert && !key) {
+		buf_printf(why, "%s:%u: tls.http: TLS needs ca_file, cert_file and key_file\n", file,
+			   config_line_of(texts, offsetof(struct config, tls_http)));
+		return false;
+	}
 	if (ca == cert && cert == key)
 		return true;
 	unsigned line = config_line_of(texts, offsetof(struct config, tls_ca_file));
@@ -111,10 +117,11 @@ bool config_check(const struct config *c, const struct config_text *texts, const
 				  config_line_of(texts, offsetof(struct config, listen_client)), file, why);
 	good &= check_address(safe, "listen.peer", c->listen_peer, c->advertise_peer,
 			      config_line_of(texts, offsetof(struct config, listen_peer)), file, why);
-	/* Never encrypted. Nobody is told to dial it: it may stand for every interface. */
+	/* Nobody is told to dial it: it may stand for every interface. */
 	if (!config_http_is_off(c))
-		good &= check_address(c->insecure, "listen.http", c->listen_http, c->listen_http,
-				      config_line_of(texts, offsetof(struct config, listen_http)), file, why);
+		good &= check_address(c->insecure || (safe && c->tls_http), "listen.http", c->listen_http,
+				      c->listen_http, config_line_of(texts, offsetof(struct config, listen_http)),
+				      file, why);
 	if (!config_redis_is_off(c))
 		good &= check_address(safe, "listen.redis", c->listen_redis, c->listen_redis,
 				      config_line_of(texts, offsetof(struct config, listen_redis)), file, why);

@@ -24,6 +24,7 @@
 #include "server/sys/stats.h"
 
 struct access;
+struct audit;
 struct backups;
 struct exporter;
 struct insight;
@@ -44,6 +45,7 @@ struct server {
 	_Atomic uint32_t backup_calls; /* it has to answer */
 	struct tls *tls;               /* of both doors and of links; NULL: nothing is encrypted */
 	struct access *access;
+	struct audit *audit; /* NULL: there is no audit log */
 	struct throttle *throttle;
 	struct exporter *exporter; /* of traces; NULL: nobody takes them */
 	bool in_cluster; /* when it started; then map is what was stored, which the cores read as they start */

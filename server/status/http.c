@@ -1,23 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/status/http.h"
 
-#include <errno.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include "base/clock.h"
 
 #define HOUSE_US (1 * USEC_PER_SEC)
 
 struct http_conn {
-	struct http *http;
+	struct http_client client;
 	struct ilink link;
-	int fd;
 	struct event read_event, write_event;
 	struct buf in, out;
 	size_t sent;     /* bytes of out */
 	bool keep;       /* after the answer */
 	bool ended;      /* the other side sends no more */
+	bool postponed;  /* the first request of `in` got HTTP_LATER */
 	usec_t until_us; /* closed then */
 };
 
@@ -26,8 +22,9 @@ static void close_conn(struct http_conn *c)
 	event_del(&c->read_event);
 	event_del(&c->write_event);
 	ilist_remove(&c->link);
-	c->http->count--;
-	close(c->fd);
+	c->client.http->count--;
+	c->client.http->config.forget(c->client.session);
+	transport_close(&c->client.transport);
 	buf_release(&c->in);
 	buf_release(&c->out);
 	free(c);
@@ -51,12 +48,12 @@ static void put_answer(struct http_conn *c, const struct http_answer *answer, bo
 }
 
 /** Something that is wrong with the request itself: said, and the connection ends. */
-static void refuse(struct http_conn *c, int code)
+static void refuse(struct http_conn *c, int code, const char *why)
 {
 	struct http_answer answer = {.code = code,
 				     .type = "text/plain; charset=utf-8",
 				     .extra = code == 405 ? "Allow: GET, HEAD\r\n" : NULL};
-	buf_printf(&answer.body, "%s\n", http_reason(code));
+	buf_printf(&answer.body, "%s\n", why ? why : http_reason(code));
 	c->keep = false;
 	put_answer(c, &answer, /* body: */ true);
 	buf_release(&answer.body);
@@ -65,10 +62,15 @@ static void refuse(struct http_conn *c, int code)
 
 static void serve(struct http_conn *c, const struct http_request *request)
 {
-	struct http *http = c->http;
+	struct http *http = c->client.http;
 	buf_clear(&http->body);
 	struct http_answer answer = {.code = 404, .type = "text/plain; charset=utf-8", .body = http->body};
-	http->answer(http->owner, request->path, &answer);
+	http->config.answer(http->config.owner, &c->client, request, &answer);
+	c->postponed = answer.code == HTTP_LATER;
+	if (c->postponed) {
+		loop_timer_set(&http->again, clock_mono_us() + HTTP_AGAIN_US);
+		return;
+	}
 	c->keep = request->keep && !c->ended;
 	if (answer.body.size == 0)
 		buf_printf(&answer.body, "%s\n", http_reason(answer.code));
@@ -81,18 +83,18 @@ static void serve(struct http_conn *c, const struct http_request *request)
 static bool flush(struct http_conn *c)
 {
 	while (c->sent < c->out.size) {
-		ssize_t size = send(c->fd, c->out.data + c->sent, c->out.size - c->sent, MSG_NOSIGNAL);
-		if (size < 0 && errno == EINTR)
-			continue;
-		if (size < 0 && errno == EAGAIN) {
+		const struct iovec rest = {.iov_base = c->out.data + c->sent, .iov_len = c->out.size - c->sent};
+		size_t size;
+		enum transport_result result = transport_write(&c->client.transport, &rest, 1, &size);
+		if (result == TRANSPORT_AGAIN) {
 			event_add(&c->write_event, NULL);
 			return false;
 		}
-		if (size < 0) {
+		if (result != TRANSPORT_OK) {
 			close_conn(c);
 			return false;
 		}
-		c->sent += (size_t)size;
+		c->sent += size;
 	}
 	event_del(&c->write_event);
 	c->sent = 0;
@@ -103,7 +105,7 @@ static bool flush(struct http_conn *c)
 /** After the last answer. Unread input would turn the close into a reset, and the other side might lose the answer. */
 static void linger(struct http_conn *c)
 {
-	shutdown(c->fd, SHUT_WR);
+	transport_end(&c->client.transport);
 	buf_clear(&c->in); /* nothing more is answered */
 	c->until_us = clock_mono_us() + HOUSE_US;
 	event_add(&c->read_event, NULL);
@@ -119,12 +121,14 @@ static void go_on(struct http_conn *c)
 		if (parsed == HTTP_INCOMPLETE)
 			break;
 		event_del(&c->read_event);
-		c->until_us = clock_mono_us() + HTTP_ANSWER_US;
+		if (!c->postponed)
+			c->client.asked_us = clock_mono_us();
+		c->until_us = c->client.asked_us + HTTP_ANSWER_US;
 		if (parsed == HTTP_REFUSED)
-			refuse(c, code);
+			refuse(c, code, NULL);
 		else
 			serve(c, &request);
-		if (!flush(c))
+		if (c->postponed || !flush(c))
 			return;
 		if (!c->keep) {
 			linger(c);
@@ -138,14 +142,32 @@ static void go_on(struct http_conn *c)
 		event_add(&c->read_event, NULL);
 }
 
+/** Answers without encryption, and ends the connection. */
+static void turn_away(struct http_conn *c, int code, const char *why)
+{
+	if (c->client.transport.tls)
+		tls_give_up(&c->client.transport);
+	event_del(&c->read_event);
+	refuse(c, code, why);
+	if (flush(c))
+		linger(c);
+}
+
 static void on_readable(evutil_socket_t fd, short what, void *data)
 {
 	struct http_conn *c = data;
-	uint8_t bytes[4096];
-	ssize_t size = recv(fd, bytes, sizeof bytes, 0);
-	if (size < 0 && (errno == EAGAIN || errno == EINTR))
+	struct transport *t = &c->client.transport;
+	uint8_t bytes[TRANSPORT_ROOM_MIN];
+	size_t size = 0;
+	enum transport_result result =
+		transport_read(t, &(struct iovec){.iov_base = bytes, .iov_len = sizeof bytes}, 1, &size);
+	if (result == TRANSPORT_AGAIN)
 		return;
-	if (size < 0 || (size == 0 && c->in.size == 0)) {
+	if (result == TRANSPORT_FAILED && t->tls && !tls_is_established(t)) {
+		turn_away(c, 400, "this address requires TLS 1.3; use https://");
+		return;
+	}
+	if (result == TRANSPORT_FAILED || (size == 0 && c->in.size == 0)) {
 		close_conn(c);
 		return;
 	}
@@ -154,7 +176,7 @@ static void on_readable(evutil_socket_t fd, short what, void *data)
 	if (c->in.size == 0)
 		c->until_us = clock_mono_us() + HTTP_HEAD_US;
 	c->ended = size == 0;
-	buf_append(&c->in, bytes, (size_t)size);
+	buf_append(&c->in, bytes, size);
 	go_on(c);
 }
 
@@ -175,23 +197,54 @@ static void on_accepted(void *owner, int fd)
 {
 	struct http *http = owner;
 	struct http_conn *c = xcalloc(1, sizeof *c);
-	c->http = http;
-	c->fd = fd;
+	c->client = (struct http_client){.http = http, .handle = ++http->last_handle};
+	if (http->config.tls) {
+		tls_accept(http->config.tls, &c->client.transport, fd, /* certified= */ false);
+		tls_ask_certificate(&c->client.transport);
+		if (http->config.plain_too)
+			tls_allow_plain(&c->client.transport);
+	} else {
+		transport_init_tcp(&c->client.transport, fd);
+	}
 	c->keep = true;
 	c->until_us = clock_mono_us() + HTTP_HEAD_US;
 	ilist_push_back(&http->conns, &c->link);
 	http->count++;
-	event_assign(&c->read_event, http->loop->base, fd, EV_READ | EV_PERSIST, on_readable, c);
-	event_assign(&c->write_event, http->loop->base, fd, EV_WRITE | EV_PERSIST, on_writable, c);
+	event_assign(&c->read_event, http->config.loop->base, fd, EV_READ | EV_PERSIST, on_readable, c);
+	event_assign(&c->write_event, http->config.loop->base, fd, EV_WRITE | EV_PERSIST, on_writable, c);
 	event_add(&c->read_event, NULL);
 	if (http->count <= HTTP_CONNECTIONS_MAX)
 		return;
-	event_del(&c->read_event);
-	refuse(c, 503);
-	if (http->count > 2 * HTTP_CONNECTIONS_MAX)
-		close_conn(c);
-	else if (flush(c))
-		linger(c);
+	if (http->count > 2 * HTTP_CONNECTIONS_MAX || http->config.tls)
+		close_conn(c); /* with TLS a reason would cost a handshake */
+	else
+		turn_away(c, 503, NULL);
+}
+
+struct http_client *http_find(struct http *http, uint64_t handle)
+{
+	for (struct ilink *at = ilist_first(&http->conns); at; at = ilist_next(&http->conns, at)) {
+		struct http_conn *c = container_of(at, struct http_conn, link);
+		if (c->client.handle == handle)
+			return &c->client;
+	}
+	return NULL;
+}
+
+void http_resume(struct http_client *client)
+{
+	struct http_conn *c = container_of(client, struct http_conn, client);
+	if (c->postponed)
+		go_on(c);
+}
+
+static void on_again(void *data)
+{
+	struct http *http = data;
+	for (struct ilink *at = ilist_first(&http->conns), *next; at; at = next) {
+		next = ilist_next(&http->conns, at);
+		http_resume(&container_of(at, struct http_conn, link)->client);
+	}
 }
 
 static void on_house(void *data)
@@ -208,20 +261,23 @@ static void on_house(void *data)
 	loop_timer_set(&http->house, now_us + HOUSE_US);
 }
 
-void http_start(struct http *http, struct loop *loop, int fd, http_answer_fn *answer, void *owner)
+void http_start(struct http *http, int fd, const struct http_config *config)
 {
-	*http = (struct http){.loop = loop, .answer = answer, .owner = owner};
+	struct loop *loop = config->loop;
+	*http = (struct http){.config = *config};
 	ilist_init(&http->conns);
 	listener_start(&http->listener, loop, fd, on_accepted, http);
+	loop_timer_init(&http->again, loop, on_again, http);
 	loop_timer_init(&http->house, loop, on_house, http);
 	loop_timer_set(&http->house, clock_mono_us() + HOUSE_US);
 }
 
 void http_stop(struct http *http)
 {
-	if (!http->loop)
+	if (!http->config.loop)
 		return;
 	listener_stop(&http->listener);
+	loop_timer_release(&http->again);
 	loop_timer_release(&http->house);
 	struct ilink *at;
 	while ((at = ilist_first(&http->conns)))

@@ -96,6 +96,9 @@ static int parse_header(struct slice line, struct http_request *ret)
 		return 413;
 	if (is_word(name, "connection") && has_word(value, "close"))
 		ret->keep = false;
+	struct slice scheme;
+	if (is_word(name, "authorization") && cut(&value, " ", &scheme) && is_word(scheme, "basic"))
+		ret->credentials = trim(value);
 	return 0;
 }
 
@@ -123,6 +126,10 @@ const char *http_reason(int code)
 		return "OK";
 	case 400:
 		return "Bad Request";
+	case 401:
+		return "Unauthorized";
+	case 403:
+		return "Forbidden";
 	case 404:
 		return "Not Found";
 	case 405:
@@ -133,6 +140,8 @@ const char *http_reason(int code)
 		return "Content Too Large";
 	case 414:
 		return "URI Too Long";
+	case 429:
+		return "Too Many Requests";
 	case 431:
 		return "Request Header Fields Too Large";
 	case 503:

@@ -13,10 +13,11 @@
 #define HTTP_HEAD_MAX 8192u /* bytes of request line and headers */
 
 struct http_request {
-	struct slice path; /* begins with '/'; without the query; not decoded */
-	bool head;         /* HEAD */
-	bool keep;         /* the connection stays open */
-	size_t size;       /* bytes of the head, the empty line included */
+	struct slice path;        /* begins with '/'; without the query; not decoded */
+	struct slice credentials; /* of Authorization: Basic, still in base64; empty: none */
+	bool head;                /* HEAD */
+	bool keep;                /* the connection stays open */
+	size_t size;              /* bytes of the head, the empty line included */
 };
 
 enum http_parse {

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "server/status/http.h"
+#include "server/status/http_gate.h"
 #include "server/status/metrics.h"
 #include "server/status/page_data.h"
 #include "server/status/status_json.h"
@@ -88,21 +88,23 @@ static void get_page(struct insight *i, struct http_answer *answer)
 	buf_append(&answer->body, page_bytes, sizeof page_bytes);
 }
 
-static void on_request(void *owner, struct slice path, struct http_answer *answer)
+static void on_request(void *owner, struct http_client *client, const struct http_request *request,
+		       struct http_answer *answer)
 {
 	static const struct {
 		const char *path;
 		void (*get)(struct insight *i, struct http_answer *answer);
-	} pages[] = {{"/", get_page},
-		     {"/metrics", get_metrics},
-		     {"/status.json", get_status},
-		     {"/healthz", get_health},
-		     {"/readyz", get_readiness}};
-	for (size_t i = 0; i < ARRAY_SIZE(pages); i++) {
-		if (slice_equal(path, slice_str(pages[i].path))) {
-			pages[i].get(owner, answer);
-			return;
-		}
+		bool open; /* needs no login */
+	} pages[] = {{"/", get_page, false},
+		     {"/metrics", get_metrics, false},
+		     {"/status.json", get_status, false},
+		     {"/healthz", get_health, true},
+		     {"/readyz", get_readiness, true}};
+	struct insight *i = owner;
+	for (size_t k = 0; k < ARRAY_SIZE(pages); k++) {
+		if (slice_equal(request->path, slice_str(pages[k].path)) &&
+		    (pages[k].open || http_gate_admit(i->server, client, request, answer)))
+			pages[k].get(i, answer);
 	}
 }
 
@@ -116,8 +118,10 @@ static void *insight_main(void *data)
 	return NULL;
 }
 
-static void insight_free(struct insight *i)
+void insight_free(struct insight *i)
 {
+	if (!i)
+		return;
 	http_stop(&i->http);
 	loop_timer_release(&i->step);
 	loop_release(&i->loop);
@@ -138,7 +142,13 @@ enum kv_status insight_start(struct server *server, int fd, struct insight **ret
 	}
 	trend_init(&i->trend);
 	loop_timer_init(&i->step, &i->loop, on_step, i);
-	http_start(&i->http, &i->loop, fd, on_request, i);
+	http_start(&i->http, fd,
+		   &(struct http_config){.loop = &i->loop,
+					 .tls = server->config->tls_http ? server->tls : NULL,
+					 .plain_too = server->config->tls_mode != TLS_REQUIRED,
+					 .answer = on_request,
+					 .forget = http_gate_forget,
+					 .owner = i});
 	int failed = pthread_create(&i->thread, NULL, insight_main, i);
 	KV_ASSERT(failed == 0);
 	pthread_setname_np(i->thread, "kvd-http");
@@ -166,5 +176,4 @@ void insight_stop(struct insight *i)
 	struct insight_stop stop = {.item.run = run_stop, .loop = &i->loop};
 	loop_post(&i->loop, &stop.item);
 	pthread_join(i->thread, NULL);
-	insight_free(i);
 }

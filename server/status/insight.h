@@ -17,7 +17,10 @@ struct insight;
 /** Starts the thread; it serves FD, bound and listening. KV_OVERLOADED with the reason in ERR; FD is closed then. */
 MUST_USE enum kv_status insight_start(struct server *server, int fd, struct insight **ret, struct error *err);
 
-/** Ends it. Before the shards are freed. NULL is allowed. */
+/** Ends the thread. Before the shards and server->access are freed. NULL is allowed. */
 void insight_stop(struct insight *i);
+
+/** After insight_stop, and after access_free, until which logins may be posted to its loop. NULL is allowed. */
+void insight_free(struct insight *i);
 
 #endif

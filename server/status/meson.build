@@ -2,6 +2,7 @@
 server_sources += files(
   'exporter.c',
   'http.c',
+  'http_gate.c',
   'insight.c',
   'metrics.c',
   'metrics_parts.c',

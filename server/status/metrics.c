@@ -96,6 +96,11 @@ static const struct metric metrics[] = {
 	PARTS("kvd_throttled_total", METRIC_COUNTER, "limit",
 	      "Requests refused or delayed by the rate limit of a user or of a bucket",
 	      PART("limit=\"user\"", NUMBER(throttled_user)), PART("limit=\"bucket\"", NUMBER(throttled_bucket))),
+	PARTS("kvd_audit_events_total", METRIC_COUNTER, "result",
+	      "Events for the audit log: written, failed (the file could not be written), or suppressed (only "
+	      "counted, in a flood)",
+	      PART("result=\"written\"", NUMBER(audit_written)), PART("result=\"failed\"", NUMBER(audit_failed)),
+	      PART("result=\"suppressed\"", NUMBER(audit_suppressed))),
 	GAUGE("kvd_inflight_bytes", NUMBER(buffer_bytes), METRIC_ONE, "Memory used by connection buffers"),
 	GAUGE("kvd_inflight_bytes_max", NUMBER(buffer_bytes_max), METRIC_ONE,
 	      "Memory limit for connection buffers (limits.memory)"),

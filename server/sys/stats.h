@@ -25,6 +25,9 @@
 	X(requests_read) /* of clients, for keys: as they come in, retries included */                             \
 	X(requests_write)                                                                                          \
 	X(requests_crossed) /* handed to another shard's core */                                                   \
+	X(audit_written)    /* lines */                                                                            \
+	X(audit_failed)                                                                                            \
+	X(audit_suppressed) /* events that were only counted */                                                    \
 	X(throttled_user)   /* requests refused because of a rate limit */                                         \
 	X(throttled_bucket)                                                                                        \
 	X(peer_connects) /* outgoing links that came up */                                                         \

@@ -16,6 +16,8 @@ cli_tests = {
   'kvctl_load': [files('load.py'), kvctl, kvd],
   'access': [files('access.py'), kvctl, kvd, kvctl_remote],
   'access_redis': [files('access_redis.py'), kvctl, kvd],
+  'access_http': [files('access_http.py'), kvctl, kvd],
+  'rates': [files('rates.py'), kvctl, kvd],
   'encryption': [files('encryption.py'), kvctl, kvd],
   'disks': [files('disks.py'), kvctl, kvd],
   'kvctl_tls': [files('tls.py'), kvctl, kvd],

@@ -117,7 +117,7 @@ function nameOf(node, self, told) {
 		return element('span', {}, node.name, element('span', {className: 'dim'}, ' (this node)'));
 	if (!told || !node.http_address)
 		return element('span', {}, node.name);
-	return element('a', {href: `http://${node.http_address}/`, 'data-node': String(node.index)}, node.name);
+	return element('a', {href: `${location.protocol}//${node.http_address}/`, 'data-node': String(node.index)}, node.name);
 }
 
 /** Rows are made anew each time: who stands on a link stays there. */
@@ -281,7 +281,7 @@ async function ask() {
 	clearTimeout(timer);
 	let good = false;
 	try {
-		const answer = await fetch('status.json', {cache: 'no-store', signal: AbortSignal.timeout(POLL_SLOW_MS)});
+		const answer = await fetch(new URL('status.json', location.origin + location.pathname), {cache: 'no-store', signal: AbortSignal.timeout(POLL_SLOW_MS)});
 		const s = await answer.json();
 		good = true;
 		answeredAt = new Date();

@@ -156,7 +156,7 @@ static void unknown_keys_are_refused_with_line_and_suggestion(void **state)
 	assert_refused(
 		"zzzzzz: 1\n",
 		"valid keys: node listen redis advertise join shards insecure tls limits storage deletes clock "
-		"log trace test");
+		"log audit trace test");
 }
 
 static void bad_values_are_refused_with_line_and_what_is_allowed(void **state)
