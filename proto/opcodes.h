@@ -71,6 +71,7 @@
 	X(GC,             0x0408, GC,           GC,          MEMBER,   PEER,    PARTITION, HAS_BULK) \
 	X(PROBE,          0x0409, PROBE,        PROBE,       MEMBER,   PEER,    SHARD,     0) \
 	X(RATE_REPORT,    0x0420, RATE_REPORT,  RATE_REPORT, MEMBER,   PEER,    FIRST,     0) \
+	X(CENSUS,         0x0410, USAGE,        USAGE,       MEMBER,   PEER,    SHARD,     0) \
 	/* 0x05xx: administration. A node sends CLUSTER_CHANGE only to announce its own new address. */ \
 	X(STATUS,         0x0501, NONE,         STATUS,      CLIENT,   MONITOR, SERVER,    0) \
 	X(CLUSTER_INIT,   0x0502, CLUSTER_INIT, RESULT,      CLIENT,   ADMIN,   FIRST,     0) \
@@ -85,6 +86,7 @@
 	X(BACKUP,         0x050B, BACKUP,       BACKUPS,     CLIENT,   ADMIN,   SERVER,    0) \
 	X(CATALOG_CHANGE, 0x0510, CATALOG_CHANGE, RESULT,    CLIENT,   ADMIN,   FIRST,     0) \
 	X(CATALOG_LIST,   0x0511, CATALOG_LIST, CATALOG_LIST, CLIENT,  USER,    FIRST,     0) \
+	X(BUCKET_USAGE,   0x0520, NONE,         USAGE,       CLIENT,   MONITOR, FIRST,     0) \
 	X(TRACES,         0x0540, TRACE_QUERY,  TRACES,      CLIENT,   MONITOR, SERVER,    0)
 
 /** X(name, number): assigned, but without a body. The codec refuses them as KV_UNSUPPORTED. */
@@ -139,6 +141,7 @@
 	X(CATALOG_LIST, catalog_list, msg_catalog_list,  catalog_list,    PROTOBUF, MESSAGE) \
 	X(CATALOG_SYNC, catalog_sync, msg_catalog_sync,  catalog_sync,    PROTOBUF, NONE) \
 	X(RATE_REPORT,  rate_report,  msg_rate_report,   rate_report,     PROTOBUF, NONE) \
+	X(USAGE,        usage,        msg_usage,         bucket_usage,    WIRE,     MESSAGE) \
 	X(TRACE_QUERY,  trace_query,  msg_trace_query,   trace_query,     WIRE,     NONE) \
 	X(TRACES,       traces,       msg_traces,        traces,          WIRE,     STATUS)
 

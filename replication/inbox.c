@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/inbox.h"
 
+#include "replication/bucket/census.h"
+#include "replication/bucket/quota.h"
+#include "replication/bucket/sweep.h"
 #include "replication/catalog/catalog_calls.h"
 #include "replication/catalog/catalog_copy.h"
 #include "replication/cluster/form.h"
@@ -50,7 +53,7 @@ static void on_replica_answer(struct node_core *core, node_id from, const struct
 	if (m->opcode == OP_PUSH &&
 	    (hint_push_answered(core, m) || moves_push_done(core, m) || leaving_push_done(core, m)))
 		return;
-	if (from == core->self && gc_member_answered(core, m))
+	if (from == core->self && (gc_member_answered(core, m) || sweep_answered(core, m)))
 		return;
 	struct msg refused = *m;
 	if (!answer_is_sane(core, m)) {
@@ -146,6 +149,14 @@ static void on_catalog_sync(struct node_core *core, node_id from, const struct m
 	catalog_calls_advance(core);
 }
 
+static void on_census(struct node_core *core, node_id from, const struct msg *m)
+{
+	if (from == core->self)
+		quotas_hear(core, m);
+	if (!(m->reply && m->usage.total))
+		census_message(core, from, m);
+}
+
 static void on_gc(struct node_core *core, node_id from, const struct msg *m)
 {
 	if (m->reply && exchange_key_answered(core, from, m))
@@ -227,6 +238,8 @@ static handler_fn *handler_of(uint16_t opcode)
 		return on_tree;
 	case OP_GC:
 		return on_gc;
+	case OP_CENSUS:
+		return on_census;
 	case OP_PROBE:
 		return on_probe;
 	case OP_CLUSTER_CHANGE:

@@ -20,6 +20,7 @@ subdir('gc')
 subdir('move')
 subdir('cluster')
 subdir('catalog')
+subdir('bucket')
 
 replication_lib = static_library('replication', replication_sources,
   include_directories: root_inc, dependencies: [base_dep], pic: true)

@@ -2,6 +2,9 @@
 #include "replication/node_core.h"
 
 #include "base/bytes.h"
+#include "replication/bucket/census.h"
+#include "replication/bucket/quota.h"
+#include "replication/bucket/sweep.h"
 #include "replication/catalog/catalog_calls.h"
 #include "replication/catalog/catalog_copy.h"
 #include "replication/catalog/catalog_view.h"
@@ -73,7 +76,8 @@ static void on_stored(struct node_core *core, uint16_t partition, const struct r
 	leaving_note_stored(core, partition, rec->ver);
 }
 
-static const struct core_hooks hooks = {.stored = on_stored, .missed = repair_missed, .equal = leaving_note_equal};
+static const struct core_hooks hooks = {
+	.stored = on_stored, .grown = quotas_grown, .missed = repair_missed, .equal = leaving_note_equal};
 
 /* ---- life ---- */
 
@@ -189,6 +193,9 @@ void node_core_free(struct node_core *core)
 	move_source_release(core);
 	move_status_release(core);
 	membership_release(core);
+	census_release(core);
+	quotas_release(core);
+	sweep_release(core);
 	catalog_calls_release(core);
 	catalog_copy_release(core);
 	catalog_view_release(core);
@@ -292,7 +299,15 @@ static void take_settings(struct node_core *core, const struct map_settings *set
 		core->config.value_size_max = settings->value_size_max;
 }
 
-static void take_catalog(struct node_core *core) { (void)catalog_view_update(core); }
+static void take_catalog(struct node_core *core)
+{
+	if (!catalog_view_update(core))
+		return;
+	quotas_set_catalog(core);
+	sweep_set_catalog(core);
+	if (core->catalog->dropped_count > 0)
+		ledger_end_dropped(core);
+}
 
 const struct catalog *node_core_catalog(const struct node_core *core) { return core->catalog; }
 
@@ -443,6 +458,8 @@ static void on_scan_done(struct node_core *core, const struct node_event *ev)
 		tree_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_GC_SCAN)
 		gc_scan_done(core, ev->scan.token, ev->scan.rows, ev->scan.count, ev->scan.done);
+	else if (wait.kind == WAIT_SWEEP)
+		sweep_scan_done(core, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_RESCUES)
 		rescues_scanned(core, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_PARTITIONS)
@@ -543,6 +560,9 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	moves_tick(core);
 	move_source_tick(core); /* behind what is handed over, which has the same budget */
 	gc_tick(core);
+	sweep_tick(core);
+	quotas_tick(core);
+	census_tick(core);
 	slots_sweep(core->slots, core->now.mono_us, BUGGIFY(core, slots_few) ? 0 : core->config.slots_max);
 	turns_sweep(core);
 }

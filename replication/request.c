@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/request.h"
 
+#include "replication/bucket/census.h"
+#include "replication/bucket/policy.h"
+#include "replication/bucket/quota.h"
 #include "replication/catalog/catalog_calls.h"
 #include "replication/cluster/form.h"
 #include "replication/cluster/membership.h"
@@ -26,6 +29,8 @@ static void answer_error(struct node_core *core, const struct node_event *ev, no
 	m->result.status = status;
 	m->result.message = slice_str(text);
 	m->result.retry_after_ms = status_class(status) == STATUS_RETRY ? OVERLOAD_RETRY_MS : 0;
+	if (status == KV_STALE)
+		m->result.defaults = policy_defaults(core, req->request.bucket);
 	op_trace_refused(core, req, arrived_us, m);
 	if (ev)
 		core_reply(core, ev->request.client, m);
@@ -173,6 +178,26 @@ static void start_strong(struct node_core *core, struct op *op)
 	op_free(core, op);
 }
 
+/** Also starts OUTCOME. */
+static void start_write(struct node_core *core, struct op *op)
+{
+	const char *no_room = COVER_IF(op_lacks_room(core, op), write_lacks_room) ? op_no_room_text : NULL;
+	make_request_id(core, op);
+	if (core->catalog->bucket_count > 0 && opcode_has(op->opcode, IS_WRITE)) {
+		policy_give_ttl(core, op);
+		if (quota_refuses(core, op))
+			no_room = quota_full_text;
+	}
+	if (no_room) {
+		op_fail(core, op, KV_NO_SPACE, /* in_doubt= */ op->retry || op->sent_before, no_room);
+		op_free(core, op);
+	} else if (op->level == LEVEL_STRONG) {
+		start_strong(core, op);
+	} else {
+		op_put_start(core, op);
+	}
+}
+
 static void start_op(struct node_core *core, struct op *op, const struct msg *m)
 {
 	int position = row_position(&op->row, core->self);
@@ -193,15 +218,7 @@ static void start_op(struct node_core *core, struct op *op, const struct msg *m)
 	} else if (m->opcode == OP_GET) {
 		op_get_start(core, op);
 	} else {
-		make_request_id(core, op);
-		if (COVER_IF(op_lacks_room(core, op), write_lacks_room)) {
-			op_fail(core, op, KV_NO_SPACE, /* in_doubt= */ op->retry || op->sent_before,
-				op_no_room_text);
-			op_free(core, op);
-		} else if (op->level == LEVEL_STRONG)
-			start_strong(core, op);
-		else
-			op_put_start(core, op);
+		start_write(core, op);
 	}
 }
 
@@ -221,7 +238,11 @@ static void handle_request(struct node_core *core, const struct node_event *ev, 
 			   usec_t arrived_us)
 {
 	const char *text = NULL;
-	enum kv_status status = check_state(core, m, &text);
+	struct msg completed;
+	bool has_policy = core->catalog && opcode_has(m->opcode, IS_OPERATION);
+	enum kv_status status = has_policy ? policy_admit(core, &m, &completed, &text) : KV_OK;
+	if (status == KV_OK)
+		status = check_state(core, m, &text);
 	if (status == KV_OK)
 		status = check_request(core, m, &text);
 	struct op *op = status == KV_OK ? op_new(core, class_of(m), m, arrived_us) : NULL;
@@ -296,6 +317,9 @@ void request_from_client(struct node_core *core, const struct node_event *ev)
 	case OP_CATALOG_CHANGE:
 	case OP_CATALOG_LIST:
 		catalog_calls_asked(core, ev->request.client, m, ev->request.arrived_us);
+		break;
+	case OP_BUCKET_USAGE:
+		census_asked(core, ev->request.client, m);
 		break;
 	case OP_MOVE_LIST:
 		move_status_list(core, ev->request.client, m);

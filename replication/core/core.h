@@ -74,6 +74,9 @@ struct local_msg {
 	X(catalog_copy, catalog_copy)                                                                              \
 	X(catalog_view, catalog_view)                                                                              \
 	X(catalog_calls, catalog_calls)                                                                            \
+	X(census, census)                                                                                          \
+	X(quotas, quotas)                                                                                          \
+	X(sweep, sweep)                                                                                            \
 	X(explains, explains)
 
 struct node_core {
@@ -239,6 +242,7 @@ enum disk_wait_kind {
 	WAIT_EXCHANGE_SCAN,
 	WAIT_EXPLAIN,
 	WAIT_RESCUES,
+	WAIT_SWEEP,
 };
 
 struct disk_wait {

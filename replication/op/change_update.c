@@ -167,7 +167,7 @@ bool change_update(struct op *op, const struct record *old, const struct change_
 		c->result = recall_pack_value(old != NULL, u->want_old ? &c->returned : NULL);
 	else
 		c->update.existed = false; /* a retry could not tell it */
-	c->expires_ms = u->keep_ttl && old && old->expires_ms ? old->expires_ms : expires_ms;
+	c->expires_ms = u->keep_ttl && old && (old->expires_ms || u->ttl_if_new) ? old->expires_ms : expires_ms;
 	c->tombstone = u->action == UPDATE_DELETE || (c->expires_ms != 0 && c->expires_ms <= limits->now_ms);
 	if (c->tombstone) {
 		c->value = NULL;

@@ -188,6 +188,12 @@ static void get_ask(struct node_core *core, struct op *op, uint32_t asked, uint3
 static void get_read(struct node_core *core, struct op *op)
 {
 	op_forget_replies(core, op);
+	/* Hints, rescues and moves have nothing left to do for a key of a dropped bucket. */
+	if (op->internal && core_is_dropped(core, op->bucket)) {
+		op_answer(core, op, op_result(core, op, KV_NOT_FOUND));
+		op_free(core, op);
+		return;
+	}
 	op->holders = 0;
 	op->read_us = core->now.mono_us;
 	op->known_us = is_strong(op) || own_position(core, op) < 0 ? 0 : staleness_known_us(core, op);

@@ -55,7 +55,7 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 		     struct scan_item *items, uint32_t *count)
 {
 	const struct scan_request *want = (const struct scan_request *)(const void *)op->value->data;
-	if (!is_wanted(op, want, row))
+	if (!is_wanted(op, want, row) || (!want->raw && core_is_dropped(core, row->key.bucket)))
 		return true;
 	struct record rec;
 	struct slice bytes = actions_copy_slice(core->out, row->value); /* aligned */

@@ -158,7 +158,8 @@ static bool take_name(struct node_core *core, struct exchange *x, struct head *h
 		if (!version_equal(vers[i], k.best))
 			k.lack[k.lack_count++] = participant(core, x, i);
 	}
-	if (k.lack_count > 0 || (x->way == EXCHANGE_STRONG && weak)) {
+	bool differs = k.lack_count > 0 || (x->way == EXCHANGE_STRONG && weak);
+	if (differs && !core_is_dropped(core, k.bucket)) {
 		struct exchange_key *added = xcalloc(1, sizeof *added);
 		*added = k;
 		added->key = blob_new(name->key);

@@ -121,6 +121,16 @@ void ledger_forget(struct node_core *core, uint16_t partition)
 	}
 }
 
+void ledger_end_dropped(struct node_core *core)
+{
+	struct ledger *l = core->ledger;
+	for (struct hmap_node *node = hmap_first(&l->entries); node; node = hmap_next(&l->entries, node)) {
+		struct ledger_entry *e = container_of(node, struct ledger_entry, node);
+		if (core_is_dropped(core, e->bucket))
+			iheap_set(&l->by_end, &e->end, 0);
+	}
+}
+
 void ledger_release(struct node_core *core)
 {
 	struct ledger *l = core->ledger;
@@ -298,6 +308,8 @@ static bool load_row(struct node_core *core, const struct disk_row *in)
 	struct version loser;
 	if (!ledger_key_decode(in->key.key, &key, &loser) || ledger_row_decode(in->value, &row) != KV_OK)
 		return false;
+	if (core_is_dropped(core, in->key.bucket))
+		row.ends_ms = 0;
 	if (!find_entry(core->ledger, &in->key))
 		remember_entry(core->ledger, &in->key, row.ends_ms, (uint32_t)(in->key.key.size + in->value.size));
 	return true;

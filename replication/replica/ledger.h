@@ -62,6 +62,9 @@ void ledger_pushed_late(struct node_core *core, const struct slot *slot, const s
 /** The partition's rows are being removed: forgets its entries. */
 void ledger_forget(struct node_core *core, uint16_t partition);
 
+/** Ends the entries of dropped buckets. */
+void ledger_end_dropped(struct node_core *core);
+
 /** Removes entries that have ended, a few at a time. */
 void ledger_tick(struct node_core *core);
 

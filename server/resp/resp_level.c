@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "proto/keyhash.h"
+#include "replication/model/catalog.h"
 #include "server/resp/resp_call.h"
 
 enum { TOKEN_FLAGS_AT = 1, TOKEN_OVERFLOWED = 1 }; /* see replication/model/session.h */
@@ -65,6 +66,13 @@ static void apply_to_write(struct resp_level *own, const struct bucket_policy *p
 	own->least_acks = own->least_acks == ACKS_DEFAULT ? acks : MIN(own->least_acks, acks);
 }
 
+static bool has_strong_writes(const struct resp_session *s, uint32_t number)
+{
+	const struct catalog *catalog = node_core_catalog(s->shard->node.core);
+	const struct catalog_bucket *bucket = catalog ? catalog_bucket_numbered(catalog, number) : NULL;
+	return bucket && bucket->policy.strong_writes;
+}
+
 void resp_level_apply(struct resp_session *s, struct msg *m, uint8_t token[SESSION_KEY_SIZE])
 {
 	struct bucket_policy policy = resp_level_in_force(s);
@@ -77,7 +85,8 @@ void resp_level_apply(struct resp_session *s, struct msg *m, uint8_t token[SESSI
 	}
 	if (policy.level == LEVEL_SESSION)
 		r->session = token_of(&s->level, r, token);
-	policy.strong_writes &= r->bucket == s->bucket.number; /* FLUSHALL also writes to others */
+	if (r->bucket != s->bucket.number) /* FLUSHALL also writes to others */
+		policy.strong_writes = has_strong_writes(s, r->bucket);
 	if (opcode_has(m->opcode, IS_WRITE)) {
 		apply_to_write(&s->level, &policy, m);
 	} else {

@@ -70,6 +70,7 @@ SUBSYSTEMS = {
         'move': 'model core peers tree replica op repair',
         'cluster': 'model plan core peers tree',
         'catalog': 'model core peers cluster',
+        'bucket': 'model core peers tree op',
     },
     'server': {
         'sys': '',

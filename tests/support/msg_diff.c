@@ -134,6 +134,19 @@ static const char *differ_timeline(const struct msg_timeline *a, const struct ms
 	return NULL;
 }
 
+static const char *differ_usage(const struct msg_usage *a, const struct msg_usage *b)
+{
+	SAME(total);
+	SAME(quotas_only);
+	SAME(core);
+	SAME(status);
+	SAME_BYTES(message);
+	SAME(partitions);
+	SAME(estimated);
+	SAME_BYTES(rows);
+	return NULL;
+}
+
 static const char *differ_auth(const struct msg_auth *a, const struct msg_auth *b)
 {
 	SAME_BYTES(user);
@@ -415,6 +428,8 @@ const char *msg_difference(const struct msg *a, const struct msg *b)
 		return differ_request(&a->request, &b->request);
 	case BODY_AUTH:
 		return differ_auth(&a->auth, &b->auth);
+	case BODY_USAGE:
+		return differ_usage(&a->usage, &b->usage);
 	case BODY_TRACE_QUERY:
 		return differ_trace_query(&a->trace_query, &b->trace_query);
 	case BODY_TRACES:

@@ -33,6 +33,19 @@ static void gen_hello(struct rng *rng, struct arena *arena, struct msg_hello *h)
 	h->message = bytes(rng, arena, 0, MESSAGE_SIZE_MAX);
 }
 
+static void gen_usage(struct rng *rng, struct arena *arena, struct msg_usage *u)
+{
+	u->total = coin(rng);
+	u->quotas_only = coin(rng);
+	u->core = (uint32_t)rng_below(rng, SHARDS_MAX);
+	u->status = (enum kv_status)rng_below(rng, KV_VERSION + 1);
+	u->message = bytes(rng, arena, 0, MESSAGE_SIZE_MAX);
+	u->partitions = (uint32_t)rng_below(rng, PARTITIONS_MAX + 1);
+	u->estimated = coin(rng);
+	u->rows = bytes(rng, arena, 0, (size_t)BUCKETS_MAX * USAGE_ROW_SIZE);
+	u->rows.size -= u->rows.size % USAGE_ROW_SIZE;
+}
+
 static void gen_auth(struct rng *rng, struct arena *arena, struct msg_auth *a)
 {
 	a->user = bytes(rng, arena, 0, NAME_SIZE_MAX);
@@ -435,6 +448,9 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 		return;
 	case BODY_AUTH:
 		gen_auth(rng, arena, &ret->auth);
+		return;
+	case BODY_USAGE:
+		gen_usage(rng, arena, &ret->usage);
 		return;
 	case BODY_TRACE_QUERY:
 		ret->trace_query.trace_hi = number(rng, 64);

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/bucket/policy.h"
+
+/** NULL: the bucket has no name. */
+static const struct bucket_policy *policy_of(const struct node_core *core, uint32_t bucket)
+{
+	KV_ASSERT(core->catalog);
+	const struct catalog_bucket *named =
+		core->catalog->bucket_count > 0 ? catalog_bucket_numbered(core->catalog, bucket) : NULL;
+	return named ? &named->policy : NULL;
+}
+
+static uint64_t pack(const struct bucket_policy *policy) { return policy ? defaults_pack(policy) : DEFAULTS_NONE; }
+
+uint64_t policy_defaults(const struct node_core *core, uint32_t bucket) { return pack(policy_of(core, bucket)); }
+
+/** M itself, or COPY with the level and acks that M leaves to POLICY. */
+static const struct msg *complete(const struct bucket_policy *policy, const struct msg *m, struct msg *copy)
+{
+	const struct msg_request *r = &m->request;
+	bool writes = opcode_has(m->opcode, IS_WRITE);
+	enum msg_level level = request_level(m);
+	/* no_sync exists only at level eventual, so it is a choice of that level. */
+	bool takes_level = level == LEVEL_DEFAULT && !r->no_sync && opcode_has(m->opcode, HAS_KEY);
+	if (takes_level)
+		level = defaults_level(policy, writes);
+	bool takes_acks =
+		writes && level != LEVEL_STRONG && r->acks == ACKS_DEFAULT && policy->acks != ACKS_DEFAULT;
+	if (!takes_level && !takes_acks)
+		return m;
+	*copy = *m;
+	copy->request.level = level;
+	if (takes_level && level == LEVEL_BOUNDED)
+		copy->request.staleness_ms = policy->staleness_ms;
+	if (takes_acks)
+		copy->request.acks = policy->acks;
+	return copy;
+}
+
+enum kv_status policy_admit(const struct node_core *core, const struct msg **m, struct msg *copy,
+			    const char **ret_text)
+{
+	const struct msg_request *r = &(*m)->request;
+	KV_ASSERT(opcode_has((*m)->opcode, IS_OPERATION));
+	if ((*m)->opcode == OP_SCAN && r->all_buckets)
+		return KV_OK;
+	const struct bucket_policy *policy = policy_of(core, r->bucket);
+	if (!policy && core_is_dropped(core, r->bucket)) {
+		*ret_text = "the bucket was dropped; a new bucket of the same name has another number";
+		return KV_REFUSED;
+	}
+	/* The node that forwarded the request has compared them. */
+	if (r->defaults != 0 && !r->forwarded && r->defaults != pack(policy)) {
+		*ret_text = "the defaults of the bucket have changed; send the request again";
+		return KV_STALE;
+	}
+	if (!policy)
+		return KV_OK;
+	*m = complete(policy, *m, copy);
+	return KV_OK;
+}
+
+void policy_give_ttl(const struct node_core *core, struct op *op)
+{
+	const struct bucket_policy *policy = policy_of(core, op->bucket);
+	KV_ASSERT(opcode_has(op->opcode, IS_WRITE));
+	if (!policy || policy->ttl_ms == 0 || op->ttl_ms != 0 || change_deletes(op))
+		return;
+	struct msg_update *u = &op->update;
+	/* An update that is about the expiry means what it says, even if that is "never". */
+	if (op->opcode == OP_UPDATE && (u->action == UPDATE_KEEP || u->expires_ms != 0 || u->if_ttl != 0))
+		return;
+	op->ttl_ms = policy->ttl_ms;
+	u->ttl_if_new = op->opcode == OP_UPDATE && u->keep_ttl;
+}

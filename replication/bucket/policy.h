@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Applies the policy of a named bucket to the requests that a core coordinates, whichever port they came through.
+ *
+ * The node fills in the level, acks and TTL of a request that names none. The client library cannot leave the level
+ * to the node, because its session and its retries depend on it. It applies the defaults that it last heard of and
+ * sends them along (msg_request.defaults). If they are outdated, the node does nothing and answers KV_STALE with the
+ * current ones. So a new policy is in force for every client as soon as it is in force on the node.
+ *
+ * There is no state here: everything is read from core->catalog, which must not be NULL.
+ */
+#ifndef KV_REPLICATION_BUCKET_POLICY_H
+#define KV_REPLICATION_BUCKET_POLICY_H
+
+#include "replication/op/op.h"
+
+/**
+ * Checks the operation *M against its bucket. If the policy adds to it, *M is set to COPY, which then holds the
+ * completed request. With the reason in *RET_TEXT: KV_STALE, see above; KV_REFUSED, the bucket was dropped or accepts
+ * only strong writes.
+ */
+MUST_USE enum kv_status policy_admit(const struct node_core *core, const struct msg **m, struct msg *copy,
+				     const char **ret_text);
+
+/** The packed defaults of BUCKET (proto/msg_bucket.h). */
+uint64_t policy_defaults(const struct node_core *core, uint32_t bucket);
+
+/** Gives the write OP, which has not started, the default TTL of its bucket. */
+void policy_give_ttl(const struct node_core *core, struct op *op);
+
+#endif

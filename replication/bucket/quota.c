@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/bucket/quota.h"
+
+#include "replication/bucket/census.h"
+
+struct quota {
+	uint32_t bucket;
+	uint64_t limit;
+	uint64_t total;  /* of the cluster, at the last census */
+	int64_t growth;  /* of this core's partitions, which the total does not contain */
+	int64_t counted; /* the part of it that the next total will contain */
+};
+
+const char quota_full_text[] = "the bucket has reached its quota; delete keys, or raise it with 'kvctl bucket set'";
+
+void quotas_release(struct node_core *core)
+{
+	free(core->quotas->items);
+	*core->quotas = (struct quotas){0};
+}
+
+static struct quota *find(const struct quotas *all, uint32_t bucket)
+{
+	uint32_t low = 0, high = all->count;
+	while (low < high) {
+		uint32_t middle = low + (high - low) / 2;
+		if (all->items[middle].bucket == bucket)
+			return &all->items[middle];
+		if (all->items[middle].bucket < bucket)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return NULL;
+}
+
+/** The cluster holds at least what this core holds. */
+static void take_own_share(struct node_core *core)
+{
+	struct quotas *all = core->quotas;
+	const struct usage_sums *own = census_own(core);
+	all->spread = core->map->desc.partitions / MAX(own->partitions, 1u);
+	for (uint32_t i = 0; i < own->count; i++) {
+		struct quota *q = find(all, own->rows[i].bucket);
+		if (q && q->total == 0 && q->growth == 0)
+			q->total = own->rows[i].bytes;
+	}
+}
+
+void quotas_set_catalog(struct node_core *core)
+{
+	const struct catalog *c = core->catalog;
+	KV_ASSERT(c && core->map);
+	struct quotas *all = core->quotas, before = *all;
+	bool added = false;
+	all->items = xcalloc(c->bucket_count + 1, sizeof *all->items);
+	all->count = 0;
+	for (uint32_t i = 0; i < c->bucket_count; i++) {
+		const struct catalog_bucket *bucket = catalog_bucket_in_order(c, i);
+		if (bucket->policy.quota_bytes == 0)
+			continue;
+		const struct quota *known = find(&before, bucket->number);
+		struct quota *q = &all->items[all->count++];
+		*q = known ? *known : (struct quota){.bucket = bucket->number};
+		q->limit = bucket->policy.quota_bytes;
+		added |= !known;
+	}
+	free(before.items);
+	if (!added)
+		return;
+	take_own_share(core);
+	all->urgent = true;
+	quotas_tick(core);
+}
+
+void quotas_tick(struct node_core *core)
+{
+	struct quotas *all = core->quotas;
+	bool due = core->now.mono_us >= all->asked_us + QUOTA_REFRESH_US;
+	if (all->count == 0 || !(due || (all->urgent && !all->asking)))
+		return;
+	all->asked_us = core->now.mono_us;
+	all->asking = true;
+	all->urgent = false;
+	census_ask_total(core);
+}
+
+static void take_totals(struct node_core *core, struct slice rows)
+{
+	struct quotas *all = core->quotas;
+	all->asking = false;
+	for (uint32_t i = 0; i < all->count; i++) {
+		struct quota *q = &all->items[i];
+		q->growth -= q->counted;
+		q->counted = 0;
+		q->total = 0;
+	}
+	struct reader in = reader_of(rows);
+	struct usage_row row;
+	while (usage_row_take(&in, &row)) {
+		struct quota *q = find(all, row.bucket);
+		if (q)
+			q->total = MIN(row.bytes, (uint64_t)INT64_MAX / 2);
+	}
+}
+
+void quotas_hear(struct node_core *core, const struct msg *m)
+{
+	struct quotas *all = core->quotas;
+	KV_ASSERT(m->opcode == OP_CENSUS);
+	if (all->count == 0 || m->reply != m->usage.total)
+		return;
+	if (m->reply) {
+		take_totals(core, m->usage.rows);
+		return;
+	}
+	all->spread = core->map->desc.partitions / MAX(census_own(core)->partitions, 1u);
+	for (uint32_t i = 0; i < all->count; i++)
+		all->items[i].counted = all->items[i].growth;
+}
+
+void quotas_grown(struct node_core *core, uint16_t partition, uint32_t bucket, int64_t bytes)
+{
+	struct quotas *all = core->quotas;
+	struct quota *q = find(all, bucket);
+	if (!q || !core_holds_whole(core, partition)) /* what a move copies is in the total already */
+		return;
+	q->growth += bytes;
+	uint64_t room = q->limit - MIN(q->limit, q->total);
+	all->urgent |= q->growth > 0 && (uint64_t)q->growth * all->spread > room / 2;
+}
+
+bool quota_refuses(struct node_core *core, const struct op *op)
+{
+	KV_ASSERT(opcode_has(op->opcode, IS_WRITE));
+	const struct quota *q = find(core->quotas, op->bucket);
+	if (!q || change_deletes(op) || (op->opcode == OP_UPDATE && op->update.action == UPDATE_KEEP))
+		return false;
+	int64_t used = MAX((int64_t)q->total + q->growth, (int64_t)0);
+	size_t compared = op->opcode == OP_UPDATE ? op->update.match_size : 0;
+	bool full = (uint64_t)used + op->key->size + blob_slice(op->value).size - compared > q->limit;
+	core->quotas->urgent |= full; /* others may have deleted keys */
+	return full;
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Removes the records of dropped buckets from this core's partitions.
+ *
+ * A dropped bucket's number is never used again, and every node refuses it from the moment it knows of the drop. So its
+ * records need no tombstones and no agreement: each replica removes its own, and discards whatever is pushed to it
+ * later (replica.c).
+ *
+ * The counts of each partition (tree_usage.h) show where such records are. The sweep reads those partitions page by page
+ * and removes each record through its slot, which keeps the caches and the hash tree right. It keeps nothing on disk.
+ * It looks at the counts again every SWEEP_INTERVAL_US, so it resumes after a restart and also finds records that came
+ * before the node knew of the drop. A store of an earlier release has no counts; the sweep has a scrub make them.
+ */
+#ifndef KV_REPLICATION_BUCKET_SWEEP_H
+#define KV_REPLICATION_BUCKET_SWEEP_H
+
+#include "base/blob.h"
+#include "replication/core/step.h"
+
+struct node_core;
+
+/** All private. */
+struct sweep {
+	uint32_t passed;     /* partitions of this core that the present pass is through with */
+	usec_t pass_us;      /* earliest start of the next pass */
+	bool uncounted;      /* the pass has met a tree without counts */
+	bool scanning;       /* a page is being read */
+	bool last;           /* nothing is behind the page */
+	struct blob *cursor; /* behind the page; NULL: the partition is not begun */
+	uint64_t id;         /* of the page's removals */
+	uint32_t in_flight;
+};
+
+void sweep_release(struct node_core *core);
+
+/** core->catalog is another snapshot: the next pass does not wait. */
+void sweep_set_catalog(struct node_core *core);
+
+void sweep_tick(struct node_core *core);
+
+/** A page is read. */
+void sweep_scan_done(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done);
+
+/** The own replica answered a PUSH; false if it is not one of the sweep's. */
+bool sweep_answered(struct node_core *core, const struct msg *m);
+
+#endif
