@@ -454,6 +454,10 @@ static const struct command table[] = {
 	{USERS, "user passwd", "NAME", "set a user's password",
 	 "Logins with the old password end. Users may change their own password.\n" WHICH_PASSWORD, SET_PASSWORD, 0,
 	 OUTPUT_TABLE, 10000, 1, 1, cmd_user_passwd},
+	{USERS, "user set", "NAME", "set a user's rate limit",
+	 "--rate limits the user's requests for keys, on all nodes and in all buckets together. Requests over\n"
+	 "the limit exit with 7. --rate none removes the limit.\n",
+	 CONNECT | FLAG_BIT(FLAG_POLICY_RATE), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_set},
 	{USERS, "user grant", "NAME ROLE", "give a user a role",
 	 "The built-in role admin allows everything. The built-in role monitor allows seeing the state of the\n"
 	 "cluster, including the names of hot keys, but no values.\n",

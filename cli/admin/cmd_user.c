@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* user add, passwd, rm, grant, revoke, ls; auth enable, disable, whoami. */
+/* user add, passwd, set, rm, grant, revoke, ls; auth enable, disable, whoami. */
 #include <kv/catalog.h>
 
 #include "cli/admin/commands.h"
@@ -37,6 +37,18 @@ int cmd_user_passwd(struct ctl *ctl)
 		return ctl_usage(ctl, "give the new password with --password-file, or type it on a terminal");
 	enum kv_status status = kv_user_set_password(ctl->client, name, password, ctl_timeout_ms(ctl), &err);
 	explicit_bzero(password, sizeof password);
+	return status == KV_OK ? 0 : ctl_fail(ctl, NULL, &err);
+}
+
+int cmd_user_set(struct ctl *ctl)
+{
+	struct kv_error err;
+	if (!args_given(&ctl->args, FLAG_POLICY_RATE))
+		return ctl_usage(ctl, "nothing to change: give --rate");
+	if (!ctl_open(ctl, NULL))
+		return ctl_not_open();
+	enum kv_status status =
+		kv_user_set_rate(ctl->client, ctl->operands[0], ctl->args.policy.rate, ctl_timeout_ms(ctl), &err);
 	return status == KV_OK ? 0 : ctl_fail(ctl, NULL, &err);
 }
 
@@ -80,8 +92,10 @@ static void set_roles(const struct ctl *ctl, json_t *row, const char *const *rol
 
 int cmd_user_ls(struct ctl *ctl)
 {
-	static const struct output_column columns[] = {
-		{"USER", "name", COLUMN_RAW}, {"PASSWORD", "has_password", 0}, {"ROLES", "roles", 0}};
+	static const struct output_column columns[] = {{"USER", "name", COLUMN_RAW},
+						       {"PASSWORD", "has_password", 0},
+						       {"RATE", "rate", COLUMN_RIGHT},
+						       {"ROLES", "roles", 0}};
 	struct kv_catalog *catalog;
 	struct kv_error err;
 	if (!ctl_open(ctl, NULL))
@@ -95,6 +109,8 @@ int cmd_user_ls(struct ctl *ctl)
 		json_t *row = json_object();
 		json_set_text(row, "name", user->name);
 		json_set_bool(row, "has_password", user->has_password);
+		if (user->rate)
+			json_set_number(row, "rate", user->rate);
 		set_roles(ctl, row, user->roles, user->role_count);
 		output_add(&out, row);
 	}

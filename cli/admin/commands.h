@@ -34,6 +34,7 @@ int cmd_bucket_set(struct ctl *ctl);
 int cmd_bucket_ls(struct ctl *ctl);
 int cmd_user_add(struct ctl *ctl);
 int cmd_user_passwd(struct ctl *ctl);
+int cmd_user_set(struct ctl *ctl);
 int cmd_user_rm(struct ctl *ctl);
 int cmd_user_grant(struct ctl *ctl);
 int cmd_user_revoke(struct ctl *ctl);

@@ -10,7 +10,7 @@ import sys
 import time
 import urllib.request
 
-from access import GET, Wire, nodes
+from access import GET, Wire, add_user, enable, nodes
 from cluster import Cluster, contains, equal, run_tests, wait_for
 from resp import Connection, addresses
 from wire_retry import decode
@@ -66,7 +66,7 @@ def the_limit_of_a_bucket_holds_through_one_node_or_all_and_on_both_ports(c):
         holds([native_sender(links[0], 7)])
         holds([native_sender(links[0], 7), native_sender(links[1], 7), redis_sender(redis)])
         equal([native_sender(links[0], 8)() for _ in range(10)], [10] * 10)
-    wait_for('the metric', lambda: sum(throttled(c, limit) for limit in ('bucket', 'user')) > 0)
+    wait_for('the metric', lambda: throttled(c, 'bucket') > 0)
 
 
 def a_command_with_many_keys_waits_instead_of_stopping_halfway(c):
@@ -94,9 +94,28 @@ def kvctl_reports_the_limit_until_it_is_lifted(c):
         equal([native_sender(link, 7)() for _ in range(10)], [10] * 10)
 
 
+def the_limit_of_a_user_holds_and_denied_requests_use_up_nothing(c):
+    add_user(c, 'ann')
+    c.must('user', 'grant', 'ann', 'admin')
+    equal(c.run('user', 'set', 'ann')[0], 2)
+    c.must('user', 'set', 'ann', '--rate', str(RATE))
+    equal([user['rate'] for user in c.json('user', 'ls')], [RATE])
+    c.must('bucket', 'create', 'slow', '--number', '9', '--rate', '1')
+    enable(c)
+    with contextlib.closing(Wire(nodes(c)[0])) as link, Connection(addresses(c)[1]) as redis:
+        equal(native_sender(link, 9)(), 10)  # each is denied, and none throttled
+        equal(native_sender(link.log_in('root'), 9)() > 0, True)
+        equal(redis.pipeline([('AUTH', 'ann', 'ann secret'), ('SELECT', 8)]), ['+OK', '+OK'])
+        holds([native_sender(link.log_in('ann'), 7), redis_sender(redis)])
+        equal([native_sender(link.log_in('root'), 7)() for _ in range(10)], [10] * 10)
+    c.must('auth', 'disable')
+    wait_for('the metric', lambda: throttled(c, 'user') > 0)
+
+
 if __name__ == '__main__':
     with Cluster(*sys.argv[1:3]) as cluster:
         sys.exit(run_tests([
             the_limit_of_a_bucket_holds_through_one_node_or_all_and_on_both_ports,
             a_command_with_many_keys_waits_instead_of_stopping_halfway,
-            kvctl_reports_the_limit_until_it_is_lifted], cluster))
+            kvctl_reports_the_limit_until_it_is_lifted,
+            the_limit_of_a_user_holds_and_denied_requests_use_up_nothing], cluster))
