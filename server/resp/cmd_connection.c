@@ -109,7 +109,7 @@ static void reply_consistency(struct resp_call *call)
 	buf_append_str(&text, level_text(now.level));
 	if (now.level == LEVEL_BOUNDED)
 		buf_printf(&text, " %u", now.staleness_ms);
-	if (now.acks != ACKS_DEFAULT)
+	if (now.acks != ACKS_DEFAULT && now.level != LEVEL_STRONG)
 		buf_printf(&text, " %s", acks_names[now.acks]);
 	resp_reply_bulk(resp_out(call), buf_slice(&text));
 }

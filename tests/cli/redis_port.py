@@ -10,7 +10,7 @@ import socket
 import ssl
 import sys
 
-from cluster import Cluster, contains, equal, run_tests
+from cluster import Cluster, contains, equal, run_tests, wait_for
 from resp import Connection, addresses, encode
 from tls import Encrypted
 
@@ -75,6 +75,17 @@ def every_level_reads_what_all_replicas_have(c):
                   ['+OK', '+OK', level.encode(), '+OK', level.encode(), ':2'])
         for wrong in ('bounded', 'bounded 0', 'strong all', 'eventual two', 'quick'):
             contains(r('KV.CONSISTENCY', *wrong.split()), '-ERR syntax error; expected')
+
+
+def the_policy_of_a_bucket_applies_to_open_connections(c):
+    c.must('bucket', 'create', 'cache', '-c', 'bounded=500ms', '--acks', 'all', '--ttl', '1h')
+    with connect(c) as r:
+        equal(r.pipeline([['SELECT', 'cache'], ['KV.CONSISTENCY'], ['SET', 'a', 1], ['WAIT', 2, 0]]),
+              ['+OK', b'bounded 500 all', '+OK', ':2'])
+        equal(3000 < int(r('TTL', 'a')[1:]) <= 3600, True)
+        c.must('bucket', 'set', 'cache', '-c', 'strong', '--ttl', 'none', '--quota', '1KiB')
+        equal(r.pipeline([['KV.CONSISTENCY'], ['SET', 'a', 2], ['TTL', 'a']]), [b'strong', '+OK', ':-1'])
+        wait_for('the quota', lambda: r('SET', 'large', b'x' * 2000).startswith('-OOM'))
 
 
 def what_is_not_supported_is_refused_and_changes_nothing(c):
@@ -189,6 +200,7 @@ TESTS = [the_first_commands_create_the_bucket_of_database_0,
          kvctl_sees_the_same_bytes, a_pipeline_keeps_the_order_of_each_key_and_of_the_replies,
          inline_commands_run_and_are_answered_after_the_client_stops_sending, any_node_continues_a_cursor,
          every_level_reads_what_all_replicas_have, what_is_not_supported_is_refused_and_changes_nothing,
+         the_policy_of_a_bucket_applies_to_open_connections,
          a_malformed_stream_gets_an_error_after_the_earlier_replies,
          replies_beyond_the_output_limit_arrive_if_they_are_read, the_documented_commands_are_those_of_the_port,
          flushall_empties_only_database_0_and_the_selected_one, database_0_does_not_take_a_number_that_holds_keys,
