@@ -55,7 +55,9 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 		     struct scan_item *items, uint32_t *count)
 {
 	const struct scan_request *want = (const struct scan_request *)(const void *)op->value->data;
-	if (!is_wanted(op, want, row) || (!want->raw && core_is_dropped(core, row->key.bucket)))
+	/* Raw pages at level strong are merged into a strong scan, which must not list a dropped bucket. */
+	bool shows_dropped = want->raw && op->level != LEVEL_STRONG;
+	if (!is_wanted(op, want, row) || (!shows_dropped && core_is_dropped(core, row->key.bucket)))
 		return true;
 	struct record rec;
 	struct slice bytes = actions_copy_slice(core->out, row->value); /* aligned */

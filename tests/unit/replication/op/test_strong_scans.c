@@ -2,6 +2,7 @@
 #include "tests/support/test.h"
 
 #include "replication/core/core.h"
+#include "replication/model/catalog_rules.h"
 #include "tests/unit/replication/core_cluster.h"
 
 /** Keys with one hash tag share a leaf, so they are listed in the order of their names. */
@@ -111,6 +112,29 @@ static void a_node_with_an_old_map_does_not_list_the_old_replicas(void **state)
 	cluster_free(c);
 }
 
+static void records_of_a_dropped_bucket_are_not_listed(void **state)
+{
+	struct cluster *c = cluster_new(3, 0);
+	assert_int_equal(call(c, 0, OP_PUT, "{t}kept", "v", strong), KV_OK);
+	assert_int_equal(
+		call(c, 0, OP_PUT, "{t}gone", "v", (struct msg_request){.level = LEVEL_STRONG, .bucket = 7}),
+		KV_OK);
+	struct catalog_change change = {.kind = CATALOG_BUCKET_CREATE, .name = slice_str("b"), .number = 7};
+	const struct catalog *named = catalog_apply(catalog_empty(), &change, 1);
+	change.kind = CATALOG_BUCKET_DROP;
+	const struct catalog *dropped = catalog_apply(named, &change, 2), *before[3];
+	for (node_id i = 0; i < 3; i++) {
+		before[i] = c->nodes[i].core->catalog_stored;
+		c->nodes[i].core->catalog_stored = dropped; /* the records have not been removed yet */
+	}
+	assert_lists(c, 0, (struct msg_request){.level = LEVEL_STRONG, .all_buckets = true}, "{t}kept=v ");
+	for (node_id i = 0; i < 3; i++)
+		c->nodes[i].core->catalog_stored = before[i];
+	catalog_unref(named);
+	catalog_unref(dropped);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -119,6 +143,7 @@ int main(void)
 		cmocka_unit_test(a_silent_replica_is_replaced_by_another),
 		cmocka_unit_test(without_a_quorum_it_fails),
 		cmocka_unit_test(a_node_with_an_old_map_does_not_list_the_old_replicas),
+		cmocka_unit_test(records_of_a_dropped_bucket_are_not_listed),
 	};
 	return test_run("strong_scans", tests);
 }
