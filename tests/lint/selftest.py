@@ -93,6 +93,7 @@ BAD_INCLUDES = [
     ('replication/op/op_get.c', '#include "verify/history.h"'),
     # tests and examples
     ('cli/ctl/output.c', '#include <histedit.h>'),
+    ('cli/data/cmd_load.c', '#include <hiredis/hiredis.h>'),
     ('tests/sim/sim.c', '#include "server/shard/node.h"'),
     ('tests/cluster/plant.c', '#include "server/shard/node.h"'),
     ('tests/cluster/plant_record.c', '#include "replication/core/core.h"'),
