@@ -133,6 +133,7 @@ void rates_hear(struct rates *r, const struct rate_use *use, usec_t now_us)
 {
 	struct bucket *b = bucket_of(r, use->id, use->rate, now_us);
 	b->balance = within_bounds(r, b, b->balance - use->used * TOKEN);
-	int64_t theirs = within_bounds(r, b, use->balance) - b->used * TOKEN; /* once they have this node's report */
+	int64_t theirs =
+		within_bounds(r, b, use->balance) - b->used * TOKEN; /* once they have this node's report */
 	b->balance += (theirs - b->balance) / (PULL_DIVISOR * (int64_t)(r->peers + 1));
 }
