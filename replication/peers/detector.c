@@ -209,6 +209,19 @@ static usec_t smooth(usec_t before_us, usec_t sample_us)
 
 static bool is_slow(const struct peer *p) { return p->timeouts >= REQUEST_TIMEOUTS_MAX; }
 
+/*
+ * The peer read its clock at some time between our heartbeat and now, so the offset lies in an interval as wide as the
+ * round trip (Cristian). The estimate moves only as far as that proves it wrong: delay is no evidence about a clock.
+ */
+static void note_clock(const struct node_core *core, struct peer *p, const struct msg *m)
+{
+	usec_t now = core->now.mono_us;
+	int64_t round_trip_ms = (int64_t)((now - MIN(m->heartbeat.sent_us, now)) / USEC_PER_MSEC);
+	p->clock_least_ms = (int64_t)hlc_ms(m->hlc) - (int64_t)(core->now.wall_us / USEC_PER_MSEC);
+	p->clock_ahead_ms = MIN(MAX(p->clock_ahead_ms, p->clock_least_ms), p->clock_least_ms + round_trip_ms);
+	p->clock_us = now;
+}
+
 bool detector_answer(struct node_core *core, node_id from, const struct msg *m)
 {
 	struct peer *p = peer_of(core, from);
@@ -221,8 +234,7 @@ bool detector_answer(struct node_core *core, node_id from, const struct msg *m)
 	p->heard_us = now;
 	p->map_epoch = h->map_epoch;
 	p->shards = h->shards;
-	p->clock_ahead_ms = (int64_t)hlc_ms(m->hlc) - (int64_t)(core->now.wall_us / USEC_PER_MSEC);
-	p->clock_us = now;
+	note_clock(core, p, m);
 	p->answers++;
 	if (p->state == PEER_DOWN && p->answers < PING_UP_COUNT)
 		return true;
@@ -382,7 +394,7 @@ bool detector_confirms_clock(const struct node_core *core, usec_t since_us, int6
 	uint32_t agree = 0, others = 0;
 	for (node_id i = 0; i < core->detector->peers_end; i++) {
 		const struct peer *p = &core->detector->peers[i];
-		agree += p->known && p->clock_us != 0 && p->clock_us >= since_us && p->clock_ahead_ms >= -ms;
+		agree += p->known && p->clock_us != 0 && p->clock_us >= since_us && p->clock_least_ms >= -ms;
 		others += p->known;
 	}
 	return agree > 0 && (others - agree) * 2 <= others + 1;

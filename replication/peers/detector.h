@@ -46,8 +46,9 @@ struct peer {
 	uint64_t incarnation;   /* greatest seen */
 	uint64_t boot_nonce;    /* of that incarnation, 0 before its HELLO */
 	uint64_t map_epoch;     /* as last told; 0 before */
-	int64_t clock_ahead_ms; /* its clock minus ours at the last answer */
-	usec_t clock_us;        /* when that was; 0: never yet */
+	int64_t clock_ahead_ms; /* its clock minus ours: an estimate that agrees with the last answer */
+	int64_t clock_least_ms; /* the least that this answer allows */
+	usec_t clock_us;        /* when it came; 0: never yet */
 	usec_t up_since_us;
 	bool same_zone;
 	struct probe probe;

@@ -190,6 +190,36 @@ static void a_clock_that_disagrees_with_the_majority_is_off(void **state)
 	bed_release(&b);
 }
 
+/** Both peers answer a heartbeat that was sent OUT_MS + BACK_MS ago and reached them after OUT_MS. */
+static void answer_late(struct bed *b, int64_t out_ms, int64_t back_ms, int64_t clock_off_ms)
+{
+	struct msg sent = {.opcode = OP_HEARTBEAT, .id = 1, .heartbeat = b->last};
+	sent.heartbeat.sent_us = b->now.mono_us - (usec_t)(out_ms + back_ms) * USEC_PER_MSEC;
+	for (node_id from = 1; from <= 2; from++)
+		answer_heartbeat(b, from, &sent, clock_off_ms - back_ms);
+}
+
+static void delay_is_no_evidence_about_a_clock(void **state)
+{
+	struct bed b;
+	bed_init(&b);
+	pass(&b, 5000, 0x6, 0);
+	answer_late(&b, 0, 1400, 0);
+	assert_false(detector_clock_is_off(b.core));
+	assert_true(b.core->detector->peers[1].clock_ahead_ms == 0);
+	answer_late(&b, 1400, 0, 0);
+	assert_true(b.core->detector->peers[1].clock_ahead_ms == 0);
+	answer_late(&b, 700, 700, -5000); /* more than the delay explains */
+	assert_true(detector_clock_is_off(b.core));
+	pass(&b, 1000, 0x6, -600);
+	answer_late(&b, 700, 700, -600); /* nor does delay clear a clock */
+	assert_true(detector_clock_is_off(b.core));
+	assert_false(detector_confirms_clock(b.core, 0, 1000));
+	pass(&b, 1000, 0x6, 0);
+	assert_false(detector_clock_is_off(b.core));
+	bed_release(&b);
+}
+
 static void one_node_with_another_time_does_not_stop_us(void **state)
 {
 	struct bed b;
@@ -567,6 +597,7 @@ int main(void)
 		cmocka_unit_test(two_answers_bring_it_back),
 		cmocka_unit_test(a_core_that_slept_blames_nobody),
 		cmocka_unit_test(a_clock_that_disagrees_with_the_majority_is_off),
+		cmocka_unit_test(delay_is_no_evidence_about_a_clock),
 		cmocka_unit_test(one_node_with_another_time_does_not_stop_us),
 		cmocka_unit_test(a_core_that_is_late_gives_others_more_time),
 		cmocka_unit_test(health_has_an_end),
