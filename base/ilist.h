@@ -71,6 +71,12 @@ static inline struct ilink *ilist_first(const struct ilist *list)
 	return ilist_is_empty(list) ? NULL : list->head.next;
 }
 
+/** Last link or NULL. */
+static inline struct ilink *ilist_last(const struct ilist *list)
+{
+	return ilist_is_empty(list) ? NULL : list->head.prev;
+}
+
 /** The link after LINK or NULL. */
 static inline struct ilink *ilist_next(const struct ilist *list, const struct ilink *link)
 {

@@ -35,13 +35,9 @@ static void take_request(struct shard *s, struct conn *c, const struct frame_hea
 	}
 	if (!is_within_limits(s, c, msg))
 		return;
-	const struct node_origin origin = {
-		.shard = s->index, .conn = c->handle, .id = msg->id, .opcode = msg->opcode};
-	conn_request_began(c);
-	usec_t now_us = clock_mono_us();
 	if (opcode_needs_key(msg->opcode))
 		shard_note_request(s, msg);
-	shard_route_request(s, &origin, header, meta, value, msg, now_us);
+	intake_request(s, c, header, meta, value, msg);
 }
 
 /**

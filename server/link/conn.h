@@ -200,6 +200,9 @@ void conn_finish(struct conn *c);
 /** Closes at once. */
 void conn_close(struct conn *c);
 
+/** Serves what was read and empties the scratch buffer. */
+void conn_set_serve(struct conn_set *set);
+
 /** End of a round: serves what was read, writes output, goes on with connections whose window opened, frees the closed ones. */
 void conn_set_flush(struct conn_set *set);
 
@@ -229,9 +232,6 @@ void conn_flush(struct conn *c);
 
 /** Internal: the handshake is over, and its time limit with it. */
 void conn_open(struct conn *c);
-
-/** Internal: serves what was read and empties the scratch buffer. */
-void conn_set_serve(struct conn_set *set);
 
 /** Internal: gives back what was taken from the budget for input. */
 void conn_give_back_input(struct conn *c);

@@ -6,4 +6,5 @@ server_sources += files(
   'outq.c',
   'pages.c',
   'peer.c',
+  'peerq.c',
 )

@@ -111,6 +111,27 @@ void outq_move(struct outq *q, struct outq *from)
 	*from = (struct outq){0};
 }
 
+size_t outq_move_some(struct outq *q, struct outq *from, size_t size)
+{
+	KV_ASSERT(from->sent == 0);
+	struct outq part = {.first = from->first};
+	/* A chunk that holds a value ends the last message of the chunk before it. */
+	while (from->first && (part.size < size || from->first->value)) {
+		part.last = from->first;
+		part.size += chunk_slice(part.last).size;
+		from->first = part.last->next;
+	}
+	if (!part.last)
+		return 0;
+	part.last->next = NULL;
+	if (!from->first)
+		from->last = NULL;
+	size_t moved = part.size;
+	from->size -= moved;
+	outq_move(q, &part);
+	return moved;
+}
+
 static int fill_parts(const struct outq *q, struct iovec parts[PARTS_MAX])
 {
 	int count = 0;

@@ -45,6 +45,9 @@ MUST_USE enum kv_status outq_message(struct outq *q, const struct msg *m, size_t
 /** Moves everything in FROM to the end of Q. */
 void outq_move(struct outq *q, struct outq *from);
 
+/** Moves whole messages from the front of FROM until they have SIZE bytes or none is left. Returns their bytes. */
+size_t outq_move_some(struct outq *q, struct outq *from, size_t size);
+
 /** Writes until all is sent (TRANSPORT_OK) or the socket takes no more (TRANSPORT_AGAIN) or is broken. */
 MUST_USE enum transport_result outq_write(struct outq *q, struct transport *t, size_t *ret_sent);
 

@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/klog.h"
 #include "proto/codec.h"
-#include "server/link/outq.h"
+#include "server/link/peerq.h"
 #include "server/sys/address.h"
 
 enum { READ_SIZE = TRANSPORT_ROOM_MIN, WARN_INTERVAL_US = 10 * 1000 * 1000 };
@@ -44,8 +44,8 @@ struct peer_link {
 	struct event read_event, write_event;
 	bool has_events, writing;
 	struct loop_timer timer;
-	struct outq out;                   /* of this connection */
-	struct outq waiting;               /* for the next one */
+	struct peerq out;                  /* of this connection */
+	struct peerq waiting;              /* for the next one */
 	uint64_t out_count, waiting_count; /* messages in them */
 	struct buf in;
 	struct uuid said_cluster; /* in the HELLO of this connection */
@@ -57,11 +57,11 @@ struct peer_link {
 
 static void start_attempt(struct peer_link *link);
 
-static void drop(struct peer_link *link, struct outq *queue, uint64_t *count)
+static void drop(struct peer_link *link, struct peerq *queue, uint64_t *count)
 {
 	stats_add(&link->set->config.stats->peer_messages_dropped, *count);
 	*count = 0;
-	outq_release(queue);
+	peerq_clear(queue);
 }
 
 /** Ends the connection, if there is one. What waits for the next one stays. */
@@ -133,7 +133,7 @@ static void set_writing(struct peer_link *link, bool writing)
 static void flush(struct peer_link *link)
 {
 	size_t sent;
-	enum transport_result result = outq_write(&link->out, &link->transport, &sent);
+	enum transport_result result = peerq_write(&link->out, &link->transport, &sent);
 	stats_add(&link->set->config.stats->bytes_sent, sent);
 	if (result == TRANSPORT_CLOSED || result == TRANSPORT_FAILED) {
 		fail(link, transport_why(&link->transport), 0);
@@ -165,9 +165,8 @@ static void greet(struct peer_link *link)
 	link->said_cluster = msg.hello.cluster;
 	link->said_index = msg.hello.index;
 	link->state = LINK_GREETING;
-	enum kv_status status = codec_encode(&msg, outq_open(&link->out));
+	enum kv_status status = peerq_add(&link->out, &msg);
 	KV_ASSERT(status == KV_OK);
-	outq_close(&link->out);
 	flush(link);
 }
 
@@ -180,7 +179,7 @@ static void came_up(struct peer_link *link)
 	stats_add(&link->set->config.stats->peer_connects, 1);
 	log_info("peer.connected", L_U64("node", link->index), L_STR("address", link->address),
 		 L_U64("took_us", clock_mono_us() - link->started_us));
-	outq_move(&link->out, &link->waiting);
+	peerq_move(&link->out, &link->waiting);
 	link->out_count += link->waiting_count;
 	link->waiting_count = 0;
 	mark_dirty(link);
@@ -335,6 +334,8 @@ static void dial_next(struct peer_link *link)
 	/* A node that is gone without a word is found out by its silence, not after minutes of retransmission. */
 	unsigned silence_ms = 5000;
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &silence_ms, sizeof silence_ms);
+	int unsent = PEER_KERNEL_UNSENT_MAX;
+	setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
 	if (link->set->config.tls)
 		tls_connect(link->set->config.tls, &link->transport, fd, /* host: */ NULL);
 	else
@@ -497,6 +498,7 @@ void peer_point(struct peer_set *set, node_id index, struct slice address)
 	link->set = set;
 	link->index = index;
 	link->said_index = NODE_NONE;
+	link->out.budget = link->waiting.budget = set->config.budget;
 	memcpy(link->address, address.data, address.size);
 	loop_timer_init(&link->timer, set->config.loop, on_timer, link);
 	set->links[index] = link;
@@ -508,14 +510,12 @@ void peer_send(struct peer_set *set, node_id index, const struct msg *msg)
 {
 	struct peer_link *link = index < PEER_LINKS ? set->links[index] : NULL;
 	bool up = link && link->state == LINK_UP;
-	bool full = !link || (up ? link->out.size >= PEER_QUEUE_MAX : link->waiting.size >= PEER_WAITING_MAX);
-	if (full) {
+	bool full = !link || (!up && link->waiting.size >= PEER_WAITING_MAX);
+	enum kv_status status = full ? KV_OVERLOADED : peerq_add(up ? &link->out : &link->waiting, msg);
+	if (status == KV_OVERLOADED) {
 		stats_add(&set->config.stats->peer_messages_dropped, 1);
 		return;
 	}
-	struct outq *queue = up ? &link->out : &link->waiting;
-	size_t added;
-	enum kv_status status = outq_message(queue, msg, &added);
 	if (status != KV_OK) {
 		stats_add(&set->config.stats->peer_messages_dropped, 1);
 		static struct log_limit limit;

@@ -5,7 +5,8 @@
  * A link carries messages one way; what the other node answers comes over its own link to us. So a link needs no state
  * about requests, and two nodes that dial each other at once need no rule about which connection wins. Messages may be
  * lost: the core's time-outs cover it. A link that cannot connect drops what waits for it with each failed attempt,
- * one whose node does not take messages fast enough drops the newest; both are counted.
+ * one whose node does not take messages fast enough drops the newest; both are counted. On a link that is backed up
+ * urgent messages overtake the others (peerq.h).
  *
  * An attempt dials every address of the node's name in turn, beginning with the one that worked last, until the right node
  * answers HELLO.
@@ -19,6 +20,7 @@
 #include "base/rng.h"
 #include "net/tls.h"
 #include "proto/msg.h"
+#include "server/sys/budget.h"
 #include "server/sys/loop.h"
 #include "server/sys/stats.h"
 
@@ -26,8 +28,8 @@
 #define PEER_BACKOFF_MAX_US     (1 * USEC_PER_SEC)
 #define PEER_REFUSED_RETRY_US   (5 * USEC_PER_SEC) /* after an answer that a quick retry cannot change */
 #define PEER_CONNECT_TIMEOUT_US (2 * USEC_PER_SEC) /* until HELLO is answered, for each address */
-#define PEER_QUEUE_MAX          ((size_t)32 << 20) /* unsent bytes a link */
-#define PEER_WAITING_MAX        ((size_t)1 << 20)  /* of them before the link is up */
+#define PEER_WAITING_MAX        ((size_t)1 << 20)  /* unsent bytes before the link is up */
+#define PEER_KERNEL_UNSENT_MAX  (512 << 10)        /* bytes in the socket, where nothing can overtake them */
 
 struct peer_events {
 	/* Fills the HELLO to say, perhaps inside a call of this header; slices live as long as the owner. */
@@ -43,6 +45,7 @@ struct peer_events {
 struct peer_config {
 	struct loop *loop;
 	struct tls *tls; /* NULL: links are not encrypted */
+	struct budget *budget;
 	struct server_stats *stats;
 	const struct peer_events *events;
 	void *owner;

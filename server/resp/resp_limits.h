@@ -18,10 +18,11 @@
 #define RESP_KEYS_MAX           100000u     /* keys in the reply to KEYS */
 
 /* One connection. */
-#define RESP_QUEUE_SIZE_MAX    (16u << 20)  /* bytes of commands and unsent replies from which on it is not read */
-#define RESP_WINDOW_SIZE       (4u << 20)   /* bytes expected in the replies to requests in flight */
-#define RESP_REPLY_GUESS_FIRST (256u << 10) /* the size expected of a reply before any was seen */
-#define RESP_SESSION_KEYS      256u         /* keys whose version is remembered at level session */
+#define RESP_QUEUE_SIZE_MAX     (16u << 20)  /* bytes of commands and unsent replies from which on it is not read */
+#define RESP_QUEUE_SIZE_WAITING (256u << 10) /* the same while it waits for admission */
+#define RESP_WINDOW_SIZE        (4u << 20)   /* bytes expected in the replies to requests in flight */
+#define RESP_REPLY_GUESS_FIRST  (256u << 10) /* the size expected of a reply before any was seen */
+#define RESP_SESSION_KEYS       256u         /* keys whose version is remembered at level session */
 
 /* One request to the core. */
 #define RESP_DEADLINE_US (10 * USEC_PER_SEC) /* including retries */

@@ -79,7 +79,8 @@ static bool barrier_is_due(const struct resp_session *s)
 
 static bool is_full(const struct resp_session *s)
 {
-	return s->closing || s->barrier || s->size >= RESP_QUEUE_SIZE_MAX;
+	size_t size_max = admission_is_waiting(&s->tasks.ticket) ? RESP_QUEUE_SIZE_WAITING : RESP_QUEUE_SIZE_MAX;
+	return s->closing || s->barrier || s->size >= size_max;
 }
 
 void resp_session_settle(struct resp_session *s)
@@ -88,7 +89,8 @@ void resp_session_settle(struct resp_session *s)
 	if (s->taking || !resp_session_is_open(s))
 		return;
 	conn_hold(s->conn, is_full(s));
-	if (s->closing || s->conn->input_ended || barrier_is_due(s) || !ilist_is_empty(&s->tasks.ready))
+	bool can_send = !ilist_is_empty(&s->tasks.ready) && !admission_is_waiting(&s->tasks.ticket);
+	if (s->closing || s->conn->input_ended || barrier_is_due(s) || can_send)
 		conn_wake(s->conn);
 }
 

@@ -34,6 +34,16 @@ static void on_timer(void *data)
 	conn_wake(s->conn);
 }
 
+static void on_admitted(struct admission_ticket *ticket, bool admitted)
+{
+	KV_ASSERT(admitted); /* it has no expiry */
+	struct resp_session *s = container_of(ticket, struct resp_session, tasks.ticket);
+	s->tasks.turn = ADMISSION_TURN;
+	resp_tasks_send(s);
+	s->tasks.turn = 0;
+	resp_session_settle(s);
+}
+
 void resp_tasks_init(struct resp_session *s)
 {
 	s->tasks = (struct resp_tasks){.due_us = USEC_NEVER, .reply_size = RESP_REPLY_GUESS_FIRST};
@@ -44,6 +54,7 @@ void resp_tasks_init(struct resp_session *s)
 
 void resp_tasks_release(struct resp_session *s)
 {
+	admission_cancel(&s->shard->intake.admission, &s->tasks.ticket);
 	loop_timer_release(&s->tasks.timer);
 	hmap_release(&s->tasks.last_on_key);
 }
@@ -217,11 +228,14 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 		return;
 	if (opcode_has(m.opcode, HAS_KEY))
 		shard_note_request(s->shard, &m);
-	const struct node_origin origin = {.shard = s->shard->index,
-					   .conn = s->conn->handle,
-					   .id = m.id,
-					   .opcode = m.opcode,
-					   .waiter = &task->waiter};
+	struct node_origin origin = {.shard = s->shard->index,
+				     .conn = s->conn->handle,
+				     .id = m.id,
+				     .opcode = m.opcode,
+				     .waiter = &task->waiter};
+	if (opcode_has(call->opcode, IS_OPERATION) && opcode_has(m.opcode, IS_OPERATION))
+		origin.pass = admission_enter(&s->shard->intake.admission, intake_class(call->opcode),
+					      task->key.size + m.request.value.size, now_us);
 	shard_route_built(s->shard, &origin, &m, now_us);
 }
 
@@ -252,10 +266,30 @@ static void look_ahead(struct resp_session *s)
 		ahead_many(s->shard->node.core, glances, count);
 }
 
+/** False if TASK may not start yet. Then the session has a place in the queue. */
+static bool is_admitted(struct resp_session *s, const struct resp_task *task)
+{
+	struct admission *a = &s->shard->intake.admission;
+	struct resp_tasks *tasks = &s->tasks;
+	if (admission_is_waiting(&tasks->ticket))
+		return false;
+	if (task->call->failed || !opcode_has(task->call->opcode, IS_OPERATION))
+		return true;
+	enum admission_class class = intake_class(task->call->opcode);
+	if (tasks->turn > 0 ? admission_has_room(a, class) : admission_is_open(a, class)) {
+		tasks->turn -= tasks->turn > 0;
+		return true;
+	}
+	tasks->ticket = (struct admission_ticket){
+		.class = class, .lane = ADMISSION_STREAM, .stale_us = USEC_NEVER, .call = on_admitted};
+	admission_wait(a, &tasks->ticket);
+	return false;
+}
+
 void resp_tasks_send(struct resp_session *s)
 {
 	uint32_t sent = 0;
-	for (struct resp_task *task; (task = next_task(s)); sent++) {
+	for (struct resp_task *task; (task = next_task(s)) && is_admitted(s, task); sent++) {
 		if (sent % AHEAD_MANY == 0)
 			look_ahead(s);
 		ilist_remove(&task->link);

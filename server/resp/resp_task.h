@@ -7,6 +7,7 @@
  * unfinished command only that command's tasks run. Retries: a request is repeated by the rules of proto/retry.h until
  * RESP_DEADLINE_US. A write keeps its request ID, so it takes effect at most once. Rate limits: a command whose first
  * request is over one is refused. After that its requests wait instead, so that no limit leaves a command half done.
+ * Overload: the session waits for admission as a whole and keeps its order, so its commands are delayed, not refused.
  *
  * The call owns its tasks. For the shard's thread.
  */
@@ -50,7 +51,9 @@ struct resp_tasks {
 	struct hmap last_on_key;
 	struct loop_timer timer;
 	usec_t due_us;
-	bool throttled; /* no task runs until the timer fires */
+	bool throttled;                 /* no task runs until the timer fires */
+	struct admission_ticket ticket; /* queued while the next task waits for admission */
+	uint32_t turn;                  /* requests that may start ahead of other waiting clients */
 	uint32_t in_flight;
 	size_t reply_size; /* expected of the next reply */
 };

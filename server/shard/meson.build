@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'admin_reset.c',
+  'admission.c',
   'dispatch.c',
   'doors.c',
+  'intake.c',
   'node.c',
   'node_disk.c',
   'server_state.c',

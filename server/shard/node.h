@@ -14,6 +14,7 @@
 #include "replication/node_core.h"
 #include "server/disk/commit.h"
 #include "server/meter/opstats.h"
+#include "server/shard/admission.h"
 #include "server/sys/loop.h"
 #include "server/sys/reader.h"
 #include "server/sys/stats.h"
@@ -30,6 +31,7 @@ struct node_origin {
 	uint64_t id;   /* the client's, of the request */
 	uint16_t opcode;
 	struct node_waiter *waiter; /* lives as long as the connection; NULL: the reply is sent as a frame */
+	struct admission_pass pass; /* of that shard */
 };
 
 /** What a core wants done that is not disk. Called while actions are carried out: none may call back into the node. */

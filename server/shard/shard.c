@@ -25,6 +25,7 @@ static void publish(struct shard *s)
 	s->status.clock_wait_ms = wait_ms;
 	s->status.clock_offset_ms = setback_offset_ms(s->node.core);
 	node_core_stats(s->node.core, &s->status.core);
+	s->status.core.ops_overloaded += s->intake.refused;
 	s->status.cluster = hello.cluster;
 	s->status.index = node_core_index(s->node.core);
 	s->status.epoch = node_core_epoch(s->node.core);
@@ -147,7 +148,10 @@ static void after_round(void *data)
 {
 	struct shard *s = data;
 	s->sched.rounds++;
+	conn_set_serve(&s->conns);
+	intake_run(s); /* after everything that concerns admitted work */
 	conn_set_flush(&s->conns);
+	intake_flush(s);
 	peer_set_flush(&s->peers);
 	node_flush(&s->node);
 	tell_if_quiet(s);
@@ -196,7 +200,9 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 					    .inflight_max = (uint32_t)server->config->limits_inflight,
 					    .value_size_max = (uint32_t)server->config->limits_value_size});
 	limit_silent(s);
+	intake_init(s, (uint32_t)server->config->limits_operations);
 	peer_set_init(&s->peers, &(struct peer_config){.loop = &s->loop,
+						       .budget = &server->budget,
 						       .tls = dials_plain ? NULL : server->tls,
 						       .stats = &server->stats,
 						       .events = peer_events,
@@ -245,6 +251,7 @@ void shard_free(struct shard *s)
 	if (!s)
 		return;
 	conn_set_release(&s->conns);
+	intake_release(s);
 	peer_set_release(&s->peers);
 	loop_timer_release(&s->house);
 	/* First what came back from the threads and was not looked at, then what it refers to. */
@@ -347,6 +354,7 @@ static void run_limits(struct loop_item *item, bool live)
 	if (live) {
 		s->conns.config.inflight_max = order->inflight_max;
 		limit_silent(s);
+		intake_set_limit(s, order->operations_max);
 		node_core_set_ops_max(s->node.core, order->operations_max);
 		node_core_set_hints_max(s->node.core, order->hints_max);
 		node_core_set_slow(s->node.core, order->slow_us);

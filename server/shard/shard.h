@@ -19,6 +19,7 @@
 #include "server/meter/hot_keys.h"
 #include "server/meter/latency_window.h"
 #include "server/meter/traces.h"
+#include "server/shard/intake.h"
 #include "server/shard/node.h"
 #include "server/shard/server_state.h"
 #include "server/shard/shard_sched.h"
@@ -52,6 +53,7 @@ struct shard {
 	struct node node;
 	struct conn_set conns;
 	struct peer_set peers;
+	struct intake intake;
 	struct loop_timer house;
 	usec_t house_us; /* when it is due */
 	usec_t ask_us;   /* when the core is asked again for what SHARD_ASK_US is for */

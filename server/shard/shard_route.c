@@ -130,6 +130,17 @@ static void deliver_frame(struct shard *s, struct node_waiter *waiter, struct sl
 	arena_reset(&s->arena);
 }
 
+static void leave_admission(struct shard *s, const struct node_origin *origin, bool served, size_t reply_size)
+{
+	if (origin->pass.cost > 0)
+		admission_leave(&s->intake.admission, &origin->pass, served, reply_size, clock_mono_us());
+}
+
+static bool is_served(const struct node_origin *origin, const struct msg *msg)
+{
+	return origin->pass.cost > 0 && status_class(msg->result.status) == STATUS_DONE;
+}
+
 /** The answer is MSG, or FRAME if that is NULL. */
 static void deliver_answer(struct shard *s, const struct node_origin *origin, const struct msg *msg,
 			   struct slice frame)
@@ -157,14 +168,17 @@ struct answer {
 	struct loop_item item;
 	struct shard *to;
 	struct node_origin origin;
+	bool served;
 	struct buf frame;
 };
 
 static void answer_run(struct loop_item *item, bool live)
 {
 	struct answer *a = container_of(item, struct answer, item);
-	if (live)
+	if (live) {
+		leave_admission(a->to, &a->origin, a->served, a->frame.size);
 		deliver_answer(a->to, &a->origin, NULL, buf_slice(&a->frame));
+	}
 	buf_release(&a->frame);
 	free(a);
 }
@@ -205,15 +219,24 @@ static void take_own_answer(struct shard *s, const struct msg *msg)
 static void on_reply(void *owner, const struct node_origin *origin, const struct msg *msg)
 {
 	struct shard *s = owner;
+	struct msg warning;
+	if (origin->pass.backlog_ms > 0 && is_served(origin, msg)) {
+		warning = *msg;
+		warning.result.retry_after_ms = origin->pass.backlog_ms;
+		msg = &warning;
+	}
 	if (origin->conn == 0) {
 		take_own_answer(s, msg);
 	} else if (origin->shard == s->index) {
+		bool served = is_served(origin, msg);
+		leave_admission(s, origin, served, served ? msg->result.value.size : 0);
 		deliver_answer(s, origin, msg, slice_of(NULL, 0));
 	} else {
 		struct answer *a = xcalloc(1, sizeof *a);
 		a->item.run = answer_run;
 		a->to = s->server->shards[origin->shard];
 		a->origin = *origin;
+		a->served = is_served(origin, msg);
 		encode_answer(msg, &a->frame);
 		loop_post(&a->to->loop, &a->item);
 	}

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * How much memory the buffers of all connections may take together. Shared by all shards; any thread.
+ * How much memory the buffers of all connections, the links to other nodes and the requests that wait for admission may
+ * take together. Shared by all shards; any thread.
  */
 #ifndef KV_SERVER_BUDGET_H
 #define KV_SERVER_BUDGET_H
@@ -11,6 +12,7 @@
 
 struct budget {
 	_Atomic uint64_t used;  /* private */
+	_Atomic uint64_t links; /* private: the part of it that links to other nodes hold */
 	_Atomic uint64_t limit; /* may change while in use */
 };
 
@@ -43,6 +45,12 @@ MUST_USE static inline bool budget_take_client(struct budget *budget, size_t siz
 	return budget_take_within(budget, size, budget_limit(budget) / 4 * 3);
 }
 
+/** The same for a request that waits for admission: half of the limit, so that newer ones can still be read. */
+MUST_USE static inline bool budget_take_waiting(struct budget *budget, size_t size)
+{
+	return budget_take_within(budget, size, budget_limit(budget) / 2);
+}
+
 /** Takes SIZE bytes even beyond the limit: for answers, which free more than they take. False if now over it. */
 static inline bool budget_take_always(struct budget *budget, size_t size)
 {
@@ -53,6 +61,24 @@ static inline void budget_give(struct budget *budget, size_t size)
 {
 	uint64_t before = atomic_fetch_sub_explicit(&budget->used, size, memory_order_relaxed);
 	KV_ASSERT(before >= size);
+}
+
+/** Links to other nodes take what they have queued, and queue no more once they hold a quarter of the limit. */
+static inline void budget_take_link(struct budget *budget, size_t size)
+{
+	atomic_fetch_add_explicit(&budget->links, size, memory_order_relaxed);
+	budget_take_always(budget, size);
+}
+
+static inline void budget_give_link(struct budget *budget, size_t size)
+{
+	atomic_fetch_sub_explicit(&budget->links, size, memory_order_relaxed);
+	budget_give(budget, size);
+}
+
+static inline bool budget_links_are_full(const struct budget *budget)
+{
+	return atomic_load_explicit(&budget->links, memory_order_relaxed) >= budget_limit(budget) / 4;
 }
 
 static inline uint64_t budget_used(const struct budget *budget)

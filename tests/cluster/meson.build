@@ -49,6 +49,7 @@ cluster_tests = {
   'move_crash': [],
   'notify': [],
   'outcome': [],
+  'overload': [],
   'partition': [],
   'pause': [],
   'redis': [],

@@ -4,3 +4,4 @@ kv_tests += {'name': 'conn_round', 'suite': 'server', 'sources': files('test_con
 kv_tests += {'name': 'outq', 'suite': 'unit', 'sources': files('test_outq.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'pages', 'suite': 'unit', 'sources': files('test_pages.c'), 'deps': [server_dep, cmocka_dep]}
 kv_tests += {'name': 'peer', 'suite': 'server', 'sources': files('test_peer.c', '../../../support/resolver.c', '../../../support/wire.c'), 'deps': [server_dep, cmocka_dep]}
+kv_tests += {'name': 'peerq', 'suite': 'unit', 'sources': files('test_peerq.c'), 'deps': [server_dep, cmocka_dep]}

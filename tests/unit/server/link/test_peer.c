@@ -15,6 +15,7 @@ enum { THE_NODE = 1, PATIENCE_SEC = 30 };
 
 static struct loop loop;
 static struct server_stats stats;
+static struct budget budget = {.limit = 64 << 20};
 static struct peer_set peers;
 static struct msg_hello own; /* what this node says */
 static unsigned rejected;
@@ -66,7 +67,9 @@ static int link_up(void **state)
 				 .peer_address = slice_str("127.0.0.1:1")};
 	if (loop_init(&loop, NULL) != KV_OK)
 		return -1;
-	peer_set_init(&peers, &(struct peer_config){.loop = &loop, .stats = &stats, .events = &events, .seed = 1});
+	peer_set_init(&peers,
+		      &(struct peer_config){
+			      .loop = &loop, .budget = &budget, .stats = &stats, .events = &events, .seed = 1});
 	listen_at("127.0.0.1:0");
 	return 0;
 }
@@ -79,7 +82,7 @@ static int link_down(void **state)
 		close(listening);
 	if (wire.fd >= 0)
 		wire_close(&wire);
-	return 0;
+	return budget_used(&budget) == 0 ? 0 : -1;
 }
 
 /** Runs the loop until CONDITION holds. */
@@ -200,6 +203,7 @@ static void what_waits_for_a_link_is_bounded(void **state)
 		peer_send(&peers, THE_NODE, &msg);
 	uint64_t dropped = stats_get(&stats.peer_messages_dropped);
 	assert_in_range(dropped, 64 - PEER_WAITING_MAX / sizeof value - 1, 63);
+	assert_in_range(budget_used(&budget), PEER_WAITING_MAX - sizeof value, 2 * PEER_WAITING_MAX);
 }
 
 static void a_node_that_rejects_the_identity_is_reported(void **state)

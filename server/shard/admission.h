@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Admission control: decides which client requests a shard starts now, which wait, and which are refused.
+ *
+ * A node that starts every request it receives finishes all of them late, so its work is wasted and its writes end in
+ * doubt. Here the excess waits before any work is spent on it, where refusing it is cheap and its outcome is certain.
+ *
+ * The window. Reads and writes each have a limit on the bytes in flight. It follows the queueing delay of admitted
+ * requests, measured as in CoDel: the lowest latency of an interval, compared with the latency without load. A hot key
+ * or a partition without quorum delays some requests; only a standing queue delays all of them.
+ *
+ * The queues. Waiting requests start in order of arrival. Once the oldest has gone stale and the backlog is more than
+ * a burst, the newest starts first (adaptive LIFO), so that the requests which do start still have their time.
+ *
+ * No clock, no I/O and no errors. The caller owns the tickets. For one thread.
+ */
+#ifndef KV_SERVER_ADMISSION_H
+#define KV_SERVER_ADMISSION_H
+
+#include "base/iheap.h"
+#include "base/ilist.h"
+#include "base/types.h"
+
+/* The window, in bytes. */
+#define ADMISSION_REQUEST_COST 1024u /* the work of a request apart from its bytes */
+#define ADMISSION_WINDOW_MIN   (256u << 10)
+#define ADMISSION_WINDOW_FIRST (2u << 20)
+#define ADMISSION_WINDOW_MAX   (16u << 20)
+#define ADMISSION_COUNT_MIN    4u /* requests that may be in flight whatever their size */
+
+#define ADMISSION_INTERVAL_US (100 * USEC_PER_MSEC) /* between two adjustments of a window */
+#define ADMISSION_DELAY_US    (50 * USEC_PER_MSEC)  /* queueing delay that admitted requests may have */
+#define ADMISSION_BASE_MAX_US (200 * USEC_PER_MSEC) /* no higher latency is attributed to network and disk */
+#define ADMISSION_BURST_US    (200 * USEC_PER_MSEC) /* a backlog that clears in this time is served in order */
+#define ADMISSION_WARN_US     (100 * USEC_PER_MSEC) /* clients hear of a longer wait, so that they send less */
+#define ADMISSION_ROUND_MAX   2048u                 /* requests started in one round of the loop */
+#define ADMISSION_TURN        16u                   /* requests started from one queue before the next one's turn */
+
+enum admission_class { ADMISSION_READ, ADMISSION_WRITE, ADMISSION_CLASSES };
+
+/** The queues of a class. They take turns, so a flood in one does not starve the others. */
+enum admission_lane {
+	ADMISSION_LIGHT,     /* the only request of its connection */
+	ADMISSION_PIPELINED, /* any other native request */
+	ADMISSION_LATE,      /* one of those that is old on arrival; gets no turn while they go newest first */
+	ADMISSION_STREAM,    /* a whole connection that is not read while it waits */
+	ADMISSION_LANES,
+};
+
+/** What an admitted request holds until admission_leave. Zeroed: the request did not go through admission. */
+struct admission_pass {
+	usec_t entered_us;
+	uint32_t cost;
+	uint32_t backlog_ms; /* how long the oldest request of its class had waited; 0 if that was short */
+	enum admission_class class;
+};
+
+/** A place in a queue. Zeroed, it is in none. */
+struct admission_ticket {
+	enum admission_class class;
+	enum admission_lane lane;
+	uint32_t size; /* bytes of the request */
+	usec_t arrived_us;
+	usec_t stale_us; /* from then on it is better to start newer ones; USEC_NEVER: keep the order */
+	/* For the caller, to whom admission_next (ADMITTED) or admission_expired returns the ticket. */
+	void (*call)(struct admission_ticket *ticket, bool admitted);
+	struct ilink link; /* private, and below */
+	struct iheap_item expiry;
+};
+
+struct admission_queue {
+	struct ilist tickets; /* oldest first */
+	uint64_t cost;
+	bool newest_first;
+};
+
+struct admission_window {
+	uint64_t limit, used; /* bytes */
+	uint32_t count, waiting;
+	uint32_t reply_size; /* smoothed: a read's bytes are in its reply */
+	usec_t base_us;      /* latency without load; USEC_NEVER: not known yet */
+	uint64_t burst;      /* cost that was completed in ADMISSION_BURST_US lately */
+	/* The present interval. */
+	usec_t since_us, until_us, least_us;
+	uint64_t completed;
+	bool limiting; /* the window was full */
+	struct admission_queue queues[ADMISSION_LANES];
+	uint32_t turn, turn_count; /* the lane whose turn it is; requests started in that turn */
+};
+
+struct admission {
+	uint32_t count_max;                                 /* public: requests in flight, of both classes */
+	struct admission_window windows[ADMISSION_CLASSES]; /* read-only */
+	struct iheap expiries;                              /* private, and below */
+	uint32_t round_count;
+	enum admission_class last; /* of the last ticket that was called */
+};
+
+void admission_init(struct admission *a, uint32_t count_max);
+
+/** No ticket may be left. Accepts a zeroed struct. */
+void admission_release(struct admission *a);
+
+/** A new round of the loop begins. */
+static inline void admission_round(struct admission *a) { a->round_count = 0; }
+
+/** True if one more request of CLASS may start, provided that it is its turn. */
+bool admission_has_room(const struct admission *a, enum admission_class class);
+
+/** True if a request that has just arrived may start without waiting. */
+static inline bool admission_is_open(const struct admission *a, enum admission_class class)
+{
+	return a->windows[class].waiting == 0 && admission_has_room(a, class);
+}
+
+/** A request of SIZE bytes starts. There must be room. */
+struct admission_pass admission_enter(struct admission *a, enum admission_class class, size_t size, usec_t now_us);
+
+/** The request of PASS has ended. SERVED: with a result, rather than an error. */
+void admission_leave(struct admission *a, const struct admission_pass *pass, bool served, size_t reply_size,
+		     usec_t now_us);
+
+/** Queues TICKET, whose public fields are set. */
+void admission_wait(struct admission *a, struct admission_ticket *ticket);
+
+/** admission_expired returns TICKET from AT_US on. It need not be queued. */
+void admission_expire_at(struct admission *a, struct admission_ticket *ticket, usec_t at_us);
+
+static inline bool admission_is_waiting(const struct admission_ticket *ticket)
+{
+	return ilink_is_linked(&ticket->link);
+}
+
+/** Forgets TICKET, if it is known. */
+void admission_cancel(struct admission *a, struct admission_ticket *ticket);
+
+/** Removes and returns the ticket whose request may start now, or NULL. */
+struct admission_ticket *admission_next(struct admission *a, usec_t now_us);
+
+/** Removes and returns a ticket that has expired, or NULL. */
+struct admission_ticket *admission_expired(struct admission *a, usec_t now_us);
+
+/** When one of the last two returns a ticket if no request ends before: 0 for now, or USEC_NEVER. */
+usec_t admission_due_us(const struct admission *a);
+
+#endif

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Where client requests enter a shard. Operations go through admission control (admission.h) on the shard that received
+ * them; administrative requests and the messages of other nodes never wait here.
+ *
+ * A native request that cannot start is kept as its frame, within limits.memory. If it has not started after a third of
+ * its deadline it is refused with KV_OVERLOADED. That is well before its client gives up on the node, at three fifths, and
+ * counts a write as in doubt. Refusing sooner would only make a client that retries at once spin.
+ *
+ * For the shard's thread.
+ */
+#ifndef KV_SERVER_INTAKE_H
+#define KV_SERVER_INTAKE_H
+
+#include "proto/frame.h"
+#include "proto/msg.h"
+#include "server/shard/admission.h"
+#include "server/sys/loop.h"
+
+/* A strong put that has waited so long has lost its fast round (DIRECT_WINDOW_MS), and so will all behind it. */
+#define INTAKE_STALE_US (500 * USEC_PER_MSEC)
+
+struct conn;
+struct shard;
+
+struct intake {
+	struct admission admission;
+	uint64_t refused;        /* read-only: requests so far */
+	struct loop_timer timer; /* private */
+};
+
+/** OPERATIONS_MAX is limits.operations. */
+void intake_init(struct shard *s, uint32_t operations_max);
+void intake_set_limit(struct shard *s, uint32_t operations_max);
+
+/** Drops the requests that wait. The shard's connections are closed. */
+void intake_release(struct shard *s);
+
+enum admission_class intake_class(uint16_t opcode);
+
+/** Starts or queues a request of C. MSG is what HEADER, META and VALUE decode to; all are borrowed. */
+void intake_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
+		    struct slice value, const struct msg *msg);
+
+/** Refuses the requests whose time is up, and starts those that there is room for. */
+void intake_run(struct shard *s);
+
+/** End of a round: has the loop wake up when there is more for intake_run to do. */
+void intake_flush(struct shard *s);
+
+#endif
