@@ -25,6 +25,7 @@ enum {
 	DEAD_PEER_TIMEOUT_MS = 10000, /* unacknowledged bytes until the kernel gives the connection up */
 	LOGIN_TIMEOUT_MS = 60000,     /* a node checks one password at a time, and many may be waiting */
 	LOGIN_PAUSE_MS = 1000,
+	TIME_FRESH_MS = 20, /* a strong write that was queued for longer gets a new t0 */
 };
 
 #define CERTIFICATES_FRESH_US (60 * USEC_PER_SEC)
@@ -65,6 +66,7 @@ static void link_close(struct link *link)
 	link->incoming = NULL;
 	reply_unref(TAKE_PTR(link->hello));
 	link->abandoned = 0;
+	link->congestion = (struct congestion){0};
 	link->pinged_us = link->owed_since_us = 0;
 	link->draining = false;
 	link->state = LINK_IDLE;
@@ -465,6 +467,28 @@ static struct request *find_sent(const struct link *link, uint64_t id)
 	return node ? container_of(node, struct request, by_id) : NULL;
 }
 
+static bool is_operation(const struct request *r) { return opcode_has(r->msg.opcode, IS_OPERATION); }
+
+static void link_forget_sent(struct link *link, struct request *r)
+{
+	hmap_remove(&link->sent, &r->by_id);
+	if (is_operation(r))
+		congestion_ended(&link->congestion, r->msg.request.value.size);
+}
+
+/* A result that is no error but has retry_after_ms reports a backlog. */
+static void link_note_load(struct link *link, const struct request *r, const struct msg_result *result)
+{
+	bool done = status_class(result->status) == STATUS_DONE;
+	usec_t now_us = clock_mono_us();
+	if (done)
+		latency_add(&link->operation_latency, now_us - r->sent_us);
+	if (result->status == KV_OVERLOADED || (done && result->retry_after_ms > 0))
+		congestion_warn(&link->congestion, r->sent_us, now_us);
+	else if (done && link->held_back)
+		congestion_grow(&link->congestion, r->msg.request.value.size, now_us);
+}
+
 static void link_take_push(struct link *link, const struct msg *m)
 {
 	/* A node that has no room for another connection says GOAWAY instead of a welcome. */
@@ -520,7 +544,9 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		reply_unref(reply);
 		return;
 	}
-	hmap_remove(&link->sent, &r->by_id);
+	if (is_operation(r))
+		link_note_load(link, r, &m->result);
+	link_forget_sent(link, r);
 	link->failures = 0;
 	link->paused_until_us = 0;
 	request_answered(r, reply);
@@ -666,10 +692,56 @@ static bool has_room(const struct link *link)
 	       link->output.size - link->output_done < OUTPUT_HIGH;
 }
 
+static usec_t age_us(const struct request *r, usec_t now_us)
+{
+	usec_t began_us = r->deadline_us - r->timeout_ms * USEC_PER_MSEC;
+	return now_us - MIN(began_us, now_us);
+}
+
+/* True if R has too little time left for an overloaded node, or for one attempt at it. */
+static bool is_too_late(const struct link *link, const struct request *r, usec_t now_us)
+{
+	bool old = age_us(r, now_us) > r->timeout_ms * USEC_PER_MSEC / 4;
+	return old && now_us + 2 * latency_high_us(&link->operation_latency) > r->deadline_us;
+}
+
+/*
+ * A strong put loses its fast round DIRECT_WINDOW_MS after its t0. Nobody knows the t0 of a write that was never sent,
+ * so the time in the queue need not count.
+ */
+static void renew_time(struct request *r, usec_t now_us)
+{
+	struct msg_request *m = &r->msg.request;
+	if (r->in_lane && r->has_time && r->sent_count == 0 && m->level == LEVEL_STRONG &&
+	    age_us(r, now_us) > TIME_FRESH_MS * USEC_PER_MSEC)
+		m->t0 = MAX(m->t0, cluster_clock_issue(&r->engine->clock, clock_boot_us()));
+}
+
+/* Takes the request that is to be sent now out of the queue. NULL: none. */
+static struct request *link_next(struct link *link, usec_t now_us)
+{
+	link->held_back = false;
+	if (ilist_is_empty(&link->queue) || !has_room(link))
+		return NULL;
+	struct request *r = container_of(ilist_first(&link->queue), struct request, place);
+	link->held_back = is_operation(r) && !congestion_has_room(&link->congestion);
+	if (link->held_back)
+		return NULL;
+	if (is_operation(r) && link_is_overloaded(link, now_us) && is_too_late(link, r, now_us)) {
+		r = container_of(ilist_last(&link->queue), struct request, place);
+		link->moved_us = now_us; /* it is not the node's silence that keeps them here */
+		if (is_too_late(link, r, now_us))
+			return NULL;
+	}
+	ilist_remove(&r->place);
+	renew_time(r, now_us);
+	return r;
+}
+
 static void link_fill(struct link *link)
 {
-	while (has_room(link) && !ilist_is_empty(&link->queue)) {
-		struct request *r = container_of(ilist_pop_front(&link->queue), struct request, place);
+	usec_t now_us = ilist_is_empty(&link->queue) ? 0 : clock_mono_us();
+	for (struct request *r; (r = link_next(link, now_us));) {
 		if (r->msg.opcode == OP_CATALOG_CHANGE && r->msg.catalog_change.password.size > 0 &&
 		    !credentials_may_travel(&link->engine->config, &link->transport)) {
 			r->phase = REQUEST_READY; /* in no list */
@@ -686,6 +758,8 @@ static void link_fill(struct link *link)
 			link->owed_since_us = r->sent_us;
 		r->frame_start = start;
 		hmap_add(&link->sent, &r->by_id, hash_u64(id));
+		if (is_operation(r))
+			congestion_sent(&link->congestion, r->msg.request.value.size);
 	}
 }
 
@@ -803,7 +877,10 @@ void link_submit(struct link *link, struct request *r)
 	KV_ASSERT(!link->draining);
 	r->at = link;
 	r->phase = REQUEST_QUEUED;
-	ilist_push_back(&link->queue, &r->place);
+	if (!is_operation(r) && (link->held_back || link_is_overloaded(link, clock_mono_us())))
+		ilist_push_front(&link->queue, &r->place); /* the window is not for it */
+	else
+		ilist_push_back(&link->queue, &r->place);
 	engine_mark_dirty(link->engine, link);
 }
 
@@ -834,7 +911,7 @@ void link_remove(struct link *link, struct request *r, bool gave_up)
 		return;
 	}
 	KV_ASSERT(r->phase == REQUEST_SENT);
-	hmap_remove(&link->sent, &r->by_id);
+	link_forget_sent(link, r);
 	link->abandoned++;
 	if (gave_up)
 		link_note_silence(link, r->sent_us);

@@ -15,6 +15,9 @@
  * a byte; and until the node sends one. Other links are preferred meanwhile. A request that passes it by triggers a probe, a PING
  * or a new connection, so no user's request is spent on finding out, and an idle client sends nothing.
  *
+ * Operations also wait for the congestion window (congestion.h). While the node is overloaded, one that has too little
+ * time left for an answer is not sent, because it would only end in doubt. It times out here, and newer ones pass it.
+ *
  * With a user configured, GREETING includes the login. A refused login is not tried again for a second, or for as long
  * as the node asks; meanwhile requests get the same refusal.
  *
@@ -26,6 +29,7 @@
 #define KV_CLIENT_LINK_H
 
 #include "base/buf.h"
+#include "client/congestion.h"
 #include "client/endpoint.h"
 #include "client/latency.h"
 #include "client/request.h"
@@ -52,6 +56,8 @@ struct link {
 	struct hmap sent;
 	uint32_t abandoned; /* sent, given up, and not yet answered */
 	uint32_t window;
+	struct congestion congestion;
+	bool held_back;  /* the congestion window is what the queue waits for */
 	usec_t moved_us; /* when a request left the queue last */
 	uint64_t next_id;
 	struct timer timer;             /* while connecting */
@@ -81,7 +87,8 @@ struct link {
 	usec_t pinged_us;     /* when the unanswered PING was sent; 0: there is none */
 	usec_t owed_since_us; /* when the first request was sent after the last byte came; 0: none was */
 	struct latency latency;
-	char why[160]; /* why connecting failed last */
+	struct latency operation_latency; /* of writes too */
+	char why[160];                    /* why connecting failed last */
 };
 
 struct link *link_new(struct engine *engine, const char *address);
@@ -112,6 +119,12 @@ void link_poll_lookup(struct link *link);
 
 /** Takes new requests now. */
 static inline bool link_is_open(const struct link *link) { return link->state == LINK_OPEN && !link->draining; }
+
+/** The node has reported a backlog lately. */
+static inline bool link_is_overloaded(const struct link *link, usec_t now_us)
+{
+	return congestion_is_recent(&link->congestion, now_us);
+}
 
 /** From best to worst. */
 enum link_health {

@@ -249,7 +249,9 @@ static void wait_for_node(struct request *r, usec_t now_us, usec_t end_us)
 static void wait_in_queue(struct request *r)
 {
 	r->queued_us = clock_mono_us();
-	wait_for_node(r, r->queued_us, attempt_deadline_us(r, r->queued_us));
+	/* A node that has just reported a backlog is not stuck, and looking again and again is costly in a long queue. */
+	bool busy = link_is_overloaded(r->at, r->queued_us);
+	wait_for_node(r, r->queued_us, busy ? r->deadline_us : attempt_deadline_us(r, r->queued_us));
 }
 
 /* A node that takes nothing leaves the request to another: no byte of it is on its way. */

@@ -6,6 +6,7 @@ kv_tests += {'name': 'client_session', 'suite': ['unit', 'threads'], 'sources': 
 kv_tests += {'name': 'client_trace', 'suite': 'unit', 'sources': files('test_client_trace.c'), 'deps': [client_dep, cmocka_dep]}
 kv_tests += {'name': 'client_updates', 'suite': ['unit', 'threads'], 'sources': files('test_client_updates.c', '../../support/bed.c', '../../support/fake_server.c', '../../support/fake_store.c'), 'deps': [client_dep, cmocka_dep], 'timeout': 120}
 kv_tests += {'name': 'cluster_clock', 'suite': 'unit', 'sources': files('test_cluster_clock.c'), 'deps': [client_dep, cmocka_dep]}
+kv_tests += {'name': 'congestion', 'suite': 'unit', 'sources': files('test_congestion.c'), 'deps': [client_dep, cmocka_dep]}
 # Not in the suite threads: the thread sanitizer allows no new thread after a fork.
 kv_tests += {'name': 'fork', 'suite': 'unit', 'sources': files('test_fork.c', '../../support/fake_server.c', '../../support/fake_store.c'), 'deps': [client_dep, cmocka_dep], 'timeout': 120}
 kv_tests += {'name': 'link', 'suite': ['unit', 'threads'], 'sources': files('test_link.c', '../../support/fake_server.c', '../../support/fake_store.c', '../../support/resolver.c'), 'deps': [client_dep, cmocka_dep]}

@@ -7,6 +7,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
+#include "client/congestion.h"
 #include "tests/support/bed.h"
 
 static struct kv_options level(enum kv_level l)
@@ -541,14 +542,14 @@ static void closing_runs_each_callback_exactly_once(void **state)
 					      : kv_put_async(b.client, NULL, key, key, on_done, &marks[i], NULL);
 		assert_int_equal(status, KV_OK);
 	}
-	assert_true(fake_wait_requests(b.f, CONN_INFLIGHT_MAX));
+	assert_true(fake_wait_requests(b.f, CONGESTION_WINDOW_FIRST));
 	bed_free(&b);
 	assert_int_equal(t.count, COUNT);
 	for (uint32_t i = 0; i < COUNT; i++)
 		assert_int_equal(marks[i].calls, 1);
 	/* What was sent and changes something is in doubt, nothing else. */
-	assert_int_equal(t.doubt, CONN_INFLIGHT_MAX / 2);
-	assert_int_equal(t.closed, COUNT - CONN_INFLIGHT_MAX / 2);
+	assert_int_equal(t.doubt, CONGESTION_WINDOW_FIRST / 2);
+	assert_int_equal(t.closed, COUNT - CONGESTION_WINDOW_FIRST / 2);
 }
 
 static void closing_lets_requests_finish_in_the_time_given(void **state)

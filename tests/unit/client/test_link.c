@@ -17,6 +17,7 @@ struct view {
 	struct event_base *base;
 	struct kv_client *client;
 	uint32_t done, ok;
+	enum kv_status last;
 };
 
 /** OPTION is one more of the configuration, or NULL. */
@@ -45,6 +46,7 @@ static void on_done(struct kv_client *client, const struct kv_error *error, cons
 {
 	struct view *v = arg;
 	v->done++;
+	v->last = error->status;
 	v->ok += error->status == KV_OK || error->status == KV_NOT_FOUND;
 }
 
@@ -378,6 +380,59 @@ static void hedges_stop_when_their_budget_is_spent(void **state)
 	view_free(&v);
 }
 
+/** Has the node report a backlog until it may be sent one request at a time, and has it hold the next one. */
+static void view_congest(struct view *v)
+{
+	struct fake_server *f = fake_start(1);
+	*v = view_make(f, fake_endpoints(f), NULL, NULL);
+	fake_script(f, 0, (struct fake_step){.action = FAKE_STATUS, .retry_after_ms = 150, .count = 1});
+	fake_script(f, 0, (struct fake_step){.action = FAKE_HOLD, .count = 1});
+	begin_put(v, "k", kv_slice_str("v"));
+	wait_done(v, 1);
+	assert_int_equal(v->ok, 1);
+	begin_put(v, "held", kv_slice_str("v"));
+	while (fake_request_count(f) < 2)
+		event_base_loop(v->base, EVLOOP_NONBLOCK);
+}
+
+static void a_backlog_keeps_requests_in_the_client_where_none_is_in_doubt(void **state)
+{
+	struct view v;
+	view_congest(&v);
+	struct kv_options hasty = KV_OPTIONS_INIT;
+	hasty.timeout_ms = 20;
+	assert_int_equal(
+		kv_put_async(v.client, &hasty, kv_slice_str("hasty"), kv_slice_str("v"), on_done, &v, NULL), KV_OK);
+	begin_put(&v, "patient", kv_slice_str("v"));
+	wait_done(&v, 2);
+	assert_int_equal(v.last, KV_DEADLINE);
+	assert_int_equal(fake_request_count(v.f), 2);
+	fake_release(v.f);
+	wait_done(&v, 4);
+	assert_int_equal(v.ok, 3);
+	assert_int_equal(fake_request_count(v.f), 3);
+	view_free(&v);
+}
+
+static void a_strong_write_gets_its_time_when_it_leaves_the_queue(void **state)
+{
+	struct view v;
+	view_congest(&v);
+	struct kv_options options = KV_OPTIONS_INIT;
+	const struct kv_slice key = kv_slice_str("k");
+	options.level = KV_LEVEL_STRONG;
+	assert_int_equal(kv_put_async(v.client, &options, key, key, on_done, &v, NULL), KV_OK);
+	begin_put(&v, "eventual", key);
+	options.timeout_ms = 50;
+	assert_int_equal(kv_get_async(v.client, &options, key, on_done, &v, NULL), KV_OK);
+	wait_done(&v, 2); /* the get has timed out, so the puts have waited */
+	fake_release(v.f);
+	wait_done(&v, 5);
+	assert_int_equal(fake_request(v.f, 2).level, LEVEL_STRONG);
+	assert_true(fake_request(v.f, 2).t0 > fake_request(v.f, 3).t0);
+	view_free(&v);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -396,6 +451,8 @@ int main(void)
 		cmocka_unit_test(a_slow_read_is_answered_by_another_replica),
 		cmocka_unit_test(a_hedge_that_fails_or_hangs_leaves_the_read_to_the_first_replica),
 		cmocka_unit_test(hedges_stop_when_their_budget_is_spent),
+		cmocka_unit_test(a_backlog_keeps_requests_in_the_client_where_none_is_in_doubt),
+		cmocka_unit_test(a_strong_write_gets_its_time_when_it_leaves_the_queue),
 	};
 	return test_run("link", tests);
 }
