@@ -50,6 +50,11 @@ node:
   # File containing a token from kvctl cluster token. It must be readable only by its owner.
 #  token_file: ""
 
+# With users enabled and without TLS, nodes on different machines must prove to each other that they are nodes.
+#peer:
+  # File containing a secret that all nodes share. It must be readable only by its owner.
+#  secret_file: ""
+
 # Number of request threads; each owns a share of the partitions. 0 means 1 on up to 4 cores, otherwise half the
 # cores, at most 16.
 #shards: 0

@@ -364,6 +364,12 @@ struct slice node_core_name_of(const struct node_core *core, node_id index)
 	return node ? node->name : slice_of(NULL, 0);
 }
 
+bool node_core_has(const struct node_core *core, node_id index)
+{
+	const struct map_node *node = core->map ? cluster_map_node(core->map, index) : NULL;
+	return node && node->state != NODE_REMOVED;
+}
+
 void node_core_set_ops_max(struct node_core *core, uint32_t ops_max)
 {
 	KV_ASSERT(ops_max > 0);

@@ -41,6 +41,9 @@ usec_t node_core_deadline_us(const struct node_core *core);
 /** How the map calls node INDEX; empty without a map, or without such a node in it. Lives until the next step. */
 struct slice node_core_name_of(const struct node_core *core, node_id index);
 
+/** True if the map has a node with INDEX that was not removed. */
+bool node_core_has(const struct node_core *core, node_id index);
+
 /** True once the core can issue versions: it has a map, its clock limit is durable and its clock has passed the old one, and knows the catalog. */
 bool node_core_is_ready(const struct node_core *core);
 

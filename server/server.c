@@ -15,8 +15,10 @@
 #include "base/rng.h"
 #include "common/backup_dir.h"
 #include "server/access/audit.h"
+#include "server/access/peer_gate.h"
 #include "server/api/native.h"
 #include "server/backup/backups.h"
+#include "server/disk/catalog_store.h"
 #include "server/disk/fatal.h"
 #include "server/disk/map_store.h"
 #include "server/disk/watchdog.h"
@@ -212,6 +214,19 @@ static enum kv_status open_audit(struct server *s, struct error *err)
 	return KV_OK;
 }
 
+static enum kv_status open_peer_gate(struct server *s, struct error *err)
+{
+	const struct catalog *stored = NULL;
+	enum kv_status status = catalog_store_load(s->store, &stored, err);
+	if (status != KV_OK)
+		return status;
+	const struct peer_gate_config config = {.secret_file = s->config->peer_secret_file,
+						.dials_tls = s->tls && s->config->tls_mode != TLS_OFFERED,
+						.users_enabled = stored->auth_enabled};
+	catalog_unref(stored);
+	return peer_gate_new(&config, &s->peer_gate, err);
+}
+
 static enum kv_status open_steps(struct server *s, bool moved, struct error *err)
 {
 	enum kv_status status = open_tls(s, err);
@@ -237,6 +252,8 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 	}
 	lives_init(&s->lives);
 	status = lives_load(&s->lives, s->store, err);
+	if (status == KV_OK)
+		status = open_peer_gate(s, err);
 	if (status != KV_OK)
 		return status;
 	hlc_t hlc_limit = 0;
@@ -501,6 +518,7 @@ void server_close(struct server *s)
 	free(s->shards);
 	resp_port_free(s->resp);
 	audit_free(s->audit);
+	peer_gate_free(s->peer_gate);
 	tls_free(s->tls);
 	arena_release(&s->map_arena);
 	map_log_release(&s->map_log);

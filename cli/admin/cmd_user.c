@@ -124,13 +124,8 @@ static int set_auth(struct ctl *ctl, bool enabled)
 	struct kv_error err;
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
-	if (kv_auth_set(ctl->client, enabled, ctl_timeout_ms(ctl), &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
-	const struct args *args = &ctl->args;
-	if (enabled && !args->tls && !*args->ca_file && !*args->cert_file)
-		ctl_say(ctl,
-			"users are enabled, but without TLS anyone who can reach a peer port can pose as a node");
-	return 0;
+	enum kv_status status = kv_auth_set(ctl->client, enabled, ctl_timeout_ms(ctl), &err);
+	return status == KV_OK ? 0 : ctl_fail(ctl, NULL, &err);
 }
 
 int cmd_auth_enable(struct ctl *ctl) { return set_auth(ctl, /* enabled= */ true); }

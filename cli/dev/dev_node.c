@@ -3,10 +3,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "base/rng.h"
+
+#define SECRET_FILE "../peer.secret" /* from the directory of any node */
 
 enum { TEXT_SIZE_MAX = 64 << 10 };
 
@@ -70,10 +75,25 @@ enum kv_status dev_node_mark_left(const struct dev_node *node, struct error *err
 	return dev_write_file(node->dir, "left", (struct slice){0}, err);
 }
 
+static enum kv_status create_secret(const struct dev_node *node, struct error *err)
+{
+	char path[DEV_PATH_SIZE];
+	node_path(node, SECRET_FILE, path);
+	unsigned long long words[2];
+	rng_entropy_bytes(words, sizeof words);
+	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	bool good = fd >= 0 && dprintf(fd, "%016llx%016llx\n", words[0], words[1]) > 0;
+	good = fd >= 0 && close(fd) == 0 && good;
+	return good ? KV_OK : error_set(err, KV_IO, "cannot write %.180s: %s", path, strerror(errno));
+}
+
 enum kv_status dev_node_create(const struct dev_node *node, unsigned number, struct slice more, struct error *err)
 {
 	if (mkdir(node->dir, 0755) != 0 && errno != EEXIST)
 		return error_set(err, KV_IO, "cannot create %.180s: %s", node->dir, strerror(errno));
+	enum kv_status status = number == 1 ? create_secret(node, err) : KV_OK;
+	if (status != KV_OK)
+		return status;
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	buf_printf(&text,
 		   "node:\n"
@@ -164,6 +184,16 @@ static void enable_redis(const char *config)
 		setenv("KVD_LISTEN_REDIS", "127.0.0.1:0", /* replace= */ 0);
 }
 
+/** In the child: names the cluster's secret, unless the user has. A variable, because kvd 0.1.0 refuses the key. */
+static void share_secret(const struct dev_node *node, const char *config)
+{
+	char path[DEV_PATH_SIZE], real[PATH_MAX];
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	node_path(node, SECRET_FILE, path);
+	if (realpath(path, real) && read_path(config, &text) && !strstr(buf_cstr(&text), " secret_file:"))
+		setenv("KVD_PEER_SECRET_FILE", real, /* replace= */ 0);
+}
+
 /** In the child: becomes kvd. Tells errno through REPORT if it cannot. */
 NORETURN static void become_kvd(const char *kvd, const char *config, const char *log, int report)
 {
@@ -194,8 +224,10 @@ enum kv_status dev_node_start(struct dev_node *node, const char *kvd, struct err
 	if (pipe2(report, O_CLOEXEC) != 0)
 		return error_set(err, KV_IO, "cannot create a pipe: %s", strerror(errno));
 	pid_t pid = fork();
-	if (pid == 0)
+	if (pid == 0) {
+		share_secret(node, config);
 		become_kvd(kvd, config, log, report[1]);
+	}
 	close(report[1]);
 	int reason = pid < 0 ? errno : 0;
 	if (pid > 0 && read(report[0], &reason, sizeof reason) == sizeof reason)

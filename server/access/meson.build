@@ -9,5 +9,6 @@ server_sources += files(
   'check.c',
   'login.c',
   'password.c',
+  'peer_gate.c',
   'rate.c',
 )

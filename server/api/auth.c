@@ -3,6 +3,7 @@
 
 #include "server/access/check.h"
 #include "server/access/login.h"
+#include "server/access/peer_gate.h"
 
 /** What a held connection waits for. */
 struct auth_wait {
@@ -20,10 +21,47 @@ void auth_greet(struct shard *s, struct conn *c, struct msg_hello *reply)
 		reply->auth_mechanisms = slice_str(AUTH_MECHANISM_PASSWORD);
 }
 
+/** True if there are admins, but none of them has a password. */
+static bool admins_need_certificates(const struct catalog *catalog)
+{
+	bool any = false;
+	for (uint32_t i = 0; catalog && i < catalog->user_count; i++) {
+		if (catalog->users[i].admin && catalog->users[i].hash.size > 0)
+			return false;
+		any |= catalog->users[i].admin;
+	}
+	return any;
+}
+
+/** Users are not enabled while that would lock out the admins, or cut off a node. */
+static enum kv_status check_enable(const struct shard *s, const struct msg *request, struct error *err)
+{
+	if (request->opcode != OP_CATALOG_CHANGE || request->catalog_change.change.kind != CATALOG_AUTH_ENABLE)
+		return KV_OK;
+	if (!s->server->tls && admins_need_certificates(node_core_catalog(s->node.core)))
+		return error_set(
+			err, KV_REFUSED,
+			"no admin has a password, and without TLS none could log in; run 'kvctl user passwd' first");
+	node_id odd = 0;
+	while (odd < NODES_MAX &&
+	       !(peer_gate_is_odd(s->server->peer_gate, odd) && node_core_has(s->node.core, odd)))
+		odd++;
+	if (odd == NODES_MAX)
+		return KV_OK;
+	struct slice name = node_core_name_of(s->node.core, odd);
+	return error_set(
+		err, KV_REFUSED,
+		"nodes %s and %.*s cannot tell each other from a client that poses as a node; first give every "
+		"node a certificate, or the same peer.secret_file",
+		s->server->config->node_name, (int)name.size, (const char *)name.data);
+}
+
 bool auth_admit(struct shard *s, struct conn *c, const struct msg *request)
 {
 	struct error err;
 	enum kv_status status = access_check(c->caller, node_core_catalog(s->node.core), request, &err);
+	if (status == KV_OK)
+		status = check_enable(s, request, &err);
 	if (status == KV_OK)
 		return true;
 	shard_end_stale_login(s, c); /* a login that was being checked during the change has not been told */

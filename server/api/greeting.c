@@ -4,6 +4,8 @@
 #include "base/clock.h"
 #include "base/klog.h"
 #include "replication/hello.h"
+#include "server/access/audit_event.h"
+#include "server/access/peer_gate.h"
 #include "server/sys/release.h"
 
 #define REFUSAL_LOG_INTERVAL_US (1 * USEC_PER_SEC) /* whoever is refused may come again at once */
@@ -47,7 +49,7 @@ static void keep_claim(struct conn *c, const struct msg_hello *hello)
 				       .map_epoch = hello->map_epoch};
 }
 
-void greeting_fill(struct shard *s, struct msg_hello *ret)
+static void describe_node(struct shard *s, struct msg_hello *ret)
 {
 	hello_fill(s->node.core, ret);
 	ret->kind = HELLO_PEER;
@@ -57,6 +59,41 @@ void greeting_fill(struct shard *s, struct msg_hello *ret)
 	ret->window = s->conns.config.inflight_max;
 	ret->shards = s->server->shard_count;
 	ret->http_address = slice_str(s->server->pages.own);
+}
+
+void greeting_fill(struct shard *s, struct msg_hello *ret)
+{
+	static _Thread_local char signature[PEER_SIGNATURE_SIZE];
+	describe_node(s, ret);
+	peer_gate_sign(s->server->peer_gate, ret, signature);
+}
+
+static bool is_shut_out(const struct shard *s, const struct conn *c)
+{
+	return c->caller && peer_gate_is_shut(s->server->peer_gate, node_core_catalog(s->node.core));
+}
+
+static enum kv_status judge_proof_and_peer(struct shard *s, struct conn *c, const struct msg_hello *hello,
+					   struct error *err)
+{
+	enum peer_proof proof = peer_gate_judge(s->server->peer_gate, &c->transport, hello);
+	if (proof == PEER_UNPROVEN) {
+		KV_ASSERT(!c->caller);
+		c->caller = xmalloc(sizeof *c->caller);
+		caller_init(c->caller, s->server->access, &c->transport);
+		c->caller->port = "peer";
+	}
+	if (is_shut_out(s, c)) {
+		error_set(err, KV_DENIED,
+			  "users are enabled, so a node must prove that it is one; give every node a certificate, "
+			  "or the same peer.secret_file");
+		audit_denial(c->caller, NULL, NULL, opcode_name(OP_HELLO), err->message);
+		return KV_DENIED;
+	}
+	enum kv_status status = judge_peer(s, c, hello, err);
+	if (status == KV_OK)
+		peer_gate_note(s->server->peer_gate, hello->index, proof);
+	return status;
 }
 
 static enum kv_status judge_client(const struct msg_hello *hello, const struct msg_hello *own, struct error *err)
@@ -93,7 +130,7 @@ static enum kv_status judge_hello(struct shard *s, struct conn *c, const struct 
 		return error_set(err, KV_CLOSED, "the node is shutting down; connect to another node");
 	if (hello->kind != HELLO_PEER)
 		return judge_client(hello, own, err);
-	return judge_peer(s, c, hello, err);
+	return judge_proof_and_peer(s, c, hello, err);
 }
 
 static void log_refusal(const struct shard *s, const struct msg_hello *hello, enum kv_status status)
@@ -109,7 +146,7 @@ static void log_refusal(const struct shard *s, const struct msg_hello *hello, en
 void greeting_take(struct shard *s, struct conn *c, const struct msg_hello *hello, struct msg *ret_reply)
 {
 	struct msg_hello *answer = &ret_reply->hello;
-	greeting_fill(s, answer);
+	describe_node(s, answer);
 	s->hello_error.message[0] = '\0';
 	answer->status = judge_hello(s, c, hello, answer, &s->hello_error);
 	answer->message = slice_str(s->hello_error.message);
@@ -131,6 +168,10 @@ void greeting_take(struct shard *s, struct conn *c, const struct msg_hello *hell
 bool greeting_is_settled(struct shard *s, struct conn *c)
 {
 	struct error err;
+	if (is_shut_out(s, c)) {
+		conn_close(c);
+		return false;
+	}
 	if (!c->claim || hello_lacks_map(s->node.core, c->claim))
 		return true;
 	CLEANUP(free_ptr) struct msg_hello *claim = TAKE_PTR(c->claim);

@@ -65,6 +65,9 @@ static const struct config_key keys[] = {
 	KEY("join", "token_file", CONFIG_TEXT, "", 0, 3072, join_token_file,
 	    "File containing a join token from `kvctl cluster token`. It must be readable only by "
 	    "its owner"),
+	KEY("peer", "secret_file", CONFIG_TEXT, "", 0, 3072, peer_secret_file,
+	    "File containing a secret that all nodes share, readable only by its owner. With users enabled and "
+	    "without TLS, nodes on different machines need it ([security.md](security.md#the-peer-port))"),
 	KEY("", "shards", CONFIG_COUNT, "0", 0, SHARDS_MAX, shards,
 	    "Number of request threads, up to 64; each owns a share of the partitions. 0 means 1 on "
 	    "up to 4 cores, otherwise half the cores, at most 16. Container CPU limits are respected"),
@@ -79,7 +82,7 @@ static const struct config_key keys[] = {
 	    "Private key (PEM, without a passphrase). It must be readable only by its owner"),
 	KEY("tls", "client_auth", CONFIG_BOOL, "true", 0, 0, tls_client_auth,
 	    "Require a client certificate signed by the CA (mutual TLS). With `false`, anyone who "
-	    "can connect has full access"),
+	    "can connect has full access until users are enabled"),
 	KEY("tls", "mode", CONFIG_TLS_MODE, "required", 0, 0, tls_mode,
 	    "`required` encrypts all connections. Two modes help to enable TLS on a running cluster; "
 	    "both accept plaintext and TLS. `offered` connects to other nodes in plaintext, "

@@ -44,6 +44,8 @@ struct config {
 	/* join */
 	char *join_seeds; /* host:port, separated by commas: whom an empty node asks to be admitted; empty: nobody */
 	char *join_token_file; /* or empty */
+	/* peer */
+	char *peer_secret_file; /* or empty */
 	/* without section */
 	uint64_t shards; /* 1 or more after a load */
 	bool insecure;

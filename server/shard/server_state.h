@@ -28,6 +28,7 @@ struct audit;
 struct backups;
 struct exporter;
 struct insight;
+struct peer_gate;
 struct resp_port;
 struct shard;
 struct throttle;
@@ -45,6 +46,7 @@ struct server {
 	_Atomic uint32_t backup_calls; /* it has to answer */
 	struct tls *tls;               /* of both doors and of links; NULL: nothing is encrypted */
 	struct access *access;
+	struct peer_gate *peer_gate;
 	struct audit *audit; /* NULL: there is no audit log */
 	struct throttle *throttle;
 	struct exporter *exporter; /* of traces; NULL: nobody takes them */

@@ -7,6 +7,7 @@ server_sources += files(
   'notify.c',
   'reader.c',
   'release.c',
+  'socket_owner.c',
 )
 config_sources += files(
   'address.c',

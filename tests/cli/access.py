@@ -28,12 +28,17 @@ LONG = ('--timeout', '30s')
 class Wire:
     """One connection. Fields are given by number."""
 
-    def __init__(self, address, kind=CLIENT, tls=None):
+    def __init__(self, address, kind=CLIENT, tls=None, hello=None, uid=None):
         host, port = address.split(':')
-        self.link = socket.create_connection((host, int(port)), 60)
+        own_uid = os.geteuid()
+        os.seteuid(uid or own_uid)
+        try:
+            self.link = socket.create_connection((host, int(port)), 60)
+        finally:
+            os.seteuid(own_uid)
         self.link = tls.wrap_socket(self.link, server_hostname=host) if tls else self.link
         self.stream = self.link.makefile('rb')
-        self.send(HELLO, {4: kind, 5: 1, 6: 1})
+        self.send(HELLO, {4: kind, 5: 1, 6: 1, **(hello or {})})
         self.hello = self.receive()[1]
 
     def close(self):
@@ -92,6 +97,10 @@ def enable(c):
 
 def credentials_change_nothing_until_an_admin_enables_users(c):
     equal(c.run('auth', 'enable')[0], 11)
+    c.must('user', 'add', 'locked-out')
+    c.must('user', 'grant', 'locked-out', 'admin')
+    contains(c.run('auth', 'enable')[2], 'no admin has a password')
+    c.must('user', 'rm', 'locked-out')
     password_file(c, 'ghost')
     equal(c.run('put', 'a/k', 'mine', '--acks', 'all', *LONG, **login(c, 'ghost'))[0], 0)
     equal(c.run('auth', 'whoami', *LONG, **login(c, 'ghost'))[0], 9)

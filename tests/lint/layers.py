@@ -108,7 +108,8 @@ EXTERNAL = {
     'rocksdb/*': ['storage/store_rocks.c', 'storage/rocks_options.[ch]', 'storage/rocks_pace.[ch]', 'tests/cluster/plant_record.c'],
     'event2/*': ['server/*', 'client/*', 'cli/bench/bench_worker.c', 'docs/*', 'tests/unit/*', 'tests/cluster/*'],
     'yaml.h': ['base/yaml_tree.c', 'cli/ctl/context.c'],
-    'openssl/*': ['net/tls*.c', 'storage/cipher.c', 'server/access/password.c', 'server/access/login.c', 'tests/support/*'],
+    'openssl/*': ['net/tls*.c', 'storage/cipher.c', 'server/access/password.c', 'server/access/login.c',
+                  'server/access/peer_gate.c', 'tests/support/*'],
     'jemalloc/*': ['server/shard/shard_memory.c'],
     'csv.h': ['cli/text/rows*.c'],
     'zlib.h': ['cli/text/rows_input.c'],
@@ -129,7 +130,7 @@ SYSTEM = set('''
     sys/auxv.h sys/epoll.h sys/eventfd.h sys/file.h sys/inotify.h sys/ioctl.h sys/mman.h sys/mount.h sys/pidfd.h sys/prctl.h sys/ptrace.h sys/random.h
     sys/resource.h sys/select.h sys/signalfd.h sys/socket.h sys/stat.h sys/statvfs.h sys/syscall.h sys/time.h
     sys/timerfd.h sys/types.h sys/uio.h sys/un.h sys/utsname.h sys/vfs.h sys/wait.h sysexits.h syslog.h termios.h
-    unistd.h linux/limits.h'''.split())
+    unistd.h linux/inet_diag.h linux/limits.h linux/netlink.h linux/sock_diag.h'''.split())
 
 # Folder -> the system headers it is limited to: these layers compute and have no way to reach the machine.
 COMPUTING = set('''
