@@ -24,7 +24,7 @@ struct node_core;
 /* In bytes a second and in each direction. */
 #define TRANSFER_RATE_DEFAULT (256u << 20) /* ceiling of a node */
 #define TRANSFER_RATE_MAX     (64ull << 30)
-#define TRANSFER_RATE_MIN     MOVE_RATE_MIN /* what a shard keeps under any load, unless the ceiling is lower */
+#define TRANSFER_RATE_MIN     (256u << 10) /* what a shard keeps under any load, unless the ceiling is lower */
 
 enum pace_way { PACE_IN, PACE_OUT, PACE_WAYS };
 
@@ -62,11 +62,5 @@ void pace_spend(struct node_core *core, enum pace_way way, uint64_t bytes);
 
 /** Corrects an estimate: SPENT bytes were taken for what turned out to be ACTUAL bytes. */
 void pace_correct(struct node_core *core, enum pace_way way, uint64_t spent, uint64_t actual);
-
-/** BYTES of what was spent were not transferred after all. */
-static inline void pace_return(struct node_core *core, enum pace_way way, uint64_t bytes)
-{
-	pace_correct(core, way, bytes, 0);
-}
 
 #endif

@@ -19,12 +19,15 @@ enum {
 	RETRY_MIN_US = 100 * 1000,
 	RETRY_MAX_US = 5 * 1000 * 1000,
 	RETRY_SHIFT_MAX = 6,
-	BURST_MAX = 256, /* rows pushed in one turn of the core: the loop has clients to serve */
 };
 
 /* ---- life ---- */
 
-void moves_init(struct node_core *core) { ilist_init(&core->moves->in); }
+void moves_init(struct node_core *core)
+{
+	ilist_init(&core->moves->in);
+	ilist_init(&core->moves->copying);
+}
 
 static void move_free(struct node_core *core, struct move *move)
 {
@@ -258,7 +261,7 @@ static void check(struct node_core *core, struct move *move)
 	/* Otherwise the own tree is being read still, or too many are at it. */
 	move->exchanging = exchange_start(core, move->partition, peers, EXCHANGE_STRONG, checked, move);
 	if (!move->exchanging)
-		move->next_us = core->now.mono_us + RETRY_MIN_US;
+		move->next_us = core->now.mono_us + core->config.tick_us;
 }
 
 void move_copied(struct node_core *core, struct move *move)
@@ -449,29 +452,21 @@ static void go_on(struct node_core *core, struct move *move)
 	case MOVE_IS_OPENING:
 		open_again(core, move);
 		return;
-	case MOVE_IS_COPYING:
-		move_copy_go_on(core, move);
-		return;
 	case MOVE_IS_CHECKING:
 		check(core, move);
 		return;
+	case MOVE_IS_COPYING:
 	case MOVE_IS_REPORTING:
 		return;
 	}
 	KV_UNREACHABLE("step of a move");
 }
 
-/** What is done does not hold up what waits. */
 static void work(struct node_core *core)
 {
-	uint32_t at_work = 0;
-	core->moves->burst = BURST_MAX;
-	for (struct ilink *l = ilist_first(&core->moves->in); l; l = ilist_next(&core->moves->in, l)) {
-		struct move *move = container_of(l, struct move, link);
-		if (move->step != MOVE_IS_REPORTING && at_work++ >= MOVES_IN_MAX)
-			continue;
-		go_on(core, move);
-	}
+	for (struct ilink *l = ilist_first(&core->moves->in); l; l = ilist_next(&core->moves->in, l))
+		go_on(core, container_of(l, struct move, link));
+	moves_copy(core);
 }
 
 void moves_tick(struct node_core *core)

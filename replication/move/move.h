@@ -40,6 +40,7 @@ struct move_row {
 
 struct move {
 	struct ilink link;
+	struct ilink copy_link; /* in moves.copying while COPYING */
 	uint16_t partition;
 	struct uuid session;
 	enum move_step step;
@@ -84,10 +85,10 @@ struct move {
 };
 
 struct moves {
-	struct ilist in;   /* of struct move: what this core takes over */
-	uint32_t in_count; /* at work are the first MOVES_IN_MAX */
-	bool map_changed;  /* the list is to be brought in line with the map */
-	uint32_t burst;    /* rows that may still be pushed in this turn */
+	struct ilist in;      /* of struct move: what this core takes over */
+	struct ilist copying; /* those that copy, in the order of their turns for a page */
+	uint32_t in_count;
+	bool map_changed; /* the list is to be brought in line with the map */
 };
 
 void moves_init(struct node_core *core);

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/move/move_copy.h"
 
+#include "proto/keyhash.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/core/page.h"
 #include "replication/peers/detector.h"
 #include "replication/replica/partition.h"
+#include "replication/replica/replica.h"
 #include "replication/tree/tree.h"
 
 enum {
-	ROWS_OUT_MAX = 32,    /* rows of a page pushed and not durable */
+	BURST_ROWS = 2048,    /* no further page is begun in one step: the loop has clients to serve */
 	SAVE_BYTES = 8 << 20, /* the cursor is saved so often */
 	BUSY_US = 20 * 1000,  /* until rows that were refused for now are pushed again */
 	PULL_TIMEOUT_US = 10 * 1000 * 1000,
@@ -67,8 +69,6 @@ static void source_fails(struct node_core *core, struct move *move, const char *
 
 static void pull(struct node_core *core, struct move *move)
 {
-	if (!pace_allows(core, PACE_IN))
-		return;
 	if (move->source == NODE_NONE && !choose_source(core, move)) {
 		move->tried = 0;
 		move_fails(core, move, "cannot reach any old replica");
@@ -101,6 +101,8 @@ void move_copy_release(struct move *move)
 {
 	move->rows_out = 0; /* answers that are still to come find no move */
 	page_free(move);
+	if (ilink_is_linked(&move->copy_link))
+		ilist_remove(&move->copy_link);
 	blob_unref(move->cursor);
 	move->cursor = NULL;
 }
@@ -109,12 +111,14 @@ void move_copy_begin(struct node_core *core, struct move *move)
 {
 	const struct partition *p = partition_at(core, move->partition);
 	move->step = MOVE_IS_COPYING;
+	ilist_push_back(&core->moves->copying, &move->copy_link);
 	move->source = NODE_NONE;
 	move->cursor = blob_ref(p->cursor);
 	if (!COVER_IF(move->cursor, move_resumes) ||
 	    !tree_totals(core, move->partition, &move->keys_done, &move->bytes_done, NULL))
 		move->keys_done = move->bytes_done = 0;
-	move->reported_us = 0;
+	move->reported_us = core->now.mono_us;
+	move->reported_bytes = move->bytes_done;
 }
 
 /** Finds where the rows begin; false if the bytes are no page. */
@@ -161,7 +165,6 @@ static void take_page(struct node_core *core, struct move *move, const struct ms
 		source_fails(core, move, "a page from an old replica is corrupt");
 		return;
 	}
-	pace_spend(core, PACE_IN, r->page.size);
 	core->stats.move_bytes_in += r->page.size;
 	move->page_end = keep(r->cursor);
 	move->page_last = r->done;
@@ -169,7 +172,7 @@ static void take_page(struct node_core *core, struct move *move, const struct ms
 	move->failed = 0;
 	move->tried = 0;
 	begin_pass(core, move);
-	move_copy_go_on(core, move);
+	moves_copy(core);
 }
 
 void moves_pulled(struct node_core *core, node_id from, const struct msg *m)
@@ -189,30 +192,60 @@ void moves_pulled(struct node_core *core, node_id from, const struct msg *m)
 
 /* ---- rows ---- */
 
-/** Hands row I to this node's own replica, which merges it with what is there. False if its bytes are damaged. */
-static bool push_row(struct node_core *core, struct move *move, uint32_t i)
+static struct page_record row_at(const struct move *move, uint32_t i)
 {
 	struct slice bytes = blob_slice(move->page);
 	struct reader in = reader_of(slice_of(bytes.data + move->rows[i].at, bytes.size - move->rows[i].at));
 	struct page_record row;
 	bool taken = page_take_record(&in, &row);
 	KV_ASSERT(taken);
-	struct msg *m = core_msg(core, OP_PUSH, move->row_id + i, /* reply= */ false);
-	struct msg_replica *r = &m->replica;
-	struct slice record = actions_copy_slice(core->out, row.record); /* aligned */
-	if (record_decode(record, &r->record) != KV_OK || version_is_none(r->record.ver))
-		return false;
-	r->partition = move->partition;
-	r->bucket = row.bucket;
-	r->key = row.key;
-	r->hinted = true;
-	r->read_epoch = move->page_epoch;
-	r->transfer = true;
-	actions_hold(core->out, move->page);
+	return row;
+}
+
+/** Hands ROW, number I of the page, to this node's own replica, which merges it with what is there. */
+static void push_row(struct node_core *core, struct move *move, uint32_t i, const struct page_record *row,
+		     bool absent)
+{
+	struct msg m = {.opcode = OP_PUSH,
+			.id = move->row_id + i,
+			.shard = core->config.shard,
+			.epoch = core_epoch(core),
+			.replica = {.partition = move->partition,
+				    .bucket = row->bucket,
+				    .key = row->key,
+				    .hinted = true,
+				    .read_epoch = move->page_epoch,
+				    .transfer = true}};
+	struct slice record = actions_copy_slice(core->out, row->record); /* aligned */
+	pace_spend(core, PACE_IN, page_record_size(row));
+	if (record_decode(record, &m.replica.record) != KV_OK || version_is_none(m.replica.record.ver)) {
+		/* The check compares with others and finds that it is missing. */
+		move->rows[i].state = ROW_IN;
+		move->message = "an old replica has a corrupt record";
+		return;
+	}
 	move->rows[i].state = ROW_PUSHED;
 	move->rows_out++;
-	core_send(core, core->self, m);
-	return true;
+	replica_transfer(core, &m, absent);
+}
+
+/**
+ * Pushes the rows of one Merkle tree leaf, which follow each other in a page. If the leaf is empty here, none of its keys is on
+ * disk, so the replica need not look for them. That holds for this step only, which is why a leaf is never split.
+ */
+static void push_leaf(struct node_core *core, struct move *move)
+{
+	const struct tree_leaf *leaves = tree_leaves(core, move->partition);
+	uint32_t partitions = core->map->desc.partitions;
+	uint16_t leaf = hash_leaf(key_hash(row_at(move, move->row_next).key), partitions);
+	bool absent = leaves && leaves[leaf].keys == 0;
+	for (; move->row_next < move->row_count; move->row_next++) {
+		struct page_record row = row_at(move, move->row_next);
+		if (hash_leaf(key_hash(row.key), partitions) != leaf)
+			return;
+		if (move->rows[move->row_next].state != ROW_IN)
+			push_row(core, move, move->row_next, &row, absent);
+	}
 }
 
 static void save_cursor(struct node_core *core, struct move *move)
@@ -236,63 +269,92 @@ static void page_done(struct node_core *core, struct move *move)
 	blob_unref(move->cursor);
 	move->cursor = blob_ref(move->page_end);
 	page_free(move);
-	if (last)
+	ilist_remove(&move->copy_link);
+	if (last) {
 		move_copied(core, move);
-	else if (move->unsaved >= SAVE_BYTES || BUGGIFY(core, move_page_short))
+		return;
+	}
+	ilist_push_back(&core->moves->copying, &move->copy_link);
+	if (move->unsaved >= SAVE_BYTES || BUGGIFY(core, move_page_short))
 		save_cursor(core, move);
 }
 
-static void push_rows(struct node_core *core, struct move *move)
+/** Every row of the page has been pushed and answered. */
+static void end_pass(struct node_core *core, struct move *move)
 {
-	while (move->row_next < move->row_count && move->rows_out < ROWS_OUT_MAX && core->moves->burst > 0) {
-		uint32_t i = move->row_next++;
-		if (move->rows[i].state == ROW_IN)
-			continue;
-		core->moves->burst--;
-		if (!push_row(core, move, i)) {
-			/* The check compares with others and finds that it is missing. */
-			move->rows[i].state = ROW_IN;
-			move->message = "an old replica has a corrupt record";
-		}
-	}
-	if (move->row_next < move->row_count || move->rows_out > 0)
-		return;
-	if (COVER_IF(move->rows_again, move_rows_again)) {
-		if (move->rows_lack_room)
-			move_fails(core, move, no_room_text); /* that may take hours to change */
-		else
-			move->next_us = core->now.mono_us + BUSY_US;
-		begin_pass(core, move);
+	KV_ASSERT(move->row_next == move->row_count && move->rows_out == 0);
+	if (!COVER_IF(move->rows_again, move_rows_again)) {
+		page_done(core, move);
 		return;
 	}
-	page_done(core, move);
+	if (move->rows_lack_room)
+		move_fails(core, move, no_room_text); /* that may take hours to change */
+	else
+		move->next_us = core->now.mono_us + BUSY_US;
+	begin_pass(core, move);
 }
+
+/** Returns the number of rows that it went through. */
+static uint32_t push_rows(struct node_core *core, struct move *move)
+{
+	uint32_t first = move->row_next;
+	actions_hold(core->out, move->page);
+	while (move->row_next < move->row_count && pace_allows(core, PACE_IN))
+		push_leaf(core, move);
+	uint32_t count = move->row_next - first;
+	if (move->row_next == move->row_count && move->rows_out == 0)
+		end_pass(core, move);
+	return count;
+}
+
+/* ---- turns ---- */
 
 static bool is_paged(const struct move *move)
 {
 	return move->rows || move->page || move->page_end || move->page_last;
 }
 
-void move_copy_go_on(struct node_core *core, struct move *move)
+static bool has_turn(const struct move *move) { return move->pull_id != 0 || is_paged(move); }
+
+static void pull_pages(struct node_core *core)
 {
-	KV_ASSERT(move->step == MOVE_IS_COPYING);
-	if (move->pull_id != 0) {
-		if (core->now.mono_us >= move->pull_us || detector_state(core, move->source) == PEER_DOWN)
-			source_fails(core, move, "an old replica is not responding");
-		return;
-	}
-	if (core->now.mono_us < move->next_us)
-		return;
-	if (is_paged(move))
-		push_rows(core, move);
-	if (move->step == MOVE_IS_COPYING && !is_paged(move) && core->now.mono_us >= move->next_us)
+	const struct ilist *copying = &core->moves->copying;
+	uint32_t turns = 0;
+	for (struct ilink *l = ilist_first(copying); l; l = ilist_next(copying, l))
+		turns += has_turn(container_of(l, struct move, copy_link));
+	for (struct ilink *l = ilist_first(copying); l && turns < MOVE_PAGES_MAX; l = ilist_next(copying, l)) {
+		struct move *move = container_of(l, struct move, copy_link);
+		if (has_turn(move) || core->now.mono_us < move->next_us)
+			continue;
 		pull(core, move);
+		turns += has_turn(move);
+	}
+	KV_ASSERT(turns <= MOVE_PAGES_MAX);
+}
+
+void moves_copy(struct node_core *core)
+{
+	uint32_t rows = 0;
+	struct ilink *link = ilist_first(&core->moves->copying);
+	while (link) {
+		struct move *move = container_of(link, struct move, copy_link);
+		link = ilist_next(&core->moves->copying, link); /* a move that finishes its page goes to the back */
+		KV_ASSERT(move->step == MOVE_IS_COPYING);
+		if (move->pull_id != 0) {
+			if (core->now.mono_us >= move->pull_us || detector_state(core, move->source) == PEER_DOWN)
+				source_fails(core, move, "an old replica is not responding");
+		} else if (is_paged(move) && core->now.mono_us >= move->next_us && rows < BURST_ROWS) {
+			rows += push_rows(core, move);
+		}
+	}
+	pull_pages(core);
 }
 
 bool moves_push_done(struct node_core *core, const struct msg *m)
 {
-	for (struct ilink *l = ilist_first(&core->moves->in); l; l = ilist_next(&core->moves->in, l)) {
-		struct move *move = container_of(l, struct move, link);
+	const struct ilist *copying = &core->moves->copying;
+	for (struct ilink *l = ilist_first(copying); l; l = ilist_next(copying, l)) {
+		struct move *move = container_of(l, struct move, copy_link);
 		uint64_t i = m->id - move->row_id;
 		if (!move->rows || m->id < move->row_id || i >= move->row_count)
 			continue;
@@ -304,8 +366,10 @@ bool moves_push_done(struct node_core *core, const struct msg *m)
 		move->rows_again |= !in;
 		move->rows_lack_room |= m->answer.no_room;
 		KV_ASSERT(move->rows_out > 0);
-		move->rows_out--;
-		move_copy_go_on(core, move);
+		if (--move->rows_out == 0 && move->row_next == move->row_count) {
+			end_pass(core, move);
+			pull_pages(core);
+		}
 		return true;
 	}
 	return false;

@@ -3,19 +3,22 @@
  * The bulk of a move: pages of records, pulled from one old member at a time and stored by the rules of a PUSH.
  *
  * The source is the member that leaves, if it can be reached, or else the nearest of the old ones; what is copied is only for
- * speed and is checked against a majority later, so it may change at any page. A page's rows go through the keys' slots a few
- * at a time, and the cursor moves on when all of them are durable.
+ * speed and is checked against a majority later, so it may change at any page. Moves take turns, with at most MOVE_PAGES_MAX
+ * pages requested or held at a time. A page's rows go through the keys' slots together, as far as the transfer rate allows, and
+ * share a group commit. The cursor moves on when all of them are durable.
  */
 #ifndef KV_REPLICATION_MOVE_COPY_H
 #define KV_REPLICATION_MOVE_COPY_H
 
 #include "replication/move/move.h"
 
+#define MOVE_PAGES_MAX 8u /* pages that a shard has requested or is storing */
+
 /** Starts at the partition's durable cursor. */
 void move_copy_begin(struct node_core *core, struct move *move);
 
-/** Asks for a page, or pushes what waits. */
-void move_copy_go_on(struct node_core *core, struct move *move);
+/** Stores the rows that wait, and requests pages for the moves whose turn it is. */
+void moves_copy(struct node_core *core);
 
 /** Gives back what copying holds. */
 void move_copy_release(struct move *move);

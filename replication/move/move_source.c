@@ -10,7 +10,11 @@
 #include "replication/replica/slot.h"
 #include "replication/tree/tree.h"
 
-enum { PAGES_MAX = 4 * MOVES_OUT_MAX, PAGE_ROWS_MAX = 2048 };
+enum {
+	PAGES_MAX = 32,
+	PAGE_ROWS_MAX = 2048,
+	PAGE_SIZE_MIN = 4 << 10,
+};
 
 /** A page that somebody asked for. */
 struct move_page {
@@ -21,8 +25,8 @@ struct move_page {
 	uint16_t partition;
 	struct uuid session;
 	struct blob *cursor; /* NULL: the start */
-	bool reading;
-	bool dropped; /* the asker has given it up: read and forget */
+	uint32_t size;       /* taken from the budget; 0 until the page is being read */
+	bool dropped;        /* the asker has given it up: read and forget */
 };
 
 void move_source_init(struct node_core *core) { ilist_init(&core->move_source->pages); }
@@ -109,11 +113,14 @@ void move_source_opened(struct node_core *core, node_id from, const struct msg *
 
 static void read_page(struct node_core *core, struct move_page *page)
 {
+	/* Pages shrink with the rate, so that a full queue of them takes about a second. */
+	page->size =
+		(uint32_t)MIN(MAX(core->pace.rate / PAGES_MAX, (uint64_t)PAGE_SIZE_MIN), (uint64_t)MOVE_PAGE_SIZE);
+	pace_spend(core, PACE_OUT, page->size);
 	struct disk_scan scan = {.table = DISK_DATA,
 				 .partition = page->partition,
 				 .rows_max = BUGGIFY(core, move_page_short) ? 1 : PAGE_ROWS_MAX,
-				 .bytes_max = MOVE_PAGE_SIZE};
-	page->reading = true;
+				 .bytes_max = page->size};
 	bool found = page_seek(blob_slice(page->cursor), &scan);
 	KV_ASSERT(found);
 	actions_hold(core->out, page->cursor);
@@ -125,11 +132,8 @@ void move_source_tick(struct node_core *core)
 	struct ilink *link = ilist_first(&core->move_source->pages);
 	for (; link && pace_allows(core, PACE_OUT); link = ilist_next(&core->move_source->pages, link)) {
 		struct move_page *page = container_of(link, struct move_page, link);
-		if (page->reading)
-			continue;
-		/* What the page turns out to have less is given back: many partitions have little. */
-		pace_spend(core, PACE_OUT, MOVE_PAGE_SIZE);
-		read_page(core, page);
+		if (page->size == 0)
+			read_page(core, page);
 	}
 }
 
@@ -143,7 +147,7 @@ static void drop_earlier(struct node_core *core, node_id from, uint16_t partitio
 		if (page->from != from || page->partition != partition)
 			continue;
 		page->dropped = true;
-		if (!page->reading)
+		if (page->size == 0)
 			page_free(core, page);
 	}
 }
@@ -194,7 +198,7 @@ void move_source_scan_done(struct node_core *core, struct move_page *page, const
 			   uint32_t count, bool done)
 {
 	if (COVER_IF(!is_wanted(core, page), move_page_unwanted)) {
-		pace_return(core, PACE_OUT, MOVE_PAGE_SIZE);
+		pace_correct(core, PACE_OUT, page->size, 0);
 		page_free(core, page);
 		return;
 	}
@@ -203,9 +207,10 @@ void move_source_scan_done(struct node_core *core, struct move_page *page, const
 	reply->move.page = page_of_rows(core->out, rows, count);
 	reply->move.done = done;
 	core->stats.move_bytes_out += reply->move.page.size;
-	pace_return(core, PACE_OUT, MOVE_PAGE_SIZE - MIN(reply->move.page.size, (size_t)MOVE_PAGE_SIZE));
+	pace_correct(core, PACE_OUT, page->size, reply->move.page.size);
 	if (!done && count > 0)
 		reply->move.cursor = page_cursor(core->out, &rows[count - 1].key);
 	core_send(core, page->from, reply);
 	page_free(core, page);
+	move_source_tick(core); /* a short page leaves budget for the next */
 }

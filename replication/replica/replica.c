@@ -408,7 +408,7 @@ static bool is_placed_well(const struct node_core *core, const struct msg_replic
 	       hash_partition(key_hash(r->key), core->map->desc.partitions) == r->partition;
 }
 
-void replica_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us)
+static void take_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us, bool absent)
 {
 	const struct msg_replica *r = &m->replica;
 	KV_ASSERT(opcode_is_replica(m->opcode) && !m->reply);
@@ -435,6 +435,8 @@ void replica_request(struct node_core *core, node_id from, const struct msg *m, 
 		core->stats.record_cache_hits += slot->state != SLOT_COLD && !lacks_value(core, slot, m);
 	}
 	slots_touch(core->slots, slot, core->now.mono_us);
+	if (COVER_IF(absent && slot->state == SLOT_COLD, transfer_needs_no_read))
+		slot->state = SLOT_READY;
 	if (COVER_IF(lacks_value(core, slot, m), head_is_not_enough))
 		slot_forget_record(slot);
 	if (slot->state == SLOT_COLD || slot->state == SLOT_LOADING) {
@@ -445,6 +447,17 @@ void replica_request(struct node_core *core, node_id from, const struct msg *m, 
 	}
 	serve_loaded(core, slot, from, m, arrived_us, core->now.mono_us);
 	slots_settle(core->slots, slot);
+}
+
+void replica_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us)
+{
+	take_request(core, from, m, arrived_us, /* absent= */ false);
+}
+
+void replica_transfer(struct node_core *core, const struct msg *m, bool absent)
+{
+	KV_ASSERT(m->opcode == OP_PUSH && m->replica.transfer);
+	take_request(core, core->self, m, core->now.mono_us, absent);
 }
 
 /** While the record was read the map may have changed, and floors with it. */

@@ -9,6 +9,12 @@
 /** Handles a request from FROM (the own node included). M is borrowed. */
 void replica_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us);
 
+/**
+ * Handles M, a PUSH that a move of this core makes. With ABSENT the caller knows that the disk has no record of the key, apart
+ * from what was stored in this step, so none is read.
+ */
+void replica_transfer(struct node_core *core, const struct msg *m, bool absent);
+
 /** The record of a loading slot arrived; not found is the empty slice with FOUND false. */
 void replica_loaded(struct node_core *core, struct slot *slot, bool found, struct slice bytes);
 

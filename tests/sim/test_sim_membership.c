@@ -47,9 +47,10 @@ static void check_reached(const struct cover *c)
 		c->cores.moves_done,
 		c->lone_acks,
 	};
-	static const char *const marks[] = {"voters_changed",    "move_given_up", "replica_fences",
-					    "op_begins_anew",    "record_purged", "write_lacks_room",
-					    "replica_lacks_room"};
+	static const char *const marks[] = {"voters_changed",     "move_given_up",          "replica_fences",
+					    "op_begins_anew",     "record_purged",          "write_lacks_room",
+					    "replica_lacks_room", "transfer_needs_no_read", "leaving_is_covered",
+					    "leaving_hands_over"};
 	for (size_t i = 0; i < ARRAY_SIZE(reached); i++)
 		assert_true(reached[i] > 0);
 	for (size_t i = 0; i < ARRAY_SIZE(marks); i++)

@@ -54,8 +54,8 @@ static void without_clients_the_rate_is_the_ceiling_which_may_change(void **stat
 	assert_in_range(seconds(core, 2, idle), 250 * MIB, 260 * MIB);
 	core->config.transfer_rate = 8 * MIB;
 	assert_in_range(seconds(core, 2, idle), 7 * MIB, 9 * MIB);
-	core->config.shard_count = 16; /* each has less than the usual minimum */
-	assert_in_range(seconds(core, 2, idle), MIB * 4 / 10, MIB * 6 / 10);
+	core->config.shard_count = 64; /* each has less than the usual minimum */
+	assert_in_range(seconds(core, 2, idle), MIB / 10, MIB / 7);
 	free(core);
 }
 
@@ -63,7 +63,8 @@ static void the_rate_settles_below_the_spare_capacity(void **state)
 {
 	struct node_core *core = core_new();
 	seconds(core, 3, at_rest);
-	assert_in_range(seconds(core, 1, transferring(3000, 20 * MIB)), MIB, 6 * MIB); /* it starts slowly */
+	assert_in_range(seconds(core, 1, transferring(3000, 20 * MIB)), TRANSFER_RATE_MIN,
+			2 * MIB); /* it starts slowly */
 	seconds(core, 2, transferring(3000, 20 * MIB));
 	assert_in_range(seconds(core, 10, transferring(3000, 20 * MIB)), 10 * MIB, 20 * MIB);
 	seconds(core, 1, transferring(3000, 4 * MIB));

@@ -224,6 +224,47 @@ static void records_below_the_seal_are_copied(void **state)
 	story_end(&s);
 }
 
+/** The partition has keys, its new member serves, and the first page is kept back on its way there. */
+static struct story story_before_the_page(void)
+{
+	struct story s = story_begin();
+	fill(&s, "-1", STRONG());
+	keep(s.c, ANY, JOINS, OP_MOVE_PULL, FOR_REPLIES);
+	install_all(&s, map_with_move(&s, 1));
+	assert_true(reach(&s, MOVE_COPYING, 2000));
+	pass(s.c, USEC_PER_SEC);
+	assert_int_equal(kept_count(s.c), 1);
+	heal(s.c);
+	return s;
+}
+
+static void a_page_is_handed_to_the_disk_at_once_and_without_reads(void **state)
+{
+	struct story s = story_before_the_page();
+	struct core_stats before = stats_of(s.c, JOINS);
+	s.c->nodes[JOINS].hold_writes = true;
+	release_kept(s.c);
+	run(s.c);
+	assert_int_equal(stats_of(s.c, JOINS).disk_writes - before.disk_writes, KEYS);
+	assert_int_equal(stats_of(s.c, JOINS).disk_reads, before.disk_reads);
+	s.c->nodes[JOINS].hold_writes = false;
+	story_end(&s);
+}
+
+static void a_page_does_not_replace_a_newer_record_that_is_on_disk_only(void **state)
+{
+	struct story s = story_before_the_page();
+	assert_int_equal(call(s.c, STAYS_A, OP_PUT, s.keys[0], "newer", EVENTUAL(.acks = ACKS_ALL)), KV_OK);
+	run(s.c);
+	assert_int_equal(s.c->nodes[JOINS].core->slots->count, 0);
+	drop(s.c, JOINS, ANY, OP_TREE_LEAVES, FOR_REQUESTS); /* the check would repair it */
+	release_kept(s.c);
+	pass(s.c, 10 * TICK_US);
+	assert_int_equal(rows_at(&s, JOINS), KEYS);
+	assert_slice_equal(on_disk(s.c, JOINS, s.keys[0]).value, slice_str("newer"));
+	story_end(&s);
+}
+
 static void pages_follow_each_other(void **state)
 {
 	struct story s = story_begin();
@@ -288,6 +329,7 @@ static void a_new_member_without_room_tries_ever_less_often_and_says_why(void **
 	struct story s = story_begin();
 	fill(&s, "-1", STRONG());
 	s.c->nodes[JOINS].disk_low = true;
+	pass(s.c, TICK_US); /* the core learns of it */
 	install_all(&s, map_with_move(&s, 1));
 	assert_true(reach(&s, MOVE_COPYING, 2000));
 	pass(s.c, 10 * USEC_PER_SEC);
@@ -756,6 +798,8 @@ int main(void)
 		cmocka_unit_test(copies_of_settled_records_are_not_weak_and_nothing_is_written_anew),
 		cmocka_unit_test(a_late_eventual_write_below_the_fence_is_weak_at_a_new_member),
 		cmocka_unit_test(records_below_the_seal_are_copied),
+		cmocka_unit_test(a_page_is_handed_to_the_disk_at_once_and_without_reads),
+		cmocka_unit_test(a_page_does_not_replace_a_newer_record_that_is_on_disk_only),
 		cmocka_unit_test(pages_follow_each_other),
 		cmocka_unit_test(copying_goes_on_where_it_was_after_a_restart),
 		cmocka_unit_test(a_new_member_without_room_tries_ever_less_often_and_says_why),
