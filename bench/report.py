@@ -57,6 +57,9 @@ OTHER_FIGURES = (
     ('memory_connections', 'MiB more at 10000 connections', 'Additional memory for 10,000 connections, MiB', 1),
 )
 
+TRANSFERS = {'catch_up': 'catch-up after an outage', 'catch_up_loaded': 'catch-up under load', 'join': 'a node joins',
+             'join_1k': 'a node joins, 1 KiB values'}
+
 
 def title(row, keys=None):
     """The title states the row's number of keys if it differs from KEYS."""
@@ -110,6 +113,14 @@ def other_figures(rows):
     return table(['Figure', 'Value'], lines, 1)
 
 
+def transfers(rows):
+    """The section on catch-up and joins, as a list of one, or of none while nothing is measured."""
+    lines = [[f'{text} (`{name}`)', number(row['kvd_count']), both(row, 'ops'), number(row['ratio']), number(row['seconds']),
+              both(row, 'p99_us', milliseconds)] for name, text in TRANSFERS.items() for row in rows if row['row'] == name]
+    heads = ['Workload', 'Keys', 'Keys/s, transfer / `kvctl load`', 'Ratio', 'Seconds', 'Client p99 ms, during / before']
+    return [f'### Catch-up and joins\n\n{table(heads, lines, 1)}'] if lines else []
+
+
 def in_order(rows, titles):
     """The rows that TITLES names, in its order."""
     return [row for name in titles for row in rows if row['row'] == name and row['kvd_cpu_us'] is not None]
@@ -123,6 +134,7 @@ def text_of(results):
              '![CPU time per operation](benchmarks.svg)\n']
     parts += [f'### {heading}\n\n{comparison(in_order(rows, titles), about["keys"])}' for heading, titles in SECTIONS.items()
               if in_order(rows, titles)]
+    parts += transfers(rows)
     return '\n'.join(parts + [f'### Memory and stalls\n\n{other_figures(rows)}'])
 
 

@@ -14,6 +14,7 @@ import time
 import machine
 import servers
 import slices
+import transfer
 from sides import Side, let_rest
 
 CLIENTS = 64
@@ -410,6 +411,27 @@ class Bench:
                       ratio_of='p99', seconds=len(got)))
         self.stop(kvd)
 
+    def transfers(self):
+        """Catch-up after an outage and a node that joins, compared with kvctl load. Each row has a share of the keys that takes about a minute."""
+        for name, size, share, measure, least in (
+                ('catch_up', VALUE_SIZE, 0.5, lambda cluster: transfer.catch_up(cluster, loaded=False), 1),
+                ('catch_up_loaded', VALUE_SIZE, 0.15, lambda cluster: transfer.catch_up(cluster, loaded=True), None),
+                ('join', VALUE_SIZE, 1, transfer.join, 2), ('join_1k', 1024, 0.5, transfer.join, 2)):
+            if not self.wants(name):
+                continue
+            keys = int(share * self.plan.keys)
+            say(f'{name}: {keys} keys of {size} bytes')
+            kvd = servers.Kvd(self.tools, self.folder, **transfer.SMALL_CACHES)
+            self.up.append(kvd)
+            found = measure(transfer.Cluster(kvd, keys, size))
+            ratio = found['keys_per_second'] / found['load_per_second']
+            goal = (target('times the keys/s of kvctl load', ratio, least, at_least=True) if least else
+                    target('times the p99 of before', found['p99_us'] / found['p99_before_us'], 3))
+            self.emit(row(name, 'kvctl load', {'ops': found['keys_per_second'], 'p99_us': found.get('p99_us') or None, 'count': keys},
+                          {'ops': found['load_per_second'], 'p99_us': found.get('p99_before_us')}, [goal], ratio=ratio,
+                          ratio_of='throughput', seconds=found['seconds']))
+            self.stop(kvd)
+
     def large_values(self):
         """Per node: three nodes write each value three times, to the same disk."""
         size, keys = 64 << 10, min(self.plan.keys, 2000)
@@ -483,7 +505,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.anti_entropy, self.encryption, self.access, self.moving, self.more_nodes, self.more_keys]
+            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.anti_entropy, self.encryption, self.access, self.moving, self.transfers, self.more_nodes, self.more_keys]
         good = True
         for group in groups:
             try:
