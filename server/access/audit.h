@@ -27,6 +27,8 @@
 #define AUDIT_ADMIN_SIZE_MAX  (1u << 20)
 #define AUDIT_TEXT_MAX        256u /* bytes of a key or another text from a client */
 
+#define AUDIT_FULL_TEXT "the audit log is not being written, so administrative acts are refused; check its disk"
+
 enum audit_kind { AUDIT_LOGIN, AUDIT_LOGIN_FAILED, AUDIT_DENIED, AUDIT_ADMIN };
 
 /** Copied by audit_new, except for STATS. */

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/api/admin.h"
 
+#include "base/clock.h"
 #include "proto/codec.h"
+#include "server/access/audit_event.h"
 #include "server/backup/backups.h"
 #include "server/status/status.h"
 
@@ -151,8 +153,20 @@ static bool admin_change_config(struct server *server, struct conn *c, const str
 		return true;
 	if (reply.result.status != KV_OK)
 		reply.result.message = slice_str(error.message);
+	audit_act_answered(audit_act(c->caller, request), &reply);
 	conn_send(c, &reply);
 	return false;
+}
+
+void admin_submit(struct shard *shard, struct conn *c, const struct msg *request, struct audit_line *audit)
+{
+	const struct node_origin origin = {.shard = shard->index,
+					   .conn = c->handle,
+					   .id = request->id,
+					   .opcode = request->opcode,
+					   .audit = audit};
+	conn_request_began(c);
+	shard_route_built(shard, &origin, request, clock_mono_us());
 }
 
 /** A key of the whole cluster is changed in its map, as nodes are: by the core that looks after it. */
@@ -161,8 +175,11 @@ static void change_config(struct shard *s, struct conn *c, const struct msg *msg
 	struct msg change = {.opcode = OP_CLUSTER_CHANGE, .id = msg->id};
 	if (!admin_change_config(s->server, c, msg, &change.change))
 		return;
-	const struct node_origin origin = {
-		.shard = s->index, .conn = c->handle, .id = msg->id, .opcode = msg->opcode};
+	const struct node_origin origin = {.shard = s->index,
+					   .conn = c->handle,
+					   .id = msg->id,
+					   .opcode = msg->opcode,
+					   .audit = audit_act(c->caller, msg)};
 	conn_request_began(c);
 	shard_post_request(s->server->shards[0], &origin, &change);
 }
@@ -175,6 +192,7 @@ bool admin_check_change(struct conn *c, const struct msg *request)
 	if (reply.result.status == KV_OK)
 		return true;
 	reply.result.message = slice_str(error.message);
+	audit_act_answered(audit_act(c->caller, request), &reply);
 	conn_send(c, &reply);
 	return false;
 }
@@ -202,6 +220,7 @@ struct backup_call {
 	struct shard *shard;
 	uint64_t conn, id;
 	struct msg_backup asked;
+	struct audit_line *audit;
 	struct buf name, frame;
 };
 
@@ -211,6 +230,7 @@ static void backup_work(struct reader_job *job)
 	CLEANUP(arena_release) struct arena arena = ARENA_INIT(BACKUPS_ARENA_MAX);
 	struct msg reply = {.opcode = OP_BACKUP, .reply = true, .id = call->id};
 	backups_ask(call->shard->server->backups, &call->asked, &arena, &reply.backups);
+	audit_act_answered(call->audit, &reply);
 	enum kv_status status = codec_encode(&reply, &call->frame);
 	KV_ASSERT(status == KV_OK); /* its parts have the wire's limits */
 }
@@ -235,6 +255,7 @@ static void admin_reply_backup(struct shard *shard, struct conn *c, const struct
 	struct server *server = shard->server;
 	if (atomic_fetch_add(&server->backup_calls, 1) >= BACKUP_CALLS_MAX) {
 		atomic_fetch_sub(&server->backup_calls, 1);
+		audit_end(audit_act(c->caller, request), KV_OVERLOADED, slice_of(NULL, 0));
 		conn_send_error(c, request->opcode, request->id, KV_OVERLOADED,
 				"%u backup requests are already in progress; retry when they finish",
 				BACKUP_CALLS_MAX);
@@ -246,6 +267,7 @@ static void admin_reply_backup(struct shard *shard, struct conn *c, const struct
 	call->conn = c->handle;
 	call->id = request->id;
 	call->asked = request->backup;
+	call->audit = audit_act(c->caller, request);
 	buf_append_slice(&call->name, request->backup.name);
 	call->asked.name = buf_slice(&call->name);
 	conn_request_began(c);

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/api/auth.h"
 
+#include "server/access/audit_event.h"
 #include "server/access/check.h"
 #include "server/access/login.h"
 #include "server/access/peer_gate.h"
+#include "server/api/admin.h"
 
 /** What a held connection waits for. */
 struct auth_wait {
@@ -148,6 +150,7 @@ static void on_hashed(void *owner, uint64_t handle, const struct login_result *r
 	conn_request_ended(c);
 	struct msg request = {.opcode = OP_CATALOG_CHANGE, .id = wait->id, .catalog_change = wait->change};
 	if (result->status != KV_OK) {
+		audit_end(audit_act(c->caller, &request), result->status, slice_str(result->message));
 		conn_send_error(c, request.opcode, request.id, result->status, "%s", result->message);
 		return;
 	}
@@ -156,10 +159,7 @@ static void on_hashed(void *owner, uint64_t handle, const struct login_result *r
 		return;
 	request.catalog_change.password = slice_of(NULL, 0);
 	request.catalog_change.change.hash = slice_str(result->hash);
-	const struct node_origin origin = {
-		.shard = s->index, .conn = handle, .id = request.id, .opcode = request.opcode};
-	conn_request_began(c);
-	shard_post_request(s->server->shards[0], &origin, &request);
+	admin_submit(s, c, &request, audit_act(c->caller, &request));
 }
 
 void auth_submit_password(struct shard *s, struct conn *c, const struct msg *request)
@@ -169,6 +169,7 @@ void auth_submit_password(struct shard *s, struct conn *c, const struct msg *req
 	bool takes_one = change->kind == CATALOG_USER_ADD || change->kind == CATALOG_USER_PASSWORD ||
 			 change->kind == CATALOG_ADMIN_RESET;
 	if (!takes_one || change->hash.size > 0 || change->name.size == 0 || change->name.size > NAME_SIZE_MAX) {
+		audit_end(audit_act(c->caller, request), KV_INVALID, slice_of(NULL, 0));
 		conn_send_error(c, request->opcode, request->id, KV_INVALID,
 				"a password needs a user name of 1 to %u bytes, and no hash", NAME_SIZE_MAX);
 		return;

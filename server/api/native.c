@@ -6,6 +6,7 @@
 #include "proto/codec.h"
 #include "proto/opcode.h"
 #include "replication/replica/ahead.h"
+#include "server/access/audit_event.h"
 #include "server/api/admin.h"
 #include "server/api/auth.h"
 #include "server/api/greeting.h"
@@ -31,6 +32,10 @@ static void take_request(struct shard *s, struct conn *c, const struct frame_hea
 	if (s->draining) {
 		conn_send_error(c, msg->opcode, msg->id, KV_CLOSED,
 				"the node is shutting down; send the request to another node");
+		return;
+	}
+	if (audit_is_act(msg)) {
+		admin_submit(s, c, msg, audit_act(c->caller, msg));
 		return;
 	}
 	if (!is_within_limits(s, c, msg))
@@ -68,12 +73,17 @@ static void take_client_message(struct shard *s, struct conn *c, const struct fr
 		return;
 	}
 	if (!opcode_accepts(msg->opcode, SENDER_CLIENT)) {
+		audit_denial(c->caller, NULL, msg, NULL, "only nodes may send this message");
 		conn_send_error(c, msg->opcode, msg->id, KV_DENIED, "clients may not send %s",
 				opcode_name(msg->opcode));
 		return;
 	}
 	if (!auth_admit(s, c, msg))
 		return;
+	if (audit_is_act(msg) && !audit_has_room(s->server->audit)) {
+		conn_send_error(c, msg->opcode, msg->id, KV_OVERLOADED, AUDIT_FULL_TEXT);
+		return;
+	}
 	switch (opcode_route(msg->opcode)) {
 	case ROUTE_LINK:
 		if (msg->opcode == OP_PING) /* ERROR and GOAWAY get no reply */

@@ -4,6 +4,7 @@
  * page by page. A walker that flushes deletes the keys of a page before it reads the next one.
  */
 #include "base/bytes.h"
+#include "server/access/audit_event.h"
 #include "server/resp/resp_access.h"
 #include "server/resp/resp_commands.h"
 
@@ -169,11 +170,17 @@ void cmd_dbsize(struct resp_call *call) { start_walk(call, WALK_COUNT, slice_of(
 /* ASYNC changes nothing that a client of Redis can see: the keys are gone when the reply arrives. */
 static void flush(struct resp_call *call, enum walk_kind kind)
 {
-	if (call->argc == 1 ||
-	    (call->argc == 2 && (resp_is(call->argv[1], "sync") || resp_is(call->argv[1], "async"))))
-		start_walk(call, kind, slice_of(NULL, 0));
-	else
+	struct resp_session *s = call->session;
+	if (call->argc > 2 ||
+	    (call->argc == 2 && !resp_is(call->argv[1], "sync") && !resp_is(call->argv[1], "async"))) {
 		resp_call_fail(call, RESP_SYNTAX_ERROR);
+	} else if (!audit_has_room(s->shard->server->audit)) {
+		resp_call_fail(call, "TRYAGAIN " AUDIT_FULL_TEXT);
+	} else {
+		call->audit = audit_act_on_bucket(&s->caller, node_core_catalog(s->shard->node.core),
+						  call->command->name, call->request.bucket);
+		start_walk(call, kind, slice_of(NULL, 0));
+	}
 }
 
 void cmd_flushdb(struct resp_call *call)

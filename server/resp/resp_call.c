@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 
+#include "server/access/audit.h"
 #include "server/resp/resp_access.h"
 #include "server/resp/resp_commands.h"
 
@@ -66,6 +67,8 @@ void resp_call_free(struct resp_call *call)
 	s->size -= call->size;
 	budget_give(&s->shard->server->budget, call->size);
 	ilist_remove(&call->link);
+	if (call->audit)
+		audit_end(call->audit, KV_IN_DOUBT, slice_str("the connection closed before the command ended"));
 	if (call->work)
 		call->plan->release(call->work);
 	for (uint32_t i = 0; i < call->task_count; i++)
@@ -188,6 +191,12 @@ static void run(struct resp_call *call)
 static void complete(struct resp_call *call)
 {
 	call->state = CALL_DONE;
+	if (call->audit) /* one that failed after it had begun may have done a part */
+		audit_end(TAKE_PTR(call->audit),
+			  !call->failed ? KV_OK
+			  : call->begun ? KV_IN_DOUBT
+					: KV_REFUSED,
+			  buf_slice(&call->reply));
 	charge(call, call->reply.size);
 	budget_take_always(&call->session->shard->server->budget, call->reply.size);
 }

@@ -44,6 +44,7 @@ struct resp_call {
 	struct msg_request request; /* the bucket is set already */
 	int64_t numbers[2];
 	void *work;
+	struct audit_line *audit; /* ended with the call */
 
 	struct ilink link;
 	enum call_state state;

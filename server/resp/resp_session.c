@@ -37,6 +37,7 @@ void resp_session_free(struct resp_session *s)
 void resp_session_reset(struct resp_session *s)
 {
 	caller_init(&s->caller, s->shard->server->access, &s->conn->transport);
+	s->caller.port = "redis";
 	s->resp3 = s->in_multi = false;
 	s->bucket = (struct resp_bucket){0};
 	buf_release(&s->name);

@@ -6,6 +6,7 @@
 #include "proto/msg_check.h"
 #include "proto/retry.h"
 #include "replication/replica/ahead.h"
+#include "server/access/audit_event.h"
 #include "server/resp/resp_access.h"
 #include "server/shard/throttle.h"
 
@@ -232,6 +233,7 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 				     .conn = s->conn->handle,
 				     .id = m.id,
 				     .opcode = m.opcode,
+				     .audit = call->plan->for_the_node ? audit_act(&s->caller, &m) : NULL,
 				     .waiter = &task->waiter};
 	if (opcode_has(call->opcode, IS_OPERATION) && opcode_has(m.opcode, IS_OPERATION))
 		origin.pass = admission_enter(&s->shard->intake.admission, intake_class(call->opcode),

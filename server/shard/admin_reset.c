@@ -7,6 +7,7 @@
 
 #include "base/klog.h"
 #include "replication/model/catalog_image.h"
+#include "server/access/audit_event.h"
 #include "server/access/password.h"
 #include "server/shard/shard.h"
 #include "server/sys/files.h"
@@ -29,7 +30,9 @@ static void submit(struct server *server)
 				.catalog_change.change = {.kind = CATALOG_ADMIN_RESET,
 							  .name = slice_str(reset->name),
 							  .hash = slice_str(reset->hash)}};
-	shard_post_request(server->shards[0], &(struct node_origin){.id = msg.id, .opcode = msg.opcode}, &msg);
+	const struct caller caller = {.access = server->access, .address = RESET_FILE, .port = "file"};
+	const struct node_origin origin = {.id = msg.id, .opcode = msg.opcode, .audit = audit_act(&caller, &msg)};
+	shard_post_request(server->shards[0], &origin, &msg);
 }
 
 /** Takes the next line of *REST, without its end. */

@@ -2,6 +2,7 @@
 #include "server/shard/node.h"
 
 #include "base/clock.h"
+#include "server/access/audit_event.h"
 #include "server/shard/node_disk.h"
 
 enum { REQUESTS_FIRST = 256 };
@@ -77,6 +78,8 @@ static void reply(struct node *n, uint64_t token, const struct msg *msg)
 	if (msg->opcode == OP_CLUSTER_CHANGE)
 		answer.opcode = origin.opcode; /* CONFIG_SET may have become one */
 	answer.reply = true;
+	if (origin.audit)
+		audit_act_answered(origin.audit, &answer);
 	n->config.events->reply(n->config.owner, &origin, &answer);
 }
 

@@ -19,6 +19,8 @@
 #include "server/sys/reader.h"
 #include "server/sys/stats.h"
 
+struct audit_line;
+
 /** Takes the reply to a request that did not arrive as a frame. It may not call back into the node. */
 struct node_waiter {
 	void (*answered)(struct node_waiter *waiter, const struct msg *reply);
@@ -30,6 +32,7 @@ struct node_origin {
 	uint64_t conn; /* handle on that shard; 0: the process itself asked */
 	uint64_t id;   /* the client's, of the request */
 	uint16_t opcode;
+	struct audit_line *audit;   /* of an administrative act, or NULL; the reply ends it */
 	struct node_waiter *waiter; /* lives as long as the connection; NULL: the reply is sent as a frame */
 	struct admission_pass pass; /* of that shard */
 };

@@ -17,6 +17,7 @@ cli_tests = {
   'access': [files('access.py'), kvctl, kvd, kvctl_remote],
   'access_redis': [files('access_redis.py'), kvctl, kvd],
   'access_http': [files('access_http.py'), kvctl, kvd],
+  'audit': [files('audit.py'), kvctl, kvd],
   'rates': [files('rates.py'), kvctl, kvd],
   'encryption': [files('encryption.py'), kvctl, kvd],
   'disks': [files('disks.py'), kvctl, kvd],

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The audit log of a real node, for all its ports.
+
+usage: audit.py KVCTL KVD      (TAP on stdout)
+"""
+
+import contextlib
+import glob
+import http.client
+import json
+import os
+import subprocess
+import sys
+
+from access import REPLICA_READ, Wire, add_user, certify_user, enable, login, nodes
+from access_http import address, basic, get
+from cluster import Cluster, contains, equal, run_tests, wait_for
+from resp import Connection, addresses
+from tls import Encrypted
+
+
+def path(c, name):
+    return os.path.join(c.dir, 'n1', 'data', 'audit', name)
+
+
+def events(c, name):
+    with open(path(c, name + '.jsonl'), encoding='utf-8') as file:
+        return [json.loads(line) for line in file.read().rpartition('\n')[0].splitlines()]
+
+
+def logged(c, file, **fields):
+    return wait_for(f'{fields} in {file}.jsonl',
+                    lambda: [event for event in events(c, file) if fields.items() <= event.items()])
+
+
+def every_kind_of_act_is_recorded_with_its_user_and_outcome(c):
+    add_user(c, 'ann', 'read')
+    enable(c)
+    logged(c, 'admin', action='cluster.init', user=None, node='n1', event='admin', status='OK')
+    logged(c, 'admin', action='user.add', name='ann', status='OK', port='native')
+    logged(c, 'admin', action='role.grant', name='ann', access='read', bucket_number=0, prefix='a/', status='OK')
+    for words, fields in (
+            ('user rm nobody', {'action': 'user.remove', 'name': 'nobody', 'status': 'NOT_FOUND'}),
+            ('bucket create shop --rate 5', {'action': 'bucket.create', 'name': 'shop', 'rate': 5}),
+            ('config set log.level info', {'action': 'config.set', 'name': 'log.level', 'value': 'info'}),
+            ('config set log.level loud', {'action': 'config.set', 'value': 'loud', 'status': 'INVALID'}),
+            ('config set deletes.keep 5h', {'action': 'config.set', 'name': 'deletes.keep'}),
+            ('backup create --name one', {'action': 'backup.create', 'name': 'one'}),
+            ('repair run', {'action': 'repair'})):
+        c.run(*words.split())
+        logged(c, 'admin', **{'user': 'root', 'status': 'OK', **fields})
+    with Connection(addresses(c)[0]) as redis:
+        equal(redis.pipeline([('AUTH', 'root', 'root secret'), ('FLUSHDB',)]), ['+OK', '+OK'])
+    logged(c, 'admin', action='bucket.create', name='redis', user='root', port='redis', status='OK')
+    logged(c, 'admin', action='flushdb', bucket='redis', user='root', port='redis', status='OK')
+    equal([event for event in events(c, 'admin') if event['action'] in ('backup.list', 'status')], [])
+
+
+def logins_and_denials_are_recorded_on_every_port(c):
+    name = 'x"\n{"user":"root"}\u2028'
+    equal(c.run('put', 'b/k', 'secret value', **login(c, 'ann'))[0], 9)
+    equal(c.run('user', 'rm', 'root', **login(c, 'ann'))[0], 9)
+    with contextlib.closing(Wire(nodes(c)[0])) as link:
+        link.status(REPLICA_READ, {4: b'k'})
+    with Connection(addresses(c)[0]) as redis:
+        redis.pipeline([('PING',), ('AUTH', name, 'secret guess'), ('AUTH', 'ann', 'ann secret'), ('GET', b'\xff')])
+    with contextlib.closing(http.client.HTTPConnection(address(c), timeout=60)) as link:
+        equal(get(link, '/metrics', basic('ann')).status, 403)
+    for port in 'native', 'redis', 'http':
+        logged(c, 'access', event='login', user='ann', method='password', port=port, status='OK')
+        logged(c, 'access', event='denied', user='ann', port=port, status='DENIED')
+    logged(c, 'access', event='denied', user='ann', action='put', key='b/k', bucket_number=0)
+    logged(c, 'access', event='denied', user='ann', action='user.remove', name='root')
+    logged(c, 'access', event='denied', user='ann', action='get', key_b64='/w==', bucket='redis')
+    logged(c, 'access', event='denied', user=None, action='ping', port='redis')
+    logged(c, 'access', event='denied', user=None, action='read', port='native')
+    logged(c, 'access', event='login_failed', user=name, status='DENIED')
+
+
+def a_reset_is_recorded_and_no_secret_is(c):
+    token = c.must('cluster', 'token').strip()
+    with open(os.open(os.path.join(c.dir, 'n1/data/reset-admin'), os.O_CREAT | os.O_WRONLY, 0o600), 'wb') as file:
+        file.write(b'root\nroot secret\n')
+    logged(c, 'admin', action='cluster.token', status='OK')
+    c.kill('n1')
+    c.start('n1')
+    logged(c, 'admin', action='admin.reset', name='root', port='file', status='OK')
+    for name in glob.glob(path(c, '*')):
+        with open(name, 'rb') as file:
+            text = file.read()
+        equal([secret for secret in (b'secret', b'scrypt', token) if secret in text], [])
+
+
+def an_act_that_cannot_be_written_goes_to_the_log_of_the_node(c):
+    os.rename(path(c, 'admin.jsonl'), path(c, 'moved'))
+    os.mkdir(path(c, 'admin.jsonl'))
+    c.must('role', 'add', 'unwritten')
+
+    def is_in_log():
+        with open(os.path.join(c.dir, 'n1', 'log'), encoding='utf-8') as file:
+            return any('audit.unwritten' in line and 'role.add' in line for line in file)
+    wait_for('the line in the log', is_in_log)
+    os.rmdir(path(c, 'admin.jsonl'))
+    c.must('role', 'add', 'written')
+    logged(c, 'admin', action='role.add', name='written')
+
+
+def a_certificate_login_is_recorded(_):
+    with Encrypted(*sys.argv[1:3], nodes=1) as c:
+        c.must('user', 'add', 'ann')
+        c.run('auth', 'whoami', **certify_user(c, 'ann', '-CA', c.path('ca.pem'), '-CAkey', c.path('ca.key')))
+        logged(c, 'access', event='login', user='ann', method='certificate')
+
+
+def a_directory_that_cannot_be_made_is_refused_at_the_start(c):
+    with open(c.path('kvd.yaml'), 'w', encoding='utf-8') as file:
+        file.write(f'node: {{data_dir: {c.path("other")}}}\naudit: {{dir: {c.path("root.pw/audit")}}}\n'
+                   'listen: {client: "127.0.0.1:0", peer: "127.0.0.1:0", http: "off"}\n')
+    done = subprocess.run([c.environment['KVD'], '--config', c.path('kvd.yaml')], capture_output=True, text=True,
+                          timeout=60, check=False)
+    equal(done.returncode != 0, True)
+    contains(done.stderr, 'audit.dir: cannot write to')
+
+
+if __name__ == '__main__':
+    with Cluster(*sys.argv[1:3], nodes=1) as cluster:
+        sys.exit(run_tests([
+            every_kind_of_act_is_recorded_with_its_user_and_outcome, logins_and_denials_are_recorded_on_every_port,
+            a_reset_is_recorded_and_no_secret_is, an_act_that_cannot_be_written_goes_to_the_log_of_the_node,
+            a_certificate_login_is_recorded, a_directory_that_cannot_be_made_is_refused_at_the_start], cluster))
