@@ -45,7 +45,7 @@ def every_kind_of_act_is_recorded_with_its_user_and_outcome(c):
             ('config set log.level info', {'action': 'config.set', 'name': 'log.level', 'value': 'info'}),
             ('config set log.level loud', {'action': 'config.set', 'value': 'loud', 'status': 'INVALID'}),
             ('config set deletes.keep 5h', {'action': 'config.set', 'name': 'deletes.keep'}),
-            ('backup create --name one', {'action': 'backup.create', 'name': 'one'}),
+            ('backup create one', {'action': 'backup.create', 'name': 'one'}),
             ('repair run', {'action': 'repair'})):
         c.run(*words.split())
         logged(c, 'admin', **{'user': 'root', 'status': 'OK', **fields})
