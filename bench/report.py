@@ -30,6 +30,7 @@ SECTIONS = {
         'ten_times_the_keys_put': 'strong put, 10 times the keys', 'ten_times_the_keys_get': 'strong get, 10 times the keys',
         'nine_nodes_put': 'strong put, 9 nodes', 'nine_nodes_get': 'strong get, 9 nodes',
         'large_values': '64 KiB put, 1 node', 'large_values_3': '64 KiB put', 'anti_entropy': 'strong put during repair',
+        'noisy_tenant': 'gets and puts beside a tenant at 10 times its rate limit',
         'moving': 'gets and puts while a node joins', 'open_loop': 'gets and puts, open loop'},
     'Lower bounds': {
         'put_floor': 'strong put', 'put_eventual_floor': 'eventual put, no fsync', 'get_floor': 'strong get',

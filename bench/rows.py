@@ -15,6 +15,7 @@ import machine
 import servers
 import slices
 import transfer
+import tenants
 from sides import Side, let_rest
 
 CLIENTS = 64
@@ -378,6 +379,19 @@ class Bench:
         self.growth('access_put', 'users disabled', 'put', users, anonymous, 1.03)
         self.stop(anonymous, users)
 
+    def noisy_tenant(self):
+        if not self.wants('noisy_tenant'):
+            return
+        kvd = self.start(servers.Kvd)
+        say('noisy_tenant: one tenant alone and beside another at ten times its limit, in turn')
+        beside, quiet, noisy = tenants.measure(self.plan, kvd, CLIENTS, VALUE_SIZE)
+        ratio = beside['ops'] / quiet['ops']
+        self.emit(row('noisy_tenant', 'without that tenant', beside, quiet, [
+            target('times its throughput alone', ratio, 0.8, at_least=True),
+            target('offered, times the limit', noisy['offered'], 9, at_least=True),
+            target('served, off the limit by', abs(noisy['served'] - 1), 0.2)], ratio=ratio, ratio_of='throughput'))
+        self.stop(kvd)
+
     def moving(self):
         """How long requests take that are due while a fourth node joins, beside before."""
         if not self.wants('moving'):
@@ -505,7 +519,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.anti_entropy, self.encryption, self.access, self.moving, self.transfers, self.more_nodes, self.more_keys]
+            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.moving, self.transfers, self.more_nodes, self.more_keys]
         good = True
         for group in groups:
             try:
