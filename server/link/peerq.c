@@ -24,7 +24,7 @@ void peerq_clear(struct peerq *q)
 
 static enum peerq_priority priority_of(const struct msg *m)
 {
-	if (opcode_has(m->opcode, HAS_BULK))
+	if (opcode_has(m->opcode, HAS_BULK) || (m->opcode == OP_PUSH && !m->reply && m->replica.hinted))
 		return PEERQ_BULK;
 	bool replica = opcode_is_replica(m->opcode);
 	if (!replica && !opcode_has(m->opcode, IS_OPERATION))

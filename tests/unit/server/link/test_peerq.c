@@ -67,17 +67,22 @@ static int tear_down(void **state)
 	return budget_used(&budget) == 0 ? 0 : -1;
 }
 
-static enum kv_status add_write(struct peerq *to, uint64_t id)
+static struct msg write_of(uint64_t id)
 {
 	const struct record record = {.ver = {1, 1},
 				      .org = {1, 1},
 				      .has_value = true,
 				      .value_size = VALUE_SIZE,
 				      .value = blob_slice(value)};
-	const struct msg m = {.opcode = OP_PUSH,
-			      .id = id,
-			      .value_in = value,
-			      .replica = {.key = slice_str("k"), .record = record}};
+	return (struct msg){.opcode = OP_PUSH,
+			    .id = id,
+			    .value_in = value,
+			    .replica = {.key = slice_str("k"), .record = record}};
+}
+
+static enum kv_status add_write(struct peerq *to, uint64_t id)
+{
+	const struct msg m = write_of(id);
 	return peerq_add(to, &m);
 }
 
@@ -116,6 +121,18 @@ static void bulk_data_gets_a_fifth_of_a_busy_link(void **state)
 	for (size_t i = 10; i < 110; i++)
 		pages += frames[i].opcode == OP_MOVE_PULL;
 	assert_in_range(pages, 16, 24);
+}
+
+static void hints_are_bulk_data(void **state)
+{
+	struct msg hint = write_of(2);
+	hint.replica.hinted = true;
+	for (int i = 0; i < 100; i++)
+		assert_int_equal(peerq_add(&q, &hint), KV_OK);
+	assert_int_equal(add_write(&q, 1), KV_OK);
+	assert_int_equal(drain(), 101);
+	for (size_t i = 10; i < 101; i++)
+		assert_int_equal(frames[i].request_id, 2);
 }
 
 static void links_share_a_quarter_of_the_budget(void **state)
@@ -164,6 +181,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(heartbeats_and_replies_overtake_values, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(hints_are_bulk_data, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(bulk_data_gets_a_fifth_of_a_busy_link, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(links_share_a_quarter_of_the_budget, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(one_link_is_bounded_in_a_large_budget, set_up, tear_down),
