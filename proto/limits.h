@@ -137,14 +137,14 @@
 #define JOIN_REACH_US        (3 * USEC_PER_SEC) /* a node that is to be added can be reached by then */
 #define MOVES_IN_MAX         8u                 /* partitions a node takes over at a time */
 #define MOVES_OUT_MAX        8u                 /* and gives away */
+#define MOVES_WIDE_MAX       32u /* replaces both from FEATURE_WIDE_MOVES on, as far as MOVE_LIST_MAX allows */
+#define MOVE_PAGES_MAX       8u  /* pages that a shard has requested or is storing */
 #define MOVE_STUCK_US        (600 * USEC_PER_SEC) /* a move without progress for so long is given up and planned anew */
 #define MOVE_REPORT_US       (500 * USEC_PER_MSEC)
 #define MOVE_SILENT_US       (10 * MOVE_REPORT_US) /* what a new replica told of its rate counts no longer */
 #define MOVE_PAGE_SIZE       (256u << 10)
-#define MOVE_MESSAGE_MAX     128u        /* bytes of a move's last error */
-#define MOVE_LIST_MAX        2048u       /* moves of one list */
-#define MOVE_RATE_MAX        (50u << 20) /* bytes a second a core takes in */
-#define MOVE_RATE_MIN        (1u << 20)
+#define MOVE_MESSAGE_MAX     128u  /* bytes of a move's last error */
+#define MOVE_LIST_MAX        2048u /* moves of one list */
 #define CHANGE_DEADLINE_MS   10000u
 #define PLAN_DEADLINE_MS     3000u /* the newest map is known by then, or whoever asked for a plan hears why not */
 #define RECOVERY_EPOCHS      1000u /* that a map by kvd --unsafe-recover is above the one it was made of */
@@ -231,15 +231,22 @@
 #define TRACES_TOLD_MAX    1000u /* of a node, without their spans */
 #define TRACES_WHOLE_MAX   32u   /* of one trace on a node, with them */
 
+/* Hinted handoff and moves together, in bytes a second and in each direction. */
+#define TRANSFER_RATE_DEFAULT (256u << 20) /* ceiling of a node: limits.transfer_rate */
+#define TRANSFER_RATE_MAX     (64ull << 30)
+#define TRANSFER_RATE_MIN     (256u << 10) /* what a shard keeps under any load, unless the ceiling is lower */
+
 /* Hinted handoff. */
 #define HINT_KEYS_MAX        1000000u /* a target; beyond it the partition is marked dirty instead */
 #define HINT_AGE_MS          (3u * 3600u * 1000u)
 #define HINT_REPLAY_DELAY_US (1 * USEC_PER_SEC) /* after the target came up, plus as much jitter */
-#define HINT_WINDOW          64u                /* replayed pushes in flight a target */
-#define HINT_RATE_PER_SEC    2000u              /* keys a second that a receiver grants in total */
-#define HINT_SCAN_ITEMS      128u
-#define HINT_PACE_MS         100u                  /* how often a sender asks for credit */
-#define HINT_PACE_MAX_MS     10000u                /* and the longest a receiver may put it off */
+#define HINT_PAGE_ITEMS      512u       /* hints of a page, and the largest grant; two pages may be in flight */
+#define HINT_GRANT_MIN       32u        /* a sender's page, however many share the receiver */
+#define HINT_READS_MAX       64u        /* records being read for a target */
+#define HINT_WINDOW_SIZE     (2u << 20) /* bytes in flight to a target */
+#define HINT_PACE_SHORT_MS   5u         /* until a sender that has used up its share asks for credit again */
+#define HINT_PACE_MS         100u       /* the same after a refusal */
+#define HINT_PACE_MAX_MS     10000u     /* and the longest a receiver may put it off */
 #define HINT_PASS_US         (1 * USEC_PER_SEC)    /* between passes that leave something undelivered */
 #define HINT_PROBE_US        (2 * USEC_PER_SEC)    /* a read of all replicas for one hint */
 #define HINT_SENDER_US       (1 * USEC_PER_SEC)    /* a sender that asked within it shares the budget */

@@ -65,6 +65,7 @@ struct map_token {
 enum {
 	FEATURE_SETTINGS = 2,     /* the map has the settings below */
 	FEATURE_CLOCK_OFFSET = 3, /* clock.offset among them */
+	FEATURE_WIDE_MOVES = 3,   /* a node takes over up to MOVES_WIDE_MAX partitions at a time */
 	FEATURE_CATALOG = 3,      /* the map names a version of the catalog */
 	FEATURE_RESCUE = 3        /* rescued eventual writes are stored */
 };

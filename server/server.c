@@ -140,6 +140,7 @@ static enum kv_status build_shards(struct server *s, hlc_t hlc_limit, struct err
 		.value_size_max = (uint32_t)config->limits_value_size,
 		.ops_max = (uint32_t)config->limits_operations,
 		.hints_max = config->limits_hints,
+		.transfer_rate = config->limits_transfer_rate,
 		.record_cache_bytes = config_record_cache(config) / config->shards,
 		.exchange_interval_us = config->test_compare_interval_us,
 		.slow_us = MAX(config->trace_slow_us, (usec_t)1),

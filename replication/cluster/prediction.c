@@ -14,6 +14,7 @@
 
 /* What a move costs beside its bytes: two maps, opening, comparing. Judged, not measured. */
 enum { MOVE_OVERHEAD_MS = 300 };
+enum { SHARD_RATE = 50 << 20 }; /* bytes a second that an idle shard is assumed to store */
 
 /** A plan being drawn up. */
 struct draft_plan {
@@ -235,8 +236,9 @@ static void draw_up(struct node_core *core, struct draft_plan *d)
 	}
 	d->partition_bytes = average_bytes(core);
 	count_moves(d);
-	d->plan->duration_ms = estimate_ms(d, (uint64_t)MOVE_RATE_MAX * core->config.shard_count);
-	d->plan->duration_busy_ms = estimate_ms(d, (uint64_t)MOVE_RATE_MIN * core->config.shard_count);
+	uint64_t idle_rate = MIN(pace_ceiling(core), (uint64_t)SHARD_RATE);
+	d->plan->duration_ms = estimate_ms(d, idle_rate * core->config.shard_count);
+	d->plan->duration_busy_ms = estimate_ms(d, pace_minimum(core) * core->config.shard_count);
 	d->plan->survives = count_spare(core, map);
 	if (d->plan->survives == 0 && map->replicas > 1)
 		mind(d, "some partitions are under-replicated because nodes are down or were removed by force: "

@@ -21,11 +21,6 @@
 
 struct node_core;
 
-/* In bytes a second and in each direction. */
-#define TRANSFER_RATE_DEFAULT (256u << 20) /* ceiling of a node */
-#define TRANSFER_RATE_MAX     (64ull << 30)
-#define TRANSFER_RATE_MIN     (256u << 10) /* what a shard keeps under any load, unless the ceiling is lower */
-
 enum pace_way { PACE_IN, PACE_OUT, PACE_WAYS };
 
 struct pace {

@@ -12,8 +12,6 @@
 
 #include "replication/move/move.h"
 
-#define MOVE_PAGES_MAX 8u /* pages that a shard has requested or is storing */
-
 /** Starts at the partition's durable cursor. */
 void move_copy_begin(struct node_core *core, struct move *move);
 

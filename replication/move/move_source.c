@@ -11,7 +11,7 @@
 #include "replication/tree/tree.h"
 
 enum {
-	PAGES_MAX = 32,
+	PAGES_MAX = 4 * MOVE_PAGES_MAX,
 	PAGE_ROWS_MAX = 2048,
 	PAGE_SIZE_MIN = 4 << 10,
 };

@@ -30,12 +30,6 @@ struct node_core;
 #define HINT_MARK_LEAF    0xFFFFu
 #define HINT_RECENT_COUNT 4096u
 
-#define HINT_PAGE_ITEMS    512u       /* hints of a page, and the largest grant; two pages may be in flight */
-#define HINT_GRANT_MIN     32u        /* a sender's page, however many share the receiver */
-#define HINT_READS_MAX     64u        /* records being read for a target */
-#define HINT_WINDOW_SIZE   (2u << 20) /* bytes in flight to a target */
-#define HINT_PACE_SHORT_MS 5u         /* until a sender that has used up its share asks for credit again */
-
 /** A hint or, of a dirty partition, a record, read from disk and waiting for credit. One allocation. */
 struct hint_row {
 	struct ilink link;

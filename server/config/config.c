@@ -107,6 +107,9 @@ static const struct config_key keys[] = {
 	LIVE("limits", "hints", CONFIG_COUNT, "1000000", 1, HINT_KEYS_MAX, limits_hints,
 	     "Maximum number of pending hints per shard and target node, 1 to 1000000. Beyond it, "
 	     "anti-entropy repairs whole partitions when the target returns"),
+	LIVE("limits", "transfer_rate", CONFIG_SIZE, "256MiB", MIB, TRANSFER_RATE_MAX, limits_transfer_rate,
+	     "Maximum bytes per second that hinted handoff and partition moves send, and that they "
+	     "receive, 1MiB to 64GiB. The node slows them further when client latency rises"),
 	LIVE("limits", "disk_reserve", CONFIG_SIZE, "0B", 0, UINT64_MAX, limits_disk_reserve,
 	     "Disk space to keep free. Below it, writes that need more space fail with NO_SPACE; "
 	     "reads and deletes continue. 0 means 5% of the disk, at most 1GiB"),
@@ -170,6 +173,7 @@ static const struct config_key keys[] = {
 _Static_assert(ARRAY_SIZE(keys) <= CONFIG_KEYS_MAX, "tables sized by it");
 _Static_assert(CONNECTIONS_DEFAULT_MAX == 12000 && CONN_INFLIGHT_MAX == 256 && OPS_MAX == 4096, "defaults above");
 _Static_assert(VALUE_SIZE_DEFAULT_MAX == 1 << 20, "defaults above");
+_Static_assert(TRANSFER_RATE_DEFAULT == 256 << 20, "defaults above");
 _Static_assert(HINT_KEYS_MAX == 1000000, "defaults above");
 _Static_assert(EXCHANGE_INTERVAL_US == 60 * USEC_PER_SEC, "defaults above");
 _Static_assert(TRACE_SLOW_US == 100 * USEC_PER_MSEC, "defaults above");

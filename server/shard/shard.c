@@ -280,7 +280,7 @@ struct order {
 	const struct catalog *catalog;         /* a reference */
 	struct node_origin origin;             /* request */
 	uint32_t inflight_max, operations_max; /* limits */
-	uint64_t hints_max;                    /* the same */
+	uint64_t hints_max, transfer_rate;     /* the same */
 	usec_t slow_us;                        /* the same */
 };
 
@@ -357,6 +357,7 @@ static void run_limits(struct loop_item *item, bool live)
 		intake_set_limit(s, order->operations_max);
 		node_core_set_ops_max(s->node.core, order->operations_max);
 		node_core_set_hints_max(s->node.core, order->hints_max);
+		node_core_set_transfer_rate(s->node.core, order->transfer_rate);
 		node_core_set_slow(s->node.core, order->slow_us);
 	}
 	order_free(order);
@@ -368,6 +369,7 @@ void shard_post_limits(struct shard *s, const struct config *now)
 	order->inflight_max = (uint32_t)now->limits_inflight;
 	order->operations_max = (uint32_t)now->limits_operations;
 	order->hints_max = now->limits_hints;
+	order->transfer_rate = now->limits_transfer_rate;
 	order->slow_us = MAX(now->trace_slow_us, (usec_t)1);
 	loop_post(&s->loop, &order->item);
 }

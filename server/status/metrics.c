@@ -175,7 +175,7 @@ static const struct metric metrics[] = {
 	GAUGE("kvd_moves_left_bytes", CORE(move_bytes_left), METRIC_ONE,
 	      "Bytes still to copy for the partitions currently moving to this node"),
 	GAUGE("kvd_move_rate_bytes", CORE(move_rate), METRIC_ONE,
-	      "Rate limit for partition moves in each direction, in bytes per second"),
+	      "Current rate limit for hints and moves in each direction, in bytes per second"),
 	GAUGE("kvd_ranges_left", CORE(ranges_left), METRIC_ONE,
 	      "Partitions that moved away and whose local data is not deleted yet"),
 	COUNTER("kvd_ranges_removed_total", CORE(ranges_removed),
