@@ -119,7 +119,7 @@ static void explain_no_grant(const struct caller *caller, const struct catalog *
 		snprintf(place, sizeof place, "bucket %u", need->bucket);
 	if (need->permission == PERMIT_SCAN)
 		error_set(err, KV_DENIED,
-			  "user %s may not read these keys in %s; narrow --prefix, or ask for a grant",
+			  "user %s may not read these keys in %s; narrow the request, or ask for a grant",
 			  caller->name, place);
 	else
 		error_set(err, KV_DENIED, "user %s needs %s access to this key in %s; ask an admin for a grant",

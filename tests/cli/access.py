@@ -18,7 +18,7 @@ from cluster import Cluster, contains, equal, or_skip, run_tests, wait_for
 from tls import KEY, Encrypted, openssl
 from wire_retry import decode, varint, xxh3
 
-HELLO, AUTH, GOAWAY, GET, SCAN, REPLICA_READ = 1, 2, 4, 0x101, 0x108, 0x201
+HELLO, AUTH, GOAWAY, GET, SCAN, MAP, OUTCOME, REPLICA_READ = 1, 2, 4, 0x101, 0x108, 0x10A, 0x10C, 0x201
 OK, DENIED = 0, 7
 CLIENT, PEER = 1, 2
 NOBODY = {'KVCTL_USER': '', 'KVCTL_PASSWORD_FILE': ''}
@@ -26,7 +26,7 @@ LONG = ('--timeout', '30s')
 
 
 class Wire:
-    """One connection. Fields are given by number."""
+    """One connection. Fields are given by number; a list holds a fixed64."""
 
     def __init__(self, address, kind=CLIENT, tls=None, hello=None, uid=None):
         host, port = address.split(':')
@@ -47,6 +47,7 @@ class Wire:
 
     def send(self, opcode, fields):
         meta = b''.join(varint(n << 3 | 2) + varint(len(v)) + v if isinstance(v, bytes) else
+                        varint(n << 3 | 1) + struct.pack('<Q', *v) if isinstance(v, list) else
                         varint(n << 3) + varint(v) for n, v in fields.items())
         start = struct.pack('<HBB', 0x564B, 1, 8)
         rest = struct.pack('<QHHIII', 1, opcode, 0, len(meta), 0, xxh3(meta) & 0xFFFFFFFF)
@@ -131,8 +132,10 @@ def every_denied_command_exits_with_9_and_shows_no_value(c):
 def a_writer_learns_no_value_and_a_monitor_reads_none(c):
     add_user(c, 'writer', 'write')
     equal(c.run('put', 'a/w', '1', '-c', 'strong', **login(c, 'writer'))[0], 0)
-    for words in 'get a/w', 'incr a/w', 'put a/w 2 --if-value 0':
-        equal(c.run(*words.split(), **login(c, 'writer'))[0], 9)
+    for words in 'get a/w', 'incr a/w', 'put a/w 2 --if-value 0', 'put a/w 2 --get', 'del a/w --get', 'ttl a/w':
+        equal((words, c.run(*words.split(), **login(c, 'writer'))[0]), (words, 9))
+    with contextlib.closing(Wire(nodes(c)[0]).log_in('writer')) as writer:
+        equal(writer.status(OUTCOME, {4: b'a/w', 8: [1], 9: 1, 10: [1]}), DENIED)
     c.must('user', 'grant', 'writer', 'monitor')
     for words, code in ('user ls', 0), ('repair status', 0), ('repair run', 9), ('get a/w', 9), ('explain a/w', 9):
         equal((words, c.run(*words.split(), **login(c, 'writer'))[0]), (words, code))
@@ -149,6 +152,16 @@ def raw_pages_and_their_cursors_name_no_other_key(c):
         equal(ann.status(SCAN, {52: b'a/', 55: 1}), DENIED)
         equal(ann.status(GET, {4: b'b/k', 15: 1}), DENIED)  # claims to be forwarded
         equal(ann.status(REPLICA_READ, {4: b'b/k'}), DENIED)
+
+
+def no_reply_shows_a_password_hash(c):
+    add_user(c, 'newest')  # the map carries the last change of the catalog
+    with contextlib.closing(Wire(nodes(c)[0]).log_in('ann')) as ann:
+        ann.send(MAP, {})
+        meta = ann.receive()[1]
+    contains(meta, nodes(c)[0].encode())
+    for shown in meta, c.must('user', 'ls', '-o', 'json'), c.must('cluster', 'plan', '-o', 'json'):
+        equal(b'scrypt' in shown, False)
 
 
 def revoking_reaches_open_connections_on_every_node(c):
@@ -264,7 +277,7 @@ if __name__ == '__main__':
             credentials_change_nothing_until_an_admin_enables_users,
             every_denied_command_exits_with_9_and_shows_no_value, a_writer_learns_no_value_and_a_monitor_reads_none,
             raw_pages_and_their_cursors_name_no_other_key, revoking_reaches_open_connections_on_every_node,
-            a_running_client_follows_a_new_password_in_its_file,
+            no_reply_shows_a_password_hash, a_running_client_follows_a_new_password_in_its_file,
             a_thousand_clients_log_in_at_once_while_requests_are_served, failed_logins_are_throttled,
             no_password_is_sent_over_an_open_network, a_context_keeps_the_login, the_prompt_does_not_echo,
             a_certificate_names_a_user_and_does_not_open_the_peer_port], cluster))

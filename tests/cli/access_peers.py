@@ -6,6 +6,7 @@ usage: access_peers.py KVCTL KVD      (TAP on stdout)
 
 import contextlib
 import os
+import re
 import subprocess
 import sys
 
@@ -32,8 +33,11 @@ def write_private(path, *lines):
 
 
 def restart(c, node, **variables):
+    """Returns when both other nodes have accepted its HELLO."""
     c.kill(node)
+    before = len(log_of(c, node))
     equal(c.run('dev', 'start', node, '--dir', c.dir, **variables)[0], 0)
+    wait_for('its links', lambda: len(set(re.findall(r'peer.connected node=(\d+)', log_of(c, node)[before:]))) == 2)
 
 
 def log_of(c, node):
