@@ -15,6 +15,7 @@ cli_tests = {
   'kvctl_export': [files('export.py'), kvctl, kvd],
   'kvctl_load': [files('load.py'), kvctl, kvd],
   'access': [files('access.py'), kvctl, kvd, kvctl_remote],
+  'access_peers': [files('access_peers.py'), kvctl, kvd],
   'access_redis': [files('access_redis.py'), kvctl, kvd],
   'access_http': [files('access_http.py'), kvctl, kvd],
   'audit': [files('audit.py'), kvctl, kvd],
