@@ -83,6 +83,10 @@
 	X(catalogtwice, "a change of the catalog that may have been made is proposed again unchecked")             \
 	X(catalogstale, "a change of the catalog is refused without asking whether the map is the newest")         \
 	X(catalogshards, "a catalog counts as in force once one shard has it")                                     \
+	X(dropserve, "a coordinator serves requests for a dropped bucket")                                         \
+	X(dropstores, "a replica serves and stores keys of a dropped bucket")                                      \
+	X(dropkeeps, "the records of a dropped bucket are never removed")                                          \
+	X(weakwrites, "a bucket that requires strong writes takes eventual ones")                                  \
 	X(catalogblind, "a node serves before it has the catalog")                                                 \
 	X(mapnojoint, "a map with other voters is done before they have it")
 

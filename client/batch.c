@@ -91,8 +91,10 @@ static enum kv_status run_batch(struct kv_client *client, const struct kv_option
 		b->outcomes[i] = (struct kv_outcome){0};
 		struct call_what what = {.opcode = b->opcode, .key = batch_key(b, i), .value = batch_value(b, i)};
 		status = call_prepare(client, &calls[i].request, &what, &o, call_done, &b->outcomes[i].error);
-		if (status == KV_OK)
-			sent[sent_count++] = &calls[i];
+		if (status != KV_OK)
+			continue;
+		defaults_follow(client, &calls[i].request, options);
+		sent[sent_count++] = &calls[i];
 	}
 	if (sent_count > 0) {
 		status = call_run_many(client, sent, sent_count, &why);

@@ -158,19 +158,21 @@ static void set_write(struct request *r, const struct call_what *what, const str
 		set_name(r, o->write);
 }
 
-static void set_session(struct kv_client *client, struct request *r, const struct kv_options *o)
+void call_set_session(struct kv_client *client, struct request *r, struct kv_session *session)
 {
-	struct kv_session *session = o->session;
-	if (o->level == KV_LEVEL_SESSION && !session)
+	const struct msg_request *m = &r->msg.request;
+	KV_ASSERT(!r->session || r->session == session);
+	if (m->level == LEVEL_SESSION && !session)
 		session = client->session;
 	if (!session)
 		return;
 	/* Only a read of this level answers no less than the session has seen. */
-	bool is_bound = r->msg.opcode == OP_GET && o->level == KV_LEVEL_SESSION;
+	bool is_bound = r->msg.opcode == OP_GET && m->level == LEVEL_SESSION;
 	r->session_since = is_bound ? session_evictions(session) : SESSION_SINCE_EVER;
 	/* A token, whatever the level, also asks for one with the answer. */
-	uint64_t name = session_key_hash(o->bucket, r->msg.request.key);
-	r->session = session_ref(session);
+	uint64_t name = session_key_hash(m->bucket, m->key);
+	if (!r->session)
+		r->session = session_ref(session);
 	r->msg.request.session = slice_of(r->session_token, session_key_token(session, name, r->session_token));
 }
 
@@ -208,7 +210,7 @@ enum kv_status call_prepare(struct kv_client *client, struct request *r, const s
 		set_name(r, &what->write);
 	else if (request_is_write(r))
 		set_write(r, what, options);
-	set_session(client, r, options);
+	call_set_session(client, r, options->session);
 	return KV_OK;
 }
 

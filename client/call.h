@@ -5,6 +5,7 @@
 #ifndef KV_CLIENT_CALL_H
 #define KV_CLIENT_CALL_H
 
+#include "client/defaults.h"
 #include "client/engine.h"
 
 struct kv_client {
@@ -12,6 +13,7 @@ struct kv_client {
 	struct event_base *own_base; /* NULL: the caller's loop */
 	pthread_t thread;            /* with own_base */
 	struct kv_session *session;  /* used when none is given */
+	struct defaults_cache defaults;
 };
 
 /** Makes an inherited client work in this process; see fork.h. After an error it is still inherited. */
@@ -63,6 +65,9 @@ MUST_USE enum kv_status call_check_sizes(const struct call_what *what, struct kv
 MUST_USE enum kv_status call_prepare(struct kv_client *client, struct request *r, const struct call_what *what,
 				     const struct kv_options *options, void (*done)(struct request *),
 				     struct kv_error *err);
+
+/** Gives R, whose key and level are set, the token of SESSION. NULL: of the client's own, if the level needs one. */
+void call_set_session(struct kv_client *client, struct request *r, struct kv_session *session);
 
 /** A prepared request that was not begun. */
 void call_abandon(struct request *r);

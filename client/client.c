@@ -135,6 +135,7 @@ static void client_free(struct kv_client *client)
 	if (client->own_base)
 		event_base_free(client->own_base);
 	session_unref(client->session);
+	defaults_cache_release(&client->defaults);
 	free(client);
 }
 

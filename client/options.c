@@ -210,9 +210,11 @@ enum kv_status kv_config_set(struct kv_config *config, const char *key, const ch
 		const struct key_row *row = &key_rows[i];
 		if (strcmp(key, row->key) != 0)
 			continue;
-		if (row->choices)
-			return set_choice(key_field(config, row), row, value, err);
-		return set_number(key_field(config, row), row, value, err);
+		uint32_t *field = key_field(config, row);
+		enum kv_status status = (row->choices ? set_choice : set_number)(field, row, value, err);
+		config->has_level |= status == KV_OK && field == &config->level;
+		config->has_acks |= status == KV_OK && field == &config->acks;
+		return status;
 	}
 	return client_error(err, KV_INVALID,
 			    "unknown configuration key \"%.60s\"; see kv_config_set in kv/client.h", key);

@@ -26,6 +26,7 @@ struct kv_config {
 	char zone[NAME_SIZE_MAX + 1]; /* of the client; empty: not known */
 	uint32_t level;               /* enum kv_level, never default */
 	uint32_t acks;                /* enum kv_acks, never default */
+	bool has_level, has_acks;     /* they were set, and so override the defaults of buckets */
 	uint32_t no_sync;             /* 0 or 1 */
 	uint32_t staleness_ms;
 	uint32_t timeout_ms;

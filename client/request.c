@@ -4,6 +4,7 @@
 #include <stdarg.h>
 
 #include "base/hash.h"
+#include "client/defaults.h"
 #include "client/engine.h"
 #include "client/hedge.h"
 #include "client/pick.h"
@@ -407,6 +408,7 @@ void request_start(struct request *r, struct engine *engine)
 	ilist_push_back(&engine->active, &r->active);
 	if (request_is_write(r) && opcode_is_client(r->msg.opcode))
 		give_name(r);
+	defaults_apply(r);
 	request_assign_time(r);
 	make_ready(r);
 }
@@ -449,6 +451,8 @@ bool request_encode(struct request *r, uint64_t id, struct buf *out)
 		/* A node cannot rule out what a retry's first try did, so it doubts where it could refuse. A try that was
 		 * refused did nothing, and the next one is the first again. */
 		m->request.attempt = r->attempts_before + (r->maybe_applied ? r->sent_count : 0);
+		if (r->maybe_applied)
+			m->request.defaults = 0; /* it keeps its level, whatever the bucket says now */
 		request_assign_time(r);
 		if (request_is_write(r) && !r->has_time)
 			r->safety = RETRY_ONCE; /* the node makes a name for it, another one each time */
@@ -596,6 +600,12 @@ void request_answered(struct request *r, struct reply *reply)
 		if (!r->hedged)
 			retry_budget_succeeded(&e->hedge_budget);
 		request_finish(r, false);
+		return;
+	}
+	if (defaults_learn(r, &reply->msg)) {
+		r->sent_count--;
+		r->prefer = from;
+		make_ready(r);
 		return;
 	}
 	if (!status_is_known((uint32_t)a.status))

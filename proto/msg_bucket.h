@@ -47,6 +47,15 @@ static inline enum msg_level defaults_level(const struct bucket_policy *p, bool 
 	return writes && p->level == LEVEL_BOUNDED ? LEVEL_EVENTUAL : p->level;
 }
 
+/** What a request leaves to its bucket, and what it is without a policy. Only in the client library; never sent. */
+struct defaults_open {
+	bool level, acks;
+	bool strong; /* a write that becomes strong if the bucket requires it */
+	bool own_no_sync;
+	uint8_t own_level, own_acks;
+	uint8_t learned; /* times that a node has corrected it */
+};
+
 /** The keys of a bucket that are not deleted, and the size of those keys and their values. */
 struct usage_row {
 	uint32_t bucket;

@@ -5,6 +5,7 @@
 #ifndef KV_PROTO_MSG_REQUEST_H
 #define KV_PROTO_MSG_REQUEST_H
 
+#include "proto/msg_bucket.h"
 #include "proto/msg_types.h"
 #include "proto/msg_update.h"
 
@@ -110,6 +111,7 @@ struct msg_request {
 	uint32_t deadline_ms;  /* remaining when sent; 0 = DEADLINE_DEFAULT_MS */
 	uint32_t staleness_ms; /* LEVEL_BOUNDED */
 	uint64_t defaults;     /* of the bucket, as the client applied them (msg_bucket.h); 0: it relies on none */
+	struct defaults_open open;
 	struct request_id rid;
 	hlc_t t0;         /* the client's reading of the cluster's clock before its first try; 0 = none */
 	uint32_t attempt; /* 0 on the first try, counts retries */

@@ -120,7 +120,9 @@ struct kv_options ctl_options(const struct ctl *ctl)
 {
 	struct kv_options options = KV_OPTIONS_INIT;
 	options.bucket = ctl->args.bucket;
-	options.level = ctl->args.level;
+	/* bench reports its level, so it leaves that to a bucket only if it is given one. */
+	bool pinned = flag_set_has(ctl->command->flags, FLAG_MIX) && !args_given(&ctl->args, FLAG_BUCKET);
+	options.level = pinned || args_given(&ctl->args, FLAG_CONSISTENCY) ? ctl->args.level : KV_LEVEL_DEFAULT;
 	options.acks = ctl->args.acks;
 	options.timeout_ms = ctl_timeout_ms(ctl);
 	options.receipt = ctl->args.receipt;
@@ -129,8 +131,6 @@ struct kv_options ctl_options(const struct ctl *ctl)
 	options.ttl_ms = ctl->args.ttl_ms;
 	options.staleness_ms = ctl->args.staleness_ms;
 	options.session = ctl->session;
-	if (ctl->session && !args_given(&ctl->args, FLAG_CONSISTENCY))
-		options.level = KV_LEVEL_SESSION;
 	return options;
 }
 
@@ -180,7 +180,7 @@ bool ctl_write_options(struct ctl *ctl, bool strong_only, struct kv_options *ret
 			ctl_usage(ctl, "-c bounded applies only to reads");
 			return false;
 		}
-		options.level = KV_LEVEL_EVENTUAL;
+		options.level = KV_LEVEL_DEFAULT;
 	}
 	ctl->strong_write = options.level == KV_LEVEL_STRONG;
 	*ret = options;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/bucket/policy.h"
 
+#include "base/mutant.h"
+
 /** NULL: the bucket has no name. */
 static const struct bucket_policy *policy_of(const struct node_core *core, uint32_t bucket)
 {
@@ -45,7 +47,7 @@ enum kv_status policy_admit(const struct node_core *core, const struct msg **m, 
 	if ((*m)->opcode == OP_SCAN && r->all_buckets)
 		return KV_OK;
 	const struct bucket_policy *policy = policy_of(core, r->bucket);
-	if (!policy && core_is_dropped(core, r->bucket)) {
+	if (!policy && core_is_dropped(core, r->bucket) && !MUTANT(dropserve)) {
 		*ret_text = "the bucket was dropped; a new bucket of the same name has another number";
 		return KV_REFUSED;
 	}
@@ -57,6 +59,11 @@ enum kv_status policy_admit(const struct node_core *core, const struct msg **m, 
 	if (!policy)
 		return KV_OK;
 	*m = complete(policy, *m, copy);
+	bool weak = opcode_has((*m)->opcode, IS_WRITE) && request_level(*m) != LEVEL_STRONG;
+	if (weak && policy->strong_writes && !MUTANT(weakwrites)) {
+		*ret_text = "the bucket was created with --strong-writes; write at level strong, or name no level";
+		return KV_REFUSED;
+	}
 	return KV_OK;
 }
 

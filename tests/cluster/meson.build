@@ -31,6 +31,7 @@ example_args = [meson.project_source_root(), meson.project_build_root(), cc.cmd_
 
 cluster_tests = {
   'bad_input': [],
+  'buckets': [],
   'catalog': [kvctl],
   'chaos': [],
   'clock_jump': [],

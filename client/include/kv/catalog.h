@@ -77,6 +77,23 @@ enum kv_status kv_bucket_set(struct kv_client *client, const char *name, const s
 enum kv_status kv_bucket_drop(struct kv_client *client, const char *name, uint32_t number, unsigned timeout_ms,
 			      struct kv_error *err);
 
+/** The keys of a bucket, and the size of those keys and their values, without replication. Expired keys count until purged. */
+struct kv_bucket_usage {
+	uint32_t number;
+	uint64_t keys, bytes;
+};
+
+struct kv_usage {
+	bool estimated; /* some replicas were not counted, because they are down or still reading their data */
+	size_t count;
+	const struct kv_bucket_usage *buckets; /* the named buckets that are not empty, in order of number */
+};
+
+/** Asks all nodes; needs no quorum, but the role monitor. Free the result with kv_usage_free, which accepts NULL. */
+enum kv_status kv_usage_get(struct kv_client *client, unsigned timeout_ms, struct kv_usage **ret_usage,
+			    struct kv_error *err);
+void kv_usage_free(struct kv_usage *usage);
+
 /* ---- Users and roles ----------------------------------------------------------------------------------------- */
 
 /** Adds a user. PASSWORD NULL: the user can log in only with a certificate. */

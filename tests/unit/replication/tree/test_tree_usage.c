@@ -57,10 +57,10 @@ static void only_whole_entries_in_order_are_decoded(void **state)
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = {
+	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_bucket_is_listed_while_it_has_a_record),
 		cmocka_unit_test(beyond_the_limit_only_named_buckets_are_counted),
 		cmocka_unit_test(only_whole_entries_in_order_are_decoded),
 	};
-	return cmocka_run_group_tests(tests, NULL, NULL);
+	return test_run("tree_usage", tests);
 }

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The default level and acks of named buckets, as a cache that the nodes keep right.
+ *
+ * The session and the retries of a request depend on its level, so the library has to know it before it sends. A request
+ * that leaves something to its bucket takes the cached defaults, or none, and names them. A node that has other defaults
+ * does nothing and returns them. The request takes those and is sent again, which costs one round trip for each bucket and
+ * change. A write that may have been applied keeps its level for all retries. A node of release 0.1.0 ignores all this.
+ *
+ * The client owns the cache, and only its I/O thread uses it. No call fails.
+ */
+#ifndef KV_CLIENT_DEFAULTS_H
+#define KV_CLIENT_DEFAULTS_H
+
+#include "proto/msg.h"
+
+struct kv_client;
+struct kv_options;
+struct request;
+struct known_defaults;
+
+/** Zeroed, it is empty. */
+struct defaults_cache {
+	struct known_defaults *entries; /* private: in order of bucket */
+	uint32_t count;
+};
+
+void defaults_cache_release(struct defaults_cache *cache);
+
+/** Notes what GIVEN, the caller's valid options or NULL, leave open in the prepared request R. Any thread. */
+void defaults_follow(struct kv_client *client, struct request *r, const struct kv_options *given);
+
+/** Applies the cached defaults to R, which is about to start. */
+void defaults_apply(struct request *r);
+
+/** If REPLY corrects the defaults of R, applies the new ones and returns true: R is to be sent again. */
+bool defaults_learn(struct request *r, const struct msg *reply);
+
+#endif
