@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/bucket/sweep.h"
 
+#include "base/mutant.h"
 #include "replication/core/core.h"
 #include "replication/core/page.h"
 #include "replication/tree/scrub.h"
@@ -66,7 +67,7 @@ void sweep_tick(struct node_core *core)
 			end_pass(core);
 			return;
 		}
-		if (!s->last && holds_dropped(core, (uint16_t)partition)) {
+		if (!s->last && holds_dropped(core, (uint16_t)partition) && !MUTANT(dropkeeps)) {
 			read_page(core, (uint16_t)partition);
 			return;
 		}

@@ -86,12 +86,20 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	return true;
 }
 
-/** Removes the key's record if it is REQ's and below the drop floor, which is durable first: writes are so in order. */
+/**
+ * Removes the key's record if it is REQ's and below the drop floor, which is durable first: writes are so in order. In a dropped
+ * bucket any record goes.
+ */
 static void purge_record(struct node_core *core, struct slot *slot, const struct msg_replica *req)
 {
 	struct record before = slot->key_state.rec;
-	if (!acceptor_purge(&slot->key_state, slots_floors(core->slots, slot->partition), req->record.ver))
+	bool dropped = core_is_dropped(core, slot->bucket);
+	if (dropped ? version_is_none(before.ver)
+		    : !acceptor_purge(&slot->key_state, slots_floors(core->slots, slot->partition),
+				      req->record.ver))
 		return;
+	if (dropped)
+		key_state_release(&slot->key_state);
 	COVER(record_purged);
 	actions_hold(core->out, slot->bytes);
 	blob_unref(slot->bytes);
@@ -104,7 +112,7 @@ static void purge_record(struct node_core *core, struct slot *slot, const struct
 	uint32_t count = 1;
 	tree_put(core, &puts[0].key, &before, NULL, puts, &count);
 	note_write(core, slot, core_write(core, puts, count));
-	core->stats.gc_purged++;
+	core->stats.gc_purged += !dropped;
 }
 
 static bool value_is_whole(const struct record *rec)
@@ -384,6 +392,31 @@ static enum replica_answer refuse(struct node_core *core, node_id from, const st
 	return 0;
 }
 
+/**
+ * Answers REQ if its bucket is dropped, or may be for all that this node knows yet. A push is acknowledged and discarded, so that hints,
+ * repair and moves come to an end. All else is refused: the key may have been removed here, and a coordinator that has not heard of the drop
+ * must not take it for absent.
+ */
+static bool answer_dropped(struct node_core *core, node_id from, const struct msg *req)
+{
+	const struct msg_replica *r = &req->replica;
+	if (r->bucket == 0 || r->purge || MUTANT(dropstores))
+		return false;
+	bool unknown = !core->catalog_stored && core->map->desc.catalog_version > 0 && !core->catalog;
+	if (!unknown && !core_is_dropped(core, r->bucket))
+		return false;
+	if (unknown || req->opcode != OP_PUSH) {
+		answer_plain(core, from, req, ANSWER_BUSY);
+		return true;
+	}
+	struct msg m = answer_of(core, req);
+	m.answer.answer = ANSWER_STORED;
+	m.answer.stored = r->record.ver;
+	struct served times = served_now(core, req, core->now.mono_us, core->now.mono_us);
+	answer_now(core, from, &times, &m, NULL);
+	return true;
+}
+
 static void park(struct node_core *core, struct slot *slot, node_id from, const struct msg *req, usec_t arrived_us)
 {
 	bool room = slot->waiting_count < SLOT_QUEUE_MAX && core->slots->parked_bytes < PARKED_BYTES_MAX;
@@ -426,6 +459,8 @@ static void take_request(struct node_core *core, node_id from, const struct msg 
 		answer_plain(core, from, m, refusal);
 		return;
 	}
+	if (answer_dropped(core, from, m))
+		return;
 	struct slot *slot = slots_find(core->slots, r->bucket, r->key);
 	if (!slot && m->opcode == OP_READ && serve_cached(core, from, m, arrived_us))
 		return;
@@ -470,7 +505,7 @@ static void serve_parked(struct node_core *core, struct slot *slot, const struct
 	enum replica_answer refusal = refuse(core, p->from, &p->msg);
 	if (refusal)
 		answer_plain(core, p->from, &p->msg, refusal);
-	else
+	else if (!answer_dropped(core, p->from, &p->msg))
 		serve_loaded(core, slot, p->from, &p->msg, p->arrived_us, p->taken_us);
 }
 

@@ -48,12 +48,15 @@ static struct catalog_change draw_change(struct rng *rng, uint32_t tag)
 {
 	static const char *const names[] = {"a", "b"}, *const roles[] = {"a", "b", ROLE_ADMIN};
 	struct catalog_change change = {.kind = (enum catalog_kind)rng_below(rng, CATALOG_KINDS), .rate = tag};
+	if (rng_chance(rng, 400000))
+		change.kind = rng_chance(rng, 700000) ? CATALOG_BUCKET_CREATE : CATALOG_BUCKET_DROP;
 	change.name = slice_str(names[rng_below(rng, ARRAY_SIZE(names))]);
 	change.role = slice_str(roles[rng_below(rng, ARRAY_SIZE(roles))]);
 	change.access = (uint32_t)rng_between(rng, ACCESS_READ, ACCESS_ALL);
 	change.number = change.kind == CATALOG_BUCKET_CREATE ? BUCKET_PICKED_FIRST + tag : 0;
 	change.fields = POLICY_QUOTA;
-	change.policy.quota_bytes = tag;
+	change.policy.quota_bytes = tag % 3 == 0 ? tag : 0;
+	change.policy.strong_writes = change.kind == CATALOG_BUCKET_CREATE && tag % 2 == 0;
 	return change;
 }
 
@@ -82,8 +85,10 @@ void sim_catalog_start(struct sim *sim)
 {
 	const struct sim_options *o = &sim->options;
 	rng_init(&sim->catalog.rng, hash_u64(o->seed + 1));
-	if (o->membership && o->change_every_us != 0 && rng_chance(&sim->catalog.rng, 500000))
-		asks(sim, NULL);
+	if (!o->membership || o->change_every_us == 0 || !rng_chance(&sim->catalog.rng, 500000))
+		return;
+	asks(sim, NULL);
+	sim_buckets_start(sim);
 }
 
 /* --- the true order --- */
@@ -242,6 +247,10 @@ static void check_list(struct sim *sim, const struct catalog_ask *ask, const str
 void sim_catalog_replied(struct sim_node *n, uint64_t token, const struct msg *m)
 {
 	struct sim *sim = n->sim;
+	if (token >= SIM_BUCKET_TOKENS) {
+		sim_buckets_replied(n, token, m);
+		return;
+	}
 	KV_ASSERT(token - 1 < sim->catalog.ask_count);
 	struct catalog_ask *ask = &sim->catalog.asks[token - 1];
 	if (m->opcode == OP_CATALOG_LIST) {

@@ -14,6 +14,7 @@
 
 #include "base/rng.h"
 #include "replication/model/catalog.h"
+#include "tests/sim/buckets.h"
 #include "tests/sim/options.h"
 
 struct sim;
@@ -43,6 +44,7 @@ struct sim_catalog {
 	uint64_t newest;
 	const struct catalog *versions[SIM_CATALOG_ASKS_MAX + 1]; /* from 1 */
 	struct catalog_holder holders[SIM_NODES_MAX];
+	struct sim_buckets buckets;
 };
 
 /** Begins with the faults, in every second run whose cluster changes. */

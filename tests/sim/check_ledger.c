@@ -73,13 +73,15 @@ static bool check_row(void *arg, struct slice name, struct slice bytes)
 	struct ledger_row row;
 	struct slice key;
 	struct version ver;
-	uint32_t number;
+	uint32_t number = 0;
 	c->count++;
 	c->bytes += name.size - DATA_KEY_PREFIX_SIZE + bytes.size;
 	bool read = keyspace_data_parse(name, &at) && ledger_key_decode(at.key, &key, &ver) &&
-		    ledger_row_decode(bytes, &row) == KV_OK && find_key(c->sim, key, &number);
+		    ledger_row_decode(bytes, &row) == KV_OK && (at.bucket != 0 || find_key(c->sim, key, &number));
 	if (!read)
 		return verdict_fail(c->v, "ledger", UINT32_MAX, "node %u: an entry that cannot be read", c->node);
+	if (at.bucket != 0)
+		return true; /* of buckets.h, whose writes are in no history */
 	const struct sim_node *n = &c->sim->nodes[c->node];
 	const struct node_core *core = n->cores[at.partition % c->sim->options.core_count].core;
 	c->live += core && row.ends_ms > hlc_ms(node_core_clock(core, sim_node_now(n).wall_us));

@@ -15,7 +15,9 @@ struct held {
 	uint32_t tombstones;
 	struct version tombstone; /* one of them */
 	bool weak;
-	uint64_t hash; /* of the whole: leaf and hash of each key */
+	uint32_t dropped; /* a dropped bucket that it has a record of; 0: none */
+	uint64_t usage;   /* sum of usage_hash over its records */
+	uint64_t hash;    /* of the whole: leaf and hash of each key */
 	uint64_t leaves[LEAVES_PER_PARTITION];
 	uint32_t keys[LEAVES_PER_PARTITION];
 };
@@ -28,6 +30,12 @@ struct settled {
 	bool *fenced;      /* of each partition: a fence is remembered somewhere, and tombstones with it */
 };
 
+/** Linear in KEYS and BYTES, so that it adds up the same over records as over buckets. */
+static uint64_t usage_hash(uint32_t bucket, uint64_t keys, uint64_t bytes)
+{
+	return hash_u64(bucket + 1ull) * ((keys << 32) + bytes);
+}
+
 static bool add_row(void *arg, struct slice name, struct slice value)
 {
 	struct settled *s = arg;
@@ -39,7 +47,12 @@ static bool add_row(void *arg, struct slice name, struct slice value)
 	KV_ASSERT(read);
 	struct held *held = &s->held[at.partition];
 	uint64_t hash = tree_hash(at.bucket, at.key, rec.ver, rec.tombstone);
+	const struct sim_catalog *catalog = &s->sim->catalog;
 	held->any = true;
+	if (catalog->newest > 0 && catalog_is_dropped(catalog->versions[catalog->newest], at.bucket))
+		held->dropped = at.bucket;
+	if (!rec.tombstone)
+		held->usage += usage_hash(at.bucket, 1, at.key.size + rec.value_size);
 	s->fenced[at.partition] |= rec.fence != 0;
 	if (rec.tombstone) {
 		held->tombstones++;
@@ -66,6 +79,13 @@ static bool check_tree(struct settled *s, uint16_t partition)
 			return verdict_fail(s->v, "tree", UINT32_MAX,
 					    "node %u: leaf %u of partition %u is not that of its records", n->index,
 					    i, partition);
+	const struct tree_usage *counts = tree_usage_of(core, partition);
+	uint64_t usage = 0;
+	for (uint32_t i = 0; counts && i < counts->count; i++)
+		usage += usage_hash(counts->entries[i].bucket, counts->entries[i].keys, counts->entries[i].bytes);
+	if (counts && usage != s->held[partition].usage)
+		return verdict_fail(s->v, "usage", UINT32_MAX, "node %u has miscounted the buckets of partition %u",
+				    n->index, partition);
 	return true;
 }
 
@@ -77,6 +97,10 @@ static bool check_partition(struct settled *s, uint16_t partition, node_id self,
 		return !held->any ||
 		       verdict_fail(s->v, "cleanup", UINT32_MAX, "node %u still holds records of partition %u",
 				    s->node->index, partition);
+	if (held->dropped)
+		return verdict_fail(s->v, "drop", UINT32_MAX,
+				    "node %u still holds records of the dropped bucket %u", s->node->index,
+				    held->dropped);
 	if (held->tombstones && !s->fenced[partition])
 		return verdict_fail(s->v, "purge", UINT32_MAX,
 				    "node %u still holds %u tombstones of partition %u, one %sat %" PRIx64

@@ -1,6 +1,6 @@
 # The simulator over the real core: the same objects that the server links.
 sim_lib = static_library('sim',
-  'admin.c', 'aim.c', 'arguments.c', 'catalog.c', 'check_cache.c', 'check_ledger.c', 'check_settled.c', 'costs.c', 'cover.c', 'disk.c', 'draw.c', 'faults.c',
+  'admin.c', 'aim.c', 'arguments.c', 'buckets.c', 'catalog.c', 'check_cache.c', 'check_ledger.c', 'check_settled.c', 'costs.c', 'cover.c', 'disk.c', 'draw.c', 'faults.c',
   'faults_disk.c', 'faults_net.c', 'faults_node.c', 'link.c', 'maps.c', 'mix.c', 'net.c', 'node.c',
   'node_disk.c', 'node_life.c', 'options.c', 'options_change.c', 'runner.c', 'session.c', 'shrink.c', 'sim.c', 'sim_end.c',
   'trace.c', 'update.c', 'value.c', 'wire.c', 'workload.c', '../../client/cluster_clock.c', '../../server/shard/dispatch.c',

@@ -28,6 +28,7 @@ MEMBERSHIP = {
     'restdrop', 'dropearly', 'gcnoall', 'gcnoseal', 'gcnosync', 'gctime', 'gcweak', 'gcabsent', 'gcnovirt', 'gclin', 'losedisk2',
     'treehalf', 'treetwice', 'treeunready',
     'catalogvote', 'catalogtwice', 'catalogstale', 'catalogshards', 'catalogblind',
+    'dropserve', 'dropstores', 'dropkeeps', 'weakwrites',
 }
 
 # Nothing in the simulator is known to notice it, nor need be (docs/decisions/0034): hunted like the others but expected to survive.

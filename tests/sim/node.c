@@ -81,7 +81,8 @@ static void act_reply(struct sim_node *n, const struct action *a)
 {
 	uint32_t client = (uint32_t)(a->reply.client >> 48);
 	uint64_t token = a->reply.client & 0xFFFFFFFFFFFF;
-	if (a->reply.msg->opcode == OP_CATALOG_CHANGE || a->reply.msg->opcode == OP_CATALOG_LIST) {
+	bool of_catalog = a->reply.msg->opcode == OP_CATALOG_CHANGE || a->reply.msg->opcode == OP_CATALOG_LIST;
+	if (of_catalog || (client == sim_admin_client(n->sim) && token >= SIM_BUCKET_TOKENS)) {
 		sim_catalog_replied(n, token, a->reply.msg);
 		return;
 	}
