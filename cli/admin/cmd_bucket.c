@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bucket create, set, ls. */
+/* bucket create, set, ls, drop. */
 #include <kv/catalog.h>
+#include <unistd.h>
 
 #include "cli/admin/commands.h"
 #include "cli/ctl/output.h"
@@ -77,10 +78,34 @@ static void set_policy(const struct ctl *ctl, json_t *row, const struct kv_bucke
 	json_set_bool(row, "strong_writes", policy->strong_writes);
 }
 
+/** NULL if the sizes cannot be had, which it has told. */
+static struct kv_usage *get_usage(struct ctl *ctl)
+{
+	struct kv_usage *usage;
+	struct kv_error err;
+	if (kv_usage_get(ctl->client, ctl_timeout_ms(ctl), &usage, &err) != KV_OK) {
+		ctl_say(ctl, "the number of keys and their size are not available: %s", err.message);
+		return NULL;
+	}
+	if (usage->estimated)
+		ctl_say(ctl, "keys and sizes are estimates, because some replicas are down or still counting");
+	return usage;
+}
+
+static struct kv_bucket_usage usage_of(const struct kv_usage *usage, uint32_t number)
+{
+	for (size_t i = 0; i < usage->count; i++) {
+		if (usage->buckets[i].number == number)
+			return usage->buckets[i];
+	}
+	return (struct kv_bucket_usage){.number = number};
+}
+
 int cmd_bucket_ls(struct ctl *ctl)
 {
 	static const struct output_column columns[] = {
 		{"BUCKET", "name", COLUMN_RAW},    {"NUMBER", "number", COLUMN_RIGHT | COLUMN_RAW},
+		{"KEYS", "keys", COLUMN_RIGHT},    {"SIZE", "bytes", COLUMN_RIGHT},
 		{"CONSISTENCY", "consistency", 0}, {"ACKS", "acks", 0},
 		{"TTL", "ttl_ms", COLUMN_RIGHT},   {"QUOTA", "quota_bytes", COLUMN_RIGHT},
 		{"RATE", "rate", COLUMN_RIGHT},    {"STRONG-WRITES", "strong_writes", 0}};
@@ -90,6 +115,7 @@ int cmd_bucket_ls(struct ctl *ctl)
 		return ctl_not_open();
 	if (kv_catalog_get(ctl->client, KV_CATALOG_BUCKETS, NULL, ctl_timeout_ms(ctl), &catalog, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
+	struct kv_usage *usage = catalog->bucket_count > 0 ? get_usage(ctl) : NULL;
 	struct output out;
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	for (size_t i = 0; i < catalog->bucket_count; i++) {
@@ -97,10 +123,66 @@ int cmd_bucket_ls(struct ctl *ctl)
 		json_t *row = json_object();
 		json_set_text(row, "name", bucket->name);
 		json_set_number(row, "number", bucket->number);
+		if (usage) {
+			struct kv_bucket_usage used = usage_of(usage, bucket->number);
+			json_set_number(row, "keys", used.keys);
+			set_amount(ctl, row, "bytes", used.bytes, text_append_size);
+		}
 		set_policy(ctl, row, bucket->policy);
 		output_add(&out, row);
 	}
 	output_end(&out);
+	kv_usage_free(usage);
 	kv_catalog_free(catalog);
 	return 0;
+}
+
+/** Shows what would be lost and asks. */
+static bool is_confirmed(struct ctl *ctl, const char *name, uint32_t number)
+{
+	CLEANUP(buf_release) struct buf what = BUF_INIT;
+	struct kv_usage *usage = get_usage(ctl);
+	if (usage) {
+		struct kv_bucket_usage used = usage_of(usage, number);
+		buf_printf(&what, "its %llu key%s (", (unsigned long long)used.keys, text_plural(used.keys));
+		text_append_size(&what, used.bytes);
+		buf_append_str(&what, ")");
+	}
+	ctl_say(ctl, "this permanently deletes bucket \"%s\" and %s", name,
+		usage ? buf_cstr(&what) : "all its keys");
+	kv_usage_free(usage);
+	if (!isatty(STDIN_FILENO)) {
+		ctl_say(ctl, "nothing was dropped; pass --yes to drop it");
+		return false;
+	}
+	char typed[256];
+	fputs("Type the name of the bucket to drop it: ", stderr);
+	ssize_t size = read(STDIN_FILENO, typed, sizeof typed);
+	bool same = size == (ssize_t)strlen(name) + 1 && memcmp(typed, name, strlen(name)) == 0 &&
+		    (typed[size - 1] == '\n' || typed[size - 1] == '\r');
+	if (!same)
+		ctl_say(ctl, "nothing was dropped");
+	return same;
+}
+
+int cmd_bucket_drop(struct ctl *ctl)
+{
+	const char *name = ctl->operands[0];
+	struct kv_error err;
+	uint32_t number =
+		0; /* of the bucket that the user agreed to, in case the name is given to another meanwhile */
+	if (name[strspn(name, "0123456789")] == '\0')
+		return ctl_usage(
+			ctl,
+			"only a named bucket can be dropped; name it with kvctl bucket create NAME --number N");
+	if (!ctl_open(ctl, NULL))
+		return ctl_not_open();
+	if (!ctl->args.yes) {
+		if (kv_bucket_find(ctl->client, name, ctl_timeout_ms(ctl), &number, &err) != KV_OK)
+			return ctl_fail(ctl, NULL, &err);
+		if (!is_confirmed(ctl, name, number))
+			return status_exit_code(KV_REFUSED);
+	}
+	enum kv_status status = kv_bucket_drop(ctl->client, name, number, ctl_timeout_ms(ctl), &err);
+	return status == KV_OK ? 0 : ctl_fail(ctl, NULL, &err);
 }

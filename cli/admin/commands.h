@@ -32,6 +32,7 @@ int cmd_unsafe_recover(struct ctl *ctl);
 int cmd_bucket_create(struct ctl *ctl);
 int cmd_bucket_set(struct ctl *ctl);
 int cmd_bucket_ls(struct ctl *ctl);
+int cmd_bucket_drop(struct ctl *ctl);
 int cmd_user_add(struct ctl *ctl);
 int cmd_user_passwd(struct ctl *ctl);
 int cmd_user_set(struct ctl *ctl);
