@@ -221,6 +221,7 @@ struct msg_replica {
 	bool want_value;      /* READ: answer the value, not only its hash */
 	bool no_sync;         /* PUSH, READ: the answer need not wait for the disk */
 	bool keep;            /* PUSH: the replica answers for this eventual write until a quorum has it */
+	bool search;          /* PREPARE: also look among the ancestors that the lineage has dropped */
 	bool hinted;          /* PUSH: replay of a hint */
 	bool transfer; /* PUSH: of a move or a tombstone session. Only from a core to itself, never on the wire */
 	bool purge; /* PUSH: removes the record, if it is still this version. Only from a core to itself as well */
@@ -267,6 +268,7 @@ struct msg_replica_reply {
 		out; /* REJECT, as in docs/consistency.md. STORED, OLD: above, the value here has an older origin; out, it is a weak copy */
 	bool no_room;                /* BUSY: the disk is nearly full, and the record would take more of it */
 	struct version memory_floor; /* PROMISE */
+	struct version searched; /* PROMISE: no ancestor of the record above it was asked about; none: not known */
 	uint32_t carrier_count;
 	const struct carrier *carriers;
 	uint64_t config_epoch;     /* EPOCH: epoch of the partition's row here */
