@@ -97,6 +97,7 @@ static const struct key_row key_rows[] = {
 	{"connect_timeout_ms", offsetof(struct kv_config, connect_timeout_ms), 300, 1, DEADLINE_MAX_MS, NULL},
 	{"max_inflight", offsetof(struct kv_config, max_inflight), CONN_INFLIGHT_MAX, 1, MAX_INFLIGHT_MAX, NULL},
 	{"retry_attempts", offsetof(struct kv_config, retry_attempts), 3, 1, RETRY_ATTEMPTS_MAX, NULL},
+	{"wait_throttled", offsetof(struct kv_config, wait_throttled), 0, 0, 0, bool_choices},
 	{"hedge_ms", offsetof(struct kv_config, hedge_ms), 20, 0, DEADLINE_MAX_MS, NULL},
 	{"route", offsetof(struct kv_config, route), ROUTE_TO_REPLICA, 0, 0, route_choices},
 	{"tls", offsetof(struct kv_config, tls), false, 0, 0, tls_choices},

@@ -33,9 +33,10 @@ struct kv_config {
 	uint32_t connect_timeout_ms;
 	uint32_t max_inflight;
 	uint32_t retry_attempts;
-	uint32_t hedge_ms; /* 0: reads are not hedged */
-	uint32_t route;    /* enum route_choice */
-	uint32_t tls;      /* 1: encrypted, as with any of the files */
+	uint32_t wait_throttled; /* 1: a rate limit delays a request until its deadline */
+	uint32_t hedge_ms;       /* 0: reads are not hedged */
+	uint32_t route;          /* enum route_choice */
+	uint32_t tls;            /* 1: encrypted, as with any of the files */
 	char ca_file[CLIENT_PATH_MAX + 1], cert_file[CLIENT_PATH_MAX + 1], key_file[CLIENT_PATH_MAX + 1];
 	char server_name[ADDRESS_SIZE_MAX]; /* that certificates are for; empty: the host dialled */
 	char user[NAME_SIZE_MAX + 1];       /* empty: no login by password */

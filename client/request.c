@@ -529,7 +529,8 @@ static bool value_is_whole(const struct msg *m)
 static bool must_only_wait(const struct request *r, const struct answer *a)
 {
 	return retry_is_contention(a->status, a->in_doubt) ||
-	       (a->status == KV_THROTTLED && opcode_has(r->msg.opcode, HAS_PAGE));
+	       (a->status == KV_THROTTLED &&
+		(r->engine->config.wait_throttled || opcode_has(r->msg.opcode, HAS_PAGE)));
 }
 
 /* Counts the refusal. False if there is to be no further try. */

@@ -12,7 +12,7 @@ struct setting {
 	const char *key, *value;
 };
 
-enum { SETTINGS = 11 };
+enum { SETTINGS = 12 };
 
 /** False after an error, which it has told. */
 static bool collect(const struct ctl *ctl, const char *endpoints, struct setting ret[SETTINGS])
@@ -21,6 +21,8 @@ static bool collect(const struct ctl *ctl, const char *endpoints, struct setting
 	struct password_source password;
 	if (!password_for_login(ctl, &password))
 		return false;
+	const char *command = ctl->command ? ctl->command->name : ""; /* none while a word is completed */
+	bool loads = strcmp(command, "load") == 0 || strcmp(command, "backup restore") == 0;
 	const struct setting settings[SETTINGS] = {
 		{"endpoints", endpoints ? endpoints : args->endpoints},
 		{"name", "kvctl"},
@@ -33,6 +35,7 @@ static bool collect(const struct ctl *ctl, const char *endpoints, struct setting
 		{"password_file", password.file},
 		{"password", password.text},
 		{"insecure", args->insecure ? "true" : "false"},
+		{"wait_throttled", loads ? "true" : "false"},
 	};
 	memcpy(ret, settings, sizeof settings);
 	return true;

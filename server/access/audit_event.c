@@ -119,6 +119,8 @@ static void put_catalog_change(struct jsonw *w, const struct catalog_change *c)
 static void put_cluster_change(struct jsonw *w, const struct msg_change *c)
 {
 	put_name(w, "action", NAME_IN(cluster_actions, c->kind));
+	if (!NAME_IN(cluster_actions, c->kind))
+		jsonw_u64(w, "kind", c->kind);
 	if (c->node != NODE_NONE)
 		jsonw_u64(w, "node_index", c->node);
 	put_text(w, "address", c->address);

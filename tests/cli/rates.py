@@ -69,7 +69,7 @@ def the_limit_of_a_bucket_holds_through_one_node_or_all_and_on_both_ports(c):
     wait_for('the metric', lambda: throttled(c, 'bucket') > 0)
 
 
-def a_command_with_many_keys_waits_instead_of_stopping_halfway(c):
+def work_on_many_keys_slows_down_instead_of_stopping_halfway(c):
     keys = [f'm{i}' for i in range(RATE // 2)]
     with Connection(addresses(c)[0]) as redis:
         equal(redis('SELECT', 'shop'), '+OK')
@@ -80,6 +80,8 @@ def a_command_with_many_keys_waits_instead_of_stopping_halfway(c):
         equal(wait_for('MSET', lambda: run('MSET', *[word for key in keys for word in (key, 'v')])), '+OK')
         equal(wait_for('DBSIZE', lambda: run('DBSIZE')), f':{len(keys)}')
     equal(len(c.must('export', '--bucket', 'shop').splitlines()), len(keys))
+    rows = ''.join(f'{key}\tloaded\n' for key in keys * 2).encode()
+    c.must('load', '-', '--bucket', 'shop', '--timeout', '30s', stdin=rows)
 
 
 def kvctl_reports_the_limit_until_it_is_lifted(c):
@@ -116,6 +118,6 @@ if __name__ == '__main__':
     with Cluster(*sys.argv[1:3]) as cluster:
         sys.exit(run_tests([
             the_limit_of_a_bucket_holds_through_one_node_or_all_and_on_both_ports,
-            a_command_with_many_keys_waits_instead_of_stopping_halfway,
+            work_on_many_keys_slows_down_instead_of_stopping_halfway,
             kvctl_reports_the_limit_until_it_is_lifted,
             the_limit_of_a_user_holds_and_denied_requests_use_up_nothing], cluster))

@@ -172,6 +172,8 @@ void kv_config_free(struct kv_config *config);
  *   connect_timeout_ms  300        Timeout of one connection attempt, 1 to 60000.
  *   max_inflight        256        Requests in flight per connection, 1 to 4096. The node may lower it.
  *   retry_attempts      3          Attempts per request, including the first, 1 to 16.
+ *   wait_throttled      false      With "true", a request over a rate limit is retried until its timeout, however
+ *                                  many attempts that takes. For bulk jobs. Scans always do so.
  *   hedge_ms            20         A get with no response after this time, or after the node's usual latency if
  *                                  that is longer, is also sent to another replica. 0 (never) to 60000.
  *   route               replica    Where a request goes first: to a "replica" of its key, or to a configured
