@@ -267,6 +267,7 @@ static void check(struct node_core *core, struct move *move)
 void move_copied(struct node_core *core, struct move *move)
 {
 	struct partition *p = partition_at(core, move->partition);
+	ilist_remove(&move->copy_link);
 	p->stage = MOVE_CHECKING;
 	partition_save(core, move->partition);
 	move->step = MOVE_IS_CHECKING;

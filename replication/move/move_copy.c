@@ -269,11 +269,11 @@ static void page_done(struct node_core *core, struct move *move)
 	blob_unref(move->cursor);
 	move->cursor = blob_ref(move->page_end);
 	page_free(move);
-	ilist_remove(&move->copy_link);
 	if (last) {
 		move_copied(core, move);
 		return;
 	}
+	ilist_remove(&move->copy_link);
 	ilist_push_back(&core->moves->copying, &move->copy_link);
 	if (move->unsaved >= SAVE_BYTES || BUGGIFY(core, move_page_short))
 		save_cursor(core, move);
