@@ -20,6 +20,7 @@ import slices
 SMALL_CACHES = {'KVD_STORAGE_CACHE_SIZE': '8MiB', 'KVD_STORAGE_RECORD_CACHE_SIZE': '8MiB'}
 FOREGROUND_RATE = 4000  # requests/s
 BASELINE_SECONDS = 5
+IDLE_SECONDS = 2  # without clients, until the nodes count as idle
 INTERVAL_MS = 250
 PATIENCE_SECONDS = 180
 
@@ -114,6 +115,7 @@ def catch_up(cluster: Cluster, loaded: bool) -> dict[str, float]:
 def join(cluster: Cluster) -> dict[str, float]:
     """A fourth node joins. `keys_per_second` counts the keys that it receives, over the whole of kvctl dev add."""
     load_per_second = cluster.load()
+    time.sleep(IDLE_SECONDS)
     began = time.monotonic()
     cluster.dev('add')
     seconds = time.monotonic() - began
