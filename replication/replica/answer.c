@@ -68,12 +68,20 @@ void answer_now(struct node_core *core, node_id to, const struct served *served,
 	core_send(core, to, copy);
 }
 
-/** Most answers wait for the newest write, so the place is looked for from the end. */
+enum { PLACE_SEARCH_MAX = 32 };
+
+/**
+ * Most answers wait for the newest write, so the place is looked for from the end. An answer that stays behind its place only
+ * leaves a little later, whereas a full search would cost most when the disk is furthest behind.
+ */
 static void hold_in_order(struct node_core *core, struct held_reply *held)
 {
 	struct ilink *before = core->held.head.prev;
-	while (before != &core->held.head && container_of(before, struct held_reply, link)->token > held->token)
+	for (int i = 0; i < PLACE_SEARCH_MAX && before != &core->held.head; i++) {
+		if (container_of(before, struct held_reply, link)->token <= held->token)
+			break;
 		before = before->prev;
+	}
 	ilist_insert_after(before, &held->link);
 }
 
