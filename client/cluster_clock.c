@@ -22,6 +22,12 @@ void cluster_clock_observe(struct cluster_clock *c, hlc_t reading, usec_t now_us
 	c->seen_at_us = now_us;
 }
 
+void cluster_clock_observe_late(struct cluster_clock *c, hlc_t reading, usec_t now_us)
+{
+	if (c->seen == 0 || reading > estimate(c, now_us))
+		cluster_clock_observe(c, reading, now_us);
+}
+
 void cluster_clock_correct(struct cluster_clock *c, hlc_t reading, usec_t now_us)
 {
 	if (reading == 0 || reading >= estimate(c, now_us))

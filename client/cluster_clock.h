@@ -25,6 +25,9 @@ static inline bool cluster_clock_is_set(const struct cluster_clock *c) { return 
 /** A node's reading, received at NOW_US. 0 is ignored. */
 void cluster_clock_observe(struct cluster_clock *c, hlc_t reading, usec_t now_us);
 
+/** The same for a reading that may have waited in a queue: it can only move the estimate forward. */
+void cluster_clock_observe_late(struct cluster_clock *c, hlc_t reading, usec_t now_us);
+
 /**
  * A write was refused because its time was ahead of the replicas' clocks: some reading heard before was wrong, and going on
  * from it would have every later write refused too. Starts over from READING, of the node that says so; 0 keeps all.

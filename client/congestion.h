@@ -15,12 +15,12 @@
 #include "base/base.h"
 #include "base/types.h"
 
-#define CONGESTION_WINDOW_FIRST 32u                /* units */
+#define CONGESTION_WINDOW_FIRST 16u                /* units */
 #define CONGESTION_UNIT_SIZE    (8u << 10)         /* bytes of a value that count as one more unit */
 #define CONGESTION_COST_MAX     8u                 /* units of one request */
 #define CONGESTION_MEMORY_US    (2 * USEC_PER_SEC) /* a node counts as overloaded so long after it last said so */
 
-/** Zeroed, it is that of a new connection. All private. */
+/** Zeroed, it is that of a new connection. Only warned_us may be read. */
 struct congestion {
 	uint32_t eighths; /* the window; 0: CONGESTION_WINDOW_FIRST */
 	uint32_t used;

@@ -469,7 +469,10 @@ void engine_map_links(struct engine *e)
 void engine_observe(struct engine *e, struct link *from, const struct msg *m)
 {
 	bool was_set = cluster_clock_is_set(&e->clock);
-	cluster_clock_observe(&e->clock, m->hlc, clock_boot_us());
+	if (from->congestion.warned_us != 0 && link_is_overloaded(from, clock_mono_us()))
+		cluster_clock_observe_late(&e->clock, m->hlc, clock_boot_us());
+	else
+		cluster_clock_observe(&e->clock, m->hlc, clock_boot_us());
 	if (!was_set && cluster_clock_is_set(&e->clock)) {
 		/* In the order of submission, so that of two writes to one key the later one wins. */
 		for (struct ilink *l = ilist_first(&e->active); l; l = ilist_next(&e->active, l))

@@ -25,7 +25,8 @@ enum {
 	DEAD_PEER_TIMEOUT_MS = 10000, /* unacknowledged bytes until the kernel gives the connection up */
 	LOGIN_TIMEOUT_MS = 60000,     /* a node checks one password at a time, and many may be waiting */
 	LOGIN_PAUSE_MS = 1000,
-	TIME_FRESH_MS = 20, /* a strong write that was queued for longer gets a new t0 */
+	OVERLOAD_LEFT_MS = 500, /* time that a request needs at an overloaded node, at least */
+	TIME_FRESH_MS = 20,     /* a strong write that was queued for longer gets a new t0 */
 };
 
 #define CERTIFICATES_FRESH_US (60 * USEC_PER_SEC)
@@ -698,11 +699,13 @@ static usec_t age_us(const struct request *r, usec_t now_us)
 	return now_us - MIN(began_us, now_us);
 }
 
-/* True if R has too little time left for an overloaded node, or for one attempt at it. */
+/* True if R has too little time left for an overloaded node, whose latency varies widely. A young request is always tried. */
 static bool is_too_late(const struct link *link, const struct request *r, usec_t now_us)
 {
-	bool old = age_us(r, now_us) > r->timeout_ms * USEC_PER_MSEC / 4;
-	return old && now_us + 2 * latency_high_us(&link->operation_latency) > r->deadline_us;
+	usec_t timeout_us = r->timeout_ms * USEC_PER_MSEC;
+	usec_t least_us = MIN(timeout_us / 2, OVERLOAD_LEFT_MS * USEC_PER_MSEC);
+	usec_t needed_us = MAX(3 * latency_high_us(&link->operation_latency), least_us);
+	return age_us(r, now_us) > timeout_us / 4 && now_us + needed_us > r->deadline_us;
 }
 
 /*

@@ -134,6 +134,7 @@ struct conn_arrival {
 struct conn_set {
 	struct conn_config config; /* read-only, and count */
 	uint32_t count;
+	bool clients_wait;       /* public: their requests are queued, so the owner need not see them coming */
 	struct conn_slot *slots; /* private, and all below */
 	uint32_t slot_count, slot_free;
 	struct ilist all, dirty, resume, dead;

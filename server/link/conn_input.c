@@ -265,7 +265,8 @@ static void process(struct conn *c, const uint8_t *data, size_t size)
 		} else if (c->in.size > 0) {
 			taken = complete_kept(c, data, size);
 		} else {
-			show_coming(c->set, data);
+			if (c->kind == HELLO_PEER || !c->set->clients_wait)
+				show_coming(c->set, data);
 			taken = take_one(c, data, size);
 			if (taken == 0) {
 				keep_or_refuse(c, data, size);

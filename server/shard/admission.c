@@ -175,7 +175,9 @@ static bool can_start(const struct admission *a, enum admission_class class)
 
 static bool wants_turn(const struct admission_window *w, uint32_t lane)
 {
-	bool yields = lane == ADMISSION_LATE && w->queues[ADMISSION_PIPELINED].newest_first;
+	const struct admission_queue *fresh = &w->queues[ADMISSION_PIPELINED];
+	bool yields =
+		lane == ADMISSION_LATE && fresh->cost > 0 && (fresh->newest_first || w->queues[lane].newest_first);
 	return !yields && !ilist_is_empty(&w->queues[lane].tickets);
 }
 

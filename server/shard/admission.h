@@ -32,7 +32,7 @@
 #define ADMISSION_DELAY_US    (50 * USEC_PER_MSEC)  /* queueing delay that admitted requests may have */
 #define ADMISSION_BASE_MAX_US (200 * USEC_PER_MSEC) /* no higher latency is attributed to network and disk */
 #define ADMISSION_BURST_US    (200 * USEC_PER_MSEC) /* a backlog that clears in this time is served in order */
-#define ADMISSION_WARN_US     (100 * USEC_PER_MSEC) /* clients hear of a longer wait, so that they send less */
+#define ADMISSION_WARN_US     (50 * USEC_PER_MSEC)  /* clients hear of a longer wait, so that they send less */
 #define ADMISSION_ROUND_MAX   2048u                 /* requests started in one round of the loop */
 #define ADMISSION_TURN        16u                   /* requests started from one queue before the next one's turn */
 
@@ -42,8 +42,8 @@ enum admission_class { ADMISSION_READ, ADMISSION_WRITE, ADMISSION_CLASSES };
 enum admission_lane {
 	ADMISSION_LIGHT,     /* the only request of its connection */
 	ADMISSION_PIPELINED, /* any other native request */
-	ADMISSION_LATE,      /* one of those that is old on arrival; gets no turn while they go newest first */
-	ADMISSION_STREAM,    /* a whole connection that is not read while it waits */
+	ADMISSION_LATE,   /* one of those that is old on arrival; yields to them while either goes newest first */
+	ADMISSION_STREAM, /* a whole connection that is not read while it waits */
 	ADMISSION_LANES,
 };
 
@@ -111,6 +111,11 @@ bool admission_has_room(const struct admission *a, enum admission_class class);
 static inline bool admission_is_open(const struct admission *a, enum admission_class class)
 {
 	return a->windows[class].waiting == 0 && admission_has_room(a, class);
+}
+
+static inline bool admission_has_waiting(const struct admission *a)
+{
+	return a->windows[ADMISSION_READ].waiting + a->windows[ADMISSION_WRITE].waiting > 0;
 }
 
 /** A request of SIZE bytes starts. There must be room. */

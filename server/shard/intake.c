@@ -192,8 +192,17 @@ void intake_run(struct shard *s)
 		ticket->call(ticket, /* admitted= */ true);
 }
 
+bool intake_traces_slow(struct shard *s, usec_t now_us)
+{
+	if (admission_has_waiting(&s->intake.admission) && now_us < s->intake.traced_us + INTAKE_TRACE_US)
+		return false;
+	s->intake.traced_us = now_us;
+	return true;
+}
+
 void intake_flush(struct shard *s)
 {
 	admission_round(&s->intake.admission);
+	s->conns.clients_wait = admission_has_waiting(&s->intake.admission);
 	loop_timer_set(&s->intake.timer, admission_due_us(&s->intake.admission));
 }

@@ -19,6 +19,7 @@
 
 /* A strong put that has waited so long has lost its fast round (DIRECT_WINDOW_MS), and so will all behind it. */
 #define INTAKE_STALE_US (500 * USEC_PER_MSEC)
+#define INTAKE_TRACE_US (10 * USEC_PER_MSEC) /* between two slow requests that are kept while others wait */
 
 struct conn;
 struct shard;
@@ -26,7 +27,8 @@ struct shard;
 struct intake {
 	struct admission admission;
 	uint64_t refused;        /* read-only: requests so far */
-	struct loop_timer timer; /* private */
+	struct loop_timer timer; /* private, and below */
+	usec_t traced_us;
 };
 
 /** OPERATIONS_MAX is limits.operations. */
@@ -44,6 +46,9 @@ void intake_request(struct shard *s, struct conn *c, const struct frame_header *
 
 /** Refuses the requests whose time is up, and starts those that there is room for. */
 void intake_run(struct shard *s);
+
+/** False if a slow request is only to be counted: under overload all are slow, and tracing each would add to it. */
+bool intake_traces_slow(struct shard *s, usec_t now_us);
 
 /** End of a round: has the loop wake up when there is more for intake_run to do. */
 void intake_flush(struct shard *s);

@@ -276,14 +276,16 @@ static void on_trace(void *owner, const struct msg_timeline *timeline)
 {
 	static struct log_limit limits[2]; /* of requests, and of what is served as a replica */
 	struct shard *s = owner;
-	usec_t ago_us = clock_mono_us() - timeline->arrived_us;
-	usec_t wall_us = clock_wall_us() - ago_us;
+	usec_t now_us = clock_mono_us();
+	stats_add(&s->server->stats.traces_slow, timeline->slow);
+	if (timeline->slow && !timeline->context.sampled && !intake_traces_slow(s, now_us))
+		return;
+	usec_t wall_us = clock_wall_us() - (now_us - timeline->arrived_us);
 	stats_add(&s->server->stats.traces_kept, 1);
 	traces_keep(&s->traces, timeline, wall_us);
 	if (!timeline->slow)
 		return;
 	struct slow_op slow;
-	stats_add(&s->server->stats.traces_slow, 1);
 	slow_op_tell(timeline, wall_us, &slow);
 	traces_keep_slow(&s->traces, &slow);
 	slow_op_log(&slow, timeline->ballot, &limits[slow.replica]);

@@ -39,9 +39,9 @@ static void a_new_window_doubles_each_round_trip(void **state)
 static void warnings_shrink_it_once_a_round_trip_down_to_one_request(void **state)
 {
 	struct congestion c = {0};
-	assert_int_equal(round_trip(&c, 100, true), 32);
-	assert_int_equal(round_trip(&c, 100, true), 24);
-	assert_int_equal(round_trip(&c, 100, true), 18);
+	assert_int_equal(round_trip(&c, 100, true), 16);
+	assert_int_equal(round_trip(&c, 100, true), 12);
+	assert_int_equal(round_trip(&c, 100, true), 9);
 	for (int i = 0; i < 20; i++)
 		round_trip(&c, 100, true);
 	assert_int_equal(round_trip(&c, 100, true), 1);
@@ -52,12 +52,12 @@ static void after_a_warning_it_grows_slowly_for_a_while(void **state)
 {
 	struct congestion c = {0};
 	round_trip(&c, 100, true);
-	assert_int_equal(round_trip(&c, 100, false), 24);
-	assert_int_equal(round_trip(&c, 100, false), 27);
+	assert_int_equal(round_trip(&c, 100, false), 12);
+	assert_int_equal(round_trip(&c, 100, false), 13);
 	now_us += CONGESTION_MEMORY_US;
 	assert_false(congestion_is_recent(&c, now_us));
+	assert_int_equal(round_trip(&c, 100, false), 15);
 	assert_int_equal(round_trip(&c, 100, false), 30);
-	assert_int_equal(round_trip(&c, 100, false), 60);
 }
 
 int main(void)

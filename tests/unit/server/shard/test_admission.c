@@ -150,7 +150,7 @@ static void stalled_writes_do_not_hold_up_reads(void **state)
 static void queue(int index, enum admission_lane lane, usec_t stale_us)
 {
 	tickets[index] = (struct admission_ticket){
-		.class = ADMISSION_WRITE, .lane = lane, .size = LARGE, .stale_us = stale_us};
+		.class = ADMISSION_WRITE, .lane = lane, .size = LARGE, .arrived_us = now_us, .stale_us = stale_us};
 	admission_wait(&a, &tickets[index]);
 }
 
@@ -197,6 +197,33 @@ static void a_light_client_waits_one_turn_at_most(void **state)
 	queue(0, ADMISSION_LIGHT, USEC_NEVER);
 	for (unsigned before = 0; next() != 0; before++)
 		assert_true(before < ADMISSION_TURN);
+}
+
+static void late_requests_yield_to_fresh_ones_in_a_standing_queue(void **state)
+{
+	queue(0, ADMISSION_LATE, USEC_NEVER);
+	for (int i = 1; i < TICKETS; i++)
+		queue(i, ADMISSION_PIPELINED, now_us);
+	for (int i = TICKETS - 1; i >= 0; i--)
+		assert_int_equal(next(), i);
+}
+
+static uint32_t reported_backlog_ms(void)
+{
+	struct admission_pass pass = admission_enter(&a, ADMISSION_WRITE, SMALL, now_us);
+	admission_leave(&a, &pass, /* served= */ false, 0, now_us);
+	return pass.backlog_ms;
+}
+
+static void a_long_wait_of_native_requests_is_reported(void **state)
+{
+	queue(0, ADMISSION_STREAM, USEC_NEVER);
+	now_us += USEC_PER_SEC;
+	queue(1, ADMISSION_PIPELINED, USEC_NEVER);
+	now_us += ADMISSION_WARN_US - 1;
+	assert_int_equal(reported_backlog_ms(), 0);
+	now_us += 1;
+	assert_int_equal(reported_backlog_ms(), ADMISSION_WARN_US / MS);
 }
 
 static void tickets_expire_by_their_own_deadlines(void **state)
@@ -250,6 +277,8 @@ int main(void)
 		TEST(a_standing_queue_is_served_newest_first_until_it_is_short),
 		TEST(streams_keep_their_order),
 		TEST(a_light_client_waits_one_turn_at_most),
+		TEST(late_requests_yield_to_fresh_ones_in_a_standing_queue),
+		TEST(a_long_wait_of_native_requests_is_reported),
 		TEST(tickets_expire_by_their_own_deadlines),
 		TEST(a_round_of_the_loop_is_bounded),
 	};
