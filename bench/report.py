@@ -54,6 +54,14 @@ RATIOS = {'cpu': 'efficiency', 'cost': 'CPU', 'bytes written': 'write rate'}
 # Figures that fit no column: the row, the figure's name in the results, its label, and the divisor that gives the label's unit.
 OTHER_FIGURES = (
     ('open_loop', 'longest stall, us', 'Slowest request of the open loop, ms', 1000),
+    ('overload', 'share of peak goodput', 'Goodput of 256 clients with 256 puts in flight each, % of the peak', 0.01),
+    ('overload', 'in doubt, per write that was served', 'Writes in doubt meanwhile, % of those served', 0.01),
+    ('overload', 'share of peak goodput 5 s later', 'Goodput 5 s after that load ends, % of the peak', 0.01),
+    ('overload_large', 'share of peak goodput', 'Goodput of 64 clients with 64 puts of 64 KiB in flight each, % of the peak', 0.01),
+    ('overload_large', 'in doubt, per write that was served', 'Writes in doubt meanwhile, % of those served', 0.01),
+    ('overload_large', 'share of peak goodput 5 s later', 'Goodput 5 s after that load ends, % of the peak', 0.01),
+    ('overload_redis', 'share of peak goodput', 'Goodput of 256 Redis clients with 256 SETs in flight each, % of the peak', 0.01),
+    ('overload_memory', 'MiB resident', 'Highest resident memory of an overloaded node with a budget of 576 MiB, MiB', 1),
     ('memory_idle', 'MiB resident', 'Resident memory of an idle node, MiB', 1),
     ('memory_connections', 'MiB more at 10000 connections', 'Additional memory for 10,000 connections, MiB', 1),
 )

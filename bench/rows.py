@@ -12,6 +12,7 @@ import sys
 import time
 
 import machine
+import overload
 import servers
 import slices
 import transfer
@@ -514,12 +515,15 @@ class Bench:
                 target('connections', connections, clients, at_least=True)]))
         self.stop(kvd)
 
+    def overloaded(self):
+        overload.run(self, row, target)
+
     def run(self, quick):
         """All rows, or the main ones. A group that fails is left out; False then."""
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.moving, self.transfers, self.more_nodes, self.more_keys]
+            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.moving, self.transfers, self.more_nodes, self.more_keys]
         good = True
         for group in groups:
             try:

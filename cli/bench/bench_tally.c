@@ -45,6 +45,8 @@ void bench_tally_move(struct bench_tally *into, struct bench_tally *from)
 	}
 	for (size_t i = 0; i < BENCH_STATUS_MAX; i++)
 		into->statuses[i] += from->statuses[i];
+	into->in_doubt += from->in_doubt;
+	from->in_doubt = 0;
 	memset(from->statuses, 0, sizeof from->statuses);
 }
 

@@ -16,9 +16,10 @@
 
 struct bench_tally {
 	uint64_t statuses[BENCH_STATUS_MAX]; /* read-only */
-	uint64_t unsent[BENCH_OPS_MAX];      /* private: of each kind, were due and never sent */
-	struct hist *hists;                  /* private: microseconds, of what succeeded or was not found */
-	size_t count;                        /* private: of them */
+	uint64_t in_doubt; /* public: writes that may or may not have been applied, whatever their status */
+	uint64_t unsent[BENCH_OPS_MAX]; /* private: of each kind, were due and never sent */
+	struct hist *hists;             /* private: microseconds, of what succeeded or was not found */
+	size_t count;                   /* private: of them */
 };
 
 void bench_tally_init(struct bench_tally *tally, const struct bench_mix *mix);

@@ -81,12 +81,13 @@ static bool may_start(struct bench_phase *phase, uint64_t *ret_number)
 	return *ret_number < phase->ops_max || phase->ops_max == 0;
 }
 
-static void count(struct lane *lane, enum kv_status status)
+static void count(struct lane *lane, enum kv_status status, bool in_doubt)
 {
 	struct bench_worker *worker = lane->worker;
 	usec_t now_us = clock_mono_us();
 	pthread_mutex_lock(&worker->lock);
 	bench_tally_add(&worker->tally, lane->op, status, now_us > lane->start_us ? now_us - lane->start_us : 0);
+	worker->tally.in_doubt += in_doubt;
 	pthread_mutex_unlock(&worker->lock);
 	worker->phase->done++;
 }
@@ -159,7 +160,7 @@ static void lane_send(struct lane *lane, uint64_t number, usec_t start_us)
 		status = send_request(lane, &err);
 	}
 	if (status != KV_OK) {
-		count(lane, status);
+		count(lane, status, /* in_doubt= */ false);
 		worker->phase->stop = true;
 		lane_rest(lane);
 	}
@@ -270,7 +271,7 @@ static void on_answer(struct kv_client *client, const struct kv_error *err, cons
 		lane_send(lane, lane->number, lane->start_us);
 		return;
 	}
-	count(lane, err->status);
+	count(lane, err->status, err->in_doubt);
 	if (is_open_loop(worker->phase)) {
 		lane_rest(lane);
 		pace(worker);

@@ -84,6 +84,7 @@ static json_t *figures(const struct bench_config *config, const struct bench_tal
 	json_set(row, "per_second", json_real(seconds > 0 ? (double)bench_tally_count(tally) / seconds : 0));
 	json_set(row, "operations", bench_tally_operations(tally, &config->mix, seconds, histogram));
 	json_set(row, "statuses", bench_tally_statuses(tally));
+	json_set_number(row, "in_doubt", tally->in_doubt);
 	json_set_number(row, "unsent", bench_tally_unsent(tally));
 	return row;
 }

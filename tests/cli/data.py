@@ -68,8 +68,8 @@ def json_field_names_are_stable(c):
     equal(len(c.json('partition', 'ls')), 16)
     equal(sorted(c.json('hint', 'ls')[0]), ['hints_pending', 'node', 'partitions_dirty', 'target', 'target_state'])
     bench = c.json('bench', '--ops', '20')
-    equal(sorted(bench), ['clients', 'consistency', 'inflight', 'keys', 'operations', 'per_second', 'rate', 'seconds',
-                          'statuses', 'threads', 'unsent', 'value_size', 'zipf'])
+    equal(sorted(bench), ['clients', 'consistency', 'in_doubt', 'inflight', 'keys', 'operations', 'per_second', 'rate',
+                          'seconds', 'statuses', 'threads', 'unsent', 'value_size', 'zipf'])
     equal(sorted(bench['operations'][0]), ['consistency', 'count', 'max_us', 'mean_us', 'operation', 'p50_us', 'p999_us',
                                            'p99_us', 'per_second'])
 

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""
+Measures a cluster under far more load than it can serve: goodput, writes in doubt, recovery and resident memory.
+
+A run has three phases on one cluster: the peak, the flood, and the load of the peak again. Native clients have the
+library's default timeout of one second, because a long one would hide requests that wait.
+"""
+
+import json
+import re
+import subprocess
+from dataclasses import dataclass
+from typing import Any
+
+import servers
+
+STORAGE_MIB, BUFFERS_MIB, PROCESS_MIB = 256, 256, 64
+SETTINGS = {'KVD_STORAGE_MEMORY': f'{STORAGE_MIB}MiB', 'KVD_STORAGE_CACHE_SIZE': '64MiB',
+            'KVD_LIMITS_MEMORY': f'{BUFFERS_MIB}MiB'}
+RECOVERY_SECONDS = 5
+
+
+@dataclass(frozen=True)
+class Case:
+    """PEAK and FLOOD are the number of clients and the requests that each keeps in flight."""
+
+    size: int
+    keys: int
+    peak: tuple[int, int]
+    flood: tuple[int, int]
+    redis: bool = False
+
+
+CASES = {'overload': Case(100, 100000, (16, 64), (256, 256)),
+         'overload_large': Case(64 << 10, 2000, (16, 4), (64, 64)),
+         'overload_redis': Case(100, 100000, (16, 64), (256, 256), redis=True)}
+
+
+class Phase:
+    """One load, by seconds. Rates leave out the first second, in which the clients connect; counts do not."""
+
+    def __init__(self, kvd: Any, case: Case, load: tuple[int, int], seconds: int) -> None:
+        if case.redis:
+            argv = kvd.load('put', *load, case.keys, case.size, seconds, 1000)
+        else:
+            argv = [kvd.tools.path('cli/kvctl'), 'bench', '-e', kvd.addresses, '--mix', 'put@strong=1', '--clients',
+                    load[0], '--inflight', load[1], '--keys', case.keys, '--size', case.size, '--duration',
+                    f'{seconds}s', '--interval', '1s', '-o', 'jsonl']
+        done = subprocess.run(list(map(str, argv)), capture_output=True, env=kvd.environment(), timeout=seconds + 120,
+                              check=False)  # refused requests make the exit code
+        lines = [json.loads(text) for text in done.stdout.splitlines()]
+        if len(lines) < 3:
+            raise RuntimeError(f'the load ended with {done.returncode}: {done.stderr.decode()[-1000:]}')
+        self.seconds = [line for line in lines[:-1] if line['interval'] < seconds]
+        self.statuses: dict[str, int] = lines[-1]['statuses']
+        self.in_doubt: int = lines[-1].get('in_doubt', 0)
+
+    def goodput(self, first: int = 1) -> float:
+        """Successful requests per second, from second FIRST on."""
+        lines = self.seconds[first:]
+        return float(sum(line['statuses'].get('OK', 0) for line in lines) / sum(line['seconds'] for line in lines))
+
+
+def peak_resident_mib(pid: int) -> float:
+    with open(f'/proc/{pid}/status', encoding='ascii') as file:
+        return int(re.findall(r'VmHWM:\s*(\d+) kB', file.read())[0]) / 1024
+
+
+def measure(bench: Any, row: Any, target: Any, name: str) -> float:
+    """Emits the row NAME if it is wanted. Returns the highest resident size of a node, in MiB."""
+    case, seconds = CASES[name], max(bench.plan.seconds, 3)
+    kvd = bench.start(servers.KvdRedisPort if case.redis else servers.Kvd, keys=case.keys, size=case.size, **SETTINGS)
+    peak = Phase(kvd, case, case.peak, seconds).goodput()
+    flood = Phase(kvd, case, case.flood, seconds)
+    after = Phase(kvd, case, case.peak, RECOVERY_SECONDS + 1).goodput(RECOVERY_SECONDS - 2)
+    resident = max(map(peak_resident_mib, kvd.pids()))
+    bench.stop(kvd)
+    ratio, served = flood.goodput() / peak, flood.statuses.get('OK', 0)
+    targets = [target('share of peak goodput', ratio, 0.8, at_least=True),
+               target('share of peak goodput 5 s later', after / peak, 0.9, at_least=True)]
+    if case.redis:
+        targets.append(target('errors', sum(flood.statuses.values()) - served, 0))
+    else:
+        targets += [target('in doubt, per write that was served', flood.in_doubt / max(served, 1), 0.01),
+                    target('CLOCK responses', flood.statuses.get('CLOCK', 0), 0)]
+    if bench.wants(name):
+        bench.emit(row(name, 'peak', {'ops': flood.goodput()}, {'ops': peak}, targets, ratio=ratio,
+                       ratio_of='goodput', statuses=flood.statuses))
+    return resident
+
+
+def run(bench: Any, row: Any, target: Any) -> None:
+    """All rows of this file. ROW and TARGET are the functions of rows.py."""
+    memory = bench.wants('overload_memory')
+    sizes = [measure(bench, row, target, name) for name, case in CASES.items()
+             if bench.wants(name) or (memory and not case.redis)]
+    if memory and sizes:
+        budget = STORAGE_MIB + BUFFERS_MIB + PROCESS_MIB
+        bench.emit(row('overload_memory', None, None, None, [target('MiB resident', max(sizes), budget)]))
