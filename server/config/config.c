@@ -103,7 +103,7 @@ static const struct config_key keys[] = {
 	WIDE("limits", "value_size", CONFIG_SIZE, "1MiB", 1024, VALUE_SIZE_MAX, limits_value_size,
 	     "Maximum value size, 1KiB to 16MiB"),
 	LIVE("limits", "memory", CONFIG_SIZE, "256MiB", 64 * MIB, MIB << 20, limits_memory,
-	     "Total memory for connection buffers, at least 64MiB"),
+	     "Total memory for connection buffers, waiting requests and links to other nodes, at least 64MiB"),
 	LIVE("limits", "hints", CONFIG_COUNT, "1000000", 1, HINT_KEYS_MAX, limits_hints,
 	     "Maximum number of pending hints per shard and target node, 1 to 1000000. Beyond it, "
 	     "anti-entropy repairs whole partitions when the target returns"),
