@@ -215,14 +215,17 @@ void request_mark_tried(struct request *r, const struct link *link)
 static void attempt_passed(struct request *r)
 {
 	struct link *from = r->at;
-	if (request_is_write(r))
-		r->maybe_applied = true;
+	usec_t now_us = clock_mono_us();
 	set_error(r, KV_DEADLINE, "no response from %.80s in time", from->address);
 	retry_budget_failed(&r->engine->budget);
-	if (!retry_budget_allows(&r->engine->budget)) {
+	/* A node that is overloaded and still responds has not lost the request, and a second one would add to the load. */
+	bool busy = link_is_overloaded(from, now_us) && !link_is_paused(from, now_us);
+	if (busy || !retry_budget_allows(&r->engine->budget)) {
 		engine_timer_set(r->engine, &r->timer, r->deadline_us); /* then wait for this one */
 		return;
 	}
+	if (request_is_write(r))
+		r->maybe_applied = true;
 	r->tries++;
 	request_mark_tried(r, from);
 	r->answered_in_round = true;
