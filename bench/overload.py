@@ -46,8 +46,8 @@ class Phase:
             argv = [kvd.tools.path('cli/kvctl'), 'bench', '-e', kvd.addresses, '--mix', 'put@strong=1', '--clients',
                     load[0], '--inflight', load[1], '--keys', case.keys, '--size', case.size, '--duration',
                     f'{seconds}s', '--interval', '1s', '-o', 'jsonl']
-        done = subprocess.run(list(map(str, argv)), capture_output=True, env=kvd.environment(), timeout=seconds + 120,
-                              check=False)  # refused requests make the exit code
+        done = subprocess.run(list(map(str, argv)), capture_output=True, env=kvd.environment(),
+                              timeout=seconds + 120, check=False)  # refused requests make the exit code
         lines = [json.loads(text) for text in done.stdout.splitlines()]
         if len(lines) < 3:
             raise RuntimeError(f'the load ended with {done.returncode}: {done.stderr.decode()[-1000:]}')
@@ -69,7 +69,8 @@ def peak_resident_mib(pid: int) -> float:
 def measure(bench: Any, row: Any, target: Any, name: str) -> float:
     """Emits the row NAME if it is wanted. Returns the highest resident size of a node, in MiB."""
     case, seconds = CASES[name], max(bench.plan.seconds, 3)
-    kvd = bench.start(servers.KvdRedisPort if case.redis else servers.Kvd, keys=case.keys, size=case.size, **SETTINGS)
+    kind = servers.KvdRedisPort if case.redis else servers.Kvd
+    kvd = bench.start(kind, keys=case.keys, size=case.size, **SETTINGS)
     peak = Phase(kvd, case, case.peak, seconds).goodput()
     flood = Phase(kvd, case, case.flood, seconds)
     after = Phase(kvd, case, case.peak, RECOVERY_SECONDS + 1).goodput(RECOVERY_SECONDS - 2)
