@@ -32,6 +32,10 @@ SECTIONS = {
         'large_values': '64 KiB put, 1 node', 'large_values_3': '64 KiB put', 'anti_entropy': 'strong put during repair',
         'noisy_tenant': 'gets and puts beside a tenant at 10 times its rate limit',
         'moving': 'gets and puts while a node joins', 'open_loop': 'gets and puts, open loop'},
+    'Data larger than the caches': {
+        'cold_get': 'strong get, caches of 64 MiB', 'cold_put': 'strong put, caches of 64 MiB',
+        'cold_ten_times': 'strong get, caches of 16 MiB', 'cold_disk': 'strong get from the disk',
+        'cold_kvrocks': 'get, 1 node, caches of 64 MiB'},
     'Lower bounds': {
         'put_floor': 'strong put', 'put_eventual_floor': 'eventual put, no fsync', 'get_floor': 'strong get',
         'get_eventual_floor': 'eventual get', 'floor_redis': 'lower bound of a put',
@@ -108,7 +112,8 @@ def comparison(rows, keys):
     lines = []
     for row in rows:
         ratio = '-' if row['ratio'] is None else f'{number(row["ratio"])}× {RATIOS.get(row["ratio_of"], row["ratio_of"])}'
-        lines.append([f'{title(row, keys)} (`{row["row"]}`){" †" if row["disturbed"] else ""}', baseline(row), ratio,
+        marks = (' †' if row['disturbed'] else '') + (' ‡' if row.get('short') else '')
+        lines.append([f'{title(row, keys)} (`{row["row"]}`){marks}', baseline(row), ratio,
                       both(row, 'cpu_us'), both(row, 'ops'), *(both(row, f'{name}_us', milliseconds) for name in ('p50', 'p99', 'p999')),
                       both(row, 'syncs_per_op'), both(row, 'bytes_per_op')])
     heads = ['Workload', 'Baseline', 'Ratio', 'CPU µs/op', 'Requests/s', 'p50 ms', 'p99 ms', 'p99.9 ms', 'fsyncs/op', 'Disk bytes/op']

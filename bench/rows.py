@@ -11,6 +11,7 @@ import subprocess
 import sys
 import time
 
+import cold
 import machine
 import overload
 import servers
@@ -332,6 +333,10 @@ class Bench:
             self.growth(name, f'kvd with {few} keys', operation, more, less, 1.25, keys=many, peer_keys=few)
         self.stop(less, more)
 
+    def cold_data(self):
+        cold.three_nodes(self)
+        cold.one_node(self)
+
     def more_nodes(self):
         for name, operation in (('nine_nodes_floor', 'put_strong'), ('nine_nodes_get_floor', 'get_strong')):
             if not self.wants(name):
@@ -523,7 +528,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.moving, self.transfers, self.more_nodes, self.more_keys]
+            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
         good = True
         for group in groups:
             try:

@@ -2,7 +2,7 @@
 """
 Measures kvd and its peers.
 
-usage: run.py BUILD [--quick] [--json] [--only ROW,ROW] [--keys N] [--seconds N] [--dir DIR]
+usage: run.py BUILD [--quick] [--json] [--only ROW,ROW] [--keys N] [--seconds N] [--turns N] [--dir DIR]
        run.py BUILD --report FILE
 
 BUILD is a build directory with -Dbench=true. Run through scripts/bench, which makes it.
@@ -46,6 +46,7 @@ def parse(words):
     parser.add_argument('--only', metavar='ROW,...', help='these rows only; without --quick they take the place of earlier ones in docs/benchmarks.md')
     parser.add_argument('--keys', type=int, metavar='N', help='different keys')
     parser.add_argument('--seconds', type=int, metavar='N', help='of each run')
+    parser.add_argument('--turns', type=int, metavar='N', help='a short row: A B B A so many times, without waiting for a compaction')
     parser.add_argument('--dir', metavar='DIR', help='where data goes: the disk to measure')
     parser.add_argument('--report', action='store_true', help='measure nothing: write docs/benchmarks.md from docs/benchmarks.json')
     return parser.parse_args(words)
@@ -78,7 +79,8 @@ def main(words):
     options = parse(words)
     plan = rows.Plan(**{**(rows.QUICK if options.quick else rows.FULL),
                         **({'keys': options.keys} if options.keys else {}),
-                        **({'seconds': options.seconds, 'turn_seconds': options.seconds} if options.seconds else {})})
+                        **({'seconds': options.seconds, 'turn_seconds': options.seconds} if options.seconds else {}),
+                        **({'turns': options.turns, 'puts': 0, 'rest_seconds': 2} if options.turns else {})})
     if options.report:
         report.write()
         return 0
@@ -89,6 +91,7 @@ def main(words):
 
     def emit(row):
         row['keys'] = plan.keys
+        row['short'] = bool(options.turns)
         row['when'] = time.strftime('%Y-%m-%d %H:%M', time.gmtime())
         results.append(row)
         if options.json:
