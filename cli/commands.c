@@ -445,8 +445,14 @@ static const struct command table[] = {
 	{BUCKETS, "bucket set", "NAME", "change the policy of a bucket",
 	 "Changes only the parts that you give; none removes one. Existing keys keep their TTL.\n", POLICY, 0,
 	 OUTPUT_TABLE, 10000, 1, 1, cmd_bucket_set},
-	{BUCKETS, "bucket ls", "", "list the named buckets", "", ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0,
-	 cmd_bucket_ls},
+	{BUCKETS, "bucket ls", "", "list the named buckets with their policy and size",
+	 "SIZE is that of the keys and values, without replication. Expired keys count until they are purged.\n"
+	 "With users enabled, KEYS and SIZE need the role monitor.\n",
+	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0, cmd_bucket_ls},
+	{BUCKETS, "bucket drop", "NAME", "delete a bucket with all its keys",
+	 "On a terminal it asks you to type the name. Elsewhere it needs --yes, and without that only shows\n"
+	 "what would be deleted (exit code 11). The nodes free the disk space in the background.\n",
+	 CONNECT | FLAG_BIT(FLAG_YES), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_bucket_drop},
 	{USERS, "user add", "NAME", "add a user",
 	 "Reads the password from a file, or asks for it on a terminal. A user without a password can log in\n"
 	 "only with a certificate. A new user has no roles.\n" WHICH_PASSWORD,

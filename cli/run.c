@@ -99,9 +99,10 @@ static int find_bucket(struct ctl *ctl)
 		return 0;
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
+	const char *name = ctl->args.bucket_name;
 	enum kv_status status = ctl_find_bucket(ctl, &err);
 	if (status == KV_NOT_FOUND)
-		return ctl_usage(ctl, "%s", err.message);
+		return ctl_usage(ctl, "there is no bucket \"%s\"; kvctl bucket ls lists them", name);
 	return status == KV_OK ? 0 : ctl_fail(ctl, NULL, &err);
 }
 

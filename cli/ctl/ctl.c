@@ -185,7 +185,9 @@ bool ctl_write_options(struct ctl *ctl, bool strong_only, struct kv_options *ret
 		}
 		options.level = KV_LEVEL_DEFAULT;
 	}
-	ctl->strong_write = options.level == KV_LEVEL_STRONG;
+	bool prefers = ctl->policy.strong_writes || (ctl->policy.level == KV_LEVEL_STRONG && !options.session);
+	ctl->strong_write = options.level == KV_LEVEL_STRONG ||
+			    (options.level == KV_LEVEL_DEFAULT && !options.no_sync && prefers);
 	*ret = options;
 	return true;
 }
@@ -290,5 +292,17 @@ enum kv_status ctl_find_bucket(struct ctl *ctl, struct kv_error *err)
 	struct args *args = &ctl->args;
 	if (!args->bucket_name)
 		return KV_OK;
-	return kv_bucket_find(ctl->client, TAKE_PTR(args->bucket_name), args->timeout_ms, &args->bucket, err);
+	const char *name = TAKE_PTR(args->bucket_name);
+	struct kv_catalog *found;
+	enum kv_status status = kv_catalog_get(ctl->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, name,
+					       args->timeout_ms, &found, err);
+	if (status != KV_OK)
+		return status;
+	if (found->bucket_count > 0) {
+		args->bucket = found->buckets[0].number;
+		ctl->policy = *found->buckets[0].policy;
+	}
+	status = found->bucket_count > 0 ? KV_OK : KV_NOT_FOUND;
+	kv_catalog_free(found);
+	return status;
 }

@@ -38,10 +38,11 @@ struct ctl {
 	struct args args;
 	char **operands;
 	int operand_count;
-	struct kv_client *client;   /* NULL until ctl_open */
-	struct kv_session *session; /* of --session-file; NULL without */
-	struct ctl_shared *shared;  /* NULL without a shell */
-	bool strong_write;          /* set by ctl_write_options: what became of it can be asked */
+	struct kv_client *client;       /* NULL until ctl_open */
+	struct kv_session *session;     /* of --session-file; NULL without */
+	struct ctl_shared *shared;      /* NULL without a shell */
+	struct kv_bucket_policy policy; /* of a bucket that was selected by name; otherwise zeroed */
+	bool strong_write;              /* set by ctl_write_options: what became of it can be asked */
 };
 
 /** A client's configuration by the flags, the caller's to free; NULL after an error, which was told. */
@@ -93,7 +94,7 @@ void ctl_say(const struct ctl *ctl, const char *format, ...) PRINTF_LIKE(2, 3);
 /** The node's index; KV_NODE_NONE, with the error told, if there is none of that name or the nodes cannot be asked. */
 uint16_t ctl_find_node(struct ctl *ctl, const char *name, int *ret_exit_code);
 
-/** Replaces the name in --bucket, if there is one, with its number. The client is open. */
+/** Replaces the name in --bucket, if there is one, with its number, and sets ctl->policy. The client is open. KV_NOT_FOUND leaves ERR as it is. */
 MUST_USE enum kv_status ctl_find_bucket(struct ctl *ctl, struct kv_error *err);
 
 static inline struct kv_slice ctl_slice(struct slice s) { return kv_slice_of(s.data, s.size); }

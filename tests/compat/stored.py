@@ -124,6 +124,31 @@ def a_data_directory_opens_after_a_crash_with_tables_a_log_and_hints(old, new):
         ctl.must('backup', 'verify', 'kept')
 
 
+def numbered_buckets_get_a_name_a_size_and_a_policy_in_place(old, new):
+    with old.cluster() as ctl:
+        expected = fill(ctl, 'a', 'all')
+        wait_until_replicas_hold(ctl, expected)
+        ctl.must('dev', 'down', '--dir', ctl.dir)
+        ctl.kvctl = new.kvctl
+        start_as(ctl, new)
+        contains(ctl.run('bucket', 'create', 'other', '--number', '7')[2], 'finalize')
+        wait_for('the upgrade to be finalized', lambda: ctl.run('upgrade', 'finalize')[0] == 0, PATIENCE)
+        ctl.must('bucket', 'create', 'other', '--number', '7', '--strong-writes', '--ttl', '1h')
+        size = len(expected[7]), sum(len(key) + len(value) for key, value in expected[7].items())
+        wait_for('the keys to be counted',
+                 lambda: [(row['keys'], row['bytes']) for row in ctl.json('bucket', 'ls')] == [size], PATIENCE)
+        ctl.kvctl = old.kvctl
+        equal(ctl.run('put', 'late', 'x', '--bucket', '7')[0], 11)
+        ctl.must('put', 'late', 'x', '--bucket', '7', '-c', 'strong', '--timeout', '30s')
+        equal(HOUR_MS / 2 < int(ctl.must('ttl', 'late', '--bucket', '7')) <= HOUR_MS, True)
+        ctl.kvctl = new.kvctl
+        ctl.must('bucket', 'drop', 'other', '--yes')
+        for node in NODES:
+            wait_for(f'{node} to remove the bucket',
+                     lambda: b'"bucket":7' not in ctl.must('export', '--raw', '--replica', node), PATIENCE)
+        assert_whole(ctl, {0: expected[0]}, 'a')
+
+
 def a_backup_verifies_and_restores_with_either_kvctl(old, new):
     with old.cluster() as source:
         expected = fill(source, 'a', 'all')
@@ -184,5 +209,6 @@ def the_release_refuses_encrypted_data_and_opens_it_once_decrypted(old, new):
 if __name__ == '__main__':
     sys.exit(builds.run([a_data_directory_opens_after_a_clean_stop,
                          a_data_directory_opens_after_a_crash_with_tables_a_log_and_hints,
+                         numbered_buckets_get_a_name_a_size_and_a_policy_in_place,
                          a_backup_verifies_and_restores_with_either_kvctl, export_files_load_in_every_format,
                          the_release_refuses_encrypted_data_and_opens_it_once_decrypted]))

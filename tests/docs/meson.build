@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The commands of the pages, run as a reader runs them.
 docs_pages = {
+  'buckets': files('../../docs/buckets.md'),
   'comparison': files('../../docs/comparison.md'),
   'concepts': files('../../docs/concepts.md'),
   'encryption': files('../../docs/encryption.md'),

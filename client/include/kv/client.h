@@ -166,6 +166,7 @@ void kv_config_free(struct kv_config *config);
  *                                  by strong writes that compare or add, which follow the key's replica order.
  *   level               eventual   Default consistency level: strong (or quorum), session, bounded or eventual.
  *   acks                1          Replicas that must acknowledge an eventual write: 1, majority or all.
+ *                                  Unless these two are set, the policy of a named bucket goes first.
  *   no_sync             false      If true, eventual puts and deletes do not wait for fsync. See kv_options.
  *   staleness_ms        1000       Default staleness limit of bounded reads, 1 to 3600000.
  *   timeout_ms          1000       Default timeout of a call, 1 to 60000.
@@ -254,7 +255,7 @@ struct kv_options {
 	enum kv_acks acks;                 /* for eventual and session writes */
 	uint32_t timeout_ms;               /* 0: the client's default; at most 60000 */
 	uint64_t ttl_ms;                   /* kv_put, kv_cas: time to live; 0: never expires */
-	uint32_t bucket;                   /* 0: the default bucket */
+	uint32_t bucket;                   /* 0: the default bucket; for a name, see kv_bucket_find */
 	uint32_t staleness_ms;             /* for KV_LEVEL_BOUNDED; 0: the client's default */
 	const struct kv_version *expected; /* required current version; {0, 0}: absent; NULL: any */
 	bool if_absent;                    /* write only if the key does not exist */
