@@ -248,6 +248,8 @@ static bool begin_comparing(struct node_core *core)
 	struct row row = cluster_map_row(core->map, l->partition);
 	uint32_t up = 0;
 	l->compared = true;
+	if (l->items[l->partition].since == UINT64_MAX)
+		return false; /* nothing is handed over */
 	for (uint32_t i = 0; i < row.count; i++)
 		up |= detector_state(core, row.nodes[i]) == PEER_UP ? 1u << i : 0;
 	if (!tree_is_ready(core, l->partition) || !row_old_majority(&row, up) || BUGGIFY(core, leaving_uncompared))
