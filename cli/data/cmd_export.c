@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* export: what load reads. */
+#include <kv/catalog.h>
+
 #include "base/clock.h"
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
@@ -10,7 +12,7 @@
 #include "cli/text/json.h"
 #include "cli/text/rows.h"
 
-enum { RETRIES = 5, BUCKETS_NAMED_MAX = 16 };
+enum { RETRIES = 5, BUCKETS_NAMED_MAX = 16, NUMBER_TEXT_SIZE = 11 };
 
 struct export_run {
 	struct ctl *ctl;
@@ -23,6 +25,7 @@ struct export_run {
 	bool narrowed;           /* it began with all buckets and had to continue with bucket 0 */
 	bool clock_offset_known; /* asked for at the first value that expires */
 	uint64_t clock_offset_ms;
+	json_t *names; /* of buckets, by their number in decimal; asked for at the first key outside bucket 0 */
 	/* What the format cannot hold. */
 	uint64_t keys_left_out, fences_left_out;
 	uint32_t buckets[BUCKETS_NAMED_MAX];
@@ -37,6 +40,40 @@ static uint64_t ttl_left_ms(struct export_run *x, uint64_t expires_ms)
 	x->clock_offset_known = true;
 	uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC + x->clock_offset_ms;
 	return expires_ms > now_ms ? expires_ms - now_ms : 1;
+}
+
+static void fetch_names(struct export_run *x)
+{
+	struct kv_catalog *catalog = NULL;
+	struct kv_error err;
+	x->names = json_object();
+	enum kv_status status = kv_catalog_get(x->ctl->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL,
+					       /* name= */ NULL, ctl_timeout_ms(x->ctl), &catalog, &err);
+	if (status != KV_OK && status != KV_UNSUPPORTED)
+		ctl_say(x->ctl, "buckets are written by number, because their names are not available: %s",
+			err.message);
+	for (size_t i = 0; catalog && i < catalog->bucket_count; i++) {
+		char number[NUMBER_TEXT_SIZE];
+		snprintf(number, sizeof number, "%u", catalog->buckets[i].number);
+		json_set_text(x->names, number, catalog->buckets[i].name);
+	}
+	kv_catalog_free(catalog);
+}
+
+/** A named bucket is written by name, because another cluster gives it another number. */
+static void set_bucket(struct export_run *x, uint32_t bucket)
+{
+	x->row.bucket = bucket;
+	x->row.bucket_name[0] = '\0';
+	if (bucket == 0)
+		return;
+	if (!x->names)
+		fetch_names(x);
+	char number[NUMBER_TEXT_SIZE];
+	snprintf(number, sizeof number, "%u", bucket);
+	const char *name = json_string_value(json_object_get(x->names, number));
+	if (name)
+		snprintf(x->row.bucket_name, sizeof x->row.bucket_name, "%s", name);
 }
 
 static void set_row(struct export_run *x, const struct kv_entry *entry)
@@ -123,7 +160,7 @@ static void write_entry(struct export_run *x, const struct kv_entry *entry)
 		return;
 	} else {
 		set_row(x, entry);
-		x->row.bucket = bucket;
+		set_bucket(x, bucket);
 		x->row.fence = kv_scan_fence(x->scan);
 		x->fences_left_out += x->format == ROWS_TSV && x->row.fence != 0;
 		buf_clear(&x->line);
@@ -180,7 +217,7 @@ static int run_export(struct export_run *x)
 	int code = report_left_out(x);
 	if (status != KV_OK && status != KV_NOT_FOUND) {
 		code = ctl_fail(x->ctl, "not everything was written", &err);
-		if (x->options.level == KV_LEVEL_STRONG)
+		if (x->options.level == KV_LEVEL_STRONG && status != KV_DENIED)
 			ctl_say(x->ctl,
 				"-c eventual needs only one replica of each partition, but may miss writes");
 	}
@@ -210,6 +247,7 @@ int cmd_export(struct ctl *ctl)
 	code = run_export(&x);
 	kv_scan_close(x.scan);
 	row_release(&x.row);
+	json_decref(x.names);
 	buf_release(&x.line);
 	return code;
 }

@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <kv/catalog.h>
 #include <pthread.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -45,6 +46,7 @@ struct load {
 	struct rows_reader reader;
 	struct redis_source *redis; /* read instead of `reader`; NULL: none */
 	struct progress progress;
+	json_t *buckets;    /* by name: the number, or null if the cluster has no such bucket */
 	uint64_t file_size; /* 0: not known */
 	struct ticket *tickets;
 	size_t ticket_count;
@@ -255,6 +257,31 @@ static bool open_rows(struct load *load, int fd, const char *name)
 	return false;
 }
 
+/** Gives ROW the number of the bucket that it names, if any. KV_INVALID: there is no such bucket. */
+static enum kv_status find_bucket(struct load *load, struct row *row, struct error *why)
+{
+	const char *name = row->bucket_name;
+	if (!name[0])
+		return KV_OK;
+	if (!json_object_get(load->buckets, name)) {
+		struct kv_error err;
+		uint32_t number = 0;
+		enum kv_status status =
+			kv_bucket_find(load->ctl->client, name, ctl_timeout_ms(load->ctl), &number, &err);
+		if (status != KV_OK && status != KV_NOT_FOUND)
+			return error_set(why, KV_IO, "cannot look up bucket \"%s\": %.150s", name, err.message);
+		json_object_set_new(load->buckets, name, status == KV_OK ? json_integer(number) : json_null());
+	}
+	const json_t *number = json_object_get(load->buckets, name);
+	if (!json_is_integer(number))
+		return error_set(why, KV_INVALID,
+				 "there is no bucket \"%s\"; run 'kvctl bucket create %s' and load again", name,
+				 name);
+	row->bucket = (uint32_t)json_integer_value(number);
+	row->has_bucket = true;
+	return KV_OK;
+}
+
 static void read_rows(struct load *load)
 {
 	CLEANUP(row_release) struct row row = {0};
@@ -263,6 +290,8 @@ static void read_rows(struct load *load)
 		struct error why;
 		status = load->redis ? redis_source_read(load->redis, &row, &why)
 				     : rows_read(&load->reader, &row, &why);
+		if (status == KV_OK)
+			status = find_bucket(load, &row, &why);
 		if (status == KV_OK)
 			send_row(load, &row);
 		else if (status != KV_NOT_FOUND && !interrupt_pending())
@@ -299,7 +328,7 @@ static void summarise(const struct load *load)
 static void init(struct load *load, struct ctl *ctl, const struct kv_options *options)
 {
 	uint32_t count = ctl->args.inflight ? ctl->args.inflight : INFLIGHT_DEFAULT;
-	*load = (struct load){.ctl = ctl, .options = *options};
+	*load = (struct load){.ctl = ctl, .options = *options, .buckets = json_object()};
 	load->tickets = xcalloc(count, sizeof *load->tickets);
 	load->ticket_count = count;
 	for (uint32_t i = 0; i < count; i++) {
@@ -331,6 +360,7 @@ static int finish(struct load *load)
 	for (size_t i = 0; i < load->ticket_count; i++)
 		buf_release(&load->tickets[i].key);
 	free(load->tickets);
+	json_decref(load->buckets);
 	hmap_release(&load->keys);
 	pthread_cond_destroy(&load->changed);
 	pthread_mutex_destroy(&load->lock);

@@ -2,11 +2,15 @@
 #include "cli/text/rows.h"
 
 #include <csv.h>
+#include <ctype.h>
 #include <strings.h>
 
 #include "base/base64.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
+#include "proto/limits.h"
+
+_Static_assert(ROW_BUCKET_NAME_ROOM == NAME_SIZE_MAX + 1, "a row holds the longest name");
 
 void row_release(struct row *row)
 {
@@ -28,6 +32,12 @@ const char *row_number_name(enum row_number field)
 	return names[field];
 }
 
+/** True if TEXT is read as the name of a bucket. Whether that bucket exists is for the cluster to say. */
+static bool is_bucket_name(const char *text)
+{
+	return isalpha((unsigned char)text[0]) && strlen(text) <= NAME_SIZE_MAX && strcasecmp(text, "null") != 0;
+}
+
 enum kv_status row_set_number(struct row *row, enum row_number field, struct slice text, struct error *err)
 {
 	static const uint64_t limits[ROW_NUMBER_COUNT] = {INT64_MAX, INT64_MAX, UINT32_MAX, UINT64_MAX};
@@ -40,13 +50,18 @@ enum kv_status row_set_number(struct row *row, enum row_number field, struct sli
 	bool is_time = field == ROW_TTL_MS || field == ROW_EXPIRES_MS;
 	bool is_null = strcasecmp(digits, "null") == 0;
 	uint64_t number = 0;
+	if (field == ROW_BUCKET && is_bucket_name(digits)) {
+		snprintf(row->bucket_name, sizeof row->bucket_name, "%s", digits);
+		return KV_OK;
+	}
 	if (!is_null && !(is_time && strcmp(digits, "-1") == 0) && !text_count(digits, 0, limits[field], &number)) {
 		if (is_time)
 			return error_set(err, KV_INVALID,
 					 "%s is \"%.30s\"; write a number of milliseconds, or 0 for no expiry",
 					 row_number_name(field), digits);
-		return error_set(err, KV_INVALID, "%s is \"%.30s\"; write a number from 0 to %llu",
-				 row_number_name(field), digits, (unsigned long long)limits[field]);
+		return error_set(err, KV_INVALID, "%s is \"%.30s\"; write %sa number from 0 to %llu",
+				 row_number_name(field), digits, field == ROW_BUCKET ? "a name, or " : "",
+				 (unsigned long long)limits[field]);
 	}
 	row->no_expiry |= is_time && number == 0;
 	if (field == ROW_TTL_MS) {
@@ -74,7 +89,9 @@ static void format_json(const struct row *row, struct buf *out)
 		json_set_bytes(object, "value", buf_slice(&row->value));
 	if (row->ttl_ms)
 		json_set_number(object, "ttl_ms", row->ttl_ms);
-	if (row->bucket)
+	if (is_bucket_name(row->bucket_name))
+		json_set_text(object, "bucket", row->bucket_name);
+	else if (row->bucket)
 		json_set_number(object, "bucket", row->bucket);
 	if (row->fence > INT64_MAX) /* where JSON readers commonly stop */
 		json_set(object, "fence", json_sprintf("%llu", (unsigned long long)row->fence));
@@ -139,7 +156,9 @@ static void format_csv(const struct row *row, struct buf *out)
 	bool value_encoded = format_cell(buf_slice(&row->value), out);
 	const uint64_t numbers[] = {row->ttl_ms, row->bucket, row->fence};
 	for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
-		if (numbers[i])
+		if (i == 1 && is_bucket_name(row->bucket_name))
+			buf_append_str(out, row->bucket_name);
+		else if (numbers[i])
 			buf_printf(out, "%llu", (unsigned long long)numbers[i]);
 		buf_append_u8(out, ',');
 	}

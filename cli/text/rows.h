@@ -6,7 +6,7 @@
  * JSON lines:  {"key":"k","value":"v"}
  *   key_b64, value_b64   instead, for bytes that are not UTF-8
  *   ttl_ms               the value expires after so many milliseconds
- *   bucket               number of the key's bucket; without it the reader's
+ *   bucket               name or number of the key's bucket; without it the reader's
  *   fence                the key's fencing token; a string of digits if it is above 2^63 - 1
  *   tombstone: true      instead of a value: the key is deleted
  * TSV:         key TAB value [TAB ttl_ms]
@@ -26,6 +26,8 @@ enum rows_format { ROWS_GUESS, ROWS_JSONL, ROWS_TSV, ROWS_CSV, ROWS_JSON, ROWS_M
 
 #define ROWS_CSV_HEADER "key,value,ttl_ms,bucket,fence,base64"
 
+enum { ROW_BUCKET_NAME_ROOM = 65 };
+
 /** One row. Zero-initialised is valid; reused from row to row. */
 struct row {
 	struct buf key, value;
@@ -36,6 +38,7 @@ struct row {
 	bool has_bucket;     /* set by reading: the row names its bucket, which may be 0 */
 	bool no_expiry;      /* set by reading: the row says that its value never expires */
 	bool tombstone;
+	char bucket_name[ROW_BUCKET_NAME_ROOM]; /* if not empty, it is read and written instead of `bucket` */
 };
 
 /** Fits CLEANUP. */
@@ -49,7 +52,10 @@ enum row_number { ROW_TTL_MS, ROW_EXPIRES_MS, ROW_BUCKET, ROW_FENCE, ROW_NUMBER_
 /** The name of that field in JSON and in a header. Static storage. */
 const char *row_number_name(enum row_number field);
 
-/** Sets a numeric field from its decimal TEXT. For the two times, 0, -1 and null mean no expiry. KV_INVALID. */
+/**
+ * Sets a numeric field from its decimal TEXT. For the two times, 0, -1 and null mean no expiry. The bucket may
+ * also be a name. KV_INVALID.
+ */
 MUST_USE enum kv_status row_set_number(struct row *row, enum row_number field, struct slice text,
 				       struct error *err);
 

@@ -133,6 +133,22 @@ def all_buckets_are_exported_or_named_as_left_out(kvctl, kvd):
         contains(talk, 'fencing tokens: left out those of 1 key')
 
 
+def a_named_bucket_is_loaded_into_the_bucket_of_that_name(kvctl, kvd):
+    with Cluster(kvctl, kvd, nodes=1) as old, Cluster(kvctl, kvd, nodes=1) as new:
+        old.must('bucket', 'create', 'orders')
+        for bucket in 'orders', '7':
+            old.must('put', 'k', f'in {bucket}', '--bucket', bucket, '-c', 'strong')
+        code, _, talk = new.run('load', '-', '-c', 'strong', stdin=old.must('export'))
+        contains(talk, "run 'kvctl bucket create orders'")
+        equal((code, export(new)), (2, [{'key': 'k', 'value': 'in 7', 'bucket': 7}]))
+        new.must('bucket', 'create', 'orders')
+        for form in 'jsonl', 'csv':
+            new.must('load', '-', '--format', form, '-c', 'strong', stdin=old.must('export', '--format', form))
+            equal(export(new, '--bucket', 'orders'), [{'key': 'k', 'value': 'in orders'}])
+            equal(export(new, '--bucket', '7'), [{'key': 'k', 'value': 'in 7'}])
+            new.must('del', 'k', '--bucket', 'orders', '-c', 'strong')
+
+
 def the_largest_value_is_exported_among_small_ones(kvctl, kvd):
     cluster = Cluster(kvctl, kvd, nodes=1)
     cluster.environment['KVD_LIMITS_VALUE_SIZE'] = '16MiB'
@@ -168,4 +184,5 @@ if __name__ == '__main__':
     sys.exit(run_tests([
         a_replica_that_missed_writes_does_not_decide, a_scan_continued_from_its_cursor_repeats_nothing,
         an_export_is_complete_while_partitions_move, all_buckets_are_exported_or_named_as_left_out,
+        a_named_bucket_is_loaded_into_the_bucket_of_that_name,
         the_largest_value_is_exported_among_small_ones, a_restore_keeps_fencing_tokens], sys.argv[1], sys.argv[2]))
