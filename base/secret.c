@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define BYTE_ORDER_MARK "\xEF\xBB\xBF"
+
 static enum kv_status unreadable(const char *path, struct error *err)
 {
 	return error_set(err, KV_IO, "cannot read the password file %.150s: %s", path, strerror(errno));
@@ -23,6 +25,9 @@ static enum kv_status read_line(int fd, const char *path, char *ret, size_t room
 			break;
 		if (got == 1)
 			ret[size++] = byte;
+		/* Editors on Windows begin a file with a byte order mark. */
+		if (size == sizeof BYTE_ORDER_MARK - 1 && memcmp(ret, BYTE_ORDER_MARK, size) == 0)
+			size = 0;
 	}
 	size -= size > 0 && ret[size - 1] == '\r';
 	if (size == 0 || size == room || memchr(ret, '\0', size))

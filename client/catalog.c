@@ -87,6 +87,17 @@ static enum kv_status find_key(struct kv_client *client, uint32_t number, struct
 	return status;
 }
 
+/** After find_key was denied. An admin may scan every bucket, so a user who is logged in lacks that role. */
+static void explain_denial(struct kv_client *client, const char *name, unsigned timeout_ms, struct kv_error *err)
+{
+	struct kv_login *login = NULL;
+	if (kv_whoami(client, timeout_ms, &login, NULL) == KV_OK && login->user)
+		client_error(err, KV_DENIED,
+			     "user %s needs the role admin to create bucket %.64s; ask an admin to create it",
+			     login->user, name ? name : "");
+	kv_login_free(login);
+}
+
 enum kv_status kv_bucket_create(struct kv_client *client, const char *name, const struct kv_bucket_policy *policy,
 				unsigned timeout_ms, uint32_t *ret_number, struct kv_error *err)
 {
@@ -96,6 +107,8 @@ enum kv_status kv_bucket_create(struct kv_client *client, const char *name, cons
 		enum kv_status status = find_key(client, number, err);
 		if (status == KV_OK)
 			continue;
+		if (status == KV_DENIED)
+			explain_denial(client, name, timeout_ms, err);
 		if (status == KV_NOT_FOUND)
 			status = kv_bucket_adopt(client, name, number, policy, timeout_ms, err);
 		if (status == KV_OK && ret_number)

@@ -191,6 +191,8 @@ static void deadline_passed(struct request *r)
 		snprintf(why, sizeof why, "no response from %.80s", r->at->address);
 	else if (r->phase == REQUEST_QUEUED && link_is_open(r->at))
 		snprintf(why, sizeof why, "not sent: too many requests are in flight to %.80s", r->at->address);
+	else if (r->phase == REQUEST_QUEUED && r->at->hello)
+		snprintf(why, sizeof why, "not sent: %.80s has not checked the password yet", r->at->address);
 	else if (r->phase == REQUEST_QUEUED)
 		snprintf(why, sizeof why, "not sent: no connection to %.80s", r->at->address);
 	else

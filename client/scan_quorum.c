@@ -201,9 +201,11 @@ static enum kv_status poll_run(struct poll *poll, struct kv_error *err)
 		else if (!chosen)
 			break;
 	}
-	if (poll->error.status == KV_UNSUPPORTED)
-		return client_error(err, KV_UNSUPPORTED, "%s", poll->error.message);
-	return client_error(err, poll->error.status, "a strong scan needs a quorum of partition %u: %.180s",
+	enum kv_status status = poll->error.status;
+	/* These are about the request, not about replicas that are missing. */
+	if (status == KV_UNSUPPORTED || status == KV_DENIED || status == KV_THROTTLED || status == KV_REFUSED)
+		return client_error(err, status, "%s", poll->error.message);
+	return client_error(err, status, "a strong scan needs a quorum of partition %u: %.180s",
 			    poll->request->partition, poll->error.message);
 }
 

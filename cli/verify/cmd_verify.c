@@ -197,6 +197,11 @@ static int run_all(struct run *run)
 		return ctl_fail(run->ctl, NULL, &err);
 	ctl_say(run->ctl, "seed %" PRIu64 ", bucket %" PRIu32, run->result.seed, run->load.bucket);
 	int code = run_checks(run);
+	if (run->load.refused.status == KV_DENIED && !was_any_done(&run->load.history)) {
+		ctl_say(run->ctl,
+			"verify uses a random bucket, so it needs the role admin or readwrite on bucket '*'");
+		return code;
+	}
 	int left = clean(run);
 	verify_report(run->ctl, &run->load, &run->result, run->nodes, run->node_count);
 	return ctl_worse(code, left);

@@ -150,6 +150,8 @@ static void on_answer(struct kv_client *client, const struct kv_error *err, cons
 		if (verify_request_send(c, via, on_answer, &why) == KV_OK)
 			return;
 		client_refused(c, &why);
+	} else if (err->status == KV_DENIED) {
+		client_refused(c, err);
 	} else {
 		client_finish(c, err, item);
 	}

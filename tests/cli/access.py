@@ -129,6 +129,23 @@ def every_denied_command_exits_with_9_and_shows_no_value(c):
         equal((words, c.run(*words.split(), **login(c, 'ann'))[0]), (words, 0))
 
 
+def a_denial_names_what_is_missing_and_nothing_else(c):
+    for words, wanted, misleading in (('scan -c strong', 'may not read these keys', 'quorum'),
+                                      ('export', 'may not read these keys', 'quorum'),
+                                      ('export', 'may not read these keys', 'eventual'),
+                                      ('bucket create b', 'needs the role admin to create bucket b', 'read'),
+                                      ('verify --duration 1h', "readwrite on bucket '*'", 'could not delete')):
+        code, _, talk = c.run(*words.split(), **login(c, 'ann'))
+        contains(talk, wanted)
+        equal((words, code, misleading in talk), (words, 9, False))
+    contains(c.run('bucket', 'create', 'b', **NOBODY)[2], 'requires a login')
+
+
+def a_byte_order_mark_is_no_part_of_a_password(c):
+    password_file(c, 'marked', '\ufeffann secret')
+    equal(c.run('get', 'a/k', **{**login(c, 'marked'), 'KVCTL_USER': 'ann'})[0], 0)
+
+
 def a_writer_learns_no_value_and_a_monitor_reads_none(c):
     add_user(c, 'writer', 'write')
     equal(c.run('put', 'a/w', '1', '-c', 'strong', **login(c, 'writer'))[0], 0)
@@ -204,6 +221,25 @@ def a_thousand_clients_log_in_at_once_while_requests_are_served(c):
         equal({(link.receive()[0], link.receive()[2]) for link in fleet}, {(AUTH, b'mine')})
 
 
+def error_of_an_unanswered_login(c):
+    """A relay passes on the two greetings and nothing after them."""
+    host, port = nodes(c)[0].split(':')
+    with socket.create_server((host, 0)) as relay, socket.create_connection((host, int(port)), 60) as node:
+        relay.settimeout(10)
+        words = [sys.argv[1], 'get', 'a/k', '--timeout', '1s', '-e', f'{host}:{relay.getsockname()[1]}']
+        with subprocess.Popen(words, env=c.environment, stderr=subprocess.PIPE, text=True) as kvctl:
+            with contextlib.suppress(OSError), relay.accept()[0] as client:
+                node.sendall(client.recv(65536))
+                client.sendall(node.recv(65536))
+                return kvctl.communicate(timeout=60)[1]
+    return ''
+
+
+def a_slow_login_is_not_reported_as_a_missing_connection(c):
+    # On a busy machine kvctl may give up before the relay has passed on the greeting.
+    wait_for('the error names the login', lambda: 'has not checked the password' in error_of_an_unanswered_login(c))
+
+
 def failed_logins_are_throttled(c):
     password_file(c, 'wrong')
     wrong = {**login(c, 'wrong'), 'KVCTL_USER': 'ann', 'KVCTL_ENDPOINTS': nodes(c)[0]}
@@ -276,8 +312,10 @@ if __name__ == '__main__':
         sys.exit(run_tests([
             credentials_change_nothing_until_an_admin_enables_users,
             every_denied_command_exits_with_9_and_shows_no_value, a_writer_learns_no_value_and_a_monitor_reads_none,
+            a_denial_names_what_is_missing_and_nothing_else, a_byte_order_mark_is_no_part_of_a_password,
             raw_pages_and_their_cursors_name_no_other_key, revoking_reaches_open_connections_on_every_node,
             no_reply_shows_a_password_hash, a_running_client_follows_a_new_password_in_its_file,
             a_thousand_clients_log_in_at_once_while_requests_are_served, failed_logins_are_throttled,
+            a_slow_login_is_not_reported_as_a_missing_connection,
             no_password_is_sent_over_an_open_network, a_context_keeps_the_login, the_prompt_does_not_echo,
             a_certificate_names_a_user_and_does_not_open_the_peer_port], cluster))
