@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures requests whose keys are not cached, against the same requests on a cluster that has all its keys in memory."""
+"""Measures requests whose keys are not cached, against a cluster that has all its keys in memory."""
 
 import contextlib
 import glob
@@ -58,7 +58,8 @@ def three_nodes(bench: Any) -> None:
     if not bench.wants(*ROWS):
         return
     keys = 2 * bench.plan.keys
-    cached, cold = bench.start(servers.Kvd, keys=CACHED_KEYS), bench.start(servers.Kvd, keys=keys, **caches('32MiB'))
+    cached = bench.start(servers.Kvd, keys=CACHED_KEYS)
+    cold = bench.start(servers.Kvd, keys=keys, **caches('32MiB'))
 
     def measure(name: str, operation: str, limit: float | None) -> None:
         bench.growth(name, 'all keys cached', operation, cold, cached, limit, keys=keys, peer_keys=CACHED_KEYS)
