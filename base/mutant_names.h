@@ -63,6 +63,8 @@
 	X(exchangeold, "of two versions of a key that replicas hold, an exchange spreads the older one")           \
 	X(ingest, "what a move copies replaces a newer record that came meanwhile")                                \
 	X(noxfer, "a partition's new member says that all is there without copying anything")                      \
+	X(shrinkblind, "a replica that stays in a smaller set says that all is there without comparing")           \
+	X(shrinknofloor, "a replica that stays in a smaller set takes no fence from the old one")                  \
 	X(nosession, "what an earlier try of a move says counts for the present one")                              \
 	X(earlysource, "an old member tells its fence before the map that makes it one is in force there")         \
 	X(onesource, "a new member takes the copy of one old member for the whole, without a check")               \

@@ -275,9 +275,14 @@ static const struct command table[] = {
 	 "Give the peer address (listen.peer) of each node, separated by spaces or commas. The first node that\n"
 	 "kvctl reaches forms the cluster.\n"
 	 "--replicas sets the replication factor. The default is 3, or 1 with fewer than three nodes. It\n"
-	 "cannot be changed later, even when more nodes join.\n",
+	 "does not rise by itself when more nodes join; kvctl cluster replicas changes it.\n",
 	 CONNECT | FLAG_BIT(FLAG_NAME) | FLAG_BIT(FLAG_PARTITIONS) | FLAG_BIT(FLAG_REPLICAS), 0, OUTPUT_TABLE,
 	 30000, 1, 256, cmd_cluster_init},
+	{CLUSTER, "cluster replicas", "N", "stage a change of the replication factor",
+	 "N is 1, 3, 5 or 7, and at most the number of nodes, staged ones included. The present factor cancels\n"
+	 "a staged one. Prints the rebalancing plan; no data moves until you run kvctl cluster commit.\n"
+	 "The cluster serves throughout. Each partition has the new factor once it has moved.\n",
+	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_cluster_replicas},
 	{CLUSTER, "cluster plan", "", "show what the staged or running membership change does",
 	 "Shows which partitions move, how much data is copied, the estimated time on an idle and on a busy\n"
 	 "cluster, and how many nodes may fail during the change. It changes nothing.\n",
@@ -304,9 +309,9 @@ static const struct command table[] = {
 	 "staged, as with kvctl node add.\n",
 	 ASK | FLAG_BIT(FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 10000, 0, 0, cmd_cluster_token},
 	{CLUSTER, "node ls", "", "list the nodes in the cluster map",
-	 "CHANGE shows what kvctl cluster commit will do to a node: it joins, leaves, stays, is gone, or\n"
-	 "replaces another node. STATE shows down if the contacted node considers the node down. In JSON,\n"
-	 "state is the membership state in the map, and down is a separate field.\n",
+	 "CHANGE shows what kvctl cluster commit will do to a node: it joins, leaves, stays, is gone, replaces\n"
+	 "another node, or gets another weight or zone. STATE shows down if the contacted node considers the\n"
+	 "node down. In JSON, state is the membership state in the map, and down is a separate field.\n",
 	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_node_ls},
 	{CLUSTER, "node add", "ADDRESS", "stage the addition of an empty node",
 	 "ADDRESS is the node's peer address (listen.peer). Prints the rebalancing plan; no data moves until\n"
@@ -334,6 +339,14 @@ static const struct command table[] = {
 	 "back those it has handed over.\n"
 	 "A node that is gone or has left cannot be kept. To cancel a join, use kvctl node remove.\n",
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_keep},
+	{CLUSTER, "node weight", "NODE WEIGHT", "stage a change of a node's share of the partitions",
+	 "WEIGHT is 1 to 10000, relative to the other nodes; the default is 100. The present weight cancels a\n"
+	 "staged one. Prints the rebalancing plan; no data moves until you run kvctl cluster commit.\n",
+	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_node_weight},
+	{CLUSTER, "node zone", "NODE ZONE", "stage a change of a node's zone",
+	 "ZONE has up to 64 letters, digits, '-', '_' or '.'; an empty one means no zone. The present zone\n"
+	 "cancels a staged one. Prints the rebalancing plan; no data moves until you run kvctl cluster commit.\n",
+	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_node_zone},
 	{CLUSTER, "move ls", "", "list the partition moves in progress",
 	 "Prints one line for each new replica, with the old and new replica sets, progress, speed and last\n"
 	 "error.\n",

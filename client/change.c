@@ -3,6 +3,7 @@
 #include <kv/admin.h>
 
 #include "client/admin.h"
+#include "client/map_call.h"
 
 _Static_assert(KV_CLOCK_DRIFT_MAX_MS == MAX_DRIFT_MS, "the public header repeats this limit");
 _Static_assert(KV_TOKEN_SIZE == TOKEN_SIZE_MAX + 1, "the public header repeats this limit");
@@ -58,6 +59,70 @@ enum kv_status kv_node_keep(struct kv_client *client, uint16_t node, unsigned ti
 {
 	return change(client, (struct msg_change){.kind = NODE_KEEP, .node = node}, timeout_ms, err);
 }
+
+/** A node of an older version cannot decode these changes, so its refusal does not say why. */
+static enum kv_status change_shape(struct kv_client *client, struct msg_change what, unsigned timeout_ms,
+				   struct kv_error *err)
+{
+	struct kv_cluster_info info;
+	enum kv_status status = change(client, what, timeout_ms, err);
+	if (status == KV_INVALID && kv_cluster_info(client, &info, NULL) == KV_OK &&
+	    info.feature_level < FEATURE_SHAPE)
+		return client_error(
+			err, KV_REFUSED,
+			"nodes of an older version cannot follow this change; upgrade them all, then run "
+			"'kvctl upgrade finalize'");
+	return status;
+}
+
+enum kv_status kv_cluster_set_replicas(struct kv_client *client, uint32_t replicas, unsigned timeout_ms,
+				       struct kv_error *err)
+{
+	const struct msg_change what = {.kind = CHANGE_REPLICAS, .node = NODE_NONE, .replicas = replicas};
+	return change_shape(client, what, timeout_ms, err);
+}
+
+enum kv_status kv_node_set_weight(struct kv_client *client, uint16_t node, uint32_t weight, unsigned timeout_ms,
+				  struct kv_error *err)
+{
+	const struct msg_change what = {.kind = NODE_WEIGHT, .node = node, .weight = weight};
+	return change_shape(client, what, timeout_ms, err);
+}
+
+enum kv_status kv_node_set_zone(struct kv_client *client, uint16_t node, const char *zone, unsigned timeout_ms,
+				struct kv_error *err)
+{
+	const struct msg_change what = {.kind = NODE_ZONE, .node = node, .zone = slice_str(zone ? zone : "")};
+	if (what.zone.size > NAME_SIZE_MAX)
+		return client_error(err, KV_INVALID, "a zone has at most %u bytes, not %zu", NAME_SIZE_MAX,
+				    what.zone.size);
+	return change_shape(client, what, timeout_ms, err);
+}
+
+_Static_assert(sizeof(struct kv_staged) % _Alignof(struct kv_staged_node) == 0, "nodes follow the struct");
+
+enum kv_status kv_staged_get(struct kv_client *client, struct kv_staged **ret_staged, struct kv_error *err)
+{
+	struct reply *source;
+	enum kv_status status = map_get(client, &source, err);
+	if (status != KV_OK)
+		return status;
+	const struct map_desc *map = source->msg.map.map;
+	struct kv_staged *staged = xcalloc(1, sizeof *staged + map->node_count * sizeof(struct kv_staged_node));
+	struct kv_staged_node *nodes = (void *)(staged + 1);
+	for (uint32_t i = 0; i < map->node_count; i++) {
+		nodes[i].weight = map->nodes[i].weight_staged;
+		nodes[i].has_zone = map->nodes[i].zone_staged;
+		call_copy_text(nodes[i].zone, sizeof nodes[i].zone, map->nodes[i].zone_next);
+	}
+	*staged =
+		(struct kv_staged){.replicas = map->replicas_staged, .node_count = map->node_count, .nodes = nodes};
+	*ret_staged = staged;
+	reply_unref(source);
+	return KV_OK;
+}
+
+void kv_staged_free(struct kv_staged *staged) { free(staged); }
 
 enum kv_status kv_changes_commit(struct kv_client *client, uint64_t epoch, unsigned timeout_ms,
 				 struct kv_error *err)

@@ -94,7 +94,7 @@ static void location_fill(struct kv_location *to, const struct map_desc *map, ui
 {
 	*to = (struct kv_location){.epoch = map->epoch, .partition = partition};
 	to->node_count = (uint16_t)route_row(map, partition, to->nodes);
-	to->members = members_in(to, &map->rows[(size_t)partition * map->replicas], map->replicas);
+	to->members = members_in(to, map_row(map, partition), map_row_size(map, partition));
 	to->members_next = to->members;
 	for (uint32_t i = 0; i < map->move_count; i++) {
 		if (map->moves[i].partition == partition)

@@ -36,8 +36,8 @@ uint32_t route_row(const struct map_desc *map, uint16_t partition, node_id ret_r
 {
 	KV_ASSERT(partition < map->partitions);
 	uint32_t count = 0;
-	for (uint32_t i = 0; i < map->replicas; i++)
-		row_add(ret_row, &count, map->rows[(size_t)partition * map->replicas + i]);
+	for (uint32_t i = 0; i < map_row_size(map, partition); i++)
+		row_add(ret_row, &count, map_row(map, partition)[i]);
 	for (uint32_t i = 0; i < map->move_count; i++) {
 		const struct map_move *move = &map->moves[i];
 		if (move->partition != partition)

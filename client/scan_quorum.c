@@ -51,7 +51,7 @@ static void poll_reset(struct poll *poll)
 	poll->config_epoch = map->config_epochs[partition];
 	poll->node_count = route_row(map, partition, poll->nodes);
 	route_prefer_zone(map, poll->quorum->client->engine.config.zone, poll->nodes, poll->node_count);
-	poll->old_set = poll->new_set = set_of(poll, &map->rows[(size_t)partition * map->replicas], map->replicas);
+	poll->old_set = poll->new_set = set_of(poll, map_row(map, partition), map_row_size(map, partition));
 	for (uint32_t i = 0; i < map->move_count; i++) {
 		if (map->moves[i].partition == partition)
 			poll->new_set = set_of(poll, map->moves[i].new_row, map->moves[i].new_count);

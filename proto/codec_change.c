@@ -13,6 +13,8 @@ enum kv_status codec_encode_change(struct codec_out *out, const struct msg *m)
 	CODEC_SET_BYTES(&pb, address, c->address);
 	CODEC_SET_BYTES(&pb, client_address, c->client_address);
 	CODEC_SET(&pb, weight, c->weight);
+	CODEC_SET(&pb, replicas, c->replicas);
+	CODEC_SET_BYTES(&pb, zone, c->zone);
 	CODEC_SET(&pb, ttl_ms, c->ttl_ms);
 	CODEC_SET(&pb, planned, c->epoch);
 	CODEC_SET(&pb, deadline_ms, c->deadline_ms);
@@ -35,6 +37,8 @@ enum kv_status codec_decode_change(struct codec_in *in, const ProtobufCMessage *
 	c->address = codec_get_bytes(&pb->address);
 	c->client_address = codec_get_bytes(&pb->client_address);
 	c->weight = pb->weight;
+	c->replicas = pb->replicas;
+	c->zone = codec_get_bytes(&pb->zone);
 	c->ttl_ms = pb->ttl_ms;
 	c->epoch = pb->planned;
 	c->deadline_ms = pb->deadline_ms;

@@ -14,17 +14,19 @@ struct map_scratch {
 	Kv__MapToken tokens[TOKENS_MAX];
 	Kv__MapToken *token_pointers[TOKENS_MAX];
 	uint32_t *rows; /* of the map, then old and new of each move */
+	uint32_t *resize_rows;
 	uint32_t voters[VOTERS_MAX];
 };
 
 static void map_scratch_init(struct map_scratch *s, const struct map_desc *map)
 {
-	size_t rows = (size_t)map->partitions * map->replicas + (size_t)map->move_count * 2 * REPLICAS_MAX;
+	size_t rows = map_cells(map) + (size_t)map->move_count * 2 * REPLICAS_MAX;
 	s->nodes = xcalloc(map->node_count + 1, sizeof *s->nodes);
 	s->node_pointers = xcalloc(map->node_count + 1, sizeof *s->node_pointers);
 	s->moves = xcalloc(map->move_count + 1, sizeof *s->moves);
 	s->move_pointers = xcalloc(map->move_count + 1, sizeof *s->move_pointers);
 	s->rows = xcalloc(rows + 1, sizeof *s->rows);
+	s->resize_rows = map->resizing ? xcalloc(map_cells(map), sizeof *s->resize_rows) : NULL;
 }
 
 static void map_scratch_release(struct map_scratch *s)
@@ -34,6 +36,7 @@ static void map_scratch_release(struct map_scratch *s)
 	free(s->moves);
 	free(s->move_pointers);
 	free(s->rows);
+	free(s->resize_rows);
 }
 
 static void set_node(const struct map_node *node, Kv__MapNode *pb)
@@ -51,6 +54,9 @@ static void set_node(const struct map_node *node, Kv__MapNode *pb)
 	CODEC_SET(pb, leave_staged, node->leave_staged);
 	CODEC_SET(pb, gone_staged, node->gone_staged);
 	CODEC_SET(pb, keep_staged, node->keep_staged);
+	CODEC_SET(pb, weight_staged, node->weight_staged);
+	CODEC_SET_BYTES(pb, zone_staged, node->zone_next);
+	pb->has_zone_staged = node->zone_staged;
 	CODEC_SET_NODE(pb, replaces, node->state == NODE_STAGED ? node->replaces : NODE_NONE);
 }
 
@@ -67,6 +73,9 @@ static enum kv_status get_node(const Kv__MapNode *pb, struct map_node *ret)
 		.leave_staged = pb->leave_staged,
 		.gone_staged = pb->gone_staged,
 		.keep_staged = pb->keep_staged,
+		.weight_staged = pb->weight_staged,
+		.zone_staged = pb->has_zone_staged,
+		.zone_next = codec_get_bytes(&pb->zone_staged),
 	};
 	node_id replaces = NODE_NONE;
 	bool valid = codec_get_uuid(&pb->uuid, &ret->uuid) && CODEC_GET_NODE(pb, index, &ret->index) &&
@@ -78,7 +87,7 @@ static enum kv_status get_node(const Kv__MapNode *pb, struct map_node *ret)
 
 static void set_moves(const struct map_desc *map, struct map_scratch *s)
 {
-	uint32_t *row = s->rows + (size_t)map->partitions * map->replicas;
+	uint32_t *row = s->rows + map_cells(map);
 	for (uint32_t i = 0; i < map->move_count; i++) {
 		const struct map_move *move = &map->moves[i];
 		Kv__MapMove *pb = &s->moves[i];
@@ -108,6 +117,26 @@ static void set_tokens(const struct map_desc *map, struct map_scratch *s)
 	}
 }
 
+/** Released clients need rows of one size, and route by them: they get as much of each row as the smallest has. */
+static void set_table(const struct map_desc *map, struct map_scratch *s, Kv__ClusterMap *pb)
+{
+	uint32_t size = REPLICAS_MAX;
+	for (uint32_t p = 0; p < map->partitions; p++)
+		size = MIN(size, map_row_size(map, p));
+	for (uint32_t p = 0; p < map->partitions; p++)
+		codec_set_row(map_row(map, p), size, s->rows + (size_t)p * size);
+	CODEC_SET(pb, replicas, size);
+	pb->n_rows = (size_t)map->partitions * size;
+	pb->rows = s->rows;
+	if (!map->resizing)
+		return;
+	CODEC_SET(pb, resize_to, map->replicas);
+	pb->n_resize_rows = map_cells(map);
+	pb->resize_rows = s->resize_rows;
+	for (size_t i = 0; i < pb->n_resize_rows; i++)
+		s->resize_rows[i] = map->rows[i] == NODE_NONE ? 0 : map->rows[i] + 1u;
+}
+
 /** Fills the generated form of a map that passed msg_check_map. Borrows from MAP and S. */
 static void set_map(const struct map_desc *map, struct map_scratch *s, Kv__ClusterMap *pb)
 {
@@ -116,7 +145,7 @@ static void set_map(const struct map_desc *map, struct map_scratch *s, Kv__Clust
 	CODEC_SET_BYTES(pb, name, map->name);
 	CODEC_SET(pb, epoch, map->epoch);
 	CODEC_SET(pb, partitions, map->partitions);
-	CODEC_SET(pb, replicas, map->replicas);
+	CODEC_SET(pb, replicas_staged, map->replicas_staged);
 	CODEC_SET(pb, feature_level, map->feature_level);
 	for (uint32_t i = 0; i < map->node_count; i++) {
 		set_node(&map->nodes[i], &s->nodes[i]);
@@ -124,9 +153,7 @@ static void set_map(const struct map_desc *map, struct map_scratch *s, Kv__Clust
 	}
 	pb->n_nodes = map->node_count;
 	pb->nodes = s->node_pointers;
-	pb->n_rows = (size_t)map->partitions * map->replicas;
-	codec_set_row(map->rows, pb->n_rows, s->rows);
-	pb->rows = s->rows;
+	set_table(map, s, pb);
 	pb->n_config_epochs = map->partitions;
 	pb->config_epochs = (uint64_t *)(uintptr_t)map->config_epochs;
 	set_moves(map, s);
@@ -192,6 +219,25 @@ static enum kv_status get_moves(const Kv__ClusterMap *pb, struct arena *arena, s
 	return KV_OK;
 }
 
+/** Replaces the table in RET by that of a map whose rows differ in size. */
+static enum kv_status get_resize_rows(const Kv__ClusterMap *pb, struct arena *arena, struct map_desc *ret)
+{
+	ret->replicas = pb->resize_to;
+	ret->resizing = true;
+	if (pb->n_resize_rows != map_cells(ret))
+		return KV_INVALID;
+	node_id *rows = CODEC_NEW(arena, node_id, pb->n_resize_rows);
+	if (!rows)
+		return KV_TOO_LARGE;
+	for (size_t i = 0; i < pb->n_resize_rows; i++) {
+		if (pb->resize_rows[i] > NODES_MAX)
+			return KV_INVALID;
+		rows[i] = pb->resize_rows[i] == 0 ? NODE_NONE : (node_id)(pb->resize_rows[i] - 1);
+	}
+	ret->rows = rows;
+	return KV_OK;
+}
+
 /** The table of rows and epochs; its size must be what partitions and replicas say. */
 static enum kv_status get_table(const Kv__ClusterMap *pb, struct arena *arena, struct map_desc *ret)
 {
@@ -208,7 +254,7 @@ static enum kv_status get_table(const Kv__ClusterMap *pb, struct arena *arena, s
 	ret->replicas = pb->replicas;
 	ret->rows = rows;
 	ret->config_epochs = pb->config_epochs;
-	return KV_OK;
+	return pb->resize_to != 0 ? get_resize_rows(pb, arena, ret) : KV_OK;
 }
 
 /** *ret zeroed before. config_epochs stays in the unpacked message, which lies in the arena, too. */
@@ -224,6 +270,7 @@ static enum kv_status get_map(const Kv__ClusterMap *pb, struct arena *arena, str
 		ret->tokens[i] =
 			(struct map_token){.hash = pb->tokens[i]->hash, .expires_ms = pb->tokens[i]->expires_ms};
 	ret->paused = pb->paused;
+	ret->replicas_staged = pb->replicas_staged;
 	ret->name = codec_get_bytes(&pb->name);
 	ret->epoch = pb->epoch;
 	ret->feature_level = pb->feature_level;

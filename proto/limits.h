@@ -154,7 +154,7 @@
 #define TOKEN_TTL_DEFAULT_MS (3600u * 1000u)
 #define TOKEN_TTL_MAX_MS     (7u * 24u * 3600u * 1000u) /* whoever finds a token may join with it */
 #define TOKEN_SIZE_MAX       128u
-#define WEIGHT_MAX           1000u
+#define WEIGHT_MAX           10000u
 
 /* The catalog of buckets, users and roles. */
 #define BUCKETS_MAX              1000u       /* with a name */

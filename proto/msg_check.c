@@ -133,6 +133,7 @@ static enum kv_status check_node_texts(const struct map_node *node)
 	CHECK(at_most(node->name.size, NAME_SIZE_MAX));
 	CHECK(at_most(node->peer_address.size, ADDRESS_SIZE_MAX));
 	CHECK(at_most(node->client_address.size, ADDRESS_SIZE_MAX));
+	CHECK(at_most(node->zone_next.size, NAME_SIZE_MAX));
 	return at_most(node->zone.size, NAME_SIZE_MAX);
 }
 
@@ -158,6 +159,7 @@ static enum kv_status check_shape(const struct map_desc *map)
 	CHECK(valid(map->partitions >= PARTITIONS_MIN && (map->partitions & (map->partitions - 1)) == 0));
 	CHECK(valid(map->replicas > 0));
 	CHECK(at_most(map->replicas, REPLICAS_MAX));
+	CHECK(at_most(map->replicas_staged, REPLICAS_MAX));
 	CHECK(valid(map->node_count > 0));
 	CHECK(at_most(map->node_count, NODES_MAX));
 	CHECK(at_most(map->move_count, map->partitions));
@@ -177,8 +179,10 @@ enum kv_status msg_check_map(const struct map_desc *map)
 		CHECK(check_node_texts(&map->nodes[i]));
 	}
 	for (uint32_t p = 0; p < map->partitions; p++) {
-		const node_id *row = &map->rows[(size_t)p * map->replicas];
-		CHECK(valid(row_is_valid(row, map->replicas, map->node_count)));
+		uint32_t size = map_row_size(map, p);
+		CHECK(valid(size > 0 && row_is_valid(map_row(map, p), size, map->node_count)));
+		for (uint32_t i = size; i < map_width(map); i++)
+			CHECK(valid(map_row(map, p)[i] == NODE_NONE));
 	}
 	for (uint32_t i = 0; i < map->move_count; i++) {
 		const struct map_move *move = &map->moves[i];
@@ -300,7 +304,8 @@ enum kv_status body_check_gc(const struct msg *m)
 enum kv_status body_check_change(const struct msg *m)
 {
 	const struct msg_change *c = &m->change;
-	CHECK(valid(c->kind >= NODE_ADD && c->kind <= CHANGE_SETTINGS));
+	CHECK(valid(c->kind >= NODE_ADD && c->kind <= NODE_ZONE));
+	CHECK(at_most(c->zone.size, NAME_SIZE_MAX));
 	CHECK(valid(c->node == NODE_NONE || c->node < NODES_MAX));
 	CHECK(at_most(c->address.size, ADDRESS_SIZE_MAX));
 	CHECK(at_most(c->client_address.size, ADDRESS_SIZE_MAX));
@@ -316,6 +321,8 @@ enum kv_status body_check_change(const struct msg *m)
 	case NODE_KEEP:
 	case CHANGE_ADDRESS:
 	case CHANGE_WEIGHT:
+	case NODE_WEIGHT:
+	case NODE_ZONE:
 		return valid(c->node != NODE_NONE);
 	default:
 		return KV_OK;

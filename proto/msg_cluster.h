@@ -24,17 +24,29 @@ struct map_node {
 	struct slice client_address;
 	struct slice zone;
 	uint32_t weight;
-	uint64_t features; /* bit N - 1: it can do what came with feature level N */
-	bool leave_staged; /* NORMAL or JOINING: a commit makes it LEAVING */
-	bool gone_staged;  /* a commit makes it REMOVED: it is dead, and nothing is copied from it */
-	bool keep_staged;  /* LEAVING: a commit makes it stay after all */
-	node_id replaces;  /* STAGED: a commit makes that node REMOVED; NODE_NONE: none */
+	uint64_t features;      /* bit N - 1: it can do what came with feature level N */
+	bool leave_staged;      /* NORMAL or JOINING: a commit makes it LEAVING */
+	bool gone_staged;       /* a commit makes it REMOVED: it is dead, and nothing is copied from it */
+	bool keep_staged;       /* LEAVING: a commit makes it stay after all */
+	node_id replaces;       /* STAGED: a commit makes that node REMOVED; NODE_NONE: none */
+	uint32_t weight_staged; /* a commit makes it the weight; 0: none */
+	bool zone_staged;       /* a commit makes zone_next the zone */
+	struct slice zone_next;
 };
 
 /** True if a commit does something to NODE. */
 static inline bool map_node_is_staged(const struct map_node *node)
 {
-	return node->state == NODE_STAGED || node->leave_staged || node->gone_staged || node->keep_staged;
+	return node->state == NODE_STAGED || node->leave_staged || node->gone_staged || node->keep_staged ||
+	       node->weight_staged != 0 || node->zone_staged;
+}
+
+/** Forgets what is staged about NODE, other than its admission. */
+static inline void map_node_unstage(struct map_node *node)
+{
+	node->leave_staged = node->gone_staged = node->keep_staged = node->zone_staged = false;
+	node->weight_staged = 0;
+	node->zone_next = (struct slice){0};
 }
 
 /** The feature level of a node that can do FEATURES: all up to the first that it lacks. */
@@ -67,6 +79,7 @@ enum {
 	FEATURE_CLOCK_OFFSET = 3, /* clock.offset among them */
 	FEATURE_WIDE_MOVES = 3,   /* a node takes over up to MOVES_WIDE_MAX partitions at a time */
 	FEATURE_CATALOG = 3,      /* the map names a version of the catalog */
+	FEATURE_SHAPE = 3,        /* the replication factor, weights and zones change by a commit */
 	FEATURE_RESCUE = 3        /* rescued eventual writes are stored */
 };
 
@@ -78,13 +91,15 @@ struct map_settings {
 	uint64_t clock_offset_ms; /* clock.offset: the cluster's clock minus the machines' clocks */
 };
 
-/** The cluster map as a value. rows is partitions x replicas, config_epochs one a partition. */
+/** The cluster map as a value. rows is partitions x map_width, to be read by map_row; config_epochs has one a partition. */
 struct map_desc {
 	struct uuid cluster;
 	struct slice name;
 	uint64_t epoch;
 	uint32_t partitions;
-	uint32_t replicas;
+	uint32_t replicas;        /* the replication factor */
+	uint32_t replicas_staged; /* a commit makes it the replication factor; 0: none */
+	bool resizing;            /* some rows still have the size of an earlier factor */
 	uint32_t node_count;
 	const struct map_node *nodes;
 	const node_id *rows;
@@ -101,6 +116,30 @@ struct map_desc {
 	uint64_t catalog_version;     /* of the catalog of buckets, users and roles; 0 below FEATURE_CATALOG */
 	struct slice catalog_change;  /* encoded change that made that version; never shown to clients */
 };
+
+/** Cells of the table for each partition. While resizing, NODE_NONE fills those behind a row. */
+static inline uint32_t map_width(const struct map_desc *map)
+{
+	return map->resizing ? REPLICAS_MAX : map->replicas;
+}
+
+static inline size_t map_cells(const struct map_desc *map) { return (size_t)map->partitions * map_width(map); }
+
+/** The replica set of PARTITION, map_row_size nodes; during a move, the old one. */
+static inline const node_id *map_row(const struct map_desc *map, uint32_t partition)
+{
+	return map->rows + (size_t)partition * map_width(map);
+}
+
+static inline uint32_t map_row_size(const struct map_desc *map, uint32_t partition)
+{
+	if (!map->resizing)
+		return map->replicas;
+	uint32_t size = 0;
+	while (size < REPLICAS_MAX && map_row(map, partition)[size] != NODE_NONE)
+		size++;
+	return size;
+}
 
 /** OP_MAP and its reply, OP_MAP_PUSH, OP_MAP_PULL. map NULL: have_epoch is current. */
 struct msg_map {
@@ -242,6 +281,9 @@ enum change_kind {
 	CHANGE_FINALIZE = 11, /* the cluster may do all that every node can */
 	NODE_KEEP = 12,       /* what is staged about `node` is forgotten; of one that leaves, stage: it stays */
 	CHANGE_SETTINGS = 13, /* `settings` come into force; those that are 0 stay */
+	CHANGE_REPLICAS = 14, /* stage: `replicas` becomes the replication factor */
+	NODE_WEIGHT = 15,     /* stage: `weight` becomes that of `node` */
+	NODE_ZONE = 16,       /* stage: `zone` becomes that of `node` */
 };
 
 /** OP_CLUSTER_CHANGE from kvctl, or from a node about itself; the reply is a msg_result. */
@@ -250,7 +292,8 @@ struct msg_change {
 	node_id node; /* NODE_NONE: none */
 	struct slice address, client_address;
 	uint64_t features; /* ADDRESS: of `node` */
-	uint32_t weight;
+	uint32_t weight, replicas;
+	struct slice zone;
 	uint64_t ttl_ms; /* of a token; 0 = TOKEN_TTL_DEFAULT_MS */
 	uint64_t epoch;  /* COMMIT: of the map that was planned on; 0: any */
 	uint32_t deadline_ms;

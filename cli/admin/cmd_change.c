@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* node add, replace, remove, drain, keep; cluster plan, commit, discard, pause, resume, token; unsafe recover. */
+/* node add, replace, remove, drain, keep, weight, zone; cluster replicas, plan, commit, discard, pause, resume, token; unsafe recover. */
 #include <errno.h>
 #include <unistd.h>
 
@@ -8,6 +8,7 @@
 #include "cli/ctl/output.h"
 #include "cli/dev/dev_node.h"
 #include "cli/text/json.h"
+#include "cli/text/text.h"
 
 /** OLD: the name of a dead node in whose place it comes; NULL: beside the others. */
 static int add_node(struct ctl *ctl, const char *address, const char *old)
@@ -117,6 +118,65 @@ int cmd_node_keep(struct ctl *ctl)
 	code = change_show_plan(ctl, plan);
 	kv_plan_free(plan);
 	return code;
+}
+
+/** Shows the plan after a value was staged, which may have been the present one. */
+static int show_staged(struct ctl *ctl)
+{
+	struct kv_plan *plan;
+	struct kv_error err;
+	if (kv_plan_get(ctl->client, ctl_timeout_ms(ctl), &plan, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	ctl_say(ctl, plan->staged ? "no data moves until you run kvctl cluster commit"
+				  : "that is the present value, so there is nothing to commit");
+	int code = change_show_plan(ctl, plan);
+	kv_plan_free(plan);
+	return code;
+}
+
+int cmd_node_weight(struct ctl *ctl)
+{
+	struct kv_error err;
+	uint64_t weight;
+	int code = 0;
+	if (!text_count(ctl->operands[1], 1, 10000, &weight))
+		return ctl_usage(ctl, "\"%s\" is not a weight: expected a number from 1 to 10000",
+				 ctl->operands[1]);
+	uint16_t node = open_and_find(ctl, &code);
+	if (node == KV_NODE_NONE)
+		return code;
+	if (kv_node_set_weight(ctl->client, node, (uint32_t)weight, ctl_timeout_ms(ctl), &err) != KV_OK)
+		return ctl_fail(ctl, ctl->operands[0], &err);
+	return show_staged(ctl);
+}
+
+int cmd_node_zone(struct ctl *ctl)
+{
+	struct kv_error err;
+	int code = 0;
+	uint16_t node = open_and_find(ctl, &code);
+	if (node == KV_NODE_NONE)
+		return code;
+	if (kv_node_set_zone(ctl->client, node, ctl->operands[1], ctl_timeout_ms(ctl), &err) != KV_OK)
+		return ctl_fail(ctl, ctl->operands[0], &err);
+	return show_staged(ctl);
+}
+
+int cmd_cluster_replicas(struct ctl *ctl)
+{
+	struct kv_error err;
+	uint64_t replicas;
+	if (!text_count(ctl->operands[0], 1, 7, &replicas) || replicas % 2 == 0)
+		return ctl_usage(
+			ctl,
+			"\"%s\" is not a replication factor: expected 1, 3, 5 or 7. An even number tolerates "
+			"no more failures than the odd number below it",
+			ctl->operands[0]);
+	if (!ctl_open(ctl, NULL))
+		return ctl_not_open();
+	if (kv_cluster_set_replicas(ctl->client, (uint32_t)replicas, ctl_timeout_ms(ctl), &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	return show_staged(ctl);
 }
 
 int cmd_cluster_plan(struct ctl *ctl) { return ctl_open(ctl, NULL) ? change_tell_plan(ctl) : 1; }

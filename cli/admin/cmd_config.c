@@ -387,7 +387,9 @@ int cmd_config_set(struct ctl *ctl)
 		return ctl_fail(ctl, NULL, &err);
 	const struct kv_setting *s = find(any, name);
 	int code;
-	if (s && s->scope == KV_SETTING_FORMED)
+	if (strcmp(name, "cluster.replicas") == 0)
+		code = ctl_usage(ctl, "changing %s moves data; stage it with kvctl cluster replicas", name);
+	else if (s && s->scope == KV_SETTING_FORMED)
 		code = ctl_usage(ctl, "%s was fixed when the cluster was formed and cannot be changed", name);
 	else if (s && s->scope == KV_SETTING_CLUSTER)
 		code = change_everywhere(ctl, s, value);

@@ -34,8 +34,8 @@ static int form_cluster(struct ctl *ctl, const char *const *addresses, int count
 	ctl_say(ctl, "formed a cluster of %d node%s%s", count, text_plural((uint64_t)count),
 		args->replicas > 1 || (args->replicas == 0 && count >= 3)
 			? ""
-			: "; the replication factor is 1 and stays 1 when more nodes join. To tolerate a failure, "
-			  "form the cluster with three nodes and --replicas 3");
+			: "; the replication factor is 1. To tolerate a failure, grow to three nodes and run "
+			  "kvctl cluster replicas 3");
 	return 0;
 }
 
@@ -60,7 +60,8 @@ int cmd_cluster_init(struct ctl *ctl)
 }
 
 /** What a commit does to it. */
-static void set_change(json_t *row, const struct kv_node *node, const struct kv_node *nodes, size_t count)
+static void set_change(json_t *row, const struct kv_node *node, const struct kv_node *nodes, size_t count,
+		       const struct kv_staged *staged)
 {
 	CLEANUP(buf_release) struct buf words = BUF_INIT;
 	if (node->state == KV_NODE_STAGED && node->replaces != KV_NODE_NONE)
@@ -73,6 +74,13 @@ static void set_change(json_t *row, const struct kv_node *node, const struct kv_
 		buf_append_str(&words, "leaves");
 	else if (node->keep_staged)
 		buf_append_str(&words, "stays");
+	const struct kv_staged_node *next =
+		staged && node->index < staged->node_count ? &staged->nodes[node->index] : NULL;
+	if (next && next->weight != 0)
+		buf_printf(&words, "%sweight %u", words.size ? ", " : "", next->weight);
+	if (next && next->has_zone)
+		buf_printf(&words, "%s%s%s", words.size ? ", " : "", next->zone[0] ? "zone " : "no zone",
+			   next->zone);
 	if (words.size > 0)
 		json_set_text(row, "change", buf_cstr(&words));
 }
@@ -118,6 +126,9 @@ int cmd_node_ls(struct ctl *ctl)
 	struct kv_node_status *view;
 	if (kv_status_get(ctl->client, NULL, ctl_timeout_ms(ctl), &view, NULL) != KV_OK)
 		view = NULL; /* the map alone is still worth listing */
+	struct kv_staged *staged;
+	if (kv_staged_get(ctl->client, &staged, NULL) != KV_OK)
+		staged = NULL;
 	struct output out;
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	for (size_t i = 0; i < count; i++) {
@@ -125,7 +136,7 @@ int cmd_node_ls(struct ctl *ctl)
 		json_set_text(row, "name", nodes[i].name);
 		json_set_number(row, "index", nodes[i].index);
 		set_state(row, &nodes[i], view);
-		set_change(row, &nodes[i], nodes, count);
+		set_change(row, &nodes[i], nodes, count, staged);
 		json_set_text(row, "zone", nodes[i].zone);
 		json_set_number(row, "weight", nodes[i].weight);
 		json_set_number(row, "partitions", nodes[i].partitions);
@@ -135,6 +146,7 @@ int cmd_node_ls(struct ctl *ctl)
 		output_add(&out, row);
 	}
 	output_end(&out);
+	kv_staged_free(staged);
 	kv_node_status_free(view);
 	kv_nodes_free(nodes);
 	return 0;

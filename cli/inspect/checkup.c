@@ -209,6 +209,22 @@ static void fill_moves(struct checkup *c)
 	s->moves_paused = c->moves->paused;
 }
 
+static void note_staged_shape(struct ctl *ctl, struct checkup *c)
+{
+	struct kv_staged *staged;
+	if (kv_staged_get(ctl->client, &staged, NULL) != KV_OK)
+		return;
+	if (staged->replicas != 0)
+		buf_printf(&c->staged, "the replication factor becomes %u", staged->replicas);
+	for (size_t i = 0; i < MIN(staged->node_count, c->second.node_count); i++) {
+		const struct kv_staged_node *n = &staged->nodes[i];
+		if (n->weight != 0 || n->has_zone)
+			buf_printf(&c->staged, "%s%s gets another %s", c->staged.size ? ", " : "",
+				   c->second.nodes[i].name, n->has_zone ? "zone" : "weight");
+	}
+	kv_staged_free(staged);
+}
+
 static void fill_staged(struct checkup *c)
 {
 	for (size_t i = 0; i < c->second.node_count; i++) {
@@ -264,6 +280,7 @@ enum kv_status checkup_take(struct ctl *ctl, struct checkup *ret, struct kv_erro
 		return status;
 	if (kv_moves_get(ctl->client, NULL, ctl_timeout_ms(ctl), &ret->moves, NULL) != KV_OK)
 		ret->moves = NULL;
+	note_staged_shape(ctl, ret);
 	fill_survey(ret);
 	return KV_OK;
 }

@@ -30,8 +30,8 @@ void check_copies(const struct doctor_survey *s, const struct rule *rule, struct
 	buf_printf(&f->what, "the replication factor is %u: the cluster cannot tolerate a node failure",
 		   s->replicas);
 	buf_append_str(&f->next,
-		       "form a new cluster with --replicas 3 to tolerate one failure; the replication factor "
-		       "cannot be changed");
+		       "to tolerate one failure, grow to three nodes, then run kvctl cluster replicas 3 and kvctl "
+		       "cluster commit");
 }
 
 void check_balance(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)

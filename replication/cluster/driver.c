@@ -24,6 +24,13 @@ static bool same_set(const node_id *a, const node_id *b, uint32_t count)
 	return true;
 }
 
+/** True if PARTITION has the replicas that PLAN gives it. */
+static bool is_as_planned(const struct map_desc *map, const node_id *plan, uint32_t partition)
+{
+	return map_row_size(map, partition) == map->replicas &&
+	       same_set(map_row(map, partition), plan + (size_t)partition * map->replicas, map->replicas);
+}
+
 static bool may_hold(const struct map_node *node)
 {
 	return node->state == NODE_NORMAL || node->state == NODE_JOINING;
@@ -33,8 +40,7 @@ static bool may_hold(const struct map_node *node)
 static bool is_pointless(const struct map_desc *map, const struct map_move *move)
 {
 	for (uint32_t i = 0; i < move->new_count; i++) {
-		bool joins = !row_has(move->old_row, move->old_count, move->new_row[i]);
-		if (joins && !may_hold(&map->nodes[move->new_row[i]]))
+		if (map_move_awaits(move, move->new_row[i]) && !may_hold(&map->nodes[move->new_row[i]]))
 			return true;
 	}
 	return false;
@@ -63,7 +69,7 @@ static bool end_moves(struct map_draft *d, const struct driver_view *view)
 
 static bool is_in_a_row(const struct map_draft *d, node_id node)
 {
-	return row_has(d->rows, d->desc.partitions * d->desc.replicas, node);
+	return row_has(d->rows, (uint32_t)map_cells(&d->desc), node);
 }
 
 /** True if the plan gives NODE anything. */
@@ -92,7 +98,7 @@ static bool settle_nodes(struct map_draft *d, const struct driver_view *view)
 			node->state = NODE_NORMAL;
 		if (COVER_IF(left, node_left)) {
 			node->state = NODE_REMOVED;
-			node->keep_staged = node->gone_staged = false; /* too late, and no more needed */
+			map_node_unstage(node); /* too late, and no more needed */
 		}
 		changed |= joined || left;
 	}
@@ -123,29 +129,32 @@ struct move_load {
 	uint32_t in[NODES_MAX], out[NODES_MAX];
 };
 
-static void count_move(struct move_load *load, const node_id *from, const node_id *to, uint32_t count)
+static void count_move(struct move_load *load, const struct map_move *move)
 {
-	for (uint32_t i = 0; i < count; i++) {
-		load->in[to[i]] += !row_has(from, count, to[i]);
-		load->out[from[i]] += !row_has(to, count, from[i]);
-	}
+	for (uint32_t i = 0; i < move->new_count; i++)
+		load->in[move->new_row[i]] += map_move_awaits(move, move->new_row[i]);
+	for (uint32_t i = 0; i < move->old_count; i++)
+		load->out[move->old_row[i]] += !row_has(move->new_row, move->new_count, move->old_row[i]);
 }
 
-/** Whether a move from row FROM to row TO can get on now, within the limits. */
+/** Whether a move of PARTITION to row TO can get on now, within the limits. */
 static bool may_start(const struct map_draft *d, const struct driver_view *view, const struct move_load *load,
-		      const node_id *from, const node_id *to)
+		      uint32_t partition, const node_id *to)
 {
-	uint32_t count = d->desc.replicas, alive = 0;
-	for (uint32_t i = 0; i < count; i++) {
-		bool joins = !row_has(from, count, to[i]), leaves = !row_has(to, count, from[i]);
-		if (joins && (!view->live[to[i]] || view->clock_off[to[i]] || load->in[to[i]] >= MOVES_IN_MAX))
+	const node_id *from = map_row(&d->desc, partition);
+	uint32_t from_count = map_row_size(&d->desc, partition), to_count = d->desc.replicas, alive = 0;
+	for (uint32_t i = 0; i < to_count; i++) {
+		bool awaited = rows_await(from, from_count, to, to_count, to[i]);
+		if (awaited && (!view->live[to[i]] || view->clock_off[to[i]] || load->in[to[i]] >= MOVES_IN_MAX))
 			return false;
+	}
+	for (uint32_t i = 0; i < from_count; i++) {
 		/* What a dead node gives away is copied from others. */
-		if (leaves && view->live[from[i]] && load->out[from[i]] >= MOVES_OUT_MAX)
+		if (!row_has(to, to_count, from[i]) && view->live[from[i]] && load->out[from[i]] >= MOVES_OUT_MAX)
 			return false;
 		alive += view->live[from[i]];
 	}
-	return alive >= quorum_majority(count);
+	return alive >= quorum_majority(from_count);
 }
 
 static struct uuid make_session(struct rng *rng)
@@ -167,14 +176,15 @@ static bool start_moves(struct map_draft *d, const struct driver_view *view)
 		return false;
 	rng_init(&rng, view->seed);
 	for (uint32_t i = 0; i < d->desc.move_count; i++)
-		count_move(&load, d->moves[i].old_row, d->moves[i].new_row, replicas);
+		count_move(&load, &d->moves[i]);
 	for (uint32_t p = 0; p < d->desc.partitions; p++) {
-		const node_id *from = d->rows + (size_t)p * replicas, *to = view->plan + (size_t)p * replicas;
-		if (map_draft_move_of(d, p) || same_set(from, to, replicas) || !may_start(d, view, &load, from, to))
+		const node_id *to = view->plan + (size_t)p * replicas;
+		if (map_draft_move_of(d, p) || is_as_planned(&d->desc, view->plan, p) ||
+		    !may_start(d, view, &load, p, to))
 			continue;
 		struct uuid session = make_session(&rng);
-		count_move(&load, from, to, replicas);
 		map_draft_move(d, p, to, &session);
+		count_move(&load, map_draft_move_of(d, p));
 		changed = true;
 	}
 	return changed;
@@ -191,20 +201,25 @@ bool driver_next(struct map_draft *draft, const struct driver_view *view)
 
 enum kv_status driver_plan(const struct map_desc *map, node_id *ret_rows, struct error *err)
 {
-	size_t cells = (size_t)map->partitions * map->replicas;
+	size_t cells = map_cells(map);
+	uint32_t width = map_width(map);
 	node_id *goals = xmalloc(cells * sizeof *goals);
 	memcpy(goals, map->rows, cells * sizeof *goals);
 	for (uint32_t i = 0; i < map->move_count; i++) {
 		/* What will be given up ends where it began. */
-		if (!is_pointless(map, &map->moves[i]))
-			memcpy(goals + (size_t)map->moves[i].partition * map->replicas, map->moves[i].new_row,
-			       map->replicas * sizeof *goals);
+		const struct map_move *move = &map->moves[i];
+		if (is_pointless(map, move))
+			continue;
+		for (uint32_t k = 0; k < width; k++)
+			goals[(size_t)move->partition * width + k] =
+				k < move->new_count ? move->new_row[k] : NODE_NONE;
 	}
 	struct placement_input in = {.partitions = map->partitions,
 				     .replicas = map->replicas,
 				     .node_count = map->node_count,
 				     .nodes = map->nodes,
-				     .rows = goals};
+				     .rows = goals,
+				     .resizing = map->resizing};
 	enum kv_status status = placement_plan(&in, ret_rows, err);
 	free(goals);
 	return status;
@@ -213,15 +228,11 @@ enum kv_status driver_plan(const struct map_desc *map, node_id *ret_rows, struct
 uint32_t driver_count_waiting(const struct map_desc *map, const node_id *plan)
 {
 	uint32_t waiting = 0;
-	for (uint32_t p = 0; p < map->partitions; p++) {
-		size_t at = (size_t)p * map->replicas;
-		waiting += !same_set(map->rows + at, plan + at, map->replicas);
-	}
+	for (uint32_t p = 0; p < map->partitions; p++)
+		waiting += !is_as_planned(map, plan, p);
 	/* Those that have a move are on their way. */
-	for (uint32_t i = 0; i < map->move_count; i++) {
-		size_t at = (size_t)map->moves[i].partition * map->replicas;
-		waiting -= !same_set(map->rows + at, plan + at, map->replicas);
-	}
+	for (uint32_t i = 0; i < map->move_count; i++)
+		waiting -= !is_as_planned(map, plan, map->moves[i].partition);
 	return waiting;
 }
 
@@ -242,7 +253,7 @@ static void plan_now(struct node_core *core)
 	if (d->plan_epoch == map->epoch)
 		return;
 	if (!d->plan)
-		d->plan = xcalloc((size_t)map->partitions * map->replicas, sizeof *d->plan);
+		d->plan = xcalloc((size_t)map->partitions * REPLICAS_MAX, sizeof *d->plan);
 	d->plan_is_good = driver_plan(map, d->plan, NULL) == KV_OK;
 	d->waiting = d->plan_is_good ? driver_count_waiting(map, d->plan) : 0;
 	d->plan_epoch = map->epoch;
@@ -282,7 +293,7 @@ static enum move_health judge_move(struct node_core *core, const struct map_move
 	bool arrived = true, stuck = false;
 	for (uint32_t i = 0; i < move->new_count; i++) {
 		node_id node = move->new_row[i];
-		if (row_has(move->old_row, move->old_count, node))
+		if (!map_move_awaits(move, node))
 			continue;
 		const struct msg_move *report = moves_report(core, move->partition, node);
 		bool done = report && report->stage == MOVE_DONE && uuid_equal(&report->session, &move->session);

@@ -304,6 +304,7 @@ static struct slice keep(struct change *c, struct slice text)
 static void keep_self(struct change *c, const struct map_node *self)
 {
 	c->order.self = *self;
+	map_node_unstage(&c->order.self);
 	c->order.self.name = keep(c, self->name);
 	c->order.self.peer_address = keep(c, self->peer_address);
 	c->order.self.client_address = keep(c, self->client_address);
@@ -395,6 +396,8 @@ void membership_change(struct node_core *core, uint64_t client, const struct msg
 	c->order.client_address = keep(c, in->client_address);
 	c->order.features = in->features;
 	c->order.weight = in->weight;
+	c->order.replicas = in->replicas;
+	c->order.zone = keep(c, in->zone);
 	c->order.epoch = in->epoch;
 	c->order.settings = in->kind == CHANGE_FINALIZE ? form_own_settings(core) : in->settings;
 	if (in->kind == CHANGE_TOKEN)

@@ -44,16 +44,6 @@ void move_status_release(struct node_core *core)
 	hmap_release(&core->move_reports->heard);
 }
 
-static bool is_new_member(const struct map_move *move, node_id node)
-{
-	bool old = false, next = false;
-	for (uint32_t i = 0; i < move->old_count; i++)
-		old |= move->old_row[i] == node;
-	for (uint32_t i = 0; i < move->new_count; i++)
-		next |= move->new_row[i] == node;
-	return next && !old;
-}
-
 static void forget_ended(struct node_core *core)
 {
 	struct hmap_node *at = hmap_first(&core->move_reports->heard);
@@ -61,14 +51,14 @@ static void forget_ended(struct node_core *core)
 		struct move_report *r = container_of(at, struct move_report, node);
 		at = hmap_next(&core->move_reports->heard, at);
 		const struct map_move *move = cluster_map_row(core->map, r->move.partition).move;
-		if (!move || !uuid_equal(&move->session, &r->session) || !is_new_member(move, r->from))
+		if (!move || !uuid_equal(&move->session, &r->session) || !map_move_awaits(move, r->from))
 			forget(core, r);
 	}
 }
 
 static void expect(struct node_core *core, const struct map_move *move, node_id node)
 {
-	if (!is_new_member(move, node) || find(core, move->partition, node))
+	if (!map_move_awaits(move, node) || find(core, move->partition, node))
 		return;
 	struct move_report *r = xcalloc(1, sizeof *r);
 	r->move = (struct msg_move){.partition = move->partition, .stage = MOVE_OPENING, .source = NODE_NONE};

@@ -22,7 +22,8 @@ struct draft_plan {
 	node_id *rows;          /* planned */
 	struct msg_plan *plan;
 	struct plan_node *nodes;
-	uint64_t partition_bytes; /* average of one replica; 0 not known */
+	uint64_t partition_bytes;    /* average of one replica; 0 not known */
+	uint32_t awaited[NODES_MAX]; /* moves that wait for the node */
 	char text[MESSAGE_SIZE_MAX];
 	size_t text_size;
 };
@@ -43,16 +44,6 @@ static void PRINTF_LIKE(2, 3) mind(struct draft_plan *d, const char *format, ...
 		d->text_size += MIN((size_t)size, room - 1);
 }
 
-static bool is_staged(const struct map_desc *map)
-{
-	for (uint32_t i = 0; i < map->node_count; i++) {
-		const struct map_node *node = &map->nodes[i];
-		if (map_node_is_staged(node))
-			return true;
-	}
-	return false;
-}
-
 /** What this core holds of its own partitions, taken for all. */
 static uint64_t average_bytes(const struct node_core *core)
 {
@@ -70,31 +61,31 @@ static uint64_t average_bytes(const struct node_core *core)
 	return count > 0 ? sum / count : 0;
 }
 
-static void count_moves(struct draft_plan *d)
+static void count_move(struct draft_plan *d, uint32_t partition)
 {
 	const struct map_desc *map = &d->draft.desc;
-	for (uint32_t p = 0; p < map->partitions; p++) {
-		const node_id *from = map->rows + (size_t)p * map->replicas,
-			      *to = d->rows + (size_t)p * map->replicas;
-		uint32_t joining = 0;
-		for (uint32_t i = 0; i < map->replicas; i++) {
-			d->nodes[from[i]].before++;
-			d->nodes[to[i]].after++;
-			if (!row_has(to, map->replicas, from[i])) {
-				d->nodes[from[i]].moves_out++;
-				/* What a dead node had is copied from others. */
-				if (map->nodes[from[i]].state != NODE_REMOVED)
-					d->nodes[from[i]].bytes_out += d->partition_bytes;
-			}
-			if (!row_has(from, map->replicas, to[i])) {
-				d->nodes[to[i]].moves_in++;
-				d->nodes[to[i]].bytes_in += d->partition_bytes;
-				joining++;
-			}
-		}
-		d->plan->moves += joining > 0;
-		d->plan->bytes += joining * d->partition_bytes;
+	const node_id *from = map_row(map, partition), *to = d->rows + (size_t)partition * map->replicas;
+	uint32_t from_count = map_row_size(map, partition), joining = 0, leaving = 0;
+	for (uint32_t i = 0; i < map->replicas; i++) {
+		d->nodes[to[i]].after++;
+		d->awaited[to[i]] += rows_await(from, from_count, to, map->replicas, to[i]);
+		if (row_has(from, from_count, to[i]))
+			continue;
+		d->nodes[to[i]].moves_in++;
+		d->nodes[to[i]].bytes_in += d->partition_bytes;
+		joining++;
 	}
+	for (uint32_t i = 0; i < from_count; i++) {
+		d->nodes[from[i]].before++;
+		if (row_has(to, map->replicas, from[i]))
+			continue;
+		d->nodes[from[i]].moves_out++;
+		/* What a dead node had is copied from others, and what only shrinks is not copied. */
+		if (leaving++ < joining && map->nodes[from[i]].state != NODE_REMOVED)
+			d->nodes[from[i]].bytes_out += d->partition_bytes;
+	}
+	d->plan->moves += joining + leaving > 0;
+	d->plan->bytes += joining * d->partition_bytes;
 }
 
 /** The busiest node decides: so many partitions at a time, RATE bytes a second. */
@@ -102,7 +93,7 @@ static uint64_t estimate_ms(const struct draft_plan *d, uint64_t rate)
 {
 	uint64_t longest = 0;
 	for (uint32_t i = 0; i < d->draft.desc.node_count; i++) {
-		uint32_t most = MAX(d->nodes[i].moves_in, d->nodes[i].moves_out);
+		uint32_t most = MAX(d->awaited[i], d->nodes[i].moves_out);
 		uint64_t turns = (most + MOVES_IN_MAX - 1) / MOVES_IN_MAX;
 		longest = MAX(longest, turns * MOVE_OVERHEAD_MS + d->nodes[i].bytes_in * 1000 / rate);
 	}
@@ -110,18 +101,25 @@ static uint64_t estimate_ms(const struct draft_plan *d, uint64_t rate)
 }
 
 /** An acknowledged strong write is on a majority of its replicas; those that are given up, or down, may have been among them. */
-static uint32_t count_spare(const struct node_core *core, const struct map_desc *map)
+static void count_spare(struct draft_plan *d, const struct node_core *core)
 {
+	const struct map_desc *map = &d->draft.desc;
 	uint32_t spare = map->replicas / 2;
+	bool exhausted = false;
 	for (uint32_t p = 0; p < map->partitions; p++) {
-		const node_id *row = map->rows + (size_t)p * map->replicas;
-		uint32_t dead = 0;
-		for (uint32_t i = 0; i < map->replicas; i++)
+		const node_id *row = map_row(map, p);
+		uint32_t size = map_row_size(map, p), dead = 0;
+		for (uint32_t i = 0; i < size; i++)
 			dead += map->nodes[row[i]].state == NODE_REMOVED ||
 				detector_state(core, row[i]) == PEER_DOWN;
-		spare = MIN(spare, map->replicas / 2 - MIN(dead, map->replicas / 2));
+		spare = MIN(spare, size / 2 - MIN(dead, size / 2));
+		exhausted |= size > 1 && dead >= size / 2;
 	}
-	return spare;
+	d->plan->survives = spare;
+	if (exhausted)
+		mind(d, "some partitions are under-replicated because nodes are down or were removed by force: "
+			"until those replicas are back or rebuilt, losing another node may lose acknowledged "
+			"writes");
 }
 
 static bool is_usable(const struct map_node *node)
@@ -221,6 +219,27 @@ static void mind_balance(struct draft_plan *d)
 		     (unsigned long long)worst % 1000 / 10);
 }
 
+/** Says what changes besides the members. MAP is the one in force. */
+static void mind_shape(struct draft_plan *d, const struct map_desc *map)
+{
+	if (map->replicas_staged != 0)
+		mind(d, "the replication factor changes from %u to %u", map->replicas, map->replicas_staged);
+	else if (map->resizing)
+		mind(d, "the replication factor is changing to %u", map->replicas);
+	if (map->replicas_staged == 1)
+		mind(d, "with one replica, a node that fails takes its keys with it");
+	for (uint32_t i = 0; i < map->node_count; i++) {
+		const struct map_node *node = &map->nodes[i];
+		if (node->weight_staged != 0)
+			mind(d, "the weight of node %.*s changes from %u to %u", (int)node->name.size,
+			     (const char *)node->name.data, node->weight, node->weight_staged);
+		if (node->zone_staged)
+			mind(d, "the zone of node %.*s changes from \"%.*s\" to \"%.*s\"", (int)node->name.size,
+			     (const char *)node->name.data, (int)node->zone.size, (const char *)node->zone.data,
+			     (int)node->zone_next.size, (const char *)node->zone_next.data);
+	}
+}
+
 static void draw_up(struct node_core *core, struct draft_plan *d)
 {
 	struct error err = {0};
@@ -234,16 +253,14 @@ static void draw_up(struct node_core *core, struct draft_plan *d)
 		mind(d, "%s", err.message);
 		return;
 	}
+	mind_shape(d, &core->map->desc);
 	d->partition_bytes = average_bytes(core);
-	count_moves(d);
+	for (uint32_t p = 0; p < map->partitions; p++)
+		count_move(d, p);
 	uint64_t idle_rate = MIN(pace_ceiling(core), (uint64_t)SHARD_RATE);
 	d->plan->duration_ms = estimate_ms(d, idle_rate * core->config.shard_count);
 	d->plan->duration_busy_ms = estimate_ms(d, pace_minimum(core) * core->config.shard_count);
-	d->plan->survives = count_spare(core, map);
-	if (d->plan->survives == 0 && map->replicas > 1)
-		mind(d, "some partitions are under-replicated because nodes are down or were removed by force: "
-			"until those replicas are back or rebuilt, losing another node may lose acknowledged "
-			"writes");
+	count_spare(d, core);
 	mind_zones(d);
 	mind_nodes(d, core);
 	mind_balance(d);
@@ -277,11 +294,11 @@ static void predict(struct node_core *core, struct msg_plan *plan)
 	const struct map_desc *map = &core->map->desc;
 	map_draft_init(&d->draft, map);
 	d->plan = plan;
-	d->rows = actions_alloc(core->out, (size_t)map->partitions * map->replicas * sizeof *d->rows);
+	d->rows = actions_alloc(core->out, (size_t)map->partitions * REPLICAS_MAX * sizeof *d->rows);
 	d->nodes = actions_alloc(core->out, map->node_count * sizeof *d->nodes);
 	memset(d->nodes, 0, map->node_count * sizeof *d->nodes);
 	plan->epoch = map->epoch;
-	plan->staged = is_staged(map);
+	plan->staged = cluster_map_is_staged(map);
 	draw_up(core, d);
 	plan->node_count = leave_out_removed(map, d->nodes);
 	plan->nodes = d->nodes;

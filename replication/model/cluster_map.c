@@ -13,6 +13,12 @@ static enum kv_status check_sizes(const struct map_desc *d, struct error *err)
 	if (d->replicas < 1 || d->replicas > REPLICAS_MAX || d->replicas % 2 == 0)
 		return error_set(err, KV_INVALID, "the replication factor is %u: must be odd and at most %u",
 				 d->replicas, REPLICAS_MAX);
+	if (d->replicas_staged > REPLICAS_MAX || (d->replicas_staged != 0 && d->replicas_staged % 2 == 0))
+		return error_set(err, KV_INVALID, "the staged replication factor is %u: must be odd and at most %u",
+				 d->replicas_staged, REPLICAS_MAX);
+	if ((d->resizing || d->replicas_staged != 0) && d->feature_level < FEATURE_SHAPE)
+		return error_set(err, KV_INVALID, "a change of the replication factor needs feature level %u",
+				 FEATURE_SHAPE);
 	if (d->node_count < d->replicas || d->node_count > NODES_MAX)
 		return error_set(err, KV_INVALID,
 				 "the node count is %u: must be from the replication factor, %u, to %u",
@@ -73,8 +79,11 @@ static enum kv_status check_voters(const struct map_desc *d, struct error *err)
 
 static enum kv_status check_row(const struct map_desc *d, uint32_t partition, struct error *err)
 {
-	const node_id *row = d->rows + (size_t)partition * d->replicas;
-	for (uint32_t i = 0; i < d->replicas; i++) {
+	const node_id *row = map_row(d, partition);
+	uint32_t size = map_row_size(d, partition);
+	if (size % 2 == 0)
+		return error_set(err, KV_INVALID, "partition %u has %u replicas: must be odd", partition, size);
+	for (uint32_t i = 0; i < size; i++) {
 		if (!may_be_named(d, row[i]))
 			return error_set(err, KV_INVALID, "partition %u names unknown node %u", partition, row[i]);
 		for (uint32_t j = 0; j < i; j++) {
@@ -89,16 +98,15 @@ static enum kv_status check_row(const struct map_desc *d, uint32_t partition, st
 	return KV_OK;
 }
 
-/** A move leads from the row as it is to another of the same size, and no two moves have one partition. */
+/** A move leads from the row as it is to one of the replication factor's size, and no two moves have one partition. */
 static enum kv_status check_move(const struct map_desc *d, uint32_t number, struct error *err)
 {
 	const struct map_move *move = &d->moves[number];
-	if (move->partition >= d->partitions || move->old_count != d->replicas || move->new_count != d->replicas ||
-	    uuid_is_zero(&move->session))
+	if (move->partition >= d->partitions || move->old_count != map_row_size(d, move->partition) ||
+	    move->new_count != d->replicas || uuid_is_zero(&move->session))
 		return error_set(err, KV_INVALID, "move %u has an invalid partition, replica set or session",
 				 number);
-	const node_id *row = d->rows + (size_t)move->partition * d->replicas;
-	if (memcmp(row, move->old_row, d->replicas * sizeof row[0]) != 0)
+	if (memcmp(map_row(d, move->partition), move->old_row, move->old_count * sizeof move->old_row[0]) != 0)
 		return error_set(err, KV_INVALID,
 				 "the move of partition %u does not start from its current replica set",
 				 move->partition);
@@ -148,16 +156,18 @@ static bool same_move(const struct map_move *a, const struct map_move *b)
 {
 	if (!a || !b)
 		return a == b;
-	return uuid_equal(&a->session, &b->session) &&
+	return uuid_equal(&a->session, &b->session) && a->new_count == b->new_count &&
 	       memcmp(a->new_row, b->new_row, a->new_count * sizeof a->new_row[0]) == 0;
 }
 
 static enum kv_status check_next_row(const struct map_desc *present, const struct map_desc *next,
 				     uint32_t partition, struct error *err)
 {
-	size_t at = (size_t)partition * next->replicas;
-	bool same = memcmp(present->rows + at, next->rows + at, next->replicas * sizeof next->rows[0]) == 0 &&
-		    same_move(desc_move(present, partition), desc_move(next, partition));
+	uint32_t size = map_row_size(next, partition);
+	bool same =
+		size == map_row_size(present, partition) &&
+		memcmp(map_row(present, partition), map_row(next, partition), size * sizeof next->rows[0]) == 0 &&
+		same_move(desc_move(present, partition), desc_move(next, partition));
 	uint64_t before = present->config_epochs[partition], after = next->config_epochs[partition];
 	if (after < before || (!same && after == before))
 		return error_set(err, KV_INVALID, "the replica set of partition %u changed without a new epoch",
@@ -186,9 +196,11 @@ enum kv_status cluster_map_check_next(const struct map_desc *present, const stru
 {
 	if (!uuid_equal(&present->cluster, &next->cluster))
 		return error_set(err, KV_WRONG_CLUSTER, "the map belongs to another cluster");
-	if (present->partitions != next->partitions || present->replicas != next->replicas)
-		return error_set(err, KV_INVALID,
-				 "the partition count and replication factor of a cluster cannot change");
+	if (present->partitions != next->partitions)
+		return error_set(err, KV_INVALID, "the partition count of a cluster cannot change");
+	if (present->replicas != next->replicas && next->feature_level < FEATURE_SHAPE)
+		return error_set(err, KV_INVALID, "a change of the replication factor needs feature level %u",
+				 FEATURE_SHAPE);
 	if (next->feature_level < present->feature_level)
 		return error_set(err, KV_INVALID, "the feature level cannot decrease");
 	for (uint32_t i = 0; i < present->node_count; i++) {
@@ -200,6 +212,39 @@ enum kv_status cluster_map_check_next(const struct map_desc *present, const stru
 	for (uint32_t p = 0; status == KV_OK && p < next->partitions; p++)
 		status = check_next_row(present, next, p, err);
 	return status;
+}
+
+bool cluster_map_is_staged(const struct map_desc *map)
+{
+	for (uint32_t i = 0; i < map->node_count; i++) {
+		if (map_node_is_staged(&map->nodes[i]))
+			return true;
+	}
+	return map->replicas_staged != 0;
+}
+
+void cluster_map_widen(struct map_desc *map, node_id *rows)
+{
+	KV_ASSERT(rows == map->rows);
+	for (size_t p = map->partitions; !map->resizing && p-- > 0;) {
+		node_id *row = rows + p * REPLICAS_MAX;
+		memmove(row, rows + p * map->replicas, map->replicas * sizeof *row);
+		for (uint32_t i = map->replicas; i < REPLICAS_MAX; i++)
+			row[i] = NODE_NONE;
+	}
+	map->resizing = true;
+}
+
+void cluster_map_narrow(struct map_desc *map, node_id *rows)
+{
+	KV_ASSERT(rows == map->rows);
+	for (uint32_t p = 0; p < map->partitions; p++) {
+		if (!map->resizing || map_row_size(map, p) != map->replicas)
+			return;
+	}
+	for (uint32_t p = 0; p < map->partitions; p++)
+		memmove(rows + (size_t)p * map->replicas, map_row(map, p), map->replicas * sizeof *rows);
+	map->resizing = false;
 }
 
 static void *copy_array(struct arena *a, const void *data, size_t count, size_t size)
@@ -260,9 +305,10 @@ struct cluster_map *cluster_map_new(const struct map_desc *desc)
 		copy_text(a, &nodes[i].peer_address);
 		copy_text(a, &nodes[i].client_address);
 		copy_text(a, &nodes[i].zone);
+		copy_text(a, &nodes[i].zone_next);
 	}
 	map->desc.nodes = nodes;
-	map->desc.rows = copy_array(a, desc->rows, (size_t)desc->partitions * desc->replicas, sizeof desc->rows[0]);
+	map->desc.rows = copy_array(a, desc->rows, map_cells(desc), sizeof desc->rows[0]);
 	map->desc.config_epochs =
 		copy_array(a, desc->config_epochs, desc->partitions, sizeof desc->config_epochs[0]);
 	map->desc.moves = copy_array(a, desc->moves, desc->move_count, sizeof desc->moves[0]);
@@ -301,10 +347,10 @@ struct row cluster_map_row(const struct cluster_map *map, uint16_t partition)
 	KV_ASSERT(partition < map->desc.partitions);
 	if (map->move_of[partition] != 0)
 		return moving_row(map, map->move_of[partition] - 1u);
-	uint32_t everyone = (1u << map->desc.replicas) - 1;
+	uint32_t count = map_row_size(&map->desc, partition), everyone = (1u << count) - 1;
 	return (struct row){
-		.count = map->desc.replicas,
-		.nodes = map->desc.rows + (size_t)partition * map->desc.replicas,
+		.count = count,
+		.nodes = map_row(&map->desc, partition),
 		.config_epoch = map->desc.config_epochs[partition],
 		.old = everyone,
 		.next = everyone,
@@ -363,7 +409,7 @@ static bool row_names(const node_id *row, uint32_t count, node_id node)
 
 bool cluster_map_holds(const struct map_desc *map, node_id node)
 {
-	if (row_names(map->rows, map->partitions * map->replicas, node))
+	if (row_names(map->rows, (uint32_t)map_cells(map), node))
 		return true;
 	for (uint32_t i = 0; i < map->move_count; i++) {
 		if (row_names(map->moves[i].new_row, map->moves[i].new_count, node))

@@ -18,6 +18,21 @@ static inline bool row_has(const node_id *row, uint32_t count, node_id node)
 	return false;
 }
 
+/**
+ * True if the move from FROM to TO ends only when NODE has compared its copy with a quorum of FROM. That is each node that joins.
+ * If the set shrinks it is each that stays too, because a quorum of TO may then have no node in common with a quorum of FROM.
+ */
+static inline bool rows_await(const node_id *from, uint32_t from_count, const node_id *to, uint32_t to_count,
+			      node_id node)
+{
+	return row_has(to, to_count, node) && (to_count < from_count || !row_has(from, from_count, node));
+}
+
+static inline bool map_move_awaits(const struct map_move *move, node_id node)
+{
+	return rows_await(move->old_row, move->old_count, move->new_row, move->new_count, node);
+}
+
 struct cluster_map {
 	struct map_desc desc;     /* read-only; a deep copy */
 	struct arena arena;       /* private */
@@ -45,11 +60,21 @@ struct row {
 MUST_USE enum kv_status cluster_map_check(const struct map_desc *desc, struct error *err);
 
 /**
- * Checks NEXT as a later map than PRESENT: the same cluster, partitions and replicas, every node still there under its identity,
+ * Checks NEXT as a later map than PRESENT: the same cluster and partitions, every node still there under its identity,
  * none back that was removed, no partition epoch that goes back or stays where the row or the move differs. Both are checked maps.
  */
 MUST_USE enum kv_status cluster_map_check_next(const struct map_desc *present, const struct map_desc *next,
 					       struct error *err);
+
+/** True if a commit does anything to MAP. */
+bool cluster_map_is_staged(const struct map_desc *map);
+
+/**
+ * Rearrange ROWS, the table of MAP, which has room for REPLICAS_MAX cells a partition. After widening, rows and the replication
+ * factor may change size. Narrowing ends that if every row has the size of the factor.
+ */
+void cluster_map_widen(struct map_desc *map, node_id *rows);
+void cluster_map_narrow(struct map_desc *map, node_id *rows);
 
 /** Deep copy of a checked DESC. Never NULL. */
 struct cluster_map *cluster_map_new(const struct map_desc *desc);

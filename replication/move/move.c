@@ -104,7 +104,9 @@ uint64_t moves_empty(struct node_core *core, uint16_t partition, const struct uu
 static void begin(struct node_core *core, struct move *move)
 {
 	const struct partition *p = partition_at(core, move->partition);
-	if (COVER_IF(leaving_owes(core, move->partition), move_waits_for_leaving)) {
+	if (move->stays && !uuid_equal(&p->session, &move->session)) {
+		move->step = MOVE_IS_OPENING;
+	} else if (COVER_IF(leaving_owes(core, move->partition), move_waits_for_leaving)) {
 		move->step = MOVE_IS_AWAITED;
 		move->message = "this node is first handing off its earlier data for the partition";
 	} else if (!uuid_equal(&p->session, &move->session)) {
@@ -122,7 +124,7 @@ static void ask_old_members(struct node_core *core, struct move *move)
 {
 	struct row row = cluster_map_row(core->map, move->partition);
 	for (uint32_t i = 0; i < row.count; i++) {
-		if (!(row.old & 1u << i) || move->opened & 1u << i || row.nodes[i] == core->self)
+		if (!(row.old & 1u << i) || move->opened & 1u << i)
 			continue;
 		struct msg *m = core_msg(core, OP_MOVE_OPEN, core_next_id(core), /* reply= */ false);
 		m->move.partition = move->partition;
@@ -132,21 +134,27 @@ static void ask_old_members(struct node_core *core, struct move *move)
 	}
 }
 
+/** Makes the fence durable. False if this node's clock cannot follow it. */
+static bool take_fence(struct node_core *core, const struct move *move)
+{
+	return move->stays ? partition_stay(core, move->partition, move->fence)
+			   : partition_join(core, move->partition, move->fence, move->seal);
+}
+
 /** A majority has answered: joins, or goes on where a former life stopped. */
 static void opened(struct node_core *core, struct move *move)
 {
 	struct partition *p = partition_at(core, move->partition);
 	move->next_us = 0;    /* of asking; what comes next need not wait for it */
 	move->message = NULL; /* of an old member that had not heard of the move */
-	if (p->stage == 0) {
+	if (p->stage == 0 || !uuid_equal(&p->session, &move->session)) {
 		/* From here on the node takes part in nothing older than its clock says. */
 		if (core_clock(core) > core->clock.limit) {
 			move_fails(core, move, "this node's clock may be wrong");
 			return;
 		}
 		/* Promises up to the fence may be asked about after a restart: the clock's durable limit then stands for them. */
-		if (move->fence > core->clock.limit ||
-		    !partition_join(core, move->partition, move->fence, move->seal)) {
+		if (move->fence > core->clock.limit || !take_fence(core, move)) {
 			move_fails(core, move, "the clocks of the old replicas are ahead of this node's");
 			return;
 		}
@@ -179,8 +187,10 @@ void moves_opened(struct node_core *core, node_id from, const struct msg *m)
 	move->fence = MAX(move->fence, m->move.fence);
 	move->seal = version_max(move->seal, m->move.seal);
 	move->drop = version_max(move->drop, m->move.drop);
-	move->keys = MAX(move->keys, m->move.keys);
-	move->bytes = MAX(move->bytes, m->move.bytes);
+	if (!move->stays) {
+		move->keys = MAX(move->keys, m->move.keys);
+		move->bytes = MAX(move->bytes, m->move.bytes);
+	}
 	if (row_old_majority(&row, move->opened) && move->failed == 0)
 		opened(core, move);
 }
@@ -199,22 +209,25 @@ static void open_again(struct node_core *core, struct move *move)
 	move->next_us = core->now.mono_us + core->config.replica_timeout_us;
 }
 
-/** Bits of the old members to compare with: all that can be reached, or one majority of them after the other. 0: too few. */
+/**
+ * Bits of the old members to compare with: all that can be reached, or one majority of them after the other. 0: too few. A node that
+ * stays is part of the majority itself.
+ */
 static uint32_t peers_to_check(const struct node_core *core, const struct move *move, const struct row *row)
 {
-	uint32_t all = 0;
+	uint32_t all = 0, own = 1u << row_position(row, core->self);
 	for (uint32_t i = 0; i < row->count; i++) {
 		if (row->old & 1u << i && row->nodes[i] != core->self &&
 		    detector_state(core, row->nodes[i]) == PEER_UP)
 			all |= 1u << i;
 	}
-	if (!row_old_majority(row, all))
+	if (!row_old_majority(row, all | own))
 		return 0;
 	if (move->failed == 0)
 		return all;
 	/* One that answers heartbeats may be of no use still: others make a majority without it. */
 	uint32_t some = 0;
-	for (uint32_t k = 0; k < row->count && !row_old_majority(row, some); k++)
+	for (uint32_t k = 0; k < row->count && !row_old_majority(row, some | own); k++)
 		some |= all & 1u << (k + move->failed) % row->count;
 	return some;
 }
@@ -223,7 +236,8 @@ static void close_move(struct node_core *core, struct move *move)
 {
 	struct partition *p = partition_at(core, move->partition);
 	/* Any record up to it was at all old members, so the check has found it, or something newer, and here is that or a newer one. */
-	p->drop = move->drop;
+	if (!move->stays)
+		p->drop = move->drop;
 	p->stage = MOVE_DONE;
 	blob_unref(p->cursor);
 	p->cursor = NULL;
@@ -248,7 +262,7 @@ static void check(struct node_core *core, struct move *move)
 {
 	if (move->exchanging || core->now.mono_us < move->next_us)
 		return;
-	if (MUTANT(onesource) || MUTANT(noxfer)) {
+	if (MUTANT(onesource) || MUTANT(noxfer) || (move->stays && MUTANT(shrinkblind))) {
 		close_move(core, move);
 		return;
 	}
@@ -281,6 +295,8 @@ static void go_on_after_write(struct node_core *core, struct move *move)
 	if (move->step == MOVE_IS_EMPTYING) {
 		move->step = MOVE_IS_OPENING;
 		open_again(core, move);
+	} else if (move->step == MOVE_IS_JOINING && move->stays) {
+		move->step = MOVE_IS_CHECKING;
 	} else if (move->step == MOVE_IS_JOINING) {
 		move_copy_begin(core, move);
 		if (MUTANT(noxfer))
@@ -369,10 +385,9 @@ static void report(struct node_core *core, struct move *move)
 
 /* ---- the map and time ---- */
 
-static bool is_new_member(const struct node_core *core, const struct row *row)
+static bool is_awaited(const struct node_core *core, const struct row *row)
 {
-	int own = row_position(row, core->self);
-	return row->move && own >= 0 && !(row->old & 1u << own);
+	return row->move && map_move_awaits(row->move, core->self);
 }
 
 static void end_moves(struct node_core *core)
@@ -382,7 +397,7 @@ static void end_moves(struct node_core *core)
 		struct move *move = container_of(link, struct move, link);
 		link = ilist_next(&core->moves->in, link);
 		struct row row = cluster_map_row(core->map, move->partition);
-		if (is_new_member(core, &row) && uuid_equal(&row.move->session, &move->session))
+		if (is_awaited(core, &row) && uuid_equal(&row.move->session, &move->session))
 			continue;
 		bool final = row_position(&row, core->self) >= 0;
 		if (COVER_IF(final, move_final))
@@ -407,12 +422,13 @@ static void add_moves(struct node_core *core)
 	for (uint32_t i = 0; i < d->move_count; i++) {
 		struct row row = cluster_map_row(core->map, d->moves[i].partition);
 		bool mine = d->moves[i].partition % core->config.shard_count == core->config.shard;
-		if (!mine || !is_new_member(core, &row) || has_move(core, d->moves[i].partition))
+		if (!mine || !is_awaited(core, &row) || has_move(core, d->moves[i].partition))
 			continue;
 		struct move *move = xcalloc(1, sizeof *move);
 		move->partition = d->moves[i].partition;
 		move->session = d->moves[i].session;
 		move->source = NODE_NONE;
+		move->stays = row_has(row.move->old_row, row.move->old_count, core->self);
 		ilist_push_back(&core->moves->in, &move->link);
 		core->moves->in_count++;
 		begin(core, move);

@@ -9,6 +9,9 @@
  * live writes. The check compares the hash tree with those of a majority and reads strongly what differs. Then the node reports
  * that all is here, until the map has no such move. Session, stage and cursor are durable, so a restart goes on where it was.
  *
+ * If the set shrinks, each member that stays goes through the same steps without EMPTYING and COPYING, and serves all along
+ * (docs/decisions/0024).
+ *
  * How much comes in is bounded by the core's budget (replication/core/pace.h).
  */
 #ifndef KV_REPLICATION_MOVE_H
@@ -44,6 +47,7 @@ struct move {
 	uint16_t partition;
 	struct uuid session;
 	enum move_step step;
+	bool stays;      /* this node is a member of both sets */
 	uint64_t token;  /* EMPTYING, JOINING, CLOSING: a write that must be durable first */
 	usec_t next_us;  /* when to ask (again) */
 	uint32_t failed; /* attempts in a row that came to nothing */

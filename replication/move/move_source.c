@@ -49,7 +49,7 @@ void move_source_release(struct node_core *core)
 
 /* ---- who may ask ---- */
 
-/** KV_OK if NODE is a new member of the partition's move SESSION, this node an old one, and the map that says so is in force. */
+/** KV_OK if the partition's move SESSION awaits NODE, this node is an old member, and the map that says so is in force. */
 static enum kv_status judge(struct node_core *core, node_id node, const struct msg *m)
 {
 	struct row row = cluster_map_row(core->map, m->move.partition);
@@ -67,8 +67,8 @@ static enum kv_status judge(struct node_core *core, node_id node, const struct m
 		return KV_STALE;
 	if (!uuid_equal(&row.move->session, &m->move.session) && !MUTANT(nosession))
 		return KV_STALE;
-	bool joins = !(row.old & 1u << position), holds = row.old & 1u << own;
-	return joins && holds ? KV_OK : KV_STALE;
+	bool holds = row.old & 1u << own;
+	return map_move_awaits(row.move, node) && holds ? KV_OK : KV_STALE;
 }
 
 static struct msg *answer_to(struct node_core *core, uint16_t opcode, uint64_t id, uint32_t shard,

@@ -35,6 +35,7 @@ static void copy_texts(struct map_draft *d, struct map_node *node)
 	node->peer_address = draft_text(d, node->peer_address);
 	node->client_address = draft_text(d, node->client_address);
 	node->zone = draft_text(d, node->zone);
+	node->zone_next = draft_text(d, node->zone_next);
 }
 
 static void index_moves(struct map_draft *d)
@@ -47,7 +48,6 @@ static void index_moves(struct map_draft *d)
 void map_draft_init(struct map_draft *d, const struct map_desc *from)
 {
 	*d = (struct map_draft){.desc = *from, .arena = ARENA_INIT(MAP_DRAFT_SIZE_MAX)};
-	size_t cells = (size_t)from->partitions * from->replicas;
 	d->desc.epoch = from->epoch + 1;
 	d->desc.name = draft_text(d, from->name);
 	d->desc.catalog_change = draft_text(d, from->catalog_change);
@@ -55,7 +55,8 @@ void map_draft_init(struct map_draft *d, const struct map_desc *from)
 		draft_copy(d, from->nodes, from->node_count * sizeof d->nodes[0], NODES_MAX * sizeof d->nodes[0]);
 	for (uint32_t i = 0; i < from->node_count; i++)
 		copy_texts(d, &d->nodes[i]);
-	d->rows = draft_copy(d, from->rows, cells * sizeof d->rows[0], cells * sizeof d->rows[0]);
+	d->rows = draft_copy(d, from->rows, map_cells(from) * sizeof d->rows[0],
+			     (size_t)from->partitions * REPLICAS_MAX * sizeof d->rows[0]);
 	d->epochs = draft_copy(d, from->config_epochs, from->partitions * sizeof d->epochs[0],
 			       from->partitions * sizeof d->epochs[0]);
 	d->moves = draft_copy(d, from->moves, from->move_count * sizeof d->moves[0],
@@ -92,6 +93,13 @@ void map_draft_address(struct map_draft *d, node_id node, struct slice peer, str
 	d->nodes[node].client_address = draft_text(d, client);
 }
 
+void map_draft_stage_zone(struct map_draft *d, node_id node, struct slice zone)
+{
+	KV_ASSERT(node < d->desc.node_count);
+	d->nodes[node].zone_staged = true;
+	d->nodes[node].zone_next = draft_text(d, zone);
+}
+
 const struct map_move *map_draft_move_of(const struct map_draft *d, uint32_t partition)
 {
 	KV_ASSERT(partition < d->desc.partitions);
@@ -106,10 +114,10 @@ void map_draft_move(struct map_draft *d, uint32_t partition, const node_id *new_
 	KV_ASSERT(!uuid_is_zero(session));
 	struct map_move *move = &d->moves[d->desc.move_count++];
 	*move = (struct map_move){.partition = (uint16_t)partition,
-				  .old_count = (uint16_t)replicas,
+				  .old_count = (uint16_t)map_row_size(&d->desc, partition),
 				  .new_count = (uint16_t)replicas,
 				  .session = *session};
-	memcpy(move->old_row, d->rows + (size_t)partition * replicas, replicas * sizeof move->old_row[0]);
+	memcpy(move->old_row, map_row(&d->desc, partition), move->old_count * sizeof move->old_row[0]);
 	memcpy(move->new_row, new_row, replicas * sizeof move->new_row[0]);
 	d->move_of[partition] = (uint16_t)d->desc.move_count;
 	d->epochs[partition] = d->desc.epoch;
@@ -120,9 +128,11 @@ void map_draft_end(struct map_draft *d, uint32_t partition, bool arrived)
 	uint32_t number = d->move_of[partition];
 	KV_ASSERT(number > 0);
 	const struct map_move *move = &d->moves[number - 1];
-	size_t at = (size_t)partition * d->desc.replicas;
-	if (arrived)
-		memcpy(d->rows + at, move->new_row, d->desc.replicas * sizeof d->rows[0]);
+	uint32_t width = map_width(&d->desc);
+	KV_ASSERT(move->new_count == d->desc.replicas);
+	for (uint32_t i = 0; arrived && i < width; i++)
+		d->rows[(size_t)partition * width + i] = i < move->new_count ? move->new_row[i] : NODE_NONE;
+	cluster_map_narrow(&d->desc, d->rows);
 	d->epochs[partition] = d->desc.epoch;
 	uint32_t behind = d->desc.move_count - number;
 	memmove(&d->moves[number - 1], &d->moves[number], behind * sizeof d->moves[0]);
@@ -135,9 +145,7 @@ static void retire(struct map_draft *d, node_id node)
 {
 	KV_ASSERT(node < d->desc.node_count);
 	d->nodes[node].state = NODE_REMOVED;
-	d->nodes[node].gone_staged = false;
-	d->nodes[node].leave_staged = false;
-	d->nodes[node].keep_staged = false;
+	map_node_unstage(&d->nodes[node]);
 }
 
 /** Moves that would take something from the node end where they began. What it has given away already the next plan gives it back. */
@@ -152,15 +160,39 @@ static void stay(struct map_draft *d, struct map_node *node)
 		}
 	}
 	node->keep_staged = false;
-	node->state =
-		row_has(d->rows, d->desc.partitions * d->desc.replicas, node->index) ? NODE_NORMAL : NODE_JOINING;
+	node->state = row_has(d->rows, (uint32_t)map_cells(&d->desc), node->index) ? NODE_NORMAL : NODE_JOINING;
+}
+
+/** Moves under way lead to sets of the size before, so they end where they began. Rows keep their size until they move. */
+static void commit_replicas(struct map_draft *d)
+{
+	while (d->desc.move_count > 0)
+		map_draft_end(d, d->moves[d->desc.move_count - 1].partition, /* arrived= */ false);
+	cluster_map_widen(&d->desc, d->rows);
+	d->desc.replicas = d->desc.replicas_staged;
+	d->desc.replicas_staged = 0;
+	cluster_map_narrow(&d->desc, d->rows);
+}
+
+static void commit_placement(struct map_node *node)
+{
+	if (node->weight_staged != 0)
+		node->weight = node->weight_staged;
+	if (node->zone_staged)
+		node->zone = node->zone_next;
+	node->weight_staged = 0;
+	node->zone_staged = false;
+	node->zone_next = (struct slice){0};
 }
 
 uint32_t map_draft_commit(struct map_draft *d)
 {
 	uint32_t changed = 0;
+	if (d->desc.replicas_staged != 0)
+		commit_replicas(d);
 	for (uint32_t i = 0; i < d->desc.node_count; i++) {
 		struct map_node *node = &d->nodes[i];
+		commit_placement(node);
 		if (node->state == NODE_STAGED) {
 			if (node->replaces != NODE_NONE && node->replaces < d->desc.node_count)
 				retire(d, node->replaces);

@@ -15,7 +15,7 @@ struct map_draft {
 	struct map_desc desc;   /* read-only but for voters, tokens and paused */
 	struct arena arena;     /* private */
 	struct map_node *nodes; /* desc.nodes: may be changed */
-	node_id *rows;
+	node_id *rows;          /* desc.rows, with room for rows of any size */
 	uint64_t *epochs;
 	struct map_move *moves; /* room for one a partition */
 	uint16_t *move_of;      /* private: of each partition, one above its move's number; 0 none */
@@ -30,7 +30,10 @@ MUST_USE bool map_draft_add(struct map_draft *d, const struct map_node *node);
 /** Changes the addresses of a node; texts are copied. */
 void map_draft_address(struct map_draft *d, node_id node, struct slice peer, struct slice client);
 
-/** Starts a move of a partition that has none to NEW_ROW, another set of nodes. */
+/** Stages ZONE, which is copied, as the zone of a node. */
+void map_draft_stage_zone(struct map_draft *d, node_id node, struct slice zone);
+
+/** Starts a move of a partition that has none to NEW_ROW, another set of desc.replicas nodes. */
 void map_draft_move(struct map_draft *d, uint32_t partition, const node_id *new_row, const struct uuid *session);
 
 /** Ends the partition's move: with its new row, or given up with its old one. */
@@ -39,7 +42,10 @@ void map_draft_end(struct map_draft *d, uint32_t partition, bool arrived);
 /** The move of a partition, or NULL. */
 const struct map_move *map_draft_move_of(const struct map_draft *d, uint32_t partition);
 
-/** What was staged begins: JOINING, LEAVING, REMOVED; who is kept gives nothing more away. Returns how many nodes changed. */
+/**
+ * What was staged begins: JOINING, LEAVING, REMOVED, weights, zones and the replication factor; who is kept gives nothing more
+ * away. Returns how many nodes changed their state.
+ */
 uint32_t map_draft_commit(struct map_draft *d);
 
 #endif

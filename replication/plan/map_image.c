@@ -9,6 +9,7 @@ enum {
 	FORMAT_SETTINGS = 2,
 	FORMAT_CLOCK_OFFSET = 3,
 	FORMAT_CATALOG = 4,
+	FORMAT_SHAPE = 5,
 	NODE_LEAVES = 1,
 	NODE_IS_GONE = 2,
 	NODE_STAYS = 4
@@ -54,6 +55,27 @@ static void put_move(struct buf *out, const struct map_move *move)
 	put_ids(out, move->new_row, move->new_count);
 }
 
+static bool changes_shape(const struct map_desc *map)
+{
+	for (uint32_t i = 0; i < map->node_count; i++) {
+		if (map->nodes[i].weight_staged != 0 || map->nodes[i].zone_staged)
+			return true;
+	}
+	return map->resizing || map->replicas_staged != 0;
+}
+
+static void put_shape(struct buf *out, const struct map_desc *map)
+{
+	buf_append_le32(out, map->replicas);
+	buf_append_le32(out, map->replicas_staged);
+	buf_append_u8(out, map->resizing);
+	for (uint32_t i = 0; i < map->node_count; i++) {
+		buf_append_le32(out, map->nodes[i].weight_staged);
+		buf_append_u8(out, map->nodes[i].zone_staged);
+		put_text(out, map->nodes[i].zone_next);
+	}
+}
+
 void map_image_encode(const struct map_desc *map, struct buf *out)
 {
 	KV_ASSERT(map->node_count <= NODES_MAX);
@@ -65,18 +87,20 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 		format = FORMAT_CLOCK_OFFSET;
 	if (map->catalog_version != 0)
 		format = FORMAT_CATALOG;
+	if (changes_shape(map))
+		format = FORMAT_SHAPE;
 	buf_append_u8(out, format);
 	buf_append(out, map->cluster.bytes, sizeof map->cluster.bytes);
 	put_text(out, map->name);
 	buf_append_le64(out, map->epoch);
 	buf_append_le32(out, map->partitions);
-	buf_append_le32(out, map->replicas);
+	buf_append_le32(out, map_width(map));
 	buf_append_u8(out, map->paused);
 	buf_append_le64(out, map->feature_level);
 	buf_append_le32(out, map->node_count);
 	for (uint32_t i = 0; i < map->node_count; i++)
 		put_node(out, &map->nodes[i]);
-	put_ids(out, map->rows, (size_t)map->partitions * map->replicas);
+	put_ids(out, map->rows, map_cells(map));
 	for (uint32_t p = 0; p < map->partitions; p++)
 		buf_append_le64(out, map->config_epochs[p]);
 	buf_append_le32(out, map->move_count);
@@ -100,6 +124,8 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 		buf_append_le64(out, map->catalog_version);
 		put_text(out, map->catalog_change);
 	}
+	if (format >= FORMAT_SHAPE)
+		put_shape(out, map);
 }
 
 static struct slice get_text(struct reader *r)
@@ -161,7 +187,8 @@ static void *get_room(struct reader *r, struct arena *arena, size_t count, size_
 	return room;
 }
 
-static void get_table(struct reader *r, struct arena *arena, struct map_desc *ret)
+/** Returns the nodes. */
+static struct map_node *get_table(struct reader *r, struct arena *arena, struct map_desc *ret)
 {
 	struct map_node *nodes = get_room(r, arena, ret->node_count, NODES_MAX, sizeof *nodes);
 	for (uint32_t i = 0; i < ret->node_count && !r->failed; i++)
@@ -181,6 +208,22 @@ static void get_table(struct reader *r, struct arena *arena, struct map_desc *re
 	ret->rows = rows;
 	ret->config_epochs = epochs;
 	ret->moves = moves;
+	return nodes;
+}
+
+/** Until here, map->replicas is the width of the table. */
+static void get_shape(struct reader *r, struct map_node *nodes, struct map_desc *map)
+{
+	uint32_t width = map->replicas;
+	map->replicas = reader_le32(r);
+	map->replicas_staged = reader_le32(r);
+	map->resizing = reader_u8(r) != 0;
+	r->failed |= map_width(map) != width || map->replicas > REPLICAS_MAX;
+	for (uint32_t i = 0; i < map->node_count && !r->failed; i++) {
+		nodes[i].weight_staged = reader_le32(r);
+		nodes[i].zone_staged = reader_u8(r) != 0;
+		nodes[i].zone_next = get_text(r);
+	}
 }
 
 bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *ret)
@@ -188,7 +231,7 @@ bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *
 	struct reader r = reader_of(bytes);
 	struct map_desc map = {0};
 	uint8_t format = reader_u8(&r);
-	r.failed |= format < FORMAT_PLAIN || format > FORMAT_CATALOG;
+	r.failed |= format < FORMAT_PLAIN || format > FORMAT_SHAPE;
 	get_uuid(&r, &map.cluster);
 	map.name = get_text(&r);
 	map.epoch = reader_le64(&r);
@@ -197,7 +240,7 @@ bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *
 	map.paused = reader_u8(&r) != 0;
 	map.feature_level = reader_le64(&r);
 	map.node_count = reader_le32(&r);
-	get_table(&r, arena, &map);
+	struct map_node *nodes = get_table(&r, arena, &map);
 	map.voter_count = reader_le32(&r);
 	r.failed |= map.voter_count > VOTERS_MAX;
 	get_ids(&r, map.voters, map.voter_count);
@@ -216,6 +259,8 @@ bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *
 		map.catalog_version = reader_le64(&r);
 		map.catalog_change = get_text(&r);
 	}
+	if (format >= FORMAT_SHAPE)
+		get_shape(&r, nodes, &map);
 	if (r.failed || r.rest.size != 0)
 		return false;
 	*ret = map;

@@ -59,18 +59,26 @@ static enum node_state state_to_be(const struct map_desc *map, node_id node)
 	return n->state == NODE_STAGED ? NODE_JOINING : n->state;
 }
 
-static bool enough_stay(const struct map_desc *map, struct error *err)
+static uint32_t count_staying(const struct map_desc *map)
 {
 	uint32_t usable = 0;
 	for (uint32_t i = 0; i < map->node_count; i++) {
 		enum node_state state = state_to_be(map, (node_id)i);
 		usable += state == NODE_JOINING || state == NODE_NORMAL;
 	}
-	if (usable >= map->replicas)
+	return usable;
+}
+
+static bool enough_stay(const struct map_desc *map, struct error *err)
+{
+	uint32_t usable = count_staying(map),
+		 replicas = map->replicas_staged ? map->replicas_staged : map->replicas;
+	if (usable >= replicas)
 		return true;
 	(void)!error_set(err, KV_REFUSED,
-			 "the node count would drop to %u, below the replication factor of %u; add nodes first",
-			 usable, map->replicas);
+			 "the node count would drop to %u, below the replication factor of %u; add nodes first, or "
+			 "lower the factor with 'kvctl cluster replicas'",
+			 usable, replicas);
 	return false;
 }
 
@@ -92,17 +100,16 @@ static bool majorities_stay(const struct map_desc *map, struct error *err)
 		return false;
 	}
 	for (uint32_t p = 0; p < map->partitions; p++) {
-		const node_id *row = map->rows + (size_t)p * map->replicas;
-		uint32_t alive = 0;
-		for (uint32_t i = 0; i < map->replicas; i++)
-			alive += !dead[row[i]];
-		if (alive >= quorum_majority(map->replicas))
+		uint32_t size = map_row_size(map, p), alive = 0;
+		for (uint32_t i = 0; i < size; i++)
+			alive += !dead[map_row(map, p)[i]];
+		if (alive >= quorum_majority(size))
 			continue;
 		(void)!error_set(
 			err, KV_REFUSED,
 			"partition %u would keep only %u of %u replicas, which is not a quorum, so acknowledged "
 			"writes could be lost; to accept that, see 'kvctl unsafe recover'",
-			p, alive, map->replicas);
+			p, alive, size);
 		return false;
 	}
 	return true;
@@ -230,7 +237,7 @@ static enum change_effect add_node(struct map_draft *d, const struct change_orde
 		node.state = NODE_STAGED;
 		node.replaces = o->node;
 		node.weight = MAX(node.weight, 1u);
-		node.leave_staged = node.gone_staged = node.keep_staged = false;
+		map_node_unstage(&node);
 		if (!map_draft_add(d, &node))
 			return refuse(
 				err, KV_REFUSED,
@@ -298,16 +305,106 @@ static enum change_effect give_up(struct map_draft *d, const struct change_order
 	return may ? CHANGE_DRAFTED : CHANGE_REFUSED;
 }
 
+/* ---- the shape ---- */
+
+static bool may_change_shape(const struct map_desc *map, struct error *err)
+{
+	if (map->feature_level >= FEATURE_SHAPE)
+		return true;
+	(void)refuse(
+		err, KV_REFUSED,
+		"nodes of an older version cannot follow this change; upgrade them all, then run 'kvctl upgrade "
+		"finalize'");
+	return false;
+}
+
+/** Asking for the present value takes back what is staged, here and for weights and zones. */
+static enum change_effect stage_replicas(struct map_draft *d, const struct change_order *o, struct error *err)
+{
+	uint32_t staged = o->replicas == d->desc.replicas ? 0 : o->replicas, usable = count_staying(&d->desc);
+	if (o->replicas > REPLICAS_MAX || o->replicas % 2 == 0) {
+		(void)!error_set(err, KV_INVALID, "the replication factor is %u: must be odd and at most %u",
+				 o->replicas, REPLICAS_MAX);
+		return CHANGE_REFUSED;
+	}
+	if (staged == d->desc.replicas_staged)
+		return CHANGE_NOTHING;
+	if (!may_change_shape(&d->desc, err))
+		return CHANGE_REFUSED;
+	if (usable < o->replicas) {
+		(void)!error_set(err, KV_REFUSED,
+				 "a replication factor of %u needs as many nodes, but the cluster would have %u; "
+				 "stage more with 'kvctl node add' first",
+				 o->replicas, usable);
+		return CHANGE_REFUSED;
+	}
+	d->desc.replicas_staged = staged;
+	return CHANGE_DRAFTED;
+}
+
+static bool names_member(const struct map_desc *map, const struct change_order *o, struct error *err)
+{
+	if (o->node < map->node_count && map->nodes[o->node].state != NODE_REMOVED)
+		return true;
+	(void)refuse_node(map, err, KV_INVALID, o->node, "is not in the cluster");
+	return false;
+}
+
+static bool weight_is_valid(uint32_t weight, struct error *err)
+{
+	if (weight >= 1 && weight <= WEIGHT_MAX)
+		return true;
+	(void)!error_set(err, KV_INVALID, "weight is %u: must be 1 to %u", weight, WEIGHT_MAX);
+	return false;
+}
+
+static enum change_effect stage_weight(struct map_draft *d, const struct change_order *o, struct error *err)
+{
+	if (!names_member(&d->desc, o, err) || !weight_is_valid(o->weight, err) || !may_change_shape(&d->desc, err))
+		return CHANGE_REFUSED;
+	struct map_node *node = &d->nodes[o->node];
+	uint32_t staged = o->weight == node->weight ? 0 : o->weight;
+	if (staged == node->weight_staged)
+		return CHANGE_NOTHING;
+	node->weight_staged = staged;
+	return CHANGE_DRAFTED;
+}
+
+/** As node.zone in the configuration. */
+static bool zone_is_valid(struct slice zone)
+{
+	for (size_t i = 0; i < zone.size; i++) {
+		uint8_t c = zone.data[i];
+		bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+		if (!letter && !(c >= '0' && c <= '9') && c != '-' && c != '_' && c != '.')
+			return false;
+	}
+	return true;
+}
+
+static enum change_effect stage_zone(struct map_draft *d, const struct change_order *o, struct error *err)
+{
+	if (!names_member(&d->desc, o, err) || !may_change_shape(&d->desc, err))
+		return CHANGE_REFUSED;
+	if (!zone_is_valid(o->zone))
+		return refuse(err, KV_INVALID, "a zone may contain only letters, digits, '-', '_' and '.'");
+	struct map_node *node = &d->nodes[o->node];
+	if (slice_equal(o->zone, node->zone_staged ? node->zone_next : node->zone))
+		return CHANGE_NOTHING;
+	node->zone_staged = false;
+	node->zone_next = (struct slice){0};
+	if (!slice_equal(o->zone, node->zone))
+		map_draft_stage_zone(d, o->node, o->zone);
+	return CHANGE_DRAFTED;
+}
+
 /* ---- what is staged ---- */
 
 static enum change_effect commit(struct map_draft *d, const struct change_order *o, struct error *err)
 {
-	bool staged = false;
-	for (uint32_t i = 0; i < d->desc.node_count; i++)
-		staged |= map_node_is_staged(&d->nodes[i]);
 	if (o->may_have_happened)
 		return refuse_in_doubt(err);
-	if (!staged)
+	if (!cluster_map_is_staged(&d->desc))
 		return refuse(err, KV_INVALID, "nothing is staged: add, remove or replace a node first");
 	uint64_t present = d->desc.epoch - 1;
 	if (o->epoch > present)
@@ -324,11 +421,11 @@ static enum change_effect commit(struct map_draft *d, const struct change_order 
 
 static enum change_effect discard(struct map_draft *d)
 {
-	bool staged = false;
+	bool staged = cluster_map_is_staged(&d->desc);
+	d->desc.replicas_staged = 0;
 	for (uint32_t i = 0; i < d->desc.node_count; i++) {
 		struct map_node *node = &d->nodes[i];
-		staged |= map_node_is_staged(node);
-		node->leave_staged = node->gone_staged = node->keep_staged = false;
+		map_node_unstage(node);
 		if (node->state == NODE_STAGED) {
 			node->state = NODE_REMOVED;
 			node->replaces = 0;
@@ -497,12 +594,8 @@ static enum change_effect set_settings(struct map_draft *d, const struct change_
 
 static enum change_effect set_weight(struct map_draft *d, const struct change_order *o, struct error *err)
 {
-	if (o->node >= d->desc.node_count || d->nodes[o->node].state == NODE_REMOVED)
-		return refuse_node(&d->desc, err, KV_INVALID, o->node, "is not in the cluster");
-	if (o->weight < 1 || o->weight > WEIGHT_MAX) {
-		(void)!error_set(err, KV_INVALID, "weight is %u: must be 1 to %u", o->weight, WEIGHT_MAX);
+	if (!names_member(&d->desc, o, err) || !weight_is_valid(o->weight, err))
 		return CHANGE_REFUSED;
-	}
 	if (d->nodes[o->node].weight == o->weight)
 		return CHANGE_NOTHING;
 	d->nodes[o->node].weight = o->weight;
@@ -538,6 +631,12 @@ static enum change_effect apply(struct map_draft *draft, const struct change_ord
 		return finalize(draft, order, err);
 	case CHANGE_SETTINGS:
 		return set_settings(draft, order, err);
+	case CHANGE_REPLICAS:
+		return stage_replicas(draft, order, err);
+	case NODE_WEIGHT:
+		return stage_weight(draft, order, err);
+	case NODE_ZONE:
+		return stage_zone(draft, order, err);
 	}
 	return refuse(err, KV_UNSUPPORTED, "this version does not support that change; upgrade the node");
 }
@@ -546,7 +645,8 @@ static enum change_effect apply(struct map_draft *draft, const struct change_ord
 static bool is_made_once(enum change_kind kind)
 {
 	return kind == NODE_LEAVE || kind == NODE_GONE || kind == NODE_KEEP || kind == CHANGE_COMMIT ||
-	       kind == CHANGE_DISCARD || kind == CHANGE_TOKEN;
+	       kind == CHANGE_DISCARD || kind == CHANGE_TOKEN || kind == CHANGE_REPLICAS || kind == NODE_WEIGHT ||
+	       kind == NODE_ZONE;
 }
 
 enum change_effect change_apply(struct map_draft *draft, const struct change_order *order, struct error *err)

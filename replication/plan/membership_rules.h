@@ -15,7 +15,8 @@ struct change_order {
 	struct map_node self; /* ADD: the node, without index and state */
 	struct slice address, client_address; /* ADDRESS */
 	uint64_t features;                    /* ADDRESS: of the node */
-	uint32_t weight;
+	uint32_t weight, replicas;
+	struct slice zone;
 	struct map_settings settings; /* SETTINGS; FINALIZE: for a map that has none yet */
 	uint64_t clock_offset_max_ms; /* SETTINGS: see setback_offset_max_ms */
 	uint64_t token_hash;          /* TOKEN, ADD by token */

@@ -110,16 +110,62 @@ static uint32_t choose_node(const struct plan *p, const node_id *row, uint32_t s
 	return best;
 }
 
+static uint32_t old_width(const struct plan *p) { return p->in->resizing ? REPLICAS_MAX : p->in->replicas; }
+
+static const node_id *old_row(const struct plan *p, uint32_t partition)
+{
+	return p->in->rows + (size_t)partition * old_width(p);
+}
+
+/** The place of the one of COUNT nodes that a row can best do without: it has the most zone mates, then the most load. */
+static uint32_t choose_surplus(const struct plan *p, const node_id *row, uint32_t count)
+{
+	uint32_t best = 0, best_mates = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		uint32_t at = plan_position(p, row[i]), mates = 0;
+		for (uint32_t j = 0; j < count; j++)
+			mates += p->zone[plan_position(p, row[j])] == p->zone[at];
+		if (mates > best_mates ||
+		    (mates == best_mates && excess(p, at) > excess(p, plan_position(p, row[best])))) {
+			best = i;
+			best_mates = mates;
+		}
+	}
+	return best;
+}
+
+/** Fills the row of PARTITION from an old one of another size. */
+static void resize_row(struct plan *p, uint32_t partition)
+{
+	node_id kept[REPLICAS_MAX];
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < REPLICAS_MAX; i++) {
+		if (is_here(p, old_row(p, partition)[i]))
+			kept[count++] = old_row(p, partition)[i];
+	}
+	while (count > p->in->replicas) {
+		uint32_t at = choose_surplus(p, kept, count);
+		p->load[plan_position(p, kept[at])] -= SCALE;
+		kept[at] = kept[--count];
+	}
+	for (uint32_t i = 0; i < p->in->replicas; i++)
+		plan_row(p, partition)[i] = i < count ? kept[i] : NODE_NONE;
+}
+
 static void keep_old_rows(struct plan *p)
 {
+	for (size_t i = 0; p->in->rows && i < (size_t)p->in->partitions * old_width(p); i++) {
+		if (is_here(p, p->in->rows[i]))
+			p->load[plan_position(p, p->in->rows[i])] += SCALE;
+	}
 	for (uint32_t partition = 0; partition < p->in->partitions; partition++) {
-		node_id *row = plan_row(p, partition);
+		if (p->in->resizing) {
+			resize_row(p, partition);
+			continue;
+		}
 		for (uint32_t i = 0; i < p->in->replicas; i++) {
-			node_id old =
-				p->in->rows ? p->in->rows[(size_t)partition * p->in->replicas + i] : NODE_NONE;
-			row[i] = is_here(p, old) ? old : NODE_NONE;
-			if (row[i] != NODE_NONE)
-				p->load[plan_position(p, row[i])] += SCALE;
+			node_id old = p->in->rows ? old_row(p, partition)[i] : NODE_NONE;
+			plan_row(p, partition)[i] = is_here(p, old) ? old : NODE_NONE;
 		}
 	}
 }
@@ -314,11 +360,10 @@ static bool balance_step(struct plan *p, struct roads *r)
 
 static bool row_is_kept(const struct plan *p, uint32_t partition)
 {
-	if (!p->in->rows)
+	if (!p->in->rows || (p->in->replicas < old_width(p) && old_row(p, partition)[p->in->replicas] != NODE_NONE))
 		return false;
-	size_t at = (size_t)partition * p->in->replicas;
 	for (uint32_t i = 0; i < p->in->replicas; i++) {
-		if (!row_names(p, plan_row(p, partition), p->in->rows[at + i]))
+		if (!row_names(p, plan_row(p, partition), old_row(p, partition)[i]))
 			return false;
 	}
 	return true;
@@ -334,8 +379,7 @@ static void spread_firsts(struct plan *p)
 	for (uint32_t partition = 0; partition < p->in->partitions; partition++) {
 		node_id *row = plan_row(p, partition);
 		if (row_is_kept(p, partition)) {
-			memcpy(row, p->in->rows + (size_t)partition * p->in->replicas,
-			       p->in->replicas * sizeof row[0]);
+			memcpy(row, old_row(p, partition), p->in->replicas * sizeof row[0]);
 			firsts[plan_position(p, row[0])]++;
 		}
 	}
@@ -380,7 +424,7 @@ static enum kv_status plan_check(struct plan *p, struct error *err)
 
 enum kv_status placement_plan(const struct placement_input *in, node_id *ret_rows, struct error *err)
 {
-	KV_ASSERT(in && ret_rows);
+	KV_ASSERT(in && ret_rows && (in->rows || !in->resizing));
 	struct plan p = {.in = in, .rows = ret_rows};
 	enum kv_status status = plan_check(&p, err);
 	if (status != KV_OK)

@@ -18,6 +18,7 @@ struct placement_input {
 	uint32_t node_count;
 	const struct map_node *nodes;
 	const node_id *rows; /* partitions x replicas, or NULL for none */
+	bool resizing; /* rows is partitions x REPLICAS_MAX instead: sets of any size, filled up with NODE_NONE */
 };
 
 /**

@@ -255,6 +255,22 @@ bool partition_join(struct node_core *core, uint16_t partition, hlc_t fence, str
 	return true;
 }
 
+bool partition_stay(struct node_core *core, uint16_t partition, hlc_t fence)
+{
+	struct partition *p = partition_at(core, partition);
+	struct row row = cluster_map_row(core->map, partition);
+	KV_ASSERT(row.move && row_has(row.move->old_row, row.move->old_count, core->self));
+	core_observe(core, fence);
+	if (core_clock(core) < fence)
+		return false;
+	p->session = row.move->session;
+	p->stage = MOVE_CHECKING;
+	if (!MUTANT(shrinknofloor))
+		p->joined = MAX(p->joined, core_clock(core));
+	p->join_token = partition_save(core, partition);
+	return true;
+}
+
 bool partition_serves(struct node_core *core, uint16_t partition)
 {
 	struct row row = cluster_map_row(core->map, partition);

@@ -68,6 +68,12 @@ uint64_t partition_save(struct node_core *core, uint16_t partition);
 MUST_USE bool partition_join(struct node_core *core, uint16_t partition, hlc_t fence, struct version seal);
 
 /**
+ * The same for a node that stays while the move in force shrinks the set. It keeps its records, its seal and its drop floor, so its
+ * stage is MOVE_CHECKING.
+ */
+MUST_USE bool partition_stay(struct node_core *core, uint16_t partition, hlc_t fence);
+
+/**
  * False while this node is only a new member of the partition and has not joined durably; such requests are answered BUSY. Also
  * false for a partition that the map gives to others.
  */

@@ -95,7 +95,7 @@ uint32_t backup_merge_lacks(const struct backup_source *sources, size_t count, u
 		for (size_t i = 0; i < count; i++)
 			has += sources[i].map->desc.config_epochs[p] == newest->desc.config_epochs[p] &&
 			       is_whole(&sources[i], (uint16_t)p);
-		lacks += has <= newest->desc.replicas / 2;
+		lacks += has <= map_row_size(&newest->desc, p) / 2;
 	}
 	*ret_partitions = newest->desc.partitions;
 	return lacks;

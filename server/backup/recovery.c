@@ -73,7 +73,7 @@ static void set_nodes(struct bench *b)
 	for (uint32_t i = 0; i < b->from->node_count; i++) {
 		struct map_node *node = &b->nodes[i];
 		*node = b->from->nodes[i];
-		node->leave_staged = node->gone_staged = node->keep_staged = false;
+		map_node_unstage(node);
 		r->survivors += b->stays[i];
 		if (!b->stays[i]) {
 			r->removed += node->state != NODE_REMOVED;
@@ -119,10 +119,17 @@ static const struct map_move *move_of(const struct map_desc *map, uint32_t parti
 	return NULL;
 }
 
-/** A row for a partition that lost its majority: who has something of it, other survivors, lost nodes to keep the size. */
-static void force_row(struct bench *b, const node_id *old, const struct map_move *move, node_id *ret)
+/** At most SIZE, and so few that the survivors are a majority of them. */
+static uint32_t size_for_survivors(const struct recovery *r, uint32_t size)
 {
-	uint32_t replicas = b->to->map.replicas, old_count = b->from->replicas;
+	return MIN(size, 2 * r->survivors - 1);
+}
+
+/** A row for a partition that lost its majority: who has something of it, other survivors, lost nodes to keep the size. */
+static void force_row(struct bench *b, const node_id *old, uint32_t old_count, const struct map_move *move,
+		      node_id *ret)
+{
+	uint32_t replicas = size_for_survivors(b->to, old_count);
 	uint32_t size = append(b, old, old_count, /* staying= */ true, ret, 0, replicas);
 	if (move)
 		size = append(b, move->new_row, move->new_count, /* staying= */ true, ret, size, replicas);
@@ -137,30 +144,32 @@ static void set_rows(struct bench *b)
 {
 	struct recovery *r = b->to;
 	const struct map_desc *from = b->from;
-	uint32_t replicas = r->map.replicas;
-	b->rows = allocate(r, (size_t)from->partitions * replicas, sizeof *b->rows);
+	r->map.resizing = true;
+	b->rows = allocate(r, map_cells(&r->map), sizeof *b->rows);
 	b->epochs = allocate(r, from->partitions, sizeof *b->epochs);
 	for (uint32_t p = 0; p < from->partitions; p++) {
-		const node_id *old = from->rows + (size_t)p * from->replicas;
+		const node_id *old = map_row(from, p);
 		const struct map_move *move = move_of(from, p);
-		node_id *row = b->rows + (size_t)p * replicas;
-		uint32_t left = 0;
-		for (uint32_t i = 0; i < from->replicas; i++)
+		node_id *row = b->rows + (size_t)p * REPLICAS_MAX;
+		uint32_t size = map_row_size(from, p), left = 0;
+		for (uint32_t i = 0; i < REPLICAS_MAX; i++)
+			row[i] = NODE_NONE;
+		for (uint32_t i = 0; i < size; i++)
 			left += b->stays[old[i]];
-		bool keeps = left > from->replicas / 2;
-		KV_ASSERT(!keeps || replicas == from->replicas);
+		bool keeps = left > size / 2;
 		if (keeps)
-			memcpy(row, old, replicas * sizeof *row);
+			memcpy(row, old, size * sizeof *row);
 		else
-			force_row(b, old, move, row);
+			force_row(b, old, size, move, row);
 		r->kept += keeps;
 		r->without_majority += !keeps;
 		b->epochs[p] = keeps && !move ? from->config_epochs[p] : r->map.epoch;
-		for (uint32_t i = 0; i < replicas; i++)
+		for (uint32_t i = 0; i < size_for_survivors(r, size); i++)
 			b->load[row[i]]++;
 	}
 	r->map.rows = b->rows;
 	r->map.config_epochs = b->epochs;
+	cluster_map_narrow(&r->map, b->rows);
 }
 
 static void set_voters(struct bench *b)
@@ -183,8 +192,8 @@ enum kv_status recovery_make(const struct map_desc *map, const struct uuid *self
 	if (status != KV_OK)
 		return status;
 	set_nodes(&b);
-	/* So many that the survivors are a majority of them. */
-	ret->map.replicas = MIN(map->replicas, 2 * ret->survivors - 1);
+	ret->map.replicas = size_for_survivors(ret, map->replicas);
+	ret->map.replicas_staged = 0;
 	ret->map.epoch = map->epoch + RECOVERY_EPOCHS;
 	ret->map.moves = NULL;
 	ret->map.move_count = 0;

@@ -61,11 +61,10 @@ static const struct map_move *move_of(const struct cluster_map *map, uint16_t pa
 /** The row that a move left behind is the new one if it arrived. */
 static bool has_arrived(const struct cluster_map *after, const struct map_move *move)
 {
-	struct row row = cluster_map_row(after, move->partition);
-	uint32_t found = 0;
+	uint32_t size = map_row_size(&after->desc, move->partition), found = 0;
 	for (uint32_t i = 0; i < move->new_count; i++)
-		found += row_position(&row, move->new_row[i]) >= 0;
-	return found == move->new_count;
+		found += row_has(map_row(&after->desc, move->partition), size, move->new_row[i]);
+	return found == move->new_count && found == size;
 }
 
 static void log_moves(const struct cluster_map *before, const struct cluster_map *after)

@@ -102,7 +102,7 @@ void metric_partitions(const struct metric *m, const struct metrics_view *view, 
 	node_id self = view->now->index;
 	uint64_t held = 0, moving = 0, coming = 0;
 	for (uint32_t p = 0; map && p < map->partitions; p++)
-		held += row_has(map->rows + (size_t)p * map->replicas, map->replicas, self);
+		held += row_has(map_row(map, p), map_row_size(map, p), self);
 	for (uint32_t i = 0; map && i < map->move_count; i++) {
 		const struct map_move *move = &map->moves[i];
 		bool old = row_has(move->old_row, move->old_count, self);

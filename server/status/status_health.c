@@ -69,7 +69,7 @@ static const struct map_move *move_of(const struct map_desc *map, uint32_t parti
 static void add_partition(struct cluster_health *h, const struct map_desc *map, uint32_t partition)
 {
 	const struct map_move *move = move_of(map, partition);
-	struct health_row row = {.nodes = &map->rows[(size_t)partition * map->replicas], .count = map->replicas};
+	struct health_row row = {.nodes = map_row(map, partition), .count = map_row_size(map, partition)};
 	struct health_row next = {0};
 	if (move)
 		next = (struct health_row){.nodes = move->new_row, .count = move->new_count};

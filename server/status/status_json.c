@@ -93,7 +93,7 @@ static void put_verdict(struct jsonw *w, const struct status *s)
 static uint32_t count_held(const struct map_desc *map, node_id node)
 {
 	uint32_t held = 0;
-	for (uint32_t i = 0; i < map->partitions * map->replicas; i++)
+	for (size_t i = 0; i < map_cells(map); i++)
 		held += map->rows[i] == node;
 	return held;
 }
@@ -184,7 +184,7 @@ static void put_cluster(struct jsonw *w, const struct status *s)
 	put_nodes(w, s);
 	jsonw_array(w, "rows");
 	for (uint32_t p = 0; map && p < map->partitions; p++)
-		put_row(w, NULL, map->rows + (size_t)p * map->replicas, map->replicas);
+		put_row(w, NULL, map_row(map, p), map_row_size(map, p));
 	jsonw_array_end(w);
 	jsonw_object(w, "moves");
 	jsonw_u64(w, "waiting", s->moves.waiting);

@@ -139,7 +139,8 @@ def settings_change_while_nodes_run(ctl):
                               (['log.level', 'loud'], 2, 'expected debug, info, warn or error'),
                               (['limits.memory', '1MiB'], 2, 'from 64MiB'),
                               (['storage.cache_size', '1GiB'], 11, 'restart the node'),
-                              (['cluster.replicas', '5'], 2, 'cannot be changed')):
+                              (['cluster.partitions', '64'], 2, 'cannot be changed'),
+                              (['cluster.replicas', '5'], 2, 'kvctl cluster replicas')):
         got, _, talk = ctl.run('config', 'set', *words)
         equal(got, code)
         contains(talk, part)

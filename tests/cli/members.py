@@ -28,7 +28,11 @@ class Node:
             file.write(f'node: {{name: {name}, data_dir: "{self.dir}/data"}}\n'
                        'listen: {client: "127.0.0.1:0", peer: "127.0.0.1:0", http: "off"}\n' + extra)
         self.log = open(os.path.join(self.dir, 'log'), 'ab')
-        self.process = subprocess.Popen([cluster.environment['KVD'], '--config', self.config], stderr=self.log)
+        self.kvd = cluster.environment['KVD']
+        self.start()
+
+    def start(self):
+        self.process = subprocess.Popen([self.kvd, '--config', self.config], stderr=self.log)
 
     def peer(self):
         return wait_for('the addresses', self.addresses)['peer']

@@ -33,6 +33,7 @@ cli_tests = {
   'kvctl_trace': [files('trace.py'), kvctl, kvd],
   'idle': [files('idle.py'), kvctl, kvd],
   'insight': [files('insight.py'), kvctl, kvd, meson.project_source_root()],
+  'kvctl_shape': [files('shape.py'), kvctl, kvd],
   'kvctl_members': [files('members.py'), kvctl, kvd],
 }
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.

@@ -99,12 +99,18 @@ static void ask_gone(struct sim *sim, node_id node)
 
 /* --- what the map says --- */
 
+/* The machines that the cluster needs, whether or not what is staged begins. */
+static uint32_t machines_needed(const struct sim *sim)
+{
+	return MAX(sim->maps.newest->desc.replicas, sim->maps.newest->desc.replicas_staged);
+}
+
 static bool anything_is_staged(const struct map_desc *d)
 {
 	for (uint32_t i = 0; i < d->node_count; i++)
 		if (d->nodes[i].state != NODE_REMOVED && map_node_is_staged(&d->nodes[i]))
 			return true;
-	return false;
+	return d->replicas_staged != 0;
 }
 
 static bool is_being_replaced(const struct map_desc *d, node_id node)
@@ -150,7 +156,7 @@ static bool removes_dead(struct sim *sim)
 {
 	const struct sim_node *spare = pick(sim, is_up_spare);
 	const struct map_node *dead = find_dead(sim, spare);
-	bool enough = maps_live(&sim->maps) >= sim->options.replicas;
+	bool enough = maps_live(&sim->maps) >= machines_needed(sim);
 	if (!dead)
 		return false;
 	if (spare && (!enough || percent(sim, 75)))
@@ -229,6 +235,36 @@ static bool changes_weight(struct sim *sim)
 	return true;
 }
 
+/* Mostly another replication factor, at times in the middle of the last change or more than there are nodes for. */
+static bool changes_shape(struct sim *sim)
+{
+	static const char *const zones[] = {"", "z0", "z1", "z2", "z9"};
+	const struct map_desc *d = &sim->maps.newest->desc;
+	const struct sim_node *n = pick(sim, sim_node_is_member);
+	struct rng *r = &sim->change_rng;
+	if (n && percent(sim, 15)) {
+		struct msg_change change = {.kind = percent(sim, 50) ? NODE_WEIGHT : NODE_ZONE,
+					    .node = maps_find(&sim->maps, &n->uuid)->index};
+		change.weight = (uint32_t)rng_between(r, 10, 300);
+		change.zone = slice_str(zones[rng_below(r, ARRAY_SIZE(zones))]);
+		sim->cover.changes_zone += change.kind == NODE_ZONE;
+		ask(sim, change);
+		return true;
+	}
+	uint32_t least = sim->options.replicas_min;
+	uint32_t most = percent(sim, 10) ? REPLICAS_MAX : MIN(MAX(maps_live(&sim->maps), least), REPLICAS_MAX);
+	uint32_t replicas = least + 2 * (uint32_t)rng_below(r, (most - least) / 2 + 1);
+	if (replicas == d->replicas && replicas + 2 <= most)
+		replicas += 2;
+	else if (replicas == d->replicas && replicas > least)
+		replicas -= 2;
+	if (replicas == d->replicas || (d->resizing && percent(sim, 85)))
+		return false;
+	sim->cover.changes_replicas++;
+	ask(sim, (struct msg_change){.kind = CHANGE_REPLICAS, .node = NODE_NONE, .replicas = replicas});
+	return true;
+}
+
 /* Deletions are kept for longer, or less long, from now on: on all nodes. */
 static void changes_keep(struct sim *sim)
 {
@@ -265,7 +301,7 @@ static bool gives_up(struct sim *sim)
 {
 	struct sim_node *n = pick(sim, sim_node_is_member);
 	if (!n || !faults_may_lose(sim) || !voters_can_spare_one(sim) ||
-	    maps_live(&sim->maps) <= sim->options.replicas)
+	    maps_live(&sim->maps) <= machines_needed(sim))
 		return false;
 	maps_bury(&sim->maps, &n->uuid);
 	ask_gone(sim, maps_find(&sim->maps, &n->uuid)->index);
@@ -300,7 +336,7 @@ static bool grows_or_shrinks(struct sim *sim)
 		return true;
 	}
 	/* At times more than the cluster can do without: it says so. */
-	if (!member || (maps_live(&sim->maps) <= sim->options.replicas && percent(sim, 80)))
+	if (!member || (maps_live(&sim->maps) <= machines_needed(sim) && percent(sim, 80)))
 		return false;
 	sim->cover.changes_leave++;
 	ask_kind(sim, NODE_LEAVE, maps_find(&sim->maps, &member->uuid)->index);
@@ -330,10 +366,10 @@ static bool keeps(struct sim *sim)
 static bool staged_is_a_trap(const struct sim *sim)
 {
 	const struct map_desc *d = &sim->maps.newest->desc;
-	bool leaves = false;
+	bool leaves = d->replicas_staged != 0;
 	for (uint32_t i = 0; i < d->node_count; i++)
 		leaves |= d->nodes[i].leave_staged;
-	return leaves && maps_dead_left(&sim->maps) > 0 && maps_live(&sim->maps) < sim->options.replicas;
+	return leaves && maps_dead_left(&sim->maps) > 0 && maps_live(&sim->maps) < machines_needed(sim);
 }
 
 static void ends_staging(struct sim *sim)
@@ -368,6 +404,8 @@ static void does_something(struct sim *sim)
 		return;
 	}
 	if (percent(sim, 80) && removes_dead(sim))
+		return;
+	if (o->shape_pct > 0 && percent(sim, o->shape_pct) && changes_shape(sim))
 		return;
 	if (percent(sim, o->move_pct) && changes_address(sim))
 		return;

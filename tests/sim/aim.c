@@ -36,7 +36,7 @@ static void deafness_begins(struct sim *sim, struct sim_event *event)
 		return;
 	usec_t until_us = sim->now_us + rng_between(&sim->fault_rng, 50 * USEC_PER_MSEC, aim_of(sim)->deaf_max_us);
 	uint32_t count = rng_chance(&sim->fault_rng, 600000) ? 1 : 2;
-	for (uint32_t tries = 0; count > 0 && tries < 2 * SIM_NODES_MAX; tries++) {
+	for (uint32_t tries = 0; count > 0 && tries < 2 * (SIM_DRAWN_MAX + SIM_SPARES_MAX); tries++) {
 		const struct sim_node *n = fault_pick_node(sim);
 		if (!is_of_keys(sim, n) || sim->aim.deaf_until_us[n->index] > sim->now_us)
 			continue;

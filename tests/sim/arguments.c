@@ -12,7 +12,7 @@ void arguments_usage(FILE *to)
 	      "       kvsim --list-mutants\n"
 	      "\n"
 	      "Simulates a cluster for each of K seeds from N on (1 and 1 if not given) and checks what its clients saw.\n"
-	      "  --nodes M        3 to 9 nodes instead of as the seed draws\n"
+	      "  --nodes M        3 to 100 nodes instead of as the seed draws\n"
 	      "  --membership     nodes are added, removed and replaced meanwhile\n"
 	      "  --scans          half of the strong gets are sent as strong scans\n"
 	      "  --mutant NAME    with a seeded bug; only in a build with -Dmutants=true\n"

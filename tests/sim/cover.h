@@ -49,6 +49,10 @@
 	X(changes_pause)                                                                                           \
 	X(changes_token)                                                                                           \
 	X(changes_weight)                                                                                          \
+	X(changes_zone)                                                                                            \
+	X(changes_replicas)                                                                                        \
+	X(rows_grown)                                                                                              \
+	X(rows_shrunk)                                                                                             \
 	X(catalog_changes)                                                                                         \
 	X(changes_settings)                                                                                        \
 	X(changes_address)                                                                                         \

@@ -47,7 +47,8 @@ bool faults_may_lose(const struct sim *sim)
 	uint32_t lost = sim->options.membership ? maps_dead_left(maps) : sim->lost_count;
 	bool voters_stand =
 		!sim->options.membership || (maps->newest && lost < (maps->newest->desc.voter_count - 1) / 2);
-	return lost < (sim->options.replicas - 1) / 2 && voters_stand;
+	uint32_t replicas = sim->options.shape_pct > 0 ? sim->options.replicas_min : sim->options.replicas;
+	return lost < (replicas - 1) / 2 && voters_stand;
 }
 
 /* The next read that touches the disk finds a record whose checksum is wrong. */

@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/faults_inside.h"
 
+/* Groups of ends are masks. In a large cluster, ends that are 64 apart share a bit. */
+static uint64_t mask_of(uint64_t end) { return UINT64_C(1) << end % 64; }
+
+static uint64_t mask_below(uint32_t count) { return count >= 64 ? UINT64_MAX : mask_of(count) - 1; }
+
 static void links_cut(struct sim *sim, uint64_t from_mask, uint64_t to_mask, bool cut)
 {
 	trace_add(&sim->trace, sim->now_us, cut ? TRACE_cut : TRACE_join, from_mask, to_mask, 0, 0);
 	for (uint32_t from = 0; from < sim->net.ends; from++)
 		for (uint32_t to = 0; to < sim->net.ends; to++)
-			if (from != to && from_mask >> from & 1 && to_mask >> to & 1)
+			if (from != to && from_mask & mask_of(from) && to_mask & mask_of(to))
 				net_cut(&sim->net, from, to, cut);
 }
 
@@ -33,7 +38,7 @@ static void cut_between(struct sim *sim, uint64_t from_mask, uint64_t to_mask, u
 /* Both sides see one node, and not each other. */
 static void cut_bridge(struct sim *sim, uint64_t all, usec_t us)
 {
-	uint64_t rest = all & ~(UINT64_C(1) << rng_below(&sim->fault_rng, sim->options.node_count));
+	uint64_t rest = all & ~mask_of(rng_below(&sim->fault_rng, sim->options.node_count));
 	uint64_t group = rest & rng_next(&sim->fault_rng);
 	cut_between(sim, group, rest & ~group, 0, us);
 	cut_between(sim, rest & ~group, group, 0, us);
@@ -44,12 +49,12 @@ static void cut_bridge(struct sim *sim, uint64_t all, usec_t us)
 static void cut_group(struct sim *sim, uint64_t all, usec_t us)
 {
 	struct rng *rng = &sim->fault_rng;
-	uint64_t group = UINT64_C(1) << rng_below(rng, sim->options.node_count);
+	uint64_t group = mask_of(rng_below(rng, sim->options.node_count));
 	if (rng_chance(rng, 400000))
 		group = rng_between(rng, 1, all - 1);
 	uint64_t rest = all & ~group;
 	if (rng_chance(rng, 300000))
-		rest = UINT64_C(1) << rng_below(rng, sim->options.node_count);
+		rest = mask_of(rng_below(rng, sim->options.node_count));
 	uint64_t ways = rng_between(rng, 1, 3); /* out, in, or both; both is twice as likely below */
 	if (rng_chance(rng, 400000))
 		ways = 3;
@@ -65,7 +70,7 @@ static void cut_begins(struct sim *sim, struct sim_event *event)
 	const struct sim_options *o = &sim->options;
 	if (sim->healed)
 		return;
-	uint64_t all = (UINT64_C(1) << (o->cut_clients ? sim->net.ends : o->node_count)) - 1;
+	uint64_t all = mask_below(o->cut_clients ? sim->net.ends : o->node_count);
 	usec_t us = rng_between(&sim->fault_rng, 10 * USEC_PER_MSEC, o->cut_max_us);
 	if (rng_chance(&sim->fault_rng, 200000))
 		cut_bridge(sim, all, us);
@@ -80,10 +85,10 @@ static void swizzle_begins(struct sim *sim, struct sim_event *event)
 	const struct sim_options *o = &sim->options;
 	if (sim->healed)
 		return;
-	uint64_t all = (UINT64_C(1) << o->node_count) - 1;
+	uint64_t all = mask_below(o->node_count);
 	uint64_t chosen = all & rng_next(&sim->fault_rng);
 	usec_t span_us = rng_between(&sim->fault_rng, 50, 1500) * USEC_PER_MSEC;
-	for (uint32_t i = 0; i < o->node_count; i++) {
+	for (uint32_t i = 0; i < MIN(o->node_count, 64u); i++) {
 		if (!(chosen >> i & 1))
 			continue;
 		usec_t begin_us = rng_below(&sim->fault_rng, span_us);

@@ -48,7 +48,7 @@ bool maps_needs(const struct maps *maps, node_id node)
 	for (uint32_t i = 0; i < d->move_count; i++)
 		if (names(d->moves[i].new_row, d->moves[i].new_count, node))
 			return true;
-	return names(d->rows, d->partitions * d->replicas, node) || names(d->voters, d->voter_count, node);
+	return names(d->rows, (uint32_t)map_cells(d), node) || names(d->voters, d->voter_count, node);
 }
 
 uint32_t maps_dead_left(const struct maps *maps)
@@ -231,6 +231,10 @@ void maps_saw(struct sim *sim, struct sim_node *n, const struct map_desc *map)
 		cluster_map_free(copy);
 		return;
 	}
+	for (uint32_t p = 0; maps->newest && p < map->partitions; p++) {
+		sim->cover.rows_grown += map_row_size(map, p) > map_row_size(&maps->newest->desc, p);
+		sim->cover.rows_shrunk += map_row_size(map, p) < map_row_size(&maps->newest->desc, p);
+	}
 	cluster_map_free(maps->newest);
 	maps->newest = copy;
 	bury_given_up(maps);
@@ -279,12 +283,10 @@ bool maps_are_settled(const struct maps *maps)
 		const struct map_node *node = &d->nodes[i];
 		if (node->state != NODE_NORMAL && node->state != NODE_REMOVED)
 			return false;
-		if (node->state == NODE_NORMAL && (node->leave_staged || node->gone_staged))
-			return false;
 		if (node->state == NODE_REMOVED && maps_needs(maps, node->index))
 			return false;
 	}
-	return d->move_count == 0 && !d->paused && rows_are_planned(d);
+	return d->move_count == 0 && !d->paused && !d->resizing && !cluster_map_is_staged(d) && rows_are_planned(d);
 }
 
 /* What the node that drives knows of the new members of a move. */
@@ -294,7 +296,7 @@ static void print_reports(const struct sim *sim, const struct node_core *core, c
 	static const char *const stages[] = {"unheard of", "opening", "copying", "checking", "done"};
 	for (uint32_t i = 0; i < move->new_count; i++) {
 		const struct msg_move *r = moves_report(core, move->partition, move->new_row[i]);
-		if (names(move->old_row, move->old_count, move->new_row[i]))
+		if (!map_move_awaits(move, move->new_row[i]))
 			continue;
 		buf_printf(out, "  move of %u at %u: %s, %" PRIu64 " keys from %d, %u retries %.*s\n",
 			   move->partition, move->new_row[i], stages[r ? r->stage : 0], r ? r->keys_done : 0,
@@ -323,7 +325,8 @@ void maps_print(const struct maps *maps, struct buf *out)
 	if (!maps->newest)
 		return;
 	const struct map_desc *d = &maps->newest->desc;
-	buf_printf(out, "map %" PRIu64 "%s, %u moves, voters", d->epoch, d->paused ? " paused" : "", d->move_count);
+	buf_printf(out, "map %" PRIu64 "%s, %u replicas%s, %u moves, voters", d->epoch, d->paused ? " paused" : "",
+		   d->replicas, d->resizing ? " to be" : "", d->move_count);
 	for (uint32_t i = 0; i < d->voter_count; i++)
 		buf_printf(out, " %u", d->voters[i]);
 	for (uint32_t i = 0; i < d->node_count; i++) {

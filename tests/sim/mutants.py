@@ -26,7 +26,7 @@ SLOW = {
 MEMBERSHIP = {
     'noepoch', 'nojoint', 'noxfer', 'ingest', 'nofloor', 'phasemix', 'pushepoch', 'nosession', 'earlysource', 'onesource', 'nodrop',
     'restdrop', 'dropearly', 'gcnoall', 'gcnoseal', 'gcnosync', 'gctime', 'gcweak', 'gcabsent', 'gcnovirt', 'gclin', 'losedisk2',
-    'treehalf', 'treetwice', 'treeunready',
+    'shrinkblind', 'shrinknofloor', 'treehalf', 'treetwice', 'treeunready',
     'catalogvote', 'catalogtwice', 'catalogstale', 'catalogshards', 'catalogblind',
     'dropserve', 'dropstores', 'dropkeeps', 'weakwrites',
 }
@@ -35,7 +35,7 @@ MEMBERSHIP = {
 OPEN = {'pushepoch'}
 
 # What chance does not bring about, tests/sim/test_stories.c does.
-STORIES = {'nofloor', 'nosession', 'phasemix', 'gcabsent', 'gcweak', 'dropearly', 'treeunready'}
+STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', 'gcabsent', 'gcweak', 'dropearly', 'treeunready'}
 
 # Rules that unit tests know: of the map's register test_map_register.c, of trees test_tree.c and test_exchange.c, and deadmixed, which no
 # simulated cluster was seen to break, test_core_strong.c.

@@ -44,7 +44,7 @@ void net_cut(struct net *net, uint32_t from, uint32_t to, bool cut)
 void net_heal(struct net *net)
 {
 	net->drop_ppm = net->repeat_ppm = 0;
-	for (uint32_t from = 0; from < NET_ENDS_MAX; from++)
-		for (uint32_t to = 0; to < NET_ENDS_MAX; to++)
+	for (uint32_t from = 0; from < net->ends; from++)
+		for (uint32_t to = 0; to < net->ends; to++)
 			net->links[from][to] = (struct net_link){.slowness = 1};
 }

@@ -11,7 +11,7 @@
 #include "base/rng.h"
 #include "base/types.h"
 
-#define NET_ENDS_MAX 32u
+#define NET_ENDS_MAX 128u
 
 struct net_link {
 	uint32_t cuts;     /* partitions that separate the ends now */

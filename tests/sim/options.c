@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/rng.h"
+#include "proto/limits.h"
 
 static bool percent(struct rng *r, uint32_t pct) { return rng_below(r, 100) < pct; }
 
@@ -16,7 +17,7 @@ static void draw_cluster(struct rng *r, uint32_t nodes, struct sim_options *o)
 		o->node_count = nodes;
 	o->replicas = o->node_count >= 5 && percent(r, 40) ? 5 : 3;
 	o->core_count = percent(r, 25) ? 2 : 1;
-	o->partitions = 16;
+	o->partitions = nodes > SIM_DRAWN_MAX ? PARTITIONS_DEFAULT : 16;
 	o->form = percent(r, 15);
 	o->ops_max = percent(r, 10) ? 4 : 0;
 	o->slots_max = percent(r, 15) ? 2 : 0;

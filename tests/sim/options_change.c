@@ -271,12 +271,36 @@ static void draw_tides(struct rng *r, struct sim_options *o)
 	o->tide_us = o->tide_active_us + MAX(rest_us, (WORK_MIN_US - work_us) / count);
 }
 
+/**
+ * The replication factor goes up and down, and weights and zones are staged. In half of these runs it goes down to 1, so that no
+ * disk may be lost; some of them begin with a single node.
+ */
+static void draw_shapes(struct rng *r, struct sim_options *o)
+{
+	bool losses = o->seed % 5 == 3;
+	o->shape_pct = (uint32_t)rng_between(r, 30, 80);
+	o->replicas_min = !losses && percent(r, 60) ? 1 : 3;
+	o->change_every_us = MIN(o->change_every_us, rng_between(r, 100, 600) * USEC_PER_MSEC);
+	o->change_count += 6;
+	if (o->node_count < 5) {
+		o->spare_count += 5 - o->node_count;
+		o->node_count = 5;
+	}
+	if (o->replicas_min == 1 && percent(r, 30)) {
+		o->replicas = 1;
+		o->spare_count = o->node_count - 1;
+	} else if (percent(r, 60)) {
+		o->spare_count = MIN(o->spare_count, o->node_count - 5);
+		o->replicas = 5;
+	}
+}
+
 void sim_options_add_changes(struct sim_options *o)
 {
 	struct rng r;
 	rng_init(&r, hash_u64(o->seed + 0x6368616e6765));
 	o->membership = true;
-	o->spare_count = (uint32_t)rng_between(&r, 1, SIM_NODES_MAX - SIM_FIRST_MAX);
+	o->spare_count = (uint32_t)rng_between(&r, 1, SIM_SPARES_MAX);
 	o->zone_count = percent(&r, 40) ? (uint32_t)rng_between(&r, 2, 4) : 0;
 	draw_operator(&r, o);
 	draw_background(&r, o);
@@ -309,6 +333,13 @@ void sim_options_add_changes(struct sim_options *o)
 	if (o->seed % 5 == 0 || o->seed % 5 == 4)
 		draw_tides(&r, o);
 	o->keep_pct = percent(&r, 30) ? (uint32_t)rng_between(&r, 5, 40) : 0;
+	if (o->seed % 7 == 4)
+		draw_shapes(&r, o);
+	if (o->nodes > SIM_DRAWN_MAX) {
+		/* These know the partitions of the keys as the bits of one word. */
+		o->rows_move = false;
+		o->aim = (struct sim_aim){0};
+	}
 }
 
 bool sim_options_take_out_of_changes(struct sim_options *o, enum sim_class class)
@@ -338,6 +369,8 @@ void sim_options_print_changes(const struct sim_options *o, struct buf *out)
 		   " discard=%u%% keep=%u%% pause=%u%% crowd=%u%% token=%u%% gone=%u%% address=%u%% weight=%u%%",
 		   o->discard_pct, o->keep_pct, o->pause_pct, o->crowd_pct, o->token_pct, o->gone_pct, o->move_pct,
 		   o->weight_pct);
+	if (o->shape_pct > 0)
+		buf_printf(out, " shape=%u%% replicas_min=%u", o->shape_pct, o->replicas_min);
 	buf_printf(out, " reborn_max_us=%" PRIu64 " replica_timeout_us=%" PRIu64 "", o->reborn_max_us,
 		   o->replica_timeout_us);
 	buf_printf(out, " gc_grace_ms=%" PRIu64 " gc_interval_us=%" PRIu64, o->gc_grace_ms, o->gc_interval_us);

@@ -90,8 +90,9 @@ static void copies_collect(struct sim *sim)
 	replicas_release(&sim->replicas);
 	for (uint32_t key = 0; key < sim->options.key_count; key++) {
 		char text[16];
-		const node_id *row = map->rows + (size_t)place_of(sim, key, text).partition * map->replicas;
-		for (uint32_t i = 0; i < map->replicas; i++) {
+		uint16_t partition = place_of(sim, key, text).partition;
+		const node_id *row = map_row(map, partition);
+		for (uint32_t i = 0; i < map_row_size(map, partition); i++) {
 			const struct sim_node *n = node_of(sim, &map->nodes[row[i]].uuid);
 			if (n) {
 				struct replica_copy copy = sim_copy(sim, n, key);

@@ -20,6 +20,10 @@ static void check_reached(const struct cover *c)
 		c->changes_gone,
 		c->changes_commit,
 		c->changes_weight,
+		c->changes_zone,
+		c->changes_replicas,
+		c->rows_grown,
+		c->rows_shrunk,
 		c->changes_settings,
 		c->catalog_changes,
 		c->late_maps,
@@ -114,7 +118,7 @@ static void changes_are_drawn_beside_the_rest(void **state)
 		batch_options(seed, /* membership= */ true, &changing);
 		assert_false(fixed.membership);
 		assert_int_equal(fixed.spare_count, 0);
-		if (seed % 5 != 0 && seed % 5 != 4)
+		if ((seed % 5 != 0 && seed % 5 != 4) || changing.shape_pct > 0)
 			continue;
 		assert_int_equal(changing.node_count - changing.spare_count, fixed.node_count);
 		assert_int_equal(changing.crash_every_us, fixed.crash_every_us);

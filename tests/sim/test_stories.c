@@ -53,6 +53,19 @@ static void change(struct story *s, enum change_kind kind)
 	story_change(s, 2, (struct msg_change){.kind = kind, .node = NODE_NONE});
 }
 
+/* The replication factor becomes 1, and node 2 is to hold everything. */
+static void shrink(struct story *s)
+{
+	story_change(s, 2, (struct msg_change){.kind = NODE_WEIGHT, .node = 2, .weight = WEIGHT_MAX});
+	story_change(s, 2, (struct msg_change){.kind = CHANGE_REPLICAS, .node = NODE_NONE, .replicas = 1});
+	change(s, CHANGE_COMMIT);
+}
+
+static bool has_shrunk(const struct story *s)
+{
+	return story_row(s).count == 1 && story_row(s).nodes[0] == 2 && story_knows(s, 2);
+}
+
 /* --- promises of members that were --- */
 
 /* Nodes 0 and 1 promise a ballot for a value that only node 1 accepts. Nobody hears of node 1 until the story is over. */
@@ -73,7 +86,7 @@ static uint32_t promise_and_vanish(struct story *s)
  */
 static void write_just_below(struct story *s, uint32_t update)
 {
-	story_until(s, story_has_moved(s) && story_knows(s, 2) && story_knows(s, 3));
+	story_until(s, has_shrunk(s) || (story_has_moved(s) && story_knows(s, 2) && story_knows(s, 3)));
 	story_until(s, story_is_over(s, update));
 	hlc_t before = story_copy(s, 1).ver.hi - 1;
 	uint32_t late = story_ask_at(s, 2, STORY_EVENTUAL(PUT, .acks = HISTORY_ACKS_MAJORITY), before);
@@ -91,6 +104,34 @@ static void tell_nofloor(struct story *s)
 static void a_new_member_is_bound_by_what_those_before_it_promised(void **state)
 {
 	assert_needs(MUTANT_nofloor, tell_nofloor);
+}
+
+static void tell_shrinknofloor(struct story *s)
+{
+	uint32_t update = promise_and_vanish(s);
+	shrink(s);
+	write_just_below(s, update);
+}
+
+static void who_stays_in_a_smaller_set_is_bound_by_what_the_others_promised(void **state)
+{
+	assert_needs(MUTANT_shrinknofloor, tell_shrinknofloor);
+}
+
+/* Nodes 0 and 1 acknowledge a write that nobody can send to node 2, which then becomes the only replica. */
+static void tell_shrinkblind(struct story *s)
+{
+	story_lose(s, 0, 2, STORY_WRITES);
+	story_lose(s, 1, 2, STORY_WRITES);
+	story_call(s, 0, STORY_STRONG(PUT));
+	shrink(s);
+	story_until(s, has_shrunk(s));
+	story_call(s, 2, STORY_STRONG(GET));
+}
+
+static void who_stays_in_a_smaller_set_fetches_what_it_missed(void **state)
+{
+	assert_needs(MUTANT_shrinkblind, tell_shrinkblind);
 }
 
 /*
@@ -433,6 +474,8 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_new_member_is_bound_by_what_those_before_it_promised),
+		cmocka_unit_test(who_stays_in_a_smaller_set_is_bound_by_what_the_others_promised),
+		cmocka_unit_test(who_stays_in_a_smaller_set_fetches_what_it_missed),
 		cmocka_unit_test(an_answer_to_an_earlier_try_of_a_move_does_not_count),
 		cmocka_unit_test(answers_of_two_rows_do_not_add_up),
 		cmocka_unit_test(a_replica_without_the_key_does_not_hold_its_deletion),

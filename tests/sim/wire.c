@@ -108,6 +108,7 @@ static void copy_node(struct arena *arena, struct map_node *node)
 	copy_slice(arena, &node->peer_address);
 	copy_slice(arena, &node->client_address);
 	copy_slice(arena, &node->zone);
+	copy_slice(arena, &node->zone_next);
 }
 
 static const struct map_desc *copy_map(struct arena *arena, const struct map_desc *map)
@@ -121,7 +122,7 @@ static const struct map_desc *copy_map(struct arena *arena, const struct map_des
 	copy_slice(arena, &copy->name);
 	copy_slice(arena, &copy->catalog_change);
 	copy->nodes = nodes;
-	copy->rows = copy_of(arena, map->rows, (size_t)map->partitions * map->replicas * sizeof(map->rows[0]));
+	copy->rows = copy_of(arena, map->rows, map_cells(map) * sizeof(map->rows[0]));
 	copy->config_epochs = copy_of(arena, map->config_epochs, map->partitions * sizeof(map->config_epochs[0]));
 	copy->moves = copy_of(arena, map->moves, map->move_count * sizeof(map->moves[0]));
 	return copy;
@@ -158,6 +159,7 @@ static void copy_change_of_cluster(struct arena *arena, struct msg *copy)
 	case BODY_CHANGE:
 		copy_slice(arena, &copy->change.address);
 		copy_slice(arena, &copy->change.client_address);
+		copy_slice(arena, &copy->change.zone);
 		break;
 	default: /* no pointers */
 		break;

@@ -18,6 +18,9 @@ const char *msg_node_difference(const struct map_node *a, const struct map_node 
 	SAME(keep_staged);
 	SAME(gone_staged);
 	SAME(replaces);
+	SAME(weight_staged);
+	SAME(zone_staged);
+	SAME_BYTES(zone_next);
 	return NULL;
 }
 
@@ -41,10 +44,12 @@ const char *msg_map_difference(const struct map_desc *a, const struct map_desc *
 	SAME(epoch);
 	SAME(partitions);
 	SAME(replicas);
+	SAME(replicas_staged);
+	SAME(resizing);
 	SAME(node_count);
 	for (uint32_t i = 0; i < a->node_count; i++)
 		SAME_PART(msg_node_difference(&a->nodes[i], &b->nodes[i]));
-	for (uint32_t i = 0; i < a->partitions * a->replicas; i++)
+	for (size_t i = 0; i < map_cells(a); i++)
 		SAME(rows[i]);
 	for (uint32_t i = 0; i < a->partitions; i++)
 		SAME(config_epochs[i]);
@@ -150,6 +155,8 @@ static const char *differ_change(const struct msg_change *a, const struct msg_ch
 	SAME_BYTES(client_address);
 	SAME(features);
 	SAME(weight);
+	SAME(replicas);
+	SAME_BYTES(zone);
 	SAME(ttl_ms);
 	SAME(epoch);
 	SAME(deadline_ms);

@@ -19,6 +19,9 @@ struct map_node msg_gen_node(struct rng *rng, struct arena *arena, node_id index
 		.weight = number32(rng),
 		.features = number(rng, 64),
 	};
+	node.weight_staged = coin(rng) ? number32(rng) : 0;
+	node.zone_staged = coin(rng);
+	node.zone_next = bytes(rng, arena, 0, node.zone_staged ? NAME_SIZE_MAX : 0);
 	if (node.state == NODE_STAGED)
 		node.replaces = rng_chance(rng, 500000) ? NODE_NONE : (node_id)rng_below(rng, NODES_MAX);
 	return node;
@@ -65,14 +68,22 @@ void msg_gen_map(struct rng *rng, struct arena *arena, struct map_desc *ret)
 	ret->partitions = PARTITIONS_MIN << rng_below(rng, rng_chance(rng, 50000) ? 9 : 4);
 	ret->node_count = length(rng, 1, NODES_MAX);
 	ret->replicas = (uint32_t)rng_between(rng, 1, MIN(ret->node_count, REPLICAS_MAX));
+	ret->replicas_staged = (uint32_t)rng_between(rng, 0, REPLICAS_MAX);
+	ret->resizing = rng_chance(rng, 300000);
 	struct map_node *nodes = allocate(arena, ret->node_count * sizeof *nodes);
 	for (uint32_t i = 0; i < ret->node_count; i++)
 		nodes[i] = msg_gen_node(rng, arena, (node_id)i);
 	ret->nodes = nodes;
-	node_id *rows = allocate(arena, (size_t)ret->partitions * ret->replicas * sizeof *rows);
+	node_id *rows = allocate(arena, map_cells(ret) * sizeof *rows);
 	uint64_t *epochs = allocate(arena, ret->partitions * sizeof *epochs);
 	for (uint32_t p = 0; p < ret->partitions; p++) {
-		msg_gen_row(rng, ret->node_count, ret->replicas, &rows[p * ret->replicas]);
+		node_id *row = rows + (size_t)p * map_width(ret);
+		uint32_t size = ret->replicas;
+		if (ret->resizing)
+			size = (uint32_t)rng_between(rng, 1, MIN(ret->node_count, REPLICAS_MAX));
+		msg_gen_row(rng, ret->node_count, size, row);
+		for (uint32_t i = size; i < map_width(ret); i++)
+			row[i] = NODE_NONE;
 		epochs[p] = number(rng, 64);
 	}
 	ret->rows = rows;
@@ -165,14 +176,17 @@ static void gen_tree(struct rng *rng, struct arena *arena, const struct msg *m, 
 
 static void gen_change(struct rng *rng, struct arena *arena, struct msg_change *c)
 {
-	c->kind = (enum change_kind)rng_between(rng, NODE_ADD, CHANGE_SETTINGS);
+	c->kind = (enum change_kind)rng_between(rng, NODE_ADD, NODE_ZONE);
 	bool names_node = c->kind == NODE_LEAVE || c->kind == NODE_GONE || c->kind == NODE_KEEP ||
-			  c->kind == CHANGE_ADDRESS || c->kind == CHANGE_WEIGHT;
+			  c->kind == CHANGE_ADDRESS || c->kind == CHANGE_WEIGHT || c->kind == NODE_WEIGHT ||
+			  c->kind == NODE_ZONE;
 	c->node = names_node || coin(rng) ? (node_id)rng_below(rng, NODES_MAX) : NODE_NONE;
 	c->address = bytes(rng, arena, c->kind == NODE_ADD ? 1 : 0, ADDRESS_SIZE_MAX);
 	c->client_address = bytes(rng, arena, 0, ADDRESS_SIZE_MAX);
 	c->features = number(rng, 64);
 	c->weight = number32(rng);
+	c->replicas = number32(rng);
+	c->zone = bytes(rng, arena, 0, NAME_SIZE_MAX);
 	c->ttl_ms = number(rng, 47);
 	c->epoch = number(rng, 64);
 	c->deadline_ms = (uint32_t)rng_between(rng, 0, DEADLINE_MAX_MS);

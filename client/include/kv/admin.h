@@ -3,9 +3,9 @@
  * The administration API of libkvclient: membership changes, rebalancing, repair, settings, backups and
  * diagnostics. The conventions of <kv/client.h> apply.
  *
- * A membership change has two steps. First stage it with kv_node_add, kv_node_remove or kv_node_keep. This moves no
- * data, and kv_plan_get estimates the cost. Then kv_changes_commit starts all staged changes, and the cluster
- * completes them without the client. Requesting the same change twice is not an error.
+ * A membership change has two steps. First stage it with one of the kv_node_ functions or kv_cluster_set_replicas.
+ * This moves no data, and kv_plan_get estimates the cost. Then kv_changes_commit starts all staged changes, and the
+ * cluster completes them without the client. Requesting the same change twice is not an error.
  *
  * TARGET names a node, as for kv_status_get. Calls without a TARGET go to any node. TIMEOUT_MS 0 means the client's
  * default.
@@ -42,10 +42,44 @@ enum kv_status kv_node_remove(struct kv_client *client, uint16_t node, bool gone
 			      struct kv_error *err);
 
 /**
- * Discards any staged change to NODE. If the node is already leaving, stages a cancellation: the commit stops the
+ * Discards a staged removal of NODE. If the node is already leaving, stages a cancellation: the commit stops the
  * moves away from it and gives it back its share of partitions. KV_REFUSED: it has already left.
  */
 enum kv_status kv_node_keep(struct kv_client *client, uint16_t node, unsigned timeout_ms, struct kv_error *err);
+
+/**
+ * Stages a replication factor of 1, 3, 5 or 7. The present factor cancels a staged one. After the commit,
+ * kv_cluster_info reports the new factor, and each partition has it once it has moved. KV_REFUSED: the cluster has
+ * fewer nodes than that, staged ones included, or is below feature level 3.
+ */
+enum kv_status kv_cluster_set_replicas(struct kv_client *client, uint32_t replicas, unsigned timeout_ms,
+				       struct kv_error *err);
+
+/**
+ * Stage a weight of 1 to 10000, or a zone ("" for none), for NODE. The present value cancels a staged one.
+ * KV_REFUSED: the cluster is below feature level 3.
+ */
+enum kv_status kv_node_set_weight(struct kv_client *client, uint16_t node, uint32_t weight, unsigned timeout_ms,
+				  struct kv_error *err);
+enum kv_status kv_node_set_zone(struct kv_client *client, uint16_t node, const char *zone, unsigned timeout_ms,
+				struct kv_error *err);
+
+struct kv_staged_node {
+	uint32_t weight; /* 0: unchanged */
+	bool has_zone;   /* false: unchanged */
+	char zone[65];
+};
+
+/** What the three functions above have staged. struct kv_node shows the other staged changes. */
+struct kv_staged {
+	uint32_t replicas; /* 0: unchanged */
+	size_t node_count;
+	const struct kv_staged_node *nodes; /* by index in kv_nodes */
+};
+
+/** Reads it from the cluster map. Free *ret_staged with kv_staged_free. KV_NOT_READY: see kv_cluster_info. */
+enum kv_status kv_staged_get(struct kv_client *client, struct kv_staged **ret_staged, struct kv_error *err);
+void kv_staged_free(struct kv_staged *staged);
 
 /**
  * Starts the staged changes. EPOCH is the epoch of the plan that you reviewed, or 0 to skip the check. KV_CONFLICT:

@@ -5,6 +5,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "proto/client.pb-c.h"
+#include "proto/map.pb-c.h"
 #include "proto/opcode.h"
 #include "proto/peer.pb-c.h"
 #include "tests/support/frames.h"
@@ -154,9 +155,43 @@ static void a_tag_that_is_drawn_out_to_six_bytes_is_refused(void **state)
 	assert_int_equal(decode(&parts, buf_slice(&meta), &arena, &read), KV_INVALID);
 }
 
+/** They know only the fields `replicas` and `rows`, and refuse a map in which these do not fit each other. */
+static void released_clients_see_rows_of_one_size_while_the_replication_factor_changes(void **state)
+{
+	struct map_node nodes[5];
+	node_id rows[PARTITIONS_MIN * REPLICAS_MAX];
+	uint64_t epochs[PARTITIONS_MIN] = {0};
+	for (node_id i = 0; i < 5; i++)
+		nodes[i] = (struct map_node){.index = i, .state = NODE_NORMAL};
+	for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		uint32_t partition = i / REPLICAS_MAX, at = i % REPLICAS_MAX;
+		rows[i] = at < (partition % 2 ? 3 : 5) ? (node_id)((partition + at) % 5) : NODE_NONE;
+	}
+	const struct map_desc map = {.cluster = {{9}},
+				     .epoch = 1,
+				     .partitions = PARTITIONS_MIN,
+				     .replicas = 5,
+				     .resizing = true,
+				     .node_count = 5,
+				     .nodes = nodes,
+				     .rows = rows,
+				     .config_epochs = epochs};
+	CLEANUP(buf_release) struct buf stored = BUF_INIT;
+	assert_int_equal(codec_map_encode(&map, &stored), KV_OK);
+	Kv__ClusterMap *pb = kv__cluster_map__unpack(NULL, stored.size - CODEC_MAP_HEADER_SIZE,
+						     stored.data + CODEC_MAP_HEADER_SIZE);
+	assert_non_null(pb);
+	assert_int_equal(pb->replicas, 3);
+	assert_int_equal(pb->n_rows, PARTITIONS_MIN * 3);
+	for (uint32_t i = 0; i < PARTITIONS_MIN * 3; i++)
+		assert_int_equal(pb->rows[i], map_row(&map, i / 3)[i % 3]);
+	kv__cluster_map__free_unpacked(pb, NULL);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(released_clients_see_rows_of_one_size_while_the_replication_factor_changes),
 		cmocka_unit_test(what_is_written_is_byte_for_byte_what_protobuf_writes),
 		cmocka_unit_test(what_is_read_is_what_protobuf_reads),
 		cmocka_unit_test(a_tag_that_is_drawn_out_to_six_bytes_is_refused),

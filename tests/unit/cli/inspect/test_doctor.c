@@ -211,7 +211,8 @@ static void rules_about_copies(void **state)
 	survey.replicas = 1;
 	survey.losable = 0;
 	assert_found("copies.few", DOCTOR_NOTE, "cluster",
-		     "the replication factor is 1: the cluster cannot tolerate a node failure", "--replicas 3");
+		     "the replication factor is 1: the cluster cannot tolerate a node failure",
+		     "kvctl cluster replicas 3");
 	nodes[0].partitions = 90;
 	nodes[1].partitions = 38;
 	nodes[2].normal = false;

@@ -124,6 +124,29 @@ static void fewer_survivors_than_a_majority_of_the_replicas_are_fewer_replicas(v
 	assert_int_equal(r.map.voters[0], 2);
 }
 
+static void rows_keep_their_size_while_the_replication_factor_changes(void **state)
+{
+	struct fixture f;
+	fixture_init(&f);
+	node_id rows[PARTITIONS * REPLICAS_MAX];
+	memcpy(rows, f.rows, sizeof f.rows);
+	f.map.rows = rows;
+	f.map.move_count = 0;
+	f.map.feature_level = FEATURE_SHAPE;
+	cluster_map_widen(&f.map, rows);
+	f.map.replicas = 1;
+	f.map.replicas_staged = 5;
+	rows[1] = rows[2] = NODE_NONE; /* partition 0 has shrunk to node 0 */
+	CLEANUP(recovery_release) struct recovery r = {0};
+	const char *const survivors[] = {"n1", "n2"};
+	assert_int_equal(recovery_make(&f.map, &f.nodes[1].uuid, survivors, 2, &r, NULL), KV_OK);
+	assert_true(r.map.resizing && r.map.replicas == 1 && r.map.replicas_staged == 0);
+	assert_int_equal(map_row_size(&r.map, 0), 1);
+	assert_in_range(map_row(&r.map, 0)[0], 1, 2);
+	assert_int_equal(map_row_size(&r.map, 1), 3);
+	assert_memory_equal(map_row(&r.map, 1), map_row(&f.map, 1), 3 * sizeof(node_id));
+}
+
 static void a_list_that_may_be_a_mistake_is_refused(void **state)
 {
 	struct fixture f;
@@ -152,6 +175,7 @@ int main(void)
 		cmocka_unit_test(what_kept_a_majority_stays_as_it_is_and_the_rest_goes_to_the_survivors),
 		cmocka_unit_test(every_survivor_makes_the_same_map),
 		cmocka_unit_test(fewer_survivors_than_a_majority_of_the_replicas_are_fewer_replicas),
+		cmocka_unit_test(rows_keep_their_size_while_the_replication_factor_changes),
 		cmocka_unit_test(a_list_that_may_be_a_mistake_is_refused),
 	};
 	return test_run("recovery", tests);
