@@ -84,10 +84,15 @@ void keyspace_hint_range(uint16_t target, struct buf *ret_first, struct buf *ret
 	keyspace_data_range(target, ret_first, ret_end);
 }
 
-void keyspace_hint_partition_range(uint16_t target, uint16_t partition, struct buf *ret_first, struct buf *ret_end)
+void keyspace_hint_onward_range(uint16_t target, uint16_t partition, struct buf *ret_first, struct buf *ret_end)
 {
 	keyspace_hint_range(target, ret_first, ret_end);
 	buf_append_be16(ret_first, partition);
+}
+
+void keyspace_hint_partition_range(uint16_t target, uint16_t partition, struct buf *ret_first, struct buf *ret_end)
+{
+	keyspace_hint_onward_range(target, partition, ret_first, ret_end);
 	if (partition < UINT16_MAX) {
 		buf_clear(ret_end);
 		buf_append_be16(ret_end, target);

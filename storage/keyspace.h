@@ -43,8 +43,9 @@ void keyspace_data_range(uint16_t partition, struct buf *ret_first, struct buf *
 /** The same for one leaf of a partition's data. */
 void keyspace_leaf_range(uint16_t partition, uint16_t leaf, struct buf *ret_first, struct buf *ret_end);
 
-/** The same for all hints of a target, and for those of one partition. */
+/** The same for all hints of a target, for those of a partition and all later ones, and for those of one partition. */
 void keyspace_hint_range(uint16_t target, struct buf *ret_first, struct buf *ret_end);
+void keyspace_hint_onward_range(uint16_t target, uint16_t partition, struct buf *ret_first, struct buf *ret_end);
 void keyspace_hint_partition_range(uint16_t target, uint16_t partition, struct buf *ret_first, struct buf *ret_end);
 
 /** Names in the meta table. Shard-numbered ones take the number as decimal text after a slash. */

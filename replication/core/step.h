@@ -58,6 +58,7 @@ struct disk_scan {
 	enum disk_table table;
 	uint16_t target;
 	uint16_t partition;
+	bool onward;   /* HINT: the rows of later partitions too */
 	bool one_leaf; /* DATA: only rows of `leaf` */
 	uint16_t leaf;
 	bool has_after;

@@ -30,6 +30,7 @@ void hint_replay_read(struct node_core *core, struct hint_target *t, enum hint_p
 	struct disk_scan scan = {.table = t->whole ? DISK_DATA : DISK_HINT,
 				 .target = t->node,
 				 .partition = (uint16_t)t->partition,
+				 .onward = phase == HINT_COUNTING,
 				 .has_after = t->has_after,
 				 .after = t->after,
 				 .rows_max = BUGGIFY(core, hint_page_short) ? 1 : HINT_PAGE_ITEMS,
@@ -80,11 +81,21 @@ static void counted(struct node_core *core, struct hint_target *t)
 		staleness_hinted(core, t->node, /* since_us= */ 0);
 }
 
-/** Hints written meanwhile may be counted twice; the first pass puts that right. */
+static bool is_ours(const struct node_core *core, uint32_t partition)
+{
+	return partition < core->map->desc.partitions && partition % core->config.shard_count == core->config.shard;
+}
+
+/**
+ * Pages run across partitions, so a target without hints costs one read. Hints written meanwhile may be counted twice; the first
+ * pass puts that right.
+ */
 static void counted_page(struct node_core *core, struct hint_target *t, const struct disk_row *rows, uint32_t count,
 			 bool done)
 {
 	for (uint32_t i = 0; i < count; i++) {
+		if (!is_ours(core, rows[i].key.partition))
+			continue;
 		if (rows[i].key.leaf == HINT_MARK_LEAF) {
 			hints_found_mark(t, rows[i].key.partition);
 			continue;
@@ -93,10 +104,14 @@ static void counted_page(struct node_core *core, struct hint_target *t, const st
 		if (t->pending < core->config.hints_max)
 			t->pending++;
 	}
-	if (count > 0)
+	KV_ASSERT(done || count > 0);
+	uint32_t next = done ? core->map->desc.partitions : rows[count - 1].key.partition;
+	/* The rest of another shard's partition is not read. */
+	while (next < core->map->desc.partitions && !is_ours(core, next))
+		next++;
+	hint_replay_at(t, next, /* whole= */ false);
+	if (!done && next == rows[count - 1].key.partition)
 		hint_replay_remember(t, &rows[count - 1].key);
-	if (done)
-		hint_replay_at(t, t->partition + core->config.shard_count, /* whole= */ false);
 	if (t->partition < core->map->desc.partitions)
 		hint_replay_read(core, t, HINT_COUNTING);
 	else

@@ -556,6 +556,7 @@ void leaving_scan_done(struct node_core *core, const struct disk_row *rows, uint
 	} else {
 		set_left(core, &l->items[l->partition], false);
 		l->phase = LEAVING_NOTHING;
+		leaving_tick(core); /* after a start, moves wait until every other range was found empty */
 	}
 }
 

@@ -85,7 +85,10 @@ void diskkey_range(const struct disk_scan *scan, struct buf *ret_first, struct b
 			keyspace_data_range(scan->partition, ret_first, ret_end);
 		break;
 	case DISK_HINT:
-		keyspace_hint_partition_range(scan->target, scan->partition, ret_first, ret_end);
+		if (scan->onward)
+			keyspace_hint_onward_range(scan->target, scan->partition, ret_first, ret_end);
+		else
+			keyspace_hint_partition_range(scan->target, scan->partition, ret_first, ret_end);
 		break;
 	case DISK_META:
 		buf_append_u8(ret_first, 0);

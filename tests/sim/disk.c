@@ -77,7 +77,9 @@ struct disk_work *disk_work_scan(const struct disk_scan *scan)
 	work->table = table_of(scan->table);
 	work->rows_max = scan->rows_max;
 	work->bytes_max = scan->bytes_max;
-	if (scan->table == DISK_HINT)
+	if (scan->table == DISK_HINT && scan->onward)
+		keyspace_hint_onward_range(scan->target, scan->partition, &work->first, &work->end);
+	else if (scan->table == DISK_HINT)
 		keyspace_hint_partition_range(scan->target, scan->partition, &work->first, &work->end);
 	else if (scan->table == DISK_META)
 		buf_append_u8(&work->first, 0);

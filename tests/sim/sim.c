@@ -20,6 +20,7 @@
 #define CHANGE_MAX_US (120 * USEC_PER_SEC) /* until what the operator began is finished */
 #define LIMITS_EVERY  512u                 /* events between two looks at the limits */
 #define LOOK_EVERY    16u                  /* events between two looks at whether a part of the run is over */
+#define LARGE_RARER   512u /* both, in a large cluster: a look goes through all nodes and partitions */
 
 #define FRAME_ARENA_MAX (256u << 20)
 
@@ -262,6 +263,11 @@ static void check_limits(struct sim *sim)
 	}
 }
 
+static bool is_time_for(const struct sim *sim, uint32_t every)
+{
+	return sim->handled % (sim->options.nodes > SIM_DRAWN_MAX ? every * LARGE_RARER : every) == 0;
+}
+
 bool sim_step(struct sim *sim, usec_t end_us)
 {
 	struct iheap_item *first = iheap_first(&sim->queue);
@@ -273,7 +279,8 @@ bool sim_step(struct sim *sim, usec_t end_us)
 	struct sim_event *event = container_of(first, struct sim_event, item);
 	if (!sim->on_event || !sim->on_event(sim, event))
 		sim_dispatch(sim, event);
-	if (++sim->handled % LIMITS_EVERY == 0)
+	sim->handled++;
+	if (is_time_for(sim, LIMITS_EVERY))
 		check_limits(sim);
 	return true;
 }
@@ -282,7 +289,7 @@ bool sim_until(struct sim *sim, bool (*cond)(const struct sim *sim), usec_t us)
 {
 	usec_t end_us = sim->now_us + us;
 	while (!sim->verdict.violated) {
-		if (cond && sim->handled % LOOK_EVERY == 0 && cond(sim))
+		if (cond && is_time_for(sim, LOOK_EVERY) && cond(sim))
 			return true;
 		if (!sim_step(sim, end_us))
 			break;

@@ -279,7 +279,8 @@ static void do_scan(struct cluster *c, node_id i, const struct job *job)
 	bool done = true;
 	for (size_t k = 0; k < n->row_count; k++) {
 		const struct disk_key *key = &n->rows[k].key;
-		bool in_range = key->table == s->table && key->partition == s->partition &&
+		bool in_range = key->table == s->table &&
+				(s->onward ? key->partition >= s->partition : key->partition == s->partition) &&
 				(s->table == DISK_DATA || key->target == s->target) &&
 				(!s->one_leaf || key->leaf == s->leaf);
 		struct disk_key after = s->after;

@@ -67,6 +67,12 @@ static void a_scan_covers_its_partition_and_no_other(void **state)
 	}
 	struct disk_scan scan = {.table = DISK_HINT, .target = 3, .partition = 7};
 	assert_false(is_within(&scan, &examples[1]));
+	scan = (struct disk_scan){.table = DISK_HINT, .target = examples[1].target, .onward = true};
+	assert_true(is_within(&scan, &examples[1]));
+	scan.partition = (uint16_t)(examples[1].partition + 1);
+	assert_false(is_within(&scan, &examples[1]));
+	scan = (struct disk_scan){.table = DISK_HINT, .target = (uint16_t)(examples[1].target - 1), .onward = true};
+	assert_false(is_within(&scan, &examples[1]));
 }
 
 static void a_scan_goes_on_behind_its_cursor(void **state)
