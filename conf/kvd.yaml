@@ -6,7 +6,7 @@
 # this file. Sizes need a unit (B, KiB, MiB, GiB), and so do durations (us, ms, s, m, h).
 
 # The node's identity. Name, zone and weight are copied to the cluster map when the node joins; later changes here
-# do not affect the cluster.
+# do not affect the cluster. Use kvctl node zone and kvctl node weight instead.
 node:
   # Holds the node's identity, data and addresses. Created if missing. Never share it or copy it to another node.
   data_dir: /var/lib/kvd
