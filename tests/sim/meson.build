@@ -23,6 +23,8 @@ kv_tests += {'name': 'sim', 'suite': ['sim', 'seeds'], 'sources': files('test_si
   'priority': 2}
 kv_tests += {'name': 'sim_membership', 'suite': ['sim', 'seeds'], 'sources': files('test_sim_membership.c', 'batch.c'), 'deps': [sim_dep],
   'timeout': 900, 'priority': 3}
+kv_tests += {'name': 'sim_large', 'suite': ['sim', 'slow'], 'sources': files('test_sim_large.c', 'batch.c'), 'deps': [sim_dep],
+  'timeout': 300}
 foreach name : ['linear', 'version', 'once', 'reads', 'honest', 'kept']
   kv_tests += {'name': 'check_' + name, 'suite': 'sim', 'sources': files('test_check_' + name + '.c', 'script.c'),
     'deps': [verify_dep, cmocka_dep]}
