@@ -31,6 +31,9 @@ static const char *const cluster_actions[] = {
 	[CHANGE_TOKEN] = "cluster.token",
 	[CHANGE_FINALIZE] = "cluster.finalize",
 	[CHANGE_SETTINGS] = "cluster.settings",
+	[CHANGE_REPLICAS] = "cluster.replicas",
+	[NODE_WEIGHT] = "node.weight",
+	[NODE_ZONE] = "node.zone",
 };
 
 static const char *const backup_actions[] = {[BACKUP_LIST] = "backup.list",
@@ -125,6 +128,8 @@ static void put_cluster_change(struct jsonw *w, const struct msg_change *c)
 		jsonw_u64(w, "node_index", c->node);
 	put_text(w, "address", c->address);
 	put_number(w, "weight", c->weight);
+	put_number(w, "replicas", c->replicas);
+	put_text(w, "zone", c->zone);
 	put_number(w, "ttl_ms", c->ttl_ms);
 	put_number(w, "deletes_keep_ms", c->settings.deletes_keep_ms);
 	put_number(w, "value_size_max", c->settings.value_size_max);
