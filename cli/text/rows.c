@@ -8,9 +8,6 @@
 #include "base/base64.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
-#include "proto/limits.h"
-
-_Static_assert(ROW_BUCKET_NAME_ROOM == NAME_SIZE_MAX + 1, "a row holds the longest name");
 
 void row_release(struct row *row)
 {
@@ -35,7 +32,8 @@ const char *row_number_name(enum row_number field)
 /** True if TEXT is read as the name of a bucket. Whether that bucket exists is for the cluster to say. */
 static bool is_bucket_name(const char *text)
 {
-	return isalpha((unsigned char)text[0]) && strlen(text) <= NAME_SIZE_MAX && strcasecmp(text, "null") != 0;
+	return isalpha((unsigned char)text[0]) && strlen(text) < ROW_BUCKET_NAME_ROOM &&
+	       strcasecmp(text, "null") != 0;
 }
 
 enum kv_status row_set_number(struct row *row, enum row_number field, struct slice text, struct error *err)
