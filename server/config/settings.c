@@ -69,9 +69,11 @@ enum kv_status settings_set(struct settings *s, struct slice name, struct slice 
 	CLEANUP(buf_release) struct buf value = BUF_INIT, why = BUF_INIT;
 	if (!key)
 		return refuse_unknown(name, err);
-	if (slice_equal(name, slice_str("node.weight")) || slice_equal(name, slice_str("node.zone")))
-		return error_set(err, KV_REFUSED, "changing node.%s moves data; stage it with 'kvctl node %s'",
-				 key->name, key->name);
+	if (slice_equal(name, slice_str("node.weight")))
+		return error_set(err, KV_REFUSED,
+				 "changing node.weight moves data; stage it with 'kvctl node weight'");
+	if (slice_equal(name, slice_str("node.zone")))
+		return error_set(err, KV_REFUSED, "changing node.zone moves data; stage it with 'kvctl node zone'");
 	if (key->scope != CONFIG_LIVE && key->scope != CONFIG_CLUSTER)
 		return error_set(
 			err, KV_REFUSED,
