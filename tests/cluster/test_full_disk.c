@@ -83,6 +83,30 @@ static void put_on_small_disk(struct process *p, unsigned index)
 	assert_true(snprintf(p->data_dir, sizeof p->data_dir, "%s/data", disk) < (int)sizeof p->data_dir);
 }
 
+struct pressure {
+	struct cluster *cluster;
+	const char *ballast;
+	unsigned keys;
+};
+
+/**
+ * A node that notices the low disk in time refuses values, and its log has space allocated ahead. But it still stores deletes, so
+ * long keys use that space up.
+ */
+static bool runs_out_of_space(void *arg)
+{
+	struct pressure *p = arg;
+	fill(p->ballast);
+	for (unsigned i = 0; i < 200; i++) {
+		char key[1000];
+		struct kv_error err;
+		snprintf(key, sizeof key, "%0999u", p->keys++);
+		(void)!kv_del(p->cluster->client, NULL, kv_slice_str(key), NULL,
+			      &err); /* may meet the dying node */
+	}
+	return harness_file_has(p->cluster->nodes[VICTIM].log, "No space left on device");
+}
+
 static void a_full_file_system_stops_the_node_and_with_room_again_everything_is_there(void **state)
 {
 	char ballast[PROCESS_PATH_MAX + 16];
@@ -91,9 +115,9 @@ static void a_full_file_system_stops_the_node_and_with_room_again_everything_is_
 	snprintf(ballast, sizeof ballast, "%s/ballast", disk);
 	struct load *load = load_start(c, &(struct load_options){.prefix = "full"});
 	load_await_progress(load, /* strong: */ true, PROGRESS);
-	fill(ballast);
+	struct pressure pressure = {.cluster = c, .ballast = ballast};
+	harness_await(runs_out_of_space, &pressure, END_MS, "a write that finds the disk full");
 	assert_true(process_wait(p, END_MS) != 0);
-	assert_true(harness_file_has(p->log, "No space left on device"));
 	load_await_progress(load, /* strong: */ true, 2 * PROGRESS);
 	fill(ballast);
 	process_spawn(p);
