@@ -41,7 +41,7 @@ void give_up(State state, int o, const Label &label)
 	emit(state, label + text("; op%d gives up: outcome unknown", o));
 }
 
-void respond(State state, int o, int result, const Label &label)
+Label note_response(State &state, int o, int result)
 {
 	abandon_requests(state, o);
 	state.ops[o].phase = Phase::DONE;
@@ -50,11 +50,28 @@ void respond(State state, int o, int result, const Label &label)
 		state.transferred = true;
 	} else if (state.ops[o].target) {
 		note_finished(state, o);
-	} else if (!client_left) {
+	} else if (!client_left && state.history != spec::VIOLATION) {
 		state.first_try_answered |= o == 0 && shares_request_id(o);
 		state.history = spec::respond(state.history, request_of(o), result);
 	}
-	emit(state, label + text(" => op%d answers %d", o, result));
+	return text(" => op%d answers %d", o, result);
+}
+
+void respond(State state, int o, int result, const Label &label)
+{
+	Label response = note_response(state, o, result);
+	emit(state, label + response);
+}
+
+void wait_for_turn(State state, int o, const Label &label)
+{
+	abandon_requests(state, o);
+	Coordinator &op = state.ops[o];
+	op.phase = Phase::WAITING;
+	op.purpose = Purpose::NONE;
+	op.ballot = 0;
+	std::fill(std::begin(op.from), std::end(op.from), Answer{});
+	emit(state, label + text("; op%d waits for its turn", o));
 }
 
 void send_attempt(State &state, int o, int rank, Purpose purpose)
@@ -78,6 +95,7 @@ void send_accept(State &state, int o, int base, Purpose purpose, int value, int 
 	if (purpose != Purpose::ATTEMPT || recorded_failure)
 		version.origin = state.versions[base].origin;
 	version.lineage = mutant(Mutant::NOLIN) ? 0 : state.versions[base].lineage | bit(base);
+	version.root = state.versions[base].root;
 	op.seen = std::max(op.seen, op.ballot);
 	op.purpose = purpose;
 	broadcast(op, Phase::ACCEPT);
@@ -176,7 +194,7 @@ static Reply serve_accept(State &state, int o, int r)
 	bool direct = op.purpose == Purpose::DIRECT;
 	if (direct && is_conditional(o) && (mutant(Mutant::CAS1) || mutant(Mutant::CAS1ALL)))
 		return reply_of(on_one_round_cas(state, r, op.ballot));
-	bool own = direct || op.purpose == Purpose::ATTEMPT;
+	bool own = direct || op.purpose == Purpose::ATTEMPT || op.purpose == Purpose::COMBINED;
 	if (on_accept(state, r, op.ballot, own ? Write::OWN_ATTEMPT : Write::PLAIN))
 		return Reply::GRANTED;
 	op.from[r].flags = rejection_flags(state, r, op.ballot);
@@ -236,6 +254,10 @@ void coordinator_steps(const State &state, int o)
 	for (int r = 0; r < scenario.replicas; r++)
 		if (op.from[r].reply == Reply::AWAITED)
 			deliver(state, o, r, {});
+	if (op.phase == Phase::WAITING)
+		start_ballot(state, o, text("op%d has its turn", o));
+	if (scenario.timeouts && scenario.combines && op.purpose == Purpose::DIRECT)
+		wait_for_turn(state, o, text("op%d times out", o));
 	bool writing = op.phase == Phase::ACCEPT || op.phase == Phase::WRITE_BACK;
 	if (scenario.timeouts && writing && op.rounds < round_limit(o))
 		start_ballot(state, o, text("op%d times out", o));

@@ -21,9 +21,13 @@ void send_accept(State &state, int o, int base, Purpose purpose, int value, int 
 /* The retry and the first try know each other's attempts by the request id. */
 void learn_shared_attempts(State &state, int o);
 
+/* O ends with RESULT, as a part of some other step. */
+Label note_response(State &state, int o, int result);
+
 void respond(State state, int o, int result, const Label &label);
 void give_up(State state, int o, const Label &label);
 void start_ballot(const State &state, int o, const Label &label);
+void wait_for_turn(State state, int o, const Label &label);
 void retry_direct(const State &state, int o, const Label &label);
 
 /* Replica R handles the request that O awaits from it, and O acts on the reply. */

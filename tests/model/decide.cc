@@ -2,6 +2,7 @@
 /* What a coordinator does with the replies that it has. Emitting the state unchanged means waiting for more. */
 #include <algorithm>
 
+#include "tests/model/combine.hh"
 #include "tests/model/coordinator.hh"
 #include "tests/model/quorum.hh"
 
@@ -151,6 +152,18 @@ static Fate fate_of(const State &state, const Coordinator &op, int attempt)
 	return dead ? Fate::DEAD : Fate::OPEN;
 }
 
+static void respond_found(State state, int o, int attempt, const Label &label)
+{
+	Label others = combine_found(state, attempt);
+	respond(state, o, state.versions[attempt].result, label + others);
+}
+
+static void adopt(State state, int o, int base, int attempt, const Label &label)
+{
+	Label others = mutant(Mutant::COMBINEFOUND) ? combine_found(state, attempt) : Label();
+	identity_round(state, o, base, Purpose::FINISH_ATTEMPT, state.versions[attempt].result, label + others);
+}
+
 /* At most once: a write runs again only if all its earlier attempts are dead. Returns false in that case. */
 static bool settle_attempts(const State &state, int o, Base base, const Label &label)
 {
@@ -168,13 +181,11 @@ static bool settle_attempts(const State &state, int o, Base base, const Label &l
 			ancestor = attempt;
 	}
 	if (effective)
-		respond(state, o, state.versions[effective].result,
-			label + text("; attempt at rank %d is effective", effective));
+		respond_found(state, o, effective, label + text("; attempt at rank %d is effective", effective));
 	else if (ancestor && base.stable)
-		respond(state, o, state.versions[ancestor].result, label);
+		respond_found(state, o, ancestor, label);
 	else if (ancestor)
-		identity_round(state, o, base.version, Purpose::FINISH_ATTEMPT, state.versions[ancestor].result,
-			       label);
+		adopt(state, o, base.version, ancestor, label);
 	else if (open && all_replied(op))
 		give_up(state, o, label);
 	else if (open)
@@ -185,7 +196,10 @@ static bool settle_attempts(const State &state, int o, Base base, const Label &l
 static void propose(State state, int o, int base, int value, int result, const Label &label)
 {
 	send_accept(state, o, base, Purpose::ATTEMPT, value, result);
-	emit(state, label + text("; op%d proposes value %d on rank %d", o, value, base));
+	Label proposed = label + text("; op%d proposes value %d on rank %d", o, value, base);
+	emit(state, proposed);
+	if (scenario.combines && (kind_of(o) != Kind::CAS || result == CAS_SUCCEEDED))
+		combine_waiting(state, o, base, proposed);
 }
 
 /* A condition fails at once only on a stable record and with no attempt sent. A retry records its failure. */
@@ -267,16 +281,28 @@ static bool direct_attempt_is_dead(const Coordinator &op)
 	return rejected(op, OUT) == members(op.epoch) || blocks_quorum(op.epoch, rejected(op, proof));
 }
 
+static void accepted(State state, int o, const Label &label)
+{
+	const Coordinator &op = state.ops[o];
+	Label others = op.purpose == Purpose::COMBINED ? combine_accepted(state, o) : Label();
+	for (int attempt = 1; op.purpose == Purpose::FINISH_ATTEMPT && attempt < state.version_count; attempt++)
+		if (has(op.attempts, attempt) && carries(state, op.ballot, attempt))
+			others += combine_found(state, attempt);
+	respond(state, o, accepted_result(state, op), label + others);
+}
+
 static void after_accept(const State &state, int o, const Label &label)
 {
 	const Coordinator &op = state.ops[o];
 	bool direct = op.purpose == Purpose::DIRECT;
 	if (direct && op.needs_all ? granted(op) == members(op.epoch) : is_quorum(op.epoch, granted(op)))
-		return respond(state, o, accepted_result(state, op), label);
+		return accepted(state, o, label);
 	if (!blocks_quorum(op.epoch, rejected(op)) && !(op.needs_all && rejected(op)))
 		return emit(state, label);
 	if (direct && is_blind_write(o) && (mutant(Mutant::NAIVE) || direct_attempt_is_dead(op)))
 		return retry_direct(state, o, label);
+	if (direct && scenario.combines)
+		wait_for_turn(state, o, label);
 	if (!all_replied(op))
 		emit(state, label);
 	start_ballot(state, o, label);

@@ -145,6 +145,8 @@ void invocation_steps(const State &state, int o)
 	}
 	if (kind_of(o) == Kind::EVENTUAL_PUT || kind_of(o) == Kind::EVENTUAL_DELETE || kind_of(o) == Kind::ONE_PUT)
 		return eventual_write(next, o);
+	if (path_of(o) == Path::WAITING)
+		return wait_for_turn(next, o, text("invoke op%d", o));
 	if (kind_of(o) == Kind::MAJORITY_PUT)
 		return majority_write(next, o);
 	for (int epoch = OLD_EPOCH; epoch <= state.epoch; epoch++) /* the coordinator may know any epoch so far */

@@ -29,6 +29,7 @@ static const std::map<std::string, Operation> OPERATIONS = {
 	{"Dc", {Kind::DELETE, Path::DIRECT}},
 	{"S", {Kind::SWAP}},
 	{"K", {Kind::SWAP, Path::CACHED_PROMISE}},
+	{"W", {Kind::SWAP, Path::WAITING}},
 	{"C0!", {Kind::CAS, Path::ONE_ROUND_CAS}},
 	{"E", {Kind::EVENTUAL_PUT}},
 	{"Ed", {Kind::EVENTUAL_DELETE}},
@@ -84,6 +85,8 @@ static Operation parse_operation(const std::string &word)
 {
 	if (word.size() == 2 && word[0] == 'C')
 		return {Kind::CAS, Path::BALLOT, parse_number<uint8_t>("C", word.substr(1))};
+	if (word.size() == 2 && word[0] == 'W')
+		return {Kind::CAS, Path::WAITING, parse_number<uint8_t>("W", word.substr(1))};
 	if (word == "Y") {
 		require(scenario.retry_op < 0 && (is_blind_write(0) || is_conditional(0)),
 			"Y retries the first operation, a strong write, once");
@@ -117,6 +120,7 @@ static void parse_arguments(const std::vector<std::string> &words)
 			require(scenario.op_count < MAX_OPS,
 				"more than " + std::to_string(MAX_OPS) + " operations");
 			scenario.ops[scenario.op_count++] = op;
+			scenario.combines |= op.path == Path::WAITING;
 			scenario.acknowledges |= op.kind == Kind::ONE_PUT || op.kind == Kind::MAJORITY_PUT;
 		}
 	}
@@ -127,6 +131,7 @@ static void parse_arguments(const std::vector<std::string> &words)
 		"-n is from 1 to " + std::to_string(MAX_REPLICAS));
 	require(!(scenario.gc && scenario.membership), "-gc and -mem exclude each other");
 	require(!scenario.acknowledges || !(scenario.gc || scenario.membership), "A and M exclude -gc and -mem");
+	require(!(scenario.combines && scenario.gc), "W excludes -gc");
 	require(!(scenario.walks && mutant(Mutant::GCDUP)), "with gcdup a random walk never ends: leave out -sim");
 }
 

@@ -1,12 +1,12 @@
 # The model checker of the register protocol. It shares no code with kvd, and is too slow without optimization.
 add_languages('cpp', native: false)
 kvmodel = executable('kvmodel',
-  files('coordinator.cc', 'decide.cc', 'faults.cc', 'gc.cc', 'invoke.cc', 'main.cc', 'membership.cc', 'replica.cc',
-    'rescue.cc', 'search.cc', 'spec.cc', 'state.cc', 'step.cc'),
+  files('combine.cc', 'coordinator.cc', 'decide.cc', 'faults.cc', 'gc.cc', 'invoke.cc', 'main.cc', 'membership.cc',
+    'replica.cc', 'rescue.cc', 'search.cc', 'spec.cc', 'state.cc', 'step.cc'),
   include_directories: root_inc, dependencies: xxhash_dep, install: false,
   override_options: ['cpp_std=c++17', 'optimization=2', 'b_sanitize=none', 'b_coverage=false'])
 
-foreach name : ['short', 'short_mutants']
+foreach name : ['short', 'short_mutants', 'short_combine', 'short_combine_mutants']
   test('model_' + name, python, args: ['-B', files('run.py'), kvmodel, files('scenarios' / name + '.txt')],
     suite: 'model', protocol: 'tap', timeout: 180)
 endforeach

@@ -61,6 +61,12 @@ constexpr int MAX_VERSIONS = 15; /* alive at one time */
 	X(WEAKSAFE, "weaksafe", "a weak copy of an eventual write counts as safe")                                 \
 	X(ANYACK, "anyack", "any quorum of responses acknowledges acks=majority")                                  \
 	X(REFINISH, "refinish", "a ballot writes a rescued value whatever it finds")                               \
+	X(COMBINELOW, "combinelow", "a write joins a ballot below its own earlier attempt")                        \
+	X(COMBINEBLIND, "combineblind", "a write joins a ballot whatever became of its earlier attempts")          \
+	X(COMBINENOLIN, "combinenolin", "the lineage does not name the combined writes")                           \
+	X(COMBINETWICE, "combinetwice", "a write joins the ballot of its own retry")                               \
+	X(COMBINEEARLY, "combineearly", "a combined CAS fails before the quorum has accepted")                     \
+	X(COMBINEFOUND, "combinefound", "a waiting write responds from a record that is not stable")               \
 	X(PREPVER, "prepver", "prepare checks the promise only, not the stored version")
 
 enum class Mutant {
@@ -92,6 +98,7 @@ enum class Path {
 	DIRECT,         /* one accept under a fresh version */
 	ONE_ROUND_CAS,  /* one conditional accept; unsafe, for the mutants cas1 and cas1all */
 	CACHED_PROMISE, /* the prepare is done before the operation is invoked */
+	WAITING,        /* waits in the key's turn, and may join the ballot of another write */
 	RETRY,          /* operation 0 again, by another coordinator under the same request id */
 };
 
@@ -115,6 +122,7 @@ struct Scenario {
 	bool late_prepares = true;
 	bool reads_wait = false;   /* a read may wait for more replies than a quorum */
 	bool acknowledges = false; /* some eventual write is acknowledged */
+	bool combines = false;     /* some write waits in the turn */
 	bool gc = false;
 	bool membership = false;
 	std::bitset<size_t(Mutant::COUNT)> mutants;

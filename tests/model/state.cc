@@ -29,6 +29,7 @@ static void renumber(State &state, const RankMap &to, int new_count)
 		versions[to[v]] = state.versions[v];
 		map_set(versions[to[v]].lineage);
 		versions[to[v]].origin = to[state.versions[v].origin];
+		versions[to[v]].root = to[state.versions[v].root];
 	}
 	std::memcpy(state.versions, versions, sizeof versions);
 	for (Replica &replica : state.replicas) {
@@ -67,6 +68,7 @@ void insert_version(State &state, int rank, bool strong)
 	renumber(state, to, state.version_count + 1);
 	state.versions[rank].strong = strong;
 	state.versions[rank].origin = scenario.acknowledges ? rank : 0;
+	state.versions[rank].root = scenario.combines ? rank : 0;
 }
 
 /* The attempts that some coordinator may still ask about. */
@@ -174,7 +176,7 @@ static RankSet used_ranks(const State &state, RankSet valued)
 		if (state.versions[v].late_prepare)
 			ranks |= bit(v);
 		if (has(valued, v))
-			ranks |= bit(state.versions[v].origin);
+			ranks |= bit(state.versions[v].origin) | bit(state.versions[v].root);
 	}
 	for (const Coordinator &op : state.ops) {
 		if (!op.active())
@@ -194,7 +196,7 @@ static void drop_dead_versions(State &state)
 	for (int v = 0; v < state.version_count; v++) {
 		Version &version = state.versions[v];
 		if (!has(valued, v))
-			version.value = version.result = version.lineage = version.origin = 0;
+			version.value = version.result = version.lineage = version.origin = version.root = 0;
 		if (!has(valued, v) || !(scenario.membership || scenario.acknowledges))
 			version.strong = false;
 		to[v] = has(used, v) ? count++ : DEAD;

@@ -22,11 +22,11 @@ constexpr bool has(unsigned set, int index) { return set >> index & 1; }
 
 enum Epoch : uint8_t { OLD_EPOCH, JOINT_EPOCH, NEW_EPOCH, EPOCHS };
 enum class GcStage : uint8_t { IDLE, SEALING, DROPPING };
-enum class Phase : uint8_t { IDLE, READ, WRITE_BACK, PREPARE, ACCEPT, PUSH, DONE };
+enum class Phase : uint8_t { IDLE, READ, WRITE_BACK, PREPARE, ACCEPT, PUSH, WAITING, DONE };
 enum class Reply : uint8_t { NOT_ASKED, AWAITED, GRANTED, REJECTED };
 
 /* Why a coordinator sends an accept. The last three are identity rounds: an old value under a new version. */
-enum class Purpose : uint8_t { NONE, ATTEMPT, DIRECT, STABILIZE_READ, STABILIZE_FAILURE, FINISH_ATTEMPT };
+enum class Purpose : uint8_t { NONE, ATTEMPT, COMBINED, DIRECT, STABILIZE_READ, STABILIZE_FAILURE, FINISH_ATTEMPT };
 
 enum ReplyFlag : uint8_t {
 	WEAK = 1,           /* read, promise: the record is a weak copy */
@@ -42,7 +42,7 @@ struct Version {
 	uint8_t result; /* what the operation answers if this attempt takes effect */
 	bool strong;    /* written by a strong operation; kept only with membership or acknowledged writes */
 	Rank origin;    /* the version that wrote the value; kept only with acknowledged writes */
-	uint8_t unused;
+	Rank root;      /* where its lineage begins: a write that did not look; kept only with waiting writes */
 	/* Requests that nobody waits for. They may arrive at any time or never. */
 	ReplicaSet late_prepare;
 	ReplicaSet late_accept[EPOCHS];
