@@ -31,6 +31,7 @@ SECTIONS = {
         'nine_nodes_put': 'strong put, 9 nodes', 'nine_nodes_get': 'strong get, 9 nodes',
         'large_values': '64 KiB put, 1 node', 'large_values_3': '64 KiB put', 'anti_entropy': 'strong put during repair',
         'noisy_tenant': 'gets and puts beside a tenant at 10 times its rate limit',
+        'hot_counter': 'increments of one key',
         'moving': 'gets and puts while a node joins', 'open_loop': 'gets and puts, open loop'},
     'Data larger than the caches': {
         'cold_get': 'strong get, caches of 64 MiB', 'cold_put': 'strong put, caches of 64 MiB',

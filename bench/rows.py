@@ -398,6 +398,25 @@ class Bench:
             target('served, off the limit by', abs(noisy['served'] - 1), 0.2)], ratio=ratio, ratio_of='throughput'))
         self.stop(kvd)
 
+    def hot_counter(self):
+        """All clients increment one key, in turn with strong puts over many keys on the same cluster."""
+        if not self.wants('hot_counter'):
+            return
+        keys = min(self.plan.keys, 100000)
+        kvd = self.start(servers.Kvd, keys=keys)
+        say('hot_counter: increments of one key and strong puts in turn')
+        sides, loads = (Side(kvd), Side(kvd)), (('incr', 1), ('put_strong', keys))
+        for index in (0, 1, 1, 0) * min(self.plan.turns, 3):
+            operation, count = loads[index]
+            load = kvd.load(operation, CLIENTS, 1, count, VALUE_SIZE, self.plan.turn_seconds, self.plan.interval_ms)
+            sides[index].run(load, ())
+        ours, puts = (side.summary() for side in sides)
+        ratio = ours['ops'] / puts['ops']
+        goal = target('times the rate of strong puts', ratio, 0.8, at_least=True)
+        self.emit(row('hot_counter', f'strong put, {keys:,} keys', ours, puts, [goal], ratio=ratio,
+                      ratio_of='throughput'))
+        self.stop(kvd)
+
     def moving(self):
         """How long requests take that are due while a fourth node joins, beside before."""
         if not self.wants('moving'):
@@ -528,7 +547,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
+            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
         good = True
         for group in groups:
             try:

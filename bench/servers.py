@@ -113,7 +113,7 @@ class Kvd(Server):
     # What is measured -> the mix that asks for it.
     MIXES = {'put_strong': 'put@strong=1', 'get_strong': 'get@strong=1', 'put_eventual': 'put@eventual=1',
              'get_eventual': 'get@eventual=1', 'put': 'put@strong=1', 'get': 'get@strong=1',
-             'mixed': 'get@strong=1,put@strong=1'}
+             'incr': 'incr=1', 'mixed': 'get@strong=1,put@strong=1'}
 
     def __init__(self, tools, folder, nodes=3, **variables):
         super().__init__(tools, folder)
