@@ -50,6 +50,7 @@ static const std::map<std::string, bool *> SWITCHES = {
 static const std::map<std::string, int *> BOUNDS = {
 	{"-n", &scenario.replicas},        {"-rounds", &scenario.write_rounds}, {"-grounds", &scenario.get_rounds},
 	{"-loss", &scenario.lost_replies}, {"-crash", &scenario.restarts},      {"-unk", &scenario.memory_losses},
+	{"-from", &scenario.old_size},     {"-to", &scenario.new_size},
 };
 
 static const std::map<std::string, uint64_t *> COUNTS = {
@@ -125,7 +126,11 @@ static void parse_arguments(const std::vector<std::string> &words)
 		}
 	}
 	if (scenario.membership)
-		scenario.replicas = MEMBERSHIP_REPLICAS;
+		scenario.replicas =
+			std::max(scenario.old_size, scenario.new_size) + (scenario.old_size == scenario.new_size);
+	require(scenario.old_size % 2 && scenario.new_size % 2, "-from and -to are odd");
+	require(scenario.membership || (scenario.old_size == 3 && scenario.new_size == 3),
+		"-from and -to need -mem");
 	require(scenario.op_count > 0, "usage: kvmodel [OPTION...] OPERATION...");
 	require(scenario.replicas >= 1 && scenario.replicas <= MAX_REPLICAS,
 		"-n is from 1 to " + std::to_string(MAX_REPLICAS));

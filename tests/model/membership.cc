@@ -5,26 +5,36 @@
 #include "tests/model/quorum.hh"
 #include "tests/model/step.hh"
 
-/* Fence: the new members promise the greatest version known to A and B, a majority of the old members. */
-static void fence(State state, int a, int b, ReplicaSet ready)
+/*
+ * Fence: the new members promise the greatest version known to KNOWERS, a majority of the old members. What a smaller set
+ * remembers of attempts up to it says nothing about a majority of the old set, so it is forgotten.
+ */
+static void fence(State state, ReplicaSet knowers, ReplicaSet ready)
 {
-	const Replica &first = state.replicas[a], &second = state.replicas[b];
-	Rank floor = std::max({first.promise, first.stored, second.promise, second.stored});
+	Rank floor = 0;
 	for (int r = 0; r < scenario.replicas; r++)
-		if (has(ready, r))
-			state.replicas[r].promise = std::max(state.replicas[r].promise, floor);
+		if (has(knowers, r))
+			floor = std::max({floor, state.replicas[r].promise, state.replicas[r].stored});
+	for (int r = 0; r < scenario.replicas; r++) {
+		Replica &replica = state.replicas[r];
+		if (!has(ready, r))
+			continue;
+		replica.promise = std::max(replica.promise, floor);
+		if (shrinks())
+			replica.memory_floor = std::max(replica.memory_floor, floor);
+	}
 	emit(state, text("the new epoch begins, promise floor rank %d", floor));
 }
 
 /* The new members that get the fence: all, or in the mutant noallb the last that make a majority. */
 static ReplicaSet ready_members(ReplicaSet joined)
 {
-	ReplicaSet ready = joined & NEW_MEMBERS;
+	ReplicaSet ready = joined & new_members();
 	if (!mutant(Mutant::NOALLB))
-		return ready == NEW_MEMBERS ? ready : 0;
-	if (ready == NEW_MEMBERS)
+		return ready == new_members() ? ready : 0;
+	if (ready == new_members())
 		ready &= ready - 1;
-	return is_majority(ready, NEW_MEMBERS) ? ready : 0;
+	return is_majority(ready, new_members()) ? ready : 0;
 }
 
 /* The new epoch needs the transfer, and all new members and a majority of the old in the joint epoch. */
@@ -32,15 +42,14 @@ static void begin_new_epoch(State state)
 {
 	ReplicaSet joined = replicas_where([&](int r) { return state.replicas[r].epoch >= JOINT_EPOCH; });
 	ReplicaSet ready = ready_members(joined);
-	if (!(state.transferred || mutant(Mutant::NOXFER)) || !ready || !is_majority(joined, OLD_MEMBERS))
+	if (!(state.transferred || mutant(Mutant::NOXFER)) || !ready || !is_majority(joined, old_members()))
 		return;
 	state.epoch = NEW_EPOCH;
 	if (mutant(Mutant::NOFLOOR))
 		return emit(state, text("the new epoch begins"));
-	for (int a = 0; a < scenario.replicas; a++)
-		for (int b = a + 1; b < scenario.replicas; b++)
-			if (has(joined & OLD_MEMBERS, a) && has(joined & OLD_MEMBERS, b))
-				fence(state, a, b, ready);
+	for (ReplicaSet set = 1; set <= old_members(); set++)
+		if (!(set & ~joined) && __builtin_popcount(set) == scenario.old_size / 2 + 1)
+			fence(state, set, ready);
 }
 
 void membership_steps(const State &state)

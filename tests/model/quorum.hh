@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Who counts in which epoch. A change of membership goes from replicas {0, 1, 2} to {1, 2, 3}. */
+/* Who counts in which epoch. The old members are the first replicas and the new ones the last, like {0, 1, 2} and {1, 2, 3}. */
 #pragma once
 
 #include "tests/model/state.hh"
-
-constexpr int MEMBERSHIP_REPLICAS = 4;
-constexpr ReplicaSet OLD_MEMBERS = 0b0111;
-constexpr ReplicaSet NEW_MEMBERS = 0b1110;
 
 template <typename Predicate> ReplicaSet replicas_where(Predicate holds)
 {
@@ -19,11 +15,14 @@ template <typename Predicate> ReplicaSet replicas_where(Predicate holds)
 
 inline ReplicaSet all_replicas() { return bit(scenario.replicas) - 1; }
 
+inline ReplicaSet old_members() { return bit(scenario.old_size) - 1; }
+inline ReplicaSet new_members() { return all_replicas() & ~(bit(scenario.replicas - scenario.new_size) - 1); }
+
 inline ReplicaSet members(int epoch)
 {
 	if (!scenario.membership || epoch == JOINT_EPOCH)
 		return all_replicas();
-	return epoch == OLD_EPOCH ? OLD_MEMBERS : NEW_MEMBERS;
+	return epoch == OLD_EPOCH ? old_members() : new_members();
 }
 
 inline bool is_majority(ReplicaSet set, ReplicaSet of)
@@ -36,7 +35,7 @@ inline bool is_quorum(int epoch, ReplicaSet set)
 {
 	if (epoch != JOINT_EPOCH)
 		return is_majority(set, members(epoch));
-	return is_majority(set, OLD_MEMBERS) && (mutant(Mutant::NOJOINT) || is_majority(set, NEW_MEMBERS));
+	return is_majority(set, old_members()) && (mutant(Mutant::NOJOINT) || is_majority(set, new_members()));
 }
 
 /* Whether no quorum can be had without SET. */

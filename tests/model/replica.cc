@@ -17,6 +17,8 @@ static RankSet carriers(const State &state, int r, RankSet attempts)
 	RankSet copies = mutant(Mutant::NOHIST) ? 0 : replica.memory, found = 0;
 	if (!replica.weak)
 		copies |= bit(replica.stored);
+	if (shrinks())
+		copies &= ~(bit(replica.memory_floor + 1) - 1);
 	for (int v = 1; v < state.version_count; v++)
 		if (has(copies, v) && ((bit(v) | state.versions[v].lineage) & attempts))
 			found |= bit(v);

@@ -113,8 +113,9 @@ struct Scenario {
 	int op_count = 0;
 	int retry_op = -1; /* the operation with Path::RETRY, if any */
 	int replicas = 3;
-	int write_rounds = 2; /* ballots of a write */
-	int get_rounds = 1;   /* ballots of a get */
+	int old_size = 3, new_size = 3; /* of the replica set, in a change of membership */
+	int write_rounds = 2;           /* ballots of a write */
+	int get_rounds = 1;             /* ballots of a get */
 	int lost_replies = 0;
 	int restarts = 0;
 	int memory_losses = 0;
@@ -134,6 +135,7 @@ struct Scenario {
 inline Scenario scenario;
 
 inline bool mutant(Mutant which) { return scenario.mutants[size_t(which)]; }
+inline bool shrinks() { return scenario.new_size < scenario.old_size; }
 inline Kind kind_of(int op) { return scenario.ops[op].kind; }
 inline Path path_of(int op) { return scenario.ops[op].path; }
 inline bool is_read(int op) { return kind_of(op) == Kind::GET || kind_of(op) == Kind::TRANSFER; }

@@ -206,7 +206,10 @@ static void drop_dead_versions(State &state)
 }
 
 /* Only replicas of one class may change places: leaving, staying, joining. */
-static int symmetry_class(int r) { return scenario.membership ? has(NEW_MEMBERS, r) + !has(OLD_MEMBERS, r) : 0; }
+static int symmetry_class(int r)
+{
+	return scenario.membership ? has(new_members(), r) + !has(old_members(), r) : 0;
+}
 
 static int late_requests_to(const Version &version, int r)
 {
