@@ -138,9 +138,8 @@
 #define JOIN_RETRY_US        (1 * USEC_PER_SEC)
 #define JOIN_SEEDS_MAX       16u                /* addresses that a node tries one after the other */
 #define JOIN_REACH_US        (3 * USEC_PER_SEC) /* a node that is to be added can be reached by then */
-#define MOVES_IN_MAX         8u                 /* partitions a node takes over at a time */
-#define MOVES_OUT_MAX        8u                 /* and gives away */
-#define MOVES_WIDE_MAX       32u /* replaces both from FEATURE_WIDE_MOVES on, as far as MOVE_LIST_MAX allows */
+#define MOVES_NARROW_MAX     8u                 /* partitions that move into a node at a time, and out of it */
+#define MOVES_WIDE_MAX       32u /* the same from FEATURE_WIDE_MOVES on, in a map with many partitions */
 #define MOVE_PAGES_MAX       8u  /* pages that a shard has requested or is storing */
 #define MOVE_STUCK_US        (600 * USEC_PER_SEC) /* a move without progress for so long is given up and planned anew */
 #define MOVE_REPORT_US       (500 * USEC_PER_MSEC)
@@ -302,7 +301,7 @@ _Static_assert(KEY_SIZE_MAX < META_SIZE_MAX, "a key travels in the meta part");
 _Static_assert(VALUE_SIZE_DEFAULT_MAX <= VALUE_SIZE_MAX, "default within the hard limit");
 _Static_assert(MOVE_PAGE_SIZE + KEY_SIZE_MAX + (64u << 10) < PAGE_SIZE_MAX - VALUE_SIZE_MAX,
 	       "a page that is nearly full takes one more record of any size");
-_Static_assert(MOVE_LIST_MAX >= MOVES_IN_MAX * NODES_MAX, "a list has room for every move at a time");
+_Static_assert(MOVE_LIST_MAX >= MOVES_NARROW_MAX * NODES_MAX, "a list has room for every move at a time");
 _Static_assert(HLC_LIMIT_AHEAD_MS > MAX_DRIFT_MS,
 	       "the durable clock limit covers every version that is not refused");
 _Static_assert(LEDGER_VALUE_MAX + KEY_SIZE_MAX < LEDGER_BYTES_MAX / 2, "one entry does not push out all others");

@@ -124,6 +124,16 @@ static bool choose_voters(struct map_draft *d, const struct driver_view *view)
 	return true;
 }
 
+uint32_t driver_moves_max(const struct map_desc *map)
+{
+	/* An older node works on MOVES_NARROW_MAX moves, and would leave the others without their new replica. */
+	if (map->feature_level < FEATURE_WIDE_MOVES)
+		return MOVES_NARROW_MAX;
+	/* A partition that moves needs two quorums, so fewer move at a time where each holds more of the keys. */
+	uint32_t share = MAX(map->partitions / (PARTITIONS_DEFAULT / MOVES_WIDE_MAX), MOVES_NARROW_MAX);
+	return MIN(MIN(share, MOVES_WIDE_MAX), MOVE_LIST_MAX / map->node_count);
+}
+
 /** Moves under way, by node. */
 struct move_load {
 	uint32_t in[NODES_MAX], out[NODES_MAX];
@@ -145,12 +155,14 @@ static bool may_start(const struct map_draft *d, const struct driver_view *view,
 	uint32_t from_count = map_row_size(&d->desc, partition), to_count = d->desc.replicas, alive = 0;
 	for (uint32_t i = 0; i < to_count; i++) {
 		bool awaited = rows_await(from, from_count, to, to_count, to[i]);
-		if (awaited && (!view->live[to[i]] || view->clock_off[to[i]] || load->in[to[i]] >= MOVES_IN_MAX))
+		if (awaited &&
+		    (!view->live[to[i]] || view->clock_off[to[i]] || load->in[to[i]] >= driver_moves_max(&d->desc)))
 			return false;
 	}
 	for (uint32_t i = 0; i < from_count; i++) {
 		/* What a dead node gives away is copied from others. */
-		if (!row_has(to, to_count, from[i]) && view->live[from[i]] && load->out[from[i]] >= MOVES_OUT_MAX)
+		if (!row_has(to, to_count, from[i]) && view->live[from[i]] &&
+		    load->out[from[i]] >= driver_moves_max(&d->desc))
 			return false;
 		alive += view->live[from[i]];
 	}

@@ -41,6 +41,9 @@ MUST_USE bool driver_next(struct map_draft *draft, const struct driver_view *vie
  */
 MUST_USE enum kv_status driver_plan(const struct map_desc *map, node_id *ret_rows, struct error *err);
 
+/** How many partitions may move into a node at a time, and how many out of it. */
+uint32_t driver_moves_max(const struct map_desc *map);
+
 /** Partitions that have to move to other nodes by PLAN and have no move yet. */
 uint32_t driver_count_waiting(const struct map_desc *map, const node_id *plan);
 

@@ -91,10 +91,10 @@ static void count_move(struct draft_plan *d, uint32_t partition)
 /** The busiest node decides: so many partitions at a time, RATE bytes a second. */
 static uint64_t estimate_ms(const struct draft_plan *d, uint64_t rate)
 {
-	uint64_t longest = 0;
+	uint64_t longest = 0, at_once = driver_moves_max(&d->draft.desc);
 	for (uint32_t i = 0; i < d->draft.desc.node_count; i++) {
 		uint32_t most = MAX(d->awaited[i], d->nodes[i].moves_out);
-		uint64_t turns = (most + MOVES_IN_MAX - 1) / MOVES_IN_MAX;
+		uint64_t turns = (most + at_once - 1) / at_once;
 		longest = MAX(longest, turns * MOVE_OVERHEAD_MS + d->nodes[i].bytes_in * 1000 / rate);
 	}
 	return longest;

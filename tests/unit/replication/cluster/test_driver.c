@@ -99,8 +99,8 @@ static void expect_limits(const struct map_desc *map, bool restless)
 		}
 	}
 	for (uint32_t i = 0; i < map->node_count; i++) {
-		assert_true(in[i] <= MOVES_IN_MAX);
-		assert_true(restless || out[i] <= MOVES_OUT_MAX);
+		assert_true(in[i] <= driver_moves_max(map));
+		assert_true(restless || out[i] <= driver_moves_max(map));
 	}
 }
 
@@ -259,7 +259,7 @@ static void a_node_kept_half_way_loses_no_more_and_gets_back_what_it_gave(void *
 		assert_true(next_map(&b));
 	}
 	uint32_t left = held(&b, 1), under_way = b.map->desc.move_count;
-	assert_int_equal(under_way, MOVES_OUT_MAX);
+	assert_int_equal(under_way, MOVES_NARROW_MAX);
 	keep(&b, 1);
 	assert_int_equal(b.map->desc.nodes[1].state, NODE_NORMAL);
 	assert_false(b.map->desc.nodes[1].keep_staged);
@@ -362,7 +362,7 @@ static void nothing_is_started_towards_a_node_that_does_not_answer(void **state)
 	assert_false(next_map(&b));
 	b.view.live[3] = true;
 	assert_true(next_map(&b));
-	assert_int_equal(b.map->desc.move_count, MOVES_IN_MAX);
+	assert_int_equal(b.map->desc.move_count, MOVES_NARROW_MAX);
 	bed_release(&b);
 }
 
@@ -456,7 +456,7 @@ static void nothing_is_copied_because_a_newcomer_goes_again(void **state)
 	bed_init(&b, 7, 6, 7);
 	assert_true(next_map(&b));
 	uint32_t begun = b.moves_begun;
-	assert_int_equal(begun, MOVES_IN_MAX);
+	assert_int_equal(begun, MOVES_NARROW_MAX);
 	bed_node(&b, 6)->state = NODE_LEAVING;
 	run(&b);
 	assert_int_equal(b.moves_given_up, begun);
@@ -519,9 +519,24 @@ static void whatever_happens_maps_follow_the_rules_and_an_end_is_reached(void **
 	}
 }
 
+static void more_partitions_move_at_a_time_once_all_nodes_can_do_that(void **state)
+{
+	struct map_desc map = {
+		.partitions = PARTITIONS_DEFAULT, .node_count = 4, .feature_level = FEATURE_SETTINGS};
+	assert_int_equal(driver_moves_max(&map), MOVES_NARROW_MAX);
+	map.feature_level = FEATURE_WIDE_MOVES;
+	assert_int_equal(driver_moves_max(&map), MOVES_WIDE_MAX);
+	map.partitions = PARTITIONS_MIN;
+	assert_int_equal(driver_moves_max(&map), MOVES_NARROW_MAX);
+	map.partitions = PARTITIONS_MAX;
+	for (map.node_count = 1; map.node_count <= NODES_MAX; map.node_count++)
+		assert_in_range(driver_moves_max(&map), MOVES_NARROW_MAX, MOVE_LIST_MAX / map.node_count);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(more_partitions_move_at_a_time_once_all_nodes_can_do_that),
 		cmocka_unit_test(a_cluster_that_is_as_it_should_be_gets_no_map),
 		cmocka_unit_test(nodes_that_join_get_their_share_and_nothing_moves_twice),
 		cmocka_unit_test(nodes_of_which_no_majority_answers_do_not_become_voters),
