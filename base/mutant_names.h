@@ -76,6 +76,15 @@
 	X(anyack, "an eventual write is acknowledged before it is settled")                                        \
 	X(goneorigin, "a ballot that finds no value writes a tombstone with the ballot as its origin")             \
 	X(aheadlow, "a ballot that was promised ahead is used below the client's eventual writes")                 \
+	X(combinelow, "a waiting write joins a ballot that is too old for it")                                     \
+	X(combineblind, "a waiting write joins a ballot whatever became of its earlier attempts")                  \
+	X(combinenolin, "the lineage does not name the writes that a ballot combined")                             \
+	X(combinesame, "the writes that join a ballot share its version")                                          \
+	X(combineearly, "a write that joined a ballot reports a failed condition before the quorum accepts")       \
+	X(combineforget, "a write that joined a ballot gives up as if it had sent nothing")                        \
+	X(combinefound, "a waiting write counts as applied because a record at a minority descends from it")       \
+	X(searchgap, "a search of the ancestors goes on across copies that were not built on each other")          \
+	X(delegatetwice, "a delegated write that may have been applied is taken back as a first try")              \
 	X(norid, "a client repeats a write as a new one, without its request id")                                  \
 	X(mapearly, "a node takes the next cluster map for decided when it has accepted it")                       \
 	X(mapforget, "a restart forgets what the node voted for as the next cluster map")                          \

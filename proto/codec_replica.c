@@ -195,6 +195,7 @@ static enum kv_status finish_record(struct codec_in *in, const struct record_rea
 	F(BOOL, 19, r->direct)                                                                                     \
 	F(BOOL, 20, r->no_sync)                                                                                    \
 	F(BOOL, 21, r->keep)                                                                                       \
+	F(BOOL, 22, r->search)                                                                                     \
 	F(FIXED64, 40, r->trace.trace_hi)                                                                          \
 	F(FIXED64, 41, r->trace.trace_lo)                                                                          \
 	F(FIXED64, 42, r->trace.span)                                                                              \
@@ -287,6 +288,7 @@ enum kv_status codec_read_replica(struct codec_in *codec, struct slice meta)
 	F(BOOL, 23, r->no_room)                                                                                    \
 	F(VERSION, 30, r->memory_floor)                                                                            \
 	F(CARRIERS, 32, *r)                                                                                        \
+	F(VERSION, 33, r->searched)                                                                                \
 	F(U32, 40, r->served.queue_us)                                                                             \
 	F(U32, 41, r->served.disk_us)                                                                              \
 	F(U32, 42, r->served.commit_us)                                                                            \

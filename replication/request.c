@@ -15,6 +15,7 @@
 #include "replication/gc/gc.h"
 #include "replication/model/recent.h"
 #include "replication/op/level.h"
+#include "replication/op/op_delegate.h"
 #include "replication/op/op_trace.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
@@ -166,11 +167,12 @@ static void make_request_id(struct node_core *core, struct op *op)
 }
 
 /** A strong write is ordered above its client's t0, by which a retry tells how far back to look. */
-static void start_strong(struct node_core *core, struct op *op)
+static void start_strong(struct node_core *core, struct op *op, const struct msg *m)
 {
 	core_observe(core, op->t0);
 	if (op->t0 <= core_clock(core)) {
-		op_direct_start(core, op);
+		if (!op_delegate(core, op, m))
+			op_direct_start(core, op);
 		return;
 	}
 	op_fail(core, op, KV_CLOCK, /* in_doubt= */ op->retry,
@@ -179,7 +181,7 @@ static void start_strong(struct node_core *core, struct op *op)
 }
 
 /** Also starts OUTCOME. */
-static void start_write(struct node_core *core, struct op *op)
+static void start_write(struct node_core *core, struct op *op, const struct msg *m)
 {
 	const char *no_room = COVER_IF(op_lacks_room(core, op), write_lacks_room) ? op_no_room_text : NULL;
 	make_request_id(core, op);
@@ -192,7 +194,7 @@ static void start_write(struct node_core *core, struct op *op)
 		op_fail(core, op, KV_NO_SPACE, /* in_doubt= */ op->retry || op->sent_before, no_room);
 		op_free(core, op);
 	} else if (op->level == LEVEL_STRONG) {
-		start_strong(core, op);
+		start_strong(core, op, m);
 	} else {
 		op_put_start(core, op);
 	}
@@ -218,7 +220,7 @@ static void start_op(struct node_core *core, struct op *op, const struct msg *m)
 	} else if (m->opcode == OP_GET) {
 		op_get_start(core, op);
 	} else {
-		start_write(core, op);
+		start_write(core, op, m);
 	}
 }
 

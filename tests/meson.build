@@ -36,6 +36,7 @@ if get_option('mutants')
     'joint': 'noweak,nocount,noepoch,nojoint,nofloor,phasemix,pushepoch',
     'leaving': 'dropearly',
     'move': 'noxfer,nosession,earlysource,onesource,nodrop',
+    'combine': 'combinelow,searchgap',
     'rescue': 'norescue,noguard,anyack,goneorigin,aheadlow',
     'tree': 'treehalf,treetwice,treemarked',
     'update': 'ylow',

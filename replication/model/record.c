@@ -279,8 +279,14 @@ static void lineage_add(struct record *r, struct lineage entries[LIN_MAX], const
 
 void record_lineage(const struct record *base, hlc_t now, struct lineage entries[LIN_MAX], struct record *ret)
 {
-	KV_ASSERT(base != ret);
-	ret->lin_count = 0;
+	record_lineage_after(base, now, entries, /* count= */ 0, ret);
+}
+
+void record_lineage_after(const struct record *base, hlc_t now, struct lineage entries[LIN_MAX], uint32_t count,
+			  struct record *ret)
+{
+	KV_ASSERT(base != ret && count < LIN_MAX);
+	ret->lin_count = count;
 	ret->lin = entries;
 	ret->lin_floor = base->lin_floor;
 	if (version_is_none(base->ver) || MUTANT(nolin))
@@ -292,6 +298,15 @@ void record_lineage(const struct record *base, hlc_t now, struct lineage entries
 		if (lineage_is_anchor(base, i) || !lineage_is_over(ret, base->lin[i].rid))
 			lineage_add(ret, entries, &base->lin[i], now);
 	}
+}
+
+uint32_t record_combined_count(const struct record *r)
+{
+	uint32_t count = 0;
+	while (count < r->lin_count && r->lin[count].ver.id == r->ver.id &&
+	       r->lin[count].ver.hlc + count + 1 == r->ver.hlc)
+		count++;
+	return count;
 }
 
 void record_lineage_shorten(struct record *r, uint32_t kept)

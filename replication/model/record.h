@@ -83,6 +83,13 @@ void record_copy_release(struct record_copy *copy);
  */
 void record_lineage(const struct record *base, hlc_t now, struct lineage entries[LIN_MAX], struct record *ret);
 
+/** The same, where ENTRIES begins with COUNT writes that the ballot combined before RET's own. These all stay. */
+void record_lineage_after(const struct record *base, hlc_t now, struct lineage entries[LIN_MAX], uint32_t count,
+			  struct record *ret);
+
+/** How many entries at the start of R's lineage were combined in R's ballot: their versions lead up to R's without a gap. */
+uint32_t record_combined_count(const struct record *r);
+
 /** Drops all but the KEPT newest ancestors, raising lin_floor. */
 void record_lineage_shorten(struct record *r, uint32_t kept);
 

@@ -140,3 +140,17 @@ bool change_evaluate(struct op *op, const struct record *m, bool visible, const 
 		return true;
 	}
 }
+
+void change_fill(const struct op *op, const struct change *c, struct record *r)
+{
+	KV_ASSERT(c->status == KV_OK);
+	r->rid = op->rid;
+	r->result = c->result;
+	r->fence = MAX(r->fence, op->fence);
+	r->tombstone = c->tombstone;
+	r->has_value = !c->tombstone;
+	r->value = blob_slice(c->value);
+	r->value_size = (uint32_t)r->value.size;
+	r->value_hash = c->tombstone ? 0 : hash64(r->value);
+	r->expires_ms = c->expires_ms;
+}

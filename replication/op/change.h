@@ -44,6 +44,9 @@ MUST_USE bool change_evaluate(struct op *op, const struct record *m, bool visibl
 MUST_USE bool change_update(struct op *op, const struct record *old, const struct change_limits *limits,
 			    struct change *c);
 
+/** Makes R the record of C, OP's change with status KV_OK. Its version, origin and lineage stay; its value is C's. */
+void change_fill(const struct op *op, const struct change *c, struct record *r);
+
 /** Why the UPDATE request R is invalid, or NULL. Static storage. */
 const char *change_update_flaw(const struct msg_request *r);
 

@@ -34,10 +34,10 @@ static void known_add(const struct op *op, struct known *k, struct version attem
 	k->attempts[k->count++] = attempt;
 }
 
-static void known_collect(const struct op *op, const struct record *m, struct known *k)
+static void known_collect(const struct op *op, const struct record *m, uint32_t dead, struct known *k)
 {
 	k->count = 0;
-	for (uint32_t i = 0; i < op->attempt_count; i++)
+	for (uint32_t i = dead; i < op->attempt_count; i++)
 		known_add(op, k, op->attempts[i]);
 	if (request_id_is_none(op->rid) || (op->retry && MUTANT(yblind)))
 		return;
@@ -142,7 +142,7 @@ static struct fate_of attempt_fate(const struct op *op, const struct record *m, 
 {
 	struct fate_of f = {.attempt = a};
 	uint32_t full = full_memories(op, a);
-	bool dead = proves_dead(op, full);
+	bool dead = proves_dead(op, full), carried = false;
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		const struct op_reply *r = &op->replies[i];
 		for (uint32_t j = 0; j < r->carrier_count; j++) {
@@ -155,11 +155,16 @@ static struct fate_of attempt_fate(const struct op *op, const struct record *m, 
 				f.result = r->carriers[j].result;
 				return f;
 			}
+			/* A replica found it among the ancestors that M's lineage has dropped. */
+			if (version_equal(r->carriers[j].copy, m->ver)) {
+				carried = true;
+				f.result = r->carriers[j].result;
+			}
 			dead &= proves_dead(op, full & ~bits);
 		}
 	}
 	/* Where lineage was cut off, M may have been built on the attempt without telling, and is about to be built on itself. */
-	if (COVER_IF(ancestor_result(m, a, &f.result), fate_ancestor))
+	if (COVER_IF(ancestor_result(m, a, &f.result) || carried, fate_ancestor))
 		f.fate = FATE_ANCESTOR;
 	else if (COVER_IF(lineage_covers(op, m, a), fate_covered) ||
 		 COVER_IF(dead && version_less(m->lin_floor, a), fate_dead))
@@ -201,11 +206,33 @@ static bool client_has_moved_on(const struct op *op, const struct record *m)
 	return false;
 }
 
+/** For this operation, M's lineage reaches as far back as a replica has searched M's ancestors in vain. */
+static struct version searched_floor(const struct op *op, const struct record *m)
+{
+	struct version floor = m->lin_floor;
+	for (uint32_t i = 0; i < op->row.count; i++) {
+		const struct op_reply *r = &op->replies[i];
+		bool counts = r->valid && version_equal(r->ver, m->ver) && !version_is_none(r->searched);
+		if (COVER_IF(counts && version_less(r->searched, floor), fate_searched))
+			floor = r->searched;
+	}
+	return floor;
+}
+
 struct fate_of fate_judge(const struct op *op, const struct record *m)
 {
+	return fate_judge_from(op, m, /* dead= */ 0);
+}
+
+struct fate_of fate_judge_from(const struct op *op, const struct record *m, uint32_t dead)
+{
+	KV_ASSERT(dead <= op->attempt_count);
 	struct known k;
 	struct fate_of worst = {.fate = FATE_DEAD};
-	known_collect(op, m, &k);
+	struct record searched = *m;
+	searched.lin_floor = searched_floor(op, m);
+	m = &searched;
+	known_collect(op, m, dead, &k);
 	if (MUTANT(naivecas) && !op->retry)
 		k.count = 0;
 	worst.traced = k.count > 0;

@@ -2,11 +2,13 @@
 replication_sources += files(
   'change.c',
   'change_update.c',
+  'combine.c',
   'fate.c',
   'hints.c',
   'level.c',
   'op.c',
   'op_decide.c',
+  'op_delegate.c',
   'op_direct.c',
   'op_forward.c',
   'op_gather.c',

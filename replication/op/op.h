@@ -72,6 +72,7 @@ struct op_reply {
 	struct version ver;
 	struct version drop; /* drop floor of an absent one */
 	struct version memory_floor;
+	struct version searched; /* no ancestor of its record above this is an attempt; none: not known */
 	uint64_t fence;
 	bool later; /* a later request of the same lane was there */
 	uint32_t carrier_count;
@@ -184,13 +185,14 @@ struct op {
 	struct version ballot;
 	enum accept_kind accept_kind;
 	uint32_t attempt_count;
-	bool attempt_open;  /* an attempt was sent and not proven dead */
-	bool values_wanted; /* the next prepare asks for values */
-	bool promised;      /* a majority has promised at least once */
-	bool traced;        /* an attempt was made, here or elsewhere */
-	bool late;          /* so long after t0 that the client may have tried again elsewhere */
-	hlc_t collected;    /* deletions up to it may have been removed without a trace */
-	bool unknowable;    /* what became of the request cannot be told any more */
+	uint8_t below_ballot[ATTEMPTS_MAX]; /* clock units from each attempt up to the ballot that combined it */
+	bool attempt_open;                  /* an attempt was sent and not proven dead */
+	bool values_wanted;                 /* the next prepare asks for values */
+	bool promised;                      /* a majority has promised at least once */
+	bool traced;                        /* an attempt was made, here or elsewhere */
+	bool late;                          /* so long after t0 that the client may have tried again elsewhere */
+	hlc_t collected;                    /* deletions up to it may have been removed without a trace */
+	bool unknowable;                    /* what became of the request cannot be told any more */
 	uint32_t direct_tries;
 	bool fenced; /* a replica holds a fence */
 	uint32_t forgotten_count;

@@ -8,6 +8,7 @@
  * request may be at work elsewhere, the failure is written as its outcome.
  */
 #include "base/mutant.h"
+#include "replication/op/combine.h"
 #include "replication/op/fate.h"
 #include "replication/op/op_update_inside.h"
 
@@ -41,6 +42,7 @@ static bool update_fence_is_stable(const struct op *op)
 static void update_finish_found(struct node_core *core, struct op *op, const struct fate_of *f)
 {
 	op->holders = 0;
+	combine_found(core, op, f->attempt);
 	op_answer_written(core, op, f->attempt, f->result);
 	op_finish_write(core, op);
 }
@@ -52,6 +54,8 @@ static void update_adopt(struct node_core *core, struct op *op, const struct rec
 		update_finish_found(core, op, f);
 	} else if (update_has_value(core, op, m)) {
 		COVER(update_adopts);
+		if (MUTANT(combinefound))
+			combine_found(core, op, f->attempt);
 		op->version = f->attempt;
 		op->result = f->result;
 		update_accept(core, op, m, ACCEPT_ADOPT, NULL);

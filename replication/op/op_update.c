@@ -9,6 +9,7 @@
  */
 #include "base/mutant.h"
 #include "replication/core/actions.h"
+#include "replication/op/combine.h"
 #include "replication/op/op_update_inside.h"
 #include "replication/op/recall.h"
 #include "replication/op/turn.h"
@@ -94,6 +95,8 @@ void update_again(struct node_core *core, struct op *op)
 	bool hopeless = !op_reaches_majority(core, op) || op->attempt_count == ATTEMPTS_MAX;
 	bool undecidable = op->unknowable && !update_misses_witness(core, op);
 	core->stats.ballot_retries++;
+	if (op->rejected)
+		turn_note_contention(core, op);
 	if (hopeless || undecidable || !op_back_off(core, op))
 		update_give_up(core, op);
 }
@@ -117,6 +120,7 @@ static void update_ask(struct node_core *core, struct op *op)
 		m->replica.rid = op->rid;
 	m->replica.attempt_count = op->attempt_count;
 	m->replica.attempts = actions_copy(core->out, op->attempts, op->attempt_count * sizeof op->attempts[0]);
+	m->replica.search = combine_is_on(core) && (op->attempt_count > 0 || op->retry || op->late);
 	m->replica.want_value = op->values_wanted || op->attempt_count > 0 || change_needs_value(op) || op->retry;
 	op_send_all(core, op, op_everyone(op), m);
 }
@@ -130,7 +134,7 @@ static void update_prepare(struct node_core *core, struct op *op)
 			update_give_up(core, op);
 		return;
 	}
-	if (!core_fresh_version(core, &ballot)) {
+	if (!combine_fresh_ballot(core, op, &ballot)) {
 		update_again(core, op);
 		return;
 	}
@@ -183,15 +187,16 @@ static void fill_same(const struct op *op, const struct record *m, struct record
 	r->expires_ms = m->expires_ms;
 }
 
-static void fill_change(const struct op *op, const struct change *c, struct record *r)
+void update_note_attempt(struct node_core *core, struct op *op, const struct change *c, struct version version)
 {
-	r->org = op->ballot;
-	r->tombstone = c->tombstone;
-	r->has_value = !c->tombstone;
-	r->value = blob_slice(c->value);
-	r->value_size = (uint32_t)r->value.size;
-	r->value_hash = c->tombstone ? 0 : hash64(r->value);
-	r->expires_ms = c->expires_ms;
+	KV_ASSERT(op->attempt_count < ATTEMPTS_MAX);
+	op->result = c->result;
+	op->below_ballot[op->attempt_count] = (uint8_t)(op->ballot.hlc - version.hlc);
+	op->attempts[op->attempt_count++] = version;
+	op->attempt_open = true;
+	op->version = version;
+	if (op->opcode == OP_UPDATE)
+		recall_note(core, op, c);
 }
 
 /** Asks for the promise of the ballot after this one, where that pays. */
@@ -201,7 +206,7 @@ static void update_plan_next(struct node_core *core, struct op *op, struct msg_r
 	const struct record *r = &req->record;
 	if (!turn_wants_promise(op) || r->value.size > PROMISE_VALUE_MAX || r->expires_ms != 0)
 		return;
-	if (core_fresh_version(core, &next) && turn_plan(op, r))
+	if (combine_fresh_ballot(core, op, &next) && turn_plan(op, r))
 		op->next = req->next = next;
 }
 
@@ -219,28 +224,29 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	hlc_t asked = op->asked_hlc;
 	struct msg *req = op_message(core, op, OP_ACCEPT);
 	struct record *r = &req->replica.record;
-	struct lineage *lin = actions_alloc(core->out, LIN_MAX * sizeof *lin);
+	struct combination made = {.rec = r, .lin = actions_alloc(core->out, LIN_MAX * sizeof *made.lin)};
+	bool changes = c && c->status == KV_OK;
+	op->holders = 0;
 	op->next = VERSION_NONE;
 	op->next_holders = 0;
 	r->ver = op->ballot;
 	r->strong = true;
 	r->fence = MAX(op->fence_max, m->fence);
-	if (c) {
+	if (changes) {
+		r->org = op->ballot;
+		change_fill(op, c, r);
+		made.value = c->value;
+		update_note_attempt(core, op, c, combine_waiting(core, op, m, &made));
+	} else if (c) {
 		r->rid = op->rid;
-		r->result = op->result = c->result;
-		op->attempts[op->attempt_count++] = op->ballot;
-		op->attempt_open = true;
-		op->version = op->ballot;
-		if (op->opcode == OP_UPDATE)
-			recall_note(core, op, c);
+		r->result = c->result;
+		update_note_attempt(core, op, c, op->ballot);
 	}
-	record_lineage(m, op->ballot.hlc, lin, r);
+	record_lineage_after(m, op->ballot.hlc, made.lin, made.lin_count, r);
 	if (BUGGIFY(core, lineage_short))
 		record_lineage_shorten(r, (uint32_t)rng_below(&core->rng, 2));
-	if (c && c->status == KV_OK) {
-		r->fence = MAX(r->fence, op->fence);
-		fill_change(op, c, r);
-		core_lend_value(core, req, c->value);
+	if (changes) {
+		core_lend_value(core, req, made.value);
 		update_plan_next(core, op, &req->replica);
 	} else if (kind == ACCEPT_EVENTUAL) {
 		fill_same(op, &op->eventual->rec, r);
@@ -253,7 +259,6 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	req->id = op->id;
 	op->asked_hlc = asked;
 	op->accept_kind = kind;
-	op->holders = 0;
 	op->rejected = 0;
 	op_send_all(core, op, update_accept_to(core, op), req);
 	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE)
@@ -266,6 +271,7 @@ static void update_note_promise(struct op *op, uint32_t position, const struct m
 {
 	struct op_reply *reply = &op->replies[position];
 	reply->memory_floor = a->memory_floor;
+	reply->searched = a->searched;
 	reply->later = a->above;
 	reply->carrier_count = a->carrier_count;
 	reply->carriers = xcalloc(a->carrier_count, sizeof a->carriers[0]);
@@ -306,11 +312,17 @@ static void update_done(struct node_core *core, struct op *op)
 	}
 	if (op->accept_kind == ACCEPT_EVENTUAL)
 		op->version = op->ballot; /* what hints are about */
+	if (op->accept_kind == ACCEPT_ADOPT)
+		combine_found(core, op, op->version);
+	else
+		combine_accepted(core, op);
 	bool failed = op->accept_kind == ACCEPT_MINE && op->result == RESULT_FAILED;
 	if (failed || op->accept_kind == ACCEPT_FAILED)
 		update_answer_failed(core, op);
 	else
 		op_answer_written(core, op, op->version, op->result);
+	if (op->accept_kind == ACCEPT_MINE)
+		op->version = op->ballot; /* hints cover the writes that were combined with this one */
 	if (op->accept_kind == ACCEPT_FAILED)
 		op_free(core, op);
 	else if (quorum_complete(&op->quorum))

@@ -23,6 +23,9 @@ void update_again(struct node_core *core, struct op *op);
 /** M's life ends before the ballot: whoever says so must first make it so, for a lower ballot may have seen it alive. */
 bool update_is_expired(const struct op *op, const struct record *m);
 
+/** C is about to be sent as OP's attempt under VERSION. */
+void update_note_attempt(struct node_core *core, struct op *op, const struct change *c, struct version version);
+
 /** Has a majority accept, on top of M: with C the operation's own attempt (a failed C: M and that outcome), else M itself. */
 void update_accept(struct node_core *core, struct op *op, const struct record *m, enum accept_kind kind,
 		   const struct change *c);

@@ -36,7 +36,7 @@ void recall_note(struct node_core *core, struct op *op, const struct change *c)
 		return; /* as if another coordinator had made the attempt */
 	struct recall_note *note = xmalloc(sizeof *note);
 	*note = (struct recall_note){.next = op->notes,
-				     .attempt = op->ballot,
+				     .attempt = op->version,
 				     .status = c->status,
 				     .text = c->text,
 				     .update = c->update,

@@ -22,7 +22,7 @@ static inline uint64_t recall_pack_sum(int64_t sum) { return (uint64_t)MAX(sum, 
 /** What a record keeps of a response that has VALUE, if EXISTS. VALUE is NULL if the client did not ask for it. */
 uint64_t recall_pack_value(bool exists, const struct slice *value);
 
-/** Notes the response to C, the attempt under op->ballot. The operation owns the notes until recall_release. */
+/** Notes the response to C, the attempt under op->version. The operation owns the notes until recall_release. */
 void recall_note(struct node_core *core, struct op *op, const struct change *c);
 void recall_release(struct node_core *core, struct op *op);
 

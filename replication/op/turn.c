@@ -127,6 +127,15 @@ void turn_keep(struct op *op, struct version next)
 	turn->config_epoch = op->row.config_epoch;
 }
 
+bool turn_is_recent(const struct op *op, hlc_t hlc)
+{
+	/* A retry elsewhere looks for attempts above t0, and that much below it. */
+	if (hlc + hlc_from_ms(CACHED_WINDOW_MS) <= op->t0)
+		return false;
+	/* The write has to end up above the client's eventual writes, which may not have reached a quorum yet. */
+	return hlc > op->after || MUTANT(aheadlow);
+}
+
 bool turn_use(const struct node_core *core, struct op *op, struct version *ret_ballot,
 	      const struct record **ret_base)
 {
@@ -138,15 +147,40 @@ bool turn_use(const struct node_core *core, struct op *op, struct version *ret_b
 		return false;
 	if (core->now.mono_us >= turn->used_us + PROMISE_AGE_US)
 		return false;
-	/* A retry elsewhere looks for attempts above t0, and that much below it; whoever comes late has to look itself. */
-	if (op->retry || op_is_overtaken(core, op) || next.hlc + hlc_from_ms(CACHED_WINDOW_MS) <= op->t0)
-		return false;
-	/* The write has to end up above the client's eventual writes, which may not have reached a quorum yet. */
-	if (next.hlc <= op->after && !MUTANT(aheadlow))
+	/* Whoever comes late has to look for the attempts of a retry itself. */
+	if (op->retry || op_is_overtaken(core, op) || !turn_is_recent(op, next.hlc))
 		return false;
 	*ret_ballot = next;
 	*ret_base = &turn->base.rec;
 	return true;
+}
+
+void turn_note_contention(const struct node_core *core, struct op *op)
+{
+	if (op->turn)
+		op->turn->contended_us = core->now.mono_us + CONTENTION_US;
+}
+
+bool turn_is_contended(struct node_core *core, const struct op *op)
+{
+	struct turns *t = core->turns;
+	struct turn *turn = turn_find(t, op->bucket, blob_slice(op->key));
+	if (!turn || core->now.mono_us >= turn->contended_us)
+		return false;
+	if (!turn->running) {
+		turn->next = VERSION_NONE; /* the other node's ballot takes it back */
+		turn->used_us = core->now.mono_us;
+		ilist_remove(&turn->idle_link);
+		ilist_push_back(&t->idle, &turn->idle_link);
+	}
+	return true;
+}
+
+void turn_end_contention(struct node_core *core, const struct op *op)
+{
+	struct turn *turn = turn_find(core->turns, op->bucket, blob_slice(op->key));
+	if (turn)
+		turn->contended_us = 0;
 }
 
 void turns_sweep(struct node_core *core)

@@ -6,6 +6,8 @@
  * On a key that is written again and again, an accept also asks for the promise of the ballot after it. Where a majority gives
  * it, the next write needs no prepare of its own: it knows what is there and may accept at once. Any other ballot, a put above
  * it or a restart takes the promise back; the accept is then refused and the write starts over as usual.
+ *
+ * The writes that wait may share the ballot of the one that runs (combine.h).
  */
 #ifndef KV_REPLICATION_TURN_H
 #define KV_REPLICATION_TURN_H
@@ -29,6 +31,9 @@ struct turn {
 	struct version next;     /* promised ahead; none if not */
 	uint64_t config_epoch;   /* of the row that promised */
 	struct record_copy base; /* what a majority then held strongly */
+
+	struct version reserving; /* the last ballot that has versions reserved below it (combine.h) */
+	usec_t contended_us;      /* until then other nodes are taken to run ballots on the key too */
 };
 
 struct turns {
@@ -64,6 +69,16 @@ void turn_keep(struct op *op, struct version next);
 /** Takes the promise out, if there is one that OP may use: *ret_base lives as long as OP's turn. */
 MUST_USE bool turn_use(const struct node_core *core, struct op *op, struct version *ret_ballot,
 		       const struct record **ret_base);
+
+/** True if OP may write at HLC under a ballot that was issued before OP arrived. */
+bool turn_is_recent(const struct op *op, hlc_t hlc);
+
+/** A ballot of OP, which may have no turn, was preempted. */
+void turn_note_contention(const struct node_core *core, struct op *op);
+
+/** True if a ballot on OP's key was preempted within CONTENTION_US, and the key was not idle since. OP counts as a use of it. */
+bool turn_is_contended(struct node_core *core, const struct op *op);
+void turn_end_contention(struct node_core *core, const struct op *op);
 
 /** Drops what has been idle too long. */
 void turns_sweep(struct node_core *core);

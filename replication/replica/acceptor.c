@@ -88,13 +88,17 @@ void acceptor_prepare(struct key_state *k, const struct partition_floors *f, con
 	 * What a member that joined has from below its fence are copies of the move, which may be of an attempt that came to nothing. Once the
 	 * move has ended a majority had the same or something newer, but not all: they are no trace of what a majority had.
 	 */
-	struct sought s = {
-		.attempts = req->attempts, .count = req->attempt_count, .rid = req->rid, .since = f->fence};
+	struct sought s = {.attempts = req->attempts,
+			   .count = req->attempt_count,
+			   .rid = req->rid,
+			   .since = f->fence,
+			   .search = req->search};
 	struct found found = {.out = carriers};
 	memories_find(&k->mem, &k->rec, &s, &found);
 	ret->carriers = carriers;
 	ret->carrier_count = found.count;
 	ret->above = found.later;
+	ret->searched = found.searched;
 	/* Where not all carriers could be named, this replica can prove nothing dead. */
 	ret->memory_floor = COVER_IF(found.more, carriers_too_many) ? b : forgotten_up_to(k, f);
 	KV_ASSERT(MUTANT(prepver) || version_less(k->rec.ver, k->promised));

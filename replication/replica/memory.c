@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/replica/memory.h"
 
+#include "base/cover.h"
+#include "base/mutant.h"
+#include "replication/model/record.h"
+
 void memories_release(struct memories *m)
 {
 	for (uint32_t i = 0; i < m->count; i++)
@@ -31,6 +35,28 @@ static bool is_built_on(const struct record *next, struct version ver)
 	return false;
 }
 
+/** How many of OLD's ancestors are newer than the copy that it replaced here, if it was built on that; else the combined ones. */
+static uint32_t unseen_ancestors(const struct memories *m, const struct record *old)
+{
+	const struct memory *before = m->count > 0 ? memories_at(m, m->count - 1) : NULL;
+	if (!before || !before->chained)
+		return record_combined_count(old);
+	uint32_t count = 0;
+	while (count < old->lin_count && version_less(before->ver, old->lin[count].ver))
+		count++;
+	return count;
+}
+
+/** A version above which all ancestors of OLD are among its first COUNT. Like a lin_floor, it is an ancestor or an absence. */
+static struct version rest_of(const struct record *old, uint32_t count)
+{
+	if (count < old->lin_count)
+		return old->lin[count].ver;
+	if (!version_is_none(old->lin_floor))
+		return old->lin_floor;
+	return count > 0 ? old->lin[count - 1].ver : old->ver;
+}
+
 void memories_add(struct memories *m, const struct record *old, const struct record *next, usec_t now_us)
 {
 	KV_ASSERT(m->count < MEM_MAX);
@@ -39,7 +65,7 @@ void memories_add(struct memories *m, const struct record *old, const struct rec
 		memories_grow(m);
 	/* A weak record is not remembered when its turn comes, so nothing may hang on it. */
 	bool chained = !next->weak && is_built_on(next, old->ver);
-	uint32_t lin_count = chained ? 0 : old->lin_count;
+	uint32_t lin_count = chained ? unseen_ancestors(m, old) : old->lin_count;
 	m->count++;
 	struct memory *last = memories_at(m, m->count - 1);
 	*last = (struct memory){.ver = old->ver,
@@ -47,7 +73,8 @@ void memories_add(struct memories *m, const struct record *old, const struct rec
 				.result = old->result,
 				.since_us = now_us,
 				.chained = chained,
-				.lin_count = lin_count};
+				.lin_count = lin_count,
+				.rest = rest_of(old, lin_count)};
 	if (lin_count > 0) {
 		uint32_t size = lin_count * (uint32_t)sizeof last->lin[0];
 		last->lin = xmalloc(size);
@@ -119,19 +146,23 @@ static const struct lineage *walk_below(struct walk *w, const struct sought *s, 
 	return NULL;
 }
 
-/** COPY with the ancestors that WALK stands for. */
-static void find_in(const struct sought *s, const struct lineage *copy, struct walk *walk, struct found *found)
+static void add_carrier(const struct sought *s, struct version copy, const struct lineage *hit, struct found *found)
 {
-	note_later(s, copy->rid, found);
-	const struct lineage *hit = is_sought(s, copy->ver, copy->rid) ? copy : walk_below(walk, s, copy->ver);
-	if (!hit || version_less(copy->ver, s->since))
+	if (!hit || version_less(copy, s->since))
 		return;
 	if (found->count == CARRIERS_MAX) {
 		found->more = true;
 		return;
 	}
-	found->out[found->count++] =
-		(struct carrier){.copy = copy->ver, .attempt = hit->ver, .result = hit->result};
+	found->out[found->count++] = (struct carrier){.copy = copy, .attempt = hit->ver, .result = hit->result};
+}
+
+/** What is sought of COPY and the ancestors that WALK stands for; NULL if nothing. */
+static const struct lineage *find_in(const struct sought *s, const struct lineage *copy, struct walk *walk,
+				     struct found *found)
+{
+	note_later(s, copy->rid, found);
+	return is_sought(s, copy->ver, copy->rid) ? copy : walk_below(walk, s, copy->ver);
 }
 
 static struct walk walk_start(const struct sought *s, const struct lineage *lin, uint32_t count,
@@ -142,19 +173,42 @@ static struct walk walk_start(const struct sought *s, const struct lineage *lin,
 	return (struct walk){.lin = lin, .count = count};
 }
 
+/** What is sought of the ancestors that the chained COPY keeps; NULL if nothing. */
+static const struct lineage *find_kept(const struct sought *s, const struct memory *copy, struct found *found)
+{
+	struct walk walk = walk_start(s, copy->lin, copy->lin_count, found);
+	return walk_below(&walk, s, copy->ver);
+}
+
 void memories_find(const struct memories *m, const struct record *rec, const struct sought *s, struct found *found)
 {
 	struct walk walk = {0};
+	/* While it is searching, the copies are ancestors of REC, and none of those above the floor is sought. */
+	bool searching = false;
+	struct version floor = rec->lin_floor;
 	if (!version_is_none(rec->ver) && !rec->weak) {
 		struct lineage own = {.ver = rec->ver, .rid = rec->rid, .result = rec->result};
 		walk = walk_start(s, rec->lin, rec->lin_count, found);
-		find_in(s, &own, &walk, found);
+		const struct lineage *hit = find_in(s, &own, &walk, found);
+		add_carrier(s, rec->ver, hit, found);
+		searching = s->search && !hit && !version_is_none(floor);
 	}
 	for (uint32_t i = m->count; i > 0; i--) {
 		const struct memory *copy = memories_at(m, i - 1);
 		struct lineage own = {.ver = copy->ver, .rid = copy->rid, .result = copy->result};
 		if (!copy->chained)
 			walk = walk_start(s, copy->lin, copy->lin_count, found);
-		find_in(s, &own, &walk, found);
+		const struct lineage *hit = find_in(s, &own, &walk, found);
+		if (!hit && copy->chained && s->search)
+			hit = find_kept(s, copy, found);
+		add_carrier(s, copy->ver, hit, found);
+		searching &= (copy->chained && version_at_most(floor, copy->ver)) || MUTANT(searchgap);
+		if (COVER_IF(searching && hit, search_finds)) {
+			add_carrier(s, rec->ver, hit, found);
+			found->searched = VERSION_NONE;
+			searching = false;
+		} else if (searching && version_less(copy->rest, floor)) {
+			found->searched = floor = copy->rest;
+		}
 	}
 }

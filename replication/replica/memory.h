@@ -6,6 +6,9 @@
  * Copies are kept oldest first, which is also the order of their versions. A copy whose overwriter was built on it does not
  * keep a lineage of its own: its ancestors are those below it in the overwriter's (`chained`). That makes a copy a few dozen
  * bytes, so that a key written a thousand times a second can still be remembered for a second.
+ *
+ * A chained copy does keep its newest ancestors that never were copies here: the writes that its ballot combined, and records that this
+ * replica missed. Combined writes fill a lineage within milliseconds; the chain of copies then stands in for the part that was cut off.
  */
 #ifndef KV_REPLICATION_MEMORY_H
 #define KV_REPLICATION_MEMORY_H
@@ -19,7 +22,8 @@ struct memory {
 	usec_t since_us; /* overwritten then */
 	bool chained; /* ancestors: those below ver in the lineage of the next newer copy, or of the present record */
 	uint32_t lin_count;
-	struct lineage *lin; /* own memory; NULL if none */
+	struct lineage *lin; /* own memory; NULL if none. Of a chained copy: the ancestors above `rest` */
+	struct version rest; /* chained: its other ancestors are at most this */
 };
 
 struct memories {
@@ -36,6 +40,7 @@ struct sought {
 	uint32_t count;
 	struct request_id rid;
 	struct version since; /* strong copies below it are not named */
+	bool search;          /* also among the ancestors that chained copies keep */
 };
 
 /** What was found of it. */
@@ -44,6 +49,8 @@ struct found {
 	bool more;           /* there are others */
 	bool later;          /* a later write of the same lane is here: whoever asked has moved on */
 	struct carrier *out; /* room for CARRIERS_MAX */
+	struct version
+		searched; /* with search: no ancestor of the present record above it is sought; none: not known */
 };
 
 void memories_release(struct memories *m);
@@ -66,7 +73,7 @@ bool memories_have(const struct memories *m, struct version ver);
 
 /**
  * Adds to FOUND every strong copy, the present record REC included, that is or descends from something sought. Newer copies
- * come first, and of each copy the newest such attempt is named.
+ * come first, unless only a search shows that REC is one. Of each copy the newest such attempt is named.
  */
 void memories_find(const struct memories *m, const struct record *rec, const struct sought *s, struct found *found);
 

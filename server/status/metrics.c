@@ -115,6 +115,8 @@ static const struct metric metrics[] = {
 		"Writes that skipped the prepare by using a ballot promised in advance"),
 	COUNTER("kvd_strong_queued_total", CORE(ballots_queued),
 		"Strong writes that queued behind another write to the same key"),
+	COUNTER("kvd_strong_combined_total", CORE(ballots_combined),
+		"Queued writes that shared the ballot and the fsync of another write"),
 	COUNTER("kvd_strong_identity_rounds_total", CORE(identity_rounds), "Strong reads that needed a prepare"),
 	COUNTER("kvd_read_hedges_total", CORE(read_hedges),
 		"Strong reads that queried more replicas because the nearest quorum was not enough"),

@@ -43,6 +43,7 @@ cluster_tests = {
   'fork': [],
   'full_disk': [],
   'group_commit': [],
+  'hot_key': [],
   'identity': [],
   'increments': [],
   'kept': [],

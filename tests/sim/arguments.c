@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <getopt.h>
 
+#include "tests/sim/hot.h"
 #include "verify/check_kept.h"
 
 void arguments_usage(FILE *to)
@@ -15,6 +16,7 @@ void arguments_usage(FILE *to)
 	      "  --nodes M        3 to 100 nodes instead of as the seed draws\n"
 	      "  --membership     nodes are added, removed and replaced meanwhile\n"
 	      "  --scans          half of the strong gets are sent as strong scans\n"
+	      "  --hot            all clients update one key without a pause\n"
 	      "  --mutant NAME    with a seeded bug; only in a build with -Dmutants=true\n"
 	      "  --list-mutants   their names and the rules they break\n"
 	      "  --keep-going     goes on after a violation\n"
@@ -97,6 +99,7 @@ enum {
 	OPT_NODES,
 	OPT_MEMBERSHIP,
 	OPT_SCANS,
+	OPT_HOT,
 	OPT_MUTANT,
 	OPT_LIST,
 	OPT_KEEP,
@@ -123,6 +126,8 @@ static bool take(struct arguments *ret, int option, const char *text)
 		return ret->membership = true;
 	case OPT_SCANS:
 		return ret->scans = true;
+	case OPT_HOT:
+		return ret->hot = true;
 	case OPT_MUTANT:
 		return mutant_parse(text, &ret->mutant);
 	case OPT_LIST:
@@ -169,6 +174,7 @@ bool arguments_parse(int argc, char **argv, struct arguments *ret)
 		{"skip", required_argument, NULL, OPT_SKIP},
 		{"help", no_argument, NULL, OPT_HELP},
 		{"scans", no_argument, NULL, OPT_SCANS},
+		{"hot", no_argument, NULL, OPT_HOT},
 		{NULL, 0, NULL, 0},
 	};
 	*ret = (struct arguments){.seed = 1, .count = 1, .mutant = MUTANT_NONE, .shrink_s = 20};
@@ -188,6 +194,8 @@ void arguments_options(const struct arguments *args, uint64_t seed, struct sim_o
 	sim_options_draw(seed, args->nodes, ret);
 	if (args->membership)
 		sim_options_add_changes(ret);
+	if (args->hot)
+		sim_options_make_hot(ret);
 	for (int i = 0; i < SIM_CLASS_COUNT; i++)
 		if (args->without >> i & 1)
 			(void)sim_options_take_out(ret, (enum sim_class)i);

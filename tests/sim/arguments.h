@@ -13,6 +13,7 @@ struct arguments {
 	uint32_t nodes;  /* 0: as the seed draws */
 	bool membership; /* the cluster changes */
 	bool scans;
+	bool hot; /* all clients update one key */
 	enum mutant mutant;
 	bool verbose, keep_going, list_mutants, help;
 	uint32_t shrink_s; /* longest search for a smaller failure; 0: none */

@@ -30,24 +30,29 @@ void batch_options(uint64_t seed, bool membership, struct sim_options *ret)
 		sim_options_add_changes(ret);
 }
 
-bool batch_seed_is_clean(uint64_t seed, bool membership, uint64_t without, struct cover *cover)
+bool batch_run_is_clean(const struct sim_options *options, struct cover *cover)
 {
 	struct run_result result;
-	struct sim_options options;
-	batch_options(seed, membership, &options);
-	for (uint32_t i = 0; i < SIM_CLASS_COUNT; i++)
-		if (without & SIM_CLASS_BIT(i))
-			sim_options_take_out(&options, (enum sim_class)i);
-	runner_check(&options, cover, &result);
+	runner_check(options, cover, &result);
 	if (!result.clean) {
 		struct buf again = BUF_INIT;
-		sim_options_arguments(&options, 0, &again);
-		printf("# seed %" PRIu64 " failed; again: kvsim %s --verbose\n", seed, buf_cstr(&again));
+		sim_options_arguments(options, 0, &again);
+		printf("# seed %" PRIu64 " failed; again: kvsim %s --verbose\n", options->seed, buf_cstr(&again));
 		buf_release(&again);
 		print_comment(&result.text);
 	}
 	buf_release(&result.text);
 	return result.clean;
+}
+
+bool batch_seed_is_clean(uint64_t seed, bool membership, uint64_t without, struct cover *cover)
+{
+	struct sim_options options;
+	batch_options(seed, membership, &options);
+	for (uint32_t i = 0; i < SIM_CLASS_COUNT; i++)
+		if (without & SIM_CLASS_BIT(i))
+			sim_options_take_out(&options, (enum sim_class)i);
+	return batch_run_is_clean(&options, cover);
 }
 
 uint64_t batch_run(uint64_t first, uint64_t count, bool membership, struct cover *cover)

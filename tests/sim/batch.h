@@ -13,6 +13,9 @@ uint64_t batch_number(const char *name, uint64_t otherwise);
 /** The options that kvsim --seed SEED has, with --membership if MEMBERSHIP. */
 void batch_options(uint64_t seed, bool membership, struct sim_options *ret);
 
+/** Runs OPTIONS and prints how to repeat a failure. */
+bool batch_run_is_clean(const struct sim_options *options, struct cover *cover);
+
 /** Runs and checks one seed, without the classes in bits WITHOUT; a violation is printed as comments. */
 bool batch_seed_is_clean(uint64_t seed, bool membership, uint64_t without, struct cover *cover);
 

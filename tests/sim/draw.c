@@ -222,6 +222,8 @@ static bool draw_ask(struct sim *sim, struct sim_client *c, struct history_op *o
 static uint16_t draw_node(struct sim *sim)
 {
 	uint16_t index = (uint16_t)rng_below(&sim->rng, sim->options.node_count);
+	if (sim->options.mix.home_pct && percent(sim, sim->options.mix.home_pct))
+		index = (uint16_t)(sim->options.seed % sim->options.node_count);
 	return sim->options.membership && percent(sim, 95) ? sim_node_left(sim, index) : index;
 }
 

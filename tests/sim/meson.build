@@ -1,7 +1,7 @@
 # The simulator over the real core: the same objects that the server links.
 sim_lib = static_library('sim',
   'admin.c', 'aim.c', 'arguments.c', 'buckets.c', 'catalog.c', 'check_cache.c', 'check_ledger.c', 'check_settled.c', 'costs.c', 'cover.c', 'disk.c', 'draw.c', 'faults.c',
-  'faults_disk.c', 'faults_net.c', 'faults_node.c', 'link.c', 'maps.c', 'mix.c', 'net.c', 'node.c',
+  'faults_disk.c', 'faults_net.c', 'faults_node.c', 'hot.c', 'link.c', 'maps.c', 'mix.c', 'net.c', 'node.c',
   'node_disk.c', 'node_life.c', 'options.c', 'options_change.c', 'runner.c', 'session.c', 'shrink.c', 'sim.c', 'sim_end.c',
   'trace.c', 'update.c', 'value.c', 'wire.c', 'workload.c', '../../client/cluster_clock.c', '../../server/shard/dispatch.c',
   include_directories: root_inc, dependencies: [base_dep, proto_dep, replication_dep, storage_dep, verify_dep])
@@ -25,6 +25,7 @@ kv_tests += {'name': 'sim_membership', 'suite': ['sim', 'seeds'], 'sources': fil
   'timeout': 900, 'priority': 3}
 kv_tests += {'name': 'sim_large', 'suite': ['sim', 'slow'], 'sources': files('test_sim_large.c', 'batch.c'), 'deps': [sim_dep],
   'timeout': 300}
+kv_tests += {'name': 'sim_hot', 'suite': ['sim', 'seeds'], 'sources': files('test_sim_hot.c', 'batch.c'), 'deps': [sim_dep], 'timeout': 900}
 foreach name : ['linear', 'version', 'once', 'reads', 'honest', 'kept']
   kv_tests += {'name': 'check_' + name, 'suite': 'sim', 'sources': files('test_check_' + name + '.c', 'script.c'),
     'deps': [verify_dep, cmocka_dep]}

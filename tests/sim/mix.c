@@ -57,5 +57,5 @@ void sim_mix_print(const struct sim_mix *m, struct buf *out)
 		   m->ask_any_pct);
 	buf_printf(out, " session=%u%%/%u bounded=%u%% strong_retry=%u%% delta=%s", m->session_pct,
 		   m->session_count, m->bounded_pct, m->retry_pct, deltas[m->delta]);
-	buf_printf(out, " update=%u%% expiring_keys=%u", m->update_pct, m->expiring_keys);
+	buf_printf(out, " update=%u%% expiring_keys=%u home=%u%%", m->update_pct, m->expiring_keys, m->home_pct);
 }

@@ -35,6 +35,8 @@ struct sim_mix {
 	uint32_t bounded_pct;         /* of eventual gets: with a bound of staleness */
 	uint32_t retry_pct; /* of strong writes without an answer or in doubt: again through another node */
 	enum sim_delta delta;
+	bool hot;            /* made by sim_options_make_hot */
+	uint32_t home_pct;   /* of requests: go to the same node, where they wait for each other */
 	uint32_t update_pct; /* of strong writes: sent as UPDATE */
 	uint32_t
 		expiring_keys; /* bits: whatever their role, these keys get strong writes that set, keep and clear TTLs */

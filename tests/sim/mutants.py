@@ -30,6 +30,9 @@ MEMBERSHIP = {
     'catalogvote', 'catalogtwice', 'catalogstale', 'catalogshards', 'catalogblind',
     'dropserve', 'dropstores', 'dropkeeps', 'weakwrites',
 }
+# What needs writes that wait for each other: hunted with --hot.
+HOT = {'combineblind', 'combinenolin', 'combinesame', 'combineearly', 'combineforget', 'combinefound',
+       'delegatetwice'}
 
 # Nothing in the simulator is known to notice it, nor need be (docs/decisions/0034): hunted like the others but expected to survive.
 OPEN = {'pushepoch'}
@@ -40,7 +43,8 @@ STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', '
 # Rules that unit tests know: of the map's register test_map_register.c, of trees test_tree.c and test_exchange.c, and deadmixed, which no
 # simulated cluster was seen to break, test_core_strong.c.
 ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'mapnojoint', 'treemarked', 'treeahead', 'exchangeold',
-             'noguard', 'goneorigin', 'aheadlow'}  # test_rescue.c
+             'noguard', 'goneorigin', 'aheadlow',  # test_rescue.c
+             'combinelow', 'searchgap'}  # test_combine.c
 
 
 def list_mutants(kvsim):
@@ -51,7 +55,7 @@ def list_mutants(kvsim):
 
 def hunt(kvsim, name, first, seeds):
     """What noticed the mutant and after how many seeds, and the CPU seconds that took; (None, None, seconds) if nothing."""
-    kind = ['--membership'] if name in MEMBERSHIP else []
+    kind = ['--membership'] if name in MEMBERSHIP else ['--hot'] if name in HOT else []
     done = subprocess.run([kvsim, '--mutant', name, '--seed', str(first), '--count', str(seeds), '--shrink', '0'] + kind,
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     found = re.search(r'^FIRST seed=\d+ run=(\d+) check=(\S+)$', done.stdout, re.MULTILINE)

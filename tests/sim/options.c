@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "proto/limits.h"
+#include "tests/sim/hot.h"
 
 static bool percent(struct rng *r, uint32_t pct) { return rng_below(r, 100) < pct; }
 
@@ -561,6 +562,10 @@ void sim_options_arguments(const struct sim_options *o, uint32_t nodes, struct b
 	sim_options_draw(o->seed, nodes, &drawn);
 	buf_printf(out, "--seed %" PRIu64 "%s", o->seed, o->membership ? " --membership" : "");
 	buf_append_str(out, o->scans ? " --scans" : "");
+	if (o->mix.hot) {
+		sim_options_make_hot(&drawn);
+		buf_append_str(out, " --hot");
+	}
 	if (nodes)
 		buf_printf(out, " --nodes %u", nodes);
 	for (uint32_t i = 0, listed = 0; i < SIM_CLASS_COUNT; i++)

@@ -261,6 +261,7 @@ static const char *differ_replica(const struct msg_replica *a, const struct msg_
 	SAME(deadline_ms);
 	SAME(want_value);
 	SAME(keep);
+	SAME(search);
 	SAME(hinted);
 	SAME_VERSION(ballot);
 	SAME(rid.client);
@@ -287,6 +288,7 @@ static const char *differ_answer(const struct msg_replica_reply *a, const struct
 	SAME(no_room);
 	SAME(out);
 	SAME_VERSION(memory_floor);
+	SAME_VERSION(searched);
 	SAME(carrier_count);
 	for (uint32_t i = 0; i < a->carrier_count; i++) {
 		SAME_VERSION(carriers[i].copy);

@@ -291,6 +291,7 @@ static void gen_replica(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->no_sync = coin(rng);
 	r->hinted = coin(rng);
 	r->keep = coin(rng);
+	r->search = coin(rng);
 	r->ballot = opcode == OP_PREPARE ? version_not_zero(rng) : version(rng);
 	r->rid = request_id(rng);
 	r->attempt_count = (uint32_t)rng_between(rng, 0, ATTEMPTS_MAX);
@@ -320,6 +321,7 @@ static void gen_answer(struct rng *rng, struct arena *arena, struct msg_replica_
 	r->no_room = coin(rng);
 	r->out = coin(rng);
 	r->memory_floor = version(rng);
+	r->searched = version(rng);
 	r->carrier_count = (uint32_t)rng_between(rng, 0, CARRIERS_MAX);
 	struct carrier *carriers = allocate(arena, r->carrier_count * sizeof *carriers);
 	for (uint32_t i = 0; i < r->carrier_count; i++)

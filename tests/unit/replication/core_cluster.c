@@ -216,6 +216,8 @@ static void note_answer(struct cluster *c, node_id node, const struct msg *m)
 	buf_append_slice(&c->token, m->result.session);
 	if (m->opcode == OP_SCAN)
 		note_page(c, &m->result);
+	if (c->on_answer)
+		c->on_answer(c);
 }
 
 static void carry_out(struct cluster *c, node_id i)

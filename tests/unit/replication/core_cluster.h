@@ -103,6 +103,7 @@ struct cluster {
 	bool hold_moves; /* nodes that join hear nothing: a test lets them join itself */
 	/* answers of clients */
 	uint32_t answers;
+	void (*on_answer)(const struct cluster *c); /* called after each result; NULL: nothing */
 	struct msg_result result; /* of the last; message, value, token and items are gone but for these: */
 	struct buf value, token;
 	struct buf listed, cursor;        /* SCAN: "key=value " for each item */

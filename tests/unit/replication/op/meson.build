@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 kv_tests += {'name': 'change_update', 'suite': 'unit', 'sources': files('test_change_update.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'combine', 'suite': 'unit', 'sources': files('test_combine.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'core_strong', 'suite': 'unit', 'sources': files('test_core_strong.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'fate', 'suite': 'unit', 'sources': files('test_fate.c'), 'deps': [replication_dep, cmocka_dep]}
 kv_tests += {'name': 'hints', 'suite': 'unit', 'sources': files('test_hints.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}

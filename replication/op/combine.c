@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/op/combine.h"
+
+#include "base/mutant.h"
+#include "replication/op/fate.h"
+#include "replication/op/op_update_inside.h"
+#include "replication/op/turn.h"
+
+_Static_assert(BALLOT_WRITES_MAX <= LIN_MAX / 2, "a ballot leaves room in the lineage for the one before it");
+_Static_assert(BALLOT_WRITES_MAX <= UINT8_MAX, "op->below_ballot has bytes");
+
+/** A write of the combination, and what it makes of the value before it. */
+struct member {
+	struct op *op;
+	struct change change;
+};
+
+struct members {
+	uint32_t count;
+	uint32_t writers; /* of them: their conditions hold */
+	struct member items[BALLOT_WRITES_MAX];
+};
+
+bool combine_fresh_ballot(struct node_core *core, struct op *op, struct version *ret)
+{
+	if (!core_fresh_version(core, ret))
+		return false;
+	hlc_t last = ret->hlc + BALLOT_WRITES_MAX - 1;
+	if (!op->turn || !combine_is_on(core) || last > core->clock.limit)
+		return true;
+	core_observe(core, last);
+	if (core->clock.last == last) { /* else the clock is at the drift limit */
+		ret->hlc = last;
+		op->turn->reserving = *ret;
+	}
+	return true;
+}
+
+static struct op *waiting_at(struct ilink *link) { return link ? container_of(link, struct op, turn_link) : NULL; }
+
+static struct op *first_waiting(const struct op *leader) { return waiting_at(ilist_first(&leader->turn->waiting)); }
+
+static struct op *next_waiting(const struct op *op)
+{
+	return waiting_at(ilist_next(&op->turn->waiting, &op->turn_link));
+}
+
+static struct version ballot_of(const struct op *op, uint32_t attempt)
+{
+	struct version v = op->attempts[attempt];
+	return (struct version){.hlc = v.hlc + op->below_ballot[attempt], .id = v.id};
+}
+
+static bool has_attempt_in(const struct op *op, struct version ballot)
+{
+	for (uint32_t i = 0; i < op->attempt_count; i++) {
+		if (version_equal(ballot_of(op, i), ballot))
+			return true;
+	}
+	return false;
+}
+
+/**
+ * True if no attempt of OP can take effect once LEADER's ballot on top of BASE is accepted. The leader has proved that of its own, and so of
+ * all that were combined with them. For the others there is only the lineage: a write that waits has no responses of replicas.
+ */
+static bool has_dead_past(const struct node_core *core, const struct op *leader, struct op *op,
+			  const struct record *base)
+{
+	KV_ASSERT(op->phase == PHASE_QUEUED && op->noted == 0);
+	uint32_t proved = 0;
+	while (proved < op->attempt_count && has_attempt_in(leader, ballot_of(op, proved)))
+		proved++;
+	op->late = op_is_overtaken(core, op);
+	op->collected = core_gc_horizon(core);
+	return fate_judge_from(op, base, proved).fate == FATE_DEAD || MUTANT(combineblind);
+}
+
+/** True if OP may write under the versions from LOWEST on. A ballot decides nothing about an attempt above it. */
+static bool is_new_enough(const struct op *op, hlc_t lowest)
+{
+	bool above_attempts = op->attempt_count == 0 || op->attempts[op->attempt_count - 1].hlc < lowest;
+	return (above_attempts && turn_is_recent(op, lowest)) || MUTANT(combinelow);
+}
+
+/** True if ALL has OP's request already, or a later one of its lane. */
+static bool is_superseded(const struct members *all, const struct op *op)
+{
+	for (uint32_t i = 0; i < all->count; i++) {
+		struct request_id rid = all->items[i].op->rid;
+		if (request_id_equal(rid, op->rid) || request_id_is_later(rid, op->rid))
+			return true;
+	}
+	return false;
+}
+
+/** A retry has to record a failed condition, and needs a ballot above its first try: it leads one. So does OUTCOME. */
+static bool may_join(const struct node_core *core, const struct members *all, struct op *op,
+		     const struct record *base, hlc_t lowest)
+{
+	bool keeps_an_attempt = op->attempt_count + 1 < ATTEMPTS_MAX; /* for a ballot of its own */
+	if (op->retry || op_is_late(core, op) || !keeps_an_attempt || !is_new_enough(op, lowest) ||
+	    is_superseded(all, op))
+		return false;
+	return has_dead_past(core, all->items[0].op, op, base);
+}
+
+/** Applies OP to the record so far; false if memory is short. */
+static bool apply(struct node_core *core, struct op *op, struct combination *made, struct change *ret)
+{
+	struct record *r = made->rec;
+	if (!update_change(core, op, r, !r->tombstone, r->fence, ret))
+		return false;
+	if (ret->status != KV_OK)
+		return op_take_best(core, op, r, made->value);
+	change_fill(op, ret, r);
+	made->value = ret->value;
+	return true;
+}
+
+static void gather(struct node_core *core, const struct record *base, hlc_t lowest, struct combination *made,
+		   struct members *all)
+{
+	size_t bytes = 0;
+	struct op *op = first_waiting(all->items[0].op);
+	for (; op && all->count < BALLOT_WRITES_MAX; op = next_waiting(op)) {
+		struct member *member = &all->items[all->count];
+		bytes += made->rec->value.size;
+		/* Whoever finds a value expired first has to make that so, with a ballot of its own. */
+		if (bytes > BALLOT_BYTES_MAX || record_expired(made->rec, core_clock(core)))
+			return;
+		if (!may_join(core, all, op, base, lowest) || !apply(core, op, made, &member->change))
+			return;
+		member->op = op;
+		all->count++;
+		all->writers += member->change.status == KV_OK;
+	}
+}
+
+/** MEMBER waits for LEADER's ballot from now on. VERSION is its own, or that of the value which fails its condition. */
+static void join(struct node_core *core, const struct op *leader, const struct member *member,
+		 struct version version)
+{
+	struct op *op = member->op;
+	op->ballot = leader->ballot;
+	op->asked_hlc = leader->asked_hlc;
+	op->rounds++;
+	op->rejected = 0;
+	core->stats.ballots_combined++;
+	if (COVER_IF(member->change.status != KV_OK, combine_refuses)) {
+		op->accept_kind = ACCEPT_FAILED;
+		op->failure = member->change;
+		op->best.rec.org = version;
+		return;
+	}
+	if (op->attempt_count > 0)
+		COVER(combine_again);
+	op->accept_kind = ACCEPT_MINE;
+	update_note_attempt(core, op, &member->change, version);
+	if (MUTANT(combineforget))
+		op->attempt_open = false;
+}
+
+struct version combine_waiting(struct node_core *core, struct op *leader, const struct record *base,
+			       struct combination *made)
+{
+	struct version ballot = leader->ballot;
+	hlc_t lowest = ballot.hlc - (BALLOT_WRITES_MAX - 1);
+	KV_ASSERT(leader->turn && leader->turn->running == leader && made->lin_count == 0);
+	if (!first_waiting(leader) || !version_equal(leader->turn->reserving, ballot))
+		return ballot;
+	if (lowest <= MAX(base->ver.hlc, base->lin_floor.hlc) || !is_new_enough(leader, lowest))
+		return ballot;
+	struct members all;
+	all.count = all.writers = 1;
+	all.items[0] = (struct member){.op = leader, .change = {.status = KV_OK, .result = made->rec->result}};
+	gather(core, base, lowest, made, &all);
+
+	uint32_t later = all.writers; /* writers after the one at hand */
+	struct version version = ballot;
+	for (uint32_t i = 0; i < all.count; i++) {
+		const struct member *member = &all.items[i];
+		if (member->change.status == KV_OK) {
+			version.hlc = ballot.hlc - --later;
+			if (later > 0)
+				made->lin[later - 1] = (struct lineage){
+					.ver = version, .rid = member->op->rid, .result = member->change.result};
+		}
+		if (i > 0)
+			join(core, leader, member, MUTANT(combinesame) ? ballot : version);
+	}
+	KV_ASSERT(later == 0 && version_equal(version, ballot));
+	made->lin_count = MUTANT(combinenolin) ? 0 : all.writers - 1;
+	if (MUTANT(combineearly))
+		combine_accepted(core, leader);
+	return (struct version){.hlc = ballot.hlc - (all.writers - 1), .id = ballot.id};
+}
+
+/** The receipt of a failed condition names the replicas that hold what it was judged on. */
+static void note_holders(struct op *op)
+{
+	op->noted = op->holders;
+	for (uint32_t i = 0; i < op->row.count; i++) {
+		if (op->holders & 1u << i)
+			op->replies[i] = (struct op_reply){.valid = true, .strong = true, .ver = op->ballot};
+	}
+}
+
+/* The leader stays to see which replicas miss the record. Its hints cover these writes too. */
+void combine_accepted(struct node_core *core, struct op *leader)
+{
+	struct op *op = leader->turn ? first_waiting(leader) : NULL, *next;
+	for (; op && version_equal(op->ballot, leader->ballot); op = next) {
+		next = next_waiting(op);
+		if (MUTANT(combineearly) && leader->holders == 0 && op->accept_kind != ACCEPT_FAILED)
+			continue;
+		COVER(combine_answers);
+		op->holders = leader->holders;
+		if (op->accept_kind == ACCEPT_FAILED) {
+			note_holders(op);
+			update_answer_failed(core, op);
+		} else {
+			op_answer_written(core, op, op->version, op->result);
+		}
+		op_free(core, op);
+	}
+}
+
+/** The replicas that LEADER knows to hold BALLOT or something newer. */
+static uint32_t holders_of(const struct op *leader, struct version ballot)
+{
+	uint32_t bits = leader->holders;
+	for (uint32_t i = 0; i < leader->row.count; i++)
+		bits |= leader->replies[i].valid && version_at_most(ballot, leader->replies[i].ver) ? 1u << i : 0;
+	return bits;
+}
+
+void combine_found(struct node_core *core, struct op *leader, struct version attempt)
+{
+	uint32_t own = 0;
+	while (own < leader->attempt_count && !version_equal(leader->attempts[own], attempt))
+		own++;
+	if (own == leader->attempt_count || !leader->turn)
+		return;
+	struct version ballot = ballot_of(leader, own);
+	struct op *op = first_waiting(leader), *next;
+	for (uint32_t i = 0; op && i < BALLOT_WRITES_MAX; i++, op = next) {
+		next = next_waiting(op);
+		if (op->attempt_count == 0 || !version_equal(ballot_of(op, op->attempt_count - 1), ballot))
+			continue;
+		COVER(combine_finds);
+		op->holders = holders_of(leader, ballot);
+		op_answer_written(core, op, op->version, op->result);
+		op_finish_write(core, op);
+	}
+}

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/op/op_delegate.h"
+
+#include "base/mutant.h"
+#include "replication/op/combine.h"
+#include "replication/op/turn.h"
+#include "replication/peers/nearest.h"
+
+static void take_back(struct node_core *core, struct op *op, bool in_doubt)
+{
+	COVER(delegate_takes_back);
+	turn_end_contention(core, op);
+	op->attempt_open = false;
+	op->retry = in_doubt && !MUTANT(delegatetwice);
+	op_update_start(core, op);
+}
+
+/** True if STATUS is about the node that sent it, so that this one may do better. */
+static bool is_local_trouble(enum kv_status status)
+{
+	return status == KV_UNAVAILABLE || status == KV_CLOCK || status == KV_NOT_READY || status == KV_STALE ||
+	       status == KV_UNSUPPORTED;
+}
+
+static void delegate_on_answer(struct node_core *core, struct op *op, uint32_t position, const struct msg *m)
+{
+	if (m->result.in_doubt || is_local_trouble(m->result.status))
+		take_back(core, op, m->result.in_doubt);
+	else
+		op_forward_class.answer(core, op, position, m);
+}
+
+static void delegate_on_timer(struct node_core *core, struct op *op) { take_back(core, op, /* in_doubt= */ true); }
+
+/** The other node goes on with the new replicas, or says that it is none of them. */
+static void delegate_restart(struct node_core *core, struct op *op) { KV_ASSERT(op->phase == PHASE_FORWARDING); }
+
+static const struct op_class delegate_class = {
+	.answer = delegate_on_answer, .timer = delegate_on_timer, .restart = delegate_restart};
+
+/** An unconditional put or delete needs no ballot, so it waits in no turn. */
+static bool is_blind(const struct op *op)
+{
+	const struct op_condition *c = &op->condition;
+	return (op->opcode == OP_PUT || op->opcode == OP_DEL) && !c->has_expected && !c->has_hash && !c->present &&
+	       op->fence == 0;
+}
+
+/** True if a retry could take OP back, and find its whole result in the record (recall.h). */
+static bool is_recoverable(const struct op *op)
+{
+	bool returns_value =
+		op->opcode == OP_UPDATE && (op->update.want_old || op->update.action == UPDATE_INCR_FLOAT);
+	return op->t0 != 0 && !returns_value;
+}
+
+bool op_delegate(struct node_core *core, struct op *op, const struct msg *m)
+{
+	if (is_blind(op) || m->request.forwarded || op->retry || !is_recoverable(op) || !combine_is_on(core))
+		return false;
+	KV_ASSERT(op->level == LEVEL_STRONG && row_position(&op->row, core->self) >= 0);
+	int position = nearest_coordinator(core, &op->row, op->row.old);
+	if (position < 0 || op->row.nodes[position] == core->self || !turn_is_contended(core, op))
+		return false;
+	COVER(delegate_forwards);
+	op->class = &delegate_class;
+	op->attempt_open = true;
+	op_forward_start(core, op, m);
+	op_await(core, op);
+	return true;
+}
