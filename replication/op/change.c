@@ -111,6 +111,17 @@ static bool change_append(struct op *op, const struct record *m, bool visible, u
 	return write_value(op, m, visible, made, size, ret);
 }
 
+/** ADD and APPEND have a TTL only from their bucket, and give it only to a key that they create. */
+static bool change_in_place(struct op *op, const struct record *m, bool visible, const struct change_limits *limits,
+			    struct change *ret)
+{
+	bool made = op->opcode == OP_ADD ? change_add(op, m, visible, ret)
+					 : change_append(op, m, visible, limits->value_size_max, ret);
+	if (!visible && op->ttl_ms != 0)
+		ret->expires_ms = limits->now_ms + op->ttl_ms;
+	return made;
+}
+
 bool change_evaluate(struct op *op, const struct record *m, bool visible, const struct change_limits *limits,
 		     struct change *ret)
 {
@@ -127,9 +138,8 @@ bool change_evaluate(struct op *op, const struct record *m, bool visible, const 
 		return true;
 	switch (op->opcode) {
 	case OP_ADD:
-		return change_add(op, m, visible, ret);
 	case OP_APPEND:
-		return change_append(op, m, visible, limits->value_size_max, ret);
+		return change_in_place(op, m, visible, limits, ret);
 	case OP_DEL:
 		ret->tombstone = true;
 		return true;

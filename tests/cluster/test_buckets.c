@@ -107,6 +107,31 @@ static void every_node_applies_the_policy_to_a_bare_request(void **state)
 	}
 }
 
+static bool expires(const struct kv_options *options, const char *key)
+{
+	struct kv_item item;
+	MUST(kv_get(c->client, options, kv_slice_str(key), &item, &err));
+	bool has_expiry = item.expires_ms != 0;
+	kv_item_release(&item);
+	return has_expiry;
+}
+
+static void increments_and_appends_give_the_default_ttl_only_to_new_keys(void **state)
+{
+	struct kv_options options = create("brief", NULL);
+	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
+	options.level = KV_LEVEL_STRONG;
+	policy.ttl_ms = 3600000;
+	MUST(kv_add(c->client, &options, kv_slice_str("before"), 1, NULL, NULL, &err));
+	MUST(kv_bucket_set(c->client, "brief", &policy, KV_POLICY_TTL, CALL_MS, &err));
+	MUST(kv_add(c->client, &options, kv_slice_str("before"), 1, NULL, NULL, &err));
+	MUST(kv_add(c->client, &options, kv_slice_str("sum"), 1, NULL, NULL, &err));
+	MUST(kv_append(c->client, &options, kv_slice_str("log"), kv_slice_str("line"), NULL, NULL, &err));
+	assert_false(expires(&options, "before"));
+	assert_true(expires(&options, "sum"));
+	assert_true(expires(&options, "log"));
+}
+
 static enum kv_status put_numbered(const struct kv_options *options, unsigned i)
 {
 	char key[16];
@@ -152,6 +177,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(an_open_client_follows_each_change_at_once),
 		cmocka_unit_test(a_configured_level_overrides_the_default_but_not_strong_writes),
 		cmocka_unit_test(every_node_applies_the_policy_to_a_bare_request),
+		cmocka_unit_test(increments_and_appends_give_the_default_ttl_only_to_new_keys),
 		cmocka_unit_test(sizes_are_added_up_over_nodes_and_shards),
 	};
 	return harness_run_shared(argc, argv, "buckets", tests, setup);
