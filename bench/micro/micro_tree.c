@@ -16,23 +16,24 @@ static struct tree_item item_at(int i, uint64_t hlc)
 	return (struct tree_item){
 		.hash = tree_hash(0, slice_of(keys[i], KEY_SIZE), ver, /* tombstone= */ false),
 		.size = KEY_SIZE + RECORD_SIZE,
+		.live_size = KEY_SIZE + RECORD_SIZE,
 	};
 }
 
-MEASURED static void measure_tree_insert(struct tree *t)
+MEASURED static void measure_tree_insert(const struct node_core *core, struct tree *t)
 {
 	for (int i = 0; i < MICRO_CALLS; i++) {
 		const struct tree_item in = item_at(i, 1);
-		tree_add(t, (uint16_t)i, &in);
+		tree_add(core, t, (uint16_t)i, &in);
 	}
 }
 
-MEASURED static void measure_tree_overwrite(struct tree *t)
+MEASURED static void measure_tree_overwrite(const struct node_core *core, struct tree *t)
 {
 	for (int i = 0; i < MICRO_CALLS; i++) {
 		const struct tree_item out = item_at(i, 1), in = item_at(i, 2);
 		tree_take(t, (uint16_t)i, &out);
-		tree_add(t, (uint16_t)i, &in);
+		tree_add(core, t, (uint16_t)i, &in);
 	}
 }
 
@@ -56,10 +57,11 @@ int main(void)
 	t->state = TREE_READY;
 	for (int i = 0; i < MICRO_CALLS; i++)
 		snprintf(keys[i], sizeof keys[i], "bench/%010u", (unsigned)i % 1000000000u);
-	measure_tree_insert(t);
-	measure_tree_overwrite(t);
+	measure_tree_insert(core, t);
+	measure_tree_overwrite(core, t);
 	measure_tree_root(core, t);
 	actions_release(&actions);
+	tree_usage_clear(&t->usage);
 	free(t);
 	free(core);
 	return 0;
