@@ -9,7 +9,7 @@ BUILD_PACKAGES="gcc g++ libc6-dev pkg-config meson ninja-build librocksdb-dev li
 	protobuf-c-compiler libxxhash-dev libjemalloc-dev libyaml-dev libjansson-dev libsmartcols-dev
 	libssl-dev libcsv-dev zlib1g-dev libedit-dev libhiredis-dev libcmocka-dev scdoc"
 # What scripts/test needs besides: for every phase, for the phase slow, and for the phases that build with clang.
-TEST_PACKAGES="ccache clang-format clang-tidy flake8 mypy shellcheck python3 iproute2 procps openssl strace valgrind git redis-server redis-tools
+TEST_PACKAGES="ccache clang-format clang-tidy flake8 mypy shellcheck python3 iproute2 procps openssl strace valgrind git redis-tools
 	python3-redis"
 SLOW_TEST_PACKAGES="man-db zsh fish python3-django python3-django-redis ruby ruby-redis"
 CLANG_PACKAGES="clang libclang-rt-dev llvm"

@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 from cluster import Cluster, contains, equal, run_tests, wait_for
-from resp import Connection, addresses
+from resp import REDIS_SERVER, Connection, addresses
 
 PASSWORD, ENCODED = 'p@ss:/w', 'p%40ss%3A%2Fw'
 
@@ -71,7 +71,7 @@ def main(kvctl, kvd):
         port = free_port()
         words = ['redis-server', '--bind', '127.0.0.1', '--port', str(port), '--save', '', '--dir', c.base,
                  '--requirepass', PASSWORD]
-        with subprocess.Popen(words, stdout=subprocess.DEVNULL) as server:
+        with subprocess.Popen(words, executable=REDIS_SERVER, stdout=subprocess.DEVNULL) as server:
             try:
                 with wait_for('redis-server', lambda: Connection(('127.0.0.1', port))) as source:
                     equal(source('AUTH', PASSWORD), '+OK')

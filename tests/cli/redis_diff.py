@@ -15,7 +15,7 @@ import sys
 import time
 
 from cluster import Cluster, Skipped, equal, run_tests, wait_for
-from resp import Connection, addresses
+from resp import REDIS_SERVER, Connection, addresses
 
 ROUNDS = 60
 DAY = 86400
@@ -160,11 +160,11 @@ def compare(seed, nodes, references):
 @contextlib.contextmanager
 def redis_server(cluster):
     """Yields the path of its socket."""
-    if not shutil.which('redis-server'):
-        raise Skipped('redis-server is not installed')
+    if not shutil.which(REDIS_SERVER):
+        raise Skipped('redis-tools is not installed')
     path = cluster.path('redis.sock')
     words = ['redis-server', '--port', '0', '--unixsocket', path, '--save', '', '--dir', cluster.base]
-    with subprocess.Popen(words, stdout=subprocess.DEVNULL) as server:
+    with subprocess.Popen(words, executable=REDIS_SERVER, stdout=subprocess.DEVNULL) as server:
         try:
             with wait_for('redis-server', lambda: Connection(path)) as redis:
                 if b'redis_version:7.0.' not in redis('INFO', 'server'):

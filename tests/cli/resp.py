@@ -5,6 +5,8 @@ import os
 import socket
 
 PATIENCE = 120  # seconds
+# redis-server is this program of redis-tools under another name. Its own package would start a service.
+REDIS_SERVER = 'redis-check-rdb'
 
 
 def encode(*words):
