@@ -460,22 +460,9 @@ void config_copy(const struct config *from, struct config *ret)
 
 void config_release(struct config *c)
 {
-	free(c->node_name);
-	free(c->node_data_dir);
-	free(c->node_zone);
-	free(c->listen_client);
-	free(c->listen_peer);
-	free(c->listen_http);
-	free(c->listen_redis);
-	free(c->redis_bucket);
-	free(c->advertise_client);
-	free(c->advertise_peer);
-	free(c->join_seeds);
-	free(c->join_token_file);
-	free(c->storage_encryption_key_file);
-	free(c->tls_ca_file);
-	free(c->tls_cert_file);
-	free(c->tls_key_file);
-	free(c->trace_collector);
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+		if (config_is_text(keys[i].kind))
+			free(*(char **)(void *)((char *)c + keys[i].offset));
+	}
 	*c = (struct config){0};
 }
