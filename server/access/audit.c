@@ -17,6 +17,7 @@ enum { QUEUE_ADMIN, QUEUE_ACCESS, QUEUES };
 static const char *const event_names[] = {[AUDIT_LOGIN] = "login",
 					  [AUDIT_LOGIN_FAILED] = "login_failed",
 					  [AUDIT_DENIED] = "denied",
+					  [AUDIT_ACT] = "act",
 					  [AUDIT_ADMIN] = "admin"};
 
 struct tally {

@@ -3,9 +3,9 @@
  * The audit log of a node: JSON lines, queued by any thread and written by a thread of its own. audit_event.h makes
  * the lines.
  *
- * Anyone who can connect can cause failed logins and denials at will. So that they cannot push out what matters more,
- * administrative acts have their own queue and their own file, and each other kind has a budget of lines (a token
- * bucket). Events beyond it are counted by user and host, and the counts are written once a second.
+ * Anyone who can connect can cause failed logins and denials at will, and any user some acts. So that they cannot push
+ * out what matters more, the acts of admins have their own queue and their own file, and each other kind has a budget
+ * of lines (a token bucket). Events beyond it are counted by user and host, and the counts are written once a second.
  *
  * An administrative line is never dropped. If its file cannot be written it goes to the process's log, and while the
  * writer hangs audit_has_room stops further acts.
@@ -29,7 +29,8 @@
 
 #define AUDIT_FULL_TEXT "the audit log is not being written, so administrative acts are refused; check its disk"
 
-enum audit_kind { AUDIT_LOGIN, AUDIT_LOGIN_FAILED, AUDIT_DENIED, AUDIT_ADMIN };
+/** AUDIT_ACT is an act of a user who is not an admin. The kinds before AUDIT_ADMIN have a budget. */
+enum audit_kind { AUDIT_LOGIN, AUDIT_LOGIN_FAILED, AUDIT_DENIED, AUDIT_ACT, AUDIT_ADMIN };
 
 /** Copied by audit_new, except for STATS. */
 struct audit_config {

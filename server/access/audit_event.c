@@ -209,18 +209,43 @@ void audit_denial(const struct caller *caller, const struct catalog *catalog, co
 	audit_end(line, KV_DENIED, slice_str(why));
 }
 
-struct audit_line *audit_act(const struct caller *caller, const struct msg *request)
+/** While users are disabled, every caller is an admin. */
+static enum audit_kind kind_of_acts(struct caller *caller, const struct catalog *catalog)
 {
-	struct audit_line *line = audit_is_act(request) ? audit_begin(AUDIT_ADMIN, caller, caller->name) : NULL;
+	if (catalog && !catalog->auth_enabled)
+		return AUDIT_ADMIN;
+	const struct catalog_user *user = caller_user(caller, catalog);
+	return user && user->admin ? AUDIT_ADMIN : AUDIT_ACT;
+}
+
+bool audit_admits_act(struct caller *caller, const struct catalog *catalog)
+{
+	return kind_of_acts(caller, catalog) != AUDIT_ADMIN || audit_has_room(caller->access->audit);
+}
+
+static struct audit_line *begin_act(enum audit_kind kind, const struct caller *caller, const struct msg *request)
+{
+	struct audit_line *line = audit_is_act(request) ? audit_begin(kind, caller, caller->name) : NULL;
 	if (line)
 		put_request(&line->json, NULL, request);
 	return line;
 }
 
-struct audit_line *audit_act_on_bucket(const struct caller *caller, const struct catalog *catalog,
-				       const char *action, uint32_t bucket)
+struct audit_line *audit_act(const struct caller *caller, const struct msg *request)
 {
-	struct audit_line *line = audit_begin(AUDIT_ADMIN, caller, caller->name);
+	return begin_act(AUDIT_ADMIN, caller, request);
+}
+
+struct audit_line *audit_act_of_user(struct caller *caller, const struct catalog *catalog,
+				     const struct msg *request)
+{
+	return begin_act(kind_of_acts(caller, catalog), caller, request);
+}
+
+struct audit_line *audit_act_on_bucket(struct caller *caller, const struct catalog *catalog, const char *action,
+				       uint32_t bucket)
+{
+	struct audit_line *line = audit_begin(kind_of_acts(caller, catalog), caller, caller->name);
 	if (line) {
 		jsonw_str(&line->json, "action", action);
 		put_bucket(&line->json, catalog, bucket);

@@ -28,12 +28,22 @@ static inline bool audit_is_act(const struct msg *request)
 	return request->opcode != OP_BACKUP || request->backup.work != BACKUP_LIST;
 }
 
-/** Begins the line about REQUEST, to be ended when its outcome is known. NULL unless audit_is_act. */
+/** False if an act of CALLER must be refused because its line could not be queued (audit_has_room). */
+bool audit_admits_act(struct caller *caller, const struct catalog *catalog);
+
+/**
+ * Begins the line about REQUEST, to be ended when its outcome is known. NULL unless audit_is_act. Only for a request
+ * that no one but an admin can make.
+ */
 struct audit_line *audit_act(const struct caller *caller, const struct msg *request);
 
-/** The same for an act on a bucket that is not one request. */
-struct audit_line *audit_act_on_bucket(const struct caller *caller, const struct catalog *catalog,
-				       const char *action, uint32_t bucket);
+/** The same for a request that other users can make too. NULL also if it has only been counted. */
+struct audit_line *audit_act_of_user(struct caller *caller, const struct catalog *catalog,
+				     const struct msg *request);
+
+/** As audit_act_of_user, for an act on a bucket that is not one request. */
+struct audit_line *audit_act_on_bucket(struct caller *caller, const struct catalog *catalog, const char *action,
+				       uint32_t bucket);
 
 /** Ends LINE (may be NULL) with the outcome that REPLY reports. */
 void audit_act_answered(struct audit_line *line, const struct msg *reply);

@@ -58,6 +58,11 @@ static enum kv_status check_enable(const struct shard *s, const struct msg *requ
 		s->server->config->node_name, (int)name.size, (const char *)name.data);
 }
 
+static struct audit_line *begin_act(const struct shard *s, struct conn *c, const struct msg *request)
+{
+	return audit_act_of_user(c->caller, node_core_catalog(s->node.core), request);
+}
+
 bool auth_admit(struct shard *s, struct conn *c, const struct msg *request)
 {
 	struct error err;
@@ -150,7 +155,7 @@ static void on_hashed(void *owner, uint64_t handle, const struct login_result *r
 	conn_request_ended(c);
 	struct msg request = {.opcode = OP_CATALOG_CHANGE, .id = wait->id, .catalog_change = wait->change};
 	if (result->status != KV_OK) {
-		audit_end(audit_act(c->caller, &request), result->status, slice_str(result->message));
+		audit_end(begin_act(s, c, &request), result->status, slice_str(result->message));
 		conn_send_error(c, request.opcode, request.id, result->status, "%s", result->message);
 		return;
 	}
@@ -159,7 +164,7 @@ static void on_hashed(void *owner, uint64_t handle, const struct login_result *r
 		return;
 	request.catalog_change.password = slice_of(NULL, 0);
 	request.catalog_change.change.hash = slice_str(result->hash);
-	admin_submit(s, c, &request, audit_act(c->caller, &request));
+	admin_submit(s, c, &request, begin_act(s, c, &request));
 }
 
 void auth_submit_password(struct shard *s, struct conn *c, const struct msg *request)
@@ -169,7 +174,7 @@ void auth_submit_password(struct shard *s, struct conn *c, const struct msg *req
 	bool takes_one = change->kind == CATALOG_USER_ADD || change->kind == CATALOG_USER_PASSWORD ||
 			 change->kind == CATALOG_ADMIN_RESET;
 	if (!takes_one || change->hash.size > 0 || change->name.size == 0 || change->name.size > NAME_SIZE_MAX) {
-		audit_end(audit_act(c->caller, request), KV_INVALID, slice_of(NULL, 0));
+		audit_end(begin_act(s, c, request), KV_INVALID, slice_of(NULL, 0));
 		conn_send_error(c, request->opcode, request->id, KV_INVALID,
 				"a password needs a user name of 1 to %u bytes, and no hash", NAME_SIZE_MAX);
 		return;

@@ -80,7 +80,7 @@ static void take_client_message(struct shard *s, struct conn *c, const struct fr
 	}
 	if (!auth_admit(s, c, msg))
 		return;
-	if (audit_is_act(msg) && !audit_has_room(s->server->audit)) {
+	if (audit_is_act(msg) && !audit_admits_act(c->caller, node_core_catalog(s->node.core))) {
 		conn_send_error(c, msg->opcode, msg->id, KV_OVERLOADED, AUDIT_FULL_TEXT);
 		return;
 	}

@@ -174,7 +174,7 @@ static void flush(struct resp_call *call, enum walk_kind kind)
 	if (call->argc > 2 ||
 	    (call->argc == 2 && !resp_is(call->argv[1], "sync") && !resp_is(call->argv[1], "async"))) {
 		resp_call_fail(call, RESP_SYNTAX_ERROR);
-	} else if (!audit_has_room(s->shard->server->audit)) {
+	} else if (!audit_admits_act(&s->caller, node_core_catalog(s->shard->node.core))) {
 		resp_call_fail(call, "TRYAGAIN " AUDIT_FULL_TEXT);
 	} else {
 		call->audit = audit_act_on_bucket(&s->caller, node_core_catalog(s->shard->node.core),

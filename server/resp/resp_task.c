@@ -233,8 +233,9 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 				     .conn = s->conn->handle,
 				     .id = m.id,
 				     .opcode = m.opcode,
-				     .audit = call->plan->for_the_node ? audit_act(&s->caller, &m) : NULL,
 				     .waiter = &task->waiter};
+	if (call->plan->for_the_node)
+		origin.audit = audit_act_of_user(&s->caller, node_core_catalog(s->shard->node.core), &m);
 	if (opcode_has(call->opcode, IS_OPERATION) && opcode_has(m.opcode, IS_OPERATION))
 		origin.pass = admission_enter(&s->shard->intake.admission, intake_class(call->opcode),
 					      task->key.size + m.request.value.size, now_us);

@@ -18,6 +18,8 @@ from cluster import Cluster, contains, equal, run_tests, wait_for
 from resp import Connection, addresses
 from tls import Encrypted
 
+CATALOG_CHANGE = 0x510
+
 
 def path(c, name):
     return os.path.join(c.dir, 'n1', 'data', 'audit', name)
@@ -55,6 +57,22 @@ def every_kind_of_act_is_recorded_with_its_user_and_outcome(c):
     logged(c, 'admin', action='bucket.create', name='redis', user='root', port='redis', status='OK')
     logged(c, 'admin', action='flushdb', bucket='redis', user='root', port='redis', status='OK')
     equal([event for event in events(c, 'admin') if event['action'] in ('backup.list', 'status')], [])
+
+
+def acts_of_other_users_stay_out_of_the_file_of_the_admins(c):
+    add_user(c, 'bob')
+    c.must('role', 'add', 'flusher')
+    c.must('role', 'grant', 'flusher', 'readwrite', '--bucket', 'redis')
+    c.must('user', 'grant', 'bob', 'flusher')
+    with Connection(addresses(c)[0]) as redis:
+        equal(redis.pipeline([('AUTH', 'bob', 'bob secret'), ('FLUSHDB',)]), ['+OK', '+OK'])
+    with contextlib.closing(Wire(nodes(c)[0]).log_in('bob')) as bob:
+        bob.status(CATALOG_CHANGE, {4: b'\x08\x06\x12\x03bob\x62\x01h', 5: b'new'})  # a hash and a password
+    c.must('user', 'passwd', 'bob', '--password-file', c.path('ann.pw'), '--user', 'bob',
+           '--password-file', c.path('bob.pw'))
+    for action, status in ('flushdb', 'OK'), ('user.password', 'INVALID'), ('user.password', 'OK'):
+        logged(c, 'access', event='act', user='bob', action=action, status=status)
+    equal([event for event in events(c, 'admin') if event['user'] == 'bob'], [])
 
 
 def logins_and_denials_are_recorded_on_every_port(c):
@@ -126,6 +144,7 @@ def a_directory_that_cannot_be_made_is_refused_at_the_start(c):
 if __name__ == '__main__':
     with Cluster(*sys.argv[1:3], nodes=1) as cluster:
         sys.exit(run_tests([
-            every_kind_of_act_is_recorded_with_its_user_and_outcome, logins_and_denials_are_recorded_on_every_port,
+            every_kind_of_act_is_recorded_with_its_user_and_outcome,
+            acts_of_other_users_stay_out_of_the_file_of_the_admins, logins_and_denials_are_recorded_on_every_port,
             a_reset_is_recorded_and_no_secret_is, an_act_that_cannot_be_written_goes_to_the_log_of_the_node,
             a_certificate_login_is_recorded, a_directory_that_cannot_be_made_is_refused_at_the_start], cluster))
