@@ -17,8 +17,10 @@ static struct kv_login *login_build(const struct msg_auth *a)
 	call_copy_text(told->user, sizeof told->user, a->user);
 	call_copy_text(told->text, sizeof told->text, a->roles);
 	size_t count = 0;
-	for (char *rest = told->text; rest && *rest && count < ARRAY_SIZE(told->roles);)
-		told->roles[count++] = strsep(&rest, " ");
+	char *rest = NULL;
+	for (char *role = strtok_r(told->text, " ", &rest); role && count < ARRAY_SIZE(told->roles);
+	     role = strtok_r(NULL, " ", &rest))
+		told->roles[count++] = role;
 	told->out = (struct kv_login){.user = a->user.size > 0 ? told->user : NULL,
 				      .by_certificate = a->by_certificate,
 				      .auth_enabled = a->enabled,
