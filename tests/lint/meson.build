@@ -28,7 +28,7 @@ test('lint_calls', python, suite: 'lint', protocol: 'tap', timeout: 120, env: {'
 # clang-tidy reads generated headers, which the programs bring with them. On C++ it takes several times as long.
 linters = [files('../../scripts/lint'), '--build', meson.project_build_root()]
 test('linters', python, suite: 'linters', protocol: 'tap', timeout: 600, priority: 2, depends: [kvd, kvctl],
-  args: [linters, '--language', 'c', '--language', 'python', '--language', 'shell'])
-test('linters_cpp', python, suite: ['linters', 'slow'], protocol: 'tap', timeout: 600, priority: 2,
-  args: [linters, '--language', 'c++'])
+  args: [linters, '--language', 'python', '--language', 'shell'])
+test('linters_c', python, suite: ['linters', 'slow'], protocol: 'tap', timeout: 900, priority: 2, depends: [kvd, kvctl],
+  args: [linters, '--language', 'c', '--language', 'c++'])
 test('linters_selftest', python, suite: 'linters', protocol: 'tap', timeout: 120, args: ['-B', files('linters.py'), root_path])
