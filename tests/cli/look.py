@@ -428,7 +428,8 @@ def a_block_damaged_by_hand_is_told_and_not_met(ctl):
     equal((told['state'], node_of(told, 'n2')['holds']), ('damaged', 'unreadable'))
     contains(' '.join(told['notes']), 'n2 cannot read the block that holds the record')
     equal(explain(ctl, 'by-hand-in-the-table', (10,))['state'], 'damaged')  # the look did not stop it
-    whole = wait_for('status knows it', lambda: [s for s in [ctl.json('status')] if 'damaged' in s['verdict']])[0]
+    whole = wait_for('status knows it, and all nodes reach n2 again', lambda: [
+        s for s in [ctl.json('status')] if 'damaged' in s['verdict'] and 'unreachable' not in s['verdict']])[0]
     equal((whole['state'], whole['nodes_losable'], [n['damaged'] for n in whole['nodes']]), ('degraded', 0, [False, True, False]))
     contains(whole['verdict'], '3 of 3 nodes up; n2 has a damaged record and must be replaced; every key has 3 replicas')
     wait_for('its own page says so', lambda: 'n2 has a damaged record' in status_json(ctl, 1)['verdict']['words'])

@@ -42,7 +42,7 @@ static void wrong_arguments_are_refused(void **state)
 {
 	static const char *const wrong[] = {
 		"--seed",          "--seed x",          "--seed -1",    "--nodes 2",
-		"--nodes 10",      "--without nothing", "--skip 4-3",   "--skip 4",
+		"--nodes 101",     "--without nothing", "--skip 4-3",   "--skip 4",
 		"--ops 0",         "--mutant no",       "--clients 99", "stray",
 		"--no-such-thing", "--skip 1-2;3-4",
 	};

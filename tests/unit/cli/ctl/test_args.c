@@ -234,9 +234,10 @@ static void commands_have_one_or_two_words(void **state)
 	assert_non_null(strstr(buf_cstr(&why), "kvctl node drain"));
 	buf_clear(&why);
 	assert_null(find("bucket", &words, &why));
-	assert_string_equal(buf_cstr(&why),
-			    "no command \"bucket\": buckets do not need to be created and have no settings; pass "
-			    "--bucket NUMBER (0 to 4294967295) to any data command");
+	assert_non_null(strstr(buf_cstr(&why), "bucket create, bucket set, bucket ls, bucket drop"));
+	buf_clear(&why);
+	assert_null(find("watch", &words, &why));
+	assert_non_null(strstr(buf_cstr(&why), "no command \"watch\": "));
 }
 
 static void every_command_can_write_its_own_format(void **state)
