@@ -59,6 +59,14 @@ void cmd_config(struct resp_call *call)
 	struct resp_session *s = call->session;
 	if (!resp_command_check_sub(call, subcommands))
 		return;
+	size_t pattern_size = 0;
+	for (uint32_t i = 2; i < call->argc; i++)
+		pattern_size += MAX(call->argv[i].size, (size_t)1); /* an empty one takes time too */
+	if (pattern_size > RESP_PATTERN_SIZE_MAX) {
+		resp_call_fail(call, "ERR the patterns of CONFIG GET may have at most %u bytes in all",
+			       RESP_PATTERN_SIZE_MAX);
+		return;
+	}
 	char databases[16], value_size[16], clients[24];
 	snprintf(databases, sizeof databases, "%u", RESP_DATABASES);
 	snprintf(value_size, sizeof value_size, "%u", node_core_value_size_max(s->shard->node.core));

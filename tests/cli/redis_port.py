@@ -97,6 +97,13 @@ def what_is_not_supported_is_refused_and_changes_nothing(c):
         equal(codes, ['+OK', '-ERR', '-EXECABORT', '-ERR', '-ERR', '$-1'])
 
 
+def config_get_limits_the_size_of_all_its_patterns(c):
+    with connect(c) as r:
+        for patterns in ['*' * 1025], ['*' * 512, '*' * 513], [''] * 1025:
+            contains(r('CONFIG', 'GET', *patterns), 'at most 1024 bytes')
+        equal(r('CONFIG', 'GET', 'x' * 1020, 'save'), r('CONFIG', 'GET', 'save'))
+
+
 def a_malformed_stream_gets_an_error_after_the_earlier_replies(c):
     for bad, why in [(b'GET / HTTP/1.1\r\nHost: x\r\n\r\n', 'not HTTP'),
                      (b'*65537\r\n', 'invalid multibulk length'),
@@ -200,7 +207,7 @@ TESTS = [the_first_commands_create_the_bucket_of_database_0,
          kvctl_sees_the_same_bytes, a_pipeline_keeps_the_order_of_each_key_and_of_the_replies,
          inline_commands_run_and_are_answered_after_the_client_stops_sending, any_node_continues_a_cursor,
          every_level_reads_what_all_replicas_have, what_is_not_supported_is_refused_and_changes_nothing,
-         the_policy_of_a_bucket_applies_to_open_connections,
+         the_policy_of_a_bucket_applies_to_open_connections, config_get_limits_the_size_of_all_its_patterns,
          a_malformed_stream_gets_an_error_after_the_earlier_replies,
          replies_beyond_the_output_limit_arrive_if_they_are_read, the_documented_commands_are_those_of_the_port,
          flushall_empties_only_database_0_and_the_selected_one, database_0_does_not_take_a_number_that_holds_keys,
