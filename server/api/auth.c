@@ -67,8 +67,11 @@ bool auth_admit(struct shard *s, struct conn *c, const struct msg *request)
 {
 	struct error err;
 	enum kv_status status = access_check(c->caller, node_core_catalog(s->node.core), request, &err);
-	if (status == KV_OK)
+	if (status == KV_OK) {
 		status = check_enable(s, request, &err);
+		if (status != KV_OK)
+			audit_end(begin_act(s, c, request), status, slice_str(err.message));
+	}
 	if (status == KV_OK)
 		return true;
 	shard_end_stale_login(s, c); /* a login that was being checked during the change has not been told */

@@ -30,8 +30,9 @@ static void take_request(struct shard *s, struct conn *c, const struct frame_hea
 			 struct slice value, const struct msg *msg)
 {
 	if (s->draining) {
-		conn_send_error(c, msg->opcode, msg->id, KV_CLOSED,
-				"the node is shutting down; send the request to another node");
+		static const char why[] = "the node is shutting down; send the request to another node";
+		audit_end(audit_act(c->caller, msg), KV_CLOSED, slice_str(why));
+		conn_send_error(c, msg->opcode, msg->id, KV_CLOSED, "%s", why);
 		return;
 	}
 	if (audit_is_act(msg)) {

@@ -9,10 +9,11 @@ import glob
 import http.client
 import json
 import os
+import signal
 import subprocess
 import sys
 
-from access import REPLICA_READ, Wire, add_user, certify_user, enable, login, nodes
+from access import GET, GOAWAY, REPLICA_READ, Wire, add_user, certify_user, enable, login, nodes
 from access_http import address, basic, get
 from cluster import Cluster, contains, equal, run_tests, wait_for
 from resp import Connection, addresses
@@ -37,6 +38,10 @@ def logged(c, file, **fields):
 
 def every_kind_of_act_is_recorded_with_its_user_and_outcome(c):
     add_user(c, 'ann', 'read')
+    c.must('user', 'add', 'locked-out')
+    c.must('user', 'grant', 'locked-out', 'admin')
+    equal(c.run('auth', 'enable')[0], 11)
+    contains(logged(c, 'admin', action='auth.enable', status='REFUSED')[0]['message'], 'no admin has a password')
     enable(c)
     logged(c, 'admin', action='cluster.init', user=None, node='n1', event='admin', status='OK')
     logged(c, 'admin', action='user.add', name='ann', status='OK', port='native')
@@ -131,6 +136,21 @@ def a_certificate_login_is_recorded(_):
         logged(c, 'access', event='login', user='ann', method='certificate')
 
 
+def an_act_that_a_stopping_node_refuses_is_recorded(_):
+    c = Cluster(*sys.argv[1:3], nodes=1)
+    c.environment['KVD_LIMITS_DRAIN'] = '5m'
+    with c, contextlib.closing(Wire(nodes(c)[0])) as admin, contextlib.closing(Wire(nodes(c)[0])) as slow:
+        c.must('put', 'big', '-', stdin=b'x' * 2**20)
+        for _ in range(32):  # replies that are not read keep the node draining
+            slow.send(GET, {4: b'big'})
+        equal(len(slow.receive()[2]), 2**20)
+        with open(os.path.join(c.dir, 'n1', 'pid'), encoding='ascii') as file:
+            os.kill(int(file.read()), signal.SIGTERM)
+        equal(admin.receive()[0], GOAWAY)
+        admin.status(CATALOG_CHANGE, {4: b'\x08\x0a\x12\x04late'})
+        logged(c, 'admin', action='role.add', name='late', status='CLOSED')
+
+
 def a_directory_that_cannot_be_made_is_refused_at_the_start(c):
     with open(c.path('kvd.yaml'), 'w', encoding='utf-8') as file:
         file.write(f'node: {{data_dir: {c.path("other")}}}\naudit: {{dir: {c.path("root.pw/audit")}}}\n'
@@ -139,6 +159,7 @@ def a_directory_that_cannot_be_made_is_refused_at_the_start(c):
                           timeout=60, check=False)
     equal(done.returncode != 0, True)
     contains(done.stderr, 'audit.dir: cannot write to')
+    contains(done.stderr, 'ReadWritePaths')
 
 
 if __name__ == '__main__':
@@ -147,4 +168,5 @@ if __name__ == '__main__':
             every_kind_of_act_is_recorded_with_its_user_and_outcome,
             acts_of_other_users_stay_out_of_the_file_of_the_admins, logins_and_denials_are_recorded_on_every_port,
             a_reset_is_recorded_and_no_secret_is, an_act_that_cannot_be_written_goes_to_the_log_of_the_node,
-            a_certificate_login_is_recorded, a_directory_that_cannot_be_made_is_refused_at_the_start], cluster))
+            a_certificate_login_is_recorded, an_act_that_a_stopping_node_refuses_is_recorded,
+            a_directory_that_cannot_be_made_is_refused_at_the_start], cluster))
