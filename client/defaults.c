@@ -92,21 +92,29 @@ static bool follows(const struct request *r)
 	       r->msg.request.defaults != 0;
 }
 
+static enum msg_level level_under(const struct request *r, uint64_t packed)
+{
+	const struct defaults_open *open = &r->msg.request.open;
+	struct bucket_policy policy = defaults_unpack(packed);
+	if (!open->level)
+		policy.level = LEVEL_DEFAULT;
+	policy.strong_writes &= open->strong;
+	enum msg_level level = defaults_level(&policy, request_is_write(r));
+	return level != LEVEL_DEFAULT ? level : (enum msg_level)open->own_level;
+}
+
 static void apply(struct request *r, uint64_t packed)
 {
 	const struct defaults_open *open = &r->msg.request.open;
 	struct msg_request *m = &r->msg.request;
 	struct bucket_policy policy = defaults_unpack(packed);
 	bool writes = request_is_write(r);
-	if (!open->level)
-		policy.level = LEVEL_DEFAULT;
-	policy.strong_writes &= open->strong;
-	enum msg_level level = defaults_level(&policy, writes);
 	m->defaults = packed;
-	m->level = level != LEVEL_DEFAULT ? level : (enum msg_level)open->own_level;
+	m->level = level_under(r, packed);
 	if (!writes) /* so only the level is open, and without a policy it is eventual */
 		m->staleness_ms = policy.staleness_ms;
-	if (m->level == LEVEL_SESSION || r->session)
+	/* A write that may have been applied keeps its time, which a newer token could be ahead of. */
+	if (r->session ? !r->maybe_applied : m->level == LEVEL_SESSION)
 		call_set_session(client_of(r), r, r->session);
 	if (!writes)
 		return;
@@ -126,22 +134,38 @@ void defaults_apply(struct request *r)
 		apply(r, packed);
 }
 
-bool defaults_learn(struct request *r, const struct msg *reply)
+/** Gives new defaults to R, whose last try was refused. */
+static void reapply(struct request *r, uint64_t packed)
 {
 	struct engine *e = r->engine;
 	struct msg_request *m = &r->msg.request;
-	if (!follows(r) || r->maybe_applied || reply->opcode != r->msg.opcode || reply->result.status != KV_STALE ||
-	    reply->result.defaults == 0)
-		return false;
-	remember(&client_of(r)->defaults, m->bucket, reply->result.defaults);
-	apply(r, reply->result.defaults);
+	if (m->level == LEVEL_STRONG && (r->maybe_applied || r->attempts_before > 0)) {
+		m->defaults = packed; /* strong meets every policy */
+		return;
+	}
+	apply(r, packed);
 	/* A write keeps its time, and so its place among this client's writes, unless its new session has seen a later one. */
-	if (r->in_lane && m->t0 <= session_token_hlc(m->session))
+	if (r->in_lane && !r->maybe_applied && m->t0 <= session_token_hlc(m->session))
 		r->has_time = false;
 	if (request_is_write(r) && m->level != LEVEL_STRONG)
 		e->clock.eventual = MAX(e->clock.eventual, m->t0);
+}
+
+enum defaults_next defaults_learn(struct request *r, const struct msg *reply)
+{
+	struct msg_request *m = &r->msg.request;
+	if (!follows(r) || reply->opcode != r->msg.opcode || reply->result.status != KV_STALE)
+		return DEFAULTS_GO_ON;
+	uint64_t packed = reply->result.defaults;
+	if (packed == 0 || packed == m->defaults)
+		return DEFAULTS_GO_ON;
+	remember(&client_of(r)->defaults, m->bucket, packed);
+	/* Not so for attempts_before: an ID has no level, and a new client repeats a strong write by this very path. */
+	if (r->maybe_applied && m->level != LEVEL_STRONG && level_under(r, packed) == LEVEL_STRONG)
+		return DEFAULTS_IN_DOUBT;
+	reapply(r, packed);
 	if (m->open.learned == LEARNED_MAX)
-		return false;
+		return DEFAULTS_GO_ON;
 	m->open.learned++;
-	return true;
+	return DEFAULTS_RESEND;
 }

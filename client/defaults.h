@@ -5,7 +5,12 @@
  * The session and the retries of a request depend on its level, so the library has to know it before it sends. A request
  * that leaves something to its bucket takes the cached defaults, or none, and names them. A node that has other defaults
  * does nothing and returns them. The request takes those and is sent again, which costs one round trip for each bucket and
- * change. A write that may have been applied keeps its level for all retries. A node of release 0.1.0 ignores all this.
+ * change. A node of release 0.1.0 ignores all this.
+ *
+ * Retries name the defaults too, so no write is acknowledged below the policy. Only strong tries recognize each other, so
+ * a write that may have been applied never changes between strong and the other levels: a strong one stays strong, and
+ * another one ends in doubt if its bucket asks for strong. Nothing proves that its first node refused it, because that
+ * node may have had an older catalog.
  *
  * The client owns the cache, and only its I/O thread uses it. No call fails.
  */
@@ -33,7 +38,13 @@ void defaults_follow(struct kv_client *client, struct request *r, const struct k
 /** Applies the cached defaults to R, which is about to start. */
 void defaults_apply(struct request *r);
 
-/** If REPLY corrects the defaults of R, applies the new ones and returns true: R is to be sent again. */
-bool defaults_learn(struct request *r, const struct msg *reply);
+enum defaults_next {
+	DEFAULTS_GO_ON,    /* the reply is handled like any other */
+	DEFAULTS_RESEND,   /* with the new defaults */
+	DEFAULTS_IN_DOUBT, /* the write must be strong, but may have been applied at a weaker level */
+};
+
+/** If REPLY corrects the defaults of R, caches the new ones and applies them as far as that is safe. */
+enum defaults_next defaults_learn(struct request *r, const struct msg *reply);
 
 #endif

@@ -332,6 +332,7 @@ static void link_heard(struct link *link)
 {
 	link->suspect = false;
 	link->pinged_us = link->owed_since_us = 0;
+	link->heard_us = clock_mono_us();
 }
 
 /* The node of HELLO takes requests from now on. */
@@ -892,6 +893,14 @@ bool link_is_stuck(const struct link *link, const struct request *r)
 	return link_is_open(link) && link->moved_us < r->queued_us;
 }
 
+bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us)
+{
+	usec_t usual_us = MAX(link_patience_us(link), latency_high_us(&link->operation_latency));
+	usec_t since_us = MAX(link->heard_us, link->owed_since_us);
+	return link_is_open(link) && link->sent.count + link->abandoned > 0 &&
+	       now_us > since_us + MAX(least_us, usual_us);
+}
+
 static void link_note_silence(struct link *link, usec_t since_us)
 {
 	usec_t now_us = clock_mono_us();
@@ -907,6 +916,7 @@ void link_remove(struct link *link, struct request *r, bool gave_up)
 	r->at = NULL;
 	if (r->phase == REQUEST_QUEUED) {
 		ilist_remove(&r->place);
+		engine_mark_dirty(link->engine, link); /* link_next sees only the ends of the queue */
 		if (gave_up && link_is_stuck(link, r))
 			link_note_silence(link, r->queued_us);
 		else if (gave_up && !link_is_open(link))

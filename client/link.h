@@ -86,6 +86,7 @@ struct link {
 	usec_t probe_at_us;   /* no new connection as a probe before */
 	usec_t pinged_us;     /* when the unanswered PING was sent; 0: there is none */
 	usec_t owed_since_us; /* when the first request was sent after the last byte came; 0: none was */
+	usec_t heard_us;      /* when the last byte came */
 	struct latency latency;
 	struct latency operation_latency; /* of writes too */
 	char why[160];                    /* why connecting failed last */
@@ -110,6 +111,9 @@ void link_remove(struct link *link, struct request *r, bool gave_up);
 
 /** No request has left the queue of this open link since R began to wait in it. */
 bool link_is_stuck(const struct link *link, const struct request *r);
+
+/** The node of this open link owes an answer, and has sent no byte for LEAST_US and for longer than is usual. */
+bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us);
 
 /** Connects if there is need, moves what fits from the queue to the socket. Called by engine_turn. */
 void link_flush(struct link *link);

@@ -213,6 +213,12 @@ void request_mark_tried(struct request *r, const struct link *link)
 		r->tried[link->number / 64] |= UINT64_C(1) << link->number % 64;
 }
 
+/* A node that is alive refuses what it cannot start within a third of its deadline, so it is not silent for longer. */
+static bool is_forsaken(const struct request *r, usec_t now_us)
+{
+	return link_is_silent(r->at, r->timeout_ms * USEC_PER_MSEC / 3, now_us);
+}
+
 /* The node did not answer in its share of the time: another may. */
 static void attempt_passed(struct request *r)
 {
@@ -221,7 +227,7 @@ static void attempt_passed(struct request *r)
 	set_error(r, KV_DEADLINE, "no response from %.80s in time", from->address);
 	retry_budget_failed(&r->engine->budget);
 	/* A node that is overloaded and still responds has not lost the request, and a second one would add to the load. */
-	bool busy = link_is_overloaded(from, now_us) && !link_is_paused(from, now_us);
+	bool busy = link_is_overloaded(from, now_us) && !link_is_paused(from, now_us) && !is_forsaken(r, now_us);
 	if (busy || !retry_budget_allows(&r->engine->budget)) {
 		engine_timer_set(r->engine, &r->timer, r->deadline_us); /* then wait for this one */
 		return;
@@ -255,16 +261,20 @@ static void wait_for_node(struct request *r, usec_t now_us, usec_t end_us)
 static void wait_in_queue(struct request *r)
 {
 	r->queued_us = clock_mono_us();
-	/* A node that has just reported a backlog is not stuck, and looking again and again is costly in a long queue. */
-	bool busy = link_is_overloaded(r->at, r->queued_us);
-	wait_for_node(r, r->queued_us, busy ? r->deadline_us : attempt_deadline_us(r, r->queued_us));
+	/* Looking again and again is costly in the long queue of an overloaded node, so there it is done twice. */
+	bool last = link_is_overloaded(r->at, r->queued_us) &&
+		    r->queued_us + r->timeout_ms * USEC_PER_MSEC / 4 > r->deadline_us;
+	wait_for_node(r, r->queued_us, last ? r->deadline_us : attempt_deadline_us(r, r->queued_us));
 }
 
 /* A node that takes nothing leaves the request to another: no byte of it is on its way. */
 static void turn_passed(struct request *r)
 {
 	struct link *from = r->at;
-	if (!link_is_stuck(from, r)) {
+	usec_t now_us = clock_mono_us();
+	/* The queue of an overloaded node may stand still while the node responds. */
+	bool stuck = !link_is_overloaded(from, now_us) && link_is_stuck(from, r);
+	if (!stuck && !is_forsaken(r, now_us)) {
 		wait_in_queue(r);
 		return;
 	}
@@ -456,8 +466,6 @@ bool request_encode(struct request *r, uint64_t id, struct buf *out)
 		/* A node cannot rule out what a retry's first try did, so it doubts where it could refuse. A try that was
 		 * refused did nothing, and the next one is the first again. */
 		m->request.attempt = r->attempts_before + (r->maybe_applied ? r->sent_count : 0);
-		if (r->maybe_applied)
-			m->request.defaults = 0; /* it keeps its level, whatever the bucket says now */
 		request_assign_time(r);
 		if (request_is_write(r) && !r->has_time)
 			r->safety = RETRY_ONCE; /* the node makes a name for it, another one each time */
@@ -608,7 +616,15 @@ void request_answered(struct request *r, struct reply *reply)
 		request_finish(r, false);
 		return;
 	}
-	if (defaults_learn(r, &reply->msg)) {
+	enum defaults_next next = defaults_learn(r, &reply->msg);
+	if (next == DEFAULTS_IN_DOUBT) {
+		set_error(r, KV_IN_DOUBT,
+			  "the bucket's level is strong, but a try at a weaker level may have been applied; "
+			  "read the key, or write it again");
+		request_finish(r, /* answered_in_doubt= */ true);
+		return;
+	}
+	if (next == DEFAULTS_RESEND) {
 		r->sent_count--;
 		r->prefer = from;
 		make_ready(r);

@@ -66,6 +66,7 @@ struct fake_server {
 	uint32_t shift; /* rows begin so many nodes later */
 	bool moving;    /* partition 0, whose last member becomes the last node */
 	uint32_t map_count;
+	uint64_t defaults; /* of every bucket; 0: those of requests are ignored */
 };
 
 /* ---- What the cluster looks like ---- */
@@ -282,6 +283,9 @@ static bool serve_data(struct fake_server *f, struct fake_conn *c, const struct 
 		reply.result.status = KV_NOT_READY;
 	} else if (m->epoch < f->epoch && m->epoch != 0) {
 		reply.result.status = KV_STALE;
+	} else if (f->defaults && m->request.defaults && m->request.defaults != f->defaults) {
+		reply.result.status = KV_STALE;
+		reply.result.defaults = f->defaults;
 	} else if (m->opcode == OP_SCAN) {
 		fake_store_scan(f->store, &m->request, FAKE_PARTITIONS, &reply.result);
 	} else if (m->opcode == OP_LEDGER) {
@@ -637,6 +641,13 @@ void fake_release(struct fake_server *f)
 		buf_clear(&h->frame);
 	}
 	unlock_and_wake(f);
+}
+
+void fake_set_policy(struct fake_server *f, struct bucket_policy policy)
+{
+	lock(f);
+	f->defaults = defaults_pack(&policy);
+	pthread_mutex_unlock(&f->lock);
 }
 
 void fake_change_map(struct fake_server *f)

@@ -99,6 +99,9 @@ void fake_lead(struct fake_server *f, uint32_t node, uint32_t to);
 /** Answers what FAKE_HOLD held back, newest first. */
 void fake_release(struct fake_server *f);
 
+/** From now on every bucket has POLICY: a request that names other defaults gets KV_STALE and these. */
+void fake_set_policy(struct fake_server *f, struct bucket_policy policy);
+
 /** A new map: rows move on by one node. Data requests with an older epoch answer KV_STALE. */
 void fake_change_map(struct fake_server *f);
 

@@ -450,6 +450,84 @@ static void every_update_has_a_form_that_does_not_wait(void **state)
 	bed_free(&b);
 }
 
+/* ---- Retries and the policy of the bucket ---- */
+
+static struct fake_request last_request(struct bed *b) { return fake_request(b->f, fake_request_count(b->f) - 1); }
+
+static void a_retry_takes_the_acks_of_its_bucket_and_stays_the_same_write(void **state)
+{
+	const enum msg_level levels[] = {LEVEL_EVENTUAL, LEVEL_SESSION};
+	for (size_t i = 0; i < ARRAY_SIZE(levels); i++) {
+		struct bed b = bed_make(3, "20000");
+		fake_set_policy(b.f, (struct bucket_policy){.level = levels[i], .acks = ACKS_ALL});
+		bed_script(&b, "k", FAKE_DROP, 1);
+		assert_int_equal(put(&b, NULL, "v", NULL), KV_OK);
+		struct fake_request first = fake_request(b.f, 0), last = last_request(&b);
+		assert_int_equal(last.acks, ACKS_ALL);
+		assert_int_equal(last.level, levels[i]);
+		assert_true(last.t0 == first.t0 && last.rid.seq == first.rid.seq && last.attempt > 0);
+		bed_free(&b);
+	}
+}
+
+static void an_unanswered_eventual_write_to_a_strong_bucket_ends_in_doubt(void **state)
+{
+	const struct bucket_policy policies[] = {{.level = LEVEL_STRONG}, {.strong_writes = true}};
+	for (size_t i = 0; i < 2 * ARRAY_SIZE(policies); i++) {
+		struct bed b = bed_make(3, "20000");
+		struct kv_options o = defaults;
+		struct kv_write_id id;
+		assert_int_equal(kv_write_id_new(b.client, 0, &id, &b.err), KV_OK);
+		id.attempt = 1;
+		o.write = i % 2 ? &id : NULL;
+		fake_set_policy(b.f, policies[i / 2]);
+		bed_script(&b, "k", FAKE_DROP, 1);
+		assert_int_equal(put(&b, &o, "v", NULL), KV_IN_DOUBT);
+		assert_true(b.err.in_doubt);
+		assert_int_equal(fake_request_count(b.f), 2);
+		assert_int_equal(put(&b, NULL, "v", NULL), KV_OK);
+		assert_int_equal(fake_request(b.f, 2).level, LEVEL_STRONG);
+		bed_free(&b);
+	}
+}
+
+static void a_strong_write_stays_strong_in_its_retries_when_the_policy_is_relaxed(void **state)
+{
+	for (int by_caller = 0; by_caller < 2; by_caller++) {
+		struct bed b = bed_make(3, "20000");
+		struct kv_options o = defaults;
+		struct kv_item item;
+		fake_set_policy(b.f, (struct bucket_policy){.level = LEVEL_STRONG});
+		assert_int_equal(put(&b, NULL, "v", &item), KV_OK);
+		fake_set_policy(b.f, (struct bucket_policy){0});
+		if (by_caller)
+			o.write = &item.write;
+		else
+			bed_script(&b, "k", FAKE_DROP, 1);
+		assert_int_equal(put(&b, &o, "v", NULL), KV_OK);
+		assert_int_equal(last_request(&b).level, LEVEL_STRONG);
+		assert_true(last_request(&b).attempt > 0);
+		kv_item_release(&item);
+		bed_free(&b);
+	}
+}
+
+static void a_new_client_repeats_a_write_by_its_id_at_the_level_of_the_bucket(void **state)
+{
+	struct bed b = bed_make(3, "20000");
+	struct kv_options o = defaults;
+	struct kv_write_id id;
+	assert_int_equal(kv_write_id_new(b.client, 0, &id, &b.err), KV_OK);
+	id.attempt = 1;
+	o.write = &id;
+	fake_set_policy(b.f, (struct bucket_policy){.level = LEVEL_STRONG});
+	assert_int_equal(put(&b, &o, "v", NULL), KV_OK);
+	struct fake_request last = last_request(&b);
+	assert_int_equal(last.level, LEVEL_STRONG);
+	assert_true(last.t0 == id.t0 && last.attempt == 1);
+	bed_free(&b);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -472,6 +550,10 @@ int main(void)
 		cmocka_unit_test(without_a_session_the_client_has_one),
 		cmocka_unit_test(a_bounded_read_tells_how_old_it_may_be),
 		cmocka_unit_test(every_update_has_a_form_that_does_not_wait),
+		cmocka_unit_test(a_retry_takes_the_acks_of_its_bucket_and_stays_the_same_write),
+		cmocka_unit_test(an_unanswered_eventual_write_to_a_strong_bucket_ends_in_doubt),
+		cmocka_unit_test(a_strong_write_stays_strong_in_its_retries_when_the_policy_is_relaxed),
+		cmocka_unit_test(a_new_client_repeats_a_write_by_its_id_at_the_level_of_the_bucket),
 	};
 	return test_run("client_updates", tests);
 }

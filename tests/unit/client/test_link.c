@@ -433,6 +433,95 @@ static void a_strong_write_gets_its_time_when_it_leaves_the_queue(void **state)
 	view_free(&v);
 }
 
+static void begin_put_within(struct view *v, uint32_t timeout_ms)
+{
+	struct kv_options options = KV_OPTIONS_INIT;
+	const struct kv_slice key = kv_slice_str("k");
+	options.timeout_ms = timeout_ms;
+	assert_int_equal(kv_put_async(v->client, &options, key, key, on_done, v, NULL), KV_OK);
+}
+
+/** Of three nodes, the owner of "k" reports a backlog, so that it is sent one request at a time. It holds the next. */
+static struct view view_with_busy_owner(void)
+{
+	struct view v = view_warm(NULL, NULL);
+	uint32_t owner = fake_owner(v.f, "k");
+	fake_script(v.f, owner, (struct fake_step){.action = FAKE_STATUS, .retry_after_ms = 150, .count = 1});
+	fake_script(v.f, owner, (struct fake_step){.action = FAKE_HOLD, .count = 1});
+	begin_put(&v, "k", kv_slice_str("v"));
+	wait_done(&v, 1);
+	v.done = v.ok = 0;
+	return v;
+}
+
+/** Has the node answer a PING, unless one is on its way, and keeps its warning fresh. */
+static void keep_busy(evutil_socket_t fd, short what, void *arg)
+{
+	struct link *link = arg;
+	link->congestion.warned_us = clock_mono_us();
+	link->probe_wanted = link->pinged_us == 0;
+	link_flush(link);
+}
+
+static void the_queue_of_a_busy_node_that_freezes_goes_to_another(void **state)
+{
+	enum { COUNT = 4 };
+	struct view v = view_with_busy_owner();
+	fake_freeze(v.f, fake_owner(v.f, "k"));
+	for (uint32_t i = 0; i < COUNT; i++)
+		begin_put_within(&v, CONGESTION_MEMORY_US / USEC_PER_MSEC);
+	wait_done(&v, COUNT);
+	assert_int_equal(v.ok, COUNT);
+	view_free(&v);
+}
+
+static void a_busy_node_that_freezes_after_a_last_answer_is_left(void **state)
+{
+	struct view v = view_with_busy_owner();
+	struct link *link = link_to(&v, fake_owner(v.f, "k"));
+	begin_put_within(&v, CONGESTION_MEMORY_US / USEC_PER_MSEC);
+	while (link->sent.count == 0 && v.done == 0)
+		event_base_loop(v.base, EVLOOP_ONCE);
+	keep_busy(-1, 0, link); /* nothing is sent after this answer */
+	wait_done(&v, 1);
+	assert_int_equal(v.ok, 1);
+	view_free(&v);
+}
+
+static void requests_wait_for_a_busy_node_that_still_answers(void **state)
+{
+	enum { COUNT = 3 }; /* one is sent, the others are queued */
+	struct view v = view_with_busy_owner();
+	uint32_t owner = fake_owner(v.f, "k"), before = fake_request_count(v.f);
+	struct event *tick = event_new(v.base, -1, EV_PERSIST, keep_busy, link_to(&v, owner));
+	event_add(tick, &(struct timeval){.tv_usec = 10000});
+	for (uint32_t i = 0; i < COUNT; i++)
+		begin_put_within(&v, 2000);
+	wait_done(&v, COUNT);
+	event_free(tick);
+	assert_true(fake_request_count(v.f) > before);
+	for (uint32_t i = before; i < fake_request_count(v.f); i++)
+		assert_int_equal(fake_request(v.f, i).node, owner);
+	view_free(&v);
+}
+
+static void a_request_between_two_that_are_too_late_is_sent_when_they_end(void **state)
+{
+	struct view v;
+	view_congest(&v);
+	begin_put_within(&v, 400);
+	begin_put_within(&v, 20000);
+	begin_put_within(&v, 400);
+	begin_put_within(&v, 220);
+	wait_done(&v, 2); /* the last has timed out, so less than half of 400 ms is left */
+	fake_release(v.f);
+	wait_done(&v, 5);
+	assert_true(ilist_is_empty(&link_to(&v, 0)->queue));
+	wait_done(&v, 6);
+	assert_int_equal(v.ok, 3);
+	view_free(&v);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -453,6 +542,10 @@ int main(void)
 		cmocka_unit_test(hedges_stop_when_their_budget_is_spent),
 		cmocka_unit_test(a_backlog_keeps_requests_in_the_client_where_none_is_in_doubt),
 		cmocka_unit_test(a_strong_write_gets_its_time_when_it_leaves_the_queue),
+		cmocka_unit_test(the_queue_of_a_busy_node_that_freezes_goes_to_another),
+		cmocka_unit_test(a_busy_node_that_freezes_after_a_last_answer_is_left),
+		cmocka_unit_test(requests_wait_for_a_busy_node_that_still_answers),
+		cmocka_unit_test(a_request_between_two_that_are_too_late_is_sent_when_they_end),
 	};
 	return test_run("link", tests);
 }
