@@ -28,6 +28,10 @@ static int one_node(struct ctl *ctl)
 	if (kv_status_get(ctl->client, ctl->args.node, ctl_timeout_ms(ctl), &answer, &err) != KV_OK) {
 		if (err.status == KV_INVALID)
 			return ctl_fail(ctl, NULL, &err);
+		if (err.status == KV_NOT_READY) {
+			buf_printf(&words, "%s is not ready yet", ctl->args.node);
+			return show(ctl, "not_ready", buf_cstr(&words), unavailable);
+		}
 		buf_printf(&words, "%s is not responding (%s)", ctl->args.node, kv_status_name(err.status));
 		return show(ctl, "down", buf_cstr(&words), unavailable);
 	}

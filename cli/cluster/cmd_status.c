@@ -14,7 +14,7 @@ static const char *state_word(const struct survey *s, const struct node_health *
 	if (s->nodes[i].state == KV_NODE_STAGED)
 		return "staged";
 	if (!s->answers[i])
-		return "down";
+		return health->answers ? "not ready" : "down";
 	if (!s->answers[i]->ready)
 		return "not ready";
 	if (health->damaged)
@@ -32,7 +32,7 @@ static const char *state_word(const struct survey *s, const struct node_health *
 static void set_state_text(json_t *row, const struct survey *s, const struct node_health *health, size_t i)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
-	uint64_t down_ms = s->answers[i] || !health->member ? 0 : survey_silent_ms(s, i);
+	uint64_t down_ms = health->answers || !health->member ? 0 : survey_silent_ms(s, i);
 	buf_append_str(&text, state_word(s, health, i));
 	if (down_ms > 0) {
 		buf_append_str(&text, " for ");

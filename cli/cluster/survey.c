@@ -37,10 +37,27 @@ static const struct kv_error *find_denial(const struct survey *s)
 	return denial;
 }
 
+/** A node refuses its map with NOT_READY also while it loads its catalog. Only one in no cluster then answers STATUS. */
+static enum kv_status explain_no_map(struct ctl *ctl, struct kv_error *err)
+{
+	struct kv_node_status *answer = NULL;
+	bool alone = kv_status_get(ctl->client, NULL, ctl_timeout_ms(ctl), &answer, NULL) == KV_OK &&
+		     answer->map_epoch == 0;
+	kv_node_status_free(answer);
+	if (alone)
+		return KV_NOT_READY;
+	if (err)
+		*err = (struct kv_error){.status = KV_UNAVAILABLE,
+					 .message = "the node is still starting; try again shortly"};
+	return KV_UNAVAILABLE;
+}
+
 enum kv_status survey_take(struct ctl *ctl, struct survey *ret, struct kv_error *err)
 {
 	struct survey s = {0};
 	enum kv_status status = kv_cluster_info(ctl->client, &s.cluster, err);
+	if (status == KV_NOT_READY)
+		return explain_no_map(ctl, err);
 	if (status == KV_OK)
 		status = kv_nodes(ctl->client, &s.nodes, &s.node_count, err);
 	if (status != KV_OK)

@@ -275,6 +275,24 @@ def the_prompt_does_not_echo(c):
     equal(os.read(ours, 100).strip(), b'')
 
 
+def a_node_that_loads_its_catalog_is_not_said_to_be_in_no_cluster(_):
+    with Cluster(*sys.argv[1:3]) as c:
+        c.must('bucket', 'create', 'b', *LONG)
+        for name in 'n1', 'n2', 'n3':
+            c.kill(name)
+        first, said = nodes(c)[0], []
+
+        def has_started():
+            for words in ['health'], ['status'], ['health', '--node', first]:
+                said.append(c.run(*words, '-e', first)[1])
+            return b'quorum_lost' in said[-3]
+        # Alone, the node waits a moment to hear of a newer catalog.
+        with subprocess.Popen([c.kvctl, 'dev', 'start', 'n1', '--dir', c.dir], env=c.environment,
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
+            wait_for('n1 has started', has_started)
+        equal([text for text in said if b'no cluster' in text or b'responding (NOT_READY)' in text], [])
+
+
 def certify_user(c, name, *extra):
     openssl('req', '-x509', *KEY, '-subj', '/CN=ann', '-keyout', c.path(name + '.key'),
             '-out', c.path(name + '.pem'), '-addext', 'basicConstraints=critical,CA:FALSE', *extra)
@@ -318,4 +336,5 @@ if __name__ == '__main__':
             a_thousand_clients_log_in_at_once_while_requests_are_served, failed_logins_are_throttled,
             a_slow_login_is_not_reported_as_a_missing_connection,
             no_password_is_sent_over_an_open_network, a_context_keeps_the_login, the_prompt_does_not_echo,
+            a_node_that_loads_its_catalog_is_not_said_to_be_in_no_cluster,
             a_certificate_names_a_user_and_does_not_open_the_peer_port], cluster))
