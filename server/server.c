@@ -203,10 +203,11 @@ static enum kv_status open_audit(struct server *s, struct error *err)
 	if (c->audit_dir[0] != '/')
 		buf_printf(&path, "%s/", c->node_data_dir);
 	else if (files_make_directory(c->audit_dir, NULL) != KV_OK || access(c->audit_dir, W_OK | X_OK) != 0)
-		return error_set(err, KV_IO,
-				 "audit.dir: cannot write to %.100s; create that directory for kvd's user, and under "
-				 "systemd add it to ReadWritePaths (systemctl edit kvd)",
-				 c->audit_dir);
+		return error_set(
+			err, KV_IO,
+			"audit.dir: cannot write to %.100s; create that directory for kvd's user, and under "
+			"systemd add it to ReadWritePaths (systemctl edit kvd)",
+			c->audit_dir);
 	buf_append_str(&path, c->audit_dir);
 	s->audit = audit_new(&(struct audit_config){.directory = buf_cstr(&path),
 						    .node = c->node_name,
