@@ -19,6 +19,8 @@ from cluster import contains, equal
 
 # Commands whose standard output is data, which stays the same byte for byte unless it is a table.
 DATA_COMMANDS = 'get', 'put', 'cas', 'incr', 'append', 'mget', 'mput', 'del', 'ttl', 'export'
+# The release answered these with "no command". They have been added since.
+ADDED_COMMANDS = 'bucket', 'user'
 
 
 def read(*path):
@@ -56,6 +58,9 @@ def replay(old, new, kvctl):
         ctl.environment['KVCTL_DIR'] = ctl.dir
         golden.prepare(ctl)
         for command, expected in commands:
+            if kvctl == new.kvctl and command.split()[1] in ADDED_COMMANDS:
+                contains(expected, 'no command')
+                continue
             got = golden.run(ctl, command)
             missing = promised(command, expected) - promised(command, got)
             if missing:
