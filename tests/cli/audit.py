@@ -9,6 +9,7 @@ import glob
 import http.client
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -144,6 +145,9 @@ def an_act_that_a_stopping_node_refuses_is_recorded(_):
         for _ in range(32):  # replies that are not read keep the node draining
             slow.send(GET, {4: b'big'})
         equal(len(slow.receive()[2]), 2**20)
+        with contextlib.closing(http.client.HTTPConnection(address(c), timeout=60)) as link:
+            wait_for('replies that wait in the node', lambda: float(
+                re.search(r'^kvd_inflight_bytes (.*)', get(link, '/metrics').text, re.M)[1]) > 8 * 2**20)
         with open(os.path.join(c.dir, 'n1', 'pid'), encoding='ascii') as file:
             os.kill(int(file.read()), signal.SIGTERM)
         equal(admin.receive()[0], GOAWAY)

@@ -1,6 +1,6 @@
 # kvctl as if the nodes were on another machine.
 kvctl_remote = executable('kvctl_remote', '../../cli/main.c', 'remote.c', include_directories: root_inc, dependencies: cli_dep,
-  link_args: '-Wl,--wrap=transport_is_loopback', install: false)
+  link_args: '-Wl,--wrap=getpeername', install: false)
 
 # kvctl as people run it: alone, and against real nodes.
 cli_tests = {
