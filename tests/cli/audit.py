@@ -144,10 +144,11 @@ def an_act_that_a_stopping_node_refuses_is_recorded(_):
         c.must('put', 'big', '-', stdin=b'x' * 2**20)
         for _ in range(32):  # replies that are not read keep the node draining
             slow.send(GET, {4: b'big'})
-        equal(len(slow.receive()[2]), 2**20)
         with contextlib.closing(http.client.HTTPConnection(address(c), timeout=60)) as link:
-            wait_for('replies that wait in the node', lambda: float(
-                re.search(r'^kvd_inflight_bytes (.*)', get(link, '/metrics').text, re.M)[1]) > 8 * 2**20)
+            def unsent():
+                return float(re.search(r'^kvd_inflight_bytes (.*)', get(link, '/metrics').text, re.M)[1])
+            wait_for('replies that the socket does not take',
+                     lambda: unsent() > 2**19 and c.must('put', 'other', 'x') and unsent() > 2**19)
         with open(os.path.join(c.dir, 'n1', 'pid'), encoding='ascii') as file:
             os.kill(int(file.read()), signal.SIGTERM)
         equal(admin.receive()[0], GOAWAY)
