@@ -143,7 +143,7 @@ def in_order(rows, titles):
 
 def text_of(results):
     about, rows = results['about'], results['rows']
-    parts = [f'Measured {about["when"]} on {about["cores"]} cores of {about["cpu"]} with {about["memory_mib"]:,} MiB of memory, Linux '
+    parts = [f'Last measured {about["when"]} on {about["cores"]} cores of {about["cpu"]} with {about["memory_mib"]:,} MiB of memory, Linux '
              f'{about["kernel"]}.\nUnless a row says otherwise: three nodes, {about["keys"]:,} keys of 16 bytes, values of '
              f'{about["value_size"]} bytes, {about["clients"]} clients, turns of {about["seconds_a_turn"]} s.\n',
              '![CPU time per operation](benchmarks.svg)\n']
