@@ -39,6 +39,10 @@
 	F(FIXED64, 42, r->trace.span)                                                                              \
 	F(BOOL, 43, r->trace.sampled)                                                                              \
 	F(BOOL, 44, r->timeline_wanted)                                                                            \
+	F(BYTES, 45, r->range.from)                                                                                \
+	F(BYTES, 46, r->range.to)                                                                                  \
+	F(BOOL, 47, r->range.reverse)                                                                              \
+	F(BOOL, 48, r->range.keys_only)                                                                            \
 	F(U16, 50, r->partition)                                                                                   \
 	F(BYTES, 51, r->cursor)                                                                                    \
 	F(BYTES, 52, r->prefix)                                                                                    \
@@ -314,7 +318,7 @@ static void get_row(struct wire *outer, struct msg_result *r)
 #define WIRE_SIZE_TIMELINE(field) codec_timeline_size_max(field)
 #define WIRE_BITS_TIMELINE        1
 
-/* Only replies to SCAN and LEDGER have a page. */
+/* Only replies to SCAN, LEDGER and RANGE have a page. */
 #define WIRE_PUT_ITEMS(number, field) has_page ? put_items(w, number, &(field)) : w
 #define WIRE_GET_ITEMS(number, field)                                                                              \
 	case WIRE_TAG(number, WIRE_BYTES):                                                                         \

@@ -41,6 +41,7 @@ enum kv_status body_check_request(const struct msg *m)
 	CHECK(valid(r->partition < PARTITIONS_MAX));
 	CHECK(at_most(r->cursor.size, CURSOR_SIZE_MAX));
 	CHECK(at_most(r->prefix.size, KEY_SIZE_MAX));
+	CHECK(at_most(MAX(r->range.from.size, r->range.to.size), KEY_SIZE_MAX));
 	return at_most(r->limit, SCAN_ITEMS_MAX);
 }
 

@@ -98,6 +98,16 @@ struct msg_timeline {
 	bool slow;         /* it took longer than it should; stays on the node */
 };
 
+enum { FEATURE_RANGE = 3 };
+
+/** What RANGE takes besides the prefix, cursor and limit of SCAN. proto/key_range.h combines the bounds. */
+struct msg_range {
+	struct slice from; /* inclusive; empty: no bound */
+	struct slice to;   /* exclusive; empty: no bound */
+	bool reverse;      /* descending order; `from` is still the lower bound */
+	bool keys_only;    /* the items have no values */
+};
+
 /** A client's request: every opcode 0x01xx. */
 struct msg_request {
 	uint32_t bucket; /* 0 = default */
@@ -129,13 +139,14 @@ struct msg_request {
 	bool timeline_wanted;
 	bool receipt_wanted;
 	bool forwarded; /* sent on by a node that is not a replica; never sent on again */
-	/* SCAN; of one partition, on the node asked */
+	/* SCAN: of one partition, on the node asked. RANGE: of all; `partition` only picks the shard that merges. */
 	uint16_t partition;
-	struct slice cursor; /* opaque, from the page before */
+	struct slice cursor; /* from the page before; SCAN: opaque; RANGE: a key */
 	struct slice prefix;
 	uint32_t limit;   /* items; 0 = SCAN_ITEMS_MAX */
 	bool raw;         /* also tombstones, expired and weak copies: what is on this replica */
 	bool all_buckets; /* keys of every bucket; `bucket` is ignored */
+	struct msg_range range;
 };
 
 struct receipt_replica {
@@ -205,10 +216,10 @@ struct msg_result {
 	struct slice session;
 	const struct msg_receipt *receipt;   /* NULL: none */
 	const struct msg_timeline *timeline; /* the same */
-	/* SCAN, LEDGER */
+	/* SCAN, LEDGER, RANGE */
 	uint32_t item_count;
 	const struct scan_item *items;
-	struct slice cursor; /* empty: the partition is done */
+	struct slice cursor; /* empty: the partition, or the range, is done */
 	bool all_buckets;    /* SCAN: the request's all_buckets was honoured; older nodes ignore it */
 };
 

@@ -44,6 +44,7 @@
 	X(OUTCOME,        0x010C, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_READ | IS_STRONG) \
 	X(LEDGER,         0x010D, REQUEST,      RESULT,      BOTH,     SCAN,    PARTITION, IS_OPERATION | HAS_PAGE) \
 	X(UPDATE,         0x010E, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_UPDATE | HAS_VALUE) \
+	X(RANGE,          0x0110, REQUEST,      RESULT,      CLIENT,   SCAN,    PARTITION, IS_OPERATION | HAS_PAGE) \
 	/* 0x02xx: from a coordinator to a replica */ \
 	X(READ,           0x0201, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
 	X(PUSH,           0x0202, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, HAS_RECORD) \
@@ -207,7 +208,7 @@ enum opcode_trait {
 	IS_STRONG = 1 << 2,    /* the operation exists only at level strong */
 	HAS_KEY = 1 << 3,      /* request.key is required */
 	HAS_VALUE = 1 << 4,    /* request.value is allowed */
-	HAS_PAGE = 1 << 5,     /* the reply is a page of items from one partition */
+	HAS_PAGE = 1 << 5,     /* the reply is a page of items */
 	HAS_RECORD = 1 << 6,   /* replica.record is required */
 	HAS_BULK = 1 << 7,     /* the value section is a page of keys or records, of up to PAGE_SIZE_MAX bytes */
 	HAS_LARGE_META =

@@ -93,7 +93,7 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 {
 	const struct msg_request *r = &m->request;
 	*ret_text = NULL;
-	if (!opcode_has(m->opcode, IS_OPERATION)) {
+	if (!opcode_has(m->opcode, IS_OPERATION) || m->opcode == OP_RANGE) {
 		*ret_text = "this version does not support that operation; upgrade the node";
 		return KV_UNSUPPORTED;
 	}

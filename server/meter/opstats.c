@@ -18,7 +18,7 @@ struct opstats *opstats_new(void)
 
 static bool find_op(uint16_t opcode, enum opstats_op *ret)
 {
-	switch (opcode) {
+	switch (opcode == OP_RANGE ? OP_SCAN : opcode) { /* both are pages of `kvctl scan` */
 #define OPSTATS_CASE_(id, name, opcode_)                                                                           \
 	case opcode_:                                                                                              \
 		*ret = OPSTATS_##id;                                                                               \

@@ -80,6 +80,10 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME(update.want_old);
 	SAME(defaults);
 	SAME(all_buckets);
+	SAME_BYTES(range.from);
+	SAME_BYTES(range.to);
+	SAME(range.reverse);
+	SAME(range.keys_only);
 	return NULL;
 }
 

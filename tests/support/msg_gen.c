@@ -113,6 +113,10 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->update.want_old = coin(rng);
 	r->defaults = number(rng, 64);
 	r->all_buckets = coin(rng);
+	r->range.from = bytes(rng, arena, 0, KEY_SIZE_MAX);
+	r->range.to = bytes(rng, arena, 0, KEY_SIZE_MAX);
+	r->range.reverse = coin(rng);
+	r->range.keys_only = coin(rng);
 }
 
 static void gen_receipt(struct rng *rng, struct msg_receipt *r)

@@ -8,3 +8,4 @@ kv_tests += {'name': 'opcodes', 'suite': 'unit', 'sources': files('test_opcodes.
 kv_tests += {'name': 'protocol_doc', 'suite': 'unit', 'sources': files('test_protocol_doc.c', '../../support/msg_examples.c'), 'deps': [proto_dep, cmocka_dep], 'args': [files('../../../docs/protocol.md')]}
 kv_tests += {'name': 'lanes', 'suite': 'unit', 'sources': files('test_lanes.c'), 'deps': [proto_dep, cmocka_dep]}
 kv_tests += {'name': 'retry', 'suite': 'unit', 'sources': files('test_retry.c'), 'deps': [proto_dep, cmocka_dep]}
+kv_tests += {'name': 'key_range', 'suite': 'unit', 'sources': files('test_key_range.c'), 'deps': [proto_dep, cmocka_dep]}
