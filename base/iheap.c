@@ -1,50 +1,49 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/iheap.h"
 
-static bool item_before(const struct iheap_item *a, const struct iheap_item *b)
+static bool slot_before(struct iheap_slot a, struct iheap_slot b)
 {
-	return a->key != b->key ? a->key < b->key : a->sequence < b->sequence;
+	return a.key != b.key ? a.key < b.key : a.item->sequence < b.item->sequence;
 }
 
-static void heap_place(struct iheap *heap, size_t position, struct iheap_item *item)
+static void heap_place(struct iheap *heap, size_t position, struct iheap_slot slot)
 {
-	heap->items[position] = item;
-	item->index = position + 1;
+	heap->slots[position] = slot;
+	slot.item->index = position + 1;
 }
 
-static void heap_up(struct iheap *heap, size_t position)
+/** Moves the gap at POSITION up until SLOT fits in, and returns where it is then. */
+static size_t heap_up(struct iheap *heap, size_t position, struct iheap_slot slot)
 {
-	struct iheap_item *item = heap->items[position];
 	while (position > 0) {
 		size_t parent = (position - 1) / 2;
-		if (!item_before(item, heap->items[parent]))
+		if (!slot_before(slot, heap->slots[parent]))
 			break;
-		heap_place(heap, position, heap->items[parent]);
+		heap_place(heap, position, heap->slots[parent]);
 		position = parent;
 	}
-	heap_place(heap, position, item);
+	return position;
 }
 
-static void heap_down(struct iheap *heap, size_t position)
+static size_t heap_down(struct iheap *heap, size_t position, struct iheap_slot slot)
 {
-	struct iheap_item *item = heap->items[position];
 	for (;;) {
 		size_t child = 2 * position + 1;
 		if (child >= heap->count)
 			break;
-		if (child + 1 < heap->count && item_before(heap->items[child + 1], heap->items[child]))
+		if (child + 1 < heap->count && slot_before(heap->slots[child + 1], heap->slots[child]))
 			child++;
-		if (!item_before(heap->items[child], item))
+		if (!slot_before(heap->slots[child], slot))
 			break;
-		heap_place(heap, position, heap->items[child]);
+		heap_place(heap, position, heap->slots[child]);
 		position = child;
 	}
-	heap_place(heap, position, item);
+	return position;
 }
 
 void iheap_release(struct iheap *heap)
 {
-	free(heap->items);
+	free(heap->slots);
 	*heap = (struct iheap){0};
 }
 
@@ -53,12 +52,12 @@ void iheap_add(struct iheap *heap, struct iheap_item *item, uint64_t key)
 	KV_ASSERT(!iheap_contains(item));
 	if (heap->count == heap->capacity) {
 		heap->capacity = MAX(heap->capacity * 2, (size_t)16);
-		heap->items = xrealloc(heap->items, heap->capacity * sizeof(heap->items[0]));
+		heap->slots = xrealloc(heap->slots, heap->capacity * sizeof(heap->slots[0]));
 	}
 	item->key = key;
 	item->sequence = heap->sequence++;
-	heap->items[heap->count++] = item;
-	heap_up(heap, heap->count - 1);
+	struct iheap_slot slot = {.key = key, .item = item};
+	heap_place(heap, heap_up(heap, heap->count++, slot), slot);
 }
 
 void iheap_remove(struct iheap *heap, struct iheap_item *item)
@@ -66,14 +65,11 @@ void iheap_remove(struct iheap *heap, struct iheap_item *item)
 	KV_ASSERT(iheap_contains(item));
 	size_t position = item->index - 1;
 	KV_ASSERT(position < heap->count);
-	KV_ASSERT(heap->items[position] == item);
-	struct iheap_item *last = heap->items[--heap->count];
+	KV_ASSERT(heap->slots[position].item == item);
+	struct iheap_slot last = heap->slots[--heap->count];
 	item->index = 0;
-	if (last == item)
-		return;
-	heap_place(heap, position, last);
-	heap_up(heap, position);
-	heap_down(heap, last->index - 1);
+	if (last.item != item)
+		heap_place(heap, heap_down(heap, heap_up(heap, position, last), last), last);
 }
 
 void iheap_set(struct iheap *heap, struct iheap_item *item, uint64_t key)

@@ -14,11 +14,17 @@ struct iheap_item {
 	size_t index;      /* private: position + 1, 0 when not in a heap */
 };
 
+/** Private. The copy of the key saves a cache miss for each comparison. */
+struct iheap_slot {
+	uint64_t key;
+	struct iheap_item *item;
+};
+
 struct iheap {
-	struct iheap_item **items; /* private */
-	size_t count;              /* read-only */
-	size_t capacity;           /* private */
-	uint64_t sequence;         /* private */
+	struct iheap_slot *slots; /* private */
+	size_t count;             /* read-only */
+	size_t capacity;          /* private */
+	uint64_t sequence;        /* private */
 };
 
 /** Frees the array. Items still inside are not touched and must not be used with a heap again. */
@@ -38,7 +44,7 @@ void iheap_set(struct iheap *heap, struct iheap_item *item, uint64_t key);
 /** Item with the smallest key, or NULL. */
 static inline struct iheap_item *iheap_first(const struct iheap *heap)
 {
-	return heap->count ? heap->items[0] : NULL;
+	return heap->count ? heap->slots[0].item : NULL;
 }
 
 #endif
