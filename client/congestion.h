@@ -39,6 +39,12 @@ void congestion_grow(struct congestion *c, size_t size, usec_t now_us);
 /** The reply to an operation sent at SENT_US says that the node has a backlog. */
 void congestion_warn(struct congestion *c, usec_t sent_us, usec_t now_us);
 
+/**
+ * Requests still grow too old while they wait for the window. The node then counts as overloaded although it reports
+ * nothing: the windows of its clients are what keeps its backlog short.
+ */
+static inline void congestion_prolong(struct congestion *c, usec_t now_us) { c->warned_us = now_us; }
+
 /** True if the node has said so lately. */
 static inline bool congestion_is_recent(const struct congestion *c, usec_t now_us)
 {

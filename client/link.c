@@ -25,7 +25,7 @@ enum {
 	DEAD_PEER_TIMEOUT_MS = 10000, /* unacknowledged bytes until the kernel gives the connection up */
 	LOGIN_TIMEOUT_MS = 60000,     /* a node checks one password at a time, and many may be waiting */
 	LOGIN_PAUSE_MS = 1000,
-	OVERLOAD_LEFT_MS = 500, /* time that a request needs at an overloaded node, at least */
+	OVERLOAD_LEFT_MS = 750, /* time that a request needs at an overloaded node, at least */
 	TIME_FRESH_MS = 20,     /* a strong write that was queued for longer gets a new t0 */
 };
 
@@ -704,7 +704,7 @@ static usec_t age_us(const struct request *r, usec_t now_us)
 static bool is_too_late(const struct link *link, const struct request *r, usec_t now_us)
 {
 	usec_t timeout_us = r->timeout_ms * USEC_PER_MSEC;
-	usec_t least_us = MIN(timeout_us / 2, OVERLOAD_LEFT_MS * USEC_PER_MSEC);
+	usec_t least_us = MIN(timeout_us * 3 / 4, OVERLOAD_LEFT_MS * USEC_PER_MSEC);
 	usec_t needed_us = MAX(3 * latency_high_us(&link->operation_latency), least_us);
 	return age_us(r, now_us) > timeout_us / 4 && now_us + needed_us > r->deadline_us;
 }
@@ -734,6 +734,7 @@ static struct request *link_next(struct link *link, usec_t now_us)
 	if (is_operation(r) && link_is_overloaded(link, now_us) && is_too_late(link, r, now_us)) {
 		r = container_of(ilist_last(&link->queue), struct request, place);
 		link->moved_us = now_us; /* it is not the node's silence that keeps them here */
+		congestion_prolong(&link->congestion, now_us);
 		if (is_too_late(link, r, now_us))
 			return NULL;
 	}

@@ -261,9 +261,9 @@ static void wait_for_node(struct request *r, usec_t now_us, usec_t end_us)
 static void wait_in_queue(struct request *r)
 {
 	r->queued_us = clock_mono_us();
-	/* Looking again and again is costly in the long queue of an overloaded node, so there it is done twice. */
+	/* Looking again and again is costly in the long queue of an overloaded node, so there it is done once. */
 	bool last = link_is_overloaded(r->at, r->queued_us) &&
-		    r->queued_us + r->timeout_ms * USEC_PER_MSEC / 4 > r->deadline_us;
+		    r->queued_us + r->timeout_ms * USEC_PER_MSEC / 2 > r->deadline_us;
 	wait_for_node(r, r->queued_us, last ? r->deadline_us : attempt_deadline_us(r, r->queued_us));
 }
 

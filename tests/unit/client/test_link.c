@@ -513,12 +513,29 @@ static void a_request_between_two_that_are_too_late_is_sent_when_they_end(void *
 	begin_put_within(&v, 20000);
 	begin_put_within(&v, 400);
 	begin_put_within(&v, 220);
-	wait_done(&v, 2); /* the last has timed out, so less than half of 400 ms is left */
+	wait_done(&v, 2); /* the last has timed out, so too little of 400 ms is left */
 	fake_release(v.f);
 	wait_done(&v, 5);
 	assert_true(ilist_is_empty(&link_to(&v, 0)->queue));
 	wait_done(&v, 6);
 	assert_int_equal(v.ok, 3);
+	view_free(&v);
+}
+
+static void a_node_counts_as_overloaded_while_requests_grow_too_old_for_it(void **state)
+{
+	struct view v;
+	view_congest(&v);
+	struct link *link = link_to(&v, 0);
+	usec_t reported_us = link->congestion.warned_us;
+	begin_put_within(&v, 1000);
+	begin_put_within(&v, 300);
+	wait_done(&v, 2); /* the second has timed out, so the first has less than three quarters of its time */
+	fake_release(v.f);
+	wait_done(&v, 4);
+	assert_int_equal(v.ok, 2);
+	assert_int_equal(fake_request_count(v.f), 2);
+	assert_true(link->congestion.warned_us > reported_us);
 	view_free(&v);
 }
 
@@ -546,6 +563,7 @@ int main(void)
 		cmocka_unit_test(a_busy_node_that_freezes_after_a_last_answer_is_left),
 		cmocka_unit_test(requests_wait_for_a_busy_node_that_still_answers),
 		cmocka_unit_test(a_request_between_two_that_are_too_late_is_sent_when_they_end),
+		cmocka_unit_test(a_node_counts_as_overloaded_while_requests_grow_too_old_for_it),
 	};
 	return test_run("link", tests);
 }
