@@ -7,7 +7,7 @@ client_sources = files(
   'change.c', 'client.c', 'cluster.c', 'cluster_clock.c', 'congestion.c', 'credentials.c', 'defaults.c', 'endpoint.c', 'engine.c',
   'fork.c', 'hedge.c', 'ledger.c',
   'link.c', 'look.c', 'one_key.c', 'options.c', 'pick.c', 'reply.c', 'request.c', 'route.c', 'scan.c',
-  'scan_page.c', 'scan_quorum.c', 'session.c',
+  'scan_page.c', 'scan_quorum.c', 'scan_sort.c', 'scan_walk.c', 'session.c',
   'trace.c', 'usage.c', 'whoami.c', 'write_id.c')
 
 # Static, for kvctl and the tests, which look inside.

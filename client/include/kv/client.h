@@ -604,11 +604,20 @@ enum kv_status kv_outcome_async(struct kv_client *client, const struct kv_option
 
 /* ---- Scan ------------------------------------------------------------------------------------------------------- */
 
-/**
- * An iterator over keys. It visits one partition at a time, so keys are not ordered across partitions. Only one
- * thread may use it at a time.
- */
+/** An iterator over keys; docs/scans.md describes it. Only one thread may use it at a time. */
 struct kv_scan;
+
+/**
+ * Byte order comes from the bucket's key index, with which a page costs only what it returns. Where there is no index
+ * (see kv_scan_no_index), and with `node` or `raw`, the library reads all partitions and sorts the entries itself, in
+ * passes of up to 64 MiB.
+ */
+enum kv_scan_order {
+	KV_SCAN_BY_PARTITION = 0, /* one partition after another; reads the whole store, whatever the prefix */
+	KV_SCAN_ASCENDING = 1,
+	KV_SCAN_DESCENDING = 2,
+	KV_SCAN_ANY_ORDER = 3 /* the cheapest: ascending if there is an index, and otherwise by partition */
+};
 
 struct kv_scan_options {
 	uint32_t size;          /* sizeof(struct kv_scan_options) */
@@ -616,21 +625,25 @@ struct kv_scan_options {
 	uint32_t timeout_ms;    /* per page; 0: the client's default */
 	uint32_t page_items;    /* entries per page, at most 1000; 0: 1000 */
 	struct kv_slice prefix; /* only keys with this prefix; absent: all keys */
-	struct kv_slice cursor; /* kv_scan_cursor of a scan with the same prefix; absent: the start */
+	struct kv_slice cursor; /* kv_scan_cursor of a scan with the same prefix and order; absent: the start */
 	uint16_t node;          /* read only this node's data; KV_NODE_NONE: any replica */
 	bool raw;               /* include the replica's deleted, expired and weak copies */
 	uint8_t padding[5];     /* ignored: programs built against 0.1.0 leave these bytes undefined */
-	/* KV_LEVEL_EVENTUAL or KV_LEVEL_STRONG; see kv_scan_open. A strong scan cannot set node or raw.
+	/* See kv_scan_open. Only an eventual scan can set node or raw.
 	 * KV_LEVEL_DEFAULT means strong if that is the client's level and neither is set, and otherwise
 	 * eventual. */
 	enum kv_level level;
-	uint32_t all_buckets; /* nonzero: scan every bucket; see kv_scan_bucket */
+	uint32_t all_buckets;     /* nonzero: scan every bucket; see kv_scan_bucket */
+	struct kv_slice from;     /* only this key and higher ones, in every order; absent: no bound */
+	struct kv_slice to;       /* only lower keys; absent: no bound */
+	enum kv_scan_order order; /* ascending and descending read one bucket */
+	uint32_t keys_only;       /* nonzero: entries have no value */
 };
 
 #define KV_SCAN_OPTIONS_INIT                                                                                       \
 	{                                                                                                          \
 		sizeof(struct kv_scan_options), 0, 0, 0, {NULL, 0}, {NULL, 0}, KV_NODE_NONE, false, {0},           \
-			KV_LEVEL_DEFAULT, 0                                                                        \
+			KV_LEVEL_DEFAULT, 0, {NULL, 0}, {NULL, 0}, KV_SCAN_BY_PARTITION, 0                         \
 	}
 
 struct kv_entry {
@@ -651,7 +664,8 @@ struct kv_entry {
  *
  * An eventual scan reads each page from one replica, which may have missed writes and deletions. A strong scan
  * reads a quorum: it reflects every strong write and deletion that was acknowledged before it began, or
- * kv_scan_next fails. Neither is a snapshot: a write made during the scan may or may not appear. No key is returned
+ * kv_scan_next fails. A bounded scan is strong. A session scan needs the index and reads all replicas, so it reflects
+ * every acknowledged write. None is a snapshot: a write made during the scan may or may not appear. No key is returned
  * twice.
  */
 enum kv_status kv_scan_open(struct kv_client *client, const struct kv_scan_options *options,
@@ -669,6 +683,12 @@ uint32_t kv_scan_bucket(const struct kv_scan *scan);
 
 /** The highest fencing token used on that entry's key. 0: none, or the nodes run 0.1.0 and do not report it. */
 uint64_t kv_scan_fence(const struct kv_scan *scan);
+
+/**
+ * Why the last page could not come from the key index, valid until the next kv_scan_next. NULL if it did, or if the
+ * scan has not asked for the index.
+ */
+const char *kv_scan_no_index(const struct kv_scan *scan);
 
 /**
  * Returns a cursor from which a later scan returns exactly the remaining entries. It is opaque, at most 4400 bytes
