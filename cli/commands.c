@@ -62,11 +62,14 @@ static const struct command table[] = {
 	 WRITE | IF | FLAG_BIT(FLAG_GET) | FLAG_BIT(FLAG_KEEP_TTL) | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_TTL) |
 		 FLAG_BIT(FLAG_FILE),
 	 ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 2, cmd_put},
-	{DATA, "del", "KEY...", "delete keys",
+	{DATA, "del", "[KEY...]", "delete keys, or all keys with a prefix",
 	 "Deleting a key that does not exist is not an error. Each key is deleted independently. A condition\n"
 	 "applies to every key and makes the deletion strong (exit code 4 if a condition fails).\n"
-	 "--get deletes one key strongly and prints its value (exit code 3 if it does not exist).\n",
-	 WRITE | IF | FLAG_BIT(FLAG_GET) | FLAG_BIT(FLAG_FENCE), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, -1, cmd_del},
+	 "--get deletes one key strongly and prints its value (exit code 3 if it does not exist).\n"
+	 "--prefix counts the matching keys, asks for confirmation, deletes them and prints how many. Without\n"
+	 "a terminal it needs --yes (exit code 11 otherwise). It is not atomic; if it stops, run it again.\n",
+	 WRITE | IF | FLAG_BIT(FLAG_GET) | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_YES),
+	 ALL_OUTPUTS, OUTPUT_RAW, 0, 0, -1, cmd_del},
 	{DATA, "cas", "KEY [NEW | -]",
 	 "compare and swap: store a value if a condition holds, and print its version",
 	 "Give at least one of --if-version, --if-value, --if-hash, --if-absent and --if-present. All of them\n"
@@ -129,15 +132,18 @@ static const struct command table[] = {
 	{DATA, "mput", "KEY VALUE [KEY VALUE]...", "store several values",
 	 "The writes are not atomic as a group: some may succeed while others fail.\n", WRITE | FLAG_BIT(FLAG_TTL),
 	 ALL_OUTPUTS, OUTPUT_TABLE, 0, 2, -1, cmd_mput},
-	{DATA, "scan", "[PREFIX]", "list keys and values, partition by partition",
-	 "Keys are not sorted across partitions. Table output stops after 1000 entries or --limit, and prints\n"
-	 "a cursor that resumes the scan without repeating entries. Other formats list everything. -o raw\n"
-	 "prints key TAB value, escaped as in TSV.\n"
+	{DATA, "scan", "[PREFIX]", "list keys and values in byte order",
+	 "--from is the lower bound and --to the upper one, also with --reverse. A scan is not a snapshot.\n"
+	 "Table output stops after 1000 entries or --limit, and prints a cursor that resumes the scan without\n"
+	 "repeating entries. Other formats list everything. -o raw prints key TAB value, escaped as in TSV.\n"
+	 "Without a key index, and with --replica or --raw, a scan reads the whole store. It then lists keys\n"
+	 "partition by partition, unless --from, --to or --reverse makes kvctl sort them.\n"
 	 "-c eventual (the default) reads one replica, which may have missed writes. -c strong reads a quorum:\n"
 	 "it reflects every strong write and deletion acknowledged before the scan began, or fails.\n"
 	 "--replica reads one node's local data. --raw also shows tombstones, expired values and marks.\n",
-	 ASK | PAGES | FLAG_BIT(FLAG_LIMIT) | FLAG_BIT(FLAG_CURSOR) | FLAG_BIT(FLAG_KEYS_ONLY), ALL_OUTPUTS,
-	 OUTPUT_TABLE, 5000, 0, 1, cmd_scan},
+	 ASK | PAGES | FLAG_BIT(FLAG_LIMIT) | FLAG_BIT(FLAG_CURSOR) | FLAG_BIT(FLAG_KEYS_ONLY) |
+		 FLAG_BIT(FLAG_FROM) | FLAG_BIT(FLAG_TO) | FLAG_BIT(FLAG_REVERSE) | FLAG_BIT(FLAG_COUNT_ONLY),
+	 ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_scan},
 	{DATA, "ledger ls", "[KEY]", "list the conflict ledger: eventual writes that lost under last-write-wins",
 	 "Queries all replicas. Each entry shows why the value lost:\n"
 	 "  late          a newer version was already stored when it arrived\n"

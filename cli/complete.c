@@ -118,6 +118,8 @@ static void scan_keys(struct completer *c, const struct ctl *ctl)
 	options.prefix = kv_slice_str(c->begun);
 	options.timeout_ms = PATIENCE_MS;
 	options.page_items = KEYS_MAX;
+	options.order = KV_SCAN_ANY_ORDER;
+	options.keys_only = 1;
 	usec_t end_us = clock_mono_us() + PATIENCE_MS * USEC_PER_MSEC;
 	struct kv_scan *scan;
 	struct kv_entry entry;

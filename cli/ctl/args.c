@@ -360,6 +360,14 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_switch(text, &args->get);
 	case FLAG_KEYS_ONLY:
 		return read_switch(text, &args->keys_only);
+	case FLAG_FROM:
+		return read_text(text, &args->from);
+	case FLAG_TO:
+		return read_text(text, &args->to);
+	case FLAG_REVERSE:
+		return read_switch(text, &args->reverse);
+	case FLAG_COUNT_ONLY:
+		return read_switch(text, &args->count_only);
 	case FLAG_FORMAT:
 		return read_format(text, &args->format);
 	case FLAG_ENCODING:

@@ -54,7 +54,8 @@ struct args {
 	const char *file;
 	uint64_t limit; /* 0: none */
 	const char *cursor;
-	bool keys_only;
+	bool keys_only, reverse, count_only;
+	const char *from, *to; /* NULL: no bound */
 	bool keep_ttl, get;
 	enum rows_format format;
 	struct rows_options rows;

@@ -22,7 +22,8 @@ static bool collect(const struct ctl *ctl, const char *endpoints, struct setting
 	if (!password_for_login(ctl, &password))
 		return false;
 	const char *command = ctl->command ? ctl->command->name : ""; /* none while a word is completed */
-	bool loads = strcmp(command, "load") == 0 || strcmp(command, "backup restore") == 0;
+	bool loads = strcmp(command, "load") == 0 || strcmp(command, "backup restore") == 0 ||
+		     (strcmp(command, "del") == 0 && args_given(args, FLAG_PREFIX));
 	const struct setting settings[SETTINGS] = {
 		{"endpoints", endpoints ? endpoints : args->endpoints},
 		{"name", "kvctl"},

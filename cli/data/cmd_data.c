@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* get, put, del, mget, mput, scan. */
-#include "base/base64.h"
+/* get, put, del, mget, mput. */
 #include "cli/ctl/output.h"
 #include "cli/ctl/receipt.h"
 #include "cli/ctl/trace.h"
 #include "cli/ctl/write.h"
 #include "cli/data/commands.h"
-#include "cli/data/scan_options.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
-
-enum { TABLE_ROWS = 1000 };
 
 /** What is known of a value read. */
 static json_t *item_row(struct ctl *ctl, struct slice key, bool found, const struct kv_item *item)
@@ -111,6 +107,10 @@ static int finish_writes(struct ctl *ctl, const struct kv_outcome *outcomes, siz
 int cmd_del(struct ctl *ctl)
 {
 	struct kv_options options;
+	if (args_given(&ctl->args, FLAG_PREFIX))
+		return cmd_del_prefix(ctl);
+	if (ctl->operand_count == 0)
+		return ctl_usage(ctl, "missing argument: give keys, or --prefix");
 	if (ctl->args.get)
 		return ctl->operand_count == 1 ? cmd_replace(ctl, NULL)
 					       : ctl_usage(ctl, "--get takes only one key");
@@ -192,91 +192,5 @@ int cmd_mget(struct ctl *ctl)
 	kv_mget(ctl->client, &options, keys, count, outcomes, &err);
 	int code = show_items(ctl, outcomes);
 	kv_outcomes_release(outcomes, count);
-	return code;
-}
-
-/* ---- scan --------------------------------------------------------------------------------------------------------- */
-
-static json_t *entry_row(const struct ctl *ctl, const struct kv_entry *entry)
-{
-	json_t *row = json_object();
-	json_set_bytes(row, "key", ctl_bytes(entry->key));
-	if (!ctl->args.keys_only && !entry->tombstone)
-		json_set_bytes(row, "value", ctl_bytes(entry->value));
-	json_set_version(row, "version", entry->version);
-	if (entry->expires_ms)
-		json_set_number(row, "expires_ms", entry->expires_ms);
-	json_set_number(row, "partition", entry->partition);
-	if (ctl->args.raw) {
-		json_set_version(row, "copy", entry->copy);
-		json_set_bool(row, "tombstone", entry->tombstone);
-		json_set_bool(row, "weak", entry->weak);
-		json_set_bool(row, "strong", entry->strong);
-	}
-	return row;
-}
-
-static void begin_scan_output(const struct ctl *ctl, struct output *out)
-{
-	static const struct output_column with_values[] = {
-		{"KEY", "key", COLUMN_RAW}, {"VERSION", "version", 0}, {"VALUE", "value", COLUMN_RAW}};
-	static const struct output_column keys[] = {{"KEY", "key", COLUMN_RAW}, {"VERSION", "version", 0}};
-	static const struct output_column raw[] = {{"KEY", "key", COLUMN_RAW},    {"VERSION", "version", 0},
-						   {"COPY", "copy", 0},           {"DELETED", "tombstone", 0},
-						   {"WEAK", "weak", 0},           {"STRONG", "strong", 0},
-						   {"VALUE", "value", COLUMN_RAW}};
-	if (ctl->args.raw)
-		output_begin(out, ctl->args.output, raw, ARRAY_SIZE(raw));
-	else if (ctl->args.keys_only)
-		output_begin(out, ctl->args.output, keys, ARRAY_SIZE(keys));
-	else
-		output_begin(out, ctl->args.output, with_values, ARRAY_SIZE(with_values));
-}
-
-static int run_scan(struct ctl *ctl, struct kv_scan *scan)
-{
-	uint64_t limit = ctl->args.limit                    ? ctl->args.limit
-			 : ctl->args.output == OUTPUT_TABLE ? TABLE_ROWS
-							    : UINT64_MAX;
-	CLEANUP(buf_release) struct buf cursor = BUF_INIT;
-	enum kv_status status = KV_OK;
-	struct output out;
-	struct kv_error err;
-	begin_scan_output(ctl, &out);
-	for (uint64_t count = 0; status == KV_OK && count < limit; count++) {
-		struct kv_entry entry;
-		status = kv_scan_next(scan, &entry, &err);
-		if (status == KV_OK)
-			output_add(&out, entry_row(ctl, &entry));
-	}
-	output_end(&out);
-	if (status == KV_OK) {
-		base64_encode(&cursor, ctl_bytes(kv_scan_cursor(scan)));
-		if (cursor.size > 0)
-			ctl_say(ctl, "there may be more entries; continue with --cursor %s", buf_cstr(&cursor));
-	}
-	return status == KV_OK || status == KV_NOT_FOUND ? 0 : ctl_fail(ctl, NULL, &err);
-}
-
-int cmd_scan(struct ctl *ctl)
-{
-	CLEANUP(buf_release) struct buf cursor = BUF_INIT;
-	if (ctl->args.cursor && !base64_decode(&cursor, slice_str(ctl->args.cursor)))
-		return ctl_usage(ctl, "--cursor needs a cursor printed by an earlier scan");
-	struct kv_scan_options options;
-	int code = scan_options_from_flags(ctl, /* prefer_strong= */ ctl->args.level == KV_LEVEL_STRONG, &options);
-	if (code != 0)
-		return code;
-	options.cursor = ctl_slice(buf_slice(&cursor));
-	if (ctl->operand_count > 0)
-		options.prefix = kv_slice_str(ctl->operands[0]);
-	if (ctl->args.limit && ctl->args.limit < 1000)
-		options.page_items = (uint32_t)ctl->args.limit;
-	struct kv_scan *scan;
-	struct kv_error err;
-	if (kv_scan_open(ctl->client, &options, &scan, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
-	code = run_scan(ctl, scan);
-	kv_scan_close(scan);
 	return code;
 }

@@ -233,6 +233,10 @@ int cmd_export(struct ctl *ctl)
 	if (ctl->args.raw && x.format != ROWS_JSONL && args_typed(&ctl->args, FLAG_FORMAT))
 		return ctl_usage(ctl,
 				 "--raw writes JSON lines only: other formats cannot hold deletions and versions");
+	if (args_typed(&ctl->args, FLAG_CONSISTENCY) && ctl->args.level != KV_LEVEL_STRONG &&
+	    ctl->args.level != KV_LEVEL_EVENTUAL)
+		return ctl_usage(ctl,
+				 "session and bounded do not apply to an export: use -c strong or -c eventual");
 	if (ctl->args.raw || x.format == ROWS_GUESS)
 		x.format = ROWS_JSONL;
 	int code = scan_options_from_flags(ctl, /* prefer_strong= */ true, &x.options);

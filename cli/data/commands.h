@@ -10,6 +10,8 @@
 int cmd_get(struct ctl *ctl);
 int cmd_put(struct ctl *ctl);
 int cmd_del(struct ctl *ctl);
+/** del with --prefix. */
+int cmd_del_prefix(struct ctl *ctl);
 int cmd_cas(struct ctl *ctl);
 /** put and del with --get or --keep-ttl. VALUE is NULL for del. */
 int cmd_replace(struct ctl *ctl, const struct slice *value);

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 cli_sources += files(
   'cmd_data.c',
+  'cmd_del_prefix.c',
   'cmd_export.c',
   'cmd_ledger.c',
   'cmd_load.c',
   'cmd_lock.c',
+  'cmd_scan.c',
   'cmd_update.c',
   'hold.c',
   'job.c',

@@ -10,11 +10,8 @@ int scan_options_from_flags(struct ctl *ctl, bool prefer_strong, struct kv_scan_
 	options.level = prefer_strong && !one_replica ? KV_LEVEL_STRONG : KV_LEVEL_EVENTUAL;
 	if (args_typed(args, FLAG_CONSISTENCY))
 		options.level = args->level;
-	if (options.level != KV_LEVEL_STRONG && options.level != KV_LEVEL_EVENTUAL)
-		return ctl_usage(ctl, "session and bounded apply to single keys: use -c strong or -c eventual");
-	if (options.level == KV_LEVEL_STRONG && one_replica)
-		return ctl_usage(ctl,
-				 "--replica and --raw read one replica, and -c strong needs a quorum: omit one");
+	if (options.level != KV_LEVEL_EVENTUAL && one_replica)
+		return ctl_usage(ctl, "--replica and --raw read one replica, so they allow only -c eventual");
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	options.bucket = args->bucket;

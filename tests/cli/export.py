@@ -75,7 +75,8 @@ def a_scan_continued_from_its_cursor_repeats_nothing(kvctl, kvd):
         load(c, rows + keys('k', 50, value='y', bucket=1), '--acks', 'all')
         for level in ('eventual', 'strong'):
             equal(sorted(scan_in_steps(c, '-c', level, '--limit', '17')), sorted(row['key'] for row in rows))
-        for flags in (['-c', 'session'], ['-c', 'strong', '--raw'], ['-c', 'strong', '--replica', 'n1']):
+        equal(c.run('export', '-c', 'session')[0], USAGE)
+        for flags in (['-c', 'session', '--raw'], ['-c', 'strong', '--raw'], ['-c', 'strong', '--replica', 'n1']):
             equal((c.run('scan', *flags)[0], c.run('export', *flags)[0]), (USAGE, USAGE))
 
 

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* del --prefix: one scan counts the keys, the user confirms, and a second scan deletes them in batches. */
+#include <strings.h>
+#include <unistd.h>
+
+#include "cli/ctl/output.h"
+#include "cli/ctl/progress.h"
+#include "cli/data/commands.h"
+#include "cli/text/interrupt.h"
+#include "cli/text/json.h"
+#include "cli/text/text.h"
+
+enum { BATCH_KEYS = 256, ANSWER_SIZE = 64 };
+
+struct purge {
+	struct ctl *ctl;
+	struct kv_options options;
+	uint64_t matched; /* by the first scan */
+	uint64_t deleted;
+	uint64_t kept; /* because a condition failed */
+	struct buf keys[BATCH_KEYS];
+	size_t key_count;
+};
+
+/** Strong unless the user asks for less, because one replica may not list every acknowledged key. */
+static enum kv_status open_scan(const struct ctl *ctl, struct kv_scan **ret, struct kv_error *err)
+{
+	struct kv_scan_options o = KV_SCAN_OPTIONS_INIT;
+	bool eventual = args_typed(&ctl->args, FLAG_CONSISTENCY) && ctl->args.level == KV_LEVEL_EVENTUAL;
+	o.bucket = ctl->args.bucket;
+	o.timeout_ms = ctl_timeout_ms(ctl);
+	o.prefix = kv_slice_str(ctl->args.prefix);
+	o.level = eventual ? KV_LEVEL_EVENTUAL : KV_LEVEL_STRONG;
+	o.order = KV_SCAN_ANY_ORDER;
+	o.keys_only = 1;
+	return kv_scan_open(ctl->client, &o, ret, err);
+}
+
+static int count_keys(struct purge *p)
+{
+	struct kv_scan *scan = NULL;
+	struct kv_entry entry;
+	struct kv_error err;
+	struct progress progress;
+	progress_start(&progress, "count", "keys");
+	enum kv_status status = open_scan(p->ctl, &scan, &err);
+	while (status == KV_OK && !interrupt_pending() && (status = kv_scan_next(scan, &entry, &err)) == KV_OK)
+		progress_update(&progress, ++p->matched, 0, 0);
+	progress_clear(&progress);
+	kv_scan_close(scan);
+	if (interrupt_pending())
+		return INTERRUPT_EXIT_CODE;
+	return status == KV_NOT_FOUND ? 0 : ctl_fail(p->ctl, "nothing was deleted", &err);
+}
+
+static bool is_confirmed(const struct ctl *ctl)
+{
+	if (!isatty(STDIN_FILENO)) {
+		ctl_say(ctl, "nothing was deleted; pass --yes to delete without a prompt");
+		return false;
+	}
+	char answer[ANSWER_SIZE] = "";
+	fputs("Delete permanently? [y/N] ", stderr);
+	if (read(STDIN_FILENO, answer, sizeof answer - 1) > 0)
+		answer[strcspn(answer, "\r\n")] = '\0';
+	bool yes = strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
+	if (!yes)
+		ctl_say(ctl, "nothing was deleted");
+	return yes;
+}
+
+/** Deletes the collected keys. *RET_FAILURE is set if a deletion failed, and prefers one that is in doubt. */
+static void delete_batch(struct purge *p, struct kv_error *ret_failure)
+{
+	struct kv_slice keys[BATCH_KEYS];
+	size_t count = p->key_count;
+	CLEANUP(free_ptr) struct kv_outcome *outcomes = xcalloc(count, sizeof *outcomes);
+	for (size_t i = 0; i < count; i++)
+		keys[i] = ctl_slice(buf_slice(&p->keys[i]));
+	kv_mdel(p->ctl->client, &p->options, keys, count, outcomes, NULL);
+	for (size_t i = 0; i < count; i++) {
+		const struct kv_error *err = &outcomes[i].error;
+		if (err->status == KV_OK)
+			p->deleted++;
+		else if (err->status == KV_CONDITION_FAILED)
+			p->kept++;
+		else if (!ret_failure->in_doubt)
+			*ret_failure = *err;
+		buf_clear(&p->keys[i]);
+	}
+	kv_outcomes_release(outcomes, count);
+	p->key_count = 0;
+}
+
+static int delete_keys(struct purge *p)
+{
+	struct kv_scan *scan = NULL;
+	struct kv_error err, failure = {0};
+	struct progress progress;
+	progress_start(&progress, "del", "keys");
+	enum kv_status status = open_scan(p->ctl, &scan, &err);
+	while (status == KV_OK && failure.status == KV_OK && !interrupt_pending()) {
+		struct kv_entry entry;
+		status = kv_scan_next(scan, &entry, &err);
+		if (status == KV_OK)
+			buf_append_slice(&p->keys[p->key_count++], ctl_bytes(entry.key));
+		if (p->key_count == BATCH_KEYS || (status != KV_OK && p->key_count > 0)) {
+			delete_batch(p, &failure);
+			progress_update(&progress, p->deleted, p->deleted + p->kept, p->matched);
+		}
+	}
+	progress_clear(&progress);
+	kv_scan_close(scan);
+	for (size_t i = 0; i < BATCH_KEYS; i++)
+		buf_release(&p->keys[i]);
+	if (failure.status != KV_OK)
+		return ctl_fail(p->ctl, NULL, &failure);
+	if (status == KV_NOT_FOUND)
+		return 0;
+	return status == KV_OK ? INTERRUPT_EXIT_CODE : ctl_fail(p->ctl, NULL, &err);
+}
+
+static void show_result(const struct purge *p)
+{
+	static const struct output_column columns[] = {{"PREFIX", "prefix", 0},
+						       {"MATCHED", "matched", COLUMN_RIGHT},
+						       {"DELETED", "deleted", COLUMN_RAW | COLUMN_RIGHT}};
+	json_t *row = json_object();
+	json_set_bytes(row, "prefix", slice_str(p->ctl->args.prefix));
+	json_set_number(row, "matched", p->matched);
+	json_set_number(row, "deleted", p->deleted);
+	output_one(p->ctl->args.output, columns, ARRAY_SIZE(columns), row);
+}
+
+int cmd_del_prefix(struct ctl *ctl)
+{
+	struct purge p = {.ctl = ctl};
+	if (ctl->operand_count > 0 || ctl->args.get)
+		return ctl_usage(ctl, "--prefix cannot be combined with keys or with --get");
+	if (!*ctl->args.prefix)
+		return ctl_usage(ctl, "the prefix is empty; to delete all keys of a bucket, use kvctl bucket drop");
+	if (!ctl_write_options(ctl, /* strong_only= */ false, &p.options))
+		return 2;
+	if (!ctl_open(ctl, NULL))
+		return ctl_not_open();
+	int code = count_keys(&p);
+	if (code != 0)
+		return code;
+	ctl_say(ctl, "%llu key%s with the prefix \"%.200s\"", (unsigned long long)p.matched, text_plural(p.matched),
+		ctl->args.prefix);
+	if (p.matched > 0 && !ctl->args.yes && !is_confirmed(ctl))
+		return status_exit_code(KV_REFUSED);
+	interrupt_defer();
+	code = p.matched > 0 ? delete_keys(&p) : 0;
+	show_result(&p);
+	if (p.kept > 0)
+		ctl_say(ctl, "kept %llu key%s for which the condition failed", (unsigned long long)p.kept,
+			text_plural(p.kept));
+	if (code != 0)
+		ctl_say(ctl, "stopped after %llu of %llu keys; run the command again to delete the rest",
+			(unsigned long long)p.deleted, (unsigned long long)p.matched);
+	return code == 0 && p.kept > 0 ? status_exit_code(KV_CONDITION_FAILED) : code;
+}
