@@ -30,3 +30,5 @@ foreach name : ['linear', 'version', 'once', 'reads', 'honest', 'kept']
   kv_tests += {'name': 'check_' + name, 'suite': 'sim', 'sources': files('test_check_' + name + '.c', 'script.c'),
     'deps': [verify_dep, cmocka_dep]}
 endforeach
+kv_tests += {'name': 'check_watch', 'suite': 'sim', 'sources': files('checkers/test_check_watch.c', 'script.c'),
+  'deps': [verify_dep, cmocka_dep]}
