@@ -34,6 +34,9 @@
 	F(BYTES, 31, r->session)                                                                                   \
 	F(BOOL, 32, r->receipt_wanted)                                                                             \
 	F(U64, 33, r->defaults)                                                                                    \
+	F(FIXED64, 34, r->watch.id)                                                                                \
+	F(BOOL, 35, r->watch.initial)                                                                              \
+	F(BOOL, 36, r->watch.one_key)                                                                              \
 	F(FIXED64, 40, r->trace.trace_hi)                                                                          \
 	F(FIXED64, 41, r->trace.trace_lo)                                                                          \
 	F(FIXED64, 42, r->trace.span)                                                                              \
@@ -175,7 +178,8 @@ static void get_receipt(struct wire *outer, const struct msg_receipt **ret)
 	F(BOOL, 11, item->strong)                                                                                  \
 	F(U32, 12, item->cause)                                                                                    \
 	F(U32, 13, item->bucket)                                                                                   \
-	F(U64, 14, item->fence)
+	F(U64, 14, item->fence)                                                                                    \
+	F(U32, 15, item->event)
 
 /* The origin is told where it is not the version: both its fields, or none. */
 #define WIRE_PUT_ORG(number, field) codec_put_origin(w, number, field, item->ver)
@@ -318,7 +322,7 @@ static void get_row(struct wire *outer, struct msg_result *r)
 #define WIRE_SIZE_TIMELINE(field) codec_timeline_size_max(field)
 #define WIRE_BITS_TIMELINE        1
 
-/* Only replies to SCAN, LEDGER and RANGE have a page. */
+/* Only replies to SCAN, LEDGER, RANGE and WATCH have a page. */
 #define WIRE_PUT_ITEMS(number, field) has_page ? put_items(w, number, &(field)) : w
 #define WIRE_GET_ITEMS(number, field)                                                                              \
 	case WIRE_TAG(number, WIRE_BYTES):                                                                         \

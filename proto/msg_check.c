@@ -24,6 +24,11 @@ enum kv_status body_check_hello(const struct msg *m)
 	return at_most(h->message.size, MESSAGE_SIZE_MAX);
 }
 
+static size_t cursor_size_max(const struct msg *m)
+{
+	return m->opcode == OP_WATCH ? WATCH_CURSOR_SIZE_MAX : CURSOR_SIZE_MAX;
+}
+
 enum kv_status body_check_request(const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
@@ -39,21 +44,23 @@ enum kv_status body_check_request(const struct msg *m)
 	CHECK(valid(r->update.match_size <= r->value.size));
 	CHECK(at_most(r->session.size, SESSION_TOKEN_SIZE_MAX));
 	CHECK(valid(r->partition < PARTITIONS_MAX));
-	CHECK(at_most(r->cursor.size, CURSOR_SIZE_MAX));
+	CHECK(at_most(r->cursor.size, cursor_size_max(m)));
 	CHECK(at_most(r->prefix.size, KEY_SIZE_MAX));
 	CHECK(at_most(MAX(r->range.from.size, r->range.to.size), KEY_SIZE_MAX));
 	return at_most(r->limit, SCAN_ITEMS_MAX);
 }
 
-static enum kv_status check_page(const struct msg_result *r)
+static enum kv_status check_page(const struct msg *m)
 {
+	const struct msg_result *r = &m->result;
 	CHECK(valid(r->value.size == 0));
 	CHECK(at_most(r->item_count, SCAN_ITEMS_MAX));
-	CHECK(at_most(r->cursor.size, CURSOR_SIZE_MAX));
+	CHECK(at_most(r->cursor.size, cursor_size_max(m)));
 	size_t size = 0;
 	for (uint32_t i = 0; i < r->item_count; i++) {
 		const struct scan_item *item = &r->items[i];
-		CHECK(check_key(item->key));
+		if (m->opcode != OP_WATCH || item->key.size > 0 || watch_event_has_key(item->event))
+			CHECK(check_key(item->key));
 		CHECK(valid(!item->tombstone || item->value.size == 0));
 		CHECK(at_most(item->value.size, VALUE_SIZE_MAX - size));
 		size += item->value.size;
@@ -85,7 +92,7 @@ enum kv_status body_check_result(const struct msg *m)
 	if (r->timeline)
 		CHECK(check_timeline(r->timeline));
 	if (opcode_has_page(m->opcode))
-		return check_page(r);
+		return check_page(m);
 	CHECK(valid(r->item_count == 0 && r->cursor.size == 0));
 	bool is_token = m->opcode == OP_CLUSTER_CHANGE;
 	CHECK(valid(r->value.size == 0 || opcode_is_client(m->opcode) || m->opcode == OP_PING || is_token));

@@ -8,6 +8,7 @@
 #include "proto/msg_bucket.h"
 #include "proto/msg_types.h"
 #include "proto/msg_update.h"
+#include "proto/msg_watch.h"
 
 enum hello_kind { HELLO_CLIENT = 1, HELLO_PEER = 2, HELLO_KINDS /* their end */ };
 
@@ -147,6 +148,7 @@ struct msg_request {
 	bool raw;         /* also tombstones, expired and weak copies: what is on this replica */
 	bool all_buckets; /* keys of every bucket; `bucket` is ignored */
 	struct msg_range range;
+	struct msg_watch watch;
 };
 
 struct receipt_replica {
@@ -178,6 +180,7 @@ struct scan_item {
 	uint32_t
 		cause; /* LEDGER: enum ledger_cause; org is then the version it lost to, expires_ms the entry's end */
 	uint32_t bucket; /* SCAN with all_buckets */
+	uint32_t event;  /* WATCH: enum watch_event */
 	uint64_t fence;  /* SCAN: highest fencing token of the key; 0 = none */
 };
 
@@ -216,7 +219,7 @@ struct msg_result {
 	struct slice session;
 	const struct msg_receipt *receipt;   /* NULL: none */
 	const struct msg_timeline *timeline; /* the same */
-	/* SCAN, LEDGER, RANGE */
+	/* SCAN, LEDGER, RANGE, WATCH */
 	uint32_t item_count;
 	const struct scan_item *items;
 	struct slice cursor; /* empty: the partition, or the range, is done */

@@ -29,7 +29,7 @@
 	X(PING,           0x0003, RESULT,       RESULT,      BOTH,     ANYONE,  LINK,      0) \
 	X(GOAWAY,         0x0004, RESULT,       RESULT,      BOTH,     ANYONE,  LINK,      0) \
 	X(ERROR,          0x0007, RESULT,       RESULT,      BOTH,     ANYONE,  LINK,      0) \
-	/* 0x01xx: requests of clients, which nodes may forward. MGET, MPUT and WAIT are decoded but not served. */ \
+	/* 0x01xx: requests of clients, which nodes may forward. MGET and MPUT are decoded but not served. */ \
 	X(GET,            0x0101, REQUEST,      RESULT,      BOTH,     READ,    KEY,       KEY_READ) \
 	X(PUT,            0x0102, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_WRITE | HAS_VALUE) \
 	X(DEL,            0x0103, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_WRITE) \
@@ -38,13 +38,14 @@
 	X(MGET,           0x0106, REQUEST,      RESULT,      BOTH,     NOBODY,  KEY,       0) \
 	X(MPUT,           0x0107, REQUEST,      RESULT,      BOTH,     NOBODY,  KEY,       HAS_VALUE) \
 	X(SCAN,           0x0108, REQUEST,      RESULT,      BOTH,     SCAN,    PARTITION, IS_OPERATION | HAS_PAGE) \
-	X(WAIT,           0x0109, REQUEST,      RESULT,      BOTH,     NOBODY,  KEY,       HAS_KEY) \
+	X(WAIT,           0x0109, REQUEST,      RESULT,      CLIENT,   READ,    KEY,       HAS_KEY | IS_POLL) \
 	X(MAP,            0x010A, MAP,          MAP,         BOTH,     USER,    FIRST,     HAS_LARGE_META) \
 	X(APPEND,         0x010B, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_UPDATE | HAS_VALUE) \
 	X(OUTCOME,        0x010C, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_READ | IS_STRONG) \
 	X(LEDGER,         0x010D, REQUEST,      RESULT,      BOTH,     SCAN,    PARTITION, IS_OPERATION | HAS_PAGE) \
 	X(UPDATE,         0x010E, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_UPDATE | HAS_VALUE) \
 	X(RANGE,          0x0110, REQUEST,      RESULT,      CLIENT,   SCAN,    PARTITION, IS_OPERATION | HAS_PAGE) \
+	X(WATCH,          0x0120, REQUEST,      RESULT,      CLIENT,   SCAN,    BUCKET,    HAS_PAGE | IS_POLL) \
 	/* 0x02xx: from a coordinator to a replica */ \
 	X(READ,           0x0201, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
 	X(PUSH,           0x0202, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, HAS_RECORD) \
@@ -199,6 +200,7 @@ enum opcode_route {
 	ROUTE_FIRST,     /* by the core of shard 0, which looks after the map and knows all moves */
 	ROUTE_KEY,       /* by the core that owns the key's partition */
 	ROUTE_PARTITION, /* by the core that owns the partition it names */
+	ROUTE_BUCKET,    /* by the core that serves the watches of its bucket */
 	ROUTE_SHARD,     /* by the core it names */
 };
 
@@ -212,7 +214,8 @@ enum opcode_trait {
 	HAS_RECORD = 1 << 6,   /* replica.record is required */
 	HAS_BULK = 1 << 7,     /* the value section is a page of keys or records, of up to PAGE_SIZE_MAX bytes */
 	HAS_LARGE_META =
-		1 << 8, /* META_SIZE_ADMIN_MAX applies, as it does with HAS_PAGE and in 0x03xx and 0x05xx */
+		1 << 8,    /* META_SIZE_ADMIN_MAX applies, as it does with HAS_PAGE and in 0x03xx and 0x05xx */
+	IS_POLL = 1 << 12, /* a long poll: the node may park it until request.deadline_ms */
 
 	KEY_READ = IS_OPERATION | HAS_KEY,
 	KEY_WRITE = IS_OPERATION | HAS_KEY | IS_WRITE,

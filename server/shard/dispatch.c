@@ -59,6 +59,8 @@ uint32_t dispatch_shard(const struct msg *msg, uint32_t partitions, uint32_t sha
 		return key_shard(msg, body, partitions, shards);
 	case ROUTE_PARTITION:
 		return named_partition_shard(msg, body, partitions, shards);
+	case ROUTE_BUCKET:
+		return msg->request.bucket % shards;
 	case ROUTE_SHARD:
 		return (body == BODY_REPAIR ? msg->repair.shard : msg->shard) % shards;
 	default:

@@ -84,6 +84,9 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME_BYTES(range.to);
 	SAME(range.reverse);
 	SAME(range.keys_only);
+	SAME(watch.id);
+	SAME(watch.initial);
+	SAME(watch.one_key);
 	return NULL;
 }
 
@@ -224,6 +227,7 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 		SAME(items[i].cause);
 		SAME(items[i].bucket);
 		SAME(items[i].fence);
+		SAME(items[i].event);
 	}
 	SAME(all_buckets);
 	SAME_BYTES(cursor);

@@ -117,6 +117,9 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->range.to = bytes(rng, arena, 0, KEY_SIZE_MAX);
 	r->range.reverse = coin(rng);
 	r->range.keys_only = coin(rng);
+	r->watch.id = number(rng, 64);
+	r->watch.initial = coin(rng);
+	r->watch.one_key = coin(rng);
 }
 
 static void gen_receipt(struct rng *rng, struct msg_receipt *r)
@@ -207,6 +210,7 @@ static void gen_page(struct rng *rng, struct arena *arena, struct msg_result *r)
 		item->strong = coin(rng);
 		item->cause = number32(rng);
 		item->bucket = number32(rng);
+		item->event = number32(rng);
 		item->fence = number(rng, 64);
 	}
 	r->items = items;

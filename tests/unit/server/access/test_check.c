@@ -152,7 +152,7 @@ static void a_write_that_reveals_the_value_needs_read_access_too(void **state)
 static void a_page_needs_read_access_to_all_it_could_hold(void **state)
 {
 	build_catalog();
-	static const uint16_t pages[] = {OP_SCAN, OP_LEDGER, OP_RANGE};
+	static const uint16_t pages[] = {OP_SCAN, OP_LEDGER, OP_RANGE, OP_WATCH};
 	for (size_t i = 0; i < ARRAY_SIZE(pages); i++) {
 		struct msg m = about(pages[i], "", "a/x");
 		assert_true(may("reader", &m));
