@@ -59,14 +59,15 @@ static enum kv_status check_options(const struct kv_scan_options *o, struct kv_e
 	return KV_OK;
 }
 
+/** KV_LEVEL_DEFAULT may remain. The node then applies the bucket's level to the index, and a walk is eventual. */
 static enum kv_status settle_level(const struct kv_config *config, struct kv_scan_options *o, struct kv_error *err)
 {
 	bool one_replica = reads_one_replica(o);
-	if (o->level == KV_LEVEL_DEFAULT)
-		o->level = config->level == KV_LEVEL_STRONG && !one_replica ? KV_LEVEL_STRONG : KV_LEVEL_EVENTUAL;
+	if (o->level == KV_LEVEL_DEFAULT && (one_replica || config->level == KV_LEVEL_STRONG))
+		o->level = one_replica ? KV_LEVEL_EVENTUAL : KV_LEVEL_STRONG;
 	if (o->level == KV_LEVEL_BOUNDED)
 		o->level = KV_LEVEL_STRONG; /* a quorum read is what a bounded get falls back to */
-	if (o->level != KV_LEVEL_EVENTUAL && o->level != KV_LEVEL_STRONG && o->level != KV_LEVEL_SESSION)
+	if ((unsigned)o->level > KV_LEVEL_STRONG)
 		return client_error(err, KV_INVALID, "%u is not a consistency level", (unsigned)o->level);
 	if (o->level != KV_LEVEL_EVENTUAL && one_replica)
 		return client_error(err, KV_INVALID, "node and raw read one replica, so the scan must be eventual");

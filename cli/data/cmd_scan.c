@@ -117,6 +117,8 @@ int cmd_scan(struct ctl *ctl)
 	int code = scan_options_from_flags(ctl, /* prefer_strong= */ args->level == KV_LEVEL_STRONG, &options);
 	if (code != 0)
 		return code;
+	if (options.level == KV_LEVEL_EVENTUAL && !args_given(args, FLAG_CONSISTENCY))
+		options.level = KV_LEVEL_DEFAULT; /* the bucket's */
 	options.cursor = ctl_slice(buf_slice(&cursor));
 	options.prefix = kv_slice_str(ctl->operand_count > 0 ? ctl->operands[0] : "");
 	options.from = kv_slice_str(args->from ? args->from : "");

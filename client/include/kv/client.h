@@ -630,8 +630,8 @@ struct kv_scan_options {
 	bool raw;               /* include the replica's deleted, expired and weak copies */
 	uint8_t padding[5];     /* ignored: programs built against 0.1.0 leave these bytes undefined */
 	/* See kv_scan_open. Only an eventual scan can set node or raw.
-	 * KV_LEVEL_DEFAULT means strong if that is the client's level and neither is set, and otherwise
-	 * eventual. */
+	 * KV_LEVEL_DEFAULT means strong if that is the client's level and neither is set. Otherwise it means
+	 * the bucket's level where the key index is used, and eventual where it is not. */
 	enum kv_level level;
 	uint32_t all_buckets;     /* nonzero: scan every bucket; see kv_scan_bucket */
 	struct kv_slice from;     /* only this key and higher ones, in every order; absent: no bound */
