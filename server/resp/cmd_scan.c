@@ -3,9 +3,14 @@
  * SCAN. A node stores keys in the order of (partition, leaf), which depends on the keys' hashes alone. The cursor is
  * the number of the next leaf in that order, so it needs no state, and any node can continue from it. A reply always
  * ends at the end of a leaf: a key that exists throughout an iteration is returned exactly once.
+ *
+ * A pattern with a literal prefix reads the key index instead, and its cursor stands for a key (resp_cursors.h). If the
+ * node does not know the cursor, or has no index, the iteration starts again in storage order. It then repeats keys,
+ * which Redis allows, but it misses none, and it ends even if every call goes to another node.
  */
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "proto/keyhash.h"
 #include "replication/core/page.h"
 #include "server/resp/resp_commands.h"
@@ -17,7 +22,8 @@ struct scan {
 	uint64_t wanted, examined; /* keys, whether they match or not */
 	usec_t until_us;
 	uint32_t position; /* the leaf being read, counted across partitions */
-	struct buf cursor; /* within its partition */
+	struct buf cursor; /* within its partition; with the index, the last key */
+	uint64_t given;    /* the client's cursor */
 	uint32_t found;
 	struct buf keys;
 };
@@ -52,6 +58,22 @@ static void prepare_page(struct resp_task *task, struct msg *m)
 	m->request.limit = (uint32_t)MIN(MAX(scan->wanted, (uint64_t)RESP_SCAN_ROWS_MIN), (uint64_t)SCAN_ITEMS_MAX);
 }
 
+/** True if the reply may take more keys. */
+static bool has_room(const struct scan *scan)
+{
+	return scan->examined < scan->wanted && scan->keys.size < RESP_LIST_SIZE_MAX / 2 &&
+	       clock_mono_us() < scan->until_us;
+}
+
+static void examine(struct scan *scan, struct slice key)
+{
+	scan->examined++;
+	if (!scan->no_type_matches && resp_glob_match(scan->pattern, key)) {
+		resp_reply_bulk(&scan->keys, key);
+		scan->found++;
+	}
+}
+
 /** Moves on to POSITION, before which everything has been seen. False if the reply ends there. */
 static bool advance(struct scan *scan, uint32_t position)
 {
@@ -61,8 +83,7 @@ static bool advance(struct scan *scan, uint32_t position)
 		scan->position = 0;
 		return false;
 	}
-	return !crossed || (scan->examined < scan->wanted && scan->keys.size < RESP_LIST_SIZE_MAX / 2 &&
-			    clock_mono_us() < scan->until_us);
+	return !crossed || has_room(scan);
 }
 
 static void take_page(struct resp_task *task, const struct msg_result *page)
@@ -73,11 +94,7 @@ static void take_page(struct resp_task *task, const struct msg_result *page)
 		struct slice key = page->items[i].key;
 		if (!advance(scan, first + hash_leaf(key_hash(key), scan->partitions)))
 			return;
-		scan->examined++;
-		if (!scan->no_type_matches && resp_glob_match(scan->pattern, key)) {
-			resp_reply_bulk(&scan->keys, key);
-			scan->found++;
-		}
+		examine(scan, key);
 	}
 	if (scan->keys.size > RESP_LIST_SIZE_MAX) {
 		resp_call_fail(task->call, "ERR the keys of one hash tag exceed %u MiB; use MATCH, or kvctl scan",
@@ -93,17 +110,96 @@ static void take_page(struct resp_task *task, const struct msg_result *page)
 	resp_task_again(task);
 }
 
-static void reply_page(struct buf *out, const struct scan *scan)
+static void reply_page(struct buf *out, const struct scan *scan, uint64_t next)
 {
-	char cursor[16];
-	snprintf(cursor, sizeof cursor, "%u", scan->position);
+	char cursor[sizeof "18446744073709551615"];
+	snprintf(cursor, sizeof cursor, "%llu", (unsigned long long)next);
 	resp_reply_array(out, 2);
 	resp_reply_text(out, cursor);
 	resp_reply_array(out, scan->found);
 	buf_append_slice(out, buf_slice(&scan->keys));
 }
 
-static void finish_scan(struct resp_call *call) { reply_page(resp_out(call), call->work); }
+static void finish_scan(struct resp_call *call)
+{
+	const struct scan *scan = call->work;
+	reply_page(resp_out(call), scan, scan->position);
+}
+
+static const struct resp_plan storage_plan = {
+	.prepare = prepare_page, .answered = take_page, .finish = finish_scan, .release = release_scan};
+
+/* ---- With the index ---- */
+
+static struct resp_cursors *cursors_of(const struct resp_call *call)
+{
+	return call->session->shard->server->resp->cursors;
+}
+
+static uint64_t scope_of(const struct resp_call *call, const struct scan *scan)
+{
+	return hash64(resp_glob_prefix(scan->pattern)) ^ hash_u64(call->request.bucket);
+}
+
+static void prepare_range(struct resp_task *task, struct msg *m)
+{
+	const struct scan *scan = task->call->work;
+	m->request.partition = (uint16_t)(task->call->session->shard->index % scan->partitions);
+	m->request.cursor = buf_slice(&scan->cursor);
+	m->request.prefix = resp_glob_prefix(scan->pattern);
+	m->request.limit = (uint32_t)MIN(scan->wanted - scan->examined, (uint64_t)SCAN_ITEMS_MAX);
+	m->request.range.keys_only = true;
+}
+
+static void take_range(struct resp_task *task, const struct msg_result *page)
+{
+	struct scan *scan = task->call->work;
+	for (uint32_t i = 0; i < page->item_count; i++)
+		examine(scan, page->items[i].key);
+	buf_clear(&scan->cursor);
+	buf_append_slice(&scan->cursor, page->cursor);
+	if (page->cursor.size > 0 && has_room(scan))
+		resp_task_again(task);
+}
+
+static void leave_index(struct resp_task *task)
+{
+	struct resp_call *call = task->call;
+	struct scan *scan = call->work;
+	scan->examined = scan->found = 0;
+	buf_clear(&scan->keys);
+	seek(scan, 0);
+	call->plan = &storage_plan;
+	call->opcode = OP_SCAN;
+	resp_task_again(task);
+}
+
+static void finish_range(struct resp_call *call)
+{
+	const struct scan *scan = call->work;
+	uint64_t next = 0;
+	if (scan->cursor.size > 0)
+		next = resp_cursors_save(cursors_of(call), scan->given, scope_of(call, scan),
+					 buf_slice(&scan->cursor));
+	reply_page(resp_out(call), scan, next);
+}
+
+static const struct resp_plan index_plan = {.prepare = prepare_range,
+					    .answered = take_range,
+					    .no_index = leave_index,
+					    .finish = finish_range,
+					    .release = release_scan};
+
+/** True if the scan begins or continues in the index. Sets its position there. */
+static bool seek_index(const struct resp_call *call, struct scan *scan)
+{
+	if (resp_glob_prefix(scan->pattern).size == 0)
+		return false;
+	return scan->given == 0 ||
+	       resp_cursors_find(cursors_of(call), scan->given, scope_of(call, scan), &scan->cursor);
+}
+
+/* ---- The command ---- */
 
 /** Any unsigned 64-bit number is a cursor, as in Redis. */
 static bool parse_cursor(struct slice text, uint64_t *ret)
@@ -136,23 +232,23 @@ static bool parse_options(struct resp_call *call, struct scan *scan)
 
 void cmd_scan(struct resp_call *call)
 {
-	static const struct resp_plan plan = {
-		.prepare = prepare_page, .answered = take_page, .finish = finish_scan, .release = release_scan};
 	struct scan scan = {.pattern = slice_str("*"), .wanted = 10, .until_us = clock_mono_us() + RESP_SCAN_US};
-	uint64_t cursor;
-	if (!parse_cursor(call->argv[1], &cursor)) {
+	if (!parse_cursor(call->argv[1], &scan.given)) {
 		resp_call_fail(call, "ERR invalid cursor");
 		return;
 	}
 	if (!parse_options(call, &scan) || !resp_command_partitions(call, &scan.partitions))
 		return;
-	if (cursor >= (uint64_t)scan.partitions * LEAVES_PER_PARTITION) {
-		reply_page(resp_out(call), &scan);
+	uint64_t position = resp_cursor_is_saved(scan.given) ? 0 : scan.given;
+	if (position >= (uint64_t)scan.partitions * LEAVES_PER_PARTITION) {
+		reply_page(resp_out(call), &scan, 0);
 		return;
 	}
-	seek(&scan, (uint32_t)cursor);
+	bool indexed = seek_index(call, &scan);
+	if (!indexed)
+		seek(&scan, (uint32_t)position);
 	call->work = memcpy(xmalloc(sizeof scan), &scan, sizeof scan);
-	call->plan = &plan;
-	call->opcode = OP_SCAN;
+	call->plan = indexed ? &index_plan : &storage_plan;
+	call->opcode = indexed ? OP_RANGE : OP_SCAN;
 	resp_task_start(call, &call->tasks[0]);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * KEYS, DBSIZE, FLUSHDB and FLUSHALL, which visit every key. Several walkers each take the next partition and read it
- * page by page. A walker that flushes deletes the keys of a page before it reads the next one.
+ * page by page. A walker that flushes deletes the keys of a page before it reads the next one. KEYS with a literal
+ * prefix has one walker read the key index instead, if there is one.
  */
 #include "base/bytes.h"
 #include "server/access/audit_event.h"
@@ -59,6 +60,7 @@ static void prepare_step(struct resp_task *task, struct msg *m)
 	r->partition = (uint16_t)w->partition;
 	r->cursor = buf_slice(&w->cursor);
 	r->prefix = resp_glob_prefix(walk->pattern);
+	r->range.keys_only = m->opcode == OP_RANGE;
 	r->all_buckets = walk->kind == WALK_FLUSH_ALL;
 	if (walk->kind == WALK_FLUSH || walk->kind == WALK_FLUSH_ALL)
 		r->level = LEVEL_STRONG; /* no acknowledged key may survive */
@@ -136,10 +138,37 @@ static void finish_walk(struct resp_call *call)
 	}
 }
 
+/** Gives the walkers from FIRST on a partition each. Those before it have one. */
+static void start_walkers(struct resp_call *call, struct walk *walk, uint32_t first)
+{
+	call->opcode = OP_SCAN;
+	for (walk->next_partition = first; walk->next_partition < MIN(walk->partitions, RESP_WALKERS);
+	     walk->next_partition++) {
+		struct walker *w = &walk->walkers[walk->next_partition];
+		w->partition = walk->next_partition;
+		resp_task_start(call, &w->task);
+	}
+}
+
+static void leave_index(struct resp_task *task)
+{
+	struct walk *walk = task->call->work;
+	KV_ASSERT(task == &walk->walkers[0].task);
+	walk->count = 0;
+	buf_clear(&walk->keys);
+	walk->walkers[0].partition = 0;
+	buf_clear(&walk->walkers[0].cursor);
+	resp_task_again(task);
+	start_walkers(task->call, walk, 1);
+}
+
 static void start_walk(struct resp_call *call, enum walk_kind kind, struct slice pattern)
 {
-	static const struct resp_plan plan = {
-		.prepare = prepare_step, .answered = take_step, .finish = finish_walk, .release = release_walk};
+	static const struct resp_plan plan = {.prepare = prepare_step,
+					      .answered = take_step,
+					      .no_index = leave_index,
+					      .finish = finish_walk,
+					      .release = release_walk};
 	uint32_t partitions;
 	if (!resp_command_partitions(call, &partitions))
 		return;
@@ -151,12 +180,14 @@ static void start_walk(struct resp_call *call, enum walk_kind kind, struct slice
 		walk->database_0 = call->request.bucket;
 	call->work = walk;
 	call->plan = &plan;
-	call->opcode = OP_SCAN;
-	for (; walk->next_partition < MIN(partitions, RESP_WALKERS); walk->next_partition++) {
-		struct walker *w = &walk->walkers[walk->next_partition];
-		w->partition = walk->next_partition;
-		resp_task_start(call, &w->task);
+	if (resp_glob_prefix(pattern).size == 0) {
+		start_walkers(call, walk, 0);
+		return;
 	}
+	call->opcode = OP_RANGE;
+	walk->next_partition = partitions; /* the range covers them all */
+	walk->walkers[0].partition = call->session->shard->index % partitions;
+	resp_task_start(call, &walk->walkers[0].task);
 }
 
 void cmd_keys(struct resp_call *call)

@@ -17,6 +17,7 @@ server_sources += files(
   'resp_bucket.c',
   'resp_call.c',
   'resp_commands.c',
+  'resp_cursors.c',
   'resp_level.c',
   'resp_port.c',
   'resp_session.c',

@@ -31,6 +31,7 @@
 #define RESP_WALKERS           32u                   /* partitions that KEYS, DBSIZE or FLUSHDB reads at a time */
 #define RESP_SCAN_US           (100 * USEC_PER_MSEC) /* SCAN returns what it has found by then */
 #define RESP_SCAN_ROWS_MIN     128u                  /* rows that SCAN reads at a time */
+#define RESP_CURSORS           1024u                 /* SCANs with a prefix whose position a node remembers */
 #define RESP_DATABASES         16u                   /* as CONFIG GET reports it; SELECT accepts more */
 #define RESP_CREATION_CLAIM_US USEC_PER_SEC          /* a silent connection keeps its turn at creating database 0 */
 

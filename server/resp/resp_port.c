@@ -23,6 +23,7 @@ struct resp_port *resp_port_new(uint32_t shard_count)
 					    .refuse = on_refuse,
 					    .free = on_free,
 					    .full = "-ERR max number of clients reached\r\n"};
+	port->cursors = resp_cursors_new();
 	port->shard_count = shard_count;
 	port->shards = xcalloc(shard_count, sizeof *port->shards);
 	for (uint32_t i = 0; i < shard_count; i++) {
@@ -40,6 +41,7 @@ void resp_port_free(struct resp_port *port)
 		lanes_release(&port->shards[i].lanes);
 		buf_release(&port->shards[i].creation.cursor);
 	}
+	resp_cursors_free(port->cursors);
 	free(port->shards);
 	free(port);
 }

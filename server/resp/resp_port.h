@@ -8,6 +8,7 @@
  *   resp_call                           one command, from its bytes to its reply
  *   resp_task                           a command's requests: order on a key, flow control and retries
  *   resp_level, resp_bucket             a connection's consistency level and database
+ *   resp_cursors                        positions of SCANs that use the key index
  *   resp_commands                       the command table; the cmd_* files implement its rows
  */
 #ifndef KV_SERVER_RESP_PORT_H
@@ -17,6 +18,7 @@
 #include "proto/lanes.h"
 #include "server/link/conn.h"
 #include "server/resp/resp_bucket.h"
+#include "server/resp/resp_cursors.h"
 
 /** What the connections of one shard share. For that shard's thread. */
 struct resp_shard {
@@ -30,6 +32,7 @@ struct resp_port {
 	_Atomic uint64_t last_id;  /* of a connection */
 	uint32_t shard_count;
 	struct resp_shard *shards;
+	struct resp_cursors *cursors;
 };
 
 struct resp_port *resp_port_new(uint32_t shard_count);

@@ -130,7 +130,9 @@ static void take_result(struct resp_task *task, const struct msg_result *result)
 	bool certain = done || result->update.refusal == REFUSAL_TOO_LARGE;
 	a->in_doubt = !certain && a->rid.client != 0 && (a->in_doubt || result->in_doubt);
 	resp_level_learn(call->session, task, result);
-	if (!done && (call->failed || !may_retry(a, result) || !resp_task_retry(task, result->retry_after_ms)))
+	if (result->status == KV_UNSUPPORTED && call->opcode == OP_RANGE && !call->failed)
+		call->plan->no_index(task);
+	else if (!done && (call->failed || !may_retry(a, result) || !resp_task_retry(task, result->retry_after_ms)))
 		resp_call_fail_result(call, result, a->in_doubt);
 	else if (done && !call->failed)
 		call->plan->answered(task, result);
