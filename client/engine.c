@@ -133,7 +133,7 @@ void engine_forget(struct engine *e)
 	for (struct ilink *l = ilist_first(&e->links); l; l = ilist_next(&e->links, l))
 		link_forget(container_of(l, struct link, in_pool));
 	e->submitted_count = e->submitted_bytes = 0;
-	e->wake_sent = e->map_wanted = false;
+	e->wake_sent = e->map_wanted = e->polls_cancelled = false;
 	engine_detach(e);
 }
 
@@ -173,6 +173,7 @@ enum kv_status engine_submit(struct engine *e, struct request *const *requests, 
 	pthread_mutex_lock(&e->lock);
 	bool closing = e->closing;
 	bool full = e->submitted_count + count > SUBMITTED_MAX || e->submitted_bytes + bytes > SUBMITTED_BYTES_MAX;
+	full = full && !request_is_poll(requests[0]);
 	if (!closing && !full) {
 		for (size_t i = 0; i < count; i++)
 			ilist_push_back(&e->submitted, &requests[i]->place);
@@ -201,6 +202,28 @@ void engine_close(struct engine *e, unsigned drain_ms)
 	pthread_mutex_unlock(&e->lock);
 }
 
+void engine_cancel_polls(struct engine *e)
+{
+	pthread_mutex_lock(&e->lock);
+	if (!e->polls_cancelled)
+		(void)eventfd_write(e->wake_fd, 1);
+	e->polls_cancelled = true;
+	pthread_mutex_unlock(&e->lock);
+}
+
+/* Ending a poll ends no other request, so the next one stays in the list. */
+static void end_polls(struct engine *e)
+{
+	for (struct ilink *l = ilist_first(&e->active), *next; l; l = next) {
+		struct request *r = container_of(l, struct request, active);
+		next = ilist_next(&e->active, l);
+		if (request_is_poll(r) && e->draining)
+			request_fail(r, KV_CLOSED, "the client was closed");
+		else if (r->cancelled && *r->cancelled)
+			request_fail(r, KV_CLOSED, "the watch was cancelled");
+	}
+}
+
 static void take_submitted(struct engine *e)
 {
 	struct ilist taken;
@@ -210,6 +233,8 @@ static void take_submitted(struct engine *e)
 	while ((l = ilist_pop_front(&e->submitted)))
 		ilist_push_back(&taken, l);
 	e->wake_sent = false;
+	bool polls_end = e->polls_cancelled || (e->closing && !e->draining);
+	e->polls_cancelled = false;
 	if (e->closing && !e->draining) {
 		e->draining = true;
 		e->drain_until_us = clock_mono_us() + e->drain_ms * USEC_PER_MSEC;
@@ -217,6 +242,8 @@ static void take_submitted(struct engine *e)
 	pthread_mutex_unlock(&e->lock);
 	while ((l = ilist_pop_front(&taken)))
 		request_start(container_of(l, struct request, place), e);
+	if (polls_end)
+		end_polls(e);
 }
 
 static void on_wake(evutil_socket_t fd, short what, void *arg)

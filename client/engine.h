@@ -70,6 +70,7 @@ struct engine {
 	size_t submitted_count; /* submitted and not done, batches included */
 	size_t submitted_bytes;
 	bool wake_sent;
+	bool polls_cancelled;
 	bool closing;
 	unsigned drain_ms;
 };
@@ -94,9 +95,13 @@ void engine_release(struct engine *e);
 
 /**
  * Hands COUNT requests over, from any thread. Either all or, with KV_CLOSED or KV_OVERLOADED, none; then no `done` runs.
+ * Polls (poll.h) are never refused as overload, because that would end their watches.
  */
 MUST_USE enum kv_status engine_submit(struct engine *e, struct request *const *requests, size_t count,
 				      struct kv_error *err);
+
+/** Any thread: soon ends every submitted poll whose `cancelled` is set, with KV_CLOSED. */
+void engine_cancel_polls(struct engine *e);
 
 /** Any thread: nothing new is taken, and once all is done or DRAIN_MS have passed the loop is left. */
 void engine_close(struct engine *e, unsigned drain_ms);

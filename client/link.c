@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "client/credentials.h"
 #include "client/engine.h"
+#include "client/poll.h"
 #include "proto/codec.h"
 
 enum {
@@ -66,7 +67,7 @@ static void link_close(struct link *link)
 	reply_unref(link->incoming);
 	link->incoming = NULL;
 	reply_unref(TAKE_PTR(link->hello));
-	link->abandoned = 0;
+	link->abandoned = link->polls = 0;
 	link->congestion = (struct congestion){0};
 	link->pinged_us = link->owed_since_us = 0;
 	link->draining = false;
@@ -130,6 +131,19 @@ static bool is_unwritten(const struct link *link, const struct request *r)
 	return r->frame_start >= link->written_total;
 }
 
+/* Sent requests that the node should answer soon. */
+static size_t owed_count(const struct link *link) { return link->sent.count - link->polls; }
+
+static void link_lose_sent(struct link *link, enum kv_status status)
+{
+	struct hmap_node *node;
+	while ((node = hmap_first(&link->sent))) {
+		struct request *r = container_of(node, struct request, by_id);
+		hmap_remove(&link->sent, node);
+		request_lost(r, !is_unwritten(link, r), status, link->why);
+	}
+}
+
 /* The connection is over, or never came to be. Tells every request of this link, unless the name has another address to try. */
 static void link_break(struct link *link, enum kv_status status, const char *format, ...)
 {
@@ -156,12 +170,7 @@ static void link_break(struct link *link, enum kv_status status, const char *for
 		link->probe_at_us = backoff_until_us(link, link->failures);
 		link_note_failure(link);
 	}
-	struct hmap_node *node;
-	while ((node = hmap_first(&link->sent))) {
-		struct request *r = container_of(node, struct request, by_id);
-		hmap_remove(&link->sent, node);
-		request_lost(r, !is_unwritten(link, r), status, link->why);
-	}
+	link_lose_sent(link, status);
 	struct ilink *first;
 	while ((first = ilist_pop_front(&link->queue)))
 		request_lost(container_of(first, struct request, place), false, status, link->why);
@@ -474,6 +483,7 @@ static bool is_operation(const struct request *r) { return opcode_has(r->msg.opc
 static void link_forget_sent(struct link *link, struct request *r)
 {
 	hmap_remove(&link->sent, &r->by_id);
+	link->polls -= request_is_poll(r);
 	if (is_operation(r))
 		congestion_ended(&link->congestion, r->msg.request.value.size);
 }
@@ -535,7 +545,7 @@ static void link_take_frame(struct link *link, struct reply *reply)
 	struct request *r = find_sent(link, m->id);
 	if (!r) {
 		/* Given up before; the node is alive after all. */
-		if (link->abandoned > 0)
+		if (link->abandoned > 0 && !opcode_has(m->opcode, IS_POLL))
 			link->abandoned--;
 		engine_mark_dirty(link->engine, link); /* there is room for another one */
 		reply_unref(reply);
@@ -690,7 +700,7 @@ static void link_write(struct link *link)
 
 static bool has_room(const struct link *link)
 {
-	return link->sent.count + link->abandoned < link->window &&
+	return owed_count(link) + link->abandoned < link->window &&
 	       link->output.size - link->output_done < OUTPUT_HIGH;
 }
 
@@ -759,7 +769,8 @@ static void link_fill(struct link *link)
 			continue;
 		link->next_id += 2;
 		link->moved_us = r->sent_us;
-		if (link->owed_since_us == 0)
+		link->polls += request_is_poll(r);
+		if (link->owed_since_us == 0 && r->park_ms <= POLL_AT_ONCE_MS)
 			link->owed_since_us = r->sent_us;
 		r->frame_start = start;
 		hmap_add(&link->sent, &r->by_id, hash_u64(id));
@@ -772,7 +783,7 @@ static void link_fill(struct link *link)
 static void link_ping(struct link *link)
 {
 	link->pinged_us = clock_mono_us();
-	if (link->sent.count + link->abandoned >= link->window)
+	if (owed_count(link) + link->abandoned >= link->window)
 		return;
 	const struct msg m = {.opcode = OP_PING, .id = link->next_id, .epoch = route_epoch(&link->engine->route)};
 	enum kv_status status = codec_encode(&m, &link->output);
@@ -797,7 +808,10 @@ void link_flush(struct link *link)
 		link_fill(link);
 	if (link->state >= LINK_GREETING && !event_pending(link->writable, EV_WRITE, NULL))
 		link_write(link);
-	if (link->draining && link->sent.count == 0 && link->output.size == 0) {
+	if (link->draining && owed_count(link) == 0 && link->output.size == 0) {
+		if (link->polls > 0)
+			snprintf(link->why, sizeof link->why, "%.80s is shutting down", link->address);
+		link_lose_sent(link, KV_UNAVAILABLE);
 		link_close(link);
 		link_pause(link, 0);
 	}
@@ -875,6 +889,18 @@ void link_probe(struct link *link, usec_t now_us)
 	engine_mark_dirty(link->engine, link);
 }
 
+bool link_keep_alive(struct link *link, usec_t now_us)
+{
+	usec_t silence_us = MAX(POLL_SILENCE_MS * USEC_PER_MSEC, link_patience_us(link));
+	if (link->pinged_us != 0)
+		return now_us <= link->pinged_us + silence_us;
+	if (now_us > link->heard_us + silence_us) {
+		link->probe_wanted = true;
+		engine_mark_dirty(link->engine, link);
+	}
+	return link_is_open(link) || now_us <= link->heard_us + 2 * silence_us; /* a draining link is not pinged */
+}
+
 /* ---- Requests ---- */
 
 void link_submit(struct link *link, struct request *r)
@@ -898,7 +924,7 @@ bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us)
 {
 	usec_t usual_us = MAX(link_patience_us(link), latency_high_us(&link->operation_latency));
 	usec_t since_us = MAX(link->heard_us, link->owed_since_us);
-	return link_is_open(link) && link->sent.count + link->abandoned > 0 &&
+	return link_is_open(link) && owed_count(link) + link->abandoned > 0 &&
 	       now_us > since_us + MAX(least_us, usual_us);
 }
 
@@ -926,6 +952,11 @@ void link_remove(struct link *link, struct request *r, bool gave_up)
 	}
 	KV_ASSERT(r->phase == REQUEST_SENT);
 	link_forget_sent(link, r);
+	if (request_is_poll(r)) {
+		link->suspect |= gave_up && link->pinged_us != 0;
+		engine_mark_dirty(link->engine, link);
+		return;
+	}
 	link->abandoned++;
 	if (gave_up)
 		link_note_silence(link, r->sent_us);

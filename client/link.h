@@ -13,7 +13,8 @@
  * A node that is paused or cut off breaks no connection, so the link also has a failure detector. It is suspect from the moment
  * that connecting failed, a request was given up, or the node has owed an answer for longer than link_patience_us without sending
  * a byte; and until the node sends one. Other links are preferred meanwhile. A request that passes it by triggers a probe, a PING
- * or a new connection, so no user's request is spent on finding out, and an idle client sends nothing.
+ * or a new connection, so no user's request is spent on finding out, and an idle client sends nothing
+ * unless it has polls parked (poll.h).
  *
  * Operations also wait for the congestion window (congestion.h). While the node is overloaded, one that has too little
  * time left for an answer is not sent, because it would only end in doubt. It times out here, and newer ones pass it.
@@ -54,7 +55,8 @@ struct link {
 	/* Private. */
 	struct ilist queue;
 	struct hmap sent;
-	uint32_t abandoned; /* sent, given up, and not yet answered */
+	uint32_t polls;     /* among `sent`; they take no place in the window */
+	uint32_t abandoned; /* sent, given up, and not yet answered; without polls */
 	uint32_t window;
 	struct congestion congestion;
 	bool held_back;  /* the congestion window is what the queue waits for */
@@ -147,6 +149,9 @@ static inline bool link_is_paused(const struct link *link, usec_t now_us)
 
 /** A request passed this link by. If it is suspect and a probe is due, the next flush sends one. */
 void link_probe(struct link *link, usec_t now_us);
+
+/** For a parked poll: pings a node that has been silent. False once it has missed the ping. */
+MUST_USE bool link_keep_alive(struct link *link, usec_t now_us);
 
 /** How long the node may be silent before that is unusual. */
 usec_t link_patience_us(const struct link *link);

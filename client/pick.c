@@ -104,7 +104,7 @@ struct link *pick_link(struct request *r)
 	}
 	for (enum link_health worst = LINK_HEALTHY; worst <= LINK_FAILING; worst++) {
 		struct link *link = NULL;
-		if (r->target == TARGET_KEY && e->config.route == ROUTE_TO_ENDPOINT)
+		if ((r->target == TARGET_KEY || request_is_poll(r)) && e->config.route == ROUTE_TO_ENDPOINT)
 			link = pick_of_endpoints(r, now_us, worst);
 		if (!link && r->target != TARGET_ANY)
 			link = pick_of_row(r, now_us, worst);

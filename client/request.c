@@ -8,6 +8,7 @@
 #include "client/engine.h"
 #include "client/hedge.h"
 #include "client/pick.h"
+#include "client/poll.h"
 #include "proto/codec.h"
 #include "proto/keyhash.h"
 #include "proto/opcode.h"
@@ -241,11 +242,19 @@ static void attempt_passed(struct request *r)
 	make_ready(r);
 }
 
+/* A poll that starts a watch with a short time-out cannot wait for the keep-alive, and is timed like any read. */
+static bool is_parked_poll(const struct request *r)
+{
+	return r->park_ms > POLL_AT_ONCE_MS || (request_is_poll(r) && r->timeout_ms >= POLL_GRACE_MS);
+}
+
 /* How long to wait for this node before another is asked; the rest of the time is kept for that. */
 static usec_t attempt_deadline_us(const struct request *r, usec_t now_us)
 {
 	bool has_others = r->target != TARGET_NODE && r->target != TARGET_ADDRESS;
 	usec_t left_us = r->deadline_us - MIN(r->deadline_us, now_us);
+	if (is_parked_poll(r))
+		return MIN(r->deadline_us, now_us + POLL_CHECK_MS * USEC_PER_MSEC);
 	if (!has_others || r->tries + 1 >= r->tries_max || left_us < ATTEMPT_MIN_MS * USEC_PER_MSEC)
 		return r->deadline_us;
 	return now_us + left_us * 3 / 5;
@@ -284,6 +293,22 @@ static void turn_passed(struct request *r)
 	make_ready(r);
 }
 
+/* A parked poll stays for as long as its node shows signs of life. */
+static void poll_passed(struct request *r)
+{
+	struct link *from = r->at;
+	usec_t now_us = clock_mono_us();
+	if (link_keep_alive(from, now_us)) {
+		wait_for_node(r, now_us, attempt_deadline_us(r, now_us));
+		return;
+	}
+	link_remove(from, r, /* gave_up= */ true);
+	r->at = from;
+	char why[128];
+	snprintf(why, sizeof why, "%.80s stopped responding", from->address);
+	request_lost(r, /* sent= */ true, KV_UNAVAILABLE, why);
+}
+
 static void hedge_passed(struct request *r)
 {
 	hedge_start(r);
@@ -300,6 +325,8 @@ static void on_timer(struct timer *timer)
 		hedge_passed(r);
 	else if (r->phase == REQUEST_PAUSED)
 		make_ready(r);
+	else if (r->phase == REQUEST_SENT && is_parked_poll(r))
+		poll_passed(r);
 	else if (r->phase == REQUEST_SENT)
 		attempt_passed(r);
 	else if (r->phase == REQUEST_QUEUED)
@@ -419,13 +446,19 @@ void request_start(struct request *r, struct engine *engine)
 	KV_ASSERT(r->timeout_ms > 0);
 	KV_ASSERT(r->tries_max > 0);
 	r->engine = engine;
-	r->deadline_us = clock_mono_us() + r->timeout_ms * USEC_PER_MSEC;
+	usec_t start_us = clock_mono_us() + r->delay_ms * USEC_PER_MSEC;
+	r->deadline_us = start_us + r->timeout_ms * USEC_PER_MSEC;
 	ilist_push_back(&engine->active, &r->active);
 	if (request_is_write(r) && opcode_is_client(r->msg.opcode))
 		give_name(r);
 	defaults_apply(r);
 	request_assign_time(r);
-	make_ready(r);
+	if (r->delay_ms == 0) {
+		make_ready(r);
+		return;
+	}
+	r->phase = REQUEST_PAUSED;
+	engine_timer_set(engine, &r->timer, start_us);
 }
 
 void request_requeue(struct request *r) { make_ready(r); }
@@ -452,6 +485,13 @@ void request_assign_time(struct request *r)
 /** For a node that waits for another one: it is to say which did not answer before nobody listens any more. */
 static uint32_t answer_within_ms(uint32_t left_ms) { return MAX(left_ms - left_ms / 10, 1u); }
 
+/** The time spent so far is taken from the time that it may be parked. */
+static uint32_t park_left_ms(const struct request *r, uint32_t left_ms)
+{
+	uint32_t spent_ms = r->timeout_ms - MIN(left_ms, r->timeout_ms);
+	return MAX(r->park_ms - MIN(spent_ms, r->park_ms), MIN(r->park_ms, (uint32_t)POLL_READ_MS));
+}
+
 bool request_encode(struct request *r, uint64_t id, struct buf *out)
 {
 	struct engine *e = r->engine;
@@ -462,7 +502,7 @@ bool request_encode(struct request *r, uint64_t id, struct buf *out)
 	m->id = id;
 	m->epoch = route_epoch(&e->route);
 	if (opcode_body(m->opcode, false) == BODY_REQUEST) {
-		m->request.deadline_ms = left_ms;
+		m->request.deadline_ms = request_is_poll(r) ? park_left_ms(r, left_ms) : left_ms;
 		/* A node cannot rule out what a retry's first try did, so it doubts where it could refuse. A try that was
 		 * refused did nothing, and the next one is the first again. */
 		m->request.attempt = r->attempts_before + (r->maybe_applied ? r->sent_count : 0);
@@ -534,8 +574,8 @@ static void observe_versions(struct cluster_clock *clock, const struct msg *m)
 
 static bool value_is_whole(const struct msg *m)
 {
-	return m->opcode != OP_GET || m->result.status != KV_OK || m->result.value_hash == 0 ||
-	       hash64(m->result.value) == m->result.value_hash;
+	return (m->opcode != OP_GET && m->opcode != OP_WAIT) || m->result.status != KV_OK ||
+	       m->result.value_hash == 0 || hash64(m->result.value) == m->result.value_hash;
 }
 
 /* A refusal that is no failure. A scan sends its pages as fast as it can, so a rate limit sets its pace. */
@@ -557,6 +597,8 @@ static bool may_retry(struct request *r, const struct answer *a)
 		r->contentions++;
 		return true; /* until the deadline */
 	}
+	if (request_is_poll(r))
+		return ++r->tries < r->tries_max && retry_answer(r->safety, a->status, a->in_doubt);
 	/* An old map is no sign of overload. */
 	bool stale = a->status == KV_STALE;
 	if (!stale)
@@ -596,6 +638,7 @@ void request_answered(struct request *r, struct reply *reply)
 	struct engine *e = r->engine;
 	drop_reply(r);
 	r->reply = reply;
+	r->served_by = from;
 	r->took_us = clock_mono_us() - r->sent_us;
 	struct answer a = answer_of(&reply->msg);
 	if (reply->msg.opcode == OP_ERROR && a.status == KV_OK)
@@ -610,8 +653,9 @@ void request_answered(struct request *r, struct reply *reply)
 		set_error(r, a.status, "%s (from %.80s)", kv_status_text(a.status), from->address);
 	if (status_class(a.status) == STATUS_DONE) {
 		observe_versions(&e->clock, &reply->msg);
-		retry_budget_succeeded(&e->budget);
-		if (!r->hedged)
+		if (!request_is_poll(r))
+			retry_budget_succeeded(&e->budget);
+		if (!r->hedged && !request_is_poll(r))
 			retry_budget_succeeded(&e->hedge_budget);
 		request_finish(r, false);
 		return;

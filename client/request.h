@@ -63,22 +63,27 @@ struct request {
 	enum retry_safety safety;
 	uint32_t timeout_ms;
 	uint32_t tries_max;
-	uint16_t partition;         /* TARGET_ROW */
-	node_id node;               /* TARGET_NODE */
-	const char *address;        /* TARGET_ADDRESS; borrowed until done */
-	uint64_t key_hash;          /* TARGET_KEY */
-	uint32_t attempts_before;   /* of a write whose rid and t0 are given */
-	struct kv_session *session; /* NULL: none; a reference, the submitter's to unref */
+	uint32_t delay_ms;            /* it starts that much later */
+	uint32_t park_ms;             /* a poll (poll.h): the part of the time-out for which a node may keep it */
+	const atomic_bool *cancelled; /* a poll: see engine_cancel_polls; NULL: never */
+	struct link *prefer;          /* go here first; cleared when used */
+	uint16_t partition;           /* TARGET_ROW */
+	node_id node;                 /* TARGET_NODE */
+	const char *address;          /* TARGET_ADDRESS; borrowed until done */
+	uint64_t key_hash;            /* TARGET_KEY */
+	uint32_t attempts_before;     /* of a write whose rid and t0 are given */
+	struct kv_session *session;   /* NULL: none; a reference, the submitter's to unref */
 	uint8_t session_token[SESSION_KEY_TOKEN_SIZE];
 	uint64_t session_since; /* the answer is no older than what the session had seen at so many evictions */
 	void (*done)(struct request *r);
 
 	/* Public: the outcome. */
 	struct kv_error error;
-	struct reply *reply; /* the last answer, with KV_OK always; the submitter's to unref */
-	struct reply *timed; /* the last other answer that had a timeline, or NULL; the submitter's to unref */
-	uint32_t sent_count; /* times it was sent */
-	usec_t took_us;      /* from the last sending to its answer */
+	struct reply *reply;    /* the last answer, with KV_OK always; the submitter's to unref */
+	struct reply *timed;    /* the last other answer that had a timeline, or NULL; the submitter's to unref */
+	struct link *served_by; /* of the last answer */
+	uint32_t sent_count;    /* times it was sent */
+	usec_t took_us;         /* from the last sending to its answer */
 
 	/* Private to the I/O thread. */
 	struct engine *engine;
@@ -88,7 +93,6 @@ struct request {
 	struct hmap_node by_id; /* in its link, while SENT */
 	struct timer timer;     /* end of pause or attempt, or deadline */
 	struct link *at;        /* while QUEUED or SENT */
-	struct link *prefer;    /* go here first; cleared when used */
 	struct request *hedge;  /* the copy of this read that is in flight, see hedge.h */
 	bool hedged;            /* there was one, or this is one */
 	bool internal;          /* the engine's own, not submitted */
@@ -111,6 +115,8 @@ void request_init(struct request *r, uint16_t opcode, enum request_target target
 		  void (*done)(struct request *r));
 
 static inline bool request_is_write(const struct request *r) { return r->safety != RETRY_READ; }
+
+static inline bool request_is_poll(const struct request *r) { return r->park_ms > 0; }
 
 /** It cannot go anywhere, or end, without a cluster map. */
 static inline bool request_needs_map(const struct request *r)

@@ -149,7 +149,7 @@ static void put_opcode(struct jsonw *w, uint16_t opcode)
 
 static void put_arguments(struct jsonw *w, const struct catalog *catalog, const struct msg *m)
 {
-	if (opcode_has(m->opcode, IS_OPERATION)) {
+	if (opcode_row(m->opcode).traits & (IS_OPERATION | IS_POLL)) {
 		if (m->request.all_buckets && opcode_has(m->opcode, HAS_PAGE))
 			jsonw_str(w, "bucket", "*");
 		else

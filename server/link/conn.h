@@ -70,6 +70,7 @@ struct conn {
 	struct caller *caller;            /* of a native client after HELLO; the owner's, like claim */
 	struct auth_wait *auth_wait;      /* the same, while its password is checked */
 	uint32_t inflight;                /* requests not answered yet */
+	uint32_t polls;                   /* parked requests (IS_POLL); not in `inflight`. The owner counts them */
 	const struct conn_stream *stream; /* NULL: the native protocol */
 	void *session;                    /* the stream's */
 	bool input_ended;                 /* stream: the client sends no more, but may wait for replies */

@@ -163,9 +163,29 @@ static void queue(struct shard *s, struct conn *c, const struct frame_header *he
 	admission_wait(&s->intake.admission, &w->ticket);
 }
 
+/* A parked poll is no load: it takes no place in the window or in admission, and does not delay a shutdown. */
+static void take_poll(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
+		      const struct msg *msg)
+{
+	if (c->polls >= CONN_POLLS_MAX) {
+		conn_send_error(c, msg->opcode, msg->id, KV_OVERLOADED,
+				"a connection may have at most %u watches and waits; open another client",
+				CONN_POLLS_MAX);
+		return;
+	}
+	c->polls++;
+	struct node_origin origin = origin_of(s, c, msg);
+	origin.catalog_version = shard_catalog_version(s);
+	shard_route_request(s, &origin, header, meta, slice_of(NULL, 0), msg, clock_mono_us());
+}
+
 void intake_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
 		    struct slice value, const struct msg *msg)
 {
+	if (opcode_has(msg->opcode, IS_POLL)) {
+		take_poll(s, c, header, meta, msg);
+		return;
+	}
 	struct node_origin origin = origin_of(s, c, msg);
 	usec_t now_us = clock_mono_us();
 	conn_request_began(c);

@@ -29,8 +29,9 @@ struct node_waiter {
 /** Where a client's request came from and where its answer goes. The connection may be gone by then. */
 struct node_origin {
 	uint32_t shard;
-	uint64_t conn; /* handle on that shard; 0: the process itself asked */
-	uint64_t id;   /* the client's, of the request */
+	uint32_t catalog_version; /* of a poll: the low bits of the version under which its grants were checked */
+	uint64_t conn;            /* handle on that shard; 0: the process itself asked */
+	uint64_t id;              /* the client's, of the request */
 	uint16_t opcode;
 	struct audit_line *audit;   /* of an administrative act, or NULL; the reply ends it */
 	struct node_waiter *waiter; /* lives as long as the connection; NULL: the reply is sent as a frame */

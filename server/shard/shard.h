@@ -151,6 +151,9 @@ void shard_route_built(struct shard *s, const struct node_origin *origin, const 
 /** Counts a client's request for a key, in the metrics and among the hot keys. */
 void shard_note_request(struct shard *s, const struct msg *msg);
 
+/** For node_origin.catalog_version. */
+uint32_t shard_catalog_version(const struct shard *s);
+
 /** What becomes of the actions of a shard's core. */
 extern const struct node_events shard_node_events;
 

@@ -159,7 +159,9 @@ static void deliver_answer(struct shard *s, const struct node_origin *origin, co
 		conn_send(c, msg);
 	else
 		conn_send_bytes(c, frame);
-	if (c->state != CONN_DEAD)
+	if (opcode_has(origin->opcode, IS_POLL))
+		c->polls--;
+	else if (c->state != CONN_DEAD)
 		conn_request_ended(c);
 }
 
@@ -216,6 +218,23 @@ static void take_own_answer(struct shard *s, const struct msg *msg)
 		server_fail(s->server, msg->result.status, msg->result.message);
 }
 
+uint32_t shard_catalog_version(const struct shard *s)
+{
+	const struct catalog *catalog = node_core_catalog(s->node.core);
+	return catalog ? (uint32_t)catalog->version : 0;
+}
+
+/* A core answers its polls when the catalog changes, but one may have been on its way from another shard just then. */
+static bool may_have_lost_grant(const struct shard *s, const struct node_origin *origin, const struct msg *msg)
+{
+	if (!opcode_has(origin->opcode, IS_POLL) || origin->catalog_version == shard_catalog_version(s))
+		return false;
+	const struct catalog *catalog = node_core_catalog(s->node.core);
+	bool shows_keys = msg->opcode == OP_WAIT ? status_class(msg->result.status) == STATUS_DONE
+						 : msg->result.item_count > 0;
+	return catalog && catalog->auth_enabled && shows_keys;
+}
+
 static void on_reply(void *owner, const struct node_origin *origin, const struct msg *msg)
 {
 	struct shard *s = owner;
@@ -223,6 +242,13 @@ static void on_reply(void *owner, const struct node_origin *origin, const struct
 	if (origin->pass.backlog_ms > 0 && is_served(origin, msg)) {
 		warning = *msg;
 		warning.result.retry_after_ms = origin->pass.backlog_ms;
+		msg = &warning;
+	}
+	if (may_have_lost_grant(s, origin, msg)) {
+		warning = (struct msg){.opcode = msg->opcode, .reply = true, .id = msg->id};
+		warning.result.status = KV_STALE;
+		warning.result.message =
+			slice_str("users or grants changed while the request waited; send it again");
 		msg = &warning;
 	}
 	if (origin->conn == 0) {

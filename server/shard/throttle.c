@@ -57,10 +57,10 @@ static uint32_t refuse(struct shard *s, size_t which, struct slice name, uint32_
 uint32_t throttle_admit(struct shard *s, struct caller *caller, const struct msg *request, struct error *err)
 {
 	const struct catalog *catalog = node_core_catalog(s->node.core);
-	if (!catalog || catalog->version == 0 || !opcode_has(request->opcode, IS_OPERATION))
+	if (!catalog || catalog->version == 0 || !(opcode_row(request->opcode).traits & (IS_OPERATION | IS_POLL)))
 		return 0;
 	const struct msg_request *r = &request->request;
-	bool all_buckets = opcode_has(request->opcode, HAS_PAGE) && r->all_buckets;
+	bool all_buckets = opcode_has(request->opcode, IS_OPERATION | HAS_PAGE) && r->all_buckets;
 	const struct catalog_user *user = caller_user(caller, catalog);
 	const struct catalog_bucket *bucket = all_buckets ? NULL : catalog_bucket_numbered(catalog, r->bucket);
 	struct rate_limit limits[RATE_LIMITS_MAX] = {0};

@@ -129,7 +129,8 @@ void kv_watch_cancel(struct kv_watch *watch);
 /**
  * Cancels and frees a watch. Accepts NULL. No thread may be in kv_watch_next. When it returns, the last callback has
  * run, unless it is called from a callback or the client runs in your event loop: then the last callback comes later,
- * in kv_close at the latest. kv_close ends the client's watches without waiting for them; close them before or after.
+ * in kv_close at the latest. kv_close ends the client's watches without waiting for them. After it, this
+ * is the only call allowed on them.
  */
 void kv_watch_close(struct kv_watch *watch);
 
