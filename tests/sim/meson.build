@@ -32,3 +32,4 @@ foreach name : ['linear', 'version', 'once', 'reads', 'honest', 'kept']
 endforeach
 kv_tests += {'name': 'check_watch', 'suite': 'sim', 'sources': files('checkers/test_check_watch.c', 'script.c'),
   'deps': [verify_dep, cmocka_dep]}
+kv_tests += {'name': 'check_serial', 'suite': 'sim', 'sources': files('checkers/test_check_serial.c'), 'deps': [verify_dep, cmocka_dep]}
