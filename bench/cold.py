@@ -19,10 +19,11 @@ EVICT_SECONDS = 0.01
 
 
 class SmallKvrocks(servers.Kvrocks):
-    """With as much cache as kvd's two together."""
+    """With as much cache as kvd's two together. It serves only gets, and loading it with fsyncs takes ten minutes."""
 
     def spawn(self, argv: list[str], **options: Any) -> Any:
-        return super().spawn([*argv, '--rocksdb.block_cache_size', '64'], **options)
+        return super().spawn([*argv, '--rocksdb.block_cache_size', '64', '--rocksdb.write_options.sync', 'no'],
+                             **options)
 
 
 def caches(size: str) -> dict[str, str]:
