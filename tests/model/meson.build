@@ -10,3 +10,11 @@ foreach name : ['short', 'short_mutants', 'short_combine', 'short_combine_mutant
   test('model_' + name, python, args: ['-B', files('run.py'), kvmodel, files('scenarios' / name + '.txt')],
     suite: 'model', protocol: 'tap', timeout: 180)
 endforeach
+
+# Transactions, as a layer above an atomic register.
+kvmodel_txn = executable('kvmodel_txn', files('txn.cc'), install: false,
+  override_options: ['cpp_std=c++17', 'optimization=2', 'b_sanitize=none', 'b_coverage=false'])
+foreach name : ['txn', 'txn_mutants']
+  test('model_' + name, python, args: ['-B', files('run.py'), kvmodel_txn, files('scenarios' / name + '.txt')],
+    suite: 'model', protocol: 'tap', timeout: 180)
+endforeach
