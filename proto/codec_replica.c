@@ -101,7 +101,8 @@ struct record_read {
 	F(U64, 14, r->expires_ms)                                                                                  \
 	F(U64, 15, r->fence)                                                                                       \
 	F(LINEAGE, 16, *r)                                                                                         \
-	F(VERSION, 17, r->lin_floor)
+	F(VERSION, 17, r->lin_floor)                                                                               \
+	F(ENUM, 19, r->intent)
 
 /* The origin is told where it is not the version: both its fields, or none. */
 #define WIRE_PUT_ORG(number, field) codec_put_origin(w, number, field, r->ver)
@@ -156,6 +157,9 @@ static enum kv_status finish_record(struct codec_in *in, const struct record_rea
 	struct record *r = read->record;
 	if (!read->has_org)
 		r->org = r->ver;
+	size_t size = r->has_value ? in->value.size : r->value_size;
+	if (r->intent && (r->intent > INTENT_ON_ABSENT || size < INTENT_SIZE))
+		return KV_INVALID;
 	if (!r->has_value)
 		return KV_OK;
 	if (read->has_size && r->value_size != in->value.size)

@@ -59,6 +59,11 @@ struct lineage {
 	uint64_t result;
 };
 
+/** Whether a transaction has locked a key (replication/model/intent.h). Numbers never change. */
+enum record_intent { INTENT_NONE = 0, INTENT_ON_VALUE = 1, INTENT_ON_ABSENT = 2 };
+
+enum { INTENT_SIZE = 84 }; /* bytes at the end of a locked record's value */
+
 /**
  * One copy of a key as a replica stores it and messages carry it (docs/consistency.md).
  * ver 0 means absent; then drop_floor tells up to which version tombstones were dropped.
@@ -80,6 +85,7 @@ struct record {
 	const struct lineage *lin; /* newest first */
 	struct slice value;
 	uint32_t lin_count;
+	enum record_intent intent;
 };
 
 /** A strong copy, current or overwritten, that is or descends from an attempt asked about. */

@@ -5,6 +5,8 @@ replication_sources += files(
   'catalog_image.c',
   'catalog_rules.c',
   'cluster_map.c',
+  'intent.c',
   'record.c',
   'session.c',
+  'txn_record.c',
 )

@@ -114,7 +114,7 @@ struct blob *record_encode_over(const struct record *r, struct blob *old)
 	at[0] = RECORD_FORMAT;
 	at[1] = flags;
 	at[2] = (uint8_t)r->lin_count;
-	at[3] = 0;
+	at[3] = (uint8_t)r->intent;
 	at = put_version(at + SUM_END, r->ver);
 	at = put_u64(put_u64(at, r->rid.client), r->rid.seq);
 	at = put_u64(at, r->value_hash);
@@ -171,6 +171,7 @@ enum kv_status record_peek(struct slice bytes, struct record *ret)
 	struct reader in = reader_of(slice_of(bytes.data + SUM_END, bytes.size - SUM_END));
 	*ret = (struct record){0};
 	read_header(&in, flags, ret);
+	ret->intent = bytes.data[3];
 	return in.failed || version_is_none(ret->ver) ? KV_CORRUPT : KV_OK;
 }
 
@@ -182,8 +183,9 @@ static bool read_body(struct slice bytes, struct record *ret)
 	struct reader in = reader_of(slice_of(bytes.data + SUM_END, bytes.size - SUM_END));
 	read_header(&in, flags, &r);
 	r.lin_count = bytes.data[2];
+	r.intent = bytes.data[3];
 	const uint8_t *lin = reader_take(&in, r.lin_count * (size_t)LINEAGE_SIZE);
-	if (in.failed || r.lin_count > LIN_MAX || version_is_none(r.ver) || bytes.data[3] != 0)
+	if (in.failed || r.lin_count > LIN_MAX || version_is_none(r.ver) || r.intent > INTENT_ON_ABSENT)
 		return false;
 	if (in.rest.size > UINT32_MAX || (r.tombstone && in.rest.size != 0))
 		return false;
@@ -198,7 +200,8 @@ static bool read_body(struct slice bytes, struct record *ret)
 enum kv_status record_decode(struct slice bytes, struct record *ret)
 {
 	KV_ASSERT((uintptr_t)bytes.data % 8 == 0);
-	return is_whole(bytes) && read_body(bytes, ret) ? KV_OK : KV_CORRUPT;
+	bool sound = is_whole(bytes) && read_body(bytes, ret);
+	return sound && (!ret->intent || ret->value_size >= INTENT_SIZE) ? KV_OK : KV_CORRUPT;
 }
 
 void record_reread(struct slice bytes, uint32_t left_out, struct record *ret)

@@ -8,7 +8,7 @@
  *    1  u8   flags: 1 weak, 2 tombstone, 4 written by a strong operation, 8 org, 16 result, 32 lin_floor,
  *            64 expires, 128 fence
  *    2  u8   lineage entries, at most LIN_MAX
- *    3  u8   zero
+ *    3  u8   enum record_intent; 0 below feature level 3
  *    4  u32  low 32 bits of XXH3 over all bytes but these four
  *    8  u64  ver.hlc     16 u64 ver.id
  *   24  u64  rid.client  32 u64 rid.seq
