@@ -124,12 +124,17 @@ enum kv_status codec_close(struct codec_out *out, const uint8_t *end, struct sli
 	return status;
 }
 
-enum kv_status codec_close_page(struct codec_out *out, const uint8_t *end, const struct scan_item *items,
-				uint32_t count)
+static struct slice part_at(const struct slice *first, size_t stride, uint32_t index)
+{
+	return *(const struct slice *)(const void *)((const uint8_t *)first + index * stride);
+}
+
+enum kv_status codec_close_parts(struct codec_out *out, const uint8_t *end, const struct slice *first,
+				 size_t stride, uint32_t count)
 {
 	size_t size = 0;
 	for (uint32_t i = 0; i < count; i++)
-		size += items[i].value.size;
+		size += part_at(first, stride, i).size;
 	uint8_t *frame;
 	struct slice meta;
 	enum kv_status status = close_meta(out, end, size, size, &frame, &meta);
@@ -137,14 +142,20 @@ enum kv_status codec_close_page(struct codec_out *out, const uint8_t *end, const
 		return status;
 	uint8_t *at = frame + FRAME_HEADER_SIZE + meta.size;
 	for (uint32_t i = 0; i < count; i++) {
-		if (items[i].value.size == 0)
-			continue;
-		memcpy(at, items[i].value.data, items[i].value.size);
-		at += items[i].value.size;
+		struct slice part = part_at(first, stride, i);
+		if (part.size > 0)
+			memcpy(at, part.data, part.size);
+		at += part.size;
 	}
 	emit_header(out, frame, meta, slice_of(frame + FRAME_HEADER_SIZE + meta.size, size));
 	out->value = slice_of(NULL, 0);
 	return KV_OK;
+}
+
+enum kv_status codec_close_page(struct codec_out *out, const uint8_t *end, const struct scan_item *items,
+				uint32_t count)
+{
+	return codec_close_parts(out, end, count > 0 ? &items->value : NULL, sizeof *items, count);
 }
 
 static enum kv_status encode(struct codec_out *out)

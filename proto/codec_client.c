@@ -2,6 +2,7 @@
 /* What a client asks and hears: requests, results, and the pages of SCAN and LEDGER. */
 #include "proto/codec_internal.h"
 #include "proto/codec_timeline.h"
+#include "proto/codec_txn.h"
 #include "proto/opcode.h"
 #include "proto/wire.h"
 
@@ -37,6 +38,7 @@
 	F(FIXED64, 34, r->watch.id)                                                                                \
 	F(BOOL, 35, r->watch.initial)                                                                              \
 	F(BOOL, 36, r->watch.one_key)                                                                              \
+	F(STEPS, 39, r->txn)                                                                                       \
 	F(FIXED64, 40, r->trace.trace_hi)                                                                          \
 	F(FIXED64, 41, r->trace.trace_lo)                                                                          \
 	F(FIXED64, 42, r->trace.span)                                                                              \
@@ -66,7 +68,7 @@ enum kv_status codec_write_request(struct codec_out *out, const struct msg *m)
 	const struct msg_request *r = &m->request;
 	uint8_t *w = codec_open(out, 0 REQUEST_FIELDS(WIRE_SIZE), r->value.size);
 	REQUEST_FIELDS(WIRE_PUT)
-	return codec_close(out, w, r->value);
+	return r->txn.count > 0 ? codec_txn_close_steps(out, w, &r->txn) : codec_close(out, w, r->value);
 }
 
 enum kv_status codec_read_request(struct codec_in *codec, struct slice meta)
@@ -75,12 +77,15 @@ enum kv_status codec_read_request(struct codec_in *codec, struct slice meta)
 	struct msg_request *r = &m->request;
 	struct wire whole = wire_of(meta, codec->arena), *in = &whole;
 	WIRE_READ(REQUEST_FIELDS)
-	r->value = codec->value;
 	if (!r->has_expected)
 		r->expected = (struct version){0};
 	if (!r->has_expected_hash)
 		r->expected_hash = 0;
-	return codec_read_status(in);
+	enum kv_status status = codec_read_status(in);
+	if (status == KV_OK && r->txn.count > 0)
+		return codec_txn_cut_steps(codec->value, &r->txn);
+	r->value = codec->value;
+	return status;
 }
 
 /* ---- receipts ---- */
@@ -270,6 +275,8 @@ static enum kv_status cut_values(struct codec_in *codec, const struct msg_result
 	F(U32, 17, r->staleness_ms)                                                                                \
 	F(TIMELINE, 18, r->timeline)                                                                               \
 	F(U64, 33, r->defaults)                                                                                    \
+	F(U32, 38, r->txn.failed)                                                                                  \
+	F(STEP_RESULTS, 39, r->txn)                                                                                \
 	F(ITEMS, 50, *r)                                                                                           \
 	F(CURSOR, 51, r->cursor)                                                                                   \
 	F(BOOL, 52, r->all_buckets)                                                                                \
@@ -342,6 +349,8 @@ enum kv_status codec_write_result(struct codec_out *out, const struct msg *m)
 	bool has_page = opcode_has_page(m->opcode);
 	uint8_t *w = codec_open(out, 0 RESULT_FIELDS(WIRE_SIZE), r->value.size);
 	RESULT_FIELDS(WIRE_PUT)
+	if (r->txn.count > 0)
+		return codec_txn_close_results(out, w, &r->txn);
 	return has_page ? codec_close_page(out, w, r->items, r->item_count) : codec_close(out, w, r->value);
 }
 
@@ -359,6 +368,8 @@ enum kv_status codec_read_result(struct codec_in *codec, struct slice meta)
 	r->item_count = 0;
 	r->items = NULL;
 	r->cursor = slice_of(NULL, 0);
+	if (r->txn.count > 0)
+		return codec_txn_cut_results(codec->value, &r->txn);
 	r->value = codec->value;
 	return KV_OK;
 }

@@ -46,6 +46,10 @@ MUST_USE enum kv_status codec_close(struct codec_out *out, const uint8_t *end, s
 MUST_USE enum kv_status codec_close_page(struct codec_out *out, const uint8_t *end, const struct scan_item *items,
 					 uint32_t count);
 
+/** The same with one slice of each of COUNT structs of STRIDE bytes. FIRST is that of the first struct. */
+MUST_USE enum kv_status codec_close_parts(struct codec_out *out, const uint8_t *end, const struct slice *first,
+					  size_t stride, uint32_t count);
+
 /** Unpacks into the arena. KV_TOO_LARGE if its cap was reached, KV_INVALID if the bytes are no such message. */
 MUST_USE enum kv_status codec_unpack(const ProtobufCMessageDescriptor *type, struct slice meta, struct arena *arena,
 				     ProtobufCMessage **ret);

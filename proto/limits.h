@@ -27,6 +27,12 @@
 #define PAGE_SIZE_MAX            (VALUE_SIZE_MAX + (1u << 20)) /* records between nodes: one of any size and some more */
 #define TTL_MS_MAX               (1ull << 47)                  /* the sum with any clock reading fits */
 
+/* One transaction. */
+#define TXN_KEYS_MAX      100u /* distinct keys */
+#define TXN_STEPS_MAX     1000u
+#define TXN_SIZE_MAX      (4u << 20)   /* bytes of the keys and values of all steps */
+#define TXN_KEYS_SIZE_MAX (512u << 10) /* of the keys alone, which travel in the meta part */
+
 /* Cluster shape. */
 #define PARTITIONS_MIN       16u
 #define PARTITIONS_MAX       4096u

@@ -47,6 +47,8 @@ enum kv_status body_check_request(const struct msg *m)
 	CHECK(at_most(r->cursor.size, cursor_size_max(m)));
 	CHECK(at_most(r->prefix.size, KEY_SIZE_MAX));
 	CHECK(at_most(MAX(r->range.from.size, r->range.to.size), KEY_SIZE_MAX));
+	const char *why;
+	CHECK(m->opcode == OP_TXN ? msg_txn_check(&r->txn, &why) : valid(r->txn.count == 0));
 	return at_most(r->limit, SCAN_ITEMS_MAX);
 }
 
@@ -79,6 +81,19 @@ static enum kv_status check_timeline(const struct msg_timeline *t)
 	return KV_OK;
 }
 
+static enum kv_status check_step_results(const struct msg *m)
+{
+	const struct msg_txn_result *txn = &m->result.txn;
+	CHECK(valid((m->opcode == OP_TXN || m->opcode == OP_TXN_OUTCOME) && m->result.value.size == 0));
+	CHECK(at_most(txn->count, TXN_STEPS_MAX));
+	size_t size = 0;
+	for (uint32_t i = 0; i < txn->count; i++) {
+		CHECK(at_most(txn->results[i].value.size, VALUE_SIZE_MAX - size));
+		size += txn->results[i].value.size;
+	}
+	return KV_OK;
+}
+
 enum kv_status body_check_result(const struct msg *m)
 {
 	const struct msg_result *r = &m->result;
@@ -91,6 +106,8 @@ enum kv_status body_check_result(const struct msg *m)
 	}
 	if (r->timeline)
 		CHECK(check_timeline(r->timeline));
+	if (r->txn.count > 0)
+		CHECK(check_step_results(m));
 	if (opcode_has_page(m->opcode))
 		return check_page(m);
 	CHECK(valid(r->item_count == 0 && r->cursor.size == 0));

@@ -6,6 +6,7 @@
 #define KV_PROTO_MSG_REQUEST_H
 
 #include "proto/msg_bucket.h"
+#include "proto/msg_txn.h"
 #include "proto/msg_types.h"
 #include "proto/msg_update.h"
 #include "proto/msg_watch.h"
@@ -149,6 +150,7 @@ struct msg_request {
 	bool all_buckets; /* keys of every bucket; `bucket` is ignored */
 	struct msg_range range;
 	struct msg_watch watch;
+	struct msg_txn txn;
 };
 
 struct receipt_replica {
@@ -211,6 +213,7 @@ struct msg_result {
 	uint64_t expires_ms;
 	enum msg_outcome outcome; /* OUTCOME */
 	struct msg_update_result update;
+	struct msg_txn_result txn;
 	uint32_t staleness_ms; /* reads: the value is at most that old, rounded up; 0 = not known */
 	bool try_other;        /* another replica may be better connected */
 	uint16_t row_count;    /* with KV_STALE: the replicas of the key's partition */

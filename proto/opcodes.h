@@ -46,6 +46,8 @@
 	X(UPDATE,         0x010E, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_UPDATE | HAS_VALUE) \
 	X(RANGE,          0x0110, REQUEST,      RESULT,      CLIENT,   SCAN,    PARTITION, IS_OPERATION | HAS_PAGE) \
 	X(WATCH,          0x0120, REQUEST,      RESULT,      CLIENT,   SCAN,    BUCKET,    HAS_PAGE | IS_POLL) \
+	X(TXN,            0x0130, REQUEST,      RESULT,      CLIENT,   STEPS,   KEY,       TRANSACTION | HAS_LARGE_META) \
+	X(TXN_OUTCOME,    0x0131, REQUEST,      RESULT,      CLIENT,   USER,    KEY,       TRANSACTION) \
 	/* 0x02xx: from a coordinator to a replica */ \
 	X(READ,           0x0201, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
 	X(PUSH,           0x0202, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, HAS_RECORD) \
@@ -187,6 +189,7 @@ enum opcode_permission {
 	PERMIT_READ,   /* read the request's key */
 	PERMIT_WRITE, /* write the request's key. A stored value in the reply (a failed condition, a sum) is a read. */
 	PERMIT_SCAN,    /* read many keys of the request's bucket */
+	PERMIT_STEPS,   /* read or write the key of each step of a transaction */
 	PERMIT_MONITOR, /* see the state of nodes, including keys but no values */
 	PERMIT_ADMIN,   /* change nodes or the cluster, or handle backups */
 	PERMIT_PEER,    /* no client: only nodes send it */
@@ -220,6 +223,7 @@ enum opcode_trait {
 	KEY_READ = IS_OPERATION | HAS_KEY,
 	KEY_WRITE = IS_OPERATION | HAS_KEY | IS_WRITE,
 	KEY_UPDATE = KEY_WRITE | IS_STRONG,
+	TRANSACTION = IS_STRONG,
 };
 
 /** The columns of one row that decide how a message is treated. */

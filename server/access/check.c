@@ -6,7 +6,7 @@
 /** What a request needs of its caller. */
 struct need {
 	enum opcode_permission permission;
-	/* PERMIT_READ, PERMIT_WRITE, PERMIT_SCAN */
+	/* PERMIT_READ, PERMIT_WRITE, PERMIT_SCAN, and PERMIT_STEPS for one step */
 	uint32_t access; /* ACCESS_* */
 	bool all_buckets;
 	uint32_t bucket;
@@ -82,6 +82,7 @@ static bool is_met(const struct catalog *catalog, const struct catalog_user *use
 	case PERMIT_READ:
 	case PERMIT_WRITE:
 	case PERMIT_SCAN:
+	case PERMIT_STEPS:
 		return need->all_buckets ? reads_all_buckets(catalog, user, need->key)
 					 : catalog_allows(catalog, user, need->bucket, need->key, need->access);
 	case PERMIT_MONITOR:
@@ -109,6 +110,7 @@ static void explain_no_user(const struct caller *caller, struct error *err)
 static void explain_no_grant(const struct caller *caller, const struct catalog *catalog, const struct need *need,
 			     struct error *err)
 {
+	enum { KEY_QUOTED_MAX = 48 };
 	static const char *const verbs[] = {
 		[ACCESS_READ] = "read", [ACCESS_WRITE] = "write", [ACCESS_ALL] = "read and write"};
 	const struct catalog_bucket *named = catalog_bucket_numbered(catalog, need->bucket);
@@ -121,6 +123,11 @@ static void explain_no_grant(const struct caller *caller, const struct catalog *
 		error_set(err, KV_DENIED,
 			  "user %s may not read these keys in %s; narrow the request, or ask for a grant",
 			  caller->name, place);
+	else if (need->permission == PERMIT_STEPS)
+		error_set(err, KV_DENIED,
+			  "user %s needs %s access to the key \"%.*s\" in %s; ask an admin for a grant",
+			  caller->name, verbs[need->access], (int)MIN(need->key.size, (size_t)KEY_QUOTED_MAX),
+			  (const char *)need->key.data, place);
 	else
 		error_set(err, KV_DENIED, "user %s needs %s access to this key in %s; ask an admin for a grant",
 			  caller->name, verbs[need->access], place);
@@ -150,6 +157,36 @@ static enum kv_status not_ready(struct error *err)
 	return error_set(err, KV_NOT_READY, "the node is still loading its users and buckets; try again shortly");
 }
 
+static uint32_t access_of_step(const struct msg_txn *txn, uint32_t index)
+{
+	const struct txn_step *step = &txn->steps[index];
+	bool is_copied = index + 1 < txn->count && txn->steps[index + 1].copies;
+	if (step->kind != STEP_UPDATE)
+		return ACCESS_READ;
+	return txn_step_is_blind(step) && !is_copied ? ACCESS_WRITE : ACCESS_ALL;
+}
+
+/** The audit log gets the first step that is denied, as if it were the request's only key. */
+static enum kv_status check_steps(struct caller *caller, const struct catalog *catalog, const struct msg *request,
+				  struct error *err)
+{
+	const struct msg_txn *txn = &request->request.txn;
+	const struct catalog_user *user = caller_user(caller, catalog);
+	if (txn->count == 0)
+		return deny(caller, catalog, &(struct need){.permission = PERMIT_NOBODY}, request, "an empty TXN",
+			    err);
+	for (uint32_t i = 0; i < txn->count; i++) {
+		const struct txn_step *step = &txn->steps[i];
+		const struct need need = {PERMIT_STEPS, access_of_step(txn, i), .bucket = step->bucket,
+					  .key = step->key};
+		if (user && is_met(catalog, user, &need))
+			continue;
+		const struct msg alone = {.opcode = OP_TXN, .request = {.bucket = step->bucket, .key = step->key}};
+		return deny(caller, catalog, &need, &alone, opcode_name(OP_TXN), err);
+	}
+	return KV_OK;
+}
+
 enum kv_status access_check(struct caller *caller, const struct catalog *catalog, const struct msg *request,
 			    struct error *err)
 {
@@ -157,6 +194,8 @@ enum kv_status access_check(struct caller *caller, const struct catalog *catalog
 		return KV_OK;
 	if (!catalog)
 		return not_ready(err);
+	if (opcode_permission(request->opcode) == PERMIT_STEPS)
+		return check_steps(caller, catalog, request, err);
 	const struct need need = need_of(caller, request);
 	const struct catalog_user *user = caller_user(caller, catalog);
 	if (user && is_met(catalog, user, &need))

@@ -47,7 +47,7 @@ bool resp_bucket_resolve(struct resp_session *s)
 
 /* ---- Creating database 0 ---- */
 
-enum step { STEP_WAIT, STEP_CHECK, STEP_CREATE }; /* what the call has sent; in call->numbers[0] */
+enum step { SENT_WAIT, SENT_CHECK, SENT_CREATE }; /* what the call has sent; in call->numbers[0] */
 
 static struct slice name_of_database_0(const struct resp_session *s)
 {
@@ -88,7 +88,7 @@ static void prepare_create(struct resp_task *task, struct msg *m)
 	int64_t *step = &task->call->numbers[0];
 	if (s->bucket.selected || !catalog || resp_bucket_resolve(s) || !claim(s)) {
 		/* Nothing is to be done here. The core refuses this read until it has the catalog. */
-		*step = STEP_WAIT;
+		*step = SENT_WAIT;
 		*m = (struct msg){
 			.opcode = OP_SCAN, .id = m->id, .request = {.bucket = s->bucket.number, .limit = 1}};
 		return;
@@ -96,7 +96,7 @@ static void prepare_create(struct resp_task *task, struct msg *m)
 	while (catalog_bucket_numbered(catalog, candidate(s)) || catalog_is_dropped(catalog, candidate(s)))
 		reject_candidate(creation);
 	if (creation->partition < node_core_partitions(s->shard->node.core)) {
-		*step = STEP_CHECK;
+		*step = SENT_CHECK;
 		*m = (struct msg){.opcode = OP_SCAN,
 				  .id = m->id,
 				  .request = {.bucket = candidate(s),
@@ -105,7 +105,7 @@ static void prepare_create(struct resp_task *task, struct msg *m)
 					      .cursor = buf_slice(&creation->cursor)}};
 		return;
 	}
-	*step = STEP_CREATE;
+	*step = SENT_CREATE;
 	*m = (struct msg){.opcode = OP_CATALOG_CHANGE, .id = m->id};
 	m->catalog_change.change = (struct catalog_change){
 		.kind = CATALOG_BUCKET_CREATE,
@@ -132,7 +132,7 @@ static void on_created(struct resp_task *task, const struct msg_result *result)
 	struct resp_session *s = task->call->session;
 	if (resp_bucket_resolve(s))
 		return;
-	if (task->call->numbers[0] == STEP_CHECK && s->shared->creation.session == s->id) {
+	if (task->call->numbers[0] == SENT_CHECK && s->shared->creation.session == s->id) {
 		take_page(&s->shared->creation, result);
 		resp_task_again(task);
 	} else if (!resp_task_retry(task, 0)) {

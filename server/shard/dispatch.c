@@ -10,6 +10,8 @@ static uint32_t key_shard(const struct msg *msg, enum msg_body body, uint32_t pa
 		return 0;
 	KV_ASSERT(body == BODY_REQUEST || body == BODY_EXPLAIN);
 	struct slice key = body == BODY_REQUEST ? msg->request.key : msg->explain.key;
+	if (msg->opcode == OP_TXN)
+		key = msg->request.txn.steps[0].key;
 	return hash_partition(key_hash(key), partitions) % shards;
 }
 

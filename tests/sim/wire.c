@@ -75,6 +75,12 @@ static void copy_request(struct arena *arena, struct msg_request *r)
 	copy_slice(arena, &r->session);
 	copy_slice(arena, &r->cursor);
 	copy_slice(arena, &r->prefix);
+	struct txn_step *steps = copy_of(arena, r->txn.steps, r->txn.count * sizeof *steps);
+	for (uint32_t i = 0; i < r->txn.count; i++) {
+		copy_slice(arena, &steps[i].key);
+		copy_slice(arena, &steps[i].value);
+	}
+	r->txn.steps = steps;
 }
 
 static void copy_result(struct arena *arena, struct msg_result *r)
@@ -91,6 +97,10 @@ static void copy_result(struct arena *arena, struct msg_result *r)
 		copy_slice(arena, &items[i].value);
 	}
 	r->items = items;
+	struct step_result *results = copy_of(arena, r->txn.results, r->txn.count * sizeof *results);
+	for (uint32_t i = 0; i < r->txn.count; i++)
+		copy_slice(arena, &results[i].value);
+	r->txn.results = results;
 }
 
 /* As on the wire, a digest has no value. */

@@ -36,6 +36,45 @@ static const char *differ_trace(const struct trace_context *a, const struct trac
 	return NULL;
 }
 
+static const char *differ_step(const struct txn_step *a, const struct txn_step *b)
+{
+	SAME_BYTES(key);
+	SAME_BYTES(value);
+	SAME_VERSION(expected);
+	SAME(kind);
+	SAME(bucket);
+	SAME(delta);
+	SAME(ttl_ms);
+	SAME(fence);
+	SAME(has_expected);
+	SAME(if_present);
+	SAME(still_absent);
+	SAME(optional);
+	SAME(chained);
+	SAME(copies);
+	SAME(update.action);
+	SAME(update.expires_ms);
+	SAME(update.offset);
+	SAME(update.match_size);
+	SAME(update.if_ttl);
+	SAME(update.if_match);
+	SAME(update.keep_ttl);
+	SAME(update.want_old);
+	return NULL;
+}
+
+static const char *differ_step_result(const struct step_result *a, const struct step_result *b)
+{
+	SAME_BYTES(value);
+	SAME_VERSION(version);
+	SAME(status);
+	SAME(refusal);
+	SAME(existed);
+	SAME(skipped);
+	SAME(expires_ms);
+	return NULL;
+}
+
 static const char *differ_request(const struct msg_request *a, const struct msg_request *b)
 {
 	SAME(bucket);
@@ -70,6 +109,9 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME_BYTES(prefix);
 	SAME(limit);
 	SAME(raw);
+	SAME(txn.count);
+	for (uint32_t i = 0; i < a->txn.count; i++)
+		SAME_PART(differ_step(&a->txn.steps[i], &b->txn.steps[i]));
 	SAME(update.action);
 	SAME(update.expires_ms);
 	SAME(update.offset);
@@ -207,6 +249,10 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 	SAME(update.refusal);
 	SAME(update.existed);
 	SAME(update.lost);
+	SAME(txn.failed);
+	SAME(txn.count);
+	for (uint32_t i = 0; i < a->txn.count; i++)
+		SAME_PART(differ_step_result(&a->txn.results[i], &b->txn.results[i]));
 	DIFFER_UNLESS(!a->receipt == !b->receipt, "receipt");
 	if (a->receipt)
 		SAME_PART(differ_receipt(a->receipt, b->receipt));

@@ -68,6 +68,60 @@ static struct trace_context trace(struct rng *rng)
 	};
 }
 
+static void gen_step(struct rng *rng, struct arena *arena, bool is_first, struct txn_step *s)
+{
+	s->kind = (enum step_kind)rng_between(rng, STEP_CHECK, STEP_UPDATE);
+	s->bucket = number32(rng);
+	s->key = bytes(rng, arena, 1, KEY_SIZE_MAX);
+	s->update.if_match = coin(rng);
+	s->value = s->update.if_match || s->kind == STEP_UPDATE ? bytes(rng, arena, 0, 4096) : slice_of(NULL, 0);
+	s->update.match_size = s->update.if_match ? (uint32_t)s->value.size : 0;
+	s->has_expected = coin(rng);
+	s->expected = s->has_expected ? version(rng) : (struct version){0};
+	s->still_absent = s->has_expected && coin(rng);
+	s->if_present = coin(rng);
+	s->optional = coin(rng);
+	s->chained = !is_first && coin(rng);
+	if (s->kind != STEP_UPDATE)
+		return;
+	s->update.action = (enum update_action)rng_between(rng, UPDATE_KEEP, UPDATE_INCR_FLOAT);
+	s->copies = !is_first && s->update.action == UPDATE_SET && s->value.size == s->update.match_size;
+	s->delta = (int64_t)number(rng, 64);
+	s->ttl_ms = s->copies ? 0 : number(rng, 47);
+	s->fence = number(rng, 64);
+	s->update.expires_ms = s->copies ? 0 : number(rng, 47);
+	s->update.offset = number32(rng);
+	s->update.if_ttl = number32(rng);
+	s->update.keep_ttl = !s->copies && coin(rng);
+	s->update.want_old = coin(rng);
+}
+
+static void gen_txn(struct rng *rng, struct arena *arena, struct msg_txn *txn)
+{
+	txn->count = length(rng, 1, TXN_KEYS_MAX);
+	struct txn_step *steps = allocate(arena, txn->count * sizeof *steps);
+	for (uint32_t i = 0; i < txn->count; i++)
+		gen_step(rng, arena, i == 0, &steps[i]);
+	txn->steps = steps;
+}
+
+static void gen_txn_result(struct rng *rng, struct arena *arena, struct msg_txn_result *txn)
+{
+	txn->failed = number32(rng);
+	txn->count = length(rng, 1, TXN_STEPS_MAX);
+	struct step_result *results = allocate(arena, txn->count * sizeof *results);
+	for (uint32_t i = 0; i < txn->count; i++)
+		results[i] =
+			(struct step_result){.status = status(rng),
+					     .refusal = (enum update_refusal)rng_below(rng, REFUSAL_TOO_LARGE + 1),
+					     .existed = coin(rng),
+					     .skipped = coin(rng),
+					     .version = version(rng),
+					     .expires_ms = number(rng, 64),
+					     .value = bytes(rng, arena, 0, 256)};
+	txn->results = results;
+}
+
 static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, struct msg_request *r)
 {
 	r->bucket = number32(rng);
@@ -111,6 +165,8 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->update.if_match = coin(rng);
 	r->update.keep_ttl = coin(rng);
 	r->update.want_old = coin(rng);
+	if (opcode == OP_TXN)
+		gen_txn(rng, arena, &r->txn);
 	r->defaults = number(rng, 64);
 	r->all_buckets = coin(rng);
 	r->range.from = bytes(rng, arena, 0, KEY_SIZE_MAX);
@@ -250,6 +306,8 @@ static void gen_result(struct rng *rng, struct arena *arena, uint16_t opcode, st
 	}
 	if (opcode_has_page(opcode))
 		gen_page(rng, arena, r);
+	else if (opcode == OP_TXN)
+		gen_txn_result(rng, arena, &r->txn);
 	else if (opcode_is_client(opcode) || opcode == OP_PING)
 		r->value = bytes(rng, arena, 0, 1u << 16);
 	else if (opcode == OP_CLUSTER_CHANGE)

@@ -121,7 +121,7 @@ static void a_head_and_its_value_are_the_whole_frame(void **state)
 			bench_make(&b, msg_kinds[k], &made, &parts);
 			buf_clear(&head);
 			assert_int_equal(codec_encode_head(&made, &head, &value), KV_OK);
-			if (!opcode_has_page(made.opcode))
+			if (!opcode_has_page(made.opcode) && made.opcode != OP_TXN)
 				assert_int_equal(head.size, FRAME_HEADER_SIZE + parts.meta.size);
 			buf_append_slice(&head, value);
 			assert_true(slice_equal(buf_slice(&head), buf_slice(&b.frame)));

@@ -76,7 +76,7 @@ static bool is_for_anyone(const struct msg *m)
 
 static bool is_for_users(const struct msg *m)
 {
-	return is_for_anyone(m) || m->opcode == OP_MAP ||
+	return is_for_anyone(m) || m->opcode == OP_MAP || m->opcode == OP_TXN_OUTCOME ||
 	       (m->opcode == OP_CATALOG_LIST && m->catalog_list.section == CATALOG_BUCKETS);
 }
 
@@ -173,6 +173,35 @@ static void a_page_needs_read_access_to_all_it_could_hold(void **state)
 	assert_false(may("reader", &m));
 }
 
+static void a_transaction_needs_access_to_the_key_of_every_step(void **state)
+{
+	build_catalog();
+	const struct txn_step put = {STEP_UPDATE, BUCKET, slice_str("a/k"), .update.action = UPDATE_SET};
+	struct txn_step steps[] = {put, put};
+	const struct msg m = {.opcode = OP_TXN, .request.txn = {ARRAY_SIZE(steps), steps}};
+	assert_true(may("writer", &m));
+	assert_false(may("reader", &m));
+	for (int way = 0; way < 8; way++) {
+		steps[1] = put;
+		steps[1].kind = way == 0 ? STEP_CHECK : way == 1 ? STEP_READ : STEP_UPDATE;
+		steps[1].update.action = way == 2 ? UPDATE_INCR : UPDATE_SET;
+		steps[1].if_present = way == 3;
+		steps[1].update.want_old = way == 4;
+		steps[1].update.if_match = way == 5;
+		steps[1].has_expected = way == 6;
+		steps[1].copies = way == 7;
+		assert_false(may("writer", &m));
+		assert_true(may("both", &m));
+	}
+	steps[0].kind = steps[1].kind = STEP_READ;
+	assert_true(may("reader", &m));
+	steps[1].key = slice_str("b/k");
+	assert_false(may("both", &m));
+	steps[1] = put;
+	steps[1].bucket = BUCKET + 1;
+	assert_false(may("both", &m));
+}
+
 static void users_may_change_only_their_own_password(void **state)
 {
 	build_catalog();
@@ -204,6 +233,7 @@ int main(void)
 		cmocka_unit_test(no_opcode_is_open_to_anonymous_or_unprivileged_clients),
 		cmocka_unit_test(a_write_that_reveals_the_value_needs_read_access_too),
 		cmocka_unit_test(a_page_needs_read_access_to_all_it_could_hold),
+		cmocka_unit_test(a_transaction_needs_access_to_the_key_of_every_step),
 		cmocka_unit_test(users_may_change_only_their_own_password),
 		cmocka_unit_test(a_login_does_not_pass_to_a_new_user_of_the_same_name),
 	};

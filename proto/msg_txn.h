@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The fields of TXN: a one-shot transaction on several keys. Included by proto/msg_request.h.
+ *
+ * A transaction is a list of steps that run in order at one instant. Each sees what the steps before it wrote. A step
+ * is a read or an update (proto/msg_update.h) of one key, with the conditions of a single request. A step that is
+ * refused fails the transaction and nothing is written, unless the step is optional.
+ *
+ * TXN shares the request ID, t0, attempt and deadline with other requests. TXN_OUTCOME takes only those.
+ */
+#ifndef KV_PROTO_MSG_TXN_H
+#define KV_PROTO_MSG_TXN_H
+
+#include "proto/msg_update.h"
+
+/** The feature level from which nodes serve TXN and TXN_OUTCOME. */
+enum { FEATURE_TXN = 3 };
+
+/** Numbers never change. */
+enum step_kind {
+	STEP_CHECK = 1,  /* conditions only */
+	STEP_READ = 2,   /* returns the value; an absent key is KV_NOT_FOUND, which is no refusal */
+	STEP_UPDATE = 3, /* as OP_UPDATE */
+};
+
+/** Fields that msg_request also has mean the same. CHECK and READ use only if_match and match_size of `update`. */
+struct txn_step {
+	enum step_kind kind;
+	uint32_t bucket;
+	struct slice key;
+	struct slice value; /* the operand, followed by the update.match_size bytes to compare */
+	struct msg_update update;
+	int64_t delta;
+	uint64_t ttl_ms;
+	uint64_t fence;
+	struct version expected;
+	bool has_expected;
+	bool if_present;
+	/* With has_expected: the key is absent, and has had no value since a GET gave KV_NOT_FOUND with `expected`. */
+	bool still_absent;
+	bool optional; /* if it is refused, it changes nothing and the transaction goes on */
+	bool chained;  /* it is skipped if the step before it was refused or skipped */
+	bool copies;   /* UPDATE_SET stores the value and expiry that the step before it found; refused if none */
+};
+
+struct msg_txn {
+	uint32_t count;
+	const struct txn_step *steps;
+};
+
+/** What the step alone would have had as its msg_result. */
+struct step_result {
+	enum kv_status status; /* KV_OK, KV_NOT_FOUND; refused: KV_CONDITION_FAILED, KV_TOO_LARGE */
+	enum update_refusal refusal;
+	bool existed;           /* the key had a value before the step; always false for a blind write */
+	bool skipped;           /* a chained step that did not run; its status is KV_CONDITION_FAILED */
+	struct version version; /* of what was read; after a write, the key's version after the transaction */
+	uint64_t expires_ms;
+	struct slice value; /* READ: the value. UPDATE: as OP_UPDATE returns it */
+};
+
+/**
+ * With KV_OK there is one result for each step. If a step failed the transaction, `failed` is set and there is one
+ * result: that step's refusal, with the value, version and expiry that it found. There are none with other errors, and
+ * none if msg_result.update.lost is set: the status is certain, but a retry could not recover the results.
+ */
+struct msg_txn_result {
+	uint32_t failed; /* 1 + the index of the step; 0: none */
+	uint32_t count;
+	const struct step_result *results;
+};
+
+/** True for a put or delete that neither depends on what is stored nor reveals it. It needs no grant to read. */
+static inline bool txn_step_is_blind(const struct txn_step *s)
+{
+	const struct msg_update *u = &s->update;
+	return s->kind == STEP_UPDATE && (u->action == UPDATE_SET || u->action == UPDATE_DELETE) &&
+	       !s->has_expected && !s->if_present && !s->copies && s->fence == 0 && !u->if_match && !u->if_ttl &&
+	       !u->keep_ttl && !u->want_old;
+}
+
+static inline bool txn_writes(const struct msg_txn *txn)
+{
+	for (uint32_t i = 0; i < txn->count; i++) {
+		if (txn->steps[i].kind == STEP_UPDATE)
+			return true;
+	}
+	return false;
+}
+
+/** The bytes that count towards TXN_SIZE_MAX. */
+static inline size_t txn_size(const struct msg_txn *txn)
+{
+	size_t size = 0;
+	for (uint32_t i = 0; i < txn->count; i++)
+		size += txn->steps[i].key.size + txn->steps[i].value.size;
+	return size;
+}
+
+/**
+ * KV_OK, or KV_INVALID or KV_TOO_LARGE with the reason (static storage) if TXN is malformed or over a limit. msg_check
+ * applies it. Whether the fields of an update fit its action is for change_update_flaw to say.
+ */
+MUST_USE enum kv_status msg_txn_check(const struct msg_txn *txn, const char **ret_text);
+
+#endif
