@@ -58,6 +58,12 @@ struct call_what {
 	struct kv_write_id write; /* OP_OUTCOME */
 };
 
+struct kv_update;
+
+/** The request for GIVEN. Its value may lie in BYTES. The node checks that the fields fit the action. */
+MUST_USE enum kv_status call_update_what(struct kv_slice key, const struct kv_update *given, struct buf *bytes,
+					 struct call_what *ret, struct kv_error *err);
+
 /** KV_INVALID for an empty key; KV_TOO_LARGE. */
 MUST_USE enum kv_status call_check_sizes(const struct call_what *what, struct kv_error *err);
 

@@ -159,7 +159,7 @@ static size_t request_bytes(const struct request *r)
 {
 	if (opcode_body(r->msg.opcode, false) != BODY_REQUEST)
 		return 0;
-	return r->msg.request.key.size + r->msg.request.value.size;
+	return r->msg.request.key.size + r->msg.request.value.size + txn_size(&r->msg.request.txn);
 }
 
 enum kv_status engine_submit(struct engine *e, struct request *const *requests, size_t count, struct kv_error *err)

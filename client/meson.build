@@ -8,7 +8,7 @@ client_sources = files(
   'fork.c', 'get_newer.c', 'hedge.c', 'ledger.c',
   'link.c', 'look.c', 'one_key.c', 'options.c', 'pick.c', 'poll.c', 'reply.c', 'request.c', 'route.c', 'scan.c',
   'scan_page.c', 'scan_quorum.c', 'scan_sort.c', 'scan_walk.c', 'session.c',
-  'trace.c', 'usage.c', 'watch.c', 'whoami.c', 'write_id.c')
+  'trace.c', 'txn.c', 'usage.c', 'watch.c', 'whoami.c', 'write_id.c')
 
 # Static, for kvctl and the tests, which look inside.
 client_lib = static_library('kvclient_static', client_sources,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The calls about one key, waiting and not. */
-#include <kv/update.h>
+#include <kv/txn.h>
 
 #include "client/call.h"
 #include "client/write_id.h"
@@ -168,9 +168,8 @@ _Static_assert(KV_UPDATE_KEEP == (int)UPDATE_KEEP && KV_UPDATE_ADD_FLOAT == (int
 		       KV_IF_TTL_NONE == (int)IF_TTL_NONE && KV_IF_TTL_EARLIER == (int)IF_TTL_EARLIER,
 	       "the public header repeats the protocol's numbers");
 
-/* The request for GIVEN. Its value may lie in BYTES. The node checks that the fields fit the action. */
-static enum kv_status update_what(struct kv_slice key, const struct kv_update *given, struct buf *bytes,
-				  struct call_what *ret, struct kv_error *err)
+enum kv_status call_update_what(struct kv_slice key, const struct kv_update *given, struct buf *bytes,
+				struct call_what *ret, struct kv_error *err)
 {
 	struct kv_update u;
 	if (!given)
@@ -208,7 +207,7 @@ enum kv_status kv_update(struct kv_client *client, const struct kv_options *opti
 	struct call_what what = {0};
 	if (ret_item)
 		*ret_item = (struct kv_item){0};
-	enum kv_status status = update_what(key, update, &bytes, &what, err);
+	enum kv_status status = call_update_what(key, update, &bytes, &what, err);
 	return status == KV_OK ? run_one(client, &what, options, ret_item, err) : status;
 }
 
@@ -252,6 +251,8 @@ enum kv_status kv_outcome_text(struct kv_client *client, const struct kv_options
 	CLEANUP(free_ptr) uint8_t *key = xmalloc(strlen(text) + 1);
 	if (!kv_write_id_parse(text, &id, key, &key_size))
 		return client_error(err, KV_INVALID, "\"%.100s\" is not a valid request ID", text);
+	if (key_size == 0)
+		return kv_txn_outcome(client, options, &id, ret_outcome, err);
 	return kv_outcome(client, options, kv_slice_of(key, key_size), &id, ret_outcome, ret_item, err);
 }
 
@@ -389,7 +390,7 @@ enum kv_status kv_update_async(struct kv_client *client, const struct kv_options
 {
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
 	struct call_what what = {0};
-	enum kv_status status = update_what(key, update, &bytes, &what, err);
+	enum kv_status status = call_update_what(key, update, &bytes, &what, err);
 	return status == KV_OK ? start_async(client, &what, options, callback, arg, err) : status;
 }
 

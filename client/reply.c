@@ -139,8 +139,9 @@ const struct kv_timeline *kv_item_timeline(const struct kv_item *item)
 enum kv_write_outcome kv_item_outcome(const struct kv_item *item)
 {
 	const struct reply *r = (const struct reply *)item->memory;
-	return r && r->msg.opcode == OP_OUTCOME ? (enum kv_write_outcome)r->msg.result.outcome
-						: (enum kv_write_outcome)0;
+	return r && (r->msg.opcode == OP_OUTCOME || r->msg.opcode == OP_TXN_OUTCOME)
+		       ? (enum kv_write_outcome)r->msg.result.outcome
+		       : (enum kv_write_outcome)0;
 }
 
 bool kv_item_existed(const struct kv_item *item)
@@ -152,7 +153,7 @@ bool kv_item_existed(const struct kv_item *item)
 bool kv_item_is_lost(const struct kv_item *item)
 {
 	const struct reply *r = (const struct reply *)item->memory;
-	return r && r->msg.opcode == OP_UPDATE && r->msg.result.update.lost;
+	return r && (r->msg.opcode == OP_UPDATE || r->msg.opcode == OP_TXN) && r->msg.result.update.lost;
 }
 
 struct kv_item kv_item_ref(const struct kv_item *item)

@@ -5,6 +5,9 @@
 
 #include "base/slice.h"
 
+/* Ends the ID of a transaction, which has no key. A write's ID that was cut short must not look like one. */
+enum { TXN_MARK = 't' };
+
 static bool is_plain(uint8_t byte)
 {
 	return (byte >= 'a' && byte <= 'z') || (byte >= 'A' && byte <= 'Z') || (byte >= '0' && byte <= '9') ||
@@ -29,7 +32,8 @@ size_t kv_write_id_format(const struct kv_write_id *id, struct kv_slice key, cha
 	static const char digits[] = "0123456789abcdef";
 	char head[52];
 	struct text t = {.to = text, .room = room};
-	snprintf(head, sizeof head, "%" PRIx64 "-%" PRIx64 "-%" PRIx64 ":", id->t0, id->client, id->seq);
+	snprintf(head, sizeof head, "%" PRIx64 "-%" PRIx64 "-%" PRIx64 "%c", id->t0, id->client, id->seq,
+		 key.size > 0 ? ':' : TXN_MARK);
 	for (const char *at = head; *at; at++)
 		text_add(&t, *at);
 	const uint8_t *bytes = key.data;
@@ -98,8 +102,9 @@ bool kv_write_id_parse(const char *text, struct kv_write_id *ret_id, void *ret_k
 	size_t size;
 	const char *at = take_number(text, '-', &id.t0);
 	at = at ? take_number(at, '-', &id.client) : NULL;
-	at = at ? take_number(at, ':', &id.seq) : NULL;
-	if (!at || !write_id_is_set(&id) || !take_key(at, ret_key, &size) || size == 0)
+	bool has_key = strchr(text, ':') != NULL;
+	at = at ? take_number(at, has_key ? ':' : TXN_MARK, &id.seq) : NULL;
+	if (!at || !write_id_is_set(&id) || !take_key(at, ret_key, &size) || (size > 0) != has_key)
 		return false;
 	*ret_id = id;
 	*ret_key_size = size;

@@ -101,6 +101,7 @@ struct kv_txn_result {
 	int64_t number; /* `value` as an integer; 0 if it is none */
 	struct kv_version version; /* of the value found; for a write, the key's version after the transaction */
 	uint64_t expires_ms;       /* 0: never */
+	uint64_t reserved[2];
 };
 
 /** Gets the result of the step with index STEP. Returns false if ITEM has none for it. */

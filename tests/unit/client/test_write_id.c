@@ -51,13 +51,29 @@ static void a_text_without_room_is_cut_and_its_size_told(void **state)
 
 static void anything_else_names_no_write(void **state)
 {
-	static const char *const texts[] = {"",           "k",          "1-2-3",
-					    "1-2-3:",     "1-2:k",      "-2-3:k",
-					    "1-2-:k",     "01-2-3:k",   "1-2-3:k%2",
-					    "1-2-3:k%g0", "1-2-3:k%6b", "1-2-3:k k",
-					    "0-2-3:k",    "1-0-3:k",    "A-2-3:k",
-					    " 1-2-3:k",   "1-2-3:%2F",  "1-2-3:%",
-					    "1 -2-3:k",   "1-2-3-4:k",  "11111111111111111-2-3:k"};
+	static const char *const texts[] = {"",
+					    "k",
+					    "1-2-3",
+					    "1-2-3:",
+					    "1-2:k",
+					    "-2-3:k",
+					    "1-2-:k",
+					    "01-2-3:k",
+					    "1-2-3:k%2",
+					    "1-2-3:k%g0",
+					    "1-2-3:k%6b",
+					    "1-2-3:k k",
+					    "0-2-3:k",
+					    "1-0-3:k",
+					    "A-2-3:k",
+					    " 1-2-3:k",
+					    "1-2-3:%2F",
+					    "1-2-3:%",
+					    "1 -2-3:k",
+					    "1-2-3-4:k",
+					    "1-2-3tk",
+					    "1-2-3t:k",
+					    "11111111111111111-2-3:k"};
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
 		struct kv_write_id id = {.seq = 99};
 		uint8_t key[32];
