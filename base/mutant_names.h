@@ -94,6 +94,15 @@
 	X(catalogtwice, "a change of the catalog that may have been made is proposed again unchecked")             \
 	X(catalogstale, "a change of the catalog is refused without asking whether the map is the newest")         \
 	X(catalogshards, "a catalog counts as in force once one shard has it")                                     \
+	X(unlistearly, "a key leaves the index with its tombstone, which may never take effect")                   \
+	X(unlistany, "UNLIST removes the index row of a key that was written again")                               \
+	X(indexrevive, "a key that is written after its deletion gets no index row")                               \
+	X(indexearly, "a node lists keys while its index is being built")                                          \
+	X(listnoepoch, "a node lists partitions whose replicas have changed")                                      \
+	X(rangeone, "a strong ordered scan asks one replica of each partition")                                    \
+	X(rangelast, "a merged page ends where the last page to arrive ends")                                      \
+	X(rangeunlisted, "a key that only some replicas list is taken without a get")                              \
+	X(rangeexpired, "a strong ordered scan does not look at expiry")                                           \
 	X(dropserve, "a coordinator serves requests for a dropped bucket")                                         \
 	X(dropstores, "a replica serves and stores keys of a dropped bucket")                                      \
 	X(dropkeeps, "the records of a dropped bucket are never removed")                                          \

@@ -48,6 +48,7 @@
 	F(BYTES, 46, r->range.to)                                                                                  \
 	F(BOOL, 47, r->range.reverse)                                                                              \
 	F(BOOL, 48, r->range.keys_only)                                                                            \
+	F(BYTES, 49, r->range.partitions)                                                                          \
 	F(U16, 50, r->partition)                                                                                   \
 	F(BYTES, 51, r->cursor)                                                                                    \
 	F(BYTES, 52, r->prefix)                                                                                    \

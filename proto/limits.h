@@ -183,6 +183,16 @@
 #define SWEEP_LOOKS_MAX          32u                   /* partitions looked at in one step */
 #define SWEEP_ROWS               512u                  /* records a page */
 
+/* The key index and ordered scans. */
+#define INDEX_PAGE_ROWS     2048u /* records that the build, or the removal of a partition, reads at a time */
+#define INDEX_PAGE_SIZE     (512u << 10)          /* and their bytes, for the build */
+#define INDEX_YIELD_US      (100 * USEC_PER_MSEC) /* between two pages of the build while clients keep a core busy */
+#define INDEX_TIDY_AGE_MS   1000u /* a scan has the row of a key removed that was deleted so long ago */
+#define RANGES_MAX          256u  /* pages that a core coordinates at a time */
+#define LISTINGS_MAX        256u  /* and that it reads at a time */
+#define RANGE_GETS_MAX      16u   /* in flight for one page */
+#define RANGE_BUILD_WAIT_US (500 * USEC_PER_MSEC) /* a page waits so long for indexes to be complete */
+
 #define CATALOG_SIZE_MAX   (8u << 20)                      /* nothing is added to an image of this size */
 #define CATALOG_IMAGE_MAX  (CATALOG_SIZE_MAX + (4u << 20)) /* leaves room for every password to grow */
 #define CATALOG_CHANGE_MAX 1024u                           /* bytes of an encoded change */

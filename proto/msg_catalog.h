@@ -16,6 +16,7 @@ struct bucket_policy {
 	uint64_t quota_bytes;
 	uint32_t rate;      /* requests a second, across the cluster */
 	bool strong_writes; /* fixed at creation */
+	bool no_index;      /* the same: its keys are not in the key index, so it has no ordered scans */
 };
 
 /** The parts of a policy that CATALOG_BUCKET_SET replaces. */

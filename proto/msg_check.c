@@ -47,6 +47,7 @@ enum kv_status body_check_request(const struct msg *m)
 	CHECK(at_most(r->cursor.size, cursor_size_max(m)));
 	CHECK(at_most(r->prefix.size, KEY_SIZE_MAX));
 	CHECK(at_most(MAX(r->range.from.size, r->range.to.size), KEY_SIZE_MAX));
+	CHECK(at_most(r->range.partitions.size, PARTITIONS_MAX / 8));
 	const char *why;
 	CHECK(m->opcode == OP_TXN ? msg_txn_check(&r->txn, &why) : valid(r->txn.count == 0));
 	return at_most(r->limit, SCAN_ITEMS_MAX);

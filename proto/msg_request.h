@@ -104,10 +104,11 @@ enum { FEATURE_RANGE = 3 };
 
 /** What RANGE takes besides the prefix, cursor and limit of SCAN. proto/key_range.h combines the bounds. */
 struct msg_range {
-	struct slice from; /* inclusive; empty: no bound */
-	struct slice to;   /* exclusive; empty: no bound */
-	bool reverse;      /* descending order; `from` is still the lower bound */
-	bool keys_only;    /* the items have no values */
+	struct slice from;       /* inclusive; empty: no bound */
+	struct slice to;         /* exclusive; empty: no bound */
+	bool reverse;            /* descending order; `from` is still the lower bound */
+	bool keys_only;          /* the items have no values */
+	struct slice partitions; /* LIST: a bit for each partition to list, lowest bit first */
 };
 
 /** A client's request: every opcode 0x01xx. */
@@ -242,7 +243,7 @@ struct msg_replica {
 	bool hinted;          /* PUSH: replay of a hint */
 	bool transfer; /* PUSH: of a move or a tombstone session. Only from a core to itself, never on the wire */
 	bool purge; /* PUSH: removes the record, if it is still this version. Only from a core to itself as well */
-	struct version ballot; /* PREPARE */
+	struct version ballot; /* PREPARE. UNLIST: the origin of the deletion */
 	struct request_id rid; /* PREPARE: look this request up */
 	uint32_t attempt_count;
 	const struct version *attempts;

@@ -54,6 +54,7 @@
 	X(PREPARE,        0x0203, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
 	X(ACCEPT,         0x0204, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, HAS_RECORD) \
 	X(COPY,           0x0205, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, HAS_RECORD) \
+	X(UNLIST,         0x0210, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
 	/* 0x03xx: the cluster map and membership */ \
 	X(MAP_PUSH,       0x0301, MAP,          MAP,         ANY_NODE, PEER,    FIRST,     0) \
 	X(MAP_PULL,       0x0302, MAP,          MAP,         IN_MAP,   PEER,    FIRST,     0) \
@@ -76,6 +77,8 @@
 	X(PROBE,          0x0409, PROBE,        PROBE,       MEMBER,   PEER,    SHARD,     0) \
 	X(RATE_REPORT,    0x0420, RATE_REPORT,  RATE_REPORT, MEMBER,   PEER,    FIRST,     0) \
 	X(CENSUS,         0x0410, USAGE,        USAGE,       MEMBER,   PEER,    SHARD,     0) \
+	X(LIST,           0x0411, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     HAS_PAGE) \
+	X(TIDY,           0x0412, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
 	/* 0x05xx: administration. A node sends CLUSTER_CHANGE only to announce its own new address. */ \
 	X(STATUS,         0x0501, NONE,         STATUS,      CLIENT,   MONITOR, SERVER,    0) \
 	X(CLUSTER_INIT,   0x0502, CLUSTER_INIT, RESULT,      CLIENT,   ADMIN,   FIRST,     0) \

@@ -27,6 +27,8 @@
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 #include "replication/peers/probe.h"
+#include "replication/range/listing.h"
+#include "replication/range/range.h"
 #include "replication/repair/exchange.h"
 #include "replication/repair/repair.h"
 #include "replication/repair/tree_serve.h"
@@ -157,6 +159,14 @@ static void on_census(struct node_core *core, node_id from, const struct msg *m)
 		census_message(core, from, m);
 }
 
+static void on_list(struct node_core *core, node_id from, const struct msg *m)
+{
+	if (m->reply)
+		range_listed(core, from, m);
+	else
+		listing_asked(core, from, m);
+}
+
 static void on_gc(struct node_core *core, node_id from, const struct msg *m)
 {
 	if (m->reply && exchange_key_answered(core, from, m))
@@ -240,6 +250,10 @@ static handler_fn *handler_of(uint16_t opcode)
 		return on_gc;
 	case OP_CENSUS:
 		return on_census;
+	case OP_LIST:
+		return on_list;
+	case OP_TIDY:
+		return listing_tidy;
 	case OP_PROBE:
 		return on_probe;
 	case OP_CLUSTER_CHANGE:
@@ -262,6 +276,8 @@ void inbox_take(struct node_core *core, node_id from, const struct msg *m, usec_
 	core_observe(core, m->hlc);
 	/* Past this check only the handlers of SENT_BY_ANY_NODE can find no map, or a sender that is not in it. */
 	if (!opcode_accepts(m->opcode, sender_of(core, from)))
+		return;
+	if (m->opcode == OP_GET && m->reply && range_got(core, m))
 		return;
 	handler_fn *handler = handler_of(m->opcode);
 	if (handler)

@@ -25,6 +25,7 @@
 #include "replication/handoff/hint_push.h"
 #include "replication/handoff/hint_replay.h"
 #include "replication/inbox.h"
+#include "replication/index/index_build.h"
 #include "replication/move/leaving.h"
 #include "replication/move/move.h"
 #include "replication/move/move_copy.h"
@@ -37,6 +38,8 @@
 #include "replication/peers/detector.h"
 #include "replication/peers/health.h"
 #include "replication/peers/map_spread.h"
+#include "replication/range/listing.h"
+#include "replication/range/range.h"
 #include "replication/repair/exchange.h"
 #include "replication/repair/repair.h"
 #include "replication/repair/tree_serve.h"
@@ -147,6 +150,8 @@ struct node_core *node_core_new(const struct core_config *config)
 	gc_member_init(core);
 	explains_init(core);
 	rescues_init(core);
+	listings_init(core);
+	ranges_init(core);
 	return core;
 }
 
@@ -196,6 +201,9 @@ void node_core_free(struct node_core *core)
 	census_release(core);
 	quotas_release(core);
 	sweep_release(core);
+	ranges_release(core);
+	listings_release(core);
+	index_build_release(core);
 	catalog_calls_release(core);
 	catalog_copy_release(core);
 	catalog_view_release(core);
@@ -433,6 +441,8 @@ static void on_read_done(struct node_core *core, const struct node_event *ev)
 		hint_push_read_done(core, wait.owner, ev->read.found, ev->read.value);
 	else if (wait.kind == WAIT_MAP_VOTE)
 		map_acceptor_loaded(core, ev->read.found, ev->read.value);
+	else if (wait.kind == WAIT_INDEX_BUILD)
+		index_build_read_done(core, ev->read.found, ev->read.value);
 	else if (wait.kind == WAIT_CATALOG)
 		catalog_copy_loaded(core, ev->read.found, ev->read.value);
 	else if (wait.kind == WAIT_EXPLAIN)
@@ -464,6 +474,10 @@ static void on_scan_done(struct node_core *core, const struct node_event *ev)
 		tree_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_GC_SCAN)
 		gc_scan_done(core, ev->scan.token, ev->scan.rows, ev->scan.count, ev->scan.done);
+	else if (wait.kind == WAIT_LISTING)
+		listing_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
+	else if (wait.kind == WAIT_INDEX_BUILD)
+		index_build_scan_done(core, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_SWEEP)
 		sweep_scan_done(core, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_RESCUES)
@@ -567,6 +581,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	move_source_tick(core); /* behind what is handed over, which has the same budget */
 	gc_tick(core);
 	sweep_tick(core);
+	index_build_tick(core);
 	quotas_tick(core);
 	census_tick(core);
 	slots_sweep(core->slots, core->now.mono_us, BUGGIFY(core, slots_few) ? 0 : core->config.slots_max);
@@ -684,6 +699,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->move_rate = core->pace.rate;
 	ret->ranges_left = core->leaving->left_count;
 	ret->trees_building = trees_building(core);
+	ret->index_building = index_build_left(core);
 	ret->record_count = ret->record_bytes = ret->tombstone_count = 0;
 	for (uint32_t p = core->config.shard; p < core->trees->count; p += core->config.shard_count) {
 		uint64_t keys, bytes, tombstones;

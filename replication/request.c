@@ -19,6 +19,7 @@
 #include "replication/op/op_trace.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
+#include "replication/range/range.h"
 #include "replication/repair/repair.h"
 
 static void answer_error(struct node_core *core, const struct node_event *ev, node_id from, const struct msg *req,
@@ -93,7 +94,7 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 {
 	const struct msg_request *r = &m->request;
 	*ret_text = NULL;
-	if (!opcode_has(m->opcode, IS_OPERATION) || m->opcode == OP_RANGE) {
+	if (!opcode_has(m->opcode, IS_OPERATION)) {
 		*ret_text = "this version does not support that operation; upgrade the node";
 		return KV_UNSUPPORTED;
 	}
@@ -206,6 +207,8 @@ static void start_op(struct node_core *core, struct op *op, const struct msg *m)
 	bool own = position >= 0, whole = own && (op->row.old & 1u << position);
 	if (m->opcode == OP_LEDGER) {
 		op_ledger_start(core, op, m);
+	} else if (op->class == &range_class) {
+		range_start(core, op, m);
 	} else if (op->class == &op_gather_class) {
 		op_gather_start(core, op, m);
 	} else if (m->opcode == OP_SCAN && (whole || m->request.raw)) {
@@ -228,6 +231,8 @@ static const struct op_class *class_of(const struct msg *m)
 {
 	if (m->opcode == OP_SCAN)
 		return m->request.level == LEVEL_STRONG && !m->request.raw ? &op_gather_class : &op_scan_class;
+	if (m->opcode == OP_RANGE)
+		return &range_class;
 	if (m->opcode == OP_LEDGER)
 		return &op_ledger_class;
 	if (m->opcode == OP_GET)

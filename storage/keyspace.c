@@ -3,6 +3,8 @@
 
 #include "base/bytes.h"
 
+enum { INDEX_PREFIX = 0xFF00, INDEX_VALUE_SIZE = 4 };
+
 void keyspace_data_key(struct buf *out, const struct keyspace_key *key)
 {
 	KV_ASSERT(key->key.size > 0);
@@ -23,6 +25,42 @@ void keyspace_tree_key(struct buf *out, const struct keyspace_key *key)
 {
 	buf_append_be16(out, key->partition);
 	buf_append_be16(out, key->leaf);
+}
+
+void keyspace_index_key(struct buf *out, const struct keyspace_key *key)
+{
+	KV_ASSERT(key->target <= UINT8_MAX);
+	buf_append_be16(out, (uint16_t)(INDEX_PREFIX + key->target));
+	buf_append_be32(out, key->bucket);
+	buf_append_slice(out, key->key);
+}
+
+bool keyspace_index_parse(struct slice bytes, struct slice value, struct keyspace_key *ret)
+{
+	if (bytes.size <= INDEX_KEY_PREFIX_SIZE || load_be16(bytes.data) != INDEX_PREFIX ||
+	    value.size != INDEX_VALUE_SIZE)
+		return false;
+	*ret = (struct keyspace_key){
+		.partition = load_le16(value.data),
+		.leaf = load_le16(value.data + 2),
+		.bucket = load_be32(bytes.data + 2),
+		.key = slice_of(bytes.data + INDEX_KEY_PREFIX_SIZE, bytes.size - INDEX_KEY_PREFIX_SIZE),
+	};
+	return true;
+}
+
+void keyspace_index_range(uint32_t bucket, struct slice first, struct slice end, struct buf *ret_first,
+			  struct buf *ret_end)
+{
+	struct keyspace_key last = {.bucket = bucket, .key = end};
+	if (end.size == 0) {
+		last.target = bucket == UINT32_MAX;
+		last.bucket = last.target ? 0 : bucket + 1;
+	}
+	buf_clear(ret_first);
+	buf_clear(ret_end);
+	keyspace_index_key(ret_first, &(struct keyspace_key){.bucket = bucket, .key = first});
+	keyspace_index_key(ret_end, &last);
 }
 
 bool keyspace_data_parse(struct slice bytes, struct keyspace_key *ret)

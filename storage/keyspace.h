@@ -6,6 +6,7 @@
  *   data: partition u16 | leaf u16 | bucket u32 | user key
  *   hint: target u16 | partition u16 | leaf u16 | bucket u32 | user key
  *   tree: partition u16 | leaf u16
+ *   index, in the tree table behind all partitions: 0xFF00 + target u16 | bucket u32 | user key
  *   meta: name bytes
  *   ledger: as data; the user key is followed by a version (replication/replica/ledger_row.h)
  */
@@ -14,13 +15,14 @@
 
 #include "base/buf.h"
 
-#define DATA_KEY_PREFIX_SIZE 8u
-#define HINT_KEY_PREFIX_SIZE 10u
-#define TREE_KEY_SIZE        4u
+#define DATA_KEY_PREFIX_SIZE  8u
+#define HINT_KEY_PREFIX_SIZE  10u
+#define TREE_KEY_SIZE         4u
+#define INDEX_KEY_PREFIX_SIZE 6u
 
 /** The parts of a data, ledger or hint key. `key` borrows from the encoded bytes when decoded. */
 struct keyspace_key {
-	uint16_t target; /* hints only */
+	uint16_t target; /* of a hint; in the index, 0 for the row of a key and 1 for a mark */
 	uint16_t partition;
 	uint16_t leaf;
 	uint32_t bucket;
@@ -31,11 +33,19 @@ struct keyspace_key {
 void keyspace_data_key(struct buf *out, const struct keyspace_key *key);
 void keyspace_hint_key(struct buf *out, const struct keyspace_key *key);
 void keyspace_tree_key(struct buf *out, const struct keyspace_key *key);
+void keyspace_index_key(struct buf *out, const struct keyspace_key *key);
 
 /** Takes an encoded key apart; false if it has no size that one can have. */
 MUST_USE bool keyspace_data_parse(struct slice bytes, struct keyspace_key *ret);
 MUST_USE bool keyspace_hint_parse(struct slice bytes, struct keyspace_key *ret);
 MUST_USE bool keyspace_tree_parse(struct slice bytes, struct keyspace_key *ret);
+
+/** Takes the index row of a key apart. Its VALUE has the partition and the leaf of the record. */
+MUST_USE bool keyspace_index_parse(struct slice bytes, struct slice value, struct keyspace_key *ret);
+
+/** The index rows of BUCKET's keys from FIRST up to END, which is excluded. An empty END is no bound. */
+void keyspace_index_range(uint32_t bucket, struct slice first, struct slice end, struct buf *ret_first,
+			  struct buf *ret_end);
 
 /** First key of a partition's data (or ledger, or tree), and the first key behind it (empty: the table's end). */
 void keyspace_data_range(uint16_t partition, struct buf *ret_first, struct buf *ret_end);

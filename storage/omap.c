@@ -294,6 +294,20 @@ bool omap_seek(const struct omap *m, struct slice key, bool after, struct omap_r
 	return true;
 }
 
+bool omap_seek_before(const struct omap *m, struct slice key, struct omap_row *ret)
+{
+	const struct omap_node *best = NULL;
+	for (const struct omap_node *n = m->root; n;) {
+		bool before = slice_compare(entry_key(n->entry), key) < 0;
+		best = before ? n : best;
+		n = before ? n->right : n->left;
+	}
+	if (!best)
+		return false;
+	*ret = (struct omap_row){.key = entry_key(best->entry), .value = entry_value(best->entry)};
+	return true;
+}
+
 static bool node_foreach(const struct omap_node *n, bool (*fn)(void *arg, struct slice key, struct slice value),
 			 void *arg)
 {

@@ -54,6 +54,9 @@ bool omap_get(const struct omap *m, struct slice key, struct slice *ret);
 /** The first row with a key >= KEY (AFTER false) or > KEY (AFTER true); false if there is none. */
 bool omap_seek(const struct omap *m, struct slice key, bool after, struct omap_row *ret);
 
+/** The last row with a key < KEY; false if there is none. */
+bool omap_seek_before(const struct omap *m, struct slice key, struct omap_row *ret);
+
 /** Calls FN for every row in key order until it returns false. FN does not change the map. */
 void omap_foreach(const struct omap *m, bool (*fn)(void *arg, struct slice key, struct slice value), void *arg);
 

@@ -24,7 +24,7 @@
 enum store_table {
 	STORE_DATA,   /* records */
 	STORE_META,   /* identity, cluster map, clock limits, floors */
-	STORE_TREE,   /* leaf hashes */
+	STORE_TREE,   /* leaf hashes and the key index: what can be rebuilt from the records */
 	STORE_HINT,   /* dirty keys of other replicas */
 	STORE_LEDGER, /* values that lost to concurrent ones */
 	STORE_TABLE_COUNT,
@@ -66,6 +66,8 @@ struct store_class {
 	enum kv_status (*look)(struct store *s, enum store_table table, struct slice key, struct buf *ret);
 	enum kv_status (*scan_open)(struct store *s, enum store_table table, struct slice first, struct slice end,
 				    struct store_scan **ret);
+	enum kv_status (*seek_open)(struct store *s, enum store_table table, struct slice first, struct slice end,
+				    bool reverse, struct store_scan **ret);
 	bool (*scan_next)(struct store_scan *scan, struct store_row *ret, enum kv_status *ret_status);
 	void (*scan_close)(struct store_scan *scan);
 	enum kv_status (*remove_range)(struct store *s, enum store_table table, struct slice first,
@@ -114,6 +116,16 @@ MUST_USE static inline enum kv_status store_scan_open(struct store *s, enum stor
 						      struct slice end, struct store_scan **ret)
 {
 	return s->class->scan_open(s, table, first, end, ret);
+}
+
+/**
+ * As store_scan_open, for a short scan of rows that are read often: what it reads stays in the engine's cache. With
+ * REVERSE it begins at the last row. END is not empty.
+ */
+MUST_USE static inline enum kv_status store_seek_open(struct store *s, enum store_table table, struct slice first,
+						      struct slice end, bool reverse, struct store_scan **ret)
+{
+	return s->class->seek_open(s, table, first, end, reverse, ret);
 }
 
 /** Next row: true and *ret, or false with *ret_status KV_OK at the end or an error. */

@@ -34,6 +34,7 @@ struct store_scan {
 	struct slice from; /* the last row's key, borrowed from rows; at first the range's start, in bounds */
 	struct slice end;  /* in bounds */
 	bool started;
+	bool reverse; /* then `end` is the last row's key, and `from` stays */
 	uint8_t bounds[];
 };
 
@@ -238,11 +239,33 @@ static enum kv_status store_mem_scan_open(struct store *s, enum store_table tabl
 	return status;
 }
 
+static enum kv_status store_mem_seek_open(struct store *s, enum store_table table, struct slice first,
+					  struct slice end, bool reverse, struct store_scan **ret)
+{
+	KV_ASSERT(end.size > 0);
+	enum kv_status status = store_mem_scan_open(s, table, first, end, ret);
+	if (status == KV_OK)
+		(*ret)->reverse = reverse;
+	return status;
+}
+
+static bool scan_previous(struct store_scan *scan, struct store_row *ret)
+{
+	struct omap_row row;
+	if (!omap_seek_before(&scan->rows, scan->end, &row) || slice_compare(row.key, scan->from) < 0)
+		return false;
+	scan->end = row.key;
+	*ret = (struct store_row){.key = row.key, .value = row.value};
+	return true;
+}
+
 /* No lock: a copy's nodes never change, and the row's bytes live as long as the copy. */
 static bool store_mem_scan_next(struct store_scan *scan, struct store_row *ret, enum kv_status *ret_status)
 {
 	struct omap_row row;
 	*ret_status = KV_OK;
+	if (scan->reverse)
+		return scan_previous(scan, ret);
 	if (!omap_seek(&scan->rows, scan->from, /* after= */ scan->started, &row))
 		return false;
 	if (scan->end.size > 0 && slice_compare(row.key, scan->end) >= 0)
@@ -291,6 +314,7 @@ static const struct store_class store_mem_class = {
 	.get = store_mem_get,
 	.look = store_mem_look,
 	.scan_open = store_mem_scan_open,
+	.seek_open = store_mem_seek_open,
 	.scan_next = store_mem_scan_next,
 	.scan_close = store_mem_scan_close,
 	.remove_range = store_mem_remove_range,

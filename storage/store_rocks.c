@@ -28,9 +28,10 @@ struct store_scan {
 	struct buf file_start; /* the next first key of a table file; empty: there is none */
 	struct buf value;      /* of the current row, decrypted */
 	size_t end_size;
+	bool reverse;
 	bool started;
 	bool ended;
-	uint8_t end[]; /* the bound's bytes; RocksDB keeps the pointer */
+	uint8_t end[]; /* the upper bound's bytes, then the lower one's; RocksDB keeps the pointers */
 };
 
 static const struct store_class store_rocks_class;
@@ -262,29 +263,53 @@ static rocksdb_readoptions_t *scan_options(struct slice end)
 	return options;
 }
 
-static enum kv_status store_rocks_scan_open(struct store *s, enum store_table table, struct slice first,
-					    struct slice end, struct store_scan **ret)
+enum scan_kind { SCAN_LONG, SCAN_SHORT, SCAN_SHORT_REVERSE };
+
+static enum kv_status scan_open(struct store *s, enum store_table table, struct slice first, struct slice end,
+				enum scan_kind kind, struct store_scan **ret)
 {
 	struct store_rocks *r = store_rocks_of(s);
 	KV_ASSERT(table < STORE_TABLE_COUNT);
 	if (store_rocks_failed(r) != KV_OK)
 		return store_rocks_failed(r);
 	stop_counting();
-	struct store_scan *scan = xmalloc(sizeof *scan + end.size);
-	*scan = (struct store_scan){.r = r, .table = table, .end_size = end.size};
-	buf_append_slice(&scan->file_start, first);
-	rocks_starts_next(&r->starts, r->db, table, &scan->file_start);
+	struct store_scan *scan = xmalloc(sizeof *scan + end.size + first.size);
+	*scan = (struct store_scan){
+		.r = r, .table = table, .end_size = end.size, .reverse = kind == SCAN_SHORT_REVERSE};
+	if (!scan->reverse) {
+		buf_append_slice(&scan->file_start, first);
+		rocks_starts_next(&r->starts, r->db, table, &scan->file_start);
+	}
 	if (end.size > 0)
 		memcpy(scan->end, end.data, end.size);
 	scan->options = scan_options(slice_of(scan->end, end.size));
+	rocksdb_readoptions_set_fill_cache(scan->options, kind != SCAN_LONG);
+	if (scan->reverse && first.size > 0)
+		rocksdb_readoptions_set_iterate_lower_bound(
+			scan->options, memcpy(scan->end + end.size, first.data, first.size), first.size);
 	scan->iterator = rocksdb_create_iterator_cf(r->db, scan->options, r->tables[table]);
 	count(&r->scans_open, 1);
 	if (end.size > 0 && slice_compare(first, end) >= 0)
 		scan->ended = true;
+	else if (scan->reverse)
+		rocksdb_iter_seek_to_last(scan->iterator);
 	else
 		rocksdb_iter_seek(scan->iterator, first.size > 0 ? (const char *)first.data : "", first.size);
 	*ret = scan;
 	return KV_OK;
+}
+
+static enum kv_status store_rocks_scan_open(struct store *s, enum store_table table, struct slice first,
+					    struct slice end, struct store_scan **ret)
+{
+	return scan_open(s, table, first, end, SCAN_LONG, ret);
+}
+
+static enum kv_status store_rocks_seek_open(struct store *s, enum store_table table, struct slice first,
+					    struct slice end, bool reverse, struct store_scan **ret)
+{
+	KV_ASSERT(end.size > 0);
+	return scan_open(s, table, first, end, reverse ? SCAN_SHORT_REVERSE : SCAN_SHORT, ret);
 }
 
 /** Makes sure that the files which begin up to KEY, or before the scan's end if KEY is empty, were entered: see rocks_starts.h. */
@@ -313,7 +338,9 @@ static bool store_rocks_scan_next(struct store_scan *scan, struct store_row *ret
 	*ret_status = store_rocks_failed(scan->r);
 	if (*ret_status != KV_OK || scan->ended)
 		return false;
-	if (scan->started)
+	if (scan->started && scan->reverse)
+		rocksdb_iter_prev(scan->iterator);
+	else if (scan->started)
 		rocksdb_iter_next(scan->iterator);
 	scan->started = true;
 	if (!rocksdb_iter_valid(scan->iterator)) {
@@ -504,6 +531,7 @@ static const struct store_class store_rocks_class = {
 	.get = store_rocks_get,
 	.look = store_rocks_look,
 	.scan_open = store_rocks_scan_open,
+	.seek_open = store_rocks_seek_open,
 	.scan_next = store_rocks_scan_next,
 	.scan_close = store_rocks_scan_close,
 	.remove_range = store_rocks_remove_range,

@@ -23,7 +23,8 @@ static const struct msg *complete(const struct bucket_policy *policy, const stru
 	bool writes = opcode_has(m->opcode, IS_WRITE);
 	enum msg_level level = request_level(m);
 	/* no_sync exists only at level eventual, so it is a choice of that level. */
-	bool takes_level = level == LEVEL_DEFAULT && !r->no_sync && opcode_has(m->opcode, HAS_KEY);
+	bool takes_level =
+		level == LEVEL_DEFAULT && !r->no_sync && (opcode_has(m->opcode, HAS_KEY) || m->opcode == OP_RANGE);
 	if (takes_level)
 		level = defaults_level(policy, writes);
 	bool takes_acks =

@@ -94,7 +94,8 @@ void core_send(struct node_core *core, node_id to, struct msg *m)
 	/* What was planned or made under an older map says so itself. */
 	if (m->epoch == 0)
 		m->epoch = core->map ? core->map->desc.epoch : 0;
-	if (to == core->self) {
+	bool for_other_core = m->reply && opcode_is_client(m->opcode) && m->shard != core->config.shard;
+	if (to == core->self && !for_other_core) {
 		if (m->opcode == OP_PREPARE && !m->reply && BUGGIFY(core, own_replica_apart))
 			return; /* as if the own disk took longer than all others */
 		struct local_msg *local = actions_alloc(core->out, sizeof *local);
@@ -107,10 +108,12 @@ void core_send(struct node_core *core, node_id to, struct msg *m)
 	a->send.msg = m;
 }
 
-void core_send_first(struct node_core *core, struct msg *m)
+void core_send_first(struct node_core *core, struct msg *m) { core_send_shard(core, core->self, 0, m); }
+
+void core_send_shard(struct node_core *core, node_id to, uint32_t shard, struct msg *m)
 {
-	if (core->config.shard == 0) {
-		core_send(core, core->self, m);
+	if (to != core->self || shard == core->config.shard) {
+		core_send(core, to, m);
 		return;
 	}
 	m->hlc = core_stamp(core);

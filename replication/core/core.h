@@ -50,6 +50,9 @@ struct local_msg {
 	X(map_spread, map_spread)                                                                                  \
 	X(trees, trees)                                                                                            \
 	X(scrub, scrub)                                                                                            \
+	X(index_build, index_build)                                                                                \
+	X(listings, listings)                                                                                      \
+	X(ranges, ranges)                                                                                          \
 	X(slots, slots)                                                                                            \
 	X(partitions, partitions)                                                                                  \
 	X(ledger, ledger)                                                                                          \
@@ -149,6 +152,9 @@ struct node_core {
 /** Queues a message to TO (or to this core). M lives in the actions' memory; id, opcode and body are set. */
 void core_send(struct node_core *core, node_id to, struct msg *m);
 
+/** As core_send, for a request that is routed to core SHARD if TO is this node. */
+void core_send_shard(struct node_core *core, node_id to, uint32_t shard, struct msg *m);
+
 /** Queues a message to core 0 of this node, which may be another one than this. */
 void core_send_first(struct node_core *core, struct msg *m);
 
@@ -243,6 +249,8 @@ enum disk_wait_kind {
 	WAIT_EXPLAIN,
 	WAIT_RESCUES,
 	WAIT_SWEEP,
+	WAIT_INDEX_BUILD,
+	WAIT_LISTING,
 };
 
 struct disk_wait {

@@ -97,6 +97,12 @@ struct core_config {
 	X(ledger_dropped) /* before their end: too many or too large */                                            \
 	X(ledger_expired)                                                                                          \
 	X(trees_building)  /* gauge: partitions whose hash tree is not ready */                                    \
+	X(index_building)  /* gauge: partitions that the build of the key index has yet to read */                 \
+	X(index_built)     /* rows that it has written */                                                          \
+	X(index_unlisted)  /* rows removed after a stable deletion */                                              \
+	X(index_rows_read) /* for ordered scans */                                                                 \
+	X(range_pages)     /* of ordered scans coordinated here */                                                 \
+	X(range_gets)      /* keys that those had to settle by a get */                                            \
 	X(records_corrupt) /* stored records that do not match their checksum */                                   \
 	X(probes)          /* times that others were asked about a silent node */                                  \
 	X(comparisons)     /* with another node, of all that both hold */                                          \

@@ -24,13 +24,16 @@ struct moment {
 };
 
 /** Tables of the engine as the core sees them. */
-enum disk_table { DISK_DATA, DISK_HINT, DISK_META, DISK_LEDGER, DISK_TREE };
+enum disk_table { DISK_DATA, DISK_HINT, DISK_META, DISK_LEDGER, DISK_TREE, DISK_INDEX };
+
+/** INDEX uses only `bucket` and `key`. With this `target` they name a mark of its build, not the row of a key. */
+#define DISK_INDEX_MARKS 1u
 
 /** A key in one of them. The adapter turns it into bytes (storage/keyspace.h); META uses only `key`, the name; in
     LEDGER `key` is the user's key with a version behind it (replication/replica/ledger_row.h); TREE uses only partition and leaf. */
 struct disk_key {
 	enum disk_table table;
-	uint16_t target; /* HINT only */
+	uint16_t target; /* HINT and INDEX only */
 	uint16_t partition;
 	uint16_t leaf;
 	uint32_t bucket;
@@ -51,6 +54,17 @@ struct disk_row {
 };
 
 /**
+ * A scan of INDEX returns the DATA rows that it leads to, in the order of their keys. It shows the durable writes of all
+ * cores, and does not wait for others. A row has no value if there is no record, or if its partition is not wanted.
+ */
+struct disk_index_scan {
+	uint32_t bucket;
+	struct slice first, end; /* keys; `end` is excluded, and no bound if empty */
+	bool reverse;
+	struct slice partitions; /* a bit for each one that is wanted */
+};
+
+/**
  * All rows of a HINT target and partition, of a DATA, LEDGER or TREE partition, or of META, from `after` (exclusive; empty
  * key: the start).
  */
@@ -58,11 +72,12 @@ struct disk_scan {
 	enum disk_table table;
 	uint16_t target;
 	uint16_t partition;
-	bool onward;   /* HINT: the rows of later partitions too */
+	bool onward;   /* HINT, DATA: the rows of later partitions too */
 	bool one_leaf; /* DATA: only rows of `leaf` */
 	uint16_t leaf;
 	bool has_after;
 	struct disk_key after;
+	struct disk_index_scan index; /* INDEX: in place of all the above */
 	uint32_t rows_max;
 	uint32_t bytes_max; /* stop once this many bytes of keys and values are in hand */
 };

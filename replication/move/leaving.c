@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
+#include "replication/index/index.h"
 #include "replication/model/quorum.h"
 #include "replication/move/move.h"
 #include "replication/op/hints.h"
@@ -176,7 +177,7 @@ static bool may_begin(struct node_core *core)
 	return core->now.mono_us >= l->lagging_us + LEAVING_WAIT_US;
 }
 
-static void remove_range(struct node_core *core)
+static void drop_range(struct node_core *core)
 {
 	static const struct uuid none;
 	struct leaving *l = core->leaving;
@@ -201,6 +202,8 @@ static void put_off(struct node_core *core)
 	if (round)
 		l->next_us = core->now.mono_us + AGAIN_US;
 }
+
+static void remove_range(struct node_core *core);
 
 /** The range could not be handed over now: again later, but not for ever. */
 static void pass_failed(struct node_core *core)
@@ -235,6 +238,32 @@ static void rewind_cursor(struct leaving *l)
 	l->lacking = 0;
 	l->compared = false;
 	memset(l->holders, 0, sizeof l->holders);
+}
+
+/** The index is in the order of keys, so only the records tell which of its rows are the partition's. They go first. */
+static void remove_range(struct node_core *core)
+{
+	struct row row = cluster_map_row(core->map, core->leaving->partition);
+	if (!index_is_kept(core) || row_position(&row, core->self) >= 0) {
+		drop_range(core);
+		return;
+	}
+	rewind_cursor(core->leaving);
+	read_rows(core, LEAVING_UNLISTING, INDEX_PAGE_ROWS);
+}
+
+static void unlist_page(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
+{
+	struct leaving *l = core->leaving;
+	index_remove_rows(core, rows, count);
+	rewind_cursor(l);
+	if (done) {
+		drop_range(core);
+		return;
+	}
+	l->cursor = blob_new(page_cursor(core->out, &rows[count - 1].key));
+	KV_ASSERT(l->cursor);
+	read_rows(core, LEAVING_UNLISTING, INDEX_PAGE_ROWS);
 }
 
 /* ---- comparing ---- */
@@ -544,13 +573,15 @@ bool leaving_push_done(struct node_core *core, const struct msg *m)
 void leaving_scan_done(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
 {
 	struct leaving *l = core->leaving;
-	KV_ASSERT(l->phase == LEAVING_LOOKING || l->phase == LEAVING_READING);
+	KV_ASSERT(l->phase == LEAVING_LOOKING || l->phase == LEAVING_READING || l->phase == LEAVING_UNLISTING);
 	if (l->outdated) {
 		l->phase = LEAVING_NOTHING;
 		return;
 	}
 	if (l->phase == LEAVING_READING) {
 		push_page(core, rows, count, done);
+	} else if (l->phase == LEAVING_UNLISTING) {
+		unlist_page(core, rows, count, done);
 	} else if (count > 0) {
 		found_rows(core);
 	} else {

@@ -45,6 +45,7 @@ enum leaving_phase {
 	LEAVING_COMPARING, /* the members are asked for their leaves */
 	LEAVING_READING,   /* a page to hand over from */
 	LEAVING_PUSHING,   /* its rows are on their way to the members */
+	LEAVING_UNLISTING, /* all is handed over: a page whose keys leave the index */
 	LEAVING_WAITING,   /* too much is in flight to go on with the page */
 };
 

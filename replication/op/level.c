@@ -7,7 +7,8 @@
 
 enum kv_status level_check(const struct msg_request *r, uint16_t opcode, const char **ret_text)
 {
-	if (r->level == LEVEL_BOUNDED && opcode != OP_GET) {
+	bool reads = opcode == OP_GET || opcode == OP_RANGE;
+	if (r->level == LEVEL_BOUNDED && !reads) {
 		*ret_text = "bounded applies only to reads; write with eventual, session or strong";
 		return KV_INVALID;
 	}
@@ -15,7 +16,7 @@ enum kv_status level_check(const struct msg_request *r, uint16_t opcode, const c
 		*ret_text = "a bounded read needs a bound of at least 1 ms";
 		return KV_INVALID;
 	}
-	if (r->level == LEVEL_SESSION && opcode != OP_GET && opcode != OP_PUT && opcode != OP_DEL) {
+	if (r->level == LEVEL_SESSION && !reads && opcode != OP_PUT && opcode != OP_DEL) {
 		*ret_text = "session consistency applies only to get, put and delete";
 		return KV_INVALID;
 	}

@@ -4,6 +4,7 @@
 #include "base/mutant.h"
 #include "proto/keyhash.h"
 #include "replication/core/actions.h"
+#include "replication/index/index.h"
 #include "replication/op/hints.h"
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
@@ -345,6 +346,24 @@ struct msg *op_result(struct node_core *core, const struct op *op, enum kv_statu
 	return m;
 }
 
+void op_unlist(struct node_core *core, const struct op *op, struct version deleted)
+{
+	if (!index_covers(core, op->bucket))
+		return;
+	actions_hold(core->out, op->key);
+	for (uint32_t i = 0; i < op->row.count; i++) {
+		if (!detector_is_reachable(core, op->row.nodes[i]))
+			continue;
+		struct msg *m = core_msg(core, OP_UNLIST, core_next_id(core), /* reply= */ false);
+		m->epoch = op->row.config_epoch;
+		m->replica = (struct msg_replica){.partition = op->partition,
+						  .bucket = op->bucket,
+						  .key = blob_slice(op->key),
+						  .ballot = deleted};
+		core_send(core, op->row.nodes[i], m);
+	}
+}
+
 void op_answer(struct node_core *core, struct op *op, struct msg *m)
 {
 	KV_ASSERT(!op->answered);
@@ -373,6 +392,9 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 		core_send(core, op->from, m);
 	else
 		core_reply(core, op->client, m);
+	bool deleted = m->result.status == KV_OK && change_deletes(op) && op->phase != PHASE_FORWARDING;
+	if (deleted && op->level == LEVEL_STRONG)
+		op_unlist(core, op, m->result.version);
 }
 
 void op_fail(struct node_core *core, struct op *op, enum kv_status status, bool in_doubt, const char *text)
@@ -412,6 +434,8 @@ void op_finish_write(struct node_core *core, struct op *op)
 		core->repair_tokens--;
 		(void)!op_repair(core, op->bucket, blob_slice(op->key), /* probed= */ NULL, /* probe_id= */ 0);
 	}
+	if (op->settled && change_deletes(op) && row_majority(&op->row, op->holders))
+		op_unlist(core, op, op->version);
 	if (missed)
 		core->hooks.missed(core, &op->row);
 	op_free(core, op);

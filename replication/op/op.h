@@ -363,6 +363,12 @@ extern const struct op_class op_get_class, op_put_class, op_direct_class, op_upd
 MUST_USE bool op_repair(struct node_core *core, uint32_t bucket, struct slice key, op_probed_fn probed,
 			uint64_t probe_id);
 
+/** As op_repair, with a strong read. PROBED may be called within this call. */
+MUST_USE bool op_probe_strongly(struct node_core *core, uint32_t bucket, struct slice key, op_probed_fn probed);
+
+/** Tells the replicas that the deletion with the origin DELETED is on a quorum, so the key leaves their indexes. */
+void op_unlist(struct node_core *core, const struct op *op, struct version deleted);
+
 /**
  * Reads a key strongly, for OWNER: what it finds is held by a majority of both sets then, and this node's own copy, if it is a
  * replica, is not newer. With EVERY, replicas that answer and hold the record weakly do not do: it gets a new version. DONE is

@@ -27,6 +27,16 @@ bool op_repair(struct node_core *core, uint32_t bucket, struct slice key, op_pro
 	return true;
 }
 
+bool op_probe_strongly(struct node_core *core, uint32_t bucket, struct slice key, op_probed_fn probed)
+{
+	struct op *op = internal_new(core, bucket, key, LEVEL_STRONG);
+	if (!op)
+		return false;
+	op->probed = probed;
+	op_get_start(core, op);
+	return true;
+}
+
 bool op_stabilize(struct node_core *core, uint32_t bucket, struct slice key, bool every, op_done_fn done,
 		  void *owner)
 {

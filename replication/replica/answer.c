@@ -41,7 +41,8 @@ static struct msg *plain_msg(struct node_core *core, const struct msg *req, enum
 
 void answer_plain(struct node_core *core, node_id to, const struct msg *req, enum replica_answer answer)
 {
-	core_send(core, to, plain_msg(core, req, answer));
+	if (req->opcode != OP_UNLIST) /* which has no reply */
+		core_send(core, to, plain_msg(core, req, answer));
 }
 
 void answer_no_room(struct node_core *core, node_id to, const struct msg *req)

@@ -5,6 +5,7 @@
 #include "proto/keyhash.h"
 #include "replication/core/actions.h"
 #include "replication/core/setback.h"
+#include "replication/index/index.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 #include "replication/replica/acceptor.h"
@@ -68,7 +69,7 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	slot->bytes = bytes;
 	slot->state = SLOT_READY;
 
-	struct disk_put puts[1 + TREE_PUTS_MAX + RESCUE_PUTS_MAX] = {{
+	struct disk_put puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + RESCUE_PUTS_MAX] = {{
 		.key = disk_key_of(core, slot),
 		.value = blob_slice(bytes),
 		.value_in = bytes,
@@ -76,6 +77,7 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	uint32_t count = 1;
 	actions_hold(core->out, bytes);
 	tree_put(core, &puts[0].key, &before, &stored, puts, &count);
+	index_put(core, &puts[0].key, &before, &stored, puts, &count);
 	if (rescues)
 		count += rescue_save(core, slot, &before, puts + count);
 	/* The weak copy was rescued whatever replaced it; its successor stands for it now. */
@@ -105,12 +107,13 @@ static void purge_record(struct node_core *core, struct slot *slot, const struct
 	blob_unref(slot->bytes);
 	slot->bytes = NULL;
 	slot->state = SLOT_READY;
-	struct disk_put puts[1 + TREE_PUTS_MAX] = {{
+	struct disk_put puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX] = {{
 		.key = disk_key_of(core, slot),
 		.remove = true,
 	}};
 	uint32_t count = 1;
 	tree_put(core, &puts[0].key, &before, NULL, puts, &count);
+	index_put(core, &puts[0].key, &before, NULL, puts, &count);
 	note_write(core, slot, core_write(core, puts, count));
 	core->stats.gc_purged += !dropped;
 }
@@ -307,6 +310,11 @@ static void serve_loaded(struct node_core *core, struct slot *slot, node_id from
 			 usec_t arrived_us, usec_t taken_us)
 {
 	KV_ASSERT(slot->state == SLOT_READY || (slot->state == SLOT_HEAD && !lacks_value(core, slot, req)));
+	if (req->opcode == OP_UNLIST) {
+		struct disk_key key = disk_key_of(core, slot);
+		index_unlist(core, &key, &slot->key_state.rec, req->replica.ballot);
+		return;
+	}
 	struct carrier carriers[CARRIERS_MAX];
 	struct msg m = answer_of(core, req);
 	if (COVER_IF(lacks_room(core, slot, req), replica_lacks_room)) {

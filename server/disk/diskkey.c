@@ -12,6 +12,7 @@ enum store_table diskkey_table(enum disk_table table)
 		return STORE_META;
 	case DISK_LEDGER:
 		return STORE_LEDGER;
+	case DISK_INDEX:
 	case DISK_TREE:
 		return STORE_TREE;
 	}
@@ -35,6 +36,9 @@ void diskkey_encode(struct buf *out, const struct disk_key *key)
 		return;
 	case DISK_TREE:
 		keyspace_tree_key(out, &parts);
+		return;
+	case DISK_INDEX:
+		keyspace_index_key(out, &parts);
 		return;
 	case DISK_META:
 		buf_append_slice(out, key->key);
@@ -60,6 +64,8 @@ bool diskkey_decode(enum disk_table table, struct slice bytes, struct disk_key *
 		if (!keyspace_tree_parse(bytes, &parts))
 			return false;
 		break;
+	case DISK_INDEX:
+		return false; /* a scan of it returns DATA rows */
 	case DISK_META:
 		parts.key = bytes;
 		break;
@@ -83,6 +89,11 @@ void diskkey_range(const struct disk_scan *scan, struct buf *ret_first, struct b
 			keyspace_leaf_range(scan->partition, scan->leaf, ret_first, ret_end);
 		else
 			keyspace_data_range(scan->partition, ret_first, ret_end);
+		if (scan->onward)
+			buf_clear(ret_end);
+		break;
+	case DISK_INDEX:
+		keyspace_index_range(scan->index.bucket, scan->index.first, scan->index.end, ret_first, ret_end);
 		break;
 	case DISK_HINT:
 		if (scan->onward)

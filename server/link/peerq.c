@@ -27,7 +27,7 @@ static enum peerq_priority priority_of(const struct msg *m)
 	if (opcode_has(m->opcode, HAS_BULK) || (m->opcode == OP_PUSH && !m->reply && m->replica.hinted))
 		return PEERQ_BULK;
 	bool replica = opcode_is_replica(m->opcode);
-	if (!replica && !opcode_has(m->opcode, IS_OPERATION))
+	if (!replica && !opcode_has(m->opcode, IS_OPERATION) && !opcode_has(m->opcode, HAS_PAGE))
 		return PEERQ_URGENT;
 	if (!m->reply || opcode_has(m->opcode, HAS_PAGE))
 		return PEERQ_NORMAL;

@@ -4,6 +4,7 @@
 #include "base/blob.h"
 #include "server/disk/diskkey.h"
 #include "server/disk/fatal.h"
+#include "storage/index_read.h"
 #include "storage/keyspace.h"
 
 enum {
@@ -255,6 +256,8 @@ struct node_scan {
 	enum disk_table table;
 	uint32_t rows_max, bytes_max;
 	struct buf first, end;
+	bool reverse;
+	struct buf partitions;
 	struct buf bytes;        /* keys and values of the rows, one after the other */
 	struct store_row *sizes; /* of each row: only the sizes count until the scan is done */
 	struct disk_row *rows;
@@ -266,10 +269,34 @@ static void scan_free(struct node_scan *scan)
 {
 	buf_release(&scan->first);
 	buf_release(&scan->end);
+	buf_release(&scan->partitions);
 	buf_release(&scan->bytes);
 	free(scan->sizes);
 	free(scan->rows);
 	free(scan);
+}
+
+static void scan_take(void *owner, const struct store_row *row)
+{
+	struct node_scan *scan = owner;
+	KV_ASSERT(scan->count < scan->rows_max);
+	scan->sizes[scan->count++] = *row;
+	buf_append_slice(&scan->bytes, row->key);
+	buf_append_slice(&scan->bytes, row->value);
+}
+
+static void index_work(struct reader_job *job)
+{
+	struct node_scan *scan = container_of(job, struct node_scan, job);
+	const struct index_read query = {.first = buf_slice(&scan->first),
+					 .end = buf_slice(&scan->end),
+					 .reverse = scan->reverse,
+					 .partitions = buf_slice(&scan->partitions),
+					 .rows_max = scan->rows_max,
+					 .bytes_max = scan->bytes_max};
+	enum kv_status status = index_read(scan->node->config.store, &query, scan_take, scan, &scan->done);
+	if (status != KV_OK)
+		fatal_store("scan.failed", status);
 }
 
 static void scan_work(struct reader_job *job)
@@ -286,9 +313,7 @@ static void scan_work(struct reader_job *job)
 	while ((more = store_scan_next(store, cursor, &row, &status))) {
 		if (scan->count == scan->rows_max || (scan->count > 0 && scan->bytes.size >= scan->bytes_max))
 			break;
-		scan->sizes[scan->count++] = row;
-		buf_append_slice(&scan->bytes, row.key);
-		buf_append_slice(&scan->bytes, row.value);
+		scan_take(scan, &row);
 	}
 	store_scan_close(store, cursor);
 	if (!more && status != KV_OK)
@@ -353,6 +378,14 @@ void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *aske
 	scan->bytes_max = asked->bytes_max;
 	scan->sizes = xcalloc(asked->rows_max, sizeof *scan->sizes);
 	diskkey_range(asked, &scan->first, &scan->end);
+	if (asked->table == DISK_INDEX) {
+		scan->job.work = index_work;
+		scan->table = DISK_DATA;
+		scan->reverse = asked->index.reverse;
+		buf_append_slice(&scan->partitions, asked->index.partitions);
+		reader_submit(n->config.reader, &scan->job);
+		return;
+	}
 	scan->after_write = n->write_issued;
 	ilist_push_back(&n->scans, &scan->link);
 	if (scan->after_write > n->write_done)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/disk.h"
 
+#include "storage/index_read.h"
 #include "storage/keyspace.h"
 
 static enum store_table table_of(enum disk_table table)
@@ -14,6 +15,7 @@ static enum store_table table_of(enum disk_table table)
 		return STORE_META;
 	case DISK_LEDGER:
 		return STORE_LEDGER;
+	case DISK_INDEX:
 	case DISK_TREE:
 		return STORE_TREE;
 	}
@@ -56,6 +58,9 @@ static void key_encode(const struct disk_key *key, struct buf *out)
 	case DISK_TREE:
 		keyspace_tree_key(out, &parts);
 		return;
+	case DISK_INDEX:
+		keyspace_index_key(out, &parts);
+		return;
 	case DISK_META:
 		buf_append_slice(out, key->key);
 		return;
@@ -77,6 +82,15 @@ struct disk_work *disk_work_scan(const struct disk_scan *scan)
 	work->table = table_of(scan->table);
 	work->rows_max = scan->rows_max;
 	work->bytes_max = scan->bytes_max;
+	if (scan->table == DISK_INDEX) {
+		work->of_index = true;
+		work->table = STORE_DATA;
+		work->reverse = scan->index.reverse;
+		buf_append_slice(&work->partitions, scan->index.partitions);
+		keyspace_index_range(scan->index.bucket, scan->index.first, scan->index.end, &work->first,
+				     &work->end);
+		return work;
+	}
 	if (scan->table == DISK_HINT && scan->onward)
 		keyspace_hint_onward_range(scan->target, scan->partition, &work->first, &work->end);
 	else if (scan->table == DISK_HINT)
@@ -87,6 +101,8 @@ struct disk_work *disk_work_scan(const struct disk_scan *scan)
 		keyspace_leaf_range(scan->partition, scan->leaf, &work->first, &work->end);
 	else
 		keyspace_data_range(scan->partition, &work->first, &work->end);
+	if (scan->table == DISK_DATA && scan->onward)
+		buf_clear(&work->end);
 	if (scan->has_after) {
 		buf_clear(&work->first);
 		key_encode(&scan->after, &work->first);
@@ -101,13 +117,15 @@ void disk_work_free(struct disk_work *work)
 		return;
 	buf_release(&work->first);
 	buf_release(&work->end);
+	buf_release(&work->partitions);
 	buf_release(&work->bytes);
 	free(work->spans);
 	free(work);
 }
 
-static void work_add_row(struct disk_work *work, const struct store_row *row)
+static void work_add_row(void *owner, const struct store_row *row)
 {
+	struct disk_work *work = owner;
 	if (work->count == work->capacity) {
 		work->capacity = MAX(work->capacity * 2, 16u);
 		work->spans = xrealloc(work->spans, work->capacity * sizeof(work->spans[0]));
@@ -141,11 +159,26 @@ static void work_scan(struct disk_work *work, struct store *store)
 	store_scan_close(store, scan);
 }
 
+static void work_index(struct disk_work *work, struct store *store)
+{
+	const struct index_read query = {.first = buf_slice(&work->first),
+					 .end = buf_slice(&work->end),
+					 .reverse = work->reverse,
+					 .partitions = buf_slice(&work->partitions),
+					 .rows_max = work->rows_max,
+					 .bytes_max = work->bytes_max};
+	work->status = index_read(store, &query, work_add_row, work, &work->complete);
+}
+
 void disk_work_carry_out(struct disk_work *work, struct store *store)
 {
 	if (work->done)
 		return;
 	work->done = true;
+	if (work->of_index) {
+		work_index(work, store);
+		return;
+	}
 	if (work->is_scan) {
 		work_scan(work, store);
 		return;

@@ -16,6 +16,9 @@ struct disk_work {
 	struct buf end;
 	enum store_table table;
 	uint32_t rows_max, bytes_max;
+	bool of_index, reverse; /* it walks the index, and finds rows of `table` */
+	struct buf partitions;
+	uint64_t shown; /* of_index: how many writes the disk had been given when it was carried out */
 
 	enum kv_status status; /* KV_OK, or what is wrong with the disk: nothing was found then */
 	bool found;            /* read */

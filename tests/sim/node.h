@@ -39,6 +39,7 @@ struct disk_write {
 struct disk_queue {
 	struct disk_write *items; /* oldest first */
 	uint32_t count, capacity;
+	uint64_t given;   /* writes so far, these included */
 	uint32_t syncing; /* of them covered by the sync under way; 0: the disk is idle */
 	bool awaited;     /* somebody waits for one of the others */
 	bool gathering;   /* nobody does, and the next sync begins in a while */

@@ -76,6 +76,7 @@ static void queue_write(struct sim_node *n, struct disk_write write, bool may_wa
 	write.cost = n->sim->costs.present;
 	write.since_us = n->sim->now_us;
 	q->items[q->count++] = write;
+	q->given++;
 	n->sim->cover.writes++;
 	q->awaited |= !may_wait;
 	node_sync(n);
@@ -251,6 +252,8 @@ void node_on_sync(struct sim_node *n)
  * was on the way from the disk. */
 static bool carry_out(struct sim_node *n, struct disk_work *work)
 {
+	if (!work->done)
+		work->shown = n->queue.given;
 	disk_work_carry_out(work, n->store);
 	if (work->status == KV_OK)
 		return true;
@@ -293,10 +296,29 @@ static void tell_rows(struct sim_node *n, const struct sim_event *event)
 	free(rows);
 }
 
-void node_on_disk(struct sim_node *n, const struct sim_event *event)
+/**
+ * RocksDB shows a write only once it is synced, and the engine in memory at once. A walk of the index does not go
+ * through the slots, which know what is durable. So it ends only when all that it may have seen is synced.
+ */
+static bool waits_for_sync(struct sim_node *n, struct sim_event *event)
+{
+	if (!event->work->of_index || event->work->shown + n->queue.count <= n->queue.given)
+		return false;
+	struct sim_event *again = sim_event_new(SIM_DISK);
+	again->node = event->node;
+	again->core = event->core;
+	again->boot = event->boot;
+	again->token = event->token;
+	again->cost = event->cost;
+	again->work = TAKE_PTR(event->work);
+	sim_at(n->sim, again, n->sim->now_us + MAX(disk_delay_us(n), (usec_t)1));
+	return true;
+}
+
+void node_on_disk(struct sim_node *n, struct sim_event *event)
 {
 	struct disk_work *work = event->work;
-	if (!carry_out(n, work))
+	if (!carry_out(n, work) || waits_for_sync(n, event))
 		return;
 	if (work->is_scan) {
 		tell_rows(n, event);

@@ -34,7 +34,7 @@ void node_drop(struct sim_node *n, uint32_t core, const struct action *a);
 void node_save_map(struct sim_node *n, uint32_t core, const struct map_desc *map);
 
 /* Events. */
-void node_on_disk(struct sim_node *n, const struct sim_event *event);
+void node_on_disk(struct sim_node *n, struct sim_event *event);
 void node_on_sync(struct sim_node *n);
 
 /** Reads the stored map into ARENA; false if there is none. */

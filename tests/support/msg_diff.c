@@ -126,6 +126,7 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME_BYTES(range.to);
 	SAME(range.reverse);
 	SAME(range.keys_only);
+	SAME_BYTES(range.partitions);
 	SAME(watch.id);
 	SAME(watch.initial);
 	SAME(watch.one_key);

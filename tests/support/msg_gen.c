@@ -173,6 +173,7 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->range.to = bytes(rng, arena, 0, KEY_SIZE_MAX);
 	r->range.reverse = coin(rng);
 	r->range.keys_only = coin(rng);
+	r->range.partitions = bytes(rng, arena, 0, PARTITIONS_MAX / 8);
 	r->watch.id = number(rng, 64);
 	r->watch.initial = coin(rng);
 	r->watch.one_key = coin(rng);

@@ -36,7 +36,7 @@ static void permissions_fit_senders_and_traits(void **state)
 		if (opcode_has(op, IS_WRITE))
 			assert_int_equal(needs, PERMIT_WRITE);
 		if (opcode_has(op, HAS_PAGE))
-			assert_int_equal(needs, PERMIT_SCAN);
+			assert_int_equal(needs, opcode_accepts(op, SENDER_CLIENT) ? PERMIT_SCAN : PERMIT_PEER);
 	}
 }
 

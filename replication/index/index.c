@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/index/index.h"
+
+#include "base/bytes.h"
+#include "base/mutant.h"
+#include "replication/core/actions.h"
+
+enum { ROW_VALUE_SIZE = 4 };
+
+bool index_covers(const struct node_core *core, uint32_t bucket)
+{
+	if (!index_is_kept(core))
+		return false;
+	const struct catalog *c = core->catalog_stored;
+	const struct catalog_bucket *named = c && c->bucket_count > 0 ? catalog_bucket_numbered(c, bucket) : NULL;
+	return !named || !named->policy.no_index;
+}
+
+struct disk_put index_row(struct node_core *core, const struct disk_key *key, bool remove)
+{
+	KV_ASSERT(key->table == DISK_DATA && index_is_kept(core));
+	struct disk_put put = {.key = {.table = DISK_INDEX, .bucket = key->bucket, .key = key->key},
+			       .remove = remove};
+	if (remove)
+		return put;
+	uint8_t *value = actions_alloc(core->out, ROW_VALUE_SIZE);
+	store_le16(value, key->partition);
+	store_le16(value + 2, key->leaf);
+	put.value = slice_of(value, ROW_VALUE_SIZE);
+	return put;
+}
+
+static bool is_value(const struct record *rec) { return !version_is_none(rec->ver) && !rec->tombstone; }
+
+void index_put(struct node_core *core, const struct disk_key *key, const struct record *before,
+	       const struct record *after, struct disk_put *puts, uint32_t *count)
+{
+	if (!index_is_kept(core))
+		return;
+	bool goes = !after || (MUTANT(unlistearly) && after->tombstone);
+	bool appears =
+		!goes && !after->tombstone && !is_value(before) && !(MUTANT(indexrevive) && before->tombstone);
+	/* Also in a bucket without an index: its number may have been in use before it was named. */
+	if (goes || (appears && index_covers(core, key->bucket)))
+		puts[(*count)++] = index_row(core, key, /* remove= */ goes);
+}
+
+void index_unlist(struct node_core *core, const struct disk_key *key, const struct record *here,
+		  struct version deleted)
+{
+	bool gone = version_is_none(here->ver) || (here->tombstone && version_equal(here->org, deleted));
+	if (!index_is_kept(core) || !(gone || MUTANT(unlistany)))
+		return;
+	struct disk_put put = index_row(core, key, /* remove= */ true);
+	core_write(core, &put, 1);
+	core_write_may_wait(core);
+	core->stats.index_unlisted++;
+}
+
+void index_remove_rows(struct node_core *core, const struct disk_row *rows, uint32_t count)
+{
+	if (count == 0)
+		return;
+	struct disk_put *puts = actions_alloc(core->out, count * sizeof *puts);
+	for (uint32_t i = 0; i < count; i++)
+		puts[i] = index_row(core, &rows[i].key, /* remove= */ true);
+	core_write(core, puts, count);
+}

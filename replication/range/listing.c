@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/range/listing.h"
+
+#include "base/mutant.h"
+#include "proto/key_range.h"
+#include "replication/core/actions.h"
+#include "replication/index/index.h"
+#include "replication/index/index_build.h"
+#include "replication/op/op.h"
+#include "replication/peers/map_spread.h"
+#include "replication/range/range_plan.h"
+
+struct listing {
+	struct ilink link;
+	node_id from;
+	uint64_t id, epoch;
+	uint32_t shard; /* the asker's */
+	uint32_t bucket;
+	bool keys_only;
+	struct partition_set partitions;
+};
+
+void listings_init(struct node_core *core) { ilist_init(&core->listings->all); }
+
+static void listing_free(struct node_core *core, struct listing *l)
+{
+	KV_ASSERT(core->listings->count > 0);
+	core->listings->count--;
+	ilist_remove(&l->link);
+	free(l);
+}
+
+void listings_release(struct node_core *core)
+{
+	for (struct ilink *link; (link = ilist_first(&core->listings->all));)
+		listing_free(core, container_of(link, struct listing, link));
+}
+
+/* ---- tidying ---- */
+
+static void tidy_read(struct node_core *core, const struct op *op, bool complete)
+{
+	const struct record *best = &op->best.rec;
+	if (complete && (best->tombstone || version_is_none(best->ver)))
+		op_unlist(core, op, best->org);
+}
+
+void listing_tidy(struct node_core *core, node_id from, const struct msg *m)
+{
+	const struct msg_replica *r = &m->replica;
+	if (m->reply || from != core->self || core_yields(core) || !core_is_ready(core))
+		return;
+	struct place place = core_locate(core, r->key);
+	if (place.partition == r->partition && row_position(&place.row, core->self) >= 0)
+		(void)!op_probe_strongly(core, r->bucket, r->key, tidy_read); /* else the next scan tries again */
+}
+
+static void ask_to_tidy(struct node_core *core, const struct disk_key *key)
+{
+	COVER(index_row_tidied);
+	struct msg *m = core_msg(core, OP_TIDY, core_next_id(core), /* reply= */ false);
+	m->replica = (struct msg_replica){
+		.partition = key->partition, .bucket = key->bucket, .key = actions_copy_slice(core->out, key->key)};
+	core_send_shard(core, core->self, key->partition % core->config.shard_count, m);
+}
+
+/** The UNLIST of a recent deletion is probably on its way. */
+static bool is_litter(const struct node_core *core, const struct record *rec)
+{
+	hlc_t ago = core_ago(core, INDEX_TIDY_AGE_MS);
+	return rec->tombstone ? rec->ver.hlc <= ago : record_hidden(rec, ago);
+}
+
+/* ---- listing ---- */
+
+static enum kv_status judge(struct node_core *core, const struct listing *l)
+{
+	if (l->epoch > core_epoch(core)) {
+		map_spread_pull(core, l->from);
+		return KV_STALE;
+	}
+	for (uint32_t p = 0; p < core->map->desc.partitions && !MUTANT(listnoepoch); p++) {
+		if (!partition_set_has(&l->partitions, p))
+			continue;
+		struct row row = cluster_map_row(core->map, (uint16_t)p);
+		if (row.config_epoch > l->epoch || row_position(&row, core->self) < 0)
+			return KV_STALE;
+	}
+	if (!core->catalog)
+		return KV_OVERLOADED; /* it has just started */
+	if (core_is_dropped(core, l->bucket))
+		return KV_REFUSED;
+	if (!index_is_complete(core))
+		return KV_NOT_READY;
+	return index_covers(core, l->bucket) ? KV_OK : KV_UNSUPPORTED;
+}
+
+static void reply(struct node_core *core, struct listing *l, const struct msg_result *result)
+{
+	struct msg *m = core_msg(core, OP_LIST, l->id, /* reply= */ true);
+	m->shard = l->shard;
+	m->result = *result;
+	core_send(core, l->from, m);
+	listing_free(core, l);
+}
+
+static void read_rows(struct node_core *core, struct listing *l, const struct msg_request *r)
+{
+	CLEANUP(key_range_release) struct key_range range = key_range_of(r);
+	struct disk_scan scan = {
+		.table = DISK_INDEX,
+		.index = {.bucket = l->bucket,
+			  .first = actions_copy_slice(core->out, buf_slice(&range.first)),
+			  .end = actions_copy_slice(core->out, buf_slice(&range.end)),
+			  .reverse = r->range.reverse,
+			  .partitions = actions_copy_slice(core->out, r->range.partitions)},
+		.rows_max = r->limit ? r->limit : SCAN_ITEMS_MAX,
+		.bytes_max = SCAN_SIZE_MAX,
+	};
+	core_scan(core, WAIT_LISTING, l, &scan);
+}
+
+void listing_asked(struct node_core *core, node_id from, const struct msg *m)
+{
+	const struct msg_request *r = &m->request;
+	KV_ASSERT(m->opcode == OP_LIST && !m->reply);
+	struct listing *l = xmalloc(sizeof *l);
+	*l = (struct listing){.from = from,
+			      .id = m->id,
+			      .epoch = m->epoch,
+			      .shard = m->shard,
+			      .bucket = r->bucket,
+			      .keys_only = r->range.keys_only};
+	if (r->range.partitions.size > 0)
+		memcpy(l->partitions.bits, r->range.partitions.data,
+		       MIN(r->range.partitions.size, sizeof l->partitions.bits));
+	ilist_push_back(&core->listings->all, &l->link);
+	enum kv_status status = ++core->listings->count > LISTINGS_MAX ? KV_OVERLOADED : judge(core, l);
+	if (status == KV_OK)
+		read_rows(core, l, r);
+	else
+		reply(core, l, &(struct msg_result){.status = status});
+}
+
+static struct scan_item item_of(const struct listing *l, struct slice key, const struct record *rec)
+{
+	return (struct scan_item){.key = key,
+				  .value = l->keys_only ? slice_of(NULL, 0) : rec->value,
+				  .ver = rec->ver,
+				  .org = rec->org,
+				  .expires_ms = rec->expires_ms,
+				  .value_hash = rec->value_hash,
+				  .tombstone = rec->tombstone,
+				  .weak = rec->weak,
+				  .strong = rec->strong,
+				  .fence = rec->fence};
+}
+
+/** False if a record is damaged. */
+static bool fill_page(struct node_core *core, const struct listing *l, const struct disk_row *rows, uint32_t count,
+		      struct msg_result *page)
+{
+	struct scan_item *items = actions_alloc(core->out, MAX(count, 1u) * sizeof *items);
+	page->items = items;
+	for (uint32_t i = 0; i < count; i++) {
+		const struct disk_key *key = &rows[i].key;
+		if (!partition_set_has(&l->partitions, key->partition))
+			continue;
+		struct record rec = {0};
+		struct slice bytes = actions_copy_slice(core->out, rows[i].value); /* aligned */
+		if (bytes.size > 0 && record_decode(bytes, &rec) != KV_OK)
+			return false;
+		if (is_litter(core, &rec))
+			ask_to_tidy(core, key);
+		if (bytes.size > 0)
+			items[page->item_count++] = item_of(l, actions_copy_slice(core->out, key->key), &rec);
+	}
+	return true;
+}
+
+/** The disk stops after the row that fills a page. If that row is very large, no frame holds it and those before it. */
+static bool overflows_frame(const struct disk_row *rows, uint32_t count)
+{
+	size_t size = 0;
+	for (uint32_t i = 0; i < count; i++)
+		size += rows[i].value.size;
+	return count > 1 && size > VALUE_SIZE_MAX;
+}
+
+void listing_scan_done(struct node_core *core, struct listing *l, const struct disk_row *rows, uint32_t count,
+		       bool done)
+{
+	KV_ASSERT(done || count > 0);
+	if (overflows_frame(rows, count)) {
+		count--;
+		done = false;
+	}
+	/* A partition or the bucket may have been removed while the disk was read. */
+	struct msg_result page = {.status = judge(core, l)};
+	if (page.status == KV_OK && !fill_page(core, l, rows, count, &page)) {
+		core->stats.records_corrupt++;
+		core_stop(core, KV_CORRUPT, RECORD_CORRUPT_TEXT);
+		page = (struct msg_result){.status = KV_CORRUPT};
+	}
+	if (page.status == KV_OK && !done)
+		page.cursor = actions_copy_slice(core->out, rows[count - 1].key.key);
+	core->stats.index_rows_read += count;
+	reply(core, l, &page);
+}

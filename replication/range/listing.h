@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * A replica's side of an ordered scan: LIST returns the node's copies of the keys in a range, for the partitions that
+ * the request names. One core serves it for the whole node, from the disk alone, so it costs one seek.
+ *
+ * As for a read, a node refuses with KV_STALE unless it has the same replica set as the coordinator for each of those
+ * partitions. Other refusals are KV_NOT_READY (the index is not complete), KV_UNSUPPORTED (the bucket has none),
+ * KV_REFUSED (the bucket is dropped) and KV_OVERLOADED.
+ *
+ * A row whose key is deleted, expired or absent would be paid for by every scan. The core that owns the key is told of
+ * it with TIDY. It reads the key strongly, which makes the deletion stable, and sends UNLIST to the replicas.
+ */
+#ifndef KV_REPLICATION_RANGE_LISTING_H
+#define KV_REPLICATION_RANGE_LISTING_H
+
+#include "base/ilist.h"
+#include "replication/core/step.h"
+
+struct node_core;
+struct listing;
+
+/** All private. */
+struct listings {
+	struct ilist all; /* of struct listing: those that wait for the disk */
+	uint32_t count;
+};
+
+void listings_init(struct node_core *core);
+void listings_release(struct node_core *core);
+
+/** A LIST request. */
+void listing_asked(struct node_core *core, node_id from, const struct msg *m);
+
+/** Its rows are read. Replies, and frees L. */
+void listing_scan_done(struct node_core *core, struct listing *l, const struct disk_row *rows, uint32_t count,
+		       bool done);
+
+/** A TIDY request. */
+void listing_tidy(struct node_core *core, node_id from, const struct msg *m);
+
+#endif

@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: Apache-2.0
+replication_sources += files(
+  'listing.c',
+  'range.c',
+  'range_merge.c',
+  'range_plan.c',
+)
