@@ -248,7 +248,7 @@ static enum kv_status report_trouble(const struct kv_watch *w, struct kv_error *
 enum kv_status kv_watch_open(struct kv_client *client, const struct kv_watch_options *options,
 			     struct kv_watch **ret_watch, struct kv_error *err)
 {
-	struct kv_watch_options o;
+	struct kv_watch_options o = KV_WATCH_OPTIONS_INIT;
 	enum kv_status status = complete_options(client, options, &o, err);
 	if (status == KV_OK)
 		status = call_may_wait(client, err);
@@ -326,7 +326,7 @@ enum kv_status kv_watch_start(struct kv_client *client, const struct kv_watch_op
 {
 	if (!callback)
 		return client_error(err, KV_INVALID, "kv_watch_start needs a callback");
-	struct kv_watch_options o;
+	struct kv_watch_options o = KV_WATCH_OPTIONS_INIT;
 	enum kv_status status = complete_options(client, options, &o, err);
 	if (status != KV_OK)
 		return status;

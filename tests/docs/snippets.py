@@ -20,6 +20,7 @@ CONTEXT = '''#include <event2/event.h>
 #include <stdio.h>
 #include <kv/admin.h>
 #include <kv/client.h>
+#include <kv/watch.h>
 extern struct kv_client *client;
 extern struct kv_config *config;
 extern struct kv_error err;

@@ -4,11 +4,13 @@
  * <kv/client.h> apply. All calls need feature level 3, and return KV_UNSUPPORTED below it. See docs/watch.md.
  *
  *     struct kv_watch_options options = KV_WATCH_OPTIONS_INIT;
+ *     struct kv_watch *watch;
+ *     struct kv_event event;
  *     options.prefix = kv_slice_str("config/");
  *     options.initial = true;
  *     if (kv_watch_open(client, &options, &watch, &err) == KV_OK) {
  *             while (kv_watch_next(watch, KV_WAIT_FOREVER, &event, &err) == KV_OK)
- *                     apply(&event);
+ *                     puts(kv_event_type_name(event.type));
  *             kv_watch_close(watch);
  *     }
  *
