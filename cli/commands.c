@@ -50,8 +50,10 @@
 static const struct command table[] = {
 	{DATA, "get", "KEY", "print the value of a key",
 	 "Prints the value unchanged, followed by a newline only on a terminal.\n"
-	 "Exit code 3 if the key does not exist.\n",
-	 READ, ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_get},
+	 "Exit code 3 if the key does not exist.\n"
+	 "--newer-than waits until the key changes, and reads it strongly. Exit code 3 then means that it was\n"
+	 "deleted or has expired, and 6 that it did not change in the time given by --within.\n",
+	 READ | FLAG_BIT(FLAG_NEWER_THAN) | FLAG_BIT(FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 1, 1, cmd_get},
 	{DATA, "put", "KEY [VALUE | -]", "store a value and print its version",
 	 "The value comes from the command line, from standard input (-) or from --file.\n"
 	 "Eventual writes are last-write-wins. A condition or a fencing token makes the write strong; if the\n"
@@ -158,6 +160,21 @@ static const struct command table[] = {
 	 "Exit code 3 if the entry does not exist.\n",
 	 WRITE | IF | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 5000, 2, 2,
 	 cmd_ledger_restore},
+	{DATA, "watch", "PREFIX [COMMAND]...", "print the changes of keys as they happen, or run COMMAND for each",
+	 "Prints type TAB key TAB value for each event, escaped as in TSV; -o jsonl adds version and cursor.\n"
+	 "The types are put, delete and expire. synced ends the listing of --initial. resync means that history\n"
+	 "was lost: forget all keys, and the present state follows. The prefix '' matches every key.\n"
+	 "A key's events come in version order, and its final state always arrives. A value that is overwritten\n"
+	 "quickly may be skipped, and an event may repeat. The watch goes on through node failures.\n"
+	 "COMMAND runs for one event at a time, with the value on standard input and the rest in\n"
+	 "KVCTL_WATCH_TYPE, KVCTL_WATCH_KEY, KVCTL_WATCH_VERSION and KVCTL_WATCH_CURSOR. If it fails, kvctl\n"
+	 "exits with its exit code, and a resumed watch repeats the event. Put -- before a COMMAND with flags.\n"
+	 "--limit counts changes of keys. Exit code 6 if no event arrives for the time given by --within, and 9\n"
+	 "if the grant is revoked.\n",
+	 ASK | BUCKET | FLAG_BIT(FLAG_ONE_KEY) | FLAG_BIT(FLAG_INITIAL) | FLAG_BIT(FLAG_CURSOR) |
+		 FLAG_BIT(FLAG_CURSOR_FILE) | FLAG_BIT(FLAG_KEYS_ONLY) | FLAG_BIT(FLAG_LIMIT) |
+		 FLAG_BIT(FLAG_WITHIN),
+	 OUTPUT_RAW | OUTPUT_JSONL, OUTPUT_RAW, 5000, 1, -1, cmd_watch},
 	{DATA, "load", "FILE | - | URL", "import keys and values from a file or from Redis",
 	 "JSON lines:  {\"key\":\"k\",\"value\":\"v\"}\n"
 	 "  key_b64, value_b64   instead, in base64, for bytes that are not UTF-8\n"
@@ -604,7 +621,7 @@ static const struct {
 	{"rm", "use kvctl del to delete keys"},
 	{"ls", "use kvctl scan to list keys, or kvctl node ls to list nodes"},
 	{"keys", "use kvctl scan to list keys"},
-	{"watch", "keys cannot be watched; to wait for a lock, use kvctl lock"},
+	{"subscribe", "use kvctl watch to follow the changes of keys"},
 	{"txn", "there are no multi-key transactions; for one key, use kvctl cas, incr, or put with "
 		"--if-version or --if-absent"},
 	{"lease",

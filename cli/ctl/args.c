@@ -354,6 +354,16 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_count(text, &args->limit);
 	case FLAG_CURSOR:
 		return read_text(text, &args->cursor);
+	case FLAG_CURSOR_FILE:
+		return *text ? read_text(text, &args->cursor_file) : "expected a path";
+	case FLAG_ONE_KEY:
+		return read_switch(text, &args->one_key);
+	case FLAG_INITIAL:
+		return read_switch(text, &args->initial);
+	case FLAG_NEWER_THAN:
+		return strcmp(text, "none") == 0 || kv_version_parse(text, &args->newer_than)
+			       ? NULL
+			       : "expected a version as shown by kvctl get -o json, or none";
 	case FLAG_KEEP_TTL:
 		return read_switch(text, &args->keep_ttl);
 	case FLAG_GET:

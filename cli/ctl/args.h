@@ -53,7 +53,9 @@ struct args {
 	const char *session_file;     /* NULL: none */
 	const char *file;
 	uint64_t limit; /* 0: none */
-	const char *cursor;
+	const char *cursor, *cursor_file;
+	bool one_key, initial;
+	struct kv_version newer_than; /* if given */
 	bool keys_only, reverse, count_only;
 	const char *from, *to; /* NULL: no bound */
 	bool keep_ttl, get;

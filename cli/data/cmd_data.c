@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* get, put, del, mget, mput. */
+#include <kv/watch.h>
+
+#include "base/clock.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/receipt.h"
 #include "cli/ctl/trace.h"
 #include "cli/ctl/write.h"
 #include "cli/data/commands.h"
+#include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 
@@ -27,19 +31,50 @@ static json_t *item_row(struct ctl *ctl, struct slice key, bool found, const str
 	return row;
 }
 
+/** Waits a second at a time, because in a shell Ctrl-C only sets a flag. Returns KV_CLOSED for Ctrl-C. */
+static enum kv_status get_newer(struct ctl *ctl, const struct kv_options *options, struct kv_item *ret_item,
+				struct kv_error *err)
+{
+	enum { SLICE_MS = 1000 };
+	const struct args *args = &ctl->args;
+	for (usec_t began_us = clock_mono_us(); !interrupt_pending();) {
+		uint64_t spent_ms = (clock_mono_us() - began_us) / USEC_PER_MSEC;
+		uint64_t left_ms = args->within_ms ? args->within_ms - MIN(spent_ms, args->within_ms) : UINT64_MAX;
+		enum kv_status status =
+			kv_get_newer(ctl->client, options, kv_slice_str(ctl->operands[0]), args->newer_than,
+				     (uint32_t)MIN(left_ms, (uint64_t)SLICE_MS), ret_item, err);
+		if (status == KV_DEADLINE && left_ms <= SLICE_MS)
+			snprintf(err->message, sizeof err->message, "no change within %s",
+				 args->texts[FLAG_WITHIN]);
+		/* An outage is waited out, but not a cluster that was never reached. */
+		bool goes_on = status == KV_DEADLINE || (status == KV_UNAVAILABLE && spent_ms >= SLICE_MS);
+		if (!goes_on || left_ms <= SLICE_MS)
+			return status;
+	}
+	return KV_CLOSED;
+}
+
 int cmd_get(struct ctl *ctl)
 {
 	static const struct output_column columns[] = {{"KEY", "key", 0},
 						       {"VALUE", "value", 0},
 						       {"VERSION", "version", 0},
 						       {"EXPIRES_MS", "expires_ms", COLUMN_RIGHT}};
+	bool waits = args_given(&ctl->args, FLAG_NEWER_THAN);
+	if (!waits && args_given(&ctl->args, FLAG_WITHIN))
+		return ctl_usage(ctl, "--within needs --newer-than");
+	if (waits && args_typed(&ctl->args, FLAG_CONSISTENCY) && ctl->args.level != KV_LEVEL_STRONG)
+		return ctl_usage(ctl, "--newer-than always reads strongly; leave out -c");
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	const char *key = ctl->operands[0];
 	struct kv_options options = ctl_options(ctl);
 	CLEANUP(kv_item_release) struct kv_item item = {0};
-	struct kv_error err;
-	enum kv_status status = kv_get(ctl->client, &options, kv_slice_str(key), &item, &err);
+	struct kv_error err = {0};
+	enum kv_status status = waits ? get_newer(ctl, &options, &item, &err)
+				      : kv_get(ctl->client, &options, kv_slice_str(key), &item, &err);
+	if (waits && status == KV_CLOSED)
+		return INTERRUPT_EXIT_CODE;
 	bool document = ctl->args.output == OUTPUT_JSON || ctl->args.output == OUTPUT_JSONL;
 	if (status == KV_OK && ctl->args.output == OUTPUT_RAW) {
 		output_bytes(ctl_bytes(item.value));

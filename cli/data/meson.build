@@ -8,6 +8,8 @@ cli_sources += files(
   'cmd_lock.c',
   'cmd_scan.c',
   'cmd_update.c',
+  'cmd_watch.c',
+  'cursor_file.c',
   'hold.c',
   'job.c',
   'job_guard.c',

@@ -236,8 +236,8 @@ static void commands_have_one_or_two_words(void **state)
 	assert_null(find("bucket", &words, &why));
 	assert_non_null(strstr(buf_cstr(&why), "bucket create, bucket set, bucket ls, bucket drop"));
 	buf_clear(&why);
-	assert_null(find("watch", &words, &why));
-	assert_non_null(strstr(buf_cstr(&why), "no command \"watch\": "));
+	assert_null(find("subscribe", &words, &why));
+	assert_non_null(strstr(buf_cstr(&why), "no command \"subscribe\": "));
 }
 
 static void every_command_can_write_its_own_format(void **state)

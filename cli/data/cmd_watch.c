@@ -1,0 +1,254 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* watch. The cursor advances only past events that were printed, or whose COMMAND succeeded. */
+#include <errno.h>
+#include <kv/watch.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/base64.h"
+#include "base/clock.h"
+#include "cli/ctl/output.h"
+#include "cli/data/commands.h"
+#include "cli/data/cursor_file.h"
+#include "cli/text/interrupt.h"
+#include "cli/text/json.h"
+
+enum {
+	LOOK_MS = 100,           /* between two looks at Ctrl-C */
+	PAGE_ITEMS = 1000,       /* the most that the library allows */
+	COMMAND_PAGE_ITEMS = 16, /* a restart repeats at most one page */
+	GO_ON = -1,              /* in place of an exit code */
+};
+
+struct follower {
+	struct ctl *ctl;
+	struct kv_watch *watch;
+	struct buf cursor; /* after the last event that was handled */
+	uint64_t changes;  /* events with a key so far */
+	usec_t event_us;   /* when the last event came */
+	bool out_of_touch; /* the user was told that no node serves the watch */
+};
+
+/* ---- One event ---- */
+
+static bool has_value(const struct ctl *ctl, const struct kv_event *event)
+{
+	return event->type == KV_EVENT_PUT && !ctl->args.keys_only;
+}
+
+static int print_event(const struct ctl *ctl, const struct kv_event *event, const char *cursor)
+{
+	static const struct output_column columns[] = {
+		{"TYPE", "type", COLUMN_RAW}, {"KEY", "key", COLUMN_RAW}, {"VALUE", "value", COLUMN_RAW}};
+	json_t *row = json_object();
+	json_set_text(row, "type", kv_event_type_name(event->type));
+	if (event->key.size > 0)
+		json_set_bytes(row, "key", ctl_bytes(event->key));
+	if (has_value(ctl, event))
+		json_set_bytes(row, "value", ctl_bytes(event->value));
+	if (event->key.size > 0) {
+		char version[KV_VERSION_TEXT_SIZE];
+		kv_version_format(event->version, version);
+		json_set_text(row, "version", version);
+	}
+	if (event->expires_ms != 0 && event->type == KV_EVENT_PUT)
+		json_set_number(row, "expires_ms", event->expires_ms);
+	json_set_text(row, "cursor", cursor);
+	output_one(ctl->args.output, columns, has_value(ctl, event) ? 3 : event->key.size > 0 ? 2 : 1, row);
+	return fflush(stdout) == 0 ? GO_ON : 1;
+}
+
+/** The variables of COMMAND. They are passed in a copy of the environment, which the library's thread may be reading. */
+static char **make_environment(const struct kv_event *event, const char *cursor, struct buf *texts)
+{
+	char version[KV_VERSION_TEXT_SIZE] = "";
+	struct slice key = ctl_bytes(event->key);
+	if (key.size > 0)
+		kv_version_format(event->version, version);
+	buf_printf(texts, "KVCTL_WATCH_TYPE=%s%cKVCTL_WATCH_VERSION=%s%cKVCTL_WATCH_CURSOR=%s%c",
+		   kv_event_type_name(event->type), 0, version, 0, cursor, 0);
+	bool has_nul = key.size > 0 && memchr(key.data, 0, key.size);
+	buf_append_str(texts, has_nul ? "KVCTL_WATCH_KEY_B64=" : "KVCTL_WATCH_KEY=");
+	if (has_nul)
+		base64_encode(texts, key);
+	else
+		buf_append_slice(texts, key);
+	buf_append_u8(texts, 0);
+
+	enum { OWN_COUNT = 4 };
+	size_t inherited = 0, count = 0;
+	while (environ[inherited])
+		inherited++;
+	char **all = xcalloc(inherited + OWN_COUNT + 1, sizeof *all);
+	for (char *text = (char *)texts->data; count < OWN_COUNT; text += strlen(text) + 1)
+		all[count++] = text;
+	for (size_t i = 0; i < inherited; i++) {
+		if (strncmp(environ[i], "KVCTL_WATCH_", strlen("KVCTL_WATCH_")) != 0)
+			all[count++] = environ[i];
+	}
+	return all;
+}
+
+/** Starts ARGV with INPUT on its standard input. Returns 0 or an errno. */
+static int spawn(char *const *argv, char *const *environment, struct slice input, pid_t *ret_pid)
+{
+	errno = ENOSPC; /* what a short write means */
+	int fd = memfd_create("value", MFD_CLOEXEC);
+	if (fd < 0)
+		return errno;
+	int failure = input.size == 0 || pwrite(fd, input.data, input.size, 0) == (ssize_t)input.size ? 0 : errno;
+	posix_spawn_file_actions_t actions;
+	posix_spawnattr_t attributes;
+	sigset_t ignored_here;
+	sigemptyset(&ignored_here);
+	sigaddset(&ignored_here, SIGPIPE);
+	posix_spawn_file_actions_init(&actions);
+	posix_spawn_file_actions_adddup2(&actions, fd, STDIN_FILENO);
+	posix_spawnattr_init(&attributes);
+	posix_spawnattr_setsigdefault(&attributes, &ignored_here);
+	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGDEF);
+	if (failure == 0)
+		failure = posix_spawnp(ret_pid, argv[0], &actions, &attributes, argv, environment);
+	posix_spawnattr_destroy(&attributes);
+	posix_spawn_file_actions_destroy(&actions);
+	close(fd);
+	return failure;
+}
+
+static int run_command(const struct ctl *ctl, const struct kv_event *event, const char *cursor)
+{
+	CLEANUP(buf_release) struct buf texts = BUF_INIT;
+	CLEANUP(free_ptr) char **environment = make_environment(event, cursor, &texts);
+	CLEANUP(free_ptr) char **argv = xcalloc((size_t)ctl->operand_count, sizeof *argv);
+	memcpy(argv, ctl->operands + 1, ((size_t)ctl->operand_count - 1) * sizeof *argv);
+	pid_t pid = 0;
+	int failure = spawn(argv, environment, ctl_bytes(event->value), &pid);
+	if (failure != 0) {
+		ctl_say(ctl, "cannot run %s: %s", argv[0], strerror(failure));
+		return failure == ENOENT ? 127 : 126;
+	}
+	int status = 0;
+	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		continue;
+	int code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+	if (code != 0)
+		ctl_say(ctl, "%s failed with exit code %d, so the watch stops before this event", argv[0], code);
+	return code == 0 ? GO_ON : code;
+}
+
+static int advance(struct follower *f, struct slice cursor)
+{
+	const char *path = f->ctl->args.cursor_file;
+	struct error err;
+	if (slice_equal(cursor, buf_slice(&f->cursor)))
+		return GO_ON;
+	buf_clear(&f->cursor);
+	buf_append_slice(&f->cursor, cursor);
+	if (!path || cursor_file_save(path, cursor, &err) == KV_OK)
+		return GO_ON;
+	ctl_say(f->ctl, "%s", err.message);
+	return 1;
+}
+
+static int take_event(struct follower *f, const struct kv_event *event)
+{
+	const struct ctl *ctl = f->ctl;
+	int code = GO_ON;
+	if (event->type != KV_EVENT_PROGRESS) {
+		CLEANUP(buf_release) struct buf cursor = BUF_INIT;
+		base64_encode(&cursor, ctl_bytes(event->cursor));
+		code = (ctl->operand_count > 1 ? run_command : print_event)(ctl, event, buf_cstr(&cursor));
+		f->event_us = clock_mono_us();
+	}
+	if (code == GO_ON)
+		code = advance(f, ctl_bytes(event->cursor));
+	f->changes += event->key.size > 0;
+	return code == GO_ON && ctl->args.limit != 0 && f->changes == ctl->args.limit ? 0 : code;
+}
+
+/* ---- The watch ---- */
+
+static int step(struct follower *f)
+{
+	const struct ctl *ctl = f->ctl;
+	struct kv_event event;
+	struct kv_error err;
+	if (interrupt_pending())
+		return INTERRUPT_EXIT_CODE;
+	enum kv_status status = kv_watch_next(f->watch, LOOK_MS, &event, &err);
+	if (status != KV_OK && status != KV_DEADLINE && status != KV_UNAVAILABLE)
+		return ctl_fail(ctl, NULL, &err);
+	if (f->out_of_touch != (status == KV_UNAVAILABLE))
+		ctl_say(ctl, "%s", f->out_of_touch ? "the watch has resumed" : err.message);
+	f->out_of_touch = status == KV_UNAVAILABLE;
+	if (status == KV_OK)
+		return take_event(f, &event);
+	if (ctl->args.within_ms == 0 || (clock_mono_us() - f->event_us) / USEC_PER_MSEC < ctl->args.within_ms)
+		return GO_ON;
+	ctl_say(ctl, "no event within %s", ctl->args.texts[FLAG_WITHIN]);
+	return ctl_exit_code(&err);
+}
+
+static int read_cursor(struct follower *f)
+{
+	const struct args *args = &f->ctl->args;
+	struct error err;
+	if (args->cursor && args->cursor_file)
+		return ctl_usage(f->ctl, "give either --cursor or --cursor-file");
+	if (args->cursor && (!*args->cursor || !base64_decode(&f->cursor, slice_str(args->cursor))))
+		return ctl_usage(f->ctl, "--cursor needs a cursor printed by an earlier watch");
+	if (!args->cursor_file || cursor_file_load(args->cursor_file, &f->cursor, &err) == KV_OK)
+		return GO_ON;
+	ctl_say(f->ctl, "%s", err.message);
+	return err.status == KV_INVALID ? 2 : 1;
+}
+
+static int establish(struct follower *f)
+{
+	struct ctl *ctl = f->ctl;
+	const struct args *args = &ctl->args;
+	struct kv_error err;
+	struct kv_watch_options options = KV_WATCH_OPTIONS_INIT;
+	options.bucket = args->bucket;
+	options.prefix = kv_slice_str(ctl->operands[0]);
+	options.cursor = ctl_slice(buf_slice(&f->cursor));
+	options.timeout_ms = ctl_timeout_ms(ctl);
+	options.one_key = args->one_key;
+	options.initial = args->initial;
+	options.keys_only = args->keys_only;
+	options.progress = true;
+	/* Only a whole page moves the cursor, so a run that stops at --limit must get through one. */
+	options.page_items = ctl->operand_count > 1 ? COMMAND_PAGE_ITEMS : PAGE_ITEMS;
+	if (args->limit != 0)
+		options.page_items = (uint32_t)MIN(args->limit, (uint64_t)options.page_items);
+	if (!ctl_open(ctl, NULL))
+		return ctl_not_open();
+	if (kv_watch_open(ctl->client, &options, &f->watch, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	interrupt_defer();
+	interrupt_on_terminate();
+	ctl_say(ctl, "waiting for changes");
+	f->event_us = clock_mono_us();
+	return GO_ON;
+}
+
+int cmd_watch(struct ctl *ctl)
+{
+	struct follower f = {.ctl = ctl};
+	int code = read_cursor(&f);
+	if (code == GO_ON)
+		code = establish(&f);
+	while (code == GO_ON)
+		code = step(&f);
+	if (f.watch && f.cursor.size > 0 && !ctl->args.cursor_file) {
+		CLEANUP(buf_release) struct buf text = BUF_INIT;
+		base64_encode(&text, buf_slice(&f.cursor));
+		ctl_say(ctl, "continue with --cursor %s", buf_cstr(&text));
+	}
+	kv_watch_close(f.watch);
+	buf_release(&f.cursor);
+	return code;
+}
