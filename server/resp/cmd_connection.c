@@ -11,10 +11,19 @@ static void reply_ok(struct resp_call *call)
 		resp_reply_status(resp_out(call), "OK");
 }
 
+static void reply_pong_as_message(struct resp_call *call)
+{
+	struct buf *out = resp_out(call);
+	resp_notify_begin(out, /* resp3= */ false, 2, "pong");
+	resp_reply_bulk(out, call->argc == 2 ? call->argv[1] : slice_str(""));
+}
+
 void cmd_ping(struct resp_call *call)
 {
 	if (call->argc > 2)
 		resp_call_fail_arity(call);
+	else if (resp_session_is_subscriber(call->session))
+		reply_pong_as_message(call);
 	else if (call->argc == 2)
 		cmd_echo(call);
 	else

@@ -57,6 +57,11 @@ void cmd_config(struct resp_call *call)
 {
 	static const struct resp_subcommand subcommands[] = {{"get", 3, RESP_ARGS_MAX}, {NULL, 0, 0}};
 	struct resp_session *s = call->session;
+	/* Subscribers send this first. Notifications are always on. */
+	if (call->argc == 4 && resp_is(call->argv[1], "set") && resp_is(call->argv[2], "notify-keyspace-events")) {
+		resp_reply_status(resp_out(call), "OK");
+		return;
+	}
 	if (!resp_command_check_sub(call, subcommands))
 		return;
 	size_t pattern_size = 0;
@@ -79,7 +84,7 @@ void cmd_config(struct resp_call *call)
 		{"maxclients", clients},
 		{"maxmemory", "0"},
 		{"maxmemory-policy", "noeviction"},
-		{"notify-keyspace-events", ""},
+		{"notify-keyspace-events", "g$xKE"},
 		{"proto-max-bulk-len", value_size},
 		{"save", ""},
 		{"timeout", "0"},

@@ -165,6 +165,11 @@ static bool is_admitted(struct resp_call *call)
 		resp_call_fail_arity(call);
 	else if (needs_login(call) && !resp_access_require(call, PERMIT_USER))
 		return false;
+	else if (resp_session_is_subscriber(call->session) && !(command->flags & RESP_SUBSCRIBED))
+		resp_call_fail(
+			call,
+			"ERR Can't execute '%s': only (P)SUBSCRIBE / (P)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
+			command->name);
 	else if (call->session->in_multi && !(command->flags & RESP_IN_MULTI))
 		resp_call_fail(call, "ERR kvd does not support transactions; send the commands without MULTI");
 	return !call->failed;

@@ -11,11 +11,12 @@
 #define RESP_REDIS_VERSION "7.0.15" /* whose replies the port gives; clients choose commands by it */
 
 enum resp_command_flag {
-	RESP_READ = 1 << 0,     /* only reads the selected bucket */
-	RESP_WRITE = 1 << 1,    /* may change it */
-	RESP_ALONE = 1 << 2,    /* a barrier: see resp_session.h */
-	RESP_GUEST = 1 << 3,    /* allowed before a login */
-	RESP_IN_MULTI = 1 << 4, /* runs at once after MULTI */
+	RESP_READ = 1 << 0,       /* only reads the selected bucket */
+	RESP_WRITE = 1 << 1,      /* may change it */
+	RESP_ALONE = 1 << 2,      /* a barrier: see resp_session.h */
+	RESP_GUEST = 1 << 3,      /* allowed before a login */
+	RESP_IN_MULTI = 1 << 4,   /* runs at once after MULTI */
+	RESP_SUBSCRIBED = 1 << 8, /* allowed while a RESP2 connection has subscriptions */
 };
 
 /* clang-format off */
@@ -66,17 +67,21 @@ enum resp_command_flag {
 	X("dbsize",         cmd_dbsize,      1, -1, RESP_READ | RESP_ALONE) \
 	X("flushdb",        cmd_flushdb,    -1, -1, RESP_WRITE | RESP_ALONE) \
 	X("flushall",       cmd_flushall,   -1, -1, RESP_WRITE | RESP_ALONE) \
-	X("ping",           cmd_ping,       -1, -1, 0) \
+	X("ping",           cmd_ping,       -1, -1, RESP_SUBSCRIBED) \
 	X("echo",           cmd_echo,        2, -1, 0) \
 	X("auth",           cmd_auth,       -2, -1, RESP_ALONE | RESP_GUEST) \
 	X("hello",          cmd_hello,      -1, -1, RESP_ALONE | RESP_GUEST) \
 	X("select",         cmd_select,      2, -1, RESP_ALONE) \
 	X("kv.consistency", cmd_consistency,-1, -1, RESP_ALONE) \
-	X("quit",           cmd_quit,       -1, -1, RESP_GUEST | RESP_IN_MULTI) \
-	X("reset",          cmd_reset,       1, -1, RESP_ALONE | RESP_GUEST | RESP_IN_MULTI) \
+	X("quit",           cmd_quit,       -1, -1, RESP_GUEST | RESP_IN_MULTI | RESP_SUBSCRIBED) \
+	X("reset",          cmd_reset,       1, -1, RESP_ALONE | RESP_GUEST | RESP_IN_MULTI | RESP_SUBSCRIBED) \
 	X("multi",          cmd_multi,       1, -1, RESP_ALONE | RESP_IN_MULTI) \
 	X("exec",           cmd_exec,        1, -1, RESP_ALONE | RESP_IN_MULTI) \
 	X("discard",        cmd_discard,     1, -1, RESP_ALONE | RESP_IN_MULTI) \
+	X("subscribe",      cmd_subscribe,  -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED) \
+	X("psubscribe",     cmd_psubscribe, -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED) \
+	X("unsubscribe",    cmd_unsubscribe, -1, -1, RESP_ALONE | RESP_SUBSCRIBED) \
+	X("punsubscribe",   cmd_punsubscribe, -1, -1, RESP_ALONE | RESP_SUBSCRIBED) \
 	X("time",           cmd_time,        1, -1, 0) \
 	X("wait",           cmd_wait,        3, -1, RESP_ALONE) \
 	X("client",         cmd_client,     -2, -1, RESP_ALONE) \

@@ -27,6 +27,12 @@
 /* One request to the core. */
 #define RESP_DEADLINE_US (10 * USEC_PER_SEC) /* including retries */
 
+/* Keyspace notifications. */
+#define RESP_SUBSCRIPTIONS_MAX 1024u /* of a connection */
+#define RESP_NOTIFY_PAGE_ITEMS 256u  /* events of one poll */
+#define RESP_NOTIFY_PARK_MS    10000u
+#define RESP_NOTIFY_PAUSE_US   (100 * USEC_PER_MSEC) /* after a poll failed or had to wait */
+
 /* Walks over a bucket. */
 #define RESP_WALKERS           32u                   /* partitions that KEYS, DBSIZE or FLUSHDB reads at a time */
 #define RESP_SCAN_US           (100 * USEC_PER_MSEC) /* SCAN returns what it has found by then */

@@ -9,6 +9,7 @@
  *   resp_task                           a command's requests: order on a key, flow control and retries
  *   resp_level, resp_bucket             a connection's consistency level and database
  *   resp_cursors                        positions of SCANs that use the key index
+ *   resp_notify                         a connection's subscriptions to keyspace notifications
  *   resp_commands                       the command table; the cmd_* files implement its rows
  */
 #ifndef KV_SERVER_RESP_PORT_H

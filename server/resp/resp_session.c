@@ -14,6 +14,7 @@ struct resp_session *resp_session_new(struct resp_port *port, struct shard *shar
 	s->id = atomic_fetch_add(&port->last_id, 1) + 1;
 	ilist_init(&s->calls);
 	resp_tasks_init(s);
+	resp_notify_init(s);
 	return s;
 }
 
@@ -29,6 +30,7 @@ void resp_session_free(struct resp_session *s)
 		resp_call_free(call);
 	KV_ASSERT(s->size == 0);
 	resp_tasks_release(s);
+	resp_notify_release(s);
 	resp_level_release(&s->level);
 	buf_release(&s->name);
 	free(s);
@@ -40,6 +42,7 @@ void resp_session_reset(struct resp_session *s)
 	s->caller.port = "redis";
 	s->resp3 = s->in_multi = false;
 	s->bucket = (struct resp_bucket){0};
+	resp_notify_remove_all(s);
 	buf_release(&s->name);
 	resp_level_release(&s->level);
 }

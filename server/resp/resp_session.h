@@ -16,6 +16,7 @@
 #include "server/access/caller.h"
 #include "server/resp/resp_bucket.h"
 #include "server/resp/resp_level.h"
+#include "server/resp/resp_notify.h"
 #include "server/resp/resp_parse.h"
 #include "server/resp/resp_port.h"
 #include "server/resp/resp_task.h"
@@ -34,6 +35,7 @@ struct resp_session {
 	struct buf name;
 	struct resp_bucket bucket;
 	struct resp_level level;
+	struct resp_notify notify;
 
 	struct resp_parser parser;
 	struct ilist calls;
@@ -58,6 +60,12 @@ void resp_session_reset(struct resp_session *s);
 void resp_session_settle(struct resp_session *s);
 
 static inline bool resp_session_is_open(const struct resp_session *s) { return s->conn->state == CONN_OPEN; }
+
+/** True if the connection only listens: RESP2 cannot tell a message from a reply. */
+static inline bool resp_session_is_subscriber(const struct resp_session *s)
+{
+	return s->notify.active > 0 && !s->resp3;
+}
 
 /** The cluster's clock, by which keys expire, in milliseconds since 1970. */
 int64_t resp_session_now_ms(const struct resp_session *s);

@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/resp/resp_notify.h"
+
+#include "base/clock.h"
+#include "proto/retry.h"
+#include "server/access/check.h"
+#include "server/resp/resp_call.h"
+#include "server/shard/throttle.h"
+
+static struct resp_subscription *first_of(const struct ilist *list)
+{
+	struct ilink *link = ilist_first(list);
+	return link ? container_of(link, struct resp_subscription, link) : NULL;
+}
+
+static void free_subscription(struct resp_subscription *sub)
+{
+	struct resp_session *s = sub->session;
+	ilist_remove(&sub->link);
+	s->notify.held--;
+	budget_give(&s->shard->server->budget, sizeof *sub + sub->name.size);
+	buf_release(&sub->cursor);
+	free(sub);
+}
+
+/* ---- Messages ---- */
+
+void resp_notify_begin(struct buf *out, bool resp3, size_t count, const char *kind)
+{
+	buf_printf(out, "%c%zu\r\n", resp3 ? '>' : '*', count);
+	resp_reply_text(out, kind);
+}
+
+/** Appends the message that Redis would publish on KIND's channel for SUBJECT, if SUB listens to it. */
+static void publish(const struct resp_subscription *sub, const char *kind, struct slice subject,
+		    struct slice payload, struct buf *out)
+{
+	CLEANUP(buf_release) struct buf channel = BUF_INIT;
+	buf_printf(&channel, "%s%s__:", kind, sub->scope.database);
+	buf_append_slice(&channel, subject);
+	if (!(sub->is_pattern ? resp_glob_match : slice_equal)(sub->name, buf_slice(&channel)))
+		return;
+	resp_notify_begin(out, sub->session->resp3, sub->is_pattern ? 4 : 3,
+			  sub->is_pattern ? "pmessage" : "message");
+	if (sub->is_pattern)
+		resp_reply_bulk(out, sub->name);
+	resp_reply_bulk(out, buf_slice(&channel));
+	resp_reply_bulk(out, payload);
+}
+
+/** False at a gap in the events. */
+static bool deliver(const struct resp_subscription *sub, const struct msg_result *page)
+{
+	static const char *const names[] = {
+		[WATCH_PUT] = "set", [WATCH_DELETE] = "del", [WATCH_EXPIRE] = "expired"};
+	struct resp_session *s = sub->session;
+	CLEANUP(buf_release) struct buf out = BUF_INIT;
+	for (const struct scan_item *item = page->items; item && item < page->items + page->item_count; item++) {
+		if (item->event == WATCH_RESYNC)
+			return false;
+		if (!watch_event_has_key(item->event))
+			continue;
+		publish(sub, RESP_KEYSPACE, item->key, slice_str(names[item->event]), &out);
+		publish(sub, RESP_KEYEVENT, slice_str(names[item->event]), item->key, &out);
+	}
+	if (s->output) /* the core answered while a command was running */
+		buf_append_slice(s->output, buf_slice(&out));
+	else if (out.size > 0)
+		conn_send_bytes(s->conn, buf_slice(&out));
+	return true;
+}
+
+/* ---- Polls ---- */
+
+struct msg_request resp_notify_request(const struct resp_subscription *sub)
+{
+	return (struct msg_request){.bucket = sub->scope.bucket,
+				    .prefix = sub->scope.prefix,
+				    .cursor = buf_slice(&sub->cursor),
+				    .limit = RESP_NOTIFY_PAGE_ITEMS,
+				    .deadline_ms = RESP_NOTIFY_PARK_MS,
+				    .range.keys_only = true,
+				    .watch = {.id = sub->id, .one_key = sub->scope.one_key}};
+}
+
+static void end_connection(struct resp_session *s, const char *code, struct slice why)
+{
+	if (s->notify.verdict.size == 0)
+		resp_reply_error(&s->notify.verdict, "%s the subscription has ended: %.*s", code, (int)why.size,
+				 (const char *)why.data);
+	loop_timer_set(&s->notify.timer, 0);
+}
+
+static void make_due(struct resp_subscription *sub, usec_t due_us)
+{
+	ilist_push_back(&sub->session->notify.due, &sub->due_link);
+	if (sub->session->notify.verdict.size == 0)
+		loop_timer_set(&sub->session->notify.timer, due_us);
+}
+
+static bool is_granted(struct resp_subscription *sub)
+{
+	struct resp_session *s = sub->session;
+	const struct msg m = {.opcode = OP_WATCH, .request = resp_notify_request(sub)};
+	struct error err;
+	if (access_check(&s->caller, node_core_catalog(s->shard->node.core), &m, &err) == KV_OK)
+		return true;
+	end_connection(s, "NOPERM", slice_str(err.message));
+	return false;
+}
+
+/* A node that cannot serve its watches for long sends the subscriber to another one. */
+static void take_failure(struct resp_subscription *sub, const struct msg_result *result)
+{
+	usec_t now_us = clock_mono_us();
+	bool passing = result->status == KV_DEADLINE || retry_answer(RETRY_READ, result->status, false);
+	if (sub->failing_us == 0)
+		sub->failing_us = now_us;
+	if (passing && now_us - sub->failing_us < RESP_DEADLINE_US)
+		make_due(sub, now_us + RESP_NOTIFY_PAUSE_US);
+	else
+		end_connection(sub->session, passing ? "TRYAGAIN" : "ERR",
+			       result->message.size > 0 ? result->message : slice_str(status_text(result->status)));
+}
+
+static void on_page(struct node_waiter *waiter, const struct msg *reply)
+{
+	struct resp_subscription *sub = container_of(waiter, struct resp_subscription, waiter);
+	struct resp_session *s = sub->session;
+	KV_ASSERT(sub->parked);
+	sub->parked = false;
+	if (sub->state == SUBSCRIPTION_REMOVED) {
+		free_subscription(sub);
+		return;
+	}
+	/* The connection may have logged in as another user since the poll was sent. */
+	if (!resp_session_is_open(s) || s->notify.verdict.size > 0 || !is_granted(sub))
+		return;
+	if (reply->result.status != KV_OK) {
+		take_failure(sub, &reply->result);
+	} else if (deliver(sub, &reply->result)) {
+		sub->failing_us = 0;
+		buf_clear(&sub->cursor);
+		buf_append_slice(&sub->cursor, reply->result.cursor);
+		make_due(sub, 0);
+	} else {
+		end_connection(s, "ERR", slice_str("notifications were lost; subscribe again, and read the keys"));
+	}
+}
+
+/** False if SUB has to wait, and with it the connection's other subscriptions. */
+static bool send_poll(struct resp_subscription *sub)
+{
+	struct resp_session *s = sub->session;
+	const struct msg m = {.opcode = OP_WATCH, .id = 1, .request = resp_notify_request(sub)};
+	struct error err;
+	if (conn_is_backlogged(s->conn) || !is_granted(sub) || throttle_admit(s->shard, &s->caller, &m, &err) > 0)
+		return false;
+	ilist_remove(&sub->due_link);
+	sub->parked = true;
+	const struct node_origin origin = {.shard = s->shard->index,
+					   .catalog_version = shard_catalog_version(s->shard),
+					   .conn = s->conn->handle,
+					   .id = m.id,
+					   .opcode = m.opcode,
+					   .waiter = &sub->waiter};
+	shard_route_built(s->shard, &origin, &m, clock_mono_us());
+	return true;
+}
+
+static void on_timer(void *data)
+{
+	struct resp_session *s = data;
+	struct resp_notify *n = &s->notify;
+	/* Polls that are answered at once join the list again, and wait for the next round. */
+	const struct ilink *last = ilist_last(&n->due);
+	for (bool more = last != NULL; more && resp_session_is_open(s) && n->verdict.size == 0;) {
+		struct ilink *link = ilist_first(&n->due);
+		more = link != last;
+		if (!send_poll(container_of(link, struct resp_subscription, due_link))) {
+			loop_timer_set(&n->timer, clock_mono_us() + RESP_NOTIFY_PAUSE_US);
+			break;
+		}
+	}
+	if (n->verdict.size == 0 || !resp_session_is_open(s))
+		return;
+	if (ilist_is_empty(&s->calls)) /* or the client would take it for a reply */
+		conn_send_bytes(s->conn, buf_slice(&n->verdict));
+	conn_finish(s->conn);
+}
+
+/* ---- The list ---- */
+
+void resp_notify_init(struct resp_session *s)
+{
+	ilist_init(&s->notify.listed);
+	ilist_init(&s->notify.removed);
+	ilist_init(&s->notify.due);
+	loop_timer_init(&s->notify.timer, &s->shard->loop, on_timer, s);
+}
+
+void resp_notify_release(struct resp_session *s)
+{
+	resp_notify_remove_all(s);
+	for (struct resp_subscription *sub; (sub = first_of(&s->notify.removed));)
+		free_subscription(sub);
+	KV_ASSERT(s->notify.held == 0);
+	loop_timer_release(&s->notify.timer);
+	buf_release(&s->notify.verdict);
+}
+
+struct resp_subscription *resp_notify_add(struct resp_session *s, struct slice name, bool is_pattern,
+					  const struct resp_scope *scope)
+{
+	size_t size = sizeof(struct resp_subscription) + name.size;
+	if (s->notify.held >= CONN_POLLS_MAX || !budget_take_client(&s->shard->server->budget, size))
+		return NULL;
+	struct resp_subscription *sub = xcalloc(1, size);
+	sub->name = slice_of(memcpy(sub->bytes, name.data, name.size), name.size);
+	sub->is_pattern = is_pattern;
+	sub->scope = *scope;
+	if (scope->prefix.size > 0)
+		sub->scope.prefix.data = sub->bytes + (scope->prefix.data - name.data);
+	sub->session = s;
+	sub->id = rng_next(&s->shared->rng) | 1;
+	sub->waiter.answered = on_page;
+	ilist_push_back(&s->notify.listed, &sub->link);
+	s->notify.held++;
+	return sub;
+}
+
+void resp_notify_activate(struct resp_subscription *sub)
+{
+	KV_ASSERT(sub->state == SUBSCRIPTION_NEW);
+	sub->state = SUBSCRIPTION_ACTIVE;
+	sub->session->notify.active++;
+	make_due(sub, 0);
+}
+
+void resp_notify_remove(struct resp_subscription *sub)
+{
+	struct resp_notify *n = &sub->session->notify;
+	KV_ASSERT(sub->state != SUBSCRIPTION_REMOVED);
+	n->active -= sub->state == SUBSCRIPTION_ACTIVE;
+	sub->state = SUBSCRIPTION_REMOVED;
+	if (ilink_is_linked(&sub->due_link))
+		ilist_remove(&sub->due_link);
+	ilist_remove(&sub->link);
+	ilist_push_back(&n->removed, &sub->link);
+	if (!sub->parked)
+		free_subscription(sub);
+}
+
+void resp_notify_remove_all(struct resp_session *s)
+{
+	for (struct resp_subscription *sub; (sub = first_of(&s->notify.listed));)
+		resp_notify_remove(sub);
+}
