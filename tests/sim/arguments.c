@@ -5,6 +5,7 @@
 #include <getopt.h>
 
 #include "tests/sim/hot.h"
+#include "tests/sim/txn/run.h"
 #include "verify/check_kept.h"
 
 void arguments_usage(FILE *to)
@@ -17,6 +18,7 @@ void arguments_usage(FILE *to)
 	      "  --membership     nodes are added, removed and replaced meanwhile\n"
 	      "  --scans          half of the strong gets are sent as strong scans\n"
 	      "  --hot            all clients update one key without a pause\n"
+	      "  --txn            the clients run transfers and list appends as transactions\n"
 	      "  --mutant NAME    with a seeded bug; only in a build with -Dmutants=true\n"
 	      "  --list-mutants   their names and the rules they break\n"
 	      "  --keep-going     goes on after a violation\n"
@@ -100,6 +102,7 @@ enum {
 	OPT_MEMBERSHIP,
 	OPT_SCANS,
 	OPT_HOT,
+	OPT_TXN,
 	OPT_MUTANT,
 	OPT_LIST,
 	OPT_KEEP,
@@ -128,6 +131,8 @@ static bool take(struct arguments *ret, int option, const char *text)
 		return ret->scans = true;
 	case OPT_HOT:
 		return ret->hot = true;
+	case OPT_TXN:
+		return ret->txn = true;
 	case OPT_MUTANT:
 		return mutant_parse(text, &ret->mutant);
 	case OPT_LIST:
@@ -175,6 +180,7 @@ bool arguments_parse(int argc, char **argv, struct arguments *ret)
 		{"help", no_argument, NULL, OPT_HELP},
 		{"scans", no_argument, NULL, OPT_SCANS},
 		{"hot", no_argument, NULL, OPT_HOT},
+		{"txn", no_argument, NULL, OPT_TXN},
 		{NULL, 0, NULL, 0},
 	};
 	*ret = (struct arguments){.seed = 1, .count = 1, .mutant = MUTANT_NONE, .shrink_s = 20};
@@ -196,6 +202,8 @@ void arguments_options(const struct arguments *args, uint64_t seed, struct sim_o
 		sim_options_add_changes(ret);
 	if (args->hot)
 		sim_options_make_hot(ret);
+	if (args->txn)
+		sim_options_make_txn(ret);
 	for (int i = 0; i < SIM_CLASS_COUNT; i++)
 		if (args->without >> i & 1)
 			(void)sim_options_take_out(ret, (enum sim_class)i);

@@ -14,6 +14,7 @@ struct arguments {
 	bool membership; /* the cluster changes */
 	bool scans;
 	bool hot; /* all clients update one key */
+	bool txn; /* the clients run transactions */
 	enum mutant mutant;
 	bool verbose, keep_going, list_mutants, help;
 	uint32_t shrink_s; /* longest search for a smaller failure; 0: none */

@@ -9,9 +9,10 @@
 #include "replication/peers/detector.h"
 #include "tests/sim/sim.h"
 
-#define ASK_DEADLINE_MS 3000u
-#define PAUSE_MAX_US    (400 * USEC_PER_MSEC)
-#define HAND_MAX_US     (20 * USEC_PER_MSEC)
+#define ASK_DEADLINE_MS  3000u
+#define CREATE_TRIES_MAX 10u
+#define PAUSE_MAX_US     (400 * USEC_PER_MSEC)
+#define HAND_MAX_US      (20 * USEC_PER_MSEC)
 
 #define VIOLATED(sim, ...) (void)verdict_fail(&(sim)->verdict, "catalog", UINT32_MAX, __VA_ARGS__)
 
@@ -89,6 +90,29 @@ void sim_catalog_start(struct sim *sim)
 		return;
 	asks(sim, NULL);
 	sim_buckets_start(sim);
+}
+
+static bool has_spread(const struct sim *sim) { return sim->catalog.newest > 0 && sim_catalog_is_everywhere(sim); }
+
+bool sim_catalog_create_strong(struct sim *sim, uint32_t number)
+{
+	struct sim_catalog *s = &sim->catalog;
+	rng_init(&s->rng, hash_u64(sim->options.seed));
+	while (!has_spread(sim) && s->ask_count < CREATE_TRIES_MAX) {
+		struct catalog_ask *ask = &s->asks[s->ask_count++];
+		*ask = (struct catalog_ask){.since = s->newest};
+		ask->change = (struct catalog_change){.kind = CATALOG_BUCKET_CREATE,
+						      .name = slice_str("strong"),
+						      .number = number,
+						      .policy.strong_writes = true,
+						      .rate = s->ask_count};
+		struct msg m = {.opcode = OP_CATALOG_CHANGE, .id = s->ask_count};
+		m.catalog_change =
+			(struct msg_catalog_change){.change = ask->change, .deadline_ms = ASK_DEADLINE_MS};
+		sim_send(sim, sim_client_end(sim, 0), 0, &m, s->ask_count);
+		sim_until(sim, has_spread, ASK_DEADLINE_MS * USEC_PER_MSEC);
+	}
+	return has_spread(sim);
 }
 
 /* --- the true order --- */

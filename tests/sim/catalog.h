@@ -51,6 +51,9 @@ struct sim_catalog {
 void sim_catalog_start(struct sim *sim);
 void sim_catalog_release(struct sim *sim);
 
+/** Before the faults: creates a bucket with strong writes, and runs until all nodes know it. False if they never do. */
+bool sim_catalog_create_strong(struct sim *sim, uint32_t number);
+
 /** N made MAP durable. FIRST: no node had before. */
 void sim_catalog_saw_map(struct sim_node *n, const struct map_desc *map, bool first);
 

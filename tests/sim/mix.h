@@ -36,6 +36,7 @@ struct sim_mix {
 	uint32_t retry_pct; /* of strong writes without an answer or in doubt: again through another node */
 	enum sim_delta delta;
 	bool hot;            /* made by sim_options_make_hot */
+	bool txn;            /* made by sim_options_make_txn: the rest of the mix does not apply */
 	uint32_t home_pct;   /* of requests: go to the same node, where they wait for each other */
 	uint32_t update_pct; /* of strong writes: sent as UPDATE */
 	uint32_t

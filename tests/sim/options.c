@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "proto/limits.h"
 #include "tests/sim/hot.h"
+#include "tests/sim/txn/run.h"
 
 static bool percent(struct rng *r, uint32_t pct) { return rng_below(r, 100) < pct; }
 
@@ -565,6 +566,10 @@ void sim_options_arguments(const struct sim_options *o, uint32_t nodes, struct b
 	if (o->mix.hot) {
 		sim_options_make_hot(&drawn);
 		buf_append_str(out, " --hot");
+	}
+	if (o->mix.txn) {
+		sim_options_make_txn(&drawn);
+		buf_append_str(out, " --txn");
 	}
 	if (nodes)
 		buf_printf(out, " --nodes %u", nodes);

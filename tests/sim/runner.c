@@ -6,6 +6,7 @@
 #include <signal.h>
 
 #include "tests/sim/sim.h"
+#include "tests/sim/txn/run.h"
 
 #define MEMORY_KEPT_MAX (256 << 20)
 
@@ -47,7 +48,8 @@ void runner_run(const struct sim_options *options, enum runner_talk talk, struct
 	sim_init(sim, options);
 	running = sim;
 	signal(SIGABRT, on_abort);
-	*ret = (struct run_result){.clean = sim_run(sim)};
+	*ret = (struct run_result){0};
+	ret->clean = options->mix.txn ? sim_txn_run(sim, &ret->text) : sim_run(sim);
 	if (!ret->clean) {
 		sim_explain(sim, &ret->text);
 		snprintf(ret->check, sizeof ret->check, "%s", sim->verdict.check);

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/sim/txn/run.h"
+
+#include "replication/model/txn_record.h"
+#include "storage/keyspace.h"
+#include "storage/store_mem.h"
+#include "tests/sim/faults.h"
+#include "tests/sim/txn/clients.h"
+#include "tests/sim/txn/request.h"
+#include "verify/check_serial.h"
+
+/* Longest parts of a run, in virtual time. */
+#define WORK_MAX_US  (600 * USEC_PER_SEC)
+#define CLEAN_MAX_US (120 * USEC_PER_SEC)
+#define CALM_MAX_US  (30 * USEC_PER_SEC)
+
+enum { CLIENTS_MIN = 4, OPS_MOST = 200 };
+
+void sim_options_make_txn(struct sim_options *o)
+{
+	o->mix.txn = true;
+	o->client_count = MAX(o->client_count, (uint32_t)CLIENTS_MIN);
+	o->op_count = MIN(o->op_count, (uint32_t)OPS_MOST);
+	o->slots_max = 0; /* that limit is checked against the plain workload's keys */
+}
+
+/* --- what the disks hold --- */
+
+struct leftovers {
+	uint64_t now_ms;
+	uint32_t intents, unfinished, records;
+	struct buf example;
+	uint16_t node;
+};
+
+static bool count_row(void *arg, struct slice name, struct slice value)
+{
+	struct leftovers *l = arg;
+	struct keyspace_key at;
+	struct record rec;
+	CLEANUP(buf_release) struct buf aligned = BUF_INIT;
+	buf_append_slice(&aligned, value);
+	bool read = keyspace_data_parse(name, &at) && record_decode(buf_slice(&aligned), &rec) == KV_OK;
+	KV_ASSERT(read);
+	bool is_record = txn_record_is(at.bucket, at.key) && !rec.tombstone;
+	enum txn_state state = is_record ? txn_record_decode(rec.value).state : TXN_ABSENT;
+	bool unfinished = is_record && (state == TXN_DECIDED || rec.expires_ms == 0);
+	if (l->example.size == 0 && rec.intent)
+		buf_printf(&l->example, "%.*s is locked by T%u on node %u", (int)at.key.size,
+			   (const char *)at.key.data, (uint32_t)intent_decode(rec.value).holder.rid.seq - 1,
+			   l->node);
+	else if (l->example.size == 0 && unfinished)
+		buf_printf(&l->example, "the record of T%u is in state %d on node %u",
+			   (uint32_t)txn_record_decode(rec.value).name.rid.seq - 1, state, l->node);
+	l->intents += rec.intent != INTENT_NONE;
+	l->unfinished += unfinished;
+	l->records += is_record && (rec.expires_ms == 0 || rec.expires_ms > l->now_ms);
+	return true;
+}
+
+/* The caller releases the example. */
+static struct leftovers count_leftovers(struct sim *sim)
+{
+	struct leftovers l = {0};
+	for (struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++) {
+		l.node = n->index;
+		l.now_ms = sim_node_now(n).wall_us / USEC_PER_MSEC;
+		if (sim_node_is_member(n))
+			store_mem_foreach(n->store, STORE_DATA, count_row, &l);
+	}
+	return l;
+}
+
+uint32_t sim_txn_records(struct sim *sim)
+{
+	struct leftovers l = count_leftovers(sim);
+	buf_release(&l.example);
+	return l.records;
+}
+
+static bool cleans_up(struct sim *sim)
+{
+	for (usec_t us = 0; !sim->verdict.violated; us += USEC_PER_SEC) {
+		struct leftovers l = count_leftovers(sim);
+		bool clean = l.intents == 0 && l.unfinished == 0;
+		if (!clean && us >= CLEAN_MAX_US)
+			verdict_fail(&sim->verdict, "leftovers", UINT32_MAX,
+				     "%u intents and %u unfinished records are left; %s", l.intents, l.unfinished,
+				     buf_cstr(&l.example));
+		buf_release(&l.example);
+		if (clean)
+			return true;
+		sim_until(sim, NULL, USEC_PER_SEC);
+	}
+	return false;
+}
+
+/* --- the run --- */
+
+static bool passes(struct sim_txn_clients *all, enum sim_txn_phase phase, usec_t us, const char *otherwise)
+{
+	if (sim_txn_clients_run(all, phase, us))
+		return true;
+	const struct sim_txn_client *last = &all->clients[0];
+	for (uint32_t i = 0; phase == SIM_TXN_CONTEND && i < all->sim->options.client_count; i++)
+		last = all->clients[i].commits < last->commits ? &all->clients[i] : last;
+	return verdict_fail(&all->sim->verdict, "liveness", UINT32_MAX, "%s; client %u is at T%u", otherwise,
+			    last->index, last->txn);
+}
+
+static bool works_and_recovers(struct sim_txn_clients *all)
+{
+	struct sim *sim = all->sim;
+	if (!sim_start(sim) || !sim_catalog_create_strong(sim, SIM_TXN_BUCKET))
+		return verdict_fail(&sim->verdict, "liveness", UINT32_MAX, "the cluster does not come up");
+	faults_start(sim);
+	return passes(all, SIM_TXN_WORK, WORK_MAX_US, "the clients do not finish") &&
+	       check_serial(&all->history, &sim->verdict) && sim_finish(sim) && cleans_up(sim) &&
+	       passes(all, SIM_TXN_OUTCOMES, CALM_MAX_US, "a transaction gets no outcome") &&
+	       passes(all, SIM_TXN_CONTEND, CALM_MAX_US, "a client starves") &&
+	       passes(all, SIM_TXN_CLOSE, CALM_MAX_US, "the closing reads fail") &&
+	       check_serial(&all->history, &sim->verdict) && cleans_up(sim);
+}
+
+bool sim_txn_run(struct sim *sim, struct buf *explanation)
+{
+	struct sim_txn_clients all;
+	sim_txn_clients_init(&all, sim);
+	if (!works_and_recovers(&all))
+		serial_print_named(&all.history, &sim->verdict, explanation);
+	sim_txn_clients_release(&all);
+	sim->on_answer_arg = NULL;
+	sim->cover.runs++;
+	sim->cover.events += sim->handled;
+	sim->cover.virtual_seconds += sim->now_us / USEC_PER_SEC;
+	return !sim->verdict.violated;
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * A run of the simulator with transactions (kvsim --txn), on the cluster and with the faults that the seed draws.
+ *
+ * After the faults have ended, it checks that:
+ *  - the nodes remove every intent and finish every transaction record by themselves, with no client to meet them;
+ *  - every transaction in doubt gets an outcome;
+ *  - nobody starves: when all clients transfer between a few accounts without a pause, each of them commits;
+ *  - the whole history is strictly serializable (verify/check_serial.h).
+ */
+#ifndef KV_SIM_TXN_RUN_H
+#define KV_SIM_TXN_RUN_H
+
+#include "tests/sim/sim.h"
+
+/** Gives a drawn run the clients of transactions. */
+void sim_options_make_txn(struct sim_options *o);
+
+/** Like sim_run. On a violation, the transactions that it names are appended to EXPLANATION. */
+bool sim_txn_run(struct sim *sim, struct buf *explanation);
+
+/** After a run: the number of transaction records that the nodes hold and that have not expired. */
+uint32_t sim_txn_records(struct sim *sim);
+
+#endif
