@@ -107,6 +107,15 @@
 	X(dropstores, "a replica serves and stores keys of a dropped bucket")                                      \
 	X(dropkeeps, "the records of a dropped bucket are never removed")                                          \
 	X(weakwrites, "a bucket that requires strong writes takes eventual ones")                                  \
+	X(feedweak, "a watch makes its events from eventual reads")                                                \
+	X(feedearly, "any read settles a note, also one that ran ahead of the write")                              \
+	X(feedvolatile, "the notes of the change feed are kept only in memory")                                    \
+	X(feedgap, "a watch goes on without a resync although notes were deleted")                                 \
+	X(feedcursor, "a cursor passes notes whose keys were not delivered")                                       \
+	X(feedticket, "a watch continues although its last page was lost")                                         \
+	X(feedoverflow, "a watch without room drops notes")                                                        \
+	X(feedlist, "the listing of a watch leaves out a key of each page")                                        \
+	X(feedoldttl, "TTLs from before a journal began or a node restarted are not watched")                      \
 	X(catalogblind, "a node serves before it has the catalog")                                                 \
 	X(mapnojoint, "a map with other voters is done before they have it")
 

@@ -205,6 +205,48 @@
 #define CATALOG_SETTLE_US  (1 * USEC_PER_SEC)  /* a node that starts waits so long to hear of a newer one */
 #define CATALOG_BEHIND_US  (10 * USEC_PER_SEC) /* and so long for one that it has heard of */
 
+/* The change feed. Counts and sizes are those of one shard's core, unless they say otherwise. */
+#define FEED_LINGER_US       (600 * USEC_PER_SEC) /* history of a watched bucket; it outlasts the watchers as long */
+#define FEED_LINGER_BYTES    (64u << 20)          /* of that history, on a node */
+#define FEED_RETENTION_BYTES (1u << 30)           /* on a node, if a bucket's retention names only a time */
+#define FEED_GRACE_US        (60 * USEC_PER_SEC)  /* after a restart, until notes are deleted for their age */
+#define FEED_JOURNALS_MAX    4096u                /* buckets that are watched or have retention */
+#define FEED_FOLLOWS_MAX     1024u                /* buckets that are watched through one core */
+#define FEED_TAIL_SIZE       (256u << 10)         /* a journal's newest notes in memory */
+#define FEED_TAILS_SIZE      (8u << 20)           /* of all journals */
+#define FEED_NOTES_SIZE_MAX  (48u << 10)          /* of one message */
+#define FEED_TRIM_ROWS       2048u                /* notes deleted at a time */
+#define FEED_SAVE_BYTES      (1u << 20)           /* of new notes, until a journal's size is stored */
+#define FEED_PARKED_MAX      65536u               /* FEED requests that wait for a note */
+#define FEED_SCANS_MAX       256u                 /* and that wait for the disk */
+#define FEED_READS_MAX       1024u                /* strong reads in flight for watches and waits */
+#define FEED_PARK_US         (1 * USEC_PER_SEC)   /* a FEED request is answered by then, with or without notes */
+#define FEED_RESEND_US       (250 * USEC_PER_MSEC) /* a reply that is so late is taken for lost */
+#define FEED_CALL_US         (1 * USEC_PER_SEC)    /* the same for a read, or for old notes */
+#define FEED_REST_US         (50 * USEC_PER_MSEC)  /* after a failure */
+#define FEED_SILENT_US       (3 * USEC_PER_SEC)    /* a node whose journals have not answered counts as lost */
+#define FEED_SETTLE_US       (400 * USEC_PER_MSEC) /* a new watch waits so long for a node that seems to be up */
+#define FEED_FIRST_US        (700 * USEC_PER_MSEC) /* for a first cursor or read, however short the deadline */
+#define FEED_JUDGE_US        (100 * USEC_PER_MSEC) /* between two checks that a quorum is followed */
+#define EXPIRY_TURN_MS       300u                  /* between the replicas of an expired key */
+#define EXPIRY_AGAIN_MS      1000u                 /* until a replica checks that the key has its tombstone */
+#define EXPIRY_SCANS_MAX     16u                   /* leaves read at a time */
+#define EXPIRY_READS_MAX     128u                  /* no leaf is read while so many tombstones are being written */
+#define EXPIRY_SURVEY_MAX    64u                   /* trees searched for TTLs in one tick */
+#define WATCHES_MAX          65536u
+#define WATCH_IDLE_US        (30 * USEC_PER_SEC)  /* without a poll, until a node forgets a watch */
+#define WATCH_GATHER_US      (20 * USEC_PER_MSEC) /* a page with an event waits so long for slower reads */
+#define WATCH_IMPAIRED_US    (1 * USEC_PER_SEC)   /* a poll is parked so long while no quorum is followed */
+#define WATCH_LIST_US        (5 * USEC_PER_SEC)   /* for a page of the present state */
+#define WATCH_WINDOW_FIRST   16u                  /* keys that a watch reads at a time, until it knows their size */
+#define WATCH_WINDOW_MAX     256u
+#define WATCH_DIRTY_MIN      4u /* changed keys that a watch can always hold */
+#define WATCH_DIRTY_MAX      1024u
+#define WATCH_DIRTY_BYTES    (16u << 20) /* of all watches, beyond their minimum */
+#define WATCH_GIVEN_MAX      (1u << 18)  /* events that are remembered, to drop the notes of other replicas */
+#define WAITS_MAX            65536u
+#define WAIT_RECHECK_US      (2 * USEC_PER_SEC) /* between two reads of a key whose own copy does not change */
+
 /* Anti-entropy and tombstones. */
 #define EXCHANGE_INTERVAL_US (60 * USEC_PER_SEC) /* two nodes compare what they share so often */
 #define REPAIR_MISSED_US                                                                                           \

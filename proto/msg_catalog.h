@@ -14,9 +14,10 @@ struct bucket_policy {
 	enum msg_acks acks;
 	uint64_t ttl_ms;
 	uint64_t quota_bytes;
-	uint32_t rate;      /* requests a second, across the cluster */
-	bool strong_writes; /* fixed at creation */
-	bool no_index;      /* the same: its keys are not in the key index, so it has no ordered scans */
+	uint64_t retention_ms, retention_bytes; /* of the change feed; the size is that on each node */
+	uint32_t rate;                          /* requests a second, across the cluster */
+	bool strong_writes;                     /* fixed at creation */
+	bool no_index; /* the same: its keys are not in the key index, so it has no ordered scans */
 };
 
 /** The parts of a policy that CATALOG_BUCKET_SET replaces. */

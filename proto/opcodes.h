@@ -38,13 +38,13 @@
 	X(MGET,           0x0106, REQUEST,      RESULT,      BOTH,     NOBODY,  KEY,       0) \
 	X(MPUT,           0x0107, REQUEST,      RESULT,      BOTH,     NOBODY,  KEY,       HAS_VALUE) \
 	X(SCAN,           0x0108, REQUEST,      RESULT,      BOTH,     SCAN,    PARTITION, IS_OPERATION | HAS_PAGE) \
-	X(WAIT,           0x0109, REQUEST,      RESULT,      CLIENT,   READ,    KEY,       HAS_KEY | IS_POLL) \
+	X(WAIT,           0x0109, REQUEST,      RESULT,      BOTH,     READ,    KEY,       HAS_KEY | IS_POLL) \
 	X(MAP,            0x010A, MAP,          MAP,         BOTH,     USER,    FIRST,     HAS_LARGE_META) \
 	X(APPEND,         0x010B, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_UPDATE | HAS_VALUE) \
 	X(OUTCOME,        0x010C, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_READ | IS_STRONG) \
 	X(LEDGER,         0x010D, REQUEST,      RESULT,      BOTH,     SCAN,    PARTITION, IS_OPERATION | HAS_PAGE) \
 	X(UPDATE,         0x010E, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_UPDATE | HAS_VALUE) \
-	X(RANGE,          0x0110, REQUEST,      RESULT,      CLIENT,   SCAN,    PARTITION, IS_OPERATION | HAS_PAGE) \
+	X(RANGE,          0x0110, REQUEST,      RESULT,      BOTH,     SCAN,    PARTITION, IS_OPERATION | HAS_PAGE) \
 	X(WATCH,          0x0120, REQUEST,      RESULT,      CLIENT,   SCAN,    BUCKET,    HAS_PAGE | IS_POLL) \
 	X(TXN,            0x0130, REQUEST,      RESULT,      CLIENT,   STEPS,   KEY,       TRANSACTION | HAS_LARGE_META) \
 	X(TXN_OUTCOME,    0x0131, REQUEST,      RESULT,      CLIENT,   USER,    KEY,       TRANSACTION) \
@@ -79,6 +79,7 @@
 	X(CENSUS,         0x0410, USAGE,        USAGE,       MEMBER,   PEER,    SHARD,     0) \
 	X(LIST,           0x0411, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     HAS_PAGE) \
 	X(TIDY,           0x0412, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
+	X(FEED,           0x0430, FEED,         FEED,        MEMBER,   PEER,    SHARD,     0) \
 	/* 0x05xx: administration. A node sends CLUSTER_CHANGE only to announce its own new address. */ \
 	X(STATUS,         0x0501, NONE,         STATUS,      CLIENT,   MONITOR, SERVER,    0) \
 	X(CLUSTER_INIT,   0x0502, CLUSTER_INIT, RESULT,      CLIENT,   ADMIN,   FIRST,     0) \
@@ -149,6 +150,7 @@
 	X(CATALOG_SYNC, catalog_sync, msg_catalog_sync,  catalog_sync,    PROTOBUF, NONE) \
 	X(RATE_REPORT,  rate_report,  msg_rate_report,   rate_report,     PROTOBUF, NONE) \
 	X(USAGE,        usage,        msg_usage,         bucket_usage,    WIRE,     MESSAGE) \
+	X(FEED,         feed,         msg_feed,          feed,            WIRE,     NONE) \
 	X(TRACE_QUERY,  trace_query,  msg_trace_query,   trace_query,     WIRE,     NONE) \
 	X(TRACES,       traces,       msg_traces,        traces,          WIRE,     STATUS)
 

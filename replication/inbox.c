@@ -13,6 +13,7 @@
 #include "replication/cluster/move_status.h"
 #include "replication/cluster/newcomer.h"
 #include "replication/core/core.h"
+#include "replication/feed/feed.h"
 #include "replication/gc/gc.h"
 #include "replication/handoff/hint_credit.h"
 #include "replication/handoff/hint_hand.h"
@@ -248,6 +249,8 @@ static handler_fn *handler_of(uint16_t opcode)
 		return on_tree;
 	case OP_GC:
 		return on_gc;
+	case OP_FEED:
+		return feed_message;
 	case OP_CENSUS:
 		return on_census;
 	case OP_LIST:
@@ -279,6 +282,8 @@ void inbox_take(struct node_core *core, node_id from, const struct msg *m, usec_
 		return;
 	if (m->opcode == OP_GET && m->reply && range_got(core, m))
 		return;
+	if (m->reply && opcode_is_client(m->opcode) && calls_answered(core, from, m))
+		return;
 	handler_fn *handler = handler_of(m->opcode);
 	if (handler)
 		handler(core, from, m);
@@ -288,6 +293,8 @@ void inbox_take(struct node_core *core, node_id from, const struct msg *m, usec_
 		on_replica_request(core, from, m, arrived_us);
 	else if (opcode_is_client(m->opcode) && m->reply)
 		op_forward_answer(core, from, m);
+	else if (m->opcode == OP_WAIT)
+		wait_asked(core, 0, from, m, arrived_us);
 	else if (opcode_has(m->opcode, IS_OPERATION))
 		request_forwarded(core, from, m, arrived_us);
 }

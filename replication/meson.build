@@ -23,6 +23,7 @@ subdir('move')
 subdir('cluster')
 subdir('catalog')
 subdir('bucket')
+subdir('feed')
 
 replication_lib = static_library('replication', replication_sources,
   include_directories: root_inc, dependencies: [base_dep], pic: true)

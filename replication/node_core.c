@@ -20,6 +20,7 @@
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
 #include "replication/explain.h"
+#include "replication/feed/feed.h"
 #include "replication/gc/gc.h"
 #include "replication/handoff/hint_map.h"
 #include "replication/handoff/hint_push.h"
@@ -150,6 +151,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	gc_member_init(core);
 	explains_init(core);
 	rescues_init(core);
+	feed_init(core);
 	listings_init(core);
 	ranges_init(core);
 	return core;
@@ -198,6 +200,7 @@ void node_core_free(struct node_core *core)
 	move_source_release(core);
 	move_status_release(core);
 	membership_release(core);
+	feed_release(core);
 	census_release(core);
 	quotas_release(core);
 	sweep_release(core);
@@ -313,6 +316,7 @@ static void take_catalog(struct node_core *core)
 		return;
 	quotas_set_catalog(core);
 	sweep_set_catalog(core);
+	feed_set_catalog(core);
 	if (core->catalog->dropped_count > 0)
 		ledger_end_dropped(core);
 }
@@ -355,6 +359,7 @@ static void take_map(struct node_core *core, const struct map_desc *desc)
 	move_status_set_map(core);
 	moves_set_map(core);
 	gc_set_map(core);
+	feed_set_map(core);
 	op_map_changed(core);
 	hints_map_changed(core, before);
 	driver_map_changed(core);
@@ -478,6 +483,8 @@ static void on_scan_done(struct node_core *core, const struct node_event *ev)
 		listing_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_INDEX_BUILD)
 		index_build_scan_done(core, ev->scan.rows, ev->scan.count, ev->scan.done);
+	else if (wait.kind == WAIT_FEED)
+		feed_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_SWEEP)
 		sweep_scan_done(core, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_RESCUES)
@@ -584,6 +591,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	index_build_tick(core);
 	quotas_tick(core);
 	census_tick(core);
+	feed_tick(core);
 	slots_sweep(core->slots, core->now.mono_us, BUGGIFY(core, slots_few) ? 0 : core->config.slots_max);
 	turns_sweep(core);
 }
@@ -615,6 +623,8 @@ static void run_local(struct node_core *core)
 			inbox_take(core, core->self, local->msg, core->now.mono_us);
 		}
 		turns_run(core);
+		if (core->feed_due)
+			feed_run(core);
 	} while (!ilist_is_empty(&core->local));
 }
 
@@ -693,6 +703,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->record_cache_bytes_max = core->slots->cache.bytes_max;
 	ret->ledger_entries = core->ledger->entries.count;
 	ret->rescues_pending = core->rescues->entries.count;
+	feed_stats(core, ret);
 	ret->gc_blocked = core->gc->blocked;
 	ret->moves_in = core->moves->in_count;
 	ret->move_bytes_left = moves_bytes_left(core);

@@ -12,6 +12,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/setback.h"
 #include "replication/explain.h"
+#include "replication/feed/feed.h"
 #include "replication/gc/gc.h"
 #include "replication/model/recent.h"
 #include "replication/op/level.h"
@@ -324,6 +325,12 @@ void request_from_client(struct node_core *core, const struct node_event *ev)
 	case OP_CATALOG_CHANGE:
 	case OP_CATALOG_LIST:
 		catalog_calls_asked(core, ev->request.client, m, ev->request.arrived_us);
+		break;
+	case OP_WATCH:
+		watch_asked(core, ev->request.client, m, ev->request.arrived_us);
+		break;
+	case OP_WAIT:
+		wait_asked(core, ev->request.client, NODE_NONE, m, ev->request.arrived_us);
 		break;
 	case OP_BUCKET_USAGE:
 		census_asked(core, ev->request.client, m);

@@ -80,6 +80,7 @@ struct local_msg {
 	X(census, census)                                                                                          \
 	X(quotas, quotas)                                                                                          \
 	X(sweep, sweep)                                                                                            \
+	X(feed, feed)                                                                                              \
 	X(explains, explains)
 
 struct node_core {
@@ -127,6 +128,9 @@ struct node_core {
 	uint64_t id_last;  /* message ids */
 
 	struct recent *recent[NODES_MAX]; /* forwarded requests taken from each node; NULL until the first */
+
+	bool feed_loading; /* it is not known yet which buckets have a journal, so nothing may be stored */
+	bool feed_due;     /* the step has left work for feed_run */
 
 	struct disk_watch disk;
 	struct pace pace;
@@ -249,6 +253,7 @@ enum disk_wait_kind {
 	WAIT_EXPLAIN,
 	WAIT_RESCUES,
 	WAIT_SWEEP,
+	WAIT_FEED,
 	WAIT_INDEX_BUILD,
 	WAIT_LISTING,
 };

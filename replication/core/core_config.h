@@ -41,6 +41,7 @@ struct core_config {
 	uint32_t gc_grace_ms;        /* least age of what is collected; 0 = GC_GRACE_MS */
 	usec_t slow_us;              /* operations that take so long are told of; 0 = TRACE_SLOW_US */
 	usec_t gc_interval_us; /* between two looks at a partition's tombstones; 0 = GC_INTERVAL_US or a quarter of it, if less */
+	uint64_t feed_age_ms;  /* simulations only: replaces the time of every bucket's retention; 0 = no */
 	uint64_t buggify_seed; /* simulations only: unlikely paths are taken now and then; 0 = never */
 	uint64_t restless;     /* simulations only: partitions below 64, by bit, whose rows change without need */
 };
@@ -127,7 +128,14 @@ struct core_config {
 	X(gc_purged)          /* records removed here: deletions, and values whose time had ended */               \
 	X(gc_renewed)         /* weak copies that get a new version so that they can be removed later */           \
 	X(gc_blocked)         /* gauge: partitions with old tombstones that cannot be removed */                   \
-	X(clock_waits)        /* requests refused because the clock's limit was not durable yet */
+	X(feed_notes)         /* written to the journals of the change feed */                                     \
+	X(feed_bytes)         /* gauge: of those that are kept */                                                  \
+	X(watches)            /* gauge: served here */                                                             \
+	X(waits)              /* gauge: gets that wait for a newer version */                                      \
+	X(watch_reads)        /* strong reads for both */                                                          \
+	X(watch_events)                                                                                            \
+	X(watch_resyncs)                                                                                           \
+	X(clock_waits) /* requests refused because the clock's limit was not durable yet */
 
 struct core_stats {
 #define CORE_COUNTER_FIELD_(name) uint64_t name;

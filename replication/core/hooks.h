@@ -3,17 +3,27 @@
  * Notifications from a lower subsystem to higher ones, which it may not call by name. replication/node_core.c says
  * who is told.
  *
- * A hook runs within the step and returns nothing. Its arguments are valid only during the call.
+ * A hook runs within the step. Its arguments are valid only during the call.
  */
 #ifndef KV_REPLICATION_CORE_HOOKS_H
 #define KV_REPLICATION_CORE_HOOKS_H
 
+#include "replication/core/step.h"
 #include "replication/model/cluster_map.h"
 #include "replication/model/record.h"
 
 struct node_core;
 
+/** A record is replaced, or purged. */
+struct stored_change {
+	const struct disk_key *key;
+	const struct record *before, *after; /* AFTER is NULL for a purge */
+	bool transfer;                       /* by a move or a purge */
+};
+
 struct core_hooks {
+	/** Returns 1 if it has filled PUT, which then goes into the write of the change. NULL: nobody is notified. */
+	uint32_t (*changed)(struct node_core *core, const struct stored_change *change, struct disk_put *put);
 	/** The replica stores REC in PARTITION. The write that makes it durable has not started yet. */
 	void (*stored)(struct node_core *core, uint16_t partition, const struct record *rec);
 	/** The keys and values of BUCKET in PARTITION grow by BYTES on this node. NULL: nobody is notified. */

@@ -77,6 +77,7 @@ struct disk_scan {
 	uint16_t leaf;
 	bool has_after;
 	struct disk_key after;
+	struct slice name_end;        /* META: only names below it; empty: all */
 	struct disk_index_scan index; /* INDEX: in place of all the above */
 	uint32_t rows_max;
 	uint32_t bytes_max; /* stop once this many bytes of keys and values are in hand */

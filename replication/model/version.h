@@ -46,6 +46,12 @@ static inline bool version_is_of_request(struct version v) { return v.id >> 48 =
 /** Above every version with the same or a lower hlc: a floor. */
 static inline struct version version_floor(hlc_t hlc) { return (struct version){.hlc = hlc, .id = UINT64_MAX}; }
 
+/** The origin of the tombstone that replaces an expired value of origin ORG. */
+static inline struct version version_of_expiry(struct version org)
+{
+	return (struct version){.hlc = org.hlc, .id = org.id + (org.id < UINT64_MAX)};
+}
+
 static inline bool request_id_is_none(struct request_id rid) { return rid.client == 0 && rid.seq == 0; }
 
 static inline bool request_id_equal(struct request_id a, struct request_id b)

@@ -63,6 +63,7 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	op->acks = r->acks;
 	op->no_sync = r->no_sync;
 	op->receipt_wanted = r->receipt_wanted;
+	op->for_feed = r->raw && r->forwarded && m->opcode == OP_GET;
 	op->rid = r->rid;
 	op->t0 = r->t0;
 	op->after = r->after ? r->after : r->t0;
@@ -505,6 +506,8 @@ void op_answer_record(struct node_core *core, struct op *op, bool visible)
 		core_lend_value(core, m, op->best.value);
 		m->result.value = rec->value;
 		m->result.value_hash = rec->value_hash;
+		m->result.expires_ms = rec->expires_ms;
+	} else if (op->for_feed && !was_forgotten && !rec->tombstone) {
 		m->result.expires_ms = rec->expires_ms;
 	}
 	op_answer(core, op, m);

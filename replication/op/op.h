@@ -115,6 +115,7 @@ struct op {
 	enum msg_acks acks;
 	bool no_sync; /* an eventual write that is acknowledged before it is durable */
 	bool receipt_wanted;
+	bool for_feed; /* a strong read that includes this node's copy, and tells of an expiry (feed/key_read.h) */
 	struct request_id rid;
 	hlc_t t0;
 	hlc_t after; /* no earlier eventual write of the client has a later time */

@@ -148,8 +148,8 @@ static bool is_too_old(const struct node_core *core, const struct op *op)
  */
 static bool is_sparing(struct node_core *core, const struct op *op)
 {
-	return is_strong(op) && !op->internal && !op->receipt_wanted && !op->wide && op->row.old == op->row.next &&
-	       own_position(core, op) >= 0 && !nearest_explores(core);
+	return is_strong(op) && !op->internal && !op->for_feed && !op->receipt_wanted && !op->wide &&
+	       op->row.old == op->row.next && own_position(core, op) >= 0 && !nearest_explores(core);
 }
 
 /** Replicas that were not asked yet in this phase and may be. */
@@ -201,7 +201,7 @@ static void get_read(struct node_core *core, struct op *op)
 	op_begin(core, op, PHASE_READING, get_need(op));
 	int position = row_position(&op->row, core->self);
 	op->renews = false;
-	op->wanted = op->stabilizes && position >= 0 ? 1u << position : 0;
+	op->wanted = (op->stabilizes || op->for_feed) && position >= 0 ? 1u << position : 0;
 	uint32_t at = value_position(core, op);
 	uint32_t asked = is_narrow(op) ? 1u << at : get_asked(op);
 	for (uint32_t i = 0; i < op->row.count; i++) {

@@ -169,7 +169,7 @@ static struct version origin_of_gone(const struct op *op, const struct record *m
 		return op->ballot;
 	if (version_is_none(before))
 		return version_floor(1);
-	return (struct version){.hlc = before.hlc, .id = before.id + (before.id < UINT64_MAX)};
+	return version_of_expiry(before);
 }
 
 /** The record M as it is, but under the ballot; deleted if its life has ended. */

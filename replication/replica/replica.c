@@ -44,7 +44,8 @@ static void let_write_wait(struct node_core *core, struct slot *slot)
 	slot->write_may_wait = true;
 }
 
-static bool store_record(struct node_core *core, struct slot *slot, const struct record *rec, bool weak)
+static bool store_record(struct node_core *core, struct slot *slot, const struct record *rec, bool weak,
+			 bool transfer)
 {
 	bool rescues = rescue_is_needed(core, slot, rec);
 	if (rescues && COVER_IF(!rescue_has_room(core, slot), rescues_full))
@@ -69,7 +70,7 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	slot->bytes = bytes;
 	slot->state = SLOT_READY;
 
-	struct disk_put puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + RESCUE_PUTS_MAX] = {{
+	struct disk_put puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + RESCUE_PUTS_MAX + 1] = {{
 		.key = disk_key_of(core, slot),
 		.value = blob_slice(bytes),
 		.value_in = bytes,
@@ -78,6 +79,9 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	actions_hold(core->out, bytes);
 	tree_put(core, &puts[0].key, &before, &stored, puts, &count);
 	index_put(core, &puts[0].key, &before, &stored, puts, &count);
+	if (core->hooks.changed)
+		count += core->hooks.changed(
+			core, &(struct stored_change){&puts[0].key, &before, &stored, transfer}, puts + count);
 	if (rescues)
 		count += rescue_save(core, slot, &before, puts + count);
 	/* The weak copy was rescued whatever replaced it; its successor stands for it now. */
@@ -107,13 +111,16 @@ static void purge_record(struct node_core *core, struct slot *slot, const struct
 	blob_unref(slot->bytes);
 	slot->bytes = NULL;
 	slot->state = SLOT_READY;
-	struct disk_put puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX] = {{
+	struct disk_put puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + 1] = {{
 		.key = disk_key_of(core, slot),
 		.remove = true,
 	}};
 	uint32_t count = 1;
 	tree_put(core, &puts[0].key, &before, NULL, puts, &count);
 	index_put(core, &puts[0].key, &before, NULL, puts, &count);
+	if (core->hooks.changed && !dropped)
+		count += core->hooks.changed(core, &(struct stored_change){.key = &puts[0].key, .before = &before},
+					     puts + count);
 	note_write(core, slot, core_write(core, puts, count));
 	core->stats.gc_purged += !dropped;
 }
@@ -178,7 +185,7 @@ static bool serve_push(struct node_core *core, struct slot *slot, node_id from, 
 		rescue_doubt(core, slot->partition, slot->leaf);
 	if (acceptor_push(&slot->key_state, f, &r->record, &way, ret, &weak) != ACCEPTOR_STORE)
 		return rescue_refused(core, slot, &r->record, in_charge);
-	if (!store_record(core, slot, &r->record, weak))
+	if (!store_record(core, slot, &r->record, weak, r->transfer))
 		return false;
 	if (r->no_sync)
 		let_write_wait(core, slot);
@@ -210,7 +217,7 @@ static bool serve(struct node_core *core, struct slot *slot, node_id from, const
 			break;
 		}
 		if (acceptor_accept(k, f, &r->record, accept_way(req), ret) == ACCEPTOR_STORE &&
-		    !store_record(core, slot, &r->record, /* weak= */ false))
+		    !store_record(core, slot, &r->record, /* weak= */ false, /* transfer= */ false))
 			return false;
 		if (ret->answer == ANSWER_ACK && !r->direct && !version_is_none(r->next))
 			acceptor_promise_ahead(k, f, r->record.ver, r->next, core->clock.limit, ret);
@@ -458,7 +465,8 @@ static void take_request(struct node_core *core, node_id from, const struct msg 
 		core->stats.replica_expired++;
 		return;
 	}
-	if (!is_placed_well(core, r) || !partitions_are_loaded(core) || BUGGIFY(core, replica_busy)) {
+	if (!is_placed_well(core, r) || !partitions_are_loaded(core) || core->feed_loading ||
+	    BUGGIFY(core, replica_busy)) {
 		answer_plain(core, from, m, ANSWER_BUSY);
 		return;
 	}

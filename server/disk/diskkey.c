@@ -103,6 +103,7 @@ void diskkey_range(const struct disk_scan *scan, struct buf *ret_first, struct b
 		break;
 	case DISK_META:
 		buf_append_u8(ret_first, 0);
+		buf_append_slice(ret_end, scan->name_end);
 		break;
 	}
 	if (!scan->has_after)

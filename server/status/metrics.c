@@ -219,6 +219,15 @@ static const struct metric metrics[] = {
 	      "Partitions with old tombstones that cannot be purged"),
 	WRITTEN("kvd_gc_watermark_age_seconds", METRIC_GAUGE, NULL, metric_watermark,
 		"How long old tombstones have been waiting for a replica; 0 if none are waiting"),
+	/* Watches. */
+	GAUGE("kvd_watches", CORE(watches), METRIC_ONE, "Watches that this node serves"),
+	GAUGE("kvd_waits", CORE(waits), METRIC_ONE, "Gets that are waiting for a newer version"),
+	COUNTER("kvd_watch_events_total", CORE(watch_events), "Events sent to watchers"),
+	COUNTER("kvd_watch_reads_total", CORE(watch_reads), "Strong reads made for watches and waiting gets"),
+	COUNTER("kvd_watch_resyncs_total", CORE(watch_resyncs),
+		"Times that a watch had lost its history and listed the present state"),
+	COUNTER("kvd_feed_notes_total", CORE(feed_notes), "Changes written to this node's change feed"),
+	GAUGE("kvd_feed_bytes", CORE(feed_bytes), METRIC_ONE, "Size of the change feed that this node retains"),
 	/* Disk. */
 	WRITTEN("kvd_wal_sync_duration_seconds", METRIC_HISTOGRAM, NULL, metric_sync,
 		"Time to write and fsync one batch"),

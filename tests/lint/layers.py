@@ -74,6 +74,7 @@ SUBSYSTEMS = {
         'cluster': 'model plan core peers tree',
         'catalog': 'model core peers cluster',
         'bucket': 'model core peers tree op',
+        'feed': 'model core peers tree op',
     },
     'server': {
         'sys': '',

@@ -103,6 +103,8 @@ struct disk_work *disk_work_scan(const struct disk_scan *scan)
 		keyspace_data_range(scan->partition, &work->first, &work->end);
 	if (scan->table == DISK_DATA && scan->onward)
 		buf_clear(&work->end);
+	if (scan->table == DISK_META)
+		buf_append_slice(&work->end, scan->name_end);
 	if (scan->has_after) {
 		buf_clear(&work->first);
 		key_encode(&scan->after, &work->first);

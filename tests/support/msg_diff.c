@@ -197,6 +197,22 @@ static const char *differ_usage(const struct msg_usage *a, const struct msg_usag
 	return NULL;
 }
 
+static const char *differ_feed(const struct msg_feed *a, const struct msg_feed *b)
+{
+	SAME(bucket);
+	SAME(core);
+	SAME(after);
+	SAME(from_now);
+	SAME(waits);
+	SAME_BYTES(prefix);
+	SAME(cores);
+	SAME(floor);
+	SAME(upto);
+	SAME(drained);
+	SAME_BYTES(notes);
+	return NULL;
+}
+
 static const char *differ_auth(const struct msg_auth *a, const struct msg_auth *b)
 {
 	SAME_BYTES(user);
@@ -485,6 +501,8 @@ const char *msg_difference(const struct msg *a, const struct msg *b)
 		return differ_request(&a->request, &b->request);
 	case BODY_AUTH:
 		return differ_auth(&a->auth, &b->auth);
+	case BODY_FEED:
+		return differ_feed(&a->feed, &b->feed);
 	case BODY_USAGE:
 		return differ_usage(&a->usage, &b->usage);
 	case BODY_TRACE_QUERY:

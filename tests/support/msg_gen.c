@@ -46,6 +46,21 @@ static void gen_usage(struct rng *rng, struct arena *arena, struct msg_usage *u)
 	u->rows.size -= u->rows.size % USAGE_ROW_SIZE;
 }
 
+static void gen_feed(struct rng *rng, struct arena *arena, struct msg_feed *f)
+{
+	f->bucket = number32(rng);
+	f->core = (uint32_t)rng_below(rng, SHARDS_MAX);
+	f->after = number(rng, 64);
+	f->from_now = coin(rng);
+	f->waits = coin(rng);
+	f->prefix = bytes(rng, arena, 0, KEY_SIZE_MAX);
+	f->cores = (uint32_t)rng_below(rng, SHARDS_MAX + 1);
+	f->floor = number(rng, 64);
+	f->upto = number(rng, 64);
+	f->drained = coin(rng);
+	f->notes = bytes(rng, arena, 0, FEED_NOTES_SIZE_MAX);
+}
+
 static void gen_auth(struct rng *rng, struct arena *arena, struct msg_auth *a)
 {
 	a->user = bytes(rng, arena, 0, NAME_SIZE_MAX);
@@ -517,6 +532,9 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 		return;
 	case BODY_AUTH:
 		gen_auth(rng, arena, &ret->auth);
+		return;
+	case BODY_FEED:
+		gen_feed(rng, arena, &ret->feed);
 		return;
 	case BODY_USAGE:
 		gen_usage(rng, arena, &ret->usage);

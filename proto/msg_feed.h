@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The message with which a node follows the change feed of another. Included by proto/msg.h.
+ */
+#ifndef KV_PROTO_MSG_FEED_H
+#define KV_PROTO_MSG_FEED_H
+
+#include "proto/msg_types.h"
+
+/** OP_FEED and its reply, between two cores. A position is a stamp of the answering core's journal. */
+struct msg_feed {
+	uint32_t bucket;
+	uint32_t core; /* the sender's */
+	/* request */
+	hlc_t after;         /* notes above this position */
+	bool from_now;       /* no notes, only the present position */
+	bool waits;          /* if there is no note, wait for one, at most FEED_PARK_US */
+	struct slice prefix; /* only keys that begin with it */
+	/* reply */
+	uint32_t cores;     /* of the sender's node */
+	hlc_t floor;        /* notes up to this position are not kept */
+	hlc_t upto;         /* the reply covers the positions up to this one */
+	bool drained;       /* the node holds no partition, and there is no later note */
+	struct slice notes; /* replication/feed/note.h */
+};
+
+#endif

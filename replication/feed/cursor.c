@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/feed/cursor.h"
+
+#include "base/bytes.h"
+#include "base/hash.h"
+
+enum { CURSOR_FORMAT = 1, SUM_SIZE = 4 };
+
+static bool has_position(uint8_t state) { return state != CURSOR_UNHEARD && state != CURSOR_DONE; }
+
+void cursor_encode(const struct cursor *c, struct buf *out)
+{
+	KV_ASSERT(out->size == 0 && c->node_count <= NODES_MAX && c->after.size <= CURSOR_SIZE_MAX);
+	buf_append_u8(out, CURSOR_FORMAT);
+	buf_append_u8(out, (uint8_t)c->listing);
+	buf_append_le16(out, (uint16_t)c->node_count);
+	buf_append_le32(out, c->cluster);
+	buf_append_le32(out, c->scope);
+	buf_append_le64(out, c->ticket);
+	buf_append_le16(out, c->partition);
+	for (uint32_t i = 0; i < c->node_count; i++) {
+		buf_append_u8(out, c->nodes[i].state);
+		if (has_position(c->nodes[i].state))
+			buf_append_le64(out, c->nodes[i].position);
+	}
+	buf_append_slice(out, c->after);
+	buf_append_le32(out, (uint32_t)hash64(buf_slice(out)));
+}
+
+bool cursor_decode(struct slice bytes, struct cursor *ret)
+{
+	if (bytes.size < SUM_SIZE)
+		return false;
+	bytes.size -= SUM_SIZE;
+	struct reader in = reader_of(bytes);
+	if (load_le32(bytes.data + bytes.size) != (uint32_t)hash64(bytes) || reader_u8(&in) != CURSOR_FORMAT)
+		return false;
+	uint8_t listing = reader_u8(&in);
+	ret->node_count = reader_le16(&in);
+	ret->cluster = reader_le32(&in);
+	ret->scope = reader_le32(&in);
+	ret->ticket = reader_le64(&in);
+	ret->partition = reader_le16(&in);
+	if (listing > LISTING_BY_PARTITION || ret->node_count > NODES_MAX)
+		return false;
+	ret->listing = (enum cursor_listing)listing;
+	for (uint32_t i = 0; i < ret->node_count; i++) {
+		uint8_t state = reader_u8(&in);
+		if (state > CURSOR_DONE)
+			return false;
+		ret->nodes[i] = (struct cursor_node){.state = state,
+						     .position = has_position(state) ? reader_le64(&in) : 0};
+	}
+	ret->after = in.rest;
+	return !in.failed && in.rest.size <= CURSOR_SIZE_MAX;
+}

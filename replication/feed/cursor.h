@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The cursor of a watch: how far it has read the journals of each node, and how far it has listed the present state.
+ * Clients treat it as opaque bytes and may store it, so the layout never changes. Little-endian:
+ *
+ *   format u8 (1) | listing u8 | node count u16 | cluster u32 | scope u32 | ticket u64 | partition u16
+ *   for each node index: state u8, and a position u64 unless the state is UNHEARD or DONE
+ *   where the listing continues: the remaining bytes | checksum u32
+ *
+ * Pure functions. Decoding trusts nothing.
+ */
+#ifndef KV_REPLICATION_FEED_CURSOR_H
+#define KV_REPLICATION_FEED_CURSOR_H
+
+#include "base/buf.h"
+#include "proto/msg.h"
+
+/** What a watch knows of one node's journals. Numbers never change. */
+enum cursor_state {
+	CURSOR_READING = 0, /* every note up to the position is dealt with */
+	CURSOR_UNHEARD = 1, /* the node has not answered since the watch began */
+	CURSOR_HOLE = 2,    /* as READING, but some notes were missed */
+	CURSOR_GONE = 3,    /* removed with unread notes, which the other nodes have too, up to the position */
+	CURSOR_DONE = 4,    /* removed, and nothing is owed */
+};
+
+/** Numbers never change. */
+enum cursor_listing { LISTING_NONE = 0, LISTING_BY_KEY = 1, LISTING_BY_PARTITION = 2 };
+
+struct cursor_node {
+	hlc_t position;
+	uint8_t state; /* enum cursor_state */
+};
+
+struct cursor {
+	uint32_t cluster; /* a hash of its ID */
+	uint32_t scope;   /* a hash of what is watched */
+	uint64_t ticket;  /* names the page that it came with */
+	enum cursor_listing listing;
+	uint16_t partition; /* LISTING_BY_PARTITION */
+	struct slice after; /* the cursor of the scan; borrowed */
+	uint32_t node_count;
+	struct cursor_node nodes[NODES_MAX];
+};
+
+void cursor_encode(const struct cursor *c, struct buf *out);
+
+/** False if BYTES are no cursor. RET points into them. */
+MUST_USE bool cursor_decode(struct slice bytes, struct cursor *ret);
+
+#endif

@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/feed/feed.h"
+
+#include "base/mutant.h"
+#include "replication/model/intent.h"
+
+void feed_init(struct node_core *core)
+{
+	key_reads_init(core);
+	journals_init(core);
+	journal_askers_init(core);
+	follows_init(core);
+	watches_init(core);
+	waits_init(core);
+}
+
+void feed_release(struct node_core *core)
+{
+	waits_release(core);
+	watches_release(core);
+	follows_release(core);
+	expiry_release(core);
+	journal_askers_release(core);
+	journals_release(core);
+	key_reads_release(core);
+	calls_release(core);
+}
+
+/**
+ * A move brings nothing new, so its copies are not noted: it ends only when a quorum of the old replicas has each
+ * record, and two of their notes remain. A single old replica has only one.
+ */
+static bool is_noted(const struct node_core *core, const struct stored_change *change)
+{
+	if (!change->transfer)
+		return true;
+	struct row row = cluster_map_row(core->map, change->key->partition);
+	int own = row_position(&row, core->self);
+	bool copied = row.move && own >= 0 && !(row.old & 1u << own);
+	return !copied || (__builtin_popcount(row.old) == 1 && __builtin_popcount(row.next) > 1);
+}
+
+/** A ballot may store the same value again, or a tombstone that only says that there is no record. */
+static bool is_change(const struct record *before, const struct record *after)
+{
+	bool was_absent = version_is_none(before->ver) || before->tombstone;
+	bool made_up = after->tombstone && version_equal(after->org, version_floor(after->org.hlc));
+	return !version_equal(before->org, after->org) && !(was_absent && made_up);
+}
+
+static uint32_t on_changed(struct node_core *core, const struct stored_change *change, struct disk_put *put)
+{
+	if (txn_record_is(change->key->bucket, change->key->key))
+		return 0;
+	const struct record old = record_committed(change->before), *before = &old;
+	const struct record new = change->after ? record_committed(change->after) : old;
+	const struct record *after = change->after ? &new : NULL;
+	struct journal *j = journal_find(core, change->key->bucket);
+	if (j && after && !after->tombstone && after->expires_ms != 0)
+		expiry_stored(core, change->key, after->expires_ms);
+	struct note note = {.key = change->key->key, .flags = NOTE_DELETED};
+	bool had_ttl = !before->tombstone && before->expires_ms != 0;
+	if (!after) {
+		/* A purge removes an expired value as if it were a deletion. */
+		if (!j || !had_ttl || !journal_covers_expiry(j, before->expires_ms))
+			return 0;
+		note.version = version_of_expiry(before->org);
+	} else if (!is_change(before, after)) {
+		return 0;
+	} else {
+		note.version = after->org;
+		note.flags = after->tombstone ? NOTE_DELETED : 0;
+	}
+	if (note.flags && had_ttl && version_equal(note.version, version_of_expiry(before->org)))
+		note.flags |= NOTE_EXPIRED;
+	waits_stored(core, change->key->bucket, &note);
+	if (!j || !is_noted(core, change))
+		return 0;
+	journal_append(core, j, &note, put);
+	journal_askers_wake(core, j);
+	return MUTANT(feedvolatile) ? 0 : 1;
+}
+
+void feed_update_hook(struct node_core *core)
+{
+	bool needed = core->feed->journals.active.count > 0 || core->feed->waits.by_key.count > 0;
+	core->hooks.changed = needed ? on_changed : NULL;
+}
+
+enum kv_status feed_admit(const struct node_core *core, uint32_t bucket, const char **ret_text)
+{
+	if (!core->map) {
+		*ret_text = "the node is not part of a cluster yet; run 'kvctl cluster init'";
+		return KV_NOT_READY;
+	}
+	if (core->map->desc.feature_level < FEATURE_WATCH) {
+		*ret_text =
+			"watching and waiting need feature level 3; upgrade every node, then run 'kvctl upgrade "
+			"finalize'";
+		return KV_UNSUPPORTED;
+	}
+	if (!core->catalog) {
+		*ret_text = CATALOG_UNKNOWN_TEXT;
+		return KV_NOT_READY;
+	}
+	if (core_is_dropped(core, bucket)) {
+		*ret_text = "the bucket was dropped; a new bucket of the same name has another number";
+		return KV_REFUSED;
+	}
+	return KV_OK;
+}
+
+usec_t feed_deadline_us(const struct msg_request *r, usec_t arrived_us)
+{
+	usec_t total_us =
+		(r->deadline_ms ? MIN(r->deadline_ms, DEADLINE_MAX_MS) : DEADLINE_DEFAULT_MS) * USEC_PER_MSEC;
+	/* Deadlines are looked at on ticks. */
+	return arrived_us + total_us - MIN(total_us, MIN(total_us / 10, ANSWER_MARGIN_MAX_US) + TICK_US);
+}
+
+void feed_set_map(struct node_core *core)
+{
+	journals_set_map(core);
+	journal_askers_answer_all(core); /* they learn whether this node still holds partitions */
+	follows_set_map(core);
+}
+
+void feed_set_catalog(struct node_core *core)
+{
+	journals_set_catalog(core);
+	/* Grants are checked when a request arrives, so none stays parked across a change. */
+	watches_answer_all(core);
+	waits_answer_all(core);
+}
+
+void feed_tick(struct node_core *core)
+{
+	calls_tick(core);
+	journals_tick(core);
+	journal_askers_tick(core);
+	expiry_tick(core);
+	follows_tick(core);
+	watches_tick(core);
+	waits_tick(core);
+}
+
+void feed_stats(const struct node_core *core, struct core_stats *ret)
+{
+	const struct ilist *all = &core->feed->journals.all;
+	ret->watches = core->feed->watches.by_id.count;
+	ret->waits = core->feed->waits.by_key.count;
+	for (const struct ilink *link = ilist_first(all); link; link = ilist_next(all, link))
+		ret->feed_bytes += container_of(link, struct journal, link)->bytes;
+}
+
+void feed_run(struct node_core *core)
+{
+	journal_askers_run(core);
+	watches_run(core);
+	waits_run(core);
+	key_reads_send(core);
+	core->feed_due = false;
+}
+
+void feed_message(struct node_core *core, node_id from, const struct msg *m)
+{
+	if (m->reply)
+		(void)!calls_answered(core, from, m);
+	else
+		journal_asked(core, from, m);
+}
+
+void feed_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count, bool done)
+{
+	struct feed_scan *scan = owner;
+	feed_scan_fn *fn = scan->done;
+	scan->done = NULL;
+	fn(core, scan, rows, count, done);
+}

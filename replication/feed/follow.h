@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Follows the journals of one bucket on every core of every node, for all watches of that bucket on this core. Each
+ * source has one long poll open, so the traffic does not grow with the number of watches.
+ *
+ * A follower starts at the present and keeps no notes: it hands each one to the watches (watch.h), which fetch older
+ * ones themselves. It lives while it has a watch.
+ */
+#ifndef KV_REPLICATION_FEED_FOLLOW_H
+#define KV_REPLICATION_FEED_FOLLOW_H
+
+#include "replication/feed/call.h"
+
+struct follow;
+
+/** One core of one node. */
+struct source {
+	struct call call;
+	struct follow *follow;
+	node_id node;
+	uint32_t core;
+	bool heard;      /* it has told a position */
+	bool drained;    /* it will note nothing more */
+	hlc_t position;  /* the watches have been given all notes up to it */
+	usec_t heard_us; /* last reply */
+};
+
+struct followed_node {
+	struct source **sources; /* one for each core; only the first until the node has said how many it has */
+	uint32_t count;          /* 0: the node was removed */
+	bool heard;              /* all of them are */
+};
+
+/** How many watched prefixes have one size. */
+struct prefix_size {
+	uint32_t size, groups;
+};
+
+struct follow {
+	struct ilink link;
+	uint32_t bucket;
+	struct followed_node *nodes; /* by index */
+	uint32_t node_count;
+	usec_t began_us, judged_us;
+	bool impaired; /* too many replicas of some partition are silent */
+	/* For watch.c. */
+	struct ilist watches;
+	struct prefix_size *sizes;
+	uint32_t size_count;
+};
+
+struct follows {
+	struct ilist all;
+	uint32_t count;
+};
+
+void follows_init(struct node_core *core);
+void follows_release(struct node_core *core);
+void follows_set_map(struct node_core *core);
+
+/** Asks sources again whose request was lost, and frees followers without a watch. */
+void follows_tick(struct node_core *core);
+
+/** The follower of BUCKET, started if necessary; NULL if there are too many. Add a watch within this step. */
+struct follow *follow_open(struct node_core *core, uint32_t bucket);
+
+/** True once every node that can be expected to answer has done so. */
+bool follow_is_settled(const struct node_core *core, const struct follow *f);
+
+/** A FEED request for BUCKET to the core TO_CORE. */
+struct msg *follow_request(struct node_core *core, uint32_t bucket, uint32_t to_core);
+
+#endif

@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/feed/wait.h"
+
+#include "replication/core/actions.h"
+#include "replication/feed/feed.h"
+#include "replication/peers/reply.h"
+
+/** Who is answered: a client, or the core of another node. */
+struct wait_origin {
+	uint64_t client, id;
+	node_id from;
+	uint32_t shard;
+};
+
+struct wait {
+	struct hmap_node node;
+	struct iheap_item timer;
+	struct ilink due_link;
+	struct key_reader reader;
+	struct call relay;
+	struct wait_origin origin;
+	uint32_t bucket;
+	struct blob *key;
+	struct version known;
+	usec_t arrived_us, deadline_us;
+	usec_t read_us; /* of the next read */
+	bool changed;   /* the own copy, since the last read began */
+	bool failed;    /* the last read */
+	bool has_result;
+	struct key_result result; /* of the last read that succeeded; owns its value */
+};
+
+void waits_init(struct node_core *core) { ilist_init(&core->feed->waits.due); }
+
+static void wait_free(struct node_core *core, struct wait *w)
+{
+	struct waits *all = &core->feed->waits;
+	hmap_remove(&all->by_key, &w->node);
+	if (iheap_contains(&w->timer))
+		iheap_remove(&all->timers, &w->timer);
+	if (ilink_is_linked(&w->due_link))
+		ilist_remove(&w->due_link);
+	key_read_cancel(&w->reader);
+	call_cancel(core, &w->relay);
+	blob_unref(w->result.value);
+	blob_unref(w->key);
+	free(w);
+	feed_update_hook(core);
+}
+
+static struct wait *first_wait(const struct node_core *core)
+{
+	struct iheap_item *item = iheap_first(&core->feed->waits.timers);
+	return item ? container_of(item, struct wait, timer) : NULL;
+}
+
+void waits_release(struct node_core *core)
+{
+	for (struct wait *w; (w = first_wait(core));)
+		wait_free(core, w);
+	hmap_release(&core->feed->waits.by_key);
+	iheap_release(&core->feed->waits.timers);
+}
+
+static void reply(struct node_core *core, const struct wait_origin *to, const struct key_result *r,
+		  const char *text)
+{
+	struct msg *m = core_msg(core, OP_WAIT, to->id, /* reply= */ true);
+	m->shard = to->shard;
+	m->result = (struct msg_result){.status = r->status,
+					.message = slice_str(text),
+					.version = r->version,
+					.value = blob_slice(r->value),
+					.value_hash = r->value_hash,
+					.expires_ms = r->expires_ms,
+					.try_other = r->status == KV_UNAVAILABLE};
+	core_lend_value(core, m, r->value);
+	if (to->from == NODE_NONE)
+		core_reply(core, to->client, m);
+	else
+		call_send(core, to->from, to->shard, m);
+}
+
+static void finish(struct node_core *core, struct wait *w)
+{
+	const char *text = NULL;
+	enum kv_status status = feed_admit(core, w->bucket, &text);
+	if (status == KV_OK && (!w->has_result || w->failed)) {
+		status = KV_UNAVAILABLE;
+		text = "not enough replicas of the key responded; see 'kvctl status' for the nodes that are down";
+	}
+	reply(core, &w->origin, status == KV_OK ? &w->result : &(struct key_result){.status = status},
+	      status == KV_OK ? "" : text);
+	wait_free(core, w);
+}
+
+static void make_due(struct node_core *core, struct wait *w)
+{
+	if (!ilink_is_linked(&w->due_link))
+		ilist_push_back(&core->feed->waits.due, &w->due_link);
+	core->feed_due = true;
+}
+
+/** Nobody waits for the deletion of a key that is absent. A deletion may have been purged with its version. */
+static bool is_news(const struct wait *w, const struct key_result *r)
+{
+	if (r->status == KV_NOT_FOUND && version_is_none(w->known))
+		return false;
+	return version_less(w->known, r->version) || version_is_none(r->version);
+}
+
+static void take_result(struct node_core *core, struct wait *w, const struct key_result *r, usec_t pause_us)
+{
+	w->failed = !key_result_is_known(r);
+	if (w->failed) {
+		pause_us = FEED_REST_US;
+	} else {
+		blob_unref(w->result.value);
+		w->result = *r;
+		w->result.value = r->value ? blob_ref(r->value) : NULL;
+		w->has_result = true;
+	}
+	if (!w->failed && is_news(w, r)) {
+		finish(core, w);
+		return;
+	}
+	if (!w->failed && r->expires_ms != 0) {
+		uint64_t left_ms = r->expires_ms - MIN(r->expires_ms, hlc_ms(core_clock(core)));
+		pause_us = MIN(pause_us, (left_ms + 1) * USEC_PER_MSEC);
+	}
+	w->read_us = core->now.mono_us + pause_us;
+	make_due(core, w);
+}
+
+static void on_read(struct node_core *core, struct key_reader *reader, const struct key_result *result)
+{
+	take_result(core, container_of(reader, struct wait, reader), result, WAIT_RECHECK_US);
+}
+
+static void on_relayed(struct node_core *core, struct call *call, const struct msg *m)
+{
+	struct key_result r = {.status = m ? m->result.status : KV_UNAVAILABLE};
+	if (key_result_is_known(&r)) {
+		r.version = m->result.version;
+		r.value_hash = m->result.value_hash;
+		r.expires_ms = m->result.expires_ms;
+		r.value = blob_new(m->result.value);
+		r.status = r.value ? r.status : KV_OVERLOADED;
+	}
+	take_result(core, container_of(call, struct wait, relay), &r, 0);
+	blob_unref(r.value);
+}
+
+static void relay(struct node_core *core, struct wait *w, node_id to)
+{
+	usec_t wait_us = MIN(w->deadline_us - core->now.mono_us, WAIT_RECHECK_US);
+	struct msg *m = core_msg(core, OP_WAIT, 0, /* reply= */ false);
+	actions_hold(core->out, w->key);
+	m->request = (struct msg_request){.bucket = w->bucket,
+					  .key = blob_slice(w->key),
+					  .has_expected = true,
+					  .expected = w->known,
+					  .deadline_ms = (uint32_t)MAX(wait_us / USEC_PER_MSEC, (usec_t)1),
+					  .forwarded = true};
+	call_start(core, &w->relay, to, 0, m, wait_us + FEED_RESEND_US, on_relayed);
+}
+
+static void start_read(struct node_core *core, struct wait *w)
+{
+	bool own = core_holds_whole(core, core_locate(core, blob_slice(w->key)).partition);
+	node_id via = own && !w->failed ? core->self : key_read_replica(core, blob_slice(w->key), w->failed);
+	w->changed = false;
+	if (via == NODE_NONE || core->feed->reads.count >= FEED_READS_MAX) {
+		w->failed |= via == NODE_NONE;
+		w->read_us = core->now.mono_us + FEED_REST_US;
+	} else if (own || w->origin.from != NODE_NONE || !w->has_result) {
+		/* The first read is never relayed: a wait needs a result in case it ends early. */
+		key_read(core, &w->reader, w->bucket, w->key, via, on_read);
+		w->changed = !own && w->origin.from == NODE_NONE;
+	} else {
+		relay(core, w, via);
+	}
+}
+
+static bool is_busy(const struct wait *w) { return key_read_is_running(&w->reader) || call_is_running(&w->relay); }
+
+static void advance(struct node_core *core, struct wait *w)
+{
+	usec_t end_us = w->has_result ? w->deadline_us : MAX(w->deadline_us, w->arrived_us + FEED_FIRST_US);
+	if (core->now.mono_us >= end_us) {
+		finish(core, w);
+		return;
+	}
+	if (!is_busy(w) && ((w->changed && !w->failed) || core->now.mono_us >= w->read_us))
+		start_read(core, w);
+	iheap_set(&core->feed->waits.timers, &w->timer, is_busy(w) ? end_us : MIN(w->read_us, end_us));
+}
+
+void wait_asked(struct node_core *core, uint64_t client, node_id from, const struct msg *m, usec_t arrived_us)
+{
+	struct waits *all = &core->feed->waits;
+	const struct msg_request *r = &m->request;
+	struct wait_origin origin = {.client = client, .id = m->id, .from = from, .shard = m->shard};
+	const char *text = "too many requests are waiting on this node; use another node";
+	enum kv_status status = feed_admit(core, r->bucket, &text);
+	struct blob *key = status == KV_OK && all->by_key.count < WAITS_MAX ? blob_new(r->key) : NULL;
+	if (!key) {
+		reply(core, &origin, &(struct key_result){.status = status == KV_OK ? KV_OVERLOADED : status},
+		      text);
+		return;
+	}
+	struct wait *w = xmalloc(sizeof *w);
+	*w = (struct wait){.origin = origin,
+			   .bucket = r->bucket,
+			   .key = key,
+			   .known = r->expected,
+			   .deadline_us = feed_deadline_us(r, arrived_us),
+			   .arrived_us = arrived_us};
+	hmap_add(&all->by_key, &w->node, hash64_seeded(r->key, r->bucket));
+	iheap_add(&all->timers, &w->timer, w->deadline_us);
+	feed_update_hook(core);
+	make_due(core, w);
+}
+
+void waits_stored(struct node_core *core, uint32_t bucket, const struct note *note)
+{
+	struct hmap *by_key = &core->feed->waits.by_key;
+	struct hmap_node *node = by_key->count ? hmap_first_same(by_key, hash64_seeded(note->key, bucket)) : NULL;
+	for (; node; node = hmap_next_same(node)) {
+		struct wait *w = container_of(node, struct wait, node);
+		if (w->bucket != bucket || !slice_equal(blob_slice(w->key), note->key))
+			continue;
+		w->changed = true;
+		make_due(core, w);
+	}
+}
+
+void waits_tick(struct node_core *core)
+{
+	for (struct wait *w; (w = first_wait(core)) && w->timer.key <= core->now.mono_us;) {
+		iheap_set(&core->feed->waits.timers, &w->timer, USEC_NEVER);
+		make_due(core, w);
+	}
+}
+
+void waits_run(struct node_core *core)
+{
+	for (struct ilink *link; (link = ilist_pop_front(&core->feed->waits.due));)
+		advance(core, container_of(link, struct wait, due_link));
+}
+
+void waits_answer_all(struct node_core *core)
+{
+	for (struct wait *w; (w = first_wait(core));)
+		finish(core, w);
+}

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * WAIT: a strong get that returns once the key's version is above the one that the client knows.
+ *
+ * A replica reads the key and parks the request. It reads again when its own copy changes, when the value's TTL ends,
+ * and every WAIT_RECHECK_US in case it missed a write. Any other node passes the request to a replica, a few seconds
+ * at a time. At the deadline the reply is the last result, whatever its version. A parked request is no operation and
+ * needs no journal.
+ */
+#ifndef KV_REPLICATION_FEED_WAIT_H
+#define KV_REPLICATION_FEED_WAIT_H
+
+#include "replication/feed/call.h"
+#include "replication/feed/note.h"
+
+/** All private, but for by_key.count. */
+struct waits {
+	struct hmap by_key;
+	struct iheap timers;
+	struct ilist due;
+};
+
+void waits_init(struct node_core *core);
+void waits_release(struct node_core *core);
+
+/** WAIT from CLIENT, or if FROM is not NODE_NONE from that node. */
+void wait_asked(struct node_core *core, uint64_t client, node_id from, const struct msg *m, usec_t arrived_us);
+
+/** This node's copy of a key changes. */
+void waits_stored(struct node_core *core, uint32_t bucket, const struct note *note);
+
+void waits_tick(struct node_core *core);
+void waits_run(struct node_core *core);
+
+/** Ends every wait as if its deadline had come. */
+void waits_answer_all(struct node_core *core);
+
+#endif

@@ -1,0 +1,391 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "base/mutant.h"
+#include "replication/feed/watch_inside.h"
+
+static const char impaired_text[] =
+	"this node cannot follow a quorum of every partition; see 'kvctl status', or use another node";
+
+void watches_init(struct node_core *core) { ilist_init(&core->feed->watches.due); }
+
+/* ---- finding the watches of a key ---- */
+
+static struct watch_group *find_group(const struct node_core *core, uint32_t bucket, struct slice prefix)
+{
+	struct hmap_node *node = hmap_first_same(&core->feed->watches.groups, hash64_seeded(prefix, bucket));
+	for (; node; node = hmap_next_same(node)) {
+		struct watch_group *g = container_of(node, struct watch_group, node);
+		if (g->bucket == bucket && slice_equal(slice_of(g->prefix, g->size), prefix))
+			return g;
+	}
+	return NULL;
+}
+
+/** Counts a group whose prefix has SIZE bytes in or out. A key is looked up once for each size in use. */
+static void count_size(struct follow *f, size_t size, bool added)
+{
+	uint32_t at = 0;
+	while (at < f->size_count && f->sizes[at].size != size)
+		at++;
+	if (at == f->size_count) {
+		KV_ASSERT(added);
+		f->sizes = xrealloc(f->sizes, ++f->size_count * sizeof *f->sizes);
+		f->sizes[at] = (struct prefix_size){.size = (uint32_t)size};
+	}
+	if (added)
+		f->sizes[at].groups++;
+	else if (--f->sizes[at].groups == 0)
+		f->sizes[at] = f->sizes[--f->size_count];
+}
+
+static void join_group(struct node_core *core, struct watch *w, struct slice prefix)
+{
+	uint32_t bucket = w->follow->bucket;
+	struct watch_group *g = find_group(core, bucket, prefix);
+	if (!g) {
+		g = xmalloc(sizeof *g + prefix.size);
+		*g = (struct watch_group){.bucket = bucket, .size = prefix.size};
+		if (prefix.size > 0)
+			memcpy(g->prefix, prefix.data, prefix.size);
+		ilist_init(&g->watches);
+		hmap_add(&core->feed->watches.groups, &g->node, hash64_seeded(prefix, bucket));
+		count_size(w->follow, prefix.size, /* added= */ true);
+	}
+	ilist_push_back(&g->watches, &w->group_link);
+	w->group = g;
+}
+
+static void leave_group(struct node_core *core, struct watch *w)
+{
+	ilist_remove(&w->group_link);
+	if (!ilist_is_empty(&w->group->watches))
+		return;
+	count_size(w->follow, w->group->size, /* added= */ false);
+	hmap_remove(&core->feed->watches.groups, &w->group->node);
+	free(w->group);
+}
+
+void watches_note(struct node_core *core, const struct source *source, const struct note *note)
+{
+	const struct follow *f = source->follow;
+	struct blob *key = NULL;
+	for (uint32_t i = 0; i < f->size_count; i++) {
+		if (f->sizes[i].size > note->key.size)
+			continue;
+		struct watch_group *g = find_group(core, f->bucket, slice_of(note->key.data, f->sizes[i].size));
+		for (struct ilink *link = g ? ilist_first(&g->watches) : NULL; link;
+		     link = ilist_next(&g->watches, link)) {
+			struct watch *w = container_of(link, struct watch, group_link);
+			if (w->nodes[source->node].joined &&
+			    !watch_keys_add(core, w, source->node, source->core, note, &key) &&
+			    !MUTANT(feedoverflow))
+				watch_nodes_defer(core, w, source->node, source->core, note->stamp, 0);
+		}
+	}
+	blob_unref(key);
+}
+
+/* ---- life ---- */
+
+static struct watch *find(const struct node_core *core, uint64_t id)
+{
+	struct hmap_node *node = hmap_first_same(&core->feed->watches.by_id, hash_u64(id));
+	return node ? container_of(node, struct watch, node) : NULL; /* hash_u64 is a permutation */
+}
+
+static struct watch *watch_new(struct node_core *core, struct follow *f, const struct msg_request *r)
+{
+	struct watches *all = &core->feed->watches;
+	struct watch *w = xmalloc(sizeof *w);
+	*w = (struct watch){.follow = f,
+			    .id = r->watch.id,
+			    .serial = core_span(core, core_next_id(core)),
+			    .one_key = r->watch.one_key,
+			    .initial = r->watch.initial,
+			    .nodes = xcalloc(f->node_count, sizeof *w->nodes),
+			    .node_count = f->node_count,
+			    .window = WATCH_WINDOW_FIRST};
+	w->ticket = w->serial;
+	ilist_init(&w->lags);
+	ilist_init(&w->waiting);
+	ilist_init(&w->reading);
+	hmap_add(&all->by_id, &w->node, hash_u64(w->id));
+	iheap_add(&all->timers, &w->timer, USEC_NEVER);
+	ilist_push_back(&f->watches, &w->follow_link);
+	join_group(core, w, r->prefix);
+	if (!all->given)
+		all->given = xcalloc(WATCH_GIVEN_MAX, sizeof *all->given);
+	return w;
+}
+
+static void forget_all(struct node_core *core, struct watch *w)
+{
+	watch_list_stop(core, w);
+	watch_keys_clear(core, w);
+	watch_nodes_clear(core, w);
+	watch_page_clear(w);
+	blob_unref(TAKE_PTR(w->list_after));
+	w->listing = LISTING_NONE;
+}
+
+static void watch_free(struct node_core *core, struct watch *w)
+{
+	struct watches *all = &core->feed->watches;
+	forget_all(core, w);
+	leave_group(core, w);
+	ilist_remove(&w->follow_link);
+	if (ilink_is_linked(&w->due_link))
+		ilist_remove(&w->due_link);
+	iheap_remove(&all->timers, &w->timer);
+	hmap_remove(&all->by_id, &w->node);
+	free(w->nodes);
+	free(w);
+}
+
+void watches_release(struct node_core *core)
+{
+	struct watches *all = &core->feed->watches;
+	for (struct iheap_item *item; (item = iheap_first(&all->timers));)
+		watch_free(core, container_of(item, struct watch, timer));
+	KV_ASSERT(all->dirty_bytes == 0 && all->groups.count == 0);
+	hmap_release(&all->by_id);
+	hmap_release(&all->groups);
+	hmap_release(&all->dirty);
+	iheap_release(&all->timers);
+	free(all->given);
+}
+
+void watch_lose(struct node_core *core, struct watch *w)
+{
+	forget_all(core, w);
+	/* Until the RESYNC is delivered, its cursors lead to one as well. */
+	for (uint32_t i = 0; i < w->node_count; i++)
+		w->nodes[i] = (struct watch_node){.state = CURSOR_HOLE};
+	w->stage = WATCH_LOST;
+	w->serial = core_span(core, core_next_id(core));
+	watch_make_due(core, w);
+}
+
+/* ---- polls ---- */
+
+void watch_make_due(struct node_core *core, struct watch *w)
+{
+	if (!w->poll.open || ilink_is_linked(&w->due_link))
+		return;
+	ilist_push_back(&core->feed->watches.due, &w->due_link);
+	core->feed_due = true;
+}
+
+void watches_wake(struct node_core *core, struct follow *f)
+{
+	for (struct ilink *link = ilist_first(&f->watches); link; link = ilist_next(&f->watches, link))
+		watch_make_due(core, watch_of_follow(link));
+}
+
+/** Reads that are still running began before the next poll, so their results must not be used. */
+static void close_poll(struct node_core *core, struct watch *w)
+{
+	watch_list_stop(core, w);
+	watch_keys_stop(w);
+	watch_page_clear(w);
+	w->poll = (struct poll){0};
+	if (ilink_is_linked(&w->due_link))
+		ilist_remove(&w->due_link);
+	iheap_set(&core->feed->watches.timers, &w->timer, core->now.mono_us + WATCH_IDLE_US);
+}
+
+static void finish(struct node_core *core, struct watch *w)
+{
+	struct poll *p = &w->poll;
+	const char *text = NULL;
+	bool stuck = w->stage == WATCH_NEW ||
+		     (w->follow->impaired && core->now.mono_us >= p->arrived_us + WATCH_IMPAIRED_US);
+	enum kv_status status = p->count > 0 ? KV_OK : feed_admit(core, w->follow->bucket, &text);
+	if (status != KV_OK)
+		watch_refuse(core, p->client, p->id, status, text);
+	else if (p->count == 0 && stuck)
+		watch_refuse(core, p->client, p->id, KV_UNAVAILABLE, impaired_text);
+	else
+		watch_page_send(core, w);
+	close_poll(core, w);
+}
+
+/** Gives a watch without a position the present one. Returns false if the poll is over. */
+static bool begin(struct node_core *core, struct watch *w)
+{
+	bool first = w->stage == WATCH_NEW;
+	w->stage = WATCH_RUNNING;
+	watch_nodes_begin(w);
+	if (w->initial || !first)
+		watch_list_begin(w);
+	if (first) {
+		watch_page_send(core, w); /* the client has a cursor before it has an event */
+		close_poll(core, w);
+		return false;
+	}
+	core->stats.watch_resyncs++;
+	watch_page_add(core, w, (struct page_event){.type = WATCH_RESYNC});
+	return true;
+}
+
+/** The time at which the poll is answered, unless something happens before. */
+static usec_t end_us(const struct watch *w)
+{
+	const struct poll *p = &w->poll;
+	if (w->stage == WATCH_NEW)
+		return p->arrived_us + FEED_FIRST_US;
+	if (p->count == 0)
+		return w->follow->impaired ? MIN(p->deadline_us, p->arrived_us + WATCH_IMPAIRED_US)
+					   : p->deadline_us;
+	if (p->full || p->count >= p->limit || (w->listing == LISTING_NONE && w->reading_count == 0))
+		return 0;
+	return MIN(p->deadline_us, p->first_us + WATCH_GATHER_US);
+}
+
+static void advance(struct node_core *core, struct watch *w)
+{
+	KV_ASSERT(w->poll.open);
+	w->wake_us = USEC_NEVER;
+	if (w->stage != WATCH_RUNNING && follow_is_settled(core, w->follow) && !begin(core, w))
+		return;
+	if (core->now.mono_us >= end_us(w)) {
+		finish(core, w);
+		return;
+	}
+	/* Changes wait for the end of a listing: one key is never read in two ways at once. */
+	if (w->stage != WATCH_RUNNING) {
+		watch_wake_at(w, core->now.mono_us + TICK_US);
+	} else if (w->listing != LISTING_NONE) {
+		watch_list_next(core, w);
+	} else if (w->poll.count == 0) {
+		watch_keys_read(core, w);
+		watch_nodes_catch_up(core, w);
+	}
+	iheap_set(&core->feed->watches.timers, &w->timer, MIN(w->wake_us, end_us(w)));
+}
+
+/** What is wrong with the poll R, whose cursor is read into RET. */
+static enum kv_status check(struct node_core *core, const struct msg_request *r, struct cursor *ret,
+			    const char **ret_text)
+{
+	enum kv_status status = feed_admit(core, r->bucket, ret_text);
+	if (status != KV_OK)
+		return status;
+	if (r->watch.id == 0 || (r->watch.one_key && r->prefix.size == 0)) {
+		*ret_text = "a watch needs an ID, and a watch of one key needs the key";
+		return KV_INVALID;
+	}
+	if (r->cursor.size == 0)
+		return KV_OK;
+	if (!cursor_decode(r->cursor, ret)) {
+		*ret_text = "that is not the cursor of a watch; pass one unchanged, or start without one";
+		return KV_INVALID;
+	}
+	bool here = ret->cluster == watch_cluster(core);
+	if (here && (ret->scope != watch_scope(r->bucket, r->prefix, r->watch.one_key) ||
+		     ret->partition >= core->map->desc.partitions)) {
+		*ret_text = "the cursor belongs to a watch of another bucket, prefix or key";
+		return KV_INVALID;
+	}
+	*ret_text = "the cursor comes from a node with a newer cluster map; try again shortly";
+	return here && ret->node_count > core->map->desc.node_count ? KV_NOT_READY : KV_OK;
+}
+
+/** True if the client that sends R has all that W has delivered, and nothing from elsewhere. */
+static bool continues(const struct watch *w, const struct msg_request *r, const struct cursor *c)
+{
+	return r->cursor.size > 0 && (c->ticket == w->ticket || MUTANT(feedticket)) && w->poll.count == 0 &&
+	       w->stage != WATCH_NEW && w->follow->bucket == r->bucket && w->one_key == r->watch.one_key &&
+	       slice_equal(watch_prefix(w), r->prefix);
+}
+
+static void resume(struct node_core *core, struct watch *w, const struct cursor *c)
+{
+	if (c->cluster != watch_cluster(core)) {
+		watch_lose(core, w);
+		return;
+	}
+	w->stage = WATCH_RUNNING;
+	w->listing = c->listing;
+	w->list_partition = c->partition;
+	w->list_after = blob_new(c->after);
+	KV_ASSERT(w->list_after);
+	watch_nodes_resume(core, w, c);
+}
+
+/** The watch that R polls, without an open poll. NULL if there are too many. */
+static struct watch *watch_for(struct node_core *core, const struct msg_request *r, const struct cursor *c)
+{
+	struct watch *w = find(core, r->watch.id);
+	bool kept = w && continues(w, r, c);
+	if (w && w->poll.open) {
+		watch_refuse(core, w->poll.client, w->poll.id, KV_UNAVAILABLE,
+			     "another poll of this watch has arrived");
+		close_poll(core, w);
+	}
+	if (kept)
+		return w;
+	if (w)
+		watch_free(core, w);
+	struct follow *f = core->feed->watches.by_id.count < WATCHES_MAX ? follow_open(core, r->bucket) : NULL;
+	if (!f)
+		return NULL;
+	w = watch_new(core, f, r);
+	if (r->cursor.size > 0)
+		resume(core, w, c);
+	return w;
+}
+
+void watch_asked(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
+{
+	const struct msg_request *r = &m->request;
+	struct cursor c = {0};
+	const char *text = NULL;
+	enum kv_status status = check(core, r, &c, &text);
+	struct watch *w = status == KV_OK ? watch_for(core, r, &c) : NULL;
+	if (!w) {
+		watch_refuse(core, client, m->id, status == KV_OK ? KV_OVERLOADED : status,
+			     status == KV_OK ? "this node serves too many watches; use another node" : text);
+		return;
+	}
+	w->poll = (struct poll){
+		.open = true,
+		.keys_only = r->range.keys_only,
+		.client = client,
+		.id = m->id,
+		.arrived_us = arrived_us,
+		.deadline_us = feed_deadline_us(r, arrived_us),
+		.limit = MIN(r->limit ? r->limit : SCAN_ITEMS_MAX, SCAN_ITEMS_MAX - 1)}; /* and SYNCED */
+	watch_make_due(core, w);
+}
+
+void watches_run(struct node_core *core)
+{
+	for (struct ilink *link; (link = ilist_pop_front(&core->feed->watches.due));)
+		advance(core, container_of(link, struct watch, due_link));
+}
+
+void watches_tick(struct node_core *core)
+{
+	struct watches *all = &core->feed->watches;
+	for (struct iheap_item *item; (item = iheap_first(&all->timers)) && item->key <= core->now.mono_us;) {
+		struct watch *w = container_of(item, struct watch, timer);
+		if (w->poll.open) {
+			iheap_set(&all->timers, item, USEC_NEVER);
+			watch_make_due(core, w);
+		} else {
+			watch_free(core, w);
+		}
+	}
+	if (all->by_id.count == 0 && all->given)
+		free(TAKE_PTR(all->given));
+}
+
+void watches_answer_all(struct node_core *core)
+{
+	struct hmap *by_id = &core->feed->watches.by_id;
+	for (struct hmap_node *node = hmap_first(by_id); node; node = hmap_next(by_id, node)) {
+		struct watch *w = container_of(node, struct watch, node);
+		if (w->poll.open)
+			finish(core, w);
+	}
+}

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Watches, as the node that a client polls serves them (docs/consistency.md#watches).
+ *
+ * A note only marks its key as dirty. Every event is the result of a strong read that began after the poll arrived.
+ * That is why no event shows a write that never took effect, and why a key never goes back, whichever node is polled.
+ *
+ * All state here is soft. A poll continues its watch only if its cursor came with the last page of events; otherwise
+ * the watch is built anew from the cursor. A watch that is not polled keeps a bounded number of dirty keys. Beyond that
+ * it remembers only which stretch of a journal it has missed, and fetches that later.
+ */
+#ifndef KV_REPLICATION_FEED_WATCH_H
+#define KV_REPLICATION_FEED_WATCH_H
+
+#include "replication/feed/follow.h"
+#include "replication/feed/note.h"
+
+/** All private, but for by_id.count. */
+struct watches {
+	struct hmap by_id;
+	struct hmap groups; /* watches of the same prefix */
+	struct hmap dirty;  /* by watch and key */
+	size_t dirty_bytes;
+	struct iheap timers;
+	struct ilist due;
+	uint64_t *given; /* fingerprints of recent events; NULL while there is no watch */
+};
+
+void watches_init(struct node_core *core);
+void watches_release(struct node_core *core);
+
+/** A poll. It is answered exactly once: by its deadline, or within FEED_FIRST_US if it has no cursor. */
+void watch_asked(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us);
+
+void watches_tick(struct node_core *core);
+void watches_run(struct node_core *core);
+
+/** Ends every poll as if its deadline had come. */
+void watches_answer_all(struct node_core *core);
+
+/* From follow.c. None of these ends a poll or frees a watch. */
+
+void watches_note(struct node_core *core, const struct source *source, const struct note *note);
+
+/** Notes of NODE were deleted before F read them. */
+void watches_missed(struct node_core *core, struct follow *f, node_id node);
+
+void watches_nodes_added(struct follow *f);
+
+/** Every core of NODE has told its position. */
+void watches_node_heard(struct node_core *core, struct follow *f, node_id node);
+
+/** The sources of NODE are about to be replaced. */
+void watches_node_reset(struct node_core *core, struct follow *f, node_id node);
+
+/** DRAINED: F has read its journals to their end. */
+void watches_node_removed(struct node_core *core, struct follow *f, node_id node, bool drained);
+
+/** F has become impaired. */
+void watches_wake(struct node_core *core, struct follow *f);
+
+#endif

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * What the files of watch.h share:
+ *
+ *   watch.c        the life of a watch, and what a poll does next
+ *   watch_keys.c   dirty keys, and the reads that make events of them
+ *   watch_nodes.c  the position in each node's journals: catching up, holes, removed nodes
+ *   watch_list.c   the present state, for `initial` and after a resync
+ *   watch_page.c   the reply
+ */
+#ifndef KV_REPLICATION_FEED_WATCH_INSIDE_H
+#define KV_REPLICATION_FEED_WATCH_INSIDE_H
+
+#include "replication/feed/cursor.h"
+#include "replication/feed/feed.h"
+
+struct watch_group {
+	struct hmap_node node;
+	struct ilist watches;
+	uint32_t bucket;
+	size_t size;
+	uint8_t prefix[];
+};
+
+struct watch_node {
+	hlc_t position; /* as of the last cursor */
+	uint8_t state;  /* enum cursor_state */
+	bool joined;    /* later notes come from the follower, or are covered by a lag */
+};
+
+struct page_event {
+	enum watch_event type;
+	struct version version;
+	struct blob *key, *value;
+	uint64_t value_hash, expires_ms;
+};
+
+struct poll {
+	bool open;
+	bool keys_only;
+	bool full; /* something did not fit */
+	uint64_t client, id;
+	usec_t arrived_us, deadline_us;
+	usec_t first_us; /* when it got its first event */
+	uint32_t limit;
+	struct page_event *events;
+	uint32_t count, capacity;
+	size_t bytes; /* of their keys and values */
+};
+
+enum watch_stage {
+	WATCH_NEW,     /* it has no position yet */
+	WATCH_LOST,    /* it has lost its position, and owes a RESYNC */
+	WATCH_RUNNING, /* it lists, or else follows */
+};
+
+struct watch {
+	struct hmap_node node;
+	struct iheap_item timer;
+	struct ilink follow_link, group_link, due_link;
+	struct follow *follow;
+	struct watch_group *group;
+	uint64_t id;
+	uint64_t serial; /* salts its fingerprints; a resync changes it */
+	uint64_t ticket; /* of the last page that had events */
+	bool one_key, initial;
+	enum watch_stage stage;
+	struct poll poll;
+	usec_t wake_us; /* something is to be tried again then */
+
+	struct watch_node *nodes; /* as many as the follower has */
+	uint32_t node_count;
+	struct ilist lags;
+
+	struct ilist waiting, reading; /* dirty keys */
+	uint32_t dirty_count, reading_count;
+	uint32_t window; /* keys read at a time */
+
+	enum cursor_listing listing;
+	uint16_t list_partition;
+	struct blob *list_after;
+	usec_t list_rest_us;
+	struct call list_call;
+	struct key_reader list_reader;
+};
+
+static inline struct slice watch_prefix(const struct watch *w)
+{
+	return slice_of(w->group->prefix, w->group->size);
+}
+
+static inline struct watch *watch_of_follow(const struct ilink *link)
+{
+	return container_of(link, struct watch, follow_link);
+}
+
+/** Has the watch looked at within this step, if it is being polled. */
+void watch_make_due(struct node_core *core, struct watch *w);
+
+/** The same at AT_US. Only while it is looked at. */
+static inline void watch_wake_at(struct watch *w, usec_t at_us) { w->wake_us = MIN(w->wake_us, at_us); }
+
+/** Notes may have been missed: drops all that the watch knows. */
+void watch_lose(struct node_core *core, struct watch *w);
+
+/* watch_keys.c */
+
+/** Marks the note's key as dirty. False if the watch has no room for it. *KEY caches a copy of the key. */
+MUST_USE bool watch_keys_add(struct node_core *core, struct watch *w, node_id node, uint32_t from_core,
+			     const struct note *note, struct blob **key);
+bool watch_keys_have_room(const struct node_core *core, const struct watch *w);
+void watch_keys_read(struct node_core *core, struct watch *w);
+void watch_keys_stop(struct watch *w);
+void watch_keys_clear(struct node_core *core, struct watch *w);
+
+/** Lowers POSITIONS, by node, below every note that is not dealt with. */
+void watch_keys_hold_back(const struct watch *w, hlc_t *positions);
+
+/** Remembers that the watch has delivered this state of KEY, so that the notes of the other replicas cause nothing. */
+void watch_keys_given(struct node_core *core, const struct watch *w, struct slice key, struct version version,
+		      bool deleted);
+
+/* watch_nodes.c */
+
+/** Starts at the follower's present positions, or at those of C. */
+void watch_nodes_begin(struct watch *w);
+void watch_nodes_resume(struct node_core *core, struct watch *w, const struct cursor *c);
+
+/** The watch is to fetch the note with STAMP again. */
+void watch_nodes_defer(struct node_core *core, struct watch *w, node_id node, uint32_t from_core, hlc_t stamp,
+		       usec_t rest_us);
+void watch_nodes_catch_up(struct node_core *core, struct watch *w);
+
+/** Brings w->nodes up to date. */
+void watch_nodes_advance(struct watch *w);
+void watch_nodes_clear(struct node_core *core, struct watch *w);
+
+/* watch_list.c */
+
+void watch_list_begin(struct watch *w);
+void watch_list_next(struct node_core *core, struct watch *w);
+bool watch_list_is_running(const struct watch *w);
+void watch_list_stop(struct node_core *core, struct watch *w);
+
+/* watch_page.c */
+
+/** True if the poll has room for COUNT more events with BYTES of keys and values. */
+bool watch_page_fits(const struct watch *w, uint32_t count, size_t bytes);
+
+/** Takes references to the event's blobs. */
+void watch_page_add(struct node_core *core, struct watch *w, struct page_event event);
+void watch_page_clear(struct watch *w);
+
+/** What a cursor must have in `scope` and `cluster`. */
+uint32_t watch_scope(uint32_t bucket, struct slice prefix, bool one_key);
+uint32_t watch_cluster(const struct node_core *core);
+
+/** Answers the poll with its events and the cursor. */
+void watch_page_send(struct node_core *core, struct watch *w);
+void watch_refuse(struct node_core *core, uint64_t client, uint64_t id, enum kv_status status, const char *text);
+
+#endif

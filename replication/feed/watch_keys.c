@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The dirty keys of a watch. A note is dealt with once a read returns its version or a later one, or once a read that
+ * began after the note has included the replica that sent it. Any other read may have run ahead of the write.
+ */
+#include "base/mutant.h"
+#include "replication/feed/watch_inside.h"
+#include "replication/peers/detector.h"
+
+enum { GIVEN_WAYS = 4 };
+
+/** What one node has noted of a key. */
+struct tell {
+	hlc_t stamp;            /* of its first note that is not dealt with */
+	hlc_t next_stamp;       /* of its first note since the read began; 0: none */
+	struct version version; /* of its last note */
+	node_id node;
+	uint8_t core, flags;
+	bool failed; /* a read through that node has */
+};
+
+struct dirty {
+	struct hmap_node node;
+	struct ilink link; /* in watch.waiting or watch.reading */
+	struct key_reader reader;
+	struct watch *watch;
+	struct blob *key;
+	usec_t rest_us; /* after a read that failed: the next begins then; 0: none has failed */
+	struct tell *tells;
+	uint16_t count;
+	node_id via;
+};
+
+/* ---- what was delivered: a set that forgets, which costs a repeated event at worst ---- */
+
+static uint64_t fingerprint(uint64_t key_hash, struct version version, bool deleted)
+{
+	return hash_u64(key_hash ^ hash_u64(version.hlc ^ hash_u64(version.id * 2 + deleted) ^ version.id >> 63)) |
+	       1;
+}
+
+static uint64_t *given_ways(const struct node_core *core, uint64_t print)
+{
+	return core->feed->watches.given + (print >> 32) % (WATCH_GIVEN_MAX / GIVEN_WAYS) * GIVEN_WAYS;
+}
+
+static bool was_given(const struct node_core *core, uint64_t key_hash, struct version version, bool deleted)
+{
+	uint64_t print = fingerprint(key_hash, version, deleted);
+	const uint64_t *ways = given_ways(core, print);
+	for (uint32_t i = 0; i < GIVEN_WAYS; i++) {
+		if (ways[i] == print)
+			return !version_is_none(version); /* "no record" may be true again later */
+	}
+	return false;
+}
+
+void watch_keys_given(struct node_core *core, const struct watch *w, struct slice key, struct version version,
+		      bool deleted)
+{
+	uint64_t print = fingerprint(hash64_seeded(key, w->serial), version, deleted);
+	uint64_t *ways = given_ways(core, print);
+	memmove(ways + 1, ways, (GIVEN_WAYS - 1) * sizeof *ways);
+	ways[0] = print;
+}
+
+/* ---- dirty keys ---- */
+
+static size_t dirty_size(const struct dirty *d)
+{
+	return sizeof *d + sizeof *d->key + d->key->size + REPLICAS_DEFAULT * sizeof *d->tells;
+}
+
+static void dirty_free(struct node_core *core, struct dirty *d)
+{
+	struct watches *all = &core->feed->watches;
+	KV_ASSERT(!key_read_is_running(&d->reader));
+	ilist_remove(&d->link);
+	hmap_remove(&all->dirty, &d->node);
+	all->dirty_bytes -= dirty_size(d);
+	d->watch->dirty_count--;
+	blob_unref(d->key);
+	free(d->tells);
+	free(d);
+}
+
+/** Watches that nobody polls get half of the memory at most, and each watch can always go on with a few keys. */
+bool watch_keys_have_room(const struct node_core *core, const struct watch *w)
+{
+	size_t budget = w->poll.open ? WATCH_DIRTY_BYTES : WATCH_DIRTY_BYTES / 2;
+	return w->dirty_count < WATCH_DIRTY_MIN ||
+	       (w->dirty_count < WATCH_DIRTY_MAX && core->feed->watches.dirty_bytes < budget);
+}
+
+static struct dirty *find_dirty(const struct node_core *core, const struct watch *w, uint64_t hash,
+				struct slice key)
+{
+	struct hmap_node *node = hmap_first_same(&core->feed->watches.dirty, hash);
+	for (; node; node = hmap_next_same(node)) {
+		struct dirty *d = container_of(node, struct dirty, node);
+		if (d->watch == w && slice_equal(blob_slice(d->key), key))
+			return d;
+	}
+	return NULL;
+}
+
+static void add_tell(struct dirty *d, node_id node, uint32_t from_core, const struct note *note)
+{
+	uint32_t at = 0;
+	while (at < d->count && (d->tells[at].node != node || d->tells[at].core != from_core))
+		at++;
+	if (at == d->count) {
+		d->tells = xrealloc(d->tells, ++d->count * sizeof *d->tells);
+		d->tells[at] = (struct tell){.stamp = note->stamp, .node = node, .core = (uint8_t)from_core};
+	}
+	struct tell *t = &d->tells[at];
+	t->stamp = MIN(t->stamp, note->stamp);
+	t->next_stamp = t->next_stamp ? MIN(t->next_stamp, note->stamp) : note->stamp;
+	if (version_at_most(t->version, note->version)) {
+		t->version = note->version;
+		t->flags = note->flags;
+	}
+}
+
+bool watch_keys_add(struct node_core *core, struct watch *w, node_id node, uint32_t from_core,
+		    const struct note *note, struct blob **key)
+{
+	struct watches *all = &core->feed->watches;
+	bool watched =
+		w->one_key ? slice_equal(note->key, watch_prefix(w)) : key_has_prefix(note->key, watch_prefix(w));
+	if (!watched || note->stamp <= w->nodes[node].position)
+		return true;
+	uint64_t hash = hash64_seeded(note->key, w->serial);
+	if (was_given(core, hash, note->version, note->flags & NOTE_DELETED))
+		return true;
+	struct dirty *d = find_dirty(core, w, hash, note->key);
+	if (!d) {
+		if (!watch_keys_have_room(core, w) || COVER_IF(BUGGIFY(core, watch_full), watch_overflows))
+			return false;
+		*key = *key ? *key : blob_new(note->key);
+		KV_ASSERT(*key);
+		d = xmalloc(sizeof *d);
+		*d = (struct dirty){.watch = w, .key = blob_ref(*key)};
+		hmap_add(&all->dirty, &d->node, hash);
+		ilist_push_back(&w->waiting, &d->link);
+		all->dirty_bytes += dirty_size(d);
+		w->dirty_count++;
+		watch_make_due(core, w);
+	}
+	add_tell(d, node, from_core, note);
+	return true;
+}
+
+static void stop_reading(struct dirty *d)
+{
+	key_read_cancel(&d->reader);
+	ilist_remove(&d->link);
+	ilist_push_back(&d->watch->waiting, &d->link);
+	d->watch->reading_count--;
+}
+
+void watch_keys_stop(struct watch *w)
+{
+	for (struct ilink *link; (link = ilist_first(&w->reading));)
+		stop_reading(container_of(link, struct dirty, link));
+}
+
+void watch_keys_clear(struct node_core *core, struct watch *w)
+{
+	watch_keys_stop(w);
+	for (struct ilink *link; (link = ilist_first(&w->waiting));)
+		dirty_free(core, container_of(link, struct dirty, link));
+}
+
+static void hold_back(const struct ilist *keys, hlc_t *positions)
+{
+	for (struct ilink *link = ilist_first(keys); link; link = ilist_next(keys, link)) {
+		const struct dirty *d = container_of(link, struct dirty, link);
+		for (uint32_t i = 0; i < d->count; i++)
+			positions[d->tells[i].node] = MIN(positions[d->tells[i].node], d->tells[i].stamp - 1);
+	}
+}
+
+void watch_keys_hold_back(const struct watch *w, hlc_t *positions)
+{
+	if (MUTANT(feedcursor))
+		return;
+	hold_back(&w->waiting, positions);
+	hold_back(&w->reading, positions);
+}
+
+/* ---- reading ---- */
+
+/** A node that has left the key's replicas has handed its record over, and they have noted it. */
+static bool is_replica(const struct node_core *core, const struct dirty *d, const struct tell *t)
+{
+	struct row row = core_locate(core, blob_slice(d->key)).row;
+	return row_position(&row, t->node) >= 0 && d->watch->follow->nodes[t->node].count > 0;
+}
+
+static bool can_read(const struct node_core *core, const struct dirty *d, const struct tell *t)
+{
+	return !t->failed && detector_is_reachable(core, t->node) && is_replica(core, d, t);
+}
+
+/** True if T is dealt with by RESULT, or no longer this key's business. */
+static bool settle(struct node_core *core, struct dirty *d, struct tell *t, const struct key_result *result)
+{
+	if (version_at_most(t->version, result->version) || MUTANT(feedearly))
+		return true;
+	if (t->node == d->via) {
+		t->stamp = t->next_stamp;
+		return t->stamp == 0;
+	}
+	if (t->next_stamp != 0 || can_read(core, d, t))
+		return false;
+	if (COVER_IF(is_replica(core, d, t), watch_defers))
+		watch_nodes_defer(core, d->watch, t->node, t->core, t->stamp, FEED_REST_US);
+	return true;
+}
+
+/** False if the page has no room. */
+static bool deliver(struct node_core *core, struct dirty *d, const struct key_result *result)
+{
+	struct watch *w = d->watch;
+	bool deleted = result->status == KV_NOT_FOUND, expired = result->expired;
+	if (was_given(core, d->node.hash, result->version, deleted))
+		return true;
+	struct blob *value = w->poll.keys_only ? NULL : result->value;
+	if (!watch_page_fits(w, 1, d->key->size + blob_slice(value).size)) {
+		w->poll.full = true;
+		w->window = MAX(w->poll.count, 1u);
+		return false;
+	}
+	for (uint32_t i = 0; i < d->count; i++)
+		expired |= d->tells[i].flags & NOTE_EXPIRED && version_equal(d->tells[i].version, result->version);
+	enum watch_event gone = expired ? WATCH_EXPIRE : WATCH_DELETE;
+	watch_page_add(core, w,
+		       (struct page_event){.type = deleted ? gone : WATCH_PUT,
+					   .version = result->version,
+					   .key = d->key,
+					   .value = value,
+					   .value_hash = result->value_hash,
+					   .expires_ms = result->expires_ms});
+	if (!w->poll.full && w->poll.count >= w->window)
+		w->window = MIN(w->window * 2, WATCH_WINDOW_MAX);
+	return true;
+}
+
+static void on_read(struct node_core *core, struct key_reader *reader, const struct key_result *result)
+{
+	struct dirty *d = container_of(reader, struct dirty, reader);
+	stop_reading(d);
+	watch_make_due(core, d->watch);
+	if (!key_result_is_known(result)) {
+		for (uint32_t i = 0; i < d->count; i++)
+			d->tells[i].failed |= d->tells[i].node == d->via;
+		d->rest_us = core->now.mono_us + (d->rest_us ? FEED_REST_US : 0);
+		return;
+	}
+	d->rest_us = 0;
+	if (!deliver(core, d, result))
+		return;
+	uint16_t kept = 0;
+	for (uint32_t i = 0; i < d->count; i++) {
+		if (!settle(core, d, &d->tells[i], result))
+			d->tells[kept++] = d->tells[i];
+	}
+	d->count = kept;
+	if (kept == 0)
+		dirty_free(core, d);
+}
+
+/** The node with the oldest note, so that none holds the cursor back for long. */
+static node_id choose_via(struct node_core *core, const struct dirty *d)
+{
+	const struct tell *best = NULL;
+	for (uint32_t i = 0; i < d->count; i++) {
+		if ((!best || d->tells[i].stamp < best->stamp) && can_read(core, d, &d->tells[i]))
+			best = &d->tells[i];
+	}
+	return best ? best->node : key_read_replica(core, blob_slice(d->key), d->rest_us != 0);
+}
+
+void watch_keys_read(struct node_core *core, struct watch *w)
+{
+	uint32_t window = MIN(w->window, w->poll.limit);
+	for (struct ilink *link = ilist_first(&w->waiting), *next; link && w->reading_count < window; link = next) {
+		next = ilist_next(&w->waiting, link);
+		struct dirty *d = container_of(link, struct dirty, link);
+		if (core->feed->reads.count >= FEED_READS_MAX) {
+			watch_wake_at(w, core->now.mono_us + TICK_US);
+			return;
+		}
+		d->via = d->rest_us <= core->now.mono_us ? choose_via(core, d) : NODE_NONE;
+		if (d->via == NODE_NONE) {
+			watch_wake_at(w, core->now.mono_us + FEED_REST_US);
+			continue;
+		}
+		for (uint32_t i = 0; i < d->count; i++)
+			d->tells[i].next_stamp = 0;
+		ilist_remove(link);
+		ilist_push_back(&w->reading, link);
+		w->reading_count++;
+		key_read(core, &d->reader, w->follow->bucket, d->key, d->via, on_read);
+	}
+}

@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The present state of a watch's keys: strong pages in key order, or partition by partition if the bucket has no usable
+ * index. The watch has its position before the listing begins, so a key that changes meanwhile is delivered afterwards.
+ */
+#include "base/mutant.h"
+#include "replication/core/actions.h"
+#include "replication/feed/watch_inside.h"
+
+static void set_after(struct watch *w, struct slice after)
+{
+	blob_unref(w->list_after);
+	w->list_after = blob_new(after);
+	KV_ASSERT(w->list_after);
+}
+
+void watch_list_begin(struct watch *w)
+{
+	w->listing = LISTING_BY_KEY;
+	w->list_partition = 0;
+	set_after(w, slice_of(NULL, 0));
+}
+
+bool watch_list_is_running(const struct watch *w)
+{
+	return call_is_running(&w->list_call) || key_read_is_running(&w->list_reader);
+}
+
+void watch_list_stop(struct node_core *core, struct watch *w)
+{
+	call_cancel(core, &w->list_call);
+	key_read_cancel(&w->list_reader);
+}
+
+static void end(struct node_core *core, struct watch *w)
+{
+	w->listing = LISTING_NONE;
+	w->list_partition = 0;
+	blob_unref(TAKE_PTR(w->list_after));
+	watch_page_add(core, w, (struct page_event){.type = WATCH_SYNCED});
+}
+
+static void add_item(struct node_core *core, struct watch *w, const struct scan_item *item)
+{
+	struct page_event event = {.type = WATCH_PUT,
+				   .version = item->org,
+				   .key = blob_new(item->key),
+				   .value = w->poll.keys_only ? NULL : blob_new(item->value),
+				   .value_hash = item->value_hash,
+				   .expires_ms = item->expires_ms};
+	KV_ASSERT(event.key && (event.value || w->poll.keys_only));
+	watch_page_add(core, w, event);
+	blob_unref(event.key);
+	blob_unref(event.value);
+}
+
+static void on_key(struct node_core *core, struct key_reader *reader, const struct key_result *result)
+{
+	struct watch *w = container_of(reader, struct watch, list_reader);
+	watch_make_due(core, w);
+	if (!key_result_is_known(result)) {
+		w->list_rest_us = core->now.mono_us + FEED_REST_US;
+		return;
+	}
+	if (result->status == KV_OK)
+		add_item(core, w,
+			 &(struct scan_item){.key = watch_prefix(w),
+					     .value = blob_slice(result->value),
+					     .org = result->version,
+					     .value_hash = result->value_hash,
+					     .expires_ms = result->expires_ms});
+	end(core, w);
+}
+
+static void read_key(struct node_core *core, struct watch *w)
+{
+	node_id via = key_read_replica(core, watch_prefix(w), w->list_rest_us != 0);
+	struct blob *key = via != NODE_NONE ? blob_new(watch_prefix(w)) : NULL;
+	if (key)
+		key_read(core, &w->list_reader, w->follow->bucket, key, via, on_key);
+	else
+		watch_wake_at(w, core->now.mono_us + FEED_REST_US);
+	blob_unref(key);
+}
+
+static void take_page(struct node_core *core, struct watch *w, const struct msg_result *page)
+{
+	size_t bytes = 0;
+	for (uint32_t i = 0; i < page->item_count; i++)
+		bytes += page->items[i].key.size + (w->poll.keys_only ? 0 : page->items[i].value.size);
+	if (!watch_page_fits(w, page->item_count, bytes)) {
+		w->poll.full = true;
+		return;
+	}
+	for (uint32_t i = MUTANT(feedlist) ? 1 : 0; i < page->item_count; i++)
+		add_item(core, w, &page->items[i]);
+	set_after(w, page->cursor);
+	if (page->cursor.size == 0 &&
+	    (w->listing == LISTING_BY_KEY || ++w->list_partition == core->map->desc.partitions))
+		end(core, w);
+}
+
+static void on_page(struct node_core *core, struct call *call, const struct msg *m)
+{
+	struct watch *w = container_of(call, struct watch, list_call);
+	enum kv_status status = m ? m->result.status : KV_UNAVAILABLE;
+	watch_make_due(core, w);
+	if (status == KV_OK) {
+		take_page(core, w, &m->result);
+	} else if (status == KV_UNSUPPORTED && w->listing == LISTING_BY_KEY) {
+		watch_list_begin(w);
+		w->listing = LISTING_BY_PARTITION;
+	} else if (status == KV_INVALID && w->list_after->size > 0) {
+		watch_lose(core, w); /* the client's cursor has no position that a scan accepts */
+	} else {
+		w->list_rest_us = core->now.mono_us + FEED_REST_US;
+	}
+}
+
+static void ask_page(struct node_core *core, struct watch *w)
+{
+	bool by_key = w->listing == LISTING_BY_KEY;
+	uint16_t partition =
+		by_key ? (uint16_t)(core->config.shard % core->map->desc.partitions) : w->list_partition;
+	struct msg *m = core_msg(core, by_key ? OP_RANGE : OP_SCAN, 0, /* reply= */ false);
+	m->request = (struct msg_request){.bucket = w->follow->bucket,
+					  .level = LEVEL_STRONG,
+					  .deadline_ms = WATCH_LIST_US / USEC_PER_MSEC,
+					  .partition = partition,
+					  .cursor = actions_copy_slice(core->out, blob_slice(w->list_after)),
+					  .prefix = actions_copy_slice(core->out, watch_prefix(w)),
+					  .limit = w->poll.limit - w->poll.count,
+					  .range.keys_only = by_key && w->poll.keys_only};
+	call_start(core, &w->list_call, core->self, partition % core->config.shard_count, m, WATCH_LIST_US,
+		   on_page);
+}
+
+void watch_list_next(struct node_core *core, struct watch *w)
+{
+	KV_ASSERT(w->listing != LISTING_NONE && w->poll.count < w->poll.limit);
+	if (watch_list_is_running(w))
+		return;
+	if (w->list_rest_us > core->now.mono_us)
+		watch_wake_at(w, w->list_rest_us);
+	else if (w->one_key)
+		read_key(core, w);
+	else
+		ask_page(core, w);
+}

@@ -1,0 +1,308 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Where a watch stands in each node's journals.
+ *
+ * Every write that takes effect is noted by at least two nodes, if there are two replicas. So a watch can do without
+ * the notes of one node, and resyncs when it lacks notes of a second. A node that was removed stops counting once all
+ * others have been read past its removal.
+ */
+#include "base/mutant.h"
+#include "replication/core/actions.h"
+#include "replication/feed/watch_inside.h"
+#include "replication/peers/detector.h"
+
+/** A stretch of one journal that the follower has passed and the watch still has to read: above FROM, up to UNTIL. */
+struct lag {
+	struct ilink link;
+	struct call call;
+	struct watch *watch;
+	node_id node;
+	uint32_t core;
+	hlc_t from, until;
+	usec_t rest_us;
+};
+
+static bool is_removed(uint8_t state) { return state == CURSOR_GONE || state == CURSOR_DONE; }
+
+static void lag_free(struct node_core *core, struct lag *lag)
+{
+	call_cancel(core, &lag->call);
+	ilist_remove(&lag->link);
+	free(lag);
+}
+
+static struct lag *add_lag(struct node_core *core, struct watch *w, node_id node, uint32_t from_core, hlc_t from,
+			   hlc_t until)
+{
+	KV_ASSERT(from < until);
+	watch_make_due(core, w);
+	for (struct ilink *link = ilist_first(&w->lags); link; link = ilist_next(&w->lags, link)) {
+		struct lag *lag = container_of(link, struct lag, link);
+		if (lag->node != node || lag->core != from_core)
+			continue;
+		if (from < lag->from)
+			call_cancel(core, &lag->call);
+		lag->from = MIN(lag->from, from);
+		lag->until = MAX(lag->until, until);
+		return lag;
+	}
+	struct lag *lag = xmalloc(sizeof *lag);
+	*lag = (struct lag){.watch = w, .node = node, .core = from_core, .from = from, .until = until};
+	ilist_push_back(&w->lags, &lag->link);
+	return lag;
+}
+
+/** Returns whether there were any. */
+static bool drop_lags(struct node_core *core, struct watch *w, node_id node)
+{
+	bool any = false;
+	for (struct ilink *link = ilist_first(&w->lags), *next; link; link = next) {
+		next = ilist_next(&w->lags, link);
+		struct lag *lag = container_of(link, struct lag, link);
+		if (lag->node != node)
+			continue;
+		lag_free(core, lag);
+		any = true;
+	}
+	return any;
+}
+
+void watch_nodes_clear(struct node_core *core, struct watch *w)
+{
+	for (struct ilink *link; (link = ilist_first(&w->lags));)
+		lag_free(core, container_of(link, struct lag, link));
+}
+
+void watch_nodes_defer(struct node_core *core, struct watch *w, node_id node, uint32_t from_core, hlc_t stamp,
+		       usec_t rest_us)
+{
+	if (!w->nodes[node].joined || from_core >= w->follow->nodes[node].count)
+		return; /* its position is from before the note, and it starts there when it joins */
+	/* After a read, later notes of the key may hide behind this one. */
+	hlc_t until = MAX(stamp, w->follow->nodes[node].sources[from_core]->position);
+	struct lag *lag = add_lag(core, w, node, from_core, stamp - 1, until);
+	lag->rest_us = MAX(lag->rest_us, core->now.mono_us + rest_us);
+}
+
+/* ---- holes ---- */
+
+/** Has the watch resync if it lacks too much. Returns false then. */
+static bool judge(struct node_core *core, struct watch *w)
+{
+	uint32_t lacking = 0;
+	for (uint32_t i = 0; i < w->node_count; i++)
+		lacking += w->nodes[i].state == CURSOR_HOLE || w->nodes[i].state == CURSOR_GONE;
+	if (lacking < MIN(core->map->desc.replicas, 2u) || MUTANT(feedgap))
+		return true;
+	COVER(watch_resyncs);
+	watch_lose(core, w);
+	return false;
+}
+
+static bool miss(struct node_core *core, struct watch *w, node_id node)
+{
+	COVER(watch_hole);
+	w->nodes[node].state = CURSOR_HOLE;
+	return judge(core, w);
+}
+
+static hlc_t least_position(const struct followed_node *n)
+{
+	hlc_t least = HLC_NEVER;
+	for (uint32_t i = 0; i < n->count; i++)
+		least = MIN(least, n->sources[i]->position);
+	return least;
+}
+
+static void join(struct node_core *core, struct watch *w, node_id node)
+{
+	const struct followed_node *n = &w->follow->nodes[node];
+	struct watch_node *own = &w->nodes[node];
+	if (is_removed(own->state))
+		return; /* by a newer map than this node's */
+	own->joined = true;
+	if (own->state == CURSOR_UNHEARD) {
+		own->state = CURSOR_HOLE;
+		own->position = least_position(n);
+		return;
+	}
+	for (uint32_t i = 0; i < n->count; i++) {
+		if (own->position < n->sources[i]->position)
+			add_lag(core, w, node, i, own->position, n->sources[i]->position);
+	}
+}
+
+static void set_gone(const struct node_core *core, struct watch_node *n)
+{
+	*n = (struct watch_node){.state = CURSOR_GONE,
+				 .position = core_clock(core) + hlc_from_ms((uint64_t)2 * MAX_DRIFT_MS)};
+}
+
+void watch_nodes_begin(struct watch *w)
+{
+	KV_ASSERT(ilist_is_empty(&w->lags) && w->dirty_count == 0);
+	for (uint32_t i = 0; i < w->node_count; i++) {
+		const struct followed_node *n = &w->follow->nodes[i];
+		if (n->heard)
+			w->nodes[i] = (struct watch_node){.position = least_position(n), .joined = true};
+		else
+			w->nodes[i] = (struct watch_node){.state = n->count > 0 ? CURSOR_UNHEARD : CURSOR_DONE};
+	}
+}
+
+void watch_nodes_resume(struct node_core *core, struct watch *w, const struct cursor *c)
+{
+	for (node_id i = 0; i < w->node_count; i++) {
+		if (i < c->node_count)
+			w->nodes[i] =
+				(struct watch_node){.position = c->nodes[i].position, .state = c->nodes[i].state};
+		if (w->follow->nodes[i].heard)
+			join(core, w, i);
+		else if (w->follow->nodes[i].count == 0 && !is_removed(w->nodes[i].state))
+			set_gone(core, &w->nodes[i]);
+	}
+	judge(core, w);
+}
+
+void watch_nodes_advance(struct watch *w)
+{
+	hlc_t positions[NODES_MAX], least = HLC_NEVER;
+	for (uint32_t i = 0; i < w->node_count; i++)
+		positions[i] = w->nodes[i].joined ? least_position(&w->follow->nodes[i]) : 0;
+	for (struct ilink *link = ilist_first(&w->lags); link; link = ilist_next(&w->lags, link)) {
+		const struct lag *lag = container_of(link, struct lag, link);
+		positions[lag->node] = MIN(positions[lag->node], lag->from);
+	}
+	watch_keys_hold_back(w, positions);
+	for (uint32_t i = 0; i < w->node_count; i++) {
+		w->nodes[i].position = MAX(w->nodes[i].position, positions[i]);
+		if (!is_removed(w->nodes[i].state))
+			least = MIN(least, w->nodes[i].position);
+	}
+	for (uint32_t i = 0; i < w->node_count; i++) {
+		if (w->nodes[i].state == CURSOR_GONE && w->nodes[i].position <= least)
+			w->nodes[i] = (struct watch_node){.state = CURSOR_DONE};
+	}
+}
+
+/* ---- what the follower tells ---- */
+
+#define FOR_RUNNING(w, f)                                                                                          \
+	for (struct ilink *link_ = ilist_first(&(f)->watches); link_; link_ = ilist_next(&(f)->watches, link_))    \
+		if (((w) = watch_of_follow(link_))->stage == WATCH_RUNNING)
+
+void watches_missed(struct node_core *core, struct follow *f, node_id node)
+{
+	struct watch *w;
+	FOR_RUNNING(w, f)
+	{
+		if (w->nodes[node].joined)
+			miss(core, w, node);
+	}
+}
+
+void watches_nodes_added(struct follow *f)
+{
+	for (struct ilink *link = ilist_first(&f->watches); link; link = ilist_next(&f->watches, link)) {
+		struct watch *w = watch_of_follow(link);
+		w->nodes = xrealloc(w->nodes, f->node_count * sizeof *w->nodes);
+		for (; w->node_count < f->node_count; w->node_count++)
+			w->nodes[w->node_count] = (struct watch_node){0};
+	}
+}
+
+void watches_node_heard(struct node_core *core, struct follow *f, node_id node)
+{
+	struct watch *w;
+	FOR_RUNNING(w, f)
+	{
+		join(core, w, node);
+		judge(core, w);
+	}
+	watches_wake(core, f);
+}
+
+void watches_node_reset(struct node_core *core, struct follow *f, node_id node)
+{
+	struct watch *w;
+	FOR_RUNNING(w, f)
+	{
+		watch_nodes_advance(w);
+		drop_lags(core, w, node);
+		w->nodes[node].joined = false;
+	}
+}
+
+static bool has_notes_of(const struct watch *w, node_id node)
+{
+	hlc_t positions[NODES_MAX];
+	memset(positions, 0xFF, sizeof positions);
+	watch_keys_hold_back(w, positions);
+	return positions[node] != HLC_NEVER;
+}
+
+void watches_node_removed(struct node_core *core, struct follow *f, node_id node, bool drained)
+{
+	struct watch *w;
+	FOR_RUNNING(w, f)
+	{
+		struct watch_node *n = &w->nodes[node];
+		bool lagged = drop_lags(core, w, node);
+		if (is_removed(n->state))
+			continue;
+		if (drained && n->joined && n->state == CURSOR_READING && !lagged && !has_notes_of(w, node))
+			*n = (struct watch_node){.state = CURSOR_DONE};
+		else
+			set_gone(core, n);
+		judge(core, w);
+	}
+}
+
+/* ---- catching up ---- */
+
+static void on_notes(struct node_core *core, struct call *call, const struct msg *m)
+{
+	struct lag *lag = container_of(call, struct lag, call);
+	struct watch *w = lag->watch;
+	watch_make_due(core, w);
+	if (!m || m->feed.cores != w->follow->nodes[lag->node].count) {
+		lag->rest_us = core->now.mono_us + FEED_REST_US;
+		return;
+	}
+	COVER(watch_catches_up);
+	if (m->feed.floor > lag->from && !miss(core, w, lag->node))
+		return;
+	struct reader in = reader_of(m->feed.notes);
+	hlc_t upto = m->feed.upto;
+	bool room = true;
+	for (struct note note; room && note_take(&in, &note) && note.stamp <= lag->until;) {
+		struct blob *key = NULL;
+		room = watch_keys_add(core, w, lag->node, lag->core, &note, &key);
+		blob_unref(key);
+		upto = room ? upto : note.stamp - 1;
+	}
+	if (!in.failed)
+		lag->from = MAX(lag->from, upto);
+	if (lag->from >= lag->until)
+		lag_free(core, lag);
+}
+
+void watch_nodes_catch_up(struct node_core *core, struct watch *w)
+{
+	/* Otherwise the end of a read comes first. */
+	if (w->dirty_count > WATCH_DIRTY_MAX / 2 || !watch_keys_have_room(core, w))
+		return;
+	for (struct ilink *link = ilist_first(&w->lags); link; link = ilist_next(&w->lags, link)) {
+		struct lag *lag = container_of(link, struct lag, link);
+		if (call_is_running(&lag->call))
+			continue;
+		if (lag->rest_us > core->now.mono_us || !detector_is_reachable(core, lag->node)) {
+			watch_wake_at(w, MAX(lag->rest_us, core->now.mono_us + FEED_REST_US));
+			continue;
+		}
+		struct msg *m = follow_request(core, w->follow->bucket, lag->core);
+		m->feed.after = lag->from;
+		m->feed.prefix = actions_copy_slice(core->out, watch_prefix(w));
+		call_start(core, &lag->call, lag->node, lag->core, m, FEED_CALL_US, on_notes);
+	}
+}

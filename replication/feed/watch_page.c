@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The events that a poll has gathered, and its reply. */
+#include "replication/core/actions.h"
+#include "replication/feed/watch_inside.h"
+#include "replication/peers/reply.h"
+
+_Static_assert(CURSOR_SIZE_MAX + NODES_MAX * 9 + 32 <= WATCH_CURSOR_SIZE_MAX, "every cursor can be sent");
+
+bool watch_page_fits(const struct watch *w, uint32_t count, size_t bytes)
+{
+	const struct poll *p = &w->poll;
+	return p->count + count <= p->limit && (p->bytes == 0 || p->bytes + bytes <= SCAN_SIZE_MAX);
+}
+
+void watch_page_add(struct node_core *core, struct watch *w, struct page_event event)
+{
+	struct poll *p = &w->poll;
+	KV_ASSERT(p->open && p->count < SCAN_ITEMS_MAX);
+	if (p->count == p->capacity) {
+		p->capacity = MAX(p->capacity * 2, 2u);
+		p->events = xrealloc(p->events, p->capacity * sizeof *p->events);
+	}
+	if (p->count == 0)
+		p->first_us = core->now.mono_us;
+	p->events[p->count++] = event;
+	if (!event.key)
+		return;
+	p->bytes += blob_ref(event.key)->size + (event.value ? blob_ref(event.value)->size : 0);
+	p->full |= p->bytes >= SCAN_SIZE_MAX;
+	watch_keys_given(core, w, blob_slice(event.key), event.version, event.type != WATCH_PUT);
+}
+
+void watch_page_clear(struct watch *w)
+{
+	struct poll *p = &w->poll;
+	for (uint32_t i = 0; i < p->count; i++) {
+		blob_unref(p->events[i].key);
+		blob_unref(p->events[i].value);
+	}
+	free(TAKE_PTR(p->events));
+	p->count = p->capacity = 0;
+	p->bytes = 0;
+	p->full = false;
+}
+
+uint32_t watch_scope(uint32_t bucket, struct slice prefix, bool one_key)
+{
+	return (uint32_t)hash64_seeded(prefix, (uint64_t)bucket << 1 | one_key);
+}
+
+uint32_t watch_cluster(const struct node_core *core)
+{
+	return (uint32_t)hash64(slice_of(&core->map->desc.cluster, sizeof core->map->desc.cluster));
+}
+
+static struct slice make_cursor(struct node_core *core, struct watch *w)
+{
+	if (w->stage == WATCH_RUNNING)
+		watch_nodes_advance(w);
+	struct cursor c = {.cluster = watch_cluster(core),
+			   .scope = watch_scope(w->follow->bucket, watch_prefix(w), w->one_key),
+			   .ticket = w->ticket,
+			   .listing = w->listing,
+			   .partition = w->list_partition,
+			   .after = blob_slice(w->list_after),
+			   .node_count = w->node_count};
+	for (uint32_t i = 0; i < w->node_count; i++)
+		c.nodes[i] = (struct cursor_node){.position = w->nodes[i].position, .state = w->nodes[i].state};
+	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
+	cursor_encode(&c, &bytes);
+	return actions_copy_slice(core->out, buf_slice(&bytes));
+}
+
+void watch_page_send(struct node_core *core, struct watch *w)
+{
+	const struct poll *p = &w->poll;
+	KV_ASSERT(p->open && w->stage != WATCH_NEW);
+	struct scan_item *items = actions_alloc(core->out, MAX(p->count, 1u) * sizeof *items);
+	for (uint32_t i = 0; i < p->count; i++) {
+		const struct page_event *e = &p->events[i];
+		actions_hold(core->out, e->key);
+		actions_hold(core->out, e->value);
+		items[i] = (struct scan_item){.event = e->type,
+					      .key = blob_slice(e->key),
+					      .value = blob_slice(e->value),
+					      .ver = e->version,
+					      .org = e->version,
+					      .expires_ms = e->expires_ms,
+					      .value_hash = e->value ? e->value_hash : 0};
+	}
+	if (p->count > 0)
+		w->ticket = core_span(core, core_next_id(core));
+	core->stats.watch_events += p->count;
+	struct msg *m = core_msg(core, OP_WATCH, p->id, /* reply= */ true);
+	m->result = (struct msg_result){.item_count = p->count, .items = items, .cursor = make_cursor(core, w)};
+	core_reply(core, p->client, m);
+}
+
+void watch_refuse(struct node_core *core, uint64_t client, uint64_t id, enum kv_status status, const char *text)
+{
+	struct msg *m = core_msg(core, OP_WATCH, id, /* reply= */ true);
+	m->result =
+		(struct msg_result){.status = status,
+				    .message = slice_str(text),
+				    .retry_after_ms = status_class(status) == STATUS_RETRY ? OVERLOAD_RETRY_MS : 0,
+				    .try_other = status == KV_UNAVAILABLE};
+	core_reply(core, client, m);
+}
