@@ -115,7 +115,7 @@ def a_data_directory_opens_after_a_crash_with_tables_a_log_and_hints(old, new):
         ctl.must('backup', 'create', 'kept')  # which flushes the log into table files
         ctl.kill('n3')
         logged = fill(ctl, 'b', 'majority')
-        wait_for('hints for n3', lambda: ctl.json('hint', 'ls', codes=(0, 5)))
+        wait_for('hints for n3', lambda: ctl.json('status', codes=(0, 5))['hints_pending'] > 0)
         ctl.kill('n1')
         ctl.kill('n2')
         ctl.kvctl = new.kvctl
