@@ -46,7 +46,7 @@ static uint64_t request_open(struct node *n, const struct node_origin *origin, e
 	r->level = level;
 	r->arrived_us = arrived_us;
 	r->open = true;
-	n->requests_open++;
+	n->requests_open += !opcode_has(origin->opcode, IS_POLL);
 	return (uint64_t)r->generation << 32 | index;
 }
 
@@ -62,7 +62,7 @@ static const struct node_request *request_close(struct node *n, uint64_t token)
 	r->generation++;
 	r->next_free = n->request_free;
 	n->request_free = index;
-	n->requests_open--;
+	n->requests_open -= !opcode_has(r->origin.opcode, IS_POLL);
 	return r;
 }
 

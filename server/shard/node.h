@@ -108,7 +108,7 @@ void node_catalog_saved(struct node *n, const struct catalog *catalog);
 /** End of a round: sends its reads and writes to the disk, all together, and sets the timer to the core's next deadline. */
 void node_flush(struct node *n);
 
-/** Requests whose answer is still to come. */
+/** Requests whose answer is still to come. Polls do not count: nobody waits for a parked one before stopping. */
 uint32_t node_requests_open(const struct node *n);
 
 #endif

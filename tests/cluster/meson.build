@@ -61,10 +61,11 @@ cluster_tests = {
   'update': [],
   'upgrade': [kvd_next],
   'verify': [kvctl],
+  'watch': [],
   'wrong_clock': [],
 }
 # What the build for the thread sanitizer runs of them.
-cluster_threads = ['chaos', 'drain', 'group_commit', 'shards', 'tls']
+cluster_threads = ['chaos', 'drain', 'group_commit', 'shards', 'tls', 'watch']
 # Those that take longest.
 cluster_long = ['chaos', 'deletes', 'membership', 'move_crash', 'repair']
 # Those that scripts/test leaves to its phase slow.
