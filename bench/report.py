@@ -37,6 +37,9 @@ SECTIONS = {
         'cold_get': 'strong get, caches of 64 MiB', 'cold_put': 'strong put, caches of 64 MiB',
         'cold_ten_times': 'strong get, caches of 16 MiB', 'cold_disk': 'strong get from the disk',
         'cold_kvrocks': 'get, 1 node, caches of 64 MiB'},
+    'Ordered scans': {
+        'scan_page': 'strong page of 100 keys', 'scan_page_etcd': 'strong page of 100 keys',
+        'index_new_key': 'strong put of a new key', 'index_overwrite': 'strong put of an existing key'},
     'Lower bounds': {
         'put_floor': 'strong put', 'put_eventual_floor': 'eventual put, no fsync', 'get_floor': 'strong get',
         'get_eventual_floor': 'eventual get', 'floor_redis': 'lower bound of a put',

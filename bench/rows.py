@@ -14,6 +14,7 @@ import time
 import cold
 import machine
 import overload
+import scans
 import servers
 import slices
 import transfer
@@ -542,12 +543,15 @@ class Bench:
     def overloaded(self):
         overload.run(self, row, target)
 
+    def ordered_scans(self):
+        scans.run(self, pair, row, target)
+
     def run(self, quick):
         """All rows, or the main ones. A group that fails is left out; False then."""
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
+            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
         good = True
         for group in groups:
             try:

@@ -90,8 +90,8 @@ def main(words):
     results = []
 
     def emit(row):
-        row['keys'] = plan.keys
-        row['short'] = bool(options.turns)
+        row.setdefault('keys', plan.keys)
+        row.setdefault('short', bool(options.turns))
         row['when'] = time.strftime('%Y-%m-%d %H:%M', time.gmtime())
         results.append(row)
         if options.json:

@@ -337,6 +337,8 @@ static void set_option(struct load_options *o, const char *name, const char *val
 		o->interval_ms = number(value, 1, 60000);
 	else if (strcmp(name, "--wait") == 0)
 		o->wait = (uint32_t)number(value, 0, 16);
+	else if (strcmp(name, "--page") == 0)
+		o->page = (uint32_t)number(value, 0, 1000);
 	else if (strcmp(name, "--serializable") == 0)
 		o->serializable = number(value, 0, 1) == 1;
 	else

@@ -28,6 +28,7 @@ struct load_options {
 	uint64_t seconds, interval_ms;
 	bool preload;      /* instead: store every key once */
 	uint32_t wait;     /* redis: replicas to wait for */
+	uint32_t page;     /* etcd: a get reads so many consecutive keys; 0: one */
 	bool serializable; /* etcd: any member may answer a get */
 };
 

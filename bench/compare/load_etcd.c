@@ -4,7 +4,7 @@
  * clients use; its JSON gateway would add work on the server.
  *
  *   PutRequest    key = 1, value = 2
- *   RangeRequest  key = 1, serializable = 7
+ *   RangeRequest  key = 1, range_end = 2, serializable = 7
  *   TxnRequest    success = 2 (RequestOp: request_put = 2)
  */
 #include <nghttp2/nghttp2.h>
@@ -76,6 +76,8 @@ static const char *write_message(struct buf *out, const struct load_options *opt
 	} else {
 		char key[LOAD_KEY_SIZE_MAX + 1];
 		put_bytes(out, 1, key, load_key(options, lane->number, key));
+		if (options->page) /* with a limit instead, etcd would count all keys up to the end of the range */
+			put_bytes(out, 2, key, load_key(options, lane->number + options->page, key));
 		if (options->serializable) {
 			put_varint(out, 7 << 3);
 			put_varint(out, 1);
@@ -129,7 +131,8 @@ static int on_close(nghttp2_session *session, int32_t id, uint32_t error, void *
 		return 0;
 	bool good = error == 0 && stream->status_good;
 	if (conn->options->kind == LOAD_GET) /* the value must be in it */
-		good = good && stream->answer_size > conn->options->value_size;
+		good = good &&
+		       stream->answer_size > (size_t)conn->options->value_size * MAX(conn->options->page, 1u);
 	struct load_lane *lane = stream->lane;
 	buf_release(&stream->body);
 	free(stream);
