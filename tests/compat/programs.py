@@ -76,6 +76,23 @@ def the_present_kvctl_keeps_exit_codes_data_and_json_fields(old, new):
     replay(old, new, new.kvctl)
 
 
+def the_present_scan_works_with_released_nodes_and_cursors(old, new):
+    keys = [f'k{i:02}' for i in range(40)]
+    for nodes in old, new:
+        with nodes.cluster(new.kvctl) as ctl:
+            def scan(*words):
+                return ctl.must('scan', '--keys-only', '-o', 'raw', *words).decode().split()
+            ctl.must('mput', '--acks', 'all', *(word for key in keys for word in (key, 'v')))
+            first = subprocess.run([old.kvctl, 'scan', '--keys-only', '-o', 'raw', '--limit', '15'], check=True,
+                                   env=ctl.environment, capture_output=True, text=True, timeout=PATIENCE)
+            rest = scan('--cursor', first.stderr.split('--cursor ')[1].split()[0])
+            equal((sorted({*first.stdout.split(), *rest}), len(rest) < len(keys)), (keys, True))
+            equal(sorted(scan()), keys)
+            equal(scan('--from', 'k05', '--to', 'k30', '--reverse', '-c', 'strong'), keys[29:4:-1])
+            equal(ctl.must('del', '--prefix', 'k1', '--yes', '-c', 'strong'), b'10\n')
+            equal(scan('--count', '-c', 'strong'), ['30'])
+
+
 def flags(program, *command):
     text = subprocess.check_output([program, *command, '--help'], text=True)
     return {flag for line in re.findall(r'^ +((?:-\w, )?--[\w-]+)', text, re.M) for flag in line.split(', ')}
@@ -131,5 +148,6 @@ def programs_built_against_the_released_header_run_with_either_library(old, new)
 if __name__ == '__main__':
     sys.exit(builds.run([the_released_kvctl_works_with_present_nodes,
                          the_present_kvctl_keeps_exit_codes_data_and_json_fields,
+                         the_present_scan_works_with_released_nodes_and_cursors,
                          every_command_and_flag_is_still_there, every_configuration_key_and_metric_is_still_there,
                          programs_built_against_the_released_header_run_with_either_library]))
