@@ -10,6 +10,9 @@ client_sources = files(
   'scan_page.c', 'scan_quorum.c', 'scan_sort.c', 'scan_walk.c', 'session.c',
   'trace.c', 'txn.c', 'usage.c', 'watch.c', 'whoami.c', 'write_id.c')
 
+subdir('recipes')
+client_sources += recipes_sources
+
 # Static, for kvctl and the tests, which look inside.
 client_lib = static_library('kvclient_static', client_sources,
   include_directories: [root_inc, client_inc], dependencies: [net_dep, proto_dep, event_dep, threads_dep], pic: true)

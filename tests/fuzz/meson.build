@@ -15,6 +15,7 @@ fuzz_targets = [
   {'name': 'rows', 'sources': [], 'deps': [cli_dep]},
   {'name': 'http', 'sources': [], 'deps': [http_request_dep]},
   {'name': 'password', 'sources': files('../../server/access/password.c'), 'deps': [base_dep, openssl_dep]},
+  {'name': 'saga', 'sources': [], 'deps': [client_dep]},
   {'name': 'resp', 'sources': [], 'deps': [resp_syntax_dep]},
 ]
 

@@ -24,6 +24,8 @@ PROJECT = {
     'server': ['base/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
     'client': ['base/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
     'client/include': ['kv/*'],
+    # The recipes use the library as an application does.
+    'client/recipes': ['base/*', 'client/recipes/*', 'kv/*'],
     'cli': ['base/*', 'common/*', 'cli/*', 'verify/*', 'kv/*'],
     'docs': ['kv/*'],
     'bench': ['base/*', 'bench/*', 'kv/*'],

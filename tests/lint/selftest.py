@@ -55,6 +55,8 @@ BAD_INCLUDES = [
     ('storage/store_mem.c', '#include <time.h>'),
     # server: everything but client and cli
     ('server/shard/node.c', '#include "client/pool.h"'),
+    ('client/recipes/lock.c', '#include "client/engine.h"'),
+    ('client/recipes/lock.c', '#include "proto/msg.h"'),
     ('server/shard/node.c', '#include <kv/client.h>'),
     ('server/shard/node.c', '#include "cli/ctl/output.h"'),
     ('server/shard/node.c', '#include "tests/support/test.h"'),
