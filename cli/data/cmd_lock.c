@@ -4,106 +4,85 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include <kv/recipes.h>
+
 #include "base/clock.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/write.h"
 #include "cli/data/commands.h"
-#include "cli/data/hold.h"
 #include "cli/data/job.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 
-enum { TTL_MS = 10000, ASK_MS = 200, RETRY_MS = 500 };
+/* How often kvctl looks at the lease, which the library renews. */
+enum { LOOK_MS = 100 };
 
 /* Between SIGTERM and SIGKILL when the key is being lost: this share of the TTL, up to a limit. */
 enum { GRACE_SHARE = 10, GRACE_MAX_MS = 10000 };
 
-/** Waits for MS milliseconds or for Ctrl-C. */
-static void pause_ms(uint64_t ms) { poll(NULL, 0, (int)MIN(ms, (uint64_t)60000)); }
+struct hold {
+	struct ctl *ctl;
+	struct kv_slice key, value;
+	uint64_t ttl_ms;
+	struct kv_lock *lock;
+	usec_t give_up_us; /* --within */
+	bool announced;    /* `holder` was reported */
+	struct buf holder;
+};
 
 /* ---- Until it is held --------------------------------------------------------------------------------------------- */
 
-/** Who had the key when it was looked at last. */
-struct holder {
-	struct kv_version version; /* {0, 0}: nobody was seen */
-	struct buf name;
-};
-
-/** Says who has the key, when that changes. A holder that renews it only gives it another version. */
-static void tell_holder(const struct ctl *ctl, const struct hold *h, struct kv_version version, struct holder *last)
+/** Says who has the key, when that changes. */
+static bool on_wait(struct kv_slice holder, void *arg)
 {
-	struct kv_options options = ctl_options(ctl);
-	CLEANUP(kv_item_release) struct kv_item item = {0};
-	bool first = last->version.hlc == 0;
-	if (kv_version_compare(version, last->version) == 0)
-		return;
-	options.level = KV_LEVEL_STRONG;
-	if (kv_get(h->client, &options, h->key, &item, NULL) != KV_OK)
-		return;
-	last->version = version;
-	struct slice name = ctl_bytes(item.value);
-	bool same = name.size == last->name.size &&
-		    (name.size == 0 || memcmp(name.data, last->name.data, name.size) == 0);
-	if (same && !first)
-		return;
-	buf_clear(&last->name);
-	buf_append_slice(&last->name, name);
-	ctl_say(ctl, "%s: %.*s holds the lock; waiting", ctl->operands[0], (int)MIN(name.size, (size_t)200),
-		name.size > 0 ? (const char *)name.data : "");
+	struct hold *h = arg;
+	if (holder.data && !(h->announced && slice_equal(ctl_bytes(holder), buf_slice(&h->holder)))) {
+		h->announced = true;
+		buf_clear(&h->holder);
+		buf_append_slice(&h->holder, ctl_bytes(holder));
+		ctl_say(h->ctl, "%s: %.*s holds the lock; waiting", h->ctl->operands[0],
+			(int)MIN(holder.size, (size_t)200), (const char *)holder.data);
+	}
+	return !interrupt_pending() && clock_mono_us() < h->give_up_us;
 }
 
-/** Errors that pass, once the cluster was there at all. */
-static bool may_pass(enum kv_status status)
+static void on_retry(const struct kv_error *why, void *arg)
 {
-	return status == KV_IN_DOUBT || status_class(status) == STATUS_RETRY;
+	const struct hold *h = arg;
+	ctl_fail(h->ctl, "cannot renew it yet", why);
 }
 
 /** 0: held. */
-static int acquire(struct ctl *ctl, struct hold *h, struct holder *last)
+static int acquire(struct hold *h)
 {
-	usec_t end = ctl->args.within_ms ? clock_mono_us() + ctl->args.within_ms * USEC_PER_MSEC : USEC_NEVER;
-	bool answered = false;
-	for (;;) {
-		CLEANUP(kv_item_release) struct kv_item present = {0};
-		struct kv_error err;
-		enum kv_status status = hold_acquire(h, &present, &err);
-		if (status == KV_OK)
-			return 0;
-		if (status != KV_CONDITION_FAILED && !(answered && may_pass(status)))
-			return ctl_fail(ctl, ctl->operands[0], &err);
-		answered = true;
-		if (interrupt_pending())
-			return INTERRUPT_EXIT_CODE;
-		if (clock_mono_us() >= end) {
-			ctl_say(ctl, "%s: not got in time", ctl->operands[0]);
-			return status == KV_CONDITION_FAILED ? status_exit_code(status) : ctl_exit_code(&err);
-		}
-		if (status == KV_CONDITION_FAILED)
-			tell_holder(ctl, h, present.version, last);
-		uint64_t left_ms = end == USEC_NEVER ? ASK_MS : (end - clock_mono_us()) / USEC_PER_MSEC + 1;
-		pause_ms(MIN(left_ms, (uint64_t)ASK_MS));
-	}
+	struct ctl *ctl = h->ctl;
+	struct kv_lock_options options = KV_LOCK_OPTIONS_INIT;
+	struct kv_error err;
+	options.bucket = ctl->args.bucket;
+	options.ttl_ms = h->ttl_ms;
+	options.timeout_ms = ctl_timeout_ms(ctl);
+	options.on_wait = on_wait;
+	options.on_retry = on_retry;
+	options.arg = h;
+	/* on_wait ends a wait that is too long for wait_ms. */
+	uint64_t within_ms = ctl->args.within_ms;
+	uint32_t wait_ms = within_ms == 0 || within_ms >= KV_WAIT_FOREVER ? KV_WAIT_FOREVER : (uint32_t)within_ms;
+	usec_t end_us = within_ms ? clock_mono_us() + within_ms * USEC_PER_MSEC : USEC_NEVER;
+	h->give_up_us = wait_ms == KV_WAIT_FOREVER ? end_us : USEC_NEVER;
+	enum kv_status status = kv_elect_campaign(ctl->client, &options, h->key, h->value, wait_ms, &h->lock, &err);
+	buf_release(&h->holder);
+	if (status == KV_OK)
+		return 0;
+	if (interrupt_pending())
+		return INTERRUPT_EXIT_CODE;
+	bool held = status == KV_CONDITION_FAILED || clock_mono_us() >= h->give_up_us;
+	if (!held)
+		return ctl_fail(ctl, ctl->operands[0], &err);
+	ctl_say(ctl, "%s: not got in time", ctl->operands[0]);
+	return status_exit_code(KV_CONDITION_FAILED);
 }
 
 /* ---- While it is held --------------------------------------------------------------------------------------------- */
-
-/** Renews when it is time to. Gives how long nothing is to be done; 0: it is lost. */
-static uint64_t keep_ms(struct ctl *ctl, struct hold *h)
-{
-	struct kv_error err;
-	usec_t now = clock_mono_us(), next = hold_renew_us(h);
-	if (now < next)
-		return (next - now) / USEC_PER_MSEC + 1;
-	enum kv_status status = hold_renew(h, &err);
-	if (status == KV_OK)
-		return keep_ms(ctl, h);
-	if (!hold_is_lost(h)) {
-		ctl_fail(ctl, "cannot renew it yet", &err);
-		usec_t left_ms = (h->until_us - MIN(h->until_us, clock_mono_us())) / USEC_PER_MSEC;
-		return MIN(left_ms, (uint64_t)RETRY_MS) + 1;
-	}
-	return 0;
-}
 
 static int say_lost(const struct ctl *ctl)
 {
@@ -121,37 +100,39 @@ static int hold_alone(struct ctl *ctl, struct hold *h)
 	json_t *row = json_object();
 	json_set_bytes(row, "key", ctl_bytes(h->key));
 	json_set_bytes(row, "value", ctl_bytes(h->value));
-	json_set_number(row, "fence", h->fence);
-	json_set_version(row, "version", h->version);
+	json_set_number(row, "fence", kv_lock_fence(h->lock));
+	json_set_version(row, "version", kv_lock_version(h->lock));
 	output_one(ctl->args.output, columns, ARRAY_SIZE(columns), row);
 	if (!output_flush())
 		return 1;
 	while (!interrupt_pending()) {
-		uint64_t ms = hold_is_lost(h) ? 0 : keep_ms(ctl, h);
-		if (ms == 0)
+		if (kv_lock_remaining_ms(h->lock) == 0)
 			return say_lost(ctl);
-		pause_ms(ms);
+		poll(NULL, 0, LOOK_MS);
 	}
 	return 0;
 }
 
-/** The command is dead when the key's time is over, and is asked to end a little earlier. */
-static struct job_lease lease_of(const struct hold *h)
+/**
+ * The command is dead when the key's time is over, and is asked to end a little earlier. If the key was taken away, it
+ * is asked now, and is dead by LAST_KILL_US at the latest.
+ */
+static struct job_lease lease_of(const struct hold *h, usec_t last_kill_us)
 {
 	usec_t grace_us = MIN(h->ttl_ms / GRACE_SHARE, (uint64_t)GRACE_MAX_MS) * USEC_PER_MSEC;
-	usec_t kill_us = h->until_us ? h->until_us : clock_mono_us() + grace_us; /* 0: it was taken away */
+	usec_t now_us = clock_mono_us(), left_us = kv_lock_remaining_ms(h->lock) * USEC_PER_MSEC;
+	usec_t kill_us = left_us ? now_us + left_us : MIN(now_us + grace_us, last_kill_us);
 	return (struct job_lease){.term_us = kill_us - grace_us, .kill_us = kill_us};
 }
 
 /** Starts the command of the operands from FIRST on. False after an error, which it has reported. */
-static bool start(struct ctl *ctl, const struct hold *h, int first, struct job *job)
+static bool start(struct ctl *ctl, const struct hold *h, int first, struct job_lease lease, struct job *job)
 {
 	char fence[24];
-	snprintf(fence, sizeof fence, "%llu", (unsigned long long)h->fence);
+	snprintf(fence, sizeof fence, "%llu", (unsigned long long)kv_lock_fence(h->lock));
 	setenv("KVCTL_LOCK_KEY", ctl->operands[0], 1);
 	setenv("KVCTL_LOCK_FENCE", fence, 1);
-	bool started =
-		job_start(job, ctl->operands + first, lease_of(h), /* linger_us= */ h->ttl_ms * USEC_PER_MSEC);
+	bool started = job_start(job, ctl->operands + first, lease, /* linger_us= */ h->ttl_ms * USEC_PER_MSEC);
 	if (!started)
 		ctl_say(ctl, "%s: %s", ctl->operands[first], strerror(errno));
 	unsetenv("KVCTL_LOCK_KEY");
@@ -163,17 +144,17 @@ static bool start(struct ctl *ctl, const struct hold *h, int first, struct job *
 static int hold_during(struct ctl *ctl, struct hold *h, int first)
 {
 	struct job job;
+	struct job_lease lease = lease_of(h, USEC_NEVER);
 	if (interrupt_pending())
 		return INTERRUPT_EXIT_CODE;
-	if (clock_mono_us() >= lease_of(h).term_us)
+	if (clock_mono_us() >= lease.term_us)
 		return say_lost(ctl);
-	if (!start(ctl, h, first, &job))
+	if (!start(ctl, h, first, lease, &job))
 		return 1;
-	uint64_t ms;
 	do {
-		ms = job.expired ? ASK_MS : keep_ms(ctl, h);
-		job_set_lease(&job, lease_of(h));
-	} while (!job_wait(&job, ms));
+		lease = lease_of(h, lease.kill_us);
+		job_set_lease(&job, lease);
+	} while (!job_wait(&job, LOOK_MS));
 	int code = job_finish(&job);
 	return job.expired ? say_lost(ctl) : code;
 }
@@ -181,26 +162,21 @@ static int hold_during(struct ctl *ctl, struct hold *h, int first)
 /** FIRST is the operand that begins the command. */
 static int hold(struct ctl *ctl, const char *value, int first)
 {
-	uint64_t ttl_ms = ctl->args.ttl_ms ? ctl->args.ttl_ms : TTL_MS;
+	struct hold h = {.ctl = ctl,
+			 .key = kv_slice_str(ctl->operands[0]),
+			 .value = kv_slice_str(value),
+			 .ttl_ms = ctl->args.ttl_ms ? ctl->args.ttl_ms : KV_LEASE_TTL_MS_DEFAULT};
 	struct kv_error err;
-	if (ttl_ms < HOLD_TTL_MS_MIN)
+	if (h.ttl_ms < KV_LEASE_TTL_MS_MIN)
 		return ctl_usage(ctl, "--ttl must be at least 2s, to leave time for renewal and for clock skew");
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
-	struct hold h = {.client = ctl->client,
-			 .key = kv_slice_str(ctl->operands[0]),
-			 .value = kv_slice_str(value),
-			 .bucket = ctl->args.bucket,
-			 .ttl_ms = ttl_ms,
-			 .timeout_ms = ctl_timeout_ms(ctl)};
 	interrupt_defer();
 	interrupt_on_terminate();
-	struct holder last = {.name = BUF_INIT};
-	int code = acquire(ctl, &h, &last);
-	buf_release(&last.name);
+	int code = acquire(&h);
 	if (code == 0)
 		code = first < ctl->operand_count ? hold_during(ctl, &h, first) : hold_alone(ctl, &h);
-	if (hold_release(&h, &err) != KV_OK) {
+	if (kv_elect_resign(h.lock, &err) != KV_OK) {
 		ctl_fail(ctl, ctl->operands[0], &err);
 		ctl_say(ctl, "the lock will expire at the end of its TTL");
 	}

@@ -24,6 +24,8 @@ int cmd_ledger_ls(struct ctl *ctl);
 int cmd_ledger_restore(struct ctl *ctl);
 int cmd_lock(struct ctl *ctl);
 int cmd_elect(struct ctl *ctl);
+int cmd_saga_ls(struct ctl *ctl);
+int cmd_saga_show(struct ctl *ctl);
 int cmd_mget(struct ctl *ctl);
 int cmd_mput(struct ctl *ctl);
 int cmd_scan(struct ctl *ctl);
