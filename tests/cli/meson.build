@@ -2,6 +2,21 @@
 kvctl_remote = executable('kvctl_remote', '../../cli/main.c', 'remote.c', include_directories: root_inc, dependencies: cli_dep,
   link_args: '-Wl,--wrap=getpeername', install: false)
 
+# The recipes with their requests renamed, so that the driver can stop at each. Linked with the shared library, they can
+# use nothing but its public calls.
+recipes_stepped_args = []
+foreach call : ['kv_get', 'kv_put', 'kv_del', 'kv_cas', 'kv_get_newer_async']
+  recipes_stepped_args += '-D@0@=stepped_@0@'.format(call)
+endforeach
+recipes_stepped = static_library('recipes_stepped', recipes_sources, include_directories: [root_inc, client_inc],
+  c_args: [recipes_stepped_args, '-Dkv_update(...)=stepped_kv_update(__VA_ARGS__)'], dependencies: threads_dep)
+recipes_programs = [executable('recipes_driver', 'recipes_driver.c', include_directories: root_inc, link_whole: recipes_stepped,
+  dependencies: [client_shared_dep, base_dep, threads_dep], install: false)]
+foreach name : ['elect', 'lock', 'once', 'rate', 'saga']
+  recipes_programs += executable('example_' + name, '../../docs/examples/' + name + '.c', dependencies: client_shared_dep,
+    install: false)
+endforeach
+
 # kvctl as people run it: alone, and against real nodes.
 cli_tests = {
   'kvctl_doc': [files('doc.py'), kvctl, files('../../docs/kvctl.md')],
