@@ -9,8 +9,9 @@ enum { PICKS_MAX = 8, NUMBER_DIGITS_MAX = 10 };
 
 _Static_assert(KV_POLICY_LEVEL == (int)POLICY_LEVEL && KV_POLICY_ACKS == (int)POLICY_ACKS &&
 		       KV_POLICY_TTL == (int)POLICY_TTL && KV_POLICY_QUOTA == (int)POLICY_QUOTA &&
-		       KV_POLICY_RATE == (int)POLICY_RATE && KV_ACCESS_READ == (int)ACCESS_READ &&
-		       KV_ACCESS_WRITE == (int)ACCESS_WRITE,
+		       KV_POLICY_RATE == (int)POLICY_RATE && KV_POLICY_RETENTION == (int)POLICY_RETENTION &&
+		       KV_POLICY_RETENTION_SIZE == (int)POLICY_RETENTION_SIZE &&
+		       KV_ACCESS_READ == (int)ACCESS_READ && KV_ACCESS_WRITE == (int)ACCESS_WRITE,
 	       "the public header repeats the wire's numbers");
 
 static struct slice text_of(const char *text) { return text ? slice_str(text) : slice_of(NULL, 0); }
@@ -57,6 +58,8 @@ static enum kv_status take_policy(const struct kv_bucket_policy *policy, struct 
 				      .acks = (enum msg_acks)policy->acks,
 				      .ttl_ms = policy->ttl_ms,
 				      .quota_bytes = policy->quota_bytes,
+				      .retention_ms = policy->retention_ms,
+				      .retention_bytes = policy->retention_bytes,
 				      .rate = policy->rate,
 				      .strong_writes = policy->strong_writes != 0};
 	return KV_OK;

@@ -47,6 +47,8 @@ static void add_bucket(struct listing *l, const struct catalog_change *item)
 					    .acks = (enum kv_acks)item->policy.acks,
 					    .ttl_ms = item->policy.ttl_ms,
 					    .quota_bytes = item->policy.quota_bytes,
+					    .retention_ms = item->policy.retention_ms,
+					    .retention_bytes = item->policy.retention_bytes,
 					    .rate = item->policy.rate,
 					    .strong_writes = item->policy.strong_writes};
 	struct kv_bucket bucket = {.name = keep_text(l, item->name), .number = item->number, .policy = policy};

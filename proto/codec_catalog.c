@@ -16,6 +16,8 @@ static void set_item(Kv__CatalogItem *pb, const struct catalog_change *c)
 	CODEC_SET(pb, acks, c->policy.acks);
 	CODEC_SET(pb, ttl_ms, c->policy.ttl_ms);
 	CODEC_SET(pb, quota_bytes, c->policy.quota_bytes);
+	CODEC_SET(pb, retention_ms, c->policy.retention_ms);
+	CODEC_SET(pb, retention_bytes, c->policy.retention_bytes);
 	CODEC_SET(pb, bucket_rate, c->policy.rate);
 	CODEC_SET(pb, strong_writes, c->policy.strong_writes);
 	CODEC_SET_BYTES(pb, hash, c->hash);
@@ -40,6 +42,8 @@ static struct catalog_change get_item(const Kv__CatalogItem *pb)
 			   .acks = (enum msg_acks)pb->acks,
 			   .ttl_ms = pb->ttl_ms,
 			   .quota_bytes = pb->quota_bytes,
+			   .retention_ms = pb->retention_ms,
+			   .retention_bytes = pb->retention_bytes,
 			   .rate = pb->bucket_rate,
 			   .strong_writes = pb->strong_writes},
 		.hash = codec_get_bytes(&pb->hash),

@@ -27,7 +27,9 @@ enum {
 	POLICY_TTL = 4,
 	POLICY_QUOTA = 8,
 	POLICY_RATE = 16,
-	POLICY_ALL = 31,
+	POLICY_RETENTION = 32,
+	POLICY_RETENTION_SIZE = 64,
+	POLICY_ALL = 127,
 };
 
 /** What a grant allows. Neither includes the other. */

@@ -31,10 +31,14 @@ int cmd_bucket_set(struct ctl *ctl)
 			  (args_given(args, FLAG_POLICY_ACKS) ? KV_POLICY_ACKS : 0) |
 			  (args_given(args, FLAG_POLICY_TTL) ? KV_POLICY_TTL : 0) |
 			  (args_given(args, FLAG_QUOTA) ? KV_POLICY_QUOTA : 0) |
-			  (args_given(args, FLAG_POLICY_RATE) ? KV_POLICY_RATE : 0);
+			  (args_given(args, FLAG_POLICY_RATE) ? KV_POLICY_RATE : 0) |
+			  (args_given(args, FLAG_RETENTION) ? KV_POLICY_RETENTION : 0) |
+			  (args_given(args, FLAG_RETENTION_SIZE) ? KV_POLICY_RETENTION_SIZE : 0);
 	struct kv_error err;
 	if (fields == 0)
-		return ctl_usage(ctl, "nothing to change: give -c, --acks, --ttl, --quota or --rate");
+		return ctl_usage(
+			ctl,
+			"nothing to change: give -c, --acks, --ttl, --quota, --rate, --retention or --retention-size");
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	enum kv_status status =
@@ -75,6 +79,10 @@ static void set_policy(const struct ctl *ctl, json_t *row, const struct kv_bucke
 		set_amount(ctl, row, "quota_bytes", policy->quota_bytes, text_append_size);
 	if (policy->rate)
 		json_set_number(row, "rate", policy->rate);
+	if (policy->retention_ms)
+		set_amount(ctl, row, "retention_ms", policy->retention_ms, text_append_ms);
+	if (policy->retention_bytes)
+		set_amount(ctl, row, "retention_bytes", policy->retention_bytes, text_append_size);
 	json_set_bool(row, "strong_writes", policy->strong_writes);
 }
 
@@ -103,12 +111,18 @@ static struct kv_bucket_usage usage_of(const struct kv_usage *usage, uint32_t nu
 
 int cmd_bucket_ls(struct ctl *ctl)
 {
-	static const struct output_column columns[] = {
-		{"BUCKET", "name", COLUMN_RAW},    {"NUMBER", "number", COLUMN_RIGHT | COLUMN_RAW},
-		{"KEYS", "keys", COLUMN_RIGHT},    {"SIZE", "bytes", COLUMN_RIGHT},
-		{"CONSISTENCY", "consistency", 0}, {"ACKS", "acks", 0},
-		{"TTL", "ttl_ms", COLUMN_RIGHT},   {"QUOTA", "quota_bytes", COLUMN_RIGHT},
-		{"RATE", "rate", COLUMN_RIGHT},    {"STRONG-WRITES", "strong_writes", 0}};
+	static const struct output_column columns[] = {{"BUCKET", "name", COLUMN_RAW},
+						       {"NUMBER", "number", COLUMN_RIGHT | COLUMN_RAW},
+						       {"KEYS", "keys", COLUMN_RIGHT},
+						       {"SIZE", "bytes", COLUMN_RIGHT},
+						       {"CONSISTENCY", "consistency", 0},
+						       {"ACKS", "acks", 0},
+						       {"TTL", "ttl_ms", COLUMN_RIGHT},
+						       {"QUOTA", "quota_bytes", COLUMN_RIGHT},
+						       {"RATE", "rate", COLUMN_RIGHT},
+						       {"STRONG-WRITES", "strong_writes", 0},
+						       {"RETENTION", "retention_ms", COLUMN_RIGHT},
+						       {"RETENTION-SIZE", "retention_bytes", COLUMN_RIGHT}};
 	struct kv_catalog *catalog;
 	struct kv_error err;
 	if (!ctl_open(ctl, NULL))

@@ -51,6 +51,8 @@ static enum kv_status restore_bucket(struct kv_client *client, const char *name,
 	policy.acks = (enum kv_acks)number_of(line, "acks");
 	policy.ttl_ms = number_of(line, "ttl_ms");
 	policy.quota_bytes = number_of(line, "quota_bytes");
+	policy.retention_ms = number_of(line, "retention_ms");
+	policy.retention_bytes = number_of(line, "retention_bytes");
 	policy.rate = (uint32_t)number_of(line, "rate");
 	policy.strong_writes = json_is_true(json_object_get(line, "strong_writes"));
 	enum kv_status status = kv_bucket_adopt(client, name, number, &policy, 0, err);

@@ -247,6 +247,11 @@ static const char *read_bucket(const char *text, struct args *args)
 	return read_small(text, 0, UINT32_MAX, "expected a name, or a number up to 4294967295", &args->bucket);
 }
 
+static const char *read_policy_size(const char *text, uint64_t *ret)
+{
+	return text_size(text, 1, INT64_MAX, ret) ? NULL : "expected a size above 0, like 500MiB or 10GiB, or none";
+}
+
 /** Reads the part of POLICY that FLAG sets. "none" clears it. */
 static const char *read_policy(const char *text, enum flag flag, struct kv_bucket_policy *policy)
 {
@@ -264,9 +269,13 @@ static const char *read_policy(const char *text, enum flag flag, struct kv_bucke
 		return none ? NULL : read_ttl(text, &policy->ttl_ms);
 	case FLAG_QUOTA:
 		policy->quota_bytes = 0;
-		return none || text_size(text, 1, INT64_MAX, &policy->quota_bytes)
-			       ? NULL
-			       : "expected a size above 0, like 500MiB or 10GiB, or none";
+		return none ? NULL : read_policy_size(text, &policy->quota_bytes);
+	case FLAG_RETENTION:
+		policy->retention_ms = 0;
+		return none ? NULL : read_ttl(text, &policy->retention_ms);
+	case FLAG_RETENTION_SIZE:
+		policy->retention_bytes = 0;
+		return none ? NULL : read_policy_size(text, &policy->retention_bytes);
 	default:
 		policy->rate = 0;
 		return none ? NULL
@@ -317,6 +326,8 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 	case FLAG_POLICY_ACKS:
 	case FLAG_POLICY_TTL:
 	case FLAG_QUOTA:
+	case FLAG_RETENTION:
+	case FLAG_RETENTION_SIZE:
 	case FLAG_POLICY_RATE:
 		return read_policy(text, flag, &args->policy);
 	case FLAG_STRONG_WRITES:

@@ -34,6 +34,8 @@ const char *catalog_policy_fault(const struct bucket_policy *policy)
 		return "the policy has an unknown level or acks value";
 	if ((policy->level == LEVEL_BOUNDED) != (policy->staleness_ms != 0))
 		return "the level bounded needs a staleness bound, and no other level takes one";
+	if (policy->retention_ms > TTL_MS_MAX || policy->retention_bytes > INT64_MAX)
+		return "the retention is too long or too large";
 	return policy->ttl_ms > TTL_MS_MAX ? "the default TTL is too long" : NULL;
 }
 
@@ -69,6 +71,8 @@ static void put_policy(struct buf *out, const struct bucket_policy *p)
 	buf_append_le64(out, p->quota_bytes);
 	buf_append_le32(out, p->rate);
 	buf_append_u8(out, p->strong_writes);
+	buf_append_le64(out, p->retention_ms);
+	buf_append_le64(out, p->retention_bytes);
 }
 
 static void get_policy(struct reader *r, struct bucket_policy *ret)
@@ -80,6 +84,9 @@ static void get_policy(struct reader *r, struct bucket_policy *ret)
 	ret->quota_bytes = reader_le64(r);
 	ret->rate = reader_le32(r);
 	ret->strong_writes = get_bool(r);
+	ret->retention_ms = reader_le64(r);
+	ret->retention_bytes = reader_le64(r);
+	ret->no_index = false;
 }
 
 /* ---- changes ---- */

@@ -303,6 +303,8 @@ static void set_policy(struct bucket_policy *p, const struct bucket_policy *from
 	p->acks = fields & POLICY_ACKS ? from->acks : p->acks;
 	p->ttl_ms = fields & POLICY_TTL ? from->ttl_ms : p->ttl_ms;
 	p->quota_bytes = fields & POLICY_QUOTA ? from->quota_bytes : p->quota_bytes;
+	p->retention_ms = fields & POLICY_RETENTION ? from->retention_ms : p->retention_ms;
+	p->retention_bytes = fields & POLICY_RETENTION_SIZE ? from->retention_bytes : p->retention_bytes;
 	p->rate = fields & POLICY_RATE ? from->rate : p->rate;
 }
 

@@ -93,6 +93,10 @@ static void put_policy(struct jsonw *w, const struct bucket_policy *p, uint32_t 
 		jsonw_u64(w, "ttl_ms", p->ttl_ms);
 	if (fields & POLICY_QUOTA)
 		jsonw_u64(w, "quota_bytes", p->quota_bytes);
+	if (fields & POLICY_RETENTION)
+		jsonw_u64(w, "retention_ms", p->retention_ms);
+	if (fields & POLICY_RETENTION_SIZE)
+		jsonw_u64(w, "retention_bytes", p->retention_bytes);
 	if (fields & POLICY_RATE)
 		jsonw_u64(w, "rate", p->rate);
 }

@@ -31,6 +31,8 @@ static void write_bucket(struct jsonw *w, const struct catalog_change *change)
 	jsonw_u64(w, "acks", p->acks);
 	jsonw_u64(w, "ttl_ms", p->ttl_ms);
 	jsonw_u64(w, "quota_bytes", MIN(p->quota_bytes, (uint64_t)INT64_MAX)); /* JSON readers stop there */
+	jsonw_u64(w, "retention_ms", p->retention_ms);
+	jsonw_u64(w, "retention_bytes", p->retention_bytes);
 	jsonw_u64(w, "rate", p->rate);
 	jsonw_bool(w, "strong_writes", p->strong_writes);
 }

@@ -377,6 +377,8 @@ static const char *differ_catalog_item(const struct catalog_change *a, const str
 	SAME(policy.acks);
 	SAME(policy.ttl_ms);
 	SAME(policy.quota_bytes);
+	SAME(policy.retention_ms);
+	SAME(policy.retention_bytes);
 	SAME(policy.rate);
 	SAME(policy.strong_writes);
 	SAME_BYTES(hash);

@@ -425,6 +425,8 @@ static struct catalog_change gen_item(struct rng *rng, struct arena *arena)
 						  .acks = (enum msg_acks)rng_between(rng, 0, ACKS_ALL),
 						  .ttl_ms = number(rng, 64),
 						  .quota_bytes = number(rng, 64),
+						  .retention_ms = number(rng, 64),
+						  .retention_bytes = number(rng, 64),
 						  .rate = number32(rng),
 						  .strong_writes = coin(rng)},
 				       .rate = number32(rng),

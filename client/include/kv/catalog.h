@@ -37,15 +37,27 @@ struct kv_bucket_policy {
 	uint64_t quota_bytes;
 	uint32_t rate;          /* requests a second, across the cluster */
 	uint32_t strong_writes; /* nonzero: refuse eventual writes; only at creation */
+	/* How long, and how much on each node, the change feed keeps for watches that resume from a cursor. With only a
+	 * time, the size is 1 GiB. With neither, a bucket keeps 10 minutes, and only while it is watched. */
+	uint64_t retention_ms;
+	uint64_t retention_bytes;
 };
 
 #define KV_BUCKET_POLICY_INIT                                                                                      \
 	{                                                                                                          \
-		sizeof(struct kv_bucket_policy), KV_LEVEL_DEFAULT, 0, KV_ACKS_DEFAULT, 0, 0, 0, 0                  \
+		sizeof(struct kv_bucket_policy), KV_LEVEL_DEFAULT, 0, KV_ACKS_DEFAULT, 0, 0, 0, 0, 0, 0            \
 	}
 
 /** The parts of a policy, for kv_bucket_set. */
-enum { KV_POLICY_LEVEL = 1, KV_POLICY_ACKS = 2, KV_POLICY_TTL = 4, KV_POLICY_QUOTA = 8, KV_POLICY_RATE = 16 };
+enum {
+	KV_POLICY_LEVEL = 1,
+	KV_POLICY_ACKS = 2,
+	KV_POLICY_TTL = 4,
+	KV_POLICY_QUOTA = 8,
+	KV_POLICY_RATE = 16,
+	KV_POLICY_RETENTION = 32,
+	KV_POLICY_RETENTION_SIZE = 64
+};
 
 /**
  * Creates an empty bucket. POLICY and RET_NUMBER may be NULL. Any bucket number may already hold keys, so the call
