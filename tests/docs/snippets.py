@@ -20,6 +20,7 @@ CONTEXT = '''#include <event2/event.h>
 #include <stdio.h>
 #include <kv/admin.h>
 #include <kv/client.h>
+#include <kv/txn.h>
 #include <kv/watch.h>
 extern struct kv_client *client;
 extern struct kv_config *config;
@@ -28,6 +29,7 @@ extern struct kv_slice key, value;
 extern struct event_base *base;
 extern kv_callback on_stored;
 extern void *state;
+extern uint32_t bucket;
 '''
 FLAGS = ['-std=c11', '-Wall', '-Wextra', '-Werror', '-fsyntax-only', '-xc', '-']
 STATEMENT = re.compile(r'\w\(.*\);\s*(/\*.*)?$', re.MULTILINE)

@@ -4,10 +4,12 @@
  * conventions of <kv/client.h> apply, and docs/transactions.md describes the guarantees.
  *
  *     struct kv_txn *txn = kv_txn_new();
- *     kv_txn_if_version(txn, bank, kv_slice_str("alice"), seen.version);
- *     kv_txn_add(txn, bank, kv_slice_str("alice"), -10);
- *     kv_txn_add(txn, bank, kv_slice_str("bob"), 10);
- *     enum kv_status status = kv_txn_commit(client, NULL, txn, NULL, &err);
+ *     kv_txn_if_absent(txn, bucket, kv_slice_str("transfer/17"));
+ *     kv_txn_put(txn, bucket, kv_slice_str("transfer/17"), kv_slice_str("done"), 0);
+ *     kv_txn_add(txn, bucket, kv_slice_str("alice"), -10);
+ *     kv_txn_add(txn, bucket, kv_slice_str("bob"), 10);
+ *     if (kv_txn_commit(client, NULL, txn, NULL, &err) != KV_OK)
+ *             puts(err.message);
  *     kv_txn_free(txn);
  *
  * A transaction is a list of steps that is built in memory and sent as one request. The steps run in order at one
