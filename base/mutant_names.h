@@ -85,6 +85,14 @@
 	X(combinefound, "a waiting write counts as applied because a record at a minority descends from it")       \
 	X(searchgap, "a search of the ancestors goes on across copies that were not built on each other")          \
 	X(delegatetwice, "a delegated write that may have been applied is taken back as a first try")              \
+	X(txnsteal, "a lock is removed without aborting its holder")                                               \
+	X(txnunfenced, "an attempt of a transaction commits although it was aborted")                              \
+	X(txnforget, "a transaction's record drops its writes before the keys have them")                          \
+	X(txnblind, "a put without a ballot overwrites a lock")                                                    \
+	X(txnstale, "a strong read returns a locked value without asking the holder's record")                     \
+	X(txnonce, "a transaction that only reads does not read a second time")                                    \
+	X(txntwice, "a retry of a transaction ignores the decision of an earlier try")                             \
+	X(txnorphan, "a lock that nobody meets stays for ever")                                                    \
 	X(norid, "a client repeats a write as a new one, without its request id")                                  \
 	X(mapearly, "a node takes the next cluster map for decided when it has accepted it")                       \
 	X(mapforget, "a restart forgets what the node voted for as the next cluster map")                          \

@@ -33,6 +33,20 @@
 #define TXN_SIZE_MAX      (4u << 20)   /* bytes of the keys and values of all steps */
 #define TXN_KEYS_SIZE_MAX (512u << 10) /* of the keys alone, which travel in the meta part */
 
+/* Running transactions (replication/txn/). */
+#define TXN_KEEP_MS            (10u * 60u * 1000u)   /* after its t0, a transaction's outcome is known */
+#define TXN_RESULTS_KEPT_MAX   (64u << 10)           /* bytes of results that a record keeps for retries */
+#define TXN_FOUND_MAX          VALUE_SIZE_MAX        /* of the values that one transaction looks at */
+#define TXN_OPS_SHARE          4u                    /* a core runs one for so many operations that it may have */
+#define TXN_BYTES_MAX          (128u << 20)          /* of all that a core runs */
+#define TXN_UNAVAILABLE_MAX    4u                    /* times that a key has no quorum, until a request gives up */
+#define TXN_WOUND_US           (5 * USEC_PER_MSEC)   /* a lock may keep an older transaction waiting */
+#define TXN_PATIENCE_US        (200 * USEC_PER_MSEC) /* and anything else, the first time */
+#define TXN_PATIENCE_DOUBLINGS 5u
+#define TXN_ORPHAN_US          (2 * USEC_PER_SEC) /* longer still, at least, if nothing waits */
+#define TXN_HELP_US            (2 * USEC_PER_SEC) /* deadline of each request that cleans up */
+#define TXN_SEARCH_ROWS        128u               /* records a tick, in the search for locks after a start */
+
 /* Cluster shape. */
 #define PARTITIONS_MIN       16u
 #define PARTITIONS_MAX       4096u

@@ -48,6 +48,7 @@
 	X(WATCH,          0x0120, REQUEST,      RESULT,      CLIENT,   SCAN,    BUCKET,    HAS_PAGE | IS_POLL) \
 	X(TXN,            0x0130, REQUEST,      RESULT,      CLIENT,   STEPS,   KEY,       TRANSACTION | HAS_LARGE_META) \
 	X(TXN_OUTCOME,    0x0131, REQUEST,      RESULT,      CLIENT,   USER,    KEY,       TRANSACTION) \
+	X(REWRITE,        0x0132, REQUEST,      RESULT,      MEMBER,   PEER,    KEY,       KEY_UPDATE | HAS_VALUE) \
 	/* 0x02xx: from a coordinator to a replica */ \
 	X(READ,           0x0201, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
 	X(PUSH,           0x0202, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, HAS_RECORD) \
@@ -228,7 +229,7 @@ enum opcode_trait {
 	KEY_READ = IS_OPERATION | HAS_KEY,
 	KEY_WRITE = IS_OPERATION | HAS_KEY | IS_WRITE,
 	KEY_UPDATE = KEY_WRITE | IS_STRONG,
-	TRANSACTION = IS_STRONG,
+	TRANSACTION = IS_OPERATION | IS_STRONG,
 };
 
 /** The columns of one row that decide how a message is treated. */

@@ -3,6 +3,7 @@
 
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/model/intent.h"
 #include "replication/op/hints.h"
 #include "replication/peers/reply.h"
 #include "replication/repair/repair.h"
@@ -58,7 +59,7 @@ void explains_release(struct node_core *core)
 
 static struct record without_bytes(const struct record *r)
 {
-	struct record copy = *r;
+	struct record copy = record_committed(r);
 	copy.has_value = false;
 	copy.value = slice_of(NULL, 0);
 	copy.lin = NULL;

@@ -35,6 +35,7 @@
 #include "replication/repair/tree_serve.h"
 #include "replication/replica/replica.h"
 #include "replication/request.h"
+#include "replication/txn/txns.h"
 
 /** A reply whose versions no correct clock can have made is treated as lost. */
 static bool answer_is_sane(const struct node_core *core, const struct msg *m)
@@ -282,7 +283,7 @@ void inbox_take(struct node_core *core, node_id from, const struct msg *m, usec_
 		return;
 	if (m->opcode == OP_GET && m->reply && range_got(core, m))
 		return;
-	if (m->reply && opcode_is_client(m->opcode) && calls_answered(core, from, m))
+	if (m->reply && opcode_is_client(m->opcode) && (txns_answered(core, m) || calls_answered(core, from, m)))
 		return;
 	handler_fn *handler = handler_of(m->opcode);
 	if (handler)

@@ -23,6 +23,7 @@ subdir('move')
 subdir('cluster')
 subdir('catalog')
 subdir('bucket')
+subdir('txn')
 subdir('feed')
 
 replication_lib = static_library('replication', replication_sources,

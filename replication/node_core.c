@@ -53,6 +53,9 @@
 #include "replication/request.h"
 #include "replication/tree/scrub.h"
 #include "replication/tree/tree.h"
+#include "replication/txn/hold.h"
+#include "replication/txn/search.h"
+#include "replication/txn/txns.h"
 
 enum { CORE_TEXTS_MAX = 16 * 1024 };
 
@@ -80,8 +83,13 @@ static void on_stored(struct node_core *core, uint16_t partition, const struct r
 	leaving_note_stored(core, partition, rec->ver);
 }
 
-static const struct core_hooks hooks = {
-	.stored = on_stored, .grown = quotas_grown, .missed = repair_missed, .equal = leaving_note_equal};
+static const struct core_hooks hooks = {.stored = on_stored,
+					.stored_key = hold_note,
+					.locked = txns_locked,
+					.held = hold_wait_if_known,
+					.grown = quotas_grown,
+					.missed = repair_missed,
+					.equal = leaving_note_equal};
 
 /* ---- life ---- */
 
@@ -152,6 +160,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	explains_init(core);
 	rescues_init(core);
 	feed_init(core);
+	txns_init(core);
 	listings_init(core);
 	ranges_init(core);
 	return core;
@@ -201,6 +210,7 @@ void node_core_free(struct node_core *core)
 	move_status_release(core);
 	membership_release(core);
 	feed_release(core);
+	txns_release(core);
 	census_release(core);
 	quotas_release(core);
 	sweep_release(core);
@@ -485,6 +495,8 @@ static void on_scan_done(struct node_core *core, const struct node_event *ev)
 		index_build_scan_done(core, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_FEED)
 		feed_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
+	else if (wait.kind == WAIT_TXN_SEARCH)
+		txn_search_scan_done(core, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_SWEEP)
 		sweep_scan_done(core, ev->scan.rows, ev->scan.count, ev->scan.done);
 	else if (wait.kind == WAIT_RESCUES)
@@ -588,6 +600,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	move_source_tick(core); /* behind what is handed over, which has the same budget */
 	gc_tick(core);
 	sweep_tick(core);
+	txn_search_tick(core);
 	index_build_tick(core);
 	quotas_tick(core);
 	census_tick(core);
@@ -608,7 +621,7 @@ usec_t node_core_deadline_us(const struct node_core *core)
 {
 	const struct iheap_item *item = iheap_first(&core->timers);
 	/* Counted from the last tick: what else happens meanwhile does not put it off. */
-	usec_t tick_us = core->ticked_us + pace_tick_us(core);
+	usec_t tick_us = MIN(core->ticked_us + pace_tick_us(core), txns_deadline_us(core));
 	return item ? MIN(item->key, tick_us) : tick_us;
 }
 
@@ -622,10 +635,12 @@ static void run_local(struct node_core *core)
 			const struct local_msg *local = container_of(link, struct local_msg, link);
 			inbox_take(core, core->self, local->msg, core->now.mono_us);
 		}
+		if (txns_deadline_us(core) <= core->now.mono_us)
+			txns_run(core);
 		turns_run(core);
 		if (core->feed_due)
 			feed_run(core);
-	} while (!ilist_is_empty(&core->local));
+	} while (!ilist_is_empty(&core->local) || core->txns->woken.size > 0);
 }
 
 void node_core_start(struct node_core *core, struct moment now, struct actions *out)
@@ -696,6 +711,8 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	*ret = core->stats;
 	ret->ops_limit = core->config.ops_max;
 	ret->ops_in_flight = core->op_count;
+	ret->txn_in_flight = core->txns->count;
+	ret->txn_holds = core->txns->holds.count;
 	ret->slots = core->slots->count;
 	ret->slots_evicted = core->slots->evicted;
 	ret->records_cached = core->slots->cache.map.count - core->slots->count;

@@ -17,11 +17,14 @@
 #include "replication/model/recent.h"
 #include "replication/op/level.h"
 #include "replication/op/op_delegate.h"
+#include "replication/op/op_rewrite.h"
 #include "replication/op/op_trace.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
 #include "replication/range/range.h"
 #include "replication/repair/repair.h"
+#include "replication/txn/admit.h"
+#include "replication/txn/txn.h"
 
 static void answer_error(struct node_core *core, const struct node_event *ev, node_id from, const struct msg *req,
 			 usec_t arrived_us, enum kv_status status, const char *text)
@@ -98,6 +101,10 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 	if (!opcode_has(m->opcode, IS_OPERATION)) {
 		*ret_text = "this version does not support that operation; upgrade the node";
 		return KV_UNSUPPORTED;
+	}
+	if (m->opcode == OP_REWRITE) {
+		*ret_text = op_rewrite_flaw(r);
+		return *ret_text ? KV_INVALID : KV_OK;
 	}
 	enum kv_status status = level_check(r, m->opcode, ret_text);
 	if (status == KV_OK)
@@ -223,6 +230,8 @@ static void start_op(struct node_core *core, struct op *op, const struct msg *m)
 		op_free(core, op);
 	} else if (m->opcode == OP_GET) {
 		op_get_start(core, op);
+	} else if (m->opcode == OP_REWRITE) {
+		op_rewrite_start(core, op);
 	} else {
 		start_write(core, op, m);
 	}
@@ -253,6 +262,10 @@ static void handle_request(struct node_core *core, const struct node_event *ev, 
 		status = check_state(core, m, &text);
 	if (status == KV_OK)
 		status = check_request(core, m, &text);
+	if (status == KV_OK && ev && txn_record_is(m->request.bucket, m->request.key)) {
+		status = KV_REFUSED;
+		text = "the key is reserved for the record of a transaction";
+	}
 	struct op *op = status == KV_OK ? op_new(core, class_of(m), m, arrived_us) : NULL;
 	if (status == KV_OK && !op) {
 		status = KV_OVERLOADED;
@@ -274,6 +287,19 @@ static void handle_request(struct node_core *core, const struct node_event *ev, 
 		return;
 	}
 	start_op(core, op, m);
+}
+
+static void handle_txn_request(struct node_core *core, const struct node_event *ev, const struct msg *m)
+{
+	const char *text = NULL;
+	enum kv_status status = check_state(core, m, &text);
+	if (status == KV_OK)
+		status = txn_admit(core, m, &text);
+	core->stats.ops_overloaded += status == KV_OVERLOADED;
+	if (status == KV_OK)
+		txn_start(core, ev->request.client, m, ev->request.arrived_us);
+	else
+		answer_error(core, ev, NODE_NONE, m, ev->request.arrived_us, status, text);
 }
 
 static void handle_map_request(struct node_core *core, const struct node_event *ev, const struct msg *m)
@@ -331,6 +357,10 @@ void request_from_client(struct node_core *core, const struct node_event *ev)
 		break;
 	case OP_WAIT:
 		wait_asked(core, ev->request.client, NODE_NONE, m, ev->request.arrived_us);
+		break;
+	case OP_TXN:
+	case OP_TXN_OUTCOME:
+		handle_txn_request(core, ev, m);
 		break;
 	case OP_BUCKET_USAGE:
 		census_asked(core, ev->request.client, m);

@@ -81,6 +81,7 @@ struct local_msg {
 	X(quotas, quotas)                                                                                          \
 	X(sweep, sweep)                                                                                            \
 	X(feed, feed)                                                                                              \
+	X(txns, txns)                                                                                              \
 	X(explains, explains)
 
 struct node_core {
@@ -253,6 +254,7 @@ enum disk_wait_kind {
 	WAIT_EXPLAIN,
 	WAIT_RESCUES,
 	WAIT_SWEEP,
+	WAIT_TXN_SEARCH,
 	WAIT_FEED,
 	WAIT_INDEX_BUILD,
 	WAIT_LISTING,

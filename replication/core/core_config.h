@@ -62,6 +62,13 @@ struct core_config {
 	X(ballots_ahead)    /* accepts by a ballot that was promised ahead, without a prepare */                   \
 	X(ballots_queued)   /* strong writes that waited for their turn on a key */                                \
 	X(ballots_combined) /* of them: joined the ballot of another write */                                      \
+	X(txn_started)      /* transactions coordinated here */                                                    \
+	X(txn_in_flight)    /* gauge */                                                                            \
+	X(txn_committed)    /* of them that wrote */                                                               \
+	X(txn_given_up)     /* ended without a decision */                                                         \
+	X(txn_restarts)     /* attempts that were aborted */                                                       \
+	X(txn_helped)       /* locks and records that this core set out to end for their coordinator */            \
+	X(txn_holds)        /* gauge: those that it knows of */                                                    \
 	X(direct_puts)      /* accepts of strong puts and deletes without a ballot */                              \
 	X(direct_failed)    /* of them that went on by ballots */                                                  \
 	X(copies)           /* strong reads that wrote back */                                                     \

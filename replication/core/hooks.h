@@ -13,6 +13,7 @@
 #include "replication/model/record.h"
 
 struct node_core;
+struct op;
 
 /** A record is replaced, or purged. */
 struct stored_change {
@@ -26,6 +27,12 @@ struct core_hooks {
 	uint32_t (*changed)(struct node_core *core, const struct stored_change *change, struct disk_put *put);
 	/** The replica stores REC in PARTITION. The write that makes it durable has not started yet. */
 	void (*stored)(struct node_core *core, uint16_t partition, const struct record *rec);
+	/** The same, with the key. NULL: nobody is notified. */
+	void (*stored_key)(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec);
+	/** Takes over OP, which has found that a transaction has locked its key. REC is the record, with its value. */
+	void (*locked)(struct node_core *core, struct op *op, const struct record *rec);
+	/** Takes over the strong write OP, and returns true, if its key is known to be locked. */
+	bool (*held)(struct node_core *core, struct op *op);
 	/** The keys and values of BUCKET in PARTITION grow by BYTES on this node. NULL: nobody is notified. */
 	void (*grown)(struct node_core *core, uint16_t partition, uint32_t bucket, int64_t bytes);
 	/** Other replicas of ROW have a write that this node's own did not take in time. */

@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/mutant.h"
 #include "replication/core/actions.h"
+#include "replication/model/intent.h"
 
 enum { ROW_VALUE_SIZE = 4 };
 
@@ -35,7 +36,7 @@ static bool is_value(const struct record *rec) { return !version_is_none(rec->ve
 void index_put(struct node_core *core, const struct disk_key *key, const struct record *before,
 	       const struct record *after, struct disk_put *puts, uint32_t *count)
 {
-	if (!index_is_kept(core))
+	if (!index_is_kept(core) || txn_record_is(key->bucket, key->key))
 		return;
 	bool goes = !after || (MUTANT(unlistearly) && after->tombstone);
 	bool appears =

@@ -7,6 +7,7 @@ replication_sources += files(
   'cluster_map.c',
   'intent.c',
   'record.c',
+  'rewrite.c',
   'session.c',
   'txn_record.c',
 )

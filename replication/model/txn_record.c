@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/model/txn_record.h"
 
-static void sized_append(struct buf *out, struct slice bytes)
+void sized_append(struct buf *out, struct slice bytes)
 {
 	buf_append_le32(out, (uint32_t)bytes.size);
 	buf_append_slice(out, bytes);
 }
 
-static struct slice sized_take(struct reader *in)
+struct slice sized_take(struct reader *in)
 {
 	uint32_t size = reader_le32(in);
 	const uint8_t *data = reader_take(in, size);

@@ -35,6 +35,10 @@ struct txn_write {
 	struct slice value;
 };
 
+/** Bytes with their size before them. */
+void sized_append(struct buf *out, struct slice bytes);
+struct slice sized_take(struct reader *in);
+
 void txn_record_append(struct buf *out, const struct txn_record *record);
 
 /** TXN_ABSENT if VALUE is empty or malformed. */

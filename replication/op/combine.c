@@ -99,8 +99,8 @@ static bool may_join(const struct node_core *core, const struct members *all, st
 		     const struct record *base, hlc_t lowest)
 {
 	bool keeps_an_attempt = op->attempt_count + 1 < ATTEMPTS_MAX; /* for a ballot of its own */
-	if (op->retry || op_is_late(core, op) || !keeps_an_attempt || !is_new_enough(op, lowest) ||
-	    is_superseded(all, op))
+	if (op->retry || op->opcode == OP_REWRITE || op_is_late(core, op) || !keeps_an_attempt ||
+	    !is_new_enough(op, lowest) || is_superseded(all, op))
 		return false;
 	return has_dead_past(core, all->items[0].op, op, base);
 }

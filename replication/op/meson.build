@@ -18,6 +18,7 @@ replication_sources += files(
   'op_ledger.c',
   'op_put.c',
   'op_rescue.c',
+  'op_rewrite.c',
   'op_row.c',
   'op_scan.c',
   'op_trace.c',

@@ -5,6 +5,7 @@
 #include "proto/keyhash.h"
 #include "replication/core/actions.h"
 #include "replication/index/index.h"
+#include "replication/model/intent.h"
 #include "replication/op/hints.h"
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
@@ -16,7 +17,7 @@
 #include "replication/peers/reply.h"
 #include "replication/replica/rescue.h"
 
-static usec_t op_deadline(const struct msg_request *r, usec_t arrived_us)
+usec_t op_deadline(const struct msg_request *r, usec_t arrived_us)
 {
 	uint32_t ms = r->deadline_ms ? MIN(r->deadline_ms, DEADLINE_MAX_MS) : DEADLINE_DEFAULT_MS;
 	usec_t total_us = (MUTANT(nodeadline) ? DEADLINE_MAX_MS : ms) * USEC_PER_MSEC;
@@ -494,9 +495,37 @@ void op_answer_written(struct node_core *core, struct op *op, struct version ver
 	op_answer(core, op, m);
 }
 
+bool op_may_meet_locks(const struct node_core *core, const struct op *op)
+{
+	const struct catalog *c = core->catalog;
+	const struct catalog_bucket *named =
+		c && c->bucket_count > 0 ? catalog_bucket_numbered(c, op->bucket) : NULL;
+	/* A bucket that this node has not heard of yet has such a number, unless it was given one. */
+	return named ? named->policy.strong_writes
+		     : op->bucket >= BUCKET_PICKED_FIRST && op->bucket < BUCKET_VERIFY_FIRST;
+}
+
+bool op_meets_lock(struct node_core *core, struct op *op)
+{
+	const struct record *rec = &op->best.rec;
+	if (!rec->intent || op->internal || version_at_most(rec->ver, op->drop_max))
+		return false;
+	bool eventual = op->level == LEVEL_DEFAULT || op->level == LEVEL_EVENTUAL;
+	if ((eventual && op->acks != ACKS_MAJORITY && op->acks != ACKS_ALL) || MUTANT(txnstale))
+		return false;
+	core->hooks.locked(core, op, rec);
+	return true;
+}
+
 void op_answer_record(struct node_core *core, struct op *op, bool visible)
 {
 	const struct record *rec = &op->best.rec;
+	struct record committed;
+	if (rec->intent) {
+		committed = record_committed(rec);
+		rec = &committed;
+		visible &= !record_hidden(rec, core_clock(core));
+	}
 	struct msg *m = op_result(core, op, visible ? KV_OK : KV_NOT_FOUND);
 	/* A drop floor above a value tells of a deletion that nobody has any more: the version is that of the value, not of it. */
 	bool was_forgotten = !visible && !rec->tombstone && version_at_most(rec->ver, op->drop_max);

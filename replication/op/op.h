@@ -38,7 +38,7 @@ struct op_class {
 
 enum op_phase {
 	PHASE_BACKOFF, /* waiting before the next try */
-	PHASE_QUEUED,  /* behind another ballot of this core on the key */
+	PHASE_QUEUED,  /* behind another ballot of this core on the key, or a transaction's lock */
 	PHASE_READING,
 	PHASE_COPYING, /* a strong read makes what it saw stable */
 	PHASE_PREPARING,
@@ -55,6 +55,7 @@ enum accept_kind {
 	ACCEPT_ADOPT,    /* the record as it is: an attempt of this operation is in it */
 	ACCEPT_IDENTITY, /* the record as it is, for a read */
 	ACCEPT_EVENTUAL, /* the eventual write that the operation finishes */
+	ACCEPT_REWRITE,  /* what a transaction's command makes of the record */
 	ACCEPT_FAILED,   /* the record as it is, for a condition that does not hold */
 };
 
@@ -221,6 +222,9 @@ struct op {
 static inline bool op_is_page(uint16_t opcode) { return opcode_has(opcode, HAS_PAGE); }
 
 void ops_init(struct node_core *core);
+
+/** When R, which came at ARRIVED_US, has to be answered. */
+usec_t op_deadline(const struct msg_request *r, usec_t arrived_us);
 
 /** A new operation for a request, its deadline running since ARRIVED_US. NULL when out of memory. */
 struct op *op_new(struct node_core *core, const struct op_class *class, const struct msg *m, usec_t arrived_us);
@@ -429,7 +433,13 @@ void op_map_changed(struct node_core *core);
 /** Answers that a strong write took effect: as VERSION, with RESULT as records keep it. */
 void op_answer_written(struct node_core *core, struct op *op, struct version version, uint64_t result);
 
-/** Answers a read with the best record, or not found. */
+/** True if the read OP was handed to the transactions, because its best record is locked and it may not miss a commit. */
+MUST_USE bool op_meets_lock(struct node_core *core, struct op *op);
+
+/** True if OP's bucket may have transactions. Every strong write there needs a ballot, which sees their locks. */
+bool op_may_meet_locks(const struct node_core *core, const struct op *op);
+
+/** Answers a read with the committed value of the best record, or not found. */
 void op_answer_record(struct node_core *core, struct op *op, bool visible);
 
 /** Dispatch: the answer of a replica, of a node that an operation was forwarded to, and the page of a scan or ledger. */

@@ -10,10 +10,10 @@
 #include "base/mutant.h"
 #include "replication/op/combine.h"
 #include "replication/op/fate.h"
+#include "replication/op/op_rewrite.h"
 #include "replication/op/op_update_inside.h"
 
-/** The record that is to be written anew must be whole; asks for it if not. */
-static bool update_has_value(struct node_core *core, struct op *op, const struct record *m)
+bool update_has_value(struct node_core *core, struct op *op, const struct record *m)
 {
 	if (version_is_none(m->ver) || m->tombstone || m->has_value || update_is_expired(op, m))
 		return true;
@@ -22,7 +22,7 @@ static bool update_has_value(struct node_core *core, struct op *op, const struct
 	return false;
 }
 
-static bool update_is_stable(const struct op *op, const struct record *m)
+bool update_is_stable(const struct op *op, const struct record *m)
 {
 	return version_is_none(m->ver) || row_majority(&op->row, op_strong_holders(op, m->ver));
 }
@@ -138,6 +138,11 @@ static void update_cancel(struct node_core *core, struct op *op, const struct re
 static void update_write(struct node_core *core, struct op *op, const struct record *m)
 {
 	struct change c;
+	if (m->intent) {
+		if (update_has_value(core, op, m))
+			core->hooks.locked(core, op, m);
+		return;
+	}
 	enum op_sight sight = op_judge(core, op, op->asked_hlc);
 	if (sight == SIGHT_AGAIN) {
 		update_again(core, op);
@@ -165,6 +170,8 @@ void update_answer_read(struct node_core *core, struct op *op)
 		update_again(core, op);
 		return;
 	}
+	if (op_meets_lock(core, op))
+		return;
 	op_answer_record(core, op, sight == SIGHT_VISIBLE);
 	op_free(core, op);
 }
@@ -173,8 +180,8 @@ static void update_read(struct node_core *core, struct op *op, const struct reco
 {
 	/* A weak copy keeps what was dropped everywhere else: it goes once a new deletion has taken its place. */
 	bool dropped = version_is_none(m->ver) && !version_is_none(op->best.rec.ver);
-	if (op_finishes_newer(core, op) && op->eventual->rec.org.hlc >= op->ballot.hlc)
-		update_again(core, op); /* this node's clock has not reached the write yet */
+	if (op_finishes_newer(core, op) && (op->eventual->rec.org.hlc >= op->ballot.hlc || m->intent))
+		update_again(core, op); /* this node's clock has not reached the write yet, or the key is locked */
 	else if (COVER_IF(op_finishes_newer(core, op), eventual_by_ballot))
 		update_accept(core, op, m, ACCEPT_EVENTUAL, NULL);
 	else if (dropped && !op->every)
@@ -210,6 +217,8 @@ void update_evaluate(struct node_core *core, struct op *op)
 	op->promised = true;
 	if (update_is_read(op))
 		update_read(core, op, m);
+	else if (op->opcode == OP_REWRITE)
+		op_rewrite_evaluate(core, op, m);
 	else if (!update_past_is_settled(core, op, m))
 		return;
 	else if (op->opcode == OP_OUTCOME)

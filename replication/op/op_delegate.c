@@ -39,11 +39,11 @@ static const struct op_class delegate_class = {
 	.answer = delegate_on_answer, .timer = delegate_on_timer, .restart = delegate_restart};
 
 /** An unconditional put or delete needs no ballot, so it waits in no turn. */
-static bool is_blind(const struct op *op)
+static bool is_blind(const struct node_core *core, const struct op *op)
 {
 	const struct op_condition *c = &op->condition;
 	return (op->opcode == OP_PUT || op->opcode == OP_DEL) && !c->has_expected && !c->has_hash && !c->present &&
-	       op->fence == 0;
+	       op->fence == 0 && !op_may_meet_locks(core, op);
 }
 
 /** True if a retry could take OP back, and find its whole result in the record (recall.h). */
@@ -56,7 +56,7 @@ static bool is_recoverable(const struct op *op)
 
 bool op_delegate(struct node_core *core, struct op *op, const struct msg *m)
 {
-	if (is_blind(op) || m->request.forwarded || op->retry || !is_recoverable(op) || !combine_is_on(core))
+	if (is_blind(core, op) || m->request.forwarded || op->retry || !is_recoverable(op) || !combine_is_on(core))
 		return false;
 	KV_ASSERT(op->level == LEVEL_STRONG && row_position(&op->row, core->self) >= 0);
 	int position = nearest_coordinator(core, &op->row, op->row.old);

@@ -20,14 +20,15 @@ static bool direct_compares(const struct op *op)
 }
 
 /** Whether the operation may go without a ballot. */
-static bool direct_is_allowed(const struct op *op)
+static bool direct_is_allowed(const struct node_core *core, const struct op *op)
 {
 	bool blind = op->opcode == OP_PUT || op->opcode == OP_DEL;
 	const struct op_condition *c = &op->condition;
 	bool plain = blind && !c->has_expected && !c->has_hash && !c->present;
 	if ((!plain && !direct_compares(op)) || op->fence != 0 || op->retry)
 		return false;
-	return op->direct_tries < DIRECT_TRIES_MAX && !op->fenced;
+	return op->direct_tries < DIRECT_TRIES_MAX && !op->fenced &&
+	       (!op_may_meet_locks(core, op) || MUTANT(txnblind));
 }
 
 static void direct_to_ballots(struct node_core *core, struct op *op)
@@ -39,7 +40,7 @@ static void direct_to_ballots(struct node_core *core, struct op *op)
 
 void op_direct_start(struct node_core *core, struct op *op)
 {
-	if (!direct_is_allowed(op) || BUGGIFY(core, never_direct) || !op_reaches_majority(core, op))
+	if (!direct_is_allowed(core, op) || BUGGIFY(core, never_direct) || !op_reaches_majority(core, op))
 		op_update_start(core, op);
 	else
 		direct_put(core, op);
@@ -97,7 +98,7 @@ static void direct_again(struct node_core *core, struct op *op)
 	op->attempt_count = 0;
 	op->attempt_open = false;
 	op->version = VERSION_NONE;
-	if (direct_is_allowed(op))
+	if (direct_is_allowed(core, op))
 		direct_put(core, op);
 	else
 		direct_to_ballots(core, op);

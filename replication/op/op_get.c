@@ -304,6 +304,8 @@ static void get_answer(struct node_core *core, struct op *op)
 		get_read(core, op);
 		return;
 	}
+	if (op_meets_lock(core, op))
+		return;
 	staleness_read_over(core, op);
 	if (op->receipt_wanted)
 		get_repair(core, op); /* the receipt tells of it */

@@ -2,6 +2,7 @@
 /* One page of one partition as this node has it: no quorum, no order but the disk's. */
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
+#include "replication/model/intent.h"
 #include "replication/op/op_trace.h"
 
 /** What the page needs of the request; lives in op->value. */
@@ -57,12 +58,16 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 	const struct scan_request *want = (const struct scan_request *)(const void *)op->value->data;
 	/* Raw pages at level strong are merged into a strong scan, which must not list a dropped bucket. */
 	bool shows_dropped = want->raw && op->level != LEVEL_STRONG;
-	if (!is_wanted(op, want, row) || (!shows_dropped && core_is_dropped(core, row->key.bucket)))
+	if (!is_wanted(op, want, row) || txn_record_is(row->key.bucket, row->key.key) ||
+	    (!shows_dropped && core_is_dropped(core, row->key.bucket)))
 		return true;
 	struct record rec;
 	struct slice bytes = actions_copy_slice(core->out, row->value); /* aligned */
 	if (!bytes.data || record_decode(bytes, &rec) != KV_OK)
 		return false;
+	/* The holder of a lock may have committed, which the get that settles a weak copy finds out. */
+	rec.weak |= want->raw && rec.intent;
+	rec = record_committed(&rec);
 	if (!want->raw && record_hidden(&rec, core_clock(core)))
 		return true;
 	items[(*count)++] = (struct scan_item){

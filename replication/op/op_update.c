@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/op/combine.h"
+#include "replication/op/op_rewrite.h"
 #include "replication/op/op_update_inside.h"
 #include "replication/op/recall.h"
 #include "replication/op/turn.h"
@@ -172,8 +173,7 @@ static struct version origin_of_gone(const struct op *op, const struct record *m
 	return version_of_expiry(before);
 }
 
-/** The record M as it is, but under the ballot; deleted if its life has ended. */
-static void fill_same(const struct op *op, const struct record *m, struct record *r)
+void update_fill_same(const struct op *op, const struct record *m, struct record *r)
 {
 	bool gone = version_is_none(m->ver) || update_is_expired(op, m);
 	r->org = gone ? origin_of_gone(op, m) : m->org;
@@ -185,6 +185,7 @@ static void fill_same(const struct op *op, const struct record *m, struct record
 	r->value_size = m->value_size;
 	r->value_hash = m->value_hash;
 	r->expires_ms = m->expires_ms;
+	r->intent = m->intent;
 }
 
 void update_note_attempt(struct node_core *core, struct op *op, const struct change *c, struct version version)
@@ -248,12 +249,21 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	if (changes) {
 		core_lend_value(core, req, made.value);
 		update_plan_next(core, op, &req->replica);
+	} else if (kind == ACCEPT_REWRITE) {
+		update_fill_same(op, m, r);
+		op_rewrite_fill(op, r);
+		core_lend_value(core, req, op->made);
+		update_plan_next(core, op, &req->replica);
 	} else if (kind == ACCEPT_EVENTUAL) {
-		fill_same(op, &op->eventual->rec, r);
+		update_fill_same(op, &op->eventual->rec, r);
 		core_lend_value(core, req, op->eventual->value);
 	} else {
-		fill_same(op, m, r);
+		update_fill_same(op, m, r);
 		core_lend_value(core, req, op->best.value);
+	}
+	if (kind == ACCEPT_REWRITE && !op_take_best(core, op, r, op->made)) {
+		update_again(core, op);
+		return;
 	}
 	op_begin(core, op, PHASE_ACCEPTING, op_majority(op));
 	req->id = op->id;
@@ -310,7 +320,7 @@ static void update_done(struct node_core *core, struct op *op)
 		update_answer_read(core, op);
 		return;
 	}
-	if (op->accept_kind == ACCEPT_EVENTUAL)
+	if (op->accept_kind == ACCEPT_EVENTUAL || op->accept_kind == ACCEPT_REWRITE)
 		op->version = op->ballot; /* what hints are about */
 	if (op->accept_kind == ACCEPT_ADOPT)
 		combine_found(core, op, op->version);
@@ -319,6 +329,8 @@ static void update_done(struct node_core *core, struct op *op)
 	bool failed = op->accept_kind == ACCEPT_MINE && op->result == RESULT_FAILED;
 	if (failed || op->accept_kind == ACCEPT_FAILED)
 		update_answer_failed(core, op);
+	else if (op->accept_kind == ACCEPT_REWRITE)
+		op_rewrite_answer(core, op);
 	else
 		op_answer_written(core, op, op->version, op->result);
 	if (op->accept_kind == ACCEPT_MINE)
@@ -363,12 +375,15 @@ static bool update_by_promise(struct node_core *core, struct op *op)
 	if (!op_reaches_majority(core, op))
 		return false;
 	/* A failed condition may not be answered from here: someone else may have taken the promise back. */
-	if (!update_change(core, op, base, !base->tombstone, base->fence, &c) || c.status != KV_OK)
+	bool rewrites = op->opcode == OP_REWRITE;
+	if (rewrites ? !op_rewrite_changes(op, base)
+		     : base->intent || !update_change(core, op, base, !base->tombstone, base->fence, &c) ||
+			       c.status != KV_OK)
 		return false;
 	op->asked_hlc = op->ballot.hlc;
 	COVER(update_by_promise);
 	core->stats.ballots_ahead++;
-	update_accept(core, op, base, ACCEPT_MINE, &c);
+	update_accept(core, op, base, rewrites ? ACCEPT_REWRITE : ACCEPT_MINE, rewrites ? NULL : &c);
 	return true;
 }
 
@@ -377,7 +392,7 @@ void op_update_run(struct node_core *core, struct op *op)
 	KV_ASSERT(op->turn);
 	if (op_is_late(core, op))
 		update_give_up(core, op);
-	else if (!update_by_promise(core, op))
+	else if (!core->hooks.held(core, op) && !update_by_promise(core, op))
 		update_prepare(core, op);
 }
 
@@ -390,6 +405,8 @@ static void update_queue(struct node_core *core, struct op *op)
 			update_give_up(core, op);
 		return;
 	}
+	if (core->hooks.held(core, op))
+		return;
 	if (turn_take(core, op)) {
 		op_update_run(core, op);
 		return;

@@ -23,6 +23,15 @@ void update_again(struct node_core *core, struct op *op);
 /** M's life ends before the ballot: whoever says so must first make it so, for a lower ballot may have seen it alive. */
 bool update_is_expired(const struct op *op, const struct record *m);
 
+/** Gives R the content of M, for the ballot; a tombstone if M is absent or its life has ended. */
+void update_fill_same(const struct op *op, const struct record *m, struct record *r);
+
+/** The record that is to be written anew must be whole; asks for it, and returns false, if not. */
+MUST_USE bool update_has_value(struct node_core *core, struct op *op, const struct record *m);
+
+/** True if M is absent, or a majority holds it strongly. */
+bool update_is_stable(const struct op *op, const struct record *m);
+
 /** C is about to be sent as OP's attempt under VERSION. */
 void update_note_attempt(struct node_core *core, struct op *op, const struct change *c, struct version version);
 

@@ -6,6 +6,7 @@
 #include "replication/core/actions.h"
 #include "replication/index/index.h"
 #include "replication/index/index_build.h"
+#include "replication/model/intent.h"
 #include "replication/op/op.h"
 #include "replication/peers/map_spread.h"
 #include "replication/range/range_plan.h"
@@ -164,7 +165,7 @@ static bool fill_page(struct node_core *core, const struct listing *l, const str
 	page->items = items;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct disk_key *key = &rows[i].key;
-		if (!partition_set_has(&l->partitions, key->partition))
+		if (!partition_set_has(&l->partitions, key->partition) || txn_record_is(key->bucket, key->key))
 			continue;
 		struct record rec = {0};
 		struct slice bytes = actions_copy_slice(core->out, rows[i].value); /* aligned */
@@ -172,6 +173,9 @@ static bool fill_page(struct node_core *core, const struct listing *l, const str
 			return false;
 		if (is_litter(core, &rec))
 			ask_to_tidy(core, key);
+		/* The holder of a lock may have committed, which the get that settles a weak copy finds out. */
+		rec.weak |= rec.intent != INTENT_NONE;
+		rec = record_committed(&rec);
 		if (bytes.size > 0)
 			items[page->item_count++] = item_of(l, actions_copy_slice(core->out, key->key), &rec);
 	}

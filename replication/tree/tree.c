@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/mutant.h"
 #include "replication/core/actions.h"
+#include "replication/model/intent.h"
 #include "replication/tree/tree_inside.h"
 
 uint64_t tree_hash(uint32_t bucket, struct slice key, struct version ver, bool tombstone)
@@ -77,7 +78,9 @@ static struct tree_item item_of(const struct disk_key *key, const struct record 
 		.hash = tree_hash(key->bucket, key->key, rec->ver, rec->tombstone),
 		.size = key->key.size + record_size(rec),
 		.bucket = key->bucket,
-		.live_size = rec->tombstone ? 0 : (uint32_t)key->key.size + rec->value_size,
+		.live_size = record_is_deleted(rec)
+				     ? 0
+				     : (uint32_t)key->key.size + record_committed_size(rec, rec->value_size),
 		.tombstone = rec->tombstone,
 		.weak = tree_is_weak(rec),
 		.ending = !rec->tombstone && rec->expires_ms != 0,

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/mutant.h"
 #include "replication/core/actions.h"
+#include "replication/model/intent.h"
 #include "replication/tree/scrub.h"
 #include "replication/tree/tree.h"
 #include "replication/tree/tree_inside.h"
@@ -243,7 +244,10 @@ static bool add_row(const struct node_core *core, struct tree *t, const struct d
 		.hash = tree_hash(row->key.bucket, row->key.key, rec.ver, rec.tombstone),
 		.size = row->key.key.size + row->value.size,
 		.bucket = row->key.bucket,
-		.live_size = rec.tombstone ? 0 : (uint32_t)row->key.key.size + record_value_size(row->value),
+		.live_size = record_is_deleted(&rec)
+				     ? 0
+				     : (uint32_t)row->key.key.size +
+					       record_committed_size(&rec, record_value_size(row->value)),
 		.tombstone = rec.tombstone,
 		.weak = tree_is_weak(&rec),
 		.ending = !rec.tombstone && rec.expires_ms != 0,

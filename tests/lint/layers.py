@@ -76,6 +76,7 @@ SUBSYSTEMS = {
         'cluster': 'model plan core peers tree',
         'catalog': 'model core peers cluster',
         'bucket': 'model core peers tree op',
+        'txn': 'model core peers tree replica op bucket',
         'feed': 'model core peers tree op',
     },
     'server': {

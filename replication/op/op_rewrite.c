@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/op/op_rewrite.h"
+
+#include "replication/op/op_update_inside.h"
+#include "replication/op/turn.h"
+
+/** All rewrites of a key form one lane, so that they take little room in its lineage. Nobody looks them up. */
+#define REWRITE_LANE UINT64_C(0x6574697277657200)
+
+const char *op_rewrite_flaw(const struct msg_request *r)
+{
+	struct rewrite cmd;
+	bool sound =
+		rewrite_decode(r->value, &cmd) && rewrite_is_on_record(&cmd) == txn_record_is(r->bucket, r->key);
+	return sound ? NULL : "the command of the transaction is malformed";
+}
+
+struct rewrite op_rewrite_command(const struct op *op)
+{
+	struct rewrite cmd;
+	bool decoded = op->opcode == OP_REWRITE && rewrite_decode(blob_slice(op->value), &cmd);
+	KV_ASSERT(decoded);
+	return cmd;
+}
+
+void op_rewrite_start(struct node_core *core, struct op *op)
+{
+	op->values_wanted = true;
+	op->retry = false;
+	if (op_rewrite_command(op).kind == REWRITE_LOCK && op_lacks_room(core, op)) {
+		op_fail(core, op, KV_NO_SPACE, /* in_doubt= */ false, op_no_room_text);
+		op_free(core, op);
+		return;
+	}
+	op_update_start(core, op);
+}
+
+static enum rewrite_verdict judge(const struct op *op, const struct record *m)
+{
+	struct rewrite cmd = op_rewrite_command(op);
+	struct record present = {0};
+	update_fill_same(op, m, &present);
+	return rewrite_judge(&cmd, &present);
+}
+
+bool op_rewrite_changes(const struct op *op, const struct record *base)
+{
+	return judge(op, base) == VERDICT_CHANGES;
+}
+
+void op_rewrite_fill(struct op *op, struct record *r)
+{
+	struct rewrite cmd = op_rewrite_command(op);
+	blob_unref(op->made);
+	op->made = rewrite_apply(&cmd, r);
+	r->rid = (struct request_id){.client = REWRITE_LANE, .seq = REQUEST_LANE | r->ver.hlc};
+	/* UNLOCK or FINISH will follow. */
+	op->turn->hot |= cmd.kind == REWRITE_LOCK || cmd.kind == REWRITE_DECIDE;
+}
+
+void op_rewrite_answer(struct node_core *core, struct op *op)
+{
+	const struct record *rec = &op->best.rec;
+	struct rewrite cmd = op_rewrite_command(op);
+	struct msg *m = op_result(core, op, KV_OK);
+	core_lend_value(core, m, op->best.value);
+	if (cmd.kind == REWRITE_LOCK) {
+		KV_ASSERT(rec->intent && rec->has_value);
+		size_t skipped = cmd.want_value ? 0 : rec->value.size - INTENT_SIZE;
+		m->result.value = slice_of(rec->value.data + skipped, rec->value.size - skipped);
+		m->result.version = rec->org;
+		m->result.update.existed = rec->intent == INTENT_ON_VALUE;
+	} else if (rewrite_is_on_record(&cmd) && cmd.kind != REWRITE_FINISH) {
+		struct txn_record record = txn_record_decode(rec->value);
+		if (record.state == TXN_ABSENT || version_at_most(rec->ver, op->drop_max))
+			m->result.status = KV_NOT_FOUND;
+		else if (cmd.kind != REWRITE_DECIDE || !txn_record_names(&record, &cmd.name))
+			m->result.value = rec->value;
+	}
+	op_answer(core, op, m);
+	if (cmd.kind == REWRITE_UNLOCK && rec->tombstone)
+		op_unlist(core, op, rec->org);
+}
+
+/** The command changes nothing, and a majority holds M. */
+static void answer_unchanged(struct node_core *core, struct op *op, const struct record *m)
+{
+	enum rewrite_kind kind = op_rewrite_command(op).kind;
+	if (kind == REWRITE_OPEN && version_is_none(m->ver) && turn_plan(op, m))
+		turn_keep(op, op->ballot);
+	op->version = m->ver;
+	op->holders = op_strong_holders(op, m->ver);
+	op_rewrite_answer(core, op);
+	/* Bounded reads count on a hint for each replica that may lack the lock. */
+	if (kind == REWRITE_LOCK)
+		op_finish_write(core, op);
+	else
+		op_free(core, op);
+}
+
+void op_rewrite_evaluate(struct node_core *core, struct op *op, const struct record *m)
+{
+	if (!update_has_value(core, op, m))
+		return;
+	enum rewrite_verdict verdict = judge(op, m);
+	if (verdict == VERDICT_WAITS) {
+		core->hooks.locked(core, op, m);
+	} else if (verdict == VERDICT_TOO_LARGE) {
+		op_fail(core, op, KV_TOO_LARGE, /* in_doubt= */ false,
+			"a value that is within 84 bytes of 16 MiB cannot be part of a transaction");
+		op_free(core, op);
+	} else if (verdict == VERDICT_SAME && update_is_stable(op, m) && !update_is_expired(op, m)) {
+		answer_unchanged(core, op, m);
+	} else {
+		update_accept(core, op, m, ACCEPT_REWRITE, NULL);
+	}
+}

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * A strong GET or a REWRITE that this core asks of a replica of the key, which may be this core or another one of this node.
+ *
+ * Both can be repeated safely. So a call is sent again, and to other replicas, until it has a final response, its deadline has
+ * passed, or no replica reaches a quorum. After an error a REWRITE may still take effect.
+ *
+ * The caller embeds a zeroed struct txn_call, and cancels it before freeing it. A call that is not under way can serve as a timer.
+ */
+#ifndef KV_REPLICATION_TXN_CALL_H
+#define KV_REPLICATION_TXN_CALL_H
+
+#include "replication/model/rewrite.h"
+#include "replication/txn/txns.h"
+
+struct txn_call;
+
+/** Called once, never within the function that starts the call. RESULT is borrowed, and NULL for txn_call_sleep. */
+typedef void txn_call_fn(struct node_core *core, struct txn_call *call, const struct msg_result *result);
+
+struct txn_call {
+	struct hmap_node node;
+	struct iheap_item timer;
+	txn_call_fn *done;
+	uint64_t id; /* of the request in flight; 0: none */
+	uint32_t bucket;
+	struct blob *key;     /* NULL: it only sleeps */
+	struct blob *command; /* NULL: GET */
+	bool anywhere;        /* there are no rivals to meet at the key's preferred coordinator */
+	usec_t started_us, deadline_us;
+	uint32_t position; /* of the replica that was asked last */
+	uint32_t avoided;  /* bits: replicas that failed */
+	uint32_t failures, unavailable;
+	bool preempted; /* the last response was KV_CONFLICT */
+};
+
+/* Each of these cancels what CALL was doing. KEY gets a reference of its own. */
+void txn_call_get(struct node_core *core, struct txn_call *call, uint32_t bucket, struct blob *key,
+		  usec_t deadline_us, txn_call_fn *done);
+void txn_call_key(struct node_core *core, struct txn_call *call, uint32_t bucket, struct blob *key,
+		  const struct rewrite *cmd, usec_t deadline_us, txn_call_fn *done);
+
+/** For the record of the transaction cmd->name. */
+void txn_call_record(struct node_core *core, struct txn_call *call, const struct rewrite *cmd, usec_t deadline_us,
+		     txn_call_fn *done);
+void txn_call_get_record(struct node_core *core, struct txn_call *call, struct request_id rid, usec_t deadline_us,
+			 txn_call_fn *done);
+void txn_call_sleep(struct node_core *core, struct txn_call *call, usec_t until_us, txn_call_fn *done);
+void txn_call_cancel(struct node_core *core, struct txn_call *call);
+
+static inline bool txn_call_succeeded(const struct msg_result *result)
+{
+	return result->status == KV_OK || result->status == KV_NOT_FOUND;
+}
+
+/** True if the reply M was for a call. */
+bool txn_call_answered(struct node_core *core, const struct msg *m);
+
+void txn_calls_run_timers(struct node_core *core);
+
+#endif

@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/txn/hold.h"
+
+#include "base/mutant.h"
+#include "replication/op/op_rewrite.h"
+#include "replication/op/turn.h"
+#include "replication/replica/slot.h"
+#include "replication/txn/release.h"
+
+struct waiter {
+	uint64_t op_id;
+	hlc_t t0;
+	struct request_id rid;
+};
+
+struct hold {
+	struct hmap_node node;
+	uint32_t bucket;
+	struct blob *key;
+	struct version ver; /* of the newest record that showed it */
+	struct txn_name holder;
+	uint32_t tries;
+	usec_t since_us;
+	bool wounded; /* an older transaction, or a read, waits */
+	bool ending;  /* the call is under way; otherwise it is the timer */
+	struct txn_call call;
+	struct waiter *waiters; /* oldest first */
+	uint32_t count, capacity;
+};
+
+static void arm(struct node_core *core, struct hold *hold);
+
+static struct hold *find(const struct node_core *core, uint32_t bucket, struct slice key)
+{
+	if (core->txns->holds.count == 0)
+		return NULL;
+	struct hmap_node *node = hmap_first_same(&core->txns->holds, hash64_seeded(key, bucket));
+	for (; node; node = hmap_next_same(node)) {
+		struct hold *hold = container_of(node, struct hold, node);
+		if (hold->bucket == bucket && slice_equal(blob_slice(hold->key), key))
+			return hold;
+	}
+	return NULL;
+}
+
+static void wake(struct node_core *core, struct hold *hold)
+{
+	for (uint32_t i = 0; i < hold->count; i++)
+		buf_append_le64(&core->txns->woken, hold->waiters[i].op_id);
+	hold->count = 0;
+}
+
+static void hold_free(struct node_core *core, struct hold *hold)
+{
+	wake(core, hold);
+	txn_call_cancel(core, &hold->call);
+	hmap_remove(&core->txns->holds, &hold->node);
+	blob_unref(hold->key);
+	free(hold->waiters);
+	free(hold);
+}
+
+void hold_free_all(struct node_core *core)
+{
+	struct hmap_node *node;
+	while ((node = hmap_first(&core->txns->holds)))
+		hold_free(core, container_of(node, struct hold, node));
+}
+
+/** The waiters look again, and time counts from now. */
+static void restart(struct node_core *core, struct hold *hold)
+{
+	wake(core, hold);
+	hold->since_us = core->now.mono_us;
+	hold->wounded = hold->ending = false;
+	arm(core, hold);
+}
+
+/* ---- ending a lock ---- */
+
+static void on_unlocked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	struct hold *hold = container_of(call, struct hold, call);
+	if (release_succeeded(result))
+		hold_free(core, hold);
+	else
+		restart(core, hold);
+}
+
+static void on_aborted(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	struct hold *hold = container_of(call, struct hold, call);
+	if (!txn_call_succeeded(result)) {
+		restart(core, hold);
+		return;
+	}
+	struct txn_record record = txn_record_decode(result->value);
+	struct txn_write write;
+	bool writes = txn_record_find(&record, &hold->holder, hold->bucket, blob_slice(hold->key), &write);
+	if (writes)
+		COVER(txn_helped_to_commit);
+	release_call(core, call, (struct rewrite){.name = hold->holder}, hold->bucket, hold->key,
+		     writes ? &write : NULL, on_unlocked);
+}
+
+static void on_record_read(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	struct hold *hold = container_of(call, struct hold, call);
+	struct txn_record record = txn_record_decode(result->value);
+	if (COVER_IF(record.state == TXN_DECIDED, txn_record_left))
+		release_record(core, &record);
+	if (txn_call_succeeded(result) && record.state != TXN_DECIDED)
+		hold_free(core, hold);
+	else
+		restart(core, hold);
+}
+
+static void on_due(struct node_core *core, struct txn_call *call, const struct msg_result *none)
+{
+	struct hold *hold = container_of(call, struct hold, call);
+	const struct rewrite abort = {.kind = MUTANT(txnsteal) ? REWRITE_OPEN : REWRITE_ABORT,
+				      .name = hold->holder};
+	usec_t deadline_us = core->now.mono_us + TXN_HELP_US;
+	hold->ending = true;
+	core->stats.txn_helped++;
+	if (txn_record_is(hold->bucket, blob_slice(hold->key)))
+		txn_call_get(core, call, hold->bucket, hold->key, deadline_us, on_record_read);
+	else
+		txn_call_record(core, call, &abort, deadline_us, on_aborted);
+}
+
+static void arm(struct node_core *core, struct hold *hold)
+{
+	if (hold->ending || (MUTANT(txnorphan) && hold->count == 0))
+		return;
+	usec_t wait_us = TXN_PATIENCE_US << MIN(hold->tries, TXN_PATIENCE_DOUBLINGS);
+	if (hold->wounded || BUGGIFY(core, txn_impatient))
+		wait_us = TXN_WOUND_US;
+	else if (hold->count == 0)
+		wait_us += rng_between(&core->rng, TXN_ORPHAN_US, 2 * TXN_ORPHAN_US);
+	txn_call_sleep(core, &hold->call, hold->since_us + wait_us, on_due);
+}
+
+/* ---- learning of locks ---- */
+
+/** HOLD is the key's, or NULL. REC is locked, or an unfinished transaction record. */
+static struct hold *take_record(struct node_core *core, struct hold *hold, uint32_t bucket, struct slice key,
+				const struct record *rec)
+{
+	struct intent intent = rec->intent ? intent_decode(rec->value) : (struct intent){0};
+	bool same = hold && txn_name_equal(&hold->holder, &intent.holder);
+	if (!hold) {
+		hold = xcalloc(1, sizeof *hold);
+		hold->bucket = bucket;
+		hold->key = blob_new(key);
+		KV_ASSERT(hold->key);
+		hmap_add(&core->txns->holds, &hold->node, hash64_seeded(key, bucket));
+	}
+	hold->ver = rec->ver;
+	hold->holder = intent.holder;
+	hold->tries = intent.tries;
+	if (!same)
+		restart(core, hold);
+	return hold;
+}
+
+void hold_note(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec)
+{
+	struct hold *hold = find(core, bucket, key);
+	if (hold && version_at_most(rec->ver, hold->ver))
+		return;
+	if (rec->intent || (txn_record_is(bucket, key) && !rec->tombstone && rec->expires_ms == 0))
+		take_record(core, hold, bucket, key, rec);
+	else if (hold)
+		hold_free(core, hold);
+}
+
+/* ---- waiting ---- */
+
+static bool is_older(const struct waiter *a, const struct waiter *b)
+{
+	if (a->t0 != b->t0)
+		return a->t0 < b->t0;
+	return a->rid.client != b->rid.client ? a->rid.client < b->rid.client : a->rid.seq < b->rid.seq;
+}
+
+static struct waiter waiter_of(const struct node_core *core, const struct op *op)
+{
+	if (op->opcode == OP_REWRITE) {
+		struct txn_name name = op_rewrite_command(op).name;
+		return (struct waiter){.op_id = op->id, .t0 = name.t0, .rid = name.rid};
+	}
+	hlc_t started = core_ago(core, (core->now.mono_us - op->started_us) / USEC_PER_MSEC);
+	return (struct waiter){.op_id = op->id, .t0 = op->t0 ? op->t0 : started, .rid = op->rid};
+}
+
+bool hold_turns_away(struct node_core *core, struct op *op)
+{
+	uint32_t room = MAX(core->config.ops_max / TXN_OPS_SHARE, 1u);
+	if (core->op_count + room <= core->config.ops_max && core->op_bytes < OP_BYTES_MAX / 2)
+		return false;
+	core->stats.ops_overloaded++;
+	op_fail(core, op, KV_OVERLOADED, /* in_doubt= */ op->retry || op->attempt_open,
+		"too many requests wait for transactions on this node; slow down or use another node");
+	op_free(core, op);
+	return true;
+}
+
+static void park(struct node_core *core, struct op *op)
+{
+	/* Later writes go to the key's preferred coordinator, where locks are handed on in order of age. */
+	if (op->opcode != OP_REWRITE)
+		turn_note_contention(core, op);
+	turn_leave(core, op);
+	op_pause(core, op, PHASE_QUEUED, op->deadline_us);
+}
+
+static void enqueue(struct node_core *core, struct hold *hold, struct op *op)
+{
+	park(core, op);
+	const struct waiter w = waiter_of(core, op), holder = {.t0 = hold->holder.t0, .rid = hold->holder.rid};
+	if (hold->count == hold->capacity) {
+		hold->capacity = MAX(2 * hold->capacity, 4u);
+		hold->waiters = xrealloc(hold->waiters, hold->capacity * sizeof *hold->waiters);
+	}
+	uint32_t at = hold->count++;
+	for (; at > 0 && is_older(&w, &hold->waiters[at - 1]); at--)
+		hold->waiters[at] = hold->waiters[at - 1];
+	hold->waiters[at] = w;
+	/* A plain write holds no lock, so it cannot be part of a deadlock. */
+	bool wounds = op->opcode == OP_GET || (op->opcode == OP_REWRITE && is_older(&w, &holder));
+	hold->wounded |= COVER_IF(wounds, txn_wounds);
+	if (wounds || hold->count == 1)
+		arm(core, hold);
+	(void)hold_turns_away(core, op); /* it has asked for the end of the lock all the same */
+}
+
+void hold_wait(struct node_core *core, struct op *op, const struct record *rec)
+{
+	KV_ASSERT(rec->intent && rec->has_value);
+	struct slice key = blob_slice(op->key);
+	struct hold *hold = find(core, op->bucket, key);
+	const struct slot *slot = slots_find(core->slots, op->bucket, key);
+	/* This replica has something newer already, and would never report the end of that lock: OP looks again. */
+	if (slot && version_less(rec->ver, slot->key_state.rec.ver) && op_back_off(core, op))
+		return;
+	if (!hold || version_less(hold->ver, rec->ver))
+		hold = take_record(core, hold, op->bucket, key, rec);
+	enqueue(core, hold, op);
+}
+
+bool hold_wait_if_known(struct node_core *core, struct op *op)
+{
+	struct hold *hold = find(core, op->bucket, blob_slice(op->key));
+	/* What may have taken effect already finds that out without the lock. */
+	if (!hold || op->retry || op->attempt_count > 0)
+		return false;
+	if (op->opcode == OP_REWRITE) {
+		struct rewrite cmd = op_rewrite_command(op);
+		if (!rewrite_waits_for(&cmd, &hold->holder))
+			return false;
+	}
+	enqueue(core, hold, op);
+	return true;
+}
+
+void holds_resume(struct node_core *core)
+{
+	CLEANUP(buf_release) struct buf woken = core->txns->woken;
+	core->txns->woken = BUF_INIT;
+	for (size_t at = 0; at < woken.size; at += sizeof(uint64_t)) {
+		struct op *op = op_find(core, load_le64(woken.data + at));
+		if (!op)
+			continue;
+		KV_ASSERT(op->phase == PHASE_QUEUED && !op->turn);
+		op_forget_replies(core, op);
+		if (op->opcode == OP_GET)
+			op_get_start(core, op);
+		else
+			op_update_start(core, op);
+	}
+}

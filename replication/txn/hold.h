@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The locks that this core knows of, the operations that wait for them, and how they end if their holder does not end them.
+ *
+ * A replica notes each lock and each unfinished transaction record that it stores. Operations that meet a lock wait here in order
+ * of age, and go on when the replica stores the key without it. A lock is ended by aborting its holder at the transaction record,
+ * which instead reveals the writes if it has committed. That happens
+ *
+ *   - after TXN_WOUND_US if an older transaction waits (wound-wait, so there is no deadlock and the oldest one always wins);
+ *   - after TXN_PATIENCE_US if anything waits, because the coordinator may be dead. This doubles each time the holder is aborted;
+ *   - TXN_ORPHAN_US or up to twice that later if nothing waits.
+ *
+ * All of this is soft state. Safety rests on the registers alone, so a hold may be outdated or missing.
+ */
+#ifndef KV_REPLICATION_TXN_HOLD_H
+#define KV_REPLICATION_TXN_HOLD_H
+
+#include "replication/op/op.h"
+
+/** This core's replica has REC, with its value, for KEY. */
+void hold_note(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec);
+
+/** OP, which has found the locked record REC, waits. It starts anew when the lock is gone, or ends at its deadline. */
+void hold_wait(struct node_core *core, struct op *op, const struct record *rec);
+
+/** The hook `held` (core/hooks.h): as hold_wait, if a lock is known that the write OP would meet. */
+bool hold_wait_if_known(struct node_core *core, struct op *op);
+
+/** Ends OP as overloaded, and returns true, if its waiting could leave no room for the operations that it waits for. */
+bool hold_turns_away(struct node_core *core, struct op *op);
+
+/** Starts the operations that have stopped waiting. */
+void holds_resume(struct node_core *core);
+
+void hold_free_all(struct node_core *core);
+
+#endif

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * A read that has found its key locked, and that may not miss a transaction which has committed.
+ *
+ * It reads the holder's record. If the holder has not committed by then, it had not when the lock was seen, so the old value was
+ * current at that moment. If it has, the record has the new value, which was current at the later of those two moments. The read
+ * neither waits nor aborts anybody.
+ *
+ * Only if the record has dropped its writes, or a value has expired, the read waits for the end of the lock (hold.h).
+ */
+#ifndef KV_REPLICATION_TXN_LOOK_H
+#define KV_REPLICATION_TXN_LOOK_H
+
+#include "replication/op/op.h"
+
+/** Takes over the GET OP, whose best record is locked, and answers it. */
+void look_start(struct node_core *core, struct op *op);
+
+void look_free_all(struct node_core *core);
+
+#endif

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/txn/search.h"
+
+#include "replication/core/actions.h"
+#include "replication/core/page.h"
+#include "replication/model/intent.h"
+#include "replication/tree/tree.h"
+#include "replication/txn/hold.h"
+#include "replication/txn/txns.h"
+
+static bool may_have_locks(const struct node_core *core, uint32_t number)
+{
+	const struct catalog_bucket *bucket = catalog_bucket_numbered(core->catalog, number);
+	return number == TXN_BUCKET || (bucket && bucket->policy.strong_writes);
+}
+
+/** USAGE is NULL if the partition's buckets were not counted. */
+static bool is_worth_reading(const struct node_core *core, const struct tree_usage *usage)
+{
+	for (uint32_t i = 0; usage && i < usage->count; i++) {
+		if (may_have_locks(core, usage->entries[i].bucket))
+			return true;
+	}
+	return !usage;
+}
+
+void txn_search_tick(struct node_core *core)
+{
+	struct txn_search *s = &core->txns->search;
+	uint32_t partition = core->config.shard + s->passed * core->config.shard_count;
+	if (partition >= core->map->desc.partitions || s->scanning || !core->catalog || core_yields(core))
+		return;
+	/* No transaction has run before the first start, or without a named bucket. */
+	if (core->config.incarnation == 1 || core->map->desc.catalog_version == 0) {
+		s->passed = PARTITIONS_MAX;
+		return;
+	}
+	if (core->catalog->version < core->map->desc.catalog_version || trees_building(core) > 0)
+		return;
+	if (!tree_is_ready(core, (uint16_t)partition) ||
+	    !is_worth_reading(core, tree_usage_of(core, (uint16_t)partition))) {
+		blob_unref(TAKE_PTR(s->cursor));
+		s->passed++;
+		return;
+	}
+	struct disk_scan scan = {.table = DISK_DATA,
+				 .partition = (uint16_t)partition,
+				 .rows_max = TXN_SEARCH_ROWS,
+				 .bytes_max = SCAN_SIZE_MAX};
+	bool found = page_seek(blob_slice(s->cursor), &scan);
+	KV_ASSERT(found);
+	actions_hold(core->out, s->cursor);
+	s->scanning = true;
+	core_scan(core, WAIT_TXN_SEARCH, NULL, &scan);
+}
+
+/** Damaged records are the scrub's business. */
+static void look_at(struct node_core *core, const struct disk_row *row)
+{
+	struct record rec;
+	if (!may_have_locks(core, row->key.bucket) || record_peek(row->value, &rec) != KV_OK)
+		return;
+	bool unfinished = txn_record_is(row->key.bucket, row->key.key) && !rec.tombstone && rec.expires_ms == 0;
+	if (COVER_IF(rec.intent || unfinished, txn_found_on_disk) &&
+	    record_decode(actions_copy_slice(core->out, row->value), &rec) == KV_OK)
+		hold_note(core, row->key.bucket, row->key.key, &rec);
+}
+
+void txn_search_scan_done(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
+{
+	struct txn_search *s = &core->txns->search;
+	KV_ASSERT(s->scanning && (done || count > 0));
+	for (uint32_t i = 0; i < count; i++)
+		look_at(core, &rows[i]);
+	s->scanning = false;
+	s->passed += done;
+	blob_unref(s->cursor);
+	s->cursor = done ? NULL : blob_new(page_cursor(core->out, &rows[count - 1].key));
+}

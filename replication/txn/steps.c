@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/txn/steps.h"
+
+#include "replication/bucket/policy.h"
+#include "replication/bucket/quota.h"
+
+static struct step_key *key_of(struct steps *steps, const struct txn_step *s)
+{
+	struct step_key *k = steps->keys, *end = steps->keys + steps->key_count;
+	while (k != end && (k->bucket != s->bucket || !slice_equal(blob_slice(k->key), s->key)))
+		k++;
+	if (k == end) {
+		KV_ASSERT(steps->key_count < TXN_KEYS_MAX);
+		steps->key_count++;
+		*k = (struct step_key){.bucket = s->bucket, .key = blob_new(s->key)};
+	}
+	return k;
+}
+
+void steps_init(struct steps *steps, const struct msg_txn *txn)
+{
+	*steps = (struct steps){.count = txn->count,
+				.items = xcalloc(txn->count, sizeof *steps->items),
+				.keys = xcalloc(MIN(txn->count, TXN_KEYS_MAX), sizeof *steps->keys)};
+	for (uint32_t i = 0; i < txn->count; i++) {
+		const struct txn_step *s = &txn->steps[i];
+		struct step *step = &steps->items[i];
+		*step = (struct step){.fields = *s, .value = blob_new(s->value), .key = key_of(steps, s)};
+		KV_ASSERT(step->value && step->key->key);
+		step->fields.key = step->fields.value = slice_of(NULL, 0);
+		step->key->wants_value |= !txn_step_is_blind(s) || (i + 1 < txn->count && s[1].copies);
+	}
+}
+
+void steps_release(struct steps *steps)
+{
+	for (uint32_t i = 0; i < steps->count; i++)
+		blob_unref(steps->items[i].value);
+	for (uint32_t i = 0; i < steps->key_count; i++) {
+		blob_unref(steps->keys[i].key);
+		blob_unref(steps->keys[i].now.value);
+	}
+	free(steps->items);
+	free(steps->keys);
+	*steps = (struct steps){0};
+}
+
+/** The single UPDATE that STEP stands for. A check or a read is a delete whose effect is ignored. */
+static void fill_update(const struct step *step, struct op *op)
+{
+	const struct txn_step *s = &step->fields;
+	memset(op, 0, offsetof(struct op, timeline));
+	op->opcode = OP_UPDATE;
+	op->bucket = s->bucket;
+	op->key = step->key->key;
+	op->value = step->value;
+	op->update = s->update;
+	op->update.action = s->kind == STEP_UPDATE ? s->update.action : UPDATE_DELETE;
+	op->delta = s->delta;
+	op->ttl_ms = s->ttl_ms;
+	op->fence = s->fence;
+	op->condition = (struct op_condition){.has_expected = s->has_expected && !s->still_absent,
+					      .present = s->if_present,
+					      .expected = s->expected};
+}
+
+bool steps_exceed_quota(struct node_core *core, const struct steps *steps)
+{
+	struct op op;
+	for (uint32_t i = 0; i < steps->count; i++) {
+		fill_update(&steps->items[i], &op);
+		if (quota_refuses(core, &op))
+			return true;
+	}
+	return false;
+}
+
+/** A ballot that finds a key expired or without a record writes a tombstone, which changes nothing (update_fill_same). */
+static bool is_still_absent(const struct key_value *v, struct version expected)
+{
+	bool no_record = version_is_none(v->version) || v->version.id == UINT64_MAX;
+	return !v->exists && (no_record || version_equal(v->version, expected) ||
+			      version_equal(v->version, version_of_expiry(expected)));
+}
+
+static struct change refusal_of(enum update_refusal refusal, const char *text)
+{
+	return (struct change){.status = refusal == REFUSAL_TOO_LARGE ? KV_TOO_LARGE : KV_CONDITION_FAILED,
+			       .text = text,
+			       .update.refusal = refusal};
+}
+
+/** BEFORE is what the step before found. The change borrows from OP, BEFORE and the key. */
+static struct change judge(const struct node_core *core, const struct step *step, const struct key_value *before,
+			   struct op *op)
+{
+	const struct key_value *v = &step->key->now;
+	const struct txn_step *s = &step->fields;
+	const struct record rec = {.org = v->version,
+				   .has_value = v->value != NULL,
+				   .value = blob_slice(v->value),
+				   .expires_ms = v->expires_ms};
+	const struct change_limits limits = {.fence = v->fence,
+					     .now_ms = hlc_ms(core_clock(core)),
+					     .value_size_max = core->config.value_size_max};
+	struct change c;
+	fill_update(step, op);
+	if (s->still_absent && !is_still_absent(v, s->expected))
+		return refusal_of(REFUSAL_CONDITION,
+				  v->exists ? "the key exists" : "the key has a different version");
+	if (s->copies && !before->exists)
+		return refusal_of(REFUSAL_CONDITION, "the key to copy from is absent");
+	if (s->copies)
+		op->update.expires_ms = before->expires_ms;
+	policy_give_ttl(core, op);
+	if (!change_evaluate(op, &rec, v->exists, &limits, &c))
+		return refusal_of(REFUSAL_TOO_LARGE, "out of memory for the new value");
+	if (s->copies && c.status == KV_OK && !c.tombstone)
+		c.value = before->value;
+	return c;
+}
+
+static struct step_result result_of(const struct step *step, const struct change *c)
+{
+	const struct key_value *v = &step->key->now;
+	const struct txn_step *s = &step->fields;
+	struct step_result result = {.status = c->status,
+				     .refusal = c->update.refusal,
+				     .existed = v->exists && !txn_step_is_blind(s),
+				     .version = v->version,
+				     .expires_ms = v->expires_ms};
+	if (c->status != KV_OK) {
+		if (!s->optional || s->kind == STEP_READ || s->update.want_old)
+			result.value = blob_slice(v->value);
+	} else if (s->kind == STEP_UPDATE) {
+		result.version = v->next;
+		result.expires_ms = c->expires_ms;
+		result.value = c->returned;
+	} else if (s->kind == STEP_READ) {
+		result.status = v->exists ? KV_OK : KV_NOT_FOUND;
+		result.value = blob_slice(v->value);
+	}
+	return result;
+}
+
+static void write_key(struct key_value *v, const struct change *c, uint64_t fence)
+{
+	struct blob *value = blob_ref(c->value);
+	blob_unref(v->value);
+	*v = (struct key_value){.exists = !c->tombstone,
+				.written = true,
+				.version = v->next,
+				.next = v->next,
+				.expires_ms = c->expires_ms,
+				.fence = MAX(v->fence, fence),
+				.value = value};
+}
+
+struct run {
+	struct buf *results;
+	struct key_value before; /* what the step before found; holds a reference */
+	bool refused;            /* that step was refused or skipped */
+	size_t returned;         /* bytes of the values in the results */
+};
+
+static struct response failure(enum kv_status status, const char *text)
+{
+	return (struct response){.status = status, .message = slice_str(text)};
+}
+
+/** KV_OK unless STEP fails the transaction. */
+static struct response run_step(const struct node_core *core, struct step *step, struct run *run)
+{
+	struct key_value found = step->key->now;
+	struct response response = {.status = KV_OK};
+	blob_ref(found.value);
+	if (step->fields.chained && run->refused) {
+		response_add_result(run->results,
+				    &(struct step_result){.status = KV_CONDITION_FAILED, .skipped = true});
+	} else {
+		struct op op;
+		struct change c = judge(core, step, &run->before, &op);
+		struct step_result result = result_of(step, &c);
+		run->refused = c.status != KV_OK;
+		run->returned += result.value.size;
+		if (run->refused && !step->fields.optional) {
+			response = failure(c.status, c.text);
+			buf_clear(run->results);
+		}
+		response_add_result(run->results, &result);
+		if (!run->refused && step->fields.kind == STEP_UPDATE)
+			write_key(&step->key->now, &c, step->fields.fence);
+		blob_unref(op.made);
+	}
+	blob_unref(run->before.value);
+	run->before = found;
+	return response;
+}
+
+static size_t written_size(const struct steps *steps)
+{
+	size_t size = 0;
+	for (uint32_t i = 0; i < steps->key_count; i++)
+		size += steps->keys[i].now.written ? blob_slice(steps->keys[i].now.value).size : 0;
+	return size;
+}
+
+struct response steps_run(const struct node_core *core, struct steps *steps, struct buf *results)
+{
+	struct run run = {.results = results};
+	struct response response = {.status = KV_OK};
+	uint32_t done = 0;
+	buf_clear(results);
+	while (done < steps->count && response.status == KV_OK && run.returned <= TXN_SIZE_MAX)
+		response = run_step(core, &steps->items[done++], &run);
+	blob_unref(run.before.value);
+	if (response.status != KV_OK) {
+		response.failed = done;
+		response.count = 1;
+	} else if (run.returned > TXN_SIZE_MAX) {
+		response =
+			failure(KV_TOO_LARGE, "a transaction may return at most 4 MiB of values; read fewer keys");
+	} else if (written_size(steps) > TXN_SIZE_MAX) {
+		response = failure(KV_TOO_LARGE,
+				   "the values that a transaction writes may have at most 4 MiB together");
+	} else {
+		response.count = steps->count;
+	}
+	if (response.count > 0)
+		response.results = buf_slice(results);
+	for (uint32_t i = 0; response.status != KV_OK && i < steps->key_count; i++)
+		steps->keys[i].now.written = false;
+	return response;
+}
+
+struct txn_write step_key_write(const struct step_key *key)
+{
+	KV_ASSERT(key->now.written);
+	return (struct txn_write){.bucket = key->bucket,
+				  .key = blob_slice(key->key),
+				  .version = key->now.version,
+				  .tombstone = !key->now.exists,
+				  .expires_ms = key->now.expires_ms,
+				  .fence = key->now.fence,
+				  .value = blob_slice(key->now.value)};
+}

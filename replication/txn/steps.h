@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The steps of a transaction, and what they make of the values that its keys were found to hold.
+ *
+ * Each step is judged by the rules of a single UPDATE (op/change.h), so both always agree. Nothing here sends or stores anything.
+ */
+#ifndef KV_REPLICATION_TXN_STEPS_H
+#define KV_REPLICATION_TXN_STEPS_H
+
+#include "replication/model/txn_record.h"
+#include "replication/txn/response.h"
+
+/** What a key holds. The coordinator sets it to what it found, and the steps change it. */
+struct key_value {
+	bool exists;
+	bool written;
+	struct version version;
+	struct version next; /* its version if it is written */
+	uint64_t expires_ms, fence;
+	struct blob *value; /* owned; NULL if the key is absent or its value is not wanted */
+};
+
+struct step_key {
+	uint32_t bucket;
+	struct blob *key;
+	bool wants_value;
+	struct key_value now;
+};
+
+struct step {
+	struct txn_step fields; /* without key and value */
+	struct blob *value;
+	struct step_key *key;
+};
+
+struct steps {
+	uint32_t count, key_count;
+	struct step *items;
+	struct step_key *keys;
+};
+
+/** Copies TXN, which has passed msg_txn_check. */
+void steps_init(struct steps *steps, const struct msg_txn *txn);
+void steps_release(struct steps *steps);
+
+/** True if a step would write to a bucket that has reached its quota. */
+bool steps_exceed_quota(struct node_core *core, const struct steps *steps);
+
+/** Runs the steps on the keys' values. The response points into RESULTS. Unless it says KV_OK, no key counts as written. */
+struct response steps_run(const struct node_core *core, struct steps *steps, struct buf *results);
+
+/** What becomes of KEY, which is written. Points into it. */
+struct txn_write step_key_write(const struct step_key *key);
+
+#endif
