@@ -6,6 +6,8 @@
 
 enum { CURSOR_FORMAT = 1, SUM_SIZE = 4 };
 
+_Static_assert(NODES_MAX <= 256 && SHARDS_MAX <= 256, "each fits a byte");
+
 static bool has_position(uint8_t state) { return state != CURSOR_UNHEARD && state != CURSOR_DONE; }
 
 void cursor_encode(const struct cursor *c, struct buf *out)
@@ -22,6 +24,12 @@ void cursor_encode(const struct cursor *c, struct buf *out)
 		buf_append_u8(out, c->nodes[i].state);
 		if (has_position(c->nodes[i].state))
 			buf_append_le64(out, c->nodes[i].position);
+	}
+	buf_append_u8(out, (uint8_t)c->ahead_count);
+	for (uint32_t i = 0; i < c->ahead_count; i++) {
+		buf_append_u8(out, c->ahead[i].node);
+		buf_append_u8(out, c->ahead[i].core);
+		buf_append_le64(out, c->ahead[i].position);
 	}
 	buf_append_slice(out, c->after);
 	buf_append_le32(out, (uint32_t)hash64(buf_slice(out)));
@@ -50,6 +58,15 @@ bool cursor_decode(struct slice bytes, struct cursor *ret)
 			return false;
 		ret->nodes[i] = (struct cursor_node){.state = state,
 						     .position = has_position(state) ? reader_le64(&in) : 0};
+	}
+	ret->ahead_count = reader_u8(&in);
+	if (ret->ahead_count > CURSOR_AHEAD_MAX)
+		return false;
+	for (uint32_t i = 0; i < ret->ahead_count; i++) {
+		ret->ahead[i].node = reader_u8(&in);
+		ret->ahead[i].core = reader_u8(&in);
+		ret->ahead[i].position = reader_le64(&in);
+		in.failed |= ret->ahead[i].node >= ret->node_count;
 	}
 	ret->after = in.rest;
 	return !in.failed && in.rest.size <= CURSOR_SIZE_MAX;

@@ -5,6 +5,7 @@
  *
  *   format u8 (1) | listing u8 | node count u16 | cluster u32 | scope u32 | ticket u64 | partition u16
  *   for each node index: state u8, and a position u64 unless the state is UNHEARD or DONE
+ *   a count u8, and for each core that is ahead of its node: node u8, core u8, position u64
  *   where the listing continues: the remaining bytes | checksum u32
  *
  * Pure functions. Decoding trusts nothing.
@@ -32,6 +33,17 @@ struct cursor_node {
 	uint8_t state; /* enum cursor_state */
 };
 
+/**
+ * A node's position is that of its slowest core, and an idle core moves on only once a second. These keep a watch that
+ * resumes from repeating its last events. Leaving one out is safe.
+ */
+struct cursor_ahead {
+	hlc_t position;
+	uint8_t node, core;
+};
+
+enum { CURSOR_AHEAD_MAX = 48 };
+
 struct cursor {
 	uint32_t cluster; /* a hash of its ID */
 	uint32_t scope;   /* a hash of what is watched */
@@ -41,6 +53,8 @@ struct cursor {
 	struct slice after; /* the cursor of the scan; borrowed */
 	uint32_t node_count;
 	struct cursor_node nodes[NODES_MAX];
+	uint32_t ahead_count;
+	struct cursor_ahead ahead[CURSOR_AHEAD_MAX];
 };
 
 void cursor_encode(const struct cursor *c, struct buf *out);

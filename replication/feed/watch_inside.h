@@ -28,6 +28,12 @@ struct watch_node {
 	bool joined;    /* later notes come from the follower, or are covered by a lag */
 };
 
+/** A core whose last note for the watch is above its node's position. */
+struct watch_core {
+	struct cursor_ahead at;
+	hlc_t noted;
+};
+
 struct page_event {
 	enum watch_event type;
 	struct version version;
@@ -70,6 +76,8 @@ struct watch {
 
 	struct watch_node *nodes; /* as many as the follower has */
 	uint32_t node_count;
+	struct watch_core *cores;
+	uint32_t core_count;
 	struct ilist lags;
 
 	struct ilist waiting, reading; /* dirty keys */
@@ -131,7 +139,10 @@ void watch_nodes_defer(struct node_core *core, struct watch *w, node_id node, ui
 		       usec_t rest_us);
 void watch_nodes_catch_up(struct node_core *core, struct watch *w);
 
-/** Brings w->nodes up to date. */
+/** The watch has taken the note with STAMP. */
+void watch_nodes_noted(struct watch *w, node_id node, uint32_t from_core, hlc_t stamp);
+
+/** Brings w->nodes and w->cores up to date. */
 void watch_nodes_advance(struct watch *w);
 void watch_nodes_clear(struct node_core *core, struct watch *w);
 

@@ -130,6 +130,7 @@ bool watch_keys_add(struct node_core *core, struct watch *w, node_id node, uint3
 		w->one_key ? slice_equal(note->key, watch_prefix(w)) : key_has_prefix(note->key, watch_prefix(w));
 	if (!watched || note->stamp <= w->nodes[node].position)
 		return true;
+	watch_nodes_noted(w, node, from_core, note->stamp);
 	uint64_t hash = hash64_seeded(note->key, w->serial);
 	if (was_given(core, hash, note->version, note->flags & NOTE_DELETED))
 		return true;

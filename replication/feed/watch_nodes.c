@@ -31,25 +31,53 @@ static void lag_free(struct node_core *core, struct lag *lag)
 	free(lag);
 }
 
+static struct lag *find_lag(const struct watch *w, node_id node, uint32_t from_core)
+{
+	for (struct ilink *link = ilist_first(&w->lags); link; link = ilist_next(&w->lags, link)) {
+		struct lag *lag = container_of(link, struct lag, link);
+		if (lag->node == node && lag->core == from_core)
+			return lag;
+	}
+	return NULL;
+}
+
 static struct lag *add_lag(struct node_core *core, struct watch *w, node_id node, uint32_t from_core, hlc_t from,
 			   hlc_t until)
 {
 	KV_ASSERT(from < until);
 	watch_make_due(core, w);
-	for (struct ilink *link = ilist_first(&w->lags); link; link = ilist_next(&w->lags, link)) {
-		struct lag *lag = container_of(link, struct lag, link);
-		if (lag->node != node || lag->core != from_core)
-			continue;
-		if (from < lag->from)
-			call_cancel(core, &lag->call);
-		lag->from = MIN(lag->from, from);
-		lag->until = MAX(lag->until, until);
-		return lag;
+	struct lag *lag = find_lag(w, node, from_core);
+	if (!lag) {
+		lag = xmalloc(sizeof *lag);
+		*lag = (struct lag){.watch = w, .node = node, .core = from_core, .from = from};
+		ilist_push_back(&w->lags, &lag->link);
 	}
-	struct lag *lag = xmalloc(sizeof *lag);
-	*lag = (struct lag){.watch = w, .node = node, .core = from_core, .from = from, .until = until};
-	ilist_push_back(&w->lags, &lag->link);
+	if (from < lag->from)
+		call_cancel(core, &lag->call);
+	lag->from = MIN(lag->from, from);
+	lag->until = MAX(lag->until, until);
 	return lag;
+}
+
+static struct watch_core *find_core(const struct watch *w, node_id node, uint32_t from_core)
+{
+	for (uint32_t i = 0; i < w->core_count; i++) {
+		if (w->cores[i].at.node == node && w->cores[i].at.core == from_core)
+			return &w->cores[i];
+	}
+	return NULL;
+}
+
+void watch_nodes_noted(struct watch *w, node_id node, uint32_t from_core, hlc_t stamp)
+{
+	struct watch_core *c = find_core(w, node, from_core);
+	if (c) {
+		c->noted = MAX(c->noted, stamp);
+	} else if (w->core_count < CURSOR_AHEAD_MAX) {
+		w->cores = xrealloc(w->cores, (w->core_count + 1) * sizeof *w->cores);
+		w->cores[w->core_count++] = (struct watch_core){
+			.at = {.node = (uint8_t)node, .core = (uint8_t)from_core}, .noted = stamp};
+	}
 }
 
 /** Returns whether there were any. */
@@ -71,6 +99,8 @@ void watch_nodes_clear(struct node_core *core, struct watch *w)
 {
 	for (struct ilink *link; (link = ilist_first(&w->lags));)
 		lag_free(core, container_of(link, struct lag, link));
+	free(TAKE_PTR(w->cores));
+	w->core_count = 0;
 }
 
 void watch_nodes_defer(struct node_core *core, struct watch *w, node_id node, uint32_t from_core, hlc_t stamp,
@@ -127,8 +157,10 @@ static void join(struct node_core *core, struct watch *w, node_id node)
 		return;
 	}
 	for (uint32_t i = 0; i < n->count; i++) {
-		if (own->position < n->sources[i]->position)
-			add_lag(core, w, node, i, own->position, n->sources[i]->position);
+		const struct watch_core *ahead = find_core(w, node, i);
+		hlc_t from = MAX(own->position, ahead ? ahead->at.position : 0);
+		if (from < n->sources[i]->position)
+			add_lag(core, w, node, i, from, n->sources[i]->position);
 	}
 }
 
@@ -152,6 +184,11 @@ void watch_nodes_begin(struct watch *w)
 
 void watch_nodes_resume(struct node_core *core, struct watch *w, const struct cursor *c)
 {
+	KV_ASSERT(!w->cores && c->node_count <= w->node_count);
+	w->core_count = c->ahead_count;
+	w->cores = c->ahead_count > 0 ? xcalloc(c->ahead_count, sizeof *w->cores) : NULL;
+	for (uint32_t i = 0; i < c->ahead_count; i++)
+		w->cores[i] = (struct watch_core){.at = c->ahead[i], .noted = c->ahead[i].position};
 	for (node_id i = 0; i < w->node_count; i++) {
 		if (i < c->node_count)
 			w->nodes[i] =
@@ -164,21 +201,42 @@ void watch_nodes_resume(struct node_core *core, struct watch *w, const struct cu
 	judge(core, w);
 }
 
+static hlc_t core_position(const struct watch *w, node_id node, uint32_t from_core)
+{
+	const struct lag *lag = find_lag(w, node, from_core);
+	return MIN(w->follow->nodes[node].sources[from_core]->position, lag ? lag->from : HLC_NEVER);
+}
+
+/** HELD is, for each node, below the notes that are not dealt with. */
+static void advance_cores(struct watch *w, const hlc_t *held)
+{
+	for (uint32_t i = w->core_count; i-- > 0;) {
+		struct cursor_ahead *at = &w->cores[i].at;
+		const struct watch_node *n = &w->nodes[at->node];
+		if (n->position >= w->cores[i].noted || is_removed(n->state))
+			w->cores[i] = w->cores[--w->core_count];
+		else if (n->joined && at->core < w->follow->nodes[at->node].count)
+			at->position = MAX(at->position, MIN(held[at->node], core_position(w, at->node, at->core)));
+	}
+}
+
 void watch_nodes_advance(struct watch *w)
 {
-	hlc_t positions[NODES_MAX], least = HLC_NEVER;
+	hlc_t held[NODES_MAX], positions[NODES_MAX], least = HLC_NEVER;
+	memset(held, 0xFF, w->node_count * sizeof *held);
+	watch_keys_hold_back(w, held);
 	for (uint32_t i = 0; i < w->node_count; i++)
-		positions[i] = w->nodes[i].joined ? least_position(&w->follow->nodes[i]) : 0;
+		positions[i] = w->nodes[i].joined ? MIN(held[i], least_position(&w->follow->nodes[i])) : 0;
 	for (struct ilink *link = ilist_first(&w->lags); link; link = ilist_next(&w->lags, link)) {
 		const struct lag *lag = container_of(link, struct lag, link);
 		positions[lag->node] = MIN(positions[lag->node], lag->from);
 	}
-	watch_keys_hold_back(w, positions);
 	for (uint32_t i = 0; i < w->node_count; i++) {
 		w->nodes[i].position = MAX(w->nodes[i].position, positions[i]);
 		if (!is_removed(w->nodes[i].state))
 			least = MIN(least, w->nodes[i].position);
 	}
+	advance_cores(w, held);
 	for (uint32_t i = 0; i < w->node_count; i++) {
 		if (w->nodes[i].state == CURSOR_GONE && w->nodes[i].position <= least)
 			w->nodes[i] = (struct watch_node){.state = CURSOR_DONE};

@@ -4,7 +4,8 @@
 #include "replication/feed/watch_inside.h"
 #include "replication/peers/reply.h"
 
-_Static_assert(CURSOR_SIZE_MAX + NODES_MAX * 9 + 32 <= WATCH_CURSOR_SIZE_MAX, "every cursor can be sent");
+_Static_assert(CURSOR_SIZE_MAX + NODES_MAX * 9 + CURSOR_AHEAD_MAX * 10 + 32 <= WATCH_CURSOR_SIZE_MAX,
+	       "every cursor can be sent");
 
 bool watch_page_fits(const struct watch *w, uint32_t count, size_t bytes)
 {
@@ -66,6 +67,10 @@ static struct slice make_cursor(struct node_core *core, struct watch *w)
 			   .node_count = w->node_count};
 	for (uint32_t i = 0; i < w->node_count; i++)
 		c.nodes[i] = (struct cursor_node){.position = w->nodes[i].position, .state = w->nodes[i].state};
+	for (uint32_t i = 0; i < w->core_count; i++) {
+		if (w->cores[i].at.position > w->nodes[w->cores[i].at.node].position)
+			c.ahead[c.ahead_count++] = w->cores[i].at;
+	}
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
 	cursor_encode(&c, &bytes);
 	return actions_copy_slice(core->out, buf_slice(&bytes));
