@@ -31,7 +31,8 @@
 
 #define POLICY                                                                                                     \
 	(CONNECT | FLAG_BIT(FLAG_POLICY_LEVEL) | FLAG_BIT(FLAG_POLICY_ACKS) | FLAG_BIT(FLAG_POLICY_TTL) |          \
-	 FLAG_BIT(FLAG_QUOTA) | FLAG_BIT(FLAG_POLICY_RATE))
+	 FLAG_BIT(FLAG_QUOTA) | FLAG_BIT(FLAG_POLICY_RATE) | FLAG_BIT(FLAG_RETENTION) |                            \
+	 FLAG_BIT(FLAG_RETENTION_SIZE))
 
 #define WHICH_PASSWORD                                                                                             \
 	"After this command, --password-file means --new-password-file, unless it directly follows --user.\n"
@@ -475,7 +476,7 @@ static const struct command table[] = {
 	{BUCKETS, "bucket create", "NAME", "create a named bucket",
 	 "A name has up to 64 letters, digits, '-', '_' or '.', and begins with a letter. The default level,\n"
 	 "acks and TTL apply to requests that do not set their own. --strong-writes cannot be changed later.\n"
-	 "Exit code 4 if the name is taken.\n",
+	 "With --number 0 it gives the default bucket a name and a policy. Exit code 4 if the name is taken.\n",
 	 POLICY | FLAG_BIT(FLAG_STRONG_WRITES) | FLAG_BIT(FLAG_NUMBER), 0, OUTPUT_TABLE, 10000, 1, 1,
 	 cmd_bucket_create},
 	{BUCKETS, "bucket set", "NAME", "change the policy of a bucket",
