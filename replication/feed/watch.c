@@ -236,7 +236,9 @@ static usec_t end_us(const struct watch *w)
 	if (p->count == 0)
 		return w->follow->impaired ? MIN(p->deadline_us, p->arrived_us + WATCH_IMPAIRED_US)
 					   : p->deadline_us;
-	if (p->full || p->count >= p->limit || (w->listing == LISTING_NONE && w->reading_count == 0))
+	/* The notes that other replicas have of its events would repeat them after a failover. */
+	bool fetches = watch_nodes_are_fetched(w);
+	if (!fetches && (p->full || p->count >= p->limit || (w->listing == LISTING_NONE && w->reading_count == 0)))
 		return 0;
 	return MIN(p->deadline_us, p->first_us + WATCH_GATHER_US);
 }
@@ -249,6 +251,10 @@ static void advance(struct node_core *core, struct watch *w)
 		return;
 	if (core->now.mono_us >= end_us(w)) {
 		finish(core, w);
+		return;
+	}
+	if (w->poll.full || w->poll.count >= w->poll.limit) {
+		iheap_set(&core->feed->watches.timers, &w->timer, end_us(w));
 		return;
 	}
 	/* Changes wait for the end of a listing: one key is never read in two ways at once. */

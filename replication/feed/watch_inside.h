@@ -139,6 +139,9 @@ void watch_nodes_defer(struct node_core *core, struct watch *w, node_id node, ui
 		       usec_t rest_us);
 void watch_nodes_catch_up(struct node_core *core, struct watch *w);
 
+/** True while old notes are on their way. */
+bool watch_nodes_are_fetched(const struct watch *w);
+
 /** The watch has taken the note with STAMP. */
 void watch_nodes_noted(struct watch *w, node_id node, uint32_t from_core, hlc_t stamp);
 

@@ -345,8 +345,22 @@ static void on_notes(struct node_core *core, struct call *call, const struct msg
 		lag_free(core, lag);
 }
 
+bool watch_nodes_are_fetched(const struct watch *w)
+{
+	for (struct ilink *link = ilist_first(&w->lags); link; link = ilist_next(&w->lags, link)) {
+		if (call_is_running(&container_of(link, struct lag, link)->call))
+			return true;
+	}
+	return false;
+}
+
 void watch_nodes_catch_up(struct node_core *core, struct watch *w)
 {
+	/* All replicas of a key are read together, so that its event is made once. */
+	if (!ilist_is_empty(&w->lags) && !w->follow->impaired && !follow_is_settled(core, w->follow)) {
+		watch_wake_at(w, core->now.mono_us + TICK_US);
+		return;
+	}
 	/* Otherwise the end of a read comes first. */
 	if (w->dirty_count > WATCH_DIRTY_MAX / 2 || !watch_keys_have_room(core, w))
 		return;
