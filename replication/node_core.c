@@ -617,6 +617,8 @@ void node_core_calm(struct node_core *core)
 
 void node_core_set_slow(struct node_core *core, usec_t slow_us) { core->config.slow_us = slow_us; }
 
+void node_core_hold_transactions(struct node_core *core, usec_t until_us) { core->slots->held_until_us = until_us; }
+
 usec_t node_core_deadline_us(const struct node_core *core)
 {
 	const struct iheap_item *item = iheap_first(&core->timers);

@@ -35,6 +35,9 @@ void node_core_calm(struct node_core *core);
 /** From now on operations that take at least SLOW_US are told of. */
 void node_core_set_slow(struct node_core *core, usec_t slow_us);
 
+/** Until UNTIL_US on the monotonic clock, this replica stores no transaction record. For backups; 0 ends it. */
+void node_core_hold_transactions(struct node_core *core, usec_t until_us);
+
 /** Monotonic time by which the next EV_TICK is due. */
 usec_t node_core_deadline_us(const struct node_core *core);
 

@@ -6,6 +6,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/setback.h"
 #include "replication/index/index.h"
+#include "replication/model/intent.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 #include "replication/replica/acceptor.h"
@@ -398,6 +399,9 @@ static enum replica_answer refuse(struct node_core *core, node_id from, const st
 	bool stores = req->opcode == OP_ACCEPT || req->opcode == OP_COPY || req->opcode == OP_PUSH;
 	/* What is stored may be overwritten and remembered; after a restart the clock's durable limit stands for that memory. */
 	if (stores && v.hlc > core->clock.limit)
+		return ANSWER_BUSY;
+	bool held = core->now.mono_us < core->slots->held_until_us;
+	if (stores && held && txn_record_is(r->bucket, r->key))
 		return ANSWER_BUSY;
 	if (stores && !tree_takes(core, r->partition))
 		return ANSWER_BUSY;

@@ -64,8 +64,9 @@ struct slots {
 	struct pool pool;                /* of struct slot */
 	struct blob *replaced;           /* the last small record written over, to be reused; or NULL */
 	uint64_t evicted;
-	size_t parked_bytes;       /* of all requests that wait */
-	size_t memory_bytes;       /* of all memories of overwritten copies */
+	usec_t held_until_us; /* no transaction record is stored before then; see node_core_hold_transactions */
+	size_t parked_bytes;  /* of all requests that wait */
+	size_t memory_bytes;  /* of all memories of overwritten copies */
 	struct record_cache cache; /* finds them by their keys, and has the records of keys without one */
 };
 

@@ -7,3 +7,4 @@ kv_tests += {'name': 'partition', 'suite': 'unit', 'sources': files('test_partit
 kv_tests += {'name': 'record_cache', 'suite': 'unit', 'sources': files('test_record_cache.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'rescue', 'suite': 'unit', 'sources': files('test_rescue.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'slot', 'suite': 'unit', 'sources': files('test_slot.c'), 'deps': [replication_dep, cmocka_dep]}
+kv_tests += {'name': 'held', 'suite': 'unit', 'sources': files('test_held.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
