@@ -18,6 +18,7 @@ static void name_ticket(const struct queue *q, const char *line, struct buf *ret
 void queue_init(struct queue *q, const struct site *site, struct kv_slice lock_key, uint64_t lock_ttl_ms)
 {
 	*q = (struct queue){.site = site, .ticket_ttl_ms = MIN(lock_ttl_ms, (uint64_t)QUEUE_TICKET_TTL_MS)};
+	q->unusable = lock_key.size == 0; /* the lease reports it */
 	snprintf(q->line, sizeof q->line, "%016" PRIx64 "\n", rng_entropy());
 	buf_append(&q->key, lock_key.data, lock_key.size);
 	buf_append_str(&q->key, ".kv-queue");

@@ -30,7 +30,7 @@ def finish(process, code=0):
 
 def hand_over(ctl, first, second, number):
     """FIRST holds the lock until it gets the signal NUMBER."""
-    ttl = '4s' if number == signal.SIGKILL else '60s'
+    ttl = '3s' if number == signal.SIGKILL else '60s'
     holder = start(ctl, first, 'elect', 'office', 'alice', '--ttl', ttl)
     try:
         fence = int(holder.stdout.readline())
