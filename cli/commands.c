@@ -111,7 +111,8 @@ static const struct command table[] = {
 	{DATA, "lock", "KEY [COMMAND]...", "acquire a distributed lock, and hold it while COMMAND runs",
 	 "Waits until the lock is free, runs COMMAND, releases the lock and exits with COMMAND's exit code.\n"
 	 "Without COMMAND, prints the fencing token and holds the lock until Ctrl-C. Put -- before a COMMAND\n"
-	 "that has flags. Do not write to KEY in any other way.\n"
+	 "that has flags. Do not write to KEY in any other way. Waiters are served in order of arrival; their\n"
+	 "queue is in the keys that begin with KEY.kv-queue.\n"
 	 "The lock is a lease: kvctl keeps renewing it, and it expires --ttl (default 10s) after the last\n"
 	 "renewal. COMMAND finds the fencing token in KVCTL_LOCK_FENCE. Every later holder gets a higher\n"
 	 "token. Pass it to writes with --fence, so that a holder that has lost the lock without noticing\n"
@@ -127,6 +128,15 @@ static const struct command table[] = {
 	 "Works like kvctl lock, and stores NAME as the value of KEY while this process is the leader. To see\n"
 	 "the current leader, run kvctl get KEY -c strong.\n",
 	 ASK | BUCKET | FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 2, -1, cmd_elect},
+	{DATA, "saga ls", "[TYPE]", "list unfinished sagas",
+	 "Lists the sagas of kv_saga_start that are running or compensating, and how long each has been at\n"
+	 "its step. A saga is stuck if that time keeps growing: without a WORKER, no process is resuming it\n"
+	 "or its step keeps asking for a retry (see ATTEMPTS and ERROR); with one, its step hangs.\n"
+	 "-o raw prints type TAB id TAB state TAB step.\n",
+	 ASK | BUCKET | FLAG_BIT(FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_saga_ls},
+	{DATA, "saga show", "TYPE ID", "show a saga's progress, input and step outputs",
+	 "Also shows a finished saga, for as long as it is kept. Exit code 3 if the saga does not exist.\n",
+	 ASK | BUCKET, ALL_OUTPUTS, OUTPUT_TABLE, 5000, 2, 2, cmd_saga_show},
 	{DATA, "mget", "KEY...", "print the values of several keys",
 	 "Each key is read independently. -o raw prints key TAB value for the keys that exist, escaped as in\n"
 	 "TSV.\n"

@@ -26,6 +26,7 @@ cli_tests = {
   'kvctl_environment': [files('environment.py'), kvctl, kvd],
   'kvctl_shell': [files('shell.py'), kvctl, kvd],
   'kvctl_lock': [files('lock.py'), kvctl, kvd],
+  'recipes': [files('recipes.py'), kvctl, kvd, recipes_programs],
   'kvctl_buckets': [files('buckets.py'), kvctl, kvd],
   'kvctl_data': [files('data.py'), kvctl, kvd],
   'kvctl_export': [files('export.py'), kvctl, kvd],

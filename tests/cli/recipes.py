@@ -29,7 +29,7 @@ class Recipes(Cluster):
         self.examples = {os.path.basename(path).removeprefix('example_'): path for path in examples}
         self.children = []
         # A story mostly waits for a lease to expire, so many run at once.
-        self.pool = concurrent.futures.ThreadPoolExecutor(32)
+        self.pool = concurrent.futures.ThreadPoolExecutor(64)
 
     def __exit__(self, *why):
         self.pool.shutdown(cancel_futures=True)
