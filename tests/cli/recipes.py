@@ -9,9 +9,11 @@ import concurrent.futures
 import functools
 import itertools
 import os
+import re
 import signal
 import subprocess
 import sys
+import urllib.request
 
 from cluster import Cluster, contains, equal, run_tests, wait_for
 
@@ -186,6 +188,12 @@ def kvctl_finds_a_stuck_saga_which_outlives_the_ttl_of_its_bucket(ctl):
     equal(ctl.json('scan', 'named-', '-c', 'strong'), [])
 
 
+def parked_watches(ctl):
+    with open(os.path.join(ctl.dir, 'http'), encoding='utf-8') as file:
+        pages = [urllib.request.urlopen(f'http://{node}/metrics').read().decode() for node in file.read().split()]
+    return sum(int(count) for page in pages for count in re.findall(r'^kvd_waits\S* (\d+)$', page, re.M))
+
+
 def waiters_are_served_in_order_and_a_dead_one_is_passed(ctl):
     holder = ctl.spawn(ctl.kvctl, 'lock', 'fifo', '--ttl', '60s', '--timeout', '20s')
     holder.stdout.readline()
@@ -198,6 +206,7 @@ def waiters_are_served_in_order_and_a_dead_one_is_passed(ctl):
                           lambda: set(ctl.must('get', 'fifo.kv-queue', '-c', 'strong').split()) - known)
         if name == 'dead':
             waiters[-1].kill()
+    wait_for('each live waiter watches', lambda: parked_watches(ctl) >= 4)
     waiters[3].terminate()
     equal(waiters[3].wait(PATIENCE), 130)
     holder.terminate()
