@@ -4,7 +4,9 @@
 
 #include "client/admin.h"
 
-_Static_assert(KV_BACKUP_REMOVE == (int)BACKUP_REMOVE, "numbers are the wire's");
+_Static_assert(KV_BACKUP_REMOVE == (int)BACKUP_REMOVE && KV_BACKUP_ABANDON == (int)BACKUP_ABANDON,
+	       "numbers are the wire's");
+_Static_assert(KV_BACKUP_HOLD_MS == BACKUP_HOLD_US / USEC_PER_MSEC, "the lease is the node's");
 
 /** What the public struct points to is in the arena. */
 struct told {

@@ -102,7 +102,7 @@ enum kv_status codec_decode_backups(struct codec_in *in, const ProtobufCMessage 
 enum kv_status body_check_backup(const struct msg *m)
 {
 	const struct msg_backup *b = &m->backup;
-	CHECK(valid(b->work >= BACKUP_LIST && b->work <= BACKUP_REMOVE));
+	CHECK(valid(b->work >= BACKUP_LIST && b->work < BACKUP_WORKS));
 	CHECK(valid((b->name.size > 0) == (b->work != BACKUP_LIST)));
 	return at_most(b->name.size, NAME_SIZE_MAX);
 }

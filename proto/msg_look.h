@@ -126,13 +126,22 @@ enum backup_work {
 	BACKUP_CREATE = 2, /* begins it; the replies to BACKUP_LIST tell how far it is */
 	BACKUP_VERIFY = 3, /* the same */
 	BACKUP_REMOVE = 4,
+	/* The steps of a backup that holds whole transactions; see server/backup/backup_hold.h. */
+	BACKUP_FLUSH = 5,      /* in the background, as BACKUP_CREATE; makes the next checkpoint quick */
+	BACKUP_HOLD = 6,       /* the node stores no transaction record from the reply on */
+	BACKUP_CHECKPOINT = 7, /* BACKUP_CREATE under the hold; `size` is above 0 once the checkpoint exists */
+	BACKUP_RELEASE = 8,    /* ends the hold and keeps the part */
+	BACKUP_ABANDON = 9,    /* ends the hold and discards the part */
+	BACKUP_WORKS           /* their end */
 };
+
+#define BACKUP_HOLD_US (10 * USEC_PER_SEC) /* after which a hold ends by itself */
 
 /** OP_BACKUP */
 struct msg_backup {
 	enum backup_work work;
 	struct slice name; /* none with BACKUP_LIST */
-	uint64_t began_ms; /* BACKUP_CREATE: since 1970, the same for all nodes */
+	uint64_t began_ms; /* BACKUP_CREATE and the steps: since 1970, the same for all nodes */
 };
 
 struct backup_entry {

@@ -76,20 +76,24 @@ static void compact_range(struct store_rocks *r, enum store_table table, const c
 	rocksdb_compactoptions_destroy(options);
 }
 
-void rocks_space_compact(struct store *s, enum store_table table)
+bool rocks_space_flush(struct store *s)
 {
 	struct store_rocks *r = store_rocks_of(s);
-	KV_ASSERT(table < STORE_TABLE_COUNT);
 	char *message = NULL;
 	rocksdb_flushoptions_t *flush = rocksdb_flushoptions_create();
 	for (size_t i = 0; i < STORE_TABLE_COUNT && !message; i++)
 		rocksdb_flush_cf(r->db, flush, r->tables[i], &message);
 	rocksdb_flushoptions_destroy(flush);
-	if (message) {
-		rocksdb_free(message); /* cancelled, or an error that RocksDB returns to the next write */
-		return;
-	}
-	compact_range(r, table, NULL, 0);
+	bool flushed = !message;
+	rocksdb_free(message); /* cancelled, or an error that RocksDB returns to the next write */
+	return flushed;
+}
+
+void rocks_space_compact(struct store *s, enum store_table table)
+{
+	KV_ASSERT(table < STORE_TABLE_COUNT);
+	if (rocks_space_flush(s))
+		compact_range(store_rocks_of(s), table, NULL, 0);
 }
 
 /*

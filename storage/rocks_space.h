@@ -26,6 +26,9 @@ void rocks_space_measure(struct store *s, enum store_table table, struct rocks_s
 /** Bytes that RocksDB's own compactions have yet to rewrite in STORE_DATA; its estimate, and cheap to ask for. */
 uint64_t rocks_space_backlog(struct store *s);
 
+/** Flushes all memtables. False if it was cancelled, or after an error, which makes the next write fail. */
+bool rocks_space_flush(struct store *s);
+
 /**
  * Flushes all memtables, which frees the logs, and compacts TABLE into its last level, which drops obsolete versions. May take
  * hours. A disk error, ENOSPC included, makes the next write to the store fail.

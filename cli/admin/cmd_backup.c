@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* backup create, ls, verify, rm: what each node keeps is asked of all at once. */
 #include <kv/admin.h>
+#include <kv/catalog.h>
 #include <poll.h>
 
 #include "base/clock.h"
@@ -14,7 +15,17 @@
 #include "cli/text/text.h"
 #include "common/backup_dir.h"
 
-enum { POLL_MS = 200, EXIT_NOT_FOUND = 3, EXIT_LACKS = 5, EXIT_DAMAGED = 10, EXIT_REFUSED = 11 };
+enum {
+	POLL_MS = 200,
+	CATALOG_QUORUM_MS = 2000,
+	EXIT_NOT_FOUND = 3,
+	EXIT_LACKS = 5,
+	EXIT_DAMAGED = 10,
+	EXIT_REFUSED = 11
+};
+
+/* While transactions pause. The nodes that are ready in time are released before their holds end by themselves. */
+enum { HOLD_POLL_MS = 5, HOLD_STEP_MS = KV_BACKUP_HOLD_MS * 4 / 10, HOLD_WAIT_MS = KV_BACKUP_HOLD_MS * 8 / 10 };
 
 /** A node's part in what is asked. */
 struct part {
@@ -29,6 +40,7 @@ struct asking {
 	enum kv_backup_work work;
 	const char *name;
 	uint64_t began_ms;
+	unsigned timeout_ms;
 	struct kv_node *nodes;
 	struct part *parts;
 	size_t count;
@@ -48,6 +60,7 @@ static bool asking_init(struct asking *a, struct ctl *ctl, const char *name, int
 	size_t count;
 	struct kv_error err;
 	*a = (struct asking){.ctl = ctl, .name = name, .began_ms = clock_wall_us() / USEC_PER_MSEC};
+	a->timeout_ms = ctl_timeout_ms(ctl);
 	if (!ctl_open(ctl, NULL)) {
 		*ret_code = ctl_not_open();
 		return false;
@@ -72,7 +85,7 @@ static void ask_one(void *arg, size_t i)
 	if (!part->open)
 		return;
 	enum kv_status status = kv_backup(a->ctl->client, part->node->client_address, a->work, a->name, a->began_ms,
-					  ctl_timeout_ms(a->ctl), &told, &part->err);
+					  a->timeout_ms, &told, &part->err);
 	part->open = status == KV_OK;
 	if (status == KV_UNSUPPORTED)
 		snprintf(part->err.message, sizeof part->err.message,
@@ -121,7 +134,7 @@ static void note_end(const struct asking *a, enum kv_backup_work work, struct pa
 	part->err.status = same ? told->work_status : KV_OK;
 	if (same)
 		snprintf(part->err.message, sizeof part->err.message, "%s", told->work_message);
-	if (!same && (work == KV_BACKUP_VERIFY || !entry_of(part, a->name))) {
+	if (!same && (work != KV_BACKUP_CREATE || !entry_of(part, a->name))) {
 		part->err.status = KV_UNAVAILABLE;
 		snprintf(part->err.message, sizeof part->err.message, "the node restarted during the operation");
 	}
@@ -145,21 +158,27 @@ static bool note_ends(struct asking *a, enum kv_backup_work work, struct progres
 	return any;
 }
 
-/** Has the open parts do WORK and waits for its end. False: interrupted. */
-static bool work_and_wait(struct asking *a, enum kv_backup_work work)
+/** Waits for the end of WORK, which the open parts have begun. False: interrupted. */
+static bool wait_for_work(struct asking *a, enum kv_backup_work work)
 {
 	struct progress progress;
-	interrupt_defer();
-	progress_start(&progress, work == KV_BACKUP_CREATE ? "backup" : "verify", "MiB");
-	ask(a, work);
+	progress_start(&progress, work == KV_BACKUP_VERIFY ? "verify" : "backup", "MiB");
 	while (note_ends(a, work, &progress) && !interrupt_pending()) {
 		poll(NULL, 0, POLL_MS);
 		ask(a, KV_BACKUP_LIST);
 	}
 	progress_clear(&progress);
-	if (interrupt_pending())
+	if (interrupt_pending() && work != KV_BACKUP_FLUSH)
 		ctl_say(a->ctl, "the nodes continue in the background; follow their progress with kvctl backup ls");
 	return !interrupt_pending();
+}
+
+/** Has the open parts do WORK and waits for its end. False: interrupted. */
+static bool work_and_wait(struct asking *a, enum kv_backup_work work)
+{
+	interrupt_defer();
+	ask(a, work);
+	return wait_for_work(a, work);
 }
 
 static json_t *part_row(const struct asking *a, const struct part *part, const char *good, const char *bad)
@@ -188,6 +207,88 @@ static const struct output_column part_columns[] = {{"NODE", "node", COLUMN_RAW}
 						    {"ERROR", "error", 0}};
 
 /* ---- create ------------------------------------------------------------------------------------------------------- */
+
+/** Transactions exist only in buckets with strong writes. The checkpoint of a single node is atomic. */
+static bool needs_hold(const struct asking *a)
+{
+	struct kv_catalog *catalog = NULL;
+	if (a->count == 1)
+		return false;
+	enum kv_status status = kv_catalog_get(a->ctl->client, KV_CATALOG_BUCKETS, /* name= */ NULL,
+					       CATALOG_QUORUM_MS, &catalog, NULL);
+	if (status != KV_OK && status != KV_UNSUPPORTED) /* a backup is wanted most when there is no quorum */
+		status = kv_catalog_get(a->ctl->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, /* name= */ NULL,
+					a->timeout_ms, &catalog, NULL);
+	bool needs = false;
+	for (size_t i = 0; status == KV_OK && i < catalog->bucket_count; i++)
+		needs |= catalog->buckets[i].policy->strong_writes != 0;
+	kv_catalog_free(catalog);
+	return needs;
+}
+
+static void open_unless_failed(struct asking *a)
+{
+	for (size_t i = 0; i < a->count; i++)
+		a->parts[i].open = a->parts[i].err.status == KV_OK;
+}
+
+/** Closes the parts that have their checkpoint or have failed. If LATE, the others fail too. True while one is open. */
+static bool note_checkpoints(struct asking *a, bool late)
+{
+	bool any = false;
+	for (size_t i = 0; i < a->count; i++) {
+		struct part *part = &a->parts[i];
+		if (part->open)
+			note_end(a, KV_BACKUP_CREATE, part);
+		part->open = part->open && part->told->work_size == 0;
+		if (part->open && late) {
+			part->open = false;
+			part->err.status = KV_DEADLINE;
+			snprintf(
+				part->err.message, sizeof part->err.message,
+				"the checkpoint took longer than transactions may pause (%u s); check the node's disk",
+				HOLD_WAIT_MS / 1000);
+		}
+		any |= part->open;
+	}
+	return any;
+}
+
+/** Leaves the parts as they are: it is too late for their replies to matter. */
+static void abandon_failed(void *arg, size_t i)
+{
+	const struct asking *a = arg;
+	struct kv_backups *told;
+	if (a->parts[i].err.status != KV_OK && a->parts[i].told &&
+	    kv_backup(a->ctl->client, a->parts[i].node->client_address, KV_BACKUP_ABANDON, a->name, a->began_ms,
+		      HOLD_STEP_MS, &told, NULL) == KV_OK)
+		kv_backups_free(told);
+}
+
+/** The steps that <kv/admin.h> describes. The hold is short, so an interruption waits for its end. */
+static bool create_with_hold(struct asking *a)
+{
+	if (!work_and_wait(a, KV_BACKUP_FLUSH))
+		return false;
+	open_unless_failed(a);
+	uint64_t end_ms = clock_mono_us() / USEC_PER_MSEC + HOLD_WAIT_MS;
+	a->timeout_ms = HOLD_STEP_MS;
+	ask(a, KV_BACKUP_HOLD);
+	ask(a, KV_BACKUP_CHECKPOINT);
+	for (;;) {
+		uint64_t now_ms = clock_mono_us() / USEC_PER_MSEC;
+		if (!note_checkpoints(a, /* late= */ now_ms >= end_ms))
+			break;
+		a->timeout_ms = (unsigned)MIN(end_ms - now_ms, (uint64_t)HOLD_STEP_MS);
+		poll(NULL, 0, HOLD_POLL_MS);
+		ask(a, KV_BACKUP_LIST);
+	}
+	a->timeout_ms = ctl_timeout_ms(a->ctl);
+	open_unless_failed(a);
+	ask(a, KV_BACKUP_RELEASE);
+	each_node(a->count, abandon_failed, a);
+	return wait_for_work(a, KV_BACKUP_CREATE);
+}
 
 static bool is_done(const void *arg, uint16_t node)
 {
@@ -225,7 +326,9 @@ static int tell_cover(const struct asking *a, uint32_t lacks, uint32_t partition
 	size_t done = 0;
 	for (size_t i = 0; i < a->count; i++)
 		done += a->parts[i].err.status == KV_OK;
-	if (lacks > 0)
+	if (done == 0)
+		ctl_say(a->ctl, "no backup was created, because every node failed");
+	else if (lacks > 0)
 		ctl_say(a->ctl,
 			"the backup may lack acknowledged writes: %u of %u partitions have no quorum in it, or "
 			"moved while it was taken. Create another backup when kvctl status reports healthy",
@@ -280,8 +383,9 @@ static int create(struct asking *a, struct backup_cover *before, struct backup_c
 	}
 	if (backup_cover_take(a->ctl->client, before, &err) != KV_OK)
 		return ctl_fail(a->ctl, NULL, &err);
+	bool holds = needs_hold(a);
 	a->began_ms = clock_wall_us() / USEC_PER_MSEC;
-	if (!work_and_wait(a, KV_BACKUP_CREATE))
+	if (!(holds ? create_with_hold(a) : work_and_wait(a, KV_BACKUP_CREATE)))
 		return INTERRUPT_EXIT_CODE;
 	if (take_cover_after(a, after, &err) != KV_OK)
 		return ctl_fail(a->ctl, NULL, &err);

@@ -36,10 +36,12 @@ static const char *const cluster_actions[] = {
 	[NODE_ZONE] = "node.zone",
 };
 
-static const char *const backup_actions[] = {[BACKUP_LIST] = "backup.list",
-					     [BACKUP_CREATE] = "backup.create",
-					     [BACKUP_VERIFY] = "backup.verify",
-					     [BACKUP_REMOVE] = "backup.remove"};
+static const char *const backup_actions[] = {
+	[BACKUP_LIST] = "backup.list",         [BACKUP_CREATE] = "backup.create",
+	[BACKUP_VERIFY] = "backup.verify",     [BACKUP_REMOVE] = "backup.remove",
+	[BACKUP_FLUSH] = "backup.flush",       [BACKUP_HOLD] = "backup.hold",
+	[BACKUP_CHECKPOINT] = "backup.create", [BACKUP_RELEASE] = "backup.release",
+	[BACKUP_ABANDON] = "backup.abandon"};
 
 static const char *const access_names[] = {
 	[ACCESS_READ] = "read", [ACCESS_WRITE] = "write", [ACCESS_ALL] = "readwrite"};

@@ -217,7 +217,9 @@ static void admin_reply_hot_keys(struct shard *shard, struct conn *c, const stru
 
 struct backup_call {
 	struct reader_job job;
+	struct server *server;
 	struct shard *shard;
+	uint32_t next_shard; /* that has yet to learn of the hold */
 	uint64_t conn, id;
 	struct msg_backup asked;
 	struct audit_line *audit;
@@ -243,10 +245,26 @@ static void backup_done(struct loop_item *item, bool live)
 		conn_send_bytes(c, buf_slice(&call->frame));
 	if (c && c->state != CONN_DEAD)
 		conn_request_ended(c);
-	atomic_fetch_sub(&call->shard->server->backup_calls, 1);
+	atomic_fetch_sub(&call->server->backup_calls, 1);
 	buf_release(&call->name);
 	buf_release(&call->frame);
 	free(call);
+}
+
+/** Visits each shard in turn and then replies, so a hold is in force everywhere before the client hears of it. */
+static void spread_hold(struct loop_item *item, bool live)
+{
+	struct backup_call *call = container_of(item, struct backup_call, job.done);
+	struct server *server = call->server;
+	if (!live) {
+		backup_done(item, live);
+		return;
+	}
+	struct shard *here = server->shards[call->next_shard++];
+	node_core_hold_transactions(here->node.core, backups_held_until_us(server->backups));
+	bool last = call->next_shard == server->shard_count;
+	item->run = last ? backup_done : spread_hold;
+	loop_post(last ? &call->shard->loop : &server->shards[call->next_shard]->loop, item);
 }
 
 /** Answers from a thread of its own. */
@@ -263,6 +281,12 @@ static void admin_reply_backup(struct shard *shard, struct conn *c, const struct
 	}
 	struct backup_call *call = xcalloc(1, sizeof *call);
 	call->job = (struct reader_job){.done.run = backup_done, .owner = &shard->loop, .work = backup_work};
+	enum backup_work work = request->backup.work;
+	if (work == BACKUP_HOLD || work == BACKUP_RELEASE || work == BACKUP_ABANDON) {
+		call->job.done.run = spread_hold;
+		call->job.owner = &server->shards[0]->loop;
+	}
+	call->server = server;
 	call->shard = shard;
 	call->conn = c->handle;
 	call->id = request->id;

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/backup/backup_merge.h"
 
+#include "proto/keyhash.h"
 #include "replication/model/cluster_map.h"
-#include "replication/model/record.h"
+#include "replication/model/txn_record.h"
 #include "replication/replica/partition.h"
 #include "server/disk/map_store.h"
 
@@ -165,6 +166,39 @@ static uint64_t highest_fence(const struct backup_source *sources, size_t count,
 	return fence;
 }
 
+/** Puts the newest value of the record of transaction RID into the empty RET, if there is one. Its expiry does not matter. */
+static enum kv_status read_transaction(const struct backup_source *sources, size_t count, struct request_id rid,
+				       struct buf *ret, struct error *err)
+{
+	CLEANUP(buf_release) struct buf row_key = BUF_INIT, row = BUF_INIT;
+	uint8_t bytes[TXN_RECORD_KEY_SIZE];
+	uint32_t partitions = sources[0].map->desc.partitions;
+	struct keyspace_key key = {.bucket = TXN_BUCKET, .key = txn_record_key(rid, bytes)};
+	key.partition = hash_partition(key_hash(key.key), partitions);
+	key.leaf = hash_leaf(key_hash(key.key), partitions);
+	keyspace_data_key(&row_key, &key);
+	struct version newest = VERSION_NONE;
+	for (const struct backup_source *s = sources; s != sources + count; s++) {
+		struct row replicas = cluster_map_row(s->map, key.partition);
+		struct record record;
+		if (row_position(&replicas, s->index) < 0)
+			continue;
+		buf_clear(&row);
+		enum kv_status status =
+			store_get(s->store, STORE_DATA, buf_slice(&row_key), /* cache_only= */ false, &row);
+		if (status == KV_NOT_FOUND)
+			continue;
+		if (status != KV_OK || record_decode(buf_slice(&row), &record) != KV_OK)
+			return unreadable(s, status == KV_OK ? KV_CORRUPT : status, err);
+		if (version_less(newest, record.ver)) {
+			newest = record.ver;
+			buf_clear(ret);
+			buf_append_slice(ret, record.value);
+		}
+	}
+	return KV_OK;
+}
+
 static enum kv_status take_best(struct backup_source *sources, size_t count, const struct backup_source *best,
 				backup_clock *now_ms, backup_take *take, void *arg, struct error *err)
 {
@@ -172,9 +206,19 @@ static enum kv_status take_best(struct backup_source *sources, size_t count, con
 	struct record record = best->record;
 	bool parsed = keyspace_data_parse(buf_slice(&best->key), &key);
 	KV_ASSERT(parsed); /* it was before */
+	if (txn_record_is(key.bucket, key.key))
+		return KV_OK;
+	CLEANUP(buf_release) struct buf decision = BUF_INIT;
+	if (record.intent) {
+		enum kv_status status =
+			read_transaction(sources, count, intent_decode(record.value).holder.rid, &decision, err);
+		if (status != KV_OK)
+			return status;
+		record = txn_settle(&best->record, key.bucket, key.key, buf_slice(&decision));
+	}
 	bool expires = record.expires_ms != 0;
 	uint64_t at_ms = expires ? now_ms() : 0;
-	record.fence = highest_fence(sources, count, best);
+	record.fence = MAX(record.fence, highest_fence(sources, count, best));
 	record.tombstone |=
 		(expires && record.expires_ms <= at_ms) || was_deleted(sources, count, best, key.partition);
 	if (record.tombstone && record.fence == 0)

@@ -7,6 +7,9 @@
  * replica without the key says that a record below its floor was deleted, also where another store is from a moment earlier and still
  * has the value.
  *
+ * A key that a transaction has locked gets that transaction's write if its record says that it committed, and otherwise keeps its value.
+ * The transaction records themselves are left out.
+ *
  * A store counts for what its own map gives it: rows of other partitions are left-overs on their way out.
  */
 #ifndef KV_SERVER_BACKUP_MERGE_H

@@ -101,6 +101,34 @@ static enum kv_status check_majorities(const struct reading *r, bool incomplete,
 	return KV_OK;
 }
 
+static bool may_have_transactions(const struct catalog *catalog)
+{
+	for (uint32_t i = 0; i < catalog->bucket_count; i++) {
+		if (catalog->buckets[i].policy.strong_writes)
+			return true;
+	}
+	return false;
+}
+
+/** Transactions are whole if the parts are a quorum and were made under a hold, or if one checkpoint has everything. */
+static enum kv_status check_transactions(const struct reading *r, bool incomplete, struct error *err)
+{
+	uint32_t partitions;
+	bool held = true;
+	for (size_t i = 0; i < r->count; i++)
+		held &= r->infos[i].held != 0;
+	if (!may_have_transactions(r->catalog) ||
+	    ((held || r->count == 1) && backup_merge_lacks(r->sources, r->count, &partitions) == 0))
+		return KV_OK;
+	if (!incomplete)
+		return error_set(
+			err, KV_REFUSED,
+			"transactions were not paused while these parts were made (by kvd --salvage or an older "
+			"kvctl), so some may be restored in part; use another backup, or pass --yes");
+	fputs("kvd: transactions may be restored in part; check the buckets with strong writes\n", stderr);
+	return KV_OK;
+}
+
 /* ---- Writing ------------------------------------------------------------------------------------------------------ */
 
 static bool flush(struct reading *r)
@@ -157,6 +185,8 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 		backup_catalog_write(r->catalog, &r->out);
 	else if (status == KV_OK)
 		status = check_majorities(r, incomplete, err);
+	if (status == KV_OK && !r->only_catalog)
+		status = check_transactions(r, incomplete, err);
 	if (status == KV_OK && !r->only_catalog)
 		status = backup_merge(r->sources, r->count, wall_ms, write_value, r, err);
 	if (status == KV_CLOSED || (status == KV_OK && !flush(r)))

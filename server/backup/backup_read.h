@@ -15,7 +15,7 @@ enum backup_output {
 
 /**
  * Checks all files of the directories, which are parts of one backup, then writes every value that they hold together. INCOMPLETE: also where no
- * majority of a partition's replicas is among them. Keys of dropped buckets are left out.
+ * majority of a partition's replicas is among them, or where transactions may be incomplete. Keys of dropped buckets are left out.
  * KEY_FILES (may be NULL) names the keys of encrypted parts, separated by commas.
  * Returns the process's exit code: 10 if a file is damaged, 11 if it refuses.
  */

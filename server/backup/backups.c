@@ -11,8 +11,10 @@
 #include "base/clock.h"
 #include "base/klog.h"
 #include "common/backup_dir.h"
+#include "server/backup/backup_hold.h"
 #include "server/disk/map_store.h"
 #include "server/sys/files.h"
+#include "storage/rocks_space.h"
 #include "storage/store_rocks.h"
 
 /* What such a name stands for is no backup yet, or no more. Names of backups do not begin with a dot. */
@@ -35,6 +37,9 @@ struct backups {
 	uint64_t size, size_done;
 	usec_t piece_us; /* when the last piece had been read, and paid for */
 	struct error end;
+	struct backup_hold hold;
+	bool held, released;          /* the part is made under the hold; the hold was released in time */
+	_Atomic usec_t held_until_us; /* of `hold`, for threads that must not wait for the mutex */
 };
 
 static void path_of(const struct backups *b, const char *prefix, const char *name, struct buf *ret)
@@ -109,6 +114,14 @@ static enum kv_status prepare_directory(struct backups *b, struct error *err)
 
 /* ---- Work --------------------------------------------------------------------------------------------------------- */
 
+/** Under the mutex. */
+static void wait_until(struct backups *b, usec_t until_us)
+{
+	struct timespec until = {.tv_sec = (time_t)(until_us / USEC_PER_SEC),
+				 .tv_nsec = (long)(until_us % USEC_PER_SEC * 1000)};
+	pthread_cond_timedwait(&b->wake, &b->mutex, &until);
+}
+
 /** Rests as long as reading the piece took, unless that was long for another reason: a process may be paused. */
 static bool on_read(void *arg, size_t size)
 {
@@ -116,10 +129,8 @@ static bool on_read(void *arg, size_t size)
 	pthread_mutex_lock(&b->mutex);
 	b->size_done += size;
 	usec_t now_us = clock_mono_us(), until_us = now_us + MIN(now_us - b->piece_us, REST_MAX_US);
-	struct timespec until = {.tv_sec = (time_t)(until_us / USEC_PER_SEC),
-				 .tv_nsec = (long)(until_us % USEC_PER_SEC * 1000)};
 	while (!b->stopping && clock_mono_us() < until_us)
-		pthread_cond_timedwait(&b->wake, &b->mutex, &until);
+		wait_until(b, until_us);
 	bool stopping = b->stopping;
 	b->piece_us = clock_mono_us();
 	pthread_mutex_unlock(&b->mutex);
@@ -134,6 +145,17 @@ static void begin_reading(struct backups *b, uint64_t size)
 	pthread_mutex_unlock(&b->mutex);
 }
 
+static enum kv_status await_release(struct backups *b, struct error *err)
+{
+	pthread_mutex_lock(&b->mutex);
+	while (!b->stopping && backup_hold_is_active(&b->hold, clock_mono_us()))
+		wait_until(b, b->hold.until_us);
+	bool released = b->released;
+	b->piece_us = clock_mono_us();
+	pthread_mutex_unlock(&b->mutex);
+	return released ? KV_OK : backup_hold_lost(err);
+}
+
 static enum kv_status describe(struct backups *b, struct backup_info *ret, struct error *err)
 {
 	const struct backups_config *c = &b->config;
@@ -145,8 +167,11 @@ static enum kv_status describe(struct backups *b, struct backup_info *ret, struc
 				 "this node is not in a cluster, so there is nothing to back up");
 	if (status != KV_OK)
 		return status;
-	*ret = (struct backup_info){
-		.began_ms = b->began_ms, .cluster = map.cluster, .node = c->node, .map_epoch = map.epoch};
+	*ret = (struct backup_info){.began_ms = b->began_ms,
+				    .cluster = map.cluster,
+				    .node = c->node,
+				    .map_epoch = map.epoch,
+				    .held = b->held};
 	snprintf(ret->name, sizeof ret->name, "%s", b->name);
 	snprintf(ret->node_name, sizeof ret->node_name, "%s", c->node_name);
 	snprintf(ret->version, sizeof ret->version, "%s", c->version);
@@ -166,10 +191,12 @@ static enum kv_status create(struct backups *b, struct error *err)
 		commit_wait(b->config.commit);
 	if (status == KV_OK)
 		status = store_rocks_checkpoint(b->config.store, buf_cstr(&path), err);
-	if (status == KV_OK) {
+	if (status == KV_OK)
 		begin_reading(b, size_of_directory(buf_cstr(&path)));
+	if (status == KV_OK && b->held)
+		status = await_release(b, err);
+	if (status == KV_OK)
 		status = backup_dir_seal(buf_cstr(&path), &info, &watch, err);
-	}
 	if (status == KV_OK)
 		status = files_rename(b->directory, buf_cstr(&partial), b->name, err);
 	if (status != KV_OK)
@@ -190,18 +217,28 @@ static enum kv_status verify(struct backups *b, struct error *err)
 	return backup_dir_check(buf_cstr(&path), &watch, err);
 }
 
-static void do_work(struct backups *b)
+static enum kv_status create_or_verify(struct backups *b, struct error *err)
 {
-	struct error err = {0};
 	usec_t began_us = clock_mono_us();
 	const char *what = b->work == BACKUP_CREATE ? "create" : "verify";
-	enum kv_status status = b->work == BACKUP_CREATE ? create(b, &err) : verify(b, &err);
+	enum kv_status status = b->work == BACKUP_CREATE ? create(b, err) : verify(b, err);
 	if (status == KV_OK)
 		log_info("backup.done", L_STR("work", what), L_STR("name", b->name), L_U64("bytes", b->size_done),
 			 L_U64("took_us", clock_mono_us() - began_us));
 	else
 		log_error("backup.failed", L_STR("work", what), L_STR("name", b->name),
-			  L_STR("reason", err.message));
+			  L_STR("reason", err->message));
+	return status;
+}
+
+static void do_work(struct backups *b)
+{
+	struct error err = {0};
+	enum kv_status status = KV_OK;
+	if (b->work == BACKUP_FLUSH)
+		rocks_space_flush(b->config.store); /* if it fails, so does the checkpoint */
+	else
+		status = create_or_verify(b, &err);
 	pthread_mutex_lock(&b->mutex);
 	b->end = err;
 	b->end.status = status;
@@ -234,7 +271,9 @@ static void *thread_main(void *arg)
 /** Under the mutex. */
 static void begin(struct backups *b, const struct msg_backup *asked, const char *name)
 {
-	b->work = asked->work;
+	b->held = asked->work == BACKUP_CHECKPOINT;
+	b->released = false;
+	b->work = b->held ? BACKUP_CREATE : asked->work;
 	snprintf(b->name, sizeof b->name, "%s", name);
 	b->began_ms = asked->began_ms;
 	b->size = b->size_done = 0;
@@ -318,6 +357,23 @@ static enum kv_status remove_backup(struct backups *b, const char *name, struct 
 	return status;
 }
 
+/** BACKUP_RELEASE or BACKUP_ABANDON, under the mutex. */
+static enum kv_status end_hold(struct backups *b, const struct msg_backup *asked, struct error *err)
+{
+	enum kv_status status = KV_OK;
+	if (asked->work == BACKUP_RELEASE)
+		status = backup_hold_check(&b->hold, asked, clock_mono_us(), err);
+	if (asked->work == BACKUP_RELEASE && status == KV_OK) {
+		b->released = b->working && b->held && b->size > 0;
+		if (!b->released)
+			status = error_set(err, KV_REFUSED,
+					   "this node has no checkpoint yet, so its part is discarded");
+	}
+	backup_hold_end(&b->hold, asked);
+	pthread_cond_signal(&b->wake);
+	return status;
+}
+
 /** Under the mutex. */
 static enum kv_status carry_out(struct backups *b, const struct msg_backup *asked, const struct msg_backups *all,
 				struct error *err)
@@ -329,13 +385,20 @@ static enum kv_status carry_out(struct backups *b, const struct msg_backup *aske
 			"a backup name must have 1 to 64 letters, digits, '-', '_' or '.', and must not start "
 			"with '.'");
 	snprintf(name, sizeof name, "%.*s", (int)asked->name.size, (const char *)asked->name.data);
+	if (asked->work == BACKUP_RELEASE || asked->work == BACKUP_ABANDON)
+		return end_hold(b, asked, err);
 	if (b->working)
 		return error_set(err, KV_REFUSED, "backup \"%s\" is still in progress on this node", b->name);
-	if (asked->work != BACKUP_CREATE && !is_listed(all, asked->name))
+	bool creates = asked->work != BACKUP_VERIFY && asked->work != BACKUP_REMOVE;
+	if (!creates && !is_listed(all, asked->name))
 		return error_set(err, KV_NOT_FOUND, "backup \"%s\" does not exist", name);
 	if (asked->work == BACKUP_REMOVE)
 		return remove_backup(b, name, err);
-	enum kv_status status = asked->work == BACKUP_CREATE ? may_create(b, all, name, err) : KV_OK;
+	enum kv_status status = creates ? may_create(b, all, name, err) : KV_OK;
+	if (status == KV_OK && asked->work == BACKUP_HOLD)
+		return backup_hold_take(&b->hold, asked, clock_mono_us(), err);
+	if (status == KV_OK && asked->work == BACKUP_CHECKPOINT)
+		status = backup_hold_check(&b->hold, asked, clock_mono_us(), err);
 	if (status == KV_OK)
 		begin(b, asked, name);
 	return status;
@@ -349,6 +412,7 @@ void backups_ask(struct backups *b, const struct msg_backup *asked, struct arena
 	list(b, arena, ret);
 	if (asked->work != BACKUP_LIST)
 		ret->status = carry_out(b, asked, ret, &err);
+	atomic_store(&b->held_until_us, b->hold.until_us);
 	if (asked->work == BACKUP_REMOVE)
 		list(b, arena, ret);
 	ret->message = arena_copy(arena, slice_str(err.message));
@@ -361,6 +425,8 @@ void backups_ask(struct backups *b, const struct msg_backup *asked, struct arena
 	ret->work_message = arena_copy(arena, slice_str(b->end.message));
 	pthread_mutex_unlock(&b->mutex);
 }
+
+usec_t backups_held_until_us(const struct backups *b) { return atomic_load(&b->held_until_us); }
 
 /* ---- Life --------------------------------------------------------------------------------------------------------- */
 

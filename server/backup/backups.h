@@ -35,6 +35,9 @@ void backups_free(struct backups *b);
 /** Does what is asked and fills RET, whose slices live in ARENA, sized by BACKUPS_ARENA_MAX. Reads the disk: any thread that may wait. */
 void backups_ask(struct backups *b, const struct msg_backup *asked, struct arena *arena, struct msg_backups *ret);
 
+/** Until when the cores must store no transaction record, on the monotonic clock. Any thread; it never waits. */
+usec_t backups_held_until_us(const struct backups *b);
+
 #define BACKUPS_ARENA_MAX ((size_t)64 << 10)
 
 #endif

@@ -357,7 +357,16 @@ enum kv_backup_work {
 	KV_BACKUP_CREATE = 2,
 	KV_BACKUP_VERIFY = 3, /* reads all files and checks their hashes */
 	KV_BACKUP_REMOVE = 4,
+	/* With KV_BACKUP_CREATE, a backup of several nodes may hold half a transaction. These steps replace it. Finish
+	 * each on all nodes before you begin the next, and leave out a node once a step has failed on it. */
+	KV_BACKUP_FLUSH = 5,      /* optional; shortens the hold. It runs in the background. */
+	KV_BACKUP_HOLD = 6,       /* pauses transactions for at most KV_BACKUP_HOLD_MS */
+	KV_BACKUP_CHECKPOINT = 7, /* starts KV_BACKUP_CREATE; the step is finished when work_size is above 0 */
+	KV_BACKUP_RELEASE = 8,    /* resumes transactions; the node completes its part in the background */
+	KV_BACKUP_ABANDON = 9,    /* instead, for a node that was left out: resumes them and discards its part */
 };
+
+#define KV_BACKUP_HOLD_MS 10000
 
 /** A backup on one node. */
 struct kv_backup_entry {
@@ -369,7 +378,7 @@ struct kv_backup_entry {
 };
 
 struct kv_backups {
-	enum kv_backup_work work; /* the latest CREATE or VERIFY, running or not; 0: none since startup */
+	enum kv_backup_work work; /* the latest CREATE, VERIFY or FLUSH, running or not; 0: none since startup */
 	const char *work_name;    /* the backup that it applies to */
 	bool working;
 	uint64_t work_size, work_size_done; /* in bytes, where known */

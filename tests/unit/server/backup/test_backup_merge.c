@@ -4,7 +4,8 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "proto/codec.h"
-#include "replication/model/record.h"
+#include "proto/keyhash.h"
+#include "replication/model/txn_record.h"
 #include "server/backup/backup_merge.h"
 #include "storage/store_mem.h"
 
@@ -271,11 +272,98 @@ static void a_store_from_before_a_partition_moved_does_not_count_for_it(void **s
 	assert_int_equal(lacks(f), 1);
 }
 
+static const struct txn_name attempt = {.rid = {.client = 3, .seq = 4}, .t0 = 5, .attempt = {6, 1}};
+
+static void put_at(struct fixture *f, node_id node, const struct keyspace_key *key, struct record record)
+{
+	CLEANUP(buf_release) struct buf encoded = BUF_INIT;
+	record.has_value = record.strong = true;
+	record.value_size = (uint32_t)record.value.size;
+	record.value_hash = hash64(record.value);
+	struct blob *blob = record_encode(&record);
+	keyspace_data_key(&encoded, key);
+	put(f, node, STORE_DATA, buf_slice(&encoded), blob_slice(blob));
+	blob_unref(blob);
+}
+
+/** KEY with the committed VALUE (NULL: absent), locked by `attempt`. */
+static void put_locked(struct fixture *f, const char *key, const char *value)
+{
+	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
+	buf_append_str(&bytes, value ? value : "");
+	intent_encode(&(struct intent){.holder = attempt, .version = {20, 1}}, buf_extend(&bytes, INTENT_SIZE));
+	put_at(f, 0, &(struct keyspace_key){.leaf = 3, .bucket = 9, .key = slice_str(key)},
+	       (struct record){.ver = {20, 1},
+			       .org = {10, 1},
+			       .intent = value ? INTENT_ON_VALUE : INTENT_ON_ABSENT,
+			       .value = buf_slice(&bytes)});
+}
+
+/** The record of `attempt` on one of its replicas. It writes a and c, and deletes b. */
+static void put_decision(struct fixture *f, uint32_t replica, uint64_t version, enum txn_state state)
+{
+	CLEANUP(buf_release) struct buf writes = BUF_INIT, value = BUF_INIT;
+	uint8_t bytes[TXN_RECORD_KEY_SIZE];
+	struct txn_write write = {.bucket = 9, .key = slice_str("b"), .version = {20, 1}, .tombstone = true};
+	txn_write_append(&writes, &write);
+	write = (struct txn_write){
+		.bucket = 9, .key = slice_str("a"), .version = {20, 1}, .value = slice_str("new")};
+	txn_write_append(&writes, &write);
+	write.key = slice_str("c");
+	write.expires_ms = NOW_MS + 7;
+	txn_write_append(&writes, &write);
+	if (state != TXN_DECIDED)
+		buf_clear(&writes);
+	txn_record_append(&value,
+			  &(struct txn_record){.state = state, .name = attempt, .writes = buf_slice(&writes)});
+	struct keyspace_key key = {.bucket = TXN_BUCKET, .key = txn_record_key(attempt.rid, bytes)};
+	key.partition = hash_partition(key_hash(key.key), PARTITIONS);
+	key.leaf = hash_leaf(key_hash(key.key), PARTITIONS);
+	put_at(f, f->rows[key.partition * REPLICAS + replica], &key,
+	       (struct record){.ver = {version, 1}, .org = {version, 1}, .value = buf_slice(&value)});
+}
+
+static void lock_keys(struct fixture *f)
+{
+	put_locked(f, "a", "old");
+	put_locked(f, "b", "old");
+	put_locked(f, "c", NULL);
+	put_locked(f, "d", "only read");
+}
+
+static void locked_keys_get_the_writes_of_a_transaction_that_committed(void **state)
+{
+	struct fixture *f = *state;
+	lock_keys(f);
+	put_decision(f, 0, 30, TXN_ABORTED);
+	put_decision(f, 1, 31, TXN_DECIDED);
+	assert_merged(f, "9/a=new@0 9/c=new@7 9/d=only read@0 ");
+}
+
+static void locked_keys_keep_their_values_if_the_newest_record_is_an_abort(void **state)
+{
+	struct fixture *f = *state;
+	lock_keys(f);
+	put_decision(f, 0, 31, TXN_ABORTED);
+	put_decision(f, 1, 30, TXN_DECIDED);
+	assert_merged(f, "9/a=old@0 9/b=old@0 9/d=only read@0 ");
+}
+
+static void locked_keys_keep_their_values_without_a_record(void **state)
+{
+	struct fixture *f = *state;
+	lock_keys(f);
+	assert_merged(f, "9/a=old@0 9/b=old@0 9/d=only read@0 ");
+}
+
 int main(void)
 {
 #define WITH_STORES(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 	static const struct CMUnitTest tests[] = {
 		WITH_STORES(the_newest_version_of_each_key_is_taken),
+		WITH_STORES(locked_keys_get_the_writes_of_a_transaction_that_committed),
+		WITH_STORES(locked_keys_keep_their_values_if_the_newest_record_is_an_abort),
+		WITH_STORES(locked_keys_keep_their_values_without_a_record),
 		WITH_STORES(a_deletion_newer_than_a_value_wins_and_an_older_one_does_not),
 		WITH_STORES(expired_values_are_left_out_and_do_not_uncover_older_ones),
 		WITH_STORES(values_that_expire_while_others_are_written_are_left_out),

@@ -8,7 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/backup_dir.h"
 #include "proto/codec.h"
+#include "server/backup/backup_hold.h"
 #include "server/backup/backups.h"
 #include "storage/keyspace.h"
 #include "storage/store_rocks.h"
@@ -235,6 +237,60 @@ static void what_a_stopped_node_had_half_made_is_gone_after_the_next_start(void 
 	}
 }
 
+static void take_checkpoint_under_hold(struct fixture *f)
+{
+	assert_int_equal(ask(f, BACKUP_FLUSH, "one").status, KV_OK);
+	assert_int_equal(await_end(f).work_status, KV_OK);
+	assert_int_equal(ask(f, BACKUP_HOLD, "one").status, KV_OK);
+	assert_int_equal(ask(f, BACKUP_HOLD, "two").status, KV_REFUSED);
+	assert_int_equal(ask(f, BACKUP_CHECKPOINT, "two").status, KV_REFUSED);
+	assert_int_equal(ask(f, BACKUP_CHECKPOINT, "one").status, KV_OK);
+	while (ask(f, BACKUP_LIST, "").size == 0)
+		sched_yield();
+	assert_int_equal(ask(f, BACKUP_RELEASE, "two").status, KV_REFUSED);
+	assert_int_equal(ask(f, BACKUP_ABANDON, "two").status, KV_OK);
+	assert_int_not_equal(backups_held_until_us(f->backups), 0);
+	assert_int_equal(ask(f, BACKUP_LIST, "").count, 0);
+}
+
+static void a_part_under_a_hold_is_kept_only_if_it_is_released(void **state)
+{
+	struct fixture *f = *state;
+	take_checkpoint_under_hold(f);
+	assert_int_equal(ask(f, BACKUP_ABANDON, "one").status, KV_OK);
+	assert_int_equal(backups_held_until_us(f->backups), 0);
+	assert_int_equal(await_end(f).work_status, KV_REFUSED);
+	assert_int_equal(count_directories(f), 0);
+
+	take_checkpoint_under_hold(f);
+	backups_free(f->backups);
+	open_backups(f);
+	assert_int_equal(ask(f, BACKUP_RELEASE, "one").status, KV_REFUSED);
+	assert_int_equal(count_directories(f), 0);
+
+	take_checkpoint_under_hold(f);
+	assert_int_equal(ask(f, BACKUP_RELEASE, "one").status, KV_OK);
+	assert_int_equal(backups_held_until_us(f->backups), 0);
+	assert_int_equal(await_end(f).work_status, KV_OK);
+	char path[96];
+	struct backup_info info;
+	snprintf(path, sizeof path, "%s/" BACKUPS_DIRECTORY "/one", f->dir);
+	assert_int_equal(backup_dir_read(path, &info, NULL), KV_OK);
+	assert_true(info.held);
+}
+
+static void a_hold_ends_by_itself(void **state)
+{
+	const struct msg_backup one = {.name = slice_str("one"), .began_ms = 7};
+	const struct msg_backup again = {.name = one.name, .began_ms = 8};
+	struct backup_hold hold = {0};
+	assert_int_equal(backup_hold_take(&hold, &one, 1, NULL), KV_OK);
+	assert_int_equal(backup_hold_check(&hold, &one, BACKUP_HOLD_US, NULL), KV_OK);
+	assert_int_equal(backup_hold_check(&hold, &one, BACKUP_HOLD_US + 1, NULL), KV_REFUSED);
+	assert_int_equal(backup_hold_take(&hold, &again, BACKUP_HOLD_US + 1, NULL), KV_OK);
+	assert_int_equal(backup_hold_check(&hold, &one, BACKUP_HOLD_US + 2, NULL), KV_REFUSED);
+}
+
 int main(void)
 {
 #define WITH_STORE(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -242,6 +298,8 @@ int main(void)
 		WITH_STORE(a_backup_is_made_checked_and_removed),
 		WITH_STORE(who_removes_a_backup_does_not_wait_for_its_files),
 		WITH_STORE(of_a_backup_that_is_a_link_only_the_link_is_removed),
+		WITH_STORE(a_part_under_a_hold_is_kept_only_if_it_is_released),
+		cmocka_unit_test(a_hold_ends_by_itself),
 		WITH_STORE(names_that_lead_elsewhere_are_refused),
 		WITH_STORE(none_begins_on_a_disk_that_is_nearly_full),
 		WITH_STORE(what_a_stopped_node_had_half_made_is_gone_after_the_next_start),
