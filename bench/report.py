@@ -33,6 +33,9 @@ SECTIONS = {
         'noisy_tenant': 'gets and puts beside a tenant at 10 times its rate limit',
         'hot_counter': 'increments of one key',
         'moving': 'gets and puts while a node joins', 'open_loop': 'gets and puts, open loop'},
+    'What watches cost writers': {
+        'watch_other_bucket': 'strong put, 100 watches on another bucket',
+        'watch_same_bucket': 'strong put, 100 watches on other keys of its bucket'},
     'Data larger than the caches': {
         'cold_get': 'strong get, caches of 64 MiB', 'cold_put': 'strong put, caches of 64 MiB',
         'cold_ten_times': 'strong get, caches of 16 MiB', 'cold_disk': 'strong get from the disk',
@@ -71,6 +74,7 @@ OTHER_FIGURES = (
     ('overload_redis', 'share of peak goodput', 'Goodput of 256 Redis clients with 256 SETs in flight each, % of the peak', 0.01),
     ('overload_memory', 'MiB resident', 'Highest resident memory of an overloaded node with a budget of 576 MiB, MiB', 1),
     ('memory_idle', 'MiB resident', 'Resident memory of an idle node, MiB', 1),
+    ('memory_watches', 'MiB more at 10000 watches', 'Additional memory for 10,000 watches, MiB', 1),
     ('memory_connections', 'MiB more at 10000 connections', 'Additional memory for 10,000 connections, MiB', 1),
 )
 
@@ -139,6 +143,15 @@ def transfers(rows):
     return [f'### Catch-up and joins\n\n{table(heads, lines, 1)}'] if lines else []
 
 
+def watch_events(rows):
+    """The section on the latency of events, in the same way."""
+    lines = [[f'strong put and its event (`{row["row"]}`)', baseline(row),
+              *(both(row, f'{name}_us', milliseconds) for name in ('put_p50', 'p50', 'p99')), number(row['targets'][0]['value'])]
+             for row in rows if row['row'] == 'watch_event']
+    heads = ['Workload', 'Baseline', 'Put p50 ms', 'Event p50 ms', 'Event p99 ms', "kvd's event p50 / put p50"]
+    return [f'### Watch events\n\n{table(heads, lines, 2)}'] if lines else []
+
+
 def in_order(rows, titles):
     """The rows that TITLES names, in its order."""
     return [row for name in titles for row in rows if row['row'] == name and row['kvd_cpu_us'] is not None]
@@ -152,7 +165,7 @@ def text_of(results):
              '![CPU time per operation](benchmarks.svg)\n']
     parts += [f'### {heading}\n\n{comparison(in_order(rows, titles), about["keys"])}' for heading, titles in SECTIONS.items()
               if in_order(rows, titles)]
-    parts += transfers(rows)
+    parts += watch_events(rows) + transfers(rows)
     return '\n'.join(parts + [f'### Memory and stalls\n\n{other_figures(rows)}'])
 
 

@@ -12,7 +12,11 @@ standstill = executable('standstill', 'standstill.c', include_directories: root_
   build_by_default: false)
 counters = executable('counters', 'counters.c', include_directories: root_inc, dependencies: client_dep, build_by_default: false)
 executable('pages', 'pages.c', include_directories: root_inc, dependencies: [client_dep, base_dep], build_by_default: false)
+events_kvd = static_library('events_kvd', 'events_kvd.c', include_directories: root_inc, dependencies: [client_dep, base_dep],
+  build_by_default: false)
 if get_option('bench')
   executable('peerload', 'dial.c', 'load.c', 'load_echo.c', 'load_etcd.c', 'load_redis.c', include_directories: root_inc,
     dependencies: [base_dep, dependency('libnghttp2')], build_by_default: false)
+  executable('events', 'dial.c', 'events.c', 'events_etcd.c', link_with: events_kvd, include_directories: root_inc,
+    dependencies: [client_dep, base_dep, dependency('libnghttp2')], build_by_default: false)
 endif

@@ -122,7 +122,7 @@ EXTERNAL = {
     'zlib.h': ['cli/text/rows_input.c'],
     'jansson.h': ['cli/*', 'server/status/otlp_reply.c', 'tests/*'],
     'libsmartcols/*': ['cli/*'],
-    'nghttp2/*': ['bench/compare/load_etcd.c'],
+    'nghttp2/*': ['bench/compare/load_etcd.c', 'bench/compare/events_etcd.c'],
     'hiredis/*': ['cli/data/redis_source.c', 'tests/cluster/test_redis.c'],
     'histedit.h': ['cli/editor.c'],
     'cmocka.h': ['tests/*'],
