@@ -41,6 +41,7 @@ cli_tests = {
   'disks': [files('disks.py'), kvctl, kvd],
   'kvctl_tls': [files('tls.py'), kvctl, kvd],
   'kvctl_updates': [files('updates.py'), kvctl, kvd],
+  'watch': [files('watch.py'), kvctl, kvd, follow_config],
   'wire_retry': [files('wire_retry.py'), kvctl, kvd],
   'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
   'redis_clients': [files('redis_clients.py'), kvctl, kvd],

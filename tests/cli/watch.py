@@ -1,0 +1,232 @@
+# SPDX-License-Identifier: Apache-2.0
+"""kvctl watch, kvctl get --newer-than, keyspace notifications, and the example of docs/watch.md.
+
+usage: watch.py KVCTL KVD FOLLOW_CONFIG      (TAP on stdout)
+"""
+
+import json
+import signal
+import subprocess
+import sys
+
+from access import add_user, enable, login, nodes
+from cluster import Cluster, contains, equal, run_tests
+from redis_clients import module
+from resp import PATIENCE, Connection, addresses
+
+
+class Running:
+    """A program whose output is read line by line. The test's time limit ends a read that never returns."""
+
+    def __init__(self, c, *argv, **variables):
+        self.process = subprocess.Popen(argv, env={**c.environment, **variables}, stdin=subprocess.DEVNULL,
+                                        stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.communicate()
+
+    def until(self, part):
+        """The lines up to the first that has PART. Events may repeat, so tests look for the expected one."""
+        lines = []
+        while not lines or part not in lines[-1]:
+            lines.append(self.process.stdout.readline())
+            if not lines[-1]:
+                raise AssertionError(f'no {part!r} in {lines}: {self.process.stderr.read()}')
+        return lines
+
+    def end(self):
+        talk = self.process.stderr.read()
+        return self.process.wait(PATIENCE), talk
+
+
+def watch(c, *words, **variables):
+    running = Running(c, c.kvctl, 'watch', *words, **variables)
+    contains(running.process.stderr.readline(), 'waiting for changes')
+    return running
+
+
+def put(c, key, value, *flags):
+    return c.must('put', key, value, '-c', 'strong', *flags).decode().strip()
+
+
+def events_show_the_present_state_and_then_every_kind_of_change(c):
+    version = put(c, 'e/old', 'a\tb')
+    put(c, 'other', 'x')
+    with watch(c, 'e/', '--initial', '-o', 'jsonl') as w, watch(c, '--key', 'e/new') as one:
+        listed = [json.loads(line) for line in w.until('synced')]
+        equal({(e['type'], e.get('key'), e.get('value'), e.get('version')) for e in listed},
+              {('put', 'e/old', 'a\tb', version), ('synced', None, None, None)})
+        equal(all(e['cursor'] for e in listed), True)
+        put(c, 'e/newer', '')
+        equal(json.loads(w.until('e/newer')[-1])['value'], '')
+        put(c, 'e/new', 'x\ny')
+        equal(one.until('e/new'), ['put\te/new\tx\\ny\n'])
+        c.must('del', 'e/old', '-c', 'strong')
+        equal(json.loads(w.until('"delete"')[-1])['key'], 'e/old')
+        c.must('expire', 'e/new', '100ms')
+        last = one.until('\te/new\n')[-1]
+        equal(last in ('expire\te/new\n', 'delete\te/new\n'), True)
+        one.process.send_signal(signal.SIGINT)
+        code, talk = one.end()
+        equal(code, 130)
+        contains(talk, 'continue with --cursor ')
+
+
+def a_consumer_resumes_at_the_event_whose_command_failed(c):
+    keep = '--cursor-file', c.path('cursor')
+    show = 'echo "$KVCTL_WATCH_TYPE $KVCTL_WATCH_KEY $KVCTL_WATCH_VERSION $(cat)"'
+    with watch(c, 'r/', *keep, '--', 'sh', '-c', 'exit 42') as failing:
+        version = put(c, 'r/1', 'one')
+        equal(failing.end()[0], 42)
+    put(c, 'r/2', 'while it was down')
+    with watch(c, 'r/', *keep, '--', 'sh', '-c', show) as resumed:
+        lines = resumed.until('r/2')
+        expected = f'put r/1 {version} one\n'
+        if expected not in lines:
+            resumed.until(expected)
+
+
+def bad_input_is_refused_with_the_reason(c):
+    code, _, talk = c.run('watch', 'b/', '--within', '1ms')
+    equal(code, 6)
+    cursor = talk.split()[-1]
+    with open(c.path('empty'), 'w', encoding='ascii'):
+        pass
+    for words, why in ((['other/', '--cursor', cursor], 'cursor'), (['b/', '--cursor', 'AAAA'], 'cursor'),
+                       (['b/', '--cursor', '?'], 'earlier watch'), (['', '--key'], 'the key is empty'),
+                       (['b/', '--cursor-file', c.path('empty')], 'does not hold a cursor')):
+        code, _, talk = c.run('watch', *words)
+        equal(code, 2)
+        contains(talk, why)
+    put(c, 'b/1', 'v')
+    equal(c.must('watch', 'b/', '--cursor', cursor, '--limit', '1', '--keys-only'), b'put\tb/1\n')
+
+
+def get_waits_for_a_newer_version(c):
+    with Running(c, c.kvctl, 'get', 'g', '--newer-than', 'none') as waiting:
+        version = put(c, 'g', 'first')
+        equal((waiting.until('first'), waiting.end()), (['first'], (0, '')))
+    equal(c.run('get', 'g', '--newer-than', version, '--within', '150ms')[:2], (6, b''))
+    with Running(c, c.kvctl, 'get', 'g', '--newer-than', version) as waiting:
+        c.must('del', 'g', '-c', 'strong')
+        equal(waiting.end()[0], 3)
+    equal(c.run('get', 'g', '--within', '1s')[0], 2)
+
+
+def dropping_the_bucket_ends_the_watch(c):
+    c.must('bucket', 'create', 'doomed')
+    with watch(c, '', '--bucket', 'doomed') as w:
+        c.must('bucket', 'drop', 'doomed', '--yes')
+        equal(w.end()[0], 11)
+
+
+def await_message(r, expected):
+    while (message := r.read()) != expected:
+        equal(message[0] in (b'message', b'pmessage'), True)
+
+
+def subscriptions_reply_as_in_redis(c):
+    key, pattern = b'__keyspace@5__:k', b'__keyevent@5__:*'
+    with Connection(addresses(c)[0]) as r, Connection(addresses(c)[1]) as writer:
+        contains(r('SUBSCRIBE', key, 'news'), 'only keyspace notifications')
+        equal(r('UNSUBSCRIBE'), [b'unsubscribe', '$-1', ':0'])
+        equal([r('SUBSCRIBE', key, key), r.read()], [[b'subscribe', key, ':1']] * 2)
+        equal(r('PSUBSCRIBE', pattern), [b'psubscribe', pattern, ':2'])
+        equal(r('PING'), [b'pong', b''])
+        contains(r('GET', 'k'), "-ERR Can't execute 'get'")
+        equal(writer.pipeline([['SELECT', 5], ['KV.CONSISTENCY', 'strong'], ['SET', 'kk', 1]]), ['+OK'] * 3)
+        equal(r.read(), [b'pmessage', pattern, b'__keyevent@5__:set', b'kk'])
+        writer('SET', 'k', 1)
+        await_message(r, [b'message', key, b'set'])
+        writer('DEL', 'k')
+        await_message(r, [b'message', key, b'del'])
+        r.socket.sendall(b'PUNSUBSCRIBE\r\nRESET\r\n')
+        await_message(r, [b'punsubscribe', pattern, ':1'])
+        await_message(r, '+RESET')
+        writer('SET', 'k', 2)
+        equal(r('PING'), '+PONG')
+        r('HELLO', 3)
+        equal([r('SUBSCRIBE', key), r.read(), r.read(), r.read()], ['>3', b'subscribe', key, ':1'])
+
+
+def a_subscriber_that_does_not_read_loses_nothing_and_holds_up_no_writer(c):
+    keys, patterns = [b'%04d' % i * 1000 for i in range(400)], [b'*' * count for count in range(1, 17)]
+    due = {(pattern, key) for pattern in patterns for key in keys}  # 50 MB: more than a connection may buffer
+    with Connection(addresses(c)[0]) as r, Connection(addresses(c)[1]) as writer:
+        equal([r('SELECT', 6), writer('SELECT', 6)], ['+OK', '+OK'])
+        equal({r('PSUBSCRIBE', pattern)[0] for pattern in patterns}, {b'psubscribe'})
+        equal(set(writer.pipeline([['SET', key, ''] for key in keys])), {'+OK'})
+        while due:
+            _, pattern, _, payload = r.read()
+            due.discard((pattern, payload))
+
+
+def redis_py_follows_a_prefix(c):
+    host, port = addresses(c)[2]
+    r = module('redis').Redis(host=host, port=port, socket_timeout=PATIENCE)
+    r.config_set('notify-keyspace-events', 'KEA')
+    with r.pubsub() as listener:
+        listener.psubscribe('__keyspace@0__:user:*')
+        messages = listener.listen()
+        equal(next(messages)['type'], 'psubscribe')
+        r.set('unrelated', 'x')
+        r.set('user:1', 'x')
+        equal(next(messages), {'type': 'pmessage', 'pattern': b'__keyspace@0__:user:*',
+                               'channel': b'__keyspace@0__:user:1', 'data': b'set'})
+        r.pexpire('user:1', 100)
+        equal(next(m['data'] for m in messages if m['data'] != b'set') in (b'expired', b'del'), True)
+
+
+def the_example_follows_its_configuration_while_a_node_is_killed(c):
+    put(c, 'config/workers', '8')
+    with Running(c, sys.argv[3], nodes(c)[0]) as service:
+        equal(service.until('workers'), ['log_level=info workers=8\n'])
+        c.kill('n1')
+        put(c, 'config/log_level', 'debug', '--timeout', '30s')
+        service.until('log_level=debug workers=8')
+        c.must('del', 'config/workers', '-c', 'strong', '--timeout', '30s')
+        service.until('log_level=debug workers=4')
+
+
+def watches_need_a_grant_and_end_when_it_is_revoked(c):
+    add_user(c, 'ann', 'read')
+    enable(c)
+    c.environment.update(login(c, 'root'))
+    ann = login(c, 'ann')
+    equal([c.run('watch', '', **ann)[0], c.run('get', 'b', '--newer-than', 'none', **ann)[0]], [9, 9])
+    c.must('role', 'grant', 'ann', 'read', '--bucket', '5', '--prefix', 'a/')
+    with (watch(c, 'a/', **ann) as w, Running(c, c.kvctl, 'get', 'a/secret', '--newer-than', 'none', **ann) as get,
+          Connection(addresses(c)[1]) as r):
+        equal(r('AUTH', 'ann', 'ann secret'), '+OK')
+        contains(r('PSUBSCRIBE', '__keyspace@5__:*'), '-NOPERM')
+        equal(r('PSUBSCRIBE', '__keyspace@5__:a/*')[0], b'psubscribe')
+        put(c, 'a/open', 'v')
+        w.until('a/open')
+        c.must('user', 'revoke', 'ann', 'ann')
+        equal([w.end()[0], get.end()[0]], [9, 9])
+        contains(r.read(), '-NOPERM the subscription has ended')
+        equal(r.read(), None)
+    c.must('auth', 'disable')
+
+
+TESTS = [events_show_the_present_state_and_then_every_kind_of_change,
+         a_consumer_resumes_at_the_event_whose_command_failed, bad_input_is_refused_with_the_reason,
+         get_waits_for_a_newer_version, dropping_the_bucket_ends_the_watch, subscriptions_reply_as_in_redis,
+         a_subscriber_that_does_not_read_loses_nothing_and_holds_up_no_writer, redis_py_follows_a_prefix,
+         watches_need_a_grant_and_end_when_it_is_revoked,
+         the_example_follows_its_configuration_while_a_node_is_killed]
+
+
+def main(kvctl, kvd, _):
+    cluster = Cluster(kvctl, kvd)
+    cluster.environment['KVD_SHARDS'] = '2'  # polls and their replies cross between shards
+    with cluster:
+        return run_tests(TESTS, cluster)
+
+
+if __name__ == '__main__':
+    sys.exit(main(*sys.argv[1:]))
