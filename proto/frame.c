@@ -54,7 +54,9 @@ enum frame_error frame_header_decode(const uint8_t *bytes, const struct frame_li
 	if (h.meta_size > META_SIZE_ADMIN_MAX || h.value_size > PAGE_SIZE_MAX)
 		return FRAME_HUGE;
 	uint32_t meta_max = opcode_is_admin_sized(h.opcode) ? limits->meta_admin_max : limits->meta_max;
-	if (h.meta_size > meta_max || h.value_size > limits->value_max)
+	/* A transaction holds many values, and its coordinator checks the size of each. */
+	bool is_txn = h.opcode == OP_TXN && limits->value_max > 0 && h.value_size <= TXN_SIZE_MAX;
+	if (h.meta_size > meta_max || (h.value_size > limits->value_max && !is_txn))
 		return FRAME_TOO_LARGE;
 	return FRAME_OK;
 }

@@ -86,13 +86,12 @@ static usec_t wait_us_of(const struct rates *r, const struct bucket *b)
 usec_t rates_admit(struct rates *r, const struct rate_limit *limits, size_t count, usec_t now_us, size_t *ret_which)
 {
 	struct bucket *buckets[RATE_LIMITS_MAX];
-	size_t found = 0;
 	usec_t longest_us = 0;
 	KV_ASSERT(count <= RATE_LIMITS_MAX);
 	for (size_t i = 0; i < count; i++) {
 		if (limits[i].rate == 0)
 			continue;
-		struct bucket *b = buckets[found++] = bucket_of(r, limits[i].id, limits[i].rate, now_us);
+		struct bucket *b = buckets[i] = bucket_of(r, limits[i].id, limits[i].rate, now_us);
 		usec_t wait_us = wait_us_of(r, b);
 		b->asked = true;
 		if (wait_us > longest_us) {
@@ -100,9 +99,11 @@ usec_t rates_admit(struct rates *r, const struct rate_limit *limits, size_t coun
 			*ret_which = i;
 		}
 	}
-	for (size_t i = 0; i < found && longest_us == 0; i++) {
-		buckets[i]->balance -= TOKEN;
-		buckets[i]->used++;
+	for (size_t i = 0; i < count && longest_us == 0; i++) {
+		if (limits[i].rate == 0)
+			continue;
+		buckets[i]->balance -= (1 + limits[i].more) * TOKEN;
+		buckets[i]->used += 1 + limits[i].more;
 	}
 	return longest_us;
 }

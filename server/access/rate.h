@@ -22,13 +22,14 @@
 
 #define RATE_REPORT_US    (100 * USEC_PER_MSEC)
 #define RATE_BURST_US     (200 * USEC_PER_MSEC)
-#define RATE_RETRY_MIN_MS 10u /* so that clients that obey the retry time do not spin */
-#define RATE_LIMITS_MAX   2u  /* of one request: its user's and its bucket's */
+#define RATE_RETRY_MIN_MS 10u                 /* so that clients that obey the retry time do not spin */
+#define RATE_LIMITS_MAX   (1u + TXN_KEYS_MAX) /* of one request: its user's and those of its buckets */
 
 /** One limit that applies to a request. */
 struct rate_limit {
 	uint64_t id;   /* the same on all nodes */
 	uint32_t rate; /* requests a second; 0: there is no limit */
+	uint32_t more; /* the request counts as 1 + more; it needs one token, and the rest may become a debt */
 };
 
 /** A zeroed struct is an empty table. */

@@ -41,7 +41,7 @@ static void take_request(struct shard *s, struct conn *c, const struct frame_hea
 	}
 	if (!is_within_limits(s, c, msg))
 		return;
-	if (opcode_needs_key(msg->opcode))
+	if (opcode_needs_key(msg->opcode) || msg->opcode == OP_TXN)
 		shard_note_request(s, msg);
 	intake_request(s, c, header, meta, value, msg);
 }

@@ -20,6 +20,7 @@
 	X(INCR, "incr", OP_ADD)                                                                                    \
 	X(APPEND, "append", OP_APPEND)                                                                             \
 	X(UPDATE, "update", OP_UPDATE)                                                                             \
+	X(TXN, "txn", OP_TXN)                                                                                      \
 	X(OUTCOME, "outcome", OP_OUTCOME)                                                                          \
 	X(SCAN, "scan", OP_SCAN)                                                                                   \
 	X(LEDGER, "ledger", OP_LEDGER)

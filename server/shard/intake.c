@@ -46,7 +46,7 @@ void intake_release(struct shard *s)
 
 enum admission_class intake_class(uint16_t opcode)
 {
-	return opcode_has(opcode, IS_WRITE) ? ADMISSION_WRITE : ADMISSION_READ;
+	return opcode_has(opcode, IS_WRITE) || opcode == OP_TXN ? ADMISSION_WRITE : ADMISSION_READ;
 }
 
 static void refuse(struct shard *s, struct conn *c, const struct frame_header *header, enum msg_level level,

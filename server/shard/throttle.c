@@ -54,6 +54,30 @@ static uint32_t refuse(struct shard *s, size_t which, struct slice name, uint32_
 	return wait_ms;
 }
 
+/** The limits that one request is subject to. The user's comes first. Only `count` entries are initialised. */
+struct limits {
+	size_t count;
+	struct rate_limit limits[RATE_LIMITS_MAX];
+	struct slice names[RATE_LIMITS_MAX];
+};
+
+static void count_in_bucket(struct limits *l, const struct catalog *catalog, uint32_t number)
+{
+	const struct catalog_bucket *bucket = catalog_bucket_numbered(catalog, number);
+	if (!bucket || bucket->policy.rate == 0)
+		return;
+	for (size_t i = LIMIT_BUCKET; i < l->count; i++) {
+		if (l->limits[i].id == number) {
+			l->limits[i].more++;
+			return;
+		}
+	}
+	KV_ASSERT(l->count < RATE_LIMITS_MAX);
+	l->limits[l->count] = (struct rate_limit){.id = number, .rate = bucket->policy.rate};
+	l->names[l->count++] = bucket->name;
+}
+
+/* Each step of a transaction counts as a request. */
 uint32_t throttle_admit(struct shard *s, struct caller *caller, const struct msg *request, struct error *err)
 {
 	const struct catalog *catalog = node_core_catalog(s->node.core);
@@ -62,25 +86,26 @@ uint32_t throttle_admit(struct shard *s, struct caller *caller, const struct msg
 	const struct msg_request *r = &request->request;
 	bool all_buckets = opcode_has(request->opcode, IS_OPERATION | HAS_PAGE) && r->all_buckets;
 	const struct catalog_user *user = caller_user(caller, catalog);
-	const struct catalog_bucket *bucket = all_buckets ? NULL : catalog_bucket_numbered(catalog, r->bucket);
-	struct rate_limit limits[RATE_LIMITS_MAX] = {0};
-	struct slice names[RATE_LIMITS_MAX] = {0};
+	struct limits l;
+	l.count = LIMIT_BUCKET;
+	l.limits[LIMIT_USER] = (struct rate_limit){0};
 	if (user && user->rate != 0) {
-		limits[LIMIT_USER] = (struct rate_limit){.id = hash64(user->name) | USER_BIT, .rate = user->rate};
-		names[LIMIT_USER] = user->name;
+		l.limits[LIMIT_USER] = (struct rate_limit){
+			.id = hash64(user->name) | USER_BIT, .rate = user->rate, .more = MAX(r->txn.count, 1u) - 1};
+		l.names[LIMIT_USER] = user->name;
 	}
-	if (bucket) {
-		limits[LIMIT_BUCKET] = (struct rate_limit){.id = bucket->number, .rate = bucket->policy.rate};
-		names[LIMIT_BUCKET] = bucket->name;
-	}
-	if (limits[LIMIT_USER].rate == 0 && limits[LIMIT_BUCKET].rate == 0)
+	if (!all_buckets && request->opcode != OP_TXN && request->opcode != OP_TXN_OUTCOME)
+		count_in_bucket(&l, catalog, r->bucket);
+	for (uint32_t i = 0; i < r->txn.count; i++)
+		count_in_bucket(&l, catalog, r->txn.steps[i].bucket);
+	if (l.limits[LIMIT_USER].rate == 0 && l.count == LIMIT_BUCKET)
 		return 0;
 	struct throttle *t = s->server->throttle;
 	size_t which = 0;
 	pthread_mutex_lock(&t->mutex);
-	usec_t wait_us = rates_admit(&t->rates, limits, RATE_LIMITS_MAX, clock_mono_us(), &which);
+	usec_t wait_us = rates_admit(&t->rates, l.limits, l.count, clock_mono_us(), &which);
 	pthread_mutex_unlock(&t->mutex);
-	return wait_us == 0 ? 0 : refuse(s, which, names[which], limits[which].rate, wait_us, err);
+	return wait_us == 0 ? 0 : refuse(s, which, l.names[which], l.limits[which].rate, wait_us, err);
 }
 
 void throttle_report(struct shard *s)

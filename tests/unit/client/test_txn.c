@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the library checks and retries for a transaction. tests/cli/txn.py has the results of real nodes. */
+#include "tests/support/test.h"
+
+#include <kv/txn.h>
+
+#include "base/types.h"
+#include "tests/support/bed.h"
+
+static void fails_with(struct bed *b, struct kv_txn *txn, enum kv_status status, const char *text)
+{
+	assert_int_equal(kv_txn_commit(b->client, NULL, txn, NULL, &b->err), status);
+	assert_non_null(strstr(b->err.message, text));
+	assert_false(b->err.in_doubt);
+	kv_txn_clear(txn);
+}
+
+static void an_invalid_transaction_is_not_sent(void **state)
+{
+	static const char large[KV_TXN_SIZE_MAX / 2];
+	struct bed b = bed_make(1, "20000");
+	struct kv_txn *txn = kv_txn_new();
+	struct kv_slice key = kv_slice_str("k");
+	fails_with(&b, txn, KV_INVALID, "at least one step");
+	kv_txn_get(txn, 1, key);
+	kv_txn_get(txn, 1, kv_slice_str(""));
+	assert_int_equal(kv_txn_get(txn, 1, key), 2);
+	fails_with(&b, txn, KV_INVALID, "step 1: the key is empty");
+	kv_txn_update(txn, NULL, key, NULL);
+	fails_with(&b, txn, KV_INVALID, "step 0: the update is NULL");
+	for (uint32_t bucket = 0; bucket <= KV_TXN_KEYS_MAX; bucket++)
+		kv_txn_del(txn, bucket, key);
+	fails_with(&b, txn, KV_TOO_LARGE, "100 keys");
+	for (int i = 0; i <= KV_TXN_STEPS_MAX; i++)
+		kv_txn_add(txn, 1, key, 1);
+	fails_with(&b, txn, KV_TOO_LARGE, "1000 steps");
+	for (int i = 0; i < 2; i++)
+		kv_txn_put(txn, 1, key, kv_slice_of(large, sizeof large), 0);
+	fails_with(&b, txn, KV_TOO_LARGE, "4 MiB");
+	assert_int_equal(fake_request_count(b.f), 0);
+	kv_txn_free(txn);
+	bed_free(&b);
+}
+
+static void every_try_has_the_same_id_and_doubt_reports_it(void **state)
+{
+	struct bed b = bed_make(1, "20000");
+	struct kv_txn *txn = kv_txn_new();
+	kv_txn_add(txn, 1, kv_slice_str("k"), 1);
+	bed_script_status(&b, "k", KV_CONFLICT, /* in_doubt= */ false, 1);
+	bed_script(&b, "k", FAKE_DROP, 3);
+	assert_int_not_equal(kv_txn_commit(b.client, NULL, txn, NULL, &b.err), KV_OK);
+	assert_true(b.err.in_doubt);
+	assert_int_equal(fake_request_count(b.f), 4);
+	for (uint32_t i = 0; i < 4; i++) {
+		struct fake_request sent = fake_request(b.f, i);
+		assert_int_equal(sent.opcode, OP_TXN);
+		assert_int_equal(sent.rid.client, b.err.write.client);
+		assert_int_equal(sent.rid.seq, b.err.write.seq);
+		assert_int_equal(sent.t0, b.err.write.t0);
+		assert_int_equal(sent.attempt > 0, i > 1);
+	}
+	char text[KV_WRITE_TEXT_SIZE(0)];
+	enum kv_write_outcome outcome;
+	assert_true(kv_write_id_format(&b.err.write, kv_slice_of(NULL, 0), text, sizeof text) < sizeof text);
+	bed_script_status(&b, "k", KV_UNSUPPORTED, /* in_doubt= */ false, 1);
+	assert_int_equal(kv_outcome_text(b.client, NULL, text, &outcome, NULL, NULL), KV_UNSUPPORTED);
+	assert_int_equal(fake_request(b.f, 4).opcode, OP_TXN_OUTCOME);
+	assert_int_equal(fake_request(b.f, 4).rid.seq, b.err.write.seq);
+	kv_txn_free(txn);
+	bed_free(&b);
+}
+
+static void note_status(struct kv_client *client, const struct kv_error *error, const struct kv_item *item,
+			void *arg)
+{
+	*(enum kv_status *)arg = error->status;
+}
+
+static void an_asynchronous_commit_outlives_its_transaction(void **state)
+{
+	struct bed b = bed_make(1, "20000");
+	struct kv_txn *txn = kv_txn_new();
+	enum kv_status status = KV_INTERNAL;
+	kv_txn_put(txn, 1, kv_slice_str("k"), kv_slice_str("v"), 0);
+	bed_script(&b, "k", FAKE_DROP, 1);
+	bed_script_status(&b, "k", KV_CONDITION_FAILED, /* in_doubt= */ false, 1);
+	assert_int_equal(kv_txn_commit_async(b.client, NULL, txn, note_status, &status, NULL), KV_OK);
+	kv_txn_free(txn);
+	kv_close(TAKE_PTR(b.client), 20000);
+	assert_int_equal(status, KV_CONDITION_FAILED);
+	bed_free(&b);
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(an_invalid_transaction_is_not_sent),
+		cmocka_unit_test(every_try_has_the_same_id_and_doubt_reports_it),
+		cmocka_unit_test(an_asynchronous_commit_outlives_its_transaction),
+	};
+	return test_run("client_txn", tests);
+}
