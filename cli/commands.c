@@ -101,8 +101,21 @@ static const struct command table[] = {
 	 "The change is strong and atomic, and gives the key a new version. never removes the time to live.\n"
 	 "Exit code 3 if the key does not exist.\n",
 	 UPDATE, ALL_OUTPUTS, OUTPUT_RAW, 0, 2, 2, cmd_expire},
+	{DATA, "txn", "FILE | - | JSON", "check, read and write several keys in one atomic step",
+	 "The JSON document lists conditions under \"if\" and operations under \"then\":\n"
+	 "  {\"bucket\": \"bank\",\n"
+	 "   \"if\":   [{\"key\": \"alice\", \"value\": \"100\"}],\n"
+	 "   \"then\": [{\"op\": \"incr\", \"key\": \"alice\", \"by\": -10},\n"
+	 "            {\"op\": \"incr\", \"key\": \"bob\", \"by\": 10}]}\n"
+	 "A condition has \"value\", \"version\" or \"exists\". The operations are get, put (\"value\", \"ttl\"),\n"
+	 "del, incr (\"by\") and append (\"value\"). They run in order. Each entry may name its own \"bucket\",\n"
+	 "and every bucket needs --strong-writes. The limits are 100 keys and 4 MiB.\n"
+	 "Exit code 4 if a condition or an increment fails; nothing is written, and the error shows what the\n"
+	 "key holds. Exit code 8 if the transaction is in doubt; pass the ID that it prints to kvctl outcome.\n",
+	 ASK | BUCKET | FLAG_BIT(FLAG_TRACEPARENT) | FLAG_BIT(FLAG_ENCODING), DOCUMENTS, OUTPUT_TABLE, 5000, 1, 1,
+	 cmd_txn},
 	{DATA, "outcome", "ID", "find out whether a strong write that was in doubt was applied",
-	 "ID is the request ID that the write printed. The result is one of:\n"
+	 "ID is the request ID that the write or transaction printed. The result is one of:\n"
 	 "  committed     the write was applied exactly once (exit code 0)\n"
 	 "  not_applied   it was not applied, and this query ensures that it never will be (exit code 3)\n"
 	 "  expired       it is too old for its outcome to be known (exit code 8)\n"

@@ -253,14 +253,15 @@ int cmd_outcome(struct ctl *ctl)
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;
 	enum kv_write_outcome outcome;
-	if (kv_outcome(ctl->client, &options, kv_slice_of(key, key_size), &id, &outcome, &item, &err) != KV_OK)
+	if (kv_outcome_text(ctl->client, &options, text, &outcome, &item, &err) != KV_OK)
 		return ctl_fail(ctl, text, &err);
 	json_t *row = json_object();
 	int64_t number;
 	json_set_text(row, "id", text);
-	json_set_bytes(row, "key", slice_of(key, key_size));
+	if (key_size > 0) /* a transaction has no one key or version */
+		json_set_bytes(row, "key", slice_of(key, key_size));
 	json_set_text(row, "outcome", kv_write_outcome_name(outcome));
-	if (outcome == KV_WRITE_COMMITTED)
+	if (outcome == KV_WRITE_COMMITTED && key_size > 0)
 		json_set_version(row, "version", item.version);
 	if (outcome == KV_WRITE_COMMITTED && kv_item_number(&item, &number))
 		json_set(row, "number", json_integer(number));

@@ -8,6 +8,7 @@ cli_sources += files(
   'cmd_lock.c',
   'cmd_saga.c',
   'cmd_scan.c',
+  'cmd_txn.c',
   'cmd_update.c',
   'cmd_watch.c',
   'cursor_file.c',
@@ -17,4 +18,5 @@ cli_sources += files(
   'redis_source.c',
   'redis_url.c',
   'scan_options.c',
+  'txn_document.c',
 )
