@@ -44,34 +44,6 @@ void cmd_reset(struct resp_call *call)
 	resp_reply_status(resp_out(call), "RESET");
 }
 
-/*
- * Clients send MULTI, its commands and EXEC without waiting for replies. If MULTI were refused, the commands would run
- * one by one. So it is accepted, each command is refused, and EXEC reports the abort as Redis does in that case.
- */
-void cmd_multi(struct resp_call *call)
-{
-	if (call->session->in_multi)
-		resp_call_fail(call, "ERR MULTI calls can not be nested");
-	call->session->in_multi = true;
-	reply_ok(call);
-}
-
-void cmd_exec(struct resp_call *call)
-{
-	resp_call_fail(call, call->session->in_multi
-				     ? "EXECABORT Transaction discarded because kvd does not support transactions."
-				     : "ERR EXEC without MULTI");
-	call->session->in_multi = false;
-}
-
-void cmd_discard(struct resp_call *call)
-{
-	if (!call->session->in_multi)
-		resp_call_fail(call, "ERR DISCARD without MULTI");
-	call->session->in_multi = false;
-	reply_ok(call);
-}
-
 void cmd_time(struct resp_call *call)
 {
 	hlc_t now = node_core_clock(call->session->shard->node.core, clock_wall_us());

@@ -118,7 +118,7 @@ static void describe(struct buf *out, bool resp3, const struct resp_command *com
 	if (flag)
 		resp_reply_status(out, flag);
 	resp_reply_integer(out, step >= 0);
-	resp_reply_integer(out, step > 0 ? -1 : step + 1);
+	resp_reply_integer(out, step > 0 ? MAX(command->arity - 1, -1) : step + 1);
 	resp_reply_integer(out, step > 0 ? step : step + 1);
 	for (int i = 0; i < 4; i++)
 		resp_reply_set(out, resp3, 0);

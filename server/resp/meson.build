@@ -8,7 +8,9 @@ server_sources += files(
   'cmd_change.c',
   'cmd_connection.c',
   'cmd_login.c',
+  'cmd_multi.c',
   'cmd_read.c',
+  'cmd_rename.c',
   'cmd_scan.c',
   'cmd_server.c',
   'cmd_set.c',
@@ -24,5 +26,6 @@ server_sources += files(
   'resp_port.c',
   'resp_session.c',
   'resp_task.c',
+  'resp_txn.c',
   'resp_update.c',
 )

@@ -28,18 +28,26 @@ static void charge(struct resp_call *call, size_t size)
 }
 
 /* One allocation holds the call, its tasks, its arguments and their bytes. */
+static struct resp_call *allocate(struct resp_session *s, uint32_t task_room, uint32_t argc, size_t bytes,
+				  size_t *ret_size)
+{
+	size_t head_size = sizeof(struct resp_call) + task_room * sizeof(struct resp_task);
+	*ret_size = head_size + argc * sizeof(struct slice) + bytes;
+	struct resp_call *call = xmalloc(*ret_size);
+	memset(call, 0, head_size);
+	call->session = s;
+	call->argc = argc;
+	call->argv = (struct slice *)(void *)((uint8_t *)call + head_size);
+	return call;
+}
+
 struct resp_call *resp_call_new(struct resp_session *s, struct slice command, uint32_t argc)
 {
 	struct slice name = peek_name(command);
 	const struct resp_command *row = resp_command_find(name);
 	uint32_t task_room = MAX(name.data ? resp_command_key_count(row, argc) : argc, 1u);
-	size_t head_size = sizeof(struct resp_call) + task_room * sizeof(struct resp_task);
-	size_t size = head_size + argc * sizeof(struct slice) + command.size;
-	struct resp_call *call = xmalloc(size);
-	memset(call, 0, head_size);
-	call->session = s;
-	call->argc = argc;
-	call->argv = (struct slice *)(void *)((uint8_t *)call + head_size);
+	size_t size;
+	struct resp_call *call = allocate(s, task_room, argc, command.size, &size);
 	if (argc > 0) {
 		uint8_t *bytes = memcpy(call->argv + argc, command.data, command.size);
 		resp_split(bytes, command.size, argc, call->argv);
@@ -51,12 +59,30 @@ struct resp_call *resp_call_new(struct resp_session *s, struct slice command, ui
 	return call;
 }
 
+bool resp_call_copy(const struct resp_call *call, struct ilist *queue)
+{
+	size_t bytes = 0, size;
+	for (uint32_t i = 0; i < call->argc; i++)
+		bytes += call->argv[i].size;
+	uint32_t task_room = MAX(resp_command_key_count(call->command, call->argc), 1u);
+	struct resp_call *copy = allocate(call->session, task_room, call->argc, bytes, &size);
+	uint8_t *at = (uint8_t *)(copy->argv + call->argc);
+	for (uint32_t i = 0; i < call->argc; i++) {
+		copy->argv[i] = slice_of(memcpy(at, call->argv[i].data, call->argv[i].size), call->argv[i].size);
+		at += call->argv[i].size;
+	}
+	copy->command = call->command;
+	copy->queued = true;
+	ilist_push_back(queue, &copy->link);
+	return resp_call_charge(copy, size);
+}
+
 bool resp_call_charge(struct resp_call *call, size_t size)
 {
 	charge(call, size);
 	if (budget_take_always(&call->session->shard->server->budget, size) || call->size <= SMALL_CALL_SIZE)
 		return true;
-	resp_call_fail(call, "TRYAGAIN the node has reached limits.memory; retry later");
+	resp_call_fail(call, RESP_MEMORY_ERROR);
 	return false;
 }
 
@@ -73,6 +99,7 @@ void resp_call_free(struct resp_call *call)
 		call->plan->release(call->work);
 	for (uint32_t i = 0; i < call->task_count; i++)
 		buf_release(&call->tasks[i].part);
+	buf_release(&call->txn.steps);
 	buf_release(&call->reply);
 	free(call);
 }
@@ -117,7 +144,8 @@ static const char *error_code(enum kv_status status)
 void resp_call_fail_result(struct resp_call *call, const struct msg_result *result, bool in_doubt)
 {
 	struct slice why = result->message.size > 0 ? result->message : slice_str(status_text(result->status));
-	bool partial = (call->command->flags & RESP_WRITE) && (call->task_count > 1 || call->work);
+	bool partial = (call->command->flags & RESP_WRITE) && (call->task_count > 1 || call->work) &&
+		       call->txn.steps.size == 0;
 	if (in_doubt || partial)
 		resp_call_fail(call, "%s %s: %.*s", in_doubt ? "INDOUBT" : error_code(result->status),
 			       partial ? "some of the keys may have been changed" : status_text(KV_IN_DOUBT),
@@ -141,9 +169,11 @@ void resp_call_fail_arity(struct resp_call *call)
 {
 	bool aborts = call->command->run == cmd_exec;
 	if (aborts)
-		call->session->in_multi = false;
-	resp_call_fail(call, "%s wrong number of arguments for '%s' command",
-		       aborts ? "EXECABORT Transaction discarded because of:" : "ERR", call->command->name);
+		resp_multi_end(call->session);
+	else if (call->session->in_multi)
+		resp_multi_spoil(call->session);
+	resp_call_fail(call, "%s wrong number of arguments for '%s' command", aborts ? RESP_DISCARDED : "ERR",
+		       call->command->name);
 }
 
 /* A command with data waits for the catalog in place of its bucket, and is admitted again afterwards. */
@@ -170,9 +200,12 @@ static bool is_admitted(struct resp_call *call)
 			call,
 			"ERR Can't execute '%s': only (P)SUBSCRIBE / (P)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
 			command->name);
-	else if (call->session->in_multi && !(command->flags & RESP_IN_MULTI))
-		resp_call_fail(call, "ERR kvd does not support transactions; send the commands without MULTI");
 	return !call->failed;
+}
+
+static bool is_to_be_queued(const struct resp_call *call)
+{
+	return call->session->in_multi && !(call->command && (call->command->flags & RESP_IN_MULTI));
 }
 
 static void run(struct resp_call *call)
@@ -189,6 +222,8 @@ static void run(struct resp_call *call)
 	call->request = (struct msg_request){.bucket = s->bucket.number};
 	if (lacks_bucket)
 		resp_bucket_create(call);
+	else if (is_to_be_queued(call))
+		resp_multi_queue(call);
 	else
 		call->command->run(call);
 }
@@ -196,6 +231,8 @@ static void run(struct resp_call *call)
 static void complete(struct resp_call *call)
 {
 	call->state = CALL_DONE;
+	if (call->failed && is_to_be_queued(call))
+		resp_multi_spoil(call->session);
 	if (call->audit) /* one that failed after it had begun may have done a part */
 		audit_end(TAKE_PTR(call->audit),
 			  !call->failed ? KV_OK
@@ -225,12 +262,12 @@ static bool check_task(struct resp_call *call, const struct resp_task *task)
 	else if (call->opcode == OP_PUT && task->value.size > value_size_max)
 		resp_call_fail(call, "ERR the value has %zu bytes, but limits.value_size is %u", task->value.size,
 			       value_size_max);
-	else if (call->task_count > 1)
+	else if (call->task_count > 1 && !call->queued) /* EXEC is checked as a whole */
 		return resp_access_check_ahead(call, call->opcode, task->key);
 	return !call->failed;
 }
 
-void resp_call_ask(struct resp_call *call, uint16_t opcode, const struct resp_plan *plan)
+bool resp_call_take_keys(struct resp_call *call, uint16_t opcode, const struct resp_plan *plan)
 {
 	uint32_t step = (uint32_t)call->command->key_step;
 	call->opcode = opcode;
@@ -239,11 +276,19 @@ void resp_call_ask(struct resp_call *call, uint16_t opcode, const struct resp_pl
 	KV_ASSERT(call->task_count > 0);
 	for (uint32_t i = 0; i < call->task_count; i++) {
 		struct resp_task *task = &call->tasks[i];
+		task->call = call;
 		task->key = call->argv[1 + i * step];
 		task->value = step == 2 ? call->argv[2 + i * step] : call->request.value;
 		if (!check_task(call, task))
-			return;
+			return false;
 	}
+	return true;
+}
+
+void resp_call_ask(struct resp_call *call, uint16_t opcode, const struct resp_plan *plan)
+{
+	if (!resp_call_take_keys(call, opcode, plan) || resp_txn_try(call))
+		return;
 	for (uint32_t i = 0; i < call->task_count; i++)
 		resp_task_start(call, &call->tasks[i]);
 }

@@ -46,11 +46,13 @@ struct resp_call {
 	struct msg_request request; /* the bucket is set already */
 	int64_t numbers[2];
 	void *work;
+	struct resp_txn txn;
 	struct audit_line *audit; /* ended with the call */
 
 	struct ilink link;
 	enum call_state state;
 	bool failed;
+	bool queued;      /* a copy that EXEC runs; it is not among the session's calls */
 	bool begun;       /* one of its requests has passed the rate limits */
 	uint32_t pending; /* tasks that have not ended */
 	size_t size;      /* bytes charged to the session */
@@ -61,12 +63,19 @@ struct resp_call {
 
 /** Copies COMMAND, which resp_parse found to have ARGC arguments, and appends the call to the session's. */
 struct resp_call *resp_call_new(struct resp_session *s, struct slice command, uint32_t argc);
+
+/** Appends a queued copy of CALL to QUEUE. False if the copy has failed for lack of memory. */
+MUST_USE bool resp_call_copy(const struct resp_call *call, struct ilist *queue);
+
 void resp_call_free(struct resp_call *call);
 
 /** Runs the command, or leaves it waiting as the session's barrier. */
 void resp_call_start(struct resp_call *call);
 
-/** Sends a request with OPCODE for each of the command's keys. */
+/** Gives the call a task for each of the command's keys, without starting them. False if the call has failed. */
+MUST_USE bool resp_call_take_keys(struct resp_call *call, uint16_t opcode, const struct resp_plan *plan);
+
+/** Sends a request with OPCODE for each of the command's keys, or one transaction for all (resp_txn.h). */
 void resp_call_ask(struct resp_call *call, uint16_t opcode, const struct resp_plan *plan);
 
 /** Where the reply goes. Write all of it at once, in the call's last step. */

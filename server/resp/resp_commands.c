@@ -29,7 +29,7 @@ static const struct {
 	 "it has no bitmap or HyperLogLog operations"},
 	{"eval eval_ro evalsha evalsha_ro fcall fcall_ro function script module",
 	 "it runs no scripts or modules; for locks, use SET with NX or IFEQ, and DELIFEQ"},
-	{"watch unwatch msetnx rename renamenx copy move swapdb lcs", "it has no transactions across keys"},
+	{"copy move swapdb lcs", "use GET, SET and DEL, with WATCH and MULTI if they must be atomic"},
 	{"publish pubsub spublish ssubscribe sunsubscribe", "its only channels are keyspace notifications"},
 	{"asking cluster failover psync readonly readwrite replconf replicaof role sentinel slaveof sync",
 	 "any node serves any key, so connect as to a standalone server"},

@@ -16,6 +16,7 @@ enum resp_command_flag {
 	RESP_ALONE = 1 << 2,      /* a barrier: see resp_session.h */
 	RESP_GUEST = 1 << 3,      /* allowed before a login */
 	RESP_IN_MULTI = 1 << 4,   /* runs at once after MULTI */
+	RESP_QUEUES = 1 << 5,     /* has no keys and starts no task, so EXEC can run it */
 	RESP_SUBSCRIBED = 1 << 8, /* allowed while a RESP2 connection has subscriptions */
 };
 
@@ -38,6 +39,9 @@ enum resp_command_flag {
 	X("incrbyfloat",    cmd_incrbyfloat, 3,  0, RESP_WRITE) \
 	X("mget",           cmd_mget,       -2,  1, RESP_READ) \
 	X("mset",           cmd_mset,       -3,  2, RESP_WRITE) \
+	X("msetnx",         cmd_msetnx,     -3,  2, RESP_WRITE) \
+	X("rename",         cmd_rename,      3,  1, RESP_WRITE) \
+	X("renamenx",       cmd_renamenx,    3,  1, RESP_WRITE) \
 	X("setnx",          cmd_setnx,       3,  0, RESP_WRITE) \
 	X("setex",          cmd_setex,       4,  0, RESP_WRITE) \
 	X("psetex",         cmd_psetex,      4,  0, RESP_WRITE) \
@@ -67,27 +71,29 @@ enum resp_command_flag {
 	X("dbsize",         cmd_dbsize,      1, -1, RESP_READ | RESP_ALONE) \
 	X("flushdb",        cmd_flushdb,    -1, -1, RESP_WRITE | RESP_ALONE) \
 	X("flushall",       cmd_flushall,   -1, -1, RESP_WRITE | RESP_ALONE) \
-	X("ping",           cmd_ping,       -1, -1, RESP_SUBSCRIBED) \
-	X("echo",           cmd_echo,        2, -1, 0) \
+	X("ping",           cmd_ping,       -1, -1, RESP_SUBSCRIBED | RESP_QUEUES) \
+	X("echo",           cmd_echo,        2, -1, RESP_QUEUES) \
 	X("auth",           cmd_auth,       -2, -1, RESP_ALONE | RESP_GUEST) \
 	X("hello",          cmd_hello,      -1, -1, RESP_ALONE | RESP_GUEST) \
-	X("select",         cmd_select,      2, -1, RESP_ALONE) \
-	X("kv.consistency", cmd_consistency,-1, -1, RESP_ALONE) \
+	X("select",         cmd_select,      2, -1, RESP_ALONE | RESP_QUEUES) \
+	X("kv.consistency", cmd_consistency,-1, -1, RESP_ALONE | RESP_QUEUES) \
 	X("quit",           cmd_quit,       -1, -1, RESP_GUEST | RESP_IN_MULTI | RESP_SUBSCRIBED) \
 	X("reset",          cmd_reset,       1, -1, RESP_ALONE | RESP_GUEST | RESP_IN_MULTI | RESP_SUBSCRIBED) \
 	X("multi",          cmd_multi,       1, -1, RESP_ALONE | RESP_IN_MULTI) \
 	X("exec",           cmd_exec,        1, -1, RESP_ALONE | RESP_IN_MULTI) \
 	X("discard",        cmd_discard,     1, -1, RESP_ALONE | RESP_IN_MULTI) \
+	X("watch",          cmd_watch,      -2,  1, RESP_READ | RESP_ALONE | RESP_IN_MULTI) \
+	X("unwatch",        cmd_unwatch,     1, -1, RESP_ALONE | RESP_QUEUES) \
 	X("subscribe",      cmd_subscribe,  -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED) \
 	X("psubscribe",     cmd_psubscribe, -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED) \
 	X("unsubscribe",    cmd_unsubscribe, -1, -1, RESP_ALONE | RESP_SUBSCRIBED) \
 	X("punsubscribe",   cmd_punsubscribe, -1, -1, RESP_ALONE | RESP_SUBSCRIBED) \
-	X("time",           cmd_time,        1, -1, 0) \
-	X("wait",           cmd_wait,        3, -1, RESP_ALONE) \
-	X("client",         cmd_client,     -2, -1, RESP_ALONE) \
-	X("info",           cmd_info,       -1, -1, 0) \
-	X("config",         cmd_config,     -2, -1, 0) \
-	X("command",        cmd_command,    -1, -1, 0)
+	X("time",           cmd_time,        1, -1, RESP_QUEUES) \
+	X("wait",           cmd_wait,        3, -1, RESP_ALONE | RESP_QUEUES) \
+	X("client",         cmd_client,     -2, -1, RESP_ALONE | RESP_QUEUES) \
+	X("info",           cmd_info,       -1, -1, RESP_QUEUES) \
+	X("config",         cmd_config,     -2, -1, RESP_QUEUES) \
+	X("command",        cmd_command,    -1, -1, RESP_QUEUES)
 
 /* clang-format on */
 

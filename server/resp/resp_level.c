@@ -46,7 +46,8 @@ struct bucket_policy resp_level_in_force(const struct resp_session *s)
 	}
 	if (s->level.acks != ACKS_DEFAULT)
 		policy.acks = s->level.acks;
-	if (policy.level == LEVEL_DEFAULT)
+	/* What is read after WATCH must not be older than the versions that EXEC compares. */
+	if (policy.level == LEVEL_DEFAULT || s->multi)
 		policy.level = LEVEL_STRONG;
 	return policy;
 }

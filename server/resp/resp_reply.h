@@ -8,6 +8,8 @@
 #define RESP_SYNTAX_ERROR  "ERR syntax error"
 #define RESP_INTEGER_ERROR "ERR value is not an integer or out of range"
 #define RESP_SIZE_ERROR    "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
+#define RESP_MEMORY_ERROR  "TRYAGAIN the node has reached limits.memory; retry later"
+#define RESP_DISCARDED     "EXECABORT Transaction discarded because of:"
 
 /** Arguments for "%.*s" that quote a client's text in an error. */
 #define RESP_QUOTE(text) (int)MIN((text).size, (size_t)128), (const char *)(text).data

@@ -28,6 +28,7 @@ void resp_session_free(struct resp_session *s)
 {
 	for (struct resp_call *call; (call = first_call(s));)
 		resp_call_free(call);
+	resp_multi_end(s);
 	KV_ASSERT(s->size == 0);
 	resp_tasks_release(s);
 	resp_notify_release(s);
@@ -40,7 +41,8 @@ void resp_session_reset(struct resp_session *s)
 {
 	caller_init(&s->caller, s->shard->server->access, &s->conn->transport);
 	s->caller.port = "redis";
-	s->resp3 = s->in_multi = false;
+	s->resp3 = false;
+	resp_multi_end(s);
 	s->bucket = (struct resp_bucket){0};
 	resp_notify_remove_all(s);
 	buf_release(&s->name);

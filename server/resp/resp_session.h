@@ -20,6 +20,7 @@
 #include "server/resp/resp_parse.h"
 #include "server/resp/resp_port.h"
 #include "server/resp/resp_task.h"
+#include "server/resp/resp_txn.h"
 #include "server/shard/shard.h"
 
 struct resp_session {
@@ -31,7 +32,8 @@ struct resp_session {
 	/* Settings. RESET clears them. */
 	struct caller caller; /* zero until the first bytes have arrived, which ends the TLS handshake */
 	bool resp3;
-	bool in_multi; /* between MULTI and EXEC or DISCARD */
+	bool in_multi;            /* between MULTI and EXEC or DISCARD */
+	struct resp_multi *multi; /* watched keys and queued commands; NULL: none */
 	struct buf name;
 	struct resp_bucket bucket;
 	struct resp_level level;

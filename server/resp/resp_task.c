@@ -81,6 +81,32 @@ void resp_task_start(struct resp_call *call, struct resp_task *task)
 		ilist_push_back(&tasks->ready, &task->link);
 }
 
+/* A key that is named twice waits for its own first task, so only that one is awaited. */
+void resp_tasks_start_together(struct resp_call *call)
+{
+	KV_ASSERT(call->txn.steps.size > 0 && call->txn.awaited == 0);
+	for (uint32_t i = 0; i < call->task_count; i++)
+		resp_task_start(call, &call->tasks[i]);
+	call->txn.awaited = call->task_count;
+	for (uint32_t i = 0; i < call->task_count; i++)
+		call->txn.awaited -= call->tasks[i].next_on_key != NULL;
+}
+
+static bool has_txn(const struct resp_call *call) { return call->txn.steps.size > 0; }
+
+/** True if the call's tasks have nothing left to send. */
+static bool is_over(const struct resp_call *call) { return call->failed || call->txn.ended; }
+
+/** The transaction has ended, or has been split. */
+static void release_held(struct resp_call *call)
+{
+	for (struct resp_task *task = call->tasks; task != call->tasks + call->task_count; task++) {
+		if (task->held)
+			ilist_push_back(&call->session->tasks.ready, &task->link);
+		task->held = false;
+	}
+}
+
 static void end_request(struct resp_task *task)
 {
 	if (task->attempts.rid.client != 0)
@@ -122,6 +148,26 @@ static bool may_retry(const struct resp_attempts *a, const struct msg_result *re
 	return result->status == KV_DEADLINE || retry_answer(safety, result->status, result->in_doubt);
 }
 
+static void take_txn_result(struct resp_task *task, const struct msg_result *result)
+{
+	struct resp_call *call = task->call;
+	struct resp_attempts *a = &task->attempts;
+	if (result->status == KV_CLOCK && !a->in_doubt)
+		a->t0 = 0;
+	if (status_class(result->status) == STATUS_DONE) {
+		resp_txn_answered(call, result);
+	} else if (result->status == KV_TOO_LARGE && call->txn.may_split && !a->in_doubt) {
+		buf_release(&call->txn.steps);
+		task->again = true;
+	} else if (may_retry(a, result) && resp_task_retry(task, result->retry_after_ms)) {
+		return;
+	} else {
+		resp_call_fail_result(call, result, a->in_doubt);
+	}
+	call->txn.ended = !task->again;
+	release_held(call);
+}
+
 static void take_result(struct resp_task *task, const struct msg_result *result)
 {
 	struct resp_call *call = task->call;
@@ -130,7 +176,11 @@ static void take_result(struct resp_task *task, const struct msg_result *result)
 	bool certain = done || result->update.refusal == REFUSAL_TOO_LARGE;
 	a->in_doubt = !certain && a->rid.client != 0 && (a->in_doubt || result->in_doubt);
 	resp_level_learn(call->session, task, result);
-	if (result->status == KV_UNSUPPORTED && call->opcode == OP_RANGE && !call->failed)
+	if (has_txn(call) && !call->failed)
+		take_txn_result(task, result);
+	else if (has_txn(call))
+		release_held(call);
+	else if (result->status == KV_UNSUPPORTED && call->opcode == OP_RANGE && !call->failed)
 		call->plan->no_index(task);
 	else if (!done && (call->failed || !may_retry(a, result) || !resp_task_retry(task, result->retry_after_ms)))
 		resp_call_fail_result(call, result, a->in_doubt);
@@ -153,7 +203,10 @@ static void on_answered(struct node_waiter *waiter, const struct msg *reply)
 	struct resp_session *s = task->call->session;
 	KV_ASSERT(s->tasks.in_flight > 0);
 	s->tasks.in_flight--;
-	s->tasks.reply_size = MAX(s->tasks.reply_size - s->tasks.reply_size / 8, reply->result.value.size);
+	size_t size = reply->result.value.size;
+	for (uint32_t i = 0; i < reply->result.txn.count; i++)
+		size += reply->result.txn.results[i].value.size;
+	s->tasks.reply_size = MAX(s->tasks.reply_size - s->tasks.reply_size / 8, size);
 	take_result(task, &reply->result);
 	resp_session_settle(s);
 }
@@ -164,11 +217,11 @@ static void stamp(struct resp_session *s, struct resp_attempts *a, struct msg *m
 	struct msg_request *r = &m->request;
 	uint64_t left_ms = (a->deadline_us - MIN(a->deadline_us, now_us)) / USEC_PER_MSEC;
 	r->deadline_ms = (uint32_t)MAX(MIN(left_ms, (uint64_t)DEADLINE_DEFAULT_MS * a->count), (uint64_t)1);
-	if (!opcode_has(m->opcode, IS_WRITE))
+	if (!opcode_has(m->opcode, IS_WRITE) && !txn_writes(&r->txn))
 		return;
 	if (a->rid.client == 0)
 		a->rid = lanes_take(&s->shared->lanes);
-	if (!a->in_doubt)
+	if (!a->in_doubt && (m->opcode != OP_TXN || a->t0 == 0)) /* a transaction keeps its age */
 		a->t0 = resp_level_issue_time(s); /* the node's clock may have been the reason for a refusal */
 	a->strong = r->level == LEVEL_STRONG;
 	r->rid = a->rid;
@@ -209,7 +262,11 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 		task->attempts.deadline_us = now_us + RESP_DEADLINE_US;
 	m.request.key = task->key;
 	m.request.value = task->value;
-	if (call->plan->prepare)
+	if (has_txn(call))
+		m = (struct msg){.opcode = OP_TXN,
+				 .id = 1,
+				 .request = {.level = LEVEL_STRONG, .txn = resp_txn_steps(&call->txn)}};
+	else if (call->plan->prepare)
 		call->plan->prepare(task, &m);
 	if (opcode_has(m.opcode, IS_OPERATION)) {
 		resp_level_apply(s, &m, token);
@@ -229,7 +286,7 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 	}
 	if (!is_within_limits(s, task, &m))
 		return;
-	if (opcode_has(m.opcode, HAS_KEY))
+	if (opcode_has(m.opcode, HAS_KEY) || m.opcode == OP_TXN)
 		shard_note_request(s->shard, &m);
 	struct node_origin origin = {.shard = s->shard->index,
 				     .conn = s->conn->handle,
@@ -239,8 +296,9 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 	if (call->plan->for_the_node)
 		origin.audit = audit_act_of_user(&s->caller, node_core_catalog(s->shard->node.core), &m);
 	if (opcode_has(call->opcode, IS_OPERATION) && opcode_has(m.opcode, IS_OPERATION))
-		origin.pass = admission_enter(&s->shard->intake.admission, intake_class(call->opcode),
-					      task->key.size + m.request.value.size, now_us);
+		origin.pass =
+			admission_enter(&s->shard->intake.admission, intake_class(call->opcode),
+					task->key.size + m.request.value.size + txn_size(&m.request.txn), now_us);
 	shard_route_built(s->shard, &origin, &m, now_us);
 }
 
@@ -278,7 +336,7 @@ static bool is_admitted(struct resp_session *s, const struct resp_task *task)
 	struct resp_tasks *tasks = &s->tasks;
 	if (admission_is_waiting(&tasks->ticket))
 		return false;
-	if (task->call->failed || !opcode_has(task->call->opcode, IS_OPERATION))
+	if (is_over(task->call) || task->call->txn.awaited > 1 || !opcode_has(task->call->opcode, IS_OPERATION))
 		return true;
 	enum admission_class class = intake_class(task->call->opcode);
 	if (tasks->turn > 0 ? admission_has_room(a, class) : admission_is_open(a, class)) {
@@ -298,7 +356,11 @@ void resp_tasks_send(struct resp_session *s)
 		if (sent % AHEAD_MANY == 0)
 			look_ahead(s);
 		ilist_remove(&task->link);
-		if (!task->call->failed) {
+		if (task->call->txn.awaited > 0 && --task->call->txn.awaited > 0) {
+			task->held = true;
+			continue;
+		}
+		if (!is_over(task->call)) {
 			send_request(s, task);
 			continue;
 		}

@@ -41,6 +41,7 @@ struct resp_task {
 	struct hmap_node last_on_key;
 	struct resp_task *next_on_key;
 	bool chained, again;
+	bool held;     /* it has its turn, and waits for the end of its call's transaction */
 	usec_t due_us; /* while paused */
 	struct resp_attempts attempts;
 };
@@ -66,6 +67,9 @@ void resp_tasks_send(struct resp_session *s);
 
 /** Queues TASK, which is zeroed but for its key and value. With a key it waits for the key's earlier tasks. */
 void resp_task_start(struct resp_call *call, struct resp_task *task);
+
+/** Queues all tasks of a call that has a transaction. It is sent when each key has its turn, and they end with it. */
+void resp_tasks_start_together(struct resp_call *call);
 
 /** From resp_plan.answered: the task goes on with another request. */
 static inline void resp_task_again(struct resp_task *task) { task->again = true; }

@@ -40,15 +40,6 @@ def module(name):
         raise Skipped(f'the Python module {name} is not installed') from why
 
 
-def is_refused_as_a_transaction(call):
-    try:
-        call()
-    except module('redis').ResponseError as error:
-        contains(str(error), 'does not support transactions')
-    else:
-        raise AssertionError('a transaction was accepted')
-
-
 def redis_cli_works_in_its_modes(c):
     def cli(node, *words, stdin=b''):
         return run('redis-cli', '-u', url(c, node, 0), *words, stdin=stdin)
@@ -79,22 +70,44 @@ def redis_py_works(c):
     equal(r.pipeline(transaction=False).incr('n').incrbyfloat('n', 0.5).mget('a', 'none').execute(),
           [1, 1.5, [b'x', None]])
     equal((sorted(r.scan_iter()), r.info()['redis_mode']), ([b'a', b'n'], 'standalone'))
-    is_refused_as_a_transaction(r.pipeline().set('a', 'in a transaction').execute)
+    try:
+        raise AssertionError(r.pipeline().set('a', 'in a numbered database').execute())
+    except redis.ResponseError as error:
+        contains(str(error), '--strong-writes')
     equal(r.getdel('a'), b'x')
+
+
+def redis_py_runs_transactions(c):
+    redis = module('redis')
+    r, other = (redis.Redis.from_url(url(c, node, 0)) for node in (0, 1))
+    equal(r.pipeline().set('a', 'x').incr('n').expire('n', 500).rename('a', 'b').mget('a', 'b').execute(),
+          [True, 1, True, True, [None, b'x']])
+    failed, count = r.pipeline().incr('b').incr('n').execute(raise_on_error=False)
+    equal((type(failed), count), (redis.ResponseError, 2))
+    seen = []
+
+    def double(pipe):
+        seen.append(int(pipe.get('n')))
+        if len(seen) == 1:
+            other.incr('n')
+        pipe.multi()
+        pipe.set('n', 2 * seen[-1])
+
+    r.transaction(double, 'n')
+    equal((seen, r.get('n'), r.flushdb()), ([2, 3], b'6', True))
 
 
 def django_caches_work(c):
     module('django_redis')
     module('django.conf').settings.configure(CACHES={
-        'default': {'BACKEND': 'django_redis.cache.RedisCache', 'LOCATION': url(c, 0, 3)}})
+        'default': {'BACKEND': 'django_redis.cache.RedisCache', 'LOCATION': url(c, 0, 0)}})
     cache = module('django.core.cache').cache
     cache.set('user', {'name': 'Ada'}, timeout=500)
     equal((cache.get('user'), cache.add('user', 1), cache.add('n', 1)), ({'name': 'Ada'}, False, True))
     equal((cache.incr('n'), cache.decr('n', 5), cache.get_or_set('lazy', lambda: 7)), (2, -3, 7))
     equal((0 < cache.ttl('user') <= 500, cache.persist('user'), cache.ttl('user')), (True, True, None))
     equal((cache.touch('user', 900), cache.has_key('user'), cache.delete('lazy')), (True, True, True))
-    is_refused_as_a_transaction(lambda: cache.set_many({'m1': 0, 'm2': 0}))
-    equal((cache.add('m1', 1), cache.add('m2', [2])), (True, True))
+    cache.set_many({'m1': 1, 'm2': [2]})
     equal(dict(cache.get_many(['m1', 'm2', 'none'])), {'m1': 1, 'm2': [2]})
     equal((cache.delete_pattern('m*'), sorted(cache.keys('*'))), (2, ['n', 'user']))
     cache.clear()
@@ -111,7 +124,7 @@ def ruby_redis_works(c):
 def main(kvctl, kvd):
     with Cluster(kvctl, kvd) as cluster:
         return run_tests([redis_cli_works_in_its_modes, redis_benchmark_runs_the_string_commands, redis_py_works,
-                          django_caches_work, ruby_redis_works], cluster)
+                          redis_py_runs_transactions, django_caches_work, ruby_redis_works], cluster)
 
 
 if __name__ == '__main__':

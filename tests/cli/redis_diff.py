@@ -5,6 +5,7 @@ usage: redis_diff.py KVCTL KVD [FIRST_SEED [SEEDS]]
 
 Expiry times are either in the past or more than a day away, so no reply depends on how fast the test runs. Relative
 times lie at least a day apart for the same reason. Redis 7 lacks IFEQ and DELIFEQ, which a script provides.
+Transactions run in database 0 only, because a numbered one has no strong writes.
 """
 
 import contextlib
@@ -26,6 +27,7 @@ NOT_INTEGERS = ['', ' 1', '1 ', '+1', '01', '-0', '1.0', 'x', 2**63, -2**63 - 1]
 FLOATS = ['0.1', '-1.5', '3e3', '1e-17', '5.0', '.5', '0x10', 'inf', '-inf', 'nan', '1e5000', '1e4932']
 PATTERNS = ['*', 'a*', '?', '*b', '[a-b]*', '[^a]*', '{t}?', 'a\\*', '\\[x\\]', '*\x00*', 'a', '', '[',
             '[b-a]', '**?*']
+NOT_QUEUED = 'DBSIZE', 'KEYS', 'SCAN', 'FLUSHDB', 'FLUSHALL', 'HELLO', 'AUTH', 'EXEC', 'WAIT', 'CLIENT'
 SET_IF_EQUAL = "if redis.call('get', KEYS[1]) == ARGV[2] then return redis.call('set', KEYS[1], ARGV[1]) end"
 DELETE_IF_EQUAL = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1]) or 0"
 
@@ -109,6 +111,29 @@ class Commands:
             return self.pick([command[:self.random.randint(1, len(command))], command + ['x']])
         return command
 
+    def across_keys(self):
+        pairs = [word for key in self.keys() for word in (key, self.value())]
+        return self.pick([['RENAME', self.key(), self.key()], ['RENAMENX', self.key(), self.key()],
+                          ['MSETNX', *pairs], ['MSETNX', *pairs[:-1]]])
+
+    def queued(self):
+        """A command that both servers queue, or refuse alike."""
+        while True:
+            command = self.pick([self.draw] * 12 + [self.across_keys] * 3 + [lambda: self.pick([
+                ['MULTI'], ['WATCH', 'a'], ['UNWATCH'], ['WATCH'], ['SELECT', 0], ['SELECT', -1]])])()
+            if for_redis(command) == command and command[0] not in NOT_QUEUED:
+                return command
+
+    def transaction(self):
+        """Batches for the connection that runs it (0) and for another one (1)."""
+        watch = [['WATCH', *self.keys()] for _ in range(self.pick([0, 1, 1, 2]))]
+        between = [self.pick([self.queued, self.across_keys])() for _ in range(self.pick([0, 1, 3]))]
+        between = [command for command in between if command[0] not in ('MULTI', 'WATCH')]
+        body = [self.queued() for _ in range(self.pick([0, 1, 3, 8, 15]))]
+        end = self.pick([['EXEC']] * 12 + [['DISCARD'], ['EXEC', 'x']])
+        return [(0, [['SELECT', 0]] + watch), (self.pick([0, 1, 1]), [['SELECT', 0]] + between),
+                (0, [['MULTI']] + body + [end])]
+
 
 def for_redis(command):
     if command == ['DBSIZE']:  # that of Redis includes expired keys until it happens to remove them
@@ -137,6 +162,23 @@ def agree(command, ours, theirs, drift_s):
 
 def compare(seed, nodes, references):
     commands, started, history = Commands(seed), time.monotonic(), []
+
+    def run(index, batch):
+        replies = nodes[index].pipeline(batch)
+        expected = references[index].pipeline([for_redis(command) for command in batch])
+        queued = [command for command, reply in zip(batch, expected) if reply == '+QUEUED']
+        results = list(zip(batch, replies, expected))
+        if batch[-1] == ['EXEC'] and isinstance(replies[-1], list) and isinstance(expected[-1], list):
+            equal(len(replies[-1]), len(queued))
+            results[-1:] = zip(queued, replies[-1], expected[-1])
+        for command, ours, theirs in results:
+            history.append(f'node {index}: {command} -> {ours!r:.200}')
+            if command[0] == 'SCAN' and isinstance(ours, list) and ours[0] != b'0':
+                continue  # cut short under load; redis_port.py follows cursors
+            if not agree(command, ours, theirs, time.monotonic() - started + 2):
+                last = '\n'.join(history[-25:])
+                raise AssertionError(f'seed {seed}: Redis replies {theirs!r:.200} to the last of\n{last}')
+
     for connection in nodes + references:
         equal(connection('RESET'), '+RESET')
         connection('HELLO', 2 + seed % 2)
@@ -146,15 +188,9 @@ def compare(seed, nodes, references):
         batch = [commands.draw() for _ in range(commands.pick([1, 1, 5, 30]))]
         if commands.random.random() < 0.1:
             batch.insert(commands.random.randrange(len(batch)), ['SELECT', commands.pick([0, 0, 3])])
-        replies = nodes[index].pipeline(batch)
-        expected = references[index].pipeline([for_redis(command) for command in batch])
-        for command, ours, theirs in zip(batch, replies, expected):
-            history.append(f'node {index}: {command} -> {ours!r:.200}')
-            if command[0] == 'SCAN' and isinstance(ours, list) and ours[0] != b'0':
-                continue  # cut short under load; redis_port.py follows cursors
-            if not agree(command, ours, theirs, time.monotonic() - started + 2):
-                last = '\n'.join(history[-25:])
-                raise AssertionError(f'seed {seed}: Redis replies {theirs!r:.200} to the last of\n{last}')
+        run(index, batch)
+        for other, batch in commands.transaction() if commands.random.random() < 0.6 else ():
+            run((index + other) % len(nodes), batch)
 
 
 @contextlib.contextmanager

@@ -91,7 +91,7 @@ def the_policy_of_a_bucket_applies_to_open_connections(c):
 def what_is_not_supported_is_refused_and_changes_nothing(c):
     with connect(c) as r:
         contains(r('LPUSH', 'no', 1), 'not lists')
-        replies = r.pipeline([['MULTI'], ['SET', 'no', 1], ['EXEC'], ['MSET', 'no', 1, '', 2],
+        replies = r.pipeline([['MULTI'], ['LPUSH', 'no', 1], ['EXEC'], ['MSET', 'no', 1, '', 2],
                               ['SET', 'no', b'x' * (2**20 + 1)], ['GET', 'no']])
         codes = [reply.split()[0] for reply in replies]
         equal(codes, ['+OK', '-ERR', '-EXECABORT', '-ERR', '-ERR', '$-1'])

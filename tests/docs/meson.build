@@ -10,6 +10,7 @@ docs_pages = {
   'operating': files('../../docs/operating.md'),
   'redis': files('../../docs/redis.md'),
   'security': files('../../docs/security.md'),
+  'transactions': files('../../docs/transactions.md'),
   'watch': files('../../docs/watch.md'),
   'readme': files('../../README.md'),
 }

@@ -1,0 +1,211 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Transactions through kvctl and the Redis port of three nodes.
+
+usage: txn.py KVCTL KVD      (TAP on stdout)
+"""
+
+import concurrent.futures
+import gzip
+import json
+import random
+import sys
+
+from cluster import Cluster, contains, equal, run_tests, wait_for
+from resp import Connection, addresses
+
+
+def txn(c, then, conditions=(), bucket='bank', code=0):
+    document = json.dumps({'bucket': bucket, 'if': conditions, 'then': then}).encode()
+    got, out, talk = c.run('txn', '-', '-o', 'json', '--timeout', '30s', stdin=document)
+    equal((got, talk if got != code else ''), (code, ''))
+    return {**json.loads(out or '{}'), 'talk': talk}
+
+
+def op(name, key, **fields):
+    return {'op': name, 'key': key, **fields}
+
+
+def values(c, *keys):
+    return [result.get('value') for result in txn(c, [op('get', key) for key in keys])['results']]
+
+
+def connect(c, node=0):
+    return Connection(addresses(c)[node])
+
+
+def steps_run_in_order_across_buckets(c):
+    results = txn(c, [
+        op('put', 'a', value='5', ttl='1h'), op('incr', 'a', by=-7), op('get', 'a'), op('get', 'none'),
+        op('append', 'log', value='xy', bucket='other'), op('put', 'gone', value=''), op('del', 'gone'),
+        {'op': 'put', 'key_b64': '/w==', 'value': {'x': [0.1]}}, {'op': 'get', 'key_b64': '/w=='}])['results']
+    equal([result.get('value', result.get('size')) for result in results],
+          [None, -2, '-2', None, 2, None, None, None, '{"x":[0.1]}'])
+    equal(results[3]['status'], 'NOT_FOUND')
+    equal(c.json('get', 'a', '--bucket', 'bank', '-c', 'strong')['version'], results[1]['version'])
+    equal(0 < int(c.must('ttl', 'a', '--bucket', 'bank')) <= 3600000, True)
+    equal(c.must('get', 'log', '--bucket', 'other', '-c', 'strong'), b'xy')
+    equal(values(c, 'gone', 'log'), [None, None])
+
+
+def a_failed_transaction_says_what_was_there_and_writes_nothing(c):
+    version = txn(c, [op('put', 'k', value='text')])['results'][0]['version']
+    write, holds = op('put', 'written', value='1'), {'key': 'k', 'version': version}
+    for condition, why in (({'value': 'other'}, 'must have the value "other"'),
+                           ({'exists': False}, 'must not exist'),
+                           ({'version': '0000000000000001-0000000000000001'}, 'must have version')):
+        told = txn(c, [write], [holds, {'key': 'k', **condition}], code=4)
+        equal(told['failed'], {'entry': 'if[1]', 'key': 'k', 'present': True, 'present_version': version,
+                               'present_value': 'text'})
+        contains(told['talk'], why)
+        contains(told['talk'], f'but it is "text" at version {version}')
+    contains(txn(c, [write], {'key': 'none', 'exists': True}, code=4)['talk'], 'but it does not exist')
+    equal(txn(c, [write, op('incr', 'k')], code=4)['failed']['entry'], 'then[1]')
+    equal(values(c, 'written'), [None])
+    txn(c, [write], [holds, {'key': 'k', 'value': 'text'}, {'key': 'written', 'exists': False}])
+    equal(values(c, 'written'), ['1'])
+
+
+def outcome_knows_transactions(c):
+    committed = txn(c, [op('incr', 'once')])['id']
+    equal(c.must('outcome', committed), b'committed\n')
+    t0, _, seq = committed.split('-')
+    equal(c.run('outcome', f'{t0}-1234-{seq}')[:2], (3, b'not_applied\n'))
+    equal(c.run('outcome', committed[:-1])[0], 2)
+
+
+def limits_and_other_buckets_are_refused_with_the_reason(c):
+    many = [op('put', f'many{i}', value='v') for i in range(101)]
+    large = [op('put', f'large{i}', value='x' * 1000000) for i in range(5)]
+    for then, bucket, why in ((many, 'bank', '100 keys'), (large, 'bank', '4 MiB'),
+                              (many[:1], 'nosuch', 'no bucket'),
+                              ([many[0], op('put', 'k', value='v', bucket=7)], 'bank', 'strong-writes')):
+        code, _, talk = c.run('txn', '-', stdin=json.dumps({'bucket': bucket, 'then': then}).encode())
+        equal(code in (0, 4, 8), False)
+        contains(talk, why)
+    equal(values(c, 'many0', 'large0'), [None, None])
+    txn(c, many[:100] + [op('get', 'many0')])
+    txn(c, large[:4])
+
+
+def documents_are_read_as_people_save_them(c):
+    text = '{\r\n\t"Bucket": "bank",\r\n\t"then": {"op": "INCR", "key": "saved-é", "by": "2"}\r\n}\r\n'
+    for data in text.encode('utf-8-sig'), text.encode('utf-16'), gzip.compress(text.encode()):
+        c.must('txn', '-', stdin=data)
+    c.must('txn', '-', '--encoding', 'windows-1252', stdin=text.encode('cp1252'))
+    c.must('txn', '[{"op": "incr", "key": "saved-é"}]', '--bucket', 'bank')
+    equal(values(c, 'saved-é'), ['9'])
+    for document, why in (
+            ('', 'is empty'), ('{}', 'is empty'), ('{"then": [],\n}', 'line 2'),
+            ('{"then": []} {}', 'one transaction'),
+            ('{"iff": []}', 'did you mean "if"'), ('{"if": [], "IF": []}', 'twice'), ('{"if": null}', 'if[0]'),
+            ('{"if": [{"key": "k"}]}', 'exactly one'), ('{"if": [{"key": "k", "version": null}]}', 'not a version'),
+            ('[{"op": "get", "key": "k"}, {"op": "set", "key": "k"}]', 'then[1]: unknown op'),
+            ('[{"op": "put", "key": "k"}]', '"value" is missing'),
+            ('[{"op": "incr", "key": "k", "by": 1.5}]', '1.5'),
+            ('[{"op": "incr", "key": "k", "value": 5}]', 'the amount is "by"'),
+            ('[{"op": "put", "key": "k", "value": "", "ttl": 30}]', 'with its unit')):
+        code, _, talk = c.run('txn', '-', '--bucket', 'bank', stdin=document.encode())
+        equal((document, code), (document, 2))
+        contains(talk, why)
+
+
+def redis_refuses_transactions_in_other_buckets(c):
+    with connect(c) as r:
+        replies = r.pipeline([['SELECT', 7], ['MSET', 'a', 1, 'b', 1], ['MULTI'], ['SET', 'a', 2], ['EXEC'],
+                              ['WATCH', 'a'], ['RENAME', 'a', 'c'], ['MSETNX', 'c', 1, 'd', 1], ['MGET', 'a', 'c']])
+        equal([replies[i] for i in (1, 3, 8)], ['+OK', '+QUEUED', [b'1', '$-1']])
+        contains(replies[4], 'EXECABORT')
+        for reply in replies[4:8]:
+            contains(reply, '--strong-writes')
+
+
+def redis_commands_beyond_the_limits_run_key_by_key_but_multi_aborts(c):
+    keys = [f'wide{i}' for i in range(101)]
+    large = b'x' * 1000000
+    with connect(c) as r:
+        equal(r.pipeline([['MSET', *[word for key in keys for word in (key, 1)]], ['MGET', *keys], ['DEL', *keys]]),
+              ['+OK', [b'1'] * 101, ':101'])
+        replies = r.pipeline([['MSET', *[word for key in keys[:5] for word in (key, large)]],
+                              ['MGET', *keys[:5], keys[0]], ['SET', keys[0], 1], ['DEL', *keys[:5]]])
+        equal(replies == ['+OK', [large] * 6, '+OK', ':5'], True)
+        for queued in ([['SET', key, 1] for key in keys], [['SET', key, large] for key in keys[:20]],
+                       [['INCR', keys[0]]] * 1001, [['SET', keys[0], 1], ['FLUSHDB']]):
+            contains(r.pipeline([['MULTI']] + queued + [['EXEC']])[-1], 'EXECABORT')
+        contains(r('MSETNX', *[word for key in keys for word in (key, 1)]), '100 keys')
+        equal(r('EXISTS', *keys), ':0')
+
+
+def redis_transfers_keep_the_sum_while_a_node_is_killed(c):
+    accounts = [f'account{i}' for i in range(4)]
+
+    def transfer(seed):
+        draw, done = random.Random(seed), 0
+        with connect(c, seed % 2) as r:
+            while done < 10:
+                a, b = draw.sample(accounts, 2)
+                watched = r.pipeline([['WATCH', a], ['GET', a]])
+                if not isinstance(watched[1], bytes):
+                    r('UNWATCH')
+                    continue
+                replies = r.pipeline([['MULTI'], ['SET', a, int(watched[1]) - 1], ['INCR', b],
+                                      ['INCR', f'done{seed}'], ['EXEC'], ['MGET', *accounts]])
+                if not isinstance(replies[4], list) and replies[4].split()[0] not in ('*-1', '-TRYAGAIN'):
+                    raise AssertionError(replies[4])
+                done += isinstance(replies[4], list)
+                if isinstance(replies[5], list):
+                    equal(sum(map(int, replies[5])), 400)
+            equal(r('GET', f'done{seed}'), b'10')
+
+    with connect(c) as r, concurrent.futures.ThreadPoolExecutor() as pool:
+        equal(r('MSET', *[word for key in accounts for word in (key, 100)]), '+OK')
+        workers = [pool.submit(transfer, seed) for seed in range(4)]
+        wait_for('a transfer', lambda: r('EXISTS', 'done0', 'done1', 'done2', 'done3') != ':0')
+        c.kill('n3')
+        for worker in workers:
+            worker.result()
+        equal(sum(map(int, r('MGET', *accounts))), 400)
+
+
+def each_step_needs_its_grant_and_counts_towards_rate_limits(c):
+    password = c.path('password')
+    with open(password, 'w', encoding='ascii') as file:
+        file.write('a long password')
+    for words in (['user', 'add', 'root', '--password-file', password], ['user', 'grant', 'root', 'admin'],
+                  ['user', 'add', 'app', '--password-file', password], ['role', 'add', 'app'],
+                  ['role', 'grant', 'app', 'readwrite', '--bucket', '*', '--prefix', 'own/'],
+                  ['user', 'grant', 'app', 'app'], ['bucket', 'set', 'other', '--rate', '1'], ['auth', 'enable']):
+        c.must(*words)
+    c.environment.update(KVCTL_USER='app', KVCTL_PASSWORD_FILE=password)
+    with connect(c) as r:
+        wait_for('the users', lambda: str(r('GET', 'own/a')).startswith('-NOAUTH'))
+        equal(r('AUTH', 'app', 'a long password'), '+OK')
+        replies = r.pipeline([['MULTI'], ['SET', 'own/a', 1], ['MSET', 'own/b', 1, 'foreign', 1], ['EXEC'],
+                              ['RENAME', 'foreign', 'own/a'], ['EXISTS', 'own/a', 'own/b']])
+        equal([reply.split()[0] for reply in replies[3:]], ['-NOPERM', '-NOPERM', ':0'])
+        contains(replies[3], '"foreign"')
+        equal(r('SELECT', 'other'), '+OK')
+        wait_for('the limit', lambda: str(r('MGET', 'own/a', 'own/b')).startswith('-TRYAGAIN bucket other'))
+    document = json.dumps([op('put', 'own/a', value='1'), op('get', 'foreign')])
+    code, _, talk = c.run('txn', document, '--bucket', 'bank')
+    equal(code != 0, True)
+    contains(talk, 'needs read access to the key "foreign"')
+
+
+def main(kvctl, kvd):
+    with Cluster(kvctl, kvd) as c:
+        for name in 'bank', 'other':
+            c.must('bucket', 'create', name, '--strong-writes')
+        return run_tests([
+            steps_run_in_order_across_buckets,
+            a_failed_transaction_says_what_was_there_and_writes_nothing,
+            outcome_knows_transactions,
+            limits_and_other_buckets_are_refused_with_the_reason,
+            documents_are_read_as_people_save_them,
+            redis_refuses_transactions_in_other_buckets,
+            redis_commands_beyond_the_limits_run_key_by_key_but_multi_aborts,
+            redis_transfers_keep_the_sum_while_a_node_is_killed,
+            each_step_needs_its_grant_and_counts_towards_rate_limits], c)
+
+
+if __name__ == '__main__':
+    sys.exit(main(*sys.argv[1:]))
