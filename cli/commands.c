@@ -425,7 +425,8 @@ static const struct command table[] = {
 	 "If every node takes part, the backup contains every write acknowledged before it began. If a quorum\n"
 	 "of each partition takes part, it contains the writes acknowledged by a quorum, including all strong\n"
 	 "writes. Otherwise the exit code is 5. The output says which case applies.\n"
-	 "Ctrl-C stops waiting, but the backup continues.\n",
+	 "Transactions pause while the nodes take their checkpoints, so that each is restored whole or not\n"
+	 "at all. A node that takes longer than 8 s fails. Ctrl-C stops waiting, but the backup continues.\n",
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_backup_create},
 	{CLUSTER, "backup ls", "", "list the backups stored on the nodes",
 	 "Prints one line for each node's part of a backup, newest first. If some nodes cannot be queried, the\n"
@@ -444,7 +445,7 @@ static const struct command table[] = {
 	 "is deleted or expired. Fencing tokens are restored, including those of deleted and expired keys.\n"
 	 "The restore is refused (exit code 11) if the parts lack a quorum of some partition, because\n"
 	 "acknowledged writes may be missing; --yes restores what is there. It is also refused in the cluster\n"
-	 "that was backed up.\n"
+	 "that was backed up. Parts that may hold half a transaction, such as salvaged ones, need --yes too.\n"
 	 "Keys that already have a value are not overwritten, so you can repeat an interrupted restore.\n"
 	 "Repeating it also brings back keys deleted in the meantime. Restore each backup into a separate\n"
 	 "cluster.\n"
