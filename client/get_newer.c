@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_get_newer: WAIT polls (poll.h) until one shows a change. When the time is nearly up, a strong get decides, so that
+ * kv_get_newer: WAIT polls (long_poll.h) until one shows a change. When the time is nearly up, a strong get decides, so that
  * "did not change" is never reported without a read.
  */
 #include <kv/watch.h>
 
 #include "client/call.h"
-#include "client/poll.h"
+#include "client/long_poll.h"
 #include "proto/keyhash.h"
 
 struct wait {

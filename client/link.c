@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "client/credentials.h"
 #include "client/engine.h"
-#include "client/poll.h"
+#include "client/long_poll.h"
 #include "proto/codec.h"
 
 enum {

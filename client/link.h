@@ -14,7 +14,7 @@
  * that connecting failed, a request was given up, or the node has owed an answer for longer than link_patience_us without sending
  * a byte; and until the node sends one. Other links are preferred meanwhile. A request that passes it by triggers a probe, a PING
  * or a new connection, so no user's request is spent on finding out, and an idle client sends nothing
- * unless it has polls parked (poll.h).
+ * unless it has polls parked (long_poll.h).
  *
  * Operations also wait for the congestion window (congestion.h). While the node is overloaded, one that has too little
  * time left for an answer is not sent, because it would only end in doubt. It times out here, and newer ones pass it.

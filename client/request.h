@@ -63,8 +63,8 @@ struct request {
 	enum retry_safety safety;
 	uint32_t timeout_ms;
 	uint32_t tries_max;
-	uint32_t delay_ms;            /* it starts that much later */
-	uint32_t park_ms;             /* a poll (poll.h): the part of the time-out for which a node may keep it */
+	uint32_t delay_ms; /* it starts that much later */
+	uint32_t park_ms;  /* a poll (long_poll.h): the part of the time-out for which a node may keep it */
 	const atomic_bool *cancelled; /* a poll: see engine_cancel_polls; NULL: never */
 	struct link *prefer;          /* go here first; cleared when used */
 	uint16_t partition;           /* TARGET_ROW */

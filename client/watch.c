@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A watch is a cursor, one page of events, and at most one poll (poll.h). The next poll is sent when the page has been
+ * A watch is a cursor, one page of events, and at most one poll (long_poll.h). The next poll is sent when the page has been
  * consumed: by kv_watch_next, or on the I/O thread after the callbacks. So a slow consumer holds one page, and failover
  * is the same poll at another node.
  *
@@ -13,7 +13,7 @@
 
 #include "client/call.h"
 #include "client/fork.h"
-#include "client/poll.h"
+#include "client/long_poll.h"
 
 _Static_assert(KV_EVENT_PUT == (int)WATCH_PUT && KV_EVENT_SYNCED == (int)WATCH_SYNCED &&
 		       KV_WATCH_CURSOR_SIZE_MAX == WATCH_CURSOR_SIZE_MAX,

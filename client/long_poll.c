@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "client/poll.h"
+#include "client/long_poll.h"
 
 #include "client/engine.h"
 

@@ -8,8 +8,8 @@
  *
  * One poll is an ordinary struct request. Its owner submits the next one until poll_is_final.
  */
-#ifndef KV_CLIENT_POLL_H
-#define KV_CLIENT_POLL_H
+#ifndef KV_CLIENT_LONG_POLL_H
+#define KV_CLIENT_LONG_POLL_H
 
 #include "client/request.h"
 
