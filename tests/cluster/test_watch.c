@@ -15,7 +15,7 @@ static struct cluster *cluster;
 
 static int form(void **state)
 {
-	cluster = cluster_new(&(struct cluster_options){.shards = 2});
+	cluster = cluster_new(&(struct cluster_options){.shards = 2, .proxied = true});
 	return 0;
 }
 
@@ -214,6 +214,23 @@ static void a_watch_leaves_a_frozen_node(void **state)
 	process_resume(&cluster->nodes[0]);
 }
 
+static void cut_off(struct process *p)
+{
+	static const struct proxy_weather cut = {.cut = true};
+	unsigned index = (unsigned)(p - cluster->nodes);
+	for (unsigned other = 0; other < cluster->count; other++) {
+		proxy_set(cluster->net, index, other, &cut);
+		proxy_set(cluster->net, other, index, &cut);
+	}
+}
+
+static void a_watch_leaves_a_node_that_is_cut_off_from_the_others(void **state)
+{
+	cluster_await_together(cluster);
+	watch_through(0, cut_off);
+	proxy_heal(cluster->net);
+}
+
 static void stop(struct process *p)
 {
 	process_terminate(p);
@@ -224,6 +241,7 @@ static void stop(struct process *p)
 static void a_watch_leaves_a_node_that_shuts_down(void **state)
 {
 	static struct tally tally = {.expected = 1};
+	cluster_await_together(cluster);
 	struct kv_client *client = open_at(1, NULL);
 	struct kv_watch *idle = start(client, "idle/", &tally);
 	harness_await(all_established, &tally, PATIENCE_MS, "the watch to be established");
@@ -241,6 +259,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_watch_runs_in_the_callers_event_loop),
 		cmocka_unit_test(get_newer_tells_a_change_from_a_deletion_and_from_none),
 		cmocka_unit_test(a_watch_leaves_a_frozen_node),
+		cmocka_unit_test(a_watch_leaves_a_node_that_is_cut_off_from_the_others),
 		cmocka_unit_test(a_watch_leaves_a_node_that_shuts_down),
 	};
 	return harness_run_shared(argc, argv, "watch", tests, form);
