@@ -37,6 +37,7 @@ struct journal {
 	hlc_t oldest;         /* stamp of the first row; 0: not known; HLC_NEVER: there is none */
 	uint64_t bytes;       /* of the rows; after a crash an estimate */
 	uint64_t bytes_saved; /* in the stored state */
+	uint64_t bytes_cap;   /* while the disk is nearly full it grows no further than this; otherwise 0 */
 	usec_t asked_us;      /* last request, or the start of the node; 0: none */
 	struct feed_scan trim;
 	struct ilist tail; /* all notes above tail_floor */

@@ -20,6 +20,8 @@ static struct retention retention_of(struct node_core *core, const struct journa
 		r.bytes = named->policy.retention_bytes ? named->policy.retention_bytes : FEED_RETENTION_BYTES;
 	}
 	r.bytes /= core->config.shard_count;
+	if (j->bytes_cap != 0)
+		r.bytes = MIN(r.bytes, j->bytes_cap);
 	if (core->config.feed_age_ms != 0)
 		r.age_ms = core->config.feed_age_ms;
 	/* Notes from just before a long outage are still owed to watchers that never stopped. */
@@ -106,6 +108,10 @@ void journals_tick(struct node_core *core)
 		return;
 	for (struct ilink *link = ilist_first(&all->all); link; link = ilist_next(&all->all, link)) {
 		struct journal *j = container_of(link, struct journal, link);
+		if (!core->disk.state.low)
+			j->bytes_cap = 0;
+		else if (j->bytes_cap == 0)
+			j->bytes_cap = MAX(j->bytes, (uint64_t)FEED_TAIL_SIZE);
 		if (j->active && !is_wanted(core, j))
 			journal_deactivate(core, j);
 		if (!j->trim.done && needs_trim(core, j))
