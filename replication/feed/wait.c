@@ -23,9 +23,10 @@ struct wait {
 	struct blob *key;
 	struct version known;
 	usec_t arrived_us, deadline_us;
-	usec_t read_us; /* of the next read */
-	bool changed;   /* the own copy, since the last read began */
-	bool failed;    /* the last read */
+	usec_t worked_us; /* start of the first read since one succeeded */
+	usec_t read_us;   /* of the next read */
+	bool changed;     /* the own copy, since the last read began */
+	bool failed;      /* the last read */
 	bool has_result;
 	struct key_result result; /* of the last read that succeeded; owns its value */
 };
@@ -170,6 +171,8 @@ static void start_read(struct node_core *core, struct wait *w)
 	bool own = core_holds_whole(core, core_locate(core, blob_slice(w->key)).partition);
 	node_id via = own && !w->failed ? core->self : key_read_replica(core, blob_slice(w->key), w->failed);
 	w->changed = false;
+	if (!w->failed)
+		w->worked_us = core->now.mono_us;
 	if (via == NODE_NONE || core->feed->reads.count >= FEED_READS_MAX) {
 		w->failed |= via == NODE_NONE;
 		w->read_us = core->now.mono_us + FEED_REST_US;
@@ -187,6 +190,8 @@ static bool is_busy(const struct wait *w) { return key_read_is_running(&w->reade
 static void advance(struct node_core *core, struct wait *w)
 {
 	usec_t end_us = w->has_result ? w->deadline_us : MAX(w->deadline_us, w->arrived_us + FEED_FIRST_US);
+	if (w->failed)
+		end_us = MIN(end_us, w->worked_us + WATCH_IMPAIRED_US);
 	if (core->now.mono_us >= end_us) {
 		finish(core, w);
 		return;

@@ -4,7 +4,8 @@
  *
  * A replica reads the key and parks the request. It reads again when its own copy changes, when the value's TTL ends,
  * and every WAIT_RECHECK_US in case it missed a write. Any other node passes the request to a replica, a few seconds
- * at a time. At the deadline the reply is the last result, whatever its version. A parked request is no operation and
+ * at a time. At the deadline the reply is the last result, whatever its version. If reads fail for
+ * WATCH_IMPAIRED_US it is KV_UNAVAILABLE, so that the client moves on. A parked request is no operation and
  * needs no journal.
  */
 #ifndef KV_REPLICATION_FEED_WAIT_H

@@ -3,7 +3,7 @@
 #include "replication/feed/watch_inside.h"
 
 static const char impaired_text[] =
-	"this node cannot follow a quorum of every partition; see 'kvctl status', or use another node";
+	"this node cannot reach a quorum of every partition; see 'kvctl status', or use another node";
 
 void watches_init(struct node_core *core) { ilist_init(&core->feed->watches.due); }
 
@@ -193,12 +193,14 @@ static void close_poll(struct node_core *core, struct watch *w)
 	iheap_set(&core->feed->watches.timers, &w->timer, core->now.mono_us + WATCH_IDLE_US);
 }
 
+static bool is_impaired(const struct watch *w) { return w->follow->impaired || w->poll.failing; }
+
 static void finish(struct node_core *core, struct watch *w)
 {
 	struct poll *p = &w->poll;
 	const char *text = NULL;
-	bool stuck = w->stage == WATCH_NEW ||
-		     (w->follow->impaired && core->now.mono_us >= p->arrived_us + WATCH_IMPAIRED_US);
+	bool stuck =
+		w->stage == WATCH_NEW || (is_impaired(w) && core->now.mono_us >= p->arrived_us + WATCH_IMPAIRED_US);
 	enum kv_status status = p->count > 0 ? KV_OK : feed_admit(core, w->follow->bucket, &text);
 	if (status != KV_OK)
 		watch_refuse(core, p->client, p->id, status, text);
@@ -234,8 +236,7 @@ static usec_t end_us(const struct watch *w)
 	if (w->stage == WATCH_NEW)
 		return p->arrived_us + FEED_FIRST_US;
 	if (p->count == 0)
-		return w->follow->impaired ? MIN(p->deadline_us, p->arrived_us + WATCH_IMPAIRED_US)
-					   : p->deadline_us;
+		return is_impaired(w) ? MIN(p->deadline_us, p->arrived_us + WATCH_IMPAIRED_US) : p->deadline_us;
 	/* The notes that other replicas have of its events would repeat them after a failover. */
 	bool fetches = watch_nodes_are_fetched(w);
 	if (!fetches && (p->full || p->count >= p->limit || (w->listing == LISTING_NONE && w->reading_count == 0)))

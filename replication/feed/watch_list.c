@@ -58,7 +58,8 @@ static void on_key(struct node_core *core, struct key_reader *reader, const stru
 {
 	struct watch *w = container_of(reader, struct watch, list_reader);
 	watch_make_due(core, w);
-	if (!key_result_is_known(result)) {
+	w->poll.failing = !key_result_is_known(result);
+	if (w->poll.failing) {
 		w->list_rest_us = core->now.mono_us + FEED_REST_US;
 		return;
 	}
@@ -105,6 +106,7 @@ static void on_page(struct node_core *core, struct call *call, const struct msg 
 	struct watch *w = container_of(call, struct watch, list_call);
 	enum kv_status status = m ? m->result.status : KV_UNAVAILABLE;
 	watch_make_due(core, w);
+	w->poll.failing = status != KV_OK && status != KV_UNSUPPORTED;
 	if (status == KV_OK) {
 		take_page(core, w, &m->result);
 	} else if (status == KV_UNSUPPORTED && w->listing == LISTING_BY_KEY) {
