@@ -122,7 +122,7 @@ static const char *contradiction(const struct watched *w, const struct watch_log
 	if (order > 0 && op->complete < e->asked)
 		return "shows a state that had been replaced before it was requested";
 	if (order > 0) {
-		bool skips = history_is_write(op) && !stamp_is_none(op->when.version) &&
+		bool skips = history_is_write(op) && op->when.has_version && !stamp_is_none(op->when.version) &&
 			     stamp_less(op->when.version, e->version);
 		return skips ? "shows a write that never took effect" : NULL;
 	}
@@ -158,7 +158,7 @@ static bool check_events(const struct watched *w)
 		const struct watch_log_event *e = &w->log->events[i];
 		if (!watch_log_event_has_key(e) || e->key != w->key)
 			continue;
-		if (!w->log->covers[w->key])
+		if (!watch_log_covers(w->log, w->key))
 			return fail(w, e, "is about a key that is not watched");
 		if (!check_order(w, e, last, newest) || !check_effect(w, e, last))
 			return false;
@@ -302,7 +302,7 @@ bool check_watch(const struct history *h, const struct watch_log *log, struct ve
 	for (uint32_t key = 0; key < h->key_count && !v->violated; key++) {
 		struct knowledge k = {0};
 		watched_select(&w, key);
-		if (check_events(&w) && log->covers[key] && replay(&w, &k) && log->caught_up)
+		if (check_events(&w) && watch_log_covers(log, key) && replay(&w, &k) && log->caught_up)
 			check_final(&w, &k);
 	}
 	writes_release(&w.writes);

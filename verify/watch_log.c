@@ -5,11 +5,7 @@
 
 void watch_log_init(struct watch_log *log, struct history *h, uint32_t id, bool initial)
 {
-	*log = (struct watch_log){.id = id,
-				  .initial = initial,
-				  .covers = xcalloc(h->key_count, sizeof(log->covers[0])),
-				  .asked = ++h->order,
-				  .established = HISTORY_NEVER};
+	*log = (struct watch_log){.id = id, .initial = initial, .asked = ++h->order, .established = HISTORY_NEVER};
 }
 
 void watch_log_release(struct watch_log *log)
@@ -19,7 +15,14 @@ void watch_log_release(struct watch_log *log)
 	*log = (struct watch_log){0};
 }
 
-void watch_log_cover(struct watch_log *log, uint32_t key) { log->covers[key] = true; }
+void watch_log_cover(struct watch_log *log, uint32_t key)
+{
+	if (key >= log->cover_count)
+		log->covers = xrealloc(log->covers, ((size_t)key + 1) * sizeof(log->covers[0]));
+	while (log->cover_count <= key)
+		log->covers[log->cover_count++] = false;
+	log->covers[key] = true;
+}
 
 void watch_log_poll(struct watch_log *log, struct history *h) { log->asked = ++h->order; }
 

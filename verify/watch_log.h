@@ -32,7 +32,8 @@ struct watch_log_event {
 struct watch_log {
 	uint32_t id; /* names the watcher in messages */
 	bool initial;
-	bool *covers; /* by key */
+	bool *covers; /* by key, below cover_count */
+	uint32_t cover_count;
 	struct watch_log_event *events;
 	uint32_t count, capacity;
 	uint64_t asked;       /* order number of the latest poll, or of the start */
@@ -64,6 +65,11 @@ void watch_log_finish(struct watch_log *log);
 
 /** Appends the events of KEY and those of listings as text, one a line. */
 void watch_log_print(const struct watch_log *log, uint32_t key, struct buf *out);
+
+static inline bool watch_log_covers(const struct watch_log *log, uint32_t key)
+{
+	return key < log->cover_count && log->covers[key];
+}
 
 static inline bool watch_log_event_has_key(const struct watch_log_event *e)
 {

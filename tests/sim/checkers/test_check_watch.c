@@ -88,6 +88,7 @@ static void a_write_without_effect_is_never_shown(void **state)
 	       "never took effect");
 	expect("5-6 put v1 ver=10\n10-11 put v2 doubt\n12-41 put v3 if_ver=10 ver=30", "1 start, 30 put 2 20",
 	       "never took effect");
+	expect("5-6 put v1 ver=10\n10-11 put v2 doubt\n12-41 put v3 if=v2 ver=30", "1 start, 30 put 2 20", NULL);
 	expect("5-6 put v1 doubt\n10-11 put v2 doubt\n40-41 get v1 ver=10", "1 start, 30 put 2 10", "wrong value");
 }
 
