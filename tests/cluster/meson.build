@@ -58,6 +58,7 @@ cluster_tests = {
   'repair': [],
   'shards': [],
   'tls': [],
+  'transfers': [],
   'update': [],
   'upgrade': [kvd_next],
   'verify': [kvctl],
@@ -70,7 +71,7 @@ cluster_threads = ['chaos', 'drain', 'group_commit', 'shards', 'tls', 'watch']
 cluster_long = ['chaos', 'deletes', 'membership', 'move_crash', 'repair']
 # Those that scripts/test leaves to its phase slow.
 cluster_slow = cluster_long + ['clock_jump', 'disk', 'full_disk', 'increments', 'kept', 'partition', 'pause', 'redis',
-  'shards', 'upgrade', 'verify', 'wrong_clock']
+  'shards', 'transfers', 'upgrade', 'verify', 'wrong_clock']
 foreach name, args : cluster_tests
   suite = ['cluster']
   if name in cluster_slow
@@ -82,7 +83,8 @@ foreach name, args : cluster_tests
   if name == 'verify' and get_option('mutants')
     suite += 'mutants' # where bugs can be switched on, kvctl verify has to notice some
   endif
-  kv_tests += {'name': 'cluster_' + name, 'suite': suite, 'sources': files('test_' + name + '.c'),
+  sources = files('test_' + name + '.c') + (name == 'transfers' ? files('../../cli/verify/verify_transfers.c') : [])
+  kv_tests += {'name': 'cluster_' + name, 'suite': suite, 'sources': sources,
     'deps': [cluster_dep, cmocka_dep, jansson_dep] + (name == 'redis' ? [hiredis_dep] : []), 'args': [kvd, kvd_preload, args], 'timeout': 180,
     'priority': name in cluster_long ? 1 : 0}
 endforeach

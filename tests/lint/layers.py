@@ -42,6 +42,8 @@ PROJECT = {
                   'storage/index_read.h',
                   'server/shard/dispatch.h', 'client/cluster_clock.h', 'verify/*', 'tests/support/*', 'tests/sim/*'],
     'tests/cluster': ['base/*', 'verify/*', 'kv/*', 'tests/support/*', 'tests/cluster/*'],
+    # Runs the workload of kvctl verify, so that it can wait for progress between faults.
+    'tests/cluster/test_transfers.c': ['base/*', 'verify/*', 'kv/*', 'tests/cluster/*', 'cli/verify/verify_transfers.h'],
     # Put or damage records below a node that is down; the tests themselves know what clients know.
     'tests/cluster/plant_record.c': ['base/*', 'storage/keyspace.h', 'storage/store_rocks.h'],
     'tests/cluster/plant.c': ['base/*', 'replication/model/record.h', 'storage/keyspace.h', 'storage/store_rocks.h',
