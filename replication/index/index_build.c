@@ -64,7 +64,7 @@ static void move_to(struct node_core *core, uint32_t partition, struct slice cur
 	uint32_t count = core->config.shard_count;
 	uint32_t ahead = (core->config.shard + count - partition % count) % count;
 	index_build_release(core);
-	b->partition = partition + ahead;
+	b->partition = MIN(partition + ahead, core->map->desc.partitions);
 	b->stage = b->partition < core->map->desc.partitions ? INDEX_BUILDING : INDEX_AWAITING;
 	if (ahead > 0 || cursor.size == 0)
 		return;
@@ -145,7 +145,8 @@ void index_build_read_done(struct node_core *core, bool found, struct slice valu
 	KV_ASSERT(b->reading);
 	b->reading = false;
 	struct reader in = reader_of(found ? value : slice_of(NULL, 0));
-	uint32_t partition = MIN(reader_le32(&in), core->map->desc.partitions);
+	uint32_t partition = reader_le32(&in);
+	in.failed |= partition > core->map->desc.partitions;
 	if (b->stage == INDEX_UNKNOWN)
 		b->stage = found ? INDEX_COMPLETE : INDEX_RESUMING;
 	else if (b->stage == INDEX_RESUMING)
