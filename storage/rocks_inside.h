@@ -31,7 +31,7 @@ struct store_rocks {
 	struct rocks_starts starts;
 	uint64_t step_limit; /* rocks_step_limit of its configuration */
 
-	_Atomic uint64_t batches, syncs, ops, reads, reads_again;
+	_Atomic uint64_t batches, syncs, ops, reads, reads_again, markers_passed;
 	_Atomic uint64_t scans_open;
 
 	_Atomic int failed; /* enum kv_status of failure, KV_OK before */

@@ -53,10 +53,11 @@ struct store_stats {
 	uint64_t syncs;   /* of them with sync */
 	uint64_t ops;     /* changes in them */
 	uint64_t reads;
-	uint64_t reads_again; /* cache-only reads that answered KV_AGAIN */
-	uint64_t bytes_live;  /* estimate, gauge */
-	bool write_stopped;   /* gauge: the engine refuses writes for now */
-	bool write_slowed;    /* gauge: it takes them slowly on purpose, until compaction has caught up */
+	uint64_t reads_again;    /* cache-only reads that answered KV_AGAIN */
+	uint64_t markers_passed; /* deletion markers that the scans of store_seek_open had to step over */
+	uint64_t bytes_live;     /* estimate, gauge */
+	bool write_stopped;      /* gauge: the engine refuses writes for now */
+	bool write_slowed;       /* gauge: it takes them slowly on purpose, until compaction has caught up */
 };
 
 struct store_class {

@@ -24,6 +24,7 @@ struct store_scan {
 	struct store_rocks *r;
 	rocksdb_readoptions_t *options; /* lives as long as the iterator, which points into it */
 	rocksdb_iterator_t *iterator;
+	rocksdb_perfcontext_t *counters; /* of a short scan, which stays on one thread; else NULL */
 	enum store_table table;
 	struct buf file_start; /* the next first key of a table file; empty: there is none */
 	struct buf value;      /* of the current row, decrypted */
@@ -45,7 +46,7 @@ struct store_rocks *store_rocks_of(struct store *s)
 
 /**
  * RocksDB counts each comparison of keys, in memory of the thread's own that takes a call to find. Nobody reads these
- * counters: they are off for each thread that reads or writes here.
+ * counters: they are off for each thread that reads or writes here, except during a short scan.
  */
 static void stop_counting(void)
 {
@@ -283,7 +284,12 @@ static enum kv_status scan_open(struct store *s, enum store_table table, struct 
 	if (end.size > 0)
 		memcpy(scan->end, end.data, end.size);
 	scan->options = scan_options(slice_of(scan->end, end.size));
-	rocksdb_readoptions_set_fill_cache(scan->options, kind != SCAN_LONG);
+	if (kind != SCAN_LONG) {
+		rocksdb_readoptions_set_fill_cache(scan->options, 1);
+		rocksdb_set_perf_level(rocksdb_enable_count);
+		scan->counters = rocksdb_perfcontext_create();
+		rocksdb_perfcontext_reset(scan->counters);
+	}
 	if (scan->reverse && first.size > 0)
 		rocksdb_readoptions_set_iterate_lower_bound(
 			scan->options, memcpy(scan->end + end.size, first.data, first.size), first.size);
@@ -372,6 +378,12 @@ static bool store_rocks_scan_next(struct store_scan *scan, struct store_row *ret
 
 static void store_rocks_scan_close(struct store_scan *scan)
 {
+	if (scan->counters) {
+		count(&scan->r->markers_passed,
+		      rocksdb_perfcontext_metric(scan->counters, rocksdb_internal_delete_skipped_count));
+		rocksdb_perfcontext_destroy(scan->counters);
+		rocksdb_set_perf_level(rocksdb_disable);
+	}
 	rocksdb_iter_destroy(scan->iterator);
 	rocksdb_readoptions_destroy(scan->options);
 	buf_release(&scan->file_start);
@@ -445,6 +457,7 @@ static void store_rocks_stats(struct store *s, struct store_stats *ret)
 		.ops = atomic_load_explicit(&r->ops, memory_order_relaxed),
 		.reads = atomic_load_explicit(&r->reads, memory_order_relaxed),
 		.reads_again = atomic_load_explicit(&r->reads_again, memory_order_relaxed),
+		.markers_passed = atomic_load_explicit(&r->markers_passed, memory_order_relaxed),
 	};
 	static const char *const sizes[] = {"rocksdb.estimate-live-data-size", "rocksdb.cur-size-all-mem-tables"};
 	for (size_t table = 0; table < STORE_TABLE_COUNT; table++) {

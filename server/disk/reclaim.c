@@ -22,6 +22,8 @@
 enum {
 	PROBES_PER_ROW = 8,  /* so many looks into a file's Bloom filter cost as much as rewriting a row */
 	READS_PER_WRITE = 4, /* with fewer, writes will merge level 0 soon enough */
+	MARKERS_FEW = 4096,  /* scans step over so many in about a millisecond */
+	ROWS_PER_MARKER = 4, /* rewriting so many rows of the index is worth one marker that scans step over */
 	FIRST_FILES_FEW = 4, /* are not worth a merge */
 };
 
@@ -38,6 +40,7 @@ struct reclaim {
 	uint64_t left_size[STORE_TABLE_COUNT];
 	usec_t rest_until_us, warn_us;
 	struct reclaim_reads reads;
+	uint64_t markers_passed; /* when the index was last compacted */
 };
 
 static uint64_t garbage_size(const struct reclaim_table *t)
@@ -78,6 +81,12 @@ bool reclaim_merges_first(struct reclaim_reads *seen, const struct store_stats *
 		return false;
 	seen->probes = 0;
 	return true;
+}
+
+bool reclaim_compacts_index(uint64_t passed, const struct rocks_space *space, uint64_t free_size)
+{
+	uint64_t needed_size = space->flush_size + space->step_size + space->step_size / 8 + SPARE_SIZE;
+	return passed >= MAX(space->entries / ROWS_PER_MARKER, (uint64_t)MARKERS_FEW) && needed_size <= free_size;
 }
 
 /** Rows of the other tables are removed outright, so each deletion marker stands for one obsolete row of average size. */
@@ -121,6 +130,21 @@ static bool merge_first(struct reclaim *r, const struct rocks_space *space, cons
 	return true;
 }
 
+/** False if it was not worthwhile. */
+static bool compact_index(struct reclaim *r, const struct rocks_space *space, const struct reclaim_facts *facts)
+{
+	struct store_stats stats;
+	store_stats(r->store, &stats);
+	if (!reclaim_compacts_index(stats.markers_passed - r->markers_passed, space, facts->free_size))
+		return false;
+	usec_t began_us = clock_mono_us();
+	rocks_space_compact(r->store, STORE_TREE);
+	r->rest_until_us = began_us + 2 * (clock_mono_us() - began_us);
+	store_stats(r->store, &stats);
+	r->markers_passed = stats.markers_passed;
+	return true;
+}
+
 /** Compacts one table at most, because FACTS are outdated after that. */
 static void look(struct reclaim *r, const struct reclaim_facts *facts)
 {
@@ -137,6 +161,8 @@ static void look(struct reclaim *r, const struct reclaim_facts *facts)
 			return;
 		}
 		if (i == STORE_DATA && merge_first(r, &t.space, facts))
+			return;
+		if (i == STORE_TREE && compact_index(r, &t.space, facts))
 			return;
 		if (verdict == RECLAIM_BLOCKED && now_us >= r->warn_us) {
 			r->warn_us = now_us + WARN_EACH_US;

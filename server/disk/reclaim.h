@@ -9,6 +9,8 @@
  * The same thread merges level 0 early when reads have spent as much time on its files as the merge takes (the ski rental rule, like
  * LevelDB's seek compaction). Level 0 is large to make writes cheap, and without writes it would stay so.
  *
+ * By the same rule it compacts the table of the key index once ordered scans have stepped over enough deletion markers.
+ *
  * A compaction writes its output before it deletes its input, and ENOSPC stops the node. So none starts unless its largest step fits.
  */
 #ifndef KV_SERVER_RECLAIM_H
@@ -54,6 +56,9 @@ struct reclaim_reads {
 /** The policy for level 0; pure, but for updating SEEN from STATS. True: merge it now. */
 bool reclaim_merges_first(struct reclaim_reads *seen, const struct store_stats *stats,
 			  const struct rocks_space *space, uint64_t free_size);
+
+/** The policy for the key index; pure. True: scans have PASSED so many deletion markers that it is to be compacted. */
+bool reclaim_compacts_index(uint64_t passed, const struct rocks_space *space, uint64_t free_size);
 
 struct reclaim;
 

@@ -406,6 +406,31 @@ static void model_scan(struct store *s, const struct model *model, struct rng *r
 	store_scan_close(s, scan);
 }
 
+static void model_seek(struct store *s, const struct model *model, struct rng *rng)
+{
+	enum store_table table = (enum store_table)rng_below(rng, STORE_TABLE_COUNT);
+	uint32_t first = (uint32_t)rng_below(rng, MODEL_KEYS), end = (uint32_t)rng_below(rng, MODEL_KEYS);
+	bool reverse = rng_below(rng, 2);
+	uint8_t first_bytes[8], end_bytes[8], key[8], value[64];
+	struct store_scan *scan;
+	assert_int_equal(
+		store_seek_open(s, table, model_key(first, first_bytes), model_key(end, end_bytes), reverse, &scan),
+		KV_OK);
+	struct store_row row;
+	enum kv_status status;
+	for (uint32_t i = first; i < end; i++) {
+		uint32_t number = reverse ? first + end - 1 - i : i;
+		if (model->values[table][number] == 0)
+			continue;
+		assert_true(store_scan_next(s, scan, &row, &status));
+		assert_slice_equal(row.key, model_key(number, key));
+		assert_slice_equal(row.value, model_value(model->values[table][number], value));
+	}
+	assert_false(store_scan_next(s, scan, &row, &status));
+	assert_int_equal(status, KV_OK);
+	store_scan_close(s, scan);
+}
+
 static void model_remove_range(struct store *s, struct model *model, struct rng *rng)
 {
 	enum store_table table = (enum store_table)rng_below(rng, STORE_TABLE_COUNT);
@@ -430,7 +455,7 @@ static void random_calls_match_a_model(void **state)
 		} else if (dice < 750) {
 			model_get(*state, &model, &rng);
 		} else if (dice < 980) {
-			model_scan(*state, &model, &rng);
+			(dice % 2 ? model_scan : model_seek)(*state, &model, &rng);
 		} else if (dice < 998) {
 			model_remove_range(*state, &model, &rng);
 		} else {

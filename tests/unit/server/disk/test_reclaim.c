@@ -85,6 +85,15 @@ static void level_0_stays_under_writes_with_few_files_and_on_a_full_disk(void **
 	assert_false(merges(&seen, 9000000, 0, 4, roomy.free_size));
 }
 
+static void the_index_is_compacted_once_scans_have_paid_for_its_markers(void **state)
+{
+	const struct rocks_space large = {.entries = 1000000, .step_size = 20 * MIB}, small = {.entries = 100};
+	assert_false(reclaim_compacts_index(200000, &large, roomy.free_size));
+	assert_true(reclaim_compacts_index(300000, &large, roomy.free_size));
+	assert_false(reclaim_compacts_index(300000, &large, 10 * MIB));
+	assert_false(reclaim_compacts_index(100, &small, roomy.free_size));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -95,6 +104,7 @@ int main(void)
 		cmocka_unit_test(no_compaction_starts_that_could_fill_the_disk),
 		cmocka_unit_test(level_0_is_merged_once_reads_have_paid_for_it),
 		cmocka_unit_test(level_0_stays_under_writes_with_few_files_and_on_a_full_disk),
+		cmocka_unit_test(the_index_is_compacted_once_scans_have_paid_for_its_markers),
 	};
 	return test_run("reclaim", tests);
 }
