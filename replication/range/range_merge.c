@@ -38,7 +38,7 @@ static bool is_covered(const struct range_merge *m, struct slice key)
 void range_merge_add(struct range_merge *m, const struct range_plan *plan, const struct range_share *share,
 		     const struct msg_result *page)
 {
-	if (page->cursor.size > 0 && (is_covered(m, page->cursor) || MUTANT(rangelast)))
+	if (page->cursor.size > 0 && is_covered(m, page->cursor) && !MUTANT(rangenoend))
 		m->end = range_merge_copy(m, page->cursor);
 	m->entries = xrealloc(m->entries, (m->count + page->item_count + 1) * sizeof *m->entries);
 	for (uint32_t i = 0; i < page->item_count && is_covered(m, page->items[i].key); i++) {

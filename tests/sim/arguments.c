@@ -5,6 +5,7 @@
 #include <getopt.h>
 
 #include "tests/sim/hot.h"
+#include "tests/sim/ranges.h"
 #include "tests/sim/txn/run.h"
 #include "verify/check_kept.h"
 
@@ -17,6 +18,7 @@ void arguments_usage(FILE *to)
 	      "  --nodes M        3 to 100 nodes instead of as the seed draws\n"
 	      "  --membership     nodes are added, removed and replaced meanwhile\n"
 	      "  --scans          half of the strong gets are sent as strong scans\n"
+	      "  --ranges         a further client runs ordered scans, and nodes rebuild their indexes\n"
 	      "  --hot            all clients update one key without a pause\n"
 	      "  --txn            the clients run transfers and list appends as transactions\n"
 	      "  --mutant NAME    with a seeded bug; only in a build with -Dmutants=true\n"
@@ -101,6 +103,7 @@ enum {
 	OPT_NODES,
 	OPT_MEMBERSHIP,
 	OPT_SCANS,
+	OPT_RANGES,
 	OPT_HOT,
 	OPT_TXN,
 	OPT_MUTANT,
@@ -129,6 +132,8 @@ static bool take(struct arguments *ret, int option, const char *text)
 		return ret->membership = true;
 	case OPT_SCANS:
 		return ret->scans = true;
+	case OPT_RANGES:
+		return ret->ranges = true;
 	case OPT_HOT:
 		return ret->hot = true;
 	case OPT_TXN:
@@ -179,6 +184,7 @@ bool arguments_parse(int argc, char **argv, struct arguments *ret)
 		{"skip", required_argument, NULL, OPT_SKIP},
 		{"help", no_argument, NULL, OPT_HELP},
 		{"scans", no_argument, NULL, OPT_SCANS},
+		{"ranges", no_argument, NULL, OPT_RANGES},
 		{"hot", no_argument, NULL, OPT_HOT},
 		{"txn", no_argument, NULL, OPT_TXN},
 		{NULL, 0, NULL, 0},
@@ -208,6 +214,8 @@ void arguments_options(const struct arguments *args, uint64_t seed, struct sim_o
 		if (args->without >> i & 1)
 			(void)sim_options_take_out(ret, (enum sim_class)i);
 	ret->scans = args->scans;
+	if (args->ranges)
+		sim_options_add_ranges(ret);
 	if (args->op_count)
 		ret->op_count = args->op_count;
 	if (args->client_count)

@@ -2,8 +2,8 @@
 sim_lib = static_library('sim',
   'admin.c', 'aim.c', 'arguments.c', 'buckets.c', 'catalog.c', 'check_cache.c', 'check_ledger.c', 'check_settled.c', 'costs.c', 'cover.c', 'disk.c', 'draw.c', 'faults.c',
   'faults_disk.c', 'faults_net.c', 'faults_node.c', 'hot.c', 'link.c', 'maps.c', 'mix.c', 'net.c', 'node.c',
-  'node_disk.c', 'node_life.c', 'options.c', 'options_change.c', 'runner.c', 'session.c', 'shrink.c', 'sim.c', 'sim_end.c',
   'txn/clients.c', 'txn/request.c', 'txn/run.c',
+  'node_disk.c', 'node_life.c', 'options.c', 'options_change.c', 'ranges.c', 'runner.c', 'session.c', 'shrink.c', 'sim.c', 'sim_end.c',
   'trace.c', 'update.c', 'value.c', 'wire.c', 'workload.c', '../../client/cluster_clock.c', '../../server/shard/dispatch.c',
   include_directories: root_inc, dependencies: [base_dep, proto_dep, replication_dep, storage_dep, verify_dep])
 sim_dep = declare_dependency(link_with: sim_lib,
@@ -31,6 +31,8 @@ foreach name : ['linear', 'version', 'once', 'reads', 'honest', 'kept']
   kv_tests += {'name': 'check_' + name, 'suite': 'sim', 'sources': files('test_check_' + name + '.c', 'script.c'),
     'deps': [verify_dep, cmocka_dep]}
 endforeach
+kv_tests += {'name': 'check_range', 'suite': 'sim', 'sources': files('checkers/test_check_range.c', 'script.c'),
+  'deps': [verify_dep, cmocka_dep]}
 kv_tests += {'name': 'check_watch', 'suite': 'sim', 'sources': files('checkers/test_check_watch.c', 'script.c'),
   'deps': [verify_dep, cmocka_dep]}
 kv_tests += {'name': 'check_serial', 'suite': 'sim', 'sources': files('checkers/test_check_serial.c'), 'deps': [verify_dep, cmocka_dep]}

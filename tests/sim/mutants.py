@@ -34,6 +34,9 @@ MEMBERSHIP = {
 HOT = {'combineblind', 'combinenolin', 'combinesame', 'combineearly', 'combineforget', 'combinefound',
        'delegatetwice'}
 
+# What only ordered scans show: hunted with --ranges.
+RANGES = {'unlistany', 'indexrevive', 'rangeone', 'rangenoend', 'rangeunlisted'}
+
 # Nothing in the simulator is known to notice it, nor need be (docs/decisions/0034): hunted like the others but expected to survive.
 OPEN = {'pushepoch'}
 
@@ -44,6 +47,7 @@ STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', '
 # simulated cluster was seen to break, test_core_strong.c.
 ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'mapnojoint', 'treemarked', 'treeahead', 'exchangeold',
              'noguard', 'goneorigin', 'aheadlow',  # test_rescue.c
+             'unlistearly', 'indexearly', 'listnoepoch', 'rangeexpired',  # test_range.c
              'combinelow', 'searchgap'}  # test_combine.c
 
 
@@ -56,6 +60,7 @@ def list_mutants(kvsim):
 def hunt(kvsim, name, first, seeds):
     """What noticed the mutant and after how many seeds, and the CPU seconds that took; (None, None, seconds) if nothing."""
     kind = ['--membership'] if name in MEMBERSHIP else ['--hot'] if name in HOT else []
+    kind += ['--ranges'] if name in RANGES else []
     done = subprocess.run([kvsim, '--mutant', name, '--seed', str(first), '--count', str(seeds), '--shrink', '0'] + kind,
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     found = re.search(r'^FIRST seed=\d+ run=(\d+) check=(\S+)$', done.stdout, re.MULTILINE)

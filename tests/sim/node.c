@@ -81,6 +81,11 @@ static void act_reply(struct sim_node *n, const struct action *a)
 {
 	uint32_t client = (uint32_t)(a->reply.client >> 48);
 	uint64_t token = a->reply.client & 0xFFFFFFFFFFFF;
+	if (a->reply.msg->opcode == OP_RANGE) {
+		check_deadline(n, client, token);
+		sim_ranges_replied(n->sim, token, a->reply.msg);
+		return;
+	}
 	bool of_catalog = a->reply.msg->opcode == OP_CATALOG_CHANGE || a->reply.msg->opcode == OP_CATALOG_LIST;
 	if (of_catalog || (client == sim_admin_client(n->sim) && token >= SIM_BUCKET_TOKENS)) {
 		sim_catalog_replied(n, token, a->reply.msg);
@@ -249,7 +254,7 @@ static void node_dispatch(struct sim_node *n, struct sim_event *event)
 static void wait_for_pause(struct sim_node *n, struct sim_event *event)
 {
 	sim_at(n->sim, event, n->paused_until_us);
-	for (uint32_t i = 0; i < n->sim->options.client_count; i++)
+	for (uint32_t i = 0; i <= sim_admin_client(n->sim); i++)
 		n->asked[i].token = 0;
 }
 
@@ -402,6 +407,7 @@ void sim_node_start(struct sim_node *n)
 	struct map_desc map;
 	hlc_t limit = node_hlc_limit(n);
 	bool has_map = node_get_map(n, &arena, &map);
+	sim_ranges_restart(n);
 	n->boot++;
 	n->up = true;
 	n->paused_until_us = 0;

@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "proto/limits.h"
 #include "tests/sim/hot.h"
+#include "tests/sim/ranges.h"
 #include "tests/sim/txn/run.h"
 
 static bool percent(struct rng *r, uint32_t pct) { return rng_below(r, 100) < pct; }
@@ -570,6 +571,10 @@ void sim_options_arguments(const struct sim_options *o, uint32_t nodes, struct b
 	if (o->mix.txn) {
 		sim_options_make_txn(&drawn);
 		buf_append_str(out, " --txn");
+	}
+	if (o->ranges) {
+		sim_options_add_ranges(&drawn);
+		buf_append_str(out, " --ranges");
 	}
 	if (nodes)
 		buf_printf(out, " --nodes %u", nodes);

@@ -422,6 +422,7 @@ static bool sim_recovers(struct sim *sim)
 		sim_fail_liveness(sim, "not quiet after healing");
 		return false;
 	}
+	sim_ranges_close(sim);
 	if (!sim_close(sim)) {
 		sim_fail_liveness(sim, "not quiet after the closing reads");
 		return false;
@@ -443,6 +444,7 @@ bool sim_run(struct sim *sim)
 	if (sim_start(sim)) {
 		faults_start(sim);
 		workload_start(sim);
+		sim_ranges_start(sim);
 		sim_until(sim, workload_is_done, WORK_MAX_US);
 		sim_finish(sim);
 	} else {
@@ -467,7 +469,8 @@ void sim_init(struct sim *sim, const struct sim_options *options)
 	rng_init(&sim->change_rng, hash_u64(options->seed + 5));
 	sim->costs.counting = options->costs;
 	sim->frame_arena = (struct arena){.limit = FRAME_ARENA_MAX, .keep = SPARE_BYTES_MAX};
-	net_init(&sim->net, &sim->net_rng, options->node_count + options->client_count + options->membership);
+	net_init(&sim->net, &sim->net_rng,
+		 options->node_count + options->client_count + (options->membership || options->ranges));
 	/* Two clocks are apart by twice the skew and what they drift in a run; a hybrid clock runs ahead of its own
 	 * physical one by the drift it allows, which happens after a node starts at its old limit. */
 	usec_t skew_us = 2 * options->skew_max_us + 400 * (usec_t)options->drift_max_ppm +

@@ -23,6 +23,7 @@
 #include "tests/sim/net.h"
 #include "tests/sim/node.h"
 #include "tests/sim/options.h"
+#include "tests/sim/ranges.h"
 #include "tests/sim/trace.h"
 #include "tests/sim/workload.h"
 #include "verify/history.h"
@@ -76,6 +77,7 @@ struct sim {
 	struct maps maps;
 	struct admin admin;
 	struct sim_catalog catalog;
+	struct sim_ranges ranges;
 	struct aim aim;
 	struct history history;
 	struct replicas replicas;

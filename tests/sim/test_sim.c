@@ -6,6 +6,7 @@
 #include "tests/support/test.h"
 
 #include "tests/sim/batch.h"
+#include "tests/sim/ranges.h"
 
 #define SEEDS_DEFAULT 2000u
 
@@ -83,6 +84,17 @@ static void strong_scans_are_linearizable(void **state)
 	}
 }
 
+static void ordered_scans_keep_their_promise(void **state)
+{
+	struct cover cover = {0};
+	for (uint64_t seed = 1; seed <= (SANITIZED ? 6 : 40); seed++) {
+		struct sim_options options;
+		batch_options(seed, /* membership= */ seed % 3 == 0, &options);
+		sim_options_add_ranges(&options);
+		assert_true(batch_run_is_clean(&options, &cover));
+	}
+}
+
 static void one_seed_gives_one_run(void **state)
 {
 	for (uint64_t seed = 1; seed <= 10; seed++) {
@@ -120,6 +132,7 @@ int main(void)
 		cmocka_unit_test(different_seeds_give_different_runs),
 		cmocka_unit_test(seeds_that_once_failed_are_clean),
 		cmocka_unit_test(strong_scans_are_linearizable),
+		cmocka_unit_test(ordered_scans_keep_their_promise),
 		cmocka_unit_test(a_batch_of_seeds_is_clean),
 	};
 	return test_run("sim", tests);

@@ -75,6 +75,9 @@ static void copy_request(struct arena *arena, struct msg_request *r)
 	copy_slice(arena, &r->session);
 	copy_slice(arena, &r->cursor);
 	copy_slice(arena, &r->prefix);
+	copy_slice(arena, &r->range.from);
+	copy_slice(arena, &r->range.to);
+	copy_slice(arena, &r->range.partitions);
 	struct txn_step *steps = copy_of(arena, r->txn.steps, r->txn.count * sizeof *steps);
 	for (uint32_t i = 0; i < r->txn.count; i++) {
 		copy_slice(arena, &steps[i].key);

@@ -110,6 +110,9 @@ static void job_add(struct node *n, const struct action *a)
 	} else if (a->kind == ACT_SCAN) {
 		job->token = a->scan.token;
 		job->scan = a->scan.scan;
+		job->scan.name_end = arena_copy(&job->arena, a->scan.scan.name_end);
+		job->scan.index.first = arena_copy(&job->arena, a->scan.scan.index.first);
+		job->scan.index.end = arena_copy(&job->arena, a->scan.scan.index.end);
 		job->scan.after.key = arena_copy(&job->arena, a->scan.scan.after.key);
 	} else if (a->kind == ACT_DROP) {
 		job->token = a->drop.token;
@@ -214,7 +217,7 @@ static void note_answer(struct cluster *c, node_id node, const struct msg *m)
 	buf_append_slice(&c->value, m->result.value);
 	buf_clear(&c->token);
 	buf_append_slice(&c->token, m->result.session);
-	if (m->opcode == OP_SCAN)
+	if (m->opcode == OP_SCAN || m->opcode == OP_RANGE)
 		note_page(c, &m->result);
 	if (c->on_answer)
 		c->on_answer(c);
@@ -284,7 +287,8 @@ static void do_scan(struct cluster *c, node_id i, const struct job *job)
 		bool in_range = key->table == s->table &&
 				(s->onward ? key->partition >= s->partition : key->partition == s->partition) &&
 				(s->table == DISK_DATA || key->target == s->target) &&
-				(!s->one_leaf || key->leaf == s->leaf);
+				(!s->one_leaf || key->leaf == s->leaf) &&
+				(s->name_end.size == 0 || slice_compare(key->key, s->name_end) < 0);
 		struct disk_key after = s->after;
 		after.target = s->table == DISK_DATA ? 0 : s->target;
 		if (!in_range || (s->has_after && key_compare(key, &after) <= 0))
@@ -300,11 +304,40 @@ static void do_scan(struct cluster *c, node_id i, const struct job *job)
 	free(rows);
 }
 
+/** Returns the records of all partitions, wanted or not. */
+static void do_index_scan(struct cluster *c, node_id i, const struct job *job)
+{
+	const struct node *n = &c->nodes[i];
+	const struct disk_index_scan *s = &job->scan.index;
+	struct disk_row *rows = xcalloc(job->scan.rows_max, sizeof rows[0]);
+	uint32_t count = 0;
+	bool done = true;
+	for (size_t k = 0; k < n->row_count && done; k++) {
+		const struct stored *row = &n->rows[s->reverse ? n->row_count - 1 - k : k];
+		struct disk_key key = row->key;
+		if (key.table != DISK_INDEX || key.target != 0 || key.bucket != s->bucket ||
+		    slice_compare(key.key, s->first) < 0 ||
+		    (s->end.size > 0 && slice_compare(key.key, s->end) >= 0))
+			continue;
+		key.table = DISK_DATA;
+		key.partition = load_le16(row->value->data);
+		key.leaf = load_le16(row->value->data + 2);
+		const struct stored *record = row_find(n, &key);
+		done = count < job->scan.rows_max;
+		if (done)
+			rows[count++] =
+				(struct disk_row){.key = key, .value = blob_slice(record ? record->value : NULL)};
+	}
+	step(c, i, &(struct node_event){.kind = EV_SCAN_DONE, .scan = {job->token, count, rows, done}});
+	free(rows);
+}
+
 static void do_drop(struct node *n, uint16_t partition)
 {
 	for (size_t k = n->row_count; k-- > 0;) {
 		const struct disk_key *key = &n->rows[k].key;
-		if (key->partition == partition && key->table != DISK_HINT && key->table != DISK_META)
+		if (key->partition == partition && key->table != DISK_HINT && key->table != DISK_META &&
+		    key->table != DISK_INDEX)
 			row_remove(n, k);
 	}
 }
@@ -312,7 +345,9 @@ static void do_drop(struct node *n, uint16_t partition)
 static void do_job(struct cluster *c, node_id i, struct job *job)
 {
 	struct node *n = &c->nodes[i];
-	if (job->kind == ACT_SCAN) {
+	if (job->kind == ACT_SCAN && job->scan.table == DISK_INDEX) {
+		do_index_scan(c, i, job);
+	} else if (job->kind == ACT_SCAN) {
 		do_scan(c, i, job);
 	} else if (job->kind == ACT_READ) {
 		bool unreadable = job->look && n->unreadable;

@@ -8,6 +8,7 @@ subdir('replica')
 subdir('op')
 subdir('repair')
 subdir('gc')
+subdir('range')
 subdir('move')
 subdir('cluster')
 
