@@ -499,10 +499,11 @@ static const struct command table[] = {
 	 OUTPUT_TABLE, 0, 0, 0, cmd_unsafe_recover},
 	{BUCKETS, "bucket create", "NAME", "create a named bucket",
 	 "A name has up to 64 letters, digits, '-', '_' or '.', and begins with a letter. The default level,\n"
-	 "acks and TTL apply to requests that do not set their own. --strong-writes cannot be changed later.\n"
-	 "With --number 0 it gives the default bucket a name and a policy. Exit code 4 if the name is taken.\n",
-	 POLICY | FLAG_BIT(FLAG_STRONG_WRITES) | FLAG_BIT(FLAG_NUMBER), 0, OUTPUT_TABLE, 10000, 1, 1,
-	 cmd_bucket_create},
+	 "acks and TTL apply to requests that do not set their own. --strong-writes and --no-index cannot be\n"
+	 "changed later. With --number 0 it gives the default bucket a name and a policy. Exit code 4 if the\n"
+	 "name is taken.\n",
+	 POLICY | FLAG_BIT(FLAG_STRONG_WRITES) | FLAG_BIT(FLAG_NO_INDEX) | FLAG_BIT(FLAG_NUMBER), 0, OUTPUT_TABLE,
+	 10000, 1, 1, cmd_bucket_create},
 	{BUCKETS, "bucket set", "NAME", "change the policy of a bucket",
 	 "Changes only the parts that you give; none removes one. Existing keys keep their TTL.\n", POLICY, 0,
 	 OUTPUT_TABLE, 10000, 1, 1, cmd_bucket_set},

@@ -61,7 +61,8 @@ static enum kv_status take_policy(const struct kv_bucket_policy *policy, struct 
 				      .retention_ms = policy->retention_ms,
 				      .retention_bytes = policy->retention_bytes,
 				      .rate = policy->rate,
-				      .strong_writes = policy->strong_writes != 0};
+				      .strong_writes = policy->strong_writes != 0,
+				      .no_index = policy->no_index != 0};
 	return KV_OK;
 }
 

@@ -50,7 +50,8 @@ static void add_bucket(struct listing *l, const struct catalog_change *item)
 					    .retention_ms = item->policy.retention_ms,
 					    .retention_bytes = item->policy.retention_bytes,
 					    .rate = item->policy.rate,
-					    .strong_writes = item->policy.strong_writes};
+					    .strong_writes = item->policy.strong_writes,
+					    .no_index = item->policy.no_index};
 	struct kv_bucket bucket = {.name = keep_text(l, item->name), .number = item->number, .policy = policy};
 	buf_append(&l->buckets, &bucket, sizeof bucket);
 }

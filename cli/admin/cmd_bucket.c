@@ -84,6 +84,7 @@ static void set_policy(const struct ctl *ctl, json_t *row, const struct kv_bucke
 	if (policy->retention_bytes)
 		set_amount(ctl, row, "retention_bytes", policy->retention_bytes, text_append_size);
 	json_set_bool(row, "strong_writes", policy->strong_writes);
+	json_set_bool(row, "index", !policy->no_index);
 }
 
 /** NULL if the sizes cannot be had, which it has told. */
@@ -121,6 +122,7 @@ int cmd_bucket_ls(struct ctl *ctl)
 						       {"QUOTA", "quota_bytes", COLUMN_RIGHT},
 						       {"RATE", "rate", COLUMN_RIGHT},
 						       {"STRONG-WRITES", "strong_writes", 0},
+						       {"INDEX", "index", 0},
 						       {"RETENTION", "retention_ms", COLUMN_RIGHT},
 						       {"RETENTION-SIZE", "retention_bytes", COLUMN_RIGHT}};
 	struct kv_catalog *catalog;

@@ -55,6 +55,7 @@ static enum kv_status restore_bucket(struct kv_client *client, const char *name,
 	policy.retention_bytes = number_of(line, "retention_bytes");
 	policy.rate = (uint32_t)number_of(line, "rate");
 	policy.strong_writes = json_is_true(json_object_get(line, "strong_writes"));
+	policy.no_index = json_is_true(json_object_get(line, "no_index"));
 	enum kv_status status = kv_bucket_adopt(client, name, number, &policy, 0, err);
 	return status == KV_CONDITION_FAILED ? check_same_bucket(client, name, number, err) : status;
 }

@@ -330,6 +330,9 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 	case FLAG_RETENTION_SIZE:
 	case FLAG_POLICY_RATE:
 		return read_policy(text, flag, &args->policy);
+	case FLAG_NO_INDEX:
+		args->policy.no_index = true;
+		return NULL;
 	case FLAG_STRONG_WRITES:
 		args->policy.strong_writes = true;
 		return NULL;

@@ -121,6 +121,8 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_RETENTION_SIZE] = {"retention-size", 0, "SIZE", false,
 				 "limit on that history on each node, or none (1GiB with --retention)"},
 	[FLAG_STRONG_WRITES] = {"strong-writes", 0, NULL, false, "refuse writes that are not strong"},
+	[FLAG_NO_INDEX] = {"no-index", 0, NULL, false,
+			   "keep no key index: new keys cost less, scans read all keys"},
 	[FLAG_NUMBER] = {"number", 0, "N", false, "name the numbered bucket N, which keeps its keys"},
 	[FLAG_HELP] = {"help", 'h', NULL, false, "show this help"},
 	[FLAG_VERSION] = {"version", 0, NULL, false, "show the version"},

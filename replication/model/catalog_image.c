@@ -62,6 +62,8 @@ static bool get_bool(struct reader *r)
 	return value == 1;
 }
 
+enum { FIXED_STRONG_WRITES = 1, FIXED_NO_INDEX = 2, FIXED_ALL = 3 };
+
 static void put_policy(struct buf *out, const struct bucket_policy *p)
 {
 	buf_append_u8(out, (uint8_t)p->level);
@@ -70,7 +72,7 @@ static void put_policy(struct buf *out, const struct bucket_policy *p)
 	buf_append_le64(out, p->ttl_ms);
 	buf_append_le64(out, p->quota_bytes);
 	buf_append_le32(out, p->rate);
-	buf_append_u8(out, p->strong_writes);
+	buf_append_u8(out, (p->strong_writes ? FIXED_STRONG_WRITES : 0) | (p->no_index ? FIXED_NO_INDEX : 0));
 	buf_append_le64(out, p->retention_ms);
 	buf_append_le64(out, p->retention_bytes);
 }
@@ -83,10 +85,12 @@ static void get_policy(struct reader *r, struct bucket_policy *ret)
 	ret->ttl_ms = reader_le64(r);
 	ret->quota_bytes = reader_le64(r);
 	ret->rate = reader_le32(r);
-	ret->strong_writes = get_bool(r);
+	uint8_t fixed = reader_u8(r);
+	r->failed |= fixed > FIXED_ALL;
+	ret->strong_writes = fixed & FIXED_STRONG_WRITES;
+	ret->no_index = fixed & FIXED_NO_INDEX;
 	ret->retention_ms = reader_le64(r);
 	ret->retention_bytes = reader_le64(r);
-	ret->no_index = false;
 }
 
 /* ---- changes ---- */

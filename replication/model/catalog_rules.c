@@ -34,6 +34,8 @@ static const char *kind_fault(const struct catalog_change *ch)
 	case CATALOG_BUCKET_SET:
 		if (ch->policy.strong_writes)
 			return "strong writes can be required only when a bucket is created";
+		if (ch->policy.no_index)
+			return "a bucket can do without the key index only from its creation";
 		return ch->fields == 0 ? "the change names no part of the policy"
 				       : catalog_bucket_name_fault(ch->name);
 	case CATALOG_BUCKET_DROP:

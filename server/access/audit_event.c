@@ -112,6 +112,8 @@ static void put_catalog_change(struct jsonw *w, const struct catalog_change *c)
 		jsonw_u64(w, "bucket_number", c->number);
 		put_policy(w, &c->policy, POLICY_ALL);
 		jsonw_bool(w, "strong_writes", c->policy.strong_writes);
+		if (c->policy.no_index)
+			jsonw_bool(w, "no_index", true);
 	} else if (c->kind == CATALOG_BUCKET_SET) {
 		put_policy(w, &c->policy, c->fields);
 	} else if (c->kind == CATALOG_ROLE_GRANT || c->kind == CATALOG_ROLE_REVOKE) {

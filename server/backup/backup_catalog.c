@@ -35,6 +35,8 @@ static void write_bucket(struct jsonw *w, const struct catalog_change *change)
 	jsonw_u64(w, "retention_bytes", p->retention_bytes);
 	jsonw_u64(w, "rate", p->rate);
 	jsonw_bool(w, "strong_writes", p->strong_writes);
+	if (p->no_index)
+		jsonw_bool(w, "no_index", true);
 }
 
 static void write_grant(struct jsonw *w, const struct catalog_change *change)

@@ -381,6 +381,7 @@ static const char *differ_catalog_item(const struct catalog_change *a, const str
 	SAME(policy.retention_bytes);
 	SAME(policy.rate);
 	SAME(policy.strong_writes);
+	SAME(policy.no_index);
 	SAME_BYTES(hash);
 	SAME(rate);
 	SAME_BYTES(role);

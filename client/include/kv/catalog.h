@@ -41,11 +41,12 @@ struct kv_bucket_policy {
 	 * time, the size is 1 GiB. With neither, a bucket keeps 10 minutes, and only while it is watched. */
 	uint64_t retention_ms;
 	uint64_t retention_bytes;
+	uint32_t no_index; /* nonzero: keep no key index, so a scan reads the whole store; only at creation */
 };
 
 #define KV_BUCKET_POLICY_INIT                                                                                      \
 	{                                                                                                          \
-		sizeof(struct kv_bucket_policy), KV_LEVEL_DEFAULT, 0, KV_ACKS_DEFAULT, 0, 0, 0, 0, 0, 0            \
+		sizeof(struct kv_bucket_policy), KV_LEVEL_DEFAULT, 0, KV_ACKS_DEFAULT, 0, 0, 0, 0, 0, 0, 0         \
 	}
 
 /** The parts of a policy, for kv_bucket_set. */
