@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "common/backup_dir.h"
+#include "replication/model/cluster_map.h"
 #include "server/backup/backup_catalog.h"
 #include "server/backup/backup_merge.h"
 #include "storage/store_rocks.h"
@@ -101,13 +102,18 @@ static enum kv_status check_majorities(const struct reading *r, bool incomplete,
 	return KV_OK;
 }
 
-static bool may_have_transactions(const struct catalog *catalog)
+/** Only salvaged parts have no start time. */
+static bool is_salvaged(const struct reading *r) { return r->infos[0].began_ms == 0; }
+
+/** A salvaged part has no catalog, but its map tells whether there was one. */
+static bool may_have_transactions(const struct reading *r)
 {
-	for (uint32_t i = 0; i < catalog->bucket_count; i++) {
-		if (catalog->buckets[i].policy.strong_writes)
-			return true;
-	}
-	return false;
+	bool may = false;
+	for (uint32_t i = 0; i < r->catalog->bucket_count; i++)
+		may |= r->catalog->buckets[i].policy.strong_writes;
+	for (size_t i = 0; i < r->count && is_salvaged(r); i++)
+		may |= r->sources[i].map->desc.catalog_version > 0;
+	return may;
 }
 
 /** Transactions are whole if the parts are a quorum and were made under a hold, or if one checkpoint has everything. */
@@ -117,8 +123,9 @@ static enum kv_status check_transactions(const struct reading *r, bool incomplet
 	bool held = true;
 	for (size_t i = 0; i < r->count; i++)
 		held &= r->infos[i].held != 0;
-	if (!may_have_transactions(r->catalog) ||
-	    ((held || r->count == 1) && backup_merge_lacks(r->sources, r->count, &partitions) == 0))
+	bool one_instant = held || (r->count == 1 && !is_salvaged(r));
+	if (!may_have_transactions(r) ||
+	    (one_instant && backup_merge_lacks(r->sources, r->count, &partitions) == 0))
 		return KV_OK;
 	if (!incomplete)
 		return error_set(
