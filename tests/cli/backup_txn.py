@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Backups taken during transfers between accounts hold whole transactions.
+
+usage: backup_txn.py KVCTL KVD      (TAP on stdout)
+"""
+
+import contextlib
+import json
+import os
+import random
+import subprocess
+import sys
+import threading
+
+from cluster import Cluster, contains, equal, run_tests, wait_for
+from resp import Connection, addresses
+
+NODES = [f'n{i + 1}' for i in range(5)]  # more than replicas, so that no checkpoint has all accounts
+ACCOUNTS = [f'account{i}' for i in range(24)]
+BALANCE, BACKUPS, REFUSED = 1000, 3, 11
+
+
+@contextlib.contextmanager
+def transfers(c):
+    """Yields the replies so far. A client at each node moves money until the block ends."""
+    replies, ended = [], threading.Event()
+
+    def move(seed, address):
+        rng = random.Random(seed)
+        with Connection(address) as r:
+            r('SELECT', 'bank')
+            while not ended.is_set():
+                giver, *takers = rng.sample(ACCOUNTS, 3)
+                amount = rng.randrange(1, 1000)
+                steps = [['DECRBY', giver, 2 * amount], *(['INCRBY', taker, amount] for taker in takers)]
+                replies.append(r.pipeline([['MULTI'], *steps, ['EXEC']])[-1])
+    threads = [threading.Thread(target=move, args=each) for each in enumerate(addresses(c))]
+    for thread in threads:
+        thread.start()
+    try:
+        yield replies
+    finally:
+        ended.set()
+        for thread in threads:
+            thread.join()
+
+
+def await_commits(replies, count):
+    start = len(replies)
+    wait_for('transfers', lambda: sum(isinstance(reply, list) for reply in replies[start:]) >= count, 60)
+
+
+def parts(c, name, nodes=NODES):
+    return [os.path.join(c.dir, node, 'data', 'backups', name) for node in nodes]
+
+
+def read_backup(c, *arguments):
+    done = subprocess.run([c.environment['KVD'], '--read-backup', *arguments], capture_output=True, timeout=60)
+    return done.returncode, [json.loads(line) for line in done.stdout.splitlines()], done.stderr.decode()
+
+
+def balances(rows):
+    """Checks that ROWS are the accounts and nothing else, and that no money was made or lost."""
+    equal(sorted(row.get('key') for row in rows), sorted(ACCOUNTS))
+    equal(sum(int(row['value']) for row in rows), BALANCE * len(ACCOUNTS))
+    return {row['key']: row['value'] for row in rows}
+
+
+def every_backup_has_the_same_sum(c):
+    with transfers(c) as replies:
+        for i in range(BACKUPS):
+            await_commits(replies, 10)
+            equal({node['state'] for node in c.json('backup', 'create', f'b{i}')['nodes']}, {'done'})
+        await_commits(replies, 10)
+    states = []
+    for i in range(BACKUPS):
+        code, rows, talk = read_backup(c, *parts(c, f'b{i}', [node for node in NODES if node != NODES[i - 1]]))
+        equal((code, 'in part' in talk), (0, False))
+        states.append(balances(rows))
+    equal([state == following for state, following in zip(states, states[1:])], [False] * (BACKUPS - 1))
+
+
+def a_restored_cluster_has_the_sum(c):
+    with Cluster(c.kvctl, c.environment['KVD'], nodes=1) as new:
+        new.must('backup', 'restore', *parts(c, 'b0'))
+        balances(new.json('scan', '--bucket', 'bank', '-c', 'strong'))
+        with transfers(new) as replies:
+            await_commits(replies, 3)
+        balances(new.json('scan', '--bucket', 'bank', '-c', 'strong'))
+
+
+def parts_that_cannot_promise_it_need_consent(c):
+    few = parts(c, 'b0', NODES[:1])
+    equal(read_backup(c, *few)[0], REFUSED)
+    contains(read_backup(c, '--yes', *few)[2], 'transactions may be restored in part')
+    c.must('dev', 'down', '--dir', c.dir)
+    salvaged = [c.path(node) for node in NODES]
+    for node, path in zip(NODES, salvaged):
+        subprocess.run([c.environment['KVD'], '--salvage', os.path.join(c.dir, node, 'data'), path], check=True,
+                       capture_output=True, timeout=60)
+    code, rows, talk = read_backup(c, *salvaged)
+    equal((code, rows), (REFUSED, []))
+    contains(talk, 'transactions were not paused')
+    balances(read_backup(c, '--yes', *salvaged)[1])
+
+
+def main():
+    with Cluster(*sys.argv[1:3], nodes=len(NODES)) as c:
+        c.must('bucket', 'create', 'bank', '--strong-writes', '-c', 'strong')
+        c.must('mput', '--bucket', 'bank', '--timeout', '20s',
+               *(word for account in ACCOUNTS for word in (account, str(BALANCE))))
+        return run_tests([every_backup_has_the_same_sum, a_restored_cluster_has_the_sum,
+                          parts_that_cannot_promise_it_need_consent], c)
+
+
+if __name__ == '__main__':
+    sys.exit(main())
