@@ -9,6 +9,7 @@ docs_pages = {
   'getting_started': files('../../docs/getting-started.md'),
   'operating': files('../../docs/operating.md'),
   'redis': files('../../docs/redis.md'),
+  'scans': files('../../docs/scans.md'),
   'security': files('../../docs/security.md'),
   'transactions': files('../../docs/transactions.md'),
   'watch': files('../../docs/watch.md'),
