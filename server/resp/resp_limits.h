@@ -31,6 +31,7 @@
 /* Keyspace notifications. */
 #define RESP_SUBSCRIPTIONS_MAX 1024u /* of a connection */
 #define RESP_NOTIFY_PAGE_ITEMS 256u  /* events of one poll */
+#define RESP_NOTIFY_TRIES      8u    /* failed polls, over at least RESP_DEADLINE_US, that end a connection */
 #define RESP_NOTIFY_PARK_MS    10000u
 #define RESP_NOTIFY_PAUSE_US   (100 * USEC_PER_MSEC) /* after a poll failed or had to wait */
 

@@ -114,9 +114,10 @@ static void take_failure(struct resp_subscription *sub, const struct msg_result 
 {
 	usec_t now_us = clock_mono_us();
 	bool passing = result->status == KV_DEADLINE || retry_answer(RETRY_READ, result->status, false);
-	if (sub->failing_us == 0)
+	if (sub->failures++ == 0)
 		sub->failing_us = now_us;
-	if (passing && now_us - sub->failing_us < RESP_DEADLINE_US)
+	/* Time alone does not tell, because a slow subscriber is not polled. */
+	if (passing && (now_us - sub->failing_us < RESP_DEADLINE_US || sub->failures < RESP_NOTIFY_TRIES))
 		make_due(sub, now_us + RESP_NOTIFY_PAUSE_US);
 	else
 		end_connection(sub->session, passing ? "TRYAGAIN" : "ERR",
@@ -139,7 +140,7 @@ static void on_page(struct node_waiter *waiter, const struct msg *reply)
 	if (reply->result.status != KV_OK) {
 		take_failure(sub, &reply->result);
 	} else if (deliver(sub, &reply->result)) {
-		sub->failing_us = 0;
+		sub->failures = 0;
 		buf_clear(&sub->cursor);
 		buf_append_slice(&sub->cursor, reply->result.cursor);
 		make_due(sub, 0);

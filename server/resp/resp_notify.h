@@ -44,7 +44,8 @@ struct resp_subscription {
 	struct node_waiter waiter;
 	struct ilink due_link;
 	bool parked;
-	usec_t failing_us; /* since when its polls fail; 0: they do not */
+	uint32_t failures; /* of polls, in a row */
+	usec_t failing_us; /* when the first of them failed */
 	uint8_t bytes[];   /* of the name */
 };
 

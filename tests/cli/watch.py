@@ -154,15 +154,16 @@ def subscriptions_reply_as_in_redis(c):
 
 
 def a_subscriber_that_does_not_read_loses_nothing_and_holds_up_no_writer(c):
-    keys, patterns = [b'%04d' % i * 1000 for i in range(400)], [b'*' * count for count in range(1, 17)]
-    due = {(pattern, key) for pattern in patterns for key in keys}  # 50 MB: more than a connection may buffer
+    keys = [b'%04d' % i * 1000 for i in range(4000)]  # 40 MB of messages: more than a connection may buffer
     with Connection(addresses(c)[0]) as r, Connection(addresses(c)[1]) as writer:
-        equal([r('SELECT', 6), writer('SELECT', 6)], ['+OK', '+OK'])
-        equal({r('PSUBSCRIBE', pattern)[0] for pattern in patterns}, {b'psubscribe'})
-        equal(set(writer.pipeline([['SET', key, ''] for key in keys])), {'+OK'})
+        equal([r('SELECT', 6), r('PSUBSCRIBE', '*' * 1000)[0], writer('SELECT', 6)], ['+OK', b'psubscribe', '+OK'])
+        for at in range(0, len(keys), 100):
+            equal(set(writer.pipeline([['SET', key, ''] for key in keys[at:at + 100]])), {'+OK'})
+        due = set(keys)
         while due:
-            _, pattern, _, payload = r.read()
-            due.discard((pattern, payload))
+            message = r.read()
+            equal(isinstance(message, list) or message, True)
+            due.discard(message[3])
 
 
 def redis_py_follows_a_prefix(c):
