@@ -102,6 +102,7 @@ BAD_INCLUDES = [
     ('tests/cluster/release_first.c', '#include "server/shard/node.h"'),
     ('tests/cluster/release_next.c', '#include "server/shard/node.h"'),
     ('tests/cluster/release_before.c', '#include "server/shard/node.h"'),
+    ('tests/cluster/test_transfers.c', '#include "server/shard/node.h"'),
     ('tests/sim/sim.c', '#include "storage/store_rocks.h"'),
     ('tests/sim/sim.c', '#include "storage/rocks_options.h"'),
     ('tests/sim/sim.c', '#include "client/pool.h"'),
