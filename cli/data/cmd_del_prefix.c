@@ -10,7 +10,7 @@
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 
-enum { BATCH_KEYS = 256, ANSWER_SIZE = 64 };
+enum { BATCH_KEYS = 256, ANSWER_SIZE = 64, BULK_TIMEOUT_MS = 10000 };
 
 struct purge {
 	struct ctl *ctl;
@@ -69,7 +69,10 @@ static bool is_confirmed(const struct ctl *ctl)
 	return yes;
 }
 
-/** Deletes the collected keys. *RET_FAILURE is set if a deletion failed, and prefers one that is in doubt. */
+/**
+ * Deletes the collected keys. Those that a rate limit held back stay for the next batch, as long as others get through.
+ * *RET_FAILURE is set if a deletion failed, and prefers one that is in doubt.
+ */
 static void delete_batch(struct purge *p, struct kv_error *ret_failure)
 {
 	struct kv_slice keys[BATCH_KEYS];
@@ -78,18 +81,27 @@ static void delete_batch(struct purge *p, struct kv_error *ret_failure)
 	for (size_t i = 0; i < count; i++)
 		keys[i] = ctl_slice(buf_slice(&p->keys[i]));
 	kv_mdel(p->ctl->client, &p->options, keys, count, outcomes, NULL);
+	bool advanced = false;
+	for (size_t i = 0; i < count; i++)
+		advanced |= outcomes[i].error.status != KV_THROTTLED;
+	p->key_count = 0;
 	for (size_t i = 0; i < count; i++) {
 		const struct kv_error *err = &outcomes[i].error;
-		if (err->status == KV_OK)
+		struct buf key = p->keys[i];
+		if (err->status == KV_THROTTLED && advanced) {
+			p->keys[i] = p->keys[p->key_count];
+			p->keys[p->key_count++] = key;
+		} else if (err->status == KV_OK) {
 			p->deleted++;
-		else if (err->status == KV_CONDITION_FAILED)
+		} else if (err->status == KV_CONDITION_FAILED) {
 			p->kept++;
-		else if (!ret_failure->in_doubt)
+		} else if (!ret_failure->in_doubt) {
 			*ret_failure = *err;
-		buf_clear(&p->keys[i]);
+		}
 	}
+	for (size_t i = p->key_count; i < count; i++)
+		buf_clear(&p->keys[i]);
 	kv_outcomes_release(outcomes, count);
-	p->key_count = 0;
 }
 
 static int delete_keys(struct purge *p)
@@ -99,9 +111,10 @@ static int delete_keys(struct purge *p)
 	struct progress progress;
 	progress_start(&progress, "del", "keys");
 	enum kv_status status = open_scan(p->ctl, &scan, &err);
-	while (status == KV_OK && failure.status == KV_OK && !interrupt_pending()) {
+	while ((status == KV_OK || p->key_count > 0) && failure.status == KV_OK && !interrupt_pending()) {
 		struct kv_entry entry;
-		status = kv_scan_next(scan, &entry, &err);
+		if (status == KV_OK)
+			status = kv_scan_next(scan, &entry, &err);
 		if (status == KV_OK)
 			buf_append_slice(&p->keys[p->key_count++], ctl_bytes(entry.key));
 		if (p->key_count == BATCH_KEYS || (status != KV_OK && p->key_count > 0)) {
@@ -115,9 +128,9 @@ static int delete_keys(struct purge *p)
 		buf_release(&p->keys[i]);
 	if (failure.status != KV_OK)
 		return ctl_fail(p->ctl, NULL, &failure);
-	if (status == KV_NOT_FOUND)
-		return 0;
-	return status == KV_OK ? INTERRUPT_EXIT_CODE : ctl_fail(p->ctl, NULL, &err);
+	if (status != KV_OK && status != KV_NOT_FOUND)
+		return ctl_fail(p->ctl, NULL, &err);
+	return status == KV_OK || p->key_count > 0 ? INTERRUPT_EXIT_CODE : 0;
 }
 
 static void show_result(const struct purge *p)
@@ -139,6 +152,8 @@ int cmd_del_prefix(struct ctl *ctl)
 		return ctl_usage(ctl, "--prefix cannot be combined with keys or with --get");
 	if (!*ctl->args.prefix)
 		return ctl_usage(ctl, "the prefix is empty; to delete all keys of a bucket, use kvctl bucket drop");
+	if (!args_given(&ctl->args, FLAG_TIMEOUT))
+		ctl->args.timeout_ms = BULK_TIMEOUT_MS;
 	if (!ctl_write_options(ctl, /* strong_only= */ false, &p.options))
 		return 2;
 	if (!ctl_open(ctl, NULL))

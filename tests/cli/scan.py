@@ -157,6 +157,14 @@ def del_by_prefix_deletes_nothing_else(c):
         equal(scan(c, bucket, '--from', '', '-c', 'strong'), [key for key in KEYS if key not in UNDER_K])
 
 
+def del_by_prefix_waits_for_a_rate_limit(c):
+    c.must('bucket', 'create', 'limited')
+    load(c, 'limited', UNDER_K[:400])
+    c.must('bucket', 'set', 'limited', '--rate', '300')
+    equal(c.must('del', '--prefix', 'k/', '--yes', '--bucket', 'limited', '--acks', 'all'), b'400\n')
+    equal(count(c, 'limited'), 0)
+
+
 def a_scan_continues_without_the_node_that_began_it(c):
     keys = [b'f/%03d' % i for i in range(100)]
     load(c, 'indexed', keys)
@@ -177,7 +185,8 @@ def main():
              without_an_index_a_plain_scan_says_that_it_is_not_sorted, a_cursor_continues_in_its_order,
              a_narrow_prefix_does_not_read_the_other_keys, the_redis_port_uses_the_index_for_a_prefix,
              del_by_prefix_tells_the_count_and_asks,
-             del_by_prefix_deletes_nothing_else, a_scan_continues_without_the_node_that_began_it]
+             del_by_prefix_deletes_nothing_else, del_by_prefix_waits_for_a_rate_limit,
+             a_scan_continues_without_the_node_that_began_it]
     with Cluster(*sys.argv[1:3]) as c:
         c.must('bucket', 'create', 'indexed')
         c.must('bucket', 'create', 'plain', '--no-index')
