@@ -34,7 +34,7 @@ static void permissions_fit_senders_and_traits(void **state)
 		if (needs == PERMIT_READ || needs == PERMIT_WRITE)
 			assert_true(opcode_has(op, HAS_KEY) || op == OP_EXPLAIN); /* which has its own body */
 		if (opcode_has(op, IS_WRITE))
-			assert_int_equal(needs, PERMIT_WRITE);
+			assert_int_equal(needs, opcode_accepts(op, SENDER_CLIENT) ? PERMIT_WRITE : PERMIT_PEER);
 		if (opcode_has(op, HAS_PAGE))
 			assert_int_equal(needs, opcode_accepts(op, SENDER_CLIENT) ? PERMIT_SCAN : PERMIT_PEER);
 	}

@@ -129,7 +129,7 @@ static void a_write_that_reveals_the_value_needs_read_access_too(void **state)
 	for (size_t i = 0; i < msg_kind_count; i++) {
 		uint16_t op = msg_kinds[i].opcode;
 		struct msg m = about(op, "a/k", "");
-		if (!opcode_has(op, IS_OPERATION | HAS_KEY))
+		if (!opcode_has(op, IS_OPERATION | HAS_KEY) || !opcode_accepts(op, SENDER_CLIENT))
 			continue;
 		assert_true(may("both", &m));
 		assert_int_equal(may("reader", &m), op == OP_GET);
