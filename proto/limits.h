@@ -37,6 +37,7 @@
 #define TXN_KEEP_MS            (10u * 60u * 1000u)   /* after its t0, a transaction's outcome is known */
 #define TXN_RESULTS_KEPT_MAX   (64u << 10)           /* bytes of results that a record keeps for retries */
 #define TXN_FOUND_MAX          VALUE_SIZE_MAX        /* of the values that one transaction looks at */
+#define TXN_MADE_MAX           (64u << 20)           /* of the values that its steps make, one after the other */
 #define TXN_OPS_SHARE          4u                    /* a core runs one for so many operations that it may have */
 #define TXN_BYTES_MAX          (128u << 20)          /* of all that a core runs */
 #define TXN_UNAVAILABLE_MAX    4u                    /* times that a key has no quorum, until a request gives up */

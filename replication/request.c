@@ -262,10 +262,6 @@ static void handle_request(struct node_core *core, const struct node_event *ev, 
 		status = check_state(core, m, &text);
 	if (status == KV_OK)
 		status = check_request(core, m, &text);
-	if (status == KV_OK && ev && txn_record_is(m->request.bucket, m->request.key)) {
-		status = KV_REFUSED;
-		text = "the key is reserved for the record of a transaction";
-	}
 	struct op *op = status == KV_OK ? op_new(core, class_of(m), m, arrived_us) : NULL;
 	if (status == KV_OK && !op) {
 		status = KV_OVERLOADED;
@@ -325,10 +321,23 @@ static void handle_repair_request(struct node_core *core, const struct node_even
 	core_reply(core, ev->request.client, reply);
 }
 
+/** Only nodes may read and write these. Listings leave them out. */
+static bool names_txn_record(const struct msg *m)
+{
+	const struct msg_request *r = &m->request;
+	return opcode_is_client(m->opcode) && m->opcode != OP_MAP &&
+	       txn_record_is(r->bucket, m->opcode == OP_WATCH ? r->prefix : r->key);
+}
+
 void request_from_client(struct node_core *core, const struct node_event *ev)
 {
 	const struct msg *m = ev->request.msg;
 	core_observe(core, m->hlc);
+	if (names_txn_record(m)) {
+		answer_error(core, ev, NODE_NONE, m, ev->request.arrived_us, KV_REFUSED,
+			     "the key is reserved for the record of a transaction");
+		return;
+	}
 	switch (m->opcode) {
 	case OP_MAP:
 		handle_map_request(core, ev, m);

@@ -500,9 +500,11 @@ bool op_may_meet_locks(const struct node_core *core, const struct op *op)
 	const struct catalog *c = core->catalog;
 	const struct catalog_bucket *named =
 		c && c->bucket_count > 0 ? catalog_bucket_numbered(c, op->bucket) : NULL;
-	/* A bucket that this node has not heard of yet has such a number, unless it was given one. */
-	return named ? named->policy.strong_writes
-		     : op->bucket >= BUCKET_PICKED_FIRST && op->bucket < BUCKET_VERIFY_FIRST;
+	if (named)
+		return named->policy.strong_writes;
+	/* It may be a bucket that this node has not heard of yet. */
+	bool behind = !c || c->version < core->map->desc.catalog_version;
+	return behind || (op->bucket >= BUCKET_PICKED_FIRST && op->bucket < BUCKET_VERIFY_FIRST);
 }
 
 bool op_meets_lock(struct node_core *core, struct op *op)

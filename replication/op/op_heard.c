@@ -94,7 +94,7 @@ void op_replica_answer(struct node_core *core, node_id from, const struct msg *m
 	usec_t took_us = core->now.mono_us - op_asked_us(op, (uint32_t)position);
 	if (is_refusal(m->answer.answer))
 		detector_request_refused(core, from);
-	else
+	else if (op->opcode != OP_REWRITE || !op->no_sync) /* else it was allowed to be slow */
 		detector_replica_answered(core, from, work_of(m->opcode), took_us);
 	/* The replicas have changed, and that replica knows it first: with the map the operation begins anew. */
 	if (m->answer.answer == ANSWER_EPOCH && m->answer.config_epoch > op->row.config_epoch) {

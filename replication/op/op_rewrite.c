@@ -56,6 +56,20 @@ void op_rewrite_fill(struct op *op, struct record *r)
 	r->rid = (struct request_id){.client = REWRITE_LANE, .seq = REQUEST_LANE | r->ver.hlc};
 	/* UNLOCK or FINISH will follow. */
 	op->turn->hot |= cmd.kind == REWRITE_LOCK || cmd.kind == REWRITE_DECIDE;
+	/* An fsync of their own would delay the client's next request. */
+	op->no_sync =
+		(cmd.kind == REWRITE_UNLOCK || cmd.kind == REWRITE_FINISH) && ilist_is_empty(&op->turn->waiting);
+}
+
+void op_rewrite_hurry(struct node_core *core, struct op *op)
+{
+	if (op->opcode != OP_REWRITE || op->phase != PHASE_ACCEPTING || !op->no_sync)
+		return;
+	COVER(rewrite_hurries);
+	op->no_sync = false;
+	struct msg *m = op_message(core, op, OP_READ);
+	m->id = core_next_id(core); /* nobody waits for the answer */
+	op_send_all(core, op, op->asked, m);
 }
 
 void op_rewrite_answer(struct node_core *core, struct op *op)

@@ -31,6 +31,12 @@ bool op_rewrite_changes(const struct op *op, const struct record *base);
 /** Applies the command to R, which is about to be accepted. Its value then lies in op->made. */
 void op_rewrite_fill(struct op *op, struct record *r);
 
+/**
+ * Somebody waits for the turn of OP, which may be any operation. UNLOCK and FINISH let their writes wait for another fsync; a
+ * read of the key makes the replicas sync now.
+ */
+void op_rewrite_hurry(struct node_core *core, struct op *op);
+
 /** Answers from op->best, which a majority holds. */
 void op_rewrite_answer(struct node_core *core, struct op *op);
 

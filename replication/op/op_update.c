@@ -252,6 +252,7 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	} else if (kind == ACCEPT_REWRITE) {
 		update_fill_same(op, m, r);
 		op_rewrite_fill(op, r);
+		req->replica.no_sync = op->no_sync;
 		core_lend_value(core, req, op->made);
 		update_plan_next(core, op, &req->replica);
 	} else if (kind == ACCEPT_EVENTUAL) {
@@ -414,6 +415,7 @@ static void update_queue(struct node_core *core, struct op *op)
 	COVER(update_queued);
 	core->stats.ballots_queued++;
 	op_pause(core, op, PHASE_QUEUED, op->deadline_us);
+	op_rewrite_hurry(core, op->turn->running);
 }
 
 void op_update_start(struct node_core *core, struct op *op)

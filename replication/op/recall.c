@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "replication/core/actions.h"
+#include "replication/model/intent.h"
 
 /* A packed value: the top byte is one of these, plus the size for TAG_INLINE. The bytes follow from the lowest up. */
 enum { TAG_ABSENT, TAG_OMITTED, TAG_INLINE, TAG_SHIFT = 56, INLINE_SIZE_MAX = 7 };
@@ -83,7 +84,7 @@ static bool from_notes(struct node_core *core, const struct op *op, struct versi
 /** Takes the value from the greatest record, if ATTEMPT wrote it. */
 static void from_record(struct node_core *core, const struct op *op, struct version attempt, struct msg *m)
 {
-	const struct record *rec = &op->best.rec;
+	const struct record committed = record_committed(&op->best.rec), *rec = &committed;
 	m->result.update.lost = !rec->has_value || !version_equal(rec->org, attempt);
 	if (m->result.update.lost)
 		return;

@@ -100,9 +100,6 @@ static void answer_held(struct node_core *core, node_id to, const struct served 
 	held->msg.answer.carriers = held->carriers;
 	hold_in_order(core, held);
 	COVER(answer_held);
-	if (COVER_IF(slot->write_may_wait, answer_hurries))
-		actions_add(core->out, ACT_HURRY);
-	slot->write_may_wait = false;
 }
 
 /**
@@ -121,10 +118,16 @@ void answer_durable(struct node_core *core, node_id to, const struct served *ser
 		    const struct msg *m, struct slot *slot)
 {
 	bool durable = slot->write_token <= core->write_done;
-	if (durable || COVER_IF(needs_no_sync(core, req), answer_unsynced))
+	if (durable || COVER_IF(needs_no_sync(core, req), answer_unsynced)) {
 		answer_now(core, to, served, m, slot->bytes);
-	else
-		answer_held(core, to, served, m, slot);
+		return;
+	}
+	answer_held(core, to, served, m, slot);
+	if (req->opcode == OP_ACCEPT && req->replica.no_sync)
+		return; /* its sender is in no hurry */
+	if (COVER_IF(slot->write_may_wait, answer_hurries))
+		actions_add(core->out, ACT_HURRY);
+	slot->write_may_wait = false;
 }
 
 void answers_let_go(struct node_core *core)

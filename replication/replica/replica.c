@@ -195,6 +195,23 @@ static bool serve_push(struct node_core *core, struct slot *slot, node_id from, 
 	return true;
 }
 
+static bool serve_accept(struct node_core *core, struct slot *slot, const struct msg *req,
+			 struct msg_replica_reply *ret)
+{
+	struct key_state *k = &slot->key_state;
+	const struct partition_floors *f = slots_floors(core->slots, slot->partition);
+	const struct msg_replica *r = &req->replica;
+	if (acceptor_accept(k, f, &r->record, accept_way(req), ret) == ACCEPTOR_STORE) {
+		if (!store_record(core, slot, &r->record, /* weak= */ false, /* transfer= */ false))
+			return false;
+		if (r->no_sync)
+			let_write_wait(core, slot);
+	}
+	if (ret->answer == ANSWER_ACK && !r->direct && !version_is_none(r->next))
+		acceptor_promise_ahead(k, f, r->record.ver, r->next, core->clock.limit, ret);
+	return true;
+}
+
 /** Carries REQ out on a loaded key and fills the answer; false if nothing can be answered but BUSY. */
 static bool serve(struct node_core *core, struct slot *slot, node_id from, const struct msg *req,
 		  struct carrier *carriers, struct msg_replica_reply *ret)
@@ -219,12 +236,7 @@ static bool serve(struct node_core *core, struct slot *slot, node_id from, const
 			*ret = (struct msg_replica_reply){.partition = r->partition, .answer = ANSWER_REJECT};
 			break;
 		}
-		if (acceptor_accept(k, f, &r->record, accept_way(req), ret) == ACCEPTOR_STORE &&
-		    !store_record(core, slot, &r->record, /* weak= */ false, /* transfer= */ false))
-			return false;
-		if (ret->answer == ANSWER_ACK && !r->direct && !version_is_none(r->next))
-			acceptor_promise_ahead(k, f, r->record.ver, r->next, core->clock.limit, ret);
-		break;
+		return serve_accept(core, slot, req, ret);
 	case OP_PUSH:
 		if (!r->purge)
 			return serve_push(core, slot, from, r, ret);
@@ -251,7 +263,8 @@ static void trim_value(const struct msg_replica *req, struct msg_replica_reply *
  * more than what it replaces.
  *
  * A purge is the exception. It frees expired values only once all replicas hold the same, so the records that it transfers may use
- * half of the reserve. A move also transfers records, but it frees nothing here.
+ * half of the reserve. A move also transfers records, but it frees nothing here. So may what ends a transaction, whose
+ * locks would otherwise keep its keys from being deleted.
  */
 static bool lacks_room(const struct node_core *core, const struct slot *slot, const struct msg *req)
 {
@@ -260,7 +273,8 @@ static bool lacks_room(const struct node_core *core, const struct slot *slot, co
 	if (!core->disk.state.low || !stores || next->value_size <= here->value_size)
 		return false;
 	bool for_purge = req->replica.transfer && !cluster_map_row(core->map, slot->partition).move;
-	return !for_purge || core->disk.state.exhausted;
+	bool for_txn = (here->intent && !next->intent) || txn_record_is(slot->bucket, slot_key(slot));
+	return !(for_purge || for_txn) || core->disk.state.exhausted;
 }
 
 static struct msg answer_of(const struct node_core *core, const struct msg *req)

@@ -36,6 +36,8 @@ void response_append(struct buf *out, const struct response *response)
 	buf_append_u8(out, response->lost);
 	buf_append_le32(out, response->failed);
 	buf_append_le32(out, response->count);
+	buf_append_le64(out, response->salt);
+	buf_append_le64(out, response->digest);
 	sized_append(out, response->message);
 	buf_append_slice(out, response->results);
 }
@@ -48,6 +50,8 @@ struct response response_decode(struct slice bytes)
 	response.lost = reader_u8(&in) != 0;
 	response.failed = reader_le32(&in);
 	response.count = reader_le32(&in);
+	response.salt = reader_le64(&in);
+	response.digest = reader_le64(&in);
 	response.message = sized_take(&in);
 	response.results = in.rest;
 	if (in.failed || response.count > TXN_STEPS_MAX || response.message.size > MESSAGE_SIZE_MAX)

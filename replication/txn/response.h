@@ -12,6 +12,7 @@ struct response {
 	bool lost;             /* the results were too large to keep */
 	uint32_t failed;       /* as in msg_txn_result */
 	uint32_t count;
+	uint64_t salt, digest; /* steps_digest of the request that it is for; salt 0: for any */
 	struct slice message;
 	struct slice results; /* COUNT times response_add_result */
 };

@@ -160,6 +160,7 @@ struct run {
 	struct buf *results;
 	struct key_value before; /* what the step before found; holds a reference */
 	bool refused;            /* that step was refused or skipped */
+	size_t made;             /* bytes of the values that steps have made */
 	size_t returned;         /* bytes of the values in the results */
 };
 
@@ -190,6 +191,7 @@ static struct response run_step(const struct node_core *core, struct step *step,
 		response_add_result(run->results, &result);
 		if (!run->refused && step->fields.kind == STEP_UPDATE)
 			write_key(&step->key->now, &c, step->fields.fence);
+		run->made += blob_slice(op.made).size;
 		blob_unref(op.made);
 	}
 	blob_unref(run->before.value);
@@ -205,32 +207,61 @@ static size_t written_size(const struct steps *steps)
 	return size;
 }
 
+/** The limit that the steps so far have passed, or NULL. */
+static const char *excess(const struct steps *steps, const struct run *run)
+{
+	if (run->returned > TXN_SIZE_MAX)
+		return "a transaction may return at most 4 MiB of values; read fewer keys";
+	if (run->made > TXN_MADE_MAX)
+		return "the steps of a transaction may make at most 64 MiB of values in all; combine those on one key";
+	return written_size(steps) > TXN_SIZE_MAX
+		       ? "the values that a transaction writes may have at most 4 MiB together"
+		       : NULL;
+}
+
 struct response steps_run(const struct node_core *core, struct steps *steps, struct buf *results)
 {
 	struct run run = {.results = results};
 	struct response response = {.status = KV_OK};
+	const char *too_large = NULL;
 	uint32_t done = 0;
 	buf_clear(results);
-	while (done < steps->count && response.status == KV_OK && run.returned <= TXN_SIZE_MAX)
+	while (done < steps->count && response.status == KV_OK && !too_large) {
 		response = run_step(core, &steps->items[done++], &run);
-	blob_unref(run.before.value);
-	if (response.status != KV_OK) {
-		response.failed = done;
-		response.count = 1;
-	} else if (run.returned > TXN_SIZE_MAX) {
-		response =
-			failure(KV_TOO_LARGE, "a transaction may return at most 4 MiB of values; read fewer keys");
-	} else if (written_size(steps) > TXN_SIZE_MAX) {
-		response = failure(KV_TOO_LARGE,
-				   "the values that a transaction writes may have at most 4 MiB together");
-	} else {
-		response.count = steps->count;
+		too_large = response.status == KV_OK ? excess(steps, &run) : NULL;
 	}
-	if (response.count > 0)
+	blob_unref(run.before.value);
+	if (too_large) {
+		response = failure(KV_TOO_LARGE, too_large);
+	} else {
+		response.failed = response.status == KV_OK ? 0 : done;
+		response.count = response.status == KV_OK ? done : 1;
 		response.results = buf_slice(results);
-	for (uint32_t i = 0; response.status != KV_OK && i < steps->key_count; i++)
+	}
+	for (uint32_t i = 0; response.status != KV_OK && i < steps->key_count; i++) {
 		steps->keys[i].now.written = false;
+		blob_unref(TAKE_PTR(steps->keys[i].now.value));
+	}
 	return response;
+}
+
+uint64_t steps_digest(const struct steps *steps, uint64_t salt)
+{
+	uint64_t digest = salt;
+	for (const struct step *step = steps->items; step != steps->items + steps->count; step++) {
+		const struct txn_step *s = &step->fields;
+		const struct msg_update *u = &s->update;
+		const bool flags[] = {s->has_expected, s->if_present, s->still_absent, s->optional, s->chained,
+				      s->copies,       u->if_match,   u->keep_ttl,     u->want_old};
+		const uint64_t words[] = {s->kind,       s->bucket,       (uint64_t)s->delta, s->ttl_ms,
+					  s->fence,      s->expected.hlc, s->expected.id,     u->action,
+					  u->expires_ms, u->offset,       u->match_size,      u->if_ttl};
+		digest = hash64_seeded(slice_of(flags, sizeof flags), digest);
+		digest = hash64_seeded(slice_of(words, sizeof words), digest);
+		digest = hash64_seeded(blob_slice(step->key->key), digest);
+		digest = hash64_seeded(blob_slice(step->value), digest);
+	}
+	return digest;
 }
 
 struct txn_write step_key_write(const struct step_key *key)

@@ -49,6 +49,9 @@ bool steps_exceed_quota(struct node_core *core, const struct steps *steps);
 /** Runs the steps on the keys' values. The response points into RESULTS. Unless it says KV_OK, no key counts as written. */
 struct response steps_run(const struct node_core *core, struct steps *steps, struct buf *results);
 
+/** Tells requests apart. A client that does not know SALT cannot aim for a collision. */
+uint64_t steps_digest(const struct steps *steps, uint64_t salt);
+
 /** What becomes of KEY, which is written. Points into it. */
 struct txn_write step_key_write(const struct step_key *key);
 

@@ -138,6 +138,13 @@ static bool follow_record(struct node_core *core, struct txn *txn, struct slice 
 		return false;
 	COVER(txn_decided_before);
 	struct response response = response_decode(record.response);
+	/* Grants were checked for the steps of this request only. */
+	if (txn->opcode == OP_TXN && response.salt != 0 &&
+	    response.digest != steps_digest(&txn->steps, response.salt))
+		response = (struct response){
+			.status = KV_INVALID,
+			.message = slice_str(
+				"the request id belongs to a transaction with other steps; use a new one")};
 	release_keys(core, txn, /* won= */ false);
 	answer(core, txn, &response);
 	return true;
@@ -172,6 +179,10 @@ static void propose(struct node_core *core, struct txn *txn)
 	if (kept.results.size > (txn->writes ? TXN_RESULTS_KEPT_MAX : 0))
 		kept = (struct response){
 			.status = kept.status, .lost = true, .failed = kept.failed, .message = kept.message};
+	if (txn->opcode == OP_TXN) {
+		kept.salt = rng_next(&core->rng) | 1;
+		kept.digest = steps_digest(&txn->steps, kept.salt);
+	}
 	response_append(&response, &kept);
 	for (const struct step_key *k = txn->steps.keys; k != txn->steps.keys + txn->steps.key_count; k++) {
 		struct txn_write write = k->now.written ? step_key_write(k) : (struct txn_write){0};

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * A stored record. Bit 0 of byte 0 says whether the checksum is made right first, so that mutations get past it; the
- * rest is the record. What decodes must encode to a record that decodes to the same.
+ * rest is the record. What decodes must encode to a record that decodes to the same. Its value is also read as a
+ * transaction's record and as a command of one.
  */
 #include "base/bytes.h"
-#include "replication/model/record.h"
+#include "replication/model/rewrite.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { SUM_OFFSET = 4, SUM_END = 8 };
@@ -32,6 +33,19 @@ static void check_round_trip(const struct record *r)
 	blob_unref(again);
 }
 
+static void check_transaction(const struct record *r)
+{
+	struct record settled = txn_settle(r, 0, slice_str("k"), record_committed(r).value);
+	KV_ASSERT(!settled.intent);
+	struct rewrite cmd;
+	if (!rewrite_decode(settled.value, &cmd))
+		return;
+	struct record changed = *r;
+	enum rewrite_verdict verdict = rewrite_judge(&cmd, r);
+	if (verdict == VERDICT_SAME || verdict == VERDICT_CHANGES)
+		blob_unref(rewrite_apply(&cmd, &changed));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	if (size < 1)
@@ -43,15 +57,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct record r;
 	enum kv_status status = record_decode(blob_slice(bytes), &r);
 	KV_ASSERT(status == KV_OK || status == KV_CORRUPT);
-	if (status == KV_OK)
+	if (status == KV_OK) {
 		check_round_trip(&r);
+		check_transaction(&r);
+	}
 	blob_unref(bytes);
 	return 0;
 }
 
 bool fuzz_seed(uint32_t index, struct buf *out)
 {
-	if (index > 2)
+	if (index > 3)
 		return false;
 	static const struct lineage lin[2] = {{.ver = {3, 1}, .rid = {1, 2}}, {.ver = {2, 1}}};
 	struct record r = {
@@ -61,6 +77,11 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 			.ver = {9, 1}, .org = {5, 1}, .tombstone = true, .weak = true, .lin = lin, .lin_count = 2};
 	if (index == 2)
 		r.expires_ms = r.fence = r.result = r.lin_floor.hlc = 1;
+	static const uint8_t locked[62 + INTENT_SIZE] = {REWRITE_UNLOCK}; /* a command, then an intent */
+	if (index == 3) {
+		r.value = slice_of(locked, sizeof locked);
+		r.intent = INTENT_ON_VALUE;
+	}
 	struct blob *bytes = record_encode(&r);
 	KV_ASSERT(bytes);
 	buf_append_u8(out, 1);

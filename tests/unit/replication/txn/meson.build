@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+kv_tests += {'name': 'core_txn', 'suite': 'unit', 'sources': files('test_txn.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}

@@ -1,0 +1,460 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Transactions on whole cores: their cost, their limits, and what each way of dying leaves behind. Node 0 is the preferred
+ * coordinator of every key.
+ */
+#include "tests/support/test.h"
+
+#include "replication/model/catalog_rules.h"
+#include "replication/model/rewrite.h"
+#include "tests/unit/replication/core_cluster.h"
+
+#define STEPS(...)                                                                                                 \
+	((struct msg_txn){.count = ARRAY_SIZE(((struct txn_step[]){__VA_ARGS__})),                                 \
+			  .steps = (struct txn_step[]){__VA_ARGS__}})
+
+/** The results of the last response, as "status:value " for each step, with at most 16 bytes of a value. */
+static char results[256];
+static uint32_t successes;
+
+static void note(const struct cluster *c)
+{
+	size_t at = 0;
+	results[0] = '\0';
+	successes += c->result.status == KV_OK;
+	for (uint32_t i = 0; i < c->result.txn.count && at < sizeof results - 32; i++) {
+		const struct step_result *r = &c->result.txn.results[i];
+		const char *status = r->skipped                  ? "skipped"
+				     : r->status == KV_OK        ? "ok"
+				     : r->status == KV_NOT_FOUND ? "absent"
+								 : "refused";
+		int size = (int)MIN(r->value.size, (size_t)16);
+		at += (size_t)snprintf(results + at, sizeof results - at, "%s:%.*s ", status, size,
+				       size > 0 ? (const char *)r->value.data : "");
+	}
+}
+
+/** Starts node I with a catalog in which bucket 0 requires strong writes. */
+static void start(struct cluster *c, node_id i)
+{
+	const struct catalog_change create = {
+		.kind = CATALOG_BUCKET_CREATE, .name = slice_str("bank"), .policy.strong_writes = true};
+	const struct catalog *catalog = catalog_apply(catalog_empty(), &create, 1);
+	assert_non_null(catalog);
+	start_node(c, i, &c->map);
+	step(c, i, &(struct node_event){.kind = EV_CATALOG, .catalog = catalog});
+	catalog_unref(catalog);
+}
+
+static struct txn_step put(const char *key, const char *value)
+{
+	return (struct txn_step){
+		.kind = STEP_UPDATE, .key = slice_str(key), .value = slice_str(value), .update.action = UPDATE_SET};
+}
+
+static struct txn_step add(const char *key, int64_t delta)
+{
+	return (struct txn_step){
+		.kind = STEP_UPDATE, .key = slice_str(key), .delta = delta, .update.action = UPDATE_INCR};
+}
+
+static struct txn_step get(const char *key) { return (struct txn_step){.kind = STEP_READ, .key = slice_str(key)}; }
+
+static struct msg_request request(const struct cluster *c, struct msg_txn txn)
+{
+	static uint64_t clients;
+	return (struct msg_request){
+		.rid = {.client = ++clients, .seq = 1}, .t0 = clock_of(c, 0), .deadline_ms = 1500, .txn = txn};
+}
+
+static enum kv_status transact(struct cluster *c, node_id i, struct msg_txn txn)
+{
+	return call(c, i, OP_TXN, "", NULL, request(c, txn));
+}
+
+static enum msg_outcome outcome_of(struct cluster *c, struct msg_request r)
+{
+	r.txn = (struct msg_txn){0};
+	assert_int_equal(call(c, 1, OP_TXN_OUTCOME, "", NULL, r), KV_OK);
+	return c->result.outcome;
+}
+
+/** Keys a and b hold 10 each. */
+static struct cluster *bank(void)
+{
+	struct cluster *c = cluster_make(3);
+	c->map.feature_level = FEATURE_TXN;
+	c->map.catalog_version = 1;
+	c->features = (1u << FEATURE_TXN) - 1;
+	c->on_answer = note;
+	for (node_id i = 0; i < 3; i++)
+		start(c, i);
+	pass(c, 3 * USEC_PER_SEC);
+	assert_int_equal(call(c, 0, OP_PUT, "a", "10", strong), KV_OK);
+	assert_int_equal(call(c, 0, OP_PUT, "b", "10", strong), KV_OK);
+	pass(c, 2 * PROMISE_AGE_US);
+	return c;
+}
+
+static void assert_clean(const struct cluster *c)
+{
+	for (node_id i = 0; i < 3; i++) {
+		if (!c->nodes[i].core)
+			continue;
+		assert_int_equal(on_disk(c, i, "a").intent, INTENT_NONE);
+		assert_int_equal(on_disk(c, i, "b").intent, INTENT_NONE);
+		assert_int_equal(stats_of(c, i).txn_holds, 0);
+	}
+}
+
+static void assert_reads_at(struct cluster *c, enum msg_level level, const char *key, const char *value)
+{
+	struct msg_request r = {.level = level, .staleness_ms = level == LEVEL_BOUNDED ? 60000 : 0};
+	assert_int_equal(call(c, 1, OP_GET, key, NULL, r), value ? KV_OK : KV_NOT_FOUND);
+	assert_slice_equal(buf_slice(&c->value), slice_str(value ? value : ""));
+}
+
+/** Node 2 locks the keys of R, and dies. With DECIDES it has stored the decision and answered by then. */
+static void die_with_locks(struct cluster *c, struct msg_request r, bool decides)
+{
+	uint32_t answers = c->answers;
+	keep(c, 0, 2, OP_REWRITE, FOR_REPLIES);
+	ask(c, 2, OP_TXN, "", NULL, r);
+	heal(c);
+	drop(c, 2, ANY, OP_REWRITE, FOR_REQUESTS);
+	if (decides)
+		release_kept(c);
+	frames_free(&c->kept);
+	assert_int_equal(c->answers, answers + decides);
+	crash(c, 2);
+	heal(c);
+	assert_int_not_equal(on_disk(c, 1, "a").intent, INTENT_NONE);
+}
+
+static void a_transfer_is_answered_after_two_writes_in_sequence(void **state)
+{
+	struct cluster *c = bank();
+	uint32_t answers = c->answers;
+	uint64_t requests = stats_of(c, 1).replica_requests;
+	for (node_id i = 0; i < 3; i++)
+		c->nodes[i].hold_writes = true;
+	ask(c, 0, OP_TXN, "", NULL, request(c, STEPS(add("a", -3), add("b", 3))));
+	for (int writes = 2; writes > 0; writes--) { /* both locks, then the decision */
+		assert_int_equal(c->answers, answers);
+		for (int k = 0; k < 3 * writes; k++)
+			do_one_job(c, (node_id)(k % 3));
+		run(c);
+	}
+	assert_int_equal(c->answers, answers + 1);
+	assert_string_equal(results, "ok:7 ok:13 ");
+	for (node_id i = 0; i < 3; i++)
+		c->nodes[i].hold_writes = false;
+	run(c);
+	assert_int_equal(stats_of(c, 1).replica_requests, requests + 3 + 6); /* PREPARE, ACCEPT */
+	assert_int_equal(c->nodes[1].hurries, 0);
+	assert_clean(c);
+	cluster_free(c);
+}
+
+static void steps_see_each_other_and_a_refusal_writes_nothing(void **state)
+{
+	struct cluster *c = bank();
+	struct txn_step create = put("a", "x"), next = put("b", "y"), copy = put("c", "");
+	create.has_expected = create.optional = next.chained = copy.copies = true;
+	assert_int_equal(transact(c, 1, STEPS(get("c"), create, next, add("a", 1), get("a"), copy, add("c", 1))),
+			 KV_OK);
+	assert_string_equal(results, "absent: refused: skipped: ok:11 ok:11 ok: ok:12 ");
+	assert_int_equal(call(c, 1, OP_GET, "b", NULL, strong), KV_OK);
+	struct version version = c->result.version;
+	create.optional = false;
+	assert_int_equal(transact(c, 1, STEPS(add("b", 1), create)), KV_CONDITION_FAILED);
+	assert_int_equal(c->result.txn.failed, 2);
+	assert_string_equal(results, "refused:11 ");
+	assert_reads(c, 2, "b", "10");
+	assert_true(version_equal(c->result.version, version));
+	assert_clean(c);
+	cluster_free(c);
+}
+
+static void a_lock_does_not_count_as_a_change_of_an_absent_key(void **state)
+{
+	struct cluster *c = bank();
+	assert_int_equal(call(c, 1, OP_GET, "c", NULL, strong), KV_NOT_FOUND);
+	const struct txn_step watch = {.kind = STEP_CHECK,
+				       .key = slice_str("c"),
+				       .has_expected = true,
+				       .still_absent = true,
+				       .expected = c->result.version};
+	assert_int_equal(transact(c, 1, STEPS(watch, add("a", 1))), KV_OK);
+	assert_int_equal(transact(c, 1, STEPS(watch, add("a", 1))), KV_OK);
+	assert_int_equal(call(c, 1, OP_PUT, "c", "1", strong), KV_OK);
+	assert_int_equal(call(c, 1, OP_DEL, "c", NULL, strong), KV_OK);
+	assert_int_equal(transact(c, 1, STEPS(watch, add("a", 1))), KV_CONDITION_FAILED);
+	cluster_free(c);
+}
+
+static void reads_pass_an_undecided_lock_and_a_write_aborts_it(void **state)
+{
+	struct cluster *c = bank();
+	struct msg_request r = request(c, STEPS(add("a", -3), add("b", 3), put("c", "new")));
+	die_with_locks(c, r, /* decides= */ false);
+	for (enum msg_level level = LEVEL_EVENTUAL; level <= LEVEL_STRONG; level++) {
+		assert_reads_at(c, level, "a", "10");
+		assert_reads_at(c, level, "c", NULL);
+	}
+	assert_int_equal(stats_of(c, 0).txn_helped + stats_of(c, 1).txn_helped, 0);
+	assert_int_equal(call(c, 0, OP_PUT, "a", "5", strong), KV_OK);
+	assert_int_equal(outcome_of(c, r), OUTCOME_NOT_APPLIED);
+	r.attempt = 1;
+	assert_int_equal(call(c, 0, OP_TXN, "", NULL, r), KV_CONDITION_FAILED);
+	pass(c, 3 * TXN_ORPHAN_US);
+	assert_clean(c);
+	assert_reads(c, 0, "a", "5");
+	assert_reads(c, 0, "b", "10");
+	cluster_free(c);
+}
+
+static void only_an_eventual_read_misses_a_decision(void **state)
+{
+	struct cluster *c = bank();
+	struct msg_request r = request(c, STEPS(add("a", -3), add("b", 3)));
+	die_with_locks(c, r, /* decides= */ true);
+	assert_reads_at(c, LEVEL_EVENTUAL, "a", "10");
+	for (enum msg_level level = LEVEL_SESSION; level <= LEVEL_STRONG; level++)
+		assert_reads_at(c, level, "a", "7");
+	struct msg_request scan = {
+		.level = LEVEL_STRONG, .partition = data_key("a").partition, .prefix = slice_str("a")};
+	assert_int_equal(call(c, 0, OP_SCAN, "", NULL, scan), KV_OK);
+	assert_slice_equal(buf_slice(&c->listed), slice_str("a=7 "));
+	scan.level = LEVEL_EVENTUAL;
+	assert_int_equal(call(c, 0, OP_SCAN, "", NULL, scan), KV_OK);
+	assert_slice_equal(buf_slice(&c->listed), slice_str("a=10 "));
+	r.attempt = 1;
+	assert_int_equal(call(c, 0, OP_TXN, "", NULL, r), KV_OK);
+	assert_string_equal(results, "ok:7 ok:13 ");
+	assert_int_equal(outcome_of(c, r), OUTCOME_COMMITTED);
+	cluster_free(c);
+}
+
+static void locks_that_nobody_meets_end_even_after_a_restart_of_all_nodes(void **state)
+{
+	struct cluster *c = bank();
+	die_with_locks(c, request(c, STEPS(add("a", -3), add("b", 3))), /* decides= */ true);
+	crash(c, 0);
+	crash(c, 1);
+	for (node_id i = 0; i < 3; i++)
+		start(c, i);
+	pass(c, 12 * USEC_PER_SEC);
+	assert_clean(c);
+	assert_reads_at(c, LEVEL_EVENTUAL, "a", "7");
+	assert_reads_at(c, LEVEL_EVENTUAL, "b", "13");
+	cluster_free(c);
+}
+
+static void a_lock_that_arrives_late_does_not_write_again(void **state)
+{
+	struct cluster *c = bank();
+	die_with_locks(c, request(c, STEPS(add("a", -3), add("b", 3))), /* decides= */ true);
+	struct record locked = on_disk(c, 0, "a");
+	const struct rewrite lock = {.kind = REWRITE_LOCK, .name = intent_decode(locked.value).holder};
+	assert_int_equal(call(c, 0, OP_PUT, "a", "5", strong), KV_OK);
+	struct blob *command = rewrite_encode(&lock);
+	const struct msg late = {
+		.opcode = OP_REWRITE, .id = 1, .request = {.key = slice_str("a"), .value = blob_slice(command)}};
+	tell(c, 1, 0, &late);
+	run(c);
+	blob_unref(command);
+	assert_int_equal(on_disk(c, 0, "a").intent, INTENT_ON_VALUE);
+	assert_reads(c, 0, "a", "5");
+	assert_int_equal(call(c, 0, OP_ADD, "a", NULL, (struct msg_request){.delta = 1}), KV_OK);
+	assert_reads(c, 0, "a", "6");
+	cluster_free(c);
+}
+
+static void an_older_transaction_does_not_wait_for_a_younger_one(void **state)
+{
+	struct cluster *c = bank();
+	struct msg_request older = request(c, STEPS(add("a", 1)));
+	pass(c, TICK_US);
+	keep(c, 0, 2, OP_REWRITE, FOR_REPLIES);
+	ask(c, 2, OP_TXN, "", NULL, request(c, STEPS(add("a", 100), add("b", 100))));
+	successes = 0;
+	ask(c, 0, OP_TXN, "", NULL, request(c, STEPS(add("b", 1))));
+	ask(c, 0, OP_TXN, "", NULL, older);
+	pass(c, TXN_PATIENCE_US / 2);
+	assert_int_equal(successes, 1);
+	assert_string_equal(results, "ok:11 ");
+	heal(c);
+	release_kept(c);
+	pass(c, TXN_PATIENCE_US / 4);
+	assert_int_equal(successes, 3);
+	assert_int_equal(stats_of(c, 2).txn_restarts, 1);
+	assert_reads(c, 0, "a", "111");
+	assert_reads(c, 0, "b", "111");
+	cluster_free(c);
+}
+
+static void a_value_keeps_its_expiry_under_a_lock(void **state)
+{
+	struct cluster *c = bank();
+	assert_int_equal(call(c, 0, OP_PUT, "a", "1", (struct msg_request){.level = LEVEL_STRONG, .ttl_ms = 1000}),
+			 KV_OK);
+	die_with_locks(c, request(c, STEPS(put("a", "2"))), /* decides= */ false);
+	assert_reads(c, 0, "a", "1");
+	assert_int_not_equal(c->result.expires_ms, 0);
+	pass(c, USEC_PER_SEC + TICK_US);
+	assert_reads_at(c, LEVEL_EVENTUAL, "a", NULL);
+	assert_reads(c, 0, "a", NULL);
+	assert_true(on_disk(c, 0, "a").tombstone);
+	cluster_free(c);
+}
+
+static void a_transaction_older_than_its_record_is_never_applied(void **state)
+{
+	struct cluster *c = bank();
+	struct msg_request r = request(c, STEPS(add("a", 1)));
+	r.t0 -= hlc_from_ms(TXN_KEEP_MS - 500);
+	assert_int_equal(call(c, 0, OP_TXN, "", NULL, r), KV_OK);
+	pass(c, USEC_PER_SEC);
+	r.attempt = 1;
+	assert_int_equal(call(c, 1, OP_TXN, "", NULL, r), KV_IN_DOUBT);
+	assert_int_equal(outcome_of(c, r), OUTCOME_EXPIRED);
+	assert_reads(c, 0, "a", "11");
+	assert_clean(c);
+	cluster_free(c);
+}
+
+static void large_values_are_limited_and_not_kept_for_a_retry(void **state)
+{
+	struct cluster *c = bank();
+	char *large = xcalloc(1, VALUE_SIZE_DEFAULT_MAX);
+	memset(large, 'x', VALUE_SIZE_DEFAULT_MAX - 1);
+	struct msg_request r = request(c, STEPS(put("a", large), get("a")));
+	assert_int_equal(call(c, 1, OP_TXN, "", NULL, r), KV_OK);
+	assert_string_equal(results, "ok: ok:xxxxxxxxxxxxxxxx ");
+	r.attempt = 1;
+	assert_int_equal(call(c, 2, OP_TXN, "", NULL, r), KV_OK);
+	assert_true(c->result.update.lost);
+	assert_int_equal(transact(c, 1, STEPS(add("b", 1), get("a"), get("a"), get("a"), get("a"), get("a"))),
+			 KV_TOO_LARGE);
+	assert_reads(c, 0, "b", "10");
+	free(large);
+	cluster_free(c);
+}
+
+static void a_short_request_cannot_make_large_values_without_bound(void **state)
+{
+	struct cluster *c = bank();
+	struct txn_step steps[TXN_MADE_MAX / VALUE_SIZE_DEFAULT_MAX + 1];
+	for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+		steps[i] = put("a", "x");
+		steps[i].update =
+			(struct msg_update){.action = UPDATE_SPLICE, .offset = VALUE_SIZE_DEFAULT_MAX - 1};
+	}
+	assert_int_equal(transact(c, 0, (struct msg_txn){ARRAY_SIZE(steps), steps}), KV_TOO_LARGE);
+	assert_reads(c, 0, "a", "10");
+	cluster_free(c);
+}
+
+static void other_steps_under_the_same_id_learn_nothing(void **state)
+{
+	struct cluster *c = bank();
+	struct msg_request r = request(c, STEPS(add("a", 1)));
+	assert_int_equal(call(c, 0, OP_TXN, "", NULL, r), KV_OK);
+	const struct txn_step other = add("b", 1);
+	r.txn.steps = &other;
+	for (r.attempt = 0; r.attempt < 2; r.attempt++) {
+		assert_int_equal(call(c, 1, OP_TXN, "", NULL, r), KV_INVALID);
+		assert_string_equal(results, "");
+	}
+	assert_reads(c, 0, "b", "10");
+	cluster_free(c);
+}
+
+static void a_retried_update_does_not_return_the_intent(void **state)
+{
+	struct cluster *c = bank();
+	assert_int_equal(call(c, 0, OP_PUT, "a", "more than 7 bytes", strong), KV_OK);
+	struct msg_request r = request(c, (struct msg_txn){0});
+	r.update = (struct msg_update){.action = UPDATE_KEEP, .want_old = true};
+	assert_int_equal(call(c, 0, OP_UPDATE, "a", NULL, r), KV_OK);
+	die_with_locks(c, request(c, STEPS(put("a", "2"))), /* decides= */ false);
+	r.attempt = 1;
+	assert_int_equal(call(c, 1, OP_UPDATE, "a", NULL, r), KV_OK);
+	assert_slice_equal(buf_slice(&c->value), slice_str("more than 7 bytes"));
+	cluster_free(c);
+}
+
+static void nearly_full_disks_end_locks_and_take_no_new_ones(void **state)
+{
+	struct cluster *c = bank();
+	die_with_locks(c, request(c, STEPS(add("a", -3), add("b", 3))), /* decides= */ false);
+	c->nodes[0].disk_low = c->nodes[1].disk_low = true;
+	pass(c, TICK_US);
+	assert_int_equal(call(c, 0, OP_DEL, "a", NULL, strong), KV_OK);
+	pass(c, 3 * TXN_ORPHAN_US);
+	assert_clean(c);
+	assert_int_equal(transact(c, 0, STEPS(add("b", 1))), KV_NO_SPACE);
+	cluster_free(c);
+}
+
+static void other_buckets_and_the_records_themselves_are_refused(void **state)
+{
+	struct cluster *c = bank();
+	struct txn_step elsewhere = add("b", 1);
+	elsewhere.bucket = 5;
+	assert_int_equal(transact(c, 0, STEPS(add("a", 1), elsewhere)), KV_REFUSED);
+	assert_int_equal(
+		call(c, 0, OP_PUT, "\xFFkvd.txn0123456789abcdef", "x", (struct msg_request){.bucket = TXN_BUCKET}),
+		KV_REFUSED);
+	assert_int_equal(call(c, 0, OP_WAIT, "\xFFkvd.txn0123456789abcdef", NULL,
+			      (struct msg_request){.bucket = TXN_BUCKET}),
+			 KV_REFUSED);
+	assert_int_equal(call(c, 0, OP_PUT, "other", "x", (struct msg_request){.bucket = TXN_BUCKET}), KV_OK);
+	assert_int_equal(transact(c, 0, STEPS(add("a", 1))), KV_OK);
+	for (uint32_t p = 0; p < PARTITIONS; p++) {
+		struct msg_request scan = {
+			.all_buckets = true, .raw = true, .partition = (uint16_t)p, .prefix = slice_str("\xFF")};
+		assert_int_equal(call(c, 0, OP_SCAN, "", NULL, scan), KV_OK);
+		assert_int_equal(c->listed.size, 0);
+	}
+	cluster_free(c);
+}
+
+static void a_node_that_may_not_know_the_bucket_yet_writes_nothing_blindly(void **state)
+{
+	struct cluster *c = bank();
+	struct msg_request r = {.level = LEVEL_STRONG, .bucket = BUCKET_PICKED_FIRST};
+	assert_int_equal(call(c, 0, OP_PUT, "k", "v", r), KV_OK);
+	r = (struct msg_request){.bucket = 5, .defaults = DEFAULTS_NONE | DEFAULTS_STRONG_WRITES};
+	assert_int_equal(call(c, 0, OP_PUT, "k", "v", r), KV_NOT_READY);
+	assert_int_equal(stats_of(c, 0).direct_puts, 0);
+	assert_int_equal(call(c, 0, OP_PUT, "k", "v", (struct msg_request){.level = LEVEL_STRONG, .bucket = 5}),
+			 KV_OK);
+	assert_int_equal(stats_of(c, 0).direct_puts, 1);
+	cluster_free(c);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_transfer_is_answered_after_two_writes_in_sequence),
+		cmocka_unit_test(steps_see_each_other_and_a_refusal_writes_nothing),
+		cmocka_unit_test(a_lock_does_not_count_as_a_change_of_an_absent_key),
+		cmocka_unit_test(reads_pass_an_undecided_lock_and_a_write_aborts_it),
+		cmocka_unit_test(only_an_eventual_read_misses_a_decision),
+		cmocka_unit_test(locks_that_nobody_meets_end_even_after_a_restart_of_all_nodes),
+		cmocka_unit_test(a_lock_that_arrives_late_does_not_write_again),
+		cmocka_unit_test(an_older_transaction_does_not_wait_for_a_younger_one),
+		cmocka_unit_test(a_value_keeps_its_expiry_under_a_lock),
+		cmocka_unit_test(a_transaction_older_than_its_record_is_never_applied),
+		cmocka_unit_test(large_values_are_limited_and_not_kept_for_a_retry),
+		cmocka_unit_test(a_short_request_cannot_make_large_values_without_bound),
+		cmocka_unit_test(other_steps_under_the_same_id_learn_nothing),
+		cmocka_unit_test(a_retried_update_does_not_return_the_intent),
+		cmocka_unit_test(nearly_full_disks_end_locks_and_take_no_new_ones),
+		cmocka_unit_test(other_buckets_and_the_records_themselves_are_refused),
+		cmocka_unit_test(a_node_that_may_not_know_the_bucket_yet_writes_nothing_blindly),
+	};
+	return cmocka_run_group_tests_name("core_txn", tests, NULL, NULL);
+}
