@@ -19,6 +19,7 @@ void arguments_usage(FILE *to)
 	      "  --membership     nodes are added, removed and replaced meanwhile\n"
 	      "  --scans          half of the strong gets are sent as strong scans\n"
 	      "  --ranges         a further client runs ordered scans, and nodes rebuild their indexes\n"
+	      "  --watches        consumers follow the keys by watches and waiting gets\n"
 	      "  --hot            all clients update one key without a pause\n"
 	      "  --txn            the clients run transfers and list appends as transactions\n"
 	      "  --mutant NAME    with a seeded bug; only in a build with -Dmutants=true\n"
@@ -103,6 +104,7 @@ enum {
 	OPT_NODES,
 	OPT_MEMBERSHIP,
 	OPT_SCANS,
+	OPT_WATCHES,
 	OPT_RANGES,
 	OPT_HOT,
 	OPT_TXN,
@@ -134,6 +136,8 @@ static bool take(struct arguments *ret, int option, const char *text)
 		return ret->scans = true;
 	case OPT_RANGES:
 		return ret->ranges = true;
+	case OPT_WATCHES:
+		return ret->watches = true;
 	case OPT_HOT:
 		return ret->hot = true;
 	case OPT_TXN:
@@ -185,6 +189,7 @@ bool arguments_parse(int argc, char **argv, struct arguments *ret)
 		{"help", no_argument, NULL, OPT_HELP},
 		{"scans", no_argument, NULL, OPT_SCANS},
 		{"ranges", no_argument, NULL, OPT_RANGES},
+		{"watches", no_argument, NULL, OPT_WATCHES},
 		{"hot", no_argument, NULL, OPT_HOT},
 		{"txn", no_argument, NULL, OPT_TXN},
 		{NULL, 0, NULL, 0},
@@ -214,6 +219,7 @@ void arguments_options(const struct arguments *args, uint64_t seed, struct sim_o
 		if (args->without >> i & 1)
 			(void)sim_options_take_out(ret, (enum sim_class)i);
 	ret->scans = args->scans;
+	ret->watches = args->watches;
 	if (args->ranges)
 		sim_options_add_ranges(ret);
 	if (args->op_count)

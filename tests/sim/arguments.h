@@ -13,6 +13,7 @@ struct arguments {
 	uint32_t nodes;  /* 0: as the seed draws */
 	bool membership; /* the cluster changes */
 	bool scans;
+	bool watches;
 	bool ranges;
 	bool hot; /* all clients update one key */
 	bool txn; /* the clients run transactions */

@@ -37,6 +37,9 @@ HOT = {'combineblind', 'combinenolin', 'combinesame', 'combineearly', 'combinefo
 # What only ordered scans show: hunted with --ranges.
 RANGES = {'unlistany', 'indexrevive', 'rangeone', 'rangenoend', 'rangeunlisted'}
 
+# What only watchers show: hunted with --watches.
+WATCHES = {'feedweak', 'feedearly', 'feedvolatile', 'feedgap', 'feedcursor', 'feedticket', 'feedlist'}
+
 # Nothing in the simulator is known to notice it, nor need be (docs/decisions/0034): hunted like the others but expected to survive.
 OPEN = {'pushepoch'}
 
@@ -48,6 +51,7 @@ STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', '
 ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'mapnojoint', 'treemarked', 'treeahead', 'exchangeold',
              'noguard', 'goneorigin', 'aheadlow',  # test_rescue.c
              'unlistearly', 'indexearly', 'listnoepoch', 'rangeexpired',  # test_range.c
+             'feedoverflow', 'feedoldttl',  # watch/test_watch.c
              'combinelow', 'searchgap'}  # test_combine.c
 
 
@@ -61,6 +65,7 @@ def hunt(kvsim, name, first, seeds):
     """What noticed the mutant and after how many seeds, and the CPU seconds that took; (None, None, seconds) if nothing."""
     kind = ['--membership'] if name in MEMBERSHIP else ['--hot'] if name in HOT else []
     kind += ['--ranges'] if name in RANGES else []
+    kind += ['--watches'] if name in WATCHES else []
     done = subprocess.run([kvsim, '--mutant', name, '--seed', str(first), '--count', str(seeds), '--shrink', '0'] + kind,
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     found = re.search(r'^FIRST seed=\d+ run=(\d+) check=(\S+)$', done.stdout, re.MULTILINE)

@@ -197,7 +197,7 @@ static void on_frame(struct sim_node *n, const struct sim_event *event)
 		ev.request.client = (uint64_t)event->client << 48 | event->token;
 		ev.request.msg = m;
 		ev.request.arrived_us = mono_us;
-		if (opcode_is_client(m->opcode))
+		if (opcode_is_client(m->opcode) && !sim_watchers_own(event->token))
 			n->asked[event->client] =
 				(struct sim_asked){event->token, mono_us + m->request.deadline_ms * USEC_PER_MSEC};
 	} else {
@@ -389,6 +389,7 @@ static void node_start_core(struct sim_node *n, uint32_t index, hlc_t limit, con
 		.gc_grace_ms = (uint32_t)o->gc_grace_ms,
 		.gc_interval_us = o->gc_interval_us,
 		.join_token = slice_str(n->token),
+		.feed_age_ms = sim_watchers_age_ms(o),
 		.checked_max = CHECKED_MAX,
 		.restless = o->rows_move && !n->sim->healed ? value_partitions(o->key_count, o->partitions) : 0,
 		.buggify_seed = o->buggify && !n->sim->healed ? hash_u64(o->seed) | 1 : 0,

@@ -206,7 +206,9 @@ static void sim_dispatch(struct sim *sim, struct sim_event *event)
 		sim_node_handle(&sim->nodes[event->node], event);
 		return;
 	case SIM_ANSWER:
-		if (event->client == sim_admin_client(sim))
+		if (sim_watchers_own(event->token))
+			sim_watchers_on_answer(sim, event->token, sim_message(sim, event));
+		else if (event->client == sim_admin_client(sim))
 			admin_on_answer(sim, event, sim_message(sim, event));
 		else if (sim->on_answer)
 			sim->on_answer(sim, event, sim_message(sim, event));
@@ -423,10 +425,12 @@ static bool sim_recovers(struct sim *sim)
 		return false;
 	}
 	sim_ranges_close(sim);
+	sim_watchers_await_expiry(sim);
 	if (!sim_close(sim)) {
 		sim_fail_liveness(sim, "not quiet after the closing reads");
 		return false;
 	}
+	sim_watchers_finish(sim);
 	if (sim->options.membership)
 		sim_settle(sim);
 	return !sim->verdict.violated;
@@ -444,6 +448,7 @@ bool sim_run(struct sim *sim)
 	if (sim_start(sim)) {
 		faults_start(sim);
 		workload_start(sim);
+		sim_watchers_start(sim);
 		sim_ranges_start(sim);
 		sim_until(sim, workload_is_done, WORK_MAX_US);
 		sim_finish(sim);
@@ -498,6 +503,7 @@ void sim_release(struct sim *sim)
 	trace_release(&sim->trace);
 	arena_release(&sim->frame_arena);
 	history_release(&sim->history);
+	sim_watchers_release(sim);
 	sim_catalog_release(sim);
 	maps_release(&sim->maps);
 	replicas_release(&sim->replicas);

@@ -25,6 +25,7 @@
 #include "tests/sim/options.h"
 #include "tests/sim/ranges.h"
 #include "tests/sim/trace.h"
+#include "tests/sim/watch/watchers.h"
 #include "tests/sim/workload.h"
 #include "verify/history.h"
 #include "verify/replicas.h"
@@ -78,6 +79,7 @@ struct sim {
 	struct admin admin;
 	struct sim_catalog catalog;
 	struct sim_ranges ranges;
+	struct sim_watchers watchers;
 	struct aim aim;
 	struct history history;
 	struct replicas replicas;

@@ -235,6 +235,7 @@ void sim_explain(const struct sim *sim, struct buf *out)
 	if (v->key != UINT32_MAX) {
 		buf_append_str(out, "history of the key:\n");
 		history_print(&sim->history, v->key, out);
+		sim_watchers_print(sim, v->key, out);
 	}
 	for (uint32_t i = 0; i < sim->replicas.count; i++) {
 		const struct replica_copy *c = &sim->replicas.copies[i];

@@ -1,0 +1,465 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What watches do beyond their promise, on simulated clusters without faults of chance: no needless resync or repeated
+ * event, retention, bounded memory, and what they cost.
+ */
+#include "tests/support/test.h"
+
+#include "base/mutant.h"
+#include "replication/model/version.h"
+#include "storage/store_mem.h"
+#include "tests/sim/sim.h"
+
+enum { NODES = 4, SPARE = NODES, POLL_MS = 1500 };
+
+struct bed {
+	struct sim *sim;
+	uint64_t asked;
+	uint64_t poll; /* token of the open WATCH or WAIT; 0: none */
+	uint32_t open; /* other requests */
+	struct msg_request watch;
+	struct msg_result result; /* of the last poll; its slices are gone */
+	struct buf cursor;
+	struct buf events; /* "put k=v " */
+	uint32_t counts[WATCH_SYNCED + 1];
+	usec_t polled_us, written_us; /* the last answers */
+};
+
+static void take_answer(struct sim *sim, const struct sim_event *event, const struct msg *m)
+{
+	static const char *const types[] = {"", "put", "delete", "expire", "resync", "synced"};
+	struct bed *b = sim->on_answer_arg;
+	if (event->token != b->poll) {
+		assert_int_equal(m->result.status, KV_OK);
+		b->open--;
+		b->written_us = sim->now_us;
+		return;
+	}
+	b->poll = 0;
+	b->polled_us = sim->now_us;
+	b->result = m->result;
+	for (uint32_t i = 0; i < m->result.item_count; i++) {
+		const struct scan_item *item = &m->result.items[i];
+		b->counts[item->event]++;
+		buf_printf(&b->events, "%s%s", types[item->event], item->key.size ? " " : "");
+		buf_append_slice(&b->events, item->key);
+		buf_append_str(&b->events, item->value.size ? "=" : "");
+		buf_append_slice(&b->events, item->value);
+		buf_append_str(&b->events, "; ");
+	}
+	if (m->result.cursor.size > 0) {
+		buf_clear(&b->cursor);
+		buf_append_slice(&b->cursor, m->result.cursor);
+	}
+}
+
+static void pass(struct bed *b, usec_t us)
+{
+	sim_until(b->sim, NULL, us);
+	if (b->sim->verdict.violated)
+		fail_msg("%s", b->sim->verdict.message);
+}
+
+static int setup(void **state)
+{
+	struct sim_options o;
+	sim_options_draw(1, NODES + 1, &o);
+	for (uint32_t i = 0; i < SIM_CLASS_COUNT; i++)
+		(void)sim_options_take_out(&o, (enum sim_class)i);
+	o.membership = o.codec = true;
+	o.watches = false;
+	o.spare_count = 1;
+	o.zone_count = 0;
+	o.replicas = 3;
+	o.core_count = 2;
+	o.partitions = PARTITIONS_MIN;
+	o.slots_max = o.ops_max = 0;
+	o.disk_min_us = o.disk_max_us = 2000;
+	o.tick_us = 50 * USEC_PER_MSEC;
+	struct bed *b = *state = xcalloc(1, sizeof *b);
+	b->sim = xcalloc(1, sizeof *b->sim);
+	b->watch = (struct msg_request){.prefix = slice_str("w/"), .watch.id = 1};
+	sim_init(b->sim, &o);
+	b->sim->on_answer = take_answer;
+	b->sim->on_answer_arg = b;
+	assert_true(sim_start(b->sim));
+	pass(b, 2 * USEC_PER_SEC);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	struct bed *b = *state;
+	sim_release(b->sim);
+	buf_release(&b->cursor);
+	buf_release(&b->events);
+	free(b->sim);
+	free(b);
+	return 0;
+}
+
+/* ---- requests ---- */
+
+static uint64_t send_to(struct bed *b, uint16_t node, struct msg m)
+{
+	m.id = ++b->asked;
+	sim_send(b->sim, sim_client_end(b->sim, 0), node, &m, m.id);
+	return m.id;
+}
+
+static bool is_written(const struct sim *sim) { return ((const struct bed *)sim->on_answer_arg)->open == 0; }
+
+static bool is_polled(const struct sim *sim) { return ((const struct bed *)sim->on_answer_arg)->poll == 0; }
+
+static void await(struct bed *b, bool (*condition)(const struct sim *sim))
+{
+	usec_t end_us = b->sim->now_us + 60 * USEC_PER_SEC;
+	while (!condition(b->sim))
+		assert_true(sim_step(b->sim, end_us));
+	pass(b, 0);
+}
+
+/** VALUE NULL deletes. */
+static void start_write(struct bed *b, const char *key, const char *value, uint64_t ttl_ms)
+{
+	struct msg m = {.opcode = value ? OP_PUT : OP_DEL};
+	m.request = (struct msg_request){.key = slice_str(key),
+					 .value = slice_str(value ? value : ""),
+					 .level = LEVEL_STRONG,
+					 .ttl_ms = ttl_ms,
+					 .deadline_ms = 5000};
+	b->open++;
+	send_to(b, 0, m);
+}
+
+static void put(struct bed *b, const char *key, const char *value)
+{
+	start_write(b, key, value, 0);
+	await(b, is_written);
+}
+
+static void put_many(struct bed *b, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "w/%u", i);
+		start_write(b, key, "v", 0);
+		if (i % 100 == 99 || i == count - 1)
+			await(b, is_written);
+	}
+}
+
+static void start_poll(struct bed *b, uint16_t node)
+{
+	struct msg m = {.opcode = OP_WATCH, .request = b->watch};
+	m.request.cursor = buf_slice(&b->cursor);
+	m.request.deadline_ms = POLL_MS;
+	b->poll = send_to(b, node, m);
+}
+
+static enum kv_status poll_once(struct bed *b, uint16_t node)
+{
+	start_poll(b, node);
+	await(b, is_polled);
+	return b->result.status;
+}
+
+/** Polls until a page is empty, and returns the events since the last call. */
+static const char *drain(struct bed *b, uint16_t node)
+{
+	buf_clear(&b->events);
+	memset(b->counts, 0, sizeof b->counts);
+	do
+		assert_int_equal(poll_once(b, node), KV_OK);
+	while (b->result.item_count > 0);
+	return buf_cstr(&b->events);
+}
+
+/** Names the default bucket. The simulator's check of the catalog is told of the request. */
+static void name_bucket(struct bed *b, struct bucket_policy policy)
+{
+	struct sim_catalog *c = &b->sim->catalog;
+	struct catalog_ask *ask = &c->asks[c->ask_count++];
+	ask->change = (struct catalog_change){
+		.kind = CATALOG_BUCKET_CREATE, .name = slice_str("main"), .policy = policy, .rate = c->ask_count};
+	const struct msg m = {
+		.opcode = OP_CATALOG_CHANGE, .id = c->ask_count, .catalog_change.change = ask->change};
+	sim_send(b->sim, sim_client_end(b->sim, sim_admin_client(b->sim)), 0, &m, c->ask_count);
+	pass(b, USEC_PER_SEC);
+	assert_true(c->newest == 1 && sim_catalog_is_everywhere(b->sim));
+}
+
+static void restart(struct bed *b, uint16_t node)
+{
+	sim_node_crash(&b->sim->nodes[node]);
+	sim_node_start(&b->sim->nodes[node]);
+	pass(b, 3 * USEC_PER_SEC);
+}
+
+static bool count_row(void *count, struct slice key, struct slice value)
+{
+	(void)value;
+	*(uint32_t *)count += key.size > 4 && memcmp(key.data, "feed", 4) == 0;
+	return true;
+}
+
+static uint32_t feed_rows(const struct bed *b)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < NODES; i++)
+		store_mem_foreach(b->sim->nodes[i].store, STORE_META, count_row, &count);
+	return count;
+}
+
+/* ---- tests ---- */
+
+static void only_a_watched_bucket_has_a_journal_and_only_for_a_while(void **state)
+{
+	struct bed *b = *state;
+	put_many(b, 10);
+	assert_int_equal(feed_rows(b), 0);
+	assert_string_equal(drain(b, 0), "");
+	put_many(b, 10);
+	assert_true(feed_rows(b) >= 20);
+	pass(b, WATCH_IDLE_US + FEED_LINGER_US + 5 * USEC_PER_SEC);
+	assert_int_equal(feed_rows(b), 0);
+	put(b, "w/0", NULL);
+	assert_int_equal(feed_rows(b), 0);
+	drain(b, 1);
+	assert_true(b->counts[WATCH_RESYNC] == 1 && b->counts[WATCH_PUT] == 9 && b->counts[WATCH_SYNCED] == 1);
+}
+
+static void an_event_takes_less_than_twice_the_write(void **state)
+{
+	struct bed *b = *state;
+	put(b, "w/a", "1");
+	drain(b, 1);
+	for (uint32_t i = 0; i < 10; i++) {
+		start_poll(b, 1);
+		pass(b, 100 * USEC_PER_MSEC);
+		usec_t began_us = b->sim->now_us;
+		put(b, "w/a", "2");
+		await(b, is_polled);
+		assert_int_equal(b->result.item_count, 1);
+		assert_in_range(b->polled_us - began_us, 1, 2 * (b->written_us - began_us));
+	}
+}
+
+static void a_cursor_survives_the_restart_of_every_node(void **state)
+{
+	struct bed *b = *state;
+	put(b, "w/gone", "1");
+	drain(b, 0);
+	put(b, "w/gone", NULL);
+	put(b, "other", "1");
+	for (uint32_t i = 0; i < NODES; i++)
+		restart(b, (uint16_t)i);
+	assert_string_equal(drain(b, 2), "delete w/gone; ");
+}
+
+static void a_watch_that_changes_nodes_after_each_event_repeats_none(void **state)
+{
+	struct bed *b = *state;
+	drain(b, 0);
+	for (uint32_t i = 0; i < 20; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "w/%u", i);
+		put(b, key, "v");
+		pass(b, 20 * USEC_PER_MSEC);
+		assert_int_equal(poll_once(b, i % NODES), KV_OK);
+	}
+	assert_int_equal(b->counts[WATCH_PUT], 20);
+	assert_string_equal(drain(b, 0), "");
+}
+
+static const char *watch_old_ttls(struct bed *b)
+{
+	start_write(b, "w/long-ago", "1", 100);
+	start_write(b, "w/soon", "1", 8000);
+	pass(b, 3 * USEC_PER_SEC);
+	assert_string_equal(drain(b, 0), "");
+	pass(b, 5 * USEC_PER_SEC);
+	return drain(b, 0);
+}
+
+static void a_ttl_from_before_the_watch_ends_with_an_event(void **state)
+{
+	assert_string_equal(watch_old_ttls(*state), "expire w/soon; ");
+}
+
+static void retention_by_time_ends_in_a_resync(void **state)
+{
+	struct bed *b = *state;
+	name_bucket(b, (struct bucket_policy){.retention_ms = 60000});
+	put(b, "w/a", "1");
+	drain(b, 0);
+	pass(b, 2 * WATCH_IDLE_US);
+	put(b, "w/b", "2");
+	pass(b, 50 * USEC_PER_SEC);
+	CLEANUP(buf_release) struct buf old = BUF_INIT;
+	buf_append_slice(&old, buf_slice(&b->cursor));
+	assert_string_equal(drain(b, 1), "put w/b=2; ");
+	pass(b, 20 * USEC_PER_SEC);
+	assert_string_equal(drain(b, 2), "");
+	buf_clear(&b->cursor);
+	buf_append_slice(&b->cursor, buf_slice(&old));
+	assert_string_equal(drain(b, 3), "resync; put w/a=1; put w/b=2; synced; ");
+}
+
+static void retention_by_size_ends_in_a_resync(void **state)
+{
+	struct bed *b = *state;
+	name_bucket(b, (struct bucket_policy){.retention_bytes = 2000});
+	drain(b, 0);
+	put_many(b, 300);
+	pass(b, USEC_PER_SEC);
+	assert_in_range(feed_rows(b), NODES * 30, NODES * 50);
+	drain(b, 1);
+	assert_true(b->counts[WATCH_RESYNC] == 1 && b->counts[WATCH_PUT] == 300);
+}
+
+static void stall(struct bed *b)
+{
+	drain(b, 0);
+	put_many(b, 2 * WATCH_DIRTY_MAX);
+	drain(b, 0);
+}
+
+static void a_stalled_watcher_catches_up_from_the_journals(void **state)
+{
+	struct bed *b = *state;
+	stall(b);
+	assert_int_equal(b->counts[WATCH_RESYNC], 0);
+	assert_in_range(b->counts[WATCH_PUT], 2 * WATCH_DIRTY_MAX, 2 * WATCH_DIRTY_MAX + 2);
+}
+
+static bool is_not_asking(const struct sim *sim) { return !sim->admin.busy; }
+
+static void change(struct bed *b, struct msg_change what)
+{
+	admin_ask(b->sim, &b->sim->nodes[0], what);
+	await(b, is_not_asking);
+}
+
+static void replacing_a_node_causes_no_event(void **state)
+{
+	struct bed *b = *state;
+	drain(b, 0);
+	put_many(b, 50);
+	drain(b, 0);
+	drain(b, 0);
+	struct slice address = slice_str(b->sim->nodes[SPARE].address);
+	change(b, (struct msg_change){.kind = NODE_ADD, .node = NODE_NONE, .address = address});
+	change(b, (struct msg_change){.kind = NODE_LEAVE, .node = 3});
+	change(b, (struct msg_change){.kind = CHANGE_COMMIT, .node = NODE_NONE});
+	for (uint32_t i = 0; i < 60 && b->sim->maps.newest->desc.nodes[3].state != NODE_REMOVED; i++)
+		pass(b, USEC_PER_SEC);
+	assert_int_equal(b->sim->maps.newest->desc.nodes[3].state, NODE_REMOVED);
+	put(b, "w/new", "1");
+	assert_string_equal(drain(b, SPARE), "put w/new=1; ");
+}
+
+static void a_node_without_a_quorum_sends_the_watcher_away(void **state)
+{
+	struct bed *b = *state;
+	drain(b, 0);
+	sim_node_crash(&b->sim->nodes[3]);
+	pass(b, FEED_SILENT_US + USEC_PER_SEC);
+	assert_int_equal(poll_once(b, 0), KV_OK);
+	sim_node_crash(&b->sim->nodes[2]);
+	pass(b, FEED_SILENT_US + USEC_PER_SEC);
+	assert_int_equal(poll_once(b, 0), KV_UNAVAILABLE);
+}
+
+static void a_wait_ends_soon_after_its_node_has_lost_the_quorum(void **state)
+{
+	struct bed *b = *state;
+	b->poll = send_to(
+		b, 0, (struct msg){.opcode = OP_WAIT, .request = {.key = slice_str("k"), .deadline_ms = 30000}});
+	pass(b, USEC_PER_SEC);
+	for (uint32_t i = 1; i < NODES; i++)
+		sim_node_crash(&b->sim->nodes[i]);
+	pass(b, WAIT_RECHECK_US + 2 * WATCH_IMPAIRED_US);
+	assert_true(b->poll == 0 && b->result.status == KV_UNAVAILABLE);
+}
+
+static void a_bucket_without_an_index_is_listed_by_partition(void **state)
+{
+	struct bed *b = *state;
+	name_bucket(b, (struct bucket_policy){.no_index = true});
+	put_many(b, 40);
+	b->watch.watch.initial = true;
+	b->watch.limit = 7;
+	assert_int_equal(poll_once(b, 0), KV_OK);
+	for (uint16_t node = 0; b->counts[WATCH_SYNCED] == 0; node = (uint16_t)((node + 1) % NODES))
+		assert_int_equal(poll_once(b, node), KV_OK);
+	assert_int_equal(b->counts[WATCH_PUT], 40);
+}
+
+static void a_foreign_or_damaged_cursor_is_refused(void **state)
+{
+	struct bed *b = *state;
+	drain(b, 0);
+	b->watch.prefix = slice_str("x/");
+	assert_int_equal(poll_once(b, 0), KV_INVALID);
+	b->watch.prefix = slice_str("w/");
+	b->cursor.data[b->cursor.size / 2] ^= 1;
+	assert_int_equal(poll_once(b, 0), KV_INVALID);
+}
+
+static void a_wait_returns_with_the_write_at_every_node(void **state)
+{
+	struct bed *b = *state;
+	for (uint32_t node = 0; node < NODES; node++) {
+		struct msg m = {.opcode = OP_WAIT};
+		m.request = (struct msg_request){.key = slice_str("k"),
+						 .has_expected = true,
+						 .expected = b->result.version,
+						 .deadline_ms = 30000};
+		b->poll = send_to(b, (uint16_t)node, m);
+		pass(b, WAIT_RECHECK_US * 5 / 4);
+		assert_true(b->poll != 0);
+		put(b, "k", "v");
+		await(b, is_polled);
+		assert_true(b->result.status == KV_OK && version_less(m.request.expected, b->result.version));
+		assert_true(b->polled_us < b->written_us + 20 * USEC_PER_MSEC);
+	}
+	assert_int_equal(feed_rows(b), 0);
+}
+
+/* Seeded bugs that random runs hide, because their keys are few and are read all the time. */
+static void those_two_stories_notice_their_seeded_bugs(void **state)
+{
+	struct bed *b = *state;
+	bool built = mutant_switch(MUTANT_feedoldttl);
+	assert_string_equal(watch_old_ttls(b), built ? "" : "expire w/soon; ");
+	if (!built)
+		return;
+	assert_true(mutant_switch(MUTANT_feedoverflow));
+	stall(b);
+	assert_true(b->counts[WATCH_PUT] <= WATCH_DIRTY_MAX);
+	assert_true(mutant_switch(MUTANT_NONE));
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+	static const struct CMUnitTest tests[] = {
+		TEST(only_a_watched_bucket_has_a_journal_and_only_for_a_while),
+		TEST(an_event_takes_less_than_twice_the_write),
+		TEST(a_cursor_survives_the_restart_of_every_node),
+		TEST(a_watch_that_changes_nodes_after_each_event_repeats_none),
+		TEST(a_ttl_from_before_the_watch_ends_with_an_event),
+		TEST(retention_by_time_ends_in_a_resync),
+		TEST(retention_by_size_ends_in_a_resync),
+		TEST(a_stalled_watcher_catches_up_from_the_journals),
+		TEST(replacing_a_node_causes_no_event),
+		TEST(a_node_without_a_quorum_sends_the_watcher_away),
+		TEST(a_wait_ends_soon_after_its_node_has_lost_the_quorum),
+		TEST(a_bucket_without_an_index_is_listed_by_partition),
+		TEST(a_foreign_or_damaged_cursor_is_refused),
+		TEST(a_wait_returns_with_the_write_at_every_node),
+		TEST(those_two_stories_notice_their_seeded_bugs),
+	};
+	return test_run("watch_steps", tests);
+}
