@@ -15,6 +15,7 @@ void cursor_encode(const struct cursor *c, struct buf *out)
 	KV_ASSERT(out->size == 0 && c->node_count <= NODES_MAX && c->after.size <= CURSOR_SIZE_MAX);
 	buf_append_u8(out, CURSOR_FORMAT);
 	buf_append_u8(out, (uint8_t)c->listing);
+	buf_append_u8(out, c->unreplicated);
 	buf_append_le16(out, (uint16_t)c->node_count);
 	buf_append_le32(out, c->cluster);
 	buf_append_le32(out, c->scope);
@@ -43,14 +44,15 @@ bool cursor_decode(struct slice bytes, struct cursor *ret)
 	struct reader in = reader_of(bytes);
 	if (load_le32(bytes.data + bytes.size) != (uint32_t)hash64(bytes) || reader_u8(&in) != CURSOR_FORMAT)
 		return false;
-	uint8_t listing = reader_u8(&in);
+	uint8_t listing = reader_u8(&in), unreplicated = reader_u8(&in);
 	ret->node_count = reader_le16(&in);
 	ret->cluster = reader_le32(&in);
 	ret->scope = reader_le32(&in);
 	ret->ticket = reader_le64(&in);
 	ret->partition = reader_le16(&in);
-	if (listing > LISTING_BY_PARTITION || ret->node_count > NODES_MAX)
+	if (listing > LISTING_BY_PARTITION || unreplicated > 1 || ret->node_count > NODES_MAX)
 		return false;
+	ret->unreplicated = unreplicated != 0;
 	ret->listing = (enum cursor_listing)listing;
 	for (uint32_t i = 0; i < ret->node_count; i++) {
 		uint8_t state = reader_u8(&in);

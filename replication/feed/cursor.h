@@ -3,7 +3,7 @@
  * The cursor of a watch: how far it has read the journals of each node, and how far it has listed the present state.
  * Clients treat it as opaque bytes and may store it, so the layout never changes. Little-endian:
  *
- *   format u8 (1) | listing u8 | node count u16 | cluster u32 | scope u32 | ticket u64 | partition u16
+ *   format u8 (1) | listing u8 | unreplicated u8 | node count u16 | cluster u32 | scope u32 | ticket u64 | partition u16
  *   for each node index: state u8, and a position u64 unless the state is UNHEARD or DONE
  *   a count u8, and for each core that is ahead of its node: node u8, core u8, position u64
  *   where the listing continues: the remaining bytes | checksum u32
@@ -45,9 +45,10 @@ struct cursor_ahead {
 enum { CURSOR_AHEAD_MAX = 48 };
 
 struct cursor {
-	uint32_t cluster; /* a hash of its ID */
-	uint32_t scope;   /* a hash of what is watched */
-	uint64_t ticket;  /* names the page that it came with */
+	uint32_t cluster;  /* a hash of its ID */
+	uint32_t scope;    /* a hash of what is watched */
+	uint64_t ticket;   /* names the page that it came with */
+	bool unreplicated; /* the watch has seen a replication factor of 1, so it needs the notes of every node */
 	enum cursor_listing listing;
 	uint16_t partition; /* LISTING_BY_PARTITION */
 	struct slice after; /* the cursor of the scan; borrowed */

@@ -56,6 +56,8 @@ void feed_scan_done(struct node_core *core, void *owner, const struct disk_row *
 
 /* For the files of this folder. */
 
+#define FEED_RESERVED_TEXT "the key is reserved for the record of a transaction"
+
 /** Sets the hook of the replica if there is a journal or a wait, and clears it otherwise. */
 void feed_update_hook(struct node_core *core);
 

@@ -34,6 +34,7 @@ static void resize(struct node_core *core, struct follow *f, node_id node, uint3
 	KV_ASSERT(kept <= count && kept <= n->count);
 	for (; n->count > kept; n->count--) {
 		call_cancel(core, &n->sources[n->count - 1]->call);
+		call_cancel(core, &n->sources[n->count - 1]->barrier);
 		free(n->sources[n->count - 1]);
 	}
 	n->heard = false;
@@ -210,6 +211,41 @@ bool follow_is_settled(const struct node_core *core, const struct follow *f)
 		all = false;
 	}
 	return all || (f->judged_us != 0 && !f->impaired);
+}
+
+static void on_barrier(struct node_core *core, struct call *call, const struct msg *m)
+{
+	struct source *s = container_of(call, struct source, barrier);
+	(void)core;
+	if (m)
+		s->barrier_passed = s->barrier_asked;
+}
+
+static bool pass_barrier(struct node_core *core, struct source *s, uint64_t barrier)
+{
+	if (s->barrier_passed >= barrier)
+		return true;
+	if (!call_is_running(&s->barrier) && detector_is_reachable(core, s->node)) {
+		struct msg *m = follow_request(core, s->follow->bucket, s->core);
+		m->feed.from_now = m->feed.waits = true;
+		s->barrier_asked = s->follow->barrier_last;
+		call_start(core, &s->barrier, s->node, s->core, m, WATCH_LIST_US, on_barrier);
+	}
+	return false;
+}
+
+bool follow_pass_barrier(struct node_core *core, struct follow *f, uint64_t barrier)
+{
+	uint32_t behind = 0;
+	bool awaited = false;
+	for (node_id i = 0; i < f->node_count; i++) {
+		bool passed = f->nodes[i].heard || f->nodes[i].count == 0;
+		for (uint32_t c = 0; f->nodes[i].heard && c < f->nodes[i].count; c++)
+			passed &= pass_barrier(core, f->nodes[i].sources[c], barrier);
+		behind += !passed;
+		awaited |= !passed && detector_is_reachable(core, i); /* a scan asks no other node */
+	}
+	return !awaited || behind < MIN(core->map->desc.replicas, 2u);
 }
 
 static void follow_tick(struct node_core *core, struct follow *f)

@@ -15,7 +15,8 @@ struct follow;
 
 /** One core of one node. */
 struct source {
-	struct call call;
+	struct call call, barrier;
+	uint64_t barrier_asked, barrier_passed; /* numbers of follow_new_barrier */
 	struct follow *follow;
 	node_id node;
 	uint32_t core;
@@ -41,6 +42,7 @@ struct follow {
 	uint32_t bucket;
 	struct followed_node *nodes; /* by index */
 	uint32_t node_count;
+	uint64_t barrier_last;
 	usec_t began_us, judged_us;
 	bool impaired; /* too many replicas of some partition are silent */
 	/* For watch.c. */
@@ -66,6 +68,15 @@ struct follow *follow_open(struct node_core *core, uint32_t bucket);
 
 /** True once every node that can be expected to answer has done so. */
 bool follow_is_settled(const struct node_core *core, const struct follow *f);
+
+/** Names the present, for follow_pass_barrier. */
+static inline uint64_t follow_new_barrier(struct follow *f) { return ++f->barrier_last; }
+
+/**
+ * True once every quorum has a replica on whose disk are the writes from before BARRIER. Until then it asks the sources:
+ * call it again. A note is sent before its record is on disk, and an ordered scan reads only the disk.
+ */
+bool follow_pass_barrier(struct node_core *core, struct follow *f, uint64_t barrier);
 
 /** A FEED request for BUCKET to the core TO_CORE. */
 struct msg *follow_request(struct node_core *core, uint32_t bucket, uint32_t to_core);

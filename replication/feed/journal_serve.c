@@ -161,6 +161,10 @@ void journal_asked(struct node_core *core, node_id from, const struct msg *m)
 			    .prefix_size = f->prefix.size};
 	if (f->prefix.size > 0)
 		memcpy(a->prefix, f->prefix.data, f->prefix.size);
+	if (f->from_now && f->waits) {
+		serve_from_disk(core, a, j); /* a scan waits for the writes before it */
+		return;
+	}
 	hlc_t newest = ilist_is_empty(&j->tail) ? j->tail_floor : stamp_at(ilist_last(&j->tail));
 	if (!f->waits || a->after < newest || all->parked_count >= FEED_PARKED_MAX) {
 		serve(core, a);

@@ -3,7 +3,10 @@
  * Answers FEED requests from a journal: from its tail in memory if that reaches back far enough, otherwise from disk.
  *
  * A follower has one request open at a time, which is parked until there is a note. So a slow follower costs nothing
- * here, and a busy one gets its notes in batches. Any request keeps the journal active. A request that cannot be
+ * here, and a busy one gets its notes in batches. With both
+ * `from_now` and `waits`, it is a barrier: the reply waits until the core's earlier writes are durable.
+ *
+ * Any request keeps the journal active. A request that cannot be
  * served now is dropped, and the follower repeats it.
  */
 #ifndef KV_REPLICATION_FEED_JOURNAL_SERVE_H

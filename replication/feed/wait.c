@@ -3,6 +3,7 @@
 
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
+#include "replication/model/intent.h"
 #include "replication/peers/reply.h"
 
 /** Who is answered: a client, or the core of another node. */
@@ -208,6 +209,10 @@ void wait_asked(struct node_core *core, uint64_t client, node_id from, const str
 	struct wait_origin origin = {.client = client, .id = m->id, .from = from, .shard = m->shard};
 	const char *text = "too many requests are waiting on this node; use another node";
 	enum kv_status status = feed_admit(core, r->bucket, &text);
+	if (status == KV_OK && txn_record_is(r->bucket, r->key)) {
+		status = KV_REFUSED;
+		text = FEED_RESERVED_TEXT;
+	}
 	struct blob *key = status == KV_OK && all->by_key.count < WAITS_MAX ? blob_new(r->key) : NULL;
 	if (!key) {
 		reply(core, &origin, &(struct key_result){.status = status == KV_OK ? KV_OVERLOADED : status},

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutant.h"
 #include "replication/feed/watch_inside.h"
+#include "replication/model/intent.h"
 
 static const char impaired_text[] =
 	"this node cannot reach a quorum of every partition; see 'kvctl status', or use another node";
@@ -216,6 +217,7 @@ static bool begin(struct node_core *core, struct watch *w)
 {
 	bool first = w->stage == WATCH_NEW;
 	w->stage = WATCH_RUNNING;
+	w->unreplicated = false;
 	watch_nodes_begin(w);
 	if (w->initial || !first)
 		watch_list_begin(w);
@@ -281,6 +283,10 @@ static enum kv_status check(struct node_core *core, const struct msg_request *r,
 		*ret_text = "a watch needs an ID, and a watch of one key needs the key";
 		return KV_INVALID;
 	}
+	if (r->watch.one_key && txn_record_is(r->bucket, r->prefix)) {
+		*ret_text = FEED_RESERVED_TEXT;
+		return KV_REFUSED;
+	}
 	if (r->cursor.size == 0)
 		return KV_OK;
 	if (!cursor_decode(r->cursor, ret)) {
@@ -312,7 +318,9 @@ static void resume(struct node_core *core, struct watch *w, const struct cursor 
 		return;
 	}
 	w->stage = WATCH_RUNNING;
+	w->unreplicated = c->unreplicated;
 	w->listing = c->listing;
+	w->list_barrier = follow_new_barrier(w->follow);
 	w->list_partition = c->partition;
 	w->list_after = blob_new(c->after);
 	KV_ASSERT(w->list_after);

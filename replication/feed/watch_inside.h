@@ -71,6 +71,7 @@ struct watch {
 	uint64_t serial; /* salts its fingerprints; a resync changes it */
 	uint64_t ticket; /* of the last page that had events */
 	bool one_key, initial;
+	bool unreplicated; /* see struct cursor */
 	enum watch_stage stage;
 	struct poll poll;
 	usec_t wake_us; /* something is to be tried again then */
@@ -88,6 +89,7 @@ struct watch {
 	enum cursor_listing listing;
 	uint16_t list_partition;
 	struct blob *list_after;
+	uint64_t list_barrier; /* that the listing has yet to pass; 0: none */
 	usec_t list_rest_us;
 	struct call list_call;
 	struct key_reader list_reader;

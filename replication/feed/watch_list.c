@@ -17,6 +17,7 @@ static void set_after(struct watch *w, struct slice after)
 void watch_list_begin(struct watch *w)
 {
 	w->listing = LISTING_BY_KEY;
+	w->list_barrier = follow_new_barrier(w->follow);
 	w->list_partition = 0;
 	set_after(w, slice_of(NULL, 0));
 }
@@ -137,6 +138,14 @@ static void ask_page(struct node_core *core, struct watch *w)
 		   on_page);
 }
 
+/** A write that was noted before the watch began causes no event, so the listing must show it. */
+static bool is_past_barrier(struct node_core *core, struct watch *w)
+{
+	if (w->list_barrier != 0 && follow_pass_barrier(core, w->follow, w->list_barrier))
+		w->list_barrier = 0;
+	return w->list_barrier == 0;
+}
+
 void watch_list_next(struct node_core *core, struct watch *w)
 {
 	KV_ASSERT(w->listing != LISTING_NONE && w->poll.count < w->poll.limit);
@@ -146,6 +155,8 @@ void watch_list_next(struct node_core *core, struct watch *w)
 		watch_wake_at(w, w->list_rest_us);
 	else if (w->one_key)
 		read_key(core, w);
-	else
+	else if (is_past_barrier(core, w))
 		ask_page(core, w);
+	else
+		watch_wake_at(w, core->now.mono_us + 1);
 }

@@ -122,7 +122,7 @@ static bool judge(struct node_core *core, struct watch *w)
 	uint32_t lacking = 0;
 	for (uint32_t i = 0; i < w->node_count; i++)
 		lacking += w->nodes[i].state == CURSOR_HOLE || w->nodes[i].state == CURSOR_GONE;
-	if (lacking < MIN(core->map->desc.replicas, 2u) || MUTANT(feedgap))
+	if (lacking < (w->unreplicated ? 1 : MIN(core->map->desc.replicas, 2u)) || MUTANT(feedgap))
 		return true;
 	COVER(watch_resyncs);
 	watch_lose(core, w);

@@ -58,9 +58,11 @@ static struct slice make_cursor(struct node_core *core, struct watch *w)
 {
 	if (w->stage == WATCH_RUNNING)
 		watch_nodes_advance(w);
+	w->unreplicated |= core->map->desc.replicas == 1;
 	struct cursor c = {.cluster = watch_cluster(core),
 			   .scope = watch_scope(w->follow->bucket, watch_prefix(w), w->one_key),
 			   .ticket = w->ticket,
+			   .unreplicated = w->unreplicated,
 			   .listing = w->listing,
 			   .partition = w->list_partition,
 			   .after = blob_slice(w->list_after),

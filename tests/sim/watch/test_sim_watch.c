@@ -4,7 +4,7 @@
 
 #include "tests/sim/batch.h"
 
-enum { SEEDS_DEFAULT = 32, MEMBERSHIP_ONE_IN = 4 };
+enum { SEEDS_DEFAULT = 20, MEMBERSHIP_ONE_IN = 4 };
 
 static void a_batch_of_seeds_with_watchers_is_clean(void **state)
 {

@@ -6,6 +6,7 @@
 #include "tests/support/test.h"
 
 #include "base/mutant.h"
+#include "replication/model/intent.h"
 #include "replication/model/version.h"
 #include "storage/store_mem.h"
 #include "tests/sim/sim.h"
@@ -396,6 +397,38 @@ static void a_bucket_without_an_index_is_listed_by_partition(void **state)
 	assert_int_equal(b->counts[WATCH_PUT], 40);
 }
 
+/* The simulated disk shows a write at once, so this can only see that the listing waits. */
+static void a_listing_waits_for_writes_that_were_noted_before_it(void **state)
+{
+	struct bed *b = *state;
+	drain(b, 0);
+	b->sim->options.disk_min_us = b->sim->options.disk_max_us = 300 * USEC_PER_MSEC;
+	start_write(b, "w/a", "1", 0);
+	pass(b, 20 * USEC_PER_MSEC);
+	b->sim->options.disk_min_us = b->sim->options.disk_max_us = 2000;
+	buf_clear(&b->cursor);
+	b->watch.watch.initial = true;
+	assert_int_equal(poll_once(b, 0), KV_OK);
+	assert_int_equal(b->open, 1);
+	assert_int_equal(poll_once(b, 0), KV_OK);
+	assert_string_equal(buf_cstr(&b->events), "put w/a=1; synced; ");
+	assert_int_equal(b->open, 0);
+}
+
+static void transaction_records_cannot_be_watched_or_waited_for(void **state)
+{
+	struct bed *b = *state;
+	uint8_t bytes[TXN_RECORD_KEY_SIZE];
+	struct slice key = txn_record_key((struct request_id){1, 2}, bytes);
+	b->watch = (struct msg_request){.bucket = TXN_BUCKET, .prefix = key, .watch = {.id = 1, .one_key = true}};
+	assert_int_equal(poll_once(b, 0), KV_REFUSED);
+	b->poll = send_to(b, 0,
+			  (struct msg){.opcode = OP_WAIT,
+				       .request = {.bucket = TXN_BUCKET, .key = key, .deadline_ms = POLL_MS}});
+	await(b, is_polled);
+	assert_int_equal(b->result.status, KV_REFUSED);
+}
+
 static void a_foreign_or_damaged_cursor_is_refused(void **state)
 {
 	struct bed *b = *state;
@@ -457,6 +490,8 @@ int main(void)
 		TEST(a_node_without_a_quorum_sends_the_watcher_away),
 		TEST(a_wait_ends_soon_after_its_node_has_lost_the_quorum),
 		TEST(a_bucket_without_an_index_is_listed_by_partition),
+		TEST(a_listing_waits_for_writes_that_were_noted_before_it),
+		TEST(transaction_records_cannot_be_watched_or_waited_for),
 		TEST(a_foreign_or_damaged_cursor_is_refused),
 		TEST(a_wait_returns_with_the_write_at_every_node),
 		TEST(those_two_stories_notice_their_seeded_bugs),
