@@ -61,6 +61,10 @@ static int find_bucket(struct ctl *ctl, struct txn_document *document, size_t in
 	struct txn_entry *e = &document->entries[index];
 	uint64_t number = ctl->args.bucket;
 	struct kv_error err;
+	if (e->bucket.size == 0 && number == 0)
+		return ctl_usage(ctl,
+				 "%s has no bucket; name one that has --strong-writes, with \"bucket\" or --bucket",
+				 e->place);
 	if (e->bucket.size == 0 || text_count(buf_cstr(&e->bucket), 0, UINT32_MAX, &number)) {
 		buckets[index] = (uint32_t)number;
 		return 0;
@@ -137,6 +141,7 @@ static void show_table(const json_t *rows)
 						       {"KEY", "key", 0},
 						       {"STATUS", "status", 0},
 						       {"VERSION", "version", 0},
+						       {"SIZE", "size", COLUMN_RIGHT},
 						       {"VALUE", "value", 0}};
 	struct output out;
 	output_begin(&out, OUTPUT_TABLE, columns, ARRAY_SIZE(columns));
@@ -161,7 +166,14 @@ static json_t *failure_row(const struct txn_entry *e, const struct kv_txn_result
 static void append_quoted(struct buf *out, struct slice bytes)
 {
 	buf_append_str(out, "\"");
-	text_escape_all(out, slice_of(bytes.data, MIN(bytes.size, (size_t)QUOTED_MAX)));
+	struct slice shown = slice_of(bytes.data, MIN(bytes.size, (size_t)QUOTED_MAX));
+	bool is_text = text_is_utf8(shown);
+	for (size_t i = 0; i < shown.size; i++) {
+		/* U+0080 to U+009F are control characters too. */
+		bool is_control = shown.data[i] == 0xC2 && i + 1 < shown.size && shown.data[i + 1] < 0xA0;
+		is_text &= shown.data[i] >= ' ' && shown.data[i] != 0x7F && !is_control;
+	}
+	(is_text ? text_escape : text_escape_all)(out, shown);
 	buf_append_str(out, bytes.size > QUOTED_MAX ? "\"..." : "\"");
 }
 

@@ -123,6 +123,16 @@ static const char *word_of(struct member m, struct buf *text)
 	return strlen(buf_cstr(text)) == text->size ? buf_cstr(text) : "";
 }
 
+/** As word_of, without the ".0" that programs which count in floating point give to whole numbers. */
+static const char *integer_of(struct member m, struct buf *text)
+{
+	const char *word = word_of(m, text), *point = strchr(word, '.');
+	if (!point || point[1 + strspn(point + 1, "0")] != '\0' || strlen(point) > strlen(".00"))
+		return word; /* "1.000" may mean a thousand */
+	text->size = (size_t)(point - word);
+	return buf_cstr(text);
+}
+
 /** Reads FIELD, or its form in base64, which is the field after it. */
 static enum kv_status read_bytes(const struct object *o, enum field field, struct buf *out, struct error *err)
 {
@@ -196,7 +206,7 @@ static enum kv_status read_numbers(const struct object *o, struct txn_entry *e, 
 	CLEANUP(buf_release) struct buf word = BUF_INIT;
 	struct member by = o->fields[FIELD_BY], ttl = o->fields[FIELD_TTL], ttl_ms = o->fields[FIELD_TTL_MS];
 	e->by = 1;
-	if (by.json && !text_int64(word_of(by, &word), &e->by))
+	if (by.json && !text_int64(integer_of(by, &word), &e->by))
 		return error_set(err, KV_INVALID, "\"by\" is %.40s, which is not a 64-bit integer",
 				 buf_cstr(&word));
 	if (ttl.json && ttl_ms.json)
@@ -207,7 +217,7 @@ static enum kv_status read_numbers(const struct object *o, struct txn_entry *e, 
 				 "\"ttl\" is %.40s; write a duration with its unit, like \"30s\" or \"7d\"",
 				 buf_cstr(&word));
 	if (ttl_ms.json && !json_is_null(ttl_ms.json) &&
-	    !text_count(word_of(ttl_ms, &word), 0, UINT64_MAX, &e->ttl_ms))
+	    !text_count(integer_of(ttl_ms, &word), 0, UINT64_MAX, &e->ttl_ms))
 		return error_set(err, KV_INVALID,
 				 "\"ttl_ms\" is %.40s, which is not a whole number of milliseconds",
 				 buf_cstr(&word));

@@ -43,6 +43,7 @@ cli_tests = {
   'kvctl_updates': [files('updates.py'), kvctl, kvd],
   'watch': [files('watch.py'), kvctl, kvd, follow_config],
   'wire_retry': [files('wire_retry.py'), kvctl, kvd],
+  'txn': [files('txn.py'), kvctl, kvd],
   'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
   'redis_clients': [files('redis_clients.py'), kvctl, kvd],
   'redis_diff': [files('redis_diff.py'), kvctl, kvd],

@@ -82,6 +82,7 @@ def limits_and_other_buckets_are_refused_with_the_reason(c):
         code, _, talk = c.run('txn', '-', stdin=json.dumps({'bucket': bucket, 'then': then}).encode())
         equal(code in (0, 4, 8), False)
         contains(talk, why)
+    contains(c.run('txn', json.dumps(many[:1]))[2], 'then[0] has no bucket')
     equal(values(c, 'many0', 'large0'), [None, None])
     txn(c, many[:100] + [op('get', 'many0')])
     txn(c, large[:4])
@@ -92,7 +93,7 @@ def documents_are_read_as_people_save_them(c):
     for data in text.encode('utf-8-sig'), text.encode('utf-16'), gzip.compress(text.encode()):
         c.must('txn', '-', stdin=data)
     c.must('txn', '-', '--encoding', 'windows-1252', stdin=text.encode('cp1252'))
-    c.must('txn', '[{"op": "incr", "key": "saved-é"}]', '--bucket', 'bank')
+    c.must('txn', '[{"op": "incr", "key": "saved-é", "by": 1.0}]', '--bucket', 'bank')
     equal(values(c, 'saved-é'), ['9'])
     for document, why in (
             ('', 'is empty'), ('{}', 'is empty'), ('{"then": [],\n}', 'line 2'),
@@ -117,6 +118,32 @@ def redis_refuses_transactions_in_other_buckets(c):
         contains(replies[4], 'EXECABORT')
         for reply in replies[4:8]:
             contains(reply, '--strong-writes')
+
+
+def watch_notices_expiry_and_a_key_that_came_and_went(c):
+    with connect(c) as r, connect(c, 1) as other:
+        def now_ms():
+            seconds, us = map(int, r('TIME'))
+            return seconds * 1000 + us // 1000
+
+        def commits():
+            return r.pipeline([['MULTI'], ['INCR', 'commits'], ['EXEC']])[-1] != '*-1'
+
+        def watched_before_it_expired():
+            end_ms = now_ms() + 200
+            replies = r.pipeline([['UNWATCH'], ['SET', 'brief', 1, 'PXAT', end_ms], ['WATCH', 'brief'],
+                                  ['GET', 'brief']])
+            return replies[-1] == b'1' and end_ms
+
+        end_ms = wait_for('a watch', watched_before_it_expired)
+        wait_for('the expiry', lambda: now_ms() > end_ms + 50)
+        equal(commits(), False)
+        equal((r('WATCH', 'brief'), other('DEL', 'brief'), other('GET', 'brief'), commits()),
+              ('+OK', ':0', '$-1', True))
+        for key in 'brief', 'never there':
+            equal((r('WATCH', key), other('SET', key, 1), other('DEL', key), commits()),
+                  ('+OK', '+OK', ':1', False))
+        equal(r('GET', 'commits'), b'1')
 
 
 def redis_commands_beyond_the_limits_run_key_by_key_but_multi_aborts(c):
@@ -202,6 +229,7 @@ def main(kvctl, kvd):
             limits_and_other_buckets_are_refused_with_the_reason,
             documents_are_read_as_people_save_them,
             redis_refuses_transactions_in_other_buckets,
+            watch_notices_expiry_and_a_key_that_came_and_went,
             redis_commands_beyond_the_limits_run_key_by_key_but_multi_aborts,
             redis_transfers_keep_the_sum_while_a_node_is_killed,
             each_step_needs_its_grant_and_counts_towards_rate_limits], c)
