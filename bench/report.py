@@ -43,6 +43,10 @@ SECTIONS = {
     'Ordered scans': {
         'scan_page': 'strong page of 100 keys', 'scan_page_etcd': 'strong page of 100 keys',
         'index_new_key': 'strong put of a new key', 'index_overwrite': 'strong put of an existing key'},
+    'Transactions': {
+        'txn_cpu': 'two puts in a transaction', 'txn_latency': 'two puts in a transaction, 1 client',
+        'txn_etcd': 'two puts in a transaction', 'txn_etcd_latency': 'two puts in a transaction, 1 client',
+        'txn_contended': 'transfers between few accounts'},
     'Lower bounds': {
         'put_floor': 'strong put', 'put_eventual_floor': 'eventual put, no fsync', 'get_floor': 'strong get',
         'get_eventual_floor': 'eventual get', 'floor_redis': 'lower bound of a put',
@@ -73,6 +77,7 @@ OTHER_FIGURES = (
     ('overload_large', 'share of peak goodput 5 s later', 'Goodput 5 s after that load ends, % of the peak', 0.01),
     ('overload_redis', 'share of peak goodput', 'Goodput of 256 Redis clients with 256 SETs in flight each, % of the peak', 0.01),
     ('overload_memory', 'MiB resident', 'Highest resident memory of an overloaded node with a budget of 576 MiB, MiB', 1),
+    ('txn_contended', 'commits of the slowest client', 'Transfers committed by the slowest of 64 clients on 8 accounts', 1),
     ('memory_idle', 'MiB resident', 'Resident memory of an idle node, MiB', 1),
     ('memory_watches', 'MiB more at 10000 watches', 'Additional memory for 10,000 watches, MiB', 1),
     ('memory_connections', 'MiB more at 10000 connections', 'Additional memory for 10,000 connections, MiB', 1),

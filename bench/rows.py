@@ -19,6 +19,7 @@ import servers
 import slices
 import transfer
 import tenants
+import txns
 import watches
 from sides import Side, let_rest
 
@@ -544,6 +545,9 @@ class Bench:
     def overloaded(self):
         overload.run(self, row, target)
 
+    def transactions(self):
+        txns.run(self, pair, row, target)
+
     def ordered_scans(self):
         scans.run(self, pair, row, target)
 
@@ -555,7 +559,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.watched, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
+            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.watched, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
         good = True
         for group in groups:
             try:

@@ -94,7 +94,7 @@ static bool draw(struct load_lane *lane)
 	const struct load_options *options = &load.options;
 	if (!options->preload) {
 		lane->number = rng_below(&load.rng, options->keys);
-		lane->count = 1;
+		lane->count = MAX(options->txn, 1u);
 		return clock_mono_us() < load.until_us;
 	}
 	lane->number = load.begun;
@@ -339,6 +339,8 @@ static void set_option(struct load_options *o, const char *name, const char *val
 		o->wait = (uint32_t)number(value, 0, 16);
 	else if (strcmp(name, "--page") == 0)
 		o->page = (uint32_t)number(value, 0, 1000);
+	else if (strcmp(name, "--txn") == 0)
+		o->txn = (uint32_t)number(value, 0, 100);
 	else if (strcmp(name, "--serializable") == 0)
 		o->serializable = number(value, 0, 1) == 1;
 	else
