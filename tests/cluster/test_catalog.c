@@ -200,7 +200,9 @@ static void a_restore_brings_it_back(void **state)
 	uint32_t kept, dropped;
 	char path[1024];
 	policy.quota_bytes = 1 << 20;
+	policy.no_index = 1;
 	MUST(kv_bucket_create(c->client, "kept", &policy, CALL_MS, &kept, &err));
+	assert_int_equal(kv_bucket_set(c->client, "kept", &policy, KV_POLICY_QUOTA, CALL_MS, &err), KV_INVALID);
 	MUST(kv_bucket_create(c->client, "dropped", NULL, CALL_MS, &dropped, &err));
 	MUST(use_key(c, kept, true));
 	MUST(use_key(c, dropped, true));
@@ -221,6 +223,7 @@ static void a_restore_brings_it_back(void **state)
 	assert_int_equal(catalog->bucket_count, 1);
 	assert_int_equal(catalog->buckets[0].number, kept);
 	assert_int_equal(catalog->buckets[0].policy->quota_bytes, 1 << 20);
+	assert_true(catalog->buckets[0].policy->no_index);
 	assert_true(catalog->users[0].has_password);
 	assert_string_equal(catalog->users[0].roles[0], "reader");
 	assert_memory_equal(catalog->roles[0].grants[0].prefix.data, "\xff/", 2);

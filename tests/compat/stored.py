@@ -149,6 +149,47 @@ def numbered_buckets_get_a_name_a_size_and_a_policy_in_place(old, new):
         assert_whole(ctl, {0: expected[0]}, 'a')
 
 
+def an_old_store_gets_its_key_index_after_the_upgrade_and_keeps_it_when_encrypted(old, new):
+    with old.cluster() as ctl:
+        def is_indexed(bucket, *flags):
+            code, listed, talk = ctl.run('scan', '--bucket', str(bucket), '-o', 'jsonl', '--limit', '5000', *flags)
+            if code != 0 or 'not sorted' in talk:
+                return False
+            rows = [(field(row, 'key'), field(row, 'value')) for row in map(json.loads, listed.splitlines())]
+            equal([key for key, _ in rows], sorted(expected[bucket]))
+            return dict(rows) == expected[bucket]
+
+        def wait_until_indexed():
+            for bucket in BUCKETS:  # a session scan reads the index of every replica
+                wait_for(f'the index of bucket {bucket}', lambda: is_indexed(bucket, '-c', 'session'), PATIENCE)
+                wait_for(f'a strong scan of bucket {bucket}', lambda: is_indexed(bucket, '-c', 'strong'), PATIENCE)
+            ctl.find_nodes()
+            for address in ctl.environment['KVCTL_ENDPOINTS'].split(','):
+                wait_for(f'a scan through {address}', lambda: is_indexed(0, '--endpoints', address), PATIENCE)
+
+        expected = fill(ctl, 'a', 'all')
+        wait_until_replicas_hold(ctl, expected)
+        ctl.must('dev', 'down', '--dir', ctl.dir)
+        ctl.kvctl = new.kvctl
+        start_as(ctl, new)
+        load(ctl, {b'between': b'x'}, '--acks', 'all')
+        expected[0][b'between'] = b'x'
+        equal(is_indexed(7), False)
+        wait_for('the upgrade to be finalized', lambda: ctl.run('upgrade', 'finalize')[0] == 0, PATIENCE)
+        ctl.kill('n2')
+        ctl.start('n2')
+        wait_until_indexed()
+        ctl.must('dev', 'down', '--dir', ctl.dir)
+        with open(os.open(ctl.path('key'), os.O_WRONLY | os.O_CREAT, 0o600), 'w', encoding='ascii') as file:
+            file.write(os.urandom(32).hex())
+        ctl.environment['KVD_STORAGE_ENCRYPTION_KEY_FILE'] = ctl.path('key')
+        for node in NODES:
+            subprocess.run([new.kvd, '--config', f'{ctl.dir}/{node}/kvd.yaml', '--encrypt'], env=ctl.environment,
+                           stdout=subprocess.DEVNULL, timeout=PATIENCE, check=True)
+        start_as(ctl, new)
+        wait_until_indexed()
+
+
 def a_backup_verifies_and_restores_with_either_kvctl(old, new):
     with old.cluster() as source:
         expected = fill(source, 'a', 'all')
@@ -210,5 +251,6 @@ if __name__ == '__main__':
     sys.exit(builds.run([a_data_directory_opens_after_a_clean_stop,
                          a_data_directory_opens_after_a_crash_with_tables_a_log_and_hints,
                          numbered_buckets_get_a_name_a_size_and_a_policy_in_place,
+                         an_old_store_gets_its_key_index_after_the_upgrade_and_keeps_it_when_encrypted,
                          a_backup_verifies_and_restores_with_either_kvctl, export_files_load_in_every_format,
                          the_release_refuses_encrypted_data_and_opens_it_once_decrypted]))
