@@ -2,6 +2,7 @@
 #include "client/recipes/lease.h"
 
 #include <signal.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 
@@ -9,7 +10,7 @@ void lease_init(struct lease *l, const struct site *site, struct kv_slice key, s
 		uint64_t ttl_ms)
 {
 	KV_ASSERT(ttl_ms >= KV_LEASE_TTL_MS_MIN && ttl_ms <= RECIPE_TTL_MS_MAX);
-	*l = (struct lease){.site = *site, .ttl_ms = ttl_ms};
+	*l = (struct lease){.site = *site, .ttl_ms = ttl_ms, .process = getpid()};
 	buf_append(&l->key, key.data, key.size);
 	buf_append(&l->value, value.data, value.size);
 	pthread_condattr_t monotonic;
@@ -20,6 +21,9 @@ void lease_init(struct lease *l, const struct site *site, struct kv_slice key, s
 	pthread_mutex_init(&l->mutex, NULL);
 }
 
+/** In a child the thread does not exist, and may have left the mutex locked. */
+static bool is_inherited(const struct lease *l) { return l->process != getpid(); }
+
 /** The caller has the mutex. */
 static uint64_t remaining_ms(const struct lease *l)
 {
@@ -29,6 +33,8 @@ static uint64_t remaining_ms(const struct lease *l)
 
 uint64_t lease_remaining_ms(struct lease *l)
 {
+	if (is_inherited(l))
+		return 0;
 	pthread_mutex_lock(&l->mutex);
 	uint64_t ms = remaining_ms(l);
 	pthread_mutex_unlock(&l->mutex);
@@ -130,6 +136,8 @@ static void lose(struct lease *l, enum kv_status status, const char *reason)
 	recipe_error(&why, status, "the lease on \"%.*s\" is lost: %s", RECIPE_SHOW(l->key), reason);
 	pthread_mutex_lock(&l->mutex);
 	l->until_us = 0;
+	while (l->on_lost && !l->handed_over && !l->stopping)
+		pthread_cond_wait(&l->wake, &l->mutex);
 	pthread_mutex_unlock(&l->mutex);
 	if (l->on_lost)
 		l->on_lost(&why, l->arg);
@@ -206,9 +214,19 @@ enum kv_status lease_try(struct lease *l, struct kv_item *ret_present, struct kv
 	return start_renewing(l, err);
 }
 
+void lease_hand_over(struct lease *l)
+{
+	pthread_mutex_lock(&l->mutex);
+	l->handed_over = true;
+	pthread_cond_signal(&l->wake);
+	pthread_mutex_unlock(&l->mutex);
+}
+
 enum kv_status lease_replace(struct lease *l, struct kv_slice value, uint64_t ttl_ms, struct kv_error *err)
 {
 	KV_ASSERT(l->first.hlc != 0);
+	if (is_inherited(l))
+		return recipe_error(err, KV_CONDITION_FAILED, "the lease belongs to the parent process");
 	struct kv_options options = site_options(&l->site);
 	stop_renewing(l);
 	enum kv_status status = settle(l, &options, err);
@@ -221,7 +239,7 @@ enum kv_status lease_replace(struct lease *l, struct kv_slice value, uint64_t tt
 	return status;
 }
 
-enum kv_status lease_release(struct lease *l, struct kv_error *err)
+static enum kv_status end_lease(struct lease *l, struct kv_error *err)
 {
 	struct kv_options options = site_options(&l->site);
 	stop_renewing(l);
@@ -232,6 +250,12 @@ enum kv_status lease_release(struct lease *l, struct kv_error *err)
 	}
 	pthread_mutex_destroy(&l->mutex);
 	pthread_cond_destroy(&l->wake);
+	return status;
+}
+
+enum kv_status lease_release(struct lease *l, struct kv_error *err)
+{
+	enum kv_status status = is_inherited(l) ? KV_OK : end_lease(l, err);
 	buf_release(&l->key);
 	buf_release(&l->value);
 	return status == KV_CONDITION_FAILED ? KV_OK : status;
@@ -245,7 +269,7 @@ uint64_t kv_attempt_remaining_ms(struct kv_attempt *attempt) { return lease_rema
 
 bool kv_attempt_set_result(struct kv_attempt *attempt, struct kv_slice result)
 {
-	if (result.size > KV_RESULT_SIZE_MAX)
+	if (result.size > attempt->result_size_max)
 		return false;
 	buf_clear(&attempt->result);
 	buf_append(&attempt->result, result.data, result.size);

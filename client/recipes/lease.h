@@ -8,7 +8,7 @@
  * whatever a late response says. A write in doubt is resolved by its request ID before the next one.
  *
  * While the lease is held, its own thread makes the requests. lease_remaining_ms is thread-safe; the other calls
- * belong to the owner.
+ * belong to the owner. In a child of fork() a lease is lost, and releasing it leaves the parent's key alone.
  */
 #ifndef KV_CLIENT_RECIPES_LEASE_H
 #define KV_CLIENT_RECIPES_LEASE_H
@@ -18,7 +18,7 @@
 #include "client/recipes/common.h"
 
 struct lease {
-	/* May be set after lease_init. See struct kv_lock_options. */
+	/* May be set after lease_init. See struct kv_lock_options and lease_hand_over. */
 	void (*on_retry)(const struct kv_error *why, void *arg);
 	void (*on_lost)(const struct kv_error *why, void *arg);
 	void *arg;
@@ -30,6 +30,7 @@ struct lease {
 	struct kv_version first; /* the version that acquired it; hlc is the fencing token, and 0 if it has not */
 
 	/* Private. */
+	pid_t process;
 	struct kv_version version;
 	struct kv_write_id doubt; /* the last write, if `doubtful` */
 	usec_t doubt_until_us;    /* what it gives if it was applied */
@@ -39,7 +40,7 @@ struct lease {
 	pthread_mutex_t mutex; /* guards the fields below */
 	pthread_cond_t wake;
 	usec_t until_us; /* on clock_boot_us */
-	bool stopping;
+	bool stopping, handed_over;
 };
 
 /** Copies KEY and VALUE. TTL_MS has passed recipe_ttl. */
@@ -51,6 +52,9 @@ void lease_init(struct lease *l, const struct site *site, struct kv_slice key, s
  * its version and perhaps its value. The caller releases RET_PRESENT in any case.
  */
 enum kv_status lease_try(struct lease *l, struct kv_item *ret_present, struct kv_error *err);
+
+/** Lets on_lost run, which may free L. Call it once the application has the handle that on_lost would release. */
+void lease_hand_over(struct lease *l);
 
 /** 0: not held. */
 uint64_t lease_remaining_ms(struct lease *l);
@@ -67,6 +71,7 @@ enum kv_status lease_release(struct lease *l, struct kv_error *err);
 /** What a handler or a step sees of its lease, and what it hands back. Its owner releases `result`. */
 struct kv_attempt {
 	struct lease *lease;
+	size_t result_size_max;
 	struct buf result;
 	char error[RECIPE_ERROR_SIZE_MAX + 1];
 };

@@ -98,10 +98,12 @@ enum kv_status kv_elect_campaign(struct kv_client *client, const struct kv_lock_
 	lock->lease.on_lost = o.on_lost;
 	lock->lease.arg = o.arg;
 	status = acquire(&lock->lease, &o, wait_ms, &why);
-	if (status == KV_OK)
+	if (status == KV_OK) {
 		*ret_leadership = lock;
-	else
+		lease_hand_over(&lock->lease);
+	} else {
 		kv_lock_release(lock, NULL);
+	}
 	return recipe_return(status, &why, err);
 }
 

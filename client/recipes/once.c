@@ -71,7 +71,7 @@ static enum kv_status store(struct once *o, struct lease *lease, struct kv_slice
 static enum kv_status run_handler(struct once *o, struct lease *lease, struct kv_error *err)
 {
 	CLEANUP(buf_release) struct buf value = BUF_INIT;
-	struct kv_attempt attempt = {.lease = lease};
+	struct kv_attempt attempt = {.lease = lease, .result_size_max = KV_RESULT_SIZE_MAX};
 	enum kv_status status = o->handler(&attempt, o->arg);
 	buf_append_str(&value, o->done);
 	buf_append_slice(&value, buf_slice(&attempt.result));
@@ -97,6 +97,11 @@ static enum kv_status try_once(struct once *o, struct kv_error *err)
 	status = lease_try(&lease, &present, err);
 	if (status == KV_OK)
 		status = run_handler(o, &lease, err);
+	else if (status == KV_IN_DOUBT) /* only the lease is, and from kv_once it would mean that the handler ran */
+		status = recipe_error(
+			err, KV_UNAVAILABLE,
+			"the handler of \"%.*s\" was not run: its lease was not confirmed; retry later",
+			RECIPE_SHOW(o->key));
 	lease_release(&lease, NULL);
 	if (o->failed || (status != KV_OK && status != KV_CONDITION_FAILED))
 		return status;

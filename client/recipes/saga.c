@@ -2,8 +2,9 @@
 /*
  * Running sagas (Garcia-Molina and Salem). A worker takes the saga's lease, and writes the record before each action or
  * compensation. The lease only keeps workers apart. What keeps the record right is that each write is a
- * compare-and-swap with the lease's fencing token: once a successor has written, an earlier worker cannot. So a worker
- * may stop at any error, also at a write in doubt, and the next one goes on from what is stored.
+ * compare-and-swap, and that a worker begins with one: once a successor has written, an earlier worker cannot. So a
+ * worker may stop at any error, also at a write in doubt, and the next one goes on from what is stored. The writes carry
+ * no fencing token, because a key that has one is never purged.
  */
 #include "client/recipes/lease.h"
 #include "client/recipes/saga_record.h"
@@ -66,7 +67,6 @@ static enum kv_status save(struct run *r, const struct kv_saga *next, struct kv_
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_options options = site_options(&r->site);
 	options.ttl_ms = saga_is_finished(next) ? r->type.keep_ms : RECIPE_TTL_MS_MAX;
-	options.fence = r->lease.first.hlc;
 	options.expected = &r->version;
 	saga_encode(&record, next);
 	enum kv_status status =
@@ -180,6 +180,16 @@ static enum kv_status take_step(struct run *r, struct kv_attempt *attempt, struc
 	return status == KV_OK ? save(r, &next, err) : status;
 }
 
+/** The size limit of the next output. A record that cannot be stored would repeat its step for ever. */
+static size_t output_size_max(const struct kv_saga *saga)
+{
+	size_t used = saga->input.size;
+	for (uint32_t i = 0; i < saga->step_count; i++)
+		used += saga->outputs[i].size;
+	size_t room = KV_SAGA_DATA_SIZE_MAX - MIN(used, (size_t)KV_SAGA_DATA_SIZE_MAX);
+	return MIN(room, (size_t)KV_RESULT_SIZE_MAX);
+}
+
 /** With the lease: takes the record over, and runs it to its end. */
 static enum kv_status work(struct run *r, struct kv_error *err)
 {
@@ -189,11 +199,14 @@ static enum kv_status work(struct run *r, struct kv_error *err)
 	status = check_steps(r, err);
 	if (status != KV_OK)
 		return status;
+	/* After a pause, the record that was read may be a successor's. */
+	if (lease_remaining_ms(&r->lease) == 0)
+		return KV_CONDITION_FAILED;
 	struct kv_saga claimed = *r->saga;
 	claimed.attempts++;
 	status = save(r, &claimed, err);
 	while (status == KV_OK && !saga_is_finished(r->saga)) {
-		struct kv_attempt attempt = {.lease = &r->lease};
+		struct kv_attempt attempt = {.lease = &r->lease, .result_size_max = output_size_max(r->saga)};
 		status = take_step(r, &attempt, err);
 		buf_release(&attempt.result);
 	}

@@ -238,6 +238,31 @@ def bad_input_is_refused_and_a_lost_lock_calls_back(ctl):
     equal(ctl.must('get', 'refusals/lock', '-c', 'strong'), b'taken')
 
 
+def a_child_does_not_release_the_lock_of_its_parent(ctl):
+    steps_of(ctl.drive('fork', 'family'))
+
+
+def on_lost_waits_until_the_caller_has_the_lock(ctl):
+    steps_of(ctl.drive('early-loss', 'early'))
+
+
+def a_handler_that_did_not_run_is_not_in_doubt(ctl):
+    equal(finish(ctl.drive('doubt', 'doubt')).split()[0], 'UNAVAILABLE')
+    steps_of(ctl.drive('once', 'doubt'))
+    equal([line[0] for line in ctl.log('doubt')], ['ran', 'got'])
+
+
+def a_saga_refuses_outputs_that_its_record_cannot_hold(ctl):
+    steps_of(ctl.drive('large', 'large'))
+    equal(ctl.log('large'), [['taken']] * 14 + [['refused']])
+
+
+def a_finished_saga_has_no_fence_that_would_keep_it_on_disk(ctl):
+    steps_of(ctl.drive('saga', 'purged'))
+    copies = ctl.must('explain', 'kv-saga/purged/state/id', '-o', 'json')
+    equal((b'"lineage"' in copies, b'"fence"' in copies), (True, False))
+
+
 def the_examples_run(ctl):
     contains(ctl.example('lock'), 'wrote the report')
     equal(ctl.example('elect', 'alice'), 'alice leads\n')
@@ -256,7 +281,10 @@ def main():
              kvctl_finds_a_stuck_saga_which_outlives_the_ttl_of_its_bucket,
              waiters_are_served_in_order_and_a_dead_one_is_passed,
              a_lock_does_without_a_queue_whose_key_holds_other_data, an_observer_sees_each_leader,
-             bad_input_is_refused_and_a_lost_lock_calls_back]
+             bad_input_is_refused_and_a_lost_lock_calls_back, a_child_does_not_release_the_lock_of_its_parent,
+             on_lost_waits_until_the_caller_has_the_lock, a_handler_that_did_not_run_is_not_in_doubt,
+             a_saga_refuses_outputs_that_its_record_cannot_hold,
+             a_finished_saga_has_no_fence_that_would_keep_it_on_disk]
     with Recipes(*sys.argv[1:]) as ctl:
         return run_tests(tests, ctl)
 

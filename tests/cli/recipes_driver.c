@@ -12,6 +12,7 @@
 #include <poll.h>
 #include <semaphore.h>
 #include <signal.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <kv/recipes.h>
@@ -32,9 +33,13 @@ static int stop_signal;
 static long stop_step;
 static _Thread_local bool is_main;
 static long steps;
+static void (*before_step)(void);
+static _Thread_local bool doubt_next_put;
 
 static void step(void)
 {
+	if (is_main && before_step)
+		before_step();
 	if (is_main && ++steps == stop_step)
 		raise(stop_signal);
 }
@@ -52,12 +57,26 @@ static void step(void)
 /* clang-format off */
 STEPPED(kv_get, (ON_KEY, RESULT), c, o, k, i, e)
 STEPPED(kv_del, (ON_KEY, RESULT), c, o, k, i, e)
-STEPPED(kv_put, (ON_KEY, struct kv_slice v, RESULT), c, o, k, v, i, e)
 STEPPED(kv_cas, (ON_KEY, const struct kv_version *x, struct kv_slice v, RESULT), c, o, k, x, v, i, e)
 STEPPED(kv_update, (ON_KEY, const struct kv_update *u, RESULT), c, o, k, u, i, e)
 STEPPED(kv_get_newer_async, (ON_KEY, struct kv_version v, uint32_t ms, kv_callback f, void *a, struct kv_error *e),
 	c, o, k, v, ms, f, a, e)
 /* clang-format on */
+
+__typeof__(kv_put) stepped_kv_put;
+enum kv_status stepped_kv_put(ON_KEY, struct kv_slice v, RESULT)
+{
+	step();
+	enum kv_status status = kv_put(c, o, k, v, i, e);
+	if (status != KV_OK || !doubt_next_put)
+		return status;
+	KV_ASSERT(i && e);
+	doubt_next_put = false;
+	*e = (struct kv_error){
+		.status = KV_IN_DOUBT, .in_doubt = true, .write = i->write, .message = "no response"};
+	kv_item_release(i);
+	return KV_IN_DOUBT;
+}
 
 /* ---- Locks and elections ---- */
 
@@ -130,6 +149,64 @@ static enum kv_status run_elect(void)
 	enum kv_status status =
 		kv_elect_campaign(client, &options, key, kv_slice_str("me"), KV_WAIT_FOREVER, &leadership, &err);
 	return status == KV_OK ? count_under(leadership) : status;
+}
+
+/** A child has no share in its parent's lock, and does not release it. */
+static enum kv_status run_fork(void)
+{
+	struct kv_lock_options options = lock_options();
+	struct kv_lock *second;
+	int ended;
+	KV_ASSERT(kv_lock_acquire(client, &options, key, 0, &first, &err) == KV_OK);
+	pid_t child = fork();
+	if (child == 0) {
+		alarm(TIMEOUT_MS / 1000);
+		bool lost_here = kv_lock_remaining_ms(first) == 0;
+		_exit(kv_lock_release(first, NULL) == KV_OK && lost_here ? 0 : 1);
+	}
+	KV_ASSERT(waitpid(child, &ended, 0) == child);
+	KV_ASSERT(kv_lock_acquire(client, &options, key, 0, &second, &err) == KV_CONDITION_FAILED);
+	KV_ASSERT(ended == 0 && kv_lock_remaining_ms(first) > 0);
+	return kv_lock_release(first, &err);
+}
+
+/** Takes the lock from the holder "slow", and stalls its call past the renewal that notices. */
+static void take_and_stall(void)
+{
+	struct kv_options strong = KV_OPTIONS_INIT;
+	struct kv_item item;
+	strong.level = KV_LEVEL_STRONG;
+	if (kv_get(client, &strong, key, &item, NULL) == KV_OK && item.value.size == strlen("slow")) {
+		KV_ASSERT(kv_del(client, &strong, key, NULL, NULL) == KV_OK);
+		poll(NULL, 0, KV_LEASE_TTL_MS_MIN / 2);
+	}
+	kv_item_release(&item);
+}
+
+static void release_when_lost(const struct kv_error *why, void *arg)
+{
+	struct kv_lock **lock = arg;
+	KV_ASSERT(why->status == KV_CONDITION_FAILED || why->status == KV_DEADLINE);
+	KV_ASSERT(*lock && kv_lock_release(*lock, NULL) == KV_OK);
+	sem_post(&lost);
+}
+
+/** The lock is lost while its new holder is still leaving the queue. */
+static enum kv_status run_early_loss(void)
+{
+	struct kv_lock_options options = lock_options();
+	struct kv_lock *lock = NULL;
+	KV_ASSERT(kv_elect_campaign(client, &options, key, kv_slice_str("first"), 0, &first, &err) == KV_OK);
+	options.ttl_ms = KV_LEASE_TTL_MS_MIN;
+	options.on_wait = release_first;
+	options.on_lost = release_when_lost;
+	options.arg = &lock;
+	before_step = take_and_stall;
+	enum kv_status status =
+		kv_elect_campaign(client, &options, key, kv_slice_str("slow"), KV_WAIT_FOREVER, &lock, &err);
+	if (status == KV_OK)
+		sem_wait(&lost);
+	return status;
 }
 
 /** Prints each leader until the one named "last". */
@@ -222,6 +299,34 @@ static enum kv_status run_saga(void)
 	return status;
 }
 
+static enum kv_step_result give_much(struct kv_attempt *attempt, UNUSED const struct kv_saga *saga,
+				     UNUSED void *arg)
+{
+	static char much[KV_RESULT_SIZE_MAX];
+	bool taken = kv_attempt_set_result(attempt, kv_slice_of(much, sizeof much));
+	fprintf(effects, "%s\n", taken ? "taken" : "refused");
+	return taken ? KV_STEP_DONE : KV_STEP_FAILED;
+}
+
+/** The outputs together are larger than a value. */
+static enum kv_status run_large_saga(void)
+{
+	struct kv_saga_step many[17];
+	struct kv_saga_type type = KV_SAGA_TYPE_INIT(name, many, ARRAY_SIZE(many));
+	type.ttl_ms = ttl_ms;
+	for (size_t i = 0; i < ARRAY_SIZE(many); i++)
+		many[i] = (struct kv_saga_step){"step", give_much, NULL};
+	enum kv_status status = kv_saga_start(client, &type, "id", kv_slice_str("x"), &err);
+	return status == KV_OK ? kv_saga_run(client, &type, "id", NULL, &err) : status;
+}
+
+/** The response to the write that takes the handler's lease is lost. */
+static enum kv_status run_once_in_doubt(void)
+{
+	doubt_next_put = true;
+	return run_once();
+}
+
 /* ---- Refusals ---- */
 
 #define EXPECT(call, expected) KV_ASSERT((call) == (expected) && err.status == (expected) && err.message[0])
@@ -250,15 +355,6 @@ static void once_refuses(void)
 
 static bool give_up(UNUSED struct kv_slice holder, UNUSED void *arg) { return false; }
 
-static void release_when_lost(const struct kv_error *why, UNUSED void *arg)
-{
-	KV_ASSERT(why->status == KV_CONDITION_FAILED || why->status == KV_DEADLINE);
-	while (!__atomic_load_n(&first, __ATOMIC_ACQUIRE))
-		poll(NULL, 0, 1);
-	KV_ASSERT(kv_lock_release(first, NULL) == KV_OK);
-	sem_post(&lost);
-}
-
 static void lock_refuses(void)
 {
 	const struct kv_slice mine = kv_slice_str("refusals/lock");
@@ -277,8 +373,8 @@ static void lock_refuses(void)
 
 	options.on_wait = NULL;
 	options.on_lost = release_when_lost;
+	options.arg = &lock;
 	KV_ASSERT(kv_lock_acquire(client, &options, mine, KV_WAIT_FOREVER, &lock, &err) == KV_OK);
-	__atomic_store_n(&first, lock, __ATOMIC_RELEASE);
 	strong.level = KV_LEVEL_STRONG;
 	KV_ASSERT(kv_put(client, &strong, mine, kv_slice_str("taken"), NULL, &err) == KV_OK);
 	sem_wait(&lost);
@@ -323,8 +419,10 @@ int main(int argc, char **argv)
 	static const struct {
 		const char *prefix;
 		enum kv_status (*run)(void);
-	} recipes[] = {{"lock", run_lock}, {"elect", run_elect}, {"observe", run_observe},  {"rate", run_rate},
-		       {"once", run_once}, {"saga", run_saga},   {"refusals", run_refusals}};
+	} recipes[] = {{"lock", run_lock},         {"elect", run_elect},        {"observe", run_observe},
+		       {"rate", run_rate},         {"once", run_once},          {"saga", run_saga},
+		       {"refusals", run_refusals}, {"fork", run_fork},          {"early-loss", run_early_loss},
+		       {"large", run_large_saga},  {"doubt", run_once_in_doubt}};
 	KV_ASSERT(argc == 8);
 	recipe = argv[1];
 	name = argv[2];

@@ -6,11 +6,12 @@
  *
  * All calls block, so they need a client with its own I/O thread and must not be made from a kv_callback. Options may
  * be NULL for the defaults. timeout_ms limits each request, and 0 means the client's default. A wait_ms of 0 does not
- * wait, and KV_WAIT_FOREVER has no limit. Once the cluster has responded, a call that waits rides out node failures.
+ * wait, and KV_WAIT_FOREVER has no limit. A call that has begun to wait rides out node failures.
  *
  * Locks, handlers and sagas are held by a lease: a key with a time to live, which a thread of the library renews. A
  * process that is paused or cut off loses its lease and may notice late. Pass the fencing token with your writes
- * (kv_options.fence), so that they are refused once a successor has written. A lease does not survive fork().
+ * (kv_options.fence), so that they are refused once a successor has written. In a child of fork() a lease is lost:
+ * releasing it there only frees it, and the parent still holds it.
  */
 #ifndef KV_RECIPES_H
 #define KV_RECIPES_H
@@ -50,7 +51,8 @@ struct kv_lock_options {
 	/* Runs on the lock's thread when a renewal has failed and will be tried again. It must not block. */
 	void (*on_retry)(const struct kv_error *why, void *arg);
 	/* Runs at most once, on the lock's thread, when the lock is lost: with KV_CONDITION_FAILED if its key was
-	 * changed, or with KV_DEADLINE if it was not renewed in time. It may call kv_lock_release. */
+	 * changed, or with KV_DEADLINE if it was not renewed in time. *RET_LOCK is set by then, and the callback may
+	 * release it if no other thread uses it. */
 	void (*on_lost)(const struct kv_error *why, void *arg);
 	void *arg;
 };
@@ -159,7 +161,10 @@ uint64_t kv_attempt_remaining_ms(struct kv_attempt *attempt);
 /** The maximum size of a handler's result, a saga's input and a step's output, in bytes. */
 #define KV_RESULT_SIZE_MAX 65536
 
-/** Copies RESULT, which is stored if the handler or step succeeds. False: it is too large, and was not taken. */
+/**
+ * Copies RESULT, which is stored if the handler or step succeeds. False: it is too large, alone or for
+ * KV_SAGA_DATA_SIZE_MAX, and was not taken.
+ */
 bool kv_attempt_set_result(struct kv_attempt *attempt, struct kv_slice result);
 
 /** Copies up to 200 bytes of TEXT, which say why the handler or step did not succeed. */
@@ -204,6 +209,9 @@ enum kv_status kv_once(struct kv_client *client, const struct kv_once_options *o
 
 /** The maximum number of steps of a saga. */
 #define KV_SAGA_STEPS_MAX 64
+
+/** The maximum size of a saga's input and outputs together, so that its record fits in a value of 1 MiB. */
+#define KV_SAGA_DATA_SIZE_MAX 983040
 
 /** The maximum size of the name of a saga's type or step, and of its ID, in bytes. */
 #define KV_SAGA_NAME_SIZE_MAX 200
