@@ -40,6 +40,9 @@ RANGES = {'unlistany', 'indexrevive', 'rangeone', 'rangenoend', 'rangeunlisted'}
 # What only watchers show: hunted with --watches.
 WATCHES = {'feedweak', 'feedearly', 'feedvolatile', 'feedgap', 'feedcursor', 'feedticket', 'feedlist'}
 
+# What only transactions show: hunted with --txn.
+TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnblind', 'txnstale', 'txnonce', 'txntwice', 'txnorphan'}
+
 # Nothing in the simulator is known to notice it, nor need be (docs/decisions/0034): hunted like the others but expected to survive.
 OPEN = {'pushepoch'}
 
@@ -66,6 +69,7 @@ def hunt(kvsim, name, first, seeds):
     kind = ['--membership'] if name in MEMBERSHIP else ['--hot'] if name in HOT else []
     kind += ['--ranges'] if name in RANGES else []
     kind += ['--watches'] if name in WATCHES else []
+    kind += ['--txn'] if name in TXN else []
     done = subprocess.run([kvsim, '--mutant', name, '--seed', str(first), '--count', str(seeds), '--shrink', '0'] + kind,
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     found = re.search(r'^FIRST seed=\d+ run=(\d+) check=(\S+)$', done.stdout, re.MULTILINE)
