@@ -156,7 +156,7 @@ static void take_txn_result(struct resp_task *task, const struct msg_result *res
 		a->t0 = 0;
 	if (status_class(result->status) == STATUS_DONE) {
 		resp_txn_answered(call, result);
-	} else if (result->status == KV_TOO_LARGE && call->txn.may_split && !a->in_doubt) {
+	} else if (!a->in_doubt && resp_txn_splits(call, result->status)) {
 		buf_release(&call->txn.steps);
 		task->again = true;
 	} else if (may_retry(a, result) && resp_task_retry(task, result->retry_after_ms)) {

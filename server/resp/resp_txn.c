@@ -99,6 +99,12 @@ void resp_txn_answered(struct resp_call *call, const struct msg_result *result)
 		call->txn.take(call, result->txn.results);
 }
 
+/* A transaction needs disk space, but deleting is how a full disk is emptied. */
+bool resp_txn_splits(const struct resp_call *call, enum kv_status status)
+{
+	return call->txn.may_split && (status == KV_TOO_LARGE || (status == KV_NO_SPACE && call->opcode != OP_PUT));
+}
+
 bool resp_txn_check_bucket(struct resp_call *call, const char *code)
 {
 	const struct resp_session *s = call->session;

@@ -25,7 +25,7 @@ struct resp_txn {
 	resp_take_fn *take;
 	uint32_t awaited; /* keys on which earlier commands are still at work */
 	bool ended;
-	bool may_split; /* if it is too large, each key gets a request of its own */
+	bool may_split; /* each key could get a request of its own */
 };
 
 static inline struct msg_txn resp_txn_steps(const struct resp_txn *txn)
@@ -45,6 +45,9 @@ MUST_USE bool resp_txn_try(struct resp_call *call);
 
 /** Takes the result of the call's transaction, whose status is KV_OK or KV_CONDITION_FAILED. */
 void resp_txn_answered(struct resp_call *call, const struct msg_result *result);
+
+/** True if each key is to get a request of its own, now that the transaction was refused with STATUS. */
+bool resp_txn_splits(const struct resp_call *call, enum kv_status status);
 
 /** Fails the call with CODE and the reason, and returns false, unless the selected bucket has strong writes. */
 MUST_USE bool resp_txn_check_bucket(struct resp_call *call, const char *code);

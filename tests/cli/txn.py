@@ -193,6 +193,16 @@ def redis_transfers_keep_the_sum_while_a_node_is_killed(c):
         equal(sum(map(int, r('MGET', *accounts))), 400)
 
 
+def redis_deletes_several_keys_on_a_full_disk(c):
+    """The two nodes that are left stay full."""
+    with connect(c) as r:
+        equal(r('MSET', 'full1', 1, 'full2', 1), '+OK')
+        for node in 'n1', 'n2':
+            c.must('config', 'set', 'limits.disk_reserve', '1000000GiB', '--node', node)
+        wait_for('a refusal', lambda: r('MSET', 'probe1', 1, 'probe2', 1).startswith('-OOM'))
+        equal(r.pipeline([['DEL', 'full1', 'full2'], ['EXISTS', 'full1', 'full2']]), [':2', ':0'])
+
+
 def each_step_needs_its_grant_and_counts_towards_rate_limits(c):
     password = c.path('password')
     with open(password, 'w', encoding='ascii') as file:
@@ -232,6 +242,7 @@ def main(kvctl, kvd):
             watch_notices_expiry_and_a_key_that_came_and_went,
             redis_commands_beyond_the_limits_run_key_by_key_but_multi_aborts,
             redis_transfers_keep_the_sum_while_a_node_is_killed,
+            redis_deletes_several_keys_on_a_full_disk,
             each_step_needs_its_grant_and_counts_towards_rate_limits], c)
 
 
