@@ -12,7 +12,7 @@ import sys
 MARKUP = re.compile(r'([\\*_`#\[\]|~<>.;:+-])')
 # The page kv_NAME(3) is made from <kv/NAME.h>.
 HEADERS = {'recipes': 'locks, elections, rate limits, idempotent handlers and sagas in the client library',
-           'watch': 'watches in the client library',
+           'watch': 'watches in the client library', 'txn': 'transactions in the client library',
            'client': 'client library', 'update': 'atomic updates in the client library',
            'catalog': 'buckets, users and roles in the client library', 'admin': 'administration in the client library'}
 
