@@ -30,6 +30,8 @@ cli_tests = {
   'kvctl_buckets': [files('buckets.py'), kvctl, kvd],
   'kvctl_data': [files('data.py'), kvctl, kvd],
   'kvctl_export': [files('export.py'), kvctl, kvd],
+  'kvctl_scan': [files('scan.py'), kvctl, kvd],
+  'kvctl_backup_txn': [files('backup_txn.py'), kvctl, kvd],
   'kvctl_load': [files('load.py'), kvctl, kvd],
   'access': [files('access.py'), kvctl, kvd, kvctl_remote],
   'access_peers': [files('access_peers.py'), kvctl, kvd],
@@ -57,7 +59,7 @@ cli_tests = {
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
 cli_sanitized = ['redis_port', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
-cli_slow = ['redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export', 'kvctl_members', 'kvctl_trace']
+cli_slow = ['kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export', 'kvctl_members', 'kvctl_trace']
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])
   test(name, find_program('/usr/bin/python3'), args: args, suite: suite, protocol: 'tap', timeout: 400,
