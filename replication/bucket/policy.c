@@ -27,6 +27,9 @@ static const struct msg *complete(const struct bucket_policy *policy, const stru
 		level == LEVEL_DEFAULT && !r->no_sync && (opcode_has(m->opcode, HAS_KEY) || m->opcode == OP_RANGE);
 	if (takes_level)
 		level = defaults_level(policy, writes);
+	/* A session scan fails while any node is down, which only a request that names that level has accepted. */
+	if (takes_level && level == LEVEL_SESSION && m->opcode == OP_RANGE)
+		level = LEVEL_STRONG;
 	bool takes_acks =
 		writes && level != LEVEL_STRONG && r->acks == ACKS_DEFAULT && policy->acks != ACKS_DEFAULT;
 	if (!takes_level && !takes_acks)

@@ -170,7 +170,9 @@ def a_scan_continues_without_the_node_that_began_it(c):
     load(c, 'indexed', keys)
     first, *others = c.environment['KVCTL_ENDPOINTS'].split(',')
     seen, cursor = page(c, 'indexed', 'f/', '--limit', '30', '-c', 'strong', '-e', first)
+    c.must('bucket', 'create', 'sessions', '-c', 'session')
     c.kill('n1')
+    equal(scan(c, 'sessions', '--timeout', '20s'), [])  # only a scan that names level session needs every node
     c.must('del', 'f/029', 'f/030', '--bucket', 'indexed', '-c', 'strong', '--timeout', '20s')
     load(c, 'indexed', [b'f/000a', b'f/050a'], '-c', 'strong')
     expected = sorted(keys[:30] + keys[31:] + [b'f/050a'])
