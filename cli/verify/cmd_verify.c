@@ -15,7 +15,7 @@
 #include "verify/shorten.h"
 #include "verify/verify.h"
 
-enum { CLIENTS_DEFAULT = 8, KEYS_DEFAULT = 5, DURATION_DEFAULT_MS = 10000, WAKE_MS = 100, SETTLE_MS = 15000 };
+enum { CLIENTS_DEFAULT = 8, KEYS_DEFAULT = 5, DURATION_DEFAULT_MS = 10000, WAKE_MS = 20, SETTLE_MS = 15000 };
 enum { SHORTEN_MS = 5000, EXIT_CHECK_FAILED = 10 };
 
 /* Buckets from here on are for runs like this; others begin at 0. */
@@ -26,6 +26,7 @@ struct run {
 	struct kv_node *nodes;
 	size_t node_count;
 	struct verify_load load;
+	struct verify_parts parts;
 	struct verify_end end;
 	struct verify_result result;
 };
@@ -36,9 +37,13 @@ static void run_load(struct run *run)
 	const struct args *args = &run->ctl->args;
 	struct progress progress;
 	progress_start(&progress, "verify", "operations");
-	usec_t whole_us = l->until_us == USEC_NEVER ? 0 : l->until_us - progress.start_us;
+	bool bounded_by_ops = args->ops && !args->duration_ms;
+	usec_t whole_us = (args->duration_ms ? args->duration_ms : DURATION_DEFAULT_MS) * USEC_PER_MSEC;
+	l->until_us = bounded_by_ops ? USEC_NEVER : progress.start_us + whole_us;
+	verify_parts_start(&run->parts, run->result.seed);
 	verify_load_start(l);
 	while (!verify_load_wait(l, WAKE_MS)) {
+		verify_parts_step(&run->parts);
 		if (interrupt_pending())
 			l->stop = true;
 		if (args->ops)
@@ -48,6 +53,7 @@ static void run_load(struct run *run)
 	}
 	progress_clear(&progress);
 	run->result.took_us = progress_elapsed_us(&progress);
+	verify_parts_stop(&run->parts);
 }
 
 /* --- judging --- */
@@ -127,6 +133,8 @@ static int run_checks(struct run *run)
 	if (interrupt_pending())
 		return INTERRUPT_EXIT_CODE;
 	judge(run);
+	if (status == KV_OK)
+		status = verify_parts_check(&run->parts, interrupt_pending, &run->result.verdict, &err);
 	if (interrupt_pending() && !run->result.verdict.violated)
 		return INTERRUPT_EXIT_CODE;
 	if (run->result.verdict.violated)
@@ -146,12 +154,20 @@ static int clean(struct run *run)
 	if (run->ctl->args.keep) {
 		ctl_say(run->ctl, "kept %u key%s in bucket %u", run->load.plan.key_count,
 			text_plural(run->load.plan.key_count), run->load.bucket);
+		if (run->parts.has_transfers)
+			ctl_say(run->ctl, "kept the keys with the prefix %s in bucket " VERIFY_TXN_BUCKET,
+				run->parts.transfers.prefix);
 		return 0;
 	}
+	struct kv_error why;
+	enum kv_status status = verify_parts_clean(&run->parts, run->ctl->client, &why);
 	uint32_t left = verify_end_clean(&run->end, &err);
-	run->result.cleaned = left == 0;
+	run->result.cleaned = left == 0 && status == KV_OK;
+	if (status != KV_OK && run->parts.has_transfers)
+		ctl_say(run->ctl, "could not delete the keys with the prefix %s from bucket " VERIFY_TXN_BUCKET,
+			run->parts.transfers.prefix);
 	if (left == 0)
-		return 0;
+		return status == KV_OK ? 0 : ctl_fail(run->ctl, "deleting the test keys", &why);
 	ctl_say(run->ctl, "could not delete %u key%s from bucket %u", left, text_plural(left), run->load.bucket);
 	return err.status == KV_OK ? 1 : ctl_fail(run->ctl, "deleting the test keys", &err);
 }
@@ -161,15 +177,12 @@ static int clean(struct run *run)
 static void run_init(struct run *run)
 {
 	const struct args *args = &run->ctl->args;
-	uint64_t duration_ms = args->duration_ms ? args->duration_ms : DURATION_DEFAULT_MS;
-	bool bounded_by_ops = args->ops && !args->duration_ms;
 	run->result.seed = args_given(args, FLAG_SEED) ? args->seed : rng_entropy() >> 32;
 	run->load = (struct verify_load){
 		.client_count = args_given(args, FLAG_CLIENTS) ? args->clients : CLIENTS_DEFAULT,
 		.bucket = BUCKET_FIRST | (uint32_t)(rng_entropy() & ~BUCKET_FIRST),
 		.timeout_ms = ctl_timeout_ms(run->ctl),
 		.ops_max = args->ops,
-		.until_us = bounded_by_ops ? USEC_NEVER : clock_mono_us() + duration_ms * USEC_PER_MSEC,
 	};
 	run->end = (struct verify_end){
 		.load = &run->load,
@@ -196,6 +209,8 @@ static int run_all(struct run *run)
 	if (status != KV_OK)
 		return ctl_fail(run->ctl, NULL, &err);
 	ctl_say(run->ctl, "seed %" PRIu64 ", bucket %" PRIu32, run->result.seed, run->load.bucket);
+	verify_parts_open(&run->parts, &run->load, run->ctl->client, run->result.seed);
+	run->result.parts = &run->parts;
 	int code = run_checks(run);
 	if (run->load.refused.status == KV_DENIED && !was_any_done(&run->load.history)) {
 		ctl_say(run->ctl,
@@ -219,6 +234,7 @@ int cmd_verify(struct ctl *ctl)
 		return ctl_fail(ctl, NULL, &err);
 	interrupt_defer();
 	int code = run_all(&run);
+	verify_parts_release(&run.parts);
 	verify_load_release(&run.load);
 	verify_result_release(&run.result);
 	kv_nodes_free(run.nodes);

@@ -4,8 +4,12 @@ cli_sources += files(
   'verify_end.c',
   'verify_example.c',
   'verify_load.c',
+  'verify_parts.c',
   'verify_plan.c',
   'verify_report.c',
   'verify_request.c',
+  'verify_scan.c',
+  'verify_transfers.c',
   'verify_value.c',
+  'verify_watch.c',
 )

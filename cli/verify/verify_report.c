@@ -82,7 +82,25 @@ static json_t *checks_json(const struct verify_result *r)
 		json_array_append_new(names, json_string(history_checks[i]));
 	for (size_t i = 0; r->copies_judged && i < ARRAY_SIZE(copy_checks); i++)
 		json_array_append_new(names, json_string(copy_checks[i]));
+	for (const struct verify_part *part = r->parts->parts; part < r->parts->parts + VERIFY_PARTS; part++)
+		if (part->checked)
+			json_array_append_new(names, json_string(part->check));
 	return names;
+}
+
+static void set_parts(json_t *row, const struct verify_parts *p)
+{
+	json_t *skipped = json_array();
+	for (const struct verify_part *part = p->parts; part < p->parts + VERIFY_PARTS; part++) {
+		json_set_number(row, part->field, part->count);
+		if (part->skipped.size == 0)
+			continue;
+		json_t *entry = json_object();
+		json_set_text(entry, "check", part->check);
+		json_set(entry, "reason", json_stringn((const char *)part->skipped.data, part->skipped.size));
+		json_array_append_new(skipped, entry);
+	}
+	json_set(row, "skipped", skipped);
 }
 
 static const char *verdict_name(const struct verify_result *r)
@@ -117,6 +135,9 @@ static void set_failure(json_t *row, const struct verify_load *l, const struct v
 		json_set(failure, "counter_example", verify_example_json(&x));
 		verify_example_release(&x);
 	}
+	if (r->parts->detail.size > 0)
+		json_set(failure, "detail",
+			 json_stringn((const char *)r->parts->detail.data, r->parts->detail.size));
 	json_set(row, "failure", failure);
 }
 
@@ -142,6 +163,7 @@ static json_t *report_json(const struct verify_load *l, const struct verify_resu
 	json_set_number(row, "undecided_keys", r->undecided);
 	json_set_bool(row, "copies_checked", r->copies_judged);
 	json_set_bool(row, "cleaned", r->cleaned);
+	set_parts(row, r->parts);
 	if (r->verdict.violated)
 		set_failure(row, l, r, nodes, node_count);
 	return row;
@@ -154,6 +176,8 @@ static void show_failure(const struct verify_load *l, const struct verify_result
 {
 	if (r->verdict.key >= l->plan.key_count) {
 		buf_printf(out, "FAIL  %s: %s\n\n", r->verdict.check, r->verdict.message);
+		buf_append_slice(out, buf_slice(&r->parts->detail));
+		buf_append_str(out, r->parts->detail.size > 0 ? "\n" : "");
 		return;
 	}
 	char key[VERIFY_KEY_TEXT];
@@ -216,6 +240,14 @@ static void show(const struct verify_load *l, const struct verify_result *r, con
 	output_bytes(buf_slice(&text));
 	show_table(json_object_get(row, "operations"));
 	text.size = 0;
+	const struct verify_part *parts = r->parts->parts;
+	if (parts[VERIFY_PART_SCANS].checked || parts[VERIFY_PART_WATCHES].checked ||
+	    parts[VERIFY_PART_TXNS].checked)
+		buf_printf(&text,
+			   "Also: %" PRIu64 " ordered scans, %" PRIu64 " watch events, %" PRIu64
+			   " committed transactions\n",
+			   parts[VERIFY_PART_SCANS].count, parts[VERIFY_PART_WATCHES].count,
+			   parts[VERIFY_PART_TXNS].count);
 	if (r->judged)
 		show_checks(json_object_get(row, "checks"), &text);
 	output_bytes(buf_slice(&text));
@@ -239,4 +271,8 @@ void verify_report(const struct ctl *ctl, const struct verify_load *l, const str
 	if (r->judged && !r->copies_judged && !r->verdict.violated)
 		ctl_say(ctl, "replica convergence was not checked (%.*s)", (int)r->no_copies.size,
 			(const char *)r->no_copies.data);
+	for (const struct verify_part *part = r->parts->parts; part < r->parts->parts + VERIFY_PARTS; part++)
+		if (part->skipped.size > 0)
+			ctl_say(ctl, "%s were not checked (%.*s)", part->what, (int)part->skipped.size,
+				(const char *)part->skipped.data);
 }

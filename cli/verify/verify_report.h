@@ -6,7 +6,7 @@
 #define KV_CLI_VERIFY_REPORT_H
 
 #include "cli/ctl/ctl.h"
-#include "cli/verify/verify_load.h"
+#include "cli/verify/verify_parts.h"
 #include "verify/replicas.h"
 
 struct verify_result {
@@ -21,6 +21,7 @@ struct verify_result {
 	bool copies_judged;
 	struct buf no_copies; /* why not */
 	bool cleaned;
+	const struct verify_parts *parts;
 };
 
 void verify_result_release(struct verify_result *r);

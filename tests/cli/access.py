@@ -141,6 +141,19 @@ def a_denial_names_what_is_missing_and_nothing_else(c):
     contains(c.run('bucket', 'create', 'b', **NOBODY)[2], 'requires a login')
 
 
+def verify_skips_transactions_until_an_admin_has_made_their_bucket(c):
+    add_user(c, 'tester')
+    c.must('role', 'add', 'tester')
+    c.must('role', 'grant', 'tester', 'readwrite', '--bucket', '*')
+    c.must('user', 'grant', 'tester', 'tester')
+    code, out, talk = c.run('verify', '--ops', '50', **login(c, 'tester'))
+    contains(talk, 'transactions were not checked (this user may not create a bucket')
+    equal((code, b'range, watch\n' in out, talk), (0, True, talk))
+    c.must(*talk.split('an admin can run: kvctl ')[1].split(')')[0].split())
+    code, out, talk = c.run('verify', '--ops', '50', **login(c, 'tester'))
+    equal((code, b'range, watch, serial\n' in out, 'not checked' in talk), (0, True, False))
+
+
 def a_byte_order_mark_is_no_part_of_a_password(c):
     password_file(c, 'marked', '\ufeffann secret')
     equal(c.run('get', 'a/k', **{**login(c, 'marked'), 'KVCTL_USER': 'ann'})[0], 0)
@@ -331,6 +344,7 @@ if __name__ == '__main__':
             credentials_change_nothing_until_an_admin_enables_users,
             every_denied_command_exits_with_9_and_shows_no_value, a_writer_learns_no_value_and_a_monitor_reads_none,
             a_denial_names_what_is_missing_and_nothing_else, a_byte_order_mark_is_no_part_of_a_password,
+            verify_skips_transactions_until_an_admin_has_made_their_bucket,
             raw_pages_and_their_cursors_name_no_other_key, revoking_reaches_open_connections_on_every_node,
             no_reply_shows_a_password_hash, a_running_client_follows_a_new_password_in_its_file,
             a_thousand_clients_log_in_at_once_while_requests_are_served, failed_logins_are_throttled,

@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <jansson.h>
+#include <kv/catalog.h>
 #include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -117,6 +118,7 @@ static unsigned count_keys(uint64_t bucket)
 	struct kv_error err;
 	unsigned count = 0;
 	options.bucket = (uint32_t)bucket;
+	options.level = KV_LEVEL_STRONG;
 	assert_int_equal(kv_scan_open(cluster->client, &options, &scan, &err), KV_OK);
 	while (kv_scan_next(scan, &entry, &err) == KV_OK)
 		count++;
@@ -142,7 +144,14 @@ static void a_healthy_cluster_passes_and_nothing_is_left(void **state)
 	assert_int_equal(number_of(row, "keys_at_a_time"), 7);
 	assert_true(number_of(row, "done") > 0);
 	assert_true(number_of(row, "sent_again") > 0);
-	assert_int_equal(json_array_size(json_object_get(row, "checks")), 11);
+	assert_int_equal(json_array_size(json_object_get(row, "checks")), 14);
+	assert_int_equal(json_array_size(json_object_get(row, "skipped")), 0);
+	assert_true(number_of(row, "scans") > 0);
+	assert_true(number_of(row, "watch_events") > 0);
+	assert_true(number_of(row, "transactions") > 0);
+	uint32_t shared;
+	assert_int_equal(kv_bucket_find(cluster->client, "kvctl-verify", 0, &shared, NULL), KV_OK);
+	assert_int_equal(count_keys(shared), 0);
 	assert_null(json_object_get(row, "failure"));
 	assert_int_equal(count_keys(number_of(row, "bucket")), 0);
 	assert_int_equal(count_keys(0), 0);

@@ -93,6 +93,13 @@ def the_present_scan_works_with_released_nodes_and_cursors(old, new):
             equal(scan('--count', '-c', 'strong'), ['30'])
 
 
+def the_present_kvctl_verifies_released_nodes_and_says_what_it_skips(old, new):
+    with old.cluster(new.kvctl) as ctl:
+        report = ctl.json('verify', '--ops', '100', '--timeout', '10s')
+        equal(report['verdict'], 'pass')
+        equal([part['check'] for part in report['skipped']], ['range', 'watch', 'serial'])
+
+
 def flags(program, *command):
     text = subprocess.check_output([program, *command, '--help'], text=True)
     return {flag for line in re.findall(r'^ +((?:-\w, )?--[\w-]+)', text, re.M) for flag in line.split(', ')}
@@ -149,5 +156,6 @@ if __name__ == '__main__':
     sys.exit(builds.run([the_released_kvctl_works_with_present_nodes,
                          the_present_kvctl_keeps_exit_codes_data_and_json_fields,
                          the_present_scan_works_with_released_nodes_and_cursors,
+                         the_present_kvctl_verifies_released_nodes_and_says_what_it_skips,
                          every_command_and_flag_is_still_there, every_configuration_key_and_metric_is_still_there,
                          programs_built_against_the_released_header_run_with_either_library]))

@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/verify/verify_parts.h"
+
+#include <inttypes.h>
+#include <kv/catalog.h>
+
+#include "verify/check_serial.h"
+
+enum { FEATURE_LEVEL = 3, CREATE_MAX_MS = 10000, CATCH_UP_MS = 15000 };
+
+static bool runs(const struct verify_parts *p, enum verify_part_kind kind)
+{
+	return p->parts[kind].skipped.size == 0;
+}
+
+static void skip(struct verify_parts *p, enum verify_part_kind kind, const struct kv_error *err)
+{
+	buf_append_str(&p->parts[kind].skipped, err->message[0] ? err->message : kv_status_name(err->status));
+}
+
+static enum kv_status find_bucket(struct kv_client *client, uint32_t timeout_ms, uint32_t *ret,
+				  struct kv_error *err)
+{
+	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
+	policy.strong_writes = 1;
+	/* A change of the catalog takes longer than the requests that the time-out is meant for. */
+	uint32_t create_ms = MAX(timeout_ms, MIN(3 * timeout_ms, (uint32_t)CREATE_MAX_MS));
+	enum kv_status status = kv_bucket_find(client, VERIFY_TXN_BUCKET, timeout_ms, ret, err);
+	if (status != KV_NOT_FOUND)
+		return status;
+	status = kv_bucket_create(client, VERIFY_TXN_BUCKET, &policy, create_ms, ret, err);
+	/* Another run may have been faster. */
+	if (status != KV_OK && kv_bucket_find(client, VERIFY_TXN_BUCKET, timeout_ms, ret, NULL) == KV_OK)
+		return KV_OK;
+	return status;
+}
+
+static void open_transfers(struct verify_parts *p, struct kv_client *client)
+{
+	const struct verify_load *l = p->load;
+	struct verify_transfers *t = &p->transfers;
+	struct kv_error err;
+	t->client_count = MIN(l->client_count, VERIFY_TRANSFER_CLIENTS_MAX);
+	for (uint32_t i = 0; i < t->client_count; i++)
+		t->clients[i].kv = l->clients[i].kv;
+	t->timeout_ms = l->timeout_ms;
+	snprintf(t->prefix, sizeof t->prefix, "%" PRIu32 "/", l->bucket);
+	enum kv_status status = find_bucket(client, l->timeout_ms, &t->bucket, &err);
+	if (status == KV_DENIED)
+		buf_append_str(
+			&p->parts[VERIFY_PART_TXNS].skipped,
+			"this user may not create a bucket; an admin can run: kvctl bucket create " VERIFY_TXN_BUCKET
+			" --strong-writes");
+	else if (status != KV_OK)
+		skip(p, VERIFY_PART_TXNS, &err);
+}
+
+void verify_parts_open(struct verify_parts *p, struct verify_load *load, struct kv_client *client, uint64_t seed)
+{
+	struct kv_cluster_info info;
+	struct kv_error err;
+	*p = (struct verify_parts){.load = load,
+				   .parts = {{"range", "ordered scans", "scans"},
+					     {"watch", "watches", "watch_events"},
+					     {"serial", "transactions", "transactions"}}};
+	if (kv_cluster_info(client, &info, NULL) == KV_OK && info.feature_level < FEATURE_LEVEL) {
+		for (uint32_t i = 0; i < VERIFY_PARTS; i++)
+			buf_printf(&p->parts[i].skipped,
+				   "they need feature level %d, and the cluster is at %" PRIu64, FEATURE_LEVEL,
+				   info.feature_level);
+		return;
+	}
+	if (verify_scan_open(&p->scan, load, seed, &err) != KV_OK)
+		skip(p, VERIFY_PART_SCANS, &err);
+	if (verify_watch_open(&p->watch, load, client, &err) != KV_OK)
+		skip(p, VERIFY_PART_WATCHES, &err);
+	open_transfers(p, client);
+}
+
+void verify_parts_start(struct verify_parts *p, uint64_t seed)
+{
+	p->has_transfers = runs(p, VERIFY_PART_TXNS);
+	if (p->has_transfers)
+		verify_transfers_start(&p->transfers, seed);
+}
+
+void verify_parts_step(struct verify_parts *p)
+{
+	if (runs(p, VERIFY_PART_SCANS))
+		verify_scan_step(&p->scan);
+	if (runs(p, VERIFY_PART_WATCHES))
+		verify_watch_step(&p->watch);
+}
+
+void verify_parts_stop(struct verify_parts *p)
+{
+	if (!p->has_transfers)
+		return;
+	verify_transfers_stop(&p->transfers);
+	if (p->transfers.refused.status != KV_OK)
+		skip(p, VERIFY_PART_TXNS, &p->transfers.refused);
+}
+
+/* The report shows a key's history only for the checkers that can shorten it, so it goes into the detail here. */
+static void explain_watch(struct verify_parts *p, struct verdict *v)
+{
+	char text[VERIFY_KEY_TEXT];
+	if (v->key >= p->load->plan.key_count)
+		return;
+	verify_plan_key(&p->load->plan, v->key, text);
+	buf_printf(&p->detail, "key %s:\n", text);
+	history_print(&p->load->history, v->key, &p->detail);
+	verify_watch_print(&p->watch, v->key, &p->detail);
+	v->key = UINT32_MAX;
+}
+
+static enum kv_status check_part(struct verify_parts *p, enum verify_part_kind kind, bool (*stops)(void),
+				 struct verdict *v, struct kv_error *err)
+{
+	enum kv_status status = KV_OK;
+	if (kind == VERIFY_PART_SCANS) {
+		status = verify_scan_check(&p->scan, v, err);
+		p->parts[kind].count = p->scan.count;
+		buf_append_slice(&p->detail, buf_slice(&p->scan.detail));
+	} else if (kind == VERIFY_PART_WATCHES) {
+		status = verify_watch_check(&p->watch, CATCH_UP_MS, stops, v, err);
+		p->parts[kind].count = p->watch.events;
+		if (v->violated)
+			explain_watch(p, v);
+	} else {
+		status = verify_transfers_close(&p->transfers, err);
+		p->parts[kind].count = p->transfers.committed;
+		if (!check_serial(&p->transfers.history, v))
+			serial_print_named(&p->transfers.history, v, &p->detail);
+	}
+	p->parts[kind].checked = status == KV_OK || v->violated;
+	return status;
+}
+
+enum kv_status verify_parts_check(struct verify_parts *p, bool (*stops)(void), struct verdict *v,
+				  struct kv_error *err)
+{
+	enum kv_status status = KV_OK;
+	for (enum verify_part_kind kind = 0; kind < VERIFY_PARTS && status == KV_OK && !v->violated && !stops();
+	     kind++)
+		if (runs(p, kind))
+			status = check_part(p, kind, stops, v, err);
+	return status;
+}
+
+enum kv_status verify_parts_clean(struct verify_parts *p, struct kv_client *client, struct kv_error *err)
+{
+	enum kv_status status = verify_scan_clean(&p->scan, client, err);
+	bool never_wrote =
+		!p->has_transfers || (p->transfers.refused.status == KV_DENIED && p->transfers.committed == 0);
+	return status != KV_OK || never_wrote ? status : verify_transfers_clean(&p->transfers, client, err);
+}
+
+void verify_parts_release(struct verify_parts *p)
+{
+	verify_scan_release(&p->scan);
+	verify_watch_release(&p->watch);
+	if (p->has_transfers)
+		verify_transfers_release(&p->transfers);
+	for (uint32_t i = 0; i < VERIFY_PARTS; i++)
+		buf_release(&p->parts[i].skipped);
+	buf_release(&p->detail);
+}
