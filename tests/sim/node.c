@@ -197,7 +197,7 @@ static void on_frame(struct sim_node *n, const struct sim_event *event)
 		ev.request.client = (uint64_t)event->client << 48 | event->token;
 		ev.request.msg = m;
 		ev.request.arrived_us = mono_us;
-		if (opcode_is_client(m->opcode) && !sim_watchers_own(event->token))
+		if (opcode_is_client(m->opcode) && m->opcode != OP_WATCH && !sim_watchers_own(event->token))
 			n->asked[event->client] =
 				(struct sim_asked){event->token, mono_us + m->request.deadline_ms * USEC_PER_MSEC};
 	} else {

@@ -11,6 +11,7 @@ enum {
 	CALM_DEADLINE_MS = 3000,
 	CONTEND_COMMITS = 3,
 	LOST_PCT = 5, /* of successes: the response counts as lost */
+	WATCHER_MOVES_PCT = 3,
 	RID_CLIENT = 7000,
 };
 
@@ -91,7 +92,7 @@ static void begin(struct sim_txn_clients *all, struct sim_txn_client *c, uint32_
 static void next_work(struct sim_txn_clients *all, struct sim_txn_client *c)
 {
 	const struct sim_options *o = &all->sim->options;
-	const struct sim_txn_client *other = &all->clients[rng_below(&all->sim->rng, o->client_count)];
+	const struct sim_txn_client *other = &all->clients[rng_below(&all->sim->rng, all->count)];
 	while (all->next < o->op_count && sim_options_skips(o, all->next))
 		all->next++;
 	if (all->next == o->op_count)
@@ -105,19 +106,30 @@ static void next_work(struct sim_txn_clients *all, struct sim_txn_client *c)
 		begin(all, c, serial_plan_draw(&all->plan, &all->history, c->index), /* asking= */ false);
 }
 
+static uint32_t next_open(const struct sim_txn_clients *all)
+{
+	uint32_t txn = all->next;
+	while (txn < all->history.txn_count && !serial_is_open(&all->history, txn))
+		txn++;
+	return txn;
+}
+
 static bool has_more(const struct sim_txn_clients *all)
 {
 	switch (all->phase) {
 	case SIM_TXN_WORK:
 		return all->next < all->sim->options.op_count;
 	case SIM_TXN_OUTCOMES:
-		return all->next < all->history.txn_count;
+		return next_open(all) < all->history.txn_count;
 	case SIM_TXN_CLOSE:
 		return all->next < serial_plan_closing_count(&all->plan);
+	case SIM_TXN_CATCH_UP:
+		return all->count < all->sim->options.client_count &&
+		       !sim_txn_watcher_is_current(&all->watcher, &all->history);
 	case SIM_TXN_CONTEND:
 		break;
 	}
-	for (uint32_t i = 0; i < all->sim->options.client_count; i++)
+	for (uint32_t i = 0; i < all->count; i++)
 		if (all->clients[i].commits < CONTEND_COMMITS)
 			return true;
 	return false;
@@ -126,8 +138,6 @@ static bool has_more(const struct sim_txn_clients *all)
 static void next_request(struct sim_txn_clients *all, struct sim_txn_client *c)
 {
 	struct serial_history *h = &all->history;
-	while (all->phase == SIM_TXN_OUTCOMES && c->index == 0 && has_more(all) && !serial_is_open(h, all->next))
-		all->next++;
 	if (!has_more(all))
 		return;
 	if (all->phase == SIM_TXN_WORK)
@@ -135,12 +145,34 @@ static void next_request(struct sim_txn_clients *all, struct sim_txn_client *c)
 	else if (all->phase == SIM_TXN_CONTEND)
 		begin(all, c, serial_plan_transfer(&all->plan, h, c->index), /* asking= */ false);
 	else if (c->index == 0 && all->phase == SIM_TXN_OUTCOMES)
-		begin(all, c, all->next, /* asking= */ true);
-	else if (c->index == 0)
+		begin(all, c, next_open(all), /* asking= */ true);
+	else if (c->index == 0 && all->phase == SIM_TXN_CLOSE)
 		begin(all, c, serial_plan_closing(&all->plan, h, 0, all->next), /* asking= */ false);
 }
 
+/* The watcher is never busy: a phase may end while it polls. */
+static void send_poll(struct sim_txn_clients *all, struct sim_txn_client *c)
+{
+	struct sim *sim = all->sim;
+	struct msg m = sim_txn_watcher_poll(&all->watcher);
+	schedule(all, c, sim->now_us + SIM_TXN_POLL_MS * USEC_PER_MSEC + PATIENCE_US);
+	if (c->attempts++ > 0 || percent(all, WATCHER_MOVES_PCT))
+		c->node = (uint16_t)rng_below(&sim->rng, sim->options.node_count);
+	c->node = sim_node_left(sim, c->node);
+	m.id = c->turn;
+	sim_send(sim, sim_client_end(sim, c->index), c->node, &m, c->turn);
+}
+
 /* --- responses --- */
+
+static void on_page(struct sim_txn_clients *all, struct sim_txn_client *c, const struct msg_result *r)
+{
+	if (r->status == KV_OK) {
+		sim_txn_watcher_take(&all->watcher, &all->history, c->index, r, &all->sim->verdict);
+		c->attempts = 0;
+	}
+	schedule(all, c, all->sim->now_us + (r->status == KV_OK ? 0 : PATIENCE_US));
+}
 
 static bool retry(struct sim_txn_clients *all, struct sim_txn_client *c)
 {
@@ -178,7 +210,8 @@ static void on_outcome(struct sim_txn_clients *all, struct sim_txn_client *c, en
 	cover->told_committed += outcome == OUTCOME_COMMITTED;
 	cover->told_never += outcome == OUTCOME_NOT_APPLIED;
 	cover->told_expired += outcome == OUTCOME_EXPIRED;
-	all->next += all->phase == SIM_TXN_OUTCOMES;
+	if (all->phase == SIM_TXN_OUTCOMES)
+		all->next = c->txn + 1;
 	pause_client(all, c);
 }
 
@@ -208,13 +241,17 @@ static void on_answer(struct sim *sim, const struct sim_event *event, const stru
 	struct sim_txn_clients *all = sim->on_answer_arg;
 	struct sim_txn_client *c = &all->clients[event->client];
 	const struct msg_result *r = &m->result;
+	if (c->index == all->count && event->token == c->turn)
+		on_page(all, c, r);
 	if (!c->busy || event->token != c->turn)
 		return;
 	trace_add(&sim->trace, sim->now_us, TRACE_answer, c->index, c->txn, r->status, r->in_doubt);
 	cluster_clock_observe(&c->clock, m->hlc, sim->now_us);
 	if (r->status == KV_CLOCK)
 		cluster_clock_correct(&c->clock, m->hlc, sim->now_us);
-	if (r->status == KV_INVALID || r->status == KV_UNSUPPORTED || r->status == KV_TOO_LARGE)
+	if (m->opcode == OP_RANGE && (r->status == KV_UNSUPPORTED || (r->item_count == 0 && r->cursor.size > 0)))
+		on_error(all, c, /* in_doubt= */ false); /* no index yet, or the page ended before any key */
+	else if (r->status == KV_INVALID || r->status == KV_UNSUPPORTED || r->status == KV_TOO_LARGE)
 		verdict_fail(&sim->verdict, "value", UINT32_MAX, "T%u was rejected with %s: %.*s", c->txn,
 			     status_name(r->status), (int)r->message.size, (const char *)r->message.data);
 	else if (c->asking && r->status == KV_OK)
@@ -232,6 +269,10 @@ static void on_timer(struct sim *sim, struct sim_event *event)
 	struct sim_txn_client *c = all ? &all->clients[event->client] : NULL;
 	if (!c || event->token != c->turn)
 		return;
+	if (c->index == all->count) {
+		send_poll(all, c);
+		return;
+	}
 	if (!c->busy) {
 		next_request(all, c);
 		return;
@@ -261,6 +302,7 @@ void sim_txn_clients_init(struct sim_txn_clients *all, struct sim *sim)
 	mix.deposits = percent(all, 40);
 	serial_plan_init(&all->plan, &all->history, rng_next(rng), &mix);
 	all->retry_pct = percent(all, 80) && !(sim->options.without & SIM_CLASS_BIT(SIM_CLASS_retry)) ? 80 : 0;
+	all->count = sim->options.client_count - (percent(all, 30) && sim->options.client_count > 1);
 	all->ask_pct = percent(all, 60) ? 70 : 0;
 	all->meddle_pct = percent(all, 40) ? 10 : 0;
 	for (uint32_t i = 0; i < SIM_CLIENTS_MAX; i++)
@@ -271,6 +313,7 @@ void sim_txn_clients_init(struct sim_txn_clients *all, struct sim *sim)
 void sim_txn_clients_release(struct sim_txn_clients *all)
 {
 	serial_release(&all->history);
+	buf_release(&all->watcher.cursor);
 	free(all->t0s);
 }
 

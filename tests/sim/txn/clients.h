@@ -4,12 +4,13 @@
  *
  * Each has one request outstanding. It retries under the same request ID through another node: after an error, after a time-out,
  * and sometimes after a success, as if the response had been lost. It asks for the outcome of what stays in doubt, and sometimes
- * for that of another client's transaction that is still running.
+ * for that of another client's transaction that is still running. In some runs the last client is a watcher instead.
  */
 #ifndef KV_SIM_TXN_CLIENTS_H
 #define KV_SIM_TXN_CLIENTS_H
 
 #include "tests/sim/sim.h"
+#include "tests/sim/txn/watcher.h"
 #include "verify/serial_plan.h"
 
 enum sim_txn_phase {
@@ -17,6 +18,7 @@ enum sim_txn_phase {
 	SIM_TXN_OUTCOMES, /* client 0 asks about everything that is in doubt */
 	SIM_TXN_CONTEND,  /* all transfer without a pause, until each has committed a few times */
 	SIM_TXN_CLOSE,    /* client 0 reads every key */
+	SIM_TXN_CATCH_UP, /* the watcher receives what was read */
 };
 
 struct sim_txn_client {
@@ -38,6 +40,8 @@ struct sim_txn_clients {
 	struct serial_plan plan;
 	hlc_t *t0s; /* by transaction */
 	struct sim_txn_client clients[SIM_CLIENTS_MAX];
+	uint32_t count; /* without the watcher, which has the index `count` */
+	struct sim_txn_watcher watcher;
 	uint32_t retry_pct, ask_pct, meddle_pct;
 	enum sim_txn_phase phase;
 	uint32_t next; /* of the phase's operations, transactions to ask about, or closing reads */

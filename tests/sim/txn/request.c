@@ -27,6 +27,9 @@ static void fill_step(struct sim_txn_request *r, const struct serial_history *h,
 	}
 }
 
+/* A third of the single reads are ordered scans, whose first key is the one to read. */
+static bool is_scan(uint32_t txn) { return txn % 3 == 0; }
+
 static void fill_single(struct msg *m, const struct txn_step *step, uint32_t txn, bool weak)
 {
 	static const enum msg_level weak_levels[] = {LEVEL_EVENTUAL, LEVEL_EVENTUAL, LEVEL_SESSION, LEVEL_BOUNDED};
@@ -38,6 +41,12 @@ static void fill_single(struct msg *m, const struct txn_step *step, uint32_t txn
 	r->delta = step->delta;
 	r->level = weak ? weak_levels[txn % ARRAY_SIZE(weak_levels)] : LEVEL_STRONG;
 	r->staleness_ms = r->level == LEVEL_BOUNDED ? STALENESS_MS : 0;
+	if (m->opcode != OP_GET || !is_scan(txn))
+		return;
+	m->opcode = OP_RANGE;
+	r->prefix = r->key;
+	r->key = slice_of(NULL, 0);
+	r->limit = 1;
 }
 
 void sim_txn_request_init(struct sim_txn_request *r, const struct serial_history *h, uint32_t txn, bool ask)
@@ -90,6 +99,14 @@ static bool record_success(struct serial_history *h, uint32_t txn, const struct 
 {
 	const struct serial_txn *t = &h->txns[txn];
 	struct serial_step *steps = &h->steps[t->first];
+	if (t->single && steps->kind == SERIAL_READ && is_scan(txn)) {
+		char key[16];
+		if (r->item_count > 0 && slice_equal(r->items[0].key, value_key(steps->key, key)))
+			record_step(h, steps, r->items[0].value, r->items[0].org);
+		else
+			record_step(h, steps, slice_of(NULL, 0), (struct version){0});
+		return true;
+	}
 	if (t->single) {
 		record_step(h, steps, r->value, r->version);
 		return true;

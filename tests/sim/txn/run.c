@@ -102,7 +102,7 @@ static bool passes(struct sim_txn_clients *all, enum sim_txn_phase phase, usec_t
 	if (sim_txn_clients_run(all, phase, us))
 		return true;
 	const struct sim_txn_client *last = &all->clients[0];
-	for (uint32_t i = 0; phase == SIM_TXN_CONTEND && i < all->sim->options.client_count; i++)
+	for (uint32_t i = 0; phase == SIM_TXN_CONTEND && i < all->count; i++)
 		last = all->clients[i].commits < last->commits ? &all->clients[i] : last;
 	return verdict_fail(&all->sim->verdict, "liveness", UINT32_MAX, "%s; client %u is at T%u", otherwise,
 			    last->index, last->txn);
@@ -119,6 +119,7 @@ static bool works_and_recovers(struct sim_txn_clients *all)
 	       passes(all, SIM_TXN_OUTCOMES, CALM_MAX_US, "a transaction gets no outcome") &&
 	       passes(all, SIM_TXN_CONTEND, CALM_MAX_US, "a client starves") &&
 	       passes(all, SIM_TXN_CLOSE, CALM_MAX_US, "the closing reads fail") &&
+	       passes(all, SIM_TXN_CATCH_UP, CALM_MAX_US, "the watcher never gets the final state") &&
 	       check_serial(&all->history, &sim->verdict) && cleans_up(sim);
 }
 

@@ -6,6 +6,7 @@
  *  - the nodes remove every intent and finish every transaction record by themselves, with no client to meet them;
  *  - every transaction in doubt gets an outcome;
  *  - nobody starves: when all clients transfer between a few accounts without a pause, each of them commits;
+ *  - a watcher receives the final state;
  *  - the whole history is strictly serializable (verify/check_serial.h).
  */
 #ifndef KV_SIM_TXN_RUN_H

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Batches of seeds with transactions, as kvsim --txn runs them. KV_SIM_FIRST and KV_SIM_TXN_SEEDS choose others. */
+#include "tests/support/test.h"
+
+#include "base/hash.h"
+#include "tests/sim/batch.h"
+#include "tests/sim/txn/run.h"
+
+enum { SEEDS_DEFAULT = 16, MEMBERSHIP_ONE_IN = 4 };
+
+/* Longer than a finished transaction's record is kept. */
+#define FORGOTTEN_US (11 * 60 * USEC_PER_SEC)
+
+static void a_batch_of_seeds_with_transactions_is_clean(void **state)
+{
+	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_number("KV_SIM_TXN_SEEDS", SEEDS_DEFAULT);
+	struct cover cover = {0};
+	for (uint64_t seed = first; seed < first + count; seed++) {
+		struct sim_options options;
+		batch_options(seed, /* membership= */ hash_u64(seed) % MEMBERSHIP_ONE_IN == 0, &options);
+		sim_options_make_txn(&options);
+		assert_true(batch_run_is_clean(&options, &cover));
+	}
+	if (count < SEEDS_DEFAULT)
+		return;
+	assert_true(cover.ops_done > 50 * count);
+	assert_true(cover.ops_failed > 0 && cover.ops_doubt > 0 && cover.ops_retried > 0);
+	assert_true(cover.told_committed > 0 && cover.told_never > 0);
+}
+
+static void finished_records_are_removed(void **state)
+{
+	CLEANUP(buf_release) struct buf explanation = BUF_INIT;
+	struct sim *sim = xcalloc(1, sizeof(*sim));
+	struct sim_options options;
+	sim_options_draw(/* seed= */ 1, /* nodes= */ 3, &options);
+	sim_options_add_changes(&options); /* only such runs purge deletions */
+	sim_options_take_out(&options, SIM_CLASS_change);
+	sim_options_make_txn(&options);
+	sim_init(sim, &options);
+	assert_true(sim_txn_run(sim, &explanation));
+	assert_true(sim_txn_records(sim) > 0);
+	sim_until(sim, NULL, FORGOTTEN_US);
+	assert_false(sim->verdict.violated);
+	assert_int_equal(sim_txn_records(sim), 0);
+	sim_release(sim);
+	free(sim);
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_batch_of_seeds_with_transactions_is_clean),
+		cmocka_unit_test(finished_records_are_removed),
+	};
+	return test_run("sim_txn", tests);
+}
