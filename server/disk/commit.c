@@ -32,6 +32,7 @@ struct commit {
 	struct store *store;
 	struct mpsc queue;
 	_Atomic bool awaited; /* somebody waits for what was queued since the thread looked last */
+	_Atomic bool taken;   /* the thread may have writes that are neither in the queue nor durable */
 	sem_t wakes;          /* no system call unless the thread waits for it */
 	pthread_t thread;
 	_Atomic bool stopping;
@@ -265,11 +266,13 @@ static void *commit_main(void *data)
 			gather_more(c);
 		/* Before the queue is taken: who found it set woke nobody, and what he queued is taken now. */
 		atomic_exchange_explicit(&c->awaited, false, memory_order_acq_rel);
+		atomic_store(&c->taken, true);
 		struct mpsc_node *pending = mpsc_take_all(&c->queue);
 		if (!pending && stopping)
 			return NULL;
 		while (pending)
 			commit_group(c, &pending);
+		atomic_store(&c->taken, false);
 		if (!stopping)
 			wait_for_work(c);
 	}
@@ -357,6 +360,16 @@ void commit_wait(struct commit *c)
 	while (sem_wait(&b.reached) != 0)
 		KV_ASSERT(errno == EINTR);
 	sem_destroy(&b.reached);
+}
+
+bool commit_queue_barrier(struct commit *c, struct commit_write *barrier)
+{
+	KV_ASSERT(barrier->count == 0 && barrier->owner);
+	if (mpsc_is_empty(&c->queue) && !atomic_load(&c->taken))
+		return false;
+	(void)mpsc_push(&c->queue, &barrier->link);
+	commit_hurry(c);
+	return true;
 }
 
 bool commit_is_held_back(const struct commit *c)

@@ -78,6 +78,12 @@ void commit_hurry(struct commit *c);
 /** Returns when all that was queued before is durable. Not from a loop's thread, which others may wait for. */
 void commit_wait(struct commit *c);
 
+/**
+ * The same without waiting: BARRIER, which has only `done` and `owner`, comes back when all that was queued before is durable.
+ * False if that is so already; BARRIER is then not queued. Any thread.
+ */
+MUST_USE bool commit_queue_barrier(struct commit *c, struct commit_write *barrier);
+
 /** The engine lets writes wait until compaction has caught up. Any thread; asks the engine, which may hang with its disk. */
 bool commit_is_held_back(const struct commit *c);
 

@@ -250,8 +250,9 @@ void node_disk_drop(struct node *n, uint64_t token, uint16_t partition)
 struct node_scan {
 	struct reader_job job;
 	struct node *node;
-	struct ilink link;    /* in node.scans */
-	uint64_t after_write; /* it shows this write and all before it */
+	struct ilink link;           /* in node.scans */
+	uint64_t after_write;        /* it shows this write and all before it */
+	struct commit_write barrier; /* instead, for the index: it shows the writes of all shards so far */
 	uint64_t token;
 	enum disk_table table;
 	uint32_t rows_max, bytes_max;
@@ -366,6 +367,15 @@ static void submit_scans(struct node *n)
 	}
 }
 
+static void submit_index_scan(struct loop_item *item, bool live)
+{
+	struct node_scan *scan = container_of(item, struct node_scan, barrier.done);
+	if (live)
+		reader_submit(scan->node->config.reader, &scan->job);
+	else
+		scan_free(scan);
+}
+
 void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *asked)
 {
 	KV_ASSERT(asked->rows_max > 0);
@@ -383,7 +393,10 @@ void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *aske
 		scan->table = DISK_DATA;
 		scan->reverse = asked->index.reverse;
 		buf_append_slice(&scan->partitions, asked->index.partitions);
-		reader_submit(n->config.reader, &scan->job);
+		/* A write without fsync is acknowledged before it reaches the store. */
+		scan->barrier = (struct commit_write){.done.run = submit_index_scan, .owner = n->config.loop};
+		if (!commit_queue_barrier(n->config.commit, &scan->barrier))
+			reader_submit(n->config.reader, &scan->job);
 		return;
 	}
 	scan->after_write = n->write_issued;

@@ -13,7 +13,7 @@ bool mpsc_push(struct mpsc *queue, struct mpsc_node *node)
 
 struct mpsc_node *mpsc_take_all(struct mpsc *queue)
 {
-	struct mpsc_node *newest = atomic_exchange_explicit(&queue->head, NULL, memory_order_acquire);
+	struct mpsc_node *newest = atomic_exchange_explicit(&queue->head, NULL, memory_order_acq_rel);
 	struct mpsc_node *oldest = NULL;
 	while (newest) {
 		struct mpsc_node *next = newest->next;
@@ -23,3 +23,5 @@ struct mpsc_node *mpsc_take_all(struct mpsc *queue)
 	}
 	return oldest;
 }
+
+bool mpsc_is_empty(struct mpsc *queue) { return !atomic_load_explicit(&queue->head, memory_order_acquire); }

@@ -26,4 +26,7 @@ bool mpsc_push(struct mpsc *queue, struct mpsc_node *node);
 /** Takes everything: the oldest, linked by `next` to younger ones; NULL if empty. The consumer's thread only. */
 struct mpsc_node *mpsc_take_all(struct mpsc *queue);
 
+/** Any thread. If it is true, the caller sees what the consumer did before it took the last nodes. */
+bool mpsc_is_empty(struct mpsc *queue);
+
 #endif

@@ -103,6 +103,11 @@ def a_narrow_prefix_does_not_read_the_other_keys(c):
         equal((with_index, without, 10 * with_index < without), (with_index, without, True))
 
 
+def a_scan_sees_writes_that_wait_for_their_fsync(c):
+    lines = ''.join(f'put n/{i} v --no-sync --acks all\nscan n/ --count\n' for i in range(10))
+    equal(c.must('shell', stdin=lines.encode()).split()[1::2], [b'%d' % (i + 1) for i in range(10)])
+
+
 def redis_scan(nodes, *options):
     """Each call goes to the next of NODES."""
     cursor, found, calls = b'0', [], 0
@@ -186,7 +191,7 @@ def main():
     tests = [keys_come_in_byte_order_at_every_level, bounds_mean_the_same_in_both_directions,
              without_an_index_a_plain_scan_says_that_it_is_not_sorted, a_cursor_continues_in_its_order,
              a_narrow_prefix_does_not_read_the_other_keys, the_redis_port_uses_the_index_for_a_prefix,
-             del_by_prefix_tells_the_count_and_asks,
+             a_scan_sees_writes_that_wait_for_their_fsync, del_by_prefix_tells_the_count_and_asks,
              del_by_prefix_deletes_nothing_else, del_by_prefix_waits_for_a_rate_limit,
              a_scan_continues_without_the_node_that_began_it]
     with Cluster(*sys.argv[1:3]) as c:
