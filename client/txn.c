@@ -8,10 +8,11 @@
 #include "client/write_id.h"
 #include "proto/keyhash.h"
 
-/* NOLINTNEXTLINE(misc-redundant-expression): they must stay equal */
+/* NOLINTBEGIN(misc-redundant-expression): they must stay equal */
 _Static_assert(KV_TXN_KEYS_MAX == TXN_KEYS_MAX && KV_TXN_STEPS_MAX == TXN_STEPS_MAX &&
 		       KV_TXN_SIZE_MAX == TXN_SIZE_MAX,
 	       "the public header repeats these limits");
+/* NOLINTEND(misc-redundant-expression) */
 
 enum { KEY_QUOTED_MAX = 48 };
 
@@ -218,7 +219,7 @@ static void prepare(struct kv_client *client, struct request *r, const struct kv
 static enum kv_status prepare_commit(struct kv_client *client, struct request *r, const struct kv_options *options,
 				     const struct kv_txn *txn, void (*done)(struct request *), struct kv_error *err)
 {
-	struct kv_options o;
+	struct kv_options o = KV_OPTIONS_INIT;
 	const char *why;
 	if (!txn)
 		return client_error(err, KV_INVALID, "the transaction is NULL: get one from kv_txn_new");
@@ -242,7 +243,7 @@ static enum kv_status prepare_outcome(struct kv_client *client, struct request *
 				      const struct kv_write_id *id, void (*done)(struct request *),
 				      struct kv_error *err)
 {
-	struct kv_options o;
+	struct kv_options o = KV_OPTIONS_INIT;
 	if (!id || !write_id_is_set(id))
 		return client_error(err, KV_INVALID, "the request ID is empty");
 	enum kv_status status = complete_options(client, options, &o, err);
@@ -272,7 +273,7 @@ static struct kv_item take_item(struct request *r)
 enum kv_status kv_txn_commit(struct kv_client *client, const struct kv_options *options, const struct kv_txn *txn,
 			     struct kv_item *ret_item, struct kv_error *err)
 {
-	struct call call;
+	struct call call = {0};
 	if (ret_item)
 		*ret_item = (struct kv_item){0};
 	enum kv_status status = prepare_commit(client, &call.request, options, txn, call_done, err);
@@ -293,7 +294,7 @@ enum kv_status kv_txn_outcome(struct kv_client *client, const struct kv_options 
 			      const struct kv_write_id *id, enum kv_write_outcome *ret_outcome,
 			      struct kv_error *err)
 {
-	struct call call;
+	struct call call = {0};
 	enum kv_status status = prepare_outcome(client, &call.request, options, id, call_done, err);
 	if (status != KV_OK)
 		return status;
@@ -360,7 +361,7 @@ static enum kv_status submit(struct kv_client *client, const struct request *pre
 enum kv_status kv_txn_commit_async(struct kv_client *client, const struct kv_options *options,
 				   const struct kv_txn *txn, kv_callback callback, void *arg, struct kv_error *err)
 {
-	struct request r;
+	struct request r = {0};
 	enum kv_status status = prepare_commit(client, &r, options, txn, async_done, err);
 	return status == KV_OK ? submit(client, &r, callback, arg, err) : status;
 }
@@ -369,7 +370,7 @@ enum kv_status kv_txn_outcome_async(struct kv_client *client, const struct kv_op
 				    const struct kv_write_id *id, kv_callback callback, void *arg,
 				    struct kv_error *err)
 {
-	struct request r;
+	struct request r = {0};
 	enum kv_status status = prepare_outcome(client, &r, options, id, async_done, err);
 	return status == KV_OK ? submit(client, &r, callback, arg, err) : status;
 }

@@ -254,7 +254,7 @@ int cmd_txn(struct ctl *ctl)
 		return code;
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
-	uint32_t buckets[KV_TXN_STEPS_MAX];
+	uint32_t buckets[KV_TXN_STEPS_MAX] = {0};
 	for (size_t i = 0; i < document.count && code == 0; i++)
 		code = find_bucket(ctl, &document, i, buckets);
 	if (code != 0)
