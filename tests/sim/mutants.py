@@ -41,7 +41,7 @@ RANGES = {'unlistany', 'indexrevive', 'rangeone', 'rangenoend', 'rangeunlisted'}
 WATCHES = {'feedweak', 'feedearly', 'feedvolatile', 'feedgap', 'feedcursor', 'feedticket', 'feedlist'}
 
 # What only transactions show: hunted with --txn.
-TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnblind', 'txnstale', 'txnonce', 'txntwice', 'txnorphan'}
+TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice', 'txnorphan'}
 
 # Nothing in the simulator is known to notice it, nor need be (docs/decisions/0034): hunted like the others but expected to survive.
 OPEN = {'pushepoch'}
@@ -55,6 +55,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'noguard', 'goneorigin', 'aheadlow',  # test_rescue.c
              'unlistearly', 'indexearly', 'listnoepoch', 'rangeexpired',  # test_range.c
              'feedoverflow', 'feedoldttl',  # watch/test_watch.c
+             'txnblind',  # test_txn.c
              'combinelow', 'searchgap'}  # test_combine.c
 
 

@@ -1,2 +1,3 @@
 # SPDX-License-Identifier: Apache-2.0
-kv_tests += {'name': 'core_txn', 'suite': 'unit', 'sources': files('test_txn.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'core_txn', 'suite': get_option('mutants') ? 'mutants' : 'unit',
+  'sources': files('test_txn.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}

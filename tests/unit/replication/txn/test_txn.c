@@ -5,6 +5,7 @@
  */
 #include "tests/support/test.h"
 
+#include "base/mutant.h"
 #include "replication/model/catalog_rules.h"
 #include "replication/model/rewrite.h"
 #include "tests/unit/replication/core_cluster.h"
@@ -294,6 +295,33 @@ static void an_older_transaction_does_not_wait_for_a_younger_one(void **state)
 	cluster_free(c);
 }
 
+/** True if a put is answered while a transaction that has read its key can still commit. */
+static bool put_overtakes_a_lock(void)
+{
+	struct cluster *c = bank();
+	keep(c, 0, 2, OP_REWRITE, FOR_REPLIES);
+	ask(c, 2, OP_TXN, "", NULL, request(c, STEPS(get("a"), add("b", 1))));
+	successes = 0;
+	ask(c, 0, OP_PUT, "a", "5", strong);
+	bool overtakes = successes > 0;
+	heal(c);
+	release_kept(c);
+	assert_int_equal(successes, 2);
+	assert_int_equal(stats_of(c, 2).txn_restarts, 0);
+	assert_reads(c, 1, "a", "5");
+	cluster_free(c);
+	return overtakes;
+}
+
+static void a_put_waits_for_a_lock(void **state)
+{
+	assert_false(put_overtakes_a_lock());
+	if (!mutant_switch(MUTANT_txnblind))
+		return;
+	assert_true(put_overtakes_a_lock());
+	assert_true(mutant_switch(MUTANT_NONE));
+}
+
 static void a_value_keeps_its_expiry_under_a_lock(void **state)
 {
 	struct cluster *c = bank();
@@ -446,6 +474,7 @@ int main(void)
 		cmocka_unit_test(locks_that_nobody_meets_end_even_after_a_restart_of_all_nodes),
 		cmocka_unit_test(a_lock_that_arrives_late_does_not_write_again),
 		cmocka_unit_test(an_older_transaction_does_not_wait_for_a_younger_one),
+		cmocka_unit_test(a_put_waits_for_a_lock),
 		cmocka_unit_test(a_value_keeps_its_expiry_under_a_lock),
 		cmocka_unit_test(a_transaction_older_than_its_record_is_never_applied),
 		cmocka_unit_test(large_values_are_limited_and_not_kept_for_a_retry),
