@@ -216,6 +216,18 @@ static const struct metric metrics[] = {
 	PARTS("kvd_corruption_total", METRIC_COUNTER, "where",
 	      "Checksum failures, in a record on disk or a frame on the network",
 	      PART("where=\"record\"", CORE(records_corrupt)), PART("where=\"frame\"", NUMBER(frames_bad))),
+	/* The key index and ordered scans. */
+	GAUGE("kvd_index_building", CORE(index_building), METRIC_ONE,
+	      "Partitions that the build of the key index has yet to read"),
+	COUNTER("kvd_index_rows_built_total", CORE(index_built),
+		"Rows that the build of the key index has written"),
+	COUNTER("kvd_index_rows_unlisted_total", CORE(index_unlisted),
+		"Rows removed from the key index because a deletion reached a quorum"),
+	COUNTER("kvd_index_rows_read_total", CORE(index_rows_read),
+		"Rows of the key index that this node read for ordered scans"),
+	COUNTER("kvd_range_pages_total", CORE(range_pages), "Pages of ordered scans that this node coordinated"),
+	COUNTER("kvd_range_gets_total", CORE(range_gets),
+		"Keys of those pages that needed a get, because their replicas differed"),
 	/* Tombstones. */
 	WRITTEN("kvd_tombstones", METRIC_GAUGE, NULL, metric_tombstones,
 		"Tombstones kept on this node until all replicas agree"),
