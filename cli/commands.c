@@ -112,8 +112,8 @@ static const struct command table[] = {
 	 "and every bucket needs --strong-writes. The limits are 100 keys and 4 MiB.\n"
 	 "Exit code 4 if a condition or an increment fails; nothing is written, and the error shows what the\n"
 	 "key holds. Exit code 8 if the transaction is in doubt; pass the ID that it prints to kvctl outcome.\n",
-	 ASK | BUCKET | FLAG_BIT(FLAG_TRACEPARENT) | FLAG_BIT(FLAG_ENCODING), DOCUMENTS, OUTPUT_TABLE, 5000, 1, 1,
-	 cmd_txn},
+	 ASK | BUCKET | FLAG_BIT(FLAG_SESSION_FILE) | FLAG_BIT(FLAG_TRACEPARENT) | FLAG_BIT(FLAG_ENCODING),
+	 DOCUMENTS, OUTPUT_TABLE, 5000, 1, 1, cmd_txn},
 	{DATA, "outcome", "ID", "find out whether a strong write that was in doubt was applied",
 	 "ID is the request ID that the write or transaction printed. The result is one of:\n"
 	 "  committed     the write was applied exactly once (exit code 0)\n"

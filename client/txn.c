@@ -215,7 +215,7 @@ static void prepare(struct kv_client *client, struct request *r, const struct kv
 	r->attempts_before = id->attempt;
 }
 
-/** R borrows the steps of TXN. */
+/** R borrows the steps of TXN, and holds a reference to the session. */
 static enum kv_status prepare_commit(struct kv_client *client, struct request *r, const struct kv_options *options,
 				     const struct kv_txn *txn, void (*done)(struct request *), struct kv_error *err)
 {
@@ -236,6 +236,7 @@ static enum kv_status prepare_commit(struct kv_client *client, struct request *r
 	prepare(client, r, &o, o.write);
 	r->key_hash = key_hash(steps.steps[0].key);
 	r->msg.request.txn = steps;
+	r->session = o.session ? session_ref(o.session) : NULL;
 	return KV_OK;
 }
 
@@ -254,9 +255,22 @@ static enum kv_status prepare_outcome(struct kv_client *client, struct request *
 	return KV_OK;
 }
 
+static void note_versions(const struct request *r)
+{
+	const struct msg_txn *txn = &r->msg.request.txn;
+	const struct msg_txn_result *told = &r->reply->msg.result.txn;
+	size_t first = told->failed > 0 ? told->failed - 1 : 0;
+	for (size_t i = 0; i < told->count && first + i < txn->count; i++) {
+		const struct txn_step *step = &txn->steps[first + i];
+		session_note(r->session, session_key_hash(step->bucket, step->key), told->results[i].version);
+	}
+}
+
 /** The item of a request that has ended. The message of a failed transaction gets its step and key. */
 static struct kv_item take_item(struct request *r)
 {
+	if (r->session && r->reply && r->reply->msg.opcode == OP_TXN)
+		note_versions(r);
 	struct kv_item item = call_take_item(r);
 	size_t index;
 	if (!kv_txn_failed(&item, &index) || index >= r->msg.request.txn.count)
@@ -363,7 +377,11 @@ enum kv_status kv_txn_commit_async(struct kv_client *client, const struct kv_opt
 {
 	struct request r = {0};
 	enum kv_status status = prepare_commit(client, &r, options, txn, async_done, err);
-	return status == KV_OK ? submit(client, &r, callback, arg, err) : status;
+	if (status == KV_OK)
+		status = submit(client, &r, callback, arg, err);
+	if (status != KV_OK)
+		call_abandon(&r);
+	return status;
 }
 
 enum kv_status kv_txn_outcome_async(struct kv_client *client, const struct kv_options *options,

@@ -264,6 +264,7 @@ int cmd_txn(struct ctl *ctl)
 		add_step(txn, buckets[i], &document.entries[i]);
 	struct kv_options options = KV_OPTIONS_INIT;
 	options.timeout_ms = ctl_timeout_ms(ctl);
+	options.session = ctl->session;
 	options.traceparent = ctl->args.traceparent;
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;

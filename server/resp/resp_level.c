@@ -103,20 +103,40 @@ hlc_t resp_level_issue_time(struct resp_session *s)
 	return s->level.floor;
 }
 
+static void note_seen(struct resp_level *own, uint64_t hash, struct version seen)
+{
+	if (version_is_none(seen))
+		return;
+	struct resp_seen *slot = slot_of(own, hash);
+	slot->version = slot->hash == hash ? version_max(slot->version, seen) : seen;
+	slot->hash = hash;
+	own->floor = MAX(own->floor, seen.hlc);
+}
+
+/** A transaction's reply has no token, but it has the version of each step. */
+static void learn_steps(struct resp_session *s, const struct msg_txn *txn, const struct msg_txn_result *told)
+{
+	if (told->count != txn->count || resp_level_in_force(s).level != LEVEL_SESSION)
+		return;
+	for (uint32_t i = 0; i < txn->count; i++)
+		note_seen(&s->level, session_key_hash(txn->steps[i].bucket, txn->steps[i].key),
+			  told->results[i].version);
+}
+
 void resp_level_learn(struct resp_session *s, const struct resp_task *task, const struct msg_result *result)
 {
 	struct resp_level *own = &s->level;
 	/* A floor that came from a wrong clock would have every later write refused. */
 	own->floor = result->status == KV_CLOCK ? 0 : MAX(own->floor, result->version.hlc);
+	if (result->txn.count > 0) {
+		const struct msg_txn txn = resp_txn_steps(&task->call->txn);
+		learn_steps(s, &txn, &result->txn);
+	}
 	if (result->session.size == 0)
 		return;
 	uint64_t hash = session_key_hash(task->call->request.bucket, task->key);
 	struct session told;
 	const char *why;
-	if (session_decode(result->session, hash, &told, &why) != KV_OK || version_is_none(told.seen))
-		return;
-	struct resp_seen *slot = slot_of(own, hash);
-	slot->version = slot->hash == hash ? version_max(slot->version, told.seen) : told.seen;
-	slot->hash = hash;
-	own->floor = MAX(own->floor, told.seen.hlc);
+	if (session_decode(result->session, hash, &told, &why) == KV_OK)
+		note_seen(own, hash, told.seen);
 }

@@ -4,10 +4,12 @@
 usage: txn.py KVCTL KVD      (TAP on stdout)
 """
 
+import base64
 import concurrent.futures
 import gzip
 import json
 import random
+import struct
 import sys
 
 from cluster import Cluster, contains, equal, run_tests, wait_for
@@ -108,6 +110,19 @@ def documents_are_read_as_people_save_them(c):
         code, _, talk = c.run('txn', '-', '--bucket', 'bank', stdin=document.encode())
         equal((document, code), (document, 2))
         contains(talk, why)
+
+
+def a_session_reads_what_its_transaction_wrote(c):
+    session = c.path('session')
+    version = c.json('txn', json.dumps([op('put', 'seen', value='1')]), '--bucket', 'bank', '--session-file',
+                     session)['results'][0]['version']
+    with open(session, 'rb') as file:
+        equal('%016x-%016x' % struct.unpack('<QQ', base64.b64decode(file.read())[-16:]), version)
+    equal(c.must('get', 'seen', '--bucket', 'bank', '--session-file', session), b'1')
+    with connect(c) as r:
+        equal(r('KV.CONSISTENCY', 'session'), '+OK')
+        for value in b'1', b'2', b'3':
+            equal(r.pipeline([['MSET', 's1', value, 's2', value], ['MGET', 's1', 's2']]), ['+OK', [value, value]])
 
 
 def redis_refuses_transactions_in_other_buckets(c):
@@ -238,6 +253,7 @@ def main(kvctl, kvd):
             outcome_knows_transactions,
             limits_and_other_buckets_are_refused_with_the_reason,
             documents_are_read_as_people_save_them,
+            a_session_reads_what_its_transaction_wrote,
             redis_refuses_transactions_in_other_buckets,
             watch_notices_expiry_and_a_key_that_came_and_went,
             redis_commands_beyond_the_limits_run_key_by_key_but_multi_aborts,

@@ -76,7 +76,7 @@ size_t kv_txn_update(struct kv_txn *txn, const struct kv_options *options, struc
 
 /**
  * Runs the transaction. It is applied at most once: conflicts and lost responses are retried under one request ID
- * until the timeout. Of OPTIONS, which may be NULL, timeout_ms, write and traceparent apply.
+ * until the timeout. Of OPTIONS, which may be NULL, timeout_ms, write, session and traceparent apply.
  *
  * RET_ITEM, which may be NULL, holds the results and the request ID. The caller releases it. It is filled in for:
  *  - KV_OK. Every step took effect. If kv_item_is_lost, the response was lost and the retry could not recover the
