@@ -131,8 +131,12 @@ static void on_due(struct node_core *core, struct txn_call *call, const struct m
 
 static void arm(struct node_core *core, struct hold *hold)
 {
-	if (hold->ending || (MUTANT(txnorphan) && hold->count == 0))
+	if (hold->ending)
 		return;
+	if (MUTANT(txnorphan) && hold->count == 0) {
+		txn_call_cancel(core, &hold->call);
+		return;
+	}
 	usec_t wait_us = TXN_PATIENCE_US << MIN(hold->tries, TXN_PATIENCE_DOUBLINGS);
 	if (hold->wounded || BUGGIFY(core, txn_impatient))
 		wait_us = TXN_WOUND_US;
