@@ -263,12 +263,13 @@ static void check_balance(struct checker *c, const struct serial_step *read, int
 static void check_account(struct checker *c, const struct key_steps *k)
 {
 	struct unplaced u = {.steps = xcalloc(k->count, sizeof(u.steps[0]))};
-	bool has_single_writes = false;
+	bool has_single_writes = false, has_overwrites = false;
 	uint32_t count = 0;
 	for (uint32_t i = 0; i < k->count; i++) {
 		const struct serial_step *s = k->steps[i];
 		bool adds = s->kind == SERIAL_ADD && c->fates[s->txn] != FATE_ABORTED;
 		has_single_writes |= s->kind == SERIAL_ADD && txn_of(c, s)->single;
+		has_overwrites |= adds && s->overwrites;
 		if (adds && stamp_is_none(s->version))
 			u.steps[u.count++] = s;
 		else if (adds || (s->seen && !own_writes_before(c, s)))
@@ -278,8 +279,11 @@ static void check_account(struct checker *c, const struct key_steps *k)
 	int64_t placed = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct serial_step *s = c->accesses[i].step;
-		placed += s->delta;
-		if (s->seen && !(txn_of(c, s)->weak && has_single_writes))
+		placed = s->overwrites ? s->new_balance : placed + s->delta;
+		/* A write of unknown version may lie on either side of an overwrite. */
+		bool is_unknown =
+			has_overwrites && u.count > 0 && txn_of(c, u.steps[0])->invoke < txn_of(c, s)->complete;
+		if (s->seen && !is_unknown && !(txn_of(c, s)->weak && has_single_writes))
 			check_balance(c, s, placed, &u);
 	}
 	free(u.steps);
@@ -290,7 +294,7 @@ static bool is_balanced(const struct checker *c, const struct serial_txn *t)
 	int64_t total = 0;
 	for (uint32_t i = t->first; i < t->first + t->count; i++)
 		total += c->h->steps[i].delta;
-	return total == 0;
+	return total == 0 && !c->h->steps[t->first].overwrites;
 }
 
 static void check_sums(struct checker *c)

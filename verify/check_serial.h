@@ -9,7 +9,7 @@
  *   aborted       nobody reads an element of a transaction that did not commit
  *   intermediate  nobody reads a list between two appends of another transaction, and a transaction sees its own appends
  *   duplicate     no list has an element twice, and all reads of a list are prefixes of one another
- *   balance       the balance under a version is the sum of the additions up to that version
+ *   balance       the balance under a version is the sum of the additions up to that version, since the last overwrite
  *   sum           a transaction that reads all accounts finds a total of 0, provided that all writes are transfers
  *   cycle         covers lost updates, stale reads, read and write skew, and transactions that are applied in part
  *

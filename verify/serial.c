@@ -153,7 +153,9 @@ void serial_print(const struct serial_history *h, uint32_t txn, struct buf *out)
 		   t->told_never ? ", reported as not applied" : "");
 	for (const struct serial_step *s = &h->steps[t->first]; s < &h->steps[t->first + t->count]; s++) {
 		buf_printf(out, " %s key %u", kinds[s->kind], s->key);
-		if (s->kind == SERIAL_ADD)
+		if (s->overwrites)
+			buf_printf(out, " set to %" PRId64, s->new_balance);
+		else if (s->kind == SERIAL_ADD)
 			buf_printf(out, " %+" PRId64, s->delta);
 		if (s->kind == SERIAL_EXPECT)
 			buf_printf(out, " at %" PRIx64 ".%" PRIx64, s->expected.hi, s->expected.lo);

@@ -26,6 +26,7 @@ struct serial_step {
 	uint32_t txn, key;
 	int64_t delta;         /* ADD */
 	bool as_put;           /* ADD: sent as a put of `new_balance`, which an EXPECT of the transaction guards */
+	bool overwrites;       /* with as_put: nothing guards it, and `delta` is 0 */
 	int64_t new_balance;   /* with as_put */
 	struct stamp expected; /* EXPECT */
 

@@ -80,6 +80,10 @@ static void draw_single(struct serial_plan *p, struct serial_history *h, struct 
 	if (percent(p, 65) || (is_account && !p->mix.deposits)) {
 		t->weak = percent(p, 50);
 		serial_add(h, SERIAL_READ, slot->key);
+	} else if (is_account && p->mix.overwrites) {
+		struct serial_step *s = serial_add(h, SERIAL_ADD, slot->key);
+		s->as_put = s->overwrites = true;
+		s->new_balance = below(p, AMOUNT_MAX);
 	} else if (is_account) {
 		serial_add(h, SERIAL_ADD, slot->key)->delta = 1 + below(p, AMOUNT_MAX);
 	} else {

@@ -26,6 +26,7 @@ struct serial_mix {
 	uint32_t single_pct;    /* of all: single-key operations */
 	uint32_t transfer_pct;  /* of the rest: transfers and audits */
 	bool deposits;          /* single-key increments of accounts; the total is then not checked */
+	bool overwrites;        /* the deposits are unconditional puts instead */
 };
 
 /* An account, or a list that is in use. */

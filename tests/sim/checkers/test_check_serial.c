@@ -7,6 +7,7 @@
  *
  *     x+        appends                       x=0,2     reads the elements of the steps 0 and 2 of the history
  *     a+5 a-5   adds                          a=7       reads a balance
+ *     a!5       overwrites with 5
  *     a?10      expects version 10            a?10=7    and finds something else
  */
 #include "tests/support/test.h"
@@ -28,6 +29,8 @@ static void read_step(struct serial_history *h, const char *word)
 					   key);
 	const char *version = strchr(word, '@');
 	s->version.hi = version ? strtoull(version + 1, NULL, 10) : 0;
+	s->as_put = s->overwrites = word[1] == '!';
+	s->new_balance = s->overwrites ? strtoll(word + 2, NULL, 10) : 0;
 	if (s->kind == SERIAL_ADD)
 		s->delta = strtoll(word + 1, NULL, 10);
 	if (s->kind == SERIAL_EXPECT)
@@ -163,6 +166,8 @@ static void each_write_is_applied_once(void **state)
 	expect("1-2 a+5@10 b-5@10\n3-4 a=10@20 b=-10@20", "balance of 10");
 	expect("1-2 doubt a+5 b-5\n3-4 a=10@20 b=-10@20", "5 or less");
 	expect("1-8 a+5@10 b-5@10\n2-7 a+3@10 b-3@20", "same version");
+	expect("1-2 a+5@10 b-5@10\n3-4 single a!7@20\n5-6 a=7@20 b=-5@10", NULL);
+	expect("1-2 single a!7@10\n3-4 a+5@20 b-5@20\n5-6 a=5@20", "balance of 5");
 }
 
 static void a_transaction_in_doubt_is_whole_or_absent(void **state)
@@ -242,7 +247,8 @@ static enum history_outcome model_apply(struct model *m, const struct serial_txn
 /* Transactions overlap in pairs. FAULT hits every tenth. */
 static bool model_holds(uint64_t seed, enum fault fault)
 {
-	const struct serial_mix mix = {4, 3, .single_pct = 30, .transfer_pct = 50, .deposits = seed % 2};
+	const struct serial_mix mix = {
+		4, 3, .single_pct = 30, .transfer_pct = 50, .deposits = seed % 2, .overwrites = seed % 4 == 1};
 	struct model m = {0};
 	struct serial_plan plan;
 	struct verdict v = {0};

@@ -299,7 +299,8 @@ void sim_txn_clients_init(struct sim_txn_clients *all, struct sim *sim)
 	mix.list_count = (uint32_t)rng_between(rng, 2, SERIAL_LISTS_MAX);
 	mix.single_pct = percent(all, 20) ? 0 : (uint32_t)rng_between(rng, 20, 60);
 	mix.transfer_pct = (uint32_t)rng_between(rng, 10, 90);
-	mix.deposits = percent(all, 40);
+	mix.deposits = percent(all, 50);
+	mix.overwrites = percent(all, 50);
 	serial_plan_init(&all->plan, &all->history, rng_next(rng), &mix);
 	all->retry_pct = percent(all, 80) && !(sim->options.without & SIM_CLASS_BIT(SIM_CLASS_retry)) ? 80 : 0;
 	all->count = sim->options.client_count - (percent(all, 30) && sim->options.client_count > 1);

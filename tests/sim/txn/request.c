@@ -34,7 +34,9 @@ static void fill_single(struct msg *m, const struct txn_step *step, uint32_t txn
 {
 	static const enum msg_level weak_levels[] = {LEVEL_EVENTUAL, LEVEL_EVENTUAL, LEVEL_SESSION, LEVEL_BOUNDED};
 	struct msg_request *r = &m->request;
-	m->opcode = step->kind == STEP_READ ? OP_GET : step->update.action == UPDATE_INCR ? OP_ADD : OP_APPEND;
+	static const uint16_t writes[] = {
+		[UPDATE_SET] = OP_PUT, [UPDATE_APPEND] = OP_APPEND, [UPDATE_INCR] = OP_ADD};
+	m->opcode = step->kind == STEP_READ ? OP_GET : writes[step->update.action];
 	r->bucket = step->bucket;
 	r->key = step->key;
 	r->value = step->value;

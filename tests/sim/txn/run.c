@@ -27,7 +27,6 @@ void sim_options_make_txn(struct sim_options *o)
 /* --- what the disks hold --- */
 
 struct leftovers {
-	uint64_t now_ms;
 	uint32_t intents, unfinished, records;
 	struct buf example;
 	uint16_t node;
@@ -54,7 +53,7 @@ static bool count_row(void *arg, struct slice name, struct slice value)
 			   (uint32_t)txn_record_decode(rec.value).name.rid.seq - 1, state, l->node);
 	l->intents += rec.intent != INTENT_NONE;
 	l->unfinished += unfinished;
-	l->records += is_record && (rec.expires_ms == 0 || rec.expires_ms > l->now_ms);
+	l->records += txn_record_is(at.bucket, at.key);
 	return true;
 }
 
@@ -64,7 +63,6 @@ static struct leftovers count_leftovers(struct sim *sim)
 	struct leftovers l = {0};
 	for (struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++) {
 		l.node = n->index;
-		l.now_ms = sim_node_now(n).wall_us / USEC_PER_MSEC;
 		if (sim_node_is_member(n))
 			store_mem_foreach(n->store, STORE_DATA, count_row, &l);
 	}
