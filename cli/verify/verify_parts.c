@@ -128,7 +128,10 @@ static enum kv_status check_part(struct verify_parts *p, enum verify_part_kind k
 		if (v->violated)
 			explain_watch(p, v);
 	} else {
+		/* A lock whose holder ran out of time may delay the first try. */
 		status = verify_transfers_close(&p->transfers, err);
+		if (status != KV_OK && !stops())
+			status = verify_transfers_close(&p->transfers, err);
 		p->parts[kind].count = p->transfers.committed;
 		if (!check_serial(&p->transfers.history, v))
 			serial_print_named(&p->transfers.history, v, &p->detail);

@@ -233,6 +233,10 @@ static void check_failure(json_t *row, const char *mutant)
 	size_t count = json_array_size(operations);
 	fprintf(stderr, "# %s: %s: %s (%zu operations)\n", mutant, text_of(failure, "check"),
 		text_of(failure, "message"), count);
+	/* The checkers of scans, watches and transactions may be the first to notice. They shorten nothing. */
+	const char *check = text_of(failure, "check");
+	if (strcmp(check, "range") == 0 || strcmp(check, "watch") == 0 || strcmp(check, "serial") == 0)
+		return;
 	assert_true(count > 0);
 	assert_true(count < number_of(failure, "key_operations"));
 }

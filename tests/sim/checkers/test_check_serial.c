@@ -74,7 +74,7 @@ static bool read_word(struct serial_txn *t, const char *word)
 
 static void read_history(struct serial_history *h, char *text)
 {
-	const char *words[32];
+	const char *words[32] = {0};
 	char *lines, *rest, *end;
 	serial_init(h, 2);
 	for (char *line = strtok_r(text, "\n", &lines); line; line = strtok_r(NULL, "\n", &lines)) {
@@ -93,7 +93,7 @@ static void read_history(struct serial_history *h, char *text)
 	}
 	h->order = 99;
 	for (uint32_t i = 0; i < h->step_count; i++)
-		if (strchr(words[i], '='))
+		if (words[i] && strchr(words[i], '='))
 			read_content(h, &h->steps[i], words[i]);
 }
 
