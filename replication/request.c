@@ -289,8 +289,9 @@ static void handle_txn_request(struct node_core *core, const struct node_event *
 {
 	const char *text = NULL;
 	enum kv_status status = check_state(core, m, &text);
-	if (status == KV_OK)
-		status = txn_admit(core, m, &text);
+	struct error err;
+	if (status == KV_OK && (status = txn_admit(core, m, &err)) != KV_OK)
+		text = actions_copy(core->out, err.message, strlen(err.message) + 1);
 	core->stats.ops_overloaded += status == KV_OVERLOADED;
 	if (status == KV_OK)
 		txn_start(core, ev->request.client, m, ev->request.arrived_us);

@@ -187,6 +187,8 @@ static struct response run_step(const struct node_core *core, struct step *step,
 		if (run->refused && !step->fields.optional) {
 			response = failure(c.status, c.text);
 			buf_clear(run->results);
+			if (found.written) /* by an earlier step, so that version will never exist */
+				result.version = (struct version){0};
 		}
 		response_add_result(run->results, &result);
 		if (!run->refused && step->fields.kind == STEP_UPDATE)

@@ -94,7 +94,10 @@ enum kv_status kv_txn_commit(struct kv_client *client, const struct kv_options *
 enum kv_status kv_txn_commit_async(struct kv_client *client, const struct kv_options *options,
 				   const struct kv_txn *txn, kv_callback callback, void *arg, struct kv_error *err);
 
-/** The result of one step. `value` is valid as long as the item is. */
+/**
+ * The result of one step. `value` is valid as long as the item is. If the step that failed found what an earlier step
+ * had written, that was never stored, and `version` is {0, 0}.
+ */
 struct kv_txn_result {
 	enum kv_status status; /* KV_OK; KV_NOT_FOUND for a get; KV_CONDITION_FAILED for the step that failed */
 	bool existed;          /* the key had a value before the step; always false for a plain put or delete */
