@@ -145,11 +145,11 @@ static void put_cluster_change(struct jsonw *w, const struct msg_change *c)
 		jsonw_u64(w, "clock_offset_ms", c->settings.clock_offset_ms);
 }
 
-/** CLUSTER_INIT becomes cluster.init. */
+/** CLUSTER_INIT becomes cluster.init. To users, an ordered scan is a scan. */
 static void put_opcode(struct jsonw *w, uint16_t opcode)
 {
 	char name[32];
-	snprintf(name, sizeof name, "%s", opcode_name(opcode));
+	snprintf(name, sizeof name, "%s", opcode_name(opcode == OP_RANGE ? OP_SCAN : opcode));
 	for (char *at = name; *at; at++)
 		*at = (char)(*at == '_' ? '.' : tolower((unsigned char)*at));
 	jsonw_str(w, "action", name);

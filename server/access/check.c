@@ -120,9 +120,11 @@ static void explain_no_grant(const struct caller *caller, const struct catalog *
 	else if (!need->all_buckets)
 		snprintf(place, sizeof place, "bucket %u", need->bucket);
 	if (need->permission == PERMIT_SCAN)
-		error_set(err, KV_DENIED,
-			  "user %s may not read these keys in %s; narrow the request, or ask for a grant",
-			  caller->name, place);
+		error_set(
+			err, KV_DENIED,
+			"user %s may not read these keys in %s; access depends on the prefix alone, so give a prefix "
+			"that is granted, or ask for a grant",
+			caller->name, place);
 	else if (need->permission == PERMIT_STEPS)
 		error_set(err, KV_DENIED,
 			  "user %s needs %s access to the key \"%.*s\" in %s; ask an admin for a grant",
@@ -133,19 +135,44 @@ static void explain_no_grant(const struct caller *caller, const struct catalog *
 			  caller->name, verbs[need->access], place);
 }
 
+/** The purpose of a request that needs a role, in the words of its users. */
+static const char *purpose_of(const struct msg *request)
+{
+	switch (request ? request->opcode : 0) {
+	case OP_STATUS:
+		return "see the status of nodes";
+	case OP_CLUSTER_INIT:
+	case OP_CLUSTER_CHANGE:
+		return "change the cluster";
+	case OP_CLUSTER_PLAN:
+	case OP_MOVE_LIST:
+		return "see plans and moves";
+	case OP_CONFIG_GET:
+		return "see settings";
+	case OP_CONFIG_SET:
+		return "change settings";
+	case OP_HOT_KEYS:
+		return "see hot keys";
+	default:
+		return NULL;
+	}
+}
+
 /** Every denial ends here. REQUEST may be NULL. */
 static enum kv_status deny(struct caller *caller, const struct catalog *catalog, const struct need *need,
 			   const struct msg *request, const char *what, struct error *err)
 {
 	struct error own;
+	const char *purpose = purpose_of(request);
 	err = err ? err : &own;
 	if (!caller_user(caller, catalog))
 		explain_no_user(caller, err);
 	else if (need->access != 0)
 		explain_no_grant(caller, catalog, need, err);
 	else if (need->permission == PERMIT_MONITOR || need->permission == PERMIT_ADMIN)
-		error_set(err, KV_DENIED, "user %s needs the role %s for %s; ask an admin to grant it",
-			  caller->name, need->permission == PERMIT_ADMIN ? ROLE_ADMIN : ROLE_MONITOR, what);
+		error_set(err, KV_DENIED, "user %s needs the role %s %s %s; ask an admin to grant it", caller->name,
+			  need->permission == PERMIT_ADMIN ? ROLE_ADMIN : ROLE_MONITOR, purpose ? "to" : "for",
+			  purpose ? purpose : what);
 	else
 		error_set(err, KV_DENIED, "clients may not send %s", what);
 	audit_denial(caller, catalog, request, what, err->message);

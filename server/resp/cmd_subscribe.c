@@ -68,6 +68,21 @@ static bool skip_database(struct slice *text, uint32_t *ret)
 	return true;
 }
 
+/** Fails the call and returns false unless EVENT, the end of a keyevent channel or pattern, can ever occur. */
+static bool check_event(struct resp_call *call, struct slice event)
+{
+	static const char *const names[] = {"set", "del", "expired"};
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+		if ((is_for_patterns(call) ? resp_glob_match : slice_equal)(event, slice_str(names[i])))
+			return true;
+	}
+	resp_call_fail(call,
+		       "ERR kvd has only the events set, del and expired, so '%.*s' would never occur; "
+		       "every write that leaves a value is set",
+		       RESP_QUOTE(event));
+	return false;
+}
+
 /** A pattern that names no database gets the selected one. Fails the call and returns false for other channels. */
 static bool read_scope(struct resp_call *call, struct slice name, struct resp_scope *ret)
 {
@@ -94,7 +109,8 @@ static bool read_scope(struct resp_call *call, struct slice name, struct resp_sc
 			       rest.size);
 	else if (database == 0 && !resp_bucket_of_database_0(s, &ret->bucket))
 		resp_call_fail(call, "ERR database 0 does not exist yet; subscribe while it is selected");
-	return !call->failed && (!is_pattern || resp_command_check_pattern(call, name));
+	return !call->failed && (!is_pattern || resp_command_check_pattern(call, name)) &&
+	       (!has_head || of_keys || check_event(call, rest));
 }
 
 /* ---- SUBSCRIBE and PSUBSCRIBE ---- */

@@ -52,5 +52,9 @@ bool resp_access_check_ahead(struct resp_call *call, uint16_t opcode, struct sli
 	struct msg m = {.opcode = opcode, .request = call->request};
 	struct error err;
 	m.request.key = key;
-	return settle(call, access_check(&s->caller, node_core_catalog(s->shard->node.core), &m, &err), &err);
+	enum kv_status status = access_check(&s->caller, node_core_catalog(s->shard->node.core), &m, &err);
+	if (status != KV_DENIED || resp_access_is_guest(s) || key.size == 0)
+		return settle(call, status, &err);
+	resp_call_fail(call, "NOPERM key \"%.*s\": %s", RESP_QUOTE(key), err.message);
+	return false;
 }
