@@ -111,7 +111,8 @@ static const struct command table[] = {
 	 "del, incr (\"by\") and append (\"value\"). They run in order. Each entry may name its own \"bucket\",\n"
 	 "and every bucket needs --strong-writes. The limits are 100 keys and 4 MiB.\n"
 	 "Exit code 4 if a condition or an increment fails; nothing is written, and the error shows what the\n"
-	 "key holds. Exit code 8 if the transaction is in doubt; pass the ID that it prints to kvctl outcome.\n",
+	 "key holds, or what an earlier operation of the transaction left in it.\n"
+	 "Exit code 8 if the transaction is in doubt; pass the ID that it prints to kvctl outcome.\n",
 	 ASK | BUCKET | FLAG_BIT(FLAG_SESSION_FILE) | FLAG_BIT(FLAG_TRACEPARENT) | FLAG_BIT(FLAG_ENCODING),
 	 DOCUMENTS, OUTPUT_TABLE, 5000, 1, 1, cmd_txn},
 	{DATA, "outcome", "ID", "find out whether a strong write that was in doubt was applied",
@@ -184,7 +185,8 @@ static const struct command table[] = {
 	 "Exit code 3 if the entry does not exist.\n",
 	 WRITE | IF | FLAG_BIT(FLAG_FENCE) | FLAG_BIT(FLAG_TTL), ALL_OUTPUTS, OUTPUT_RAW, 5000, 2, 2,
 	 cmd_ledger_restore},
-	{DATA, "watch", "PREFIX [COMMAND]...", "print the changes of keys as they happen, or run COMMAND for each",
+	{DATA, "watch", "PREFIX [-- COMMAND...]",
+	 "print the changes of keys as they happen, or run COMMAND for each",
 	 "Prints type TAB key TAB value for each event, escaped as in TSV; -o jsonl adds version and cursor.\n"
 	 "The types are put, delete and expire. synced ends the listing of --initial. resync means that history\n"
 	 "was lost: forget all keys, and the present state follows. The prefix '' matches every key.\n"
@@ -192,7 +194,7 @@ static const struct command table[] = {
 	 "quickly may be skipped, and an event may repeat. The watch goes on through node failures.\n"
 	 "COMMAND runs for one event at a time, with the value on standard input and the rest in\n"
 	 "KVCTL_WATCH_TYPE, KVCTL_WATCH_KEY, KVCTL_WATCH_VERSION and KVCTL_WATCH_CURSOR. If it fails, kvctl\n"
-	 "exits with its exit code, and a resumed watch repeats the event. Put -- before a COMMAND with flags.\n"
+	 "exits with its exit code, and a resumed watch repeats the event.\n"
 	 "--limit counts changes of keys. Exit code 6 if no event arrives for the time given by --within, and 9\n"
 	 "if the grant is revoked.\n",
 	 ASK | BUCKET | FLAG_BIT(FLAG_ONE_KEY) | FLAG_BIT(FLAG_INITIAL) | FLAG_BIT(FLAG_CURSOR) |
@@ -650,8 +652,6 @@ static const struct {
 	{"ls", "use kvctl scan to list keys, or kvctl node ls to list nodes"},
 	{"keys", "use kvctl scan to list keys"},
 	{"subscribe", "use kvctl watch to follow the changes of keys"},
-	{"txn", "there are no multi-key transactions; for one key, use kvctl cas, incr, or put with "
-		"--if-version or --if-absent"},
 	{"lease",
 	 "use kvctl put --ttl for a value that expires, or kvctl lock to hold a lease while a program runs"},
 	{"member", "use kvctl node ls, node add and node remove"},

@@ -544,6 +544,13 @@ static void explain_unknown(const char *word, flag_set allowed, struct buf *why)
 	char name[64];
 	snprintf(name, sizeof name, "%s", word + strspn(word, "-"));
 	name[strcspn(name, "=")] = '\0';
+	bool sets_policy = flag_set_has(allowed, FLAG_RETENTION);
+	if (sets_policy && (strcmp(name, flag_info(FLAG_STRONG_WRITES)->name) == 0 ||
+			    strcmp(name, flag_info(FLAG_NO_INDEX)->name) == 0)) {
+		buf_printf(why, "--%s is fixed when a bucket is created; create another one and copy the keys",
+			   name);
+		return;
+	}
 	const char *names[FLAG_COUNT] = {NULL};
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
 		if (flag_set_has(allowed, (enum flag)flag))
@@ -620,12 +627,17 @@ static int parse_words(struct args *args, int argc, char **argv, flag_set allowe
 		}
 		args->texts[flag] = optarg;
 		args->given |= FLAG_BIT(flag);
+		args->repeated |= args->typed & FLAG_BIT(flag);
 		args->typed |= FLAG_BIT(flag);
 	}
 }
 
 int args_parse(struct args *args, int argc, char **argv, flag_set allowed, bool leading, struct buf *why)
 {
+	int dashes = 1;
+	while (dashes < argc && strcmp(argv[dashes], "--") != 0)
+		dashes++;
+	args->after_dashes = MAX(argc - dashes - 1, 0);
 	hide_minus(argc, argv);
 	int first = parse_words(args, argc, argv, allowed, leading, why);
 	show_minus(argc, argv);

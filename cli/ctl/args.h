@@ -23,6 +23,8 @@ enum write_kind { WRITE_PUT, WRITE_CAS, WRITE_INCR, WRITE_APPEND };
 struct args {
 	flag_set given;                /* on the command line, in the environment or in the context */
 	flag_set typed;                /* on the command line */
+	flag_set repeated;             /* typed more than once; the last one counts */
+	int after_dashes;              /* the number of operands that follow -- */
 	const char *texts[FLAG_COUNT]; /* of the values that were given; NULL: of flags without */
 
 	enum output_format output;

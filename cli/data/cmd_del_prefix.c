@@ -150,6 +150,8 @@ int cmd_del_prefix(struct ctl *ctl)
 	struct purge p = {.ctl = ctl};
 	if (ctl->operand_count > 0 || ctl->args.get)
 		return ctl_usage(ctl, "--prefix cannot be combined with keys or with --get");
+	if (flag_set_has(ctl->args.repeated, FLAG_PREFIX))
+		return ctl_usage(ctl, "--prefix is given more than once; run one command for each prefix");
 	if (!*ctl->args.prefix)
 		return ctl_usage(ctl, "the prefix is empty; to delete all keys of a bucket, use kvctl bucket drop");
 	if (!args_given(&ctl->args, FLAG_TIMEOUT))
@@ -171,8 +173,11 @@ int cmd_del_prefix(struct ctl *ctl)
 	if (p.kept > 0)
 		ctl_say(ctl, "kept %llu key%s for which the condition failed", (unsigned long long)p.kept,
 			text_plural(p.kept));
+	bool is_final = code == status_exit_code(KV_DENIED) || code == status_exit_code(KV_REFUSED) ||
+			code == status_exit_code(KV_INVALID);
 	if (code != 0)
-		ctl_say(ctl, "stopped after %llu of %llu keys; run the command again to delete the rest",
-			(unsigned long long)p.deleted, (unsigned long long)p.matched);
+		ctl_say(ctl, "stopped after %llu of %llu keys%s", (unsigned long long)p.deleted,
+			(unsigned long long)p.matched,
+			is_final ? "" : "; run the command again to delete the rest");
 	return code == 0 && p.kept > 0 ? status_exit_code(KV_CONDITION_FAILED) : code;
 }

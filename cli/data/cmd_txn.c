@@ -150,16 +150,24 @@ static void show_table(const json_t *rows)
 	output_end(&out);
 }
 
+/** True if an earlier step of the failed transaction wrote the value, which therefore was never stored. */
+static bool is_uncommitted(const struct kv_txn_result *found)
+{
+	return found->existed && found->version.hlc == 0 && found->version.id == 0;
+}
+
 static json_t *failure_row(const struct txn_entry *e, const struct kv_txn_result *found)
 {
 	json_t *row = json_object();
 	json_set_text(row, "entry", e->place);
 	json_set_bytes(row, "key", buf_slice(&e->key));
 	json_set_bool(row, "present", found->existed);
-	if (found->existed) {
+	if (is_uncommitted(found))
+		json_set_bool(row, "uncommitted", true);
+	else if (found->existed)
 		json_set_version(row, "present_version", found->version);
+	if (found->existed)
 		json_set_bytes(row, "present_value", ctl_bytes(found->value));
-	}
 	return row;
 }
 
@@ -199,8 +207,13 @@ static void say_failure(const struct ctl *ctl, const struct txn_entry *e, const 
 	} else {
 		buf_append_str(&text, e->verb == TXN_IF_ABSENT ? " must not exist" : " must exist");
 	}
-	buf_append_str(&text, found->existed ? ", but it is " : ", but it does not exist");
-	if (found->existed) {
+	if (is_uncommitted(found)) {
+		buf_append_str(&text, ", but an earlier operation of this transaction left ");
+		append_quoted(&text, ctl_bytes(found->value));
+	} else if (!found->existed) {
+		buf_append_str(&text, ", but it does not exist");
+	} else {
+		buf_append_str(&text, ", but it is ");
 		append_quoted(&text, ctl_bytes(found->value));
 		buf_append_str(&text, " at ");
 		append_version(&text, found->version);

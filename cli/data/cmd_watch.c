@@ -30,6 +30,7 @@ struct follower {
 	uint64_t changes;  /* events with a key so far */
 	usec_t event_us;   /* when the last event came */
 	bool out_of_touch; /* the user was told that no node serves the watch */
+	bool dropped;      /* the bucket is gone, so no cursor is of use */
 };
 
 /* ---- One event ---- */
@@ -163,10 +164,21 @@ static int take_event(struct follower *f, const struct kv_event *event)
 		code = (ctl->operand_count > 1 ? run_command : print_event)(ctl, event, buf_cstr(&cursor));
 		f->event_us = clock_mono_us();
 	}
-	if (code == GO_ON)
-		code = advance(f, ctl_bytes(event->cursor));
 	f->changes += event->key.size > 0;
-	return code == GO_ON && ctl->args.limit != 0 && f->changes == ctl->args.limit ? 0 : code;
+	return code == GO_ON ? advance(f, ctl_bytes(event->cursor)) : code;
+}
+
+/** The last page of a listing has `synced` on top of its keys, and only that event moves the cursor past them. */
+static int take_up_to_limit(struct follower *f, const struct kv_event *event)
+{
+	bool ends_page = !slice_equal(ctl_bytes(event->cursor), buf_slice(&f->cursor));
+	int code = take_event(f, event);
+	if (code != GO_ON || f->ctl->args.limit == 0 || f->changes < f->ctl->args.limit)
+		return code;
+	struct kv_event next;
+	if (!ends_page && kv_watch_next(f->watch, 0, &next, NULL) == KV_OK && next.type == KV_EVENT_SYNCED)
+		code = take_event(f, &next);
+	return code == GO_ON ? 0 : code;
 }
 
 /* ---- The watch ---- */
@@ -179,13 +191,14 @@ static int step(struct follower *f)
 	if (interrupt_pending())
 		return INTERRUPT_EXIT_CODE;
 	enum kv_status status = kv_watch_next(f->watch, LOOK_MS, &event, &err);
+	f->dropped = status == KV_REFUSED;
 	if (status != KV_OK && status != KV_DEADLINE && status != KV_UNAVAILABLE)
 		return ctl_fail(ctl, NULL, &err);
 	if (f->out_of_touch != (status == KV_UNAVAILABLE))
 		ctl_say(ctl, "%s", f->out_of_touch ? "the watch has resumed" : err.message);
 	f->out_of_touch = status == KV_UNAVAILABLE;
 	if (status == KV_OK)
-		return take_event(f, &event);
+		return take_up_to_limit(f, &event);
 	if (ctl->args.within_ms == 0 || (clock_mono_us() - f->event_us) / USEC_PER_MSEC < ctl->args.within_ms)
 		return GO_ON;
 	ctl_say(ctl, "no event within %s", ctl->args.texts[FLAG_WITHIN]);
@@ -238,12 +251,15 @@ static int establish(struct follower *f)
 int cmd_watch(struct ctl *ctl)
 {
 	struct follower f = {.ctl = ctl};
+	if (ctl->operand_count - ctl->args.after_dashes > 1)
+		return ctl_usage(ctl, "unexpected argument \"%s\": a watch has one prefix; put -- before a command",
+				 ctl->operands[1]);
 	int code = read_cursor(&f);
 	if (code == GO_ON)
 		code = establish(&f);
 	while (code == GO_ON)
 		code = step(&f);
-	if (f.watch && f.cursor.size > 0 && !ctl->args.cursor_file) {
+	if (f.watch && !f.dropped && f.cursor.size > 0 && !ctl->args.cursor_file) {
 		CLEANUP(buf_release) struct buf text = BUF_INIT;
 		base64_encode(&text, buf_slice(&f.cursor));
 		ctl_say(ctl, "continue with --cursor %s", buf_cstr(&text));
