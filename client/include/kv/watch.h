@@ -131,8 +131,11 @@ void kv_watch_cancel(struct kv_watch *watch);
 /**
  * Cancels and frees a watch. Accepts NULL. No thread may be in kv_watch_next. When it returns, the last callback has
  * run, unless it is called from a callback or the client runs in your event loop: then the last callback comes later,
- * in kv_close at the latest. kv_close ends the client's watches without waiting for them. After it, this
- * is the only call allowed on them.
+ * in kv_close at the latest.
+ *
+ * kv_close ends the client's watches without waiting for them, and frees the client that they use. So no other thread
+ * may be in a call on one of them, such as kv_watch_next: call kv_watch_cancel and join that thread first. After
+ * kv_close, this is the only call allowed on them.
  */
 void kv_watch_close(struct kv_watch *watch);
 
