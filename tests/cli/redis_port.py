@@ -26,6 +26,22 @@ def kvctl_sees_the_same_bytes(c):
         equal(r.pipeline([['SELECT', 0], ['GET', 'same']]), ['+OK', '$-1'])
 
 
+def a_subscriber_sees_the_writes_of_a_transaction(c):
+    """Short, because this file also runs under the sanitizers; watch.py and txn.py have the details."""
+    c.must('bucket', 'create', 'atomic', '--strong-writes')
+    with connect(c) as r, connect(c, 1) as listener:
+        equal([r('SELECT', 'atomic'), listener('SELECT', 'atomic')], ['+OK'] * 2)
+        equal(listener('PSUBSCRIBE', '__keyspace@*__:t*')[0], b'psubscribe')
+        equal(r.pipeline([['WATCH', 't1'], ['MULTI'], ['SET', 't1', 1], ['INCR', 't2'], ['EXEC']])[-1],
+              ['+OK', ':1'])
+        equal(r.pipeline([['MULTI'], ['DEL', 't1'], ['DISCARD'], ['RENAME', 't1', 't3']])[2:], ['+OK'] * 2)
+        due = {(b't1', b'del'), (b't2', b'set'), (b't3', b'set')}
+        while due:
+            _, _, channel, event = listener.read()
+            due.discard((channel[-2:], event))
+        equal(r.pipeline([['MULTI'], ['SET', 't4', 1]]), ['+OK', '+QUEUED'])  # both close with state to free
+
+
 def the_first_commands_create_the_bucket_of_database_0(c):
     with contextlib.ExitStack() as stack:
         nodes = [stack.enter_context(connect(c, i % 3)) for i in range(9)]
@@ -212,6 +228,7 @@ TESTS = [the_first_commands_create_the_bucket_of_database_0,
          replies_beyond_the_output_limit_arrive_if_they_are_read, the_documented_commands_are_those_of_the_port,
          flushall_empties_only_database_0_and_the_selected_one, database_0_does_not_take_a_number_that_holds_keys,
          a_node_that_missed_writes_lists_and_flushes_them,
+         a_subscriber_sees_the_writes_of_a_transaction,
          increments_count_once_while_a_node_dies, the_port_uses_the_certificates_of_the_node,
          dev_up_turns_the_port_on_without_a_key_that_older_releases_refuse]
 

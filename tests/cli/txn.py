@@ -62,6 +62,10 @@ def a_failed_transaction_says_what_was_there_and_writes_nothing(c):
         contains(told['talk'], f'but it is "text" at version {version}')
     contains(txn(c, [write], {'key': 'none', 'exists': True}, code=4)['talk'], 'but it does not exist')
     equal(txn(c, [write, op('incr', 'k')], code=4)['failed']['entry'], 'then[1]')
+    told = txn(c, [op('put', 'written', value='x'), op('incr', 'written')], code=4)
+    equal(told['failed'], {'entry': 'then[1]', 'key': 'written', 'present': True, 'present_value': 'x',
+                           'uncommitted': True})
+    contains(told['talk'], 'but an earlier operation of this transaction left "x"\n')
     equal(values(c, 'written'), [None])
     txn(c, [write], [holds, {'key': 'k', 'value': 'text'}, {'key': 'written', 'exists': False}])
     equal(values(c, 'written'), ['1'])
@@ -76,11 +80,15 @@ def outcome_knows_transactions(c):
 
 
 def limits_and_other_buckets_are_refused_with_the_reason(c):
+    c.must('bucket', 'create', 'plain')
     many = [op('put', f'many{i}', value='v') for i in range(101)]
     large = [op('put', f'large{i}', value='x' * 1000000) for i in range(5)]
     for then, bucket, why in ((many, 'bank', '100 keys'), (large, 'bank', '4 MiB'),
                               (many[:1], 'nosuch', 'no bucket'),
-                              ([many[0], op('put', 'k', value='v', bucket=7)], 'bank', 'strong-writes')):
+                              ([many[0], op('put', 'k', value='v', bucket=7)], 'bank', 'strong-writes'),
+                              ([many[0], op('get', 'k', bucket='plain')], 'bank', 'bucket plain '),
+                              ([many[0], op('put', 'big', value='x' * 1100000)], 'bank',
+                               '"big" has 1100000 bytes, but limits.value_size is 1048576')):
         code, _, talk = c.run('txn', '-', stdin=json.dumps({'bucket': bucket, 'then': then}).encode())
         equal(code in (0, 4, 8), False)
         contains(talk, why)
@@ -235,6 +243,7 @@ def each_step_needs_its_grant_and_counts_towards_rate_limits(c):
                               ['RENAME', 'foreign', 'own/a'], ['EXISTS', 'own/a', 'own/b']])
         equal([reply.split()[0] for reply in replies[3:]], ['-NOPERM', '-NOPERM', ':0'])
         contains(replies[3], '"foreign"')
+        contains(r('RENAME', 'own/a', 'foreign'), '"foreign"')
         equal(r('SELECT', 'other'), '+OK')
         wait_for('the limit', lambda: str(r('MGET', 'own/a', 'own/b')).startswith('-TRYAGAIN bucket other'))
     document = json.dumps([op('put', 'own/a', value='1'), op('get', 'foreign')])

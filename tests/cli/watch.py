@@ -4,13 +4,16 @@
 usage: watch.py KVCTL KVD FOLLOW_CONFIG      (TAP on stdout)
 """
 
+import contextlib
+import http.client
 import json
+import os
 import signal
 import subprocess
 import sys
 
 from access import add_user, enable, login, nodes
-from cluster import Cluster, contains, equal, run_tests
+from cluster import Cluster, contains, equal, pause, run_tests, wait_for
 from redis_clients import module
 from resp import PATIENCE, Connection, addresses
 
@@ -90,6 +93,32 @@ def a_consumer_resumes_at_the_event_whose_command_failed(c):
             resumed.until(expected)
 
 
+def runs_that_stop_at_the_limit_get_through_the_listing(c):
+    c.must('mput', 'z/1', 'a', 'z/2', 'b', 'z/3', 'c', '-c', 'strong')
+    words = 'watch', 'z/', '--initial', '--limit', '1', '--cursor-file', c.path('cz'), '--within', '1s'
+    runs = []
+    wait_for('the end of the listing', lambda: runs.append(c.run(*words)[1]) or b'synced' in runs[-1])
+    equal(b''.join(runs), b'put\tz/1\ta\nput\tz/2\tb\nput\tz/3\tc\nsynced\n')
+    put(c, 'z/4', 'd')
+    wait_for('the next change', lambda: c.must(*words) == b'put\tz/4\td\n')
+
+
+def a_cursor_beyond_the_retention_gets_a_resync_and_the_present_state(c):
+    c.must('bucket', 'create', 'brief', '--retention-size', '1')
+    brief = '--bucket', 'brief'
+    put(c, 'kept', 'old', *brief)
+    put(c, 'gone', 'old', *brief)
+    cursor = c.run('watch', '', *brief, '--within', '1ms')[2].split()[-1]
+    c.must('del', 'gone', '-c', 'strong', *brief)
+    put(c, 'kept', 'new', *brief)
+
+    def resumed():
+        with watch(c, '', *brief, '--cursor', cursor) as w:
+            return w.until('\n') == ['resync\n'] and w.until('synced')
+
+    equal(set(wait_for('the history to be deleted', resumed)) - {'resync\n'}, {'put\tkept\tnew\n', 'synced\n'})
+
+
 def bad_input_is_refused_with_the_reason(c):
     code, _, talk = c.run('watch', 'b/', '--within', '1ms')
     equal(code, 6)
@@ -98,8 +127,9 @@ def bad_input_is_refused_with_the_reason(c):
         pass
     for words, why in ((['other/', '--cursor', cursor], 'cursor'), (['b/', '--cursor', 'AAAA'], 'cursor'),
                        (['b/', '--cursor', '?'], 'earlier watch'), (['', '--key'], 'the key is empty'),
+                       (['j/', 'y/'], 'put -- before'), (['j/', 'y/', '--', 'true'], 'one prefix'),
                        (['b/', '--cursor-file', c.path('empty')], 'does not hold a cursor')):
-        code, _, talk = c.run('watch', *words)
+        code, _, talk = c.run('watch', '--within', '1s', *words)
         equal(code, 2)
         contains(talk, why)
     put(c, 'b/1', 'v')
@@ -121,7 +151,8 @@ def dropping_the_bucket_ends_the_watch(c):
     c.must('bucket', 'create', 'doomed')
     with watch(c, '', '--bucket', 'doomed') as w:
         c.must('bucket', 'drop', 'doomed', '--yes')
-        equal(w.end()[0], 11)
+        code, talk = w.end()
+        equal((code, 'continue with' in talk), (11, False))
 
 
 def await_message(r, expected):
@@ -133,6 +164,8 @@ def subscriptions_reply_as_in_redis(c):
     key, pattern = b'__keyspace@5__:k', b'__keyevent@5__:*'
     with Connection(addresses(c)[0]) as r, Connection(addresses(c)[1]) as writer:
         contains(r('SUBSCRIBE', key, 'news'), 'only keyspace notifications')
+        contains(str(r('SUBSCRIBE', '__keyevent@5__:expire')), 'set, del and expired')
+        contains(str(r('PSUBSCRIBE', '__keyevent@*__:rename_*')), 'set, del and expired')
         equal(r('UNSUBSCRIBE'), [b'unsubscribe', '$-1', ':0'])
         equal([r('SUBSCRIBE', key, key), r.read()], [[b'subscribe', key, ':1']] * 2)
         equal(r('PSUBSCRIBE', pattern), [b'psubscribe', pattern, ':2'])
@@ -164,6 +197,37 @@ def a_subscriber_that_does_not_read_loses_nothing_and_holds_up_no_writer(c):
             message = r.read()
             equal(isinstance(message, list) or message, True)
             due.discard(message[3])
+
+
+def feed_bytes(c, node):
+    with open(os.path.join(c.dir, 'http'), encoding='ascii') as file:
+        address = file.read().split()[node]
+    with contextlib.closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as link:
+        link.request('GET', '/metrics')
+        return [float(line.split()[-1]) for line in link.getresponse() if line.startswith(b'kvd_feed_bytes')]
+
+
+def a_subscriber_whose_node_missed_the_history_is_told_so(c):
+    """It runs first, so that the feed holds no other bucket."""
+    def lost():
+        with Connection(addresses(c)[2]) as r, Connection(addresses(c)[0]) as writer:
+            equal([r('SELECT', 'lossy'), writer('SELECT', 'lossy')], ['+OK'] * 2)
+            equal(r('PSUBSCRIBE', '__keyspace@*__:*')[0], b'psubscribe')
+            pause(pid)
+            try:
+                equal([writer('SET', key, 1) for key in 'abcdefgh'], ['+OK'] * 8)
+                wait_for('the history to be deleted', lambda: feed_bytes(c, 0) == feed_bytes(c, 1) == [0])
+            finally:
+                os.kill(pid, signal.SIGCONT)
+            due = set(b'abcdefgh')
+            while due and isinstance(message := r.read(), list):
+                due.discard(message[2][-1])
+            return due and 'notifications were lost' in message and r.read() is None
+
+    c.must('bucket', 'create', 'lossy', '--retention-size', '1', '-c', 'strong')
+    with open(os.path.join(c.dir, 'n3', 'pid'), encoding='ascii') as file:
+        pid = int(file.read())
+    wait_for('a subscription that loses its history', lost, seconds=60)
 
 
 def redis_py_follows_a_prefix(c):
@@ -199,6 +263,13 @@ def watches_need_a_grant_and_end_when_it_is_revoked(c):
     c.environment.update(login(c, 'root'))
     ann = login(c, 'ann')
     equal([c.run('watch', '', **ann)[0], c.run('get', 'b', '--newer-than', 'none', **ann)[0]], [9, 9])
+    put(c, 'a/kept', 'v')
+    for words, wanted, misleading in (('scan --from a/ --to a0', 'the prefix alone', 'narrow'),
+                                      ('del --prefix a/ --yes', 'stopped after 0', 'again'),
+                                      ('config set log.level info', 'to see settings', 'CONFIG_')):
+        code, _, talk = c.run(*words.split(), **ann)
+        contains(talk, wanted)
+        equal((words, code, misleading in talk), (words, 9, False))
     c.must('role', 'grant', 'ann', 'read', '--bucket', '5', '--prefix', 'a/')
     with (watch(c, 'a/', **ann) as w, Running(c, c.kvctl, 'get', 'a/secret', '--newer-than', 'none', **ann) as get,
           Connection(addresses(c)[1]) as r):
@@ -214,8 +285,11 @@ def watches_need_a_grant_and_end_when_it_is_revoked(c):
     c.must('auth', 'disable')
 
 
-TESTS = [events_show_the_present_state_and_then_every_kind_of_change,
+TESTS = [a_subscriber_whose_node_missed_the_history_is_told_so,
+         events_show_the_present_state_and_then_every_kind_of_change,
          a_consumer_resumes_at_the_event_whose_command_failed, bad_input_is_refused_with_the_reason,
+         runs_that_stop_at_the_limit_get_through_the_listing,
+         a_cursor_beyond_the_retention_gets_a_resync_and_the_present_state,
          get_waits_for_a_newer_version, dropping_the_bucket_ends_the_watch, subscriptions_reply_as_in_redis,
          a_subscriber_that_does_not_read_loses_nothing_and_holds_up_no_writer, redis_py_follows_a_prefix,
          watches_need_a_grant_and_end_when_it_is_revoked,
