@@ -26,9 +26,9 @@ struct store_scan {
 	rocksdb_iterator_t *iterator;
 	rocksdb_perfcontext_t *counters; /* of a short scan, which stays on one thread; else NULL */
 	enum store_table table;
-	struct buf file_start; /* the next first key of a table file; empty: there is none */
+	struct buf file_start; /* the key at which the scan enters its next table file; empty: there is none */
 	struct buf value;      /* of the current row, decrypted */
-	size_t end_size;
+	size_t end_size, first_size;
 	bool reverse;
 	bool started;
 	bool ended;
@@ -277,10 +277,9 @@ static enum kv_status scan_open(struct store *s, enum store_table table, struct 
 	struct store_scan *scan = xmalloc(sizeof *scan + end.size + first.size);
 	*scan = (struct store_scan){
 		.r = r, .table = table, .end_size = end.size, .reverse = kind == SCAN_SHORT_REVERSE};
-	if (!scan->reverse) {
-		buf_append_slice(&scan->file_start, first);
-		rocks_starts_next(&r->starts, r->db, table, &scan->file_start);
-	}
+	scan->first_size = scan->reverse ? first.size : 0;
+	buf_append_slice(&scan->file_start, scan->reverse ? end : first);
+	rocks_starts_next(&r->starts, r->db, table, scan->reverse, &scan->file_start);
 	if (end.size > 0)
 		memcpy(scan->end, end.data, end.size);
 	scan->options = scan_options(slice_of(scan->end, end.size));
@@ -318,23 +317,36 @@ static enum kv_status store_rocks_seek_open(struct store *s, enum store_table ta
 	return scan_open(s, table, first, end, reverse ? SCAN_SHORT_REVERSE : SCAN_SHORT, ret);
 }
 
-/** Makes sure that the files which begin up to KEY, or before the scan's end if KEY is empty, were entered: see rocks_starts.h. */
+/** True if the scan has reached START when it is at KEY, or at its end if KEY is empty. */
+static bool has_reached(const struct store_scan *scan, struct slice start, struct slice key)
+{
+	if (scan->reverse)
+		return slice_compare(start,
+				     key.size > 0 ? key : slice_of(scan->end + scan->end_size, scan->first_size)) >=
+		       0;
+	if (key.size > 0)
+		return slice_compare(start, key) <= 0;
+	return scan->end_size == 0 || slice_compare(start, slice_of(scan->end, scan->end_size)) < 0;
+}
+
+/** Makes sure that the files which the scan has reached at KEY were entered: see rocks_starts.h. */
 static enum kv_status check_files_passed(struct store_scan *scan, struct slice key)
 {
 	struct store_rocks *r = scan->r;
 	while (scan->file_start.size > 0) {
-		struct slice start = buf_slice(&scan->file_start), end = slice_of(scan->end, scan->end_size);
-		if (key.size > 0 ? slice_compare(start, key) > 0 : end.size > 0 && slice_compare(start, end) >= 0)
+		struct slice start = buf_slice(&scan->file_start);
+		if (!has_reached(scan, start, key))
 			break;
 		char *message = NULL;
 		rocksdb_iterator_t *second =
 			rocksdb_create_iterator_cf(r->db, scan->options, r->tables[scan->table]);
-		rocksdb_iter_seek(second, (const char *)start.data, start.size);
+		(scan->reverse ? rocksdb_iter_seek_for_prev : rocksdb_iter_seek)(second, (const char *)start.data,
+										 start.size);
 		rocksdb_iter_get_error(second, &message);
 		rocksdb_iter_destroy(second);
 		if (message)
 			return store_rocks_fail(r, "scan", message);
-		rocks_starts_next(&r->starts, r->db, scan->table, &scan->file_start);
+		rocks_starts_next(&r->starts, r->db, scan->table, scan->reverse, &scan->file_start);
 	}
 	return KV_OK;
 }

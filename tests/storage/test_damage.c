@@ -265,6 +265,67 @@ static void a_scan_reports_a_damaged_first_block_of_any_table_file(void **state)
 	remove_root();
 }
 
+/** Makes a store whose last level has several files of two small blocks. */
+static void make_image_of_small_files(struct image *ret, uint32_t rows)
+{
+	const struct rocks_config config = {
+		.path = root, .changes = "target_file_size_base=1;block_based_table_factory={block_size=512}"};
+	struct store *s = NULL;
+	store_close(make_store());
+	assert_int_equal(store_rocks_open(&config, &s, NULL), KV_OK);
+	for (uint32_t i = 0; i < 2 * rows; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "~%04u", i % rows);
+		const struct store_op op = {
+			.table = STORE_DATA, .key = slice_str(key), .value = slice_str("a value")};
+		assert_int_equal(store_write(s, &op, 1, /* sync= */ false), KV_OK);
+		if (i % rows == rows - 1)
+			rocks_space_compact(s, STORE_DATA);
+	}
+	store_close(s);
+	image_take(ret);
+}
+
+/** True if a reverse scan of that store reports damage; else it has returned all ROWS. */
+static bool reverse_scan_fails(const struct image *image, uint32_t rows)
+{
+	struct store *s = NULL;
+	struct store_scan *scan = NULL;
+	struct store_row row;
+	uint32_t count = 0;
+	image_put(image, NULL);
+	if (open_store(&s, NULL) != KV_OK)
+		return false;
+	enum kv_status status =
+		store_seek_open(s, STORE_DATA, slice_str("~"), slice_str("~~"), /* reverse= */ true, &scan);
+	while (status == KV_OK && store_scan_next(s, scan, &row, &status))
+		count++;
+	store_scan_close(s, scan);
+	store_close(s);
+	if (status == KV_OK)
+		assert_int_equal(count, rows);
+	return status == KV_CORRUPT;
+}
+
+static void a_reverse_scan_reports_a_damaged_last_block_of_any_table_file(void **state)
+{
+	enum { ROWS = 100, BLOCK_SIZE_MIN = 30, BLOCKS_SIZE = 330 };
+	CLEANUP(image_release) struct image image = {0};
+	unsigned reported = 0;
+	make_image_of_small_files(&image, ROWS);
+	for (struct file *f = image.files; f < image.files + image.count; f++) {
+		for (size_t at = 0;
+		     at < BLOCKS_SIZE && memmem(f->bytes.data, f->bytes.size, "~00", 3) && strstr(f->name, ".sst");
+		     at += BLOCK_SIZE_MIN) {
+			f->bytes.data[at] ^= 1;
+			reported += reverse_scan_fails(&image, ROWS);
+			f->bytes.data[at] ^= 1;
+		}
+	}
+	assert_true(reported > 0);
+	remove_root();
+}
+
 /** The bug that hides such a block from scans must not make a compaction drop the rest of the level. */
 static void a_compaction_loses_nothing_behind_a_damaged_first_block(void **state)
 {
@@ -385,6 +446,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(a_cut_between_two_records_is_refused_or_harmless),
 		cmocka_unit_test(without_a_mark_damage_to_the_manifest_is_still_refused),
 		cmocka_unit_test(a_scan_reports_a_damaged_first_block_of_any_table_file),
+		cmocka_unit_test(a_reverse_scan_reports_a_damaged_last_block_of_any_table_file),
 		cmocka_unit_test(a_compaction_loses_nothing_behind_a_damaged_first_block),
 		cmocka_unit_test(an_undamaged_store_opens_whatever_its_last_change_was),
 		cmocka_unit_test(a_torn_last_record_is_dropped_and_reported),
