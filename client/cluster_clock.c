@@ -32,7 +32,10 @@ void cluster_clock_correct(struct cluster_clock *c, hlc_t reading, usec_t now_us
 {
 	if (reading == 0 || reading >= estimate(c, now_us))
 		return;
-	*c = (struct cluster_clock){.seen = reading, .seen_at_us = now_us, .eventual = reading};
+	c->seen = reading;
+	c->seen_at_us = now_us;
+	c->floor = c->written;
+	c->eventual = MAX(reading, c->written);
 }
 
 void cluster_clock_observe_version(struct cluster_clock *c, hlc_t version_hlc)

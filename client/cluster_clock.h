@@ -5,7 +5,8 @@
  * machine is suspended.
  *
  * It goes on from the latest reading; one that lies far behind is ignored. Invariant: until a correction every issued
- * value is greater than all issued before and than all versions observed. Owned by the I/O thread.
+ * value is greater than all issued before and than all versions observed, and it always lies above this client's
+ * acknowledged writes. Owned by the I/O thread.
  */
 #ifndef KV_CLIENT_CLUSTER_CLOCK_H
 #define KV_CLIENT_CLUSTER_CLOCK_H
@@ -16,6 +17,7 @@ struct cluster_clock {
 	hlc_t seen;        /* private: reading it goes on from, 0 = none yet */
 	usec_t seen_at_us; /* private: time then */
 	hlc_t floor;       /* private: greatest value issued, or version observed */
+	hlc_t written;     /* private: greatest version of an acknowledged write */
 	hlc_t eventual; /* the time of the latest eventual write, or the first reading: strong writes must lie above it */
 };
 
@@ -33,6 +35,15 @@ void cluster_clock_observe_late(struct cluster_clock *c, hlc_t reading, usec_t n
  * from it would have every later write refused too. Starts over from READING, of the node that says so; 0 keeps all.
  */
 void cluster_clock_correct(struct cluster_clock *c, hlc_t reading, usec_t now_us);
+
+/**
+ * A write of this client was acknowledged with this version. No correction goes below it: the write would displace the
+ * later ones once its time has come. If it lies far ahead, they are refused until then.
+ */
+static inline void cluster_clock_acknowledged(struct cluster_clock *c, hlc_t version_hlc)
+{
+	c->written = MAX(c->written, version_hlc);
+}
 
 /** A version that exists: later values of this client lie above it. */
 void cluster_clock_observe_version(struct cluster_clock *c, hlc_t version_hlc);

@@ -653,6 +653,8 @@ void request_answered(struct request *r, struct reply *reply)
 		set_error(r, a.status, "%s (from %.80s)", kv_status_text(a.status), from->address);
 	if (status_class(a.status) == STATUS_DONE) {
 		observe_versions(&e->clock, &reply->msg);
+		if (a.status == KV_OK && opcode_has(r->msg.opcode, KEY_WRITE))
+			cluster_clock_acknowledged(&e->clock, reply->msg.result.version.hlc);
 		if (!request_is_poll(r))
 			retry_budget_succeeded(&e->budget);
 		if (!r->hedged && !request_is_poll(r))

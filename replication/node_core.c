@@ -665,8 +665,10 @@ void node_core_step(struct node_core *core, const struct node_event *event, stru
 {
 	KV_ASSERT(event->now.mono_us >= core->now.mono_us);
 	health_step(core, event->now.mono_us - core->now.mono_us);
+	usec_t even_us = core->now.wall_us + (event->now.mono_us - core->now.mono_us);
 	core->now = event->now;
 	core->now.wall_us = with_offset(core, event->now.wall_us);
+	detector_clock_gained(core, (int64_t)(core->now.wall_us - even_us));
 	core->out = out;
 	switch (event->kind) {
 	case EV_REQUEST:

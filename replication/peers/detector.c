@@ -370,6 +370,22 @@ void detector_tell(const struct node_core *core, node_id node, struct status_pee
 	};
 }
 
+enum { CLOCK_STEP_MS = MAX_DRIFT_MS / 5 }; /* less is left to the heartbeats */
+
+void detector_clock_gained(struct node_core *core, int64_t gained_us)
+{
+	int64_t gained_ms = gained_us / (int64_t)USEC_PER_MSEC;
+	if (gained_ms > -CLOCK_STEP_MS && gained_ms < CLOCK_STEP_MS)
+		return;
+	for (node_id i = 0; i < core->detector->peers_end; i++) {
+		struct peer *p = &core->detector->peers[i];
+		if (p->clock_us == 0)
+			continue;
+		p->clock_ahead_ms -= gained_ms;
+		core->detector->ping_us = core->now.mono_us;
+	}
+}
+
 bool detector_clock_differs(const struct node_core *core, node_id node)
 {
 	KV_ASSERT(node < NODES_MAX);

@@ -121,6 +121,12 @@ bool detector_disk_is_low(const struct node_core *core, node_id node);
 /** Fills what is known of NODE, this one too: state, link, and what it says of itself. */
 void detector_tell(const struct node_core *core, node_id node, struct status_peer *ret);
 
+/**
+ * The wall clock has gained GAINED_US on the monotonic one since the last step. The peers' clocks are taken to have gone on evenly,
+ * so a clock that jumps is off at once. Otherwise it would acknowledge writes from the future until the next heartbeat.
+ */
+void detector_clock_gained(struct node_core *core, int64_t gained_us);
+
 /** True if this node's physical clock is further than MAX_DRIFT_MS from those of a majority of all nodes. */
 bool detector_clock_is_off(const struct node_core *core);
 

@@ -472,6 +472,8 @@ static void client_on_clock(struct sim *sim, struct sim_client *c, const struct 
 	cluster_clock_observe(&c->clock, m->hlc - hlc_from_ms(lag_ms), sim->now_us);
 	if (status_class(m->result.status) == STATUS_DONE)
 		cluster_clock_observe_version(&c->clock, m->result.version.hlc);
+	if (m->result.status == KV_OK && opcode_has(m->opcode, KEY_WRITE))
+		cluster_clock_acknowledged(&c->clock, m->result.version.hlc);
 	if (m->result.status == KV_CLOCK)
 		cluster_clock_correct(&c->clock, m->hlc, sim->now_us);
 	struct history *h = &sim->history;

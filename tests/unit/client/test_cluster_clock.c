@@ -75,6 +75,17 @@ static void a_refusal_sets_a_clock_back_that_a_wrong_node_had_set(void **state)
 	assert_true(cluster_clock_issue(&c, 3000) == noon + 1);
 }
 
+static void a_correction_stays_above_the_writes_that_were_acknowledged(void **state)
+{
+	struct cluster_clock c = {0};
+	cluster_clock_observe(&c, noon + hlc_from_ms(900), 1000);
+	hlc_t written = cluster_clock_issue(&c, 1000);
+	cluster_clock_acknowledged(&c, written);
+	cluster_clock_correct(&c, noon, 2000);
+	assert_true(c.eventual == written);
+	assert_true(cluster_clock_issue(&c, 2000) == written + 1);
+}
+
 static void a_reading_that_was_queued_does_not_set_the_clock_back(void **state)
 {
 	struct cluster_clock c = {0};
@@ -92,6 +103,7 @@ int main(void)
 		cmocka_unit_test(it_goes_on_with_monotonic_time),
 		cmocka_unit_test(each_value_is_greater_than_the_one_before),
 		cmocka_unit_test(a_reading_far_behind_is_ignored),
+		cmocka_unit_test(a_correction_stays_above_the_writes_that_were_acknowledged),
 		cmocka_unit_test(a_reading_that_was_queued_does_not_set_the_clock_back),
 		cmocka_unit_test(the_lead_of_a_restarting_node_does_not_last),
 		cmocka_unit_test(values_lie_above_versions_that_were_seen),

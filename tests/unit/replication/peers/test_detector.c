@@ -190,6 +190,19 @@ static void a_clock_that_disagrees_with_the_majority_is_off(void **state)
 	bed_release(&b);
 }
 
+static void a_clock_that_jumps_is_off_before_any_peer_says_so(void **state)
+{
+	struct bed b;
+	bed_init(&b);
+	pass(&b, 1000, 0x6, 0);
+	b.now.wall_us += 700 * USEC_PER_MSEC;
+	pass(&b, 20, 0, 0);
+	assert_true(detector_clock_is_off(b.core));
+	pass(&b, 1000, 0x6, 0); /* theirs have jumped too */
+	assert_false(detector_clock_is_off(b.core));
+	bed_release(&b);
+}
+
 /** Both peers answer a heartbeat that was sent OUT_MS + BACK_MS ago and reached them after OUT_MS. */
 static void answer_late(struct bed *b, int64_t out_ms, int64_t back_ms, int64_t clock_off_ms)
 {
@@ -597,6 +610,7 @@ int main(void)
 		cmocka_unit_test(two_answers_bring_it_back),
 		cmocka_unit_test(a_core_that_slept_blames_nobody),
 		cmocka_unit_test(a_clock_that_disagrees_with_the_majority_is_off),
+		cmocka_unit_test(a_clock_that_jumps_is_off_before_any_peer_says_so),
 		cmocka_unit_test(delay_is_no_evidence_about_a_clock),
 		cmocka_unit_test(one_node_with_another_time_does_not_stop_us),
 		cmocka_unit_test(a_core_that_is_late_gives_others_more_time),
