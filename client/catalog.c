@@ -76,11 +76,12 @@ enum kv_status kv_bucket_adopt(struct kv_client *client, const char *name, uint3
 }
 
 /** KV_NOT_FOUND if bucket NUMBER has no key, KV_OK if it has. */
-static enum kv_status find_key(struct kv_client *client, uint32_t number, struct kv_error *err)
+static enum kv_status find_key(struct kv_client *client, uint32_t number, unsigned timeout_ms, struct kv_error *err)
 {
 	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
 	options.bucket = number;
 	options.level = KV_LEVEL_EVENTUAL;
+	options.timeout_ms = MIN(timeout_ms, DEADLINE_MAX_MS);
 	struct kv_scan *scan;
 	struct kv_entry entry;
 	enum kv_status status = kv_scan_open(client, &options, &scan, err);
@@ -108,7 +109,7 @@ enum kv_status kv_bucket_create(struct kv_client *client, const char *name, cons
 	for (int i = 0; i < PICKS_MAX; i++) {
 		uint32_t number = BUCKET_PICKED_FIRST +
 				  (uint32_t)(rng_entropy() % (BUCKET_VERIFY_FIRST - BUCKET_PICKED_FIRST));
-		enum kv_status status = find_key(client, number, err);
+		enum kv_status status = find_key(client, number, timeout_ms, err);
 		if (status == KV_OK)
 			continue;
 		if (status == KV_DENIED)

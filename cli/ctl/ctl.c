@@ -66,11 +66,23 @@ struct kv_config *ctl_config(struct ctl *ctl)
 	return config;
 }
 
-static enum kv_status open_client(const struct setting settings[SETTINGS], struct kv_client **ret,
-				  struct kv_error *err)
+/** Calls that take no timeout, such as kv_nodes, use the client's. A longer --timeout applies to them too. */
+static enum kv_status extend_timeout(const struct ctl *ctl, struct kv_config *config, struct kv_error *err)
+{
+	enum { LIBRARY_DEFAULT_MS = 1000 };
+	char text[16];
+	if (ctl->shared || ctl->args.timeout_ms <= LIBRARY_DEFAULT_MS)
+		return KV_OK;
+	snprintf(text, sizeof text, "%u", ctl->args.timeout_ms);
+	return kv_config_set(config, "timeout_ms", text, err);
+}
+
+static enum kv_status open_client(struct ctl *ctl, const struct setting settings[SETTINGS], struct kv_error *err)
 {
 	struct kv_config *config = configure(settings, err);
-	enum kv_status status = config ? kv_open(config, ret, err) : err->status;
+	enum kv_status status = config ? extend_timeout(ctl, config, err) : err->status;
+	if (status == KV_OK)
+		status = kv_open(config, &ctl->client, err);
 	kv_config_free(config);
 	return status;
 }
@@ -90,7 +102,7 @@ bool ctl_open(struct ctl *ctl, const char *endpoints)
 		ctl->client = ctl->shared->client;
 		return true;
 	}
-	if (open_client(settings, &ctl->client, &err) != KV_OK) {
+	if (open_client(ctl, settings, &err) != KV_OK) {
 		ctl_fail(ctl, NULL, &err);
 		return false;
 	}

@@ -234,12 +234,12 @@ def a_thousand_clients_log_in_at_once_while_requests_are_served(c):
         equal({(link.receive()[0], link.receive()[2]) for link in fleet}, {(AUTH, b'mine')})
 
 
-def error_of_an_unanswered_login(c):
+def error_of_an_unanswered_login(c, command='get a/k --timeout 1s'):
     """A relay passes on the two greetings and nothing after them."""
     host, port = nodes(c)[0].split(':')
     with socket.create_server((host, 0)) as relay, socket.create_connection((host, int(port)), 60) as node:
         relay.settimeout(10)
-        words = [sys.argv[1], 'get', 'a/k', '--timeout', '1s', '-e', f'{host}:{relay.getsockname()[1]}']
+        words = [sys.argv[1], *command.split(), '-e', f'{host}:{relay.getsockname()[1]}']
         with subprocess.Popen(words, env=c.environment, stderr=subprocess.PIPE, text=True) as kvctl:
             with contextlib.suppress(OSError), relay.accept()[0] as client:
                 node.sendall(client.recv(65536))
@@ -251,6 +251,11 @@ def error_of_an_unanswered_login(c):
 def a_slow_login_is_not_reported_as_a_missing_connection(c):
     # On a busy machine kvctl may give up before the relay has passed on the greeting.
     wait_for('the error names the login', lambda: 'has not checked the password' in error_of_an_unanswered_login(c))
+
+
+def the_timeout_covers_the_lookups_that_a_command_begins_with(c):
+    for command in 'node ls', 'bucket create slow':
+        contains(error_of_an_unanswered_login(c, command + ' --timeout 1100ms'), 'after 1100 ms')
 
 
 def failed_logins_are_throttled(c):
@@ -349,6 +354,7 @@ if __name__ == '__main__':
             no_reply_shows_a_password_hash, a_running_client_follows_a_new_password_in_its_file,
             a_thousand_clients_log_in_at_once_while_requests_are_served, failed_logins_are_throttled,
             a_slow_login_is_not_reported_as_a_missing_connection,
+            the_timeout_covers_the_lookups_that_a_command_begins_with,
             no_password_is_sent_over_an_open_network, a_context_keeps_the_login, the_prompt_does_not_echo,
             a_node_that_loads_its_catalog_is_not_said_to_be_in_no_cluster,
             a_certificate_names_a_user_and_does_not_open_the_peer_port], cluster))
