@@ -19,7 +19,7 @@ EVICT_SECONDS = 0.01
 
 
 class SmallKvrocks(servers.Kvrocks):
-    """With as much cache as kvd's two together. It serves only gets, and loading it with fsyncs takes ten minutes."""
+    """With as much cache as kvd's two together. It serves only gets, so it is loaded without fsyncs."""
 
     def spawn(self, argv: list[str], **options: Any) -> Any:
         return super().spawn([*argv, '--rocksdb.block_cache_size', '64', '--rocksdb.write_options.sync', 'no'],

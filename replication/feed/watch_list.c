@@ -124,7 +124,7 @@ static void ask_page(struct node_core *core, struct watch *w)
 {
 	bool by_key = w->listing == LISTING_BY_KEY;
 	uint16_t partition =
-		by_key ? (uint16_t)(core->config.shard % core->map->desc.partitions) : w->list_partition;
+		(uint16_t)(by_key ? core->config.shard % core->map->desc.partitions : w->list_partition);
 	struct msg *m = core_msg(core, by_key ? OP_RANGE : OP_SCAN, 0, /* reply= */ false);
 	m->request = (struct msg_request){.bucket = w->follow->bucket,
 					  .level = LEVEL_STRONG,

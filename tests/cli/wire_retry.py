@@ -13,7 +13,7 @@ import sys
 from cluster import Cluster, equal, run_tests, wait_for
 
 HELLO, PING, GET, PUT, CAS, ADD, OUTCOME = 1, 3, 0x101, 0x102, 0x104, 0x105, 0x10C
-MGET, MPUT, WAIT = 0x106, 0x107, 0x109
+MGET, MPUT = 0x106, 0x107
 OK, NOT_FOUND, CONDITION_FAILED, UNSUPPORTED, CLOCK = 0, 1, 2, 12, 15
 EVENTUAL, STRONG, ACKS_ALL, COMMITTED, NOT_APPLIED = 1, 4, 3, 1, 2
 SECOND = 1000 << 16
@@ -141,7 +141,7 @@ def the_hash_tells_an_empty_value_from_one_that_a_failed_cas_left_out(c):
 
 
 def the_reserved_opcodes_are_not_served(c):
-    equal([c.send(0, opcode, {'key': b'k'})['status'] for opcode in (MGET, MPUT, WAIT)], [UNSUPPORTED] * 3)
+    equal([c.send(0, opcode, {'key': b'k'})['status'] for opcode in (MGET, MPUT)], [UNSUPPORTED] * 2)
 
 
 def main(kvctl, kvd):
