@@ -241,6 +241,8 @@ static void on_answer(struct sim *sim, const struct sim_event *event, const stru
 	struct sim_txn_clients *all = sim->on_answer_arg;
 	struct sim_txn_client *c = &all->clients[event->client];
 	const struct msg_result *r = &m->result;
+	if (sim_token_on_answer(&all->token, event, m))
+		return;
 	if (c->index == all->count && event->token == c->turn)
 		on_page(all, c, r);
 	if (!c->busy || event->token != c->turn)
@@ -308,6 +310,7 @@ void sim_txn_clients_init(struct sim_txn_clients *all, struct sim *sim)
 	all->meddle_pct = percent(all, 40) ? 10 : 0;
 	for (uint32_t i = 0; i < SIM_CLIENTS_MAX; i++)
 		all->clients[i] = (struct sim_txn_client){.index = i, .txn = NONE};
+	sim_token_init(&all->token, sim);
 	sim->on_answer_arg = all;
 }
 
@@ -324,7 +327,7 @@ static bool phase_is_over(const struct sim *sim)
 	for (uint32_t i = 0; i < sim->options.client_count; i++)
 		if (all->clients[i].busy)
 			return false;
-	return !has_more(all);
+	return !has_more(all) && sim_token_is_done(&all->token);
 }
 
 bool sim_txn_clients_run(struct sim_txn_clients *all, enum sim_txn_phase phase, usec_t us)
@@ -337,9 +340,12 @@ bool sim_txn_clients_run(struct sim_txn_clients *all, enum sim_txn_phase phase, 
 		all->clients[i].clock = (struct cluster_clock){0};
 		pause_client(all, &all->clients[i]);
 	}
+	if (phase == SIM_TXN_WORK || phase == SIM_TXN_CLOSE)
+		sim_token_set_mode(&all->token, phase == SIM_TXN_WORK ? SIM_TOKEN_WORK : SIM_TOKEN_CLOSE);
 	sim->on_answer = on_answer;
 	bool over = sim_until(sim, phase_is_over, us);
 	sim->on_answer = NULL;
+	sim_token_set_mode(&all->token, SIM_TOKEN_REST);
 	for (uint32_t i = 0; i < sim->options.client_count; i++)
 		all->clients[i].turn++;
 	return over && !sim->verdict.violated;

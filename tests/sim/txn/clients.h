@@ -10,6 +10,7 @@
 #define KV_SIM_TXN_CLIENTS_H
 
 #include "tests/sim/sim.h"
+#include "tests/sim/txn/token.h"
 #include "tests/sim/txn/watcher.h"
 #include "verify/serial_plan.h"
 
@@ -42,6 +43,7 @@ struct sim_txn_clients {
 	struct sim_txn_client clients[SIM_CLIENTS_MAX];
 	uint32_t count; /* without the watcher, which has the index `count` */
 	struct sim_txn_watcher watcher;
+	struct sim_token token;
 	uint32_t retry_pct, ask_pct, meddle_pct;
 	enum sim_txn_phase phase;
 	uint32_t next; /* of the phase's operations, transactions to ask about, or closing reads */

@@ -7,6 +7,7 @@
  *  - every transaction in doubt gets an outcome;
  *  - nobody starves: when all clients transfer between a few accounts without a pause, each of them commits;
  *  - a watcher receives the final state;
+ *  - the token of tests/sim/txn/token.h still exists exactly once;
  *  - the whole history is strictly serializable (verify/check_serial.h).
  */
 #ifndef KV_SIM_TXN_RUN_H
