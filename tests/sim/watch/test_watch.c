@@ -61,7 +61,7 @@ static void pass(struct bed *b, usec_t us)
 		fail_msg("%s", b->sim->verdict.message);
 }
 
-static int setup(void **state)
+static int start_bed(void **state, bool purges)
 {
 	struct sim_options o;
 	sim_options_draw(1, NODES + 1, &o);
@@ -77,6 +77,10 @@ static int setup(void **state)
 	o.slots_max = o.ops_max = 0;
 	o.disk_min_us = o.disk_max_us = 2000;
 	o.tick_us = 50 * USEC_PER_MSEC;
+	if (purges) {
+		o.gc_grace_ms = 4000;
+		o.gc_interval_us = 50 * USEC_PER_MSEC;
+	}
 	struct bed *b = *state = xcalloc(1, sizeof *b);
 	b->sim = xcalloc(1, sizeof *b->sim);
 	b->watch = (struct msg_request){.prefix = slice_str("w/"), .watch.id = 1};
@@ -87,6 +91,10 @@ static int setup(void **state)
 	pass(b, 2 * USEC_PER_SEC);
 	return 0;
 }
+
+static int setup(void **state) { return start_bed(state, /* purges= */ false); }
+
+static int setup_purging(void **state) { return start_bed(state, /* purges= */ true); }
 
 static int teardown(void **state)
 {
@@ -342,13 +350,8 @@ static void change(struct bed *b, struct msg_change what)
 	await(b, is_not_asking);
 }
 
-static void replacing_a_node_causes_no_event(void **state)
+static void replace_node_3(struct bed *b)
 {
-	struct bed *b = *state;
-	drain(b, 0);
-	put_many(b, 50);
-	drain(b, 0);
-	drain(b, 0);
 	struct slice address = slice_str(b->sim->nodes[SPARE].address);
 	change(b, (struct msg_change){.kind = NODE_ADD, .node = NODE_NONE, .address = address});
 	change(b, (struct msg_change){.kind = NODE_LEAVE, .node = 3});
@@ -356,8 +359,65 @@ static void replacing_a_node_causes_no_event(void **state)
 	for (uint32_t i = 0; i < 60 && b->sim->maps.newest->desc.nodes[3].state != NODE_REMOVED; i++)
 		pass(b, USEC_PER_SEC);
 	assert_int_equal(b->sim->maps.newest->desc.nodes[3].state, NODE_REMOVED);
+}
+
+static void replacing_a_node_causes_no_event(void **state)
+{
+	struct bed *b = *state;
+	drain(b, 0);
+	put_many(b, 50);
+	drain(b, 0);
+	drain(b, 0);
+	replace_node_3(b);
 	put(b, "w/new", "1");
 	assert_string_equal(drain(b, SPARE), "put w/new=1; ");
+}
+
+static bool is_resized(const struct sim *sim)
+{
+	return !sim->maps.newest->desc.resizing && maps_are_settled(&sim->maps) && sim_maps_are_known(sim);
+}
+
+static void set_factor(struct bed *b, uint32_t replicas)
+{
+	change(b, (struct msg_change){.kind = CHANGE_REPLICAS, .node = NODE_NONE, .replicas = replicas});
+	change(b, (struct msg_change){.kind = CHANGE_COMMIT, .node = NODE_NONE});
+	await(b, is_resized);
+	assert_int_equal(map_row_size(&b->sim->maps.newest->desc, 0), replicas);
+}
+
+static bool stop_at_row(void *found, struct slice key, struct slice value)
+{
+	(void)key;
+	(void)value;
+	*(bool *)found = true;
+	return false;
+}
+
+static bool node_3_is_empty(const struct sim *sim)
+{
+	bool found = false;
+	store_mem_foreach(sim->nodes[3].store, STORE_DATA, stop_at_row, &found);
+	return !found;
+}
+
+/* Only node 3 has noted its share of the deletions. They are purged before the new replicas could copy and note them. */
+static void a_higher_factor_does_not_excuse_the_loss_of_the_only_notes(void **state)
+{
+	struct bed *b = *state;
+	set_factor(b, 1);
+	put_many(b, 20);
+	assert_false(node_3_is_empty(b->sim));
+	drain(b, 0);
+	for (uint32_t i = 0; i < 20; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "w/%u", i);
+		put(b, key, NULL);
+	}
+	await(b, node_3_is_empty);
+	set_factor(b, 3);
+	replace_node_3(b);
+	assert_string_equal(drain(b, SPARE), "resync; synced; ");
 }
 
 static void a_node_without_a_quorum_sends_the_watcher_away(void **state)
@@ -487,6 +547,8 @@ int main(void)
 		TEST(retention_by_size_ends_in_a_resync),
 		TEST(a_stalled_watcher_catches_up_from_the_journals),
 		TEST(replacing_a_node_causes_no_event),
+		cmocka_unit_test_setup_teardown(a_higher_factor_does_not_excuse_the_loss_of_the_only_notes,
+						setup_purging, teardown),
 		TEST(a_node_without_a_quorum_sends_the_watcher_away),
 		TEST(a_wait_ends_soon_after_its_node_has_lost_the_quorum),
 		TEST(a_bucket_without_an_index_is_listed_by_partition),
