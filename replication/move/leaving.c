@@ -240,11 +240,13 @@ static void rewind_cursor(struct leaving *l)
 	memset(l->holders, 0, sizeof l->holders);
 }
 
-/** The index is in the order of keys, so only the records tell which of its rows are the partition's. They go first. */
+/**
+ * The index is in the order of keys, so only the records tell which of its rows are the partition's. They go first,
+ * also if the partition has returned: the move that waits removes only the records.
+ */
 static void remove_range(struct node_core *core)
 {
-	struct row row = cluster_map_row(core->map, core->leaving->partition);
-	if (!index_is_kept(core) || row_position(&row, core->self) >= 0) {
+	if (!index_is_kept(core)) {
 		drop_range(core);
 		return;
 	}

@@ -10,7 +10,9 @@
 #include "replication/move/move.h"
 #include "replication/replica/partition.h"
 #include "replication/tree/tree.h"
+#include "storage/keyspace.h"
 #include "tests/sim/story.h"
+#include "tests/sim/value.h"
 
 /* Runs of each story: with other delays it is the same. */
 #define SEEDS (SANITIZED ? 2u : 5u)
@@ -311,6 +313,38 @@ static void who_leaves_a_row_hands_over_what_it_alone_has(void **state)
 	assert_needs(MUTANT_dropearly, tell_dropearly);
 }
 
+static bool has_index_row(const struct story *s, uint16_t node)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT, value = BUF_INIT;
+	char text[16];
+	keyspace_index_key(&name, &(struct keyspace_key){.key = value_key(0, text)});
+	return store_get(s->sim->nodes[node].store, STORE_TREE, buf_slice(&name), /* cache_only= */ false,
+			 &value) == KV_OK;
+}
+
+/* Node 0 loses the partition and gets it back before it has removed its old range. The key is deleted in between. */
+static void tell_return(struct story *s)
+{
+	story_call(s, 0, STORY_STRONG(PUT));
+	story_until(s, has_copy(s, 0) && has_index_row(s, 0));
+	uint32_t away = story_cut(s, 0, STORY_ANYONE);
+	shrink(s);
+	story_until(s, has_shrunk(s) && maps_are_settled(&s->sim->maps));
+	story_call(s, 2, STORY_STRONG(DELETE));
+	story_change(s, 2, (struct msg_change){.kind = CHANGE_REPLICAS, .node = NODE_NONE, .replicas = 3});
+	change(s, CHANGE_COMMIT);
+	story_let(s, away);
+	story_until(s, !has_copy(s, 0));
+	if (has_index_row(s, 0))
+		verdict_fail(&s->sim->verdict, "index", 0, "node 0 has removed the record but not its index row");
+}
+
+static void a_partition_that_returns_leaves_no_old_index_rows(void **state)
+{
+	for (uint64_t seed = 1; seed <= SEEDS; seed++)
+		assert_null(story_run(tell_return, seed, MUTANT_NONE));
+}
+
 static bool has_compared_in_vain(const struct move *move)
 {
 	return move && move->step == MOVE_IS_CHECKING && move->failed > 0;
@@ -481,6 +515,7 @@ int main(void)
 		cmocka_unit_test(a_replica_without_the_key_does_not_hold_its_deletion),
 		cmocka_unit_test(a_weak_deletion_is_not_forgotten),
 		cmocka_unit_test(who_leaves_a_row_hands_over_what_it_alone_has),
+		cmocka_unit_test(a_partition_that_returns_leaves_no_old_index_rows),
 		cmocka_unit_test(a_hash_tree_says_nothing_before_it_is_complete),
 		cmocka_unit_test(a_promise_outlives_a_restart),
 		cmocka_unit_test(a_refusal_for_a_promise_proves_nothing),
