@@ -2,6 +2,7 @@
 """Runs many seeds of the simulator on all processors and adds up what they reached.
 
 usage: seeds.py KVSIM COUNT [--first N] [--jobs N] [--batch N] [--nodes M] [--membership] [--marks]
+                            [--txn | --watches | --ranges | --hot]
 
 Prints each failing seed with the command that replays it, and totals for the batch. Fails if a seed violates a check, and
 with --marks if a COVER mark was never hit: clusters that do not change hit none of those about changes.
@@ -42,6 +43,9 @@ def arguments():
     parser.add_argument('--nodes', type=int, default=0)
     parser.add_argument('--membership', action='store_true')
     parser.add_argument('--marks', action='store_true')
+    workload = parser.add_mutually_exclusive_group()
+    for flag in ('--txn', '--watches', '--ranges', '--hot'):
+        workload.add_argument(flag, dest='workload', action='store_const', const=flag)
     return parser.parse_intermixed_args()
 
 
@@ -50,6 +54,7 @@ def main():
     began = time.monotonic()
     more = ['--nodes', str(args.nodes)] if args.nodes else []
     more += ['--membership'] if args.membership else []
+    more += [args.workload] if args.workload else []
     total, missed, cpu, failed = collections.Counter(), None, 0.0, []
     with concurrent.futures.ThreadPoolExecutor(args.jobs) as pool:
         batches = [pool.submit(run_batch, args.kvsim, first, min(args.batch, args.first + args.count - first), more)

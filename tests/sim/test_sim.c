@@ -84,7 +84,7 @@ static void strong_scans_are_linearizable(void **state)
 	}
 }
 
-static void ordered_scans_keep_their_promise(void **state)
+static void a_batch_of_seeds_with_ordered_scans_is_clean(void **state)
 {
 	struct cover cover = {0};
 	for (uint64_t seed = 1; seed <= (SANITIZED ? 6 : 40); seed++) {
@@ -132,7 +132,7 @@ int main(void)
 		cmocka_unit_test(different_seeds_give_different_runs),
 		cmocka_unit_test(seeds_that_once_failed_are_clean),
 		cmocka_unit_test(strong_scans_are_linearizable),
-		cmocka_unit_test(ordered_scans_keep_their_promise),
+		cmocka_unit_test(a_batch_of_seeds_with_ordered_scans_is_clean),
 		cmocka_unit_test(a_batch_of_seeds_is_clean),
 	};
 	return test_run("sim", tests);
