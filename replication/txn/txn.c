@@ -6,8 +6,11 @@
 #include "replication/core/actions.h"
 #include "replication/op/op.h"
 #include "replication/peers/reply.h"
+#include "replication/replica/slot.h"
 #include "replication/txn/release.h"
 #include "replication/txn/steps.h"
+
+#define HOLD_POLL_US (10 * USEC_PER_MSEC) /* a backup's hold usually ends long before its lease */
 
 struct key_call {
 	struct txn_call call;
@@ -282,6 +285,12 @@ static void begin_attempt(struct node_core *core, struct txn *txn)
 		give_up(core, txn, txn->tries > 0 ? KV_CONFLICT : KV_DEADLINE,
 			slice_str(
 				"the deadline passed before the transaction had all its keys; retry, or allow more time"));
+		return;
+	}
+	/* During a backup's hold a lock could be neither decided nor aborted, and would stop other writes too. */
+	if (core->now.mono_us < core->slots->held_until_us) {
+		txn_call_sleep(core, &txn->record, MIN(core->now.mono_us + HOLD_POLL_US, txn->deadline_us),
+			       on_paused);
 		return;
 	}
 	core_observe(core, txn->dead.hlc);

@@ -322,6 +322,29 @@ static void a_put_waits_for_a_lock(void **state)
 	assert_true(mutant_switch(MUTANT_NONE));
 }
 
+static void hold_all(struct cluster *c, usec_t until_us)
+{
+	for (node_id i = 0; i < 3; i++)
+		node_core_hold_transactions(c->nodes[i].core, until_us);
+}
+
+static void a_transaction_takes_no_lock_during_the_hold_of_a_backup(void **state)
+{
+	struct cluster *c = bank();
+	hold_all(c, c->mono_us + 10 * USEC_PER_SEC);
+	assert_int_equal(transact(c, 2, STEPS(add("a", 1))), KV_DEADLINE);
+	assert_false(c->result.in_doubt);
+	ask(c, 2, OP_TXN, "", NULL, request(c, STEPS(add("a", -5), add("b", 5))));
+	pass(c, 100 * USEC_PER_MSEC);
+	assert_clean(c);
+	assert_int_equal(call(c, 0, OP_PUT, "a", "20", strong), KV_OK);
+	hold_all(c, 0);
+	pass(c, 500 * USEC_PER_MSEC);
+	assert_reads(c, 0, "a", "15");
+	assert_reads(c, 0, "b", "15");
+	cluster_free(c);
+}
+
 static void a_value_keeps_its_expiry_under_a_lock(void **state)
 {
 	struct cluster *c = bank();
@@ -475,6 +498,7 @@ int main(void)
 		cmocka_unit_test(a_lock_that_arrives_late_does_not_write_again),
 		cmocka_unit_test(an_older_transaction_does_not_wait_for_a_younger_one),
 		cmocka_unit_test(a_put_waits_for_a_lock),
+		cmocka_unit_test(a_transaction_takes_no_lock_during_the_hold_of_a_backup),
 		cmocka_unit_test(a_value_keeps_its_expiry_under_a_lock),
 		cmocka_unit_test(a_transaction_older_than_its_record_is_never_applied),
 		cmocka_unit_test(large_values_are_limited_and_not_kept_for_a_retry),
