@@ -165,8 +165,9 @@ static const struct command table[] = {
 	 "repeating entries. Other formats list everything. -o raw prints key TAB value, escaped as in TSV.\n"
 	 "Without a key index, and with --replica or --raw, a scan reads the whole store. It then lists keys\n"
 	 "partition by partition, unless --from, --to or --reverse makes kvctl sort them.\n"
-	 "-c eventual (the default) reads one replica, which may have missed writes. -c strong reads a quorum:\n"
+	 "-c eventual reads one replica, which may have missed writes. -c strong reads a quorum:\n"
 	 "it reflects every strong write and deletion acknowledged before the scan began, or fails.\n"
+	 "Without -c, the bucket's default level applies if it has one, and otherwise eventual.\n"
 	 "--replica reads one node's local data. --raw also shows tombstones, expired values and marks.\n",
 	 ASK | PAGES | FLAG_BIT(FLAG_LIMIT) | FLAG_BIT(FLAG_CURSOR) | FLAG_BIT(FLAG_KEYS_ONLY) |
 		 FLAG_BIT(FLAG_FROM) | FLAG_BIT(FLAG_TO) | FLAG_BIT(FLAG_REVERSE) | FLAG_BIT(FLAG_COUNT_ONLY),
