@@ -27,6 +27,7 @@
 #include "replication/handoff/hint_replay.h"
 #include "replication/inbox.h"
 #include "replication/index/index_build.h"
+#include "replication/model/intent.h"
 #include "replication/move/leaving.h"
 #include "replication/move/move.h"
 #include "replication/move/move_copy.h"
@@ -732,7 +733,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->ranges_left = core->leaving->left_count;
 	ret->trees_building = trees_building(core);
 	ret->index_building = index_build_left(core);
-	ret->record_count = ret->record_bytes = ret->tombstone_count = 0;
+	ret->record_count = ret->record_bytes = ret->tombstone_count = ret->internal_count = 0;
 	for (uint32_t p = core->config.shard; p < core->trees->count; p += core->config.shard_count) {
 		uint64_t keys, bytes, tombstones;
 		if (!tree_totals(core, (uint16_t)p, &keys, &bytes, &tombstones))
@@ -740,6 +741,9 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 		ret->record_count += keys;
 		ret->record_bytes += bytes;
 		ret->tombstone_count += tombstones;
+		const struct tree_usage *u = tree_usage_of(core, (uint16_t)p);
+		if (u && u->count > 0 && u->entries[u->count - 1].bucket == TXN_BUCKET) /* the highest number */
+			ret->internal_count += MIN((uint64_t)u->entries[u->count - 1].keys, keys - tombstones);
 	}
 	ret->hints_pending = 0;
 	ret->partitions_dirty = 0;

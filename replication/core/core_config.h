@@ -151,6 +151,7 @@ struct core_stats {
 	/* Stored records, and the size of these and their keys, in the partitions whose hash tree is ready. */
 	uint64_t record_count, record_bytes;
 	uint64_t tombstone_count; /* of these records */
+	uint64_t internal_count;  /* of the others, those in the bucket of transaction records */
 	uint32_t peer_count;
 	struct status_peer peers[NODES_MAX];
 	/* Of the peer at the same place, as last told; 0 before, and of this node. */

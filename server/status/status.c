@@ -103,6 +103,7 @@ static void merge_core(struct core_stats *into, const struct core_stats *from)
 	into->record_count += from->record_count;
 	into->record_bytes += from->record_bytes;
 	into->tombstone_count += from->tombstone_count;
+	into->internal_count += from->internal_count;
 	for (uint32_t i = 0; i < from->peer_count; i++) {
 		uint32_t at = 0;
 		while (at < into->peer_count && into->peers[at].index != from->peers[i].index)
@@ -164,7 +165,7 @@ void status_collect_counts(struct server *server, struct status *ret)
 		ret->numbers.clock_offset_ms = one.clock_offset_ms;
 	}
 	fill_numbers(server, &ret->numbers);
-	ret->numbers.keys = ret->core.record_count - ret->core.tombstone_count;
+	ret->numbers.keys = ret->core.record_count - ret->core.tombstone_count - ret->core.internal_count;
 	ret->numbers.data_bytes = ret->core.record_bytes;
 	ret->disk_free_pct = atomic_load_explicit(&commit_stats(server->commit)->free_pct, memory_order_relaxed);
 	ret->joined = ret->index != NODE_NONE;
