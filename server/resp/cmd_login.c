@@ -69,6 +69,8 @@ static void on_login(void *owner, uint64_t handle, const struct login_result *re
 	struct resp_call *call = s->barrier;
 	KV_ASSERT(call && call->pending == 1);
 	enum kv_status status = login_finish(&s->caller, result, NULL);
+	if (status == KV_OK)
+		s->setting_denied = false;
 	if (status == KV_DENIED && s->caller.is_private)
 		resp_call_fail(call, "WRONGPASS invalid username-password pair or user is disabled.");
 	else if (status == KV_DENIED)

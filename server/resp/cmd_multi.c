@@ -11,11 +11,13 @@ struct watched_key {
 };
 
 struct resp_multi {
+	struct resp_session *session;
 	struct ilist queue; /* of calls */
 	uint32_t queue_count;
 	size_t queue_size;
 	bool spoiled;
 	uint32_t watched_count;
+	size_t watched_size; /* charged to the session and to limits.memory */
 	struct watched_key *watched;
 };
 
@@ -35,6 +37,7 @@ static struct resp_multi *multi_of(struct resp_session *s)
 {
 	if (!s->multi) {
 		s->multi = xcalloc(1, sizeof *s->multi);
+		s->multi->session = s;
 		ilist_init(&s->multi->queue);
 	}
 	return s->multi;
@@ -52,6 +55,9 @@ static void multi_free(void *work)
 	drop_queue(m);
 	for (uint32_t i = 0; i < m->watched_count; i++)
 		buf_release(&m->watched[i].key);
+	KV_ASSERT(m->session->size >= m->watched_size);
+	m->session->size -= m->watched_size;
+	budget_give(&m->session->shard->server->budget, m->watched_size);
 	free(m->watched);
 	free(m);
 }
@@ -60,6 +66,7 @@ void resp_multi_end(struct resp_session *s)
 {
 	if (s->multi)
 		multi_free(TAKE_PTR(s->multi));
+	s->watch_failed = false;
 	s->in_multi = false;
 }
 
@@ -105,6 +112,11 @@ static void watch_key(struct resp_call *call, struct slice key)
 		m->spoiled = true;
 		return;
 	}
+	size_t size = sizeof *m->watched + key.size;
+	if (!resp_call_charge(call, size))
+		return;
+	call->size -= size; /* the key outlives the call */
+	m->watched_size += size;
 	m->watched = xrealloc(m->watched, (m->watched_count + 1) * sizeof *m->watched);
 	struct watched_key *w = &m->watched[m->watched_count++];
 	*w = (struct watched_key){.bucket = call->request.bucket};
@@ -257,7 +269,8 @@ void cmd_exec(struct resp_call *call)
 	call->plan = &plan;
 	call->opcode = OP_TXN;
 	call->task_count = 1;
-	s->in_multi = false;
+	bool watch_failed = s->watch_failed;
+	resp_multi_end(s);
 	if (m->spoiled) {
 		resp_call_fail(call, "EXECABORT Transaction discarded because of previous errors.");
 		return;
@@ -270,6 +283,8 @@ void cmd_exec(struct resp_call *call)
 	for (struct resp_call *queued = first_queued(m); queued && !call->failed; queued = next_queued(m, queued))
 		add_steps_of(call, queued);
 	s->bucket = selected;
+	if (watch_failed)
+		resp_call_fail(call, RESP_DISCARDED " an earlier WATCH failed");
 	if (!call->failed && call->txn.steps.size == 0)
 		reply_all(call, &no_results);
 	else if (!call->failed)

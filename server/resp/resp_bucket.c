@@ -159,6 +159,20 @@ void resp_bucket_create(struct resp_call *call)
 	resp_task_start(call, &call->tasks[0]);
 }
 
+static void on_catalog(struct resp_task *task, const struct msg_result *result)
+{
+	KV_ASSERT(catalog_of(task->call->session));
+}
+
+void resp_bucket_await_catalog(struct resp_call *call)
+{
+	static const struct resp_plan plan = {
+		.answered = on_catalog, .finish = start_again, .awaits_catalog = true};
+	KV_ASSERT(call == call->session->barrier);
+	call->plan = &plan;
+	resp_task_start(call, &call->tasks[0]);
+}
+
 /* ---- SELECT ---- */
 
 void cmd_select(struct resp_call *call)
@@ -174,8 +188,6 @@ void cmd_select(struct resp_call *call)
 		s->bucket = (struct resp_bucket){.selected = true, .number = number};
 	else if (decimal_parse(text, &index))
 		resp_call_fail(call, "ERR DB index is out of range");
-	else if (!catalog)
-		resp_call_fail(call, "TRYAGAIN this node has not received the catalog of buckets yet");
 	else
 		resp_call_fail(call, "ERR no bucket is named '%.*s'; see kvctl bucket ls", RESP_QUOTE(text));
 	if (!call->failed)

@@ -39,6 +39,9 @@ MUST_USE bool resp_bucket_resolve(struct resp_session *s);
 /** Runs in place of CALL, a barrier, until resp_bucket_resolve succeeds, and then leaves the call waiting again. */
 void resp_bucket_create(struct resp_call *call);
 
+/** The same until the node has its catalog. It creates nothing and needs no login. */
+void resp_bucket_await_catalog(struct resp_call *call);
+
 /** The bucket of database 0. False if there is none yet. */
 MUST_USE bool resp_bucket_of_database_0(const struct resp_session *s, uint32_t *ret);
 

@@ -176,12 +176,28 @@ void resp_call_fail_arity(struct resp_call *call)
 		       call->command->name);
 }
 
-/* A command with data waits for the catalog in place of its bucket, and is admitted again afterwards. */
-static bool needs_login(const struct resp_call *call)
+/* Such a command is admitted again afterwards. */
+static bool waits_for_catalog(const struct resp_call *call)
 {
-	uint32_t flags = call->command->flags;
-	bool waits = (flags & (RESP_READ | RESP_WRITE)) && !node_core_catalog(call->session->shard->node.core);
-	return !(flags & RESP_GUEST) && !waits;
+	return (call->command->flags & (RESP_READ | RESP_WRITE | RESP_SETS)) &&
+	       !node_core_catalog(call->session->shard->node.core);
+}
+
+/* If logins stop being required in the middle of a pipeline, its rest must not run without its MULTI or SELECT. */
+static bool check_login(struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	if ((call->command->flags & RESP_GUEST) || waits_for_catalog(call))
+		return true;
+	if (!resp_access_require(call, PERMIT_USER)) {
+		s->setting_denied |= (call->command->flags & RESP_SETS) != 0;
+		return false;
+	}
+	if (!s->setting_denied)
+		return true;
+	resp_call_fail(call, "TRYAGAIN an earlier command was refused for lack of a login; reconnect");
+	s->closing = true;
+	return false;
 }
 
 /** False, with the call failed, if it may not run at all. */
@@ -193,7 +209,7 @@ static bool is_admitted(struct resp_call *call)
 	else if (command->arity > 0 ? call->argc != (uint32_t)command->arity
 				    : call->argc < (uint32_t)-command->arity)
 		resp_call_fail_arity(call);
-	else if (needs_login(call) && !resp_access_require(call, PERMIT_USER))
+	else if (!check_login(call))
 		return false;
 	else if (resp_session_is_subscriber(call->session) && !(command->flags & RESP_SUBSCRIBED))
 		resp_call_fail(
@@ -222,17 +238,31 @@ static void run(struct resp_call *call)
 	call->request = (struct msg_request){.bucket = s->bucket.number};
 	if (lacks_bucket)
 		resp_bucket_create(call);
+	else if (waits_for_catalog(call))
+		resp_bucket_await_catalog(call);
 	else if (is_to_be_queued(call))
 		resp_multi_queue(call);
 	else
 		call->command->run(call);
 }
 
+/** The client may have sent further commands that count on CALL, which has failed. */
+static void guard_later_commands(const struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	if (call->plan && call->plan->awaits_catalog)
+		s->closing = true;
+	else if (is_to_be_queued(call))
+		resp_multi_spoil(s);
+	else if (call->command && call->command->run == cmd_watch && call->argc > 1 && !s->in_multi)
+		s->watch_failed = true;
+}
+
 static void complete(struct resp_call *call)
 {
 	call->state = CALL_DONE;
-	if (call->failed && is_to_be_queued(call))
-		resp_multi_spoil(call->session);
+	if (call->failed)
+		guard_later_commands(call);
 	if (call->audit) /* one that failed after it had begun may have done a part */
 		audit_end(TAKE_PTR(call->audit),
 			  !call->failed ? KV_OK

@@ -30,6 +30,8 @@ struct resp_plan {
 	void (*release)(void *work);
 	/* The requests are the node's own, and their results reach no client, so any user may cause them. */
 	bool for_the_node;
+	/* No request is sent: the task ends when the node has its catalog. */
+	bool awaits_catalog;
 };
 
 enum call_state { CALL_WAITING, CALL_RUNNING, CALL_DONE };

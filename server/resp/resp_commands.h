@@ -17,6 +17,7 @@ enum resp_command_flag {
 	RESP_GUEST = 1 << 3,      /* allowed before a login */
 	RESP_IN_MULTI = 1 << 4,   /* runs at once after MULTI */
 	RESP_QUEUES = 1 << 5,     /* has no keys and starts no task, so EXEC can run it */
+	RESP_SETS = 1 << 6,       /* affects later commands, so it waits for the catalog as they do */
 	RESP_SUBSCRIBED = 1 << 8, /* allowed while a RESP2 connection has subscriptions */
 };
 
@@ -73,17 +74,17 @@ enum resp_command_flag {
 	X("flushall",       cmd_flushall,   -1, -1, RESP_WRITE | RESP_ALONE) \
 	X("ping",           cmd_ping,       -1, -1, RESP_SUBSCRIBED | RESP_QUEUES) \
 	X("echo",           cmd_echo,        2, -1, RESP_QUEUES) \
-	X("auth",           cmd_auth,       -2, -1, RESP_ALONE | RESP_GUEST) \
-	X("hello",          cmd_hello,      -1, -1, RESP_ALONE | RESP_GUEST) \
-	X("select",         cmd_select,      2, -1, RESP_ALONE | RESP_QUEUES) \
-	X("kv.consistency", cmd_consistency,-1, -1, RESP_ALONE | RESP_QUEUES) \
+	X("auth",           cmd_auth,       -2, -1, RESP_ALONE | RESP_GUEST | RESP_SETS) \
+	X("hello",          cmd_hello,      -1, -1, RESP_ALONE | RESP_GUEST | RESP_SETS) \
+	X("select",         cmd_select,      2, -1, RESP_ALONE | RESP_QUEUES | RESP_SETS) \
+	X("kv.consistency", cmd_consistency,-1, -1, RESP_ALONE | RESP_QUEUES | RESP_SETS) \
 	X("quit",           cmd_quit,       -1, -1, RESP_GUEST | RESP_IN_MULTI | RESP_SUBSCRIBED) \
 	X("reset",          cmd_reset,       1, -1, RESP_ALONE | RESP_GUEST | RESP_IN_MULTI | RESP_SUBSCRIBED) \
-	X("multi",          cmd_multi,       1, -1, RESP_ALONE | RESP_IN_MULTI) \
-	X("exec",           cmd_exec,        1, -1, RESP_ALONE | RESP_IN_MULTI) \
-	X("discard",        cmd_discard,     1, -1, RESP_ALONE | RESP_IN_MULTI) \
+	X("multi",          cmd_multi,       1, -1, RESP_ALONE | RESP_IN_MULTI | RESP_SETS) \
+	X("exec",           cmd_exec,        1, -1, RESP_ALONE | RESP_IN_MULTI | RESP_SETS) \
+	X("discard",        cmd_discard,     1, -1, RESP_ALONE | RESP_IN_MULTI | RESP_SETS) \
 	X("watch",          cmd_watch,      -2,  1, RESP_READ | RESP_ALONE | RESP_IN_MULTI) \
-	X("unwatch",        cmd_unwatch,     1, -1, RESP_ALONE | RESP_QUEUES) \
+	X("unwatch",        cmd_unwatch,     1, -1, RESP_ALONE | RESP_QUEUES | RESP_SETS) \
 	X("subscribe",      cmd_subscribe,  -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED) \
 	X("psubscribe",     cmd_psubscribe, -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED) \
 	X("unsubscribe",    cmd_unsubscribe, -1, -1, RESP_ALONE | RESP_SUBSCRIBED) \

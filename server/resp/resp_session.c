@@ -42,6 +42,7 @@ void resp_session_reset(struct resp_session *s)
 	caller_init(&s->caller, s->shard->server->access, &s->conn->transport);
 	s->caller.port = "redis";
 	s->resp3 = false;
+	s->setting_denied = false;
 	resp_multi_end(s);
 	s->bucket = (struct resp_bucket){0};
 	resp_notify_remove_all(s);

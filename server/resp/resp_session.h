@@ -33,6 +33,8 @@ struct resp_session {
 	struct caller caller; /* zero until the first bytes have arrived, which ends the TLS handshake */
 	bool resp3;
 	bool in_multi;            /* between MULTI and EXEC or DISCARD */
+	bool watch_failed;        /* the next EXEC lacks a condition */
+	bool setting_denied;      /* a RESP_SETS command was refused for lack of a login, and none has followed */
 	struct resp_multi *multi; /* watched keys and queued commands; NULL: none */
 	struct buf name;
 	struct resp_bucket bucket;

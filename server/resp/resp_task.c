@@ -274,6 +274,12 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 	}
 	task->waiter.answered = on_answered;
 	s->tasks.in_flight++;
+	if (call->plan->awaits_catalog) {
+		const struct msg_result none = {.status = KV_NOT_READY, .message = slice_str(CATALOG_UNKNOWN_TEXT)};
+		bool known = node_core_catalog(s->shard->node.core);
+		on_answered(&task->waiter, known ? &(struct msg){0} : &(struct msg){.result = none});
+		return;
+	}
 	struct error err;
 	err.message[0] = '\0';
 	enum kv_status status = msg_check(&m);

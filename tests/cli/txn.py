@@ -6,11 +6,14 @@ usage: txn.py KVCTL KVD      (TAP on stdout)
 
 import base64
 import concurrent.futures
+import contextlib
 import gzip
 import json
+import os
 import random
 import struct
 import sys
+import urllib.request
 
 from cluster import Cluster, contains, equal, run_tests, wait_for
 from resp import Connection, addresses
@@ -33,6 +36,60 @@ def values(c, *keys):
 
 def connect(c, node=0):
     return Connection(addresses(c)[node])
+
+
+def metric(c, name):
+    """Its value on the first node."""
+    with open(os.path.join(c.dir, 'http'), encoding='utf-8') as file:
+        node = file.read().split()[0]
+    with urllib.request.urlopen(f'http://{node}/metrics', timeout=20) as answer:
+        return next(float(line.split()[1]) for line in answer if line.startswith(f'{name} '.encode()))
+
+
+def transaction_records_are_not_counted_as_keys(c):
+    for _ in range(5):
+        txn(c, [op('incr', 'counted')])
+    wait_for('one key', lambda: metric(c, 'kvd_keys') == 1, 10)
+
+
+def watched_keys_count_towards_the_memory_limit(c):
+    keys = [f'{i:01000}' for i in range(100)]
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(connect(c)) for _ in range(10)]
+        for r in connections:
+            equal([r('SELECT', 'bank'), *(r('WATCH', *keys[i::10]) for i in range(10))], ['+OK'] * 11)
+        wait_for('the charge', lambda: metric(c, 'kvd_inflight_bytes') >= 10**6, 10)
+        equal({r('UNWATCH') for r in connections}, {'+OK'})
+        wait_for('its return', lambda: metric(c, 'kvd_inflight_bytes') < 10**6)
+
+
+def exec_applies_nothing_after_a_refused_watch(c):
+    with connect(c) as r:
+        transaction = [['MULTI'], ['INCR', 'guarded'], ['EXEC']]
+        replies = r.pipeline([['SELECT', 'bank'], ['WATCH', 'guarded', ''], *transaction, *transaction])
+        contains(replies[1], '-ERR a key must have')
+        contains(replies[4], '-EXECABORT')
+        equal(replies[7], [':1'])
+
+
+def a_pipeline_waits_whole_for_the_catalog_after_a_restart(c):
+    def answers():
+        with connect(c) as r:
+            return r('PING')
+
+    for node in 'n1', 'n2', 'n3':
+        c.kill(node)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        started = pool.submit(c.start, 'n1')  # alone, it waits for the others before it trusts its catalog
+        wait_for('the port', answers)
+        with connect(c) as r:
+            replies = r.pipeline([['SELECT', 'bank'], ['MULTI'], ['DECRBY', 'from', 5], ['INCRBY', 'to', 5]])
+            started.result()
+            for node in 'n2', 'n3':
+                c.start(node)
+            equal(replies, ['+OK', '+OK', '+QUEUED', '+QUEUED'])
+            wait_for('health', lambda: c.json('status', codes=(0, 1))['state'] == 'healthy', 60)
+            equal(r('EXEC'), [':-5', ':5'])
 
 
 def steps_run_in_order_across_buckets(c):
@@ -252,11 +309,28 @@ def each_step_needs_its_grant_and_counts_towards_rate_limits(c):
     contains(talk, 'needs read access to the key "foreign"')
 
 
+def the_commands_behind_a_denied_multi_do_not_run_when_logins_end(c):
+    c.environment.update(KVCTL_USER='root')
+    with connect(c) as r:
+        contains(r('MULTI'), '-NOAUTH')
+        c.must('auth', 'disable')
+
+        def not_denied():
+            reply = r('INCR', 'behind')
+            return not reply.startswith('-NOAUTH') and reply
+        contains(wait_for('the change', not_denied), '-TRYAGAIN an earlier command was refused')
+        equal(r.read(), None)
+
+
 def main(kvctl, kvd):
     with Cluster(kvctl, kvd) as c:
         for name in 'bank', 'other':
             c.must('bucket', 'create', name, '--strong-writes')
         return run_tests([
+            transaction_records_are_not_counted_as_keys,
+            watched_keys_count_towards_the_memory_limit,
+            exec_applies_nothing_after_a_refused_watch,
+            a_pipeline_waits_whole_for_the_catalog_after_a_restart,
             steps_run_in_order_across_buckets,
             a_failed_transaction_says_what_was_there_and_writes_nothing,
             outcome_knows_transactions,
@@ -268,7 +342,8 @@ def main(kvctl, kvd):
             redis_commands_beyond_the_limits_run_key_by_key_but_multi_aborts,
             redis_transfers_keep_the_sum_while_a_node_is_killed,
             redis_deletes_several_keys_on_a_full_disk,
-            each_step_needs_its_grant_and_counts_towards_rate_limits], c)
+            each_step_needs_its_grant_and_counts_towards_rate_limits,
+            the_commands_behind_a_denied_multi_do_not_run_when_logins_end], c)
 
 
 if __name__ == '__main__':
