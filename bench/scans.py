@@ -7,7 +7,8 @@ from typing import Any
 import servers
 
 PAGE_KEYS = 100
-KEYS_DIVISOR = 50  # the smaller store has this share of the plan's keys, so that a row takes about half a minute
+KEYS_DIVISOR = 50  # the smaller store has this share of the plan's keys, so that a row takes about a minute
+WARM_UP_SECONDS = 20  # of reading pages, in which the nodes merge the level 0 that the load has left
 NEW_KEYS = 4 * 10**9  # a random one of so many is new
 
 # The row, the number of keys that it draws from (None: those that exist), and its limit.
@@ -49,6 +50,7 @@ def pages(bench: Any, pair: Any, row: Any, target: Any) -> None:
     few = max(bench.plan.keys // KEYS_DIVISOR, PAGE_KEYS)
     many = 10 * few
     kvd = bench.start(KvdPages, keys=many)
+    kvd.run(kvd.load('page', 1, 1, many, 0, WARM_UP_SECONDS, 1000))
     if bench.wants('scan_page'):
         smaller = bench.start(KvdPages, keys=few)
         more, less = pair(bench.plan, kvd, smaller, 'page', keys=many, peer_keys=few)
