@@ -404,6 +404,7 @@ static void tell_crashprom(struct story *s)
 	story_call(s, 2, STORY_STRONG(PUT, IF_ABSENT));
 	story_crash(s, 1);
 	story_until(s, takes_writes(s, 1));
+	story_pass(s, 50 * USEC_PER_MSEC); /* it is busy until its first reads have ended too */
 	story_let(s, older);
 	story_pass(s, USEC_PER_SEC);
 }
