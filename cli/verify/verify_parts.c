@@ -60,9 +60,9 @@ void verify_parts_open(struct verify_parts *p, struct verify_load *load, struct 
 	struct kv_cluster_info info;
 	struct kv_error err;
 	*p = (struct verify_parts){.load = load,
-				   .parts = {{"range", "ordered scans", "scans"},
-					     {"watch", "watches", "watch_events"},
-					     {"serial", "transactions", "transactions"}}};
+				   .parts = {{.check = "range", .what = "ordered scans", .field = "scans"},
+					     {.check = "watch", .what = "watches", .field = "watch_events"},
+					     {.check = "serial", .what = "transactions", .field = "transactions"}}};
 	if (kv_cluster_info(client, &info, NULL) == KV_OK && info.feature_level < FEATURE_LEVEL) {
 		for (uint32_t i = 0; i < VERIFY_PARTS; i++)
 			buf_printf(&p->parts[i].skipped,

@@ -91,8 +91,8 @@ static void give_up(struct node_core *core, struct range *r)
 		fail(core, r, KV_UNSUPPORTED, "the nodes are still building their key index; try again later");
 	else
 		fail(core, r, KV_UNAVAILABLE,
-		     "too few replicas of a partition responded for an ordered scan at this level; see 'kvctl "
-		     "status' for the nodes that are down");
+		     "too few replicas of a partition responded (a strong scan needs a quorum, a session scan all); "
+		     "see 'kvctl status' for the nodes that are down");
 }
 
 static void answer(struct node_core *core, struct range *r)

@@ -415,8 +415,9 @@ def a_block_damaged_by_hand_is_told_and_not_met(ctl):
     needle, hits = b'by-hand-in-the-table', 0
     for path in glob.glob(os.path.join(ctl.dir, 'n2', 'data', 'store', '*.sst')):
         with open(path, 'rb') as file:
-            at = file.read().find(needle)
-        if at >= 0:
+            content = file.read()
+        at = content.find(needle)
+        if at >= 0 and b'namedata' in content:  # of the column family "data"; the key index has the key too
             hits += 1
             with open(path, 'r+b') as file:
                 file.seek(at)
