@@ -22,8 +22,8 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 	static const char *const seeds[] = {
 		"[{\"op\":\"get\",\"key\":1}, {\"op\":\"incr\",\"key_b64\":\"/w==\",\"by\":-9223372036854775808}]",
 		"{\"bucket\":7,\"if\":{\"key\":\"a\",\"version\":\"0000000000000001-0000000000000002\"}}",
-		"{\"then\":[{\"op\":\"put\",\"key\":\"a\",\"value\":{\"x\":[0.1,\"]\"]},\"ttl\":\"3s\"}],"
-		"\"if\":[{\"key\":\"a\",\"exists\":false},{\"bucket\":\"b\",\"key\":\"a\",\"value\":\"\\u0000\"}]}",
+		("{\"then\":[{\"op\":\"put\",\"key\":\"a\",\"value\":{\"x\":[0.1,\"]\"]},\"ttl\":\"3s\"}],"
+		 "\"if\":[{\"key\":\"a\",\"exists\":false},{\"bucket\":\"b\",\"key\":\"a\",\"value\":\"\\u0000\"}]}"),
 	};
 	if (index < ARRAY_SIZE(seeds))
 		buf_append_str(out, seeds[index]);
