@@ -117,6 +117,8 @@ static bool sets_offset(void *arg)
 		longest = own_ms > wait_ms ? i : longest;
 		wait_ms = MAX(wait_ms, own_ms);
 	}
+	if (wait_ms == 0)
+		return false; /* the counters are up to SHARD_PUBLISH_US old, and the doctor has no advice yet */
 	char value[32];
 	snprintf(value, sizeof value, "%llums", (unsigned long long)(offset_ms + wait_ms));
 	return kv_setting_set(c->client, c->nodes[longest].client, "clock.offset", value, harness_call_ms(5000),
