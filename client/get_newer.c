@@ -31,6 +31,7 @@ static void prepare_read(struct wait *w, bool after_failure)
 	if (left_ms > POLL_READ_MS) {
 		poll_init(r, OP_WAIT, (uint32_t)MIN(left_ms, (uint64_t)POLL_PARK_MS), after_failure, on_read);
 		r->timeout_ms = (uint32_t)MIN(left_ms + POLL_READ_MS, (uint64_t)r->timeout_ms);
+		r->limit_us = w->until_us + POLL_READ_MS * USEC_PER_MSEC;
 		r->msg.request.expected = (struct version){.hlc = w->known.hlc, .id = w->known.id};
 		r->msg.request.has_expected = w->known.hlc != 0 || w->known.id != 0;
 	} else {

@@ -608,10 +608,27 @@ static bool may_retry(struct request *r, const struct answer *a)
 	       (stale || retry_budget_allows(&e->budget));
 }
 
+/* The node had no room for the poll's reply. That is no failure: the poll returns there in its turn, with all its time. */
+static void poll_crowded_out(struct request *r, struct link *from, uint32_t turn_ms)
+{
+	usec_t resume_us = clock_mono_us() + MIN(MAX(turn_ms, 1u), DEADLINE_MAX_MS) * USEC_PER_MSEC;
+	r->attempts_before++;
+	r->prefer = from;
+	r->deadline_us = resume_us + r->timeout_ms * USEC_PER_MSEC;
+	if (r->limit_us != 0)
+		r->deadline_us = MIN(r->deadline_us, r->limit_us);
+	r->phase = REQUEST_PAUSED;
+	engine_timer_set(r->engine, &r->timer, MIN(resume_us, r->deadline_us));
+}
+
 static void refused(struct request *r, struct link *from, const struct answer *a)
 {
 	struct engine *e = r->engine;
 	r->answered_in_round = true;
+	if (a->status == KV_AGAIN && request_is_poll(r)) {
+		poll_crowded_out(r, from, a->retry_after_ms);
+		return;
+	}
 	if (a->status == KV_CLOCK)
 		cluster_clock_correct(&e->clock, r->reply->msg.hlc, clock_boot_us());
 	if (!may_retry(r, a)) {

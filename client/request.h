@@ -71,8 +71,10 @@ struct request {
 	node_id node;                 /* TARGET_NODE */
 	const char *address;          /* TARGET_ADDRESS; borrowed until done */
 	uint64_t key_hash;            /* TARGET_KEY */
-	uint32_t attempts_before;     /* of a write whose rid and t0 are given */
-	struct kv_session *session;   /* NULL: none; a reference, the submitter's to unref */
+	uint32_t
+		attempts_before; /* of a write whose rid and t0 are given; of a poll, its replies that had no room */
+	usec_t limit_us;         /* of a poll: waiting for room ends by then; 0: never */
+	struct kv_session *session; /* NULL: none; a reference, the submitter's to unref */
 	uint8_t session_token[SESSION_KEY_TOKEN_SIZE];
 	uint64_t session_since; /* the answer is no older than what the session had seen at so many evictions */
 	void (*done)(struct request *r);

@@ -19,6 +19,12 @@ bool conn_is_backlogged(const struct conn *c)
 	return c->out.size > (c->stream ? c->set->config.output_max / 2 : OUTPUT_PAUSE);
 }
 
+bool conn_can_afford(const struct conn *c, size_t size)
+{
+	const struct budget *budget = c->set->config.budget;
+	return c->out.size + size <= OUTPUT_FAIR || budget_used(budget) + size <= budget_limit(budget) / 4 * 3;
+}
+
 bool conn_is_paused(const struct conn *c)
 {
 	if (c->state == CONN_CLOSING)

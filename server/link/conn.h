@@ -71,6 +71,7 @@ struct conn {
 	struct auth_wait *auth_wait;      /* the same, while its password is checked */
 	uint32_t inflight;                /* requests not answered yet */
 	uint32_t polls;                   /* parked requests (IS_POLL); not in `inflight`. The owner counts them */
+	usec_t poll_turn_us;              /* the owner's: when the poll that was refused last is to return */
 	const struct conn_stream *stream; /* NULL: the native protocol */
 	void *session;                    /* the stream's */
 	bool input_ended;                 /* stream: the client sends no more, but may wait for replies */
@@ -192,6 +193,11 @@ void conn_wake(struct conn *c);
 
 /** True while so much output is unsent that no more should be produced. A stream is woken when that ends. */
 bool conn_is_backlogged(const struct conn *c);
+
+static inline size_t conn_unsent_size(const struct conn *c) { return c->out.size; }
+
+/** False if SIZE more bytes of output would take the memory that other connections and other nodes need. */
+bool conn_can_afford(const struct conn *c, size_t size);
 
 /** True while nothing more may be taken from the connection. */
 bool conn_is_paused(const struct conn *c);

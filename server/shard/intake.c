@@ -176,6 +176,7 @@ static void take_poll(struct shard *s, struct conn *c, const struct frame_header
 	c->polls++;
 	struct node_origin origin = origin_of(s, c, msg);
 	origin.catalog_version = shard_catalog_version(s);
+	origin.age = msg->request.attempt;
 	shard_route_request(s, &origin, header, meta, slice_of(NULL, 0), msg, clock_mono_us());
 }
 

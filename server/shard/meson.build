@@ -7,6 +7,7 @@ server_sources += files(
   'intake.c',
   'node.c',
   'node_disk.c',
+  'poll_room.c',
   'server_state.c',
   'shard.c',
   'shard_memory.c',

@@ -7,6 +7,7 @@
 #include "replication/replica/ahead.h"
 #include "server/disk/map_store.h"
 #include "server/shard/dispatch.h"
+#include "server/shard/poll_room.h"
 #include "server/shard/shard.h"
 
 /** A message on its way to another shard's core: the frame it came in, decoded again over there. */
@@ -146,6 +147,12 @@ static bool is_served(const struct node_origin *origin, const struct msg *msg)
 	return origin->pass.cost > 0 && status_class(msg->result.status) == STATUS_DONE;
 }
 
+static void refuse_poll(struct conn *c, const struct node_origin *origin, size_t size)
+{
+	const struct msg refusal = poll_refusal(c, origin->opcode, origin->id, size, clock_mono_us());
+	conn_send(c, &refusal);
+}
+
 /** The answer is MSG, or FRAME if that is NULL. */
 static void deliver_answer(struct shard *s, const struct node_origin *origin, const struct msg *msg,
 			   struct slice frame)
@@ -160,11 +167,15 @@ static void deliver_answer(struct shard *s, const struct node_origin *origin, co
 			deliver_frame(s, origin->waiter, frame);
 		return;
 	}
-	if (msg)
+	bool is_poll = opcode_has(origin->opcode, IS_POLL);
+	size_t size = is_poll && msg ? poll_reply_size(msg) : frame.size;
+	if (is_poll && !poll_room_on(c, size, origin->age))
+		refuse_poll(c, origin, size);
+	else if (msg)
 		conn_send(c, msg);
 	else
 		conn_send_bytes(c, frame);
-	if (opcode_has(origin->opcode, IS_POLL))
+	if (is_poll)
 		c->polls--;
 	else if (c->state != CONN_DEAD)
 		conn_request_ended(c);
@@ -176,6 +187,7 @@ struct answer {
 	struct shard *to;
 	struct node_origin origin;
 	bool served;
+	size_t transit; /* its part of to->poll_transit */
 	struct buf frame;
 };
 
@@ -183,6 +195,8 @@ static void answer_run(struct loop_item *item, bool live)
 {
 	struct answer *a = container_of(item, struct answer, item);
 	if (live) {
+		if (a->transit > 0)
+			poll_transit_leave(&a->to->poll_transit, a->transit);
 		leave_admission(a->to, &a->origin, a->served, a->frame.size);
 		deliver_answer(a->to, &a->origin, NULL, buf_slice(&a->frame));
 	}
@@ -198,6 +212,44 @@ static void encode_answer(const struct msg *msg, struct buf *out)
 	const struct msg error = {.opcode = OP_ERROR, .reply = true, .id = msg->id, .result = {.status = status}};
 	status = codec_encode(&error, out);
 	KV_ASSERT(status == KV_OK);
+}
+
+/** A poll's reply for which there was no room between the shards. */
+struct dropped {
+	struct loop_item item;
+	struct shard *to;
+	struct node_origin origin;
+	size_t size;
+};
+
+static void dropped_run(struct loop_item *item, bool live)
+{
+	struct dropped *d = container_of(item, struct dropped, item);
+	struct conn *c = live ? conn_find(&d->to->conns, d->origin.conn) : NULL;
+	if (c) {
+		refuse_poll(c, &d->origin, d->size);
+		c->polls--;
+	}
+	free(d);
+}
+
+static void post_answer(struct shard *to, const struct node_origin *origin, const struct msg *msg)
+{
+	size_t transit = opcode_has(origin->opcode, IS_POLL) && !origin->waiter ? poll_reply_size(msg) : 0;
+	if (transit > 0 && !poll_transit_enter(&to->poll_transit, transit)) {
+		struct dropped *d = xmalloc(sizeof *d);
+		*d = (struct dropped){.item.run = dropped_run, .to = to, .origin = *origin, .size = transit};
+		loop_post(&to->loop, &d->item);
+		return;
+	}
+	struct answer *a = xcalloc(1, sizeof *a);
+	a->item.run = answer_run;
+	a->to = to;
+	a->origin = *origin;
+	a->served = is_served(origin, msg);
+	a->transit = transit;
+	encode_answer(msg, &a->frame);
+	loop_post(&to->loop, &a->item);
 }
 
 /** What the shard asked its core to tell is kept as the frame a client would get. */
@@ -263,13 +315,7 @@ static void on_reply(void *owner, const struct node_origin *origin, const struct
 		leave_admission(s, origin, served, served ? msg->result.value.size : 0);
 		deliver_answer(s, origin, msg, slice_of(NULL, 0));
 	} else {
-		struct answer *a = xcalloc(1, sizeof *a);
-		a->item.run = answer_run;
-		a->to = s->server->shards[origin->shard];
-		a->origin = *origin;
-		a->served = is_served(origin, msg);
-		encode_answer(msg, &a->frame);
-		loop_post(&a->to->loop, &a->item);
+		post_answer(s->server->shards[origin->shard], origin, msg);
 	}
 }
 

@@ -102,6 +102,110 @@ static void parked_polls_leave_the_window_to_other_requests(void **state)
 	kv_close(client, 0);
 }
 
+enum { CROWD = 200, LARGE = 512 << 10 /* together three times the output limit of a connection */ };
+
+static void put_large(uint32_t bucket, const char *key)
+{
+	static const uint8_t value[LARGE];
+	struct kv_options options = KV_OPTIONS_INIT;
+	options.level = KV_LEVEL_STRONG;
+	options.bucket = bucket;
+	options.timeout_ms = PATIENCE_MS;
+	assert_int_equal(
+		kv_put(cluster->client, &options, kv_slice_str(key), kv_slice_of(value, LARGE), NULL, NULL), KV_OK);
+}
+
+static uint64_t overruns(void)
+{
+	uint64_t sum = 0;
+	for (unsigned i = 0; i < cluster->count; i++)
+		sum += cluster_counter_of(cluster, i, "connections_overrun");
+	return sum;
+}
+
+struct crowd {
+	struct tally tallies[CROWD];
+	uint32_t bucket;
+};
+
+static bool crowd_is_established(void *arg)
+{
+	struct crowd *crowd = arg;
+	unsigned done = 0;
+	while (done < CROWD && crowd->tallies[done].established > 0)
+		done++;
+	return done == CROWD;
+}
+
+static bool crowd_has_a_put(void *arg)
+{
+	struct crowd *crowd = arg;
+	unsigned done = 0;
+	while (done < CROWD && crowd->tallies[done].puts > 0)
+		done++;
+	assert_int_equal(overruns(), 0);
+	return done == CROWD;
+}
+
+/* The watches that were served have another page at once, and must not keep the others out. */
+static bool crowd_has_a_put_while_writes_go_on(void *arg)
+{
+	put_large(((struct crowd *)arg)->bucket, "crowd/k");
+	return crowd_has_a_put(arg);
+}
+
+static void watch_in_a_crowd(struct kv_client *client, uint32_t bucket, bool initial)
+{
+	static struct crowd crowd;
+	struct kv_watch *watches[CROWD];
+	struct kv_watch_options options = options_for("crowd/");
+	crowd = (struct crowd){.bucket = bucket};
+	options.bucket = bucket;
+	options.initial = initial;
+	options.progress = true;
+	for (unsigned i = 0; i < CROWD; i++)
+		assert_int_equal(kv_watch_start(client, &options, count, &crowd.tallies[i], &watches[i], NULL),
+				 KV_OK);
+	harness_await(crowd_is_established, &crowd, PATIENCE_MS, "the watches to be established");
+	harness_await(initial ? crowd_has_a_put : crowd_has_a_put_while_writes_go_on, &crowd, 2 * PATIENCE_MS,
+		      "every watch to get the value");
+	for (unsigned i = 0; i < CROWD; i++)
+		kv_watch_close(watches[i]);
+}
+
+/* Buckets 0 and 1 are watched on different shards, so the pages of one of them cross to the connection's shard. */
+static void large_pages_of_many_watches_take_turns_on_a_connection(void **state)
+{
+	struct kv_client *client = open_at(0, NULL);
+	for (uint32_t bucket = 0; bucket < 2; bucket++) {
+		watch_in_a_crowd(client, bucket, /* initial= */ false);
+		watch_in_a_crowd(client, bucket, /* initial= */ true);
+	}
+	kv_close(client, 0);
+}
+
+static void count_large(struct kv_client *client, const struct kv_error *error, const struct kv_item *item,
+			void *arg)
+{
+	((struct tally *)arg)->puts += error->status == KV_OK && item->value.size == LARGE;
+}
+
+static bool waits_are_parked(void *arg) { return cluster_counter_of(cluster, 0, "waits") >= CROWD; }
+
+static void large_values_of_many_waiting_gets_take_turns_on_a_connection(void **state)
+{
+	static struct crowd crowd;
+	struct kv_client *client = open_at(0, NULL);
+	for (unsigned i = 0; i < CROWD; i++)
+		assert_int_equal(kv_get_newer_async(client, NULL, kv_slice_str("awaited"), (struct kv_version){0},
+						    KV_WAIT_FOREVER, count_large, &crowd.tallies[i], NULL),
+				 KV_OK);
+	harness_await(waits_are_parked, NULL, PATIENCE_MS, "the gets to wait");
+	put_large(0, "awaited");
+	harness_await(crowd_has_a_put, &crowd, 2 * PATIENCE_MS, "every get to return the value");
+	kv_close(client, 0);
+}
+
 static void *wait_forever(void *watch)
 {
 	static enum kv_status status;
@@ -255,6 +359,8 @@ int main(int argc, char **argv)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(parked_polls_leave_the_window_to_other_requests),
+		cmocka_unit_test(large_pages_of_many_watches_take_turns_on_a_connection),
+		cmocka_unit_test(large_values_of_many_waiting_gets_take_turns_on_a_connection),
 		cmocka_unit_test(cancelling_and_closing_end_a_watch_once),
 		cmocka_unit_test(a_watch_runs_in_the_callers_event_loop),
 		cmocka_unit_test(get_newer_tells_a_change_from_a_deletion_and_from_none),

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/support/test.h"
+
+#include "server/shard/poll_room.h"
+
+enum { PAGE = 1 << 20, MEMORY = 64 << 20 };
+
+static struct budget budget = {.limit = MEMORY};
+static struct conn_set set = {.config.budget = &budget};
+
+static void a_poll_that_was_refused_has_room_that_new_ones_cannot_take(void **state)
+{
+	struct conn c = {.set = &set};
+	assert_true(poll_room_on(&c, VALUE_SIZE_MAX, 0));
+	c.out.size = POLL_ROOM_FIRST;
+	assert_false(poll_room_on(&c, PAGE, 0));
+	assert_true(poll_room_on(&c, PAGE, 1));
+	c.out.size = POLL_ROOM_FIRST + POLL_AGE_MAX * POLL_ROOM_STEP;
+	assert_false(poll_room_on(&c, PAGE, UINT32_MAX));
+	assert_true(poll_room_on(&c, POLL_SMALL_SIZE, 0));
+}
+
+static void a_large_reply_waits_while_memory_is_short(void **state)
+{
+	const struct conn c = {.set = &set};
+	assert_true(budget_take(&budget, MEMORY));
+	assert_false(poll_room_on(&c, PAGE, POLL_AGE_MAX));
+	assert_true(poll_room_on(&c, 4096, 0));
+	budget_give(&budget, MEMORY);
+}
+
+static void refused_polls_get_turns_in_order_and_within_a_minute(void **state)
+{
+	struct conn c = {.set = &set};
+	usec_t now_us = USEC_PER_SEC;
+	for (uint32_t i = 1; i < 100; i++) {
+		const struct msg m = poll_refusal(&c, OP_WATCH, i, POLL_RETRY_RATE, now_us);
+		assert_int_equal(m.result.status, KV_AGAIN);
+		assert_int_equal(m.result.retry_after_ms, MIN(i, 60u) * 1000 + 1);
+	}
+	now_us += 2 * POLL_RETRY_MAX_US;
+	assert_int_equal(poll_refusal(&c, OP_WAIT, 1, POLL_RETRY_RATE, now_us).result.retry_after_ms, 1001);
+}
+
+static void replies_between_shards_are_bounded(void **state)
+{
+	_Atomic size_t transit = 0;
+	while (poll_transit_enter(&transit, PAGE))
+		assert_true(transit <= POLL_TRANSIT_SIZE);
+	assert_int_equal(transit, POLL_TRANSIT_SIZE);
+	assert_true(poll_transit_enter(&transit, POLL_SMALL_SIZE));
+	poll_transit_leave(&transit, 2 * PAGE);
+	assert_true(poll_transit_enter(&transit, PAGE));
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_poll_that_was_refused_has_room_that_new_ones_cannot_take),
+		cmocka_unit_test(a_large_reply_waits_while_memory_is_short),
+		cmocka_unit_test(refused_polls_get_turns_in_order_and_within_a_minute),
+		cmocka_unit_test(replies_between_shards_are_bounded),
+	};
+	return test_run("poll_room", tests);
+}
