@@ -26,7 +26,7 @@ enum kv_status call_may_wait(struct kv_client *client, struct kv_error *err)
 	enum kv_status status = fork_resume(&client->engine, err);
 	if (status != KV_OK)
 		return status;
-	if (pthread_equal(pthread_self(), client->thread))
+	if (pthread_equal(pthread_self(), client->thread) && !client->thread_ended)
 		return client_error(err, KV_INVALID,
 				    "a callback cannot make a blocking call: use the _async calls");
 	return KV_OK;

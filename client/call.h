@@ -12,9 +12,18 @@ struct kv_client {
 	struct engine engine;
 	struct event_base *own_base; /* NULL: the caller's loop */
 	pthread_t thread;            /* with own_base */
+	atomic_bool thread_ended;    /* so its ID may be that of another thread */
+	atomic_uint references;      /* the program's until kv_close, and one for each watch */
 	struct kv_session *session;  /* used when none is given */
 	struct defaults_cache defaults;
 };
+
+/**
+ * A reference keeps CLIENT's memory, not its connections. After kv_close it is good for call_may_wait and for
+ * engine_submit, which returns KV_CLOSED. Any thread.
+ */
+struct kv_client *client_ref(struct kv_client *client);
+void client_unref(struct kv_client *client);
 
 /** Makes an inherited client work in this process; see fork.h. After an error it is still inherited. */
 MUST_USE enum kv_status client_restart(struct kv_client *client, struct kv_error *err);

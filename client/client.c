@@ -76,6 +76,7 @@ static void *thread_main(void *arg)
 {
 	struct kv_client *client = arg;
 	event_base_dispatch(client->own_base);
+	client->thread_ended = true;
 	return NULL;
 }
 
@@ -129,6 +130,21 @@ enum kv_status client_restart(struct kv_client *client, struct kv_error *err)
 	return client_start(client, err);
 }
 
+struct kv_client *client_ref(struct kv_client *client)
+{
+	unsigned before = atomic_fetch_add(&client->references, 1);
+	KV_ASSERT(before > 0);
+	return client;
+}
+
+void client_unref(struct kv_client *client)
+{
+	if (atomic_fetch_sub(&client->references, 1) > 1)
+		return;
+	engine_release_locks(&client->engine);
+	free(client);
+}
+
 static void client_free(struct kv_client *client)
 {
 	engine_release(&client->engine);
@@ -136,7 +152,7 @@ static void client_free(struct kv_client *client)
 		event_base_free(client->own_base);
 	session_unref(client->session);
 	defaults_cache_release(&client->defaults);
-	free(client);
+	client_unref(client);
 }
 
 enum kv_status kv_open(const struct kv_config *config, struct kv_client **ret_client, struct kv_error *err)
@@ -150,6 +166,7 @@ enum kv_status kv_open(const struct kv_config *config, struct kv_client **ret_cl
 		free(client);
 		return status;
 	}
+	client->references = 1;
 	client->session = kv_session_new();
 	status = client_start(client, err);
 	if (status != KV_OK) {

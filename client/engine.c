@@ -148,6 +148,10 @@ void engine_release(struct engine *e)
 	engine_detach(e);
 	route_release(&e->route);
 	iheap_release(&e->timers);
+}
+
+void engine_release_locks(struct engine *e)
+{
 	pthread_mutex_destroy(&e->lock);
 	pthread_mutex_destroy(&e->turn_lock);
 }

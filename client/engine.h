@@ -90,8 +90,9 @@ void engine_disown(struct engine *e);
 /** Drops the requests and connections of an inherited engine, and detaches it. Sends nothing and runs no completion. */
 void engine_forget(struct engine *e);
 
-/** Frees everything. No request is active. */
+/** Frees everything but the locks, so that engine_submit can still refuse. No request is active. */
 void engine_release(struct engine *e);
+void engine_release_locks(struct engine *e);
 
 /**
  * Hands COUNT requests over, from any thread. Either all or, with KV_CLOSED or KV_OVERLOADED, none; then no `done` runs.

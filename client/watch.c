@@ -5,8 +5,8 @@
  * is the same poll at another node.
  *
  * The consumer (the thread in kv_watch_next, or the I/O thread) owns the page, the cursor and, unless `polling`, the
- * request. `lock` guards what other threads see. The client is touched only while `polling` or by the consumer, which
- * is why a watch can be closed after its client.
+ * request. `lock` guards what other threads see. A watch holds a reference to its client, so kv_close may run at any
+ * time: it fails the poll in flight, and the next one is refused.
  */
 #include <errno.h>
 #include <kv/watch.h>
@@ -85,7 +85,7 @@ static struct kv_watch *watch_new(struct kv_client *client, const struct kv_watc
 	if (o->prefix.size > 0)
 		memcpy(w->prefix, o->prefix.data, o->prefix.size);
 	buf_append_slice(&w->cursor, slice_in(o->cursor));
-	w->client = client;
+	w->client = client_ref(client);
 	w->options = *o;
 	w->options.prefix.data = w->prefix;
 	w->options.cursor = kv_slice_of(NULL, 0);
@@ -108,6 +108,7 @@ static void watch_free(struct kv_watch *w)
 	buf_release(&w->cursor);
 	pthread_cond_destroy(&w->changed);
 	pthread_mutex_destroy(&w->lock);
+	client_unref(w->client);
 	free(w);
 }
 

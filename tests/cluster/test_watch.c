@@ -252,6 +252,51 @@ static void cancelling_and_closing_end_a_watch_once(void **state)
 	kv_watch_close(last);
 }
 
+struct follower {
+	pthread_t thread;
+	struct kv_watch *watch;
+	uint32_t wait_ms;
+	atomic_bool has_event;
+	struct kv_error err;
+};
+
+static void *follow(void *arg)
+{
+	struct follower *f = arg;
+	struct kv_event event;
+	while (kv_watch_next(f->watch, f->wait_ms, &event, &f->err) == KV_OK || f->err.status == KV_DEADLINE)
+		f->has_event |= f->err.status == KV_OK;
+	return NULL;
+}
+
+static bool has_event(void *arg) { return ((struct follower *)arg)->has_event; }
+
+/* Some threads wait throughout, others enter and leave kv_watch_next all the time, and the last begins after the close. */
+static void closing_the_client_ends_the_watches_of_other_threads(void **state)
+{
+	struct follower followers[4] = {
+		{.wait_ms = KV_WAIT_FOREVER}, {.wait_ms = 1}, {.wait_ms = 1}, {.wait_ms = 1}};
+	struct follower *late = &followers[ARRAY_SIZE(followers) - 1];
+	struct kv_client *client = open_at(0, NULL);
+	struct kv_watch_options options = options_for("closing/");
+	for (struct follower *f = followers; f <= late; f++)
+		assert_int_equal(kv_watch_open(client, &options, &f->watch, NULL), KV_OK);
+	put(cluster->client, "closing/k", "v");
+	for (struct follower *f = followers; f < late; f++) {
+		assert_int_equal(pthread_create(&f->thread, NULL, follow, f), 0);
+		harness_await(has_event, f, PATIENCE_MS, "the thread to get the put");
+	}
+	kv_close(client, 0);
+	assert_int_equal(pthread_create(&late->thread, NULL, follow, late), 0);
+	for (struct follower *f = followers; f <= late; f++) {
+		pthread_join(f->thread, NULL);
+		assert_int_equal(f->err.status, KV_CLOSED);
+		assert_non_null(strstr(f->err.message, "closed"));
+		kv_watch_cancel(f->watch);
+		kv_watch_close(f->watch);
+	}
+}
+
 static void a_watch_runs_in_the_callers_event_loop(void **state)
 {
 	struct tally tally = {0};
@@ -362,6 +407,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(large_pages_of_many_watches_take_turns_on_a_connection),
 		cmocka_unit_test(large_values_of_many_waiting_gets_take_turns_on_a_connection),
 		cmocka_unit_test(cancelling_and_closing_end_a_watch_once),
+		cmocka_unit_test(closing_the_client_ends_the_watches_of_other_threads),
 		cmocka_unit_test(a_watch_runs_in_the_callers_event_loop),
 		cmocka_unit_test(get_newer_tells_a_change_from_a_deletion_and_from_none),
 		cmocka_unit_test(a_watch_leaves_a_frozen_node),

@@ -133,9 +133,8 @@ void kv_watch_cancel(struct kv_watch *watch);
  * run, unless it is called from a callback or the client runs in your event loop: then the last callback comes later,
  * in kv_close at the latest.
  *
- * kv_close ends the client's watches without waiting for them, and frees the client that they use. So no other thread
- * may be in a call on one of them, such as kv_watch_next: call kv_watch_cancel and join that thread first. After
- * kv_close, this is the only call allowed on them.
+ * kv_close ends the client's watches, and any thread may use them during and after it. kv_watch_next then returns the
+ * events that have already arrived, and KV_CLOSED after them. Each watch must still be closed.
  */
 void kv_watch_close(struct kv_watch *watch);
 
@@ -147,7 +146,8 @@ void kv_watch_close(struct kv_watch *watch);
  * timeout_ms is the least time that the call is given to read the key.
  *
  * KV_NOT_FOUND: the key was deleted or has expired since KNOWN; RET_ITEM then holds the version of the deletion, or
- * {0, 0}. KV_DEADLINE: the key did not change in time. KV_UNAVAILABLE: no node could tell.
+ * {0, 0}. KV_DEADLINE: the key did not change in time. KV_UNAVAILABLE: no node could tell. KV_CLOSED: another thread
+ * called kv_close while this one was waiting.
  */
 enum kv_status kv_get_newer(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 			    struct kv_version known, uint32_t wait_ms, struct kv_item *ret_item,
