@@ -6,7 +6,7 @@
  *   IDLE -> RESOLVING -> CONNECTING -> GREETING -> OPEN -> IDLE ...
  *
  * A link is made for each endpoint and each node of the map and lives as long as the engine. It connects when a request is
- * queued. After FAILURES_MAX failures in a row (connecting, or answers that did not come) it is paused for 100 ms to
+ * queued. After LINK_FAILURES_MAX failures in a row (connecting, or answers that did not come) it is paused for 100 ms to
  * 2 s, doubled and with jitter: others are preferred until then. A node that says GOAWAY finishes what it has
  * (draining) and gets nothing new on that connection.
  *

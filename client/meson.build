@@ -6,7 +6,8 @@ client_sources = files(
   'admin.c', 'backup.c', 'batch.c', 'call.c', 'catalog.c', 'catalog_get.c',
   'change.c', 'client.c', 'cluster.c', 'cluster_clock.c', 'congestion.c', 'credentials.c', 'defaults.c', 'endpoint.c', 'engine.c',
   'fork.c', 'get_newer.c', 'hedge.c', 'ledger.c',
-  'link.c', 'long_poll.c', 'look.c', 'one_key.c', 'options.c', 'pick.c', 'reply.c', 'request.c', 'route.c', 'scan.c',
+  'link.c', 'link_connect.c', 'link_health.c', 'link_receive.c', 'link_send.c',
+  'long_poll.c', 'look.c', 'one_key.c', 'options.c', 'pick.c', 'reply.c', 'request.c', 'route.c', 'scan.c',
   'scan_page.c', 'scan_quorum.c', 'scan_sort.c', 'scan_walk.c', 'session.c',
   'trace.c', 'txn.c', 'usage.c', 'watch.c', 'whoami.c', 'write_id.c')
 
