@@ -6,7 +6,11 @@
 static const char impaired_text[] =
 	"this node cannot reach a quorum of every partition; see 'kvctl status', or use another node";
 
-void watches_init(struct node_core *core) { ilist_init(&core->feed->watches.due); }
+void watches_init(struct node_core *core)
+{
+	ilist_init(&core->feed->watches.due);
+	ilist_init(&core->feed->watches.list_line);
+}
 
 /* ---- finding the watches of a key ---- */
 
@@ -120,6 +124,8 @@ static struct watch *watch_new(struct node_core *core, struct follow *f, const s
 
 static void forget_all(struct node_core *core, struct watch *w)
 {
+	if (ilink_is_linked(&w->list_link))
+		ilist_remove(&w->list_link);
 	watch_list_stop(core, w);
 	watch_keys_clear(core, w);
 	watch_nodes_clear(core, w);
@@ -147,7 +153,7 @@ void watches_release(struct node_core *core)
 	struct watches *all = &core->feed->watches;
 	for (struct iheap_item *item; (item = iheap_first(&all->timers));)
 		watch_free(core, container_of(item, struct watch, timer));
-	KV_ASSERT(all->dirty_bytes == 0 && all->groups.count == 0);
+	KV_ASSERT(all->dirty_bytes == 0 && all->groups.count == 0 && all->list_turns == 0);
 	hmap_release(&all->by_id);
 	hmap_release(&all->groups);
 	hmap_release(&all->dirty);

@@ -23,7 +23,9 @@ struct watches {
 	size_t dirty_bytes;
 	struct iheap timers;
 	struct ilist due;
-	uint64_t *given; /* fingerprints of recent events; NULL while there is no watch */
+	struct ilist list_line; /* watches that wait for a turn to list a page */
+	uint32_t list_turns;    /* taken */
+	uint64_t *given;        /* fingerprints of recent events; NULL while there is no watch */
 };
 
 void watches_init(struct node_core *core);

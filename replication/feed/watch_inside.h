@@ -91,6 +91,8 @@ struct watch {
 	struct blob *list_after;
 	uint64_t list_barrier; /* that the listing has yet to pass; 0: none */
 	usec_t list_rest_us;
+	struct ilink list_link; /* in watches.list_line; it keeps its place from one poll to the next */
+	bool list_turn;         /* it may ask for one page */
 	struct call list_call;
 	struct key_reader list_reader;
 };

@@ -7,6 +7,45 @@
 #include "replication/core/actions.h"
 #include "replication/feed/watch_inside.h"
 
+/*
+ * Pages that one core lists at a time. They bypass admission, and thousands of large ones at once would fill the links
+ * between the nodes until all of them time out.
+ */
+enum { LIST_TURNS_MAX = 16 };
+
+/** True if W may ask for a page. Otherwise it is in line, and is made due in its turn. */
+static bool take_turn(struct node_core *core, struct watch *w)
+{
+	struct watches *all = &core->feed->watches;
+	if (!w->list_turn && all->list_turns < LIST_TURNS_MAX) {
+		KV_ASSERT(ilist_is_empty(&all->list_line));
+		all->list_turns++;
+		w->list_turn = true;
+	}
+	if (!w->list_turn && !ilink_is_linked(&w->list_link))
+		ilist_push_back(&all->list_line, &w->list_link);
+	return w->list_turn;
+}
+
+/** Passes W's turn on, if it has one. A watch that is not being polled then loses its place. */
+static void pass_turn(struct node_core *core, struct watch *w)
+{
+	struct watches *all = &core->feed->watches;
+	if (!w->list_turn)
+		return;
+	w->list_turn = false;
+	for (struct ilink *link; (link = ilist_pop_front(&all->list_line));) {
+		struct watch *next = container_of(link, struct watch, list_link);
+		if (!next->poll.open)
+			continue;
+		next->list_turn = true;
+		watch_make_due(core, next);
+		return;
+	}
+	KV_ASSERT(all->list_turns > 0);
+	all->list_turns--;
+}
+
 static void set_after(struct watch *w, struct slice after)
 {
 	blob_unref(w->list_after);
@@ -31,6 +70,7 @@ void watch_list_stop(struct node_core *core, struct watch *w)
 {
 	call_cancel(core, &w->list_call);
 	key_read_cancel(&w->list_reader);
+	pass_turn(core, w);
 }
 
 static void end(struct node_core *core, struct watch *w)
@@ -106,6 +146,7 @@ static void on_page(struct node_core *core, struct call *call, const struct msg 
 {
 	struct watch *w = container_of(call, struct watch, list_call);
 	enum kv_status status = m ? m->result.status : KV_UNAVAILABLE;
+	pass_turn(core, w);
 	watch_make_due(core, w);
 	w->poll.failing = status != KV_OK && status != KV_UNSUPPORTED;
 	if (status == KV_OK) {
@@ -155,8 +196,8 @@ void watch_list_next(struct node_core *core, struct watch *w)
 		watch_wake_at(w, w->list_rest_us);
 	else if (w->one_key)
 		read_key(core, w);
-	else if (is_past_barrier(core, w))
-		ask_page(core, w);
-	else
+	else if (!is_past_barrier(core, w))
 		watch_wake_at(w, core->now.mono_us + 1);
+	else if (take_turn(core, w))
+		ask_page(core, w);
 }
