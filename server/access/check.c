@@ -135,7 +135,43 @@ static void explain_no_grant(const struct caller *caller, const struct catalog *
 			  caller->name, verbs[need->access], place);
 }
 
-/** The purpose of a request that needs a role, in the words of its users. */
+static const char *purpose_of_catalog_change(enum catalog_kind kind)
+{
+	static const char *const purposes[CATALOG_KINDS] = {
+		[CATALOG_BUCKET_CREATE] = "create buckets",
+		[CATALOG_BUCKET_SET] = "change buckets",
+		[CATALOG_BUCKET_DROP] = "drop buckets",
+		[CATALOG_USER_ADD] = "add users",
+		[CATALOG_USER_REMOVE] = "remove users",
+		[CATALOG_USER_PASSWORD] = "set this password",
+		[CATALOG_USER_RATE] = "set the rate limits of users",
+		[CATALOG_USER_GRANT] = "grant roles",
+		[CATALOG_USER_REVOKE] = "revoke roles",
+		[CATALOG_ROLE_ADD] = "add roles",
+		[CATALOG_ROLE_REMOVE] = "remove roles",
+		[CATALOG_ROLE_GRANT] = "grant access to keys",
+		[CATALOG_ROLE_REVOKE] = "revoke access to keys",
+		[CATALOG_AUTH_ENABLE] = "enable logins",
+		[CATALOG_AUTH_DISABLE] = "disable logins",
+	};
+	return (size_t)kind < CATALOG_KINDS && purposes[kind] ? purposes[kind] : "change buckets, users or roles";
+}
+
+static const char *purpose_of_backup(enum backup_work work)
+{
+	switch (work) {
+	case BACKUP_LIST:
+		return "see or manage backups"; /* the other commands begin with a list */
+	case BACKUP_VERIFY:
+		return "verify backups";
+	case BACKUP_REMOVE:
+		return "remove backups";
+	default:
+		return "create backups";
+	}
+}
+
+/** The purpose of a request that needs a role, in the words of its users. NULL for all others. */
 static const char *purpose_of(const struct msg *request)
 {
 	switch (request ? request->opcode : 0) {
@@ -153,6 +189,18 @@ static const char *purpose_of(const struct msg *request)
 		return "change settings";
 	case OP_HOT_KEYS:
 		return "see hot keys";
+	case OP_REPAIR:
+		return request->repair.run || request->repair.scrub ? "start a repair" : "see the status of repair";
+	case OP_BACKUP:
+		return purpose_of_backup(request->backup.work);
+	case OP_CATALOG_CHANGE:
+		return purpose_of_catalog_change(request->catalog_change.change.kind);
+	case OP_CATALOG_LIST:
+		return request->catalog_list.section == CATALOG_ROLES ? "see roles" : "see users";
+	case OP_BUCKET_USAGE:
+		return "see the size of buckets";
+	case OP_TRACES:
+		return "see traces";
 	default:
 		return NULL;
 	}

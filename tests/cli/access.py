@@ -134,6 +134,8 @@ def a_denial_names_what_is_missing_and_nothing_else(c):
                                       ('export', 'may not read these keys', 'quorum'),
                                       ('export', 'may not read these keys', 'eventual'),
                                       ('bucket create b', 'needs the role admin to create bucket b', 'read'),
+                                      ('user grant ann admin', 'needs the role admin to grant roles', 'CATALOG'),
+                                      ('role ls', 'needs the role monitor to see roles', 'CATALOG'),
                                       ('verify --duration 1h', "readwrite on bucket '*'", 'could not delete')):
         code, _, talk = c.run(*words.split(), **login(c, 'ann'))
         contains(talk, wanted)

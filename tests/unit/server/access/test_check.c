@@ -117,6 +117,29 @@ static void no_opcode_is_open_to_anonymous_or_unprivileged_clients(void **state)
 		check_everyone(&(struct msg){.opcode = (uint16_t)op});
 }
 
+static void a_missing_role_is_explained_without_the_name_of_the_opcode(void **state)
+{
+	build_catalog();
+	struct rng rng;
+	rng_init(&rng, 1);
+	unsigned explained = 0;
+	for (size_t i = 0; i < msg_kind_count * SAMPLES; i++) {
+		CLEANUP(arena_release) struct arena arena = ARENA_INIT(MSG_GEN_ARENA_MAX);
+		struct caller caller = caller_of("nobody");
+		struct error err;
+		struct msg m;
+		if (msg_kinds[i / SAMPLES].reply || !opcode_accepts(msg_kinds[i / SAMPLES].opcode, SENDER_CLIENT))
+			continue;
+		msg_gen(&rng, msg_kinds[i / SAMPLES], &arena, &m);
+		if (access_check(&caller, catalog, &m, &err) == KV_OK || !strstr(err.message, "needs the role"))
+			continue;
+		if (strstr(err.message, opcode_name(m.opcode)))
+			fail_msg("%s", err.message);
+		explained++;
+	}
+	assert_true(explained > 10 * SAMPLES);
+}
+
 static struct msg about(uint16_t opcode, const char *key, const char *prefix)
 {
 	return (struct msg){.opcode = opcode,
@@ -231,6 +254,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(no_opcode_is_open_to_anonymous_or_unprivileged_clients),
+		cmocka_unit_test(a_missing_role_is_explained_without_the_name_of_the_opcode),
 		cmocka_unit_test(a_write_that_reveals_the_value_needs_read_access_too),
 		cmocka_unit_test(a_page_needs_read_access_to_all_it_could_hold),
 		cmocka_unit_test(a_transaction_needs_access_to_the_key_of_every_step),
