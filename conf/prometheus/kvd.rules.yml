@@ -120,3 +120,25 @@ groups:
         annotations:
           summary: '{{ $value }} partitions of {{ $labels.job }} need to move, but no data is being copied'
           description: kvctl move ls shows what they are waiting for. Check whether moves are paused or a new node is down.
+      - alert: KvdTransactionsFail
+        expr: sum by (job) (rate(kvd_txn_given_up_total[5m])) / sum by (job) (rate(kvd_txn_total[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the transactions in {{ $labels.job }} fail or end in doubt'
+          description: Failed conditions do not count. If kvd_txn_restarts_total rises too, transactions contend for the same keys; otherwise see kvctl status.
+      # One resync is normal for a consumer that was away for long.
+      - alert: KvdWatchesResync
+        expr: sum by (job) (increase(kvd_watch_resyncs_total[15m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'watches in {{ $labels.job }} keep losing their history'
+          description: Each resync lists all watched keys again. Speed the consumers up, or give the bucket more history (kvctl bucket set --retention and --retention-size).
+      - alert: KvdIndexBuildStuck
+        expr: kvd_index_building > 0 and changes(kvd_index_building[15m]) == 0 and rate(kvd_index_rows_built_total[15m]) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the key index build at {{ $labels.instance }} has stopped with {{ $value }} partitions left'
+          description: Until it finishes, scans may read the whole store. Check the free disk space and the log of the node.

@@ -28,6 +28,15 @@ tests:
       - {series: 'kvd_moves_running{job="kvd",instance="a"}', values: '8x60'}
       - {series: 'kvd_moves_waiting{job="kvd",instance="a"}', values: '3x60'}
       - {series: 'kvd_moves_bytes_total{job="kvd",instance="a",direction="in"}', values: '0+1000x60'}
+      - {series: 'kvd_txn_total{job="kvd",instance="a"}', values: '0+1000x60'}
+      - {series: 'kvd_txn_given_up_total{job="kvd",instance="a"}', values: '0+10x60'}
+      - {series: 'kvd_watch_resyncs_total{job="kvd",instance="a"}', values: '0x40 1x20'}
+      - {series: 'kvd_index_building{job="kvd",instance="a"}', values: '5x60'}
+      - {series: 'kvd_index_rows_built_total{job="kvd",instance="a"}', values: '0+1000x60'}
+      - {series: 'kvd_index_building{job="kvd",instance="b"}', values: '100-1x60'}
+      - {series: 'kvd_index_rows_built_total{job="kvd",instance="b"}', values: '0x60'}
+      - {series: 'kvd_index_building{job="kvd",instance="empty"}', values: '0x60'}
+      - {series: 'kvd_index_rows_built_total{job="kvd",instance="empty"}', values: '0x60'}
     alert_rule_test:
       - {eval_time: 50m, alertname: KvdClusterDown, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdNodeDown, exp_alerts: []}
@@ -45,6 +54,9 @@ tests:
       - {eval_time: 50m, alertname: KvdClock, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdCertificateEnds, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdMoveStuck, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdTransactionsFail, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdWatchesResync, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdIndexBuildStuck, exp_alerts: []}
   - name: a node is down
     interval: 1m
     input_series:
@@ -127,6 +139,21 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 50m
         exp_samples: [{labels: '{alertname="KvdMoveStuck"}', value: 1}]
+  - name: transactions fail, watches fall behind and the index build stands still
+    interval: 1m
+    input_series:
+      - {series: 'kvd_txn_total{job="kvd",instance="a"}', values: '0+1000x60'}
+      - {series: 'kvd_txn_given_up_total{job="kvd",instance="a"}', values: '0+100x60'}
+      - {series: 'kvd_watch_resyncs_total{job="kvd",instance="a"}', values: '0+1x60'}
+      - {series: 'kvd_index_building{job="kvd",instance="a"}', values: '5x60'}
+      - {series: 'kvd_index_rows_built_total{job="kvd",instance="a"}', values: '900x60'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples:
+          - {labels: '{alertname="KvdIndexBuildStuck"}', value: 1}
+          - {labels: '{alertname="KvdTransactionsFail"}', value: 1}
+          - {labels: '{alertname="KvdWatchesResync"}', value: 1}
   - name: what fires by itself
     interval: 1m
     input_series:
