@@ -1,11 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A fixed-window rate limiter. Each window has a counter of its own, and a decision is one atomic increment. The
- * caller's estimate of the cluster's clock only chooses the counter, so no skew lets a window exceed its limit.
+ * Rate limiters. The caller's estimate of the cluster's clock only chooses the counters, so no skew lets one exceed
+ * the limit.
+ *
+ * Fixed windows: each window has a counter of its own, and a decision is one atomic increment.
+ *
+ * Sliding window: time is cut into slices, and a counter begins with each. It covers one slice more than a window has,
+ * so every span of window_ms lies within some counter. A decision is one transaction, which adds to all counters that
+ * cover the present slice, or to none if one would pass the limit. GCRA would need only one key, but also the maximum
+ * of a stored time and the present, which no public request computes.
  */
 #include <inttypes.h>
 
-#include <kv/update.h>
+#include <kv/txn.h>
 
 #include "base/hlc.h"
 #include "client/recipes/wait.h"
@@ -18,17 +25,110 @@ static enum kv_status check(const struct kv_rate_options *o, struct kv_slice key
 	if (cost == 0 || cost > o->limit)
 		return recipe_error(err, KV_INVALID, "the cost is %u, but must be from 1 to the limit of %u", cost,
 				    o->limit);
+	if (o->slices > KV_RATE_SLICES_MAX)
+		return recipe_error(err, KV_INVALID, "slices is %u, but must be at most %d", o->slices,
+				    KV_RATE_SLICES_MAX);
 	return key.size > 0 ? KV_OK : recipe_error(err, KV_INVALID, "the key of a rate limit is empty");
+}
+
+static enum kv_status take_fixed(const struct site *site, const struct kv_rate_options *o, struct kv_slice key,
+				 uint32_t cost, uint64_t now_ms, struct kv_rate_decision *ret_decision,
+				 struct kv_error *err)
+{
+	CLEANUP(buf_release) struct buf counter = BUF_INIT;
+	CLEANUP(kv_item_release) struct kv_item item = {0};
+	int64_t used;
+	KV_ASSERT(o->window_ms > 0);
+	uint64_t start_ms = now_ms - now_ms % o->window_ms, end_ms = start_ms + o->window_ms;
+	buf_append(&counter, key.data, key.size);
+	buf_printf(&counter, ".kv-rate/%u/%" PRIu64, o->window_ms, start_ms);
+	struct kv_options strong = site_options(site);
+	struct kv_update add = KV_UPDATE_INIT(KV_UPDATE_ADD);
+	add.delta = cost;
+	add.expires_ms = end_ms + RATE_LATE_MS + LEASE_GUARD_MS;
+	enum kv_status status = kv_update(site->client, &strong, recipe_slice(&counter), &add, &item, err);
+	if (status != KV_OK)
+		return status;
+	if (!kv_item_number(&item, &used))
+		return recipe_error(err, KV_INTERNAL, "the response to an increment has no number");
+
+	/* After a long pause the counter has expired, and its count says nothing. */
+	uint64_t counted_ms = hlc_ms(item.version.hlc);
+	bool allowed = used > 0 && used <= o->limit && counted_ms < end_ms + RATE_LATE_MS;
+	*ret_decision = (struct kv_rate_decision){
+		.allowed = allowed,
+		.remaining = allowed ? o->limit - (uint32_t)used : 0,
+		.reset_ms = counted_ms < end_ms ? (uint32_t)MIN(end_ms - counted_ms, (uint64_t)o->window_ms) : 1,
+	};
+	return KV_OK;
+}
+
+/**
+ * Appends two steps that add COST to the counter that ends at END_MS, and returns the second. No condition compares
+ * numbers, but an increment fails if it overflows. So the first step also adds the distance from the limit to
+ * INT64_MAX, and the second takes that away.
+ */
+static size_t add_within_limit(struct kv_txn *txn, const struct site *site, const struct kv_rate_options *o,
+			       struct kv_slice key, uint32_t cost, uint64_t end_ms)
+{
+	CLEANUP(buf_release) struct buf counter = BUF_INIT;
+	const struct kv_options strong = site_options(site);
+	const int64_t distance = INT64_MAX - o->limit;
+	KV_ASSERT(cost <= o->limit);
+	buf_append(&counter, key.data, key.size);
+	buf_printf(&counter, ".kv-rate/%u/%u/%" PRIu64, o->window_ms, o->slices, end_ms);
+	struct kv_update add = KV_UPDATE_INIT(KV_UPDATE_ADD);
+	add.expires_ms = end_ms + RATE_LATE_MS + LEASE_GUARD_MS;
+	add.delta = distance + cost;
+	kv_txn_update(txn, &strong, recipe_slice(&counter), &add);
+	add.delta = -distance;
+	return kv_txn_update(txn, &strong, recipe_slice(&counter), &add);
+}
+
+static enum kv_status take_sliding(const struct site *site, const struct kv_rate_options *o, struct kv_slice key,
+				   uint32_t cost, uint64_t now_ms, struct kv_rate_decision *ret_decision,
+				   struct kv_error *err)
+{
+	CLEANUP(kv_item_release) struct kv_item item = {0};
+	KV_ASSERT(o->window_ms > 0 && o->slices > 0);
+	uint64_t slice_ms = (o->window_ms - 1) / o->slices + 1, end_ms = now_ms - now_ms % slice_ms + slice_ms;
+	const struct kv_options strong = site_options(site);
+	struct kv_txn *txn = kv_txn_new();
+	size_t fullest = add_within_limit(txn, site, o, key, cost, end_ms); /* it began first */
+	for (uint32_t i = 1; i <= o->slices; i++)
+		add_within_limit(txn, site, o, key, cost, end_ms + i * slice_ms);
+	struct kv_error why;
+	enum kv_status status = kv_txn_commit(site->client, &strong, txn, &item, &why);
+	kv_txn_free(txn);
+	if (status != KV_OK && status != KV_CONDITION_FAILED)
+		return recipe_return(status, &why, err);
+
+	/* A retry may have lost the results, but not the outcome. */
+	struct kv_txn_result counter;
+	bool known = (status == KV_OK || kv_txn_failed(&item, &fullest)) && kv_txn_result(&item, fullest, &counter);
+	if (known && status != KV_OK && counter.number <= 0)
+		return recipe_error(err, status, "a key of the rate limit \"%.*s\" holds other data",
+				    RECIPE_SHOW(key));
+	uint32_t remaining =
+		known && counter.number > 0 && counter.number < o->limit ? o->limit - (uint32_t)counter.number : 0;
+	bool counted = status == KV_OK;
+	status = site_now_ms(site, &now_ms, err);
+	if (status != KV_OK)
+		return status;
+	bool late = now_ms >= end_ms + RATE_LATE_MS; /* the first counter may have expired */
+	*ret_decision = (struct kv_rate_decision){
+		.allowed = counted && !late,
+		.remaining = late ? 0 : remaining,
+		.reset_ms = now_ms < end_ms ? (uint32_t)MIN(end_ms - now_ms, slice_ms) : 1,
+	};
+	return KV_OK;
 }
 
 enum kv_status kv_rate_take(struct kv_client *client, const struct kv_rate_options *options, struct kv_slice key,
 			    uint32_t cost, struct kv_rate_decision *ret_decision, struct kv_error *err)
 {
-	CLEANUP(buf_release) struct buf counter = BUF_INIT;
-	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_rate_options o;
 	uint64_t now_ms = 0;
-	int64_t used;
 	enum kv_status status = recipe_options(options, &o, sizeof o, err);
 	const struct site site = {client, o.bucket, o.timeout_ms};
 	if (status == KV_OK)
@@ -37,30 +137,8 @@ enum kv_status kv_rate_take(struct kv_client *client, const struct kv_rate_optio
 		status = site_now_ms(&site, &now_ms, err);
 	if (status != KV_OK)
 		return status;
-
-	KV_ASSERT(o.window_ms > 0);
-	uint64_t start_ms = now_ms - now_ms % o.window_ms, end_ms = start_ms + o.window_ms;
-	buf_append(&counter, key.data, key.size);
-	buf_printf(&counter, ".kv-rate/%u/%" PRIu64, o.window_ms, start_ms);
-	struct kv_options strong = site_options(&site);
-	struct kv_update add = KV_UPDATE_INIT(KV_UPDATE_ADD);
-	add.delta = cost;
-	add.expires_ms = end_ms + RATE_LATE_MS + LEASE_GUARD_MS;
-	status = kv_update(client, &strong, recipe_slice(&counter), &add, &item, err);
-	if (status != KV_OK)
-		return status;
-	if (!kv_item_number(&item, &used))
-		return recipe_error(err, KV_INTERNAL, "the response to an increment has no number");
-
-	/* After a long pause the counter has expired, and its count says nothing. */
-	uint64_t counted_ms = hlc_ms(item.version.hlc);
-	bool allowed = used > 0 && used <= o.limit && counted_ms < end_ms + RATE_LATE_MS;
-	*ret_decision = (struct kv_rate_decision){
-		.allowed = allowed,
-		.remaining = allowed ? o.limit - (uint32_t)used : 0,
-		.reset_ms = counted_ms < end_ms ? (uint32_t)MIN(end_ms - counted_ms, (uint64_t)o.window_ms) : 1,
-	};
-	return KV_OK;
+	return o.slices > 0 ? take_sliding(&site, &o, key, cost, now_ms, ret_decision, err)
+			    : take_fixed(&site, &o, key, cost, now_ms, ret_decision, err);
 }
 
 enum kv_status kv_rate_wait(struct kv_client *client, const struct kv_rate_options *options, struct kv_slice key,

@@ -5,7 +5,7 @@ kvctl_remote = executable('kvctl_remote', '../../cli/main.c', 'remote.c', includ
 # The recipes with their requests renamed, so that the driver can stop at each. Linked with the shared library, they can
 # use nothing but its public calls.
 recipes_stepped_args = []
-foreach call : ['kv_get', 'kv_put', 'kv_del', 'kv_cas', 'kv_get_newer_async']
+foreach call : ['kv_get', 'kv_put', 'kv_del', 'kv_cas', 'kv_get_newer_async', 'kv_txn_commit']
   recipes_stepped_args += '-D@0@=stepped_@0@'.format(call)
 endforeach
 recipes_stepped = static_library('recipes_stepped', recipes_sources, include_directories: [root_inc, client_inc],

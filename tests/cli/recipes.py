@@ -18,6 +18,7 @@ import urllib.request
 from cluster import Cluster, contains, equal, run_tests, wait_for
 
 SHORT_TTL_MS, LONG_TTL_MS, PATIENCE = 2000, 60000, 120
+STRONG_BUCKET = 78
 SIGNALS = signal.SIGKILL, signal.SIGSTOP
 
 # Lines of the log, each split into words: by the victim, then by its successor, then by the victim once it goes on.
@@ -46,6 +47,7 @@ class Recipes(Cluster):
         return child
 
     def drive(self, recipe, key, bucket=0, ttl_ms=LONG_TTL_MS, number=0, step=0):
+        bucket = STRONG_BUCKET if recipe == 'rate-sliding' else bucket
         return self.spawn(self.driver, recipe, key, self.path(key), bucket, ttl_ms, int(number), step)
 
     def example(self, name, *words):
@@ -129,6 +131,24 @@ def a_rate_limit_is_shared_and_takes_one_request_a_decision(ctl):
     def check(story):
         equal([int(line[1]) for line in story.before + story.successor + story.after], [4, 3, 2, 1, 0])
     equal(len(ctl.check_stories('rate', check)), 5 * len(SIGNALS))
+
+
+def a_sliding_window_never_has_more_than_the_limit(ctl):
+    window_ms, limit = 1000, 5
+    ctl.must('bucket', 'create', 'limits', '--strong-writes', '--number', str(STRONG_BUCKET))
+    wait_for('all nodes know it', lambda: ctl.must('scan', '--bucket', 'limits', '-c', 'strong') is not None)
+    steps_of(ctl.drive('sliding', 'sliding', bucket=STRONG_BUCKET))
+    for driver in [ctl.drive('greedy', 'greedy', bucket=STRONG_BUCKET, ttl_ms=window_ms) for _ in range(2)]:
+        steps_of(driver)
+    units = [(int(before), int(after)) for before, after in ctl.log('greedy')]
+    equal(len(units), 4 * limit)
+    for start, _ in units:
+        within = [unit for unit in units if start <= unit[0] and unit[1] <= start + window_ms]
+        equal((within, len(within) <= limit), (within, True))
+
+    def check(story):
+        equal([int(line[1]) for line in story.before + story.successor + story.after], [4, 3, 2, 1, 0])
+    equal(len(ctl.check_stories('rate-sliding', check)), limit * len(SIGNALS))
 
 
 def all_callers_of_a_handler_get_one_result(ctl):
@@ -278,6 +298,7 @@ def main():
              leadership_passes_on_and_fences_the_old_leader, another_worker_completes_a_saga,
              another_worker_compensates_a_saga, all_callers_of_a_handler_get_one_result,
              a_rate_limit_is_shared_and_takes_one_request_a_decision,
+             a_sliding_window_never_has_more_than_the_limit,
              kvctl_finds_a_stuck_saga_which_outlives_the_ttl_of_its_bucket,
              waiters_are_served_in_order_and_a_dead_one_is_passed,
              a_lock_does_without_a_queue_whose_key_holds_other_data, an_observer_sees_each_leader,

@@ -16,9 +16,10 @@
 #include <unistd.h>
 
 #include <kv/recipes.h>
-#include <kv/update.h>
+#include <kv/txn.h>
 
 #include "base/base.h"
+#include "base/hlc.h"
 
 enum { TIMEOUT_MS = 20000, RESUME_MS = 200, RATE_LIMIT = 5 };
 
@@ -61,6 +62,7 @@ STEPPED(kv_cas, (ON_KEY, const struct kv_version *x, struct kv_slice v, RESULT),
 STEPPED(kv_update, (ON_KEY, const struct kv_update *u, RESULT), c, o, k, u, i, e)
 STEPPED(kv_get_newer_async, (ON_KEY, struct kv_version v, uint32_t ms, kv_callback f, void *a, struct kv_error *e),
 	c, o, k, v, ms, f, a, e)
+STEPPED(kv_txn_commit, (struct kv_client *c, const struct kv_options *o, const struct kv_txn *t, RESULT), c, o, t, i, e)
 /* clang-format on */
 
 __typeof__(kv_put) stepped_kv_put;
@@ -234,6 +236,7 @@ static enum kv_status run_rate(void)
 {
 	struct kv_rate_options options = KV_RATE_OPTIONS_INIT(RATE_LIMIT, UINT32_MAX);
 	options.bucket = bucket;
+	options.slices = strcmp(recipe, "rate-sliding") == 0 ? 2 : 0;
 	for (int i = 0; i < RATE_LIMIT; i++) {
 		struct kv_rate_decision decision;
 		enum kv_status status = kv_rate_take(client, &options, key, 1, &decision, &err);
@@ -242,6 +245,51 @@ static enum kv_status run_rate(void)
 		if (decision.allowed)
 			fprintf(effects, "allowed %u\n", decision.remaining);
 	}
+	return KV_OK;
+}
+
+static uint64_t cluster_ms(void)
+{
+	struct kv_write_id id;
+	KV_ASSERT(kv_write_id_new(client, 0, &id, &err) == KV_OK);
+	return hlc_ms(id.t0);
+}
+
+/** Asks without a pause until it has had the limit twice. Logs the times between which each unit was counted. */
+static enum kv_status run_greedy(void)
+{
+	struct kv_rate_options options = KV_RATE_OPTIONS_INIT(RATE_LIMIT, (uint32_t)ttl_ms);
+	options.bucket = bucket;
+	options.slices = 4;
+	for (int allowed = 0; allowed < 2 * RATE_LIMIT;) {
+		struct kv_rate_decision decision;
+		uint64_t before_ms = cluster_ms();
+		enum kv_status status = kv_rate_take(client, &options, key, 1, &decision, &err);
+		if (status != KV_OK)
+			return status;
+		KV_ASSERT(decision.reset_ms >= 1 && decision.reset_ms <= ttl_ms / options.slices);
+		if (decision.allowed)
+			fprintf(effects, "%" PRIu64 " %" PRIu64 "\n", before_ms, cluster_ms());
+		allowed += decision.allowed;
+	}
+	return KV_OK;
+}
+
+static enum kv_status run_sliding_refusals(void)
+{
+	struct kv_rate_options options = KV_RATE_OPTIONS_INIT(RATE_LIMIT, UINT32_MAX);
+	struct kv_rate_decision d;
+	options.slices = KV_RATE_SLICES_MAX + 1;
+	KV_ASSERT(kv_rate_take(client, &options, key, 1, &d, &err) == KV_INVALID);
+	options.slices = KV_RATE_SLICES_MAX;
+	KV_ASSERT(kv_rate_take(client, &options, key, 1, &d, &err) ==
+		  KV_REFUSED); /* bucket 0 has no strong writes */
+	options.bucket = bucket;
+	KV_ASSERT(kv_rate_take(client, &options, key, 3, &d, &err) == KV_OK && d.allowed && d.remaining == 2);
+	KV_ASSERT(kv_rate_take(client, &options, key, 3, &d, &err) == KV_OK && !d.allowed && d.remaining == 2);
+	KV_ASSERT(err.status == KV_OK);
+	KV_ASSERT(kv_rate_take(client, &options, key, 2, &d, &err) == KV_OK && d.allowed && d.remaining == 0);
+	KV_ASSERT(kv_rate_wait(client, &options, key, 1, 0, &err) == KV_THROTTLED);
 	return KV_OK;
 }
 
@@ -419,10 +467,19 @@ int main(int argc, char **argv)
 	static const struct {
 		const char *prefix;
 		enum kv_status (*run)(void);
-	} recipes[] = {{"lock", run_lock},         {"elect", run_elect},        {"observe", run_observe},
-		       {"rate", run_rate},         {"once", run_once},          {"saga", run_saga},
-		       {"refusals", run_refusals}, {"fork", run_fork},          {"early-loss", run_early_loss},
-		       {"large", run_large_saga},  {"doubt", run_once_in_doubt}};
+	} recipes[] = {{"lock", run_lock},
+		       {"elect", run_elect},
+		       {"observe", run_observe},
+		       {"rate", run_rate},
+		       {"once", run_once},
+		       {"saga", run_saga},
+		       {"refusals", run_refusals},
+		       {"fork", run_fork},
+		       {"early-loss", run_early_loss},
+		       {"large", run_large_saga},
+		       {"doubt", run_once_in_doubt},
+		       {"greedy", run_greedy},
+		       {"sliding", run_sliding_refusals}};
 	KV_ASSERT(argc == 8);
 	recipe = argv[1];
 	name = argv[2];

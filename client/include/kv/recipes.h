@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Coordination recipes: locks, leader election, rate limits, idempotent handlers and sagas. They are built on the
- * public calls alone, keep their state in ordinary strong keys, and work in any bucket. The conventions of
- * <kv/client.h> apply. See docs/recipes.md.
+ * public calls alone, keep their state in ordinary strong keys, and work in any bucket unless noted. The
+ * conventions of <kv/client.h> apply. See docs/recipes.md.
  *
  * All calls block, so they need a client with its own I/O thread and must not be made from a kv_callback. Options may
  * be NULL for the defaults. timeout_ms limits each request, and 0 means the client's default. A wait_ms of 0 does not
@@ -117,14 +117,23 @@ enum kv_status kv_elect_observe(struct kv_client *client, const struct kv_lock_o
 
 /* ---- Rate limits --------------------------------------------------------------------------------------------- */
 
-/** A fixed-window limit: `limit` units in each window. All processes must give a key the same limit and window. */
+#define KV_RATE_SLICES_MAX 16
+
+/**
+ * A limit of `limit` units in each window. All processes must give a key the same limit, window and slices.
+ *
+ * With `slices` 0 the windows are fixed, and up to twice the limit can pass around the end of one. Otherwise the window
+ * slides in steps of window_ms / slices: no span of window_ms has more than `limit` units, and a unit counts for up to
+ * one step longer than window_ms. Each decision is then a transaction on slices + 1 keys, so the bucket needs strong
+ * writes.
+ */
 struct kv_rate_options {
 	uint32_t size;       /* sizeof(struct kv_rate_options) */
 	uint32_t bucket;     /* 0: the default bucket */
 	uint32_t limit;      /* at least 1 */
-	uint32_t window_ms;  /* at least 1; windows begin at its multiples on the cluster's clock */
+	uint32_t window_ms;  /* at least 1; fixed windows begin at its multiples on the cluster's clock */
 	uint32_t timeout_ms; /* per request */
-	uint32_t reserved;
+	uint32_t slices;     /* 0: fixed windows; 1 to KV_RATE_SLICES_MAX: a sliding window */
 };
 
 #define KV_RATE_OPTIONS_INIT(limit, window_ms)                                                                     \
@@ -135,18 +144,19 @@ struct kv_rate_options {
 struct kv_rate_decision {
 	bool allowed;
 	uint32_t remaining; /* units left in this window */
-	uint32_t reset_ms;  /* until the next window begins; at least 1 */
+	uint32_t reset_ms;  /* until the next window or slice begins; at least 1 */
 };
 
 /**
  * Asks for COST units, from 1 to the limit, in one request. KV_OK means that there is a decision, which may be a
- * refusal. Refused units count too, so asking for more than remain uses up the window. It uses the keys that begin
- * with KEY and ".kv-rate/". KV_UNSUPPORTED: the cluster is below feature level 3.
+ * refusal. In a fixed window refused units count too, so asking for more than remain uses it up. It uses the keys that
+ * begin with KEY and ".kv-rate/". KV_UNSUPPORTED: the cluster is below feature level 3. With slices, also KV_REFUSED and
+ * KV_CONFLICT as from kv_txn_commit.
  */
 enum kv_status kv_rate_take(struct kv_client *client, const struct kv_rate_options *options, struct kv_slice key,
 			    uint32_t cost, struct kv_rate_decision *ret_decision, struct kv_error *err);
 
-/** Asks once in each window until COST units are allowed. KV_THROTTLED: no window within WAIT_MS had room. */
+/** Asks once in each window or slice until COST units are allowed. KV_THROTTLED: none within WAIT_MS had room. */
 enum kv_status kv_rate_wait(struct kv_client *client, const struct kv_rate_options *options, struct kv_slice key,
 			    uint32_t cost, uint32_t wait_ms, struct kv_error *err);
 
