@@ -89,6 +89,9 @@
 	X(txnunfenced, "an attempt of a transaction commits although it was aborted")                              \
 	X(txnforget, "a transaction's record drops its writes before the keys have them")                          \
 	X(txnblind, "a put without a ballot overwrites a lock")                                                    \
+	X(confirmsome, "a bucket is confirmed without the nodes that are down")                                    \
+	X(confirmold, "a bucket is confirmed with what nodes reported under an earlier map")                       \
+	X(confirmlow, "a lock may have a version below the bound of its bucket")                                   \
 	X(txnstale, "a strong read returns a locked value without asking the holder's record")                     \
 	X(txnonce, "a transaction that only reads does not read a second time")                                    \
 	X(txntwice, "a retry of a transaction ignores the decision of an earlier try")                             \

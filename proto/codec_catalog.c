@@ -165,6 +165,7 @@ enum kv_status codec_encode_catalog_sync(struct codec_out *out, const struct msg
 	CODEC_SET_COMMON(&pb, m);
 	CODEC_SET(&pb, version, m->catalog_sync.version);
 	CODEC_SET(&pb, core, m->catalog_sync.core);
+	CODEC_SET(&pb, bound, m->catalog_sync.bound);
 	return codec_emit(out, &pb.base, m->catalog_sync.image);
 }
 
@@ -172,8 +173,8 @@ enum kv_status codec_decode_catalog_sync(struct codec_in *in, const ProtobufCMes
 {
 	const Kv__CatalogSync *pb = (const Kv__CatalogSync *)meta;
 	CODEC_GET_COMMON(pb, in->msg);
-	in->msg->catalog_sync =
-		(struct msg_catalog_sync){.version = pb->version, .core = pb->core, .image = in->value};
+	in->msg->catalog_sync = (struct msg_catalog_sync){
+		.version = pb->version, .core = pb->core, .bound = pb->bound, .image = in->value};
 	return KV_OK;
 }
 

@@ -53,7 +53,8 @@ enum catalog_kind {
 	CATALOG_AUTH_ENABLE = 14,
 	CATALOG_AUTH_DISABLE = 15,
 	CATALOG_ADMIN_RESET = 16, /* name, hash: adds the user if necessary, sets the password, grants admin */
-	CATALOG_KINDS,
+	CATALOG_KINDS,            /* clients may ask for those below */
+	CATALOG_CONFIRM = 128,    /* bound: for every bucket with strong writes that has none yet */
 };
 
 /** One change of the catalog. */
@@ -71,6 +72,7 @@ struct catalog_change {
 	struct slice bucket; /* a name */
 	struct slice prefix;
 	bool has_password; /* lists only, in place of the hash */
+	hlc_t bound;       /* only in maps and on disk */
 };
 
 /** OP_CATALOG_CHANGE. The reply is a msg_result. */
@@ -106,6 +108,7 @@ struct msg_catalog_list {
 struct msg_catalog_sync {
 	uint64_t version;   /* SYNC: wanted; its reply: in force on all shards. PULL: what the sender has */
 	uint32_t core;      /* SYNC reply from a shard to shard 0 of its own node: which shard */
+	hlc_t bound;        /* SYNC reply: above every version that the sender has used; 0: not told */
 	struct slice image; /* PULL reply: a newer catalog; travels as the frame's value */
 };
 

@@ -5,6 +5,7 @@
 #include "replication/bucket/quota.h"
 #include "replication/bucket/sweep.h"
 #include "replication/catalog/catalog_calls.h"
+#include "replication/catalog/catalog_confirm.h"
 #include "replication/catalog/catalog_copy.h"
 #include "replication/cluster/form.h"
 #include "replication/cluster/map_acceptor.h"
@@ -150,6 +151,7 @@ static void on_vote(struct node_core *core, node_id from, const struct msg *m)
 static void on_catalog_sync(struct node_core *core, node_id from, const struct msg *m)
 {
 	catalog_copy_synced(core, from, m);
+	catalog_confirm_heard(core, from, m);
 	catalog_calls_advance(core);
 }
 

@@ -6,6 +6,7 @@
 #include "replication/bucket/quota.h"
 #include "replication/bucket/sweep.h"
 #include "replication/catalog/catalog_calls.h"
+#include "replication/catalog/catalog_confirm.h"
 #include "replication/catalog/catalog_copy.h"
 #include "replication/catalog/catalog_view.h"
 #include "replication/cluster/driver.h"
@@ -582,6 +583,8 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 		return;
 	map_spread_tick(core);
 	map_register_tick(core);
+	catalog_confirm_tick(
+		core); /* before the driver, which could keep the register busy for a whole rebalance */
 	driver_tick(core);
 	take_catalog(core);
 	catalog_copy_tick(core);

@@ -55,7 +55,7 @@ enum kv_status policy_admit(const struct node_core *core, const struct msg **m, 
 		*ret_text = "the bucket was dropped; a new bucket of the same name has another number";
 		return KV_REFUSED;
 	}
-	/* A bucket requires strong writes for life, so this node is behind, and could overwrite a transaction's lock. */
+	/* A bucket requires strong writes for life, so this node is behind, and would not apply its policy. */
 	if (!policy && (r->defaults & DEFAULTS_STRONG_WRITES) && !core_is_dropped(core, r->bucket)) {
 		*ret_text = "the node has not heard of the bucket yet; try again shortly, or use another node";
 		return KV_NOT_READY;

@@ -26,6 +26,7 @@ struct catalog_call {
 	uint64_t client;
 	usec_t deadline_us, committed_us;
 	bool looked;                  /* a quorum confirmed the map after the request arrived */
+	bool confirmed;               /* `version` is now that in which its new bucket is confirmed */
 	uint64_t version;             /* that the change was proposed as and may have become; 0: none */
 	uint64_t id;                  /* of the change */
 	struct buf bytes;             /* the encoded change, or the texts of `list` */
@@ -180,6 +181,27 @@ static bool is_awaited(const struct node_core *core, const struct catalog_call *
 	       (detector_is_reachable(core, node) || returning);
 }
 
+/**
+ * True while CALL, which is in force here, has created a bucket that is about to be confirmed. The reply waits a little for that,
+ * so that a transaction can follow it.
+ */
+static bool awaits_confirmation(const struct node_core *core, struct catalog_call *call)
+{
+	const struct catalog *c = core->catalog_copy->durable;
+	usec_t left_us = call->deadline_us - MIN(call->deadline_us, call->committed_us);
+	if (call->change.kind != CATALOG_BUCKET_CREATE || call->confirmed || !c ||
+	    core->now.mono_us >= call->committed_us + MIN(CONFIRM_WAIT_US, left_us / 2))
+		return false;
+	const struct catalog_bucket *bucket = catalog_bucket_numbered(c, call->change.number);
+	if (!bucket || !bucket->policy.strong_writes)
+		return false;
+	if (bucket->bound == 0)
+		return detector_first_unreachable(core) == NODE_NONE;
+	call->confirmed = true;
+	call->version = c->version;
+	return true;
+}
+
 static void call_spread(struct node_core *core, struct catalog_call *call)
 {
 	struct catalog_calls *s = core->catalog_calls;
@@ -200,7 +222,8 @@ static void call_spread(struct node_core *core, struct catalog_call *call)
 		s->announce_us = core->now.mono_us + VOTE_RESEND_US;
 	}
 	if (awaited == NODE_NONE) {
-		call_end(core, call, KV_OK, "");
+		if (!awaits_confirmation(core, call))
+			call_end(core, call, KV_OK, "");
 	} else if (core->now.mono_us >= call->deadline_us) {
 		struct slice name = core->map->desc.nodes[awaited].name;
 		struct error err;

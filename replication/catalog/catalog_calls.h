@@ -7,7 +7,8 @@
  * and proposed again. It therefore takes effect at most once. A refusal, and a list that asks for the latest state,
  * is answered only after a quorum has confirmed that the map is the newest. Both are then linearizable too.
  *
- * The reply to a committed change waits until every node that can be reached has it in force.
+ * The reply to a committed change waits until every node that can be reached has it in force. If it creates a bucket with
+ * strong writes and all nodes can be reached, the reply also waits for its confirmation (catalog_confirm.h), up to CONFIRM_WAIT_US.
  */
 #ifndef KV_REPLICATION_CATALOG_CALLS_H
 #define KV_REPLICATION_CATALOG_CALLS_H

@@ -12,6 +12,20 @@ void catalog_view_release(struct node_core *core)
 	catalog_unref(core->catalog);
 }
 
+/** This core's bound for the unconfirmed buckets of C (catalog_confirm.h); 0 if there are none, or if it cannot tell now. */
+static hlc_t bound_for(struct node_core *core, const struct catalog *c)
+{
+	const struct catalog_view *v = core->catalog_view;
+	struct version fresh;
+	if (c->unconfirmed_count == 0 || c->version != core->map->desc.catalog_version)
+		return 0;
+	/* The life before may have sent a version that far ahead of its clock, and above its durable limit. */
+	if (v->restarted && core->now.mono_us < v->since_us + MAX_DRIFT_MS * USEC_PER_MSEC)
+		return 0;
+	bool trusted = core_is_ready(core) && !detector_clock_is_off(core);
+	return trusted && core_fresh_version(core, &fresh) ? fresh.hlc : 0;
+}
+
 void catalog_view_offered(struct node_core *core, const struct catalog *c)
 {
 	KV_ASSERT(core->map); /* core 0 had one, and maps reach all cores in order with catalogs */
@@ -19,7 +33,8 @@ void catalog_view_offered(struct node_core *core, const struct catalog *c)
 	catalog_unref(core->catalog_stored);
 	core->catalog_stored = c;
 	struct msg *m = core_msg(core, OP_CATALOG_SYNC, core_next_id(core), /* reply= */ true);
-	m->catalog_sync = (struct msg_catalog_sync){.version = c->version, .core = core->config.shard};
+	m->catalog_sync = (struct msg_catalog_sync){
+		.version = c->version, .core = core->config.shard, .bound = bound_for(core, c)};
 	core_send_first(core, m);
 }
 

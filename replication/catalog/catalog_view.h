@@ -26,7 +26,7 @@ struct catalog_view {
 
 void catalog_view_release(struct node_core *core);
 
-/** EV_CATALOG. Sets core->catalog_stored, and confirms it to core 0. */
+/** EV_CATALOG. Sets core->catalog_stored, and confirms it to core 0. Call catalog_view_update in the same step. */
 void catalog_view_offered(struct node_core *core, const struct catalog *c);
 
 /** Call after a new map, an offer or a tick. Returns true if core->catalog is now another snapshot. */

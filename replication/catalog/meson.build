@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
   'catalog_calls.c',
+  'catalog_confirm.c',
   'catalog_copy.c',
   'catalog_list.c',
   'catalog_view.c',

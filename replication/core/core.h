@@ -76,6 +76,7 @@ struct local_msg {
 	X(driver, driver)                                                                                          \
 	X(catalog_copy, catalog_copy)                                                                              \
 	X(catalog_view, catalog_view)                                                                              \
+	X(catalog_confirm, catalog_confirm)                                                                        \
 	X(catalog_calls, catalog_calls)                                                                            \
 	X(census, census)                                                                                          \
 	X(quotas, quotas)                                                                                          \

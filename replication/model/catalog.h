@@ -22,7 +22,13 @@ struct catalog_bucket {
 	struct slice name;
 	uint32_t number; /* never given to another bucket */
 	struct bucket_policy policy;
+	hlc_t bound; /* of a bucket with strong writes: above all its versions without a ballot; 0: not confirmed yet */
 };
+
+static inline bool catalog_bucket_is_unconfirmed(const struct catalog_bucket *b)
+{
+	return b->policy.strong_writes && b->bound == 0;
+}
 
 struct catalog_grant {
 	bool all_buckets;
@@ -52,6 +58,7 @@ struct catalog {
 	uint64_t version; /* counts the changes; 0: there has been none */
 	bool auth_enabled;
 	uint32_t bucket_count, user_count, role_count, dropped_count;
+	uint32_t unconfirmed_count;           /* of the buckets */
 	const struct catalog_bucket *buckets; /* these three are sorted by name */
 	const struct catalog_user *users;
 	const struct catalog_role *roles; /* without the built-in ones */

@@ -110,6 +110,8 @@ void catalog_change_encode(const struct catalog_change *change, uint64_t id, str
 	buf_append_u8(out, change->all_buckets);
 	put_text(out, change->bucket);
 	put_text(out, change->prefix);
+	if (change->kind == CATALOG_CONFIRM)
+		buf_append_le64(out, change->bound);
 }
 
 bool catalog_change_decode(struct reader *r, struct catalog_change *ret, uint64_t *ret_id)
@@ -127,6 +129,7 @@ bool catalog_change_decode(struct reader *r, struct catalog_change *ret, uint64_
 	ret->all_buckets = get_bool(r);
 	ret->bucket = get_text(r);
 	ret->prefix = get_text(r);
+	ret->bound = ret->kind == CATALOG_CONFIRM ? reader_le64(r) : 0;
 	return !r->failed;
 }
 
@@ -173,6 +176,8 @@ void catalog_encode(const struct catalog *c, struct buf *out)
 		put_text(out, c->buckets[i].name);
 		buf_append_le32(out, c->buckets[i].number);
 		put_policy(out, &c->buckets[i].policy);
+		if (c->buckets[i].policy.strong_writes)
+			buf_append_le64(out, c->buckets[i].bound);
 	}
 	buf_append_le32(out, c->role_count);
 	for (uint32_t i = 0; i < c->role_count; i++)
@@ -224,6 +229,8 @@ static void get_buckets(struct reader *r, struct catalog *c)
 		b->name = get_text(r);
 		b->number = reader_le32(r);
 		get_policy(r, &b->policy);
+		b->bound = b->policy.strong_writes ? reader_le64(r) : 0;
+		c->unconfirmed_count += catalog_bucket_is_unconfirmed(b);
 		r->failed |= catalog_bucket_name_fault(b->name) || catalog_policy_fault(&b->policy) ||
 			     catalog_is_dropped(c, b->number) || (i > 0 && slice_compare(b[-1].name, b->name) >= 0);
 		c->by_number[i] = b;

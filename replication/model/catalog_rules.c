@@ -238,6 +238,8 @@ static enum kv_status check_role(const struct catalog *c, const struct catalog_c
 
 enum kv_status catalog_check(const struct catalog *c, const struct catalog_change *ch, struct error *err)
 {
+	if (ch->kind == CATALOG_CONFIRM && ch->bound != 0)
+		return c->unconfirmed_count > 0 ? KV_OK : error_set(err, KV_NOT_FOUND, "all buckets are confirmed");
 	enum kv_status status = catalog_change_check(ch, err);
 	if (status != KV_OK)
 		return status;
@@ -339,6 +341,14 @@ static void change_bucket(struct draft *d, const struct catalog_change *ch)
 	} else {
 		retire_number(d, d->buckets[at].number);
 		remove_at(d->buckets, &d->c.bucket_count, sizeof *d->buckets, at);
+	}
+}
+
+static void confirm_buckets(struct draft *d, hlc_t bound)
+{
+	for (struct catalog_bucket *b = d->buckets; b < d->buckets + d->c.bucket_count; b++) {
+		if (catalog_bucket_is_unconfirmed(b))
+			b->bound = bound;
 	}
 }
 
@@ -450,6 +460,8 @@ const struct catalog *catalog_apply(const struct catalog *c, const struct catalo
 	draft_init(&d, c, id);
 	if (ch->kind <= CATALOG_BUCKET_DROP)
 		change_bucket(&d, ch);
+	else if (ch->kind == CATALOG_CONFIRM)
+		confirm_buckets(&d, ch->bound);
 	else if (ch->kind >= CATALOG_ROLE_ADD && ch->kind <= CATALOG_ROLE_REVOKE)
 		change_role(&d, ch);
 	else if (ch->kind == CATALOG_AUTH_ENABLE || ch->kind == CATALOG_AUTH_DISABLE)

@@ -21,6 +21,7 @@ struct blob *rewrite_encode(const struct rewrite *cmd)
 	buf_append_u8(&head, (uint8_t)cmd->kind);
 	txn_name_append(&head, &cmd->name);
 	version_append(&head, cmd->dead);
+	buf_append_le64(&head, cmd->after);
 	buf_append_le32(&head, cmd->tries);
 	buf_append_u8(&head, cmd->want_value);
 	return blob_of(buf_slice(&head), cmd->body);
@@ -33,6 +34,7 @@ bool rewrite_decode(struct slice bytes, struct rewrite *ret)
 	ret->kind = reader_u8(&in);
 	ret->name = txn_name_take(&in);
 	ret->dead = version_take(&in);
+	ret->after = reader_le64(&in);
 	ret->tries = reader_le32(&in);
 	ret->want_value = reader_u8(&in) != 0;
 	ret->body = in.rest;

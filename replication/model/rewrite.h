@@ -28,6 +28,7 @@ struct rewrite {
 	enum rewrite_kind kind;
 	struct txn_name name;
 	struct version dead; /* LOCK, UNLOCK: the transaction's attempts up to this one are aborted */
+	hlc_t after;         /* LOCK: its ballot has to be above this */
 	uint32_t tries;      /* LOCK: for the intent */
 	bool want_value;     /* LOCK */
 	struct slice body;

@@ -500,11 +500,8 @@ bool op_may_meet_locks(const struct node_core *core, const struct op *op)
 	const struct catalog *c = core->catalog;
 	const struct catalog_bucket *named =
 		c && c->bucket_count > 0 ? catalog_bucket_numbered(c, op->bucket) : NULL;
-	if (named)
-		return named->policy.strong_writes;
-	/* It may be a bucket that this node has not heard of yet. */
-	bool behind = !c || c->version < core->map->desc.catalog_version;
-	return behind || (op->bucket >= BUCKET_PICKED_FIRST && op->bucket < BUCKET_VERIFY_FIRST);
+	/* A bucket that this node has not heard of is not confirmed, so it has no locks (catalog_confirm.h). */
+	return named ? named->policy.strong_writes : !c;
 }
 
 bool op_meets_lock(struct node_core *core, struct op *op)

@@ -20,6 +20,12 @@ static enum kv_status put_choose_version(struct node_core *core, struct op *op, 
 	/* A client that fixed time and id makes every retry, through any node, the same write. */
 	if (op->t0 != 0 && !request_id_is_none(op->rid)) {
 		op->version = version_of_request(op->t0, op->rid);
+		/* The clock stays above every version that this core sends: the bound of a bucket relies on that. */
+		*ret_text =
+			"the write's timestamp is more than 500 ms ahead of this node's clock; check the clocks (NTP)";
+		if (core_is_ahead(core, op->version))
+			return KV_CLOCK;
+		core_observe(core, op->t0);
 		*ret_text =
 			"the write's timestamp is not later than the session token; read the cluster clock again";
 		return op->level == LEVEL_SESSION && version_less(op->version, seen) ? KV_INVALID : KV_OK;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/op/op_rewrite.h"
 
+#include "base/mutant.h"
 #include "replication/op/op_update_inside.h"
 #include "replication/op/turn.h"
 
@@ -25,9 +26,12 @@ struct rewrite op_rewrite_command(const struct op *op)
 
 void op_rewrite_start(struct node_core *core, struct op *op)
 {
+	struct rewrite cmd = op_rewrite_command(op);
 	op->values_wanted = true;
 	op->retry = false;
-	if (op_rewrite_command(op).kind == REWRITE_LOCK && op_lacks_room(core, op)) {
+	op->after = MUTANT(confirmlow) ? 0 : cmd.after;
+	core_observe(core, op->after);
+	if (cmd.kind == REWRITE_LOCK && op_lacks_room(core, op)) {
 		op_fail(core, op, KV_NO_SPACE, /* in_doubt= */ false, op_no_room_text);
 		op_free(core, op);
 		return;
@@ -117,7 +121,9 @@ void op_rewrite_evaluate(struct node_core *core, struct op *op, const struct rec
 	if (!update_has_value(core, op, m))
 		return;
 	enum rewrite_verdict verdict = judge(op, m);
-	if (verdict == VERDICT_WAITS) {
+	if (op->ballot.hlc <= op->after) {
+		update_again(core, op); /* this node's clock is behind the bound of the bucket */
+	} else if (verdict == VERDICT_WAITS) {
 		core->hooks.locked(core, op, m);
 	} else if (verdict == VERDICT_TOO_LARGE) {
 		op_fail(core, op, KV_TOO_LARGE, /* in_doubt= */ false,

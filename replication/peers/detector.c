@@ -326,6 +326,15 @@ bool detector_is_reachable(const struct node_core *core, node_id node)
 	return detector_state(core, node) != PEER_DOWN;
 }
 
+node_id detector_first_unreachable(const struct node_core *core)
+{
+	for (node_id i = 0; i < core->map->desc.node_count; i++) {
+		if (core->map->desc.nodes[i].state != NODE_REMOVED && !detector_is_reachable(core, i))
+			return i;
+	}
+	return NODE_NONE;
+}
+
 bool detector_link_is_bad(const struct node_core *core, node_id node)
 {
 	if (node >= NODES_MAX || !core->detector->peers[node].known)

@@ -109,6 +109,9 @@ uint64_t detector_silent_ms(const struct node_core *core, node_id node);
 /** True if requests to NODE are worth sending: itself, UP or SUSPECT. */
 bool detector_is_reachable(const struct node_core *core, node_id node);
 
+/** The lowest node of the map that is neither removed nor reachable; NODE_NONE if there is none. */
+node_id detector_first_unreachable(const struct node_core *core);
+
 /** True if NODE does not answer this core although it asks us, or others hear it: the link is at fault. */
 bool detector_link_is_bad(const struct node_core *core, node_id node);
 

@@ -2,15 +2,33 @@
 #include "replication/txn/admit.h"
 
 #include "replication/op/change.h"
+#include "replication/peers/detector.h"
 #include "replication/txn/txns.h"
 
-enum { KEY_QUOTED_MAX = 48 };
+enum { KEY_QUOTED_MAX = 48, BUCKET_QUOTED_MAX = 32 };
+
+static enum kv_status refuse_unconfirmed(const struct node_core *core, struct slice bucket, struct error *err)
+{
+	node_id down = detector_first_unreachable(core);
+	if (down == NODE_NONE)
+		return error_set(
+			err, KV_NOT_READY,
+			"bucket %.*s is new, and has no transactions until every node has confirmed it; try "
+			"again shortly, then see 'kvctl status' for wrong clocks and broken links",
+			(int)bucket.size, (const char *)bucket.data);
+	struct slice name = core->map->desc.nodes[down].name;
+	return error_set(err, KV_UNAVAILABLE,
+			 "bucket %.*s has no transactions until node %.*s has confirmed it, because that node may "
+			 "still accept eventual writes; bring the node back or remove it",
+			 (int)MIN(bucket.size, (size_t)BUCKET_QUOTED_MAX), (const char *)bucket.data,
+			 (int)name.size, name.size > 0 ? (const char *)name.data : "");
+}
 
 static enum kv_status check_bucket(const struct node_core *core, uint32_t number, struct error *err)
 {
 	const struct catalog_bucket *bucket = catalog_bucket_numbered(core->catalog, number);
 	if (bucket && bucket->policy.strong_writes)
-		return KV_OK;
+		return bucket->bound != 0 ? KV_OK : refuse_unconfirmed(core, bucket->name, err);
 	if (!bucket && core_is_dropped(core, number))
 		return error_set(err, KV_REFUSED,
 				 "bucket %u was dropped; a new bucket of the same name has another number", number);

@@ -29,6 +29,7 @@ struct txn {
 
 	struct txn_name name; /* its attempt is none before the first one */
 	struct version dead;  /* the record rules out the attempts up to this one */
+	hlc_t bound;          /* the highest of its buckets */
 	uint32_t tries;
 	uint32_t pending; /* keys that have not responded */
 	bool changed;     /* a key differs between the two reads */
@@ -302,7 +303,11 @@ static void begin_attempt(struct node_core *core, struct txn *txn)
 	txn->name.attempt = attempt;
 	txn->pending = txn->steps.key_count;
 	forget_values(core, txn);
-	struct rewrite lock = {.kind = REWRITE_LOCK, .name = txn->name, .dead = txn->dead, .tries = txn->tries};
+	struct rewrite lock = {.kind = REWRITE_LOCK,
+			       .name = txn->name,
+			       .dead = txn->dead,
+			       .after = txn->bound,
+			       .tries = txn->tries};
 	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
 		const struct step_key *key = &txn->steps.keys[i];
 		lock.want_value = key->wants_value;
@@ -387,8 +392,13 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	}
 	if (r->txn.count > 0)
 		steps_init(&txn->steps, &r->txn);
-	for (uint32_t i = 0; i < txn->steps.key_count; i++)
+	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
+		const struct catalog_bucket *bucket =
+			catalog_bucket_numbered(core->catalog, txn->steps.keys[i].bucket);
+		KV_ASSERT(bucket && bucket->bound != 0); /* txn_admit */
+		txn->bound = MAX(txn->bound, bucket->bound);
 		txn->keys[i].txn = txn;
+	}
 	txn->size = txn_size(&r->txn);
 	core->txns->bytes += txn->size;
 	core->txns->count++;

@@ -92,6 +92,27 @@ def a_pipeline_waits_whole_for_the_catalog_after_a_restart(c):
             equal(r('EXEC'), [':-5', ':5'])
 
 
+def a_bucket_has_no_transactions_until_a_node_that_missed_it_is_back(c):
+    c.kill('n3')
+    c.must('bucket', 'create', 'late', '--strong-writes', '--number', '88')
+    c.must('put', 'strong', '1', '--bucket', 'late')
+    document = json.dumps([op('incr', 'strong')])
+    wait_for('the refusal', lambda: 'until node n3 has confirmed it' in
+             c.run('txn', document, '--bucket', 'late', '--timeout', '3s')[2])
+    txn(c, [op('incr', 'in an older bucket')])
+    for node in 'n1', 'n2':
+        c.kill(node)
+    c.start('n3')
+    wait_for('an eventual write', lambda: c.run('put', 'stale', '50', '--bucket', '88', '--acks', '1')[0] == 0)
+    for node in 'n1', 'n2':
+        c.start(node)
+    wait_for('health', lambda: c.json('status', codes=(0, 1))['state'] == 'healthy', 60)
+    wait_for('the write to spread', lambda: c.run('get', 'stale', '--bucket', 'late', '-c', 'strong')[1] == b'50')
+    wait_for('the confirmation', lambda: c.run('txn', json.dumps([op('get', 'stale')]), '--bucket', 'late')[0] == 0)
+    results = txn(c, [op('incr', 'stale'), op('incr', 'strong')], bucket='late')['results']
+    equal([result['value'] for result in results], [51, 2])
+
+
 def steps_run_in_order_across_buckets(c):
     results = txn(c, [
         op('put', 'a', value='5', ttl='1h'), op('incr', 'a', by=-7), op('get', 'a'), op('get', 'none'),
@@ -331,6 +352,7 @@ def main(kvctl, kvd):
             watched_keys_count_towards_the_memory_limit,
             exec_applies_nothing_after_a_refused_watch,
             a_pipeline_waits_whole_for_the_catalog_after_a_restart,
+            a_bucket_has_no_transactions_until_a_node_that_missed_it_is_back,
             steps_run_in_order_across_buckets,
             a_failed_transaction_says_what_was_there_and_writes_nothing,
             outcome_knows_transactions,

@@ -130,13 +130,59 @@ static void check_voters(struct sim *sim, const struct map_desc *map)
 		VIOLATED(sim, "no quorum of the voters of map %" PRIu64 " can rebuild its catalog", map->epoch);
 }
 
+/* What a core serves clients by; NULL if it does not. */
+static const struct catalog *served_by(const struct sim_node *n, uint32_t core)
+{
+	bool member = n->up && !n->dying && n->cores[core].core && node_core_epoch(n->cores[core].core) != 0;
+	return member ? node_core_catalog(n->cores[core].core) : NULL;
+}
+
+/* KNOWN, which N has, holds every unconfirmed bucket of the newest catalog. */
+static void check_knows(struct sim_node *n, const struct catalog *known)
+{
+	const struct catalog *c = version_of(&n->sim->catalog, n->sim->catalog.newest);
+	for (const struct catalog_bucket *b = c->buckets; b < c->buckets + c->bucket_count; b++) {
+		if (catalog_bucket_is_unconfirmed(b) && !(known && catalog_bucket_numbered(known, b->number)))
+			VIOLATED(n->sim, "bucket %u is confirmed although node %u lacks it", b->number, n->index);
+	}
+}
+
+static void add_confirmation(struct sim *sim, const struct map_desc *map, const struct catalog_change *change,
+			     uint64_t id)
+{
+	struct sim_catalog *s = &sim->catalog;
+	const struct catalog *next = catalog_apply(version_of(s, s->newest), change, id);
+	if (!next || map->catalog_version != s->newest + 1) {
+		VIOLATED(sim, "map %" PRIu64 " confirms buckets out of turn", map->epoch);
+		catalog_unref(next);
+		return;
+	}
+	for (struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++) {
+		bool member = false;
+		for (const struct map_node *m = map->nodes; m < map->nodes + map->node_count; m++)
+			member |= m->state != NODE_REMOVED && uuid_equal(&m->uuid, &n->uuid);
+		if (member)
+			check_knows(n, holder_of(n)->durable);
+		for (uint32_t i = 0; member && i < sim->options.core_count; i++) {
+			if (served_by(n, i))
+				check_knows(n, served_by(n, i));
+		}
+	}
+	s->versions[++s->newest] = next;
+	sim->cover.catalog_confirmations++;
+}
+
 static void add_version(struct sim *sim, const struct map_desc *map)
 {
 	struct sim_catalog *s = &sim->catalog;
 	struct reader r = reader_of(map->catalog_change);
 	struct catalog_change change;
 	uint64_t id;
-	bool known = catalog_change_decode(&r, &change, &id) && change.rate - 1 < s->ask_count;
+	bool whole = catalog_change_decode(&r, &change, &id), known = whole && change.rate - 1 < s->ask_count;
+	if (whole && change.kind == CATALOG_CONFIRM) {
+		add_confirmation(sim, map, &change, id);
+		return;
+	}
 	struct catalog_ask *ask = known ? &s->asks[change.rate - 1] : NULL;
 	if (!ask || map->catalog_version != s->newest + 1 || ask->version != 0 || ask->failed) {
 		VIOLATED(sim, "map %" PRIu64 " has request %u, which is unknown, was applied before or has failed",
@@ -196,13 +242,6 @@ void sim_catalog_saved(struct sim_node *n, const struct catalog *c)
 	}
 }
 
-/* What a core serves clients by; NULL if it does not. */
-static const struct catalog *served_by(const struct sim_node *n, uint32_t core)
-{
-	bool member = n->up && !n->dying && node_core_epoch(n->cores[core].core) != 0;
-	return member ? node_core_catalog(n->cores[core].core) : NULL;
-}
-
 void sim_catalog_stepped(struct sim_node *n, uint32_t core)
 {
 	const struct catalog *c = n->sim->catalog.newest > 0 ? served_by(n, core) : NULL;
@@ -224,7 +263,7 @@ bool sim_catalog_is_everywhere(const struct sim *sim)
 				return false;
 		}
 	}
-	return true;
+	return version_of(&sim->catalog, sim->catalog.newest)->unconfirmed_count == 0;
 }
 
 /* --- replies --- */

@@ -7,6 +7,7 @@
  *  - a refusal or a list is true of some version that was the newest while the request was in flight;
  *  - when a change is acknowledged, no core of a node that the coordinator can reach serves by an older catalog;
  *  - a core serves only by a catalog of that order, never goes back, and is not behind the map its node joined with;
+ *  - when a bucket is confirmed, every member of the map has it on disk and serves by no catalog without it;
  *  - a quorum of each map's voters can rebuild its catalog, and at the end every node has the newest.
  */
 #ifndef KV_SIM_CATALOG_H
@@ -42,7 +43,7 @@ struct sim_catalog {
 	uint32_t ask_count;
 	struct catalog_ask asks[SIM_CATALOG_ASKS_MAX];
 	uint64_t newest;
-	const struct catalog *versions[SIM_CATALOG_ASKS_MAX + 1]; /* from 1 */
+	const struct catalog *versions[2 * SIM_CATALOG_ASKS_MAX + 1]; /* from 1; a confirmation may follow each */
 	struct catalog_holder holders[SIM_NODES_MAX];
 	struct sim_buckets buckets;
 };
@@ -51,7 +52,7 @@ struct sim_catalog {
 void sim_catalog_start(struct sim *sim);
 void sim_catalog_release(struct sim *sim);
 
-/** Before the faults: creates a bucket with strong writes, and runs until all nodes know it. False if they never do. */
+/** Before the faults: creates a bucket with strong writes, and runs until all nodes know it as confirmed. False if they never do. */
 bool sim_catalog_create_strong(struct sim *sim, uint32_t number);
 
 /** N made MAP durable. FIRST: no node had before. */
@@ -66,7 +67,7 @@ void sim_catalog_stepped(struct sim_node *n, uint32_t core);
 /** N replies to the request with TOKEN. */
 void sim_catalog_replied(struct sim_node *n, uint64_t token, const struct msg *m);
 
-/** True if every running member serves by the newest catalog. */
+/** True if every running member serves by the newest catalog, and all its buckets are confirmed. */
 bool sim_catalog_is_everywhere(const struct sim *sim);
 
 #endif

@@ -27,7 +27,7 @@ MEMBERSHIP = {
     'noepoch', 'nojoint', 'noxfer', 'ingest', 'nofloor', 'phasemix', 'pushepoch', 'nosession', 'earlysource', 'onesource', 'nodrop',
     'restdrop', 'dropearly', 'gcnoall', 'gcnoseal', 'gcnosync', 'gctime', 'gcweak', 'gcabsent', 'gcnovirt', 'gclin', 'losedisk2',
     'shrinkblind', 'shrinknofloor', 'treehalf', 'treetwice', 'treeunready',
-    'catalogvote', 'catalogtwice', 'catalogstale', 'catalogshards', 'catalogblind',
+    'catalogvote', 'catalogtwice', 'catalogstale', 'catalogshards', 'catalogblind', 'confirmsome',
     'dropserve', 'dropstores', 'dropkeeps', 'weakwrites',
 }
 # What needs writes that wait for each other: hunted with --hot.
@@ -55,7 +55,8 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'noguard', 'goneorigin', 'aheadlow',  # test_rescue.c
              'unlistearly', 'indexearly', 'listnoepoch', 'rangeexpired',  # test_range.c
              'feedoverflow', 'feedoldttl',  # watch/test_watch.c
-             'txnblind',  # test_txn.c
+             'txnblind', 'confirmlow',  # test_txn.c
+             'confirmold',  # test_new_bucket.c
              'combinelow', 'searchgap'}  # test_combine.c
 
 

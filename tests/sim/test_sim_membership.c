@@ -26,6 +26,7 @@ static void check_reached(const struct cover *c)
 		c->rows_shrunk,
 		c->changes_settings,
 		c->catalog_changes,
+		c->catalog_confirmations,
 		c->late_maps,
 		c->changes_discard,
 		c->changes_pause,

@@ -433,6 +433,7 @@ const char *msg_change_difference(const struct msg *a, const struct msg *b)
 	case BODY_CATALOG_SYNC:
 		SAME(catalog_sync.version);
 		SAME(catalog_sync.core);
+		SAME(catalog_sync.bound);
 		SAME_BYTES(catalog_sync.image);
 		return NULL;
 	case BODY_PROBE:

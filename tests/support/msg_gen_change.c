@@ -497,6 +497,7 @@ void msg_gen_change(struct rng *rng, struct arena *arena, struct msg *ret)
 	case BODY_CATALOG_SYNC:
 		ret->catalog_sync = (struct msg_catalog_sync){.version = number(rng, 64),
 							      .core = (uint32_t)rng_below(rng, SHARDS_MAX)};
+		ret->catalog_sync.bound = number(rng, 64);
 		if (ret->opcode == OP_CATALOG_PULL && ret->reply)
 			ret->catalog_sync.image = bytes(rng, arena, 0, 1u << 16);
 		return;

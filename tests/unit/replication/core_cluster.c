@@ -238,6 +238,8 @@ static void carry_out(struct cluster *c, node_id i)
 			job_add(n, a);
 		else if (a->kind == ACT_SAVE_MAP && c->save_maps && !n->saved)
 			n->saved = cluster_map_new(a->save_map.map);
+		else if (a->kind == ACT_CATALOG && c->save_maps && !n->offered)
+			n->offered = catalog_ref(a->catalog);
 		n->stopped |= a->kind == ACT_STOP;
 		n->hurries += a->kind == ACT_HURRY;
 		c->saves += a->kind == ACT_SAVE_MAP;
@@ -400,6 +402,16 @@ static bool map_is_saved(struct cluster *c, node_id i)
 	return true;
 }
 
+static bool catalog_is_offered(struct cluster *c, node_id i)
+{
+	const struct catalog *catalog = TAKE_PTR(c->nodes[i].offered);
+	if (!catalog)
+		return false;
+	step(c, i, &(struct node_event){.kind = EV_CATALOG, .catalog = catalog});
+	catalog_unref(catalog);
+	return true;
+}
+
 void do_one_job(struct cluster *c, node_id i)
 {
 	struct ilink *link = ilist_pop_front(&c->nodes[i].jobs);
@@ -424,6 +436,7 @@ void run(struct cluster *c)
 		}
 		for (node_id i = 0; i < c->node_count; i++) {
 			busy |= map_is_saved(c, i);
+			busy |= catalog_is_offered(c, i);
 			struct job *job = c->nodes[i].core ? next_job(&c->nodes[i]) : NULL;
 			if (!job)
 				continue;
@@ -521,6 +534,7 @@ void crash(struct cluster *c, node_id i)
 		job_free(container_of(link, struct job, link));
 	cluster_map_free(n->saved);
 	n->saved = NULL;
+	catalog_unref(TAKE_PTR(n->offered));
 }
 
 /* ---- maps ---- */

@@ -55,10 +55,11 @@ struct node {
 	usec_t wall_us; /* ahead of the others' */
 	struct ilist jobs;
 	bool hold_writes, hold_reads;
-	bool unreadable;           /* looks find the disk so */
-	bool disk_low;             /* nearly full */
-	bool disk_exhausted;       /* and half of its reserve is used up */
-	struct cluster_map *saved; /* a map on its way to its disk */
+	bool unreadable;               /* looks find the disk so */
+	bool disk_low;                 /* nearly full */
+	bool disk_exhausted;           /* and half of its reserve is used up */
+	struct cluster_map *saved;     /* a map on its way to its disk */
+	const struct catalog *offered; /* a catalog on its way to its core */
 	struct stored *rows;
 	size_t row_count;
 	bool stopped;
@@ -99,7 +100,7 @@ struct cluster {
 	struct map_node map_nodes[NODES];
 	struct map_desc map; /* what start_node and give_map take; begin_move and its like make the next one */
 	struct map_move moves[PARTITIONS];
-	bool save_maps;  /* a map that a core wants saved is, and then in force there */
+	bool save_maps;  /* a map that a core wants saved is, and then in force there; so is a catalog */
 	bool hold_moves; /* nodes that join hear nothing: a test lets them join itself */
 	/* answers of clients */
 	uint32_t answers;

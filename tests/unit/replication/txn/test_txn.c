@@ -35,16 +35,25 @@ static void note(const struct cluster *c)
 	}
 }
 
-/** Starts node I with a catalog in which bucket 0 requires strong writes. */
-static void start(struct cluster *c, node_id i)
+/** Gives node I a catalog in which bucket 0 requires strong writes, and is confirmed with BOUND. */
+static void give_catalog(struct cluster *c, node_id i, hlc_t bound)
 {
 	const struct catalog_change create = {
 		.kind = CATALOG_BUCKET_CREATE, .name = slice_str("bank"), .policy.strong_writes = true};
-	const struct catalog *catalog = catalog_apply(catalog_empty(), &create, 1);
+	const struct catalog *created = catalog_apply(catalog_empty(), &create, 1);
+	assert_non_null(created);
+	const struct catalog *catalog =
+		catalog_apply(created, &(struct catalog_change){.kind = CATALOG_CONFIRM, .bound = bound}, 2);
 	assert_non_null(catalog);
-	start_node(c, i, &c->map);
+	catalog_unref(created);
 	step(c, i, &(struct node_event){.kind = EV_CATALOG, .catalog = catalog});
 	catalog_unref(catalog);
+}
+
+static void start(struct cluster *c, node_id i)
+{
+	start_node(c, i, &c->map);
+	give_catalog(c, i, /* bound= */ 1);
 }
 
 static struct txn_step put(const char *key, const char *value)
@@ -85,7 +94,7 @@ static struct cluster *bank(void)
 {
 	struct cluster *c = cluster_make(3);
 	c->map.feature_level = FEATURE_TXN;
-	c->map.catalog_version = 1;
+	c->map.catalog_version = 2;
 	c->features = (1u << FEATURE_TXN) - 1;
 	c->on_answer = note;
 	for (node_id i = 0; i < 3; i++)
@@ -322,6 +331,32 @@ static void a_put_waits_for_a_lock(void **state)
 	assert_true(mutant_switch(MUTANT_NONE));
 }
 
+/** True if a key is locked below the bound of its bucket, where that is AHEAD_MS ahead of all clocks. */
+static bool locks_below_the_bound(uint64_t ahead_ms)
+{
+	struct cluster *c = bank();
+	assert_int_equal(call(c, 0, OP_PUT, "a", "10", strong), KV_OK);
+	assert_int_equal(transact(c, 0, STEPS(add("a", 1))), KV_OK); /* it may leave a ballot promised */
+	hlc_t bound = clock_of(c, 0) + hlc_from_ms(ahead_ms);
+	for (node_id i = 0; i < 3; i++)
+		give_catalog(c, i, bound);
+	assert_int_equal(transact(c, 1, STEPS(add("a", 1))), KV_OK);
+	assert_reads(c, 0, "a", "12");
+	bool below = c->result.version.hlc <= bound;
+	cluster_free(c);
+	return below;
+}
+
+static void a_lock_lies_above_the_bound_of_its_bucket(void **state)
+{
+	assert_false(locks_below_the_bound(MAX_DRIFT_MS / 2));
+	assert_false(locks_below_the_bound(MAX_DRIFT_MS + 200));
+	if (!mutant_switch(MUTANT_confirmlow))
+		return;
+	assert_true(locks_below_the_bound(MAX_DRIFT_MS / 2));
+	assert_true(mutant_switch(MUTANT_NONE));
+}
+
 static void hold_all(struct cluster *c, usec_t until_us)
 {
 	for (node_id i = 0; i < 3; i++)
@@ -472,16 +507,14 @@ static void other_buckets_and_the_records_themselves_are_refused(void **state)
 	cluster_free(c);
 }
 
-static void a_node_that_may_not_know_the_bucket_yet_writes_nothing_blindly(void **state)
+static void an_unknown_bucket_is_ordinary_unless_the_client_knows_better(void **state)
 {
 	struct cluster *c = bank();
-	struct msg_request r = {.level = LEVEL_STRONG, .bucket = BUCKET_PICKED_FIRST};
-	assert_int_equal(call(c, 0, OP_PUT, "k", "v", r), KV_OK);
-	r = (struct msg_request){.bucket = 5, .defaults = DEFAULTS_NONE | DEFAULTS_STRONG_WRITES};
+	struct msg_request r = {.bucket = 5, .defaults = DEFAULTS_NONE | DEFAULTS_STRONG_WRITES};
 	assert_int_equal(call(c, 0, OP_PUT, "k", "v", r), KV_NOT_READY);
 	assert_int_equal(stats_of(c, 0).direct_puts, 0);
-	assert_int_equal(call(c, 0, OP_PUT, "k", "v", (struct msg_request){.level = LEVEL_STRONG, .bucket = 5}),
-			 KV_OK);
+	r = (struct msg_request){.level = LEVEL_STRONG, .bucket = BUCKET_PICKED_FIRST};
+	assert_int_equal(call(c, 0, OP_PUT, "k", "v", r), KV_OK);
 	assert_int_equal(stats_of(c, 0).direct_puts, 1);
 	cluster_free(c);
 }
@@ -498,6 +531,7 @@ int main(void)
 		cmocka_unit_test(a_lock_that_arrives_late_does_not_write_again),
 		cmocka_unit_test(an_older_transaction_does_not_wait_for_a_younger_one),
 		cmocka_unit_test(a_put_waits_for_a_lock),
+		cmocka_unit_test(a_lock_lies_above_the_bound_of_its_bucket),
 		cmocka_unit_test(a_transaction_takes_no_lock_during_the_hold_of_a_backup),
 		cmocka_unit_test(a_value_keeps_its_expiry_under_a_lock),
 		cmocka_unit_test(a_transaction_older_than_its_record_is_never_applied),
@@ -507,7 +541,7 @@ int main(void)
 		cmocka_unit_test(a_retried_update_does_not_return_the_intent),
 		cmocka_unit_test(nearly_full_disks_end_locks_and_take_no_new_ones),
 		cmocka_unit_test(other_buckets_and_the_records_themselves_are_refused),
-		cmocka_unit_test(a_node_that_may_not_know_the_bucket_yet_writes_nothing_blindly),
+		cmocka_unit_test(an_unknown_bucket_is_ordinary_unless_the_client_knows_better),
 	};
 	return cmocka_run_group_tests_name("core_txn", tests, NULL, NULL);
 }

@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/catalog/catalog_confirm.h"
+
+#include "base/hash.h"
+#include "base/mutant.h"
+#include "replication/catalog/catalog_copy.h"
+#include "replication/cluster/map_register.h"
+#include "replication/cluster/membership.h"
+#include "replication/core/actions.h"
+#include "replication/core/core.h"
+#include "replication/model/catalog_image.h"
+#include "replication/peers/detector.h"
+
+/** Neither identities nor bucket numbers are used again, so a subject that has changed never comes back. */
+static uint64_t subject_of(const struct map_desc *map, const struct catalog *c)
+{
+	uint64_t hash = 0;
+	for (const struct map_node *n = map->nodes; n < map->nodes + map->node_count; n++)
+		hash = hash64_seeded(slice_of(n->uuid.bytes, sizeof n->uuid.bytes),
+				     hash + (n->state == NODE_REMOVED));
+	for (const struct catalog_bucket *b = c->buckets; b < c->buckets + c->bucket_count; b++)
+		hash = catalog_bucket_is_unconfirmed(b) ? hash_u64(hash + b->number) : hash;
+	return hash;
+}
+
+/** The catalog of the map in force if it has an unconfirmed bucket, else NULL. Brings the subject up to date. */
+static const struct catalog *unconfirmed(struct node_core *core)
+{
+	struct catalog_confirm *s = core->catalog_confirm;
+	const struct map_desc *map = &core->map->desc;
+	const struct catalog *c = catalog_copy_current(core);
+	if (!c || c->unconfirmed_count == 0 || core->self == NODE_NONE ||
+	    map->nodes[core->self].state == NODE_REMOVED)
+		return NULL;
+	uint64_t subject = s->last_epoch == map->epoch ? s->subject : subject_of(map, c);
+	if (subject != s->subject || s->first_epoch == 0)
+		s->first_epoch = map->epoch;
+	s->subject = subject;
+	s->last_epoch = map->epoch;
+	return c;
+}
+
+static node_id lowest_node(const struct node_core *core)
+{
+	node_id i = 0;
+	while (core->map->desc.nodes[i].state == NODE_REMOVED)
+		i++;
+	KV_ASSERT(i <= core->self);
+	return i;
+}
+
+static bool counts(const struct node_core *core, const struct reported_bound *r)
+{
+	uint64_t first = MUTANT(confirmold) ? 1 : core->catalog_confirm->first_epoch;
+	/* A bound that is too far ahead would keep transactions out until that time has come. */
+	return r->epoch >= first && !core_is_ahead(core, (struct version){.hlc = r->bound});
+}
+
+static void propose_if_complete(struct node_core *core, const struct catalog *c);
+
+static void decided(struct node_core *core, void *owner, enum map_verdict verdict)
+{
+	const struct catalog *c = verdict == MAP_OTHER ? unconfirmed(core) : NULL;
+	if (c)
+		propose_if_complete(core, c);
+}
+
+static void propose_if_complete(struct node_core *core, const struct catalog *c)
+{
+	struct map_desc next = core->map->desc;
+	struct catalog_change change = {.kind = CATALOG_CONFIRM};
+	if (map_register_is_busy(core) || membership_is_busy(core))
+		return;
+	for (node_id i = 0; i < next.node_count; i++) {
+		const struct reported_bound *r = &core->catalog_confirm->nodes[i];
+		if (next.nodes[i].state == NODE_REMOVED || (MUTANT(confirmsome) && !detector_is_reachable(core, i)))
+			continue;
+		if (!counts(core, r))
+			return;
+		change.bound = MAX(change.bound, r->bound);
+	}
+	KV_ASSERT(change.bound != 0 && c->version == next.catalog_version);
+	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
+	catalog_change_encode(&change, core_span(core, core_next_id(core)), &bytes);
+	next.epoch++;
+	next.catalog_version++;
+	next.catalog_change = buf_slice(&bytes);
+	map_register_propose(core, &next, core->now.mono_us + CHANGE_DEADLINE_MS * USEC_PER_MSEC, decided, NULL);
+}
+
+static void report_if_complete(struct node_core *core)
+{
+	struct catalog_confirm *s = core->catalog_confirm;
+	struct reported_bound all = {.epoch = core_epoch(core)};
+	for (uint32_t i = 0; i < core->config.shard_count; i++) {
+		if (!counts(core, &s->cores[i]))
+			return;
+		all.epoch = MIN(all.epoch, s->cores[i].epoch);
+		all.bound = MAX(all.bound, s->cores[i].bound);
+	}
+	memset(s->cores, 0, sizeof s->cores);
+	node_id to = lowest_node(core);
+	if (to == core->self) {
+		s->nodes[to] = all;
+		return;
+	}
+	struct msg *m = core_msg(core, OP_CATALOG_SYNC, core_next_id(core), /* reply= */ true);
+	m->epoch = all.epoch;
+	m->catalog_sync =
+		(struct msg_catalog_sync){.version = core->catalog_copy->in_force[core->self], .bound = all.bound};
+	core_send(core, to, m);
+}
+
+void catalog_confirm_heard(struct node_core *core, node_id from, const struct msg *m)
+{
+	struct catalog_confirm *s = core->catalog_confirm;
+	const struct msg_catalog_sync *told = &m->catalog_sync;
+	KV_ASSERT(core->config.shard == 0 && from < NODES_MAX);
+	if (!m->reply || told->bound == 0 || told->core >= SHARDS_MAX)
+		return;
+	/* It may be for a map that is still on its way here. */
+	struct reported_bound *r = from == core->self ? &s->cores[told->core] : &s->nodes[from];
+	if (m->epoch >= r->epoch)
+		*r = (struct reported_bound){.epoch = m->epoch, .bound = told->bound};
+	const struct catalog *c = unconfirmed(core);
+	if (!c)
+		return;
+	report_if_complete(core);
+	propose_if_complete(core, c);
+}
+
+void catalog_confirm_tick(struct node_core *core)
+{
+	struct catalog_confirm *s = core->catalog_confirm;
+	const struct catalog *c = unconfirmed(core);
+	if (!c)
+		return;
+	usec_t pause_us = detector_first_unreachable(core) == NODE_NONE ? VOTE_RESEND_US : CONFIRM_IDLE_US;
+	if (core->now.mono_us >= s->asked_us + pause_us) {
+		s->asked_us = core->now.mono_us;
+		actions_add_catalog(core->out, c); /* each core answers an offer with its bound */
+	}
+	propose_if_complete(core, c);
+}
