@@ -4,6 +4,7 @@
 #include <stdarg.h>
 
 #include "base/hash.h"
+#include "base/rng.h"
 #include "client/defaults.h"
 #include "client/engine.h"
 #include "client/hedge.h"
@@ -18,6 +19,12 @@ enum {
 };
 
 static void on_timer(struct timer *timer);
+
+/** True if R's name may be that of a transaction, which any user who knows the name can cancel. */
+static bool needs_secret_name(const struct request *r)
+{
+	return r->msg.opcode == OP_TXN || r->target == TARGET_CLOCK;
+}
 
 void request_init(struct request *r, uint16_t opcode, enum request_target target, enum retry_safety safety,
 		  void (*done)(struct request *r))
@@ -84,7 +91,7 @@ static void request_finish(struct request *r, bool answered_in_doubt)
 		r->error.write = request_write_id(r);
 	if (status == KV_OK)
 		r->error.message[0] = '\0';
-	if (r->in_lane)
+	if (r->in_lane && !needs_secret_name(r))
 		lanes_end(&e->lanes, r->msg.request.rid, r->error.in_doubt);
 	r->in_lane = false;
 	r->phase = REQUEST_DONE;
@@ -361,7 +368,6 @@ static void settle_clock(struct request *r)
 		request_fail(r, KV_NOT_READY, "no node has reported the cluster time yet");
 		return;
 	}
-	r->in_lane = false; /* the name is given away: another write in its lane would say that this one is over */
 	set_error(r, KV_OK, "%s", "");
 	request_finish(r, false);
 }
@@ -435,7 +441,9 @@ static void give_name(struct request *r)
 	struct msg_request *m = &r->msg.request;
 	r->has_time = m->rid.client != 0;
 	r->in_lane = !r->has_time;
-	if (r->in_lane)
+	if (r->in_lane && needs_secret_name(r))
+		m->rid = lanes_take_secret(&r->engine->lanes, rng_entropy());
+	else if (r->in_lane)
 		m->rid = lanes_take(&r->engine->lanes);
 	KV_ASSERT(!r->has_time || m->t0 != 0);
 }

@@ -21,6 +21,11 @@ struct request_id lanes_take(struct lanes *l)
 	return (struct request_id){.client = client, .seq = REQUEST_LANE | REQUEST_LANE_SETTLED | ++l->seq};
 }
 
+struct request_id lanes_take_secret(struct lanes *l, uint64_t entropy)
+{
+	return (struct request_id){.client = entropy | 1, .seq = REQUEST_LANE | REQUEST_LANE_SETTLED | ++l->seq};
+}
+
 void lanes_end(struct lanes *l, struct request_id rid, bool in_doubt)
 {
 	KV_ASSERT(rid.seq & REQUEST_LANE);

@@ -25,6 +25,9 @@ void lanes_release(struct lanes *l);
 /** A name that no other write has, in a lane of its own until lanes_end. */
 struct request_id lanes_take(struct lanes *l);
 
+/** A name in a new lane that ENTROPY names, so that it cannot be guessed from other names. It needs no lanes_end. */
+struct request_id lanes_take_secret(struct lanes *l, uint64_t entropy);
+
 /** The write RID is over. */
 void lanes_end(struct lanes *l, struct request_id rid, bool in_doubt);
 

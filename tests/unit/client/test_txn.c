@@ -71,6 +71,31 @@ static void every_try_has_the_same_id_and_doubt_reports_it(void **state)
 	bed_free(&b);
 }
 
+/** Any user who knows the ID can cancel the transaction, and IDs end up in logs. */
+static void an_id_tells_nothing_about_the_next_one(void **state)
+{
+	struct bed b = bed_make(1, "20000");
+	struct kv_txn *txn = kv_txn_new();
+	struct kv_write_id id;
+	uint64_t clients[4];
+	kv_txn_add(txn, 1, kv_slice_str("k"), 1);
+	bed_script_status(&b, "k", KV_CONDITION_FAILED, /* in_doubt= */ false, 2);
+	for (uint32_t i = 0; i < 2; i++) {
+		assert_int_equal(kv_txn_commit(b.client, NULL, txn, NULL, NULL), KV_CONDITION_FAILED);
+		clients[i] = fake_request(b.f, i).rid.client;
+	}
+	for (uint32_t i = 2; i < 4; i++) {
+		assert_int_equal(kv_write_id_new(b.client, 0, &id, NULL), KV_OK);
+		clients[i] = id.client;
+	}
+	for (uint32_t i = 0; i < 4; i++) {
+		for (uint32_t j = 0; j < i; j++)
+			assert_true(MAX(clients[i], clients[j]) - MIN(clients[i], clients[j]) > UINT16_MAX);
+	}
+	kv_txn_free(txn);
+	bed_free(&b);
+}
+
 static void note_status(struct kv_client *client, const struct kv_error *error, const struct kv_item *item,
 			void *arg)
 {
@@ -97,6 +122,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_invalid_transaction_is_not_sent),
 		cmocka_unit_test(every_try_has_the_same_id_and_doubt_reports_it),
+		cmocka_unit_test(an_id_tells_nothing_about_the_next_one),
 		cmocka_unit_test(an_asynchronous_commit_outlives_its_transaction),
 	};
 	return test_run("client_txn", tests);
