@@ -204,19 +204,19 @@ static void print_answer(const struct history_op *op, struct buf *out)
 		buf_printf(out, " stale_ms=%" PRIu64, op->stale_ms);
 }
 
-/** The time to live that an append or addition of VERSION has kept, of the newest value put before it. */
+/** True if the write of VERSION keeps the time to live, and the newest write before it that set or cleared one set it. */
 static bool keeps_an_end(const struct history *h, uint32_t key, struct stamp version)
 {
 	const struct history_op *put = NULL;
 	bool built_on = false;
 	for (uint32_t i = 0; i < h->count; i++) {
 		const struct history_op *op = &h->ops[i];
-		if (op->key != key || stamp_is_none(op->version))
+		if (op->key != key || stamp_is_none(op->version) || op->outcome == HISTORY_FAILED)
 			continue;
-		bool builds = op->kind == HISTORY_APPEND || op->kind == HISTORY_ADD;
-		built_on |= builds && stamp_compare(op->version, version) == 0;
-		if (op->kind == HISTORY_PUT && stamp_less(op->version, version) &&
-		    (!put || stamp_less(put->version, op->version)))
+		built_on |= history_keeps_ttl(op) && stamp_compare(op->version, version) == 0;
+		bool sets_end = history_keeps_ttl(op) ? op->ttl_ms != 0
+						      : op->kind == HISTORY_PUT || op->kind == HISTORY_EXPIRE;
+		if (sets_end && stamp_less(op->version, version) && (!put || stamp_less(put->version, op->version)))
 			put = op;
 	}
 	return built_on && put && put->ttl_ms;

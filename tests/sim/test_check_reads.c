@@ -59,6 +59,10 @@ static void a_session_may_find_a_deletion_forgotten_however_new_its_copy_was(voi
 	FORGOTTEN_BAD(
 		"1-2 delete ver=20\n3-4 put v1 ver=25\n5-6 session get v1 s=1 ver=25 token=30\n7-8 session get s=1");
 	FORGOTTEN_BAD("3-4 session get v1 s=1 ver=20 token=30\n5-6 session get s=1");
+	/* A put that keeps the time to live ends with the one that the key was last given. */
+#define KEPT "5-6 put v2 keep_ttl ver=30\n7-8 session get v2 s=1 ver=30 token=30\n9-10 session get s=1"
+	FORGOTTEN_GOOD("1-2 put v1 ver=10\n3-4 expire ttl=5 ver=20\n" KEPT);
+	FORGOTTEN_BAD("1-2 put v1 ttl=5 ver=10\n3-4 expire ver=20\n" KEPT);
 	/* What is appended ends with the value that it was appended to. */
 	FORGOTTEN_GOOD("1-2 put v1 ttl=5 ver=10\n3-4 append v2 ver=20\n5-6 session get v1+v2 s=1 ver=20 token=20\n"
 		       "7-8 session get s=1");
