@@ -13,7 +13,7 @@ enum { KEY_FETCHED = 16, RECORD_FETCHED = 192 };
 static bool writes(const struct msg_glance *g) { return g->opcode != OP_GET && g->opcode != OP_READ; }
 
 /** All addresses first, then all fetches in a row: the processor looks up several pages at a time, but goes no further until it has them. */
-static void ahead_write(const struct node_core *core, uint32_t bucket, struct slice key)
+static const struct tree *ahead_write(const struct node_core *core, uint32_t bucket, struct slice key)
 {
 	const struct slots *slots = core->slots;
 	uint64_t hash = key_hash(key);
@@ -21,22 +21,23 @@ static void ahead_write(const struct node_core *core, uint32_t bucket, struct sl
 	uint16_t partition = hash_partition(hash, partitions), leaf = hash_leaf(hash, partitions);
 	const struct tree *t = tree_at(core, partition);
 	if (!t)
-		return; /* this node is no replica */
+		return NULL; /* this node is no replica */
 	const struct ilink *last_slot = slots->of[partition].head.prev;
 	record_cache_fetch(&slots->cache, bucket, key);
 	fetch(t, offsetof(struct tree, leaves));
 	fetch(&t->leaves[leaf], sizeof t->leaves[0]);
 	fetch(&slots->floors[partition], sizeof slots->floors[0]);
 	fetch(last_slot, 1);
+	return t;
 }
 
-/** Where the table of keys begins to look for it. */
-static void ahead_bucket(const struct node_core *core, const struct msg_glance *g)
+/** Where the table of keys begins to look for it. Returns the tree that a write changes, or NULL. */
+static const struct tree *ahead_bucket(const struct node_core *core, const struct msg_glance *g)
 {
 	if (writes(g))
-		ahead_write(core, g->bucket, g->key);
-	else
-		record_cache_fetch(&core->slots->cache, g->bucket, g->key);
+		return ahead_write(core, g->bucket, g->key);
+	record_cache_fetch(&core->slots->cache, g->bucket, g->key);
+	return NULL;
 }
 
 /** The record, or the slot that has it. */
@@ -71,15 +72,19 @@ void ahead_many(const struct node_core *core, const struct msg_glance *glances, 
 	const struct record_cache *cache = &core->slots->cache;
 	const struct msg_glance *own[AHEAD_MANY];
 	const struct cached *places[AHEAD_MANY];
+	const struct tree *trees[AHEAD_MANY];
 	size_t own_count = 0;
 	for (size_t i = 0; core->map && i < count; i++) {
 		if (is_of_this_shard(core, glances[i].key))
 			own[own_count++] = &glances[i];
 	}
 	for (size_t i = 0; i < own_count; i++)
-		ahead_bucket(core, own[i]);
-	for (size_t i = 0; i < own_count; i++)
+		trees[i] = ahead_bucket(core, own[i]);
+	for (size_t i = 0; i < own_count; i++) {
 		fetch(record_cache_guess(cache, own[i]->bucket, own[i]->key), sizeof(struct cached) + KEY_FETCHED);
+		if (trees[i])
+			fetch(trees[i]->usage.entries, sizeof(struct usage_entry));
+	}
 	for (size_t i = 0; i < own_count; i++) {
 		places[i] = record_cache_find(cache, own[i]->bucket, own[i]->key);
 		if (places[i])
