@@ -444,7 +444,7 @@ static void give_name(struct request *r)
 	if (r->in_lane && needs_secret_name(r))
 		m->rid = lanes_take_secret(&r->engine->lanes, rng_entropy());
 	else if (r->in_lane)
-		m->rid = lanes_take(&r->engine->lanes);
+		m->rid = lanes_take(&r->engine->lanes, r->key_hash);
 	KV_ASSERT(!r->has_time || m->t0 != 0);
 }
 

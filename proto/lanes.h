@@ -3,6 +3,9 @@
  * Names for writes. A client is a bundle of lanes, and each lane has at most one unanswered write: the next one in a lane tells
  * every replica that the one before is over, so that a key that is written again and again need not remember them all.
  *
+ * That works only if the writes of a key use the same lane. So the key's hash picks one of LANES_KEYED lanes, and only a write
+ * that finds it taken uses a spare one.
+ *
  * A lane whose write ended in doubt is never used again: somebody may ask what became of it. One thread.
  */
 #ifndef KV_PROTO_LANES_H
@@ -10,20 +13,26 @@
 
 #include "proto/msg.h"
 
+#define LANES_KEYED    16384u
+#define LANES_LOST_MAX (LANES_KEYED / 16) /* to doubt; then all keys get new lanes */
+
 struct lanes {
 	uint64_t client; /* name of lane 0; the others count up from it */
 	uint64_t seq;    /* of the last write */
 	uint64_t next;   /* lanes ever opened */
-	uint64_t *free;  /* that may be used again */
+	uint64_t *free;  /* spare lanes that may be used again */
 	size_t free_count, free_capacity;
+	uint64_t keyed;                   /* the first of the lanes that keys pick */
+	uint32_t lost;                    /* how many of them are in doubt */
+	uint64_t taken[LANES_KEYED / 64]; /* a bit for each of them */
 };
 
 /** CLIENT is random and not 0. */
 void lanes_init(struct lanes *l, uint64_t client);
 void lanes_release(struct lanes *l);
 
-/** A name that no other write has, in a lane of its own until lanes_end. */
-struct request_id lanes_take(struct lanes *l);
+/** A name that no other write has, in a lane of its own until lanes_end. Any KEY_HASH is safe. */
+struct request_id lanes_take(struct lanes *l, uint64_t key_hash);
 
 /** A name in a new lane that ENTROPY names, so that it cannot be guessed from other names. It needs no lanes_end. */
 struct request_id lanes_take_secret(struct lanes *l, uint64_t entropy);

@@ -220,7 +220,7 @@ static void stamp(struct resp_session *s, struct resp_attempts *a, struct msg *m
 	if (!opcode_has(m->opcode, IS_WRITE) && !txn_writes(&r->txn))
 		return;
 	if (a->rid.client == 0)
-		a->rid = lanes_take(&s->shared->lanes);
+		a->rid = lanes_take(&s->shared->lanes, hash64(r->key));
 	if (!a->in_doubt && (m->opcode != OP_TXN || a->t0 == 0)) /* a transaction keeps its age */
 		a->t0 = resp_level_issue_time(s); /* the node's clock may have been the reason for a refusal */
 	a->strong = r->level == LEVEL_STRONG;
