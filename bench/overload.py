@@ -18,6 +18,8 @@ STORAGE_MIB, BUFFERS_MIB, PROCESS_MIB = 256, 256, 64
 SETTINGS = {'KVD_STORAGE_MEMORY': f'{STORAGE_MIB}MiB', 'KVD_STORAGE_CACHE_SIZE': '64MiB',
             'KVD_LIMITS_MEMORY': f'{BUFFERS_MIB}MiB'}
 RECOVERY_SECONDS = 5
+# A SET takes a ballot, so its record keeps a lineage of a minute. Until that is full, throughput falls under any load.
+LINEAGE_SECONDS = 60
 
 
 @dataclass(frozen=True)
@@ -71,6 +73,8 @@ def measure(bench: Any, row: Any, target: Any, name: str) -> float:
     case, seconds = CASES[name], max(bench.plan.seconds, 3)
     kind = servers.KvdRedisPort if case.redis else servers.Kvd
     kvd = bench.start(kind, keys=case.keys, size=case.size, **SETTINGS)
+    if case.redis:
+        Phase(kvd, case, case.peak, LINEAGE_SECONDS)
     peak = Phase(kvd, case, case.peak, seconds).goodput()
     flood = Phase(kvd, case, case.flood, seconds)
     after = Phase(kvd, case, case.peak, RECOVERY_SECONDS + 1).goodput(RECOVERY_SECONDS - 2)
