@@ -120,7 +120,8 @@ void catalog_confirm_heard(struct node_core *core, node_id from, const struct ms
 		return;
 	/* It may be for a map that is still on its way here. */
 	struct reported_bound *r = from == core->self ? &s->cores[told->core] : &s->nodes[from];
-	if (m->epoch >= r->epoch)
+	/* Under one map the lowest bound is kept: one that is ahead of this clock counts once its time has come. */
+	if (m->epoch > r->epoch || (m->epoch == r->epoch && told->bound < r->bound))
 		*r = (struct reported_bound){.epoch = m->epoch, .bound = told->bound};
 	const struct catalog *c = unconfirmed(core);
 	if (!c)

@@ -85,7 +85,8 @@ size_t kv_txn_update(struct kv_txn *txn, const struct kv_options *options, struc
  *
  * KV_CONFLICT: other transactions kept this one from finishing in time, and nothing was written. KV_REFUSED: a bucket
  * does not have strong writes. KV_INVALID, KV_TOO_LARGE: a step is invalid, or a limit is exceeded. KV_UNSUPPORTED: the
- * cluster is below feature level 3. If err->in_doubt, pass err->write to kv_txn_outcome.
+ * cluster is below feature level 3. KV_NOT_READY or KV_UNAVAILABLE may mean that a new bucket is not confirmed by every
+ * node yet. If err->in_doubt, pass err->write to kv_txn_outcome.
  */
 enum kv_status kv_txn_commit(struct kv_client *client, const struct kv_options *options, const struct kv_txn *txn,
 			     struct kv_item *ret_item, struct kv_error *err);

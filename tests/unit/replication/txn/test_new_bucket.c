@@ -208,6 +208,19 @@ static void the_bound_lies_above_a_write_that_is_ahead_of_the_other_clocks(void 
 	cluster_free(c);
 }
 
+/** Each is within the drift limit of node 1, so none is off, but the bounds of node 2 are too far ahead for node 0. */
+static void clocks_that_are_far_apart_only_delay_the_confirmation(void **state)
+{
+	struct cluster *c = unnamed(3);
+	c->nodes[1].wall_us = 350 * USEC_PER_MSEC;
+	c->nodes[2].wall_us = 700 * USEC_PER_MSEC;
+	pass(c, SETTLE_US);
+	create(c);
+	pass(c, SETTLE_US);
+	assert_int_not_equal(bound_at(c, 1), 0);
+	cluster_free(c);
+}
+
 /** Sent again later, or delayed, it could be stored above a bound that its coordinator reports meanwhile. */
 static void a_write_too_far_ahead_of_its_coordinator_is_not_sent(void **state)
 {
@@ -288,6 +301,7 @@ int main(void)
 		cmocka_unit_test(an_eventual_write_of_a_node_that_missed_the_creation_tears_no_transaction),
 		cmocka_unit_test(a_put_without_a_ballot_tears_no_transaction),
 		cmocka_unit_test(the_bound_lies_above_a_write_that_is_ahead_of_the_other_clocks),
+		cmocka_unit_test(clocks_that_are_far_apart_only_delay_the_confirmation),
 		cmocka_unit_test(a_write_too_far_ahead_of_its_coordinator_is_not_sent),
 		cmocka_unit_test(a_transaction_can_follow_the_creation_and_needs_only_a_quorum),
 		cmocka_unit_test(removing_a_dead_node_confirms_the_bucket_once_all_know_of_that),
