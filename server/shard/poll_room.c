@@ -39,16 +39,17 @@ void poll_transit_leave(_Atomic size_t *transit, size_t size)
 	KV_ASSERT(before >= size);
 }
 
-struct msg poll_refusal(struct conn *c, uint16_t opcode, uint64_t id, size_t size, usec_t now_us)
+struct msg poll_refusal(struct conn *c, uint16_t opcode, uint64_t id, size_t size, uint32_t age, usec_t now_us)
 {
 	usec_t turn_us = MAX(c->poll_turn_us, now_us) + size * USEC_PER_SEC / POLL_RETRY_RATE;
 	c->poll_turn_us = MIN(turn_us, now_us + POLL_RETRY_MAX_US);
+	uint32_t turn_ms = (uint32_t)((c->poll_turn_us - now_us) / USEC_PER_MSEC) + 1;
 	return (struct msg){
 		.opcode = opcode,
 		.reply = true,
 		.id = id,
 		.result = {.status = KV_AGAIN,
-			   .retry_after_ms = (uint32_t)((c->poll_turn_us - now_us) / USEC_PER_MSEC) + 1,
+			   .retry_after_ms = MAX(turn_ms, 1u << MIN(age, POLL_BACKOFF_MAX)),
 			   .message = slice_str("other responses fill the connection; send the request again")},
 	};
 }

@@ -22,6 +22,7 @@
 #define POLL_TRANSIT_SIZE (32u << 20)  /* replies on their way to one shard from the others */
 #define POLL_RETRY_RATE   (64u << 20)  /* bytes a second of the replies that a connection asks for again */
 #define POLL_RETRY_MAX_US (60 * USEC_PER_SEC)
+#define POLL_BACKOFF_MAX  10u /* doublings of the shortest wait, which is 1 ms at first */
 
 /** About the size of REPLY's frame, without encoding it. */
 size_t poll_reply_size(const struct msg *reply);
@@ -33,7 +34,10 @@ bool poll_room_on(const struct conn *c, size_t size, uint32_t age);
 MUST_USE bool poll_transit_enter(_Atomic size_t *transit, size_t size);
 void poll_transit_leave(_Atomic size_t *transit, size_t size);
 
-/** What C is sent in place of a reply of SIZE bytes that has no room. Reserves the turn that it names. */
-struct msg poll_refusal(struct conn *c, uint16_t opcode, uint64_t id, size_t size, usec_t now_us);
+/**
+ * What C is sent in place of a reply of SIZE bytes that has no room. Reserves the turn that it names. The wait also grows
+ * with AGE, because a shortage of memory outlasts the turns of a connection.
+ */
+struct msg poll_refusal(struct conn *c, uint16_t opcode, uint64_t id, size_t size, uint32_t age, usec_t now_us);
 
 #endif

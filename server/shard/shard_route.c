@@ -149,7 +149,7 @@ static bool is_served(const struct node_origin *origin, const struct msg *msg)
 
 static void refuse_poll(struct conn *c, const struct node_origin *origin, size_t size)
 {
-	const struct msg refusal = poll_refusal(c, origin->opcode, origin->id, size, clock_mono_us());
+	const struct msg refusal = poll_refusal(c, origin->opcode, origin->id, size, origin->age, clock_mono_us());
 	conn_send(c, &refusal);
 }
 

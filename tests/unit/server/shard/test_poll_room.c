@@ -34,12 +34,21 @@ static void refused_polls_get_turns_in_order_and_within_a_minute(void **state)
 	struct conn c = {.set = &set};
 	usec_t now_us = USEC_PER_SEC;
 	for (uint32_t i = 1; i < 100; i++) {
-		const struct msg m = poll_refusal(&c, OP_WATCH, i, POLL_RETRY_RATE, now_us);
+		const struct msg m = poll_refusal(&c, OP_WATCH, i, POLL_RETRY_RATE, 0, now_us);
 		assert_int_equal(m.result.status, KV_AGAIN);
 		assert_int_equal(m.result.retry_after_ms, MIN(i, 60u) * 1000 + 1);
 	}
 	now_us += 2 * POLL_RETRY_MAX_US;
-	assert_int_equal(poll_refusal(&c, OP_WAIT, 1, POLL_RETRY_RATE, now_us).result.retry_after_ms, 1001);
+	assert_int_equal(poll_refusal(&c, OP_WAIT, 1, POLL_RETRY_RATE, 0, now_us).result.retry_after_ms, 1001);
+}
+
+static void a_poll_that_is_refused_again_and_again_backs_off(void **state)
+{
+	struct conn c = {.set = &set};
+	for (uint32_t age = 1; age < 40; age++) {
+		const struct msg m = poll_refusal(&c, OP_WATCH, age, 4096, age, age * USEC_PER_SEC);
+		assert_int_equal(m.result.retry_after_ms, age < 10 ? 1u << age : 1024);
+	}
 }
 
 static void replies_between_shards_are_bounded(void **state)
@@ -59,6 +68,7 @@ int main(void)
 		cmocka_unit_test(a_poll_that_was_refused_has_room_that_new_ones_cannot_take),
 		cmocka_unit_test(a_large_reply_waits_while_memory_is_short),
 		cmocka_unit_test(refused_polls_get_turns_in_order_and_within_a_minute),
+		cmocka_unit_test(a_poll_that_is_refused_again_and_again_backs_off),
 		cmocka_unit_test(replies_between_shards_are_bounded),
 	};
 	return test_run("poll_room", tests);
