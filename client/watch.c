@@ -134,6 +134,7 @@ static void send_poll(struct kv_watch *w, void (*done)(struct request *r))
 	poll_init(r, OP_WATCH, w->established && !failed ? POLL_PARK_MS : POLL_AT_ONCE_MS, failed, done);
 	if (!w->established) {
 		r->timeout_ms = o->timeout_ms;
+		r->limit_us = clock_mono_us() + o->timeout_ms * USEC_PER_MSEC;
 		r->tries_max = w->client->engine.config.retry_attempts;
 	}
 	r->prefer = w->home;
