@@ -123,9 +123,9 @@ enum kv_status kv_elect_observe(struct kv_client *client, const struct kv_lock_o
  * A limit of `limit` units in each window. All processes must give a key the same limit, window and slices.
  *
  * With `slices` 0 the windows are fixed, and up to twice the limit can pass around the end of one. Otherwise the window
- * slides in steps of window_ms / slices: no span of window_ms has more than `limit` units, and a unit counts for up to
- * one step longer than window_ms. Each decision is then a transaction on slices + 1 keys, so the bucket needs strong
- * writes.
+ * slides in steps of window_ms / slices, rounded up to a millisecond. No span of window_ms has more than `limit` units,
+ * and a unit counts for up to slices + 1 steps. Each decision is then a transaction on slices + 1 keys, so the bucket
+ * needs strong writes.
  */
 struct kv_rate_options {
 	uint32_t size;       /* sizeof(struct kv_rate_options) */
@@ -150,8 +150,8 @@ struct kv_rate_decision {
 /**
  * Asks for COST units, from 1 to the limit, in one request. KV_OK means that there is a decision, which may be a
  * refusal. In a fixed window refused units count too, so asking for more than remain uses it up. It uses the keys that
- * begin with KEY and ".kv-rate/". KV_UNSUPPORTED: the cluster is below feature level 3. With slices, also KV_REFUSED and
- * KV_CONFLICT as from kv_txn_commit.
+ * begin with KEY and ".kv-rate/". KV_UNSUPPORTED: the cluster is below feature level 3. With slices, also the errors
+ * of kv_txn_commit.
  */
 enum kv_status kv_rate_take(struct kv_client *client, const struct kv_rate_options *options, struct kv_slice key,
 			    uint32_t cost, struct kv_rate_decision *ret_decision, struct kv_error *err);
