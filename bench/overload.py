@@ -18,7 +18,7 @@ STORAGE_MIB, BUFFERS_MIB, PROCESS_MIB = 256, 256, 64
 SETTINGS = {'KVD_STORAGE_MEMORY': f'{STORAGE_MIB}MiB', 'KVD_STORAGE_CACHE_SIZE': '64MiB',
             'KVD_LIMITS_MEMORY': f'{BUFFERS_MIB}MiB'}
 RECOVERY_SECONDS = 5
-# A SET takes a ballot, so its record keeps a lineage of a minute. Until that is full, throughput falls under any load.
+# A SET takes a ballot, so its record keeps a minute of lineage. While that fills, throughput falls under any load.
 LINEAGE_SECONDS = 60
 
 
