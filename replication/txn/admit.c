@@ -7,21 +7,22 @@
 
 enum { KEY_QUOTED_MAX = 48, BUCKET_QUOTED_MAX = 32 };
 
+/* Clients show 150 bytes of a node's message. */
 static enum kv_status refuse_unconfirmed(const struct node_core *core, struct slice bucket, struct error *err)
 {
 	node_id down = detector_first_unreachable(core);
+	int quoted = (int)MIN(bucket.size, (size_t)BUCKET_QUOTED_MAX);
 	if (down == NODE_NONE)
-		return error_set(
-			err, KV_NOT_READY,
-			"bucket %.*s is new, and has no transactions until every node has confirmed it; try "
-			"again shortly, then see 'kvctl status' for wrong clocks and broken links",
-			(int)bucket.size, (const char *)bucket.data);
+		return error_set(err, KV_NOT_READY,
+				 "bucket %.*s has no transactions until every node has confirmed it; try again "
+				 "shortly, then see 'kvctl doctor'",
+				 quoted, (const char *)bucket.data);
 	struct slice name = core->map->desc.nodes[down].name;
 	return error_set(err, KV_UNAVAILABLE,
-			 "bucket %.*s has no transactions until node %.*s has confirmed it, because that node may "
-			 "still accept eventual writes; bring the node back or remove it",
-			 (int)MIN(bucket.size, (size_t)BUCKET_QUOTED_MAX), (const char *)bucket.data,
-			 (int)name.size, name.size > 0 ? (const char *)name.data : "");
+			 "bucket %.*s has no transactions until node %.*s has confirmed it; bring the node back, "
+			 "replace it or remove it",
+			 quoted, (const char *)bucket.data, (int)name.size,
+			 name.size > 0 ? (const char *)name.data : "");
 }
 
 static enum kv_status check_bucket(const struct node_core *core, uint32_t number, struct error *err)
