@@ -157,7 +157,8 @@ enum kv_status kv_rate_wait(struct kv_client *client, const struct kv_rate_optio
 		if (decision.allowed)
 			return KV_OK;
 		if (!wait_again(&wait, KV_CONDITION_FAILED) || decision.reset_ms >= wait_left_ms(&wait))
-			return recipe_error(err, KV_THROTTLED, "the rate limit \"%.*s\" is used up; retry in %u ms",
+			return recipe_error(err, KV_THROTTLED,
+					    "the rate limit \"%.*s\" is used up for at least %u ms",
 					    RECIPE_SHOW(key), decision.reset_ms);
 		recipe_pause_ms(decision.reset_ms);
 	}
