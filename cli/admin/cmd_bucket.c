@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cli/admin/commands.h"
+#include "cli/admin/new_bucket.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/receipt.h"
 #include "cli/text/json.h"
@@ -17,11 +18,16 @@ int cmd_bucket_create(struct ctl *ctl)
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
 	unsigned timeout_ms = ctl_timeout_ms(ctl);
+	uint32_t number = args->number;
 	enum kv_status status =
 		args_given(args, FLAG_NUMBER)
-			? kv_bucket_adopt(ctl->client, name, args->number, &args->policy, timeout_ms, &err)
-			: kv_bucket_create(ctl->client, name, &args->policy, timeout_ms, NULL, &err);
-	return status == KV_OK ? 0 : ctl_fail(ctl, NULL, &err);
+			? kv_bucket_adopt(ctl->client, name, number, &args->policy, timeout_ms, &err)
+			: kv_bucket_create(ctl->client, name, &args->policy, timeout_ms, &number, &err);
+	if (status != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	if (args->policy.strong_writes)
+		new_bucket_warn_if_waiting(ctl, number);
+	return 0;
 }
 
 int cmd_bucket_set(struct ctl *ctl)

@@ -8,5 +8,6 @@ cli_sources += files(
   'cmd_restore.c',
   'cmd_role.c',
   'cmd_user.c',
+  'new_bucket.c',
   'restore_catalog.c',
 )

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/base64.h"
+#include "cli/admin/new_bucket.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 
@@ -20,7 +21,7 @@ static uint64_t number_of(const json_t *line, const char *field)
 	return (uint64_t)json_integer_value(json_object_get(line, field));
 }
 
-/** A bucket of that name exists. It will do only if it is the one that holds the restored keys. */
+/** A bucket of that name exists. It will do if it holds the restored keys, or is that of kvctl verify, which has none. */
 static enum kv_status check_same_bucket(struct kv_client *client, const char *name, uint32_t number,
 					struct kv_error *err)
 {
@@ -29,7 +30,8 @@ static enum kv_status check_same_bucket(struct kv_client *client, const char *na
 	enum kv_status status = kv_catalog_get(client, KV_CATALOG_BUCKETS, name, 0, &found, err);
 	if (status != KV_OK)
 		return status;
-	bool named = found->bucket_count > 0, same = named && found->buckets[0].number == number;
+	bool named = found->bucket_count > 0;
+	bool same = named && (found->buckets[0].number == number || strcmp(name, VERIFY_TXN_BUCKET) == 0);
 	kv_catalog_free(found);
 	*err = refusal;
 	if (named && !same)
@@ -41,8 +43,7 @@ static enum kv_status check_same_bucket(struct kv_client *client, const char *na
 	return same ? KV_OK : KV_CONDITION_FAILED;
 }
 
-static enum kv_status restore_bucket(struct kv_client *client, const char *name, const json_t *line,
-				     struct kv_error *err)
+static enum kv_status restore_bucket(struct ctl *ctl, const char *name, const json_t *line, struct kv_error *err)
 {
 	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
 	uint32_t number = (uint32_t)number_of(line, "number");
@@ -56,8 +57,10 @@ static enum kv_status restore_bucket(struct kv_client *client, const char *name,
 	policy.rate = (uint32_t)number_of(line, "rate");
 	policy.strong_writes = json_is_true(json_object_get(line, "strong_writes"));
 	policy.no_index = json_is_true(json_object_get(line, "no_index"));
-	enum kv_status status = kv_bucket_adopt(client, name, number, &policy, 0, err);
-	return status == KV_CONDITION_FAILED ? check_same_bucket(client, name, number, err) : status;
+	enum kv_status status = kv_bucket_adopt(ctl->client, name, number, &policy, 0, err);
+	if (status == KV_OK && policy.strong_writes)
+		new_bucket_warn_if_waiting(ctl, number);
+	return status == KV_CONDITION_FAILED ? check_same_bucket(ctl->client, name, number, err) : status;
 }
 
 static enum kv_status unless_exists(enum kv_status status)
@@ -73,12 +76,15 @@ static enum kv_status restore_user(struct kv_client *client, const char *name, c
 	return status == KV_OK && rate != 0 ? kv_user_set_rate(client, name, rate, 0, err) : status;
 }
 
-static enum kv_status restore_line(struct kv_client *client, const json_t *line, struct kv_error *err)
+static bool is_bucket(const json_t *line) { return strcmp(text_of(line, "type"), "bucket") == 0; }
+
+static enum kv_status restore_line(struct ctl *ctl, const json_t *line, struct kv_error *err)
 {
+	struct kv_client *client = ctl->client;
 	CLEANUP(buf_release) struct buf prefix = BUF_INIT;
 	const char *type = text_of(line, "type"), *name = text_of(line, "name");
-	if (strcmp(type, "bucket") == 0)
-		return restore_bucket(client, name, line, err);
+	if (is_bucket(line))
+		return restore_bucket(ctl, name, line, err);
 	if (strcmp(type, "role") == 0)
 		return unless_exists(kv_role_add(client, name, 0, err));
 	if (strcmp(type, "role_grant") == 0 && base64_decode(&prefix, slice_str(text_of(line, "prefix_b64"))))
@@ -106,15 +112,21 @@ int restore_catalog(struct ctl *ctl, int fd)
 	CLEANUP(free_ptr) char *text = NULL;
 	size_t capacity = 0, count = 0;
 	int code = 0;
-	for (; code == 0 && getline(&text, &capacity, in) > 0; count++) {
+	for (bool goes_on = true; goes_on && getline(&text, &capacity, in) > 0; count++) {
 		CLEANUP(json_release) json_t *line = json_loads(text, 0, NULL);
+		/* A name that is taken stops no other bucket. Grants name their buckets, so they must wait. */
+		if (code != 0 && !is_bucket(line))
+			break;
 		struct kv_error err;
 		char what[128];
 		snprintf(what, sizeof what, "%s %s", text_of(line, "type"), text_of(line, "name"));
-		if (interrupt_pending())
+		if (interrupt_pending()) {
 			code = INTERRUPT_EXIT_CODE;
-		else if (restore_line(ctl->client, line, &err) != KV_OK)
+			goes_on = false;
+		} else if (restore_line(ctl, line, &err) != KV_OK) {
 			code = ctl_fail(ctl, what, &err);
+			goes_on = err.status == KV_CONDITION_FAILED;
+		}
 	}
 	if (code == 0 && ferror(in))
 		code = 1;

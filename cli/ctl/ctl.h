@@ -10,6 +10,9 @@
 #include "base/status.h"
 #include "cli/ctl/args.h"
 
+/** Where verify runs its transactions. It keeps no keys there, so a restore accepts any bucket of this name. */
+#define VERIFY_TXN_BUCKET "kvctl-verify"
+
 struct ctl;
 
 struct command {

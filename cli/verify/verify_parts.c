@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <kv/catalog.h>
 
+#include "cli/ctl/ctl.h"
 #include "verify/check_serial.h"
 
 enum { FEATURE_LEVEL = 3, CREATE_MAX_MS = 10000, CATCH_UP_MS = 15000 };

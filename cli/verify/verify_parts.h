@@ -15,8 +15,6 @@
 #include "cli/verify/verify_transfers.h"
 #include "cli/verify/verify_watch.h"
 
-#define VERIFY_TXN_BUCKET "kvctl-verify"
-
 enum verify_part_kind { VERIFY_PART_SCANS, VERIFY_PART_WATCHES, VERIFY_PART_TXNS, VERIFY_PARTS };
 
 struct verify_part {

@@ -17,7 +17,7 @@ from resp import Connection, addresses
 
 NODES = [f'n{i + 1}' for i in range(5)]  # more than replicas, so that no checkpoint has all accounts
 ACCOUNTS = [f'account{i}' for i in range(24)]
-BALANCE, BACKUPS, REFUSED = 1000, 3, 11
+BALANCE, BACKUPS, CONDITION_FAILED, REFUSED = 1000, 3, 4, 11
 
 
 @contextlib.contextmanager
@@ -89,6 +89,25 @@ def a_restored_cluster_has_the_sum(c):
         balances(new.json('scan', '--bucket', 'bank', '-c', 'strong'))
 
 
+def a_name_that_is_taken_keeps_no_other_bucket_from_its_own(c):
+    for name in 'audit', 'kvctl-verify', 'zoo':
+        c.must('bucket', 'create', name)
+    c.must('role', 'add', 'auditor')
+    c.must('backup', 'create', 'names')
+    with Cluster(c.kvctl, c.environment['KVD'], nodes=1) as new:
+        for name in 'audit', 'kvctl-verify':
+            new.must('bucket', 'create', name)
+        code, _, talk = new.run('backup', 'restore', *parts(c, 'names'))
+        equal(code, CONDITION_FAILED)
+        contains(talk, 'bucket audit: CONDITION_FAILED: this cluster has another bucket of that name')
+        equal([row['name'] for row in new.json('bucket', 'ls')], ['audit', 'bank', 'kvctl-verify', 'zoo'])
+        # Grants name their buckets, so they would open the wrong one.
+        equal(b'auditor' in new.run('role', 'ls')[1], False)
+        new.must('bucket', 'drop', 'audit', '--yes')
+        new.must('backup', 'restore', *parts(c, 'names'))
+        equal(b'auditor' in new.run('role', 'ls')[1], True)
+
+
 def parts_that_cannot_promise_it_need_consent(c):
     few = parts(c, 'b0', NODES[:1])
     equal(read_backup(c, *few)[0], REFUSED)
@@ -110,6 +129,7 @@ def main():
         c.must('mput', '--bucket', 'bank', '--timeout', '20s',
                *(word for account in ACCOUNTS for word in (account, str(BALANCE))))
         return run_tests([every_backup_has_the_same_sum, a_restored_cluster_has_the_sum,
+                          a_name_that_is_taken_keeps_no_other_bucket_from_its_own,
                           parts_that_cannot_promise_it_need_consent], c)
 
 

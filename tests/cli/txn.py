@@ -94,7 +94,9 @@ def a_pipeline_waits_whole_for_the_catalog_after_a_restart(c):
 
 def a_bucket_has_no_transactions_until_a_node_that_missed_it_is_back(c):
     c.kill('n3')
-    c.must('bucket', 'create', 'late', '--strong-writes', '--number', '88')
+    code, _, talk = c.run('bucket', 'create', 'late', '--strong-writes', '--number', '88')
+    equal(code, 0)
+    contains(talk, 'has no transactions until')
     c.must('put', 'strong', '1', '--bucket', 'late')
     document = json.dumps([op('incr', 'strong')])
     wait_for('the refusal', lambda: 'until node n3 has confirmed it' in
