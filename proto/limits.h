@@ -236,7 +236,10 @@
 #define FEED_SAVE_BYTES      (1u << 20)           /* of new notes, until a journal's size is stored */
 #define FEED_PARKED_MAX      65536u               /* FEED requests that wait for a note */
 #define FEED_SCANS_MAX       256u                 /* and that wait for the disk */
-#define FEED_READS_MAX       1024u                /* strong reads in flight for watches and waits */
+#define FEED_READS_MAX       1024u                /* strong reads for watches and waits, in flight or queued */
+#define FEED_LISTS_MAX       16u                  /* pages of the present state in flight */
+#define FEED_READ_BYTES      (2u << 20)           /* that each of the two is expected to have in flight */
+#define FEED_READS_MIN       2u                   /* in flight, however large */
 #define FEED_PARK_US         (1 * USEC_PER_SEC)   /* a FEED request is answered by then, with or without notes */
 #define FEED_RESEND_US       (250 * USEC_PER_MSEC) /* a reply that is so late is taken for lost */
 #define FEED_CALL_US         (1 * USEC_PER_SEC)    /* the same for a read, or for old notes */

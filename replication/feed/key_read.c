@@ -8,12 +8,14 @@
 #include "replication/peers/nearest.h"
 
 struct shared_read {
-	struct hmap_node node; /* in key_reads.unsent, until it is sent */
-	struct ilink link;
+	struct hmap_node node;    /* in key_reads.newest, unless it has a next one */
+	struct ilink link;        /* not linked while it is the next of another */
+	struct shared_read *next; /* of the same key and replica; queued when this one ends */
 	struct call call;
 	struct ilist readers;
 	uint32_t bucket;
 	node_id via;
+	bool sent;
 	struct blob *key;
 };
 
@@ -26,8 +28,13 @@ void key_reads_init(struct node_core *core)
 static void read_free(struct node_core *core, struct shared_read *read)
 {
 	KV_ASSERT(ilist_is_empty(&read->readers));
+	struct key_reads *all = &core->feed->reads;
 	call_cancel(core, &read->call);
-	core->feed->reads.count--;
+	if (read->next)
+		ilist_push_back(&all->queue, &read->next->link);
+	else
+		hmap_remove(&all->newest, &read->node);
+	all->count--;
 	blob_unref(read->key);
 	free(read);
 }
@@ -37,7 +44,7 @@ void key_reads_release(struct node_core *core)
 	struct key_reads *all = &core->feed->reads;
 	for (struct ilink *link; (link = ilist_pop_front(&all->queue)) || (link = ilist_pop_front(&all->sent));)
 		read_free(core, container_of(link, struct shared_read, link));
-	hmap_release(&all->unsent);
+	hmap_release(&all->newest);
 }
 
 node_id key_read_replica(struct node_core *core, struct slice key, bool again)
@@ -53,10 +60,10 @@ node_id key_read_replica(struct node_core *core, struct slice key, bool again)
 	return nearest >= 0 ? row.nodes[nearest] : NODE_NONE;
 }
 
-static struct shared_read *find_unsent(const struct key_reads *all, uint64_t hash, uint32_t bucket,
+static struct shared_read *find_newest(const struct key_reads *all, uint64_t hash, uint32_t bucket,
 				       struct slice key, node_id via)
 {
-	for (struct hmap_node *node = hmap_first_same(&all->unsent, hash); node; node = hmap_next_same(node)) {
+	for (struct hmap_node *node = hmap_first_same(&all->newest, hash); node; node = hmap_next_same(node)) {
 		struct shared_read *read = container_of(node, struct shared_read, node);
 		if (read->bucket == bucket && read->via == via && slice_equal(blob_slice(read->key), key))
 			return read;
@@ -70,13 +77,18 @@ void key_read(struct node_core *core, struct key_reader *reader, uint32_t bucket
 	struct key_reads *all = &core->feed->reads;
 	KV_ASSERT(via != NODE_NONE);
 	uint64_t hash = hash64_seeded(blob_slice(key), bucket);
-	struct shared_read *read = find_unsent(all, hash, bucket, blob_slice(key), via);
-	if (!read) {
+	struct shared_read *before = find_newest(all, hash, bucket, blob_slice(key), via), *read = before;
+	if (!before || before->sent) {
 		read = xmalloc(sizeof *read);
 		*read = (struct shared_read){.bucket = bucket, .via = via, .key = blob_ref(key)};
 		ilist_init(&read->readers);
-		hmap_add(&all->unsent, &read->node, hash);
-		ilist_push_back(&all->queue, &read->link);
+		if (before) {
+			hmap_remove(&all->newest, &before->node);
+			before->next = read;
+		} else {
+			ilist_push_back(&all->queue, &read->link);
+		}
+		hmap_add(&all->newest, &read->node, hash);
 		all->count++;
 		core->feed_due = true;
 	}
@@ -112,21 +124,33 @@ static void on_reply(struct node_core *core, struct call *call, const struct msg
 {
 	struct shared_read *read = container_of(call, struct shared_read, call);
 	struct key_result result = result_of(reply);
+	struct key_reads *all = &core->feed->reads;
+	if (key_result_is_known(&result))
+		read_window_note(&all->window, reply->result.value.size);
 	ilist_remove(&read->link);
+	all->sent_count--;
 	for (struct ilink *link; (link = ilist_pop_front(&read->readers));) {
 		struct key_reader *reader = container_of(link, struct key_reader, link);
 		reader->done(core, reader, &result);
 	}
 	blob_unref(result.value);
 	read_free(core, read);
+	core->feed_due |= !ilist_is_empty(&all->queue);
 }
 
 void key_reads_send(struct node_core *core)
 {
 	struct key_reads *all = &core->feed->reads;
-	for (struct ilink *link; (link = ilist_pop_front(&all->queue));) {
+	uint32_t limit = read_window_limit(&all->window, FEED_READS_MAX);
+	for (struct ilink *link; all->sent_count < limit && (link = ilist_pop_front(&all->queue));) {
 		struct shared_read *read = container_of(link, struct shared_read, link);
-		hmap_remove(&all->unsent, &read->node);
+		KV_ASSERT(!read->sent && !read->next);
+		if (ilist_is_empty(&read->readers)) {
+			read_free(core, read);
+			continue;
+		}
+		read->sent = true;
+		all->sent_count++;
 		ilist_push_back(&all->sent, link);
 		struct msg *m = core_msg(core, OP_GET, 0, /* reply= */ false);
 		actions_hold(core->out, read->key);

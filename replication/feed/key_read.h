@@ -5,12 +5,14 @@
  *
  * Whoever asks for the same key and replica before the request has left shares it: a thousand watchers of one key cost
  * one read. Nobody joins a read that has left, so every result is linearizable after the call that asked for it.
+ * A read waits in a queue while the window (read_window.h) is full, or while the one before it on that key is in flight.
  */
 #ifndef KV_REPLICATION_FEED_KEY_READ_H
 #define KV_REPLICATION_FEED_KEY_READ_H
 
 #include "base/blob.h"
 #include "replication/feed/call.h"
+#include "replication/feed/read_window.h"
 
 struct key_result {
 	enum kv_status status;  /* KV_OK, KV_NOT_FOUND, or why the read failed */
@@ -37,9 +39,11 @@ struct key_reader {
 };
 
 struct key_reads {
-	struct hmap unsent;
+	struct hmap newest; /* read of each key and replica */
 	struct ilist queue, sent;
-	uint32_t count; /* read-only: of both lists */
+	struct read_window window;
+	uint32_t count;      /* read-only: of both lists, and those that follow a sent one */
+	uint32_t sent_count; /* read-only */
 };
 
 void key_reads_init(struct node_core *core);
@@ -57,7 +61,7 @@ static inline bool key_read_is_running(const struct key_reader *reader) { return
 /** DONE will not run. Accepts a reader that is not running. */
 void key_read_cancel(struct key_reader *reader);
 
-/** Sends the reads that were asked for. */
+/** Sends the reads that there is room for. */
 void key_reads_send(struct node_core *core);
 
 #endif

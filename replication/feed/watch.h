@@ -14,6 +14,7 @@
 
 #include "replication/feed/follow.h"
 #include "replication/feed/note.h"
+#include "replication/feed/read_window.h"
 
 /** All private, but for by_id.count. */
 struct watches {
@@ -25,7 +26,8 @@ struct watches {
 	struct ilist due;
 	struct ilist list_line; /* watches that wait for a turn to list a page */
 	uint32_t list_turns;    /* taken */
-	uint64_t *given;        /* fingerprints of recent events; NULL while there is no watch */
+	struct read_window list_window;
+	uint64_t *given; /* fingerprints of recent events; NULL while there is no watch */
 };
 
 void watches_init(struct node_core *core);

@@ -7,17 +7,16 @@
 #include "replication/core/actions.h"
 #include "replication/feed/watch_inside.h"
 
-/*
- * Pages that one core lists at a time. They bypass admission, and thousands of large ones at once would fill the links
- * between the nodes until all of them time out.
- */
-enum { LIST_TURNS_MAX = 16 };
+static bool has_free_turn(const struct watches *all)
+{
+	return all->list_turns < read_window_limit(&all->list_window, FEED_LISTS_MAX);
+}
 
 /** True if W may ask for a page. Otherwise it is in line, and is made due in its turn. */
 static bool take_turn(struct node_core *core, struct watch *w)
 {
 	struct watches *all = &core->feed->watches;
-	if (!w->list_turn && all->list_turns < LIST_TURNS_MAX) {
+	if (!w->list_turn && has_free_turn(all)) {
 		KV_ASSERT(ilist_is_empty(&all->list_line));
 		all->list_turns++;
 		w->list_turn = true;
@@ -34,16 +33,16 @@ static void pass_turn(struct node_core *core, struct watch *w)
 	if (!w->list_turn)
 		return;
 	w->list_turn = false;
-	for (struct ilink *link; (link = ilist_pop_front(&all->list_line));) {
+	KV_ASSERT(all->list_turns > 0);
+	all->list_turns--;
+	for (struct ilink *link; has_free_turn(all) && (link = ilist_pop_front(&all->list_line));) {
 		struct watch *next = container_of(link, struct watch, list_link);
 		if (!next->poll.open)
 			continue;
 		next->list_turn = true;
+		all->list_turns++;
 		watch_make_due(core, next);
-		return;
 	}
-	KV_ASSERT(all->list_turns > 0);
-	all->list_turns--;
 }
 
 static void set_after(struct watch *w, struct slice after)
@@ -142,10 +141,21 @@ static void take_page(struct node_core *core, struct watch *w, const struct msg_
 		end(core, w);
 }
 
+static size_t size_of_page(const struct msg_result *page)
+{
+	size_t size = 0;
+	for (uint32_t i = 0; i < page->item_count; i++)
+		size += page->items[i].key.size + page->items[i].value.size;
+	return size;
+}
+
 static void on_page(struct node_core *core, struct call *call, const struct msg *m)
 {
 	struct watch *w = container_of(call, struct watch, list_call);
 	enum kv_status status = m ? m->result.status : KV_UNAVAILABLE;
+	/* A page needs a quorum of every partition, so after a failure the others have nothing to gain from haste. */
+	bool timed_out = status == KV_UNAVAILABLE || status == KV_DEADLINE;
+	read_window_note(&core->feed->watches.list_window, timed_out ? FEED_READ_BYTES : size_of_page(&m->result));
 	pass_turn(core, w);
 	watch_make_due(core, w);
 	w->poll.failing = status != KV_OK && status != KV_UNSUPPORTED;

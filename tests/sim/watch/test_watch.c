@@ -6,6 +6,7 @@
 #include "tests/support/test.h"
 
 #include "base/mutant.h"
+#include "replication/feed/feed.h"
 #include "replication/model/intent.h"
 #include "replication/model/version.h"
 #include "storage/store_mem.h"
@@ -444,6 +445,44 @@ static void a_wait_ends_soon_after_its_node_has_lost_the_quorum(void **state)
 	assert_true(b->poll == 0 && b->result.status == KV_UNAVAILABLE);
 }
 
+/** Waits for COUNT keys that exist, at node 0. Returns the most reads that one core had in flight. */
+static uint32_t most_reads_of(struct bed *b, uint32_t count)
+{
+	uint32_t most = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "w/%u", i);
+		b->open++;
+		send_to(b, 0,
+			(struct msg){.opcode = OP_WAIT, .request = {.key = slice_str(key), .deadline_ms = 30000}});
+	}
+	for (usec_t end_us = b->sim->now_us + 60 * USEC_PER_SEC; b->open > 0;) {
+		assert_true(sim_step(b->sim, end_us));
+		for (uint32_t i = 0; i < b->sim->options.core_count; i++) {
+			const struct feed *feed = b->sim->nodes[0].cores[i].core->feed;
+			most = MAX(most, feed->reads.sent_count);
+		}
+	}
+	return most;
+}
+
+static void few_large_values_are_read_at_a_time(void **state)
+{
+	enum { KEYS = 40, LARGE = FEED_READ_BYTES / 8 };
+	static char value[LARGE + 1];
+	struct bed *b = *state;
+	put_many(b, KEYS);
+	assert_true(most_reads_of(b, KEYS) > 8);
+	memset(value, 'v', LARGE);
+	for (uint32_t i = 0; i < KEYS; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "w/%u", i);
+		put(b, key, value);
+	}
+	most_reads_of(b, KEYS); /* the cores learn the size */
+	assert_in_range(most_reads_of(b, KEYS), FEED_READS_MIN, 8);
+}
+
 static void a_bucket_without_an_index_is_listed_by_partition(void **state)
 {
 	struct bed *b = *state;
@@ -551,6 +590,7 @@ int main(void)
 						setup_purging, teardown),
 		TEST(a_node_without_a_quorum_sends_the_watcher_away),
 		TEST(a_wait_ends_soon_after_its_node_has_lost_the_quorum),
+		TEST(few_large_values_are_read_at_a_time),
 		TEST(a_bucket_without_an_index_is_listed_by_partition),
 		TEST(a_listing_waits_for_writes_that_were_noted_before_it),
 		TEST(transaction_records_cannot_be_watched_or_waited_for),
