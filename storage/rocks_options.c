@@ -30,10 +30,10 @@ enum {
 	LEVEL0_FILES_MAX = 48,
 	CHECKSUM_XXH3 = 4,  /* ChecksumType of RocksDB's table format; c.h has no name for it */
 	FORMAT_VERSION = 5, /* of table files: full bloom filters that stay accurate when large */
-	/* WARN. A line that RocksDB cannot write into its own log, because the disk is full, makes its next line fail an
-	   assertion in builds that have them, Debian's for one. At INFO it writes one on the way back from the write
-	   that found the disk full, and the node ends before it can say why. */
-	INFO_LOG_LEVEL = 2,
+	/* FATAL. A line that RocksDB cannot write into its own log, because the disk is full, makes its next line fail an
+	   assertion in builds that have them, Debian's for one. It logs a full disk as a warning and as an error, so at
+	   those levels the node may end before it can say why. */
+	INFO_LOG_LEVEL = 4,
 };
 
 const char *rocks_table_name(enum store_table table)

@@ -221,17 +221,9 @@ static bool log_is_clean(const char *path)
 {
 	static const char *const reports[] = {"AddressSanitizer", "ThreadSanitizer", "LeakSanitizer",
 					      "runtime error:",   "event=panic",     "Assertion `"};
-	/*
-	 * A node that could not write stops, and says so first. RocksDB meanwhile tries to recover from a full disk by itself and
-	 * may assert, before the node is gone, that its log was whole.
-	 */
-	bool stopped = harness_file_has(path, "event=commit.failed");
 	for (size_t i = 0; i < ARRAY_SIZE(reports); i++) {
 		const char *report = reports[i];
 		if (!harness_file_has(path, report))
-			continue;
-		if (stopped && strcmp(report, "Assertion `") == 0 &&
-		    harness_file_has(path, "Assertion `sync_without_flush_called_'"))
 			continue;
 		fprintf(stderr, "# %s: holds \"%s\"\n", path, report);
 		return false;

@@ -142,6 +142,8 @@ static bool has_no_room(int fd)
 
 EXPORT ssize_t write(int fd, const void *data, size_t size)
 {
+	if (fd == STDERR_FILENO && control->log_delay_us)
+		pass(control->log_delay_us * 1000L);
 	return has_no_room(fd) ? -1 : syscall(SYS_write, fd, data, size);
 }
 

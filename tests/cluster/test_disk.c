@@ -26,7 +26,9 @@ static void fail_and_judge(struct cluster *c, struct load *load, _Atomic uint32_
 	struct process *p = &c->nodes[VICTIM];
 	*fault = 1;
 	assert_int_equal(process_wait(p, END_MS), ABORTED);
-	assert_true(harness_file_has(p->log, "event=commit.failed"));
+	/* A read meets the same error once the commit has failed, and its thread may be the first to log it. */
+	assert_true(harness_file_has(p->log, "event=commit.failed") ||
+		    harness_file_has(p->log, "event=read.failed"));
 	assert_true(harness_file_has(p->log, why));
 	load_await_progress(load, /* strong: */ true, 2 * PROGRESS);
 
@@ -51,6 +53,7 @@ static void a_node_whose_disk_is_full_stops_and_loses_nothing(void **state)
 {
 	struct cluster *c = new_cluster();
 	struct load *load = start(c, "full");
+	c->nodes[VICTIM].faults->log_delay_us = 100000; /* RocksDB's threads must not end the node meanwhile */
 	fail_and_judge(c, load, &c->nodes[VICTIM].faults->disk_full, "No space left on device");
 }
 
