@@ -21,7 +21,7 @@
 #define SIM_CLIENTS_MAX 8u
 #define SIM_KEYS_MAX    5u
 #define SIM_SKIPS_MAX   32u
-#define SIM_FEATURES    7u /* what every node can do: all levels up to 3 */
+#define SIM_FEATURES    15u /* what every node can do: all levels up to 4 */
 
 /* Classes of what makes a run hard, by the names that --without takes. */
 #define SIM_CLASSES(X)                                                                                             \
