@@ -2,15 +2,12 @@
 subdir('include/kv')
 client_inc = include_directories('include')
 
-client_sources = files(
-  'admin.c', 'backup.c', 'batch.c', 'call.c', 'catalog.c', 'catalog_get.c',
-  'change.c', 'client.c', 'cluster.c', 'cluster_clock.c', 'congestion.c', 'credentials.c', 'defaults.c', 'endpoint.c', 'engine.c',
-  'fork.c', 'get_newer.c', 'hedge.c', 'ledger.c',
-  'link.c', 'link_connect.c', 'link_health.c', 'link_receive.c', 'link_send.c',
-  'long_poll.c', 'look.c', 'one_key.c', 'options.c', 'pick.c', 'reply.c', 'request.c', 'route.c', 'scan.c',
-  'scan_page.c', 'scan_quorum.c', 'scan_sort.c', 'scan_walk.c', 'session.c',
-  'trace.c', 'txn.c', 'usage.c', 'watch.c', 'whoami.c', 'write_id.c')
-
+client_sources = []
+# Lowest first; tests/lint/layers.py says which may use which.
+subdir('model')
+subdir('link')
+subdir('engine')
+subdir('api')
 subdir('recipes')
 client_sources += recipes_sources
 

@@ -4,7 +4,7 @@ sim_lib = static_library('sim',
   'faults_disk.c', 'faults_net.c', 'faults_node.c', 'hot.c', 'link.c', 'maps.c', 'mix.c', 'net.c', 'node.c',
   'txn/clients.c', 'txn/request.c', 'txn/run.c', 'txn/token.c', 'txn/watcher.c',
   'node_disk.c', 'node_life.c', 'options.c', 'options_change.c', 'ranges.c', 'runner.c', 'session.c', 'shrink.c', 'sim.c', 'sim_end.c',
-  'trace.c', 'update.c', 'value.c', 'watch/watchers.c', 'wire.c', 'workload.c', '../../client/cluster_clock.c', '../../server/shard/dispatch.c',
+  'trace.c', 'update.c', 'value.c', 'watch/watchers.c', 'wire.c', 'workload.c', '../../client/engine/cluster_clock.c', '../../server/shard/dispatch.c',
   include_directories: root_inc, dependencies: [base_dep, proto_dep, replication_dep, storage_dep, verify_dep])
 sim_dep = declare_dependency(link_with: sim_lib,
   dependencies: [base_dep, proto_dep, replication_dep, storage_dep, verify_dep, cmocka_dep])

@@ -10,7 +10,7 @@
 #ifndef KV_SIM_WORKLOAD_H
 #define KV_SIM_WORKLOAD_H
 
-#include "client/cluster_clock.h"
+#include "client/engine/cluster_clock.h"
 #include "proto/msg.h"
 #include "tests/sim/options.h"
 #include "tests/sim/session.h"

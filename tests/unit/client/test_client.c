@@ -7,7 +7,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
-#include "client/congestion.h"
+#include "client/link/congestion.h"
 #include "tests/support/bed.h"
 
 static struct kv_options level(enum kv_level l)

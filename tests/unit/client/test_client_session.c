@@ -4,7 +4,7 @@
 #include <pthread.h>
 
 #include "base/bytes.h"
-#include "client/session.h"
+#include "client/engine/session.h"
 
 static struct version ver(uint64_t hlc) { return (struct version){.hlc = hlc, .id = 5}; }
 

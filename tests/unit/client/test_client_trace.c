@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
-#include "client/trace.h"
+#include "client/model/trace.h"
 
 static void a_traceparent_is_read_as_w3c_writes_it(void **state)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
-#include "client/cluster_clock.h"
+#include "client/engine/cluster_clock.h"
 
 static const hlc_t noon = 1700000000000ull * 65536;
 

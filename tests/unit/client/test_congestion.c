@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
-#include "client/congestion.h"
+#include "client/link/congestion.h"
 
 #define TRIP_US (10 * USEC_PER_MSEC)
 

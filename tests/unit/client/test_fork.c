@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "client/call.h"
+#include "client/api/call.h"
 #include "tests/support/fake_server.h"
 
 enum { CHILDREN = 4, PATIENCE_SEC = 60 };

@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "client/call.h"
+#include "client/api/call.h"
 #include "tests/support/fake_server.h"
 #include "tests/support/resolver.h"
 

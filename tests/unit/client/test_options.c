@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
-#include "client/endpoint.h"
-#include "client/options.h"
+#include "client/model/endpoint.h"
+#include "client/model/options.h"
 #include "proto/msg.h"
 
 static void refuses(struct kv_config *config, const char *key, const char *value)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
-#include "client/route.h"
+#include "client/engine/route.h"
 
 enum { COUNT = 5 };
 

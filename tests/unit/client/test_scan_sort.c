@@ -2,7 +2,7 @@
 #include "tests/support/test.h"
 
 #include "base/bytes.h"
-#include "client/scan_sort.h"
+#include "client/api/scan_sort.h"
 
 enum { KEYS = 1009, STRIDE = 389 }; /* coprime, so the stride visits every key once */
 

@@ -1,0 +1,364 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * kv_scan. In partition order it is a walk (client/api/scan_walk.h). In byte order each page comes from a node's RANGE or,
+ * where the bucket has no usable index, from a walk that is sorted here (client/api/scan_sort.h).
+ */
+#include "base/rng.h"
+#include "client/api/map_call.h"
+#include "client/api/scan_sort.h"
+#include "client/api/scan_walk.h"
+#include "proto/key_range.h"
+
+/* The first byte of a cursor. A walk's position or the last key follows. */
+enum { CURSOR_WALK = 1, CURSOR_ASCENDING = 2, CURSOR_DESCENDING = 3 };
+
+struct kv_scan {
+	struct kv_scan_options options; /* its slices are replaced by the buffers below */
+	struct buf prefix, from, to;
+	struct scan_walk walk;
+	struct key_range range;   /* the keys that a walk may still contribute */
+	struct kv_error no_index; /* KV_OK, or why the last page did not come from an index */
+
+	/* In byte order. */
+	uint64_t route_hash; /* picks the node that merges the pages */
+	struct buf after;    /* the key after which the page starts; empty: the beginning */
+	bool has_page, sorting;
+	const struct scan_item *items; /* of `reply` or `sort` */
+	uint32_t item_count, next_item;
+	struct slice page_end; /* the next page starts after this key; empty: there is none */
+	struct reply *reply;
+	struct scan_sort sort;
+
+	uint32_t bucket;     /* of the entry returned last */
+	uint64_t fence;      /* of the same */
+	struct buf position; /* what kv_scan_cursor lends */
+};
+
+/* ---- Opening ---- */
+
+static bool reads_one_replica(const struct kv_scan_options *o) { return o->raw || o->node != KV_NODE_NONE; }
+
+static enum kv_status check_options(const struct kv_scan_options *o, struct kv_error *err)
+{
+	if (o->page_items > SCAN_ITEMS_MAX)
+		return client_error(err, KV_INVALID, "page_items is %u; at most %u is allowed", o->page_items,
+				    SCAN_ITEMS_MAX);
+	if (o->prefix.size > KEY_SIZE_MAX)
+		return client_error(err, KV_TOO_LARGE, "the prefix has %zu bytes: at most %u are allowed",
+				    o->prefix.size, KEY_SIZE_MAX);
+	if (MAX(o->from.size, o->to.size) > KEY_SIZE_MAX)
+		return client_error(err, KV_TOO_LARGE, "a bound of the scan has %zu bytes: at most %u are allowed",
+				    MAX(o->from.size, o->to.size), KEY_SIZE_MAX);
+	if (o->to.size > 0 && slice_compare(slice_in(o->from), slice_in(o->to)) > 0)
+		return client_error(err, KV_INVALID,
+				    "\"from\" is above \"to\"; it is the lower bound, also in reverse order");
+	if ((unsigned)o->order > KV_SCAN_ANY_ORDER)
+		return client_error(err, KV_INVALID, "%u is not an order of a scan", (unsigned)o->order);
+	if (o->all_buckets && (o->order == KV_SCAN_ASCENDING || o->order == KV_SCAN_DESCENDING))
+		return client_error(err, KV_INVALID, "a scan in byte order reads one bucket; clear all_buckets");
+	return KV_OK;
+}
+
+/** KV_LEVEL_DEFAULT may remain. The node then applies the bucket's level to the index, and a walk is eventual. */
+static enum kv_status settle_level(const struct kv_config *config, struct kv_scan_options *o, struct kv_error *err)
+{
+	bool one_replica = reads_one_replica(o);
+	if (o->level == KV_LEVEL_DEFAULT && (one_replica || config->level == KV_LEVEL_STRONG))
+		o->level = one_replica ? KV_LEVEL_EVENTUAL : KV_LEVEL_STRONG;
+	if (o->level == KV_LEVEL_BOUNDED)
+		o->level = KV_LEVEL_STRONG; /* a quorum read is what a bounded get falls back to */
+	if ((unsigned)o->level > KV_LEVEL_STRONG)
+		return client_error(err, KV_INVALID, "%u is not a consistency level", (unsigned)o->level);
+	if (o->level != KV_LEVEL_EVENTUAL && one_replica)
+		return client_error(err, KV_INVALID, "node and raw read one replica, so the scan must be eventual");
+	return KV_OK;
+}
+
+/** Also decides KV_SCAN_ANY_ORDER: a scan continues in the order in which it began. */
+static enum kv_status parse_cursor(struct kv_scan *scan, struct slice cursor, struct kv_error *err)
+{
+	static const enum kv_scan_order orders[] = {[CURSOR_WALK] = KV_SCAN_BY_PARTITION,
+						    [CURSOR_ASCENDING] = KV_SCAN_ASCENDING,
+						    [CURSOR_DESCENDING] = KV_SCAN_DESCENDING};
+	struct kv_scan_options *o = &scan->options;
+	uint8_t kind = cursor.data[0];
+	struct slice rest = slice_of(cursor.data + 1, cursor.size - 1);
+	bool is_key = (kind == CURSOR_ASCENDING || kind == CURSOR_DESCENDING) && rest.size <= KEY_SIZE_MAX;
+	if (!is_key && !(kind == CURSOR_WALK && scan_walk_seek(&scan->walk, rest)))
+		return client_error(err, KV_INVALID, "the scan cursor is not valid for this cluster");
+	if (o->order == KV_SCAN_ANY_ORDER && kind != CURSOR_DESCENDING && !o->all_buckets)
+		o->order = orders[kind];
+	if (orders[kind] != (o->order == KV_SCAN_ANY_ORDER ? KV_SCAN_BY_PARTITION : o->order))
+		return client_error(err, KV_INVALID,
+				    "the cursor comes from a scan in another order; repeat that scan's options");
+	if (is_key)
+		buf_append_slice(&scan->after, rest);
+	return KV_OK;
+}
+
+static struct msg_request range_request(const struct kv_scan *scan)
+{
+	const struct kv_scan_options *o = &scan->options;
+	return (struct msg_request){
+		.bucket = o->bucket,
+		.level = (enum msg_level)o->level,
+		.cursor = buf_slice(&scan->after),
+		.prefix = buf_slice(&scan->prefix),
+		.limit = o->page_items,
+		.range = {.from = buf_slice(&scan->from),
+			  .to = buf_slice(&scan->to),
+			  .reverse = o->order == KV_SCAN_DESCENDING,
+			  .keys_only = o->keys_only},
+	};
+}
+
+static void update_range(struct kv_scan *scan)
+{
+	const struct msg_request request = range_request(scan);
+	key_range_release(&scan->range);
+	scan->range = key_range_of(&request);
+}
+
+static enum kv_status scan_begin(struct kv_scan *scan, struct kv_error *err)
+{
+	struct kv_scan_options *o = &scan->options;
+	struct scan_walk *walk = &scan->walk;
+	buf_append_slice(&scan->prefix, slice_in(o->prefix));
+	buf_append_slice(&scan->from, slice_in(o->from));
+	buf_append_slice(&scan->to, slice_in(o->to));
+	walk->request = (struct msg_request){.bucket = o->bucket,
+					     .all_buckets = o->all_buckets,
+					     .prefix = buf_slice(&scan->prefix),
+					     .limit = o->page_items,
+					     .raw = o->raw};
+	walk->strong = o->level == KV_LEVEL_STRONG;
+	walk->node = o->node;
+	enum kv_status status = map_get(walk->cluster.client, &walk->cluster.map, err);
+	if (status != KV_OK)
+		return status;
+	if (o->node != KV_NODE_NONE && o->node >= scan_walk_map(walk)->node_count)
+		return client_error(err, KV_INVALID, "the cluster map has no node %u", o->node);
+	status = o->cursor.size > 0 ? parse_cursor(scan, slice_in(o->cursor), err) : KV_OK;
+	if (o->order == KV_SCAN_ANY_ORDER && (reads_one_replica(o) || o->all_buckets))
+		o->order = KV_SCAN_BY_PARTITION;
+	if (status == KV_OK && o->order == KV_SCAN_BY_PARTITION && o->level == KV_LEVEL_SESSION)
+		return client_error(err, KV_INVALID, "a scan in partition order cannot have level session");
+	scan->sort = (struct scan_sort){.budget = SCAN_SORT_BUDGET, .reverse = o->order == KV_SCAN_DESCENDING};
+	scan->route_hash = rng_entropy();
+	update_range(scan);
+	return status;
+}
+
+enum kv_status kv_scan_open(struct kv_client *client, const struct kv_scan_options *options,
+			    struct kv_scan **ret_scan, struct kv_error *err)
+{
+	struct kv_scan_options o = KV_SCAN_OPTIONS_INIT;
+	uint32_t timeout_ms;
+	enum kv_status status = options ? options_copy(options, &o, sizeof o, err) : KV_OK;
+	if (status == KV_OK)
+		status = check_options(&o, err);
+	if (status == KV_OK)
+		status = settle_level(&client->engine.config, &o, err);
+	if (status == KV_OK)
+		status = options_timeout(&client->engine.config, o.timeout_ms, &timeout_ms, err);
+	if (status != KV_OK)
+		return status;
+	struct kv_scan *scan = xcalloc(1, sizeof *scan);
+	scan->walk.cluster.client = client;
+	scan->options = o;
+	scan->walk.cluster.timeout_ms = timeout_ms;
+	status = scan_begin(scan, err);
+	if (status != KV_OK) {
+		kv_scan_close(scan);
+		return status;
+	}
+	*ret_scan = scan;
+	return client_ok(err);
+}
+
+/* ---- Pages in byte order ---- */
+
+/** The next item of the walk that lies in the range. */
+static enum kv_status walk_next(struct kv_scan *scan, struct scan_item *ret, struct kv_error *err)
+{
+	const struct scan_item *item;
+	enum kv_status status;
+	do
+		status = scan_walk_next(&scan->walk, &item, err);
+	while (status == KV_OK && !key_range_has(&scan->range, item->key));
+	if (status != KV_OK)
+		return status;
+	*ret = *item;
+	if (scan->options.keys_only)
+		ret->value = slice_of(NULL, 0);
+	return KV_OK;
+}
+
+/** One pass over all partitions. After an error the next call continues it. */
+static enum kv_status sort_page(struct kv_scan *scan, struct kv_error *err)
+{
+	if (!scan->sorting) {
+		scan_walk_rewind(&scan->walk);
+		scan->walk.request.limit = 0;
+		update_range(scan);
+		scan->sorting = true;
+	}
+	struct scan_item item;
+	enum kv_status status;
+	while ((status = walk_next(scan, &item, err)) == KV_OK)
+		scan_sort_add(&scan->sort, &item);
+	if (status != KV_NOT_FOUND)
+		return status;
+	scan_sort_finish(&scan->sort);
+	scan->sorting = false;
+	scan->has_page = true;
+	scan->items = scan->sort.items;
+	scan->item_count = scan->sort.count;
+	scan->page_end = scan->sort.last;
+	return KV_OK;
+}
+
+static enum kv_status read_index(struct kv_scan *scan, struct kv_error *err)
+{
+	struct kv_client *client = scan->walk.cluster.client;
+	const struct map_desc *map = scan_walk_map(&scan->walk);
+	struct call call;
+	call_init(client, &call, OP_RANGE, TARGET_KEY, RETRY_READ, scan->walk.cluster.timeout_ms);
+	call.request.key_hash = scan->route_hash;
+	call.request.msg.request = range_request(scan);
+	call.request.msg.request.partition = hash_partition(scan->route_hash, map->partitions);
+	enum kv_status status = call_run(client, &call, err);
+	if (status == KV_UNSUPPORTED && map->feature_level < FEATURE_RANGE)
+		return client_error(err, status,
+				    "the key index needs feature level 3; upgrade every node, then run "
+				    "'kvctl upgrade finalize'");
+	if (status != KV_OK) {
+		reply_unref(call.request.reply);
+		return status == KV_NOT_FOUND ? client_error(err, KV_INTERNAL, "the node sent no page") : status;
+	}
+	const struct msg_result *result = &call.request.reply->msg.result;
+	scan->reply = call.request.reply;
+	scan->has_page = true;
+	scan->items = result->items;
+	scan->item_count = result->item_count;
+	scan->page_end = result->cursor;
+	return KV_OK;
+}
+
+static void leave_page(struct kv_scan *scan)
+{
+	buf_clear(&scan->after);
+	buf_append_slice(&scan->after, scan->page_end);
+	reply_unref(TAKE_PTR(scan->reply));
+	scan_sort_clear(&scan->sort);
+	scan->has_page = false;
+	scan->item_count = scan->next_item = 0;
+}
+
+/** May change KV_SCAN_ANY_ORDER to partition order instead. */
+static enum kv_status fetch_page(struct kv_scan *scan, struct kv_error *err)
+{
+	struct kv_scan_options *o = &scan->options;
+	if (scan->sorting || reads_one_replica(o))
+		return sort_page(scan, err);
+	struct kv_error why = {0};
+	enum kv_status status = read_index(scan, &why);
+	if (status != KV_OK && (status != KV_UNSUPPORTED || o->level == KV_LEVEL_SESSION)) {
+		if (err)
+			*err = why;
+		return status;
+	}
+	scan->no_index = why;
+	if (o->order == KV_SCAN_ANY_ORDER)
+		o->order = status == KV_OK ? KV_SCAN_ASCENDING : KV_SCAN_BY_PARTITION;
+	return status == KV_OK || o->order == KV_SCAN_BY_PARTITION ? KV_OK : sort_page(scan, err);
+}
+
+/* ---- Entries ---- */
+
+static bool is_last_page(const struct kv_scan *scan) { return scan->has_page && scan->page_end.size == 0; }
+
+static enum kv_status next_item(struct kv_scan *scan, struct scan_item *ret, struct kv_error *err)
+{
+	while (scan->options.order != KV_SCAN_BY_PARTITION) {
+		if (scan->next_item < scan->item_count) {
+			*ret = scan->items[scan->next_item++];
+			return KV_OK;
+		}
+		if (is_last_page(scan))
+			return KV_NOT_FOUND;
+		if (scan->has_page)
+			leave_page(scan);
+		enum kv_status status = fetch_page(scan, err);
+		if (status != KV_OK)
+			return status;
+	}
+	return walk_next(scan, ret, err);
+}
+
+enum kv_status kv_scan_next(struct kv_scan *scan, struct kv_entry *ret_entry, struct kv_error *err)
+{
+	struct scan_item item;
+	enum kv_status status = next_item(scan, &item, err);
+	if (status == KV_NOT_FOUND)
+		return client_error(err, KV_NOT_FOUND, "the scan has no more entries");
+	if (status != KV_OK)
+		return status;
+	*ret_entry = (struct kv_entry){
+		.key = slice_out(item.key),
+		.value = slice_out(item.value),
+		.version = {.hlc = item.org.hlc, .id = item.org.id},
+		.copy = {.hlc = item.ver.hlc, .id = item.ver.id},
+		.expires_ms = item.expires_ms,
+		.value_hash = item.value_hash,
+		.partition = scan->options.order == KV_SCAN_BY_PARTITION
+				     ? (uint16_t)scan->walk.partition
+				     : hash_partition(key_hash(item.key), scan_walk_map(&scan->walk)->partitions),
+		.tombstone = item.tombstone,
+		.weak = item.weak,
+		.strong = item.strong,
+	};
+	scan->bucket = scan->options.all_buckets ? item.bucket : scan->options.bucket;
+	scan->fence = item.fence;
+	return client_ok(err);
+}
+
+uint32_t kv_scan_bucket(const struct kv_scan *scan) { return scan->bucket; }
+
+uint64_t kv_scan_fence(const struct kv_scan *scan) { return scan->fence; }
+
+const char *kv_scan_no_index(const struct kv_scan *scan)
+{
+	return scan->no_index.status == KV_OK ? NULL : scan->no_index.message;
+}
+
+struct kv_slice kv_scan_cursor(struct kv_scan *scan)
+{
+	struct buf *out = &scan->position;
+	buf_clear(out);
+	if (scan->options.order == KV_SCAN_BY_PARTITION) {
+		buf_append_u8(out, CURSOR_WALK);
+		return scan_walk_tell(&scan->walk, out) ? slice_out(buf_slice(out)) : (struct kv_slice){0};
+	}
+	if (is_last_page(scan) && scan->next_item == scan->item_count)
+		return (struct kv_slice){0};
+	buf_append_u8(out, scan->options.order == KV_SCAN_DESCENDING ? CURSOR_DESCENDING : CURSOR_ASCENDING);
+	buf_append_slice(out, scan->next_item > 0 ? scan->items[scan->next_item - 1].key : buf_slice(&scan->after));
+	return slice_out(buf_slice(out));
+}
+
+void kv_scan_close(struct kv_scan *scan)
+{
+	if (!scan)
+		return;
+	scan_walk_release(&scan->walk);
+	scan_sort_clear(&scan->sort);
+	reply_unref(scan->reply);
+	key_range_release(&scan->range);
+	buf_release(&scan->prefix);
+	buf_release(&scan->from);
+	buf_release(&scan->to);
+	buf_release(&scan->after);
+	buf_release(&scan->position);
+	free(scan);
+}

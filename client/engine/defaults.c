@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "client/engine/defaults.h"
+
+#include "client/api/call.h"
+
+enum {
+	KNOWN_MAX = 2 * BUCKETS_MAX, /* then the cache starts over */
+	LEARNED_MAX = 4, /* nodes may disagree while a change spreads; then it is a retry like any other */
+};
+
+struct known_defaults {
+	uint32_t bucket;
+	uint64_t packed;
+};
+
+/* ---- the cache ---- */
+
+void defaults_cache_release(struct defaults_cache *cache)
+{
+	free(cache->entries);
+	*cache = (struct defaults_cache){0};
+}
+
+/** Index of the first entry that is not below BUCKET. */
+static uint32_t position(const struct defaults_cache *cache, uint32_t bucket)
+{
+	uint32_t low = 0, high = cache->count;
+	while (low < high) {
+		uint32_t middle = low + (high - low) / 2;
+		if (cache->entries[middle].bucket < bucket)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+static uint64_t recall(const struct defaults_cache *cache, uint32_t bucket)
+{
+	uint32_t at = position(cache, bucket);
+	return at < cache->count && cache->entries[at].bucket == bucket ? cache->entries[at].packed : DEFAULTS_NONE;
+}
+
+static void remember(struct defaults_cache *cache, uint32_t bucket, uint64_t packed)
+{
+	if (cache->count == KNOWN_MAX)
+		defaults_cache_release(cache);
+	uint32_t at = position(cache, bucket);
+	if (at == cache->count || cache->entries[at].bucket != bucket) {
+		cache->entries = xrealloc(cache->entries, (cache->count + 1) * sizeof *cache->entries);
+		memmove(&cache->entries[at + 1], &cache->entries[at], (cache->count - at) * sizeof *cache->entries);
+		cache->count++;
+	}
+	cache->entries[at] = (struct known_defaults){.bucket = bucket, .packed = packed};
+}
+
+/* ---- requests ---- */
+
+void defaults_follow(struct kv_client *client, struct request *r, const struct kv_options *given)
+{
+	static const struct kv_options none = KV_OPTIONS_INIT;
+	const struct kv_config *config = &client->engine.config;
+	struct msg_request *m = &r->msg.request;
+	struct kv_options copy;
+	if (m->level == LEVEL_STRONG)
+		return;
+	if (given && given->size != sizeof copy)
+		given = options_copy(given, &copy, sizeof copy, NULL) == KV_OK ? &copy : NULL;
+	if (!given)
+		given = &none;
+	bool writes = request_is_write(r), unnamed = given->level == KV_LEVEL_DEFAULT && !given->no_sync;
+	struct defaults_open *open = &m->open;
+	*open = (struct defaults_open){.level = unnamed && !given->session && !config->has_level,
+				       .acks = writes && given->acks == KV_ACKS_DEFAULT && !config->has_acks,
+				       .strong = writes && unnamed,
+				       .own_no_sync = m->no_sync,
+				       .own_level = (uint8_t)m->level,
+				       .own_acks = (uint8_t)m->acks};
+	if (open->level || open->acks || open->strong)
+		m->defaults = DEFAULTS_NONE;
+}
+
+static struct kv_client *client_of(const struct request *r)
+{
+	return container_of(r->engine, struct kv_client, engine);
+}
+
+/** A hedge is a copy, and stays at the level of its read. */
+static bool follows(const struct request *r)
+{
+	return r->target == TARGET_KEY && !r->internal && opcode_is_client(r->msg.opcode) &&
+	       r->msg.request.defaults != 0;
+}
+
+static enum msg_level level_under(const struct request *r, uint64_t packed)
+{
+	const struct defaults_open *open = &r->msg.request.open;
+	struct bucket_policy policy = defaults_unpack(packed);
+	if (!open->level)
+		policy.level = LEVEL_DEFAULT;
+	policy.strong_writes &= open->strong;
+	enum msg_level level = defaults_level(&policy, request_is_write(r));
+	return level != LEVEL_DEFAULT ? level : (enum msg_level)open->own_level;
+}
+
+static void apply(struct request *r, uint64_t packed)
+{
+	const struct defaults_open *open = &r->msg.request.open;
+	struct msg_request *m = &r->msg.request;
+	struct bucket_policy policy = defaults_unpack(packed);
+	bool writes = request_is_write(r);
+	m->defaults = packed;
+	m->level = level_under(r, packed);
+	if (!writes) /* so only the level is open, and without a policy it is eventual */
+		m->staleness_ms = policy.staleness_ms;
+	/* A write that may have been applied keeps its time, which a newer token could be ahead of. */
+	if (r->session ? !r->maybe_applied : m->level == LEVEL_SESSION)
+		call_set_session(client_of(r), r, r->session);
+	if (!writes)
+		return;
+	m->acks = open->acks && policy.acks != ACKS_DEFAULT ? policy.acks : (enum msg_acks)open->own_acks;
+	if (m->level == LEVEL_STRONG)
+		m->acks = ACKS_DEFAULT;
+	m->no_sync = open->own_no_sync && m->level == LEVEL_EVENTUAL && !r->session;
+	r->safety = m->level == LEVEL_STRONG ? RETRY_FOUND : RETRY_SAME;
+}
+
+void defaults_apply(struct request *r)
+{
+	if (!follows(r))
+		return;
+	uint64_t packed = recall(&client_of(r)->defaults, r->msg.request.bucket);
+	if (packed != DEFAULTS_NONE)
+		apply(r, packed);
+}
+
+/** Gives new defaults to R, whose last try was refused. */
+static void reapply(struct request *r, uint64_t packed)
+{
+	struct engine *e = r->engine;
+	struct msg_request *m = &r->msg.request;
+	if (m->level == LEVEL_STRONG && (r->maybe_applied || r->attempts_before > 0)) {
+		m->defaults = packed; /* strong meets every policy */
+		return;
+	}
+	apply(r, packed);
+	/* A write keeps its time, and so its place among this client's writes, unless its new session has seen a later one. */
+	if (r->in_lane && !r->maybe_applied && m->t0 <= session_token_hlc(m->session))
+		r->has_time = false;
+	if (request_is_write(r) && m->level != LEVEL_STRONG)
+		e->clock.eventual = MAX(e->clock.eventual, m->t0);
+}
+
+enum defaults_next defaults_learn(struct request *r, const struct msg *reply)
+{
+	struct msg_request *m = &r->msg.request;
+	if (!follows(r) || reply->opcode != r->msg.opcode || reply->result.status != KV_STALE)
+		return DEFAULTS_GO_ON;
+	uint64_t packed = reply->result.defaults;
+	if (packed == 0 || packed == m->defaults)
+		return DEFAULTS_GO_ON;
+	remember(&client_of(r)->defaults, m->bucket, packed);
+	/* Not so for attempts_before: an ID has no level, and a new client repeats a strong write by this very path. */
+	if (r->maybe_applied && m->level != LEVEL_STRONG && level_under(r, packed) == LEVEL_STRONG)
+		return DEFAULTS_IN_DOUBT;
+	reapply(r, packed);
+	if (m->open.learned == LEARNED_MAX)
+		return DEFAULTS_GO_ON;
+	m->open.learned++;
+	return DEFAULTS_RESEND;
+}

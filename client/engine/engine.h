@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * What all parts of a client share: the event loop, the links, the map, the clock, the lists of requests by phase, and the
+ * one queue through which other threads hand requests in.
+ *
+ * Every callback of the event loop begins with engine_enter and ends with engine_turn, which works until nothing is left to do: routes READY
+ * requests, flushes dirty links (one write for all requests of the turn), runs completions with no lock held, and
+ * arms the one timer. Only `lock` and what stands under it is touched by other threads.
+ */
+#ifndef KV_CLIENT_ENGINE_H
+#define KV_CLIENT_ENGINE_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "base/clock.h"
+#include "client/engine/cluster_clock.h"
+#include "client/engine/request.h"
+#include "client/engine/route.h"
+#include "client/link/link.h"
+#include "client/model/options.h"
+#include "net/tls.h"
+#include "proto/lanes.h"
+
+#define SUBMITTED_MAX       65536u       /* requests not yet done */
+#define SUBMITTED_BYTES_MAX (256u << 20) /* of their keys and values */
+
+struct engine {
+	/* Immutable after engine_init. */
+	struct kv_config config;
+	struct tls *tls; /* NULL: connections are not encrypted */
+
+	/* Immutable while attached. */
+	struct event_base *base;
+	int wake_fd;
+
+	/* For fork.h. */
+	struct ilink watched;
+	atomic_bool inherited; /* from the parent process, and not yet restarted */
+	pthread_mutex_t
+		turn_lock; /* held by the I/O thread while it works, but not while the program's callbacks run */
+
+	/* I/O thread only. */
+	struct event *wake_event, *timer_event;
+	struct rng rng;
+	struct cluster_clock clock;
+	struct retry_budget budget, hedge_budget;
+	struct route route;
+	struct ilist links;
+	uint32_t link_count;
+	uint32_t turn_start;   /* where the search for any node begins: spreads load */
+	struct ilist ready;    /* requests to be routed */
+	struct ilist parked;   /* requests that wait for a map */
+	struct ilist finished; /* requests whose `done` is due */
+	struct ilist active;   /* all, in the order of submission */
+	struct ilist dirty;    /* links to flush */
+	struct iheap timers;
+	usec_t armed_us;    /* when timer_event fires: never later than the first timer is due */
+	struct lanes lanes; /* names of writes */
+	usec_t tls_read_us; /* when certificates were read again last */
+	struct request map_request;
+	bool map_wanted;           /* map_request is under way */
+	usec_t map_pause_until_us; /* an answer brought nothing new: not again before */
+	bool draining;
+	usec_t drain_until_us;
+
+	/* Under lock. */
+	pthread_mutex_t lock;
+	struct ilist submitted;
+	size_t submitted_count; /* submitted and not done, batches included */
+	size_t submitted_bytes;
+	bool wake_sent;
+	bool polls_cancelled;
+	bool closing;
+	unsigned drain_ms;
+};
+
+/** KV_IO, KV_REFUSED, KV_INVALID: certificates. On errors nothing is left behind. */
+MUST_USE enum kv_status engine_init(struct engine *e, const struct kv_config *config, struct kv_error *err);
+
+/** Enters the loop BASE, with request IDs that no other client or process has. KV_OVERLOADED: out of descriptors. */
+MUST_USE enum kv_status engine_attach(struct engine *e, struct event_base *base, struct kv_error *err);
+
+/** Leaves the loop, if it is in one. No link is connected. */
+void engine_detach(struct engine *e);
+
+/** In a child, inside fork(): lets go of the parent's descriptors and sets `inherited`. Allocates and frees nothing. */
+void engine_disown(struct engine *e);
+
+/** Drops the requests and connections of an inherited engine, and detaches it. Sends nothing and runs no completion. */
+void engine_forget(struct engine *e);
+
+/** Frees everything but the locks, so that engine_submit can still refuse. No request is active. */
+void engine_release(struct engine *e);
+void engine_release_locks(struct engine *e);
+
+/**
+ * Hands COUNT requests over, from any thread. Either all or, with KV_CLOSED or KV_OVERLOADED, none; then no `done` runs.
+ * Polls (long_poll.h) are never refused as overload, because that would end their watches.
+ */
+MUST_USE enum kv_status engine_submit(struct engine *e, struct request *const *requests, size_t count,
+				      struct kv_error *err);
+
+/** Any thread: soon ends every submitted poll whose `cancelled` is set, with KV_CLOSED. */
+void engine_cancel_polls(struct engine *e);
+
+/** Any thread: nothing new is taken, and once all is done or DRAIN_MS have passed the loop is left. */
+void engine_close(struct engine *e, unsigned drain_ms);
+
+/** Outside the loop, which has ended or runs on this thread: ends all active requests with KV_CLOSED and runs their completions. */
+void engine_fail_all(struct engine *e);
+
+/* ---- For the parts of the client, on the I/O thread ---- */
+
+/** The first thing in each callback of the event loop. False: the event was the parent process's; return at once. */
+MUST_USE bool engine_enter(struct engine *e);
+
+/** Works off all lists. The last thing in each callback of the event loop. */
+void engine_turn(struct engine *e);
+
+void engine_timer_set(struct engine *e, struct timer *timer, usec_t at_us);
+void engine_timer_clear(struct engine *e, struct timer *timer);
+
+/** Puts LINK on the list of links to flush in this turn. */
+void engine_mark_dirty(struct engine *e, struct link *link);
+
+/** Notes the clock and map epoch of a message received on FROM. */
+void engine_observe(struct engine *e, struct link *from, const struct msg *m);
+
+/** Fetches the map, from PREFER first if not NULL, unless that is under way already. */
+void engine_fetch_map(struct engine *e, struct link *prefer);
+
+/** Finds the link to each node of the map anew. */
+void engine_map_links(struct engine *e);
+
+/** The link to that address, made if need be; NULL if there are LINKS_MAX. */
+struct link *engine_link(struct engine *e, const char *address);
+
+#endif

@@ -1,0 +1,13 @@
+# SPDX-License-Identifier: Apache-2.0
+client_sources += files(
+  'cluster_clock.c',
+  'defaults.c',
+  'engine.c',
+  'fork.c',
+  'hedge.c',
+  'long_poll.c',
+  'pick.c',
+  'request.c',
+  'route.c',
+  'session.c',
+)

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The life of a link, and the end of its connection. link_inside.h lists the other parts. */
+#include "client/link/link_inside.h"
+
+#include <event2/event.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+struct link *link_new(struct engine *engine, const char *address)
+{
+	struct link *link = xcalloc(1, sizeof *link);
+	link->engine = engine;
+	snprintf(link->address, sizeof link->address, "%s", address);
+	link->expected = NODE_NONE;
+	link->timer.fire = link_on_connect_timeout;
+	ilist_init(&link->queue);
+	return link;
+}
+
+void link_close(struct link *link)
+{
+	engine_timer_clear(link->engine, &link->timer);
+	if (link->readable)
+		event_free(link->readable);
+	if (link->writable)
+		event_free(link->writable);
+	link->readable = link->writable = NULL;
+	transport_close(&link->transport);
+	buf_release(&link->output);
+	link->output_done = 0;
+	link->written_total = 0;
+	free(link->input);
+	link->input = NULL;
+	link->input_size = 0;
+	reply_unref(link->incoming);
+	link->incoming = NULL;
+	reply_unref(TAKE_PTR(link->hello));
+	link->abandoned = link->polls = 0;
+	link->congestion = (struct congestion){0};
+	link->pinged_us = link->owed_since_us = 0;
+	link->draining = false;
+	link->state = LINK_IDLE;
+}
+
+void link_free(struct link *link)
+{
+	KV_ASSERT(ilist_is_empty(&link->queue));
+	KV_ASSERT(link->sent.count == 0);
+	link_close(link);
+	endpoint_lookup_free(link->lookup);
+	if (ilink_is_linked(&link->dirty))
+		ilist_remove(&link->dirty);
+	hmap_release(&link->sent);
+	free(link);
+}
+
+void link_disown(struct link *link, int stand_in)
+{
+	link->lookup = NULL; /* its thread is gone, perhaps with the lock held */
+	if (!link->transport.class || (stand_in >= 0 && dup3(stand_in, link->transport.fd, O_CLOEXEC) >= 0))
+		return;
+	close(link->transport.fd);
+	link->transport.fd = -1;
+	if (!link->engine->config.base)
+		link->readable = link->writable = NULL;
+}
+
+void link_forget(struct link *link)
+{
+	ilist_init(&link->queue);
+	hmap_release(&link->sent);
+	link->dirty = (struct ilink){0};
+	link->timer.item = (struct iheap_item){0};
+	link->dial_next = link->probe_wanted = false;
+	link_close(link);
+}
+
+/* True if no byte of R can have left this machine. */
+static bool is_unwritten(const struct link *link, const struct request *r)
+{
+	return r->frame_start >= link->written_total;
+}
+
+void link_lose_sent(struct link *link, enum kv_status status)
+{
+	struct hmap_node *node;
+	while ((node = hmap_first(&link->sent))) {
+		struct request *r = container_of(node, struct request, by_id);
+		hmap_remove(&link->sent, node);
+		request_lost(r, !is_unwritten(link, r), status, link->why);
+	}
+}
+
+void link_break(struct link *link, enum kv_status status, const char *format, ...)
+{
+	/* What a node said is worth more than "Connection refused" at an address where nobody listens. */
+	if (link->state < LINK_GREETING && link->refusal != KV_OK) {
+		status = link->refusal;
+	} else {
+		va_list args;
+		va_start(args, format);
+		vsnprintf(link->why, sizeof link->why, format, args);
+		va_end(args);
+	}
+	if (link->state != LINK_OPEN && link->address_index + 1 < link->addresses.count) {
+		if (link->state == LINK_GREETING)
+			link->refusal = status;
+		link_close(link);
+		link->address_index++;
+		link->dial_next = true;
+		engine_mark_dirty(link->engine, link);
+		return;
+	}
+	if (link->state != LINK_OPEN) {
+		link->suspect = true;
+		link->probe_at_us = link_backoff_until_us(link, link->failures);
+		link_note_failure(link);
+	}
+	link_lose_sent(link, status);
+	struct ilink *first;
+	while ((first = ilist_pop_front(&link->queue)))
+		request_lost(container_of(first, struct request, place), false, status, link->why);
+	link_close(link);
+}
+
+void link_requeue(struct link *link)
+{
+	struct ilink *first;
+	while ((first = ilist_pop_front(&link->queue)))
+		request_requeue(container_of(first, struct request, place));
+}
+
+void link_lose(struct link *link)
+{
+	link_break(link, KV_UNAVAILABLE, "the connection to %s was lost: %s", link->address,
+		   transport_why(&link->transport));
+}

@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The way to one node: at most one connection, on which many requests are under way at once, and the queue of those that
+ * wait for it or for room in its window.
+ *
+ *   IDLE -> RESOLVING -> CONNECTING -> GREETING -> OPEN -> IDLE ...
+ *
+ * A link is made for each endpoint and each node of the map and lives as long as the engine. It connects when a request is
+ * queued. After LINK_FAILURES_MAX failures in a row (connecting, or answers that did not come) it is paused for 100 ms to
+ * 2 s, doubled and with jitter: others are preferred until then. A node that says GOAWAY finishes what it has
+ * (draining) and gets nothing new on that connection.
+ *
+ * A node that is paused or cut off breaks no connection, so the link also has a failure detector. It is suspect from the moment
+ * that connecting failed, a request was given up, or the node has owed an answer for longer than link_patience_us without sending
+ * a byte; and until the node sends one. Other links are preferred meanwhile. A request that passes it by triggers a probe, a PING
+ * or a new connection, so no user's request is spent on finding out, and an idle client sends nothing
+ * unless it has polls parked (long_poll.h).
+ *
+ * Operations also wait for the congestion window (congestion.h). While the node is overloaded, one that has too little
+ * time left for an answer is not sent, because it would only end in doubt. It times out here, and newer ones pass it.
+ *
+ * With a user configured, GREETING includes the login. A refused login is not tried again for a second, or for as long
+ * as the node asks; meanwhile requests get the same refusal.
+ *
+ * An attempt to connect dials every address of the name in turn, beginning with the one that worked last.
+ *
+ * Owned by the I/O thread. Frames are written when the engine flushes the link at the end of a turn.
+ */
+#ifndef KV_CLIENT_LINK_H
+#define KV_CLIENT_LINK_H
+
+#include "base/buf.h"
+#include "client/engine/request.h"
+#include "client/link/congestion.h"
+#include "client/link/latency.h"
+#include "client/model/endpoint.h"
+#include "net/transport.h"
+
+struct event;
+
+enum link_state { LINK_IDLE, LINK_RESOLVING, LINK_CONNECTING, LINK_GREETING, LINK_OPEN };
+
+struct link {
+	struct engine *engine;          /* read-only */
+	char address[ADDRESS_SIZE_MAX]; /* read-only */
+	uint32_t number;                /* read-only: below LINKS_MAX, of this one only */
+	bool aside;                     /* read-only: only for requests that name this address */
+	enum link_state state;          /* read-only */
+	bool draining;                  /* read-only */
+	struct ilink in_pool;           /* the engine's list of all */
+	struct ilink dirty;             /* the engine's list of those to flush */
+	node_id expected;               /* node of the map that should answer here, or NODE_NONE */
+	struct uuid node;               /* read-only: who answered last; zero: nobody yet */
+
+	/* Private. */
+	struct ilist queue;
+	struct hmap sent;
+	uint32_t polls;     /* among `sent`; they take no place in the window */
+	uint32_t abandoned; /* sent, given up, and not yet answered; without polls */
+	uint32_t window;
+	struct congestion congestion;
+	bool held_back;  /* the congestion window is what the queue waits for */
+	usec_t moved_us; /* when a request left the queue last */
+	uint64_t next_id;
+	struct timer timer;             /* while connecting */
+	struct endpoint_lookup *lookup; /* goes on when the time to connect is over */
+	struct endpoint_addresses addresses;
+	uint32_t address_first; /* where an attempt begins: the one that worked last */
+	uint32_t address_index; /* tried before in this attempt */
+	bool dial_next;         /* IDLE between two addresses of one attempt */
+	enum kv_status refusal; /* of an address of this attempt that had connected; `why` is its reason */
+	struct reply *hello;    /* the node's, while the login is unanswered */
+	enum kv_status login_refusal;
+	usec_t login_at_us; /* until then login_refusal holds; `why` is its reason */
+	struct transport transport;
+	struct event *readable, *writable;
+	struct buf output; /* not yet written: from output_done on */
+	size_t output_done;
+	uint64_t written_total; /* bytes of this connection that left */
+	uint8_t *input;
+	size_t input_size;
+	struct reply *incoming; /* frame whose body is being read */
+	size_t incoming_size;
+	uint32_t failures;
+	usec_t paused_until_us;
+	bool suspect;
+	bool probe_wanted;    /* with the next flush */
+	usec_t probe_at_us;   /* no new connection as a probe before */
+	usec_t pinged_us;     /* when the unanswered PING was sent; 0: there is none */
+	usec_t owed_since_us; /* when the first request was sent after the last byte came; 0: none was */
+	usec_t heard_us;      /* when the last byte came */
+	struct latency latency;
+	struct latency operation_latency; /* of writes too */
+	char why[160];                    /* why connecting failed last */
+};
+
+struct link *link_new(struct engine *engine, const char *address);
+
+/** Closes and frees it; no request is on it any more. */
+void link_free(struct link *link);
+
+/** Part of engine_disown. The socket's number is pointed at STAND_IN; with -1 it is closed and its events are left behind. */
+void link_disown(struct link *link, int stand_in);
+
+/** Part of engine_forget: back to IDLE, without touching its requests. */
+void link_forget(struct link *link);
+
+/** Takes R (in no list) into the queue. */
+void link_submit(struct link *link, struct request *r);
+
+/** Takes R, QUEUED or SENT here, off the link. GAVE_UP: its turn or its answer did not come in time. */
+void link_remove(struct link *link, struct request *r, bool gave_up);
+
+/** No request has left the queue of this open link since R began to wait in it. */
+bool link_is_stuck(const struct link *link, const struct request *r);
+
+/** The node of this open link owes an answer, and has sent no byte for LEAST_US and for longer than is usual. */
+bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us);
+
+/** Connects if there is need, moves what fits from the queue to the socket. Called by engine_turn. */
+void link_flush(struct link *link);
+
+/** Goes on with a name look-up that may be done. */
+void link_poll_lookup(struct link *link);
+
+/** Takes new requests now. */
+static inline bool link_is_open(const struct link *link) { return link->state == LINK_OPEN && !link->draining; }
+
+/** The node has reported a backlog lately. */
+static inline bool link_is_overloaded(const struct link *link, usec_t now_us)
+{
+	return congestion_is_recent(&link->congestion, now_us);
+}
+
+/** From best to worst. */
+enum link_health {
+	LINK_HEALTHY,
+	LINK_LATE,    /* suspect, but it has not missed a probe: perhaps only busy */
+	LINK_FAILING, /* the last resort */
+};
+
+enum link_health link_health(const struct link *link, usec_t now_us);
+
+/** Not to be preferred at NOW_US. */
+static inline bool link_is_paused(const struct link *link, usec_t now_us)
+{
+	return link_health(link, now_us) != LINK_HEALTHY;
+}
+
+/** A request passed this link by. If it is suspect and a probe is due, the next flush sends one. */
+void link_probe(struct link *link, usec_t now_us);
+
+/** For a parked poll: pings a node that has been silent. False once it has missed the ping. */
+MUST_USE bool link_keep_alive(struct link *link, usec_t now_us);
+
+/** How long the node may be silent before that is unusual. */
+usec_t link_patience_us(const struct link *link);
+
+#endif

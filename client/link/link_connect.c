@@ -1,0 +1,313 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* From IDLE to OPEN: the name look-up, each address in turn, HELLO and the login. */
+#include "client/link/link_inside.h"
+
+#include <errno.h>
+#include <event2/event.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <unistd.h>
+
+#include "client/link/credentials.h"
+#include "proto/codec.h"
+
+enum {
+	LOGIN_TIMEOUT_MS = 60000, /* a node checks one password at a time, and many may be waiting */
+	LOGIN_PAUSE_MS = 1000,
+};
+
+#define CERTIFICATES_FRESH_US (60 * USEC_PER_SEC)
+
+static void on_writable(evutil_socket_t fd, short what, void *arg);
+
+/* ---- Connecting ---- */
+
+void link_on_connect_timeout(struct timer *timer)
+{
+	struct link *link = container_of(timer, struct link, timer);
+	link_break(link, KV_UNAVAILABLE, "no connection to %s within %u ms", link->address,
+		   link->hello ? LOGIN_TIMEOUT_MS : link->engine->config.connect_timeout_ms);
+	/* Requests that have another node to go to do not wait for the remaining addresses. */
+	link->suspect = true;
+	link_requeue(link);
+}
+
+static void set_socket_options(int fd)
+{
+	int on = 1;
+	unsigned dead_ms = LINK_DEAD_PEER_MS;
+	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &dead_ms, sizeof dead_ms);
+}
+
+/* Who runs for long has new certificates when the old ones end: the files are read again now and then. */
+static void link_open_transport(struct link *link, int fd)
+{
+	struct engine *e = link->engine;
+	char host[ADDRESS_SIZE_MAX];
+	usec_t now_us = clock_mono_us();
+	if (!e->tls) {
+		transport_init_tcp(&link->transport, fd);
+		return;
+	}
+	if (now_us - e->tls_read_us > CERTIFICATES_FRESH_US) {
+		(void)!tls_reload(e->tls, NULL); /* what was good stays */
+		e->tls_read_us = now_us;
+	}
+	endpoint_host(link->address, host);
+	tls_connect(e->tls, &link->transport, fd, e->config.server_name[0] ? e->config.server_name : host);
+}
+
+/* One attempt to the present address. False: failed, errno says why. */
+static bool link_connect_one(struct link *link)
+{
+	uint32_t at = (link->address_first + link->address_index) % link->addresses.count;
+	const struct sockaddr *to = (const void *)&link->addresses.list[at].storage;
+	int fd = socket(to->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	if (fd < 0)
+		return false;
+	set_socket_options(fd);
+	if (connect(fd, to, link->addresses.list[at].size) != 0 && errno != EINPROGRESS) {
+		int failed = errno;
+		close(fd);
+		errno = failed;
+		return false;
+	}
+	link_open_transport(link, fd);
+	link->readable = event_new(link->engine->base, fd, EV_READ | EV_PERSIST, link_on_readable, link);
+	link->writable = event_new(link->engine->base, fd, EV_WRITE, on_writable, link);
+	KV_ASSERT(link->readable);
+	KV_ASSERT(link->writable);
+	event_add(link->writable, NULL);
+	link->state = LINK_CONNECTING;
+	return true;
+}
+
+static void link_connect_failed(struct link *link, int failed)
+{
+	link_break(link, KV_UNAVAILABLE, "cannot connect to %s: %s", link->address, strerror(failed));
+}
+
+static void link_connect(struct link *link)
+{
+	KV_ASSERT(link->address_index < link->addresses.count);
+	if (!link_connect_one(link))
+		link_connect_failed(link, errno);
+}
+
+void link_start(struct link *link)
+{
+	KV_ASSERT(link->state == LINK_IDLE);
+	struct engine *e = link->engine;
+	engine_timer_set(e, &link->timer, clock_mono_us() + e->config.connect_timeout_ms * USEC_PER_MSEC);
+	if (link->dial_next) {
+		link->dial_next = false;
+		link_connect(link);
+		return;
+	}
+	link->address_index = 0;
+	link->addresses.count = 0;
+	link->refusal = KV_OK;
+	if (endpoint_numeric(link->address, &link->addresses)) {
+		link_connect(link);
+		return;
+	}
+	link->state = LINK_RESOLVING;
+	if (!link->lookup)
+		link->lookup = endpoint_lookup_start(link->address, e->wake_fd);
+	if (link->lookup)
+		link_poll_lookup(link); /* one begun before may be done */
+	else
+		link_break(link, KV_UNAVAILABLE, "cannot resolve %s: cannot start a thread", link->address);
+}
+
+void link_poll_lookup(struct link *link)
+{
+	const char *why = NULL;
+	if (link->state != LINK_RESOLVING || !endpoint_lookup_poll(link->lookup, &link->addresses, &why))
+		return;
+	endpoint_lookup_free(link->lookup);
+	link->lookup = NULL;
+	if (why)
+		link_break(link, KV_UNAVAILABLE, "cannot resolve %s: %s", link->address, why);
+	else
+		link_connect(link);
+}
+
+static void link_greet(struct link *link)
+{
+	struct engine *e = link->engine;
+	link->next_id = 1;
+	link->input = xmalloc(LINK_INPUT_SIZE);
+	struct msg m = {
+		.opcode = OP_HELLO,
+		.id = link->next_id,
+		.epoch = route_epoch(&e->route),
+		.hello =
+			{
+				.kind = HELLO_CLIENT,
+				.proto_min = PROTO_VERSION_MIN,
+				.proto_max = PROTO_VERSION_MAX,
+				.index = NODE_NONE,
+				.name = slice_str(e->config.name),
+				.map_epoch = route_epoch(&e->route),
+				.frame_size_max = FRAME_HEADER_SIZE + META_SIZE_ADMIN_MAX + VALUE_SIZE_MAX,
+				.window = e->config.max_inflight,
+			},
+	};
+	if (e->route.map)
+		m.hello.cluster = e->route.map->cluster;
+	enum kv_status status = codec_encode(&m, &link->output);
+	KV_ASSERT(status == KV_OK);
+	link->next_id += 2;
+	link->state = LINK_GREETING;
+	link->owed_since_us = clock_mono_us();
+	event_add(link->readable, NULL);
+	engine_mark_dirty(e, link);
+}
+
+static void on_writable(evutil_socket_t fd, short what, void *arg)
+{
+	struct link *link = arg;
+	struct engine *e = link->engine;
+	if (!engine_enter(e))
+		return;
+	if (link->state == LINK_CONNECTING) {
+		int failed = 0;
+		socklen_t size = sizeof failed;
+		if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &failed, &size) != 0)
+			failed = errno;
+		if (failed)
+			link_connect_failed(link, failed);
+		else
+			link_greet(link);
+	} else {
+		link_write(link);
+		engine_mark_dirty(e, link);
+	}
+	engine_turn(e);
+}
+
+/* ---- Greeting and login ---- */
+
+static bool has_address_of(const struct link *link, const struct map_node *node)
+{
+	return slice_equal(node->client_address, slice_str(link->address));
+}
+
+/* The map names a node for this link, and HELLO is not from that one. */
+static bool is_other_node(const struct link *link, const struct msg_hello *hello)
+{
+	const struct map_desc *map = link->engine->route.map;
+	return map && link->expected != NODE_NONE && !uuid_equal(&map->nodes[link->expected].uuid, &hello->node);
+}
+
+/* The node of HELLO takes requests from now on. */
+static void link_open(struct link *link, const struct msg_hello *hello)
+{
+	struct engine *e = link->engine;
+	bool is_other = is_other_node(link, hello);
+	engine_timer_clear(e, &link->timer);
+	link->node = hello->node;
+	link->window = MIN(e->config.max_inflight, hello->window ? hello->window : CONN_INFLIGHT_MAX);
+	link->state = LINK_OPEN;
+	link->address_first = (link->address_first + link->address_index) % link->addresses.count;
+	link_heard(link);
+	link->failures = 0;
+	link->paused_until_us = 0;
+	engine_mark_dirty(e, link);
+	if (is_other) {
+		/* The address, of a load balancer for example, leads to several nodes. */
+		link_requeue(link);
+		engine_map_links(e);
+	}
+	if (hello->map_epoch > route_epoch(&e->route))
+		engine_fetch_map(e, link);
+}
+
+void link_refuse_queue(struct link *link)
+{
+	bool final = status_class(link->login_refusal) == STATUS_FINAL;
+	for (struct ilink *first; (first = ilist_first(&link->queue));) {
+		struct request *r = container_of(first, struct request, place);
+		if (final) {
+			request_fail(r, link->login_refusal, "%s", link->why);
+		} else {
+			ilist_remove(first);
+			request_lost(r, /* sent= */ false, link->login_refusal, link->why);
+		}
+	}
+}
+
+/* `why` holds the reason. */
+static void link_login_failed(struct link *link, enum kv_status status, uint32_t pause_ms)
+{
+	link->login_refusal = status;
+	link->login_at_us = clock_mono_us() + MIN(pause_ms, (uint32_t)LOGIN_TIMEOUT_MS) * USEC_PER_MSEC;
+	link_refuse_queue(link);
+	link_close(link);
+}
+
+static void link_log_in(struct link *link, struct reply *hello)
+{
+	struct engine *e = link->engine;
+	if (!credentials_may_travel(&e->config, &link->transport)) {
+		snprintf(link->why, sizeof link->why, PASSWORD_KEPT_BACK, link->address);
+		link_login_failed(link, KV_REFUSED, LOGIN_PAUSE_MS);
+		return;
+	}
+	credentials_refresh(&e->config);
+	const struct msg m = {
+		.opcode = OP_AUTH,
+		.id = link->next_id,
+		.auth = {.user = slice_str(e->config.user), .password = slice_str(e->config.password)}};
+	enum kv_status status = codec_encode(&m, &link->output);
+	KV_ASSERT(status == KV_OK);
+	link->next_id += 2;
+	link->hello = reply_ref(hello);
+	link_heard(link);
+	engine_timer_set(e, &link->timer, clock_mono_us() + LOGIN_TIMEOUT_MS * USEC_PER_MSEC);
+	engine_mark_dirty(e, link);
+}
+
+void link_take_login(struct link *link, const struct msg_auth *a)
+{
+	if (a->status == KV_OK || !a->enabled) {
+		struct reply *hello = TAKE_PTR(link->hello);
+		link_open(link, &hello->msg.hello);
+		reply_unref(hello);
+		return;
+	}
+	snprintf(link->why, sizeof link->why, "%.50s refused the login: %.*s", link->address,
+		 (int)MIN(a->message.size, 85u), (const char *)a->message.data);
+	bool fails = status_class(a->status) != STATUS_DONE;
+	link_login_failed(link, fails ? a->status : KV_INTERNAL,
+			  a->retry_after_ms ? a->retry_after_ms : LOGIN_PAUSE_MS);
+}
+
+void link_welcome(struct link *link, struct reply *reply)
+{
+	struct engine *e = link->engine;
+	const struct msg_hello *hello = &reply->msg.hello;
+	const struct map_desc *map = e->route.map;
+	if (hello->status != KV_OK) {
+		link_break(link, hello->status, "%s refused: %.*s", link->address,
+			   (int)MIN(hello->message.size, 100u), (const char *)hello->message.data);
+		return;
+	}
+	if (map && !uuid_is_zero(&hello->cluster) && !uuid_equal(&map->cluster, &hello->cluster)) {
+		link_break(link, KV_WRONG_CLUSTER, "%s belongs to another cluster", link->address);
+		return;
+	}
+	if (is_other_node(link, hello) && has_address_of(link, &map->nodes[link->expected])) {
+		link_break(link, KV_UNAVAILABLE, "%s is not the node that the cluster map lists at that address",
+			   link->address);
+		return;
+	}
+	latency_add(&link->latency, clock_mono_us() - link->owed_since_us);
+	if (e->config.user[0] && credentials_are_taken(hello))
+		link_log_in(link, reply);
+	else
+		link_open(link, hello);
+}

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A link's failure detector: pauses after failures, suspicion, probes, and the keep-alive of parked polls. */
+#include "client/link/link_inside.h"
+
+#include "client/engine/long_poll.h"
+
+enum {
+	PAUSE_FIRST_MS = 100,
+	PAUSE_MAX_MS = 2000,
+	GIVE_UP_COUNTS_MS = 100, /* who waits less learns nothing about the node */
+	PATIENCE_MIN_MS = 100,   /* silence of a node that owes an answer, until it is suspect */
+};
+
+usec_t link_backoff_until_us(struct link *link, uint32_t doublings)
+{
+	usec_t cap_us = MIN((usec_t)PAUSE_FIRST_MS << MIN(doublings, 8u), (usec_t)PAUSE_MAX_MS) * USEC_PER_MSEC;
+	return clock_mono_us() + cap_us / 2 + rng_below(&link->engine->rng, cap_us / 2);
+}
+
+void link_pause(struct link *link, uint32_t doublings)
+{
+	link->paused_until_us = link_backoff_until_us(link, doublings);
+}
+
+void link_note_failure(struct link *link)
+{
+	link->failures++;
+	if (link->failures >= LINK_FAILURES_MAX)
+		link_pause(link, link->failures - LINK_FAILURES_MAX);
+}
+
+void link_note_silence(struct link *link, usec_t since_us)
+{
+	usec_t now_us = clock_mono_us();
+	if (now_us - since_us >= GIVE_UP_COUNTS_MS * USEC_PER_MSEC)
+		link_note_failure(link);
+	link->suspect = true;
+	link_probe(link, now_us);
+}
+
+usec_t link_patience_us(const struct link *link)
+{
+	return MAX(latency_high_us(&link->latency), PATIENCE_MIN_MS * USEC_PER_MSEC);
+}
+
+static bool is_suspect(const struct link *link, usec_t now_us)
+{
+	return link->suspect || (link->owed_since_us != 0 && now_us > link->owed_since_us + link_patience_us(link));
+}
+
+enum link_health link_health(const struct link *link, usec_t now_us)
+{
+	if (link->draining || now_us < link->paused_until_us)
+		return LINK_FAILING;
+	if (!is_suspect(link, now_us))
+		return LINK_HEALTHY;
+	bool missed_probe = link->pinged_us != 0 && now_us > link->pinged_us + link_patience_us(link);
+	return missed_probe || (link->suspect && !link_is_open(link)) ? LINK_FAILING : LINK_LATE;
+}
+
+static bool probe_is_due(const struct link *link, usec_t now_us)
+{
+	if (!link_is_open(link))
+		return link->state == LINK_IDLE && now_us >= link->probe_at_us;
+	/* A proxy may keep a connection open that leads nowhere: after a long silence a new one is tried. */
+	return link->pinged_us == 0 ||
+	       (link->sent.count == 0 && now_us > link->pinged_us + LINK_DEAD_PEER_MS * USEC_PER_MSEC);
+}
+
+void link_probe(struct link *link, usec_t now_us)
+{
+	if (!is_suspect(link, now_us) || !probe_is_due(link, now_us))
+		return;
+	link->suspect = true;
+	link->probe_wanted = true;
+	engine_mark_dirty(link->engine, link);
+}
+
+bool link_keep_alive(struct link *link, usec_t now_us)
+{
+	usec_t silence_us = MAX(POLL_SILENCE_MS * USEC_PER_MSEC, link_patience_us(link));
+	if (link->pinged_us != 0)
+		return now_us <= link->pinged_us + silence_us;
+	if (now_us > link->heard_us + silence_us) {
+		link->probe_wanted = true;
+		engine_mark_dirty(link->engine, link);
+	}
+	return link_is_open(link) || now_us <= link->heard_us + 2 * silence_us; /* a draining link is not pinged */
+}
+
+bool link_is_stuck(const struct link *link, const struct request *r)
+{
+	return link_is_open(link) && link->moved_us < r->queued_us;
+}
+
+bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us)
+{
+	usec_t usual_us = MAX(link_patience_us(link), latency_high_us(&link->operation_latency));
+	usec_t since_us = MAX(link->heard_us, link->owed_since_us);
+	return link_is_open(link) && link_owed_count(link) + link->abandoned > 0 &&
+	       now_us > since_us + MAX(least_us, usual_us);
+}

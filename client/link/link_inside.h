@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * What the files of link.h share. All of it is for the I/O thread.
+ *
+ *   link.c          the life of a link, and the end of its connection
+ *   link_connect.c  connecting, HELLO and the login
+ *   link_send.c     the queue, its windows, and writing
+ *   link_receive.c  reading, and matching replies to requests
+ *   link_health.c   the failure detector
+ *
+ * What runs for each request is within one file, or inline here.
+ */
+#ifndef KV_CLIENT_LINK_INSIDE_H
+#define KV_CLIENT_LINK_INSIDE_H
+
+#include <event2/util.h>
+
+#include "client/engine/engine.h"
+
+enum {
+	LINK_FAILURES_MAX = 5, /* in a row, until the link is paused */
+	LINK_INPUT_SIZE = 64 << 10,
+	LINK_DEAD_PEER_MS = 10000, /* unacknowledged bytes until the kernel gives the connection up */
+};
+
+#define PASSWORD_KEPT_BACK                                                                                         \
+	"a password is not sent to %.60s without TLS; use TLS, or --insecure if the network is trusted"
+
+/* Sent requests that the node should answer soon. */
+static inline size_t link_owed_count(const struct link *link) { return link->sent.count - link->polls; }
+
+static inline void link_heard(struct link *link)
+{
+	link->suspect = false;
+	link->pinged_us = link->owed_since_us = 0;
+	link->heard_us = clock_mono_us();
+}
+
+static inline bool is_operation(const struct request *r) { return opcode_has(r->msg.opcode, IS_OPERATION); }
+
+static inline void link_forget_sent(struct link *link, struct request *r)
+{
+	hmap_remove(&link->sent, &r->by_id);
+	link->polls -= request_is_poll(r);
+	if (is_operation(r))
+		congestion_ended(&link->congestion, r->msg.request.value.size);
+}
+
+/* link.c */
+
+/** Back to IDLE without a word to anyone. */
+void link_close(struct link *link);
+
+/** The connection is over, or never came to be. Tells every request of this link, unless the name has another address to try. */
+void link_break(struct link *link, enum kv_status status, const char *format, ...) PRINTF_LIKE(3, 4);
+
+/** link_break for an error of the transport. */
+void link_lose(struct link *link);
+
+/** Tells the sent requests that no reply will come; link->why is the reason. */
+void link_lose_sent(struct link *link, enum kv_status status);
+
+/** The queued requests are routed again. */
+void link_requeue(struct link *link);
+
+/* link_connect.c */
+
+/** Begins an attempt to connect, or dials its next address. The link is IDLE. */
+void link_start(struct link *link);
+void link_on_connect_timeout(struct timer *timer);
+
+/** The replies to HELLO and AUTH, which are borrowed. */
+void link_welcome(struct link *link, struct reply *reply);
+void link_take_login(struct link *link, const struct msg_auth *a);
+
+/** A wrong password is wrong at every node, so its requests end here. Other refusals leave them to other nodes. */
+void link_refuse_queue(struct link *link);
+
+/* link_send.c */
+
+/** Writes as much of the output as the socket takes. May break the link. */
+void link_write(struct link *link);
+
+/* link_receive.c */
+
+/** The callback of link->readable. ARG is the link. */
+void link_on_readable(evutil_socket_t fd, short what, void *arg);
+
+/* link_health.c */
+
+/** The end of a pause with jitter, whose length was doubled DOUBLINGS times. */
+usec_t link_backoff_until_us(struct link *link, uint32_t doublings);
+void link_pause(struct link *link, uint32_t doublings);
+void link_note_failure(struct link *link);
+
+/** A request was given up that had waited since SINCE_US. */
+void link_note_silence(struct link *link, usec_t since_us);
+
+#endif

@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* From the bytes of a link's socket to frames, and from those to the requests that they answer. */
+#include "client/link/link_inside.h"
+
+#include "base/hash.h"
+
+enum { READS_MAX = 16 /* a turn, so that one busy node does not starve the others */ };
+
+static void link_goaway(struct link *link)
+{
+	link->draining = true;
+	link_requeue(link);
+	engine_mark_dirty(link->engine, link);
+}
+
+static struct request *find_sent(const struct link *link, uint64_t id)
+{
+	/* Ids are the hash: unique on a connection, so the first is the only one. */
+	struct hmap_node *node = hmap_first_same(&link->sent, hash_u64(id));
+	return node ? container_of(node, struct request, by_id) : NULL;
+}
+
+/* A result that is no error but has retry_after_ms reports a backlog. */
+static void link_note_load(struct link *link, const struct request *r, const struct msg_result *result)
+{
+	bool done = status_class(result->status) == STATUS_DONE;
+	usec_t now_us = clock_mono_us();
+	if (done)
+		latency_add(&link->operation_latency, now_us - r->sent_us);
+	if (result->status == KV_OVERLOADED || (done && result->retry_after_ms > 0))
+		congestion_warn(&link->congestion, r->sent_us, now_us);
+	else if (done && link->held_back)
+		congestion_grow(&link->congestion, r->msg.request.value.size, now_us);
+}
+
+static void link_take_push(struct link *link, const struct msg *m)
+{
+	/* A node that has no room for another connection says GOAWAY instead of a welcome. */
+	if (m->opcode == OP_GOAWAY && link->state == LINK_OPEN)
+		link_goaway(link);
+	else if (m->opcode == OP_GOAWAY || m->opcode == OP_ERROR)
+		link_break(link, m->result.status == KV_OK ? KV_UNAVAILABLE : m->result.status,
+			   "%s closed the connection: %.*s", link->address, (int)MIN(m->result.message.size, 100u),
+			   (const char *)m->result.message.data);
+}
+
+/* Takes over REPLY, whole and undecoded. */
+static void link_take_frame(struct link *link, struct reply *reply)
+{
+	enum kv_status status = reply_decode(reply);
+	bool is_reply = reply->header.flags & FRAME_REPLY;
+	if (status == KV_UNSUPPORTED && !is_reply) {
+		reply_unref(reply); /* news of a later version */
+		return;
+	}
+	if (status != KV_OK) {
+		link_break(link, KV_CORRUPT, "%s sent a malformed frame: %s", link->address,
+			   kv_status_text(status));
+		reply_unref(reply);
+		return;
+	}
+	const struct msg *m = &reply->msg;
+	engine_observe(link->engine, link, m);
+	if (link->state == LINK_GREETING && is_reply && m->opcode == (link->hello ? OP_AUTH : OP_HELLO)) {
+		if (link->hello)
+			link_take_login(link, &m->auth);
+		else
+			link_welcome(link, reply);
+		reply_unref(reply);
+		return;
+	}
+	if (!is_reply || (link->state == LINK_GREETING && m->opcode == OP_ERROR)) {
+		link_take_push(link, m);
+		reply_unref(reply);
+		return;
+	}
+	struct request *r = find_sent(link, m->id);
+	if (!r) {
+		/* Given up before; the node is alive after all. */
+		if (link->abandoned > 0 && !opcode_has(m->opcode, IS_POLL))
+			link->abandoned--;
+		engine_mark_dirty(link->engine, link); /* there is room for another one */
+		reply_unref(reply);
+		return;
+	}
+	if (m->opcode != r->msg.opcode && m->opcode != OP_ERROR) {
+		link_break(link, KV_CORRUPT, "%s responded with the wrong opcode", link->address);
+		reply_unref(reply);
+		return;
+	}
+	if (is_operation(r))
+		link_note_load(link, r, &m->result);
+	link_forget_sent(link, r);
+	link->failures = 0;
+	link->paused_until_us = 0;
+	request_answered(r, reply);
+	if (r->msg.opcode == OP_GET)
+		latency_add(&link->latency, r->took_us);
+	engine_mark_dirty(link->engine, link);
+}
+
+/* Begins with the frame at BYTES. Returns how many bytes of them it took, 0 if it needs more or the link broke. */
+static size_t link_take_header(struct link *link, const uint8_t *bytes, size_t size)
+{
+	static const struct frame_limits limits = FRAME_LIMITS_OPEN(VALUE_SIZE_MAX);
+	if (link->state == LINK_GREETING && size >= 5 && memcmp(bytes, "HTTP/", 5) == 0) {
+		link_break(link, KV_CORRUPT,
+			   "%s speaks HTTP, not the kvd protocol: "
+			   "use the node's client port (listen.client, 7001 by default)",
+			   link->address);
+		return 0;
+	}
+	if (size < FRAME_HEADER_SIZE)
+		return 0;
+	struct frame_header header;
+	enum frame_error error = frame_header_decode(bytes, &limits, &header);
+	if (error != FRAME_OK) {
+		link_break(link, KV_CORRUPT, "%s does not speak the kvd protocol: %s", link->address,
+			   frame_error_text(error));
+		return 0;
+	}
+	struct reply *reply = reply_new(&header);
+	if (!reply) {
+		link_break(link, KV_OVERLOADED, "out of memory for a response from %s", link->address);
+		return 0;
+	}
+	size_t take = MIN(reply_body_size(reply), size - FRAME_HEADER_SIZE);
+	memcpy(reply->body, bytes + FRAME_HEADER_SIZE, take);
+	if (take < reply_body_size(reply)) {
+		link->incoming = reply;
+		link->incoming_size = take;
+	} else {
+		link_take_frame(link, reply);
+	}
+	return FRAME_HEADER_SIZE + take;
+}
+
+/* GOT bytes were read, the body under way first. */
+static void link_take_bytes(struct link *link, size_t got)
+{
+	if (link->incoming) {
+		size_t take = MIN(got, reply_body_size(link->incoming) - link->incoming_size);
+		link->incoming_size += take;
+		got -= take;
+		if (link->incoming_size < reply_body_size(link->incoming))
+			return;
+		link_take_frame(link, TAKE_PTR(link->incoming));
+	}
+	if (link->state == LINK_IDLE)
+		return;
+	link->input_size += got;
+	size_t at = 0;
+	while (!link->incoming) {
+		size_t took = link_take_header(link, link->input + at, link->input_size - at);
+		if (link->state == LINK_IDLE)
+			return;
+		if (took == 0)
+			break;
+		at += took;
+	}
+	memmove(link->input, link->input + at, link->input_size - at);
+	link->input_size -= at;
+}
+
+static void link_read(struct link *link)
+{
+	for (int i = 0; i < READS_MAX && link->state >= LINK_GREETING; i++) {
+		struct iovec parts[2];
+		int count = 0;
+		if (link->incoming) {
+			parts[count].iov_base = link->incoming->body + link->incoming_size;
+			parts[count++].iov_len = reply_body_size(link->incoming) - link->incoming_size;
+		}
+		size_t room = LINK_INPUT_SIZE - link->input_size;
+		parts[count].iov_base = link->input + link->input_size;
+		parts[count++].iov_len = room;
+		size_t got;
+		enum transport_result result = transport_read(&link->transport, parts, count, &got);
+		if (result == TRANSPORT_AGAIN)
+			return;
+		if (result != TRANSPORT_OK) {
+			link_lose(link);
+			return;
+		}
+		if (link->state == LINK_OPEN)
+			link_heard(link);
+		link_take_bytes(link, got);
+		if (got < room)
+			return;
+	}
+}
+
+void link_on_readable(evutil_socket_t fd, short what, void *arg)
+{
+	struct link *link = arg;
+	struct engine *e = link->engine;
+	if (!engine_enter(e))
+		return;
+	link_read(link);
+	engine_turn(e);
+}

@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: Apache-2.0
+client_sources += files(
+  'congestion.c',
+  'credentials.c',
+  'link.c',
+  'link_connect.c',
+  'link_health.c',
+  'link_receive.c',
+  'link_send.c',
+)

@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: Apache-2.0
+client_sources += files(
+  'endpoint.c',
+  'options.c',
+  'reply.c',
+  'trace.c',
+  'write_id.c',
+)
