@@ -12,9 +12,9 @@
 
 #include "base/clock.h"
 #include "base/cover.h"
-#include "tests/sim/arguments.h"
-#include "tests/sim/runner.h"
-#include "tests/sim/shrink.h"
+#include "tests/sim/run/arguments.h"
+#include "tests/sim/run/runner.h"
+#include "tests/sim/run/shrink.h"
 
 #define MARKS_MAX 1024u
 

@@ -46,7 +46,7 @@ TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice'
 # Nothing in the simulator is known to notice it, nor need be (docs/decisions/0034): hunted like the others but expected to survive.
 OPEN = {'pushepoch'}
 
-# What chance does not bring about, tests/sim/test_stories.c does.
+# What chance does not bring about, tests/sim/stories/test_stories.c does.
 STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', 'gcabsent', 'gcweak', 'dropearly', 'treeunready'}
 
 # Rules that unit tests know: of the map's register test_map_register.c, of trees test_tree.c and test_exchange.c, and deadmixed, which no

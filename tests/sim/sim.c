@@ -7,12 +7,12 @@
 #include "proto/codec.h"
 #include "replication/model/version.h"
 #include "replication/plan/placement.h"
-#include "tests/sim/check_cache.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/faults.h"
+#include "tests/sim/checkers/check_cache.h"
+#include "tests/sim/faults/faults.h"
+#include "tests/sim/node/disk.h"
+#include "tests/sim/node/wire.h"
 #include "tests/sim/sim_inside.h"
-#include "tests/sim/value.h"
-#include "tests/sim/wire.h"
+#include "tests/sim/workload/value.h"
 
 /* Longest parts of a run, in virtual time. */
 #define FORM_MAX_US   (60 * USEC_PER_SEC)

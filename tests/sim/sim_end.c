@@ -6,10 +6,10 @@
 #include "replication/model/record.h"
 #include "replication/replica/partition.h"
 #include "storage/keyspace.h"
-#include "tests/sim/check_ledger.h"
-#include "tests/sim/check_settled.h"
+#include "tests/sim/checkers/check_ledger.h"
+#include "tests/sim/checkers/check_settled.h"
 #include "tests/sim/sim_inside.h"
-#include "tests/sim/value.h"
+#include "tests/sim/workload/value.h"
 #include "verify/check_agree.h"
 #include "verify/verify.h"
 

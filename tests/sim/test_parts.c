@@ -4,12 +4,12 @@
 
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
-#include "tests/sim/costs.h"
-#include "tests/sim/disk.h"
-#include "tests/sim/net.h"
-#include "tests/sim/options.h"
-#include "tests/sim/trace.h"
-#include "tests/sim/wire.h"
+#include "tests/sim/node/disk.h"
+#include "tests/sim/node/net.h"
+#include "tests/sim/node/wire.h"
+#include "tests/sim/run/costs.h"
+#include "tests/sim/run/options.h"
+#include "tests/sim/run/trace.h"
 
 static void a_whole_network_delivers_each_frame_once(void **state)
 {

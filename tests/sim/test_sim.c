@@ -5,8 +5,8 @@
  */
 #include "tests/support/test.h"
 
-#include "tests/sim/batch.h"
-#include "tests/sim/ranges.h"
+#include "tests/sim/run/batch.h"
+#include "tests/sim/workload/ranges.h"
 
 #define SEEDS_DEFAULT 2000u
 

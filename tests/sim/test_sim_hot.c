@@ -3,8 +3,8 @@
 #include "tests/support/test.h"
 
 #include "base/hash.h"
-#include "tests/sim/batch.h"
-#include "tests/sim/hot.h"
+#include "tests/sim/run/batch.h"
+#include "tests/sim/run/hot.h"
 
 enum { SEEDS_DEFAULT = 80, MEMBERSHIP_ONE_IN = 8 };
 

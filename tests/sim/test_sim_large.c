@@ -8,9 +8,9 @@
 #include <inttypes.h>
 
 #include "proto/codec.h"
-#include "tests/sim/batch.h"
+#include "tests/sim/node/wire.h"
+#include "tests/sim/run/batch.h"
 #include "tests/sim/sim.h"
-#include "tests/sim/wire.h"
 
 #define IDLE_US   (2 * USEC_PER_SEC) /* also the time between two rounds of repair */
 #define CHANGE_US (120 * USEC_PER_SEC)

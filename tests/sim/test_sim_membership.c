@@ -5,7 +5,7 @@
  */
 #include "tests/support/test.h"
 
-#include "tests/sim/batch.h"
+#include "tests/sim/run/batch.h"
 
 #define SEEDS_DEFAULT 2000u
 

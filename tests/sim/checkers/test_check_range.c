@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The checker of ordered scans on scripted histories (tests/sim/script.h) of the keys a, b and c. A page is written as
+ * The checker of ordered scans on scripted histories (tests/sim/checkers/script.h) of the keys a, b and c. A page is written as
  * its keys, each with the digit that is both its value and its version, and then a slash and the cursor: "a1b2/b".
  */
 #include "tests/support/test.h"
 
-#include "tests/sim/script.h"
+#include "tests/sim/checkers/script.h"
 #include "verify/check_range.h"
 #include "verify/verify.h"
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The checker of watches on hand-written histories (tests/sim/script.h) and logs. A log is a list of steps, each behind its
+ * The checker of watches on hand-written histories (tests/sim/checkers/script.h) and logs. A log is a list of steps, each behind its
  * order number: start, initial, poll, put CONTENT VERSION, delete VERSION, resync, synced, rewind COUNT, finish.
  * The watch covers key 0; `other` is a deletion of key 1.
  */
 #include "tests/support/test.h"
 
-#include "tests/sim/script.h"
+#include "tests/sim/checkers/script.h"
 #include "verify/check_watch.h"
 
 static void read_step(struct watch_log *log, struct history *h, char *step)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/txn/clients.h"
 
-#include "tests/sim/faults.h"
+#include "tests/sim/faults/faults.h"
 #include "tests/sim/txn/request.h"
 
 #define NONE        UINT32_MAX

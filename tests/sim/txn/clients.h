@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The clients of a run with transactions. They take the place of those of tests/sim/workload.h.
+ * The clients of a run with transactions. They take the place of those of tests/sim/workload/workload.h.
  *
  * Each has one request outstanding. It retries under the same request ID through another node: after an error, after a time-out,
  * and sometimes after a success, as if the response had been lost. It asks for the outcome of what stays in doubt, and sometimes

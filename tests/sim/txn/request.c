@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/txn/request.h"
 
-#include "tests/sim/value.h"
+#include "tests/sim/workload/value.h"
 
 #define STALENESS_MS 500u
 

@@ -8,10 +8,10 @@
 #include "proto/msg.h"
 #include "verify/serial_plan.h"
 
-/* The bucket with strong writes. Its number is beyond those that tests/sim/catalog.c gives out. */
+/* The bucket with strong writes. Its number is beyond those that tests/sim/workload/catalog.c gives out. */
 #define SIM_TXN_BUCKET (BUCKET_PICKED_FIRST + 0x10000u)
 
-/** A message and the memory that it points to. Keys are named as in tests/sim/value.h, so that aimed faults hit them. */
+/** A message and the memory that it points to. Keys are named as in tests/sim/workload/value.h, so that aimed faults hit them. */
 struct sim_txn_request {
 	struct msg m;
 	struct txn_step steps[SERIAL_STEPS_MAX];

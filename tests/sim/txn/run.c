@@ -4,7 +4,7 @@
 #include "replication/model/txn_record.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
-#include "tests/sim/faults.h"
+#include "tests/sim/faults/faults.h"
 #include "tests/sim/txn/clients.h"
 #include "tests/sim/txn/request.h"
 #include "verify/check_serial.h"

@@ -3,7 +3,7 @@
 #include "tests/support/test.h"
 
 #include "base/hash.h"
-#include "tests/sim/batch.h"
+#include "tests/sim/run/batch.h"
 #include "tests/sim/txn/run.h"
 
 enum { SEEDS_DEFAULT = 16, MEMBERSHIP_ONE_IN = 4 };

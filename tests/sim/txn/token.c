@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "tests/sim/txn/clients.h"
 #include "tests/sim/txn/request.h"
-#include "tests/sim/value.h"
+#include "tests/sim/workload/value.h"
 
 #define FIRST_TURN (1u << 30) /* movers share the connections of other clients, whose turns stay below this */
 

@@ -2,7 +2,7 @@
 #include "tests/sim/txn/watcher.h"
 
 #include "tests/sim/txn/request.h"
-#include "tests/sim/value.h"
+#include "tests/sim/workload/value.h"
 
 struct msg sim_txn_watcher_poll(const struct sim_txn_watcher *w)
 {

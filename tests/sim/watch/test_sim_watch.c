@@ -2,7 +2,7 @@
 /* A batch of seeds with watchers, as kvsim --watches runs them. KV_SIM_FIRST and KV_SIM_WATCH_SEEDS choose others. */
 #include "tests/support/test.h"
 
-#include "tests/sim/batch.h"
+#include "tests/sim/run/batch.h"
 
 enum { SEEDS_DEFAULT = 20, MEMBERSHIP_ONE_IN = 4 };
 

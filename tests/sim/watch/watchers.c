@@ -3,7 +3,7 @@
 
 #include "replication/model/version.h"
 #include "tests/sim/sim.h"
-#include "tests/sim/value.h"
+#include "tests/sim/workload/value.h"
 #include "verify/check_watch.h"
 
 #define STALL_MAX_US    (4 * USEC_PER_SEC)

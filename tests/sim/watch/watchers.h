@@ -11,7 +11,7 @@
 
 #include "base/rng.h"
 #include "proto/msg.h"
-#include "tests/sim/options.h"
+#include "tests/sim/run/options.h"
 #include "verify/watch_log.h"
 
 struct sim;
