@@ -10,7 +10,7 @@ add_project_arguments(cc.get_supported_arguments(
   '-Wshadow', '-Wconversion', '-Wno-sign-conversion', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla',
   '-Wimplicit-fallthrough', '-Wpointer-arith', '-Wwrite-strings', '-Wno-unused-parameter',
   '-fstack-protector-strong', '-fno-common', '-fvisibility=hidden'), language: 'c')
-# Calls into libraries without a detour, and structures copied by memcpy, not by `rep movs` (docs/performance.md).
+# Calls into libraries without a detour, and structures copied by memcpy, not by `rep movs` (docs/internals/performance.md).
 add_project_arguments(cc.get_supported_arguments('-fno-plt', '-mstringop-strategy=libcall'), language: 'c')
 add_project_arguments('-D_GNU_SOURCE', '-DKVD_VERSION="@0@"'.format(meson.project_version()), language: 'c')
 if get_option('buildtype') != 'debug' and get_option('b_sanitize') == 'none'
@@ -50,7 +50,7 @@ if with_kvctl
 endif
 if with_server
   rocksdb_dep = dependency('rocksdb', version: '>=7.8')
-  # What kvd itself is linked with: the archive, where there is one (docs/performance.md).
+  # What kvd itself is linked with: the archive, where there is one (docs/internals/performance.md).
   rocksdb_inside_dep = cc.find_library('rocksdb', static: true,
     required: get_option('engine_inside').disable_auto_if(get_option('b_sanitize') != 'none'))
   if rocksdb_inside_dep.found()

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The one table of seeded bugs: X(name, "the rule it breaks"). docs/consistency.md has the rules; a mutant that no checker
+ * The one table of seeded bugs: X(name, "the rule it breaks"). docs/internals/consistency.md has the rules; a mutant that no checker
  * notices is a hole in the workload.
  */
 #ifndef KV_BASE_MUTANT_NAMES_H

@@ -4,7 +4,7 @@
 
 usage: engine.py BUILD [--keys N] [--size N] [--times N] [--rounds N] [NAME...]
 
-BUILD is what scripts/bench made (build-bench). Prints a table for docs/storage-format.md; a figure is that without the option, as a share of that
+BUILD is what scripts/bench made (build-bench). Prints a table for docs/internals/storage-format.md; a figure is that without the option, as a share of that
 with it: 1.20 is a fifth more. CPU is that of all threads, flushes and compactions included.
 """
 

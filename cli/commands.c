@@ -291,8 +291,8 @@ static const struct command table[] = {
 	 ASK | FLAG_BIT(FLAG_NODE) | FLAG_BIT(FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 0, cmd_trace_ls},
 	{CLUSTER, "trace show", "ID", "show the timeline of a traced request",
 	 "ID is a trace ID from kvctl trace ls, from a request.slow log event, or from your own tracing\n"
-	 "system. Shows each node's part of the trace, starting with the coordinator's. See docs/tracing.md.\n"
-	 "Exit code 3 if no node has the trace.\n",
+	 "system. Shows each node's part of the trace, starting with the coordinator's.\n"
+	 "Exit code 3 if no node has the trace. See docs/reference/tracing.md.\n",
 	 ASK | FLAG_BIT(FLAG_NODE), DOCUMENTS, OUTPUT_TABLE, 2000, 1, 1, cmd_trace_show},
 	{CLUSTER, "explain", "KEY", "show the state of a key on every replica, and explain differences",
 	 "Prints a verdict, then notes on stale or damaged copies, Paxos promises and partition moves, then\n"
@@ -499,7 +499,7 @@ static const struct command table[] = {
 	 "Use this only as a last resort, when so many nodes are permanently lost that the rest have no\n"
 	 "quorum. Stop kvd on each survivor and run the command there. It rewrites the cluster map in the data\n"
 	 "directory. Writes that only the lost nodes had are lost, even if they were acknowledged.\n"
-	 "Without --yes, it only shows what would happen (exit code 11). See docs/configuration.md.\n",
+	 "Without --yes, it only shows what would happen (exit code 11). See docs/guide/recovery.md.\n",
 	 FLAG_BIT(FLAG_CONFIG) | FLAG_BIT(FLAG_SURVIVORS) | FLAG_BIT(FLAG_CLUSTER) | FLAG_BIT(FLAG_YES), 0,
 	 OUTPUT_TABLE, 0, 0, 0, cmd_unsafe_recover},
 	{BUCKETS, "bucket create", "NAME", "create a named bucket",

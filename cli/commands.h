@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * All commands in one table, which drives dispatch, help and the reference in docs/kvctl.md.
+ * All commands in one table, which drives dispatch, help and the reference in docs/reference/kvctl.md.
  */
 #ifndef KV_CLI_COMMANDS_H
 #define KV_CLI_COMMANDS_H

@@ -43,7 +43,7 @@ foreach name : ['kvclient-config.cmake', 'kvclient-config-version.cmake']
     install: true, install_dir: client_cmake_dir)
 endforeach
 
-# The programs of docs/client-api.md and docs/watch.md, built as a user builds them.
+# The programs of docs/guide/client-api.md and docs/guide/watch.md, built as a user builds them.
 if with_tests
   client_hello = executable('hello', '../docs/examples/hello.c', dependencies: client_shared_dep, install: false)
   follow_config = executable('follow_config', '../docs/examples/follow_config.c', dependencies: client_shared_dep, install: false)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * The text of BACKUP, the file that makes a directory a backup: whose it is, and its files with their sizes and hashes. Its format is in
- * docs/storage-format.md.
+ * docs/internals/storage-format.md.
  */
 #ifndef KV_BASE_BACKUP_LIST_H
 #define KV_BASE_BACKUP_LIST_H

@@ -62,7 +62,7 @@ node:
 # Addresses other than loopback require TLS (see below). Set this to true to allow plaintext on a trusted network.
 #insecure: false
 
-# TLS for client and peer connections. Set all three PEM files; docs/operating.md shows how to create them. SIGHUP
+# TLS for client and peer connections. Set all three PEM files; docs/guide/deploying.md shows how to create them. SIGHUP
 # reloads them.
 #tls:
   # CA certificate that signs the node and client certificates.
@@ -73,8 +73,8 @@ node:
 #  key_file: ""
   # Require client certificates (mutual TLS). With false, anyone who can connect has full access.
 #  client_auth: true
-  # required encrypts every connection. Two modes help to enable TLS on a running cluster (docs/operating.md); both
-  # accept plaintext and TLS. offered connects to other nodes in plaintext, preferred with TLS.
+  # required encrypts every connection. Two modes help to enable TLS on a running cluster (docs/guide/deploying.md);
+  # both accept plaintext and TLS. offered connects to other nodes in plaintext, preferred with TLS.
 #  mode: required
   # Serve listen.http with TLS too.
 #  http: false
@@ -119,7 +119,7 @@ node:
 #  write_buffer_size: 4MiB
   # lz4 or zstd. zstd uses a third less disk space and twice the CPU during compaction.
 #  compression: lz4
-  # File with the key that encrypts stored values: 64 hexadecimal digits, readable only by its owner. See docs/encryption.md.
+  # File with the key that encrypts stored values: 64 hexadecimal digits, readable only by its owner. See docs/guide/encryption.md.
 #  encryption_key_file: ""
   # Number of threads for disk reads and scans.
 #  reader_threads: 2
@@ -144,7 +144,7 @@ node:
   # logfmt or json.
 #  format: logfmt
 
-# The audit log: administrative acts, logins and denials (docs/security.md).
+# The audit log: administrative acts, logins and denials (docs/reference/security.md).
 #audit:
   # Directory, absolute or relative to node.data_dir. off disables the log.
 #  dir: audit

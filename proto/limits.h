@@ -64,7 +64,7 @@
 #define TOKENS_MAX           16u /* join tokens at a time */
 #define SHARDS_MAX           64u /* of a node */
 
-/* The register. Times as in `docs/consistency.md`. */
+/* The register. Times as in `docs/internals/consistency.md`. */
 #define LIN_MAX              128u   /* lineage entries in a record */
 #define LIN_AGE_MS           60000u /* older ones are dropped into lin_floor */
 #define LIN_ANCHOR_MS        5000u  /* gap in a lineage that lanes may leave */
@@ -333,7 +333,7 @@
 #define HINT_BUSY_US         (100 * USEC_PER_MSEC) /* a receiver whose requests wait so long grants nothing */
 #define HINT_HAND_US         (1 * USEC_PER_SEC) /* between two tries to hand on what a node that is down is owed */
 
-/* The conflict ledger (docs/consistency.md), of one shard's core. */
+/* The conflict ledger (docs/internals/consistency.md), of one shard's core. */
 #define LEDGER_WINDOW_MS   1000u /* a write that follows another client's so closely has not seen it */
 #define LEDGER_AGE_MS      (24u * 3600u * 1000u)
 #define LEDGER_ENTRIES_MAX 1024u

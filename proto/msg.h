@@ -4,7 +4,7 @@
  *
  * A `struct msg` borrows: slices and arrays point into the arena or frame it was decoded from, or into the actions it
  * was built in, and live as long as those. Absent numbers are 0 and absent slices {NULL, 0} unless a field says otherwise.
- * proto/codec.c turns a msg into a frame and back; docs/protocol.md is byte-exact.
+ * proto/codec.c turns a msg into a frame and back; docs/reference/protocol.md is byte-exact.
  */
 #ifndef KV_PROTO_MSG_H
 #define KV_PROTO_MSG_H

@@ -250,7 +250,7 @@ enum gc_step {
 	GC_SYNC = 4,  /* take the records in the page, sealed or not */
 };
 
-/** OP_GC and its reply (docs/consistency.md, tombstones). */
+/** OP_GC and its reply (docs/internals/consistency.md, tombstones). */
 struct msg_gc {
 	uint16_t partition;
 	enum gc_step step;

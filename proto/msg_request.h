@@ -283,7 +283,7 @@ struct msg_replica_reply {
 		promise; /* REJECT, ACK; OLD, PROMISE: the seal, if what was pushed or asked about is below it and newer than the copy here */
 	struct version stored; /* REJECT, ACK, STORED, OLD: version now here */
 	bool above, no_promise,
-		out; /* REJECT, as in docs/consistency.md. STORED, OLD: above, the value here has an older origin; out, it is a weak copy */
+		out; /* REJECT, as in docs/internals/consistency.md. STORED, OLD: above, the value here has an older origin; out, it is a weak copy */
 	bool no_room;                /* BUSY: the disk is nearly full, and the record would take more of it */
 	struct version memory_floor; /* PROMISE */
 	struct version searched; /* PROMISE: no ancestor of the record above it was asked about; none: not known */

@@ -65,7 +65,7 @@ enum record_intent { INTENT_NONE = 0, INTENT_ON_VALUE = 1, INTENT_ON_ABSENT = 2 
 enum { INTENT_SIZE = 84 }; /* bytes at the end of a locked record's value */
 
 /**
- * One copy of a key as a replica stores it and messages carry it (docs/consistency.md).
+ * One copy of a key as a replica stores it and messages carry it (docs/internals/consistency.md).
  * ver 0 means absent; then drop_floor tells up to which version tombstones were dropped.
  */
 struct record {

@@ -2,7 +2,7 @@
 /**
  * What WATCH adds to a request and its result. A watch is a sequence of long polls: each names a cursor, and is answered
  * with a page of events and the next cursor, or with an empty page when its time is up. WAIT is a long poll on one key.
- * docs/protocol.md has the rules. Included by proto/msg.h.
+ * docs/reference/protocol.md has the rules. Included by proto/msg.h.
  */
 #ifndef KV_PROTO_MSG_WATCH_H
 #define KV_PROTO_MSG_WATCH_H

@@ -3,7 +3,8 @@
  * The merge step of a strong scan, which is a quorum read of a range of keys.
  *
  * Every replica lists a partition in one order: by leaf, bucket and key. A node's cursor is a position in that order
- * (docs/protocol.md), so the pages of different replicas can be compared, and a scan can continue on any replica.
+ * (docs/reference/protocol.md), so the pages of different replicas can be compared, and a scan can continue on any
+ * replica.
  *
  * One replica may have missed writes and deletions. Every acknowledged strong write is on a quorum, which intersects
  * the quorum whose raw pages are merged. A key of which all these replicas hold the same stable copy is taken as it is.

@@ -5,7 +5,7 @@
  * Values are encrypted under a random data key. KEYRING holds that key wrapped by a master key, so changing the master
  * key replaces this one file. A store is encrypted if and only if its directory has a KEYRING. It is read before RocksDB
  * opens anything, so a wrong key changes no file. Losing it loses the store, so it has two copies of its record in
- * separate disk blocks. The layout is in docs/encryption.md.
+ * separate disk blocks. The layout is in docs/internals/storage-format.md.
  *
  * Callers own all keys and wipe them. DIRECTORY is always the path of a store or of a checkpoint.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Keys as bytes on disk. Big-endian, so that byte order is (partition, leaf, bucket, key) order and a partition, a
- * leaf and a scan page are contiguous ranges. Layouts are in docs/storage-format.md and never change.
+ * leaf and a scan page are contiguous ranges. Layouts are in docs/internals/storage-format.md and never change.
  *
  *   data: partition u16 | leaf u16 | bucket u32 | user key
  *   hint: target u16 | partition u16 | leaf u16 | bucket u32 | user key

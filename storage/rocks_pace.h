@@ -3,7 +3,7 @@
  * Compactions that leave room for requests: after each piece of its input a compaction rests for as long as that piece took, and again. On
  * processors or a disk that are busy a piece takes longer, and so does the rest. A store whose first level fills up rests less, then not at all.
  *
- * Included by the files of the engine on disk only. See docs/performance.md.
+ * Included by the files of the engine on disk only. See docs/internals/performance.md.
  */
 #ifndef KV_STORAGE_ROCKS_PACE_H
 #define KV_STORAGE_ROCKS_PACE_H

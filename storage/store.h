@@ -20,7 +20,7 @@
 #include "base/slice.h"
 #include "base/status.h"
 
-/** Column families. Numbers are only in memory; names on disk are in docs/storage-format.md. */
+/** Column families. Numbers are only in memory; names on disk are in docs/internals/storage-format.md. */
 enum store_table {
 	STORE_DATA,   /* records */
 	STORE_META,   /* identity, cluster map, clock limits, floors */

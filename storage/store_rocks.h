@@ -3,7 +3,7 @@
  * The storage engine on disk: RocksDB behind the contract of storage/store.h.
  *
  * One database a node, one directory, one process at a time (a lock file sees to it). What is in the directory, which
- * options are set and why is in docs/storage-format.md. RocksDB's build may keep its own assertions, which abort the
+ * options are set and why is in docs/internals/storage-format.md. RocksDB's build may keep its own assertions, which abort the
  * process on misuse; so every scan is closed before the store is, and that is asserted here first.
  *
  * An encrypted store seals the value of every row in every table (storage/cipher.h) before RocksDB sees it, with the

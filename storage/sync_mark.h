@@ -5,7 +5,7 @@
  * A log cannot show by itself whether its end was never written or was lost later. The mark can. It is rewritten after each fsync of
  * the log and before the write is acknowledged, so it is never ahead of what is durable. It gets no fsync of its own, which would
  * double the latency of a commit. It is therefore exact after a clean stop or a crash of the process, and after a power cut it is a
- * lower bound, about SYNC_MARK_WRITEBACK_US old. The layout is in docs/storage-format.md.
+ * lower bound, about SYNC_MARK_WRITEBACK_US old. The layout is in docs/internals/storage-format.md.
  *
  * One thread at a time: the one that writes to the store.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The JSON document of `kvctl txn`, as docs/transactions.md describes it:
+ * The JSON document of `kvctl txn`, as docs/reference/transactions.md describes it:
  *
  *   {"bucket": "bank", "if": [{"key": "a", "value": "100"}], "then": [{"op": "incr", "key": "a", "by": -10}]}
  *

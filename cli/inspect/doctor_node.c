@@ -278,7 +278,7 @@ void check_insecure(const struct doctor_survey *s, const struct rule *rule, stru
 		buf_printf(&f->what, "%s has %s", n->name, n->insecure);
 		buf_append_str(
 			&f->next,
-			"set up mutual TLS (docs/operating.md), or allow only trusted hosts to reach its ports");
+			"set up mutual TLS (docs/guide/deploying.md), or let only trusted hosts reach its ports");
 	}
 }
 

@@ -1,4 +1,4 @@
-# Alerts for kvd clusters, each scraped under its own job: "kvd", "kvd-orders" (docs/monitoring.md).
+# Alerts for kvd clusters, each scraped under its own job: "kvd", "kvd-orders" (docs/reference/alerts.md).
 groups:
   - name: kvd
     rules:

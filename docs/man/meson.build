@@ -14,7 +14,7 @@ if scdoc.found()
   endforeach
   if with_server
     man_sources += {'kvd.8': files('kvd.8.scd')}
-    man_derived += {'kvd.yaml.5': ['config', '../configuration.md']}
+    man_derived += {'kvd.yaml.5': ['config', '../reference/configuration.md']}
   endif
   foreach page : man_kvctl
     man_sources += {page + '.1': custom_target(page + '.1.scd', output: page + '.1.scd', command: [kvctl, 'man', page],

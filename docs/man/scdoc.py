@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Manual pages from what is documented elsewhere, as scdoc reads them, on standard output.
 
-usage: scdoc.py config docs/configuration.md      kvd.yaml(5): the configuration reference
+usage: scdoc.py config docs/reference/configuration.md      kvd.yaml(5): the configuration reference
        scdoc.py header client/include/kv/client.h  kv_client(3): a header of the client library, which is its manual
 """
 

@@ -8,8 +8,9 @@
  *
  * A note is visible before it is durable. If a crash loses it, the record is lost with it.
  *
- * Rows are in META (docs/storage-format.md). Their names include the number of shards, so a node that starts with
- * another number only deletes the old rows. Replica requests are answered BUSY until the states are read.
+ * Rows are in META (docs/internals/storage-format.md). Their names include the number of shards, so a node that
+ * starts with another number only deletes the old rows. Replica requests are answered BUSY until the states are
+ * read.
  */
 #ifndef KV_REPLICATION_FEED_JOURNAL_H
 #define KV_REPLICATION_FEED_JOURNAL_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The catalog and its changes as bytes, for the disk, the cluster map and other nodes (docs/storage-format.md).
+ * The catalog and its changes as bytes, for the disk, the cluster map and other nodes
+ * (docs/internals/storage-format.md).
  *
  * Every snapshot is made by decoding an image, so the decoder is the one place that checks a catalog's invariants.
  * It accepts any bytes. Stateless; any thread.

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The value of a transaction record: the one register that decides a transaction (docs/storage-format.md).
+ * The value of a transaction record: the one register that decides a transaction
+ * (docs/internals/storage-format.md).
  *
  *   absent -> ABORTED -> DECIDED -> FINISHED -> expired       (any state may be skipped)
  *

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * The replica's rules for one key: what may be stored, promised and told. Pure functions of the key's state; the caller
- * loads and stores records and keeps the order of events (docs/consistency.md has the rules and why).
+ * loads and stores records and keeps the order of events (docs/internals/consistency.md has the rules and why).
  *
  * A "strong copy" was stored while no higher ballot was promised; a weak one was not, and does not count for anyone.
  */

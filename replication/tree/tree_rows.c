@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * How a tree lies on disk: a row for each branch that has keys, and the mark that they hold (docs/storage-format.md, "Tree rows").
+ * How a tree lies on disk: a row for each branch that has keys, and the mark that they hold (docs/internals/storage-format.md, "Tree rows").
  */
 #include "base/bytes.h"
 #include "replication/core/actions.h"

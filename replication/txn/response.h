@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The response to a transaction, in the form that its record keeps for retries (docs/storage-format.md).
+ * The response to a transaction, in the form that its record keeps for retries (docs/internals/storage-format.md).
  */
 #ifndef KV_REPLICATION_TXN_RESPONSE_H
 #define KV_REPLICATION_TXN_RESPONSE_H

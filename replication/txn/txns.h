@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Transactions: two-phase locking with one decisive write, as a layer above the register (docs/consistency.md).
+ * Transactions: two-phase locking with one decisive write, as a layer above the register
+ * (docs/internals/consistency.md).
  *
  *   txn.h       coordinates one transaction; admit.h checks its request, steps.h computes it, response.h stores its result
  *   release.h   unlocks the keys once an attempt is over

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * What the audit log says about logins, denials and administrative acts. docs/security.md lists the fields.
+ * What the audit log says about logins, denials and administrative acts. docs/reference/security.md lists the
+ * fields.
  *
  * Only fields that are named here are copied from a request, and no password, hash, token or stored value is among
  * them. Any thread. All calls do nothing if the log is off.

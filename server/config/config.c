@@ -46,9 +46,9 @@ static const struct config_key keys[] = {
 	KEY("listen", "http", CONFIG_DOOR, "127.0.0.1:7201", 0, ADDRESS_SIZE_MAX - 1, listen_http,
 	    "Address for `/metrics`, `/healthz`, `/readyz`, `/status.json` and the status page; "
 	    "`off` disables them. If the port is in use, the node logs that and runs without them "
-	    "([monitoring.md](monitoring.md))"),
+	    "([monitoring](../guide/monitoring.md))"),
 	KEY("listen", "redis", CONFIG_DOOR, "off", 0, ADDRESS_SIZE_MAX - 1, listen_redis,
-	    "Address for Redis clients ([redis.md](redis.md)). `off` disables it."),
+	    "Address for Redis clients ([Redis port](redis.md)). `off` disables it."),
 	KEY("redis", "bucket", CONFIG_NAME, "redis", 1, NAME_SIZE_MAX, redis_bucket,
 	    "Name or number of the bucket that Redis clients see as database 0. A missing one is created with strong "
 	    "writes and strong reads. Use the same value on every node."),
@@ -67,7 +67,7 @@ static const struct config_key keys[] = {
 	    "its owner"),
 	KEY("peer", "secret_file", CONFIG_TEXT, "", 0, 3072, peer_secret_file,
 	    "File containing a secret that all nodes share, readable only by its owner. With users enabled and "
-	    "without TLS, nodes on different machines need it ([security.md](security.md#the-peer-port))"),
+	    "without TLS, nodes on different machines need it ([peer port](security.md#the-peer-port))"),
 	KEY("", "shards", CONFIG_COUNT, "0", 0, SHARDS_MAX, shards,
 	    "Number of request threads, up to 64; each owns a share of the partitions. 0 means 1 on "
 	    "up to 4 cores, otherwise half the cores, at most 16. Container CPU limits are respected"),
@@ -89,7 +89,7 @@ static const struct config_key keys[] = {
 	    "`preferred` with TLS"),
 	KEY("tls", "http", CONFIG_BOOL, "false", 0, 0, tls_http,
 	    "Serve `listen.http` with TLS too, using the node's certificate "
-	    "([security.md](security.md#the-http-port))"),
+	    "([HTTP port](security.md#the-http-port))"),
 	LIVE("limits", "connections", CONFIG_COUNT, "12000", 16, 1000000, limits_connections,
 	     "Maximum number of client connections, 16 to 1000000. Further connections get "
 	     "OVERLOADED, or are closed if TLS is on. Reduced, with a warning, to fit the open file "

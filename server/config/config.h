@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * What an operator may set: one table of keys, from which come the schema of the file, the defaults, the names of the
- * environment's overrides and the check that docs/configuration.md is complete.
+ * environment's overrides and the check that docs/reference/configuration.md is complete.
  *
  * A value comes from the environment (KVD_<SECTION>_<KEY>, without section KVD_<KEY>), else from the file, else from
  * the table. Anything unknown, out of range or contradictory is refused with the place and with what is allowed.
@@ -116,7 +116,7 @@ struct config_key {
 	enum config_scope scope;
 	uint64_t min, max; /* of numbers, and of the length of texts */
 	size_t offset;     /* in struct config */
-	const char *help;  /* docs/configuration.md is made of it */
+	const char *help;  /* docs/reference/configuration.md is made of it */
 };
 
 const struct config_key *config_keys(size_t *ret_count);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * The command table of the Redis port. A new command is a row here and a function in a cmd_* file, which
- * resp_call.h describes, and a line in docs/redis.md.
+ * resp_call.h describes, and a line in docs/reference/redis.md.
  */
 #ifndef KV_SERVER_RESP_COMMANDS_H
 #define KV_SERVER_RESP_COMMANDS_H

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * The Redis-protocol port. It plays the part of a client library inside the node: it turns commands into the requests
- * that native clients send, and retries them under one request ID. docs/redis.md describes what clients see.
+ * that native clients send, and retries them under one request ID. docs/reference/redis.md describes what clients
+ * see.
  *
  *   resp_parse, resp_reply, resp_text   the syntax
  *   resp_session                        one connection: reads commands, and sends the replies in order

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Whether a shard's thread takes the processor from whoever wakes it (docs/performance.md).
+ * Whether a shard's thread takes the processor from whoever wakes it (docs/internals/performance.md).
  *
  * With little to do it should: the request is answered at once. When many ask at the same time it should not: it would serve one
  * request, sleep, and be woken for the next. Then it is in the scheduler's class SCHED_BATCH, which has the same share of the processors

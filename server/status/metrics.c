@@ -386,12 +386,12 @@ void metrics_document(struct buf *out)
 {
 	buf_append_str(
 		out,
-		"<!-- Written from the table in server/status/metrics.c by: build/tests/test_metrics --write docs/metrics.md -->\n"
+		"<!-- Written from the table in server/status/metrics.c by: build/tests/test_metrics --write docs/reference/metrics.md -->\n"
 		"# Metrics\n"
 		"\n"
 		"Each node serves its own metrics at `http://<listen.http>/metrics`, in Prometheus text format. Sum over the nodes\n"
 		"for cluster-wide rates. Units are seconds and bytes. Labels never name a key or a client.\n"
-		"[monitoring.md](monitoring.md) describes the dashboard and the alerts.\n"
+		"[Alerts](alerts.md) lists the alert rules and useful queries.\n"
 		"\n"
 		"| name | type | labels | meaning |\n"
 		"| --- | --- | --- | --- |\n");

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The status model as Prometheus text (format 0.0.4), and the table of what there is: docs/metrics.md is written from it.
+ * The status model as Prometheus text (format 0.0.4), and the table of what there is: docs/reference/metrics.md is written from it.
  *
  * Units are seconds, bytes and counts. Labels are bounded: operations, levels, results, nodes of the cluster; never keys or
  * clients. Names are stable.
@@ -49,7 +49,7 @@ const struct metric *metrics_list(size_t *ret_count);
 /** Appends everything. */
 void metrics_write(const struct metrics_view *view, struct buf *out);
 
-/** Appends docs/metrics.md. */
+/** Appends docs/reference/metrics.md. */
 void metrics_document(struct buf *out);
 
 /** "gauge". Static storage. */

@@ -25,7 +25,7 @@ def read(root, *path):
 
 def documented(root):
     """Metric -> its labels."""
-    rows = [line.split(' | ') for line in read(root, 'docs', 'metrics.md').splitlines() if line.startswith('| `')]
+    rows = [line.split(' | ') for line in read(root, 'docs', 'reference', 'metrics.md').splitlines() if line.startswith('| `')]
     return {row[0].strip('|` '): set(row[2].replace('-', '').replace(' ', '').split(',')) - {''} for row in rows}
 
 
@@ -67,7 +67,7 @@ def the_dashboard_names_metrics_that_there_are(root):
 
 def every_alert_is_explained(root):
     alerts = re.findall(r'- alert: (\w+)', read(root, 'conf', 'prometheus', 'kvd.rules.yml'))
-    rows = [line.split('|')[1] for line in read(root, 'docs', 'monitoring.md').splitlines() if line.startswith('| Kvd')]
+    rows = [line.split('|')[1] for line in read(root, 'docs', 'reference', 'alerts.md').splitlines() if line.startswith('| Kvd')]
     equal(sorted(name for row in rows for name in re.findall(r'\w+', row)), sorted(alerts))
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/kvctl.md holds the help of every command as kvctl prints it.
+"""docs/reference/kvctl.md holds the help of every command as kvctl prints it.
 
 usage: doc.py KVCTL DOCUMENT           checks, as TAP
        doc.py KVCTL DOCUMENT --write   writes the texts into the document's fences, and sections for new commands

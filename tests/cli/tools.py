@@ -242,7 +242,7 @@ def the_other_manual_pages_are_made_of_what_is_documented(ctl):
     for word in usage.split():
         if word.startswith('--'):
             contains(kvd, word.strip(',.;'))
-    contains(render(ctl, 'kvd.yaml.5', made('config', 'docs/configuration.md')), 'node.data_dir Directory for the node')
+    contains(render(ctl, 'kvd.yaml.5', made('config', 'docs/reference/configuration.md')), 'node.data_dir Directory for the node')
     contains(render(ctl, 'kv_client.3', made('header', 'client/include/kv/client.h')), 'enum kv_status kv_get(struct kv_client')
     for name, function in ('update', 'kv_update_async'), ('catalog', 'kv_bucket_create'), ('admin', 'kv_settings_get'):
         contains(render(ctl, f'kv_{name}.3', made('header', f'client/include/kv/{name}.h')), f'enum kv_status {function}(')

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""kvctl watch, kvctl get --newer-than, keyspace notifications, and the example of docs/watch.md.
+"""kvctl watch, kvctl get --newer-than, keyspace notifications, and the example of docs/guide/watch.md.
 
 usage: watch.py KVCTL KVD FOLLOW_CONFIG      (TAP on stdout)
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The section "Retrying a write safely" of docs/protocol.md, followed by a client that shares no code with kvd.
+"""Follows "Retrying a write safely" in docs/reference/protocol.md with a client that shares no code with kvd.
 
 usage: wire_retry.py KVCTL KVD
 """

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that the tables and the plot of docs/benchmarks.md match the results in docs/benchmarks.json.
+"""Checks that the tables and the plot of docs/reference/benchmarks.md match the results in docs/reference/benchmarks.json.
 
 usage: benchmarks.py ROOT      (TAP on stdout)
 """

@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 # The commands of the pages, run as a reader runs them.
 docs_pages = {
-  'buckets': files('../../docs/buckets.md'),
-  'comparison': files('../../docs/comparison.md'),
-  'concepts': files('../../docs/concepts.md'),
-  'encryption': files('../../docs/encryption.md'),
-  'kvctl': files('../../docs/kvctl.md'),
-  'getting_started': files('../../docs/getting-started.md'),
-  'operating': files('../../docs/operating.md'),
-  'redis': files('../../docs/redis.md'),
-  'scans': files('../../docs/scans.md'),
-  'security': files('../../docs/security.md'),
-  'transactions': files('../../docs/transactions.md'),
-  'watch': files('../../docs/watch.md'),
+  'buckets': files('../../docs/guide/buckets.md'),
+  'comparison': files('../../docs/guide/comparison.md'),
+  'concepts': files('../../docs/guide/concepts.md'),
+  'encryption': files('../../docs/guide/encryption.md'),
+  'kvctl': files('../../docs/reference/kvctl.md'),
+  'getting_started': files('../../docs/guide/getting-started.md'),
+  'deploying': files('../../docs/guide/deploying.md'),
+  'redis': files('../../docs/reference/redis.md'),
+  'scans': files('../../docs/guide/scans.md'),
+  'security': files('../../docs/reference/security.md'),
+  'transactions': files('../../docs/guide/transactions.md'),
+  'watch': files('../../docs/guide/watch.md'),
   'readme': files('../../README.md'),
 }
 foreach name, page : docs_pages

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Build against libkvclient in each way that docs/client-api.md describes, from a git URL outside the checkout.
+"""Build against libkvclient in each way in docs/guide/client-api.md, from a git URL outside the checkout.
 
 The build files of the consuming projects are the page's own examples. The URL names a temporary repository with a
 copy of the working tree, so uncommitted changes are tested too.
@@ -92,11 +92,11 @@ class Embedding:
 
     def project(self, name, *files):
         """Create a project from the blocks of the page that are fenced as "text FILE"."""
-        page = (self.root / 'docs/client-api.md').read_text()
+        page = (self.root / 'docs/guide/client-api.md').read_text()
         directory = self.work / name
         for file in files:
             block = re.search(rf'^```text {re.escape(file)}\n(.*?)^```', page, re.M | re.S)
-            expect(block, f'docs/client-api.md has no example of {file}')
+            expect(block, f'docs/guide/client-api.md has no example of {file}')
             (directory / file).parent.mkdir(parents=True, exist_ok=True)
             (directory / file).write_text(block[1].replace('KVD_GIT_URL', self.url))
         (directory / 'app.c').write_text(PROGRAM)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/logging.md has every event that a node logs, with its level and fields in their order, and no other.
+"""docs/reference/logging.md has every event that a node logs, with its level and fields in their order, and no other.
 
 usage: logging.py ROOT
 """
@@ -73,14 +73,14 @@ def main(root):
             with open(os.path.join(root, path), encoding='utf-8') as file:
                 sources[path] = re.sub(r'/\*.*?\*/', '', file.read(), flags=re.DOTALL)
     found = logged(sources)
-    with open(os.path.join(root, 'docs/logging.md'), encoding='utf-8') as file:
+    with open(os.path.join(root, 'docs/reference/logging.md'), encoding='utf-8') as file:
         rows = {name: (level, fields.strip()) for name, level, fields in ROW.findall(file.read())}
     tap.check('an event has one level and one set of fields wherever it is logged',
               [f'{name}: {sorted(ways)}' for name, ways in sorted(found.items()) if len(ways) != 1])
-    tap.check('every event that is logged has its row in docs/logging.md',
+    tap.check('every event that is logged has its row in docs/reference/logging.md',
               [f'| `{name}` | {level} | {fields} |' for name, ways in sorted(found.items())
                for level, fields in sorted(ways) if rows.get(name) != (level, fields)])
-    tap.check('every row of docs/logging.md is an event that is logged', sorted(set(rows) - set(found)))
+    tap.check('every row of docs/reference/logging.md is an event that is logged', sorted(set(rows) - set(found)))
     tap.check('there are events', [] if len(found) > 20 else [f'only {len(found)}'])
     tap.finish()
 

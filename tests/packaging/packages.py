@@ -26,7 +26,7 @@ from cluster import Skipped, contains, equal, run_tests, wait_for  # noqa: E402
 
 MIRROR = os.environ.get('KV_MIRROR', '')  # empty: debootstrap's own
 SUITE = 'bookworm'
-EXPOSURE_MAX = 15  # tenths, of systemd-analyze security; docs/operating.md names it
+EXPOSURE_MAX = 15  # tenths, of systemd-analyze security; docs/guide/deploying.md names it
 INSIDE = 'KV_PACKAGE_TEST_INSIDE'
 # What the packages depend on, so that the Debian need not be asked again. An empty list only makes its first run slower.
 DEPENDENCIES = ('libstdc++6', 'libsnappy1v5', 'libbz2-1.0', 'liblz4-1', 'libzstd1', 'zlib1g', 'libevent-core-2.1-7', 'libprotobuf-c1', 'libxxhash0',
@@ -245,7 +245,7 @@ def the_unit_is_understood_and_closed(w):
     code, said = run('systemd-analyze', 'security', '--offline=true', f'--threshold={EXPOSURE_MAX}', '--no-pager', unit(w))
     level = re.search(r'exposure level for kvd.service: ([0-9.]+)', said)
     equal((code, bool(level)), (0, True))
-    with open(os.path.join(w.source, 'docs/operating.md'), encoding='utf-8') as file:
+    with open(os.path.join(w.source, 'docs/guide/deploying.md'), encoding='utf-8') as file:
         contains(file.read(), f'exposure level {level[1]} ')
     said = run('systemd-analyze', 'verify', '--man=no', unit(w))[1]
     told = [line for line in said.splitlines() if 'kvd.service' in line and 'is not executable' not in line]
@@ -281,7 +281,7 @@ def the_documents_are_there_with_all_they_lead_to(w):
         equal(os.path.exists(os.path.join(tree, 'usr/share/kvd', name)), True)
     home = os.path.join(tree, 'usr/share/doc/kvd')
     pages = glob.glob(home + '/**/*.md', recursive=True)
-    equal({'README.md', 'operating.md', 'monitoring.md'} <= {os.path.basename(page) for page in pages}, True)
+    equal({'README.md', 'deploying.md', 'glossary.md', 'architecture.md'} <= {os.path.basename(page) for page in pages}, True)
     missing = []
     for page in pages:
         with open(page, encoding='utf-8') as file:
@@ -429,7 +429,7 @@ def the_unit_runs_a_node_under_all_it_forbids(w):
         machine.must('systemctl', 'stop', 'kvd')
         equal(machine.must('systemctl', 'show', '--value', '--property=Result,ExecMainStatus,NRestarts', 'kvd').split(),
               ['success', '0', '0'])
-        shown = [b.text for page in ('operating', 'getting-started') for b in read_blocks(os.path.join(w.source, f'docs/{page}.md'))
+        shown = [b.text for page in ('deploying', 'getting-started') for b in read_blocks(os.path.join(w.source, f'docs/guide/{page}.md'))
                  if b.info == 'sh systemd']
         equal(len(shown), 2)
         for text in shown:
@@ -438,7 +438,7 @@ def the_unit_runs_a_node_under_all_it_forbids(w):
 
 
 def the_newcomers_page_runs_from_the_packages(w):
-    """docs/getting-started.md, whole, in a Debian that never had kvd."""
+    """docs/guide/getting-started.md, whole, in a Debian that never had kvd."""
     d = w.debian
     d.must('dpkg', '-P', 'kvd', 'kvctl', 'libkvclient1')
     shutil.rmtree(d.path('/var/lib/kvd'))
@@ -446,7 +446,7 @@ def the_newcomers_page_runs_from_the_packages(w):
     os.makedirs(home)
     for name in ('kvd', 'kvctl'):
         shutil.copy(package(w.debs, name), home)
-    blocks = [b for b in read_blocks(os.path.join(w.source, 'docs/getting-started.md')) if b.info in ('sh', 'sh install')]
+    blocks = [b for b in read_blocks(os.path.join(w.source, 'docs/guide/getting-started.md')) if b.info in ('sh', 'sh install')]
     done, said = run_script(script(blocks, 'cd /root/page\n'), home,
                             ['chroot', d.root, 'sh', '-c', 'exec sh "/root/page/${1##*/}"', 'sh'],
                             {'PATH': '/usr/sbin:/usr/bin:/sbin:/bin', 'LC_ALL': 'C.UTF-8', 'HOME': '/root',

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kvsim: runs seeds of the simulator. docs/testing.md says how to read what it prints.
+/* kvsim: runs seeds of the simulator. docs/internals/testing.md says how to read what it prints.
  *
  * Seeds run in a child process, because a failed assertion ends the process that meets it; what it found and reached lies in
  * memory that both share. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A cluster of 100 nodes: it idles, takes one more node and raises its replication factor, while clients work. Prints what
- * the nodes send each other, for docs/operating.md, and bounds how that grows. KV_SIM_LARGE_NODES chooses another size.
+ * the nodes send each other, for docs/reference/limits.md, and bounds how that grows. KV_SIM_LARGE_NODES chooses another size.
  */
 #include "tests/support/test.h"
 

@@ -327,7 +327,8 @@ struct kv_receipt {
 
 /**
  * One timed step of a request. Its name is request, queue, backoff, turn, read, copy, prepare, accept, direct,
- * push, forward, scan, replica, serve, disk, commit or sync; see docs/tracing.md. Later releases may add names.
+ * push, forward, scan, replica, serve, disk, commit or sync; see docs/reference/tracing.md. Later releases may add
+ * names.
  */
 struct kv_span {
 	const char *name;   /* a static string */
@@ -604,7 +605,7 @@ enum kv_status kv_outcome_async(struct kv_client *client, const struct kv_option
 
 /* ---- Scan ------------------------------------------------------------------------------------------------------- */
 
-/** An iterator over keys; docs/scans.md describes it. Only one thread may use it at a time. */
+/** An iterator over keys; docs/guide/scans.md describes it. Only one thread may use it at a time. */
 struct kv_scan;
 
 /**

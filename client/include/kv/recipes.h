@@ -2,7 +2,7 @@
 /**
  * Coordination recipes: locks, leader election, rate limits, idempotent handlers and sagas. They are built on the
  * public calls alone, keep their state in ordinary strong keys, and work in any bucket unless noted. The
- * conventions of <kv/client.h> apply. See docs/recipes.md.
+ * conventions of <kv/client.h> apply. See docs/guide/recipes.md.
  *
  * All calls block, so they need a client with its own I/O thread and must not be made from a kv_callback. Options may
  * be NULL for the defaults. timeout_ms limits each request, and 0 means the client's default. A wait_ms of 0 does not

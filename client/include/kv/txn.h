@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Transactions: conditions, reads and writes on up to 100 keys that take effect together or not at all. The
- * conventions of <kv/client.h> apply, and docs/transactions.md describes the guarantees.
+ * conventions of <kv/client.h> apply, and docs/guide/transactions.md describes the guarantees.
  *
  *     struct kv_txn *txn = kv_txn_new();
  *     kv_txn_if_absent(txn, bucket, kv_slice_str("transfer/17"));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What operations cost, in message rounds and durable writes: the table of docs/consistency.md, counted on whole clusters
+ * What operations cost, in message rounds and durable writes: the table of docs/internals/consistency.md, counted on whole clusters
  * without faults. Each test asks for one operation at a time and counts what it caused.
  */
 #include "tests/support/test.h"

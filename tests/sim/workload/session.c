@@ -5,7 +5,7 @@
 #include "proto/keyhash.h"
 #include "tests/sim/workload/value.h"
 
-/* The token's bytes are in docs/protocol.md; written and read here anew, so that a mistake of the core shows. */
+/* The token's bytes are in docs/reference/protocol.md; written and read here anew, so that a mistake of the core shows. */
 #define TOKEN_FORMAT     1u
 #define TOKEN_HEAD_SIZE  2u
 #define TOKEN_ENTRY_SIZE 24u

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * docs/protocol.md says what the code does: every opcode and status has its row, and the hex dumps are what the codec
+ * docs/reference/protocol.md says what the code does: every opcode and status has its row, and the hex dumps are what the codec
  * makes.
  *
  * Argument: the document.
@@ -85,7 +85,7 @@ int main(int argc, char **argv)
 	};
 	FILE *file = argc == 2 ? fopen(argv[1], "rb") : NULL;
 	if (!file) {
-		fprintf(stderr, "usage: %s docs/protocol.md\n", argv[0]);
+		fprintf(stderr, "usage: %s docs/reference/protocol.md\n", argv[0]);
 		return 2;
 	}
 	char piece[4096];

@@ -33,7 +33,7 @@ static bool opens(struct cipher *c, uint8_t domain, struct slice name, struct sl
 	return authentic;
 }
 
-/** Computed from the layout in docs/encryption.md with Python's cryptography package. */
+/** Computed from the layout in docs/internals/storage-format.md with Python's cryptography package. */
 static void the_stored_format_is_the_documented_one(void **state)
 {
 	static const uint8_t sealed[] = {

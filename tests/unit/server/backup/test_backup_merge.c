@@ -115,7 +115,7 @@ static void put_record(struct fixture *f, node_id node, const char *key, uint64_
 	blob_unref(blob);
 }
 
-/** As in docs/storage-format.md. */
+/** As in docs/internals/storage-format.md. */
 static void put_drop_floor(struct fixture *f, node_id node, uint64_t version)
 {
 	uint8_t row[68] = {1};

@@ -465,7 +465,7 @@ static void every_key_may_be_overridden(void **state)
 	}
 }
 
-#define DOCUMENT SOURCE_ROOT "/docs/configuration.md"
+#define DOCUMENT SOURCE_ROOT "/docs/reference/configuration.md"
 
 static void append_row(const struct config_key *key, struct buf *out)
 {
@@ -518,7 +518,7 @@ static void the_document_is_made_of_the_table_of_keys(void **state)
 		CLEANUP(buf_release) struct buf row = BUF_INIT;
 		append_row(&keys[i], &row);
 		if (!strstr(buf_cstr(&there), buf_cstr(&row)))
-			fail_msg("docs/configuration.md lacks: %s", buf_cstr(&row));
+			fail_msg("docs/reference/configuration.md lacks: %s", buf_cstr(&row));
 	}
 	assert_string_equal(buf_cstr(&there), buf_cstr(&made));
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Also writes the document: test_metrics --write docs/metrics.md. */
+/* Also writes the document: test_metrics --write docs/reference/metrics.md. */
 #include "tests/support/test.h"
 
 #include <ctype.h>
@@ -211,7 +211,7 @@ int main(int argc, char **argv)
 		bool good = file && fwrite(text.data, 1, text.size, file) == text.size;
 		return file && fclose(file) == 0 && good ? 0 : 1;
 	}
-	document_path = argc > 1 ? argv[1] : "docs/metrics.md";
+	document_path = argc > 1 ? argv[1] : "docs/reference/metrics.md";
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_document_is_the_table),
 		cmocka_unit_test(names_say_type_and_unit),
