@@ -208,16 +208,16 @@ static void hint_read(struct explain *e, node_id target, bool found, struct slic
 	hint->created = created;
 }
 
-void explain_read_done(struct node_core *core, struct explain_read *read, bool found, bool unreadable,
-		       struct slice value)
+static void explain_read_done(struct node_core *core, void *owner, const struct disk_read *result)
 {
+	struct explain_read *read = owner;
 	struct explain *e = read->of;
 	KV_ASSERT(e->reads_out > 0);
 	if (read->target == NODE_NONE) {
-		record_read(e, found, unreadable, value);
+		record_read(e, result->found, result->unreadable, result->value);
 		count_damage(core, e);
 	} else
-		hint_read(e, read->target, found, value);
+		hint_read(e, read->target, result->found, result->value);
 	if (--e->reads_out == 0)
 		answer(core, e);
 }
@@ -236,7 +236,7 @@ static void look(struct node_core *core, struct explain *e, enum disk_table tabl
 		.bucket = e->bucket,
 		.key = blob_slice(e->key),
 	};
-	core_look(core, WAIT_EXPLAIN, read, &key);
+	core_look(core, &key, explain_read_done, read);
 }
 
 static void look_for_hints(struct node_core *core, struct explain *e)

@@ -26,8 +26,4 @@ void explains_release(struct node_core *core);
 /** OP_EXPLAIN of a client: answered when the disk has. KV_OVERLOADED beyond EXPLAINS_MAX. */
 void explain_asked(struct node_core *core, uint64_t client, const struct msg *m);
 
-/** The disk has answered READ. */
-void explain_read_done(struct node_core *core, struct explain_read *read, bool found, bool unreadable,
-		       struct slice value);
-
 #endif

@@ -13,6 +13,7 @@
 #include "replication/cluster/membership.h"
 #include "replication/cluster/move_status.h"
 #include "replication/cluster/newcomer.h"
+#include "replication/core/call.h"
 #include "replication/core/core.h"
 #include "replication/feed/feed.h"
 #include "replication/gc/gc.h"
@@ -36,7 +37,6 @@
 #include "replication/repair/tree_serve.h"
 #include "replication/replica/replica.h"
 #include "replication/request.h"
-#include "replication/txn/txns.h"
 
 /** A reply whose versions no correct clock can have made is treated as lost. */
 static bool answer_is_sane(const struct node_core *core, const struct msg *m)
@@ -163,6 +163,12 @@ static void on_census(struct node_core *core, node_id from, const struct msg *m)
 		census_message(core, from, m);
 }
 
+static void on_feed(struct node_core *core, node_id from, const struct msg *m)
+{
+	if (!m->reply)
+		journal_asked(core, from, m);
+}
+
 static void on_list(struct node_core *core, node_id from, const struct msg *m)
 {
 	if (m->reply)
@@ -253,7 +259,7 @@ static handler_fn *handler_of(uint16_t opcode)
 	case OP_GC:
 		return on_gc;
 	case OP_FEED:
-		return feed_message;
+		return on_feed;
 	case OP_CENSUS:
 		return on_census;
 	case OP_LIST:
@@ -285,7 +291,7 @@ void inbox_take(struct node_core *core, node_id from, const struct msg *m, usec_
 		return;
 	if (m->opcode == OP_GET && m->reply && range_got(core, m))
 		return;
-	if (m->reply && opcode_is_client(m->opcode) && (txns_answered(core, m) || calls_answered(core, from, m)))
+	if (m->reply && core->calls.count > 0 && calls_answered(core, from, m))
 		return;
 	handler_fn *handler = handler_of(m->opcode);
 	if (handler)

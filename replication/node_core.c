@@ -20,6 +20,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
+#include "replication/core/timer.h"
 #include "replication/explain.h"
 #include "replication/feed/feed.h"
 #include "replication/gc/gc.h"
@@ -168,16 +169,6 @@ struct node_core *node_core_new(const struct core_config *config)
 	return core;
 }
 
-static void free_waits(struct node_core *core)
-{
-	struct hmap_node *node;
-	while ((node = hmap_first(&core->reads))) {
-		hmap_remove(&core->reads, node);
-		free(container_of(node, struct disk_wait, node));
-	}
-	hmap_release(&core->reads);
-}
-
 void node_core_free(struct node_core *core)
 {
 	if (!core)
@@ -191,7 +182,6 @@ void node_core_free(struct node_core *core)
 	}
 	hmap_release(&core->ops);
 	turns_release(core->turns);
-	iheap_release(&core->timers);
 	form_release(core);
 	for (size_t i = 0; i < NODES_MAX; i++)
 		free(core->recent[i]);
@@ -229,7 +219,10 @@ void node_core_free(struct node_core *core)
 	partitions_release(core);
 	answers_release(core);
 	pool_release(&core->op_pool);
-	free_waits(core);
+	disk_calls_release(core);
+	KV_ASSERT(core->calls.count == 0 && core->timers.count == 0);
+	hmap_release(&core->calls);
+	iheap_release(&core->timers);
 	slots_release(core->slots);
 	cluster_map_free(core->map);
 	cluster_map_free(core->boot_map);
@@ -436,79 +429,6 @@ node_id node_core_index(const struct node_core *core) { return core->map ? core-
 
 /* ---- disk ---- */
 
-static struct disk_wait take_wait(struct node_core *core, uint64_t token)
-{
-	struct hmap_node *node = hmap_first_same(&core->reads, hash_u64(token));
-	while (node && container_of(node, struct disk_wait, node)->token != token)
-		node = hmap_next_same(node);
-	KV_ASSERT(node);
-	struct disk_wait *at = container_of(node, struct disk_wait, node);
-	struct disk_wait wait = *at;
-	hmap_remove(&core->reads, node);
-	free(at);
-	return wait;
-}
-
-static void on_read_done(struct node_core *core, const struct node_event *ev)
-{
-	struct disk_wait wait = take_wait(core, ev->read.token);
-	if (wait.kind == WAIT_SLOT)
-		replica_loaded(core, wait.owner, ev->read.found, ev->read.value);
-	else if (wait.kind == WAIT_HINT_READ)
-		hint_push_read_done(core, wait.owner, ev->read.found, ev->read.value);
-	else if (wait.kind == WAIT_MAP_VOTE)
-		map_acceptor_loaded(core, ev->read.found, ev->read.value);
-	else if (wait.kind == WAIT_INDEX_BUILD)
-		index_build_read_done(core, ev->read.found, ev->read.value);
-	else if (wait.kind == WAIT_CATALOG)
-		catalog_copy_loaded(core, ev->read.found, ev->read.value);
-	else if (wait.kind == WAIT_EXPLAIN)
-		explain_read_done(core, wait.owner, ev->read.found, ev->read.unreadable, ev->read.value);
-	else
-		KV_UNREACHABLE("reads are for slots, hints, the vote on the map and who asks what is there");
-}
-
-static void on_scan_done(struct node_core *core, const struct node_event *ev)
-{
-	struct disk_wait wait = take_wait(core, ev->scan.token);
-	if (wait.kind == WAIT_HINT_SCAN)
-		hint_replay_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_SCAN)
-		op_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_MOVE_PAGE)
-		move_source_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_LEAVING)
-		leaving_scan_done(core, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_LEDGER_PAGE)
-		op_ledger_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_LEDGER_LOAD)
-		ledger_loaded(core, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_TREE_KEYS)
-		tree_served_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_EXCHANGE_SCAN)
-		exchange_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_TREE_SCAN)
-		tree_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_GC_SCAN)
-		gc_scan_done(core, ev->scan.token, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_LISTING)
-		listing_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_INDEX_BUILD)
-		index_build_scan_done(core, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_FEED)
-		feed_scan_done(core, wait.owner, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_TXN_SEARCH)
-		txn_search_scan_done(core, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_SWEEP)
-		sweep_scan_done(core, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_RESCUES)
-		rescues_scanned(core, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else if (wait.kind == WAIT_PARTITIONS)
-		partitions_scanned(core, ev->scan.rows, ev->scan.count, ev->scan.done);
-	else
-		KV_UNREACHABLE("scans are for hints, the ledger, moves and clients");
-}
-
 static void on_write_done(struct node_core *core, const struct node_event *ev)
 {
 	core->write_began_us = ev->write.began_us;
@@ -524,17 +444,6 @@ static void on_write_done(struct node_core *core, const struct node_event *ev)
 }
 
 /* ---- time ---- */
-
-static void run_timers(struct node_core *core)
-{
-	struct iheap_item *item;
-	while ((item = iheap_first(&core->timers)) && item->key <= core->now.mono_us) {
-		struct op *op = container_of(item, struct op, timer);
-		iheap_remove(&core->timers, item);
-		op_note_silence(core, op);
-		op->class->timer(core, op);
-	}
-}
 
 static void fill_backlog(const struct node_core *core, struct hint_backlog *ret)
 {
@@ -625,10 +534,8 @@ void node_core_hold_transactions(struct node_core *core, usec_t until_us) { core
 
 usec_t node_core_deadline_us(const struct node_core *core)
 {
-	const struct iheap_item *item = iheap_first(&core->timers);
 	/* Counted from the last tick: what else happens meanwhile does not put it off. */
-	usec_t tick_us = MIN(core->ticked_us + pace_tick_us(core), txns_deadline_us(core));
-	return item ? MIN(item->key, tick_us) : tick_us;
+	return MIN(core->ticked_us + pace_tick_us(core), timers_next_us(core));
 }
 
 /* ---- the step ---- */
@@ -637,16 +544,18 @@ static void run_local(struct node_core *core)
 {
 	struct ilink *link;
 	do {
+		timers_run(core);
 		while ((link = ilist_pop_front(&core->local))) {
 			const struct local_msg *local = container_of(link, struct local_msg, link);
 			inbox_take(core, core->self, local->msg, core->now.mono_us);
 		}
-		if (txns_deadline_us(core) <= core->now.mono_us)
-			txns_run(core);
+		if (core->txns->woken.size > 0)
+			holds_resume(core);
 		turns_run(core);
 		if (core->feed_due)
 			feed_run(core);
-	} while (!ilist_is_empty(&core->local) || core->txns->woken.size > 0);
+	} while (!ilist_is_empty(&core->local) || core->txns->woken.size > 0 ||
+		 timers_next_us(core) <= core->now.mono_us);
 }
 
 void node_core_start(struct node_core *core, struct moment now, struct actions *out)
@@ -684,13 +593,11 @@ void node_core_step(struct node_core *core, const struct node_event *event, stru
 		inbox_take(core, event->message.from, event->message.msg, event->message.arrived_us);
 		break;
 	case EV_READ_DONE:
-		on_read_done(core, event);
+	case EV_SCAN_DONE:
+		disk_calls_done(core, event);
 		break;
 	case EV_WRITE_DONE:
 		on_write_done(core, event);
-		break;
-	case EV_SCAN_DONE:
-		on_scan_done(core, event);
 		break;
 	case EV_MAP_SAVED:
 		take_map(core, event->map.map);
@@ -709,7 +616,6 @@ void node_core_step(struct node_core *core, const struct node_event *event, stru
 		on_tick(core, event);
 		break;
 	}
-	run_timers(core);
 	run_local(core);
 	core->out = NULL;
 }

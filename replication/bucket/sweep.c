@@ -27,6 +27,8 @@ static bool holds_dropped(struct node_core *core, uint16_t partition)
 	return false;
 }
 
+static disk_scan_fn sweep_scan_done;
+
 static void read_page(struct node_core *core, uint16_t partition)
 {
 	struct sweep *s = core->sweep;
@@ -38,7 +40,7 @@ static void read_page(struct node_core *core, uint16_t partition)
 	KV_ASSERT(found);
 	actions_hold(core->out, s->cursor);
 	s->scanning = true;
-	core_scan(core, WAIT_SWEEP, NULL, &scan);
+	core_scan(core, &scan, sweep_scan_done, NULL);
 }
 
 static void end_pass(struct node_core *core)
@@ -90,7 +92,8 @@ static void remove_record(struct node_core *core, const struct disk_key *key)
 	core_send(core, core->self, m);
 }
 
-void sweep_scan_done(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
+static void sweep_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			    bool done)
 {
 	struct sweep *s = core->sweep;
 	KV_ASSERT(s->scanning && s->in_flight == 0);

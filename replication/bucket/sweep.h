@@ -38,9 +38,6 @@ void sweep_set_catalog(struct node_core *core);
 
 void sweep_tick(struct node_core *core);
 
-/** A page is read. */
-void sweep_scan_done(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done);
-
 /** The own replica answered a PUSH; false if it is not one of the sweep's. */
 bool sweep_answered(struct node_core *core, const struct msg *m);
 

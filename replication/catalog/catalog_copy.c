@@ -135,6 +135,8 @@ static void follow(struct node_core *core)
 	save(core);
 }
 
+static disk_read_fn catalog_copy_loaded;
+
 void catalog_copy_map_changed(struct node_core *core)
 {
 	struct catalog_copy *s = core->catalog_copy;
@@ -143,18 +145,18 @@ void catalog_copy_map_changed(struct node_core *core)
 	} else if (s->load == CATALOG_UNREAD && core->config.shard == 0 && core->map->desc.catalog_version > 0) {
 		struct disk_key key = row_key(CATALOG_IMAGE_ROW);
 		s->load = CATALOG_READS_IMAGE;
-		core_read(core, WAIT_CATALOG, NULL, &key);
+		core_read(core, &key, catalog_copy_loaded, NULL);
 	}
 }
 
-void catalog_copy_loaded(struct node_core *core, bool found, struct slice value)
+static void catalog_copy_loaded(struct node_core *core, void *owner, const struct disk_read *read)
 {
 	struct catalog_copy *s = core->catalog_copy;
-	struct slice row = found ? value : slice_of(NULL, 0);
+	struct slice row = read->found ? read->value : slice_of(NULL, 0);
 	KV_ASSERT(s->load == (s->newest ? CATALOG_READS_LOG : CATALOG_READS_IMAGE));
-	const struct catalog *c = s->newest ? catalog_replay(s->newest, row)
-				  : found   ? catalog_decode(row)
-					    : catalog_empty();
+	const struct catalog *c = s->newest     ? catalog_replay(s->newest, row)
+				  : read->found ? catalog_decode(row)
+						: catalog_empty();
 	if (!c) {
 		core_stop(
 			core, KV_CORRUPT,
@@ -165,7 +167,7 @@ void catalog_copy_loaded(struct node_core *core, bool found, struct slice value)
 		struct disk_key key = row_key(CATALOG_LOG_ROW);
 		s->newest = c;
 		s->load = CATALOG_READS_LOG;
-		core_read(core, WAIT_CATALOG, NULL, &key);
+		core_read(core, &key, catalog_copy_loaded, NULL);
 		return;
 	}
 	s->load = CATALOG_LOADED;

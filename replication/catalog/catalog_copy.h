@@ -43,7 +43,6 @@ void catalog_copy_release(struct node_core *core);
 
 /** A map came into force; a row was read; a write is done; time passes. */
 void catalog_copy_map_changed(struct node_core *core);
-void catalog_copy_loaded(struct node_core *core, bool found, struct slice value);
 void catalog_copy_written(struct node_core *core);
 void catalog_copy_tick(struct node_core *core);
 

@@ -25,12 +25,14 @@ static struct disk_key row_key(void) { return (struct disk_key){.table = DISK_ME
 
 void map_acceptor_init(struct node_core *core) { ilist_init(&core->map_acceptor->held); }
 
+static disk_read_fn map_acceptor_loaded;
+
 void map_acceptor_start(struct node_core *core)
 {
 	if (core->config.shard != 0)
 		return;
 	struct disk_key key = row_key();
-	core_read(core, WAIT_MAP_VOTE, NULL, &key);
+	core_read(core, &key, map_acceptor_loaded, NULL);
 }
 
 void map_acceptor_release(struct node_core *core)
@@ -70,11 +72,11 @@ static bool parse_row(struct map_acceptor *a, struct slice value)
 	return true;
 }
 
-void map_acceptor_loaded(struct node_core *core, bool found, struct slice value)
+static void map_acceptor_loaded(struct node_core *core, void *owner, const struct disk_read *read)
 {
 	struct map_acceptor *a = core->map_acceptor;
 	KV_ASSERT(!a->loaded);
-	if (found && !MUTANT(mapforget) && !parse_row(a, value)) {
+	if (read->found && !MUTANT(mapforget) && !parse_row(a, read->value)) {
 		core_stop(core, KV_CORRUPT, "cannot read this node's stored vote for the next cluster map");
 		return;
 	}

@@ -29,8 +29,7 @@ void map_acceptor_init(struct node_core *core);
 void map_acceptor_start(struct node_core *core);
 void map_acceptor_release(struct node_core *core);
 
-/** The row was read; a write is done. */
-void map_acceptor_loaded(struct node_core *core, bool found, struct slice value);
+/** A write is done. */
 void map_acceptor_written(struct node_core *core);
 
 /** OP_MAP_PREPARE and OP_MAP_ACCEPT. */

@@ -186,40 +186,6 @@ void core_written(struct node_core *core, uint64_t token)
 	}
 }
 
-static uint64_t add_wait(struct node_core *core, enum disk_wait_kind kind, void *owner)
-{
-	struct disk_wait *wait = xcalloc(1, sizeof *wait);
-	wait->token = ++core->token_last;
-	wait->kind = kind;
-	wait->owner = owner;
-	hmap_add(&core->reads, &wait->node, hash_u64(wait->token));
-	return wait->token;
-}
-
-uint64_t core_read(struct node_core *core, enum disk_wait_kind kind, void *owner, const struct disk_key *key)
-{
-	struct action *a = actions_add(core->out, ACT_READ);
-	a->read.token = add_wait(core, kind, owner);
-	a->read.key = *key;
-	core->stats.disk_reads++;
-	return a->read.token;
-}
-
-uint64_t core_look(struct node_core *core, enum disk_wait_kind kind, void *owner, const struct disk_key *key)
-{
-	uint64_t token = core_read(core, kind, owner, key);
-	core->out->items[core->out->count - 1].read.look = true;
-	return token;
-}
-
-uint64_t core_scan(struct node_core *core, enum disk_wait_kind kind, void *owner, const struct disk_scan *scan)
-{
-	struct action *a = actions_add(core->out, ACT_SCAN);
-	a->scan.token = add_wait(core, kind, owner);
-	a->scan.scan = *scan;
-	return a->scan.token;
-}
-
 void core_peer(struct node_core *core, node_id index, struct slice address)
 {
 	struct action *a = actions_add(core->out, ACT_PEER);

@@ -17,6 +17,7 @@
 #include "base/pool.h"
 #include "base/rng.h"
 #include "replication/core/core_config.h"
+#include "replication/core/disk_call.h"
 #include "replication/core/disk_watch.h"
 #include "replication/core/hooks.h"
 #include "replication/core/pace.h"
@@ -119,12 +120,14 @@ struct node_core {
 	struct ilist held; /* of struct held_reply, in order of token: answers that wait for a write */
 	struct pool held_pool;
 
-	struct hmap reads;   /* of struct disk_wait, by token */
+	struct hmap reads;   /* of struct disk_call, by token */
 	uint64_t token_last; /* reads and scans */
+
+	struct hmap calls;   /* of struct call, by message ID */
+	struct iheap timers; /* of struct timer */
 
 	struct hmap ops; /* of struct op, by message id */
 	struct pool op_pool;
-	struct iheap timers; /* of struct op */
 	uint32_t op_count;
 	uint64_t op_bytes; /* values of operations in flight */
 	uint64_t id_last;  /* message ids */
@@ -234,45 +237,6 @@ uint64_t core_drop(struct node_core *core, uint16_t partition);
 
 /** All writes up to TOKEN are durable. */
 void core_written(struct node_core *core, uint64_t token);
-
-/** What waits for a disk read or scan. */
-enum disk_wait_kind {
-	WAIT_SLOT,
-	WAIT_HINT_READ,
-	WAIT_HINT_SCAN,
-	WAIT_SCAN,
-	WAIT_LEDGER_LOAD,
-	WAIT_LEDGER_PAGE,
-	WAIT_MAP_VOTE,
-	WAIT_CATALOG,
-	WAIT_MOVE_PAGE, /* at the old member */
-	WAIT_LEAVING,
-	WAIT_PARTITIONS,
-	WAIT_TREE_SCAN,
-	WAIT_GC_SCAN,
-	WAIT_TREE_KEYS,
-	WAIT_EXCHANGE_SCAN,
-	WAIT_EXPLAIN,
-	WAIT_RESCUES,
-	WAIT_SWEEP,
-	WAIT_TXN_SEARCH,
-	WAIT_FEED,
-	WAIT_INDEX_BUILD,
-	WAIT_LISTING,
-};
-
-struct disk_wait {
-	struct hmap_node node;
-	uint64_t token;
-	enum disk_wait_kind kind;
-	void *owner; /* slot, hint push, hint target or op; NULL for the ledger and the partitions */
-};
-
-/** Starts a read or scan for OWNER and returns its token. */
-uint64_t core_read(struct node_core *core, enum disk_wait_kind kind, void *owner, const struct disk_key *key);
-/** As core_read, for telling only: that something cannot be read comes back like other answers. */
-uint64_t core_look(struct node_core *core, enum disk_wait_kind kind, void *owner, const struct disk_key *key);
-uint64_t core_scan(struct node_core *core, enum disk_wait_kind kind, void *owner, const struct disk_scan *scan);
 
 /** Tells the outside how a node is reached. */
 void core_peer(struct node_core *core, node_id index, struct slice address);

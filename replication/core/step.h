@@ -48,6 +48,13 @@ struct disk_put {
 		*value_in; /* holds the value, for who keeps it without a copy; NULL: it lives as the actions do */
 };
 
+struct disk_read {
+	uint64_t token;
+	bool found;
+	bool unreadable; /* of a look: the disk, or the engine, could not give it */
+	struct slice value;
+};
+
 struct disk_row {
 	struct disk_key key;
 	struct slice value;
@@ -109,12 +116,7 @@ struct node_event {
 			const struct msg *msg;
 			usec_t arrived_us;
 		} message;
-		struct {
-			uint64_t token;
-			bool found;
-			bool unreadable; /* of a look: the disk, or the engine, could not give it */
-			struct slice value;
-		} read;
+		struct disk_read read;
 		struct {
 			uint64_t token;
 			usec_t began_us; /* monotonic: the disk began to write it; 0: not known */

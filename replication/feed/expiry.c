@@ -120,7 +120,7 @@ static void look_at(struct node_core *core, const struct disk_key *key, const st
 	set_due(core, key->partition, key->leaf, due_ms);
 }
 
-static feed_scan_fn on_leaf;
+static disk_scan_fn on_leaf;
 static void start_due(struct node_core *core);
 
 static void scan_leaf(struct node_core *core, struct expiry_scan *s, const struct disk_key *after)
@@ -136,12 +136,14 @@ static void scan_leaf(struct node_core *core, struct expiry_scan *s, const struc
 		scan.after = *after;
 		scan.after.key = actions_copy_slice(core->out, after->key);
 	}
-	feed_scan_start(core, &s->scan, &scan, on_leaf);
+	s->running = true;
+	core_scan(core, &scan, on_leaf, s);
 }
 
-static void on_leaf(struct node_core *core, struct feed_scan *scan, const struct disk_row *rows, uint32_t count,
-		    bool done)
+static void on_leaf(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count, bool done)
 {
+	struct expiry_scan *s = owner;
+	s->running = false;
 	for (uint32_t i = 0; i < count; i++) {
 		struct record rec;
 		if (record_peek(rows[i].value, &rec) != KV_OK) {
@@ -151,7 +153,7 @@ static void on_leaf(struct node_core *core, struct feed_scan *scan, const struct
 		look_at(core, &rows[i].key, &rec);
 	}
 	if (!done && count > 0)
-		scan_leaf(core, container_of(scan, struct expiry_scan, scan), &rows[count - 1].key);
+		scan_leaf(core, s, &rows[count - 1].key);
 	else
 		start_due(core);
 }
@@ -187,7 +189,7 @@ static void start_due(struct node_core *core)
 	if (e->reads >= EXPIRY_READS_MAX || !core_is_ready(core))
 		return;
 	for (uint32_t i = 0; i < EXPIRY_SCANS_MAX; i++) {
-		if (e->scans[i].scan.done)
+		if (e->scans[i].running)
 			continue;
 		if (!take_due(core, &e->scans[i]))
 			return;

@@ -10,10 +10,10 @@
 #ifndef KV_REPLICATION_FEED_EXPIRY_H
 #define KV_REPLICATION_FEED_EXPIRY_H
 
-#include "replication/feed/scan.h"
+#include "replication/core/core.h"
 
 struct expiry_scan {
-	struct feed_scan scan;
+	bool running;
 	uint16_t partition, leaf;
 };
 

@@ -23,7 +23,6 @@ void feed_release(struct node_core *core)
 	journal_askers_release(core);
 	journals_release(core);
 	key_reads_release(core);
-	calls_release(core);
 }
 
 /**
@@ -114,7 +113,7 @@ usec_t feed_deadline_us(const struct msg_request *r, usec_t arrived_us)
 {
 	usec_t total_us =
 		(r->deadline_ms ? MIN(r->deadline_ms, DEADLINE_MAX_MS) : DEADLINE_DEFAULT_MS) * USEC_PER_MSEC;
-	/* Deadlines are looked at on ticks. */
+	/* Many polls can end at once. */
 	return arrived_us + total_us - MIN(total_us, MIN(total_us / 10, ANSWER_MARGIN_MAX_US) + TICK_US);
 }
 
@@ -135,13 +134,10 @@ void feed_set_catalog(struct node_core *core)
 
 void feed_tick(struct node_core *core)
 {
-	calls_tick(core);
 	journals_tick(core);
 	journal_askers_tick(core);
 	expiry_tick(core);
 	follows_tick(core);
-	watches_tick(core);
-	waits_tick(core);
 }
 
 void feed_stats(const struct node_core *core, struct core_stats *ret)
@@ -160,20 +156,4 @@ void feed_run(struct node_core *core)
 	waits_run(core);
 	key_reads_send(core);
 	core->feed_due = false;
-}
-
-void feed_message(struct node_core *core, node_id from, const struct msg *m)
-{
-	if (m->reply)
-		(void)!calls_answered(core, from, m);
-	else
-		journal_asked(core, from, m);
-}
-
-void feed_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count, bool done)
-{
-	struct feed_scan *scan = owner;
-	feed_scan_fn *fn = scan->done;
-	scan->done = NULL;
-	fn(core, scan, rows, count, done);
 }

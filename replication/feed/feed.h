@@ -26,7 +26,6 @@
 #include "replication/feed/watch.h"
 
 struct feed {
-	struct calls calls;
 	struct key_reads reads;
 	struct journals journals;
 	struct journal_askers askers;
@@ -48,12 +47,6 @@ void feed_stats(const struct node_core *core, struct core_stats *ret);
 
 /** Does what the step has made due. Call it while core->feed_due is set. */
 void feed_run(struct node_core *core);
-
-/** A FEED request or reply. */
-void feed_message(struct node_core *core, node_id from, const struct msg *m);
-
-/** The result of a scan of kind WAIT_FEED. */
-void feed_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count, bool done);
 
 /* For the files of this folder. */
 

@@ -9,7 +9,7 @@
 #ifndef KV_REPLICATION_FEED_FOLLOW_H
 #define KV_REPLICATION_FEED_FOLLOW_H
 
-#include "replication/feed/call.h"
+#include "replication/core/call.h"
 
 struct follow;
 

@@ -222,7 +222,7 @@ static bool load_state(struct node_core *core, const struct disk_row *row)
 	return true;
 }
 
-static feed_scan_fn on_loaded;
+static disk_scan_fn on_loaded;
 
 static void load_page(struct node_core *core, struct slice after)
 {
@@ -232,13 +232,11 @@ static void load_page(struct node_core *core, struct slice after)
 				 .name_end = slice_str(state_end),
 				 .rows_max = LOAD_ROWS,
 				 .bytes_max = SCAN_SIZE_MAX};
-	feed_scan_start(core, &core->feed->journals.load, &scan, on_loaded);
+	core_scan(core, &scan, on_loaded, NULL);
 }
 
-static void on_loaded(struct node_core *core, struct feed_scan *scan, const struct disk_row *rows, uint32_t count,
-		      bool done)
+static void on_loaded(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count, bool done)
 {
-	(void)scan;
 	for (uint32_t i = 0; i < count; i++) {
 		if (load_state(core, &rows[i]))
 			continue;

@@ -15,8 +15,8 @@
 #ifndef KV_REPLICATION_FEED_JOURNAL_H
 #define KV_REPLICATION_FEED_JOURNAL_H
 
+#include "replication/core/core.h"
 #include "replication/feed/note.h"
-#include "replication/feed/scan.h"
 
 /** One of the newest notes, which are also kept in memory. */
 struct tail_note {
@@ -40,7 +40,7 @@ struct journal {
 	uint64_t bytes_saved; /* in the stored state */
 	uint64_t bytes_cap;   /* while the disk is nearly full it grows no further than this; otherwise 0 */
 	usec_t asked_us;      /* last request, or the start of the node; 0: none */
-	struct feed_scan trim;
+	bool trimming;
 	struct ilist tail; /* all notes above tail_floor */
 	hlc_t tail_floor;
 	size_t tail_bytes;
@@ -52,7 +52,6 @@ struct journal {
 struct journals {
 	struct hmap active; /* by bucket */
 	struct ilist all;
-	struct feed_scan load;
 	bool began, loaded;
 	usec_t began_us;
 	hlc_t stamp; /* no stamp up to this one is given out again */

@@ -7,7 +7,6 @@
 struct asker {
 	struct ilink link;    /* in one list of journal_askers */
 	struct ilink of_link; /* in journal.askers, while it is parked */
-	struct feed_scan scan;
 	node_id from;
 	uint64_t id;
 	uint32_t core, bucket;
@@ -59,7 +58,7 @@ static void answer(struct node_core *core, struct asker *a, const struct journal
 				  .upto = upto,
 				  .drained = complete && leaves && !cluster_map_holds(&core->map->desc, core->self),
 				  .notes = actions_copy_slice(core->out, buf_slice(notes))};
-	call_send(core, a->from, a->core, m);
+	core_send_shard(core, a->from, a->core, m);
 	free(a);
 }
 
@@ -75,10 +74,9 @@ static bool add_note(const struct asker *a, struct slice bytes, struct buf *note
 	return true;
 }
 
-static void on_rows(struct node_core *core, struct feed_scan *scan, const struct disk_row *rows, uint32_t count,
-		    bool done)
+static void on_rows(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count, bool done)
 {
-	struct asker *a = container_of(scan, struct asker, scan);
+	struct asker *a = owner;
 	ilist_remove(&a->link);
 	core->feed->askers.scanning_count--;
 	const struct journal *j = journal_find(core, a->bucket);
@@ -111,7 +109,7 @@ static void serve_from_disk(struct node_core *core, struct asker *a, const struc
 	ilist_push_back(&all->scanning, &a->link);
 	a->scanned_upto = journal_position(core);
 	struct disk_scan scan = journal_rows(core, j, a->after, SCAN_ITEMS_MAX, FEED_NOTES_SIZE_MAX);
-	feed_scan_start(core, &a->scan, &scan, on_rows);
+	core_scan(core, &scan, on_rows, a);
 }
 
 static hlc_t stamp_at(const struct ilink *link) { return container_of(link, struct tail_note, link)->stamp; }

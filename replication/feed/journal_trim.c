@@ -46,19 +46,21 @@ static bool needs_trim(struct node_core *core, const struct journal *j)
 					  is_older(core, j->oldest, r.age_ms + r.age_ms / 16));
 }
 
-static feed_scan_fn on_oldest_rows;
+static disk_scan_fn on_oldest_rows;
 
 static void trim(struct node_core *core, struct journal *j)
 {
 	struct disk_scan scan = journal_rows(core, j, j->trimmed, FEED_TRIM_ROWS, SCAN_SIZE_MAX);
 	j->oldest = HLC_NEVER; /* the next note sets it, in case the scan finds no row to keep */
-	feed_scan_start(core, &j->trim, &scan, on_oldest_rows);
+	j->trimming = true;
+	core_scan(core, &scan, on_oldest_rows, j);
 }
 
-static void on_oldest_rows(struct node_core *core, struct feed_scan *scan, const struct disk_row *rows,
-			   uint32_t count, bool done)
+static void on_oldest_rows(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			   bool done)
 {
-	struct journal *j = container_of(scan, struct journal, trim);
+	struct journal *j = owner;
+	j->trimming = false;
 	struct retention r = core->catalog ? retention_of(core, j) : (struct retention){.bytes = UINT64_MAX};
 	struct disk_put *puts = actions_alloc(core->out, (count + 1) * sizeof *puts);
 	uint32_t n = 0;
@@ -114,7 +116,7 @@ void journals_tick(struct node_core *core)
 			j->bytes_cap = MAX(j->bytes, (uint64_t)FEED_TAIL_SIZE);
 		if (j->active && !is_wanted(core, j))
 			journal_deactivate(core, j);
-		if (!j->trim.done && needs_trim(core, j))
+		if (!j->trimming && needs_trim(core, j))
 			trim(core, j);
 		else if (j->bytes > j->bytes_saved + FEED_SAVE_BYTES)
 			journal_save(core, j);

@@ -11,7 +11,7 @@
 #define KV_REPLICATION_FEED_KEY_READ_H
 
 #include "base/blob.h"
-#include "replication/feed/call.h"
+#include "replication/core/call.h"
 #include "replication/feed/read_window.h"
 
 struct key_result {

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
-  'call.c',
   'cursor.c',
   'expiry.c',
   'feed.c',

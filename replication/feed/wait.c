@@ -15,7 +15,7 @@ struct wait_origin {
 
 struct wait {
 	struct hmap_node node;
-	struct iheap_item timer;
+	struct timer timer;
 	struct ilink due_link;
 	struct key_reader reader;
 	struct call relay;
@@ -38,8 +38,7 @@ static void wait_free(struct node_core *core, struct wait *w)
 {
 	struct waits *all = &core->feed->waits;
 	hmap_remove(&all->by_key, &w->node);
-	if (iheap_contains(&w->timer))
-		iheap_remove(&all->timers, &w->timer);
+	timer_cancel(core, &w->timer);
 	if (ilink_is_linked(&w->due_link))
 		ilist_remove(&w->due_link);
 	key_read_cancel(&w->reader);
@@ -50,18 +49,21 @@ static void wait_free(struct node_core *core, struct wait *w)
 	feed_update_hook(core);
 }
 
-static struct wait *first_wait(const struct node_core *core)
+/** Calls END, which frees it, for every wait. */
+static void end_all(struct node_core *core, void (*end)(struct node_core *core, struct wait *w))
 {
-	struct iheap_item *item = iheap_first(&core->feed->waits.timers);
-	return item ? container_of(item, struct wait, timer) : NULL;
+	struct hmap *by_key = &core->feed->waits.by_key;
+	for (struct hmap_node *node = hmap_first(by_key), *next; node; node = next) {
+		next = hmap_next(by_key, node);
+		end(core, container_of(node, struct wait, node));
+	}
+	KV_ASSERT(by_key->count == 0);
 }
 
 void waits_release(struct node_core *core)
 {
-	for (struct wait *w; (w = first_wait(core));)
-		wait_free(core, w);
+	end_all(core, wait_free);
 	hmap_release(&core->feed->waits.by_key);
-	iheap_release(&core->feed->waits.timers);
 }
 
 static void reply(struct node_core *core, const struct wait_origin *to, const struct key_result *r,
@@ -80,7 +82,7 @@ static void reply(struct node_core *core, const struct wait_origin *to, const st
 	if (to->from == NODE_NONE)
 		core_reply(core, to->client, m);
 	else
-		call_send(core, to->from, to->shard, m);
+		core_send_shard(core, to->from, to->shard, m);
 }
 
 static void finish(struct node_core *core, struct wait *w)
@@ -101,6 +103,11 @@ static void make_due(struct node_core *core, struct wait *w)
 	if (!ilink_is_linked(&w->due_link))
 		ilist_push_back(&core->feed->waits.due, &w->due_link);
 	core->feed_due = true;
+}
+
+static void on_timer(struct node_core *core, struct timer *timer)
+{
+	make_due(core, container_of(timer, struct wait, timer));
 }
 
 /** Nobody waits for the deletion of a key that is absent. A deletion may have been purged with its version. */
@@ -199,7 +206,7 @@ static void advance(struct node_core *core, struct wait *w)
 	}
 	if (!is_busy(w) && ((w->changed && !w->failed) || core->now.mono_us >= w->read_us))
 		start_read(core, w);
-	iheap_set(&core->feed->waits.timers, &w->timer, is_busy(w) ? end_us : MIN(w->read_us, end_us));
+	timer_set(core, &w->timer, is_busy(w) ? end_us : MIN(w->read_us, end_us), on_timer);
 }
 
 void wait_asked(struct node_core *core, uint64_t client, node_id from, const struct msg *m, usec_t arrived_us)
@@ -227,7 +234,6 @@ void wait_asked(struct node_core *core, uint64_t client, node_id from, const str
 			   .deadline_us = feed_deadline_us(r, arrived_us),
 			   .arrived_us = arrived_us};
 	hmap_add(&all->by_key, &w->node, hash64_seeded(r->key, r->bucket));
-	iheap_add(&all->timers, &w->timer, w->deadline_us);
 	feed_update_hook(core);
 	make_due(core, w);
 }
@@ -245,22 +251,10 @@ void waits_stored(struct node_core *core, uint32_t bucket, const struct note *no
 	}
 }
 
-void waits_tick(struct node_core *core)
-{
-	for (struct wait *w; (w = first_wait(core)) && w->timer.key <= core->now.mono_us;) {
-		iheap_set(&core->feed->waits.timers, &w->timer, USEC_NEVER);
-		make_due(core, w);
-	}
-}
-
 void waits_run(struct node_core *core)
 {
 	for (struct ilink *link; (link = ilist_pop_front(&core->feed->waits.due));)
 		advance(core, container_of(link, struct wait, due_link));
 }
 
-void waits_answer_all(struct node_core *core)
-{
-	for (struct wait *w; (w = first_wait(core));)
-		finish(core, w);
-}
+void waits_answer_all(struct node_core *core) { end_all(core, finish); }

@@ -11,13 +11,12 @@
 #ifndef KV_REPLICATION_FEED_WAIT_H
 #define KV_REPLICATION_FEED_WAIT_H
 
-#include "replication/feed/call.h"
+#include "replication/core/call.h"
 #include "replication/feed/note.h"
 
 /** All private, but for by_key.count. */
 struct waits {
 	struct hmap by_key;
-	struct iheap timers;
 	struct ilist due;
 };
 
@@ -30,7 +29,6 @@ void wait_asked(struct node_core *core, uint64_t client, node_id from, const str
 /** This node's copy of a key changes. */
 void waits_stored(struct node_core *core, uint32_t bucket, const struct note *note);
 
-void waits_tick(struct node_core *core);
 void waits_run(struct node_core *core);
 
 /** Ends every wait as if its deadline had come. */

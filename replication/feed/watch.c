@@ -114,7 +114,6 @@ static struct watch *watch_new(struct node_core *core, struct follow *f, const s
 	ilist_init(&w->waiting);
 	ilist_init(&w->reading);
 	hmap_add(&all->by_id, &w->node, hash_u64(w->id));
-	iheap_add(&all->timers, &w->timer, USEC_NEVER);
 	ilist_push_back(&f->watches, &w->follow_link);
 	join_group(core, w, r->prefix);
 	if (!all->given)
@@ -142,7 +141,7 @@ static void watch_free(struct node_core *core, struct watch *w)
 	ilist_remove(&w->follow_link);
 	if (ilink_is_linked(&w->due_link))
 		ilist_remove(&w->due_link);
-	iheap_remove(&all->timers, &w->timer);
+	timer_cancel(core, &w->timer);
 	hmap_remove(&all->by_id, &w->node);
 	free(w->nodes);
 	free(w);
@@ -151,13 +150,14 @@ static void watch_free(struct node_core *core, struct watch *w)
 void watches_release(struct node_core *core)
 {
 	struct watches *all = &core->feed->watches;
-	for (struct iheap_item *item; (item = iheap_first(&all->timers));)
-		watch_free(core, container_of(item, struct watch, timer));
+	for (struct hmap_node *node = hmap_first(&all->by_id), *next; node; node = next) {
+		next = hmap_next(&all->by_id, node);
+		watch_free(core, container_of(node, struct watch, node));
+	}
 	KV_ASSERT(all->dirty_bytes == 0 && all->groups.count == 0 && all->list_turns == 0);
 	hmap_release(&all->by_id);
 	hmap_release(&all->groups);
 	hmap_release(&all->dirty);
-	iheap_release(&all->timers);
 	free(all->given);
 }
 
@@ -182,6 +182,19 @@ void watch_make_due(struct node_core *core, struct watch *w)
 	core->feed_due = true;
 }
 
+/** The open poll has something to do, or the watch has not been polled for WATCH_IDLE_US. */
+static void on_timer(struct node_core *core, struct timer *timer)
+{
+	struct watch *w = container_of(timer, struct watch, timer);
+	if (w->poll.open) {
+		watch_make_due(core, w);
+		return;
+	}
+	watch_free(core, w);
+	if (core->feed->watches.by_id.count == 0)
+		free(TAKE_PTR(core->feed->watches.given));
+}
+
 void watches_wake(struct node_core *core, struct follow *f)
 {
 	for (struct ilink *link = ilist_first(&f->watches); link; link = ilist_next(&f->watches, link))
@@ -197,7 +210,7 @@ static void close_poll(struct node_core *core, struct watch *w)
 	w->poll = (struct poll){0};
 	if (ilink_is_linked(&w->due_link))
 		ilist_remove(&w->due_link);
-	iheap_set(&core->feed->watches.timers, &w->timer, core->now.mono_us + WATCH_IDLE_US);
+	timer_set(core, &w->timer, core->now.mono_us + WATCH_IDLE_US, on_timer);
 }
 
 static bool is_impaired(const struct watch *w) { return w->follow->impaired || w->poll.failing; }
@@ -263,7 +276,7 @@ static void advance(struct node_core *core, struct watch *w)
 		return;
 	}
 	if (w->poll.full || w->poll.count >= w->poll.limit) {
-		iheap_set(&core->feed->watches.timers, &w->timer, end_us(w));
+		timer_set(core, &w->timer, end_us(w), on_timer);
 		return;
 	}
 	/* Changes wait for the end of a listing: one key is never read in two ways at once. */
@@ -275,7 +288,7 @@ static void advance(struct node_core *core, struct watch *w)
 		watch_keys_read(core, w);
 		watch_nodes_catch_up(core, w);
 	}
-	iheap_set(&core->feed->watches.timers, &w->timer, MIN(w->wake_us, end_us(w)));
+	timer_set(core, &w->timer, MIN(w->wake_us, end_us(w)), on_timer);
 }
 
 /** What is wrong with the poll R, whose cursor is read into RET. */
@@ -383,22 +396,6 @@ void watches_run(struct node_core *core)
 {
 	for (struct ilink *link; (link = ilist_pop_front(&core->feed->watches.due));)
 		advance(core, container_of(link, struct watch, due_link));
-}
-
-void watches_tick(struct node_core *core)
-{
-	struct watches *all = &core->feed->watches;
-	for (struct iheap_item *item; (item = iheap_first(&all->timers)) && item->key <= core->now.mono_us;) {
-		struct watch *w = container_of(item, struct watch, timer);
-		if (w->poll.open) {
-			iheap_set(&all->timers, item, USEC_NEVER);
-			watch_make_due(core, w);
-		} else {
-			watch_free(core, w);
-		}
-	}
-	if (all->by_id.count == 0 && all->given)
-		free(TAKE_PTR(all->given));
 }
 
 void watches_answer_all(struct node_core *core)

@@ -22,7 +22,6 @@ struct watches {
 	struct hmap groups; /* watches of the same prefix */
 	struct hmap dirty;  /* by watch and key */
 	size_t dirty_bytes;
-	struct iheap timers;
 	struct ilist due;
 	struct ilist list_line; /* watches that wait for a turn to list a page */
 	uint32_t list_turns;    /* taken */
@@ -36,7 +35,6 @@ void watches_release(struct node_core *core);
 /** A poll. It is answered exactly once: by its deadline, or within FEED_FIRST_US if it has no cursor. */
 void watch_asked(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us);
 
-void watches_tick(struct node_core *core);
 void watches_run(struct node_core *core);
 
 /** Ends every poll as if its deadline had come. */

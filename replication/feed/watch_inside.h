@@ -63,7 +63,7 @@ enum watch_stage {
 
 struct watch {
 	struct hmap_node node;
-	struct iheap_item timer;
+	struct timer timer;
 	struct ilink follow_link, group_link, due_link;
 	struct follow *follow;
 	struct watch_group *group;

@@ -207,7 +207,7 @@ void watch_list_next(struct node_core *core, struct watch *w)
 	else if (w->one_key)
 		read_key(core, w);
 	else if (!is_past_barrier(core, w))
-		watch_wake_at(w, core->now.mono_us + 1);
+		watch_wake_at(w, core->now.mono_us + TICK_US);
 	else if (take_turn(core, w))
 		ask_page(core, w);
 }

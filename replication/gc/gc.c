@@ -286,17 +286,6 @@ void gc_answered(struct node_core *core, node_id from, const struct msg *m)
 		gc_session_answered(core, *place, from, m);
 }
 
-void gc_scan_done(struct node_core *core, uint64_t token, const struct disk_row *rows, uint32_t count, bool done)
-{
-	for (uint32_t i = 0; i < GC_SESSIONS_MAX; i++) {
-		struct gc_session *s = core->gc->sessions[i];
-		if (s && s->scan_token == token) {
-			gc_session_scanned(core, s, rows, count, done);
-			return;
-		}
-	}
-}
-
 /* ---- life ---- */
 
 static void end_sessions(struct node_core *core)

@@ -77,9 +77,6 @@ void gc_looked_after(struct node_core *core, uint16_t partition);
 /** A replica answered a step of a session of this node. */
 void gc_answered(struct node_core *core, node_id from, const struct msg *m);
 
-/** A page of the own records is read. */
-void gc_scan_done(struct node_core *core, uint64_t token, const struct disk_row *rows, uint32_t count, bool done);
-
 /** Fills purge_age_ms, purge_blocked and purge_blocked_by with how this core stands. */
 void gc_report(struct node_core *core, struct msg_repair *ret);
 

@@ -60,6 +60,8 @@ static void begin_step(struct node_core *core, struct gc_session *s, enum gc_pha
 
 /* ---- the own records ---- */
 
+static disk_scan_fn gc_session_scanned;
+
 static void scan(struct node_core *core, struct gc_session *s)
 {
 	s->scan_waits = core->write_done < s->barrier;
@@ -74,7 +76,7 @@ static void scan(struct node_core *core, struct gc_session *s)
 				 .rows_max = BUGGIFY(core, gc_page_short) ? 1 : GC_KEYS_MAX - s->count,
 				 .bytes_max = SCAN_SIZE_MAX};
 	actions_hold(core->out, s->after_key);
-	s->scan_token = core_scan(core, WAIT_GC_SCAN, NULL, &scan);
+	s->scan_token = core_scan(core, &scan, gc_session_scanned, s);
 }
 
 /** Goes on to the next leaf, this one included, that has anything to collect; false if there is none. */
@@ -177,9 +179,10 @@ static void take_row(struct node_core *core, struct gc_session *s, const struct 
 		s->found = MIN(s->found, end);
 }
 
-void gc_session_scanned(struct node_core *core, struct gc_session *s, const struct disk_row *rows, uint32_t count,
-			bool done)
+static void gc_session_scanned(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			       bool done)
 {
+	struct gc_session *s = owner;
 	KV_ASSERT(s->phase == GC_LOOKING || s->phase == GC_LISTING);
 	s->scan_token = 0;
 	for (uint32_t i = 0; i < count; i++)
@@ -382,6 +385,7 @@ void gc_session_free(struct node_core *core, struct gc_session *s)
 {
 	if (s->phase == GC_SYNCING)
 		exchange_cancel(core, s);
+	core_scan_cancel(core, s->scan_token);
 	buf_release(&s->page);
 	blob_unref(s->after_key);
 	free(s);

@@ -60,8 +60,6 @@ void gc_session_free(struct node_core *core, struct gc_session *s);
 void gc_session_tick(struct node_core *core, struct gc_session *s);
 
 void gc_session_answered(struct node_core *core, struct gc_session *s, node_id from, const struct msg *m);
-void gc_session_scanned(struct node_core *core, struct gc_session *s, const struct disk_row *rows, uint32_t count,
-			bool done);
 
 /* How it ends, told to gc.c, which frees it. */
 

@@ -50,6 +50,8 @@ static void set_size(struct node_core *core, struct hint_push *p, uint32_t size)
 	p->size = size;
 }
 
+static disk_read_fn hint_push_read_done;
+
 void hint_push_start(struct node_core *core, struct hint_target *t, const struct hint_row *row)
 {
 	struct hint_push *p = xcalloc(1, sizeof *p);
@@ -71,7 +73,8 @@ void hint_push_start(struct node_core *core, struct hint_target *t, const struct
 	key.table = DISK_DATA;
 	actions_hold(core->out, p->key);
 	p->epoch = cluster_map_row(core->map, p->partition).config_epoch;
-	p->read_token = core_read(core, WAIT_HINT_READ, p, &key);
+	p->reading = true;
+	core_read(core, &key, hint_push_read_done, p);
 }
 
 static struct hint_push *find_push(const struct node_core *core, uint64_t id)
@@ -117,7 +120,7 @@ void hint_push_tick(struct node_core *core)
 	while (node) {
 		struct hint_push *p = container_of(node, struct hint_push, node);
 		node = hmap_next(&core->hints->pushes, node);
-		if (p->read_token != 0 || core->now.mono_us < p->deadline_us)
+		if (p->reading || core->now.mono_us < p->deadline_us)
 			continue;
 		COVER(hint_push_expires);
 		end_push(core, p, /* delivered= */ false);
@@ -145,18 +148,19 @@ static void send_push(struct node_core *core, struct hint_push *p, const struct 
 	core_send(core, p->target->node, m);
 }
 
-void hint_push_read_done(struct node_core *core, struct hint_push *p, bool found, struct slice bytes)
+static void hint_push_read_done(struct node_core *core, void *owner, const struct disk_read *read)
 {
+	struct hint_push *p = owner;
 	struct hint_target *t = p->target;
 	struct record rec = {0};
-	p->read_token = 0;
-	if (found && record_decode(actions_copy_slice(core->out, bytes), &rec) != KV_OK) {
+	p->reading = false;
+	if (read->found && record_decode(actions_copy_slice(core->out, read->value), &rec) != KV_OK) {
 		core_stop(core, KV_CORRUPT, "a stored record does not match its checksum; replace this node");
 		return;
 	}
 	/* Whom the row no longer names has no need of it, and who has left the row may not push what strong operations wrote. */
 	struct row row = cluster_map_row(core->map, p->partition);
-	bool left = found && rec.strong && row_position(&row, core->self) < 0;
+	bool left = read->found && rec.strong && row_position(&row, core->self) < 0;
 	if (row_position(&row, t->node) < 0 || COVER_IF(left, hint_of_left)) {
 		end_push(core, p, /* delivered= */ true);
 		hint_replay_continue(core, t);
@@ -206,7 +210,7 @@ void hint_push_probed(struct node_core *core, const struct op *op, bool complete
 bool hint_push_answered(struct node_core *core, const struct msg *m)
 {
 	struct hint_push *p = find_push(core, m->id);
-	if (!p || p->read_token != 0)
+	if (!p || p->reading)
 		return false;
 	struct hint_target *t = p->target;
 	bool has = m->answer.answer == ANSWER_STORED || m->answer.answer == ANSWER_OLD;

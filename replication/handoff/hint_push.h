@@ -19,9 +19,6 @@ void hint_push_release(struct node_core *core);
 /** Gives up those that nobody answers. */
 void hint_push_tick(struct node_core *core);
 
-/** A disk read of a push is done. */
-void hint_push_read_done(struct node_core *core, struct hint_push *push, bool found, struct slice bytes);
-
 /** A read of all replicas for a push is over; COMPLETE if all answered. */
 void hint_push_probed(struct node_core *core, const struct op *op, bool complete);
 

@@ -22,6 +22,8 @@ void hint_replay_at(struct hint_target *t, uint32_t partition, bool whole)
 	t->page_last = false;
 }
 
+static disk_scan_fn hint_replay_scan_done;
+
 void hint_replay_read(struct node_core *core, struct hint_target *t, enum hint_phase phase)
 {
 	KV_ASSERT(t->partition < core->map->desc.partitions);
@@ -37,7 +39,7 @@ void hint_replay_read(struct node_core *core, struct hint_target *t, enum hint_p
 				 .bytes_max = SCAN_SIZE_MAX};
 	scan.after.table = scan.table;
 	actions_hold(core->out, t->after_key);
-	core_scan(core, WAIT_HINT_SCAN, t, &scan);
+	core_scan(core, &scan, hint_replay_scan_done, t);
 }
 
 void hint_replay_remember(struct hint_target *t, const struct disk_key *key)
@@ -398,9 +400,10 @@ static void take_row(struct node_core *core, struct hint_target *t, const struct
 	add_row(t, &in->key, ver);
 }
 
-void hint_replay_scan_done(struct node_core *core, struct hint_target *t, const struct disk_row *rows,
-			   uint32_t count, bool done)
+static void hint_replay_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+				  bool done)
 {
+	struct hint_target *t = owner;
 	KV_ASSERT(ilist_is_empty(&t->rows));
 	if (t->phase == HINT_COUNTING) {
 		counted_page(core, t, rows, count, done);

@@ -32,10 +32,6 @@ void hint_replay_read(struct node_core *core, struct hint_target *target, enum h
 /** The answer to OP_HINT_OPEN. */
 void hint_replay_granted(struct node_core *core, node_id from, const struct msg *m);
 
-/** A disk scan of this module is done. */
-void hint_replay_scan_done(struct node_core *core, struct hint_target *target, const struct disk_row *rows,
-			   uint32_t count, bool done);
-
 /** ROW was the last that a page brought. */
 void hint_replay_remember(struct hint_target *target, const struct disk_key *key);
 

@@ -49,10 +49,12 @@ static struct disk_put position_put(struct node_core *core)
 				 .value = slice_of(value, sizeof(uint32_t) + cursor.size)};
 }
 
+static disk_read_fn index_build_read_done;
+
 static void read_mark(struct node_core *core, struct disk_key key)
 {
 	core->index_build->reading = true;
-	core_read(core, WAIT_INDEX_BUILD, NULL, &key);
+	core_read(core, &key, index_build_read_done, NULL);
 }
 
 /* ---- pages ---- */
@@ -72,6 +74,8 @@ static void move_to(struct node_core *core, uint32_t partition, struct slice cur
 	KV_ASSERT(b->cursor);
 }
 
+static disk_scan_fn index_build_scan_done;
+
 static void read_page(struct node_core *core)
 {
 	struct index_build *b = core->index_build;
@@ -86,11 +90,12 @@ static void read_page(struct node_core *core)
 	actions_hold(core->out, b->cursor);
 	b->reading = true;
 	b->page_us = core->now.mono_us;
-	core_scan(core, WAIT_INDEX_BUILD, NULL, &scan);
+	core_scan(core, &scan, index_build_scan_done, NULL);
 }
 
 /** Tombstones get rows too, because nothing says whether they are stable. */
-void index_build_scan_done(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
+static void index_build_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+				  bool done)
 {
 	struct index_build *b = core->index_build;
 	KV_ASSERT(b->reading && b->stage == INDEX_BUILDING);
@@ -139,16 +144,16 @@ static void core_finished(struct node_core *core)
 	core_write(core, &(struct disk_put){.key = complete_key()}, 1);
 }
 
-void index_build_read_done(struct node_core *core, bool found, struct slice value)
+static void index_build_read_done(struct node_core *core, void *owner, const struct disk_read *read)
 {
 	struct index_build *b = core->index_build;
 	KV_ASSERT(b->reading);
 	b->reading = false;
-	struct reader in = reader_of(found ? value : slice_of(NULL, 0));
+	struct reader in = reader_of(read->found ? read->value : slice_of(NULL, 0));
 	uint32_t partition = reader_le32(&in);
 	in.failed |= partition > core->map->desc.partitions;
 	if (b->stage == INDEX_UNKNOWN)
-		b->stage = found ? INDEX_COMPLETE : INDEX_RESUMING;
+		b->stage = read->found ? INDEX_COMPLETE : INDEX_RESUMING;
 	else if (b->stage == INDEX_RESUMING)
 		move_to(core, in.failed ? 0 : partition, in.failed ? slice_of(NULL, 0) : in.rest);
 	else if (!in.failed && partition == core->map->desc.partitions)

@@ -40,10 +40,6 @@ void index_build_release(struct node_core *core);
 /** Takes the next step, if one is due. */
 void index_build_tick(struct node_core *core);
 
-/** A mark, or a page of records, is read. */
-void index_build_read_done(struct node_core *core, bool found, struct slice value);
-void index_build_scan_done(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done);
-
 bool index_is_complete(const struct node_core *core);
 
 /** Partitions that this core has yet to read. */

@@ -217,6 +217,8 @@ static void pass_failed(struct node_core *core)
 		put_off(core);
 }
 
+static disk_scan_fn leaving_scan_done;
+
 static void read_rows(struct node_core *core, enum leaving_phase phase, uint32_t rows_max)
 {
 	struct leaving *l = core->leaving;
@@ -228,7 +230,7 @@ static void read_rows(struct node_core *core, enum leaving_phase phase, uint32_t
 	l->outdated = false;
 	l->epoch = cluster_map_row(core->map, l->partition).config_epoch;
 	actions_hold(core->out, l->cursor);
-	core_scan(core, WAIT_LEAVING, NULL, &scan);
+	core_scan(core, &scan, leaving_scan_done, NULL);
 }
 
 static void rewind_cursor(struct leaving *l)
@@ -572,7 +574,8 @@ bool leaving_push_done(struct node_core *core, const struct msg *m)
 	return true;
 }
 
-void leaving_scan_done(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
+static void leaving_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			      bool done)
 {
 	struct leaving *l = core->leaving;
 	KV_ASSERT(l->phase == LEAVING_LOOKING || l->phase == LEAVING_READING || l->phase == LEAVING_UNLISTING);

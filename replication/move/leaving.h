@@ -89,9 +89,6 @@ void leaving_set_map(struct node_core *core);
 void leaving_tick(struct node_core *core);
 void leaving_release(struct node_core *core);
 
-/** A page is read. */
-void leaving_scan_done(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done);
-
 /** A member's answer to TREE_LEAVES; false if it is not for one of ours. */
 bool leaving_leaves_told(struct node_core *core, node_id from, const struct msg *m);
 

@@ -111,6 +111,8 @@ void move_source_opened(struct node_core *core, node_id from, const struct msg *
 
 /* ---- pages ---- */
 
+static disk_scan_fn move_source_scan_done;
+
 static void read_page(struct node_core *core, struct move_page *page)
 {
 	/* Pages shrink with the rate, so that a full queue of them takes about a second. */
@@ -124,7 +126,7 @@ static void read_page(struct node_core *core, struct move_page *page)
 	bool found = page_seek(blob_slice(page->cursor), &scan);
 	KV_ASSERT(found);
 	actions_hold(core->out, page->cursor);
-	core_scan(core, WAIT_MOVE_PAGE, page, &scan);
+	core_scan(core, &scan, move_source_scan_done, page);
 }
 
 void move_source_tick(struct node_core *core)
@@ -194,9 +196,10 @@ static bool is_wanted(const struct node_core *core, const struct move_page *page
 	       ((row.move && uuid_equal(&row.move->session, &page->session)) || MUTANT(earlysource));
 }
 
-void move_source_scan_done(struct node_core *core, struct move_page *page, const struct disk_row *rows,
-			   uint32_t count, bool done)
+static void move_source_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+				  bool done)
 {
+	struct move_page *page = owner;
 	if (COVER_IF(!is_wanted(core, page), move_page_unwanted)) {
 		pace_correct(core, PACE_OUT, page->size, 0);
 		page_free(core, page);

@@ -104,8 +104,8 @@ struct hint_push {
 	struct hmap_node node; /* in hints.pushes, by message id */
 	struct hint_target *target;
 	uint64_t id;
-	uint64_t read_token; /* while the record is read; 0 after */
-	uint64_t epoch;      /* of the partition's row when the record was asked for */
+	bool reading;   /* the record */
+	uint64_t epoch; /* of the partition's row when the record was asked for */
 	uint16_t partition, leaf;
 	uint32_t bucket;
 	struct blob *key;

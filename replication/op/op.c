@@ -144,8 +144,7 @@ void op_free(struct node_core *core, struct op *op)
 	op_trace_ended(core, op);
 	op_forget_replies(core, op);
 	hmap_remove(&core->ops, &op->node);
-	if (iheap_contains(&op->timer))
-		iheap_remove(&core->timers, &op->timer);
+	timer_cancel(core, &op->timer);
 	blob_unref(op->key);
 	blob_unref(op->made);
 	recall_release(core, op);
@@ -163,9 +162,16 @@ void op_free(struct node_core *core, struct op *op)
 	pool_give(&core->op_pool, op);
 }
 
+static void on_timer(struct node_core *core, struct timer *timer)
+{
+	struct op *op = container_of(timer, struct op, timer);
+	op_note_silence(core, op);
+	op->class->timer(core, op);
+}
+
 void op_set_timer(struct node_core *core, struct op *op, usec_t at_us)
 {
-	iheap_set(&core->timers, &op->timer, at_us);
+	timer_set(core, &op->timer, at_us, on_timer);
 }
 
 /** The phases in which strong writes are counted. */

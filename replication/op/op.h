@@ -11,6 +11,7 @@
 
 #include "replication/core/core.h"
 #include "replication/core/timeline.h"
+#include "replication/core/timer.h"
 #include "replication/model/quorum.h"
 #include "replication/model/session.h"
 #include "replication/op/change.h"
@@ -82,7 +83,7 @@ struct op_reply {
 
 struct op {
 	struct hmap_node node; /* in core->ops by id */
-	struct iheap_item timer;
+	struct timer timer;
 	uint64_t id; /* of the present phase's messages */
 	const struct op_class *class;
 	enum op_phase phase;
@@ -442,12 +443,10 @@ bool op_may_meet_locks(const struct node_core *core, const struct op *op);
 /** Answers a read with the committed value of the best record, or not found. */
 void op_answer_record(struct node_core *core, struct op *op, bool visible);
 
-/** Dispatch: the answer of a replica, of a node that an operation was forwarded to, and the page of a scan or ledger. */
+/** Dispatch: the answer of a replica, and of a node that an operation was forwarded to. */
 void op_replica_answer(struct node_core *core, node_id from, const struct msg *m);
 void op_forward_answer(struct node_core *core, node_id from, const struct msg *m);
 void op_gather_answer(struct node_core *core, struct op *op, node_id from, const struct msg *m);
-void op_scan_done(struct node_core *core, struct op *op, const struct disk_row *rows, uint32_t count, bool done);
-void op_ledger_done(struct node_core *core, struct op *op, const struct disk_row *rows, uint32_t count, bool done);
 
 /** For op_free: frees op->gather. */
 void op_gather_release(struct node_core *core, struct op *op);

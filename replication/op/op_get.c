@@ -182,7 +182,7 @@ static void get_ask(struct node_core *core, struct op *op, uint32_t asked, uint3
 	if (spared == 0)
 		return;
 	usec_t soon_us = core->now.mono_us + nearest_patience_us(core, &op->row, op->asked, spared);
-	op_set_timer(core, op, MIN(op->timer.key, soon_us));
+	op_set_timer(core, op, MIN(timer_due_us(&op->timer), soon_us));
 }
 
 static void get_read(struct node_core *core, struct op *op)

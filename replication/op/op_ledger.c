@@ -43,6 +43,8 @@ static void begin_at_key(const struct node_core *core, const struct op *op, stru
 					.key = blob_slice(op->key)};
 }
 
+static disk_scan_fn op_ledger_done;
+
 void op_ledger_start(struct node_core *core, struct op *op, const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
@@ -65,7 +67,7 @@ void op_ledger_start(struct node_core *core, struct op *op, const struct msg *m)
 		op->value = blob_new(r->prefix);
 		KV_ASSERT(op->value);
 	}
-	core_scan(core, WAIT_LEDGER_PAGE, op, &scan);
+	core_scan(core, &scan, op_ledger_done, op);
 	/* No timer: the page ends the operation, late or not, because the disk answers in any case. */
 }
 
@@ -122,8 +124,10 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 	return true;
 }
 
-void op_ledger_done(struct node_core *core, struct op *op, const struct disk_row *rows, uint32_t count, bool done)
+static void op_ledger_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			   bool done)
 {
+	struct op *op = owner;
 	struct msg *m = op_result(core, op, KV_OK);
 	struct scan_item *items = actions_alloc(core->out, MAX(count, 1u) * sizeof *items);
 	uint32_t item_count = 0;

@@ -217,7 +217,7 @@ static void put_advance(struct node_core *core, struct op *op)
 static void put_soon_again(struct node_core *core, struct op *op)
 {
 	usec_t soon_us = core->now.mono_us + RETRY_BACKOFF_MAX_US;
-	if (soon_us < op->deadline_us && soon_us < op->timer.key)
+	if (soon_us < op->deadline_us && soon_us < timer_due_us(&op->timer))
 		op_set_timer(core, op, soon_us);
 }
 

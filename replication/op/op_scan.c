@@ -28,6 +28,8 @@ static void keep_request(struct op *op, const struct msg_request *r)
 		memcpy(kept->prefix, r->prefix.data, r->prefix.size);
 }
 
+static disk_scan_fn op_scan_done;
+
 void op_scan_start(struct node_core *core, struct op *op, const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
@@ -41,7 +43,7 @@ void op_scan_start(struct node_core *core, struct op *op, const struct msg *m)
 	}
 	keep_request(op, r);
 	scan.rows_max = ((struct scan_request *)(void *)op->value->data)->limit;
-	core_scan(core, WAIT_SCAN, op, &scan);
+	core_scan(core, &scan, op_scan_done, op);
 	/* No timer: the page ends the operation, late or not, because the disk answers in any case. */
 }
 
@@ -107,8 +109,10 @@ static struct slice make_cursor(struct node_core *core, const struct op *op, con
 	return page_client_cursor(core->out, rows, count, &filter);
 }
 
-void op_scan_done(struct node_core *core, struct op *op, const struct disk_row *rows, uint32_t count, bool done)
+static void op_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			 bool done)
 {
+	struct op *op = owner;
 	if (overflows_frame(rows, count)) {
 		count--;
 		done = false;

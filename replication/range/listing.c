@@ -105,6 +105,8 @@ static void reply(struct node_core *core, struct listing *l, const struct msg_re
 	listing_free(core, l);
 }
 
+static disk_scan_fn listing_scan_done;
+
 static void read_rows(struct node_core *core, struct listing *l, const struct msg_request *r)
 {
 	CLEANUP(key_range_release) struct key_range range = key_range_of(r);
@@ -118,7 +120,7 @@ static void read_rows(struct node_core *core, struct listing *l, const struct ms
 		.rows_max = r->limit ? r->limit : SCAN_ITEMS_MAX,
 		.bytes_max = SCAN_SIZE_MAX,
 	};
-	core_scan(core, WAIT_LISTING, l, &scan);
+	core_scan(core, &scan, listing_scan_done, l);
 }
 
 void listing_asked(struct node_core *core, node_id from, const struct msg *m)
@@ -191,9 +193,10 @@ static bool overflows_frame(const struct disk_row *rows, uint32_t count)
 	return count > 1 && size > VALUE_SIZE_MAX;
 }
 
-void listing_scan_done(struct node_core *core, struct listing *l, const struct disk_row *rows, uint32_t count,
-		       bool done)
+static void listing_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			      bool done)
 {
+	struct listing *l = owner;
 	KV_ASSERT(done || count > 0);
 	if (overflows_frame(rows, count)) {
 		count--;

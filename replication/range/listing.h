@@ -31,10 +31,6 @@ void listings_release(struct node_core *core);
 /** A LIST request. */
 void listing_asked(struct node_core *core, node_id from, const struct msg *m);
 
-/** Its rows are read. Replies, and frees L. */
-void listing_scan_done(struct node_core *core, struct listing *l, const struct disk_row *rows, uint32_t count,
-		       bool done);
-
 /** A TIDY request. */
 void listing_tidy(struct node_core *core, node_id from, const struct msg *m);
 

@@ -7,11 +7,7 @@
 #include "replication/repair/tree_serve.h"
 #include "replication/tree/tree.h"
 
-void exchanges_init(struct node_core *core)
-{
-	ilist_init(&core->exchanges->running);
-	ilist_init(&core->exchanges->scans);
-}
+void exchanges_init(struct node_core *core) { ilist_init(&core->exchanges->running); }
 
 static void exchange_free(struct node_core *core, struct exchange *x)
 {
@@ -30,8 +26,6 @@ void exchanges_release(struct node_core *core)
 	struct ilink *link;
 	while ((link = ilist_first(&core->exchanges->running)))
 		exchange_free(core, container_of(link, struct exchange, link));
-	while ((link = ilist_pop_front(&core->exchanges->scans)))
-		free(container_of(link, struct exchange_scan, link));
 	hmap_release(&core->exchanges->moving);
 }
 

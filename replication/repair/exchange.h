@@ -20,7 +20,6 @@
 #include "replication/core/step.h"
 
 struct node_core;
-struct exchange_scan;
 
 enum exchange_way {
 	EXCHANGE_PUSH,   /* the newest record is pushed; not while the partition moves */
@@ -31,7 +30,6 @@ enum exchange_way {
 struct exchanges {
 	struct ilist running; /* private: of struct exchange, oldest first; and all below */
 	struct hmap moving;   /* of struct exchange_key, by message id */
-	struct ilist scans;   /* of struct exchange_scan: the exchange may have ended */
 	uint32_t count;
 	uint32_t background; /* of them repair.c's */
 };
@@ -67,10 +65,6 @@ void exchange_answered(struct node_core *core, node_id from, const struct msg *m
 
 /** A replica's answer to READ or PUSH, or the answer to GC_SYNC: false if it is none of ours. */
 bool exchange_key_answered(struct node_core *core, node_id from, const struct msg *m);
-
-/** A page of the own keys is read. */
-void exchange_scan_done(struct node_core *core, struct exchange_scan *scan, const struct disk_row *rows,
-			uint32_t count, bool done);
 
 /** Writes became durable. */
 void exchanges_written(struct node_core *core);

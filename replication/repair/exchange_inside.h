@@ -46,7 +46,7 @@ struct exchange {
 	struct disk_key cursor;                   /* last key of it that was compared; key points into cursor_key */
 	struct blob *cursor_key;                  /* NULL: at the start */
 	struct exchange_list lists[ROW_MAX + 1];  /* of each member, then of this node */
-	struct exchange_scan *scan;               /* of the own keys, under way */
+	uint64_t scan_token;                      /* of the own keys; 0: no scan is under way */
 	bool last_window;                         /* no key of the leaf is behind those being moved */
 	struct ilist keys;                        /* of struct exchange_key: that differ and wait */
 	struct ilist moving;                      /* of struct exchange_key: under way */
@@ -70,11 +70,6 @@ struct exchange_key {
 	uint32_t waiting;      /* bits of them: not yet answered */
 	uint64_t read_epoch;
 	usec_t until_us;
-};
-
-struct exchange_scan {
-	struct ilink link;
-	struct exchange *x; /* NULL: it has ended */
 };
 
 static inline bool exchange_bit(const uint8_t *bits, uint32_t leaf) { return bits[leaf / 8] & 1u << leaf % 8; }

@@ -53,12 +53,13 @@ void exchange_forget_keys(struct node_core *core, struct exchange *x)
 			op_stabilize_forget(core, k);
 		key_free(core, k);
 	}
-	if (x->scan)
-		x->scan->x = NULL;
-	x->scan = NULL;
+	core_scan_cancel(core, x->scan_token);
+	x->scan_token = 0;
 }
 
 /* ---- listing ---- */
+
+static disk_scan_fn exchange_scan_done;
 
 static void list_own(struct node_core *core, struct exchange *x)
 {
@@ -70,11 +71,8 @@ static void list_own(struct node_core *core, struct exchange *x)
 				 .after = x->cursor,
 				 .rows_max = BUGGIFY(core, exchange_page_short) ? 1 : TREE_KEYS_MAX,
 				 .bytes_max = SCAN_SIZE_MAX};
-	x->scan = xcalloc(1, sizeof *x->scan);
-	x->scan->x = x;
-	ilist_push_back(&core->exchanges->scans, &x->scan->link);
 	actions_hold(core->out, x->cursor_key);
-	core_scan(core, WAIT_EXCHANGE_SCAN, x->scan, &scan);
+	x->scan_token = core_scan(core, &scan, exchange_scan_done, x);
 }
 
 static void list_window(struct node_core *core, struct exchange *x)
@@ -227,7 +225,7 @@ static bool compare_window(struct node_core *core, struct exchange *x)
 
 static void list_came(struct node_core *core, struct exchange *x)
 {
-	if (x->waiting || x->scan)
+	if (x->waiting || x->scan_token != 0)
 		return;
 	bool good = compare_window(core, x);
 	drop_lists(x);
@@ -251,15 +249,11 @@ void exchange_listed(struct node_core *core, struct exchange *x, uint32_t member
 		list_came(core, x);
 }
 
-void exchange_scan_done(struct node_core *core, struct exchange_scan *scan, const struct disk_row *rows,
-			uint32_t count, bool done)
+static void exchange_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			       bool done)
 {
-	struct exchange *x = scan->x;
-	ilist_remove(&scan->link);
-	free(scan);
-	if (!x)
-		return;
-	x->scan = NULL;
+	struct exchange *x = owner;
+	x->scan_token = 0;
 	struct exchange_list *own = &x->lists[x->member_count];
 	if (!page_of_keys(rows, count, &own->page)) {
 		core->stats.records_corrupt++;

@@ -156,6 +156,8 @@ static void leaves_asked(struct node_core *core, node_id from, const struct msg 
 	blob_unref(page);
 }
 
+static disk_scan_fn tree_served_scan_done;
+
 static void keys_asked(struct node_core *core, node_id from, const struct msg *m)
 {
 	struct disk_scan scan = {.table = DISK_DATA,
@@ -174,7 +176,7 @@ static void keys_asked(struct node_core *core, node_id from, const struct msg *m
 		.from = from, .id = m->id, .shard = m->shard, .partition = m->tree.partition, .leaf = m->tree.leaf};
 	ilist_push_back(&core->served->scans, &served->link);
 	core->served->count++;
-	core_scan(core, WAIT_TREE_KEYS, served, &scan);
+	core_scan(core, &scan, tree_served_scan_done, served);
 }
 
 bool page_of_keys(const struct disk_row *rows, uint32_t count, struct blob **ret)
@@ -203,9 +205,10 @@ bool page_of_keys(const struct disk_row *rows, uint32_t count, struct blob **ret
 	return true;
 }
 
-void tree_served_scan_done(struct node_core *core, struct served_scan *scan, const struct disk_row *rows,
-			   uint32_t count, bool done)
+static void tree_served_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+				  bool done)
 {
+	struct served_scan *scan = owner;
 	struct msg m = {.opcode = OP_TREE_KEYS,
 			.id = scan->id,
 			.shard = scan->shard,

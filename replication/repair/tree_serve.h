@@ -29,10 +29,6 @@ void tree_served_release(struct node_core *core);
 /** A question of FROM. */
 void tree_asked(struct node_core *core, node_id from, const struct msg *m);
 
-/** A page of keys for someone is read. */
-void tree_served_scan_done(struct node_core *core, struct served_scan *scan, const struct disk_row *rows,
-			   uint32_t count, bool done);
-
 /** Writes became durable: answers go. */
 void tree_served_written(struct node_core *core);
 

@@ -277,6 +277,8 @@ void ledger_tick(struct node_core *core)
 
 /* ---- loading ---- */
 
+static disk_scan_fn ledger_loaded;
+
 static void load_page(struct node_core *core)
 {
 	struct ledger *l = core->ledger;
@@ -287,7 +289,7 @@ static void load_page(struct node_core *core)
 				 .rows_max = LEDGER_LOAD_ITEMS,
 				 .bytes_max = SCAN_SIZE_MAX};
 	actions_hold(core->out, l->after_key);
-	core_scan(core, WAIT_LEDGER_LOAD, NULL, &scan);
+	core_scan(core, &scan, ledger_loaded, NULL);
 }
 
 void ledger_set_map(struct node_core *core)
@@ -326,7 +328,8 @@ static void remember_after(struct ledger *l, const struct disk_key *key)
 	l->has_after = true;
 }
 
-void ledger_loaded(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
+static void ledger_loaded(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			  bool done)
 {
 	struct ledger *l = core->ledger;
 	for (uint32_t i = 0; i < count; i++) {

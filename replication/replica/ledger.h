@@ -68,7 +68,4 @@ void ledger_end_dropped(struct node_core *core);
 /** Removes entries that have ended, a few at a time. */
 void ledger_tick(struct node_core *core);
 
-/** A page of the table is read. */
-void ledger_loaded(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done);
-
 #endif

@@ -118,6 +118,8 @@ void partitions_release(struct node_core *core)
 	*all = (struct partitions){0};
 }
 
+static disk_scan_fn partitions_scanned;
+
 /** Names behind AFTER; those of partitions follow each other. */
 static void load_page(struct node_core *core, struct slice after)
 {
@@ -126,7 +128,7 @@ static void load_page(struct node_core *core, struct slice after)
 				 .after = {.table = DISK_META, .key = actions_copy_slice(core->out, after)},
 				 .rows_max = LOAD_ITEMS,
 				 .bytes_max = SCAN_SIZE_MAX};
-	core_scan(core, WAIT_PARTITIONS, NULL, &scan);
+	core_scan(core, &scan, partitions_scanned, NULL);
 }
 
 /** Rows that have changed since the cluster began, or since the map before. */
@@ -182,7 +184,8 @@ static bool load_row(struct node_core *core, const struct disk_row *row)
 	return true;
 }
 
-void partitions_scanned(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
+static void partitions_scanned(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			       bool done)
 {
 	KV_ASSERT(!core->partitions->loaded);
 	for (uint32_t i = 0; i < count; i++) {

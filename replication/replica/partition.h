@@ -42,9 +42,6 @@ void partitions_release(struct node_core *core);
 /** The map in force is a new one, in place of BEFORE or NULL. With the first one begins to read the rows. */
 void partitions_set_map(struct node_core *core, const struct cluster_map *before);
 
-/** A page of META was read. */
-void partitions_scanned(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done);
-
 /** Which partition a row of META is about and its drop floor, for who reads a store that no core runs on. False: it is no such row. */
 MUST_USE bool partition_row_read(struct slice name, struct slice row, uint16_t *ret_partition,
 				 struct version *ret_drop);

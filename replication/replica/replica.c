@@ -452,6 +452,8 @@ static bool answer_dropped(struct node_core *core, node_id from, const struct ms
 	return true;
 }
 
+static disk_read_fn replica_loaded;
+
 static void park(struct node_core *core, struct slot *slot, node_id from, const struct msg *req, usec_t arrived_us)
 {
 	bool room = slot->waiting_count < SLOT_QUEUE_MAX && core->slots->parked_bytes < PARKED_BYTES_MAX;
@@ -466,7 +468,7 @@ static void park(struct node_core *core, struct slot *slot, node_id from, const 
 		return;
 	slot->state = SLOT_LOADING;
 	struct disk_key key = disk_key_of(core, slot);
-	slot->read_token = core_read(core, WAIT_SLOT, slot, &key);
+	core_read(core, &key, replica_loaded, slot);
 }
 
 /** True if the message's key and partition belong together: a peer with another idea of placement is refused. */
@@ -545,15 +547,16 @@ static void serve_parked(struct node_core *core, struct slot *slot, const struct
 		serve_loaded(core, slot, p->from, &p->msg, p->arrived_us, p->taken_us);
 }
 
-void replica_loaded(struct node_core *core, struct slot *slot, bool found, struct slice bytes)
+static void replica_loaded(struct node_core *core, void *owner, const struct disk_read *read)
 {
+	struct slot *slot = owner;
 	KV_ASSERT(slot->state == SLOT_LOADING);
 	KV_ASSERT(!slot->bytes && version_is_none(slot->key_state.rec.ver));
 	/* The range was dropped while the disk was asked. */
-	found &= !slot->dropped;
+	bool found = read->found && !slot->dropped;
 	slot->dropped = false;
 	if (found) {
-		slot->bytes = blob_new(bytes);
+		slot->bytes = blob_new(read->value);
 		KV_ASSERT(slot->bytes);
 		if (record_decode(blob_slice(slot->bytes), &slot->key_state.rec) != KV_OK) {
 			core->stats.records_corrupt++;

@@ -15,9 +15,6 @@ void replica_request(struct node_core *core, node_id from, const struct msg *m, 
  */
 void replica_transfer(struct node_core *core, const struct msg *m, bool absent);
 
-/** The record of a loading slot arrived; not found is the empty slice with FOUND false. */
-void replica_loaded(struct node_core *core, struct slot *slot, bool found, struct slice bytes);
-
 /** Writes up to core->write_done became durable: lets answers go and settles slots. */
 void replica_written(struct node_core *core);
 

@@ -209,6 +209,8 @@ bool rescue_ended(struct node_core *core, struct rescue *r, bool complete)
 
 /* ---- life ---- */
 
+static disk_scan_fn rescues_scanned;
+
 static void load_page(struct node_core *core, struct slice after)
 {
 	struct disk_scan scan = {.table = DISK_META,
@@ -216,7 +218,7 @@ static void load_page(struct node_core *core, struct slice after)
 				 .after = {.table = DISK_META, .key = actions_copy_slice(core->out, after)},
 				 .rows_max = RESCUE_RUNNING_MAX,
 				 .bytes_max = SCAN_SIZE_MAX};
-	core_scan(core, WAIT_RESCUES, NULL, &scan);
+	core_scan(core, &scan, rescues_scanned, NULL);
 }
 
 /** False if the row is damaged. Of two writes of a key the later one stays. */
@@ -247,7 +249,8 @@ static bool load_row(struct node_core *core, const struct disk_row *row)
 	return true;
 }
 
-void rescues_scanned(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
+static void rescues_scanned(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			    bool done)
 {
 	KV_ASSERT(!core->rescues->loaded);
 	for (uint32_t i = 0; i < count; i++) {

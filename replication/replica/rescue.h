@@ -59,7 +59,6 @@ void rescues_release(struct node_core *core);
 
 /** A map came into force. The first one starts the loading of saved writes. */
 void rescues_set_map(struct node_core *core);
-void rescues_scanned(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done);
 
 /** This node coordinates a write with acks=1, until rescue_unguard. SETTLED: a quorum holds it, or a later write, strongly. */
 void rescue_guard(struct node_core *core, uint16_t partition, uint16_t leaf);

@@ -35,7 +35,6 @@ struct slot {
 	enum slot_state state;
 	bool dropped;         /* while LOADING: the key's range was removed meanwhile */
 	bool write_may_wait;  /* the disk was told so of write_token's, and nobody has waited for it since */
-	uint64_t read_token;  /* while LOADING */
 	uint64_t write_token; /* last write of this key; durable once the core's written token reached it */
 	struct key_state key_state;
 	uint32_t memory_bytes; /* of its memories, as counted in slots */

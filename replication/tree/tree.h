@@ -106,8 +106,4 @@ void tree_clear(struct node_core *core, uint16_t partition);
 /** Partitions of this core that are not ready. */
 uint32_t trees_building(const struct node_core *core);
 
-/** A page of tree rows, or of the records that a tree is built from, is read. */
-void tree_scan_done(struct node_core *core, struct tree *tree, const struct disk_row *rows, uint32_t count,
-		    bool done);
-
 #endif

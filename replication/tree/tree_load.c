@@ -92,13 +92,15 @@ void tree_build_free(struct tree *t)
 
 /* ---- scans ---- */
 
+static disk_scan_fn tree_scan_done;
+
 static void start_scan(struct node_core *core, struct tree *t, const struct disk_scan *scan)
 {
 	KV_ASSERT(!t->scanning);
 	t->scanning = true;
 	t->scan_outdated = false;
 	core->trees->scanning++;
-	core_scan(core, WAIT_TREE_SCAN, t, scan);
+	core_scan(core, scan, tree_scan_done, t);
 }
 
 static void load(struct node_core *core, struct tree *t)
@@ -305,8 +307,10 @@ static void built_page(struct node_core *core, struct tree *t, const struct disk
 		finish_build(core, t);
 }
 
-void tree_scan_done(struct node_core *core, struct tree *t, const struct disk_row *rows, uint32_t count, bool done)
+static void tree_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+			   bool done)
 {
+	struct tree *t = owner;
 	KV_ASSERT(t->scanning && core->trees->scanning > 0);
 	t->scanning = false;
 	core->trees->scanning--;

@@ -4,18 +4,13 @@
 #include "replication/core/actions.h"
 #include "replication/peers/nearest.h"
 
-static void forget_request(struct node_core *core, struct txn_call *call)
-{
-	if (call->id != 0)
-		hmap_remove(&core->txns->calls, &call->node);
-	call->id = 0;
-}
+static call_fn on_response;
+static timer_fn on_pause_end;
 
 void txn_call_cancel(struct node_core *core, struct txn_call *call)
 {
-	forget_request(core, call);
-	if (iheap_contains(&call->timer))
-		iheap_remove(&core->txns->timers, &call->timer);
+	call_cancel(core, &call->request);
+	timer_cancel(core, &call->pause);
 	core->txns->bytes -= blob_slice(call->command).size;
 	blob_unref(call->key);
 	blob_unref(call->command);
@@ -26,7 +21,7 @@ void txn_call_sleep(struct node_core *core, struct txn_call *call, usec_t until_
 {
 	txn_call_cancel(core, call);
 	call->done = done;
-	iheap_set(&core->txns->timers, &call->timer, until_us);
+	timer_set(core, &call->pause, until_us, on_pause_end);
 }
 
 static void finish(struct node_core *core, struct txn_call *call, const struct msg_result *result)
@@ -54,7 +49,7 @@ static void back_off(struct node_core *core, struct txn_call *call)
 	usec_t span_us = MIN(RETRY_BACKOFF_MIN_US << MIN(call->failures, 10u), RETRY_BACKOFF_MAX_US);
 	usec_t at_us = core->now.mono_us + rng_between(&core->rng, span_us / 4, span_us);
 	call->failures++;
-	iheap_set(&core->txns->timers, &call->timer, MIN(at_us, call->deadline_us));
+	timer_set(core, &call->pause, MIN(at_us, call->deadline_us), on_pause_end);
 }
 
 /** A lost message costs one try, not the call. As in op_await, each try has as long as all before it together. */
@@ -77,10 +72,7 @@ static void send_request(struct node_core *core, struct txn_call *call)
 	}
 	usec_t wait_us = patience_us(core, call);
 	call->position = (uint32_t)position;
-	call->id = core_next_id(core);
-	hmap_add(&core->txns->calls, &call->node, hash_u64(call->id));
-	iheap_set(&core->txns->timers, &call->timer, core->now.mono_us + wait_us);
-	struct msg *m = core_msg(core, call->command ? OP_REWRITE : OP_GET, call->id, /* reply= */ false);
+	struct msg *m = core_msg(core, call->command ? OP_REWRITE : OP_GET, 0, /* reply= */ false);
 	actions_hold(core->out, call->key);
 	core_lend_value(core, m, call->command);
 	m->request.bucket = call->bucket;
@@ -89,7 +81,8 @@ static void send_request(struct node_core *core, struct txn_call *call)
 	m->request.level = LEVEL_STRONG;
 	m->request.deadline_ms = (uint32_t)MAX(wait_us / USEC_PER_MSEC, (usec_t)1);
 	m->request.forwarded = true;
-	core_send_shard(core, place.row.nodes[position], place.partition % core->config.shard_count, m);
+	call_start(core, &call->request, place.row.nodes[position], place.partition % core->config.shard_count, m,
+		   wait_us, on_response);
 }
 
 /** Takes the reference to KEY. */
@@ -139,41 +132,10 @@ void txn_call_get_record(struct node_core *core, struct txn_call *call, struct r
 	start(core, call, TXN_BUCKET, record_key(rid), NULL, deadline_us, done);
 }
 
-static struct txn_call *find(const struct node_core *core, uint64_t id)
-{
-	struct hmap_node *node = hmap_first_same(&core->txns->calls, hash_u64(id));
-	for (; node; node = hmap_next_same(node)) {
-		struct txn_call *call = container_of(node, struct txn_call, node);
-		if (call->id == id)
-			return call;
-	}
-	return NULL;
-}
-
 static bool is_final(enum kv_status status)
 {
 	return status == KV_OK || status == KV_NOT_FOUND || status == KV_TOO_LARGE || status == KV_NO_SPACE ||
 	       status == KV_REFUSED || status == KV_INVALID;
-}
-
-bool txn_call_answered(struct node_core *core, const struct msg *m)
-{
-	struct txn_call *call = find(core, m->id);
-	if (!call || m->opcode != (call->command ? OP_REWRITE : OP_GET))
-		return false;
-	enum kv_status status = m->result.status;
-	forget_request(core, call);
-	if (is_final(status)) {
-		finish(core, call, &m->result);
-		return true;
-	}
-	/* A command that has waited for a lock keeps to the node where its rivals wait. */
-	if (status != KV_CONFLICT && status != KV_OVERLOADED && status != KV_DEADLINE)
-		call->avoided |= 1u << call->position;
-	call->unavailable += status == KV_UNAVAILABLE;
-	call->preempted = status == KV_CONFLICT;
-	back_off(core, call);
-	return true;
 }
 
 static void give_up(struct node_core *core, struct txn_call *call)
@@ -191,26 +153,40 @@ static void give_up(struct node_core *core, struct txn_call *call)
 	finish(core, call, &result);
 }
 
-static void on_timer(struct node_core *core, struct txn_call *call)
+static void try_again(struct node_core *core, struct txn_call *call)
 {
-	if (!call->key) {
-		finish(core, call, NULL);
-		return;
-	}
-	if (call->id != 0)
-		call->avoided |= 1u << call->position;
-	forget_request(core, call);
 	if (core->now.mono_us >= call->deadline_us || call->unavailable >= TXN_UNAVAILABLE_MAX)
 		give_up(core, call);
 	else
 		send_request(core, call);
 }
 
-void txn_calls_run_timers(struct node_core *core)
+static void on_pause_end(struct node_core *core, struct timer *timer)
 {
-	struct iheap_item *item;
-	while ((item = iheap_first(&core->txns->timers)) && item->key <= core->now.mono_us) {
-		iheap_remove(&core->txns->timers, item);
-		on_timer(core, container_of(item, struct txn_call, timer));
+	struct txn_call *call = container_of(timer, struct txn_call, pause);
+	if (call->key)
+		try_again(core, call);
+	else
+		finish(core, call, NULL);
+}
+
+static void on_response(struct node_core *core, struct call *request, const struct msg *m)
+{
+	struct txn_call *call = container_of(request, struct txn_call, request);
+	if (!m) {
+		call->avoided |= 1u << call->position;
+		try_again(core, call);
+		return;
 	}
+	enum kv_status status = m->result.status;
+	if (is_final(status)) {
+		finish(core, call, &m->result);
+		return;
+	}
+	/* A command that has waited for a lock keeps to the node where its rivals wait. */
+	if (status != KV_CONFLICT && status != KV_OVERLOADED && status != KV_DEADLINE)
+		call->avoided |= 1u << call->position;
+	call->unavailable += status == KV_UNAVAILABLE;
+	call->preempted = status == KV_CONFLICT;
+	back_off(core, call);
 }

@@ -10,6 +10,7 @@
 #ifndef KV_REPLICATION_TXN_CALL_H
 #define KV_REPLICATION_TXN_CALL_H
 
+#include "replication/core/call.h"
 #include "replication/model/rewrite.h"
 #include "replication/txn/txns.h"
 
@@ -19,10 +20,9 @@ struct txn_call;
 typedef void txn_call_fn(struct node_core *core, struct txn_call *call, const struct msg_result *result);
 
 struct txn_call {
-	struct hmap_node node;
-	struct iheap_item timer;
+	struct call request; /* in flight */
+	struct timer pause;  /* before the next one */
 	txn_call_fn *done;
-	uint64_t id; /* of the request in flight; 0: none */
 	uint32_t bucket;
 	struct blob *key;     /* NULL: it only sleeps */
 	struct blob *command; /* NULL: GET */
@@ -52,10 +52,5 @@ static inline bool txn_call_succeeded(const struct msg_result *result)
 {
 	return result->status == KV_OK || result->status == KV_NOT_FOUND;
 }
-
-/** True if the reply M was for a call. */
-bool txn_call_answered(struct node_core *core, const struct msg *m);
-
-void txn_calls_run_timers(struct node_core *core);
 
 #endif

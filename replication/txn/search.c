@@ -24,6 +24,8 @@ static bool is_worth_reading(const struct node_core *core, const struct tree_usa
 	return !usage;
 }
 
+static disk_scan_fn txn_search_scan_done;
+
 void txn_search_tick(struct node_core *core)
 {
 	struct txn_search *s = &core->txns->search;
@@ -51,7 +53,7 @@ void txn_search_tick(struct node_core *core)
 	KV_ASSERT(found);
 	actions_hold(core->out, s->cursor);
 	s->scanning = true;
-	core_scan(core, WAIT_TXN_SEARCH, NULL, &scan);
+	core_scan(core, &scan, txn_search_scan_done, NULL);
 }
 
 /** Damaged records are the scrub's business. */
@@ -66,7 +68,8 @@ static void look_at(struct node_core *core, const struct disk_row *row)
 		hold_note(core, row->key.bucket, row->key.key, &rec);
 }
 
-void txn_search_scan_done(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done)
+static void txn_search_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
+				 bool done)
 {
 	struct txn_search *s = &core->txns->search;
 	KV_ASSERT(s->scanning && (done || count > 0));

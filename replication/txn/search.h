@@ -12,6 +12,5 @@
 #include "replication/core/core.h"
 
 void txn_search_tick(struct node_core *core);
-void txn_search_scan_done(struct node_core *core, const struct disk_row *rows, uint32_t count, bool done);
 
 #endif

@@ -10,7 +10,7 @@
  *   look.h      reads through a lock
  *   call.h      the requests to registers that all of them make
  *
- * This header has a core's state for all of them, and what drives it.
+ * This header has a core's state for all of them.
  */
 #ifndef KV_REPLICATION_TXNS_H
 #define KV_REPLICATION_TXNS_H
@@ -24,10 +24,8 @@ struct txn_search {
 };
 
 struct txns {
-	struct hmap calls;   /* of struct txn_call that wait for a response, by message ID */
-	struct iheap timers; /* of struct txn_call */
-	struct hmap holds;   /* of struct hold, by bucket and key */
-	struct buf woken;    /* IDs of operations that have stopped waiting for a lock, in the order they go on */
+	struct hmap holds; /* of struct hold, by bucket and key */
+	struct buf woken;  /* IDs of operations that have stopped waiting for a lock, in the order they go on */
 	struct ilist running, releases, looks;
 	uint32_t count; /* of running */
 	uint64_t bytes; /* of the values that they and the releases keep */
@@ -36,19 +34,6 @@ struct txns {
 
 void txns_init(struct node_core *core);
 void txns_release(struct node_core *core);
-
-/** When txns_run has something to do; UINT64_MAX: never. */
-static inline usec_t txns_deadline_us(const struct node_core *core)
-{
-	const struct iheap_item *first = iheap_first(&core->txns->timers);
-	return core->txns->woken.size > 0 ? 0 : first ? first->key : UINT64_MAX;
-}
-
-/** Does what is due. It may queue messages to this core, and operations whose turn has come. */
-void txns_run(struct node_core *core);
-
-/** True if the reply M was for one of them. */
-bool txns_answered(struct node_core *core, const struct msg *m);
 
 /** The hook of that name (core/hooks.h). */
 void txns_locked(struct node_core *core, struct op *op, const struct record *rec);
