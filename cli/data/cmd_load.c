@@ -379,6 +379,7 @@ int ctl_load(struct ctl *ctl, int fd, const char *name, const struct kv_options 
 	return finish(&load);
 }
 
+/** Reports what the copy lacks, or may lack. */
 static void say_skipped(struct ctl *ctl, const struct redis_source *source)
 {
 	const char *type;
@@ -387,6 +388,12 @@ static void say_skipped(struct ctl *ctl, const struct redis_source *source)
 		ctl_say(ctl, "keys of type %s skipped: %lld", type, (long long)json_integer_value(count));
 	if (source->is_cluster)
 		ctl_say(ctl, "this server holds only its share of a Redis Cluster; load from each primary");
+	if (source->is_stale)
+		ctl_say(ctl,
+			"this server is a replica without a link to its primary, so its keys may be out of date");
+	if (source->evicted > 0)
+		ctl_say(ctl, "keys that Redis evicted during the load, which the copy may lack: %llu",
+			(unsigned long long)source->evicted);
 }
 
 static int load_redis(struct ctl *ctl, const char *text, struct kv_options *options)
@@ -412,6 +419,8 @@ static int load_redis(struct ctl *ctl, const char *text, struct kv_options *opti
 	read_rows(&load);
 	int code = finish(&load);
 	say_skipped(ctl, &source);
+	if (code == 0 && source.seen == 0)
+		ctl_say(ctl, "database %u of this server has no keys", url.database);
 	return code;
 }
 

@@ -6,8 +6,12 @@
 
 #include "base/clock.h"
 #include "cli/text/interrupt.h"
+#include "cli/text/text.h"
 
-enum { TYPE_NAME_SIZE_MAX = 64, PTTL_NO_KEY = -2 };
+enum { TYPE_NAME_SIZE_MAX = 64, INFO_FIELD_SIZE_MAX = 64, PTTL_NO_KEY = -2, KEY_SHOWN = 64 };
+
+/** In `sizes`: the key is no string. */
+#define NOT_WANTED UINT64_MAX
 
 static void reply_release(redisReply **reply) { freeReplyObject(TAKE_PTR(*reply)); }
 
@@ -69,18 +73,54 @@ static enum kv_status log_in(struct redis_source *s, const struct redis_url *url
 	return expect_ok(s, "AUTH", err);
 }
 
-/** Both commands only inform the user, so the server may refuse them. */
+/** The value of FIELD in the reply to INFO, up to the end of the reply; NULL if it has none. */
+static const char *info_field(const redisReply *info, const char *field)
+{
+	char start[INFO_FIELD_SIZE_MAX];
+	int size = snprintf(start, sizeof start, "\n%s:", field);
+	KV_ASSERT(size > 0 && (size_t)size < sizeof start);
+	const char *found = info->type == REDIS_REPLY_STRING ? strstr(info->str, start) : NULL;
+	return found ? found + size : NULL;
+}
+
+static uint64_t info_number(const redisReply *info, const char *field)
+{
+	const char *value = info_field(info, field);
+	return value ? strtoull(value, NULL, 10) : 0;
+}
+
+/** Sends DBSIZE and INFO. Both only inform the user, so the server may refuse them. */
 static enum kv_status look_around(struct redis_source *s, struct error *err)
 {
 	CLEANUP(reply_release) redisReply *size = NULL, *info = NULL;
 	redisAppendCommand(s->link, "DBSIZE");
-	redisAppendCommand(s->link, "INFO cluster");
+	redisAppendCommand(s->link, "INFO");
 	if (receive(s, &size, err) != KV_OK || receive(s, &info, err) != KV_OK)
 		return KV_IO;
 	if (is_error(size, "NOAUTH"))
 		return unexpected("DBSIZE", size, err);
+	const char *link = info_field(info, "master_link_status");
 	s->total = size->type == REDIS_REPLY_INTEGER ? (uint64_t)size->integer : 0;
-	s->is_cluster = info->type == REDIS_REPLY_STRING && strstr(info->str, "cluster_enabled:1");
+	s->is_cluster = info_number(info, "cluster_enabled") != 0;
+	s->is_stale = link && strncmp(link, "up", 2) != 0;
+	s->evicted_before = info_number(info, "evicted_keys");
+	/* A replica that has keys may be all that is left of its primary. One that is syncing is about to drop them. */
+	if (s->is_stale && (s->total == 0 || info_number(info, "master_sync_in_progress") != 0))
+		return error_set(
+			err, KV_IO,
+			"this Redis server is a replica that has not synced with its primary; load from the primary, or wait until INFO shows master_link_status:up");
+	return KV_OK;
+}
+
+/** Learns how many keys the server has evicted since look_around. */
+static enum kv_status count_evictions(struct redis_source *s, struct error *err)
+{
+	CLEANUP(reply_release) redisReply *info = NULL;
+	redisAppendCommand(s->link, "INFO");
+	if (receive(s, &info, err) != KV_OK)
+		return KV_IO;
+	uint64_t evicted = info_number(info, "evicted_keys");
+	s->evicted = evicted - MIN(evicted, s->evicted_before);
 	return KV_OK;
 }
 
@@ -108,7 +148,7 @@ void redis_source_release(struct redis_source *source)
 	reply_release(&source->page);
 	redisFree(source->link);
 	json_decref(source->skipped);
-	free(source->wanted);
+	free(source->sizes);
 	*source = (struct redis_source){0};
 }
 
@@ -140,36 +180,61 @@ static void ask_about(struct redis_source *s, const char *command, const redisRe
 	redisAppendCommand(s->link, "%s %b", command, key->str, key->len);
 }
 
-/** Learns the types of the page's keys, and asks for the strings. */
-static enum kv_status ask_for_strings(struct redis_source *s, const redisReply *keys, struct error *err)
+/** Learns which of the page's keys are strings, and how large their values are. */
+static enum kv_status measure_strings(struct redis_source *s, const redisReply *keys, struct error *err)
 {
-	free(s->wanted);
-	s->wanted = xcalloc(keys->elements + 1, sizeof *s->wanted);
+	free(s->sizes);
+	s->sizes = xcalloc(keys->elements + 1, sizeof *s->sizes);
 	for (size_t i = 0; i < keys->elements; i++)
 		ask_about(s, "TYPE", keys->element[i]);
 	for (size_t i = 0; i < keys->elements; i++) {
 		CLEANUP(reply_release) redisReply *type = NULL;
 		if (expect(s, "TYPE", REDIS_REPLY_STATUS, &type, err) != KV_OK)
 			return KV_IO;
-		s->wanted[i] = strcmp(type->str, "string") == 0;
-		if (!s->wanted[i] && strcmp(type->str, "none") != 0)
+		s->sizes[i] = strcmp(type->str, "string") == 0 ? 0 : NOT_WANTED;
+		if (s->sizes[i] == NOT_WANTED && strcmp(type->str, "none") != 0)
 			count_skipped(s, type->str);
 	}
-	s->asked_ms = clock_wall_us() / USEC_PER_MSEC;
 	for (size_t i = 0; i < keys->elements; i++) {
-		if (s->wanted[i]) {
-			ask_about(s, "GET", keys->element[i]);
-			ask_about(s, "PTTL", keys->element[i]);
-		}
+		if (s->sizes[i] != NOT_WANTED)
+			ask_about(s, "STRLEN", keys->element[i]);
+	}
+	for (size_t i = 0; i < keys->elements; i++) {
+		CLEANUP(reply_release) redisReply *size = NULL;
+		if (s->sizes[i] == NOT_WANTED)
+			continue;
+		if (receive(s, &size, err) != KV_OK)
+			return KV_IO;
+		/* A user may be denied STRLEN. A value of unknown size gets a pipeline to itself. */
+		bool known = size->type == REDIS_REPLY_INTEGER && size->integer >= 0;
+		s->sizes[i] = known ? (uint64_t)size->integer : REDIS_SOURCE_PIPELINE_SIZE;
 	}
 	return KV_OK;
+}
+
+/** Sends GET and PTTL for the next keys of the page: as many as fit into a pipeline, and at least one. */
+static void ask_for_values(struct redis_source *s, const redisReply *keys)
+{
+	KV_ASSERT(s->asked == s->next);
+	s->asked_ms = clock_wall_us() / USEC_PER_MSEC;
+	for (uint64_t bytes = 0; s->asked < keys->elements; s->asked++) {
+		uint64_t size = s->sizes[s->asked];
+		if (size > REDIS_SOURCE_VALUE_SIZE_MAX)
+			continue;
+		if (bytes > 0 && bytes + size > REDIS_SOURCE_PIPELINE_SIZE)
+			break;
+		bytes += size;
+		ask_about(s, "GET", keys->element[s->asked]);
+		ask_about(s, "PTTL", keys->element[s->asked]);
+	}
+	KV_ASSERT(s->asked > s->next);
 }
 
 static enum kv_status next_page(struct redis_source *s, struct error *err)
 {
 	const char *cursor = s->page ? s->page->element[0]->str : "0";
 	if (s->page && strcmp(cursor, "0") == 0)
-		return KV_NOT_FOUND;
+		return count_evictions(s, err) == KV_OK ? KV_NOT_FOUND : KV_IO;
 	CLEANUP(reply_release) redisReply *page = NULL;
 	redisAppendCommand(s->link, "SCAN %s COUNT %d", cursor, REDIS_SOURCE_BATCH);
 	if (expect(s, "SCAN", REDIS_REPLY_ARRAY, &page, err) != KV_OK)
@@ -178,8 +243,8 @@ static enum kv_status next_page(struct redis_source *s, struct error *err)
 		return unexpected("SCAN", page, err);
 	reply_release(&s->page);
 	s->page = TAKE_PTR(page);
-	s->next = 0;
-	return ask_for_strings(s, s->page->element[1], err);
+	s->next = s->asked = 0;
+	return measure_strings(s, s->page->element[1], err);
 }
 
 /** KV_NOT_FOUND: KEY has been deleted, or has changed its type, since TYPE. */
@@ -203,6 +268,24 @@ static enum kv_status read_key(struct redis_source *s, const redisReply *key, st
 	return KV_OK;
 }
 
+/** The next key of the page. KV_NOT_FOUND: it gives no row. */
+static enum kv_status next_key(struct redis_source *s, struct row *row, struct error *err)
+{
+	const redisReply *keys = s->page->element[1], *key = keys->element[s->next];
+	if (s->next == s->asked)
+		ask_for_values(s, keys);
+	uint64_t size = s->sizes[s->next++];
+	s->seen++;
+	if (size <= REDIS_SOURCE_VALUE_SIZE_MAX)
+		return read_key(s, key, row, err);
+	if (size == NOT_WANTED)
+		return KV_NOT_FOUND;
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	text_escape_all(&name, slice_of(key->str, MIN(key->len, (size_t)KEY_SHOWN)));
+	return error_set(err, KV_INVALID, "%.128s: the value has %llu bytes, and kvd stores at most %u MiB",
+			 buf_cstr(&name), (unsigned long long)size, REDIS_SOURCE_VALUE_SIZE_MAX >> 20);
+}
+
 enum kv_status redis_source_read(struct redis_source *source, struct row *row, struct error *err)
 {
 	KV_ASSERT(source->link);
@@ -213,11 +296,7 @@ enum kv_status redis_source_read(struct redis_source *source, struct row *row, s
 				return status;
 			continue;
 		}
-		size_t i = source->next++;
-		source->seen++;
-		enum kv_status status = source->wanted[i]
-						? read_key(source, source->page->element[1]->element[i], row, err)
-						: KV_NOT_FOUND;
+		enum kv_status status = next_key(source, row, err);
 		if (status != KV_NOT_FOUND)
 			return status;
 	}

@@ -2,7 +2,10 @@
 /**
  * The string keys of a running Redis server as rows for `load`, read with hiredis.
  *
- * Each batch is a SCAN, a pipeline of TYPE, and a pipeline of GET and PTTL whose replies are read one row at a time.
+ * Each batch is a SCAN, a pipeline of TYPE, one of STRLEN, and pipelines of GET and PTTL whose replies are read one row at a
+ * time. Redis counts replies that wait for a client towards maxmemory and evicts keys to make room for them, so the
+ * pipelines of GET are bounded by the size of their values.
+ *
  * The server is only read. The result is no snapshot: a key that changes meanwhile may come in any of its states, and
  * SCAN may return a key twice. One thread.
  */
@@ -16,23 +19,32 @@
 #define REDIS_SOURCE_BATCH     256 /* COUNT of each SCAN */
 #define REDIS_SOURCE_TIMEOUT_S 30  /* for the connection, and for each read and write */
 
+/** Of the values that one pipeline asks for. A larger value is asked for alone. */
+#define REDIS_SOURCE_PIPELINE_SIZE (256u << 10)
+
+/** No cluster stores a larger value, so it is not fetched. */
+#define REDIS_SOURCE_VALUE_SIZE_MAX (16u << 20)
+
 struct redis_source {
 	/* read-only */
 	uint64_t seen, total; /* keys of all types: so far, and at the start (0: not known) */
 	json_t *skipped;      /* the name of a type -> the number of its keys */
 	bool is_cluster;      /* the server is one node of a Redis Cluster */
+	bool is_stale;        /* the server is a replica without a link to its primary */
+	uint64_t evicted;     /* keys that the server evicted during the load; set at its end */
 
 	/* private */
 	struct redisContext *link;
 	struct redisReply *page; /* of the last SCAN; NULL before the first */
-	bool *wanted;            /* for each of its keys: GET and PTTL were sent */
-	size_t next;
-	uint64_t asked_ms; /* wall time before they were sent */
+	uint64_t *sizes;         /* of the value of each of its keys */
+	size_t next, asked;      /* GET and PTTL are in flight for the keys from `next` up to `asked` */
+	uint64_t asked_ms;       /* wall time before they were sent */
+	uint64_t evicted_before;
 };
 
 /**
- * Connects, logs in and selects the database. Without a password in URL, that in REDISCLI_AUTH is used. KV_IO.
- * SOURCE is to be released in any case.
+ * Connects, logs in and selects the database. Without a password in URL, that in REDISCLI_AUTH is used. KV_IO, also for
+ * a replica that has not synced. SOURCE is to be released in any case.
  */
 MUST_USE enum kv_status redis_source_open(struct redis_source *source, const struct redis_url *url,
 					  struct error *err);
@@ -40,7 +52,10 @@ MUST_USE enum kv_status redis_source_open(struct redis_source *source, const str
 /** Fits CLEANUP. */
 void redis_source_release(struct redis_source *source);
 
-/** The next row, with expires_ms on this machine's clock. KV_NOT_FOUND: there are no more, or Ctrl-C. KV_IO: reading cannot continue. */
+/**
+ * The next row, with expires_ms on this machine's clock. KV_NOT_FOUND: there are no more, or Ctrl-C. KV_INVALID: this value is
+ * too large, and the next call continues after it. KV_IO: reading cannot continue.
+ */
 MUST_USE enum kv_status redis_source_read(struct redis_source *source, struct row *row, struct error *err);
 
 #endif

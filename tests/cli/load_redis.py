@@ -4,6 +4,7 @@
 usage: load_redis.py KVCTL KVD      (TAP on stdout)
 """
 
+import contextlib
 import json
 import socket
 import subprocess
@@ -18,6 +19,19 @@ PASSWORD, ENCODED = 'p@ss:/w', 'p%40ss%3A%2Fw'
 def free_port():
     with socket.create_server(('127.0.0.1', 0)) as server:
         return server.getsockname()[1]
+
+
+@contextlib.contextmanager
+def redis_server(c, *flags):
+    """Yields a connection to a new server, and its address."""
+    port = free_port()
+    words = ['redis-server', '--bind', '127.0.0.1', '--port', str(port), '--save', '', '--dir', c.base, *flags]
+    with subprocess.Popen(words, executable=REDIS_SERVER, stdout=subprocess.DEVNULL) as server:
+        try:
+            with wait_for('redis-server', lambda: Connection(('127.0.0.1', port))) as connection:
+                yield connection, f'127.0.0.1:{port}'
+        finally:
+            server.kill()
 
 
 def strings_arrive_with_their_ttls_where_redis_clients_look(c, source, address):
@@ -46,10 +60,38 @@ def the_url_names_the_user_and_the_database(c, source, address):
 
 
 def a_key_that_kvd_cannot_store_is_reported_and_the_rest_is_loaded(c, source, address):
-    source.pipeline([['SELECT', 6], ['SET', 'large', b'x' * (2**20 + 1)], ['SET', '', 1], ['SET', 'small', 1]])
+    source.pipeline([['SELECT', 6], ['SET', 'large', b'x' * (2**20 + 1)], ['SET', '', 1], ['SET', 'small', 1],
+                     ['SETRANGE', 'huge', 2**24, 'x']])
     code, out, talk = c.run('load', f'redis://{ENCODED}@{address}/6', '-o', 'json')
     equal((code != 0, json.loads(out)['records'], json.loads(out)['failed']), (True, 1, 2))
     contains(talk, 'large: TOO_LARGE')
+    contains(talk, 'huge: the value has 16777217 bytes')
+
+
+def a_cache_that_is_nearly_full_evicts_nothing(c, *_):
+    with redis_server(c, '--maxmemory', '20mb', '--maxmemory-policy', 'allkeys-lru') as (cache, address):
+        for i in range(150):
+            equal(cache('SET', f'page{i}', b'x' * 100_000), '+OK')
+        equal(cache('ACL', 'SETUSER', 'narrow', 'on', 'nopass', '~*', '+scan', '+type', '+get', '+pttl'), '+OK')
+        for login in '', 'narrow:x@':  # with and without STRLEN
+            report = c.json('load', f'redis://{login}{address}', '--bucket', '7', '--timeout', '30s')
+            equal((report['records'], cache('DBSIZE')), (150, ':150'))
+
+
+def a_replica_that_has_not_synced_is_not_taken_for_empty(c, *_):
+    with redis_server(c) as (replica, address), socket.create_server(('127.0.0.1', 0)) as silent:
+        def load():
+            return c.run('load', f'redis://{address}', '--bucket', '8')[::2]
+        equal(load(), (0, 'kvctl load: database 0 of this server has no keys\n'))
+        equal(replica('REPLICAOF', *silent.getsockname()), '+OK')
+        code, talk = load()
+        contains(talk, 'has not synced')
+        equal(code, 1)
+        equal(replica.pipeline([['REPLICAOF', 'NO', 'ONE'], ['SET', 'left', 1], ['REPLICAOF', *silent.getsockname()]]),
+              ['+OK'] * 3)
+        code, talk = load()
+        contains(talk, 'may be out of date')
+        equal((code, c.must('get', 'left', '--bucket', '8')), (0, b'1'))
 
 
 def errors_say_what_to_do_and_do_not_show_the_password(c, source, address):
@@ -67,21 +109,14 @@ def errors_say_what_to_do_and_do_not_show_the_password(c, source, address):
 
 
 def main(kvctl, kvd):
-    with Cluster(kvctl, kvd, nodes=1) as c:
-        port = free_port()
-        words = ['redis-server', '--bind', '127.0.0.1', '--port', str(port), '--save', '', '--dir', c.base,
-                 '--requirepass', PASSWORD]
-        with subprocess.Popen(words, executable=REDIS_SERVER, stdout=subprocess.DEVNULL) as server:
-            try:
-                with wait_for('redis-server', lambda: Connection(('127.0.0.1', port))) as source:
-                    equal(source('AUTH', PASSWORD), '+OK')
-                    return run_tests([strings_arrive_with_their_ttls_where_redis_clients_look,
-                                      the_url_names_the_user_and_the_database,
-                                      a_key_that_kvd_cannot_store_is_reported_and_the_rest_is_loaded,
-                                      errors_say_what_to_do_and_do_not_show_the_password],
-                                     c, source, f'127.0.0.1:{port}')
-            finally:
-                server.kill()
+    with Cluster(kvctl, kvd, nodes=1) as c, redis_server(c, '--requirepass', PASSWORD) as (source, address):
+        equal(source('AUTH', PASSWORD), '+OK')
+        return run_tests([strings_arrive_with_their_ttls_where_redis_clients_look,
+                          the_url_names_the_user_and_the_database,
+                          a_key_that_kvd_cannot_store_is_reported_and_the_rest_is_loaded,
+                          a_cache_that_is_nearly_full_evicts_nothing,
+                          a_replica_that_has_not_synced_is_not_taken_for_empty,
+                          errors_say_what_to_do_and_do_not_show_the_password], c, source, address)
 
 
 if __name__ == '__main__':
