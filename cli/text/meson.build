@@ -3,6 +3,7 @@ cli_sources += files(
   'interrupt.c',
   'json.c',
   'json_text.c',
+  'numeral.c',
   'rows.c',
   'rows_input.c',
   'rows_json.c',

@@ -7,6 +7,7 @@
 
 #include "base/base64.h"
 #include "cli/text/json.h"
+#include "cli/text/numeral.h"
 #include "cli/text/text.h"
 
 void row_release(struct row *row)
@@ -40,27 +41,31 @@ enum kv_status row_set_number(struct row *row, enum row_number field, struct sli
 {
 	static const uint64_t limits[ROW_NUMBER_COUNT] = {INT64_MAX, INT64_MAX, UINT32_MAX, UINT64_MAX};
 	CLEANUP(buf_release) struct buf copy = BUF_INIT;
-	/* Data frames write a column of integers as 5000.0 once it has a gap. */
-	if (text.size > 2 && memcmp(text.data + text.size - 2, ".0", 2) == 0)
-		text.size -= 2;
 	text_escape_all(&copy, text);
-	const char *digits = buf_cstr(&copy);
+	const char *shown = buf_cstr(&copy);
 	bool is_time = field == ROW_TTL_MS || field == ROW_EXPIRES_MS;
-	bool is_null = strcasecmp(digits, "null") == 0;
+	bool is_null = strcasecmp(shown, "null") == 0;
 	uint64_t number = 0;
-	if (field == ROW_BUCKET && is_bucket_name(digits)) {
-		snprintf(row->bucket_name, sizeof row->bucket_name, "%s", digits);
+	if (field == ROW_BUCKET && is_bucket_name(shown)) {
+		snprintf(row->bucket_name, sizeof row->bucket_name, "%s", shown);
 		return KV_OK;
 	}
-	if (!is_null && !(is_time && strcmp(digits, "-1") == 0) && !text_count(digits, 0, limits[field], &number)) {
+	bool is_never = is_time && (strcmp(shown, "-1") == 0 || strcmp(shown, "-1.0") == 0);
+	enum numeral_kind kind = is_null || is_never ? NUMERAL_EXACT : numeral_read(text, &number);
+	if (kind == NUMERAL_NONE || number > limits[field]) {
 		if (is_time)
 			return error_set(err, KV_INVALID,
 					 "%s is \"%.30s\"; write a number of milliseconds, or 0 for no expiry",
-					 row_number_name(field), digits);
+					 row_number_name(field), shown);
 		return error_set(err, KV_INVALID, "%s is \"%.30s\"; write %sa number from 0 to %llu",
-				 row_number_name(field), digits, field == ROW_BUCKET ? "a name, or " : "",
+				 row_number_name(field), shown, field == ROW_BUCKET ? "a name, or " : "",
 				 (unsigned long long)limits[field]);
 	}
+	/* Rounding changes a duration a little. It moves a point in time by hours, and makes a token a different one. */
+	if (kind == NUMERAL_SHORTENED && field != ROW_TTL_MS)
+		return error_set(err, KV_INVALID,
+				 "%s is \"%.30s\", which a spreadsheet may have rounded; write all of its digits",
+				 row_number_name(field), shown);
 	row->no_expiry |= is_time && number == 0;
 	if (field == ROW_TTL_MS) {
 		row->ttl_ms = number;

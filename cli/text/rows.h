@@ -53,7 +53,7 @@ enum row_number { ROW_TTL_MS, ROW_EXPIRES_MS, ROW_BUCKET, ROW_FENCE, ROW_NUMBER_
 const char *row_number_name(enum row_number field);
 
 /**
- * Sets a numeric field from its decimal TEXT. For the two times, 0, -1 and null mean no expiry. The bucket may
+ * Sets a numeric field from TEXT (cli/text/numeral.h). For the two times, 0, -1 and null mean no expiry. The bucket may
  * also be a name. KV_INVALID.
  */
 MUST_USE enum kv_status row_set_number(struct row *row, enum row_number field, struct slice text,

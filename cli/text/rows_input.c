@@ -191,20 +191,29 @@ static uint64_t count_newlines(const struct rows_input *input, struct slice text
 	return count;
 }
 
+/** One call of iconv that appends to `text`. Without FROM it flushes the converter. Returns 0 or an errno. */
+static int convert_some(struct rows_input *input, char **from, size_t *left)
+{
+	size_t room = READ_SIZE;
+	char *to = (char *)buf_extend(&input->text, room);
+	int failure = iconv(input->converter, from, left, &to, &room) == (size_t)-1 ? errno : 0;
+	input->text.size -= room;
+	return failure;
+}
+
 /** Moves `encoded` to `text`, except for a character whose last bytes are still to come. */
 static enum kv_status convert(struct rows_input *input, struct error *err)
 {
 	char *from = (char *)input->encoded.data;
 	size_t left = input->encoded.size;
-	int failure = E2BIG;
-	while (left > 0 && failure == E2BIG) {
-		size_t room = READ_SIZE;
-		char *to = (char *)buf_extend(&input->text, room);
-		failure = iconv(input->converter, &from, &left, &to, &room) == (size_t)-1 ? errno : 0;
-		input->text.size -= room;
-	}
+	int failure = 0;
+	while (left > 0 && (failure == 0 || failure == E2BIG))
+		failure = convert_some(input, &from, &left);
 	buf_consume(&input->encoded, input->encoded.size - left);
-	if (left == 0 || (failure == EINVAL && !input->bytes_ended))
+	/* Some converters hold a character back, because a combining mark may follow it. */
+	if (left == 0)
+		failure = input->bytes_ended ? convert_some(input, NULL, NULL) : 0;
+	if (failure == 0 || (failure == EINVAL && !input->bytes_ended))
 		return KV_OK;
 	input->row_line = input->line + count_newlines(input, rows_input_text(input));
 	return error_set(err, KV_CORRUPT, "the text is not valid %s; name the file's encoding with --encoding",

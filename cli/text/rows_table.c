@@ -2,6 +2,7 @@
 #include "cli/text/rows_table.h"
 
 #include <csv.h>
+#include <ctype.h>
 #include <strings.h>
 
 #include "base/base64.h"
@@ -246,11 +247,24 @@ static bool is_quoted_well(struct rows_table *table, const struct rows_input *in
 	return seen && (status == KV_NOT_FOUND || (sample.ends_early && !input->at_end));
 }
 
+/** True if CELL has the letters and digits of WORD, however they are separated: "TTL (ms)" and "ttlMs" spell ttl_ms. */
+static bool spells(struct slice cell, const char *word)
+{
+	for (size_t i = 0; i < cell.size; i++) {
+		if (cell.data[i] != 0 && strchr(" _-.()[]", cell.data[i]))
+			continue;
+		word += *word == '_';
+		if (*word == '\0' || tolower(cell.data[i]) != *word++)
+			return false;
+	}
+	return *word == '\0';
+}
+
 /** The column that CELL names, or ROWS_COLUMN_COUNT. */
 static size_t column_named(struct slice cell)
 {
 	for (enum row_number number = 0; number < ROW_NUMBER_COUNT; number++) {
-		if (is_named(cell, row_number_name(number)))
+		if (spells(cell, row_number_name(number)))
 			return number;
 	}
 	if (is_named(cell, "key"))
@@ -269,6 +283,15 @@ static size_t place_of(const struct rows_record *record, const char *name)
 	return 0;
 }
 
+static bool names_a_ttl(const struct rows_record *record)
+{
+	for (size_t place = 1; place <= MIN(record->filled, (size_t)ROWS_COLUMNS_MAX); place++) {
+		if (is_named(cell_at(record, place), "ttl") || column_named(cell_at(record, place)) == ROW_TTL_MS)
+			return true;
+	}
+	return false;
+}
+
 static bool is_header(const struct rows_table *table)
 {
 	const struct rows_record *record = &table->record;
@@ -277,7 +300,7 @@ static bool is_header(const struct rows_table *table)
 		return false; /* a TTL */
 	if (place_of(record, "key") && place_of(record, "value"))
 		return true;
-	return table->is_csv && place_of(record, "value") == 2 &&
+	return table->foreign && place_of(record, "value") == 2 &&
 	       (place_of(record, "name") || place_of(record, "id"));
 }
 
@@ -295,12 +318,9 @@ static uint64_t find_header(struct rows_table *table, struct rows_input *input, 
 			table->header_line = sample.row_line; /* skipped even if no header follows */
 			continue;
 		}
-		bool is_title = table->foreign ? record->filled == 1 : record->count == 1;
+		bool is_title = record->filled == 1;
 		if (table->options.header == ROWS_NO)
 			break;
-		bool is_alone = i == 0 && input->at_end && rows_input_text(&sample).size == 0;
-		if (is_alone && !table->foreign && record->count == 2 && table->options.header == ROWS_AUTO)
-			break; /* the export of a store whose only key is "key" */
 		if (is_header(table) || (!is_title && table->options.header == ROWS_YES))
 			return sample.row_line;
 		if (!is_title)
@@ -308,6 +328,47 @@ static uint64_t find_header(struct rows_table *table, struct rows_input *input, 
 		*ret_titled = true;
 	}
 	return 0;
+}
+
+/** True if CELL could be the name of a column: it has letters, and neither digits nor the punctuation of keys. */
+static bool is_label(struct slice cell)
+{
+	bool has_letter = false;
+	for (size_t i = 0; i < cell.size; i++) {
+		bool is_letter = cell.data[i] > 0x7F || isalpha(cell.data[i]);
+		if (!is_letter && (cell.data[i] == 0 || !strchr(" _-()", cell.data[i])))
+			return false;
+		has_letter |= is_letter;
+	}
+	return has_letter;
+}
+
+/**
+ * True if the first row with two cells may be a header in other words than "key" and "value". It must consist of labels. Either
+ * one of them is a common name of a column, or its first or second column has no label in the rows below.
+ */
+static bool suspects_header(struct rows_table *table, const struct rows_input *input)
+{
+	static const char *const common[] = {"id", "key", "name", "value"};
+	const struct rows_record *record = &table->record;
+	CLEANUP(rows_input_release) struct rows_input sample;
+	rows_input_sample(input, &sample);
+	do {
+		if (next_record(table, &sample, NULL) != KV_OK || sample.row_line > ROWS_TITLE_ROWS_MAX)
+			return false;
+	} while (record->filled == 1);
+	if (!is_label(cell_at(record, 1)) || !is_label(cell_at(record, 2)))
+		return false;
+	for (size_t i = 0; i < ARRAY_SIZE(common); i++) {
+		if (place_of(record, common[i]))
+			return true;
+	}
+	size_t rows = 0, key_labels = 0, value_labels = 0;
+	for (; rows < ROWS_TITLE_ROWS_MAX && next_record(table, &sample, NULL) == KV_OK; rows++) {
+		key_labels += is_label(cell_at(record, 1));
+		value_labels += is_label(cell_at(record, 2));
+	}
+	return rows > 0 && (key_labels == 0 || value_labels == 0);
 }
 
 /** Places the columns as table->header names them. Key and value are the first two columns unless it names both. */
@@ -322,8 +383,7 @@ static enum kv_status follow_header(struct rows_table *table, struct rows_input 
 		struct slice name = cell_at(header, place);
 		size_t column = column_named(name);
 		bool may_be_ttl = column == ROWS_COLUMN_COUNT &&
-				  (is_named(name, "ttl") ||
-				   (place == 3 && !place_of(header, "ttl") && !place_of(header, "ttl_ms")));
+				  (is_named(name, "ttl") || (place == 3 && !names_a_ttl(header)));
 		if (is_named(name, "ttl") && table->options.ttl_column == ROWS_AUTO)
 			return error_set(
 				err, KV_INVALID,
@@ -354,7 +414,9 @@ static enum kv_status read_header(struct rows_table *table, struct rows_input *i
 	bool titled;
 	uint64_t line = find_header(table, input, &titled);
 	if (line == 0) {
-		if (table->is_csv && table->options.header == ROWS_AUTO && rows_input_text(input).size > 0)
+		/* CSV usually has a header. TSV is usually an export, which has none. */
+		if (table->options.header == ROWS_AUTO && rows_input_text(input).size > 0 &&
+		    (table->is_csv || suspects_header(table, input)))
 			rows_notice(
 				input, NOTICE_HEADER,
 				"no header \"key,value\" was found, so the first line is a row; --header yes skips it");

@@ -70,6 +70,9 @@ def marks_encodings_and_line_endings_are_undone(c):
     check(c, 'a.tsv', latin, {'café': 'Müller'}, '--encoding', 'windows-1252')
     check(c, 'a.tsv', latin, {b'caf\xe9': b'M\xfcller'}, '--encoding', 'binary')
     refused(c, 'a.tsv', latin, 'iconv -l', flags=['--encoding', 'none'])
+    for encoding, value in ('cp1255', 'שלום'), ('cp1258', 'chao'):  # whose last letter waits for a combining mark
+        for name in 'a.tsv', '-':
+            check(c, name, f'k\t{value}'.encode(encoding), {'k': value}, '--encoding', encoding)
 
 
 def gzip_is_unpacked_and_checked_first(c):
@@ -95,6 +98,27 @@ def a_header_is_skipped_and_names_the_columns(c):
     refused(c, 'a.csv', 'key,value,value\nk,v,w\n', 'columns 2 and 3')
     rows = check(c, 'a.csv', 'key,value,ttl_ms\nk,v,600000\n', {'k': 'v'}, '--header', 'yes')
     equal(0 < rows[0]['ttl_ms'] <= 600000, True)
+
+
+def tsv_has_titles_and_headers_as_csv_has(c):
+    for name, delimiter in ('a.tsv', '\t'), ('a.csv', ','):
+        def table(text, *rest, **more):
+            return check(c, name, text.replace('|', delimiter), *rest, **more)
+        for title in 'Stock|\n|\n', 'Stock|\n', 'Stock\n':
+            table(title + 'key|value\nk|v\n', {'k': 'v'}, says=['title', 'is a header'])
+        table('Stock|\nitem|count\nk|7\n', {'k': '7'}, '--header', 'yes', says=['title'])
+        table('key|value\n', {}, says=['--header no'])
+        table('id|town\nk|v\n', {'id': 'town', 'k': 'v'}, says=['--header yes'])
+        table('Größe|Preis\nklein|4\n', {'Größe': 'Preis', 'klein': '4'}, says=['--header yes'])
+    check(c, 'a.tsv', 'flag\t\ncolour\tred\nshape\tround\n', {'flag': '', 'colour': 'red', 'shape': 'round'})
+
+
+def columns_and_numbers_are_read_as_spreadsheets_write_them(c):
+    for column, number in ('Ttl Ms', '8.64E+07'), ('TTL (ms)', '"86,400,000"'), ('ttlMs', '86400000.00'):
+        rows = check(c, 'a.csv', f'key,value,{column}\nk,v,{number}\n', {'k': 'v'}, '--header', 'yes')
+        equal(86_000_000 < rows[0]['ttl_ms'] <= 86_400_000, True)
+    refused(c, 'a.csv', 'key,value,ttl_ms\nk,v,3.000\n', '"3.000"')
+    refused(c, 'a.csv', 'key,value,fence\nk,v,1.79E+18\n', 'rounded')
 
 
 def csv_follows_rfc_4180(c):
@@ -135,7 +159,7 @@ def what_tsv_leaves_open_is_reported_with_its_flag(c):
 def a_tsv_export_is_never_taken_for_another_dialect(c):
     for key in [b'\xff\xfe', b'\xfe\xff\x00k', b'\x1f\x8b', b'PK\x03\x04', b'[{"a":1}]', b'k\x00', b'"a', b'a,b;c']:
         check(c, 'export', key + b'\t"\xe9"\nkey\tvalue\n', {key: b'"\xe9"', 'key': 'value'}, says=['not UTF-8'])
-    check(c, 'export', 'key\tvalue\n', {'key': 'value'})
+    check(c, 'export', 'key\tvalue\n', {'key': 'value'}, '--header', 'no')
 
 
 def json_comes_in_several_layouts(c):
@@ -249,7 +273,8 @@ def context_files_take_lists_and_have_limits(c):
 
 def main():
     tests = [marks_encodings_and_line_endings_are_undone, gzip_is_unpacked_and_checked_first,
-             a_header_is_skipped_and_names_the_columns, csv_follows_rfc_4180,
+             a_header_is_skipped_and_names_the_columns, tsv_has_titles_and_headers_as_csv_has,
+             columns_and_numbers_are_read_as_spreadsheets_write_them, csv_follows_rfc_4180,
              what_tsv_leaves_open_is_reported_with_its_flag, a_tsv_export_is_never_taken_for_another_dialect,
              json_comes_in_several_layouts, exports_of_etcd_and_consul_are_decoded,
              a_file_in_the_wrong_format_stores_nothing, the_last_row_of_a_key_wins,
