@@ -323,7 +323,8 @@ static uint64_t find_header(struct rows_table *table, struct rows_input *input, 
 			break;
 		if (is_header(table) || (!is_title && table->options.header == ROWS_YES))
 			return sample.row_line;
-		if (!is_title)
+		/* A row that groups the columns below it has gaps. */
+		if (!is_title && cell_at(record, 1).size > 0 && cell_at(record, 2).size > 0)
 			break;
 		*ret_titled = true;
 	}

@@ -104,7 +104,7 @@ def tsv_has_titles_and_headers_as_csv_has(c):
     for name, delimiter in ('a.tsv', '\t'), ('a.csv', ','):
         def table(text, *rest, **more):
             return check(c, name, text.replace('|', delimiter), *rest, **more)
-        for title in 'Stock|\n|\n', 'Stock|\n', 'Stock\n':
+        for title in 'Stock|\n|\n', 'Stock|\n', 'Stock\n', 'Item||Expiry\n':
             table(title + 'key|value\nk|v\n', {'k': 'v'}, says=['title', 'is a header'])
         table('Stock|\nitem|count\nk|7\n', {'k': '7'}, '--header', 'yes', says=['title'])
         table('key|value\n', {}, says=['--header no'])
