@@ -8,6 +8,7 @@
 #include <wchar.h>
 
 #include "cli/history_file.h"
+#include "cli/text/terminal.h"
 #include "cli/text/words.h"
 
 enum { COLUMNS = 80, SHOWN_MAX = 100 };
@@ -158,7 +159,7 @@ struct editor *editor_new(editor_complete_fn complete, void *arg)
 	struct editor *e = xcalloc(1, sizeof *e);
 	HistEventW event;
 	*e = (struct editor){.complete = complete, .arg = arg, .prompt = ""};
-	e->el = el_init("kvctl", stdin, stdout, stderr);
+	e->el = el_init("kvctl", stdin, terminal_unguarded(stdout), terminal_unguarded(stderr));
 	e->history = history_winit();
 	KV_ASSERT(e->el && e->history);
 	history_w(e->history, &event, H_SETSIZE, HISTORY_LINES);

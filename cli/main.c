@@ -4,9 +4,11 @@
 
 #include "cli/run.h"
 #include "cli/text/interrupt.h"
+#include "cli/text/terminal.h"
 
 int main(int argc, char **argv)
 {
+	terminal_guard();
 	interrupt_init();
 	setlocale(LC_CTYPE, "");
 	if (MB_CUR_MAX == 1)

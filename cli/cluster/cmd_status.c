@@ -126,10 +126,8 @@ static void print_words(const struct cluster_health *h, const char *words)
 					     [CLUSTER_DEGRADED] = "33",
 					     [CLUSTER_QUORUM_LOST] = "31",
 					     [CLUSTER_NONE] = "33"};
-	if (output_has_colors())
-		printf("\033[%sm%s\033[0m\n\n", colors[h->state], words);
-	else
-		printf("%s\n\n", words);
+	output_colored(colors[h->state], words);
+	printf("\n\n");
 }
 
 static void show(struct ctl *ctl, const struct survey *s, const struct cluster_health *h)

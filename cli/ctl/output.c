@@ -7,14 +7,23 @@
 
 #include "base/base64.h"
 #include "cli/text/json.h"
+#include "cli/text/terminal.h"
 #include "cli/text/text.h"
 
 bool output_is_terminal(void) { return isatty(STDOUT_FILENO); }
 
-bool output_has_colors(void)
+void output_colored(const char *color, const char *text)
 {
 	const char *no_color = getenv("NO_COLOR");
-	return output_is_terminal() && !(no_color && *no_color);
+	if (!output_is_terminal() || (no_color && *no_color)) {
+		fputs(text, stdout);
+		return;
+	}
+	CLEANUP(buf_release) struct buf start = BUF_INIT;
+	buf_printf(&start, "\033[%sm", color);
+	terminal_control(stdout, buf_cstr(&start));
+	fputs(text, stdout);
+	terminal_control(stdout, "\033[0m");
 }
 
 static int failure; /* errno of the first write that failed: later calls change it */

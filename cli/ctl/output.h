@@ -43,7 +43,7 @@ void output_end(struct output *out);
 /** A single result: as a list of one, but JSON has the object alone. Takes ROW over. */
 void output_one(enum output_format format, const struct output_column *columns, size_t column_count, json_t *row);
 
-/** Writes bytes as they are. */
+/** Writes bytes as they are, except to a terminal (cli/text/terminal.h). */
 void output_bytes(struct slice bytes);
 
 /** False if something could not be written to standard output; says so. To be asked once, at the end. */
@@ -52,7 +52,7 @@ MUST_USE bool output_flush(void);
 /** Standard output is a terminal. */
 bool output_is_terminal(void);
 
-/** Colours are wanted: a terminal, and no NO_COLOR. */
-bool output_has_colors(void);
+/** Writes TEXT, in COLOR (an SGR code like "31") on a terminal unless NO_COLOR is set. */
+void output_colored(const char *color, const char *text);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "cli/ctl/output.h"
+#include "cli/text/terminal.h"
 #include "cli/text/text.h"
 
 enum { BAR_WIDTH = 30 };
@@ -40,7 +41,6 @@ void progress_update(struct progress *p, uint64_t count, uint64_t part, uint64_t
 	part = MIN(part, whole);
 
 	CLEANUP(buf_release) struct buf line = BUF_INIT;
-	buf_append_str(&line, p->terminal ? "\r" : "");
 	buf_printf(&line, "%s: ", p->what);
 	if (p->terminal && whole > 0)
 		append_bar(&line, part, whole);
@@ -53,15 +53,19 @@ void progress_update(struct progress *p, uint64_t count, uint64_t part, uint64_t
 		text_append_us(&line, (usec_t)((double)elapsed_us / (double)part * (double)(whole - part)));
 		buf_append_str(&line, " left");
 	}
-	buf_append_str(&line, p->terminal ? "\033[K" : "\n");
-	fwrite(line.data, 1, line.size, stderr);
-	fflush(stderr);
+	if (p->terminal) {
+		terminal_control(stderr, "\r");
+		fputs(buf_cstr(&line), stderr);
+		terminal_control(stderr, "\033[K");
+	} else {
+		fprintf(stderr, "%s\n", buf_cstr(&line));
+	}
 	p->drawn = p->terminal;
 }
 
 void progress_clear(struct progress *p)
 {
 	if (p->drawn)
-		fputs("\r\033[K", stderr);
+		terminal_control(stderr, "\r\033[K");
 	p->drawn = false;
 }

@@ -24,10 +24,7 @@ static void print_finding(const struct doctor_finding *f)
 	static const char *const colors[] = {
 		[DOCTOR_NOTE] = "36", [DOCTOR_WARNING] = "33", [DOCTOR_CRITICAL] = "31"};
 	const char *word = doctor_severity_name(f->severity);
-	if (output_has_colors())
-		printf("\033[%sm%s\033[0m", colors[f->severity], word);
-	else
-		printf("%s", word);
+	output_colored(colors[f->severity], word);
 	printf(" %s: %.*s\n", f->rule, (int)f->what.size, (const char *)f->what.data);
 	printf("  why:  %s\n", f->why);
 	printf("  next: %.*s\n\n", (int)f->next.size, (const char *)f->next.data);

@@ -300,10 +300,8 @@ static void print_words(const struct explain *x, const char *words, const struct
 	static const char *const colors[] = {
 		[EXPLAIN_AGREE] = "32",  [EXPLAIN_NOWHERE] = "33",     [EXPLAIN_PARTIAL] = "33",
 		[EXPLAIN_BEHIND] = "33", [EXPLAIN_NO_MAJORITY] = "31", [EXPLAIN_DAMAGED] = "31"};
-	if (output_has_colors())
-		printf("\033[%sm%s\033[0m\n", colors[x->state], words);
-	else
-		printf("%s\n", words);
+	output_colored(colors[x->state], words);
+	putchar('\n');
 	if (notes->size > 0)
 		printf("%.*s", (int)notes->size, (const char *)notes->data);
 	putchar('\n');

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "cli/text/interrupt.h"
+#include "cli/text/terminal.h"
 
 enum {
 	DEFAULT_COLUMNS = 80,
@@ -84,7 +85,7 @@ void screen_draw(const char *heading, const struct screen_table *tables, size_t 
 	size_t shown[TABLES_MAX] = {0}, lines = SIZE_MAX, hidden = 0;
 	if (terminal) {
 		struct winsize size = terminal_size();
-		printf("\033[H\033[2J");
+		terminal_control(stdout, "\033[H\033[2J");
 		size_t used = print_heading(heading, size.ws_col) + 1; /* and the footer */
 		lines = size.ws_row > used ? size.ws_row - used : 0;
 	} else {

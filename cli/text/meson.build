@@ -9,6 +9,7 @@ cli_sources += files(
   'rows_json.c',
   'rows_reader.c',
   'rows_table.c',
+  'terminal.c',
   'text.c',
   'user_dir.c',
   'words.c',

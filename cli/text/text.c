@@ -99,14 +99,15 @@ void text_append_size(struct buf *out, uint64_t size)
 	buf_printf(out, "%.1f %s", value, names[unit]);
 }
 
-/** Bytes of the well-formed sequence at AT, or 0. */
-static size_t utf8_sequence(const uint8_t *at, size_t left)
+size_t text_utf8_size(struct slice bytes)
 {
+	KV_ASSERT(bytes.size > 0);
+	const uint8_t *at = bytes.data;
 	uint8_t first = at[0];
 	if (first < 0x80)
 		return 1;
 	size_t size = first < 0xC2 ? 0 : first < 0xE0 ? 2 : first < 0xF0 ? 3 : first < 0xF5 ? 4 : 0;
-	if (size == 0 || left < size)
+	if (size == 0 || bytes.size < size)
 		return 0;
 	for (size_t i = 1; i < size; i++) {
 		if ((at[i] & 0xC0) != 0x80)
@@ -121,7 +122,7 @@ static size_t utf8_sequence(const uint8_t *at, size_t left)
 bool text_is_utf8(struct slice bytes)
 {
 	for (size_t i = 0; i < bytes.size;) {
-		size_t size = utf8_sequence(bytes.data + i, bytes.size - i);
+		size_t size = text_utf8_size(slice_of(bytes.data + i, bytes.size - i));
 		if (size == 0)
 			return false;
 		i += size;

@@ -29,6 +29,9 @@ void text_append_size(struct buf *out, uint64_t size);
 /** The ending of a regular English noun after COUNT: "" for 1, otherwise "s". */
 static inline const char *text_plural(uint64_t count) { return count == 1 ? "" : "s"; }
 
+/** The size of the well-formed UTF-8 character with which BYTES begin, or 0. BYTES are not empty. */
+size_t text_utf8_size(struct slice bytes);
+
 /** True if BYTES are well-formed UTF-8 (NUL is a character like others). */
 bool text_is_utf8(struct slice bytes);
 
