@@ -11,7 +11,7 @@ enum { KEY = 4, REQUEST_BUCKET = 13, REPLICA_BUCKET = 7 };
 bool codec_glance(const struct frame_header *header, struct slice meta, struct msg_glance *ret)
 {
 	bool of_replica = opcode_is_replica(header->opcode);
-	if (header->flags & FRAME_REPLY || !(of_replica || opcode_needs_key(header->opcode)))
+	if (header->flags & FRAME_REPLY || !(of_replica || opcode_has(header->opcode, HAS_KEY)))
 		return false;
 	uint32_t bucket_field = of_replica ? REPLICA_BUCKET : REQUEST_BUCKET;
 	struct msg_glance glance = {.opcode = header->opcode};

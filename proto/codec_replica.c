@@ -252,7 +252,7 @@ static void get_attempts(struct wire *in, struct msg_replica *r)
 enum kv_status codec_write_replica(struct codec_out *out, const struct msg *m)
 {
 	const struct msg_replica *r = &m->replica;
-	bool has_record = opcode_sends_record(m->opcode);
+	bool has_record = opcode_has(m->opcode, HAS_RECORD);
 	uint8_t *w = codec_open(out, 0 REPLICA_FIELDS(WIRE_SIZE), r->record.value.size);
 	REPLICA_FIELDS(WIRE_PUT)
 	return codec_close(out, w, has_record ? r->record.value : slice_of(NULL, 0));
@@ -268,7 +268,7 @@ enum kv_status codec_read_replica(struct codec_in *codec, struct slice meta)
 	enum kv_status status = codec_read_status(in);
 	if (status != KV_OK)
 		return status;
-	if (opcode_sends_record(m->opcode) && read.seen)
+	if (opcode_has(m->opcode, HAS_RECORD) && read.seen)
 		status = finish_record(codec, &read);
 	else
 		r->record = (struct record){0};

@@ -32,10 +32,10 @@ static size_t cursor_size_max(const struct msg *m)
 enum kv_status body_check_request(const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
-	if (opcode_needs_key(m->opcode))
+	if (opcode_has(m->opcode, HAS_KEY))
 		CHECK(check_key(r->key));
 	CHECK(at_most(r->key.size, KEY_SIZE_MAX));
-	CHECK(valid(r->value.size == 0 || opcode_sends_value(m->opcode)));
+	CHECK(valid(r->value.size == 0 || opcode_has(m->opcode, HAS_VALUE)));
 	CHECK(at_most(r->value.size, VALUE_SIZE_MAX));
 	CHECK(valid(r->level <= LEVEL_STRONG));
 	CHECK(valid(r->acks <= ACKS_ALL));
@@ -135,7 +135,7 @@ enum kv_status body_check_replica(const struct msg *m)
 	CHECK(at_most(r->attempt_count, ATTEMPTS_MAX));
 	if (m->opcode == OP_PREPARE)
 		CHECK(valid(!version_is_zero(r->ballot)));
-	if (!opcode_sends_record(m->opcode))
+	if (!opcode_has(m->opcode, HAS_RECORD))
 		return KV_OK;
 	CHECK(valid(!version_is_zero(r->record.ver)));
 	CHECK(valid(r->record.has_value != r->record.tombstone));

@@ -25,13 +25,4 @@ static inline uint32_t opcode_value_max(uint16_t op)
 	return opcode_has(op, HAS_BULK) ? PAGE_SIZE_MAX : VALUE_SIZE_MAX;
 }
 
-/** True for client opcodes that name one key. */
-static inline bool opcode_needs_key(uint16_t op) { return opcode_has(op, HAS_KEY); }
-
-/** True for client requests that may have a value section. */
-static inline bool opcode_sends_value(uint16_t op) { return opcode_has(op, HAS_VALUE); }
-
-/** True for replica requests that carry a record. */
-static inline bool opcode_sends_record(uint16_t op) { return opcode_has(op, HAS_RECORD); }
-
 #endif

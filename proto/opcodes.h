@@ -46,7 +46,7 @@
 	X(UPDATE,         0x010E, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_UPDATE | HAS_VALUE) \
 	X(RANGE,          0x0110, REQUEST,      RESULT,      BOTH,     SCAN,    PARTITION, IS_OPERATION | HAS_PAGE) \
 	X(WATCH,          0x0120, REQUEST,      RESULT,      CLIENT,   SCAN,    BUCKET,    HAS_PAGE | IS_POLL) \
-	X(TXN,            0x0130, REQUEST,      RESULT,      CLIENT,   STEPS,   KEY,       TRANSACTION | HAS_LARGE_META) \
+	X(TXN,            0x0130, REQUEST,      RESULT,      CLIENT,   STEPS,   KEY,       TRANSACTION | HAS_STEPS | HAS_LARGE_META) \
 	X(TXN_OUTCOME,    0x0131, REQUEST,      RESULT,      CLIENT,   USER,    KEY,       TRANSACTION) \
 	X(REWRITE,        0x0132, REQUEST,      RESULT,      MEMBER,   PEER,    KEY,       KEY_UPDATE | HAS_VALUE) \
 	/* 0x02xx: from a coordinator to a replica */ \
@@ -223,8 +223,9 @@ enum opcode_trait {
 	HAS_RECORD = 1 << 6,   /* replica.record is required */
 	HAS_BULK = 1 << 7,     /* the value section is a page of keys or records, of up to PAGE_SIZE_MAX bytes */
 	HAS_LARGE_META =
-		1 << 8,    /* META_SIZE_ADMIN_MAX applies, as it does with HAS_PAGE and in 0x03xx and 0x05xx */
-	IS_POLL = 1 << 12, /* a long poll: the node may park it until request.deadline_ms */
+		1 << 8,     /* META_SIZE_ADMIN_MAX applies, as it does with HAS_PAGE and in 0x03xx and 0x05xx */
+	HAS_STEPS = 1 << 9, /* its keys are those of request.txn */
+	IS_POLL = 1 << 12,  /* a long poll: the node may park it until request.deadline_ms */
 
 	KEY_READ = IS_OPERATION | HAS_KEY,
 	KEY_WRITE = IS_OPERATION | HAS_KEY | IS_WRITE,
@@ -240,19 +241,26 @@ struct opcode_row {
 	uint32_t traits;    /* enum opcode_trait, or-ed */
 };
 
+#define OPCODE_PLACE(name, ...) PLACE_##name,
+enum opcode_place { PLACE_OF_UNKNOWN, OPCODES(OPCODE_PLACE) OPCODE_PLACES };
+#undef OPCODE_PLACE
+
+/** The index of OP in a table with one entry for each opcode. */
+static inline enum opcode_place opcode_place(uint16_t op)
+{
+#define OPCODE_INDEX(name, number, ...) [(number)] = PLACE_##name,
+	static const uint8_t places[] = {OPCODES(OPCODE_INDEX)};
+	return op < sizeof places ? (enum opcode_place)places[op] : PLACE_OF_UNKNOWN;
+#undef OPCODE_INDEX
+}
+
 /** Inline, so that a test of one column compiles to a few comparisons. */
 static inline struct opcode_row opcode_row(uint16_t op)
 {
-#define OPCODE_PLACE(name, ...)         PLACE_##name,
-#define OPCODE_INDEX(name, number, ...) [(number)] = PLACE_##name,
 #define OPCODE_ROW(name, number, request, reply, senders, permission, route, traits)                               \
 	{SENT_BY_##senders, PERMIT_##permission, ROUTE_##route, (traits)},
-	enum { PLACE_OF_UNKNOWN, OPCODES(OPCODE_PLACE) };
-	static const uint8_t places[] = {OPCODES(OPCODE_INDEX)};
 	static const struct opcode_row rows[] = {{0}, OPCODES(OPCODE_ROW)};
-	return rows[op < sizeof places ? places[op] : PLACE_OF_UNKNOWN];
-#undef OPCODE_PLACE
-#undef OPCODE_INDEX
+	return rows[opcode_place(op)];
 #undef OPCODE_ROW
 }
 

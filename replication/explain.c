@@ -265,7 +265,7 @@ static void refuse(struct node_core *core, uint64_t client, const struct msg *m,
 	core_reply(core, client, reply);
 }
 
-void explain_asked(struct node_core *core, uint64_t client, const struct msg *m)
+void explain_asked(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
 {
 	if (!core->map) {
 		refuse(core, client, m, KV_NOT_READY, "the node is not part of a cluster yet");

@@ -24,6 +24,6 @@ void explains_init(struct node_core *core);
 void explains_release(struct node_core *core);
 
 /** OP_EXPLAIN of a client: answered when the disk has. KV_OVERLOADED beyond EXPLAINS_MAX. */
-void explain_asked(struct node_core *core, uint64_t client, const struct msg *m);
+void explain_asked(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us);
 
 #endif

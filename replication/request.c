@@ -26,7 +26,8 @@
 #include "replication/txn/admit.h"
 #include "replication/txn/txn.h"
 
-static void answer_error(struct node_core *core, const struct node_event *ev, node_id from, const struct msg *req,
+/** To the node FROM, or to CLIENT if that is NODE_NONE. */
+static void answer_error(struct node_core *core, uint64_t client, node_id from, const struct msg *req,
 			 usec_t arrived_us, enum kv_status status, const char *text)
 {
 	KV_ASSERT(opcode_is_client(req->opcode) && req->opcode != OP_MAP); /* whose answer is a result */
@@ -37,9 +38,10 @@ static void answer_error(struct node_core *core, const struct node_event *ev, no
 	m->result.retry_after_ms = status_class(status) == STATUS_RETRY ? OVERLOAD_RETRY_MS : 0;
 	if (status == KV_STALE)
 		m->result.defaults = policy_defaults(core, req->request.bucket);
+	core->stats.ops_overloaded += status == KV_OVERLOADED;
 	op_trace_refused(core, req, arrived_us, m);
-	if (ev)
-		core_reply(core, ev->request.client, m);
+	if (from == NODE_NONE)
+		core_reply(core, client, m);
 	else
 		core_send(core, from, m);
 }
@@ -165,6 +167,12 @@ static enum kv_status check_state(struct node_core *core, const struct msg *m, c
 	return KV_OK;
 }
 
+static void refuse(struct node_core *core, struct op *op, enum kv_status status, bool in_doubt, const char *text)
+{
+	op_fail(core, op, status, in_doubt, text);
+	op_free(core, op);
+}
+
 static void make_request_id(struct node_core *core, struct op *op)
 {
 	if (!request_id_is_none(op->rid) || op->opcode == OP_GET || op_is_page(op->opcode))
@@ -179,14 +187,11 @@ static void make_request_id(struct node_core *core, struct op *op)
 static void start_strong(struct node_core *core, struct op *op, const struct msg *m)
 {
 	core_observe(core, op->t0);
-	if (op->t0 <= core_clock(core)) {
-		if (!op_delegate(core, op, m))
-			op_direct_start(core, op);
-		return;
-	}
-	op_fail(core, op, KV_CLOCK, /* in_doubt= */ op->retry,
-		"the client's estimate of the cluster clock is more than 500 ms ahead of this node's clock");
-	op_free(core, op);
+	if (op->t0 > core_clock(core))
+		refuse(core, op, KV_CLOCK, /* in_doubt= */ op->retry,
+		       "the client's estimate of the cluster clock is more than 500 ms ahead of this node's clock");
+	else if (!op_delegate(core, op, m))
+		op_direct_start(core, op);
 }
 
 /** Also starts OUTCOME. */
@@ -200,106 +205,65 @@ static void start_write(struct node_core *core, struct op *op, const struct msg 
 			no_room = quota_full_text;
 	}
 	if (no_room) {
-		op_fail(core, op, KV_NO_SPACE, /* in_doubt= */ op->retry || op->sent_before, no_room);
-		op_free(core, op);
+		refuse(core, op, KV_NO_SPACE, /* in_doubt= */ op->retry || op->sent_before, no_room);
 	} else if (op->level == LEVEL_STRONG) {
 		start_strong(core, op, m);
 	} else {
+		op->class = &op_put_class;
 		op_put_start(core, op);
 	}
 }
 
-static void start_op(struct node_core *core, struct op *op, const struct msg *m)
+/** Sends M on to a replica, unless another node has done so already. */
+static void start_forward(struct node_core *core, struct op *op, const struct msg *m)
+{
+	op->class = &op_forward_class;
+	if (m->request.forwarded)
+		refuse(core, op, KV_STALE, /* in_doubt= */ false,
+		       "this node is not a replica of the key; refresh the map");
+	else
+		op_forward_start(core, op, m);
+}
+
+static void start_get(struct node_core *core, struct op *op, const struct msg *m) { op_get_start(core, op); }
+
+static void start_rewrite(struct node_core *core, struct op *op, const struct msg *m)
+{
+	op_rewrite_start(core, op);
+}
+
+static void start_scan(struct node_core *core, struct op *op, const struct msg *m)
 {
 	int position = row_position(&op->row, core->self);
-	bool own = position >= 0, whole = own && (op->row.old & 1u << position);
-	if (m->opcode == OP_LEDGER) {
-		op_ledger_start(core, op, m);
-	} else if (op->class == &range_class) {
-		range_start(core, op, m);
-	} else if (op->class == &op_gather_class) {
+	if (m->request.level == LEVEL_STRONG && !m->request.raw) {
+		op->class = &op_gather_class;
 		op_gather_start(core, op, m);
-	} else if (m->opcode == OP_SCAN && (whole || m->request.raw)) {
+	} else if (m->request.raw || (position >= 0 && op->row.old & 1u << position)) {
 		op_scan_start(core, op, m);
-	} else if ((!own || (m->opcode == OP_SCAN && !whole)) && !m->request.forwarded) {
-		op->class = &op_forward_class;
-		op_forward_start(core, op, m);
-	} else if (!own || m->opcode == OP_SCAN) {
-		op_fail(core, op, KV_STALE, /* in_doubt= */ false,
-			"this node is not a replica of the key; refresh the map");
-		op_free(core, op);
-	} else if (m->opcode == OP_GET) {
-		op_get_start(core, op);
-	} else if (m->opcode == OP_REWRITE) {
-		op_rewrite_start(core, op);
 	} else {
-		start_write(core, op, m);
+		start_forward(core, op, m);
 	}
 }
 
-static const struct op_class *class_of(const struct msg *m)
-{
-	if (m->opcode == OP_SCAN)
-		return m->request.level == LEVEL_STRONG && !m->request.raw ? &op_gather_class : &op_scan_class;
-	if (m->opcode == OP_RANGE)
-		return &range_class;
-	if (m->opcode == OP_LEDGER)
-		return &op_ledger_class;
-	if (m->opcode == OP_GET)
-		return &op_get_class;
-	return request_level(m) == LEVEL_STRONG ? &op_direct_class : &op_put_class;
-}
-
-/** A client's request, ours (EV) or forwarded by FROM (EV NULL). */
-static void handle_request(struct node_core *core, const struct node_event *ev, node_id from, const struct msg *m,
-			   usec_t arrived_us)
-{
-	const char *text = NULL;
-	struct msg completed;
-	bool has_policy = core->catalog && opcode_has(m->opcode, IS_OPERATION);
-	enum kv_status status = has_policy ? policy_admit(core, &m, &completed, &text) : KV_OK;
-	if (status == KV_OK)
-		status = check_state(core, m, &text);
-	if (status == KV_OK)
-		status = check_request(core, m, &text);
-	struct op *op = status == KV_OK ? op_new(core, class_of(m), m, arrived_us) : NULL;
-	if (status == KV_OK && !op) {
-		status = KV_OVERLOADED;
-		text = "out of memory for the request";
-	}
-	if (status != KV_OK) {
-		core->stats.ops_overloaded += status == KV_OVERLOADED;
-		answer_error(core, ev, from, m, arrived_us, status, text);
-		return;
-	}
-	if (ev)
-		op_from_client(op, ev->request.client);
-	else
-		op_from_node(op, from, m);
-	if (op_is_late(core, op)) {
-		op_fail(core, op, KV_DEADLINE, /* in_doubt= */ false,
-			"the deadline passed before the request was processed");
-		op_free(core, op);
-		return;
-	}
-	start_op(core, op, m);
-}
-
-static void handle_txn_request(struct node_core *core, const struct node_event *ev, const struct msg *m)
+static void handle_txn(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
 {
 	const char *text = NULL;
 	enum kv_status status = check_state(core, m, &text);
 	struct error err;
 	if (status == KV_OK && (status = txn_admit(core, m, &err)) != KV_OK)
 		text = actions_copy(core->out, err.message, strlen(err.message) + 1);
-	core->stats.ops_overloaded += status == KV_OVERLOADED;
 	if (status == KV_OK)
-		txn_start(core, ev->request.client, m, ev->request.arrived_us);
+		txn_start(core, client, m, arrived_us);
 	else
-		answer_error(core, ev, NODE_NONE, m, ev->request.arrived_us, status, text);
+		answer_error(core, client, NODE_NONE, m, arrived_us, status, text);
 }
 
-static void handle_map_request(struct node_core *core, const struct node_event *ev, const struct msg *m)
+static void handle_wait(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
+{
+	wait_asked(core, client, NODE_NONE, m, arrived_us);
+}
+
+static void handle_map(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
 {
 	struct msg *reply = core_msg(core, OP_MAP, m->id, /* reply= */ true);
 	reply->map.status = core->map ? KV_OK : KV_NOT_READY;
@@ -311,15 +275,84 @@ static void handle_map_request(struct node_core *core, const struct node_event *
 		told->catalog_change = slice_of(NULL, 0); /* it may hold a password hash */
 		reply->map.map = told;
 	}
-	core_reply(core, ev->request.client, reply);
+	core_reply(core, client, reply);
 }
 
-static void handle_repair_request(struct node_core *core, const struct node_event *ev, const struct msg *m)
+static void handle_repair(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
 {
 	struct msg *reply = repair_asked(core, m);
 	if (reply->repair.status == KV_OK)
 		gc_report(core, &reply->repair);
-	core_reply(core, ev->request.client, reply);
+	core_reply(core, client, reply);
+}
+
+/** A request is either served by its subsystem, or becomes an operation of `class`, which `start` takes over. */
+static const struct handler {
+	void (*serve)(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us);
+	const struct op_class *class;
+	void (*start)(struct node_core *core, struct op *op, const struct msg *m);
+} handlers[OPCODE_PLACES] = {
+	[PLACE_GET] = {.class = &op_get_class, .start = start_get},
+	[PLACE_PUT] = {.class = &op_direct_class, .start = start_write},
+	[PLACE_DEL] = {.class = &op_direct_class, .start = start_write},
+	[PLACE_CAS] = {.class = &op_direct_class, .start = start_write},
+	[PLACE_ADD] = {.class = &op_direct_class, .start = start_write},
+	[PLACE_APPEND] = {.class = &op_direct_class, .start = start_write},
+	[PLACE_UPDATE] = {.class = &op_direct_class, .start = start_write},
+	[PLACE_OUTCOME] = {.class = &op_direct_class, .start = start_write},
+	[PLACE_REWRITE] = {.class = &op_direct_class, .start = start_rewrite},
+	[PLACE_SCAN] = {.class = &op_scan_class, .start = start_scan},
+	[PLACE_RANGE] = {.class = &range_class, .start = range_start},
+	[PLACE_LEDGER] = {.class = &op_ledger_class, .start = op_ledger_start},
+	[PLACE_TXN] = {handle_txn},
+	[PLACE_TXN_OUTCOME] = {handle_txn},
+	[PLACE_WATCH] = {watch_asked},
+	[PLACE_WAIT] = {handle_wait},
+	[PLACE_MAP] = {handle_map},
+	[PLACE_REPAIR] = {handle_repair},
+	[PLACE_EXPLAIN] = {explain_asked},
+	[PLACE_CLUSTER_INIT] = {form_start},
+	[PLACE_CLUSTER_CHANGE] = {membership_change},
+	[PLACE_CLUSTER_PLAN] = {membership_plan},
+	[PLACE_MOVE_LIST] = {move_status_list},
+	[PLACE_CATALOG_CHANGE] = {catalog_calls_asked},
+	[PLACE_CATALOG_LIST] = {catalog_calls_asked},
+	[PLACE_BUCKET_USAGE] = {census_asked},
+};
+
+/** The request of CLIENT, or one that FROM has forwarded unless that is NODE_NONE. */
+static void handle_operation(struct node_core *core, uint64_t client, node_id from, const struct msg *m,
+			     usec_t arrived_us)
+{
+	const struct handler *handler = &handlers[opcode_place(m->opcode)];
+	const char *text = NULL;
+	struct msg completed;
+	bool has_policy = core->catalog && opcode_has(m->opcode, IS_OPERATION);
+	enum kv_status status = has_policy ? policy_admit(core, &m, &completed, &text) : KV_OK;
+	if (status == KV_OK)
+		status = check_state(core, m, &text);
+	if (status == KV_OK)
+		status = check_request(core, m, &text);
+	struct op *op = status == KV_OK ? op_new(core, handler->class, m, arrived_us) : NULL;
+	if (status == KV_OK && !op) {
+		status = KV_OVERLOADED;
+		text = "out of memory for the request";
+	}
+	if (status != KV_OK) {
+		answer_error(core, client, from, m, arrived_us, status, text);
+		return;
+	}
+	if (from == NODE_NONE)
+		op_from_client(op, client);
+	else
+		op_from_node(op, from, m);
+	if (op_is_late(core, op))
+		refuse(core, op, KV_DEADLINE, /* in_doubt= */ false,
+		       "the deadline passed before the request was processed");
+	else if (opcode_has(m->opcode, HAS_KEY) && row_position(&op->row, core->self) < 0)
+		start_forward(core, op, m);
+	else
+		handler->start(core, op, m);
 }
 
 /** Only nodes may read and write these. Listings leave them out. */
@@ -333,54 +366,15 @@ static bool names_txn_record(const struct msg *m)
 void request_from_client(struct node_core *core, const struct node_event *ev)
 {
 	const struct msg *m = ev->request.msg;
+	const struct handler *handler = &handlers[opcode_place(m->opcode)];
 	core_observe(core, m->hlc);
-	if (names_txn_record(m)) {
-		answer_error(core, ev, NODE_NONE, m, ev->request.arrived_us, KV_REFUSED,
+	if (names_txn_record(m))
+		answer_error(core, ev->request.client, NODE_NONE, m, ev->request.arrived_us, KV_REFUSED,
 			     "the key is reserved for the record of a transaction");
-		return;
-	}
-	switch (m->opcode) {
-	case OP_MAP:
-		handle_map_request(core, ev, m);
-		break;
-	case OP_REPAIR:
-		handle_repair_request(core, ev, m);
-		break;
-	case OP_EXPLAIN:
-		explain_asked(core, ev->request.client, m);
-		break;
-	case OP_CLUSTER_INIT:
-		form_start(core, ev->request.client, m, ev->request.arrived_us);
-		break;
-	case OP_CLUSTER_CHANGE:
-		membership_change(core, ev->request.client, m, ev->request.arrived_us);
-		break;
-	case OP_CLUSTER_PLAN:
-		membership_plan(core, ev->request.client, ev->request.arrived_us);
-		break;
-	case OP_CATALOG_CHANGE:
-	case OP_CATALOG_LIST:
-		catalog_calls_asked(core, ev->request.client, m, ev->request.arrived_us);
-		break;
-	case OP_WATCH:
-		watch_asked(core, ev->request.client, m, ev->request.arrived_us);
-		break;
-	case OP_WAIT:
-		wait_asked(core, ev->request.client, NODE_NONE, m, ev->request.arrived_us);
-		break;
-	case OP_TXN:
-	case OP_TXN_OUTCOME:
-		handle_txn_request(core, ev, m);
-		break;
-	case OP_BUCKET_USAGE:
-		census_asked(core, ev->request.client, m);
-		break;
-	case OP_MOVE_LIST:
-		move_status_list(core, ev->request.client, m);
-		break;
-	default:
-		handle_request(core, ev, NODE_NONE, m, ev->request.arrived_us);
-	}
+	else if (handler->serve)
+		handler->serve(core, ev->request.client, m, ev->request.arrived_us);
+	else
+		handle_operation(core, ev->request.client, NODE_NONE, m, ev->request.arrived_us);
 }
 
 static bool take_forwarded(struct node_core *core, node_id from, const struct msg *m)
@@ -395,5 +389,5 @@ static bool take_forwarded(struct node_core *core, node_id from, const struct ms
 void request_forwarded(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us)
 {
 	if (take_forwarded(core, from, m))
-		handle_request(core, NULL, from, m, arrived_us);
+		handle_operation(core, /* client= */ 0, from, m, arrived_us);
 }

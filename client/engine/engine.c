@@ -11,6 +11,7 @@
 
 #include "client/engine/fork.h"
 #include "proto/opcode.h"
+#include "proto/request_facts.h"
 
 enum {
 	MAP_PAUSE_MS = 100, /* between two questions for a map that bring nothing new */
@@ -161,9 +162,7 @@ void engine_release_locks(struct engine *e)
 /* Bytes that R keeps in memory. */
 static size_t request_bytes(const struct request *r)
 {
-	if (opcode_body(r->msg.opcode, false) != BODY_REQUEST)
-		return 0;
-	return r->msg.request.key.size + r->msg.request.value.size + txn_size(&r->msg.request.txn);
+	return opcode_body(r->msg.opcode, false) == BODY_REQUEST ? request_size(&r->msg.request) : 0;
 }
 
 enum kv_status engine_submit(struct engine *e, struct request *const *requests, size_t count, struct kv_error *err)

@@ -247,7 +247,7 @@ void census_message(struct node_core *core, node_id from, const struct msg *m)
 	census_tick(core);
 }
 
-void census_asked(struct node_core *core, uint64_t client, const struct msg *m)
+void census_asked(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
 {
 	struct census_askers *w = &core->census->waiting;
 	KV_ASSERT(core->config.shard == 0);

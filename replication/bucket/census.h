@@ -53,7 +53,7 @@ void census_release(struct node_core *core);
 void census_tick(struct node_core *core);
 
 /** BUCKET_USAGE; only at core 0. The reply is KV_NOT_READY without a catalog, KV_OVERLOADED if too many wait. */
-void census_asked(struct node_core *core, uint64_t client, const struct msg *m);
+void census_asked(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us);
 
 /** A CENSUS request, or a reply that is no total. */
 void census_message(struct node_core *core, node_id from, const struct msg *m);

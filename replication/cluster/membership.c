@@ -407,7 +407,7 @@ void membership_change(struct node_core *core, uint64_t client, const struct msg
 	propose_first(core);
 }
 
-void membership_plan(struct node_core *core, uint64_t client, usec_t arrived_us)
+void membership_plan(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
 {
 	if (!core->map) {
 		prediction_answer(core, client, KV_NOT_READY,

@@ -140,7 +140,7 @@ static void fill_status(struct node_core *core, const struct map_move *move, con
 	memcpy(ret->new_row, move->new_row, sizeof ret->new_row);
 }
 
-void move_status_list(struct node_core *core, uint64_t client, const struct msg *m)
+void move_status_list(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
 {
 	struct msg *reply = core_msg(core, OP_MOVE_LIST, m->id, /* reply= */ true);
 	struct msg_move_list *list = &reply->move_list;

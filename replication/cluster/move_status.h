@@ -34,6 +34,6 @@ const struct msg_move *moves_report(const struct node_core *core, uint16_t parti
 usec_t moves_progress_us(const struct node_core *core, uint16_t partition, node_id node);
 
 /** OP_MOVE_LIST of a client: one entry for each new member of each move. */
-void move_status_list(struct node_core *core, uint64_t client, const struct msg *m);
+void move_status_list(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us);
 
 #endif

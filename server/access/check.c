@@ -1,40 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/access/check.h"
 
+#include "proto/request_facts.h"
 #include "server/access/audit_event.h"
-
-/** What a request needs of its caller. */
-struct need {
-	enum opcode_permission permission;
-	/* PERMIT_READ, PERMIT_WRITE, PERMIT_SCAN, and PERMIT_STEPS for one step */
-	uint32_t access; /* ACCESS_* */
-	bool all_buckets;
-	uint32_t bucket;
-	struct slice key; /* or the prefix of a scan */
-};
-
-/** True if the outcome or the reply of this write tells something about the stored value. */
-static bool write_reads(const struct msg *m)
-{
-	const struct msg_request *r = &m->request;
-	return opcode_has(m->opcode, IS_STRONG) || r->has_expected || r->has_expected_hash || r->if_present ||
-	       r->fence != 0 || r->update.want_old || r->update.if_match;
-}
-
-static struct need need_of_keys(const struct msg *m, enum opcode_permission permission)
-{
-	const struct msg_request *r = &m->request;
-	struct need need = {.permission = permission, .access = ACCESS_READ, .bucket = r->bucket, .key = r->key};
-	if (permission == PERMIT_WRITE)
-		need.access = write_reads(m) ? ACCESS_ALL : ACCESS_WRITE;
-	if (permission != PERMIT_SCAN)
-		return need;
-	/* The ledger can be asked for one key. A scan ignores that field, so it must not count. */
-	if (m->opcode != OP_LEDGER || r->key.size == 0)
-		need.key = r->prefix;
-	need.all_buckets = r->all_buckets;
-	return need;
-}
 
 static bool sets_own_password(const struct caller *caller, const struct msg_catalog_change *c)
 {
@@ -42,22 +10,16 @@ static bool sets_own_password(const struct caller *caller, const struct msg_cata
 	       c->password.size > 0 && slice_equal(c->change.name, slice_str(caller->name));
 }
 
-static struct need need_of(const struct caller *caller, const struct msg *m)
+/** What M needs if it touches no key. */
+static enum opcode_permission permission_of(const struct caller *caller, const struct msg *m)
 {
-	enum opcode_permission permission = opcode_permission(m->opcode);
-	if (m->opcode == OP_EXPLAIN && permission == PERMIT_READ)
-		return (struct need){permission, ACCESS_READ, .bucket = m->explain.bucket, .key = m->explain.key};
-	if (permission == PERMIT_READ || permission == PERMIT_WRITE || permission == PERMIT_SCAN) {
-		KV_ASSERT(opcode_is_client(m->opcode));
-		return need_of_keys(m, permission);
-	}
 	if (m->opcode == OP_CATALOG_LIST && m->catalog_list.section != CATALOG_BUCKETS)
-		permission = PERMIT_MONITOR;
+		return PERMIT_MONITOR;
 	if (m->opcode == OP_REPAIR && !m->repair.run && !m->repair.scrub)
-		permission = PERMIT_MONITOR;
+		return PERMIT_MONITOR;
 	if (m->opcode == OP_CATALOG_CHANGE && sets_own_password(caller, &m->catalog_change))
-		permission = PERMIT_USER;
-	return (struct need){.permission = permission};
+		return PERMIT_USER;
+	return opcode_permission(m->opcode);
 }
 
 static bool reads_all_buckets(const struct catalog *catalog, const struct catalog_user *user, struct slice prefix)
@@ -73,27 +35,16 @@ static bool reads_all_buckets(const struct catalog *catalog, const struct catalo
 	return user->admin;
 }
 
-static bool is_met(const struct catalog *catalog, const struct catalog_user *user, const struct need *need)
+static bool has_grant(const struct catalog *catalog, const struct catalog_user *user, const struct request_key *k)
 {
-	switch (need->permission) {
-	case PERMIT_ANYONE:
-	case PERMIT_USER:
-		return true;
-	case PERMIT_READ:
-	case PERMIT_WRITE:
-	case PERMIT_SCAN:
-	case PERMIT_STEPS:
-		return need->all_buckets ? reads_all_buckets(catalog, user, need->key)
-					 : catalog_allows(catalog, user, need->bucket, need->key, need->access);
-	case PERMIT_MONITOR:
-		return user->monitor || user->admin;
-	case PERMIT_ADMIN:
-		return user->admin;
-	case PERMIT_NOBODY:
-	case PERMIT_PEER:
-		break;
-	}
-	return false;
+	return user && (k->all_buckets ? reads_all_buckets(catalog, user, k->key)
+				       : catalog_allows(catalog, user, k->bucket, k->key, k->access));
+}
+
+static bool has_role(const struct catalog_user *user, enum opcode_permission permission)
+{
+	return user && (permission == PERMIT_USER || (permission == PERMIT_MONITOR && user->monitor) ||
+			((permission == PERMIT_MONITOR || permission == PERMIT_ADMIN) && user->admin));
 }
 
 static void explain_no_user(const struct caller *caller, struct error *err)
@@ -107,8 +58,8 @@ static void explain_no_user(const struct caller *caller, struct error *err)
 		error_set(err, KV_DENIED, "this cluster requires a login; give a user and a password (--user)");
 }
 
-static void explain_no_grant(const struct caller *caller, const struct catalog *catalog, const struct need *need,
-			     struct error *err)
+static void explain_no_grant(const struct caller *caller, const struct catalog *catalog,
+			     enum opcode_permission permission, const struct request_key *need, struct error *err)
 {
 	enum { KEY_QUOTED_MAX = 48 };
 	static const char *const verbs[] = {
@@ -119,13 +70,13 @@ static void explain_no_grant(const struct caller *caller, const struct catalog *
 		snprintf(place, sizeof place, "bucket %.*s", (int)named->name.size, (const char *)named->name.data);
 	else if (!need->all_buckets)
 		snprintf(place, sizeof place, "bucket %u", need->bucket);
-	if (need->permission == PERMIT_SCAN)
+	if (permission == PERMIT_SCAN)
 		error_set(
 			err, KV_DENIED,
 			"user %s may not read these keys in %s; access depends on the prefix alone, so give a prefix "
 			"that is granted, or ask for a grant",
 			caller->name, place);
-	else if (need->permission == PERMIT_STEPS)
+	else if (permission == PERMIT_STEPS)
 		error_set(err, KV_DENIED,
 			  "user %s needs %s access to the key \"%.*s\" in %s; ask an admin for a grant",
 			  caller->name, verbs[need->access], (int)MIN(need->key.size, (size_t)KEY_QUOTED_MAX),
@@ -206,23 +157,30 @@ static const char *purpose_of(const struct msg *request)
 	}
 }
 
-/** Every denial ends here. REQUEST may be NULL. */
-static enum kv_status deny(struct caller *caller, const struct catalog *catalog, const struct need *need,
-			   const struct msg *request, const char *what, struct error *err)
+/** Every denial ends here. KEY and REQUEST may be NULL. */
+static enum kv_status deny(struct caller *caller, const struct catalog *catalog, enum opcode_permission permission,
+			   const struct request_key *key, const struct msg *request, const char *what,
+			   struct error *err)
 {
 	struct error own;
 	const char *purpose = purpose_of(request);
 	err = err ? err : &own;
 	if (!caller_user(caller, catalog))
 		explain_no_user(caller, err);
-	else if (need->access != 0)
-		explain_no_grant(caller, catalog, need, err);
-	else if (need->permission == PERMIT_MONITOR || need->permission == PERMIT_ADMIN)
+	else if (key)
+		explain_no_grant(caller, catalog, permission, key, err);
+	else if (permission == PERMIT_MONITOR || permission == PERMIT_ADMIN)
 		error_set(err, KV_DENIED, "user %s needs the role %s %s %s; ask an admin to grant it", caller->name,
-			  need->permission == PERMIT_ADMIN ? ROLE_ADMIN : ROLE_MONITOR, purpose ? "to" : "for",
+			  permission == PERMIT_ADMIN ? ROLE_ADMIN : ROLE_MONITOR, purpose ? "to" : "for",
 			  purpose ? purpose : what);
 	else
 		error_set(err, KV_DENIED, "clients may not send %s", what);
+	/* The audit log gets the step that is denied, as if it were the request's only key. */
+	struct msg step;
+	if (key && permission == PERMIT_STEPS) {
+		step = (struct msg){.opcode = request->opcode, .request = {.bucket = key->bucket, .key = key->key}};
+		request = &step;
+	}
 	audit_denial(caller, catalog, request, what, err->message);
 	return KV_DENIED;
 }
@@ -232,36 +190,6 @@ static enum kv_status not_ready(struct error *err)
 	return error_set(err, KV_NOT_READY, "the node is still loading its users and buckets; try again shortly");
 }
 
-static uint32_t access_of_step(const struct msg_txn *txn, uint32_t index)
-{
-	const struct txn_step *step = &txn->steps[index];
-	bool is_copied = index + 1 < txn->count && txn->steps[index + 1].copies;
-	if (step->kind != STEP_UPDATE)
-		return ACCESS_READ;
-	return txn_step_is_blind(step) && !is_copied ? ACCESS_WRITE : ACCESS_ALL;
-}
-
-/** The audit log gets the first step that is denied, as if it were the request's only key. */
-static enum kv_status check_steps(struct caller *caller, const struct catalog *catalog, const struct msg *request,
-				  struct error *err)
-{
-	const struct msg_txn *txn = &request->request.txn;
-	const struct catalog_user *user = caller_user(caller, catalog);
-	if (txn->count == 0)
-		return deny(caller, catalog, &(struct need){.permission = PERMIT_NOBODY}, request, "an empty TXN",
-			    err);
-	for (uint32_t i = 0; i < txn->count; i++) {
-		const struct txn_step *step = &txn->steps[i];
-		const struct need need = {PERMIT_STEPS, access_of_step(txn, i), .bucket = step->bucket,
-					  .key = step->key};
-		if (user && is_met(catalog, user, &need))
-			continue;
-		const struct msg alone = {.opcode = OP_TXN, .request = {.bucket = step->bucket, .key = step->key}};
-		return deny(caller, catalog, &need, &alone, opcode_name(OP_TXN), err);
-	}
-	return KV_OK;
-}
-
 enum kv_status access_check(struct caller *caller, const struct catalog *catalog, const struct msg *request,
 			    struct error *err)
 {
@@ -269,13 +197,17 @@ enum kv_status access_check(struct caller *caller, const struct catalog *catalog
 		return KV_OK;
 	if (!catalog)
 		return not_ready(err);
-	if (opcode_permission(request->opcode) == PERMIT_STEPS)
-		return check_steps(caller, catalog, request, err);
-	const struct need need = need_of(caller, request);
 	const struct catalog_user *user = caller_user(caller, catalog);
-	if (user && is_met(catalog, user, &need))
+	enum opcode_permission permission = permission_of(caller, request);
+	uint32_t count = permission == PERMIT_PEER ? 0 : request_key_count(request);
+	for (uint32_t i = 0; i < count; i++) {
+		const struct request_key key = request_key_at(request, i);
+		if (!has_grant(catalog, user, &key))
+			return deny(caller, catalog, permission, &key, request, opcode_name(request->opcode), err);
+	}
+	if (count > 0 || has_role(user, permission))
 		return KV_OK;
-	return deny(caller, catalog, &need, request, opcode_name(request->opcode), err);
+	return deny(caller, catalog, permission, NULL, request, opcode_name(request->opcode), err);
 }
 
 enum kv_status access_require(struct caller *caller, const struct catalog *catalog,
@@ -284,9 +216,7 @@ enum kv_status access_require(struct caller *caller, const struct catalog *catal
 	KV_ASSERT(permission == PERMIT_USER || permission == PERMIT_MONITOR || permission == PERMIT_ADMIN);
 	if (!catalog)
 		return not_ready(err);
-	const struct need need = {.permission = permission};
-	const struct catalog_user *user = caller_user(caller, catalog);
-	if (!catalog->auth_enabled || (user && is_met(catalog, user, &need)))
+	if (!catalog->auth_enabled || has_role(caller_user(caller, catalog), permission))
 		return KV_OK;
-	return deny(caller, catalog, &need, NULL, what, err);
+	return deny(caller, catalog, permission, NULL, NULL, what, err);
 }

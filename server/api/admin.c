@@ -5,6 +5,7 @@
 #include "proto/codec.h"
 #include "server/access/audit_event.h"
 #include "server/backup/backups.h"
+#include "server/shard/gate.h"
 #include "server/status/status.h"
 
 enum {
@@ -160,11 +161,8 @@ static bool admin_change_config(struct server *server, struct conn *c, const str
 
 void admin_submit(struct shard *shard, struct conn *c, const struct msg *request, struct audit_line *audit)
 {
-	const struct node_origin origin = {.shard = shard->index,
-					   .conn = c->handle,
-					   .id = request->id,
-					   .opcode = request->opcode,
-					   .audit = audit};
+	struct node_origin origin = gate_enter(shard, c, request, request->opcode, clock_mono_us());
+	origin.audit = audit;
 	conn_request_began(c);
 	shard_route_built(shard, &origin, request, clock_mono_us());
 }
@@ -175,11 +173,8 @@ static void change_config(struct shard *s, struct conn *c, const struct msg *msg
 	struct msg change = {.opcode = OP_CLUSTER_CHANGE, .id = msg->id};
 	if (!admin_change_config(s->server, c, msg, &change.change))
 		return;
-	const struct node_origin origin = {.shard = s->index,
-					   .conn = c->handle,
-					   .id = msg->id,
-					   .opcode = msg->opcode,
-					   .audit = audit_act(c->caller, msg)};
+	struct node_origin origin = gate_enter(s, c, msg, msg->opcode, clock_mono_us());
+	origin.audit = audit_act(c->caller, msg);
 	conn_request_began(c);
 	shard_post_request(s->server->shards[0], &origin, &change);
 }

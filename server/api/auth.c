@@ -2,10 +2,10 @@
 #include "server/api/auth.h"
 
 #include "server/access/audit_event.h"
-#include "server/access/check.h"
 #include "server/access/login.h"
 #include "server/access/peer_gate.h"
 #include "server/api/admin.h"
+#include "server/shard/gate.h"
 
 /** What a held connection waits for. */
 struct auth_wait {
@@ -66,7 +66,15 @@ static struct audit_line *begin_act(const struct shard *s, struct conn *c, const
 bool auth_admit(struct shard *s, struct conn *c, const struct msg *request)
 {
 	struct error err;
-	enum kv_status status = access_check(c->caller, node_core_catalog(s->node.core), request, &err);
+	uint32_t wait_ms;
+	enum kv_status status = gate_check(s, c->caller, request, /* paid= */ s->draining, &err, &wait_ms);
+	if (status == KV_THROTTLED) {
+		const struct msg_result no = {
+			.status = status, .message = slice_str(err.message), .retry_after_ms = wait_ms};
+		conn_send(c,
+			  &(struct msg){.opcode = request->opcode, .reply = true, .id = request->id, .result = no});
+		return false;
+	}
 	if (status == KV_OK) {
 		status = check_enable(s, request, &err);
 		if (status != KV_OK)

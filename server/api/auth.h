@@ -13,7 +13,7 @@
 /** Gives a client's connection its c->caller, which is freed when the connection closes, and completes REPLY. */
 void auth_greet(struct shard *s, struct conn *c, struct msg_hello *reply);
 
-/** True if the client may send REQUEST. Otherwise it has been answered. */
+/** True if REQUEST passes the gate (server/shard/gate.h). Otherwise it has been answered. */
 MUST_USE bool auth_admit(struct shard *s, struct conn *c, const struct msg *request);
 
 /** Answers OP_AUTH, now or later. */

@@ -13,19 +13,6 @@
 #include "server/shard/shard.h"
 #include "server/shard/throttle.h"
 
-/** True if the request is within its rate limits. Otherwise it has been answered. */
-static bool is_within_limits(struct shard *s, struct conn *c, const struct msg *msg)
-{
-	struct error err;
-	uint32_t wait_ms = throttle_admit(s, c->caller, msg, &err);
-	if (wait_ms == 0)
-		return true;
-	const struct msg_result result = {
-		.status = KV_THROTTLED, .message = slice_str(err.message), .retry_after_ms = wait_ms};
-	conn_send(c, &(struct msg){.opcode = msg->opcode, .reply = true, .id = msg->id, .result = result});
-	return false;
-}
-
 static void take_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
 			 struct slice value, const struct msg *msg)
 {
@@ -33,17 +20,11 @@ static void take_request(struct shard *s, struct conn *c, const struct frame_hea
 		static const char why[] = "the node is shutting down; send the request to another node";
 		audit_end(audit_act(c->caller, msg), KV_CLOSED, slice_str(why));
 		conn_send_error(c, msg->opcode, msg->id, KV_CLOSED, "%s", why);
-		return;
-	}
-	if (audit_is_act(msg)) {
+	} else if (audit_is_act(msg)) {
 		admin_submit(s, c, msg, audit_act(c->caller, msg));
-		return;
+	} else {
+		intake_request(s, c, header, meta, value, msg);
 	}
-	if (!is_within_limits(s, c, msg))
-		return;
-	if (opcode_needs_key(msg->opcode) || msg->opcode == OP_TXN)
-		shard_note_request(s, msg);
-	intake_request(s, c, header, meta, value, msg);
 }
 
 /**

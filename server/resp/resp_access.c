@@ -37,15 +37,6 @@ bool resp_access_require(struct resp_call *call, enum opcode_permission permissi
 	return settle(call, access_require(&s->caller, catalog, permission, call->command->name, &err), &err);
 }
 
-enum kv_status resp_access_check(struct resp_call *call, const struct msg *m, struct error *err)
-{
-	struct resp_session *s = call->session;
-	const struct catalog *catalog = node_core_catalog(s->shard->node.core);
-	if (call->plan && call->plan->for_the_node)
-		return access_require(&s->caller, catalog, PERMIT_USER, call->command->name, err);
-	return access_check(&s->caller, catalog, m, err);
-}
-
 bool resp_access_check_ahead(struct resp_call *call, uint16_t opcode, struct slice key)
 {
 	struct resp_session *s = call->session;

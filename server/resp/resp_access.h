@@ -16,9 +16,6 @@ bool resp_access_is_guest(struct resp_session *s);
 /** Fails the call and returns false unless the connection has PERMISSION, as for access_require. */
 MUST_USE bool resp_access_require(struct resp_call *call, enum opcode_permission permission);
 
-/** Whether CALL may send M, as for access_check. The call is not failed. */
-MUST_USE enum kv_status resp_access_check(struct resp_call *call, const struct msg *m, struct error *err);
-
 /**
  * Fails the call and returns false unless it may send its request with OPCODE for KEY. Commands with several keys ask
  * before they start, so that a denied one changes nothing. The empty key stands for the whole bucket.

@@ -5,7 +5,7 @@
 #include "proto/retry.h"
 #include "server/access/check.h"
 #include "server/resp/resp_call.h"
-#include "server/shard/throttle.h"
+#include "server/shard/gate.h"
 
 static struct resp_subscription *first_of(const struct ilist *list)
 {
@@ -155,17 +155,20 @@ static bool send_poll(struct resp_subscription *sub)
 	struct resp_session *s = sub->session;
 	const struct msg m = {.opcode = OP_WATCH, .id = 1, .request = resp_notify_request(sub)};
 	struct error err;
-	if (conn_is_backlogged(s->conn) || !is_granted(sub) || throttle_admit(s->shard, &s->caller, &m, &err) > 0)
+	uint32_t wait_ms;
+	if (conn_is_backlogged(s->conn))
+		return false;
+	enum kv_status status = gate_check(s->shard, &s->caller, &m, /* paid= */ false, &err, &wait_ms);
+	if (status != KV_OK && status != KV_THROTTLED)
+		end_connection(s, "NOPERM", slice_str(err.message));
+	if (status != KV_OK)
 		return false;
 	ilist_remove(&sub->due_link);
 	sub->parked = true;
-	const struct node_origin origin = {.shard = s->shard->index,
-					   .catalog_version = shard_catalog_version(s->shard),
-					   .conn = s->conn->handle,
-					   .id = m.id,
-					   .opcode = m.opcode,
-					   .waiter = &sub->waiter};
-	shard_route_built(s->shard, &origin, &m, clock_mono_us());
+	usec_t now_us = clock_mono_us();
+	struct node_origin origin = gate_enter(s->shard, s->conn, &m, m.opcode, now_us);
+	origin.waiter = &sub->waiter;
+	shard_route_built(s->shard, &origin, &m, now_us);
 	return true;
 }
 

@@ -4,11 +4,13 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "proto/msg_check.h"
+#include "proto/request_facts.h"
 #include "proto/retry.h"
 #include "replication/replica/ahead.h"
 #include "server/access/audit_event.h"
-#include "server/resp/resp_access.h"
-#include "server/shard/throttle.h"
+#include "server/access/check.h"
+#include "server/resp/resp_commands.h"
+#include "server/shard/gate.h"
 
 static struct resp_task *task_of(struct ilink *link)
 {
@@ -217,7 +219,7 @@ static void stamp(struct resp_session *s, struct resp_attempts *a, struct msg *m
 	struct msg_request *r = &m->request;
 	uint64_t left_ms = (a->deadline_us - MIN(a->deadline_us, now_us)) / USEC_PER_MSEC;
 	r->deadline_ms = (uint32_t)MAX(MIN(left_ms, (uint64_t)DEADLINE_DEFAULT_MS * a->count), (uint64_t)1);
-	if (!opcode_has(m->opcode, IS_WRITE) && !txn_writes(&r->txn))
+	if (!request_writes(m))
 		return;
 	if (a->rid.client == 0)
 		a->rid = lanes_take(&s->shared->lanes, hash64(r->key));
@@ -229,27 +231,33 @@ static void stamp(struct resp_session *s, struct resp_attempts *a, struct msg *m
 	r->attempt = a->in_doubt ? a->count - 1 : 0;
 }
 
-/** False if M is over a rate limit. Then the command has been refused, or the task waits because it has begun. */
-static bool is_within_limits(struct resp_session *s, struct resp_task *task, const struct msg *m)
+/** False if M may not go. Then the task has its answer, or it waits for a rate limit because its command has begun. */
+static bool pass_gate(struct resp_session *s, struct resp_task *task, const struct msg *m)
 {
 	struct resp_call *call = task->call;
+	bool paid = task->attempts.count > 1 || (call->begun && s->shard->draining);
+	uint32_t wait_ms = 0;
 	struct error err;
-	if (task->attempts.count > 1 || call->plan->for_the_node || (call->begun && s->shard->draining))
-		return true;
-	uint32_t wait_ms = throttle_admit(s->shard, &s->caller, m, &err);
-	if (wait_ms == 0) {
+	err.message[0] = '\0';
+	enum kv_status status = msg_check(m);
+	if (status == KV_OK && call->plan->for_the_node)
+		status = access_require(&s->caller, node_core_catalog(s->shard->node.core), PERMIT_USER,
+					call->command->name, &err);
+	else if (status == KV_OK && (status = gate_check(s->shard, &s->caller, m, paid, &err, &wait_ms)) == KV_OK)
 		call->begun = true;
-	} else if (call->begun) {
+	if (status == KV_THROTTLED && call->begun) {
 		end_request(task);
 		task->due_us = clock_mono_us() + wait_ms * USEC_PER_MSEC;
 		pause_task(s, task);
 		s->tasks.in_flight--;
 		s->tasks.throttled = true;
-	} else {
-		resp_call_fail(call, "TRYAGAIN %s", err.message);
-		on_answered(&task->waiter, &(struct msg){.result.status = KV_THROTTLED});
+	} else if (status != KV_OK) {
+		if (status == KV_THROTTLED)
+			resp_call_fail(call, "TRYAGAIN %s", err.message);
+		on_answered(&task->waiter,
+			    &(struct msg){.result = {.status = status, .message = slice_str(err.message)}});
 	}
-	return wait_ms == 0;
+	return status == KV_OK;
 }
 
 static void send_request(struct resp_session *s, struct resp_task *task)
@@ -280,31 +288,12 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 		on_answered(&task->waiter, known ? &(struct msg){0} : &(struct msg){.result = none});
 		return;
 	}
-	struct error err;
-	err.message[0] = '\0';
-	enum kv_status status = msg_check(&m);
-	if (status == KV_OK)
-		status = resp_access_check(call, &m, &err);
-	if (status != KV_OK) {
-		on_answered(&task->waiter,
-			    &(struct msg){.result = {.status = status, .message = slice_str(err.message)}});
+	if (!pass_gate(s, task, &m))
 		return;
-	}
-	if (!is_within_limits(s, task, &m))
-		return;
-	if (opcode_has(m.opcode, HAS_KEY) || m.opcode == OP_TXN)
-		shard_note_request(s->shard, &m);
-	struct node_origin origin = {.shard = s->shard->index,
-				     .conn = s->conn->handle,
-				     .id = m.id,
-				     .opcode = m.opcode,
-				     .waiter = &task->waiter};
+	struct node_origin origin = gate_enter(s->shard, s->conn, &m, call->opcode, now_us);
+	origin.waiter = &task->waiter;
 	if (call->plan->for_the_node)
 		origin.audit = audit_act_of_user(&s->caller, node_core_catalog(s->shard->node.core), &m);
-	if (opcode_has(call->opcode, IS_OPERATION) && opcode_has(m.opcode, IS_OPERATION))
-		origin.pass =
-			admission_enter(&s->shard->intake.admission, intake_class(call->opcode),
-					task->key.size + m.request.value.size + txn_size(&m.request.txn), now_us);
 	shard_route_built(s->shard, &origin, &m, now_us);
 }
 
@@ -344,7 +333,7 @@ static bool is_admitted(struct resp_session *s, const struct resp_task *task)
 		return false;
 	if (is_over(task->call) || task->call->txn.awaited > 1 || !opcode_has(task->call->opcode, IS_OPERATION))
 		return true;
-	enum admission_class class = intake_class(task->call->opcode);
+	enum admission_class class = gate_class(task->call->opcode);
 	if (tasks->turn > 0 ? admission_has_room(a, class) : admission_is_open(a, class)) {
 		tasks->turn -= tasks->turn > 0;
 		return true;

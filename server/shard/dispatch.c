@@ -3,17 +3,7 @@
 
 #include "proto/keyhash.h"
 #include "proto/opcode.h"
-
-static uint32_t key_shard(const struct msg *msg, enum msg_body body, uint32_t partitions, uint32_t shards)
-{
-	if (partitions == 0 || msg->reply)
-		return 0;
-	KV_ASSERT(body == BODY_REQUEST || body == BODY_EXPLAIN);
-	struct slice key = body == BODY_REQUEST ? msg->request.key : msg->explain.key;
-	if (msg->opcode == OP_TXN)
-		key = msg->request.txn.steps[0].key;
-	return hash_partition(key_hash(key), partitions) % shards;
-}
+#include "proto/request_facts.h"
 
 /** Copying, comparing, cleaning: a request goes to the partition, its reply to the core that asked. */
 static uint32_t partition_shard(const struct msg *msg, uint16_t partition, uint32_t shards)
@@ -58,7 +48,9 @@ uint32_t dispatch_shard(const struct msg *msg, uint32_t partitions, uint32_t sha
 		return msg->shard % shards; /* of a request that a core of ours forwarded: it said which it is */
 	switch (opcode_route(msg->opcode)) {
 	case ROUTE_KEY:
-		return key_shard(msg, body, partitions, shards);
+		if (partitions == 0 || msg->reply)
+			return 0;
+		return hash_partition(key_hash(request_routing_key(msg)), partitions) % shards;
 	case ROUTE_PARTITION:
 		return named_partition_shard(msg, body, partitions, shards);
 	case ROUTE_BUCKET:

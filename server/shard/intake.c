@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
-#include "server/shard/shard.h"
+#include "server/shard/gate.h"
 
 /** A native request that waits. Without its body, for which there was no memory, it only waits to be refused. */
 struct waiting {
@@ -44,11 +44,6 @@ void intake_release(struct shard *s)
 	loop_timer_release(&s->intake.timer);
 }
 
-enum admission_class intake_class(uint16_t opcode)
-{
-	return opcode_has(opcode, IS_WRITE) || opcode == OP_TXN ? ADMISSION_WRITE : ADMISSION_READ;
-}
-
 static void refuse(struct shard *s, struct conn *c, const struct frame_header *header, enum msg_level level,
 		   usec_t waited_us)
 {
@@ -66,11 +61,6 @@ static void refuse(struct shard *s, struct conn *c, const struct frame_header *h
 		conn_request_ended(c);
 }
 
-static struct node_origin origin_of(const struct shard *s, const struct conn *c, const struct msg *msg)
-{
-	return (struct node_origin){.shard = s->index, .conn = c->handle, .id = msg->id, .opcode = msg->opcode};
-}
-
 static void start_waiting(struct shard *s, const struct conn *c, const struct waiting *w)
 {
 	struct slice meta = slice_of(w->body, w->header.meta_size);
@@ -79,8 +69,7 @@ static void start_waiting(struct shard *s, const struct conn *c, const struct wa
 	s->arena.limit = codec_arena_max(meta.size);
 	enum kv_status status = codec_decode(&w->header, meta, value, &s->arena, &msg);
 	KV_ASSERT(status == KV_OK); /* it was decoded once already */
-	struct node_origin origin = origin_of(s, c, &msg);
-	origin.pass = admission_enter(&s->intake.admission, w->ticket.class, w->ticket.size, clock_mono_us());
+	const struct node_origin origin = gate_enter(s, c, &msg, msg.opcode, clock_mono_us());
 	shard_route_request(s, &origin, &w->header, meta, value, &msg, w->ticket.arrived_us);
 	arena_reset(&s->arena);
 }
@@ -143,7 +132,7 @@ static void queue(struct shard *s, struct conn *c, const struct frame_header *he
 	usec_t patience_us = MIN(deadline_ms, DEADLINE_MAX_MS) * USEC_PER_MSEC / 3;
 	size_t taken = sizeof(struct waiting) + (whole ? size : 0);
 	struct waiting *w = xmalloc(taken);
-	*w = (struct waiting){.ticket = {.class = intake_class(msg->opcode),
+	*w = (struct waiting){.ticket = {.class = gate_class(msg->opcode),
 					 .lane = lane_of(s, c, msg),
 					 .size = (uint32_t)size,
 					 .arrived_us = now_us,
@@ -164,40 +153,26 @@ static void queue(struct shard *s, struct conn *c, const struct frame_header *he
 }
 
 /* A parked poll is no load: it takes no place in the window or in admission, and does not delay a shutdown. */
-static void take_poll(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
-		      const struct msg *msg)
+void intake_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
+		    struct slice value, const struct msg *msg)
 {
-	if (c->polls >= CONN_POLLS_MAX) {
+	if (!opcode_has(msg->opcode, IS_POLL)) {
+		conn_request_began(c);
+	} else if (c->polls < CONN_POLLS_MAX) {
+		c->polls++;
+	} else {
 		conn_send_error(c, msg->opcode, msg->id, KV_OVERLOADED,
 				"a connection may have at most %u watches and waits; open another client",
 				CONN_POLLS_MAX);
 		return;
 	}
-	c->polls++;
-	struct node_origin origin = origin_of(s, c, msg);
-	origin.catalog_version = shard_catalog_version(s);
-	origin.age = msg->request.attempt;
-	shard_route_request(s, &origin, header, meta, slice_of(NULL, 0), msg, clock_mono_us());
-}
-
-void intake_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
-		    struct slice value, const struct msg *msg)
-{
-	if (opcode_has(msg->opcode, IS_POLL)) {
-		take_poll(s, c, header, meta, msg);
+	usec_t now_us = clock_mono_us();
+	if (opcode_has(msg->opcode, IS_OPERATION) &&
+	    !admission_is_open(&s->intake.admission, gate_class(msg->opcode))) {
+		queue(s, c, header, meta, value, msg, now_us);
 		return;
 	}
-	struct node_origin origin = origin_of(s, c, msg);
-	usec_t now_us = clock_mono_us();
-	conn_request_began(c);
-	if (opcode_has(msg->opcode, IS_OPERATION)) {
-		enum admission_class class = intake_class(msg->opcode);
-		if (!admission_is_open(&s->intake.admission, class)) {
-			queue(s, c, header, meta, value, msg, now_us);
-			return;
-		}
-		origin.pass = admission_enter(&s->intake.admission, class, meta.size + value.size, now_us);
-	}
+	const struct node_origin origin = gate_enter(s, c, msg, msg->opcode, now_us);
 	shard_route_request(s, &origin, header, meta, value, msg, now_us);
 }
 

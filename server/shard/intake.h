@@ -38,8 +38,6 @@ void intake_set_limit(struct shard *s, uint32_t operations_max);
 /** Drops the requests that wait. The shard's connections are closed. */
 void intake_release(struct shard *s);
 
-enum admission_class intake_class(uint16_t opcode);
-
 /** Starts or queues a request of C. MSG is what HEADER, META and VALUE decode to; all are borrowed. */
 void intake_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
 		    struct slice value, const struct msg *msg);

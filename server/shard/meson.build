@@ -4,6 +4,7 @@ server_sources += files(
   'admission.c',
   'dispatch.c',
   'doors.c',
+  'gate.c',
   'intake.c',
   'node.c',
   'node_disk.c',

@@ -149,9 +149,6 @@ void shard_route_message(struct shard *s, node_id from, const struct frame_heade
 /** Hands over a request that was built here and passes msg_check. It is encoded only if it crosses to another shard. */
 void shard_route_built(struct shard *s, const struct node_origin *origin, const struct msg *msg, usec_t now_us);
 
-/** Counts a client's request for a key, in the metrics and among the hot keys. */
-void shard_note_request(struct shard *s, const struct msg *msg);
-
 /** For node_origin.catalog_version. */
 uint32_t shard_catalog_version(const struct shard *s);
 

@@ -97,19 +97,6 @@ void shard_route_built(struct shard *s, const struct node_origin *origin, const 
 	shard_post_request(s->server->shards[to], origin, msg);
 }
 
-void shard_note_request(struct shard *s, const struct msg *msg)
-{
-	const struct msg_txn *txn = &msg->request.txn;
-	bool read = msg->opcode == OP_GET || msg->opcode == OP_WAIT || (txn->count > 0 && !txn_writes(txn));
-	stats_add(read ? &s->server->stats.requests_read : &s->server->stats.requests_write, 1);
-	if (msg->request.attempt > 0)
-		return;
-	if (txn->count == 0)
-		hot_keys_note(s->hot, msg->request.bucket, msg->request.key, read);
-	for (uint32_t i = 0; i < txn->count; i++)
-		hot_keys_note(s->hot, txn->steps[i].bucket, txn->steps[i].key, txn->steps[i].kind != STEP_UPDATE);
-}
-
 void shard_route_message(struct shard *s, node_id from, const struct frame_header *header, struct slice meta,
 			 struct slice value, const struct msg *msg, usec_t now_us)
 {

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/klog.h"
+#include "proto/request_facts.h"
 #include "replication/peers/detector.h"
 #include "server/access/rate.h"
 #include "server/shard/shard.h"
@@ -37,21 +38,19 @@ void throttle_free(struct throttle *t)
 	free(t);
 }
 
-static uint32_t refuse(struct shard *s, size_t which, struct slice name, uint32_t rate, usec_t wait_us,
-		       struct error *err)
+static enum kv_status refuse(struct shard *s, size_t which, struct slice name, uint32_t rate, uint32_t wait_ms,
+			     struct error *err)
 {
 	static struct log_limit log_limit;
 	struct server_stats *stats = &s->server->stats;
 	const char *kind = which == LIMIT_USER ? "user" : "bucket";
-	uint32_t wait_ms = (uint32_t)MAX((wait_us + USEC_PER_MSEC - 1) / USEC_PER_MSEC, (usec_t)RATE_RETRY_MIN_MS);
 	uint64_t suppressed;
 	stats_add(which == LIMIT_USER ? &stats->throttled_user : &stats->throttled_bucket, 1);
 	if (log_limit_pass(&log_limit, clock_mono_us(), LOG_INTERVAL_US, &suppressed))
 		log_info("rate.exceeded", L_STR("limit", kind), L_BYTES("name", name), L_U64("rate", rate),
 			 L_U64("suppressed", suppressed));
-	error_set(err, KV_THROTTLED, "%s %.*s is over its rate limit of %u requests/s; retry in %u ms", kind,
-		  (int)name.size, (const char *)name.data, rate, wait_ms);
-	return wait_ms;
+	return error_set(err, KV_THROTTLED, "%s %.*s is over its rate limit of %u requests/s; retry in %u ms", kind,
+			 (int)name.size, (const char *)name.data, rate, wait_ms);
 }
 
 /** The limits that one request is subject to. The user's comes first. Only `count` entries are initialised. */
@@ -77,35 +76,38 @@ static void count_in_bucket(struct limits *l, const struct catalog *catalog, uin
 	l->names[l->count++] = bucket->name;
 }
 
-/* Each step of a transaction counts as a request. */
-uint32_t throttle_admit(struct shard *s, struct caller *caller, const struct msg *request, struct error *err)
+/* Each key counts as a request. */
+enum kv_status throttle_admit(struct shard *s, struct caller *caller, const struct catalog *catalog,
+			      const struct msg *request, struct error *err, uint32_t *ret_wait_ms)
 {
-	const struct catalog *catalog = node_core_catalog(s->node.core);
-	if (!catalog || catalog->version == 0 || !(opcode_row(request->opcode).traits & (IS_OPERATION | IS_POLL)))
-		return 0;
-	const struct msg_request *r = &request->request;
-	bool all_buckets = opcode_has(request->opcode, IS_OPERATION | HAS_PAGE) && r->all_buckets;
+	if (!(opcode_row(request->opcode).traits & (IS_OPERATION | IS_POLL)))
+		return KV_OK;
+	uint32_t key_count = request_key_count(request);
 	const struct catalog_user *user = caller_user(caller, catalog);
 	struct limits l;
 	l.count = LIMIT_BUCKET;
 	l.limits[LIMIT_USER] = (struct rate_limit){0};
 	if (user && user->rate != 0) {
 		l.limits[LIMIT_USER] = (struct rate_limit){
-			.id = hash64(user->name) | USER_BIT, .rate = user->rate, .more = MAX(r->txn.count, 1u) - 1};
+			.id = hash64(user->name) | USER_BIT, .rate = user->rate, .more = MAX(key_count, 1u) - 1};
 		l.names[LIMIT_USER] = user->name;
 	}
-	if (!all_buckets && request->opcode != OP_TXN && request->opcode != OP_TXN_OUTCOME)
-		count_in_bucket(&l, catalog, r->bucket);
-	for (uint32_t i = 0; i < r->txn.count; i++)
-		count_in_bucket(&l, catalog, r->txn.steps[i].bucket);
+	for (uint32_t i = 0; i < key_count; i++) {
+		const struct request_key k = request_key_at(request, i);
+		if (!k.all_buckets || opcode_has(request->opcode, IS_POLL))
+			count_in_bucket(&l, catalog, k.bucket);
+	}
 	if (l.limits[LIMIT_USER].rate == 0 && l.count == LIMIT_BUCKET)
-		return 0;
+		return KV_OK;
 	struct throttle *t = s->server->throttle;
 	size_t which = 0;
 	pthread_mutex_lock(&t->mutex);
 	usec_t wait_us = rates_admit(&t->rates, l.limits, l.count, clock_mono_us(), &which);
 	pthread_mutex_unlock(&t->mutex);
-	return wait_us == 0 ? 0 : refuse(s, which, l.names[which], l.limits[which].rate, wait_us, err);
+	if (wait_us == 0)
+		return KV_OK;
+	*ret_wait_ms = (uint32_t)MAX((wait_us + USEC_PER_MSEC - 1) / USEC_PER_MSEC, (usec_t)RATE_RETRY_MIN_MS);
+	return refuse(s, which, l.names[which], l.limits[which].rate, *ret_wait_ms, err);
 }
 
 void throttle_report(struct shard *s)

@@ -21,12 +21,9 @@ struct throttle *throttle_new(void);
 /** NULL is allowed. */
 void throttle_free(struct throttle *t);
 
-/**
- * Charges REQUEST, which access_check has allowed, and returns 0. Over a limit it returns the milliseconds after
- * which to retry, and ERR says why. On the thread of S.
- */
-MUST_USE uint32_t throttle_admit(struct shard *s, struct caller *caller, const struct msg *request,
-				 struct error *err);
+/** Charges REQUEST. Otherwise KV_THROTTLED, with the reason and the time until a retry. On the thread of S. */
+MUST_USE enum kv_status throttle_admit(struct shard *s, struct caller *caller, const struct catalog *catalog,
+				       const struct msg *request, struct error *err, uint32_t *ret_wait_ms);
 
 /** Sends this node's report. On shard 0, every RATE_REPORT_US. */
 void throttle_report(struct shard *s);

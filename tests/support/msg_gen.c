@@ -140,8 +140,8 @@ static void gen_txn_result(struct rng *rng, struct arena *arena, struct msg_txn_
 static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, struct msg_request *r)
 {
 	r->bucket = number32(rng);
-	r->key = bytes(rng, arena, opcode_needs_key(opcode) ? 1 : 0, KEY_SIZE_MAX);
-	r->value = opcode_sends_value(opcode) ? bytes(rng, arena, 0, 1u << 16) : slice_of(NULL, 0);
+	r->key = bytes(rng, arena, opcode_has(opcode, HAS_KEY) ? 1 : 0, KEY_SIZE_MAX);
+	r->value = opcode_has(opcode, HAS_VALUE) ? bytes(rng, arena, 0, 1u << 16) : slice_of(NULL, 0);
 	r->value_hash = coin(rng) ? hash64(r->value) : 0;
 	r->level = (enum msg_level)rng_between(rng, LEVEL_DEFAULT, LEVEL_STRONG);
 	r->acks = (enum msg_acks)rng_between(rng, ACKS_DEFAULT, ACKS_ALL);
@@ -381,7 +381,7 @@ static void gen_replica(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	for (uint32_t i = 0; i < r->attempt_count; i++)
 		attempts[i] = version(rng);
 	r->attempts = attempts;
-	if (opcode_sends_record(opcode))
+	if (opcode_has(opcode, HAS_RECORD))
 		gen_record(rng, arena, /* stored= */ true, &r->record);
 	r->read_epoch = number(rng, 64);
 	r->direct = coin(rng);

@@ -82,7 +82,7 @@ static void a_glance_finds_the_key_of_every_request_for_one(void **state)
 				 0);
 		assert_int_equal(codec_glance_frames(buf_slice(&b.frame), &glance, 1, &count), b.frame.size);
 		bool of_replica = opcode_is_replica(m.opcode);
-		assert_int_equal(count, !m.reply && (of_replica || opcode_needs_key(m.opcode)));
+		assert_int_equal(count, !m.reply && (of_replica || opcode_has(m.opcode, HAS_KEY)));
 		if (count == 0)
 			continue;
 		assert_int_equal(glance.opcode, m.opcode);

@@ -33,6 +33,7 @@ static void permissions_fit_senders_and_traits(void **state)
 		assert_int_equal(needs == PERMIT_ANYONE, opcode_route(op) == ROUTE_LINK);
 		if (needs == PERMIT_READ || needs == PERMIT_WRITE)
 			assert_true(opcode_has(op, HAS_KEY) || op == OP_EXPLAIN); /* which has its own body */
+		assert_int_equal(needs == PERMIT_STEPS, opcode_has(op, HAS_STEPS));
 		if (opcode_has(op, IS_WRITE))
 			assert_int_equal(needs, opcode_accepts(op, SENDER_CLIENT) ? PERMIT_WRITE : PERMIT_PEER);
 		if (opcode_has(op, HAS_PAGE))
@@ -45,7 +46,7 @@ static void traits_name_fields_that_the_body_has(void **state)
 	for (size_t i = 0; i < ARRAY_SIZE(opcodes); i++) {
 		uint16_t op = opcodes[i];
 		enum msg_body request = opcode_body(op, /* reply= */ false);
-		if (opcode_row(op).traits & (IS_OPERATION | HAS_KEY | HAS_VALUE | HAS_PAGE)) {
+		if (opcode_row(op).traits & (IS_OPERATION | HAS_KEY | HAS_VALUE | HAS_PAGE | HAS_STEPS)) {
 			assert_int_equal(request, BODY_REQUEST);
 			assert_int_equal(opcode_body(op, /* reply= */ true), BODY_RESULT);
 		}

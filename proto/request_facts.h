@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * What the opcode table (opcodes.h) says about one request: its keys, whether it writes, its size and its routing key.
+ * Access checks, rate limits, audit lines and routing ask here, so none of them needs a branch for a new opcode.
+ *
+ * Pure; any thread. M is a request with any opcode and has passed msg_check. Results borrow from it.
+ */
+#ifndef KV_PROTO_REQUEST_FACTS_H
+#define KV_PROTO_REQUEST_FACTS_H
+
+#include "proto/msg.h"
+
+/** A key that a request touches, or the prefix of the keys that a page may hold. */
+struct request_key {
+	uint32_t bucket;
+	struct slice key;
+	uint32_t access;  /* ACCESS_*. A write whose outcome or reply depends on the stored value also reads. */
+	bool all_buckets; /* of a page; `bucket` is ignored */
+};
+
+static inline uint32_t request_key_count(const struct msg *m)
+{
+	uint32_t traits = opcode_row(m->opcode).traits;
+	return traits & HAS_STEPS ? m->request.txn.count : traits & (HAS_KEY | HAS_PAGE) || m->opcode == OP_EXPLAIN;
+}
+
+static inline uint32_t request_step_access(const struct msg_txn *txn, uint32_t index)
+{
+	bool is_copied = index + 1 < txn->count && txn->steps[index + 1].copies;
+	if (txn->steps[index].kind != STEP_UPDATE)
+		return ACCESS_READ;
+	return txn_step_is_blind(&txn->steps[index]) && !is_copied ? ACCESS_WRITE : ACCESS_ALL;
+}
+
+/** INDEX is below request_key_count. */
+static inline struct request_key request_key_at(const struct msg *m, uint32_t index)
+{
+	const struct opcode_row row = opcode_row(m->opcode);
+	const struct msg_request *r = &m->request;
+	if (row.traits & HAS_STEPS)
+		return (struct request_key){r->txn.steps[index].bucket, r->txn.steps[index].key,
+					    .access = request_step_access(&r->txn, index)};
+	if (m->opcode == OP_EXPLAIN)
+		return (struct request_key){m->explain.bucket, m->explain.key, .access = ACCESS_READ};
+	bool is_page = row.traits & HAS_PAGE;
+	if (is_page && (m->opcode != OP_LEDGER || r->key.size == 0)) /* only the ledger can be asked for one key */
+		return (struct request_key){r->bucket, r->prefix, ACCESS_READ, r->all_buckets};
+	if (is_page || row.permission == PERMIT_READ)
+		return (struct request_key){r->bucket, r->key, ACCESS_READ, is_page && r->all_buckets};
+	bool reads = row.traits & IS_STRONG || r->has_expected || r->has_expected_hash || r->if_present ||
+		     r->fence != 0 || r->update.want_old || r->update.if_match;
+	return (struct request_key){r->bucket, r->key, .access = reads ? ACCESS_ALL : ACCESS_WRITE};
+}
+
+/** True if M may change a value. */
+static inline bool request_writes(const struct msg *m)
+{
+	return opcode_has(m->opcode, IS_WRITE) || (opcode_has(m->opcode, HAS_STEPS) && txn_writes(&m->request.txn));
+}
+
+/** The bytes of R's keys and values. */
+static inline size_t request_size(const struct msg_request *r)
+{
+	return r->key.size + r->value.size + txn_size(&r->txn);
+}
+
+/** The key whose partition serves M, which has ROUTE_KEY. */
+static inline struct slice request_routing_key(const struct msg *m)
+{
+	if (opcode_has(m->opcode, HAS_STEPS))
+		return m->request.txn.steps[0].key;
+	return m->opcode == OP_EXPLAIN ? m->explain.key : m->request.key;
+}
+
+#endif

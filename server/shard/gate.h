@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The guards between a client's request and a core, for every port. In order:
+ *
+ *   1. the access check (server/access/check.h)       gate_check
+ *   2. the rate limits (throttle.h)                   gate_check; a denied request costs nothing
+ *   3. admission (admission.h)                        the port waits in its own way, then calls gate_enter
+ *   4. the quota (replication/bucket/quota.h)         in the core, which knows what a write would add
+ *
+ * A port only words the refusal. For the shard's thread; everything is borrowed for the call.
+ */
+#ifndef KV_SERVER_SHARD_GATE_H
+#define KV_SERVER_SHARD_GATE_H
+
+#include "server/access/caller.h"
+#include "server/shard/shard.h"
+
+/**
+ * Whether CALLER may send M now: KV_OK, or KV_DENIED, KV_NOT_READY or KV_THROTTLED with the reason in ERR. The last one
+ * also sets *RET_WAIT_MS. With PAID the rate limits are skipped, as for the node's own retry of a request.
+ */
+MUST_USE enum kv_status gate_check(struct shard *s, struct caller *caller, const struct msg *m, bool paid,
+				   struct error *err, uint32_t *ret_wait_ms);
+
+/** The window of admission in which an operation counts. */
+static inline enum admission_class gate_class(uint16_t opcode)
+{
+	return opcode_row(opcode).traits & (IS_WRITE | HAS_STEPS) ? ADMISSION_WRITE : ADMISSION_READ;
+}
+
+/**
+ * The origin with which M, a request of C that has passed gate_check, goes to its core. An operation takes a place in
+ * the window of the opcode ADMITTED_AS, which must have room, until its reply.
+ */
+struct node_origin gate_enter(struct shard *s, const struct conn *c, const struct msg *m, uint16_t admitted_as,
+			      usec_t now_us);
+
+#endif
