@@ -10,12 +10,10 @@
 #include "cli/text/text.h"
 #include "cli/verify/commands.h"
 
-#define CONNECT                                                                                                    \
-	(FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAGS_LOGIN | FLAG_BIT(FLAG_CONTEXT) |       \
-	 FLAG_BIT(FLAG_TIMEOUT))
-#define ASK    (CONNECT | FLAG_BIT(FLAG_OUTPUT))
-#define BUCKET FLAG_BIT(FLAG_BUCKET)
-#define TRACE  (FLAG_BIT(FLAG_TRACE) | FLAG_BIT(FLAG_TRACEPARENT))
+#define CONNECT FLAGS_CONNECTION
+#define ASK     (CONNECT | FLAG_BIT(FLAG_OUTPUT))
+#define BUCKET  FLAG_BIT(FLAG_BUCKET)
+#define TRACE   (FLAG_BIT(FLAG_TRACE) | FLAG_BIT(FLAG_TRACEPARENT))
 #define READ                                                                                                       \
 	(ASK | BUCKET | TRACE | FLAG_BIT(FLAG_CONSISTENCY) | FLAG_BIT(FLAG_RECEIPT) | FLAG_BIT(FLAG_SESSION_FILE))
 #define WRITE (READ | FLAG_BIT(FLAG_ACKS) | FLAG_BIT(FLAG_NO_SYNC))
@@ -44,7 +42,7 @@
 #define CLUSTER "Cluster"
 #define BUCKETS "Buckets"
 #define USERS   "Users and roles"
-#define DEV     "Cluster on this machine, for development"
+#define DEV     "Development"
 #define TOOL    "kvctl itself"
 #define HIDDEN  ""
 
@@ -142,15 +140,6 @@ static const struct command table[] = {
 	 "Works like kvctl lock, and stores NAME as the value of KEY while this process is the leader. To see\n"
 	 "the current leader, run kvctl get KEY -c strong.\n",
 	 ASK | BUCKET | FLAG_BIT(FLAG_TTL) | FLAG_BIT(FLAG_WITHIN), ALL_OUTPUTS, OUTPUT_RAW, 0, 2, -1, cmd_elect},
-	{DATA, "saga ls", "[TYPE]", "list unfinished sagas",
-	 "Lists the sagas of kv_saga_start that are running or compensating, and how long each has been at\n"
-	 "its step. A saga is stuck if that time keeps growing: without a WORKER, no process is resuming it\n"
-	 "or its step keeps asking for a retry (see ATTEMPTS and ERROR); with one, its step hangs.\n"
-	 "-o raw prints type TAB id TAB state TAB step.\n",
-	 ASK | BUCKET | FLAG_BIT(FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_saga_ls},
-	{DATA, "saga show", "TYPE ID", "show a saga's progress, input and step outputs",
-	 "Also shows a finished saga, for as long as it is kept. Exit code 3 if the saga does not exist.\n",
-	 ASK | BUCKET, ALL_OUTPUTS, OUTPUT_TABLE, 5000, 2, 2, cmd_saga_show},
 	{DATA, "mget", "KEY...", "print the values of several keys",
 	 "Each key is read independently. -o raw prints key TAB value for the keys that exist, escaped as in\n"
 	 "TSV.\n"
@@ -242,6 +231,15 @@ static const struct command table[] = {
 	 "--replica exports one node's local data. --raw adds versions and tombstones, as JSON lines only. Two\n"
 	 "replicas that are in sync produce the same lines once sorted.\n",
 	 CONNECT | PAGES | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_FORMAT), 0, OUTPUT_JSONL, 10000, 0, 0, cmd_export},
+	{DATA, "saga ls", "[TYPE]", "list unfinished sagas",
+	 "Lists the sagas of kv_saga_start that are running or compensating, and how long each has been at\n"
+	 "its step. A saga is stuck if that time keeps growing: without a WORKER, no process is resuming it\n"
+	 "or its step keeps asking for a retry (see ATTEMPTS and ERROR); with one, its step hangs.\n"
+	 "-o raw prints type TAB id TAB state TAB step.\n",
+	 ASK | BUCKET | FLAG_BIT(FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 5000, 0, 1, cmd_saga_ls},
+	{DATA, "saga show", "TYPE ID", "show a saga's progress, input and step outputs",
+	 "Also shows a finished saga, for as long as it is kept. Exit code 3 if the saga does not exist.\n",
+	 ASK | BUCKET, ALL_OUTPUTS, OUTPUT_TABLE, 5000, 2, 2, cmd_saga_show},
 	{DATA, "bench", "", "measure throughput and latency",
 	 "By default the benchmark is a closed loop: each of --clients clients (default 1) keeps --inflight\n"
 	 "requests (default 16) in flight, and sends a new one after each response. With --rate it is an open\n"
@@ -263,7 +261,7 @@ static const struct command table[] = {
 		 FLAG_BIT(FLAG_KEY_SIZE) | FLAG_BIT(FLAG_DISTRIBUTION) | FLAG_BIT(FLAG_PRELOAD) |
 		 FLAG_BIT(FLAG_RATE) | FLAG_BIT(FLAG_THREADS) | FLAG_BIT(FLAG_INTERVAL) | BUCKET,
 	 DOCUMENTS, OUTPUT_TABLE, 0, 0, 0, cmd_bench},
-	{CLUSTER, "status", "", "show the state of the cluster and how many failures it can tolerate",
+	{CLUSTER, "status", "", "show the cluster's health and fault tolerance",
 	 "Queries every node. Exit code 0 if every key has a quorum (a majority of its replicas), even if some\n"
 	 "nodes are down. Exit code 5 if some keys have no quorum, no cluster has been formed, or no node\n"
 	 "responds.\n"
@@ -367,11 +365,11 @@ static const struct command table[] = {
 	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 0, 0, 0, cmd_node_ls},
 	{CLUSTER, "node add", "ADDRESS", "stage the addition of an empty node",
 	 "ADDRESS is the node's peer address (listen.peer). Prints the rebalancing plan; no data moves until\n"
-	 "you run kvctl cluster commit. With --replace, the node replaces a dead node, which can never rejoin.\n",
+	 "you run kvctl cluster commit. For a node that takes the place of a dead one, use kvctl node replace.\n",
 	 ASK | FLAG_BIT(FLAG_REPLACE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_add},
 	{CLUSTER, "node replace", "OLD ADDRESS", "stage the replacement of a dead node with an empty one",
-	 "Same as kvctl node add ADDRESS --replace OLD. The new node takes over the partitions of OLD, which\n"
-	 "can never rejoin.\n",
+	 "ADDRESS is the peer address (listen.peer) of the empty node. After kvctl cluster commit, it takes\n"
+	 "over the partitions of OLD and copies them from the other replicas. OLD can never rejoin.\n",
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 10000, 2, 2, cmd_node_replace},
 	{CLUSTER, "node remove", "NODE", "stage the removal of a node",
 	 "The node hands over its partitions, leaves the cluster and exits. Use --gone for a dead node: its\n"
@@ -622,6 +620,12 @@ const struct command *commands_all(size_t *ret_count)
 {
 	*ret_count = ARRAY_SIZE(table);
 	return table;
+}
+
+flag_set command_documented_flags(const struct command *command)
+{
+	/* node add --replace is another spelling of node replace. */
+	return command->run == cmd_node_add ? command->flags & ~FLAG_BIT(FLAG_REPLACE) : command->flags;
 }
 
 bool command_has_noun(const char *name, const char *word)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * All commands in one table, which drives dispatch, help and the reference in docs/reference/kvctl.md.
+ * All commands in one table, which drives dispatch, help and docs/reference/commands.md.
  */
 #ifndef KV_CLI_COMMANDS_H
 #define KV_CLI_COMMANDS_H
@@ -9,6 +9,9 @@
 
 /** The table, in the order of help. Static storage. */
 const struct command *commands_all(size_t *ret_count);
+
+/** The flags that help, completion and the manual pages offer. The command may accept other spellings too. */
+flag_set command_documented_flags(const struct command *command);
 
 /** True if the command's name has two words and WORD is the first. */
 bool command_has_noun(const char *name, const char *word);

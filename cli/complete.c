@@ -356,7 +356,7 @@ static void complete_behind_command(struct completer *c)
 	if (before != FLAG_COUNT)
 		add_value(c, before);
 	else if (!ended && c->begun[0] == '-' && !complete_joined(c))
-		add_flags(c, c->command->flags | FLAG_BIT(FLAG_HELP));
+		add_flags(c, command_documented_flags(c->command) | FLAG_BIT(FLAG_HELP));
 	else if ((ended || c->begun[0] != '-') && operand_kind(c->command->operands, operands, kind))
 		add_kind(c, kind);
 }
@@ -404,6 +404,10 @@ void complete_words(struct completions *ret, const struct args *base, struct ctl
 	} else if (behind == 1 && c.begun[0] != '-') {
 		add_commands(&c, NULL);
 		add(&c, "help", "show help for a command");
+		if (help) {
+			add(&c, "all", "list all commands");
+			add(&c, "flags", "list the flags that commands share");
+		}
 	} else if (behind == 0 && flag_choices(valued_flag(words[count - 2]))) {
 		add_each(&c, flag_choices(valued_flag(words[count - 2])));
 	} else if (behind == 1) {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/help.h"
 
+enum { OVERVIEW_WIDTH = 80, OVERVIEW_INDENT = 23 };
+
 static void append_padded(struct buf *out, const char *text, size_t width)
 {
 	buf_printf(out, "%-*s", (int)width, text);
@@ -15,12 +17,12 @@ void help_exit_codes(struct buf *out)
 		"10 check failed, 11 refused for safety, 130 interrupted.\n");
 }
 
-static void append_command(const struct command *command, struct buf *out)
+static void append_command(const struct command *command, size_t width, struct buf *out)
 {
 	char left[64];
 	snprintf(left, sizeof left, "%s %s", command->name, command->operands);
 	buf_append_str(out, "  ");
-	append_padded(out, left, 30);
+	append_padded(out, left, width);
 	buf_printf(out, " %s\n", command->summary);
 }
 
@@ -33,11 +35,70 @@ bool noun_help(const char *noun, struct buf *out)
 			continue;
 		if (found++ == 0)
 			buf_printf(out, "usage: kvctl %s COMMAND [FLAGS] [OPERANDS]\n\n", noun);
-		append_command(&table[i], out);
+		append_command(&table[i], 30, out);
 	}
 	if (found > 0)
 		buf_printf(out, "\nRun kvctl help %s COMMAND for details.\n", noun);
 	return found > 0;
+}
+
+static bool is_common(const struct command *command)
+{
+	static const char *const common[] = {"get", "put", "del", "scan", "load", "status", "doctor", "dev up"};
+	for (size_t i = 0; i < ARRAY_SIZE(common); i++) {
+		if (strcmp(command->name, common[i]) == 0)
+			return true;
+	}
+	return false;
+}
+
+/** Whether one of the first COUNT commands of TABLE begins with the word NOUN and is not a common one. */
+static bool noun_is_listed(const struct command *table, size_t count, const char *noun)
+{
+	for (size_t i = 0; i < count; i++) {
+		if (!is_common(&table[i]) && command_has_noun(table[i].name, noun))
+			return true;
+	}
+	return false;
+}
+
+/** For each group, the first words of its other commands, wrapped to the width of the overview. */
+static void append_groups(const struct command *table, size_t count, struct buf *out)
+{
+	const char *group = "";
+	size_t column = 0;
+	for (size_t i = 0; i < count; i++) {
+		char word[32];
+		snprintf(word, sizeof word, "%.*s", (int)strcspn(table[i].name, " "), table[i].name);
+		if (!*table[i].group || is_common(&table[i]) || noun_is_listed(table, i, word))
+			continue;
+		bool first = strcmp(group, table[i].group) != 0;
+		group = table[i].group;
+		if (first || column + 1 + strlen(word) >= OVERVIEW_WIDTH) {
+			buf_append_str(out, "\n  ");
+			append_padded(out, first ? group : "", OVERVIEW_INDENT - 3);
+			column = OVERVIEW_INDENT - 1;
+		}
+		buf_printf(out, " %s", word);
+		column += 1 + strlen(word);
+	}
+	buf_append_u8(out, '\n');
+}
+
+void overview_help(struct buf *out)
+{
+	size_t count;
+	const struct command *table = commands_all(&count);
+	buf_append_str(out, "usage: kvctl COMMAND [FLAGS] [OPERANDS]\n\n");
+	for (size_t i = 0; i < count; i++) {
+		if (is_common(&table[i]))
+			append_command(&table[i], OVERVIEW_INDENT - 3, out);
+	}
+	buf_append_str(out, "\nMore commands");
+	append_groups(table, count, out);
+	buf_append_str(out, "\n"
+			    "kvctl help COMMAND describes one. kvctl help all lists every command and the\n"
+			    "exit codes, and kvctl help flags the flags that commands share.\n");
 }
 
 void commands_help(struct buf *out)
@@ -53,12 +114,9 @@ void commands_help(struct buf *out)
 			group = table[i].group;
 			buf_printf(out, "\n%s\n", group);
 		}
-		append_command(&table[i], out);
+		append_command(&table[i], 30, out);
 	}
-	buf_append_str(out,
-		       "\n"
-		       "Run kvctl help COMMAND for details, or kvctl --version for the version.\n"
-		       "Many flags can also be set in the environment, like KVCTL_ENDPOINTS for --endpoints.\n");
+	buf_append_str(out, "\nRun kvctl help COMMAND for details, and kvctl help flags for the shared flags.\n");
 	help_exit_codes(out);
 }
 
@@ -79,15 +137,31 @@ static void append_outputs(const struct command *command, struct buf *out)
 	}
 }
 
+unsigned help_timeout_s(const struct command *command)
+{
+	return command->timeout_ms ? command->timeout_ms / 1000 : 1;
+}
+
+bool help_connects(const struct command *command)
+{
+	return (command->flags & FLAGS_CONNECTION) == FLAGS_CONNECTION;
+}
+
+flag_set help_own_flags(const struct command *command)
+{
+	flag_set flags = command_documented_flags(command);
+	return help_connects(command) ? flags & ~FLAGS_CONNECTION : flags;
+}
+
 void help_flag(const struct command *command, enum flag flag, struct buf *out)
 {
 	const struct flag_info *info = flag_info(flag);
-	if (flag == FLAG_OUTPUT)
+	if (command && flag == FLAG_OUTPUT)
 		append_outputs(command, out);
 	else
 		buf_append_str(out, info->help);
-	if (flag == FLAG_TIMEOUT)
-		buf_printf(out, " (default %us)", command->timeout_ms ? command->timeout_ms / 1000 : 1);
+	if (command && flag == FLAG_TIMEOUT)
+		buf_printf(out, " (default %us)", help_timeout_s(command));
 	if (info->environment) {
 		buf_append_str(out, "; ");
 		flag_variable(flag, out);
@@ -110,6 +184,26 @@ static void append_flag(const struct command *command, enum flag flag, struct bu
 	buf_append_u8(out, '\n');
 }
 
+static void append_flags(const struct command *command, flag_set flags, struct buf *out)
+{
+	for (int flag = 0; flag < FLAG_COUNT; flag++) {
+		if (flag_set_has(flags, (enum flag)flag))
+			append_flag(command, (enum flag)flag, out);
+	}
+}
+
+void flags_help(struct buf *out)
+{
+	buf_append_str(out, "Connection flags, for every command that connects to a cluster\n");
+	append_flags(NULL, FLAGS_CONNECTION, out);
+	buf_append_str(out, "\nOther flags\n");
+	append_flags(NULL, FLAG_BIT(FLAG_HELP) | FLAG_BIT(FLAG_VERSION), out);
+	buf_append_str(out,
+		       "\n"
+		       "A flag overrides its environment variable, which overrides the current context\n"
+		       "(kvctl help ctx).\n");
+}
+
 void command_help(const struct command *command, struct buf *out)
 {
 	buf_printf(out, "usage: kvctl %s [FLAGS]%s%s\n\n", command->name, *command->operands ? " " : "",
@@ -117,9 +211,11 @@ void command_help(const struct command *command, struct buf *out)
 	buf_printf(out, "%c%s.\n", command->summary[0] - 'a' + 'A', command->summary + 1);
 	if (*command->details)
 		buf_printf(out, "\n%s", command->details);
-	buf_append_str(out, "\nFlags\n");
-	for (int flag = 0; flag < FLAG_COUNT; flag++) {
-		if (flag_set_has(command->flags | FLAG_BIT(FLAG_HELP), (enum flag)flag))
-			append_flag(command, (enum flag)flag, out);
+	if (help_own_flags(command)) {
+		buf_append_str(out, "\nFlags\n");
+		append_flags(command, help_own_flags(command), out);
 	}
+	if (help_connects(command))
+		buf_printf(out, "\nConnection flags: see kvctl help flags. The default --timeout is %us.\n",
+			   help_timeout_s(command));
 }

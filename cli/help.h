@@ -7,14 +7,27 @@
 
 #include "cli/commands.h"
 
-/** The list of commands, and the text of one. */
+/** The common commands and the names of the others, on one screen of 80 by 24 characters. */
+void overview_help(struct buf *out);
+
+/** The flags that commands share. */
+void flags_help(struct buf *out);
+
+/** The list of all commands, and the text of one. */
 void commands_help(struct buf *out);
 void command_help(const struct command *command, struct buf *out);
 
 /** The list of commands that begin with NOUN, as "node"; false if none does. */
 MUST_USE bool noun_help(const char *noun, struct buf *out);
 
-/** What a flag does with a command: its values, default and variable. */
+/** Whether the command takes the connection flags, and the flags to describe with it, which exclude those. */
+bool help_connects(const struct command *command);
+flag_set help_own_flags(const struct command *command);
+
+/** The command's default for --timeout, in seconds. */
+unsigned help_timeout_s(const struct command *command);
+
+/** What a flag does with a command, or with any if COMMAND is NULL: its values, default and variable. */
 void help_flag(const struct command *command, enum flag flag, struct buf *out);
 
 /** All exit codes, in lines of their own. */

@@ -14,8 +14,7 @@ static const struct man_group {
 	{"Cluster", "kvctl-cluster", "form, monitor, resize and repair a kvd cluster"},
 	{"Buckets", "kvctl-bucket", "manage the buckets of a kvd cluster"},
 	{"Users and roles", "kvctl-user", "manage the users and roles of a kvd cluster"},
-	{"Cluster on this machine, for development", "kvctl-dev",
-	 "run a kvd cluster on one machine, for development"},
+	{"Development", "kvctl-dev", "run a kvd cluster on one machine, for development"},
 	{"kvctl itself", "kvctl-tool", "the kvctl shell, contexts and completion"},
 };
 
@@ -78,6 +77,14 @@ static void append_flag(struct buf *out, const struct command *command, enum fla
 	buf_append_str(out, "\n\n");
 }
 
+static void append_flags(struct buf *out, const struct command *command, flag_set flags)
+{
+	for (int flag = 0; flag < FLAG_COUNT; flag++) {
+		if (flag_set_has(flags, (enum flag)flag))
+			append_flag(out, command, (enum flag)flag);
+	}
+}
+
 static void append_command(struct buf *out, const struct command *command)
 {
 	buf_printf(out, "## kvctl %s\n\n*kvctl %s* [_FLAGS_]", command->name, command->name);
@@ -88,10 +95,10 @@ static void append_command(struct buf *out, const struct command *command)
 	buf_append_str(out, "\\.\n\n");
 	if (*command->details)
 		append_details(out, command->details);
-	for (int flag = 0; flag < FLAG_COUNT; flag++) {
-		if (flag_set_has(command->flags, (enum flag)flag))
-			append_flag(out, command, (enum flag)flag);
-	}
+	append_flags(out, command, help_own_flags(command));
+	if (help_connects(command))
+		buf_printf(out, "Connection flags: see *kvctl*(1). The default *--timeout* is %us.\n\n",
+			   help_timeout_s(command));
 }
 
 /* ---- Pages -------------------------------------------------------------------------------------------------------- */
@@ -141,6 +148,8 @@ static void main_page(struct buf *out)
 		       "A flag overrides its environment variable, which overrides the context (*kvctl ctx*).\n\n"
 		       "# COMMANDS\n\n");
 	append_list(out);
+	buf_append_str(out, "# CONNECTION FLAGS\n\nEvery command that connects to a cluster takes these.\n\n");
+	append_flags(out, NULL, FLAGS_CONNECTION);
 	buf_append_str(out, "# ENVIRONMENT\n\n");
 	for (int flag = 0; flag < FLAG_COUNT; flag++) {
 		CLEANUP(buf_release) struct buf name = BUF_INIT;

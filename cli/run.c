@@ -24,11 +24,13 @@ static int print(struct buf *text)
 static int show_help(int argc, char **argv)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
-	if (argc == 0) {
+	if (argc == 0)
+		overview_help(&text);
+	else if (argc == 1 && strcmp(argv[0], "all") == 0)
 		commands_help(&text);
-		return print(&text);
-	}
-	if (argc == 1 && noun_help(argv[0], &text))
+	else if (argc == 1 && strcmp(argv[0], "flags") == 0)
+		flags_help(&text);
+	if (text.size > 0 || (argc == 1 && noun_help(argv[0], &text)))
 		return print(&text);
 	int words;
 	const struct command *command = commands_find(argc, argv, &words, &text);
@@ -215,7 +217,7 @@ int run_line(const struct args *base, struct ctl_shared *shared, int argc, char 
 		argv = alone;
 	}
 	if (argc == 0) {
-		commands_help(&text);
+		overview_help(&text);
 		if (ctl.args.help)
 			return print(&text);
 		fwrite(text.data, 1, text.size, stderr);

@@ -124,6 +124,11 @@ typedef unsigned __int128 flag_set;
 /** Who the client is. */
 #define FLAGS_LOGIN (FLAG_BIT(FLAG_USER) | FLAG_BIT(FLAG_PASSWORD_FILE) | FLAG_BIT(FLAG_INSECURE))
 
+/** How to reach the cluster. Every command that connects takes them all. */
+#define FLAGS_CONNECTION                                                                                           \
+	(FLAG_BIT(FLAG_ENDPOINTS) | FLAG_BIT(FLAG_ZONE) | FLAGS_TLS | FLAGS_LOGIN | FLAG_BIT(FLAG_CONTEXT) |       \
+	 FLAG_BIT(FLAG_TIMEOUT))
+
 /** Those of a context that name a file. */
 #define FLAGS_PATHS (FLAGS_TLS_FILES | FLAG_BIT(FLAG_PASSWORD_FILE))
 

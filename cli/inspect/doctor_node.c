@@ -82,8 +82,8 @@ void check_down(const struct doctor_survey *s, const struct rule *rule, struct d
 				n->name);
 			buf_printf(
 				&f->next,
-				"restart it with its data directory; if that is lost, run kvctl node add %s --replace %s",
-				n->peer_address, n->name);
+				"restart it with its data directory; if that is lost, run kvctl node replace %s %s",
+				n->name, n->peer_address);
 			continue;
 		}
 		buf_printf(&f->what, "%s is not responding (%s)", n->name, n->error ? n->error : "no answer");
@@ -93,7 +93,7 @@ void check_down(const struct doctor_survey *s, const struct rule *rule, struct d
 		else if (!n->normal) /* nobody has to take its place */
 			buf_printf(&f->next, "kvctl node remove %s --gone, then kvctl cluster commit", n->name);
 		else
-			buf_printf(&f->next, "kvctl node add ADDRESS --replace %s", n->name);
+			buf_printf(&f->next, "kvctl node replace %s ADDRESS", n->name);
 	}
 }
 
@@ -261,7 +261,7 @@ void check_damage(const struct doctor_survey *s, const struct rule *rule, struct
 		if (n->damaged > 1) /* one record or several */
 			buf_printf(&f->what, ", %llu times", (unsigned long long)n->damaged);
 		buf_printf(&f->next,
-			   "stop the node, then run kvctl node add ADDRESS --replace %s and kvctl cluster commit",
+			   "stop the node, then run kvctl node replace %s ADDRESS and kvctl cluster commit",
 			   n->name);
 	}
 }

@@ -285,8 +285,8 @@ static void note_damaged(const struct explain *x, const struct explain_node *n, 
 		buf_append_str(out, "; it still has the value in memory");
 	buf_append_str(out, ". The node stops when it needs this record. It cannot safely copy it from other "
 			    "replicas, because the record may have held a Paxos promise. Stop the node and replace "
-			    "it: kvctl node add ADDRESS --replace ");
-	buf_printf(out, "%s, then kvctl cluster commit", n->name);
+			    "it: kvctl node replace ");
+	buf_printf(out, "%s ADDRESS, then kvctl cluster commit", n->name);
 	size_t count = append_names(x, pick_holder, &holders);
 	if (count > 0)
 		buf_printf(out, ". No data is lost: %s %s an intact copy", buf_cstr(&holders),

@@ -16,7 +16,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'node {{ or $labels.peer $labels.instance }} is down'
-          description: Start the node; it catches up automatically. The other nodes keep hints for it for three hours. If it refuses to start because of a damaged record, replace it (kvctl node add ADDRESS --replace).
+          description: Start the node; it catches up automatically. The other nodes keep hints for it for three hours. If it refuses to start because of a damaged record, replace it (kvctl node replace NODE ADDRESS).
       - alert: KvdQuorumLost
         expr: min by (job) (kvd_partitions_without_quorum and on (job, instance) kvd_map_epoch > 0) > 0
         for: 10s
@@ -33,7 +33,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'one more node failure would cause a loss of quorum in {{ $labels.job }}'
-          description: Some partitions have been under-replicated for ten minutes. Start the node, or replace it with kvctl node add --replace.
+          description: Some partitions have been under-replicated for ten minutes. Start the node, or replace it with kvctl node replace.
       - alert: KvdRequestsFail
         expr: >-
           sum by (job) (rate(kvd_requests_total{result=~"unavailable|deadline|in_doubt|clock|internal|io|corrupt|no_space"}[5m]))

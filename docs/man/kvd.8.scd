@@ -10,8 +10,6 @@ kvd - node of a replicated key-value store
 
 *kvd* *--dev* [*--config* _FILE_]
 
-*kvd* *--config* _FILE_ *--unsafe-recover* *--survivors* _LIST_ *--cluster* _NAME_ [*--yes*]
-
 *kvd* *--config* _FILE_ *--encrypt* | *--decrypt* | *--rotate-key* _OLD_KEY_FILE_
 
 *kvd* *--read-backup* _DIR_... [*--fences* | *--catalog*] [*--yes*] [*--encryption-key-file* _LIST_]
@@ -21,7 +19,8 @@ kvd - node of a replicated key-value store
 # DESCRIPTION
 
 kvd runs one node of a replicated key-value store. It stays in the foreground and logs to standard error. A new node waits until
-you form a cluster with it (*kvctl cluster init*) or add it to one (*kvctl node add*).
+you form a cluster with it (*kvctl cluster init*) or add it to one (*kvctl node add*). To recover from a permanent
+loss of quorum, use *kvctl unsafe recover*.
 
 # OPTIONS
 
@@ -38,18 +37,8 @@ you form a cluster with it (*kvctl cluster init*) or add it to one (*kvctl node 
 *--moved*
 	Confirm that the node's peer address has changed. The node notifies the others.
 
-*--unsafe-recover*
-	Rebuild the cluster from the surviving nodes after a permanent loss of quorum. Writes that only the lost nodes had are gone,
-	even if they were acknowledged. Without *--yes*, print what would happen and exit with 11.
-
-*--survivors* _LIST_
-	The names, numbers or identities of all surviving nodes, separated by commas.
-
-*--cluster* _NAME_
-	The cluster's name or identity, as a guard against recovering the wrong cluster.
-
 *--yes*
-	Proceed although data may be lost.
+	With *--read-backup*, proceed although data may be missing.
 
 *--read-backup*
 	Merge the nodes' backups in _DIR_... and print the values in the format of *kvctl load*. *kvctl backup restore* does both

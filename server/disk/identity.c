@@ -154,8 +154,8 @@ static bool is_spent(const char *data_dir, struct error *err)
 		(void)!error_set(
 			err, KV_IDENTITY,
 			"%.100s/" IDENTITY_DAMAGED_FILE
-			": this node found a corrupt record; replace it with an empty node (kvctl node add "
-			"ADDRESS --replace NODE), or rename the file to IDENTITY at your own risk",
+			": this node found a corrupt record; replace it with an empty node (kvctl node replace "
+			"NODE ADDRESS), or rename the file to IDENTITY at your own risk",
 			data_dir);
 		return true;
 	}

@@ -73,7 +73,7 @@ tests:
           - exp_labels: {severity: warning, job: kvd, peer: n2}
             exp_annotations:
               summary: node n2 is down
-              description: Start the node; it catches up automatically. The other nodes keep hints for it for three hours. If it refuses to start because of a damaged record, replace it (kvctl node add ADDRESS --replace).
+              description: Start the node; it catches up automatically. The other nodes keep hints for it for three hours. If it refuses to start because of a damaged record, replace it (kvctl node replace NODE ADDRESS).
       - {eval_time: 8m, alertname: KvdNoNodeToLose, exp_alerts: []}
       - eval_time: 17m
         alertname: KvdNoNodeToLose
@@ -81,7 +81,7 @@ tests:
           - exp_labels: {severity: warning, job: kvd}
             exp_annotations:
               summary: one more node failure would cause a loss of quorum in kvd
-              description: Some partitions have been under-replicated for ten minutes. Start the node, or replace it with kvctl node add --replace.
+              description: Some partitions have been under-replicated for ten minutes. Start the node, or replace it with kvctl node replace.
   - name: nobody answers any more
     interval: 1m
     input_series:

@@ -1,16 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/reference/kvctl.md holds the help of every command as kvctl prints it.
+"""docs/reference/commands.md holds the help of every command as kvctl prints it.
 
 usage: doc.py KVCTL DOCUMENT           checks, as TAP
-       doc.py KVCTL DOCUMENT --write   writes the texts into the document's fences, and sections for new commands
+       doc.py KVCTL DOCUMENT --write   writes the document
 """
 
+import difflib
 import os
 import re
 import subprocess
 import sys
 
-FENCE = re.compile(r'```text kvctl (help[^\n]*)\n(.*?)```\n', re.DOTALL)
+HEAD = """<!-- Written from the table in cli/commands.c by: tests/cli/doc.py KVCTL docs/reference/commands.md --write -->
+# Commands
+
+This page has the help of every command. [kvctl](kvctl.md) describes the conventions that they share.
+"""
 
 
 def kvctl_help(kvctl, words):
@@ -19,45 +24,38 @@ def kvctl_help(kvctl, words):
                           encoding='utf-8').stdout
 
 
-def commands(kvctl):
-    """Names of all commands, from the list: one or two words before the operands."""
-    return re.findall(r'^  ([a-z]+(?: [a-z]+)?) ', kvctl_help(kvctl, 'help'), re.MULTILINE)
+def section(kvctl, heading, topic):
+    return f'\n{heading}\n\n```text kvctl help {topic}\n{kvctl_help(kvctl, "help " + topic)}```\n'
 
 
-def with_all_commands(text, names):
-    """The document with a section for each command, in the order of the list."""
-    before = None
-    for name in names:
-        heading = f'\n### {name}\n'
-        if heading not in text:
-            # Behind the section of the command before it.
-            end = text.find('\n### ', text.index(f'\n### {before}\n') + 1) if before else -1
-            end = len(text) if end < 0 else end
-            text = f'{text[:end]}{heading}\n```text kvctl help {name}\n```\n{text[end:]}'
-        before = name
+def document(kvctl):
+    """A command's name is the one or two words before its operands, and its group the heading above it."""
+    listing = kvctl_help(kvctl, 'help all')
+    groups = [(group, re.findall(r'^  ([a-z]+(?: [a-z]+)?) ', lines, re.MULTILINE))
+              for group, lines in re.findall(r'^(\S.*)\n((?:  .*\n)+)', listing, re.MULTILINE)]
+    text = HEAD + '\n| Group | Commands |\n| --- | --- |\n'
+    for group, names in groups:
+        text += f'| {group} | ' + ', '.join(f'[{name}](#{name.replace(" ", "-")})' for name in names) + ' |\n'
+    text += section(kvctl, '## Shared flags', 'flags')
+    for group, names in groups:
+        text += f'\n## {group}\n' + ''.join(section(kvctl, f'### {name}', name) for name in names)
     return text
 
 
 def main(kvctl, path, write):
-    with open(path, encoding='utf-8') as file:
-        text = file.read()
+    made = document(kvctl)
     if write:
-        text = with_all_commands(text, commands(kvctl))
         with open(path, 'w', encoding='utf-8') as file:
-            file.write(FENCE.sub(lambda m: f'```text kvctl {m[1]}\n{kvctl_help(kvctl, m[1])}```\n', text))
+            file.write(made)
         return 0
-    fences = dict(FENCE.findall(text))
-    expected = ['help'] + ['help ' + name for name in commands(kvctl)]
-    print(f'1..{len(expected) + 1}')
-    failed = set(fences) != set(expected)
-    print(('not ok' if failed else 'ok') + ' 1 - the document has every command and no other')
-    for number, words in enumerate(expected, 2):
-        good = fences.get(words) == kvctl_help(kvctl, words)
-        failed = failed or not good
-        print(f'{"ok" if good else "not ok"} {number} - kvctl {words} is as documented')
-    if failed:
-        print(f'# tests/cli/doc.py KVCTL {path} --write brings the document up to date', file=sys.stderr)
-    return 1 if failed else 0
+    with open(path, encoding='utf-8') as file:
+        difference = list(difflib.unified_diff(file.read().splitlines(), made.splitlines(), lineterm='', n=1))
+    good = not difference and '\n### get\n' in made
+    print(f'1..1\n{"ok" if good else "not ok"} 1 - the document has the help of every command')
+    if not good:
+        print(''.join(f'# {line}\n' for line in difference[:60]), end='')
+        print(f'# tests/cli/doc.py KVCTL {path} --write brings the document up to date')
+    return 0 if good else 1
 
 
 if __name__ == '__main__':

@@ -366,7 +366,7 @@ def a_node_that_is_down_is_owed_a_hint(ctl):
     equal((whole['state'], [n['state'] for n in whole['nodes']]), ('degraded', ['up', 'down', 'up']))
     contains(whole['verdict'], '2 of 3 nodes up; n2 is down; every key has 2 replicas of 3')
     found = rules(ctl, 10)
-    contains(found['node.down']['next'], 'kvctl node add ADDRESS --replace n2')
+    contains(found['node.down']['next'], 'kvctl node replace n2 ADDRESS')
     equal(ctl.run('health')[0], 0)
     equal(ctl.run('health', '--node', 'n2')[0], 5)
 

@@ -19,7 +19,7 @@ endforeach
 
 # kvctl as people run it: alone, and against real nodes.
 cli_tests = {
-  'kvctl_doc': [files('doc.py'), kvctl, files('../../docs/reference/kvctl.md')],
+  'kvctl_doc': [files('doc.py'), kvctl, files('../../docs/reference/commands.md')],
   'kvctl_usage': [files('usage.py'), kvctl, kvd],
   'kvctl_golden': [files('golden.py'), kvctl, kvd, files('golden.txt')],
   'kvctl_messages': [files('messages.py'), kvctl, kvd],

@@ -124,6 +124,7 @@ def kvctl_tells_what_may_stand_at_the_cursor(ctl):
     forget_contexts(ctl)
     ctl.must('ctx', 'add', 'prod', '-e', NOBODY)
     for words, expected in [(['pu'], ['put']), (['cluster', 'co'], ['commit']), (['help', 'mg'], ['mget']),
+                            (['help', 'al'], ['all']), (['node', 'add', '--re'], []),
                             (['get', 'k', '--outp'], ['--output']), (['get', '-o', ''], ['json', 'jsonl', 'raw', 'table']),
                             (['status', '-o', 'r'], []), (['get', '--output=j'], ['--output=json', '--output=jsonl']),
                             (['-c', 'b'], ['bounded=']), (['-c', 'strong', 'ge'], ['get']), (['put', 'k', 'v', '--acks', 'm'],
@@ -134,7 +135,7 @@ def kvctl_tells_what_may_stand_at_the_cursor(ctl):
     first = complete(ctl, '')
     contains(first, 'partition')
     equal([word for word in ['complete', 'man'] if word in first], [])
-    listed = {line.split()[0] for line in ctl.must('help').decode().splitlines() if line.startswith('  ')}
+    listed = {line.split()[0] for line in ctl.must('help', 'all').decode().splitlines() if line.startswith('  ')}
     equal(set(first), listed | {'help'})
 
 
@@ -223,7 +224,7 @@ def every_command_and_flag_is_in_a_manual_page_without_warnings(ctl):
     pages = {name: render(ctl, name + '.1', ctl.must('man', name)) for name in PAGES}
     equal(ctl.run('man', 'kvctl-none')[0], 2)
     whole = ' '.join(pages.values())
-    for line in ctl.must('help').decode().splitlines():
+    for line in ctl.must('help', 'all').decode().splitlines():
         if line.startswith('  '):
             command = line[2:].split('  ')[0].split(' [')[0].split(' KEY')[0]
             contains(pages['kvctl'], command.split()[0])

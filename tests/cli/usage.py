@@ -52,6 +52,27 @@ def mistakes_end_with_2_and_say_what_was_meant(ctl):
         contains(talk, says)
 
 
+def the_overview_fits_one_screen_and_leads_to_every_command(ctl):
+    overview = ctl.must('--help').decode()
+    equal((len(overview.splitlines()) < 24, max(map(len, overview.splitlines())) < 80), (True, True))
+    everything = ctl.must('help', 'all').decode()
+    nouns = {line.split()[0] for line in everything.splitlines() if line.startswith('  ')}
+    equal(({'get', 'saga', 'unsafe'} - nouns, nouns - set(overview.split())), (set(), set()))
+
+
+def shared_flags_are_described_once(ctl):
+    contains(ctl.must('help', 'flags'), b'--ca-file PATH')
+    put = ctl.must('help', 'put')
+    equal((b'--ca-file' in put, b'--ttl' in put, b'kvctl help flags' in put), (False, True, True))
+    equal(b'kvctl help flags' in ctl.must('help', 'dev', 'ls'), False)
+
+
+def other_spellings_work_although_help_omits_them(ctl):
+    equal(b'--replace' in ctl.must('help', 'node', 'add'), False)
+    equal(ctl.run('node', 'add', '127.0.0.1:1', '--replace', 'n2', '--help')[0], 0)
+    equal(ctl.run('node', 'ls', '--replace', 'n2', '--help')[0], 2)
+
+
 def help_and_version_go_to_standard_output(ctl):
     for words in [['help'], ['--help'], ['-h'], ['help', 'get'], ['get', '--help'], ['dev', 'up', '-h'], ['help', 'node'], ['config', '--help'],
                   ['--version']]:
@@ -114,7 +135,8 @@ def ctrl_c_ends_with_130(ctl):
 
 def main():
     tests = [mistakes_end_with_2_and_say_what_was_meant, help_and_version_go_to_standard_output,
-             a_file_that_holds_no_session_is_refused,
+             the_overview_fits_one_screen_and_leads_to_every_command, shared_flags_are_described_once,
+             other_spellings_work_although_help_omits_them, a_file_that_holds_no_session_is_refused,
              a_bad_variable_is_a_usage_error, without_a_node_the_answer_is_unavailable, ctrl_c_ends_with_130]
     return run_tests(tests, Cluster(sys.argv[1], sys.argv[2]))
 

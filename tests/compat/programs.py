@@ -105,13 +105,21 @@ def flags(program, *command):
     return {flag for line in re.findall(r'^ +((?:-\w, )?--[\w-]+)', text, re.M) for flag in line.split(', ')}
 
 
+def flags_lost(old, new, *command):
+    """Shared flags and other spellings are not in a command's help, so the parser is asked about what is missing."""
+    def accepted(flag):
+        return any(subprocess.run([new, *command, flag, value, '--help'], capture_output=True).returncode == 0
+                   for value in ('x', '1s'))
+    return {flag for flag in flags(old, *command) - flags(new, *command) if not accepted(flag)}
+
+
 def every_command_and_flag_is_still_there(old, new):
     listing = subprocess.check_output([old.kvctl, '--help'], text=True)
     commands = [words.split() for words in re.findall(r'^  ([a-z]+(?: [a-z]+)?)(?:  | [A-Z\[])', listing, re.M)]
     equal(len(commands) > 60, True)
     for command in commands:
-        equal((command, flags(old.kvctl, *command) - flags(new.kvctl, *command)), (command, set()))
-    equal(flags(old.kvd) - flags(new.kvd), set())
+        equal((command, flags_lost(old.kvctl, new.kvctl, *command)), (command, set()))
+    equal(flags_lost(old.kvd, new.kvd), set())
 
 
 def names_offered(build):

@@ -26,12 +26,13 @@ class Commands:
         self.kvctl = kvctl
         self.flags_of_kvd = set(re.findall(r'--?[a-z][-a-z]*', subprocess.run([kvd, '--help'], stdout=subprocess.PIPE, encoding='utf-8',
                                                                                check=True, timeout=60).stdout))
-        self.names = set(re.findall(r'^  ([a-z]+(?: [a-z]+)?)(?=  | [A-Z\[])', self.help(), re.MULTILINE))
+        self.names = set(re.findall(r'^  ([a-z]+(?: [a-z]+)?)(?=  | [A-Z\[])', self.help('all'), re.MULTILINE))
         self.nouns = {name.split()[0] for name in self.names}
 
     @functools.cache
     def help(self, *words):
-        return subprocess.run([self.kvctl, 'help', *words], stdout=subprocess.PIPE, encoding='utf-8', check=True, timeout=60).stdout
+        text = subprocess.run([self.kvctl, 'help', *words], stdout=subprocess.PIPE, encoding='utf-8', check=True, timeout=60).stdout
+        return text + self.help('flags') if 'Connection flags:' in text else text
 
     def mistake(self, text):
         """What is wrong with a command; None if it could be given."""
@@ -40,6 +41,8 @@ class Commands:
             unknown = [word for word in words if word.startswith('-') and word not in self.flags_of_kvd]
             return f'it has no {unknown[0]}' if unknown else None
         if words[0] == 'help':
+            if words[1:2] in (['all'], ['flags']):
+                return None
             words = words[1:] or ['get']
         if words[0].startswith('-'):  # a flag of many commands
             return None if any(words[0] in self.help(*name.split()) for name in self.names) else f'no command has {words[0]}'

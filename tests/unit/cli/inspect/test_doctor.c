@@ -76,13 +76,13 @@ static void rules_about_nodes(void **state)
 	nodes[1] = (struct doctor_node){
 		.name = "n2", .error = "UNAVAILABLE", .normal = true, .weight = 100, .partitions = 64};
 	assert_found("node.down", DOCTOR_WARNING, "n2", "n2 is not responding (UNAVAILABLE)",
-		     "kvctl node add ADDRESS --replace n2");
+		     "kvctl node replace n2 ADDRESS");
 	nodes[1] = (struct doctor_node){
 		.name = "n2", .error = "WRONG_CLUSTER", .replaced = true, .peer_address = "h:7101", .normal = true};
 	assert_found(
 		"node.down", DOCTOR_WARNING, "n2",
 		"the process at n2's address does not have that node's data and is not a member of the cluster",
-		"kvctl node add h:7101 --replace n2");
+		"kvctl node replace n2 h:7101");
 	nodes[1] = (struct doctor_node){.name = "n2", .error = "UNAVAILABLE", .weight = 100}; /* joins, or leaves */
 	assert_found("node.down", DOCTOR_WARNING, "n2", "n2 is not responding (UNAVAILABLE)",
 		     "kvctl node remove n2 --gone, then kvctl cluster commit");
@@ -163,8 +163,7 @@ static void rules_about_disks(void **state)
 		     "n1's disk is slow: the p99 latency of writes with fsync is 350.0 ms", "iostat");
 	nodes[1].damaged = 1;
 	assert_found("record.damaged", DOCTOR_CRITICAL, "n2",
-		     "n2 has found a record that does not match its checksum",
-		     "kvctl node add ADDRESS --replace n2");
+		     "n2 has found a record that does not match its checksum", "kvctl node replace n2 ADDRESS");
 }
 
 static void a_certificate_that_ends_is_told_in_time(void **state)

@@ -182,7 +182,7 @@ static void a_damaged_record_says_who_has_it_whole(void **state)
 	nodes[2].e.disk = KV_ON_DISK_DAMAGED;
 	assert_verdict(
 		EXPLAIN_DAMAGED, 10, "the record on n3 is damaged",
-		"Stop the node and replace it: kvctl node add ADDRESS --replace n3, then kvctl cluster commit. No data is lost: n1 and n2 have an intact copy\n");
+		"Stop the node and replace it: kvctl node replace n3 ADDRESS, then kvctl cluster commit. No data is lost: n1 and n2 have an intact copy\n");
 	nodes[2].e.disk = KV_ON_DISK_UNREADABLE;
 	assert_verdict(EXPLAIN_DAMAGED, 10, "the record on n3 is damaged",
 		       "n3 cannot read the block that holds the record");
