@@ -302,8 +302,8 @@ static const struct command table[] = {
 	 ASK | BUCKET, DOCUMENTS, OUTPUT_TABLE, 2000, 1, 1, cmd_explain},
 	{CLUSTER, "doctor", "", "diagnose problems in the cluster and suggest fixes",
 	 "Queries every node twice, one second apart, and checks nodes, network links, clocks, disks,\n"
-	 "settings, hinted handoff, repair, partition moves and tombstones. Each finding says what is wrong,\n"
-	 "why it matters and what to do next.\n"
+	 "settings, hinted handoff, repair, partition sizes and moves, and tombstones. Each finding says what\n"
+	 "is wrong, why it matters and what to do next.\n"
 	 "Exit code 10 if there is a problem to fix, 0 if there are only notes or no findings.\n",
 	 ASK, DOCUMENTS, OUTPUT_TABLE, 5000, 0, 0, cmd_doctor},
 	{CLUSTER, "verify", "", "test the cluster's consistency guarantees under load",

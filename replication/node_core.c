@@ -643,6 +643,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->trees_building = trees_building(core);
 	ret->index_building = index_build_left(core);
 	ret->record_count = ret->record_bytes = ret->tombstone_count = ret->internal_count = 0;
+	ret->largest = (struct partition_size){0};
 	for (uint32_t p = core->config.shard; p < core->trees->count; p += core->config.shard_count) {
 		uint64_t keys, bytes, tombstones;
 		if (!tree_totals(core, (uint16_t)p, &keys, &bytes, &tombstones))
@@ -650,6 +651,8 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 		ret->record_count += keys;
 		ret->record_bytes += bytes;
 		ret->tombstone_count += tombstones;
+		if (bytes > ret->largest.bytes)
+			ret->largest = (struct partition_size){.partition = p, .records = keys, .bytes = bytes};
 		const struct tree_usage *u = tree_usage_of(core, (uint16_t)p);
 		if (u && u->count > 0 && u->entries[u->count - 1].bucket == TXN_BUCKET) /* the highest number */
 			ret->internal_count += MIN((uint64_t)u->entries[u->count - 1].keys, keys - tombstones);

@@ -134,6 +134,10 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->ledger_dropped = survey_counter(answer, "ledger_dropped");
 	n->overloaded = growth(before, answer, "ops_overloaded");
 	n->damaged = survey_counter(answer, "records_corrupt");
+	n->data_bytes = survey_counter(answer, "trees_building") == 0 ? survey_counter(answer, "data_bytes") : 0;
+	n->largest_partition = (uint32_t)survey_counter(answer, "largest_partition");
+	n->largest_records = survey_counter(answer, "largest_partition_records");
+	n->largest_bytes = survey_counter(answer, "largest_partition_bytes");
 }
 
 static void fill_repair(const struct checkup *c, const struct checkup_node *asked, struct doctor_node *n)

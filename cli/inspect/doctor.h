@@ -45,6 +45,9 @@ struct doctor_node {
 	bool write_stopped; /* the engine refuses writes until it has caught up */
 
 	uint32_t weight, partitions;
+	uint64_t data_bytes; /* of all its partitions; 0: not known */
+	uint32_t largest_partition;
+	uint64_t largest_records, largest_bytes;
 
 	bool settings_known;
 	const char *insecure; /* the setting by which anybody may ask it for anything; NULL: none */

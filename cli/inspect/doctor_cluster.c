@@ -8,6 +8,9 @@
 /* What the rules hold for too much. */
 enum {
 	UNBALANCED_PCT = 15,
+	LARGE_TIMES = 10,    /* the mean size of the node's other partitions */
+	LARGE_RECORDS = 500, /* with fewer, and below LARGE_BYTES, a few large values explain the size */
+	LARGE_BYTES = 256 * 1024 * 1024,
 	UNVERIFIED_MS = 3600 * 1000,
 	HINTS_MANY = 100000,
 	HINTS_GROWING = 1000, /* fewer come and go wherever a node is busy, or joins */
@@ -55,6 +58,45 @@ void check_balance(const struct doctor_survey *s, const struct rule *rule, struc
 		buf_append_str(
 			&f->next,
 			"see kvctl cluster plan; if the zones differ in size, add nodes to the smaller ones");
+	}
+}
+
+/** The mean size of the node's partitions other than its largest. */
+static uint64_t mean_of_others(const struct doctor_node *n)
+{
+	KV_ASSERT(n->partitions > 1 && n->data_bytes >= n->largest_bytes);
+	return (n->data_bytes - n->largest_bytes) / (n->partitions - 1);
+}
+
+static bool has_large_partition(const struct doctor_node *n)
+{
+	if (!n->answers || !n->normal || n->partitions < 2 || n->data_bytes < n->largest_bytes)
+		return false;
+	return (n->largest_records >= LARGE_RECORDS || n->largest_bytes >= LARGE_BYTES) &&
+	       n->largest_bytes / LARGE_TIMES > mean_of_others(n);
+}
+
+void check_partition_size(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	if (s->move_count > 0 || s->moves_waiting > 0)
+		return; /* partitions that are still being copied lower the mean */
+	for (size_t i = 0; i < s->node_count; i++) {
+		const struct doctor_node *n = &s->nodes[i];
+		bool reported = false;
+		for (const struct doctor_node *other = s->nodes; other < n; other++)
+			reported |= has_large_partition(other) && other->largest_partition == n->largest_partition;
+		if (reported || !has_large_partition(n))
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, "cluster");
+		buf_printf(&f->what, "partition %u holds ", n->largest_partition);
+		text_append_size(&f->what, n->largest_bytes);
+		buf_printf(&f->what, " in %llu records; the other partitions of %s hold ",
+			   (unsigned long long)n->largest_records, n->name);
+		text_append_size(&f->what, mean_of_others(n));
+		buf_append_str(&f->what, " on average");
+		buf_append_str(&f->next,
+			       "keys that have the same text in their first {...} share a partition; check "
+			       "with kvctl partition locate KEY, and name such keys differently");
 	}
 }
 

@@ -30,7 +30,7 @@ doctor_check check_majority, check_down, check_ready, check_links, check_version
 	check_waiting_settings, check_config, check_files;
 
 /* cli/inspect/doctor_cluster.c */
-doctor_check check_copies, check_balance, check_hints, check_hint_overflow, check_unverified, check_purge,
-	check_ledger, check_moves, check_paused, check_staged, check_load;
+doctor_check check_copies, check_balance, check_partition_size, check_hints, check_hint_overflow, check_unverified,
+	check_purge, check_ledger, check_moves, check_paused, check_staged, check_load;
 
 #endif

@@ -152,6 +152,9 @@ struct core_stats {
 	uint64_t record_count, record_bytes;
 	uint64_t tombstone_count; /* of these records */
 	uint64_t internal_count;  /* of the others, those in the bucket of transaction records */
+	struct partition_size {
+		uint64_t partition, records, bytes;
+	} largest; /* of those partitions, by bytes; all 0 if they are empty */
 	uint32_t peer_count;
 	struct status_peer peers[NODES_MAX];
 	/* Of the peer at the same place, as last told; 0 before, and of this node. */

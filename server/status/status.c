@@ -104,6 +104,8 @@ static void merge_core(struct core_stats *into, const struct core_stats *from)
 	into->record_bytes += from->record_bytes;
 	into->tombstone_count += from->tombstone_count;
 	into->internal_count += from->internal_count;
+	if (from->largest.bytes > into->largest.bytes)
+		into->largest = from->largest;
 	for (uint32_t i = 0; i < from->peer_count; i++) {
 		uint32_t at = 0;
 		while (at < into->peer_count && into->peers[at].index != from->peers[i].index)
@@ -167,6 +169,9 @@ void status_collect_counts(struct server *server, struct status *ret)
 	fill_numbers(server, &ret->numbers);
 	ret->numbers.keys = ret->core.record_count - ret->core.tombstone_count - ret->core.internal_count;
 	ret->numbers.data_bytes = ret->core.record_bytes;
+	ret->numbers.largest_partition = ret->core.largest.partition;
+	ret->numbers.largest_partition_records = ret->core.largest.records;
+	ret->numbers.largest_partition_bytes = ret->core.largest.bytes;
 	ret->disk_free_pct = atomic_load_explicit(&commit_stats(server->commit)->free_pct, memory_order_relaxed);
 	ret->joined = ret->index != NODE_NONE;
 	ret->draining = atomic_load(&server->draining);

@@ -33,10 +33,13 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(encrypted)          /* 0 or 1 */                                                                         \
 	X(certificate_left_s) /* until it ends; 0 without one */                                                   \
 	X(wall_clock_ms)                                                                                           \
-	X(clock_wait_ms)   /* gauge: until a clock that went back has caught up */                                 \
-	X(clock_offset_ms) /* gauge: clock.offset */                                                               \
-	X(keys)            /* gauge: stored here, without tombstones; too low while trees_building > 0 */          \
-	X(data_bytes)      /* gauge: uncompressed size of keys and records; likewise */                            \
+	X(clock_wait_ms)     /* gauge: until a clock that went back has caught up */                               \
+	X(clock_offset_ms)   /* gauge: clock.offset */                                                             \
+	X(keys)              /* gauge: stored here, without tombstones; too low while trees_building > 0 */        \
+	X(data_bytes)        /* gauge: uncompressed size of keys and records; likewise */                          \
+	X(largest_partition) /* gauge: the number of the partition with the most data_bytes */                     \
+	X(largest_partition_records) /* gauge: including tombstones */                                             \
+	X(largest_partition_bytes)   /* gauge */                                                                   \
 	X(commit_groups)                                                                                           \
 	X(commit_writes)                                                                                           \
 	X(commit_records)                                                                                          \

@@ -461,10 +461,22 @@ def a_damaged_record_is_told_until_the_node_meets_it(ctl):
     equal(ctl.json('status', codes=(5,))['nodes_up'], 1)
 
 
+def keys_with_one_hash_tag_make_a_partition_that_is_named(ctl):
+    with Cluster(sys.argv[1], sys.argv[2]) as other:
+        rows = ''.join(f'{{"shop":1}}/{i}\tvalue\n' for i in range(600)) + ''.join(f'{i}\tvalue\n' for i in range(200))
+        other.must('load', '-', '--format', 'tsv', '--acks', 'all', stdin=rows.encode())
+        partition = other.json('partition', 'locate', '{"shop":1}/7')['partition']
+        found = wait_for('the finding', lambda: [row for row in other.json('doctor', codes=(0, 10))['findings']
+                                                 if row['rule'] == 'partition.large'], PATIENCE)
+        equal(len(found), 1)
+        contains(found[0]['what'], f'partition {partition} holds ')
+
+
 def main():
     global PLANT
     PLANT = sys.argv[3]
     tests = [a_key_on_which_all_agree, deletions_and_lives_are_told, a_healthy_cluster_has_nothing_to_mend,
+             keys_with_one_hash_tag_make_a_partition_that_is_named,
              top_tells_rates_and_hot_keys, top_is_live_on_a_terminal, settings_change_while_nodes_run, a_limit_that_changes_is_in_force,
              a_setting_of_the_cluster_is_everywhere_and_stays,
              a_file_is_read_again_by_sighup, a_partition_that_moves_is_told_with_who_comes_and_goes, settings_and_levels_complete,

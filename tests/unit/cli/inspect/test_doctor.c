@@ -257,6 +257,42 @@ static void rules_about_copies(void **state)
 		     "n1 has evicted 7 values from its conflict ledger early, and holds 1024", "kvctl ledger ls");
 }
 
+/** Partition 7 has RECORDS and BYTES on every node, and the 63 others have 1 MiB each. */
+static void make_large_partition(uint64_t records, uint64_t bytes)
+{
+	make_healthy();
+	for (size_t i = 0; i < NODES; i++) {
+		nodes[i].largest_partition = 7;
+		nodes[i].largest_records = records;
+		nodes[i].largest_bytes = bytes;
+		nodes[i].data_bytes = bytes + (63u << 20);
+	}
+}
+
+static void assert_nothing_found(void)
+{
+	CLEANUP(doctor_release) struct doctor d;
+	doctor_examine(&d, &survey);
+	assert_int_equal(d.count, 0);
+}
+
+static void a_partition_that_is_far_larger_is_named_once(void **state)
+{
+	make_large_partition(9000, 20u << 20);
+	assert_found(
+		"partition.large", DOCTOR_NOTE, "cluster",
+		"partition 7 holds 20.0 MiB in 9000 records; the other partitions of n1 hold 1.0 MiB on average",
+		"{...}");
+	make_large_partition(9000, 5u << 20);
+	assert_nothing_found();
+	make_large_partition(2, 20u << 20); /* two large values */
+	assert_nothing_found();
+	make_large_partition(9000, 20u << 20);
+	for (size_t i = 0; i < NODES; i++)
+		nodes[i].data_bytes = 0; /* the nodes are still counting */
+	assert_nothing_found();
+}
+
 static void rules_about_changes_and_load(void **state)
 {
 	make_healthy();
@@ -307,6 +343,7 @@ int main(void)
 		cmocka_unit_test(a_certificate_that_ends_is_told_in_time),
 		cmocka_unit_test(rules_about_settings),
 		cmocka_unit_test(rules_about_copies),
+		cmocka_unit_test(a_partition_that_is_far_larger_is_named_once),
 		cmocka_unit_test(rules_about_changes_and_load),
 		cmocka_unit_test(the_worst_comes_first),
 	};
