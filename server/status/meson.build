@@ -19,5 +19,6 @@ http_request_sources += files(
 
 # The status page, put together from its parts.
 page_data = custom_target('page_data.h', output: 'page_data.h',
-  input: ['page/page.html', 'page/page.css', 'page/words.js', 'page/chart.js', 'page/map.js', 'page/page.js'],
+  input: ['page/page.html', 'page/page.css', 'page/words.js', 'page/chart.js', 'page/map.js', 'page/timeline.js',
+    'page/page.js'],
   command: [import('python').find_installation(), '-B', files('page/embed.py'), '@OUTPUT@', '@INPUT@'])

@@ -210,6 +210,23 @@ def slow_operations_and_old_comparisons_are_listed(ctl, browser):
         return 'put' in rows and 'strong' in rows and 'sync' in rows
     wait_for('a slow put with what it spent its time on', listed)
     ctl.must('config', 'set', 'trace.slow', '100ms')
+    equal('@' in text(browser, '#slow'), False)
+    shoot(browser, 'slow.png')
+
+
+def a_timeline_has_a_lane_for_each_node(ctl, browser):
+    def lanes(phases):
+        return browser.run(f'''[...timelineOf({{role: "coordinator", took_us: 2000, phases: {phases!r}}},
+            {{nodes: [{{index: 0, name: "ash"}}, {{index: 2, name: "oak"}}]}}).children].map(lane => [lane.firstChild.textContent,
+            [...lane.querySelectorAll("i")].map(bar => [bar.className, bar.style.left, bar.style.width].join(" ")),
+            lane.lastChild.textContent])''')
+    equal(lanes('queue@0+500 direct@500+1500(2=ack@500+1000[disk@600+100 sync@700+700] 0=unanswered@500+1900) backoff@2000+0'),
+          [['request', ['queue 0% 25%', 'round 25% 75%', 'queue 100% 0%'], 'direct 1.5 ms'],
+           ['ash', ['open 25% 75%'], 'no response yet'],
+           ['oak', ['call 25% 50%', 'disk 30% 5%', 'sync 35% 35%'], 'ack after 1 ms, sync 700 µs']])
+    equal(lanes('read@0+1000(7=record@0+1000) copy@1000+99...'),
+          [['request', ['round 0% 50%'], 'read 1 ms; later phases not shown'],
+           ['node 7', ['call 0% 50%'], 'record after 1 ms']])
 
 
 def a_dead_node_is_said_at_once(ctl, browser):
@@ -278,6 +295,7 @@ TESTS = [the_verdict_comes_first, every_node_and_partition_is_shown, a_node_lead
          keys_and_bytes_are_shown, old_failures_are_not_shown_as_recent,
          nothing_comes_from_elsewhere, it_is_worked_by_keyboard, a_screen_reader_finds_names,
          moves_that_are_paused_say_how_to_go_on, a_move_shows_its_progress, slow_operations_and_old_comparisons_are_listed,
+         a_timeline_has_a_lane_for_each_node,
          text_is_legible_in_light_and_dark, a_dead_node_is_said_at_once, no_window_needs_scrolling_sideways,
          a_narrow_window_needs_no_scrolling_sideways,
          a_node_that_returns_makes_it_whole_again, a_page_whose_node_is_gone_says_so]

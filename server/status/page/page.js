@@ -235,11 +235,12 @@ function showSlow(s) {
 	$('slow-panel').hidden = !s.slow;
 	if (!s.slow)
 		return;
+	$('slow-legend').hidden = s.slow.length === 0;
 	const rows = s.slow.slice(0, SLOW_SHOWN).map(one => element('tr', {},
 		element('th', {scope: 'row'}, long(Math.max(s.at_ms - one.at_ms, 0) / 1000) + ' ago'), cell('Operation', one.op.toLowerCase()),
 		cell('Level', one.level), cell('Partition', String(one.partition), 'n'), cell('Duration', duration(one.took_us), 'n'),
 		cell('Queued', duration(one.queue_us), 'n'), cell('Result', one.result.toLowerCase().replace(/_/g, ' ')),
-		element('td', {className: 'full', 'data-label': 'Phases'}, element('span', {className: 'phases'}, one.phases))));
+		element('td', {className: 'full', 'data-label': 'Timeline'}, timelineOf(one, s))));
 	if (rows.length === 0)
 		rows.push(element('tr', {}, element('td', {colSpan: 8, className: 'dim full'}, 'No recent slow operations.')));
 	fill($('slow').tBodies[0], ...rows);
