@@ -2,7 +2,7 @@
 """
 Measures kvd and its peers.
 
-usage: run.py BUILD [--quick] [--json] [--only ROW,ROW] [--keys N] [--seconds N] [--turns N] [--dir DIR]
+usage: run.py BUILD [--quick] [--json] [--page | --only ROW,ROW] [--keys N] [--seconds N] [--turns N] [--dir DIR]
        run.py BUILD --report FILE
 
 BUILD is a build directory with -Dbench=true. Run through scripts/bench, which makes it.
@@ -13,6 +13,7 @@ import json
 import os
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -43,6 +44,7 @@ def parse(words):
     parser.add_argument('build', help=argparse.SUPPRESS)
     parser.add_argument('--quick', action='store_true', help='the main rows only, briefly: under five minutes')
     parser.add_argument('--json', action='store_true', help='one JSON object a row, as soon as it is known')
+    parser.add_argument('--page', action='store_true', help='the rows of docs/reference/benchmarks.md only')
     parser.add_argument('--only', metavar='ROW,...', help='these rows only; without --quick they take the place of earlier ones in docs/reference/benchmarks.md')
     parser.add_argument('--keys', type=int, metavar='N', help='different keys')
     parser.add_argument('--seconds', type=int, metavar='N', help='of each run')
@@ -50,6 +52,15 @@ def parse(words):
     parser.add_argument('--dir', metavar='DIR', help='where data goes: the disk to measure')
     parser.add_argument('--report', action='store_true', help='measure nothing: write docs/reference/benchmarks.md from docs/reference/benchmarks.json')
     return parser.parse_args(words)
+
+
+def build_name():
+    """The last commit that changed the server or its client, so that a commit of results or docs starts no new build."""
+    def git(*words):
+        paths = ['base', 'client', 'common', 'net', 'proto', 'replication', 'server', 'storage', 'meson.build']
+        return subprocess.run(['git', '-C', report.ROOT, *words, '--', *paths], capture_output=True, text=True).stdout.strip()
+    commit = git('log', '-1', '--format=%h', '--abbrev=8') if shutil.which('git') else ''
+    return commit + ('-dirty' if git('status', '--porcelain') else '') if commit else 'unknown'
 
 
 def save(plan, row):
@@ -85,13 +96,15 @@ def main(words):
         report.write()
         return 0
     tools = Tools(options.build)
-    only = options.only.split(',') if options.only else None
+    only = report.PAGE_ROWS if options.page else options.only.split(',') if options.only else None
+    build = build_name()
     folder = tempfile.mkdtemp(prefix='bench-', dir=options.dir or tools.build)
     results = []
 
     def emit(row):
         row.setdefault('keys', plan.keys)
         row.setdefault('short', bool(options.turns))
+        row['build'] = build
         row['when'] = time.strftime('%Y-%m-%d %H:%M', time.gmtime())
         results.append(row)
         if options.json:

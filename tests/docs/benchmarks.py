@@ -13,7 +13,7 @@ def main(root):
     import report
     made = report.made()
     failed = False
-    print(f'1..{len(made)}')
+    print(f'1..{len(made) + 1}')
     for number, (path, text) in enumerate(made.items(), 1):
         with open(path, encoding='utf-8') as file:
             same = file.read() == text
@@ -21,7 +21,11 @@ def main(root):
         print(f'{"ok" if same else "not ok"} {number} - {os.path.relpath(path, root)}')
         if not same:
             print('# run scripts/bench --report')
-    return 1 if failed else 0
+    rows = [{'row': name, 'build': build, 'when': when} for name, build, when in (
+        ('put_strong', 'a', '1'), ('get_strong', 'a', '1'), ('get_eventual', 'b', '2'), ('echo', 'b', '2'), ('join', None, '3'))]
+    one = set(report.rows_of_one_build(rows)) == {'put_strong', 'get_strong'}
+    print(f'{"ok" if one else "not ok"} {len(made) + 1} - results of different builds are not mixed')
+    return 1 if failed or not one else 0
 
 
 if __name__ == '__main__':
