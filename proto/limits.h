@@ -198,6 +198,10 @@
 #define SWEEP_LOOKS_MAX          32u                   /* partitions looked at in one step */
 #define SWEEP_ROWS               512u                  /* records a page */
 
+/* Scans in partition order. */
+#define SCAN_SPAN_SIZE  (4u << 20) /* a page covers the leaves that hold about so many bytes, of all buckets */
+#define SCAN_LEAVES_MIN 64u        /* but at least so many leaves */
+
 /* The key index and ordered scans. */
 #define INDEX_PAGE_ROWS     2048u /* records that the build, or the removal of a partition, reads at a time */
 #define INDEX_PAGE_SIZE     (512u << 10)          /* and their bytes, for the build */

@@ -103,55 +103,6 @@ struct slice page_cursor(struct actions *out, const struct disk_key *key)
 	return slice_of(bytes, size);
 }
 
-static bool is_within(const struct disk_key *row, const struct page_filter *filter)
-{
-	return (filter->all_buckets || row->bucket == filter->bucket) && row->key.size >= filter->prefix.size &&
-	       slice_equal(slice_of(row->key.data, filter->prefix.size), filter->prefix);
-}
-
-/** The last position before the next one in ROW's leaf that FILTER could match, or else the end of that leaf. */
-static struct slice skipping_cursor(struct actions *out, const struct disk_key *row,
-				    const struct page_filter *filter)
-{
-	struct slice prefix = filter->prefix;
-	uint32_t bucket = filter->all_buckets ? row->bucket : filter->bucket;
-	uint8_t *key = actions_alloc(out, filter->key_size_max);
-	memset(key, 0xFF, filter->key_size_max);
-	struct disk_key at = {.leaf = row->leaf, .bucket = bucket, .key = slice_of(key, filter->key_size_max)};
-	if (row->bucket > bucket || (row->bucket == bucket && slice_compare(row->key, prefix) > 0)) {
-		at.bucket = filter->all_buckets ? bucket : UINT32_MAX;
-	} else if (prefix.size == 0 || (prefix.size == 1 && prefix.data[0] == 0)) {
-		KV_ASSERT(row->bucket < bucket); /* no key sorts before this prefix */
-		at.bucket = bucket - 1;
-	} else if (prefix.data[prefix.size - 1] == 0) {
-		memset(key, 0, filter->key_size_min);
-		put_bytes(key, prefix);
-		at.key.size = MAX(prefix.size - 1, filter->key_size_min);
-	} else {
-		KV_ASSERT(prefix.size <= filter->key_size_max);
-		put_bytes(key, prefix)[-1]--;
-	}
-	return page_cursor(out, &at);
-}
-
-struct slice page_client_cursor(struct actions *out, const struct disk_row *rows, uint32_t count,
-				const struct page_filter *filter)
-{
-	static const uint8_t zeros[32];
-	const struct slice first_key = slice_of(zeros, filter->key_size_min);
-	KV_ASSERT(first_key.size > 0 && first_key.size <= sizeof zeros);
-	KV_ASSERT(count > 0);
-	const struct disk_key *last = &rows[count - 1].key;
-	/* Short cursors are preferred, although the next page then examines some rows again. */
-	for (uint32_t i = count; i-- > 0;) {
-		if (rows[i].key.leaf != last->leaf)
-			return page_cursor(out, &(struct disk_key){.leaf = last->leaf, .key = first_key});
-		if (is_within(&rows[i].key, filter))
-			return page_cursor(out, &rows[i].key);
-	}
-	return skipping_cursor(out, last, filter);
-}
-
 bool page_seek(struct slice cursor, struct disk_scan *scan)
 {
 	KV_ASSERT(scan->table == DISK_DATA);

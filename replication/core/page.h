@@ -59,22 +59,6 @@ struct slice page_of_rows(struct actions *out, const struct disk_row *rows, uint
 /** A cursor behind KEY, in the actions' memory. */
 struct slice page_cursor(struct actions *out, const struct disk_key *key);
 
-/** The rows that a client's scan may see. */
-struct page_filter {
-	bool all_buckets;
-	uint32_t bucket;
-	struct slice prefix;
-	size_t key_size_min, key_size_max; /* of a row of the table, and so of a cursor */
-};
-
-/**
- * The cursor for a client after COUNT rows (at least 1) were examined. It names no key outside FILTER, since the
- * client may not be allowed to know that key. It is past the first row, and past exactly those rows within FILTER
- * that were examined.
- */
-struct slice page_client_cursor(struct actions *out, const struct disk_row *rows, uint32_t count,
-				const struct page_filter *filter);
-
 /** Sets where SCAN, of a partition's DATA, begins. An empty cursor is the start. False if it is none of ours. */
 MUST_USE bool page_seek(struct slice cursor, struct disk_scan *scan);
 

@@ -71,6 +71,16 @@ struct disk_index_scan {
 	struct slice partitions; /* a bit for each one that is wanted */
 };
 
+/** The DATA or LEDGER rows that a client asked for. Others are not returned and count towards no limit. */
+struct disk_filter {
+	bool on; /* false: all rows */
+	bool all_buckets;
+	uint32_t bucket;
+	struct slice prefix;
+	uint32_t tail_size; /* a key has at least so many bytes after the prefix */
+	uint16_t leaf_end;  /* only leaves below it; 0: all */
+};
+
 /**
  * All rows of a HINT target and partition, of a DATA, LEDGER or TREE partition, or of META, from `after` (exclusive; empty
  * key: the start).
@@ -84,7 +94,8 @@ struct disk_scan {
 	uint16_t leaf;
 	bool has_after;
 	struct disk_key after;
-	struct slice name_end;        /* META: only names below it; empty: all */
+	struct slice name_end; /* META: only names below it; empty: all */
+	struct disk_filter filter;
 	struct disk_index_scan index; /* INDEX: in place of all the above */
 	uint32_t rows_max;
 	uint32_t bytes_max; /* stop once this many bytes of keys and values are in hand */

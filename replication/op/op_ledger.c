@@ -6,7 +6,6 @@
  * The cursor is a position among the rows (replication/core/page.h), whose keys are as in ledger_row.h.
  */
 #include "base/bytes.h"
-#include "proto/keyhash.h"
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
 #include "replication/op/op_trace.h"
@@ -27,22 +26,6 @@ static bool parse_cursor(struct slice cursor, uint16_t partition, struct disk_sc
 	       in.rest.size <= KEY_SIZE_MAX + LEDGER_KEY_SUFFIX_SIZE;
 }
 
-static uint16_t leaf_of(const struct node_core *core, const struct op *op)
-{
-	return hash_leaf(key_hash(blob_slice(op->key)), core->map->desc.partitions);
-}
-
-/** The rows of a key begin behind the key itself. Between them may be rows of keys that it is the beginning of. */
-static void begin_at_key(const struct node_core *core, const struct op *op, struct disk_scan *scan)
-{
-	scan->has_after = true;
-	scan->after = (struct disk_key){.table = DISK_LEDGER,
-					.partition = op->partition,
-					.leaf = leaf_of(core, op),
-					.bucket = op->bucket,
-					.key = blob_slice(op->key)};
-}
-
 static disk_scan_fn op_ledger_done;
 
 void op_ledger_start(struct node_core *core, struct op *op, const struct msg *m)
@@ -54,9 +37,11 @@ void op_ledger_start(struct node_core *core, struct op *op, const struct msg *m)
 				 .partition = op->partition,
 				 .rows_max = r->limit ? MIN(r->limit, SCAN_ITEMS_MAX) : SCAN_ITEMS_MAX,
 				 .bytes_max = SCAN_SIZE_MAX};
-	actions_hold(core->out, op->key);
-	if (op->key->size > 0)
-		begin_at_key(core, op, &scan);
+	/* The access check has covered the key if there is one, and otherwise the prefix. */
+	scan.filter = (struct disk_filter){.on = true,
+					   .bucket = op->bucket,
+					   .prefix = r->key.size > 0 ? r->key : r->prefix,
+					   .tail_size = LEDGER_KEY_SUFFIX_SIZE};
 	if (r->cursor.size > 0 && !parse_cursor(r->cursor, op->partition, &scan)) {
 		op_fail(core, op, KV_INVALID, false,
 			"the cursor does not come from this partition's conflict ledger");
@@ -69,28 +54,6 @@ void op_ledger_start(struct node_core *core, struct op *op, const struct msg *m)
 	}
 	core_scan(core, &scan, op_ledger_done, op);
 	/* No timer: the page ends the operation, late or not, because the disk answers in any case. */
-}
-
-static struct slice make_cursor(struct node_core *core, const struct op *op, const struct disk_row *rows,
-				uint32_t count)
-{
-	struct page_filter filter = {.bucket = op->bucket,
-				     .prefix = blob_slice(op->key),
-				     .key_size_min = 1 + LEDGER_KEY_SUFFIX_SIZE,
-				     .key_size_max = KEY_SIZE_MAX + LEDGER_KEY_SUFFIX_SIZE};
-	if (filter.prefix.size == 0 && op->value)
-		filter.prefix = blob_slice(op->value);
-	return page_client_cursor(core->out, rows, count, &filter);
-}
-
-/** True if no row from this one on is of the key asked for. */
-static bool is_behind_key(const struct node_core *core, const struct op *op, const struct disk_key *row)
-{
-	struct slice key = blob_slice(op->key);
-	if (key.size == 0)
-		return false;
-	return row->leaf != leaf_of(core, op) || row->bucket != op->bucket || row->key.size < key.size ||
-	       memcmp(row->key.data, key.data, key.size) != 0;
 }
 
 static bool is_wanted(const struct op *op, uint32_t bucket, struct slice key)
@@ -132,10 +95,6 @@ static void op_ledger_done(struct node_core *core, void *owner, const struct dis
 	struct scan_item *items = actions_alloc(core->out, MAX(count, 1u) * sizeof *items);
 	uint32_t item_count = 0;
 	for (uint32_t i = 0; i < count; i++) {
-		if (is_behind_key(core, op, &rows[i].key)) {
-			done = true;
-			break;
-		}
 		if (add_item(core, op, &rows[i], items, &item_count))
 			continue;
 		core_stop(core, KV_CORRUPT, "a stored ledger entry does not match its checksum; replace this node");
@@ -145,7 +104,7 @@ static void op_ledger_done(struct node_core *core, void *owner, const struct dis
 	m->result.items = items;
 	m->result.item_count = m->result.status == KV_OK ? item_count : 0;
 	if (!done && count > 0 && m->result.status == KV_OK)
-		m->result.cursor = make_cursor(core, op, rows, count);
+		m->result.cursor = page_cursor(core->out, &rows[count - 1].key);
 	op_answer(core, op, m);
 	op_free(core, op);
 }

@@ -4,11 +4,13 @@
 #include "replication/core/page.h"
 #include "replication/model/intent.h"
 #include "replication/op/op_trace.h"
+#include "replication/tree/tree.h"
 
 /** What the page needs of the request; lives in op->value. */
 struct scan_request {
 	bool raw;
 	bool all_buckets;
+	uint16_t leaf_end; /* the page covers only leaves below it; 0: all */
 	uint32_t limit;
 	uint32_t prefix_size;
 	uint8_t prefix[];
@@ -30,6 +32,22 @@ static void keep_request(struct op *op, const struct msg_request *r)
 
 static disk_scan_fn op_scan_done;
 
+/**
+ * Skipping the rows of other buckets and prefixes costs up to two seeks a leaf, so a page of a large partition covers
+ * only some leaves. Their number follows from the partition's rough size, and not from the rows that are skipped: the
+ * client may not be allowed to know where those are.
+ */
+static uint16_t choose_leaf_end(const struct node_core *core, const struct disk_scan *scan)
+{
+	uint64_t size;
+	uint32_t span =
+		tree_totals(core, scan->partition, NULL, &size, NULL) ? LEAVES_PER_PARTITION : SCAN_LEAVES_MIN;
+	for (; span > SCAN_LEAVES_MIN && size > SCAN_SPAN_SIZE; size /= 2)
+		span /= 2;
+	uint32_t end = (scan->has_after ? scan->after.leaf + 1u : 0) + span;
+	return end < LEAVES_PER_PARTITION ? (uint16_t)end : 0;
+}
+
 void op_scan_start(struct node_core *core, struct op *op, const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
@@ -42,15 +60,16 @@ void op_scan_start(struct node_core *core, struct op *op, const struct msg *m)
 		return;
 	}
 	keep_request(op, r);
-	scan.rows_max = ((struct scan_request *)(void *)op->value->data)->limit;
+	struct scan_request *want = (struct scan_request *)(void *)op->value->data;
+	want->leaf_end = choose_leaf_end(core, &scan);
+	scan.rows_max = want->limit;
+	scan.filter = (struct disk_filter){.on = true,
+					   .all_buckets = r->all_buckets,
+					   .bucket = r->bucket,
+					   .prefix = r->prefix,
+					   .leaf_end = want->leaf_end};
 	core_scan(core, &scan, op_scan_done, op);
 	/* No timer: the page ends the operation, late or not, because the disk answers in any case. */
-}
-
-static bool is_wanted(const struct op *op, const struct scan_request *want, const struct disk_row *row)
-{
-	return (want->all_buckets || row->key.bucket == op->bucket) && row->key.key.size >= want->prefix_size &&
-	       memcmp(row->key.key.data, want->prefix, want->prefix_size) == 0;
 }
 
 /** Adds the row if a reader wants to see it; false if its bytes are damaged. */
@@ -60,7 +79,7 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 	const struct scan_request *want = (const struct scan_request *)(const void *)op->value->data;
 	/* Raw pages at level strong are merged into a strong scan, which must not list a dropped bucket. */
 	bool shows_dropped = want->raw && op->level != LEVEL_STRONG;
-	if (!is_wanted(op, want, row) || txn_record_is(row->key.bucket, row->key.key) ||
+	if (txn_record_is(row->key.bucket, row->key.key) ||
 	    (!shows_dropped && core_is_dropped(core, row->key.bucket)))
 		return true;
 	struct record rec;
@@ -97,16 +116,13 @@ static bool overflows_frame(const struct disk_row *rows, uint32_t count)
 	return count > 1 && size > VALUE_SIZE_MAX;
 }
 
-static struct slice make_cursor(struct node_core *core, const struct op *op, const struct disk_row *rows,
-				uint32_t count)
+/** The cursor after every possible row of the leaves below END. */
+static struct slice cursor_before_leaf(struct node_core *core, uint16_t end)
 {
-	const struct scan_request *want = (const struct scan_request *)(const void *)op->value->data;
-	const struct page_filter filter = {.all_buckets = want->all_buckets,
-					   .bucket = op->bucket,
-					   .prefix = slice_of(want->prefix, want->prefix_size),
-					   .key_size_min = 1,
-					   .key_size_max = KEY_SIZE_MAX};
-	return page_client_cursor(core->out, rows, count, &filter);
+	uint8_t *key = memset(actions_alloc(core->out, KEY_SIZE_MAX), UINT8_MAX, KEY_SIZE_MAX);
+	return page_cursor(
+		core->out,
+		&(struct disk_key){.leaf = end - 1, .bucket = UINT32_MAX, .key = slice_of(key, KEY_SIZE_MAX)});
 }
 
 static void op_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
@@ -118,7 +134,8 @@ static void op_scan_done(struct node_core *core, void *owner, const struct disk_
 		done = false;
 	}
 	struct msg *m = op_result(core, op, KV_OK);
-	m->result.all_buckets = ((const struct scan_request *)(const void *)op->value->data)->all_buckets;
+	const struct scan_request *want = (const struct scan_request *)(const void *)op->value->data;
+	m->result.all_buckets = want->all_buckets;
 	struct scan_item *items = actions_alloc(core->out, MAX(count, 1u) * sizeof *items);
 	uint32_t item_count = 0;
 	for (uint32_t i = 0; i < count; i++) {
@@ -131,7 +148,9 @@ static void op_scan_done(struct node_core *core, void *owner, const struct disk_
 	m->result.items = items;
 	m->result.item_count = m->result.status == KV_OK ? item_count : 0;
 	if (!done && count > 0)
-		m->result.cursor = make_cursor(core, op, rows, count);
+		m->result.cursor = page_cursor(core->out, &rows[count - 1].key);
+	else if (want->leaf_end > 0)
+		m->result.cursor = cursor_before_leaf(core, want->leaf_end);
 	op_answer(core, op, m);
 	op_free(core, op);
 }

@@ -89,8 +89,11 @@ void diskkey_range(const struct disk_scan *scan, struct buf *ret_first, struct b
 			keyspace_leaf_range(scan->partition, scan->leaf, ret_first, ret_end);
 		else
 			keyspace_data_range(scan->partition, ret_first, ret_end);
-		if (scan->onward)
+		if (scan->onward || scan->filter.leaf_end > 0)
 			buf_clear(ret_end);
+		if (scan->filter.leaf_end > 0)
+			keyspace_tree_key(ret_end, &(struct keyspace_key){.partition = scan->partition,
+									  .leaf = scan->filter.leaf_end});
 		break;
 	case DISK_INDEX:
 		keyspace_index_range(scan->index.bucket, scan->index.first, scan->index.end, ret_first, ret_end);
@@ -112,4 +115,9 @@ void diskkey_range(const struct disk_scan *scan, struct buf *ret_first, struct b
 	buf_clear(ret_first);
 	diskkey_encode(ret_first, &scan->after);
 	buf_append_u8(ret_first, 0); /* the smallest key behind it */
+}
+
+struct row_filter diskkey_filter(const struct disk_filter *f)
+{
+	return f->on ? row_filter_of(f->all_buckets, f->bucket, f->prefix, f->tail_size) : (struct row_filter){0};
 }

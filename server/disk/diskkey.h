@@ -7,7 +7,7 @@
 
 #include "replication/core/step.h"
 #include "storage/keyspace.h"
-#include "storage/store.h"
+#include "storage/row_read.h"
 
 enum store_table diskkey_table(enum disk_table table);
 
@@ -22,5 +22,8 @@ MUST_USE bool diskkey_decode(enum disk_table table, struct slice bytes, struct d
 
 /** First key of a scan and the first one behind its range (empty: the table's end). */
 void diskkey_range(const struct disk_scan *scan, struct buf *ret_first, struct buf *ret_end);
+
+/** Which rows of that range the scan returns. The caller releases the result's bytes. */
+struct row_filter diskkey_filter(const struct disk_filter *f);
 
 #endif

@@ -257,6 +257,7 @@ struct node_scan {
 	enum disk_table table;
 	uint32_t rows_max, bytes_max;
 	struct buf first, end;
+	struct row_filter filter;
 	bool reverse;
 	struct buf partitions;
 	struct buf bytes;        /* keys and values of the rows, one after the other */
@@ -270,6 +271,7 @@ static void scan_free(struct node_scan *scan)
 {
 	buf_release(&scan->first);
 	buf_release(&scan->end);
+	buf_release(&scan->filter.bytes);
 	buf_release(&scan->partitions);
 	buf_release(&scan->bytes);
 	free(scan->sizes);
@@ -303,23 +305,15 @@ static void index_work(struct reader_job *job)
 static void scan_work(struct reader_job *job)
 {
 	struct node_scan *scan = container_of(job, struct node_scan, job);
-	struct store *store = scan->node->config.store;
-	struct store_scan *cursor;
-	enum kv_status status = store_scan_open(store, diskkey_table(scan->table), buf_slice(&scan->first),
-						buf_slice(&scan->end), &cursor);
+	const struct row_read query = {.table = diskkey_table(scan->table),
+				       .first = buf_slice(&scan->first),
+				       .end = buf_slice(&scan->end),
+				       .filter = &scan->filter,
+				       .rows_max = scan->rows_max,
+				       .bytes_max = scan->bytes_max};
+	enum kv_status status = row_read(scan->node->config.store, &query, scan_take, scan, &scan->done);
 	if (status != KV_OK)
 		fatal_store("scan.failed", status);
-	struct store_row row;
-	bool more;
-	while ((more = store_scan_next(store, cursor, &row, &status))) {
-		if (scan->count == scan->rows_max || (scan->count > 0 && scan->bytes.size >= scan->bytes_max))
-			break;
-		scan_take(scan, &row);
-	}
-	store_scan_close(store, cursor);
-	if (!more && status != KV_OK)
-		fatal_store("scan.failed", status);
-	scan->done = !more;
 }
 
 /** Points the rows into the bytes. A key of another shape than its table's is damage. */
@@ -388,6 +382,7 @@ void node_disk_scan(struct node *n, uint64_t token, const struct disk_scan *aske
 	scan->bytes_max = asked->bytes_max;
 	scan->sizes = xcalloc(asked->rows_max, sizeof *scan->sizes);
 	diskkey_range(asked, &scan->first, &scan->end);
+	scan->filter = diskkey_filter(&asked->filter);
 	if (asked->table == DISK_INDEX) {
 		scan->job.work = index_work;
 		scan->table = DISK_DATA;

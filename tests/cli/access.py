@@ -19,6 +19,7 @@ from tls import KEY, Encrypted, openssl
 from wire_retry import decode, varint, xxh3
 
 HELLO, AUTH, GOAWAY, GET, SCAN, MAP, OUTCOME, REPLICA_READ = 1, 2, 4, 0x101, 0x108, 0x10A, 0x10C, 0x201
+RANGE = 0x110
 OK, DENIED = 0, 7
 CLIENT, PEER = 1, 2
 NOBODY = {'KVCTL_USER': '', 'KVCTL_PASSWORD_FILE': ''}
@@ -184,6 +185,30 @@ def raw_pages_and_their_cursors_name_no_other_key(c):
         equal(ann.status(SCAN, {52: b'a/', 55: 1}), DENIED)
         equal(ann.status(GET, {4: b'b/k', 15: 1}), DENIED)  # claims to be forwarded
         equal(ann.status(REPLICA_READ, {4: b'b/k'}), DENIED)
+
+
+def no_page_depends_on_keys_that_its_user_cannot_read(c):
+    """The keys of one hash tag share a leaf. The cursors point before, between and after them."""
+    partition, leaf = xxh3(b't') >> 60, xxh3(b't') >> 50 & 1023
+    names = b'A{t}1', b'A{t}5', b'a/{t}1', b'a/{t}3', b'b{t}1', b'b{t}5'
+    places = [struct.pack('<HI', at, bucket) + name for at in (0, leaf) for bucket in (0, 7) for name in names]
+    scans = [(SCAN, {**how, 51: place}) for how in ({5: 1}, {5: 1, 54: 1}, {5: 4}) for place in [b'', *places]]
+    ranges = [(RANGE, {5: 4, 47: reverse, 51: name}) for reverse in (0, 1) for name in names]
+
+    def pages():
+        with contextlib.closing(Wire(nodes(c)[0]).log_in('ann')) as ann:
+            for opcode, fields in scans + ranges:
+                ann.send(opcode, {**fields, 50: partition, 52: b'a/{t}', 53: 1, 7: 30000})
+                meta = ann.receive()[1]
+                equal(decode(meta)['status'], OK)
+                yield meta[9:]  # all but the clock
+    c.must('mput', 'a/{t}1', 'v', 'a/{t}2', 'v', 'a/{t}3', 'v', '--acks', 'all')
+    before = list(pages())
+    rows = b''.join(b'%s%d\tv\n' % (name, i) for name in (b'A{t}', b'b{t}', b'b/') for i in range(100))
+    for bucket in '0', '7':
+        c.must('load', '-', '--format', 'tsv', '--acks', 'all', '--bucket', bucket, stdin=rows)
+    equal(list(pages()), before)
+    contains(before[0], b'a/{t}1')
 
 
 def no_reply_shows_a_password_hash(c):
@@ -353,6 +378,7 @@ if __name__ == '__main__':
             a_denial_names_what_is_missing_and_nothing_else, a_byte_order_mark_is_no_part_of_a_password,
             verify_skips_transactions_until_an_admin_has_made_their_bucket,
             raw_pages_and_their_cursors_name_no_other_key, revoking_reaches_open_connections_on_every_node,
+            no_page_depends_on_keys_that_its_user_cannot_read,
             no_reply_shows_a_password_hash, a_running_client_follows_a_new_password_in_its_file,
             a_thousand_clients_log_in_at_once_while_requests_are_served, failed_logins_are_throttled,
             a_slow_login_is_not_reported_as_a_missing_connection,

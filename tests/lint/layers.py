@@ -39,7 +39,7 @@ PROJECT = {
                    'common/*', 'kv/*', 'tests/support/*', 'tests/unit/*'],
     'tests/storage': ['base/*', 'storage/*', 'tests/support/*', 'tests/storage/*'],
     'tests/sim': ['base/*', 'proto/*', 'replication/*', 'storage/store.h', 'storage/store_mem.h', 'storage/keyspace.h',
-                  'storage/index_read.h',
+                  'storage/index_read.h', 'storage/row_read.h',
                   'server/shard/dispatch.h', 'client/engine/cluster_clock.h', 'verify/*', 'tests/support/*', 'tests/sim/*'],
     'tests/cluster': ['base/*', 'verify/*', 'kv/*', 'tests/support/*', 'tests/cluster/*'],
     # Runs the workload of kvctl verify, so that it can wait for progress between faults.
@@ -69,7 +69,7 @@ SUBSYSTEMS = {
         'tree': 'model core',
         'index': 'model core',
         'replica': 'model core peers tree index',
-        'op': 'model core peers index replica',
+        'op': 'model core peers tree index replica',
         'repair': 'model core peers tree replica op',
         'handoff': 'model core peers tree op repair',
         'gc': 'model core peers tree replica op repair',

@@ -105,6 +105,14 @@ struct disk_work *disk_work_scan(const struct disk_scan *scan)
 		buf_clear(&work->end);
 	if (scan->table == DISK_META)
 		buf_append_slice(&work->end, scan->name_end);
+	const struct disk_filter *f = &scan->filter;
+	if (f->on)
+		work->filter = row_filter_of(f->all_buckets, f->bucket, f->prefix, f->tail_size);
+	if (f->leaf_end > 0) {
+		buf_clear(&work->end);
+		keyspace_tree_key(&work->end,
+				  &(struct keyspace_key){.partition = scan->partition, .leaf = f->leaf_end});
+	}
 	if (scan->has_after) {
 		buf_clear(&work->first);
 		key_encode(&scan->after, &work->first);
@@ -119,6 +127,7 @@ void disk_work_free(struct disk_work *work)
 		return;
 	buf_release(&work->first);
 	buf_release(&work->end);
+	buf_release(&work->filter.bytes);
 	buf_release(&work->partitions);
 	buf_release(&work->bytes);
 	free(work->spans);
@@ -143,22 +152,13 @@ static void work_add_row(void *owner, const struct store_row *row)
 
 static void work_scan(struct disk_work *work, struct store *store)
 {
-	struct store_scan *scan;
-	enum kv_status status =
-		store_scan_open(store, work->table, buf_slice(&work->first), buf_slice(&work->end), &scan);
-	work->status = status;
-	if (status != KV_OK)
-		return;
-	struct store_row row;
-	work->complete = true;
-	while (store_scan_next(store, scan, &row, &status)) {
-		if (work->count == work->rows_max || (work->count && work->bytes.size >= work->bytes_max)) {
-			work->complete = false;
-			break;
-		}
-		work_add_row(work, &row);
-	}
-	store_scan_close(store, scan);
+	const struct row_read query = {.table = work->table,
+				       .first = buf_slice(&work->first),
+				       .end = buf_slice(&work->end),
+				       .filter = &work->filter,
+				       .rows_max = work->rows_max,
+				       .bytes_max = work->bytes_max};
+	work->status = row_read(store, &query, work_add_row, work, &work->complete);
 }
 
 static void work_index(struct disk_work *work, struct store *store)

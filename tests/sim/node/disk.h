@@ -6,7 +6,7 @@
 #define KV_SIM_DISK_H
 
 #include "replication/core/step.h"
-#include "storage/store.h"
+#include "storage/row_read.h"
 
 /** A read or scan on its way: what was asked and, once carried out, what was found. Owns all bytes. */
 struct disk_work {
@@ -14,6 +14,7 @@ struct disk_work {
 	bool done;        /* carried out */
 	struct buf first; /* read: the key. scan: where it starts */
 	struct buf end;
+	struct row_filter filter;
 	enum store_table table;
 	uint32_t rows_max, bytes_max;
 	bool of_index, reverse; /* it walks the index, and finds rows of `table` */

@@ -113,6 +113,7 @@ static void job_add(struct node *n, const struct action *a)
 		job->scan.name_end = arena_copy(&job->arena, a->scan.scan.name_end);
 		job->scan.index.first = arena_copy(&job->arena, a->scan.scan.index.first);
 		job->scan.index.end = arena_copy(&job->arena, a->scan.scan.index.end);
+		job->scan.filter.prefix = arena_copy(&job->arena, a->scan.scan.filter.prefix);
 		job->scan.after.key = arena_copy(&job->arena, a->scan.scan.after.key);
 	} else if (a->kind == ACT_DROP) {
 		job->token = a->drop.token;
@@ -276,6 +277,14 @@ static void frame_deliver(struct cluster *c, const struct frame *f)
 	arena_release(&arena);
 }
 
+static bool passes(const struct disk_filter *f, const struct disk_key *key)
+{
+	return !f->on ||
+	       ((f->all_buckets || key->bucket == f->bucket) && (f->leaf_end == 0 || key->leaf < f->leaf_end) &&
+		key->key.size >= f->prefix.size + f->tail_size &&
+		slice_equal(slice_of(key->key.data, f->prefix.size), f->prefix));
+}
+
 static void do_scan(struct cluster *c, node_id i, const struct job *job)
 {
 	const struct node *n = &c->nodes[i];
@@ -293,7 +302,7 @@ static void do_scan(struct cluster *c, node_id i, const struct job *job)
 				(s->name_end.size == 0 || slice_compare(key->key, s->name_end) < 0);
 		struct disk_key after = s->after;
 		after.target = s->table == DISK_DATA ? 0 : s->target;
-		if (!in_range || (s->has_after && key_compare(key, &after) <= 0))
+		if (!in_range || !passes(&s->filter, key) || (s->has_after && key_compare(key, &after) <= 0))
 			continue;
 		done = count < s->rows_max && (count == 0 || bytes < s->bytes_max);
 		if (!done)

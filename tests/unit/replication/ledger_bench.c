@@ -24,6 +24,7 @@ static void add_job(struct bench *b, const struct action *a)
 		job->rows_max = a->scan.scan.rows_max;
 		job->bytes_max = a->scan.scan.bytes_max;
 		diskkey_range(&a->scan.scan, &job->first, &job->end);
+		job->filter = diskkey_filter(&a->scan.scan.filter);
 	} else {
 		job->token = a->write.token;
 	}
@@ -115,33 +116,34 @@ void bench_step(struct bench *b, struct node_event *ev)
 	carry_out(b);
 }
 
+struct page {
+	enum disk_table table;
+	struct arena copies;
+	struct disk_row *rows;
+	uint32_t count;
+};
+
+static void take_row(void *owner, const struct store_row *row)
+{
+	struct page *p = owner;
+	assert_true(diskkey_decode(p->table, arena_copy(&p->copies, row->key), &p->rows[p->count].key));
+	p->rows[p->count++].value = arena_copy(&p->copies, row->value);
+}
+
 static void do_scan(struct bench *b, const struct bench_job *job)
 {
-	struct disk_row *rows = xcalloc(job->rows_max, sizeof *rows);
-	struct arena copies = ARENA_INIT(64 << 20);
-	struct store_scan *scan;
-	assert_int_equal(store_scan_open(b->store, diskkey_table(job->table), buf_slice(&job->first),
-					 buf_slice(&job->end), &scan),
-			 KV_OK);
-	struct store_row row;
-	enum kv_status status;
-	uint32_t count = 0;
-	size_t bytes = 0;
-	bool more;
-	while ((more = store_scan_next(b->store, scan, &row, &status))) {
-		if (count == job->rows_max || (count > 0 && bytes >= job->bytes_max))
-			break;
-		/* A row is the scan's own only until the next one. */
-		struct slice key = arena_copy(&copies, row.key);
-		assert_true(diskkey_decode(job->table, key, &rows[count].key));
-		rows[count++].value = arena_copy(&copies, row.value);
-		bytes += row.key.size + row.value.size;
-	}
-	struct node_event ev = {.kind = EV_SCAN_DONE, .scan = {job->token, count, rows, !more}};
-	bench_step(b, &ev);
-	store_scan_close(b->store, scan);
-	arena_release(&copies);
-	free(rows);
+	struct page p = {job->table, ARENA_INIT(64 << 20), xcalloc(job->rows_max, sizeof *p.rows), 0};
+	const struct row_read query = {diskkey_table(job->table),
+				       buf_slice(&job->first),
+				       buf_slice(&job->end),
+				       &job->filter,
+				       job->rows_max,
+				       job->bytes_max};
+	bool done;
+	assert_int_equal(row_read(b->store, &query, take_row, &p, &done), KV_OK);
+	bench_step(b, &(struct node_event){.kind = EV_SCAN_DONE, .scan = {job->token, p.count, p.rows, done}});
+	arena_release(&p.copies);
+	free(p.rows);
 }
 
 static void do_job(struct bench *b, const struct bench_job *job)
@@ -169,6 +171,7 @@ static void do_job(struct bench *b, const struct bench_job *job)
 static void free_job(struct bench_job *job)
 {
 	buf_release(&job->first);
+	buf_release(&job->filter.bytes);
 	buf_release(&job->end);
 	free(job->ops);
 }

@@ -6,6 +6,7 @@
 #define KV_TESTS_UNIT_LEDGER_BENCH_H
 
 #include "replication/node_core.h"
+#include "storage/row_read.h"
 #include "storage/store_mem.h"
 
 enum { NODES = 3, PARTITIONS = 16, PEER = 1, CLIENT = 7 };
@@ -20,6 +21,7 @@ struct bench_job {
 	uint64_t token;
 	enum disk_table table;
 	struct buf first, end;
+	struct row_filter filter;
 	uint32_t rows_max, bytes_max;
 	struct store_op *ops; /* of a write that is still to be made; slices point into first */
 	uint32_t op_count;

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 kv_tests += {'name': 'keyspace', 'suite': 'unit', 'sources': files('test_keyspace.c'), 'deps': [storage_dep, cmocka_dep]}
 kv_tests += {'name': 'omap', 'suite': 'unit', 'sources': files('test_omap.c'), 'deps': [storage_dep, cmocka_dep]}
+kv_tests += {'name': 'row_read', 'suite': 'unit', 'sources': files('test_row_read.c'), 'deps': [storage_dep, cmocka_dep]}
 kv_tests += {'name': 'wal_check', 'suite': 'unit', 'sources': files('test_wal_check.c'), 'deps': [storage_dep, cmocka_dep]}
 kv_tests += {'name': 'cipher', 'suite': 'unit', 'sources': files('test_cipher.c'), 'deps': [storage_cipher_dep, threads_dep, cmocka_dep]}

@@ -104,68 +104,6 @@ static void a_cursor_leads_behind_its_key(void **state)
 	actions_release(&out);
 }
 
-static int compare_keys(const struct disk_key *a, const struct disk_key *b)
-{
-	if (a->leaf != b->leaf)
-		return a->leaf < b->leaf ? -1 : 1;
-	if (a->bucket != b->bucket)
-		return a->bucket < b->bucket ? -1 : 1;
-	return slice_compare(a->key, b->key);
-}
-
-static bool passes(const struct disk_key *key, const struct page_filter *f)
-{
-	return (f->all_buckets || key->bucket == f->bucket) && key->key.size >= f->prefix.size &&
-	       slice_equal(slice_of(key->key.data, f->prefix.size), f->prefix);
-}
-
-/** Pages through ROWS as a client does, and checks that it gets each row of the filter once. */
-static void page_through(const struct disk_row *rows, uint32_t count, const struct page_filter *f, uint32_t limit)
-{
-	struct actions out;
-	actions_init(&out);
-	uint32_t first = 0;
-	while (first + limit < count) {
-		struct disk_scan scan = {.table = DISK_DATA};
-		assert_true(page_seek(page_client_cursor(&out, rows + first, limit, f), &scan));
-		bool secret = memmem(scan.after.key.data, scan.after.key.size, "secret", 6) != NULL;
-		assert_true(!secret || passes(&scan.after, f));
-		uint32_t next = first;
-		while (next < count && compare_keys(&rows[next].key, &scan.after) <= 0)
-			next++;
-		assert_true(next > first);
-		for (uint32_t i = MIN(next, first + limit); i < MAX(next, first + limit); i++)
-			assert_false(passes(&rows[i].key, f)); /* neither repeated nor skipped */
-		first = next;
-	}
-	actions_release(&out);
-}
-
-static void a_client_cursor_names_no_foreign_key_and_loses_no_own_one(void **state)
-{
-	const struct slice keys[] = {slice_of("\0", 1),     slice_str("a secret"),   slice_str("b"),
-				     slice_of("b\0", 2),    slice_str("b secret"),   slice_str("c"),
-				     slice_str("c secret"), slice_str("\xff secret")};
-	struct disk_row rows[ARRAY_SIZE(keys) * 3 * 3];
-	uint32_t count = 0;
-	for (uint16_t leaf = 0; leaf < 3; leaf++)
-		for (uint32_t bucket = 0; bucket < 3; bucket++)
-			for (size_t k = 0; k < ARRAY_SIZE(keys); k++)
-				rows[count++] =
-					(struct disk_row){.key = {.leaf = leaf, .bucket = bucket, .key = keys[k]}};
-	for (uint32_t bucket = 0; bucket <= 4; bucket++) {
-		for (size_t k = 0; k <= ARRAY_SIZE(keys); k++) {
-			const struct page_filter f = {.all_buckets = bucket == 4,
-						      .bucket = bucket,
-						      .prefix = k < ARRAY_SIZE(keys) ? keys[k] : slice_of(NULL, 0),
-						      .key_size_min = 1,
-						      .key_size_max = KEY_SIZE_MAX};
-			for (uint32_t limit = 1; limit < 30; limit++)
-				page_through(rows, count, &f, limit);
-		}
-	}
-}
-
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -175,7 +113,6 @@ int main(void)
 		cmocka_unit_test(a_page_with_a_key_that_cannot_be_is_refused),
 		cmocka_unit_test(an_empty_page_is_a_page),
 		cmocka_unit_test(a_cursor_leads_behind_its_key),
-		cmocka_unit_test(a_client_cursor_names_no_foreign_key_and_loses_no_own_one),
 	};
 	return test_run("page", tests);
 }

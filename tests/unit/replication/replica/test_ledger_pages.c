@@ -62,6 +62,34 @@ static void a_page_shows_its_bucket_alone(void **state)
 	bench_free(b);
 }
 
+static void conflict(struct bench *b, const char *key)
+{
+	bench_push(b, key, 1, 0, "a");
+	bench_push(b, key, 2, 10, "b");
+}
+
+/* The rows of "{t}" go on with a version, whose first byte the second prefix has too. */
+static void no_page_depends_on_the_entries_of_other_keys(void **state)
+{
+	const uint8_t with_version[] = {'{', 't', '}', (uint8_t)(bench_version(0).hlc >> 56)};
+	const struct slice prefixes[] = {slice_str("{t}m"), slice_of(with_version, sizeof with_version)};
+	struct bench *b = bench_new();
+	conflict(b, "{t}");
+	bench_push(b, "{t}", 3, 20, "c");
+	conflict(b, "{t}a");
+	conflict(b, "{t}m");
+	conflict(b, "{t}y");
+	conflict(b, "{t}z");
+	for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++) {
+		uint32_t before = b->replies;
+		bench_ask(b, hash_partition(key_hash(slice_str("t")), PARTITIONS), slice_of(NULL, 0), prefixes[i],
+			  1);
+		assert_int_equal(b->replies, before + 1);
+		assert_int_equal(b->seen_count, 1);
+	}
+	bench_free(b);
+}
+
 static void what_no_page_can_answer_is_refused(void **state)
 {
 	struct bench *b = bench_new();
@@ -83,6 +111,7 @@ int main(void)
 		cmocka_unit_test(pages_of_any_size_show_every_entry_once),
 		cmocka_unit_test(a_page_of_one_key_or_beginning_shows_that_alone),
 		cmocka_unit_test(a_page_shows_its_bucket_alone),
+		cmocka_unit_test(no_page_depends_on_the_entries_of_other_keys),
 		cmocka_unit_test(what_no_page_can_answer_is_refused),
 	};
 	return test_run("ledger_pages", tests);
