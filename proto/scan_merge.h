@@ -175,8 +175,10 @@ static inline uint32_t scan_merge_run(const struct scan_merge *m, struct scan_it
 	while (scan_merge_least(&merge, &position) &&
 	       (ret_cursor->size == 0 || scan_position_compare(position, end) <= 0)) {
 		struct scan_item item = scan_merge_key(&merge, position);
-		bool expired = item.expires_ms != 0 && hlc_from_ms(item.expires_ms) <= now;
-		if (item.weak || !(item.tombstone || expired))
+		/* A value expires by a ballot, which a get runs, as soon as any clock may have reached its end. */
+		item.weak |= !item.tombstone && item.expires_ms != 0 &&
+			     hlc_from_ms(item.expires_ms) <= now + hlc_from_ms(2 * (uint64_t)MAX_DRIFT_MS);
+		if (item.weak || !item.tombstone)
 			items[count++] = item;
 	}
 	return count;

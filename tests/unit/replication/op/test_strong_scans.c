@@ -112,6 +112,21 @@ static void a_node_with_an_old_map_does_not_list_the_old_replicas(void **state)
 	cluster_free(c);
 }
 
+/* Otherwise a conditional write that saw the value alive could still take effect after the scan has shown it gone. */
+static void an_expired_value_gets_its_tombstone_before_it_is_left_out(void **state)
+{
+	struct cluster *c = cluster_new(3, 0);
+	assert_int_equal(
+		call(c, 1, OP_PUT, "{t}a", "v", (struct msg_request){.level = LEVEL_STRONG, .ttl_ms = 100}), KV_OK);
+	assert_lists(c, 0, strong, "{t}a=v ");
+	pass(c, 200 * USEC_PER_MSEC);
+	assert_false(on_disk(c, 0, "{t}a").tombstone);
+	assert_lists(c, 0, strong, "");
+	for (node_id i = 0; i < 3; i++)
+		assert_true(on_disk(c, i, "{t}a").tombstone);
+	cluster_free(c);
+}
+
 static void records_of_a_dropped_bucket_are_not_listed(void **state)
 {
 	struct cluster *c = cluster_new(3, 0);
@@ -143,6 +158,7 @@ int main(void)
 		cmocka_unit_test(a_silent_replica_is_replaced_by_another),
 		cmocka_unit_test(without_a_quorum_it_fails),
 		cmocka_unit_test(a_node_with_an_old_map_does_not_list_the_old_replicas),
+		cmocka_unit_test(an_expired_value_gets_its_tombstone_before_it_is_left_out),
 		cmocka_unit_test(records_of_a_dropped_bucket_are_not_listed),
 	};
 	return test_run("strong_scans", tests);
