@@ -29,6 +29,7 @@ static void set_item(Kv__CatalogItem *pb, const struct catalog_change *c)
 	CODEC_SET_BYTES(pb, bucket, c->bucket);
 	CODEC_SET_BYTES(pb, prefix, c->prefix);
 	CODEC_SET(pb, password_set, c->has_password);
+	CODEC_SET(pb, unconfirmed, c->unconfirmed);
 }
 
 static struct catalog_change get_item(const Kv__CatalogItem *pb)
@@ -56,6 +57,7 @@ static struct catalog_change get_item(const Kv__CatalogItem *pb)
 		.bucket = codec_get_bytes(&pb->bucket),
 		.prefix = codec_get_bytes(&pb->prefix),
 		.has_password = pb->password_set,
+		.unconfirmed = pb->unconfirmed,
 	};
 }
 
@@ -166,6 +168,7 @@ enum kv_status codec_encode_catalog_sync(struct codec_out *out, const struct msg
 	CODEC_SET(&pb, version, m->catalog_sync.version);
 	CODEC_SET(&pb, core, m->catalog_sync.core);
 	CODEC_SET(&pb, bound, m->catalog_sync.bound);
+	CODEC_SET(&pb, written, m->catalog_sync.written);
 	return codec_emit(out, &pb.base, m->catalog_sync.image);
 }
 
@@ -173,8 +176,11 @@ enum kv_status codec_decode_catalog_sync(struct codec_in *in, const ProtobufCMes
 {
 	const Kv__CatalogSync *pb = (const Kv__CatalogSync *)meta;
 	CODEC_GET_COMMON(pb, in->msg);
-	in->msg->catalog_sync = (struct msg_catalog_sync){
-		.version = pb->version, .core = pb->core, .bound = pb->bound, .image = in->value};
+	in->msg->catalog_sync = (struct msg_catalog_sync){.version = pb->version,
+							  .core = pb->core,
+							  .bound = pb->bound,
+							  .written = pb->written,
+							  .image = in->value};
 	return KV_OK;
 }
 

@@ -221,10 +221,11 @@
 #define CATALOG_PAGE_ITEMS 256u /* a page of a list ends with the entry that reaches this */
 #define CATALOG_ITEMS_MAX  (CATALOG_PAGE_ITEMS + ROLE_GRANTS_MAX) /* of a page */
 #define CATALOG_PULL_US    (500 * USEC_PER_MSEC)                  /* between two requests for a whole catalog */
-#define CATALOG_SETTLE_US  (1 * USEC_PER_SEC)  /* a node that starts waits so long to hear of a newer one */
-#define CATALOG_BEHIND_US  (10 * USEC_PER_SEC) /* and so long for one that it has heard of */
-#define CONFIRM_WAIT_US    (3 * USEC_PER_SEC)  /* the creation of a bucket waits so long for its confirmation */
-#define CONFIRM_IDLE_US    (1 * USEC_PER_SEC)  /* between two reports for it while a node is down */
+#define CATALOG_SETTLE_US  (1 * USEC_PER_SEC)    /* a node that starts waits so long to hear of a newer one */
+#define CATALOG_BEHIND_US  (10 * USEC_PER_SEC)   /* and so long for one that it has heard of */
+#define SPARE_TURN_US      (250 * USEC_PER_MSEC) /* nodes propose a spare bucket so far apart, in order of index */
+#define CONFIRM_WAIT_US    (3 * USEC_PER_SEC)    /* the creation of a bucket waits so long for its confirmation */
+#define CONFIRM_IDLE_US    (1 * USEC_PER_SEC)    /* between two reports for it while a node is down */
 
 /* The change feed. Counts and sizes are those of one shard's core, unless they say otherwise. */
 #define FEED_LINGER_US       (600 * USEC_PER_SEC) /* history of a watched bucket; it outlasts the watchers as long */

@@ -7,6 +7,8 @@
 
 #include "proto/msg_types.h"
 
+enum { FEATURE_SPARE = 4 }; /* the catalog may have a spare bucket */
+
 /** Defaults and limits of a named bucket. 0 means "none" in every field. */
 struct bucket_policy {
 	enum msg_level level;  /* for requests that name no level */
@@ -55,6 +57,7 @@ enum catalog_kind {
 	CATALOG_ADMIN_RESET = 16, /* name, hash: adds the user if necessary, sets the password, grants admin */
 	CATALOG_KINDS,            /* clients may ask for those below */
 	CATALOG_CONFIRM = 128,    /* bound: for every bucket with strong writes that has none yet */
+	CATALOG_SPARE = 129,      /* number (0: none) and bound of the spare bucket */
 };
 
 /** One change of the catalog. */
@@ -72,6 +75,7 @@ struct catalog_change {
 	struct slice bucket; /* a name */
 	struct slice prefix;
 	bool has_password; /* lists only, in place of the hash */
+	bool unconfirmed;  /* lists only: a bucket with strong writes has no bound yet */
 	hlc_t bound;       /* only in maps and on disk */
 };
 
@@ -109,6 +113,7 @@ struct msg_catalog_sync {
 	uint64_t version;   /* SYNC: wanted; its reply: in force on all shards. PULL: what the sender has */
 	uint32_t core;      /* SYNC reply from a shard to shard 0 of its own node: which shard */
 	hlc_t bound;        /* SYNC reply: above every version that the sender has used; 0: not told */
+	uint32_t written;   /* SYNC from a shard to shard 0 of its own node: a client writes to this spare bucket */
 	struct slice image; /* PULL reply: a newer catalog; travels as the frame's value */
 };
 

@@ -7,6 +7,7 @@
 #include "replication/catalog/catalog_calls.h"
 #include "replication/catalog/catalog_confirm.h"
 #include "replication/catalog/catalog_copy.h"
+#include "replication/catalog/catalog_spare.h"
 #include "replication/cluster/form.h"
 #include "replication/cluster/map_acceptor.h"
 #include "replication/cluster/map_register.h"
@@ -150,6 +151,10 @@ static void on_vote(struct node_core *core, node_id from, const struct msg *m)
 
 static void on_catalog_sync(struct node_core *core, node_id from, const struct msg *m)
 {
+	if (from == core->self && m->catalog_sync.written != 0) {
+		catalog_spare_written(core, m->catalog_sync.written);
+		return;
+	}
 	catalog_copy_synced(core, from, m);
 	catalog_confirm_heard(core, from, m);
 	catalog_calls_advance(core);

@@ -8,6 +8,7 @@
 #include "replication/catalog/catalog_calls.h"
 #include "replication/catalog/catalog_confirm.h"
 #include "replication/catalog/catalog_copy.h"
+#include "replication/catalog/catalog_spare.h"
 #include "replication/catalog/catalog_view.h"
 #include "replication/cluster/driver.h"
 #include "replication/cluster/form.h"
@@ -494,6 +495,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	map_register_tick(core);
 	catalog_confirm_tick(
 		core); /* before the driver, which could keep the register busy for a whole rebalance */
+	catalog_spare_tick(core);
 	driver_tick(core);
 	take_catalog(core);
 	catalog_copy_tick(core);

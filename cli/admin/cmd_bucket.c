@@ -130,7 +130,8 @@ int cmd_bucket_ls(struct ctl *ctl)
 						       {"STRONG-WRITES", "strong_writes", 0},
 						       {"INDEX", "index", 0},
 						       {"RETENTION", "retention_ms", COLUMN_RIGHT},
-						       {"RETENTION-SIZE", "retention_bytes", COLUMN_RIGHT}};
+						       {"RETENTION-SIZE", "retention_bytes", COLUMN_RIGHT},
+						       {"STATE", "state", 0}};
 	struct kv_catalog *catalog;
 	struct kv_error err;
 	if (!ctl_open(ctl, NULL))
@@ -139,6 +140,7 @@ int cmd_bucket_ls(struct ctl *ctl)
 		return ctl_fail(ctl, NULL, &err);
 	struct kv_usage *usage = catalog->bucket_count > 0 ? get_usage(ctl) : NULL;
 	struct output out;
+	bool unconfirmed = false;
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	for (size_t i = 0; i < catalog->bucket_count; i++) {
 		const struct kv_bucket *bucket = &catalog->buckets[i];
@@ -151,9 +153,14 @@ int cmd_bucket_ls(struct ctl *ctl)
 			set_amount(ctl, row, "bytes", used.bytes, text_append_size);
 		}
 		set_policy(ctl, row, bucket->policy);
+		json_set_text(row, "state", kv_bucket_is_unconfirmed(bucket) ? "unconfirmed" : "ready");
+		unconfirmed |= kv_bucket_is_unconfirmed(bucket);
 		output_add(&out, row);
 	}
 	output_end(&out);
+	if (unconfirmed)
+		ctl_say(ctl,
+			"transactions cannot write in an unconfirmed bucket until all nodes are up; see 'kvctl status'");
 	kv_usage_free(usage);
 	kv_catalog_free(catalog);
 	return 0;

@@ -12,6 +12,17 @@ struct listing {
 	struct arena memory; /* all that the entries point to */
 };
 
+/** What struct kv_bucket, which cannot grow, points to. */
+struct bucket_details {
+	struct kv_bucket_policy policy; /* first */
+	bool unconfirmed;
+};
+
+bool kv_bucket_is_unconfirmed(const struct kv_bucket *bucket)
+{
+	return ((const struct bucket_details *)(const void *)bucket->policy)->unconfirmed;
+}
+
 void kv_catalog_free(struct kv_catalog *catalog)
 {
 	if (!catalog)
@@ -40,7 +51,9 @@ static const char *keep_text(struct listing *l, struct slice text)
 
 static void add_bucket(struct listing *l, const struct catalog_change *item)
 {
-	struct kv_bucket_policy *policy = allocate(l, sizeof *policy);
+	struct bucket_details *details = allocate(l, sizeof *details);
+	struct kv_bucket_policy *policy = &details->policy;
+	details->unconfirmed = item->unconfirmed;
 	*policy = (struct kv_bucket_policy){.size = sizeof *policy,
 					    .level = (enum kv_level)item->policy.level,
 					    .staleness_ms = item->policy.staleness_ms,

@@ -43,8 +43,20 @@ static const struct msg *complete(const struct bucket_policy *policy, const stru
 	return copy;
 }
 
-enum kv_status policy_admit(const struct node_core *core, const struct msg **m, struct msg *copy,
-			    const char **ret_text)
+/** M writes to the spare bucket, which the cluster gives up for that. Until it has, only a ballot may write there. */
+static enum kv_status admit_to_spare(struct node_core *core, const struct msg *m, const char **ret_text)
+{
+	struct msg *told = core_msg(core, OP_CATALOG_SYNC, core_next_id(core), /* reply= */ true);
+	told->catalog_sync.written = m->request.bucket;
+	core_send_first(core, told);
+	if (request_level(m) == LEVEL_STRONG)
+		return KV_OK;
+	*ret_text =
+		"the bucket's number was set aside for the Redis port, and is being released; try again shortly";
+	return KV_NOT_READY;
+}
+
+enum kv_status policy_admit(struct node_core *core, const struct msg **m, struct msg *copy, const char **ret_text)
 {
 	const struct msg_request *r = &(*m)->request;
 	KV_ASSERT(opcode_has((*m)->opcode, IS_OPERATION));
@@ -65,6 +77,8 @@ enum kv_status policy_admit(const struct node_core *core, const struct msg **m, 
 		*ret_text = "the defaults of the bucket have changed; send the request again";
 		return KV_STALE;
 	}
+	if (catalog_is_spare(core->catalog, r->bucket) && opcode_has((*m)->opcode, IS_WRITE))
+		return admit_to_spare(core, *m, ret_text);
 	if (!policy)
 		return KV_OK;
 	*m = complete(policy, *m, copy);

@@ -17,9 +17,10 @@
 /**
  * Checks the operation *M against its bucket. If the policy adds to it, *M is set to COPY, which then holds the
  * completed request. With the reason in *RET_TEXT: KV_STALE, see above; KV_REFUSED, the bucket was dropped or accepts
- * only strong writes; KV_NOT_READY, the client knows of a bucket with strong writes and this node does not.
+ * only strong writes; KV_NOT_READY, the client knows of a bucket with strong writes and this node does not, or it writes
+ * to the spare bucket (catalog/catalog_spare.h).
  */
-MUST_USE enum kv_status policy_admit(const struct node_core *core, const struct msg **m, struct msg *copy,
+MUST_USE enum kv_status policy_admit(struct node_core *core, const struct msg **m, struct msg *copy,
 				     const char **ret_text);
 
 /** The packed defaults of BUCKET (proto/msg_bucket.h). */

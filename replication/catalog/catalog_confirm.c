@@ -4,14 +4,16 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "replication/catalog/catalog_copy.h"
-#include "replication/cluster/map_register.h"
+#include "replication/catalog/catalog_propose.h"
 #include "replication/cluster/membership.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
-#include "replication/model/catalog_image.h"
 #include "replication/peers/detector.h"
 
-/** Neither identities nor bucket numbers are used again, so a subject that has changed never comes back. */
+/**
+ * Neither identities nor the numbers of named buckets are used again, and a spare bucket has a random number, so a subject that has
+ * changed never comes back.
+ */
 static uint64_t subject_of(const struct map_desc *map, const struct catalog *c)
 {
 	uint64_t hash = 0;
@@ -20,7 +22,7 @@ static uint64_t subject_of(const struct map_desc *map, const struct catalog *c)
 				     hash + (n->state == NODE_REMOVED));
 	for (const struct catalog_bucket *b = c->buckets; b < c->buckets + c->bucket_count; b++)
 		hash = catalog_bucket_is_unconfirmed(b) ? hash_u64(hash + b->number) : hash;
-	return hash;
+	return spare_bucket_is_unconfirmed(&c->spare) ? hash_u64(~hash + c->spare.number) : hash;
 }
 
 /** The catalog of the map in force if it has an unconfirmed bucket, else NULL. Brings the subject up to date. */
@@ -67,25 +69,20 @@ static void decided(struct node_core *core, void *owner, enum map_verdict verdic
 
 static void propose_if_complete(struct node_core *core, const struct catalog *c)
 {
-	struct map_desc next = core->map->desc;
+	const struct map_desc *map = &core->map->desc;
 	struct catalog_change change = {.kind = CATALOG_CONFIRM};
 	if (map_register_is_busy(core) || membership_is_busy(core))
 		return;
-	for (node_id i = 0; i < next.node_count; i++) {
+	for (node_id i = 0; i < map->node_count; i++) {
 		const struct reported_bound *r = &core->catalog_confirm->nodes[i];
-		if (next.nodes[i].state == NODE_REMOVED || (MUTANT(confirmsome) && !detector_is_reachable(core, i)))
+		if (map->nodes[i].state == NODE_REMOVED || (MUTANT(confirmsome) && !detector_is_reachable(core, i)))
 			continue;
 		if (!counts(core, r))
 			return;
 		change.bound = MAX(change.bound, r->bound);
 	}
-	KV_ASSERT(change.bound != 0 && c->version == next.catalog_version);
-	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
-	catalog_change_encode(&change, core_span(core, core_next_id(core)), &bytes);
-	next.epoch++;
-	next.catalog_version++;
-	next.catalog_change = buf_slice(&bytes);
-	map_register_propose(core, &next, core->now.mono_us + CHANGE_DEADLINE_MS * USEC_PER_MSEC, decided, NULL);
+	KV_ASSERT(change.bound != 0 && c->version == map->catalog_version);
+	catalog_propose(core, &change, decided);
 }
 
 static void report_if_complete(struct node_core *core)

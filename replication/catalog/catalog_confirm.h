@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Confirms new buckets with strong writes, which have no transactions until then. Runs on shard 0.
+ * Confirms new buckets with strong writes, in which transactions cannot lock keys until then, and the spare bucket
+ * (catalog_spare.h). Runs on shard 0.
  *
  * A node that has not heard of such a bucket still writes to its number without a ballot, and one of those versions could replace a
  * lock. So while the catalog has an unconfirmed bucket, each core reports a bound: a clock reading above every version that it has

@@ -4,5 +4,6 @@ replication_sources += files(
   'catalog_confirm.c',
   'catalog_copy.c',
   'catalog_list.c',
+  'catalog_spare.c',
   'catalog_view.c',
 )

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "replication/core/actions.h"
+#include "replication/model/catalog_image.h"
 #include "replication/peers/map_spread.h"
 #include "replication/peers/reply.h"
 #include "replication/plan/placement.h"
@@ -223,6 +224,19 @@ static uint32_t common_level(const struct form *f)
 	return feature_level_of(common);
 }
 
+/**
+ * Gives the first map a spare bucket, encoded in CHANGE. No node has data yet, and none serves a client before it has the catalog
+ * that its map names. So any bound lies above all writes without a ballot.
+ */
+static void add_spare(struct node_core *core, struct map_desc *first, struct buf *change)
+{
+	const struct catalog_change spare = {
+		.kind = CATALOG_SPARE, .number = catalog_pick_number(rng_next(&core->rng)), .bound = 1};
+	catalog_change_encode(&spare, core_span(core, core_next_id(core)), change);
+	first->catalog_version = 1;
+	first->catalog_change = buf_slice(change);
+}
+
 static void form_save(struct node_core *core)
 {
 	struct form *f = core->form;
@@ -249,6 +263,9 @@ static void form_save(struct node_core *core)
 				.feature_level = common_level(f)};
 	if (desc.feature_level >= FEATURE_SETTINGS)
 		desc.settings = form_own_settings(core);
+	CLEANUP(buf_release) struct buf change = BUF_INIT;
+	if (desc.feature_level >= FEATURE_SPARE && core->config.keeps_spare)
+		add_spare(core, &desc, &change);
 	desc.voter_count = voters_choose(&desc, NULL, desc.voters);
 	if (cluster_map_check(&desc, &err) != KV_OK) {
 		form_end(core, KV_REFUSED, false, err.message);

@@ -78,6 +78,7 @@ struct local_msg {
 	X(catalog_copy, catalog_copy)                                                                              \
 	X(catalog_view, catalog_view)                                                                              \
 	X(catalog_confirm, catalog_confirm)                                                                        \
+	X(catalog_spare, catalog_spare)                                                                            \
 	X(catalog_calls, catalog_calls)                                                                            \
 	X(census, census)                                                                                          \
 	X(quotas, quotas)                                                                                          \

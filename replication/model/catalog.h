@@ -30,6 +30,17 @@ static inline bool catalog_bucket_is_unconfirmed(const struct catalog_bucket *b)
 	return b->policy.strong_writes && b->bound == 0;
 }
 
+/** A number without a name that is confirmed in advance for the bucket that will get it (catalog/catalog_spare.h). */
+struct spare_bucket {
+	uint32_t number; /* 0: there is none */
+	hlc_t bound;     /* as of a bucket with strong writes */
+};
+
+static inline bool spare_bucket_is_unconfirmed(const struct spare_bucket *s)
+{
+	return s->number != 0 && s->bound == 0;
+}
+
 struct catalog_grant {
 	bool all_buckets;
 	uint32_t bucket; /* a number, which need not have a name; 0 with all_buckets */
@@ -58,7 +69,8 @@ struct catalog {
 	uint64_t version; /* counts the changes; 0: there has been none */
 	bool auth_enabled;
 	uint32_t bucket_count, user_count, role_count, dropped_count;
-	uint32_t unconfirmed_count;           /* of the buckets */
+	uint32_t unconfirmed_count; /* of the buckets and the spare one */
+	struct spare_bucket spare;
 	const struct catalog_bucket *buckets; /* these three are sorted by name */
 	const struct catalog_user *users;
 	const struct catalog_role *roles; /* without the built-in ones */
@@ -90,6 +102,17 @@ static inline const struct catalog_bucket *catalog_bucket_in_order(const struct 
 {
 	KV_ASSERT(index < c->bucket_count);
 	return c->by_number[index];
+}
+
+static inline bool catalog_is_spare(const struct catalog *c, uint32_t number)
+{
+	return number != 0 && number == c->spare.number;
+}
+
+/** A number for a new bucket, made of random BITS. */
+static inline uint32_t catalog_pick_number(uint64_t bits)
+{
+	return BUCKET_PICKED_FIRST + (uint32_t)(bits % (BUCKET_VERIFY_FIRST - BUCKET_PICKED_FIRST));
 }
 
 /** True if NUMBER belonged to a bucket that was dropped. This is permanent. */

@@ -71,6 +71,7 @@ void catalog_entry_changes(const struct catalog *c, enum catalog_section section
 		fn(data, &(struct catalog_change){.kind = CATALOG_BUCKET_CREATE,
 						  .name = b->name,
 						  .number = b->number,
-						  .policy = b->policy});
+						  .policy = b->policy,
+						  .unconfirmed = catalog_bucket_is_unconfirmed(b)});
 	}
 }

@@ -3,7 +3,7 @@
 
 #include "base/hash.h"
 
-enum { IMAGE_FORMAT = 1, CHECKSUM_SIZE = 8, USER_ADMIN = 1, USER_MONITOR = 2 };
+enum { IMAGE_FORMAT = 1, IMAGE_FORMAT_SPARE = 2, CHECKSUM_SIZE = 8, USER_ADMIN = 1, USER_MONITOR = 2 };
 
 /* ---- valid fields ---- */
 
@@ -95,6 +95,8 @@ static void get_policy(struct reader *r, struct bucket_policy *ret)
 
 /* ---- changes ---- */
 
+static bool has_bound(enum catalog_kind kind) { return kind == CATALOG_CONFIRM || kind == CATALOG_SPARE; }
+
 void catalog_change_encode(const struct catalog_change *change, uint64_t id, struct buf *out)
 {
 	buf_append_le64(out, id);
@@ -110,7 +112,7 @@ void catalog_change_encode(const struct catalog_change *change, uint64_t id, str
 	buf_append_u8(out, change->all_buckets);
 	put_text(out, change->bucket);
 	put_text(out, change->prefix);
-	if (change->kind == CATALOG_CONFIRM)
+	if (has_bound(change->kind))
 		buf_append_le64(out, change->bound);
 }
 
@@ -129,7 +131,7 @@ bool catalog_change_decode(struct reader *r, struct catalog_change *ret, uint64_
 	ret->all_buckets = get_bool(r);
 	ret->bucket = get_text(r);
 	ret->prefix = get_text(r);
-	ret->bound = ret->kind == CATALOG_CONFIRM ? reader_le64(r) : 0;
+	ret->bound = has_bound(ret->kind) ? reader_le64(r) : 0;
 	return !r->failed;
 }
 
@@ -163,7 +165,7 @@ static void put_user(struct buf *out, const struct catalog_user *user)
 void catalog_encode(const struct catalog *c, struct buf *out)
 {
 	size_t start = out->size;
-	buf_append_u8(out, IMAGE_FORMAT);
+	buf_append_u8(out, c->spare.number != 0 ? IMAGE_FORMAT_SPARE : IMAGE_FORMAT);
 	buf_append_le64(out, c->version);
 	buf_append_u8(out, c->auth_enabled);
 	for (uint32_t i = 0; i < CATALOG_RECENT; i++)
@@ -185,6 +187,10 @@ void catalog_encode(const struct catalog *c, struct buf *out)
 	buf_append_le32(out, c->user_count);
 	for (uint32_t i = 0; i < c->user_count; i++)
 		put_user(out, &c->users[i]);
+	if (c->spare.number != 0) {
+		buf_append_le32(out, c->spare.number);
+		buf_append_le64(out, c->spare.bound);
+	}
 	buf_append_le64(out, hash64(slice_of(out->data + start, out->size - start)));
 }
 
@@ -296,6 +302,15 @@ static void get_roles_and_users(struct reader *r, struct catalog *c)
 	r->failed |= c->auth_enabled && !has_admin;
 }
 
+static void get_spare(struct reader *r, struct catalog *c)
+{
+	c->spare.number = reader_le32(r);
+	c->spare.bound = reader_le64(r);
+	c->unconfirmed_count += spare_bucket_is_unconfirmed(&c->spare);
+	r->failed = r->failed || c->spare.number == 0 || catalog_bucket_numbered(c, c->spare.number) ||
+		    catalog_is_dropped(c, c->spare.number);
+}
+
 const struct catalog *catalog_decode(struct slice image)
 {
 	if (image.size <= CHECKSUM_SIZE || image.size > CATALOG_IMAGE_MAX)
@@ -309,7 +324,8 @@ const struct catalog *catalog_decode(struct slice image)
 	c->image = arena_copy(&c->memory, image);
 	KV_ASSERT(c->image.data);
 	struct reader r = reader_of(slice_of(c->image.data, size));
-	bool known = reader_u8(&r) == IMAGE_FORMAT;
+	uint8_t format = reader_u8(&r);
+	bool known = format == IMAGE_FORMAT || format == IMAGE_FORMAT_SPARE;
 	c->version = reader_le64(&r);
 	c->auth_enabled = get_bool(&r);
 	for (uint32_t i = 0; i < CATALOG_RECENT; i++)
@@ -317,6 +333,8 @@ const struct catalog *catalog_decode(struct slice image)
 	get_dropped(&r, c);
 	get_buckets(&r, c);
 	get_roles_and_users(&r, c);
+	if (format == IMAGE_FORMAT_SPARE)
+		get_spare(&r, c);
 	if (known && !r.failed && r.rest.size == 0)
 		return c;
 	catalog_unref(c);

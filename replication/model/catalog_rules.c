@@ -236,10 +236,20 @@ static enum kv_status check_role(const struct catalog *c, const struct catalog_c
 			 NAME(ch->name));
 }
 
+static enum kv_status check_spare(const struct catalog *c, uint32_t number, struct error *err)
+{
+	bool is_free = !catalog_bucket_numbered(c, number) && !catalog_is_dropped(c, number);
+	if (number == 0 ? c->spare.number != 0 : c->spare.number == 0 && is_free)
+		return KV_OK;
+	return error_set(err, KV_CONDITION_FAILED, "the spare bucket cannot get the number %u", number);
+}
+
 enum kv_status catalog_check(const struct catalog *c, const struct catalog_change *ch, struct error *err)
 {
 	if (ch->kind == CATALOG_CONFIRM && ch->bound != 0)
 		return c->unconfirmed_count > 0 ? KV_OK : error_set(err, KV_NOT_FOUND, "all buckets are confirmed");
+	if (ch->kind == CATALOG_SPARE)
+		return check_spare(c, ch->number, err);
 	enum kv_status status = catalog_change_check(ch, err);
 	if (status != KV_OK)
 		return status;
@@ -335,6 +345,10 @@ static void change_bucket(struct draft *d, const struct catalog_change *ch)
 	uint32_t at = catalog_position(d->buckets, d->c.bucket_count, sizeof *d->buckets, ch->name);
 	if (ch->kind == CATALOG_BUCKET_CREATE) {
 		struct catalog_bucket bucket = {.name = ch->name, .number = ch->number, .policy = ch->policy};
+		if (catalog_is_spare(&d->c, ch->number)) {
+			bucket.bound = ch->policy.strong_writes ? d->c.spare.bound : 0;
+			d->c.spare = (struct spare_bucket){0};
+		}
 		insert_at(d->buckets, &d->c.bucket_count, sizeof bucket, at, &bucket);
 	} else if (ch->kind == CATALOG_BUCKET_SET) {
 		set_policy(&d->buckets[at].policy, &ch->policy, ch->fields);
@@ -350,6 +364,8 @@ static void confirm_buckets(struct draft *d, hlc_t bound)
 		if (catalog_bucket_is_unconfirmed(b))
 			b->bound = bound;
 	}
+	if (spare_bucket_is_unconfirmed(&d->c.spare))
+		d->c.spare.bound = bound;
 }
 
 static void set_user_role(struct catalog_user *user, uint16_t role, bool has)
@@ -443,7 +459,8 @@ static void draft_init(struct draft *d, const struct catalog *c, uint64_t id)
 				  .user_count = c->user_count,
 				  .role_count = c->role_count,
 				  .dropped_count = c->dropped_count,
-				  .dropped = c->dropped},
+				  .dropped = c->dropped,
+				  .spare = c->spare},
 			    .memory = ARENA_INIT(SIZE_MAX / 2)};
 	memcpy(d->c.recent, c->recent, sizeof c->recent);
 	d->c.recent[d->c.version % CATALOG_RECENT] = id;
@@ -462,6 +479,8 @@ const struct catalog *catalog_apply(const struct catalog *c, const struct catalo
 		change_bucket(&d, ch);
 	else if (ch->kind == CATALOG_CONFIRM)
 		confirm_buckets(&d, ch->bound);
+	else if (ch->kind == CATALOG_SPARE)
+		d.c.spare = (struct spare_bucket){.number = ch->number, .bound = ch->bound};
 	else if (ch->kind >= CATALOG_ROLE_ADD && ch->kind <= CATALOG_ROLE_REVOKE)
 		change_role(&d, ch);
 	else if (ch->kind == CATALOG_AUTH_ENABLE || ch->kind == CATALOG_AUTH_DISABLE)

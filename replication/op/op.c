@@ -507,7 +507,7 @@ bool op_may_meet_locks(const struct node_core *core, const struct op *op)
 	const struct catalog_bucket *named =
 		c && c->bucket_count > 0 ? catalog_bucket_numbered(c, op->bucket) : NULL;
 	/* A bucket that this node has not heard of is not confirmed, so it has no locks (catalog_confirm.h). */
-	return named ? named->policy.strong_writes : !c;
+	return named ? named->policy.strong_writes : !c || catalog_is_spare(c, op->bucket);
 }
 
 bool op_meets_lock(struct node_core *core, struct op *op)

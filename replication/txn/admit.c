@@ -7,29 +7,40 @@
 
 enum { KEY_QUOTED_MAX = 48, BUCKET_QUOTED_MAX = 32 };
 
+/** A node can be removed only if enough others are left for all replicas. */
+static bool can_do_without_a_node(const struct map_desc *map)
+{
+	uint32_t members = 0;
+	for (uint32_t i = 0; i < map->node_count; i++)
+		members += map->nodes[i].state == NODE_NORMAL || map->nodes[i].state == NODE_JOINING;
+	return members > map->replicas;
+}
+
 /* Clients show 150 bytes of a node's message. */
 static enum kv_status refuse_unconfirmed(const struct node_core *core, struct slice bucket, struct error *err)
 {
 	node_id down = detector_first_unreachable(core);
 	int quoted = (int)MIN(bucket.size, (size_t)BUCKET_QUOTED_MAX);
 	if (down == NODE_NONE)
-		return error_set(err, KV_NOT_READY,
-				 "bucket %.*s has no transactions until every node has confirmed it; try again "
-				 "shortly, then see 'kvctl doctor'",
-				 quoted, (const char *)bucket.data);
+		return error_set(
+			err, KV_NOT_READY,
+			"transactions cannot write in bucket %.*s until every node has confirmed it; try again "
+			"shortly, then see 'kvctl doctor'",
+			quoted, (const char *)bucket.data);
 	struct slice name = core->map->desc.nodes[down].name;
-	return error_set(err, KV_UNAVAILABLE,
-			 "bucket %.*s has no transactions until node %.*s has confirmed it; bring the node back, "
-			 "replace it or remove it",
-			 quoted, (const char *)bucket.data, (int)name.size,
-			 name.size > 0 ? (const char *)name.data : "");
+	return error_set(
+		err, KV_UNAVAILABLE,
+		"transactions cannot write in bucket %.*s until node %.*s has confirmed it; bring the node back%s",
+		quoted, (const char *)bucket.data, (int)name.size, name.size > 0 ? (const char *)name.data : "",
+		can_do_without_a_node(&core->map->desc) ? ", replace it or remove it" : " or replace it");
 }
 
-static enum kv_status check_bucket(const struct node_core *core, uint32_t number, struct error *err)
+/** Only a transaction that WRITES needs locks, and so a confirmed bucket. */
+static enum kv_status check_bucket(const struct node_core *core, uint32_t number, bool writes, struct error *err)
 {
 	const struct catalog_bucket *bucket = catalog_bucket_numbered(core->catalog, number);
 	if (bucket && bucket->policy.strong_writes)
-		return bucket->bound != 0 ? KV_OK : refuse_unconfirmed(core, bucket->name, err);
+		return bucket->bound != 0 || !writes ? KV_OK : refuse_unconfirmed(core, bucket->name, err);
 	if (!bucket && core_is_dropped(core, number))
 		return error_set(err, KV_REFUSED,
 				 "bucket %u was dropped; a new bucket of the same name has another number", number);
@@ -45,7 +56,8 @@ static enum kv_status check_bucket(const struct node_core *core, uint32_t number
 			 (int)name.size, (const char *)name.data);
 }
 
-static enum kv_status check_step(const struct node_core *core, const struct txn_step *s, struct error *err)
+static enum kv_status check_step(const struct node_core *core, const struct txn_step *s, bool writes,
+				 struct error *err)
 {
 	if (s->kind == STEP_UPDATE) {
 		const struct msg_request update = {
@@ -59,7 +71,7 @@ static enum kv_status check_step(const struct node_core *core, const struct txn_
 				 "the value for the key \"%.*s\" has %zu bytes, but limits.value_size is %u",
 				 (int)MIN(s->key.size, (size_t)KEY_QUOTED_MAX), (const char *)s->key.data,
 				 s->value.size - s->update.match_size, core->config.value_size_max);
-	return check_bucket(core, s->bucket, err);
+	return check_bucket(core, s->bucket, writes, err);
 }
 
 enum kv_status txn_admit(struct node_core *core, const struct msg *m, struct error *err)
@@ -78,8 +90,9 @@ enum kv_status txn_admit(struct node_core *core, const struct msg *m, struct err
 		return error_set(
 			err, KV_CLOCK,
 			"the client's estimate of the cluster clock is more than 500 ms ahead of this node's clock");
+	bool writes = txn_writes(&r->txn);
 	for (uint32_t i = 0; i < r->txn.count; i++) {
-		enum kv_status status = check_step(core, &r->txn.steps[i], err);
+		enum kv_status status = check_step(core, &r->txn.steps[i], writes, err);
 		if (status != KV_OK)
 			return status;
 	}

@@ -31,9 +31,11 @@ struct txn {
 	struct version dead;  /* the record rules out the attempts up to this one */
 	hlc_t bound;          /* the highest of its buckets */
 	uint32_t tries;
-	uint32_t pending; /* keys that have not responded */
-	bool changed;     /* a key differs between the two reads */
-	bool proposed;    /* the attempt may be the decision */
+	uint32_t pending;                               /* keys that have not responded */
+	bool unconfirmed;                               /* one of its buckets is, so it cannot lock */
+	uint32_t changed;                               /* keys that differ between the last two reads */
+	const struct key_call *changed_last, *left_out; /* the last of them; the key that is not read again */
+	bool proposed;                                  /* the attempt may be the decision */
 	struct response response;
 	struct buf results; /* of the response */
 
@@ -223,6 +225,16 @@ static void open_record(struct node_core *core, struct txn *txn)
 
 static struct step_key *key_of(struct key_call *k) { return &k->txn->steps.keys[k - k->txn->keys]; }
 
+static void forget_value(struct node_core *core, struct txn *txn, struct step_key *key)
+{
+	size_t size = blob_slice(key->now.value).size;
+	KV_ASSERT(txn->unconfirmed && size <= txn->found_size);
+	blob_unref(key->now.value);
+	key->now = (struct key_value){0};
+	core->txns->bytes -= size;
+	txn->found_size -= size;
+}
+
 static void forget_values(struct node_core *core, struct txn *txn)
 {
 	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
@@ -321,10 +333,12 @@ static void begin_attempt(struct node_core *core, struct txn *txn)
 
 static void read_keys(struct node_core *core, struct txn *txn, txn_call_fn *done)
 {
-	txn->pending = txn->steps.key_count;
+	txn->pending = txn->steps.key_count - (txn->left_out != NULL);
+	txn->changed = 0;
 	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
 		const struct step_key *key = &txn->steps.keys[i];
-		txn_call_get(core, &txn->keys[i].call, key->bucket, key->key, txn->deadline_us, done);
+		if (&txn->keys[i] != txn->left_out)
+			txn_call_get(core, &txn->keys[i].call, key->bucket, key->key, txn->deadline_us, done);
 	}
 }
 
@@ -334,20 +348,55 @@ static void answer_reads(struct node_core *core, struct txn *txn)
 	answer(core, txn, &txn->response);
 }
 
+static bool take_read(struct node_core *core, struct key_call *k, const struct msg_result *result)
+{
+	const struct key_value found = {
+		.exists = result->status == KV_OK, .version = result->version, .expires_ms = result->expires_ms};
+	return take_value(core, k, found, result->value);
+}
+
+static txn_call_fn on_read_again;
+
+/**
+ * Without locks, the keys are read until two rounds agree. If just one key has changed, the next round leaves it out: should the
+ * others stay as they were, they did so all the time in which that key was last read.
+ */
+static void read_until_stable(struct node_core *core, struct txn *txn)
+{
+	txn->left_out = txn->changed == 1 && !txn->left_out ? txn->changed_last : NULL;
+	txn->tries++;
+	read_keys(core, txn, on_read_again);
+}
+
 static void on_read_again(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
 	struct key_call *k = container_of(call, struct key_call, call);
 	struct txn *txn = k->txn;
+	if (!txn_call_succeeded(result) && txn->tries > 0 && core->now.mono_us >= txn->deadline_us) {
+		give_up(core, txn, KV_CONFLICT,
+			slice_str(
+				"the keys kept changing, and cannot be locked until every node has confirmed their bucket; see 'kvctl bucket ls'"));
+		return;
+	}
 	if (!txn_call_succeeded(result)) {
 		give_up(core, txn, result->status, result->message);
 		return;
 	}
-	const struct key_value *first = &key_of(k)->now;
-	txn->changed |=
-		first->exists != (result->status == KV_OK) || !version_equal(first->version, result->version);
+	const struct key_value *before = &key_of(k)->now;
+	bool changed =
+		before->exists != (result->status == KV_OK) || !version_equal(before->version, result->version);
+	txn->changed += changed;
+	if (changed && txn->unconfirmed) {
+		txn->changed_last = k;
+		forget_value(core, txn, key_of(k));
+		if (!take_read(core, k, result))
+			return;
+	}
 	if (--txn->pending > 0)
 		return;
-	if (COVER_IF(txn->changed, txn_reads_lock))
+	if (txn->changed > 0 && txn->unconfirmed)
+		read_until_stable(core, txn);
+	else if (COVER_IF(txn->changed > 0, txn_reads_lock))
 		begin_attempt(core, txn);
 	else
 		answer_reads(core, txn);
@@ -361,9 +410,7 @@ static void on_read(struct node_core *core, struct txn_call *call, const struct 
 		give_up(core, txn, result->status, result->message);
 		return;
 	}
-	const struct key_value found = {
-		.exists = result->status == KV_OK, .version = result->version, .expires_ms = result->expires_ms};
-	if (!take_value(core, k, found, result->value) || --txn->pending > 0)
+	if (!take_read(core, k, result) || --txn->pending > 0)
 		return;
 	if (txn->steps.key_count == 1 || MUTANT(txnonce))
 		answer_reads(core, txn);
@@ -395,7 +442,8 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
 		const struct catalog_bucket *bucket =
 			catalog_bucket_numbered(core->catalog, txn->steps.keys[i].bucket);
-		KV_ASSERT(bucket && bucket->bound != 0); /* txn_admit */
+		KV_ASSERT(bucket && (bucket->bound != 0 || !txn->writes)); /* txn_admit */
+		txn->unconfirmed |= bucket->bound == 0;
 		txn->bound = MAX(txn->bound, bucket->bound);
 		txn->keys[i].txn = txn;
 	}

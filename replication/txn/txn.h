@@ -8,7 +8,7 @@
  * by another of the same age, which takes over the locks that are left.
  *
  * A transaction that only reads first reads all keys twice. If nothing has changed, they all held these values in between, and
- * nothing is locked or stored.
+ * nothing is locked or stored. Otherwise it locks them, or, where a bucket is not confirmed yet, reads on until two rounds agree.
  *
  * TXN_OUTCOME proposes a cancellation to the record, and reports whichever decision stands.
  */

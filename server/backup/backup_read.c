@@ -105,14 +105,14 @@ static enum kv_status check_majorities(const struct reading *r, bool incomplete,
 /** Only salvaged parts have no start time. */
 static bool is_salvaged(const struct reading *r) { return r->infos[0].began_ms == 0; }
 
-/** A salvaged part has no catalog, but its map tells whether there was one. */
+/** A salvaged part has no catalog, but its map counts the changes. It takes two to have a confirmed bucket with a name. */
 static bool may_have_transactions(const struct reading *r)
 {
 	bool may = false;
 	for (uint32_t i = 0; i < r->catalog->bucket_count; i++)
 		may |= r->catalog->buckets[i].policy.strong_writes;
 	for (size_t i = 0; i < r->count && is_salvaged(r); i++)
-		may |= r->sources[i].map->desc.catalog_version > 0;
+		may |= r->sources[i].map->desc.catalog_version > 1;
 	return may;
 }
 

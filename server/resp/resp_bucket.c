@@ -54,16 +54,22 @@ static struct slice name_of_database_0(const struct resp_session *s)
 	return slice_str(s->shard->server->config->redis_bucket);
 }
 
-/** The same on every node, so nodes that race propose the same bucket. */
-static uint32_t candidate(const struct resp_session *s)
+/** The spare bucket, unless it has keys. It is the same on every node, so nodes that race propose the same bucket. */
+static uint32_t candidate(const struct resp_session *s, const struct catalog *catalog)
 {
-	uint64_t hash = hash_u64(hash64(name_of_database_0(s)) + s->shared->creation.rejected);
-	return BUCKET_PICKED_FIRST + (uint32_t)(hash % (BUCKET_VERIFY_FIRST - BUCKET_PICKED_FIRST));
+	struct resp_creation *creation = &s->shared->creation;
+	if (catalog->spare.number != 0 && catalog->spare.number != creation->used_spare)
+		return catalog->spare.number;
+	for (;; creation->rejected++) {
+		uint32_t number = catalog_pick_number(hash_u64(hash64(name_of_database_0(s)) + creation->rejected));
+		if (!catalog_bucket_numbered(catalog, number) && !catalog_is_dropped(catalog, number))
+			return number;
+	}
 }
 
-static void reject_candidate(struct resp_creation *creation)
+static void check_from_start(struct resp_creation *creation, uint32_t number)
 {
-	creation->rejected++;
+	creation->number = number;
 	creation->partition = 0;
 	buf_clear(&creation->cursor);
 }
@@ -93,13 +99,14 @@ static void prepare_create(struct resp_task *task, struct msg *m)
 			.opcode = OP_SCAN, .id = m->id, .request = {.bucket = s->bucket.number, .limit = 1}};
 		return;
 	}
-	while (catalog_bucket_numbered(catalog, candidate(s)) || catalog_is_dropped(catalog, candidate(s)))
-		reject_candidate(creation);
+	uint32_t number = candidate(s, catalog);
+	if (number != creation->number)
+		check_from_start(creation, number);
 	if (creation->partition < node_core_partitions(s->shard->node.core)) {
 		*step = SENT_CHECK;
 		*m = (struct msg){.opcode = OP_SCAN,
 				  .id = m->id,
-				  .request = {.bucket = candidate(s),
+				  .request = {.bucket = number,
 					      .level = LEVEL_STRONG,
 					      .partition = (uint16_t)creation->partition,
 					      .cursor = buf_slice(&creation->cursor)}};
@@ -110,15 +117,19 @@ static void prepare_create(struct resp_task *task, struct msg *m)
 	m->catalog_change.change = (struct catalog_change){
 		.kind = CATALOG_BUCKET_CREATE,
 		.name = name_of_database_0(s),
-		.number = candidate(s),
+		.number = number,
 		.policy = {.level = LEVEL_STRONG, .strong_writes = true},
 	};
 }
 
-static void take_page(struct resp_creation *creation, const struct msg_result *page)
+static void take_page(struct resp_creation *creation, const struct catalog *catalog, const struct msg_result *page)
 {
 	if (page->item_count > 0) {
-		reject_candidate(creation);
+		if (catalog_is_spare(catalog, creation->number))
+			creation->used_spare = creation->number;
+		else
+			creation->rejected++;
+		check_from_start(creation, 0);
 		return;
 	}
 	buf_clear(&creation->cursor);
@@ -133,7 +144,7 @@ static void on_created(struct resp_task *task, const struct msg_result *result)
 	if (resp_bucket_resolve(s))
 		return;
 	if (task->call->numbers[0] == SENT_CHECK && s->shared->creation.session == s->id) {
-		take_page(&s->shared->creation, result);
+		take_page(&s->shared->creation, catalog_of(s), result);
 		resp_task_again(task);
 	} else if (!resp_task_retry(task, 0)) {
 		resp_call_fail(task->call,

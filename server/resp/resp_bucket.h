@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * The bucket behind a connection's database. Database 0 is the bucket that redis.bucket names, which the first command
- * that needs it creates. Any other number is the bucket with that number.
+ * that needs it creates, as a rule with the number of the spare bucket (catalog_spare.h). Any other number is the bucket
+ * with that number.
  */
 #ifndef KV_SERVER_RESP_BUCKET_H
 #define KV_SERVER_RESP_BUCKET_H
@@ -26,8 +27,10 @@ struct resp_bucket {
  * whole store is scanned for them first. One connection at a time does that, and another continues if it goes away.
  */
 struct resp_creation {
-	uint32_t rejected;  /* numbers that turned out to be in use */
-	uint32_t partition; /* the present number has no keys before this partition and `cursor` */
+	uint32_t used_spare; /* a spare bucket that turned out to have keys */
+	uint32_t rejected;   /* other numbers that turned out to be in use */
+	uint32_t number;     /* that is being checked; 0: none */
+	uint32_t partition;  /* it has no keys before this partition and `cursor` */
 	struct buf cursor;
 	uint64_t session; /* the ID of the connection whose turn it is */
 	usec_t claimed_until_us;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/resp/resp_port.h"
 
+#include "replication/model/catalog_image.h"
 #include "server/resp/resp_session.h"
 
 static void *on_open(const struct conn_stream *stream, void *owner, struct conn *c)
@@ -14,6 +15,11 @@ static size_t on_take(void *session, struct slice input) { return resp_session_t
 static void on_refuse(void *session, const char *why) { resp_session_refuse(session, why); }
 
 static void on_free(void *session) { resp_session_free(session); }
+
+bool resp_port_needs_spare(const struct config *config)
+{
+	return !config_redis_is_off(config) && !catalog_bucket_name_fault(slice_str(config->redis_bucket));
+}
 
 struct resp_port *resp_port_new(uint32_t shard_count)
 {

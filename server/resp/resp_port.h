@@ -18,6 +18,7 @@
 
 #include "base/rng.h"
 #include "proto/lanes.h"
+#include "server/config/config.h"
 #include "server/link/conn.h"
 #include "server/resp/resp_bucket.h"
 #include "server/resp/resp_cursors.h"
@@ -36,6 +37,9 @@ struct resp_port {
 	struct resp_shard *shards;
 	struct resp_cursors *cursors;
 };
+
+/** True if the port may have to create the bucket of database 0, for which it takes the spare bucket. */
+bool resp_port_needs_spare(const struct config *config);
 
 struct resp_port *resp_port_new(uint32_t shard_count);
 

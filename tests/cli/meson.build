@@ -47,6 +47,7 @@ cli_tests = {
   'watch': [files('watch.py'), kvctl, kvd, follow_config],
   'wire_retry': [files('wire_retry.py'), kvctl, kvd],
   'txn': [files('txn.py'), kvctl, kvd],
+  'one_down': [files('one_down.py'), kvctl, kvd],
   'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
   'redis_clients': [files('redis_clients.py'), kvctl, kvd],
   'redis_diff': [files('redis_diff.py'), kvctl, kvd],

@@ -92,16 +92,24 @@ def a_pipeline_waits_whole_for_the_catalog_after_a_restart(c):
             equal(r('EXEC'), [':-5', ':5'])
 
 
+def state_of(c, bucket):
+    return next(row['state'] for row in c.json('bucket', 'ls') if row['name'] == bucket)
+
+
 def a_bucket_has_no_transactions_until_a_node_that_missed_it_is_back(c):
     c.kill('n3')
     code, _, talk = c.run('bucket', 'create', 'late', '--strong-writes', '--number', '88')
     equal(code, 0)
-    contains(talk, 'has no transactions until')
+    contains(talk, 'cannot write in bucket late until')
     c.must('put', 'strong', '1', '--bucket', 'late')
     document = json.dumps([op('incr', 'strong')])
     wait_for('the refusal', lambda: 'until node n3 has confirmed it' in
              c.run('txn', document, '--bucket', 'late', '--timeout', '3s')[2])
     txn(c, [op('incr', 'in an older bucket')])
+    equal((state_of(c, 'late'), state_of(c, 'bank')), ('unconfirmed', 'ready'))
+    with connect(c) as r:
+        equal(r.pipeline([['SELECT', 'late'], ['MGET', 'strong', 'none'], ['EXISTS', 'strong', 'none']]),
+              ['+OK', [b'1', '$-1'], ':1'])
     for node in 'n1', 'n2':
         c.kill(node)
     c.start('n3')
@@ -110,7 +118,7 @@ def a_bucket_has_no_transactions_until_a_node_that_missed_it_is_back(c):
         c.start(node)
     wait_for('health', lambda: c.json('status', codes=(0, 1))['state'] == 'healthy', 60)
     wait_for('the write to spread', lambda: c.run('get', 'stale', '--bucket', 'late', '-c', 'strong')[1] == b'50')
-    wait_for('the confirmation', lambda: c.run('txn', json.dumps([op('get', 'stale')]), '--bucket', 'late')[0] == 0)
+    wait_for('the confirmation', lambda: state_of(c, 'late') == 'ready')
     results = txn(c, [op('incr', 'stale'), op('incr', 'strong')], bucket='late')['results']
     equal([result['value'] for result in results], [51, 2])
 

@@ -390,6 +390,7 @@ static const char *differ_catalog_item(const struct catalog_change *a, const str
 	SAME_BYTES(bucket);
 	SAME_BYTES(prefix);
 	SAME(has_password);
+	SAME(unconfirmed);
 	return NULL;
 }
 
@@ -434,6 +435,7 @@ const char *msg_change_difference(const struct msg *a, const struct msg *b)
 		SAME(catalog_sync.version);
 		SAME(catalog_sync.core);
 		SAME(catalog_sync.bound);
+		SAME(catalog_sync.written);
 		SAME_BYTES(catalog_sync.image);
 		return NULL;
 	case BODY_PROBE:

@@ -436,7 +436,8 @@ static struct catalog_change gen_item(struct rng *rng, struct arena *arena)
 				       .all_buckets = coin(rng),
 				       .bucket = bytes(rng, arena, 0, NAME_SIZE_MAX),
 				       .prefix = bytes(rng, arena, 0, GRANT_PREFIX_MAX),
-				       .has_password = coin(rng)};
+				       .has_password = coin(rng),
+				       .unconfirmed = coin(rng)};
 }
 
 static void gen_catalog_list(struct rng *rng, struct arena *arena, struct msg_catalog_list *ret)
@@ -498,6 +499,7 @@ void msg_gen_change(struct rng *rng, struct arena *arena, struct msg *ret)
 		ret->catalog_sync = (struct msg_catalog_sync){.version = number(rng, 64),
 							      .core = (uint32_t)rng_below(rng, SHARDS_MAX)};
 		ret->catalog_sync.bound = number(rng, 64);
+		ret->catalog_sync.written = (uint32_t)number(rng, 32);
 		if (ret->opcode == OP_CATALOG_PULL && ret->reply)
 			ret->catalog_sync.image = bytes(rng, arena, 0, 1u << 16);
 		return;

@@ -175,6 +175,12 @@ struct kv_bucket {
 	const struct kv_bucket_policy *policy;
 };
 
+/**
+ * True if BUCKET, from kv_catalog_get, has strong writes and some node has yet to confirm it. Until then transactions can only read
+ * in it. Nodes of release 0.2.0 do not report this.
+ */
+bool kv_bucket_is_unconfirmed(const struct kv_bucket *bucket);
+
 struct kv_user {
 	const char *name;
 	bool has_password;

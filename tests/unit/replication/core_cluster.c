@@ -520,6 +520,7 @@ void start_node(struct cluster *c, node_id i, const struct map_desc *map)
 				     .client_address = c->map_nodes[i].client_address,
 				     .weight = 1,
 				     .features = c->features,
+				     .keeps_spare = c->keeps_spare,
 				     .hlc_limit = stored_limit(n),
 				     .hints_max = c->hints_max,
 				     .record_cache_bytes = c->record_cache_bytes,

@@ -92,6 +92,7 @@ struct cluster {
 	size_t rule_count;
 	uint64_t hints_max;
 	uint64_t features;         /* of nodes that start */
+	bool keeps_spare;          /* the same */
 	size_t record_cache_bytes; /* 0: none */
 	uint32_t gc_grace_ms;      /* 0: the default */
 	usec_t gc_interval_us;     /* the same */

@@ -295,6 +295,166 @@ static void a_client_cannot_confirm_a_bucket(void **state)
 	cluster_free(c);
 }
 
+/* ---- reads in an unconfirmed bucket ---- */
+
+static struct cluster *unconfirmed(void)
+{
+	struct cluster *c = unnamed(3);
+	cut_off(c, 2);
+	create(c);
+	pass(c, SETTLE_US);
+	assert_int_equal(bound_at(c, 1), 0);
+	return c;
+}
+
+static char found[32];
+
+static void note_values(const struct cluster *c)
+{
+	note(c);
+	const struct step_result *r = c->result.txn.results;
+	if (c->result.txn.count == 2)
+		snprintf(found, sizeof found, "%.*s %.*s", (int)r[0].value.size, (const char *)r[0].value.data,
+			 (int)r[1].value.size, (const char *)r[1].value.data);
+}
+
+/** Node 1 reads a and b. Its reads go no further than next_round lets them. */
+static void begin_reading(struct cluster *c)
+{
+	static struct txn_step steps[2];
+	steps[0] = (struct txn_step){.kind = STEP_READ, .key = slice_str("a")};
+	steps[1] = (struct txn_step){.kind = STEP_READ, .key = slice_str("b")};
+	found[0] = '\0';
+	c->on_answer = note_values;
+	keep(c, 0, 1, ANY, FOR_REPLIES);
+	ask(c, 1, OP_TXN, "", NULL, (struct msg_request){.deadline_ms = 1500, .txn = {.count = 2, .steps = steps}});
+}
+
+/** Sets the keys whose names KEYS lists to ROUND, and then delivers the responses that node 1 is waiting for. */
+static void next_round(struct cluster *c, const char *keys, int round)
+{
+	char value[16];
+	snprintf(value, sizeof value, "%d", round);
+	for (; *keys; keys++)
+		assert_int_equal(call(c, 0, OP_PUT, (char[]){*keys, '\0'}, value, strong), KV_OK);
+	release_kept(c);
+	run(c);
+}
+
+static void a_read_of_an_unconfirmed_bucket_ends_only_when_its_keys_stand_still(void **state)
+{
+	struct cluster *c = unconfirmed();
+	begin_reading(c);
+	for (int round = 1; round <= 8; round++) {
+		next_round(c, "ab", round);
+		assert_string_equal(found, "");
+		assert_false(on_disk(c, 0, "a").intent || on_disk(c, 0, "b").intent);
+	}
+	for (int round = 0; round < 4; round++)
+		next_round(c, "", 0);
+	assert_string_equal(found, "8 8");
+	cluster_free(c);
+}
+
+static void one_hot_key_does_not_starve_a_read_of_an_unconfirmed_bucket(void **state)
+{
+	struct cluster *c = unconfirmed();
+	begin_reading(c);
+	for (int round = 1; round <= 3; round++)
+		next_round(c, "a", round);
+	assert_string_equal(found, "1 10");
+	cluster_free(c);
+}
+
+static void the_refusal_of_a_write_advises_no_removal_that_would_be_refused(void **state)
+{
+	struct cluster *c = unconfirmed();
+	assert_int_equal(call(c, 1, OP_TXN, "", NULL, transfer(c)), KV_UNAVAILABLE);
+	assert_non_null(strstr(message, "bring the node back or replace it"));
+	cluster_free(c);
+}
+
+/* ---- the spare bucket ---- */
+
+static struct spare_bucket spare_at(const struct cluster *c, node_id i)
+{
+	return node_core_catalog(c->nodes[i].core)->spare;
+}
+
+/** A cluster that has just been upgraded. */
+static struct cluster *with_spare(void)
+{
+	struct cluster *c = cluster_make(3);
+	c->map.feature_level = FEATURE_TXN;
+	c->features = (1u << FEATURE_SPARE) - 1;
+	c->save_maps = c->keeps_spare = true;
+	c->on_answer = note;
+	for (node_id i = 0; i < 3; i++)
+		start_node(c, i, &c->map);
+	pass(c, SETTLE_US);
+	assert_int_equal(node_core_catalog(c->nodes[0].core)->version, 0);
+	struct cluster_map *before = cluster_map_new(&c->nodes[0].core->map->desc);
+	c->map = before->desc;
+	c->map.epoch++;
+	c->map.feature_level = FEATURE_SPARE;
+	give_map_to_all(c);
+	cluster_map_free(before);
+	pass(c, SETTLE_US);
+	assert_true(spare_at(c, 2).number != 0 && spare_at(c, 2).bound != 0);
+	return c;
+}
+
+static struct msg_request eventual_in(uint32_t bucket)
+{
+	struct msg_request r = eventual_at(0);
+	r.bucket = bucket;
+	return r;
+}
+
+static void a_bucket_that_takes_the_spare_number_needs_only_a_quorum(void **state)
+{
+	struct cluster *c = with_spare();
+	uint32_t number = spare_at(c, 0).number;
+	cut_off(c, 2);
+	ask_change(c, (struct catalog_change){.kind = CATALOG_BUCKET_CREATE,
+					      .name = slice_str("bank"),
+					      .number = number,
+					      .policy.strong_writes = true});
+	assert_int_equal(last_status, KV_OK);
+	const struct txn_step put = {.kind = STEP_UPDATE,
+				     .bucket = number,
+				     .key = slice_str("a"),
+				     .value = slice_str("1"),
+				     .update.action = UPDATE_SET};
+	assert_int_equal(call(c, 1, OP_TXN, "", NULL, (struct msg_request){.txn = {.count = 1, .steps = &put}}),
+			 KV_OK);
+	/* The node that missed the creation can replace no lock. */
+	assert_int_equal(call(c, 2, OP_PUT, "a", "50", eventual_in(number)), KV_NOT_READY);
+	heal(c);
+	withhold_maps(c, 2);
+	pass(c, SETTLE_US);
+	ask(c, 2, OP_PUT, "a", "50", (struct msg_request){.level = LEVEL_STRONG, .bucket = number});
+	assert_int_equal(stats_of(c, 2).direct_puts, 0);
+	heal(c);
+	pass(c, 2 * SETTLE_US);
+	assert_true(spare_at(c, 2).number != number && spare_at(c, 2).bound != 0);
+	cluster_free(c);
+}
+
+static void a_spare_bucket_that_is_written_to_is_given_up(void **state)
+{
+	struct cluster *c = with_spare();
+	uint32_t number = spare_at(c, 0).number;
+	assert_int_equal(call(c, 2, OP_PUT, "a", "50", eventual_in(number)), KV_NOT_READY);
+	pass(c, TICK_US);
+	assert_int_equal(call(c, 2, OP_PUT, "a", "50", eventual_in(number)), KV_OK);
+	pass(c, SETTLE_US);
+	assert_true(spare_at(c, 1).number != number && spare_at(c, 1).bound != 0);
+	ask_change(c, (struct catalog_change){.kind = CATALOG_SPARE});
+	assert_int_equal(last_status, KV_INVALID);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -306,6 +466,11 @@ int main(void)
 		cmocka_unit_test(a_transaction_can_follow_the_creation_and_needs_only_a_quorum),
 		cmocka_unit_test(removing_a_dead_node_confirms_the_bucket_once_all_know_of_that),
 		cmocka_unit_test(a_client_cannot_confirm_a_bucket),
+		cmocka_unit_test(a_read_of_an_unconfirmed_bucket_ends_only_when_its_keys_stand_still),
+		cmocka_unit_test(one_hot_key_does_not_starve_a_read_of_an_unconfirmed_bucket),
+		cmocka_unit_test(the_refusal_of_a_write_advises_no_removal_that_would_be_refused),
+		cmocka_unit_test(a_bucket_that_takes_the_spare_number_needs_only_a_quorum),
+		cmocka_unit_test(a_spare_bucket_that_is_written_to_is_given_up),
 	};
 	return cmocka_run_group_tests_name("core_new_bucket", tests, NULL, NULL);
 }
