@@ -8,9 +8,6 @@
 #include "cli/text/json_text.h"
 #include "cli/text/text.h"
 
-/* Numbers are taken from the text, so integers are parsed as reals, which do not overflow at 64 bits. */
-#define PARSE_FLAGS (JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL)
-
 #define BIT(field) (1u << (field))
 
 enum field {
@@ -311,12 +308,17 @@ enum kv_status txn_document_parse(struct slice text, struct txn_document *docume
 	KV_ASSERT(document->count == 0);
 	if (json_text_trim(text).size == 0)
 		return error_set(err, KV_INVALID, "the document is empty");
-	CLEANUP(json_release) json_t *root = json_loadb((const char *)text.data, text.size, PARSE_FLAGS, &why);
-	if (!root)
+	CLEANUP(json_release) json_t *root = NULL;
+	enum kv_status status = json_parse(text, &root, &why);
+	if (status == KV_TOO_LARGE)
+		return error_set(
+			err, KV_TOO_LARGE,
+			"a transaction may have at most %d conditions and operations, and %u JSON values in all; write a large value as a string",
+			KV_TXN_STEPS_MAX, JSON_VALUES_MAX);
+	if (status != KV_OK)
 		return fail_syntax(&why, err);
 	const struct member whole = {root, json_text_trim(text)};
 	struct object o = {.fields[FIELD_THEN] = whole};
-	enum kv_status status = KV_OK;
 	if (!json_is_array(root))
 		status = read_object(whole, BIT(FIELD_IF) | BIT(FIELD_THEN) | BIT(FIELD_BUCKET), &o, err);
 	if (status == KV_OK)

@@ -3,9 +3,19 @@
 
 #include "base/base64.h"
 #include "base/buf.h"
+#include "cli/text/json_text.h"
 #include "cli/text/text.h"
 
 void json_release(json_t **json) { json_decref(*json); }
+
+enum kv_status json_parse(struct slice text, json_t **ret, json_error_t *ret_why)
+{
+	if (text.size >= JSON_VALUES_MAX && json_text_count(text) > JSON_VALUES_MAX)
+		return KV_TOO_LARGE;
+	size_t flags = JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL;
+	*ret = json_loadb(text.size > 0 ? (const char *)text.data : "", text.size, flags, ret_why);
+	return *ret ? KV_OK : KV_INVALID;
+}
 
 void json_set(json_t *object, const char *name, json_t *value)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * JSON as kvctl writes it: field names are stable, and bytes that are not UTF-8 stand as base64 under NAME_b64.
- * All of these take the object as given and abort if memory ends.
+ * The setters take the object as given and abort if memory ends.
  */
 #ifndef KV_CLI_JSON_H
 #define KV_CLI_JSON_H
@@ -9,9 +9,23 @@
 #include <jansson.h>
 
 #include "base/slice.h"
+#include "base/status.h"
+
+/**
+ * The most values that json_parse builds. Each takes up to 300 bytes of memory, for 3 bytes of text that gzip shrinks another
+ * thousandfold. Any JSON of 1 MiB, the default limit of a stored value, has fewer.
+ */
+#define JSON_VALUES_MAX 1000000u
 
 /** CLEANUP helper. */
 void json_release(json_t **json);
+
+/**
+ * Parses a user's TEXT. Integers become reals, which do not overflow at 64 bits, so take numbers from the text
+ * (cli/text/json_text.h). The caller owns *RET. KV_TOO_LARGE: it has more than JSON_VALUES_MAX values. KV_INVALID: it is not
+ * JSON, and *RET_WHY says why.
+ */
+MUST_USE enum kv_status json_parse(struct slice text, json_t **ret, json_error_t *ret_why);
 
 void json_set_bytes(json_t *object, const char *name, struct slice bytes);
 void json_set_text(json_t *object, const char *name, const char *text);

@@ -64,6 +64,17 @@ bool json_text_next_member(struct slice *rest, struct slice *ret_name, struct sl
 	return true;
 }
 
+size_t json_text_count(struct slice text)
+{
+	size_t count = 1;
+	while (text.size > 0) {
+		uint8_t c = text.data[0];
+		count += c == '{' || c == '[' || c == ',';
+		text = after(text, c == '"' ? first_value(text).size : 1);
+	}
+	return count;
+}
+
 void json_text_compact(struct slice value, struct buf *out)
 {
 	while ((value = json_text_trim(value)).size > 0) {

@@ -29,6 +29,9 @@ struct slice json_text_trim(struct slice text);
  */
 MUST_USE bool json_text_next_member(struct slice *rest, struct slice *ret_name, struct slice *ret_value);
 
+/** The number of values in TEXT at all depths, itself included. An empty array or object counts twice. */
+size_t json_text_count(struct slice text);
+
 /** Appends VALUE without white space between its tokens. */
 void json_text_compact(struct slice value, struct buf *out);
 

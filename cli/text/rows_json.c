@@ -8,9 +8,6 @@
 #include "cli/text/json_text.h"
 #include "cli/text/text.h"
 
-/* Numbers are taken from the text, so integers are parsed as reals, which do not overflow at 64 bits. */
-#define PARSE_FLAGS (JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL)
-
 /* ---- One row ------------------------------------------------------------------------------------------------------ */
 
 enum origin { FROM_KVD, FROM_ETCD, FROM_CONSUL };
@@ -49,9 +46,13 @@ static struct slice string_of(const json_t *value)
 static enum kv_status parse(struct slice text, json_t **ret, struct error *err)
 {
 	json_error_t why;
-	*ret = json_loadb(text.size > 0 ? (const char *)text.data : "", text.size, PARSE_FLAGS, &why);
-	if (*ret)
+	enum kv_status status = json_parse(text, ret, &why);
+	if (status == KV_OK)
 		return KV_OK;
+	if (status == KV_TOO_LARGE)
+		return error_set(err, KV_INVALID,
+				 "a row may have at most %u JSON values; write a larger document as a string",
+				 JSON_VALUES_MAX);
 	if (json_error_code(&why) == json_error_invalid_utf8)
 		return error_set(
 			err, KV_INVALID,

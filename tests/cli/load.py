@@ -87,6 +87,17 @@ def gzip_is_unpacked_and_checked_first(c):
     refused(c, 'a.gz', large[:-8] + bytes(8), 'damaged')
 
 
+def a_small_file_cannot_take_gigabytes(c):
+    many = b'[' + b'{},' * 2_000_000 + b'{}]'  # jansson would take 450 MB
+    refused(c, 'a.jsonl.gz', gzip.compress(b'{"key":"k","value":%s}' % many), 'at most 1000000 JSON values')
+    refused(c, 'a.json.gz', gzip.compress(b'{"k":%s}' % many), 'at most 1000000 JSON values')
+    code, _, talk = c.run('txn', '-', '--bucket', '1', stdin=gzip.compress(many))
+    contains(talk, '1000000 JSON values')
+    equal(code, 2)
+    dense, commas = '[' + '0,' * 524_000 + '0]', ',' * 1_040_000
+    check(c, 'a.jsonl', f'{{"key":"a","value":{dense}}}\n{{"key":"b","value":"{commas}"}}', {'a': dense, 'b': commas})
+
+
 def a_header_is_skipped_and_names_the_columns(c):
     check(c, 'a.tsv', 'key\tvalue\nk\tv\n', {'k': 'v'}, says=['line 1 is a header', '--header no'])
     check(c, 'a.tsv', 'key\tvalue\nk\tv\n', {'key': 'value', 'k': 'v'}, '--header', 'no')
@@ -273,6 +284,7 @@ def context_files_take_lists_and_have_limits(c):
 
 def main():
     tests = [marks_encodings_and_line_endings_are_undone, gzip_is_unpacked_and_checked_first,
+             a_small_file_cannot_take_gigabytes,
              a_header_is_skipped_and_names_the_columns, tsv_has_titles_and_headers_as_csv_has,
              columns_and_numbers_are_read_as_spreadsheets_write_them, csv_follows_rfc_4180,
              what_tsv_leaves_open_is_reported_with_its_flag, a_tsv_export_is_never_taken_for_another_dialect,
