@@ -18,7 +18,7 @@ enum {
 	BATCH_MAX = 128, /* traces in one request */
 	BATCH_AIM =
 		TRACES_KEPT / 4,   /* requests are paced to carry this many, well before a shard's ring overflows */
-	TRIES_MAX = 5,             /* of a batch that the collector asks to send again */
+	TRIES_MAX = 5,             /* of a batch that may be sent again */
 	REPLY_HEAD_MAX = 16 << 10, /* bytes */
 	REPLY_BODY_MAX = 64 << 10, /* bytes */
 };
@@ -37,7 +37,7 @@ enum phase {
 	PHASE_IDLE,      /* the next look for traces */
 	PHASE_RESOLVING, /* the collector's addresses */
 	PHASE_POSTING,   /* the reply; its arrival fires the timer early */
-	PHASE_PAUSED, /* the end of a pause that the collector asked for; the batch, if any is left, is then sent again */
+	PHASE_PAUSED,    /* the end of a backoff; the batch, if any is left, is then sent again */
 };
 
 struct exporter {
@@ -165,13 +165,17 @@ static void post_to_first(struct exporter *e)
 	post(e);
 }
 
-/** Exponential backoff with jitter, unless the collector asked for a longer pause. That holds for the next batch too. */
-static void pause_and_retry(struct exporter *e)
+/**
+ * Exponential backoff with jitter, unless the collector asked for a longer pause. That holds for the next batch too. After the
+ * last try the batch is dropped, for REASON.
+ */
+static void pause_and_retry(struct exporter *e, const char *reason)
 {
+	KV_ASSERT(e->tries > 0 && e->tries <= TRIES_MAX);
 	usec_t backoff_us = BACKOFF_US << (e->tries - 1);
 	usec_t pause_us = MAX(MIN(e->reply.retry_after_us, RETRY_AFTER_MAX_US), backoff_us);
 	if (e->tries == TRIES_MAX)
-		settle(e, e->under_way, "the collector stays busy or unavailable");
+		settle(e, e->under_way, reason);
 	wait_for(e, PHASE_PAUSED, e->stopping ? 0 : pause_us + rng_below(&e->rng, backoff_us / 2));
 }
 
@@ -185,7 +189,11 @@ static void conclude(struct exporter *e)
 		return;
 	}
 	if (e->reply.status == 0) {
-		settle(e, e->under_way, e->unreadable ? "the reply is too large or is not HTTP" : "no reply");
+		/* OTLP asks for a retry if the server cannot be reached, or disconnects without a reply. */
+		if (e->unreadable)
+			settle(e, e->under_way, "the reply is too large or is not HTTP");
+		else
+			pause_and_retry(e, "no reply");
 		return;
 	}
 	e->answered = e->addresses.items[e->address];
@@ -195,7 +203,7 @@ static void conclude(struct exporter *e)
 		settle(e, MIN(e->reply.rejected_spans, e->under_way), e->reply.message);
 		return;
 	case OTLP_RETRY:
-		pause_and_retry(e);
+		pause_and_retry(e, "the collector stays busy or unavailable");
 		return;
 	case OTLP_REFUSED:
 		settle(e, e->under_way, e->reply.message);
@@ -216,7 +224,7 @@ static void poll_lookup(struct exporter *e)
 	if (status == KV_OK)
 		post_to_first(e);
 	else
-		settle(e, e->under_way, err.message);
+		pause_and_retry(e, err.message);
 }
 
 static void on_lookup(evutil_socket_t fd, short what, void *data)
@@ -247,7 +255,7 @@ static void try_batch(struct exporter *e)
 	if (e->lookup)
 		poll_lookup(e);
 	else
-		settle(e, e->under_way, "no thread is available to resolve the name");
+		pause_and_retry(e, "no thread is available to resolve the name");
 }
 
 /** References to what all shards have kept since the last time, as many as fit into a request. */

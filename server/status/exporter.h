@@ -4,7 +4,8 @@
  *
  * It runs on its own thread and event loop, so a slow or absent collector costs nothing but traces. One request is in flight at a
  * time, and requests follow each other faster as traces arrive faster. Every address of the collector's name is tried. A batch is
- * retried where the OTLP specification asks for it (server/status/otlp_reply.h). Every trace is counted once, as exported or as dropped.
+ * retried where the OTLP specification asks for it: without a reply, and after some replies (server/status/otlp_reply.h). So a
+ * batch may arrive twice. Every trace is counted once, as exported or as dropped.
  */
 #ifndef KV_SERVER_EXPORTER_H
 #define KV_SERVER_EXPORTER_H

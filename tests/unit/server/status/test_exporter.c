@@ -184,6 +184,25 @@ static void a_retry_waits_as_long_as_the_collector_asks(void **state)
 	finish(e, 2, 0);
 }
 
+static void a_batch_without_a_reply_is_sent_again(void **state)
+{
+	uint64_t count;
+	struct exporter *e = start_with(2);
+	close(receive(&count));
+	close(receive(&count));
+	assert_int_equal(answer("200 OK", ""), 2);
+	finish(e, 2, 0);
+}
+
+static void a_collector_that_never_replies_costs_the_batch_in_the_end(void **state)
+{
+	uint64_t count;
+	struct exporter *e = start_with(2);
+	for (int i = 0; i < 5; i++)
+		close(receive(&count));
+	finish(e, 0, 2);
+}
+
 static void a_pause_keeps_no_node_from_ending(void **state)
 {
 	struct exporter *e = start_with(2);
@@ -254,6 +273,9 @@ int main(void)
 		cmocka_unit_test_setup_teardown(rejected_spans_count_as_dropped_and_are_not_sent_again, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(a_retry_waits_as_long_as_the_collector_asks, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_batch_without_a_reply_is_sent_again, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_collector_that_never_replies_costs_the_batch_in_the_end, set_up,
+						tear_down),
 		cmocka_unit_test_setup_teardown(a_pause_keeps_no_node_from_ending, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_refused_request_is_not_sent_again, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_reply_has_a_size_limit, set_up, tear_down),
