@@ -14,6 +14,8 @@ import urllib.request
 from cluster import Cluster, Skipped, contains, equal, run_tests, wait_for
 
 KEY = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes']
+# From 3.13 on, Python rejects a CA without keyUsage.
+CA = ['-subj', '/CN=ca', '-addext', 'keyUsage=critical,keyCertSign,cRLSign']
 
 
 def openssl(*words):
@@ -29,7 +31,7 @@ def certify(c, days):
 
 class Encrypted(Cluster):
     def __enter__(self):
-        openssl('req', '-x509', *KEY, '-days', '900', '-subj', '/CN=ca', '-keyout', self.path('ca.key'), '-out', self.path('ca.pem'))
+        openssl('req', '-x509', *KEY, '-days', '900', *CA, '-keyout', self.path('ca.key'), '-out', self.path('ca.pem'))
         certify(self, 400)
         self.files = {'KVCTL_CA_FILE': self.path('ca.pem'), 'KVCTL_CERT_FILE': self.path('all.pem'),
                       'KVCTL_KEY_FILE': self.path('all.key')}
@@ -102,7 +104,7 @@ def doctor_tells_in_time_that_a_certificate_ends(c):
 
 
 def doctor_tells_in_time_that_the_ca_ends(c):
-    openssl('req', '-x509', '-key', c.path('ca.key'), '-days', '20', '-subj', '/CN=ca', '-out', c.path('ca.pem'))
+    openssl('req', '-x509', '-key', c.path('ca.key'), '-days', '20', *CA, '-out', c.path('ca.pem'))
     renew(c, 400)
     wait_for('a warning', lambda: findings(c) == {'warning'})
 

@@ -583,10 +583,12 @@ static void draining_tells_clients_to_go(void **state)
 
 enum { HANDSHAKES = 4 };
 
+/** A socket that is closed with unread bytes resets. OpenSSL 3.2 and later read no more than the header of a bad record. */
 static bool is_closed(int fd)
 {
 	char byte;
-	return recv(fd, &byte, 1, MSG_DONTWAIT) == 0;
+	ssize_t got = recv(fd, &byte, 1, MSG_DONTWAIT);
+	return got == 0 || (got < 0 && errno == ECONNRESET);
 }
 
 /** Who connects and says nothing has a place only until others want it. */

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "server/shard/shard_memory.h"
@@ -75,9 +76,19 @@ static size_t count_huge(const struct shard *s)
 	return huge;
 }
 
+/** Asks the kernel itself, because /sys need not be mounted. */
+static bool kernel_has_huge_pages(void)
+{
+	void *memory = mmap(NULL, 4 * MIB, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	assert_true(memory != MAP_FAILED);
+	bool has = madvise(memory, 4 * MIB, MADV_HUGEPAGE) == 0 && lies_on_huge_pages(memory);
+	assert_int_equal(munmap(memory, 4 * MIB), 0);
+	return has;
+}
+
 static void a_shard_gets_huge_pages_and_other_threads_do_not(void **state)
 {
-	bool possible = mallctl && access("/sys/kernel/mm/transparent_hugepage", F_OK) == 0;
+	bool possible = mallctl && kernel_has_huge_pages();
 	struct shard other = grow(false), shard = grow(true);
 	assert_int_equal(count_huge(&other), 0);
 	assert_int_equal(count_huge(&shard), possible ? PIECES : 0);
