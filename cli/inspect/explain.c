@@ -31,10 +31,17 @@ static bool is_expired(const struct explain *x, const struct explain_node *n)
 	return n->e.expires_ms != 0 && n->e.expires_ms <= x->now_ms;
 }
 
-/** Nothing is there because a deletion that new was removed for good. */
+/** It has no copy, and has purged deletions as new as the newest copy. */
+static bool is_purged_past(const struct explain *x, const struct explain_node *n)
+{
+	return x->newest && is_member(n) && !is_filling(n) && tells(n) && is_none(n->e.copy) &&
+	       kv_version_compare(x->newest->e.copy, n->e.drop) <= 0;
+}
+
+/** Only a tombstone or an expired value is ever purged. */
 static bool dropped_newest(const struct explain *x, const struct explain_node *n)
 {
-	return tells(n) && is_none(n->e.copy) && kv_version_compare(x->newest->e.copy, n->e.drop) <= 0;
+	return is_purged_past(x, n) && (x->newest->e.tombstone || is_expired(x, x->newest));
 }
 
 static bool has_newest(const struct explain *x, const struct explain_node *n)
@@ -185,25 +192,36 @@ static void append_behind_names(const struct explain *x, struct buf *out)
 	append_names(x, pick_holder, out);
 }
 
-void explain_words(const struct explain *x, struct buf *out)
+static void append_agreement(const struct explain *x, struct buf *out)
 {
+	CLEANUP(buf_release) struct buf purged = BUF_INIT;
+	size_t purged_count = append_names(x, dropped_newest, &purged);
 	uint32_t filled = x->members - x->filling;
 	const char *which = x->filling > 0 ? "present " : "";
+	if (purged_count > 0) {
+		buf_printf(out, "%s %s purged the key; on ", buf_cstr(&purged), purged_count == 1 ? "has" : "have");
+		append_names(x, pick_holder, out);
+		buf_append_str(out, ": ");
+	} else if (x->state == EXPLAIN_PARTIAL) {
+		buf_printf(out, "%u of %u replicas responded and agree: ", x->answering, x->members);
+	} else if (filled == 1) {
+		buf_printf(out, "the only %sreplica reports: ", which);
+	} else {
+		buf_printf(out, "all %u %sreplicas agree: ", filled, which);
+	}
+	append_newest(x, out);
+}
+
+void explain_words(const struct explain *x, struct buf *out)
+{
 	switch (x->state) {
 	case EXPLAIN_AGREE:
-		if (filled == 1)
-			buf_printf(out, "the only %sreplica reports: ", which);
-		else
-			buf_printf(out, "all %u %sreplicas agree: ", filled, which);
-		append_newest(x, out);
+	case EXPLAIN_PARTIAL:
+		append_agreement(x, out);
 		return;
 	case EXPLAIN_NOWHERE:
 		buf_printf(out, "no %sreplica has the key: it was never written, or its tombstone was purged",
-			   which);
-		return;
-	case EXPLAIN_PARTIAL:
-		buf_printf(out, "%u of %u replicas responded and agree: ", x->answering, x->members);
-		append_newest(x, out);
+			   x->filling > 0 ? "present " : "");
 		return;
 	case EXPLAIN_BEHIND:
 		append_behind_names(x, out);
@@ -256,7 +274,11 @@ static void note_behind(const struct explain *x, const struct explain_node *n, s
 	else
 		buf_printf(out, "%s has %s %s; ", n->name, n->e.tombstone ? "a tombstone with version" : "version",
 			   version);
-	if (append_keepers(x, n, out))
+	if (is_purged_past(x, n))
+		buf_append_str(
+			out,
+			"it has purged deletions newer than this version, so repair will not copy it; either the key was deleted or the node has lost data; write or delete the key to settle it\n");
+	else if (append_keepers(x, n, out))
 		buf_append_str(out, "; the write is delivered when the node is reachable\n");
 	else
 		buf_append_str(

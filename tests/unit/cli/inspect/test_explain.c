@@ -143,11 +143,26 @@ static void a_deletion_forgotten_by_all_rules_is_not_missing(void **state)
 		empty(i);
 		nodes[i].e.drop = version(8);
 	}
-	assert_verdict(EXPLAIN_AGREE, 0, "all 3 replicas agree: the key is deleted, version " V7, NULL);
+	assert_verdict(EXPLAIN_AGREE, 0, "n2 and n3 have purged the key; on n1: the key is deleted, version " V7,
+		       NULL);
 	nodes[1].e.drop = version(6);
 	assert_verdict(EXPLAIN_BEHIND, 0,
 		       "n2 is behind; the newest copy is a tombstone: the key is deleted, version " V7 ", on n1",
 		       "n2 has no copy");
+}
+
+static void a_value_that_two_replicas_lack_is_no_agreement(void **state)
+{
+	three_that_agree();
+	for (unsigned i = 1; i < 3; i++) {
+		empty(i);
+		nodes[i].e.drop = version(8);
+	}
+	assert_verdict(EXPLAIN_BEHIND, 0, "n2 and n3 are behind; the newest copy is version " V7 ", 5 B, on n1",
+		       "n2 has no copy; it has purged deletions newer than this version");
+	nodes[0].e.expires_ms = 1000;
+	assert_verdict(EXPLAIN_AGREE, 0, "n2 and n3 have purged the key; on n1: version " V7 ", 5 B, expired",
+		       NULL);
 }
 
 static void a_node_that_is_down_leaves_a_majority(void **state)
@@ -273,6 +288,7 @@ int main(void)
 		cmocka_unit_test(who_is_behind_is_named_with_where_its_hint_waits),
 		cmocka_unit_test(without_a_hint_it_is_said_what_heals),
 		cmocka_unit_test(a_deletion_forgotten_by_all_rules_is_not_missing),
+		cmocka_unit_test(a_value_that_two_replicas_lack_is_no_agreement),
 		cmocka_unit_test(a_node_that_is_down_leaves_a_majority),
 		cmocka_unit_test(without_a_majority_strong_requests_fail),
 		cmocka_unit_test(a_damaged_record_says_who_has_it_whole),
