@@ -127,6 +127,9 @@
 	X(feedoverflow, "a watch without room drops notes")                                                        \
 	X(feedlist, "the listing of a watch leaves out a key of each page")                                        \
 	X(feedoldttl, "TTLs from before a journal began or a node restarted are not watched")                      \
+	X(revertblind, "a node that was reverted to a snapshot is admitted")                                       \
+	X(revertforget, "a node keeps the progress marks of others only in memory")                                \
+	X(revertmute, "progress marks are not passed on to other nodes")                                           \
 	X(catalogblind, "a node serves before it has the catalog")                                                 \
 	X(mapnojoint, "a map with other voters is done before they have it")
 

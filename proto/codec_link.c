@@ -5,6 +5,46 @@
 #include "proto/opcode.h"
 #include "proto/peer.pb-c.h"
 
+/** Memory for the marks of one message while it is encoded. */
+struct mark_room {
+	Kv__ProgressMark items[PROGRESS_MARKS_MAX], *pointers[PROGRESS_MARKS_MAX];
+};
+
+static Kv__ProgressMark **put_marks(struct progress_marks marks, struct mark_room *room)
+{
+	KV_ASSERT(marks.count <= PROGRESS_MARKS_MAX);
+	for (uint32_t i = 0; i < marks.count; i++) {
+		Kv__ProgressMark *pb = room->pointers[i] = &room->items[i];
+		kv__progress_mark__init(pb);
+		CODEC_SET(pb, node, marks.items[i].node);
+		CODEC_SET(pb, run, marks.items[i].run);
+		CODEC_SET(pb, first, marks.items[i].first);
+		CODEC_SET(pb, count, marks.items[i].count);
+		CODEC_SET(pb, forked, marks.items[i].forked);
+	}
+	return room->pointers;
+}
+
+static enum kv_status get_marks(struct codec_in *in, Kv__ProgressMark *const *pb, size_t count,
+				struct progress_marks *ret)
+{
+	*ret = (struct progress_marks){0};
+	if (count == 0)
+		return KV_OK;
+	struct progress_mark *items =
+		count <= PROGRESS_MARKS_MAX ? CODEC_NEW(in->arena, struct progress_mark, count) : NULL;
+	if (!items)
+		return KV_TOO_LARGE;
+	for (size_t i = 0; i < count; i++) {
+		items[i] = (struct progress_mark){
+			.forked = pb[i]->forked, .run = pb[i]->run, .first = pb[i]->first, .count = pb[i]->count};
+		if (!codec_get_u16(pb[i]->node, &items[i].node))
+			return KV_INVALID;
+	}
+	*ret = (struct progress_marks){items, (uint32_t)count};
+	return KV_OK;
+}
+
 enum kv_status codec_encode_hello(struct codec_out *out, const struct msg *m)
 {
 	const struct msg_hello *h = &m->hello;
@@ -29,6 +69,9 @@ enum kv_status codec_encode_hello(struct codec_out *out, const struct msg *m)
 	CODEC_SET_BYTES(&pb, auth_mechanisms, h->auth_mechanisms);
 	CODEC_SET(&pb, status, h->status);
 	CODEC_SET_BYTES(&pb, message, h->message);
+	struct mark_room room;
+	pb.n_marks = h->marks.count;
+	pb.marks = put_marks(h->marks, &room);
 	return codec_emit(out, &pb.base, slice_of(NULL, 0));
 }
 
@@ -56,7 +99,26 @@ enum kv_status codec_decode_hello(struct codec_in *in, const ProtobufCMessage *m
 	h->auth_mechanisms = codec_get_bytes(&pb->auth_mechanisms);
 	h->status = (enum kv_status)pb->status;
 	h->message = codec_get_bytes(&pb->message);
-	return KV_OK;
+	return get_marks(in, pb->marks, pb->n_marks, &h->marks);
+}
+
+enum kv_status codec_encode_progress(struct codec_out *out, const struct msg *m)
+{
+	Kv__Progress pb = KV__PROGRESS__INIT;
+	struct mark_room room;
+	CODEC_SET_COMMON(&pb, m);
+	CODEC_SET(&pb, stored, m->progress.stored);
+	pb.n_marks = m->progress.marks.count;
+	pb.marks = put_marks(m->progress.marks, &room);
+	return codec_emit(out, &pb.base, slice_of(NULL, 0));
+}
+
+enum kv_status codec_decode_progress(struct codec_in *in, const ProtobufCMessage *meta)
+{
+	const Kv__Progress *pb = (const Kv__Progress *)meta;
+	CODEC_GET_COMMON(pb, in->msg);
+	in->msg->progress.stored = pb->stored;
+	return in->value.size > 0 ? KV_INVALID : get_marks(in, pb->marks, pb->n_marks, &in->msg->progress.marks);
 }
 
 enum kv_status codec_encode_heartbeat(struct codec_out *out, const struct msg *m)

@@ -105,6 +105,17 @@
 #define PING_DOWN_US     (2000 * USEC_PER_MSEC) /* silence until DOWN */
 #define PING_UP_COUNT    2u                     /* answers in a row until UP again */
 
+/* Rollback detection (replication/peers/witness.h). */
+#define WITNESS_TICK_US     (20 * USEC_PER_MSEC)
+#define WITNESS_BUSY_US     (50 * USEC_PER_MSEC) /* least time between two marks, */
+#define WITNESS_PER_PEER_US (5 * USEC_PER_MSEC)  /* or so much for each peer if that is more */
+#define WITNESS_IDLE_US     (2 * USEC_PER_SEC)   /* between two marks while no record is stored */
+#define WITNESS_GAP_US      (2 * USEC_PER_SEC)   /* a longer step of the wall clock begins a run */
+#define WITNESS_RUNS_MAX    64u                  /* of its own that a node remembers */
+#define WITNESS_GOSSIP_MAX  16u                  /* marks of other nodes in one PROGRESS */
+#define HELLO_MARKS_MAX     3u                   /* the sender's own, and two of the receiver */
+#define PROGRESS_MARKS_MAX  (HELLO_MARKS_MAX + WITNESS_GOSSIP_MAX)
+
 /* Doubts about oneself and about links. */
 #define HEALTH_MAX       7u                    /* worst */
 #define HEALTH_POOR      3u                    /* from then on others are preferred */

@@ -11,6 +11,19 @@ static bool partition_is_valid(uint16_t partition)
 	return partition < PARTITIONS_MAX || partition == PARTITION_META;
 }
 
+static enum kv_status check_marks(struct progress_marks marks, uint32_t count_max)
+{
+	CHECK(at_most(marks.count, count_max));
+	for (uint32_t i = 0; i < marks.count; i++)
+		CHECK(valid(progress_mark_is_valid(&marks.items[i])));
+	return KV_OK;
+}
+
+enum kv_status body_check_progress(const struct msg *m)
+{
+	return check_marks(m->progress.marks, PROGRESS_MARKS_MAX);
+}
+
 enum kv_status body_check_hello(const struct msg *m)
 {
 	const struct msg_hello *h = &m->hello;
@@ -21,6 +34,7 @@ enum kv_status body_check_hello(const struct msg *m)
 	CHECK(at_most(h->peer_address.size, ADDRESS_SIZE_MAX));
 	CHECK(at_most(h->http_address.size, ADDRESS_SIZE_MAX));
 	CHECK(at_most(h->auth_mechanisms.size, AUTH_MECHANISMS_SIZE_MAX));
+	CHECK(check_marks(h->marks, HELLO_MARKS_MAX));
 	return at_most(h->message.size, MESSAGE_SIZE_MAX);
 }
 

@@ -6,6 +6,7 @@
 #define KV_PROTO_MSG_REQUEST_H
 
 #include "proto/msg_bucket.h"
+#include "proto/msg_progress.h"
 #include "proto/msg_txn.h"
 #include "proto/msg_types.h"
 #include "proto/msg_update.h"
@@ -31,6 +32,7 @@ struct msg_hello {
 	uint32_t window; /* requests the sender accepts unanswered */
 	uint32_t shards;
 	struct slice auth_mechanisms; /* space separated */
+	struct progress_marks marks;  /* between nodes: the receiver's, and in a request the sender's own */
 	enum kv_status status;        /* reply only: KV_OK, or why the connection is refused */
 	struct slice message;         /* reply only */
 };

@@ -77,6 +77,7 @@
 	X(GC,             0x0408, GC,           GC,          MEMBER,   PEER,    PARTITION, HAS_BULK) \
 	X(PROBE,          0x0409, PROBE,        PROBE,       MEMBER,   PEER,    SHARD,     0) \
 	X(RATE_REPORT,    0x0420, RATE_REPORT,  RATE_REPORT, MEMBER,   PEER,    FIRST,     0) \
+	X(PROGRESS,       0x0421, PROGRESS,     PROGRESS,    MEMBER,   PEER,    FIRST,     0) \
 	X(CENSUS,         0x0410, USAGE,        USAGE,       MEMBER,   PEER,    SHARD,     0) \
 	X(LIST,           0x0411, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     HAS_PAGE) \
 	X(TIDY,           0x0412, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
@@ -150,6 +151,7 @@
 	X(CATALOG_LIST, catalog_list, msg_catalog_list,  catalog_list,    PROTOBUF, MESSAGE) \
 	X(CATALOG_SYNC, catalog_sync, msg_catalog_sync,  catalog_sync,    PROTOBUF, NONE) \
 	X(RATE_REPORT,  rate_report,  msg_rate_report,   rate_report,     PROTOBUF, NONE) \
+	X(PROGRESS,     progress,     msg_progress,      progress,        PROTOBUF, NONE) \
 	X(USAGE,        usage,        msg_usage,         bucket_usage,    WIRE,     MESSAGE) \
 	X(FEED,         feed,         msg_feed,          feed,            WIRE,     NONE) \
 	X(TRACE_QUERY,  trace_query,  msg_trace_query,   trace_query,     WIRE,     NONE) \

@@ -23,6 +23,7 @@
 #include "server/disk/map_store.h"
 #include "server/disk/watchdog.h"
 #include "server/resp/resp_port.h"
+#include "server/shard/progress.h"
 #include "server/shard/shard.h"
 #include "server/shard/throttle.h"
 #include "server/status/exporter.h"
@@ -256,6 +257,8 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 	}
 	lives_init(&s->lives);
 	status = lives_load(&s->lives, s->store, err);
+	if (status == KV_OK)
+		status = progress_new(s->store, s->identity.boot_nonce, &s->progress, err);
 	if (status == KV_OK)
 		status = open_peer_gate(s, err);
 	if (status != KV_OK)
@@ -520,6 +523,7 @@ void server_close(struct server *s)
 	for (uint32_t i = 0; i < s->shard_count; i++)
 		shard_free(s->shards[i]);
 	free(s->shards);
+	progress_free(s->progress);
 	resp_port_free(s->resp);
 	audit_free(s->audit);
 	peer_gate_free(s->peer_gate);

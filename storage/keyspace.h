@@ -62,6 +62,7 @@ void keyspace_hint_partition_range(uint16_t target, uint16_t partition, struct b
 #define META_IDENTITY  "identity"
 #define META_MAP       "cluster_map"
 #define META_LIVES     "lives"
+#define META_PROGRESS  "progress"
 #define META_HLC_LIMIT "hlc_limit" /* "hlc_limit/0": u64 little-endian */
 
 #endif

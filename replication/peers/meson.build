@@ -7,4 +7,5 @@ replication_sources += files(
   'nearest.c',
   'probe.c',
   'reply.c',
+  'witness.c',
 )

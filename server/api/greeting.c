@@ -6,6 +6,7 @@
 #include "replication/hello.h"
 #include "server/access/audit_event.h"
 #include "server/access/peer_gate.h"
+#include "server/shard/progress.h"
 #include "server/sys/release.h"
 
 #define REFUSAL_LOG_INTERVAL_US (1 * USEC_PER_SEC) /* whoever is refused may come again at once */
@@ -23,6 +24,8 @@ static enum kv_status judge_peer(struct shard *s, const struct conn *c, const st
 		status = tls_check_node(&c->transport, name.size > 0 ? name : hello->name, err);
 	if (status == KV_OK && hello->index < NODES_MAX)
 		status = lives_judge(&s->server->lives, hello->index, hello, clock_mono_us(), err);
+	if (status == KV_OK)
+		status = progress_judge(s, hello, err);
 	return status == KV_OK ? hello_admit(s->node.core, hello, err) : status;
 }
 
@@ -158,6 +161,7 @@ void greeting_take(struct shard *s, struct conn *c, const struct msg_hello *hell
 	answer->proto_max = answer->proto_min;
 	if (c->kind != HELLO_PEER)
 		return;
+	answer->marks = progress_greet(s, hello->index, /* reply: */ true);
 	if (hello->index != NODE_NONE && hello_lacks_map(s->node.core, hello))
 		keep_claim(c, hello);
 	else

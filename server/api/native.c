@@ -10,6 +10,7 @@
 #include "server/api/admin.h"
 #include "server/api/auth.h"
 #include "server/api/greeting.h"
+#include "server/shard/progress.h"
 #include "server/shard/shard.h"
 #include "server/shard/throttle.h"
 
@@ -133,7 +134,9 @@ static void take_peer_message(struct shard *s, struct conn *c, const struct fram
 		conn_finish(c);
 		return;
 	}
-	if (msg->opcode != OP_RATE_REPORT)
+	if (msg->opcode == OP_PROGRESS)
+		progress_hear(s, from, &msg->progress);
+	else if (msg->opcode != OP_RATE_REPORT)
 		shard_route_message(s, from, header, meta, value, msg, now_us);
 	else if (from != NODE_NONE)
 		throttle_hear(s->server->throttle, &msg->rate_report);
@@ -182,7 +185,16 @@ static size_t on_coming(void *owner, struct slice frames)
 const struct conn_events native_conn_events = {
 	.hello = on_hello, .closed = on_closed, .coming = on_coming, .message = on_message};
 
-static void on_link_hello(void *owner, struct msg_hello *ret) { greeting_fill(owner, ret); }
+static void on_link_hello(void *owner, node_id to, struct msg_hello *ret)
+{
+	greeting_fill(owner, ret);
+	ret->marks = progress_greet(owner, to, /* reply: */ false);
+}
+
+static enum kv_status on_link_greeted(void *owner, const struct msg_hello *reply, struct error *err)
+{
+	return progress_judge(owner, reply, err);
+}
 
 static struct slice on_link_name(void *owner, node_id index)
 {
@@ -191,10 +203,7 @@ static struct slice on_link_name(void *owner, node_id index)
 
 static void on_rejected(void *owner, node_id index, struct slice why)
 {
-	struct shard *s = owner;
-	log_error("identity.rejected", L_U64("node", index), L_BYTES("reason", why));
-	identity_spend(s->server->config->node_data_dir);
-	server_fail(s->server, KV_IDENTITY, why);
+	server_reject(((struct shard *)owner)->server, index, why);
 }
 
 /** A failed link, on its way to the core. */
@@ -223,5 +232,8 @@ static void on_failed(void *owner, node_id index, const char *why)
 	loop_post(&s->loop, &f->item);
 }
 
-const struct peer_events native_peer_events = {
-	.hello = on_link_hello, .name = on_link_name, .rejected = on_rejected, .failed = on_failed};
+const struct peer_events native_peer_events = {.hello = on_link_hello,
+					       .greeted = on_link_greeted,
+					       .name = on_link_name,
+					       .rejected = on_rejected,
+					       .failed = on_failed};

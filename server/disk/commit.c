@@ -202,6 +202,15 @@ static usec_t gather_time(uint64_t writes, usec_t took_us)
 	return MIN(MAX(rest_us, took_us / 2), GATHER_CYCLE_US);
 }
 
+static bool has_data(const struct store_op *ops, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		if (ops[i].table == STORE_DATA)
+			return true;
+	}
+	return false;
+}
+
 static void commit_group(struct commit *c, struct mpsc_node **pending)
 {
 	struct commit_write *first = container_of(*pending, struct commit_write, link);
@@ -222,6 +231,7 @@ static void commit_group(struct commit *c, struct mpsc_node **pending)
 	look_at_room(c, start_us, bytes);
 	usec_t took_us = clock_mono_us() - start_us;
 	count(&c->stats.groups, 1);
+	count(&c->stats.data_groups, has_data(c->ops, ops));
 	count(&c->stats.records, ops);
 	count(&c->stats.bytes, bytes);
 	count(&c->stats.busy_us, took_us);

@@ -30,11 +30,12 @@ struct commit_write {
 
 /** Monotonic, written by the commit thread, readable by any. */
 struct commit_stats {
-	_Atomic uint64_t groups;  /* batches handed to the engine, each with one sync */
-	_Atomic uint64_t writes;  /* of the shards, in those batches */
-	_Atomic uint64_t records; /* rows changed by them */
-	_Atomic uint64_t bytes;   /* of their keys and values */
-	_Atomic uint64_t busy_us; /* time spent in the engine */
+	_Atomic uint64_t groups;      /* batches handed to the engine, each with one sync */
+	_Atomic uint64_t data_groups; /* of them: those that changed a record */
+	_Atomic uint64_t writes;      /* of the shards, in those batches */
+	_Atomic uint64_t records;     /* rows changed by them */
+	_Atomic uint64_t bytes;       /* of their keys and values */
+	_Atomic uint64_t busy_us;     /* time spent in the engine */
 	_Atomic uint64_t group_us_max;
 	_Atomic usec_t writing_since_us; /* the engine has a batch since then; 0: it has none */
 	_Atomic uint32_t free_pct;       /* room on the disk, 1 to 100; 0: not known */

@@ -169,11 +169,12 @@ static bool is_spent(const char *data_dir, struct error *err)
 	}
 	if (file_read(data_dir, IDENTITY_SPENT_FILE, &spent, NULL) != KV_OK)
 		return false;
-	(void)!error_set(err, KV_IDENTITY,
-			 "%.100s/" IDENTITY_SPENT_FILE
-			 ": the cluster rejected this directory because it is a copy, a backup, or from a removed "
-			 "node; start with an empty directory instead",
-			 data_dir);
+	(void)!error_set(
+		err, KV_IDENTITY,
+		"%.100s/" IDENTITY_SPENT_FILE
+		": the cluster rejected this directory because it is a copy, a snapshot, a backup, or from a removed "
+		"node; start with an empty directory instead",
+		data_dir);
 	return true;
 }
 

@@ -160,7 +160,7 @@ static void mark_dirty(struct peer_link *link)
 static void greet(struct peer_link *link)
 {
 	struct msg msg = {.opcode = OP_HELLO, .id = 1};
-	link->set->config.events->hello(link->set->config.owner, &msg.hello);
+	link->set->config.events->hello(link->set->config.owner, link->index, &msg.hello);
 	msg.hello.kind = HELLO_PEER;
 	link->said_cluster = msg.hello.cluster;
 	link->said_index = msg.hello.index;
@@ -217,6 +217,8 @@ static void take_greeting(struct peer_link *link, const struct msg_hello *hello)
 		snprintf(why, sizeof why, "the node at this address has index %u in the cluster, not %u",
 			 hello->index, link->index);
 		fail(link, why, PEER_REFUSED_RETRY_US);
+	} else if (link->set->config.events->greeted(link->set->config.owner, hello, &error) != KV_OK) {
+		fail(link, error.message, PEER_REFUSED_RETRY_US);
 	} else {
 		came_up(link);
 	}
@@ -544,7 +546,7 @@ void peer_set_flush(struct peer_set *set)
 void peer_set_greet_again(struct peer_set *set)
 {
 	struct msg_hello hello = {0};
-	set->config.events->hello(set->config.owner, &hello);
+	set->config.events->hello(set->config.owner, NODE_NONE, &hello);
 	for (size_t i = 0; i < PEER_LINKS; i++) {
 		struct peer_link *link = set->links[i];
 		if (!link || (uuid_equal(&link->said_cluster, &hello.cluster) && link->said_index == hello.index))

@@ -9,6 +9,7 @@ server_sources += files(
   'node.c',
   'node_disk.c',
   'poll_room.c',
+  'progress.c',
   'server_state.c',
   'shard.c',
   'shard_memory.c',

@@ -22,6 +22,13 @@ void server_fail(struct server *s, enum kv_status status, struct slice why)
 	wake(s);
 }
 
+void server_reject(struct server *s, node_id witness, struct slice why)
+{
+	log_error("identity.rejected", L_U64("node", witness), L_BYTES("reason", why));
+	identity_spend(s->config->node_data_dir);
+	server_fail(s, KV_IDENTITY, why);
+}
+
 void server_retire(struct server *s)
 {
 	if (!atomic_exchange(&s->retired, true)) {

@@ -29,6 +29,7 @@ struct backups;
 struct exporter;
 struct insight;
 struct peer_gate;
+struct progress;
 struct resp_port;
 struct shard;
 struct throttle;
@@ -49,6 +50,7 @@ struct server {
 	struct peer_gate *peer_gate;
 	struct audit *audit; /* NULL: there is no audit log */
 	struct throttle *throttle;
+	struct progress *progress;
 	struct exporter *exporter; /* of traces; NULL: nobody takes them */
 	bool in_cluster; /* when it started; then map is what was stored, which the cores read as they start */
 	struct arena map_arena;
@@ -87,5 +89,8 @@ void server_retire(struct server *s);
 
 /** The node cannot go on: logged here, server_run returns SERVER_FAILED, or SERVER_REFUSED for its identity or version. Any thread. */
 void server_fail(struct server *s, enum kv_status status, struct slice why);
+
+/** Node WITNESS has shown that this data directory may not be used: it never starts again, and the node fails. Any thread. */
+void server_reject(struct server *s, node_id witness, struct slice why);
 
 #endif

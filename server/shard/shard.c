@@ -10,6 +10,7 @@
 #include "replication/core/setback.h"
 #include "replication/hello.h"
 #include "server/access/caller.h"
+#include "server/shard/progress.h"
 #include "server/shard/shard_memory.h"
 #include "server/shard/throttle.h"
 
@@ -231,6 +232,8 @@ static void *shard_main(void *data)
 	node_start(&s->node);
 	s->conns.config.value_size_max = node_core_value_size_max(s->node.core);
 	on_house(s);
+	if (s->index == 0)
+		progress_start(s);
 	loop_run(&s->loop);
 	return NULL;
 }
@@ -254,6 +257,7 @@ void shard_free(struct shard *s)
 	intake_release(s);
 	peer_set_release(&s->peers);
 	loop_timer_release(&s->house);
+	progress_stop(s);
 	/* First what came back from the threads and was not looked at, then what it refers to. */
 	loop_drop_inbox(&s->loop);
 	node_release(&s->node);

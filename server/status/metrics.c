@@ -257,6 +257,8 @@ static const struct metric metrics[] = {
 	      "Group commit totals: batches, shard writes, rows and bytes",
 	      PART("what=\"batches\"", NUMBER(commit_groups)), PART("what=\"writes\"", NUMBER(commit_writes)),
 	      PART("what=\"rows\"", NUMBER(commit_records)), PART("what=\"bytes\"", NUMBER(commit_bytes))),
+	COUNTER("kvd_progress_marks_total", NUMBER(progress_marks),
+		"Progress marks that this node has stored and announced, for rollback detection"),
 	{.name = "kvd_commit_busy_seconds_total",
 	 .type = METRIC_COUNTER,
 	 .help = "Time that the storage engine spent on commits",

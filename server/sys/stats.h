@@ -30,8 +30,9 @@
 	X(audit_suppressed) /* events that were only counted */                                                    \
 	X(throttled_user)   /* requests refused because of a rate limit */                                         \
 	X(throttled_bucket)                                                                                        \
-	X(peer_connects) /* outgoing links that came up */                                                         \
-	X(peer_failures) /* attempts that failed and links that broke */                                           \
+	X(progress_marks) /* of this node, stored and announced */                                                 \
+	X(peer_connects)  /* outgoing links that came up */                                                        \
+	X(peer_failures)  /* attempts that failed and links that broke */                                          \
 	X(peer_messages_sent)                                                                                      \
 	X(peer_messages_dropped) /* to nodes that cannot be reached or do not take them fast enough */             \
 	X(reads_cached)          /* answered from memory on the loop */                                            \

@@ -42,6 +42,7 @@ cli_tests = {
   'rates': [files('rates.py'), kvctl, kvd],
   'encryption': [files('encryption.py'), kvctl, kvd],
   'disks': [files('disks.py'), kvctl, kvd],
+  'revert': [files('revert.py'), kvctl, kvd],
   'kvctl_tls': [files('tls.py'), kvctl, kvd],
   'kvctl_updates': [files('updates.py'), kvctl, kvd],
   'watch': [files('watch.py'), kvctl, kvd, follow_config],

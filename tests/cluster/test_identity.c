@@ -147,15 +147,13 @@ static void await_log(const struct process *p, const char *text)
 	harness_await(is_in_log, &l, LOG_MS, text);
 }
 
-/** A copy of node 2 as it runs, that will say it has moved: in a start later than the original's. */
+/** Pauses node 2 and copies it. The copy will say it has moved: in a start later than the original's. */
 static void make_later_copy(struct cluster *c, struct process *ret)
 {
 	process_init(ret, c->directory, "copy");
 	process_pause(&c->nodes[2]);
 	run("cp -a '%s' '%s'", c->nodes[2].data_dir, ret->data_dir);
-	process_resume(&c->nodes[2]);
 	run("rm '%s/%s'", ret->data_dir, "addresses");
-	cluster_await_together(c);
 	ret->argument = "--moved";
 }
 
@@ -166,6 +164,8 @@ static void a_copy_that_says_it_moved_is_kept_out_while_the_original_lives(void 
 	struct cluster *c = cluster_new(NULL);
 	struct process copy;
 	make_later_copy(c, &copy);
+	process_resume(&c->nodes[2]);
+	cluster_await_together(c);
 	process_spawn(&copy);
 	await_log(&copy, "is still connected, and");
 	assert_true(harness_holds(lives, &c->nodes[2], THIEF_MS));
@@ -181,7 +181,6 @@ static void whoever_was_replaced_while_it_stood_still_is_heard_no_more(void **st
 	struct cluster *c = cluster_new(NULL);
 	struct process copy;
 	make_later_copy(c, &copy);
-	process_pause(&c->nodes[2]);
 	process_spawn(&copy);
 	await_log(&copy, "event=peer.connected");
 	process_resume(&c->nodes[2]);
@@ -208,7 +207,9 @@ static void a_backup_is_known_for_one_after_the_others_restarted(void **state)
 	cluster_await_ready(c, 0);
 	process_spawn(p);
 	assert_int_not_equal(process_wait(p, END_MS), 0);
-	assert_true(harness_file_has(p->log, "another process was admitted as incarnation"));
+	assert_true(
+		harness_file_has(p->log, "another process was admitted as incarnation") ||
+		harness_file_has(p->log, "the data directory was reverted")); /* if the other node dials first */
 	/* A later start of it is no better, though its number would be new. */
 	process_spawn(p);
 	assert_int_equal(process_wait(p, END_MS), EXIT_REFUSED);

@@ -7,7 +7,7 @@ sim_lib = static_library('sim',
   'run/arguments.c', 'run/costs.c', 'run/cover.c', 'run/hot.c', 'run/options.c', 'run/options_change.c', 'run/runner.c',
   'run/shrink.c', 'run/trace.c',
   'node/disk.c', 'node/link.c', 'node/net.c', 'node/node.c', 'node/node_disk.c', 'node/node_life.c', 'node/wire.c',
-  'faults/aim.c', 'faults/faults.c', 'faults/faults_disk.c', 'faults/faults_net.c', 'faults/faults_node.c',
+  'faults/aim.c', 'faults/faults.c', 'faults/faults_disk.c', 'faults/faults_net.c', 'faults/faults_node.c', 'faults/revert.c',
   'workload/admin.c', 'workload/buckets.c', 'workload/catalog.c', 'workload/draw.c', 'workload/mix.c', 'workload/ranges.c',
   'workload/session.c', 'workload/update.c', 'workload/value.c', 'workload/workload.c',
   'txn/clients.c', 'txn/request.c', 'txn/run.c', 'txn/token.c', 'txn/watcher.c',
@@ -36,6 +36,8 @@ kv_tests += {'name': 'sim_membership', 'suite': ['sim', 'seeds'], 'sources': fil
 kv_tests += {'name': 'sim_large', 'suite': ['sim', 'slow'], 'sources': files('test_sim_large.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 300}
 kv_tests += {'name': 'sim_hot', 'suite': ['sim', 'seeds'], 'sources': files('test_sim_hot.c', 'run/batch.c'), 'deps': [sim_dep], 'timeout': 900}
+kv_tests += {'name': 'sim_revert', 'suite': ['sim', 'seeds'], 'sources': files('test_sim_revert.c', 'run/batch.c'), 'deps': [sim_dep],
+  'timeout': 900}
 foreach name : ['linear', 'version', 'once', 'reads', 'honest', 'kept']
   kv_tests += {'name': 'check_' + name, 'suite': 'sim', 'sources': files('checkers/test_check_' + name + '.c', 'checkers/script.c'),
     'deps': [verify_dep, cmocka_dep]}

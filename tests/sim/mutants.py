@@ -40,6 +40,9 @@ RANGES = {'unlistany', 'indexrevive', 'rangeone', 'rangenoend', 'rangeunlisted'}
 # What only watchers show: hunted with --watches.
 WATCHES = {'feedweak', 'feedearly', 'feedvolatile', 'feedgap', 'feedcursor', 'feedticket', 'feedlist'}
 
+# What only a reverted disk shows: hunted with --reverts.
+REVERTS = {'revertblind', 'revertforget', 'revertmute'}
+
 # What only transactions show: hunted with --txn.
 TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice', 'txnorphan'}
 
@@ -71,6 +74,7 @@ def hunt(kvsim, name, first, seeds):
     kind = ['--membership'] if name in MEMBERSHIP else ['--hot'] if name in HOT else []
     kind += ['--ranges'] if name in RANGES else []
     kind += ['--watches'] if name in WATCHES else []
+    kind += ['--reverts'] if name in REVERTS else []
     kind += ['--txn'] if name in TXN else []
     done = subprocess.run([kvsim, '--mutant', name, '--seed', str(first), '--count', str(seeds), '--shrink', '0'] + kind,
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)

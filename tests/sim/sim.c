@@ -491,6 +491,7 @@ void sim_init(struct sim *sim, const struct sim_options *options)
 
 void sim_release(struct sim *sim)
 {
+	revert_release(sim);
 	for (uint32_t i = 0; i < sim->options.node_count; i++)
 		sim_node_release(&sim->nodes[i]);
 	struct iheap_item *first;

@@ -16,6 +16,7 @@
 #include "base/rng.h"
 #include "tests/sim/checkers/maps.h"
 #include "tests/sim/faults/aim.h"
+#include "tests/sim/faults/revert.h"
 #include "tests/sim/node/net.h"
 #include "tests/sim/node/node.h"
 #include "tests/sim/run/costs.h"
@@ -81,6 +82,7 @@ struct sim {
 	struct sim_ranges ranges;
 	struct sim_watchers watchers;
 	struct aim aim;
+	struct sim_revert revert;
 	struct history history;
 	struct replicas replicas;
 	struct trace trace;

@@ -3,6 +3,19 @@
 #include "tests/support/msg_diff_parts.h"
 #include "tests/support/msg_gen.h"
 
+static const char *differ_marks(const struct progress_marks *a, const struct progress_marks *b)
+{
+	SAME(count);
+	for (uint32_t i = 0; i < a->count; i++) {
+		SAME(items[i].node);
+		SAME(items[i].forked);
+		SAME(items[i].run);
+		SAME(items[i].first);
+		SAME(items[i].count);
+	}
+	return NULL;
+}
+
 static const char *differ_hello(const struct msg_hello *a, const struct msg_hello *b)
 {
 	SAME(kind);
@@ -24,7 +37,7 @@ static const char *differ_hello(const struct msg_hello *a, const struct msg_hell
 	SAME_BYTES(auth_mechanisms);
 	SAME(status);
 	SAME_BYTES(message);
-	return NULL;
+	return differ_marks(&a->marks, &b->marks);
 }
 
 static const char *differ_trace(const struct trace_context *a, const struct trace_context *b)
@@ -525,6 +538,9 @@ const char *msg_difference(const struct msg *a, const struct msg *b)
 		return differ_init(&a->init, &b->init);
 	case BODY_CLUSTER_INIT:
 		return differ_cluster_init(&a->cluster_init, &b->cluster_init);
+	case BODY_PROGRESS:
+		SAME(progress.stored);
+		return differ_marks(&a->progress.marks, &b->progress.marks);
 	case BODY_RATE_REPORT:
 		return differ_rate_report(&a->rate_report, &b->rate_report);
 	case BODY_STATUS:

@@ -9,6 +9,20 @@
 const struct msg_kind msg_kinds[] = {OPCODES(BOTH_DIRECTIONS)};
 const size_t msg_kind_count = ARRAY_SIZE(msg_kinds);
 
+static struct progress_marks gen_marks(struct rng *rng, struct arena *arena, uint32_t count_max)
+{
+	uint32_t count = length(rng, 0, count_max);
+	struct progress_mark *items = allocate(arena, (count + 1) * sizeof *items);
+	for (uint32_t i = 0; i < count; i++) {
+		items[i].node = (node_id)rng_below(rng, NODES_MAX);
+		items[i].forked = coin(rng);
+		items[i].run = number(rng, 64);
+		items[i].first = number(rng, 62) + 1;
+		items[i].count = items[i].first + number(rng, 62);
+	}
+	return (struct progress_marks){items, count};
+}
+
 static void gen_hello(struct rng *rng, struct arena *arena, struct msg_hello *h)
 {
 	h->kind = coin(rng) ? HELLO_CLIENT : HELLO_PEER;
@@ -21,6 +35,7 @@ static void gen_hello(struct rng *rng, struct arena *arena, struct msg_hello *h)
 	h->index = node(rng);
 	h->incarnation = number(rng, 64);
 	h->boot_nonce = number(rng, 64);
+	h->marks = gen_marks(rng, arena, HELLO_MARKS_MAX);
 	h->name = bytes(rng, arena, 0, NAME_SIZE_MAX);
 	h->peer_address = bytes(rng, arena, 0, ADDRESS_SIZE_MAX);
 	h->http_address = bytes(rng, arena, 0, ADDRESS_SIZE_MAX);
@@ -597,6 +612,10 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 		return;
 	case BODY_CLUSTER_INIT:
 		gen_cluster_init(rng, arena, &ret->cluster_init);
+		return;
+	case BODY_PROGRESS:
+		ret->progress.marks = gen_marks(rng, arena, PROGRESS_MARKS_MAX);
+		ret->progress.stored = coin(rng);
 		return;
 	case BODY_RATE_REPORT:
 		gen_rate_report(rng, arena, &ret->rate_report);

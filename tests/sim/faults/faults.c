@@ -50,6 +50,7 @@ void faults_start(struct sim *sim)
 	faults_disk_start(sim);
 	fault_repeat(sim, storm_begins, o->storm_every_us);
 	aim_start(sim);
+	revert_start(sim);
 	admin_start(sim);
 	sim_catalog_start(sim);
 }

@@ -45,6 +45,7 @@ bool faults_may_lose(const struct sim *sim)
 {
 	const struct maps *maps = &sim->maps;
 	uint32_t lost = sim->options.membership ? maps_dead_left(maps) : sim->lost_count;
+	lost += sim->revert.boot != 0 && !sim->revert.victim->lost; /* it will be */
 	bool voters_stand =
 		!sim->options.membership || (maps->newest && lost < (maps->newest->desc.voter_count - 1) / 2);
 	uint32_t replicas = sim->options.shape_pct > 0 ? sim->options.replicas_min : sim->options.replicas;

@@ -59,6 +59,7 @@ static bool greet(struct sim_node *n, struct sim_node *from, const struct msg_he
 				       .in_cluster = in_cluster,
 				       .index = hello->index};
 	struct error err = {0};
+	known->refused = hello_judge(n->cores[0].core, hello, NULL) == KV_OK && !revert_greet(n, from, hello);
 	for (uint32_t i = 0; i < n->sim->options.core_count && !known->refused; i++) {
 		enum kv_status status = hello_admit(n->cores[i].core, hello, &err);
 		known->refused = status != KV_OK;
@@ -98,6 +99,8 @@ bool links_admit(struct sim_node *n, const struct sim_event *event, const struct
 			return newcomer(m, ret_from);
 		if (!greet(n, from, &hello))
 			return false;
+	} else if (revert_has_hit(n, n->boot) || revert_has_hit(from, event->from_boot)) {
+		return false; /* no HELLO was judged */
 	}
 	return event->said != NODE_NONE || newcomer(m, ret_from);
 }

@@ -60,6 +60,10 @@ void sim_node_stop(struct sim_node *n, enum kv_status status, struct slice why)
 		n->dying = true;
 		return;
 	}
+	if (status == KV_IDENTITY && revert_has_hit(n, n->boot)) {
+		n->dying = n->damaged = true;
+		return;
+	}
 	n->dying = n->leaving = (status == KV_IDENTITY || status == KV_OK) && sim_node_state(n) == NODE_REMOVED;
 	if (!n->leaving)
 		verdict_fail(&n->sim->verdict, "stop", UINT32_MAX, "node %u stopped itself: %s, %.*s", n->index,
@@ -202,7 +206,8 @@ static void on_frame(struct sim_node *n, const struct sim_event *event)
 				(struct sim_asked){event->token, mono_us + m->request.deadline_ms * USEC_PER_MSEC};
 	} else {
 		ev.kind = EV_MESSAGE;
-		if (!links_admit(n, event, m, &ev.message.from))
+		if (!links_admit(n, event, m, &ev.message.from) ||
+		    revert_takes(n, &sim->nodes[event->from], event->from_boot, ev.message.from, m))
 			return;
 		ev.message.msg = m;
 		ev.message.arrived_us = mono_us;
@@ -215,6 +220,8 @@ static void on_tick(struct sim_node *n, const struct sim_event *event)
 	struct node_event ev = {.kind = EV_TICK};
 	trace_mix(&n->sim->trace, n->sim->now_us, n->index);
 	node_step(n, event->core, &ev);
+	if (event->core == 0)
+		revert_node_ticks(n);
 }
 
 void node_die(struct sim_node *n)
@@ -414,6 +421,7 @@ void sim_node_start(struct sim_node *n)
 	n->paused_until_us = 0;
 	n->ignores_sync = false;
 	links_reset(&n->links);
+	revert_node_starts(n);
 	memset(n->asked, 0, sizeof(n->asked));
 	trace_add(&n->sim->trace, n->sim->now_us, TRACE_boot, n->index, n->boot, limit, 0);
 	if (has_map)

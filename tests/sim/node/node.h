@@ -31,6 +31,7 @@ struct sim_core {
 struct disk_write {
 	uint32_t core;
 	uint64_t token;
+	bool progress;  /* the row of rollback detection, which no core wrote */
 	struct buf map; /* the cluster map, for all cores; empty: another write */
 	uint32_t cost;  /* request that caused it */
 	usec_t since_us;

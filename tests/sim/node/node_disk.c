@@ -97,9 +97,19 @@ void node_write(struct sim_node *n, uint32_t core, const struct action *a)
 		return;
 	trace_add(&n->sim->trace, n->sim->now_us, TRACE_write, n->index, core, a->write.token, a->write.count);
 	disk_apply(n->store, a->write.puts, a->write.count);
+	n->sim->revert.nodes[n->index].stored |= a->write.puts[0].key.table == DISK_DATA;
 	if (!a->write.may_wait)
 		costs_write(&n->sim->costs, n->index);
 	queue_write(n, (struct disk_write){.core = core, .token = a->write.token}, a->write.may_wait);
+}
+
+void node_write_progress(struct sim_node *n, struct slice row)
+{
+	if (disk_is_full(n))
+		return;
+	const struct disk_put put = {.key = {.table = DISK_META, .key = slice_str(META_PROGRESS)}, .value = row};
+	disk_apply(n->store, &put, 1);
+	queue_write(n, (struct disk_write){.progress = true}, /* may_wait: */ true);
 }
 
 void node_drop(struct sim_node *n, uint32_t core, const struct action *a)
@@ -187,6 +197,8 @@ static void tell_written(struct sim_node *n, const struct disk_write *write)
 	costs_begin(&sim->costs, write->cost, n->index, 0);
 	if (write->map.size)
 		on_map_saved(n, &write->map);
+	else if (write->progress)
+		revert_node_wrote(n);
 	else
 		node_step(n, write->core, &ev);
 	costs_end(&sim->costs);
@@ -196,7 +208,7 @@ static void tell_written(struct sim_node *n, const struct disk_write *write)
 static bool is_told_with(const struct sim *sim, const struct disk_write *write, const struct disk_write *next)
 {
 	return sim->cover.syncs % 2 == 0 && !sim->costs.counting && write->core == next->core &&
-	       write->map.size == 0 && next->map.size == 0;
+	       write->map.size == 0 && next->map.size == 0 && !write->progress && !next->progress;
 }
 
 /* True if the sync went well. After one that failed nobody knows what is on the disk: the process stops. */

@@ -24,6 +24,9 @@ void node_lost(struct sim_node *n, enum kv_status why);
 /* Actions. */
 void node_write(struct sim_node *n, uint32_t core, const struct action *a);
 
+/** Writes the row of rollback detection; revert_node_wrote follows. */
+void node_write_progress(struct sim_node *n, struct slice row);
+
 /** Somebody waits for a write that was to wait for others. */
 void node_hurry(struct sim_node *n);
 

@@ -20,6 +20,7 @@ void arguments_usage(FILE *to)
 	      "  --scans          half of the strong gets are sent as strong scans\n"
 	      "  --ranges         a further client runs ordered scans, and nodes rebuild their indexes\n"
 	      "  --watches        consumers follow the keys by watches and waiting gets\n"
+	      "  --reverts        nodes detect rollbacks, and one disk is reverted to a snapshot\n"
 	      "  --hot            all clients update one key without a pause\n"
 	      "  --txn            the clients run transfers and list appends as transactions\n"
 	      "  --mutant NAME    with a seeded bug; only in a build with -Dmutants=true\n"
@@ -106,6 +107,7 @@ enum {
 	OPT_SCANS,
 	OPT_WATCHES,
 	OPT_RANGES,
+	OPT_REVERTS,
 	OPT_HOT,
 	OPT_TXN,
 	OPT_MUTANT,
@@ -138,6 +140,8 @@ static bool take(struct arguments *ret, int option, const char *text)
 		return ret->ranges = true;
 	case OPT_WATCHES:
 		return ret->watches = true;
+	case OPT_REVERTS:
+		return ret->reverts = true;
 	case OPT_HOT:
 		return ret->hot = true;
 	case OPT_TXN:
@@ -190,6 +194,7 @@ bool arguments_parse(int argc, char **argv, struct arguments *ret)
 		{"scans", no_argument, NULL, OPT_SCANS},
 		{"ranges", no_argument, NULL, OPT_RANGES},
 		{"watches", no_argument, NULL, OPT_WATCHES},
+		{"reverts", no_argument, NULL, OPT_REVERTS},
 		{"hot", no_argument, NULL, OPT_HOT},
 		{"txn", no_argument, NULL, OPT_TXN},
 		{NULL, 0, NULL, 0},
@@ -220,6 +225,7 @@ void arguments_options(const struct arguments *args, uint64_t seed, struct sim_o
 			(void)sim_options_take_out(ret, (enum sim_class)i);
 	ret->scans = args->scans;
 	ret->watches = args->watches;
+	ret->reverts = args->reverts;
 	if (args->ranges)
 		sim_options_add_ranges(ret);
 	if (args->op_count)

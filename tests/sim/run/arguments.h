@@ -15,6 +15,7 @@ struct arguments {
 	bool scans;
 	bool watches;
 	bool ranges;
+	bool reverts;
 	bool hot; /* all clients update one key */
 	bool txn; /* the clients run transactions */
 	enum mutant mutant;

@@ -63,6 +63,7 @@
 	X(storms)                                                                                                  \
 	X(pauses)                                                                                                  \
 	X(clock_jumps)                                                                                             \
+	X(reverts)                                                                                                 \
 	X(slow_disks)                                                                                              \
 	X(syncs)                                                                                                   \
 	X(writes)                                                                                                  \

@@ -565,6 +565,7 @@ void sim_options_arguments(const struct sim_options *o, uint32_t nodes, struct b
 	buf_printf(out, "--seed %" PRIu64 "%s", o->seed, o->membership ? " --membership" : "");
 	buf_append_str(out, o->scans ? " --scans" : "");
 	buf_append_str(out, o->watches ? " --watches" : "");
+	buf_append_str(out, o->reverts ? " --reverts" : "");
 	if (o->mix.hot) {
 		sim_options_make_hot(&drawn);
 		buf_append_str(out, " --hot");

@@ -112,6 +112,7 @@ struct sim_options {
 	bool scans;   /* every other strong get is sent as a strong scan for its key */
 	bool ranges;  /* a further client runs ordered scans (ranges.h) */
 	bool watches; /* consumers follow the keys (watch/watchers.h) */
+	bool reverts; /* nodes detect rollbacks, and a disk is reverted (faults/revert.h) */
 	bool costs;   /* rounds and writes of each operation are counted */
 
 	/* Changes of the cluster; fixed: none. */

@@ -43,7 +43,8 @@
 	X(map, "node", "epoch", "", "")                                                                            \
 	X(invoke, "client", "node", "op", "attempt")                                                               \
 	X(answer, "client", "op", "status", "in_doubt")                                                            \
-	X(timeout, "client", "op", "died", "")
+	X(timeout, "client", "op", "died", "")                                                                     \
+	X(revert, "node", "", "", "")
 
 enum trace_kind {
 #define TRACE_KIND_(name, a, b, c, d) TRACE_##name,

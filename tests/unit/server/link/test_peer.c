@@ -23,7 +23,7 @@ static int listening;
 static char address[ADDRESS_TEXT_SIZE];
 static struct wire wire;
 
-static void fill_hello(void *owner, struct msg_hello *ret) { *ret = own; }
+static void fill_hello(void *owner, node_id to, struct msg_hello *ret) { *ret = own; }
 
 static struct slice name_node(void *owner, node_id index) { return slice_str("n1"); }
 
@@ -40,8 +40,13 @@ static void on_failed(void *owner, node_id index, const char *why)
 	(void)why;
 }
 
-static const struct peer_events events = {
-	.hello = fill_hello, .name = name_node, .rejected = on_rejected, .failed = on_failed};
+static enum kv_status on_greeted(void *owner, const struct msg_hello *reply, struct error *err) { return KV_OK; }
+
+static const struct peer_events events = {.hello = fill_hello,
+					  .greeted = on_greeted,
+					  .name = name_node,
+					  .rejected = on_rejected,
+					  .failed = on_failed};
 
 static void listen_at(const char *at)
 {

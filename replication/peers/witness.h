@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Rollback detection. A node whose disk is reverted to a snapshot has forgotten writes and Paxos promises that quorums count on,
+ * and nothing on that disk shows it. So the other nodes are its witnesses: they remember how far its disk had come.
+ *
+ * A node keeps a counter on its disk and raises it soon after it stores records, and every WITNESS_IDLE_US otherwise. It announces
+ * each value once it is durable. A crash therefore never takes an announced value back.
+ *
+ * A reverted node would reach the lost values again. So the counter is divided into *runs*: a run begins with each start and with
+ * each jump of the wall clock (a resumed memory snapshot), and has a random ID. A *mark* is a run and the values that it has
+ * announced (struct progress_mark). In an unbroken history every mark lies within one of the node's runs, and marks of different
+ * runs do not overlap. A mark that breaks either rule proves a rollback.
+ *
+ * Witnesses store marks with their own counter, pass them on to each other, and show a node its marks in both HELLOs of every
+ * connection. A reverted node thus exchanges no other message with a node that knows better, as a replica or as a coordinator.
+ * docs/decisions/0180-peers-witness-progress.md lists what stays undetected.
+ *
+ * One struct serves all cores of a node. CORE is any of them, and supplies the map. The host serialises the calls, and does the I/O.
+ */
+#ifndef KV_REPLICATION_PEERS_WITNESS_H
+#define KV_REPLICATION_PEERS_WITNESS_H
+
+#include "base/buf.h"
+#include "base/status.h"
+#include "replication/core/step.h"
+
+struct node_core;
+
+/** What is known of another node. A mark with count 0 is none. */
+struct witnessed {
+	struct progress_mark
+		shown; /* a later run replaces it only if the node itself, which has checked it, says so */
+	struct progress_mark newest; /* from any source */
+};
+
+/** All members are private. */
+struct witness {
+	struct progress_mark runs[WITNESS_RUNS_MAX]; /* this node's, oldest first; `node` is not set */
+	uint32_t run_count;
+	uint64_t next_run; /* ID of the run that the next write begins; 0: the last run goes on */
+	uint64_t nonce;
+	bool has_met; /* a peer has passed HELLO; until then nobody would hear of a write */
+	bool writing; /* the last run's count is not durable yet */
+	bool stored,
+		hurried; /* since the last write: records were stored here; a peer has stored some, or has connected */
+	bool announces_stored; /* the write in flight, or the last one, came after stored records */
+	struct moment ticked;
+	usec_t wrote_us;
+	node_id gossip_from; /* where the next announcement's marks of third nodes begin */
+	struct witnessed nodes[NODES_MAX];
+};
+
+enum witness_verdict {
+	WITNESS_FINE,
+	WITNESS_SELF_REVERTED,   /* this node must stop, and never start again */
+	WITNESS_SENDER_REVERTED, /* its HELLO must be refused with KV_IDENTITY */
+};
+
+/** ROW is what was written last, or empty. NONCE is random at each start. False: the row is damaged. */
+MUST_USE bool witness_init(struct witness *w, struct slice row, uint64_t nonce);
+
+/**
+ * Call every WITNESS_TICK_US. STORED: records became durable since the last call. If it returns true, write RET_ROW (appended to)
+ * behind all earlier writes of the node, and call witness_written when it is durable.
+ */
+MUST_USE bool witness_tick(struct witness *w, const struct node_core *core, struct moment now, bool stored,
+			   struct buf *ret_row);
+
+/** Sends one PROGRESS message to each peer through SEND, which borrows it for the call. */
+void witness_written(struct witness *w, const struct node_core *core,
+		     void (*send)(void *arg, node_id to, const struct msg *m), void *arg);
+
+/** The marks for a HELLO to node TO, or for the reply to its HELLO. They point into ROOM. */
+struct progress_marks witness_greet(const struct witness *w, const struct node_core *core, node_id to, bool reply,
+				    struct progress_mark room[HELLO_MARKS_MAX]);
+
+/** Judges a peer's HELLO, or its reply, after the peer has proved who it is. ERR says what to do unless all is fine. */
+MUST_USE enum witness_verdict witness_judge(struct witness *w, const struct node_core *core,
+					    const struct msg_hello *hello, struct error *err);
+
+/** Takes a PROGRESS message of node FROM. Never WITNESS_SENDER_REVERTED: the sender is notified instead. */
+MUST_USE enum witness_verdict witness_hear(struct witness *w, const struct node_core *core, node_id from,
+					   const struct msg_progress *m, struct error *err);
+
+#endif

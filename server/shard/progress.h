@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Runs rollback detection (replication/peers/witness.h) for a node: keeps its state behind a mutex, writes its row and sends its
+ * messages from shard 0, and stops the node if it was reverted.
+ */
+#ifndef KV_SERVER_SHARD_PROGRESS_H
+#define KV_SERVER_SHARD_PROGRESS_H
+
+#include "proto/msg.h"
+#include "storage/store.h"
+
+struct progress;
+struct shard;
+
+/** Reads what STORE has. NONCE is random at each start. KV_CORRUPT, KV_IO: it cannot be read. */
+MUST_USE enum kv_status progress_new(struct store *store, uint64_t nonce, struct progress **ret, struct error *err);
+
+/** After the shards are freed. NULL is allowed. */
+void progress_free(struct progress *p);
+
+/** Begins and ends the periodic work. S is shard 0; stopping without a start is allowed. */
+void progress_start(struct shard *s);
+void progress_stop(struct shard *s);
+
+/* On the thread of S, which is any shard. */
+
+/** The marks for a HELLO to node TO, or for a reply. Valid until the next call on this thread. */
+struct progress_marks progress_greet(struct shard *s, node_id to, bool reply);
+
+/** Judges a peer's HELLO, or its reply. KV_IDENTITY: the sender was reverted. KV_CLOSED: this node was, and is stopping. */
+MUST_USE enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, struct error *err);
+
+void progress_hear(struct shard *s, node_id from, const struct msg_progress *m);
+
+#endif

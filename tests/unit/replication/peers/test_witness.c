@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Rollback detection between three nodes. The cores only supply the map. */
+#include "tests/support/test.h"
+
+#include "replication/core/core.h"
+#include "replication/hello.h"
+#include "replication/peers/witness.h"
+#include "tests/unit/replication/core_cluster.h"
+
+enum { A, B, X, COUNT };
+
+static struct cluster *c;
+static uint64_t nonce;
+static struct machine {
+	struct witness witness;
+	struct buf row; /* durable */
+	struct moment now;
+	bool alone; /* its messages are lost, both ways */
+	enum witness_verdict heard;
+} machines[COUNT];
+
+static struct node_core *core_of(node_id i) { return c->nodes[i].core; }
+
+static void restart(node_id i)
+{
+	assert_true(witness_init(&machines[i].witness, buf_slice(&machines[i].row), ++nonce));
+}
+
+static enum witness_verdict say_hello(node_id from, node_id to, bool reply, struct error *err)
+{
+	struct progress_mark room[HELLO_MARKS_MAX];
+	struct msg_hello hello;
+	hello_fill(core_of(from), &hello);
+	hello.marks = witness_greet(&machines[from].witness, core_of(from), to, reply, room);
+	return witness_judge(&machines[to].witness, core_of(to), &hello, err);
+}
+
+/** FROM dials TO. Returns the node that is found reverted, or NODE_NONE. */
+static node_id dial(node_id from, node_id to)
+{
+	enum witness_verdict verdict = say_hello(from, to, /* reply= */ false, NULL);
+	if (verdict != WITNESS_FINE)
+		return verdict == WITNESS_SELF_REVERTED ? to : from;
+	verdict = say_hello(to, from, /* reply= */ true, NULL);
+	assert_int_not_equal(verdict, WITNESS_SENDER_REVERTED);
+	return verdict == WITNESS_FINE ? NODE_NONE : from;
+}
+
+static void deliver(void *arg, node_id to, const struct msg *m)
+{
+	struct machine *from = arg, *at = &machines[to];
+	if (!from->alone && !at->alone)
+		at->heard = witness_hear(&at->witness, core_of(to), (node_id)(from - machines), &m->progress, NULL);
+}
+
+/** US pass on node I. True if it has begun a write, which has reached its disk if LANDS. */
+static bool tick(node_id i, usec_t us, bool stored, bool lands)
+{
+	struct machine *m = &machines[i];
+	CLEANUP(buf_release) struct buf row = BUF_INIT;
+	m->now.mono_us += us;
+	m->now.wall_us += us;
+	bool writes = witness_tick(&m->witness, core_of(i), m->now, stored, &row);
+	if (writes && lands) {
+		buf_clear(&m->row);
+		buf_append_slice(&m->row, buf_slice(&row));
+	}
+	return writes;
+}
+
+static void written(node_id i) { witness_written(&machines[i].witness, core_of(i), deliver, &machines[i]); }
+
+static void advance(node_id i, uint32_t marks)
+{
+	for (uint32_t k = 0; k < marks; k++) {
+		assert_true(tick(i, WITNESS_IDLE_US, /* stored= */ false, /* lands= */ true));
+		written(i);
+	}
+}
+
+static void begin_at(uint64_t level)
+{
+	c = cluster_make(COUNT);
+	c->map.feature_level = level;
+	c->features = UINT64_MAX;
+	for (node_id i = A; i < COUNT; i++) {
+		machines[i] = (struct machine){.now = now_of(c, i)};
+		start_node(c, i, &c->map);
+		restart(i);
+	}
+	for (node_id i = A; i < COUNT; i++)
+		assert_int_equal(dial(i, (node_id)((i + 1) % COUNT)), NODE_NONE);
+}
+
+static int begin(void **state)
+{
+	begin_at(FEATURE_WITNESS);
+	return 0;
+}
+
+static int end(void **state)
+{
+	for (node_id i = A; i < COUNT; i++)
+		buf_release(&machines[i].row);
+	cluster_free(c);
+	return 0;
+}
+
+/** X announces 3 marks, then LOST more that only A hears of, and is reverted to the third. */
+static void revert_x(uint32_t lost)
+{
+	struct buf snapshot = BUF_INIT;
+	advance(X, 3);
+	buf_append_slice(&snapshot, buf_slice(&machines[X].row));
+	machines[B].alone = true;
+	advance(X, lost);
+	machines[B].alone = false;
+	buf_release(&machines[X].row);
+	machines[X].row = snapshot;
+	restart(X);
+}
+
+static void one_lost_mark_is_found_whoever_dials(void **state)
+{
+	revert_x(1);
+	assert_int_equal(dial(X, A), X);
+	assert_int_equal(dial(A, X), X);
+	assert_int_equal(dial(X, B), NODE_NONE);
+	struct error err;
+	assert_int_equal(say_hello(X, A, /* reply= */ false, &err), WITNESS_SENDER_REVERTED);
+	assert_non_null(strstr(err.message, "'kvctl node replace n2:1 ADDRESS' and 'kvctl cluster commit'"));
+}
+
+static void marks_outlive_restarts_and_travel_second_hand(void **state)
+{
+	revert_x(1);
+	advance(A, 1);
+	advance(B, 1);
+	assert_int_equal(machines[X].heard, WITNESS_SELF_REVERTED);
+	restart(A);
+	restart(B);
+	assert_int_equal(dial(X, A), X);
+	assert_int_equal(dial(X, B), X);
+}
+
+static void catching_up_and_restarting_hide_nothing(void **state)
+{
+	revert_x(5);
+	machines[A].alone = true;
+	for (uint32_t starts = 0; starts < 3; starts++) {
+		assert_int_equal(dial(X, B), NODE_NONE);
+		advance(X, 10);
+		restart(X);
+	}
+	machines[A].alone = false;
+	advance(B, 1); /* A hears of the later run first */
+	assert_int_equal(dial(X, A), X);
+	assert_int_equal(dial(A, X), X);
+}
+
+static void a_node_that_hears_of_both_histories_keeps_the_proof(void **state)
+{
+	revert_x(5);
+	machines[A].alone = true;
+	assert_int_equal(dial(X, B), NODE_NONE);
+	advance(X, 10);
+	machines[A].alone = false;
+	machines[X].alone = true;
+	advance(A, 1);
+	advance(B, 1);
+	restart(B);
+	assert_int_equal(dial(B, X), X);
+}
+
+static void a_resumed_memory_snapshot_is_found(void **state)
+{
+	advance(X, 3);
+	static struct witness memory;
+	memory = machines[X].witness;
+	advance(X, 10);
+	machines[X].witness = memory;
+	assert_int_equal(dial(X, A), X);
+	machines[X].alone = true; /* its clock is right, and it passes the lost marks before it meets anybody */
+	advance(X, 20);
+	assert_int_equal(dial(X, A), X);
+	assert_int_equal(dial(A, X), X);
+}
+
+static void crashes_pauses_and_forgotten_runs_are_no_rollback(void **state)
+{
+	advance(X, 2);
+	machines[A].alone = true; /* it keeps an old mark */
+	for (uint32_t i = 0; i < 2 * WITNESS_RUNS_MAX; i++) {
+		assert_true(tick(X, i % 3 ? WITNESS_IDLE_US : 2 * WITNESS_GAP_US, /* stored= */ false,
+				 /* lands= */ i % 2));
+		assert_int_equal(dial(X, B), NODE_NONE);
+		restart(X);
+		assert_int_equal(dial(X, A), NODE_NONE);
+		assert_int_equal(dial(B, X), NODE_NONE);
+		advance(X, 1);
+		advance(B, 1);
+		assert_int_equal(machines[X].heard, WITNESS_FINE);
+	}
+}
+
+static void stored_records_hurry_the_mark_and_its_witnesses_once(void **state)
+{
+	for (node_id i = A; i < COUNT; i++)
+		advance(i, 1);
+	assert_false(tick(X, WITNESS_BUSY_US, /* stored= */ false, /* lands= */ true));
+	assert_true(tick(X, 1, /* stored= */ true, /* lands= */ true));
+	written(X);
+	assert_true(tick(A, WITNESS_BUSY_US, /* stored= */ false, /* lands= */ true));
+	written(A);
+	assert_false(tick(X, WITNESS_BUSY_US, /* stored= */ false, /* lands= */ true));
+}
+
+static void nothing_is_stored_or_sent_below_the_feature_level(void **state)
+{
+	begin_at(FEATURE_WITNESS - 1);
+	struct progress_mark room[HELLO_MARKS_MAX];
+	assert_false(tick(X, WITNESS_IDLE_US, /* stored= */ true, /* lands= */ true));
+	assert_int_equal(witness_greet(&machines[X].witness, core_of(X), A, /* reply= */ false, room).count, 0);
+	c->map.feature_level = FEATURE_WITNESS;
+	c->map.epoch++;
+	give_map_to_all(c);
+	advance(X, 1);
+	buf_clear(&machines[X].row); /* a snapshot from before the upgrade */
+	restart(X);
+	assert_int_equal(dial(A, X), X);
+}
+
+static void a_damaged_row_is_refused(void **state)
+{
+	advance(A, 1);
+	advance(X, 1);
+	struct machine *m = &machines[X];
+	assert_false(witness_init(&m->witness, slice_of(m->row.data, m->row.size - 1), 1));
+	m->row.data[2] = 0xFF; /* the number of runs */
+	assert_false(witness_init(&m->witness, buf_slice(&m->row), 1));
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(one_lost_mark_is_found_whoever_dials, begin, end),
+		cmocka_unit_test_setup_teardown(marks_outlive_restarts_and_travel_second_hand, begin, end),
+		cmocka_unit_test_setup_teardown(catching_up_and_restarting_hide_nothing, begin, end),
+		cmocka_unit_test_setup_teardown(a_node_that_hears_of_both_histories_keeps_the_proof, begin, end),
+		cmocka_unit_test_setup_teardown(a_resumed_memory_snapshot_is_found, begin, end),
+		cmocka_unit_test_setup_teardown(crashes_pauses_and_forgotten_runs_are_no_rollback, begin, end),
+		cmocka_unit_test_setup_teardown(stored_records_hurry_the_mark_and_its_witnesses_once, begin, end),
+		cmocka_unit_test_teardown(nothing_is_stored_or_sent_below_the_feature_level, end),
+		cmocka_unit_test_setup_teardown(a_damaged_row_is_refused, begin, end),
+	};
+	return test_run("witness", tests);
+}
