@@ -218,7 +218,7 @@
 #define INDEX_PAGE_SIZE     (512u << 10)          /* and their bytes, for the build */
 #define INDEX_YIELD_US      (100 * USEC_PER_MSEC) /* between two pages of the build while clients keep a core busy */
 #define INDEX_TIDY_AGE_MS   1000u /* a scan has the row of a key removed that was deleted so long ago */
-#define RANGES_MAX          256u  /* pages that a core coordinates at a time */
+#define RANGES_MAX          256u  /* pages of ordered scans that a core coordinates at a time */
 #define LISTINGS_MAX        256u  /* and that it reads at a time */
 #define RANGE_GETS_MAX      16u   /* in flight for one page */
 #define RANGE_BUILD_WAIT_US (500 * USEC_PER_MSEC) /* a page waits so long for indexes to be complete */

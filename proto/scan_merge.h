@@ -1,187 +1,221 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The merge step of a strong scan, which is a quorum read of a range of keys.
+ * The merge step of a scan that reads several replicas. At level strong it is a quorum read of a range of keys.
  *
- * Every replica lists a partition in one order: by leaf, bucket and key. A node's cursor is a position in that order
- * (docs/reference/protocol.md), so the pages of different replicas can be compared, and a scan can continue on any
- * replica.
+ * All replicas list their keys in one order, so their pages can be compared. The pages end at different keys. The
+ * merged list ends at the first of these, up to which all are complete.
  *
  * One replica may have missed writes and deletions. Every acknowledged strong write is on a quorum, which intersects
- * the quorum whose raw pages are merged. A key of which all these replicas hold the same stable copy is taken as it is.
- * Every other key is marked weak. The caller settles it with a strong get, which knows about weak copies and purged
- * tombstones, and repairs the replicas.
+ * the quorum whose pages are merged. A key is settled if every replica that was asked for it has the same stable copy.
+ * Any other key needs a get, which knows about weak copies and purged tombstones, and repairs the replicas. That
+ * includes a key which one of them does not list.
  *
- * Pure: nothing is allocated, and results point into the arguments. Inline, because replication/ links only base/.
+ * The merge copies what it keeps. Its owner releases it; `arena.used` is its size. No clock and no I/O. Inline, because
+ * replication/ links only base/.
  */
 #ifndef KV_PROTO_SCAN_MERGE_H
 #define KV_PROTO_SCAN_MERGE_H
 
-#include "base/buf.h"
-#include "base/bytes.h"
-#include "proto/keyhash.h"
-#include "proto/msg.h"
+#include "base/arena.h"
+#include "base/mutant.h"
+#include "proto/scan_position.h"
 
-struct scan_position {
-	uint16_t leaf;
-	uint32_t bucket;
-	struct slice key; /* borrowed */
+/** What settles a key. */
+enum scan_rule {
+	SCAN_ANY_COPY,    /* one replica was asked for each key */
+	SCAN_SAME_COPIES, /* the replicas agree */
+	SCAN_STRONG,      /* they agree, and the value is not about to expire */
 };
 
-/** The position of ITEM, which came in response to REQUEST in a cluster of so many PARTITIONS. */
-static inline struct scan_position scan_position_of(const struct scan_item *item, const struct msg_request *request,
-						    uint32_t partitions)
-{
-	return (struct scan_position){
-		.leaf = hash_leaf(key_hash(item->key), partitions),
-		.bucket = request->all_buckets ? item->bucket : request->bucket,
-		.key = item->key,
-	};
-}
+struct scan_entry {
+	struct scan_item item; /* with its bucket */
+	uint16_t partition;
+	uint16_t leaf; /* 0 in byte order */
+	uint16_t page; /* the number of the page that listed it */
+	bool settled;  /* `item` is the result; a tombstone if the key is absent */
+};
 
-/** Less than, equal to or greater than 0 as A comes before, at or after B. */
-static inline int scan_position_compare(struct scan_position a, struct scan_position b)
-{
-	if (a.leaf != b.leaf)
-		return a.leaf < b.leaf ? -1 : 1;
-	if (a.bucket != b.bucket)
-		return a.bucket < b.bucket ? -1 : 1;
-	return slice_compare(a.key, b.key);
-}
-
-/** Reads a node's cursor; *RET borrows from it. False if it is malformed. */
-MUST_USE static inline bool scan_position_parse(struct slice cursor, struct scan_position *ret)
-{
-	struct reader in = reader_of(cursor);
-	uint16_t leaf = reader_le16(&in);
-	uint32_t bucket = reader_le32(&in);
-	if (in.failed || in.rest.size == 0 || in.rest.size > KEY_SIZE_MAX)
-		return false;
-	*ret = (struct scan_position){.leaf = leaf, .bucket = bucket, .key = in.rest};
-	return true;
-}
-
-/** Appends the cursor of a page that begins after POSITION. */
-static inline void scan_position_append(struct buf *out, struct scan_position position)
-{
-	KV_ASSERT(position.key.size > 0);
-	buf_append_le16(out, position.leaf);
-	buf_append_le32(out, position.bucket);
-	buf_append_slice(out, position.key);
-}
-
-/** The raw pages that the replicas of a quorum returned for one request. Each cursor is empty or well-formed. */
+/** All read-only. */
 struct scan_merge {
-	const struct msg_request *request;
-	uint32_t partitions;
-	const struct msg *replies[ROW_MAX];
-	uint32_t reply_count;
+	enum scan_order order;
+	uint32_t partitions, bucket;
+	bool all_buckets;
+	struct arena arena;
+	struct scan_entry *entries;
+	uint32_t count;
+	uint16_t pages;
+	struct scan_position end; /* the last that all pages cover; without a key: they cover all that is left */
+	hlc_t clock;              /* the latest reading among the pages */
 };
+
+/** An empty merge for the responses to REQUEST, in a cluster of so many PARTITIONS. */
+static inline struct scan_merge scan_merge_of(const struct msg_request *request, enum scan_order order,
+					      uint32_t partitions)
+{
+	return (struct scan_merge){.order = order,
+				   .partitions = partitions,
+				   .bucket = request->bucket,
+				   .all_buckets = request->all_buckets,
+				   .arena = ARENA_INIT(SIZE_MAX)};
+}
+
+/** Leaves M zeroed, and accepts it so. */
+static inline void scan_merge_release(struct scan_merge *m)
+{
+	arena_release(&m->arena);
+	free(m->entries);
+	*m = (struct scan_merge){0};
+}
 
 /* ---- Private ---- */
 
-struct scan_merger {
-	const struct scan_merge *in;
-	uint32_t next[ROW_MAX]; /* index of each reply's first item that is not merged yet */
-};
-
-/** The replicas' pages end at different keys. The merged page ends at the first of these, up to which all are complete. */
-static inline struct slice scan_merge_cursor(const struct scan_merge *in, struct scan_position *ret_end)
+static inline struct slice scan_merge_copy(struct scan_merge *m, struct slice bytes)
 {
-	struct slice first = {0};
-	for (uint32_t i = 0; i < in->reply_count; i++) {
-		struct slice cursor = in->replies[i]->result.cursor;
-		struct scan_position end;
-		if (scan_position_parse(cursor, &end) &&
-		    (first.size == 0 || scan_position_compare(end, *ret_end) < 0)) {
-			first = cursor;
-			*ret_end = end;
-		}
-	}
-	return first;
+	if (bytes.size == 0)
+		return slice_of(NULL, 0);
+	struct slice copy = arena_copy(&m->arena, bytes);
+	KV_ASSERT(copy.data); /* the arena has no limit */
+	return copy;
 }
 
-/** The next item of reply INDEX, or NULL. */
-static inline const struct scan_item *scan_merge_head(const struct scan_merger *m, uint32_t index,
-						      struct scan_position *ret_position)
+static inline struct scan_position scan_entry_position(const struct scan_entry *e)
 {
-	const struct msg_result *result = &m->in->replies[index]->result;
-	if (m->next[index] == result->item_count)
-		return NULL;
-	*ret_position = scan_position_of(&result->items[m->next[index]], m->in->request, m->in->partitions);
-	return &result->items[m->next[index]];
+	return (struct scan_position){.leaf = e->leaf, .bucket = e->item.bucket, .key = e->item.key};
 }
 
-static inline bool scan_merge_least(const struct scan_merger *m, struct scan_position *ret)
+static inline bool scan_merge_covers(const struct scan_merge *m, struct scan_position position)
 {
-	bool found = false;
-	for (uint32_t i = 0; i < m->in->reply_count; i++) {
-		struct scan_position head;
-		if (scan_merge_head(m, i, &head) && (!found || scan_position_compare(head, *ret) < 0)) {
-			*ret = head;
-			found = true;
-		}
-	}
-	return found;
+	int order = scan_position_compare(position, m->end);
+	return m->end.key.size == 0 || (m->order == SCAN_DESCENDING ? order >= 0 : order <= 0);
 }
 
-/** Consumes the copies of the key at POSITION. The result is marked weak unless all replicas hold the same stable copy. */
-static inline struct scan_item scan_merge_key(struct scan_merger *m, struct scan_position position)
+static inline int scan_entry_ascending(const void *first, const void *second)
 {
-	struct scan_item merged = {0};
-	uint32_t copies = 0;
-	for (uint32_t i = 0; i < m->in->reply_count; i++) {
-		struct scan_position head;
-		const struct scan_item *item = scan_merge_head(m, i, &head);
-		if (!item || scan_position_compare(head, position) != 0)
-			continue;
-		m->next[i]++;
-		if (copies++ == 0)
-			merged = *item;
-		merged.weak |= item->weak || item->ver.hlc != merged.ver.hlc || item->ver.id != merged.ver.id;
-		merged.strong |= item->strong;
-		merged.fence = MAX(merged.fence, item->fence);
+	const struct scan_entry *a = first, *b = second;
+	int order = scan_position_compare(scan_entry_position(a), scan_entry_position(b));
+	return order != 0 ? order : (int)a->page - (int)b->page;
+}
+
+static inline int scan_entry_descending(const void *first, const void *second)
+{
+	return scan_entry_ascending(second, first);
+}
+
+/** Combines the copies of the key at *AT, for which ASKED replicas were asked, and moves *AT past them. */
+static inline struct scan_entry scan_merge_combine(const struct scan_merge *m, uint32_t asked, uint32_t *at)
+{
+	struct scan_entry e = m->entries[*at];
+	struct scan_position position = scan_entry_position(&e);
+	uint32_t agreeing = 0, copies = 0;
+	for (; *at < m->count && scan_position_compare(scan_entry_position(&m->entries[*at]), position) == 0;
+	     ++*at) {
+		const struct scan_item *copy = &m->entries[*at].item;
+		agreeing += !copy->weak && copy->ver.hlc == e.item.ver.hlc && copy->ver.id == e.item.ver.id;
+		copies++;
+		e.item.strong |= copy->strong;
+		e.item.fence = MAX(e.item.fence, copy->fence);
 	}
-	KV_ASSERT(copies > 0);
-	merged.weak |= copies < m->in->reply_count;
-	merged.bucket = position.bucket;
-	return merged;
+	e.settled = agreeing == (MUTANT(rangeunlisted) ? copies : asked);
+	e.item.weak = false;
+	return e;
+}
+
+/**
+ * At level strong a value expires by a ballot, which a get runs. So a value is left to a get as soon as any clock in
+ * the cluster may have reached its end.
+ */
+static inline void scan_entry_judge_expiry(struct scan_entry *e, enum scan_rule rule, hlc_t now)
+{
+	if (e->item.expires_ms == 0 || e->item.tombstone)
+		return;
+	hlc_t end = hlc_from_ms(e->item.expires_ms);
+	if (rule != SCAN_STRONG)
+		e->item.tombstone = end <= now;
+	else if (end <= now + hlc_from_ms(2 * (uint64_t)MAX_DRIFT_MS) && !MUTANT(rangeexpired))
+		e->settled = false;
 }
 
 /* ---- Merging ---- */
 
-/** The most items that scan_merge_run can return. */
-static inline size_t scan_merge_capacity(const struct scan_merge *m)
+/**
+ * Takes one replica's page, tombstones included. WANTED has a bit for each partition that the replica was asked for,
+ * lowest bit first; NULL means all. False, and nothing is taken, if the page's cursor is malformed.
+ */
+MUST_USE static inline bool scan_merge_add(struct scan_merge *m, const struct msg *reply, const uint8_t *wanted)
 {
-	size_t capacity = 0;
-	for (uint32_t i = 0; i < m->reply_count; i++)
-		capacity += m->replies[i]->result.item_count;
-	return capacity;
+	const struct msg_result *page = &reply->result;
+	struct scan_position end = {.bucket = m->bucket, .key = page->cursor};
+	if (page->cursor.size > 0 && m->order == SCAN_BY_LEAF && !scan_position_parse(page->cursor, &end))
+		return false;
+	if (page->cursor.size > 0 && scan_merge_covers(m, end) && !MUTANT(rangenoend)) {
+		m->end = end;
+		m->end.key = scan_merge_copy(m, end.key);
+	}
+	m->entries = xrealloc(m->entries, (m->count + page->item_count + 1) * sizeof *m->entries);
+	for (uint32_t i = 0; i < page->item_count; i++) {
+		struct scan_entry e = {.item = page->items[i], .page = m->pages};
+		uint64_t hash = key_hash(e.item.key);
+		e.partition = hash_partition(hash, m->partitions);
+		e.leaf = m->order == SCAN_BY_LEAF ? hash_leaf(hash, m->partitions) : 0;
+		e.item.bucket = m->all_buckets ? e.item.bucket : m->bucket;
+		if (!scan_merge_covers(m, scan_entry_position(&e)))
+			break;
+		if (wanted && !(wanted[e.partition / 8] >> e.partition % 8 & 1))
+			continue;
+		e.item.key = scan_merge_copy(m, e.item.key);
+		e.item.value = scan_merge_copy(m, e.item.value);
+		m->entries[m->count++] = e;
+	}
+	m->pages++;
+	m->clock = MAX(m->clock, reply->hlc);
+	return true;
 }
 
 /**
- * Fills ITEMS with the live keys and the keys that are marked weak, each with its bucket, and returns their number.
- * *RET_CURSOR is where the next page begins; it is empty at the end of the partition.
+ * After the last page: leaves one entry for each key up to the end, in order. ASKED has the number of replicas that were
+ * asked for each partition; NULL means one for each page. NOW is the caller's cluster clock, or 0.
  */
-static inline uint32_t scan_merge_run(const struct scan_merge *m, struct scan_item *items, struct slice *ret_cursor)
+static inline void scan_merge_run(struct scan_merge *m, const uint8_t *asked, enum scan_rule rule, hlc_t now)
 {
-	KV_ASSERT(m->reply_count > 0 && m->reply_count <= ROW_MAX);
-	struct scan_merger merge = {.in = m};
-	struct scan_position position = {0}, end = {0};
+	KV_ASSERT(m->pages > 0);
+	if (m->pages > 1)
+		qsort(m->entries, m->count, sizeof *m->entries,
+		      m->order == SCAN_DESCENDING ? scan_entry_descending : scan_entry_ascending);
 	uint32_t count = 0;
-	hlc_t now = 0;
-	for (uint32_t i = 0; i < m->reply_count; i++)
-		now = MAX(now, m->replies[i]->hlc);
-	*ret_cursor = scan_merge_cursor(m, &end);
-	while (scan_merge_least(&merge, &position) &&
-	       (ret_cursor->size == 0 || scan_position_compare(position, end) <= 0)) {
-		struct scan_item item = scan_merge_key(&merge, position);
-		/* A value expires by a ballot, which a get runs, as soon as any clock may have reached its end. */
-		item.weak |= !item.tombstone && item.expires_ms != 0 &&
-			     hlc_from_ms(item.expires_ms) <= now + hlc_from_ms(2 * (uint64_t)MAX_DRIFT_MS);
-		if (item.weak || !item.tombstone)
-			items[count++] = item;
+	for (uint32_t at = 0; at < m->count && scan_merge_covers(m, scan_entry_position(&m->entries[at]));) {
+		struct scan_entry e =
+			scan_merge_combine(m, asked ? asked[m->entries[at].partition] : m->pages, &at);
+		e.settled |= rule == SCAN_ANY_COPY;
+		scan_entry_judge_expiry(&e, rule, MAX(now, m->clock));
+		m->entries[count++] = e;
 	}
-	return count;
+	m->count = count;
+}
+
+/** Settles entry INDEX with the result of its get. GOT is NULL if the key is absent. */
+static inline void scan_merge_settle(struct scan_merge *m, uint32_t index, const struct msg_result *got)
+{
+	KV_ASSERT(index < m->count && !m->entries[index].settled);
+	struct scan_item *item = &m->entries[index].item;
+	m->entries[index].settled = true;
+	item->tombstone = !got;
+	if (!got)
+		return;
+	item->value = scan_merge_copy(m, got->value);
+	item->value_hash = got->value_hash;
+	item->ver = item->org = got->version;
+	item->expires_ms = got->expires_ms;
+}
+
+/** Appends the cursor of the page that follows the first TAKEN entries; nothing at the end of the partition or range. */
+static inline void scan_merge_cursor(const struct scan_merge *m, uint32_t taken, struct buf *out)
+{
+	KV_ASSERT(taken <= m->count && (taken > 0 || m->count == 0));
+	struct scan_position last = taken < m->count ? scan_entry_position(&m->entries[taken - 1]) : m->end;
+	if (m->order == SCAN_BY_LEAF && last.key.size > 0)
+		scan_position_append(out, last);
+	else
+		buf_append_slice(out, last.key);
 }
 
 #endif

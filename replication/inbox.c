@@ -32,7 +32,6 @@
 #include "replication/peers/map_spread.h"
 #include "replication/peers/probe.h"
 #include "replication/range/listing.h"
-#include "replication/range/range.h"
 #include "replication/repair/exchange.h"
 #include "replication/repair/repair.h"
 #include "replication/repair/tree_serve.h"
@@ -174,14 +173,6 @@ static void on_feed(struct node_core *core, node_id from, const struct msg *m)
 		journal_asked(core, from, m);
 }
 
-static void on_list(struct node_core *core, node_id from, const struct msg *m)
-{
-	if (m->reply)
-		range_listed(core, from, m);
-	else
-		listing_asked(core, from, m);
-}
-
 static void on_gc(struct node_core *core, node_id from, const struct msg *m)
 {
 	if (m->reply && exchange_key_answered(core, from, m))
@@ -268,7 +259,7 @@ static handler_fn *handler_of(uint16_t opcode)
 	case OP_CENSUS:
 		return on_census;
 	case OP_LIST:
-		return on_list;
+		return listing_asked;
 	case OP_TIDY:
 		return listing_tidy;
 	case OP_PROBE:
@@ -293,8 +284,6 @@ void inbox_take(struct node_core *core, node_id from, const struct msg *m, usec_
 	core_observe(core, m->hlc);
 	/* Past this check only the handlers of SENT_BY_ANY_NODE can find no map, or a sender that is not in it. */
 	if (!opcode_accepts(m->opcode, sender_of(core, from)))
-		return;
-	if (m->opcode == OP_GET && m->reply && range_got(core, m))
 		return;
 	if (m->reply && core->calls.count > 0 && calls_answered(core, from, m))
 		return;

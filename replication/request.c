@@ -236,8 +236,8 @@ static void start_scan(struct node_core *core, struct op *op, const struct msg *
 {
 	int position = row_position(&op->row, core->self);
 	if (m->request.level == LEVEL_STRONG && !m->request.raw) {
-		op->class = &op_gather_class;
-		op_gather_start(core, op, m);
+		op->class = &range_class;
+		range_start(core, op, m);
 	} else if (m->request.raw || (position >= 0 && op->row.old & 1u << position)) {
 		op_scan_start(core, op, m);
 	} else {

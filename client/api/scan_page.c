@@ -5,12 +5,10 @@
 
 void scan_page_release(struct scan_page *page)
 {
-	for (uint32_t i = 0; i < page->reply_count; i++)
-		reply_unref(page->replies[i]);
-	for (uint32_t i = 0; i < page->read_count; i++)
-		kv_item_release(&page->reads[i]);
+	reply_unref(page->reply);
+	scan_merge_release(&page->merge);
+	buf_release(&page->merged_cursor);
 	free(page->items);
-	free(page->reads);
 	*page = (struct scan_page){0};
 }
 

@@ -11,10 +11,9 @@ struct scan_page {
 	struct scan_item *items;
 	uint32_t item_count;
 	struct slice cursor; /* where the next page begins; empty: the partition is done */
-	struct reply *replies[ROW_MAX];
-	uint32_t reply_count;
-	struct kv_item *reads; /* results of strong reads of single keys */
-	uint32_t read_count;
+	struct reply *reply; /* of one node; or the rest, for the pages of a quorum */
+	struct scan_merge merge;
+	struct buf merged_cursor;
 };
 
 /** Frees what PAGE owns and leaves it empty. */

@@ -46,6 +46,7 @@ static void poll_reset(struct poll *poll)
 	const struct map_desc *map = map_of(poll->quorum);
 	uint16_t partition = poll->request->partition;
 	scan_page_release(poll->page);
+	poll->page->merge = scan_merge_of(poll->request, SCAN_BY_LEAF, map->partitions);
 	poll->answered = poll->failed = 0;
 	poll->epoch_max = 0;
 	poll->config_epoch = map->config_epochs[partition];
@@ -97,26 +98,25 @@ static bool poll_note(struct poll *poll, uint32_t index, struct request *r)
 {
 	struct reply *reply = TAKE_PTR(r->reply);
 	struct kv_error error = r->error;
-	struct scan_position end;
-	if (error.status == KV_OK && scan_page_check(reply, poll->request, &error) == KV_OK &&
-	    reply->msg.result.cursor.size > 0 && !scan_position_parse(reply->msg.result.cursor, &end))
-		client_error(&error, KV_INTERNAL, "node %u sent a malformed scan cursor", r->node);
+	if (error.status == KV_OK)
+		(void)!scan_page_check(reply, poll->request, &error);
 	if (error.status == KV_NOT_FOUND) /* the caller would take it for the end of the scan */
 		client_error(&error, KV_INTERNAL, "node %u does not know the partition", r->node);
 	/* The node lacks the map, or this client's I/O thread does and therefore has no address for the node. */
 	bool lags = error.status == KV_OK ? reply->msg.epoch < poll->config_epoch
 					  : error.status == KV_INVALID && r->sent_count == 0;
+	if (error.status == KV_OK && !lags && !scan_merge_add(&poll->page->merge, &reply->msg, NULL))
+		client_error(&error, KV_INTERNAL, "node %u sent a malformed scan cursor", r->node);
 	bool counts = error.status == KV_OK && !lags;
 	poll->quorum->suspect[r->node] = !counts;
 	if (counts) {
-		KV_ASSERT(poll->page->reply_count < ROW_MAX);
-		poll->page->replies[poll->page->reply_count++] = reply;
 		poll->answered |= 1u << index;
 		poll->newest = reply->msg.epoch > poll->epoch_max ? r->node : poll->newest;
 		poll->epoch_max = MAX(poll->epoch_max, reply->msg.epoch);
-		return true;
 	}
 	reply_unref(reply);
+	if (counts)
+		return true;
 	if (lags)
 		return false;
 	poll->failed |= 1u << index;
@@ -209,36 +209,11 @@ static enum kv_status poll_run(struct poll *poll, struct kv_error *err)
 			    poll->request->partition, poll->error.message);
 }
 
-/* ---- Merging ---- */
-
-static void merge_replies(struct scan_page *page, const struct msg_request *request, uint32_t partitions)
-{
-	struct scan_merge m = {.request = request, .partitions = partitions, .reply_count = page->reply_count};
-	for (uint32_t i = 0; i < page->reply_count; i++)
-		m.replies[i] = &page->replies[i]->msg;
-	page->items = xcalloc(scan_merge_capacity(&m) + 1, sizeof *page->items);
-	page->item_count = scan_merge_run(&m, page->items, &page->cursor);
-}
-
 /* ---- Settling disagreements ---- */
 
-/** Replaces ITEM by the result of the strong get R: a value, or a tombstone. */
-static void settle_item(struct scan_page *page, struct scan_item *item, struct request *r)
-{
-	item->weak = false;
-	item->tombstone = r->error.status != KV_OK;
-	if (!item->tombstone) {
-		const struct msg_result *result = &r->reply->msg.result;
-		item->value = result->value;
-		item->value_hash = result->value_hash;
-		item->ver = item->org = result->version;
-		item->expires_ms = result->expires_ms;
-	}
-	page->reads[page->read_count++] = call_take_item(r);
-}
-
-static enum kv_status settle_items(struct scan_quorum *quorum, struct scan_page *page,
-				   struct scan_item *const *items, size_t count, struct kv_error *err)
+/** Reads the COUNT entries at INDEXES strongly, all at once. */
+static enum kv_status settle_entries(struct scan_quorum *quorum, struct scan_merge *merge, const uint32_t *indexes,
+				     size_t count, struct kv_error *err)
 {
 	KV_ASSERT(count > 0 && count <= READS_AT_ONCE);
 	CLEANUP(free_ptr) struct call *calls = xcalloc(count, sizeof *calls);
@@ -247,8 +222,9 @@ static enum kv_status settle_items(struct scan_quorum *quorum, struct scan_page 
 	options.level = KV_LEVEL_STRONG;
 	options.timeout_ms = quorum->timeout_ms;
 	for (size_t i = 0; i < count; i++) {
-		const struct call_what what = {.opcode = OP_GET, .key = items[i]->key};
-		options.bucket = items[i]->bucket;
+		const struct scan_item *item = &merge->entries[indexes[i]].item;
+		const struct call_what what = {.opcode = OP_GET, .key = item->key};
+		options.bucket = item->bucket;
 		enum kv_status prepared =
 			call_prepare(quorum->client, &calls[i].request, &what, &options, call_done, err);
 		KV_ASSERT(prepared == KV_OK); /* the decoder has checked the size of the key */
@@ -258,43 +234,47 @@ static enum kv_status settle_items(struct scan_quorum *quorum, struct scan_page 
 	if (status != KV_OK)
 		return status;
 	for (size_t i = 0; i < count; i++) {
-		const struct kv_error *error = &calls[i].request.error;
-		if (error->status != KV_OK && error->status != KV_NOT_FOUND)
-			status = client_error(err, error->status, "%s", error->message);
-		settle_item(page, items[i], &calls[i].request);
+		struct request *r = &calls[i].request;
+		if (r->error.status != KV_OK && r->error.status != KV_NOT_FOUND)
+			status = client_error(err, r->error.status, "%s", r->error.message);
+		scan_merge_settle(merge, indexes[i], r->error.status == KV_OK ? &r->reply->msg.result : NULL);
+		struct kv_item read = call_take_item(r);
+		kv_item_release(&read);
 	}
 	return status;
 }
 
-/** Reads the keys that are marked weak, and removes those that turn out to be absent. */
-static enum kv_status settle_page(struct scan_quorum *quorum, struct scan_page *page, struct kv_error *err)
+/** Merges the replies, settles every key, and lists those that are live. */
+static enum kv_status finish_page(struct scan_quorum *quorum, struct scan_page *page, struct kv_error *err)
 {
-	struct scan_item *batch[READS_AT_ONCE];
+	struct scan_merge *merge = &page->merge;
+	uint32_t batch[READS_AT_ONCE];
 	size_t count = 0;
-	page->reads = xcalloc(page->item_count + 1, sizeof *page->reads);
-	for (uint32_t i = 0; i < page->item_count; i++) {
-		if (page->items[i].weak)
-			batch[count++] = &page->items[i];
-		if (count == READS_AT_ONCE || (count > 0 && i + 1 == page->item_count)) {
-			enum kv_status status = settle_items(quorum, page, batch, count, err);
+	scan_merge_run(merge, /* asked= */ NULL, SCAN_STRONG, /* now= */ 0);
+	for (uint32_t i = 0; i < merge->count; i++) {
+		if (!merge->entries[i].settled)
+			batch[count++] = i;
+		if (count == READS_AT_ONCE || (count > 0 && i + 1 == merge->count)) {
+			enum kv_status status = settle_entries(quorum, merge, batch, count, err);
 			if (status != KV_OK)
 				return status;
 			count = 0;
 		}
 	}
-	uint32_t kept = 0;
-	for (uint32_t i = 0; i < page->item_count; i++) {
-		if (!page->items[i].tombstone)
-			page->items[kept++] = page->items[i];
+	page->items = xcalloc(merge->count + 1, sizeof *page->items);
+	for (uint32_t i = 0; i < merge->count; i++) {
+		if (!merge->entries[i].item.tombstone)
+			page->items[page->item_count++] = merge->entries[i].item;
 	}
-	page->item_count = kept;
+	scan_merge_cursor(merge, merge->count, &page->merged_cursor);
+	page->cursor = buf_slice(&page->merged_cursor);
 	return KV_OK;
 }
 
 enum kv_status scan_quorum_read(struct scan_quorum *quorum, const struct msg_request *request,
 				struct scan_page *page, struct kv_error *err)
 {
-	KV_ASSERT(page->reply_count == 0);
+	KV_ASSERT(page->merge.pages == 0);
 	KV_ASSERT(request->partition < map_of(quorum)->partitions);
 	struct poll poll = {
 		.quorum = quorum,
@@ -305,10 +285,8 @@ enum kv_status scan_quorum_read(struct scan_quorum *quorum, const struct msg_req
 	enum kv_status status = call_may_wait(quorum->client, err);
 	if (status == KV_OK)
 		status = poll_run(&poll, err);
-	if (status == KV_OK) {
-		merge_replies(page, request, map_of(quorum)->partitions);
-		status = settle_page(quorum, page, err);
-	}
+	if (status == KV_OK)
+		status = finish_page(quorum, page, err);
 	if (status != KV_OK)
 		scan_page_release(page);
 	return status;

@@ -51,8 +51,7 @@ static enum kv_status read_one_replica(struct scan_walk *walk, const struct msg_
 		.items = xcalloc(result->item_count + 1, sizeof *result->items),
 		.item_count = result->item_count,
 		.cursor = result->cursor,
-		.replies = {call.request.reply},
-		.reply_count = 1,
+		.reply = call.request.reply,
 	};
 	for (uint32_t i = 0; i < result->item_count; i++)
 		walk->page.items[i] = result->items[i];

@@ -11,7 +11,6 @@ replication_sources += files(
   'op_delegate.c',
   'op_direct.c',
   'op_forward.c',
-  'op_gather.c',
   'op_get.c',
   'op_heard.c',
   'op_internal.c',

@@ -149,8 +149,6 @@ void op_free(struct node_core *core, struct op *op)
 	blob_unref(op->made);
 	recall_release(core, op);
 	drop_value(core, op);
-	if (op->gather)
-		op_gather_release(core, op);
 	free_copy(op->handed);
 	free_copy(op->eventual);
 	if (op->partner) {

@@ -16,7 +16,6 @@
 #include "replication/model/session.h"
 #include "replication/op/change.h"
 
-struct gather;
 struct op;
 struct recall_note;
 struct turn;
@@ -137,8 +136,7 @@ struct op {
 	uint16_t partition, leaf;
 	struct row row; /* nodes points into row_nodes */
 	node_id row_nodes[ROW_MAX];
-	node_id forward_to;    /* PHASE_FORWARDING: who was asked */
-	struct gather *gather; /* a strong scan's pages; NULL for other operations */
+	node_id forward_to; /* PHASE_FORWARDING: who was asked */
 
 	/* the present phase */
 	struct quorum quorum;
@@ -356,11 +354,10 @@ void op_direct_start(struct node_core *core, struct op *op); /* strong put, dele
 void op_update_start(struct node_core *core, struct op *op); /* every other strong write; OUTCOME */
 void op_forward_start(struct node_core *core, struct op *op, const struct msg *m);
 void op_scan_start(struct node_core *core, struct op *op, const struct msg *m);
-void op_gather_start(struct node_core *core, struct op *op, const struct msg *m); /* strong scan */
 void op_ledger_start(struct node_core *core, struct op *op, const struct msg *m);
 
 extern const struct op_class op_get_class, op_put_class, op_direct_class, op_update_class, op_forward_class,
-	op_scan_class, op_gather_class, op_ledger_class;
+	op_scan_class, op_ledger_class;
 
 /**
  * Reads a key from all its replicas and brings them in step, for nobody in particular. PROBED, if not NULL, hears of it and finds
@@ -446,9 +443,5 @@ void op_answer_record(struct node_core *core, struct op *op, bool visible);
 /** Dispatch: the answer of a replica, and of a node that an operation was forwarded to. */
 void op_replica_answer(struct node_core *core, node_id from, const struct msg *m);
 void op_forward_answer(struct node_core *core, node_id from, const struct msg *m);
-void op_gather_answer(struct node_core *core, struct op *op, node_id from, const struct msg *m);
-
-/** For op_free: frees op->gather. */
-void op_gather_release(struct node_core *core, struct op *op);
 
 #endif

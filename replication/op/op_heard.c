@@ -109,10 +109,6 @@ void op_replica_answer(struct node_core *core, node_id from, const struct msg *m
 void op_forward_answer(struct node_core *core, node_id from, const struct msg *m)
 {
 	struct op *op = op_find(core, m->id);
-	if (op && op->gather) {
-		op_gather_answer(core, op, from, m);
-		return;
-	}
 	if (!op || op->phase != PHASE_FORWARDING || op->opcode != m->opcode || op->forward_to != from)
 		return;
 	op_trace_replied(core, op, from, m);

@@ -126,7 +126,9 @@ static void read_rows(struct node_core *core, struct listing *l, const struct ms
 void listing_asked(struct node_core *core, node_id from, const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
-	KV_ASSERT(m->opcode == OP_LIST && !m->reply);
+	KV_ASSERT(m->opcode == OP_LIST);
+	if (m->reply)
+		return; /* too late for its scan */
 	struct listing *l = xmalloc(sizeof *l);
 	*l = (struct listing){.from = from,
 			      .id = m->id,

@@ -2,6 +2,5 @@
 replication_sources += files(
   'listing.c',
   'range.c',
-  'range_merge.c',
   'range_plan.c',
 )

@@ -1,56 +1,69 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/range/range.h"
 
+#include "proto/scan_merge.h"
 #include "replication/core/actions.h"
+#include "replication/core/call.h"
 #include "replication/index/index.h"
 #include "replication/peers/map_spread.h"
 #include "replication/peers/nearest.h"
-#include "replication/range/range_merge.h"
+#include "replication/range/range_plan.h"
+
+struct range_get {
+	struct call call;
+	struct range *range;
+	uint32_t index; /* of the entry that it settles */
+};
 
 struct range {
 	struct ilink link;
 	struct op *op;
 	struct arena texts;
 	struct msg_request request; /* its slices are in `texts` */
+	enum scan_order order;
 	enum range_cover cover;
 	uint8_t failures[NODES_MAX];
 	bool building; /* a node has said that its index is not complete */
 
-	/* The present round. */
+	/* The present round. The operation's timer ends it, so its calls have no timeouts of their own. */
 	struct range_plan plan;
-	struct range_merge merge;
-	size_t counted;   /* of the merge's memory, in core->op_bytes */
-	uint32_t missing; /* pages */
-	hlc_t clock;      /* the latest reading among them */
+	struct call pages;
+	struct scan_merge merge;
+	size_t counted; /* of the merge's memory, in core->op_bytes */
 
 	/* Entries before `taken` are on the page. Those before `asked` are settled or wait for a get. */
 	uint32_t taken, asked;
+	struct range_get reads[RANGE_GETS_MAX]; /* by the entry's index, modulo their number */
 	uint32_t item_count;
 	size_t size; /* of the items' keys and values */
 };
 
 void ranges_init(struct node_core *core) { ilist_init(&core->ranges->all); }
 
-static void count_memory(struct node_core *core, struct range *r, size_t size)
+static bool is_ordered(const struct range *r) { return r->order != SCAN_BY_LEAF; }
+
+static void count_memory(struct node_core *core, struct range *r)
 {
-	core->op_bytes = core->op_bytes - r->counted + size;
-	r->counted = size;
+	core->op_bytes = core->op_bytes - r->counted + r->merge.arena.used;
+	r->counted = r->merge.arena.used;
 }
 
 static void forget_round(struct node_core *core, struct range *r)
 {
-	count_memory(core, r, 0);
+	call_cancel(core, &r->pages);
+	for (uint32_t i = 0; i < RANGE_GETS_MAX; i++)
+		call_cancel(core, &r->reads[i].call);
 	range_plan_release(&r->plan);
-	range_merge_release(&r->merge);
-	range_merge_init(&r->merge, r->request.range.reverse);
-	r->missing = r->taken = r->asked = r->item_count = 0;
+	scan_merge_release(&r->merge);
+	count_memory(core, r);
+	r->taken = r->asked = r->item_count = 0;
 	r->size = 0;
 }
 
 static void range_free(struct node_core *core, struct range *r)
 {
-	KV_ASSERT(core->ranges->count > 0);
-	core->ranges->count--;
+	KV_ASSERT(core->ranges->ordered >= is_ordered(r));
+	core->ranges->ordered -= is_ordered(r);
 	ilist_remove(&r->link);
 	forget_round(core, r);
 	arena_release(&r->texts);
@@ -89,6 +102,9 @@ static void give_up(struct node_core *core, struct range *r)
 {
 	if (r->building)
 		fail(core, r, KV_UNSUPPORTED, "the nodes are still building their key index; try again later");
+	else if (!is_ordered(r))
+		fail(core, r, KV_UNAVAILABLE,
+		     "a strong scan needs a quorum of each partition; see 'kvctl status' for the nodes that are down");
 	else
 		fail(core, r, KV_UNAVAILABLE,
 		     "too few replicas of a partition responded (a strong scan needs a quorum, a session scan all); "
@@ -97,8 +113,7 @@ static void give_up(struct node_core *core, struct range *r)
 
 static void answer(struct node_core *core, struct range *r)
 {
-	const struct range_merge *merge = &r->merge;
-	KV_ASSERT(r->taken > 0 || merge->count == 0);
+	const struct scan_merge *merge = &r->merge;
 	struct scan_item *items = actions_alloc(core->out, MAX(r->item_count, 1u) * sizeof *items);
 	struct msg *m = op_result(core, r->op, KV_OK);
 	m->result.items = items;
@@ -108,12 +123,15 @@ static void answer(struct node_core *core, struct range *r)
 			continue;
 		item.key = actions_copy_slice(core->out, item.key);
 		item.value = actions_copy_slice(core->out, item.value);
+		item.bucket = r->request.all_buckets ? item.bucket : 0;
 		items[m->result.item_count++] = item;
 	}
 	KV_ASSERT(m->result.item_count == r->item_count);
-	struct slice cursor = r->taken < merge->count ? merge->entries[r->taken - 1].item.key : merge->end;
-	m->result.cursor = actions_copy_slice(core->out, cursor);
-	core->stats.range_pages++;
+	CLEANUP(buf_release) struct buf cursor = BUF_INIT;
+	scan_merge_cursor(merge, r->taken, &cursor);
+	m->result.cursor = actions_copy_slice(core->out, buf_slice(&cursor));
+	m->result.all_buckets = r->request.all_buckets;
+	core->stats.range_pages += is_ordered(r);
 	op_answer(core, r->op, m);
 	op_free(core, r->op);
 	range_free(core, r);
@@ -141,23 +159,29 @@ static uint32_t ms_left(const struct node_core *core, const struct op *op)
 
 /* ---- settling ---- */
 
+static call_fn on_value;
+
 /** Without a replica to ask, the entry stays unsettled until the timer ends the round. */
-static void send_get(struct node_core *core, struct range *r, struct range_entry *e)
+static void send_get(struct node_core *core, struct range *r, uint32_t index)
 {
+	const struct scan_entry *e = &r->merge.entries[index];
 	struct row row = cluster_map_row(core->map, e->partition);
 	int position = nearest_reader(core, &row, row.old);
 	if (position < 0)
 		return;
-	e->get_id = core_next_id(core);
-	struct msg *m = core_msg(core, OP_GET, e->get_id, /* reply= */ false);
-	m->request = (struct msg_request){.bucket = r->request.bucket,
+	struct msg *m = core_msg(core, OP_GET, 0, /* reply= */ false);
+	m->request = (struct msg_request){.bucket = e->item.bucket,
 					  .key = actions_copy_slice(core->out, e->item.key),
 					  .level = r->request.level,
 					  .acks = r->request.acks,
 					  .deadline_ms = ms_left(core, r->op),
 					  .forwarded = true};
-	core->stats.range_gets++;
-	core_send_shard(core, row.nodes[position], e->partition % core->config.shard_count, m);
+	struct range_get *get = &r->reads[index % RANGE_GETS_MAX];
+	get->range = r;
+	get->index = index;
+	core->stats.range_gets += is_ordered(r);
+	call_start(core, &get->call, row.nodes[position], e->partition % core->config.shard_count, m, USEC_NEVER,
+		   on_value);
 }
 
 static bool fits(const struct range *r, const struct scan_item *item)
@@ -169,9 +193,9 @@ static bool fits(const struct range *r, const struct scan_item *item)
 /** Puts settled entries on the page, and keeps gets in flight for the next few that are not. */
 static void advance(struct node_core *core, struct range *r)
 {
-	struct range_merge *merge = &r->merge;
+	const struct scan_merge *merge = &r->merge;
 	for (; r->taken < merge->count && r->item_count < r->request.limit; r->taken++) {
-		const struct range_entry *e = &merge->entries[r->taken];
+		const struct scan_entry *e = &merge->entries[r->taken];
 		if (!e->settled || !fits(r, &e->item))
 			break;
 		r->item_count += !e->item.tombstone;
@@ -183,63 +207,32 @@ static void advance(struct node_core *core, struct range *r)
 	}
 	for (; r->asked < MIN(merge->count, r->taken + RANGE_GETS_MAX); r->asked++) {
 		if (!merge->entries[r->asked].settled)
-			send_get(core, r, &merge->entries[r->asked]);
+			send_get(core, r, r->asked);
 	}
 }
 
-static void take_value(struct node_core *core, struct range *r, struct range_entry *e, const struct msg_result *got)
+static void on_value(struct node_core *core, struct call *call, const struct msg *m)
 {
-	if (got->status != KV_OK && got->status != KV_NOT_FOUND) {
+	const struct range_get *get = container_of(call, struct range_get, call);
+	struct range *r = get->range;
+	struct msg_result got = m->result;
+	if (got.status != KV_OK && got.status != KV_NOT_FOUND) {
 		end_round(core, r);
 		return;
 	}
-	struct scan_item *item = &e->item;
-	e->settled = true;
-	item->tombstone = got->status == KV_NOT_FOUND;
-	item->value = r->request.range.keys_only ? slice_of(NULL, 0) : range_merge_copy(&r->merge, got->value);
-	item->value_hash = got->value_hash;
-	item->ver = item->org = got->version;
-	item->expires_ms = got->expires_ms;
-	count_memory(core, r, r->merge.arena.used);
+	if (r->request.range.keys_only)
+		got.value = slice_of(NULL, 0);
+	scan_merge_settle(&r->merge, get->index, got.status == KV_OK ? &got : NULL);
+	count_memory(core, r);
 	advance(core, r);
-}
-
-bool range_got(struct node_core *core, const struct msg *m)
-{
-	const struct ilist *all = &core->ranges->all;
-	for (struct ilink *link = ilist_first(all); link; link = ilist_next(all, link)) {
-		struct range *r = container_of(link, struct range, link);
-		for (uint32_t i = r->taken; i < r->asked; i++) {
-			struct range_entry *e = &r->merge.entries[i];
-			if (e->settled || e->get_id == 0 || e->get_id != m->id)
-				continue;
-			take_value(core, r, e, &m->result);
-			return true;
-		}
-	}
-	return false;
-}
-
-/**
- * At level strong a value expires by a ballot, which a get runs. So a value is left to a get as soon as any clock in
- * the cluster may have reached its end.
- */
-static void judge_expiry(const struct node_core *core, const struct range *r, struct range_entry *e)
-{
-	if (e->item.expires_ms == 0 || e->item.tombstone)
-		return;
-	hlc_t end = hlc_from_ms(e->item.expires_ms), now = MAX(r->clock, core_clock(core));
-	if (r->request.level != LEVEL_STRONG)
-		e->item.tombstone = end <= now;
-	else if (end <= now + hlc_from_ms(2 * (uint64_t)MAX_DRIFT_MS) && !MUTANT(rangeexpired))
-		e->settled = false;
 }
 
 static void merge_pages(struct node_core *core, struct range *r)
 {
-	range_merge_run(&r->merge, &r->plan, /* trusting= */ r->cover == COVER_ONE);
-	for (uint32_t i = 0; i < r->merge.count; i++)
-		judge_expiry(core, r, &r->merge.entries[i]);
+	enum scan_rule rule = r->cover == COVER_ONE ? SCAN_ANY_COPY : SCAN_SAME_COPIES;
+	call_cancel(core, &r->pages);
+	scan_merge_run(&r->merge, r->plan.copies, r->request.level == LEVEL_STRONG ? SCAN_STRONG : rule,
+		       core_clock(core));
 	r->building = false;
 	op_await(core, r->op);
 	advance(core, r);
@@ -247,30 +240,41 @@ static void merge_pages(struct node_core *core, struct range *r)
 
 /* ---- gathering ---- */
 
-static void send_list(struct node_core *core, const struct range *r, const struct range_share *share)
+static void ask_page(struct node_core *core, const struct range *r, const struct range_share *share)
 {
-	struct msg *m = core_msg(core, OP_LIST, r->op->id, /* reply= */ false);
+	struct msg *m = core_msg(core, is_ordered(r) ? OP_LIST : OP_SCAN, r->pages.id, /* reply= */ false);
 	const struct msg_request *q = &r->request;
-	struct slice partitions = slice_of(share->partitions.bits, (r->plan.partitions + 7) / 8);
-	m->epoch = share->epoch; /* maps that differ elsewhere do no harm */
 	m->request = (struct msg_request){
 		.bucket = q->bucket,
 		.prefix = actions_copy_slice(core->out, q->prefix),
 		.cursor = actions_copy_slice(core->out, q->cursor),
 		.limit = BUGGIFY(core, range_page_short) ? 1 : range_plan_rows(&r->plan, share, q->limit),
-		.range = {.from = actions_copy_slice(core->out, q->range.from),
-			  .to = actions_copy_slice(core->out, q->range.to),
-			  .reverse = q->range.reverse,
-			  .keys_only = q->range.keys_only,
-			  .partitions = actions_copy_slice(core->out, partitions)},
 	};
+	if (is_ordered(r)) {
+		struct slice partitions = slice_of(share->partitions.bits, (r->plan.partitions + 7) / 8);
+		m->epoch = share->epoch; /* maps that differ elsewhere do no harm */
+		m->request.range = q->range;
+		m->request.range.from = actions_copy_slice(core->out, q->range.from);
+		m->request.range.to = actions_copy_slice(core->out, q->range.to);
+		m->request.range.partitions = actions_copy_slice(core->out, partitions);
+	} else {
+		m->request.partition = r->op->partition;
+		m->request.all_buckets = q->all_buckets;
+		m->request.level = LEVEL_STRONG; /* a node whose clock is off refuses it */
+		m->request.deadline_ms = ms_left(core, r->op);
+		m->request.raw = m->request.forwarded = true;
+	}
 	core_send(core, share->node, m);
 }
 
+static call_fn on_page;
+
 static void begin_round(struct node_core *core, struct range *r)
 {
+	uint32_t partitions = core->map->desc.partitions, first = is_ordered(r) ? 0 : r->op->partition;
 	forget_round(core, r);
-	if (!range_plan_make(&r->plan, core, r->cover, r->failures)) {
+	if (!range_plan_make(&r->plan, core, first, is_ordered(r) ? partitions : first + 1, r->cover,
+			     r->failures)) {
 		r->building = false;
 		give_up(core, r);
 		return;
@@ -278,9 +282,10 @@ static void begin_round(struct node_core *core, struct range *r)
 	op_pause(core, r->op, PHASE_SCANNING, r->op->deadline_us);
 	op_await(core, r->op);
 	r->op->rounds++;
-	r->missing = r->plan.share_count;
+	r->merge = scan_merge_of(&r->request, r->order, partitions);
+	call_open(core, &r->pages, is_ordered(r) ? OP_LIST : OP_SCAN, USEC_NEVER, on_page);
 	for (uint32_t i = 0; i < r->plan.share_count; i++)
-		send_list(core, r, &r->plan.shares[i]);
+		ask_page(core, r, &r->plan.shares[i]);
 }
 
 static void blame(struct range *r, node_id node)
@@ -290,7 +295,7 @@ static void blame(struct range *r, node_id node)
 
 static void take_refusal(struct node_core *core, struct range *r, node_id from, enum kv_status status)
 {
-	if (status == KV_UNSUPPORTED) {
+	if (status == KV_UNSUPPORTED && is_ordered(r)) {
 		fail(core, r, KV_UNSUPPORTED, no_index_text);
 		return;
 	}
@@ -298,32 +303,44 @@ static void take_refusal(struct node_core *core, struct range *r, node_id from, 
 		fail(core, r, KV_REFUSED, "the bucket was dropped");
 		return;
 	}
-	r->building = status == KV_NOT_READY;
+	r->building = status == KV_NOT_READY && is_ordered(r);
 	blame(r, from);
 	end_round(core, r);
 }
 
-void range_listed(struct node_core *core, node_id from, const struct msg *m)
+/**
+ * A page counts only if its node had the plan's replica set from before the request until it responded. A node checks
+ * that for a LIST. For a SCAN it only names its map, which is compared here with a map that is at least as new.
+ */
+static enum kv_status judge_page(const struct node_core *core, const struct range *r,
+				 const struct range_share *share, const struct msg *m)
 {
-	KV_ASSERT(m->opcode == OP_LIST && m->reply);
-	if (m->epoch > core_epoch(core))
-		map_spread_pull(core, from);
-	struct op *op = op_find(core, m->id);
-	if (!op || op->class != &range_class)
-		return;
-	struct range *r = range_of(core, op);
-	struct range_share *share = range_plan_find(&r->plan, from);
+	if (m->result.status != KV_OK || is_ordered(r))
+		return m->result.status;
+	if (m->epoch < share->epoch || m->epoch > core_epoch(core) ||
+	    cluster_map_row(core->map, r->op->partition).config_epoch != share->epoch)
+		return KV_STALE;
+	return m->result.all_buckets == r->request.all_buckets ? KV_OK : KV_UNSUPPORTED;
+}
+
+static void on_page(struct node_core *core, struct call *call, const struct msg *m)
+{
+	struct range *r = container_of(call, struct range, pages);
+	struct range_share *share = range_plan_find(&r->plan, call->from);
 	if (!share || share->answered)
 		return;
-	if (m->result.status != KV_OK) {
-		take_refusal(core, r, from, m->result.status);
+	if (m->epoch > core_epoch(core))
+		map_spread_pull(core, share->node);
+	enum kv_status status = judge_page(core, r, share, m);
+	if (status == KV_OK && !scan_merge_add(&r->merge, m, share->partitions.bits))
+		status = KV_INVALID;
+	if (status != KV_OK) {
+		take_refusal(core, r, share->node, status);
 		return;
 	}
 	share->answered = true;
-	r->clock = MAX(r->clock, m->hlc);
-	range_merge_add(&r->merge, &r->plan, share, &m->result);
-	count_memory(core, r, r->merge.arena.used);
-	if (--r->missing == 0)
+	count_memory(core, r);
+	if (r->merge.pages == r->plan.share_count)
 		merge_pages(core, r);
 }
 
@@ -371,25 +388,14 @@ static void take_level(struct range *r, const struct msg_request *q)
 		r->cover = r->request.acks == ACKS_ALL ? COVER_ALL : COVER_ONE;
 }
 
-void range_start(struct node_core *core, struct op *op, const struct msg *m)
+static void start_ordered(struct node_core *core, struct range *r, const struct msg_request *q)
 {
-	const struct msg_request *q = &m->request;
-	KV_ASSERT(op->class == &range_class);
-	struct range *r = xcalloc(1, sizeof *r);
-	ilist_push_back(&core->ranges->all, &r->link);
-	core->ranges->count++;
-	r->op = op;
-	r->texts = ARENA_INIT(SIZE_MAX);
-	r->request = (struct msg_request){.bucket = q->bucket,
-					  .prefix = keep(r, q->prefix),
-					  .cursor = keep(r, q->cursor),
-					  .limit = q->limit ? MIN(q->limit, SCAN_ITEMS_MAX) : SCAN_ITEMS_MAX,
-					  .range = {.from = keep(r, q->range.from),
-						    .to = keep(r, q->range.to),
-						    .reverse = q->range.reverse,
-						    .keys_only = q->range.keys_only}};
-	take_level(r, q);
-	op->phase = PHASE_SCANNING;
+	core->ranges->ordered++;
+	r->order = q->range.reverse ? SCAN_DESCENDING : SCAN_ASCENDING;
+	r->request.range.from = keep(r, q->range.from);
+	r->request.range.to = keep(r, q->range.to);
+	r->request.range.reverse = q->range.reverse;
+	r->request.range.keys_only = q->range.keys_only;
 	if (q->raw || q->all_buckets)
 		fail(core, r, KV_INVALID,
 		     "an ordered scan lists the live keys of one bucket; use SCAN for anything else");
@@ -398,9 +404,35 @@ void range_start(struct node_core *core, struct op *op, const struct msg *m)
 		     "ordered scans need feature level 3; upgrade every node, then run 'kvctl upgrade finalize'");
 	else if (!index_covers(core, q->bucket))
 		fail(core, r, KV_UNSUPPORTED, no_index_text);
-	else if (core->ranges->count > RANGES_MAX)
+	else if (core->ranges->ordered > RANGES_MAX)
 		fail(core, r, KV_OVERLOADED,
 		     "too many ordered scans in flight on this node; slow down or use another node");
+	else
+		begin_round(core, r);
+}
+
+void range_start(struct node_core *core, struct op *op, const struct msg *m)
+{
+	const struct msg_request *q = &m->request;
+	KV_ASSERT(op->class == &range_class);
+	KV_ASSERT(m->opcode == OP_RANGE || (q->level == LEVEL_STRONG && !q->raw));
+	struct range *r = xcalloc(1, sizeof *r);
+	ilist_push_back(&core->ranges->all, &r->link);
+	r->op = op;
+	r->order = SCAN_BY_LEAF;
+	r->texts = ARENA_INIT(SIZE_MAX);
+	r->request = (struct msg_request){.bucket = q->bucket,
+					  .all_buckets = q->all_buckets,
+					  .prefix = keep(r, q->prefix),
+					  .cursor = keep(r, q->cursor),
+					  .limit = q->limit ? MIN(q->limit, SCAN_ITEMS_MAX) : SCAN_ITEMS_MAX};
+	take_level(r, q);
+	op->phase = PHASE_SCANNING;
+	struct scan_position start;
+	if (m->opcode == OP_RANGE)
+		start_ordered(core, r, q);
+	else if (q->cursor.size > 0 && !scan_position_parse(q->cursor, &start))
+		fail(core, r, KV_INVALID, "the cursor does not come from a scan of this partition");
 	else
 		begin_round(core, r);
 }

@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * One page of an ordered scan (RANGE), coordinated by any core: a scatter-gather over the nodes' key indexes.
+ * One page of a scan that a core coordinates: a scatter-gather over replicas. The core need not be a replica itself.
  *
- * The core picks enough replicas of every partition for the level (range_plan.h), asks each of those nodes for one page
- * (listing.h) and merges the pages (range_merge.h). A key on which the replicas differ is settled by a get at the same
- * level. If a node refuses or is silent, the round begins again with a new plan that avoids it.
+ * An ordered scan (RANGE) covers all partitions, and sends LIST to the nodes' key indexes (listing.h). A strong SCAN
+ * covers one partition, and sends the raw SCAN that every release serves. The rest is the same for both.
  *
- * The cursor is the last key examined, and nothing is kept between pages. A page ends early, with a cursor, when a get
- * fails or time runs short. Errors are KV_UNSUPPORTED (no usable index) and KV_UNAVAILABLE.
+ * The core picks enough replicas of each partition for the level (range_plan.h), asks each of those nodes for one page
+ * and merges the pages (proto/scan_merge.h). A key on which the replicas differ is settled by a get at the same level.
+ * If a node refuses or is silent, the round begins again with a new plan that avoids it.
+ *
+ * The cursor is the last position examined, and nothing is kept between pages. A page ends early, with a cursor, when a
+ * get fails or time runs short. Errors are KV_UNSUPPORTED (no usable index) and KV_UNAVAILABLE.
  */
 #ifndef KV_REPLICATION_RANGE_RANGE_H
 #define KV_REPLICATION_RANGE_RANGE_H
@@ -17,7 +20,7 @@
 /** All private. */
 struct ranges {
 	struct ilist all; /* of struct range */
-	uint32_t count;
+	uint32_t ordered; /* how many of them are ordered scans */
 };
 
 extern const struct op_class range_class;
@@ -29,11 +32,5 @@ void ranges_release(struct node_core *core);
 
 /** Takes over OP, which is of range_class, and answers it. */
 void range_start(struct node_core *core, struct op *op, const struct msg *m);
-
-/** A reply to LIST. */
-void range_listed(struct node_core *core, node_id from, const struct msg *m);
-
-/** A reply to GET; false if no ordered scan waits for it. */
-bool range_got(struct node_core *core, const struct msg *m);
 
 #endif

@@ -62,10 +62,11 @@ struct range_share *range_plan_find(const struct range_plan *plan, node_id node)
 	return NULL;
 }
 
-bool range_plan_make(struct range_plan *plan, const struct node_core *core, enum range_cover cover,
-		     const uint8_t failures[NODES_MAX])
+bool range_plan_make(struct range_plan *plan, const struct node_core *core, uint32_t first, uint32_t end,
+		     enum range_cover cover, const uint8_t failures[NODES_MAX])
 {
 	const struct map_desc *map = &core->map->desc;
+	KV_ASSERT(first < end && end <= map->partitions);
 	uint64_t ranks[NODES_MAX];
 	struct range_share *share_of[NODES_MAX] = {0};
 	for (node_id node = 0; node < map->node_count; node++)
@@ -73,8 +74,8 @@ bool range_plan_make(struct range_plan *plan, const struct node_core *core, enum
 	range_plan_release(plan);
 	plan->shares = xcalloc(map->node_count, sizeof *plan->shares);
 	plan->copies = xcalloc(map->partitions, sizeof *plan->copies);
-	plan->partitions = map->partitions;
-	for (uint32_t p = 0; p < map->partitions; p++) {
+	plan->partitions = end - first;
+	for (uint32_t p = first; p < end; p++) {
 		struct row row = cluster_map_row(core->map, (uint16_t)p);
 		struct need need = need_of(&row, cover);
 		uint32_t chosen = 0;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Which nodes an ordered scan asks, and for which partitions: enough replicas of every partition for the scan's level.
+ * Which nodes a scan asks, and for which partitions: enough replicas of each partition for the scan's level.
  *
  * The nodes are ranked once, and each partition takes its best replicas, so that few nodes are asked. A plan keeps no
  * pointer into the map. Its owner releases it; a zeroed plan is empty.
@@ -40,16 +40,16 @@ struct range_share {
 struct range_plan {
 	struct range_share *shares;
 	uint32_t share_count;
-	uint32_t partitions;
-	uint8_t *copies; /* for each partition, how many replicas are asked */
+	uint32_t partitions; /* how many it covers */
+	uint8_t *copies;     /* for each partition of the cluster, how many replicas are asked */
 };
 
 /**
- * Replaces PLAN. FAILURES has a count for each node; nodes with fewer are preferred. False if too few replicas of some
- * partition can be reached.
+ * Replaces PLAN by one for the partitions from FIRST up to END, which is excluded. FAILURES has a count for each node;
+ * nodes with fewer are preferred. False if too few replicas of some partition can be reached.
  */
-MUST_USE bool range_plan_make(struct range_plan *plan, const struct node_core *core, enum range_cover cover,
-			      const uint8_t failures[NODES_MAX]);
+MUST_USE bool range_plan_make(struct range_plan *plan, const struct node_core *core, uint32_t first, uint32_t end,
+			      enum range_cover cover, const uint8_t failures[NODES_MAX]);
 
 void range_plan_release(struct range_plan *plan);
 

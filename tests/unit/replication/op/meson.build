@@ -12,4 +12,3 @@ kv_tests += {'name': 'outcome', 'suite': 'unit', 'sources': files('test_outcome.
 kv_tests += {'name': 'staleness', 'suite': 'unit', 'sources': files('test_staleness.c'), 'deps': [replication_dep, cmocka_dep]}
 kv_tests += {'name': 'strong_reads', 'suite': 'unit', 'sources': files('test_strong_reads.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'update', 'suite': 'unit', 'sources': files('test_update.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
-kv_tests += {'name': 'strong_scans', 'suite': 'unit', 'sources': files('test_strong_scans.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
