@@ -41,7 +41,7 @@ enum kv_status row_set_number(struct row *row, enum row_number field, struct sli
 {
 	static const uint64_t limits[ROW_NUMBER_COUNT] = {INT64_MAX, INT64_MAX, UINT32_MAX, UINT64_MAX};
 	CLEANUP(buf_release) struct buf copy = BUF_INIT;
-	text_escape_all(&copy, text);
+	text_escape_all(&copy, slice_of(text.data, MIN(text.size, (size_t)ROW_BUCKET_NAME_ROOM)));
 	const char *shown = buf_cstr(&copy);
 	bool is_time = field == ROW_TTL_MS || field == ROW_EXPIRES_MS;
 	bool is_null = strcasecmp(shown, "null") == 0;
