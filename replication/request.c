@@ -2,8 +2,8 @@
 #include "replication/request.h"
 
 #include "replication/bucket/census.h"
+#include "replication/bucket/overwrite.h"
 #include "replication/bucket/policy.h"
-#include "replication/bucket/quota.h"
 #include "replication/catalog/catalog_calls.h"
 #include "replication/cluster/form.h"
 #include "replication/cluster/membership.h"
@@ -15,6 +15,7 @@
 #include "replication/feed/feed.h"
 #include "replication/gc/gc.h"
 #include "replication/model/recent.h"
+#include "replication/op/claim.h"
 #include "replication/op/level.h"
 #include "replication/op/op_delegate.h"
 #include "replication/op/op_rewrite.h"
@@ -199,18 +200,18 @@ static void start_write(struct node_core *core, struct op *op, const struct msg 
 {
 	const char *no_room = COVER_IF(op_lacks_room(core, op), write_lacks_room) ? op_no_room_text : NULL;
 	make_request_id(core, op);
-	if (core->catalog->bucket_count > 0 && opcode_has(op->opcode, IS_WRITE)) {
+	if (core->catalog->bucket_count > 0 && opcode_has(op->opcode, IS_WRITE))
 		policy_give_ttl(core, op);
-		if (quota_refuses(core, op))
-			no_room = quota_full_text;
-	}
 	if (no_room) {
 		refuse(core, op, KV_NO_SPACE, /* in_doubt= */ op->retry || op->sent_before, no_room);
 	} else if (op->level == LEVEL_STRONG) {
 		start_strong(core, op, m);
 	} else {
 		op->class = &op_put_class;
-		op_put_start(core, op);
+		if (op_claim(core, op, op_put_bytes(op)))
+			op_put_start(core, op);
+		else
+			overwrite_start(core, op);
 	}
 }
 

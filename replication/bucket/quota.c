@@ -6,12 +6,14 @@
 struct quota {
 	uint32_t bucket;
 	uint64_t limit;
-	uint64_t total;  /* of the cluster, at the last census */
-	int64_t growth;  /* of this core's partitions, which the total does not contain */
-	int64_t counted; /* the part of it that the next total will contain */
+	uint64_t total;             /* of the cluster, at the last census */
+	int64_t growth;             /* of this core's partitions, which the total does not contain */
+	int64_t counted;            /* the part of it that the next total will contain */
+	uint64_t claimed;           /* by writes in flight */
+	uint64_t landed;            /* the part of that which is taken to be in `growth` already */
+	uint64_t committed;         /* by transactions, and neither in `growth` nor in the total */
+	uint64_t committed_counted; /* the part of that which the next total will contain */
 };
-
-const char quota_full_text[] = "the bucket has reached its quota; delete keys, or raise it with 'kvctl bucket set'";
 
 void quotas_release(struct node_core *core)
 {
@@ -66,6 +68,7 @@ void quotas_set_catalog(struct node_core *core)
 		added |= !known;
 	}
 	free(before.items);
+	core->hooks.claim = all->count > 0 ? quota_claim : NULL;
 	if (!added)
 		return;
 	take_own_share(core);
@@ -92,6 +95,8 @@ static void take_totals(struct node_core *core, struct slice rows)
 	for (uint32_t i = 0; i < all->count; i++) {
 		struct quota *q = &all->items[i];
 		q->growth -= q->counted;
+		q->committed -= MIN(q->committed, q->committed_counted);
+		q->committed_counted = 0;
 		q->counted = 0;
 		q->total = 0;
 	}
@@ -115,8 +120,18 @@ void quotas_hear(struct node_core *core, const struct msg *m)
 		return;
 	}
 	all->spread = core->map->desc.partitions / MAX(census_own(core)->partitions, 1u);
-	for (uint32_t i = 0; i < all->count; i++)
+	for (uint32_t i = 0; i < all->count; i++) {
 		all->items[i].counted = all->items[i].growth;
+		all->items[i].committed_counted = all->items[i].committed;
+	}
+}
+
+/** BYTES more are stored, which as a rule this core has admitted. They must not count twice. */
+static void land(struct quota *q, uint64_t bytes)
+{
+	uint64_t unlocked = MIN(q->committed, bytes);
+	q->committed -= unlocked;
+	q->landed = MIN(q->claimed, q->landed + (bytes - unlocked));
 }
 
 void quotas_grown(struct node_core *core, uint16_t partition, uint32_t bucket, int64_t bytes)
@@ -126,19 +141,39 @@ void quotas_grown(struct node_core *core, uint16_t partition, uint32_t bucket, i
 	if (!q || !core_holds_whole(core, partition)) /* what a move copies is in the total already */
 		return;
 	q->growth += bytes;
+	land(q, (uint64_t)MAX(bytes, (int64_t)0));
 	uint64_t room = q->limit - MIN(q->limit, q->total);
 	all->urgent |= q->growth > 0 && (uint64_t)q->growth * all->spread > room / 2;
 }
 
-bool quota_refuses(struct node_core *core, const struct op *op)
+bool quota_is_set(const struct node_core *core, uint32_t bucket) { return find(core->quotas, bucket) != NULL; }
+
+bool quota_claim(struct node_core *core, uint32_t bucket, int64_t bytes, uint32_t *held)
 {
-	KV_ASSERT(opcode_has(op->opcode, IS_WRITE));
-	const struct quota *q = find(core->quotas, op->bucket);
-	if (!q || change_deletes(op) || (op->opcode == OP_UPDATE && op->update.action == UPDATE_KEEP))
+	struct quota *q = find(core->quotas, bucket);
+	uint64_t returned = *held;
+	*held = 0;
+	if (!q)
+		return true;
+	/* The quota may have been removed and set again since the claim. */
+	q->claimed -= MIN(q->claimed, returned);
+	q->landed -= MIN(q->landed, returned);
+	KV_ASSERT(q->landed <= q->claimed && bytes <= UINT32_MAX);
+	if (bytes <= 0)
+		return true;
+	uint64_t stored = (uint64_t)MAX((int64_t)q->total + q->growth, (int64_t)0);
+	if (stored + q->committed + (q->claimed - q->landed) + (uint64_t)bytes > q->limit) {
+		core->quotas->urgent = true; /* others may have deleted keys */
 		return false;
-	int64_t used = MAX((int64_t)q->total + q->growth, (int64_t)0);
-	size_t compared = op->opcode == OP_UPDATE ? op->update.match_size : 0;
-	bool full = (uint64_t)used + op->key->size + blob_slice(op->value).size - compared > q->limit;
-	core->quotas->urgent |= full; /* others may have deleted keys */
-	return full;
+	}
+	*held = (uint32_t)bytes;
+	q->claimed += *held;
+	return true;
+}
+
+void quota_committed(struct node_core *core, uint32_t bucket, int64_t bytes)
+{
+	struct quota *q = find(core->quotas, bucket);
+	if (q)
+		q->committed = (uint64_t)MAX((int64_t)q->committed + bytes, (int64_t)0);
 }

@@ -2,17 +2,22 @@
 /**
  * Size quotas of named buckets. A write never waits for other nodes, so the limit is soft.
  *
- * Each core estimates the size of a bucket as the cluster's total at the last census (census.h) plus the growth of its
- * own partitions since. It refreshes the total every QUOTA_REFRESH_US. It does so at once when it has refused a write,
- * or when its own growth, extrapolated to the cluster, has used half of the room that was left. Until a total arrives,
- * the core's own share stands for it. The estimate lags behind growth, so a burst can overshoot the quota.
+ * A write is judged by how much it makes its bucket grow, so one that does not grow always passes. All writes ask quota_claim: a ballot
+ * once it knows the old value and the new one, a transaction for the sum of its keys (txn/claim.h). A put without a ballot does not
+ * know the old value, and claims its whole size. If that does not fit, a strong put takes a ballot, and an eventual one reads this
+ * node's copy (overwrite.h). Expired keys stop counting when feed/expiry.h has replaced them with tombstones.
+ *
+ * Each core estimates the size of a bucket as the cluster's total at the last census (census.h), plus the growth of its own
+ * partitions since, plus what it has admitted and not seen stored. It refreshes the total every QUOTA_REFRESH_US. It does so at once
+ * when a claim has failed, or when its own growth, extrapolated to the cluster, has used half of the room that was left. Until a total
+ * arrives, the core's own share stands for it. Cores do not see each other's claims, so a burst through several can overshoot the quota.
  *
  * The core owns all memory here. Without a quota in the catalog, nothing is kept or sent.
  */
 #ifndef KV_REPLICATION_BUCKET_QUOTA_H
 #define KV_REPLICATION_BUCKET_QUOTA_H
 
-#include "replication/op/op.h"
+#include "replication/core/core.h"
 
 struct quota;
 
@@ -25,8 +30,6 @@ struct quotas {
 	bool asking; /* a total is awaited */
 	bool urgent;
 };
-
-extern const char quota_full_text[];
 
 void quotas_release(struct node_core *core);
 
@@ -42,7 +45,15 @@ void quotas_hear(struct node_core *core, const struct msg *m);
 /** The keys and values of BUCKET in PARTITION have changed by BYTES on this node. */
 void quotas_grown(struct node_core *core, uint16_t partition, uint32_t bucket, int64_t bytes);
 
-/** True if the write OP stores a value that does not fit its bucket's quota. */
-bool quota_refuses(struct node_core *core, const struct op *op);
+bool quota_is_set(const struct node_core *core, uint32_t bucket);
+
+/**
+ * True if a write may make BUCKET grow by BYTES, which is always so unless they are above 0. They then count until the next call
+ * with the same HELD, which is 0 at first. A write that ends must give its claim back, by claiming 0.
+ */
+MUST_USE bool quota_claim(struct node_core *core, uint32_t bucket, int64_t bytes, uint32_t *held);
+
+/** A transaction has committed a growth of BYTES, which other cores may store. It counts until a census has it. */
+void quota_committed(struct node_core *core, uint32_t bucket, int64_t bytes);
 
 #endif

@@ -35,6 +35,8 @@ struct core_hooks {
 	bool (*held)(struct node_core *core, struct op *op);
 	/** The keys and values of BUCKET in PARTITION grow by BYTES on this node. NULL: nobody is notified. */
 	void (*grown)(struct node_core *core, uint16_t partition, uint32_t bucket, int64_t bytes);
+	/** Decides whether a write may make BUCKET grow by BYTES: quota_claim (bucket/quota.h). NULL: there are no quotas. */
+	bool (*claim)(struct node_core *core, uint32_t bucket, int64_t bytes, uint32_t *held);
 	/** Other replicas of ROW have a write that this node's own did not take in time. */
 	void (*missed)(struct node_core *core, const struct row *row);
 	/** Anti-entropy found that another node holds the same of PARTITION as this one. */

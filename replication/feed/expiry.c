@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/feed/expiry.h"
 
+#include "base/hash.h"
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
@@ -63,9 +64,35 @@ static uint64_t turn_ms(const struct node_core *core, uint16_t partition, uint64
 	return expires_ms + (uint64_t)MAX(position_in(core, partition), 0) * EXPIRY_TURN_MS;
 }
 
+static bool has_quota(const struct node_core *core, uint32_t number)
+{
+	const struct catalog_bucket *bucket =
+		core->feed->expiry.quotas != 0 ? catalog_bucket_numbered(core->catalog, number) : NULL;
+	return bucket && bucket->policy.quota_bytes != 0;
+}
+
 void expiry_stored(struct node_core *core, const struct disk_key *key, uint64_t expires_ms)
 {
-	set_due(core, key->partition, key->leaf, turn_ms(core, key->partition, expires_ms));
+	if (journal_find(core, key->bucket) || has_quota(core, key->bucket))
+		set_due(core, key->partition, key->leaf, turn_ms(core, key->partition, expires_ms));
+}
+
+bool expiry_is_needed(const struct node_core *core)
+{
+	return core->feed->journals.active.count > 0 || core->feed->expiry.quotas != 0;
+}
+
+void expiry_set_catalog(struct node_core *core)
+{
+	const struct catalog *c = core->catalog;
+	uint64_t before = core->feed->expiry.quotas, quotas = 0;
+	for (uint32_t i = 0; i < c->bucket_count; i++) {
+		if (c->buckets[i].policy.quota_bytes != 0)
+			quotas = hash_u64(quotas + c->buckets[i].number) | 1;
+	}
+	core->feed->expiry.quotas = quotas;
+	if (quotas != 0 && quotas != before)
+		expiry_survey(core);
 }
 
 void expiry_survey(struct node_core *core)
@@ -107,8 +134,10 @@ static void on_read(struct node_core *core, void *owner, bool complete)
 static void look_at(struct node_core *core, const struct disk_key *key, const struct record *rec)
 {
 	struct expiry *e = &core->feed->expiry;
+	if (rec->tombstone || rec->expires_ms == 0)
+		return;
 	const struct journal *j = journal_find(core, key->bucket);
-	if (!j || rec->tombstone || rec->expires_ms == 0 || !journal_covers_expiry(j, rec->expires_ms))
+	if (!(j && journal_covers_expiry(j, rec->expires_ms)) && !has_quota(core, key->bucket))
 		return;
 	uint64_t now_ms = hlc_ms(core_clock(core)), due_ms = turn_ms(core, key->partition, rec->expires_ms);
 	if (due_ms <= now_ms) {
@@ -201,7 +230,7 @@ void expiry_tick(struct node_core *core)
 {
 	if (!core->feed->expiry.of)
 		return;
-	if (core->feed->journals.active.count == 0) {
+	if (!expiry_is_needed(core)) {
 		expiry_release(core);
 		return;
 	}

@@ -55,7 +55,7 @@ static uint32_t on_changed(struct node_core *core, const struct stored_change *c
 	const struct record new = change->after ? record_committed(change->after) : old;
 	const struct record *after = change->after ? &new : NULL;
 	struct journal *j = journal_find(core, change->key->bucket);
-	if (j && after && !after->tombstone && after->expires_ms != 0)
+	if (after && !after->tombstone && after->expires_ms != 0)
 		expiry_stored(core, change->key, after->expires_ms);
 	struct note note = {.key = change->key->key, .flags = NOTE_DELETED};
 	bool had_ttl = !before->tombstone && before->expires_ms != 0;
@@ -82,7 +82,7 @@ static uint32_t on_changed(struct node_core *core, const struct stored_change *c
 
 void feed_update_hook(struct node_core *core)
 {
-	bool needed = core->feed->journals.active.count > 0 || core->feed->waits.by_key.count > 0;
+	bool needed = expiry_is_needed(core) || core->feed->waits.by_key.count > 0;
 	core->hooks.changed = needed ? on_changed : NULL;
 }
 
@@ -127,6 +127,8 @@ void feed_set_map(struct node_core *core)
 void feed_set_catalog(struct node_core *core)
 {
 	journals_set_catalog(core);
+	expiry_set_catalog(core);
+	feed_update_hook(core);
 	/* Grants are checked when a request arrives, so none stays parked across a change. */
 	watches_answer_all(core);
 	waits_answer_all(core);

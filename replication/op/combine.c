@@ -105,11 +105,11 @@ static bool may_join(const struct node_core *core, const struct members *all, st
 	return has_dead_past(core, all->items[0].op, op, base);
 }
 
-/** Applies OP to the record so far; false if memory is short. */
+/** Applies OP to the record so far; false if memory or the quota is short. */
 static bool apply(struct node_core *core, struct op *op, struct combination *made, struct change *ret)
 {
 	struct record *r = made->rec;
-	if (!update_change(core, op, r, !r->tombstone, r->fence, ret))
+	if (!update_change(core, op, r, !r->tombstone, r->fence, ret) || ret->status == KV_NO_SPACE)
 		return false;
 	if (ret->status != KV_OK)
 		return op_take_best(core, op, r, made->value);

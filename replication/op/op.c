@@ -6,6 +6,7 @@
 #include "replication/core/actions.h"
 #include "replication/index/index.h"
 #include "replication/model/intent.h"
+#include "replication/op/claim.h"
 #include "replication/op/hints.h"
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
@@ -377,6 +378,7 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 	op->answered = true;
 	core->op_count--;
 	turn_leave(core, op);
+	op_unclaim(core, op);
 	if (op->internal) {
 		bool complete = m->result.status == KV_OK || m->result.status == KV_NOT_FOUND;
 		if (op->probed)

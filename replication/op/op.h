@@ -127,6 +127,7 @@ struct op {
 	int64_t delta;
 	struct msg_update update;
 	uint32_t bucket;
+	uint32_t claimed; /* bytes of the bucket's quota (claim.h) */
 	struct blob *key;
 	struct blob *value; /* as sent; NULL for what sends none */
 	bool counted;       /* value is part of core->op_bytes */

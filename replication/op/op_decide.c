@@ -157,10 +157,15 @@ static void update_write(struct node_core *core, struct op *op, const struct rec
 		op_free(core, op);
 		return;
 	}
-	if (c.status == KV_OK)
+	if (c.status == KV_OK) {
 		update_accept(core, op, m, ACCEPT_MINE, &c);
-	else
+	} else if (c.status == KV_NO_SPACE) {
+		/* This is not stored as the outcome: a retry may find room. */
+		op_fail(core, op, c.status, /* in_doubt= */ op->retry || op->attempt_open, c.text);
+		op_free(core, op);
+	} else {
 		update_refuse(core, op, m, &c);
+	}
 }
 
 void update_answer_read(struct node_core *core, struct op *op)

@@ -8,6 +8,7 @@
  * ballots can tell what becomes of it (op_update.c).
  */
 #include "base/mutant.h"
+#include "replication/op/claim.h"
 #include "replication/op/op.h"
 
 static void direct_put(struct node_core *core, struct op *op);
@@ -40,7 +41,8 @@ static void direct_to_ballots(struct node_core *core, struct op *op)
 
 void op_direct_start(struct node_core *core, struct op *op)
 {
-	if (!direct_is_allowed(core, op) || BUGGIFY(core, never_direct) || !op_reaches_majority(core, op))
+	if (!direct_is_allowed(core, op) || BUGGIFY(core, never_direct) || !op_reaches_majority(core, op) ||
+	    !op_claim(core, op, op_put_bytes(op)))
 		op_update_start(core, op);
 	else
 		direct_put(core, op);

@@ -3,18 +3,26 @@
 #ifndef KV_REPLICATION_OP_UPDATE_INSIDE_H
 #define KV_REPLICATION_OP_UPDATE_INSIDE_H
 
+#include "replication/op/claim.h"
 #include "replication/op/op.h"
 
 /** A strong read that needs a ballot: it writes no value of its own. */
 static inline bool update_is_read(const struct op *op) { return op->opcode == OP_GET; }
 
 /** change_evaluate with this node's limits. A time to live starts now, since the ballot may have been promised long ago. */
-MUST_USE static inline bool update_change(const struct node_core *core, struct op *op, const struct record *m,
+MUST_USE static inline bool update_change(struct node_core *core, struct op *op, const struct record *m,
 					  bool visible, uint64_t fence, struct change *ret)
 {
 	struct change_limits limits = {
 		.fence = fence, .now_ms = hlc_ms(core_clock(core)), .value_size_max = core->config.value_size_max};
-	return change_evaluate(op, m, visible, &limits, ret);
+	if (!change_evaluate(op, m, visible, &limits, ret))
+		return false;
+	if (core->hooks.claim && ret->status == KV_OK &&
+	    !op_claim(core, op,
+		      op_key_bytes(op, !ret->tombstone, blob_slice(ret->value).size) -
+			      op_key_bytes(op, visible, m->value_size)))
+		*ret = (struct change){.status = KV_NO_SPACE, .text = QUOTA_FULL_TEXT};
+	return true;
 }
 
 /** Next ballot after a while, unless no majority can be reached or time is up. */

@@ -2,6 +2,7 @@
 replication_sources += files(
   'admit.c',
   'call.c',
+  'claim.c',
   'hold.c',
   'look.c',
   'release.c',

@@ -2,7 +2,6 @@
 #include "replication/txn/steps.h"
 
 #include "replication/bucket/policy.h"
-#include "replication/bucket/quota.h"
 
 static struct step_key *key_of(struct steps *steps, const struct txn_step *s)
 {
@@ -62,17 +61,6 @@ static void fill_update(const struct step *step, struct op *op)
 	op->condition = (struct op_condition){.has_expected = s->has_expected && !s->still_absent,
 					      .present = s->if_present,
 					      .expected = s->expected};
-}
-
-bool steps_exceed_quota(struct node_core *core, const struct steps *steps)
-{
-	struct op op;
-	for (uint32_t i = 0; i < steps->count; i++) {
-		fill_update(&steps->items[i], &op);
-		if (quota_refuses(core, &op))
-			return true;
-	}
-	return false;
 }
 
 /** A ballot that finds a key expired or without a record writes a tombstone, which changes nothing (update_fill_same). */

@@ -25,6 +25,9 @@ struct step_key {
 	struct blob *key;
 	bool wants_value;
 	struct key_value now;
+	uint32_t
+		found_bytes; /* what it counted in its bucket when it was locked; for buckets with a quota (claim.h) */
+	uint32_t claimed;    /* for its bucket, if it is the first key there */
 };
 
 struct step {
@@ -42,9 +45,6 @@ struct steps {
 /** Copies TXN, which has passed msg_txn_check. */
 void steps_init(struct steps *steps, const struct msg_txn *txn);
 void steps_release(struct steps *steps);
-
-/** True if a step would write to a bucket that has reached its quota. */
-bool steps_exceed_quota(struct node_core *core, const struct steps *steps);
 
 /** Runs the steps on the keys' values. The response points into RESULTS. Unless it says KV_OK, no key counts as written. */
 struct response steps_run(const struct node_core *core, struct steps *steps, struct buf *results);

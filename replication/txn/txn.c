@@ -4,9 +4,11 @@
 #include "base/mutant.h"
 #include "replication/bucket/quota.h"
 #include "replication/core/actions.h"
+#include "replication/op/claim.h"
 #include "replication/op/op.h"
 #include "replication/peers/reply.h"
 #include "replication/replica/slot.h"
+#include "replication/txn/claim.h"
 #include "replication/txn/release.h"
 #include "replication/txn/steps.h"
 
@@ -52,6 +54,7 @@ static void txn_free(struct node_core *core, struct txn *txn)
 	for (uint32_t i = 0; i < txn->steps.key_count; i++)
 		txn_call_cancel(core, &txn->keys[i].call);
 	txn_call_cancel(core, &txn->record);
+	txn_unclaim(core, &txn->steps, /* committed= */ false);
 	core->txns->count--;
 	core->txns->bytes -= txn->size + txn->found_size;
 	ilist_remove(&txn->link);
@@ -165,6 +168,7 @@ static void on_decided(struct node_core *core, struct txn_call *call, const stru
 		give_up(core, txn, result->status, result->message);
 	} else if (result->value.size == 0) {
 		core->stats.txn_committed += txn->writes && txn->response.status == KV_OK;
+		txn_unclaim(core, &txn->steps, /* committed= */ true);
 		release_keys(core, txn, /* won= */ true);
 		answer(core, txn, &txn->response);
 	} else if (!follow_record(core, txn, result->value)) {
@@ -279,11 +283,16 @@ static void on_locked(struct node_core *core, struct txn_call *call, const struc
 					.next = intent.version,
 					.expires_ms = intent.expires_ms,
 					.fence = intent.fence};
+	key_of(k)->found_bytes =
+		found.exists ? (uint32_t)(key_of(k)->key->size + result->value.size - INTENT_SIZE) : 0;
 	if (!take_value(core, k, found, slice_of(result->value.data, result->value.size - INTENT_SIZE)) ||
 	    --txn->pending > 0)
 		return;
 	txn->response = steps_run(core, &txn->steps, &txn->results);
-	propose(core, txn);
+	if (txn_claim(core, &txn->steps))
+		propose(core, txn);
+	else
+		give_up(core, txn, KV_NO_SPACE, slice_str(QUOTA_FULL_TEXT));
 }
 
 static void on_paused(struct node_core *core, struct txn_call *call, const struct msg_result *none)
@@ -322,7 +331,7 @@ static void begin_attempt(struct node_core *core, struct txn *txn)
 			       .tries = txn->tries};
 	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
 		const struct step_key *key = &txn->steps.keys[i];
-		lock.want_value = key->wants_value;
+		lock.want_value = key->wants_value || quota_is_set(core, key->bucket); /* for its size */
 		txn_call_key(core, &txn->keys[i].call, key->bucket, key->key, &lock, txn->deadline_us, on_locked);
 	}
 	if (txn->tries == 0 && !txn->retry)
@@ -473,8 +482,6 @@ void txn_start(struct node_core *core, uint64_t client, const struct msg *m, use
 		cancel(core, txn);
 	else if (!txn->writes)
 		read_keys(core, txn, on_read);
-	else if (steps_exceed_quota(core, &txn->steps))
-		give_up(core, txn, KV_NO_SPACE, slice_str(quota_full_text));
 	else if (txn->retry && !MUTANT(txntwice))
 		open_record(core, txn);
 	else

@@ -111,16 +111,16 @@ def the_default_ttl_goes_to_new_values_that_have_none(c):
     equal((ttl(c, 'before', 'brief'), ttl(c, 'own', 'brief') > HOUR_MS), (-1, True))
 
 
-def a_full_bucket_takes_only_deletes(c):
+def a_full_bucket_does_not_grow(c):
     there = '--bucket', 'small', '-c', 'strong'
     c.must('bucket', 'create', 'small', '--quota', '10KiB')
     equal(c.run('put', 'large', 'x' * 11000, *there)[0], 7)
     equal(load(c, 'small', 10, '--acks', 'all', value='x' * 996)[0], 0)
     equal(size(c, 'small'), (10, 10000))
-    wait_for('a refusal', lambda: c.run('put', 'k000', 'x' * 996, *there)[0] == 7)
+    wait_for('a refusal', lambda: c.run('put', 'k000', 'x' * 1990, *there)[0] == 7)
     with Connection(addresses(c)[2]) as r:
         r('SELECT', 'small')
-        wait_for('a refusal', lambda: r('SET', 'k001', 'x' * 996).startswith('-OOM the bucket has reached'))
+        wait_for('a refusal', lambda: r('SET', 'k001', 'x' * 1990).startswith('-OOM the bucket has reached'))
     c.must('del', 'k000', 'k001', *there)
     wait_for('room', lambda: c.run('put', 'k000', 'x' * 996, *there)[0] == 0)
     c.must('bucket', 'set', 'small', '--quota', 'none')
@@ -173,5 +173,5 @@ if __name__ == '__main__':
     with Cluster(sys.argv[1], sys.argv[2]) as cluster:
         sys.exit(run_tests([a_name_stands_for_a_number, the_default_level_applies_where_none_is_named,
                             strong_writes_refuse_eventual_ones_and_reads_stay_tunable,
-                            the_default_ttl_goes_to_new_values_that_have_none, a_full_bucket_takes_only_deletes,
+                            the_default_ttl_goes_to_new_values_that_have_none, a_full_bucket_does_not_grow,
                             a_drop_asks_first, nothing_of_a_dropped_bucket_comes_back], cluster))

@@ -49,6 +49,7 @@ cli_tests = {
   'wire_retry': [files('wire_retry.py'), kvctl, kvd],
   'txn': [files('txn.py'), kvctl, kvd],
   'one_down': [files('one_down.py'), kvctl, kvd],
+  'quota': [files('quota.py'), kvctl, kvd],
   'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
   'redis_clients': [files('redis_clients.py'), kvctl, kvd],
   'redis_diff': [files('redis_diff.py'), kvctl, kvd],

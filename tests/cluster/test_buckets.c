@@ -139,12 +139,15 @@ static enum kv_status put_numbered(const struct kv_options *options, unsigned i)
 	return kv_put(c->client, options, kv_slice_str(key), kv_slice_str("value"), NULL, &err);
 }
 
-/* Rewrites keys, so that the size stays what it is. */
+/* Deletes what is accepted, so that the size stays what it is. */
 static bool all_are_refused(void *options)
 {
 	for (unsigned i = 0; i < KEYS; i++) {
-		if (put_numbered(options, i) != KV_NO_SPACE)
-			return false;
+		struct kv_slice key = kv_slice_str((char[]){'n', (char)('0' + i), '\0'});
+		if (kv_put(c->client, options, key, kv_slice_str("value"), NULL, &err) == KV_NO_SPACE)
+			continue;
+		MUST(kv_del(c->client, options, key, NULL, &err));
+		return false;
 	}
 	return true;
 }

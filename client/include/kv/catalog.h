@@ -90,7 +90,10 @@ enum kv_status kv_bucket_set(struct kv_client *client, const char *name, const s
 enum kv_status kv_bucket_drop(struct kv_client *client, const char *name, uint32_t number, unsigned timeout_ms,
 			      struct kv_error *err);
 
-/** The keys of a bucket, and the size of those keys and their values, without replication. Expired keys count until purged. */
+/**
+ * The keys of a bucket, and the size of those keys and their values, without replication. Expired keys count for some seconds in a
+ * bucket with a quota, and in others until they are purged.
+ */
 struct kv_bucket_usage {
 	uint32_t number;
 	uint64_t keys, bytes;

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** How a write of one key asks the quota of its bucket for room (bucket/quota.h). op_answer gives the claim back. */
+#ifndef KV_REPLICATION_OP_CLAIM_H
+#define KV_REPLICATION_OP_CLAIM_H
+
+#include "replication/op/op.h"
+
+#define QUOTA_FULL_TEXT "the bucket has reached its quota; delete keys, or raise it with 'kvctl bucket set'"
+
+/** What the key of OP counts in its bucket, if it EXISTS with a value of VALUE_SIZE bytes. */
+static inline int64_t op_key_bytes(const struct op *op, bool exists, size_t value_size)
+{
+	return exists ? (int64_t)(op->key->size + value_size) : 0;
+}
+
+/** The same after OP, a PUT or a DEL. */
+static inline int64_t op_put_bytes(const struct op *op)
+{
+	return op_key_bytes(op, op->opcode != OP_DEL, blob_slice(op->value).size);
+}
+
+/** True if OP may make its bucket grow by BYTES. It replaces an earlier claim of OP. */
+MUST_USE static inline bool op_claim(struct node_core *core, struct op *op, int64_t bytes)
+{
+	return !core->hooks.claim || core->hooks.claim(core, op->bucket, bytes, &op->claimed);
+}
+
+static inline void op_unclaim(struct node_core *core, struct op *op)
+{
+	if (op->claimed != 0 && core->hooks.claim)
+		core->hooks.claim(core, op->bucket, 0, &op->claimed);
+}
+
+#endif

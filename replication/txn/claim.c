@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/txn/claim.h"
+
+#include "replication/bucket/quota.h"
+
+/** True if KEY is the first of STEPS in a bucket with a quota. */
+static bool claims(const struct node_core *core, const struct steps *steps, const struct step_key *key)
+{
+	const struct step_key *first = steps->keys;
+	while (first->bucket != key->bucket)
+		first++;
+	return first == key && quota_is_set(core, key->bucket);
+}
+
+static int64_t growth_of(const struct steps *steps, uint32_t bucket)
+{
+	int64_t bytes = 0;
+	for (const struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
+		if (k->bucket == bucket && k->now.written)
+			bytes += (int64_t)(k->now.exists ? k->key->size + blob_slice(k->now.value).size : 0) -
+				 k->found_bytes;
+	}
+	return bytes;
+}
+
+bool txn_claim(struct node_core *core, struct steps *steps)
+{
+	for (uint32_t i = 0; core->hooks.claim && i < steps->key_count; i++) {
+		struct step_key *k = &steps->keys[i];
+		if (claims(core, steps, k) &&
+		    !quota_claim(core, k->bucket, growth_of(steps, k->bucket), &k->claimed))
+			return false;
+	}
+	return true;
+}
+
+void txn_unclaim(struct node_core *core, struct steps *steps, bool committed)
+{
+	for (uint32_t i = 0; core->hooks.claim && i < steps->key_count; i++) {
+		struct step_key *k = &steps->keys[i];
+		if (!claims(core, steps, k))
+			continue;
+		bool returned = quota_claim(core, k->bucket, 0, &k->claimed);
+		KV_ASSERT(returned);
+		if (committed)
+			quota_committed(core, k->bucket, growth_of(steps, k->bucket));
+	}
+}
