@@ -65,4 +65,13 @@ static inline void scan_position_append(struct buf *out, struct scan_position po
 	buf_append_slice(out, position.key);
 }
 
+/** Appends the cursor of a page that begins with LEAF: the last possible position in the leaf before it. */
+static inline void scan_position_append_leaf(struct buf *out, uint32_t leaf)
+{
+	KV_ASSERT(leaf > 0 && leaf < LEAVES_PER_PARTITION);
+	buf_append_le16(out, (uint16_t)(leaf - 1));
+	buf_append_le32(out, UINT32_MAX);
+	memset(buf_extend(out, KEY_SIZE_MAX), UINT8_MAX, KEY_SIZE_MAX);
+}
+
 #endif

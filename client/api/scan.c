@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_scan. In partition order it is a walk (client/api/scan_walk.h). In byte order each page comes from a node's RANGE or,
- * where the bucket has no usable index, from a walk that is sorted here (client/api/scan_sort.h).
+ * kv_scan. It is a walk (client/api/scan_walk.h), unless byte order is wanted and the bucket has no usable index. Then the
+ * items of a walk over all partitions are sorted here (client/api/scan_sort.h).
  */
 #include "base/rng.h"
 #include "client/api/map_call.h"
@@ -19,15 +19,11 @@ struct kv_scan {
 	struct key_range range;   /* the keys that a walk may still contribute */
 	struct kv_error no_index; /* KV_OK, or why the last page did not come from an index */
 
-	/* In byte order. */
-	uint64_t route_hash; /* picks the node that merges the pages */
-	struct buf after;    /* the key after which the page starts; empty: the beginning */
-	bool has_page, sorting;
-	const struct scan_item *items; /* of `reply` or `sort` */
-	uint32_t item_count, next_item;
-	struct slice page_end; /* the next page starts after this key; empty: there is none */
-	struct reply *reply;
+	/* In byte order without the index. */
+	enum { SORT_NONE, SORT_READING, SORT_DONE } stage;
+	struct buf after; /* the key after which the sort starts; empty: the beginning */
 	struct scan_sort sort;
+	uint32_t next_item; /* of the sort */
 
 	uint32_t bucket;     /* of the entry returned last */
 	uint64_t fence;      /* of the same */
@@ -96,27 +92,28 @@ static enum kv_status parse_cursor(struct kv_scan *scan, struct slice cursor, st
 	return KV_OK;
 }
 
-static struct msg_request range_request(const struct kv_scan *scan)
+/** Sorts the keys after `after`. The walk is at the start of the first partition. */
+static void begin_sort(struct kv_scan *scan)
 {
-	const struct kv_scan_options *o = &scan->options;
-	return (struct msg_request){
-		.bucket = o->bucket,
-		.level = (enum msg_level)o->level,
-		.cursor = buf_slice(&scan->after),
-		.prefix = buf_slice(&scan->prefix),
-		.limit = o->page_items,
-		.range = {.from = buf_slice(&scan->from),
-			  .to = buf_slice(&scan->to),
-			  .reverse = o->order == KV_SCAN_DESCENDING,
-			  .keys_only = o->keys_only},
-	};
-}
-
-static void update_range(struct kv_scan *scan)
-{
-	const struct msg_request request = range_request(scan);
+	struct msg_request request = scan->walk.request;
+	request.cursor = buf_slice(&scan->after);
 	key_range_release(&scan->range);
 	scan->range = key_range_of(&request);
+	scan->walk.request.limit = 0;
+	scan->stage = SORT_READING;
+}
+
+/** Continues in byte order after `after`. The index is tried each time, because its build may have ended. */
+static void continue_in_order(struct kv_scan *scan)
+{
+	scan->walk.request.limit = scan->options.page_items;
+	scan->stage = SORT_NONE;
+	if (!reads_one_replica(&scan->options)) {
+		scan_walk_restart(&scan->walk, /* indexed= */ true, buf_slice(&scan->after));
+		return;
+	}
+	scan_walk_restart(&scan->walk, /* indexed= */ false, slice_of(NULL, 0));
+	begin_sort(scan);
 }
 
 static enum kv_status scan_begin(struct kv_scan *scan, struct kv_error *err)
@@ -130,8 +127,13 @@ static enum kv_status scan_begin(struct kv_scan *scan, struct kv_error *err)
 					     .all_buckets = o->all_buckets,
 					     .prefix = buf_slice(&scan->prefix),
 					     .limit = o->page_items,
-					     .raw = o->raw};
-	walk->strong = o->level == KV_LEVEL_STRONG;
+					     .raw = o->raw,
+					     .level = (enum msg_level)o->level,
+					     .range = {.from = buf_slice(&scan->from),
+						       .to = buf_slice(&scan->to),
+						       .reverse = o->order == KV_SCAN_DESCENDING,
+						       .keys_only = o->keys_only}};
+	walk->route_hash = rng_entropy();
 	walk->node = o->node;
 	enum kv_status status = map_get(walk->cluster.client, &walk->cluster.map, err);
 	if (status != KV_OK)
@@ -144,8 +146,9 @@ static enum kv_status scan_begin(struct kv_scan *scan, struct kv_error *err)
 	if (status == KV_OK && o->order == KV_SCAN_BY_PARTITION && o->level == KV_LEVEL_SESSION)
 		return client_error(err, KV_INVALID, "a scan in partition order cannot have level session");
 	scan->sort = (struct scan_sort){.budget = SCAN_SORT_BUDGET, .reverse = o->order == KV_SCAN_DESCENDING};
-	scan->route_hash = rng_entropy();
-	update_range(scan);
+	scan->range = key_range_of(&walk->request);
+	if (o->order != KV_SCAN_BY_PARTITION)
+		continue_in_order(scan);
 	return status;
 }
 
@@ -176,7 +179,7 @@ enum kv_status kv_scan_open(struct kv_client *client, const struct kv_scan_optio
 	return client_ok(err);
 }
 
-/* ---- Pages in byte order ---- */
+/* ---- Entries ---- */
 
 /** The next item of the walk that lies in the range. */
 static enum kv_status walk_next(struct kv_scan *scan, struct scan_item *ret, struct kv_error *err)
@@ -195,14 +198,8 @@ static enum kv_status walk_next(struct kv_scan *scan, struct scan_item *ret, str
 }
 
 /** One pass over all partitions. After an error the next call continues it. */
-static enum kv_status sort_page(struct kv_scan *scan, struct kv_error *err)
+static enum kv_status finish_sort(struct kv_scan *scan, struct kv_error *err)
 {
-	if (!scan->sorting) {
-		scan_walk_rewind(&scan->walk);
-		scan->walk.request.limit = 0;
-		update_range(scan);
-		scan->sorting = true;
-	}
 	struct scan_item item;
 	enum kv_status status;
 	while ((status = walk_next(scan, &item, err)) == KV_OK)
@@ -210,90 +207,68 @@ static enum kv_status sort_page(struct kv_scan *scan, struct kv_error *err)
 	if (status != KV_NOT_FOUND)
 		return status;
 	scan_sort_finish(&scan->sort);
-	scan->sorting = false;
-	scan->has_page = true;
-	scan->items = scan->sort.items;
-	scan->item_count = scan->sort.count;
-	scan->page_end = scan->sort.last;
+	scan->stage = SORT_DONE;
 	return KV_OK;
 }
 
-static enum kv_status read_index(struct kv_scan *scan, struct kv_error *err)
-{
-	struct kv_client *client = scan->walk.cluster.client;
-	const struct map_desc *map = scan_walk_map(&scan->walk);
-	struct call call;
-	call_init(client, &call, OP_RANGE, TARGET_KEY, RETRY_READ, scan->walk.cluster.timeout_ms);
-	call.request.key_hash = scan->route_hash;
-	call.request.msg.request = range_request(scan);
-	call.request.msg.request.partition = hash_partition(scan->route_hash, map->partitions);
-	enum kv_status status = call_run(client, &call, err);
-	if (status == KV_UNSUPPORTED && map->feature_level < FEATURE_RANGE)
-		return client_error(err, status,
-				    "the key index needs feature level 3; upgrade every node, then run "
-				    "'kvctl upgrade finalize'");
-	if (status != KV_OK) {
-		reply_unref(call.request.reply);
-		return status == KV_NOT_FOUND ? client_error(err, KV_INTERNAL, "the node sent no page") : status;
-	}
-	const struct msg_result *result = &call.request.reply->msg.result;
-	scan->reply = call.request.reply;
-	scan->has_page = true;
-	scan->items = result->items;
-	scan->item_count = result->item_count;
-	scan->page_end = result->cursor;
-	return KV_OK;
-}
-
-static void leave_page(struct kv_scan *scan)
-{
-	buf_clear(&scan->after);
-	buf_append_slice(&scan->after, scan->page_end);
-	reply_unref(TAKE_PTR(scan->reply));
-	scan_sort_clear(&scan->sort);
-	scan->has_page = false;
-	scan->item_count = scan->next_item = 0;
-}
-
-/** May change KV_SCAN_ANY_ORDER to partition order instead. */
-static enum kv_status fetch_page(struct kv_scan *scan, struct kv_error *err)
+/** True if the scan goes on without the index, after the error WHY. That decides KV_SCAN_ANY_ORDER. */
+static bool leave_index(struct kv_scan *scan, const struct kv_error *why)
 {
 	struct kv_scan_options *o = &scan->options;
-	if (scan->sorting || reads_one_replica(o))
-		return sort_page(scan, err);
-	struct kv_error why = {0};
-	enum kv_status status = read_index(scan, &why);
-	if (status != KV_OK && (status != KV_UNSUPPORTED || o->level == KV_LEVEL_SESSION)) {
-		if (err)
-			*err = why;
-		return status;
-	}
-	scan->no_index = why;
+	buf_clear(&scan->after);
+	buf_append_slice(&scan->after, buf_slice(&scan->walk.pager.cursor));
+	if (o->level == KV_LEVEL_SESSION || !scan_pager_fall_back(&scan->walk.pager, why->status))
+		return false;
+	scan->no_index = *why;
 	if (o->order == KV_SCAN_ANY_ORDER)
-		o->order = status == KV_OK ? KV_SCAN_ASCENDING : KV_SCAN_BY_PARTITION;
-	return status == KV_OK || o->order == KV_SCAN_BY_PARTITION ? KV_OK : sort_page(scan, err);
+		o->order = KV_SCAN_BY_PARTITION;
+	else
+		begin_sort(scan);
+	return true;
 }
 
-/* ---- Entries ---- */
+/** The result counts only if the walk is still in the index afterwards. */
+static enum kv_status next_indexed(struct kv_scan *scan, struct scan_item *ret, struct kv_error *err)
+{
+	struct kv_error why = {0};
+	enum kv_status status = walk_next(scan, ret, &why);
+	if (status == KV_OK || status == KV_NOT_FOUND) {
+		scan->no_index.status = KV_OK;
+		if (scan->options.order == KV_SCAN_ANY_ORDER)
+			scan->options.order = KV_SCAN_ASCENDING;
+	} else if (!leave_index(scan, &why) && err) {
+		*err = why;
+	}
+	return status;
+}
 
-static bool is_last_page(const struct kv_scan *scan) { return scan->has_page && scan->page_end.size == 0; }
+static bool is_sort_used_up(const struct kv_scan *scan)
+{
+	return scan->stage == SORT_DONE && scan->next_item == scan->sort.count;
+}
 
 static enum kv_status next_item(struct kv_scan *scan, struct scan_item *ret, struct kv_error *err)
 {
-	while (scan->options.order != KV_SCAN_BY_PARTITION) {
-		if (scan->next_item < scan->item_count) {
-			*ret = scan->items[scan->next_item++];
-			return KV_OK;
-		}
-		if (is_last_page(scan))
-			return KV_NOT_FOUND;
-		if (scan->has_page)
-			leave_page(scan);
-		enum kv_status status = fetch_page(scan, err);
-		if (status != KV_OK)
-			return status;
+	if (is_sort_used_up(scan) && scan->sort.last.size > 0) {
+		buf_clear(&scan->after);
+		buf_append_slice(&scan->after, scan->sort.last);
+		scan_sort_clear(&scan->sort);
+		scan->next_item = 0;
+		continue_in_order(scan);
 	}
-	return walk_next(scan, ret, err);
+	enum kv_status status = KV_OK;
+	if (scan->walk.pager.indexed)
+		status = next_indexed(scan, ret, err);
+	if (scan->walk.pager.indexed)
+		return status;
+	if (scan->stage == SORT_NONE)
+		return walk_next(scan, ret, err);
+	if (scan->stage == SORT_READING && (status = finish_sort(scan, err)) != KV_OK)
+		return status;
+	if (is_sort_used_up(scan))
+		return KV_NOT_FOUND;
+	*ret = scan->sort.items[scan->next_item++];
+	return KV_OK;
 }
 
 enum kv_status kv_scan_next(struct kv_scan *scan, struct kv_entry *ret_entry, struct kv_error *err)
@@ -312,7 +287,7 @@ enum kv_status kv_scan_next(struct kv_scan *scan, struct kv_entry *ret_entry, st
 		.expires_ms = item.expires_ms,
 		.value_hash = item.value_hash,
 		.partition = scan->options.order == KV_SCAN_BY_PARTITION
-				     ? (uint16_t)scan->walk.partition
+				     ? (uint16_t)scan->walk.pager.partition
 				     : hash_partition(key_hash(item.key), scan_walk_map(&scan->walk)->partitions),
 		.tombstone = item.tombstone,
 		.weak = item.weak,
@@ -336,14 +311,14 @@ struct kv_slice kv_scan_cursor(struct kv_scan *scan)
 {
 	struct buf *out = &scan->position;
 	buf_clear(out);
-	if (scan->options.order == KV_SCAN_BY_PARTITION) {
-		buf_append_u8(out, CURSOR_WALK);
+	uint8_t in_order = scan->options.order == KV_SCAN_DESCENDING ? CURSOR_DESCENDING : CURSOR_ASCENDING;
+	buf_append_u8(out, scan->options.order == KV_SCAN_BY_PARTITION ? CURSOR_WALK : in_order);
+	if (scan->stage == SORT_NONE)
 		return scan_walk_tell(&scan->walk, out) ? slice_out(buf_slice(out)) : (struct kv_slice){0};
-	}
-	if (is_last_page(scan) && scan->next_item == scan->item_count)
+	if (is_sort_used_up(scan) && scan->sort.last.size == 0)
 		return (struct kv_slice){0};
-	buf_append_u8(out, scan->options.order == KV_SCAN_DESCENDING ? CURSOR_DESCENDING : CURSOR_ASCENDING);
-	buf_append_slice(out, scan->next_item > 0 ? scan->items[scan->next_item - 1].key : buf_slice(&scan->after));
+	buf_append_slice(out,
+			 scan->next_item > 0 ? scan->sort.items[scan->next_item - 1].key : buf_slice(&scan->after));
 	return slice_out(buf_slice(out));
 }
 
@@ -353,7 +328,6 @@ void kv_scan_close(struct kv_scan *scan)
 		return;
 	scan_walk_release(&scan->walk);
 	scan_sort_clear(&scan->sort);
-	reply_unref(scan->reply);
 	key_range_release(&scan->range);
 	buf_release(&scan->prefix);
 	buf_release(&scan->from);

@@ -20,26 +20,32 @@ static void skip_foreign(struct scan_walk *walk)
 	const struct map_desc *map = scan_walk_map(walk);
 	if (walk->node == KV_NODE_NONE)
 		return;
-	while (walk->partition < map->partitions && !row_has(map, walk->partition, walk->node)) {
-		walk->partition++;
-		buf_clear(&walk->page_start);
-	}
+	while (walk->pager.partition < map->partitions && !row_has(map, walk->pager.partition, walk->node))
+		scan_pager_advance(&walk->pager, slice_of(NULL, 0), map->partitions);
 }
 
-static enum kv_status read_one_replica(struct scan_walk *walk, const struct msg_request *request,
-				       struct kv_error *err)
+static enum kv_status ask_node(struct scan_walk *walk, const struct msg *m, struct kv_error *err)
 {
 	struct kv_client *client = walk->cluster.client;
+	const struct msg_request *request = &m->request;
 	struct call call;
-	bool one_node = walk->node != KV_NODE_NONE;
-	call_init(client, &call, OP_SCAN, one_node ? TARGET_NODE : TARGET_ROW, RETRY_READ,
-		  walk->cluster.timeout_ms);
+	bool one_node = walk->node != KV_NODE_NONE, indexed = walk->pager.indexed;
+	call_init(client, &call, m->opcode,
+		  indexed    ? TARGET_KEY
+		  : one_node ? TARGET_NODE
+			     : TARGET_ROW,
+		  RETRY_READ, walk->cluster.timeout_ms);
+	call.request.key_hash = walk->route_hash;
 	call.request.partition = request->partition;
 	call.request.node = walk->node;
 	call.request.msg.request = *request;
 	enum kv_status status = call_run(client, &call, err);
+	if (status == KV_UNSUPPORTED && indexed && scan_walk_map(walk)->feature_level < FEATURE_RANGE)
+		client_error(err, status,
+			     "the key index needs feature level 3; upgrade every node, then run "
+			     "'kvctl upgrade finalize'");
 	if (status == KV_NOT_FOUND)
-		status = client_error(err, KV_INTERNAL, "the node does not know partition %u", walk->partition);
+		status = client_error(err, KV_INTERNAL, "the node does not know partition %u", request->partition);
 	if (status == KV_OK)
 		status = scan_page_check(call.request.reply, request, err);
 	if (status != KV_OK) {
@@ -60,12 +66,13 @@ static enum kv_status read_one_replica(struct scan_walk *walk, const struct msg_
 
 static enum kv_status fetch_page(struct scan_walk *walk, struct kv_error *err)
 {
-	struct msg_request request = walk->request;
-	request.level = LEVEL_EVENTUAL;
-	request.partition = (uint16_t)walk->partition;
-	request.cursor = buf_slice(&walk->page_start);
-	enum kv_status status = walk->strong ? scan_quorum_read(&walk->cluster, &request, &walk->page, err)
-					     : read_one_replica(walk, &request, err);
+	struct msg m = {.request = walk->request};
+	scan_pager_fill(&walk->pager, hash_partition(walk->route_hash, scan_walk_map(walk)->partitions), &m);
+	if (!walk->pager.indexed && m.request.level != LEVEL_STRONG)
+		m.request.level = LEVEL_EVENTUAL;
+	bool merges = !walk->pager.indexed && m.request.level == LEVEL_STRONG;
+	enum kv_status status =
+		merges ? scan_quorum_read(&walk->cluster, &m.request, &walk->page, err) : ask_node(walk, &m, err);
 	walk->has_page = status == KV_OK;
 	walk->next_item = 0;
 	return status;
@@ -74,11 +81,7 @@ static enum kv_status fetch_page(struct scan_walk *walk, struct kv_error *err)
 /* The present page is used up: on to where the next one begins. */
 static void leave_page(struct scan_walk *walk)
 {
-	buf_clear(&walk->page_start);
-	if (walk->page.cursor.size > 0)
-		buf_append_slice(&walk->page_start, walk->page.cursor);
-	else
-		walk->partition++;
+	scan_pager_advance(&walk->pager, walk->page.cursor, scan_walk_map(walk)->partitions);
 	scan_page_release(&walk->page);
 	walk->has_page = false;
 }
@@ -89,7 +92,7 @@ enum kv_status scan_walk_next(struct scan_walk *walk, const struct scan_item **r
 		if (walk->has_page)
 			leave_page(walk);
 		skip_foreign(walk);
-		if (walk->partition >= scan_walk_map(walk)->partitions)
+		if (walk->pager.partition >= scan_walk_map(walk)->partitions)
 			return KV_NOT_FOUND;
 		enum kv_status status = fetch_page(walk, err);
 		if (status != KV_OK)
@@ -103,42 +106,47 @@ bool scan_walk_tell(const struct scan_walk *walk, struct buf *out)
 {
 	uint32_t partitions = scan_walk_map(walk)->partitions;
 	bool inside_page = walk->next_item < walk->page.item_count;
-	struct slice start = walk->has_page ? walk->page.cursor : buf_slice(&walk->page_start);
-	uint32_t partition = walk->partition + (walk->has_page && !inside_page && start.size == 0);
-	if (partition >= partitions)
+	struct slice start = walk->has_page ? walk->page.cursor : buf_slice(&walk->pager.cursor);
+	bool used_up = walk->has_page && !inside_page && start.size == 0;
+	uint32_t partition = walk->pager.partition + used_up;
+	if (partition >= partitions || (walk->pager.indexed && used_up))
 		return false;
-	buf_append_le16(out, (uint16_t)partition);
-	if (inside_page) {
-		KV_ASSERT(walk->next_item > 0); /* a page is fetched to return its first item */
-		const struct scan_item *last = &walk->page.items[walk->next_item - 1];
-		scan_position_append(out, scan_position_of(last, &walk->request, partitions));
-	} else {
-		buf_append_slice(out, start);
+	const struct scan_item *last =
+		walk->has_page && walk->next_item > 0 ? &walk->page.items[walk->next_item - 1] : NULL;
+	KV_ASSERT(last || !inside_page); /* a page is fetched to return its first item */
+	if (walk->pager.indexed) {
+		buf_append_slice(out, last ? last->key : start);
+		return true;
 	}
+	buf_append_le16(out, (uint16_t)partition);
+	if (inside_page)
+		scan_position_append(out, scan_position_of(last, &walk->request, partitions));
+	else
+		buf_append_slice(out, start);
 	return true;
 }
 
 bool scan_walk_seek(struct scan_walk *walk, struct slice position)
 {
 	struct reader r = reader_of(position);
-	walk->partition = reader_le16(&r);
-	if (r.failed || r.rest.size > CURSOR_SIZE_MAX || walk->partition >= scan_walk_map(walk)->partitions)
+	uint16_t partition = reader_le16(&r);
+	if (r.failed || r.rest.size > CURSOR_SIZE_MAX || partition >= scan_walk_map(walk)->partitions)
 		return false;
-	buf_append_slice(&walk->page_start, r.rest);
+	scan_pager_seek(&walk->pager, /* indexed= */ false, partition, r.rest);
 	return true;
 }
 
-void scan_walk_rewind(struct scan_walk *walk)
+void scan_walk_restart(struct scan_walk *walk, bool indexed, struct slice after)
 {
+	KV_ASSERT(indexed || after.size == 0);
 	scan_page_release(&walk->page);
-	buf_clear(&walk->page_start);
 	walk->has_page = false;
-	walk->partition = 0;
+	scan_pager_seek(&walk->pager, indexed, 0, after);
 }
 
 void scan_walk_release(struct scan_walk *walk)
 {
 	reply_unref(walk->cluster.map);
 	scan_page_release(&walk->page);
-	buf_release(&walk->page_start);
+	buf_release(&walk->pager.cursor);
 }

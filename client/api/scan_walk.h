@@ -1,24 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * A scan in storage order: partition by partition, page by page. It needs no index and works with every release.
+ * The items of a scan as the nodes return them, page by page (proto/scan_pager.h): from the key index, or partition by
+ * partition, which works with every release.
  *
- * An eventual walk reads each page from one replica, and a strong one from a quorum (client/api/scan_quorum.h). After an
- * error the walk is where it was, and the call may be repeated. One thread at a time.
+ * Without the index, an eventual walk reads each page from one replica, and a strong one from a quorum. After an error the
+ * walk is where it was, and the call may be repeated. One thread at a time.
  */
 #ifndef KV_CLIENT_SCAN_WALK_H
 #define KV_CLIENT_SCAN_WALK_H
 
 #include "client/api/scan_quorum.h"
+#include "proto/scan_pager.h"
 
 struct scan_walk {
 	/* Set by the owner before the first call. The rest is zero. */
 	struct scan_quorum cluster; /* an eventual walk keeps the map it began with */
-	struct msg_request request; /* bucket, all_buckets, prefix (borrowed), limit and raw */
-	bool strong;
-	node_id node; /* KV_NODE_NONE: any replica */
+	struct msg_request request; /* what is asked for, and at which level; its slices are borrowed */
+	uint64_t route_hash;        /* picks the node that merges the pages of the index */
+	node_id node;               /* KV_NODE_NONE: any replica */
 
-	uint32_t partition;    /* where the next page, or the present one, is from */
-	struct buf page_start; /* cursor that gave the present page, or gives the next one */
+	struct scan_pager pager; /* gave the present page, or gives the next one */
 	struct scan_page page;
 	bool has_page;
 	uint32_t next_item;
@@ -35,10 +36,11 @@ MUST_USE enum kv_status scan_walk_next(struct scan_walk *walk, const struct scan
 /** Appends the position after the last item returned. False, and nothing is appended, if the walk is complete. */
 bool scan_walk_tell(const struct scan_walk *walk, struct buf *out);
 
-/** Moves a new walk to a position from scan_walk_tell. False if it is not one for this cluster. */
+/** Moves a new walk to a position in partition order from scan_walk_tell. False if it is not one for this cluster. */
 MUST_USE bool scan_walk_seek(struct scan_walk *walk, struct slice position);
 
-void scan_walk_rewind(struct scan_walk *walk);
+/** Starts again: in the index after the key AFTER, or with the first partition and an empty AFTER. */
+void scan_walk_restart(struct scan_walk *walk, bool indexed, struct slice after);
 
 /** Also drops the reference to the map. */
 void scan_walk_release(struct scan_walk *walk);

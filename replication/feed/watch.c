@@ -129,8 +129,7 @@ static void forget_all(struct node_core *core, struct watch *w)
 	watch_keys_clear(core, w);
 	watch_nodes_clear(core, w);
 	watch_page_clear(w);
-	blob_unref(TAKE_PTR(w->list_after));
-	w->listing = LISTING_NONE;
+	watch_list_forget(w);
 }
 
 static void watch_free(struct node_core *core, struct watch *w)
@@ -260,7 +259,7 @@ static usec_t end_us(const struct watch *w)
 		return is_impaired(w) ? MIN(p->deadline_us, p->arrived_us + WATCH_IMPAIRED_US) : p->deadline_us;
 	/* The notes that other replicas have of its events would repeat them after a failover. */
 	bool fetches = watch_nodes_are_fetched(w);
-	if (!fetches && (p->full || p->count >= p->limit || (w->listing == LISTING_NONE && w->reading_count == 0)))
+	if (!fetches && (p->full || p->count >= p->limit || (!w->listing && w->reading_count == 0)))
 		return 0;
 	return MIN(p->deadline_us, p->first_us + WATCH_GATHER_US);
 }
@@ -282,7 +281,7 @@ static void advance(struct node_core *core, struct watch *w)
 	/* Changes wait for the end of a listing: one key is never read in two ways at once. */
 	if (w->stage != WATCH_RUNNING) {
 		watch_wake_at(w, core->now.mono_us + TICK_US);
-	} else if (w->listing != LISTING_NONE) {
+	} else if (w->listing) {
 		watch_list_next(core, w);
 	} else if (w->poll.count == 0) {
 		watch_keys_read(core, w);
@@ -338,11 +337,9 @@ static void resume(struct node_core *core, struct watch *w, const struct cursor 
 	}
 	w->stage = WATCH_RUNNING;
 	w->unreplicated = c->unreplicated;
-	w->listing = c->listing;
+	w->listing = c->listing != LISTING_NONE;
 	w->list_barrier = follow_new_barrier(w->follow);
-	w->list_partition = c->partition;
-	w->list_after = blob_new(c->after);
-	KV_ASSERT(w->list_after);
+	scan_pager_seek(&w->list, c->listing == LISTING_BY_KEY, c->partition, c->after);
 	watch_nodes_resume(core, w, c);
 }
 

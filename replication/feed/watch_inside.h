@@ -11,6 +11,7 @@
 #ifndef KV_REPLICATION_FEED_WATCH_INSIDE_H
 #define KV_REPLICATION_FEED_WATCH_INSIDE_H
 
+#include "proto/scan_pager.h"
 #include "replication/feed/cursor.h"
 #include "replication/feed/feed.h"
 
@@ -86,10 +87,9 @@ struct watch {
 	uint32_t dirty_count, reading_count;
 	uint32_t window; /* keys read at a time */
 
-	enum cursor_listing listing;
-	uint16_t list_partition;
-	struct blob *list_after;
-	uint64_t list_barrier; /* that the listing has yet to pass; 0: none */
+	bool listing;
+	struct scan_pager list; /* zeroed unless it is listing */
+	uint64_t list_barrier;  /* that the listing has yet to pass; 0: none */
 	usec_t list_rest_us;
 	struct ilink list_link; /* in watches.list_line; it keeps its place from one poll to the next */
 	bool list_turn;         /* it may ask for one page */
@@ -157,6 +157,9 @@ void watch_nodes_clear(struct node_core *core, struct watch *w);
 /* watch_list.c */
 
 void watch_list_begin(struct watch *w);
+
+/** W is not listing afterwards. A request in flight needs watch_list_stop. */
+void watch_list_forget(struct watch *w);
 void watch_list_next(struct node_core *core, struct watch *w);
 bool watch_list_is_running(const struct watch *w);
 void watch_list_stop(struct node_core *core, struct watch *w);

@@ -45,19 +45,18 @@ static void pass_turn(struct node_core *core, struct watch *w)
 	}
 }
 
-static void set_after(struct watch *w, struct slice after)
-{
-	blob_unref(w->list_after);
-	w->list_after = blob_new(after);
-	KV_ASSERT(w->list_after);
-}
-
 void watch_list_begin(struct watch *w)
 {
-	w->listing = LISTING_BY_KEY;
+	w->listing = true;
 	w->list_barrier = follow_new_barrier(w->follow);
-	w->list_partition = 0;
-	set_after(w, slice_of(NULL, 0));
+	scan_pager_seek(&w->list, /* indexed= */ true, 0, slice_of(NULL, 0));
+}
+
+void watch_list_forget(struct watch *w)
+{
+	w->listing = false;
+	buf_release(&w->list.cursor);
+	w->list = (struct scan_pager){0};
 }
 
 bool watch_list_is_running(const struct watch *w)
@@ -74,9 +73,7 @@ void watch_list_stop(struct node_core *core, struct watch *w)
 
 static void end(struct node_core *core, struct watch *w)
 {
-	w->listing = LISTING_NONE;
-	w->list_partition = 0;
-	blob_unref(TAKE_PTR(w->list_after));
+	watch_list_forget(w);
 	watch_page_add(core, w, (struct page_event){.type = WATCH_SYNCED});
 }
 
@@ -135,9 +132,7 @@ static void take_page(struct node_core *core, struct watch *w, const struct msg_
 	}
 	for (uint32_t i = MUTANT(feedlist) ? 1 : 0; i < page->item_count; i++)
 		add_item(core, w, &page->items[i]);
-	set_after(w, page->cursor);
-	if (page->cursor.size == 0 &&
-	    (w->listing == LISTING_BY_KEY || ++w->list_partition == core->map->desc.partitions))
+	if (!scan_pager_advance(&w->list, page->cursor, core->map->desc.partitions))
 		end(core, w);
 }
 
@@ -161,10 +156,9 @@ static void on_page(struct node_core *core, struct call *call, const struct msg 
 	w->poll.failing = status != KV_OK && status != KV_UNSUPPORTED;
 	if (status == KV_OK) {
 		take_page(core, w, &m->result);
-	} else if (status == KV_UNSUPPORTED && w->listing == LISTING_BY_KEY) {
-		watch_list_begin(w);
-		w->listing = LISTING_BY_PARTITION;
-	} else if (status == KV_INVALID && w->list_after->size > 0) {
+	} else if (scan_pager_fall_back(&w->list, status)) {
+		w->list_barrier = follow_new_barrier(w->follow);
+	} else if (status == KV_INVALID && w->list.cursor.size > 0) {
 		watch_lose(core, w); /* the client's cursor has no position that a scan accepts */
 	} else {
 		w->list_rest_us = core->now.mono_us + FEED_REST_US;
@@ -173,20 +167,17 @@ static void on_page(struct node_core *core, struct call *call, const struct msg 
 
 static void ask_page(struct node_core *core, struct watch *w)
 {
-	bool by_key = w->listing == LISTING_BY_KEY;
-	uint16_t partition =
-		(uint16_t)(by_key ? core->config.shard % core->map->desc.partitions : w->list_partition);
-	struct msg *m = core_msg(core, by_key ? OP_RANGE : OP_SCAN, 0, /* reply= */ false);
+	struct msg *m = core_msg(core, OP_RANGE, 0, /* reply= */ false);
 	m->request = (struct msg_request){.bucket = w->follow->bucket,
 					  .level = LEVEL_STRONG,
 					  .deadline_ms = WATCH_LIST_US / USEC_PER_MSEC,
-					  .partition = partition,
-					  .cursor = actions_copy_slice(core->out, blob_slice(w->list_after)),
 					  .prefix = actions_copy_slice(core->out, watch_prefix(w)),
 					  .limit = w->poll.limit - w->poll.count,
-					  .range.keys_only = by_key && w->poll.keys_only};
-	call_start(core, &w->list_call, core->self, partition % core->config.shard_count, m, WATCH_LIST_US,
-		   on_page);
+					  .range.keys_only = w->poll.keys_only};
+	scan_pager_fill(&w->list, core->config.shard % core->map->desc.partitions, m);
+	m->request.cursor = actions_copy_slice(core->out, m->request.cursor);
+	call_start(core, &w->list_call, core->self, m->request.partition % core->config.shard_count, m,
+		   WATCH_LIST_US, on_page);
 }
 
 /** A write that was noted before the watch began causes no event, so the listing must show it. */
@@ -199,7 +190,7 @@ static bool is_past_barrier(struct node_core *core, struct watch *w)
 
 void watch_list_next(struct node_core *core, struct watch *w)
 {
-	KV_ASSERT(w->listing != LISTING_NONE && w->poll.count < w->poll.limit);
+	KV_ASSERT(w->listing && w->poll.count < w->poll.limit);
 	if (watch_list_is_running(w))
 		return;
 	if (w->list_rest_us > core->now.mono_us)

@@ -63,9 +63,11 @@ static struct slice make_cursor(struct node_core *core, struct watch *w)
 			   .scope = watch_scope(w->follow->bucket, watch_prefix(w), w->one_key),
 			   .ticket = w->ticket,
 			   .unreplicated = w->unreplicated,
-			   .listing = w->listing,
-			   .partition = w->list_partition,
-			   .after = blob_slice(w->list_after),
+			   .listing = !w->listing       ? LISTING_NONE
+				      : w->list.indexed ? LISTING_BY_KEY
+							: LISTING_BY_PARTITION,
+			   .partition = (uint16_t)w->list.partition,
+			   .after = buf_slice(&w->list.cursor),
 			   .node_count = w->node_count};
 	for (uint32_t i = 0; i < w->node_count; i++)
 		c.nodes[i] = (struct cursor_node){.position = w->nodes[i].position, .state = w->nodes[i].state};

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One page of one partition as this node has it: no quorum, no order but the disk's. */
+#include "proto/scan_position.h"
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
 #include "replication/model/intent.h"
@@ -119,10 +120,9 @@ static bool overflows_frame(const struct disk_row *rows, uint32_t count)
 /** The cursor after every possible row of the leaves below END. */
 static struct slice cursor_before_leaf(struct node_core *core, uint16_t end)
 {
-	uint8_t *key = memset(actions_alloc(core->out, KEY_SIZE_MAX), UINT8_MAX, KEY_SIZE_MAX);
-	return page_cursor(
-		core->out,
-		&(struct disk_key){.leaf = end - 1, .bucket = UINT32_MAX, .key = slice_of(key, KEY_SIZE_MAX)});
+	CLEANUP(buf_release) struct buf cursor = BUF_INIT;
+	scan_position_append_leaf(&cursor, end);
+	return actions_copy_slice(core->out, buf_slice(&cursor));
 }
 
 static void op_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,

@@ -11,7 +11,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/hash.h"
-#include "proto/keyhash.h"
+#include "proto/scan_position.h"
 #include "replication/core/page.h"
 #include "server/resp/resp_commands.h"
 
@@ -22,8 +22,8 @@ struct scan {
 	uint64_t wanted, examined; /* keys, whether they match or not */
 	usec_t until_us;
 	uint32_t position; /* the leaf being read, counted across partitions */
-	struct buf cursor; /* within its partition; with the index, the last key */
-	uint64_t given;    /* the client's cursor */
+	struct scan_pager pager;
+	uint64_t given; /* the client's cursor */
 	uint32_t found;
 	struct buf keys;
 };
@@ -31,7 +31,7 @@ struct scan {
 static void release_scan(void *work)
 {
 	struct scan *scan = work;
-	buf_release(&scan->cursor);
+	buf_release(&scan->pager.cursor);
 	buf_release(&scan->keys);
 	free(scan);
 }
@@ -39,23 +39,21 @@ static void release_scan(void *work)
 /** Makes the next page start with the leaf at POSITION. */
 static void seek(struct scan *scan, uint32_t position)
 {
-	uint16_t leaf = (uint16_t)(position % LEAVES_PER_PARTITION);
 	scan->position = position;
-	buf_clear(&scan->cursor);
-	if (leaf == 0)
-		return;
-	buf_append_le16(&scan->cursor, leaf - 1);
-	buf_append_le32(&scan->cursor, UINT32_MAX);
-	memset(buf_extend(&scan->cursor, KEY_SIZE_MAX), 0xFF, KEY_SIZE_MAX);
+	scan->pager.partition = position / LEAVES_PER_PARTITION;
+	if (position % LEAVES_PER_PARTITION > 0)
+		scan_position_append_leaf(&scan->pager.cursor, position % LEAVES_PER_PARTITION);
 }
 
 static void prepare_page(struct resp_task *task, struct msg *m)
 {
 	const struct scan *scan = task->call->work;
-	m->request.partition = (uint16_t)(scan->position / LEAVES_PER_PARTITION);
-	m->request.cursor = buf_slice(&scan->cursor);
+	uint64_t limit = scan->pager.indexed ? scan->wanted - scan->examined
+					     : MAX(scan->wanted, (uint64_t)RESP_SCAN_ROWS_MIN);
 	m->request.prefix = resp_glob_prefix(scan->pattern);
-	m->request.limit = (uint32_t)MIN(MAX(scan->wanted, (uint64_t)RESP_SCAN_ROWS_MIN), (uint64_t)SCAN_ITEMS_MAX);
+	m->request.limit = (uint32_t)MIN(limit, (uint64_t)SCAN_ITEMS_MAX);
+	m->request.range.keys_only = true;
+	scan_pager_fill(&scan->pager, task->call->session->shard->index % scan->partitions, m);
 }
 
 /** True if the reply may take more keys. */
@@ -105,8 +103,7 @@ static void take_page(struct resp_task *task, const struct msg_result *page)
 	if (!advance(scan,
 		     first + (more ? load_le16(page->cursor.data) % LEAVES_PER_PARTITION : LEAVES_PER_PARTITION)))
 		return;
-	buf_clear(&scan->cursor);
-	buf_append_slice(&scan->cursor, page->cursor);
+	scan_pager_advance(&scan->pager, page->cursor, scan->partitions);
 	resp_task_again(task);
 }
 
@@ -141,24 +138,12 @@ static uint64_t scope_of(const struct resp_call *call, const struct scan *scan)
 	return hash64(resp_glob_prefix(scan->pattern)) ^ hash_u64(call->request.bucket);
 }
 
-static void prepare_range(struct resp_task *task, struct msg *m)
-{
-	const struct scan *scan = task->call->work;
-	m->request.partition = (uint16_t)(task->call->session->shard->index % scan->partitions);
-	m->request.cursor = buf_slice(&scan->cursor);
-	m->request.prefix = resp_glob_prefix(scan->pattern);
-	m->request.limit = (uint32_t)MIN(scan->wanted - scan->examined, (uint64_t)SCAN_ITEMS_MAX);
-	m->request.range.keys_only = true;
-}
-
 static void take_range(struct resp_task *task, const struct msg_result *page)
 {
 	struct scan *scan = task->call->work;
 	for (uint32_t i = 0; i < page->item_count; i++)
 		examine(scan, page->items[i].key);
-	buf_clear(&scan->cursor);
-	buf_append_slice(&scan->cursor, page->cursor);
-	if (page->cursor.size > 0 && has_room(scan))
+	if (scan_pager_advance(&scan->pager, page->cursor, scan->partitions) && has_room(scan))
 		resp_task_again(task);
 }
 
@@ -168,9 +153,7 @@ static void leave_index(struct resp_task *task)
 	struct scan *scan = call->work;
 	scan->examined = scan->found = 0;
 	buf_clear(&scan->keys);
-	seek(scan, 0);
 	call->plan = &storage_plan;
-	call->opcode = OP_SCAN;
 	resp_task_again(task);
 }
 
@@ -178,13 +161,13 @@ static void finish_range(struct resp_call *call)
 {
 	const struct scan *scan = call->work;
 	uint64_t next = 0;
-	if (scan->cursor.size > 0)
+	if (scan->pager.cursor.size > 0)
 		next = resp_cursors_save(cursors_of(call), scan->given, scope_of(call, scan),
-					 buf_slice(&scan->cursor));
+					 buf_slice(&scan->pager.cursor));
 	reply_page(resp_out(call), scan, next);
 }
 
-static const struct resp_plan index_plan = {.prepare = prepare_range,
+static const struct resp_plan index_plan = {.prepare = prepare_page,
 					    .answered = take_range,
 					    .no_index = leave_index,
 					    .finish = finish_range,
@@ -196,7 +179,7 @@ static bool seek_index(const struct resp_call *call, struct scan *scan)
 	if (resp_glob_prefix(scan->pattern).size == 0)
 		return false;
 	return scan->given == 0 ||
-	       resp_cursors_find(cursors_of(call), scan->given, scope_of(call, scan), &scan->cursor);
+	       resp_cursors_find(cursors_of(call), scan->given, scope_of(call, scan), &scan->pager.cursor);
 }
 
 /* ---- The command ---- */
@@ -244,11 +227,13 @@ void cmd_scan(struct resp_call *call)
 		reply_page(resp_out(call), &scan, 0);
 		return;
 	}
-	bool indexed = seek_index(call, &scan);
-	if (!indexed)
+	scan.pager.indexed = seek_index(call, &scan);
+	if (!scan.pager.indexed)
 		seek(&scan, (uint32_t)position);
-	call->work = memcpy(xmalloc(sizeof scan), &scan, sizeof scan);
-	call->plan = indexed ? &index_plan : &storage_plan;
-	call->opcode = indexed ? OP_RANGE : OP_SCAN;
+	struct scan *kept = memcpy(xmalloc(sizeof scan), &scan, sizeof scan);
+	call->work = kept;
+	call->plan = kept->pager.indexed ? &index_plan : &storage_plan;
+	call->opcode = OP_SCAN;
+	call->tasks[0].pager = &kept->pager;
 	resp_task_start(call, &call->tasks[0]);
 }

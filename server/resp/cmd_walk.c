@@ -15,8 +15,7 @@ enum { DOOMED_HEAD_SIZE = 6 }; /* bucket u32 | key size u16, before each key */
 
 struct walker {
 	struct resp_task task;
-	uint32_t partition;
-	struct buf cursor;
+	struct scan_pager pager;
 	struct buf doomed; /* keys to delete, from `doomed_at` on */
 	size_t doomed_at;
 };
@@ -35,7 +34,7 @@ static void release_walk(void *work)
 {
 	struct walk *walk = work;
 	for (uint32_t i = 0; i < RESP_WALKERS; i++) {
-		buf_release(&walk->walkers[i].cursor);
+		buf_release(&walk->walkers[i].pager.cursor);
 		buf_release(&walk->walkers[i].doomed);
 	}
 	buf_release(&walk->keys);
@@ -57,10 +56,9 @@ static void prepare_step(struct resp_task *task, struct msg *m)
 		r->key = slice_of(at + DOOMED_HEAD_SIZE, load_le16(at + 4));
 		return;
 	}
-	r->partition = (uint16_t)w->partition;
-	r->cursor = buf_slice(&w->cursor);
 	r->prefix = resp_glob_prefix(walk->pattern);
-	r->range.keys_only = m->opcode == OP_RANGE;
+	r->range.keys_only = true;
+	scan_pager_fill(&w->pager, task->call->session->shard->index % walk->partitions, m);
 	r->all_buckets = walk->kind == WALK_FLUSH_ALL;
 	if (walk->kind == WALK_FLUSH || walk->kind == WALK_FLUSH_ALL)
 		r->level = LEVEL_STRONG; /* no acknowledged key may survive */
@@ -115,12 +113,11 @@ static void take_step(struct resp_task *task, const struct msg_result *result)
 		w->doomed_at = 0;
 		for (uint32_t i = 0; i < result->item_count && !task->call->failed; i++)
 			visit(task->call, walk, w, &result->items[i]);
-		buf_clear(&w->cursor);
-		buf_append_slice(&w->cursor, result->cursor);
+		scan_pager_advance(&w->pager, result->cursor, walk->partitions);
+		if (!w->pager.indexed && result->cursor.size == 0)
+			w->pager.partition = walk->next_partition++;
 	}
-	if (!is_deleting(w) && w->cursor.size == 0)
-		w->partition = walk->next_partition++;
-	if (w->partition < walk->partitions)
+	if (is_deleting(w) || w->pager.partition < walk->partitions)
 		resp_task_again(task);
 }
 
@@ -138,14 +135,14 @@ static void finish_walk(struct resp_call *call)
 	}
 }
 
-/** Gives the walkers from FIRST on a partition each. Those before it have one. */
-static void start_walkers(struct resp_call *call, struct walk *walk, uint32_t first)
+/** Starts the walkers from FIRST up to END, each with the partition of its number. Those before FIRST are running. */
+static void start_walkers(struct resp_call *call, struct walk *walk, uint32_t first, uint32_t end)
 {
-	call->opcode = OP_SCAN;
-	for (walk->next_partition = first; walk->next_partition < MIN(walk->partitions, RESP_WALKERS);
-	     walk->next_partition++) {
-		struct walker *w = &walk->walkers[walk->next_partition];
-		w->partition = walk->next_partition;
+	walk->next_partition = MIN(walk->partitions, end);
+	for (uint32_t i = first; i < MIN(walk->partitions, end); i++) {
+		struct walker *w = &walk->walkers[i];
+		w->pager.partition = i;
+		w->task.pager = &w->pager;
 		resp_task_start(call, &w->task);
 	}
 }
@@ -156,10 +153,8 @@ static void leave_index(struct resp_task *task)
 	KV_ASSERT(task == &walk->walkers[0].task);
 	walk->count = 0;
 	buf_clear(&walk->keys);
-	walk->walkers[0].partition = 0;
-	buf_clear(&walk->walkers[0].cursor);
 	resp_task_again(task);
-	start_walkers(task->call, walk, 1);
+	start_walkers(task->call, walk, 1, RESP_WALKERS);
 }
 
 static void start_walk(struct resp_call *call, enum walk_kind kind, struct slice pattern)
@@ -180,14 +175,9 @@ static void start_walk(struct resp_call *call, enum walk_kind kind, struct slice
 		walk->database_0 = call->request.bucket;
 	call->work = walk;
 	call->plan = &plan;
-	if (resp_glob_prefix(pattern).size == 0) {
-		start_walkers(call, walk, 0);
-		return;
-	}
-	call->opcode = OP_RANGE;
-	walk->next_partition = partitions; /* the range covers them all */
-	walk->walkers[0].partition = call->session->shard->index % partitions;
-	resp_task_start(call, &walk->walkers[0].task);
+	call->opcode = OP_SCAN;
+	walk->walkers[0].pager.indexed = resp_glob_prefix(pattern).size > 0;
+	start_walkers(call, walk, 0, walk->walkers[0].pager.indexed ? 1 : RESP_WALKERS);
 }
 
 void cmd_keys(struct resp_call *call)

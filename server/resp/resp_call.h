@@ -22,7 +22,7 @@ struct resp_plan {
 	void (*prepare)(struct resp_task *task, struct msg *m);
 	/* Takes a result of KV_OK, KV_NOT_FOUND or KV_CONDITION_FAILED. It may call resp_task_again. */
 	void (*answered)(struct resp_task *task, const struct msg_result *result);
-	/* Takes KV_UNSUPPORTED from a RANGE, which then does not fail the call. It may call resp_task_again. */
+	/* The task's pager has started again without the index. It may call resp_task_again. */
 	void (*no_index)(struct resp_task *task);
 	/* Writes the reply after the last task, unless one failed. Without it, `answered` writes the reply. */
 	void (*finish)(struct resp_call *call);

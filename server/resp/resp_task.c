@@ -182,7 +182,7 @@ static void take_result(struct resp_task *task, const struct msg_result *result)
 		take_txn_result(task, result);
 	else if (has_txn(call))
 		release_held(call);
-	else if (result->status == KV_UNSUPPORTED && call->opcode == OP_RANGE && !call->failed)
+	else if (task->pager && !call->failed && scan_pager_fall_back(task->pager, result->status))
 		call->plan->no_index(task);
 	else if (!done && (call->failed || !may_retry(a, result) || !resp_task_retry(task, result->retry_after_ms)))
 		resp_call_fail_result(call, result, a->in_doubt);

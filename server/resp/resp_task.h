@@ -15,6 +15,7 @@
 #define KV_SERVER_RESP_TASK_H
 
 #include "base/hmap.h"
+#include "proto/scan_pager.h"
 #include "server/shard/node.h"
 
 struct resp_call;
@@ -33,7 +34,8 @@ struct resp_attempts {
 struct resp_task {
 	struct resp_call *call;
 	struct slice key, value;
-	struct buf part; /* for the command: this task's part of the reply */
+	struct scan_pager *pager; /* of a task that lists keys; otherwise NULL */
+	struct buf part;          /* for the command: this task's part of the reply */
 
 	/* private */
 	struct node_waiter waiter;
