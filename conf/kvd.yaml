@@ -127,7 +127,7 @@ node:
 # A delete leaves a tombstone, so that a replica that was down learns about it.
 #deletes:
   # Tombstones are kept at least this long, and until all replicas are up and agree. Cluster-wide, like
-  # limits.value_size. Below 15m, a write that only one node acknowledged may be lost if that node leaves the
+  # limits.value_size. At 20m or less, a write that only one node acknowledged may be lost if that node leaves the
   # cluster right away.
 #  keep: 4h
 

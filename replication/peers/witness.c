@@ -102,7 +102,7 @@ static uint32_t add_marks_of(const struct witness *w, node_id node, struct progr
 	return count;
 }
 
-/* ---- the stored row: docs/storage-format.md ---- */
+/* ---- the stored row: docs/internals/storage-format.md ---- */
 
 enum { ROW_FORMAT = 1 };
 

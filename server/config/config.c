@@ -140,7 +140,7 @@ static const struct config_key keys[] = {
 	    "Number of threads for disk reads and scans, 1 to 64"),
 	WIDE("deletes", "keep", CONFIG_DURATION, "4h", USEC_PER_SEC, 24 * 3600 * USEC_PER_SEC, deletes_keep_us,
 	     "Minimum time to keep tombstones and expired values before reclaiming their space, 1s to "
-	     "24h. Below 15m, a write that only one node acknowledged may be lost if that node leaves "
+	     "24h. At 20m or less, a write that only one node acknowledged may be lost if that node leaves "
 	     "the cluster right away"),
 	WIDE("clock", "offset", CONFIG_DURATION, "0s", 0, CLOCK_OFFSET_MAX_MS *USEC_PER_MSEC, clock_offset_us,
 	     "How far the cluster clock runs ahead of the system clocks. Use it to resume writes "

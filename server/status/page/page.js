@@ -1,7 +1,7 @@
 /* What /status.json says, put on the page every two seconds. */
 'use strict';
 
-const SLOW_SHOWN = 12, MOVES_SHOWN = 12;
+const SLOW_SHOWN = 8, MOVES_SHOWN = 12;
 const POLL_MS = 2000, POLL_SLOW_MS = 5000;
 const VERDICTS = {
 	healthy: {tone: 'good', text: 'Healthy'},
