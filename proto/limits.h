@@ -344,7 +344,6 @@
 #define HINT_PACE_MS         100u       /* the same after a refusal */
 #define HINT_PACE_MAX_MS     10000u     /* and the longest a receiver may put it off */
 #define HINT_PASS_US         (1 * USEC_PER_SEC)    /* between passes that leave something undelivered */
-#define HINT_PROBE_US        (2 * USEC_PER_SEC)    /* a read of all replicas for one hint */
 #define HINT_SENDER_US       (1 * USEC_PER_SEC)    /* a sender that asked within it shares the budget */
 #define HINT_BUSY_US         (100 * USEC_PER_MSEC) /* a receiver whose requests wait so long grants nothing */
 #define HINT_HAND_US         (1 * USEC_PER_SEC) /* between two tries to hand on what a node that is down is owed */

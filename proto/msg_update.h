@@ -3,7 +3,7 @@
  * The fields of UPDATE: one strong read-modify-write of a key's value and expiry. Included by proto/msg_request.h.
  *
  * An update judges its conditions, applies one action to the value and gives the key an expiry, all in one ballot
- * (replication/op/change.h). It shares the key, the value section, ttl_ms, delta, the fence and the conditions on
+ * (replication/model/write.h). It shares the key, the value section, ttl_ms, delta, the fence and the conditions on
  * presence, version and hash with other requests.
  */
 #ifndef KV_PROTO_MSG_UPDATE_H

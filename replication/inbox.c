@@ -3,7 +3,6 @@
 
 #include "replication/bucket/census.h"
 #include "replication/bucket/quota.h"
-#include "replication/bucket/sweep.h"
 #include "replication/catalog/catalog_calls.h"
 #include "replication/catalog/catalog_confirm.h"
 #include "replication/catalog/catalog_copy.h"
@@ -19,58 +18,30 @@
 #include "replication/feed/feed.h"
 #include "replication/gc/gc.h"
 #include "replication/handoff/hint_credit.h"
-#include "replication/handoff/hint_hand.h"
-#include "replication/handoff/hint_push.h"
-#include "replication/handoff/hint_replay.h"
 #include "replication/move/leaving.h"
 #include "replication/move/move.h"
-#include "replication/move/move_copy.h"
 #include "replication/move/move_source.h"
 #include "replication/op/op.h"
 #include "replication/op/staleness.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 #include "replication/peers/probe.h"
+#include "replication/peers/reply.h"
 #include "replication/range/listing.h"
-#include "replication/repair/exchange.h"
 #include "replication/repair/repair.h"
 #include "replication/repair/tree_serve.h"
 #include "replication/replica/replica.h"
 #include "replication/request.h"
 
-/** A reply whose versions no correct clock can have made is treated as lost. */
-static bool answer_is_sane(const struct node_core *core, const struct msg *m)
-{
-	const struct msg_replica_reply *a = &m->answer;
-	/* A read is judged by the greatest clock reading told, so one that cannot be taken over spoils it. */
-	bool tells_time = m->opcode == OP_READ || m->opcode == OP_PREPARE;
-	if (tells_time && core_is_ahead(core, (struct version){.hlc = m->hlc}))
-		return false;
-	if (m->opcode == OP_READ && detector_confirms_setback(core))
-		return true;
-	return !core_is_ahead(core, a->record.ver) && !core_is_ahead(core, a->promise) &&
-	       !core_is_ahead(core, a->stored);
-}
-
 static void on_replica_answer(struct node_core *core, node_id from, const struct msg *m)
 {
-	const struct msg_replica_reply *a = &m->answer;
-	if (m->opcode == OP_PUSH &&
-	    (hint_push_answered(core, m) || moves_push_done(core, m) || leaving_push_done(core, m)))
+	if (reply_take_clocks(core, m)) {
+		op_replica_answer(core, from, m);
 		return;
-	if (from == core->self && (gc_member_answered(core, m) || sweep_answered(core, m)))
-		return;
-	struct msg refused = *m;
-	if (!answer_is_sane(core, m)) {
-		refused.answer = (struct msg_replica_reply){.partition = a->partition, .answer = ANSWER_CLOCK};
-		m = &refused;
 	}
-	core_observe(core, a->record.ver.hlc);
-	core_observe(core, a->promise.hlc);
-	core_observe(core, a->stored.hlc);
-	if (exchange_key_answered(core, from, m))
-		return;
-	op_replica_answer(core, from, m);
+	struct msg refused = *m;
+	refused.answer = (struct msg_replica_reply){.partition = m->answer.partition, .answer = ANSWER_CLOCK};
+	op_replica_answer(core, from, &refused);
 }
 
 static void on_replica_request(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us)
@@ -103,16 +74,6 @@ static void on_probe(struct node_core *core, node_id from, const struct msg *m)
 		probe_asked(core, from, m);
 }
 
-static void on_hint_open(struct node_core *core, node_id from, const struct msg *m)
-{
-	if (!m->reply)
-		hint_credit_asked(core, from, m);
-	else if (m->hint.mark)
-		hint_hand_answered(core, from, m);
-	else
-		hint_replay_granted(core, from, m);
-}
-
 static void on_move(struct node_core *core, node_id from, const struct msg *m)
 {
 	if (m->move.partition >= core->map->desc.partitions)
@@ -123,9 +84,7 @@ static void on_move(struct node_core *core, node_id from, const struct msg *m)
 		moves_opened(core, from, m);
 	else if (m->opcode == OP_MOVE_OPEN)
 		move_source_opened(core, from, m);
-	else if (m->reply)
-		moves_pulled(core, from, m);
-	else
+	else if (!m->reply)
 		move_source_pulled(core, from, m);
 }
 
@@ -167,21 +126,9 @@ static void on_census(struct node_core *core, node_id from, const struct msg *m)
 		census_message(core, from, m);
 }
 
-static void on_feed(struct node_core *core, node_id from, const struct msg *m)
-{
-	if (!m->reply)
-		journal_asked(core, from, m);
-}
-
 static void on_gc(struct node_core *core, node_id from, const struct msg *m)
 {
-	if (m->reply && exchange_key_answered(core, from, m))
-		return;
-	if (m->gc.partition >= core->map->desc.partitions)
-		return;
-	if (m->reply)
-		gc_answered(core, from, m);
-	else
+	if (!m->reply && m->gc.partition < core->map->desc.partitions)
 		gc_member_asked(core, from, m);
 }
 
@@ -191,8 +138,6 @@ static void on_tree(struct node_core *core, node_id from, const struct msg *m)
 		tree_asked(core, from, m);
 	else if (m->opcode == OP_TREE_ROOTS)
 		repair_roots_told(core, from, m);
-	else if (!leaving_leaves_told(core, from, m))
-		exchange_answered(core, from, m);
 }
 
 static void on_init_reserve(struct node_core *core, node_id from, const struct msg *m)
@@ -213,16 +158,10 @@ static void on_join(struct node_core *core, node_id from, const struct msg *m)
 		membership_admit(core, m);
 }
 
-static void on_change(struct node_core *core, node_id from, const struct msg *m)
-{
-	if (!m->reply)
-		membership_told(core, from, m);
-}
-
 typedef void handler_fn(struct node_core *core, node_id from, const struct msg *m);
 
-/** Takes the requests and the replies of OPCODE. NULL for replica and client opcodes, which are taken by range. */
-static handler_fn *handler_of(uint16_t opcode)
+/** Takes a message that no call waits for. NULL for a late response, and for replica and client opcodes, which are taken by range. */
+static handler_fn *handler_of(uint16_t opcode, bool reply)
 {
 	switch (opcode) {
 	case OP_MAP_PUSH:
@@ -241,7 +180,7 @@ static handler_fn *handler_of(uint16_t opcode)
 	case OP_CATALOG_PULL:
 		return catalog_copy_pulled;
 	case OP_HINT_OPEN:
-		return on_hint_open;
+		return reply ? NULL : hint_credit_asked;
 	case OP_HEARTBEAT:
 		return on_heartbeat;
 	case OP_MOVE_REPORT:
@@ -255,7 +194,7 @@ static handler_fn *handler_of(uint16_t opcode)
 	case OP_GC:
 		return on_gc;
 	case OP_FEED:
-		return on_feed;
+		return reply ? NULL : journal_asked;
 	case OP_CENSUS:
 		return on_census;
 	case OP_LIST:
@@ -265,7 +204,7 @@ static handler_fn *handler_of(uint16_t opcode)
 	case OP_PROBE:
 		return on_probe;
 	case OP_CLUSTER_CHANGE:
-		return on_change;
+		return reply ? NULL : membership_told;
 	default:
 		return NULL;
 	}
@@ -287,7 +226,7 @@ void inbox_take(struct node_core *core, node_id from, const struct msg *m, usec_
 		return;
 	if (m->reply && core->calls.count > 0 && calls_answered(core, from, m))
 		return;
-	handler_fn *handler = handler_of(m->opcode);
+	handler_fn *handler = handler_of(m->opcode, m->reply);
 	if (handler)
 		handler(core, from, m);
 	else if (opcode_is_replica(m->opcode) && m->reply)

@@ -17,9 +17,9 @@
 #include "replication/model/recent.h"
 #include "replication/op/claim.h"
 #include "replication/op/level.h"
-#include "replication/op/op_delegate.h"
-#include "replication/op/op_rewrite.h"
 #include "replication/op/op_trace.h"
+#include "replication/op/paxos/op_delegate.h"
+#include "replication/op/paxos/op_rewrite.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
 #include "replication/range/range.h"
@@ -92,7 +92,7 @@ static enum kv_status check_update(const struct node_core *core, const struct ms
 			"this operation needs feature level 3; upgrade every node, then run 'kvctl upgrade finalize'";
 		return KV_UNSUPPORTED;
 	}
-	*ret_text = change_update_flaw(&m->request);
+	*ret_text = write_update_flaw(&m->request);
 	return *ret_text ? KV_INVALID : KV_OK;
 }
 
@@ -201,7 +201,7 @@ static void start_write(struct node_core *core, struct op *op, const struct msg 
 	const char *no_room = COVER_IF(op_lacks_room(core, op), write_lacks_room) ? op_no_room_text : NULL;
 	make_request_id(core, op);
 	if (core->catalog->bucket_count > 0 && opcode_has(op->opcode, IS_WRITE))
-		policy_give_ttl(core, op);
+		policy_give_ttl(core, op->bucket, &op->write);
 	if (no_room) {
 		refuse(core, op, KV_NO_SPACE, /* in_doubt= */ op->retry || op->sent_before, no_room);
 	} else if (op->level == LEVEL_STRONG) {

@@ -90,16 +90,16 @@ enum kv_status policy_admit(struct node_core *core, const struct msg **m, struct
 	return KV_OK;
 }
 
-void policy_give_ttl(const struct node_core *core, struct op *op)
+void policy_give_ttl(const struct node_core *core, uint32_t bucket, struct write *w)
 {
-	const struct bucket_policy *policy = policy_of(core, op->bucket);
-	KV_ASSERT(opcode_has(op->opcode, IS_WRITE));
-	if (!policy || policy->ttl_ms == 0 || op->ttl_ms != 0 || change_deletes(op))
+	const struct bucket_policy *policy = policy_of(core, bucket);
+	struct msg_update *u = &w->update;
+	KV_ASSERT(u->action != 0);
+	if (!policy || policy->ttl_ms == 0 || w->ttl_ms != 0 || write_deletes(w))
 		return;
-	struct msg_update *u = &op->update;
 	/* An update that is about the expiry means what it says, even if that is "never". */
-	if (op->opcode == OP_UPDATE && (u->action == UPDATE_KEEP || u->expires_ms != 0 || u->if_ttl != 0))
+	if (u->action == UPDATE_KEEP || u->expires_ms != 0 || u->if_ttl != 0)
 		return;
-	op->ttl_ms = policy->ttl_ms;
-	u->ttl_if_new = op->opcode == OP_UPDATE && u->keep_ttl;
+	w->ttl_ms = policy->ttl_ms;
+	u->ttl_if_new = u->keep_ttl;
 }

@@ -26,7 +26,7 @@ MUST_USE enum kv_status policy_admit(struct node_core *core, const struct msg **
 /** The packed defaults of BUCKET (proto/msg_bucket.h). */
 uint64_t policy_defaults(const struct node_core *core, uint32_t bucket);
 
-/** Gives the write OP, which has not started, the default TTL of its bucket. */
-void policy_give_ttl(const struct node_core *core, struct op *op);
+/** Gives W, which has not started, the default TTL of BUCKET. */
+void policy_give_ttl(const struct node_core *core, uint32_t bucket, struct write *w);
 
 #endif

@@ -7,7 +7,11 @@
 #include "replication/tree/scrub.h"
 #include "replication/tree/tree.h"
 
-void sweep_release(struct node_core *core) { blob_unref(TAKE_PTR(core->sweep->cursor)); }
+void sweep_release(struct node_core *core)
+{
+	call_cancel(core, &core->sweep->removals);
+	blob_unref(TAKE_PTR(core->sweep->cursor));
+}
 
 void sweep_set_catalog(struct node_core *core) { core->sweep->pass_us = 0; }
 
@@ -79,10 +83,20 @@ void sweep_tick(struct node_core *core)
 	}
 }
 
+static void on_removed(struct node_core *core, struct call *call, const struct msg *m)
+{
+	if (call->from != core->self || --core->sweep->in_flight > 0)
+		return;
+	call_cancel(core, call);
+	sweep_tick(core);
+}
+
 /** A replica that is busy refuses; the next pass finds the record again. */
 static void remove_record(struct node_core *core, const struct disk_key *key)
 {
-	struct msg *m = core_msg(core, OP_PUSH, core->sweep->id, /* reply= */ false);
+	if (core->sweep->in_flight == 0)
+		call_open(core, &core->sweep->removals, OP_PUSH, USEC_NEVER, on_removed);
+	struct msg *m = core_msg(core, OP_PUSH, core->sweep->removals.id, /* reply= */ false);
 	m->replica = (struct msg_replica){.partition = key->partition,
 					  .bucket = key->bucket,
 					  .key = actions_copy_slice(core->out, key->key),
@@ -100,7 +114,6 @@ static void sweep_scan_done(struct node_core *core, void *owner, const struct di
 	KV_ASSERT(done || count > 0);
 	s->scanning = false;
 	s->last = done;
-	s->id = core_next_id(core);
 	for (uint32_t i = 0; i < count; i++) {
 		if (core_is_dropped(core, rows[i].key.bucket))
 			remove_record(core, &rows[i].key);
@@ -111,14 +124,4 @@ static void sweep_scan_done(struct node_core *core, void *owner, const struct di
 		KV_ASSERT(s->cursor);
 	}
 	sweep_tick(core);
-}
-
-bool sweep_answered(struct node_core *core, const struct msg *m)
-{
-	struct sweep *s = core->sweep;
-	if (s->in_flight == 0 || m->id != s->id)
-		return false;
-	s->in_flight--;
-	sweep_tick(core);
-	return true;
 }

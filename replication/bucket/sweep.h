@@ -15,19 +15,19 @@
 #define KV_REPLICATION_BUCKET_SWEEP_H
 
 #include "base/blob.h"
-#include "replication/core/step.h"
+#include "replication/core/call.h"
 
 struct node_core;
 
 /** All private. */
 struct sweep {
-	uint32_t passed;     /* partitions of this core that the present pass is through with */
-	usec_t pass_us;      /* earliest start of the next pass */
-	bool uncounted;      /* the pass has met a tree without counts */
-	bool scanning;       /* a page is being read */
-	bool last;           /* nothing is behind the page */
-	struct blob *cursor; /* behind the page; NULL: the partition is not begun */
-	uint64_t id;         /* of the page's removals */
+	uint32_t passed;      /* partitions of this core that the present pass is through with */
+	usec_t pass_us;       /* earliest start of the next pass */
+	bool uncounted;       /* the pass has met a tree without counts */
+	bool scanning;        /* a page is being read */
+	bool last;            /* nothing is behind the page */
+	struct blob *cursor;  /* behind the page; NULL: the partition is not begun */
+	struct call removals; /* of the page */
 	uint32_t in_flight;
 };
 
@@ -37,8 +37,5 @@ void sweep_release(struct node_core *core);
 void sweep_set_catalog(struct node_core *core);
 
 void sweep_tick(struct node_core *core);
-
-/** The own replica answered a PUSH; false if it is not one of the sweep's. */
-bool sweep_answered(struct node_core *core, const struct msg *m);
 
 #endif

@@ -124,9 +124,8 @@ static void survey_some(struct node_core *core)
 	}
 }
 
-static void on_read(struct node_core *core, void *owner, bool complete)
+static void on_read(struct node_core *core, const struct op *op, bool complete)
 {
-	(void)owner;
 	(void)complete; /* the next scan of the leaf tells */
 	core->feed->expiry.reads--;
 }

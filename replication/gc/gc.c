@@ -261,7 +261,6 @@ static void walk(struct node_core *core)
 void gc_tick(struct node_core *core)
 {
 	struct gc *gc = core->gc;
-	gc_member_tick(core);
 	for (uint32_t i = 0; i < GC_SESSIONS_MAX; i++) {
 		if (gc->sessions[i])
 			gc_session_tick(core, gc->sessions[i]);
@@ -275,15 +274,6 @@ void gc_tick(struct node_core *core)
 		gc->pass_us = core->now.mono_us;
 		gc->next = core->config.shard;
 	}
-}
-
-/* ---- what is heard ---- */
-
-void gc_answered(struct node_core *core, node_id from, const struct msg *m)
-{
-	struct gc_session **place = session_of(core, m->gc.partition);
-	if (place && (*place)->id == m->id)
-		gc_session_answered(core, *place, from, m);
 }
 
 /* ---- life ---- */

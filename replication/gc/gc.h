@@ -74,9 +74,6 @@ void gc_stored(struct node_core *core, uint16_t partition, const struct record *
 /** Another replica is at work on the partition: this one keeps off for a while. */
 void gc_looked_after(struct node_core *core, uint16_t partition);
 
-/** A replica answered a step of a session of this node. */
-void gc_answered(struct node_core *core, node_id from, const struct msg *m);
-
 /** Fills purge_age_ms, purge_blocked and purge_blocked_by with how this core stands. */
 void gc_report(struct node_core *core, struct msg_repair *ret);
 
@@ -88,13 +85,7 @@ void gc_member_release(struct node_core *core);
 /** A step of FROM's session: carried out, and answered once it is durable. */
 void gc_member_asked(struct node_core *core, node_id from, const struct msg *m);
 
-/** The own replica answered a request that a step made; false if it is none of ours. */
-bool gc_member_answered(struct node_core *core, const struct msg *m);
-
 /** Writes became durable: answers what waited for them. */
 void gc_member_written(struct node_core *core);
-
-/** Gives up steps that have not come to an end. */
-void gc_member_tick(struct node_core *core);
 
 #endif

@@ -8,6 +8,7 @@
  */
 #include "base/mutant.h"
 #include "replication/core/actions.h"
+#include "replication/core/call.h"
 #include "replication/core/core.h"
 #include "replication/core/page.h"
 #include "replication/gc/gc.h"
@@ -21,7 +22,7 @@ struct gc_task {
 	node_id from; /* whom to answer, and as what */
 	uint64_t from_id;
 	uint32_t from_shard;
-	uint64_t id; /* of the requests to the own replica; their shard is the key's number */
+	struct call call; /* of the requests to the own replica; their shard is the key's number */
 	uint16_t partition;
 	enum gc_step step;
 	struct version floor;
@@ -33,7 +34,6 @@ struct gc_task {
 	bool done;      /* with all keys */
 	uint64_t token; /* done: write that must be durable */
 	enum kv_status status;
-	usec_t until_us;
 	struct version vers[GC_KEYS_MAX]; /* as named */
 	uint8_t checks[GC_KEYS_MAX];      /* CHECK: enum gc_check */
 };
@@ -42,6 +42,7 @@ void gc_member_init(struct node_core *core) { ilist_init(&core->gc->tasks); }
 
 static void task_free(struct node_core *core, struct gc_task *t)
 {
+	call_cancel(core, &t->call);
 	ilist_remove(&t->link);
 	core->gc->task_count--;
 	blob_unref(t->page);
@@ -108,7 +109,7 @@ static bool ask_about_key(struct node_core *core, struct gc_task *t)
 		return false;
 	}
 	t->vers[t->count] = row.ver;
-	struct msg *m = core_msg(core, check ? OP_READ : OP_PUSH, t->id, /* reply= */ false);
+	struct msg *m = core_msg(core, check ? OP_READ : OP_PUSH, t->call.id, /* reply= */ false);
 	if (!check) {
 		m->replica.purge = true;
 		m->replica.record = (struct record){.ver = row.ver, .tombstone = true};
@@ -127,7 +128,7 @@ static bool push_record(struct node_core *core, struct gc_task *t)
 		t->rest.failed = true;
 		return false;
 	}
-	struct msg *m = core_msg(core, OP_PUSH, t->id, /* reply= */ false);
+	struct msg *m = core_msg(core, OP_PUSH, t->call.id, /* reply= */ false);
 	m->replica.transfer = true;
 	m->replica.read_epoch = t->epoch;
 	m->replica.record = rec;
@@ -175,14 +176,13 @@ static bool is_in_step(const struct gc_task *t, uint32_t key, const struct msg_r
 		(version_at_most(ver, told->stored) || version_at_most(ver, told->promise)));
 }
 
-bool gc_member_answered(struct node_core *core, const struct msg *m)
+static void gc_member_answered(struct node_core *core, struct call *call, const struct msg *m)
 {
-	struct ilink *link = ilist_first(&core->gc->tasks);
-	while (link && container_of(link, struct gc_task, link)->id != m->id)
-		link = ilist_next(&core->gc->tasks, link);
-	if (!link)
-		return false;
-	struct gc_task *t = container_of(link, struct gc_task, link);
+	struct gc_task *t = container_of(call, struct gc_task, call);
+	if (!m)
+		task_free(core, t);
+	if (!m || call->from != core->self)
+		return;
 	KV_ASSERT(t->in_flight > 0 && m->shard < t->count);
 	t->in_flight--;
 	if (t->step == GC_CHECK)
@@ -192,7 +192,6 @@ bool gc_member_answered(struct node_core *core, const struct msg *m)
 	else if (t->step == GC_DROP && COVER_IF(m->answer.answer != ANSWER_STORED, gc_drop_refused))
 		core->gc->items[t->partition].oldest = 0; /* it stays here: look again */
 	go_on(core, t);
-	return true;
 }
 
 /* ---- steps ---- */
@@ -278,14 +277,13 @@ void gc_member_asked(struct node_core *core, node_id from, const struct msg *m)
 	t->from = from;
 	t->from_id = m->id;
 	t->from_shard = m->shard;
-	t->id = core_next_id(core);
 	t->partition = m->gc.partition;
 	t->step = m->gc.step;
 	t->floor = m->gc.floor;
 	t->epoch = m->epoch;
 	t->page = page;
 	t->rest = reader_of(m->gc.step == GC_SEAL ? slice_of(NULL, 0) : blob_slice(page));
-	t->until_us = core->now.mono_us + GC_STEP_US;
+	call_open(core, &t->call, t->step == GC_CHECK ? OP_READ : OP_PUSH, GC_STEP_US, gc_member_answered);
 	ilist_push_back(&core->gc->tasks, &t->link);
 	core->gc->task_count++;
 	go_on(core, t);
@@ -298,16 +296,5 @@ void gc_member_written(struct node_core *core)
 		struct gc_task *t = container_of(link, struct gc_task, link);
 		link = ilist_next(&core->gc->tasks, link);
 		(void)finish(core, t);
-	}
-}
-
-void gc_member_tick(struct node_core *core)
-{
-	struct ilink *link = ilist_first(&core->gc->tasks);
-	while (link) {
-		struct gc_task *t = container_of(link, struct gc_task, link);
-		link = ilist_next(&core->gc->tasks, link);
-		if (core->now.mono_us >= t->until_us)
-			task_free(core, t);
 	}
 }

@@ -39,7 +39,7 @@ static void send_step(struct node_core *core, struct gc_session *s)
 	for (uint32_t i = 0; i < s->size; i++) {
 		if (s->answered & 1u << i)
 			continue;
-		struct msg *m = core_msg(core, OP_GC, s->id, /* reply= */ false);
+		struct msg *m = core_msg(core, OP_GC, s->call.id, /* reply= */ false);
 		m->gc.partition = s->partition;
 		m->gc.step = (enum gc_step)step_of(s->phase);
 		m->gc.floor = s->floor;
@@ -49,10 +49,13 @@ static void send_step(struct node_core *core, struct gc_session *s)
 	s->resend_us = core->now.mono_us + GC_RESEND_US;
 }
 
+static call_fn gc_session_answered;
+
 static void begin_step(struct node_core *core, struct gc_session *s, enum gc_phase phase)
 {
 	s->phase = phase;
-	s->id = core_next_id(core);
+	call_cancel(core, &s->call);
+	call_open(core, &s->call, OP_GC, USEC_NEVER, gc_session_answered);
 	s->answered = 0;
 	s->until_us = core->now.mono_us + GC_STEP_US;
 	send_step(core, s);
@@ -239,7 +242,7 @@ void gc_session_go(struct node_core *core, struct gc_session *s)
 		begin_step(core, s, GC_SEALING);
 }
 
-static void renewed(struct node_core *core, void *owner, bool complete) {}
+static void renewed(struct node_core *core, const struct op *op, bool complete) {}
 
 /** Leaves in the page what all replicas let go; gives weak copies a new version. */
 static void keep_free_rows(struct node_core *core, struct gc_session *s)
@@ -334,8 +337,10 @@ static bool all_have_answered(const struct gc_session *s)
 	return count == s->size || (MUTANT(gcnoall) && count >= s->size / 2 + 1);
 }
 
-void gc_session_answered(struct node_core *core, struct gc_session *s, node_id from, const struct msg *m)
+static void gc_session_answered(struct node_core *core, struct call *call, const struct msg *m)
 {
+	struct gc_session *s = container_of(call, struct gc_session, call);
+	node_id from = call->from;
 	uint32_t at = 0;
 	while (at < s->size && s->nodes[at] != from)
 		at++;
@@ -386,6 +391,7 @@ void gc_session_free(struct node_core *core, struct gc_session *s)
 	if (s->phase == GC_SYNCING)
 		exchange_cancel(core, s);
 	core_scan_cancel(core, s->scan_token);
+	call_cancel(core, &s->call);
 	buf_release(&s->page);
 	blob_unref(s->after_key);
 	free(s);

@@ -6,6 +6,7 @@
 #define KV_REPLICATION_GC_SESSION_H
 
 #include "base/buf.h"
+#include "replication/core/call.h"
 #include "replication/core/core.h"
 
 enum gc_phase {
@@ -26,7 +27,7 @@ struct gc_session {
 	struct version floor;
 	hlc_t old; /* what is not younger is worth a session */
 	enum gc_phase phase;
-	uint64_t id;       /* of the present step's messages */
+	struct call call;  /* of the present step's messages */
 	uint32_t answered; /* bits */
 	usec_t until_us, resend_us;
 	bool dropped; /* everyone's drop floor is at the floor */
@@ -58,8 +59,6 @@ void gc_session_free(struct node_core *core, struct gc_session *s);
 
 /** Sends again, ends what takes too long or cannot go on. */
 void gc_session_tick(struct node_core *core, struct gc_session *s);
-
-void gc_session_answered(struct node_core *core, struct gc_session *s, node_id from, const struct msg *m);
 
 /* How it ends, told to gc.c, which frees it. */
 

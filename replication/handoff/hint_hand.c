@@ -101,16 +101,15 @@ static bool is_to_hand_on(const struct node_core *core, const struct hint_target
 	return is_owed(t, partition) && row_position(&row, core->self) < 0 && row_position(&row, t->node) >= 0;
 }
 
+static call_fn hint_hand_answered;
+
 static void ask_keeper(struct node_core *core, struct hint_target *t, uint16_t partition, node_id keeper)
 {
-	t->hand = (struct hint_hand){.id = core_next_id(core),
-				     .to = keeper,
-				     .partition = partition,
-				     .epoch = core->map->desc.epoch,
-				     .deadline_us = core->now.mono_us + core->config.replica_timeout_us};
-	struct msg *m = core_msg(core, OP_HINT_OPEN, t->hand.id, /* reply= */ false);
+	t->hand = (struct hint_hand){.partition = partition, .epoch = core->map->desc.epoch};
+	struct msg *m = core_msg(core, OP_HINT_OPEN, 0, /* reply= */ false);
 	m->hint = (struct msg_hint){.mark = true, .partition = partition, .target = t->node};
-	core_send(core, keeper, m);
+	call_start(core, &t->hand.call, keeper, core->config.shard, m, core->config.replica_timeout_us,
+		   hint_hand_answered);
 }
 
 static void hand_on(struct node_core *core, struct hint_target *t)
@@ -135,19 +134,17 @@ bool hint_hand_tick(struct node_core *core, struct hint_target *t)
 		return true;
 	if (t->keyed_count == 0 && t->dirty_count == 0)
 		return false;
-	if (t->hand.id != 0 && core->now.mono_us >= t->hand.deadline_us)
-		t->hand.id = 0;
-	if (t->hand.id == 0 && core->now.mono_us >= t->hand.next_us && detector_state(core, t->node) == PEER_DOWN)
+	if (!call_is_running(&t->hand.call) && core->now.mono_us >= t->hand.next_us &&
+	    detector_state(core, t->node) == PEER_DOWN)
 		hand_on(core, t);
 	return false;
 }
 
-void hint_hand_answered(struct node_core *core, node_id from, const struct msg *m)
+static void hint_hand_answered(struct node_core *core, struct call *call, const struct msg *m)
 {
-	struct hint_target *t = m->hint.target < NODES_MAX ? core->hints->targets[m->hint.target] : NULL;
-	if (!t || t->hand.id == 0 || t->hand.id != m->id || t->hand.to != from)
+	struct hint_target *t = container_of(call, struct hint_target, hand.call);
+	if (!m)
 		return;
-	t->hand.id = 0;
 	t->hand.next_us = core->now.mono_us + HINT_PACE_MS * USEC_PER_MSEC;
 	bool same_map = t->hand.epoch == core->map->desc.epoch;
 	if (m->hint.granted == 0 || !same_map || t->phase != HINT_IDLE)

@@ -19,7 +19,4 @@ bool hint_hand_tick(struct node_core *core, struct hint_target *target);
 void hint_hand_dropped(struct node_core *core, struct hint_target *target, const struct disk_row *rows,
 		       uint32_t count, bool done);
 
-/** The answer to OP_HINT_OPEN with a mark. */
-void hint_hand_answered(struct node_core *core, node_id from, const struct msg *m);
-
 #endif

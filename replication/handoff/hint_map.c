@@ -56,12 +56,14 @@ void hints_map_changed(struct node_core *core, const struct cluster_map *before)
 
 void hints_release(struct node_core *core)
 {
-	hint_push_release(core);
 	hint_replay_release(core);
 	for (size_t i = 0; i < NODES_MAX; i++) {
 		struct hint_target *t = core->hints->targets[i];
 		if (!t)
 			continue;
+		hint_push_release(core, t);
+		call_cancel(core, &t->ask);
+		call_cancel(core, &t->hand.call);
 		blob_unref(t->after_key);
 		free(t);
 	}

@@ -15,17 +15,17 @@ static void push_free(struct node_core *core, struct hint_push *p)
 	t->pushing[p->partition]--;
 	t->unsent -= version_is_none(p->sent);
 	t->in_flight_bytes -= p->size;
-	hmap_remove(&core->hints->pushes, &p->node);
+	ilist_remove(&p->link);
+	call_cancel(core, &p->call);
 	blob_unref(p->key);
 	free(p);
 }
 
-void hint_push_release(struct node_core *core)
+void hint_push_release(struct node_core *core, struct hint_target *t)
 {
-	struct hmap_node *node;
-	while ((node = hmap_first(&core->hints->pushes)))
-		push_free(core, container_of(node, struct hint_push, node));
-	hmap_release(&core->hints->pushes);
+	struct ilink *link;
+	while ((link = ilist_first(&t->pushes)))
+		push_free(core, container_of(link, struct hint_push, link));
 }
 
 static struct disk_key push_key(const struct hint_push *p)
@@ -56,15 +56,13 @@ void hint_push_start(struct node_core *core, struct hint_target *t, const struct
 {
 	struct hint_push *p = xcalloc(1, sizeof *p);
 	p->target = t;
-	p->id = core_next_id(core);
 	p->partition = row->partition;
 	p->leaf = row->leaf;
 	p->bucket = row->bucket;
 	p->key = blob_new(slice_of(row->key, row->key_size));
 	KV_ASSERT(p->key);
 	p->ver = row->ver;
-	p->deadline_us = core->now.mono_us + core->config.replica_timeout_us;
-	hmap_add(&core->hints->pushes, &p->node, hash_u64(p->id));
+	ilist_push_back(&t->pushes, &p->link);
 	t->in_flight++;
 	t->pushing[p->partition]++;
 	t->unsent++;
@@ -73,19 +71,7 @@ void hint_push_start(struct node_core *core, struct hint_target *t, const struct
 	key.table = DISK_DATA;
 	actions_hold(core->out, p->key);
 	p->epoch = cluster_map_row(core->map, p->partition).config_epoch;
-	p->reading = true;
 	core_read(core, &key, hint_push_read_done, p);
-}
-
-static struct hint_push *find_push(const struct node_core *core, uint64_t id)
-{
-	struct hmap_node *node = hmap_first_same(&core->hints->pushes, hash_u64(id));
-	for (; node; node = hmap_next_same(node)) {
-		struct hint_push *p = container_of(node, struct hint_push, node);
-		if (p->id == id)
-			return p;
-	}
-	return NULL;
 }
 
 /** The hint of P needs no more telling. */
@@ -114,28 +100,17 @@ static void end_push(struct node_core *core, struct hint_push *p, bool delivered
 	push_free(core, p);
 }
 
-void hint_push_tick(struct node_core *core)
-{
-	struct hmap_node *node = hmap_first(&core->hints->pushes);
-	while (node) {
-		struct hint_push *p = container_of(node, struct hint_push, node);
-		node = hmap_next(&core->hints->pushes, node);
-		if (p->reading || core->now.mono_us < p->deadline_us)
-			continue;
-		COVER(hint_push_expires);
-		end_push(core, p, /* delivered= */ false);
-	}
-}
+static call_fn hint_push_answered;
+static void hint_push_probed(struct node_core *core, const struct op *op, bool complete);
 
 static void send_push(struct node_core *core, struct hint_push *p, const struct record *rec)
 {
-	struct msg *m = core_msg(core, OP_PUSH, p->id, /* reply= */ false);
+	struct msg *m = core_msg(core, OP_PUSH, 0, /* reply= */ false);
 	KV_ASSERT(version_is_none(p->sent) && !version_is_none(rec->ver));
 	p->sent = rec->ver;
 	p->target->unsent--;
 	p->target->last_size = (uint32_t)(p->key->size + record_size(rec));
 	set_size(core, p, p->target->last_size);
-	p->deadline_us = core->now.mono_us + core->config.replica_timeout_us;
 	m->replica.record = *rec;
 	m->replica.partition = p->partition;
 	m->replica.bucket = p->bucket;
@@ -145,7 +120,8 @@ static void send_push(struct node_core *core, struct hint_push *p, const struct 
 	m->epoch = cluster_map_row(core->map, p->partition).config_epoch;
 	m->replica.deadline_ms = (uint32_t)(core->config.replica_timeout_us / USEC_PER_MSEC);
 	actions_hold(core->out, p->key);
-	core_send(core, p->target->node, m);
+	call_start(core, &p->call, p->target->node, core->config.shard, m, core->config.replica_timeout_us,
+		   hint_push_answered);
 }
 
 static void hint_push_read_done(struct node_core *core, void *owner, const struct disk_read *read)
@@ -153,7 +129,6 @@ static void hint_push_read_done(struct node_core *core, void *owner, const struc
 	struct hint_push *p = owner;
 	struct hint_target *t = p->target;
 	struct record rec = {0};
-	p->reading = false;
 	if (read->found && record_decode(actions_copy_slice(core->out, read->value), &rec) != KV_OK) {
 		core_stop(core, KV_CORRUPT, "a stored record does not match its checksum; replace this node");
 		return;
@@ -172,8 +147,7 @@ static void hint_push_read_done(struct node_core *core, void *owner, const struc
 		return;
 	}
 	/* This node missed the write itself. Whoever has it brings all replicas in step; the hint stays until that is seen. */
-	p->deadline_us = core->now.mono_us + HINT_PROBE_US;
-	if (!op_repair(core, p->bucket, blob_slice(p->key), hint_push_probed, p->id)) {
+	if (!op_repair(core, p->bucket, blob_slice(p->key), hint_push_probed, p)) {
 		end_push(core, p, /* delivered= */ false);
 		hint_replay_continue(core, t);
 	}
@@ -192,11 +166,9 @@ static bool target_has(const struct hint_push *p, const struct op *op, bool comp
 	return version_at_most(wanted, r->ver) || version_at_most(wanted, r->drop);
 }
 
-void hint_push_probed(struct node_core *core, const struct op *op, bool complete)
+static void hint_push_probed(struct node_core *core, const struct op *op, bool complete)
 {
-	struct hint_push *p = find_push(core, op->probe_id);
-	if (!p)
-		return;
+	struct hint_push *p = op->task.owner;
 	struct hint_target *t = p->target;
 	/* No replica has it: it was refused everywhere, or lost with a crash before anyone answered, or its tombstone dropped. */
 	bool nowhere = complete && version_is_none(op->best.rec.ver);
@@ -207,11 +179,13 @@ void hint_push_probed(struct node_core *core, const struct op *op, bool complete
 	hint_replay_continue(core, t);
 }
 
-bool hint_push_answered(struct node_core *core, const struct msg *m)
+static void hint_push_answered(struct node_core *core, struct call *call, const struct msg *m)
 {
-	struct hint_push *p = find_push(core, m->id);
-	if (!p || p->reading)
-		return false;
+	struct hint_push *p = container_of(call, struct hint_push, call);
+	if (COVER_IF(!m, hint_push_expires)) {
+		end_push(core, p, /* delivered= */ false);
+		return;
+	}
 	struct hint_target *t = p->target;
 	bool has = m->answer.answer == ANSWER_STORED || m->answer.answer == ANSWER_OLD;
 	/* Sealed off: whoever collects the partition's tombstones brings all in step. Until that is seen the target is owed the partition. */
@@ -222,5 +196,4 @@ bool hint_push_answered(struct node_core *core, const struct msg *m)
 	bool delivered = told || sealed;
 	end_push(core, p, delivered);
 	hint_replay_continue(core, t);
-	return true;
 }

@@ -8,21 +8,10 @@
 
 #include "replication/op/hints.h"
 
-struct op;
-
 /** True if the window and the rate allow another push to the target now. */
 bool hint_push_has_room(struct node_core *core, const struct hint_target *target);
 
 void hint_push_start(struct node_core *core, struct hint_target *target, const struct hint_row *row);
-void hint_push_release(struct node_core *core);
-
-/** Gives up those that nobody answers. */
-void hint_push_tick(struct node_core *core);
-
-/** A read of all replicas for a push is over; COMPLETE if all answered. */
-void hint_push_probed(struct node_core *core, const struct op *op, bool complete);
-
-/** The answer to a push, if its id is one of ours; false if not. */
-bool hint_push_answered(struct node_core *core, const struct msg *m);
+void hint_push_release(struct node_core *core, struct hint_target *target);
 
 #endif

@@ -141,14 +141,15 @@ static uint32_t next_owed(const struct node_core *core, const struct hint_target
 	return core->map->desc.partitions;
 }
 
+static call_fn hint_replay_granted;
+
 static void ask_credit(struct node_core *core, struct hint_target *t)
 {
 	t->phase = HINT_ASKING;
-	t->phase_deadline_us = core->now.mono_us + core->config.replica_timeout_us;
-	t->ask_id = core_next_id(core);
-	struct msg *m = core_msg(core, OP_HINT_OPEN, t->ask_id, /* reply= */ false);
+	struct msg *m = core_msg(core, OP_HINT_OPEN, 0, /* reply= */ false);
 	m->hint.pending = MAX(t->pending, t->left) + t->dirty_count;
-	core_send(core, t->node, m);
+	call_start(core, &t->ask, t->node, core->config.shard, m, core->config.replica_timeout_us,
+		   hint_replay_granted);
 }
 
 /** Reads the hints of the partition at which the pass stands; those added from now on make it keyed again. */
@@ -294,6 +295,7 @@ static void stop_pass(struct node_core *core, struct hint_target *t)
 {
 	if (t->phase == HINT_EXCHANGING)
 		exchange_cancel(core, t);
+	call_cancel(core, &t->ask);
 	drop_rows(t);
 	if (t->partition < core->map->desc.partitions)
 		hints_set_keyed(t, t->partition, true); /* there may be some that were read and not told */
@@ -324,16 +326,13 @@ static void tick_target(struct node_core *core, struct hint_target *t)
 		    (t->pending > 0 || t->keyed_count > 0 || t->dirty_count > 0))
 			begin_pass(core, t);
 		return;
-	case HINT_ASKING:
-		if (!up || now >= t->phase_deadline_us)
-			stop_pass(core, t);
-		return;
 	case HINT_PUSHING:
 		if (up)
 			push_rows(core, t);
 		else
 			stop_pass(core, t);
 		return;
+	case HINT_ASKING:
 	case HINT_EXCHANGING:
 		if (!up)
 			stop_pass(core, t);
@@ -347,18 +346,20 @@ static void tick_target(struct node_core *core, struct hint_target *t)
 
 void hint_replay_tick(struct node_core *core)
 {
-	hint_push_tick(core);
 	for (size_t i = 0; i < core->hints->targets_end; i++) {
 		if (core->hints->targets[i])
 			tick_target(core, core->hints->targets[i]);
 	}
 }
 
-void hint_replay_granted(struct node_core *core, node_id from, const struct msg *m)
+static void hint_replay_granted(struct node_core *core, struct call *call, const struct msg *m)
 {
-	struct hint_target *t = from < NODES_MAX ? core->hints->targets[from] : NULL;
-	if (!t || t->phase != HINT_ASKING || t->ask_id != m->id)
+	struct hint_target *t = container_of(call, struct hint_target, ask);
+	KV_ASSERT(t->phase == HINT_ASKING);
+	if (!m) {
+		stop_pass(core, t);
 		return;
+	}
 	t->credit = m->hint.granted;
 	/* Two pages, so that one is read while the other is committed. Many senders get small pages each. */
 	t->window = 2 * MIN(MAX(t->credit, HINT_GRANT_MIN), HINT_PAGE_ITEMS);

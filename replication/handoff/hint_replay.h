@@ -29,9 +29,6 @@ void hint_replay_at(struct hint_target *target, uint32_t partition, bool whole);
 /** Starts to read the next page of where the target stands, in PHASE. */
 void hint_replay_read(struct node_core *core, struct hint_target *target, enum hint_phase phase);
 
-/** The answer to OP_HINT_OPEN. */
-void hint_replay_granted(struct node_core *core, node_id from, const struct msg *m);
-
 /** ROW was the last that a page brought. */
 void hint_replay_remember(struct hint_target *target, const struct disk_key *key);
 

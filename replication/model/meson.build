@@ -10,4 +10,5 @@ replication_sources += files(
   'rewrite.c',
   'session.c',
   'txn_record.c',
+  'write.c',
 )

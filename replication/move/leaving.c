@@ -21,8 +21,17 @@ enum { AGAIN_US = 1000 * 1000, PASSES_MAX = 3 };
 #define LATE_MS         (10ull * 60 * 1000)    /* what comes in older than that is late */
 #define COMMON_MS       (LATE_MS + 60 * 1000)  /* what is so much older than a moment and not late was here then */
 
+static void cancel_calls(struct node_core *core)
+{
+	struct leaving *l = core->leaving;
+	call_cancel(core, &l->compare);
+	while (l->push_count > 0)
+		call_cancel(core, &l->pushes[--l->push_count].call);
+}
+
 void leaving_release(struct node_core *core)
 {
+	cancel_calls(core);
 	free(core->leaving->items);
 	blob_unref(core->leaving->cursor);
 	*core->leaving = (struct leaving){0};
@@ -147,6 +156,7 @@ void leaving_set_map(struct node_core *core)
 		return;
 	l->outdated = true;
 	if (l->phase == LEAVING_COMPARING || l->phase == LEAVING_PUSHING || l->phase == LEAVING_WAITING) {
+		cancel_calls(core);
 		op_stabilize_forget(core, l);
 		l->phase = LEAVING_NOTHING; /* from the start, under the new row */
 	}
@@ -273,6 +283,7 @@ static void unlist_page(struct node_core *core, const struct disk_row *rows, uin
 /* ---- comparing ---- */
 
 static void found_rows(struct node_core *core);
+static call_fn leaving_leaves_told, leaving_push_done;
 
 /** Asks the old members for their leaves. False if that cannot spare any work. */
 static bool begin_comparing(struct node_core *core)
@@ -288,13 +299,12 @@ static bool begin_comparing(struct node_core *core)
 	if (!tree_is_ready(core, l->partition) || !row_old_majority(&row, up) || BUGGIFY(core, leaving_uncompared))
 		return false;
 	l->phase = LEAVING_COMPARING;
-	l->compare_id = core_next_id(core);
+	call_open(core, &l->compare, OP_TREE_LEAVES, core->config.replica_timeout_us, leaving_leaves_told);
 	l->compare_waits = up & row.old;
-	l->push_us = core->now.mono_us + core->config.replica_timeout_us;
 	for (uint32_t i = 0; i < row.count; i++) {
 		if (!(l->compare_waits & 1u << i))
 			continue;
-		struct msg *m = core_msg(core, OP_TREE_LEAVES, l->compare_id, /* reply= */ false);
+		struct msg *m = core_msg(core, OP_TREE_LEAVES, l->compare.id, /* reply= */ false);
 		m->epoch = row.config_epoch; /* a member may lag behind in other rows */
 		m->tree.partition = l->partition;
 		core_send(core, row.nodes[i], m);
@@ -329,22 +339,27 @@ static bool note_leaves(struct node_core *core, const struct row *row, uint32_t 
 	return all;
 }
 
-bool leaving_leaves_told(struct node_core *core, node_id from, const struct msg *m)
+static void leaving_leaves_told(struct node_core *core, struct call *call, const struct msg *m)
 {
 	struct leaving *l = core->leaving;
-	if (l->phase != LEAVING_COMPARING || m->opcode != OP_TREE_LEAVES || m->id != l->compare_id)
-		return false;
+	KV_ASSERT(l->phase == LEAVING_COMPARING);
+	if (!m) {
+		found_rows(core);
+		return;
+	}
 	struct row row = cluster_map_row(core->map, l->partition);
-	int position = row_position(&row, from);
+	int position = row_position(&row, call->from);
 	if (position < 0 || !(l->compare_waits & 1u << position) || m->tree.partition != l->partition)
-		return true;
+		return;
 	l->compare_waits &= ~(1u << position);
 	bool all = m->tree.status == KV_OK && note_leaves(core, &row, (uint32_t)position, m->tree.page);
+	if (!all && l->compare_waits != 0)
+		return;
+	call_cancel(core, call);
 	if (COVER_IF(all, leaving_is_covered))
 		remove_range(core);
-	else if (l->compare_waits == 0)
+	else
 		found_rows(core);
-	return true;
 }
 
 /** Something is there. */
@@ -431,6 +446,7 @@ static void page_done(struct node_core *core)
 {
 	struct leaving *l = core->leaving;
 	struct row row = cluster_map_row(core->map, l->partition);
+	cancel_calls(core);
 	judge_ballots(core);
 	bool handed_over = row_old_majority(&row, row.old & ~l->lacking);
 	l->lacking = 0; /* another majority may have the next page */
@@ -451,12 +467,12 @@ static void give_up_page(struct node_core *core)
 	struct leaving *l = core->leaving;
 	uint32_t pushes = 0;
 	for (uint32_t i = 0; i < l->push_count; i++) {
-		l->lacking |= l->waits[i];
-		pushes += (uint32_t)__builtin_popcount(l->waits[i]);
+		l->lacking |= l->pushes[i].waits;
+		pushes += (uint32_t)__builtin_popcount(l->pushes[i].waits);
 	}
 	KV_ASSERT(pushes <= l->left);
 	l->ballots_lost += l->left - pushes;
-	l->left = l->push_count = 0;
+	l->left = 0;
 	op_stabilize_forget(core, l);
 	page_done(core);
 }
@@ -470,9 +486,9 @@ static void row_done(struct node_core *core)
 }
 
 /** A member has a record that a strong operation wrote, or a newer one; or no majority could be asked. */
-static void strong_done(struct node_core *core, void *owner, bool complete)
+static void strong_done(struct node_core *core, const struct op *op, bool complete)
 {
-	struct leaving *l = owner;
+	struct leaving *l = op->task.owner;
 	KV_ASSERT(l->phase == LEAVING_PUSHING);
 	l->ballots_lost += !complete;
 	row_done(core);
@@ -505,18 +521,18 @@ static void push_row(struct node_core *core, const struct row *row, const struct
 		return;
 	struct disk_key key = in->key;
 	key.key = actions_copy_slice(core->out, in->key.key);
-	uint16_t *waits = &l->waits[l->push_count++];
-	*waits = 0;
-	for (uint32_t i = 0; i < ROW_MAX; i++) {
-		uint64_t id = core_next_id(core); /* sent or not: the answer tells by its id whose it is */
-		if (i >= row->count || row->nodes[i] == core->self)
+	struct leaving_push *p = &l->pushes[l->push_count++];
+	uint64_t id = call_open(core, &p->call, OP_PUSH, USEC_NEVER, leaving_push_done);
+	p->waits = 0;
+	for (uint32_t i = 0; i < row->count; i++) {
+		if (row->nodes[i] == core->self)
 			continue;
 		if (detector_state(core, row->nodes[i]) != PEER_UP) {
 			l->lacking |= 1u << i;
 			continue;
 		}
 		l->left++;
-		*waits = (uint16_t)(*waits | 1u << i);
+		p->waits |= 1u << i;
 		push(core, row->nodes[i], id, &key, &rec);
 		pace_spend(core, PACE_OUT, in->value.size);
 	}
@@ -535,7 +551,8 @@ static void push_page(struct node_core *core, const struct disk_row *rows, uint3
 {
 	struct leaving *l = core->leaving;
 	struct row row = cluster_map_row(core->map, l->partition);
-	l->left = l->push_count = l->ballots_lost = 0;
+	KV_ASSERT(l->push_count == 0);
+	l->left = l->ballots_lost = 0;
 	l->push_us = core->now.mono_us +
 		     MAX(core->config.replica_timeout_us, (usec_t)DEADLINE_DEFAULT_MS * USEC_PER_MSEC);
 	l->phase = LEAVING_PUSHING;
@@ -546,7 +563,6 @@ static void push_page(struct node_core *core, const struct disk_row *rows, uint3
 	}
 	l->page_last = done && taken == count;
 	tell_progress(core, &row, taken);
-	l->push_id = core->id_last + 1;
 	for (uint32_t i = 0; i < taken; i++)
 		push_row(core, &row, &rows[i]);
 	if (taken > 0)
@@ -556,22 +572,20 @@ static void push_page(struct node_core *core, const struct disk_row *rows, uint3
 	page_done(core);
 }
 
-bool leaving_push_done(struct node_core *core, const struct msg *m)
+static void leaving_push_done(struct node_core *core, struct call *call, const struct msg *m)
 {
 	struct leaving *l = core->leaving;
-	if (l->phase != LEAVING_PUSHING || m->id < l->push_id ||
-	    m->id - l->push_id >= (uint64_t)l->push_count * ROW_MAX)
-		return false;
-	uint32_t position = (uint32_t)((m->id - l->push_id) % ROW_MAX);
-	uint16_t *waits = &l->waits[(m->id - l->push_id) / ROW_MAX];
-	if (!(*waits & 1u << position))
-		return true; /* it comes twice */
-	*waits = (uint16_t)(*waits & ~(1u << position));
+	struct leaving_push *p = container_of(call, struct leaving_push, call);
+	struct row row = cluster_map_row(core->map, l->partition);
+	int position = row_position(&row, call->from);
+	KV_ASSERT(l->phase == LEAVING_PUSHING);
+	if (position < 0 || !(p->waits & 1u << position))
+		return; /* it comes twice */
+	p->waits &= ~(1u << position);
 	bool has = m->answer.answer == ANSWER_STORED || m->answer.answer == ANSWER_OLD;
 	if (!has)
 		l->lacking |= 1u << position;
 	row_done(core);
-	return true;
 }
 
 static void leaving_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
@@ -614,7 +628,7 @@ void leaving_tick(struct node_core *core)
 	struct leaving *l = core->leaving;
 	if (l->phase == LEAVING_PUSHING && core->now.mono_us >= l->push_us)
 		give_up_page(core);
-	else if (l->phase == LEAVING_WAITING || (l->phase == LEAVING_COMPARING && core->now.mono_us >= l->push_us))
+	else if (l->phase == LEAVING_WAITING)
 		found_rows(core);
 	else if (l->phase == LEAVING_NOTHING && l->left_count > 0)
 		look_for_one(core);

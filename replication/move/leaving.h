@@ -18,7 +18,7 @@
 #define KV_REPLICATION_LEAVING_H
 
 #include "proto/msg.h"
-#include "replication/core/step.h"
+#include "replication/core/call.h"
 
 struct node_core;
 
@@ -49,6 +49,12 @@ enum leaving_phase {
 	LEAVING_WAITING,   /* too much is in flight to go on with the page */
 };
 
+/** A row on its way to the members. */
+struct leaving_push {
+	struct call call;
+	uint32_t waits; /* members, by position, that have not answered */
+};
+
 struct leaving {
 	struct leaving_partition *items; /* private: one a partition of the map */
 	uint32_t count;
@@ -61,18 +67,17 @@ struct leaving {
 	usec_t next_us;     /* not before */
 	usec_t lagging_us;  /* since when a node that is up has an older map; 0: none has */
 	/* comparing */
-	bool compared;                          /* in this pass over the range */
-	uint64_t compare_id;                    /* of the requests */
+	bool compared; /* in this pass over the range */
+	struct call compare;
 	uint32_t compare_waits;                 /* members, by position, that have not answered */
 	uint16_t holders[LEAVES_PER_PARTITION]; /* of each leaf: members, by position, that have all of it */
 	/* pushing */
-	uint64_t push_id;                  /* of the first message of this page */
-	uint32_t push_count;               /* rows pushed, ROW_MAX ids each */
-	uint16_t waits[LEAVING_PAGE_ROWS]; /* of each: members, by position, that have not answered */
-	uint32_t left;                     /* answers awaited, with those of ballots */
-	uint32_t ballots_lost;             /* of this page: that came to nothing */
-	uint32_t lacking;                  /* members, by position, that did not take all of this page */
-	usec_t push_us;                    /* give up waiting, also for the leaves */
+	uint32_t push_count; /* rows pushed */
+	struct leaving_push pushes[LEAVING_PAGE_ROWS];
+	uint32_t left;         /* answers awaited, with those of ballots */
+	uint32_t ballots_lost; /* of this page: that came to nothing */
+	uint32_t lacking;      /* members, by position, that did not take all of this page */
+	usec_t push_us;        /* give up waiting */
 	bool page_last;
 	struct blob *cursor; /* of the next page; NULL: the start */
 };
@@ -88,12 +93,6 @@ void leaving_note_equal(struct node_core *core, uint16_t partition);
 void leaving_set_map(struct node_core *core);
 void leaving_tick(struct node_core *core);
 void leaving_release(struct node_core *core);
-
-/** A member's answer to TREE_LEAVES; false if it is not for one of ours. */
-bool leaving_leaves_told(struct node_core *core, node_id from, const struct msg *m);
-
-/** A member's answer to a PUSH; false if it is not for one of ours. */
-bool leaving_push_done(struct node_core *core, const struct msg *m);
 
 /** True if nothing is left to give up: a node that leaves the cluster may go. */
 bool leaving_is_done(const struct node_core *core);

@@ -32,7 +32,7 @@ void moves_init(struct node_core *core)
 static void move_free(struct node_core *core, struct move *move)
 {
 	exchange_cancel(core, move);
-	move_copy_release(move);
+	move_copy_release(core, move);
 	ilist_remove(&move->link);
 	KV_ASSERT(core->moves->in_count > 0);
 	core->moves->in_count--;

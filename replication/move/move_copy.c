@@ -17,6 +17,7 @@ enum {
 	PULL_TIMEOUT_US = 10 * 1000 * 1000,
 };
 
+static const char silent_text[] = "an old replica is not responding";
 static const char no_room_text[] = "the new node's disk is nearly full";
 
 /* ---- the source ---- */
@@ -56,7 +57,7 @@ static void source_fails(struct node_core *core, struct move *move, const char *
 	int position = row_position(&row, move->source);
 	if (position >= 0)
 		move->tried |= 1u << position;
-	move->pull_id = 0;
+	call_cancel(core, &move->pull);
 	if (COVER_IF(choose_source(core, move), move_source_changes))
 		move->retries++;
 	else
@@ -67,6 +68,8 @@ static void source_fails(struct node_core *core, struct move *move, const char *
 
 /* ---- pages ---- */
 
+static call_fn moves_pulled, moves_push_done;
+
 static void pull(struct node_core *core, struct move *move)
 {
 	if (move->source == NODE_NONE && !choose_source(core, move)) {
@@ -74,19 +77,18 @@ static void pull(struct node_core *core, struct move *move)
 		move_fails(core, move, "cannot reach any old replica");
 		return;
 	}
-	move->pull_id = core_next_id(core);
-	move->pull_us = core->now.mono_us + PULL_TIMEOUT_US;
-	struct msg *m = core_msg(core, OP_MOVE_PULL, move->pull_id, /* reply= */ false);
+	struct msg *m = core_msg(core, OP_MOVE_PULL, 0, /* reply= */ false);
 	m->move.partition = move->partition;
 	m->move.session = move->session;
 	m->move.source = NODE_NONE;
 	m->move.cursor = blob_slice(move->cursor);
 	actions_hold(core->out, move->cursor);
-	core_send(core, move->source, m);
+	call_start(core, &move->pull, move->source, core->config.shard, m, PULL_TIMEOUT_US, moves_pulled);
 }
 
-static void page_free(struct move *move)
+static void page_free(struct node_core *core, struct move *move)
 {
+	call_cancel(core, &move->pushes);
 	blob_unref(move->page);
 	blob_unref(move->page_end);
 	free(move->rows);
@@ -97,10 +99,11 @@ static void page_free(struct move *move)
 	KV_ASSERT(move->rows_out == 0);
 }
 
-void move_copy_release(struct move *move)
+void move_copy_release(struct node_core *core, struct move *move)
 {
+	call_cancel(core, &move->pull);
 	move->rows_out = 0; /* answers that are still to come find no move */
-	page_free(move);
+	page_free(core, move);
 	if (ilink_is_linked(&move->copy_link))
 		ilist_remove(&move->copy_link);
 	blob_unref(move->cursor);
@@ -149,8 +152,8 @@ static void begin_pass(struct node_core *core, struct move *move)
 {
 	move->row_next = 0;
 	move->rows_again = move->rows_lack_room = false;
-	move->row_id = core->id_last + 1;
-	core->id_last += move->row_count;
+	call_cancel(core, &move->pushes);
+	call_open(core, &move->pushes, OP_PUSH, USEC_NEVER, moves_push_done);
 }
 
 static void take_page(struct node_core *core, struct move *move, const struct msg *m)
@@ -161,7 +164,7 @@ static void take_page(struct node_core *core, struct move *move, const struct ms
 	bool ends = r->done || (r->cursor.size > 0 && page_seek(r->cursor, &scan));
 	move->page = keep(r->page);
 	if (!ends || !parse_page(move)) {
-		page_free(move);
+		page_free(core, move);
 		source_fails(core, move, "a page from an old replica is corrupt");
 		return;
 	}
@@ -175,14 +178,13 @@ static void take_page(struct node_core *core, struct move *move, const struct ms
 	moves_copy(core);
 }
 
-void moves_pulled(struct node_core *core, node_id from, const struct msg *m)
+static void moves_pulled(struct node_core *core, struct call *call, const struct msg *m)
 {
-	struct move *move = moves_find(core, m->move.partition, &m->move.session);
-	if (!move || move->step != MOVE_IS_COPYING || move->pull_id == 0 || m->id != move->pull_id)
-		return;
-	KV_ASSERT(!move->page);
-	move->pull_id = 0;
-	if (m->move.status == KV_OK)
+	struct move *move = container_of(call, struct move, pull);
+	KV_ASSERT(move->step == MOVE_IS_COPYING && !move->page);
+	if (!m)
+		source_fails(core, move, silent_text);
+	else if (m->move.status == KV_OK)
 		take_page(core, move, m);
 	else if (m->move.status == KV_NOT_READY)
 		source_fails(core, move, "an old replica is not ready to send its data");
@@ -207,8 +209,8 @@ static void push_row(struct node_core *core, struct move *move, uint32_t i, cons
 		     bool absent)
 {
 	struct msg m = {.opcode = OP_PUSH,
-			.id = move->row_id + i,
-			.shard = core->config.shard,
+			.id = move->pushes.id,
+			.shard = i,
 			.epoch = core_epoch(core),
 			.replica = {.partition = move->partition,
 				    .bucket = row->bucket,
@@ -268,7 +270,7 @@ static void page_done(struct node_core *core, struct move *move)
 		move->message = NULL; /* there is room again */
 	blob_unref(move->cursor);
 	move->cursor = blob_ref(move->page_end);
-	page_free(move);
+	page_free(core, move);
 	if (last) {
 		move_copied(core, move);
 		return;
@@ -314,7 +316,7 @@ static bool is_paged(const struct move *move)
 	return move->rows || move->page || move->page_end || move->page_last;
 }
 
-static bool has_turn(const struct move *move) { return move->pull_id != 0 || is_paged(move); }
+static bool has_turn(const struct move *move) { return call_is_running(&move->pull) || is_paged(move); }
 
 static void pull_pages(struct node_core *core)
 {
@@ -340,9 +342,9 @@ void moves_copy(struct node_core *core)
 		struct move *move = container_of(link, struct move, copy_link);
 		link = ilist_next(&core->moves->copying, link); /* a move that finishes its page goes to the back */
 		KV_ASSERT(move->step == MOVE_IS_COPYING);
-		if (move->pull_id != 0) {
-			if (core->now.mono_us >= move->pull_us || detector_state(core, move->source) == PEER_DOWN)
-				source_fails(core, move, "an old replica is not responding");
+		if (call_is_running(&move->pull)) {
+			if (detector_state(core, move->source) == PEER_DOWN)
+				source_fails(core, move, silent_text);
 		} else if (is_paged(move) && core->now.mono_us >= move->next_us && rows < BURST_ROWS) {
 			rows += push_rows(core, move);
 		}
@@ -350,27 +352,18 @@ void moves_copy(struct node_core *core)
 	pull_pages(core);
 }
 
-bool moves_push_done(struct node_core *core, const struct msg *m)
+static void moves_push_done(struct node_core *core, struct call *call, const struct msg *m)
 {
-	const struct ilist *copying = &core->moves->copying;
-	for (struct ilink *l = ilist_first(copying); l; l = ilist_next(copying, l)) {
-		struct move *move = container_of(l, struct move, copy_link);
-		uint64_t i = m->id - move->row_id;
-		if (!move->rows || m->id < move->row_id || i >= move->row_count)
-			continue;
-		struct move_row *row = &move->rows[i];
-		if (row->state != ROW_PUSHED)
-			return true;
-		bool in = m->answer.answer == ANSWER_STORED || m->answer.answer == ANSWER_OLD;
-		row->state = in ? ROW_IN : ROW_WAITS;
-		move->rows_again |= !in;
-		move->rows_lack_room |= m->answer.no_room;
-		KV_ASSERT(move->rows_out > 0);
-		if (--move->rows_out == 0 && move->row_next == move->row_count) {
-			end_pass(core, move);
-			pull_pages(core);
-		}
-		return true;
+	struct move *move = container_of(call, struct move, pushes);
+	if (call->from != core->self)
+		return;
+	KV_ASSERT(m->shard < move->row_count && move->rows[m->shard].state == ROW_PUSHED && move->rows_out > 0);
+	bool in = m->answer.answer == ANSWER_STORED || m->answer.answer == ANSWER_OLD;
+	move->rows[m->shard].state = in ? ROW_IN : ROW_WAITS;
+	move->rows_again |= !in;
+	move->rows_lack_room |= m->answer.no_room;
+	if (--move->rows_out == 0 && move->row_next == move->row_count) {
+		end_pass(core, move);
+		pull_pages(core);
 	}
-	return false;
 }

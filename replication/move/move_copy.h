@@ -19,12 +19,6 @@ void move_copy_begin(struct node_core *core, struct move *move);
 void moves_copy(struct node_core *core);
 
 /** Gives back what copying holds. */
-void move_copy_release(struct move *move);
-
-/** The answer to OP_MOVE_PULL. */
-void moves_pulled(struct node_core *core, node_id from, const struct msg *m);
-
-/** The own replica's answer to a PUSH; false if it is not for a move. */
-bool moves_push_done(struct node_core *core, const struct msg *m);
+void move_copy_release(struct node_core *core, struct move *move);
 
 #endif

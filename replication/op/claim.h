@@ -16,7 +16,7 @@ static inline int64_t op_key_bytes(const struct op *op, bool exists, size_t valu
 /** The same after OP, a PUT or a DEL. */
 static inline int64_t op_put_bytes(const struct op *op)
 {
-	return op_key_bytes(op, op->opcode != OP_DEL, blob_slice(op->value).size);
+	return op_key_bytes(op, op->opcode != OP_DEL, blob_slice(op->write.value).size);
 }
 
 /** True if OP may make its bucket grow by BYTES. It replaces an earlier claim of OP. */

@@ -15,6 +15,7 @@ struct hint_target *hints_target(struct node_core *core, node_id node)
 		*at = xcalloc(1, sizeof **at);
 		(*at)->node = node;
 		ilist_init(&(*at)->rows);
+		ilist_init(&(*at)->pushes);
 		core->hints->targets_end = MAX(core->hints->targets_end, (node_id)(node + 1));
 	}
 	return *at;
@@ -133,12 +134,11 @@ static bool is_removed(const struct node_core *core, node_id node)
 }
 
 /** A hint of the key is written anew: one that is on its way must not be deleted for an older version's sake. */
-static void renew_pushes(struct node_core *core, const struct hint_target *t, uint32_t bucket, struct slice key)
+static void renew_pushes(const struct hint_target *t, uint32_t bucket, struct slice key)
 {
-	struct hmap_node *node = hmap_first(&core->hints->pushes);
-	for (; node; node = hmap_next(&core->hints->pushes, node)) {
-		struct hint_push *p = container_of(node, struct hint_push, node);
-		if (p->target == t && p->bucket == bucket && slice_equal(blob_slice(p->key), key))
+	for (struct ilink *link = ilist_first(&t->pushes); link; link = ilist_next(&t->pushes, link)) {
+		struct hint_push *p = container_of(link, struct hint_push, link);
+		if (p->bucket == bucket && slice_equal(blob_slice(p->key), key))
 			p->renewed = true;
 	}
 }
@@ -155,7 +155,7 @@ static void renew_replay(struct node_core *core, struct hint_target *t, uint16_t
 			row->ver = version_max(row->ver, ver);
 	}
 	if (t->pushing[partition] > 0)
-		renew_pushes(core, t, bucket, key);
+		renew_pushes(t, bucket, key);
 }
 
 void hints_add(struct node_core *core, node_id target, uint16_t partition, uint16_t leaf, uint32_t bucket,

@@ -21,6 +21,7 @@
 #include "base/hmap.h"
 #include "base/ilist.h"
 #include "proto/msg.h"
+#include "replication/core/call.h"
 #include "replication/core/step.h"
 #include "replication/model/record.h"
 
@@ -52,11 +53,9 @@ enum hint_phase {
 
 /** A mark that a replica is asked to take over. */
 struct hint_hand {
-	uint64_t id; /* of the message; 0: none is under way */
-	node_id to;
+	struct call call;
 	uint16_t partition;
 	uint64_t epoch; /* of the map when it was asked */
-	usec_t deadline_us;
 	usec_t next_us; /* not before */
 };
 
@@ -74,11 +73,11 @@ struct hint_target {
 	uint8_t keyed[PARTITIONS_MAX / 8]; /* there may be hints of keys of it; never wrongly not */
 	uint8_t dirty[PARTITIONS_MAX / 8];
 	enum hint_phase phase;
-	usec_t next_us; /* not before */
-	usec_t phase_deadline_us;
-	uint64_t ask_id;
+	usec_t next_us;  /* not before */
+	struct call ask; /* ASKING */
 	uint32_t credit;
 	uint32_t window;                  /* pushes that may be in flight: follows the target's grants */
+	struct ilist pushes;              /* of struct hint_push */
 	uint32_t in_flight;               /* pushes, of this partition and earlier ones */
 	uint32_t unsent;                  /* of them: the record is being read or looked for */
 	uint64_t in_flight_bytes;         /* their sizes, added up */
@@ -101,10 +100,9 @@ struct hint_target {
 
 /** One key on its way to a target. */
 struct hint_push {
-	struct hmap_node node; /* in hints.pushes, by message id */
+	struct ilink link; /* in its target's pushes */
 	struct hint_target *target;
-	uint64_t id;
-	bool reading;   /* the record */
+	struct call call;
 	uint64_t epoch; /* of the partition's row when the record was asked for */
 	uint16_t partition, leaf;
 	uint32_t bucket;
@@ -113,13 +111,11 @@ struct hint_push {
 	struct version sent; /* of the record pushed: all this node can hand over */
 	uint32_t size;       /* of key and record; an estimate until it is sent */
 	bool renewed;        /* a newer hint of the key was written meanwhile: keep it */
-	usec_t deadline_us;
 };
 
 struct hints {
 	struct hint_target *targets[NODES_MAX]; /* NULL until needed */
 	node_id targets_end;                    /* none at or above it */
-	struct hmap pushes;                     /* of struct hint_push */
 
 	/* As a receiver (hint_credit.h). */
 	uint32_t mean_size;              /* of the keys and records pushed here lately; 0: none yet */

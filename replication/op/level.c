@@ -27,7 +27,7 @@ enum kv_status level_check(const struct msg_request *r, uint16_t opcode, const c
 void level_take(struct op *op, const struct msg_request *r)
 {
 	const char *why;
-	op->staleness_max_us = r->staleness_ms * USEC_PER_MSEC;
+	op->read.staleness_max_us = r->staleness_ms * USEC_PER_MSEC;
 	op->sent_before = r->attempt > 0;
 	op->session_wanted = r->level == LEVEL_SESSION || r->session.size > 0;
 	enum kv_status status = session_decode(r->session, session_key_hash(r->bucket, r->key), &op->session, &why);

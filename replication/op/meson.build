@@ -1,15 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
-  'change.c',
-  'change_update.c',
-  'combine.c',
-  'fate.c',
   'hints.c',
   'level.c',
   'op.c',
-  'op_decide.c',
-  'op_delegate.c',
-  'op_direct.c',
   'op_forward.c',
   'op_get.c',
   'op_heard.c',
@@ -17,13 +10,10 @@ replication_sources += files(
   'op_ledger.c',
   'op_put.c',
   'op_rescue.c',
-  'op_rewrite.c',
   'op_row.c',
   'op_scan.c',
   'op_trace.c',
-  'op_update.c',
-  'recall.c',
   'receipt.c',
   'staleness.c',
-  'turn.c',
 )
+subdir('paxos')

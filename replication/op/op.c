@@ -10,10 +10,10 @@
 #include "replication/op/hints.h"
 #include "replication/op/level.h"
 #include "replication/op/op_trace.h"
-#include "replication/op/recall.h"
+#include "replication/op/paxos/recall.h"
+#include "replication/op/paxos/turn.h"
 #include "replication/op/receipt.h"
 #include "replication/op/staleness.h"
-#include "replication/op/turn.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
 #include "replication/replica/rescue.h"
@@ -29,10 +29,10 @@ usec_t op_deadline(const struct msg_request *r, usec_t arrived_us)
 static void drop_value(struct node_core *core, struct op *op)
 {
 	if (op->counted)
-		core->op_bytes -= op->value->size;
+		core->op_bytes -= op->write.value->size;
 	op->counted = false;
-	blob_unref(op->value);
-	op->value = NULL;
+	blob_unref(op->write.value);
+	op->write.value = NULL;
 }
 
 static void op_rekey(struct node_core *core, struct op *op)
@@ -59,29 +59,21 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 		return NULL;
 	}
 	memset(op, 0, offsetof(struct op, timeline.marks));
+	memset(&op->paxos, 0, offsetof(struct paxos_state, attempts));
 	op->class = class;
 	op->opcode = m->opcode;
 	op->level = request_level(m);
 	op->acks = r->acks;
 	op->no_sync = r->no_sync;
 	op->receipt_wanted = r->receipt_wanted;
-	op->for_feed = r->raw && r->forwarded && m->opcode == OP_GET;
+	op->read.for_feed = r->raw && r->forwarded && m->opcode == OP_GET;
 	op->rid = r->rid;
 	op->t0 = r->t0;
 	op->after = r->after ? r->after : r->t0;
-	op->ttl_ms = r->ttl_ms;
-	op->fence = r->fence;
 	op->retry = r->attempt > 0 || m->opcode == OP_OUTCOME;
-	op->condition = (struct op_condition){.has_expected = r->has_expected,
-					      .has_hash = r->has_expected_hash,
-					      .present = r->if_present,
-					      .expected = r->expected,
-					      .hash = r->expected_hash};
-	op->delta = r->delta;
-	op->update = r->update;
+	write_init(&op->write, m->opcode, r, value);
 	op->bucket = r->bucket;
 	op->key = key;
-	op->value = value;
 	op->counted = value != NULL;
 	op->value_hash = has_value ? hash64(r->value) : 0;
 	level_take(op, r);
@@ -126,38 +118,32 @@ void op_forget_replies(struct node_core *core, struct op *op)
 	record_copy_release(&op->best);
 	op->drop_max = VERSION_NONE;
 	op->fence_max = 0;
-	op->fetch_tried = 0;
+	op->read.fetch_tried = 0;
 	op->rejected = 0;
-}
-
-static void free_copy(struct record_copy *copy)
-{
-	if (!copy)
-		return;
-	record_copy_release(copy);
-	free(copy);
 }
 
 void op_free(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(op->answered);
-	KV_ASSERT(!op->turn);
+	KV_ASSERT(!op->paxos.turn);
 	op_trace_ended(core, op);
 	op_forget_replies(core, op);
 	hmap_remove(&core->ops, &op->node);
 	timer_cancel(core, &op->timer);
 	blob_unref(op->key);
-	blob_unref(op->made);
+	blob_unref(op->paxos.made);
 	recall_release(core, op);
 	drop_value(core, op);
-	free_copy(op->handed);
-	free_copy(op->eventual);
+	if (op->task.record) {
+		record_copy_release(op->task.record);
+		free(op->task.record);
+	}
 	if (op->partner) {
 		op->partner->partner = NULL;
-		op->partner->done = NULL;
+		op->partner->task.done = NULL;
 	}
-	if (op->guards)
-		rescue_unguard(core, op->partition, op->leaf, op->settled);
+	if (op->eventual.guards)
+		rescue_unguard(core, op->partition, op->leaf, op->eventual.settled);
 	pool_give(&core->op_pool, op);
 }
 
@@ -190,8 +176,33 @@ void op_await(struct node_core *core, struct op *op)
 	op_set_timer(core, op, core->now.mono_us + MAX(wait_us, MIN(left_us, PHASE_TIMEOUT_MIN_US)));
 }
 
+static void read_state_check(const struct op *op)
+{
+	KV_VERIFY_ASSERT((op->read.fetch_tried & ~op->noted) == 0);
+	KV_VERIFY_ASSERT((op->read.pushed & ~op_everyone(op)) == 0);
+	KV_VERIFY_ASSERT(op->opcode == OP_GET || (!op->read.for_feed && !op_is_internal(op)));
+	KV_VERIFY_ASSERT((op->task.record != NULL) ==
+			 (op_is_for(op, FOR_HAND_OVER) || op_is_for(op, FOR_EVENTUAL_WRITE)));
+}
+
+static void eventual_state_check(const struct op *op)
+{
+	const struct eventual_state *e = &op->eventual;
+	KV_VERIFY_ASSERT(e->guards || (!e->insists && e->keepers == 0));
+	KV_VERIFY_ASSERT(((e->keepers | e->shadowed) & ~op->noted) == 0);
+	KV_VERIFY_ASSERT(op->level != LEVEL_STRONG || (!e->guards && !e->settled));
+}
+
+static void op_check(const struct op *op)
+{
+	read_state_check(op);
+	eventual_state_check(op);
+	paxos_state_check(&op->paxos);
+}
+
 void op_begin(struct node_core *core, struct op *op, enum op_phase phase, struct need need)
 {
+	op_check(op);
 	op_rekey(core, op);
 	op->phase = phase;
 	op->phase_us = core->now.mono_us;
@@ -279,8 +290,8 @@ bool op_lacks_room(const struct node_core *core, const struct op *op)
 	uint32_t low = 0;
 	for (uint32_t i = 0; i < op->row.count; i++)
 		low |= detector_disk_is_low(core, op->row.nodes[i]) ? 1u << i : 0;
-	bool keeps = op->opcode == OP_UPDATE && op->update.action == UPDATE_KEEP; /* each replica decides */
-	bool stores = !change_deletes(op) && !keeps && op->opcode != OP_GET && op->opcode != OP_OUTCOME;
+	bool keeps = op->write.update.action == UPDATE_KEEP; /* each replica decides */
+	bool stores = !write_deletes(&op->write) && !keeps && op->opcode != OP_GET && op->opcode != OP_OUTCOME;
 	if (low == 0 || !stores)
 		return false;
 	uint32_t reachable = op_reachable(core, op);
@@ -325,8 +336,8 @@ bool op_note_record(struct node_core *core, struct op *op, uint32_t position, co
 	if (!MUTANT(gcnovirt))
 		op->drop_max = version_max(op->drop_max, reply->drop);
 	op->fence_max = MAX(op->fence_max, rec->fence);
-	op->handed_late |= op->handed && answer->answer == ANSWER_PROMISE &&
-			   version_at_most(op->handed->rec.ver, answer->promise);
+	op->task.sealed |= op_is_for(op, FOR_HAND_OVER) && answer->answer == ANSWER_PROMISE &&
+			   version_at_most(op->task.record->rec.ver, answer->promise);
 	if (!is_better(&op->best.rec, rec))
 		return true;
 	return op_take_best(core, op, rec, m->value_in);
@@ -375,16 +386,14 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 {
 	KV_ASSERT(!op->answered);
 	KV_ASSERT(core->op_count > 0);
+	op_check(op);
 	op->answered = true;
 	core->op_count--;
 	turn_leave(core, op);
 	op_unclaim(core, op);
-	if (op->internal) {
-		bool complete = m->result.status == KV_OK || m->result.status == KV_NOT_FOUND;
-		if (op->probed)
-			op->probed(core, op, complete);
-		if (op->done)
-			op->done(core, op->done_owner, complete);
+	if (op_is_internal(op)) {
+		if (op->task.done)
+			op->task.done(core, op, m->result.status == KV_OK || m->result.status == KV_NOT_FOUND);
 		return;
 	}
 	if (m->result.status == KV_OK)
@@ -400,7 +409,7 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 		core_send(core, op->from, m);
 	else
 		core_reply(core, op->client, m);
-	bool deleted = m->result.status == KV_OK && change_deletes(op) && op->phase != PHASE_FORWARDING;
+	bool deleted = m->result.status == KV_OK && write_deletes(&op->write) && op->phase != PHASE_FORWARDING;
 	if (deleted && op->level == LEVEL_STRONG)
 		op_unlist(core, op, m->result.version);
 }
@@ -425,7 +434,7 @@ void op_hint(struct node_core *core, struct op *op, uint32_t position)
 	op->hinted |= 1u << position;
 	staleness_hinted(core, op->row.nodes[position], op->started_us);
 	hints_add(core, op->row.nodes[position], op->partition, op->leaf, op->bucket, blob_slice(op->key),
-		  op->version, op->level == LEVEL_STRONG, change_deletes(op));
+		  op->version, op->level == LEVEL_STRONG, write_deletes(&op->write));
 }
 
 void op_finish_write(struct node_core *core, struct op *op)
@@ -440,9 +449,9 @@ void op_finish_write(struct node_core *core, struct op *op)
 	/* Others have what this node's own replica missed; no hint tells the one that would keep it. */
 	if (missed && core->repair_tokens > 0) {
 		core->repair_tokens--;
-		(void)!op_repair(core, op->bucket, blob_slice(op->key), /* probed= */ NULL, /* probe_id= */ 0);
+		(void)!op_repair(core, op->bucket, blob_slice(op->key), /* done= */ NULL, /* owner= */ NULL);
 	}
-	if (op->settled && change_deletes(op) && row_majority(&op->row, op->holders))
+	if (op->eventual.settled && write_deletes(&op->write) && row_majority(&op->row, op->holders))
 		op_unlist(core, op, op->version);
 	if (missed)
 		core->hooks.missed(core, &op->row);
@@ -453,6 +462,7 @@ void op_linger(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(op->answered);
 	drop_value(core, op);
+	blob_unref(TAKE_PTR(op->paxos.made));
 	usec_t asked_us = op->hedged ? op->hedged_us : op->phase_us;
 	op_set_timer(core, op, asked_us + core->config.replica_timeout_us);
 }
@@ -484,15 +494,15 @@ void op_answer_written(struct node_core *core, struct op *op, struct version ver
 	} else if (refused) {
 		m->result.status = KV_CONDITION_FAILED;
 		m->result.version = VERSION_NONE;
-		/* The reason is unknown here, so the text avoids the words that name one (change.c). */
+		/* The reason is unknown here, so the text avoids the words that name one (model/write.c). */
 		m->result.message =
 			slice_str(result == RESULT_CANCELLED
 					  ? "cancelled: its outcome was queried before it was applied"
 					  : "the first attempt was refused by a condition, a fence or a limit");
 	}
 	if (!refused && (numbered || op->opcode == OP_OUTCOME)) {
-		char text[CHANGE_NUMBER_SIZE];
-		struct slice number = change_number(numbered ? op->opcode : (uint16_t)OP_ADD, result, text);
+		char text[WRITE_NUMBER_SIZE];
+		struct slice number = write_number((int64_t)result, text);
 		m->result.value = actions_copy_slice(core->out, number);
 		m->result.value_hash = hash64(m->result.value);
 	}
@@ -513,7 +523,7 @@ bool op_may_meet_locks(const struct node_core *core, const struct op *op)
 bool op_meets_lock(struct node_core *core, struct op *op)
 {
 	const struct record *rec = &op->best.rec;
-	if (!rec->intent || op->internal || version_at_most(rec->ver, op->drop_max))
+	if (!rec->intent || op_is_internal(op) || version_at_most(rec->ver, op->drop_max))
 		return false;
 	bool eventual = op->level == LEVEL_DEFAULT || op->level == LEVEL_EVENTUAL;
 	if ((eventual && op->acks != ACKS_MAJORITY && op->acks != ACKS_ALL) || MUTANT(txnstale))
@@ -541,7 +551,7 @@ void op_answer_record(struct node_core *core, struct op *op, bool visible)
 		m->result.value = rec->value;
 		m->result.value_hash = rec->value_hash;
 		m->result.expires_ms = rec->expires_ms;
-	} else if (op->for_feed && !was_forgotten && !rec->tombstone) {
+	} else if (op->read.for_feed && !was_forgotten && !rec->tombstone) {
 		m->result.expires_ms = rec->expires_ms;
 	}
 	op_answer(core, op, m);

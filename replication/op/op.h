@@ -14,17 +14,13 @@
 #include "replication/core/timer.h"
 #include "replication/model/quorum.h"
 #include "replication/model/session.h"
-#include "replication/op/change.h"
+#include "replication/model/write.h"
+#include "replication/op/paxos/state.h"
 
 struct op;
-struct recall_note;
-struct turn;
 
-/** Hears of the end of an internal read. */
-typedef void (*op_done_fn)(struct node_core *core, void *owner, bool complete);
-
-/** Hears of the end of op_repair, and may look at what the replicas told. */
-typedef void (*op_probed_fn)(struct node_core *core, const struct op *op, bool complete);
+/** Hears of the end of an internal operation, and may look at what the replicas returned. The owner is op->task.owner. */
+typedef void (*op_done_fn)(struct node_core *core, const struct op *op, bool complete);
 
 /** What differs between kinds of operations. */
 struct op_class {
@@ -49,21 +45,45 @@ enum op_phase {
 	PHASE_SCANNING,
 };
 
-/** What an accept round writes. */
-enum accept_kind {
-	ACCEPT_MINE,     /* the operation's own value */
-	ACCEPT_ADOPT,    /* the record as it is: an attempt of this operation is in it */
-	ACCEPT_IDENTITY, /* the record as it is, for a read */
-	ACCEPT_EVENTUAL, /* the eventual write that the operation finishes */
-	ACCEPT_REWRITE,  /* what a transaction's command makes of the record */
-	ACCEPT_FAILED,   /* the record as it is, for a condition that does not hold */
+/** Why an operation runs. All but the first are reads that no client asked for (op_internal.c). */
+enum op_purpose {
+	FOR_CLIENT,
+	FOR_REPAIR,         /* op_repair, op_probe_strongly */
+	FOR_STABILITY,      /* op_stabilize */
+	FOR_RENEWAL,        /* op_stabilize, where a weak copy needs a new version */
+	FOR_HAND_OVER,      /* op_hand_over */
+	FOR_EVENTUAL_WRITE, /* op_finish_eventual */
 };
 
-/** What a client asks the present value to be. All that is set must hold. */
-struct op_condition {
-	bool has_expected, has_hash, present;
-	struct version expected; /* none: the key is absent */
-	uint64_t hash;
+struct op_task {
+	enum op_purpose purpose;
+	op_done_fn done; /* NULL: nobody is notified */
+	void *owner;
+	struct record_copy *record; /* owned: what is handed over, or the eventual write; else NULL */
+	bool sealed; /* the record handed over is below a seal: a deletion newer than it may be purged */
+	bool renews; /* what is stable gets a new version all the same */
+};
+
+/** Of a read (op_get.c). Its bits are positions in the replica set. */
+struct read_state {
+	bool for_feed; /* a strong read that includes this node's copy, and reports an expiry (feed/key_read.h) */
+	bool wide;     /* the replicas that were asked first could not serve it, so all are asked */
+	bool repaired;
+	uint32_t fetch_tried;    /* bits: asked again for the value, in this phase */
+	uint32_t wanted;         /* bits: without their records a quorum is not enough */
+	uint32_t pushed;         /* bits: read repair was sent */
+	usec_t staleness_max_us; /* LEVEL_BOUNDED */
+	usec_t read_us;          /* when the replicas were asked for what is returned */
+	usec_t known_us;         /* at read_us: staleness_known_us */
+};
+
+/** Of an eventual write (op_put.c). */
+struct eventual_state {
+	bool guards;       /* rescue_guard was called */
+	bool settled;      /* a quorum holds it, or a later write, strongly */
+	bool insists;      /* a quorum is slow to come: any replica that answers is asked to keep it safe */
+	uint32_t keepers;  /* bits: replicas that answer for it until it is settled */
+	uint32_t shadowed; /* bits: replicas that hold an older value under a newer version */
 };
 
 /** What is known of one replica of the key. */
@@ -92,21 +112,11 @@ struct op {
 	usec_t deadline_us; /* answer by then */
 
 	/* who asked */
-	bool internal;                /* nobody: it repairs */
-	op_probed_fn probed;          /* internal: told of the end of op_repair, or NULL */
-	uint64_t probe_id;            /* internal: the hint's push that wants to know, or 0 */
-	bool stabilizes;              /* internal: for op_stabilize */
-	bool every;                   /* internal: weak copies do not do */
-	bool renews;                  /* internal: what is stable gets a new version all the same */
-	struct record_copy *handed;   /* internal: what a former replica has, for op_hand_over; NULL none */
-	bool handed_late;             /* it is below a seal: a deletion newer than it may be purged */
-	struct record_copy *eventual; /* internal: the write that op_finish_eventual finishes; NULL none */
+	struct op_task task;
 	struct op *partner; /* an eventual write and the internal operation that finishes it point to each other */
-	op_done_fn done;    /* internal: who is told of the end; NULL nobody */
-	void *done_owner;
-	bool remote;     /* another node forwarded it */
-	uint64_t client; /* !remote */
-	node_id from;    /* remote */
+	bool remote;        /* another node forwarded it */
+	uint64_t client;    /* !remote */
+	node_id from;       /* remote */
 	uint64_t from_id;
 	uint32_t from_shard;
 
@@ -116,21 +126,18 @@ struct op {
 	enum msg_acks acks;
 	bool no_sync; /* an eventual write that is acknowledged before it is durable */
 	bool receipt_wanted;
-	bool for_feed; /* a strong read that includes this node's copy, and tells of an expiry (feed/key_read.h) */
 	struct request_id rid;
 	hlc_t t0;
-	hlc_t after; /* no earlier eventual write of the client has a later time */
-	bool retry;  /* the request may have been tried before, through any node */
-	uint64_t ttl_ms;
-	uint64_t fence;
-	struct op_condition condition;
-	int64_t delta;
-	struct msg_update update;
+	hlc_t after;            /* no earlier eventual write of the client has a later time */
+	bool retry;             /* the request may have been tried before, through any node */
+	bool sent_before;       /* the client sends this write again */
+	bool session_wanted;    /* the answer carries a token */
+	struct session session; /* what the request's token says of the key */
 	uint32_t bucket;
 	uint32_t claimed; /* bytes of the bucket's quota (claim.h) */
 	struct blob *key;
-	struct blob *value; /* as sent; NULL for what sends none */
-	bool counted;       /* value is part of core->op_bytes */
+	struct write write; /* its value is owned here, and is what any request sent */
+	bool counted;       /* that value is part of core->op_bytes */
 	uint64_t value_hash;
 
 	/* where */
@@ -149,12 +156,7 @@ struct op {
 	uint32_t asked;          /* bits: replicas that messages of this phase went to */
 	uint32_t hedged;         /* bits: of them, those that were asked only when others did not do */
 	usec_t hedged_us;        /* when */
-	uint32_t fetch_tried;    /* bits: replicas asked again for the value */
-	uint32_t wanted;         /* bits: replicas without whose record it is not enough */
 	uint32_t rejected;       /* bits: answered REJECT, or refused by clock */
-	uint32_t out;            /* bits: DIRECT: rejected, and the attempt never was there */
-	uint32_t dead;           /* bits: DIRECT: the same, and it never can be; all of them hold dead_under */
-	struct version dead_under;
 
 	/* of the whole operation */
 	struct version version; /* of the value written */
@@ -162,61 +164,26 @@ struct op {
 	uint32_t hinted;        /* bits: got a hint instead */
 	uint32_t rounds;        /* phases begun */
 	uint32_t retries;
-	bool repaired;
 	bool clock_refused; /* a replica found our versions too far ahead */
 	bool no_room;       /* a replica refused the value because its disk is nearly full */
 
-	/* eventual writes */
-	bool guards;       /* rescue_guard was called */
-	bool settled;      /* a quorum holds it, or a later write, strongly */
-	bool insists;      /* a quorum is slow to come: any replica that answers is asked to keep it safe */
-	uint32_t keepers;  /* bits: replicas that answer for it until it is settled */
-	uint32_t shadowed; /* bits: replicas that hold an older value under a newer version */
+	struct read_state read;
+	struct eventual_state eventual;
 
-	/* levels */
-	bool sent_before;        /* the client sends this write again */
-	bool session_wanted;     /* the answer carries a token */
-	struct session session;  /* what the request's token says of the key */
-	usec_t staleness_max_us; /* LEVEL_BOUNDED */
-	bool wide;               /* a read that whom it asked first could not serve: now all are asked */
-	usec_t read_us;          /* when the replicas were asked for what is answered */
-	usec_t known_us;         /* at read_us: staleness_known_us */
-	uint32_t pushed;         /* bits: read repair was sent */
-
-	/* ballots */
-	struct version ballot;
-	enum accept_kind accept_kind;
-	uint32_t attempt_count;
-	uint8_t below_ballot[ATTEMPTS_MAX]; /* clock units from each attempt up to the ballot that combined it */
-	bool attempt_open;                  /* an attempt was sent and not proven dead */
-	bool values_wanted;                 /* the next prepare asks for values */
-	bool promised;                      /* a majority has promised at least once */
-	bool traced;                        /* an attempt was made, here or elsewhere */
-	bool late;                          /* so long after t0 that the client may have tried again elsewhere */
-	hlc_t collected;                    /* deletions up to it may have been removed without a trace */
-	bool unknowable;                    /* what became of the request cannot be told any more */
-	uint32_t direct_tries;
-	bool fenced; /* a replica holds a fence */
-	uint32_t forgotten_count;
-	struct version forgotten[DIRECT_TRIES_MAX]; /* attempts that the answers to them proved dead */
-	struct blob *made;                          /* ADD, APPEND, UPDATE: the new value */
-	uint64_t result;                            /* of the attempt under way, as its record keeps it */
-	struct change failure;                      /* why it fails, while that is made stable */
-	struct recall_note *notes;                  /* UPDATE: the responses to its attempts (recall.h) */
-	char size_text[CHANGE_NUMBER_SIZE];         /* UPDATE: what an append or a splice returns */
-
-	/* its place among the ballots of this core on the key */
-	struct turn *turn; /* NULL: none */
-	struct ilink turn_link;
-	struct version next;   /* ballot asked for with the present accept; none if not */
-	uint32_t next_holders; /* bits: replicas that have promised it */
-
+	/* Their arrays are not initialised until they are used: a new operation touches a third of this. */
 	struct timeline timeline;
-
-	/* Not initialised until they are used, like the timeline's marks: a new operation touches a third of this. */
-	struct op_reply replies[ROW_MAX];      /* to the present phase; row.count of them are */
-	struct version attempts[ATTEMPTS_MAX]; /* attempt_count of them are */
+	struct paxos_state paxos;         /* a strong read may need it too */
+	struct op_reply replies[ROW_MAX]; /* to the present phase; row.count of them are */
 };
+
+static inline bool op_is_for(const struct op *op, enum op_purpose purpose) { return op->task.purpose == purpose; }
+
+static inline bool op_is_internal(const struct op *op) { return !op_is_for(op, FOR_CLIENT); }
+
+static inline bool op_stabilizes(const struct op *op)
+{
+	return op_is_for(op, FOR_STABILITY) || op_is_for(op, FOR_RENEWAL);
+}
 
 /** True for operations that answer a page of one partition, on this node, and name no key. */
 static inline bool op_is_page(uint16_t opcode) { return opcode_has(opcode, HAS_PAGE); }
@@ -361,14 +328,13 @@ extern const struct op_class op_get_class, op_put_class, op_direct_class, op_upd
 	op_scan_class, op_ledger_class;
 
 /**
- * Reads a key from all its replicas and brings them in step, for nobody in particular. PROBED, if not NULL, hears of it and finds
- * PROBE_ID in the operation. False, and nothing happens, if too much is in flight.
+ * Reads a key from all its replicas and brings them in step. DONE may be NULL, and may be called within this call. False, and nothing
+ * happens, if too much is in flight.
  */
-MUST_USE bool op_repair(struct node_core *core, uint32_t bucket, struct slice key, op_probed_fn probed,
-			uint64_t probe_id);
+MUST_USE bool op_repair(struct node_core *core, uint32_t bucket, struct slice key, op_done_fn done, void *owner);
 
-/** As op_repair, with a strong read. PROBED may be called within this call. */
-MUST_USE bool op_probe_strongly(struct node_core *core, uint32_t bucket, struct slice key, op_probed_fn probed);
+/** As op_repair, with a strong read. */
+MUST_USE bool op_probe_strongly(struct node_core *core, uint32_t bucket, struct slice key, op_done_fn done);
 
 /** Tells the replicas that the deletion with the origin DELETED is on a quorum, so the key leaves their indexes. */
 void op_unlist(struct node_core *core, const struct op *op, struct version deleted);

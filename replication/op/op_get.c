@@ -3,7 +3,7 @@
  * Reads. All ask replicas for their record and answer the greatest.
  *
  * A strong read answers only what a majority holds strongly, making it so first where needed: by copying the
- * greatest record to the others, or, where a ballot stands in the way, by a ballot of its own (op_update.c). It asks the nearest
+ * greatest record to the others, or, where a ballot stands in the way, by a ballot of its own (paxos/ballot.c). It asks the nearest
  * majority, and the other replicas once that takes longer than it mostly does (docs/decisions/0054).
  *
  * An eventual read asks the nearest copy, mostly this node's own, and all others if that does not answer. A session read asks
@@ -30,22 +30,22 @@ static bool session_has_forgotten(const struct op *op)
 }
 
 /** Others are asked whether a copy is fresh: while the row changes both sets, since the old one may have been left behind. */
-static bool asks_how_old(const struct op *op) { return op->level == LEVEL_BOUNDED && op->wide; }
+static bool asks_how_old(const struct op *op) { return op->level == LEVEL_BOUNDED && op->read.wide; }
 
 /** Who is asked. New members do not have all that was acknowledged yet, so only what both sets decide asks them, or who repairs. */
 static uint32_t get_asked(const struct op *op)
 {
-	return is_strong(op) || op->internal || asks_how_old(op) ? op_everyone(op) : op->row.old;
+	return is_strong(op) || op_is_internal(op) || asks_how_old(op) ? op_everyone(op) : op->row.old;
 }
 
 static struct need get_need(const struct op *op)
 {
 	uint32_t old = quorum_count(op->row.old), majority = quorum_majority(old);
-	if (op->handed)
+	if (op_is_for(op, FOR_HAND_OVER))
 		return need_old(majority); /* members to be do not count, and may be waiting for this */
 	if (is_strong(op))
 		return op_majority(op);
-	if (op->internal)
+	if (op_is_internal(op))
 		return need_all(&op->row);
 	struct need need = need_old(1);
 	if (op->acks == ACKS_ALL || (is_session(op) && session_has_forgotten(op)))
@@ -85,7 +85,7 @@ static uint32_t value_position(struct node_core *core, const struct op *op)
 /** One copy is asked, and there may be others. */
 static bool is_narrow(const struct op *op)
 {
-	return !is_strong(op) && !op->internal && !op->wide && get_need(op).old == 1;
+	return !is_strong(op) && !op_is_internal(op) && !op->read.wide && get_need(op).old == 1;
 }
 
 /**
@@ -113,13 +113,13 @@ static void get_unavailable(struct node_core *core, struct op *op)
 /** Tries again from the start, unless no quorum can be reached or time is up. */
 static void get_again(struct node_core *core, struct op *op)
 {
-	if (COVER_IF(is_session(op) && !op->wide, session_asks_all) ||
+	if (COVER_IF(is_session(op) && !op->read.wide, session_asks_all) ||
 	    COVER_IF(op->phase == PHASE_READING && is_narrow(op), read_asks_all)) {
-		op->wide = true;
+		op->read.wide = true;
 		get_read(core, op);
 		return;
 	}
-	op->wide |= is_strong(op);
+	op->read.wide |= is_strong(op);
 	/* A session waits for a replica to come back as it waits for the write. */
 	bool hopeless = !is_session(op) && !row_meets(&op->row, op_reachable(core, op), get_need(op));
 	if (hopeless || !op_back_off(core, op))
@@ -138,7 +138,7 @@ static void get_advance(struct node_core *core, struct op *op);
 /** True if the own copy is older than a bounded read allows. */
 static bool is_too_old(const struct node_core *core, const struct op *op)
 {
-	bool fresh = op->known_us != 0 && core->now.mono_us - op->known_us <= op->staleness_max_us;
+	bool fresh = op->read.known_us != 0 && core->now.mono_us - op->read.known_us <= op->read.staleness_max_us;
 	return op->level == LEVEL_BOUNDED && !fresh;
 }
 
@@ -148,8 +148,9 @@ static bool is_too_old(const struct node_core *core, const struct op *op)
  */
 static bool is_sparing(struct node_core *core, const struct op *op)
 {
-	return is_strong(op) && !op->internal && !op->for_feed && !op->receipt_wanted && !op->wide &&
-	       op->row.old == op->row.next && own_position(core, op) >= 0 && !nearest_explores(core);
+	return is_strong(op) && !op_is_internal(op) && !op->read.for_feed && !op->receipt_wanted &&
+	       !op->read.wide && op->row.old == op->row.next && own_position(core, op) >= 0 &&
+	       !nearest_explores(core);
 }
 
 /** Replicas that were not asked yet in this phase and may be. */
@@ -176,7 +177,7 @@ static void get_ask(struct node_core *core, struct op *op, uint32_t asked, uint3
 	struct msg *m = op_message(core, op, OP_READ);
 	m->replica.no_sync = needs_no_sync(op);
 	op_send_all(core, op, asked & ~(1u << at), m);
-	m->replica.want_value = !op->handed;
+	m->replica.want_value = !op_is_for(op, FOR_HAND_OVER);
 	op_send_all(core, op, asked & 1u << at, m);
 	uint32_t spared = get_spared(op);
 	if (spared == 0)
@@ -189,19 +190,19 @@ static void get_read(struct node_core *core, struct op *op)
 {
 	op_forget_replies(core, op);
 	/* Hints, rescues and moves have nothing left to do for a key of a dropped bucket. */
-	if (op->internal && core_is_dropped(core, op->bucket)) {
+	if (op_is_internal(op) && core_is_dropped(core, op->bucket)) {
 		op_answer(core, op, op_result(core, op, KV_NOT_FOUND));
 		op_free(core, op);
 		return;
 	}
 	op->holders = 0;
-	op->read_us = core->now.mono_us;
-	op->known_us = is_strong(op) || own_position(core, op) < 0 ? 0 : staleness_known_us(core, op);
-	op->wide |= is_too_old(core, op);
+	op->read.read_us = core->now.mono_us;
+	op->read.known_us = is_strong(op) || own_position(core, op) < 0 ? 0 : staleness_known_us(core, op);
+	op->read.wide |= is_too_old(core, op);
 	op_begin(core, op, PHASE_READING, get_need(op));
 	int position = row_position(&op->row, core->self);
-	op->renews = false;
-	op->wanted = (op->stabilizes || op->for_feed) && position >= 0 ? 1u << position : 0;
+	op->task.renews = false;
+	op->read.wanted = (op_stabilizes(op) || op->read.for_feed) && position >= 0 ? 1u << position : 0;
 	uint32_t at = value_position(core, op);
 	uint32_t asked = is_narrow(op) ? 1u << at : get_asked(op);
 	for (uint32_t i = 0; i < op->row.count; i++) {
@@ -222,10 +223,10 @@ static void get_fetch(struct node_core *core, struct op *op)
 {
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		const struct op_reply *r = &op->replies[i];
-		if (!r->valid || !version_equal(r->ver, op->best.rec.ver) || op->fetch_tried & 1u << i)
+		if (!r->valid || !version_equal(r->ver, op->best.rec.ver) || op->read.fetch_tried & 1u << i)
 			continue;
 		COVER(get_fetches);
-		op->fetch_tried |= 1u << i;
+		op->read.fetch_tried |= 1u << i;
 		struct msg *m = op_message(core, op, OP_READ);
 		m->replica.want_value = true;
 		op_send(core, op, i, m);
@@ -248,14 +249,14 @@ static void get_repair(struct node_core *core, struct op *op)
 		return;
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		const struct op_reply *r = &op->replies[i];
-		bool told = (op->holders | op->pushed) & 1u << i;
+		bool told = (op->holders | op->read.pushed) & 1u << i;
 		bool stale = r->valid && version_less(r->ver, best->ver) && !told;
 		if (!stale || core->repair_tokens == 0)
 			continue;
-		op->pushed |= 1u << i;
+		op->read.pushed |= 1u << i;
 		core->repair_tokens--;
 		core->stats.read_repairs++;
-		op->repaired = true;
+		op->read.repaired = true;
 		struct msg *m = op_message(core, op, OP_PUSH);
 		m->replica.record = *best;
 		m->replica.record.weak = false;
@@ -298,9 +299,9 @@ static void get_answer(struct node_core *core, struct op *op)
 		op_update_identity(core, op);
 		return;
 	}
-	if (!op->wide && is_too_old(core, op)) {
+	if (!op->read.wide && is_too_old(core, op)) {
 		COVER(bounded_late);
-		op->wide = true; /* it was fresh enough when it was asked, but the answer took too long */
+		op->read.wide = true; /* it was fresh enough when it was asked, but the answer took too long */
 		get_read(core, op);
 		return;
 	}
@@ -328,7 +329,7 @@ static void get_copy(struct node_core *core, struct op *op)
 	op->asked_hlc = asked;
 	op->holders = holders;
 	op->version = m_ver;
-	op->repaired = true;
+	op->read.repaired = true;
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		if (holders & 1u << i)
 			quorum_add(&op->quorum, i, /* yes= */ true);
@@ -366,7 +367,7 @@ static bool has_weak_copy(const struct op *op)
 static bool own_is_sealed_off(struct node_core *core, const struct op *op)
 {
 	int own = row_position(&op->row, core->self);
-	if (!op->stabilizes || own < 0 || !op->replies[own].valid)
+	if (!op_stabilizes(op) || own < 0 || !op->replies[own].valid)
 		return false;
 	struct version best = op->best.rec.ver;
 	return version_less(op->replies[own].ver, best) &&
@@ -379,7 +380,7 @@ static bool own_is_sealed_off(struct node_core *core, const struct op *op)
  */
 static bool fences_differ(const struct op *op)
 {
-	for (uint32_t i = 0; op->stabilizes && i < op->row.count; i++) {
+	for (uint32_t i = 0; op_stabilizes(op) && i < op->row.count; i++) {
 		if (op->replies[i].valid && op->replies[i].fence < op->fence_max)
 			return true;
 	}
@@ -394,15 +395,15 @@ static void get_evaluate(struct node_core *core, struct op *op)
 	bool stable = !is_strong(op) || gone || MUTANT(nowb) || row_majority(&op->row, op_strong_holders(op, m));
 	if (op_hands_over_newer(op) || op_finishes_newer(core, op))
 		op_update_identity(core, op);
-	else if (op->handed)
+	else if (op_is_for(op, FOR_HAND_OVER))
 		op_handed_over(core, op);
 	else if (!gone && value_is_missing(op))
 		get_fetch(core, op);
-	else if (op->every && COVER_IF(has_weak_copy(op), stabilize_weak))
+	else if (op_is_for(op, FOR_RENEWAL) && COVER_IF(has_weak_copy(op), stabilize_weak))
 		op_update_identity(core,
 				   op); /* one below a drop floor, too: it is kept until it has a new version */
 	else if (!gone && (own_is_sealed_off(core, op) || COVER_IF(fences_differ(op), stabilize_fence))) {
-		op->renews = true;
+		op->task.renews = true;
 		op_update_identity(core, op);
 	} else if (stable && !(is_strong(op) && !gone && BUGGIFY(core, strong_get_copies)))
 		get_answer(core, op);
@@ -415,7 +416,8 @@ static void get_evaluate(struct node_core *core, struct op *op)
 /** Who makes a record stable looks at this node's own copy in any case, or at all. */
 static bool get_heard_enough(const struct op *op)
 {
-	return (op->wanted & ~op->quorum.yes) == 0 && (!op->every || quorum_complete(&op->quorum));
+	return (op->read.wanted & ~op->quorum.yes) == 0 &&
+	       (!op_is_for(op, FOR_RENEWAL) || quorum_complete(&op->quorum));
 }
 
 /** A session needs one replica that has what it has seen. */

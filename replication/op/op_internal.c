@@ -4,89 +4,80 @@
  */
 #include "replication/op/op.h"
 
-static struct op *internal_new(struct node_core *core, uint32_t bucket, struct slice key, enum msg_level level)
+/** NULL if too much is in flight. */
+static struct op *internal_new(struct node_core *core, uint32_t bucket, struct slice key, enum msg_level level,
+			       struct op_task task)
 {
+	KV_ASSERT(task.purpose != FOR_CLIENT);
 	if (core->op_count >= core->config.ops_max || core->op_bytes >= OP_BYTES_MAX)
 		return NULL;
 	struct msg m = {.opcode = OP_GET};
 	m.request = (struct msg_request){.bucket = bucket, .key = key, .level = level, .acks = ACKS_ALL};
 	struct op *op = op_new(core, &op_get_class, &m, core->now.mono_us);
 	if (op)
-		op->internal = true;
+		op->task = task;
 	return op;
 }
 
-bool op_repair(struct node_core *core, uint32_t bucket, struct slice key, op_probed_fn probed, uint64_t probe_id)
+static bool start_now(struct node_core *core, uint32_t bucket, struct slice key, enum msg_level level,
+		      op_done_fn done, void *owner)
 {
-	struct op *op = internal_new(core, bucket, key, LEVEL_EVENTUAL);
-	if (!op)
-		return false;
-	op->probed = probed;
-	op->probe_id = probe_id;
-	op_get_start(core, op);
-	return true;
+	struct op *op = internal_new(core, bucket, key, level,
+				     (struct op_task){.purpose = FOR_REPAIR, .done = done, .owner = owner});
+	if (op)
+		op_get_start(core, op);
+	return op != NULL;
 }
 
-bool op_probe_strongly(struct node_core *core, uint32_t bucket, struct slice key, op_probed_fn probed)
+bool op_repair(struct node_core *core, uint32_t bucket, struct slice key, op_done_fn done, void *owner)
 {
-	struct op *op = internal_new(core, bucket, key, LEVEL_STRONG);
-	if (!op)
-		return false;
-	op->probed = probed;
-	op_get_start(core, op);
-	return true;
+	return start_now(core, bucket, key, LEVEL_EVENTUAL, done, owner);
+}
+
+bool op_probe_strongly(struct node_core *core, uint32_t bucket, struct slice key, op_done_fn done)
+{
+	return start_now(core, bucket, key, LEVEL_STRONG, done, /* owner= */ NULL);
+}
+
+/** A strong read that begins in a moment. The task gets a copy of REC, unless that is NULL. */
+static struct op *start_soon(struct node_core *core, uint32_t bucket, struct slice key, struct op_task task,
+			     const struct record *rec, struct blob *value_in)
+{
+	task.record = rec ? xcalloc(1, sizeof *task.record) : NULL;
+	bool copied = !rec || record_copy_set(task.record, rec, value_in);
+	struct op *op = copied ? internal_new(core, bucket, key, LEVEL_STRONG, task) : NULL;
+	if (op) {
+		op_pause(core, op, PHASE_BACKOFF, core->now.mono_us);
+	} else if (task.record) {
+		record_copy_release(task.record);
+		free(task.record);
+	}
+	return op;
 }
 
 bool op_stabilize(struct node_core *core, uint32_t bucket, struct slice key, bool every, op_done_fn done,
 		  void *owner)
 {
-	struct op *op = internal_new(core, bucket, key, LEVEL_STRONG);
-	if (!op)
-		return false;
-	op->stabilizes = true;
-	op->every = every;
-	op->done = done;
-	op->done_owner = owner;
-	op_pause(core, op, PHASE_BACKOFF, core->now.mono_us);
-	return true;
-}
-
-/** A strong read that begins in a moment, with a copy of REC in *RET_COPY. NULL if too much is in flight. */
-static struct op *start_with_record(struct node_core *core, uint32_t bucket, struct slice key,
-				    const struct record *rec, struct blob *value_in, struct record_copy **ret_copy)
-{
-	struct record_copy *copy = xcalloc(1, sizeof *copy);
-	struct op *op = record_copy_set(copy, rec, value_in) ? internal_new(core, bucket, key, LEVEL_STRONG) : NULL;
-	if (!op) {
-		record_copy_release(copy);
-		free(copy);
-		return NULL;
-	}
-	*ret_copy = copy;
-	op_pause(core, op, PHASE_BACKOFF, core->now.mono_us);
-	return op;
+	struct op_task task = {.purpose = every ? FOR_RENEWAL : FOR_STABILITY, .done = done, .owner = owner};
+	return start_soon(core, bucket, key, task, /* rec= */ NULL, /* value_in= */ NULL) != NULL;
 }
 
 struct op *op_finish_eventual(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec,
 			      struct blob *value_in, op_done_fn done, void *owner)
 {
 	KV_ASSERT(!rec->strong && !version_is_none(rec->org));
-	struct record_copy *copy;
-	struct op *op = start_with_record(core, bucket, key, rec, value_in, &copy);
-	if (!op)
-		return NULL;
-	core_observe(core, rec->org.hlc);
-	op->eventual = copy;
-	op->done = done;
-	op->done_owner = owner;
+	struct op_task task = {.purpose = FOR_EVENTUAL_WRITE, .done = done, .owner = owner};
+	struct op *op = start_soon(core, bucket, key, task, rec, value_in);
+	if (op)
+		core_observe(core, rec->org.hlc);
 	return op;
 }
 
 bool op_finishes_newer(const struct node_core *core, const struct op *op)
 {
-	if (!op->eventual)
+	if (!op_is_for(op, FOR_EVENTUAL_WRITE))
 		return false;
-	struct version org = op->eventual->rec.org;
+	struct version org = op->task.record->rec.org;
 	/* A replica holds back the purge while it has such a write. Without one, a later deletion may have left no trace. */
 	if (row_position(&op->row, core->self) < 0 && org.hlc <= core_gc_horizon(core))
 		return false;
@@ -97,22 +88,18 @@ bool op_hand_over(struct node_core *core, uint32_t bucket, struct slice key, con
 		  op_done_fn done, void *owner)
 {
 	KV_ASSERT(rec->strong && !version_is_none(rec->ver));
-	struct record_copy *handed;
-	struct op *op = start_with_record(core, bucket, key, rec, /* value_in= */ NULL, &handed);
-	if (!op)
-		return false;
-	op->handed = handed;
-	op->attempts[op->attempt_count++] = rec->ver; /* asked about: see op_hands_over_newer */
-	op->done = done;
-	op->done_owner = owner;
-	return true;
+	struct op_task task = {.purpose = FOR_HAND_OVER, .done = done, .owner = owner};
+	struct op *op = start_soon(core, bucket, key, task, rec, /* value_in= */ NULL);
+	if (op)
+		op->paxos.attempts[op->paxos.attempt_count++] = rec->ver; /* asked about: see op_hands_over_newer */
+	return op != NULL;
 }
 
 bool op_hands_over_newer(const struct op *op)
 {
-	if (!op->handed || op->handed_late)
+	if (!op_is_for(op, FOR_HAND_OVER) || op->task.sealed)
 		return false;
-	struct version ver = op->handed->rec.ver, held = VERSION_NONE;
+	struct version ver = op->task.record->rec.ver, held = VERSION_NONE;
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		if (op->row.old & 1u << i && op->replies[i].valid)
 			held = version_max(held, op->replies[i].ver);
@@ -122,7 +109,7 @@ bool op_hands_over_newer(const struct op *op)
 
 void op_handed_over(struct node_core *core, struct op *op)
 {
-	KV_ASSERT(op->handed && !op_hands_over_newer(op));
+	KV_ASSERT(op_is_for(op, FOR_HAND_OVER) && !op_hands_over_newer(op));
 	op_answer(core, op, op_result(core, op, KV_OK));
 	op_free(core, op);
 }
@@ -132,7 +119,7 @@ void op_stabilize_forget(struct node_core *core, const void *owner)
 	struct hmap_node *node = hmap_first(&core->ops);
 	for (; node; node = hmap_next(&core->ops, node)) {
 		struct op *op = container_of(node, struct op, node);
-		if (op->done && op->done_owner == owner)
-			op->done = NULL;
+		if (op->task.owner == owner)
+			op->task.done = NULL;
 	}
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * One page of the conflict ledger of one partition, as this node has it; of one key, or of keys with one beginning, if
- * the request names it. op->value keeps that beginning, if any.
+ * the request names it. op->write.value keeps that beginning, if any.
  *
  * The cursor is a position among the rows (replication/core/page.h), whose keys are as in ledger_row.h.
  */
@@ -49,8 +49,8 @@ void op_ledger_start(struct node_core *core, struct op *op, const struct msg *m)
 		return;
 	}
 	if (r->prefix.size > 0) {
-		op->value = blob_new(r->prefix);
-		KV_ASSERT(op->value);
+		op->write.value = blob_new(r->prefix);
+		KV_ASSERT(op->write.value);
 	}
 	core_scan(core, &scan, op_ledger_done, op);
 	/* No timer: the page ends the operation, late or not, because the disk answers in any case. */
@@ -58,7 +58,7 @@ void op_ledger_start(struct node_core *core, struct op *op, const struct msg *m)
 
 static bool is_wanted(const struct op *op, uint32_t bucket, struct slice key)
 {
-	struct slice begin = op->value ? blob_slice(op->value) : slice_of(NULL, 0);
+	struct slice begin = op->write.value ? blob_slice(op->write.value) : slice_of(NULL, 0);
 	bool begins = begin.size == 0 || (key.size >= begin.size && memcmp(key.data, begin.data, begin.size) == 0);
 	return bucket == op->bucket && begins && (op->key->size == 0 || slice_equal(key, blob_slice(op->key)));
 }

@@ -41,20 +41,8 @@ static enum kv_status put_choose_version(struct node_core *core, struct op *op, 
 
 static void put_fill_record(const struct op *op, struct record *r)
 {
-	*r = (struct record){
-		.ver = op->version,
-		.org = op->version,
-		.tombstone = op->opcode == OP_DEL,
-		.rid = op->rid,
-		.fence = op->fence,
-	};
-	if (op->opcode == OP_DEL)
-		return;
-	r->has_value = true;
-	r->value = blob_slice(op->value);
-	r->value_size = (uint32_t)op->value->size;
-	r->value_hash = op->value_hash;
-	r->expires_ms = op->ttl_ms ? hlc_ms(op->version.hlc) + op->ttl_ms : 0;
+	write_blindly(&op->write, op->value_hash, op->version, r);
+	r->rid = op->rid;
 }
 
 static uint32_t own_bit(const struct node_core *core, const struct op *op)
@@ -70,13 +58,13 @@ static void put_send(struct node_core *core, struct op *op)
 	put_fill_record(op, &m->replica.record);
 	m->replica.read_epoch = op->row.config_epoch;
 	m->replica.no_sync = op->no_sync;
-	core_lend_value(core, m, op->value);
+	core_lend_value(core, m, op->write.value);
 	uint32_t to = op_everyone(op) & ~op->quorum.yes;
 	if (!BUGGIFY(core, own_replica_apart)) {
-		m->replica.keep = op->insists;
+		m->replica.keep = op->eventual.insists;
 		op_send_all(core, op, to & ~own_bit(core, op), m);
 	}
-	m->replica.keep = op->guards;
+	m->replica.keep = op->eventual.guards;
 	op_send_all(core, op, to & own_bit(core, op), m);
 }
 
@@ -95,8 +83,8 @@ static void put_begin(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(!version_is_none(op->version));
 	op_forget_replies(core, op);
-	op->keepers = op->shadowed = 0;
-	op->insists |= op->guards && !op_reaches_majority(core, op);
+	op->eventual.keepers = op->eventual.shadowed = 0;
+	op->eventual.insists |= op->eventual.guards && !op_reaches_majority(core, op);
 	op_begin(core, op, PHASE_PUSHING, op_need(op));
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		if (op->quorum.no & 1u << i)
@@ -126,8 +114,8 @@ void op_put_start(struct node_core *core, struct op *op)
 		op_free(core, op);
 		return;
 	}
-	op->guards = op->acks != ACKS_MAJORITY && op->acks != ACKS_ALL;
-	if (op->guards)
+	op->eventual.guards = op->acks != ACKS_MAJORITY && op->acks != ACKS_ALL;
+	if (op->eventual.guards)
 		rescue_guard(core, op->partition, op->leaf);
 	put_begin(core, op);
 }
@@ -154,10 +142,10 @@ static void put_give_up(struct node_core *core, struct op *op)
 }
 
 /** The replicas that lacked it are asked again, now that a ballot has told them. */
-static void put_finished(struct node_core *core, void *owner, bool complete)
+static void put_finished(struct node_core *core, const struct op *finisher, bool complete)
 {
-	struct op *op = owner;
-	op->settled |= complete;
+	struct op *op = finisher->task.owner;
+	op->eventual.settled |= complete;
 	if (complete && !op->answered)
 		op_set_timer(core, op, core->now.mono_us);
 }
@@ -170,7 +158,8 @@ static void put_settle(struct node_core *core, struct op *op)
 		return;
 	COVER(put_settles);
 	put_fill_record(op, &rec);
-	op->partner = op_finish_eventual(core, op->bucket, blob_slice(op->key), &rec, op->value, put_finished, op);
+	op->partner =
+		op_finish_eventual(core, op->bucket, blob_slice(op->key), &rec, op->write.value, put_finished, op);
 	if (op->partner)
 		op->partner->partner = op;
 }
@@ -179,17 +168,17 @@ static void put_settle(struct node_core *core, struct op *op)
 static bool put_is_done(const struct op *op)
 {
 	bool reached = quorum_verdict(&op->quorum) == QUORUM_REACHED;
-	if (reached && (op->settled || MUTANT(anyack)))
+	if (reached && (op->eventual.settled || MUTANT(anyack)))
 		return true;
 	/* A keeper that shows an older value has only rescued it: that has to do when no quorum comes. */
-	return (op->keepers & op->row.old & ~(op->insists ? 0 : op->shadowed)) != 0;
+	return (op->eventual.keepers & op->row.old & ~(op->eventual.insists ? 0 : op->eventual.shadowed)) != 0;
 }
 
 /** With acks=1 and no answer from the own replica, any other that has the write is asked to answer for it. */
 static void put_insist(struct node_core *core, struct op *op)
 {
 	COVER(put_insists);
-	op->insists = true;
+	op->eventual.insists = true;
 	put_begin(core, op);
 }
 
@@ -205,10 +194,11 @@ static void put_advance(struct node_core *core, struct op *op)
 			op_linger(core, op);
 	} else if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE) {
 		put_give_up(core, op);
-	} else if (op->guards ? (op->shadowed & op->keepers) != 0 : row_majority(&op->row, op->noted)) {
-		if (!op->settled || op->shadowed)
+	} else if (op->eventual.guards ? (op->eventual.shadowed & op->eventual.keepers) != 0
+				       : row_majority(&op->row, op->noted)) {
+		if (!op->eventual.settled || op->eventual.shadowed)
 			put_settle(core, op);
-	} else if (op->guards && !op->insists && quorum_complete(&op->quorum)) {
+	} else if (op->eventual.guards && !op->eventual.insists && quorum_complete(&op->quorum)) {
 		put_insist(core, op);
 	}
 }
@@ -228,9 +218,10 @@ static void put_note_record(struct node_core *core, struct op *op, uint32_t posi
 	uint32_t bit = 1u << position;
 	op->noted |= bit;
 	op->replies[position] = (struct op_reply){.valid = true, .ver = a->stored, .strong = !a->out && !a->above};
-	op->settled |= row_majority(&op->row, op_strong_holders(op, a->stored));
-	op->keepers |= op->guards && (op->insists || bit == own_bit(core, op)) ? bit : 0;
-	op->shadowed = COVER_IF(a->above, put_shadowed) ? op->shadowed | bit : op->shadowed & ~bit;
+	op->eventual.settled |= row_majority(&op->row, op_strong_holders(op, a->stored));
+	op->eventual.keepers |= op->eventual.guards && (op->eventual.insists || bit == own_bit(core, op)) ? bit : 0;
+	op->eventual.shadowed =
+		COVER_IF(a->above, put_shadowed) ? op->eventual.shadowed | bit : op->eventual.shadowed & ~bit;
 	op->holders |= a->above ? 0 : bit;
 }
 
@@ -267,12 +258,12 @@ static void put_on_timer(struct node_core *core, struct op *op)
 		put_advance(core, op);
 	} else if (op_is_late(core, op)) {
 		put_give_up(core, op);
-	} else if (op->guards && !op->insists && !op->settled) {
+	} else if (op->eventual.guards && !op->eventual.insists && !op->eventual.settled) {
 		put_insist(core, op);
 	} else {
 		put_send(core, op);
 		op_set_timer(core, op, op->deadline_us);
-		if (!op->settled && row_majority(&op->row, op->noted)) {
+		if (!op->eventual.settled && row_majority(&op->row, op->noted)) {
 			put_settle(core, op);
 			op_await(core, op);
 		}

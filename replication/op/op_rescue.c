@@ -4,10 +4,10 @@
 #include "replication/op/op.h"
 #include "replication/replica/rescue.h"
 
-static void finished(struct node_core *core, void *owner, bool complete)
+static void finished(struct node_core *core, const struct op *op, bool complete)
 {
 	/* A backlog does not wait for the next tick. */
-	if (rescue_ended(core, owner, complete) && core->rescues->entries.count > RESCUE_RUNNING_MAX)
+	if (rescue_ended(core, op->task.owner, complete) && core->rescues->entries.count > RESCUE_RUNNING_MAX)
 		op_rescue_tick(core);
 }
 

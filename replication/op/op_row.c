@@ -18,14 +18,14 @@ void op_take_row(struct node_core *core, struct op *op, const struct row *row)
 	op->row.nodes = op->row_nodes;
 	op_forget_replies(core, op);
 	memset(op->replies, 0, row->count * sizeof op->replies[0]);
-	op->holders = op->hinted = op->pushed = 0;
-	op->out = op->dead = op->next_holders = 0;
+	op->holders = op->hinted = op->read.pushed = 0;
+	op->paxos.out = op->paxos.dead = op->paxos.next_holders = 0;
 }
 
 /** Whether it may have taken effect, or may yet. */
 static bool may_have_happened(const struct op *op)
 {
-	return op->phase == PHASE_PUSHING || op->attempt_open || (op->retry && op->opcode != OP_OUTCOME);
+	return op->phase == PHASE_PUSHING || op->paxos.attempt_open || (op->retry && op->opcode != OP_OUTCOME);
 }
 
 static void end_elsewhere(struct node_core *core, struct op *op)
@@ -78,7 +78,7 @@ static void change_row(struct node_core *core, struct op *op)
 	if (keeps_answers(op, &row))
 		return;
 	COVER(op_begins_anew);
-	op->attempt_open |= op->phase == PHASE_DIRECT;
+	op->paxos.attempt_open |= op->phase == PHASE_DIRECT;
 	op_take_row(core, op, &row);
 	if (op->phase != PHASE_BACKOFF && op->phase != PHASE_QUEUED)
 		op->class->restart(core, op);

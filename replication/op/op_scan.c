@@ -7,7 +7,7 @@
 #include "replication/op/op_trace.h"
 #include "replication/tree/tree.h"
 
-/** What the page needs of the request; lives in op->value. */
+/** What the page needs of the request; lives in op->write.value. */
 struct scan_request {
 	bool raw;
 	bool all_buckets;
@@ -20,9 +20,9 @@ struct scan_request {
 static void keep_request(struct op *op, const struct msg_request *r)
 {
 	uint32_t limit = r->limit ? MIN(r->limit, SCAN_ITEMS_MAX) : SCAN_ITEMS_MAX;
-	op->value = blob_new_uninit(sizeof(struct scan_request) + r->prefix.size);
-	KV_ASSERT(op->value);
-	struct scan_request *kept = (struct scan_request *)(void *)op->value->data;
+	op->write.value = blob_new_uninit(sizeof(struct scan_request) + r->prefix.size);
+	KV_ASSERT(op->write.value);
+	struct scan_request *kept = (struct scan_request *)(void *)op->write.value->data;
 	*kept = (struct scan_request){.raw = r->raw,
 				      .all_buckets = r->all_buckets,
 				      .limit = limit,
@@ -61,7 +61,7 @@ void op_scan_start(struct node_core *core, struct op *op, const struct msg *m)
 		return;
 	}
 	keep_request(op, r);
-	struct scan_request *want = (struct scan_request *)(void *)op->value->data;
+	struct scan_request *want = (struct scan_request *)(void *)op->write.value->data;
 	want->leaf_end = choose_leaf_end(core, &scan);
 	scan.rows_max = want->limit;
 	scan.filter = (struct disk_filter){.on = true,
@@ -77,7 +77,7 @@ void op_scan_start(struct node_core *core, struct op *op, const struct msg *m)
 static bool add_item(struct node_core *core, const struct op *op, const struct disk_row *row,
 		     struct scan_item *items, uint32_t *count)
 {
-	const struct scan_request *want = (const struct scan_request *)(const void *)op->value->data;
+	const struct scan_request *want = (const struct scan_request *)(const void *)op->write.value->data;
 	/* Raw pages at level strong are merged into a strong scan, which must not list a dropped bucket. */
 	bool shows_dropped = want->raw && op->level != LEVEL_STRONG;
 	if (txn_record_is(row->key.bucket, row->key.key) ||
@@ -134,7 +134,7 @@ static void op_scan_done(struct node_core *core, void *owner, const struct disk_
 		done = false;
 	}
 	struct msg *m = op_result(core, op, KV_OK);
-	const struct scan_request *want = (const struct scan_request *)(const void *)op->value->data;
+	const struct scan_request *want = (const struct scan_request *)(const void *)op->write.value->data;
 	m->result.all_buckets = want->all_buckets;
 	struct scan_item *items = actions_alloc(core->out, MAX(count, 1u) * sizeof *items);
 	uint32_t item_count = 0;

@@ -83,7 +83,7 @@ static struct msg_timeline *tell(struct node_core *core, const struct op *op)
 	told->level = op->level == LEVEL_DEFAULT ? LEVEL_EVENTUAL : op->level;
 	told->partition = op->partition;
 	told->epoch = core_epoch(core);
-	told->ballot = version_is_none(op->ballot) ? op->version : op->ballot;
+	told->ballot = version_is_none(op->paxos.ballot) ? op->version : op->paxos.ballot;
 	told->rounds = op->rounds;
 	return told;
 }
@@ -126,7 +126,7 @@ void op_trace_ended(struct node_core *core, struct op *op)
 	const struct timeline *t = &op->timeline;
 	usec_t took_us = t->answered_us - t->arrived_us;
 	bool slow = took_us >= core->config.slow_us;
-	if (op->internal || !core->out || t->answered_us == 0)
+	if (op_is_internal(op) || !core->out || t->answered_us == 0)
 		return;
 	if (!slow && !t->context.sampled && !is_failure(t->status))
 		return;

@@ -52,7 +52,7 @@ void receipt_fill(const struct node_core *core, const struct op *op, struct msg_
 	r->hinted = quorum_count(op->hinted);
 	r->rounds = op->rounds;
 	r->staleness_ms = result->staleness_ms;
-	r->repaired = op->repaired;
+	r->repaired = op->read.repaired;
 	r->no_sync = op->no_sync;
 	r->replica_count = op->row.count;
 	for (uint32_t i = 0; i < op->row.count; i++) {

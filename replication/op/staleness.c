@@ -190,7 +190,8 @@ void staleness_read_over(struct node_core *core, const struct op *op)
 		s->checked_capacity = core->config.checked_max ? core->config.checked_max : STALENESS_KEYS_MAX;
 		s->checked = xcalloc(s->checked_capacity, sizeof s->checked[0]);
 	}
-	s->checked[hash / 2 % s->checked_capacity] = (struct staleness_key){.hash = hash, .read_us = op->read_us};
+	s->checked[hash / 2 % s->checked_capacity] =
+		(struct staleness_key){.hash = hash, .read_us = op->read.read_us};
 }
 
 /** When the read began that last found this node's copy of the key the newest of a majority; 0: none known. */
@@ -232,8 +233,8 @@ uint32_t staleness_of_read(const struct node_core *core, const struct op *op)
 		return 1;
 	/* What is known is known of the own copy: nothing, if that has not answered. */
 	int own = own_copy(core, op);
-	usec_t own_us = own >= 0 && op->replies[own].valid ? op->known_us : 0;
-	usec_t known_us = told_majority(op) ? op->read_us : own_us;
+	usec_t own_us = own >= 0 && op->replies[own].valid ? op->read.known_us : 0;
+	usec_t known_us = told_majority(op) ? op->read.read_us : own_us;
 	if (known_us == 0)
 		return 0;
 	usec_t age_us = core->now.mono_us - known_us;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Replies to clients.
+ * The clocks in replies to clients, and in responses of replicas.
  *
  * A reply carries the node's clock, from which the client makes the versions of its writes. The clock is left out
  * while the failure detector finds that most other nodes contradict it, or during a setback.
@@ -14,5 +14,8 @@ struct node_core;
 
 /** Answers a client of this core. M is copied; what it points to must live as long as the actions. */
 void core_reply(struct node_core *core, uint64_t client, const struct msg *m);
+
+/** Advances the clock past the versions in M, a replica's response. False if no correct clock can have made them: M counts as refused. */
+MUST_USE bool reply_take_clocks(struct node_core *core, const struct msg *m);
 
 #endif

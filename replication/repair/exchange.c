@@ -13,6 +13,7 @@ static void exchange_free(struct node_core *core, struct exchange *x)
 {
 	KV_ASSERT(core->exchanges->count > 0);
 	exchange_forget_keys(core, x);
+	call_cancel(core, &x->question);
 	blob_unref(x->cursor_key);
 	blob_unref(x->own);
 	ilist_remove(&x->link);
@@ -26,7 +27,6 @@ void exchanges_release(struct node_core *core)
 	struct ilink *link;
 	while ((link = ilist_first(&core->exchanges->running)))
 		exchange_free(core, container_of(link, struct exchange, link));
-	hmap_release(&core->exchanges->moving);
 }
 
 void exchange_finish(struct node_core *core, struct exchange *x, bool complete)
@@ -58,24 +58,16 @@ bool exchange_is_running(const struct node_core *core, uint16_t partition)
 	return find_by_partition(core, partition) != NULL;
 }
 
-static struct exchange *find_by_id(const struct node_core *core, uint64_t id)
-{
-	const struct ilist *running = &core->exchanges->running;
-	for (struct ilink *l = ilist_first(running); l; l = ilist_next(running, l)) {
-		struct exchange *x = container_of(l, struct exchange, link);
-		if (x->id == id)
-			return x;
-	}
-	return NULL;
-}
+static call_fn exchange_answered;
 
 void exchange_ask(struct node_core *core, struct exchange *x, const struct msg *m)
 {
-	x->id = core_next_id(core);
+	call_cancel(core, &x->question);
+	call_open(core, &x->question, m->opcode, USEC_NEVER, exchange_answered);
 	x->until_us = core->now.mono_us + EXCHANGE_TIMEOUT_US;
 	x->waiting = (1u << x->member_count) - 1;
 	for (uint32_t i = 0; i < x->member_count; i++) {
-		struct msg *sent = core_msg(core, m->opcode, x->id, /* reply= */ false);
+		struct msg *sent = core_msg(core, m->opcode, x->question.id, /* reply= */ false);
 		sent->tree = m->tree;
 		core_send(core, x->members[i], sent);
 	}
@@ -199,7 +191,7 @@ static bool any_bit(const uint8_t *bits)
 void exchange_flush(struct node_core *core, struct exchange *x)
 {
 	x->phase = EXCHANGE_FLUSHING;
-	x->id = 0;
+	call_cancel(core, &x->question);
 	x->barrier = core->write_issued;
 	x->until_us = core->now.mono_us + EXCHANGE_TIMEOUT_US;
 	if (x->barrier <= core->write_done)
@@ -231,7 +223,7 @@ static void leaves_told(struct node_core *core, struct exchange *x, uint32_t mem
 		exchange_next_leaf(core, x);
 	} else if (COVER_IF(any_bit(x->first), exchange_differs)) {
 		x->phase = EXCHANGE_SETTLING;
-		x->id = 0;
+		call_cancel(core, &x->question);
 		x->until_us = core->now.mono_us + settle_us(core, x);
 	} else {
 		exchange_flush(core, x);
@@ -248,13 +240,11 @@ static bool is_current(const struct node_core *core, const struct exchange *x)
 	       tree_is_ready(core, x->partition);
 }
 
-void exchange_answered(struct node_core *core, node_id from, const struct msg *m)
+static void exchange_answered(struct node_core *core, struct call *call, const struct msg *m)
 {
-	struct exchange *x = m->id ? find_by_id(core, m->id) : NULL;
-	if (!x)
-		return;
+	struct exchange *x = container_of(call, struct exchange, question);
 	uint32_t member = 0;
-	while (member < x->member_count && x->members[member] != from)
+	while (member < x->member_count && x->members[member] != call->from)
 		member++;
 	if (member == x->member_count || !(x->waiting & 1u << member) || m->tree.partition != x->partition)
 		return;
@@ -289,7 +279,6 @@ static void tick(struct node_core *core, struct exchange *x)
 		if (late)
 			ask_leaves(core, x, EXCHANGE_SECOND);
 	} else if (x->phase == EXCHANGE_MOVING) {
-		exchange_expire_keys(core, x);
 		exchange_move_keys(core, x);
 	} else if (COVER_IF(late, exchange_late)) {
 		exchange_finish(core, x, /* complete= */ false);

@@ -29,7 +29,6 @@ enum exchange_way {
 
 struct exchanges {
 	struct ilist running; /* private: of struct exchange, oldest first; and all below */
-	struct hmap moving;   /* of struct exchange_key, by message id */
 	uint32_t count;
 	uint32_t background; /* of them repair.c's */
 };
@@ -59,12 +58,6 @@ bool exchange_is_running(const struct node_core *core, uint16_t partition);
 
 /** Ends OWNER's exchanges without calling DONE. What they sent stays sent. */
 void exchange_cancel(struct node_core *core, const void *owner);
-
-/** The answer to TREE_LEAVES or TREE_KEYS. */
-void exchange_answered(struct node_core *core, node_id from, const struct msg *m);
-
-/** A replica's answer to READ or PUSH, or the answer to GC_SYNC: false if it is none of ours. */
-bool exchange_key_answered(struct node_core *core, node_id from, const struct msg *m);
 
 /** Writes became durable. */
 void exchanges_written(struct node_core *core);

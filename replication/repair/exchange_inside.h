@@ -3,7 +3,7 @@
 #ifndef KV_REPLICATION_EXCHANGE_INSIDE_H
 #define KV_REPLICATION_EXCHANGE_INSIDE_H
 
-#include "replication/core/core.h"
+#include "replication/core/call.h"
 #include "replication/repair/exchange.h"
 
 enum exchange_phase {
@@ -34,7 +34,7 @@ struct exchange {
 	hlc_t began;
 	enum exchange_phase phase;
 	usec_t until_us; /* of the present phase */
-	uint64_t id;     /* of the question that is out */
+	struct call question;
 	uint32_t member_count;
 	node_id members[ROW_MAX];
 	uint32_t waiting; /* bits of members: not yet answered */
@@ -57,10 +57,8 @@ struct exchange {
 /** A key whose versions differ. */
 struct exchange_key {
 	struct ilink link;
-	struct hmap_node node; /* in exchanges.moving while `id` is not 0 */
 	struct exchange *x;
-	uint64_t id;
-	bool pushing; /* the record was read and is on its way */
+	struct call call; /* reads the record, then pushes it */
 	uint32_t bucket;
 	struct blob *key;
 	node_id holder; /* has the newest */
@@ -69,7 +67,6 @@ struct exchange_key {
 	node_id lack[ROW_MAX]; /* have an older one or none */
 	uint32_t waiting;      /* bits of them: not yet answered */
 	uint64_t read_epoch;
-	usec_t until_us;
 };
 
 static inline bool exchange_bit(const uint8_t *bits, uint32_t leaf) { return bits[leaf / 8] & 1u << leaf % 8; }
@@ -91,9 +88,6 @@ void exchange_listed(struct node_core *core, struct exchange *x, uint32_t member
 
 /** Starts moving keys, as many as may be under way; goes on when there are none left. */
 void exchange_move_keys(struct node_core *core, struct exchange *x);
-
-/** Gives up keys under way that take too long. */
-void exchange_expire_keys(struct node_core *core, struct exchange *x);
 
 /** Frees lists and keys. */
 void exchange_forget_keys(struct node_core *core, struct exchange *x);

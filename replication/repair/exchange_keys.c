@@ -9,6 +9,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
 #include "replication/op/op.h"
+#include "replication/peers/reply.h"
 #include "replication/repair/exchange.h"
 #include "replication/repair/exchange_inside.h"
 #include "replication/repair/tree_serve.h"
@@ -24,18 +25,9 @@ static void drop_lists(struct exchange *x)
 	}
 }
 
-static void set_key_id(struct node_core *core, struct exchange_key *k, uint64_t id)
-{
-	if (k->id)
-		hmap_remove(&core->exchanges->moving, &k->node);
-	k->id = id;
-	if (id)
-		hmap_add(&core->exchanges->moving, &k->node, hash_u64(id));
-}
-
 static void key_free(struct node_core *core, struct exchange_key *k)
 {
-	set_key_id(core, k, 0);
+	call_cancel(core, &k->call);
 	ilist_remove(&k->link);
 	blob_unref(k->key);
 	free(k);
@@ -231,7 +223,7 @@ static void list_came(struct node_core *core, struct exchange *x)
 	drop_lists(x);
 	if (!COVER_IF(!good, exchange_bad_page)) {
 		x->phase = EXCHANGE_MOVING;
-		x->id = 0;
+		call_cancel(core, &x->question);
 		exchange_move_keys(core, x);
 	} else {
 		exchange_finish(core, x, /* complete= */ false);
@@ -274,9 +266,9 @@ static void key_over(struct node_core *core, struct exchange_key *k, bool moved)
 	key_free(core, k);
 }
 
-static void stabilized(struct node_core *core, void *owner, bool complete)
+static void stabilized(struct node_core *core, const struct op *op, bool complete)
 {
-	struct exchange_key *k = owner;
+	struct exchange_key *k = op->task.owner;
 	struct exchange *x = k->x;
 	core->stats.records_repaired += complete;
 	x->keys_over += complete;
@@ -286,7 +278,7 @@ static void stabilized(struct node_core *core, void *owner, bool complete)
 
 static struct msg *key_message(struct node_core *core, const struct exchange_key *k, uint16_t opcode)
 {
-	struct msg *m = core_msg(core, opcode, k->id, /* reply= */ false);
+	struct msg *m = core_msg(core, opcode, k->call.id, /* reply= */ false);
 	m->replica.partition = k->x->partition;
 	m->replica.bucket = k->bucket;
 	m->replica.key = blob_slice(k->key);
@@ -294,18 +286,18 @@ static struct msg *key_message(struct node_core *core, const struct exchange_key
 	return m;
 }
 
+static call_fn record_told, push_answered;
+
 /** False if it cannot begin now. */
 static bool begin_key(struct node_core *core, struct exchange_key *k)
 {
 	struct exchange *x = k->x;
 	if (x->way == EXCHANGE_STRONG)
 		return op_stabilize(core, k->bucket, blob_slice(k->key), /* every= */ false, stabilized, k);
-	set_key_id(core, k, core_next_id(core));
 	k->read_epoch = core->map->desc.epoch;
-	k->until_us = core->now.mono_us + EXCHANGE_TIMEOUT_US;
 	struct msg *m = key_message(core, k, OP_READ);
 	m->replica.want_value = true;
-	core_send(core, k->holder, m);
+	call_start(core, &k->call, k->holder, core->config.shard, m, EXCHANGE_TIMEOUT_US, record_told);
 	return true;
 }
 
@@ -330,17 +322,6 @@ void exchange_move_keys(struct node_core *core, struct exchange *x)
 		list_window(core, x);
 }
 
-void exchange_expire_keys(struct node_core *core, struct exchange *x)
-{
-	struct ilink *link = ilist_first(&x->moving);
-	while (link && x->way != EXCHANGE_STRONG) {
-		struct exchange_key *k = container_of(link, struct exchange_key, link);
-		link = ilist_next(&x->moving, link);
-		if (core->now.mono_us >= k->until_us)
-			key_over(core, k, /* moved= */ false);
-	}
-}
-
 static struct slice sync_page(struct node_core *core, const struct exchange_key *k, const struct record *rec)
 {
 	struct blob *bytes = record_encode(rec);
@@ -357,15 +338,13 @@ static void send_record(struct node_core *core, struct exchange_key *k, const st
 {
 	bool sync = k->x->way == EXCHANGE_SYNC;
 	struct slice page = sync ? sync_page(core, k, rec) : slice_of(NULL, 0);
-	k->pushing = true;
-	k->until_us = core->now.mono_us + EXCHANGE_TIMEOUT_US;
 	k->best = rec->ver;
 	k->waiting = (1u << k->lack_count) - 1;
-	set_key_id(core, k, core_next_id(core));
+	call_open(core, &k->call, sync ? OP_GC : OP_PUSH, EXCHANGE_TIMEOUT_US, push_answered);
 	for (uint32_t i = 0; i < k->lack_count; i++) {
 		struct msg *m;
 		if (sync) {
-			m = core_msg(core, OP_GC, k->id, /* reply= */ false);
+			m = core_msg(core, OP_GC, k->call.id, /* reply= */ false);
 			m->gc.partition = k->x->partition;
 			m->gc.step = GC_SYNC;
 			m->gc.floor = slots_floors(core->slots, k->x->partition)->seal;
@@ -380,8 +359,13 @@ static void send_record(struct node_core *core, struct exchange_key *k, const st
 	}
 }
 
-static void record_told(struct node_core *core, struct exchange_key *k, const struct msg *m)
+static void record_told(struct node_core *core, struct call *call, const struct msg *m)
 {
+	struct exchange_key *k = container_of(call, struct exchange_key, call);
+	if (!m || !reply_take_clocks(core, m)) {
+		key_over(core, k, /* moved= */ false);
+		return;
+	}
 	const struct record *rec = &m->answer.record;
 	bool told = m->answer.answer == ANSWER_RECORD && (rec->has_value || rec->tombstone);
 	bool gone = m->answer.answer == ANSWER_RECORD && version_is_none(rec->ver);
@@ -403,15 +387,20 @@ static bool is_moved(const struct exchange_key *k, const struct msg *m)
 	return answered && version_at_most(k->best, m->answer.stored);
 }
 
-static void push_answered(struct node_core *core, struct exchange_key *k, node_id from, const struct msg *m)
+static void push_answered(struct node_core *core, struct call *call, const struct msg *m)
 {
+	struct exchange_key *k = container_of(call, struct exchange_key, call);
+	if (!m) {
+		key_over(core, k, /* moved= */ false);
+		return;
+	}
 	uint32_t i = 0;
-	while (i < k->lack_count && k->lack[i] != from)
+	while (i < k->lack_count && k->lack[i] != call->from)
 		i++;
 	if (i == k->lack_count || !(k->waiting & 1u << i))
 		return;
 	struct exchange *x = k->x;
-	bool moved = is_moved(k, m);
+	bool moved = (m->opcode == OP_GC || reply_take_clocks(core, m)) && is_moved(k, m);
 	core->stats.records_repaired += moved;
 	k->waiting &= ~(1u << i);
 	x->failed |= !moved;
@@ -419,19 +408,4 @@ static void push_answered(struct node_core *core, struct exchange_key *k, node_i
 		return;
 	key_over(core, k, /* moved= */ true);
 	exchange_move_keys(core, x);
-}
-
-bool exchange_key_answered(struct node_core *core, node_id from, const struct msg *m)
-{
-	struct hmap_node *node = hmap_first_same(&core->exchanges->moving, hash_u64(m->id));
-	while (node && container_of(node, struct exchange_key, node)->id != m->id)
-		node = hmap_next_same(node);
-	if (!node)
-		return false;
-	struct exchange_key *k = container_of(node, struct exchange_key, node);
-	if (k->pushing)
-		push_answered(core, k, from, m);
-	else if (m->opcode == OP_READ && from == k->holder)
-		record_told(core, k, m);
-	return true;
 }

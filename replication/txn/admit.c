@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/admit.h"
 
-#include "replication/op/change.h"
+#include "replication/model/write.h"
 #include "replication/peers/detector.h"
 #include "replication/txn/txns.h"
 
@@ -62,7 +62,7 @@ static enum kv_status check_step(const struct node_core *core, const struct txn_
 	if (s->kind == STEP_UPDATE) {
 		const struct msg_request update = {
 			.value = s->value, .update = s->update, .ttl_ms = s->ttl_ms, .delta = s->delta};
-		const char *flaw = change_update_flaw(&update);
+		const char *flaw = write_update_flaw(&update);
 		if (flaw)
 			return error_set(err, KV_INVALID, "%s", flaw);
 	}

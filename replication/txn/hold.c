@@ -2,8 +2,8 @@
 #include "replication/txn/hold.h"
 
 #include "base/mutant.h"
-#include "replication/op/op_rewrite.h"
-#include "replication/op/turn.h"
+#include "replication/op/paxos/op_rewrite.h"
+#include "replication/op/paxos/turn.h"
 #include "replication/replica/slot.h"
 #include "replication/txn/release.h"
 
@@ -204,7 +204,7 @@ bool hold_turns_away(struct node_core *core, struct op *op)
 	if (core->op_count + room <= core->config.ops_max && core->op_bytes < OP_BYTES_MAX / 2)
 		return false;
 	core->stats.ops_overloaded++;
-	op_fail(core, op, KV_OVERLOADED, /* in_doubt= */ op->retry || op->attempt_open,
+	op_fail(core, op, KV_OVERLOADED, /* in_doubt= */ op->retry || op->paxos.attempt_open,
 		"too many requests wait for transactions on this node; slow down or use another node");
 	op_free(core, op);
 	return true;
@@ -257,7 +257,7 @@ bool hold_wait_if_known(struct node_core *core, struct op *op)
 {
 	struct hold *hold = find(core, op->bucket, blob_slice(op->key));
 	/* What may have taken effect already finds that out without the lock. */
-	if (!hold || op->retry || op->attempt_count > 0)
+	if (!hold || op->retry || op->paxos.attempt_count > 0)
 		return false;
 	if (op->opcode == OP_REWRITE) {
 		struct rewrite cmd = op_rewrite_command(op);
@@ -276,7 +276,7 @@ void holds_resume(struct node_core *core)
 		struct op *op = op_find(core, load_le64(woken.data + at));
 		if (!op)
 			continue;
-		KV_ASSERT(op->phase == PHASE_QUEUED && !op->turn);
+		KV_ASSERT(op->phase == PHASE_QUEUED && !op->paxos.turn);
 		op_forget_replies(core, op);
 		if (op->opcode == OP_GET)
 			op_get_start(core, op);

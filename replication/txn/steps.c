@@ -45,22 +45,20 @@ void steps_release(struct steps *steps)
 }
 
 /** The single UPDATE that STEP stands for. A check or a read is a delete whose effect is ignored. */
-static void fill_update(const struct step *step, struct op *op)
+static struct write write_of(const struct step *step)
 {
 	const struct txn_step *s = &step->fields;
-	memset(op, 0, offsetof(struct op, timeline));
-	op->opcode = OP_UPDATE;
-	op->bucket = s->bucket;
-	op->key = step->key->key;
-	op->value = step->value;
-	op->update = s->update;
-	op->update.action = s->kind == STEP_UPDATE ? s->update.action : UPDATE_DELETE;
-	op->delta = s->delta;
-	op->ttl_ms = s->ttl_ms;
-	op->fence = s->fence;
-	op->condition = (struct op_condition){.has_expected = s->has_expected && !s->still_absent,
-					      .present = s->if_present,
-					      .expected = s->expected};
+	struct write w = {.update = s->update,
+			  .condition = {.has_expected = s->has_expected && !s->still_absent,
+					.present = s->if_present,
+					.expected = s->expected},
+			  .value = step->value,
+			  .delta = s->delta,
+			  .ttl_ms = s->ttl_ms,
+			  .fence = s->fence};
+	if (s->kind != STEP_UPDATE)
+		w.update.action = UPDATE_DELETE;
+	return w;
 }
 
 /** A ballot that finds a key expired or without a record writes a tombstone, which changes nothing (update_fill_same). */
@@ -71,16 +69,16 @@ static bool is_still_absent(const struct key_value *v, struct version expected)
 			      version_equal(v->version, version_of_expiry(expected)));
 }
 
-static struct change refusal_of(enum update_refusal refusal, const char *text)
+static struct write_effect refusal_of(enum update_refusal refusal, const char *text)
 {
-	return (struct change){.status = refusal == REFUSAL_TOO_LARGE ? KV_TOO_LARGE : KV_CONDITION_FAILED,
-			       .text = text,
-			       .update.refusal = refusal};
+	return (struct write_effect){.status = refusal == REFUSAL_TOO_LARGE ? KV_TOO_LARGE : KV_CONDITION_FAILED,
+				     .text = text,
+				     .update.refusal = refusal};
 }
 
-/** BEFORE is what the step before found. The change borrows from OP, BEFORE and the key. */
-static struct change judge(const struct node_core *core, const struct step *step, const struct key_value *before,
-			   struct op *op)
+/** BEFORE is what the step before found. The effect borrows from the key. */
+static struct write_effect judge(const struct node_core *core, const struct step *step,
+				 const struct key_value *before)
 {
 	const struct key_value *v = &step->key->now;
 	const struct txn_step *s = &step->fields;
@@ -88,27 +86,25 @@ static struct change judge(const struct node_core *core, const struct step *step
 				   .has_value = v->value != NULL,
 				   .value = blob_slice(v->value),
 				   .expires_ms = v->expires_ms};
-	const struct change_limits limits = {.fence = v->fence,
-					     .now_ms = hlc_ms(core_clock(core)),
-					     .value_size_max = core->config.value_size_max};
-	struct change c;
-	fill_update(step, op);
+	const struct write_context context = {.fence = v->fence,
+					      .now_ms = hlc_ms(core_clock(core)),
+					      .value_size_max = core->config.value_size_max};
+	struct write_effect c;
+	struct write w = write_of(step);
 	if (s->still_absent && !is_still_absent(v, s->expected))
 		return refusal_of(REFUSAL_CONDITION,
 				  v->exists ? "the key exists" : "the key has a different version");
 	if (s->copies && !before->exists)
 		return refusal_of(REFUSAL_CONDITION, "the key to copy from is absent");
 	if (s->copies)
-		op->update.expires_ms = before->expires_ms;
-	policy_give_ttl(core, op);
-	if (!change_evaluate(op, &rec, v->exists, &limits, &c))
+		w.update.expires_ms = before->expires_ms;
+	policy_give_ttl(core, s->bucket, &w);
+	if (!write_apply(&w, v->exists ? &rec : NULL, &context, &c))
 		return refusal_of(REFUSAL_TOO_LARGE, "out of memory for the new value");
-	if (s->copies && c.status == KV_OK && !c.tombstone)
-		c.value = before->value;
 	return c;
 }
 
-static struct step_result result_of(const struct step *step, const struct change *c)
+static struct step_result result_of(const struct step *step, const struct write_effect *c)
 {
 	const struct key_value *v = &step->key->now;
 	const struct txn_step *s = &step->fields;
@@ -123,7 +119,7 @@ static struct step_result result_of(const struct step *step, const struct change
 	} else if (s->kind == STEP_UPDATE) {
 		result.version = v->next;
 		result.expires_ms = c->expires_ms;
-		result.value = c->returned;
+		result.value = write_returned(c);
 	} else if (s->kind == STEP_READ) {
 		result.status = v->exists ? KV_OK : KV_NOT_FOUND;
 		result.value = blob_slice(v->value);
@@ -131,9 +127,9 @@ static struct step_result result_of(const struct step *step, const struct change
 	return result;
 }
 
-static void write_key(struct key_value *v, const struct change *c, uint64_t fence)
+static void write_key(struct key_value *v, const struct write_effect *c, struct blob *value, uint64_t fence)
 {
-	struct blob *value = blob_ref(c->value);
+	value = c->tombstone ? NULL : blob_ref(value);
 	blob_unref(v->value);
 	*v = (struct key_value){.exists = !c->tombstone,
 				.written = true,
@@ -167,8 +163,7 @@ static struct response run_step(const struct node_core *core, struct step *step,
 		response_add_result(run->results,
 				    &(struct step_result){.status = KV_CONDITION_FAILED, .skipped = true});
 	} else {
-		struct op op;
-		struct change c = judge(core, step, &run->before, &op);
+		struct write_effect c = judge(core, step, &run->before);
 		struct step_result result = result_of(step, &c);
 		run->refused = c.status != KV_OK;
 		run->returned += result.value.size;
@@ -180,9 +175,10 @@ static struct response run_step(const struct node_core *core, struct step *step,
 		}
 		response_add_result(run->results, &result);
 		if (!run->refused && step->fields.kind == STEP_UPDATE)
-			write_key(&step->key->now, &c, step->fields.fence);
-		run->made += blob_slice(op.made).size;
-		blob_unref(op.made);
+			write_key(&step->key->now, &c, step->fields.copies ? run->before.value : c.value,
+				  step->fields.fence);
+		run->made += blob_slice(c.value).size;
+		blob_unref(c.value);
 	}
 	blob_unref(run->before.value);
 	run->before = found;

@@ -2,7 +2,7 @@
 /**
  * The steps of a transaction, and what they make of the values that its keys were found to hold.
  *
- * Each step is judged by the rules of a single UPDATE (op/change.h), so both always agree. Nothing here sends or stores anything.
+ * Each step is judged by the rules of a single UPDATE (model/write.h), so both always agree. Nothing here sends or stores anything.
  */
 #ifndef KV_REPLICATION_TXN_STEPS_H
 #define KV_REPLICATION_TXN_STEPS_H

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 kv_tests += {'name': 'change_update', 'suite': 'unit', 'sources': files('test_change_update.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
-kv_tests += {'name': 'combine', 'suite': 'unit', 'sources': files('test_combine.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'combine', 'suite': 'unit', 'sources': files('paxos/test_combine.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'core_strong', 'suite': 'unit', 'sources': files('test_core_strong.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
-kv_tests += {'name': 'fate', 'suite': 'unit', 'sources': files('test_fate.c'), 'deps': [replication_dep, cmocka_dep]}
+kv_tests += {'name': 'fate', 'suite': 'unit', 'sources': files('paxos/test_fate.c'), 'deps': [replication_dep, cmocka_dep]}
 kv_tests += {'name': 'hints', 'suite': 'unit', 'sources': files('test_hints.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'joint', 'suite': 'unit', 'sources': files('test_joint.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'levels', 'suite': 'unit', 'sources': files('test_levels.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'no_sync', 'suite': 'unit', 'sources': files('test_no_sync.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'op_trace', 'suite': 'unit', 'sources': files('test_op_trace.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
-kv_tests += {'name': 'outcome', 'suite': 'unit', 'sources': files('test_outcome.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'outcome', 'suite': 'unit', 'sources': files('paxos/test_outcome.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'staleness', 'suite': 'unit', 'sources': files('test_staleness.c'), 'deps': [replication_dep, cmocka_dep]}
 kv_tests += {'name': 'strong_reads', 'suite': 'unit', 'sources': files('test_strong_reads.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
-kv_tests += {'name': 'update', 'suite': 'unit', 'sources': files('test_update.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'update', 'suite': 'unit', 'sources': files('paxos/test_update.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}

@@ -563,9 +563,9 @@ struct stable {
 	bool complete;
 };
 
-static void note_done(struct node_core *core, void *owner, bool complete)
+static void note_done(struct node_core *core, const struct op *op, bool complete)
 {
-	struct stable *told = owner;
+	struct stable *told = op->task.owner;
 	told->count++;
 	told->complete = complete;
 }

@@ -103,7 +103,7 @@ static uint64_t age_ms(const struct bed *b)
 static void read_over(struct bed *b, struct version own, struct version other)
 {
 	struct op op = b->op;
-	op.read_us = b->core->now.mono_us;
+	op.read.read_us = b->core->now.mono_us;
 	op.replies[0] = (struct op_reply){.valid = true, .ver = own};
 	op.replies[1] = (struct op_reply){.valid = true, .ver = other};
 	op.best.rec.ver = version_max(own, other);

@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/op/recall.h"
+#include "replication/op/paxos/recall.h"
 
 #include "base/bytes.h"
 #include "replication/core/actions.h"
 #include "replication/model/intent.h"
-
-/* A packed value: the top byte is one of these, plus the size for TAG_INLINE. The bytes follow from the lowest up. */
-enum { TAG_ABSENT, TAG_OMITTED, TAG_INLINE, TAG_SHIFT = 56, INLINE_SIZE_MAX = 7 };
 
 struct recall_note {
 	struct recall_note *next;
@@ -17,40 +14,28 @@ struct recall_note {
 	struct blob *value;
 };
 
-uint64_t recall_pack_value(bool exists, const struct slice *value)
-{
-	if (!exists)
-		return (uint64_t)TAG_ABSENT << TAG_SHIFT;
-	if (!value || value->size > INLINE_SIZE_MAX)
-		return (uint64_t)TAG_OMITTED << TAG_SHIFT;
-	uint64_t packed = (uint64_t)(TAG_INLINE + value->size) << TAG_SHIFT;
-	for (size_t i = 0; i < value->size; i++)
-		packed |= (uint64_t)value->data[i] << 8 * i;
-	return packed;
-}
-
-void recall_note(struct node_core *core, struct op *op, const struct change *c)
+void recall_note(struct node_core *core, struct op *op, const struct write_effect *c)
 {
 	KV_ASSERT(op->opcode == OP_UPDATE);
-	struct blob *value = blob_new(c->returned);
+	struct blob *value = blob_new(write_returned(c));
 	if (!value)
 		return; /* as if another coordinator had made the attempt */
 	struct recall_note *note = xmalloc(sizeof *note);
-	*note = (struct recall_note){.next = op->notes,
+	*note = (struct recall_note){.next = op->paxos.notes,
 				     .attempt = op->version,
 				     .status = c->status,
 				     .text = c->text,
 				     .update = c->update,
 				     .value = value};
-	op->notes = note;
+	op->paxos.notes = note;
 	core->op_bytes += value->size;
 }
 
 void recall_release(struct node_core *core, struct op *op)
 {
-	while (op->notes) {
-		struct recall_note *note = op->notes;
-		op->notes = note->next;
+	while (op->paxos.notes) {
+		struct recall_note *note = op->paxos.notes;
+		op->paxos.notes = note->next;
 		core->op_bytes -= note->value->size;
 		blob_unref(note->value);
 		free(note);
@@ -65,7 +50,7 @@ static void set_value(struct msg *m, struct slice value)
 
 static bool from_notes(struct node_core *core, const struct op *op, struct version attempt, struct msg *m)
 {
-	const struct recall_note *note = op->notes;
+	const struct recall_note *note = op->paxos.notes;
 	while (note && !version_equal(note->attempt, attempt))
 		note = note->next;
 	if (!note)
@@ -74,7 +59,7 @@ static bool from_notes(struct node_core *core, const struct op *op, struct versi
 	m->result.update = note->update;
 	if (note->text)
 		m->result.message = slice_str(note->text);
-	if (note->value->size > 0 || (op->update.want_old && note->update.existed)) {
+	if (note->value->size > 0 || (op->write.update.want_old && note->update.existed)) {
 		core_lend_value(core, m, note->value);
 		set_value(m, blob_slice(note->value));
 	}
@@ -92,24 +77,24 @@ static void from_record(struct node_core *core, const struct op *op, struct vers
 	set_value(m, rec->value);
 }
 
-static void from_number(struct node_core *core, uint16_t as_opcode, uint64_t result, struct msg *m)
+static void from_number(struct node_core *core, uint64_t result, struct msg *m)
 {
-	char text[CHANGE_NUMBER_SIZE];
-	set_value(m, actions_copy_slice(core->out, change_number(as_opcode, result, text)));
+	char text[WRITE_NUMBER_SIZE];
+	set_value(m, actions_copy_slice(core->out, write_number((int64_t)result, text)));
 }
 
 static void from_packed(struct node_core *core, const struct op *op, struct version attempt, uint64_t result,
 			struct msg *m)
 {
-	enum update_action action = op->update.action;
-	uint64_t tag = result >> TAG_SHIFT;
-	m->result.update.existed = update_can_return_old(action) && tag != TAG_ABSENT;
-	if (tag == TAG_ABSENT || (update_can_return_old(action) && !op->update.want_old))
+	enum update_action action = op->write.update.action;
+	uint64_t tag = result >> PACKED_TAG_SHIFT;
+	m->result.update.existed = update_can_return_old(action) && tag != PACKED_ABSENT;
+	if (tag == PACKED_ABSENT || (update_can_return_old(action) && !op->write.update.want_old))
 		return;
-	if (tag >= TAG_INLINE && tag <= TAG_INLINE + INLINE_SIZE_MAX) {
+	if (tag >= PACKED_INLINE && tag <= PACKED_INLINE + PACKED_SIZE_MAX) {
 		uint8_t bytes[sizeof result];
 		store_le64(bytes, result);
-		set_value(m, actions_copy_slice(core->out, slice_of(bytes, tag - TAG_INLINE)));
+		set_value(m, actions_copy_slice(core->out, slice_of(bytes, tag - PACKED_INLINE)));
 	} else if (action == UPDATE_KEEP || action == UPDATE_INCR_FLOAT) {
 		from_record(core, op, attempt, m);
 	} else {
@@ -121,19 +106,19 @@ void recall_fill(struct node_core *core, const struct op *op, struct version att
 		 struct msg *m)
 {
 	KV_ASSERT(op->opcode == OP_UPDATE);
-	enum update_action action = op->update.action;
+	enum update_action action = op->write.update.action;
 	if (from_notes(core, op, attempt, m))
 		return;
 	if (result == RESULT_FAILED || result == RESULT_CANCELLED) {
-		bool only_reason = result == RESULT_FAILED && update_can_return_old(action) && op->fence == 0;
+		bool only_reason = result == RESULT_FAILED && update_can_return_old(action) && op->write.fence == 0;
 		m->result.update.refusal = only_reason ? REFUSAL_CONDITION : REFUSAL_UNKNOWN;
-		m->result.update.lost = op->update.want_old;
+		m->result.update.lost = op->write.update.want_old;
 	} else if (action == UPDATE_APPEND || action == UPDATE_SPLICE) {
-		from_number(core, OP_APPEND, result, m);
-	} else if (action == UPDATE_INCR && result == recall_pack_sum(INT64_MIN)) {
+		from_number(core, result, m);
+	} else if (action == UPDATE_INCR && result == write_pack_sum(INT64_MIN)) {
 		from_record(core, op, attempt, m);
 	} else if (action == UPDATE_INCR) {
-		from_number(core, OP_ADD, result, m);
+		from_number(core, result, m);
 	} else {
 		from_packed(core, op, attempt, result, m);
 	}

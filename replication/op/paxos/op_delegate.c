@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/op/op_delegate.h"
+#include "replication/op/paxos/op_delegate.h"
 
 #include "base/mutant.h"
-#include "replication/op/combine.h"
-#include "replication/op/turn.h"
+#include "replication/op/paxos/combine.h"
+#include "replication/op/paxos/turn.h"
 #include "replication/peers/nearest.h"
 
 static void take_back(struct node_core *core, struct op *op, bool in_doubt)
 {
 	COVER(delegate_takes_back);
 	turn_end_contention(core, op);
-	op->attempt_open = false;
+	op->paxos.attempt_open = false;
 	op->retry = in_doubt && !MUTANT(delegatetwice);
 	op_update_start(core, op);
 }
@@ -41,16 +41,14 @@ static const struct op_class delegate_class = {
 /** An unconditional put or delete needs no ballot, so it waits in no turn. */
 static bool is_blind(const struct node_core *core, const struct op *op)
 {
-	const struct op_condition *c = &op->condition;
-	return (op->opcode == OP_PUT || op->opcode == OP_DEL) && !c->has_expected && !c->has_hash && !c->present &&
-	       op->fence == 0 && !op_may_meet_locks(core, op);
+	return write_is_blind(&op->write) && !op_may_meet_locks(core, op);
 }
 
 /** True if a retry could take OP back, and find its whole result in the record (recall.h). */
 static bool is_recoverable(const struct op *op)
 {
-	bool returns_value =
-		op->opcode == OP_UPDATE && (op->update.want_old || op->update.action == UPDATE_INCR_FLOAT);
+	bool returns_value = op->opcode == OP_UPDATE &&
+			     (op->write.update.want_old || op->write.update.action == UPDATE_INCR_FLOAT);
 	return op->t0 != 0 && !returns_value;
 }
 
@@ -64,7 +62,7 @@ bool op_delegate(struct node_core *core, struct op *op, const struct msg *m)
 		return false;
 	COVER(delegate_forwards);
 	op->class = &delegate_class;
-	op->attempt_open = true;
+	op->paxos.attempt_open = true;
 	op_forward_start(core, op, m);
 	op_await(core, op);
 	return true;

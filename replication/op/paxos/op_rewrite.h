@@ -3,7 +3,7 @@
  * OP_REWRITE: a ballot that applies a command of a transaction (model/rewrite.h) to the greatest record.
  *
  * It takes its turn and uses ballots promised ahead like any strong write, but it keeps no attempts: a command may be applied
- * twice. So every error leaves it in doubt, and the caller sends it again. op->value is the encoded command.
+ * twice. So every error leaves it in doubt, and the caller sends it again. op->write.value is the encoded command.
  */
 #ifndef KV_REPLICATION_OP_REWRITE_H
 #define KV_REPLICATION_OP_REWRITE_H
@@ -20,7 +20,7 @@ struct rewrite op_rewrite_command(const struct op *op);
 /** Takes over OP and answers it. */
 void op_rewrite_start(struct node_core *core, struct op *op);
 
-/* For the rounds of the ballot (op_update.c). */
+/* For the rounds of the ballot (ballot.c). */
 
 /** A majority has promised, and M is the greatest record. */
 void op_rewrite_evaluate(struct node_core *core, struct op *op, const struct record *m);
@@ -28,7 +28,7 @@ void op_rewrite_evaluate(struct node_core *core, struct op *op, const struct rec
 /** True if the command changes BASE. Only that can be done under a ballot that was promised ahead. */
 bool op_rewrite_changes(const struct op *op, const struct record *base);
 
-/** Applies the command to R, which is about to be accepted. Its value then lies in op->made. */
+/** Applies the command to R, which is about to be accepted. Its value then lies in op->paxos.made. */
 void op_rewrite_fill(struct op *op, struct record *r);
 
 /**

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/op/fate.h"
+#include "replication/op/paxos/fate.h"
 
 #include "base/cover.h"
 #include "base/mutant.h"
@@ -15,8 +15,8 @@ struct known {
 /** One that a minority holds for ever may still be told of. */
 static bool is_forgotten(const struct op *op, struct version attempt)
 {
-	for (uint32_t i = 0; i < op->forgotten_count; i++) {
-		if (version_equal(op->forgotten[i], attempt))
+	for (uint32_t i = 0; i < op->paxos.forgotten_count; i++) {
+		if (version_equal(op->paxos.forgotten[i], attempt))
 			return true;
 	}
 	return false;
@@ -37,8 +37,8 @@ static void known_add(const struct op *op, struct known *k, struct version attem
 static void known_collect(const struct op *op, const struct record *m, uint32_t dead, struct known *k)
 {
 	k->count = 0;
-	for (uint32_t i = dead; i < op->attempt_count; i++)
-		known_add(op, k, op->attempts[i]);
+	for (uint32_t i = dead; i < op->paxos.attempt_count; i++)
+		known_add(op, k, op->paxos.attempts[i]);
 	if (request_id_is_none(op->rid) || (op->retry && MUTANT(yblind)))
 		return;
 	if (request_id_equal(m->rid, op->rid) && !version_is_none(m->ver))
@@ -128,10 +128,10 @@ static bool lineage_covers(const struct op *op, const struct record *m, struct v
 	if (!version_less(m->lin_floor, v))
 		return false;
 	/* That there is no record tells only of what is too new to have been deleted and collected: a replica that joined since may not know. */
-	if (version_is_none(m->ver) && v.hlc <= op->collected)
+	if (version_is_none(m->ver) && v.hlc <= op->paxos.collected)
 		return false;
 	/* A floor below V is the ancestor that was cut off last, or the absence that the first ballot found. */
-	if (!version_is_none(m->lin_floor) && v.hlc > op->collected)
+	if (!version_is_none(m->lin_floor) && v.hlc > op->paxos.collected)
 		return true;
 	if (was_settled_before(op, m))
 		return true;
@@ -181,7 +181,7 @@ static struct fate_of attempt_fate(const struct op *op, const struct record *m, 
  */
 static bool unseen_are_dead(const struct op *op, const struct record *m)
 {
-	if ((!op->retry && !op->late) || (op->retry && MUTANT(yblind)))
+	if ((!op->retry && !op->paxos.late) || (op->retry && MUTANT(yblind)))
 		return true;
 	hlc_t window = hlc_from_ms(CACHED_WINDOW_MS);
 	struct version since = {.hlc = op->t0 > window ? op->t0 - window : 0};
@@ -226,7 +226,7 @@ struct fate_of fate_judge(const struct op *op, const struct record *m)
 
 struct fate_of fate_judge_from(const struct op *op, const struct record *m, uint32_t dead)
 {
-	KV_ASSERT(dead <= op->attempt_count);
+	KV_ASSERT(dead <= op->paxos.attempt_count);
 	struct known k;
 	struct fate_of worst = {.fate = FATE_DEAD};
 	struct record searched = *m;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/op/turn.h"
+#include "replication/op/paxos/turn.h"
 
 #include "replication/op/op.h"
 
@@ -56,13 +56,13 @@ void turns_release(struct turns *t)
 bool turn_take(struct node_core *core, struct op *op)
 {
 	struct turns *t = core->turns;
-	KV_ASSERT(!op->turn);
+	KV_ASSERT(!op->paxos.turn);
 	struct turn *turn = turn_find(t, op->bucket, blob_slice(op->key));
 	if (!turn)
 		turn = turn_new(t, op);
-	op->turn = turn;
+	op->paxos.turn = turn;
 	if (turn->running) {
-		ilist_push_back(&turn->waiting, &op->turn_link);
+		ilist_push_back(&turn->waiting, &op->paxos.turn_link);
 		return false;
 	}
 	if (ilink_is_linked(&turn->idle_link)) {
@@ -77,19 +77,19 @@ bool turn_take(struct node_core *core, struct op *op)
 void turn_leave(struct node_core *core, struct op *op)
 {
 	struct turns *t = core->turns;
-	struct turn *turn = op->turn;
+	struct turn *turn = op->paxos.turn;
 	if (!turn)
 		return;
-	op->turn = NULL;
-	if (ilink_is_linked(&op->turn_link))
-		ilist_remove(&op->turn_link);
+	op->paxos.turn = NULL;
+	if (ilink_is_linked(&op->paxos.turn_link))
+		ilist_remove(&op->paxos.turn_link);
 	if (turn->running != op)
 		return;
 	turn->running = NULL;
 	turn->used_us = core->now.mono_us;
 	struct ilink *link = ilist_pop_front(&turn->waiting);
 	if (link) {
-		turn->running = container_of(link, struct op, turn_link);
+		turn->running = container_of(link, struct op, paxos.turn_link);
 		turn->hot = true;
 		ilist_push_back(&t->ready, link);
 		return;
@@ -102,25 +102,25 @@ void turns_run(struct node_core *core)
 {
 	struct ilink *link;
 	while ((link = ilist_pop_front(&core->turns->ready)))
-		op_update_run(core, container_of(link, struct op, turn_link));
+		op_update_run(core, container_of(link, struct op, paxos.turn_link));
 }
 
 bool turn_wants_promise(const struct op *op)
 {
-	const struct turn *turn = op->turn;
+	const struct turn *turn = op->paxos.turn;
 	return turn && (turn->hot || !ilist_is_empty(&turn->waiting));
 }
 
 bool turn_plan(struct op *op, const struct record *rec)
 {
-	KV_ASSERT(op->turn && op->turn->running == op);
-	op->turn->next = VERSION_NONE;
-	return record_copy_set(&op->turn->base, rec, /* value_in= */ NULL);
+	KV_ASSERT(op->paxos.turn && op->paxos.turn->running == op);
+	op->paxos.turn->next = VERSION_NONE;
+	return record_copy_set(&op->paxos.turn->base, rec, /* value_in= */ NULL);
 }
 
 void turn_keep(struct op *op, struct version next)
 {
-	struct turn *turn = op->turn;
+	struct turn *turn = op->paxos.turn;
 	KV_ASSERT(turn && turn->running == op);
 	KV_ASSERT(version_less(turn->base.rec.ver, next));
 	turn->next = next;
@@ -139,7 +139,7 @@ bool turn_is_recent(const struct op *op, hlc_t hlc)
 bool turn_use(const struct node_core *core, struct op *op, struct version *ret_ballot,
 	      const struct record **ret_base)
 {
-	struct turn *turn = op->turn;
+	struct turn *turn = op->paxos.turn;
 	KV_ASSERT(turn && turn->running == op);
 	struct version next = turn->next;
 	turn->next = VERSION_NONE;
@@ -157,8 +157,8 @@ bool turn_use(const struct node_core *core, struct op *op, struct version *ret_b
 
 void turn_note_contention(const struct node_core *core, struct op *op)
 {
-	if (op->turn)
-		op->turn->contended_us = core->now.mono_us + CONTENTION_US;
+	if (op->paxos.turn)
+		op->paxos.turn->contended_us = core->now.mono_us + CONTENTION_US;
 }
 
 bool turn_is_contended(struct node_core *core, const struct op *op)

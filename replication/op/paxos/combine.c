@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/op/combine.h"
+#include "replication/op/paxos/combine.h"
 
 #include "base/mutant.h"
-#include "replication/op/fate.h"
-#include "replication/op/op_update_inside.h"
-#include "replication/op/turn.h"
+#include "replication/op/paxos/fate.h"
+#include "replication/op/paxos/paxos.h"
+#include "replication/op/paxos/turn.h"
 
 _Static_assert(BALLOT_WRITES_MAX <= LIN_MAX / 2, "a ballot leaves room in the lineage for the one before it");
-_Static_assert(BALLOT_WRITES_MAX <= UINT8_MAX, "op->below_ballot has bytes");
+_Static_assert(BALLOT_WRITES_MAX <= UINT8_MAX, "op->paxos.below_ballot has bytes");
 
 /** A write of the combination, and what it makes of the value before it. */
 struct member {
 	struct op *op;
-	struct change change;
+	struct write_effect change;
 };
 
 struct members {
@@ -26,34 +26,40 @@ bool combine_fresh_ballot(struct node_core *core, struct op *op, struct version 
 	if (!core_fresh_version(core, ret))
 		return false;
 	hlc_t last = ret->hlc + BALLOT_WRITES_MAX - 1;
-	if (!op->turn || !combine_is_on(core) || last > core->clock.limit)
+	if (!op->paxos.turn || !combine_is_on(core) || last > core->clock.limit)
 		return true;
 	core_observe(core, last);
 	if (core->clock.last == last) { /* else the clock is at the drift limit */
 		ret->hlc = last;
-		op->turn->reserving = *ret;
+		op->paxos.turn->reserving = *ret;
 	}
 	return true;
 }
 
-static struct op *waiting_at(struct ilink *link) { return link ? container_of(link, struct op, turn_link) : NULL; }
+static struct op *waiting_at(struct ilink *link)
+{
+	return link ? container_of(link, struct op, paxos.turn_link) : NULL;
+}
 
-static struct op *first_waiting(const struct op *leader) { return waiting_at(ilist_first(&leader->turn->waiting)); }
+static struct op *first_waiting(const struct op *leader)
+{
+	return waiting_at(ilist_first(&leader->paxos.turn->waiting));
+}
 
 static struct op *next_waiting(const struct op *op)
 {
-	return waiting_at(ilist_next(&op->turn->waiting, &op->turn_link));
+	return waiting_at(ilist_next(&op->paxos.turn->waiting, &op->paxos.turn_link));
 }
 
 static struct version ballot_of(const struct op *op, uint32_t attempt)
 {
-	struct version v = op->attempts[attempt];
-	return (struct version){.hlc = v.hlc + op->below_ballot[attempt], .id = v.id};
+	struct version v = op->paxos.attempts[attempt];
+	return (struct version){.hlc = v.hlc + op->paxos.below_ballot[attempt], .id = v.id};
 }
 
 static bool has_attempt_in(const struct op *op, struct version ballot)
 {
-	for (uint32_t i = 0; i < op->attempt_count; i++) {
+	for (uint32_t i = 0; i < op->paxos.attempt_count; i++) {
 		if (version_equal(ballot_of(op, i), ballot))
 			return true;
 	}
@@ -69,17 +75,18 @@ static bool has_dead_past(const struct node_core *core, const struct op *leader,
 {
 	KV_ASSERT(op->phase == PHASE_QUEUED && op->noted == 0);
 	uint32_t proved = 0;
-	while (proved < op->attempt_count && has_attempt_in(leader, ballot_of(op, proved)))
+	while (proved < op->paxos.attempt_count && has_attempt_in(leader, ballot_of(op, proved)))
 		proved++;
-	op->late = op_is_overtaken(core, op);
-	op->collected = core_gc_horizon(core);
+	op->paxos.late = op_is_overtaken(core, op);
+	op->paxos.collected = core_gc_horizon(core);
 	return fate_judge_from(op, base, proved).fate == FATE_DEAD || MUTANT(combineblind);
 }
 
 /** True if OP may write under the versions from LOWEST on. A ballot decides nothing about an attempt above it. */
 static bool is_new_enough(const struct op *op, hlc_t lowest)
 {
-	bool above_attempts = op->attempt_count == 0 || op->attempts[op->attempt_count - 1].hlc < lowest;
+	bool above_attempts =
+		op->paxos.attempt_count == 0 || op->paxos.attempts[op->paxos.attempt_count - 1].hlc < lowest;
 	return (above_attempts && turn_is_recent(op, lowest)) || MUTANT(combinelow);
 }
 
@@ -98,7 +105,7 @@ static bool is_superseded(const struct members *all, const struct op *op)
 static bool may_join(const struct node_core *core, const struct members *all, struct op *op,
 		     const struct record *base, hlc_t lowest)
 {
-	bool keeps_an_attempt = op->attempt_count + 1 < ATTEMPTS_MAX; /* for a ballot of its own */
+	bool keeps_an_attempt = op->paxos.attempt_count + 1 < ATTEMPTS_MAX; /* for a ballot of its own */
 	if (op->retry || op->opcode == OP_REWRITE || op_is_late(core, op) || !keeps_an_attempt ||
 	    !is_new_enough(op, lowest) || is_superseded(all, op))
 		return false;
@@ -106,15 +113,16 @@ static bool may_join(const struct node_core *core, const struct members *all, st
 }
 
 /** Applies OP to the record so far; false if memory or the quota is short. */
-static bool apply(struct node_core *core, struct op *op, struct combination *made, struct change *ret)
+static bool apply(struct node_core *core, struct op *op, struct combination *made, struct write_effect *ret)
 {
 	struct record *r = made->rec;
 	if (!update_change(core, op, r, !r->tombstone, r->fence, ret) || ret->status == KV_NO_SPACE)
 		return false;
 	if (ret->status != KV_OK)
 		return op_take_best(core, op, r, made->value);
-	change_fill(op, ret, r);
-	made->value = ret->value;
+	r->rid = op->rid;
+	write_fill(&op->write, ret, r);
+	made->value = write_stored(ret);
 	return true;
 }
 
@@ -142,32 +150,32 @@ static void join(struct node_core *core, const struct op *leader, const struct m
 		 struct version version)
 {
 	struct op *op = member->op;
-	op->ballot = leader->ballot;
+	op->paxos.ballot = leader->paxos.ballot;
 	op->asked_hlc = leader->asked_hlc;
 	op->rounds++;
 	op->rejected = 0;
 	core->stats.ballots_combined++;
 	if (COVER_IF(member->change.status != KV_OK, combine_refuses)) {
-		op->accept_kind = ACCEPT_FAILED;
-		op->failure = member->change;
+		op->paxos.accept_kind = ACCEPT_FAILED;
+		update_note_failure(op, &member->change);
 		op->best.rec.org = version;
 		return;
 	}
-	if (op->attempt_count > 0)
+	if (op->paxos.attempt_count > 0)
 		COVER(combine_again);
-	op->accept_kind = ACCEPT_MINE;
+	op->paxos.accept_kind = ACCEPT_MINE;
 	update_note_attempt(core, op, &member->change, version);
 	if (MUTANT(combineforget))
-		op->attempt_open = false;
+		op->paxos.attempt_open = false;
 }
 
 struct version combine_waiting(struct node_core *core, struct op *leader, const struct record *base,
 			       struct combination *made)
 {
-	struct version ballot = leader->ballot;
+	struct version ballot = leader->paxos.ballot;
 	hlc_t lowest = ballot.hlc - (BALLOT_WRITES_MAX - 1);
-	KV_ASSERT(leader->turn && leader->turn->running == leader && made->lin_count == 0);
-	if (!first_waiting(leader) || !version_equal(leader->turn->reserving, ballot))
+	KV_ASSERT(leader->paxos.turn && leader->paxos.turn->running == leader && made->lin_count == 0);
+	if (!first_waiting(leader) || !version_equal(leader->paxos.turn->reserving, ballot))
 		return ballot;
 	if (lowest <= MAX(base->ver.hlc, base->lin_floor.hlc) || !is_new_enough(leader, lowest))
 		return ballot;
@@ -202,25 +210,25 @@ static void note_holders(struct op *op)
 	op->noted = op->holders;
 	for (uint32_t i = 0; i < op->row.count; i++) {
 		if (op->holders & 1u << i)
-			op->replies[i] = (struct op_reply){.valid = true, .strong = true, .ver = op->ballot};
+			op->replies[i] = (struct op_reply){.valid = true, .strong = true, .ver = op->paxos.ballot};
 	}
 }
 
 /* The leader stays to see which replicas miss the record. Its hints cover these writes too. */
 void combine_accepted(struct node_core *core, struct op *leader)
 {
-	struct op *op = leader->turn ? first_waiting(leader) : NULL, *next;
-	for (; op && version_equal(op->ballot, leader->ballot); op = next) {
+	struct op *op = leader->paxos.turn ? first_waiting(leader) : NULL, *next;
+	for (; op && version_equal(op->paxos.ballot, leader->paxos.ballot); op = next) {
 		next = next_waiting(op);
-		if (MUTANT(combineearly) && leader->holders == 0 && op->accept_kind != ACCEPT_FAILED)
+		if (MUTANT(combineearly) && leader->holders == 0 && op->paxos.accept_kind != ACCEPT_FAILED)
 			continue;
 		COVER(combine_answers);
 		op->holders = leader->holders;
-		if (op->accept_kind == ACCEPT_FAILED) {
+		if (op->paxos.accept_kind == ACCEPT_FAILED) {
 			note_holders(op);
 			update_answer_failed(core, op);
 		} else {
-			op_answer_written(core, op, op->version, op->result);
+			op_answer_written(core, op, op->version, op->paxos.result);
 		}
 		op_free(core, op);
 	}
@@ -238,19 +246,20 @@ static uint32_t holders_of(const struct op *leader, struct version ballot)
 void combine_found(struct node_core *core, struct op *leader, struct version attempt)
 {
 	uint32_t own = 0;
-	while (own < leader->attempt_count && !version_equal(leader->attempts[own], attempt))
+	while (own < leader->paxos.attempt_count && !version_equal(leader->paxos.attempts[own], attempt))
 		own++;
-	if (own == leader->attempt_count || !leader->turn)
+	if (own == leader->paxos.attempt_count || !leader->paxos.turn)
 		return;
 	struct version ballot = ballot_of(leader, own);
 	struct op *op = first_waiting(leader), *next;
 	for (uint32_t i = 0; op && i < BALLOT_WRITES_MAX; i++, op = next) {
 		next = next_waiting(op);
-		if (op->attempt_count == 0 || !version_equal(ballot_of(op, op->attempt_count - 1), ballot))
+		if (op->paxos.attempt_count == 0 ||
+		    !version_equal(ballot_of(op, op->paxos.attempt_count - 1), ballot))
 			continue;
 		COVER(combine_finds);
 		op->holders = holders_of(leader, ballot);
-		op_answer_written(core, op, op->version, op->result);
+		op_answer_written(core, op, op->version, op->paxos.result);
 		op_finish_write(core, op);
 	}
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/op/op_rewrite.h"
+#include "replication/op/paxos/op_rewrite.h"
 
 #include "base/mutant.h"
-#include "replication/op/op_update_inside.h"
-#include "replication/op/turn.h"
+#include "replication/op/paxos/paxos.h"
+#include "replication/op/paxos/turn.h"
 
 /** All rewrites of a key form one lane, so that they take little room in its lineage. Nobody looks them up. */
 #define REWRITE_LANE UINT64_C(0x6574697277657200)
@@ -19,7 +19,7 @@ const char *op_rewrite_flaw(const struct msg_request *r)
 struct rewrite op_rewrite_command(const struct op *op)
 {
 	struct rewrite cmd;
-	bool decoded = op->opcode == OP_REWRITE && rewrite_decode(blob_slice(op->value), &cmd);
+	bool decoded = op->opcode == OP_REWRITE && rewrite_decode(blob_slice(op->write.value), &cmd);
 	KV_ASSERT(decoded);
 	return cmd;
 }
@@ -27,7 +27,7 @@ struct rewrite op_rewrite_command(const struct op *op)
 void op_rewrite_start(struct node_core *core, struct op *op)
 {
 	struct rewrite cmd = op_rewrite_command(op);
-	op->values_wanted = true;
+	op->paxos.values_wanted = true;
 	op->retry = false;
 	op->after = MUTANT(confirmlow) ? 0 : cmd.after;
 	core_observe(core, op->after);
@@ -55,14 +55,14 @@ bool op_rewrite_changes(const struct op *op, const struct record *base)
 void op_rewrite_fill(struct op *op, struct record *r)
 {
 	struct rewrite cmd = op_rewrite_command(op);
-	blob_unref(op->made);
-	op->made = rewrite_apply(&cmd, r);
+	blob_unref(op->paxos.made);
+	op->paxos.made = rewrite_apply(&cmd, r);
 	r->rid = (struct request_id){.client = REWRITE_LANE, .seq = REQUEST_LANE | r->ver.hlc};
 	/* UNLOCK or FINISH will follow. */
-	op->turn->hot |= cmd.kind == REWRITE_LOCK || cmd.kind == REWRITE_DECIDE;
+	op->paxos.turn->hot |= cmd.kind == REWRITE_LOCK || cmd.kind == REWRITE_DECIDE;
 	/* An fsync of their own would delay the client's next request. */
-	op->no_sync =
-		(cmd.kind == REWRITE_UNLOCK || cmd.kind == REWRITE_FINISH) && ilist_is_empty(&op->turn->waiting);
+	op->no_sync = (cmd.kind == REWRITE_UNLOCK || cmd.kind == REWRITE_FINISH) &&
+		      ilist_is_empty(&op->paxos.turn->waiting);
 }
 
 void op_rewrite_hurry(struct node_core *core, struct op *op)
@@ -105,7 +105,7 @@ static void answer_unchanged(struct node_core *core, struct op *op, const struct
 {
 	enum rewrite_kind kind = op_rewrite_command(op).kind;
 	if (kind == REWRITE_OPEN && version_is_none(m->ver) && turn_plan(op, m))
-		turn_keep(op, op->ballot);
+		turn_keep(op, op->paxos.ballot);
 	op->version = m->ver;
 	op->holders = op_strong_holders(op, m->ver);
 	op_rewrite_answer(core, op);
@@ -121,7 +121,7 @@ void op_rewrite_evaluate(struct node_core *core, struct op *op, const struct rec
 	if (!update_has_value(core, op, m))
 		return;
 	enum rewrite_verdict verdict = judge(op, m);
-	if (op->ballot.hlc <= op->after) {
+	if (op->paxos.ballot.hlc <= op->after) {
 		update_again(core, op); /* this node's clock is behind the bound of the bucket */
 	} else if (verdict == VERDICT_WAITS) {
 		core->hooks.locked(core, op, m);

@@ -5,7 +5,7 @@
  *
  * Where a majority does not take it, the answers may still prove that it is nowhere and can go nowhere: then it is forgotten and
  * put again under a newer version. Mostly that is a clock that was behind. Otherwise the attempt may be somewhere, and only
- * ballots can tell what becomes of it (op_update.c).
+ * ballots can tell what becomes of it (ballot.c).
  */
 #include "base/mutant.h"
 #include "replication/op/claim.h"
@@ -17,18 +17,15 @@ static void direct_put(struct node_core *core, struct op *op);
 static bool direct_compares(const struct op *op)
 {
 	bool on = (MUTANT(cas1) || MUTANT(cas1all)) && (op->opcode == OP_PUT || op->opcode == OP_CAS);
-	return on && op->condition.has_expected && !op->condition.has_hash;
+	return on && op->write.condition.has_expected && !op->write.condition.has_hash && op->write.fence == 0;
 }
 
 /** Whether the operation may go without a ballot. */
 static bool direct_is_allowed(const struct node_core *core, const struct op *op)
 {
-	bool blind = op->opcode == OP_PUT || op->opcode == OP_DEL;
-	const struct op_condition *c = &op->condition;
-	bool plain = blind && !c->has_expected && !c->has_hash && !c->present;
-	if ((!plain && !direct_compares(op)) || op->fence != 0 || op->retry)
+	if ((!write_is_blind(&op->write) && !direct_compares(op)) || op->retry)
 		return false;
-	return op->direct_tries < DIRECT_TRIES_MAX && !op->fenced &&
+	return op->paxos.direct_tries < DIRECT_TRIES_MAX && !op->paxos.fenced &&
 	       (!op_may_meet_locks(core, op) || MUTANT(txnblind));
 }
 
@@ -48,19 +45,6 @@ void op_direct_start(struct node_core *core, struct op *op)
 		direct_put(core, op);
 }
 
-static void direct_fill(const struct op *op, struct record *r)
-{
-	*r = (struct record){.ver = op->version, .org = op->version, .strong = true, .rid = op->rid};
-	r->tombstone = op->opcode == OP_DEL;
-	if (r->tombstone)
-		return;
-	r->has_value = true;
-	r->value = blob_slice(op->value);
-	r->value_size = (uint32_t)op->value->size;
-	r->value_hash = op->value_hash;
-	r->expires_ms = op->ttl_ms ? hlc_ms(op->version.hlc) + op->ttl_ms : 0;
-}
-
 static void direct_put(struct node_core *core, struct op *op)
 {
 	struct version v;
@@ -70,23 +54,25 @@ static void direct_put(struct node_core *core, struct op *op)
 		op_update_start(core, op);
 		return;
 	}
-	op->direct_tries++;
+	op->paxos.direct_tries++;
 	core->stats.direct_puts++;
 	op->version = v;
-	op->attempts[0] = v;
-	op->attempt_count = 1;
-	op->attempt_open = true;
-	op->holders = op->rejected = op->out = op->dead = 0;
+	op->paxos.attempts[0] = v;
+	op->paxos.attempt_count = 1;
+	op->paxos.attempt_open = true;
+	op->holders = op->rejected = op->paxos.out = op->paxos.dead = 0;
 	bool all = direct_compares(op) && MUTANT(cas1all);
 	op_begin(core, op, PHASE_DIRECT, all ? need_all(&op->row) : op_majority(op));
 	struct msg *m = op_message(core, op, OP_ACCEPT);
 	m->replica.direct = true;
 	if (direct_compares(op)) {
 		m->replica.want_value = true;
-		m->replica.next = op->condition.expected;
+		m->replica.next = op->write.condition.expected;
 	}
-	direct_fill(op, &m->replica.record);
-	core_lend_value(core, m, op->value);
+	write_blindly(&op->write, op->value_hash, v, &m->replica.record);
+	m->replica.record.rid = op->rid;
+	m->replica.record.strong = true;
+	core_lend_value(core, m, op->write.value);
 	op_send_all(core, op, op_everyone(op), m);
 	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE)
 		direct_to_ballots(core, op);
@@ -94,11 +80,11 @@ static void direct_put(struct node_core *core, struct op *op)
 
 static void direct_again(struct node_core *core, struct op *op)
 {
-	KV_ASSERT(op->forgotten_count < DIRECT_TRIES_MAX);
+	KV_ASSERT(op->paxos.forgotten_count < DIRECT_TRIES_MAX);
 	COVER(direct_again);
-	op->forgotten[op->forgotten_count++] = op->version;
-	op->attempt_count = 0;
-	op->attempt_open = false;
+	op->paxos.forgotten[op->paxos.forgotten_count++] = op->version;
+	op->paxos.attempt_count = 0;
+	op->paxos.attempt_open = false;
 	op->version = VERSION_NONE;
 	if (direct_is_allowed(core, op))
 		direct_put(core, op);
@@ -117,7 +103,7 @@ static void direct_done(struct node_core *core, struct op *op)
 
 static void direct_advance(struct node_core *core, struct op *op)
 {
-	bool nowhere = op->out == op_everyone(op) || row_blocks_all(&op->row, op->dead);
+	bool nowhere = op->paxos.out == op_everyone(op) || row_blocks_all(&op->row, op->paxos.dead);
 	enum quorum_verdict verdict = quorum_verdict(&op->quorum);
 	if (verdict == QUORUM_REACHED)
 		direct_done(core, op);
@@ -136,10 +122,10 @@ static void direct_note_dead(struct op *op, uint32_t position, const struct msg_
 {
 	if (!a->out || !a->above || (!a->no_promise && !MUTANT(deadprom)))
 		return;
-	if (op->dead != 0 && !version_equal(a->stored, op->dead_under) && !MUTANT(deadmixed))
+	if (op->paxos.dead != 0 && !version_equal(a->stored, op->paxos.dead_under) && !MUTANT(deadmixed))
 		return;
-	op->dead |= 1u << position;
-	op->dead_under = a->stored;
+	op->paxos.dead |= 1u << position;
+	op->paxos.dead_under = a->stored;
 }
 
 static void direct_on_answer(struct node_core *core, struct op *op, uint32_t position, const struct msg *m)
@@ -157,9 +143,9 @@ static void direct_on_answer(struct node_core *core, struct op *op, uint32_t pos
 	}
 	if (rejected) {
 		/* Nothing newer and no promise: a fence, which no such put passes. */
-		op->fenced |= a->out && !a->above && a->no_promise;
+		op->paxos.fenced |= a->out && !a->above && a->no_promise;
 		op->rejected |= 1u << position;
-		op->out |= a->out ? 1u << position : 0;
+		op->paxos.out |= a->out ? 1u << position : 0;
 		direct_note_dead(op, position, a);
 	}
 	direct_advance(core, op);
@@ -176,7 +162,7 @@ static void direct_on_timer(struct node_core *core, struct op *op)
 /** Where the put may be, ballots of the new row tell. */
 static void direct_restart(struct node_core *core, struct op *op)
 {
-	KV_ASSERT(op->phase == PHASE_DIRECT && op->attempt_open);
+	KV_ASSERT(op->phase == PHASE_DIRECT && op->paxos.attempt_open);
 	direct_to_ballots(core, op);
 }
 

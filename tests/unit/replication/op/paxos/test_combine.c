@@ -4,7 +4,7 @@
  */
 #include "tests/support/test.h"
 
-#include "replication/op/combine.h"
+#include "replication/op/paxos/combine.h"
 #include "replication/replica/memory.h"
 #include "tests/unit/replication/core_cluster.h"
 

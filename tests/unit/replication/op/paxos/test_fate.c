@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
-#include "replication/op/fate.h"
+#include "replication/op/paxos/fate.h"
 
 static struct version ver(uint64_t n) { return (struct version){.hlc = n, .id = 0}; }
 
@@ -14,7 +14,7 @@ static struct request_id in_lane(uint64_t client, uint64_t seq)
 /** One attempt, of which two of three replicas with full memories know nothing. */
 static struct op op_alone(struct request_id rid, uint64_t attempt)
 {
-	struct op op = {.opcode = OP_ADD, .rid = rid, .attempt_count = 1, .attempts = {ver(attempt)}};
+	struct op op = {.opcode = OP_ADD, .rid = rid, .paxos = {.attempt_count = 1, .attempts = {ver(attempt)}}};
 	op.row = (struct row){.count = 3, .old = 7, .next = 7};
 	op.replies[0].valid = op.replies[1].valid = true;
 	return op;
@@ -54,7 +54,7 @@ static void a_retry_needs_a_lineage_or_memories_that_reach_back_to_it(void **sta
 {
 	struct op op = op_alone(in_lane(7, 1), 0);
 	hlc_t second = hlc_from_ms(1000);
-	op.attempt_count = 0;
+	op.paxos.attempt_count = 0;
 	op.retry = true;
 	op.t0 = 100 * second;
 	op.replies[0].memory_floor = op.replies[1].memory_floor = ver(200 * second);
@@ -78,9 +78,9 @@ static void nothing_is_dead_whose_traces_may_have_been_dropped(void **state)
 	absent.lin_floor = ver(9);
 	assert_int_equal(fate_judge(&op, &absent).fate, FATE_DEAD);
 	/* Written, deleted and collected, and the replicas that answer joined with what another had before. */
-	op.collected = 10;
+	op.paxos.collected = 10;
 	assert_int_equal(fate_judge(&op, &absent).fate, FATE_OPEN);
-	op.collected = 9;
+	op.paxos.collected = 9;
 	assert_int_equal(fate_judge(&op, &absent).fate, FATE_DEAD);
 }
 

@@ -16,14 +16,8 @@
 
 #include "replication/op/op.h"
 
-/** What a record keeps of a sum. The two lowest sums are taken by refusals, so they share a result with the third. */
-static inline uint64_t recall_pack_sum(int64_t sum) { return (uint64_t)MAX(sum, RESULT_SUM_MIN); }
-
-/** What a record keeps of a response that has VALUE, if EXISTS. VALUE is NULL if the client did not ask for it. */
-uint64_t recall_pack_value(bool exists, const struct slice *value);
-
 /** Notes the response to C, the attempt under op->version. The operation owns the notes until recall_release. */
-void recall_note(struct node_core *core, struct op *op, const struct change *c);
+void recall_note(struct node_core *core, struct op *op, const struct write_effect *c);
 void recall_release(struct node_core *core, struct op *op);
 
 /** Completes M, which has the status for RESULT, as the response to ATTEMPT. */

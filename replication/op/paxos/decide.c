@@ -8,16 +8,16 @@
  * request may be at work elsewhere, the failure is written as its outcome.
  */
 #include "base/mutant.h"
-#include "replication/op/combine.h"
-#include "replication/op/fate.h"
-#include "replication/op/op_rewrite.h"
-#include "replication/op/op_update_inside.h"
+#include "replication/op/paxos/combine.h"
+#include "replication/op/paxos/fate.h"
+#include "replication/op/paxos/op_rewrite.h"
+#include "replication/op/paxos/paxos.h"
 
 bool update_has_value(struct node_core *core, struct op *op, const struct record *m)
 {
 	if (version_is_none(m->ver) || m->tombstone || m->has_value || update_is_expired(op, m))
 		return true;
-	op->values_wanted = true;
+	op->paxos.values_wanted = true;
 	update_again(core, op);
 	return false;
 }
@@ -31,11 +31,11 @@ bool update_is_stable(const struct op *op, const struct record *m)
 static bool update_fence_is_stable(const struct op *op)
 {
 	uint32_t told = 0;
-	if (op->fence >= op->fence_max)
+	if (op->write.fence >= op->fence_max)
 		return true;
 	for (uint32_t i = 0; i < op->row.count; i++)
-		told |= op->replies[i].valid && op->replies[i].fence > op->fence ? 1u << i : 0;
-	return op->fence == 0 || row_majority(&op->row, told);
+		told |= op->replies[i].valid && op->replies[i].fence > op->write.fence ? 1u << i : 0;
+	return op->write.fence == 0 || row_majority(&op->row, told);
 }
 
 /** The write happened by an earlier attempt: the replicas that answered are not counted as holders, so hints follow. */
@@ -57,7 +57,7 @@ static void update_adopt(struct node_core *core, struct op *op, const struct rec
 		if (MUTANT(combinefound))
 			combine_found(core, op, f->attempt);
 		op->version = f->attempt;
-		op->result = f->result;
+		op->paxos.result = f->result;
 		update_accept(core, op, m, ACCEPT_ADOPT, NULL);
 	}
 }
@@ -65,9 +65,9 @@ static void update_adopt(struct node_core *core, struct op *op, const struct rec
 /** Looks at what became of earlier attempts; true if there is none or all are dead. */
 static bool update_past_is_settled(struct node_core *core, struct op *op, const struct record *m)
 {
-	op->collected = core_gc_horizon(core);
+	op->paxos.collected = core_gc_horizon(core);
 	struct fate_of f = fate_judge(op, m);
-	op->traced = f.traced;
+	op->paxos.traced = f.traced;
 	switch (f.fate) {
 	case FATE_EFFECTIVE:
 		update_finish_found(core, op, &f);
@@ -76,15 +76,15 @@ static bool update_past_is_settled(struct node_core *core, struct op *op, const 
 		update_adopt(core, op, m, &f);
 		return false;
 	case FATE_OPEN:
-		op->attempt_open = true;
-		op->unknowable = f.expired || f.over;
+		op->paxos.attempt_open = true;
+		op->paxos.unknowable = f.expired || f.over;
 		if (quorum_complete(&op->quorum))
 			update_again(core, op);
 		return false;
 	case FATE_DEAD:
 		/* For as long as this ballot holds: a higher one may still find an attempt alive and finish it. */
-		op->attempt_open = op->attempt_count > 0;
-		op->unknowable = false;
+		op->paxos.attempt_open = op->paxos.attempt_count > 0;
+		op->paxos.unknowable = false;
 		return true;
 	}
 	KV_UNREACHABLE("fates are these");
@@ -94,9 +94,9 @@ void update_answer_failed(struct node_core *core, struct op *op)
 {
 	const struct record *rec = &op->best.rec;
 	bool visible = op_judge(core, op, op->asked_hlc) != SIGHT_HIDDEN;
-	struct msg *m = op_result(core, op, op->failure.status);
-	m->result.message = slice_str(op->failure.text);
-	m->result.update = op->failure.update;
+	struct msg *m = op_result(core, op, op->paxos.failure.status);
+	m->result.message = slice_str(op->paxos.failure.text);
+	m->result.update = op->paxos.failure.update;
 	if (visible) {
 		core_lend_value(core, m, op->best.value);
 		m->result.version = rec->org;
@@ -108,11 +108,11 @@ void update_answer_failed(struct node_core *core, struct op *op)
 }
 
 /** The condition does not hold on M. */
-static void update_refuse(struct node_core *core, struct op *op, const struct record *m, struct change *c)
+static void update_refuse(struct node_core *core, struct op *op, const struct record *m, struct write_effect *c)
 {
-	bool sent = op->attempt_count > 0 || op->traced;
+	bool sent = op->paxos.attempt_count > 0 || op->paxos.traced;
 	bool stable = update_is_stable(op, m) && update_fence_is_stable(op) && !update_is_expired(op, m);
-	op->failure = *c;
+	update_note_failure(op, c);
 	c->result = RESULT_FAILED;
 	if (op->retry && !MUTANT(yfail)) {
 		if (update_has_value(core, op, m))
@@ -130,14 +130,14 @@ static void update_refuse(struct node_core *core, struct op *op, const struct re
 static void update_cancel(struct node_core *core, struct op *op, const struct record *m)
 {
 	COVER(update_cancels);
-	struct change c = {.status = KV_CONDITION_FAILED, .result = RESULT_CANCELLED};
+	struct write_effect c = {.status = KV_CONDITION_FAILED, .result = RESULT_CANCELLED};
 	if (update_has_value(core, op, m))
 		update_accept(core, op, m, ACCEPT_MINE, &c);
 }
 
 static void update_write(struct node_core *core, struct op *op, const struct record *m)
 {
-	struct change c;
+	struct write_effect c;
 	if (m->intent) {
 		if (update_has_value(core, op, m))
 			core->hooks.locked(core, op, m);
@@ -149,10 +149,10 @@ static void update_write(struct node_core *core, struct op *op, const struct rec
 		return;
 	}
 	bool visible = sight == SIGHT_VISIBLE;
-	if (change_needs_value(op) && visible && !update_has_value(core, op, m))
+	if (write_needs_value(&op->write) && visible && !update_has_value(core, op, m))
 		return;
 	if (!update_change(core, op, m, visible, op->fence_max, &c)) {
-		op_fail(core, op, KV_OVERLOADED, /* in_doubt= */ op->retry || op->attempt_open,
+		op_fail(core, op, KV_OVERLOADED, /* in_doubt= */ op->retry || op->paxos.attempt_open,
 			"out of memory for the new value");
 		op_free(core, op);
 		return;
@@ -161,7 +161,7 @@ static void update_write(struct node_core *core, struct op *op, const struct rec
 		update_accept(core, op, m, ACCEPT_MINE, &c);
 	} else if (c.status == KV_NO_SPACE) {
 		/* This is not stored as the outcome: a retry may find room. */
-		op_fail(core, op, c.status, /* in_doubt= */ op->retry || op->attempt_open, c.text);
+		op_fail(core, op, c.status, /* in_doubt= */ op->retry || op->paxos.attempt_open, c.text);
 		op_free(core, op);
 	} else {
 		update_refuse(core, op, m, &c);
@@ -185,16 +185,16 @@ static void update_read(struct node_core *core, struct op *op, const struct reco
 {
 	/* A weak copy keeps what was dropped everywhere else: it goes once a new deletion has taken its place. */
 	bool dropped = version_is_none(m->ver) && !version_is_none(op->best.rec.ver);
-	if (op_finishes_newer(core, op) && (op->eventual->rec.org.hlc >= op->ballot.hlc || m->intent))
+	if (op_finishes_newer(core, op) && (op->task.record->rec.org.hlc >= op->paxos.ballot.hlc || m->intent))
 		update_again(core, op); /* this node's clock has not reached the write yet, or the key is locked */
 	else if (COVER_IF(op_finishes_newer(core, op), eventual_by_ballot))
 		update_accept(core, op, m, ACCEPT_EVENTUAL, NULL);
-	else if (dropped && !op->every)
+	else if (dropped && !op_is_for(op, FOR_RENEWAL))
 		update_answer_read(core, op);
 	else if (!update_has_value(core, op, m))
 		return;
-	else if ((version_is_none(m->ver) && !dropped) ||
-		 (update_is_stable(op, m) && !update_is_expired(op, m) && !op->every && !op->renews))
+	else if ((version_is_none(m->ver) && !dropped) || (update_is_stable(op, m) && !update_is_expired(op, m) &&
+							   !op_is_for(op, FOR_RENEWAL) && !op->task.renews))
 		update_answer_read(core, op);
 	else
 		update_accept(core, op, m, ACCEPT_IDENTITY, NULL);
@@ -202,14 +202,15 @@ static void update_read(struct node_core *core, struct op *op, const struct reco
 
 void update_evaluate(struct node_core *core, struct op *op)
 {
-	if (op->handed && !op_hands_over_newer(op)) {
+	if (op_is_for(op, FOR_HAND_OVER) && !op_hands_over_newer(op)) {
 		op_handed_over(core, op);
 		return;
 	}
 	/* Else a member to be has something newer, which this ballot brings to the others. */
-	bool is_greatest = op->handed && !version_less(op->handed->rec.ver, op->best.rec.ver);
+	bool is_greatest =
+		op_is_for(op, FOR_HAND_OVER) && !version_less(op->task.record->rec.ver, op->best.rec.ver);
 	if (COVER_IF(is_greatest, update_hands_over) &&
-	    !op_take_best(core, op, &op->handed->rec, op->handed->value)) {
+	    !op_take_best(core, op, &op->task.record->rec, op->task.record->value)) {
 		update_again(core, op);
 		return;
 	}
@@ -219,7 +220,7 @@ void update_evaluate(struct node_core *core, struct op *op)
 	/* A floor also distinguishes a ballot that found no record from a blind write, which did not look. */
 	struct record absent = {.lin_floor = version_max(dropped, VERSION_LEAST)};
 	const struct record *m = gone ? &absent : &op->best.rec;
-	op->promised = true;
+	op->paxos.promised = true;
 	if (update_is_read(op))
 		update_read(core, op, m);
 	else if (op->opcode == OP_REWRITE)

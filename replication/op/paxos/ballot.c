@@ -1,19 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * Strong writes that need a ballot, and the ballot round of a strong read.
- *
- * A ballot prepares at a majority, looks at the greatest record, and has a majority accept a new record built on it. The
- * record carries its lineage, so that an operation whose earlier attempt was only partly accepted can tell later what
- * became of it (fate.h). A new attempt is made only when all earlier ones are dead: each operation takes effect at most once.
- * What the promises lead to is decided in op_decide.c.
- */
+/* The two rounds of a ballot (paxos.h), for strong writes and for a strong read that found no stable record. */
 #include "base/mutant.h"
 #include "replication/core/actions.h"
-#include "replication/op/combine.h"
-#include "replication/op/op_rewrite.h"
-#include "replication/op/op_update_inside.h"
-#include "replication/op/recall.h"
-#include "replication/op/turn.h"
+#include "replication/op/paxos/combine.h"
+#include "replication/op/paxos/op_rewrite.h"
+#include "replication/op/paxos/paxos.h"
+#include "replication/op/paxos/recall.h"
+#include "replication/op/paxos/turn.h"
 
 static void update_prepare(struct node_core *core, struct op *op);
 
@@ -54,7 +47,7 @@ static enum kv_status update_excuse(const struct node_core *core, const struct o
 		*ret_text = "concurrent strong operations on the key kept preempting this one; retry";
 		return KV_CONFLICT;
 	}
-	if (majority && op->promised) {
+	if (majority && op->paxos.promised) {
 		*ret_text = "the deadline passed before a quorum of the replicas confirmed";
 		return KV_DEADLINE;
 	}
@@ -65,15 +58,16 @@ static enum kv_status update_excuse(const struct node_core *core, const struct o
 /** Ends a ballot loop that ran out of time, or that has nothing to hope for. */
 static void update_give_up(struct node_core *core, struct op *op)
 {
-	if (op->opcode == OP_OUTCOME && op->unknowable) {
+	if (op->opcode == OP_OUTCOME && op->paxos.unknowable) {
 		update_expired(core, op);
 		return;
 	}
 	/* A retry cannot know what the first coordinator still does. */
-	if ((op->attempt_open || op->retry || op->unknowable) && !update_is_read(op) && op->opcode != OP_OUTCOME) {
+	if ((op->paxos.attempt_open || op->retry || op->paxos.unknowable) && !update_is_read(op) &&
+	    op->opcode != OP_OUTCOME) {
 		update_doubt(
 			core, op,
-			op->unknowable
+			op->paxos.unknowable
 				? "the request is too old for the replicas to know its outcome; read the key to find out"
 				: "the write may have been applied, but too few replicas confirmed it in time; query its "
 				  "outcome");
@@ -93,8 +87,8 @@ static bool update_misses_witness(const struct node_core *core, const struct op 
 
 void update_again(struct node_core *core, struct op *op)
 {
-	bool hopeless = !op_reaches_majority(core, op) || op->attempt_count == ATTEMPTS_MAX;
-	bool undecidable = op->unknowable && !update_misses_witness(core, op);
+	bool hopeless = !op_reaches_majority(core, op) || op->paxos.attempt_count == ATTEMPTS_MAX;
+	bool undecidable = op->paxos.unknowable && !update_misses_witness(core, op);
 	core->stats.ballot_retries++;
 	if (op->rejected)
 		turn_note_contention(core, op);
@@ -116,13 +110,15 @@ static usec_t update_wait_us(const struct node_core *core, const struct op *op)
 static void update_ask(struct node_core *core, struct op *op)
 {
 	struct msg *m = op_message(core, op, OP_PREPARE);
-	m->replica.ballot = op->ballot;
+	m->replica.ballot = op->paxos.ballot;
 	if (!(op->retry && MUTANT(yblind)))
 		m->replica.rid = op->rid;
-	m->replica.attempt_count = op->attempt_count;
-	m->replica.attempts = actions_copy(core->out, op->attempts, op->attempt_count * sizeof op->attempts[0]);
-	m->replica.search = combine_is_on(core) && (op->attempt_count > 0 || op->retry || op->late);
-	m->replica.want_value = op->values_wanted || op->attempt_count > 0 || change_needs_value(op) || op->retry;
+	m->replica.attempt_count = op->paxos.attempt_count;
+	m->replica.attempts =
+		actions_copy(core->out, op->paxos.attempts, op->paxos.attempt_count * sizeof op->paxos.attempts[0]);
+	m->replica.search = combine_is_on(core) && (op->paxos.attempt_count > 0 || op->retry || op->paxos.late);
+	m->replica.want_value = op->paxos.values_wanted || op->paxos.attempt_count > 0 ||
+				write_needs_value(&op->write) || op->retry;
 	op_send_all(core, op, op_everyone(op), m);
 }
 
@@ -140,10 +136,10 @@ static void update_prepare(struct node_core *core, struct op *op)
 		return;
 	}
 	op_forget_replies(core, op);
-	op->unknowable = false;
-	op->late = op_is_overtaken(core, op);
+	op->paxos.unknowable = false;
+	op->paxos.late = op_is_overtaken(core, op);
 	op_begin(core, op, PHASE_PREPARING, op_majority(op));
-	op->ballot = ballot;
+	op->paxos.ballot = ballot;
 	op->asked_hlc = ballot.hlc;
 	core->stats.ballots++;
 	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE)
@@ -167,7 +163,7 @@ static struct version origin_of_gone(const struct op *op, const struct record *m
 {
 	struct version before = version_max(m->org, op->drop_max);
 	if (MUTANT(goneorigin))
-		return op->ballot;
+		return op->paxos.ballot;
 	if (version_is_none(before))
 		return version_floor(1);
 	return version_of_expiry(before);
@@ -188,13 +184,14 @@ void update_fill_same(const struct op *op, const struct record *m, struct record
 	r->intent = m->intent;
 }
 
-void update_note_attempt(struct node_core *core, struct op *op, const struct change *c, struct version version)
+void update_note_attempt(struct node_core *core, struct op *op, const struct write_effect *c,
+			 struct version version)
 {
-	KV_ASSERT(op->attempt_count < ATTEMPTS_MAX);
-	op->result = c->result;
-	op->below_ballot[op->attempt_count] = (uint8_t)(op->ballot.hlc - version.hlc);
-	op->attempts[op->attempt_count++] = version;
-	op->attempt_open = true;
+	KV_ASSERT(op->paxos.attempt_count < ATTEMPTS_MAX);
+	op->paxos.result = c->result;
+	op->paxos.below_ballot[op->paxos.attempt_count] = (uint8_t)(op->paxos.ballot.hlc - version.hlc);
+	op->paxos.attempts[op->paxos.attempt_count++] = version;
+	op->paxos.attempt_open = true;
 	op->version = version;
 	if (op->opcode == OP_UPDATE)
 		recall_note(core, op, c);
@@ -208,7 +205,7 @@ static void update_plan_next(struct node_core *core, struct op *op, struct msg_r
 	if (!turn_wants_promise(op) || r->value.size > PROMISE_VALUE_MAX || r->expires_ms != 0)
 		return;
 	if (combine_fresh_ballot(core, op, &next) && turn_plan(op, r))
-		op->next = req->next = next;
+		op->paxos.next = req->next = next;
 }
 
 /** Whom an accept goes to: everyone; in simulations sometimes only the own replica, as if all links broke just then. */
@@ -219,7 +216,7 @@ static uint32_t update_accept_to(struct node_core *core, const struct op *op)
 }
 
 void update_accept(struct node_core *core, struct op *op, const struct record *m, enum accept_kind kind,
-		   const struct change *c)
+		   const struct write_effect *c)
 {
 	KV_ASSERT((kind == ACCEPT_MINE) == (c != NULL));
 	hlc_t asked = op->asked_hlc;
@@ -228,22 +225,23 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	struct combination made = {.rec = r, .lin = actions_alloc(core->out, LIN_MAX * sizeof *made.lin)};
 	bool changes = c && c->status == KV_OK;
 	op->holders = 0;
-	op->next = VERSION_NONE;
-	op->next_holders = 0;
-	r->ver = op->ballot;
+	op->paxos.next = VERSION_NONE;
+	op->paxos.next_holders = 0;
+	r->ver = op->paxos.ballot;
 	r->strong = true;
 	r->fence = MAX(op->fence_max, m->fence);
 	if (changes) {
-		r->org = op->ballot;
-		change_fill(op, c, r);
-		made.value = c->value;
+		r->org = op->paxos.ballot;
+		r->rid = op->rid;
+		write_fill(&op->write, c, r);
+		made.value = write_stored(c);
 		update_note_attempt(core, op, c, combine_waiting(core, op, m, &made));
 	} else if (c) {
 		r->rid = op->rid;
 		r->result = c->result;
-		update_note_attempt(core, op, c, op->ballot);
+		update_note_attempt(core, op, c, op->paxos.ballot);
 	}
-	record_lineage_after(m, op->ballot.hlc, made.lin, made.lin_count, r);
+	record_lineage_after(m, op->paxos.ballot.hlc, made.lin, made.lin_count, r);
 	if (BUGGIFY(core, lineage_short))
 		record_lineage_shorten(r, (uint32_t)rng_below(&core->rng, 2));
 	if (changes) {
@@ -253,23 +251,23 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 		update_fill_same(op, m, r);
 		op_rewrite_fill(op, r);
 		req->replica.no_sync = op->no_sync;
-		core_lend_value(core, req, op->made);
+		core_lend_value(core, req, op->paxos.made);
 		update_plan_next(core, op, &req->replica);
 	} else if (kind == ACCEPT_EVENTUAL) {
-		update_fill_same(op, &op->eventual->rec, r);
-		core_lend_value(core, req, op->eventual->value);
+		update_fill_same(op, &op->task.record->rec, r);
+		core_lend_value(core, req, op->task.record->value);
 	} else {
 		update_fill_same(op, m, r);
 		core_lend_value(core, req, op->best.value);
 	}
-	if (kind == ACCEPT_REWRITE && !op_take_best(core, op, r, op->made)) {
+	if (kind == ACCEPT_REWRITE && !op_take_best(core, op, r, op->paxos.made)) {
 		update_again(core, op);
 		return;
 	}
 	op_begin(core, op, PHASE_ACCEPTING, op_majority(op));
 	req->id = op->id;
 	op->asked_hlc = asked;
-	op->accept_kind = kind;
+	op->paxos.accept_kind = kind;
 	op->rejected = 0;
 	op_send_all(core, op, update_accept_to(core, op), req);
 	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE)
@@ -315,28 +313,28 @@ static void update_promised(struct node_core *core, struct op *op, uint32_t posi
 
 static void update_done(struct node_core *core, struct op *op)
 {
-	if (row_majority(&op->row, op->next_holders))
-		turn_keep(op, op->next);
-	if (op->accept_kind == ACCEPT_IDENTITY) {
+	if (row_majority(&op->row, op->paxos.next_holders))
+		turn_keep(op, op->paxos.next);
+	if (op->paxos.accept_kind == ACCEPT_IDENTITY) {
 		update_answer_read(core, op);
 		return;
 	}
-	if (op->accept_kind == ACCEPT_EVENTUAL || op->accept_kind == ACCEPT_REWRITE)
-		op->version = op->ballot; /* what hints are about */
-	if (op->accept_kind == ACCEPT_ADOPT)
+	if (op->paxos.accept_kind == ACCEPT_EVENTUAL || op->paxos.accept_kind == ACCEPT_REWRITE)
+		op->version = op->paxos.ballot; /* what hints are about */
+	if (op->paxos.accept_kind == ACCEPT_ADOPT)
 		combine_found(core, op, op->version);
 	else
 		combine_accepted(core, op);
-	bool failed = op->accept_kind == ACCEPT_MINE && op->result == RESULT_FAILED;
-	if (failed || op->accept_kind == ACCEPT_FAILED)
+	bool failed = op->paxos.accept_kind == ACCEPT_MINE && op->paxos.result == RESULT_FAILED;
+	if (failed || op->paxos.accept_kind == ACCEPT_FAILED)
 		update_answer_failed(core, op);
-	else if (op->accept_kind == ACCEPT_REWRITE)
+	else if (op->paxos.accept_kind == ACCEPT_REWRITE)
 		op_rewrite_answer(core, op);
 	else
-		op_answer_written(core, op, op->version, op->result);
-	if (op->accept_kind == ACCEPT_MINE)
-		op->version = op->ballot; /* hints cover the writes that were combined with this one */
-	if (op->accept_kind == ACCEPT_FAILED)
+		op_answer_written(core, op, op->version, op->paxos.result);
+	if (op->paxos.accept_kind == ACCEPT_MINE)
+		op->version = op->paxos.ballot; /* hints cover the writes that were combined with this one */
+	if (op->paxos.accept_kind == ACCEPT_FAILED)
 		op_free(core, op);
 	else if (quorum_complete(&op->quorum))
 		op_finish_write(core, op);
@@ -347,9 +345,9 @@ static void update_done(struct node_core *core, struct op *op)
 static void update_accepted(struct node_core *core, struct op *op, uint32_t position, const struct msg *m)
 {
 	bool acked = m->answer.answer == ANSWER_ACK;
-	bool next = acked && !version_is_none(op->next) && version_equal(m->answer.promise, op->next);
+	bool next = acked && !version_is_none(op->paxos.next) && version_equal(m->answer.promise, op->paxos.next);
 	op->holders |= acked ? 1u << position : 0;
-	op->next_holders |= next ? 1u << position : 0;
+	op->paxos.next_holders |= next ? 1u << position : 0;
 	op->rejected |= m->answer.answer == ANSWER_REJECT ? 1u << position : 0;
 	if (!quorum_add(&op->quorum, position, acked))
 		return;
@@ -370,8 +368,8 @@ static void update_accepted(struct node_core *core, struct op *op, uint32_t posi
 static bool update_by_promise(struct node_core *core, struct op *op)
 {
 	const struct record *base;
-	struct change c;
-	if (op->attempt_count > 0 || !turn_use(core, op, &op->ballot, &base))
+	struct write_effect c;
+	if (op->paxos.attempt_count > 0 || !turn_use(core, op, &op->paxos.ballot, &base))
 		return false;
 	if (!op_reaches_majority(core, op))
 		return false;
@@ -381,7 +379,7 @@ static bool update_by_promise(struct node_core *core, struct op *op)
 		     : base->intent || !update_change(core, op, base, !base->tombstone, base->fence, &c) ||
 			       c.status != KV_OK)
 		return false;
-	op->asked_hlc = op->ballot.hlc;
+	op->asked_hlc = op->paxos.ballot.hlc;
 	COVER(update_by_promise);
 	core->stats.ballots_ahead++;
 	update_accept(core, op, base, rewrites ? ACCEPT_REWRITE : ACCEPT_MINE, rewrites ? NULL : &c);
@@ -390,7 +388,7 @@ static bool update_by_promise(struct node_core *core, struct op *op)
 
 void op_update_run(struct node_core *core, struct op *op)
 {
-	KV_ASSERT(op->turn);
+	KV_ASSERT(op->paxos.turn);
 	if (op_is_late(core, op))
 		update_give_up(core, op);
 	else if (!core->hooks.held(core, op) && !update_by_promise(core, op))
@@ -415,7 +413,7 @@ static void update_queue(struct node_core *core, struct op *op)
 	COVER(update_queued);
 	core->stats.ballots_queued++;
 	op_pause(core, op, PHASE_QUEUED, op->deadline_us);
-	op_rewrite_hurry(core, op->turn->running);
+	op_rewrite_hurry(core, op->paxos.turn->running);
 }
 
 void op_update_start(struct node_core *core, struct op *op)
@@ -429,7 +427,7 @@ void op_update_identity(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(update_is_read(op));
 	op->class = &op_update_class;
-	op->values_wanted = true;
+	op->paxos.values_wanted = true;
 	COVER(get_by_ballot);
 	core->stats.identity_rounds++;
 	update_prepare(core, op);
@@ -449,7 +447,7 @@ static void update_on_timer(struct node_core *core, struct op *op)
 		op_finish_write(core, op);
 	else if (op_is_late(core, op))
 		update_give_up(core, op);
-	else if (op->phase == PHASE_BACKOFF && !op->turn && !update_is_read(op))
+	else if (op->phase == PHASE_BACKOFF && !op->paxos.turn && !update_is_read(op))
 		update_queue(core, op);
 	else if (op->phase == PHASE_BACKOFF)
 		update_prepare(core, op);
@@ -462,7 +460,7 @@ static void update_restart(struct node_core *core, struct op *op)
 {
 	if (update_is_read(op))
 		op_get_start(core, op);
-	else if (op->attempt_count == ATTEMPTS_MAX)
+	else if (op->paxos.attempt_count == ATTEMPTS_MAX)
 		update_give_up(core, op);
 	else
 		update_prepare(core, op);

@@ -1,0 +1,320 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/model/write.h"
+
+#include <inttypes.h>
+
+#include "base/decimal.h"
+
+/* ---- requests ---- */
+
+static enum update_action basic_action(uint16_t opcode)
+{
+	switch (opcode) {
+	case OP_PUT:
+	case OP_CAS:
+		return UPDATE_SET;
+	case OP_DEL:
+		return UPDATE_DELETE;
+	case OP_ADD:
+		return UPDATE_INCR;
+	case OP_APPEND:
+		return UPDATE_APPEND;
+	default:
+		return 0;
+	}
+}
+
+void write_init(struct write *w, uint16_t opcode, const struct msg_request *r, struct blob *value)
+{
+	w->basic = opcode != OP_UPDATE;
+	/* ADD and APPEND have a TTL only from their bucket, and give it only to a key that they create. */
+	bool in_place = opcode == OP_ADD || opcode == OP_APPEND;
+	w->update = w->basic ? (struct msg_update){.action = basic_action(opcode),
+						   .keep_ttl = in_place,
+						   .ttl_if_new = in_place}
+			     : r->update;
+	w->condition = (struct write_condition){.has_expected = r->has_expected,
+						.has_hash = r->has_expected_hash,
+						.present = r->if_present,
+						.expected = r->expected,
+						.hash = r->expected_hash};
+	w->value = value;
+	w->delta = r->delta;
+	w->ttl_ms = r->ttl_ms;
+	w->fence = r->fence;
+}
+
+const char *write_update_flaw(const struct msg_request *r)
+{
+	const struct msg_update *u = &r->update;
+	size_t operand_size = r->value.size - u->match_size;
+	bool has_operand = u->action != UPDATE_KEEP && u->action != UPDATE_DELETE && u->action != UPDATE_INCR;
+	if (u->action < UPDATE_KEEP || u->action > UPDATE_INCR_FLOAT || (u->if_ttl & ~(uint32_t)IF_TTL_ALL))
+		return "this version does not support the update's action or its condition on the expiry";
+	if (r->ttl_ms != 0 && u->expires_ms != 0)
+		return "an update takes a time to live or a time of expiry, not both";
+	if (u->action == UPDATE_DELETE && (r->ttl_ms != 0 || u->expires_ms != 0))
+		return "a delete takes no expiry";
+	if (u->want_old && !update_can_return_old(u->action))
+		return "only an update that keeps, sets or deletes the value can return the previous one";
+	if (u->match_size > 0 && !u->if_match)
+		return "match_size needs if_match";
+	if ((operand_size > 0 && !has_operand) || (r->delta != 0 && u->action != UPDATE_INCR) ||
+	    (u->offset != 0 && u->action != UPDATE_SPLICE))
+		return "the update has a value, delta or offset that its action does not use";
+	if (u->action == UPDATE_SPLICE && operand_size == 0)
+		return "a splice needs at least one byte to write";
+	return NULL;
+}
+
+bool write_needs_value(const struct write *w)
+{
+	const struct msg_update *u = &w->update;
+	return u->want_old || u->if_match || u->action == UPDATE_KEEP || u->action > UPDATE_DELETE;
+}
+
+static struct slice operand_of(const struct write *w)
+{
+	KV_ASSERT(w->value && w->value->size >= w->update.match_size);
+	return slice_of(w->value->data, w->value->size - w->update.match_size);
+}
+
+/* ---- conditions ---- */
+
+/*
+ * The texts of the conditions that do not hold, or NULL. `kvctl verify` of released versions looks in them for "absent" and
+ * "fencing token", so these words appear exactly when they are the reason.
+ */
+
+static const char *broken_on_absent(const struct write *w)
+{
+	const struct write_condition *c = &w->condition;
+	const struct msg_update *u = &w->update;
+	bool needs_key = (c->has_expected && !version_is_none(c->expected)) || c->present || c->has_hash ||
+			 u->action == UPDATE_KEEP || u->if_match || u->if_ttl;
+	return needs_key ? "the key is absent" : NULL;
+}
+
+static const char *broken_on_value(const struct write *w, const struct record *old, uint64_t expires_ms)
+{
+	const struct write_condition *c = &w->condition;
+	const struct msg_update *u = &w->update;
+	uint64_t present = old->expires_ms ? old->expires_ms : UINT64_MAX;
+	uint64_t wanted = expires_ms ? expires_ms : UINT64_MAX;
+	if (c->has_expected && version_is_none(c->expected))
+		return "the key exists";
+	if (c->has_expected && !version_equal(old->org, c->expected))
+		return "the key has a different version";
+	if (c->has_hash && old->value_hash != c->hash)
+		return "the key has a different value";
+	if (u->if_match && !slice_equal(old->value, slice_of(w->value->data + operand_of(w).size, u->match_size)))
+		return "the key has a different value";
+	if (u->if_ttl & IF_TTL_NONE && old->expires_ms != 0)
+		return "the key has an expiry already";
+	if (u->if_ttl & IF_TTL_SOME && old->expires_ms == 0)
+		return "the key has no expiry";
+	if (u->if_ttl & IF_TTL_LATER && wanted <= present)
+		return "the new expiry is not later than the present one";
+	if (u->if_ttl & IF_TTL_EARLIER && wanted >= present)
+		return "the new expiry is not earlier than the present one";
+	return NULL;
+}
+
+/* ---- actions: each sets e->value, which stays NULL when out of memory, or refuses ---- */
+
+static const char too_large_text[] = "the value would exceed this node's size limit (limits.value_size)";
+
+static void refuse(struct write_effect *e, enum update_refusal refusal, const char *text)
+{
+	KV_ASSERT(!e->value);
+	e->status = refusal == REFUSAL_TOO_LARGE ? KV_TOO_LARGE : KV_CONDITION_FAILED;
+	e->update.refusal = refusal;
+	e->text = text;
+}
+
+struct slice write_number(int64_t number, char text[WRITE_NUMBER_SIZE])
+{
+	int size = snprintf(text, WRITE_NUMBER_SIZE, "%" PRId64, number);
+	KV_ASSERT(size > 0 && (uint32_t)size < WRITE_NUMBER_SIZE);
+	return slice_of(text, (size_t)size);
+}
+
+/** What a record keeps of a response that has VALUE, if EXISTS. VALUE is NULL if the client did not ask for it. */
+static uint64_t pack_value(bool exists, const struct slice *value)
+{
+	if (!exists)
+		return (uint64_t)PACKED_ABSENT << PACKED_TAG_SHIFT;
+	if (!value || value->size > PACKED_SIZE_MAX)
+		return (uint64_t)PACKED_OMITTED << PACKED_TAG_SHIFT;
+	uint64_t packed = (uint64_t)(PACKED_INLINE + value->size) << PACKED_TAG_SHIFT;
+	for (size_t i = 0; i < value->size; i++)
+		packed |= (uint64_t)value->data[i] << 8 * i;
+	return packed;
+}
+
+static void splice(struct slice old, size_t offset, struct slice operand, uint32_t size_max, struct write_effect *e)
+{
+	uint64_t size = MAX((uint64_t)old.size, (uint64_t)offset + operand.size);
+	if (size > size_max) {
+		refuse(e, REFUSAL_TOO_LARGE, too_large_text);
+		return;
+	}
+	e->value = blob_new_uninit(size);
+	if (!e->value)
+		return;
+	if (old.size > 0)
+		memcpy(e->value->data, old.data, old.size);
+	if (offset > old.size)
+		memset(e->value->data + old.size, 0, offset - old.size);
+	memcpy(e->value->data + offset, operand.data, operand.size);
+	e->result = size;
+	write_number((int64_t)size, e->number);
+}
+
+/** As decimal_parse, but leading zeros and "-0" are allowed within 20 bytes. */
+static bool parse_loosely(struct slice text, int64_t *ret)
+{
+	uint8_t canonical[20];
+	size_t sign = text.size > 0 && text.data[0] == '-', first = sign;
+	if (text.size == sign || text.size > sizeof canonical)
+		return false;
+	while (first + 1 < text.size && text.data[first] == '0')
+		first++;
+	if (text.data[first] == '-')
+		return false;
+	sign &= text.data[first] != '0';
+	canonical[0] = '-';
+	memcpy(canonical + sign, text.data + first, text.size - first);
+	return decimal_parse(slice_of(canonical, sign + text.size - first), ret);
+}
+
+static void increment(const struct write *w, const struct record *old, struct write_effect *e)
+{
+	int64_t sum = 0;
+	if (old && w->basic && !parse_loosely(old->value, &sum)) {
+		refuse(e, REFUSAL_NOT_INTEGER, "the value is not a 64-bit decimal integer");
+	} else if (old && !w->basic && !decimal_parse(old->value, &sum)) {
+		refuse(e, REFUSAL_NOT_INTEGER, "the value is not a 64-bit integer in canonical decimal form");
+	} else if (__builtin_add_overflow(sum, w->delta, &sum) || (w->basic && sum < RESULT_SUM_MIN)) {
+		refuse(e, REFUSAL_OVERFLOW, "the result would overflow a 64-bit integer");
+	} else {
+		e->value = blob_new(write_number(sum, e->number));
+		e->result = write_pack_sum(sum);
+	}
+}
+
+/** Only the coordinator computes, and replicas store its text: they agree even if their long doubles do not. */
+static void increment_float(const struct write *w, const struct record *old, uint32_t size_max,
+			    struct write_effect *e)
+{
+	long double present = 0, delta;
+	char text[DECIMAL_FLOAT_SIZE];
+	if (old && !decimal_parse_float(old->value, &present)) {
+		refuse(e, REFUSAL_NOT_FLOAT, "the value is not a floating-point number");
+	} else if (!decimal_parse_float(operand_of(w), &delta)) {
+		refuse(e, REFUSAL_NOT_FLOAT, "the increment is not a floating-point number");
+	} else if (!__builtin_isfinite(present + delta)) {
+		refuse(e, REFUSAL_NOT_FINITE, "the sum would not be a finite number");
+	} else {
+		struct slice sum = decimal_format_float(present + delta, text);
+		if (sum.size > size_max) {
+			refuse(e, REFUSAL_TOO_LARGE, too_large_text);
+			return;
+		}
+		e->value = blob_new(sum);
+		e->returned = blob_slice(e->value);
+		e->result = pack_value(/* exists= */ true, &sum);
+	}
+}
+
+static void act(const struct write *w, const struct record *old, uint32_t size_max, struct write_effect *e)
+{
+	struct slice value = old ? old->value : slice_of(NULL, 0);
+	switch (w->update.action) {
+	case UPDATE_KEEP:
+		e->value = blob_new(value);
+		return;
+	case UPDATE_SET:
+		e->value = w->update.match_size ? blob_new(operand_of(w)) : blob_ref(w->value);
+		return;
+	case UPDATE_DELETE:
+		return;
+	case UPDATE_APPEND:
+		splice(value, value.size, operand_of(w), size_max, e);
+		return;
+	case UPDATE_SPLICE:
+		splice(value, w->update.offset, operand_of(w), size_max, e);
+		return;
+	case UPDATE_INCR:
+		increment(w, old, e);
+		return;
+	case UPDATE_INCR_FLOAT:
+		increment_float(w, old, size_max, e);
+		return;
+	}
+	KV_UNREACHABLE("write_update_flaw admits no other action");
+}
+
+bool write_apply(const struct write *w, const struct record *old, const struct write_context *context,
+		 struct write_effect *ret)
+{
+	const struct msg_update *u = &w->update;
+	uint64_t expires_ms = w->ttl_ms ? context->now_ms + w->ttl_ms : u->expires_ms;
+	KV_ASSERT(!old || old->has_value || !write_needs_value(w));
+	*ret = (struct write_effect){.status = KV_OK, .update.existed = old != NULL};
+	if (old && u->want_old)
+		ret->returned = old->value;
+	const char *broken = old ? broken_on_value(w, old, expires_ms) : broken_on_absent(w);
+	if (w->fence != 0 && w->fence < context->fence)
+		refuse(ret, REFUSAL_FENCE, "a higher fencing token was used on the key");
+	else if (broken)
+		refuse(ret, REFUSAL_CONDITION, broken);
+	else
+		act(w, old, context->value_size_max, ret);
+	if (ret->status != KV_OK)
+		return true;
+	if (!ret->value && !write_deletes(w))
+		return false;
+	if (!update_can_return_old(u->action))
+		ret->update.existed = false; /* a retry could not recover it */
+	else if (!w->basic)
+		ret->result = pack_value(old != NULL, u->want_old ? &ret->returned : NULL);
+	ret->expires_ms = u->keep_ttl && old && (old->expires_ms || u->ttl_if_new) ? old->expires_ms : expires_ms;
+	ret->tombstone = write_deletes(w) || (ret->expires_ms != 0 && ret->expires_ms <= context->now_ms);
+	if (ret->tombstone)
+		ret->expires_ms = 0;
+	return true;
+}
+
+struct slice write_returned(const struct write_effect *e)
+{
+	return e->number[0] ? slice_str(e->number) : e->returned;
+}
+
+/* ---- records ---- */
+
+void write_fill(const struct write *w, const struct write_effect *e, struct record *r)
+{
+	KV_ASSERT(e->status == KV_OK);
+	r->result = e->result;
+	r->fence = MAX(r->fence, w->fence);
+	r->tombstone = e->tombstone;
+	r->has_value = !e->tombstone;
+	r->value = blob_slice(write_stored(e));
+	r->value_size = (uint32_t)r->value.size;
+	r->value_hash = e->tombstone ? 0 : hash64(r->value);
+	r->expires_ms = e->expires_ms;
+}
+
+void write_blindly(const struct write *w, uint64_t value_hash, struct version version, struct record *ret)
+{
+	KV_ASSERT(w->basic && (write_deletes(w) || w->update.action == UPDATE_SET));
+	*ret = (struct record){.ver = version, .org = version, .tombstone = write_deletes(w), .fence = w->fence};
+	if (ret->tombstone)
+		return;
+	ret->has_value = true;
+	ret->value = blob_slice(w->value);
+	ret->value_size = (uint32_t)ret->value.size;
+	ret->value_hash = value_hash;
+	ret->expires_ms = w->ttl_ms ? hlc_ms(version.hlc) + w->ttl_ms : 0;
+}

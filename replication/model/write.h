@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * What a write makes of a key: the one place that checks conditions and computes new values.
+ *
+ * PUT, DEL, CAS, ADD, APPEND, UPDATE and the steps of a transaction all become a struct write when they arrive, so they cannot
+ * disagree about a condition, a number or an expiry. The functions are pure: the same write on the same record has the same effect.
+ */
+#ifndef KV_REPLICATION_MODEL_WRITE_H
+#define KV_REPLICATION_MODEL_WRITE_H
+
+#include "replication/model/record.h"
+
+/** What a client requires of the present value. All that is set must hold. */
+struct write_condition {
+	bool has_expected, has_hash, present;
+	struct version expected; /* none: the key is absent */
+	uint64_t hash;
+};
+
+struct write {
+	struct msg_update update; /* the action, 0 for a request that writes nothing, and its options */
+	struct write_condition condition;
+	struct blob
+		*value; /* borrowed: the operand, then the bytes for if_match; NULL if the request has neither */
+	int64_t delta;
+	uint64_t ttl_ms;
+	uint64_t fence;
+	/* Any request but UPDATE. ADD accepts leading zeros, and a record's result says nothing of the previous value. */
+	bool basic;
+};
+
+/** Room for a 64-bit number as text. */
+#define WRITE_NUMBER_SIZE 24u
+
+struct write_effect {
+	enum kv_status status; /* KV_OK: the key changes. Otherwise why not */
+	const char *text;      /* static; NULL with KV_OK */
+	bool tombstone;
+	struct blob
+		*value;  /* that the action made, even if it has expired at once; the caller owns this reference */
+	uint64_t result; /* as the record keeps it */
+	uint64_t expires_ms; /* of the new value; 0: never */
+	struct msg_update_result update;
+	/* Private, for write_returned. */
+	struct slice returned;
+	char number[WRITE_NUMBER_SIZE];
+};
+
+/** What an effect depends on besides the write and the record. */
+struct write_context {
+	uint64_t fence;  /* of the key */
+	uint64_t now_ms; /* on the cluster's clock */
+	uint32_t value_size_max;
+};
+
+/** Translates the request R with OPCODE. VALUE holds its value. */
+void write_init(struct write *w, uint16_t opcode, const struct msg_request *r, struct blob *value);
+
+/** Why the UPDATE request R is invalid, or NULL. Static storage. */
+const char *write_update_flaw(const struct msg_request *r);
+
+/** True if W removes its key's value, whatever that is. */
+static inline bool write_deletes(const struct write *w) { return w->update.action == UPDATE_DELETE; }
+
+/** True for a put or delete whose effect does not depend on the record at all. */
+static inline bool write_is_blind(const struct write *w)
+{
+	const struct write_condition *c = &w->condition;
+	bool replaces = w->basic && (w->update.action == UPDATE_SET || write_deletes(w));
+	return replaces && !c->has_expected && !c->has_hash && !c->present && w->fence == 0;
+}
+
+/** True if the effect depends on the bytes of the present value. */
+bool write_needs_value(const struct write *w);
+
+/** Evaluates W on OLD, which is NULL if the key is absent. False when out of memory; RET then owns nothing. */
+MUST_USE bool write_apply(const struct write *w, const struct record *old, const struct write_context *context,
+			  struct write_effect *ret);
+
+/** The value that the key gets; NULL for a tombstone. */
+static inline struct blob *write_stored(const struct write_effect *e) { return e->tombstone ? NULL : e->value; }
+
+/** The value in the response to an UPDATE. It points into E, its value or the old record. */
+struct slice write_returned(const struct write_effect *e);
+
+/** Gives R the content of E, the effect of W with status KV_OK. R's versions, request ID and lineage stay. */
+void write_fill(const struct write *w, const struct write_effect *e, struct record *r);
+
+/** The record of the put or delete W, whose value has VALUE_HASH, under VERSION and without a look at the old one. */
+void write_blindly(const struct write *w, uint64_t value_hash, struct version version, struct record *ret);
+
+/** A sum or a size as clients see it: decimal text, written into TEXT. */
+struct slice write_number(int64_t number, char text[WRITE_NUMBER_SIZE]);
+
+/** What a record keeps of a sum. The two lowest sums are taken by refusals, so they share a result with the third. */
+static inline uint64_t write_pack_sum(int64_t sum) { return (uint64_t)MAX(sum, RESULT_SUM_MIN); }
+
+/** A result that is a value: the top byte is one of these, plus the size for PACKED_INLINE. The bytes follow from the lowest up. */
+enum { PACKED_ABSENT, PACKED_OMITTED, PACKED_INLINE, PACKED_TAG_SHIFT = 56, PACKED_SIZE_MAX = 7 };
+
+#endif

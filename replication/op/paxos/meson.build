@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+replication_sources += files(
+  'ballot.c',
+  'combine.c',
+  'decide.c',
+  'direct.c',
+  'fate.c',
+  'op_delegate.c',
+  'op_rewrite.c',
+  'recall.c',
+  'turn.c',
+)

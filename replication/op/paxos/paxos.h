@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The proposer of per-key Paxos, in the form of CASPaxos: a key's record is the state, and there is no log and no leader.
+ * replica/acceptor.h is the other half, and tests/model/coordinator.cc has the same rules.
+ *
+ * The problem: any replica may coordinate a read-modify-write, and may fail at any point. Writes must be linearizable and take effect
+ * at most once, although a write that only some replicas accepted may later be finished by someone else, or never.
+ *
+ * Terms:
+ *
+ *   ballot    a version that a proposer draws from its clock, and the two rounds that it runs under it
+ *   strong    a copy that a replica stored while it had promised no higher ballot; any other copy is weak
+ *   stable    a record that a quorum holds strongly, so that every higher ballot meets it or a descendant
+ *   attempt   one ACCEPT that carries the operation's own effect
+ *   lineage   the attempts that a record was built on, which the record lists
+ *   fate      whether an attempt took effect, never will, or is still open (fate.h)
+ *   turn      the queue of this core's writes on one key (turn.h)
+ *
+ * Steps, and the rule that each keeps:
+ *
+ *   1. PREPARE (ballot.c). A quorum promises to refuse lower ballots, and returns its records. The greatest of them is the base.
+ *      Rule: the base is, or descends from, every record that was stable before.
+ *   2. Settle the past (fate.c). An earlier attempt that took effect is the result. If one is open, ask again.
+ *      Rule: a new attempt is made only when all earlier ones are dead, so a request takes effect at most once.
+ *   3. Evaluate (decide.c, model/write.h). The write is applied to the base, and waiting writes to its result (combine.h).
+ *      Rule: a read or a failed condition is reported only from a stable record, and an expiry only once it is a tombstone.
+ *   4. ACCEPT (ballot.c). The replicas store the new record, with the base in its lineage.
+ *      Rule: success is reported only when a quorum has made it durable. Any other end is in doubt while an attempt is open.
+ *
+ * Two shortcuts save the first round. A blind write depends on no base, so it begins with ACCEPT (direct.c). On a busy key, each ACCEPT
+ * also asks for the promise of the next ballot (turn.h). If either is refused, the write goes on with step 1.
+ *
+ * An operation belongs to the proposer from op_direct_start, op_update_start or op_update_identity (op.h) until it is answered and freed.
+ * This header is for the files of this folder.
+ */
+#ifndef KV_REPLICATION_OP_PAXOS_PAXOS_H
+#define KV_REPLICATION_OP_PAXOS_PAXOS_H
+
+#include "replication/op/claim.h"
+#include "replication/op/op.h"
+
+/** A strong read that needs a ballot: it writes no value of its own. */
+static inline bool update_is_read(const struct op *op) { return op->opcode == OP_GET; }
+
+/**
+ * write_apply with this node's limits and the bucket's quota; the new value then lies in op->paxos.made. A time to live starts now, since the ballot may have
+ * been promised long ago.
+ */
+MUST_USE static inline bool update_change(struct node_core *core, struct op *op, const struct record *m,
+					  bool visible, uint64_t fence, struct write_effect *ret)
+{
+	struct write_context context = {
+		.fence = fence, .now_ms = hlc_ms(core_clock(core)), .value_size_max = core->config.value_size_max};
+	if (!write_apply(&op->write, visible ? m : NULL, &context, ret))
+		return false;
+	blob_unref(op->paxos.made);
+	op->paxos.made = ret->value;
+	if (core->hooks.claim && ret->status == KV_OK &&
+	    !op_claim(core, op,
+		      op_key_bytes(op, !ret->tombstone, blob_slice(write_stored(ret)).size) -
+			      op_key_bytes(op, visible, m->value_size)))
+		*ret = (struct write_effect){.status = KV_NO_SPACE, .text = QUOTA_FULL_TEXT};
+	return true;
+}
+
+static inline void update_note_failure(struct op *op, const struct write_effect *e)
+{
+	KV_ASSERT(e->status != KV_OK);
+	op->paxos.failure = (struct paxos_failure){.status = e->status, .text = e->text};
+	if (!op->write.basic)
+		op->paxos.failure.update = e->update;
+}
+
+/** Next ballot after a while, unless no majority can be reached or time is up. */
+void update_again(struct node_core *core, struct op *op);
+
+/** M's life ends before the ballot: whoever says so must first make it so, for a lower ballot may have seen it alive. */
+bool update_is_expired(const struct op *op, const struct record *m);
+
+/** Gives R the content of M, for the ballot; a tombstone if M is absent or its life has ended. */
+void update_fill_same(const struct op *op, const struct record *m, struct record *r);
+
+/** The record that is to be written anew must be whole; asks for it, and returns false, if not. */
+MUST_USE bool update_has_value(struct node_core *core, struct op *op, const struct record *m);
+
+/** True if M is absent, or a majority holds it strongly. */
+bool update_is_stable(const struct op *op, const struct record *m);
+
+/** C is about to be sent as OP's attempt under VERSION. */
+void update_note_attempt(struct node_core *core, struct op *op, const struct write_effect *c,
+			 struct version version);
+
+/** Has a majority accept, on top of M: with C the operation's own attempt (a failed C: M and that outcome), else M itself. */
+void update_accept(struct node_core *core, struct op *op, const struct record *m, enum accept_kind kind,
+		   const struct write_effect *c);
+
+/** A majority has promised: decides what follows. */
+void update_evaluate(struct node_core *core, struct op *op);
+
+/** Answers a read from what a majority holds at the ballot, or asks again if time decides otherwise. */
+void update_answer_read(struct node_core *core, struct op *op);
+
+/** Answers that the condition does not hold, with what is there instead. */
+void update_answer_failed(struct node_core *core, struct op *op);
+
+#endif

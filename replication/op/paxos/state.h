@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** What an operation keeps as a Paxos proposer. paxos.h defines the terms. Bits are positions in the replica set. */
+#ifndef KV_REPLICATION_OP_PAXOS_STATE_H
+#define KV_REPLICATION_OP_PAXOS_STATE_H
+
+#include "base/ilist.h"
+#include "replication/model/record.h"
+
+struct recall_note;
+struct turn;
+
+/** What an accept round writes. */
+enum accept_kind {
+	ACCEPT_MINE,     /* the operation's own value */
+	ACCEPT_ADOPT,    /* the record as it is: an attempt of this operation is in it */
+	ACCEPT_IDENTITY, /* the record as it is, for a read */
+	ACCEPT_EVENTUAL, /* the eventual write that the operation finishes */
+	ACCEPT_REWRITE,  /* what a transaction's command makes of the record */
+	ACCEPT_FAILED,   /* the record as it is, for a condition that does not hold */
+};
+
+/** Why a write is refused. It is reported once the record that refuses it is stable. */
+struct paxos_failure {
+	enum kv_status status;
+	const char *text; /* static */
+	struct msg_update_result update;
+};
+
+struct paxos_state {
+	/* the present ballot */
+	struct version ballot;
+	enum accept_kind accept_kind;
+	bool values_wanted; /* the next PREPARE asks for values */
+	bool promised;      /* a quorum has promised at least once */
+	struct blob *made;  /* owned: the new value */
+	uint64_t result;    /* of the attempt in flight, as its record keeps it */
+	struct paxos_failure failure;
+
+	/* its place among the ballots of this core on the key */
+	struct turn *turn; /* NULL: none */
+	struct ilink turn_link;
+	struct version next;   /* ballot asked for with the present ACCEPT; none if not */
+	uint32_t next_holders; /* bits: have promised it */
+
+	/* direct writes */
+	uint32_t direct_tries;
+	bool fenced;   /* a replica holds a fencing token */
+	uint32_t out;  /* bits: rejected the attempt, and never had it */
+	uint32_t dead; /* bits: the same, and never can have it; all of them hold dead_under */
+	struct version dead_under;
+	uint32_t forgotten_count;
+	struct version forgotten[DIRECT_TRIES_MAX]; /* attempts that the responses to them proved dead */
+
+	/* attempts */
+	bool attempt_open;         /* one was sent and not proven dead */
+	bool traced;               /* one was made, here or elsewhere */
+	bool late;                 /* so long after t0 that the client may have tried again elsewhere */
+	bool unknowable;           /* the fate of the request cannot be determined any more */
+	hlc_t collected;           /* deletions up to it may have been purged without a trace */
+	struct recall_note *notes; /* UPDATE: the responses to them (recall.h) */
+	uint32_t attempt_count;
+	uint8_t below_ballot[ATTEMPTS_MAX];    /* clock units from each attempt up to the ballot that combined it */
+	struct version attempts[ATTEMPTS_MAX]; /* not initialised beyond attempt_count */
+};
+
+static inline void paxos_state_check(const struct paxos_state *p)
+{
+	KV_VERIFY_ASSERT(p->attempt_count <= ATTEMPTS_MAX);
+	KV_VERIFY_ASSERT(p->forgotten_count <= p->direct_tries && p->direct_tries <= DIRECT_TRIES_MAX);
+	KV_VERIFY_ASSERT((p->dead & ~p->out) == 0);
+	KV_VERIFY_ASSERT(p->next_holders == 0 || !version_is_none(p->next));
+	KV_VERIFY_ASSERT(p->turn || !ilink_is_linked(&p->turn_link));
+}
+
+#endif
