@@ -69,6 +69,7 @@ enum kv_status codec_encode_hello(struct codec_out *out, const struct msg *m)
 	CODEC_SET_BYTES(&pb, auth_mechanisms, h->auth_mechanisms);
 	CODEC_SET(&pb, status, h->status);
 	CODEC_SET_BYTES(&pb, message, h->message);
+	CODEC_SET_BYTES(&pb, user, h->user);
 	struct mark_room room;
 	pb.n_marks = h->marks.count;
 	pb.marks = put_marks(h->marks, &room);
@@ -99,6 +100,7 @@ enum kv_status codec_decode_hello(struct codec_in *in, const ProtobufCMessage *m
 	h->auth_mechanisms = codec_get_bytes(&pb->auth_mechanisms);
 	h->status = (enum kv_status)pb->status;
 	h->message = codec_get_bytes(&pb->message);
+	h->user = codec_get_bytes(&pb->user);
 	return get_marks(in, pb->marks, pb->n_marks, &h->marks);
 }
 

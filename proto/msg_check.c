@@ -31,6 +31,7 @@ enum kv_status body_check_hello(const struct msg *m)
 	bool refused = m->reply && h->status != KV_OK;
 	CHECK(valid(h->proto_min <= h->proto_max && (refused || h->proto_min > 0)));
 	CHECK(at_most(h->name.size, NAME_SIZE_MAX));
+	CHECK(at_most(h->user.size, NAME_SIZE_MAX));
 	CHECK(at_most(h->peer_address.size, ADDRESS_SIZE_MAX));
 	CHECK(at_most(h->http_address.size, ADDRESS_SIZE_MAX));
 	CHECK(at_most(h->auth_mechanisms.size, AUTH_MECHANISMS_SIZE_MAX));

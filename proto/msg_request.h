@@ -35,6 +35,7 @@ struct msg_hello {
 	struct progress_marks marks;  /* between nodes: the receiver's, and in a request the sender's own */
 	enum kv_status status;        /* reply only: KV_OK, or why the connection is refused */
 	struct slice message;         /* reply only */
+	struct slice user;            /* reply only: whom the client's certificate names; empty: nobody */
 };
 
 /** W3C trace context. trace_id zero: none. */

@@ -179,7 +179,8 @@ static void make_request_id(struct node_core *core, struct op *op)
 	if (!request_id_is_none(op->rid) || op->opcode == OP_GET || op_is_page(op->opcode))
 		return;
 	uint64_t client = hash_u64(core->config.boot_nonce + core->self);
-	op->rid = (struct request_id){.client = client | 1, .seq = core_next_id(core)};
+	const struct request_id plain = {.client = client | 1, .seq = core_next_id(core)};
+	op->rid = request_id_make(plain, OWNER_NODE, op->level == LEVEL_STRONG ? REQUEST_STRONG : REQUEST_WEAK);
 	op->t0 = 0;
 	op->retry = false;
 }

@@ -132,13 +132,6 @@ static void set_condition(struct msg_request *m, const struct kv_options *o)
 		m->expected_hash = *o->expected_hash;
 }
 
-static void set_name(struct request *r, const struct kv_write_id *id)
-{
-	r->msg.request.rid = (struct request_id){.client = id->client, .seq = id->seq};
-	r->msg.request.t0 = id->t0;
-	r->attempts_before = id->attempt;
-}
-
 static void set_write(struct request *r, const struct call_what *what, const struct kv_options *o)
 {
 	struct msg_request *m = &r->msg.request;
@@ -155,7 +148,7 @@ static void set_write(struct request *r, const struct call_what *what, const str
 	m->fence = o->fence;
 	set_condition(m, o);
 	if (o->write)
-		set_name(r, o->write);
+		request_set_id(r, o->write);
 }
 
 void call_set_session(struct kv_client *client, struct request *r, struct kv_session *session)
@@ -207,7 +200,7 @@ enum kv_status call_prepare(struct kv_client *client, struct request *r, const s
 	}
 	m->staleness_ms = options->staleness_ms;
 	if (what->opcode == OP_OUTCOME)
-		set_name(r, &what->write);
+		request_set_id(r, &what->write);
 	else if (request_is_write(r))
 		set_write(r, what, options);
 	call_set_session(client, r, options->session);

@@ -208,11 +208,8 @@ static void prepare(struct kv_client *client, struct request *r, const struct kv
 		bool parsed = traceparent_parse(o->traceparent, &m->trace);
 		KV_ASSERT(parsed); /* the options are complete */
 	}
-	if (!id)
-		return;
-	m->rid = (struct request_id){.client = id->client, .seq = id->seq};
-	m->t0 = id->t0;
-	r->attempts_before = id->attempt;
+	if (id)
+		request_set_id(r, id);
 }
 
 /** R borrows the steps of TXN, and holds a reference to the session. */
@@ -233,9 +230,9 @@ static enum kv_status prepare_commit(struct kv_client *client, struct request *r
 	if (status != KV_OK)
 		return status;
 	request_init(r, OP_TXN, TARGET_KEY, txn_writes(&steps) || o.write ? RETRY_FOUND : RETRY_READ, done);
-	prepare(client, r, &o, o.write);
 	r->key_hash = key_hash(steps.steps[0].key);
 	r->msg.request.txn = steps;
+	prepare(client, r, &o, o.write);
 	r->session = o.session ? session_ref(o.session) : NULL;
 	return KV_OK;
 }

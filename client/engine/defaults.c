@@ -69,6 +69,15 @@ void defaults_follow(struct kv_client *client, struct request *r, const struct k
 	if (!given)
 		given = &none;
 	bool writes = request_is_write(r), unnamed = given->level == KV_LEVEL_DEFAULT && !given->no_sync;
+	enum request_label label = request_id_label(m->rid);
+	/* Other tries may have met another policy or configuration, so the ID decides. */
+	if (r->id_given && unnamed && (label == REQUEST_STRONG || label == REQUEST_SAVED)) {
+		m->level = LEVEL_STRONG;
+		m->acks = ACKS_DEFAULT;
+		m->no_sync = false;
+		r->safety = RETRY_FOUND;
+		return;
+	}
 	struct defaults_open *open = &m->open;
 	*open = (struct defaults_open){.level = unnamed && !given->session && !config->has_level,
 				       .acks = writes && given->acks == KV_ACKS_DEFAULT && !config->has_acks,
@@ -139,7 +148,7 @@ static void reapply(struct request *r, uint64_t packed)
 {
 	struct engine *e = r->engine;
 	struct msg_request *m = &r->msg.request;
-	if (m->level == LEVEL_STRONG && (r->maybe_applied || r->attempts_before > 0)) {
+	if (m->level == LEVEL_STRONG && (r->maybe_applied || r->id_given)) {
 		m->defaults = packed; /* strong meets every policy */
 		return;
 	}
@@ -160,7 +169,7 @@ enum defaults_next defaults_learn(struct request *r, const struct msg *reply)
 	if (packed == 0 || packed == m->defaults)
 		return DEFAULTS_GO_ON;
 	remember(&client_of(r)->defaults, m->bucket, packed);
-	/* Not so for attempts_before: an ID has no level, and a new client repeats a strong write by this very path. */
+	/* Not so for id_given: an ID without a label has no level, and a new client repeats a strong write by this path. */
 	if (r->maybe_applied && m->level != LEVEL_STRONG && level_under(r, packed) == LEVEL_STRONG)
 		return DEFAULTS_IN_DOUBT;
 	reapply(r, packed);

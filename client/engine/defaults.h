@@ -10,7 +10,7 @@
  * Retries name the defaults too, so no write is acknowledged below the policy. Only strong tries recognize each other, so
  * a write that may have been applied never changes between strong and the other levels: a strong one stays strong, and
  * another one ends in doubt if its bucket asks for strong. Nothing proves that its first node refused it, because that
- * node may have had an older catalog.
+ * node may have had an older catalog. The label of its ID (proto/request_id.h) keeps this rule for a caller who repeats it.
  *
  * The client owns the cache, and only its I/O thread uses it. No call fails.
  */

@@ -165,7 +165,7 @@ static size_t request_bytes(const struct request *r)
 	return opcode_body(r->msg.opcode, false) == BODY_REQUEST ? request_size(&r->msg.request) : 0;
 }
 
-enum kv_status engine_submit(struct engine *e, struct request *const *requests, size_t count, struct kv_error *err)
+static enum kv_status submit(struct engine *e, struct request *const *requests, size_t count, struct kv_error *err)
 {
 	enum kv_status status = fork_resume(e, err);
 	if (status != KV_OK)
@@ -194,6 +194,12 @@ enum kv_status engine_submit(struct engine *e, struct request *const *requests, 
 				    "the client's queue is full (%u requests or %u MiB): wait for some to finish",
 				    SUBMITTED_MAX, SUBMITTED_BYTES_MAX >> 20);
 	return KV_OK;
+}
+
+enum kv_status engine_submit(struct engine *e, struct request *const *requests, size_t count, struct kv_error *err)
+{
+	enum kv_status status = submit(e, requests, count, err);
+	return status == KV_OK ? KV_OK : request_refuse(requests[0], status, err);
 }
 
 void engine_close(struct engine *e, unsigned drain_ms)

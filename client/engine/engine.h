@@ -57,6 +57,7 @@ struct engine {
 	struct iheap timers;
 	usec_t armed_us;    /* when timer_event fires: never later than the first timer is due */
 	struct lanes lanes; /* names of writes */
+	uint64_t owner;     /* of the link that opened last: for IDs that are made in advance */
 	usec_t tls_read_us; /* when certificates were read again last */
 	struct request map_request;
 	bool map_wanted;           /* map_request is under way */

@@ -18,9 +18,12 @@ enum {
 	ATTEMPT_MIN_MS = 20, /* less than this left: no try after the present one */
 };
 
+#define WEAK_TRY_TEXT                                                                                              \
+	"the write must be strong, but a try at a weaker level may have been applied; read the key, or write it again with a new request ID"
+
 static void on_timer(struct timer *timer);
 
-/** True if R's name may be that of a transaction, which any user who knows the name can cancel. */
+/** True if R's name may be that of a transaction. A node that knows no owners lets any user cancel it by its name. */
 static bool needs_secret_name(const struct request *r)
 {
 	return r->msg.opcode == OP_TXN || r->target == TARGET_CLOCK;
@@ -53,7 +56,44 @@ struct kv_write_id request_write_id(const struct request *r)
 	};
 }
 
+void request_set_id(struct request *r, const struct kv_write_id *id)
+{
+	struct msg_request *m = &r->msg.request;
+	m->rid = (struct request_id){.client = id->client, .seq = id->seq};
+	m->t0 = id->t0;
+	r->attempts_before = id->attempt;
+	r->has_time = true;
+	/* `attempt` proves nothing: it may have been saved before a try that the caller does not know of. */
+	r->id_given = request_is_write(r) && (r->msg.opcode != OP_TXN || txn_writes(&m->txn));
+}
+
 /* ---- Ending ---- */
+
+/* The code alone must not claim that nothing happened. */
+static void set_in_doubt(const struct request *r, struct kv_error *error)
+{
+	error->in_doubt = true;
+	error->write = request_write_id(r);
+	if (status_class(error->status) != STATUS_DOUBT)
+		error->status = KV_IN_DOUBT;
+}
+
+enum kv_status request_refuse(const struct request *r, enum kv_status status, struct kv_error *err)
+{
+	if (!r->id_given)
+		return status;
+	if (err)
+		set_in_doubt(r, err);
+	return KV_IN_DOUBT;
+}
+
+/* True if the error of R holds for every try: the request itself is wrong, or the refusal is its stored outcome. */
+static bool fails_every_try(const struct request *r)
+{
+	const struct msg *reply = r->reply && r->reply->msg.opcode == r->msg.opcode ? &r->reply->msg : NULL;
+	return r->error.status == KV_INVALID ||
+	       (reply && (reply->result.txn.failed > 0 || reply->result.update.refusal == REFUSAL_TOO_LARGE));
+}
 
 /* Takes R out of the list or link it is in. */
 static void request_detach(struct request *r, bool gave_up)
@@ -83,16 +123,14 @@ static void request_finish(struct request *r, bool answered_in_doubt)
 	struct engine *e = r->engine;
 	enum kv_status status = r->error.status;
 	bool ok = status_class(status) == STATUS_DONE;
-	r->error.in_doubt = request_is_write(r) && !ok && (r->maybe_applied || answered_in_doubt);
-	/* The code alone must not claim that nothing happened. */
-	if (r->error.in_doubt && status_class(status) != STATUS_DOUBT)
-		r->error.status = KV_IN_DOUBT;
-	if (r->error.in_doubt)
-		r->error.write = request_write_id(r);
+	bool sent_elsewhere = !ok && r->id_given && !fails_every_try(r);
+	r->error.in_doubt = false;
+	if (request_is_write(r) && !ok && (r->maybe_applied || answered_in_doubt || sent_elsewhere))
+		set_in_doubt(r, &r->error);
 	if (status == KV_OK)
 		r->error.message[0] = '\0';
 	if (r->in_lane && !needs_secret_name(r))
-		lanes_end(&e->lanes, r->msg.request.rid, r->error.in_doubt);
+		lanes_end(&e->lanes, r->lane, r->error.in_doubt);
 	r->in_lane = false;
 	r->phase = REQUEST_DONE;
 	r->at = NULL;
@@ -354,6 +392,15 @@ static struct link *nth_link(const struct engine *e, uint32_t nth)
 	return NULL;
 }
 
+/* The label fits the last try that may have had an effect. */
+static void label_id(struct request *r, uint64_t owner)
+{
+	struct msg_request *m = &r->msg.request;
+	enum request_label label = m->level == LEVEL_STRONG ? REQUEST_STRONG : REQUEST_WEAK;
+	if (r->in_lane && !r->maybe_applied)
+		m->rid = request_id_make(r->lane, owner, r->target == TARGET_CLOCK ? REQUEST_SAVED : label);
+}
+
 /* A node that has told the map has told the time as well, unless it waits for its own clock, or others disagree with it: then others tell. */
 static void settle_clock(struct request *r)
 {
@@ -368,6 +415,7 @@ static void settle_clock(struct request *r)
 		request_fail(r, KV_NOT_READY, "no node has reported the cluster time yet");
 		return;
 	}
+	label_id(r, r->engine->owner);
 	set_error(r, KV_OK, "%s", "");
 	request_finish(r, false);
 }
@@ -408,9 +456,20 @@ static bool settle_map_needs(struct request *r)
 	return false;
 }
 
+/* A strong try would not find what a weaker one did, and could apply the write a second time. */
+static bool would_outgrow_id(const struct request *r)
+{
+	const struct msg_request *m = &r->msg.request;
+	return r->id_given && m->level == LEVEL_STRONG && request_id_label(m->rid) == REQUEST_WEAK;
+}
+
 void request_route(struct request *r)
 {
 	KV_ASSERT(r->phase == REQUEST_READY);
+	if (would_outgrow_id(r)) {
+		request_fail(r, KV_IN_DOUBT, WEAK_TRY_TEXT);
+		return;
+	}
 	if (settle_map_needs(r))
 		return;
 	struct link *link = pick_link(r);
@@ -435,17 +494,12 @@ void request_route(struct request *r)
 		pause_request(r, 0);
 }
 
-/* A name of its own, unless the submitter gave it one, which has its time. */
-static void give_name(struct request *r)
+/* The ID follows when the write is sent, because its label depends on the connection and the level. */
+static void take_lane(struct request *r)
 {
-	struct msg_request *m = &r->msg.request;
-	r->has_time = m->rid.client != 0;
-	r->in_lane = !r->has_time;
-	if (r->in_lane && needs_secret_name(r))
-		m->rid = lanes_take_secret(&r->engine->lanes, rng_entropy());
-	else if (r->in_lane)
-		m->rid = lanes_take(&r->engine->lanes, r->key_hash);
-	KV_ASSERT(!r->has_time || m->t0 != 0);
+	struct lanes *lanes = &r->engine->lanes;
+	r->in_lane = true;
+	r->lane = needs_secret_name(r) ? lanes_take_secret(lanes, rng_entropy()) : lanes_take(lanes, r->key_hash);
 }
 
 void request_start(struct request *r, struct engine *engine)
@@ -457,8 +511,8 @@ void request_start(struct request *r, struct engine *engine)
 	usec_t start_us = clock_mono_us() + r->delay_ms * USEC_PER_MSEC;
 	r->deadline_us = start_us + r->timeout_ms * USEC_PER_MSEC;
 	ilist_push_back(&engine->active, &r->active);
-	if (request_is_write(r) && opcode_is_client(r->msg.opcode))
-		give_name(r);
+	if (request_is_write(r) && opcode_is_client(r->msg.opcode) && !r->has_time)
+		take_lane(r);
 	defaults_apply(r);
 	request_assign_time(r);
 	if (r->delay_ms == 0) {
@@ -514,6 +568,8 @@ bool request_encode(struct request *r, uint64_t id, struct buf *out)
 		/* A node cannot rule out what a retry's first try did, so it doubts where it could refuse. A try that was
 		 * refused did nothing, and the next one is the first again. */
 		m->request.attempt = r->attempts_before + (r->maybe_applied ? r->sent_count : 0);
+		m->request.attempt = MAX(m->request.attempt, (uint32_t)r->id_given);
+		label_id(r, r->at->owner);
 		request_assign_time(r);
 		if (request_is_write(r) && !r->has_time)
 			r->safety = RETRY_ONCE; /* the node makes a name for it, another one each time */
@@ -678,6 +734,10 @@ void request_answered(struct request *r, struct reply *reply)
 		set_error(r, a.status, "%s (from %.80s)", kv_status_text(a.status), from->address);
 	if (status_class(a.status) == STATUS_DONE) {
 		observe_versions(&e->clock, &reply->msg);
+		/* Nodes cannot rule out an eventual write. */
+		if (r->msg.opcode == OP_OUTCOME && reply->msg.result.outcome == OUTCOME_NOT_APPLIED &&
+		    request_id_label(r->msg.request.rid) == REQUEST_WEAK)
+			reply->msg.result.outcome = OUTCOME_EXPIRED;
 		if (a.status == KV_OK && opcode_has(r->msg.opcode, KEY_WRITE))
 			cluster_clock_acknowledged(&e->clock, reply->msg.result.version.hlc);
 		if (!request_is_poll(r))
@@ -689,9 +749,7 @@ void request_answered(struct request *r, struct reply *reply)
 	}
 	enum defaults_next next = defaults_learn(r, &reply->msg);
 	if (next == DEFAULTS_IN_DOUBT) {
-		set_error(r, KV_IN_DOUBT,
-			  "the bucket's level is strong, but a try at a weaker level may have been applied; "
-			  "read the key, or write it again");
+		set_error(r, KV_IN_DOUBT, WEAK_TRY_TEXT);
 		request_finish(r, /* answered_in_doubt= */ true);
 		return;
 	}

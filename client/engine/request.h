@@ -23,6 +23,7 @@
 #include "client/model/options.h"
 #include "client/model/reply.h"
 #include "proto/msg.h"
+#include "proto/request_id.h"
 #include "proto/retry.h"
 
 struct engine;
@@ -73,6 +74,7 @@ struct request {
 	uint64_t key_hash;            /* TARGET_KEY */
 	uint32_t
 		attempts_before; /* of a write whose rid and t0 are given; of a poll, its replies that had no room */
+	bool id_given;           /* by the caller, so the write may have been sent before */
 	usec_t limit_us;         /* of a poll: waiting for room ends by then; 0: never */
 	struct kv_session *session; /* NULL: none; a reference, the submitter's to unref */
 	uint8_t session_token[SESSION_KEY_TOKEN_SIZE];
@@ -104,7 +106,8 @@ struct request {
 	usec_t sent_us;
 	uint64_t frame_start;                  /* offset in the link's output while SENT */
 	bool has_time;                         /* rid and t0 are set */
-	bool in_lane;                          /* rid is one of the engine's lanes */
+	bool in_lane;                          /* rid is made from `lane` */
+	struct request_id lane;                /* one of the engine's */
 	bool maybe_applied;                    /* a write that was sent once without a definite answer */
 	bool answered_in_round;                /* some node answered since `tried` was last cleared */
 	uint32_t tries;                        /* answered attempts and rounds without a connection */
@@ -126,6 +129,12 @@ static inline bool request_needs_map(const struct request *r)
 	return r->target == TARGET_MAP || r->target == TARGET_CLOCK || r->target == TARGET_ROW ||
 	       r->target == TARGET_NODE;
 }
+
+/** Names the write that R repeats or asks about. */
+void request_set_id(struct request *r, const struct kv_write_id *id);
+
+/** For a request that was not accepted: makes ERR (may be NULL) say so if it is in doubt all the same. Returns the status. */
+enum kv_status request_refuse(const struct request *r, enum kv_status status, struct kv_error *err);
 
 /** The name of a write once it has a time; zero before, and for other requests. */
 struct kv_write_id request_write_id(const struct request *r);

@@ -51,6 +51,7 @@ struct link {
 	struct ilink dirty;             /* the engine's list of those to flush */
 	node_id expected;               /* node of the map that should answer here, or NODE_NONE */
 	struct uuid node;               /* read-only: who answered last; zero: nobody yet */
+	uint64_t owner;                 /* read-only: the user of this connection, for request IDs */
 
 	/* Private. */
 	struct ilist queue;

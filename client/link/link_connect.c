@@ -210,6 +210,7 @@ static void link_open(struct link *link, const struct msg_hello *hello)
 	bool is_other = is_other_node(link, hello);
 	engine_timer_clear(e, &link->timer);
 	link->node = hello->node;
+	link->owner = e->owner = request_owner(e->config.user[0] ? slice_str(e->config.user) : hello->user);
 	link->window = MIN(e->config.max_inflight, hello->window ? hello->window : CONN_INFLIGHT_MAX);
 	link->state = LINK_OPEN;
 	link->address_first = (link->address_first + link->address_index) % link->addresses.count;

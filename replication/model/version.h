@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "proto/msg.h"
+#include "proto/request_id.h"
 
 #define VERSION_NONE        ((struct version){0, 0})
 #define VERSION_LEAST       ((struct version){0, 1}) /* above "never written", below every real version */
@@ -59,10 +60,11 @@ static inline bool request_id_equal(struct request_id a, struct request_id b)
 	return a.client == b.client && a.seq == b.seq;
 }
 
-/** True if A comes after B in the same lane: B is over for whoever sent it. */
+/** True if A comes after B in the same lane, which has one owner: B is over for whoever sent it. */
 static inline bool request_id_is_later(struct request_id a, struct request_id b)
 {
-	return a.client == b.client && (a.seq & b.seq & REQUEST_LANE) && a.seq > b.seq;
+	return a.client == b.client && (a.seq & b.seq & REQUEST_LANE) && a.seq > b.seq &&
+	       request_id_tag(a) == request_id_tag(b);
 }
 
 #endif

@@ -70,7 +70,7 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	op->rid = r->rid;
 	op->t0 = r->t0;
 	op->after = r->after ? r->after : r->t0;
-	op->retry = r->attempt > 0 || m->opcode == OP_OUTCOME;
+	op->retry = request_is_retry(r) || m->opcode == OP_OUTCOME;
 	write_init(&op->write, m->opcode, r, value);
 	op->bucket = r->bucket;
 	op->key = key;

@@ -438,12 +438,13 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	txn->deadline_us = op_deadline(r, arrived_us);
 	txn->writes = txn_writes(&r->txn);
 	txn->name = (struct txn_name){.rid = r->rid, .t0 = r->t0 ? r->t0 : core_clock(core)};
-	txn->retry = r->attempt > 0;
+	txn->retry = request_is_retry(r);
 	/* Each try of a read stands for itself. */
 	if (m->opcode == OP_TXN && (!txn->writes || request_id_is_none(r->rid))) {
 		uint64_t coordinator =
 			hash_u64(core->config.boot_nonce ^ hash_u64(core->self * SHARDS_MAX + core->config.shard));
-		txn->name.rid = (struct request_id){.client = coordinator | 1, .seq = core_next_id(core)};
+		const struct request_id plain = {.client = coordinator | 1, .seq = core_next_id(core)};
+		txn->name.rid = request_id_make(plain, OWNER_NODE, REQUEST_STRONG);
 		txn->retry = false;
 	}
 	if (r->txn.count > 0)

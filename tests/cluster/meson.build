@@ -56,6 +56,7 @@ cluster_tests = {
   'pause': [],
   'redis': [],
   'repair': [],
+  'saved_id': [],
   'shards': [],
   'tls': [],
   'transfers': [],

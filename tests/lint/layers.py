@@ -19,7 +19,7 @@ PROJECT = {
     'verify': ['base/*', 'verify/*'],
     'proto': ['base/*', 'proto/*'],
     'replication': ['base/*', 'replication/*', 'proto/msg.h', 'proto/limits.h', 'proto/keyhash.h',
-                    'proto/scan_merge.h', 'proto/scan_pager.h', 'proto/scan_position.h', 'proto/key_range.h'],
+                    'proto/scan_merge.h', 'proto/scan_pager.h', 'proto/scan_position.h', 'proto/key_range.h', 'proto/request_id.h'],
     'storage': ['base/*', 'storage/*'],
     'server': ['base/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
     'client': ['base/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],

@@ -35,6 +35,7 @@ static const char *differ_hello(const struct msg_hello *a, const struct msg_hell
 	SAME(window);
 	SAME(shards);
 	SAME_BYTES(auth_mechanisms);
+	SAME_BYTES(user);
 	SAME(status);
 	SAME_BYTES(message);
 	return differ_marks(&a->marks, &b->marks);

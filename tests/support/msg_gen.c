@@ -46,6 +46,7 @@ static void gen_hello(struct rng *rng, struct arena *arena, struct msg_hello *h)
 	h->auth_mechanisms = bytes(rng, arena, 0, AUTH_MECHANISMS_SIZE_MAX);
 	h->status = status(rng);
 	h->message = bytes(rng, arena, 0, MESSAGE_SIZE_MAX);
+	h->user = bytes(rng, arena, 0, NAME_SIZE_MAX);
 }
 
 static void gen_usage(struct rng *rng, struct arena *arena, struct msg_usage *u)

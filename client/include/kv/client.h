@@ -96,12 +96,15 @@ static inline struct kv_slice kv_slice_of(const void *data, size_t size)
  * A request ID. Together with the key, it permanently identifies one write and all its retries, from any client.
  * All zeros means none. You get it from a completed write (kv_item), from a write in doubt (kv_error), or in
  * advance from kv_write_id_new.
+ *
+ * While users are enabled, an ID belongs to the user whose client made it. Only that user and admins may repeat the
+ * write or ask for its outcome.
  */
 struct kv_write_id {
 	uint64_t t0;      /* cluster time before the first attempt */
 	uint64_t client;  /* the client that made the first attempt */
 	uint64_t seq;     /* sequence number within that client */
-	uint32_t attempt; /* 0: never sent; otherwise the next attempt is a retry */
+	uint32_t attempt; /* attempts known to have been sent; informational */
 };
 
 /**
@@ -270,8 +273,10 @@ struct kv_options {
 	 * level. NULL: no session, or the client's own at that level. You may free it while requests are in
 	 * flight. */
 	struct kv_session *session;
-	/* Request ID for a single-key write; NULL: a new one. If its attempt is not 0, this call is a retry, and
-	 * the key, value and conditions must match the first attempt. */
+	/* Request ID for a single-key write; NULL: a new one. The write may have been sent before, so
+	 * the key, value, conditions and level must match every other call with that ID, and a failure is in doubt
+	 * unless it holds for all attempts. If `level` is not set, the write is strong, unless the ID is that of an
+	 * eventual write. Such a write is never repeated as a strong one: the call ends in doubt. */
 	const struct kv_write_id *write;
 	/* Your W3C trace context as a traceparent header, "00-<32 hex digits>-<16 hex digits>-01"; NULL: none.
 	 * The nodes' spans become children of that span. With the flag 01, they are kept and exported. Any other
@@ -453,7 +458,8 @@ enum kv_status kv_append(struct kv_client *client, const struct kv_options *opti
 
 /**
  * Creates a request ID for a future write. Save it durably, then pass it in kv_options.write. After a crash, any
- * process can retry that write without applying it twice.
+ * process of the same user can retry that write without applying it twice. The write is strong unless its options
+ * name another level.
  *
  * Blocks until a node reports the cluster time. TIMEOUT_MS 0 means the client's default. KV_NOT_READY,
  * KV_UNAVAILABLE, KV_DEADLINE: no node reported the time.
@@ -487,7 +493,7 @@ enum kv_write_outcome {
 const char *kv_write_outcome_name(enum kv_write_outcome outcome);
 
 /**
- * Determines the outcome of the strong write to KEY with request ID *ID. It cannot do so for eventual writes.
+ * Determines the outcome of the strong write to KEY with request ID *ID. It cannot rule out an eventual write.
  * Repeated calls return the same outcome until it expires. After KV_WRITE_NOT_APPLIED, a retry of the write returns
  * KV_CONDITION_FAILED.
  *

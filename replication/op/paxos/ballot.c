@@ -102,7 +102,9 @@ void update_again(struct node_core *core, struct op *op)
 static usec_t update_wait_us(const struct node_core *core, const struct op *op)
 {
 	hlc_t window = op->t0 + hlc_from_ms(DIRECT_WINDOW_MS), now = core_clock(core);
-	if (!op->retry || op->t0 == 0 || now > window || MUTANT(ylow))
+	bool has_first_try =
+		request_id_label(op->rid) != REQUEST_SAVED || core->map->desc.feature_level < FEATURE_SAVED_IDS;
+	if (!op->retry || !has_first_try || op->t0 == 0 || now > window || MUTANT(ylow))
 		return 0;
 	return (window - now) * USEC_PER_MSEC / HLC_UNITS_PER_MS + 1;
 }

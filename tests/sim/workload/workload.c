@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "proto/keyhash.h"
+#include "proto/request_id.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/node/wire.h"
 #include "tests/sim/sim.h"
@@ -218,6 +219,9 @@ static void client_identify(struct sim *sim, struct sim_client *c, struct histor
 		c->rid.client += (uint64_t)c->lanes << 32;
 		c->rid.seq |= REQUEST_LANE_SETTLED;
 	}
+	/* The others make every other ID in advance, so that all its tries are retries. */
+	if (c->index % 4 == 3)
+		c->rid = request_id_make(c->rid, OWNER_NONE, op->index % 2 ? REQUEST_SAVED : REQUEST_STRONG);
 	c->t0 = client_time(sim, c, op);
 	if (op->kind == HISTORY_ASK) {
 		const struct sim_client *whose = &sim->work.clients[sim->history.ops[op->about].client];

@@ -285,15 +285,48 @@ static void a_write_with_an_id_given_is_sent_as_that_write(void **state)
 	assert_true(item.write.t0 == id.t0 && item.write.seq == id.seq && item.write.client == id.client);
 	assert_int_equal(item.write.attempt, 1);
 	kv_item_release(&item);
-	id.attempt = 1; /* as after a crash */
-	assert_int_equal(put(&b, &o, "v", NULL), KV_OK);
+	assert_int_equal(put(&b, &o, "v", NULL), KV_OK); /* as after a crash */
 	for (uint32_t i = 0; i < 2; i++) {
 		struct fake_request r = fake_request(b.f, i);
 		assert_true(r.t0 == id.t0 && r.rid.seq == id.seq && r.rid.client == id.client);
-		assert_int_equal(r.attempt, i);
+		assert_int_equal(r.attempt, 1);
 	}
 	id.client = 0;
 	assert_int_equal(put(&b, &o, "v", NULL), KV_INVALID);
+	bed_free(&b);
+}
+
+static void a_failure_under_a_given_id_is_in_doubt_unless_every_try_fails_alike(void **state)
+{
+	const enum kv_status refusals[] = {KV_UNAVAILABLE, KV_OVERLOADED, KV_DENIED, KV_NO_SPACE, KV_INVALID};
+	for (size_t i = 0; i < ARRAY_SIZE(refusals); i++) {
+		struct bed b = bed_make(1, "20000");
+		struct kv_write_id id;
+		struct kv_options o = defaults;
+		bool definite = refusals[i] == KV_INVALID;
+		assert_int_equal(kv_write_id_new(b.client, 0, &id, &b.err), KV_OK);
+		o.write = &id;
+		bed_script_status(&b, "k", refusals[i], /* in_doubt= */ false, 100);
+		assert_int_equal(put(&b, &o, "v", NULL), definite ? KV_INVALID : KV_IN_DOUBT);
+		assert_int_equal(b.err.in_doubt, !definite);
+		assert_int_equal(b.err.write.seq, definite ? 0 : id.seq);
+		bed_free(&b);
+	}
+}
+
+static void a_write_under_a_given_id_is_in_doubt_even_if_it_is_not_sent(void **state)
+{
+	struct bed b = bed_make(1, "20000");
+	struct kv_write_id id;
+	struct kv_options o = defaults;
+	assert_int_equal(kv_write_id_new(b.client, 0, &id, &b.err), KV_OK);
+	fake_freeze(b.f, 0);
+	kv_close(b.client, 0);
+	b.client = bed_open_client(fake_endpoints(b.f), "50");
+	o.write = &id;
+	assert_int_not_equal(put(&b, &o, "v", NULL), KV_OK);
+	assert_true(b.err.in_doubt);
+	assert_int_equal(fake_request_count(b.f), 0);
 	bed_free(&b);
 }
 
@@ -452,6 +485,9 @@ static void every_update_has_a_form_that_does_not_wait(void **state)
 
 /* ---- Retries and the policy of the bucket ---- */
 
+/** As release 0.2.0 makes them. */
+static const struct kv_write_id unlabelled = {.t0 = 1, .client = 7, .seq = REQUEST_LANE | REQUEST_LANE_SETTLED | 1};
+
 static struct fake_request last_request(struct bed *b) { return fake_request(b->f, fake_request_count(b->f) - 1); }
 
 static void a_retry_takes_the_acks_of_its_bucket_and_stays_the_same_write(void **state)
@@ -476,9 +512,7 @@ static void an_unanswered_eventual_write_to_a_strong_bucket_ends_in_doubt(void *
 	for (size_t i = 0; i < 2 * ARRAY_SIZE(policies); i++) {
 		struct bed b = bed_make(3, "20000");
 		struct kv_options o = defaults;
-		struct kv_write_id id;
-		assert_int_equal(kv_write_id_new(b.client, 0, &id, &b.err), KV_OK);
-		id.attempt = 1;
+		const struct kv_write_id id = unlabelled;
 		o.write = i % 2 ? &id : NULL;
 		fake_set_policy(b.f, policies[i / 2]);
 		bed_script(&b, "k", FAKE_DROP, 1);
@@ -516,15 +550,55 @@ static void a_new_client_repeats_a_write_by_its_id_at_the_level_of_the_bucket(vo
 {
 	struct bed b = bed_make(3, "20000");
 	struct kv_options o = defaults;
-	struct kv_write_id id;
-	assert_int_equal(kv_write_id_new(b.client, 0, &id, &b.err), KV_OK);
-	id.attempt = 1;
+	const struct kv_write_id id = unlabelled;
 	o.write = &id;
 	fake_set_policy(b.f, (struct bucket_policy){.level = LEVEL_STRONG});
 	assert_int_equal(put(&b, &o, "v", NULL), KV_OK);
 	struct fake_request last = last_request(&b);
 	assert_int_equal(last.level, LEVEL_STRONG);
 	assert_true(last.t0 == id.t0 && last.attempt == 1);
+	bed_free(&b);
+}
+
+static void an_eventual_write_is_never_repeated_as_a_strong_one(void **state)
+{
+	struct bed b = bed_make(3, "20000");
+	struct kv_options o = defaults;
+	enum kv_write_outcome outcome;
+	fake_set_policy(b.f, (struct bucket_policy){.level = LEVEL_STRONG});
+	bed_script(&b, "k", FAKE_DROP, 1);
+	assert_int_equal(put(&b, NULL, "v", NULL), KV_IN_DOUBT);
+	const struct kv_write_id id = b.err.write;
+	o.write = &id;
+	assert_int_equal(put(&b, &o, "v", NULL), KV_IN_DOUBT);
+	kv_close(b.client, 0);
+	b.client = bed_open_client(fake_endpoints(b.f), "20000"); /* it has yet to learn the policy */
+	assert_int_equal(put(&b, &o, "v", NULL), KV_IN_DOUBT);
+	o.level = KV_LEVEL_STRONG;
+	assert_int_equal(put(&b, &o, "v", NULL), KV_IN_DOUBT);
+	for (uint32_t i = 0; i < fake_request_count(b.f); i++)
+		assert_int_equal(fake_request(b.f, i).level, LEVEL_EVENTUAL);
+	assert_int_equal(kv_outcome(b.client, NULL, kv_slice_str("k"), &id, &outcome, NULL, &b.err), KV_OK);
+	assert_int_equal(outcome, KV_WRITE_EXPIRED);
+	bed_free(&b);
+}
+
+static void the_id_of_a_strong_write_keeps_it_strong_under_any_policy(void **state)
+{
+	struct bed b = bed_make(3, "20000");
+	struct kv_options o = defaults;
+	struct kv_write_id ids[2];
+	struct kv_item item;
+	assert_int_equal(kv_write_id_new(b.client, 0, &ids[0], &b.err), KV_OK);
+	o.level = KV_LEVEL_STRONG;
+	assert_int_equal(put(&b, &o, "v", &item), KV_OK);
+	ids[1] = item.write;
+	kv_item_release(&item);
+	o.level = KV_LEVEL_DEFAULT;
+	for (o.write = ids; o.write != ids + ARRAY_SIZE(ids); o.write++)
+		assert_int_equal(put(&b, &o, "v", NULL), KV_OK);
+	for (uint32_t i = 0; i < 3; i++)
+		assert_int_equal(fake_request(b.f, i).level, LEVEL_STRONG);
 	bed_free(&b);
 }
 
@@ -544,6 +618,8 @@ int main(void)
 		cmocka_unit_test(an_id_given_away_keeps_its_lane),
 		cmocka_unit_test(a_write_in_a_session_is_newer_than_what_the_session_saw),
 		cmocka_unit_test(a_write_with_an_id_given_is_sent_as_that_write),
+		cmocka_unit_test(a_failure_under_a_given_id_is_in_doubt_unless_every_try_fails_alike),
+		cmocka_unit_test(a_write_under_a_given_id_is_in_doubt_even_if_it_is_not_sent),
 		cmocka_unit_test(no_id_is_made_without_a_cluster),
 		cmocka_unit_test(a_session_sends_what_it_saw_of_the_key),
 		cmocka_unit_test(a_session_sees_what_is_done_at_other_levels),
@@ -554,6 +630,8 @@ int main(void)
 		cmocka_unit_test(an_unanswered_eventual_write_to_a_strong_bucket_ends_in_doubt),
 		cmocka_unit_test(a_strong_write_stays_strong_in_its_retries_when_the_policy_is_relaxed),
 		cmocka_unit_test(a_new_client_repeats_a_write_by_its_id_at_the_level_of_the_bucket),
+		cmocka_unit_test(an_eventual_write_is_never_repeated_as_a_strong_one),
+		cmocka_unit_test(the_id_of_a_strong_write_keeps_it_strong_under_any_policy),
 	};
 	return test_run("client_updates", tests);
 }

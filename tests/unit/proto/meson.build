@@ -7,5 +7,6 @@ kv_tests += {'name': 'msg_check', 'suite': 'unit', 'sources': files('test_msg_ch
 kv_tests += {'name': 'opcodes', 'suite': 'unit', 'sources': files('test_opcodes.c'), 'deps': [proto_dep, cmocka_dep]}
 kv_tests += {'name': 'protocol_doc', 'suite': 'unit', 'sources': files('test_protocol_doc.c', '../../support/msg_examples.c'), 'deps': [proto_dep, cmocka_dep], 'args': [files('../../../docs/reference/protocol.md')]}
 kv_tests += {'name': 'lanes', 'suite': 'unit', 'sources': files('test_lanes.c'), 'deps': [proto_dep, cmocka_dep]}
+kv_tests += {'name': 'request_id', 'suite': 'unit', 'sources': files('test_request_id.c'), 'deps': [proto_dep, cmocka_dep]}
 kv_tests += {'name': 'retry', 'suite': 'unit', 'sources': files('test_retry.c'), 'deps': [proto_dep, cmocka_dep]}
 kv_tests += {'name': 'key_range', 'suite': 'unit', 'sources': files('test_key_range.c'), 'deps': [proto_dep, cmocka_dep]}

@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The recipe for a crash of the caller: an ID is saved before the write, and a new client repeats the write with it. */
+#include "tests/cluster/harness.h"
+
+#include <kv/catalog.h>
+#include <kv/txn.h>
+
+#include "tests/cluster/cluster.h"
+
+enum { ROUNDS = 10, CALL_MS = 20000 };
+
+static uint32_t bank;
+
+static struct kv_write_id new_id(struct cluster *c)
+{
+	struct kv_write_id id;
+	assert_int_equal(kv_write_id_new(c->client, CALL_MS, &id, NULL), KV_OK);
+	return id;
+}
+
+/** Returns the sum. */
+static int64_t add_anew(struct cluster *c, const char *key, int64_t delta, const struct kv_write_id *id)
+{
+	struct kv_client *client = cluster_open_client(c->endpoints, CALL_MS);
+	struct kv_options o = KV_OPTIONS_INIT;
+	int64_t sum;
+	o.write = id;
+	enum kv_status status = kv_add(client, &o, kv_slice_str(key), delta, &sum, NULL, NULL);
+	kv_close(client, 0);
+	assert_int_equal(status, KV_OK);
+	return sum;
+}
+
+static void an_increment_counts_once(void **state)
+{
+	struct cluster *c = cluster_new(NULL);
+	for (unsigned round = 0; round < ROUNDS; round++) {
+		const char key[] = {(char)('a' + round), '\0'};
+		const struct kv_write_id id = new_id(c);
+		assert_int_equal(add_anew(c, key, 1000, &id), 1000);
+		assert_int_equal(add_anew(c, key, 1, NULL), 1001);
+		assert_int_equal(add_anew(c, key, 1000, &id), 1000);
+		assert_int_equal(add_anew(c, key, 0, NULL), 1001);
+	}
+}
+
+static void a_put_does_not_undo_a_later_one(void **state)
+{
+	struct cluster *c = cluster_new(NULL);
+	const struct kv_write_id id = new_id(c);
+	struct kv_options saved = KV_OPTIONS_INIT, strong = KV_OPTIONS_INIT;
+	saved.write = &id;
+	saved.timeout_ms = strong.timeout_ms = CALL_MS;
+	strong.level = KV_LEVEL_STRONG;
+	assert_int_equal(kv_put(c->client, &saved, kv_slice_str("k"), kv_slice_str("1"), NULL, NULL), KV_OK);
+	assert_int_equal(kv_put(c->client, &strong, kv_slice_str("k"), kv_slice_str("2"), NULL, NULL), KV_OK);
+	assert_int_equal(kv_put(c->client, &saved, kv_slice_str("k"), kv_slice_str("1"), NULL, NULL), KV_OK);
+	assert_int_equal(add_anew(c, "k", 0, NULL), 2);
+}
+
+static enum kv_status pay(struct cluster *c, const struct kv_write_id *id, struct kv_error *err)
+{
+	struct kv_options o = KV_OPTIONS_INIT;
+	struct kv_txn *txn = kv_txn_new();
+	o.write = id;
+	kv_txn_add(txn, bank, kv_slice_str("alice"), -10);
+	kv_txn_add(txn, bank, kv_slice_str("bob"), 10);
+	enum kv_status status = kv_txn_commit(c->client, &o, txn, NULL, err);
+	kv_txn_free(txn);
+	return status;
+}
+
+struct payment {
+	struct cluster *cluster;
+	struct kv_write_id id;
+};
+
+static bool is_paid(void *arg)
+{
+	struct payment *p = arg;
+	return pay(p->cluster, &p->id, NULL) == KV_OK;
+}
+
+static void a_committed_transaction_is_never_reported_as_not_applied(void **state)
+{
+	struct cluster *c = cluster_new(NULL);
+	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
+	struct kv_error err;
+	policy.strong_writes = true;
+	assert_int_equal(kv_bucket_create(c->client, "bank", &policy, CALL_MS, NULL, NULL), KV_OK);
+	assert_int_equal(kv_bucket_find(c->client, "bank", CALL_MS, &bank, NULL), KV_OK);
+	struct payment p = {.cluster = c, .id = new_id(c)};
+	harness_await(is_paid, &p, CALL_MS, "the nodes confirm the bucket");
+	process_kill(&c->nodes[1]);
+	process_kill(&c->nodes[2]);
+	assert_int_not_equal(pay(c, &p.id, &err), KV_OK);
+	assert_true(err.in_doubt);
+}
+
+int main(int argc, char **argv)
+{
+	static const struct CMUnitTest tests[] = {
+		harness_test(an_increment_counts_once),
+		harness_test(a_put_does_not_undo_a_later_one),
+		harness_test(a_committed_transaction_is_never_reported_as_not_applied),
+	};
+	return harness_run(argc, argv, "saved_id", tests);
+}
