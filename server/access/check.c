@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/access/check.h"
 
+#include "proto/opcode.h"
 #include "proto/request_facts.h"
+#include "proto/request_id.h"
 #include "server/access/audit_event.h"
 
 static bool sets_own_password(const struct caller *caller, const struct msg_catalog_change *c)
@@ -190,6 +192,24 @@ static enum kv_status not_ready(struct error *err)
 	return error_set(err, KV_NOT_READY, "the node is still loading its users and buckets; try again shortly");
 }
 
+/** An ID lets its holder cancel a write and see its result. Admins may, to resolve what a user has left in doubt. */
+static bool borrows_id(const struct catalog_user *user, const struct msg *request)
+{
+	return user && !user->admin && opcode_body(request->opcode, /* reply= */ false) == BODY_REQUEST &&
+	       request_id_is_foreign(request->request.rid, user->name);
+}
+
+static enum kv_status deny_id(struct caller *caller, const struct catalog *catalog, const struct msg *request,
+			      struct error *err)
+{
+	struct error own;
+	err = err ? err : &own;
+	error_set(err, KV_DENIED, "the request ID does not belong to user %s; log in as its user, or as an admin",
+		  caller->name);
+	audit_denial(caller, catalog, request, opcode_name(request->opcode), err->message);
+	return KV_DENIED;
+}
+
 enum kv_status access_check(struct caller *caller, const struct catalog *catalog, const struct msg *request,
 			    struct error *err)
 {
@@ -198,6 +218,8 @@ enum kv_status access_check(struct caller *caller, const struct catalog *catalog
 	if (!catalog)
 		return not_ready(err);
 	const struct catalog_user *user = caller_user(caller, catalog);
+	if (borrows_id(user, request))
+		return deny_id(caller, catalog, request, err);
 	enum opcode_permission permission = permission_of(caller, request);
 	uint32_t count = permission == PERMIT_PEER ? 0 : request_key_count(request);
 	for (uint32_t i = 0; i < count; i++) {

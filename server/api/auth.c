@@ -19,6 +19,7 @@ void auth_greet(struct shard *s, struct conn *c, struct msg_hello *reply)
 	KV_ASSERT(!c->caller);
 	c->caller = xmalloc(sizeof *c->caller);
 	caller_init(c->caller, s->server->access, &c->transport);
+	reply->user = slice_str(c->caller->name);
 	if (c->caller->is_private)
 		reply->auth_mechanisms = slice_str(AUTH_MECHANISM_PASSWORD);
 }

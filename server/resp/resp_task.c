@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "proto/msg_check.h"
 #include "proto/request_facts.h"
+#include "proto/request_id.h"
 #include "proto/retry.h"
 #include "replication/replica/ahead.h"
 #include "server/access/audit_event.h"
@@ -111,8 +112,8 @@ static void release_held(struct resp_call *call)
 
 static void end_request(struct resp_task *task)
 {
-	if (task->attempts.rid.client != 0)
-		lanes_end(&task->call->session->shared->lanes, task->attempts.rid, task->attempts.in_doubt);
+	if (task->attempts.lane.client != 0 && !task->attempts.secret)
+		lanes_end(&task->call->session->shared->lanes, task->attempts.lane, task->attempts.in_doubt);
 	task->attempts = (struct resp_attempts){0};
 }
 
@@ -146,7 +147,9 @@ bool resp_task_retry(struct resp_task *task, uint32_t at_least_ms)
 
 static bool may_retry(const struct resp_attempts *a, const struct msg_result *result)
 {
-	enum retry_safety safety = a->rid.client == 0 ? RETRY_READ : a->strong ? RETRY_FOUND : RETRY_SAME;
+	enum retry_safety safety = a->rid.client == 0         ? RETRY_READ
+				   : a->level == LEVEL_STRONG ? RETRY_FOUND
+							      : RETRY_SAME;
 	return result->status == KV_DEADLINE || retry_answer(safety, result->status, result->in_doubt);
 }
 
@@ -221,11 +224,22 @@ static void stamp(struct resp_session *s, struct resp_attempts *a, struct msg *m
 	r->deadline_ms = (uint32_t)MAX(MIN(left_ms, (uint64_t)DEADLINE_DEFAULT_MS * a->count), (uint64_t)1);
 	if (!request_writes(m))
 		return;
-	if (a->rid.client == 0)
-		a->rid = lanes_take(&s->shared->lanes, hash64(r->key));
+	/* Only tries of one kind recognize each other, whatever has become of the bucket's policy. */
+	if (a->in_doubt && (a->level == LEVEL_STRONG) != (r->level == LEVEL_STRONG)) {
+		r->level = a->level;
+		r->acks = ACKS_DEFAULT;
+	}
+	if (a->lane.client == 0) {
+		a->secret = m->opcode == OP_TXN;
+		a->lane = a->secret ? lanes_take_secret(&s->shared->lanes, rng_entropy())
+				    : lanes_take(&s->shared->lanes, hash64(r->key));
+	}
+	if (!a->in_doubt)
+		a->rid = request_id_make(a->lane, request_owner(slice_str(s->caller.name)),
+					 r->level == LEVEL_STRONG ? REQUEST_STRONG : REQUEST_WEAK);
 	if (!a->in_doubt && (m->opcode != OP_TXN || a->t0 == 0)) /* a transaction keeps its age */
 		a->t0 = resp_level_issue_time(s); /* the node's clock may have been the reason for a refusal */
-	a->strong = r->level == LEVEL_STRONG;
+	a->level = r->level;
 	r->rid = a->rid;
 	r->t0 = a->t0;
 	r->attempt = a->in_doubt ? a->count - 1 : 0;

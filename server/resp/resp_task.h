@@ -23,12 +23,14 @@ struct resp_session;
 
 /** The state of one request across its attempts. */
 struct resp_attempts {
-	struct request_id rid; /* zero for a read */
+	struct request_id rid;  /* zero for a read */
+	struct request_id lane; /* what rid is made from; zero for a read */
 	hlc_t t0;
 	usec_t deadline_us;
 	uint32_t count;
-	bool strong;
-	bool in_doubt; /* an attempt may have been applied */
+	enum msg_level level; /* of the last attempt */
+	bool secret;          /* the lane is a transaction's own */
+	bool in_doubt;        /* an attempt may have been applied */
 };
 
 struct resp_task {

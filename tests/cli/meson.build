@@ -35,6 +35,7 @@ cli_tests = {
   'kvctl_backup_txn': [files('backup_txn.py'), kvctl, kvd],
   'kvctl_load': [files('load.py'), kvctl, kvd],
   'access': [files('access.py'), kvctl, kvd, kvctl_remote],
+  'access_ids': [files('access_ids.py'), kvctl, kvd],
   'access_peers': [files('access_peers.py'), kvctl, kvd],
   'access_redis': [files('access_redis.py'), kvctl, kvd],
   'access_http': [files('access_http.py'), kvctl, kvd],
