@@ -4,6 +4,7 @@
 #include "cli/ctl/write.h"
 #include "cli/data/commands.h"
 #include "cli/text/json.h"
+#include "cli/text/text.h"
 
 /** The ledger of all keys or of KEY. NULL after an error, which it has told. */
 static struct kv_ledger *open_ledger(struct ctl *ctl, const char *key, int *ret_exit_code)
@@ -69,9 +70,14 @@ int cmd_ledger_ls(struct ctl *ctl)
 	struct output out;
 	code = 0;
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
-	for (uint64_t count = 0; count < limit && next_entry(ctl, ledger, &entry, &code); count++)
+	uint64_t count = 0;
+	for (; count < limit && next_entry(ctl, ledger, &entry, &code); count++)
 		output_add(&out, entry_row(&entry));
 	output_end(&out);
+	if (code == status_exit_code(KV_UNAVAILABLE) || code == status_exit_code(KV_DEADLINE))
+		ctl_say(ctl,
+			"listed the %llu lost value%s found on the nodes that responded; the others may have more",
+			(unsigned long long)count, text_plural(count));
 	kv_ledger_close(ledger);
 	return code;
 }

@@ -144,6 +144,15 @@ static bool find_node(struct kv_ledger *l, node_id *ret_node)
 	return false;
 }
 
+/** Says in ERR that it concerns only NODE. */
+static void name_node(const struct kv_ledger *l, node_id node, struct kv_error *err)
+{
+	const struct kv_error cause = *err;
+	struct slice name = ledger_map(l)->nodes[node].name;
+	client_error(err, cause.status, "cannot read the ledger of node %.*s: %s", (int)name.size,
+		     name.size > 0 ? (const char *)name.data : "", cause.message);
+}
+
 static enum kv_status fetch_page(struct kv_ledger *l, node_id node, struct kv_error *err)
 {
 	struct call call;
@@ -166,6 +175,8 @@ static enum kv_status fetch_page(struct kv_ledger *l, node_id node, struct kv_er
 	l->lost[node] = true;
 	if (status == KV_NOT_FOUND)
 		return client_error(err, KV_INTERNAL, "node %u does not know partition %u", node, l->partition);
+	if (err)
+		name_node(l, node, err);
 	return status;
 }
 
