@@ -129,7 +129,7 @@ static int run_checks(struct run *run)
 		return INTERRUPT_EXIT_CODE;
 	if (run->load.refused.status != KV_OK)
 		return ctl_fail(run->ctl, "the workload", &run->load.refused);
-	enum kv_status status = verify_end_read(&run->end, &err);
+	enum kv_status status = verify_end_read(&run->end, &run->result.unread, &err);
 	if (interrupt_pending())
 		return INTERRUPT_EXIT_CODE;
 	judge(run);

@@ -56,20 +56,55 @@ static bool is_repeated(const struct verify_load *l, uint32_t client)
 	return false;
 }
 
-enum kv_status verify_end_read(const struct verify_end *e, struct kv_error *err)
+static const char *name_of(const struct verify_end *e, uint16_t node)
+{
+	for (size_t i = 0; i < e->node_count; i++) {
+		if (e->nodes[i].index == node)
+			return e->nodes[i].name;
+	}
+	return "a new node";
+}
+
+static enum kv_status read_keys(const struct verify_end *e, struct verify_client *c, bool sessions,
+				struct kv_error *err)
+{
+	const struct verify_plan *plan = &e->load->plan;
+	enum kv_status status = KV_OK;
+	for (uint32_t key = 0; key < plan->key_count && status == KV_OK && !e->stops(); key++) {
+		if ((verify_plan_role(plan, key) == VERIFY_SESSION) == sessions)
+			status = read_key(e, c, key, err);
+	}
+	return status;
+}
+
+static void lose_node(struct verify_load *l, uint16_t node)
+{
+	for (uint32_t i = 0; i < l->client_count; i++)
+		l->clients[i].lost |= l->clients[i].node == node;
+}
+
+enum kv_status verify_end_read(const struct verify_end *e, struct buf *missing, struct kv_error *err)
 {
 	struct verify_load *l = e->load;
-	for (uint32_t i = 0; i < l->client_count; i++) {
-		if (is_repeated(l, i))
+	bool any = false;
+	for (struct verify_client *c = l->clients; c < l->clients + l->client_count; c++) {
+		if (is_repeated(l, c->index))
 			continue;
-		for (uint32_t key = 0; key < l->plan.key_count && !e->stops(); key++) {
-			enum kv_status status = read_key(e, &l->clients[i], key, err);
-			if (status != KV_OK)
-				return status;
-		}
+		bool strong = read_keys(e, c, /* sessions= */ false, err) == KV_OK;
+		any |= strong;
+		/* What a session wrote last may be only on a node that is down. */
+		if (strong && read_keys(e, c, /* sessions= */ true, err) == KV_OK)
+			continue;
+		if (!verify_end_is_outage(err->status))
+			return err->status;
+		if (!strong)
+			lose_node(l, c->node);
+		buf_printf(missing, "%s%sthrough %s: %s", missing->size > 0 ? "; " : "",
+			   strong ? "in sessions " : "", name_of(e, c->node), err->message);
 	}
-	*err = (struct kv_error){.status = KV_OK};
-	return KV_OK;
+	if (any)
+		*err = (struct kv_error){.status = KV_OK};
+	return err->status;
 }
 
 /* --- copies --- */
@@ -128,15 +163,6 @@ static void survey_take(const struct survey *s, uint16_t node, const struct kv_e
 	if (!entry->tombstone)
 		copy->value =
 			verify_value_content(&l->history, slice_of(entry->value.data, entry->value.size), key);
-}
-
-static const char *name_of(const struct verify_end *e, uint16_t node)
-{
-	for (size_t i = 0; i < e->node_count; i++) {
-		if (e->nodes[i].index == node)
-			return e->nodes[i].name;
-	}
-	return "a new node";
 }
 
 static bool survey_scan(const struct survey *s, uint16_t node)

@@ -19,11 +19,19 @@ struct verify_end {
 	bool (*stops)(void); /* true: the user does not want to wait */
 };
 
+/** True if a request may have failed just because a node is down, cut off or starting. */
+static inline bool verify_end_is_outage(enum kv_status status)
+{
+	return status == KV_UNAVAILABLE || status == KV_DEADLINE || status == KV_NOT_READY;
+}
+
 /**
  * Reads each key through each node that the load went through, as part of the history: strongly, or where no strong
- * operation may meddle, in a session. Stops at the first failure, which ERR tells.
+ * operation may meddle, in a session. A node that is out of reach is passed over, and its clients are marked as lost.
+ * MISSING says what could not be read, and stays empty if all was. An error: no node served all strong reads, or one failed for
+ * another reason than an outage.
  */
-enum kv_status verify_end_read(const struct verify_end *e, struct kv_error *err);
+enum kv_status verify_end_read(const struct verify_end *e, struct buf *missing, struct kv_error *err);
 
 /**
  * Fills *RET with the copies of all replicas of all keys, to be released. False, with a sentence in WHY, if they cannot

@@ -196,12 +196,19 @@ static void load_init(struct verify_load *l, uint64_t seed, uint32_t busy_keys)
 	pthread_condattr_destroy(&monotonic);
 }
 
+static bool is_served(struct kv_client *kv)
+{
+	struct kv_cluster_info info;
+	enum kv_status status = kv_cluster_info(kv, &info, NULL);
+	return status != KV_UNAVAILABLE && status != KV_DEADLINE;
+}
+
 enum kv_status verify_load_open(struct verify_load *l, const struct kv_node *nodes, size_t node_count,
 				uint64_t seed, uint32_t busy_keys, struct kv_error *err)
 {
 	load_init(l, seed, busy_keys);
 	size_t at = 0;
-	for (uint32_t i = 0; i < l->client_count; i++, at++) {
+	for (uint32_t i = 0; i < l->client_count; at++) {
 		size_t looked = 0;
 		while (looked++ < node_count && !takes_requests(&nodes[at % node_count]))
 			at++;
@@ -210,6 +217,11 @@ enum kv_status verify_load_open(struct verify_load *l, const struct kv_node *nod
 		enum kv_status status = client_open(&l->clients[i], &nodes[at % node_count], err);
 		if (status != KV_OK)
 			return status;
+		bool has_choice = at + (l->client_count - i) < node_count;
+		if (has_choice && !is_served(l->clients[i].kv))
+			kv_close(TAKE_PTR(l->clients[i].kv), 0);
+		else
+			i++;
 	}
 	return KV_OK;
 }
@@ -233,6 +245,15 @@ bool verify_load_wait(struct verify_load *l, unsigned ms)
 		l->history.key_count = l->plan.key_count;
 	pthread_mutex_unlock(&l->lock);
 	return over;
+}
+
+struct kv_client *verify_load_client(const struct verify_load *l, uint32_t index)
+{
+	KV_ASSERT(index < l->client_count);
+	uint32_t step = 0;
+	while (step < l->client_count && l->clients[(index + step) % l->client_count].lost)
+		step++;
+	return l->clients[(index + step) % l->client_count].kv;
 }
 
 void verify_load_release(struct verify_load *l)

@@ -24,6 +24,7 @@ struct verify_client {
 	struct kv_client *kv;
 	uint32_t index;
 	uint16_t node; /* index in the map of the node it goes through */
+	bool lost;     /* that node did not serve the closing reads */
 
 	struct history_op op; /* what is under way */
 	uint64_t hash;        /* of the value it expects */
@@ -60,7 +61,7 @@ struct verify_load {
 	struct kv_error refused; /* why a request could not be sent at all; KV_OK: all could */
 };
 
-/** Opens a client for each of client_count, by turns through NODES, those that take requests. */
+/** Opens a client for each of client_count, by turns through NODES, those that take requests. Too few for all avoid a dead node. */
 enum kv_status verify_load_open(struct verify_load *l, const struct kv_node *nodes, size_t node_count,
 				uint64_t seed, uint32_t busy_keys, struct kv_error *err);
 
@@ -69,6 +70,9 @@ void verify_load_start(struct verify_load *l);
 
 /** Waits up to MS milliseconds. True once the last request is answered. */
 bool verify_load_wait(struct verify_load *l, unsigned ms);
+
+/** The connection of client INDEX, or of the next one that is not lost, if there is one. */
+struct kv_client *verify_load_client(const struct verify_load *l, uint32_t index);
 
 /** A zeroed load, and one that was not opened to its end, are allowed. Not while it runs. */
 void verify_load_release(struct verify_load *l);

@@ -5,6 +5,7 @@
 #include <kv/catalog.h>
 
 #include "cli/ctl/ctl.h"
+#include "cli/verify/verify_end.h"
 #include "verify/check_serial.h"
 
 enum { FEATURE_LEVEL = 3, CREATE_MAX_MS = 10000, CATCH_UP_MS = 15000 };
@@ -36,14 +37,30 @@ static enum kv_status find_bucket(struct kv_client *client, uint32_t timeout_ms,
 	return status;
 }
 
+static void connect_transfers(struct verify_parts *p)
+{
+	for (uint32_t i = 0; i < p->transfers.client_count; i++)
+		p->transfers.clients[i].kv = verify_load_client(p->load, i);
+}
+
+static bool is_unconfirmed(struct verify_parts *p)
+{
+	struct kv_catalog *found;
+	if (kv_catalog_get(p->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL, VERIFY_TXN_BUCKET, p->load->timeout_ms,
+			   &found, NULL) != KV_OK)
+		return false;
+	bool unconfirmed = found->bucket_count > 0 && kv_bucket_is_unconfirmed(&found->buckets[0]);
+	kv_catalog_free(found);
+	return unconfirmed;
+}
+
 static void open_transfers(struct verify_parts *p, struct kv_client *client)
 {
 	const struct verify_load *l = p->load;
 	struct verify_transfers *t = &p->transfers;
 	struct kv_error err;
 	t->client_count = MIN(l->client_count, VERIFY_TRANSFER_CLIENTS_MAX);
-	for (uint32_t i = 0; i < t->client_count; i++)
-		t->clients[i].kv = l->clients[i].kv;
+	connect_transfers(p);
 	t->timeout_ms = l->timeout_ms;
 	snprintf(t->prefix, sizeof t->prefix, "%" PRIu32 "/", l->bucket);
 	enum kv_status status = find_bucket(client, l->timeout_ms, &t->bucket, &err);
@@ -61,6 +78,7 @@ void verify_parts_open(struct verify_parts *p, struct verify_load *load, struct 
 	struct kv_cluster_info info;
 	struct kv_error err;
 	*p = (struct verify_parts){.load = load,
+				   .client = client,
 				   .parts = {{.check = "range", .what = "ordered scans", .field = "scans"},
 					     {.check = "watch", .what = "watches", .field = "watch_events"},
 					     {.check = "serial", .what = "transactions", .field = "transactions"}}};
@@ -100,6 +118,9 @@ void verify_parts_stop(struct verify_parts *p)
 	verify_transfers_stop(&p->transfers);
 	if (p->transfers.refused.status != KV_OK)
 		skip(p, VERIFY_PART_TXNS, &p->transfers.refused);
+	else if (p->transfers.committed == 0 && is_unconfirmed(p))
+		buf_append_str(&p->parts[VERIFY_PART_TXNS].skipped,
+			       "all nodes have to be up once to confirm the new bucket " VERIFY_TXN_BUCKET);
 }
 
 /* The report shows a key's history only for the checkers that can shorten it, so it goes into the detail here. */
@@ -129,6 +150,7 @@ static enum kv_status check_part(struct verify_parts *p, enum verify_part_kind k
 		if (v->violated)
 			explain_watch(p, v);
 	} else {
+		connect_transfers(p);
 		/* A lock whose holder ran out of time may delay the first try. */
 		status = verify_transfers_close(&p->transfers, err);
 		if (status != KV_OK && !stops())
@@ -141,14 +163,27 @@ static enum kv_status check_part(struct verify_parts *p, enum verify_part_kind k
 	return status;
 }
 
+static bool has_lost_a_node(const struct verify_load *l)
+{
+	bool lost = false;
+	for (uint32_t i = 0; i < l->client_count; i++)
+		lost |= l->clients[i].lost;
+	return lost;
+}
+
 enum kv_status verify_parts_check(struct verify_parts *p, bool (*stops)(void), struct verdict *v,
 				  struct kv_error *err)
 {
 	enum kv_status status = KV_OK;
 	for (enum verify_part_kind kind = 0; kind < VERIFY_PARTS && status == KV_OK && !v->violated && !stops();
-	     kind++)
+	     kind++) {
 		if (runs(p, kind))
 			status = check_part(p, kind, stops, v, err);
+		if (verify_end_is_outage(status) && !v->violated && has_lost_a_node(p->load)) {
+			skip(p, kind, err);
+			status = KV_OK;
+		}
+	}
 	return status;
 }
 

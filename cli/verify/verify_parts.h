@@ -31,6 +31,7 @@ struct verify_parts {
 	struct buf detail;                      /* read-only: lines that explain a violation */
 	bool has_transfers;                     /* read-only: they were started, so their keys may exist */
 	struct verify_load *load;
+	struct kv_client *client;
 	struct verify_scan scan;
 	struct verify_watch watch;
 	struct verify_transfers transfers;
@@ -46,7 +47,7 @@ void verify_parts_stop(struct verify_parts *p);
 
 /**
  * After the load's closing reads: runs the checkers, and fills V on a violation. Returns an error if the cluster did not let a
- * part finish. STOPS ends waiting early.
+ * part finish, unless a node is lost, which makes the part count as skipped. STOPS ends waiting early.
  */
 MUST_USE enum kv_status verify_parts_check(struct verify_parts *p, bool (*stops)(void), struct verdict *v,
 					   struct kv_error *err);

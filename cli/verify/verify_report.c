@@ -36,6 +36,7 @@ void verify_result_release(struct verify_result *r)
 	shorten_release(&r->shortest);
 	replicas_release(&r->copies);
 	buf_release(&r->no_copies);
+	buf_release(&r->unread);
 }
 
 static void count(const struct verify_load *l, struct figures *ret)
@@ -161,6 +162,7 @@ static json_t *report_json(const struct verify_load *l, const struct verify_resu
 	json_set(row, "operations", figures_json(f));
 	json_set(row, "checks", checks_json(r));
 	json_set_number(row, "undecided_keys", r->undecided);
+	json_set_bool(row, "final_reads_complete", r->judged && r->unread.size == 0);
 	json_set_bool(row, "copies_checked", r->copies_judged);
 	json_set_bool(row, "cleaned", r->cleaned);
 	set_parts(row, r->parts);
@@ -268,6 +270,9 @@ void verify_report(const struct ctl *ctl, const struct verify_load *l, const str
 	if (r->undecided > 0)
 		ctl_say(ctl, "the linearizability check reached its search limit for %" PRIu32 " key%s",
 			r->undecided, text_plural(r->undecided));
+	if (r->judged && r->unread.size > 0)
+		ctl_say(ctl, "the verdict does not cover some final reads (%.*s)", (int)r->unread.size,
+			(const char *)r->unread.data);
 	if (r->judged && !r->copies_judged && !r->verdict.violated)
 		ctl_say(ctl, "replica convergence was not checked (%.*s)", (int)r->no_copies.size,
 			(const char *)r->no_copies.data);

@@ -18,6 +18,7 @@ struct verify_result {
 	struct replicas copies;  /* of that key, if they are what is violated */
 	uint32_t key_ops;        /* operations there were on that key */
 	uint32_t undecided;      /* keys whose black-box search was given up */
+	struct buf unread;       /* the closing reads that failed, and why */
 	bool copies_judged;
 	struct buf no_copies; /* why not */
 	bool cleaned;

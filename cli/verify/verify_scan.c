@@ -21,7 +21,7 @@ static uint32_t below(struct verify_scan *s, uint32_t bound) { return (uint32_t)
 static struct kv_slice public_slice(struct slice s) { return kv_slice_of(s.data, s.size); }
 static struct kv_client *any_client(struct verify_scan *s)
 {
-	return s->load->clients[below(s, s->load->client_count)].kv;
+	return verify_load_client(s->load, below(s, s->load->client_count));
 }
 
 /* Numbers without padding, so that byte order differs from theirs, and some keys are prefixes of others. */

@@ -52,7 +52,7 @@ def a_write_counts_with_the_value_that_it_makes(c):
 
 def a_pipeline_counts_before_it_is_stored(c):
     """The keys share a partition, so one shard admits them all."""
-    for name, flags, level in (('ballots', ['--strong-writes'], 'strong'), ('direct', [], 'strong'), ('pushed', [], 'eventual')):
+    for name, level, *flags in ('ballots', 'strong', '--strong-writes'), ('direct', 'strong'), ('weak', 'eventual'):
         with bucket(c, name, '--quota', str(QUOTA), *flags) as r:
             equal(r('KV.CONSISTENCY', level), '+OK')
             replies = r.pipeline([['SET', f'{{k}}{i}', KIB * 10] for i in range(40)])
@@ -73,8 +73,9 @@ def writes_that_do_not_grow_pass_in_a_full_bucket(c):
         overfill(c, r, 'full')
         refuses(r, ['RENAME', 'a', 'longer'])
         for command, reply in ((['SET', 'a', KIB * 4], '+OK'), (['SET', 'a', KIB * 3, 'XX', 'EX', 999], '+OK'),
-                               (['INCR', 'n'], ':11'), (['SETRANGE', 'b', 5, 'y'], ':4096'), (['RENAME', 'b', 'c'], '+OK'),
-                               (['MSET', 'a', KIB * 4, 'c', KIB * 3], '+OK'), (['SETNX', 'a', KIB * 9], ':0')):
+                               (['INCR', 'n'], ':11'), (['SETRANGE', 'b', 5, 'y'], ':4096'),
+                               (['RENAME', 'b', 'c'], '+OK'), (['MSET', 'a', KIB * 4, 'c', KIB * 3], '+OK'),
+                               (['SETNX', 'a', KIB * 9], ':0')):
             equal((command[0], r(*command)), (command[0], reply))
         equal(r.pipeline([['MULTI'], ['DEL', 'a'], ['SET', 'd', KIB * 4], ['EXEC']])[-1], [':1', '+OK'])
 
