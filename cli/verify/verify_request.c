@@ -81,16 +81,17 @@ static uint64_t content_of(struct verify_load *l, const struct history_op *op, c
 	return verify_value_content(&l->history, slice_of(item->value.data, item->value.size), op->key);
 }
 
-static bool says(const struct kv_error *err, const char *words) { return strstr(err->message, words); }
-
 /** A condition did not hold, or something else keeps the write from happening for ever: a retry hears only that it did not. */
-static enum history_outcome record_failure(struct verify_load *l, struct history_op *op, const struct kv_error *err,
-					   const struct kv_item *item)
+static enum history_outcome record_failure(struct verify_load *l, struct history_op *op, const struct kv_item *item)
 {
-	op->fenced_off = says(err, "fencing token");
+	enum kv_refusal refusal = kv_item_refusal(item);
+	/* A node of release 0.2.0 gives no reason. It may have been the fence, so the response says nothing about the value. */
+	if (refusal == KV_REFUSAL_NONE && op->fence != 0)
+		return HISTORY_REFUSED;
+	op->fenced_off = refusal == KV_REFUSAL_FENCE;
 	op->version = stamp_of(item->version);
 	if (stamp_is_none(op->version)) {
-		op->has_found = says(err, "absent");
+		op->has_found = refusal == KV_REFUSAL_CONDITION;
 	} else if (item->value.size > 0) {
 		op->has_found = true;
 		op->found = content_of(l, op, item);
@@ -158,7 +159,7 @@ void verify_request_record(struct verify_load *l, uint32_t index, bool doubt, co
 	else if (err->status == KV_OK)
 		outcome = op->kind == HISTORY_ASK ? record_told(l, op, item) : record_write(l, op, item);
 	else if (err->status == KV_CONDITION_FAILED && !err->in_doubt && history_is_write(op))
-		outcome = record_failure(l, op, err, item);
+		outcome = record_failure(l, op, item);
 	else
 		outcome = history_is_write(op) && (doubt || err->in_doubt) ? HISTORY_DOUBT : HISTORY_REFUSED;
 	history_complete(&l->history, index, clock_mono_us(), outcome, err->status);

@@ -144,6 +144,17 @@ enum kv_write_outcome kv_item_outcome(const struct kv_item *item)
 		       : (enum kv_write_outcome)0;
 }
 
+_Static_assert(KV_REFUSAL_UNKNOWN == (int)REFUSAL_UNKNOWN && KV_REFUSAL_CONDITION == (int)REFUSAL_CONDITION &&
+		       KV_REFUSAL_FENCE == (int)REFUSAL_FENCE && KV_REFUSAL_NOT_FINITE == (int)REFUSAL_NOT_FINITE,
+	       "the public header repeats the wire's numbers");
+
+enum kv_refusal kv_item_refusal(const struct kv_item *item)
+{
+	const struct reply *r = (const struct reply *)item->memory;
+	return r && r->msg.result.status == KV_CONDITION_FAILED ? (enum kv_refusal)r->msg.result.update.refusal
+								: KV_REFUSAL_NONE;
+}
+
 bool kv_item_existed(const struct kv_item *item)
 {
 	const struct reply *r = (const struct reply *)item->memory;

@@ -494,6 +494,7 @@ void op_answer_written(struct node_core *core, struct op *op, struct version ver
 	} else if (refused) {
 		m->result.status = KV_CONDITION_FAILED;
 		m->result.version = VERSION_NONE;
+		m->result.update.refusal = REFUSAL_UNKNOWN;
 		/* The reason is unknown here, so the text avoids the words that name one (model/write.c). */
 		m->result.message =
 			slice_str(result == RESULT_CANCELLED

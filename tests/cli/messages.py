@@ -81,7 +81,7 @@ def a_refused_restore_does_not_advise_a_retry(kvctl, kvd):
     equal('run it again' in talk, False)
 
 
-def a_failed_condition_has_the_words_that_verify_looks_for(kvctl, kvd):
+def a_failed_condition_has_the_words_that_older_kvctl_looks_for(kvctl, kvd):
     with Cluster(kvctl, kvd, nodes=1) as ctl:
         contains(ctl.run('put', 'k', 'v', '--if-present')[2], 'absent')
         ctl.must('put', 'k', 'v', '--fence', '2')
@@ -91,5 +91,5 @@ def a_failed_condition_has_the_words_that_verify_looks_for(kvctl, kvd):
 if __name__ == '__main__':
     sys.exit(run_tests([cluster_init_accepts_commas, a_count_of_one_is_singular,
                         purged_is_no_duration_when_no_tombstone_waits, a_refused_restore_does_not_advise_a_retry,
-                        a_failed_condition_has_the_words_that_verify_looks_for],
+                        a_failed_condition_has_the_words_that_older_kvctl_looks_for],
                        *sys.argv[1:3]))

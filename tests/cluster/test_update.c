@@ -107,11 +107,49 @@ static void an_asynchronous_update_copies_its_arguments(void **state)
 	kv_item_release(&item);
 }
 
+static enum kv_refusal refusal_of_put(struct cluster *c, const struct kv_options *options)
+{
+	kv_item_release(&item);
+	assert_int_equal(kv_put(c->client, options, kv_slice_str("k"), kv_slice_str("v"), &item, NULL),
+			 KV_CONDITION_FAILED);
+	return kv_item_refusal(&item);
+}
+
+static void every_refused_write_has_a_reason(void **state)
+{
+	struct cluster *c = cluster_new(NULL);
+	struct kv_options o = KV_OPTIONS_INIT;
+	o.level = KV_LEVEL_STRONG;
+	o.if_present = true;
+	assert_int_equal(refusal_of_put(c, &o), KV_REFUSAL_CONDITION);
+	assert_int_equal(item.version.hlc, 0);
+
+	kv_item_release(&item);
+	o.if_present = false;
+	o.fence = 2;
+	assert_int_equal(kv_put(c->client, &o, kv_slice_str("k"), kv_slice_str("v"), &item, NULL), KV_OK);
+	assert_int_equal(kv_item_refusal(&item), KV_REFUSAL_NONE);
+	kv_item_release(&item);
+	assert_int_equal(kv_add(c->client, &o, kv_slice_str("k"), 1, NULL, &item, NULL), KV_CONDITION_FAILED);
+	assert_int_equal(kv_item_refusal(&item), KV_REFUSAL_NOT_INTEGER);
+	o.fence = 1;
+	assert_int_equal(refusal_of_put(c, &o), KV_REFUSAL_FENCE);
+
+	struct kv_write_id id;
+	enum kv_write_outcome outcome;
+	assert_int_equal(kv_write_id_new(c->client, 0, &id, NULL), KV_OK);
+	assert_int_equal(kv_outcome(c->client, NULL, kv_slice_str("k"), &id, &outcome, NULL, NULL), KV_OK);
+	o.write = &id;
+	assert_int_equal(refusal_of_put(c, &o), KV_REFUSAL_UNKNOWN);
+	kv_item_release(&item);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct CMUnitTest tests[] = {
 		harness_test(updates_compare_return_and_report_a_lost_value),
 		harness_test(an_asynchronous_update_copies_its_arguments),
+		harness_test(every_refused_write_has_a_reason),
 	};
 	return harness_run(argc, argv, "update", tests);
 }

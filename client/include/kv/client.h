@@ -399,6 +399,21 @@ const struct kv_timeline *kv_item_timeline(const struct kv_item *item);
  */
 bool kv_item_number(const struct kv_item *item, int64_t *ret_number);
 
+/** Why a node refused a strong write of one key. Later releases may add reasons. */
+enum kv_refusal {
+	KV_REFUSAL_NONE = 0,      /* it was not refused for a reason below, or the node gave none */
+	KV_REFUSAL_UNKNOWN = 1,   /* an earlier try was refused or cancelled, and the reason was not kept */
+	KV_REFUSAL_CONDITION = 2, /* the item has the present version, which is zero if the key is absent */
+	KV_REFUSAL_FENCE = 3,     /* a higher fencing token was used on the key */
+	KV_REFUSAL_NOT_INTEGER = 4,
+	KV_REFUSAL_OVERFLOW = 5,
+	KV_REFUSAL_NOT_FLOAT = 6,
+	KV_REFUSAL_NOT_FINITE = 7
+};
+
+/** The reason for KV_CONDITION_FAILED. Nodes of release 0.2.0 give one only for kv_update. */
+enum kv_refusal kv_item_refusal(const struct kv_item *item);
+
 /* ---- Blocking calls on one key ------------------------------------------------------------------------------- */
 /*
  * OPTIONS may be NULL for the defaults. A key has 1 to 4096 bytes. An empty key returns KV_INVALID, and a longer

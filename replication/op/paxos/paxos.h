@@ -66,9 +66,7 @@ MUST_USE static inline bool update_change(struct node_core *core, struct op *op,
 static inline void update_note_failure(struct op *op, const struct write_effect *e)
 {
 	KV_ASSERT(e->status != KV_OK);
-	op->paxos.failure = (struct paxos_failure){.status = e->status, .text = e->text};
-	if (!op->write.basic)
-		op->paxos.failure.update = e->update;
+	op->paxos.failure = (struct paxos_failure){.status = e->status, .text = e->text, .update = e->update};
 }
 
 /** Next ballot after a while, unless no majority can be reached or time is up. */
