@@ -12,8 +12,9 @@ struct bucket {
 	struct hmap_node node;
 	uint64_t id;
 	uint32_t rate;
-	uint32_t used; /* requests admitted here since the last report */
-	bool asked;    /* one has arrived since then, admitted or not */
+	uint32_t used;   /* requests admitted here since the last report */
+	uint32_t credit; /* the most that one node has taken at once since the bucket was last out of debt */
+	bool asked;      /* one has arrived since then, admitted or not */
 	int64_t balance;
 	usec_t filled_us;
 };
@@ -27,15 +28,21 @@ static int64_t capacity(const struct rates *r, const struct bucket *b)
 /** A deeper debt than the nodes can run up in one interval comes from reports that were held up. */
 static int64_t within_bounds(const struct rates *r, const struct bucket *b, int64_t balance)
 {
-	int64_t most = capacity(r, b), least = -most - r->peers * TOKEN;
+	int64_t most = capacity(r, b), least = -most - (r->peers + (int64_t)(r->peers + 1) * b->credit) * TOKEN;
 	return MAX(MIN(balance, most), least);
+}
+
+static void note_credit(struct bucket *b, uint32_t requests)
+{
+	b->credit = MAX(b->credit, MIN(requests, TXN_STEPS_MAX));
 }
 
 static void refill(const struct rates *r, struct bucket *b, usec_t now_us)
 {
 	KV_ASSERT(now_us >= b->filled_us);
-	usec_t passed_us = MIN(now_us - b->filled_us, 10 * USEC_PER_MINUTE); /* fills any bucket; no overflow */
+	usec_t passed_us = MIN(now_us - b->filled_us, 10 * USEC_PER_MINUTE); /* no overflow */
 	b->balance = within_bounds(r, b, b->balance + (int64_t)passed_us * b->rate);
+	b->credit = b->balance < 0 ? b->credit : 0;
 	b->filled_us = now_us;
 }
 
@@ -52,6 +59,7 @@ static struct bucket *bucket_of(struct rates *r, uint64_t id, uint32_t rate, use
 		b->balance = capacity(r, b);
 		hmap_add(&r->buckets, &b->node, hash_u64(id));
 	}
+	b->credit = b->rate == rate ? b->credit : 0; /* a new limit starts without the debts of the old one */
 	b->rate = rate;
 	refill(r, b, now_us);
 	return b;
@@ -102,6 +110,7 @@ usec_t rates_admit(struct rates *r, const struct rate_limit *limits, size_t coun
 	for (size_t i = 0; i < count && longest_us == 0; i++) {
 		if (limits[i].rate == 0)
 			continue;
+		note_credit(buckets[i], limits[i].more);
 		buckets[i]->balance -= (1 + limits[i].more) * TOKEN;
 		buckets[i]->used += 1 + limits[i].more;
 	}
@@ -133,6 +142,8 @@ struct rate_use *rates_report(struct rates *r, usec_t now_us, size_t *ret_count)
 void rates_hear(struct rates *r, const struct rate_use *use, usec_t now_us)
 {
 	struct bucket *b = bucket_of(r, use->id, use->rate, now_us);
+	if (use->balance < 0)
+		note_credit(b, use->used);
 	b->balance = within_bounds(r, b, b->balance - use->used * TOKEN);
 	int64_t theirs =
 		within_bounds(r, b, use->balance) - b->used * TOKEN; /* once they have this node's report */

@@ -8,6 +8,9 @@
  * tokens it sees, so N nodes that act at once do not overdraw the bucket. The bucket holds N report intervals plus
  * RATE_BURST_US, which lets one node alone reach the whole rate.
  *
+ * A transaction may cost more than the bucket holds. It is admitted on credit, and all nodes refuse further requests
+ * until the debt is repaid.
+ *
  * Lost and late reports make replicas drift apart, and the node with the lowest balance would starve. Each report
  * therefore also pulls the receiver's balance a little towards the sender's. Nodes that cannot reach each other
  * enforce the whole limit each.

@@ -69,7 +69,7 @@ bool auth_admit(struct shard *s, struct conn *c, const struct msg *request)
 	struct error err;
 	uint32_t wait_ms;
 	enum kv_status status = gate_check(s, c->caller, request, /* paid= */ s->draining, &err, &wait_ms);
-	if (status == KV_THROTTLED) {
+	if (status == KV_THROTTLED && opcode_is_client(request->opcode)) {
 		const struct msg_result no = {
 			.status = status, .message = slice_str(err.message), .retry_after_ms = wait_ms};
 		conn_send(c,

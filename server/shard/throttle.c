@@ -80,9 +80,9 @@ static void count_in_bucket(struct limits *l, const struct catalog *catalog, uin
 enum kv_status throttle_admit(struct shard *s, struct caller *caller, const struct catalog *catalog,
 			      const struct msg *request, struct error *err, uint32_t *ret_wait_ms)
 {
-	if (!(opcode_row(request->opcode).traits & (IS_OPERATION | IS_POLL)))
-		return KV_OK;
 	uint32_t key_count = request_key_count(request);
+	if (key_count == 0 && !opcode_has(request->opcode, IS_OPERATION))
+		return KV_OK;
 	const struct catalog_user *user = caller_user(caller, catalog);
 	struct limits l;
 	l.count = LIMIT_BUCKET;
@@ -94,7 +94,7 @@ enum kv_status throttle_admit(struct shard *s, struct caller *caller, const stru
 	}
 	for (uint32_t i = 0; i < key_count; i++) {
 		const struct request_key k = request_key_at(request, i);
-		if (!k.all_buckets || opcode_has(request->opcode, IS_POLL))
+		if (!k.all_buckets || request->opcode != OP_SCAN) /* only a scan reads across buckets */
 			count_in_bucket(&l, catalog, k.bucket);
 	}
 	if (l.limits[LIMIT_USER].rate == 0 && l.count == LIMIT_BUCKET)

@@ -15,7 +15,8 @@ struct flight {
 
 struct world {
 	uint32_t nodes, rate;
-	double load[NODES]; /* requests a second, as a multiple of the rate */
+	double load[NODES];   /* requests a second, as a multiple of the rate */
+	uint32_t more[NODES]; /* each request counts as 1 + more */
 	usec_t delay_us;
 	uint32_t loss_ppm;
 	uint32_t deaf; /* bit mask of nodes whose incoming reports wait */
@@ -47,11 +48,13 @@ static void world_free(struct world *w)
 	free(w);
 }
 
-static usec_t ask(struct rates *r, uint32_t rate, usec_t now_us)
+static usec_t ask_more(struct rates *r, uint32_t rate, uint32_t more, usec_t now_us)
 {
 	size_t which;
-	return rates_admit(r, &(struct rate_limit){.id = ID, .rate = rate}, 1, now_us, &which);
+	return rates_admit(r, &(struct rate_limit){.id = ID, .rate = rate, .more = more}, 1, now_us, &which);
 }
+
+static usec_t ask(struct rates *r, uint32_t rate, usec_t now_us) { return ask_more(r, rate, 0, now_us); }
 
 static void report(struct world *w, uint32_t from)
 {
@@ -90,8 +93,10 @@ static uint64_t run(struct world *w, uint32_t seconds)
 		for (uint32_t i = 0; i < w->nodes; i++) {
 			uint64_t ppm = (uint64_t)(w->load[i] * w->rate * STEP_US);
 			uint64_t count = ppm / USEC_PER_SEC + rng_chance(&w->rng, (uint32_t)(ppm % USEC_PER_SEC));
-			for (w->offered[i] += count; count > 0; count--)
-				w->admitted[i] += ask(&w->rates[i], w->rate, w->now_us) == 0;
+			for (w->offered[i] += count; count > 0; count--) {
+				if (ask_more(&w->rates[i], w->rate, w->more[i], w->now_us) == 0)
+					w->admitted[i] += 1 + w->more[i];
+			}
 			if (w->now_us >= w->report_us[i])
 				report(w, i);
 		}
@@ -118,6 +123,29 @@ static void the_limit_holds_through_one_node_or_all(void **state)
 		assert_in_range(run(w, w->rate == 1 ? 100 : 10), 90, 110);
 		world_free(w);
 	}
+}
+
+static void every_step_of_a_transaction_is_paid_for(void **state)
+{
+	static const uint32_t sizes[][3] = {{100, 100, 100}, {TXN_STEPS_MAX, 300, 300}, {10, 1, 1}, {30, 100, 1}};
+	for (uint32_t i = 0; i < ARRAY_SIZE(sizes) * 4; i++) {
+		struct world *w = world_new(i & 1 ? 3 : 1, 20, i);
+		w->delay_us = i & 2 ? 50 * USEC_PER_MSEC : 0;
+		for (uint32_t node = 0; node < w->nodes; node++)
+			w->more[node] = sizes[i / 4][node] - 1;
+		load(w, w->nodes, 5);
+		assert_in_range(run(w, sizes[i / 4][0]), 85, 115);
+		world_free(w);
+	}
+}
+
+static void a_debt_is_repaid_in_full_unless_the_limit_changes(void **state)
+{
+	struct rates r = {0};
+	assert_int_equal(ask_more(&r, 1, TXN_STEPS_MAX - 1, 0), 0);
+	assert_in_range(ask(&r, 1, USEC_PER_SEC) / USEC_PER_SEC, TXN_STEPS_MAX - 3, TXN_STEPS_MAX);
+	assert_in_range(ask(&r, 2, USEC_PER_SEC), 1, 2 * USEC_PER_SEC);
+	rates_release(&r);
 }
 
 static void the_first_burst_is_not_multiplied_by_the_nodes(void **state)
@@ -232,6 +260,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_limit_holds_through_one_node_or_all),
+		cmocka_unit_test(every_step_of_a_transaction_is_paid_for),
+		cmocka_unit_test(a_debt_is_repaid_in_full_unless_the_limit_changes),
 		cmocka_unit_test(the_first_burst_is_not_multiplied_by_the_nodes),
 		cmocka_unit_test(load_below_the_limit_is_never_refused),
 		cmocka_unit_test(the_limit_follows_load_that_moves_between_nodes),
