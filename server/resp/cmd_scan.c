@@ -63,10 +63,10 @@ static bool has_room(const struct scan *scan)
 	       clock_mono_us() < scan->until_us;
 }
 
-static void examine(struct scan *scan, struct slice key)
+static void examine(struct scan *scan, const struct resp_glob *glob, struct slice key)
 {
 	scan->examined++;
-	if (!scan->no_type_matches && resp_glob_match(scan->pattern, key)) {
+	if (!scan->no_type_matches && resp_glob_match(glob, key)) {
 		resp_reply_bulk(&scan->keys, key);
 		scan->found++;
 	}
@@ -92,7 +92,7 @@ static void take_page(struct resp_task *task, const struct msg_result *page)
 		struct slice key = page->items[i].key;
 		if (!advance(scan, first + hash_leaf(key_hash(key), scan->partitions)))
 			return;
-		examine(scan, key);
+		examine(scan, task->call->glob, key);
 	}
 	if (scan->keys.size > RESP_LIST_SIZE_MAX) {
 		resp_call_fail(task->call, "ERR the keys of one hash tag exceed %u MiB; use MATCH, or kvctl scan",
@@ -142,7 +142,7 @@ static void take_range(struct resp_task *task, const struct msg_result *page)
 {
 	struct scan *scan = task->call->work;
 	for (uint32_t i = 0; i < page->item_count; i++)
-		examine(scan, page->items[i].key);
+		examine(scan, task->call->glob, page->items[i].key);
 	if (scan_pager_advance(&scan->pager, page->cursor, scan->partitions) && has_room(scan))
 		resp_task_again(task);
 }
@@ -210,7 +210,7 @@ static bool parse_options(struct resp_call *call, struct scan *scan)
 		else
 			resp_call_fail(call, RESP_SYNTAX_ERROR);
 	}
-	return !call->failed && resp_command_check_pattern(call, scan->pattern);
+	return !call->failed && resp_command_take_pattern(call, scan->pattern);
 }
 
 void cmd_scan(struct resp_call *call)

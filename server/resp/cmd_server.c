@@ -47,7 +47,7 @@ void cmd_info(struct resp_call *call)
 static bool is_asked(const struct resp_call *call, const char *name)
 {
 	for (uint32_t i = 2; i < call->argc; i++) {
-		if (resp_is(call->argv[i], name) || resp_glob_match(call->argv[i], slice_str(name)))
+		if (resp_is(call->argv[i], name) || resp_glob_match_once(call->argv[i], slice_str(name)))
 			return true;
 	}
 	return false;

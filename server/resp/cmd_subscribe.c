@@ -11,14 +11,6 @@ static struct resp_subscription *next_listed(struct resp_session *s, const struc
 	return link ? container_of(link, struct resp_subscription, link) : NULL;
 }
 
-static struct resp_subscription *find(struct resp_session *s, struct slice name, bool is_pattern)
-{
-	struct resp_subscription *sub = next_listed(s, NULL);
-	while (sub && (sub->is_pattern != is_pattern || !slice_equal(sub->name, name)))
-		sub = next_listed(s, sub);
-	return sub;
-}
-
 static bool is_for_patterns(const struct resp_call *call) { return call->command->name[0] == 'p'; }
 
 /** NAME NULL: there was nothing to unsubscribe from. COUNT subscriptions are left. */
@@ -73,7 +65,7 @@ static bool check_event(struct resp_call *call, struct slice event)
 {
 	static const char *const names[] = {"set", "del", "expired"};
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-		if ((is_for_patterns(call) ? resp_glob_match : slice_equal)(event, slice_str(names[i])))
+		if ((is_for_patterns(call) ? resp_glob_match_once : slice_equal)(event, slice_str(names[i])))
 			return true;
 	}
 	resp_call_fail(call,
@@ -83,7 +75,10 @@ static bool check_event(struct resp_call *call, struct slice event)
 	return false;
 }
 
-/** A pattern that names no database gets the selected one. Fails the call and returns false for other channels. */
+/**
+ * A pattern that names no database gets the selected one, and is left in call->glob. Fails the call and returns false
+ * for other channels.
+ */
 static bool read_scope(struct resp_call *call, struct slice name, struct resp_scope *ret)
 {
 	const struct resp_session *s = call->session;
@@ -109,7 +104,7 @@ static bool read_scope(struct resp_call *call, struct slice name, struct resp_sc
 			       rest.size);
 	else if (database == 0 && !resp_bucket_of_database_0(s, &ret->bucket))
 		resp_call_fail(call, "ERR database 0 does not exist yet; subscribe while it is selected");
-	return !call->failed && (!is_pattern || resp_command_check_pattern(call, name)) &&
+	return !call->failed && (!is_pattern || resp_command_take_pattern(call, name)) &&
 	       (!has_head || of_keys || check_event(call, rest));
 }
 
@@ -142,7 +137,7 @@ static void confirm_all(struct resp_call *call)
 {
 	struct resp_session *s = call->session;
 	for (uint32_t i = 1; i < call->argc; i++) {
-		struct resp_subscription *sub = find(s, call->argv[i], is_for_patterns(call));
+		struct resp_subscription *sub = resp_notify_find(s, call->argv[i], is_for_patterns(call));
 		if (sub->state == SUBSCRIPTION_NEW)
 			resp_notify_activate(sub);
 		confirm(call, &sub->name, s->notify.active);
@@ -172,12 +167,17 @@ void cmd_subscribe(struct resp_call *call)
 		resp_call_fail(call, "ERR a connection may have at most %u subscriptions", RESP_SUBSCRIPTIONS_MAX);
 	for (uint32_t i = 1; i < call->argc && !call->failed; i++) {
 		struct resp_scope scope = {0};
-		if (find(s, call->argv[i], is_for_patterns(call)) || !read_scope(call, call->argv[i], &scope))
+		if (resp_notify_find(s, call->argv[i], is_for_patterns(call)) ||
+		    !read_scope(call, call->argv[i], &scope))
 			continue;
 		if (s->notify.active + ++added > RESP_SUBSCRIPTIONS_MAX)
 			resp_call_fail(call, "ERR a connection may have at most %u subscriptions",
 				       RESP_SUBSCRIPTIONS_MAX);
-		else if (!resp_notify_add(s, call->argv[i], is_for_patterns(call), &scope))
+		else if (call->glob && s->notify.cost + resp_glob_cost(call->glob) > RESP_NOTIFY_COST_MAX)
+			resp_call_fail(
+				call, "ERR the patterns of this connection have too much text between their stars; "
+				      "shorten that text to 64 characters, or use fewer patterns");
+		else if (!resp_notify_add(s, call->argv[i], TAKE_PTR(call->glob), &scope))
 			resp_call_fail(call, "TRYAGAIN the node has no memory for more subscriptions; retry later");
 	}
 	if (call->failed)
@@ -198,7 +198,7 @@ static void unsubscribe_all(struct resp_call *call)
 	uint32_t before = s->notify.active;
 	for (struct resp_subscription *sub = next_listed(s, NULL), *next; sub; sub = next) {
 		next = next_listed(s, sub);
-		if (sub->is_pattern != is_for_patterns(call))
+		if ((sub->glob != NULL) != is_for_patterns(call))
 			continue;
 		confirm(call, &sub->name, s->notify.active - 1);
 		resp_notify_remove(sub);
@@ -213,7 +213,7 @@ void cmd_unsubscribe(struct resp_call *call)
 	if (call->argc == 1)
 		unsubscribe_all(call);
 	for (uint32_t i = 1; i < call->argc; i++) {
-		struct resp_subscription *sub = find(s, call->argv[i], is_for_patterns(call));
+		struct resp_subscription *sub = resp_notify_find(s, call->argv[i], is_for_patterns(call));
 		if (sub)
 			resp_notify_remove(sub);
 		confirm(call, &call->argv[i], s->notify.active);

@@ -92,7 +92,7 @@ static void visit(struct resp_call *call, struct walk *walk, struct walker *w, c
 			doom(w, item->bucket, item->key);
 		return;
 	case WALK_KEYS:
-		if (!resp_glob_match(walk->pattern, item->key) || !resp_call_charge(call, item->key.size))
+		if (!resp_glob_match(call->glob, item->key) || !resp_call_charge(call, item->key.size))
 			return;
 		resp_reply_bulk(&walk->keys, item->key);
 		if (++walk->count > RESP_KEYS_MAX || walk->keys.size > RESP_LIST_SIZE_MAX)
@@ -182,7 +182,7 @@ static void start_walk(struct resp_call *call, enum walk_kind kind, struct slice
 
 void cmd_keys(struct resp_call *call)
 {
-	if (resp_command_check_pattern(call, call->argv[1]))
+	if (resp_command_take_pattern(call, call->argv[1]))
 		start_walk(call, WALK_KEYS, call->argv[1]);
 }
 

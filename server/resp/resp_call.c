@@ -101,6 +101,7 @@ void resp_call_free(struct resp_call *call)
 		buf_release(&call->tasks[i].part);
 	buf_release(&call->txn.steps);
 	buf_release(&call->reply);
+	free(call->glob);
 	free(call);
 }
 

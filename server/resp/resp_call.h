@@ -9,6 +9,7 @@
 #ifndef KV_SERVER_RESP_CALL_H
 #define KV_SERVER_RESP_CALL_H
 
+#include "server/resp/resp_glob.h"
 #include "server/resp/resp_limits.h"
 #include "server/resp/resp_reply.h"
 #include "server/resp/resp_session.h"
@@ -48,6 +49,7 @@ struct resp_call {
 	struct msg_request request; /* the bucket is set already */
 	int64_t numbers[2];
 	void *work;
+	struct resp_glob *glob; /* of resp_command_take_pattern; freed with the call */
 	struct resp_txn txn;
 	struct audit_line *audit; /* ended with the call */
 

@@ -103,10 +103,13 @@ bool resp_command_check_sub(struct resp_call *call, const struct resp_subcommand
 	return false;
 }
 
-bool resp_command_check_pattern(struct resp_call *call, struct slice pattern)
+bool resp_command_take_pattern(struct resp_call *call, struct slice pattern)
 {
+	KV_ASSERT(!call->glob);
 	if (pattern.size > RESP_PATTERN_SIZE_MAX)
 		resp_call_fail(call, "ERR a pattern may have at most %u bytes", RESP_PATTERN_SIZE_MAX);
+	else
+		call->glob = resp_glob_new(pattern);
 	return !call->failed;
 }
 

@@ -133,8 +133,8 @@ MUST_USE bool resp_command_check_sub(struct resp_call *call, const struct resp_s
 /** Names the connection, or fails the call. */
 void resp_command_set_name(struct resp_call *call, struct slice name);
 
-/** Fails the call and returns false if PATTERN is too long. */
-MUST_USE bool resp_command_check_pattern(struct resp_call *call, struct slice pattern);
+/** Compiles PATTERN into call->glob, which is NULL. Fails the call and returns false if it is too long. */
+MUST_USE bool resp_command_take_pattern(struct resp_call *call, struct slice pattern);
 
 /** The cluster's number of partitions. Fails the call and returns false on a node that is in no cluster. */
 MUST_USE bool resp_command_partitions(struct resp_call *call, uint32_t *ret);

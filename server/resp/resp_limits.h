@@ -13,7 +13,7 @@
 #define RESP_GUEST_ARGS_MAX     10u /* before a login that is required; as in Redis */
 #define RESP_GUEST_ARG_SIZE_MAX (16u << 10)
 #define RESP_NAME_SIZE_MAX      256u        /* CLIENT SETNAME */
-#define RESP_PATTERN_SIZE_MAX   1024u       /* matching costs pattern size times key size */
+#define RESP_PATTERN_SIZE_MAX   1024u       /* 16 steps for each byte of a key at most (resp_glob.h) */
 #define RESP_LIST_SIZE_MAX      (16u << 20) /* the reply to MGET, SCAN or KEYS */
 #define RESP_KEYS_MAX           100000u     /* keys in the reply to KEYS */
 
@@ -30,6 +30,7 @@
 
 /* Keyspace notifications. */
 #define RESP_SUBSCRIPTIONS_MAX 1024u /* of a connection */
+#define RESP_NOTIFY_COST_MAX   2048u /* the sum of resp_glob_cost over its patterns, which every write pays */
 #define RESP_NOTIFY_PAGE_ITEMS 256u  /* events of one poll */
 #define RESP_NOTIFY_TRIES      8u    /* failed polls, over at least RESP_DEADLINE_US, that end a connection */
 #define RESP_NOTIFY_PARK_MS    10000u

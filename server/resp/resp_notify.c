@@ -2,6 +2,7 @@
 #include "server/resp/resp_notify.h"
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "proto/retry.h"
 #include "server/access/check.h"
 #include "server/resp/resp_call.h"
@@ -13,12 +14,18 @@ static struct resp_subscription *first_of(const struct ilist *list)
 	return link ? container_of(link, struct resp_subscription, link) : NULL;
 }
 
+static size_t memory_for(struct slice name, const struct resp_glob *glob)
+{
+	return sizeof(struct resp_subscription) + name.size + (glob ? resp_glob_size(glob) : 0);
+}
+
 static void free_subscription(struct resp_subscription *sub)
 {
 	struct resp_session *s = sub->session;
 	ilist_remove(&sub->link);
 	s->notify.held--;
-	budget_give(&s->shard->server->budget, sizeof *sub + sub->name.size);
+	budget_give(&s->shard->server->budget, memory_for(sub->name, sub->glob));
+	free(sub->glob);
 	buf_release(&sub->cursor);
 	free(sub);
 }
@@ -38,11 +45,11 @@ static void publish(const struct resp_subscription *sub, const char *kind, struc
 	CLEANUP(buf_release) struct buf channel = BUF_INIT;
 	buf_printf(&channel, "%s%s__:", kind, sub->scope.database);
 	buf_append_slice(&channel, subject);
-	if (!(sub->is_pattern ? resp_glob_match : slice_equal)(sub->name, buf_slice(&channel)))
+	if (sub->glob ? !resp_glob_match(sub->glob, buf_slice(&channel))
+		      : !slice_equal(sub->name, buf_slice(&channel)))
 		return;
-	resp_notify_begin(out, sub->session->resp3, sub->is_pattern ? 4 : 3,
-			  sub->is_pattern ? "pmessage" : "message");
-	if (sub->is_pattern)
+	resp_notify_begin(out, sub->session->resp3, sub->glob ? 4 : 3, sub->glob ? "pmessage" : "message");
+	if (sub->glob)
 		resp_reply_bulk(out, sub->name);
 	resp_reply_bulk(out, buf_slice(&channel));
 	resp_reply_bulk(out, payload);
@@ -209,19 +216,33 @@ void resp_notify_release(struct resp_session *s)
 	for (struct resp_subscription *sub; (sub = first_of(&s->notify.removed));)
 		free_subscription(sub);
 	KV_ASSERT(s->notify.held == 0);
+	KV_ASSERT(s->notify.cost == 0);
+	hmap_release(&s->notify.by_name);
 	loop_timer_release(&s->notify.timer);
 	buf_release(&s->notify.verdict);
 }
 
-struct resp_subscription *resp_notify_add(struct resp_session *s, struct slice name, bool is_pattern,
+struct resp_subscription *resp_notify_find(const struct resp_session *s, struct slice name, bool is_pattern)
+{
+	for (struct hmap_node *n = hmap_first_same(&s->notify.by_name, hash64(name)); n; n = hmap_next_same(n)) {
+		struct resp_subscription *sub = container_of(n, struct resp_subscription, node);
+		if ((sub->glob != NULL) == is_pattern && slice_equal(sub->name, name))
+			return sub;
+	}
+	return NULL;
+}
+
+struct resp_subscription *resp_notify_add(struct resp_session *s, struct slice name, struct resp_glob *glob,
 					  const struct resp_scope *scope)
 {
-	size_t size = sizeof(struct resp_subscription) + name.size;
-	if (s->notify.held >= CONN_POLLS_MAX || !budget_take_client(&s->shard->server->budget, size))
+	if (s->notify.held >= CONN_POLLS_MAX ||
+	    !budget_take_client(&s->shard->server->budget, memory_for(name, glob))) {
+		free(glob);
 		return NULL;
-	struct resp_subscription *sub = xcalloc(1, size);
+	}
+	struct resp_subscription *sub = xcalloc(1, sizeof *sub + name.size);
 	sub->name = slice_of(memcpy(sub->bytes, name.data, name.size), name.size);
-	sub->is_pattern = is_pattern;
+	sub->glob = glob;
 	sub->scope = *scope;
 	if (scope->prefix.size > 0)
 		sub->scope.prefix.data = sub->bytes + (scope->prefix.data - name.data);
@@ -229,6 +250,8 @@ struct resp_subscription *resp_notify_add(struct resp_session *s, struct slice n
 	sub->id = rng_next(&s->shared->rng) | 1;
 	sub->waiter.answered = on_page;
 	ilist_push_back(&s->notify.listed, &sub->link);
+	hmap_add(&s->notify.by_name, &sub->node, hash64(name));
+	s->notify.cost += glob ? resp_glob_cost(glob) : 0;
 	s->notify.held++;
 	return sub;
 }
@@ -246,6 +269,8 @@ void resp_notify_remove(struct resp_subscription *sub)
 	struct resp_notify *n = &sub->session->notify;
 	KV_ASSERT(sub->state != SUBSCRIPTION_REMOVED);
 	n->active -= sub->state == SUBSCRIPTION_ACTIVE;
+	n->cost -= sub->glob ? resp_glob_cost(sub->glob) : 0;
+	hmap_remove(&n->by_name, &sub->node);
 	sub->state = SUBSCRIPTION_REMOVED;
 	if (ilink_is_linked(&sub->due_link))
 		ilist_remove(&sub->due_link);

@@ -13,6 +13,8 @@
 #define KV_SERVER_RESP_NOTIFY_H
 
 #include "base/buf.h"
+#include "base/hmap.h"
+#include "server/resp/resp_glob.h"
 #include "server/shard/node.h"
 
 #define RESP_KEYSPACE "__keyspace@"
@@ -33,13 +35,14 @@ enum resp_subscription_state { SUBSCRIPTION_NEW, SUBSCRIPTION_ACTIVE, SUBSCRIPTI
 struct resp_subscription {
 	struct ilink link; /* in resp_notify.listed, or .removed */
 	enum resp_subscription_state state;
-	bool is_pattern;
+	struct resp_glob *glob; /* NULL: the name is a channel */
 	struct slice name;
 	struct resp_scope scope;
 	struct buf cursor;
 
 	/* private */
 	struct resp_session *session;
+	struct hmap_node node; /* in resp_notify.by_name while it is listed */
 	uint64_t id;
 	struct node_waiter waiter;
 	struct ilink due_link;
@@ -53,9 +56,11 @@ struct resp_subscription {
 struct resp_notify {
 	struct ilist listed; /* NEW and ACTIVE, oldest first */
 	uint32_t active;     /* how many of them are ACTIVE */
+	uint32_t cost;       /* the sum of resp_glob_cost over them */
 
 	/* private */
 	uint32_t held; /* listed and removed */
+	struct hmap by_name;
 	struct ilist removed, due;
 	struct loop_timer timer;
 	struct buf verdict; /* the error with which the timer closes the connection */
@@ -64,9 +69,15 @@ struct resp_notify {
 void resp_notify_init(struct resp_session *s);
 void resp_notify_release(struct resp_session *s);
 
-/** Lists a NEW subscription, copying NAME, into which SCOPE points. NULL: a limit or limits.memory is reached. */
-struct resp_subscription *resp_notify_add(struct resp_session *s, struct slice name, bool is_pattern,
+/**
+ * Lists a NEW subscription, copying NAME, into which SCOPE points. It takes over GLOB, also if it fails. NULL: a limit or
+ * limits.memory is reached.
+ */
+struct resp_subscription *resp_notify_add(struct resp_session *s, struct slice name, struct resp_glob *glob,
 					  const struct resp_scope *scope);
+
+/** The listed subscription with that name, or NULL. */
+struct resp_subscription *resp_notify_find(const struct resp_session *s, struct slice name, bool is_pattern);
 
 /** The request that continues from SUB's cursor, or establishes the watch if it has none. It borrows from SUB. */
 struct msg_request resp_notify_request(const struct resp_subscription *sub);

@@ -211,6 +211,8 @@ static void on_answered(struct node_waiter *waiter, const struct msg *reply)
 	size_t size = reply->result.value.size;
 	for (uint32_t i = 0; i < reply->result.txn.count; i++)
 		size += reply->result.txn.results[i].value.size;
+	for (uint32_t i = 0; i < reply->result.item_count; i++)
+		size += reply->result.items[i].key.size + reply->result.items[i].value.size;
 	s->tasks.reply_size = MAX(s->tasks.reply_size - s->tasks.reply_size / 8, size);
 	take_result(task, &reply->result);
 	resp_session_settle(s);

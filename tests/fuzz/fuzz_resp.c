@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** Commands of the Redis protocol: any bytes give a verdict, the same however they arrive, and arguments survive a round trip. */
+#include "server/resp/resp_glob.h"
 #include "server/resp/resp_limits.h"
 #include "server/resp/resp_parse.h"
 #include "server/resp/resp_reply.h"
@@ -33,7 +34,7 @@ static void check_arguments(struct slice command, uint32_t count)
 	resp_split(encoded.data, encoded.size, count, args + count);
 	for (uint32_t i = 0; i < count; i++)
 		KV_ASSERT(slice_equal(args[i], args[count + i]));
-	if (count >= 2 && args[0].size <= RESP_PATTERN_SIZE_MAX && resp_glob_match(args[0], args[1])) {
+	if (count >= 2 && args[0].size <= RESP_PATTERN_SIZE_MAX && resp_glob_match_once(args[0], args[1])) {
 		struct slice prefix = resp_glob_prefix(args[0]);
 		KV_ASSERT(prefix.size <= args[1].size);
 		KV_ASSERT(slice_equal(prefix, slice_of(args[1].data, prefix.size)));

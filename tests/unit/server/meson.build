@@ -8,5 +8,6 @@ subdir('access')
 subdir('link')
 subdir('shard')
 subdir('status')
+subdir('resp')
 
 kv_tests += {'name': 'server', 'suite': 'server', 'sources': files('test_server.c', '../../support/wire.c'), 'deps': [server_dep, cmocka_dep], 'timeout': 180}
