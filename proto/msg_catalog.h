@@ -55,10 +55,14 @@ enum catalog_kind {
 	CATALOG_AUTH_ENABLE = 14,
 	CATALOG_AUTH_DISABLE = 15,
 	CATALOG_ADMIN_RESET = 16, /* name, hash: adds the user if necessary, sets the password, grants admin */
+	CATALOG_USER_REHASH = 17, /* name, hash, and in `prefix` the hash that it replaces; logins stay valid */
 	CATALOG_KINDS,            /* clients may ask for those below */
 	CATALOG_CONFIRM = 128,    /* bound: for every bucket with strong writes that has none yet */
 	CATALOG_SPARE = 129,      /* number (0: none) and bound of the spare bucket */
 };
+
+/** The feature level of CATALOG_USER_REHASH, and of hashes with several passes (server/access/password.h). */
+enum { FEATURE_REHASH = 4 };
 
 /** One change of the catalog. */
 struct catalog_change {

@@ -24,6 +24,7 @@
 #include "server/disk/watchdog.h"
 #include "server/resp/resp_port.h"
 #include "server/shard/progress.h"
+#include "server/shard/rehash.h"
 #include "server/shard/shard.h"
 #include "server/shard/throttle.h"
 #include "server/status/exporter.h"
@@ -290,7 +291,10 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 	s->throttle = throttle_new();
 	s->backup_reader = reader_new(1);
 	s->reader = reader_new((unsigned)s->config->storage_reader_threads);
-	return build_shards(s, hlc_limit, err);
+	status = build_shards(s, hlc_limit, err);
+	if (status == KV_OK && s->in_cluster)
+		rehash_take_level(s, s->map.feature_level);
+	return status;
 }
 
 /** Live settings come into force: here what is shared, and in each shard what is its own. */

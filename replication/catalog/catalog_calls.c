@@ -264,6 +264,11 @@ static enum kv_status admit(const struct node_core *core, const struct msg *m, s
 		return core->catalog ? KV_OK : error_set(err, KV_NOT_READY, "%s", CATALOG_UNKNOWN_TEXT);
 	if (core->catalog_calls->count >= CATALOG_CALLS_MAX)
 		return error_set(err, KV_OVERLOADED, "too many requests about the catalog are waiting; try again");
+	if (changes && m->catalog_change.change.kind == CATALOG_USER_REHASH &&
+	    core->map->desc.feature_level < FEATURE_REHASH)
+		return error_set(err, KV_UNSUPPORTED,
+				 "hashing a password again needs feature level 4; upgrade all nodes, then run "
+				 "'kvctl upgrade finalize'");
 	if (changes && m->catalog_change.password.size > 0)
 		return error_set(err, KV_UNSUPPORTED, "this node cannot hash passwords");
 	return changes ? catalog_change_check(&m->catalog_change.change, err) : KV_OK;

@@ -51,6 +51,8 @@ static const char *kind_fault(const struct catalog_change *ch)
 		return catalog_name_fault(ch->role);
 	if (!fault && (ch->kind == CATALOG_ROLE_GRANT || ch->kind == CATALOG_ROLE_REVOKE))
 		return grant_fault(ch);
+	if (!fault && ch->kind == CATALOG_USER_REHASH && (ch->hash.size == 0 || ch->prefix.size == 0))
+		return "hashing a password again needs the old hash and the new one";
 	return fault;
 }
 
@@ -172,6 +174,9 @@ static enum kv_status check_user(const struct catalog *c, const struct catalog_c
 		return exists(err, "user", ch->name);
 	if (ch->kind == CATALOG_USER_REMOVE)
 		return check_admin_remains(c, user, err);
+	if (ch->kind == CATALOG_USER_REHASH && !slice_equal(user->hash, ch->prefix))
+		return error_set(err, KV_CONDITION_FAILED,
+				 "the password of user \"%.*s\" has been set or hashed again", NAME(ch->name));
 	if (ch->kind != CATALOG_USER_GRANT && ch->kind != CATALOG_USER_REVOKE)
 		return KV_OK;
 	if (!is_built_in(ch->role) && !catalog_role_named(c, ch->role))
@@ -394,6 +399,8 @@ static void change_user(struct draft *d, const struct catalog_change *ch)
 		remove_at(d->users, &d->c.user_count, sizeof *user, at);
 	} else if (ch->kind == CATALOG_USER_RATE) {
 		user->rate = ch->rate;
+	} else if (ch->kind == CATALOG_USER_REHASH) {
+		user->hash = ch->hash;
 	} else if (!grants && ch->kind != CATALOG_USER_REVOKE) {
 		user->hash = ch->hash;
 		user->since = d->c.version;

@@ -14,6 +14,7 @@ static const char *const catalog_actions[] = {
 	[CATALOG_ROLE_REMOVE] = "role.remove",     [CATALOG_ROLE_GRANT] = "role.grant",
 	[CATALOG_ROLE_REVOKE] = "role.revoke",     [CATALOG_AUTH_ENABLE] = "auth.enable",
 	[CATALOG_AUTH_DISABLE] = "auth.disable",   [CATALOG_ADMIN_RESET] = "admin.reset",
+	[CATALOG_USER_REHASH] = "user.rehash",
 };
 _Static_assert(ARRAY_SIZE(catalog_actions) == CATALOG_KINDS, "every change of the catalog has a name");
 

@@ -51,6 +51,7 @@ struct job {
 	struct buf password, hash;  /* until it has run */
 	usec_t *guesses, *failures; /* the limits of the attempt that started it */
 	usec_t repeats;             /* the limit of JOB_WRONG */
+	usec_t rehash_us;           /* JOB_RIGHT: no new hash is made before then */
 };
 
 struct logins {
@@ -59,6 +60,8 @@ struct logins {
 	pthread_mutex_t mutex; /* guards all below, and the jobs */
 	pthread_cond_t more;
 	bool stopping;
+	uint32_t passes;
+	struct login_reply_to rehash_to; /* `done` is NULL until logins_raise_cost */
 	struct ilist queue, verdicts;
 	uint32_t queue_count, verdict_count;
 	struct hmap by_digest;
@@ -189,13 +192,30 @@ static void job_remember(struct logins *l, struct job *job, enum job_state verdi
 		job_free(l, container_of(ilist_pop_front(&l->verdicts), struct job, link));
 }
 
+/** JOB has found that PASSWORD fits HASH, which the user of the attempt A has. */
+static void rehash_if_cheap(struct logins *l, struct job *job, const struct attempt *a, struct slice password,
+			    struct slice hash)
+{
+	usec_t now_us = clock_mono_us();
+	if (!l->rehash_to.done || now_us < job->rehash_us || l->queue_count >= LOGIN_QUEUE_MAX ||
+	    !password_is_cheap(hash))
+		return;
+	KV_ASSERT(hash.size <= PASSWORD_HASH_MAX);
+	job->rehash_us = now_us + LOGIN_REHASH_US;
+	struct attempt *again = attempt_new(&a->caller, &l->rehash_to);
+	memcpy(again->result.name, a->result.name, sizeof a->result.name);
+	memcpy(again->result.replaced, hash.data, hash.size);
+	job_queue(l, JOB_HASH, again, password, /* urgent= */ false);
+}
+
 /* ---- The thread; it releases the mutex while scrypt runs ---- */
 
 static void run_hash(struct logins *l, struct job *job)
 {
 	struct attempt *a = job_pop_attempt(job);
+	uint32_t passes = l->passes;
 	pthread_mutex_unlock(&l->mutex);
-	bool hashed = password_hash(buf_slice(&job->password), a->result.hash);
+	bool hashed = password_hash(buf_slice(&job->password), passes, a->result.hash);
 	pthread_mutex_lock(&l->mutex);
 	if (hashed)
 		conclude(a, KV_OK, "");
@@ -214,6 +234,8 @@ static void run_verify(struct logins *l, struct job *job)
 		pthread_mutex_lock(&l->mutex);
 	}
 	for (struct attempt *a; (a = job_pop_attempt(job));) {
+		if (verdict == PASSWORD_RIGHT)
+			rehash_if_cheap(l, job, a, buf_slice(&job->password), buf_slice(&job->hash));
 		if (verdict == PASSWORD_RIGHT)
 			conclude(a, KV_OK, "");
 		else if (verdict == PASSWORD_WRONG)
@@ -259,6 +281,7 @@ struct logins *logins_new(void)
 	struct logins *l = xcalloc(1, sizeof *l);
 	bool has_key = RAND_priv_bytes(l->key, sizeof l->key) == 1;
 	KV_ASSERT(has_key);
+	l->passes = PASSWORD_PASSES_OLD;
 	pthread_mutex_init(&l->mutex, NULL);
 	pthread_cond_init(&l->more, NULL);
 	ilist_init(&l->queue);
@@ -285,6 +308,22 @@ void logins_free(struct logins *l)
 	pthread_mutex_destroy(&l->mutex);
 	OPENSSL_cleanse(l->key, sizeof l->key);
 	free(l);
+}
+
+void logins_raise_cost(struct logins *l, const struct login_reply_to *to)
+{
+	pthread_mutex_lock(&l->mutex);
+	l->passes = PASSWORD_PASSES;
+	l->rehash_to = *to;
+	pthread_mutex_unlock(&l->mutex);
+}
+
+uint32_t logins_passes(struct logins *l)
+{
+	pthread_mutex_lock(&l->mutex);
+	uint32_t passes = l->passes;
+	pthread_mutex_unlock(&l->mutex);
+	return passes;
 }
 
 /* ---- Starting ---- */
@@ -367,6 +406,7 @@ static void judge(struct logins *l, struct attempt *a, const struct offer *offer
 		KV_ASSERT(job->state == JOB_RIGHT);
 		ilist_remove(&job->link);
 		ilist_push_back(&l->verdicts, &job->link);
+		rehash_if_cheap(l, job, a, offer->password, offer->hash);
 		conclude(a, KV_OK, "");
 	}
 }

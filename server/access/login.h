@@ -13,6 +13,8 @@
  *   - repeats of a password that is known to be wrong. They count against nothing else, so a client with an old
  *     password does not lock out its neighbors.
  *
+ * A right password whose stored hash is cheap is hashed again, behind the logins that wait.
+ *
  * Any loop's thread may start a login. Everything that is passed in is copied.
  */
 #ifndef KV_SERVER_ACCESS_LOGIN_H
@@ -26,6 +28,7 @@
 #define LOGIN_GUESS_US     (2 * USEC_PER_SEC) /* between further ones */
 #define LOGIN_FAILURES     30u                /* in a burst, from one origin */
 #define LOGIN_FAILURE_US   (1 * USEC_PER_SEC)
+#define LOGIN_REHASH_US    USEC_PER_MINUTE /* between two tries to replace one hash */
 #define LOGIN_QUEUE_MAX    2048u           /* runs of scrypt that wait */
 #define LOGIN_VERDICTS_MAX (2 * USERS_MAX) /* remembered; the least recently used is dropped */
 
@@ -35,7 +38,8 @@ struct login_result {
 	uint32_t retry_after_ms; /* with the last three */
 	char name[NAME_SIZE_MAX + 1];
 	uint64_t since;
-	char hash[PASSWORD_HASH_MAX + 1]; /* of login_hash */
+	char hash[PASSWORD_HASH_MAX + 1];     /* of login_hash and logins_raise_cost */
+	char replaced[PASSWORD_HASH_MAX + 1]; /* of the latter: the cheap hash */
 };
 
 typedef void login_done_fn(void *owner, uint64_t handle, const struct login_result *result);
@@ -53,6 +57,15 @@ struct logins *logins_new(void);
 
 /** Ends the thread without running what is queued. NULL is allowed. */
 void logins_free(struct logins *logins);
+
+/**
+ * New hashes get PASSWORD_PASSES from here on, and TO gets the name and a new hash of each user who logs in with a cheap
+ * one. Any thread.
+ */
+void logins_raise_cost(struct logins *logins, const struct login_reply_to *to);
+
+/** The passes of a new hash. Any thread. */
+uint32_t logins_passes(struct logins *logins);
 
 /** Verifies PASSWORD for the user NAME of CATALOG (may be NULL), whether users are enabled or not. */
 void login_start(const struct caller *caller, const struct catalog *catalog, struct slice name,

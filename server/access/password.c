@@ -7,10 +7,15 @@
 #include "server/access/password.h"
 
 #define HASH_HEAD   "$scrypt$ln="
-#define HASH_MIDDLE ",r=8,p=1$"
+#define HASH_MIDDLE ",r=8,p="
 
-enum { SCRYPT_R = 8, SCRYPT_P = 1 };
+enum { SCRYPT_R = 8 };
 #define SCRYPT_MEMORY_MAX ((uint64_t)2 * 128 * SCRYPT_R << PASSWORD_COST_MAX)
+
+/* N times p. The least that OWASP lists is N = 2^14, p = 5. */
+#define WORK_MIN (5u << 14)
+#define WORK_NEW (PASSWORD_PASSES << PASSWORD_COST)
+_Static_assert(WORK_NEW >= WORK_MIN, "a new hash is not hashed again");
 
 static const char hex_digits[16] = "0123456789abcdef";
 
@@ -57,8 +62,9 @@ bool password_parse(struct slice hash, struct password_parts *ret)
 {
 	struct password_parts parts;
 	bool good = take_text(&hash, HASH_HEAD) && take_cost(&hash, &parts.cost) && take_text(&hash, HASH_MIDDLE) &&
-		    take_hex(&hash, parts.salt, sizeof parts.salt) && take_text(&hash, "$") &&
-		    take_hex(&hash, parts.key, sizeof parts.key) && hash.size == 0;
+		    take_digit(&hash, PASSWORD_PASSES_MAX + 1, &parts.passes) && parts.passes > 0 &&
+		    take_text(&hash, "$") && take_hex(&hash, parts.salt, sizeof parts.salt) &&
+		    take_text(&hash, "$") && take_hex(&hash, parts.key, sizeof parts.key) && hash.size == 0;
 	if (good)
 		*ret = parts;
 	return good;
@@ -76,34 +82,48 @@ static void format_hex(const uint8_t *bytes, size_t size, char *ret)
 void password_format(const struct password_parts *parts, char ret[PASSWORD_HASH_MAX + 1])
 {
 	KV_ASSERT(parts->cost >= 1 && parts->cost <= PASSWORD_COST_MAX);
+	KV_ASSERT(parts->passes >= 1 && parts->passes <= PASSWORD_PASSES_MAX);
 	char salt[2 * PASSWORD_SALT_SIZE + 1], key[2 * PASSWORD_KEY_SIZE + 1];
 	format_hex(parts->salt, sizeof parts->salt, salt);
 	format_hex(parts->key, sizeof parts->key, key);
-	snprintf(ret, PASSWORD_HASH_MAX + 1, HASH_HEAD "%u" HASH_MIDDLE "%s$%s", parts->cost, salt, key);
+	snprintf(ret, PASSWORD_HASH_MAX + 1, HASH_HEAD "%u" HASH_MIDDLE "%u$%s$%s", parts->cost, parts->passes,
+		 salt, key);
 }
 
 static bool derive(struct slice password, const struct password_parts *parts, uint8_t ret[PASSWORD_KEY_SIZE])
 {
 	return EVP_PBE_scrypt((const char *)password.data, password.size, parts->salt, sizeof parts->salt,
-			      (uint64_t)1 << parts->cost, SCRYPT_R, SCRYPT_P, SCRYPT_MEMORY_MAX, ret,
+			      (uint64_t)1 << parts->cost, SCRYPT_R, parts->passes, SCRYPT_MEMORY_MAX, ret,
 			      PASSWORD_KEY_SIZE) == 1;
 }
 
-bool password_hash(struct slice password, char ret[PASSWORD_HASH_MAX + 1])
+bool password_hash(struct slice password, uint32_t passes, char ret[PASSWORD_HASH_MAX + 1])
 {
-	struct password_parts parts = {.cost = PASSWORD_COST};
+	struct password_parts parts = {.cost = PASSWORD_COST, .passes = passes};
 	if (RAND_bytes(parts.salt, sizeof parts.salt) != 1 || !derive(password, &parts, parts.key))
 		return false;
 	password_format(&parts, ret);
 	return true;
 }
 
+static uint32_t work_of(const struct password_parts *parts) { return parts->passes << parts->cost; }
+
+bool password_is_cheap(struct slice hash)
+{
+	struct password_parts parts;
+	return password_parse(hash, &parts) && work_of(&parts) < WORK_MIN;
+}
+
 enum password_verdict password_verify(struct slice password, struct slice hash)
 {
-	struct password_parts parts = {.cost = PASSWORD_COST};
+	struct password_parts parts = {.cost = PASSWORD_COST, .passes = PASSWORD_PASSES};
 	bool exists = password_parse(hash, &parts);
 	uint8_t key[PASSWORD_KEY_SIZE];
 	if (!derive(password, &parts, key))
 		return PASSWORD_UNCHECKED;
-	return CRYPTO_memcmp(key, parts.key, sizeof key) == 0 && exists ? PASSWORD_RIGHT : PASSWORD_WRONG;
+	if (CRYPTO_memcmp(key, parts.key, sizeof key) == 0 && exists)
+		return PASSWORD_RIGHT;
+	const struct password_parts rest = {.cost = PASSWORD_COST,
+					    .passes = (WORK_NEW - MIN(work_of(&parts), WORK_NEW)) >> PASSWORD_COST};
+	return rest.passes == 0 || derive(password, &rest, key) ? PASSWORD_WRONG : PASSWORD_UNCHECKED;
 }

@@ -8,7 +8,7 @@
 #include "base/klog.h"
 #include "replication/model/catalog_image.h"
 #include "server/access/audit_event.h"
-#include "server/access/password.h"
+#include "server/access/login.h"
 #include "server/shard/shard.h"
 #include "server/sys/files.h"
 
@@ -45,14 +45,15 @@ static struct slice take_line(struct slice *rest)
 	return line;
 }
 
-static enum kv_status parse(struct slice text, struct admin_reset *ret, struct error *err)
+static enum kv_status parse(struct slice text, uint32_t passes, struct admin_reset *ret, struct error *err)
 {
 	struct slice name = take_line(&text), password = take_line(&text);
 	if (catalog_name_fault(name) || password.size == 0 || password.size > PASSWORD_SIZE_MAX || text.size > 0)
 		return error_set(err, KV_INVALID, RESET_FILE " must have two lines: a user name and a password");
 	memcpy(ret->name, name.data, name.size);
 	ret->name[name.size] = '\0';
-	return password_hash(password, ret->hash) ? KV_OK : error_set(err, KV_INTERNAL, "cannot hash the password");
+	return password_hash(password, passes, ret->hash) ? KV_OK
+							  : error_set(err, KV_INTERNAL, "cannot hash the password");
 }
 
 void admin_reset_start(struct server *server)
@@ -68,7 +69,7 @@ void admin_reset_start(struct server *server)
 	}
 	enum kv_status status = files_read(server->config->node_data_dir, RESET_FILE, &text, &err);
 	if (status == KV_OK)
-		status = parse(buf_slice(&text), &server->admin_reset, &err);
+		status = parse(buf_slice(&text), logins_passes(server->access->logins), &server->admin_reset, &err);
 	if (text.size > 0)
 		explicit_bzero(text.data, text.size);
 	if (status == KV_OK)

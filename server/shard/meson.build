@@ -10,6 +10,7 @@ server_sources += files(
   'node_disk.c',
   'poll_room.c',
   'progress.c',
+  'rehash.c',
   'server_state.c',
   'shard.c',
   'shard_memory.c',

@@ -31,7 +31,7 @@ struct node_origin {
 	uint32_t shard;
 	uint32_t catalog_version; /* of a poll: the low bits of the version under which its grants were checked */
 	uint64_t conn;            /* handle on that shard; 0: the process itself asked */
-	uint64_t id;              /* the client's, of the request */
+	uint64_t id;              /* the client's, of the request; 0 from the process: it ignores the reply */
 	uint16_t opcode;
 	uint32_t age;               /* of a poll: how often its reply had no room (poll_room.h) */
 	struct audit_line *audit;   /* of an administrative act, or NULL; the reply ends it */

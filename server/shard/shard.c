@@ -11,6 +11,7 @@
 #include "replication/hello.h"
 #include "server/access/caller.h"
 #include "server/shard/progress.h"
+#include "server/shard/rehash.h"
 #include "server/shard/shard_memory.h"
 #include "server/shard/throttle.h"
 
@@ -392,6 +393,7 @@ static void run_map(struct loop_item *item, bool live)
 			settings_take_map(&s->server->settings, &map.settings);
 			shard_tell(s, SHARD_MAP, buf_slice(&order->bytes));
 		}
+		rehash_take_level(s->server, map.feature_level);
 		node_map_saved(&s->node, &map);
 		s->conns.config.value_size_max = node_core_value_size_max(s->node.core);
 		arena_reset(&s->arena);

@@ -254,6 +254,8 @@ static void take_own_answer(struct shard *s, const struct msg *msg)
 		keep_answer(s, msg->opcode == OP_REPAIR ? SHARD_REPAIR : SHARD_MOVES, msg);
 		return;
 	}
+	if (msg->id == 0)
+		return;
 	if (msg->opcode == OP_CATALOG_CHANGE)
 		admin_reset_answered(s->server, &msg->result);
 	else if (msg->result.status == KV_OK)

@@ -120,6 +120,21 @@ def config_get_limits_the_size_of_all_its_patterns(c):
         equal(r('CONFIG', 'GET', 'x' * 1020, 'save'), r('CONFIG', 'GET', 'save'))
 
 
+def the_cost_of_the_patterns_of_a_connection_is_limited(c):
+    def patterns(form):
+        return [form.format('a' * 980, i) for i in range(129)]
+    with connect(c) as r, connect(c) as writer:
+        contains(r('PSUBSCRIBE', *patterns('__keyspace@*__:*{}{:03}*')), 'too much text between their stars')
+        for form in '__keyspace@0__:*{}{:03}*', '__keyspace@0__:*{}{:03}':
+            replies = r.pipeline([('PSUBSCRIBE', pattern) for pattern in patterns(form)])
+            equal(sum(isinstance(reply, list) for reply in replies), 128 if form[-1] == '*' else 129)
+            equal(writer('SET', 'a' * 4000 + '127', ''), '+OK')
+            equal(r.read()[1], patterns(form)[127].encode())
+            r.socket.sendall(encode('RESET'))
+            wait_for('the reply to RESET', lambda: r.read() == '+RESET')
+        equal(writer('DEL', 'a' * 4000 + '127'), ':1')
+
+
 def a_malformed_stream_gets_an_error_after_the_earlier_replies(c):
     for bad, why in [(b'GET / HTTP/1.1\r\nHost: x\r\n\r\n', 'not HTTP'),
                      (b'*65537\r\n', 'invalid multibulk length'),
@@ -224,6 +239,7 @@ TESTS = [the_first_commands_create_the_bucket_of_database_0,
          inline_commands_run_and_are_answered_after_the_client_stops_sending, any_node_continues_a_cursor,
          every_level_reads_what_all_replicas_have, what_is_not_supported_is_refused_and_changes_nothing,
          the_policy_of_a_bucket_applies_to_open_connections, config_get_limits_the_size_of_all_its_patterns,
+         the_cost_of_the_patterns_of_a_connection_is_limited,
          a_malformed_stream_gets_an_error_after_the_earlier_replies,
          replies_beyond_the_output_limit_arrive_if_they_are_read, the_documented_commands_are_those_of_the_port,
          flushall_empties_only_database_0_and_the_selected_one, database_0_does_not_take_a_number_that_holds_keys,

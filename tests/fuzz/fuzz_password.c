@@ -19,7 +19,11 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 	if (index >= PASSWORD_COST_MAX)
 		return false;
 	char hash[PASSWORD_HASH_MAX + 1];
-	password_format(&(struct password_parts){.cost = index + 1, .salt = {0xAB}, .key = {0xCD}}, hash);
+	password_format(&(struct password_parts){.cost = index + 1,
+						 .passes = index % PASSWORD_PASSES_MAX + 1,
+						 .salt = {0xAB},
+						 .key = {0xCD}},
+			hash);
 	buf_append_str(out, hash);
 	return true;
 }

@@ -55,6 +55,8 @@ static struct catalog_change draw_change(struct rng *rng, uint32_t tag)
 	change.role = slice_str(roles[rng_below(rng, ARRAY_SIZE(roles))]);
 	change.access = (uint32_t)rng_between(rng, ACCESS_READ, ACCESS_ALL);
 	change.number = change.kind == CATALOG_BUCKET_CREATE ? BUCKET_PICKED_FIRST + tag : 0;
+	change.hash = slice_str(names[tag % 2]);
+	change.prefix = slice_str(change.kind == CATALOG_USER_REHASH ? names[tag / 2 % 2] : "");
 	change.fields = POLICY_QUOTA;
 	change.policy.quota_bytes = tag % 3 == 0 ? tag : 0;
 	change.policy.strong_writes = change.kind == CATALOG_BUCKET_CREATE && tag % 2 == 0;

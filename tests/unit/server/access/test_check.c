@@ -250,6 +250,31 @@ static void a_login_does_not_pass_to_a_new_user_of_the_same_name(void **state)
 	assert_true(caller_must_log_in_again(&caller, catalog));
 }
 
+static bool can_rehash(const char *old)
+{
+	const struct catalog_change c = {CATALOG_USER_REHASH, slice_str("reader"), .hash = slice_str("late"),
+					 .prefix = slice_str(old)};
+	return catalog_check(catalog, &c, NULL) == KV_OK;
+}
+
+static void a_new_hash_keeps_logins_and_replaces_only_the_hash_it_names(void **state)
+{
+	build_catalog();
+	assert_false(can_rehash(""));
+	change("reader", (struct catalog_change){.kind = CATALOG_USER_PASSWORD, .hash = slice_str("cheap")});
+	struct caller caller = caller_of("reader");
+	change("reader", (struct catalog_change){.kind = CATALOG_USER_REHASH,
+						 .hash = slice_str("costly"),
+						 .prefix = slice_str("cheap")});
+	assert_true(slice_equal(caller_user(&caller, catalog)->hash, slice_str("costly")));
+	assert_false(can_rehash("cheap"));
+	assert_true(can_rehash("costly"));
+	change("reader", (struct catalog_change){.kind = CATALOG_USER_PASSWORD, .hash = slice_str("changed")});
+	assert_false(can_rehash("costly"));
+	change("reader", (struct catalog_change){.kind = CATALOG_USER_REMOVE});
+	assert_false(can_rehash("changed"));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -260,6 +285,7 @@ int main(void)
 		cmocka_unit_test(a_transaction_needs_access_to_the_key_of_every_step),
 		cmocka_unit_test(users_may_change_only_their_own_password),
 		cmocka_unit_test(a_login_does_not_pass_to_a_new_user_of_the_same_name),
+		cmocka_unit_test(a_new_hash_keeps_logins_and_replaces_only_the_hash_it_names),
 	};
 	return test_run("access_check", tests);
 }

@@ -33,6 +33,8 @@ struct bed {
 	const struct catalog *catalog;
 	uint32_t waiting, accepted;
 	struct login_result last;
+	uint32_t rehash_count;
+	struct login_result rehashed;
 };
 
 static int setup(void **state)
@@ -83,8 +85,8 @@ static enum kv_status log_in(struct bed *b, const char *name, const char *passwo
 static void a_hash_is_salted_and_matches_only_its_password(void **state)
 {
 	char hash[PASSWORD_HASH_MAX + 1], other[PASSWORD_HASH_MAX + 1];
-	assert_true(password_hash(slice_str("secret"), hash));
-	assert_true(password_hash(slice_str("secret"), other));
+	assert_true(password_hash(slice_str("secret"), PASSWORD_PASSES_OLD, hash));
+	assert_true(password_hash(slice_str("secret"), PASSWORD_PASSES_OLD, other));
 	assert_string_not_equal(hash, other);
 	assert_int_equal(__real_password_verify(slice_str("secret"), slice_str(hash)), PASSWORD_RIGHT);
 	assert_int_equal(__real_password_verify(slice_str("Secret"), slice_str(hash)), PASSWORD_WRONG);
@@ -145,6 +147,47 @@ static void a_connection_that_can_be_overheard_cannot_log_in(void **state)
 	assert_int_equal(log_in(b, "ann", "right"), KV_OK);
 }
 
+static void on_rehashed(void *owner, uint64_t handle, const struct login_result *result)
+{
+	struct bed *b = owner;
+	b->rehashed = *result;
+	b->rehash_count++;
+}
+
+/** A guess waits behind everything that earlier logins have queued. */
+static uint32_t rehashes_after_login(struct bed *b, const char *name, const char *password)
+{
+	assert_int_equal(log_in(b, name, password), KV_OK);
+	char guess[16];
+	snprintf(guess, sizeof guess, "guess%u", b->accepted);
+	assert_int_equal(log_in(b, guess, guess), KV_DENIED);
+	return b->rehash_count;
+}
+
+static void a_cheap_hash_is_replaced_once_all_nodes_can_read_the_new_one(void **state)
+{
+	struct bed *b = *state;
+	char cheap[PASSWORD_HASH_MAX + 1];
+	password_format(&(struct password_parts){.cost = PASSWORD_COST, .passes = PASSWORD_PASSES_OLD}, cheap);
+	const struct catalog *before = b->catalog;
+	b->catalog = catalog_apply(
+		before, &(struct catalog_change){CATALOG_USER_ADD, slice_str("bob"), .hash = slice_str(cheap)}, 2);
+	catalog_unref(before);
+	assert_int_equal(rehashes_after_login(b, "bob", cheap), 0);
+	logins_raise_cost(b->caller.access->logins,
+			  &(struct login_reply_to){.loop = &b->loop, .done = on_rehashed, .owner = b});
+	assert_int_equal(log_in(b, "bob", "wrong"), KV_DENIED);
+	assert_int_equal(rehashes_after_login(b, "ann", "right"), 0);
+	assert_int_equal(rehashes_after_login(b, "bob", cheap), 1);
+	assert_string_equal(b->rehashed.name, "bob");
+	assert_string_equal(b->rehashed.replaced, cheap);
+	assert_false(password_is_cheap(slice_str(b->rehashed.hash)));
+	assert_int_equal(__real_password_verify(slice_str(cheap), slice_str(b->rehashed.hash)), PASSWORD_RIGHT);
+	assert_int_equal(rehashes_after_login(b, "bob", cheap), 1);
+	now_us += LOGIN_REHASH_US; /* and the catalog still has the cheap one */
+	assert_int_equal(rehashes_after_login(b, "bob", cheap), 2);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -157,6 +200,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(invented_names_get_a_limited_number_of_verifications, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(a_connection_that_can_be_overheard_cannot_log_in, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_cheap_hash_is_replaced_once_all_nodes_can_read_the_new_one, setup,
+						teardown),
 	};
 	return test_run("login", tests);
 }
