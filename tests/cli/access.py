@@ -26,6 +26,12 @@ NOBODY = {'KVCTL_USER': '', 'KVCTL_PASSWORD_FILE': ''}
 LONG = ('--timeout', '30s')
 
 
+def pack(fields):
+    return b''.join(varint(n << 3 | 2) + varint(len(v)) + v if isinstance(v, bytes) else
+                    varint(n << 3 | 1) + struct.pack('<Q', *v) if isinstance(v, list) else
+                    varint(n << 3) + varint(v) for n, v in fields.items())
+
+
 class Wire:
     """One connection. Fields are given by number; a list holds a fixed64."""
 
@@ -47,9 +53,7 @@ class Wire:
         self.link.close()
 
     def send(self, opcode, fields):
-        meta = b''.join(varint(n << 3 | 2) + varint(len(v)) + v if isinstance(v, bytes) else
-                        varint(n << 3 | 1) + struct.pack('<Q', *v) if isinstance(v, list) else
-                        varint(n << 3) + varint(v) for n, v in fields.items())
+        meta = pack(fields)
         start = struct.pack('<HBB', 0x564B, 1, 8)
         rest = struct.pack('<QHHIII', 1, opcode, 0, len(meta), 0, xxh3(meta) & 0xFFFFFFFF)
         self.link.sendall(start + struct.pack('<I', xxh3(start + rest) & 0xFFFFFFFF) + rest + meta)
