@@ -275,6 +275,7 @@ static enum kv_status cut_values(struct codec_in *codec, const struct msg_result
 	F(U32, 16, r->outcome)                                                                                     \
 	F(U32, 17, r->staleness_ms)                                                                                \
 	F(TIMELINE, 18, r->timeline)                                                                               \
+	F(U32, 19, r->value_size)                                                                                  \
 	F(U64, 33, r->defaults)                                                                                    \
 	F(U32, 38, r->txn.failed)                                                                                  \
 	F(STEP_RESULTS, 39, r->txn)                                                                                \

@@ -110,7 +110,7 @@ struct msg_range {
 	struct slice from;       /* inclusive; empty: no bound */
 	struct slice to;         /* exclusive; empty: no bound */
 	bool reverse;            /* descending order; `from` is still the lower bound */
-	bool keys_only;          /* the items have no values */
+	bool keys_only;          /* the items have no values; GET: see msg_result.value_size */
 	struct slice partitions; /* LIST: a bit for each partition to list, lowest bit first */
 };
 
@@ -213,6 +213,8 @@ struct msg_result {
 	struct slice message;   /* what, why, what next; may be empty */
 	struct version version; /* org of the value read or written */
 	struct slice value;
+	uint32_t
+		value_size; /* GET with keys_only: of the value that was left out. Nodes of 0.2.0 return the value. */
 	uint64_t value_hash;
 	uint64_t expires_ms;
 	enum msg_outcome outcome; /* OUTCOME */

@@ -67,6 +67,7 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	op->no_sync = r->no_sync;
 	op->receipt_wanted = r->receipt_wanted;
 	op->read.for_feed = r->raw && r->forwarded && m->opcode == OP_GET;
+	op->read.no_value = r->range.keys_only && m->opcode == OP_GET;
 	op->rid = r->rid;
 	op->t0 = r->t0;
 	op->after = r->after ? r->after : r->t0;
@@ -546,7 +547,10 @@ void op_answer_record(struct node_core *core, struct op *op, bool visible)
 	/* A drop floor above a value tells of a deletion that nobody has any more: the version is that of the value, not of it. */
 	bool was_forgotten = !visible && !rec->tombstone && version_at_most(rec->ver, op->drop_max);
 	m->result.version = was_forgotten ? VERSION_NONE : rec->org;
-	if (visible) {
+	if (visible && op->read.no_value) {
+		m->result.value_size = rec->value_size;
+		m->result.expires_ms = rec->expires_ms;
+	} else if (visible) {
 		KV_ASSERT(rec->has_value);
 		core_lend_value(core, m, op->best.value);
 		m->result.value = rec->value;

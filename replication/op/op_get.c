@@ -177,7 +177,7 @@ static void get_ask(struct node_core *core, struct op *op, uint32_t asked, uint3
 	struct msg *m = op_message(core, op, OP_READ);
 	m->replica.no_sync = needs_no_sync(op);
 	op_send_all(core, op, asked & ~(1u << at), m);
-	m->replica.want_value = !op_is_for(op, FOR_HAND_OVER);
+	m->replica.want_value = !op_is_for(op, FOR_HAND_OVER) && !op->read.no_value;
 	op_send_all(core, op, asked & 1u << at, m);
 	uint32_t spared = get_spared(op);
 	if (spared == 0)
@@ -397,6 +397,8 @@ static void get_evaluate(struct node_core *core, struct op *op)
 		op_update_identity(core, op);
 	else if (op_is_for(op, FOR_HAND_OVER))
 		op_handed_over(core, op);
+	else if (op->read.no_value && stable && !op->best.rec.intent) /* a lock is part of the value */
+		get_answer(core, op);
 	else if (!gone && value_is_missing(op))
 		get_fetch(core, op);
 	else if (op_is_for(op, FOR_RENEWAL) && COVER_IF(has_weak_copy(op), stabilize_weak))

@@ -16,6 +16,13 @@ static struct step_key *key_of(struct steps *steps, const struct txn_step *s)
 	return k;
 }
 
+static bool uses_value(const struct txn_step *s)
+{
+	bool only_tests_presence =
+		s->kind == STEP_CHECK && s->optional && !s->update.if_match && !s->update.want_old;
+	return !txn_step_is_blind(s) && !only_tests_presence;
+}
+
 void steps_init(struct steps *steps, const struct msg_txn *txn)
 {
 	*steps = (struct steps){.count = txn->count,
@@ -27,7 +34,7 @@ void steps_init(struct steps *steps, const struct msg_txn *txn)
 		*step = (struct step){.fields = *s, .value = blob_new(s->value), .key = key_of(steps, s)};
 		KV_ASSERT(step->value && step->key->key);
 		step->fields.key = step->fields.value = slice_of(NULL, 0);
-		step->key->wants_value |= !txn_step_is_blind(s) || (i + 1 < txn->count && s[1].copies);
+		step->key->wants_value |= uses_value(s) || (i + 1 < txn->count && s[1].copies);
 	}
 }
 

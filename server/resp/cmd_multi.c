@@ -135,6 +135,7 @@ void cmd_watch(struct resp_call *call)
 		return;
 	for (uint32_t i = 0; i < call->task_count && !call->failed; i++)
 		watch_key(call, call->tasks[i].key);
+	call->request.range.keys_only = true;
 	if (!call->failed)
 		resp_call_ask(call, OP_GET, &plan);
 }

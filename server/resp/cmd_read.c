@@ -48,15 +48,23 @@ void cmd_mget(struct resp_call *call)
 	resp_call_ask(call, OP_GET, &plan);
 }
 
+/** For commands that need the size or the expiry at most, so that no value travels. */
+static void ask_about(struct resp_call *call, const struct resp_plan *plan)
+{
+	call->request.range.keys_only = true;
+	resp_call_ask(call, OP_GET, plan);
+}
+
+/* A transaction returns the value itself, and so does a node of 0.2.0. */
 static void reply_length(struct resp_task *task, const struct msg_result *result)
 {
-	resp_reply_integer(resp_out(task->call), (int64_t)result->value.size);
+	resp_reply_integer(resp_out(task->call), (int64_t)MAX(result->value.size, (size_t)result->value_size));
 }
 
 void cmd_strlen(struct resp_call *call)
 {
 	static const struct resp_plan plan = {.answered = reply_length};
-	resp_call_ask(call, OP_GET, &plan);
+	ask_about(call, &plan);
 }
 
 /* As in Redis 7, an end before the start of the value counts as its first byte. */
@@ -79,7 +87,7 @@ void cmd_getrange(struct resp_call *call)
 		resp_call_ask(call, OP_GET, &plan);
 }
 
-void cmd_exists(struct resp_call *call) { resp_call_ask(call, OP_GET, &resp_plan_count); }
+void cmd_exists(struct resp_call *call) { ask_about(call, &resp_plan_count); }
 
 void cmd_touch(struct resp_call *call) { cmd_exists(call); }
 
@@ -91,7 +99,7 @@ static void reply_type(struct resp_task *task, const struct msg_result *result)
 void cmd_type(struct resp_call *call)
 {
 	static const struct resp_plan plan = {.answered = reply_type};
-	resp_call_ask(call, OP_GET, &plan);
+	ask_about(call, &plan);
 }
 
 static void reply_expiry(struct resp_task *task, const struct msg_result *result)
@@ -111,7 +119,7 @@ static void ask_expiry(struct resp_call *call, unsigned form)
 {
 	static const struct resp_plan plan = {.answered = reply_expiry};
 	call->numbers[0] = form;
-	resp_call_ask(call, OP_GET, &plan);
+	ask_about(call, &plan);
 }
 
 void cmd_ttl(struct resp_call *call) { ask_expiry(call, TIME_SECONDS); }

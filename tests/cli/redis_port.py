@@ -120,6 +120,15 @@ def config_get_limits_the_size_of_all_its_patterns(c):
         equal(r('CONFIG', 'GET', 'x' * 1020, 'save'), r('CONFIG', 'GET', 'save'))
 
 
+def every_node_knows_the_size_and_expiry_of_a_large_value(c):
+    for node in range(3):
+        with connect(c, node) as r:
+            equal(r.pipeline([['SET', 'large', 'v' * (500000 + node), 'PXAT', 4 * 10 ** 12], ['STRLEN', 'large'],
+                              ['TYPE', 'large'], ['PEXPIRETIME', 'large'], ['EXISTS', 'large', 'none', 'large'],
+                              ['DEL', 'large'], ['STRLEN', 'large']]),
+                  ['+OK', f':{500000 + node}', '+string', f':{4 * 10 ** 12}', ':2', ':1', ':0'])
+
+
 def the_cost_of_the_patterns_of_a_connection_is_limited(c):
     def patterns(form):
         return [form.format('a' * 980, i) for i in range(129)]
@@ -239,7 +248,7 @@ TESTS = [the_first_commands_create_the_bucket_of_database_0,
          inline_commands_run_and_are_answered_after_the_client_stops_sending, any_node_continues_a_cursor,
          every_level_reads_what_all_replicas_have, what_is_not_supported_is_refused_and_changes_nothing,
          the_policy_of_a_bucket_applies_to_open_connections, config_get_limits_the_size_of_all_its_patterns,
-         the_cost_of_the_patterns_of_a_connection_is_limited,
+         the_cost_of_the_patterns_of_a_connection_is_limited, every_node_knows_the_size_and_expiry_of_a_large_value,
          a_malformed_stream_gets_an_error_after_the_earlier_replies,
          replies_beyond_the_output_limit_arrive_if_they_are_read, the_documented_commands_are_those_of_the_port,
          flushall_empties_only_database_0_and_the_selected_one, database_0_does_not_take_a_number_that_holds_keys,

@@ -280,6 +280,7 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 	SAME(update.refusal);
 	SAME(update.existed);
 	SAME(update.lost);
+	SAME(value_size);
 	SAME(txn.failed);
 	SAME(txn.count);
 	for (uint32_t i = 0; i < a->txn.count; i++)

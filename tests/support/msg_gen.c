@@ -313,6 +313,7 @@ static void gen_result(struct rng *rng, struct arena *arena, uint16_t opcode, st
 	r->update.refusal = (enum update_refusal)rng_below(rng, REFUSAL_TOO_LARGE + 1);
 	r->update.existed = coin(rng);
 	r->update.lost = coin(rng);
+	r->value_size = number32(rng);
 	r->retry_after_ms = number32(rng);
 	r->message = bytes(rng, arena, 0, MESSAGE_SIZE_MAX);
 	r->version = version(rng);

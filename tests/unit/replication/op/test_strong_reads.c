@@ -125,6 +125,65 @@ static void a_strong_read_of_replicas_that_differ_makes_the_newest_stable(void *
 	cluster_free(c);
 }
 
+enum { LARGE = 50000 };
+
+static const char *large_value(void)
+{
+	static char value[LARGE + 1];
+	return memset(value, 'v', LARGE);
+}
+
+static uint64_t bytes_sent(const struct cluster *c)
+{
+	uint64_t bytes = 0;
+	for (node_id i = 0; i < c->node_count; i++)
+		bytes += c->nodes[i].sent_bytes;
+	return bytes;
+}
+
+/* One of the four nodes is no replica, and forwards the read. */
+static void a_read_of_the_size_alone_moves_no_value(void **state)
+{
+	struct cluster *c = cluster_new(4, 0);
+	const struct msg_request for_an_hour = {.level = LEVEL_STRONG, .ttl_ms = 3600000};
+	assert_int_equal(call(c, 0, OP_PUT, "k", large_value(), for_an_hour), KV_OK);
+	assert_int_equal(call(c, 0, OP_GET, "k", NULL, strong), KV_OK);
+	const struct msg_result whole = c->result;
+	uint64_t before = bytes_sent(c);
+	for (node_id i = 0; i < 8; i++) {
+		const struct msg_request head = {.level = i < 4 ? LEVEL_STRONG : LEVEL_EVENTUAL,
+						 .range.keys_only = true};
+		assert_int_equal(call(c, i % 4, OP_GET, "k", NULL, head), KV_OK);
+		assert_int_equal(c->value.size, 0);
+		assert_int_equal(c->result.value_size, LARGE);
+		assert_int_equal(c->result.expires_ms, whole.expires_ms);
+		assert_true(version_equal(c->result.version, whole.version));
+		assert_int_equal(call(c, i % 4, OP_GET, "absent", NULL, head), KV_NOT_FOUND);
+	}
+	assert_in_range(bytes_sent(c) - before, 1, LARGE - 1);
+	cluster_free(c);
+}
+
+static void a_strong_read_of_the_size_alone_makes_the_newest_stable_too(void **state)
+{
+	struct cluster *c = cluster_new(3, 0);
+	assert_int_equal(call(c, 0, OP_PUT, "k", "old", strong), KV_OK);
+	drop(c, 0, 1, OP_ACCEPT, FOR_REQUESTS);
+	drop(c, 0, 2, OP_ACCEPT, FOR_REQUESTS);
+	drop(c, 0, ANY, OP_PREPARE, FOR_REQUESTS);
+	ask(c, 0, OP_PUT, "k", "newer", strong);
+	run(c);
+	c->rule_count = 0;
+	ask(c, 0, OP_GET, "k", NULL, (struct msg_request){.level = LEVEL_STRONG, .range.keys_only = true});
+	run(c);
+	assert_int_equal(c->result.value_size, strlen("newer"));
+	uint32_t holders = 0;
+	for (node_id i = 0; i < 3; i++)
+		holders += slice_equal(on_disk(c, i, "k").value, slice_str("newer"));
+	assert_in_range(holders, 2, 3);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -134,6 +193,8 @@ int main(void)
 		cmocka_unit_test(the_others_are_asked_when_the_nearest_take_long),
 		cmocka_unit_test(with_one_replica_down_a_slow_read_is_not_begun_again),
 		cmocka_unit_test(a_strong_read_of_replicas_that_differ_makes_the_newest_stable),
+		cmocka_unit_test(a_read_of_the_size_alone_moves_no_value),
+		cmocka_unit_test(a_strong_read_of_the_size_alone_makes_the_newest_stable_too),
 	};
 	return test_run("strong_reads", tests);
 }

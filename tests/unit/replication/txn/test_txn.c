@@ -224,6 +224,23 @@ static void reads_pass_an_undecided_lock_and_a_write_aborts_it(void **state)
 	cluster_free(c);
 }
 
+static void a_read_of_the_size_alone_sees_through_a_lock(void **state)
+{
+	for (int decides = 0; decides < 2; decides++) {
+		struct cluster *c = bank();
+		die_with_locks(c, request(c, STEPS(put("a", "longer"), put("new", "n"))), decides);
+		struct msg_request head = {.level = LEVEL_EVENTUAL, .range.keys_only = true};
+		assert_int_equal(call(c, 1, OP_GET, "a", NULL, head), KV_OK);
+		assert_int_equal(c->result.value_size, strlen("10"));
+		assert_int_equal(call(c, 1, OP_GET, "new", NULL, head), KV_NOT_FOUND);
+		head.level = LEVEL_STRONG;
+		assert_int_equal(call(c, 1, OP_GET, "a", NULL, head), KV_OK);
+		assert_int_equal(c->result.value_size, strlen(decides ? "longer" : "10"));
+		assert_int_equal(call(c, 1, OP_GET, "new", NULL, head), decides ? KV_OK : KV_NOT_FOUND);
+		cluster_free(c);
+	}
+}
+
 static void only_an_eventual_read_misses_a_decision(void **state)
 {
 	struct cluster *c = bank();
@@ -526,6 +543,7 @@ int main(void)
 		cmocka_unit_test(steps_see_each_other_and_a_refusal_writes_nothing),
 		cmocka_unit_test(a_lock_does_not_count_as_a_change_of_an_absent_key),
 		cmocka_unit_test(reads_pass_an_undecided_lock_and_a_write_aborts_it),
+		cmocka_unit_test(a_read_of_the_size_alone_sees_through_a_lock),
 		cmocka_unit_test(only_an_eventual_read_misses_a_decision),
 		cmocka_unit_test(locks_that_nobody_meets_end_even_after_a_restart_of_all_nodes),
 		cmocka_unit_test(a_lock_that_arrives_late_does_not_write_again),
