@@ -24,6 +24,13 @@ static inline uint32_t request_key_count(const struct msg *m)
 	return traits & HAS_STEPS ? m->request.txn.count : traits & (HAS_KEY | HAS_PAGE) || m->opcode == OP_EXPLAIN;
 }
 
+static inline uint32_t request_write_access(const struct msg_request *r, uint32_t traits)
+{
+	bool reads = traits & IS_STRONG || r->has_expected || r->has_expected_hash || r->if_present ||
+		     r->fence != 0 || r->update.want_old || r->update.if_match;
+	return reads ? ACCESS_ALL : ACCESS_WRITE;
+}
+
 static inline uint32_t request_step_access(const struct msg_txn *txn, uint32_t index)
 {
 	bool is_copied = index + 1 < txn->count && txn->steps[index + 1].copies;
@@ -37,19 +44,17 @@ static inline struct request_key request_key_at(const struct msg *m, uint32_t in
 {
 	const struct opcode_row row = opcode_row(m->opcode);
 	const struct msg_request *r = &m->request;
+	if (row.traits & HAS_KEY) {
+		uint32_t access = row.permission == PERMIT_READ ? ACCESS_READ : request_write_access(r, row.traits);
+		return (struct request_key){r->bucket, r->key, .access = access};
+	}
 	if (row.traits & HAS_STEPS)
 		return (struct request_key){r->txn.steps[index].bucket, r->txn.steps[index].key,
 					    .access = request_step_access(&r->txn, index)};
 	if (m->opcode == OP_EXPLAIN)
 		return (struct request_key){m->explain.bucket, m->explain.key, .access = ACCESS_READ};
-	bool is_page = row.traits & HAS_PAGE;
-	if (is_page && (m->opcode != OP_LEDGER || r->key.size == 0)) /* only the ledger can be asked for one key */
-		return (struct request_key){r->bucket, r->prefix, ACCESS_READ, r->all_buckets};
-	if (is_page || row.permission == PERMIT_READ)
-		return (struct request_key){r->bucket, r->key, ACCESS_READ, is_page && r->all_buckets};
-	bool reads = row.traits & IS_STRONG || r->has_expected || r->has_expected_hash || r->if_present ||
-		     r->fence != 0 || r->update.want_old || r->update.if_match;
-	return (struct request_key){r->bucket, r->key, .access = reads ? ACCESS_ALL : ACCESS_WRITE};
+	bool has_key = m->opcode == OP_LEDGER && r->key.size > 0; /* other pages ignore that field */
+	return (struct request_key){r->bucket, has_key ? r->key : r->prefix, ACCESS_READ, r->all_buckets};
 }
 
 /** True if M may change a value. */

@@ -1,20 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/shard/gate.h"
 
-#include "proto/request_facts.h"
 #include "server/access/check.h"
 #include "server/shard/throttle.h"
 
 /** For the metrics and the hot keys. */
 static void count_request(struct shard *s, const struct msg *m)
 {
-	bool writes = false;
-	for (uint32_t i = 0, count = request_key_count(m); i < count; i++) {
-		const struct request_key k = request_key_at(m, i);
-		writes |= k.access & ACCESS_WRITE;
-		if (m->request.attempt == 0)
-			hot_keys_note(s->hot, k.bucket, k.key, !(k.access & ACCESS_WRITE));
-	}
+	const struct msg_request *r = &m->request;
+	bool writes = r->txn.count > 0 ? txn_writes(&r->txn) : opcode_permission(m->opcode) == PERMIT_WRITE;
+	if (r->attempt == 0 && r->txn.count == 0)
+		hot_keys_note(s->hot, r->bucket, r->key, !writes);
+	for (uint32_t i = 0; r->attempt == 0 && i < r->txn.count; i++)
+		hot_keys_note(s->hot, r->txn.steps[i].bucket, r->txn.steps[i].key,
+			      r->txn.steps[i].kind != STEP_UPDATE);
 	stats_add(writes ? &s->server->stats.requests_write : &s->server->stats.requests_read, 1);
 }
 
@@ -29,18 +28,4 @@ enum kv_status gate_check(struct shard *s, struct caller *caller, const struct m
 	if (status == KV_OK && opcode_row(m->opcode).traits & (HAS_KEY | HAS_STEPS))
 		count_request(s, m);
 	return status;
-}
-
-struct node_origin gate_enter(struct shard *s, const struct conn *c, const struct msg *m, uint16_t admitted_as,
-			      usec_t now_us)
-{
-	struct node_origin origin = {.shard = s->index, .conn = c->handle, .id = m->id, .opcode = m->opcode};
-	if (opcode_has(m->opcode, IS_OPERATION) && opcode_has(admitted_as, IS_OPERATION)) {
-		origin.pass = admission_enter(&s->intake.admission, gate_class(admitted_as),
-					      request_size(&m->request), now_us);
-	} else if (opcode_has(m->opcode, IS_POLL)) {
-		origin.catalog_version = shard_catalog_version(s);
-		origin.age = m->request.attempt;
-	}
-	return origin;
 }

@@ -5,13 +5,14 @@
  *   1. the access check (server/access/check.h)       gate_check
  *   2. the rate limits (throttle.h)                   gate_check; a denied request costs nothing
  *   3. admission (admission.h)                        the port waits in its own way, then calls gate_enter
- *   4. the quota (replication/bucket/quota.h)         in the core, which knows what a write would add
+ *   4. the quota (replication/bucket/quota.h)         quota_claim in the core, which knows what a write adds
  *
  * A port only words the refusal. For the shard's thread; everything is borrowed for the call.
  */
 #ifndef KV_SERVER_SHARD_GATE_H
 #define KV_SERVER_SHARD_GATE_H
 
+#include "proto/request_facts.h"
 #include "server/access/caller.h"
 #include "server/shard/shard.h"
 
@@ -32,7 +33,18 @@ static inline enum admission_class gate_class(uint16_t opcode)
  * The origin with which M, a request of C that has passed gate_check, goes to its core. An operation takes a place in
  * the window of the opcode ADMITTED_AS, which must have room, until its reply.
  */
-struct node_origin gate_enter(struct shard *s, const struct conn *c, const struct msg *m, uint16_t admitted_as,
-			      usec_t now_us);
+static inline struct node_origin gate_enter(struct shard *s, const struct conn *c, const struct msg *m,
+					    uint16_t admitted_as, usec_t now_us)
+{
+	struct node_origin origin = {.shard = s->index, .conn = c->handle, .id = m->id, .opcode = m->opcode};
+	if (opcode_has(m->opcode, IS_OPERATION) && opcode_has(admitted_as, IS_OPERATION)) {
+		origin.pass = admission_enter(&s->intake.admission, gate_class(admitted_as),
+					      request_size(&m->request), now_us);
+	} else if (opcode_has(m->opcode, IS_POLL)) {
+		origin.catalog_version = shard_catalog_version(s);
+		origin.age = m->request.attempt;
+	}
+	return origin;
+}
 
 #endif
