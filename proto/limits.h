@@ -209,6 +209,10 @@
 #define SWEEP_LOOKS_MAX          32u                   /* partitions looked at in one step */
 #define SWEEP_ROWS               512u                  /* records a page */
 
+/* Scans. A read of rows that finds no live key is followed by a larger one, within the same page. */
+#define SCAN_ROWS_GROWTH 32u /* by this factor, up to SCAN_ITEMS_MAX */
+#define SCAN_READS_MAX   8u  /* for one page */
+
 /* Scans in partition order. */
 #define SCAN_SPAN_SIZE  (4u << 20) /* a page covers the leaves that hold about so many bytes, of all buckets */
 #define SCAN_LEAVES_MIN 64u        /* but at least so many leaves */
@@ -217,10 +221,12 @@
 #define INDEX_PAGE_ROWS     2048u /* records that the build, or the removal of a partition, reads at a time */
 #define INDEX_PAGE_SIZE     (512u << 10)          /* and their bytes, for the build */
 #define INDEX_YIELD_US      (100 * USEC_PER_MSEC) /* between two pages of the build while clients keep a core busy */
-#define INDEX_TIDY_AGE_MS   1000u /* a scan has the row of a key removed that was deleted so long ago */
-#define RANGES_MAX          256u  /* pages of ordered scans that a core coordinates at a time */
-#define LISTINGS_MAX        256u  /* and that it reads at a time */
-#define RANGE_GETS_MAX      16u   /* in flight for one page */
+#define INDEX_TIDY_AGE_MS   1000u      /* a scan has the row of a key removed that was deleted so long ago */
+#define TIDY_QUEUE_SIZE_MAX (8u << 20) /* bytes of such keys that wait in one core */
+#define TIDY_READS_MAX      32u        /* and how many of them it reads at a time */
+#define RANGES_MAX          256u       /* pages of ordered scans that a core coordinates at a time */
+#define LISTINGS_MAX        256u       /* and that it reads at a time */
+#define RANGE_GETS_MAX      16u        /* in flight for one page */
 #define RANGE_BUILD_WAIT_US (500 * USEC_PER_MSEC) /* a page waits so long for indexes to be complete */
 
 #define CATALOG_SIZE_MAX   (8u << 20)                      /* nothing is added to an image of this size */

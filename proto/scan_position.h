@@ -74,4 +74,7 @@ static inline void scan_position_append_leaf(struct buf *out, uint32_t leaf)
 	memset(buf_extend(out, KEY_SIZE_MAX), UINT8_MAX, KEY_SIZE_MAX);
 }
 
+/** How many rows to read next, after a read of ROWS found only dead ones. */
+static inline uint32_t scan_rows_after_dead(uint32_t rows) { return MIN(rows * SCAN_ROWS_GROWTH, SCAN_ITEMS_MAX); }
+
 #endif

@@ -28,6 +28,7 @@
 #include "replication/peers/probe.h"
 #include "replication/peers/reply.h"
 #include "replication/range/listing.h"
+#include "replication/range/tidy.h"
 #include "replication/repair/repair.h"
 #include "replication/repair/tree_serve.h"
 #include "replication/replica/replica.h"
@@ -200,7 +201,7 @@ static handler_fn *handler_of(uint16_t opcode, bool reply)
 	case OP_LIST:
 		return listing_asked;
 	case OP_TIDY:
-		return listing_tidy;
+		return tidy_asked;
 	case OP_PROBE:
 		return on_probe;
 	case OP_CLUSTER_CHANGE:

@@ -45,6 +45,7 @@
 #include "replication/peers/map_spread.h"
 #include "replication/range/listing.h"
 #include "replication/range/range.h"
+#include "replication/range/tidy.h"
 #include "replication/repair/exchange.h"
 #include "replication/repair/repair.h"
 #include "replication/repair/tree_serve.h"
@@ -167,6 +168,7 @@ struct node_core *node_core_new(const struct core_config *config)
 	txns_init(core);
 	listings_init(core);
 	ranges_init(core);
+	tidy_init(core);
 	return core;
 }
 
@@ -207,6 +209,7 @@ void node_core_free(struct node_core *core)
 	census_release(core);
 	quotas_release(core);
 	sweep_release(core);
+	tidy_release(core);
 	ranges_release(core);
 	listings_release(core);
 	index_build_release(core);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * A page of a strong scan: a quorum read of a range of keys.
+ * A page of a strong scan, for a cluster that may have nodes of release 0.1.0. Later nodes make such pages themselves.
  *
  * The client collects the raw pages of a quorum, merges them (proto/scan_merge.h), and settles the keys that differ.
  *

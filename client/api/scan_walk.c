@@ -70,10 +70,16 @@ static enum kv_status fetch_page(struct scan_walk *walk, struct kv_error *err)
 	scan_pager_fill(&walk->pager, hash_partition(walk->route_hash, scan_walk_map(walk)->partitions), &m);
 	if (!walk->pager.indexed && m.request.level != LEVEL_STRONG)
 		m.request.level = LEVEL_EVENTUAL;
-	bool merges = !walk->pager.indexed && m.request.level == LEVEL_STRONG;
+	m.request.limit = walk->rows > 0 ? walk->rows : m.request.limit;
+	/* Below this feature level a node may be of release 0.1.0, which reads one replica whatever the request says. */
+	bool merges = !walk->pager.indexed && m.request.level == LEVEL_STRONG &&
+		      scan_walk_map(walk)->feature_level < FEATURE_RANGE;
 	enum kv_status status =
 		merges ? scan_quorum_read(&walk->cluster, &m.request, &walk->page, err) : ask_node(walk, &m, err);
 	walk->has_page = status == KV_OK;
+	/* Nodes of earlier releases return an empty page for as few dead rows as the limit. */
+	bool dead = walk->has_page && walk->page.item_count == 0 && walk->page.cursor.size > 0;
+	walk->rows = dead ? scan_rows_after_dead(m.request.limit) : 0;
 	walk->next_item = 0;
 	return status;
 }

@@ -22,6 +22,7 @@ struct scan_walk {
 	struct scan_pager pager; /* gave the present page, or gives the next one */
 	struct scan_page page;
 	bool has_page;
+	uint32_t rows; /* the limit of the next page after an empty one; 0: the request's */
 	uint32_t next_item;
 };
 

@@ -54,6 +54,7 @@ struct local_msg {
 	X(index_build, index_build)                                                                                \
 	X(listings, listings)                                                                                      \
 	X(ranges, ranges)                                                                                          \
+	X(tidy, tidy)                                                                                              \
 	X(slots, slots)                                                                                            \
 	X(partitions, partitions)                                                                                  \
 	X(ledger, ledger)                                                                                          \

@@ -286,6 +286,12 @@ static inline bool op_is_late(const struct node_core *core, const struct op *op)
 	return core->now.mono_us >= op->deadline_us;
 }
 
+/** True once half of its time is spent. */
+static inline bool op_is_hurried(const struct node_core *core, const struct op *op)
+{
+	return 2 * core->now.mono_us > op->started_us + op->deadline_us;
+}
+
 /** Takes note of a record told by the replica at POSITION; false when out of memory. */
 MUST_USE bool op_note_record(struct node_core *core, struct op *op, uint32_t position, const struct msg *m);
 

@@ -13,6 +13,7 @@ struct scan_request {
 	bool all_buckets;
 	uint16_t leaf_end; /* the page covers only leaves below it; 0: all */
 	uint32_t limit;
+	uint32_t reads; /* of the disk, so far */
 	uint32_t prefix_size;
 	uint8_t prefix[];
 };
@@ -49,12 +50,28 @@ static uint16_t choose_leaf_end(const struct node_core *core, const struct disk_
 	return end < LEAVES_PER_PARTITION ? (uint16_t)end : 0;
 }
 
+/** SCAN says where the rows begin. */
+static void read_rows(struct node_core *core, struct op *op, struct disk_scan scan, uint32_t rows_max)
+{
+	struct scan_request *want = (struct scan_request *)(void *)op->write.value->data;
+	want->reads++;
+	scan.rows_max = rows_max;
+	scan.bytes_max = SCAN_SIZE_MAX;
+	scan.filter = (struct disk_filter){
+		.on = true,
+		.all_buckets = want->all_buckets,
+		.bucket = op->bucket,
+		.prefix = actions_copy_slice(core->out, slice_of(want->prefix, want->prefix_size)),
+		.leaf_end = want->leaf_end};
+	core_scan(core, &scan, op_scan_done, op);
+}
+
 void op_scan_start(struct node_core *core, struct op *op, const struct msg *m)
 {
 	const struct msg_request *r = &m->request;
 	op->phase = PHASE_SCANNING;
 	op_trace_phase(core, op);
-	struct disk_scan scan = {.table = DISK_DATA, .partition = op->partition, .bytes_max = SCAN_SIZE_MAX};
+	struct disk_scan scan = {.table = DISK_DATA, .partition = op->partition};
 	if (!page_seek(r->cursor, &scan)) {
 		op_fail(core, op, KV_INVALID, false, "the cursor does not come from a scan of this partition");
 		op_free(core, op);
@@ -63,13 +80,7 @@ void op_scan_start(struct node_core *core, struct op *op, const struct msg *m)
 	keep_request(op, r);
 	struct scan_request *want = (struct scan_request *)(void *)op->write.value->data;
 	want->leaf_end = choose_leaf_end(core, &scan);
-	scan.rows_max = want->limit;
-	scan.filter = (struct disk_filter){.on = true,
-					   .all_buckets = r->all_buckets,
-					   .bucket = r->bucket,
-					   .prefix = r->prefix,
-					   .leaf_end = want->leaf_end};
-	core_scan(core, &scan, op_scan_done, op);
+	read_rows(core, op, scan, want->limit);
 	/* No timer: the page ends the operation, late or not, because the disk answers in any case. */
 }
 
@@ -139,11 +150,26 @@ static void op_scan_done(struct node_core *core, void *owner, const struct disk_
 	struct scan_item *items = actions_alloc(core->out, MAX(count, 1u) * sizeof *items);
 	uint32_t item_count = 0;
 	for (uint32_t i = 0; i < count; i++) {
+		if (item_count == want->limit) {
+			count = i;
+			done = false;
+			break;
+		}
 		if (add_item(core, op, &rows[i], items, &item_count))
 			continue;
 		core_stop(core, KV_CORRUPT, "a stored record does not match its checksum; replace this node");
 		m->result.status = KV_CORRUPT;
 		break;
+	}
+	bool dead = item_count == 0 && !done && m->result.status == KV_OK;
+	if (dead && want->reads < SCAN_READS_MAX && !op_is_hurried(core, op)) {
+		KV_ASSERT(count > 0);
+		struct disk_scan next = {.table = DISK_DATA,
+					 .partition = op->partition,
+					 .has_after = true,
+					 .after = rows[count - 1].key};
+		read_rows(core, op, next, scan_rows_after_dead(count));
+		return;
 	}
 	m->result.items = items;
 	m->result.item_count = m->result.status == KV_OK ? item_count : 0;

@@ -7,9 +7,9 @@
 #include "replication/index/index.h"
 #include "replication/index/index_build.h"
 #include "replication/model/intent.h"
-#include "replication/op/op.h"
 #include "replication/peers/map_spread.h"
 #include "replication/range/range_plan.h"
+#include "replication/range/tidy.h"
 
 struct listing {
 	struct ilink link;
@@ -17,7 +17,7 @@ struct listing {
 	uint64_t id, epoch;
 	uint32_t shard; /* the asker's */
 	uint32_t bucket;
-	bool keys_only;
+	bool keys_only, strong;
 	struct partition_set partitions;
 };
 
@@ -36,43 +36,6 @@ void listings_release(struct node_core *core)
 	for (struct ilink *link; (link = ilist_first(&core->listings->all));)
 		listing_free(core, container_of(link, struct listing, link));
 }
-
-/* ---- tidying ---- */
-
-static void tidy_read(struct node_core *core, const struct op *op, bool complete)
-{
-	const struct record *best = &op->best.rec;
-	if (complete && (best->tombstone || version_is_none(best->ver)))
-		op_unlist(core, op, best->org);
-}
-
-void listing_tidy(struct node_core *core, node_id from, const struct msg *m)
-{
-	const struct msg_replica *r = &m->replica;
-	if (m->reply || from != core->self || core_yields(core) || !core_is_ready(core))
-		return;
-	struct place place = core_locate(core, r->key);
-	if (place.partition == r->partition && row_position(&place.row, core->self) >= 0)
-		(void)!op_probe_strongly(core, r->bucket, r->key, tidy_read); /* else the next scan tries again */
-}
-
-static void ask_to_tidy(struct node_core *core, const struct disk_key *key)
-{
-	COVER(index_row_tidied);
-	struct msg *m = core_msg(core, OP_TIDY, core_next_id(core), /* reply= */ false);
-	m->replica = (struct msg_replica){
-		.partition = key->partition, .bucket = key->bucket, .key = actions_copy_slice(core->out, key->key)};
-	core_send_shard(core, core->self, key->partition % core->config.shard_count, m);
-}
-
-/** The UNLIST of a recent deletion is probably on its way. */
-static bool is_litter(const struct node_core *core, const struct record *rec)
-{
-	hlc_t ago = core_ago(core, INDEX_TIDY_AGE_MS);
-	return rec->tombstone ? rec->ver.hlc <= ago : record_hidden(rec, ago);
-}
-
-/* ---- listing ---- */
 
 static enum kv_status judge(struct node_core *core, const struct listing *l)
 {
@@ -135,7 +98,8 @@ void listing_asked(struct node_core *core, node_id from, const struct msg *m)
 			      .epoch = m->epoch,
 			      .shard = m->shard,
 			      .bucket = r->bucket,
-			      .keys_only = r->range.keys_only};
+			      .keys_only = r->range.keys_only,
+			      .strong = r->level == LEVEL_STRONG};
 	if (r->range.partitions.size > 0)
 		memcpy(l->partitions.bits, r->range.partitions.data,
 		       MIN(r->range.partitions.size, sizeof l->partitions.bits));
@@ -145,6 +109,18 @@ void listing_asked(struct node_core *core, node_id from, const struct msg *m)
 		read_rows(core, l, r);
 	else
 		reply(core, l, &(struct msg_result){.status = status});
+}
+
+/**
+ * The UNLIST of a recent deletion is probably on its way. An expired value gets one from the get of a strong scan, with
+ * whose ballot a second read would only compete.
+ */
+static bool is_litter(const struct node_core *core, const struct listing *l, const struct record *rec)
+{
+	hlc_t ago = core_ago(core, INDEX_TIDY_AGE_MS);
+	if (rec->tombstone)
+		return rec->ver.hlc <= ago;
+	return version_is_none(rec->ver) || (!l->strong && record_expired(rec, ago));
 }
 
 static struct scan_item item_of(const struct listing *l, struct slice key, const struct record *rec)
@@ -175,8 +151,8 @@ static bool fill_page(struct node_core *core, const struct listing *l, const str
 		struct slice bytes = actions_copy_slice(core->out, rows[i].value); /* aligned */
 		if (bytes.size > 0 && record_decode(bytes, &rec) != KV_OK)
 			return false;
-		if (is_litter(core, &rec))
-			ask_to_tidy(core, key);
+		if (is_litter(core, l, &rec))
+			tidy_report(core, key);
 		/* The holder of a lock may have committed, which the get that settles a weak copy finds out. */
 		rec.weak |= rec.intent != INTENT_NONE;
 		rec = record_committed(&rec);

@@ -7,8 +7,7 @@
  * partitions. Other refusals are KV_NOT_READY (the index is not complete), KV_UNSUPPORTED (the bucket has none),
  * KV_REFUSED (the bucket is dropped) and KV_OVERLOADED.
  *
- * A row whose key is deleted, expired or absent would be paid for by every scan. The core that owns the key is told of
- * it with TIDY. It reads the key strongly, which makes the deletion stable, and sends UNLIST to the replicas.
+ * The rows of dead keys that it passes are reported for removal (tidy.h).
  */
 #ifndef KV_REPLICATION_RANGE_LISTING_H
 #define KV_REPLICATION_RANGE_LISTING_H
@@ -30,8 +29,5 @@ void listings_release(struct node_core *core);
 
 /** A LIST request. */
 void listing_asked(struct node_core *core, node_id from, const struct msg *m);
-
-/** A TIDY request. */
-void listing_tidy(struct node_core *core, node_id from, const struct msg *m);
 
 #endif

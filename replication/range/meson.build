@@ -3,4 +3,5 @@ replication_sources += files(
   'listing.c',
   'range.c',
   'range_plan.c',
+  'tidy.c',
 )

@@ -23,7 +23,9 @@ struct range {
 	enum scan_order order;
 	enum range_cover cover;
 	uint8_t failures[NODES_MAX];
-	bool building; /* a node has said that its index is not complete */
+	uint32_t rows;        /* that a round reads: the limit, or more after dead ones */
+	uint32_t dead_rounds; /* that found no live key; each has moved the request's cursor on */
+	bool building;        /* a node has said that its index is not complete */
 
 	/* The present round. The operation's timer ends it, so its calls have no timeouts of their own. */
 	struct range_plan plan;
@@ -41,6 +43,15 @@ struct range {
 void ranges_init(struct node_core *core) { ilist_init(&core->ranges->all); }
 
 static bool is_ordered(const struct range *r) { return r->order != SCAN_BY_LEAF; }
+
+static struct slice keep(struct range *r, struct slice bytes)
+{
+	if (bytes.size == 0)
+		return slice_of(NULL, 0);
+	struct slice copy = arena_copy(&r->texts, bytes);
+	KV_ASSERT(copy.data); /* the arena has no limit */
+	return copy;
+}
 
 static void count_memory(struct node_core *core, struct range *r)
 {
@@ -111,7 +122,8 @@ static void give_up(struct node_core *core, struct range *r)
 		     "see 'kvctl status' for the nodes that are down");
 }
 
-static void answer(struct node_core *core, struct range *r)
+/** Responds with the entries that are taken. The next page begins after CURSOR. */
+static void answer(struct node_core *core, struct range *r, struct slice cursor)
 {
 	const struct scan_merge *merge = &r->merge;
 	struct scan_item *items = actions_alloc(core->out, MAX(r->item_count, 1u) * sizeof *items);
@@ -127,9 +139,7 @@ static void answer(struct node_core *core, struct range *r)
 		items[m->result.item_count++] = item;
 	}
 	KV_ASSERT(m->result.item_count == r->item_count);
-	CLEANUP(buf_release) struct buf cursor = BUF_INIT;
-	scan_merge_cursor(merge, r->taken, &cursor);
-	m->result.cursor = actions_copy_slice(core->out, buf_slice(&cursor));
+	m->result.cursor = actions_copy_slice(core->out, cursor);
 	m->result.all_buckets = r->request.all_buckets;
 	core->stats.range_pages += is_ordered(r);
 	op_answer(core, r->op, m);
@@ -137,11 +147,33 @@ static void answer(struct node_core *core, struct range *r)
 	range_free(core, r);
 }
 
-/** The round cannot go on. What it has settled is a page; without that, another round begins after a pause. */
+static void begin_round(struct node_core *core, struct range *r);
+
+/** The round has taken what it can. If that is no live key, a larger round follows, which saves the client a request. */
+static void end_page(struct node_core *core, struct range *r)
+{
+	CLEANUP(buf_release) struct buf cursor = BUF_INIT;
+	scan_merge_cursor(&r->merge, r->taken, &cursor);
+	/* Replicas that list nothing of a partition have skipped as many leaves as one page is meant to cover. */
+	bool dead = r->item_count == 0 && cursor.size > 0 && (r->taken > 0 || is_ordered(r));
+	if (!dead || ++r->dead_rounds == SCAN_READS_MAX || op_is_hurried(core, r->op)) {
+		answer(core, r, buf_slice(&cursor));
+		return;
+	}
+	r->request.cursor = keep(r, buf_slice(&cursor));
+	r->rows = scan_rows_after_dead(r->rows);
+	begin_round(core, r);
+}
+
+/** The round cannot go on. Any progress is a page; without that, another round begins after a pause. */
 static void end_round(struct node_core *core, struct range *r)
 {
 	if (COVER_IF(r->taken > 0, range_ends_early)) {
-		answer(core, r);
+		end_page(core, r);
+		return;
+	}
+	if (r->dead_rounds > 0) {
+		answer(core, r, r->request.cursor);
 		return;
 	}
 	forget_round(core, r);
@@ -202,7 +234,7 @@ static void advance(struct node_core *core, struct range *r)
 		r->size += e->item.tombstone ? 0 : e->item.key.size + e->item.value.size;
 	}
 	if (r->taken == merge->count || r->item_count == r->request.limit || merge->entries[r->taken].settled) {
-		answer(core, r);
+		end_page(core, r);
 		return;
 	}
 	for (; r->asked < MIN(merge->count, r->taken + RANGE_GETS_MAX); r->asked++) {
@@ -248,7 +280,8 @@ static void ask_page(struct node_core *core, const struct range *r, const struct
 		.bucket = q->bucket,
 		.prefix = actions_copy_slice(core->out, q->prefix),
 		.cursor = actions_copy_slice(core->out, q->cursor),
-		.limit = BUGGIFY(core, range_page_short) ? 1 : range_plan_rows(&r->plan, share, q->limit),
+		.limit = BUGGIFY(core, range_page_short) ? 1 : range_plan_rows(&r->plan, share, r->rows),
+		.level = q->level, /* at strong, a node whose clock is off refuses a SCAN */
 	};
 	if (is_ordered(r)) {
 		struct slice partitions = slice_of(share->partitions.bits, (r->plan.partitions + 7) / 8);
@@ -260,7 +293,6 @@ static void ask_page(struct node_core *core, const struct range *r, const struct
 	} else {
 		m->request.partition = r->op->partition;
 		m->request.all_buckets = q->all_buckets;
-		m->request.level = LEVEL_STRONG; /* a node whose clock is off refuses it */
 		m->request.deadline_ms = ms_left(core, r->op);
 		m->request.raw = m->request.forwarded = true;
 	}
@@ -363,15 +395,6 @@ const struct op_class range_class = {.timer = range_on_timer};
 
 /* ---- starting ---- */
 
-static struct slice keep(struct range *r, struct slice bytes)
-{
-	if (bytes.size == 0)
-		return slice_of(NULL, 0);
-	struct slice copy = arena_copy(&r->texts, bytes);
-	KV_ASSERT(copy.data); /* the arena has no limit */
-	return copy;
-}
-
 /**
  * A bounded scan is served as a strong one. A session's token is about single keys, so its scan asks all replicas, as
  * its get does for a key that the token has forgotten.
@@ -426,6 +449,7 @@ void range_start(struct node_core *core, struct op *op, const struct msg *m)
 					  .prefix = keep(r, q->prefix),
 					  .cursor = keep(r, q->cursor),
 					  .limit = q->limit ? MIN(q->limit, SCAN_ITEMS_MAX) : SCAN_ITEMS_MAX};
+	r->rows = r->request.limit;
 	take_level(r, q);
 	op->phase = PHASE_SCANNING;
 	struct scan_position start;

@@ -9,6 +9,8 @@
  * and merges the pages (proto/scan_merge.h). A key on which the replicas differ is settled by a get at the same level.
  * If a node refuses or is silent, the round begins again with a new plan that avoids it.
  *
+ * A round that finds only deleted and expired keys is followed by a larger one, up to SCAN_READS_MAX of them.
+ *
  * The cursor is the last position examined, and nothing is kept between pages. A page ends early, with a cursor, when a
  * get fails or time runs short. Errors are KV_UNSUPPORTED (no usable index) and KV_UNAVAILABLE.
  */

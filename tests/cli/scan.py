@@ -6,6 +6,7 @@ usage: scan.py KVCTL KVD      (TAP on stdout)
 
 import base64
 import contextlib
+import http.client
 import json
 import os
 import subprocess
@@ -170,6 +171,46 @@ def del_by_prefix_waits_for_a_rate_limit(c):
     equal(count(c, 'limited'), 0)
 
 
+def metric(c, *names):
+    """The sum over all nodes of the series that begin with one of NAMES."""
+    total = 0
+    with open(os.path.join(c.dir, 'http'), encoding='ascii') as file:
+        for address in file.read().split():
+            with contextlib.closing(http.client.HTTPConnection(address, timeout=60)) as link:
+                link.request('GET', '/metrics')
+                total += sum(float(line.split()[-1]) for line in link.getresponse() if line.startswith(names))
+    return total
+
+
+def expired_and_deleted_keys_cost_few_pages(c):
+    """Each way to list has a prefix of its own, with one live key after many dead ones."""
+    def by_kvctl(*words):
+        return lambda bucket, prefix: c.must(*words, prefix, '--bucket', bucket, '--timeout', '30s')
+
+    def by_redis(bucket, prefix):
+        with Connection(addresses(c)[0]) as redis:
+            redis('SELECT', bucket)
+            return b''.join(redis_scan([redis], 'MATCH', prefix + '*', 'COUNT', 1))
+    first = 'scan', '--limit', '1'
+    ways = [by_kvctl(*first), by_kvctl(*first, '--reverse'), by_kvctl(*first, '-c', 'strong'), by_redis,
+            by_kvctl(*first, '--count'), by_kvctl('watch', '--initial', '--limit', '1'),
+            lambda bucket, _: c.must('export', '--bucket', bucket, '--timeout', '30s')]
+    pages, run = (b'kvd_range_pages_total', b'kvd_requests_total{op="scan"'), 400
+    for bucket, flags in ('dead-indexed', []), ('dead-plain', ['--no-index']):
+        c.must('bucket', 'create', bucket, *flags)
+        prefixes = [b'q%d/' % way for way in range(len(ways))]
+        load(c, bucket, [b'%sa%d' % (q, i) for q in prefixes for i in range(run)], '--ttl', '1s', '--acks', 'all')
+        c.must('put', 'clock', 'v', '--ttl', '1s', '--bucket', bucket, '--acks', 'all')
+        load(c, bucket, [b'q1/z%d' % i for i in range(run)] + [q + b'm' for q in prefixes])
+        c.must('del', '--prefix', 'q1/z', '--yes', '--bucket', bucket, '--acks', 'all')
+        wait_for('the keys to expire', lambda: c.run('get', 'clock', '--bucket', bucket)[0] != 0)
+        before = metric(c, *pages)
+        for prefix, way in zip(prefixes, ways):
+            out = way(bucket, prefix.decode())
+            equal((prefix, out == b'1\n' or prefix + b'm' in out, b'/a' in out), (prefix, True, False))
+        equal(max(metric(c, *pages) - before, run), run)
+
+
 def a_scan_continues_without_the_node_that_began_it(c):
     keys = [b'f/%03d' % i for i in range(100)]
     load(c, 'indexed', keys)
@@ -193,7 +234,7 @@ def main():
              a_narrow_prefix_does_not_read_the_other_keys, the_redis_port_uses_the_index_for_a_prefix,
              a_scan_sees_writes_that_wait_for_their_fsync, del_by_prefix_tells_the_count_and_asks,
              del_by_prefix_deletes_nothing_else, del_by_prefix_waits_for_a_rate_limit,
-             a_scan_continues_without_the_node_that_began_it]
+             expired_and_deleted_keys_cost_few_pages, a_scan_continues_without_the_node_that_began_it]
     with Cluster(*sys.argv[1:3]) as c:
         c.must('bucket', 'create', 'indexed')
         c.must('bucket', 'create', 'plain', '--no-index')

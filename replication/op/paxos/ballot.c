@@ -318,6 +318,8 @@ static void update_done(struct node_core *core, struct op *op)
 	if (row_majority(&op->row, op->paxos.next_holders))
 		turn_keep(op, op->paxos.next);
 	if (op->paxos.accept_kind == ACCEPT_IDENTITY) {
+		if (update_is_expired(op, &op->best.rec))
+			op_unlist(core, op, origin_of_gone(op, &op->best.rec));
 		update_answer_read(core, op);
 		return;
 	}

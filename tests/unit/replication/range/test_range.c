@@ -197,12 +197,66 @@ static void a_scan_has_the_rows_of_dead_keys_removed(void **state)
 	heal(c);
 	pass(c, 2 * USEC_PER_MSEC * INDEX_TIDY_AGE_MS);
 	assert_int_equal(index_rows(c, 0), 2);
-	for (int i = 0; i < 2; i++) {
-		assert_lists(c, 0, eventual, "");
-		pass(c, 2 * USEC_PER_MSEC * INDEX_TIDY_AGE_MS);
-	}
+	assert_lists(c, 0, eventual, "");
+	pass(c, 2 * USEC_PER_MSEC * INDEX_TIDY_AGE_MS);
 	for (node_id i = 0; i < 3; i++)
 		assert_int_equal(index_rows(c, i), 0);
+	cluster_free(c);
+}
+
+enum { DEAD_KEYS = 3 * TIDY_READS_MAX };
+
+/** The one live key "m" has DEAD_KEYS expired ones on each side. */
+static struct cluster *live_key_among_expired_ones(void)
+{
+	struct cluster *c = indexed_cluster(3);
+	put(c, "m", "v");
+	for (int i = 0; i < 2 * DEAD_KEYS; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "%c%d", i % 2 ? 'a' : 'z', i);
+		assert_int_equal(call(c, 1, OP_PUT, key, "v", (struct msg_request){.ttl_ms = 100}), KV_OK);
+	}
+	pass(c, 2 * USEC_PER_MSEC * INDEX_TIDY_AGE_MS);
+	return c;
+}
+
+/** Asks for the first key, and returns how many index rows node 0 read for it. */
+static uint64_t cost_of_first_key(struct cluster *c, struct msg_request r)
+{
+	uint64_t before = stats_of(c, 0).index_rows_read;
+	r.limit = 1;
+	assert_int_equal(scan(c, 0, r), KV_OK);
+	assert_string_equal(buf_cstr(&c->listed), "m=v ");
+	return stats_of(c, 0).index_rows_read - before;
+}
+
+static void one_page_passes_many_expired_keys_and_the_next_scan_does_not_meet_them(void **state)
+{
+	for (int i = 0; i < 4; i++) {
+		struct cluster *c = live_key_among_expired_ones();
+		const struct msg_request r = {.level = i % 2 ? LEVEL_STRONG : LEVEL_EVENTUAL,
+					      .range.reverse = i >= 2};
+		assert_true(cost_of_first_key(c, r) > DEAD_KEYS);
+		pass(c, USEC_PER_SEC);
+		assert_int_equal(cost_of_first_key(c, r), 1);
+		cluster_free(c);
+	}
+}
+
+static void a_page_keeps_its_progress_when_a_later_round_fails(void **state)
+{
+	struct cluster *c = live_key_among_expired_ones();
+	const struct msg m = {.opcode = OP_RANGE, .id = 1, .request = {.level = LEVEL_SESSION, .limit = 1}};
+	keep(c, 2, 0, OP_LIST, FOR_REPLIES);
+	step(c, 0, &(struct node_event){.kind = EV_REQUEST, .request = {CLIENT, &m, c->mono_us}});
+	run(c);
+	heal(c);
+	drop(c, 0, 2, OP_LIST, FOR_REQUESTS);
+	release_kept(c);
+	pass(c, USEC_PER_SEC);
+	assert_int_equal(c->result.status, KV_OK);
+	assert_int_equal(c->result.item_count, 0);
+	assert_string_equal(buf_cstr(&c->cursor), "a1");
 	cluster_free(c);
 }
 
@@ -323,6 +377,8 @@ int main(void)
 		cmocka_unit_test(a_stable_deletion_leaves_every_index),
 		cmocka_unit_test(a_late_unlist_spares_a_key_that_is_back),
 		cmocka_unit_test(a_scan_has_the_rows_of_dead_keys_removed),
+		cmocka_unit_test(one_page_passes_many_expired_keys_and_the_next_scan_does_not_meet_them),
+		cmocka_unit_test(a_page_keeps_its_progress_when_a_later_round_fails),
 		cmocka_unit_test(an_expired_value_is_not_listed),
 		cmocka_unit_test(a_node_with_an_old_map_does_not_list_the_old_replicas),
 		cmocka_unit_test(rows_move_with_their_partitions),

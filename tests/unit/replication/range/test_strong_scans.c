@@ -127,6 +127,62 @@ static void an_expired_value_gets_its_tombstone_before_it_is_left_out(void **sta
 	cluster_free(c);
 }
 
+static void one_page_passes_many_dead_keys(void **state)
+{
+	struct cluster *c = cluster_new(3, 0);
+	for (int i = 0; i < 100; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "{t}%d", i);
+		assert_int_equal(call(c, 1, OP_PUT, key, "v", (struct msg_request){.ttl_ms = 100}), KV_OK);
+		assert_true(i % 2 == 0 || call(c, 1, OP_DEL, key, NULL, strong) == KV_OK);
+	}
+	assert_int_equal(call(c, 1, OP_PUT, "{t}a", "v", strong), KV_OK);
+	assert_int_equal(call(c, 1, OP_PUT, "{t}b", "v", strong), KV_OK);
+	pass(c, 200 * USEC_PER_MSEC);
+	for (int i = 0; i < 2; i++) {
+		struct msg_request r = {.level = i ? LEVEL_STRONG : LEVEL_EVENTUAL, .limit = 1};
+		assert_lists(c, 0, r, "{t}a=v ");
+		CLEANUP(buf_release) struct buf cursor = BUF_INIT;
+		buf_append_slice(&cursor, buf_slice(&c->cursor));
+		r.cursor = buf_slice(&cursor);
+		assert_lists(c, 0, r, "{t}b=v ");
+	}
+	cluster_free(c);
+}
+
+/* The large values make the partition so large that a page covers only some of its leaves. */
+static void pages_of_a_large_partition_list_each_key_once(void **state)
+{
+	static char large[VALUE_SIZE_DEFAULT_MAX / 2];
+	memset(large, 'x', sizeof large - 1);
+	struct cluster *c = cluster_new(3, 0);
+	uint32_t stored = 0, large_count = 4 * SCAN_SPAN_SIZE / sizeof large;
+	for (int i = 0; stored < 2 * large_count; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "k%d", i);
+		if (data_key(key).partition != data_key("{t}").partition)
+			continue;
+		const struct msg_request r = {.level = LEVEL_STRONG, .bucket = stored++ % 2};
+		assert_int_equal(call(c, 1, OP_PUT, key, r.bucket == 0 ? "v" : large, r), KV_OK);
+	}
+	for (int i = 0; i < 2; i++) {
+		CLEANUP(buf_release) struct buf cursor = BUF_INIT;
+		uint32_t pages = 0, listed = 0;
+		do {
+			const struct msg_request r = {.level = i ? LEVEL_STRONG : LEVEL_EVENTUAL,
+						      .cursor = buf_slice(&cursor)};
+			assert_int_equal(scan(c, 0, r), KV_OK);
+			pages++;
+			listed += c->result.item_count;
+			buf_clear(&cursor);
+			buf_append_slice(&cursor, buf_slice(&c->cursor));
+		} while (cursor.size > 0);
+		assert_int_equal(listed, large_count);
+		assert_in_range(pages, 4, 8);
+	}
+	cluster_free(c);
+}
+
 static void records_of_a_dropped_bucket_are_not_listed(void **state)
 {
 	struct cluster *c = cluster_new(3, 0);
@@ -159,6 +215,8 @@ int main(void)
 		cmocka_unit_test(without_a_quorum_it_fails),
 		cmocka_unit_test(a_node_with_an_old_map_does_not_list_the_old_replicas),
 		cmocka_unit_test(an_expired_value_gets_its_tombstone_before_it_is_left_out),
+		cmocka_unit_test(one_page_passes_many_dead_keys),
+		cmocka_unit_test(pages_of_a_large_partition_list_each_key_once),
 		cmocka_unit_test(records_of_a_dropped_bucket_are_not_listed),
 	};
 	return test_run("strong_scans", tests);
