@@ -48,6 +48,7 @@ def codes(link, paths, authorization=None):
 
 def without_users_a_client_needs_a_certificate_as_on_the_other_ports(c):
     with connect(c) as link:
+        wait_for('readiness', lambda: get(link, '/readyz').status == 200)
         equal((codes(link, GUARDED), codes(link, OPEN)), ({403}, {200}))
     with connect(c, 'all') as link:
         equal(codes(link, GUARDED), {200})

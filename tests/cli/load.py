@@ -70,7 +70,7 @@ def marks_encodings_and_line_endings_are_undone(c):
     check(c, 'a.tsv', latin, {'café': 'Müller'}, '--encoding', 'windows-1252')
     check(c, 'a.tsv', latin, {b'caf\xe9': b'M\xfcller'}, '--encoding', 'binary')
     refused(c, 'a.tsv', latin, 'iconv -l', flags=['--encoding', 'none'])
-    for encoding, value in ('cp1255', 'שלום'), ('cp1258', 'chao'):  # whose last letter waits for a combining mark
+    for encoding, value in ('cp1255', 'שלום'), ('cp1258', 'chao'):  # the last letter waits for a mark
         for name in 'a.tsv', '-':
             check(c, name, f'k\t{value}'.encode(encoding), {'k': value}, '--encoding', encoding)
 
@@ -95,7 +95,8 @@ def a_small_file_cannot_take_gigabytes(c):
     contains(talk, '1000000 JSON values')
     equal(code, 2)
     dense, commas = '[' + '0,' * 524_000 + '0]', ',' * 1_040_000
-    check(c, 'a.jsonl', f'{{"key":"a","value":{dense}}}\n{{"key":"b","value":"{commas}"}}', {'a': dense, 'b': commas})
+    check(c, 'a.jsonl', f'{{"key":"a","value":{dense}}}\n{{"key":"b","value":"{commas}"}}',
+          {'a': dense, 'b': commas})
 
 
 def a_header_is_skipped_and_names_the_columns(c):

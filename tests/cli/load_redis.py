@@ -87,8 +87,8 @@ def a_replica_that_has_not_synced_is_not_taken_for_empty(c, *_):
         code, talk = load()
         contains(talk, 'has not synced')
         equal(code, 1)
-        equal(replica.pipeline([['REPLICAOF', 'NO', 'ONE'], ['SET', 'left', 1], ['REPLICAOF', *silent.getsockname()]]),
-              ['+OK'] * 3)
+        equal(replica.pipeline([['REPLICAOF', 'NO', 'ONE'], ['SET', 'left', 1],
+                                ['REPLICAOF', *silent.getsockname()]]), ['+OK'] * 3)
         code, talk = load()
         contains(talk, 'may be out of date')
         equal((code, c.must('get', 'left', '--bucket', '8')), (0, b'1'))

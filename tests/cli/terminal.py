@@ -19,7 +19,8 @@ def on_terminal(c, *words):
     """What the command writes to a terminal, on both streams."""
     ours, theirs = or_skip(pty.openpty)
     shown = b''
-    with subprocess.Popen([c.kvctl, *words], env=c.environment, stdin=subprocess.DEVNULL, stdout=theirs, stderr=theirs):
+    with subprocess.Popen([c.kvctl, *words], env=c.environment, stdin=subprocess.DEVNULL, stdout=theirs,
+                          stderr=theirs):
         os.close(theirs)
         with contextlib.suppress(OSError):  # EIO: the command has ended
             while part := os.read(ours, 65536):
