@@ -13,7 +13,7 @@ TEST_PACKAGES="ccache clang-format clang-tidy flake8 mypy shellcheck python3 ipr
 	python3-redis"
 SLOW_TEST_PACKAGES="man-db zsh fish python3-django python3-django-redis ruby ruby-redis"
 CLANG_PACKAGES="clang libclang-rt-dev llvm"
-# What the released commit is built from and the present tree is not, for the phase compat.
+# What release 0.1.0 is built from and the present tree is not, for the phase compat.
 RELEASED_PACKAGES="libcyaml-dev"
 # What scripts/bench needs besides: a way to talk to etcd, and Redis, whose server is in its package of tools.
 BENCH_PACKAGES="libnghttp2-dev redis-tools python3"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The present libkvclient has the binary interface of the released one.
+"""The present libkvclient has the binary interface of each released one.
 
 abidiff calls only a removed symbol incompatible, so every change it reports fails here, except added functions and
 members appended to the structs named below.
@@ -7,6 +7,7 @@ members appended to the structs named below.
 usage: abi.py CACHE BUILD
 """
 
+import glob
 import os
 import re
 import shutil
@@ -19,10 +20,11 @@ import builds
 from cluster import contains, equal
 
 # The caller states the size of these.
-SIZED = ['kv_options', 'kv_scan_options', 'kv_ledger_options', 'kv_cluster_spec']
+SIZED = ['kv_options', 'kv_scan_options', 'kv_ledger_options', 'kv_cluster_spec', 'kv_bucket_policy', 'kv_update',
+         'kv_watch_options', 'kv_lock_options', 'kv_rate_options', 'kv_once_options', 'kv_saga_type']
 # The library allocates these one at a time, and callers only hold pointers to them.
 ALLOCATED = ['kv_receipt', 'kv_timeline', 'kv_node_status', 'kv_plan', 'kv_moves', 'kv_repair', 'kv_settings',
-             'kv_hot_keys', 'kv_backups', 'kv_traces']
+             'kv_hot_keys', 'kv_backups', 'kv_traces', 'kv_catalog', 'kv_usage', 'kv_login', 'kv_saga']
 ABIDIFF_ERROR, ABIDIFF_CHANGE = 3, 12  # bits of its exit code
 
 
@@ -51,9 +53,10 @@ def declarations(build):
             members = {m[0].get('name'): int(m.get('layout-offset-in-bits')) for m in struct.iter('data-member')}
             structs[struct.get('name')] = int(struct.get('size-in-bits')), members
     constants = {e.get('name'): e.get('value') for e in tree.iter('enumerator') if e.get('name').startswith('KV_')}
+    headers = glob.glob('kv/*.h', root_dir=build.includes[0])
     macros = subprocess.check_output(['cc', '-dM', '-E', '-', *(f'-I{path}' for path in build.includes)],
-                                     input='#include <kv/admin.h>\n', text=True)
-    constants.update(re.findall(r'^#define (KV_\w+) (\d\w*)$', macros, re.M))
+                                     input=''.join(f'#include <{header}>\n' for header in headers), text=True)
+    constants.update(re.findall(r'^#define (KV_\w+) (\(?\d.*)$', macros, re.M))
     return structs, constants
 
 
@@ -112,6 +115,7 @@ def stub_library(release, folder, before='', after=''):
     return stub
 
 
+@builds.before_catalog  # the changes are edits of that release's header
 def these_checks_notice_a_break_and_allow_growth(old, _):
     changes = [('bool raw;  ', 'bool raw; uint64_t more;', None),
                ('bool raw;  ', 'bool raw; bool more;', 'kv_scan_options.more lies in what was padding'),

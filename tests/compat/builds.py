@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The two builds that the compatibility tests compare: the released commit, and the present tree.
+"""The builds that the compatibility tests compare: each released commit, and the present tree.
 
-usage: builds.py CACHE      builds the release from the git history into CACHE; a later run reuses it
+usage: builds.py CACHE      builds the releases from the git history into CACHE; a later run reuses them
 """
 
+import collections
+import functools
 import os
 import shutil
 import subprocess
@@ -14,8 +16,11 @@ sys.path.insert(0, os.path.join(ROOT, 'tests', 'cli'))
 
 from cluster import Cluster, Skipped, run_tests  # noqa: E402
 
-RELEASE = 'fe6841b9319cf483b2167f917f9c90746cbe8ce2'
-RELEASE_LEVEL = 2
+Release = collections.namedtuple('Release', 'version commit level')
+RELEASES = [Release('0.1.0', 'fe6841b9319cf483b2167f917f9c90746cbe8ce2', level=2),
+            Release('0.2.0', '2709c1d06641fbe5b7dfb0a037777e2fd560d3cf', level=3)]
+# The feature level that brought the catalog, the key index, transactions and watches.
+CATALOG_LEVEL = 3
 PATIENCE = 120
 # No optimization and no static RocksDB, to build quickly. abidiff needs the debug information.
 OPTIONS = ['--buildtype=debug', '-Dtests=false', '-Dengine_inside=disabled']
@@ -24,9 +29,10 @@ GIT = ['git', '-c', f'safe.directory={ROOT}', '-C', ROOT]
 
 
 class Build:
-    """Where the programs, the library and its headers are."""
+    """Where the programs, the library and its headers are. LEVEL is the feature level of a release."""
 
-    def __init__(self, source, build):
+    def __init__(self, source, build, level=None):
+        self.level = level
         self.source, self.build = os.path.abspath(source), os.path.abspath(build)
         self.kvd = os.path.join(self.build, 'server/kvd')
         self.kvctl = os.path.join(self.build, 'cli/kvctl')
@@ -38,45 +44,74 @@ class Build:
         return Cluster(kvctl or self.kvctl, self.kvd)
 
 
-def release_in(cache):
-    return Build(os.path.join(cache, RELEASE), os.path.join(cache, RELEASE, 'build'))
+def pid_of(ctl, node):
+    with open(os.path.join(ctl.dir, node, 'pid'), encoding='ascii') as file:
+        return int(file.read())
 
 
-def missing_history():
-    """Why the release cannot be built here, or None. A complete history without the release is an error."""
+def release_in(cache, release):
+    source = os.path.join(cache, release.commit)
+    return Build(source, os.path.join(source, 'build'), release.level)
+
+
+def missing_history(commit):
+    """Why COMMIT cannot be built here, or None. A complete history without it is an error."""
     if not os.path.exists(os.path.join(ROOT, '.git')):
         return 'this tree has no git history'
-    if subprocess.run([*GIT, 'cat-file', '-e', RELEASE + '^{commit}'], capture_output=True).returncode == 0:
+    if subprocess.run([*GIT, 'cat-file', '-e', commit + '^{commit}'], capture_output=True).returncode == 0:
         return None
     if subprocess.check_output([*GIT, 'rev-parse', '--is-shallow-repository']).strip() == b'true':
-        return f'this shallow clone lacks commit {RELEASE[:7]}; run git fetch --unshallow'
-    sys.exit(f'the git history lacks the released commit {RELEASE}; if it was rewritten, update RELEASE')
+        return f'this shallow clone lacks commit {commit[:7]}; run git fetch --unshallow'
+    sys.exit(f'the git history lacks the released commit {commit}; if it was rewritten, update RELEASES')
 
 
-def build_release(cache):
-    release = release_in(cache)
-    if not os.path.exists(release.source):
-        partial = release.source + '.partial'
+def build_release(cache, release):
+    old = release_in(cache, release)
+    if not os.path.exists(old.source):
+        partial = old.source + '.partial'
         shutil.rmtree(partial, ignore_errors=True)
         os.makedirs(partial)
-        archive = subprocess.check_output([*GIT, 'archive', RELEASE])
+        archive = subprocess.check_output([*GIT, 'archive', release.commit])
         subprocess.run(['tar', '-x', '-C', partial], input=archive, check=True)
-        os.rename(partial, release.source)
-    if not os.path.exists(os.path.join(release.build, 'build.ninja')):
-        shutil.rmtree(release.build, ignore_errors=True)
-        subprocess.run(['meson', 'setup', release.build, release.source, *OPTIONS], check=True)
-    subprocess.run(['ninja', '-C', release.build, *TARGETS], check=True)
+        os.rename(partial, old.source)
+    if not os.path.exists(os.path.join(old.build, 'build.ninja')):
+        shutil.rmtree(old.build, ignore_errors=True)
+        subprocess.run(['meson', 'setup', old.build, old.source, *OPTIONS], check=True)
+    subprocess.run(['ninja', '-C', old.build, *TARGETS], check=True)
+
+
+def with_catalog(test):
+    """Restricts TEST to the releases from CATALOG_LEVEL on."""
+    test.applies = lambda release: release.level >= CATALOG_LEVEL
+    return test
+
+
+def before_catalog(test):
+    """Restricts TEST to the releases below CATALOG_LEVEL."""
+    test.applies = lambda release: release.level < CATALOG_LEVEL
+    return test
+
+
+def against(release, test):
+    """TEST as a function without arguments, named after RELEASE."""
+    @functools.wraps(test)
+    def bound():
+        why = missing_history(release.commit)
+        if why:
+            raise Skipped(why)
+        return test(release_in(sys.argv[1], release), Build(ROOT, sys.argv[2]))
+    bound.__name__ = f'{release.version}: {test.__name__}'
+    return bound
 
 
 def run(tests):
-    """The main function of a test program, whose arguments are CACHE and the present build directory."""
-    why = missing_history()
-    if why:
-        def the_release_can_be_built():
-            raise Skipped(why)
-        return run_tests([the_release_can_be_built])
-    return run_tests(tests, release_in(sys.argv[1]), Build(ROOT, sys.argv[2]))
+    """The main function of a test program. Arguments: CACHE BUILD [TEXT], where TEXT picks tests by name."""
+    bound = [against(release, test) for release in RELEASES for test in tests
+             if not hasattr(test, 'applies') or test.applies(release)]
+    return run_tests([test for test in bound if ''.join(sys.argv[3:]) in test.__name__])
 
 
-if __name__ == '__main__' and not missing_history():
-    build_release(sys.argv[1])
+if __name__ == '__main__':
+    for each in RELEASES:
+        if not missing_history(each.commit):
+            build_release(sys.argv[1], each)

@@ -1,43 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A user of libkvclient, compiled against the released header. Each struct that it hands to the library ends at an
- * inaccessible page, so a library that reads or writes beyond the released size crashes.
+ * A user of the calls of release 0.1.0, compiled against the headers of a release.
  *
  * usage: caller ENDPOINTS      of an empty cluster of three nodes
  */
 #include <semaphore.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
 #include <kv/admin.h>
 #include <kv/client.h>
 
-#define CHECK(condition) check(condition, #condition, __LINE__)
-#define GUARDED(type)    ((type *)guarded(sizeof(type)))
-#define S                kv_slice_str
-
-static struct kv_client *client;
-static struct kv_error *err;
-static struct kv_item *item;
-
-static void check(bool holds, const char *condition, int line)
-{
-	if (holds)
-		return;
-	fprintf(stderr, "caller.c:%d: %s does not hold; last error: %s\n", line, condition,
-		err ? err->message : "");
-	exit(1);
-}
-
-static void *guarded(size_t size)
-{
-	size_t page = (size_t)sysconf(_SC_PAGESIZE), room = (size + page - 1) / page * page;
-	char *memory = mmap(NULL, room + page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-	CHECK(memory != MAP_FAILED && mprotect(memory + room, page, PROT_NONE) == 0);
-	return memory + room - size;
-}
+#include "caller.h"
 
 /** Padding is not initialized in C. Fills that behind the last member, which ends at USED, with garbage. */
 static void spoil_padding(void *options, size_t used, size_t size)
@@ -52,11 +24,6 @@ static struct kv_options *options_at(enum kv_level level)
 	spoil_padding(options, offsetof(struct kv_options, no_sync) + sizeof(bool), sizeof *options);
 	options->level = level;
 	return options;
-}
-
-static bool is(struct kv_slice got, const char *expected)
-{
-	return got.size == strlen(expected) && memcmp(got.data, expected, got.size) == 0;
 }
 
 static void single_keys(void)
@@ -125,7 +92,9 @@ static void a_batch_and_a_scan(void)
 	struct kv_entry *entry = GUARDED(struct kv_entry);
 	struct kv_scan *scan;
 	*options = (struct kv_scan_options)KV_SCAN_OPTIONS_INIT;
+#if !__has_include(<kv/catalog.h>) /* from 0.2.0 on, the struct ends without padding */
 	spoil_padding(options, offsetof(struct kv_scan_options, raw) + sizeof(bool), sizeof *options);
+#endif
 	options->prefix = S("batch/");
 	CHECK(kv_scan_open(client, options, &scan, err) == KV_OK);
 	for (int i = 0; i < 2; i++)
@@ -170,14 +139,7 @@ static void the_cluster(void)
 
 int main(int argc, char **argv)
 {
-	CHECK(argc == 2);
-	err = GUARDED(struct kv_error);
-	item = GUARDED(struct kv_item);
-	struct kv_config *config = kv_config_new();
-	CHECK(kv_config_set(config, "endpoints", argv[1], err) == KV_OK);
-	CHECK(kv_config_set(config, "timeout_ms", "30000", err) == KV_OK);
-	CHECK(kv_open(config, &client, err) == KV_OK);
-	kv_config_free(config);
+	open_client(argc, argv);
 	single_keys();
 	a_write_repeated_under_its_id();
 	a_session();

@@ -62,7 +62,7 @@ def check(old, new, nodes, killed):
         contend(ctl, [old, new] * 4)
 
 
-def on_released_nodes_which_have_no_watches(old, new):
+def on_released_nodes(old, new):
     check(old, new, nodes=old, killed=new)
 
 
@@ -71,4 +71,4 @@ def on_present_nodes(old, new):
 
 
 if __name__ == '__main__':
-    sys.exit(builds.run([on_released_nodes_which_have_no_watches, on_present_nodes]))
+    sys.exit(builds.run([on_released_nodes, on_present_nodes]))

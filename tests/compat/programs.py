@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What was written for the release works unchanged: its kvctl, scripts around kvctl, C programs and dashboards.
+"""What was written for a release works unchanged: its kvctl, scripts around kvctl, C programs and dashboards.
 
 usage: programs.py CACHE BUILD
 """
@@ -14,13 +14,11 @@ import urllib.request
 
 import builds
 import golden
-from builds import PATIENCE
+from builds import CATALOG_LEVEL, PATIENCE
 from cluster import contains, equal
 
 # Commands whose standard output is data, which stays the same byte for byte unless it is a table.
 DATA_COMMANDS = 'get', 'put', 'cas', 'incr', 'append', 'mget', 'mput', 'del', 'ttl', 'export'
-# The release answered these with "no command". They have been added since.
-ADDED_COMMANDS = 'bucket', 'user'
 
 
 def read(*path):
@@ -58,8 +56,8 @@ def replay(old, new, kvctl):
         ctl.environment['KVCTL_DIR'] = ctl.dir
         golden.prepare(ctl)
         for command, expected in commands:
-            if kvctl == new.kvctl and command.split()[1] in ADDED_COMMANDS:
-                contains(expected, 'no command')
+            if kvctl == new.kvctl and old.level < CATALOG_LEVEL and command.split()[1] in ('bucket', 'user'):
+                contains(expected, 'no command')  # it has been added since
                 continue
             got = golden.run(ctl, command)
             missing = promised(command, expected) - promised(command, got)
@@ -97,7 +95,8 @@ def the_present_kvctl_verifies_released_nodes_and_says_what_it_skips(old, new):
     with old.cluster(new.kvctl) as ctl:
         report = ctl.json('verify', '--ops', '100', '--timeout', '10s')
         equal(report['verdict'], 'pass')
-        equal([part['check'] for part in report['skipped']], ['range', 'watch', 'serial'])
+        equal([part['check'] for part in report.get('skipped', [])],
+              ['range', 'watch', 'serial'] if old.level < CATALOG_LEVEL else [])
 
 
 def flags(program, *command):
@@ -106,7 +105,7 @@ def flags(program, *command):
 
 
 def flags_lost(old, new, *command):
-    """Shared flags and other spellings are not in a command's help, so the parser is asked about what is missing."""
+    """Shared flags and other spellings are not in a command's help, so the parser is asked about those."""
     def accepted(flag):
         return any(subprocess.run([new, *command, flag, value, '--help'], capture_output=True).returncode == 0
                    for value in ('x', '1s'))
@@ -146,18 +145,29 @@ def compile_against(release, source, folder):
     return program
 
 
+def programs_for(release):
+    """Their sources, their arguments after the endpoints, and what they print."""
+    examples, ours = os.path.join(release.source, 'docs/examples'), os.path.join(builds.ROOT, 'tests/compat')
+    programs = [(f'{ours}/caller.c', [], 'all calls worked'), (f'{examples}/hello.c', [], 'strong read: world')]
+    if release.level >= CATALOG_LEVEL:
+        programs += [(f'{ours}/caller_catalog.c', [], 'all calls worked'),
+                     (f'{examples}/elect.c', ['alice'], 'alice leads'),
+                     (f'{examples}/saga.c', ['t1', 'Paris'], 't1: completed')]
+    return programs
+
+
 def programs_built_against_the_released_header_run_with_either_library(old, new):
     with tempfile.TemporaryDirectory() as folder:
-        hello = compile_against(old, os.path.join(old.source, 'docs/examples/hello.c'), folder)
-        caller = compile_against(old, os.path.join(builds.ROOT, 'tests/compat/caller.c'), folder)
+        programs = [(compile_against(old, source, folder), *rest) for source, *rest in programs_for(old)]
         for library, nodes in (new, new), (old, new), (new, old):
             environment = {'LD_LIBRARY_PATH': os.path.dirname(library.library), 'LD_BIND_NOW': '1'}
-            contains(subprocess.check_output(['/usr/bin/ldd', caller], env=environment, text=True), library.library)
             with nodes.cluster() as ctl:
                 golden.prepare(ctl)
-                for program, expected in (caller, 'all calls worked'), (hello, 'strong read: world'):
-                    contains(subprocess.check_output([program, ctl.environment['KVCTL_ENDPOINTS']], env=environment,
-                                                     text=True, timeout=PATIENCE), expected)
+                for program, words, expected in programs:
+                    contains(subprocess.check_output(['/usr/bin/ldd', program], env=environment, text=True),
+                             library.library)
+                    contains(subprocess.check_output([program, ctl.environment['KVCTL_ENDPOINTS'], *words],
+                                                     env=environment, text=True, timeout=PATIENCE), expected)
 
 
 if __name__ == '__main__':

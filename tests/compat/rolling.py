@@ -1,23 +1,30 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster rolls from the release to the present build under load, and loses nothing that it acknowledged.
+"""A cluster rolls from a release to the present build under load, and loses nothing that it acknowledged.
+
+Where the release has them, the load includes logins, transactions, watches and changes of the catalog.
 
 usage: rolling.py CACHE BUILD
 """
 
 import concurrent.futures
+import contextlib
 import copy
 import itertools
+import json
 import os
+import random
 import signal
 import sys
 
+import bank
 import builds
-from builds import PATIENCE, RELEASE_LEVEL
+from builds import CATALOG_LEVEL, PATIENCE, pid_of
 from cluster import contains, equal, wait_for
 
 LEVELS = ['-c', 'strong'], ['--acks', 'majority'], ['--acks', '1']
 ROUNDS_PER_STEP = 6
 NOT_FOUND, IN_DOUBT = 3, 8
+PASSING = 5, 6, 7, IN_DOUBT  # exit codes that a restart may cause
 BATCH = 1000
 
 
@@ -67,9 +74,30 @@ class Writer:
         equal(max(len(self.sums), self.sums[-1]) <= total <= len(self.sums) + self.doubts, True)
 
 
-def pid_of(ctl, node):
-    with open(os.path.join(ctl.dir, node, 'pid'), encoding='ascii') as file:
-        return int(file.read())
+class Teller(Writer):
+    """One client that transfers money in transactions, as a user who may do nothing else."""
+
+    def __init__(self, ctl, name, kvctl):
+        super().__init__(ctl, name, kvctl)
+        self.ctl.environment = {**ctl.environment, **bank.login(ctl, 'teller')}
+        self.committed, self.failures = [], set()
+
+    def write(self):
+        rng = random.Random(self.name)
+        while not self.stops:
+            code, out = self.ask('txn', bank.transfer(rng, self.name), '-o', 'json')
+            if code == 0:
+                self.committed.append(json.loads(out)['id'])
+            self.doubts += code == IN_DOUBT
+            self.rounds += code == 0
+            self.failures |= {code} - {0, *PASSING}
+
+    def check(self):
+        equal(self.failures, set())
+        count = int(bank.audit(self.ctl)[bank.counter(self.name)])
+        equal(len(self.committed) <= count <= len(self.committed) + self.doubts, True)
+        for request in self.committed[::max(len(self.committed) // 10, 1)]:
+            equal(self.ask('outcome', request), (0, b'committed\n'))
 
 
 def runs(pid):
@@ -84,6 +112,7 @@ class Roll:
 
     def __init__(self, ctl, writers):
         self.ctl, self.writers = ctl, writers
+        self.buckets = None  # those that were created along the way; None: the release has no catalog
 
     def let_them_write(self):
         goals = [writer.rounds + ROUNDS_PER_STEP for writer in self.writers]
@@ -101,7 +130,19 @@ class Roll:
         equal((code, talk if code else ''), (0, ''))
         equal(os.path.samefile(f'/proc/{pid_of(self.ctl, node)}/exe', build.kvd), True)
         wait_for('a healthy cluster', lambda: self.ctl.json('status')['state'] == 'healthy', PATIENCE)
+        if self.buckets is not None:
+            self.change_the_catalog()
         self.let_them_write()
+
+    def change_the_catalog(self):
+        """All nodes must take the change, because a transaction in a new bucket waits for their confirmation."""
+        name = f'step{len(self.buckets)}'
+        self.ctl.must('bucket', 'create', name, '--strong-writes', '--timeout', '30s')
+        self.buckets.append(name)
+        put = json.dumps([{'op': 'put', 'key': 'k', 'value': 'v'}])
+        wait_for(f'a transaction in {name}', lambda: self.ctl.must('txn', put, '--bucket', name), PATIENCE)
+        for bucket in self.buckets:
+            equal(self.ctl.must('get', 'k', '--bucket', bucket, '-c', 'strong', '--timeout', '30s'), b'v')
 
     def restart(self, node, how, build):
         self.stop(node, how)
@@ -126,11 +167,11 @@ class Roll:
         self.restart('n1', signal.SIGTERM, new)
 
     def finalize(self, old, new, level):
-        wait_for('all nodes to offer the level', lambda: self.levels() == (RELEASE_LEVEL, [level] * 3), PATIENCE)
+        wait_for('all nodes to offer the level', lambda: self.levels() == (old.level, [level] * 3), PATIENCE)
         self.ctl.must('upgrade', 'finalize', '--timeout', '30s')
         wait_for('the new level', lambda: self.levels() == (level, [level] * 3), PATIENCE)
         self.let_them_write()
-        if level > RELEASE_LEVEL:
+        if level > old.level:
             self.verify()
             self.stop('n2', signal.SIGTERM)
             code, _, talk = self.ctl.run('dev', 'start', 'n2', '--dir', self.ctl.dir, KVD=old.kvd)
@@ -142,11 +183,17 @@ class Roll:
 def a_cluster_rolls_under_load_and_then_raises_its_feature_level(old, new):
     with new.cluster() as fresh:
         level = fresh.json('upgrade', 'status')['feature_level']
-    with old.cluster() as ctl, concurrent.futures.ThreadPoolExecutor() as pool:
-        writers = [Writer(ctl, 'released', old.kvctl), Writer(ctl, 'present', new.kvctl)]
+    clients = {'released': old.kvctl, 'present': new.kvctl}
+    with old.cluster() as ctl, concurrent.futures.ThreadPoolExecutor() as pool, contextlib.ExitStack() as stack:
+        writers, watchers = [Writer(ctl, *client) for client in clients.items()], []
+        roll = Roll(ctl, writers)
+        if old.level >= CATALOG_LEVEL:
+            bank.found(ctl)
+            writers += [Teller(ctl, *client) for client in clients.items()]
+            watchers = [stack.enter_context(bank.Watcher(ctl, *client)) for client in clients.items()]
+            roll.buckets = []
         running = [pool.submit(writer.write) for writer in writers]
         try:
-            roll = Roll(ctl, writers)
             roll.upgrade(old, new)
             roll.finalize(old, new, level)
         finally:
@@ -156,7 +203,9 @@ def a_cluster_rolls_under_load_and_then_raises_its_feature_level(old, new):
                 thread.result()
         for writer in writers:
             writer.check()
-        print(f'# feature level {RELEASE_LEVEL} to {level}, {sum(w.rounds for w in writers)} rounds of writes')
+        for watcher in watchers:
+            watcher.wait_until_it_shows(bank.audit(ctl))
+        print(f'# feature level {old.level} to {level}, {sum(w.rounds for w in writers)} rounds of writes')
 
 
 if __name__ == '__main__':

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Data directories, backups and export files that the release wrote open whole in the present build.
+"""Data directories, backups and export files that a release wrote open whole in the present build.
 
 usage: stored.py CACHE BUILD
 """
@@ -13,7 +13,7 @@ import subprocess
 import sys
 
 import builds
-from builds import PATIENCE, RELEASE_LEVEL
+from builds import CATALOG_LEVEL, PATIENCE, before_catalog
 from cluster import contains, equal, wait_for
 
 NODES = 'n1', 'n2', 'n3'
@@ -83,6 +83,10 @@ def records(ctl, node):
             for line in ctl.must('export', '--raw', '--replica', node, '--bucket', str(bucket)).splitlines()}
 
 
+def hints_for(ctl, node):
+    return sum(row['hints_pending'] for row in ctl.json('hint', 'ls', codes=(0, 5)) if row['target'] == node)
+
+
 def start_as(ctl, build):
     ctl.environment['KVD'] = build.kvd
     ctl.must('dev', 'up', '--dir', ctl.dir, seconds=PATIENCE)
@@ -104,7 +108,7 @@ def a_data_directory_opens_after_a_clean_stop(old, new):
         assert_whole(ctl, expected, 'a')
         equal([node['uuid'] for node in ctl.json('node', 'ls')], identities)
         equal([row['value'] for row in ctl.json('config', 'get', 'deletes.keep')], ['5h'])
-        equal(ctl.json('upgrade', 'status')['feature_level'], RELEASE_LEVEL)
+        equal(ctl.json('upgrade', 'status')['feature_level'], old.level)
         equal(ctl.run('put', 'a/fenced', 'late', '--fence', '8')[0], 4)
         ctl.must('put', 'a/strong1', 'newer', '--if-version', version)
 
@@ -115,15 +119,22 @@ def a_data_directory_opens_after_a_crash_with_tables_a_log_and_hints(old, new):
         ctl.must('backup', 'create', 'kept')  # which flushes the log into table files
         ctl.kill('n3')
         logged = fill(ctl, 'b', 'majority')
-        wait_for('hints for n3', lambda: ctl.json('status', codes=(0, 5))['hints_pending'] > 0)
+        missed = sum(map(len, logged.values()))
+        wait_for('a hint for each key that n3 missed', lambda: hints_for(ctl, 'n3') >= missed, PATIENCE)
         ctl.kill('n1')
         ctl.kill('n2')
-        ctl.kvctl = new.kvctl
-        start_as(ctl, new)
+        ctl.kvctl, ctl.environment['KVD'] = new.kvctl, new.kvd
+        ctl.start('n1')
+        ctl.start('n2')
+        # Repair would fill n3 without them, so they are counted first. The last ones may have missed the disk.
+        wait_for('the hints of before', lambda: hints_for(ctl, 'n3') >= missed // 2, PATIENCE)
+        ctl.start('n3')
+        wait_for('the hints to be delivered', lambda: hints_for(ctl, 'n3') == 0, PATIENCE)
         assert_whole(ctl, {bucket: {**flushed[bucket], **logged[bucket]} for bucket in BUCKETS}, 'b')
         ctl.must('backup', 'verify', 'kept')
 
 
+@before_catalog
 def numbered_buckets_get_a_name_a_size_and_a_policy_in_place(old, new):
     with old.cluster() as ctl:
         expected = fill(ctl, 'a', 'all')
@@ -149,6 +160,7 @@ def numbered_buckets_get_a_name_a_size_and_a_policy_in_place(old, new):
         assert_whole(ctl, {0: expected[0]}, 'a')
 
 
+@before_catalog
 def an_old_store_gets_its_key_index_after_the_upgrade_and_keeps_it_when_encrypted(old, new):
     with old.cluster() as ctl:
         def is_indexed(bucket, *flags):
@@ -206,6 +218,8 @@ def a_backup_verifies_and_restores_with_either_kvctl(old, new):
 
 def export_files_load_in_every_format(old, new):
     exports = {'rows.jsonl': [], 'rows.tsv': ['--format', 'tsv'], 'raw.jsonl': ['--raw']}
+    if old.level >= CATALOG_LEVEL:
+        exports['rows.csv'] = ['--format', 'csv']
     with old.cluster() as source:
         expected = fill(source, 'a', 'all')
         wait_until_replicas_hold(source, expected)
@@ -223,6 +237,7 @@ def export_files_load_in_every_format(old, new):
                 assert_whole(ctl, expected, 'a')
 
 
+@before_catalog
 def the_release_refuses_encrypted_data_and_opens_it_once_decrypted(old, new):
     with old.cluster() as ctl:
         def kvd(build, *words, **variables):
