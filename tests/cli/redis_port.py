@@ -171,7 +171,7 @@ def replies_beyond_the_output_limit_arrive_if_they_are_read(c):
 
 def the_documented_commands_are_those_of_the_port(c):
     with open(os.path.join(os.path.dirname(__file__), '../../docs/reference/redis.md'), encoding='utf-8') as file:
-        table = file.read().split('## Commands')[1].split('## Limits')[0]
+        table = file.read().split('## Commands')[1].split('\n## ')[0]
     cells = [line.split('|')[1] for line in table.splitlines() if line.startswith('| `')]
     names = [word.strip('`') for cell in cells for word in cell.split()]
     with connect(c) as r:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that links and anchors resolve, that pages named in the source exist, and that the indexes are complete.
+"""Checks that links and anchors resolve, that named pages and files exist, and that the indexes are complete.
 
 usage: links.py ROOT      (TAP on stdout)
 """
@@ -14,6 +14,7 @@ from blocks import FENCE, Tap
 LINK = re.compile(r'\]\(([^)\s]+)\)')
 CODE = re.compile(r'`[^`\n]*`')
 NAMED = re.compile(r'\bdocs/[-\w/]+\.md(?:#[-\w]+)?')
+PATH = re.compile(r'`((?:base|bench|cli|client|common|net|proto|replication|server|storage|tests)/[-\w/.]*)`')
 SOURCES = {'.c', '.h', '.cc', '.proto', '.py', '.md', '.build', '.yaml', '.yml', '.in', '.scd', '.docs'}
 # tests/compat names pages of earlier releases.
 SKIPPED = re.compile(r'\.|build|tests/compat')
@@ -54,7 +55,7 @@ def main(root):
     paths = sorted(files(root))
     docs = root / 'docs'
     index = docs / 'README.md'
-    tap = Tap(4)
+    tap = Tap(5)
     controls = [resolves(docs, index, link) for link in ('#guide', '#no-such-heading', 'no-such-page.md')]
     tap.point(controls == [True, False, False] and index in paths, 'a wrong link is noticed')
     broken = [f'{page}: {link}' for page in paths if page.suffix == '.md' for link in links(page)
@@ -63,6 +64,9 @@ def main(root):
     missing = [f'{path}: {name}' for path in paths for name in NAMED.findall(path.read_text(encoding='utf-8'))
                if not resolves(root, path, name)]
     tap.point(not missing, 'every page that the source names exists', '\n'.join(missing))
+    gone = [f'{page}: {name}' for page in paths if page.suffix == '.md' for name in PATH.findall(prose(page))
+            if not list(root.glob(name.rstrip('/') + '*'))]
+    tap.point(not gone, 'every source file that a page names exists', '\n'.join(gone))
     pages = [page for part in ('.', 'guide', 'reference', 'internals') for page in (docs / part).glob('*.md')]
     absent = unlisted(index, pages) + unlisted(docs / 'decisions/README.md', docs.glob('decisions/*.md'))
     tap.point(not absent, 'the indexes list every page', '\n'.join(absent))
