@@ -3,6 +3,7 @@
 common_sources = files(
   'backup_dir.c',
   'backup_list.c',
+  'backup_parts.c',
   'cluster_health.c',
   'skew.c',
 )

@@ -21,25 +21,19 @@ void backup_cover_release(struct backup_cover *cover)
 	*cover = (struct backup_cover){0};
 }
 
-static bool has_node(const struct kv_location *row, uint16_t node)
+/** NODE has all of the partition: it is no new member that still copies. */
+static bool is_member(const struct kv_location *row, uint16_t node)
 {
 	for (uint16_t i = 0; i < row->node_count; i++) {
 		if (row->nodes[i] == node)
-			return true;
+			return row->members >> i & 1;
 	}
 	return false;
 }
 
-/** No move is under way, and both have the same nodes. */
-static bool is_at_rest(const struct kv_location *a, const struct kv_location *b)
+static bool is_quorum(const struct kv_location *row, int count)
 {
-	if (a->members != a->members_next || b->members != b->members_next || a->node_count != b->node_count)
-		return false;
-	for (uint16_t i = 0; i < a->node_count; i++) {
-		if (!has_node(b, a->nodes[i]))
-			return false;
-	}
-	return true;
+	return count > __builtin_popcount(row->members) / 2;
 }
 
 uint32_t backup_cover_lacks(const struct backup_cover *before, const struct backup_cover *after,
@@ -48,11 +42,12 @@ uint32_t backup_cover_lacks(const struct backup_cover *before, const struct back
 	uint32_t lacks = 0;
 	KV_ASSERT(before->partitions == after->partitions);
 	for (uint32_t p = 0; p < after->partitions; p++) {
-		const struct kv_location *row = &after->rows[p];
-		uint32_t count = 0;
-		for (uint16_t i = 0; i < row->node_count; i++)
-			count += has(arg, row->nodes[i]);
-		lacks += count <= row->node_count / 2u || !is_at_rest(&before->rows[p], row);
+		const struct kv_location *first = &before->rows[p], *last = &after->rows[p];
+		int count = 0;
+		for (uint16_t i = 0; i < last->node_count; i++)
+			count += is_member(first, last->nodes[i]) && is_member(last, last->nodes[i]) &&
+				 has(arg, last->nodes[i]);
+		lacks += !is_quorum(first, count) || !is_quorum(last, count);
 	}
 	return lacks;
 }

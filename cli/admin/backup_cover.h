@@ -21,8 +21,9 @@ MUST_USE enum kv_status backup_cover_take(struct kv_client *client, struct backu
 void backup_cover_release(struct backup_cover *cover);
 
 /**
- * How many partitions have no majority among the nodes that HAS tells of, by index. One whose replicas were not the same
- * all the time, from BEFORE to AFTER, counts as such: what one of them had may be gone before another one has it.
+ * How many partitions have no majority among the nodes that HAS tells of, by index. During a move, every write reaches a majority of
+ * the old replicas, so those count. If the move ended between BEFORE and AFTER, only the replicas that stayed count, and they must be a
+ * majority of both sets: one that left may have deleted its copy, and one that came may not have had it yet.
  */
 uint32_t backup_cover_lacks(const struct backup_cover *before, const struct backup_cover *after,
 			    bool (*has)(const void *arg, uint16_t node), const void *arg);

@@ -14,6 +14,7 @@
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 #include "common/backup_dir.h"
+#include "common/backup_parts.h"
 
 enum {
 	POLL_MS = 200,
@@ -300,14 +301,21 @@ static bool is_done(const void *arg, uint16_t node)
 	return false;
 }
 
-/** The replicas as they are now: by a map as new as any node's that has made its part. */
-static enum kv_status take_cover_after(struct asking *a, struct backup_cover *ret, struct kv_error *err)
+/** Of the newest map that a node had when it made its part. */
+static uint64_t newest_epoch(const struct asking *a)
 {
 	uint64_t epoch = 0;
 	for (size_t i = 0; i < a->count; i++) {
 		const struct kv_backup_entry *entry = entry_of(&a->parts[i], a->name);
 		epoch = MAX(epoch, entry ? entry->map_epoch : 0);
 	}
+	return epoch;
+}
+
+/** The replicas as they are now: by a map as new as any node's that has made its part. */
+static enum kv_status take_cover_after(struct asking *a, struct backup_cover *ret, struct kv_error *err)
+{
+	uint64_t epoch = newest_epoch(a);
 	enum kv_status status = backup_cover_take(a->ctl->client, ret, err);
 	while (status == KV_OK && ret->epoch < epoch && !interrupt_pending()) {
 		/* The client hears of a newer map by an answer, and asks for it. */
@@ -387,6 +395,8 @@ static int create(struct asking *a, struct backup_cover *before, struct backup_c
 	a->began_ms = clock_wall_us() / USEC_PER_MSEC;
 	if (!(holds ? create_with_hold(a) : work_and_wait(a, KV_BACKUP_CREATE)))
 		return INTERRUPT_EXIT_CODE;
+	if (newest_epoch(a) == before->epoch) /* moves that ended after the checkpoints do not matter */
+		return show_created(a, backup_cover_lacks(before, before, is_done, a), before->partitions);
 	if (take_cover_after(a, after, &err) != KV_OK)
 		return ctl_fail(a->ctl, NULL, &err);
 	return show_created(a, backup_cover_lacks(before, after, is_done, a), after->partitions);
@@ -548,8 +558,11 @@ int cmd_backup_verify(struct ctl *ctl)
 	struct asking a;
 	int code = 0;
 	if (strchr(ctl->operands[0], '/')) {
+		CLEANUP(backup_parts_release) struct backup_parts parts = {0};
 		for (int i = 0; i < ctl->operand_count; i++)
-			code = ctl_worse(code, verify_directory(ctl, ctl->operands[i]));
+			backup_parts_add(&parts, ctl->operands[i]);
+		for (size_t i = 0; i < parts.count; i++)
+			code = ctl_worse(code, verify_directory(ctl, parts.paths[i]));
 		return code;
 	}
 	if (ctl->operand_count > 1)

@@ -81,22 +81,44 @@ static bool is_whole(const struct backup_source *s, uint16_t partition)
 	return position >= 0 && row.old & 1u << position;
 }
 
+const struct cluster_map *backup_merge_newest_map(const struct backup_source *sources, size_t count)
+{
+	const struct cluster_map *newest = sources[0].map;
+	for (size_t i = 1; i < count; i++)
+		newest = sources[i].map->desc.epoch > newest->desc.epoch ? sources[i].map : newest;
+	return newest;
+}
+
+/** A quorum of the replicas that MAP gives the partition had all of it, and with SAME_CONFIG by that very configuration. */
+static bool has_quorum(const struct backup_source *sources, size_t count, const struct cluster_map *map,
+		       uint16_t partition, bool same_config)
+{
+	struct row row = cluster_map_row(map, partition);
+	uint32_t has = 0;
+	for (const struct backup_source *s = sources; s != sources + count; s++) {
+		int position = row_position(&row, s->index);
+		has += position >= 0 && row.old & 1u << position && is_whole(s, partition) &&
+		       (!same_config ||
+			s->map->desc.config_epochs[partition] == map->desc.config_epochs[partition]);
+	}
+	return has > map_row_size(&map->desc, partition) / 2;
+}
+
 /*
- * By the newest of the maps. A store that had other replicas in its own map does not count: what it had may have moved on before the next
- * store was copied.
+ * A quorum with the newest configuration is enough. If a move began or ended between the checkpoints, a write was acknowledged by a
+ * quorum of any of the replica sets that the sources know, so each of them needs a quorum.
  */
 uint32_t backup_merge_lacks(const struct backup_source *sources, size_t count, uint32_t *ret_partitions)
 {
-	const struct cluster_map *newest = sources[0].map;
+	const struct cluster_map *newest = backup_merge_newest_map(sources, count);
 	uint32_t lacks = 0;
-	for (size_t i = 1; i < count; i++)
-		newest = sources[i].map->desc.epoch > newest->desc.epoch ? sources[i].map : newest;
 	for (uint32_t p = 0; p < newest->desc.partitions; p++) {
-		uint32_t has = 0;
-		for (size_t i = 0; i < count; i++)
-			has += sources[i].map->desc.config_epochs[p] == newest->desc.config_epochs[p] &&
-			       is_whole(&sources[i], (uint16_t)p);
-		lacks += has <= map_row_size(&newest->desc, p) / 2;
+		if (has_quorum(sources, count, newest, (uint16_t)p, /* same_config= */ true))
+			continue;
+		bool all = true;
+		for (size_t i = 0; i < count && all; i++)
+			all = has_quorum(sources, count, sources[i].map, (uint16_t)p, /* same_config= */ false);
+		lacks += !all;
 	}
 	*ret_partitions = newest->desc.partitions;
 	return lacks;
@@ -217,7 +239,8 @@ static enum kv_status take_best(struct backup_source *sources, size_t count, con
 		record = txn_settle(&best->record, key.bucket, key.key, buf_slice(&decision));
 	}
 	bool expires = record.expires_ms != 0;
-	uint64_t at_ms = expires ? now_ms() : 0;
+	uint64_t at_ms =
+		expires ? now_ms() + backup_merge_newest_map(sources, count)->desc.settings.clock_offset_ms : 0;
 	record.fence = MAX(record.fence, highest_fence(sources, count, best));
 	record.tombstone |=
 		(expires && record.expires_ms <= at_ms) || was_deleted(sources, count, best, key.partition);

@@ -37,6 +37,9 @@ MUST_USE enum kv_status backup_source_open(struct backup_source *source, struct 
 /** Not the store. Accepts a struct of which only public members are set. */
 void backup_source_release(struct backup_source *source);
 
+/** The map with the highest epoch, borrowed from its source. */
+const struct cluster_map *backup_merge_newest_map(const struct backup_source *sources, size_t count);
+
 /**
  * Partitions of which no majority of replicas is among the sources: acknowledged writes may be missing there. *ret_partitions is how
  * many there are.
@@ -46,7 +49,7 @@ uint32_t backup_merge_lacks(const struct backup_source *sources, size_t count, u
 /** Takes a value that lives for another TTL_MS; 0: for ever. What it is given is borrowed for the call. False ends the merge with KV_CLOSED. */
 typedef bool backup_take(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms);
 
-/** Milliseconds since 1970. */
+/** Milliseconds since 1970, without the cluster's clock.offset. */
 typedef uint64_t backup_clock(void);
 
 /**

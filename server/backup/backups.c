@@ -191,6 +191,8 @@ static enum kv_status create(struct backups *b, struct error *err)
 		commit_wait(b->config.commit);
 	if (status == KV_OK)
 		status = store_rocks_checkpoint(b->config.store, buf_cstr(&path), err);
+	if (status == KV_OK) /* again, so that the checkpoint's map is not newer than the epoch that it reports */
+		status = describe(b, &info, err);
 	if (status == KV_OK)
 		begin_reading(b, size_of_directory(buf_cstr(&path)));
 	if (status == KV_OK && b->held)

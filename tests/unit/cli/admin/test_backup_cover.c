@@ -27,23 +27,36 @@ static void partitions_without_a_majority_are_counted(void **state)
 	assert_int_equal(lacks(NULL, 1 << 1), 2);
 }
 
-static void one_that_moved_meanwhile_does_not_count(void **state)
+static void the_old_replicas_cover_a_partition_that_is_moving(void **state)
+{
+	const struct kv_location moving = {
+		.node_count = 4, .nodes = {1, 2, 3, 0}, .members = ALL, .members_next = 0xB};
+	assert_int_equal(lacks(&moving, 0xF), 0);
+	assert_int_equal(lacks(&moving, 1 << 0 | 1 << 1), 1); /* node 0 may still be copying */
+}
+
+static void after_a_move_only_the_replicas_that_stayed_count(void **state)
 {
 	const struct kv_location other_order = {
 		.node_count = 3, .nodes = {3, 1, 2}, .members = ALL, .members_next = ALL};
 	const struct kv_location moved = {.node_count = 3, .nodes = {0, 1, 2}, .members = ALL, .members_next = ALL};
-	const struct kv_location moving = {
-		.node_count = 4, .nodes = {1, 2, 3, 0}, .members = ALL, .members_next = 0xB};
+	const struct kv_location far = {.node_count = 3, .nodes = {0, 4, 2}, .members = ALL, .members_next = ALL};
+	const struct kv_location wider = {
+		.node_count = 5, .nodes = {1, 2, 3, 0, 4}, .members = 0x1F, .members_next = 0x1F};
 	assert_int_equal(lacks(&other_order, 0xF), 0);
-	assert_int_equal(lacks(&moved, 0xF), 1);
-	assert_int_equal(lacks(&moving, 0xF), 1);
+	assert_int_equal(lacks(&moved, 0xF), 0);
+	assert_int_equal(lacks(&moved, 0xF & ~(1u << 2)), 1);
+	assert_int_equal(lacks(&far, 0x1F), 1);
+	assert_int_equal(lacks(&wider, 0x1F), 0);
+	assert_int_equal(lacks(&wider, 0x1F & ~(1u << 3)), 1);
 }
 
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(partitions_without_a_majority_are_counted),
-		cmocka_unit_test(one_that_moved_meanwhile_does_not_count),
+		cmocka_unit_test(the_old_replicas_cover_a_partition_that_is_moving),
+		cmocka_unit_test(after_a_move_only_the_replicas_that_stayed_count),
 	};
 	return test_run("backup_cover", tests);
 }

@@ -263,13 +263,24 @@ static void a_store_from_before_a_partition_moved_does_not_count_for_it(void **s
 {
 	struct fixture *f = *state;
 	f->count = 3;
-	/* Partition 2 was on 2, 3 and 0 when node 2 was copied, and is on 2, 0 and 1 since. */
+	/* Partition 2 was on 2, 3 and 0 when nodes 1 and 2 were copied, and on 2, 3 and 1 when node 0 was. */
 	f->map.epoch = 9;
 	f->epochs[2] = 9;
-	f->rows[2 * REPLICAS + 1] = 0;
 	f->rows[2 * REPLICAS + 2] = 1;
 	put_map(f, 0);
 	assert_int_equal(lacks(f), 1);
+}
+
+static void stores_from_both_sides_of_a_move_count_if_each_replica_set_has_a_quorum(void **state)
+{
+	struct fixture *f = *state;
+	f->count = 3;
+	/* Partition 0 was on 0, 1 and 2 when nodes 1 and 2 were copied, and is on 0, 1 and 3 since. */
+	f->map.epoch = 9;
+	f->epochs[0] = 9;
+	f->rows[2] = 3;
+	put_map(f, 0);
+	assert_int_equal(lacks(f), 0);
 }
 
 static const struct txn_name attempt = {.rid = {.client = 3, .seq = 4}, .t0 = 5, .attempt = {6, 1}};
@@ -373,6 +384,7 @@ int main(void)
 		WITH_STORES(a_damaged_record_names_its_source),
 		WITH_STORES(a_majority_of_every_partition_is_told_from_less),
 		WITH_STORES(a_store_from_before_a_partition_moved_does_not_count_for_it),
+		WITH_STORES(stores_from_both_sides_of_a_move_count_if_each_replica_set_has_a_quorum),
 	};
 	return test_run("backup_merge", tests);
 }
