@@ -201,7 +201,7 @@ static void start_write(struct node_core *core, struct op *op, const struct msg 
 {
 	const char *no_room = COVER_IF(op_lacks_room(core, op), write_lacks_room) ? op_no_room_text : NULL;
 	make_request_id(core, op);
-	if (core->catalog->bucket_count > 0 && opcode_has(op->opcode, IS_WRITE))
+	if (opcode_has(op->opcode, IS_WRITE))
 		policy_give_ttl(core, op->bucket, &op->write);
 	if (no_room) {
 		refuse(core, op, KV_NO_SPACE, /* in_doubt= */ op->retry || op->sent_before, no_room);

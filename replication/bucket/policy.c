@@ -95,11 +95,13 @@ void policy_give_ttl(const struct node_core *core, uint32_t bucket, struct write
 	const struct bucket_policy *policy = policy_of(core, bucket);
 	struct msg_update *u = &w->update;
 	KV_ASSERT(u->action != 0);
-	if (!policy || policy->ttl_ms == 0 || w->ttl_ms != 0 || write_deletes(w))
+	bool never = w->ttl_ms == TTL_MS_MAX && core->map->desc.feature_level >= FEATURE_TTL_NEVER;
+	bool by_default = w->ttl_ms == 0 && policy && policy->ttl_ms != 0;
+	if ((!never && !by_default) || write_deletes(w))
 		return;
 	/* An update that is about the expiry means what it says, even if that is "never". */
 	if (u->action == UPDATE_KEEP || u->expires_ms != 0 || u->if_ttl != 0)
 		return;
-	w->ttl_ms = policy->ttl_ms;
-	u->ttl_if_new = u->keep_ttl;
+	w->ttl_ms = by_default ? policy->ttl_ms : 0;
+	u->ttl_if_new = by_default && u->keep_ttl;
 }

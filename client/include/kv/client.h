@@ -243,6 +243,12 @@ enum kv_acks { KV_ACKS_DEFAULT = 0, KV_ACKS_ONE = 1, KV_ACKS_MAJORITY = 2, KV_AC
 struct kv_session;
 
 /**
+ * As the ttl_ms of a put: the key never expires, even in a bucket with a default TTL. This is the longest TTL. Below
+ * feature level 4 it counts as what it is, 4,459 years.
+ */
+#define KV_TTL_NEVER (UINT64_C(1) << 47)
+
+/**
  * Options for one request. A node that does not support an option returns KV_UNSUPPORTED.
  *
  * The conditions (expected, expected_hash, if_absent, if_present) apply to kv_put, kv_cas, kv_del and their batch
@@ -257,7 +263,7 @@ struct kv_options {
 	enum kv_level level;
 	enum kv_acks acks;                 /* for eventual and session writes */
 	uint32_t timeout_ms;               /* 0: the client's default; at most 60000 */
-	uint64_t ttl_ms;                   /* kv_put, kv_cas: time to live; 0: never expires */
+	uint64_t ttl_ms;                   /* kv_put, kv_cas: time to live; 0: the bucket's default, or none */
 	uint32_t bucket;                   /* 0: the default bucket; for a name, see kv_bucket_find */
 	uint32_t staleness_ms;             /* for KV_LEVEL_BOUNDED; 0: the client's default */
 	const struct kv_version *expected; /* required current version; {0, 0}: absent; NULL: any */
