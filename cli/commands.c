@@ -437,24 +437,30 @@ static const struct command table[] = {
 	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 0, 0, cmd_backup_ls},
 	{CLUSTER, "backup verify", "NAME | DIR...", "check a backup against its checksums",
 	 "With NAME, each node verifies its own part. With DIR, which must contain a slash, kvctl verifies a\n"
-	 "copy on this machine and needs no cluster.\n"
+	 "copied part on this machine, or a folder of parts, and needs no cluster.\n"
 	 "Exit code 10 if anything is damaged or missing.\n",
 	 ASK, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_verify},
 	{CLUSTER, "backup rm", "NAME", "delete a backup from every node", "", CONNECT, 0, OUTPUT_TABLE, 60000, 1, 1,
 	 cmd_backup_rm},
-	{CLUSTER, "backup restore", "DIR...", "restore a backup into a new cluster",
-	 "Each DIR is one node's part of the same backup, copied to this machine. Give all the parts you have.\n"
-	 "The new cluster may have any number of nodes. The newest version of each key is restored, unless it\n"
-	 "is deleted or expired. Fencing tokens are restored, including those of deleted and expired keys.\n"
-	 "The restore is refused (exit code 11) if the parts lack a quorum of some partition, because\n"
-	 "acknowledged writes may be missing; --yes restores what is there. It is also refused in the cluster\n"
-	 "that was backed up. Parts that may hold half a transaction, such as salvaged ones, need --yes too.\n"
-	 "Keys that already have a value are not overwritten, so you can repeat an interrupted restore.\n"
-	 "Repeating it also brings back keys deleted in the meantime. Restore each backup into a separate\n"
-	 "cluster.\n"
+	{CLUSTER, "backup restore", "DIR...", "restore a backup into a new cluster, or one bucket into any",
+	 "Each DIR is one node's part of the same backup, copied to this machine, or a folder of such parts.\n"
+	 "Give all the parts you have. The newest version of each key is restored, unless it is deleted or\n"
+	 "expired. Fencing tokens are restored, including those of deleted and expired keys. Keys that have a\n"
+	 "value keep it unless you pass --overwrite, so you can repeat an interrupted restore.\n"
+	 "Without --bucket, everything is restored into a new cluster of any size: first the cluster-wide\n"
+	 "settings, buckets, roles and users, then the keys. If the backup's cluster required a login, so does\n"
+	 "the new one before it gets a key. Restore each backup into a separate cluster.\n"
+	 "With --bucket, only that bucket's keys are restored, or those with --prefix. This also works in the\n"
+	 "cluster that was backed up. A bucket that was dropped is created again. Exit code 3 if the backup\n"
+	 "has no such bucket or keys.\n"
+	 "The restore is refused (exit code 11) if the parts lack a quorum of some partition or may hold half a\n"
+	 "transaction, or if --bucket would put keys that needed a login into a cluster that needs none.\n"
+	 "--yes accepts all three.\n"
 	 "kvctl runs kvd to read the files. It looks for it in $KVD, next to kvctl, then in PATH.\n",
-	 ASK | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES) | FLAG_BIT(FLAG_ENCRYPTION_KEY_FILE), DOCUMENTS,
-	 OUTPUT_TABLE, 10000, 1, -1, cmd_backup_restore},
+	 ASK | FLAG_BIT(FLAG_SOURCE_BUCKET) | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_INTO) |
+		 FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN) | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES) |
+		 FLAG_BIT(FLAG_ENCRYPTION_KEY_FILE),
+	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_restore},
 	{CLUSTER, "upgrade status", "", "show each node's version and the cluster's feature level",
 	 "The state is one of:\n"
 	 "  final     the cluster uses the highest feature level that its nodes support\n"

@@ -53,7 +53,7 @@ static const char usage[] =
 	"Usage: kvd --config FILE\n"
 	"       kvd --dev [--config FILE]\n"
 	"       kvd --config FILE --encrypt | --decrypt | --rotate-key OLD_KEY_FILE\n"
-	"       kvd --read-backup DIR... [--fences | --catalog] [--yes] [--encryption-key-file LIST]\n"
+	"       kvd --read-backup DIR... [--fences | --catalog | --all] [--yes] [--encryption-key-file LIST]\n"
 	"       kvd --salvage DATA_DIR BACKUP_DIR [--encryption-key-file FILE]\n\n"
 	"Run one node of a kvd cluster. SIGTERM or SIGINT stops it after requests in flight finish.\n"
 	"SIGHUP reloads the settings that can change at run time.\n\n"
@@ -69,6 +69,7 @@ static const char usage[] =
 	"                      With --yes, continue even if a partition lacks a quorum of replicas among them\n"
 	"  --fences            with --read-backup, also print fencing tokens, as tombstones for deleted keys\n"
 	"  --catalog           with --read-backup, print the buckets, roles and users instead of the values\n"
+	"  --all               with --read-backup, print settings, catalog, tokens and values for kvctl backup restore\n"
 	"  --salvage           copy the intact data of a stopped node's damaged DATA_DIR to a new backup, BACKUP_DIR\n"
 	"  --encryption-key-file LIST\n"
 	"                      key files for encrypted data, separated by commas\n\n"
@@ -133,6 +134,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		OPT_ENCRYPT,
 		OPT_DECRYPT,
 		OPT_ROTATE,
+		OPT_ALL,
 		OPT_BACKUP
 	};
 	static const struct option known[] = {
@@ -148,6 +150,7 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		{"read-backup", no_argument, NULL, OPT_BACKUP},
 		{"fences", no_argument, NULL, OPT_FENCES},
 		{"catalog", no_argument, NULL, OPT_CATALOG},
+		{"all", no_argument, NULL, OPT_ALL},
 		{"salvage", no_argument, NULL, OPT_SALVAGE},
 		{"encryption-key-file", required_argument, NULL, OPT_KEY_FILES},
 		{"encrypt", no_argument, NULL, OPT_ENCRYPT},
@@ -182,6 +185,9 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		case OPT_FENCES:
 		case OPT_CATALOG:
 			ret->output = option == OPT_FENCES ? BACKUP_FENCES : BACKUP_CATALOG;
+			break;
+		case OPT_ALL:
+			ret->output = BACKUP_ALL;
 			break;
 		case OPT_YES:
 			ret->recovery.confirmed = true;
@@ -232,7 +238,9 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		return -1;
 	if (ret->output != BACKUP_VALUES && !ret->read_backup) {
 		fprintf(stderr, "kvd: %s needs --read-backup\nTry kvd --help.\n",
-			ret->output == BACKUP_FENCES ? "--fences" : "--catalog");
+			ret->output == BACKUP_ALL      ? "--all"
+			: ret->output == BACKUP_FENCES ? "--fences"
+						       : "--catalog");
 		return EXIT_USAGE;
 	}
 	if (ret->read_backup) {

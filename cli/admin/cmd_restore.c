@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup restore: kvd reads the copied files, and what it writes is loaded. */
+/* backup restore: kvd reads the copied files, and what it writes is the source of a restore (restore.h). */
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "cli/admin/commands.h"
-#include "cli/admin/restore_catalog.h"
-#include "cli/data/commands.h"
+#include "cli/admin/restore.h"
 #include "cli/dev/dev_node.h"
+#include "cli/text/interrupt.h"
+#include "cli/text/rows_reader.h"
+#include "cli/text/text.h"
 #include "common/backup_dir.h"
+#include "common/backup_parts.h"
 
-enum { EXIT_DAMAGED = 10, EXIT_REFUSED = 11 };
+enum { EXIT_USAGE = 2, EXIT_DAMAGED = 10, EXIT_REFUSED = 11, COUNT_DIGITS_MAX = 10 };
 
 /** Starts kvd --read-backup with the directories. *ret_fd is what it writes. -1 after an error, which was told. */
 static pid_t start_reader(struct ctl *ctl, const char *kvd, const char *what, int *ret_fd)
@@ -50,86 +54,124 @@ static pid_t start_reader(struct ctl *ctl, const char *kvd, const char *what, in
 	return failed ? -1 : child;
 }
 
-/** The cluster that was backed up has newer values, and deletions, that a restore would undo. */
-static int check_cluster(struct ctl *ctl)
-{
-	struct backup_info info;
-	struct kv_cluster_info cluster;
-	struct error why;
-	struct kv_error err;
-	char id[UUID_TEXT_SIZE];
-	enum kv_status status = backup_dir_read(ctl->operands[0], &info, &why);
-	if (status != KV_OK) {
-		ctl_say(ctl, "%s", why.message);
-		return status_exit_code(status);
-	}
-	if (kv_cluster_info(ctl->client, &cluster, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
-	uuid_format(&info.cluster, id);
-	if (strcmp(id, cluster.uuid) != 0)
-		return 0;
-	ctl_say(ctl, "cannot restore into the cluster that was backed up, because keys deleted since then "
-		     "would reappear. Restore into a new cluster, or recover single keys with kvd "
-		     "--read-backup DIR... | grep ... | kvctl load -");
-	return EXIT_REFUSED;
-}
+/** The kvd that reads the parts. */
+struct reader {
+	struct ctl *ctl;
+	pid_t pid;
+	int fd; /* its output */
+	struct rows_reader rows;
+	bool rows_open;
+};
 
-/** Closes FD, by which the reader ends after an interruption, and returns its exit code. */
-static int end_reader(pid_t reader, int fd)
+/** Closes the pipe, by which kvd ends if it has more to write, and returns its exit code. */
+static int end_reader(struct reader *r)
 {
 	int ended = 0;
-	close(fd);
-	while (waitpid(reader, &ended, 0) < 0 && errno == EINTR)
+	rows_reader_release(&r->rows);
+	close(r->fd);
+	while (waitpid(r->pid, &ended, 0) < 0 && errno == EINTR)
 		continue;
 	return WIFEXITED(ended) ? WEXITSTATUS(ended) : 1;
 }
 
-static int restore_entries(struct ctl *ctl, const char *kvd)
+static void say_damaged(const struct ctl *ctl)
 {
-	int fd;
-	pid_t reader = start_reader(ctl, kvd, "--catalog", &fd);
-	if (reader < 0)
+	ctl_say(ctl,
+		"the backup is damaged; find the damaged part with kvctl backup verify DIR, and restore without it");
+}
+
+/** Appends exactly SIZE bytes, so that the rows stay in the pipe. */
+static bool read_exactly(int fd, size_t size, struct buf *out)
+{
+	uint8_t *at = buf_extend(out, size);
+	while (size > 0) {
+		ssize_t got = read(fd, at, size);
+		if (got == 0 || (got < 0 && (errno != EINTR || interrupt_pending())))
+			return false;
+		at += MAX(got, (ssize_t)0);
+		size -= (size_t)MAX(got, (ssize_t)0);
+	}
+	return true;
+}
+
+/** Reads what precedes the rows (BACKUP_ALL in server/backup/backup_read.h). kvd writes it after all its checks. */
+static bool read_entries(int fd, json_t *entries)
+{
+	CLEANUP(buf_release) struct buf count = BUF_INIT, text = BUF_INIT;
+	uint64_t size;
+	do {
+		if (count.size > COUNT_DIGITS_MAX || !read_exactly(fd, 1, &count))
+			return false;
+	} while (count.data[count.size - 1] != '\n');
+	count.size--;
+	if (!text_count(buf_cstr(&count), 0, UINT32_MAX, &size) || (size > 0 && !read_exactly(fd, size, &text)))
+		return false;
+	for (const char *line = buf_cstr(&text), *end; (end = strchr(line, '\n')); line = end + 1) {
+		if (json_array_append_new(entries, json_loadb(line, (size_t)(end - line), 0, NULL)) != 0)
+			return false;
+	}
+	return true;
+}
+
+static int open_backup(void *arg, json_t *entries)
+{
+	struct reader *r = arg;
+	char kvd[DEV_PATH_SIZE];
+	struct error why;
+	if (dev_find_kvd(kvd, &why) != KV_OK) {
+		ctl_say(r->ctl, "%s", why.message);
 		return 1;
-	int code = restore_catalog(ctl, fd);
-	int read_code = end_reader(reader, fd);
-	if (code != 0 || read_code != 0)
-		ctl_say(ctl,
-			"the keys are restored, but not all buckets, users and roles; fix the cause and run it again");
-	return code != 0 ? code : read_code;
+	}
+	r->pid = start_reader(r->ctl, kvd, "--all", &r->fd);
+	if (r->pid < 0)
+		return 1;
+	if (read_entries(r->fd, entries))
+		return 0;
+	int code = end_reader(r);
+	if (code == EXIT_DAMAGED)
+		say_damaged(r->ctl);
+	else if (code == EXIT_USAGE || code == 0)
+		ctl_say(r->ctl, "%s is not of the same release as kvctl; name the right one in $KVD", kvd);
+	ctl_say(r->ctl, "%snothing was restored",
+		code == EXIT_REFUSED ? "the restore was refused for the reason above; " : "");
+	return code == 0 ? 1 : code;
+}
+
+static enum kv_status read_row(void *arg, struct row *row, struct error *why)
+{
+	struct reader *r = arg;
+	const struct rows_file file = {.fd = r->fd, .format = ROWS_JSONL};
+	enum kv_status status = r->rows_open ? KV_OK : rows_reader_open(&r->rows, &file, why);
+	r->rows_open = true;
+	return status == KV_OK ? rows_read(&r->rows, row, why) : status;
+}
+
+static int close_backup(void *arg, bool at_end)
+{
+	struct reader *r = arg;
+	if (!at_end)
+		kill(r->pid, SIGTERM); /* or it would merge until it next writes */
+	int code = end_reader(r);
+	if (code == EXIT_DAMAGED)
+		say_damaged(r->ctl);
+	return at_end || code == EXIT_DAMAGED ? code : 0;
 }
 
 int cmd_backup_restore(struct ctl *ctl)
 {
-	char kvd[DEV_PATH_SIZE];
+	CLEANUP(backup_parts_release) struct backup_parts parts = {0};
+	struct backup_info info;
 	struct error why;
-	struct kv_options options;
-	int fd;
-	if (!ctl_write_options(ctl, /* strong_only= */ true, &options))
-		return 2;
-	options.if_absent = true; /* run again, it undoes nothing that was written meanwhile */
-	if (dev_find_kvd(kvd, &why) != KV_OK) {
+	char cluster[UUID_TEXT_SIZE];
+	backup_parts_add(&parts, ctl->operands[0]);
+	enum kv_status status = backup_dir_read(parts.paths[0], &info, &why);
+	if (status != KV_OK) {
 		ctl_say(ctl, "%s", why.message);
-		return 1;
+		return status_exit_code(status);
 	}
-	if (!ctl_open(ctl, NULL))
-		return ctl_not_open();
-	int code = check_cluster(ctl);
-	if (code != 0)
-		return code;
-	pid_t reader = start_reader(ctl, kvd, "--fences", &fd);
-	if (reader < 0)
-		return 1;
-	ctl->args.format = ROWS_JSONL;
-	code = ctl_load(ctl, fd, NULL, &options);
-	int read_code = end_reader(reader, fd);
-	if (code == 0 && read_code == 0)
-		return restore_entries(ctl, kvd);
-	if (read_code == EXIT_REFUSED)
-		ctl_say(ctl, "the restore was refused for the reason above; nothing was restored");
-	else if (read_code == EXIT_DAMAGED)
-		ctl_say(ctl,
-			"the restore is incomplete because the backup is damaged; find the damaged part with kvctl backup verify DIR, and restore without it");
-	else
-		ctl_say(ctl, "the restore is incomplete; fix the cause and run it again to restore the rest");
-	return ctl_worse(code, read_code);
+	uuid_format(&info.cluster, cluster);
+	struct reader reader = {.ctl = ctl};
+	const struct restore_source source = {
+		.cluster = cluster, .arg = &reader, .open = open_backup, .read = read_row, .close = close_backup};
+	return restore_run(ctl, &source);
 }

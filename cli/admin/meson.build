@@ -9,5 +9,9 @@ cli_sources += files(
   'cmd_role.c',
   'cmd_user.c',
   'new_bucket.c',
+  'restore.c',
+  'restore_buckets.c',
   'restore_catalog.c',
+  'restore_login.c',
+  'restore_settings.c',
 )

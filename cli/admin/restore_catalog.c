@@ -1,137 +1,119 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/admin/restore_catalog.h"
 
-#include <errno.h>
 #include <kv/catalog.h>
-#include <unistd.h>
 
 #include "base/base64.h"
-#include "cli/admin/new_bucket.h"
+#include "cli/admin/restore_login.h"
 #include "cli/text/interrupt.h"
-#include "cli/text/json.h"
+#include "cli/text/text.h"
 
-static const char *text_of(const json_t *line, const char *field)
+const char *restore_entry_text(const json_t *entry, const char *field)
 {
-	const char *text = json_string_value(json_object_get(line, field));
+	const char *text = json_string_value(json_object_get(entry, field));
 	return text ? text : "";
 }
 
-static uint64_t number_of(const json_t *line, const char *field)
+uint64_t restore_entry_number(const json_t *entry, const char *field)
 {
-	return (uint64_t)json_integer_value(json_object_get(line, field));
+	return (uint64_t)json_integer_value(json_object_get(entry, field));
 }
 
-/** A bucket of that name exists. It will do if it holds the restored keys, or is that of kvctl verify, which has none. */
-static enum kv_status check_same_bucket(struct kv_client *client, const char *name, uint32_t number,
-					struct kv_error *err)
+bool restore_entry_is(const json_t *entry, const char *type)
 {
-	struct kv_catalog *found;
-	struct kv_error refusal = *err;
-	enum kv_status status = kv_catalog_get(client, KV_CATALOG_BUCKETS, name, 0, &found, err);
-	if (status != KV_OK)
-		return status;
-	bool named = found->bucket_count > 0;
-	bool same = named && (found->buckets[0].number == number || strcmp(name, VERIFY_TXN_BUCKET) == 0);
-	kv_catalog_free(found);
-	*err = refusal;
-	if (named && !same)
-		snprintf(
-			err->message, sizeof err->message,
-			"this cluster has another bucket of that name; drop it so that the restored keys, which are in "
-			"bucket %u, can get the name",
-			number);
-	return same ? KV_OK : KV_CONDITION_FAILED;
+	return strcmp(restore_entry_text(entry, "type"), type) == 0;
 }
 
-static enum kv_status restore_bucket(struct ctl *ctl, const char *name, const json_t *line, struct kv_error *err)
+static size_t count_entries(const json_t *entries, const char *type)
 {
-	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
-	uint32_t number = (uint32_t)number_of(line, "number");
-	policy.level = (enum kv_level)number_of(line, "level");
-	policy.staleness_ms = (uint32_t)number_of(line, "staleness_ms");
-	policy.acks = (enum kv_acks)number_of(line, "acks");
-	policy.ttl_ms = number_of(line, "ttl_ms");
-	policy.quota_bytes = number_of(line, "quota_bytes");
-	policy.retention_ms = number_of(line, "retention_ms");
-	policy.retention_bytes = number_of(line, "retention_bytes");
-	policy.rate = (uint32_t)number_of(line, "rate");
-	policy.strong_writes = json_is_true(json_object_get(line, "strong_writes"));
-	policy.no_index = json_is_true(json_object_get(line, "no_index"));
-	enum kv_status status = kv_bucket_adopt(ctl->client, name, number, &policy, 0, err);
-	if (status == KV_OK && policy.strong_writes)
-		new_bucket_warn_if_waiting(ctl, number);
-	return status == KV_CONDITION_FAILED ? check_same_bucket(ctl->client, name, number, err) : status;
+	size_t count = 0;
+	for (size_t i = 0; i < json_array_size(entries); i++)
+		count += restore_entry_is(json_array_get(entries, i), type);
+	return count;
 }
+
+bool restore_catalog_has_auth(const json_t *entries) { return count_entries(entries, "auth") > 0; }
 
 static enum kv_status unless_exists(enum kv_status status)
 {
 	return status == KV_CONDITION_FAILED ? KV_OK : status;
 }
 
-static enum kv_status restore_user(struct kv_client *client, const char *name, const json_t *line,
+static enum kv_status restore_user(struct kv_client *client, const char *name, const json_t *entry,
 				   struct kv_error *err)
 {
-	uint32_t rate = (uint32_t)number_of(line, "rate");
-	enum kv_status status = unless_exists(kv_user_import(client, name, text_of(line, "hash"), 0, err));
+	uint32_t rate = (uint32_t)restore_entry_number(entry, "rate");
+	enum kv_status status =
+		unless_exists(kv_user_import(client, name, restore_entry_text(entry, "hash"), 0, err));
 	return status == KV_OK && rate != 0 ? kv_user_set_rate(client, name, rate, 0, err) : status;
 }
 
-static bool is_bucket(const json_t *line) { return strcmp(text_of(line, "type"), "bucket") == 0; }
-
-static enum kv_status restore_line(struct ctl *ctl, const json_t *line, struct kv_error *err)
+static enum kv_status restore_entry(struct kv_client *client, const json_t *entry, struct kv_error *err)
 {
-	struct kv_client *client = ctl->client;
 	CLEANUP(buf_release) struct buf prefix = BUF_INIT;
-	const char *type = text_of(line, "type"), *name = text_of(line, "name");
-	if (is_bucket(line))
-		return restore_bucket(ctl, name, line, err);
-	if (strcmp(type, "role") == 0)
+	const char *name = restore_entry_text(entry, "name");
+	bool is_user = restore_entry_is(entry, "user"), is_user_grant = restore_entry_is(entry, "user_grant");
+	if (restore_entry_is(entry, "setting") || restore_entry_is(entry, "bucket") ||
+	    restore_entry_is(entry, "auth"))
+		return KV_OK; /* other steps restore these */
+	if ((is_user || is_user_grant) && strcmp(name, RESTORE_USER) == 0)
+		return KV_OK; /* the source was made during a restore */
+	if (is_user)
+		return restore_user(client, name, entry, err);
+	if (is_user_grant)
+		return kv_user_grant(client, name, restore_entry_text(entry, "role"), 0, err);
+	if (restore_entry_is(entry, "role"))
 		return unless_exists(kv_role_add(client, name, 0, err));
-	if (strcmp(type, "role_grant") == 0 && base64_decode(&prefix, slice_str(text_of(line, "prefix_b64"))))
-		return kv_role_grant(client, name, (unsigned)number_of(line, "access"), text_of(line, "bucket"),
-				     (struct kv_slice){prefix.data, prefix.size}, 0, err);
-	if (strcmp(type, "user") == 0)
-		return restore_user(client, name, line, err);
-	if (strcmp(type, "user_grant") == 0)
-		return kv_user_grant(client, name, text_of(line, "role"), 0, err);
-	if (strcmp(type, "auth") == 0)
-		return kv_auth_set(client, true, 0, err);
+	if (restore_entry_is(entry, "role_grant") &&
+	    base64_decode(&prefix, slice_str(restore_entry_text(entry, "prefix_b64"))))
+		return kv_role_grant(client, name, (unsigned)restore_entry_number(entry, "access"),
+				     restore_entry_text(entry, "bucket"), ctl_slice(buf_slice(&prefix)), 0, err);
 	*err = (struct kv_error){.status = KV_UNSUPPORTED};
 	snprintf(err->message, sizeof err->message,
 		 "kvctl does not know this entry; use the kvctl of the same release as kvd");
 	return KV_UNSUPPORTED;
 }
 
-int restore_catalog(struct ctl *ctl, int fd)
+static int fail_entry(const struct ctl *ctl, const json_t *entry, const struct kv_error *err)
 {
-	FILE *in = fdopen(dup(fd), "r");
-	if (!in) {
-		ctl_say(ctl, "cannot read the catalog: %s", strerror(errno));
-		return 1;
-	}
-	CLEANUP(free_ptr) char *text = NULL;
-	size_t capacity = 0, count = 0;
-	int code = 0;
-	for (bool goes_on = true; goes_on && getline(&text, &capacity, in) > 0; count++) {
-		CLEANUP(json_release) json_t *line = json_loads(text, 0, NULL);
-		/* A name that is taken stops no other bucket. Grants name their buckets, so they must wait. */
-		if (code != 0 && !is_bucket(line))
-			break;
+	CLEANUP(buf_release) struct buf what = BUF_INIT;
+	buf_printf(&what, "%s %s", restore_entry_text(entry, "type"), restore_entry_text(entry, "name"));
+	return ctl_fail(ctl, buf_cstr(&what), err);
+}
+
+int restore_catalog_access(struct ctl *ctl, const json_t *entries)
+{
+	for (size_t i = 0; i < json_array_size(entries) && !ctl->args.dry_run; i++) {
 		struct kv_error err;
-		char what[128];
-		snprintf(what, sizeof what, "%s %s", text_of(line, "type"), text_of(line, "name"));
-		if (interrupt_pending()) {
-			code = INTERRUPT_EXIT_CODE;
-			goes_on = false;
-		} else if (restore_line(ctl, line, &err) != KV_OK) {
-			code = ctl_fail(ctl, what, &err);
-			goes_on = err.status == KV_CONDITION_FAILED;
-		}
+		if (interrupt_pending())
+			return INTERRUPT_EXIT_CODE;
+		if (restore_entry(ctl->client, json_array_get(entries, i), &err) != KV_OK)
+			return fail_entry(ctl, json_array_get(entries, i), &err);
 	}
-	if (code == 0 && ferror(in))
-		code = 1;
-	fclose(in);
-	if (code == 0 && count > 0)
-		ctl_say(ctl, "restored the catalog of buckets, users and roles (entries: %zu)", count);
-	return code;
+	size_t roles = count_entries(entries, "role"), users = count_entries(entries, "user");
+	if (roles + users > 0)
+		ctl_say(ctl, "%s %zu role%s and %zu user%s", ctl->args.dry_run ? "would restore" : "restored",
+			roles, text_plural(roles), users, text_plural(users));
+	return 0;
+}
+
+int restore_catalog_grants(struct ctl *ctl, const json_t *entries, const char *bucket)
+{
+	for (size_t i = 0; i < json_array_size(entries); i++) {
+		const json_t *entry = json_array_get(entries, i);
+		const char *role = restore_entry_text(entry, "name");
+		struct kv_error err;
+		if (!restore_entry_is(entry, "role_grant") ||
+		    strcmp(restore_entry_text(entry, "bucket"), bucket) != 0)
+			continue;
+		enum kv_status status = ctl->args.dry_run ? KV_OK : restore_entry(ctl->client, entry, &err);
+		if (status == KV_NOT_FOUND)
+			ctl_say(ctl, "role %s had a grant on bucket %s, but no longer exists", role, bucket);
+		else if (status == KV_OK)
+			ctl_say(ctl, "%s a grant on bucket %s to role %s",
+				ctl->args.dry_run ? "would restore" : "restored", bucket, role);
+		else
+			return fail_entry(ctl, entry, &err);
+	}
+	return 0;
 }

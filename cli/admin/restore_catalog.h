@@ -1,16 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The second part of backup restore: recreates the buckets, roles and users that `kvd --read-backup --catalog` prints.
+ * The entries of a source's catalog, and the restore of its roles and users.
  *
- * It runs after the keys are loaded, so that no default TTL, quota or login applies to them. Buckets keep their numbers.
- * An entry that exists keeps its policy or password and gains the backup's grants, so a restore can be run again.
+ * Entries are JSON objects with a "type", in the order in which they can be applied: "setting" (a name and a number), then what
+ * `kvd --read-backup --catalog` prints. A role or user that exists keeps its password and gains the source's grants.
+ * Functions that return an exit code have reported their error.
  */
 #ifndef KV_CLI_ADMIN_RESTORE_CATALOG_H
 #define KV_CLI_ADMIN_RESTORE_CATALOG_H
 
+#include <jansson.h>
+
 #include "cli/ctl/ctl.h"
 
-/** Reads FD, which stays open, and stops at the first error, which it reports. Returns the exit code. */
-int restore_catalog(struct ctl *ctl, int fd);
+/** Fields of an entry. One that is missing is "" or 0. */
+const char *restore_entry_text(const json_t *entry, const char *field);
+uint64_t restore_entry_number(const json_t *entry, const char *field);
+bool restore_entry_is(const json_t *entry, const char *type);
+
+/** True if the source's cluster required a login. */
+bool restore_catalog_has_auth(const json_t *entries);
+
+/** Restores the roles and users. The buckets exist. */
+int restore_catalog_access(struct ctl *ctl, const json_t *entries);
+
+/** Restores the grants on the bucket named BUCKET to the roles that exist, and names each. */
+int restore_catalog_grants(struct ctl *ctl, const json_t *entries, const char *bucket);
 
 #endif

@@ -247,6 +247,14 @@ static const char *read_bucket(const char *text, struct args *args)
 	return read_small(text, 0, UINT32_MAX, "expected a name, or a number up to 4294967295", &args->bucket);
 }
 
+/** Checks a bucket that is not looked up in the cluster, which may not have it. */
+static const char *read_bucket_text(const char *text, const char **ret)
+{
+	struct args unused;
+	*ret = text;
+	return read_bucket(text, &unused);
+}
+
 static const char *read_policy_size(const char *text, uint64_t *ret)
 {
 	return text_size(text, 1, INT64_MAX, ret) ? NULL : "expected a size above 0, like 500MiB or 10GiB, or none";
@@ -465,6 +473,14 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return *text ? read_text(text, &args->survivors) : "expected node names separated by commas";
 	case FLAG_CLUSTER:
 		return *text ? read_text(text, &args->cluster) : "expected a name";
+	case FLAG_SOURCE_BUCKET:
+		return read_bucket_text(text, &args->source_bucket);
+	case FLAG_INTO:
+		return read_bucket_text(text, &args->into);
+	case FLAG_OVERWRITE:
+		return read_switch(text, &args->overwrite);
+	case FLAG_DRY_RUN:
+		return read_switch(text, &args->dry_run);
 	case FLAG_YES:
 		return read_switch(text, &args->yes);
 	case FLAG_TRACE:

@@ -83,6 +83,8 @@ struct args {
 	uint64_t times;                           /* 0: not given */
 	const char *config, *survivors, *cluster; /* of kvctl unsafe recover */
 	const char *encryption_key_files;         /* of kvctl backup restore, separated by commas */
+	const char *source_bucket, *into;         /* of a restore: a name or a number; NULL: none */
+	bool overwrite, dry_run;
 	bool yes;
 	uint64_t within_ms; /* 0: for ever */
 	const char *dir;

@@ -6,13 +6,14 @@
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
+#include "cli/data/bucket_list.h"
 #include "cli/data/commands.h"
 #include "cli/data/scan_options.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/rows.h"
 
-enum { RETRIES = 5, BUCKETS_NAMED_MAX = 16, NUMBER_TEXT_SIZE = 11 };
+enum { RETRIES = 5, BUCKETS_NAMED_MAX = 16 };
 
 struct export_run {
 	struct ctl *ctl;
@@ -25,7 +26,8 @@ struct export_run {
 	bool narrowed;           /* it began with all buckets and had to continue with bucket 0 */
 	bool clock_offset_known; /* asked for at the first value that expires */
 	uint64_t clock_offset_ms;
-	json_t *names; /* of buckets, by their number in decimal; asked for at the first key outside bucket 0 */
+	struct bucket_list named;
+	bool names_missed; /* and that was reported */
 	/* What the format cannot hold. */
 	uint64_t keys_left_out, fences_left_out;
 	uint32_t buckets[BUCKETS_NAMED_MAX];
@@ -42,24 +44,6 @@ static uint64_t ttl_left_ms(struct export_run *x, uint64_t expires_ms)
 	return expires_ms > now_ms ? expires_ms - now_ms : 1;
 }
 
-static void fetch_names(struct export_run *x)
-{
-	struct kv_catalog *catalog = NULL;
-	struct kv_error err;
-	x->names = json_object();
-	enum kv_status status = kv_catalog_get(x->ctl->client, KV_CATALOG_BUCKETS | KV_CATALOG_LOCAL,
-					       /* name= */ NULL, ctl_timeout_ms(x->ctl), &catalog, &err);
-	if (status != KV_OK && status != KV_UNSUPPORTED)
-		ctl_say(x->ctl, "buckets are written by number, because their names are not available: %s",
-			err.message);
-	for (size_t i = 0; catalog && i < catalog->bucket_count; i++) {
-		char number[NUMBER_TEXT_SIZE];
-		snprintf(number, sizeof number, "%u", catalog->buckets[i].number);
-		json_set_text(x->names, number, catalog->buckets[i].name);
-	}
-	kv_catalog_free(catalog);
-}
-
 /** A named bucket is written by name, because another cluster gives it another number. */
 static void set_bucket(struct export_run *x, uint32_t bucket)
 {
@@ -67,13 +51,20 @@ static void set_bucket(struct export_run *x, uint32_t bucket)
 	x->row.bucket_name[0] = '\0';
 	if (bucket == 0)
 		return;
-	if (!x->names)
-		fetch_names(x);
-	char number[NUMBER_TEXT_SIZE];
-	snprintf(number, sizeof number, "%u", bucket);
-	const char *name = json_string_value(json_object_get(x->names, number));
-	if (name)
-		snprintf(x->row.bucket_name, sizeof x->row.bucket_name, "%s", name);
+	const struct kv_bucket *named = bucket_list_find(&x->named, x->ctl, bucket);
+	if (named)
+		snprintf(x->row.bucket_name, sizeof x->row.bucket_name, "%s", named->name);
+	if (x->named.error.status != KV_OK && !x->names_missed)
+		ctl_say(x->ctl, "buckets are written by number, because their names are not available: %s",
+			x->named.error.message);
+	x->names_missed = x->named.error.status != KV_OK;
+}
+
+/** True if ENTRY must say that it never expires, because loading it would give it its bucket's default TTL. */
+static bool needs_no_expiry(struct export_run *x, const struct kv_entry *entry)
+{
+	uint32_t bucket = x->options.all_buckets ? kv_scan_bucket(x->scan) : x->options.bucket;
+	return entry->expires_ms == 0 && !entry->tombstone && bucket_list_may_have_ttl(&x->named, x->ctl, bucket);
 }
 
 static void set_row(struct export_run *x, const struct kv_entry *entry)
@@ -84,6 +75,7 @@ static void set_row(struct export_run *x, const struct kv_entry *entry)
 	buf_append_slice(&row->key, ctl_bytes(entry->key));
 	buf_append_slice(&row->value, ctl_bytes(entry->value));
 	row->tombstone = false;
+	row->no_expiry = needs_no_expiry(x, entry);
 	row->ttl_ms = entry->expires_ms ? ttl_left_ms(x, entry->expires_ms) : 0;
 }
 
@@ -91,7 +83,7 @@ static void set_row(struct export_run *x, const struct kv_entry *entry)
  * A replica's copy with its marks. What replicas in step may differ in is left out: whether a promise stood above the copy
  * when it came, and by which of the two kinds of write it came.
  */
-static void write_raw(const struct kv_entry *entry, uint32_t bucket)
+static void write_raw(struct export_run *x, const struct kv_entry *entry, uint32_t bucket)
 {
 	json_t *row = json_object();
 	char text[KV_VERSION_TEXT_SIZE];
@@ -104,7 +96,7 @@ static void write_raw(const struct kv_entry *entry, uint32_t bucket)
 	json_set_text(row, "version", text);
 	kv_version_format(entry->copy, text);
 	json_set_text(row, "copy", text);
-	if (entry->expires_ms)
+	if (entry->expires_ms || needs_no_expiry(x, entry))
 		json_set_number(row, "expires_ms", entry->expires_ms);
 	json_set_number(row, "partition", entry->partition);
 	if (bucket != 0)
@@ -154,7 +146,7 @@ static void write_entry(struct export_run *x, const struct kv_entry *entry)
 {
 	uint32_t bucket = x->options.all_buckets ? kv_scan_bucket(x->scan) : 0;
 	if (x->options.raw) {
-		write_raw(entry, bucket);
+		write_raw(x, entry, bucket);
 	} else if (x->format == ROWS_TSV && bucket != 0) {
 		note_bucket_left_out(x, bucket);
 		return;
@@ -251,7 +243,7 @@ int cmd_export(struct ctl *ctl)
 	code = run_export(&x);
 	kv_scan_close(x.scan);
 	row_release(&x.row);
-	json_decref(x.names);
+	bucket_list_release(&x.named);
 	buf_release(&x.line);
 	return code;
 }

@@ -34,10 +34,4 @@ int cmd_watch(struct ctl *ctl);
 int cmd_load(struct ctl *ctl);
 int cmd_export(struct ctl *ctl);
 
-/**
- * Stores the rows that FD holds, whose format NAME (NULL: none) or the flags tell, and tells how many. Gives the exit code. The client is
- * open. With options.if_absent it is no failure if a key has a value: that stays, and how many there were is told.
- */
-int ctl_load(struct ctl *ctl, int fd, const char *name, const struct kv_options *options);
-
 #endif

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 cli_sources += files(
+  'bucket_list.c',
   'cmd_data.c',
   'cmd_del_prefix.c',
   'cmd_export.c',
@@ -17,6 +18,7 @@ cli_sources += files(
   'redis_bucket.c',
   'redis_source.c',
   'redis_url.c',
+  'row_writer.c',
   'scan_options.c',
   'txn_document.c',
 )

@@ -4,8 +4,7 @@
 #include <kv/admin.h>
 #include <kv/catalog.h>
 
-/** The setting redis.bucket, or its default if the user may not read settings. */
-static void name_of_database_0(struct ctl *ctl, struct buf *ret)
+void redis_bucket_name(struct ctl *ctl, struct buf *ret)
 {
 	struct kv_settings *all = NULL;
 	struct kv_error ignored;
@@ -39,7 +38,7 @@ enum kv_status redis_bucket_choose(struct ctl *ctl, uint32_t database, uint32_t 
 {
 	CLEANUP(buf_release) struct buf name = BUF_INIT;
 	if (database == 0)
-		name_of_database_0(ctl, &name);
+		redis_bucket_name(ctl, &name);
 	else
 		buf_printf(&name, "%u", database);
 	enum kv_status status = find_or_create(ctl, buf_cstr(&name), ret, err);

@@ -5,6 +5,9 @@
 
 #include "cli/ctl/ctl.h"
 
+/** Appends the name of the bucket of database 0: the setting redis.bucket, or its default if the user may not read settings. */
+void redis_bucket_name(struct ctl *ctl, struct buf *ret);
+
 /**
  * The bucket behind DATABASE, which is named on standard error. A missing bucket for database 0 is created as the port
  * would create it. The client is open.

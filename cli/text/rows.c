@@ -90,7 +90,7 @@ static void format_json(const struct row *row, struct buf *out)
 		json_set_bool(object, "tombstone", true);
 	else
 		json_set_bytes(object, "value", buf_slice(&row->value));
-	if (row->ttl_ms)
+	if (row->ttl_ms || row->no_expiry)
 		json_set_number(object, "ttl_ms", row->ttl_ms);
 	if (is_bucket_name(row->bucket_name))
 		json_set_text(object, "bucket", row->bucket_name);
@@ -109,7 +109,7 @@ static void format_tsv(const struct row *row, struct buf *out)
 	text_escape(out, buf_slice(&row->key));
 	buf_append_u8(out, '\t');
 	text_escape(out, buf_slice(&row->value));
-	if (row->ttl_ms)
+	if (row->ttl_ms || row->no_expiry)
 		buf_printf(out, "\t%llu", (unsigned long long)row->ttl_ms);
 }
 
@@ -161,7 +161,7 @@ static void format_csv(const struct row *row, struct buf *out)
 	for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
 		if (i == 1 && is_bucket_name(row->bucket_name))
 			buf_append_str(out, row->bucket_name);
-		else if (numbers[i])
+		else if (numbers[i] || (i == 0 && row->no_expiry))
 			buf_printf(out, "%llu", (unsigned long long)numbers[i]);
 		buf_append_u8(out, ',');
 	}

@@ -36,7 +36,7 @@ struct row {
 	uint64_t fence;      /* fencing token; 0: none */
 	uint32_t bucket;     /* written if it is not 0 */
 	bool has_bucket;     /* set by reading: the row names its bucket, which may be 0 */
-	bool no_expiry;      /* set by reading: the row says that its value never expires */
+	bool no_expiry;      /* the row says, with a TTL of 0, that its value never expires */
 	bool tombstone;
 	char bucket_name[ROW_BUCKET_NAME_ROOM]; /* if not empty, it is read and written instead of `bucket` */
 };

@@ -86,3 +86,22 @@ void backup_catalog_write(const struct catalog *c, struct buf *out)
 	if (c->auth_enabled)
 		write_change(out, &(struct catalog_change){.kind = CATALOG_AUTH_ENABLE});
 }
+
+static void write_setting(const char *name, uint64_t value, struct buf *out)
+{
+	struct jsonw w = JSONW_INIT(out);
+	if (value == 0)
+		return;
+	jsonw_object(&w, NULL);
+	jsonw_str(&w, "type", "setting");
+	jsonw_str(&w, "name", name);
+	jsonw_u64(&w, "value", value);
+	jsonw_object_end(&w);
+	buf_append_str(out, "\n");
+}
+
+void backup_catalog_write_settings(const struct map_settings *settings, struct buf *out)
+{
+	write_setting("deletes.keep", settings->deletes_keep_ms, out);
+	write_setting("limits.value_size", settings->value_size_max, out);
+}

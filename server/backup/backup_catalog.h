@@ -15,4 +15,7 @@ MUST_USE enum kv_status backup_catalog_load(const struct backup_source *sources,
 /** Appends JSON lines with the changes that recreate C in an empty cluster, in order, password hashes included. */
 void backup_catalog_write(const struct catalog *c, struct buf *out);
 
+/** Appends a JSON line for each of the SETTINGS that another cluster takes over. clock.offset is about the machines, so it is not one. */
+void backup_catalog_write_settings(const struct map_settings *settings, struct buf *out);
+
 #endif

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "common/backup_dir.h"
+#include "common/backup_parts.h"
 #include "replication/model/cluster_map.h"
 #include "server/backup/backup_catalog.h"
 #include "server/backup/backup_merge.h"
@@ -20,7 +21,7 @@ struct reading {
 	struct backup_info *infos;
 	struct buf out;
 	uint64_t values;
-	bool fences, only_catalog;
+	bool fences, only_catalog, all;
 	const struct catalog *catalog;
 	struct master_keys keys;
 };
@@ -159,6 +160,12 @@ static void write_fence(struct jsonw *w, uint64_t fence)
 		jsonw_bytes(w, "fence", slice_str(digits));
 }
 
+static bool has_default_ttl(const struct reading *r, uint32_t bucket)
+{
+	const struct catalog_bucket *named = catalog_bucket_numbered(r->catalog, bucket);
+	return named && named->policy.ttl_ms != 0;
+}
+
 static bool write_value(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms)
 {
 	struct reading *r = arg;
@@ -173,7 +180,9 @@ static bool write_value(void *arg, const struct keyspace_key *key, const struct 
 		jsonw_bool(&w, "tombstone", true);
 	else
 		jsonw_bytes(&w, "value", record->value);
-	if (ttl_ms != 0)
+	if (ttl_ms != 0 && r->all)
+		jsonw_u64(&w, "expires_ms", wall_ms() + ttl_ms);
+	else if (ttl_ms != 0 || (!record->tombstone && has_default_ttl(r, key->bucket)))
 		jsonw_u64(&w, "ttl_ms", ttl_ms);
 	if (r->fences && record->fence != 0)
 		write_fence(&w, record->fence);
@@ -181,6 +190,15 @@ static bool write_value(void *arg, const struct keyspace_key *key, const struct 
 	buf_append_str(&r->out, "\n");
 	r->values += !record->tombstone;
 	return r->out.size < OUTPUT_SIZE || flush(r);
+}
+
+static void write_head(struct reading *r)
+{
+	CLEANUP(buf_release) struct buf head = BUF_INIT;
+	backup_catalog_write_settings(&backup_merge_newest_map(r->sources, r->count)->desc.settings, &head);
+	backup_catalog_write(r->catalog, &head);
+	buf_printf(&r->out, "%zu\n", head.size);
+	buf_append_slice(&r->out, buf_slice(&head));
 }
 
 static enum kv_status read_all(struct reading *r, char *const *paths, bool incomplete, struct error *err)
@@ -194,6 +212,8 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 		status = check_majorities(r, incomplete, err);
 	if (status == KV_OK && !r->only_catalog)
 		status = check_transactions(r, incomplete, err);
+	if (status == KV_OK && r->all)
+		write_head(r);
 	if (status == KV_OK && !r->only_catalog)
 		status = backup_merge(r->sources, r->count, wall_ms, write_value, r, err);
 	if (status == KV_CLOSED || (status == KV_OK && !flush(r)))
@@ -205,8 +225,15 @@ int backup_read_run(char *const *paths, size_t count, bool incomplete, enum back
 		    const char *key_files)
 {
 	struct error err;
-	struct reading r = {
-		.count = count, .fences = output == BACKUP_FENCES, .only_catalog = output == BACKUP_CATALOG};
+	CLEANUP(backup_parts_release) struct backup_parts parts = {0};
+	for (size_t i = 0; i < count; i++)
+		backup_parts_add(&parts, paths[i]);
+	paths = parts.paths;
+	count = parts.count;
+	struct reading r = {.count = count,
+			    .fences = output == BACKUP_FENCES || output == BACKUP_ALL,
+			    .only_catalog = output == BACKUP_CATALOG,
+			    .all = output == BACKUP_ALL};
 	r.sources = xcalloc(count, sizeof *r.sources);
 	r.infos = xcalloc(count, sizeof *r.infos);
 	raise_descriptor_limit();

@@ -89,7 +89,7 @@ def a_restored_cluster_has_the_sum(c):
         balances(new.json('scan', '--bucket', 'bank', '-c', 'strong'))
 
 
-def a_name_that_is_taken_keeps_no_other_bucket_from_its_own(c):
+def a_name_that_is_taken_stops_the_restore_before_it_changes_anything(c):
     for name in 'audit', 'kvctl-verify', 'zoo':
         c.must('bucket', 'create', name)
     c.must('role', 'add', 'auditor')
@@ -100,11 +100,12 @@ def a_name_that_is_taken_keeps_no_other_bucket_from_its_own(c):
         code, _, talk = new.run('backup', 'restore', *parts(c, 'names'))
         equal(code, CONDITION_FAILED)
         contains(talk, 'bucket audit: CONDITION_FAILED: this cluster has another bucket of that name')
-        equal([row['name'] for row in new.json('bucket', 'ls')], ['audit', 'bank', 'kvctl-verify', 'zoo'])
+        equal([row['name'] for row in new.json('bucket', 'ls')], ['audit', 'kvctl-verify'])
         # Grants name their buckets, so they would open the wrong one.
         equal(b'auditor' in new.run('role', 'ls')[1], False)
         new.must('bucket', 'drop', 'audit', '--yes')
         new.must('backup', 'restore', *parts(c, 'names'))
+        equal([row['name'] for row in new.json('bucket', 'ls')], ['audit', 'bank', 'kvctl-verify', 'zoo'])
         equal(b'auditor' in new.run('role', 'ls')[1], True)
 
 
@@ -129,7 +130,7 @@ def main():
         c.must('mput', '--bucket', 'bank', '--timeout', '20s',
                *(word for account in ACCOUNTS for word in (account, str(BALANCE))))
         return run_tests([every_backup_has_the_same_sum, a_restored_cluster_has_the_sum,
-                          a_name_that_is_taken_keeps_no_other_bucket_from_its_own,
+                          a_name_that_is_taken_stops_the_restore_before_it_changes_anything,
                           parts_that_cannot_promise_it_need_consent], c)
 
 

@@ -33,6 +33,7 @@ cli_tests = {
   'kvctl_export': [files('export.py'), kvctl, kvd],
   'kvctl_scan': [files('scan.py'), kvctl, kvd],
   'kvctl_backup_txn': [files('backup_txn.py'), kvctl, kvd],
+  'kvctl_restore': [files('restore.py'), kvctl, kvd],
   'kvctl_load': [files('load.py'), kvctl, kvd],
   'access': [files('access.py'), kvctl, kvd, kvctl_remote],
   'access_ids': [files('access_ids.py'), kvctl, kvd],
@@ -65,7 +66,7 @@ cli_tests = {
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
 cli_sanitized = ['redis_port', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
-cli_slow = ['recipes', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
+cli_slow = ['recipes', 'kvctl_restore', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
   'kvctl_members', 'kvctl_trace']
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])

@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/admin/restore.h"
+
+#include "cli/admin/restore_buckets.h"
+#include "cli/admin/restore_catalog.h"
+#include "cli/admin/restore_login.h"
+#include "cli/admin/restore_settings.h"
+#include "cli/data/row_writer.h"
+#include "cli/text/interrupt.h"
+#include "cli/text/json.h"
+
+struct restore {
+	struct ctl *ctl;
+	const struct restore_source *source;
+	struct kv_options options; /* of each row */
+	bool partial;
+	bool same_cluster; /* the source holds data of the cluster that is written to */
+	json_t *entries;
+	struct restore_login login;
+	struct restore_settings settings;
+	struct restore_buckets buckets;
+	uint64_t selected; /* values */
+	bool at_end;       /* of the source */
+};
+
+static int check_flags(struct restore *r)
+{
+	const struct args *args = &r->ctl->args;
+	if (!r->partial && (args->into || args_given(args, FLAG_PREFIX)))
+		return ctl_usage(r->ctl, "--%s needs --bucket; the default bucket is 0",
+				 args->into ? "into" : "prefix");
+	if (!ctl_write_options(r->ctl, /* strong_only= */ true, &r->options))
+		return status_exit_code(KV_INVALID);
+	r->options.if_absent = !args->overwrite;
+	return 0;
+}
+
+/** The cluster that was backed up has newer values, and deletions, that a full restore would undo. */
+static int check_cluster(struct restore *r)
+{
+	struct kv_cluster_info cluster;
+	struct kv_error err;
+	if (kv_cluster_info(r->ctl->client, &cluster, &err) != KV_OK)
+		return ctl_fail(r->ctl, NULL, &err);
+	r->same_cluster = strcmp(r->source->cluster, cluster.uuid) == 0;
+	if (!r->same_cluster || r->partial)
+		return 0;
+	ctl_say(r->ctl,
+		"cannot restore everything into the cluster that was backed up, because keys deleted since then "
+		"would reappear. Restore into a new cluster, or select keys with --bucket and --prefix");
+	return status_exit_code(KV_REFUSED);
+}
+
+/* ---- Before the keys ---- */
+
+static int prepare_partial(struct restore *r)
+{
+	struct ctl *ctl = r->ctl;
+	if (restore_catalog_has_auth(r->entries) && !r->login.required && !ctl->args.yes) {
+		ctl_say(ctl,
+			"these keys needed a login, and here anyone could read them; run kvctl auth enable first, or "
+			"pass --yes");
+		return status_exit_code(KV_REFUSED);
+	}
+	int code = restore_buckets_plan_one(&r->buckets, ctl, r->entries, r->same_cluster);
+	if (code == 0)
+		code = restore_buckets_create(&r->buckets, ctl);
+	/* A drop removes the grants on its bucket. In another cluster, a role of the same name is another role. */
+	if (code == 0 && r->buckets.created > 0 && r->same_cluster && !ctl->args.into)
+		code = restore_catalog_grants(ctl, r->entries, r->buckets.items[0].name);
+	return code;
+}
+
+static int prepare_full(struct restore *r)
+{
+	struct ctl *ctl = r->ctl;
+	int code = restore_buckets_plan_all(&r->buckets, ctl, r->entries);
+	if (code == 0)
+		code = restore_settings_apply(&r->settings, ctl, r->entries);
+	if (code == 0)
+		code = restore_buckets_create(&r->buckets, ctl);
+	if (code == 0)
+		code = restore_catalog_access(ctl, r->entries);
+	if (code == 0 && restore_catalog_has_auth(r->entries))
+		code = restore_login_require(&r->login, ctl);
+	return code;
+}
+
+/* ---- The keys ---- */
+
+/** Gives ROW its bucket in this cluster. False if it is not selected. */
+static bool select_row(const struct restore *r, struct row *row)
+{
+	struct slice prefix = slice_str(r->ctl->args.prefix ? r->ctl->args.prefix : "");
+	bool matches = slice_equal(slice_of(row->key.data, MIN(row->key.size, prefix.size)), prefix);
+	const struct restore_bucket *bucket = restore_buckets_find(&r->buckets, row->bucket);
+	if ((r->partial && !bucket) || !matches)
+		return false;
+	row->bucket = bucket ? bucket->to : row->bucket;
+	row->has_bucket = true;
+	row->no_expiry = true; /* unless it has a time: a restore applies no default TTL */
+	return true;
+}
+
+static int write_rows(struct restore *r)
+{
+	struct ctl *ctl = r->ctl;
+	CLEANUP(row_release) struct row row = {0};
+	struct row_writer *writer =
+		row_writer_new(ctl, &r->options, ctl->args.dry_run ? ROW_WRITER_DRY_RUN : ROW_WRITER_RESTORE);
+	enum kv_status status = KV_OK;
+	struct error why;
+	while (!interrupt_pending() && (status = r->source->read(r->source->arg, &row, &why)) == KV_OK) {
+		row_writer_progress(writer, 0, 0);
+		if (!select_row(r, &row))
+			continue;
+		r->selected += !row.tombstone;
+		restore_settings_admit(&r->settings, ctl, row.value.size);
+		row_writer_send(writer, &row, /* line= */ 0);
+	}
+	r->at_end = status == KV_NOT_FOUND;
+	if (!r->at_end && !interrupt_pending())
+		row_writer_reject(writer, /* line= */ 0, 1, "the restore stops here", &why);
+	return row_writer_finish(writer, /* skipped= */ NULL);
+}
+
+/** A mistyped prefix or number must not look like a success. A named bucket may well be empty. */
+static int check_selection(const struct restore *r)
+{
+	const struct args *args = &r->ctl->args;
+	bool has_prefix = args->prefix && *args->prefix;
+	if (r->selected > 0 || (!has_prefix && r->buckets.items[0].named_in_source))
+		return 0;
+	ctl_say(r->ctl, "the backup has no keys%s in bucket %s", has_prefix ? " with that prefix" : "",
+		args->source_bucket);
+	return status_exit_code(KV_NOT_FOUND);
+}
+
+/** Everything between opening the source and logging out. */
+static int restore_opened(struct restore *r)
+{
+	struct ctl *ctl = r->ctl;
+	interrupt_defer();
+	int code = r->partial ? prepare_partial(r) : prepare_full(r);
+	if (code != 0) {
+		r->source->close(r->source->arg, /* at_end= */ false);
+		ctl_say(ctl, "no key was restored");
+		return code;
+	}
+	code = write_rows(r);
+	code = ctl_worse(code, r->source->close(r->source->arg, r->at_end));
+	code = ctl_worse(code, restore_settings_finish(&r->settings, ctl));
+	if (code == 0 && !r->partial)
+		code = restore_buckets_finish(&r->buckets, ctl);
+	if (code != 0 && !ctl->args.dry_run)
+		ctl_say(ctl, "the restore is incomplete%s; %srun it again to restore the rest",
+			!r->partial && r->buckets.count > 0
+				? ", and its buckets lack their quotas, rate limits and TTLs"
+				: "",
+			code == INTERRUPT_EXIT_CODE ? "" : "fix the cause and ");
+	return code == 0 && r->partial ? check_selection(r) : code;
+}
+
+int restore_run(struct ctl *ctl, const struct restore_source *source)
+{
+	CLEANUP(json_release) json_t *entries = json_array();
+	struct restore r = {
+		.ctl = ctl, .source = source, .partial = ctl->args.source_bucket != NULL, .entries = entries};
+	int code = check_flags(&r);
+	if (code != 0)
+		return code;
+	if (!ctl_open(ctl, NULL))
+		return ctl_not_open();
+	code = restore_login_begin(&r.login, ctl, source->cluster, /* needs_admin= */ !r.partial);
+	if (code == 0)
+		code = check_cluster(&r);
+	if (code == 0)
+		code = source->open(source->arg, entries);
+	if (code == 0)
+		code = restore_opened(&r);
+	code = ctl_worse(code, restore_login_end(&r.login, ctl, /* complete= */ code == 0));
+	if (code == 0 && ctl->args.dry_run)
+		ctl_say(ctl, "this was a dry run; nothing was changed");
+	restore_buckets_release(&r.buckets);
+	return code;
+}

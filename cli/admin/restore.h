@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The rules of a restore, whatever holds the data: what is selected, which bucket it goes to, and in which order.
+ *
+ * A full restore fills a new cluster. It checks the source and the bucket names before it changes anything. Then it restores the
+ * settings, the buckets and the access rules, and only then the keys, so an interruption never leaves keys without the login that
+ * guarded them. Quotas, rate limits and default TTLs come last, so that they do not get in the way.
+ *
+ * A partial restore (--bucket, --prefix, --into) writes to one bucket of any cluster, and creates that bucket if it is missing.
+ *
+ * Every step can be repeated, and a key that has a value keeps it unless --overwrite is given. So running a restore again completes it.
+ * With --dry-run, the same steps report what they would do.
+ */
+#ifndef KV_CLI_ADMIN_RESTORE_H
+#define KV_CLI_ADMIN_RESTORE_H
+
+#include <jansson.h>
+
+#include "cli/ctl/ctl.h"
+
+/** Where the data comes from. Functions that return an exit code have reported their error. */
+struct restore_source {
+	const char *cluster; /* the ID of the cluster whose data it holds */
+	void *arg;
+
+	/** Checks the source, and appends its settings and catalog to the array ENTRIES (restore_catalog.h). */
+	int (*open)(void *arg, json_t *entries);
+
+	/** The next row, with its bucket as a number. KV_NOT_FOUND: there are no more. Any other error ends the restore. */
+	enum kv_status (*read)(void *arg, struct row *row, struct error *why);
+
+	/** Called once after a successful open. AT_END: `read` has returned its last row, so 0 confirms that none was missing. */
+	int (*close)(void *arg, bool at_end);
+};
+
+/** Restores what CTL's flags select, and returns the exit code. */
+int restore_run(struct ctl *ctl, const struct restore_source *source);
+
+#endif

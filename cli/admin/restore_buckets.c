@@ -1,0 +1,314 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/admin/restore_buckets.h"
+
+#include <ctype.h>
+#include <kv/catalog.h>
+
+#include "base/hash.h"
+#include "cli/admin/new_bucket.h"
+#include "cli/admin/restore_catalog.h"
+#include "cli/data/redis_bucket.h"
+#include "cli/text/interrupt.h"
+
+/* Derived numbers lie between these two, like those that kv_bucket_create picks. */
+#define DERIVED_FIRST 0x80000000u
+#define DERIVED_END   0xF0000000u
+
+/* ---- What is here ---- */
+
+struct target {
+	struct ctl *ctl;
+	struct kv_catalog *catalog; /* NULL: a release without named buckets */
+	struct kv_error err;
+};
+
+static void target_release(struct target *t) { kv_catalog_free(t->catalog); }
+
+static bool target_fetch(struct target *t)
+{
+	enum kv_status status = kv_catalog_get(t->ctl->client, KV_CATALOG_BUCKETS, /* name= */ NULL,
+					       ctl_timeout_ms(t->ctl), &t->catalog, &t->err);
+	return status == KV_OK || status == KV_UNSUPPORTED;
+}
+
+/** By NAME, or for NULL by NUMBER. */
+static const struct kv_bucket *target_find(const struct target *t, const char *name, uint32_t number)
+{
+	for (size_t i = 0; t->catalog && i < t->catalog->bucket_count; i++) {
+		const struct kv_bucket *bucket = &t->catalog->buckets[i];
+		if (name ? strcmp(bucket->name, name) == 0 : bucket->number == number)
+			return bucket;
+	}
+	return NULL;
+}
+
+/** The catalog does not list dropped numbers, but requests for them are refused. */
+static bool is_dropped(const struct target *t, uint32_t number)
+{
+	struct kv_options options = KV_OPTIONS_INIT;
+	options.bucket = number;
+	options.level = KV_LEVEL_EVENTUAL;
+	options.timeout_ms = ctl_timeout_ms(t->ctl);
+	const char *prefix = t->ctl->args.prefix; /* a key that the user may read */
+	return kv_get(t->ctl->client, &options, kv_slice_str(prefix && *prefix ? prefix : "any"), NULL, NULL) ==
+	       KV_REFUSED;
+}
+
+/** True only if BUCKET is the Redis port's, and a strong scan finds no key in it. */
+static bool gives_way(const struct target *t, const struct kv_bucket *bucket)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
+	struct kv_scan *scan;
+	struct kv_entry entry;
+	redis_bucket_name(t->ctl, &name);
+	options.bucket = bucket->number;
+	options.level = KV_LEVEL_STRONG;
+	options.timeout_ms = ctl_timeout_ms(t->ctl);
+	if (strcmp(bucket->name, buf_cstr(&name)) != 0 || bucket->number == 0 ||
+	    kv_scan_open(t->ctl->client, &options, &scan, NULL) != KV_OK)
+		return false;
+	enum kv_status status = kv_scan_next(scan, &entry, NULL);
+	kv_scan_close(scan);
+	return status == KV_NOT_FOUND;
+}
+
+/* ---- Planning ---- */
+
+static uint32_t derived_number(const struct restore_bucket *item)
+{
+	uint64_t hash = hash_u64(hash64(slice_str(item->name)) ^ hash_u64(item->from));
+	return DERIVED_FIRST + (uint32_t)(hash % (DERIVED_END - DERIVED_FIRST));
+}
+
+static struct restore_bucket item_of(const json_t *entry)
+{
+	struct restore_bucket item = {.from = (uint32_t)restore_entry_number(entry, "number"),
+				      .name = restore_entry_text(entry, "name"),
+				      .named_in_source = true,
+				      .policy = KV_BUCKET_POLICY_INIT};
+	struct kv_bucket_policy *p = &item.policy;
+	item.to = item.from;
+	p->level = (enum kv_level)restore_entry_number(entry, "level");
+	p->staleness_ms = (uint32_t)restore_entry_number(entry, "staleness_ms");
+	p->acks = (enum kv_acks)restore_entry_number(entry, "acks");
+	p->ttl_ms = restore_entry_number(entry, "ttl_ms");
+	p->quota_bytes = restore_entry_number(entry, "quota_bytes");
+	p->retention_ms = restore_entry_number(entry, "retention_ms");
+	p->retention_bytes = restore_entry_number(entry, "retention_bytes");
+	p->rate = (uint32_t)restore_entry_number(entry, "rate");
+	p->strong_writes = json_is_true(json_object_get(entry, "strong_writes"));
+	p->no_index = json_is_true(json_object_get(entry, "no_index"));
+	return item;
+}
+
+static int plan_named(const struct target *t, struct restore_bucket *item)
+{
+	const struct kv_bucket *namesake = target_find(t, item->name, 0), *owner = target_find(t, NULL, item->from);
+	if (namesake && (namesake->number == item->from || namesake->number == derived_number(item) ||
+			 strcmp(item->name, VERIFY_TXN_BUCKET) == 0)) {
+		item->to = namesake->number;
+		return 0;
+	}
+	if (namesake && !gives_way(t, namesake)) {
+		ctl_say(t->ctl,
+			"bucket %s: CONDITION_FAILED: this cluster has another bucket of that name; drop it, or restore "
+			"the buckets one by one with --bucket and --into",
+			item->name);
+		return status_exit_code(KV_CONDITION_FAILED);
+	}
+	if (owner && !gives_way(t, owner)) {
+		ctl_say(t->ctl,
+			"bucket %s: CONDITION_FAILED: its number %u belongs to bucket %s here; restore into a new "
+			"cluster, or the buckets one by one with --bucket and --into",
+			item->name, item->from, owner->name);
+		return status_exit_code(KV_CONDITION_FAILED);
+	}
+	item->step = namesake ? RESTORE_BUCKET_REPLACE : RESTORE_BUCKET_ADOPT;
+	item->replaced = namesake ? namesake->number : 0;
+	if (owner || is_dropped(t, item->from))
+		item->to = derived_number(item);
+	return 0;
+}
+
+static int compare_sources(const void *left, const void *right)
+{
+	const struct restore_bucket *a = left, *b = right;
+	return (a->from > b->from) - (a->from < b->from);
+}
+
+int restore_buckets_plan_all(struct restore_buckets *b, struct ctl *ctl, const json_t *entries)
+{
+	CLEANUP(target_release) struct target t = {.ctl = ctl};
+	KV_ASSERT(!b->items);
+	if (!target_fetch(&t))
+		return ctl_fail(ctl, NULL, &t.err);
+	int code = 0;
+	b->items = xcalloc(json_array_size(entries) + 1, sizeof *b->items);
+	b->defers = true;
+	for (size_t i = 0; i < json_array_size(entries); i++) {
+		if (!restore_entry_is(json_array_get(entries, i), "bucket"))
+			continue;
+		b->items[b->count] = item_of(json_array_get(entries, i));
+		code = ctl_worse(code, plan_named(&t, &b->items[b->count++]));
+	}
+	qsort(b->items, b->count, sizeof *b->items, compare_sources);
+	return code;
+}
+
+/** TEXT, which is a name or a number. Returns the name, or NULL. */
+static const char *split(const char *text, uint32_t *ret_number)
+{
+	bool is_name = isalpha((unsigned char)text[0]);
+	*ret_number = is_name ? 0 : (uint32_t)strtoul(text, NULL, 10);
+	return is_name ? text : NULL;
+}
+
+/** Finds the bucket of --bucket in the source. */
+static int find_source(const struct target *t, const json_t *entries, bool same_cluster, struct restore_bucket *ret)
+{
+	uint32_t number;
+	const char *name = split(t->ctl->args.source_bucket, &number);
+	const struct kv_bucket *here = name && same_cluster ? target_find(t, name, 0) : NULL;
+	bool number_is_named = false;
+	for (size_t i = 0; i < json_array_size(entries); i++) {
+		if (!restore_entry_is(json_array_get(entries, i), "bucket"))
+			continue;
+		*ret = item_of(json_array_get(entries, i));
+		if (name ? strcmp(ret->name, name) == 0 : ret->from == number)
+			return 0;
+		number_is_named |= here && ret->from == here->number;
+	}
+	if (name && (!here || number_is_named)) {
+		ctl_say(t->ctl,
+			"the backup has no bucket \"%s\"; kvd --read-backup --catalog DIR lists its buckets", name);
+		return status_exit_code(KV_NOT_FOUND);
+	}
+	/* A number without a name, which may have got one since. */
+	*ret = (struct restore_bucket){.from = here ? here->number : number, .policy = KV_BUCKET_POLICY_INIT};
+	ret->to = ret->from;
+	return 0;
+}
+
+int restore_buckets_plan_one(struct restore_buckets *b, struct ctl *ctl, const json_t *entries, bool same_cluster)
+{
+	CLEANUP(target_release) struct target t = {.ctl = ctl};
+	KV_ASSERT(!b->items);
+	if (!target_fetch(&t))
+		return ctl_fail(ctl, NULL, &t.err);
+	struct restore_bucket *item = b->items = xcalloc(1, sizeof *item);
+	b->count = 1;
+	int code = find_source(&t, entries, same_cluster, item);
+	if (code != 0)
+		return code;
+	if (ctl->args.into)
+		item->name = split(ctl->args.into, &item->to);
+	else if (item->from == 0) /* the default bucket stays that, whatever its name */
+		item->name = NULL;
+	const struct kv_bucket *here = item->name ? target_find(&t, item->name, 0) : NULL;
+	if (item->name) {
+		item->step = here ? RESTORE_BUCKET_USE : RESTORE_BUCKET_CREATE;
+		item->to = here ? here->number : derived_number(item); /* where a dry run finds no keys */
+	} else if (is_dropped(&t, item->to)) {
+		ctl_say(ctl, "bucket %u was dropped, and its number cannot be used again; pass --into NAME",
+			item->to);
+		return status_exit_code(KV_REFUSED);
+	}
+	return 0;
+}
+
+/* ---- Changing ---- */
+
+static enum kv_status create(struct ctl *ctl, struct restore_bucket *item, bool defers, struct kv_error *err)
+{
+	struct kv_bucket_policy policy = item->policy;
+	if (defers) {
+		policy.ttl_ms = policy.quota_bytes = policy.retention_ms = policy.retention_bytes = 0;
+		policy.rate = 0;
+	}
+	enum kv_status status = KV_OK;
+	if (item->step == RESTORE_BUCKET_REPLACE)
+		status = kv_bucket_drop(ctl->client, item->name, item->replaced, 0, err);
+	if (status == KV_OK && item->step == RESTORE_BUCKET_CREATE)
+		status = kv_bucket_create(ctl->client, item->name, &policy, 0, &item->to, err);
+	else if (status == KV_OK)
+		status = kv_bucket_adopt(ctl->client, item->name, item->to, &policy, 0, err);
+	if (status == KV_OK && policy.strong_writes)
+		new_bucket_warn_if_waiting(ctl, item->to);
+	return status;
+}
+
+static void say_created(const struct ctl *ctl, const struct restore_bucket *item)
+{
+	if (ctl->args.dry_run)
+		ctl_say(ctl, "would %s bucket %s",
+			item->step == RESTORE_BUCKET_REPLACE ? "replace the empty" : "create", item->name);
+	else if (item->to == item->from || ctl->args.into)
+		ctl_say(ctl, "created bucket %s", item->name);
+	else
+		ctl_say(ctl,
+			"created bucket %s with number %u; programs that use its old number %u must look it up again",
+			item->name, item->to, item->from);
+}
+
+static int fail_bucket(const struct ctl *ctl, const struct restore_bucket *item, const struct kv_error *err)
+{
+	CLEANUP(buf_release) struct buf what = BUF_INIT;
+	buf_printf(&what, "bucket %s", item->name);
+	return ctl_fail(ctl, buf_cstr(&what), err);
+}
+
+int restore_buckets_create(struct restore_buckets *b, struct ctl *ctl)
+{
+	for (struct restore_bucket *item = b->items; item != b->items + b->count; item++) {
+		struct kv_error err;
+		if (interrupt_pending())
+			return INTERRUPT_EXIT_CODE;
+		if (item->step == RESTORE_BUCKET_USE)
+			continue;
+		if (!ctl->args.dry_run && create(ctl, item, b->defers, &err) != KV_OK)
+			return fail_bucket(ctl, item, &err);
+		say_created(ctl, item);
+		b->created++;
+	}
+	return 0;
+}
+
+/** The parts (KV_POLICY_*) that WANTED sets and PRESENT does not. */
+static unsigned missing_fields(const struct kv_bucket_policy *wanted, const struct kv_bucket_policy *present)
+{
+	return (wanted->level && !present->level ? KV_POLICY_LEVEL : 0u) |
+	       (wanted->acks && !present->acks ? KV_POLICY_ACKS : 0u) |
+	       (wanted->ttl_ms && !present->ttl_ms ? KV_POLICY_TTL : 0u) |
+	       (wanted->quota_bytes && !present->quota_bytes ? KV_POLICY_QUOTA : 0u) |
+	       (wanted->rate && !present->rate ? KV_POLICY_RATE : 0u) |
+	       (wanted->retention_ms && !present->retention_ms ? KV_POLICY_RETENTION : 0u) |
+	       (wanted->retention_bytes && !present->retention_bytes ? KV_POLICY_RETENTION_SIZE : 0u);
+}
+
+int restore_buckets_finish(const struct restore_buckets *b, struct ctl *ctl)
+{
+	CLEANUP(target_release) struct target t = {.ctl = ctl};
+	KV_ASSERT(b->defers);
+	if (ctl->args.dry_run || b->count == 0)
+		return 0;
+	if (!target_fetch(&t))
+		return ctl_fail(ctl, NULL, &t.err);
+	for (const struct restore_bucket *item = b->items; item != b->items + b->count; item++) {
+		const struct kv_bucket *here = target_find(&t, NULL, item->to);
+		unsigned fields = here ? missing_fields(&item->policy, here->policy) : 0;
+		struct kv_bucket_policy policy = item->policy;
+		policy.strong_writes = policy.no_index = 0; /* fixed at creation */
+		if (fields != 0 && kv_bucket_set(ctl->client, item->name, &policy, fields, 0, &t.err) != KV_OK)
+			return fail_bucket(ctl, item, &t.err);
+	}
+	return 0;
+}
+
+const struct restore_bucket *restore_buckets_find(const struct restore_buckets *b, uint32_t from)
+{
+	const struct restore_bucket wanted = {.from = from};
+	return bsearch(&wanted, b->items, b->count, sizeof wanted, compare_sources);
+}
+
+void restore_buckets_release(struct restore_buckets *b) { free(b->items); }

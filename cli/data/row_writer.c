@@ -1,0 +1,381 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/data/row_writer.h"
+
+#include <pthread.h>
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/hmap.h"
+#include "cli/ctl/output.h"
+#include "cli/ctl/progress.h"
+#include "cli/data/bucket_list.h"
+#include "cli/text/interrupt.h"
+#include "cli/text/json.h"
+#include "cli/text/text.h"
+
+enum { INFLIGHT_DEFAULT = 256, ERRORS_SHOWN = 20, KEY_SHOWN = 64, WAKE_MS = 100, LEVEL_OF_TTL_NEVER = 4 };
+
+#define INFLIGHT_BYTES_MAX ((size_t)64 << 20)
+
+enum ticket_kind {
+	TICKET_VALUE,
+	TICKET_DELETE,
+	TICKET_TOKEN,   /* only the fencing token of a deleted key */
+	TICKET_EXPIRED, /* only that of an expired one */
+};
+
+/** A request in flight. */
+struct ticket {
+	struct row_writer *writer;
+	struct ticket *next_free;
+	struct hmap_node node; /* in writer.keys */
+	enum ticket_kind kind;
+	uint64_t line;
+	struct kv_options options;
+	struct buf key;
+	struct buf value; /* only while the write may have to be sent again without its token */
+	size_t size;      /* bytes of key and value */
+};
+
+struct row_writer {
+	struct ctl *ctl;
+	struct kv_options options; /* of each row */
+	enum row_writer_mode mode;
+	struct progress progress;
+	uint64_t part, whole; /* of the source */
+	struct bucket_list buckets;
+	bool level_checked;
+	struct ticket *tickets;
+	size_t ticket_count;
+
+	pthread_mutex_t lock;
+	pthread_cond_t changed;
+	/* Under lock. */
+	struct ticket *free_tickets;
+	struct hmap keys; /* tickets in flight, by the hash of their key; a collision only costs a wait */
+	uint32_t inflight;
+	size_t inflight_bytes;
+	uint64_t records, bytes; /* stored */
+	uint64_t kept;           /* with if_absent: that had a value */
+	uint64_t overwritten;    /* in a dry run without if_absent: records that have a value */
+	uint64_t ended;          /* rows whose time to live is over */
+	uint64_t failed, bad_lines;
+	int code; /* the worst so far */
+};
+
+/* ---- Responses ---- */
+
+/** Tells what went wrong with a line (0: one that nobody knows). Under lock. */
+static void say_line(struct row_writer *w, uint64_t line, const char *name, const char *message)
+{
+	uint64_t told = w->failed + w->bad_lines;
+	if (told > ERRORS_SHOWN)
+		return;
+	progress_clear(&w->progress);
+	if (told == ERRORS_SHOWN)
+		ctl_say(w->ctl, "further errors are counted and not shown");
+	else if (line == 0)
+		ctl_say(w->ctl, "%s: %s", name, message);
+	else
+		ctl_say(w->ctl, "line %llu: %s: %s", (unsigned long long)line, name, message);
+}
+
+static void note_failure(struct row_writer *w, const struct ticket *ticket, const struct kv_error *err)
+{
+	CLEANUP(buf_release) struct buf what = BUF_INIT;
+	text_escape_all(&what, slice_of(ticket->key.data, MIN(ticket->key.size, (size_t)KEY_SHOWN)));
+	buf_printf(&what, "%s: %s", ticket->key.size > KEY_SHOWN ? "..." : "", kv_status_name(err->status));
+	say_line(w, ticket->line, buf_cstr(&what), *err->message ? err->message : kv_status_text(err->status));
+	w->failed++;
+	w->code = ctl_worse(w->code, ctl_exit_code(err));
+}
+
+static void give_back(struct row_writer *w, struct ticket *ticket)
+{
+	KV_ASSERT(w->inflight > 0);
+	hmap_remove(&w->keys, &ticket->node);
+	buf_release(&ticket->value);
+	w->inflight--;
+	w->inflight_bytes -= ticket->size;
+	ticket->next_free = w->free_tickets;
+	w->free_tickets = ticket;
+	pthread_cond_signal(&w->changed);
+}
+
+static void settle(struct ticket *ticket, const struct kv_error *err)
+{
+	struct row_writer *w = ticket->writer;
+	bool reads = w->mode == ROW_WRITER_DRY_RUN;
+	bool exists = err->status == (reads ? KV_OK : KV_CONDITION_FAILED);
+	bool absent = err->status == (reads ? KV_NOT_FOUND : KV_OK); /* or overwritten */
+	pthread_mutex_lock(&w->lock);
+	if ((ticket->kind == TICKET_TOKEN || ticket->kind == TICKET_EXPIRED) && (exists || absent)) {
+		w->ended += ticket->kind == TICKET_EXPIRED;
+	} else if (exists && w->options.if_absent) {
+		w->kept++;
+	} else if (absent || (exists && reads)) {
+		w->records++;
+		w->overwritten += exists;
+		w->bytes += ticket->size;
+	} else {
+		note_failure(w, ticket, err);
+	}
+	give_back(w, ticket);
+	pthread_mutex_unlock(&w->lock);
+}
+
+static bool may_drop_token(const struct ticket *ticket)
+{
+	return ticket->writer->mode == ROW_WRITER_RESTORE && ticket->kind == TICKET_VALUE &&
+	       ticket->options.fence != 0;
+}
+
+static void on_answer(struct kv_client *client, const struct kv_error *err, const struct kv_item *item, void *arg)
+{
+	struct ticket *ticket = arg;
+	struct kv_error refusal;
+	if (err->status != KV_CONDITION_FAILED || !may_drop_token(ticket)) {
+		settle(ticket, err);
+		return;
+	}
+	/* The key may have seen a higher token since, which a write without one leaves in place. */
+	ticket->options.fence = 0;
+	if (kv_put_async(client, &ticket->options, ctl_slice(buf_slice(&ticket->key)),
+			 ctl_slice(buf_slice(&ticket->value)), on_answer, ticket, &refusal) != KV_OK)
+		settle(ticket, &refusal);
+}
+
+/* ---- Sending ---- */
+
+/** Under lock. */
+static void show_progress(struct row_writer *w) { progress_update(&w->progress, w->records, w->part, w->whole); }
+
+/** Waits for a change, a moment at most, and shows how far it is. Under lock. */
+static void wait_a_moment(struct row_writer *w)
+{
+	struct timespec until;
+	usec_t at_us = clock_mono_us() + WAKE_MS * USEC_PER_MSEC;
+	until.tv_sec = (time_t)(at_us / USEC_PER_SEC);
+	until.tv_nsec = (long)(at_us % USEC_PER_SEC * 1000);
+	pthread_cond_timedwait(&w->changed, &w->lock, &until);
+	show_progress(w);
+}
+
+/** A ticket for ROW, when there is room and no other row of its key is in flight. NULL after Ctrl-C. */
+static struct ticket *take_ticket(struct row_writer *w, const struct row *row)
+{
+	size_t size = row->key.size + row->value.size;
+	uint64_t hash = hash64(buf_slice(&row->key));
+	pthread_mutex_lock(&w->lock);
+	while (!interrupt_pending() && (!w->free_tickets || hmap_first_same(&w->keys, hash) ||
+					(w->inflight > 0 && w->inflight_bytes + size > INFLIGHT_BYTES_MAX)))
+		wait_a_moment(w);
+	struct ticket *ticket = interrupt_pending() ? NULL : w->free_tickets;
+	if (ticket) {
+		w->free_tickets = ticket->next_free;
+		w->inflight++;
+		w->inflight_bytes += size;
+		hmap_add(&w->keys, &ticket->node, hash);
+		ticket->size = size;
+	}
+	pthread_mutex_unlock(&w->lock);
+	return ticket;
+}
+
+/** How long the row's value has to live; 0: for ever. False if that is over. */
+static bool time_left(const struct row *row, uint64_t *ret_ttl_ms)
+{
+	*ret_ttl_ms = row->ttl_ms;
+	if (row->expires_ms == 0 || row->ttl_ms != 0)
+		return true;
+	uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC;
+	*ret_ttl_ms = row->expires_ms - MIN(now_ms, row->expires_ms);
+	return *ret_ttl_ms > 0;
+}
+
+/** The TTL of a value that must not expire in BUCKET. */
+static uint64_t no_ttl_ms(struct row_writer *w, uint32_t bucket)
+{
+	struct kv_cluster_info cluster;
+	if (!bucket_list_may_have_ttl(&w->buckets, w->ctl, bucket))
+		return 0;
+	if (!w->level_checked && kv_cluster_info(w->ctl->client, &cluster, NULL) == KV_OK &&
+	    cluster.feature_level < LEVEL_OF_TTL_NEVER)
+		row_writer_notice(
+			w, "until the upgrade is finalized, a key without expiry gets a TTL of 4,459 years in "
+			   "a bucket with a default TTL");
+	w->level_checked = true;
+	return KV_TTL_NEVER;
+}
+
+static struct kv_options options_of(struct row_writer *w, const struct row *row, enum ticket_kind kind,
+				    uint64_t ttl_ms)
+{
+	struct kv_options options = w->options;
+	if (row->has_bucket)
+		options.bucket = row->bucket;
+	if (w->mode == ROW_WRITER_DRY_RUN) {
+		options.if_absent = false;
+		return options;
+	}
+	if (ttl_ms != 0)
+		options.ttl_ms = ttl_ms;
+	else if (row->no_expiry)
+		options.ttl_ms = kind == TICKET_VALUE ? no_ttl_ms(w, options.bucket) : 0;
+	if (row->fence) { /* only a strong write can carry a token */
+		options.fence = row->fence;
+		options.level = KV_LEVEL_STRONG;
+		options.no_sync = false;
+	}
+	/* A token outlives its value. Deleting the key only if it is absent sets the token and harms no value. */
+	options.if_absent |= kind == TICKET_TOKEN || kind == TICKET_EXPIRED;
+	return options;
+}
+
+static enum kv_status submit(struct ticket *ticket, const struct row *row, struct kv_error *err)
+{
+	struct kv_client *client = ticket->writer->ctl->client;
+	struct kv_slice key = ctl_slice(buf_slice(&row->key)), value = ctl_slice(buf_slice(&row->value));
+	if (ticket->writer->mode == ROW_WRITER_DRY_RUN)
+		return kv_get_async(client, &ticket->options, key, on_answer, ticket, err);
+	if (ticket->kind == TICKET_VALUE)
+		return kv_put_async(client, &ticket->options, key, value, on_answer, ticket, err);
+	return kv_del_async(client, &ticket->options, key, on_answer, ticket, err);
+}
+
+void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line)
+{
+	uint64_t ttl_ms = 0;
+	enum ticket_kind kind = w->mode == ROW_WRITER_LOAD ? TICKET_DELETE : TICKET_TOKEN;
+	if (!row->tombstone)
+		kind = time_left(row, &ttl_ms) ? TICKET_VALUE : TICKET_EXPIRED;
+	if (kind == TICKET_EXPIRED && !row->fence) {
+		pthread_mutex_lock(&w->lock);
+		w->ended++;
+		pthread_mutex_unlock(&w->lock);
+		return;
+	}
+	struct ticket *ticket = take_ticket(w, row);
+	if (!ticket)
+		return;
+	ticket->kind = kind;
+	ticket->line = line;
+	ticket->options = options_of(w, row, kind, ttl_ms);
+	buf_clear(&ticket->key);
+	buf_append_slice(&ticket->key, buf_slice(&row->key));
+	if (may_drop_token(ticket))
+		buf_append_slice(&ticket->value, buf_slice(&row->value));
+	struct kv_error err;
+	if (submit(ticket, row, &err) != KV_OK)
+		settle(ticket, &err);
+}
+
+/* ---- Reporting ---- */
+
+void row_writer_progress(struct row_writer *w, uint64_t part, uint64_t whole)
+{
+	w->part = part;
+	w->whole = whole;
+	pthread_mutex_lock(&w->lock);
+	show_progress(w);
+	pthread_mutex_unlock(&w->lock);
+}
+
+void row_writer_reject(struct row_writer *w, uint64_t line, uint64_t count, const char *outcome,
+		       const struct error *why)
+{
+	KV_ASSERT(count > 0);
+	pthread_mutex_lock(&w->lock);
+	say_line(w, line, outcome, why->message);
+	w->bad_lines += count;
+	w->code = ctl_worse(w->code, why->status == KV_IO ? 1 : 2);
+	pthread_mutex_unlock(&w->lock);
+}
+
+void row_writer_notice(void *writer, const char *message)
+{
+	struct row_writer *w = writer;
+	pthread_mutex_lock(&w->lock);
+	progress_clear(&w->progress);
+	ctl_say(w->ctl, "%s", message);
+	pthread_mutex_unlock(&w->lock);
+}
+
+static void summarise(const struct row_writer *w, json_t *skipped)
+{
+	static const struct output_column columns[] = {
+		{"RECORDS", "records", COLUMN_RIGHT},     {"FAILED", "failed", COLUMN_RIGHT},
+		{"BAD_LINES", "bad_lines", COLUMN_RIGHT}, {"BYTES", "bytes", COLUMN_RIGHT},
+		{"SECONDS", "seconds", COLUMN_RIGHT},     {"RECORDS/S", "records_per_second", COLUMN_RIGHT}};
+	double seconds = (double)progress_elapsed_us(&w->progress) / (double)USEC_PER_SEC;
+	json_t *row = json_object();
+	json_set_number(row, "records", w->records);
+	if (w->mode != ROW_WRITER_LOAD)
+		json_set_number(row, "kept", w->kept);
+	if (w->mode == ROW_WRITER_DRY_RUN) {
+		json_set_bool(row, "dry_run", true);
+		json_set_number(row, "overwritten", w->overwritten);
+	}
+	json_set_number(row, "failed", w->failed);
+	json_set_number(row, "bad_lines", w->bad_lines);
+	if (skipped)
+		json_set(row, "skipped", json_incref(skipped));
+	json_set_number(row, "bytes", w->bytes);
+	json_set(row, "seconds", json_real(seconds));
+	json_set(row, "records_per_second", json_real(seconds > 0 ? (double)w->records / seconds : 0));
+	json_set_bool(row, "interrupted", interrupt_pending());
+	output_one(w->ctl->args.output, columns, ARRAY_SIZE(columns), row);
+}
+
+/* ---- Life cycle ---- */
+
+struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *options, enum row_writer_mode mode)
+{
+	uint32_t count = ctl->args.inflight ? ctl->args.inflight : INFLIGHT_DEFAULT;
+	struct row_writer *w = xmalloc(sizeof *w);
+	*w = (struct row_writer){.ctl = ctl, .options = *options, .mode = mode};
+	w->tickets = xcalloc(count, sizeof *w->tickets);
+	w->ticket_count = count;
+	for (uint32_t i = 0; i < count; i++) {
+		w->tickets[i] = (struct ticket){.writer = w, .next_free = w->free_tickets};
+		w->free_tickets = &w->tickets[i];
+	}
+	pthread_condattr_t attributes;
+	pthread_condattr_init(&attributes);
+	pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+	pthread_mutex_init(&w->lock, NULL);
+	pthread_cond_init(&w->changed, &attributes);
+	pthread_condattr_destroy(&attributes);
+	interrupt_defer();
+	progress_start(&w->progress, mode == ROW_WRITER_LOAD ? "load" : "restore", "records");
+	return w;
+}
+
+int row_writer_finish(struct row_writer *w, json_t *skipped)
+{
+	pthread_mutex_lock(&w->lock);
+	while (w->inflight > 0)
+		wait_a_moment(w);
+	pthread_mutex_unlock(&w->lock);
+	progress_clear(&w->progress);
+	summarise(w, skipped);
+	if (w->mode == ROW_WRITER_DRY_RUN)
+		ctl_say(w->ctl,
+			"keys that would be written: %llu, of which %llu have a value that would be overwritten",
+			(unsigned long long)w->records, (unsigned long long)w->overwritten);
+	if (w->kept > 0)
+		ctl_say(w->ctl, "keys that have a value already, and keep it: %llu", (unsigned long long)w->kept);
+	if (w->ended > 0)
+		ctl_say(w->ctl, "rows left out because their time to live is over: %llu",
+			(unsigned long long)w->ended);
+	for (size_t i = 0; i < w->ticket_count; i++)
+		buf_release(&w->tickets[i].key);
+	free(w->tickets);
+	bucket_list_release(&w->buckets);
+	hmap_release(&w->keys);
+	pthread_cond_destroy(&w->changed);
+	pthread_mutex_destroy(&w->lock);
+	int code = interrupt_pending() ? INTERRUPT_EXIT_CODE : w->code;
+	free(w);
+	return code;
+}

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Stores a stream of rows, for `load` and for restores, and reports what became of them.
+ *
+ * One thread sends, and the client's thread counts the responses. A window bounds the requests in flight, in number (--inflight)
+ * and in bytes. A row waits while an earlier row of its key is in flight, so the last one wins.
+ */
+#ifndef KV_CLI_DATA_ROW_WRITER_H
+#define KV_CLI_DATA_ROW_WRITER_H
+
+#include <jansson.h>
+
+#include "cli/ctl/ctl.h"
+
+enum row_writer_mode {
+	ROW_WRITER_LOAD,
+	/* A tombstone only sets its fencing token, and a key that has seen a higher token than its row still gets the value. */
+	ROW_WRITER_RESTORE,
+	ROW_WRITER_DRY_RUN, /* counts what ROW_WRITER_RESTORE would do, with a read in place of each write */
+};
+
+struct row_writer;
+
+/**
+ * OPTIONS apply to each row. With if_absent, a key that has a value keeps it, which is counted and is no failure. The client is
+ * open. Ctrl-C is deferred from here on.
+ */
+struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *options, enum row_writer_mode mode);
+
+/** Copies ROW, whose bucket is a number, and waits for room in the window. LINE is for messages; 0: none. */
+void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line);
+
+/** PART of WHOLE of the source has been read, in any measure. WHOLE 0: not known. */
+void row_writer_progress(struct row_writer *w, uint64_t part, uint64_t whole);
+
+/** Reports a line that gave no row, and OUTCOME, its consequence. It stands for COUNT bad lines. */
+void row_writer_reject(struct row_writer *w, uint64_t line, uint64_t count, const char *outcome,
+		       const struct error *why);
+
+/** Prints MESSAGE without disturbing the progress bar. Fits rows_notice_fn. */
+void row_writer_notice(void *writer, const char *message);
+
+/** Waits for all responses, prints the summary with SKIPPED (borrowed; may be NULL), frees W and returns the exit code. */
+int row_writer_finish(struct row_writer *w, json_t *skipped);
+
+#endif
