@@ -262,6 +262,9 @@ static int wait_equal(struct ctl *ctl, const struct kv_node *nodes, size_t count
 			return INTERRUPT_EXIT_CODE;
 		}
 		size_t equal = count_equal(ctl, nodes, count, began_us);
+		struct kv_error err;
+		if (equal == 0 && kv_ping(ctl->client, NULL, ctl_timeout_ms(ctl), NULL, &err) == KV_WRONG_CLUSTER)
+			return ctl_fail(ctl, NULL, &err);
 		if (equal != last)
 			ctl_say(ctl, "%zu of %zu node%s repaired and in sync", equal, holders,
 				text_plural(holders));

@@ -37,6 +37,18 @@ static const struct kv_error *find_denial(const struct survey *s)
 	return denial;
 }
 
+/** True, with the error in RET, if the nodes seem down because another cluster has taken their place. */
+static bool is_replaced(struct ctl *ctl, const struct survey *s, struct kv_error *ret)
+{
+	bool suspected = false;
+	for (size_t i = 0; i < s->node_count; i++) {
+		if (s->answers[i])
+			return false;
+		suspected |= s->errors[i].status == KV_WRONG_CLUSTER;
+	}
+	return suspected && kv_ping(ctl->client, NULL, ctl_timeout_ms(ctl), NULL, ret) == KV_WRONG_CLUSTER;
+}
+
 /** A node refuses its map with NOT_READY also while it loads its catalog. Only one in no cluster then answers STATUS. */
 static enum kv_status explain_no_map(struct ctl *ctl, struct kv_error *err)
 {
@@ -68,12 +80,14 @@ enum kv_status survey_take(struct ctl *ctl, struct survey *ret, struct kv_error 
 	s.answered_us = xcalloc(s.node_count, sizeof *s.answered_us);
 	struct asking asking = {.ctl = ctl, .survey = &s};
 	each_node(s.node_count, ask, &asking);
-	const struct kv_error *denial = find_denial(&s);
-	if (denial) {
+	struct kv_error replaced;
+	const struct kv_error *refusal = is_replaced(ctl, &s, &replaced) ? &replaced : find_denial(&s);
+	if (refusal) {
+		status = refusal->status;
 		if (err)
-			*err = *denial;
+			*err = *refusal;
 		survey_release(&s);
-		return KV_DENIED;
+		return status;
 	}
 	*ret = s;
 	return KV_OK;

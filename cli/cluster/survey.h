@@ -18,7 +18,8 @@ struct survey {
 };
 
 /**
- * KV_NOT_READY: a node answers and is part of no cluster. KV_DENIED: the user may not ask. Others: no node could be
+ * KV_NOT_READY: a node answers and is part of no cluster. KV_DENIED: the user may not ask.
+ * KV_WRONG_CLUSTER: the cluster was replaced since the client was opened. Others: no node could be
  * asked for the map.
  */
 MUST_USE enum kv_status survey_take(struct ctl *ctl, struct survey *ret, struct kv_error *err);

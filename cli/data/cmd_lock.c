@@ -178,7 +178,8 @@ static int hold(struct ctl *ctl, const char *value, int first)
 		code = first < ctl->operand_count ? hold_during(ctl, &h, first) : hold_alone(ctl, &h);
 	if (kv_elect_resign(h.lock, &err) != KV_OK) {
 		ctl_fail(ctl, ctl->operands[0], &err);
-		ctl_say(ctl, "the lock will expire at the end of its TTL");
+		if (err.status != KV_WRONG_CLUSTER)
+			ctl_say(ctl, "the lock will expire at the end of its TTL");
 	}
 	return code;
 }

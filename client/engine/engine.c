@@ -520,6 +520,18 @@ void engine_observe(struct engine *e, struct link *from, const struct msg *m)
 
 /* ---- The map ---- */
 
+const struct link *engine_find_replacement(const struct engine *e)
+{
+	const struct link *found = NULL;
+	for (struct ilink *at = ilist_first(&e->links); at; at = ilist_next(&e->links, at)) {
+		const struct link *link = container_of(at, struct link, in_pool);
+		if (link_is_open(link))
+			return NULL;
+		found = link->foreign && !link->aside ? link : found;
+	}
+	return found;
+}
+
 void engine_fetch_map(struct engine *e, struct link *prefer)
 {
 	bool pressing = !ilist_is_empty(&e->parked); /* also while the client closes: they are to finish */

@@ -122,6 +122,9 @@ void engine_turn(struct engine *e);
 void engine_timer_set(struct engine *e, struct timer *timer, usec_t at_us);
 void engine_timer_clear(struct engine *e, struct timer *timer);
 
+/** If no node of the client's cluster is connected and an address answers for another cluster: that link. Otherwise NULL. */
+const struct link *engine_find_replacement(const struct engine *e);
+
 /** Puts LINK on the list of links to flush in this turn. */
 void engine_mark_dirty(struct engine *e, struct link *link);
 

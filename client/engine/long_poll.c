@@ -23,6 +23,7 @@ bool poll_is_final(const struct request *r)
 	case KV_INVALID:
 	case KV_UNSUPPORTED:
 	case KV_TOO_LARGE:
+	case KV_WRONG_CLUSTER:
 		return true;
 	default: /* a node that shuts down says KV_CLOSED too */
 		return r->error.status == KV_CLOSED && r->engine->draining;

@@ -116,11 +116,35 @@ static void request_detach(struct request *r, bool gave_up)
 	}
 }
 
+/*
+ * The error of a request that found no node is that of whichever it tried last. KV_WRONG_CLUSTER is final, so it must say
+ * something about the cluster: one empty or foreign node among the addresses is only an outage.
+ */
+static void judge_cluster(struct request *r)
+{
+	enum kv_status status = r->error.status;
+	bool unreached = status == KV_WRONG_CLUSTER || status == KV_UNAVAILABLE || status == KV_DEADLINE;
+	if (!unreached || r->target == TARGET_NODE || r->target == TARGET_ADDRESS)
+		return;
+	const struct link *other = engine_find_replacement(r->engine);
+	if (other) {
+		r->error.status = KV_WRONG_CLUSTER;
+		snprintf(
+			r->error.message, sizeof r->error.message,
+			"the cluster was restored or replaced: %.80s belongs to another one, and no node of the old "
+			"one responds; restart this client",
+			other->address);
+	} else if (status == KV_WRONG_CLUSTER) {
+		r->error.status = KV_UNAVAILABLE;
+	}
+}
+
 /* Every path ends here, once. R is detached, its error filled but for in_doubt. */
 static void request_finish(struct request *r, bool answered_in_doubt)
 {
 	KV_ASSERT(r->phase != REQUEST_DONE);
 	struct engine *e = r->engine;
+	judge_cluster(r);
 	enum kv_status status = r->error.status;
 	bool ok = status_class(status) == STATUS_DONE;
 	bool sent_elsewhere = !ok && r->id_given && !fails_every_try(r);

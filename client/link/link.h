@@ -52,6 +52,7 @@ struct link {
 	node_id expected;               /* node of the map that should answer here, or NODE_NONE */
 	struct uuid node;               /* read-only: who answered last; zero: nobody yet */
 	uint64_t owner;                 /* read-only: the user of this connection, for request IDs */
+	bool foreign;                   /* read-only: its last greeting came from a node of another cluster */
 
 	/* Private. */
 	struct ilist queue;

@@ -86,6 +86,7 @@ static bool link_connect_one(struct link *link)
 
 static void link_connect_failed(struct link *link, int failed)
 {
+	link->foreign &= link->refusal != KV_OK; /* unless another of its addresses has just answered */
 	link_break(link, KV_UNAVAILABLE, "cannot connect to %s: %s", link->address, strerror(failed));
 }
 
@@ -292,12 +293,13 @@ void link_welcome(struct link *link, struct reply *reply)
 	struct engine *e = link->engine;
 	const struct msg_hello *hello = &reply->msg.hello;
 	const struct map_desc *map = e->route.map;
+	link->foreign = map && !uuid_is_zero(&hello->cluster) && !uuid_equal(&map->cluster, &hello->cluster);
 	if (hello->status != KV_OK) {
 		link_break(link, hello->status, "%s refused: %.*s", link->address,
 			   (int)MIN(hello->message.size, 100u), (const char *)hello->message.data);
 		return;
 	}
-	if (map && !uuid_is_zero(&hello->cluster) && !uuid_equal(&map->cluster, &hello->cluster)) {
+	if (link->foreign) {
 		link_break(link, KV_WRONG_CLUSTER, "%s belongs to another cluster", link->address);
 		return;
 	}

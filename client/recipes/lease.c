@@ -158,6 +158,10 @@ static void *keep(void *arg)
 			lose(l, status, "its key was changed or deleted");
 			break;
 		}
+		if (status == KV_WRONG_CLUSTER) { /* the new cluster may give the key to another at once */
+			lose(l, status, why.message);
+			break;
+		}
 		uint64_t ms = lease_remaining_ms(l);
 		if (status != KV_OK && ms > 0 && l->on_retry)
 			l->on_retry(&why, l->arg);

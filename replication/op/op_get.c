@@ -102,7 +102,7 @@ static void get_unavailable(struct node_core *core, struct op *op)
 {
 	const char *text =
 		is_session(op)
-			? "no replica that responded in time has caught up with this session; try another node"
+			? "no replica that responded in time has caught up with this session; try another node, or start a new session if the cluster was restored"
 			: op_unreachable_text(
 				  core, op,
 				  "not enough replicas of the key responded; see 'kvctl status' for the nodes that are down");

@@ -34,6 +34,7 @@ cli_tests = {
   'kvctl_scan': [files('scan.py'), kvctl, kvd],
   'kvctl_backup_txn': [files('backup_txn.py'), kvctl, kvd],
   'kvctl_restore': [files('restore.py'), kvctl, kvd],
+  'kvctl_replaced': [files('replaced.py'), kvctl, kvd],
   'kvctl_load': [files('load.py'), kvctl, kvd],
   'access': [files('access.py'), kvctl, kvd, kvctl_remote],
   'access_ids': [files('access_ids.py'), kvctl, kvd],

@@ -54,8 +54,8 @@ struct kv_lock_options {
 	/* Runs on the lock's thread when a renewal has failed and will be tried again. It must not block. */
 	void (*on_retry)(const struct kv_error *why, void *arg);
 	/* Runs at most once, on the lock's thread, when the lock is lost: with KV_CONDITION_FAILED if its key was
-	 * changed, or with KV_DEADLINE if it was not renewed in time. *RET_LOCK is set by then, and the callback may
-	 * release it if no other thread uses it. */
+	 * changed, with KV_DEADLINE if it was not renewed in time, or with KV_WRONG_CLUSTER if the cluster was restored
+	 * or replaced. *RET_LOCK is set by then, and the callback may release it if no other thread uses it. */
 	void (*on_lost)(const struct kv_error *why, void *arg);
 	void *arg;
 };

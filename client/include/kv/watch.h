@@ -19,8 +19,9 @@
  * effect is never shown.
  *
  * Once it is established, a watch retries on other nodes for as long as it takes. Only an error that no retry can fix
- * ends it: KV_DENIED (the grant was revoked), KV_REFUSED (the bucket was dropped) or KV_CLOSED. It buffers one page of
- * events, so a slow consumer costs no further memory. A watch does not survive fork(): the child may only close it.
+ * ends it: KV_DENIED (the grant was revoked), KV_REFUSED (the bucket was dropped), KV_CLOSED, or KV_WRONG_CLUSTER (the
+ * cluster was restored or replaced; open a new client, where the cursor gets a resync). It buffers one page of events,
+ * so a slow consumer costs no further memory. A watch does not survive fork(): the child may only close it.
  */
 #ifndef KV_WATCH_H
 #define KV_WATCH_H
