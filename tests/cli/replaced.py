@@ -55,8 +55,9 @@ def start_empty(c, stack, node):
 
 
 def form(c, addresses):
-    c.must('cluster', 'init', addresses['peer'], '--partitions', '16', '-e', addresses['client'], '--timeout', '30s')
-    wait_for('the new cluster', lambda: c.must('put', 'probe', '1', '-c', 'strong', '-e', addresses['client']), PATIENCE)
+    there = '-e', addresses['client']
+    c.must('cluster', 'init', addresses['peer'], '--partitions', '16', *there, '--timeout', '30s')
+    wait_for('the new cluster', lambda: c.must('put', 'probe', '1', '-c', 'strong', *there), PATIENCE)
 
 
 def every_client_ends_and_says_why(kvctl, kvd):
@@ -84,7 +85,8 @@ def every_client_ends_and_says_why(kvctl, kvd):
         form(c, new)
         c.must('backup', 'restore', c.path('copies'), '-e', new['client'], '--timeout', '30s')
 
-        for client, code in (waiter, REFUSED), (watcher, REFUSED), (top, REFUSED), (candidate, REFUSED), (holder, LOST):
+        for client in waiter, watcher, top, candidate, holder:
+            code = LOST if client is holder else REFUSED
             equal((client.path, client.process.wait(PATIENCE)), (client.path, code))
             contains(client.output(), 'the cluster was restored or replaced')
         resumed = c.must('watch', 'config/', '--cursor-file', c.path('cursor'), '--limit', '1', '-e', new['client'])

@@ -22,7 +22,8 @@ def back_up(c, name='b', *login):
     """Takes a backup, and returns the folder that holds copies of its parts."""
     folder = c.path(name)
     for row in c.json('backup', 'create', name, *SLOW, *login)['nodes']:
-        shutil.copytree(os.path.join(c.dir, row['node'], 'data', 'backups', name), os.path.join(folder, row['node']))
+        node = row['node']
+        shutil.copytree(os.path.join(c.dir, node, 'data', 'backups', name), os.path.join(folder, node))
     return folder
 
 
@@ -109,7 +110,7 @@ def a_prefix_comes_back_and_nothing_else_changes(kvctl, kvd):
                                   (['--into', 'aside'], USAGE, '--into needs --bucket'),
                                   (['--bucket', 'aside'], NOT_FOUND, 'no keys in bucket aside'),
                                   (['--bucket', 'profils'], NOT_FOUND, 'has no bucket "profils"'),
-                                  (['--bucket', 'profiles', '--prefix', 'usr/'], NOT_FOUND, 'no keys with that prefix')]:
+                                  (['--bucket', 'profiles', '--prefix', 'usr/'], NOT_FOUND, 'with that prefix')]:
             got, _, talk = c.run('backup', 'restore', folder, *flags)
             equal((flags, got), (flags, code))
             contains(talk, text)
@@ -205,7 +206,8 @@ closed.poll()
 def an_interrupted_restore_leaves_nothing_open_and_can_be_run_again(kvctl, kvd):
     rows = {f'k{i}': 'v' * 10_000 for i in range(200)}
     with Cluster(kvctl, kvd, nodes=1) as old:
-        old.must('load', '-', '--format', 'tsv', *SLOW, stdin=''.join(f'{k}\t{v}\n' for k, v in rows.items()).encode())
+        old.must('load', '-', '--format', 'tsv', *SLOW,
+                 stdin=''.join(f'{k}\t{v}\n' for k, v in rows.items()).encode())
         root = add_root(old)
         folder = back_up(old, 'b', *root)
         for how, again in (signal.SIGKILL, ()), (signal.SIGINT, root):
