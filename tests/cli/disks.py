@@ -139,15 +139,23 @@ def all_nodes_start_after_a_shared_power_cut_and_repair(kvctl, kvd):
 
 def a_cut_acknowledged_write_is_refused_or_without_proof_reported_and_repaired(kvctl, kvd):
     with Cluster(kvctl, kvd) as ctl:
-        ctl.must('put', 'kept', 'on all three', '--acks', 'all')
+        # The other nodes must not hear of what n3 loses: their progress marks would be proof too.
+        ctl.must('put', 'before', 'on all three', '--acks', 'all')
+        ctl.kill('n1')
+        ctl.kill('n2')
+        wait_for('a write to n3', lambda: ctl.run('put', 'kept', 'only on n3', '--acks', '1')[0] == 0, PATIENCE)
         ctl.kill('n3')
+        ctl.start('n1')
+        ctl.start('n2')
+        wait_for('a write to the others', lambda: ctl.run('put', 'kept', 'again', *STRONG)[0] == 0, PATIENCE)
         with open(store_files(ctl, 'n3', '*.log')[-1], 'r+b') as file:
-            file.truncate(file.read().index(b'on all three'))
+            file.truncate(file.read().index(b'only on n3'))
         assert not starts(ctl, 'n3')
         contains(log_of(ctl, 'n3'), 'has lost acknowledged writes')
         os.remove(*store_files(ctl, 'n3', 'SYNCED'))
         ctl.start('n3')
         contains(log_of(ctl, 'n3'), 'acknowledged=unknown')
+        wait_for('a repair', lambda: 'event=repair.started' in log_of(ctl, 'n3'), PATIENCE)
         wait_for('the repair', lambda: b'kept' in ctl.must('scan', '--replica', 'n3', '--keys-only'), PATIENCE)
 
 
