@@ -35,6 +35,9 @@ PROJECT = {
     # Counts what single parts cost, so it calls them.
     'bench/micro': ['base/*', 'proto/*', 'replication/*', 'bench/micro/*'],
     'tests/support': ['base/*', 'net/*', 'proto/*', 'tests/support/*', 'kv/*'],
+    # Runs cores for the simulator and the unit fixtures.
+    'tests/support/host.h': ['base/*', 'replication/node_core.h', 'storage/row_read.h'],
+    'tests/support/host.c': ['base/*', 'replication/*', 'server/disk/diskkey.h', 'storage/index_read.h', 'tests/support/*'],
     'tests/unit': ['base/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*', 'verify/*',
                    'common/*', 'kv/*', 'tests/support/*', 'tests/unit/*'],
     'tests/storage': ['base/*', 'storage/*', 'tests/support/*', 'tests/storage/*'],

@@ -113,6 +113,8 @@ BAD_INCLUDES = [
     ('tests/cli/test_load.c', '#include "client/pool.h"'),
     ('tests/unit/base/test_buf.c', '#include "tests/sim/sim.h"'),
     ('tests/support/test.h', '#include "server/shard/node.h"'),
+    ('tests/support/host.h', '#include "server/shard/node.h"'),
+    ('tests/support/host.c', '#include "storage/store_rocks.h"'),
     ('tests/fuzz/fuzz_frame.c', '#include "tests/sim/sim.h"'),
     ('bench/kvbench.c', '#include "server/shard/node.h"'),
     ('bench/micro/micro_ring.c', '#include "server/shard/node.h"'),

@@ -6,7 +6,7 @@ sim_lib = static_library('sim',
   'sim.c', 'sim_end.c',
   'run/arguments.c', 'run/costs.c', 'run/cover.c', 'run/hot.c', 'run/options.c', 'run/options_change.c', 'run/runner.c',
   'run/shrink.c', 'run/trace.c',
-  'node/disk.c', 'node/link.c', 'node/net.c', 'node/node.c', 'node/node_disk.c', 'node/node_life.c', 'node/wire.c',
+  'node/link.c', 'node/net.c', 'node/node.c', 'node/node_disk.c', 'node/node_life.c', 'node/wire.c',
   'faults/aim.c', 'faults/faults.c', 'faults/faults_disk.c', 'faults/faults_net.c', 'faults/faults_node.c', 'faults/revert.c',
   'workload/admin.c', 'workload/buckets.c', 'workload/catalog.c', 'workload/draw.c', 'workload/mix.c', 'workload/ranges.c',
   'workload/session.c', 'workload/update.c', 'workload/value.c', 'workload/workload.c',
@@ -14,13 +14,13 @@ sim_lib = static_library('sim',
   'watch/watchers.c',
   'checkers/check_cache.c', 'checkers/check_ledger.c', 'checkers/check_settled.c', 'checkers/maps.c',
   '../../client/engine/cluster_clock.c', '../../server/shard/dispatch.c',
-  include_directories: root_inc, dependencies: [base_dep, proto_dep, replication_dep, storage_dep, verify_dep])
+  include_directories: root_inc, dependencies: [host_dep, verify_dep])
 sim_dep = declare_dependency(link_with: sim_lib,
-  dependencies: [base_dep, proto_dep, replication_dep, storage_dep, verify_dep, cmocka_dep])
+  dependencies: [host_dep, verify_dep, cmocka_dep])
 
 # Built at the top of the build directory, where the other programs' users look for it; see the root file.
 kvsim_sources = files('kvsim_main.c')
-kvsim_deps = [base_dep, proto_dep, replication_dep, storage_dep, verify_dep]
+kvsim_deps = [host_dep, verify_dep]
 
 kv_tests += {'name': 'checkers', 'suite': 'sim', 'sources': files('checkers/test_checkers.c'), 'deps': [sim_dep]}
 kv_tests += {'name': 'sim_shrink', 'suite': 'sim', 'sources': files('run/test_shrink.c'), 'deps': [sim_dep]}

@@ -9,10 +9,10 @@
 #include "replication/plan/placement.h"
 #include "tests/sim/checkers/check_cache.h"
 #include "tests/sim/faults/faults.h"
-#include "tests/sim/node/disk.h"
 #include "tests/sim/node/wire.h"
 #include "tests/sim/sim_inside.h"
 #include "tests/sim/workload/value.h"
+#include "tests/support/host.h"
 
 /* Longest parts of a run, in virtual time. */
 #define FORM_MAX_US   (60 * USEC_PER_SEC)
@@ -84,7 +84,7 @@ static struct sim_event *event_of_message(struct sim *sim, uint16_t from, uint16
 	event->client = to_client ? to - sim->options.node_count : from - sim->options.node_count;
 	/* Clients decode what they get. */
 	if (to_client || travels_as_bytes(sim, m))
-		wire_encode(m, &event->bytes);
+		host_encode(m, &event->bytes);
 	else
 		event->copy = wire_copy(m, &event->arena);
 	return event;
@@ -170,7 +170,7 @@ const struct msg *sim_message(struct sim *sim, const struct sim_event *event)
 	arena_reset(&sim->frame_arena);
 	struct msg *m = arena_alloc(&sim->frame_arena, sizeof(*m));
 	KV_ASSERT(m);
-	wire_decode(buf_slice(&event->bytes), &sim->frame_arena, m);
+	host_decode(buf_slice(&event->bytes), &sim->frame_arena, m);
 	return m;
 }
 

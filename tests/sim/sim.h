@@ -53,13 +53,14 @@ struct sim_event {
 	uint32_t from_boot; /* and its start */
 	uint32_t client;    /* CLIENT, ANSWER, and FRAME of a client */
 	uint32_t boot;    /* start of the node it is for, 0 if any: DISK, SYNC, both copies of a repeated forward */
-	uint64_t token;   /* DISK: the core's; FRAME and ANSWER of a client: the request; CLIENT: its turn */
+	uint64_t token;   /* FRAME and ANSWER of a client: the request; CLIENT: its turn */
 	uint32_t cost;    /* FRAME, ANSWER, DISK: the request that caused it, 0 if not counted; see costs.h */
 	uint32_t depth;   /* and messages between nodes since then */
 	struct buf bytes; /* FRAME, ANSWER: the frame, if it travels as bytes */
 	struct msg *copy; /* otherwise the message, in ARENA */
 	struct arena arena;
-	struct disk_work *work;                                  /* DISK */
+	struct disk_work *work; /* DISK, and FAULT of a late map */
+	uint64_t shown;         /* DISK: writes that the disk had been given when it was carried out */
 	void (*fault)(struct sim *sim, struct sim_event *event); /* FAULT */
 	uint64_t a, b;                                           /* FAULT: its own; of others, a is a test's */
 };

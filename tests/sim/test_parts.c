@@ -4,12 +4,12 @@
 
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
-#include "tests/sim/node/disk.h"
 #include "tests/sim/node/net.h"
 #include "tests/sim/node/wire.h"
 #include "tests/sim/run/costs.h"
 #include "tests/sim/run/options.h"
 #include "tests/sim/run/trace.h"
+#include "tests/support/host.h"
 
 static void a_whole_network_delivers_each_frame_once(void **state)
 {
@@ -113,7 +113,7 @@ static void a_read_finds_what_was_written(void **state)
 	disk_work_carry_out(after, store);
 	assert_false(before->found);
 	assert_true(after->found);
-	assert_slice_equal(buf_slice(&after->bytes), slice_str("one"));
+	assert_slice_equal(buf_slice(&after->value), slice_str("one"));
 	disk_work_free(before);
 	disk_work_free(after);
 	store_close(store);
@@ -140,13 +140,12 @@ static void a_scan_goes_on_behind_its_last_row(void **state)
 	other.partition = 4;
 	put(store, other, "4");
 
-	struct disk_row rows[2];
 	struct disk_scan scan = {.table = DISK_DATA, .partition = 3, .rows_max = 2, .bytes_max = 1000};
 	struct disk_work *first = disk_work_scan(&scan);
 	disk_work_carry_out(first, store);
 	assert_int_equal(first->count, 2);
 	assert_false(first->complete);
-	disk_work_rows(first, rows);
+	const struct disk_row *rows = first->rows;
 	assert_slice_equal(rows[1].key.key, slice_str("b"));
 	assert_slice_equal(rows[1].value, slice_str("22"));
 	assert_int_equal(rows[1].key.leaf, 7);
@@ -157,8 +156,7 @@ static void a_scan_goes_on_behind_its_last_row(void **state)
 	disk_work_carry_out(second, store);
 	assert_int_equal(second->count, 1);
 	assert_true(second->complete);
-	disk_work_rows(second, rows);
-	assert_slice_equal(rows[0].key.key, slice_str("c"));
+	assert_slice_equal(second->rows[0].key.key, slice_str("c"));
 	disk_work_free(first);
 	disk_work_free(second);
 	store_close(store);

@@ -51,7 +51,7 @@ static bool count_frame(struct sim *sim, struct sim_event *event)
 	t->messages[kind]++;
 	if (kind != OTHER) {
 		buf_clear(&t->frame);
-		wire_encode(m, &t->frame);
+		host_encode(m, &t->frame);
 		t->bytes[kind] += t->frame.size;
 	}
 	return false;

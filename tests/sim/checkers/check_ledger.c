@@ -4,9 +4,9 @@
 #include "replication/replica/ledger_row.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
-#include "tests/sim/node/disk.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/workload/value.h"
+#include "tests/support/host.h"
 
 /** One node's ledger under examination. */
 struct ledger_check {
@@ -112,12 +112,9 @@ static uint32_t list_page(struct sim_node *n, struct node_core *core, uint16_t p
 	node_core_step(core, &event, &out);
 	const struct action *scan = find_action(&out, ACT_SCAN);
 	KV_ASSERT(scan && scan->scan.scan.table == DISK_LEDGER);
-	struct disk_work *work = disk_work_scan(&scan->scan.scan);
-	disk_work_carry_out(work, n->store);
-	struct disk_row *rows = xcalloc(work->count + 1, sizeof rows[0]);
-	disk_work_rows(work, rows);
-	event = (struct node_event){
-		.kind = EV_SCAN_DONE, .now = now, .scan = {scan->scan.token, work->count, rows, work->complete}};
+	struct disk_work *work = disk_work_new(scan);
+	event = disk_work_finish(work, n->store);
+	event.now = now;
 	node_core_step(core, &event, &out);
 	const struct action *reply = find_action(&out, ACT_REPLY);
 	KV_ASSERT(reply && reply->reply.msg->result.status == KV_OK);
@@ -127,7 +124,6 @@ static uint32_t list_page(struct sim_node *n, struct node_core *core, uint16_t p
 	actions_release(&out);
 	buf_release(cursor);
 	*cursor = next;
-	free(rows);
 	disk_work_free(work);
 	return count;
 }

@@ -7,10 +7,10 @@
 #include "base/mutant.h"
 #include "storage/store_mem.h"
 #include "tests/sim/faults/faults.h"
-#include "tests/sim/node/disk.h"
 #include "tests/sim/node/node_inside.h"
 #include "tests/sim/node/wire.h"
 #include "tests/sim/workload/value.h"
+#include "tests/support/host.h"
 
 #define WALL_AT_START_US (UINT64_C(1750000000) * USEC_PER_SEC)
 
@@ -112,7 +112,8 @@ static void node_act(struct sim_node *n, uint32_t core, const struct action *a)
 		act_reply(n, a);
 		return;
 	case ACT_READ:
-		node_read(n, core, a->read.token, disk_work_read(&a->read.key));
+	case ACT_SCAN:
+		node_read(n, core, a);
 		return;
 	case ACT_WRITE:
 		node_write(n, core, a);
@@ -123,11 +124,8 @@ static void node_act(struct sim_node *n, uint32_t core, const struct action *a)
 	case ACT_DROP:
 		node_drop(n, core, a);
 		return;
-	case ACT_SCAN:
-		node_read(n, core, a->scan.token, disk_work_scan(&a->scan.scan));
-		return;
 	case ACT_SAVE_MAP:
-		node_save_map(n, core, a->save_map.map);
+		node_save_map(n, core, a);
 		return;
 	case ACT_CATALOG:
 		sim_catalog_saved(n, a->catalog);
@@ -332,7 +330,7 @@ static void node_free_cores(struct sim_node *n)
 			iheap_remove(&n->sim->queue, &c->tick->item);
 	}
 	for (uint32_t i = 0; i < n->queue.count; i++)
-		buf_release(&n->queue.items[i].map);
+		disk_work_free(n->queue.items[i].map);
 	n->queue.count = n->queue.syncing = 0;
 	n->queue.awaited = n->queue.gathering = false;
 	n->up = n->dying = n->damaged = n->leaving = false;
@@ -350,7 +348,7 @@ void sim_node_release(struct sim_node *n)
 
 void sim_node_seed_map(struct sim_node *n, const struct map_desc *map)
 {
-	node_put_map(n, map);
+	disk_put_map(n->store, map);
 	enum kv_status status = store_mem_sync(n->store);
 	KV_ASSERT(status == KV_OK);
 }
@@ -413,8 +411,8 @@ void sim_node_start(struct sim_node *n)
 	KV_ASSERT(!n->lost && !n->left);
 	struct arena arena = ARENA_INIT(0);
 	struct map_desc map;
-	hlc_t limit = node_hlc_limit(n);
-	bool has_map = node_get_map(n, &arena, &map);
+	hlc_t limit = disk_hlc_limit(n->store, n->sim->options.core_count);
+	bool has_map = disk_get_map(n->store, &arena, &map);
 	sim_ranges_restart(n);
 	n->boot++;
 	n->up = true;

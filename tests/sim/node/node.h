@@ -31,9 +31,9 @@ struct sim_core {
 struct disk_write {
 	uint32_t core;
 	uint64_t token;
-	bool progress;  /* the row of rollback detection, which no core wrote */
-	struct buf map; /* the cluster map, for all cores; empty: another write */
-	uint32_t cost;  /* request that caused it */
+	bool progress;         /* the row of rollback detection, which no core wrote */
+	struct disk_work *map; /* the cluster map, for all cores; NULL: another write */
+	uint32_t cost;         /* request that caused it */
 	usec_t since_us;
 };
 

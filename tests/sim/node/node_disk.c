@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutant.h"
-#include "proto/codec.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/sim/faults/faults.h"
-#include "tests/sim/node/disk.h"
 #include "tests/sim/node/node_inside.h"
+#include "tests/support/host.h"
 
 /* --- writes --- */
 
@@ -117,48 +116,41 @@ void node_drop(struct sim_node *n, uint32_t core, const struct action *a)
 	if (disk_is_full(n))
 		return;
 	trace_add(&n->sim->trace, n->sim->now_us, TRACE_drop, n->index, core, a->drop.token, a->drop.partition);
-	if (!disk_drop(n->store, a->drop.partition)) {
+	struct disk_work *work = disk_work_new(a);
+	disk_work_carry_out(work, n->store);
+	if (work->status == KV_OK)
+		queue_write(n, (struct disk_write){.core = core, .token = work->token}, /* may_wait: */ false);
+	else
 		n->dying = true;
-		return;
-	}
-	queue_write(n, (struct disk_write){.core = core, .token = a->drop.token}, /* may_wait: */ false);
+	disk_work_free(work);
 }
 
-static void save_encoded(struct sim_node *n, uint32_t core, struct buf bytes)
+static void save_now(struct sim_node *n, uint32_t core, struct disk_work *work)
 {
-	struct store_op op = {.table = STORE_META, .key = slice_str(META_MAP), .value = buf_slice(&bytes)};
-	enum kv_status status = store_write(n->store, &op, 1, /* sync: */ false);
-	KV_ASSERT(status == KV_OK);
-	queue_write(n, (struct disk_write){.core = core, .map = bytes}, /* may_wait: */ false);
+	disk_work_carry_out(work, n->store);
+	queue_write(n, (struct disk_write){.core = core, .map = work}, /* may_wait: */ false);
 }
 
 /* The map is given to the disk at last, if the process is still the one that wanted it. */
 static void save_late(struct sim *sim, struct sim_event *event)
 {
 	struct sim_node *n = &sim->nodes[event->node];
-	struct buf bytes = event->bytes;
-	event->bytes = (struct buf)BUF_INIT;
 	if (n->up && n->boot == event->boot && !disk_is_full(n))
-		save_encoded(n, event->core, bytes);
-	else
-		buf_release(&bytes);
+		save_now(n, event->core, TAKE_PTR(event->work));
 	if (n->dying)
 		node_die(n);
 }
 
-void node_save_map(struct sim_node *n, uint32_t core, const struct map_desc *map)
+void node_save_map(struct sim_node *n, uint32_t core, const struct action *a)
 {
 	const struct sim_options *o = &n->sim->options;
 	if (disk_is_full(n))
 		return;
-	struct buf bytes = BUF_INIT;
-	enum kv_status status = codec_map_encode(map, &bytes);
-	KV_ASSERT(status == KV_OK);
 	bool late = o->late_max_us && !n->sim->healed && rng_below(&n->sim->change_rng, 100) < o->late_pct;
 	usec_t late_us = late ? rng_between(&n->sim->change_rng, 1, o->late_max_us) : 0;
-	usec_t aimed_us = aim_at_map(n->sim, n, map);
+	usec_t aimed_us = aim_at_map(n->sim, n, a->save_map.map);
 	if (late_us == 0 && aimed_us == 0) {
-		save_encoded(n, core, bytes);
+		save_now(n, core, disk_work_new(a));
 		return;
 	}
 	struct sim_event *event = sim_event_new(SIM_FAULT);
@@ -166,27 +158,19 @@ void node_save_map(struct sim_node *n, uint32_t core, const struct map_desc *map
 	event->node = n->index;
 	event->core = core;
 	event->boot = n->boot;
-	buf_release(&event->bytes); /* an event that is used again has the memory of its last frame */
-	event->bytes = bytes;
+	event->work = disk_work_new(a);
 	n->sim->cover.late_maps += late;
 	n->sim->cover.late_rows += aimed_us > 0;
 	sim_at(n->sim, event, n->sim->now_us + MAX(late_us, aimed_us));
 }
 
-static void on_map_saved(struct sim_node *n, const struct buf *bytes)
+static void on_map_saved(struct sim_node *n, struct disk_work *work)
 {
-	struct arena arena = ARENA_INIT(0);
-	struct map_desc map;
-	arena.limit = codec_arena_max(bytes->size);
-	enum kv_status status = codec_map_decode(buf_slice(bytes), &arena, &map);
-	KV_ASSERT(status == KV_OK);
-	trace_add(&n->sim->trace, n->sim->now_us, TRACE_map, n->index, map.epoch, 0, 0);
-	maps_saw(n->sim, n, &map);
-	for (uint32_t i = 0; i < n->sim->options.core_count; i++) {
-		struct node_event ev = {.kind = EV_MAP_SAVED, .map.map = &map};
+	trace_add(&n->sim->trace, n->sim->now_us, TRACE_map, n->index, work->map.epoch, 0, 0);
+	maps_saw(n->sim, n, &work->map);
+	struct node_event ev = disk_work_finish(work, n->store);
+	for (uint32_t i = 0; i < n->sim->options.core_count; i++)
 		node_step(n, i, &ev);
-	}
-	arena_release(&arena);
 }
 
 static void tell_written(struct sim_node *n, const struct disk_write *write)
@@ -195,8 +179,8 @@ static void tell_written(struct sim_node *n, const struct disk_write *write)
 	trace_add(&sim->trace, sim->now_us, TRACE_durable, n->index, write->core, write->token, 0);
 	struct node_event ev = {.kind = EV_WRITE_DONE, .write.token = write->token};
 	costs_begin(&sim->costs, write->cost, n->index, 0);
-	if (write->map.size)
-		on_map_saved(n, &write->map);
+	if (write->map)
+		on_map_saved(n, write->map);
 	else if (write->progress)
 		revert_node_wrote(n);
 	else
@@ -207,8 +191,8 @@ static void tell_written(struct sim_node *n, const struct disk_write *write)
 /** As in kvd, one event may stand for a core's writes in a row. Every other sync tells each, and so does who counts what each costs. */
 static bool is_told_with(const struct sim *sim, const struct disk_write *write, const struct disk_write *next)
 {
-	return sim->cover.syncs % 2 == 0 && !sim->costs.counting && write->core == next->core &&
-	       write->map.size == 0 && next->map.size == 0 && !write->progress && !next->progress;
+	return sim->cover.syncs % 2 == 0 && !sim->costs.counting && write->core == next->core && !write->map &&
+	       !next->map && !write->progress && !next->progress;
 }
 
 /* True if the sync went well. After one that failed nobody knows what is on the disk: the process stops. */
@@ -254,7 +238,7 @@ void node_on_sync(struct sim_node *n)
 	if (n->lose_after_sync)
 		faults_lose_after_sync(n->sim, n);
 	for (uint32_t i = 0; i < count; i++)
-		buf_release(&done[i].map);
+		disk_work_free(done[i].map);
 	free(done);
 }
 
@@ -262,10 +246,11 @@ void node_on_sync(struct sim_node *n)
 
 /* False if a record's checksum is wrong: the process stops, and the node is lost, if so many may be. Otherwise the damage
  * was on the way from the disk. */
-static bool carry_out(struct sim_node *n, struct disk_work *work)
+static bool carry_out(struct sim_node *n, struct sim_event *event)
 {
+	struct disk_work *work = event->work;
 	if (!work->done)
-		work->shown = n->queue.given;
+		event->shown = n->queue.given;
 	disk_work_carry_out(work, n->store);
 	if (work->status == KV_OK)
 		return true;
@@ -276,36 +261,22 @@ static bool carry_out(struct sim_node *n, struct disk_work *work)
 	return false;
 }
 
-void node_read(struct sim_node *n, uint32_t core, uint64_t token, struct disk_work *work)
+void node_read(struct sim_node *n, uint32_t core, const struct action *a)
 {
 	struct sim *sim = n->sim;
-	/* What is found is what was there at some moment between asking and answering. */
-	if (rng_chance(&sim->disk_rng, 500000) && !carry_out(n, work)) {
-		disk_work_free(work);
-		return;
-	}
 	struct sim_event *event = sim_event_new(SIM_DISK);
 	event->node = n->index;
 	event->core = core;
 	event->boot = n->boot;
-	event->token = token;
-	event->work = work;
+	event->work = disk_work_new(a);
 	event->cost = sim->costs.present;
+	/* What is found is what was there at some moment between asking and answering. */
+	if (rng_chance(&sim->disk_rng, 500000) && !carry_out(n, event)) {
+		sim_event_free(event);
+		return;
+	}
 	bool cached = rng_chance(&sim->disk_rng, 700000);
 	sim_at(sim, event, sim->now_us + (cached ? rng_between(&sim->disk_rng, 1, 50) : disk_delay_us(n)));
-}
-
-static void tell_rows(struct sim_node *n, const struct sim_event *event)
-{
-	const struct disk_work *work = event->work;
-	trace_add(&n->sim->trace, n->sim->now_us, TRACE_scan, n->index, event->core, event->token, work->count);
-	struct disk_row *rows = xcalloc(work->count, sizeof(rows[0]));
-	disk_work_rows(work, rows);
-	struct node_event ev = {
-		.kind = EV_SCAN_DONE,
-		.scan = {.token = event->token, .count = work->count, .rows = rows, .done = work->complete}};
-	node_step(n, event->core, &ev);
-	free(rows);
 }
 
 /**
@@ -314,13 +285,13 @@ static void tell_rows(struct sim_node *n, const struct sim_event *event)
  */
 static bool waits_for_sync(struct sim_node *n, struct sim_event *event)
 {
-	if (!event->work->of_index || event->work->shown + n->queue.count <= n->queue.given)
+	if (event->work->scan.table != DISK_INDEX || event->shown + n->queue.count <= n->queue.given)
 		return false;
 	struct sim_event *again = sim_event_new(SIM_DISK);
 	again->node = event->node;
 	again->core = event->core;
 	again->boot = event->boot;
-	again->token = event->token;
+	again->shown = event->shown;
 	again->cost = event->cost;
 	again->work = TAKE_PTR(event->work);
 	sim_at(n->sim, again, n->sim->now_us + MAX(disk_delay_us(n), (usec_t)1));
@@ -330,60 +301,11 @@ static bool waits_for_sync(struct sim_node *n, struct sim_event *event)
 void node_on_disk(struct sim_node *n, struct sim_event *event)
 {
 	struct disk_work *work = event->work;
-	if (!carry_out(n, work) || waits_for_sync(n, event))
+	if (!carry_out(n, event) || waits_for_sync(n, event))
 		return;
-	if (work->is_scan) {
-		tell_rows(n, event);
-		return;
-	}
-	trace_add(&n->sim->trace, n->sim->now_us, TRACE_read, n->index, event->core, event->token, work->found);
-	struct node_event ev = {
-		.kind = EV_READ_DONE,
-		.read = {.token = event->token, .found = work->found, .value = buf_slice(&work->bytes)}};
+	bool scans = work->kind == ACT_SCAN;
+	trace_add(&n->sim->trace, n->sim->now_us, scans ? TRACE_scan : TRACE_read, n->index, event->core,
+		  work->token, scans ? work->count : work->found);
+	struct node_event ev = disk_work_finish(work, n->store);
 	node_step(n, event->core, &ev);
-}
-
-/* --- what is on the disk --- */
-
-void node_put_map(struct sim_node *n, const struct map_desc *map)
-{
-	struct buf bytes = BUF_INIT;
-	enum kv_status status = codec_map_encode(map, &bytes);
-	KV_ASSERT(status == KV_OK);
-	struct store_op op = {.table = STORE_META, .key = slice_str(META_MAP), .value = buf_slice(&bytes)};
-	status = store_write(n->store, &op, 1, /* sync: */ false);
-	KV_ASSERT(status == KV_OK);
-	buf_release(&bytes);
-}
-
-bool node_get_map(struct sim_node *n, struct arena *arena, struct map_desc *ret)
-{
-	struct buf bytes = BUF_INIT;
-	enum kv_status status =
-		store_get(n->store, STORE_META, slice_str(META_MAP), /* cache_only: */ false, &bytes);
-	if (status == KV_OK) {
-		arena->limit = codec_arena_max(bytes.size);
-		enum kv_status decoded = codec_map_decode(buf_slice(&bytes), arena, ret);
-		KV_ASSERT(decoded == KV_OK);
-	}
-	buf_release(&bytes);
-	return status == KV_OK;
-}
-
-hlc_t node_hlc_limit(struct sim_node *n)
-{
-	hlc_t limit = 0;
-	for (uint32_t i = 0; i < n->sim->options.core_count; i++) {
-		char name[32];
-		struct buf bytes = BUF_INIT;
-		snprintf(name, sizeof name, "%s/%u", META_HLC_LIMIT, i);
-		if (store_get(n->store, STORE_META, slice_str(name), /* cache_only: */ false, &bytes) == KV_OK) {
-			uint64_t stored;
-			KV_ASSERT(bytes.size == sizeof stored);
-			memcpy(&stored, bytes.data, sizeof stored);
-			limit = MAX(limit, (hlc_t)stored);
-		}
-		buf_release(&bytes);
-	}
-	return limit;
 }

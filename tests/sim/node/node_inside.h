@@ -8,6 +8,7 @@
 
 #include "tests/sim/node/node.h"
 #include "tests/sim/sim.h"
+#include "tests/support/host.h"
 
 /** Lets a core handle an event, carries out what it wants. Nothing happens if the process is dying. */
 void node_step(struct sim_node *n, uint32_t core, struct node_event *event);
@@ -30,21 +31,14 @@ void node_write_progress(struct sim_node *n, struct slice row);
 /** Somebody waits for a write that was to wait for others. */
 void node_hurry(struct sim_node *n);
 
-void node_read(struct sim_node *n, uint32_t core, uint64_t token, struct disk_work *work);
+void node_read(struct sim_node *n, uint32_t core, const struct action *a);
 /** A partition is removed; as with a write, durable with the next sync. */
 void node_drop(struct sim_node *n, uint32_t core, const struct action *a);
 
-void node_save_map(struct sim_node *n, uint32_t core, const struct map_desc *map);
+void node_save_map(struct sim_node *n, uint32_t core, const struct action *a);
 
 /* Events. */
 void node_on_disk(struct sim_node *n, struct sim_event *event);
 void node_on_sync(struct sim_node *n);
-
-/** Reads the stored map into ARENA; false if there is none. */
-bool node_get_map(struct sim_node *n, struct arena *arena, struct map_desc *ret);
-void node_put_map(struct sim_node *n, const struct map_desc *map);
-
-/** Greatest limit that any core has made durable. */
-hlc_t node_hlc_limit(struct sim_node *n);
 
 #endif

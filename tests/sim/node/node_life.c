@@ -143,7 +143,7 @@ bool sim_node_is_out_of_touch(struct sim_node *n)
 	struct map_desc map;
 	const struct map_node *node = maps_find(&n->sim->maps, &n->uuid);
 	bool moved = sim_node_is_member(n) && !slice_equal(node->peer_address, slice_str(n->address));
-	bool lost = moved && node_get_map(n, &arena, &map) && !knows_somebody(n, &map);
+	bool lost = moved && disk_get_map(n->store, &arena, &map) && !knows_somebody(n, &map);
 	arena_release(&arena);
 	return lost;
 }

@@ -1,32 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/node/wire.h"
 
-#include "proto/codec.h"
 #include "proto/opcode.h"
 #include "server/shard/dispatch.h"
-
-void wire_encode(const struct msg *m, struct buf *out)
-{
-	enum kv_status status = codec_encode(m, out);
-	KV_ASSERT(status == KV_OK);
-}
-
-void wire_decode(struct slice frame, struct arena *arena, struct msg *ret)
-{
-	static const struct frame_limits limits = {
-		.meta_max = META_SIZE_MAX, .meta_admin_max = META_SIZE_ADMIN_MAX, .value_max = PAGE_SIZE_MAX};
-	struct frame_header header;
-	KV_ASSERT(frame.size >= FRAME_HEADER_SIZE);
-	enum frame_error error = frame_header_decode(frame.data, &limits, &header);
-	KV_ASSERT(error == FRAME_OK);
-	KV_ASSERT(frame.size == frame_size(&header));
-	struct slice meta = slice_of(frame.data + FRAME_HEADER_SIZE, header.meta_size);
-	struct slice value = slice_of(meta.data + meta.size, header.value_size);
-	KV_ASSERT(frame_body_check(&header, meta, value));
-	arena->limit = codec_arena_max(meta.size);
-	enum kv_status status = codec_decode(&header, meta, value, arena, ret);
-	KV_ASSERT(status == KV_OK);
-}
 
 /* --- copies --- */
 

@@ -7,13 +7,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
-#include "proto/msg.h"
-
-/** Appends the frame of M, which must be encodable. */
-void wire_encode(const struct msg *m, struct buf *out);
-
-/** Decodes a frame that wire_encode made. RET points into FRAME and ARENA. */
-void wire_decode(struct slice frame, struct arena *arena, struct msg *ret);
+#include "tests/support/host.h"
 
 /** True for the messages of the protocol, which may also travel as a copy. */
 bool wire_can_copy(const struct msg *m);

@@ -10,8 +10,8 @@
 #include "proto/keyhash.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
-#include "tests/sim/node/disk.h"
 #include "tests/sim/workload/value.h"
+#include "tests/support/host.h"
 #include "tests/support/test.h"
 
 #define SPARE 3u /* the node that is empty at first */
@@ -128,7 +128,7 @@ static bool meets_scan(const struct story *s, const struct story_rule *r, const 
 {
 	struct buf first = BUF_INIT, end = BUF_INIT;
 	const struct disk_work *work = event->work;
-	if (!r->scans || r->to != event->node || !work->is_scan || work->table != STORE_DATA)
+	if (!r->scans || r->to != event->node || work->kind != ACT_SCAN || work->table != DISK_DATA)
 		return false;
 	keyspace_data_range(story_partition(s), &first, &end);
 	bool met = slice_compare(buf_slice(&first), buf_slice(&work->first)) <= 0 &&

@@ -492,7 +492,7 @@ void workload_on_answer(struct sim *sim, struct sim_event *event)
 		return;
 	struct arena arena = ARENA_INIT(0);
 	struct msg m;
-	wire_decode(buf_slice(&event->bytes), &arena, &m);
+	host_decode(buf_slice(&event->bytes), &arena, &m);
 	const struct msg_result *r = &m.result;
 	struct history_op *op = client_op(sim, c);
 	if (m.opcode == OP_SCAN && r->status == KV_OK)

@@ -4,137 +4,13 @@
 #include "replication/cluster/driver.h"
 #include "replication/core/core.h"
 #include "replication/replica/partition.h"
+#include "storage/store_mem.h"
 #include "tests/unit/replication/core_cluster.h"
-
-static void describe_map(struct cluster *c)
-{
-	static const char *const addresses[NODES] = {"n0:1", "n1:1", "n2:1", "n3:1", "n4:1", "n5:1"};
-	for (node_id i = 0; i < c->node_count; i++) {
-		c->map_nodes[i] = (struct map_node){.index = i,
-						    .state = NODE_NORMAL,
-						    .name = slice_str(addresses[i]),
-						    .peer_address = slice_str(addresses[i]),
-						    .client_address = slice_str(addresses[i]),
-						    .weight = 1};
-		c->map_nodes[i].uuid.bytes[0] = (uint8_t)(i + 1);
-	}
-	for (uint32_t p = 0; p < PARTITIONS; p++) {
-		c->epochs[p] = 1;
-		for (uint32_t i = 0; i < REPLICAS; i++)
-			c->rows[p * REPLICAS + i] = (node_id)i; /* nodes 3 and up, if there are any, only forward */
-	}
-	c->map = (struct map_desc){.name = slice_str("test"),
-				   .epoch = 1,
-				   .partitions = PARTITIONS,
-				   .replicas = REPLICAS,
-				   .node_count = c->node_count,
-				   .nodes = c->map_nodes,
-				   .rows = c->rows,
-				   .config_epochs = c->epochs,
-				   .voter_count = 1};
-	c->map.cluster.bytes[0] = 9;
-}
 
 struct moment now_of(const struct cluster *c, node_id i)
 {
 	return (struct moment){.mono_us = c->mono_us,
 			       .wall_us = START_WALL_US + c->mono_us - START_MONO_US + c->nodes[i].wall_us};
-}
-
-/* ---- disk ---- */
-
-static int key_compare(const struct disk_key *a, const struct disk_key *b)
-{
-	if (a->table != b->table)
-		return a->table < b->table ? -1 : 1;
-	if (a->target != b->target)
-		return a->target < b->target ? -1 : 1;
-	if (a->partition != b->partition)
-		return a->partition < b->partition ? -1 : 1;
-	if (a->leaf != b->leaf)
-		return a->leaf < b->leaf ? -1 : 1;
-	if (a->bucket != b->bucket)
-		return a->bucket < b->bucket ? -1 : 1;
-	return slice_compare(a->key, b->key);
-}
-
-/** Place of KEY, or where it would be. */
-static size_t row_place(const struct node *n, const struct disk_key *key)
-{
-	size_t at = 0;
-	while (at < n->row_count && key_compare(&n->rows[at].key, key) < 0)
-		at++;
-	return at;
-}
-
-struct stored *row_find(const struct node *n, const struct disk_key *key)
-{
-	size_t at = row_place(n, key);
-	return at < n->row_count && key_compare(&n->rows[at].key, key) == 0 ? &n->rows[at] : NULL;
-}
-
-static void row_remove(struct node *n, size_t at)
-{
-	blob_unref(n->rows[at].name);
-	blob_unref(n->rows[at].value);
-	memmove(&n->rows[at], &n->rows[at + 1], (n->row_count - at - 1) * sizeof n->rows[0]);
-	n->row_count--;
-}
-
-void row_put(struct node *n, const struct disk_put *put)
-{
-	size_t at = row_place(n, &put->key);
-	if (row_find(n, &put->key))
-		row_remove(n, at);
-	if (put->remove)
-		return;
-	n->rows = xrealloc(n->rows, (n->row_count + 1) * sizeof n->rows[0]);
-	memmove(&n->rows[at + 1], &n->rows[at], (n->row_count - at) * sizeof n->rows[0]);
-	struct stored row = {.key = put->key, .name = blob_new(put->key.key), .value = blob_new(put->value)};
-	assert_true(row.name && row.value);
-	row.key.key = blob_slice(row.name);
-	n->rows[at] = row;
-	n->row_count++;
-}
-
-static void job_add(struct node *n, const struct action *a)
-{
-	struct job *job = xcalloc(1, sizeof *job);
-	job->kind = a->kind;
-	job->arena = ARENA_INIT(64 << 20);
-	if (a->kind == ACT_READ) {
-		job->token = a->read.token;
-		job->look = a->read.look;
-		job->key = a->read.key;
-		job->key.key = arena_copy(&job->arena, a->read.key.key);
-	} else if (a->kind == ACT_SCAN) {
-		job->token = a->scan.token;
-		job->scan = a->scan.scan;
-		job->scan.name_end = arena_copy(&job->arena, a->scan.scan.name_end);
-		job->scan.index.first = arena_copy(&job->arena, a->scan.scan.index.first);
-		job->scan.index.end = arena_copy(&job->arena, a->scan.scan.index.end);
-		job->scan.filter.prefix = arena_copy(&job->arena, a->scan.scan.filter.prefix);
-		job->scan.after.key = arena_copy(&job->arena, a->scan.scan.after.key);
-	} else if (a->kind == ACT_DROP) {
-		job->token = a->drop.token;
-		job->partition = a->drop.partition;
-	} else {
-		job->token = a->write.token;
-		job->put_count = a->write.count;
-		job->puts = arena_alloc(&job->arena, a->write.count * sizeof job->puts[0]);
-		memcpy(job->puts, a->write.puts, a->write.count * sizeof job->puts[0]);
-		for (uint32_t i = 0; i < job->put_count; i++) {
-			job->puts[i].key.key = arena_copy(&job->arena, job->puts[i].key.key);
-			job->puts[i].value = arena_copy(&job->arena, job->puts[i].value);
-		}
-	}
-	ilist_push_back(&n->jobs, &job->link);
-}
-
-static void job_free(struct job *job)
-{
-	arena_release(&job->arena);
-	free(job);
 }
 
 /* ---- carrying out ---- */
@@ -161,7 +37,7 @@ static void frame_send(struct cluster *c, node_id from, node_id to, const struct
 	struct frame *f = xcalloc(1, sizeof *f);
 	f->from = from;
 	f->to = to;
-	assert_int_equal(codec_encode(m, &f->bytes), KV_OK);
+	host_encode(m, &f->bytes);
 	c->nodes[from].sent_bytes += f->bytes.size;
 	c->nodes[from].sent_trees += !m->reply && (m->opcode == OP_TREE_LEAVES || m->opcode == OP_TREE_KEYS);
 	ilist_push_back(list, &f->link);
@@ -236,11 +112,11 @@ static void carry_out(struct cluster *c, node_id i)
 		else if (a->kind == ACT_TRACE && c->trace_count < TRACES)
 			note_timeline(&c->traces[c->trace_count++], i, a->trace.timeline);
 		else if (a->kind == ACT_READ || a->kind == ACT_WRITE || a->kind == ACT_DROP || a->kind == ACT_SCAN)
-			job_add(n, a);
+			ilist_push_back(&n->jobs, &disk_work_new(a)->link);
 		else if (a->kind == ACT_SAVE_MAP && c->save_maps && !n->saved)
-			n->saved = cluster_map_new(a->save_map.map);
+			n->saved = disk_work_new(a);
 		else if (a->kind == ACT_CATALOG && c->save_maps && !n->offered)
-			n->offered = catalog_ref(a->catalog);
+			n->offered = disk_work_new(a);
 		n->stopped |= a->kind == ACT_STOP;
 		n->hurries += a->kind == ACT_HURRY;
 		c->saves += a->kind == ACT_SAVE_MAP;
@@ -263,173 +139,42 @@ void tell(struct cluster *c, node_id from, node_id to, const struct msg *m)
 
 static void frame_deliver(struct cluster *c, const struct frame *f)
 {
-	static const struct frame_limits limits = {
-		.meta_max = META_SIZE_MAX, .meta_admin_max = META_SIZE_ADMIN_MAX, .value_max = PAGE_SIZE_MAX};
-	struct frame_header h;
-	assert_int_equal(frame_header_decode(f->bytes.data, &limits, &h), FRAME_OK);
-	struct arena arena = ARENA_INIT(codec_arena_max(h.meta_size));
-	struct slice meta = slice_of(f->bytes.data + FRAME_HEADER_SIZE, h.meta_size);
-	struct slice value = slice_of(meta.data + meta.size, h.value_size);
+	struct arena arena = ARENA_INIT(0);
 	struct msg m;
-	assert_int_equal(codec_decode(&h, meta, value, &arena, &m), KV_OK);
+	host_decode(buf_slice(&f->bytes), &arena, &m);
 	if (c->nodes[f->to].core)
 		tell(c, f->from, f->to, &m);
 	arena_release(&arena);
 }
 
-static bool passes(const struct disk_filter *f, const struct disk_key *key)
+/** Ends JOB, which is in no list. False if it is NULL. */
+static bool do_job(struct cluster *c, node_id i, struct disk_work *job)
 {
-	return !f->on ||
-	       ((f->all_buckets || key->bucket == f->bucket) && (f->leaf_end == 0 || key->leaf < f->leaf_end) &&
-		key->key.size >= f->prefix.size + f->tail_size &&
-		slice_equal(slice_of(key->key.data, f->prefix.size), f->prefix));
-}
-
-static void do_scan(struct cluster *c, node_id i, const struct job *job)
-{
-	const struct node *n = &c->nodes[i];
-	const struct disk_scan *s = &job->scan;
-	struct disk_row *rows = xcalloc(s->rows_max, sizeof rows[0]);
-	uint32_t count = 0;
-	size_t bytes = 0;
-	bool done = true;
-	for (size_t k = 0; k < n->row_count; k++) {
-		const struct disk_key *key = &n->rows[k].key;
-		bool in_range = key->table == s->table &&
-				(s->onward ? key->partition >= s->partition : key->partition == s->partition) &&
-				(s->table == DISK_DATA || key->target == s->target) &&
-				(!s->one_leaf || key->leaf == s->leaf) &&
-				(s->name_end.size == 0 || slice_compare(key->key, s->name_end) < 0);
-		struct disk_key after = s->after;
-		after.target = s->table == DISK_DATA ? 0 : s->target;
-		if (!in_range || !passes(&s->filter, key) || (s->has_after && key_compare(key, &after) <= 0))
-			continue;
-		done = count < s->rows_max && (count == 0 || bytes < s->bytes_max);
-		if (!done)
-			break;
-		bytes += key->key.size + n->rows[k].value->size;
-		rows[count++] = (struct disk_row){.key = *key, .value = blob_slice(n->rows[k].value)};
-	}
-	struct node_event ev = {.kind = EV_SCAN_DONE, .scan = {job->token, count, rows, done}};
+	if (!job)
+		return false;
+	job->sync = true;
+	job->unreadable = job->look && c->nodes[i].unreadable;
+	struct node_event ev = disk_work_finish(job, c->nodes[i].store);
 	step(c, i, &ev);
-	free(rows);
+	disk_work_free(job);
+	return true;
 }
 
-/** Returns the records of all partitions, wanted or not. */
-static void do_index_scan(struct cluster *c, node_id i, const struct job *job)
-{
-	const struct node *n = &c->nodes[i];
-	const struct disk_index_scan *s = &job->scan.index;
-	struct disk_row *rows = xcalloc(job->scan.rows_max, sizeof rows[0]);
-	uint32_t count = 0;
-	bool done = true;
-	for (size_t k = 0; k < n->row_count && done; k++) {
-		const struct stored *row = &n->rows[s->reverse ? n->row_count - 1 - k : k];
-		struct disk_key key = row->key;
-		if (key.table != DISK_INDEX || key.target != 0 || key.bucket != s->bucket ||
-		    slice_compare(key.key, s->first) < 0 ||
-		    (s->end.size > 0 && slice_compare(key.key, s->end) >= 0))
-			continue;
-		key.table = DISK_DATA;
-		key.partition = load_le16(row->value->data);
-		key.leaf = load_le16(row->value->data + 2);
-		const struct stored *record = row_find(n, &key);
-		done = count < job->scan.rows_max;
-		if (done)
-			rows[count++] =
-				(struct disk_row){.key = key, .value = blob_slice(record ? record->value : NULL)};
-	}
-	step(c, i, &(struct node_event){.kind = EV_SCAN_DONE, .scan = {job->token, count, rows, done}});
-	free(rows);
-}
-
-static void do_drop(struct node *n, uint16_t partition)
-{
-	for (size_t k = n->row_count; k-- > 0;) {
-		const struct disk_key *key = &n->rows[k].key;
-		if (key->partition == partition && key->table != DISK_HINT && key->table != DISK_META &&
-		    key->table != DISK_INDEX)
-			row_remove(n, k);
-	}
-}
-
-static void do_job(struct cluster *c, node_id i, struct job *job)
-{
-	struct node *n = &c->nodes[i];
-	if (job->kind == ACT_SCAN && job->scan.table == DISK_INDEX) {
-		do_index_scan(c, i, job);
-	} else if (job->kind == ACT_SCAN) {
-		do_scan(c, i, job);
-	} else if (job->kind == ACT_READ) {
-		bool unreadable = job->look && n->unreadable;
-		const struct stored *row = unreadable ? NULL : row_find(n, &job->key);
-		struct blob *value = row ? blob_ref(row->value) : NULL;
-		struct node_event ev = {.kind = EV_READ_DONE,
-					.read = {.token = job->token,
-						 .found = row != NULL,
-						 .unreadable = unreadable,
-						 .value = blob_slice(value)}};
-		step(c, i, &ev);
-		blob_unref(value);
-	} else {
-		if (job->kind == ACT_DROP)
-			do_drop(n, job->partition);
-		for (uint32_t k = 0; k < job->put_count; k++)
-			row_put(n, &job->puts[k]);
-		struct node_event ev = {.kind = EV_WRITE_DONE, .write.token = job->token};
-		step(c, i, &ev);
-	}
-}
-
-static struct job *next_job(struct node *n)
+static struct disk_work *next_job(struct node *n)
 {
 	for (struct ilink *l = ilist_first(&n->jobs); l; l = ilist_next(&n->jobs, l)) {
-		struct job *job = container_of(l, struct job, link);
-		bool writes = job->kind == ACT_WRITE || job->kind == ACT_DROP;
-		if (!(writes ? n->hold_writes : n->hold_reads)) {
+		if (!(disk_work_writes(disk_work_of(l)) ? n->hold_writes : n->hold_reads)) {
 			ilist_remove(l);
-			return job;
+			return disk_work_of(l);
 		}
 	}
 	return NULL;
 }
 
-static void put_in_force(struct cluster *c, node_id i, const struct map_desc *map)
-{
-	struct node_event ev = {.kind = EV_MAP_SAVED, .map.map = map};
-	step(c, i, &ev);
-}
-
-static bool map_is_saved(struct cluster *c, node_id i)
-{
-	struct cluster_map *map = c->nodes[i].saved;
-	if (!map || !c->nodes[i].core)
-		return false;
-	c->nodes[i].saved = NULL;
-	put_in_force(c, i, &map->desc);
-	cluster_map_free(map);
-	return true;
-}
-
-static bool catalog_is_offered(struct cluster *c, node_id i)
-{
-	const struct catalog *catalog = TAKE_PTR(c->nodes[i].offered);
-	if (!catalog)
-		return false;
-	step(c, i, &(struct node_event){.kind = EV_CATALOG, .catalog = catalog});
-	catalog_unref(catalog);
-	return true;
-}
-
 void do_one_job(struct cluster *c, node_id i)
 {
-	struct ilink *link = ilist_pop_front(&c->nodes[i].jobs);
-	if (!link)
-		return;
-	struct job *job = container_of(link, struct job, link);
-	do_job(c, i, job);
-	job_free(job);
-	run(c);
+	if (do_job(c, i, disk_work_of(ilist_pop_front(&c->nodes[i].jobs))))
+		run(c);
 }
 
 void run(struct cluster *c)
@@ -444,14 +189,9 @@ void run(struct cluster *c)
 			busy = true;
 		}
 		for (node_id i = 0; i < c->node_count; i++) {
-			busy |= map_is_saved(c, i);
-			busy |= catalog_is_offered(c, i);
-			struct job *job = c->nodes[i].core ? next_job(&c->nodes[i]) : NULL;
-			if (!job)
-				continue;
-			do_job(c, i, job);
-			job_free(job);
-			busy = true;
+			busy |= do_job(c, i, TAKE_PTR(c->nodes[i].saved));
+			busy |= do_job(c, i, TAKE_PTR(c->nodes[i].offered));
+			busy |= do_job(c, i, next_job(&c->nodes[i]));
 		}
 	}
 }
@@ -495,39 +235,18 @@ void release_kept(struct cluster *c)
 
 /* ---- life ---- */
 
-static hlc_t stored_limit(const struct node *n)
-{
-	hlc_t limit = 0;
-	for (size_t k = 0; k < n->row_count; k++) {
-		struct slice name = n->rows[k].key.key;
-		if (n->rows[k].key.table == DISK_META && name.size > 9 && memcmp(name.data, "hlc_limit", 9) == 0)
-			memcpy(&limit, n->rows[k].value->data, sizeof limit);
-	}
-	return limit;
-}
-
 void start_node(struct cluster *c, node_id i, const struct map_desc *map)
 {
 	struct node *n = &c->nodes[i];
-	n->incarnation++;
-	struct core_config config = {.seed = i + 1u,
-				     .shard_count = 1,
-				     .node = c->map_nodes[i].uuid,
-				     .incarnation = n->incarnation,
-				     .boot_nonce = 100 * n->incarnation + i,
-				     .name = c->map_nodes[i].name,
-				     .peer_address = c->map_nodes[i].peer_address,
-				     .client_address = c->map_nodes[i].client_address,
-				     .weight = 1,
-				     .features = c->features,
-				     .keeps_spare = c->keeps_spare,
-				     .hlc_limit = stored_limit(n),
-				     .hints_max = c->hints_max,
-				     .record_cache_bytes = c->record_cache_bytes,
-				     .slow_us = c->slow_us,
-				     .gc_grace_ms = c->gc_grace_ms,
-				     .gc_interval_us = c->gc_interval_us,
-				     .map = map};
+	struct core_config config = host_config(i, ++n->incarnation, map);
+	config.features = c->features;
+	config.keeps_spare = c->keeps_spare;
+	config.hlc_limit = disk_hlc_limit(n->store, 1);
+	config.hints_max = c->hints_max;
+	config.record_cache_bytes = c->record_cache_bytes;
+	config.slow_us = c->slow_us;
+	config.gc_grace_ms = c->gc_grace_ms;
+	config.gc_interval_us = c->gc_interval_us;
 	n->core = node_core_new(&config);
 	n->core->driver->next_us = USEC_NEVER; /* the test changes the map */
 	node_core_start(n->core, now_of(c, i), &n->actions);
@@ -539,12 +258,9 @@ void crash(struct cluster *c, node_id i)
 	struct node *n = &c->nodes[i];
 	node_core_free(n->core);
 	n->core = NULL;
-	struct ilink *link;
-	while ((link = ilist_pop_front(&n->jobs)))
-		job_free(container_of(link, struct job, link));
-	cluster_map_free(n->saved);
-	n->saved = NULL;
-	catalog_unref(TAKE_PTR(n->offered));
+	disk_work_free_all(&n->jobs);
+	disk_work_free(TAKE_PTR(n->saved));
+	disk_work_free(TAKE_PTR(n->offered));
 }
 
 /* ---- maps ---- */
@@ -585,7 +301,10 @@ void end_move(struct cluster *c)
 	give_up_move(c);
 }
 
-void give_map(struct cluster *c, node_id i) { put_in_force(c, i, &c->map); }
+void give_map(struct cluster *c, node_id i)
+{
+	step(c, i, &(struct node_event){.kind = EV_MAP_SAVED, .map.map = &c->map});
+}
 
 void give_map_to_all(struct cluster *c)
 {
@@ -614,10 +333,13 @@ struct cluster *cluster_make(uint32_t node_count)
 	c->mono_us = START_MONO_US;
 	ilist_init(&c->frames);
 	ilist_init(&c->kept);
-	describe_map(c);
-	for (node_id i = 0; i < node_count; i++) {
+	c->looks = xmalloc(sizeof *c->looks);
+	ilist_init(c->looks);
+	c->map = host_map(node_count, /* stride= */ 0, c->map_nodes, c->rows, c->epochs);
+	for (node_id i = 0; i < NODES; i++) {
 		actions_init(&c->nodes[i].actions);
 		ilist_init(&c->nodes[i].jobs);
+		c->nodes[i].store = store_mem_new(i);
 	}
 	return c;
 }
@@ -643,14 +365,14 @@ void frames_free(struct ilist *frames)
 
 void cluster_free(struct cluster *c)
 {
-	for (node_id i = 0; i < c->node_count; i++) {
+	for (node_id i = 0; i < NODES; i++) {
 		struct node *n = &c->nodes[i];
 		crash(c, i);
 		actions_release(&n->actions);
-		while (n->row_count > 0)
-			row_remove(n, 0);
-		free(n->rows);
+		store_close(n->store);
 	}
+	disk_work_free_all(c->looks);
+	free(c->looks);
 	frames_free(&c->frames);
 	frames_free(&c->kept);
 	buf_release(&c->value);
@@ -671,13 +393,38 @@ struct disk_key data_key(const char *key)
 				 .key = slice_str(key)};
 }
 
+void row_put(struct node *n, const struct disk_put *put) { disk_apply(n->store, put, 1); }
+
+void row_damage(struct node *n, const struct disk_key *key, size_t at)
+{
+	struct disk_work *row = disk_work_read(key);
+	disk_work_carry_out(row, n->store);
+	assert_true(row->found);
+	row->value.data[at % row->value.size] ^= 1;
+	row_put(n, &(struct disk_put){.key = *key, .value = buf_slice(&row->value)});
+	disk_work_free(row);
+}
+
+static const struct disk_work *look(const struct cluster *c, node_id i, struct disk_work *work)
+{
+	disk_work_carry_out(work, c->nodes[i].store);
+	ilist_push_back(c->looks, &work->link);
+	return work;
+}
+
+const struct disk_work *rows_on_disk(const struct cluster *c, node_id i, struct disk_scan scan)
+{
+	scan.rows_max = scan.bytes_max = UINT32_MAX;
+	return look(c, i, disk_work_scan(&scan));
+}
+
 struct record on_disk(const struct cluster *c, node_id i, const char *key)
 {
 	struct disk_key at = data_key(key);
-	const struct stored *row = row_find(&c->nodes[i], &at);
+	const struct disk_work *row = look(c, i, disk_work_read(&at));
 	struct record rec = {0};
-	if (row)
-		assert_int_equal(record_decode(blob_slice(row->value), &rec), KV_OK);
+	if (row->found)
+		assert_int_equal(record_decode(buf_slice(&row->value), &rec), KV_OK);
 	return rec;
 }
 
@@ -746,15 +493,9 @@ struct msg kept_msg(const struct cluster *c, struct arena *arena)
 {
 	struct ilink *link = ilist_first(&c->kept);
 	assert_non_null(link);
-	const struct frame *f = container_of(link, struct frame, link);
-	static const struct frame_limits limits = {
-		.meta_max = META_SIZE_MAX, .meta_admin_max = META_SIZE_ADMIN_MAX, .value_max = PAGE_SIZE_MAX};
-	struct frame_header h;
-	assert_int_equal(frame_header_decode(f->bytes.data, &limits, &h), FRAME_OK);
-	*arena = ARENA_INIT(codec_arena_max(h.meta_size));
-	struct slice meta = slice_of(f->bytes.data + FRAME_HEADER_SIZE, h.meta_size);
+	*arena = ARENA_INIT(0);
 	struct msg m;
-	assert_int_equal(codec_decode(&h, meta, slice_of(meta.data + meta.size, h.value_size), arena, &m), KV_OK);
+	host_decode(buf_slice(&container_of(link, struct frame, link)->bytes), arena, &m);
 	return m;
 }
 

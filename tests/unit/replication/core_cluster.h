@@ -14,9 +14,9 @@
 #include "replication/core/actions.h"
 #include "replication/model/cluster_map.h"
 #include "replication/model/record.h"
-#include "replication/node_core.h"
+#include "tests/support/host.h"
 
-enum { NODES = 6, PARTITIONS = 16, REPLICAS = 3, RULES = 8, CLIENT = 7, TRACES = 16 };
+enum { NODES = 6, PARTITIONS = HOST_PARTITIONS, REPLICAS = HOST_REPLICAS, RULES = 8, CLIENT = 7, TRACES = 16 };
 
 #define START_MONO_US (10 * USEC_PER_SEC)
 #define START_WALL_US (1700000000 * USEC_PER_SEC)
@@ -29,39 +29,18 @@ struct frame {
 	struct buf bytes;
 };
 
-/** What a disk has been asked for. */
-struct job {
-	struct ilink link;
-	enum action_kind kind;
-	uint64_t token;
-	struct disk_key key; /* read */
-	bool look;           /* the same */
-	struct disk_scan scan;
-	uint32_t put_count;
-	struct disk_put *puts;
-	uint16_t partition; /* drop */
-	struct arena arena; /* of all slices */
-};
-
-struct stored {
-	struct disk_key key;
-	struct blob *name, *value;
-};
-
 struct node {
 	struct node_core *core; /* NULL while down */
 	struct actions actions;
 	uint64_t incarnation;
-	usec_t wall_us; /* ahead of the others' */
-	struct ilist jobs;
+	usec_t wall_us;      /* ahead of the others' */
+	struct store *store; /* what is in it is durable */
+	struct ilist jobs;   /* of struct disk_work */
 	bool hold_writes, hold_reads;
-	bool unreadable;               /* looks find the disk so */
-	bool disk_low;                 /* nearly full */
-	bool disk_exhausted;           /* and half of its reserve is used up */
-	struct cluster_map *saved;     /* a map on its way to its disk */
-	const struct catalog *offered; /* a catalog on its way to its core */
-	struct stored *rows;
-	size_t row_count;
+	bool unreadable;                   /* looks find the disk so */
+	bool disk_low;                     /* nearly full */
+	bool disk_exhausted;               /* and half of its reserve is used up */
+	struct disk_work *saved, *offered; /* a map on its way to its disk, a catalog on its way to its core */
 	bool stopped;
 	uint32_t hurries;    /* times the disk was told that somebody waits */
 	uint64_t sent_bytes; /* of frames to other nodes */
@@ -88,6 +67,7 @@ struct cluster {
 	uint32_t node_count;
 	usec_t mono_us;
 	struct ilist frames, kept;
+	struct ilist *looks; /* of struct disk_work: what tests have read from the disks */
 	struct rule rules[RULES];
 	size_t rule_count;
 	uint64_t hints_max;
@@ -189,8 +169,13 @@ void frames_free(struct ilist *frames);
 /* ---- the disks ---- */
 
 struct disk_key data_key(const char *key);
-struct stored *row_find(const struct node *n, const struct disk_key *key);
 void row_put(struct node *n, const struct disk_put *put);
+
+/** Flips a bit in byte AT, modulo its size, of the row's value. */
+void row_damage(struct node *n, const struct disk_key *key, size_t at);
+
+/** All rows on node I's disk that SCAN finds, whatever its limits. They live as long as the cluster. */
+const struct disk_work *rows_on_disk(const struct cluster *c, node_id i, struct disk_scan scan);
 
 /** The record of KEY on node I's disk; ver none if there is none. */
 struct record on_disk(const struct cluster *c, node_id i, const char *key);

@@ -4,57 +4,20 @@
 #include "tests/unit/replication/ledger_bench.h"
 
 #include "proto/keyhash.h"
-#include "server/disk/diskkey.h"
 
 static void add_job(struct bench *b, const struct action *a)
 {
-	if (b->job_count == b->job_capacity) {
-		b->job_capacity = b->job_capacity * 2 + 16;
-		b->jobs = xrealloc(b->jobs, b->job_capacity * sizeof b->jobs[0]);
-	}
-	struct bench_job *job = &b->jobs[b->job_count++];
-	*job = (struct bench_job){.kind = a->kind};
-	if (a->kind == ACT_READ) {
-		job->token = a->read.token;
-		job->table = a->read.key.table;
-		diskkey_encode(&job->first, &a->read.key);
-	} else if (a->kind == ACT_SCAN) {
-		job->token = a->scan.token;
-		job->table = a->scan.scan.table;
-		job->rows_max = a->scan.scan.rows_max;
-		job->bytes_max = a->scan.scan.bytes_max;
-		diskkey_range(&a->scan.scan, &job->first, &job->end);
-		job->filter = diskkey_filter(&a->scan.scan.filter);
-	} else {
-		job->token = a->write.token;
-	}
-}
-
-/** The write as the engine takes it, in the job just added: carried out now, or kept for later. */
-static void apply(struct bench *b, const struct action *a)
-{
-	struct bench_job *job = &b->jobs[b->job_count - 1];
-	job->op_count = a->write.count;
-	job->ops = xcalloc(a->write.count, sizeof job->ops[0]);
+	struct disk_work *job = disk_work_new(a);
+	ilist_push_back(&b->jobs, &job->link);
+	b->job_count++;
+	if (a->kind != ACT_WRITE)
+		return;
 	b->last_puts = 0;
-	for (uint32_t i = 0; i < a->write.count; i++) {
-		const struct disk_put *put = &a->write.puts[i];
-		b->last_puts += put->key.table != DISK_TREE;
-		size_t before = job->first.size;
-		diskkey_encode(&job->first, &put->key);
-		job->ops[i] = (struct store_op){.table = diskkey_table(put->key.table), .remove = put->remove};
-		job->ops[i].key.size = job->first.size - before;
-		job->ops[i].value.size = put->value.size;
-		buf_append_slice(&job->first, put->value);
-	}
-	const uint8_t *at = job->first.data;
-	for (uint32_t i = 0; i < a->write.count; i++) {
-		job->ops[i].key.data = at;
-		job->ops[i].value.data = at + job->ops[i].key.size;
-		at += job->ops[i].key.size + job->ops[i].value.size;
-	}
+	for (uint32_t i = 0; i < a->write.count; i++)
+		b->last_puts += a->write.puts[i].key.table != DISK_TREE;
+	job->sync = b->late || !b->lazy;
 	if (!b->late)
-		assert_int_equal(store_write(b->store, job->ops, job->op_count, !b->lazy), KV_OK);
+		disk_work_carry_out(job, b->store);
 }
 
 /** Adds a page to what has been seen. */
@@ -88,8 +51,6 @@ static void carry_out(struct bench *b)
 		const struct action *a = &b->actions.items[i];
 		if (a->kind == ACT_WRITE || a->kind == ACT_READ || a->kind == ACT_SCAN)
 			add_job(b, a);
-		if (a->kind == ACT_WRITE)
-			apply(b, a);
 		if (a->kind == ACT_REPLY)
 			note_reply(b, &a->reply.msg->result);
 		bool is_answer =
@@ -116,106 +77,41 @@ void bench_step(struct bench *b, struct node_event *ev)
 	carry_out(b);
 }
 
-struct page {
-	enum disk_table table;
-	struct arena copies;
-	struct disk_row *rows;
-	uint32_t count;
-};
-
-static void take_row(void *owner, const struct store_row *row)
+static void do_job(struct bench *b, struct disk_work *job)
 {
-	struct page *p = owner;
-	assert_true(diskkey_decode(p->table, arena_copy(&p->copies, row->key), &p->rows[p->count].key));
-	p->rows[p->count++].value = arena_copy(&p->copies, row->value);
-}
-
-static void do_scan(struct bench *b, const struct bench_job *job)
-{
-	struct page p = {job->table, ARENA_INIT(64 << 20), xcalloc(job->rows_max, sizeof *p.rows), 0};
-	const struct row_read query = {diskkey_table(job->table),
-				       buf_slice(&job->first),
-				       buf_slice(&job->end),
-				       &job->filter,
-				       job->rows_max,
-				       job->bytes_max};
-	bool done;
-	assert_int_equal(row_read(b->store, &query, take_row, &p, &done), KV_OK);
-	bench_step(b, &(struct node_event){.kind = EV_SCAN_DONE, .scan = {job->token, p.count, p.rows, done}});
-	arena_release(&p.copies);
-	free(p.rows);
-}
-
-static void do_job(struct bench *b, const struct bench_job *job)
-{
-	if (job->kind == ACT_SCAN) {
-		do_scan(b, job);
-	} else if (job->kind == ACT_READ) {
-		CLEANUP(buf_release) struct buf value = BUF_INIT;
-		enum kv_status status =
-			store_get(b->store, diskkey_table(job->table), buf_slice(&job->first), false, &value);
-		struct node_event ev = {
-			.kind = EV_READ_DONE,
-			.read = {.token = job->token, .found = status == KV_OK, .value = buf_slice(&value)}};
-		bench_step(b, &ev);
-	} else {
-		if (b->late)
-			assert_int_equal(store_write(b->store, job->ops, job->op_count, /* sync= */ true), KV_OK);
-		else if (b->lazy)
-			assert_int_equal(store_mem_sync(b->store), KV_OK);
-		struct node_event ev = {.kind = EV_WRITE_DONE, .write = {.token = job->token}};
-		bench_step(b, &ev);
-	}
-}
-
-static void free_job(struct bench_job *job)
-{
-	buf_release(&job->first);
-	buf_release(&job->filter.bytes);
-	buf_release(&job->end);
-	free(job->ops);
+	ilist_remove(&job->link);
+	b->job_count--;
+	struct node_event ev = disk_work_finish(job, b->store);
+	if (job->kind == ACT_WRITE && b->lazy)
+		assert_int_equal(store_mem_sync(b->store), KV_OK);
+	bench_step(b, &ev);
+	disk_work_free(job);
 }
 
 /** Does what is to be done, but for the loading of the ledger with all else. */
 static void settle(struct bench *b, bool but_ledger)
 {
-	for (size_t at = 0; at < b->job_count;) {
-		bool write = b->jobs[at].kind == ACT_WRITE;
-		bool held = b->hold_scans && b->jobs[at].kind == ACT_SCAN;
-		bool late = but_ledger && b->jobs[at].table == DISK_LEDGER;
-		if (held || (write ? b->hold_writes : late)) {
-			at++;
+	for (struct ilink *at = ilist_first(&b->jobs); at;) {
+		struct disk_work *job = disk_work_of(at);
+		bool held = b->hold_scans && job->kind == ACT_SCAN;
+		bool late = but_ledger && job->table == DISK_LEDGER;
+		if (held || (job->kind == ACT_WRITE ? b->hold_writes : late)) {
+			at = ilist_next(&b->jobs, at);
 			continue;
 		}
-		struct bench_job job = b->jobs[at];
-		memmove(&b->jobs[at], &b->jobs[at + 1], (b->job_count - at - 1) * sizeof b->jobs[0]);
-		b->job_count--;
-		do_job(b, &job);
-		free_job(&job);
-		at = 0;
+		do_job(b, job);
+		at = ilist_first(&b->jobs);
 	}
-}
-
-static void take_job(struct bench *b, size_t at, struct bench_job *ret)
-{
-	*ret = b->jobs[at];
-	memmove(&b->jobs[at], &b->jobs[at + 1], (b->job_count - at - 1) * sizeof b->jobs[0]);
-	b->job_count--;
 }
 
 void bench_one(struct bench *b, struct rng *rng)
 {
 	if (b->job_count == 0)
 		return;
-	size_t at = (size_t)rng_below(rng, b->job_count);
-	for (size_t i = 0; b->jobs[at].kind == ACT_WRITE && i < at; i++) {
-		if (b->jobs[i].kind == ACT_WRITE)
-			at = i;
-	}
-	struct bench_job job;
-	take_job(b, at, &job);
-	do_job(b, &job);
-	free_job(&job);
+	struct ilink *at = ilist_first(&b->jobs), *write = NULL; /* the first one */
+	for (uint64_t skip = rng_below(rng, b->job_count); skip > 0; skip--, at = ilist_next(&b->jobs, at))
+		write = !write && disk_work_of(at)->kind == ACT_WRITE ? at : write;
+	do_job(b, disk_work_of(write && disk_work_of(at)->kind == ACT_WRITE ? write : at));
 }
 
 void bench_settle(struct bench *b) { settle(b, /* but_ledger= */ false); }
@@ -235,39 +131,14 @@ static void confirm_clock(struct bench *b)
 
 void bench_begin(struct bench *b)
 {
-	static const node_id all[NODES] = {0, 1, 2};
-	static node_id rows[PARTITIONS * NODES];
-	static uint64_t epochs[PARTITIONS];
-	struct map_node nodes[NODES] = {0};
-	for (node_id i = 0; i < NODES; i++) {
-		nodes[i] = (struct map_node){.index = i, .state = NODE_NORMAL, .name = slice_str("n"), .weight = 1};
-		nodes[i].peer_address = nodes[i].client_address = slice_str("n:1");
-		nodes[i].uuid.bytes[0] = (uint8_t)(i + 1);
-	}
-	for (uint32_t p = 0; p < PARTITIONS; p++) {
-		epochs[p] = 1;
-		memcpy(&rows[p * NODES], all, sizeof all);
-	}
-	struct map_desc map = {.name = slice_str("test"),
-			       .epoch = 1,
-			       .partitions = PARTITIONS,
-			       .replicas = NODES,
-			       .node_count = NODES,
-			       .nodes = nodes,
-			       .rows = rows,
-			       .config_epochs = epochs,
-			       .voter_count = 1};
-	map.cluster.bytes[0] = 9;
-	struct core_config config = {.seed = 1,
-				     .shard = b->shard,
-				     .shard_count = b->shard_count,
-				     .node = nodes[0].uuid,
-				     .incarnation = ++b->starts,
-				     .boot_nonce = b->starts,
-				     .map = &map,
-				     .buggify_seed = b->buggify,
-				     .peer_address = slice_str("n:1"),
-				     .client_address = slice_str("n:1")};
+	node_id rows[PARTITIONS * NODES];
+	uint64_t epochs[PARTITIONS];
+	struct map_node nodes[NODES];
+	struct map_desc map = host_map(NODES, /* stride= */ 0, nodes, rows, epochs);
+	struct core_config config = host_config(0, ++b->starts, &map);
+	config.shard = b->shard;
+	config.shard_count = b->shard_count;
+	config.buggify_seed = b->buggify;
 	b->core = node_core_new(&config);
 	node_core_start(b->core, now_of(b), &b->actions);
 	carry_out(b);
@@ -284,6 +155,7 @@ struct bench *bench_new_on(struct store *store)
 	b->shard_count = 1;
 	b->store = store;
 	actions_init(&b->actions);
+	ilist_init(&b->jobs);
 	bench_begin(b);
 	bench_settle(b);
 	return b;
@@ -291,8 +163,7 @@ struct bench *bench_new_on(struct store *store)
 
 void bench_end(struct bench *b)
 {
-	for (size_t i = 0; i < b->job_count; i++)
-		free_job(&b->jobs[i]);
+	disk_work_free_all(&b->jobs);
 	b->job_count = 0;
 	node_core_free(b->core);
 	actions_reset(&b->actions);
@@ -305,7 +176,6 @@ void bench_free(struct bench *b)
 	buf_release(&b->cursor);
 	actions_release(&b->actions);
 	store_close(b->store);
-	free(b->jobs);
 	free(b);
 }
 

@@ -5,27 +5,14 @@
 #ifndef KV_TESTS_UNIT_LEDGER_BENCH_H
 #define KV_TESTS_UNIT_LEDGER_BENCH_H
 
-#include "replication/node_core.h"
-#include "storage/row_read.h"
 #include "storage/store_mem.h"
+#include "tests/support/host.h"
 
-enum { NODES = 3, PARTITIONS = 16, PEER = 1, CLIENT = 7 };
+enum { NODES = HOST_REPLICAS, PARTITIONS = HOST_PARTITIONS, PEER = 1, CLIENT = 7 };
 
 #define START_MONO_US (10 * USEC_PER_SEC)
 #define START_MS      1700000000000ull
 #define ITEMS_MAX     2048u
-
-/** What the disk has been asked for and not answered yet. */
-struct bench_job {
-	enum action_kind kind;
-	uint64_t token;
-	enum disk_table table;
-	struct buf first, end;
-	struct row_filter filter;
-	uint32_t rows_max, bytes_max;
-	struct store_op *ops; /* of a write that is still to be made; slices point into first */
-	uint32_t op_count;
-};
 
 /** An item of a page, with bytes of its own. */
 struct bench_seen {
@@ -41,8 +28,8 @@ struct bench {
 	uint64_t starts;
 	uint32_t shard, shard_count; /* settable, for the next start */
 	usec_t mono_us;              /* settable: time passes */
-	struct bench_job *jobs;
-	size_t job_count, job_capacity;
+	struct ilist jobs;           /* of struct disk_work: asked for and not answered yet */
+	size_t job_count;
 	bool hold_writes; /* settable: writes are not answered */
 	bool hold_scans;  /* settable: scans are not answered */
 	bool lazy;        /* settable: writes are durable when they are answered, not at once; store_mem only */

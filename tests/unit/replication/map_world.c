@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
-#include "base/blob.h"
-#include "replication/node_core.h"
+#include "storage/store_mem.h"
 #include "tests/unit/replication/map_world.h"
 
 enum event_at { AT_MESSAGE, AT_DISK, AT_READ, AT_TICK };
@@ -12,24 +11,9 @@ struct event {
 	enum event_at kind;
 	node_id node;
 	uint32_t boot;
-	/* message */
-	node_id from;
-	struct msg msg;
-	struct cluster_map *map; /* that msg points to, or NULL */
-	struct arena arena;
-	/* read, scan */
-	uint64_t token;
-	bool is_scan, found;
-	struct buf value;
-};
-
-struct disk_job {
-	struct ilink link;
-	uint64_t token;
-	uint32_t count;
-	struct world_row puts[4];
-	bool removes[4];
-	struct cluster_map *map; /* to be saved, or NULL */
+	node_id from;     /* of a message, */
+	struct buf frame; /* and its bytes */
+	struct disk_work *read;
 };
 
 static struct event *event_new(struct world *w, enum event_at kind, node_id node, usec_t at_us)
@@ -38,69 +22,24 @@ static struct event *event_new(struct world *w, enum event_at kind, node_id node
 	e->kind = kind;
 	e->node = node;
 	e->boot = w->nodes[node].boot;
-	e->arena = ARENA_INIT(1 << 20);
 	iheap_add(&w->events, &e->item, at_us);
 	return e;
 }
 
 static void event_free(struct event *e)
 {
-	cluster_map_free(e->map);
-	arena_release(&e->arena);
-	buf_release(&e->value);
+	buf_release(&e->frame);
+	disk_work_free(e->read);
 	free(e);
 }
 
 /* ---- network ---- */
 
-static void keep_text(struct event *e, struct slice *text) { *text = arena_copy(&e->arena, *text); }
-
-static void keep_self(struct event *e, struct map_node *node)
+static bool is_about_the_map(uint16_t opcode)
 {
-	keep_text(e, &node->name);
-	keep_text(e, &node->peer_address);
-	keep_text(e, &node->client_address);
-	keep_text(e, &node->zone);
-}
-
-/** A copy that stands alone; false for what these tests have no use for. */
-static bool keep_message(struct event *e, const struct msg *m)
-{
-	const struct map_desc **map = NULL;
-	e->msg = *m;
-	switch (m->opcode) {
-	case OP_HEARTBEAT:
-		return true;
-	case OP_MAP_PREPARE:
-	case OP_MAP_ACCEPT:
-		map = &e->msg.vote.map;
-		break;
-	case OP_MAP_PUSH:
-	case OP_MAP_PULL:
-		map = &e->msg.map.map;
-		break;
-	case OP_INIT_RESERVE:
-		keep_text(e, &e->msg.init.from_address);
-		keep_text(e, &e->msg.init.message);
-		keep_self(e, &e->msg.init.self);
-		return true;
-	case OP_JOIN:
-		keep_text(e, &e->msg.join.token);
-		keep_text(e, &e->msg.join.message);
-		keep_self(e, &e->msg.join.self);
-		return true;
-	case OP_CLUSTER_CHANGE:
-		keep_text(e, &e->msg.change.address);
-		keep_text(e, &e->msg.change.client_address);
-		return true;
-	default:
-		return false;
-	}
-	if (*map) {
-		e->map = cluster_map_new(*map);
-		*map = &e->map->desc;
-	}
-	return true;
+	return opcode == OP_HEARTBEAT || opcode == OP_MAP_PREPARE || opcode == OP_MAP_ACCEPT ||
+	       opcode == OP_MAP_PUSH || opcode == OP_MAP_PULL || opcode == OP_INIT_RESERVE || opcode == OP_JOIN ||
+	       opcode == OP_CLUSTER_CHANGE;
 }
 
 static void post_one(struct world *w, node_id from, node_id to, const struct msg *m)
@@ -108,15 +47,14 @@ static void post_one(struct world *w, node_id from, node_id to, const struct msg
 	usec_t delay_us = rng_between(&w->rng, 100, w->delay_max_us);
 	if (rng_chance(&w->rng, w->late_ppm))
 		delay_us *= rng_between(&w->rng, 5, 40);
+	if (!is_about_the_map(m->opcode))
+		return;
 	struct event *e = event_new(w, AT_MESSAGE, to, w->now_us + delay_us);
 	const struct node_core *core = w->nodes[from].core;
 	/* As a server would tell: a node outside of the cluster has no index but the one it was asked under. */
 	bool reserved = m->opcode == OP_INIT_RESERVE && m->reply;
 	e->from = core->map ? core->self : reserved ? m->init.index : NODE_NONE;
-	if (!keep_message(e, m)) {
-		iheap_remove(&w->events, &e->item);
-		event_free(e);
-	}
+	host_encode(m, &e->frame);
 }
 
 static bool is_cut(const struct world *w, node_id node) { return w->now_us < w->nodes[node].cut_until_us; }
@@ -161,80 +99,33 @@ void world_forget_messages(struct world *w)
 
 /* ---- disk ---- */
 
-static struct world_row *row_find(struct world_node *n, struct slice key)
+static void job_land(struct world_node *n, struct disk_work *job)
 {
-	for (uint32_t i = 0; i < n->row_count; i++) {
-		if (slice_equal(buf_slice(&n->rows[i].key), key))
-			return &n->rows[i];
-	}
-	return NULL;
-}
-
-static void row_put(struct world_node *n, struct slice key, struct slice value)
-{
-	struct world_row *row = row_find(n, key);
-	if (!row) {
-		KV_ASSERT(n->row_count < WORLD_ROWS);
-		row = &n->rows[n->row_count++];
-		*row = (struct world_row){0};
-		buf_append_slice(&row->key, key);
-	}
-	buf_clear(&row->value);
-	buf_append_slice(&row->value, value);
-}
-
-static void job_land(struct world_node *n, struct disk_job *job)
-{
-	for (uint32_t i = 0; i < job->count; i++)
-		row_put(n, buf_slice(&job->puts[i].key), buf_slice(&job->puts[i].value));
-	if (job->map) {
-		KV_ASSERT(!n->map || n->map->desc.epoch <= job->map->desc.epoch);
+	job->sync = true;
+	disk_work_carry_out(job, n->store);
+	if (job->kind == ACT_SAVE_MAP) {
+		KV_ASSERT(!n->map || n->map->desc.epoch <= job->map.epoch);
 		cluster_map_free(n->map);
-		n->map = cluster_map_new(&job->map->desc);
+		n->map = cluster_map_new(&job->map);
 	}
-}
-
-static void job_free(struct disk_job *job)
-{
-	for (uint32_t i = 0; i < ARRAY_SIZE(job->puts); i++) {
-		buf_release(&job->puts[i].key);
-		buf_release(&job->puts[i].value);
-	}
-	cluster_map_free(job->map);
-	free(job);
-}
-
-static struct disk_job *job_new(struct world *w, node_id node)
-{
-	struct world_node *n = &w->nodes[node];
-	struct disk_job *job = xcalloc(1, sizeof *job);
-	ilist_push_back(&n->jobs, &job->link);
-	n->disk_free_us = MAX(n->disk_free_us, w->now_us) + rng_between(&w->rng, 100, 15000);
-	(void)event_new(w, AT_DISK, node, n->disk_free_us);
-	return job;
 }
 
 static void disk_write(struct world *w, node_id node, const struct action *a)
 {
-	struct disk_job *job = job_new(w, node);
-	job->token = a->write.token;
-	for (uint32_t i = 0; i < a->write.count; i++) {
-		const struct disk_put *put = &a->write.puts[i];
-		if (put->key.table != DISK_META || put->remove || job->count == ARRAY_SIZE(job->puts))
-			continue;
-		buf_append_slice(&job->puts[job->count].key, put->key.key);
-		buf_append_slice(&job->puts[job->count++].value, put->value);
-	}
+	struct world_node *n = &w->nodes[node];
+	if (a->kind == ACT_SAVE_MAP && w->saves)
+		w->saves(w->owner, node, a->save_map.map);
+	ilist_push_back(&n->jobs, &disk_work_new(a)->link);
+	n->disk_free_us = MAX(n->disk_free_us, w->now_us) + rng_between(&w->rng, 100, 15000);
+	(void)event_new(w, AT_DISK, node, n->disk_free_us);
 }
 
 static void disk_read(struct world *w, node_id node, const struct action *a)
 {
-	struct world_row *row = a->read.key.table == DISK_META ? row_find(&w->nodes[node], a->read.key.key) : NULL;
-	struct event *e = event_new(w, AT_READ, node, w->now_us + rng_between(&w->rng, 100, 5000));
-	e->token = a->read.token;
-	e->found = row != NULL;
-	if (row)
-		buf_append_slice(&e->value, buf_slice(&row->value));
+	usec_t takes_us = a->kind == ACT_READ ? rng_between(&w->rng, 100, 5000) : 1000;
+	struct event *e = event_new(w, AT_READ, node, w->now_us + takes_us);
+	e->read = disk_work_new(a);
+	disk_work_carry_out(e->read, w->nodes[node].store);
 }
 
 /* ---- cores ---- */
@@ -251,21 +142,13 @@ static void carry_out(struct world *w, node_id node, const struct action *a)
 			w->answered(w->owner, node, a->reply.client, a->reply.msg);
 		return;
 	case ACT_READ:
+	case ACT_SCAN:
 		disk_read(w, node, a);
 		return;
-	case ACT_SCAN: {
-		struct event *e = event_new(w, AT_READ, node, w->now_us + 1000);
-		e->token = a->scan.token;
-		e->is_scan = true;
-		return;
-	}
 	case ACT_WRITE:
-		disk_write(w, node, a);
-		return;
+	case ACT_DROP:
 	case ACT_SAVE_MAP:
-		if (w->saves)
-			w->saves(w->owner, node, a->save_map.map);
-		job_new(w, node)->map = cluster_map_new(a->save_map.map);
+		disk_write(w, node, a);
 		return;
 	case ACT_STOP:
 		n->stopped = true;
@@ -284,10 +167,15 @@ static void carry_out(struct world *w, node_id node, const struct action *a)
 	}
 }
 
+static struct moment now_of(const struct world *w)
+{
+	return (struct moment){.mono_us = w->now_us, .wall_us = w->now_us + 1700000000 * USEC_PER_SEC};
+}
+
 void world_begin(struct world *w, node_id node)
 {
 	struct node_core *core = w->nodes[node].core;
-	core->now = (struct moment){.mono_us = w->now_us, .wall_us = w->now_us + 1700000000 * USEC_PER_SEC};
+	core->now = now_of(w);
 	core->out = &w->nodes[node].actions;
 }
 
@@ -304,7 +192,7 @@ static void carry_all_out(struct world *w, node_id node)
 static void step(struct world *w, node_id node, struct node_event *ev)
 {
 	struct world_node *n = &w->nodes[node];
-	ev->now = (struct moment){.mono_us = w->now_us, .wall_us = w->now_us + 1700000000 * USEC_PER_SEC};
+	ev->now = now_of(w);
 	node_core_step(n->core, ev, &n->actions);
 	carry_all_out(w, node);
 }
@@ -316,16 +204,12 @@ void world_start(struct world *w, node_id node)
 {
 	struct world_node *n = &w->nodes[node];
 	KV_ASSERT(!n->core && !n->gone);
-	struct core_config config = {.seed = rng_next(&w->rng),
-				     .shard_count = 1,
-				     .node = w->map_nodes[node].uuid,
-				     .incarnation = ++n->incarnation,
-				     .boot_nonce = rng_next(&w->rng),
-				     .name = slice_str(w->names[node]),
-				     .peer_address = slice_str(n->address),
-				     .client_address = slice_str(n->address),
-				     .weight = 1,
-				     .map = n->map ? &n->map->desc : NULL};
+	struct core_config config = host_config(node, ++n->incarnation, n->map ? &n->map->desc : NULL);
+	config.seed = rng_next(&w->rng);
+	config.boot_nonce = rng_next(&w->rng);
+	config.node = w->map_nodes[node].uuid;
+	config.name = slice_str(w->names[node]);
+	config.peer_address = config.client_address = slice_str(n->address);
 	if (n->empty_start && w->join_token[0] != '\0') {
 		config.join_token = slice_str(w->join_token);
 		config.seed_count = 2;
@@ -338,24 +222,17 @@ void world_start(struct world *w, node_id node)
 	memset(n->links, 0, sizeof n->links);
 	n->core = node_core_new(&config);
 	n->disk_free_us = w->now_us;
-	struct moment now = {.mono_us = w->now_us, .wall_us = w->now_us + 1700000000 * USEC_PER_SEC};
 	(void)event_new(w, AT_TICK, node, w->now_us + rng_between(&w->rng, 1, 20000));
-	node_core_start(n->core, now, &n->actions);
+	node_core_start(n->core, now_of(w), &n->actions);
 	carry_all_out(w, node);
 }
 
 void world_crash(struct world *w, node_id node)
 {
 	struct world_node *n = &w->nodes[node];
-	struct ilink *link;
-	bool lands = true;
-	while ((link = ilist_pop_front(&n->jobs))) {
-		struct disk_job *job = container_of(link, struct disk_job, link);
-		lands = lands && rng_chance(&w->rng, 600000);
-		if (lands)
-			job_land(n, job);
-		job_free(job);
-	}
+	for (struct ilink *l = ilist_first(&n->jobs); l && rng_chance(&w->rng, 600000); l = ilist_next(&n->jobs, l))
+		job_land(n, disk_work_of(l));
+	disk_work_free_all(&n->jobs);
 	actions_reset(&n->actions);
 	node_core_free(n->core);
 	n->core = NULL;
@@ -365,51 +242,45 @@ void world_crash(struct world *w, node_id node)
 static void disk_done(struct world *w, node_id node)
 {
 	struct world_node *n = &w->nodes[node];
-	struct ilink *link = ilist_pop_front(&n->jobs);
-	KV_ASSERT(link);
-	struct disk_job *job = container_of(link, struct disk_job, link);
+	struct disk_work *job = disk_work_of(ilist_pop_front(&n->jobs));
+	KV_ASSERT(job);
 	job_land(n, job);
-	struct node_event ev = {.kind = EV_WRITE_DONE, .write = {.token = job->token}};
-	if (job->map)
-		ev = (struct node_event){.kind = EV_MAP_SAVED, .map = {.map = &job->map->desc}};
-	if (job->map && w->in_force)
-		w->in_force(w->owner, node, &job->map->desc);
+	if (job->kind == ACT_SAVE_MAP && w->in_force)
+		w->in_force(w->owner, node, &job->map);
+	struct node_event ev = disk_work_finish(job, n->store);
 	step(w, node, &ev);
-	job_free(job);
+	disk_work_free(job);
+}
+
+static void deliver(struct world *w, const struct event *e)
+{
+	CLEANUP(arena_release) struct arena arena = ARENA_INIT(0);
+	struct msg m;
+	host_decode(buf_slice(&e->frame), &arena, &m);
+	step(w, e->node, &(struct node_event){.kind = EV_MESSAGE, .message = {e->from, &m, w->now_us}});
 }
 
 static void handle(struct world *w, struct event *e)
 {
 	struct world_node *n = &w->nodes[e->node];
-	struct node_event ev = {0};
+	struct node_event ev = {.kind = EV_TICK};
+	if (e->kind == AT_MESSAGE ? !n->core : e->boot != n->boot)
+		return;
 	switch (e->kind) {
 	case AT_MESSAGE:
-		ev = (struct node_event){.kind = EV_MESSAGE,
-					 .message = {.from = e->from, .msg = &e->msg, .arrived_us = w->now_us}};
-		if (n->core)
-			step(w, e->node, &ev);
+		deliver(w, e);
 		return;
 	case AT_DISK:
-		if (e->boot == n->boot)
-			disk_done(w, e->node);
+		disk_done(w, e->node);
 		return;
 	case AT_READ:
-		ev.kind = e->is_scan ? EV_SCAN_DONE : EV_READ_DONE;
-		if (e->is_scan)
-			ev.scan.token = e->token, ev.scan.done = true;
-		else
-			ev.read.token = e->token, ev.read.found = e->found, ev.read.value = buf_slice(&e->value);
-		if (e->boot == n->boot)
-			step(w, e->node, &ev);
-		return;
+		ev = disk_work_finish(e->read, n->store);
+		break;
 	case AT_TICK:
-		if (e->boot != n->boot)
-			return;
 		(void)event_new(w, AT_TICK, e->node, w->now_us + rng_between(&w->rng, 10000, 30000));
-		ev.kind = EV_TICK;
-		step(w, e->node, &ev);
-		return;
+		break;
 	}
+	step(w, e->node, &ev);
 }
 
 bool world_step(struct world *w, usec_t end_us)
@@ -448,44 +319,19 @@ uint64_t world_epoch(const struct world *w, node_id node)
 	return n->core && n->core->map ? n->core->map->desc.epoch : 0;
 }
 
-static void describe(struct world *w, uint32_t members)
-{
-	for (node_id i = 0; i < w->node_count; i++) {
-		snprintf(w->names[i], sizeof w->names[i], "n%u:1", i);
-		w->map_nodes[i] = (struct map_node){.index = i,
-						    .uuid = {{(uint8_t)(i + 1)}},
-						    .state = NODE_NORMAL,
-						    .name = slice_str(w->names[i]),
-						    .peer_address = slice_str(w->names[i]),
-						    .client_address = slice_str(w->names[i]),
-						    .weight = 1};
-	}
-	for (uint32_t p = 0; p < WORLD_PARTITIONS; p++) {
-		for (uint32_t i = 0; i < WORLD_REPLICAS; i++)
-			w->map_rows[p * WORLD_REPLICAS + i] = (node_id)((p + i) % members);
-		w->map_epochs[p] = 1;
-	}
-	w->map = (struct map_desc){.cluster = {{9}},
-				   .name = slice_str("test"),
-				   .epoch = 1,
-				   .partitions = WORLD_PARTITIONS,
-				   .replicas = WORLD_REPLICAS,
-				   .node_count = members,
-				   .nodes = w->map_nodes,
-				   .rows = w->map_rows,
-				   .config_epochs = w->map_epochs,
-				   .voter_count = 3,
-				   .voters = {0, 1, 2},
-				   .paused = true};
-}
-
 void world_init(struct world *w, uint64_t seed, uint32_t node_count, uint32_t members)
 {
 	KV_ASSERT(members >= WORLD_REPLICAS && members <= node_count && node_count <= WORLD_NODES);
 	*w = (struct world){.now_us = WORLD_START_US, .node_count = node_count, .delay_max_us = 5000};
 	rng_init(&w->rng, seed);
-	describe(w, members);
+	w->map = host_map(members, /* stride= */ 1, w->map_nodes, w->map_rows, w->map_epochs);
+	w->map.paused = true;
+	for (w->map.voter_count = 0; w->map.voter_count < 3; w->map.voter_count++)
+		w->map.voters[w->map.voter_count] = (node_id)w->map.voter_count;
 	for (node_id i = 0; i < node_count; i++) {
+		snprintf(w->names[i], sizeof w->names[i], "n%u:1", i);
+		w->map_nodes[i] = host_node(i);
+		w->nodes[i].store = store_mem_new(i);
 		ilist_init(&w->nodes[i].jobs);
 		actions_init(&w->nodes[i].actions);
 		snprintf(w->nodes[i].address, sizeof w->nodes[i].address, "%s", w->names[i]);
@@ -501,10 +347,7 @@ void world_release(struct world *w)
 		struct world_node *n = &w->nodes[i];
 		if (n->core)
 			world_crash(w, i);
-		for (uint32_t k = 0; k < n->row_count; k++) {
-			buf_release(&n->rows[k].key);
-			buf_release(&n->rows[k].value);
-		}
+		store_close(n->store);
 		cluster_map_free(n->map);
 		actions_release(&n->actions);
 	}

@@ -14,24 +14,20 @@
 #include "base/rng.h"
 #include "replication/core/core.h"
 #include "replication/plan/map_image.h"
+#include "tests/support/host.h"
 
-enum { WORLD_NODES = 8, WORLD_PARTITIONS = 16, WORLD_REPLICAS = 3, WORLD_ROWS = 64 };
+enum { WORLD_NODES = HOST_NODES_MAX, WORLD_PARTITIONS = HOST_PARTITIONS, WORLD_REPLICAS = HOST_REPLICAS };
 
 #define WORLD_START_US (1000 * USEC_PER_SEC)
-
-struct world_row {
-	struct buf key, value;
-};
 
 struct world_node {
 	struct node_core *core; /* NULL while down */
 	struct actions actions;
 	uint64_t incarnation;
-	uint32_t boot; /* counts up with each crash: events of the life before are void */
-	struct world_row rows[WORLD_ROWS];
-	uint32_t row_count;
+	uint32_t boot;           /* counts up with each crash: events of the life before are void */
+	struct store *store;     /* what is in it is durable */
 	struct cluster_map *map; /* durable */
-	struct ilist jobs;       /* writes that are not durable, in order */
+	struct ilist jobs;       /* of struct disk_work: writes that are not durable, in order */
 	usec_t disk_free_us;
 	bool empty_start;              /* the node has no map at first */
 	char address[16];              /* where it is reached now */

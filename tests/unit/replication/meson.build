@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
+kv_tests_before = kv_tests
+kv_tests = []
 subdir('model')
 subdir('plan')
 subdir('core')
@@ -17,3 +19,9 @@ kv_tests += {'name': 'core_explain', 'suite': 'unit', 'sources': files('test_cor
 kv_tests += {'name': 'core_peers', 'suite': 'unit', 'sources': files('test_core_peers.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'core_steps', 'suite': 'unit', 'sources': files('test_core_steps.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'full_disks', 'suite': 'unit', 'sources': files('test_full_disks.c', 'core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+
+# Any of these may run cores on tests/support/host.h.
+foreach t : kv_tests
+  kv_tests_before += t + {'deps': t['deps'] + [host_dep]}
+endforeach
+kv_tests = kv_tests_before

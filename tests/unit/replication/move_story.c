@@ -185,12 +185,7 @@ void assert_filled(struct story *s, node_id i, const char *suffix)
 
 uint32_t rows_at(const struct story *s, node_id i)
 {
-	uint32_t count = 0;
-	for (size_t k = 0; k < s->c->nodes[i].row_count; k++) {
-		const struct disk_key *key = &s->c->nodes[i].rows[k].key;
-		count += key->table == DISK_DATA && key->partition == s->partition;
-	}
-	return count;
+	return rows_on_disk(s->c, i, (struct disk_scan){.table = DISK_DATA, .partition = s->partition})->count;
 }
 
 uint32_t weak_at(const struct story *s, node_id i)

@@ -108,8 +108,9 @@ static void damage_is_told_and_only_who_needs_the_record_stops(void **state)
 	pass(c, 20 * USEC_PER_SEC); /* at rest, so that its tree is not built from the records at the next start */
 	crash(c, 0);
 	struct disk_key key = data_key("k");
-	struct stored *row = row_find(&c->nodes[0], &key);
-	row->value->data[row->value->size - 1] ^= 1;
+	row_damage(&c->nodes[0], &key,
+		   rows_on_disk(c, 0, (struct disk_scan){.table = DISK_DATA, .onward = true})->rows[0].value.size -
+			   1);
 	start_node(c, 0, &c->map);
 	pass(c, 3 * USEC_PER_SEC); /* its clock is current */
 	const struct msg_explanation *e = explain(c, 0, "k");

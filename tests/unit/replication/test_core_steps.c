@@ -5,6 +5,7 @@
 #include "tests/support/test.h"
 
 #include "replication/hello.h"
+#include "storage/store_mem.h"
 #include "tests/unit/replication/core_cluster.h"
 
 /* ---- durability ---- */
@@ -358,10 +359,7 @@ static void many_writes_of_one_key_are_one_hint(void **state)
 	for (int i = 0; i < 5; i++)
 		assert_int_equal(call(c, 0, OP_PUT, "k", "v", strong), KV_OK);
 	pass(c, USEC_PER_SEC);
-	size_t on_disk_count = 0;
-	for (size_t i = 0; i < c->nodes[0].row_count; i++)
-		on_disk_count += c->nodes[0].rows[i].key.table == DISK_HINT;
-	assert_int_equal(on_disk_count, 1);
+	assert_int_equal(store_mem_count(c->nodes[0].store, STORE_HINT), 1);
 	assert_int_equal(stats_of(c, 0).hints_pending, 1);
 	cluster_free(c);
 }

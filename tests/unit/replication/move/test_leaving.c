@@ -463,12 +463,10 @@ static void fill_pages(struct story *s, char last[NAME_SIZE])
 		if (data_key(name).partition == s->partition)
 			assert_int_equal(call(s->c, STAYS_A, OP_PUT, name, "v", STRONG()), KV_OK);
 	}
-	const struct node *n = &s->c->nodes[LEAVES];
-	for (size_t i = 0; i < n->row_count; i++) {
-		const struct disk_key *key = &n->rows[i].key;
-		if (key->table == DISK_DATA && key->partition == s->partition)
-			snprintf(last, NAME_SIZE, "%.*s", (int)key->key.size, (const char *)key->key.data);
-	}
+	const struct disk_work *all =
+		rows_on_disk(s->c, LEAVES, (struct disk_scan){.table = DISK_DATA, .partition = s->partition});
+	struct slice key = all->rows[all->count - 1].key.key;
+	snprintf(last, NAME_SIZE, "%.*s", (int)key.size, (const char *)key.data);
 }
 
 static void ballots_that_never_end_hold_up_no_move_however_long_the_range_is(void **state)

@@ -6,16 +6,14 @@
 #include "replication/move/leaving.h"
 #include "replication/op/hints.h"
 #include "replication/peers/detector.h"
+#include "storage/store_mem.h"
 #include "tests/unit/replication/core_cluster.h"
 
 static const struct msg_request eventual_majority = {.level = LEVEL_EVENTUAL, .acks = ACKS_MAJORITY};
 
 static uint32_t hint_rows(const struct cluster *c, node_id i)
 {
-	uint32_t count = 0;
-	for (size_t k = 0; k < c->nodes[i].row_count; k++)
-		count += c->nodes[i].rows[k].key.table == DISK_HINT;
-	return count;
+	return (uint32_t)store_mem_count(c->nodes[i].store, STORE_HINT);
 }
 
 /** The next map gives node I another state; nobody has it yet. */
@@ -242,13 +240,15 @@ static void a_hint_names_the_newest_of_two_writes_whichever_came_last(void **sta
 		pass(c, 6 * USEC_PER_SEC);
 	}
 	uint32_t hints = 0;
-	for (size_t i = 0; i < c->nodes[0].row_count; i++) {
-		const struct stored *row = &c->nodes[0].rows[i];
+	const struct disk_work *all =
+		rows_on_disk(c, 0, (struct disk_scan){.table = DISK_HINT, .target = 2, .onward = true});
+	assert_int_equal(all->count, hint_rows(c, 0));
+	for (const struct disk_row *row = all->rows; row < all->rows + all->count; row++) {
 		struct version ver;
 		hlc_t created;
-		if (row->key.table != DISK_HINT || row->key.leaf == HINT_MARK_LEAF)
+		if (row->key.leaf == HINT_MARK_LEAF)
 			continue;
-		assert_true(hints_parse(blob_slice(row->value), &ver, &created));
+		assert_true(hints_parse(row->value, &ver, &created));
 		assert_true(ver.hlc >= now);
 		hints++;
 	}

@@ -67,10 +67,9 @@ static void assert_lists(struct cluster *c, node_id i, struct msg_request r, con
 
 static uint32_t index_rows(const struct cluster *c, node_id i)
 {
-	uint32_t count = 0;
-	for (size_t k = 0; k < c->nodes[i].row_count; k++)
-		count += c->nodes[i].rows[k].key.table == DISK_INDEX && c->nodes[i].rows[k].key.target == 0;
-	return count;
+	return rows_on_disk(c, i,
+			    (struct disk_scan){.table = DISK_INDEX, .index.partitions = slice_str("\xFF\xFF")})
+		->count;
 }
 
 static void cut_off_from_writes(struct cluster *c, node_id i)

@@ -340,12 +340,11 @@ static bool equality_is_claimed_of_a_tree_that_is_not_ready(void)
 {
 	struct cluster *c = cluster_new(REPLICAS, 0);
 	crash(c, 2);
-	for (size_t k = 0; k < c->nodes[2].row_count;) {
-		struct disk_put gone = {.key = c->nodes[2].rows[k].key, .remove = true};
-		if (gone.key.table == DISK_TREE)
-			row_put(&c->nodes[2], &gone);
-		else
-			k++;
+	for (uint16_t p = 0; p < PARTITIONS; p++) {
+		const struct disk_work *tree =
+			rows_on_disk(c, 2, (struct disk_scan){.table = DISK_TREE, .partition = p});
+		for (uint32_t k = 0; k < tree->count; k++)
+			row_put(&c->nodes[2], &(struct disk_put){.key = tree->rows[k].key, .remove = true});
 	}
 	c->nodes[2].hold_reads = true;
 	start_node(c, 2, &c->map);

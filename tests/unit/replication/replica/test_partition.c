@@ -89,9 +89,7 @@ static void check_damage(size_t at)
 	save(c, 0, 3);
 	crash(c, 0);
 	struct disk_key key = row_key(3);
-	struct stored *row = row_find(&c->nodes[0], &key);
-	assert_non_null(row);
-	row->value->data[at % row->value->size] ^= 1;
+	row_damage(&c->nodes[0], &key, at);
 	start_node(c, 0, &c->map);
 	pass(c, USEC_PER_SEC);
 	assert_true(c->nodes[0].stopped);
