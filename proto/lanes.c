@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/lanes.h"
 
+#include "base/rng.h"
+
 void lanes_init(struct lanes *l, uint64_t client)
 {
 	KV_ASSERT(client != 0);
@@ -41,9 +43,25 @@ struct request_id lanes_take(struct lanes *l, uint64_t key_hash)
 	return (struct request_id){.client = client, .seq = REQUEST_LANE | REQUEST_LANE_SETTLED | ++l->seq};
 }
 
-struct request_id lanes_take_secret(struct lanes *l, uint64_t entropy)
+struct lane lanes_enter(struct lanes *l, uint64_t key_hash, bool secret)
 {
-	return (struct request_id){.client = entropy | 1, .seq = REQUEST_LANE | REQUEST_LANE_SETTLED | ++l->seq};
+	if (!secret)
+		return (struct lane){.plain = lanes_take(l, key_hash)};
+	return (struct lane){{rng_entropy() | 1, REQUEST_LANE | REQUEST_LANE_SETTLED | ++l->seq}, .secret = true};
+}
+
+void lane_name(const struct lane *lane, uint64_t owner, struct msg_request *m)
+{
+	if (lane_is_held(lane))
+		m->rid = request_id_make(lane->plain, owner,
+					 m->level == LEVEL_STRONG ? REQUEST_STRONG : REQUEST_WEAK);
+}
+
+void lanes_leave(struct lanes *l, struct lane *lane, bool in_doubt)
+{
+	if (lane_is_held(lane) && !lane->secret)
+		lanes_end(l, lane->plain, in_doubt);
+	*lane = (struct lane){0};
 }
 
 void lanes_end(struct lanes *l, struct request_id rid, bool in_doubt)

@@ -11,7 +11,7 @@
 #ifndef KV_PROTO_LANES_H
 #define KV_PROTO_LANES_H
 
-#include "proto/msg.h"
+#include "proto/request_id.h"
 
 #define LANES_KEYED    16384u
 #define LANES_LOST_MAX (LANES_KEYED / 16) /* to doubt; then all keys get new lanes */
@@ -34,10 +34,22 @@ void lanes_release(struct lanes *l);
 /** A name that no other write has, in a lane of its own until lanes_end. Any KEY_HASH is safe. */
 struct request_id lanes_take(struct lanes *l, uint64_t key_hash);
 
-/** A name in a new lane that ENTROPY names, so that it cannot be guessed from other names. It needs no lanes_end. */
-struct request_id lanes_take_secret(struct lanes *l, uint64_t entropy);
-
 /** The write RID is over. */
 void lanes_end(struct lanes *l, struct request_id rid, bool in_doubt);
+
+/** What a write holds from before its first try until it is over. Zeroed, it is not held. */
+struct lane {
+	struct request_id plain;
+	bool secret; /* of this write alone, and drawn at random */
+};
+
+static inline bool lane_is_held(const struct lane *lane) { return lane->plain.client != 0; }
+
+/** SECRET for what may be a transaction: a node that knows no owners lets any user cancel it by its name. */
+struct lane lanes_enter(struct lanes *l, uint64_t key_hash, bool secret);
+
+/** These two do nothing unless LANE is held. The ID fits the level of M, so a write in doubt must keep the one it has. */
+void lane_name(const struct lane *lane, uint64_t owner, struct msg_request *m);
+void lanes_leave(struct lanes *l, struct lane *lane, bool in_doubt);
 
 #endif

@@ -16,8 +16,7 @@
 #define KV_PROTO_RETRY_H
 
 #include "base/rng.h"
-#include "base/status.h"
-#include "base/types.h"
+#include "proto/msg.h"
 
 /** What sending a request a second time means. */
 enum retry_safety {
@@ -26,6 +25,21 @@ enum retry_safety {
 	RETRY_FOUND, /* the same write: nodes find it by its id */
 	RETRY_ONCE,  /* perhaps a second effect */
 };
+
+static inline enum retry_safety retry_safety_of_write(enum msg_level level)
+{
+	return level == LEVEL_STRONG ? RETRY_FOUND : RETRY_SAME;
+}
+
+/** The t0 of a new write: the cluster's clock, but above FLOOR, the greatest time that its client has used or seen. */
+static inline hlc_t write_time(hlc_t now, hlc_t floor) { return MAX(now, floor + 1); }
+
+/** True if RESULT is the stored outcome of its write, and so holds for every try. */
+static inline bool retry_is_decided(const struct msg_result *result)
+{
+	return status_class(result->status) == STATUS_DONE || result->txn.failed > 0 ||
+	       result->update.refusal == REFUSAL_TOO_LARGE;
+}
 
 /** After a request was sent and its connection was lost, or no answer came in time. */
 static inline bool retry_unanswered(enum retry_safety safety) { return safety != RETRY_ONCE; }

@@ -93,7 +93,7 @@ static enum kv_status run_batch(struct kv_client *client, const struct kv_option
 		status = call_prepare(client, &calls[i].request, &what, &o, call_done, &b->outcomes[i].error);
 		if (status != KV_OK)
 			continue;
-		defaults_follow(client, &calls[i].request, options);
+		defaults_follow(&client->engine.config, &calls[i].request, options);
 		sent[sent_count++] = &calls[i];
 	}
 	if (sent_count > 0) {

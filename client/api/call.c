@@ -26,7 +26,7 @@ enum kv_status call_may_wait(struct kv_client *client, struct kv_error *err)
 	enum kv_status status = fork_resume(&client->engine, err);
 	if (status != KV_OK)
 		return status;
-	if (pthread_equal(pthread_self(), client->thread) && !client->thread_ended)
+	if (pthread_equal(pthread_self(), client->engine.thread) && !client->engine.thread_ended)
 		return client_error(err, KV_INVALID,
 				    "a callback cannot make a blocking call: use the _async calls");
 	return KV_OK;
@@ -151,29 +151,11 @@ static void set_write(struct request *r, const struct call_what *what, const str
 		request_set_id(r, o->write);
 }
 
-void call_set_session(struct kv_client *client, struct request *r, struct kv_session *session)
-{
-	const struct msg_request *m = &r->msg.request;
-	KV_ASSERT(!r->session || r->session == session);
-	if (m->level == LEVEL_SESSION && !session)
-		session = client->session;
-	if (!session)
-		return;
-	/* Only a read of this level answers no less than the session has seen. */
-	bool is_bound = r->msg.opcode == OP_GET && m->level == LEVEL_SESSION;
-	r->session_since = is_bound ? session_evictions(session) : SESSION_SINCE_EVER;
-	/* A token, whatever the level, also asks for one with the answer. */
-	uint64_t name = session_key_hash(m->bucket, m->key);
-	if (!r->session)
-		r->session = session_ref(session);
-	r->msg.request.session = slice_of(r->session_token, session_key_token(session, name, r->session_token));
-}
-
 static enum retry_safety safety_of(const struct call_what *what, const struct kv_options *o)
 {
 	if (what->opcode == OP_GET || what->opcode == OP_OUTCOME)
 		return RETRY_READ;
-	return o->level == KV_LEVEL_STRONG ? RETRY_FOUND : RETRY_SAME;
+	return retry_safety_of_write((enum msg_level)o->level);
 }
 
 enum kv_status call_prepare(struct kv_client *client, struct request *r, const struct call_what *what,
@@ -203,7 +185,7 @@ enum kv_status call_prepare(struct kv_client *client, struct request *r, const s
 		request_set_id(r, &what->write);
 	else if (request_is_write(r))
 		set_write(r, what, options);
-	call_set_session(client, r, options->session);
+	defaults_set_session(r, &client->engine, options->session);
 	return KV_OK;
 }
 

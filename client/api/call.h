@@ -5,17 +5,11 @@
 #ifndef KV_CLIENT_CALL_H
 #define KV_CLIENT_CALL_H
 
-#include "client/engine/defaults.h"
 #include "client/engine/engine.h"
 
 struct kv_client {
 	struct engine engine;
-	struct event_base *own_base; /* NULL: the caller's loop */
-	pthread_t thread;            /* with own_base */
-	atomic_bool thread_ended;    /* so its ID may be that of another thread */
-	atomic_uint references;      /* the program's until kv_close, and one for each watch */
-	struct kv_session *session;  /* used when none is given */
-	struct defaults_cache defaults;
+	atomic_uint references; /* the program's until kv_close, and one for each watch */
 };
 
 /**
@@ -24,9 +18,6 @@ struct kv_client {
  */
 struct kv_client *client_ref(struct kv_client *client);
 void client_unref(struct kv_client *client);
-
-/** Makes an inherited client work in this process; see fork.h. After an error it is still inherited. */
-MUST_USE enum kv_status client_restart(struct kv_client *client, struct kv_error *err);
 
 /** Counts down to the end of the calls a thread waits for. */
 struct waiter {
@@ -80,9 +71,6 @@ MUST_USE enum kv_status call_check_sizes(const struct call_what *what, struct kv
 MUST_USE enum kv_status call_prepare(struct kv_client *client, struct request *r, const struct call_what *what,
 				     const struct kv_options *options, void (*done)(struct request *),
 				     struct kv_error *err);
-
-/** Gives R, whose key and level are set, the token of SESSION. NULL: of the client's own, if the level needs one. */
-void call_set_session(struct kv_client *client, struct request *r, struct kv_session *session);
 
 /** A prepared request that was not begun. */
 void call_abandon(struct request *r);

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/api/call.h"
 
-#include <event2/event.h>
 #include <inttypes.h>
-#include <signal.h>
 
 #include "base/hash.h"
 #include "client/engine/fork.h"
@@ -61,75 +59,6 @@ uint64_t kv_hash(struct kv_slice value) { return hash64(slice_in(value)); }
 
 /* ---- Open and close ---- */
 
-static struct event_base *new_base(void)
-{
-	struct event_config *config = event_config_new();
-	if (!config)
-		return NULL;
-	event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK | EVENT_BASE_FLAG_PRECISE_TIMER);
-	struct event_base *base = event_base_new_with_config(config);
-	event_config_free(config);
-	return base;
-}
-
-static void *thread_main(void *arg)
-{
-	struct kv_client *client = arg;
-	event_base_dispatch(client->own_base);
-	client->thread_ended = true;
-	return NULL;
-}
-
-/* The program's signals are none of this thread's business. */
-static int start_thread(struct kv_client *client)
-{
-	sigset_t all, before;
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	int failed = pthread_create(&client->thread, NULL, thread_main, client);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return failed;
-}
-
-/* Puts the engine into its event loop. Errors leave nothing behind. */
-static enum kv_status client_start(struct kv_client *client, struct kv_error *err)
-{
-	struct engine *e = &client->engine;
-	if (e->config.base)
-		return engine_attach(e, e->config.base, err);
-	client->own_base = new_base();
-	if (!client->own_base)
-		return client_error(err, KV_OVERLOADED, "cannot create an event loop: out of file descriptors");
-	enum kv_status status = engine_attach(e, client->own_base, err);
-	int failed = status == KV_OK ? start_thread(client) : 0;
-	if (failed)
-		status = client_error(err, KV_OVERLOADED, "cannot start a thread: %s", strerror(failed));
-	if (status != KV_OK) {
-		engine_detach(e);
-		event_base_free(TAKE_PTR(client->own_base));
-	}
-	return status;
-}
-
-/* The parent's own loop cannot be freed: its thread was inside it, and its epoll instance is shared with the parent. */
-static void client_forget(struct kv_client *client)
-{
-	engine_forget(&client->engine);
-	client->own_base = NULL;
-}
-
-enum kv_status client_restart(struct kv_client *client, struct kv_error *err)
-{
-	struct event_base *base = client->engine.config.base;
-	client_forget(client);
-	/* Harmless if the program has done it. Without it the new sockets would be added to the parent's epoll instance. */
-	if (base && event_reinit(base) != 0)
-		return client_error(err, KV_INVALID,
-				    "the event loop cannot be used after fork(): event_reinit failed; "
-				    "open a new client in a new loop");
-	return client_start(client, err);
-}
-
 struct kv_client *client_ref(struct kv_client *client)
 {
 	unsigned before = atomic_fetch_add(&client->references, 1);
@@ -145,16 +74,6 @@ void client_unref(struct kv_client *client)
 	free(client);
 }
 
-static void client_free(struct kv_client *client)
-{
-	engine_release(&client->engine);
-	if (client->own_base)
-		event_base_free(client->own_base);
-	session_unref(client->session);
-	defaults_cache_release(&client->defaults);
-	client_unref(client);
-}
-
 enum kv_status kv_open(const struct kv_config *config, struct kv_client **ret_client, struct kv_error *err)
 {
 	if (config->endpoint_count == 0)
@@ -167,10 +86,10 @@ enum kv_status kv_open(const struct kv_config *config, struct kv_client **ret_cl
 		return status;
 	}
 	client->references = 1;
-	client->session = kv_session_new();
-	status = client_start(client, err);
+	status = engine_start(&client->engine, err);
 	if (status != KV_OK) {
-		client_free(client);
+		engine_release(&client->engine);
+		client_unref(client);
 		return status;
 	}
 	fork_watch(&client->engine);
@@ -185,14 +104,15 @@ void kv_close(struct kv_client *client, unsigned drain_ms)
 	struct engine *e = &client->engine;
 	if (!e->inherited) {
 		engine_close(e, drain_ms);
-		if (client->own_base) {
-			KV_ASSERT(!pthread_equal(pthread_self(), client->thread));
-			pthread_join(client->thread, NULL);
+		if (e->own_base) {
+			KV_ASSERT(!pthread_equal(pthread_self(), e->thread));
+			pthread_join(e->thread, NULL);
 		}
 		engine_fail_all(e);
 	}
 	fork_unwatch(e);
 	if (e->inherited) /* also if one of the callbacks above has forked */
-		client_forget(client);
-	client_free(client);
+		engine_forget(e);
+	engine_release(&client->engine);
+	client_unref(client);
 }

@@ -60,7 +60,7 @@ static enum kv_status run_one(struct kv_client *client, const struct call_what *
 		status = call_prepare(client, &call.request, what, &o, call_done, err);
 	if (status != KV_OK)
 		return status;
-	defaults_follow(client, &call.request, options);
+	defaults_follow(&client->engine.config, &call.request, options);
 	status = call_run(client, &call, err);
 	struct kv_item item = call_take_item(&call.request);
 	bool tells = tells_item(status, &item);
@@ -330,7 +330,7 @@ static enum kv_status start_async(struct kv_client *client, struct call_what *wh
 	status = call_prepare(client, r, what, &o, async_done, err);
 	if (status != KV_OK)
 		return status;
-	defaults_follow(client, r, options);
+	defaults_follow(&client->engine.config, r, options);
 	status = engine_submit(&client->engine, &r, 1, err);
 	if (status != KV_OK) {
 		call_abandon(r);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/engine/cluster_clock.h"
 
-#include "proto/limits.h"
+#include "proto/retry.h"
 
 static hlc_t estimate(const struct cluster_clock *c, usec_t now_us)
 {
@@ -47,6 +47,6 @@ hlc_t cluster_clock_issue(struct cluster_clock *c, usec_t now_us)
 {
 	KV_ASSERT(cluster_clock_is_set(c));
 	KV_ASSERT(now_us >= c->seen_at_us);
-	c->floor = MAX(estimate(c, now_us), c->floor + 1);
+	c->floor = write_time(estimate(c, now_us), c->floor);
 	return c->floor;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/engine/defaults.h"
 
-#include "client/api/call.h"
+#include "client/engine/engine.h"
+#include "proto/keyhash.h"
 
 enum {
 	KNOWN_MAX = 2 * BUCKETS_MAX, /* then the cache starts over */
@@ -56,10 +57,27 @@ static void remember(struct defaults_cache *cache, uint32_t bucket, uint64_t pac
 
 /* ---- requests ---- */
 
-void defaults_follow(struct kv_client *client, struct request *r, const struct kv_options *given)
+void defaults_set_session(struct request *r, const struct engine *e, struct kv_session *session)
+{
+	const struct msg_request *m = &r->msg.request;
+	KV_ASSERT(!r->session || r->session == session);
+	if (m->level == LEVEL_SESSION && !session)
+		session = e->session;
+	if (!session)
+		return;
+	/* Only a read of this level answers no less than the session has seen. */
+	bool is_bound = r->msg.opcode == OP_GET && m->level == LEVEL_SESSION;
+	r->session_since = is_bound ? session_evictions(session) : SESSION_SINCE_EVER;
+	/* A token, whatever the level, also asks for one with the answer. */
+	uint64_t name = session_key_hash(m->bucket, m->key);
+	if (!r->session)
+		r->session = session_ref(session);
+	r->msg.request.session = slice_of(r->session_token, session_key_token(session, name, r->session_token));
+}
+
+void defaults_follow(const struct kv_config *config, struct request *r, const struct kv_options *given)
 {
 	static const struct kv_options none = KV_OPTIONS_INIT;
-	const struct kv_config *config = &client->engine.config;
 	struct msg_request *m = &r->msg.request;
 	struct kv_options copy;
 	if (m->level == LEVEL_STRONG)
@@ -87,11 +105,6 @@ void defaults_follow(struct kv_client *client, struct request *r, const struct k
 				       .own_acks = (uint8_t)m->acks};
 	if (open->level || open->acks || open->strong)
 		m->defaults = DEFAULTS_NONE;
-}
-
-static struct kv_client *client_of(const struct request *r)
-{
-	return container_of(r->engine, struct kv_client, engine);
 }
 
 /** A hedge is a copy, and stays at the level of its read. */
@@ -124,21 +137,21 @@ static void apply(struct request *r, uint64_t packed)
 		m->staleness_ms = policy.staleness_ms;
 	/* A write that may have been applied keeps its time, which a newer token could be ahead of. */
 	if (r->session ? !r->maybe_applied : m->level == LEVEL_SESSION)
-		call_set_session(client_of(r), r, r->session);
+		defaults_set_session(r, r->engine, r->session);
 	if (!writes)
 		return;
 	m->acks = open->acks && policy.acks != ACKS_DEFAULT ? policy.acks : (enum msg_acks)open->own_acks;
 	if (m->level == LEVEL_STRONG)
 		m->acks = ACKS_DEFAULT;
 	m->no_sync = open->own_no_sync && m->level == LEVEL_EVENTUAL && !r->session;
-	r->safety = m->level == LEVEL_STRONG ? RETRY_FOUND : RETRY_SAME;
+	r->safety = retry_safety_of_write(m->level);
 }
 
 void defaults_apply(struct request *r)
 {
 	if (!follows(r))
 		return;
-	uint64_t packed = recall(&client_of(r)->defaults, r->msg.request.bucket);
+	uint64_t packed = recall(&r->engine->defaults, r->msg.request.bucket);
 	if (packed != DEFAULTS_NONE)
 		apply(r, packed);
 }
@@ -154,7 +167,7 @@ static void reapply(struct request *r, uint64_t packed)
 	}
 	apply(r, packed);
 	/* A write keeps its time, and so its place among this client's writes, unless its new session has seen a later one. */
-	if (r->in_lane && !r->maybe_applied && m->t0 <= session_token_hlc(m->session))
+	if (lane_is_held(&r->lane) && !r->maybe_applied && m->t0 <= session_token_hlc(m->session))
 		r->has_time = false;
 	if (request_is_write(r) && m->level != LEVEL_STRONG)
 		e->clock.eventual = MAX(e->clock.eventual, m->t0);
@@ -168,7 +181,7 @@ enum defaults_next defaults_learn(struct request *r, const struct msg *reply)
 	uint64_t packed = reply->result.defaults;
 	if (packed == 0 || packed == m->defaults)
 		return DEFAULTS_GO_ON;
-	remember(&client_of(r)->defaults, m->bucket, packed);
+	remember(&r->engine->defaults, m->bucket, packed);
 	/* Not so for id_given: an ID without a label has no level, and a new client repeats a strong write by this path. */
 	if (r->maybe_applied && m->level != LEVEL_STRONG && level_under(r, packed) == LEVEL_STRONG)
 		return DEFAULTS_IN_DOUBT;

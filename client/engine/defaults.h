@@ -12,15 +12,17 @@
  * another one ends in doubt if its bucket asks for strong. Nothing proves that its first node refused it, because that
  * node may have had an older catalog. The label of its ID (proto/request_id.h) keeps this rule for a caller who repeats it.
  *
- * The client owns the cache, and only its I/O thread uses it. No call fails.
+ * The engine owns the cache, and only its I/O thread uses it. No call fails.
  */
 #ifndef KV_CLIENT_DEFAULTS_H
 #define KV_CLIENT_DEFAULTS_H
 
 #include "proto/msg.h"
 
-struct kv_client;
+struct engine;
+struct kv_config;
 struct kv_options;
+struct kv_session;
 struct request;
 struct known_defaults;
 
@@ -32,8 +34,11 @@ struct defaults_cache {
 
 void defaults_cache_release(struct defaults_cache *cache);
 
+/** Gives R, whose key and level are set, the token of SESSION. NULL: of the engine's own, if the level needs one. */
+void defaults_set_session(struct request *r, const struct engine *e, struct kv_session *session);
+
 /** Notes what GIVEN, the caller's valid options or NULL, leave open in the prepared request R. Any thread. */
-void defaults_follow(struct kv_client *client, struct request *r, const struct kv_options *given);
+void defaults_follow(const struct kv_config *config, struct request *r, const struct kv_options *given);
 
 /** Applies the cached defaults to R, which is about to start. */
 void defaults_apply(struct request *r);

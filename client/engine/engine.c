@@ -4,10 +4,9 @@
 #include <errno.h>
 #include <event2/event.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
-
-#include "client/link/credentials.h"
 
 #include "client/engine/fork.h"
 #include "proto/opcode.h"
@@ -23,17 +22,9 @@ static _Thread_local struct engine *completing;
 static void on_wake(evutil_socket_t fd, short what, void *arg);
 static void on_timer(evutil_socket_t fd, short what, void *arg);
 static void map_done(struct request *r);
-
-static enum kv_status open_tls(struct engine *e, struct kv_error *err)
-{
-	const struct kv_config *c = &e->config;
-	struct error why;
-	if (!c->tls && !c->ca_file[0] && !c->cert_file[0] && !c->key_file[0])
-		return KV_OK;
-	const struct tls_files files = {.ca = c->ca_file, .cert = c->cert_file, .key = c->key_file};
-	enum kv_status status = tls_new(&files, &e->tls, &why);
-	return status == KV_OK ? KV_OK : client_error(err, status, "%s", why.message);
-}
+static bool enter(struct link_set *links);
+static void leave(struct link_set *links);
+static const struct link_events events;
 
 static void init_lists(struct engine *e)
 {
@@ -41,44 +32,40 @@ static void init_lists(struct engine *e)
 	ilist_init(&e->parked);
 	ilist_init(&e->finished);
 	ilist_init(&e->active);
-	ilist_init(&e->dirty);
+	ilist_init(&e->links.dirty);
 	ilist_init(&e->submitted);
 }
 
 enum kv_status engine_init(struct engine *e, const struct kv_config *config, struct kv_error *err)
 {
-	*e = (struct engine){.config = *config, .wake_fd = -1};
-	enum kv_status status = credentials_load(&e->config, err);
-	if (status == KV_OK)
-		status = open_tls(e, err);
+	*e = (struct engine){.config = *config, .links = {.events = &events, .config = &e->config, .wake_fd = -1}};
+	enum kv_status status = link_set_init(&e->links, err);
 	if (status != KV_OK)
 		return status;
 	retry_budget_init(&e->budget, MAX(config->max_inflight, 10u));
 	e->hedge_budget = e->budget;
-	ilist_init(&e->links);
+	e->session = kv_session_new();
 	init_lists(e);
 	pthread_mutex_init(&e->lock, NULL);
 	pthread_mutex_init(&e->turn_lock, NULL);
-	for (uint32_t i = 0; i < config->endpoint_count; i++)
-		engine_link(e, config->endpoints[i])->aside = false;
 	return KV_OK;
 }
 
-enum kv_status engine_attach(struct engine *e, struct event_base *base, struct kv_error *err)
+static enum kv_status attach(struct engine *e, struct event_base *base, struct kv_error *err)
 {
-	KV_ASSERT(e->wake_fd < 0);
-	e->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-	if (e->wake_fd < 0)
+	KV_ASSERT(e->links.wake_fd < 0);
+	e->links.wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+	if (e->links.wake_fd < 0)
 		return client_error(err, KV_OVERLOADED, "cannot create an eventfd: %s", strerror(errno));
-	rng_init(&e->rng, rng_entropy());
+	rng_init(&e->links.rng, rng_entropy());
 	uint64_t name;
 	do
 		name = rng_entropy();
 	while (name == 0);
 	lanes_init(&e->lanes, name);
-	e->base = base;
+	e->links.base = base;
 	e->armed_us = USEC_NEVER;
-	e->wake_event = event_new(base, e->wake_fd, EV_READ | EV_PERSIST, on_wake, e);
+	e->wake_event = event_new(base, e->links.wake_fd, EV_READ | EV_PERSIST, on_wake, e);
 	e->timer_event = evtimer_new(base, on_timer, e);
 	KV_ASSERT(e->wake_event);
 	KV_ASSERT(e->timer_event);
@@ -86,16 +73,64 @@ enum kv_status engine_attach(struct engine *e, struct event_base *base, struct k
 	return KV_OK;
 }
 
-void engine_detach(struct engine *e)
+static void detach(struct engine *e)
 {
 	if (e->wake_event)
 		event_free(TAKE_PTR(e->wake_event));
 	if (e->timer_event)
 		event_free(TAKE_PTR(e->timer_event));
-	if (e->wake_fd >= 0)
-		close(e->wake_fd);
-	e->wake_fd = -1;
+	if (e->links.wake_fd >= 0)
+		close(e->links.wake_fd);
+	e->links.wake_fd = -1;
 	lanes_release(&e->lanes);
+}
+
+static struct event_base *new_base(void)
+{
+	struct event_config *config = event_config_new();
+	if (!config)
+		return NULL;
+	event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK | EVENT_BASE_FLAG_PRECISE_TIMER);
+	struct event_base *base = event_base_new_with_config(config);
+	event_config_free(config);
+	return base;
+}
+
+static void *thread_main(void *arg)
+{
+	struct engine *e = arg;
+	event_base_dispatch(e->own_base);
+	e->thread_ended = true;
+	return NULL;
+}
+
+/* The program's signals are none of this thread's business. */
+static int start_thread(struct engine *e)
+{
+	sigset_t all, before;
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &before);
+	int failed = pthread_create(&e->thread, NULL, thread_main, e);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	return failed;
+}
+
+enum kv_status engine_start(struct engine *e, struct kv_error *err)
+{
+	if (e->config.base)
+		return attach(e, e->config.base, err);
+	e->own_base = new_base();
+	if (!e->own_base)
+		return client_error(err, KV_OVERLOADED, "cannot create an event loop: out of file descriptors");
+	enum kv_status status = attach(e, e->own_base, err);
+	int failed = status == KV_OK ? start_thread(e) : 0;
+	if (failed)
+		status = client_error(err, KV_OVERLOADED, "cannot start a thread: %s", strerror(failed));
+	if (status != KV_OK) {
+		detach(e);
+		event_base_free(TAKE_PTR(e->own_base));
+	}
+	return status;
 }
 
 /*
@@ -118,37 +153,42 @@ void engine_disown(struct engine *e)
 	if (e->inherited)
 		return; /* the parent had not used it either */
 	e->inherited = true;
-	close(e->wake_fd);
-	e->wake_fd = e->config.base ? make_stand_in(e->wake_fd) : -1;
+	close(e->links.wake_fd);
+	e->links.wake_fd = e->config.base ? make_stand_in(e->links.wake_fd) : -1;
 	if (!e->config.base)
 		e->wake_event = e->timer_event = NULL; /* they stay behind with the loop of the parent's thread */
-	for (struct ilink *l = ilist_first(&e->links); l; l = ilist_next(&e->links, l))
-		link_disown(container_of(l, struct link, in_pool), e->wake_fd);
+	for (uint32_t i = 0; i < e->links.count; i++)
+		link_disown(e->links.all[i], e->links.wake_fd);
 }
 
 void engine_forget(struct engine *e)
 {
 	KV_ASSERT(e->inherited);
 	init_lists(e);
-	iheap_release(&e->timers);
-	for (struct ilink *l = ilist_first(&e->links); l; l = ilist_next(&e->links, l))
-		link_forget(container_of(l, struct link, in_pool));
+	iheap_release(&e->links.timers);
+	for (uint32_t i = 0; i < e->links.count; i++)
+		link_forget(e->links.all[i]);
 	e->submitted_count = e->submitted_bytes = 0;
+	e->own_base =
+		NULL; /* it cannot be freed: the parent's thread was inside it, and shares its epoll instance */
 	e->wake_sent = e->map_wanted = e->polls_cancelled = false;
-	engine_detach(e);
+	detach(e);
 }
 
 void engine_release(struct engine *e)
 {
 	KV_ASSERT(ilist_is_empty(&e->active));
 	KV_ASSERT(ilist_is_empty(&e->submitted));
-	struct ilink *l;
-	while ((l = ilist_pop_front(&e->links)))
-		link_free(container_of(l, struct link, in_pool));
-	tls_free(e->tls);
-	engine_detach(e);
+	for (uint32_t i = 0; i < e->links.count; i++)
+		link_free(e->links.all[i]);
+	tls_free(e->links.tls);
+	detach(e);
+	if (e->own_base)
+		event_base_free(e->own_base);
+	session_unref(e->session);
+	defaults_cache_release(&e->defaults);
 	route_release(&e->route);
-	iheap_release(&e->timers);
+	iheap_release(&e->links.timers);
 }
 
 void engine_release_locks(struct engine *e)
@@ -183,7 +223,7 @@ static enum kv_status submit(struct engine *e, struct request *const *requests, 
 		e->submitted_count += count;
 		e->submitted_bytes += bytes;
 		if (!e->wake_sent && completing != e)
-			(void)eventfd_write(e->wake_fd, 1);
+			(void)eventfd_write(e->links.wake_fd, 1);
 		e->wake_sent = true;
 	}
 	pthread_mutex_unlock(&e->lock);
@@ -207,7 +247,7 @@ void engine_close(struct engine *e, unsigned drain_ms)
 	pthread_mutex_lock(&e->lock);
 	e->closing = true;
 	e->drain_ms = drain_ms;
-	(void)eventfd_write(e->wake_fd, 1);
+	(void)eventfd_write(e->links.wake_fd, 1);
 	pthread_mutex_unlock(&e->lock);
 }
 
@@ -215,7 +255,7 @@ void engine_cancel_polls(struct engine *e)
 {
 	pthread_mutex_lock(&e->lock);
 	if (!e->polls_cancelled)
-		(void)eventfd_write(e->wake_fd, 1);
+		(void)eventfd_write(e->links.wake_fd, 1);
 	e->polls_cancelled = true;
 	pthread_mutex_unlock(&e->lock);
 }
@@ -258,35 +298,24 @@ static void take_submitted(struct engine *e)
 static void on_wake(evutil_socket_t fd, short what, void *arg)
 {
 	struct engine *e = arg;
-	if (!engine_enter(e))
+	if (!enter(&e->links))
 		return;
 	eventfd_t count;
-	(void)eventfd_read(e->wake_fd, &count);
+	(void)eventfd_read(e->links.wake_fd, &count);
 	take_submitted(e);
-	for (struct ilink *l = ilist_first(&e->links); l; l = ilist_next(&e->links, l))
-		link_poll_lookup(container_of(l, struct link, in_pool));
-	engine_turn(e);
+	for (uint32_t i = 0; i < e->links.count; i++)
+		link_poll_lookup(e->links.all[i]);
+	leave(&e->links);
 }
 
 /* ---- Time ---- */
-
-void engine_timer_set(struct engine *e, struct timer *timer, usec_t at_us)
-{
-	iheap_set(&e->timers, &timer->item, at_us);
-}
-
-void engine_timer_clear(struct engine *e, struct timer *timer)
-{
-	if (iheap_contains(&timer->item))
-		iheap_remove(&e->timers, &timer->item);
-}
 
 static void fire_due(struct engine *e)
 {
 	usec_t now_us = clock_mono_us();
 	struct iheap_item *first;
-	while ((first = iheap_first(&e->timers)) && first->key <= now_us) {
-		iheap_remove(&e->timers, first);
+	while ((first = iheap_first(&e->links.timers)) && first->key <= now_us) {
+		iheap_remove(&e->links.timers, first);
 		struct timer *timer = container_of(first, struct timer, item);
 		timer->fire(timer);
 	}
@@ -295,17 +324,17 @@ static void fire_due(struct engine *e)
 static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct engine *e = arg;
-	if (!engine_enter(e))
+	if (!enter(&e->links))
 		return;
 	e->armed_us = USEC_NEVER;
 	fire_due(e);
-	engine_turn(e);
+	leave(&e->links);
 }
 
 /* Only ever to an earlier time: deadlines are put off with each request, and a timer that fires early finds nothing to do. */
 static void arm_timer(struct engine *e)
 {
-	struct iheap_item *first = iheap_first(&e->timers);
+	struct iheap_item *first = iheap_first(&e->links.timers);
 	usec_t due_us = first ? first->key : USEC_NEVER;
 	if (e->draining)
 		due_us = MIN(due_us, e->drain_until_us);
@@ -323,14 +352,12 @@ static void arm_timer(struct engine *e)
 
 /* ---- The turn ---- */
 
-void engine_mark_dirty(struct engine *e, struct link *link)
-{
-	if (!ilink_is_linked(&link->dirty))
-		ilist_push_back(&e->dirty, &link->dirty);
-}
+static struct engine *engine_of(struct link_set *links) { return container_of(links, struct engine, links); }
 
-bool engine_enter(struct engine *e)
+/* False: the event was the parent process's. */
+static bool enter(struct link_set *links)
 {
+	struct engine *e = engine_of(links);
 	/* The thread of a restarted client may begin before `inherited` is cleared; only the caller's loop survives a fork. */
 	if (e->config.base && e->inherited) {
 		(void)!fork_resume(e, NULL); /* the next call reports an error */
@@ -380,7 +407,7 @@ static bool run_finished(struct engine *e)
 
 static bool has_work(const struct engine *e)
 {
-	return !ilist_is_empty(&e->ready) || !ilist_is_empty(&e->dirty) || !ilist_is_empty(&e->finished);
+	return !ilist_is_empty(&e->ready) || !ilist_is_empty(&e->links.dirty) || !ilist_is_empty(&e->finished);
 }
 
 /* This and the next two return false as `complete` does. */
@@ -389,7 +416,7 @@ static bool work(struct engine *e)
 	struct ilink *l;
 	while ((l = ilist_pop_front(&e->ready)))
 		request_route(container_of(l, struct request, place));
-	while ((l = ilist_pop_front(&e->dirty)))
+	while ((l = ilist_pop_front(&e->links.dirty)))
 		link_flush(container_of(l, struct link, dirty));
 	return ilist_is_empty(&e->finished) || run_finished(e);
 }
@@ -422,14 +449,15 @@ static bool turn(struct engine *e)
 	if (e->draining && !ilist_is_empty(&e->active) && clock_mono_us() >= e->drain_until_us && !fail_all(e))
 		return false;
 	if (e->draining && ilist_is_empty(&e->active))
-		event_base_loopbreak(e->base);
+		event_base_loopbreak(e->links.base);
 	else
 		arm_timer(e);
 	return true;
 }
 
-void engine_turn(struct engine *e)
+static void leave(struct link_set *links)
 {
+	struct engine *e = engine_of(links);
 	bool own_thread = !e->config.base;
 	if (turn(e))
 		pthread_mutex_unlock(&e->turn_lock);
@@ -446,33 +474,11 @@ void engine_fail_all(struct engine *e)
 
 /* ---- Links ---- */
 
-static struct link *find_link(const struct engine *e, const char *address)
-{
-	for (struct ilink *l = ilist_first(&e->links); l; l = ilist_next(&e->links, l)) {
-		struct link *link = container_of(l, struct link, in_pool);
-		if (strcmp(link->address, address) == 0)
-			return link;
-	}
-	return NULL;
-}
-
-struct link *engine_link(struct engine *e, const char *address)
-{
-	struct link *link = find_link(e, address);
-	if (link || e->link_count == LINKS_MAX)
-		return link;
-	link = link_new(e, address);
-	link->aside = true;
-	ilist_push_back(&e->links, &link->in_pool);
-	link->number = e->link_count++;
-	return link;
-}
-
 /* The open link to the node itself, whatever address it was reached by; otherwise the one to its address. */
 static struct link *link_of_node(struct engine *e, const struct map_node *node)
 {
-	for (struct ilink *l = ilist_first(&e->links); l; l = ilist_next(&e->links, l)) {
-		struct link *link = container_of(l, struct link, in_pool);
+	for (uint32_t i = 0; i < e->links.count; i++) {
+		struct link *link = e->links.all[i];
 		if (link_is_open(link) && uuid_equal(&link->node, &node->uuid))
 			return link;
 	}
@@ -481,14 +487,14 @@ static struct link *link_of_node(struct engine *e, const struct map_node *node)
 		return NULL;
 	memcpy(address, node->client_address.data, node->client_address.size);
 	address[node->client_address.size] = '\0';
-	return engine_link(e, address);
+	return link_to_address(&e->links, address);
 }
 
-void engine_map_links(struct engine *e)
+static void map_links(struct engine *e)
 {
-	for (struct ilink *l = ilist_first(&e->links); l; l = ilist_next(&e->links, l))
-		container_of(l, struct link, in_pool)->expected = NODE_NONE;
-	const struct map_desc *map = e->route.map;
+	for (uint32_t i = 0; i < e->links.count; i++)
+		e->links.all[i]->expected = NODE_NONE;
+	const struct map_desc *map = e->links.map = e->route.map;
 	for (uint32_t i = 0; i < map->node_count && i < NODES_MAX; i++) {
 		bool is_member = map->nodes[i].state != NODE_REMOVED;
 		struct link *link = is_member ? link_of_node(e, &map->nodes[i]) : NULL;
@@ -502,8 +508,9 @@ void engine_map_links(struct engine *e)
 
 /* ---- What nodes tell on the side ---- */
 
-void engine_observe(struct engine *e, struct link *from, const struct msg *m)
+static void on_received(struct link *from, const struct msg *m)
 {
+	struct engine *e = engine_of(from->set);
 	bool was_set = cluster_clock_is_set(&e->clock);
 	if (from->congestion.warned_us != 0 && link_is_overloaded(from, clock_mono_us()))
 		cluster_clock_observe_late(&e->clock, m->hlc, clock_boot_us());
@@ -518,13 +525,33 @@ void engine_observe(struct engine *e, struct link *from, const struct msg *m)
 		engine_fetch_map(e, from);
 }
 
+static void on_opened(struct link *link, const struct msg_hello *hello, bool unexpected_node)
+{
+	struct engine *e = engine_of(link->set);
+	e->owner = link->owner;
+	if (unexpected_node)
+		map_links(e);
+	if (hello->map_epoch > route_epoch(&e->route))
+		engine_fetch_map(e, link);
+}
+
+static const struct link_events events = {.enter = enter,
+					  .leave = leave,
+					  .received = on_received,
+					  .opened = on_opened,
+					  .encode = request_encode,
+					  .answered = request_answered,
+					  .lost = request_lost,
+					  .refused = request_refused,
+					  .returned = request_requeue};
+
 /* ---- The map ---- */
 
 const struct link *engine_find_replacement(const struct engine *e)
 {
 	const struct link *found = NULL;
-	for (struct ilink *at = ilist_first(&e->links); at; at = ilist_next(&e->links, at)) {
-		const struct link *link = container_of(at, struct link, in_pool);
+	for (uint32_t i = 0; i < e->links.count; i++) {
+		const struct link *link = e->links.all[i];
 		if (link_is_open(link))
 			return NULL;
 		found = link->foreign && !link->aside ? link : found;
@@ -563,7 +590,7 @@ static void release_parked(struct engine *e, const struct kv_error *why)
 		if (request_needs_map(r) && !e->route.map)
 			request_fail(r, why->status, "%s", why->message);
 		else
-			request_requeue(r);
+			request_requeue(&r->on_link);
 	}
 }
 
@@ -574,7 +601,7 @@ static void map_done(struct request *r)
 	e->map_wanted = false;
 	const struct map_desc *map = why.status == KV_OK ? r->reply->msg.map.map : NULL;
 	if (map && route_adopt(&e->route, r->reply))
-		engine_map_links(e);
+		map_links(e);
 	else
 		e->map_pause_until_us = clock_mono_us() + MAP_PAUSE_MS * USEC_PER_MSEC;
 	if (why.status == KV_OK && !e->route.map)

@@ -3,7 +3,7 @@
  * What all parts of a client share: the event loop, the links, the map, the clock, the lists of requests by phase, and the
  * one queue through which other threads hand requests in.
  *
- * Every callback of the event loop begins with engine_enter and ends with engine_turn, which works until nothing is left to do: routes READY
+ * Every callback of the event loop ends with a turn, which works until nothing is left to do: routes READY
  * requests, flushes dirty links (one write for all requests of the turn), runs completions with no lock held, and
  * arms the one timer. Only `lock` and what stands under it is touched by other threads.
  */
@@ -15,12 +15,9 @@
 
 #include "base/clock.h"
 #include "client/engine/cluster_clock.h"
+#include "client/engine/defaults.h"
 #include "client/engine/request.h"
 #include "client/engine/route.h"
-#include "client/link/link.h"
-#include "client/model/options.h"
-#include "net/tls.h"
-#include "proto/lanes.h"
 
 #define SUBMITTED_MAX       65536u       /* requests not yet done */
 #define SUBMITTED_BYTES_MAX (256u << 20) /* of their keys and values */
@@ -28,11 +25,12 @@
 struct engine {
 	/* Immutable after engine_init. */
 	struct kv_config config;
-	struct tls *tls; /* NULL: connections are not encrypted */
+	struct kv_session *session; /* used when none is given */
 
-	/* Immutable while attached. */
-	struct event_base *base;
-	int wake_fd;
+	/* Immutable while started, as are `base` and `wake_fd` of the links. */
+	struct event_base *own_base; /* NULL: the caller's loop */
+	pthread_t thread;            /* with own_base */
+	atomic_bool thread_ended;    /* so its ID may be that of another thread */
 
 	/* For fork.h. */
 	struct ilink watched;
@@ -42,23 +40,19 @@ struct engine {
 
 	/* I/O thread only. */
 	struct event *wake_event, *timer_event;
-	struct rng rng;
+	struct defaults_cache defaults;
 	struct cluster_clock clock;
 	struct retry_budget budget, hedge_budget;
 	struct route route;
-	struct ilist links;
-	uint32_t link_count;
+	struct link_set links;
 	uint32_t turn_start;   /* where the search for any node begins: spreads load */
 	struct ilist ready;    /* requests to be routed */
 	struct ilist parked;   /* requests that wait for a map */
 	struct ilist finished; /* requests whose `done` is due */
 	struct ilist active;   /* all, in the order of submission */
-	struct ilist dirty;    /* links to flush */
-	struct iheap timers;
-	usec_t armed_us;    /* when timer_event fires: never later than the first timer is due */
-	struct lanes lanes; /* names of writes */
-	uint64_t owner;     /* of the link that opened last: for IDs that are made in advance */
-	usec_t tls_read_us; /* when certificates were read again last */
+	usec_t armed_us;       /* when timer_event fires: never later than the first timer is due */
+	struct lanes lanes;    /* names of writes */
+	uint64_t owner;        /* of the link that opened last: for IDs that are made in advance */
 	struct request map_request;
 	bool map_wanted;           /* map_request is under way */
 	usec_t map_pause_until_us; /* an answer brought nothing new: not again before */
@@ -79,11 +73,11 @@ struct engine {
 /** KV_IO, KV_REFUSED, KV_INVALID: certificates. On errors nothing is left behind. */
 MUST_USE enum kv_status engine_init(struct engine *e, const struct kv_config *config, struct kv_error *err);
 
-/** Enters the loop BASE, with request IDs that no other client or process has. KV_OVERLOADED: out of descriptors. */
-MUST_USE enum kv_status engine_attach(struct engine *e, struct event_base *base, struct kv_error *err);
-
-/** Leaves the loop, if it is in one. No link is connected. */
-void engine_detach(struct engine *e);
+/**
+ * Enters the caller's loop or starts a thread, with request IDs that no other client or process has. KV_OVERLOADED: out of
+ * descriptors or threads; nothing is left behind.
+ */
+MUST_USE enum kv_status engine_start(struct engine *e, struct kv_error *err);
 
 /** In a child, inside fork(): lets go of the parent's descriptors and sets `inherited`. Allocates and frees nothing. */
 void engine_disown(struct engine *e);
@@ -113,31 +107,10 @@ void engine_fail_all(struct engine *e);
 
 /* ---- For the parts of the client, on the I/O thread ---- */
 
-/** The first thing in each callback of the event loop. False: the event was the parent process's; return at once. */
-MUST_USE bool engine_enter(struct engine *e);
-
-/** Works off all lists. The last thing in each callback of the event loop. */
-void engine_turn(struct engine *e);
-
-void engine_timer_set(struct engine *e, struct timer *timer, usec_t at_us);
-void engine_timer_clear(struct engine *e, struct timer *timer);
-
 /** If no node of the client's cluster is connected and an address answers for another cluster: that link. Otherwise NULL. */
 const struct link *engine_find_replacement(const struct engine *e);
 
-/** Puts LINK on the list of links to flush in this turn. */
-void engine_mark_dirty(struct engine *e, struct link *link);
-
-/** Notes the clock and map epoch of a message received on FROM. */
-void engine_observe(struct engine *e, struct link *from, const struct msg *m);
-
 /** Fetches the map, from PREFER first if not NULL, unless that is under way already. */
 void engine_fetch_map(struct engine *e, struct link *prefer);
-
-/** Finds the link to each node of the map anew. */
-void engine_map_links(struct engine *e);
-
-/** The link to that address, made if need be; NULL if there are LINKS_MAX. */
-struct link *engine_link(struct engine *e, const char *address);
 
 #endif

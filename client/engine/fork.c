@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/engine/fork.h"
 
-#include "client/api/call.h"
+#include <event2/event.h>
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* of the list; also held while a client restarts */
@@ -30,12 +30,10 @@ static void before_fork(void)
 {
 	pthread_mutex_lock(&lock);
 	for_each_engine(hold_engine);
-	session_lock_all();
 }
 
 static void after_fork(void)
 {
-	session_unlock_all();
 	for_each_engine(release_engine);
 	pthread_mutex_unlock(&lock);
 }
@@ -47,6 +45,7 @@ static void after_fork_in_child(void)
 	after_fork();
 }
 
+/* An engine has a session by now. Its handlers were installed first, so fork() takes the locks of sessions last. */
 static void install(void)
 {
 	ilist_init(&engines);
@@ -54,11 +53,9 @@ static void install(void)
 	KV_ASSERT(!failed);
 }
 
-void fork_init(void) { pthread_once(&once, install); }
-
 void fork_watch(struct engine *e)
 {
-	fork_init();
+	pthread_once(&once, install);
 	pthread_mutex_lock(&lock);
 	ilist_push_back(&engines, &e->watched);
 	pthread_mutex_unlock(&lock);
@@ -73,13 +70,23 @@ void fork_unwatch(struct engine *e)
 
 unsigned fork_generation(void) { return generation; }
 
+static enum kv_status restart(struct engine *e, struct kv_error *err)
+{
+	engine_forget(e);
+	/* Harmless if the program has done it. Without it the new sockets would be added to the parent's epoll instance. */
+	if (e->config.base && event_reinit(e->config.base) != 0)
+		return client_error(err, KV_INVALID,
+				    "the event loop cannot be used after fork(): event_reinit failed; "
+				    "open a new client in a new loop");
+	return engine_start(e, err);
+}
+
 enum kv_status fork_resume(struct engine *e, struct kv_error *err)
 {
 	if (!e->inherited)
 		return KV_OK;
 	pthread_mutex_lock(&lock);
-	enum kv_status status =
-		e->inherited ? client_restart(container_of(e, struct kv_client, engine), err) : KV_OK;
+	enum kv_status status = e->inherited ? restart(e, err) : KV_OK;
 	if (status == KV_OK)
 		e->inherited = false;
 	pthread_mutex_unlock(&lock);

@@ -16,9 +16,6 @@
 
 #include "client/engine/engine.h"
 
-/** Installs the handlers, once. */
-void fork_init(void);
-
 /** E is looked after from now on, until fork_unwatch. */
 void fork_watch(struct engine *e);
 void fork_unwatch(struct engine *e);

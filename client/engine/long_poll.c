@@ -3,12 +3,68 @@
 
 #include "client/engine/engine.h"
 
+/* A poll that starts a watch with a short time-out cannot wait for the keep-alive, and is timed like any read. */
+static bool is_parked_poll(const struct request *r)
+{
+	return r->park_ms > POLL_AT_ONCE_MS || r->timeout_ms >= POLL_GRACE_MS;
+}
+
+static usec_t attempt_end_us(const struct request *r, usec_t now_us)
+{
+	return is_parked_poll(r) ? MIN(r->deadline_us, now_us + POLL_CHECK_MS * USEC_PER_MSEC)
+				 : request_policy_usual.attempt_end_us(r, now_us);
+}
+
+/* A parked poll stays for as long as its node shows signs of life. */
+static void attempt_passed(struct request *r)
+{
+	KV_ASSERT(r->phase == REQUEST_SENT);
+	usec_t now_us = clock_mono_us();
+	char why[128];
+	if (!is_parked_poll(r)) {
+		request_policy_usual.attempt_passed(r);
+	} else if (link_keep_alive(r->at, now_us)) {
+		request_wait_for_node(r, now_us, attempt_end_us(r, now_us));
+	} else {
+		link_remove(r->at, &r->on_link, /* gave_up= */ true);
+		snprintf(why, sizeof why, "%.80s stopped responding", r->at->address);
+		request_lost(&r->on_link, /* sent= */ true, KV_UNAVAILABLE, why);
+	}
+}
+
+/** The time spent so far is taken from the time that it may be parked. */
+static uint32_t park_left_ms(const struct request *r, uint32_t left_ms)
+{
+	uint32_t spent_ms = r->timeout_ms - MIN(left_ms, r->timeout_ms);
+	return MAX(r->park_ms - MIN(spent_ms, r->park_ms), MIN(r->park_ms, (uint32_t)POLL_READ_MS));
+}
+
+/* KV_AGAIN: the node had no room for the reply. That is no failure: the poll returns there in its turn, with all its time. */
+static void refused(struct request *r, struct link *from, const struct answer *a)
+{
+	if (a->status != KV_AGAIN) {
+		request_policy_usual.refused(r, from, a);
+		return;
+	}
+	usec_t resume_us = clock_mono_us() + MIN(MAX(a->retry_after_ms, 1u), DEADLINE_MAX_MS) * USEC_PER_MSEC;
+	r->attempts_before++;
+	r->prefer = from;
+	r->deadline_us = MIN(resume_us + r->timeout_ms * USEC_PER_MSEC, r->limit_us ? r->limit_us : USEC_NEVER);
+	request_pause_until(r, MIN(resume_us, r->deadline_us));
+}
+
+static const struct request_policy policy = {.attempt_end_us = attempt_end_us,
+					     .attempt_passed = attempt_passed,
+					     .node_deadline_ms = park_left_ms,
+					     .refused = refused};
+
 void poll_init(struct request *r, uint16_t opcode, uint32_t park_ms, bool after_failure,
 	       void (*done)(struct request *r))
 {
 	KV_ASSERT(opcode_has(opcode, IS_POLL));
 	KV_ASSERT(park_ms > 0 && park_ms <= POLL_PARK_MS);
 	request_init(r, opcode, opcode_has(opcode, HAS_KEY) ? TARGET_KEY : TARGET_ANY, RETRY_READ, done);
+	r->policy = &policy;
 	r->park_ms = park_ms;
 	r->timeout_ms = park_ms + POLL_GRACE_MS;
 	r->tries_max = POLL_TRIES;

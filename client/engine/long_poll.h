@@ -15,12 +15,10 @@
 
 enum {
 	POLL_PARK_MS = 10000,    /* how long a node may keep a poll */
-	POLL_AT_ONCE_MS = 1,     /* the same, to learn whether a node serves it */
 	POLL_READ_MS = 100,      /* the least that is worth sending a WAIT for */
 	POLL_GRACE_MS = 5000,    /* further time, for connecting and the reply */
 	POLL_TRIES = 8,          /* until the owner hears of a failure */
 	POLL_CHECK_MS = 250,     /* between two looks at the link of a parked poll */
-	POLL_SILENCE_MS = 1000,  /* of a node until it is pinged, and again until its polls move on */
 	POLL_RETRY_MIN_MS = 100, /* pause after a poll that failed */
 };
 

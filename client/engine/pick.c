@@ -53,7 +53,7 @@ static struct link *pick_of_endpoints(const struct request *r, usec_t now_us, en
 	struct engine *e = r->engine;
 	uint32_t count = e->config.endpoint_count, start = e->turn_start++ % count;
 	for (uint32_t i = 0; i < count; i++) {
-		struct link *link = engine_link(e, e->config.endpoints[(start + i) % count]);
+		struct link *link = link_to_address(&e->links, e->config.endpoints[(start + i) % count]);
 		if (is_candidate(r, link, now_us, worst))
 			return link;
 	}
@@ -65,16 +65,16 @@ static struct link *pick_of_all(const struct request *r, usec_t now_us, enum lin
 {
 	struct engine *e = r->engine;
 	struct link *first_open = NULL, *first_other = NULL, *next_open = NULL, *next_other = NULL;
-	uint32_t index = 0, start = e->link_count ? e->turn_start++ % e->link_count : 0;
-	for (struct ilink *l = ilist_first(&e->links); l; l = ilist_next(&e->links, l), index++) {
-		struct link *link = container_of(l, struct link, in_pool);
+	uint32_t start = e->links.count ? e->turn_start++ % e->links.count : 0;
+	for (uint32_t i = 0; i < e->links.count; i++) {
+		struct link *link = e->links.all[i];
 		if (link->aside || !is_candidate(r, link, now_us, worst))
 			continue;
 		struct link **first = link_is_open(link) ? &first_open : &first_other;
 		struct link **next = link_is_open(link) ? &next_open : &next_other;
 		if (!*first)
 			*first = link;
-		if (!*next && index >= start)
+		if (!*next && i >= start)
 			*next = link;
 	}
 	if (first_open)
@@ -99,7 +99,8 @@ struct link *pick_link(struct request *r)
 	if (is_candidate(r, prefer, now_us, LINK_FAILING))
 		return prefer;
 	if (r->target == TARGET_ADDRESS || r->target == TARGET_NODE) {
-		struct link *link = r->target == TARGET_NODE ? e->route.links[r->node] : engine_link(e, r->address);
+		struct link *link =
+			r->target == TARGET_NODE ? e->route.links[r->node] : link_to_address(&e->links, r->address);
 		return is_candidate(r, link, now_us, LINK_FAILING) ? link : NULL;
 	}
 	for (enum link_health worst = LINK_HEALTHY; worst <= LINK_FAILING; worst++) {

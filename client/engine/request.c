@@ -5,17 +5,17 @@
 
 #include "base/hash.h"
 #include "base/rng.h"
-#include "client/engine/defaults.h"
 #include "client/engine/engine.h"
 #include "client/engine/hedge.h"
-#include "client/engine/long_poll.h"
 #include "client/engine/pick.h"
+#include "client/link/credentials.h"
 #include "proto/codec.h"
 #include "proto/keyhash.h"
 #include "proto/opcode.h"
 
 enum {
 	ATTEMPT_MIN_MS = 20, /* less than this left: no try after the present one */
+	TIME_FRESH_MS = 20,  /* a strong write that was queued for longer gets a new t0 */
 };
 
 #define WEAK_TRY_TEXT                                                                                              \
@@ -23,11 +23,7 @@ enum {
 
 static void on_timer(struct timer *timer);
 
-/** True if R's name may be that of a transaction. A node that knows no owners lets any user cancel it by its name. */
-static bool needs_secret_name(const struct request *r)
-{
-	return r->msg.opcode == OP_TXN || r->target == TARGET_CLOCK;
-}
+static struct request *request_of(struct link_try *t) { return container_of(t, struct request, on_link); }
 
 void request_init(struct request *r, uint16_t opcode, enum request_target target, enum retry_safety safety,
 		  void (*done)(struct request *r))
@@ -36,6 +32,7 @@ void request_init(struct request *r, uint16_t opcode, enum request_target target
 		.msg = {.opcode = opcode},
 		.target = target,
 		.safety = safety,
+		.policy = &request_policy_usual,
 		.tries_max = 1,
 		.node = NODE_NONE,
 		.done = done,
@@ -90,30 +87,17 @@ enum kv_status request_refuse(const struct request *r, enum kv_status status, st
 /* True if the error of R holds for every try: the request itself is wrong, or the refusal is its stored outcome. */
 static bool fails_every_try(const struct request *r)
 {
-	const struct msg *reply = r->reply && r->reply->msg.opcode == r->msg.opcode ? &r->reply->msg : NULL;
-	return r->error.status == KV_INVALID ||
-	       (reply && (reply->result.txn.failed > 0 || reply->result.update.refusal == REFUSAL_TOO_LARGE));
+	bool answered = r->reply && r->reply->msg.opcode == r->msg.opcode;
+	return r->error.status == KV_INVALID || (answered && retry_is_decided(&r->reply->msg.result));
 }
 
 /* Takes R out of the list or link it is in. */
 static void request_detach(struct request *r, bool gave_up)
 {
-	switch (r->phase) {
-	case REQUEST_QUEUED:
-	case REQUEST_SENT:
-		if (r->at)
-			link_remove(r->at, r, gave_up);
-		break;
-	case REQUEST_READY:
-	case REQUEST_PARKED:
-		if (ilink_is_linked(&r->place))
-			ilist_remove(&r->place);
-		break;
-	case REQUEST_NEW:
-	case REQUEST_PAUSED:
-	case REQUEST_DONE:
-		break;
-	}
+	if (r->at)
+		link_remove(TAKE_PTR(r->at), &r->on_link, gave_up);
+	else if (ilink_is_linked(&r->place))
+		ilist_remove(&r->place);
 }
 
 /*
@@ -153,12 +137,10 @@ static void request_finish(struct request *r, bool answered_in_doubt)
 		set_in_doubt(r, &r->error);
 	if (status == KV_OK)
 		r->error.message[0] = '\0';
-	if (r->in_lane && !needs_secret_name(r))
-		lanes_end(&e->lanes, r->lane, r->error.in_doubt);
-	r->in_lane = false;
+	lanes_leave(&e->lanes, &r->lane, r->error.in_doubt);
 	r->phase = REQUEST_DONE;
 	r->at = NULL;
-	engine_timer_clear(e, &r->timer);
+	timer_clear(&e->links, &r->timer);
 	ilist_remove(&r->active);
 	ilist_push_back(&e->finished, &r->place);
 	hedge_cancel(r);
@@ -221,7 +203,7 @@ static void make_ready(struct request *r)
 {
 	r->phase = REQUEST_READY;
 	r->at = NULL;
-	engine_timer_set(r->engine, &r->timer, r->deadline_us);
+	timer_set(&r->engine->links, &r->timer, r->deadline_us);
 	ilist_push_back(&r->engine->ready, &r->place);
 }
 
@@ -229,7 +211,7 @@ static void park(struct request *r)
 {
 	r->phase = REQUEST_PARKED;
 	r->at = NULL;
-	engine_timer_set(r->engine, &r->timer, r->deadline_us);
+	timer_set(&r->engine->links, &r->timer, r->deadline_us);
 	ilist_push_back(&r->engine->parked, &r->place);
 }
 
@@ -240,18 +222,21 @@ static void give_up(struct request *r)
 	request_finish(r, false);
 }
 
+void request_pause_until(struct request *r, usec_t resume_us)
+{
+	r->phase = REQUEST_PAUSED;
+	timer_set(&r->engine->links, &r->timer, resume_us);
+}
+
 /* A retry after a pause, unless that would only end at the deadline. */
 static void pause_request(struct request *r, uint32_t at_least_ms)
 {
 	uint32_t try = MAX(r->tries + r->contentions, 1u);
-	usec_t resume_us = clock_mono_us() + retry_pause_us(&r->engine->rng, try, at_least_ms);
-	if (resume_us >= r->deadline_us) {
+	usec_t resume_us = clock_mono_us() + retry_pause_us(&r->engine->links.rng, try, at_least_ms);
+	if (resume_us >= r->deadline_us)
 		give_up(r);
-		return;
-	}
-	r->phase = REQUEST_PAUSED;
-	r->at = NULL;
-	engine_timer_set(r->engine, &r->timer, resume_us);
+	else
+		request_pause_until(r, resume_us);
 }
 
 static void deadline_passed(struct request *r)
@@ -267,12 +252,8 @@ static void deadline_passed(struct request *r)
 		snprintf(why, sizeof why, "not sent: no connection to %.80s", r->at->address);
 	else
 		snprintf(why, sizeof why, "%.110s", r->error.message[0] ? r->error.message : "not sent");
-	if (r->phase == REQUEST_SENT && request_is_write(r))
-		r->maybe_applied = true;
 	request_detach(r, /* gave_up= */ true);
-	drop_reply(r);
-	set_error(r, KV_DEADLINE, "timed out after %u ms: %s", r->timeout_ms, why);
-	request_finish(r, false);
+	request_fail(r, KV_DEADLINE, "timed out after %u ms: %s", r->timeout_ms, why);
 }
 
 static void begin_round(struct request *r) { memset(r->tried, 0, sizeof r->tried); }
@@ -299,7 +280,7 @@ static void attempt_passed(struct request *r)
 	/* A node that is overloaded and still responds has not lost the request, and a second one would add to the load. */
 	bool busy = link_is_overloaded(from, now_us) && !link_is_paused(from, now_us) && !is_forsaken(r, now_us);
 	if (busy || !retry_budget_allows(&r->engine->budget)) {
-		engine_timer_set(r->engine, &r->timer, r->deadline_us); /* then wait for this one */
+		timer_set(&r->engine->links, &r->timer, r->deadline_us); /* then wait for this one */
 		return;
 	}
 	if (request_is_write(r))
@@ -307,14 +288,8 @@ static void attempt_passed(struct request *r)
 	r->tries++;
 	request_mark_tried(r, from);
 	r->answered_in_round = true;
-	link_remove(from, r, /* gave_up= */ true);
+	link_remove(from, &r->on_link, /* gave_up= */ true);
 	make_ready(r);
-}
-
-/* A poll that starts a watch with a short time-out cannot wait for the keep-alive, and is timed like any read. */
-static bool is_parked_poll(const struct request *r)
-{
-	return r->park_ms > POLL_AT_ONCE_MS || (request_is_poll(r) && r->timeout_ms >= POLL_GRACE_MS);
 }
 
 /* How long to wait for this node before another is asked; the rest of the time is kept for that. */
@@ -322,27 +297,25 @@ static usec_t attempt_deadline_us(const struct request *r, usec_t now_us)
 {
 	bool has_others = r->target != TARGET_NODE && r->target != TARGET_ADDRESS;
 	usec_t left_us = r->deadline_us - MIN(r->deadline_us, now_us);
-	if (is_parked_poll(r))
-		return MIN(r->deadline_us, now_us + POLL_CHECK_MS * USEC_PER_MSEC);
 	if (!has_others || r->tries + 1 >= r->tries_max || left_us < ATTEMPT_MIN_MS * USEC_PER_MSEC)
 		return r->deadline_us;
 	return now_us + left_us * 3 / 5;
 }
 
-/* Waits for the link R is on until END_US, or until a hedge is due. */
-static void wait_for_node(struct request *r, usec_t now_us, usec_t end_us)
+void request_wait_for_node(struct request *r, usec_t now_us, usec_t end_us)
 {
 	r->attempt_end_us = end_us;
-	engine_timer_set(r->engine, &r->timer, MIN(end_us, hedge_due_us(r, now_us)));
+	timer_set(&r->engine->links, &r->timer, MIN(end_us, hedge_due_us(r, now_us)));
 }
 
 static void wait_in_queue(struct request *r)
 {
-	r->queued_us = clock_mono_us();
+	r->on_link.queued_us = clock_mono_us();
 	/* Looking again and again is costly in the long queue of an overloaded node, so there it is done once. */
-	bool last = link_is_overloaded(r->at, r->queued_us) &&
-		    r->queued_us + r->timeout_ms * USEC_PER_MSEC / 2 > r->deadline_us;
-	wait_for_node(r, r->queued_us, last ? r->deadline_us : attempt_deadline_us(r, r->queued_us));
+	bool last = link_is_overloaded(r->at, r->on_link.queued_us) &&
+		    r->on_link.queued_us + r->timeout_ms * USEC_PER_MSEC / 2 > r->deadline_us;
+	request_wait_for_node(r, r->on_link.queued_us,
+			      last ? r->deadline_us : r->policy->attempt_end_us(r, r->on_link.queued_us));
 }
 
 /* A node that takes nothing leaves the request to another: no byte of it is on its way. */
@@ -351,37 +324,21 @@ static void turn_passed(struct request *r)
 	struct link *from = r->at;
 	usec_t now_us = clock_mono_us();
 	/* The queue of an overloaded node may stand still while the node responds. */
-	bool stuck = !link_is_overloaded(from, now_us) && link_is_stuck(from, r);
+	bool stuck = !link_is_overloaded(from, now_us) && link_is_stuck(from, &r->on_link);
 	if (!stuck && !is_forsaken(r, now_us)) {
 		wait_in_queue(r);
 		return;
 	}
 	set_error(r, KV_UNAVAILABLE, "not sent: %.80s is not accepting requests", from->address);
 	request_mark_tried(r, from);
-	link_remove(from, r, /* gave_up= */ true);
+	link_remove(from, &r->on_link, /* gave_up= */ true);
 	make_ready(r);
-}
-
-/* A parked poll stays for as long as its node shows signs of life. */
-static void poll_passed(struct request *r)
-{
-	struct link *from = r->at;
-	usec_t now_us = clock_mono_us();
-	if (link_keep_alive(from, now_us)) {
-		wait_for_node(r, now_us, attempt_deadline_us(r, now_us));
-		return;
-	}
-	link_remove(from, r, /* gave_up= */ true);
-	r->at = from;
-	char why[128];
-	snprintf(why, sizeof why, "%.80s stopped responding", from->address);
-	request_lost(r, /* sent= */ true, KV_UNAVAILABLE, why);
 }
 
 static void hedge_passed(struct request *r)
 {
 	hedge_start(r);
-	engine_timer_set(r->engine, &r->timer, r->attempt_end_us);
+	timer_set(&r->engine->links, &r->timer, r->attempt_end_us);
 }
 
 static void on_timer(struct timer *timer)
@@ -394,14 +351,12 @@ static void on_timer(struct timer *timer)
 		hedge_passed(r);
 	else if (r->phase == REQUEST_PAUSED)
 		make_ready(r);
-	else if (r->phase == REQUEST_SENT && is_parked_poll(r))
-		poll_passed(r);
 	else if (r->phase == REQUEST_SENT)
-		attempt_passed(r);
+		r->policy->attempt_passed(r);
 	else if (r->phase == REQUEST_QUEUED)
 		turn_passed(r);
 	else
-		engine_timer_set(r->engine, &r->timer, r->deadline_us);
+		timer_set(&r->engine->links, &r->timer, r->deadline_us);
 }
 
 /* ---- Routing ---- */
@@ -414,15 +369,6 @@ static struct link *nth_link(const struct engine *e, uint32_t nth)
 			return e->route.links[i];
 	}
 	return NULL;
-}
-
-/* The label fits the last try that may have had an effect. */
-static void label_id(struct request *r, uint64_t owner)
-{
-	struct msg_request *m = &r->msg.request;
-	enum request_label label = m->level == LEVEL_STRONG ? REQUEST_STRONG : REQUEST_WEAK;
-	if (r->in_lane && !r->maybe_applied)
-		m->rid = request_id_make(r->lane, owner, r->target == TARGET_CLOCK ? REQUEST_SAVED : label);
 }
 
 /* A node that has told the map has told the time as well, unless it waits for its own clock, or others disagree with it: then others tell. */
@@ -439,7 +385,7 @@ static void settle_clock(struct request *r)
 		request_fail(r, KV_NOT_READY, "no node has reported the cluster time yet");
 		return;
 	}
-	label_id(r, r->engine->owner);
+	r->msg.request.rid = request_id_make(r->lane.plain, r->engine->owner, REQUEST_SAVED);
 	set_error(r, KV_OK, "%s", "");
 	request_finish(r, false);
 }
@@ -504,7 +450,11 @@ void request_route(struct request *r)
 		link = pick_link(r);
 	}
 	if (link) {
-		link_submit(link, r);
+		r->at = link;
+		r->phase = REQUEST_QUEUED;
+		r->on_link = (struct link_try){&r->msg, r->deadline_us, r->timeout_ms,
+					       .parks = r->park_ms > POLL_AT_ONCE_MS};
+		link_submit(link, &r->on_link);
 		wait_in_queue(r);
 		return;
 	}
@@ -518,14 +468,6 @@ void request_route(struct request *r)
 		pause_request(r, 0);
 }
 
-/* The ID follows when the write is sent, because its label depends on the connection and the level. */
-static void take_lane(struct request *r)
-{
-	struct lanes *lanes = &r->engine->lanes;
-	r->in_lane = true;
-	r->lane = needs_secret_name(r) ? lanes_take_secret(lanes, rng_entropy()) : lanes_take(lanes, r->key_hash);
-}
-
 void request_start(struct request *r, struct engine *engine)
 {
 	KV_ASSERT(r->phase == REQUEST_NEW);
@@ -536,18 +478,17 @@ void request_start(struct request *r, struct engine *engine)
 	r->deadline_us = start_us + r->timeout_ms * USEC_PER_MSEC;
 	ilist_push_back(&engine->active, &r->active);
 	if (request_is_write(r) && opcode_is_client(r->msg.opcode) && !r->has_time)
-		take_lane(r);
+		r->lane = lanes_enter(&engine->lanes, r->key_hash,
+				      r->msg.opcode == OP_TXN || r->target == TARGET_CLOCK);
 	defaults_apply(r);
 	request_assign_time(r);
-	if (r->delay_ms == 0) {
+	if (r->delay_ms == 0)
 		make_ready(r);
-		return;
-	}
-	r->phase = REQUEST_PAUSED;
-	engine_timer_set(engine, &r->timer, start_us);
+	else
+		request_pause_until(r, start_us);
 }
 
-void request_requeue(struct request *r) { make_ready(r); }
+void request_requeue(struct link_try *t) { make_ready(request_of(t)); }
 
 /* ---- Sending ---- */
 
@@ -560,7 +501,7 @@ void request_assign_time(struct request *r)
 		return;
 	/* The session may come from another client, whose clock is ahead of this one's or, in a damaged token, of all: other writes go by ours. */
 	hlc_t seen = session_token_hlc(r->msg.request.session);
-	r->msg.request.t0 = MAX(cluster_clock_issue(&e->clock, clock_boot_us()), seen + 1);
+	r->msg.request.t0 = write_time(cluster_clock_issue(&e->clock, clock_boot_us()), seen);
 	if (r->msg.request.level == LEVEL_STRONG)
 		r->msg.request.after = e->clock.eventual;
 	else
@@ -571,29 +512,44 @@ void request_assign_time(struct request *r)
 /** For a node that waits for another one: it is to say which did not answer before nobody listens any more. */
 static uint32_t answer_within_ms(uint32_t left_ms) { return MAX(left_ms - left_ms / 10, 1u); }
 
-/** The time spent so far is taken from the time that it may be parked. */
-static uint32_t park_left_ms(const struct request *r, uint32_t left_ms)
+static uint32_t all_time_left_ms(const struct request *r, uint32_t left_ms) { return left_ms; }
+
+/*
+ * A strong put loses its fast round DIRECT_WINDOW_MS after its t0. Nobody knows the t0 of a write that was never sent,
+ * so the time in the queue need not count.
+ */
+static void renew_time(struct request *r, usec_t left_us)
 {
-	uint32_t spent_ms = r->timeout_ms - MIN(left_ms, r->timeout_ms);
-	return MAX(r->park_ms - MIN(spent_ms, r->park_ms), MIN(r->park_ms, (uint32_t)POLL_READ_MS));
+	struct msg_request *m = &r->msg.request;
+	if (lane_is_held(&r->lane) && r->has_time && r->sent_count == 0 && m->level == LEVEL_STRONG &&
+	    left_us + TIME_FRESH_MS * USEC_PER_MSEC < r->timeout_ms * USEC_PER_MSEC)
+		m->t0 = MAX(m->t0, cluster_clock_issue(&r->engine->clock, clock_boot_us()));
 }
 
-bool request_encode(struct request *r, uint64_t id, struct buf *out)
+bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 {
+	struct request *r = request_of(t);
 	struct engine *e = r->engine;
 	struct msg *m = &r->msg;
 	usec_t now_us = clock_mono_us();
 	usec_t left_us = r->deadline_us > now_us ? r->deadline_us - now_us : 1;
 	uint32_t left_ms = (uint32_t)((left_us + USEC_PER_MSEC - 1) / USEC_PER_MSEC);
+	if (m->opcode == OP_CATALOG_CHANGE && m->catalog_change.password.size > 0 &&
+	    !credentials_may_travel(&e->config, &r->at->transport)) {
+		request_fail(r, KV_REFUSED, PASSWORD_KEPT_BACK, TAKE_PTR(r->at)->address);
+		return false;
+	}
 	m->id = id;
 	m->epoch = route_epoch(&e->route);
 	if (opcode_body(m->opcode, false) == BODY_REQUEST) {
-		m->request.deadline_ms = request_is_poll(r) ? park_left_ms(r, left_ms) : left_ms;
+		m->request.deadline_ms = r->policy->node_deadline_ms(r, left_ms);
 		/* A node cannot rule out what a retry's first try did, so it doubts where it could refuse. A try that was
 		 * refused did nothing, and the next one is the first again. */
 		m->request.attempt = r->attempts_before + (r->maybe_applied ? r->sent_count : 0);
 		m->request.attempt = MAX(m->request.attempt, (uint32_t)r->id_given);
-		label_id(r, r->at->owner);
+		if (!r->maybe_applied)
+			lane_name(&r->lane, r->at->owner, &m->request);
+		renew_time(r, left_us);
 		request_assign_time(r);
 		if (request_is_write(r) && !r->has_time)
 			r->safety = RETRY_ONCE; /* the node makes a name for it, another one each time */
@@ -608,25 +564,19 @@ bool request_encode(struct request *r, uint64_t id, struct buf *out)
 	}
 	enum kv_status status = codec_encode(m, out);
 	if (status != KV_OK) {
-		r->phase = REQUEST_READY; /* in no list */
-		request_fail(r, status, "the request cannot be sent: %s", kv_status_text(status));
+		r->at = NULL;
+		request_fail(r, status, "the request cannot be sent: %s", status_text(status));
 		return false;
 	}
 	r->phase = REQUEST_SENT;
 	r->sent_count++;
-	r->sent_us = now_us;
-	wait_for_node(r, now_us, retry_unanswered(r->safety) ? attempt_deadline_us(r, now_us) : r->deadline_us);
+	r->on_link.sent_us = now_us;
+	request_wait_for_node(r, now_us,
+			      retry_unanswered(r->safety) ? r->policy->attempt_end_us(r, now_us) : r->deadline_us);
 	return true;
 }
 
 /* ---- What happened ---- */
-
-struct answer {
-	enum kv_status status;
-	bool in_doubt;
-	uint32_t retry_after_ms;
-	struct slice message;
-};
 
 /* The outcome column of MSG_BODIES. */
 #define ANSWER_OF_NONE(body)    .status = KV_OK
@@ -685,38 +635,18 @@ static bool may_retry(struct request *r, const struct answer *a)
 		r->contentions++;
 		return true; /* until the deadline */
 	}
-	if (request_is_poll(r))
-		return ++r->tries < r->tries_max && retry_answer(r->safety, a->status, a->in_doubt);
 	/* An old map is no sign of overload. */
-	bool stale = a->status == KV_STALE;
-	if (!stale)
+	bool budgeted = r->policy->budgeted && a->status != KV_STALE;
+	if (budgeted)
 		retry_budget_failed(&e->budget);
 	r->tries++;
 	return r->tries < r->tries_max && retry_answer(r->safety, a->status, a->in_doubt) &&
-	       (stale || retry_budget_allows(&e->budget));
-}
-
-/* The node had no room for the poll's reply. That is no failure: the poll returns there in its turn, with all its time. */
-static void poll_crowded_out(struct request *r, struct link *from, uint32_t turn_ms)
-{
-	usec_t resume_us = clock_mono_us() + MIN(MAX(turn_ms, 1u), DEADLINE_MAX_MS) * USEC_PER_MSEC;
-	r->attempts_before++;
-	r->prefer = from;
-	r->deadline_us = resume_us + r->timeout_ms * USEC_PER_MSEC;
-	if (r->limit_us != 0)
-		r->deadline_us = MIN(r->deadline_us, r->limit_us);
-	r->phase = REQUEST_PAUSED;
-	engine_timer_set(r->engine, &r->timer, MIN(resume_us, r->deadline_us));
+	       (!budgeted || retry_budget_allows(&e->budget));
 }
 
 static void refused(struct request *r, struct link *from, const struct answer *a)
 {
 	struct engine *e = r->engine;
-	r->answered_in_round = true;
-	if (a->status == KV_AGAIN && request_is_poll(r)) {
-		poll_crowded_out(r, from, a->retry_after_ms);
-		return;
-	}
 	if (a->status == KV_CLOCK)
 		cluster_clock_correct(&e->clock, r->reply->msg.hlc, clock_boot_us());
 	if (!may_retry(r, a)) {
@@ -736,15 +666,22 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 	pause_request(r, a->retry_after_ms);
 }
 
-void request_answered(struct request *r, struct reply *reply)
+const struct request_policy request_policy_usual = {.budgeted = true,
+						    .attempt_end_us = attempt_deadline_us,
+						    .attempt_passed = attempt_passed,
+						    .node_deadline_ms = all_time_left_ms,
+						    .refused = refused};
+
+void request_answered(struct link_try *t, struct reply *reply)
 {
+	struct request *r = request_of(t);
 	KV_ASSERT(r->phase == REQUEST_SENT);
 	struct link *from = TAKE_PTR(r->at);
 	struct engine *e = r->engine;
 	drop_reply(r);
 	r->reply = reply;
 	r->served_by = from;
-	r->took_us = clock_mono_us() - r->sent_us;
+	r->took_us = clock_mono_us() - r->on_link.sent_us;
 	struct answer a = answer_of(&reply->msg);
 	if (reply->msg.opcode == OP_ERROR && a.status == KV_OK)
 		a.status = KV_INTERNAL;
@@ -755,7 +692,7 @@ void request_answered(struct request *r, struct reply *reply)
 		set_error(r, a.status, "%.*s (from %.80s)", (int)MIN(a.message.size, 150u),
 			  (const char *)a.message.data, from->address);
 	else
-		set_error(r, a.status, "%s (from %.80s)", kv_status_text(a.status), from->address);
+		set_error(r, a.status, "%s (from %.80s)", status_text(a.status), from->address);
 	if (status_class(a.status) == STATUS_DONE) {
 		observe_versions(&e->clock, &reply->msg);
 		/* Nodes cannot rule out an eventual write. */
@@ -764,9 +701,9 @@ void request_answered(struct request *r, struct reply *reply)
 			reply->msg.result.outcome = OUTCOME_EXPIRED;
 		if (a.status == KV_OK && opcode_has(r->msg.opcode, KEY_WRITE))
 			cluster_clock_acknowledged(&e->clock, reply->msg.result.version.hlc);
-		if (!request_is_poll(r))
+		if (r->policy->budgeted)
 			retry_budget_succeeded(&e->budget);
-		if (!r->hedged && !request_is_poll(r))
+		if (!r->hedged && r->policy->budgeted)
 			retry_budget_succeeded(&e->hedge_budget);
 		request_finish(r, false);
 		return;
@@ -785,11 +722,19 @@ void request_answered(struct request *r, struct reply *reply)
 	}
 	if (!status_is_known((uint32_t)a.status))
 		a.in_doubt = true; /* a newer node's code: the careful reading */
-	refused(r, from, &a);
+	r->answered_in_round = true;
+	r->policy->refused(r, from, &a);
 }
 
-void request_lost(struct request *r, bool sent, enum kv_status status, const char *why)
+void request_refused(struct link_try *t, enum kv_status status, const char *why)
 {
+	request_of(t)->at = NULL;
+	request_fail(request_of(t), status, "%s", why);
+}
+
+void request_lost(struct link_try *t, bool sent, enum kv_status status, const char *why)
+{
+	struct request *r = request_of(t);
 	struct link *from = TAKE_PTR(r->at);
 	request_mark_tried(r, from);
 	set_error(r, status, "%s", why);

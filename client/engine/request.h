@@ -8,26 +8,22 @@
  * The submitter owns the memory, fills the public fields after request_init, and does not touch them until `done` runs:
  * exactly once, on the I/O thread, also on time-out and close; from inside `done` on the memory is the submitter's
  * again. In between everything belongs to the I/O thread. Events only record what happened and move the request to a list;
- * engine_turn does the rest, so nothing here calls back into who called it.
+ * the engine's turn does the rest, so nothing here calls back into who called it.
  */
 #ifndef KV_CLIENT_REQUEST_H
 #define KV_CLIENT_REQUEST_H
 
 #include <kv/client.h>
 
-#include "base/buf.h"
-#include "base/hmap.h"
-#include "base/iheap.h"
-#include "base/ilist.h"
 #include "client/engine/session.h"
-#include "client/model/options.h"
-#include "client/model/reply.h"
-#include "proto/msg.h"
-#include "proto/request_id.h"
+#include "client/link/link.h"
+#include "proto/lanes.h"
 #include "proto/retry.h"
 
 struct engine;
-struct link;
+struct request;
+
+enum { POLL_AT_ONCE_MS = 1 }; /* park_ms of a poll that only learns whether a node serves it */
 
 enum request_target {
 	TARGET_KEY,     /* replicas of the partition of `key_hash`, then any node */
@@ -49,11 +45,23 @@ enum request_phase {
 	REQUEST_DONE,
 };
 
-/** Something due at a time, in the engine's heap. */
-struct timer {
-	struct iheap_item item;
-	void (*fire)(struct timer *timer);
+struct answer {
+	enum kv_status status;
+	bool in_doubt;
+	uint32_t retry_after_ms;
+	struct slice message;
 };
+
+/** How a kind of request waits for a node, and takes its refusals. */
+struct request_policy {
+	bool budgeted; /* its outcomes count in the engine's retry budgets */
+	usec_t (*attempt_end_us)(const struct request *r, usec_t now_us);
+	void (*attempt_passed)(struct request *r); /* it is SENT, and that time has come */
+	uint32_t (*node_deadline_ms)(const struct request *r, uint32_t left_ms);
+	void (*refused)(struct request *r, struct link *from, const struct answer *a);
+};
+
+extern const struct request_policy request_policy_usual;
 
 struct request {
 	/* Public: filled by the submitter, read by it from `done` on. */
@@ -62,6 +70,7 @@ struct request {
 	enum request_target target;
 	bool mapless; /* it has waited for a map, to find a near node, and goes on without */
 	enum retry_safety safety;
+	const struct request_policy *policy;
 	uint32_t timeout_ms;
 	uint32_t tries_max;
 	uint32_t delay_ms; /* it starts that much later */
@@ -77,7 +86,7 @@ struct request {
 	bool id_given;           /* by the caller, so the write may have been sent before */
 	usec_t limit_us;         /* of a poll: waiting for room ends by then; 0: never */
 	struct kv_session *session; /* NULL: none; a reference, the submitter's to unref */
-	uint8_t session_token[SESSION_KEY_TOKEN_SIZE];
+	uint8_t session_token[SESSION_KEY_SIZE];
 	uint64_t session_since; /* the answer is no older than what the session had seen at so many evictions */
 	void (*done)(struct request *r);
 
@@ -92,22 +101,18 @@ struct request {
 	/* Private to the I/O thread. */
 	struct engine *engine;
 	enum request_phase phase;
-	struct ilink place;     /* in the list of its phase */
-	struct ilink active;    /* in the engine's list of all */
-	struct hmap_node by_id; /* in its link, while SENT */
-	struct timer timer;     /* end of pause or attempt, or deadline */
-	struct link *at;        /* while QUEUED or SENT */
-	struct request *hedge;  /* the copy of this read that is in flight, see hedge.h */
-	bool hedged;            /* there was one, or this is one */
-	bool internal;          /* the engine's own, not submitted */
-	usec_t attempt_end_us;  /* while QUEUED or SENT; the timer fires earlier if a hedge is due */
+	struct ilink place;      /* in the list of its phase */
+	struct ilink active;     /* in the engine's list of all */
+	struct link_try on_link; /* while QUEUED or SENT */
+	struct timer timer;      /* end of pause or attempt, or deadline */
+	struct link *at;         /* while QUEUED or SENT */
+	struct request *hedge;   /* the copy of this read that is in flight, see hedge.h */
+	bool hedged;             /* there was one, or this is one */
+	bool internal;           /* the engine's own, not submitted */
+	usec_t attempt_end_us;   /* while QUEUED or SENT; the timer fires earlier if a hedge is due */
 	usec_t deadline_us;
-	usec_t queued_us; /* it has waited on its link since, while QUEUED */
-	usec_t sent_us;
-	uint64_t frame_start;                  /* offset in the link's output while SENT */
 	bool has_time;                         /* rid and t0 are set */
-	bool in_lane;                          /* rid is made from `lane` */
-	struct request_id lane;                /* one of the engine's */
+	struct lane lane;                      /* held while rid is made from it */
 	bool maybe_applied;                    /* a write that was sent once without a definite answer */
 	bool answered_in_round;                /* some node answered since `tried` was last cleared */
 	uint32_t tries;                        /* answered attempts and rounds without a connection */
@@ -148,20 +153,18 @@ void request_route(struct request *r);
 /** Gives rid and t0 to a write once the cluster's clock is known. */
 void request_assign_time(struct request *r);
 
-/** Appends the frame with request id ID to OUT, at the time of sending. Ends R and returns false if it cannot be encoded. */
-MUST_USE bool request_encode(struct request *r, uint64_t id, struct buf *out);
+/* For struct link_events. */
+MUST_USE bool request_encode(struct link_try *t, uint64_t id, struct buf *out);
+void request_answered(struct link_try *t, struct reply *reply);
+void request_lost(struct link_try *t, bool sent, enum kv_status status, const char *why);
+void request_refused(struct link_try *t, enum kv_status status, const char *why);
+void request_requeue(struct link_try *t);
 
-/** REPLY answers R, which is in no list any more; its reference is R's from now on. */
-void request_answered(struct request *r, struct reply *reply);
+/** For policies: R goes on at RESUME_US. */
+void request_pause_until(struct request *r, usec_t resume_us);
 
-/**
- * R's link could not connect, or its connection ended. SENT: bytes of it may have reached the node. R is in no list
- * any more. STATUS and WHY tell what happened.
- */
-void request_lost(struct request *r, bool sent, enum kv_status status, const char *why);
-
-/** A READY list entry again, without penalty: its link takes no more requests. */
-void request_requeue(struct request *r);
+/** For policies: R waits on its link until END_US, or until a hedge is due. */
+void request_wait_for_node(struct request *r, usec_t now_us, usec_t end_us);
 
 /** R does not go to LINK (may be NULL) again in this round. */
 void request_mark_tried(struct request *r, const struct link *link);

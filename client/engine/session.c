@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "client/engine/session.h"
 
-#include "base/bytes.h"
-#include "client/engine/fork.h"
 #include "client/model/options.h"
 
 /* Sessions share a few locks, so that fork() can take them all however many sessions there are. */
@@ -10,22 +8,29 @@ static struct {
 	_Alignas(64) pthread_mutex_t mutex;
 } locks[16] = {[0 ... 15] = {PTHREAD_MUTEX_INITIALIZER}};
 
-void session_lock_all(void)
+static void lock_all(void)
 {
 	for (size_t i = 0; i < ARRAY_SIZE(locks); i++)
 		pthread_mutex_lock(&locks[i].mutex);
 }
 
-void session_unlock_all(void)
+static void unlock_all(void)
 {
 	for (size_t i = 0; i < ARRAY_SIZE(locks); i++)
 		pthread_mutex_unlock(&locks[i].mutex);
 }
 
+static void install(void)
+{
+	int failed = pthread_atfork(lock_all, unlock_all, unlock_all);
+	KV_ASSERT(!failed);
+}
+
 struct kv_session *kv_session_new(void)
 {
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
 	static atomic_uint made;
-	fork_init();
+	pthread_once(&once, install);
 	struct kv_session *s = xcalloc(1, sizeof *s);
 	atomic_init(&s->refs, 1);
 	s->lock = &locks[made++ % ARRAY_SIZE(locks)].mutex;
@@ -66,17 +71,15 @@ static void remove_at(struct kv_session *s, uint32_t at)
 	memmove(&s->entries[at], &s->entries[at + 1], (s->count - at) * sizeof s->entries[0]);
 }
 
-static bool is_newer(struct version a, struct version b) { return a.hlc != b.hlc ? a.hlc > b.hlc : a.id > b.id; }
-
 /* Under the lock. The key has no entry, but may have had a newer one. Without any all replicas are asked, which is right. */
 static bool may_be_outdated(const struct kv_session *s, struct version ver, uint64_t since)
 {
-	return s->evictions != since && !is_newer(ver, s->evicted);
+	return s->evictions != since && !session_is_newer(ver, s->evicted);
 }
 
 static void evict(struct kv_session *s)
 {
-	if (is_newer(s->entries[0].ver, s->evicted))
+	if (session_is_newer(s->entries[0].ver, s->evicted))
 		s->evicted = s->entries[0].ver;
 	remove_at(s, 0);
 	s->evictions++;
@@ -88,7 +91,7 @@ static void note(struct kv_session *s, struct session_entry entry, uint64_t sinc
 {
 	uint32_t at = find(s, entry.key_hash);
 	if (at < s->count) {
-		if (is_newer(s->entries[at].ver, entry.ver))
+		if (session_is_newer(s->entries[at].ver, entry.ver))
 			entry.ver = s->entries[at].ver;
 		remove_at(s, at);
 	} else if (may_be_outdated(s, entry.ver, since)) {
@@ -102,8 +105,7 @@ static void note(struct kv_session *s, struct session_entry entry, uint64_t sinc
 
 hlc_t session_token_hlc(struct slice token)
 {
-	return token.size >= SESSION_KEY_TOKEN_SIZE ? load_le64(token.data + SESSION_HEAD_SIZE + sizeof(uint64_t))
-						    : 0;
+	return session_entry_count(token) > 0 ? session_entry_at(token, 0).ver.hlc : 0;
 }
 
 void session_note(struct kv_session *session, uint64_t key_hash, struct version ver)
@@ -117,41 +119,21 @@ void session_note(struct kv_session *session, uint64_t key_hash, struct version 
 
 /* ---- Tokens ---- */
 
-static uint8_t *put_entry(uint8_t *at, const struct session_entry *entry)
-{
-	store_le64(at, entry->key_hash);
-	store_le64(at + 8, entry->ver.hlc);
-	store_le64(at + 16, entry->ver.id);
-	return at + SESSION_ENTRY_SIZE;
-}
-
-/* Under the lock. */
-static uint8_t *put_head(uint8_t *at, const struct kv_session *s)
-{
-	at[0] = SESSION_FORMAT;
-	at[1] = s->overflowed ? SESSION_OVERFLOWED : 0;
-	return at + SESSION_HEAD_SIZE;
-}
-
-size_t session_key_token(struct kv_session *session, uint64_t key_hash, uint8_t token[SESSION_KEY_TOKEN_SIZE])
+size_t session_key_token(struct kv_session *session, uint64_t key_hash, uint8_t token[SESSION_KEY_SIZE])
 {
 	pthread_mutex_lock(session->lock);
-	uint8_t *at = put_head(token, session);
-	uint32_t found = find(session, key_hash);
-	if (found < session->count)
-		at = put_entry(at, &session->entries[found]);
+	uint32_t at = find(session, key_hash);
+	size_t size = session_write(session->overflowed, session->entries + at, at < session->count, token);
 	pthread_mutex_unlock(session->lock);
-	return (size_t)(at - token);
+	return size;
 }
 
 size_t kv_session_export(struct kv_session *session, uint8_t token[KV_SESSION_TOKEN_SIZE_MAX])
 {
 	pthread_mutex_lock(session->lock);
-	uint8_t *at = put_head(token, session);
-	for (uint32_t i = 0; i < session->count; i++)
-		at = put_entry(at, &session->entries[i]);
+	size_t size = session_write(session->overflowed, session->entries, session->count, token);
 	pthread_mutex_unlock(session->lock);
-	return (size_t)(at - token);
+	return size;
 }
 
 uint64_t session_evictions(struct kv_session *session)
@@ -166,19 +148,12 @@ bool session_absorb(struct kv_session *session, struct slice token, uint64_t sin
 {
 	if (token.size == 0)
 		return true;
-	struct reader r = reader_of(token);
-	uint8_t format = reader_u8(&r), flags = reader_u8(&r);
-	if (r.failed || format != SESSION_FORMAT || (flags & ~SESSION_OVERFLOWED) != 0 ||
-	    r.rest.size % SESSION_ENTRY_SIZE != 0 || token.size > SESSION_TOKEN_SIZE_MAX)
+	if (session_flaw(token))
 		return false;
 	pthread_mutex_lock(session->lock);
-	session->overflowed |= flags & SESSION_OVERFLOWED;
-	while (r.rest.size > 0) {
-		struct session_entry entry = {.key_hash = reader_le64(&r)};
-		entry.ver.hlc = reader_le64(&r);
-		entry.ver.id = reader_le64(&r);
-		note(session, entry, since);
-	}
+	session->overflowed |= session_is_overflowed(token);
+	for (size_t i = 0; i < session_entry_count(token); i++)
+		note(session, session_entry_at(token, i), since);
 	pthread_mutex_unlock(session->lock);
 	return true;
 }

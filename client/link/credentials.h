@@ -10,6 +10,9 @@
 #include "net/transport.h"
 #include "proto/msg.h"
 
+#define PASSWORD_KEPT_BACK                                                                                         \
+	"a password is not sent to %.60s without TLS; use TLS, or --insecure if the network is trusted"
+
 /** Checks that the keys fit together and reads the password file. KV_INVALID, KV_IO. */
 MUST_USE enum kv_status credentials_load(struct kv_config *config, struct kv_error *err);
 

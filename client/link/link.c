@@ -6,20 +6,43 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-struct link *link_new(struct engine *engine, const char *address)
+#include "client/link/credentials.h"
+
+enum kv_status link_set_init(struct link_set *set, struct kv_error *err)
 {
-	struct link *link = xcalloc(1, sizeof *link);
-	link->engine = engine;
+	const struct kv_config *c = set->config;
+	const struct tls_files files = {.ca = c->ca_file, .cert = c->cert_file, .key = c->key_file};
+	struct error why;
+	enum kv_status status = credentials_load(set->config, err);
+	if (status != KV_OK)
+		return status;
+	bool encrypted = c->tls || c->ca_file[0] || c->cert_file[0] || c->key_file[0];
+	if (encrypted && (status = tls_new(&files, &set->tls, &why)) != KV_OK)
+		return client_error(err, status, "%s", why.message);
+	for (uint32_t i = 0; i < c->endpoint_count; i++)
+		link_to_address(set, c->endpoints[i])->aside = false;
+	return KV_OK;
+}
+
+struct link *link_to_address(struct link_set *set, const char *address)
+{
+	for (uint32_t i = 0; i < set->count; i++) {
+		if (strcmp(set->all[i]->address, address) == 0)
+			return set->all[i];
+	}
+	if (set->count == LINKS_MAX)
+		return NULL;
+	struct link *link = xmalloc(sizeof *link);
+	*link = (struct link){.set = set, .number = set->count, .aside = true, .expected = NODE_NONE};
 	snprintf(link->address, sizeof link->address, "%s", address);
-	link->expected = NODE_NONE;
 	link->timer.fire = link_on_connect_timeout;
 	ilist_init(&link->queue);
-	return link;
+	return set->all[set->count++] = link;
 }
 
 void link_close(struct link *link)
 {
-	engine_timer_clear(link->engine, &link->timer);
+	timer_clear(link->set, &link->timer);
 	if (link->readable)
 		event_free(link->readable);
 	if (link->writable)
@@ -61,7 +84,7 @@ void link_disown(struct link *link, int stand_in)
 		return;
 	close(link->transport.fd);
 	link->transport.fd = -1;
-	if (!link->engine->config.base)
+	if (!link->set->config->base)
 		link->readable = link->writable = NULL;
 }
 
@@ -75,19 +98,12 @@ void link_forget(struct link *link)
 	link_close(link);
 }
 
-/* True if no byte of R can have left this machine. */
-static bool is_unwritten(const struct link *link, const struct request *r)
-{
-	return r->frame_start >= link->written_total;
-}
-
 void link_lose_sent(struct link *link, enum kv_status status)
 {
-	struct hmap_node *node;
-	while ((node = hmap_first(&link->sent))) {
-		struct request *r = container_of(node, struct request, by_id);
+	for (struct hmap_node *node; (node = hmap_first(&link->sent));) {
+		struct link_try *t = container_of(node, struct link_try, by_id);
 		hmap_remove(&link->sent, node);
-		request_lost(r, !is_unwritten(link, r), status, link->why);
+		link->set->events->lost(t, /* sent= */ t->frame_start < link->written_total, status, link->why);
 	}
 }
 
@@ -108,7 +124,7 @@ void link_break(struct link *link, enum kv_status status, const char *format, ..
 		link_close(link);
 		link->address_index++;
 		link->dial_next = true;
-		engine_mark_dirty(link->engine, link);
+		link_mark_dirty(link);
 		return;
 	}
 	if (link->state != LINK_OPEN) {
@@ -117,17 +133,15 @@ void link_break(struct link *link, enum kv_status status, const char *format, ..
 		link_note_failure(link);
 	}
 	link_lose_sent(link, status);
-	struct ilink *first;
-	while ((first = ilist_pop_front(&link->queue)))
-		request_lost(container_of(first, struct request, place), false, status, link->why);
+	for (struct link_try *t; (t = try_of(ilist_pop_front(&link->queue)));)
+		link->set->events->lost(t, /* sent= */ false, status, link->why);
 	link_close(link);
 }
 
 void link_requeue(struct link *link)
 {
-	struct ilink *first;
-	while ((first = ilist_pop_front(&link->queue)))
-		request_requeue(container_of(first, struct request, place));
+	for (struct link_try *t; (t = try_of(ilist_pop_front(&link->queue)));)
+		link->set->events->returned(t);
 }
 
 void link_lose(struct link *link)

@@ -5,7 +5,7 @@
  *
  *   IDLE -> RESOLVING -> CONNECTING -> GREETING -> OPEN -> IDLE ...
  *
- * A link is made for each endpoint and each node of the map and lives as long as the engine. It connects when a request is
+ * A link is made for each endpoint and each node of the map and lives as long as its set. It connects when a request is
  * queued. After LINK_FAILURES_MAX failures in a row (connecting, or answers that did not come) it is paused for 100 ms to
  * 2 s, doubled and with jitter: others are preferred until then. A node that says GOAWAY finishes what it has
  * (draining) and gets nothing new on that connection.
@@ -14,7 +14,7 @@
  * that connecting failed, a request was given up, or the node has owed an answer for longer than link_patience_us without sending
  * a byte; and until the node sends one. Other links are preferred meanwhile. A request that passes it by triggers a probe, a PING
  * or a new connection, so no user's request is spent on finding out, and an idle client sends nothing
- * unless it has polls parked (long_poll.h).
+ * unless it has polls parked.
  *
  * Operations also wait for the congestion window (congestion.h). While the node is overloaded, one that has too little
  * time left for an answer is not sent, because it would only end in doubt. It times out here, and newer ones pass it.
@@ -24,31 +24,87 @@
  *
  * An attempt to connect dials every address of the name in turn, beginning with the one that worked last.
  *
- * Owned by the I/O thread. Frames are written when the engine flushes the link at the end of a turn.
+ * Owned by the I/O thread. Frames are written by link_flush. A link knows its owner only through struct link_events.
  */
 #ifndef KV_CLIENT_LINK_H
 #define KV_CLIENT_LINK_H
 
 #include "base/buf.h"
-#include "client/engine/request.h"
+#include "base/hmap.h"
+#include "base/iheap.h"
+#include "base/ilist.h"
+#include "base/rng.h"
 #include "client/link/congestion.h"
 #include "client/link/latency.h"
 #include "client/model/endpoint.h"
-#include "net/transport.h"
+#include "client/model/options.h"
+#include "client/model/reply.h"
+#include "net/tls.h"
 
 struct event;
+struct link;
+struct link_set;
+
+/** Something due at a time, in the heap of a link_set. */
+struct timer {
+	struct iheap_item item;
+	void (*fire)(struct timer *timer);
+};
+
+/** One try of a request, as a link sees it. The submitter owns it, and sets the first four fields. */
+struct link_try {
+	const struct msg *msg;
+	usec_t deadline_us;
+	uint32_t timeout_ms;
+	bool parks; /* the node may keep it, so its silence means nothing */
+	usec_t queued_us, sent_us;
+	struct ilink in_queue;
+	struct hmap_node by_id;
+	uint64_t frame_start; /* offset in the link's output */
+};
+
+/** All but the first two may be called inside any function of a link. A try that they are given has left its link. */
+struct link_events {
+	/* Around each callback of the event loop. If `enter` returns false, the callback does nothing. */
+	bool (*enter)(struct link_set *set);
+	void (*leave)(struct link_set *set);
+	void (*received)(struct link *link, const struct msg *m); /* any message, before it is handled */
+	void (*opened)(struct link *link, const struct msg_hello *hello, bool unexpected_node);
+	/* Appends the frame of T with that id to OUT, and T is back on the link. False: its request has ended. */
+	bool (*encode)(struct link_try *t, uint64_t id, struct buf *out);
+	void (*answered)(struct link_try *t, struct reply *reply); /* takes the reference */
+	/* No connection, or it ended. SENT: bytes of T may have reached the node. */
+	void (*lost)(struct link_try *t, bool sent, enum kv_status status, const char *why);
+	void (*refused)(struct link_try *t, enum kv_status status, const char *why); /* as every node would */
+	void (*returned)(struct link_try *t); /* unsent, and nothing has failed */
+};
+
+/** The links of one client, and what they share with their owner, who sets the first five fields and fires the timers. */
+struct link_set {
+	const struct link_events *events;
+	struct kv_config *config;
+	struct event_base *base;
+	int wake_fd;                /* written to when a name look-up is done */
+	const struct map_desc *map; /* NULL: none yet */
+	struct rng rng;
+	struct iheap timers;
+	struct ilist dirty; /* links to flush */
+	struct link *all[LINKS_MAX];
+	uint32_t count;
+	struct tls *tls;    /* NULL: connections are not encrypted */
+	usec_t tls_read_us; /* when certificates were read again last */
+};
 
 enum link_state { LINK_IDLE, LINK_RESOLVING, LINK_CONNECTING, LINK_GREETING, LINK_OPEN };
 
 struct link {
-	struct engine *engine;          /* read-only */
+	struct link_set *set;           /* read-only */
 	char address[ADDRESS_SIZE_MAX]; /* read-only */
-	uint32_t number;                /* read-only: below LINKS_MAX, of this one only */
+	uint32_t number;                /* read-only: its index in the set */
 	bool aside;                     /* read-only: only for requests that name this address */
 	enum link_state state;          /* read-only */
 	bool draining;                  /* read-only */
-	struct ilink in_pool;           /* the engine's list of all */
-	struct ilink dirty;             /* the engine's list of those to flush */
+	struct ilink dirty;             /* in the set's list */
 	node_id expected;               /* node of the map that should answer here, or NODE_NONE */
 	struct uuid node;               /* read-only: who answered last; zero: nobody yet */
 	uint64_t owner;                 /* read-only: the user of this connection, for request IDs */
@@ -96,34 +152,48 @@ struct link {
 	char why[160];                    /* why connecting failed last */
 };
 
-struct link *link_new(struct engine *engine, const char *address);
+/** Reads the password and the certificates, and adds the endpoints. KV_IO, KV_REFUSED, KV_INVALID: nothing is left behind. */
+MUST_USE enum kv_status link_set_init(struct link_set *set, struct kv_error *err);
+
+/** The link to that address, made if need be; NULL if there are LINKS_MAX. */
+struct link *link_to_address(struct link_set *set, const char *address);
 
 /** Closes and frees it; no request is on it any more. */
 void link_free(struct link *link);
 
-/** Part of engine_disown. The socket's number is pointed at STAND_IN; with -1 it is closed and its events are left behind. */
+/** In the child of a fork. The socket's number is pointed at STAND_IN; with -1 it is closed and its events are left behind. */
 void link_disown(struct link *link, int stand_in);
 
-/** Part of engine_forget: back to IDLE, without touching its requests. */
+/** After link_disown: back to IDLE, without touching its requests. */
 void link_forget(struct link *link);
 
-/** Takes R (in no list) into the queue. */
-void link_submit(struct link *link, struct request *r);
+void link_submit(struct link *link, struct link_try *t);
 
-/** Takes R, QUEUED or SENT here, off the link. GAVE_UP: its turn or its answer did not come in time. */
-void link_remove(struct link *link, struct request *r, bool gave_up);
+/** Takes T, queued or sent here, off the link. GAVE_UP: its turn or its answer did not come in time. */
+void link_remove(struct link *link, struct link_try *t, bool gave_up);
 
-/** No request has left the queue of this open link since R began to wait in it. */
-bool link_is_stuck(const struct link *link, const struct request *r);
+/** No request has left the queue of this open link since T began to wait in it. */
+bool link_is_stuck(const struct link *link, const struct link_try *t);
 
 /** The node of this open link owes an answer, and has sent no byte for LEAST_US and for longer than is usual. */
 bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us);
 
-/** Connects if there is need, moves what fits from the queue to the socket. Called by engine_turn. */
+/** Connects if there is need, moves what fits from the queue to the socket. For the links in `dirty`. */
 void link_flush(struct link *link);
 
 /** Goes on with a name look-up that may be done. */
 void link_poll_lookup(struct link *link);
+
+static inline void timer_set(struct link_set *set, struct timer *timer, usec_t at_us)
+{
+	iheap_set(&set->timers, &timer->item, at_us);
+}
+
+static inline void timer_clear(struct link_set *set, struct timer *timer)
+{
+	if (iheap_contains(&timer->item))
+		iheap_remove(&set->timers, &timer->item);
+}
 
 /** Takes new requests now. */
 static inline bool link_is_open(const struct link *link) { return link->state == LINK_OPEN && !link->draining; }

@@ -10,6 +10,7 @@
 
 #include "client/link/credentials.h"
 #include "proto/codec.h"
+#include "proto/request_id.h"
 
 enum {
 	LOGIN_TIMEOUT_MS = 60000, /* a node checks one password at a time, and many may be waiting */
@@ -26,7 +27,7 @@ void link_on_connect_timeout(struct timer *timer)
 {
 	struct link *link = container_of(timer, struct link, timer);
 	link_break(link, KV_UNAVAILABLE, "no connection to %s within %u ms", link->address,
-		   link->hello ? LOGIN_TIMEOUT_MS : link->engine->config.connect_timeout_ms);
+		   link->hello ? LOGIN_TIMEOUT_MS : link->set->config->connect_timeout_ms);
 	/* Requests that have another node to go to do not wait for the remaining addresses. */
 	link->suspect = true;
 	link_requeue(link);
@@ -44,19 +45,19 @@ static void set_socket_options(int fd)
 /* Who runs for long has new certificates when the old ones end: the files are read again now and then. */
 static void link_open_transport(struct link *link, int fd)
 {
-	struct engine *e = link->engine;
+	struct link_set *set = link->set;
 	char host[ADDRESS_SIZE_MAX];
 	usec_t now_us = clock_mono_us();
-	if (!e->tls) {
+	if (!set->tls) {
 		transport_init_tcp(&link->transport, fd);
 		return;
 	}
-	if (now_us - e->tls_read_us > CERTIFICATES_FRESH_US) {
-		(void)!tls_reload(e->tls, NULL); /* what was good stays */
-		e->tls_read_us = now_us;
+	if (now_us - set->tls_read_us > CERTIFICATES_FRESH_US) {
+		(void)!tls_reload(set->tls, NULL); /* what was good stays */
+		set->tls_read_us = now_us;
 	}
 	endpoint_host(link->address, host);
-	tls_connect(e->tls, &link->transport, fd, e->config.server_name[0] ? e->config.server_name : host);
+	tls_connect(set->tls, &link->transport, fd, set->config->server_name[0] ? set->config->server_name : host);
 }
 
 /* One attempt to the present address. False: failed, errno says why. */
@@ -75,8 +76,8 @@ static bool link_connect_one(struct link *link)
 		return false;
 	}
 	link_open_transport(link, fd);
-	link->readable = event_new(link->engine->base, fd, EV_READ | EV_PERSIST, link_on_readable, link);
-	link->writable = event_new(link->engine->base, fd, EV_WRITE, on_writable, link);
+	link->readable = event_new(link->set->base, fd, EV_READ | EV_PERSIST, link_on_readable, link);
+	link->writable = event_new(link->set->base, fd, EV_WRITE, on_writable, link);
 	KV_ASSERT(link->readable);
 	KV_ASSERT(link->writable);
 	event_add(link->writable, NULL);
@@ -100,8 +101,8 @@ static void link_connect(struct link *link)
 void link_start(struct link *link)
 {
 	KV_ASSERT(link->state == LINK_IDLE);
-	struct engine *e = link->engine;
-	engine_timer_set(e, &link->timer, clock_mono_us() + e->config.connect_timeout_ms * USEC_PER_MSEC);
+	struct link_set *set = link->set;
+	timer_set(set, &link->timer, clock_mono_us() + set->config->connect_timeout_ms * USEC_PER_MSEC);
 	if (link->dial_next) {
 		link->dial_next = false;
 		link_connect(link);
@@ -116,7 +117,7 @@ void link_start(struct link *link)
 	}
 	link->state = LINK_RESOLVING;
 	if (!link->lookup)
-		link->lookup = endpoint_lookup_start(link->address, e->wake_fd);
+		link->lookup = endpoint_lookup_start(link->address, set->wake_fd);
 	if (link->lookup)
 		link_poll_lookup(link); /* one begun before may be done */
 	else
@@ -138,41 +139,41 @@ void link_poll_lookup(struct link *link)
 
 static void link_greet(struct link *link)
 {
-	struct engine *e = link->engine;
+	struct link_set *set = link->set;
 	link->next_id = 1;
 	link->input = xmalloc(LINK_INPUT_SIZE);
 	struct msg m = {
 		.opcode = OP_HELLO,
 		.id = link->next_id,
-		.epoch = route_epoch(&e->route),
+		.epoch = link_epoch(link),
 		.hello =
 			{
 				.kind = HELLO_CLIENT,
 				.proto_min = PROTO_VERSION_MIN,
 				.proto_max = PROTO_VERSION_MAX,
 				.index = NODE_NONE,
-				.name = slice_str(e->config.name),
-				.map_epoch = route_epoch(&e->route),
+				.name = slice_str(set->config->name),
+				.map_epoch = link_epoch(link),
 				.frame_size_max = FRAME_HEADER_SIZE + META_SIZE_ADMIN_MAX + VALUE_SIZE_MAX,
-				.window = e->config.max_inflight,
+				.window = set->config->max_inflight,
 			},
 	};
-	if (e->route.map)
-		m.hello.cluster = e->route.map->cluster;
+	if (set->map)
+		m.hello.cluster = set->map->cluster;
 	enum kv_status status = codec_encode(&m, &link->output);
 	KV_ASSERT(status == KV_OK);
 	link->next_id += 2;
 	link->state = LINK_GREETING;
 	link->owed_since_us = clock_mono_us();
 	event_add(link->readable, NULL);
-	engine_mark_dirty(e, link);
+	link_mark_dirty(link);
 }
 
 static void on_writable(evutil_socket_t fd, short what, void *arg)
 {
 	struct link *link = arg;
-	struct engine *e = link->engine;
-	if (!engine_enter(e))
+	struct link_set *set = link->set;
+	if (!set->events->enter(set))
 		return;
 	if (link->state == LINK_CONNECTING) {
 		int failed = 0;
@@ -185,9 +186,9 @@ static void on_writable(evutil_socket_t fd, short what, void *arg)
 			link_greet(link);
 	} else {
 		link_write(link);
-		engine_mark_dirty(e, link);
+		link_mark_dirty(link);
 	}
-	engine_turn(e);
+	set->events->leave(set);
 }
 
 /* ---- Greeting and login ---- */
@@ -200,45 +201,38 @@ static bool has_address_of(const struct link *link, const struct map_node *node)
 /* The map names a node for this link, and HELLO is not from that one. */
 static bool is_other_node(const struct link *link, const struct msg_hello *hello)
 {
-	const struct map_desc *map = link->engine->route.map;
+	const struct map_desc *map = link->set->map;
 	return map && link->expected != NODE_NONE && !uuid_equal(&map->nodes[link->expected].uuid, &hello->node);
 }
 
 /* The node of HELLO takes requests from now on. */
 static void link_open(struct link *link, const struct msg_hello *hello)
 {
-	struct engine *e = link->engine;
+	struct link_set *set = link->set;
 	bool is_other = is_other_node(link, hello);
-	engine_timer_clear(e, &link->timer);
+	timer_clear(set, &link->timer);
 	link->node = hello->node;
-	link->owner = e->owner = request_owner(e->config.user[0] ? slice_str(e->config.user) : hello->user);
-	link->window = MIN(e->config.max_inflight, hello->window ? hello->window : CONN_INFLIGHT_MAX);
+	link->owner = request_owner(set->config->user[0] ? slice_str(set->config->user) : hello->user);
+	link->window = MIN(set->config->max_inflight, hello->window ? hello->window : CONN_INFLIGHT_MAX);
 	link->state = LINK_OPEN;
 	link->address_first = (link->address_first + link->address_index) % link->addresses.count;
 	link_heard(link);
 	link->failures = 0;
 	link->paused_until_us = 0;
-	engine_mark_dirty(e, link);
-	if (is_other) {
-		/* The address, of a load balancer for example, leads to several nodes. */
+	link_mark_dirty(link);
+	if (is_other) /* the address, of a load balancer for example, leads to several nodes */
 		link_requeue(link);
-		engine_map_links(e);
-	}
-	if (hello->map_epoch > route_epoch(&e->route))
-		engine_fetch_map(e, link);
+	set->events->opened(link, hello, is_other);
 }
 
 void link_refuse_queue(struct link *link)
 {
 	bool final = status_class(link->login_refusal) == STATUS_FINAL;
-	for (struct ilink *first; (first = ilist_first(&link->queue));) {
-		struct request *r = container_of(first, struct request, place);
-		if (final) {
-			request_fail(r, link->login_refusal, "%s", link->why);
-		} else {
-			ilist_remove(first);
-			request_lost(r, /* sent= */ false, link->login_refusal, link->why);
-		}
+	for (struct link_try *t; (t = try_of(ilist_pop_front(&link->queue)));) {
+		if (final)
+			link->set->events->refused(t, link->login_refusal, link->why);
+		else
+			link->set->events->lost(t, /* sent= */ false, link->login_refusal, link->why);
 	}
 }
 
@@ -253,24 +247,24 @@ static void link_login_failed(struct link *link, enum kv_status status, uint32_t
 
 static void link_log_in(struct link *link, struct reply *hello)
 {
-	struct engine *e = link->engine;
-	if (!credentials_may_travel(&e->config, &link->transport)) {
+	struct link_set *set = link->set;
+	if (!credentials_may_travel(set->config, &link->transport)) {
 		snprintf(link->why, sizeof link->why, PASSWORD_KEPT_BACK, link->address);
 		link_login_failed(link, KV_REFUSED, LOGIN_PAUSE_MS);
 		return;
 	}
-	credentials_refresh(&e->config);
+	credentials_refresh(set->config);
 	const struct msg m = {
 		.opcode = OP_AUTH,
 		.id = link->next_id,
-		.auth = {.user = slice_str(e->config.user), .password = slice_str(e->config.password)}};
+		.auth = {.user = slice_str(set->config->user), .password = slice_str(set->config->password)}};
 	enum kv_status status = codec_encode(&m, &link->output);
 	KV_ASSERT(status == KV_OK);
 	link->next_id += 2;
 	link->hello = reply_ref(hello);
 	link_heard(link);
-	engine_timer_set(e, &link->timer, clock_mono_us() + LOGIN_TIMEOUT_MS * USEC_PER_MSEC);
-	engine_mark_dirty(e, link);
+	timer_set(set, &link->timer, clock_mono_us() + LOGIN_TIMEOUT_MS * USEC_PER_MSEC);
+	link_mark_dirty(link);
 }
 
 void link_take_login(struct link *link, const struct msg_auth *a)
@@ -290,9 +284,9 @@ void link_take_login(struct link *link, const struct msg_auth *a)
 
 void link_welcome(struct link *link, struct reply *reply)
 {
-	struct engine *e = link->engine;
+	struct link_set *set = link->set;
 	const struct msg_hello *hello = &reply->msg.hello;
-	const struct map_desc *map = e->route.map;
+	const struct map_desc *map = set->map;
 	link->foreign = map && !uuid_is_zero(&hello->cluster) && !uuid_equal(&map->cluster, &hello->cluster);
 	if (hello->status != KV_OK) {
 		link_break(link, hello->status, "%s refused: %.*s", link->address,
@@ -309,7 +303,7 @@ void link_welcome(struct link *link, struct reply *reply)
 		return;
 	}
 	latency_add(&link->latency, clock_mono_us() - link->owed_since_us);
-	if (e->config.user[0] && credentials_are_taken(hello))
+	if (set->config->user[0] && credentials_are_taken(hello))
 		link_log_in(link, reply);
 	else
 		link_open(link, hello);

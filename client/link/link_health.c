@@ -2,19 +2,18 @@
 /* A link's failure detector: pauses after failures, suspicion, probes, and the keep-alive of parked polls. */
 #include "client/link/link_inside.h"
 
-#include "client/engine/long_poll.h"
-
 enum {
 	PAUSE_FIRST_MS = 100,
 	PAUSE_MAX_MS = 2000,
 	GIVE_UP_COUNTS_MS = 100, /* who waits less learns nothing about the node */
+	POLL_SILENCE_MS = 1000,  /* of a node until it is pinged, and again until its polls move on */
 	PATIENCE_MIN_MS = 100,   /* silence of a node that owes an answer, until it is suspect */
 };
 
 usec_t link_backoff_until_us(struct link *link, uint32_t doublings)
 {
 	usec_t cap_us = MIN((usec_t)PAUSE_FIRST_MS << MIN(doublings, 8u), (usec_t)PAUSE_MAX_MS) * USEC_PER_MSEC;
-	return clock_mono_us() + cap_us / 2 + rng_below(&link->engine->rng, cap_us / 2);
+	return clock_mono_us() + cap_us / 2 + rng_below(&link->set->rng, cap_us / 2);
 }
 
 void link_pause(struct link *link, uint32_t doublings)
@@ -73,7 +72,7 @@ void link_probe(struct link *link, usec_t now_us)
 		return;
 	link->suspect = true;
 	link->probe_wanted = true;
-	engine_mark_dirty(link->engine, link);
+	link_mark_dirty(link);
 }
 
 bool link_keep_alive(struct link *link, usec_t now_us)
@@ -83,14 +82,14 @@ bool link_keep_alive(struct link *link, usec_t now_us)
 		return now_us <= link->pinged_us + silence_us;
 	if (now_us > link->heard_us + silence_us) {
 		link->probe_wanted = true;
-		engine_mark_dirty(link->engine, link);
+		link_mark_dirty(link);
 	}
 	return link_is_open(link) || now_us <= link->heard_us + 2 * silence_us; /* a draining link is not pinged */
 }
 
-bool link_is_stuck(const struct link *link, const struct request *r)
+bool link_is_stuck(const struct link *link, const struct link_try *t)
 {
-	return link_is_open(link) && link->moved_us < r->queued_us;
+	return link_is_open(link) && link->moved_us < t->queued_us;
 }
 
 bool link_is_silent(const struct link *link, usec_t least_us, usec_t now_us)

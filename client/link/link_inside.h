@@ -15,16 +15,15 @@
 
 #include <event2/util.h>
 
-#include "client/engine/engine.h"
+#include "base/clock.h"
+#include "client/link/link.h"
+#include "proto/opcode.h"
 
 enum {
 	LINK_FAILURES_MAX = 5, /* in a row, until the link is paused */
 	LINK_INPUT_SIZE = 64 << 10,
 	LINK_DEAD_PEER_MS = 10000, /* unacknowledged bytes until the kernel gives the connection up */
 };
-
-#define PASSWORD_KEPT_BACK                                                                                         \
-	"a password is not sent to %.60s without TLS; use TLS, or --insecure if the network is trusted"
 
 /* Sent requests that the node should answer soon. */
 static inline size_t link_owed_count(const struct link *link) { return link->sent.count - link->polls; }
@@ -36,14 +35,26 @@ static inline void link_heard(struct link *link)
 	link->heard_us = clock_mono_us();
 }
 
-static inline bool is_operation(const struct request *r) { return opcode_has(r->msg.opcode, IS_OPERATION); }
-
-static inline void link_forget_sent(struct link *link, struct request *r)
+static inline void link_mark_dirty(struct link *link)
 {
-	hmap_remove(&link->sent, &r->by_id);
-	link->polls -= request_is_poll(r);
-	if (is_operation(r))
-		congestion_ended(&link->congestion, r->msg.request.value.size);
+	if (!ilink_is_linked(&link->dirty))
+		ilist_push_back(&link->set->dirty, &link->dirty);
+}
+
+static inline uint64_t link_epoch(const struct link *link) { return link->set->map ? link->set->map->epoch : 0; }
+static inline bool is_operation(const struct link_try *t) { return opcode_has(t->msg->opcode, IS_OPERATION); }
+static inline bool is_poll(const struct link_try *t) { return opcode_has(t->msg->opcode, IS_POLL); }
+static inline struct link_try *try_of(struct ilink *l)
+{
+	return l ? container_of(l, struct link_try, in_queue) : NULL;
+}
+
+static inline void link_forget_sent(struct link *link, struct link_try *t)
+{
+	hmap_remove(&link->sent, &t->by_id);
+	link->polls -= is_poll(t);
+	if (is_operation(t))
+		congestion_ended(&link->congestion, t->msg->request.value.size);
 }
 
 /* link.c */

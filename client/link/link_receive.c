@@ -10,27 +10,27 @@ static void link_goaway(struct link *link)
 {
 	link->draining = true;
 	link_requeue(link);
-	engine_mark_dirty(link->engine, link);
+	link_mark_dirty(link);
 }
 
-static struct request *find_sent(const struct link *link, uint64_t id)
+static struct link_try *find_sent(const struct link *link, uint64_t id)
 {
 	/* Ids are the hash: unique on a connection, so the first is the only one. */
 	struct hmap_node *node = hmap_first_same(&link->sent, hash_u64(id));
-	return node ? container_of(node, struct request, by_id) : NULL;
+	return node ? container_of(node, struct link_try, by_id) : NULL;
 }
 
 /* A result that is no error but has retry_after_ms reports a backlog. */
-static void link_note_load(struct link *link, const struct request *r, const struct msg_result *result)
+static void link_note_load(struct link *link, const struct link_try *t, const struct msg_result *result)
 {
 	bool done = status_class(result->status) == STATUS_DONE;
 	usec_t now_us = clock_mono_us();
 	if (done)
-		latency_add(&link->operation_latency, now_us - r->sent_us);
+		latency_add(&link->operation_latency, now_us - t->sent_us);
 	if (result->status == KV_OVERLOADED || (done && result->retry_after_ms > 0))
-		congestion_warn(&link->congestion, r->sent_us, now_us);
+		congestion_warn(&link->congestion, t->sent_us, now_us);
 	else if (done && link->held_back)
-		congestion_grow(&link->congestion, r->msg.request.value.size, now_us);
+		congestion_grow(&link->congestion, t->msg->request.value.size, now_us);
 }
 
 static void link_take_push(struct link *link, const struct msg *m)
@@ -54,13 +54,12 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		return;
 	}
 	if (status != KV_OK) {
-		link_break(link, KV_CORRUPT, "%s sent a malformed frame: %s", link->address,
-			   kv_status_text(status));
+		link_break(link, KV_CORRUPT, "%s sent a malformed frame: %s", link->address, status_text(status));
 		reply_unref(reply);
 		return;
 	}
 	const struct msg *m = &reply->msg;
-	engine_observe(link->engine, link, m);
+	link->set->events->received(link, m);
 	if (link->state == LINK_GREETING && is_reply && m->opcode == (link->hello ? OP_AUTH : OP_HELLO)) {
 		if (link->hello)
 			link_take_login(link, &m->auth);
@@ -74,29 +73,29 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		reply_unref(reply);
 		return;
 	}
-	struct request *r = find_sent(link, m->id);
-	if (!r) {
+	struct link_try *t = find_sent(link, m->id);
+	if (!t) {
 		/* Given up before; the node is alive after all. */
 		if (link->abandoned > 0 && !opcode_has(m->opcode, IS_POLL))
 			link->abandoned--;
-		engine_mark_dirty(link->engine, link); /* there is room for another one */
+		link_mark_dirty(link); /* there is room for another one */
 		reply_unref(reply);
 		return;
 	}
-	if (m->opcode != r->msg.opcode && m->opcode != OP_ERROR) {
+	if (m->opcode != t->msg->opcode && m->opcode != OP_ERROR) {
 		link_break(link, KV_CORRUPT, "%s responded with the wrong opcode", link->address);
 		reply_unref(reply);
 		return;
 	}
-	if (is_operation(r))
-		link_note_load(link, r, &m->result);
-	link_forget_sent(link, r);
+	if (is_operation(t))
+		link_note_load(link, t, &m->result);
+	link_forget_sent(link, t);
 	link->failures = 0;
 	link->paused_until_us = 0;
-	request_answered(r, reply);
-	if (r->msg.opcode == OP_GET)
-		latency_add(&link->latency, r->took_us);
-	engine_mark_dirty(link->engine, link);
+	if (t->msg->opcode == OP_GET)
+		latency_add(&link->latency, clock_mono_us() - t->sent_us);
+	link->set->events->answered(t, reply);
+	link_mark_dirty(link);
 }
 
 /* Begins with the frame at BYTES. Returns how many bytes of them it took, 0 if it needs more or the link broke. */
@@ -193,9 +192,9 @@ static void link_read(struct link *link)
 void link_on_readable(evutil_socket_t fd, short what, void *arg)
 {
 	struct link *link = arg;
-	struct engine *e = link->engine;
-	if (!engine_enter(e))
+	struct link_set *set = link->set;
+	if (!set->events->enter(set))
 		return;
 	link_read(link);
-	engine_turn(e);
+	set->events->leave(set);
 }

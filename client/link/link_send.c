@@ -5,14 +5,11 @@
 #include <event2/event.h>
 
 #include "base/hash.h"
-#include "client/engine/long_poll.h"
-#include "client/link/credentials.h"
 #include "proto/codec.h"
 
 enum {
 	OUTPUT_HIGH = 1 << 20,  /* unwritten bytes at which requests wait in the queue */
 	OVERLOAD_LEFT_MS = 750, /* time that a request needs at an overloaded node, at least */
-	TIME_FRESH_MS = 20,     /* a strong write that was queued for longer gets a new t0 */
 };
 
 /* ---- Frames out ---- */
@@ -55,78 +52,53 @@ static bool has_room(const struct link *link)
 	       link->output.size - link->output_done < OUTPUT_HIGH;
 }
 
-static usec_t age_us(const struct request *r, usec_t now_us)
+/* True if T has too little time left for an overloaded node, whose latency varies widely. A young request is always tried. */
+static bool is_too_late(const struct link *link, const struct link_try *t, usec_t now_us)
 {
-	usec_t began_us = r->deadline_us - r->timeout_ms * USEC_PER_MSEC;
-	return now_us - MIN(began_us, now_us);
-}
-
-/* True if R has too little time left for an overloaded node, whose latency varies widely. A young request is always tried. */
-static bool is_too_late(const struct link *link, const struct request *r, usec_t now_us)
-{
-	usec_t timeout_us = r->timeout_ms * USEC_PER_MSEC;
+	usec_t timeout_us = t->timeout_ms * USEC_PER_MSEC;
 	usec_t least_us = MIN(timeout_us * 3 / 4, OVERLOAD_LEFT_MS * USEC_PER_MSEC);
 	usec_t needed_us = MAX(3 * latency_high_us(&link->operation_latency), least_us);
-	return age_us(r, now_us) > timeout_us / 4 && now_us + needed_us > r->deadline_us;
-}
-
-/*
- * A strong put loses its fast round DIRECT_WINDOW_MS after its t0. Nobody knows the t0 of a write that was never sent,
- * so the time in the queue need not count.
- */
-static void renew_time(struct request *r, usec_t now_us)
-{
-	struct msg_request *m = &r->msg.request;
-	if (r->in_lane && r->has_time && r->sent_count == 0 && m->level == LEVEL_STRONG &&
-	    age_us(r, now_us) > TIME_FRESH_MS * USEC_PER_MSEC)
-		m->t0 = MAX(m->t0, cluster_clock_issue(&r->engine->clock, clock_boot_us()));
+	return now_us + timeout_us * 3 / 4 > t->deadline_us && now_us + needed_us > t->deadline_us;
 }
 
 /* Takes the request that is to be sent now out of the queue. NULL: none. */
-static struct request *link_next(struct link *link, usec_t now_us)
+static struct link_try *link_next(struct link *link, usec_t now_us)
 {
 	link->held_back = false;
 	if (ilist_is_empty(&link->queue) || !has_room(link))
 		return NULL;
-	struct request *r = container_of(ilist_first(&link->queue), struct request, place);
-	link->held_back = is_operation(r) && !congestion_has_room(&link->congestion);
+	struct link_try *t = try_of(ilist_first(&link->queue));
+	link->held_back = is_operation(t) && !congestion_has_room(&link->congestion);
 	if (link->held_back)
 		return NULL;
-	if (is_operation(r) && link_is_overloaded(link, now_us) && is_too_late(link, r, now_us)) {
-		r = container_of(ilist_last(&link->queue), struct request, place);
+	if (is_operation(t) && link_is_overloaded(link, now_us) && is_too_late(link, t, now_us)) {
+		t = try_of(ilist_last(&link->queue));
 		link->moved_us = now_us; /* it is not the node's silence that keeps them here */
 		congestion_prolong(&link->congestion, now_us);
-		if (is_too_late(link, r, now_us))
+		if (is_too_late(link, t, now_us))
 			return NULL;
 	}
-	ilist_remove(&r->place);
-	renew_time(r, now_us);
-	return r;
+	ilist_remove(&t->in_queue);
+	return t;
 }
 
 static void link_fill(struct link *link)
 {
 	usec_t now_us = ilist_is_empty(&link->queue) ? 0 : clock_mono_us();
-	for (struct request *r; (r = link_next(link, now_us));) {
-		if (r->msg.opcode == OP_CATALOG_CHANGE && r->msg.catalog_change.password.size > 0 &&
-		    !credentials_may_travel(&link->engine->config, &link->transport)) {
-			r->phase = REQUEST_READY; /* in no list */
-			request_fail(r, KV_REFUSED, PASSWORD_KEPT_BACK, link->address);
-			continue;
-		}
+	for (struct link_try *t; (t = link_next(link, now_us));) {
 		uint64_t start = link->written_total + (link->output.size - link->output_done);
 		uint64_t id = link->next_id;
-		if (!request_encode(r, id, &link->output))
+		if (!link->set->events->encode(t, id, &link->output))
 			continue;
 		link->next_id += 2;
-		link->moved_us = r->sent_us;
-		link->polls += request_is_poll(r);
-		if (link->owed_since_us == 0 && r->park_ms <= POLL_AT_ONCE_MS)
-			link->owed_since_us = r->sent_us;
-		r->frame_start = start;
-		hmap_add(&link->sent, &r->by_id, hash_u64(id));
-		if (is_operation(r))
-			congestion_sent(&link->congestion, r->msg.request.value.size);
+		link->moved_us = t->sent_us;
+		link->polls += is_poll(t);
+		if (link->owed_since_us == 0 && !t->parks)
+			link->owed_since_us = t->sent_us;
+		t->frame_start = start;
+		hmap_add(&link->sent, &t->by_id, hash_u64(id));
+		if (is_operation(t))
+			congestion_sent(&link->congestion, t->msg->request.value.size);
 	}
 }
 
@@ -136,7 +108,7 @@ static void link_ping(struct link *link)
 	link->pinged_us = clock_mono_us();
 	if (link_owed_count(link) + link->abandoned >= link->window)
 		return;
-	const struct msg m = {.opcode = OP_PING, .id = link->next_id, .epoch = route_epoch(&link->engine->route)};
+	const struct msg m = {.opcode = OP_PING, .id = link->next_id, .epoch = link_epoch(link)};
 	enum kv_status status = codec_encode(&m, &link->output);
 	KV_ASSERT(status == KV_OK);
 	link->next_id += 2;
@@ -170,41 +142,36 @@ void link_flush(struct link *link)
 
 /* ---- Requests ---- */
 
-void link_submit(struct link *link, struct request *r)
+void link_submit(struct link *link, struct link_try *t)
 {
 	KV_ASSERT(!link->draining);
-	r->at = link;
-	r->phase = REQUEST_QUEUED;
-	if (!is_operation(r) && (link->held_back || link_is_overloaded(link, clock_mono_us())))
-		ilist_push_front(&link->queue, &r->place); /* the window is not for it */
+	if (!is_operation(t) && (link->held_back || link_is_overloaded(link, clock_mono_us())))
+		ilist_push_front(&link->queue, &t->in_queue); /* the window is not for it */
 	else
-		ilist_push_back(&link->queue, &r->place);
-	engine_mark_dirty(link->engine, link);
+		ilist_push_back(&link->queue, &t->in_queue);
+	link_mark_dirty(link);
 }
 
-void link_remove(struct link *link, struct request *r, bool gave_up)
+void link_remove(struct link *link, struct link_try *t, bool gave_up)
 {
-	KV_ASSERT(r->at == link);
-	r->at = NULL;
-	if (r->phase == REQUEST_QUEUED) {
-		ilist_remove(&r->place);
-		engine_mark_dirty(link->engine, link); /* link_next sees only the ends of the queue */
-		if (gave_up && link_is_stuck(link, r))
-			link_note_silence(link, r->queued_us);
+	if (ilink_is_linked(&t->in_queue)) {
+		ilist_remove(&t->in_queue);
+		link_mark_dirty(link); /* link_next sees only the ends of the queue */
+		if (gave_up && link_is_stuck(link, t))
+			link_note_silence(link, t->queued_us);
 		else if (gave_up && !link_is_open(link))
 			link->suspect = true; /* until the attempt to connect succeeds */
 		return;
 	}
-	KV_ASSERT(r->phase == REQUEST_SENT);
-	link_forget_sent(link, r);
-	if (request_is_poll(r)) {
+	link_forget_sent(link, t);
+	if (is_poll(t)) {
 		link->suspect |= gave_up && link->pinged_us != 0;
-		engine_mark_dirty(link->engine, link);
+		link_mark_dirty(link);
 		return;
 	}
 	link->abandoned++;
 	if (gave_up)
-		link_note_silence(link, r->sent_us);
+		link_note_silence(link, t->sent_us);
 	if (link->abandoned > link->window / 2 && link->failures >= LINK_FAILURES_MAX)
 		link_break(link, KV_UNAVAILABLE, "%s failed to respond to too many requests", link->address);
 }

@@ -233,7 +233,7 @@ enum kv_status options_copy(const void *given, void *ret, size_t ret_size, struc
 		if (bytes[i] != 0)
 			return client_error(err, KV_UNSUPPORTED,
 					    "an option is set that needs a newer library than this one (%s)",
-					    kv_library_version());
+					    KVD_VERSION);
 	}
 	memset(ret, 0, ret_size);
 	memcpy(ret, given, MIN(size, ret_size));

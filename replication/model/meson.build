@@ -8,7 +8,6 @@ replication_sources += files(
   'intent.c',
   'record.c',
   'rewrite.c',
-  'session.c',
   'txn_record.c',
   'write.c',
 )

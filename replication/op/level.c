@@ -65,5 +65,6 @@ void level_answer(struct node_core *core, const struct op *op, struct msg_result
 		return;
 	uint8_t *token = actions_alloc(core->out, SESSION_KEY_SIZE);
 	uint64_t hash = session_key_hash(op->bucket, blob_slice(op->key));
-	result->session = slice_of(token, session_encode(hash, seen_now(op, result), token));
+	result->session =
+		slice_of(token, session_encode(hash, (struct session){.seen = seen_now(op, result)}, token));
 }

@@ -9,11 +9,11 @@
 #ifndef KV_REPLICATION_OP_H
 #define KV_REPLICATION_OP_H
 
+#include "proto/session_token.h"
 #include "replication/core/core.h"
 #include "replication/core/timeline.h"
 #include "replication/core/timer.h"
 #include "replication/model/quorum.h"
-#include "replication/model/session.h"
 #include "replication/model/write.h"
 #include "replication/op/paxos/state.h"
 

@@ -3,10 +3,10 @@
 
 #include "base/clock.h"
 #include "proto/keyhash.h"
+#include "proto/retry.h"
 #include "replication/model/catalog.h"
+#include "replication/model/version.h"
 #include "server/resp/resp_call.h"
-
-enum { TOKEN_FLAGS_AT = 1, TOKEN_OVERFLOWED = 1 }; /* see replication/model/session.h */
 
 /** One slot of a direct-mapped table. A key that finds another in its slot may have been evicted. */
 struct resp_seen {
@@ -31,10 +31,9 @@ static struct slice token_of(struct resp_level *level, const struct msg_request 
 {
 	uint64_t hash = session_key_hash(r->bucket, r->key);
 	const struct resp_seen *slot = slot_of(level, hash);
-	size_t size = session_encode(hash, slot->hash == hash ? slot->version : (struct version){0}, token);
-	if (slot->hash != hash && slot->hash != 0)
-		token[TOKEN_FLAGS_AT] |= TOKEN_OVERFLOWED;
-	return slice_of(token, size);
+	struct session known = slot->hash == hash ? (struct session){.seen = slot->version}
+						  : (struct session){.overflowed = slot->hash != 0};
+	return slice_of(token, session_encode(hash, known, token));
 }
 
 struct bucket_policy resp_level_in_force(const struct resp_session *s)
@@ -99,8 +98,7 @@ void resp_level_apply(struct resp_session *s, struct msg *m, uint8_t token[SESSI
 hlc_t resp_level_issue_time(struct resp_session *s)
 {
 	hlc_t now = node_core_clock(s->shard->node.core, clock_wall_us());
-	s->level.floor = MAX(now, s->level.floor + 1);
-	return s->level.floor;
+	return s->level.floor = write_time(now, s->level.floor);
 }
 
 static void note_seen(struct resp_level *own, uint64_t hash, struct version seen)

@@ -9,7 +9,7 @@
 #define KV_SERVER_RESP_LEVEL_H
 
 #include "proto/msg.h"
-#include "replication/model/session.h"
+#include "proto/session_token.h"
 
 struct resp_session;
 struct resp_task;

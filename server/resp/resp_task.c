@@ -5,7 +5,6 @@
 #include "base/hash.h"
 #include "proto/msg_check.h"
 #include "proto/request_facts.h"
-#include "proto/request_id.h"
 #include "proto/retry.h"
 #include "replication/replica/ahead.h"
 #include "server/access/audit_event.h"
@@ -112,8 +111,7 @@ static void release_held(struct resp_call *call)
 
 static void end_request(struct resp_task *task)
 {
-	if (task->attempts.lane.client != 0 && !task->attempts.secret)
-		lanes_end(&task->call->session->shared->lanes, task->attempts.lane, task->attempts.in_doubt);
+	lanes_leave(&task->call->session->shared->lanes, &task->attempts.lane, task->attempts.in_doubt);
 	task->attempts = (struct resp_attempts){0};
 }
 
@@ -147,9 +145,7 @@ bool resp_task_retry(struct resp_task *task, uint32_t at_least_ms)
 
 static bool may_retry(const struct resp_attempts *a, const struct msg_result *result)
 {
-	enum retry_safety safety = a->rid.client == 0         ? RETRY_READ
-				   : a->level == LEVEL_STRONG ? RETRY_FOUND
-							      : RETRY_SAME;
+	enum retry_safety safety = a->rid.client == 0 ? RETRY_READ : retry_safety_of_write(a->level);
 	return result->status == KV_DEADLINE || retry_answer(safety, result->status, result->in_doubt);
 }
 
@@ -178,8 +174,7 @@ static void take_result(struct resp_task *task, const struct msg_result *result)
 	struct resp_call *call = task->call;
 	struct resp_attempts *a = &task->attempts;
 	bool done = status_class(result->status) == STATUS_DONE;
-	bool certain = done || result->update.refusal == REFUSAL_TOO_LARGE;
-	a->in_doubt = !certain && a->rid.client != 0 && (a->in_doubt || result->in_doubt);
+	a->in_doubt = !retry_is_decided(result) && a->rid.client != 0 && (a->in_doubt || result->in_doubt);
 	resp_level_learn(call->session, task, result);
 	if (has_txn(call) && !call->failed)
 		take_txn_result(task, result);
@@ -231,18 +226,15 @@ static void stamp(struct resp_session *s, struct resp_attempts *a, struct msg *m
 		r->level = a->level;
 		r->acks = ACKS_DEFAULT;
 	}
-	if (a->lane.client == 0) {
-		a->secret = m->opcode == OP_TXN;
-		a->lane = a->secret ? lanes_take_secret(&s->shared->lanes, rng_entropy())
-				    : lanes_take(&s->shared->lanes, hash64(r->key));
-	}
+	if (!lane_is_held(&a->lane))
+		a->lane = lanes_enter(&s->shared->lanes, hash64(r->key), /* secret= */ m->opcode == OP_TXN);
+	r->rid = a->rid;
 	if (!a->in_doubt)
-		a->rid = request_id_make(a->lane, request_owner(slice_str(s->caller.name)),
-					 r->level == LEVEL_STRONG ? REQUEST_STRONG : REQUEST_WEAK);
+		lane_name(&a->lane, request_owner(slice_str(s->caller.name)), r);
 	if (!a->in_doubt && (m->opcode != OP_TXN || a->t0 == 0)) /* a transaction keeps its age */
 		a->t0 = resp_level_issue_time(s); /* the node's clock may have been the reason for a refusal */
 	a->level = r->level;
-	r->rid = a->rid;
+	a->rid = r->rid;
 	r->t0 = a->t0;
 	r->attempt = a->in_doubt ? a->count - 1 : 0;
 }

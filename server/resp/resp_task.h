@@ -15,6 +15,7 @@
 #define KV_SERVER_RESP_TASK_H
 
 #include "base/hmap.h"
+#include "proto/lanes.h"
 #include "proto/scan_pager.h"
 #include "server/shard/node.h"
 
@@ -23,13 +24,12 @@ struct resp_session;
 
 /** The state of one request across its attempts. */
 struct resp_attempts {
-	struct request_id rid;  /* zero for a read */
-	struct request_id lane; /* what rid is made from; zero for a read */
+	struct request_id rid; /* zero for a read */
+	struct lane lane;
 	hlc_t t0;
 	usec_t deadline_us;
 	uint32_t count;
 	enum msg_level level; /* of the last attempt */
-	bool secret;          /* the lane is a transaction's own */
 	bool in_doubt;        /* an attempt may have been applied */
 };
 

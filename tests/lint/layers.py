@@ -19,7 +19,8 @@ PROJECT = {
     'verify': ['base/*', 'verify/*'],
     'proto': ['base/*', 'proto/*'],
     'replication': ['base/*', 'replication/*', 'proto/msg.h', 'proto/limits.h', 'proto/keyhash.h',
-                    'proto/scan_merge.h', 'proto/scan_pager.h', 'proto/scan_position.h', 'proto/key_range.h', 'proto/request_id.h'],
+                    'proto/scan_merge.h', 'proto/scan_pager.h', 'proto/scan_position.h', 'proto/key_range.h',
+                    'proto/request_id.h', 'proto/session_token.h'],
     'storage': ['base/*', 'storage/*'],
     'server': ['base/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
     'client': ['base/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
@@ -96,6 +97,14 @@ SUBSYSTEMS = {
         'status': 'sys config disk meter link access shard',
         'api': 'sys config disk backup meter link access shard status',
         'resp': 'sys config disk meter link access shard',
+    },
+    'client': {
+        'include': '',
+        'model': '',
+        'link': 'model',
+        'engine': 'model link',
+        'api': 'model link engine',
+        'recipes': 'model api',  # through the public headers
     },
     'cli': {
         'text': '',

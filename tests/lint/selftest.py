@@ -75,6 +75,9 @@ BAD_INCLUDES = [
     ('net/tls.c', '#include "proto/msg.h"'),
     ('net/transport.h', '#include "server/sys/loop.h"'),
     # client: base, net and proto
+    ('client/model/reply.c', '#include "client/link/link.h"'),
+    ('client/link/link.c', '#include "client/engine/engine.h"'),
+    ('client/engine/fork.c', '#include "client/api/call.h"'),
     ('client/pool.c', '#include "server/link/conn.h"'),
     ('client/pool.c', '#include "replication/model/version.h"'),
     ('client/pool.c', '#include "storage/store.h"'),

@@ -10,12 +10,12 @@ static struct version ver(uint64_t hlc) { return (struct version){.hlc = hlc, .i
 
 static uint64_t token_hlc(struct kv_session *s, uint64_t key_hash)
 {
-	uint8_t token[SESSION_KEY_TOKEN_SIZE];
+	uint8_t token[SESSION_KEY_SIZE];
 	size_t size = session_key_token(s, key_hash, token);
 	assert_int_equal(token[0], SESSION_FORMAT);
 	if (size == SESSION_HEAD_SIZE)
 		return 0;
-	assert_int_equal(size, SESSION_KEY_TOKEN_SIZE);
+	assert_int_equal(size, SESSION_KEY_SIZE);
 	assert_int_equal(load_le64(token + 2), key_hash);
 	assert_int_equal(load_le64(token + 18), 5);
 	return load_le64(token + 10);
@@ -23,7 +23,7 @@ static uint64_t token_hlc(struct kv_session *s, uint64_t key_hash)
 
 static bool is_overflowed(struct kv_session *s)
 {
-	uint8_t token[SESSION_KEY_TOKEN_SIZE];
+	uint8_t token[SESSION_KEY_SIZE];
 	session_key_token(s, 0, token);
 	return token[1] == SESSION_OVERFLOWED;
 }
@@ -63,7 +63,7 @@ static void the_key_used_longest_ago_makes_room_and_that_is_remembered(void **st
 static void answer(struct kv_session *s, uint64_t key_hash, uint64_t hlc, uint64_t since)
 {
 	struct kv_session *told = kv_session_new();
-	uint8_t token[SESSION_KEY_TOKEN_SIZE];
+	uint8_t token[SESSION_KEY_SIZE];
 	session_note(told, key_hash, ver(hlc));
 	size_t size = session_key_token(told, key_hash, token);
 	assert_true(session_absorb(s, slice_of(token, size), since));
@@ -113,7 +113,7 @@ static void a_session_goes_on_elsewhere_by_its_token(void **state)
 static void bytes_that_are_no_token_are_refused_and_change_nothing(void **state)
 {
 	struct kv_session *s = kv_session_new();
-	uint8_t token[SESSION_KEY_TOKEN_SIZE + 1] = {SESSION_FORMAT};
+	uint8_t token[SESSION_KEY_SIZE + 1] = {SESSION_FORMAT};
 	struct kv_error err;
 	assert_int_equal(kv_session_import(s, kv_slice_of(NULL, 0), &err), KV_OK);
 	assert_int_equal(kv_session_import(s, kv_slice_of(token, 2), &err), KV_OK);

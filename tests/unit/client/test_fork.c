@@ -214,7 +214,7 @@ static void *take_locks_until_stopped(void *arg)
 	while (!stop) {
 		KV_ASSERT(kv_ping(client, NULL, 0, NULL, NULL) == KV_OK);
 		for (int i = 0; i < 1000; i++)
-			kv_session_export(client->session, token);
+			kv_session_export(client->engine.session, token);
 	}
 	return NULL;
 }

@@ -63,7 +63,7 @@ static void wait_done(struct view *v, uint32_t count)
 
 static struct link *link_to(struct view *v, uint32_t node)
 {
-	return engine_link(&v->client->engine, fake_address(v->f, node));
+	return link_to_address(&v->client->engine.links, fake_address(v->f, node));
 }
 
 static void what_was_sent_is_dropped_while_more_is_waiting(void **state)

@@ -4,7 +4,7 @@
  */
 #include "tests/support/test.h"
 
-#include "replication/model/session.h"
+#include "proto/session_token.h"
 #include "tests/unit/replication/core_cluster.h"
 
 static const struct msg_request eventual = {0}, session = {.level = LEVEL_SESSION};

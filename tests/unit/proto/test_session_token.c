@@ -2,7 +2,8 @@
 #include "tests/support/test.h"
 
 #include "base/bytes.h"
-#include "replication/model/session.h"
+#include "proto/session_token.h"
+#include "replication/model/version.h"
 
 static const struct version SEEN = {0x1122334455667788, 0x99AABBCCDDEEFF00};
 
@@ -25,7 +26,7 @@ static void an_empty_token_says_nothing(void **state)
 static void a_token_tells_back_what_was_written_into_it(void **state)
 {
 	uint8_t token[SESSION_KEY_SIZE];
-	assert_int_equal(session_encode(7, SEEN, token), 26);
+	assert_int_equal(session_encode(7, (struct session){.seen = SEEN}, token), 26);
 	const char *why = NULL;
 	struct session s;
 	assert_int_equal(session_decode(slice_of(token, sizeof token), 7, &s, &why), KV_OK);
@@ -41,14 +42,14 @@ static void a_token_has_the_bytes_that_are_documented(void **state)
 					     0,    0x88, 0x77, 0x66, 0x55, 0x44, 0x33, 0x22, 0x11,
 					     0x00, 0xFF, 0xEE, 0xDD, 0xCC, 0xBB, 0xAA, 0x99};
 	uint8_t token[SESSION_KEY_SIZE];
-	assert_int_equal(session_encode(7, SEEN, token), sizeof expected);
+	assert_int_equal(session_encode(7, (struct session){.seen = SEEN}, token), sizeof expected);
 	assert_memory_equal(token, expected, sizeof expected);
 }
 
 static void a_key_never_seen_has_no_entry(void **state)
 {
 	uint8_t token[SESSION_KEY_SIZE];
-	size_t size = session_encode(7, VERSION_NONE, token);
+	size_t size = session_encode(7, (struct session){.seen = VERSION_NONE}, token);
 	assert_int_equal(size, 2);
 	const char *why = NULL;
 	struct session s;
