@@ -37,6 +37,15 @@ static bool find_next_run(const struct row_filter *filter, struct slice key, str
 	return !carry;
 }
 
+/** True if KEY, which is in a run, does not match all the same. */
+static bool is_exception(const struct row_filter *filter, struct slice key)
+{
+	struct keyspace_key parts;
+	if (filter->tail_size > 0 && key.size < filter->offset + filter->bytes.size + filter->tail_size)
+		return true;
+	return filter->hides && keyspace_data_parse(key, &parts) && filter->hides(parts.bucket, parts.key);
+}
+
 enum kv_status row_read(struct store *s, const struct row_read *query, row_fn *take, void *owner, bool *ret_done)
 {
 	KV_ASSERT(query->rows_max > 0);
@@ -60,7 +69,7 @@ enum kv_status row_read(struct store *s, const struct row_read *query, row_fn *t
 			step_size = steps = 0;
 			continue;
 		}
-		if (filter->tail_size > 0 && row.key.size < filter->offset + filter->bytes.size + filter->tail_size)
+		if (is_exception(filter, row.key))
 			continue;
 		done = count < query->rows_max && (count == 0 || size < query->bytes_max);
 		if (!done)

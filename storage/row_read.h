@@ -21,7 +21,8 @@
 /** Matches the keys that have `bytes` at `offset`, and at least `tail_size` bytes after them. Zeroed: all keys. */
 struct row_filter {
 	size_t offset, tail_size;
-	struct buf bytes; /* the owner releases it */
+	struct buf bytes;                                 /* the owner releases it */
+	bool (*hides)(uint32_t bucket, struct slice key); /* exceptions, which are stepped over; may be NULL */
 };
 
 /** The data or ledger rows of BUCKET, or of all buckets, whose user key begins with PREFIX. */

@@ -77,8 +77,9 @@ struct disk_filter {
 	bool all_buckets;
 	uint32_t bucket;
 	struct slice prefix;
-	uint32_t tail_size; /* a key has at least so many bytes after the prefix */
-	uint16_t leaf_end;  /* only leaves below it; 0: all */
+	uint32_t tail_size;                               /* a key has at least so many bytes after the prefix */
+	bool (*hides)(uint32_t bucket, struct slice key); /* pure, for any thread: rows to leave out; may be NULL */
+	uint16_t leaf_end;                                /* only leaves below it; 0: all */
 };
 
 /**

@@ -62,6 +62,7 @@ static void read_rows(struct node_core *core, struct op *op, struct disk_scan sc
 		.all_buckets = want->all_buckets,
 		.bucket = op->bucket,
 		.prefix = actions_copy_slice(core->out, slice_of(want->prefix, want->prefix_size)),
+		.hides = txn_record_is,
 		.leaf_end = want->leaf_end};
 	core_scan(core, &scan, op_scan_done, op);
 }

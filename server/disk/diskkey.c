@@ -119,5 +119,9 @@ void diskkey_range(const struct disk_scan *scan, struct buf *ret_first, struct b
 
 struct row_filter diskkey_filter(const struct disk_filter *f)
 {
-	return f->on ? row_filter_of(f->all_buckets, f->bucket, f->prefix, f->tail_size) : (struct row_filter){0};
+	if (!f->on)
+		return (struct row_filter){0};
+	struct row_filter filter = row_filter_of(f->all_buckets, f->bucket, f->prefix, f->tail_size);
+	filter.hides = f->hides;
+	return filter;
 }

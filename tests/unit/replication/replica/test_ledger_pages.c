@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 
 #include "proto/keyhash.h"
+#include "replication/model/intent.h"
 #include "tests/unit/replication/ledger_bench.h"
 
 static void pages_of_any_size_show_every_entry_once(void **state)
@@ -90,6 +91,32 @@ static void no_page_depends_on_the_entries_of_other_keys(void **state)
 	bench_free(b);
 }
 
+/* The IDs contain a hash tag, so the records of the transactions follow "{t}a" in its leaf. */
+static void no_cursor_of_a_scan_names_the_record_of_a_transaction(void **state)
+{
+	struct bench *b = bench_new();
+	bench_push(b, "{t}a", 1, 0, "v");
+	for (uint64_t seq = 1; seq <= 2; seq++) {
+		uint8_t key[TXN_RECORD_KEY_SIZE];
+		struct record rec = bench_value(seq, seq, slice_str("v"));
+		struct msg m = bench_write(b, OP_PUSH, "{t}", &rec);
+		m.replica.bucket = TXN_BUCKET;
+		m.replica.key =
+			txn_record_key((struct request_id){load_le64((const uint8_t *)"{t}12345"), seq}, key);
+		bench_tell(b, &m);
+	}
+	const struct msg scan = {.opcode = OP_SCAN,
+				 .id = 1,
+				 .request = {.partition = hash_partition(key_hash(slice_str("t")), PARTITIONS),
+					     .all_buckets = true,
+					     .limit = 2}};
+	bench_step(b, &(struct node_event){.kind = EV_REQUEST, .request = {CLIENT, &scan, b->mono_us}});
+	bench_settle(b);
+	assert_int_equal(b->seen_count, 1);
+	assert_int_equal(b->cursor.size, 0);
+	bench_free(b);
+}
+
 static void what_no_page_can_answer_is_refused(void **state)
 {
 	struct bench *b = bench_new();
@@ -112,6 +139,7 @@ int main(void)
 		cmocka_unit_test(a_page_of_one_key_or_beginning_shows_that_alone),
 		cmocka_unit_test(a_page_shows_its_bucket_alone),
 		cmocka_unit_test(no_page_depends_on_the_entries_of_other_keys),
+		cmocka_unit_test(no_cursor_of_a_scan_names_the_record_of_a_transaction),
 		cmocka_unit_test(what_no_page_can_answer_is_refused),
 	};
 	return test_run("ledger_pages", tests);
