@@ -12,7 +12,7 @@ kvd - node of a replicated key-value store
 
 *kvd* *--config* _FILE_ *--encrypt* | *--decrypt* | *--rotate-key* _OLD_KEY_FILE_
 
-*kvd* *--read-backup* _DIR_... [*--fences* | *--catalog*] [*--yes*] [*--encryption-key-file* _LIST_]
+*kvd* *--read-backup* _DIR_... [*--fences* | *--catalog* | *--all*] [*--yes*] [*--encryption-key-file* _LIST_]
 
 *kvd* *--salvage* _DATA_DIR_ _BACKUP_DIR_ [*--encryption-key-file* _FILE_]
 
@@ -52,6 +52,9 @@ loss of quorum, use *kvctl unsafe recover*.
 *--catalog*
 	With *--read-backup*, print the named buckets, roles and users as JSON lines instead of the values. The output includes
 	password hashes.
+
+*--all*
+	With *--read-backup*, print the settings, catalog, fencing tokens and values, for *kvctl backup restore*.
 
 *--salvage*
 	Copy the intact data from the damaged _DATA_DIR_ of a stopped node into a new backup, _BACKUP_DIR_, for *kvctl backup restore*.
