@@ -19,7 +19,7 @@ from resp import Connection, addresses
 THROTTLED, ALL_BUCKETS = 18, 55
 FREE, LIMITED = 7, 8  # buckets
 
-# Opcodes that any user may send, and those of them that no rate limit counts.
+# Opcodes that any user may send. No rate limit counts the first set.
 UNCOUNTED = {'HELLO', 'AUTH', 'PING', 'GOAWAY', 'ERROR', 'MAP'}
 OPEN = UNCOUNTED | {'TXN_OUTCOME'}
 # Redis commands that touch no key.
@@ -51,7 +51,7 @@ def fields_of(name, body, bucket):
 def data_requests(bucket):
     """(name, number, fields) of the requests that rate limits count."""
     return [(name, number, fields_of(name, body, bucket)) for name, number, body, permission in opcodes()
-            if name not in UNCOUNTED and name != 'CATALOG_LIST' and permission not in ('MONITOR', 'ADMIN', 'NOBODY')]
+            if name not in UNCOUNTED | {'CATALOG_LIST'} and permission not in ('MONITOR', 'ADMIN', 'NOBODY')]
 
 
 def session(c, user, bucket):
