@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * What the opcode table (opcodes.h) says about one request: its keys, whether it writes, its size and its routing key.
- * Access checks, rate limits, audit lines and routing ask here, so none of them needs a branch for a new opcode.
+ * Access checks, rate limits, admission and routing ask here, so none of them needs a branch for a new opcode.
  *
  * Pure; any thread. M is a request with any opcode and has passed msg_check. Results borrow from it.
  */

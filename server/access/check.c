@@ -12,7 +12,7 @@ static bool sets_own_password(const struct caller *caller, const struct msg_cata
 	       c->password.size > 0 && slice_equal(c->change.name, slice_str(caller->name));
 }
 
-/** What M needs if it touches no key. */
+/** The permission of its row, except where the fields of M ask for more or less. */
 static enum opcode_permission permission_of(const struct caller *caller, const struct msg *m)
 {
 	if (m->opcode == OP_CATALOG_LIST && m->catalog_list.section != CATALOG_BUCKETS)
@@ -221,7 +221,9 @@ enum kv_status access_check(struct caller *caller, const struct catalog *catalog
 	if (borrows_id(user, request))
 		return deny_id(caller, catalog, request, err);
 	enum opcode_permission permission = permission_of(caller, request);
-	uint32_t count = permission == PERMIT_PEER ? 0 : request_key_count(request);
+	bool by_grant = permission == PERMIT_READ || permission == PERMIT_WRITE || permission == PERMIT_SCAN ||
+			permission == PERMIT_STEPS;
+	uint32_t count = by_grant ? request_key_count(request) : 0;
 	for (uint32_t i = 0; i < count; i++) {
 		const struct request_key key = request_key_at(request, i);
 		if (!has_grant(catalog, user, &key))
