@@ -15,6 +15,8 @@ enum { SCRYPT_R = 8 };
 /* N times p. The least that OWASP lists is N = 2^14, p = 5. */
 #define WORK_MIN (5u << 14)
 #define WORK_NEW (PASSWORD_PASSES << PASSWORD_COST)
+/* One pass more, so that a wrong password always takes two runs: each pays for mapping its memory. */
+#define WORK_WRONG ((PASSWORD_PASSES + 1) << PASSWORD_COST)
 _Static_assert(WORK_NEW >= WORK_MIN, "a new hash is not hashed again");
 
 static const char hex_digits[16] = "0123456789abcdef";
@@ -123,7 +125,7 @@ enum password_verdict password_verify(struct slice password, struct slice hash)
 		return PASSWORD_UNCHECKED;
 	if (CRYPTO_memcmp(key, parts.key, sizeof key) == 0 && exists)
 		return PASSWORD_RIGHT;
-	const struct password_parts rest = {.cost = PASSWORD_COST,
-					    .passes = (WORK_NEW - MIN(work_of(&parts), WORK_NEW)) >> PASSWORD_COST};
+	const struct password_parts rest = {
+		.cost = PASSWORD_COST, .passes = (WORK_WRONG - MIN(work_of(&parts), WORK_WRONG)) >> PASSWORD_COST};
 	return rest.passes == 0 || derive(password, &rest, key) ? PASSWORD_WRONG : PASSWORD_UNCHECKED;
 }

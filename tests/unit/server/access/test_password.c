@@ -4,7 +4,7 @@
 
 #include "server/access/password.h"
 
-static uint64_t work, memory_most;
+static uint64_t work, runs, memory_most;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses the name */
 int __wrap_EVP_PBE_scrypt(const char *password, size_t password_size, const uint8_t *salt, size_t salt_size,
@@ -13,6 +13,7 @@ int __wrap_EVP_PBE_scrypt(const char *password, size_t password_size, const uint
 int __wrap_EVP_PBE_scrypt(const char *password, size_t password_size, const uint8_t *salt, size_t salt_size,
 			  uint64_t n, uint64_t r, uint64_t p, uint64_t memory_max, uint8_t *key, size_t key_size)
 {
+	runs++;
 	work += n * r * p;
 	memory_most = MAX(memory_most, 128 * n * r);
 	memset(key, 0, key_size);
@@ -45,9 +46,10 @@ static void a_wrong_password_costs_the_same_with_an_old_hash_a_new_one_or_no_use
 	for (uint32_t passes = 0; passes <= PASSWORD_PASSES; passes++) {
 		char hash[PASSWORD_HASH_MAX + 1] = "";
 		assert_true(passes == 0 || password_hash(slice_str("secret"), passes, hash));
-		work = 0;
+		work = runs = 0;
 		assert_int_equal(password_verify(slice_str("guess"), slice_str(hash)), PASSWORD_WRONG);
-		assert_int_equal(work, (3 * 8) << 15);
+		assert_int_equal(work, (4 * 8) << 15);
+		assert_int_equal(runs, 2);
 	}
 }
 
