@@ -27,6 +27,7 @@ static void check_reached(const struct cover *c)
 		c->changes_settings,
 		c->catalog_changes,
 		c->catalog_confirmations,
+		c->catalog_spares,
 		c->late_maps,
 		c->changes_discard,
 		c->changes_pause,

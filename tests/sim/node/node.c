@@ -378,6 +378,7 @@ static void node_start_core(struct sim_node *n, uint32_t index, hlc_t limit, con
 		.client_address = slice_str(n->address),
 		.zone = slice_str(n->zone),
 		.weight = 100,
+		.keeps_spare = n->sim->catalog.keeps_spare,
 		.features = SIM_FEATURES,
 		.hlc_limit = limit,
 		.map = map,

@@ -54,6 +54,7 @@
 	X(rows_grown)                                                                                              \
 	X(rows_shrunk)                                                                                             \
 	X(catalog_changes)                                                                                         \
+	X(catalog_spares)                                                                                          \
 	X(catalog_confirmations)                                                                                   \
 	X(changes_settings)                                                                                        \
 	X(changes_address)                                                                                         \

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/hash.h"
+#include "replication/core/core.h"
 #include "replication/model/catalog_image.h"
 #include "replication/model/catalog_rules.h"
 #include "replication/peers/detector.h"
@@ -70,6 +71,9 @@ static void asks(struct sim *sim, struct sim_event *event)
 		return;
 	struct catalog_ask *ask = &s->asks[s->ask_count++];
 	*ask = (struct catalog_ask){.change = draw_change(&s->rng, s->ask_count), .since = s->newest};
+	uint32_t spare = version_of(s, s->newest)->spare.number;
+	if (spare != 0 && ask->change.kind == CATALOG_BUCKET_CREATE && rng_chance(&s->rng, 500000))
+		ask->change.number = spare;
 	struct msg m = {.opcode = OP_CATALOG_CHANGE, .id = s->ask_count};
 	m.catalog_change = (struct msg_catalog_change){.change = ask->change, .deadline_ms = ASK_DEADLINE_MS};
 	if (ask->change.kind == 0) {
@@ -84,12 +88,23 @@ static void asks(struct sim *sim, struct sim_event *event)
 	sim_at(sim, next, sim->now_us + (rng_chance(&s->rng, 500000) ? 0 : rng_below(&s->rng, PAUSE_MAX_US)));
 }
 
+static void keep_spare(struct sim *sim)
+{
+	sim->catalog.keeps_spare = true;
+	for (struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++) {
+		if (n->up && n->cores[0].core)
+			n->cores[0].core->config.keeps_spare = true;
+	}
+}
+
 void sim_catalog_start(struct sim *sim)
 {
 	const struct sim_options *o = &sim->options;
 	rng_init(&sim->catalog.rng, hash_u64(o->seed + 1));
 	if (!o->membership || o->change_every_us == 0 || !rng_chance(&sim->catalog.rng, 500000))
 		return;
+	if (o->seed % 4 == 1)
+		keep_spare(sim);
 	asks(sim, NULL);
 	sim_buckets_start(sim);
 }
@@ -147,6 +162,8 @@ static void check_knows(struct sim_node *n, const struct catalog *known)
 		if (catalog_bucket_is_unconfirmed(b) && !(known && catalog_bucket_numbered(known, b->number)))
 			VIOLATED(n->sim, "bucket %u is confirmed although node %u lacks it", b->number, n->index);
 	}
+	if (spare_bucket_is_unconfirmed(&c->spare) && !(known && catalog_is_spare(known, c->spare.number)))
+		VIOLATED(n->sim, "the spare bucket is confirmed although node %u lacks it", n->index);
 }
 
 static void add_confirmation(struct sim *sim, const struct map_desc *map, const struct catalog_change *change,
@@ -174,6 +191,20 @@ static void add_confirmation(struct sim *sim, const struct map_desc *map, const 
 	sim->cover.catalog_confirmations++;
 }
 
+static void add_spare(struct sim *sim, const struct map_desc *map, const struct catalog_change *change, uint64_t id)
+{
+	struct sim_catalog *s = &sim->catalog;
+	const struct catalog *next = catalog_apply(version_of(s, s->newest), change, id);
+	if (!next || map->catalog_version != s->newest + 1 || change->bound != 0) {
+		VIOLATED(sim, "map %" PRIu64 " has a spare bucket out of turn, or one that nobody confirmed",
+			 map->epoch);
+		catalog_unref(next);
+		return;
+	}
+	s->versions[++s->newest] = next;
+	sim->cover.catalog_spares++;
+}
+
 static void add_version(struct sim *sim, const struct map_desc *map)
 {
 	struct sim_catalog *s = &sim->catalog;
@@ -183,6 +214,10 @@ static void add_version(struct sim *sim, const struct map_desc *map)
 	bool whole = catalog_change_decode(&r, &change, &id), known = whole && change.rate - 1 < s->ask_count;
 	if (whole && change.kind == CATALOG_CONFIRM) {
 		add_confirmation(sim, map, &change, id);
+		return;
+	}
+	if (whole && change.kind == CATALOG_SPARE) {
+		add_spare(sim, map, &change, id);
 		return;
 	}
 	struct catalog_ask *ask = known ? &s->asks[change.rate - 1] : NULL;
@@ -265,7 +300,8 @@ bool sim_catalog_is_everywhere(const struct sim *sim)
 				return false;
 		}
 	}
-	return version_of(&sim->catalog, sim->catalog.newest)->unconfirmed_count == 0;
+	const struct catalog *newest = version_of(&sim->catalog, sim->catalog.newest);
+	return newest->unconfirmed_count == 0 && (!sim->catalog.keeps_spare || newest->spare.number != 0);
 }
 
 /* --- replies --- */

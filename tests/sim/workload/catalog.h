@@ -7,7 +7,7 @@
  *  - a refusal or a list is true of some version that was the newest while the request was in flight;
  *  - when a change is acknowledged, no core of a node that the coordinator can reach serves by an older catalog;
  *  - a core serves only by a catalog of that order, never goes back, and is not behind the map its node joined with;
- *  - when a bucket is confirmed, every member of the map has it on disk and serves by no catalog without it;
+ *  - when a bucket or the spare one is confirmed, every member of the map has it on disk and serves by no catalog without it;
  *  - a quorum of each map's voters can rebuild its catalog, and at the end every node has the newest.
  */
 #ifndef KV_SIM_CATALOG_H
@@ -40,10 +40,12 @@ struct catalog_holder {
 
 struct sim_catalog {
 	struct rng rng;
+	bool keeps_spare; /* nodes keep a spare bucket, and some new buckets take its number */
 	uint32_t ask_count;
 	struct catalog_ask asks[SIM_CATALOG_ASKS_MAX];
 	uint64_t newest;
-	const struct catalog *versions[2 * SIM_CATALOG_ASKS_MAX + 1]; /* from 1; a confirmation may follow each */
+	const struct catalog *versions[4 * SIM_CATALOG_ASKS_MAX +
+				       3]; /* from 1; a spare bucket and confirmations may follow each */
 	struct catalog_holder holders[SIM_NODES_MAX];
 	struct sim_buckets buckets;
 };
