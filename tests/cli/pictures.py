@@ -32,8 +32,7 @@ def main():
         browser.look(WIDTH, 900)
         browser.open(f'http://{address(ctl)}/')
         ctl.must('config', 'set', 'trace.slow', '0')  # so that the page has some timelines to draw
-        for i in range(6):
-            ctl.must('incr', f'visits/{i}', '--trace')
+        ctl.must('incr', 'visits', '--trace')
         ctl.must('config', 'set', 'trace.slow', '1s')
         ctl.must(*LOAD, '--duration', f'{HEALTHY_S}s', '--rate', '400', seconds=HEALTHY_S + 60)
         wait_verdict(browser, 'Healthy')
