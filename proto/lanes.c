@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/lanes.h"
 
-#include "base/rng.h"
-
 void lanes_init(struct lanes *l, uint64_t client)
 {
 	KV_ASSERT(client != 0);
@@ -43,11 +41,11 @@ struct request_id lanes_take(struct lanes *l, uint64_t key_hash)
 	return (struct request_id){.client = client, .seq = REQUEST_LANE | REQUEST_LANE_SETTLED | ++l->seq};
 }
 
-struct lane lanes_enter(struct lanes *l, uint64_t key_hash, bool secret)
+struct lane lanes_enter(struct lanes *l, uint64_t key_hash, uint64_t secret)
 {
-	if (!secret)
+	if (secret == 0)
 		return (struct lane){.plain = lanes_take(l, key_hash)};
-	return (struct lane){{rng_entropy() | 1, REQUEST_LANE | REQUEST_LANE_SETTLED | ++l->seq}, .secret = true};
+	return (struct lane){{secret, REQUEST_LANE | REQUEST_LANE_SETTLED | ++l->seq}, .secret = true};
 }
 
 void lane_name(const struct lane *lane, uint64_t owner, struct msg_request *m)

@@ -45,8 +45,8 @@ struct lane {
 
 static inline bool lane_is_held(const struct lane *lane) { return lane->plain.client != 0; }
 
-/** SECRET for what may be a transaction: a node that knows no owners lets any user cancel it by its name. */
-struct lane lanes_enter(struct lanes *l, uint64_t key_hash, bool secret);
+/** SECRET is 0, or entropy for what may be a transaction: a node that knows no owners lets any user cancel it by name. */
+struct lane lanes_enter(struct lanes *l, uint64_t key_hash, uint64_t secret);
 
 /** These two do nothing unless LANE is held. The ID fits the level of M, so a write in doubt must keep the one it has. */
 void lane_name(const struct lane *lane, uint64_t owner, struct msg_request *m);

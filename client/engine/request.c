@@ -479,7 +479,7 @@ void request_start(struct request *r, struct engine *engine)
 	ilist_push_back(&engine->active, &r->active);
 	if (request_is_write(r) && opcode_is_client(r->msg.opcode) && !r->has_time)
 		r->lane = lanes_enter(&engine->lanes, r->key_hash,
-				      r->msg.opcode == OP_TXN || r->target == TARGET_CLOCK);
+				      r->msg.opcode == OP_TXN || r->target == TARGET_CLOCK ? rng_entropy() : 0);
 	defaults_apply(r);
 	request_assign_time(r);
 	if (r->delay_ms == 0)

@@ -227,7 +227,7 @@ static void stamp(struct resp_session *s, struct resp_attempts *a, struct msg *m
 		r->acks = ACKS_DEFAULT;
 	}
 	if (!lane_is_held(&a->lane))
-		a->lane = lanes_enter(&s->shared->lanes, hash64(r->key), /* secret= */ m->opcode == OP_TXN);
+		a->lane = lanes_enter(&s->shared->lanes, hash64(r->key), m->opcode == OP_TXN ? rng_entropy() : 0);
 	r->rid = a->rid;
 	if (!a->in_doubt)
 		lane_name(&a->lane, request_owner(slice_str(s->caller.name)), r);
