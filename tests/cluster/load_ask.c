@@ -2,7 +2,7 @@
 #include "tests/cluster/load_inside.h"
 
 #include "base/bytes.h"
-#include "base/clock.h"
+#include "cli/verify/verify_call.h"
 #include "tests/cluster/value.h"
 
 enum { TOKEN_HEAD_SIZE = 2, TOKEN_ENTRY_SIZE = 24 };
@@ -30,33 +30,15 @@ struct answer {
 	enum kv_write_outcome outcome;
 };
 
-static enum kv_level level_of(const struct history_op *op)
-{
-	static const enum kv_level levels[] = {
-		[HISTORY_EVENTUAL] = KV_LEVEL_EVENTUAL,
-		[HISTORY_SESSION] = KV_LEVEL_SESSION,
-		[HISTORY_BOUNDED] = KV_LEVEL_BOUNDED,
-		[HISTORY_STRONG] = KV_LEVEL_STRONG,
-	};
-	return levels[op->level];
-}
-
 static void send(struct load_thread *t, const struct asked *a, struct answer *ret)
 {
 	const struct history_op *op = &a->op;
-	struct kv_options options = KV_OPTIONS_INIT;
-	const struct kv_version expected = {.hlc = op->when.version.hi, .id = op->when.version.lo};
+	struct kv_version expected;
+	struct kv_options options = verify_call_options(op, &a->hash, &expected);
 	char text[64];
 	uint8_t bytes[LOAD_VALUE_MAX];
 	struct kv_slice key = load_key(&t->load->options, op->key, text), value = {0};
-	options.level = level_of(op);
-	options.acks = (enum kv_acks)op->acks;
 	options.session = op->session ? t->session : NULL;
-	options.staleness_ms = (uint32_t)op->bound_ms;
-	options.fence = op->fence;
-	options.expected = op->when.has_version ? &expected : NULL;
-	options.expected_hash = op->when.has_value ? &a->hash : NULL;
-	options.if_present = op->when.present;
 	options.receipt = op->kind == HISTORY_GET; /* tells the version of what was deleted, too */
 	if (op->size > 0) {
 		value_write(op->value, op->key, op->size, bytes);
@@ -89,92 +71,28 @@ static void send(struct load_thread *t, const struct asked *a, struct answer *re
 
 /* ---- what answers say ---- */
 
-static struct stamp stamp_in(struct kv_version v) { return (struct stamp){.hi = v.hlc, .lo = v.id}; }
-
-static uint64_t content_in(struct history *h, const struct history_op *op, const struct kv_item *item)
+static uint64_t content_in(struct history *h, struct slice bytes, uint32_t key)
 {
-	return value_content(h, item->value, op->key);
+	return value_content(h, kv_slice_of(bytes.data, bytes.size), key);
 }
 
-static void take_number(struct history_op *op, const struct kv_item *item)
+/** What the thread's next conditions and questions are about. */
+static void remember(struct load_thread *t, const struct history_op *op, const struct answer *r)
 {
-	op->has_result = kv_item_number(item, &op->result);
-}
-
-static void take_get(struct load_thread *t, struct history_op *op, const struct answer *r)
-{
-	bool found = r->err.status == KV_OK;
-	op->version = stamp_in(r->item.version);
-	op->stale_ms = r->item.staleness_ms;
-	op->value = found ? content_in(&t->load->history, op, &r->item) : CONTENT_NONE;
-	if (op->level != HISTORY_STRONG || op->key >= t->load->options.busy_keys)
+	if (op->outcome == HISTORY_DOUBT) {
+		t->doubt.known = op->level == HISTORY_STRONG && r->err.write.t0 != 0;
+		t->doubt.op = op->index;
+		t->doubt.key = op->key;
+		t->doubt.id = r->err.write;
+	}
+	if (op->kind != HISTORY_GET || op->outcome == HISTORY_REFUSED || op->level != HISTORY_STRONG ||
+	    op->key >= t->load->options.busy_keys)
 		return;
 	t->saw.known = true;
 	t->saw.key = op->key;
 	t->saw.version = op->version;
 	t->saw.content = op->value;
-	t->saw.hash = found ? kv_hash(r->item.value) : 0;
-}
-
-static void take_told(const struct load *l, struct history_op *op, const struct answer *r)
-{
-	const struct history_op *about = &l->history.ops[op->about];
-	op->told = r->outcome == KV_WRITE_COMMITTED     ? HISTORY_TOLD_COMMITTED
-		   : r->outcome == KV_WRITE_NOT_APPLIED ? HISTORY_TOLD_NEVER
-							: HISTORY_TOLD_EXPIRED;
-	if (op->told != HISTORY_TOLD_COMMITTED)
-		return;
-	op->version = stamp_in(r->item.version);
-	if (about->kind == HISTORY_ADD || about->kind == HISTORY_APPEND)
-		take_number(op, &r->item);
-}
-
-static enum history_outcome take_success(struct load_thread *t, struct history_op *op, const struct answer *r)
-{
-	if (op->kind == HISTORY_GET)
-		take_get(t, op, r);
-	else if (op->kind == HISTORY_ASK)
-		take_told(t->load, op, r);
-	else
-		op->version = stamp_in(r->item.version);
-	if (op->kind == HISTORY_ADD || op->kind == HISTORY_APPEND)
-		take_number(op, &r->item);
-	return r->err.status == KV_NOT_FOUND ? HISTORY_ABSENT : HISTORY_DONE;
-}
-
-/** A condition did not hold, or something else kept the write from happening for ever: a retry hears only that it did not. */
-static enum history_outcome take_failure(struct load_thread *t, struct history_op *op, const struct answer *r)
-{
-	op->fenced_off = strstr(r->err.message, "fencing token") != NULL;
-	op->version = stamp_in(r->item.version);
-	if (stamp_is_none(op->version)) {
-		op->has_found = strstr(r->err.message, "absent") != NULL;
-	} else if (r->item.value.size > 0) {
-		op->has_found = true;
-		op->found = content_in(&t->load->history, op, &r->item);
-	}
-	bool told = op->has_found || op->fenced_off || !stamp_is_none(op->version);
-	return told ? HISTORY_FAILED : HISTORY_REFUSED;
-}
-
-static enum history_outcome take_error(struct load_thread *t, struct history_op *op, const struct kv_error *err)
-{
-	if (!history_is_write(op) || !err->in_doubt)
-		return HISTORY_REFUSED;
-	t->doubt.known = op->level == HISTORY_STRONG && err->write.t0 != 0;
-	t->doubt.op = op->index;
-	t->doubt.key = op->key;
-	t->doubt.id = err->write;
-	return HISTORY_DOUBT;
-}
-
-static enum history_outcome take_answer(struct load_thread *t, struct history_op *op, const struct answer *r)
-{
-	if (r->err.status == KV_OK || (op->kind == HISTORY_GET && r->err.status == KV_NOT_FOUND))
-		return take_success(t, op, r);
-	if (r->err.status == KV_CONDITION_FAILED && !r->err.in_doubt)
-		return take_failure(t, op, r);
-	return take_error(t, op, &r->err);
+	t->saw.hash = op->outcome == HISTORY_DONE ? kv_hash(r->item.value) : 0;
 }
 
 void load_ask(struct load_thread *t, struct asked *a)
@@ -185,11 +103,12 @@ void load_ask(struct load_thread *t, struct asked *a)
 	struct stamp token = a->op.session ? load_session_entry(t, a->op.key) : (struct stamp){0, 0};
 	pthread_mutex_lock(&l->lock);
 	struct history_op *op = &l->history.ops[a->op.index];
-	enum history_outcome outcome = take_answer(t, op, &r);
+	enum history_outcome outcome =
+		verify_call_record(&l->history, op->index, content_in, /* doubt: */ false, &r.err, &r.item);
 	bool answered = outcome == HISTORY_DONE || outcome == HISTORY_ABSENT;
 	if (answered)
 		op->token = token;
-	history_complete(&l->history, a->op.index, clock_mono_us(), outcome, r.err.status);
+	remember(t, op, &r);
 	pthread_mutex_unlock(&l->lock);
 	if (answered && a->op.kind != HISTORY_ASK)
 		atomic_fetch_add_explicit(&l->successes[a->op.level == HISTORY_STRONG][a->op.kind != HISTORY_GET],

@@ -2,6 +2,7 @@
 cluster_lib = static_library('cluster_harness',
   'change.c', 'chaos.c', 'cluster.c', 'disk.c', 'fill.c', 'flow.c', 'harness.c', 'judge.c', 'latency.c', 'load.c',
   'load_ask.c', 'load_draw.c', 'plant.c', 'process.c', 'proxy.c', 'value.c', '../support/certs.c', '../support/wire.c',
+  '../../cli/verify/verify_call.c',
   include_directories: root_inc, dependencies: [client_dep, openssl_dep, verify_dep, replication_dep, storage_rocks_dep])
 cluster_dep = declare_dependency(link_with: cluster_lib,
   dependencies: [client_dep, verify_dep, replication_dep, storage_rocks_dep])

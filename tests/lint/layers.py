@@ -46,6 +46,8 @@ PROJECT = {
                   'storage/index_read.h', 'storage/row_read.h',
                   'server/shard/dispatch.h', 'client/engine/cluster_clock.h', 'verify/*', 'tests/support/*', 'tests/sim/*'],
     'tests/cluster': ['base/*', 'verify/*', 'kv/*', 'tests/support/*', 'tests/cluster/*'],
+    # Records responses as kvctl verify does.
+    'tests/cluster/load_ask.c': ['base/*', 'tests/cluster/*', 'cli/verify/verify_call.h'],
     # Runs the workload of kvctl verify, so that it can wait for progress between faults.
     'tests/cluster/test_transfers.c': ['base/*', 'verify/*', 'kv/*', 'tests/cluster/*', 'cli/verify/verify_transfers.h'],
     # Put or damage records below a node that is down; the tests themselves know what clients know.

@@ -113,6 +113,7 @@ BAD_INCLUDES = [
     ('tests/cluster/test_kill.c', '#include "server/shard/node.h"'),
     ('tests/cluster/test_kill.c', '#include "replication/core/step.h"'),
     ('tests/cluster/test_kill.c', '#include "proto/msg.h"'),
+    ('tests/cluster/load_ask.c', '#include "cli/verify/verify_load.h"'),
     ('tests/cli/test_load.c', '#include "client/pool.h"'),
     ('tests/unit/base/test_buf.c', '#include "tests/sim/sim.h"'),
     ('tests/support/test.h', '#include "server/shard/node.h"'),
