@@ -9,7 +9,7 @@
 #include <kv/admin.h>
 #include <kv/client.h>
 
-#include "caller.h"
+#include "tests/compat/caller.h"
 
 /** Padding is not initialized in C. Fills that behind the last member, which ends at USED, with garbage. */
 static void spoil_padding(void *options, size_t used, size_t size)

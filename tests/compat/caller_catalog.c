@@ -9,7 +9,7 @@
 #include <kv/txn.h>
 #include <kv/watch.h>
 
-#include "caller.h"
+#include "tests/compat/caller.h"
 
 enum { PATIENCE_MS = 60000, HOUR_MS = 3600000 };
 

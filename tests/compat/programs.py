@@ -141,7 +141,7 @@ def every_configuration_key_and_metric_is_still_there(old, new):
 def compile_against(release, source, folder):
     program = os.path.join(folder, os.path.basename(source) + '.out')
     subprocess.run(['cc', '-g', '-Wall', '-Werror', source, *(f'-I{path}' for path in release.includes),
-                    release.library, '-o', program], check=True)
+                    '-iquote', builds.ROOT, release.library, '-o', program], check=True)
     return program
 
 
