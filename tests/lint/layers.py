@@ -58,7 +58,7 @@ PROJECT = {
     'tests/cluster/release_first.c': ['proto/frame.h', 'server/sys/release.h'],
     'tests/cluster/release_next.c': ['proto/frame.h', 'server/sys/release.h'],
     'tests/cluster/release_before.c': ['proto/opcode.h'],
-    'tests/compat': ['kv/*'],
+    'tests/compat': ['kv/*', 'tests/compat/*'],
     'tests/cli': ['base/*', 'kv/*', 'tests/support/*', 'tests/cli/*'],
     'tests/fuzz': ['base/*', 'common/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*',
                    'tests/support/*', 'tests/fuzz/*'],
