@@ -124,6 +124,9 @@
 	X(feedgap, "a watch goes on without a resync although notes were deleted")                                 \
 	X(feedcursor, "a cursor passes notes whose keys were not delivered")                                       \
 	X(feedticket, "a watch continues although its last page was lost")                                         \
+	X(feedrepeat, "a watch repeats the events that a returning node notes")                                    \
+	X(feedskipall, "a watch skips the late notes of any number of nodes")                                      \
+	X(feednorewind, "a watch keeps its skips although it lacks the notes of a second node")                    \
 	X(feedoverflow, "a watch without room drops notes")                                                        \
 	X(feedlist, "the listing of a watch leaves out a key of each page")                                        \
 	X(feedoldttl, "TTLs from before a journal began or a node restarted are not watched")                      \

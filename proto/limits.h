@@ -280,7 +280,8 @@
 #define WATCH_GATHER_US      (20 * USEC_PER_MSEC) /* a page with an event waits so long for slower reads */
 #define WATCH_IMPAIRED_US    (1 * USEC_PER_SEC)   /* a poll is parked so long while no quorum is followed */
 #define WATCH_LIST_US        (5 * USEC_PER_SEC)   /* for a page of the present state */
-#define WATCH_WINDOW_FIRST   16u                  /* keys that a watch reads at a time, until it knows their size */
+#define WATCH_LATE_MS        250u /* a note that is so far behind those of other replicas makes no event */
+#define WATCH_WINDOW_FIRST   16u  /* keys that a watch reads at a time, until it knows their size */
 #define WATCH_WINDOW_MAX     256u
 #define WATCH_DIRTY_MIN      4u /* changed keys that a watch can always hold */
 #define WATCH_DIRTY_MAX      1024u

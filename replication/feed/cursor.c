@@ -4,16 +4,35 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 
-enum { CURSOR_FORMAT = 1, SUM_SIZE = 4 };
+enum { FORMAT_FIRST = 1, FORMAT_LATE = 2, SUM_SIZE = 4 };
 
 _Static_assert(NODES_MAX <= 256 && SHARDS_MAX <= 256, "each fits a byte");
 
 static bool has_position(uint8_t state) { return state != CURSOR_UNHEARD && state != CURSOR_DONE; }
 
+static void encode_late(const struct cursor_late *late, struct buf *out)
+{
+	buf_append_le64(out, late->floor);
+	buf_append_le64(out, late->others_floor);
+	buf_append_u8(out, late->node);
+	buf_append_le64(out, late->from);
+	buf_append_le64(out, late->until);
+}
+
+static void decode_late(struct reader *in, uint32_t node_count, struct cursor_late *ret)
+{
+	ret->floor = reader_le64(in);
+	ret->others_floor = reader_le64(in);
+	ret->node = reader_u8(in);
+	ret->from = reader_le64(in);
+	ret->until = reader_le64(in);
+	in->failed |= ret->floor == 0 || ret->node >= node_count;
+}
+
 void cursor_encode(const struct cursor *c, struct buf *out)
 {
 	KV_ASSERT(out->size == 0 && c->node_count <= NODES_MAX && c->after.size <= CURSOR_SIZE_MAX);
-	buf_append_u8(out, CURSOR_FORMAT);
+	buf_append_u8(out, c->late.floor != 0 ? FORMAT_LATE : FORMAT_FIRST);
 	buf_append_u8(out, (uint8_t)c->listing);
 	buf_append_u8(out, c->unreplicated);
 	buf_append_le16(out, (uint16_t)c->node_count);
@@ -32,6 +51,8 @@ void cursor_encode(const struct cursor *c, struct buf *out)
 		buf_append_u8(out, c->ahead[i].core);
 		buf_append_le64(out, c->ahead[i].position);
 	}
+	if (c->late.floor != 0)
+		encode_late(&c->late, out);
 	buf_append_slice(out, c->after);
 	buf_append_le32(out, (uint32_t)hash64(buf_slice(out)));
 }
@@ -42,7 +63,9 @@ bool cursor_decode(struct slice bytes, struct cursor *ret)
 		return false;
 	bytes.size -= SUM_SIZE;
 	struct reader in = reader_of(bytes);
-	if (load_le32(bytes.data + bytes.size) != (uint32_t)hash64(bytes) || reader_u8(&in) != CURSOR_FORMAT)
+	uint8_t format = reader_u8(&in);
+	if (load_le32(bytes.data + bytes.size) != (uint32_t)hash64(bytes) || format < FORMAT_FIRST ||
+	    format > FORMAT_LATE)
 		return false;
 	uint8_t listing = reader_u8(&in), unreplicated = reader_u8(&in);
 	ret->node_count = reader_le16(&in);
@@ -70,6 +93,9 @@ bool cursor_decode(struct slice bytes, struct cursor *ret)
 		ret->ahead[i].position = reader_le64(&in);
 		in.failed |= ret->ahead[i].node >= ret->node_count;
 	}
+	ret->late = (struct cursor_late){0};
+	if (format == FORMAT_LATE)
+		decode_late(&in, ret->node_count, &ret->late);
 	ret->after = in.rest;
 	return !in.failed && in.rest.size <= CURSOR_SIZE_MAX;
 }

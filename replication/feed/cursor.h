@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * The cursor of a watch: how far it has read the journals of each node, and how far it has listed the present state.
- * Clients treat it as opaque bytes and may store it, so the layout never changes. Little-endian:
+ * Clients treat it as opaque bytes and may store it, so a format never changes. Little-endian:
  *
- *   format u8 (1) | listing u8 | unreplicated u8 | node count u16 | cluster u32 | scope u32 | ticket u64 | partition u16
+ *   format u8 (1 or 2) | listing u8 | unreplicated u8 | node count u16 | cluster u32 | scope u32 | ticket u64 | partition u16
  *   for each node index: state u8, and a position u64 unless the state is UNHEARD or DONE
  *   a count u8, and for each core that is ahead of its node: node u8, core u8, position u64
+ *   in format 2: floor u64 | others' floor u64 | node u8 | from u64 | until u64
  *   where the listing continues: the remaining bytes | checksum u32
  *
  * Pure functions. Decoding trusts nothing.
@@ -44,6 +45,18 @@ struct cursor_ahead {
 
 enum { CURSOR_AHEAD_MAX = 48 };
 
+/** Format 2 needs this feature level, because a client may take its cursor to any node. */
+enum { FEATURE_WATCH_LATE = 4 };
+
+/** Which late notes a watch has skipped, and which it may skip (watch_late.c). */
+struct cursor_late {
+	hlc_t floor; /* no version up to it is skipped; 0: the cursor has format 1, and nothing here is set */
+	hlc_t others_floor; /* the same for the nodes other than `node` */
+	hlc_t from;         /* notes of `node` above it were skipped, */
+	hlc_t until;        /* which the other nodes' notes up to this make up for; 0: none are owed */
+	uint8_t node;
+};
+
 struct cursor {
 	uint32_t cluster;  /* a hash of its ID */
 	uint32_t scope;    /* a hash of what is watched */
@@ -56,6 +69,7 @@ struct cursor {
 	struct cursor_node nodes[NODES_MAX];
 	uint32_t ahead_count;
 	struct cursor_ahead ahead[CURSOR_AHEAD_MAX];
+	struct cursor_late late;
 };
 
 void cursor_encode(const struct cursor *c, struct buf *out);

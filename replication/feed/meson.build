@@ -11,6 +11,7 @@ replication_sources += files(
   'wait.c',
   'watch.c',
   'watch_keys.c',
+  'watch_late.c',
   'watch_list.c',
   'watch_nodes.c',
   'watch_page.c',

@@ -166,6 +166,7 @@ void watch_lose(struct node_core *core, struct watch *w)
 	/* Until the RESYNC is delivered, its cursors lead to one as well. */
 	for (uint32_t i = 0; i < w->node_count; i++)
 		w->nodes[i] = (struct watch_node){.state = CURSOR_HOLE};
+	w->late = (struct cursor_late){0};
 	w->stage = WATCH_LOST;
 	w->serial = core_span(core, core_next_id(core));
 	watch_make_due(core, w);
@@ -237,6 +238,7 @@ static bool begin(struct node_core *core, struct watch *w)
 	w->stage = WATCH_RUNNING;
 	w->unreplicated = false;
 	watch_nodes_begin(w);
+	watch_late_begin(core, w);
 	if (w->initial || !first)
 		watch_list_begin(w);
 	if (first) {

@@ -5,6 +5,7 @@
  *   watch.c        the life of a watch, and what a poll does next
  *   watch_keys.c   dirty keys, and the reads that make events of them
  *   watch_nodes.c  the position in each node's journals: catching up, holes, removed nodes
+ *   watch_late.c   skipping the events that a returning node's notes would repeat
  *   watch_list.c   the present state, for `initial` and after a resync
  *   watch_page.c   the reply
  */
@@ -82,6 +83,7 @@ struct watch {
 	struct watch_core *cores;
 	uint32_t core_count;
 	struct ilist lags;
+	struct cursor_late late;
 
 	struct ilist waiting, reading; /* dirty keys */
 	uint32_t dirty_count, reading_count;
@@ -150,9 +152,36 @@ bool watch_nodes_are_fetched(const struct watch *w);
 /** The watch has taken the note with STAMP. */
 void watch_nodes_noted(struct watch *w, node_id node, uint32_t from_core, hlc_t stamp);
 
+/** The position in the journal of NODE that holds PARTITION, as of the last cursor. */
+hlc_t watch_nodes_reach(const struct watch *w, node_id node, uint16_t partition);
+
+/** A position above every note that any node has made so far. */
+hlc_t watch_nodes_after_now(const struct node_core *core);
+
+/** Reads the notes of NODE above POSITION again. */
+void watch_nodes_rewind(struct node_core *core, struct watch *w, node_id node, hlc_t position);
+
 /** Brings w->nodes and w->cores up to date. */
 void watch_nodes_advance(struct watch *w);
 void watch_nodes_clear(struct node_core *core, struct watch *w);
+
+/* watch_late.c */
+
+/** Nothing that was written so far may be skipped. The positions are set. */
+void watch_late_begin(const struct node_core *core, struct watch *w);
+
+/** True if RESULT, which only notes of NODE from STAMP on have asked for, is left to the notes of the key's other replicas. */
+bool watch_late_skips(struct node_core *core, struct watch *w, struct slice key, node_id node, hlc_t stamp,
+		      const struct key_result *result);
+
+/** NODE's note of VERSION was dealt with by a read that found an older version. */
+void watch_late_void(struct watch *w, node_id node, struct version version);
+
+/** After the positions have advanced. */
+void watch_late_advance(struct watch *w);
+
+/** After a node's state has changed: takes the skips back if the other nodes can no longer make up for them. */
+void watch_late_judge(struct node_core *core, struct watch *w);
 
 /* watch_list.c */
 

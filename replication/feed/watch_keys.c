@@ -211,12 +211,26 @@ static bool settle(struct node_core *core, struct dirty *d, struct tell *t, cons
 		return true;
 	if (t->node == d->via) {
 		t->stamp = t->next_stamp;
+		if (t->stamp == 0)
+			watch_late_void(d->watch, t->node, t->version);
 		return t->stamp == 0;
 	}
 	if (t->next_stamp != 0 || can_read(core, d, t))
 		return false;
 	if (COVER_IF(is_replica(core, d, t), watch_defers))
 		watch_nodes_defer(core, d->watch, t->node, t->core, t->stamp, FEED_REST_US);
+	else
+		watch_late_void(d->watch, t->node, t->version);
+	return true;
+}
+
+static bool has_one_teller(const struct dirty *d)
+{
+	KV_ASSERT(d->count > 0);
+	for (uint32_t i = 1; i < d->count; i++) {
+		if (d->tells[i].node != d->tells[0].node)
+			return false;
+	}
 	return true;
 }
 
@@ -226,6 +240,9 @@ static bool deliver(struct node_core *core, struct dirty *d, const struct key_re
 	struct watch *w = d->watch;
 	bool deleted = result->status == KV_NOT_FOUND, expired = result->expired;
 	if (was_given(core, d->node.hash, result->version, deleted))
+		return true;
+	if (has_one_teller(d) &&
+	    watch_late_skips(core, w, blob_slice(d->key), d->tells[0].node, d->tells[0].stamp, result))
 		return true;
 	struct blob *value = w->poll.keys_only ? NULL : result->value;
 	if (!watch_page_fits(w, 1, d->key->size + blob_slice(value).size)) {

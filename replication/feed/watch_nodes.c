@@ -120,6 +120,7 @@ void watch_nodes_defer(struct node_core *core, struct watch *w, node_id node, ui
 static bool judge(struct node_core *core, struct watch *w)
 {
 	uint32_t lacking = 0;
+	watch_late_judge(core, w);
 	for (uint32_t i = 0; i < w->node_count; i++)
 		lacking += w->nodes[i].state == CURSOR_HOLE || w->nodes[i].state == CURSOR_GONE;
 	if (lacking < (w->unreplicated ? 1 : MIN(core->map->desc.replicas, 2u)) || MUTANT(feedgap))
@@ -164,10 +165,36 @@ static void join(struct node_core *core, struct watch *w, node_id node)
 	}
 }
 
+void watch_nodes_rewind(struct node_core *core, struct watch *w, node_id node, hlc_t position)
+{
+	struct watch_node *n = &w->nodes[node];
+	KV_ASSERT(n->state == CURSOR_READING);
+	drop_lags(core, w, node);
+	for (uint32_t i = w->core_count; i-- > 0;) {
+		if (w->cores[i].at.node == node)
+			w->cores[i] = w->cores[--w->core_count];
+	}
+	n->position = MIN(n->position, position);
+	if (n->joined)
+		join(core, w, node);
+}
+
+hlc_t watch_nodes_reach(const struct watch *w, node_id node, uint16_t partition)
+{
+	if (node >= w->node_count || is_removed(w->nodes[node].state) || w->follow->nodes[node].count == 0)
+		return 0;
+	const struct watch_core *ahead = find_core(w, node, partition % w->follow->nodes[node].count);
+	return MAX(w->nodes[node].position, ahead ? ahead->at.position : 0);
+}
+
+hlc_t watch_nodes_after_now(const struct node_core *core)
+{
+	return core_clock(core) + hlc_from_ms((uint64_t)2 * MAX_DRIFT_MS);
+}
+
 static void set_gone(const struct node_core *core, struct watch_node *n)
 {
-	*n = (struct watch_node){.state = CURSOR_GONE,
-				 .position = core_clock(core) + hlc_from_ms((uint64_t)2 * MAX_DRIFT_MS)};
+	*n = (struct watch_node){.state = CURSOR_GONE, .position = watch_nodes_after_now(core)};
 }
 
 void watch_nodes_begin(struct watch *w)
@@ -198,6 +225,9 @@ void watch_nodes_resume(struct node_core *core, struct watch *w, const struct cu
 		else if (w->follow->nodes[i].count == 0 && !is_removed(w->nodes[i].state))
 			set_gone(core, &w->nodes[i]);
 	}
+	w->late = c->late;
+	if (w->late.floor == 0)
+		w->late.floor = watch_nodes_after_now(core);
 	judge(core, w);
 }
 
@@ -241,6 +271,7 @@ void watch_nodes_advance(struct watch *w)
 		if (w->nodes[i].state == CURSOR_GONE && w->nodes[i].position <= least)
 			w->nodes[i] = (struct watch_node){.state = CURSOR_DONE};
 	}
+	watch_late_advance(w);
 }
 
 /* ---- what the follower tells ---- */
@@ -308,7 +339,9 @@ void watches_node_removed(struct node_core *core, struct follow *f, node_id node
 		bool lagged = drop_lags(core, w, node);
 		if (is_removed(n->state))
 			continue;
-		if (drained && n->joined && n->state == CURSOR_READING && !lagged && !has_notes_of(w, node))
+		bool skipped = w->late.until != 0 && w->late.node == node;
+		if (drained && n->joined && n->state == CURSOR_READING && !lagged && !skipped &&
+		    !has_notes_of(w, node))
 			*n = (struct watch_node){.state = CURSOR_DONE};
 		else
 			set_gone(core, n);

@@ -4,7 +4,7 @@
 #include "replication/feed/watch_inside.h"
 #include "replication/peers/reply.h"
 
-_Static_assert(CURSOR_SIZE_MAX + NODES_MAX * 9 + CURSOR_AHEAD_MAX * 10 + 32 <= WATCH_CURSOR_SIZE_MAX,
+_Static_assert(CURSOR_SIZE_MAX + NODES_MAX * 9 + CURSOR_AHEAD_MAX * 10 + 72 <= WATCH_CURSOR_SIZE_MAX,
 	       "every cursor can be sent");
 
 bool watch_page_fits(const struct watch *w, uint32_t count, size_t bytes)
@@ -75,6 +75,8 @@ static struct slice make_cursor(struct node_core *core, struct watch *w)
 		if (w->cores[i].at.position > w->nodes[w->cores[i].at.node].position)
 			c.ahead[c.ahead_count++] = w->cores[i].at;
 	}
+	if (core->map->desc.feature_level >= FEATURE_WATCH_LATE || w->late.until != 0)
+		c.late = w->late;
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
 	cursor_encode(&c, &bytes);
 	return actions_copy_slice(core->out, buf_slice(&bytes));

@@ -38,9 +38,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 bool fuzz_seed(uint32_t index, struct buf *out)
 {
-	if (index > 1)
+	if (index > 2)
 		return false;
-	buf_append_u8(out, index == 0);
+	buf_append_u8(out, index != 1);
 	if (index == 1) {
 		const struct note note = {
 			.stamp = 7, .version = {5, 1}, .flags = NOTE_DELETED, .key = slice_str("key")};
@@ -50,7 +50,8 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 	struct cursor c = {.listing = LISTING_BY_KEY,
 			   .after = slice_str("key"),
 			   .node_count = CURSOR_DONE + 1,
-			   .ahead_count = 1};
+			   .ahead_count = 1,
+			   .late = {.floor = index, .node = 1, .from = 2, .until = 3}};
 	for (uint32_t i = 0; i < c.node_count; i++)
 		c.nodes[i] = (struct cursor_node){.state = (uint8_t)i, .position = i};
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;

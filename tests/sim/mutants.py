@@ -38,7 +38,8 @@ HOT = {'combineblind', 'combinenolin', 'combinesame', 'combineearly', 'combinefo
 RANGES = {'unlistany', 'indexrevive', 'rangeone', 'rangenoend', 'rangeunlisted'}
 
 # What only watchers show: hunted with --watches.
-WATCHES = {'feedweak', 'feedearly', 'feedvolatile', 'feedgap', 'feedcursor', 'feedticket', 'feedlist'}
+WATCHES = {'feedweak', 'feedearly', 'feedvolatile', 'feedgap', 'feedcursor', 'feedticket', 'feedlist',
+           'feedrepeat'}
 
 # What only a reverted disk shows: hunted with --reverts.
 REVERTS = {'revertblind', 'revertforget', 'revertmute'}
@@ -57,7 +58,7 @@ STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', '
 ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'mapnojoint', 'treemarked', 'treeahead', 'exchangeold',
              'noguard', 'goneorigin', 'aheadlow',  # test_rescue.c
              'unlistearly', 'indexearly', 'listnoepoch', 'rangeexpired',  # test_range.c
-             'feedoverflow', 'feedoldttl',  # watch/test_watch.c
+             'feedoverflow', 'feedoldttl', 'feedskipall', 'feednorewind',  # watch/test_watch.c
              'txnblind', 'confirmlow',  # test_txn.c
              'confirmold',  # test_new_bucket.c
              'combinelow', 'searchgap'}  # test_combine.c

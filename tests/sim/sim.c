@@ -11,6 +11,7 @@
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/node/wire.h"
 #include "tests/sim/sim_inside.h"
+#include "tests/sim/watch/repeats.h"
 #include "tests/sim/workload/value.h"
 #include "tests/support/host.h"
 
@@ -239,7 +240,8 @@ static void check_core_limits(struct sim *sim, const struct sim_node *n, const s
 {
 	const struct sim_options *o = &sim->options;
 	check_limit(sim, n, "operations in flight", s->ops_in_flight, o->ops_max ? o->ops_max : OPS_MAX);
-	check_limit(sim, n, "slots", s->slots, (o->slots_max ? o->slots_max : SLOTS_MAX) + o->key_count);
+	check_limit(sim, n, "slots", s->slots,
+		    (o->slots_max ? o->slots_max : SLOTS_MAX) + o->key_count + sim->watchers.own_keys);
 	for (uint32_t i = 0; i < s->peer_count; i++) {
 		check_limit(sim, n, "hints for one target", s->peers[i].hints_pending,
 			    o->hints_max ? o->hints_max : HINT_KEYS_MAX);
@@ -452,6 +454,7 @@ bool sim_run(struct sim *sim)
 		sim_ranges_start(sim);
 		sim_until(sim, workload_is_done, WORK_MAX_US);
 		sim_finish(sim);
+		sim_repeats_check(sim);
 	} else {
 		sim_fail_liveness(sim, "the cluster does not come up");
 	}

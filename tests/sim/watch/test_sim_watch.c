@@ -18,7 +18,7 @@ static void a_batch_of_seeds_with_watchers_is_clean(void **state)
 	}
 	if (count < SEEDS_DEFAULT)
 		return;
-	static const char *const marks[] = {"watch_catches_up", "watch_hole", "watch_resyncs"};
+	static const char *const marks[] = {"watch_catches_up", "watch_hole", "watch_resyncs", "watch_skips"};
 	for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
 		assert_true(batch_hit(marks[i]));
 	assert_true(cover.cores.watch_events > 20 * count);

@@ -6,6 +6,7 @@
 #include "tests/support/test.h"
 
 #include "base/mutant.h"
+#include "replication/feed/cursor.h"
 #include "replication/feed/feed.h"
 #include "replication/model/intent.h"
 #include "replication/model/version.h"
@@ -343,6 +344,157 @@ static void a_stalled_watcher_catches_up_from_the_journals(void **state)
 	assert_in_range(b->counts[WATCH_PUT], 2 * WATCH_DIRTY_MAX, 2 * WATCH_DIRTY_MAX + 2);
 }
 
+/* ---- a node that returns ---- */
+
+enum { BACKLOG = 1500 }; /* more than a page */
+
+/** As drain, by a new process that has only the cursor. */
+static const char *resume(struct bed *b, uint16_t node)
+{
+	b->watch.watch.id += 2;
+	return drain(b, node);
+}
+
+static void begin_watching(struct bed *b)
+{
+	drain(b, 0);
+	pass(b, USEC_PER_SEC);
+}
+
+static void expect_no_repeat_after_return(struct bed *b, uint16_t node)
+{
+	sim_node_start(&b->sim->nodes[node]);
+	for (uint16_t i = 0; i < NODES; i++) {
+		assert_string_equal(resume(b, i), "");
+		pass(b, 2 * USEC_PER_SEC);
+	}
+}
+
+static void the_writes_that_each_node_missed_in_turn_are_not_repeated(void **state)
+{
+	struct bed *b = *state;
+	begin_watching(b);
+	for (uint16_t node = 1; node <= 2; node++) {
+		sim_node_crash(&b->sim->nodes[node]);
+		pass(b, 3 * USEC_PER_SEC);
+		put_many(b, node == 1 ? BACKLOG : 50);
+		resume(b, 0);
+		assert_true(b->counts[WATCH_PUT] >= (node == 1 ? BACKLOG : 50));
+		expect_no_repeat_after_return(b, node);
+	}
+}
+
+/** Leaves node 1 down, with notes that the consumer could not read. */
+static void read_without_node_1(struct bed *b, uint32_t count)
+{
+	begin_watching(b);
+	put_many(b, count);
+	pass(b, USEC_PER_SEC);
+	sim_node_crash(&b->sim->nodes[1]);
+	pass(b, 3 * USEC_PER_SEC);
+	resume(b, 0);
+	assert_true(b->counts[WATCH_PUT] >= count);
+}
+
+static void the_notes_that_a_node_took_down_with_it_are_not_repeated(void **state)
+{
+	struct bed *b = *state;
+	read_without_node_1(b, BACKLOG);
+	expect_no_repeat_after_return(b, 1);
+}
+
+/** Hands the consumer its cursor with NODE at POSITION and in STATE. */
+static void edit_cursor(struct bed *b, uint16_t node, enum cursor_state state, hlc_t position)
+{
+	CLEANUP(buf_release) struct buf edited = BUF_INIT;
+	struct cursor c;
+	assert_true(cursor_decode(buf_slice(&b->cursor), &c));
+	c.nodes[node] = (struct cursor_node){.state = (uint8_t)state, .position = position};
+	c.ahead_count = 0;
+	cursor_encode(&c, &edited);
+	buf_clear(&b->cursor);
+	buf_append_slice(&b->cursor, buf_slice(&edited));
+}
+
+/** Returns how many events follow when a second node turns out to have lost notes just after those of node 1 were skipped. */
+static uint32_t lose_a_node_after_skips(struct bed *b)
+{
+	struct cursor c;
+	read_without_node_1(b, 40);
+	sim_node_start(&b->sim->nodes[1]);
+	pass(b, 3 * USEC_PER_SEC);
+	b->watch.watch.id += 2;
+	start_poll(b, 0);
+	pass(b, 500 * USEC_PER_MSEC);
+	put(b, "w/ends-the-poll", "v");
+	await(b, is_polled);
+	assert_true(cursor_decode(buf_slice(&b->cursor), &c));
+	assert_true(c.late.until != 0 && c.late.node == 1);
+	edit_cursor(b, 2, CURSOR_HOLE, c.nodes[2].position);
+	resume(b, 0);
+	assert_int_equal(b->counts[WATCH_RESYNC], 0);
+	return b->counts[WATCH_PUT];
+}
+
+static void skipped_notes_are_read_again_when_a_second_node_lacks(void **state)
+{
+	struct bed *b = *state;
+	assert_true(lose_a_node_after_skips(b) >= 20); /* node 1 has three keys in four */
+	if (!mutant_switch(MUTANT_feednorewind))
+		return;
+	buf_clear(&b->cursor);
+	assert_true(lose_a_node_after_skips(b) <= 1);
+	assert_true(mutant_switch(MUTANT_NONE));
+}
+
+/**
+ * Stores an eventual write of KEY with an old version, so that every note of it looks late. The consumer reads the notes of one node
+ * at a time. Returns the number of events.
+ */
+static uint32_t write_into_the_past(struct bed *b, const char *key)
+{
+	struct cursor c;
+	begin_watching(b);
+	struct msg m = {.opcode = OP_PUT};
+	m.request = (struct msg_request){.key = slice_str(key),
+					 .value = slice_str("v"),
+					 .level = LEVEL_EVENTUAL,
+					 .acks = ACKS_ALL,
+					 .rid = {.client = 7, .seq = b->asked},
+					 .t0 = core_clock(b->sim->nodes[0].cores[0].core),
+					 .deadline_ms = 5000};
+	drain(b, 0);
+	drain(b, 0);
+	assert_true(cursor_decode(buf_slice(&b->cursor), &c));
+	b->open++;
+	send_to(b, 0, m);
+	await(b, is_written);
+	uint32_t events = 0;
+	for (uint16_t read = 0; read < NODES; read++) {
+		hlc_t now = core_clock(b->sim->nodes[0].cores[0].core);
+		for (uint16_t node = 0; node < NODES; node++)
+			edit_cursor(b, node, CURSOR_READING, node == read ? c.nodes[node].position : now);
+		b->watch.watch.id += 2;
+		buf_clear(&b->events);
+		start_poll(b, 0);
+		pass(b, 100 * USEC_PER_MSEC);
+		put(b, "w/ends-the-poll", "v");
+		await(b, is_polled);
+		events += strstr(buf_cstr(&b->events), key) != NULL;
+	}
+	return events;
+}
+
+static void an_old_write_that_reaches_its_replicas_one_by_one_is_delivered(void **state)
+{
+	struct bed *b = *state;
+	assert_int_equal(write_into_the_past(b, "w/old"), 2); /* one of three notes is skipped */
+	if (!mutant_switch(MUTANT_feedskipall))
+		return;
+	assert_int_equal(write_into_the_past(b, "w/lost"), 0);
+	assert_true(mutant_switch(MUTANT_NONE));
+}
+
 static bool is_not_asking(const struct sim *sim) { return !sim->admin.busy; }
 
 static void change(struct bed *b, struct msg_change what)
@@ -585,6 +737,10 @@ int main(void)
 		TEST(retention_by_time_ends_in_a_resync),
 		TEST(retention_by_size_ends_in_a_resync),
 		TEST(a_stalled_watcher_catches_up_from_the_journals),
+		TEST(the_writes_that_each_node_missed_in_turn_are_not_repeated),
+		TEST(the_notes_that_a_node_took_down_with_it_are_not_repeated),
+		TEST(skipped_notes_are_read_again_when_a_second_node_lacks),
+		TEST(an_old_write_that_reaches_its_replicas_one_by_one_is_delivered),
 		TEST(replacing_a_node_causes_no_event),
 		cmocka_unit_test_setup_teardown(a_higher_factor_does_not_excuse_the_loss_of_the_only_notes,
 						setup_purging, teardown),

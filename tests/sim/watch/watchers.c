@@ -101,6 +101,12 @@ void sim_watchers_start(struct sim *sim)
 		start_watcher(sim, i);
 }
 
+void sim_watchers_stop(struct sim *sim)
+{
+	for (uint32_t i = 0; i < sim->watchers.count; i++)
+		sim->watchers.all[i].turn++;
+}
+
 void sim_watchers_release(struct sim *sim)
 {
 	for (uint32_t i = 0; i < sim->watchers.count; i++) {

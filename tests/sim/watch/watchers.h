@@ -42,13 +42,17 @@ struct sim_watchers {
 	struct rng rng;
 	uint32_t count;
 	struct sim_watcher all[SIM_WATCHERS_MAX];
-	usec_t closed_us; /* end of the closing reads */
+	uint32_t own_keys; /* beside those of the workload, once the check of repeats has begun */
+	usec_t closed_us;  /* end of the closing reads */
 };
 
 /** How long the journals of a run keep notes; 0: as in a server. */
 uint64_t sim_watchers_age_ms(const struct sim_options *o);
 
 void sim_watchers_start(struct sim *sim);
+
+/** They poll no more, and ignore the answers that are on their way. */
+void sim_watchers_stop(struct sim *sim);
 void sim_watchers_release(struct sim *sim);
 
 /** True for the token of a watcher's request. */
