@@ -44,7 +44,8 @@ def marks_of(ctl, node):
 def advance(ctl, node, marks=3):
     """Writes until the node has announced so many more marks. Each holds what the node knew when it began."""
     goal = marks_of(ctl, node) + marks
-    wait_for(f'{node} to advance', lambda: ctl.run('put', 'filler', 'x')[0] == 0 and marks_of(ctl, node) >= goal, PATIENCE)
+    wait_for(f'{node} to advance', lambda: ctl.run('put', 'filler', 'x')[0] == 0 and marks_of(ctl, node) >= goal,
+             PATIENCE)
 
 
 def lose_a_write_on_n3(ctl):
@@ -87,9 +88,11 @@ def a_reverted_node_is_refused_and_replaced_as_its_message_says(kvctl, kvd):
         with subprocess.Popen([kvd, '--config', path(ctl, 'n3', 'kvd.yaml')], stderr=subprocess.DEVNULL) as empty:
             try:
                 peer = wait_for('its address', lambda: address(path(ctl, 'n3', 'data'), 'peer'), PATIENCE)
-                wait_for('the replacement', lambda: [ctl.must(*shlex.split(replace.replace('ADDRESS', peer)))], PATIENCE)
+                words = shlex.split(replace.replace('ADDRESS', peer))
+                wait_for('the replacement', lambda: [ctl.must(*words)], PATIENCE)
                 ctl.must(*shlex.split(commit), '--wait', seconds=PATIENCE)
-                wait_for('three replicas', lambda: b'all 3 replicas agree' in ctl.must('explain', 'balance'), PATIENCE)
+                wait_for('three replicas', lambda: b'all 3 replicas agree' in ctl.must('explain', 'balance'),
+                         PATIENCE)
                 ctl.kill('n1')
                 equal(strong(ctl, 'get', 'balance'), b'0')
             finally:

@@ -302,6 +302,7 @@ struct map_node host_node(node_id index)
 struct map_desc host_map(uint32_t count, uint32_t stride, struct map_node *nodes,
 			 node_id rows[HOST_PARTITIONS * HOST_REPLICAS], uint64_t epochs[HOST_PARTITIONS])
 {
+	KV_ASSERT(count > 0);
 	for (node_id i = 0; i < count; i++)
 		nodes[i] = host_node(i);
 	for (uint32_t p = 0; p < HOST_PARTITIONS; p++) {
