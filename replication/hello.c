@@ -59,7 +59,8 @@ enum kv_status hello_judge(const struct node_core *core, const struct msg_hello 
 		return error_set(
 			err, KV_IDENTITY,
 			"node identity %s was already seen at incarnation %llu, but this is incarnation %llu: "
-			"the data directory is outdated or a copy",
+			"the data directory is outdated or a copy; unless the original runs, "
+			"start with an empty one and run 'kvctl node replace'",
 			theirs, (unsigned long long)p->incarnation, (unsigned long long)hello->incarnation);
 	if (hello->incarnation == p->incarnation && p->boot_nonce != 0 && hello->boot_nonce != p->boot_nonce)
 		return error_set(

@@ -36,13 +36,15 @@ enum kv_status lives_judge(struct lives *l, node_id node, const struct msg_hello
 		return error_set(
 			err, KV_IDENTITY,
 			"this node was already seen at incarnation %llu, but this is incarnation %llu: the data "
-			"directory is outdated or a copy",
+			"directory is outdated or a copy; unless the original runs, "
+			"start with an empty one and run 'kvctl node replace'",
 			(unsigned long long)known, (unsigned long long)start);
 	if (other)
 		return error_set(
 			err, KV_IDENTITY,
 			"another process was admitted as incarnation %llu of this node: the data directory is "
-			"outdated or a copy",
+			"outdated or a copy; unless the original runs, "
+			"start with an empty one and run 'kvctl node replace'",
 			(unsigned long long)start);
 	if (start > known && alive)
 		return error_set(
