@@ -152,7 +152,7 @@ static const struct command table[] = {
 	 "--from is the lower bound and --to the upper one, also with --reverse. A scan is not a snapshot.\n"
 	 "Table output stops after 1000 entries or --limit, and prints a cursor that resumes the scan without\n"
 	 "repeating entries. Other formats list everything. -o raw prints key TAB value, escaped as in TSV.\n"
-	 "Without a key index, and with --replica or --raw, a scan reads the whole store. It then lists keys\n"
+	 "Without a key index, and with --replica or --raw, a scan visits every partition. It then lists keys\n"
 	 "partition by partition, unless --from, --to or --reverse makes kvctl sort them.\n"
 	 "-c eventual reads one replica, which may have missed writes. -c strong reads a quorum:\n"
 	 "it reflects every strong write and deletion acknowledged before the scan began, or fails.\n"

@@ -41,7 +41,7 @@ struct kv_bucket_policy {
 	 * time, the size is 1 GiB. With neither, a bucket keeps 10 minutes, and only while it is watched. */
 	uint64_t retention_ms;
 	uint64_t retention_bytes;
-	uint32_t no_index; /* nonzero: keep no key index, so a scan reads the whole store; only at creation */
+	uint32_t no_index; /* nonzero: keep no key index, so a scan visits all partitions; only at creation */
 };
 
 #define KV_BUCKET_POLICY_INIT                                                                                      \

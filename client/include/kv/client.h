@@ -641,7 +641,7 @@ struct kv_scan;
  * passes of up to 64 MiB.
  */
 enum kv_scan_order {
-	KV_SCAN_BY_PARTITION = 0, /* one partition after another; reads the whole store, whatever the prefix */
+	KV_SCAN_BY_PARTITION = 0, /* one partition after another; visits all of them, whatever the prefix */
 	KV_SCAN_ASCENDING = 1,
 	KV_SCAN_DESCENDING = 2,
 	KV_SCAN_ANY_ORDER = 3 /* the cheapest: ascending if there is an index, and otherwise by partition */
