@@ -106,10 +106,13 @@ def flags(program, *command):
 
 def flags_lost(old, new, *command):
     """Shared flags and other spellings are not in a command's help, so the parser is asked about those."""
-    def accepted(flag):
-        return any(subprocess.run([new, *command, flag, value, '--help'], capture_output=True).returncode == 0
-                   for value in ('x', '1s'))
-    return {flag for flag in flags(old, *command) - flags(new, *command) if not accepted(flag)}
+    def accepted(asked, value):
+        words = [word for flag in asked for word in (flag, value)]
+        return subprocess.run([new, *command, *words, '--help'], capture_output=True).returncode == 0
+    unlisted = flags(old, *command) - flags(new, *command)
+    if not unlisted or accepted(sorted(unlisted), '1s'):  # saves a process for each
+        return set()
+    return {flag for flag in unlisted if not accepted([flag], 'x') and not accepted([flag], '1s')}
 
 
 def every_command_and_flag_is_still_there(old, new):
