@@ -198,10 +198,9 @@ void flags_help(struct buf *out)
 	append_flags(NULL, FLAGS_CONNECTION, out);
 	buf_append_str(out, "\nOther flags\n");
 	append_flags(NULL, FLAG_BIT(FLAG_HELP) | FLAG_BIT(FLAG_VERSION), out);
-	buf_append_str(out,
-		       "\n"
-		       "A flag overrides its environment variable, which overrides the current context\n"
-		       "(kvctl help ctx).\n");
+	buf_append_str(out, "\n"
+			    "A flag overrides its environment variable, which overrides the current context\n"
+			    "(kvctl help ctx).\n");
 }
 
 void command_help(const struct command *command, struct buf *out)
