@@ -12,9 +12,11 @@ foreach name : ['short', 'short_mutants', 'short_combine', 'short_combine_mutant
 endforeach
 
 # Transactions, as a layer above an atomic register.
-kvmodel_txn = executable('kvmodel_txn', files('txn.cc'), install: false,
-  override_options: ['cpp_std=c++17', 'optimization=2', 'b_sanitize=none', 'b_coverage=false'])
-foreach name : ['txn', 'txn_mutants']
-  test('model_' + name, python, args: ['-B', files('run.py'), kvmodel_txn, files('scenarios' / name + '.txt')],
-    suite: 'model', protocol: 'tap', timeout: 180)
+foreach model : ['txn', 'link']
+  exe = executable('kvmodel_' + model, files(model + '.cc'), include_directories: root_inc, install: false,
+    override_options: ['cpp_std=c++17', 'optimization=2', 'b_sanitize=none', 'b_coverage=false'])
+  foreach name : [model, model + '_mutants']
+    test('model_' + name, python, args: ['-B', files('run.py'), exe, files('scenarios' / name + '.txt')],
+      suite: 'model', protocol: 'tap', timeout: 180)
+  endforeach
 endforeach

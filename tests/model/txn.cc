@@ -13,14 +13,7 @@
  * usage: kvmodel_txn [-max STATES] [-one] [-retry] [-late] [-expire] [-write] [-read] [-mut NAME]
  * Exit status: 0 no violation, 1 violation, 2 usage, 4 undecided.
  */
-#include <cstdint>
-#include <cstdio>
-#include <cstdlib>
-#include <cstring>
-#include <set>
-#include <string>
-#include <unordered_set>
-#include <vector>
+#include "tests/model/explore.hh"
 
 namespace
 {
@@ -80,39 +73,8 @@ struct State {
 	uint8_t counters[KEYS], commits[TXNS]; /* the specification */
 };
 
-class Model
+class Model : public Explorer<State>
 {
-      public:
-	std::set<std::string> options;
-	std::string mutant;
-
-	int search(size_t states_max)
-	{
-		add(State{});
-		while (!todo.empty() && !violation) {
-			if (seen.size() > states_max)
-				return 4;
-			State s = todo.back();
-			todo.pop_back();
-			expand(s);
-		}
-		std::printf("%s after %zu states\n", violation ? violation : "no violation", seen.size());
-		return violation != nullptr;
-	}
-
-      private:
-	std::unordered_set<std::string> seen;
-	std::vector<State> todo;
-	const char *violation = nullptr;
-
-	bool has(const char *option) const { return options.count(option) > 0; }
-
-	void require(bool holds, const char *what)
-	{
-		if (!holds && !violation)
-			violation = what;
-	}
-
 	bool is_committed(const Record &r, int attempt) const { return !r.expired && r.winner == attempt; }
 
 	/** What the holder of KEY's lock has made of it so far. */
@@ -124,13 +86,11 @@ class Model
 		return key;
 	}
 
-	void add(const State &s)
+	void check(const State &s) override
 	{
 		for (int k = 0; k < KEYS; k++)
 			require(settled(s, k, s.keys[k]).value == s.counters[k],
 				"a key differs from the specification");
-		if (seen.emplace(reinterpret_cast<const char *>(&s), sizeof s).second)
-			todo.push_back(s);
 	}
 
 	void unlock(Key &key, const Helper &h) const
@@ -268,7 +228,7 @@ class Model
 		add(s);
 	}
 
-	void expand(const State &s)
+	void expand(const State &s) override
 	{
 		for (int a = has("-one") ? 2 : 1; a <= (has("-retry") ? 3 : 2); a++)
 			coordinate(s, a);
@@ -287,20 +247,5 @@ class Model
 
 int main(int argc, char **argv)
 {
-	const std::set<std::string> known = {"-one", "-retry", "-late", "-expire", "-write", "-read"};
-	Model model;
-	size_t states_max = SIZE_MAX;
-	for (int i = 1; i < argc; i++) {
-		if (std::strcmp(argv[i], "-max") == 0 && i + 1 < argc) {
-			states_max = std::strtoull(argv[++i], nullptr, 10);
-		} else if (std::strcmp(argv[i], "-mut") == 0 && i + 1 < argc && MUTANTS.count(argv[i + 1])) {
-			model.mutant = argv[++i];
-		} else if (known.count(argv[i])) {
-			model.options.insert(argv[i]);
-		} else {
-			std::fprintf(stderr, "unknown option or mutant: %s\n", argv[i]);
-			return 2;
-		}
-	}
-	return model.search(states_max);
+	return Model().run(argc, argv, {"-one", "-retry", "-late", "-expire", "-write", "-read"}, MUTANTS);
 }
