@@ -95,6 +95,12 @@
 	X(txnstale, "a strong read returns a locked value without asking the holder's record")                     \
 	X(txnonce, "a transaction that only reads does not read a second time")                                    \
 	X(txntwice, "a retry of a transaction ignores the decision of an earlier try")                             \
+	X(txnrelink, "a decision replaces the link of a transaction record to its parent")                         \
+	X(txnguess, "a linked transaction record is resolved without aborting its parent")                         \
+	X(txnshallow, "a read takes a linked transaction record for undecided")                                    \
+	X(txnhasty, "waiters end a lock after a fixed time, although its coordinator is at work")                  \
+	X(txnpair, "two tries of one request join the same group")                                                 \
+	X(txnsame, "the members of a group write a key under one version")                                         \
 	X(txnorphan, "a lock that nobody meets stays for ever")                                                    \
 	X(norid, "a client repeats a write as a new one, without its request id")                                  \
 	X(mapearly, "a node takes the next cluster map for decided when it has accepted it")                       \

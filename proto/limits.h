@@ -28,25 +28,41 @@
 #define TTL_MS_MAX               (1ull << 47)                  /* the sum with any clock reading fits */
 
 /* One transaction. */
-#define TXN_KEYS_MAX      100u /* distinct keys */
-#define TXN_STEPS_MAX     1000u
-#define TXN_SIZE_MAX      (4u << 20)   /* bytes of the keys and values of all steps */
-#define TXN_KEYS_SIZE_MAX (512u << 10) /* of the keys alone, which travel in the meta part */
+#define TXN_KEYS_MAX          10000u /* distinct keys */
+#define TXN_STEPS_MAX         20000u
+#define TXN_SIZE_MAX          (16u << 20)  /* bytes of the keys and values of all steps */
+#define TXN_KEYS_SIZE_MAX     (512u << 10) /* of the keys alone, which travel in the meta part */
+#define TXN_LEVEL_3_KEYS_MAX  100u         /* until the cluster has FEATURE_TXN_LINKS */
+#define TXN_LEVEL_3_STEPS_MAX 1000u
+#define TXN_LEVEL_3_SIZE_MAX  (4u << 20)
 
 /* Running transactions (replication/txn/). */
-#define TXN_KEEP_MS            (10u * 60u * 1000u)   /* after its t0, a transaction's outcome is known */
-#define TXN_RESULTS_KEPT_MAX   (64u << 10)           /* bytes of results that a record keeps for retries */
-#define TXN_FOUND_MAX          VALUE_SIZE_MAX        /* of the values that one transaction looks at */
-#define TXN_MADE_MAX           (64u << 20)           /* of the values that its steps make, one after the other */
-#define TXN_OPS_SHARE          4u                    /* a core runs one for so many operations that it may have */
-#define TXN_BYTES_MAX          (128u << 20)          /* of all that a core runs */
-#define TXN_UNAVAILABLE_MAX    4u                    /* times that a key has no quorum, until a request gives up */
-#define TXN_WOUND_US           (5 * USEC_PER_MSEC)   /* a lock may keep an older transaction waiting */
-#define TXN_PATIENCE_US        (200 * USEC_PER_MSEC) /* and anything else, the first time */
-#define TXN_PATIENCE_DOUBLINGS 5u
-#define TXN_ORPHAN_US          (2 * USEC_PER_SEC) /* longer still, at least, if nothing waits */
-#define TXN_HELP_US            (2 * USEC_PER_SEC) /* deadline of each request that cleans up */
-#define TXN_SEARCH_ROWS        128u               /* records a tick, in the search for locks after a start */
+#define TXN_KEEP_MS          (10u * 60u * 1000u) /* after its t0, a transaction's outcome is known */
+#define TXN_RESULTS_KEPT_MAX (64u << 10)         /* bytes of results that a record keeps for retries */
+#define TXN_FOUND_MAX        VALUE_SIZE_MAX      /* of the values that one transaction looks at */
+#define TXN_MADE_MAX         (64u << 20)         /* of the values that its steps make, one after the other */
+#define TXN_OPS_SHARE        4u                  /* a core runs one for so many operations that it may have */
+#define TXN_BYTES_MAX        (128u << 20)        /* of all that a core runs */
+#define TXN_UNAVAILABLE_MAX  4u                  /* times that a key has no quorum, until a request gives up */
+#define TXN_WOUND_US                                                                                               \
+	(5 * USEC_PER_MSEC) /* a lock may keep an older transaction waiting, plus half of TXN_LOCK_TRIPS */
+#define TXN_PATIENCE_US                                                                                            \
+	(200 * USEC_PER_MSEC) /* and anything else, until its coordinator is asked; plus TXN_LOCK_TRIPS */
+#define TXN_PATIENCE_DOUBLINGS                                                                                     \
+	5u /* below FEATURE_TXN_LINKS, where nobody can be asked: once for each abort of the holder */
+#define TXN_LOCK_TRIPS      4u         /* round trips that a request for a free lock may take */
+#define TXN_RECORD_KEYS_MAX 128u       /* keys of one part of a large transaction, and of a group */
+#define TXN_RECORD_SIZE     (1u << 20) /* bytes of their steps; one key may pass it */
+#define TXN_RECORD_SIZE_MAX                                                                                        \
+	(VALUE_SIZE_MAX - 1024u)      /* of a record with all that its steps make, and the command around it */
+#define TXN_GROUP_MAX      64u        /* transactions that commit together */
+#define TXN_WINDOW_CALLS   128u       /* requests to registers that one transaction has in flight */
+#define TXN_WINDOW_SIZE    (2u << 20) /* bytes of their commands; one may pass it */
+#define TXN_CONTENDED_KEYS 4096u      /* hashes of keys that a core remembers other nodes to have locked */
+#define TXN_CONTENDED_US   (10 * USEC_PER_SEC) /* for so long */
+#define TXN_ORPHAN_US      (2 * USEC_PER_SEC)  /* longer still, at least, if nothing waits */
+#define TXN_HELP_US        (2 * USEC_PER_SEC)  /* deadline of each request that cleans up */
+#define TXN_SEARCH_ROWS    128u                /* records a tick, in the search for locks after a start */
 
 /* Cluster shape. */
 #define PARTITIONS_MIN       16u

@@ -2,7 +2,7 @@
 #include "proto/msg_txn.h"
 
 /* NOLINTNEXTLINE(misc-redundant-expression): the messages below repeat the limits */
-_Static_assert(TXN_KEYS_MAX == 100 && TXN_STEPS_MAX == 1000 && TXN_SIZE_MAX >> 20 == 4 &&
+_Static_assert(TXN_KEYS_MAX == 10000 && TXN_STEPS_MAX == 20000 && TXN_SIZE_MAX >> 20 == 16 &&
 		       TXN_KEYS_SIZE_MAX >> 10 == 512,
 	       "the messages repeat the limits");
 
@@ -37,37 +37,21 @@ static const char *step_flaw(const struct txn_step *s, bool is_first)
 	return NULL;
 }
 
-static bool has_too_many_keys(const struct msg_txn *txn)
-{
-	const struct txn_step *seen[TXN_KEYS_MAX];
-	uint32_t count = 0;
-	for (const struct txn_step *s = txn->steps; s != txn->steps + txn->count; s++) {
-		uint32_t at = 0;
-		while (at < count && (seen[at]->bucket != s->bucket || !slice_equal(seen[at]->key, s->key)))
-			at++;
-		if (at == TXN_KEYS_MAX)
-			return true;
-		seen[at] = s;
-		count += at == count;
-	}
-	return false;
-}
-
 static const char *exceeded_limit(const struct msg_txn *txn)
 {
 	size_t keys_size = 0;
 	if (txn->count > TXN_STEPS_MAX)
-		return "a transaction may have at most 1000 steps";
+		return "a transaction may have at most 20000 steps";
 	for (uint32_t i = 0; i < txn->count; i++) {
 		if (txn->steps[i].key.size > KEY_SIZE_MAX)
 			return "a key may have at most 4096 bytes";
 		keys_size += txn->steps[i].key.size;
 	}
-	if (txn->count > TXN_KEYS_MAX && has_too_many_keys(txn))
-		return "a transaction may use at most 100 keys";
+	if (txn->count > TXN_KEYS_MAX && txn_count_keys(txn, NULL) > TXN_KEYS_MAX)
+		return "a transaction may use at most 10000 keys";
 	if (keys_size > TXN_KEYS_SIZE_MAX)
 		return "the keys of a transaction's steps may have at most 512 KiB together";
-	return txn_size(txn) > TXN_SIZE_MAX ? "a transaction may have at most 4 MiB of keys and values" : NULL;
+	return txn_size(txn) > TXN_SIZE_MAX ? "a transaction may have at most 16 MiB of keys and values" : NULL;
 }
 
 enum kv_status msg_txn_check(const struct msg_txn *txn, const char **ret_text)

@@ -11,10 +11,14 @@
 #ifndef KV_PROTO_MSG_TXN_H
 #define KV_PROTO_MSG_TXN_H
 
+#include "base/hash.h"
 #include "proto/msg_update.h"
 
 /** The feature level from which nodes serve TXN and TXN_OUTCOME. */
 enum { FEATURE_TXN = 3 };
+
+/** From this one on, transactions commit in groups and in parts, and the limits for large ones hold. */
+enum { FEATURE_TXN_LINKS = 4 };
 
 /** Numbers never change. */
 enum step_kind {
@@ -86,6 +90,31 @@ static inline bool txn_writes(const struct msg_txn *txn)
 			return true;
 	}
 	return false;
+}
+
+/** The number of distinct keys. RET_KEY_OF, if not NULL, gets for each step the index of its key, in order of first use. */
+static inline uint32_t txn_count_keys(const struct msg_txn *txn, uint32_t *ret_key_of)
+{
+	/* Linear probing. A slot holds 1 + the index of a key's first step, or 0. */
+	size_t mask = 3;
+	while (mask < 2 * (size_t)txn->count)
+		mask = 2 * mask + 1;
+	uint32_t *slots = xcalloc(mask + 1, sizeof *slots), count = 0;
+	for (uint32_t i = 0; i < txn->count; i++) {
+		const struct txn_step *s = &txn->steps[i];
+		size_t at = hash64_seeded(s->key, s->bucket) & mask;
+		while (slots[at] != 0 && (txn->steps[slots[at] - 1].bucket != s->bucket ||
+					  !slice_equal(txn->steps[slots[at] - 1].key, s->key)))
+			at = (at + 1) & mask;
+		if (ret_key_of)
+			ret_key_of[i] = slots[at] != 0 ? ret_key_of[slots[at] - 1] : count;
+		if (slots[at] == 0) {
+			slots[at] = i + 1;
+			count++;
+		}
+	}
+	free(slots);
+	return count;
 }
 
 /** The bytes that count towards TXN_SIZE_MAX. */

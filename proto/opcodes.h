@@ -81,6 +81,7 @@
 	X(CENSUS,         0x0410, USAGE,        USAGE,       MEMBER,   PEER,    SHARD,     0) \
 	X(LIST,           0x0411, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     HAS_PAGE) \
 	X(TIDY,           0x0412, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
+	X(TXN_PROBE,      0x0413, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, 0) \
 	X(FEED,           0x0430, FEED,         FEED,        MEMBER,   PEER,    SHARD,     0) \
 	/* 0x05xx: administration. A node sends CLUSTER_CHANGE only to announce its own new address. */ \
 	X(STATUS,         0x0501, NONE,         STATUS,      CLIENT,   MONITOR, SERVER,    0) \

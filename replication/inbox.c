@@ -33,6 +33,7 @@
 #include "replication/repair/tree_serve.h"
 #include "replication/replica/replica.h"
 #include "replication/request.h"
+#include "replication/txn/probe.h"
 
 static void on_replica_answer(struct node_core *core, node_id from, const struct msg *m)
 {
@@ -196,6 +197,8 @@ static handler_fn *handler_of(uint16_t opcode, bool reply)
 		return on_gc;
 	case OP_FEED:
 		return reply ? NULL : journal_asked;
+	case OP_TXN_PROBE:
+		return reply ? NULL : txn_probe_asked;
 	case OP_CENSUS:
 		return on_census;
 	case OP_LIST:

@@ -68,6 +68,7 @@ struct core_config {
 	X(txn_committed)    /* of them that wrote */                                                               \
 	X(txn_given_up)     /* ended without a decision */                                                         \
 	X(txn_restarts)     /* attempts that were aborted */                                                       \
+	X(txn_grouped)      /* transactions that shared their locks and their decision with others */              \
 	X(txn_helped)       /* locks and records that this core set out to end for their coordinator */            \
 	X(txn_holds)        /* gauge: those that it knows of */                                                    \
 	X(direct_puts)      /* accepts of strong puts and deletes without a ballot */                              \

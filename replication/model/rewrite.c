@@ -38,11 +38,13 @@ bool rewrite_decode(struct slice bytes, struct rewrite *ret)
 	ret->tries = reader_le32(&in);
 	ret->want_value = reader_u8(&in) != 0;
 	ret->body = in.rest;
-	if (in.failed || ret->kind < REWRITE_LOCK || ret->kind > REWRITE_FINISH)
+	if (in.failed || ret->kind < REWRITE_LOCK || ret->kind > REWRITE_RESOLVE)
 		return false;
-	if (ret->kind == REWRITE_DECIDE) {
+	if (ret->kind == REWRITE_DECIDE || ret->kind == REWRITE_RESOLVE) {
 		struct txn_record record = txn_record_decode(ret->body);
-		return txn_record_names(&record, &ret->name);
+		enum txn_state other = ret->kind == REWRITE_DECIDE ? TXN_LINKED : TXN_ABORTED;
+		return txn_name_equal(&record.name, &ret->name) &&
+		       (txn_record_is_decided(&record) || record.state == other);
 	}
 	return ret->body.size == 0 || (ret->kind == REWRITE_UNLOCK && txn_write_take(&in, &write));
 }
@@ -132,20 +134,33 @@ static bool has_ended(const struct rewrite *cmd, const struct record *r, hlc_t n
 	return r->tombstone && hlc_from_ms(txn_end_ms(cmd->name.t0)) <= now;
 }
 
+/** A coordinator begins an attempt only when its earlier ones cannot commit. Others may run the parent of a part, but not the part. */
+static bool renews_link(const struct rewrite *cmd, const struct txn_record *linked)
+{
+	struct txn_record link = txn_record_decode(cmd->body);
+	return link.state == TXN_LINKED && request_id_equal(link.parent.rid, linked->parent.rid) &&
+	       version_less(linked->name.attempt, link.name.attempt);
+}
+
 static enum rewrite_verdict judge_record(const struct rewrite *cmd, const struct record *r)
 {
 	struct txn_record record = txn_record_decode(r->value);
 	bool aborted = record.state == TXN_ABORTED && version_at_most(cmd->name.attempt, record.name.attempt);
 	if (cmd->kind == REWRITE_OPEN)
 		return VERDICT_SAME;
+	bool links = txn_record_links(&record, &cmd->name), names = txn_record_names(&record, &cmd->name);
 	if (cmd->kind == REWRITE_FINISH)
-		return record.state == TXN_DECIDED && txn_record_names(&record, &cmd->name) ? VERDICT_CHANGES
-											    : VERDICT_SAME;
-	if (cmd->kind == REWRITE_DECIDE &&
-	    (record.state >= TXN_DECIDED ? MUTANT(txntwice) && !txn_record_names(&record, &cmd->name)
-					 : MUTANT(txnunfenced)))
+		return links || (names && record.state == TXN_DECIDED) ? VERDICT_CHANGES : VERDICT_SAME;
+	if (cmd->kind == REWRITE_RESOLVE)
+		return links ? VERDICT_CHANGES : VERDICT_SAME;
+	if (record.state == TXN_LINKED)
+		return cmd->kind == REWRITE_DECIDE && !links && (renews_link(cmd, &record) || MUTANT(txnrelink))
+			       ? VERDICT_CHANGES
+			       : VERDICT_SAME;
+	bool decided = txn_record_is_decided(&record);
+	if (cmd->kind == REWRITE_DECIDE && (decided ? MUTANT(txntwice) && !names : MUTANT(txnunfenced)))
 		return VERDICT_CHANGES;
-	return record.state >= TXN_DECIDED || aborted ? VERDICT_SAME : VERDICT_CHANGES;
+	return decided || aborted ? VERDICT_SAME : VERDICT_CHANGES;
 }
 
 static struct blob *change_record(const struct rewrite *cmd, struct record *r)
@@ -154,7 +169,7 @@ static struct blob *change_record(const struct rewrite *cmd, struct record *r)
 	if (COVER_IF(has_ended(cmd, r, r->ver.hlc), txn_too_old))
 		return NULL;
 	struct txn_record record = {.state = TXN_ABORTED, .name = cmd->name};
-	if (cmd->kind == REWRITE_DECIDE) {
+	if (cmd->kind == REWRITE_DECIDE || cmd->kind == REWRITE_RESOLVE) {
 		record = txn_record_decode(cmd->body);
 	} else if (cmd->kind == REWRITE_FINISH) {
 		record.state = TXN_FINISHED;
@@ -163,7 +178,9 @@ static struct blob *change_record(const struct rewrite *cmd, struct record *r)
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
 	txn_record_append(&bytes, &record);
 	r->org = r->ver;
-	r->expires_ms = record.state == TXN_DECIDED ? 0 : MAX(r->expires_ms, txn_end_ms(cmd->name.t0));
+	r->expires_ms = record.state == TXN_DECIDED || record.writes.size > 0
+				? 0
+				: MAX(r->expires_ms, txn_end_ms(cmd->name.t0));
 	return set_value(r, buf_slice(&bytes), slice_of(NULL, 0));
 }
 

@@ -3,7 +3,7 @@
  * The commands of OP_REWRITE: all that a transaction does to a key or to its own record.
  *
  * Each is a function of one register's value, and applying it twice does no harm. So a command needs no request ID and no
- * search for earlier attempts: whoever is in doubt sends it again. tests/model/txn.cc has the same rules.
+ * search for earlier attempts: whoever is in doubt sends it again. tests/model/txn.cc and link.cc have the same rules.
  *
  * Pure. A decoded command points into its bytes.
  */
@@ -18,10 +18,11 @@ enum rewrite_kind {
 	REWRITE_LOCK = 1,   /* returns the committed record, and the intent after its value */
 	REWRITE_UNLOCK = 2, /* body: the txn_write, if the attempt has committed one */
 	/* On a transaction record. These return it, or KV_NOT_FOUND. */
-	REWRITE_OPEN = 3,   /* changes nothing, and leaves a ballot promised for DECIDE */
-	REWRITE_ABORT = 4,  /* rules out the attempt unless the transaction is decided */
-	REWRITE_DECIDE = 5, /* body: the new record. Returns an empty value if that is the decision */
-	REWRITE_FINISH = 6, /* drops the writes. Returns an empty value */
+	REWRITE_OPEN = 3,    /* changes nothing, and leaves a ballot promised for DECIDE */
+	REWRITE_ABORT = 4,   /* rules out the attempt unless the transaction is decided */
+	REWRITE_DECIDE = 5,  /* body: the decision, or a link. Returns an empty value if the record holds that */
+	REWRITE_FINISH = 6,  /* drops the writes of an attempt that has committed. Returns an empty value */
+	REWRITE_RESOLVE = 7, /* body: what replaces the link of the attempt, if that is still there */
 };
 
 struct rewrite {

@@ -14,26 +14,82 @@ struct slice sized_take(struct reader *in)
 	return slice_of(data, in->failed ? 0 : size);
 }
 
+/** Takes the place of the state in a DECIDED record that has parts. */
+enum { DECIDED_IN_PARTS = 5 };
+
+static bool is_sound(const struct txn_record *r)
+{
+	bool may_write = r->state == TXN_DECIDED ? r->parts.count == 0 : r->state == TXN_LINKED && !r->member;
+	bool may_have_parts = r->state == TXN_DECIDED && r->parts.count <= TXN_KEYS_MAX;
+	return r->state >= TXN_ABORTED && r->state <= TXN_LINKED && (may_write || r->writes.size == 0) &&
+	       (may_have_parts || r->parts.count == 0);
+}
+
 void txn_record_append(struct buf *out, const struct txn_record *record)
 {
-	KV_ASSERT(record->state != TXN_ABSENT && (record->state == TXN_DECIDED || record->writes.size == 0));
-	buf_append_u8(out, (uint8_t)record->state);
+	KV_ASSERT(is_sound(record));
+	buf_append_u8(out, record->parts.count > 0 ? DECIDED_IN_PARTS : (uint8_t)record->state);
 	txn_name_append(out, &record->name);
 	sized_append(out, record->response);
+	if (record->parts.count > 0) {
+		buf_append_le64(out, record->parts.id);
+		buf_append_le32(out, record->parts.count);
+	} else if (record->state == TXN_LINKED) {
+		txn_name_append(out, &record->parent);
+		buf_append_u8(out, record->member);
+	}
 	buf_append_slice(out, record->writes);
 }
 
 struct txn_record txn_record_decode(struct slice value)
 {
 	struct reader in = reader_of(value);
-	struct txn_record record;
-	record.state = reader_u8(&in);
+	uint8_t tag = reader_u8(&in);
+	struct txn_record record = {.state = tag == DECIDED_IN_PARTS ? TXN_DECIDED : tag};
 	record.name = txn_name_take(&in);
 	record.response = sized_take(&in);
+	if (tag == DECIDED_IN_PARTS) {
+		record.parts.id = reader_le64(&in);
+		record.parts.count = reader_le32(&in);
+	} else if (tag == TXN_LINKED) {
+		record.parent = txn_name_take(&in);
+		record.member = reader_u8(&in) != 0;
+	}
 	record.writes = in.rest;
-	bool sound = !in.failed && record.state >= TXN_ABORTED && record.state <= TXN_FINISHED &&
-		     (record.state == TXN_DECIDED || record.writes.size == 0);
-	return sound ? record : (struct txn_record){.state = TXN_ABSENT};
+	return !in.failed && is_sound(&record) ? record : (struct txn_record){.state = TXN_ABSENT};
+}
+
+void txn_member_append(struct buf *out, struct request_id rid, struct slice response)
+{
+	buf_append_le64(out, rid.client);
+	buf_append_le64(out, rid.seq);
+	sized_append(out, response);
+}
+
+/** False if RID left the group before it was decided. */
+static bool find_member(struct slice members, struct request_id rid, struct slice *ret_response)
+{
+	for (struct reader in = reader_of(members); in.rest.size > 0 && !in.failed;) {
+		uint64_t client = reader_le64(&in), seq = reader_le64(&in);
+		struct slice response = sized_take(&in);
+		if (!in.failed && client == rid.client && seq == rid.seq) {
+			*ret_response = response;
+			return true;
+		}
+	}
+	return false;
+}
+
+struct txn_record txn_record_follow(const struct txn_record *child, const struct txn_record *parent)
+{
+	KV_ASSERT(child->state == TXN_LINKED);
+	struct txn_record record = {.state = TXN_ABORTED, .name = child->name};
+	if (!txn_record_names(parent, &child->parent) ||
+	    (child->member && !find_member(parent->response, child->name.rid, &record.response)))
+		return record;
+	record.state = child->writes.size > 0 ? TXN_DECIDED : TXN_FINISHED;
+	record.writes = child->writes;
+	return record;
 }
 
 void txn_write_append(struct buf *out, const struct txn_write *write)
@@ -88,12 +144,12 @@ struct record record_unlocked(const struct record *rec, const struct txn_write *
 	return r;
 }
 
-struct record txn_settle(const struct record *rec, uint32_t bucket, struct slice key, struct slice record)
+struct record txn_settle(const struct record *rec, uint32_t bucket, struct slice key,
+			 const struct txn_record *record)
 {
 	if (!rec->intent)
 		return *rec;
 	struct intent intent = intent_decode(rec->value);
-	struct txn_record decoded = txn_record_decode(record);
 	struct txn_write write;
-	return record_unlocked(rec, txn_record_find(&decoded, &intent.holder, bucket, key, &write) ? &write : NULL);
+	return record_unlocked(rec, txn_record_find(record, &intent.holder, bucket, key, &write) ? &write : NULL);
 }

@@ -8,6 +8,15 @@
  * ABORTED rules out the attempts up to one, and leaves later ones open. DECIDED names the one attempt that counts, and holds
  * its response and its writes. FINISHED has dropped the writes, because every key has them.
  *
+ * From FEATURE_TXN_LINKS on, a record that is absent or ABORTED may become LINKED. It has then voted for an attempt, as a participant
+ * of two-phase commit does, and the record of its parent decides. There are two kinds (tests/model/link.cc):
+ *
+ *   a part     holds some writes of a transaction that is too large for one record. The locks of those keys name the part
+ *   a member   is the record of a request that commits in a group with others. The parent holds its response
+ *
+ * A LINKED record is replaced only by what txn_record_follow makes of it, by FINISHED once its keys have the writes, or by the link
+ * of its coordinator's next attempt.
+ *
  * Pure; results point into the arguments.
  */
 #ifndef KV_REPLICATION_TXN_RECORD_H
@@ -16,14 +25,30 @@
 #include "replication/model/intent.h"
 
 /** Numbers never change. */
-enum txn_state { TXN_ABSENT = 0, TXN_ABORTED = 1, TXN_DECIDED = 2, TXN_FINISHED = 3 };
+enum txn_state { TXN_ABSENT = 0, TXN_ABORTED = 1, TXN_DECIDED = 2, TXN_FINISHED = 3, TXN_LINKED = 4 };
+
+/** The parts of a transaction have the request IDs from {id, 0} to {id, count - 1}. The ID is a secret of the nodes. */
+struct txn_parts {
+	uint64_t id;
+	uint32_t count;
+};
 
 struct txn_record {
 	enum txn_state state;
 	struct txn_name name;
-	struct slice response; /* replication/txn/response.h */
-	struct slice writes;   /* a series of txn_write_append */
+	struct slice response;  /* replication/txn/response.h; of a group, a series of txn_member_append */
+	struct slice writes;    /* DECIDED, LINKED: a series of txn_write_append */
+	struct txn_parts parts; /* DECIDED: they hold the writes, unless there are none */
+	struct txn_name parent; /* LINKED */
+	bool member;            /* LINKED: and not a part */
 };
+
+static inline struct txn_name txn_part_name(const struct txn_name *parent, struct txn_parts parts, uint32_t index)
+{
+	KV_ASSERT(index < parts.count);
+	return (struct txn_name){
+		.rid = {.client = parts.id, .seq = index}, .t0 = parent->t0, .attempt = parent->attempt};
+}
 
 /** What a transaction makes of one key. */
 struct txn_write {
@@ -50,11 +75,28 @@ void txn_write_append(struct buf *out, const struct txn_write *write);
 /** False at the end, and if the bytes are malformed. */
 MUST_USE bool txn_write_take(struct reader *in, struct txn_write *ret);
 
+/** Adds the RESPONSE of the member RID to that of its group. */
+void txn_member_append(struct buf *out, struct request_id rid, struct slice response);
+
+static inline bool txn_record_is_decided(const struct txn_record *record)
+{
+	return record->state == TXN_DECIDED || record->state == TXN_FINISHED;
+}
+
 /** True if RECORD has decided for the attempt HOLDER. */
 static inline bool txn_record_names(const struct txn_record *record, const struct txn_name *holder)
 {
-	return record->state >= TXN_DECIDED && txn_name_equal(&record->name, holder);
+	return txn_record_is_decided(record) && txn_name_equal(&record->name, holder);
 }
+
+/** True if RECORD leaves it to its parent whether HOLDER commits. */
+static inline bool txn_record_links(const struct txn_record *record, const struct txn_name *holder)
+{
+	return record->state == TXN_LINKED && txn_name_equal(&record->name, holder);
+}
+
+/** What the LINKED record CHILD stands for by PARENT. It is ABORTED unless PARENT has decided for it. */
+struct txn_record txn_record_follow(const struct txn_record *child, const struct txn_record *parent);
 
 /** Finds what HOLDER writes to a key. False if nothing, if it has not committed, or if RECORD has dropped its writes. */
 MUST_USE bool txn_record_find(const struct txn_record *record, const struct txn_name *holder, uint32_t bucket,
@@ -64,9 +106,10 @@ MUST_USE bool txn_record_find(const struct txn_record *record, const struct txn_
 struct record record_unlocked(const struct record *rec, const struct txn_write *write);
 
 /**
- * What the key holds according to RECORD, the value of the transaction record that REC's intent names, or empty. REC has its
+ * What the key holds according to RECORD, the transaction record that REC's intent names, followed if it is linked. REC has its
  * value. The result keeps the version and lineage of REC.
  */
-struct record txn_settle(const struct record *rec, uint32_t bucket, struct slice key, struct slice record);
+struct record txn_settle(const struct record *rec, uint32_t bucket, struct slice key,
+			 const struct txn_record *record);
 
 #endif

@@ -117,11 +117,14 @@ void detector_tick(struct node_core *core, bool drained)
 	usec_t gap_us = now - d->looked_us;
 	usec_t slept_us = COVER_IF(gap_us > PING_INTERVAL_US, detector_slept) ? gap_us : 0;
 	d->looked_us = now;
+	d->farthest_us = 0;
 	for (node_id i = 0; i < d->peers_end; i++) {
 		if (!d->peers[i].known)
 			continue;
 		d->peers[i].heard_us += slept_us;
 		judge_silence(core, i);
+		if (d->peers[i].state == PEER_UP)
+			d->farthest_us = MAX(d->farthest_us, d->peers[i].round_trip_us);
 	}
 	if (now >= d->ping_us) {
 		health_interval(core);

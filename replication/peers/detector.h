@@ -64,9 +64,10 @@ struct peer {
 
 struct detector {
 	struct peer peers[NODES_MAX];
-	node_id peers_end; /* known ones are below it */
-	usec_t ping_us;    /* when the next heartbeats go out */
-	usec_t looked_us;  /* last tick */
+	node_id peers_end;  /* known ones are below it */
+	usec_t ping_us;     /* when the next heartbeats go out */
+	usec_t looked_us;   /* last tick */
+	usec_t farthest_us; /* the longest round trip to a peer that is up, as of that tick */
 	uint64_t seq;
 	struct hint_backlog backlog;   /* of this core, for the next heartbeats; replication/node_core.c fills it */
 	struct backlog_table reported; /* by the others */

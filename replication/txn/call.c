@@ -1,20 +1,73 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/call.h"
 
+#include "base/mutant.h"
 #include "replication/core/actions.h"
+#include "replication/peers/detector.h"
 #include "replication/peers/nearest.h"
+
+/** The command that has met a linked record, and that record. */
+struct txn_detour {
+	struct blob *key, *command, *child;
+	bool resolving; /* the parent has given its verdict */
+};
 
 static call_fn on_response;
 static timer_fn on_pause_end;
+static void send_request(struct node_core *core, struct txn_call *call);
+
+/** Makes COMMAND on KEY what CALL sends next. It takes both references. */
+static void aim(struct node_core *core, struct txn_call *call, struct blob *key, struct blob *command)
+{
+	core->txns->bytes += blob_slice(command).size - blob_slice(call->command).size;
+	blob_unref(call->key);
+	blob_unref(call->command);
+	call->key = key;
+	call->command = command;
+	call->avoided = call->failures = call->unavailable = 0;
+}
+
+static void detour_free(struct txn_detour *detour)
+{
+	if (!detour)
+		return;
+	blob_unref(detour->key);
+	blob_unref(detour->command);
+	blob_unref(detour->child);
+	free(detour);
+}
 
 void txn_call_cancel(struct node_core *core, struct txn_call *call)
 {
+	if (!call->done)
+		return;
 	call_cancel(core, &call->request);
 	timer_cancel(core, &call->pause);
-	core->txns->bytes -= blob_slice(call->command).size;
-	blob_unref(call->key);
-	blob_unref(call->command);
-	*call = (struct txn_call){0};
+	if (ilink_is_linked(&call->window_link))
+		ilist_remove(&call->window_link);
+	if (call->window_bytes > 0) {
+		call->window->count--;
+		call->window->bytes -= call->window_bytes;
+	}
+	aim(core, call, NULL, NULL);
+	detour_free(call->detour);
+	*call = (struct txn_call){.window = call->window, .lenient = call->lenient};
+}
+
+/** Sends the waiting calls that fit. */
+static void window_advance(struct node_core *core, struct txn_window *window)
+{
+	struct ilink *link;
+	while (window->count < TXN_WINDOW_CALLS && window->bytes < TXN_WINDOW_SIZE &&
+	       (link = ilist_pop_front(&window->waiting))) {
+		struct txn_call *call = container_of(link, struct txn_call, window_link);
+		call->window_bytes = call->key->size + blob_slice(call->command).size;
+		window->count++;
+		window->bytes += call->window_bytes;
+		call->deadline_us += call->lenient ? core->now.mono_us - call->started_us : 0;
+		call->started_us = core->now.mono_us;
+		send_request(core, call);
+	}
 }
 
 void txn_call_sleep(struct node_core *core, struct txn_call *call, usec_t until_us, txn_call_fn *done)
@@ -28,16 +81,41 @@ static void finish(struct node_core *core, struct txn_call *call, const struct m
 {
 	txn_call_fn *done = call->done;
 	txn_call_cancel(core, call);
+	if (call->window)
+		window_advance(core, call->window);
 	done(core, call, result);
+}
+
+static usec_t *contended_us(const struct node_core *core, const struct txn_call *call)
+{
+	return &core->txns->contended_us[hash64_seeded(blob_slice(call->key), call->bucket) % TXN_CONTENDED_KEYS];
+}
+
+static bool is_contended(const struct node_core *core, const struct txn_call *call)
+{
+	return core->txns->contended_us && core->now.mono_us < *contended_us(core, call);
+}
+
+/** The own replica has not done it, so the preferred coordinator is asked from now on. */
+static void note_contention(struct node_core *core, struct txn_call *call)
+{
+	if (!core->txns->contended_us)
+		core->txns->contended_us = xcalloc(TXN_CONTENDED_KEYS, sizeof *core->txns->contended_us);
+	*contended_us(core, call) = core->now.mono_us + TXN_CONTENDED_US;
+	call->nearby = false;
 }
 
 /** The position of the replica to ask, or -1. */
 static int choose(struct node_core *core, struct txn_call *call, const struct row *row)
 {
 	int own = row_position(row, core->self);
-	if (call->anywhere && own >= 0 && row->old & ~call->avoided & 1u << own)
+	bool has_own = own >= 0 && row->old & ~call->avoided & 1u << own;
+	if (call->anywhere && has_own)
 		return own;
 	int position = nearest_coordinator(core, row, row->old & ~call->avoided);
+	call->nearby &= has_own && position != own;
+	if (call->nearby)
+		return own;
 	if (position >= 0)
 		return position;
 	call->avoided = 0;
@@ -52,13 +130,16 @@ static void back_off(struct node_core *core, struct txn_call *call)
 	timer_set(core, &call->pause, MIN(at_us, call->deadline_us), on_pause_end);
 }
 
-/** A lost message costs one try, not the call. As in op_await, each try has as long as all before it together. */
+/**
+ * A lost message costs one try, not the call. As in op_await, each try has as long as all before it together, and the time that its
+ * rounds need at this cluster's distances.
+ */
 static usec_t patience_us(const struct node_core *core, const struct txn_call *call)
 {
 	usec_t left_us = call->deadline_us - MIN(call->deadline_us, core->now.mono_us);
 	usec_t wait_us =
 		MIN(MAX(core->config.replica_timeout_us, core->now.mono_us - call->started_us), left_us / 2);
-	return MAX(wait_us, MIN(left_us, PHASE_TIMEOUT_MIN_US));
+	return MIN(MAX(wait_us, PHASE_TIMEOUT_MIN_US) + 2 * txns_lock_us(core), left_us);
 }
 
 static void send_request(struct node_core *core, struct txn_call *call)
@@ -71,6 +152,8 @@ static void send_request(struct node_core *core, struct txn_call *call)
 		return;
 	}
 	usec_t wait_us = patience_us(core, call);
+	usec_t travel_us = MIN(core->detector->farthest_us, wait_us / 2);
+	call->sent_us = core->now.mono_us;
 	call->position = (uint32_t)position;
 	struct msg *m = core_msg(core, call->command ? OP_REWRITE : OP_GET, 0, /* reply= */ false);
 	actions_hold(core->out, call->key);
@@ -79,8 +162,9 @@ static void send_request(struct node_core *core, struct txn_call *call)
 	m->request.key = blob_slice(call->key);
 	m->request.value = blob_slice(call->command);
 	m->request.level = LEVEL_STRONG;
-	m->request.deadline_ms = (uint32_t)MAX(wait_us / USEC_PER_MSEC, (usec_t)1);
+	m->request.deadline_ms = (uint32_t)MAX((wait_us - travel_us) / USEC_PER_MSEC, (usec_t)1);
 	m->request.forwarded = true;
+	m->request.raw = call->nearby;
 	call_start(core, &call->request, place.row.nodes[position], place.partition % core->config.shard_count, m,
 		   wait_us, on_response);
 }
@@ -93,13 +177,17 @@ static void start(struct node_core *core, struct txn_call *call, uint32_t bucket
 	txn_call_cancel(core, call);
 	call->done = done;
 	call->bucket = bucket;
-	call->key = key;
-	call->command = cmd ? rewrite_encode(cmd) : NULL;
+	aim(core, call, key, cmd ? rewrite_encode(cmd) : NULL);
 	call->anywhere = !cmd || rewrite_is_on_record(cmd);
+	call->nearby = !call->anywhere && txns_can_link(core) && !is_contended(core, call);
 	call->started_us = core->now.mono_us;
 	call->deadline_us = deadline_us;
-	core->txns->bytes += blob_slice(call->command).size;
-	send_request(core, call);
+	if (!call->window) {
+		send_request(core, call);
+		return;
+	}
+	ilist_push_back(&call->window->waiting, &call->window_link);
+	window_advance(core, call->window);
 }
 
 void txn_call_get(struct node_core *core, struct txn_call *call, uint32_t bucket, struct blob *key,
@@ -141,10 +229,10 @@ static bool is_final(enum kv_status status)
 static void give_up(struct node_core *core, struct txn_call *call)
 {
 	struct msg_result result = {.status = KV_DEADLINE};
-	const char *text = "the deadline passed before the replicas of the transaction's keys confirmed";
+	const char *text = TXN_LATE_TEXT;
 	if (call->preempted) {
 		result.status = KV_CONFLICT;
-		text = "other transactions held one of the keys until the deadline; retry, or allow more time";
+		text = TXN_PREEMPTED_TEXT;
 	} else if (call->unavailable > 0) {
 		result.status = KV_UNAVAILABLE;
 		text = "not enough replicas of a key responded; see 'kvctl status' for the nodes that are down";
@@ -170,9 +258,68 @@ static void on_pause_end(struct node_core *core, struct timer *timer)
 		finish(core, call, NULL);
 }
 
+/* ---- linked records ---- */
+
+static void send_to_record(struct node_core *core, struct txn_call *call, const struct rewrite *cmd)
+{
+	aim(core, call, record_key(cmd->name.rid), rewrite_encode(cmd));
+	send_request(core, call);
+}
+
+/** True if RESULT is a linked record, whose parent CALL now asks for its verdict. */
+static bool begin_detour(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	if (result->value.size == 0 || !call->command || !txn_record_is(call->bucket, blob_slice(call->key)))
+		return false;
+	struct txn_record child = txn_record_decode(result->value);
+	if (child.state != TXN_LINKED)
+		return false;
+	COVER(txn_link_met);
+	call->detour = xmalloc(sizeof *call->detour);
+	*call->detour = (struct txn_detour){
+		.key = blob_ref(call->key), .command = blob_ref(call->command), .child = blob_new(result->value)};
+	KV_ASSERT(call->detour->child);
+	send_to_record(
+		core, call,
+		&(struct rewrite){.kind = MUTANT(txnguess) ? REWRITE_OPEN : REWRITE_ABORT, .name = child.parent});
+	return true;
+}
+
+static void continue_detour(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	struct txn_detour *detour = call->detour;
+	struct txn_record child = txn_record_decode(blob_slice(detour->child));
+	/* A parent that has expired no longer knows its members. It would not have expired while a part held its writes. */
+	if (!txn_call_succeeded(result) ||
+	    (result->status == KV_NOT_FOUND && child.writes.size == 0 && !MUTANT(txnguess))) {
+		finish(core, call, result);
+		return;
+	}
+	if (detour->resolving) {
+		aim(core, call, TAKE_PTR(detour->key), TAKE_PTR(detour->command));
+		detour_free(TAKE_PTR(call->detour));
+		send_request(core, call);
+		return;
+	}
+	CLEANUP(buf_release) struct buf body = BUF_INIT;
+	struct txn_record parent = txn_record_decode(result->value), resolved = txn_record_follow(&child, &parent);
+	if (resolved.state != TXN_ABORTED)
+		COVER(txn_link_committed);
+	txn_record_append(&body, &resolved);
+	detour->resolving = true;
+	send_to_record(core, call,
+		       &(struct rewrite){.kind = REWRITE_RESOLVE, .name = child.name, .body = buf_slice(&body)});
+}
+
 static void on_response(struct node_core *core, struct call *request, const struct msg *m)
 {
 	struct txn_call *call = container_of(request, struct txn_call, request);
+	if (call->nearby && !(m && is_final(m->result.status))) {
+		note_contention(core, call);
+		call->preempted = m && m->result.status == KV_CONFLICT;
+		try_again(core, call);
+		return;
+	}
 	if (!m) {
 		call->avoided |= 1u << call->position;
 		try_again(core, call);
@@ -180,7 +327,10 @@ static void on_response(struct node_core *core, struct call *request, const stru
 	}
 	enum kv_status status = m->result.status;
 	if (is_final(status)) {
-		finish(core, call, &m->result);
+		if (call->detour)
+			continue_detour(core, call, &m->result);
+		else if (!begin_detour(core, call, &m->result))
+			finish(core, call, &m->result);
 		return;
 	}
 	/* A command that has waited for a lock keeps to the node where its rivals wait. */
@@ -188,5 +338,9 @@ static void on_response(struct node_core *core, struct call *request, const stru
 		call->avoided |= 1u << call->position;
 	call->unavailable += status == KV_UNAVAILABLE;
 	call->preempted = status == KV_CONFLICT;
-	back_off(core, call);
+	/* During a pause, a younger transaction could take the lock that it has waited for. */
+	if (call->preempted && core->now.mono_us >= call->sent_us + RETRY_BACKOFF_MAX_US)
+		try_again(core, call);
+	else
+		back_off(core, call);
 }

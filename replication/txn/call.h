@@ -5,6 +5,12 @@
  * Both can be repeated safely. So a call is sent again, and to other replicas, until it has a final response, its deadline has
  * passed, or no replica reaches a quorum. After an error a REWRITE may still take effect.
  *
+ * A command on a key goes to this node's own replica, which saves a hop. If it meets a rival there, the key counts as contended for a
+ * while, and its commands go to its preferred coordinator, where all nodes' transactions wait in one queue.
+ *
+ * A command that meets a linked record (model/txn_record.h) aborts the parent's attempt, resolves the link by the parent's verdict, and
+ * is sent again. So no REWRITE returns a linked record.
+ *
  * The caller embeds a zeroed struct txn_call, and cancels it before freeing it. A call that is not under way can serve as a timer.
  */
 #ifndef KV_REPLICATION_TXN_CALL_H
@@ -14,20 +20,44 @@
 #include "replication/model/rewrite.h"
 #include "replication/txn/txns.h"
 
+#define TXN_LATE_TEXT      "the deadline passed before the replicas of the transaction's keys confirmed"
+#define TXN_PREEMPTED_TEXT "other transactions held one of the keys until the deadline; retry, or allow more time"
+
 struct txn_call;
+struct txn_detour;
 
 /** Called once, never within the function that starts the call. RESULT is borrowed, and NULL for txn_call_sleep. */
 typedef void txn_call_fn(struct node_core *core, struct txn_call *call, const struct msg_result *result);
 
+/** Limits the calls in flight that share it, so that a large transaction leaves room for others. The rest waits in order. */
+struct txn_window {
+	struct ilist waiting; /* private, all */
+	uint32_t count;
+	size_t bytes;
+};
+
+static inline void txn_window_init(struct txn_window *window)
+{
+	*window = (struct txn_window){0};
+	ilist_init(&window->waiting);
+}
+
 struct txn_call {
-	struct call request; /* in flight */
-	struct timer pause;  /* before the next one */
+	struct txn_window *window; /* set by the caller while the call is idle; NULL: none */
+	bool lenient; /* the same: time spent waiting for the window does not count towards the deadline */
+	/* The rest is private. */
+	struct ilink window_link;
+	size_t window_bytes;       /* what it takes of the window; 0: nothing */
+	struct txn_detour *detour; /* while a link is resolved */
+	struct call request;       /* in flight */
+	struct timer pause;        /* before the next one */
 	txn_call_fn *done;
 	uint32_t bucket;
 	struct blob *key;     /* NULL: it only sleeps */
 	struct blob *command; /* NULL: GET */
 	bool anywhere;        /* there are no rivals to meet at the key's preferred coordinator */
-	usec_t started_us, deadline_us;
+	bool nearby;          /* there may be, and the own replica is tried first */
+	usec_t started_us, sent_us, deadline_us;
 	uint32_t position; /* of the replica that was asked last */
 	uint32_t avoided;  /* bits: replicas that failed */
 	uint32_t failures, unavailable;

@@ -6,6 +6,8 @@
 /** True if KEY is the first of STEPS in a bucket with a quota. */
 static bool claims(const struct node_core *core, const struct steps *steps, const struct step_key *key)
 {
+	if (key != steps->keys && key[-1].bucket == key->bucket)
+		return false;
 	const struct step_key *first = steps->keys;
 	while (first->bucket != key->bucket)
 		first++;

@@ -5,12 +5,14 @@
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/replica/slot.h"
+#include "replication/txn/probe.h"
 #include "replication/txn/release.h"
 
 struct waiter {
 	uint64_t op_id;
 	hlc_t t0;
-	struct request_id rid;
+	struct version attempt; /* of a transaction; its parts share it */
+	bool wounds;            /* an older transaction, or a read */
 };
 
 struct hold {
@@ -21,8 +23,9 @@ struct hold {
 	struct txn_name holder;
 	uint32_t tries;
 	usec_t since_us;
-	bool wounded; /* an older transaction, or a read, waits */
-	bool ending;  /* the call is under way; otherwise it is the timer */
+	bool wounded; /* one of the waiters wounds */
+	bool ending;  /* the call is under way; otherwise it is the timer, or the probe is */
+	struct call probe;
 	struct txn_call call;
 	struct waiter *waiters; /* oldest first */
 	uint32_t count, capacity;
@@ -54,6 +57,7 @@ static void hold_free(struct node_core *core, struct hold *hold)
 {
 	wake(core, hold);
 	txn_call_cancel(core, &hold->call);
+	call_cancel(core, &hold->probe);
 	hmap_remove(&core->txns->holds, &hold->node);
 	blob_unref(hold->key);
 	free(hold->waiters);
@@ -73,6 +77,7 @@ static void restart(struct node_core *core, struct hold *hold)
 	wake(core, hold);
 	hold->since_us = core->now.mono_us;
 	hold->wounded = hold->ending = false;
+	call_cancel(core, &hold->probe);
 	arm(core, hold);
 }
 
@@ -115,33 +120,65 @@ static void on_record_read(struct node_core *core, struct txn_call *call, const 
 		restart(core, hold);
 }
 
+static void end_lock(struct node_core *core, struct hold *hold)
+{
+	const struct rewrite abort = {.kind = MUTANT(txnsteal) ? REWRITE_OPEN : REWRITE_ABORT,
+				      .name = hold->holder};
+	const struct rewrite open = {.kind = REWRITE_OPEN, .name = hold->holder};
+	bool is_record = txn_record_is(hold->bucket, blob_slice(hold->key));
+	hold->ending = true;
+	core->stats.txn_helped++;
+	txn_call_record(core, &hold->call, is_record ? &open : &abort, release_deadline_us(core),
+			is_record ? on_record_read : on_aborted);
+}
+
+/** A waiter whose deadline has passed wounds nobody. */
+static bool is_wounded(const struct node_core *core, const struct hold *hold)
+{
+	for (uint32_t i = 0; i < hold->count; i++) {
+		if (hold->waiters[i].wounds && op_find(core, hold->waiters[i].op_id))
+			return true;
+	}
+	return false;
+}
+
+static void on_probed(struct node_core *core, struct call *probe, const struct msg *m)
+{
+	struct hold *hold = container_of(probe, struct hold, probe);
+	if (!txn_probe_found(m)) {
+		end_lock(core, hold);
+		return;
+	}
+	COVER(txn_holder_at_work);
+	hold->since_us = core->now.mono_us;
+	arm(core, hold);
+}
+
 static void on_due(struct node_core *core, struct txn_call *call, const struct msg_result *none)
 {
 	struct hold *hold = container_of(call, struct hold, call);
-	const struct rewrite abort = {.kind = MUTANT(txnsteal) ? REWRITE_OPEN : REWRITE_ABORT,
-				      .name = hold->holder};
-	usec_t deadline_us = core->now.mono_us + TXN_HELP_US;
-	hold->ending = true;
-	core->stats.txn_helped++;
-	if (txn_record_is(hold->bucket, blob_slice(hold->key)))
-		txn_call_get(core, call, hold->bucket, hold->key, deadline_us, on_record_read);
-	else
-		txn_call_record(core, call, &abort, deadline_us, on_aborted);
+	if (BUGGIFY(core, txn_impatient) || MUTANT(txnhasty) ||
+	    !txn_probe(core, &hold->probe, hold->holder.attempt, is_wounded(core, hold), on_probed))
+		end_lock(core, hold);
+	hold->wounded = false;
 }
 
 static void arm(struct node_core *core, struct hold *hold)
 {
-	if (hold->ending)
+	if (hold->ending || call_is_running(&hold->probe))
 		return;
 	if (MUTANT(txnorphan) && hold->count == 0) {
 		txn_call_cancel(core, &hold->call);
 		return;
 	}
-	usec_t wait_us = TXN_PATIENCE_US << MIN(hold->tries, TXN_PATIENCE_DOUBLINGS);
+	usec_t wait_us = TXN_PATIENCE_US << (txns_can_link(core) ? 0 : MIN(hold->tries, TXN_PATIENCE_DOUBLINGS));
+	usec_t distance_us = MUTANT(txnhasty) ? 0 : txns_lock_us(core);
 	if (hold->wounded || BUGGIFY(core, txn_impatient))
-		wait_us = TXN_WOUND_US;
+		wait_us = TXN_WOUND_US + (txns_can_link(core) ? distance_us / 2 : distance_us);
 	else if (hold->count == 0)
-		wait_us += rng_between(&core->rng, TXN_ORPHAN_US, 2 * TXN_ORPHAN_US);
+		wait_us += distance_us + rng_between(&core->rng, TXN_ORPHAN_US, 2 * TXN_ORPHAN_US);
+	else
+		wait_us += distance_us;
 	txn_call_sleep(core, &hold->call, hold->since_us + wait_us, on_due);
 }
 
@@ -151,7 +188,8 @@ static void arm(struct node_core *core, struct hold *hold)
 static struct hold *take_record(struct node_core *core, struct hold *hold, uint32_t bucket, struct slice key,
 				const struct record *rec)
 {
-	struct intent intent = rec->intent ? intent_decode(rec->value) : (struct intent){0};
+	struct intent intent = rec->intent ? intent_decode(rec->value)
+					   : (struct intent){.holder = txn_record_decode(rec->value).name};
 	bool same = hold && txn_name_equal(&hold->holder, &intent.holder);
 	if (!hold) {
 		hold = xcalloc(1, sizeof *hold);
@@ -185,17 +223,17 @@ static bool is_older(const struct waiter *a, const struct waiter *b)
 {
 	if (a->t0 != b->t0)
 		return a->t0 < b->t0;
-	return a->rid.client != b->rid.client ? a->rid.client < b->rid.client : a->rid.seq < b->rid.seq;
+	return version_less(a->attempt, b->attempt);
 }
 
 static struct waiter waiter_of(const struct node_core *core, const struct op *op)
 {
 	if (op->opcode == OP_REWRITE) {
 		struct txn_name name = op_rewrite_command(op).name;
-		return (struct waiter){.op_id = op->id, .t0 = name.t0, .rid = name.rid};
+		return (struct waiter){.op_id = op->id, .t0 = name.t0, .attempt = name.attempt};
 	}
 	hlc_t started = core_ago(core, (core->now.mono_us - op->started_us) / USEC_PER_MSEC);
-	return (struct waiter){.op_id = op->id, .t0 = op->t0 ? op->t0 : started, .rid = op->rid};
+	return (struct waiter){.op_id = op->id, .t0 = op->t0 ? op->t0 : started};
 }
 
 bool hold_turns_away(struct node_core *core, struct op *op)
@@ -221,8 +259,16 @@ static void park(struct node_core *core, struct op *op)
 
 static void enqueue(struct node_core *core, struct hold *hold, struct op *op)
 {
+	if (COVER_IF(op->paxos.defers && attempt_node(hold->holder.attempt) != core->self, txn_lock_defers)) {
+		op_fail(core, op, KV_CONFLICT, /* in_doubt= */ false,
+			"a transaction of another node has locked the key");
+		op_free(core, op);
+		return;
+	}
 	park(core, op);
-	const struct waiter w = waiter_of(core, op), holder = {.t0 = hold->holder.t0, .rid = hold->holder.rid};
+	struct waiter w = waiter_of(core, op), holder = {.t0 = hold->holder.t0, .attempt = hold->holder.attempt};
+	/* A plain write holds no lock, so it cannot be part of a deadlock. */
+	w.wounds = op->opcode == OP_GET || (op->opcode == OP_REWRITE && is_older(&w, &holder));
 	if (hold->count == hold->capacity) {
 		hold->capacity = MAX(2 * hold->capacity, 4u);
 		hold->waiters = xrealloc(hold->waiters, hold->capacity * sizeof *hold->waiters);
@@ -231,10 +277,8 @@ static void enqueue(struct node_core *core, struct hold *hold, struct op *op)
 	for (; at > 0 && is_older(&w, &hold->waiters[at - 1]); at--)
 		hold->waiters[at] = hold->waiters[at - 1];
 	hold->waiters[at] = w;
-	/* A plain write holds no lock, so it cannot be part of a deadlock. */
-	bool wounds = op->opcode == OP_GET || (op->opcode == OP_REWRITE && is_older(&w, &holder));
-	hold->wounded |= COVER_IF(wounds, txn_wounds);
-	if (wounds || hold->count == 1)
+	hold->wounded |= COVER_IF(w.wounds, txn_wounds);
+	if (w.wounds || hold->count == 1)
 		arm(core, hold);
 	(void)hold_turns_away(core, op); /* it has asked for the end of the lock all the same */
 }
@@ -253,6 +297,31 @@ void hold_wait(struct node_core *core, struct op *op, const struct record *rec)
 	enqueue(core, hold, op);
 }
 
+/** ATTEMPT is over, so a lock for it would only be left behind. */
+static void dismiss(struct node_core *core, const struct hold *hold, struct version attempt)
+{
+	for (uint32_t i = 0; i < hold->count; i++) {
+		struct op *op = version_equal(hold->waiters[i].attempt, attempt)
+					? op_find(core, hold->waiters[i].op_id)
+					: NULL;
+		if (!COVER_IF(op, txn_waiter_dismissed))
+			continue;
+		op_fail(core, op, KV_CONFLICT, /* in_doubt= */ false, "the attempt of the transaction is over");
+		op_free(core, op);
+	}
+}
+
+/** Answers the UNLOCK OP, and returns true, if another transaction has the key: a ballot would only delay that one. */
+static bool spares_unlock(struct node_core *core, const struct hold *hold, struct op *op, const struct rewrite *cmd)
+{
+	dismiss(core, hold, cmd->name.attempt);
+	if (cmd->body.size > 0 || request_id_equal(hold->holder.rid, cmd->name.rid))
+		return false;
+	op_answer(core, op, op_result(core, op, KV_OK));
+	op_free(core, op);
+	return true;
+}
+
 bool hold_wait_if_known(struct node_core *core, struct op *op)
 {
 	struct hold *hold = find(core, op->bucket, blob_slice(op->key));
@@ -261,6 +330,8 @@ bool hold_wait_if_known(struct node_core *core, struct op *op)
 		return false;
 	if (op->opcode == OP_REWRITE) {
 		struct rewrite cmd = op_rewrite_command(op);
+		if (cmd.kind == REWRITE_UNLOCK)
+			return spares_unlock(core, hold, op, &cmd);
 		if (!rewrite_waits_for(&cmd, &hold->holder))
 			return false;
 	}

@@ -4,11 +4,15 @@
  *
  * A replica notes each lock and each unfinished transaction record that it stores. Operations that meet a lock wait here in order
  * of age, and go on when the replica stores the key without it. A lock is ended by aborting its holder at the transaction record,
- * which instead reveals the writes if it has committed. That happens
+ * which instead reveals the writes if it has committed. Before that, the holder's coordinator is asked (probe.h):
  *
- *   - after TXN_WOUND_US if an older transaction waits (wound-wait, so there is no deadlock and the oldest one always wins);
- *   - after TXN_PATIENCE_US if anything waits, because the coordinator may be dead. This doubles each time the holder is aborted;
- *   - TXN_ORPHAN_US or up to twice that later if nothing waits.
+ *   - after TXN_WOUND_US if an older transaction waits. The holder yields, unless it has all its locks. This is wound-wait:
+ *     there is no deadlock, and the oldest transaction always wins;
+ *   - after TXN_PATIENCE_US if anything waits. The lock is ended only if the coordinator does not respond, or has given it up;
+ *   - in the same way TXN_ORPHAN_US or up to twice that later if nothing waits.
+ *
+ * Each time is longer by what a lock takes at the measured round trips. Below FEATURE_TXN_LINKS nobody is asked, and the patience
+ * doubles each time the holder is aborted.
  *
  * All of this is soft state. Safety rests on the registers alone, so a hold may be outdated or missing.
  */
@@ -23,7 +27,7 @@ void hold_note(struct node_core *core, uint32_t bucket, struct slice key, const 
 /** OP, which has found the locked record REC, waits. It starts anew when the lock is gone, or ends at its deadline. */
 void hold_wait(struct node_core *core, struct op *op, const struct record *rec);
 
-/** The hook `held` (core/hooks.h): as hold_wait, if a lock is known that the write OP would meet. */
+/** The hook `held` (core/hooks.h): as hold_wait, if a lock is known that the write OP would meet. It may also answer an UNLOCK. */
 bool hold_wait_if_known(struct node_core *core, struct op *op);
 
 /** Ends OP as overloaded, and returns true, if its waiting could leave no room for the operations that it waits for. */

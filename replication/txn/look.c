@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/look.h"
 
+#include "base/mutant.h"
 #include "replication/txn/call.h"
 #include "replication/txn/hold.h"
 
@@ -8,12 +9,14 @@ struct look {
 	struct ilink link;
 	struct txn_call call;
 	uint64_t op_id;
+	struct blob *child; /* the holder's record, while its parent is read; else NULL */
 };
 
 static void look_free(struct node_core *core, struct look *look)
 {
 	txn_call_cancel(core, &look->call);
 	ilist_remove(&look->link);
+	blob_unref(look->child);
 	free(look);
 }
 
@@ -33,11 +36,16 @@ static bool has_forgotten(const struct node_core *core, const struct txn_record 
 	return record->state == TXN_FINISHED && txn_record_names(record, holder);
 }
 
-static void answer(struct node_core *core, struct op *op, struct slice value)
+/** VALUE is the holder's record, or the parent of CHILD if there is one. */
+static void answer(struct node_core *core, struct op *op, struct slice value, const struct blob *child)
 {
 	struct txn_name holder = intent_decode(op->best.rec.value).holder;
 	struct txn_record record = txn_record_decode(value);
-	struct record settled = txn_settle(&op->best.rec, op->bucket, blob_slice(op->key), value);
+	if (child && record.state != TXN_ABSENT) {
+		const struct txn_record linked = txn_record_decode(blob_slice(child));
+		record = txn_record_follow(&linked, &record);
+	}
+	struct record settled = txn_settle(&op->best.rec, op->bucket, blob_slice(op->key), &record);
 	/* Only a ballot may say that a value has expired. */
 	if (COVER_IF(has_forgotten(core, &record, &holder) || record_expired(&settled, core_clock(core)),
 		     look_waits)) {
@@ -56,19 +64,27 @@ static void on_record(struct node_core *core, struct txn_call *call, const struc
 {
 	struct look *look = container_of(call, struct look, call);
 	struct op *op = op_find(core, look->op_id);
-	look_free(core, look);
-	if (!op)
+	struct txn_record record = txn_record_decode(result->value);
+	if (op && !look->child && record.state == TXN_LINKED && !record.member && !MUTANT(txnshallow)) {
+		COVER(look_follows);
+		look->child = blob_new(result->value);
+		KV_ASSERT(look->child);
+		txn_call_get_record(core, call, record.parent.rid, op->deadline_us, on_record);
 		return;
-	if (!txn_call_succeeded(result)) {
+	}
+	struct blob *child = TAKE_PTR(look->child);
+	look_free(core, look);
+	if (op && !txn_call_succeeded(result)) {
 		op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false,
 			"a transaction has locked the key, and too few replicas of its record responded; see 'kvctl "
 			"status'");
 		op_free(core, op);
-	} else if (!op->best.rec.intent) {
+	} else if (op && !op->best.rec.intent) {
 		op_get_start(core, op); /* its replicas have changed */
-	} else {
-		answer(core, op, result->value);
+	} else if (op) {
+		answer(core, op, result->value, child);
 	}
+	blob_unref(child);
 }
 
 void look_start(struct node_core *core, struct op *op)

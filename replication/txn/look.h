@@ -2,7 +2,7 @@
 /**
  * A read that has found its key locked, and that may not miss a transaction which has committed.
  *
- * It reads the holder's record. If the holder has not committed by then, it had not when the lock was seen, so the old value was
+ * It reads the holder's record, and the parent of one that is linked. If the holder has not committed by then, it had not when the lock was seen, so the old value was
  * current at that moment. If it has, the record has the new value, which was current at the later of those two moments. The read
  * neither waits nor aborts anybody.
  *

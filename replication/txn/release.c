@@ -2,25 +2,34 @@
 #include "replication/txn/release.h"
 
 #include "base/mutant.h"
+#include "replication/txn/parts.h"
+#include "replication/txn/probe.h"
 
-struct release_key {
+/** A record, or a key. A record is finished by its own call once all that depend on it have succeeded. */
+struct item {
 	struct txn_call call;
 	struct release *release;
+	struct item *record; /* that it depends on; NULL for the transaction's own */
+	uint32_t pending;    /* of a record: its keys or parts */
+	bool finishes;       /* of a record: it has committed writes */
+	bool failed;         /* of a record: one of its keys or parts may still need it */
 };
 
 struct release {
 	struct ilink link;
 	struct txn_name name;
-	struct version dead;
-	bool finishes;
-	uint32_t count, added, pending;
-	struct release_key keys[];
+	struct txn_parts parts;
+	struct attempt_mark mark;
+	struct txn_window window;
+	uint32_t count;
+	struct item items[]; /* the transaction's record, its parts, the keys */
 };
 
 static void release_free(struct node_core *core, struct release *release)
 {
-	for (uint32_t i = 0; i < release->added; i++)
-		txn_call_cancel(core, &release->keys[i].call);
+	for (uint32_t i = 0; i < release->count; i++)
+		txn_call_cancel(core, &release->items[i].call);
+	attempt_mark_clear(core, &release->mark);
 	ilist_remove(&release->link);
 	free(release);
 }
@@ -32,36 +41,63 @@ void release_free_all(struct node_core *core)
 		release_free(core, container_of(link, struct release, link));
 }
 
-struct release *release_new(struct node_core *core, const struct txn_name *name, struct version dead,
-			    uint32_t count, bool finishes)
+static struct item *add_item(struct release *release, struct item *record)
 {
-	KV_ASSERT(count > 0);
-	struct release *release = xcalloc(1, sizeof *release + count * sizeof release->keys[0]);
-	release->name = *name;
-	release->dead = dead;
-	release->finishes = finishes;
-	release->count = release->pending = count;
+	struct item *item = &release->items[release->count++];
+	*item = (struct item){
+		.call = {.window = &release->window, .lenient = true}, .release = release, .record = record};
+	if (record)
+		record->pending++;
+	return item;
+}
+
+/** With the records, and room for KEY_COUNT keys. */
+static struct release *release_new(struct node_core *core, const struct txn_name *name, struct txn_parts parts,
+				   uint32_t key_count)
+{
+	KV_ASSERT(parts.count + key_count > 0);
+	struct release *release =
+		xmalloc(sizeof *release + (1 + parts.count + key_count) * sizeof release->items[0]);
+	*release = (struct release){.name = *name, .parts = parts};
+	txn_window_init(&release->window);
+	struct item *own = add_item(release, NULL);
+	for (uint32_t i = 0; i < parts.count; i++)
+		add_item(release, own);
 	ilist_push_back(&core->txns->releases, &release->link);
 	return release;
 }
 
-static void on_finished(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+static txn_call_fn on_record;
+
+static void item_done(struct node_core *core, struct item *item, bool succeeded)
 {
-	release_free(core, container_of(call, struct release_key, call)->release);
+	struct release *release = item->release;
+	for (struct item *record = item->record; record; record = record->record) {
+		KV_ASSERT(record->pending > 0);
+		record->failed |= !succeeded && !MUTANT(txnforget);
+		if (--record->pending > 0)
+			return;
+		succeeded = !record->failed;
+		if (succeeded && record->finishes) {
+			struct rewrite finish = {.kind = REWRITE_FINISH, .name = release->name};
+			if (record->record)
+				finish.name = txn_part_name(&release->name, release->parts,
+							    (uint32_t)(record - release->items - 1));
+			txn_call_record(core, &record->call, &finish, release_deadline_us(core), on_record);
+			return;
+		}
+	}
+	release_free(core, release);
+}
+
+static void on_record(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	item_done(core, container_of(call, struct item, call), txn_call_succeeded(result));
 }
 
 static void on_unlocked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
-	struct release *release = container_of(call, struct release_key, call)->release;
-	KV_ASSERT(release->added == release->count);
-	release->finishes &= release_succeeded(result) || MUTANT(txnforget);
-	if (--release->pending > 0)
-		return;
-	const struct rewrite finish = {.kind = REWRITE_FINISH, .name = release->name};
-	if (release->finishes)
-		txn_call_record(core, call, &finish, core->now.mono_us + TXN_HELP_US, on_finished);
-	else
-		release_free(core, release);
+	item_done(core, container_of(call, struct item, call), release_succeeded(result));
 }
 
 void release_call(struct node_core *core, struct txn_call *call, struct rewrite cmd, uint32_t bucket,
@@ -72,17 +108,24 @@ void release_call(struct node_core *core, struct txn_call *call, struct rewrite 
 		txn_write_append(&body, write);
 	cmd.kind = REWRITE_UNLOCK;
 	cmd.body = buf_slice(&body);
-	txn_call_key(core, call, bucket, key, &cmd, core->now.mono_us + TXN_HELP_US, done);
+	txn_call_key(core, call, bucket, key, &cmd, release_deadline_us(core), done);
 }
 
-void release_add(struct node_core *core, struct release *release, uint32_t bucket, struct blob *key,
-		 const struct txn_write *write)
+void release_attempt(struct node_core *core, const struct txn_name *name, struct version dead,
+		     const struct steps *steps, struct txn_parts parts, bool won)
 {
-	KV_ASSERT(release->added < release->count);
-	struct release_key *k = &release->keys[release->added++];
-	k->release = release;
-	release_call(core, &k->call, (struct rewrite){.name = release->name, .dead = release->dead}, bucket, key,
-		     write, on_unlocked);
+	struct release *release = release_new(core, name, parts, steps->key_count);
+	attempt_mark_set(core, &release->mark, name->attempt, /* yield= */ NULL);
+	for (const struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
+		struct item *record = &release->items[parts.count > 0 ? 1 + k->part : 0];
+		bool writes = won && k->now.written;
+		struct txn_write write = writes ? step_key_write(k) : (struct txn_write){0};
+		record->finishes |= writes;
+		release->items[0].finishes |= writes;
+		release_call(core, &add_item(release, record)->call,
+			     (struct rewrite){.name = parts_holder(parts, name, k), .dead = dead}, k->bucket,
+			     k->key, writes ? &write : NULL, on_unlocked);
+	}
 }
 
 void release_record(struct node_core *core, const struct txn_record *record)
@@ -92,12 +135,19 @@ void release_record(struct node_core *core, const struct txn_record *record)
 	uint32_t count = 0;
 	for (struct reader in = reader_of(record->writes); txn_write_take(&in, &write);)
 		count++;
-	if (count == 0)
+	if (count + record->parts.count == 0)
 		return;
-	struct release *release = release_new(core, &record->name, VERSION_NONE, count, /* finishes= */ true);
+	struct release *release = release_new(core, &record->name, record->parts, count);
+	release->items[0].finishes = true;
+	for (uint32_t i = 0; i < record->parts.count; i++) {
+		const struct rewrite open = {.kind = REWRITE_OPEN,
+					     .name = txn_part_name(&record->name, record->parts, i)};
+		txn_call_record(core, &release->items[1 + i].call, &open, release_deadline_us(core), on_record);
+	}
 	for (struct reader in = reader_of(record->writes); txn_write_take(&in, &write);) {
 		struct blob *key = blob_new(write.key);
-		release_add(core, release, write.bucket, key, &write);
+		release_call(core, &add_item(release, &release->items[0])->call,
+			     (struct rewrite){.name = record->name}, write.bucket, key, &write, on_unlocked);
 		blob_unref(key);
 	}
 }

@@ -1,34 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Unlocks the keys of an attempt that is over, in the background, and then finishes its record.
+ * Unlocks the keys of an attempt that is over, in the background, and then finishes its records: first the parts, then their parent.
  *
- * A release frees itself. It gives up after TXN_HELP_US, because the replicas that hold a lock or an unfinished record try again
- * (hold.h).
+ * A release frees itself. Each of its requests gives up after a while, because the replicas that hold a lock or an unfinished record
+ * try again (hold.h).
  */
 #ifndef KV_REPLICATION_TXN_RELEASE_H
 #define KV_REPLICATION_TXN_RELEASE_H
 
 #include "replication/txn/call.h"
+#include "replication/txn/steps.h"
 
-struct release;
+/** Releases the keys of STEPS, which the attempt NAME of this core has locked. WON: it is the decision. DEAD is as in struct rewrite. */
+void release_attempt(struct node_core *core, const struct txn_name *name, struct version dead,
+		     const struct steps *steps, struct txn_parts parts, bool won);
 
-/**
- * The caller adds exactly COUNT keys, at least one, within the same step. DEAD is as in struct rewrite. With FINISHES, the attempt
- * has committed, and the keys include all that it writes.
- */
-struct release *release_new(struct node_core *core, const struct txn_name *name, struct version dead,
-			    uint32_t count, bool finishes);
-
-/** WRITE is what the attempt has committed to the key, or NULL. */
-void release_add(struct node_core *core, struct release *release, uint32_t bucket, struct blob *key,
-		 const struct txn_write *write);
-
-/** Releases the keys that RECORD, which is TXN_DECIDED, writes. */
+/** Releases the keys that RECORD, which is TXN_DECIDED, writes. If it has parts, it resolves those, which then do the same. */
 void release_record(struct node_core *core, const struct txn_record *record);
 
-/** Has CALL unlock one key. */
+/** Has CALL unlock one key. WRITE is what the attempt has committed to it, or NULL. */
 void release_call(struct node_core *core, struct txn_call *call, struct rewrite cmd, uint32_t bucket,
 		  struct blob *key, const struct txn_write *write, txn_call_fn *done);
+
+/** The deadline of a request that cleans up. */
+static inline usec_t release_deadline_us(const struct node_core *core)
+{
+	return core->now.mono_us + TXN_HELP_US + 2 * txns_lock_us(core);
+}
 
 /** True if the key is unlocked, or its bucket was dropped. */
 static inline bool release_succeeded(const struct msg_result *result)

@@ -2,19 +2,7 @@
 #include "replication/txn/steps.h"
 
 #include "replication/bucket/policy.h"
-
-static struct step_key *key_of(struct steps *steps, const struct txn_step *s)
-{
-	struct step_key *k = steps->keys, *end = steps->keys + steps->key_count;
-	while (k != end && (k->bucket != s->bucket || !slice_equal(blob_slice(k->key), s->key)))
-		k++;
-	if (k == end) {
-		KV_ASSERT(steps->key_count < TXN_KEYS_MAX);
-		steps->key_count++;
-		*k = (struct step_key){.bucket = s->bucket, .key = blob_new(s->key)};
-	}
-	return k;
-}
+#include "replication/txn/txns.h"
 
 static bool uses_value(const struct txn_step *s)
 {
@@ -25,17 +13,26 @@ static bool uses_value(const struct txn_step *s)
 
 void steps_init(struct steps *steps, const struct msg_txn *txn)
 {
+	uint32_t *key_of = xcalloc(txn->count, sizeof *key_of), key_count = txn_count_keys(txn, key_of);
+	KV_ASSERT(key_count > 0 && key_count <= TXN_KEYS_MAX);
 	*steps = (struct steps){.count = txn->count,
+				.key_count = key_count,
 				.items = xcalloc(txn->count, sizeof *steps->items),
-				.keys = xcalloc(MIN(txn->count, TXN_KEYS_MAX), sizeof *steps->keys)};
+				.keys = xcalloc(key_count, sizeof *steps->keys)};
 	for (uint32_t i = 0; i < txn->count; i++) {
 		const struct txn_step *s = &txn->steps[i];
 		struct step *step = &steps->items[i];
-		*step = (struct step){.fields = *s, .value = blob_new(s->value), .key = key_of(steps, s)};
+		*step = (struct step){.fields = *s, .value = blob_new(s->value), .key = &steps->keys[key_of[i]]};
+		if (!step->key->key)
+			*step->key = (struct step_key){.bucket = s->bucket,
+						       .key = blob_new(s->key),
+						       .hash = hash64_seeded(s->key, s->bucket)};
 		KV_ASSERT(step->value && step->key->key);
 		step->fields.key = step->fields.value = slice_of(NULL, 0);
 		step->key->wants_value |= uses_value(s) || (i + 1 < txn->count && s[1].copies);
+		step->key->size += (uint32_t)(s->key.size + s->value.size);
 	}
+	free(key_of);
 }
 
 void steps_release(struct steps *steps)
@@ -49,6 +46,51 @@ void steps_release(struct steps *steps)
 	free(steps->items);
 	free(steps->keys);
 	*steps = (struct steps){0};
+}
+
+struct step_key *steps_find(const struct steps *steps, const struct step_key *like)
+{
+	for (struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
+		if (k->hash == like->hash && k->bucket == like->bucket &&
+		    slice_equal(blob_slice(k->key), blob_slice(like->key)))
+			return k;
+	}
+	return NULL;
+}
+
+const char steps_found_too_large_text[] = "the values that a transaction looks at may have at most 16 MiB together";
+
+bool steps_take(struct node_core *core, struct steps *steps, struct step_key *key, struct key_value found,
+		struct slice value)
+{
+	KV_ASSERT(!key->now.value && !found.value);
+	key->now = found;
+	if (!found.exists || !key->wants_value)
+		return true;
+	key->now.value = steps->found_size + value.size <= TXN_FOUND_MAX ? blob_new(value) : NULL;
+	steps->found_size += blob_slice(key->now.value).size;
+	core->txns->bytes += blob_slice(key->now.value).size;
+	return key->now.value != NULL;
+}
+
+void steps_forget_key(struct node_core *core, struct steps *steps, struct step_key *key)
+{
+	size_t size = blob_slice(key->now.value).size;
+	KV_ASSERT(!key->now.written && size <= steps->found_size);
+	blob_unref(key->now.value);
+	key->now = (struct key_value){0};
+	core->txns->bytes -= size;
+	steps->found_size -= size;
+}
+
+void steps_forget(struct node_core *core, struct steps *steps)
+{
+	for (uint32_t i = 0; i < steps->key_count; i++) {
+		blob_unref(steps->keys[i].now.value);
+		steps->keys[i].now = (struct key_value){0};
+	}
+	core->txns->bytes -= steps->found_size;
+	steps->found_size = 0;
 }
 
 /** The single UPDATE that STEP stands for. A check or a read is a delete whose effect is ignored. */
@@ -152,6 +194,7 @@ struct run {
 	struct key_value before; /* what the step before found; holds a reference */
 	bool refused;            /* that step was refused or skipped */
 	size_t made;             /* bytes of the values that steps have made */
+	size_t written;          /* bytes of the values that the keys would get */
 	size_t returned;         /* bytes of the values in the results */
 };
 
@@ -181,9 +224,12 @@ static struct response run_step(const struct node_core *core, struct step *step,
 				result.version = (struct version){0};
 		}
 		response_add_result(run->results, &result);
-		if (!run->refused && step->fields.kind == STEP_UPDATE)
+		if (!run->refused && step->fields.kind == STEP_UPDATE) {
 			write_key(&step->key->now, &c, step->fields.copies ? run->before.value : c.value,
 				  step->fields.fence);
+			run->written += blob_slice(step->key->now.value).size -
+					(found.written ? blob_slice(found.value).size : 0);
+		}
 		run->made += blob_slice(c.value).size;
 		blob_unref(c.value);
 	}
@@ -192,24 +238,17 @@ static struct response run_step(const struct node_core *core, struct step *step,
 	return response;
 }
 
-static size_t written_size(const struct steps *steps)
-{
-	size_t size = 0;
-	for (uint32_t i = 0; i < steps->key_count; i++)
-		size += steps->keys[i].now.written ? blob_slice(steps->keys[i].now.value).size : 0;
-	return size;
-}
-
 /** The limit that the steps so far have passed, or NULL. */
-static const char *excess(const struct steps *steps, const struct run *run)
+static const char *excess(const struct node_core *core, const struct run *run)
 {
 	if (run->returned > TXN_SIZE_MAX)
-		return "a transaction may return at most 4 MiB of values; read fewer keys";
+		return "a transaction may return at most 16 MiB of values; read fewer keys";
 	if (run->made > TXN_MADE_MAX)
 		return "the steps of a transaction may make at most 64 MiB of values in all; combine those on one key";
-	return written_size(steps) > TXN_SIZE_MAX
-		       ? "the values that a transaction writes may have at most 4 MiB together"
-		       : NULL;
+	if (run->written > TXN_LEVEL_3_SIZE_MAX && !txns_can_link(core))
+		return "a transaction may write at most 4 MiB until 'kvctl upgrade finalize' has raised the feature level to 4";
+	return run->written > TXN_SIZE_MAX ? "the values that a transaction writes may have at most 16 MiB together"
+					   : NULL;
 }
 
 struct response steps_run(const struct node_core *core, struct steps *steps, struct buf *results)
@@ -221,7 +260,7 @@ struct response steps_run(const struct node_core *core, struct steps *steps, str
 	buf_clear(results);
 	while (done < steps->count && response.status == KV_OK && !too_large) {
 		response = run_step(core, &steps->items[done++], &run);
-		too_large = response.status == KV_OK ? excess(steps, &run) : NULL;
+		too_large = response.status == KV_OK ? excess(core, &run) : NULL;
 	}
 	blob_unref(run.before.value);
 	if (too_large) {

@@ -23,7 +23,10 @@ struct key_value {
 struct step_key {
 	uint32_t bucket;
 	struct blob *key;
+	uint64_t hash; /* of both */
 	bool wants_value;
+	uint32_t size; /* bytes of its steps */
+	uint32_t part; /* parts.h */
 	struct key_value now;
 	uint32_t
 		found_bytes; /* what it counted in its bucket when it was locked; for buckets with a quota (claim.h) */
@@ -40,11 +43,24 @@ struct steps {
 	uint32_t count, key_count;
 	struct step *items;
 	struct step_key *keys;
+	size_t found_size; /* of the values that the keys were found to hold; it counts in txns->bytes */
 };
 
 /** Copies TXN, which has passed msg_txn_check. */
 void steps_init(struct steps *steps, const struct msg_txn *txn);
 void steps_release(struct steps *steps);
+
+/** The key of STEPS that equals LIKE, or NULL. For a few keys only. */
+struct step_key *steps_find(const struct steps *steps, const struct step_key *like);
+
+/** KEY, which holds nothing so far, holds FOUND and VALUE. False if the values would be too large together. */
+MUST_USE bool steps_take(struct node_core *core, struct steps *steps, struct step_key *key, struct key_value found,
+			 struct slice value);
+extern const char steps_found_too_large_text[];
+
+/** Undoes steps_take, for KEY before the steps have run, or for all keys. */
+void steps_forget_key(struct node_core *core, struct steps *steps, struct step_key *key);
+void steps_forget(struct node_core *core, struct steps *steps);
 
 /** Runs the steps on the keys' values. The response points into RESULTS. Unless it says KV_OK, no key counts as written. */
 struct response steps_run(const struct node_core *core, struct steps *steps, struct buf *results);

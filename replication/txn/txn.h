@@ -1,25 +1,76 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The coordinator of a transaction. Any core can be one, and a retry may run on another at the same time.
+ * A client's transaction at its coordinator. Any core can be one, and a retry may run on another at the same time.
  *
- * An attempt locks all keys at once, which also returns their values. It runs the steps on these, and proposes the response and
- * the writes to the transaction's record. That succeeds only if nobody has aborted the attempt, which proves that it still holds
- * every lock. The client gets its response then, and the keys are rewritten afterwards (release.h). An aborted attempt is followed
- * by another of the same age, which takes over the locks that are left.
- *
- * A transaction that only reads first reads all keys twice. If nothing has changed, they all held these values in between, and
- * nothing is locked or stored. Otherwise it locks them, or, where a bucket is not confirmed yet, reads on until two rounds agree.
+ * One that only reads begins without locks (snapshot.h). Any other waits until this core has committed the ones before it on its keys
+ * (line.h), and is then locked and decided, alone or in a group (commit.h). A retry first looks for a decision in its record.
  *
  * TXN_OUTCOME proposes a cancellation to the record, and reports whichever decision stands.
  */
 #ifndef KV_REPLICATION_TXN_TXN_H
 #define KV_REPLICATION_TXN_TXN_H
 
-#include "replication/core/core.h"
+#include "replication/txn/call.h"
+#include "replication/txn/steps.h"
 
 /** TXN or TXN_OUTCOME from CLIENT, which txn_admit has let in. It is answered exactly once. */
 void txn_start(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us);
 
 void txn_free_all(struct node_core *core);
+
+/* The rest is for the files of this folder. */
+
+struct txn {
+	struct ilink link;
+	uint64_t client;
+	uint16_t opcode;
+	usec_t deadline_us;
+	bool writes;
+	bool retry;     /* another coordinator may have it too */
+	bool anonymous; /* its request ID was made here, so nobody can ask for it again */
+	struct steps steps;
+	size_t size; /* of the request; it counts in txns->bytes */
+
+	struct txn_name name; /* without an attempt */
+	struct version dead;  /* its record rules out the attempts up to this one */
+	hlc_t bound;          /* the highest of its buckets */
+	bool unconfirmed;     /* one of its buckets is, so it cannot lock */
+	struct response response;
+	struct buf results; /* of the response */
+
+	struct txn_call record;
+	struct snapshot *snapshot; /* while it reads without locks */
+	struct ilink queue_link;   /* in a line, or among the members of a commit */
+	struct commit *commit;     /* of which it is a member */
+	struct timer deadline;     /* in a line or a group */
+	bool linking;              /* its record is being linked to its group */
+};
+
+static inline struct txn *txn_of_queue(struct ilink *link)
+{
+	return link ? container_of(link, struct txn, queue_link) : NULL;
+}
+
+/** A request ID that belongs to this node. */
+struct request_id txn_private_id(struct node_core *core);
+
+/** Appends what a record keeps of TXN's response for retries. */
+void txn_append_response(struct node_core *core, const struct txn *txn, struct buf *out);
+
+/* Each of these answers and frees TXN, which is in no line and no commit. */
+
+void txn_answer(struct node_core *core, struct txn *txn, const struct response *response);
+
+/** RECORD is decided, by an earlier try or a cancellation. */
+void txn_answer_as_decided(struct node_core *core, struct txn *txn, const struct txn_record *record);
+
+/** Nothing was proposed for it here. */
+void txn_give_up(struct node_core *core, struct txn *txn, enum kv_status status, struct slice text);
+
+/** Something was, and the call for that has failed with STATUS and TEXT. */
+void txn_give_up_in_doubt(struct node_core *core, struct txn *txn, enum kv_status status, struct slice text);
+
+/** Its record has expired, so that cannot tell what became of earlier tries, and it cannot commit. */
+void txn_end_too_old(struct node_core *core, struct txn *txn);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/txns.h"
 
+#include "replication/txn/commit.h"
 #include "replication/txn/hold.h"
 #include "replication/txn/look.h"
 #include "replication/txn/release.h"
@@ -9,6 +10,7 @@
 void txns_init(struct node_core *core)
 {
 	ilist_init(&core->txns->running);
+	ilist_init(&core->txns->commits);
 	ilist_init(&core->txns->releases);
 	ilist_init(&core->txns->looks);
 }
@@ -16,12 +18,16 @@ void txns_init(struct node_core *core)
 void txns_release(struct node_core *core)
 {
 	struct txns *all = core->txns;
+	commit_free_all(core);
 	txn_free_all(core);
 	release_free_all(core);
 	look_free_all(core);
 	hold_free_all(core);
-	KV_ASSERT(all->bytes == 0);
+	KV_ASSERT(all->bytes == 0 && all->attempts.count == 0 && all->busy.count == 0);
+	hmap_release(&all->attempts);
+	hmap_release(&all->busy);
 	hmap_release(&all->holds);
+	free(all->contended_us);
 	buf_release(&all->woken);
 	blob_unref(all->search.cursor);
 }

@@ -3,7 +3,11 @@
  * Transactions: two-phase locking with one decisive write, as a layer above the register
  * (docs/internals/consistency.md).
  *
- *   txn.h       coordinates one transaction; admit.h checks its request, steps.h computes it, response.h stores its result
+ *   txn.h       a client's request; admit.h checks it, steps.h computes it, response.h stores its result
+ *   snapshot.h  reads its keys without locks, if it only reads
+ *   line.h      makes groups of the requests that wait for the same keys on this core
+ *   commit.h    locks the keys of a request or a group, and decides it; group.h runs a group, parts.h splits a large one
+ *   probe.h     asks the coordinator of a lock whether it is still at work
  *   release.h   unlocks the keys once an attempt is over
  *   hold.h      queues the operations that meet a lock, and ends locks that are in the way or forgotten
  *   search.h    finds forgotten locks after a restart
@@ -16,6 +20,7 @@
 #define KV_REPLICATION_TXNS_H
 
 #include "replication/core/core.h"
+#include "replication/peers/detector.h"
 
 struct txn_search {
 	uint32_t passed; /* partitions of this core */
@@ -24,16 +29,30 @@ struct txn_search {
 };
 
 struct txns {
-	struct hmap holds; /* of struct hold, by bucket and key */
-	struct buf woken;  /* IDs of operations that have stopped waiting for a lock, in the order they go on */
-	struct ilist running, releases, looks;
+	struct hmap holds;    /* of struct hold, by bucket and key */
+	struct buf woken;     /* IDs of operations that have stopped waiting for a lock, in the order they go on */
+	struct hmap attempts; /* of struct attempt_mark: those that this core works on */
+	struct hmap busy;     /* of struct busy_key: the keys of its commits, by their hash */
+	struct ilist running, commits, releases, looks;
 	uint32_t count; /* of running */
 	uint64_t bytes; /* of the values that they and the releases keep */
 	struct txn_search search;
+	usec_t *contended_us; /* TXN_CONTENDED_KEYS of them, by a hash of the key: until when (call.h); NULL: none yet */
 };
 
 void txns_init(struct node_core *core);
 void txns_release(struct node_core *core);
+
+static inline bool txns_can_link(const struct node_core *core)
+{
+	return core->map->desc.feature_level >= FEATURE_TXN_LINKS;
+}
+
+/** What distance adds to the time that a request for a free lock takes. */
+static inline usec_t txns_lock_us(const struct node_core *core)
+{
+	return TXN_LOCK_TRIPS * core->detector->farthest_us;
+}
 
 /** The hook of that name (core/hooks.h). */
 void txns_locked(struct node_core *core, struct op *op, const struct record *rec);

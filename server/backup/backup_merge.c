@@ -230,13 +230,20 @@ static enum kv_status take_best(struct backup_source *sources, size_t count, con
 	KV_ASSERT(parsed); /* it was before */
 	if (txn_record_is(key.bucket, key.key))
 		return KV_OK;
-	CLEANUP(buf_release) struct buf decision = BUF_INIT;
+	CLEANUP(buf_release) struct buf own = BUF_INIT;
+	CLEANUP(buf_release) struct buf parents = BUF_INIT;
 	if (record.intent) {
 		enum kv_status status =
-			read_transaction(sources, count, intent_decode(record.value).holder.rid, &decision, err);
+			read_transaction(sources, count, intent_decode(record.value).holder.rid, &own, err);
+		struct txn_record decision = txn_record_decode(buf_slice(&own));
+		if (status == KV_OK && decision.state == TXN_LINKED) {
+			status = read_transaction(sources, count, decision.parent.rid, &parents, err);
+			const struct txn_record parent = txn_record_decode(buf_slice(&parents));
+			decision = txn_record_follow(&decision, &parent);
+		}
 		if (status != KV_OK)
 			return status;
-		record = txn_settle(&best->record, key.bucket, key.key, buf_slice(&decision));
+		record = txn_settle(&best->record, key.bucket, key.key, &decision);
 	}
 	bool expires = record.expires_ms != 0;
 	uint64_t at_ms =

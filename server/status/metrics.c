@@ -120,6 +120,8 @@ static const struct metric metrics[] = {
 	COUNTER("kvd_txn_total", CORE(txn_started), "Transactions coordinated by this node"),
 	COUNTER("kvd_txn_committed_total", CORE(txn_committed), "Transactions that committed writes"),
 	COUNTER("kvd_txn_given_up_total", CORE(txn_given_up), "Transactions that ended in an error or in doubt"),
+	COUNTER("kvd_txn_grouped_total", CORE(txn_grouped),
+		"Transactions that shared their locks and their commit with others"),
 	COUNTER("kvd_txn_restarts_total", CORE(txn_restarts),
 		"Attempts of transactions that were aborted and repeated"),
 	COUNTER("kvd_txn_helped_total", CORE(txn_helped),

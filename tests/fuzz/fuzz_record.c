@@ -35,7 +35,12 @@ static void check_round_trip(const struct record *r)
 
 static void check_transaction(const struct record *r)
 {
-	struct record settled = txn_settle(r, 0, slice_str("k"), record_committed(r).value);
+	struct txn_record decision = txn_record_decode(record_committed(r).value);
+	if (decision.state == TXN_LINKED) {
+		const struct txn_record parent = txn_record_decode(decision.response);
+		decision = txn_record_follow(&decision, &parent);
+	}
+	struct record settled = txn_settle(r, 0, slice_str("k"), &decision);
 	KV_ASSERT(!settled.intent);
 	struct rewrite cmd;
 	if (!rewrite_decode(settled.value, &cmd))

@@ -102,7 +102,8 @@ class Model : public Explorer<State>
 	bool store(State &s, int index, int a, Stage stage) const
 	{
 		Record &r = s.records[index];
-		bool taken = r.stage != OPEN && !(r.stage == LINKED && a == RETRY && mutant == "overwrite");
+		bool renews = a == RETRY ? mutant == "overwrite" : r.attempt < a;
+		bool taken = r.stage != OPEN && !(r.stage == LINKED && renews);
 		if (taken || (r.stage == OPEN && r.attempt >= a))
 			return false;
 		r = Record{stage, uint8_t(a), {}};

@@ -26,9 +26,9 @@ extern "C" {
 
 #pragma GCC visibility push(default)
 
-#define KV_TXN_KEYS_MAX  100 /* distinct keys */
-#define KV_TXN_STEPS_MAX 1000
-#define KV_TXN_SIZE_MAX  (4u << 20) /* bytes of the keys and values of all steps */
+#define KV_TXN_KEYS_MAX  10000 /* distinct keys */
+#define KV_TXN_STEPS_MAX 20000
+#define KV_TXN_SIZE_MAX  (16u << 20) /* bytes of the keys and values of all steps */
 
 /** A list of steps. One thread may change it at a time. Committing does not change it. */
 struct kv_txn;

@@ -87,7 +87,8 @@ static bool update_misses_witness(const struct node_core *core, const struct op 
 
 void update_again(struct node_core *core, struct op *op)
 {
-	bool hopeless = !op_reaches_majority(core, op) || op->paxos.attempt_count == ATTEMPTS_MAX;
+	bool hopeless = !op_reaches_majority(core, op) || op->paxos.attempt_count == ATTEMPTS_MAX ||
+			(op->paxos.defers && op->rejected);
 	bool undecidable = op->paxos.unknowable && !update_misses_witness(core, op);
 	core->stats.ballot_retries++;
 	if (op->rejected)

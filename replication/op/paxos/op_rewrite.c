@@ -92,7 +92,8 @@ void op_rewrite_answer(struct node_core *core, struct op *op)
 		struct txn_record record = txn_record_decode(rec->value);
 		if (record.state == TXN_ABSENT || version_at_most(rec->ver, op->drop_max))
 			m->result.status = KV_NOT_FOUND;
-		else if (cmd.kind != REWRITE_DECIDE || !txn_record_names(&record, &cmd.name))
+		else if (cmd.kind != REWRITE_DECIDE ||
+			 !(txn_record_names(&record, &cmd.name) || txn_record_links(&record, &cmd.name)))
 			m->result.value = rec->value;
 	}
 	op_answer(core, op, m);

@@ -30,6 +30,7 @@ struct paxos_state {
 	/* the present ballot */
 	struct version ballot;
 	enum accept_kind accept_kind;
+	bool defers; /* REWRITE: it ends at the first sign of a rival, to meet it at the preferred coordinator */
 	bool values_wanted; /* the next PREPARE asks for values */
 	bool promised;      /* a quorum has promised at least once */
 	struct blob *made;  /* owned: the new value */

@@ -26,7 +26,8 @@ uint32_t net_send(struct net *net, uint32_t from, uint32_t to, bool may_repeat, 
 		return 0;
 	uint32_t copies = may_repeat && rng_chance(net->rng, net->repeat_ppm) ? 2 : 1;
 	for (uint32_t i = 0; i < copies; i++)
-		ret_delays_us[i] = (net->base_us + exponential_us(net->rng, net->tail_us)) * link->slowness;
+		ret_delays_us[i] = (net->base_us + exponential_us(net->rng, net->tail_us)) * link->slowness +
+				   link->distance_us;
 	return copies;
 }
 

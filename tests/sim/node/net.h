@@ -14,8 +14,9 @@
 #define NET_ENDS_MAX 128u
 
 struct net_link {
-	uint32_t cuts;     /* partitions that separate the ends now */
-	uint32_t slowness; /* delays are multiplied by this; 1 is normal */
+	uint32_t cuts;      /* partitions that separate the ends now */
+	uint32_t slowness;  /* delays are multiplied by this; 1 is normal */
+	usec_t distance_us; /* and then made longer by this */
 };
 
 struct net {

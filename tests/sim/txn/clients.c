@@ -8,8 +8,8 @@
 #define PATIENCE_US (200 * USEC_PER_MSEC) /* beyond the deadline */
 
 enum {
-	CALM_DEADLINE_MS = 3000,
-	CONTEND_COMMITS = 3,
+	CALM_DEADLINE_MS = 10000,
+	CONTEND_COMMITS = 4,
 	LOST_PCT = 5, /* of successes: the response counts as lost */
 	WATCHER_MOVES_PCT = 3,
 	RID_CLIENT = 7000,
@@ -126,6 +126,8 @@ static bool has_more(const struct sim_txn_clients *all)
 	case SIM_TXN_CATCH_UP:
 		return all->count < all->sim->options.client_count &&
 		       !sim_txn_watcher_is_current(&all->watcher, &all->history);
+	case SIM_TXN_ALONE:
+		return all->clients[0].commits < CONTEND_COMMITS;
 	case SIM_TXN_CONTEND:
 		break;
 	}
@@ -142,7 +144,7 @@ static void next_request(struct sim_txn_clients *all, struct sim_txn_client *c)
 		return;
 	if (all->phase == SIM_TXN_WORK)
 		next_work(all, c);
-	else if (all->phase == SIM_TXN_CONTEND)
+	else if (all->phase == SIM_TXN_CONTEND || (c->index == 0 && all->phase == SIM_TXN_ALONE))
 		begin(all, c, serial_plan_transfer(&all->plan, h, c->index), /* asking= */ false);
 	else if (c->index == 0 && all->phase == SIM_TXN_OUTCOMES)
 		begin(all, c, next_open(all), /* asking= */ true);

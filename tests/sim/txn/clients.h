@@ -17,7 +17,8 @@
 enum sim_txn_phase {
 	SIM_TXN_WORK,     /* the mix of verify/serial_plan.h */
 	SIM_TXN_OUTCOMES, /* client 0 asks about everything that is in doubt */
-	SIM_TXN_CONTEND,  /* all transfer without a pause, until each has committed a few times */
+	SIM_TXN_ALONE,    /* client 0 transfers without a pause, until it has committed a few times */
+	SIM_TXN_CONTEND,  /* all do so */
 	SIM_TXN_CLOSE,    /* client 0 reads every key */
 	SIM_TXN_CATCH_UP, /* the watcher receives what was read */
 };

@@ -13,6 +13,7 @@
 #define WORK_MAX_US  (600 * USEC_PER_SEC)
 #define CLEAN_MAX_US (120 * USEC_PER_SEC)
 #define CALM_MAX_US  (30 * USEC_PER_SEC)
+#define MEASURE_US   (3 * USEC_PER_SEC) /* until the nodes have measured a new distance */
 
 enum { CLIENTS_MIN = 4, OPS_MOST = 200 };
 
@@ -106,6 +107,44 @@ static bool passes(struct sim_txn_clients *all, enum sim_txn_phase phase, usec_t
 			    last->index, last->txn);
 }
 
+static void set_distance(struct sim *sim, usec_t one_way_us)
+{
+	for (uint32_t from = 0; from < sim->options.node_count; from++)
+		for (uint32_t to = 0; to < sim->options.node_count; to++)
+			sim->net.links[from][to].distance_us = from != to ? one_way_us : 0;
+	sim_until(sim, NULL, MEASURE_US);
+}
+
+/** Virtual time for each commit in PHASE; 0 if it fails. */
+static usec_t commit_us(struct sim_txn_clients *all, enum sim_txn_phase phase)
+{
+	usec_t began_us = all->sim->now_us;
+	uint32_t commits = 0;
+	if (!passes(all, phase, 2 * CALM_MAX_US, "a client starves"))
+		return 0;
+	for (uint32_t i = 0; i < all->count; i++)
+		commits += all->clients[i].commits;
+	return (all->sim->now_us - began_us) / commits + 1;
+}
+
+/** Clients that want the same keys must together reach half the rate of one, however far apart the nodes are. */
+static bool queues(struct sim_txn_clients *all)
+{
+	struct sim *sim = all->sim;
+	usec_t one_way_us = rng_between(&sim->rng, 20, 60) * USEC_PER_MSEC;
+	set_distance(sim, one_way_us);
+	usec_t alone_us = commit_us(all, SIM_TXN_ALONE);
+	usec_t together_us = alone_us ? commit_us(all, SIM_TXN_CONTEND) : 0;
+	set_distance(sim, 0);
+	if (together_us <= 2 * alone_us)
+		return together_us > 0;
+	return verdict_fail(
+		&sim->verdict, "liveness", UINT32_MAX,
+		"with nodes %u ms apart, one client commits every %u ms, and %u together only every %u ms",
+		(uint32_t)(one_way_us / USEC_PER_MSEC), (uint32_t)(alone_us / USEC_PER_MSEC), all->count,
+		(uint32_t)(together_us / USEC_PER_MSEC));
+}
+
 static bool works_and_recovers(struct sim_txn_clients *all)
 {
 	struct sim *sim = all->sim;
@@ -114,8 +153,7 @@ static bool works_and_recovers(struct sim_txn_clients *all)
 	faults_start(sim);
 	return passes(all, SIM_TXN_WORK, WORK_MAX_US, "the clients do not finish") &&
 	       check_serial(&all->history, &sim->verdict) && sim_finish(sim) && cleans_up(sim) &&
-	       passes(all, SIM_TXN_OUTCOMES, CALM_MAX_US, "a transaction gets no outcome") &&
-	       passes(all, SIM_TXN_CONTEND, CALM_MAX_US, "a client starves") &&
+	       passes(all, SIM_TXN_OUTCOMES, CALM_MAX_US, "a transaction gets no outcome") && queues(all) &&
 	       passes(all, SIM_TXN_CLOSE, CALM_MAX_US, "the closing reads fail") &&
 	       passes(all, SIM_TXN_CATCH_UP, CALM_MAX_US, "the watcher never gets the final state") &&
 	       check_serial(&all->history, &sim->verdict) && cleans_up(sim);

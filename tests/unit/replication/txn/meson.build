@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 kv_tests += {'name': 'core_txn', 'suite': get_option('mutants') ? 'mutants' : 'unit',
-  'sources': files('test_txn.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+  'sources': files('test_txn.c', 'bank.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
 kv_tests += {'name': 'core_new_bucket', 'suite': get_option('mutants') ? 'mutants' : 'unit',
   'sources': files('test_new_bucket.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}
+kv_tests += {'name': 'core_commit', 'suite': get_option('mutants') ? 'mutants' : 'unit',
+  'sources': files('test_commit.c', 'bank.c', '../core_cluster.c'), 'deps': [replication_dep, proto_dep, cmocka_dep]}

@@ -1,121 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * Transactions on whole cores: their cost, their limits, and what each way of dying leaves behind. Node 0 is the preferred
- * coordinator of every key.
- */
+/* Transactions on whole cores, at the feature level of release 0.2.0: their cost, and what each way of dying leaves behind. */
 #include "tests/support/test.h"
 
 #include "base/mutant.h"
-#include "replication/model/catalog_rules.h"
 #include "replication/model/rewrite.h"
-#include "tests/unit/replication/core_cluster.h"
-
-#define STEPS(...)                                                                                                 \
-	((struct msg_txn){.count = ARRAY_SIZE(((struct txn_step[]){__VA_ARGS__})),                                 \
-			  .steps = (struct txn_step[]){__VA_ARGS__}})
-
-/** The results of the last response, as "status:value " for each step, with at most 16 bytes of a value. */
-static char results[256];
-static uint32_t successes;
-
-static void note(const struct cluster *c)
-{
-	size_t at = 0;
-	results[0] = '\0';
-	successes += c->result.status == KV_OK;
-	for (uint32_t i = 0; i < c->result.txn.count && at < sizeof results - 32; i++) {
-		const struct step_result *r = &c->result.txn.results[i];
-		const char *status = r->skipped                  ? "skipped"
-				     : r->status == KV_OK        ? "ok"
-				     : r->status == KV_NOT_FOUND ? "absent"
-								 : "refused";
-		int size = (int)MIN(r->value.size, (size_t)16);
-		at += (size_t)snprintf(results + at, sizeof results - at, "%s:%.*s ", status, size,
-				       size > 0 ? (const char *)r->value.data : "");
-	}
-}
-
-/** Gives node I a catalog in which bucket 0 requires strong writes, and is confirmed with BOUND. */
-static void give_catalog(struct cluster *c, node_id i, hlc_t bound)
-{
-	const struct catalog_change create = {
-		.kind = CATALOG_BUCKET_CREATE, .name = slice_str("bank"), .policy.strong_writes = true};
-	const struct catalog *created = catalog_apply(catalog_empty(), &create, 1);
-	assert_non_null(created);
-	const struct catalog *catalog =
-		catalog_apply(created, &(struct catalog_change){.kind = CATALOG_CONFIRM, .bound = bound}, 2);
-	assert_non_null(catalog);
-	catalog_unref(created);
-	step(c, i, &(struct node_event){.kind = EV_CATALOG, .catalog = catalog});
-	catalog_unref(catalog);
-}
-
-static void start(struct cluster *c, node_id i)
-{
-	start_node(c, i, &c->map);
-	give_catalog(c, i, /* bound= */ 1);
-}
-
-static struct txn_step put(const char *key, const char *value)
-{
-	return (struct txn_step){
-		.kind = STEP_UPDATE, .key = slice_str(key), .value = slice_str(value), .update.action = UPDATE_SET};
-}
-
-static struct txn_step add(const char *key, int64_t delta)
-{
-	return (struct txn_step){
-		.kind = STEP_UPDATE, .key = slice_str(key), .delta = delta, .update.action = UPDATE_INCR};
-}
-
-static struct txn_step get(const char *key) { return (struct txn_step){.kind = STEP_READ, .key = slice_str(key)}; }
-
-static struct msg_request request(const struct cluster *c, struct msg_txn txn)
-{
-	static uint64_t clients;
-	return (struct msg_request){
-		.rid = {.client = ++clients, .seq = 1}, .t0 = clock_of(c, 0), .deadline_ms = 1500, .txn = txn};
-}
-
-static enum kv_status transact(struct cluster *c, node_id i, struct msg_txn txn)
-{
-	return call(c, i, OP_TXN, "", NULL, request(c, txn));
-}
-
-static enum msg_outcome outcome_of(struct cluster *c, struct msg_request r)
-{
-	r.txn = (struct msg_txn){0};
-	assert_int_equal(call(c, 1, OP_TXN_OUTCOME, "", NULL, r), KV_OK);
-	return c->result.outcome;
-}
-
-/** Keys a and b hold 10 each. */
-static struct cluster *bank(void)
-{
-	struct cluster *c = cluster_make(3);
-	c->map.feature_level = FEATURE_TXN;
-	c->map.catalog_version = 2;
-	c->features = (1u << FEATURE_TXN) - 1;
-	c->on_answer = note;
-	for (node_id i = 0; i < 3; i++)
-		start(c, i);
-	pass(c, 3 * USEC_PER_SEC);
-	assert_int_equal(call(c, 0, OP_PUT, "a", "10", strong), KV_OK);
-	assert_int_equal(call(c, 0, OP_PUT, "b", "10", strong), KV_OK);
-	pass(c, 2 * PROMISE_AGE_US);
-	return c;
-}
-
-static void assert_clean(const struct cluster *c)
-{
-	for (node_id i = 0; i < 3; i++) {
-		if (!c->nodes[i].core)
-			continue;
-		assert_int_equal(on_disk(c, i, "a").intent, INTENT_NONE);
-		assert_int_equal(on_disk(c, i, "b").intent, INTENT_NONE);
-		assert_int_equal(stats_of(c, i).txn_holds, 0);
-	}
-}
+#include "tests/unit/replication/txn/bank.h"
 
 static void assert_reads_at(struct cluster *c, enum msg_level level, const char *key, const char *value)
 {
@@ -143,7 +32,7 @@ static void die_with_locks(struct cluster *c, struct msg_request r, bool decides
 
 static void a_transfer_is_answered_after_two_writes_in_sequence(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	uint32_t answers = c->answers;
 	uint64_t requests = stats_of(c, 1).replica_requests;
 	for (node_id i = 0; i < 3; i++)
@@ -168,7 +57,7 @@ static void a_transfer_is_answered_after_two_writes_in_sequence(void **state)
 
 static void steps_see_each_other_and_a_refusal_writes_nothing(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	struct txn_step create = put("a", "x"), next = put("b", "y"), copy = put("c", "");
 	create.has_expected = create.optional = next.chained = copy.copies = true;
 	assert_int_equal(transact(c, 1, STEPS(get("c"), create, next, add("a", 1), get("a"), copy, add("c", 1))),
@@ -188,7 +77,7 @@ static void steps_see_each_other_and_a_refusal_writes_nothing(void **state)
 
 static void a_lock_does_not_count_as_a_change_of_an_absent_key(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	assert_int_equal(call(c, 1, OP_GET, "c", NULL, strong), KV_NOT_FOUND);
 	const struct txn_step watch = {.kind = STEP_CHECK,
 				       .key = slice_str("c"),
@@ -205,7 +94,7 @@ static void a_lock_does_not_count_as_a_change_of_an_absent_key(void **state)
 
 static void reads_pass_an_undecided_lock_and_a_write_aborts_it(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	struct msg_request r = request(c, STEPS(add("a", -3), add("b", 3), put("c", "new")));
 	die_with_locks(c, r, /* decides= */ false);
 	for (enum msg_level level = LEVEL_EVENTUAL; level <= LEVEL_STRONG; level++) {
@@ -227,7 +116,7 @@ static void reads_pass_an_undecided_lock_and_a_write_aborts_it(void **state)
 static void a_read_of_the_size_alone_sees_through_a_lock(void **state)
 {
 	for (int decides = 0; decides < 2; decides++) {
-		struct cluster *c = bank();
+		struct cluster *c = bank(FEATURE_TXN);
 		die_with_locks(c, request(c, STEPS(put("a", "longer"), put("new", "n"))), decides);
 		struct msg_request head = {.level = LEVEL_EVENTUAL, .range.keys_only = true};
 		assert_int_equal(call(c, 1, OP_GET, "a", NULL, head), KV_OK);
@@ -243,7 +132,7 @@ static void a_read_of_the_size_alone_sees_through_a_lock(void **state)
 
 static void only_an_eventual_read_misses_a_decision(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	struct msg_request r = request(c, STEPS(add("a", -3), add("b", 3)));
 	die_with_locks(c, r, /* decides= */ true);
 	assert_reads_at(c, LEVEL_EVENTUAL, "a", "10");
@@ -265,7 +154,7 @@ static void only_an_eventual_read_misses_a_decision(void **state)
 
 static void locks_that_nobody_meets_end_even_after_a_restart_of_all_nodes(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	die_with_locks(c, request(c, STEPS(add("a", -3), add("b", 3))), /* decides= */ true);
 	crash(c, 0);
 	crash(c, 1);
@@ -280,7 +169,7 @@ static void locks_that_nobody_meets_end_even_after_a_restart_of_all_nodes(void *
 
 static void a_lock_that_arrives_late_does_not_write_again(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	die_with_locks(c, request(c, STEPS(add("a", -3), add("b", 3))), /* decides= */ true);
 	struct record locked = on_disk(c, 0, "a");
 	const struct rewrite lock = {.kind = REWRITE_LOCK, .name = intent_decode(locked.value).holder};
@@ -300,7 +189,7 @@ static void a_lock_that_arrives_late_does_not_write_again(void **state)
 
 static void an_older_transaction_does_not_wait_for_a_younger_one(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	struct msg_request older = request(c, STEPS(add("a", 1)));
 	pass(c, TICK_US);
 	keep(c, 0, 2, OP_REWRITE, FOR_REPLIES);
@@ -324,7 +213,7 @@ static void an_older_transaction_does_not_wait_for_a_younger_one(void **state)
 /** True if a put is answered while a transaction that has read its key can still commit. */
 static bool put_overtakes_a_lock(void)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	keep(c, 0, 2, OP_REWRITE, FOR_REPLIES);
 	ask(c, 2, OP_TXN, "", NULL, request(c, STEPS(get("a"), add("b", 1))));
 	successes = 0;
@@ -351,7 +240,7 @@ static void a_put_waits_for_a_lock(void **state)
 /** True if a key is locked below the bound of its bucket, where that is AHEAD_MS ahead of all clocks. */
 static bool locks_below_the_bound(uint64_t ahead_ms)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	assert_int_equal(call(c, 0, OP_PUT, "a", "10", strong), KV_OK);
 	assert_int_equal(transact(c, 0, STEPS(add("a", 1))), KV_OK); /* it may leave a ballot promised */
 	hlc_t bound = clock_of(c, 0) + hlc_from_ms(ahead_ms);
@@ -382,7 +271,7 @@ static void hold_all(struct cluster *c, usec_t until_us)
 
 static void a_transaction_takes_no_lock_during_the_hold_of_a_backup(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	hold_all(c, c->mono_us + 10 * USEC_PER_SEC);
 	assert_int_equal(transact(c, 2, STEPS(add("a", 1))), KV_DEADLINE);
 	assert_false(c->result.in_doubt);
@@ -399,7 +288,7 @@ static void a_transaction_takes_no_lock_during_the_hold_of_a_backup(void **state
 
 static void a_value_keeps_its_expiry_under_a_lock(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	assert_int_equal(call(c, 0, OP_PUT, "a", "1", (struct msg_request){.level = LEVEL_STRONG, .ttl_ms = 1000}),
 			 KV_OK);
 	die_with_locks(c, request(c, STEPS(put("a", "2"))), /* decides= */ false);
@@ -414,7 +303,7 @@ static void a_value_keeps_its_expiry_under_a_lock(void **state)
 
 static void a_transaction_older_than_its_record_is_never_applied(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	struct msg_request r = request(c, STEPS(add("a", 1)));
 	r.t0 -= hlc_from_ms(TXN_KEEP_MS - 500);
 	assert_int_equal(call(c, 0, OP_TXN, "", NULL, r), KV_OK);
@@ -429,7 +318,7 @@ static void a_transaction_older_than_its_record_is_never_applied(void **state)
 
 static void large_values_are_limited_and_not_kept_for_a_retry(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	char *large = xcalloc(1, VALUE_SIZE_DEFAULT_MAX);
 	memset(large, 'x', VALUE_SIZE_DEFAULT_MAX - 1);
 	struct msg_request r = request(c, STEPS(put("a", large), get("a")));
@@ -438,8 +327,10 @@ static void large_values_are_limited_and_not_kept_for_a_retry(void **state)
 	r.attempt = 1;
 	assert_int_equal(call(c, 2, OP_TXN, "", NULL, r), KV_OK);
 	assert_true(c->result.update.lost);
-	assert_int_equal(transact(c, 1, STEPS(add("b", 1), get("a"), get("a"), get("a"), get("a"), get("a"))),
-			 KV_TOO_LARGE);
+	struct txn_step steps[TXN_SIZE_MAX / VALUE_SIZE_DEFAULT_MAX + 2] = {add("b", 1)};
+	for (size_t i = 1; i < ARRAY_SIZE(steps); i++)
+		steps[i] = get("a");
+	assert_int_equal(transact(c, 1, (struct msg_txn){ARRAY_SIZE(steps), steps}), KV_TOO_LARGE);
 	assert_reads(c, 0, "b", "10");
 	free(large);
 	cluster_free(c);
@@ -447,7 +338,7 @@ static void large_values_are_limited_and_not_kept_for_a_retry(void **state)
 
 static void a_short_request_cannot_make_large_values_without_bound(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	struct txn_step steps[TXN_MADE_MAX / VALUE_SIZE_DEFAULT_MAX + 1];
 	for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
 		steps[i] = put("a", "x");
@@ -461,7 +352,7 @@ static void a_short_request_cannot_make_large_values_without_bound(void **state)
 
 static void other_steps_under_the_same_id_learn_nothing(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	struct msg_request r = request(c, STEPS(add("a", 1)));
 	assert_int_equal(call(c, 0, OP_TXN, "", NULL, r), KV_OK);
 	const struct txn_step other = add("b", 1);
@@ -476,7 +367,7 @@ static void other_steps_under_the_same_id_learn_nothing(void **state)
 
 static void a_retried_update_does_not_return_the_intent(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	assert_int_equal(call(c, 0, OP_PUT, "a", "more than 7 bytes", strong), KV_OK);
 	struct msg_request r = request(c, (struct msg_txn){0});
 	r.update = (struct msg_update){.action = UPDATE_KEEP, .want_old = true};
@@ -490,7 +381,7 @@ static void a_retried_update_does_not_return_the_intent(void **state)
 
 static void nearly_full_disks_end_locks_and_take_no_new_ones(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	die_with_locks(c, request(c, STEPS(add("a", -3), add("b", 3))), /* decides= */ false);
 	c->nodes[0].disk_low = c->nodes[1].disk_low = true;
 	pass(c, TICK_US);
@@ -503,7 +394,7 @@ static void nearly_full_disks_end_locks_and_take_no_new_ones(void **state)
 
 static void other_buckets_and_the_records_themselves_are_refused(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	struct txn_step elsewhere = add("b", 1);
 	elsewhere.bucket = 5;
 	assert_int_equal(transact(c, 0, STEPS(add("a", 1), elsewhere)), KV_REFUSED);
@@ -526,7 +417,7 @@ static void other_buckets_and_the_records_themselves_are_refused(void **state)
 
 static void an_unknown_bucket_is_ordinary_unless_the_client_knows_better(void **state)
 {
-	struct cluster *c = bank();
+	struct cluster *c = bank(FEATURE_TXN);
 	struct msg_request r = {.bucket = 5, .defaults = DEFAULTS_NONE | DEFAULTS_STRONG_WRITES};
 	assert_int_equal(call(c, 0, OP_PUT, "k", "v", r), KV_NOT_READY);
 	assert_int_equal(stats_of(c, 0).direct_puts, 0);

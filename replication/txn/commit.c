@@ -1,0 +1,513 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/txn/commit.h"
+
+#include "replication/bucket/quota.h"
+#include "replication/op/claim.h"
+#include "replication/replica/slot.h"
+#include "replication/txn/claim.h"
+#include "replication/txn/group.h"
+#include "replication/txn/line.h"
+#include "replication/txn/parts.h"
+#include "replication/txn/probe.h"
+#include "replication/txn/release.h"
+
+#define HOLD_POLL_US (10 * USEC_PER_MSEC) /* a backup's hold usually ends long before its lease */
+
+enum commit_stage {
+	COMMIT_PAUSED,   /* before an attempt */
+	COMMIT_LOCKING,  /* keys are locked, and members linked */
+	COMMIT_LINKING,  /* parts are linked */
+	COMMIT_PROPOSED, /* the attempt may be the decision */
+};
+
+struct commit_call {
+	struct txn_call call;
+	struct commit *commit;
+};
+
+struct commit {
+	struct ilink link;
+	struct ilist members; /* of struct txn; one, unless it is a group */
+	bool is_group;
+	struct steps *keys; /* of the one transaction, or `shared` */
+	struct steps shared;
+	struct txn_parts parts;
+	struct line line;
+	usec_t deadline_us; /* the latest of the members' */
+	hlc_t bound;        /* the highest of theirs */
+
+	enum commit_stage stage;
+	struct txn_name name; /* its attempt is none before the first one */
+	struct version dead;  /* the attempts up to this one cannot commit */
+	uint32_t tries;
+	uint32_t pending; /* keys or parts that have not responded */
+	uint32_t linking; /* members whose records have not */
+	struct attempt_mark mark;
+
+	struct txn_call record;
+	struct txn_window window;
+	struct commit_call calls[]; /* one for each key; then the parts use the first ones */
+};
+
+static void begin_attempt(struct node_core *core, struct commit *c);
+
+/* ---- the end ---- */
+
+static struct txn *first_member(const struct commit *c) { return txn_of_queue(ilist_first(&c->members)); }
+
+static struct txn *next_member(const struct commit *c, const struct txn *txn)
+{
+	return txn_of_queue(ilist_next(&c->members, &txn->queue_link));
+}
+
+/** Returns TXN, which the caller now has to answer or pass on. */
+static struct txn *leave(struct node_core *core, struct commit *c, struct txn *txn)
+{
+	KV_ASSERT(txn->commit == c && c->linking >= txn->linking);
+	ilist_remove(&txn->queue_link);
+	timer_cancel(core, &txn->deadline);
+	txn_call_cancel(core, &txn->record);
+	c->linking -= txn->linking;
+	txn->linking = false;
+	txn->commit = NULL;
+	return txn;
+}
+
+static void cancel_calls(struct node_core *core, struct commit *c)
+{
+	for (uint32_t i = 0; i < c->keys->key_count; i++)
+		txn_call_cancel(core, &c->calls[i].call);
+	txn_call_cancel(core, &c->record);
+}
+
+/** Stops the attempt, and unlocks its keys if it is the decision (WON) or can never be. Otherwise the record decides, later. */
+static void stop(struct node_core *core, struct commit *c, bool won)
+{
+	cancel_calls(core, c);
+	if (!version_is_none(c->name.attempt) && (won || c->stage != COMMIT_PROPOSED))
+		release_attempt(core, &c->name, c->dead, c->keys, c->parts, won);
+	c->keys = &c->shared; /* those of a transaction go with it */
+}
+
+static void commit_free(struct node_core *core, struct commit *c, bool proceeds)
+{
+	KV_ASSERT(ilist_is_empty(&c->members) && c->linking == 0);
+	attempt_mark_clear(core, &c->mark);
+	steps_forget(core, &c->shared);
+	steps_release(&c->shared);
+	ilist_remove(&c->link);
+	line_close(core, &c->line, proceeds);
+	free(c);
+}
+
+void commit_free_all(struct node_core *core)
+{
+	for (struct ilink *link; (link = ilist_first(&core->txns->commits));) {
+		struct commit *c = container_of(link, struct commit, link);
+		cancel_calls(core, c);
+		for (struct txn *txn; (txn = first_member(c));)
+			leave(core, c, txn);
+		commit_free(core, c, /* proceeds= */ false);
+	}
+}
+
+static void fail(struct node_core *core, struct commit *c, enum kv_status status, struct slice text)
+{
+	stop(core, c, /* won= */ false);
+	for (struct txn *txn; (txn = first_member(c));) {
+		leave(core, c, txn);
+		if (c->stage == COMMIT_PROPOSED)
+			txn_give_up_in_doubt(core, txn, status, text);
+		else if (COVER_IF(c->is_group && core->now.mono_us < txn->deadline_us, txn_group_dissolves))
+			commit_start_alone(core, txn);
+		else
+			txn_give_up(core, txn, status, text);
+	}
+	commit_free(core, c, /* proceeds= */ true);
+}
+
+static void succeed(struct node_core *core, struct commit *c)
+{
+	stop(core, c, /* won= */ true);
+	for (struct txn *txn; (txn = first_member(c));) {
+		core->stats.txn_committed += txn->writes && txn->response.status == KV_OK;
+		txn_unclaim(core, &txn->steps, /* committed= */ true);
+		txn_answer(core, leave(core, c, txn), &txn->response);
+	}
+	commit_free(core, c, /* proceeds= */ true);
+}
+
+/** Its record has another decision, which is RECORD, or has expired if that is NULL. */
+static void lose(struct node_core *core, struct commit *c, const struct txn_record *record)
+{
+	c->stage = COMMIT_PAUSED;
+	if (c->is_group && record) {
+		fail(core, c, KV_CONFLICT, slice_str(TXN_PREEMPTED_TEXT));
+		return;
+	}
+	stop(core, c, /* won= */ false);
+	for (struct txn *txn; (txn = first_member(c));) {
+		if (record)
+			txn_answer_as_decided(core, leave(core, c, txn), record);
+		else
+			txn_end_too_old(core, leave(core, c, txn));
+	}
+	commit_free(core, c, /* proceeds= */ true);
+}
+
+/* ---- the decision ---- */
+
+/** Has CALL propose RECORD to the register that it names. False if it is too large for one. */
+static bool store(struct node_core *core, struct txn_call *call, const struct txn_record *record,
+		  usec_t deadline_us, txn_call_fn *done)
+{
+	CLEANUP(buf_release) struct buf body = BUF_INIT;
+	txn_record_append(&body, record);
+	const struct rewrite decide = {.kind = REWRITE_DECIDE, .name = record->name, .body = buf_slice(&body)};
+	if (body.size > TXN_RECORD_SIZE_MAX)
+		return false;
+	txn_call_record(core, call, &decide, deadline_us, done);
+	return true;
+}
+
+static const char record_too_large_text[] =
+	"the values that the steps make are too large for the transaction's record; split the transaction";
+
+static void restart(struct node_core *core, struct commit *c)
+{
+	COVER(txn_aborted);
+	core->stats.txn_restarts++;
+	cancel_calls(core, c);
+	c->dead = version_max(c->dead, c->name.attempt);
+	c->tries++;
+	begin_attempt(core, c);
+}
+
+static void on_decided(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	struct commit *c = container_of(call, struct commit, record);
+	struct txn_record record = txn_record_decode(result->value);
+	if (!txn_call_succeeded(result)) {
+		fail(core, c, result->status, result->message);
+	} else if (result->status == KV_NOT_FOUND || txn_record_is_decided(&record)) {
+		lose(core, c, result->status == KV_OK ? &record : NULL);
+	} else if (result->value.size == 0) {
+		succeed(core, c);
+	} else {
+		c->dead = version_max(c->dead, record.name.attempt);
+		restart(core, c);
+	}
+}
+
+static void propose(struct node_core *core, struct commit *c)
+{
+	CLEANUP(buf_release) struct buf response = BUF_INIT;
+	CLEANUP(buf_release) struct buf writes = BUF_INIT;
+	struct txn_record record = {.state = TXN_FINISHED, .name = c->name};
+	uint32_t at = 0;
+	if (c->is_group)
+		group_append_responses(core, &c->members, &response);
+	else
+		txn_append_response(core, first_member(c), &response);
+	if (c->parts.count == 0)
+		parts_append_writes(&writes, c->keys, &at);
+	for (uint32_t i = 0; i < c->keys->key_count; i++)
+		record.state = c->keys->keys[i].now.written ? TXN_DECIDED : record.state;
+	record.response = buf_slice(&response);
+	record.writes = buf_slice(&writes);
+	record.parts = record.state == TXN_DECIDED ? c->parts : (struct txn_parts){0};
+	if (store(core, &c->record, &record, c->deadline_us, on_decided))
+		c->stage = COMMIT_PROPOSED;
+	else
+		fail(core, c, KV_TOO_LARGE, slice_str(record_too_large_text));
+}
+
+static void on_part_linked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	struct commit *c = container_of(call, struct commit_call, call)->commit;
+	KV_ASSERT(c->stage == COMMIT_LINKING);
+	if (!txn_call_succeeded(result))
+		fail(core, c, result->status, result->message);
+	else if (result->status == KV_NOT_FOUND)
+		lose(core, c, NULL);
+	else if (result->value.size > 0)
+		restart(core, c); /* only this commit uses the part, and it never proposes that attempt */
+	else if (--c->pending == 0)
+		propose(core, c);
+}
+
+/** Parts without writes are linked too: that proves that their locks are still held. */
+static void link_parts(struct node_core *core, struct commit *c)
+{
+	COVER(txn_in_parts);
+	c->stage = COMMIT_LINKING;
+	c->pending = c->parts.count;
+	for (uint32_t i = 0, at = 0; i < c->parts.count; i++) {
+		CLEANUP(buf_release) struct buf writes = BUF_INIT;
+		parts_append_writes(&writes, c->keys, &at);
+		const struct txn_record link = {.state = TXN_LINKED,
+						.name = txn_part_name(&c->name, c->parts, i),
+						.writes = buf_slice(&writes),
+						.parent = c->name};
+		if (!store(core, &c->calls[i].call, &link, c->deadline_us, on_part_linked)) {
+			fail(core, c, KV_TOO_LARGE, slice_str(record_too_large_text));
+			return;
+		}
+	}
+}
+
+/* ---- the steps ---- */
+
+static void run_alone(struct node_core *core, struct commit *c)
+{
+	struct txn *txn = first_member(c);
+	txn->response = steps_run(core, &txn->steps, &txn->results);
+	if (!txn_claim(core, &txn->steps))
+		fail(core, c, KV_NO_SPACE, slice_str(QUOTA_FULL_TEXT));
+	else if (c->parts.count > 0)
+		link_parts(core, c);
+	else
+		propose(core, c);
+}
+
+static void run_group(struct node_core *core, struct commit *c)
+{
+	size_t size = 0;
+	for (struct txn *txn = first_member(c), *next; txn; txn = next) {
+		next = next_member(c, txn);
+		if (size > TXN_RECORD_SIZE || (size > 0 && BUGGIFY(core, txn_group_full)))
+			line_enter(core, leave(core, c, txn));
+		else if (!group_run(core, &c->shared, txn, &size))
+			txn_give_up(core, leave(core, c, txn), KV_NO_SPACE, slice_str(QUOTA_FULL_TEXT));
+	}
+	propose(core, c);
+}
+
+/** A key is locked, or a member is linked or has left. */
+static void advance(struct node_core *core, struct commit *c)
+{
+	if (c->stage != COMMIT_PROPOSED && ilist_is_empty(&c->members)) {
+		fail(core, c, KV_DEADLINE, slice_str(""));
+		return;
+	}
+	if (c->stage != COMMIT_LOCKING || c->pending > 0)
+		return;
+	c->mark.yield = NULL;
+	if (!c->is_group)
+		run_alone(core, c);
+	else if (c->linking == 0)
+		run_group(core, c);
+}
+
+/* ---- members of a group ---- */
+
+static void on_member_linked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	struct txn *txn = container_of(call, struct txn, record);
+	struct commit *c = txn->commit;
+	struct txn_record record = txn_record_decode(result->value);
+	KV_ASSERT(txn->linking && c->stage <= COMMIT_LOCKING);
+	txn->linking = false;
+	c->linking--;
+	if (!txn_call_succeeded(result)) {
+		txn_give_up(core, leave(core, c, txn), result->status, result->message);
+	} else if (result->status == KV_NOT_FOUND) {
+		txn_end_too_old(core, leave(core, c, txn));
+	} else if (txn_record_is_decided(&record)) {
+		txn_answer_as_decided(core, leave(core, c, txn), &record);
+	} else if (result->value.size > 0) {
+		txn->dead = version_max(txn->dead, record.name.attempt);
+		core_observe(core, txn->dead.hlc);
+		line_enter(core, leave(core, c, txn));
+	}
+	advance(core, c);
+}
+
+static void link_members(struct node_core *core, struct commit *c)
+{
+	for (struct txn *txn = first_member(c); txn; txn = next_member(c, txn)) {
+		struct txn_record link = {
+			.state = TXN_LINKED, .name = txn->name, .parent = c->name, .member = true};
+		link.name.attempt = c->name.attempt;
+		c->linking -= txn->linking; /* for an attempt that has yielded */
+		txn->linking =
+			!txn->anonymous && store(core, &txn->record, &link, txn->deadline_us, on_member_linked);
+		c->linking += txn->linking;
+	}
+}
+
+static void on_member_deadline(struct node_core *core, struct timer *timer)
+{
+	struct txn *txn = container_of(timer, struct txn, deadline);
+	struct commit *c = txn->commit;
+	if (c->stage == COMMIT_PROPOSED)
+		txn_give_up_in_doubt(core, leave(core, c, txn), KV_DEADLINE, slice_str(TXN_LATE_TEXT));
+	else
+		txn_give_up(core, leave(core, c, txn), KV_CONFLICT, slice_str(TXN_PREEMPTED_TEXT));
+	advance(core, c);
+}
+
+/* ---- the locks ---- */
+
+static void on_locked(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	struct commit_call *k = container_of(call, struct commit_call, call);
+	struct commit *c = k->commit;
+	struct step_key *key = &c->keys->keys[k - c->calls];
+	KV_ASSERT(c->stage == COMMIT_LOCKING && c->pending > 0);
+	if (result->status != KV_OK || result->value.size < INTENT_SIZE) {
+		fail(core, c, txn_call_succeeded(result) ? KV_CORRUPT : result->status, result->message);
+		return;
+	}
+	struct intent intent = intent_decode(result->value);
+	struct slice value = slice_of(result->value.data, result->value.size - INTENT_SIZE);
+	const struct key_value found = {.exists = result->update.existed,
+					.version = result->version,
+					.next = intent.version,
+					.expires_ms = intent.expires_ms,
+					.fence = intent.fence};
+	key->found_bytes = found.exists ? (uint32_t)(key->key->size + value.size) : 0;
+	c->pending--;
+	if (steps_take(core, c->keys, key, found, value))
+		advance(core, c);
+	else
+		fail(core, c, KV_TOO_LARGE, slice_str(steps_found_too_large_text));
+}
+
+/** An attempt does not wait for this: a failure only costs it a round. */
+static void on_opened(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	struct commit *c = container_of(call, struct commit, record);
+	struct txn_record record = txn_record_decode(result->value);
+	if (txn_record_is_decided(&record))
+		lose(core, c, &record);
+}
+
+static void on_paused(struct node_core *core, struct txn_call *call, const struct msg_result *none)
+{
+	begin_attempt(core, container_of(call, struct commit, record));
+}
+
+/** The record has not ruled the attempt out, so the next one cannot take over its locks. */
+static void on_wounded(struct node_core *core, struct attempt_mark *mark)
+{
+	struct commit *c = container_of(mark, struct commit, mark);
+	KV_ASSERT(c->stage == COMMIT_LOCKING && c->pending > 0);
+	core->stats.txn_restarts++;
+	cancel_calls(core, c);
+	release_attempt(core, &c->name, c->dead, c->keys, c->parts, /* won= */ false);
+	attempt_mark_clear(core, mark);
+	c->name.attempt = VERSION_NONE;
+	c->tries++;
+	begin_attempt(core, c);
+}
+
+static void lock_keys(struct node_core *core, struct commit *c)
+{
+	struct rewrite lock = {.kind = REWRITE_LOCK, .dead = c->dead, .after = c->bound, .tries = c->tries};
+	steps_forget(core, c->keys);
+	c->pending = c->keys->key_count;
+	for (uint32_t i = 0; i < c->keys->key_count; i++) {
+		const struct step_key *key = &c->keys->keys[i];
+		lock.name = parts_holder(c->parts, &c->name, key);
+		lock.want_value = key->wants_value || quota_is_set(core, key->bucket); /* for its size */
+		txn_call_key(core, &c->calls[i].call, key->bucket, key->key, &lock, c->deadline_us, on_locked);
+	}
+}
+
+static void begin_attempt(struct node_core *core, struct commit *c)
+{
+	struct version attempt;
+	c->stage = COMMIT_PAUSED;
+	if (core->now.mono_us >= c->deadline_us || ilist_is_empty(&c->members)) {
+		fail(core, c, c->tries > 0 ? KV_CONFLICT : KV_DEADLINE,
+		     slice_str(
+			     "the deadline passed before the transaction had all its keys; retry, or allow more time"));
+		return;
+	}
+	/* During a backup's hold a lock could be neither decided nor aborted, and would stop other writes too. */
+	if (core->now.mono_us < core->slots->held_until_us) {
+		txn_call_sleep(core, &c->record, MIN(core->now.mono_us + HOLD_POLL_US, c->deadline_us), on_paused);
+		return;
+	}
+	core_observe(core, c->dead.hlc);
+	if (!attempt_fresh(core, &attempt) || attempt.hlc <= c->dead.hlc) {
+		txn_call_sleep(core, &c->record, core->now.mono_us + RETRY_BACKOFF_MIN_US, on_paused);
+		return;
+	}
+	c->stage = COMMIT_LOCKING;
+	c->name.attempt = attempt;
+	attempt_mark_set(core, &c->mark, attempt, on_wounded);
+	lock_keys(core, c);
+	if (c->is_group)
+		link_members(core, c);
+	if (c->tries > 0 || c->is_group || !first_member(c)->retry)
+		txn_call_record(core, &c->record, &(struct rewrite){.kind = REWRITE_OPEN, .name = c->name},
+				c->deadline_us, on_opened);
+}
+
+/* ---- the start ---- */
+
+static struct commit *commit_new(struct node_core *core, uint32_t key_count)
+{
+	struct commit *c = xcalloc(1, sizeof *c + key_count * sizeof c->calls[0]);
+	ilist_init(&c->members);
+	txn_window_init(&c->window);
+	for (uint32_t i = 0; i < key_count; i++) {
+		c->calls[i].commit = c;
+		c->calls[i].call.window = &c->window;
+	}
+	ilist_push_back(&core->txns->commits, &c->link);
+	return c;
+}
+
+static void join(struct commit *c, struct txn *txn)
+{
+	KV_ASSERT(!txn->commit);
+	txn->commit = c;
+	ilist_push_back(&c->members, &txn->queue_link);
+	c->deadline_us = MAX(c->deadline_us, txn->deadline_us);
+	c->bound = MAX(c->bound, txn->bound);
+}
+
+static void start_alone(struct node_core *core, struct txn *txn, struct ilist *waiting)
+{
+	struct commit *c = commit_new(core, txn->steps.key_count);
+	timer_cancel(core, &txn->deadline);
+	join(c, txn);
+	c->keys = &txn->steps;
+	c->name = txn->name;
+	c->dead = txn->dead;
+	c->parts = parts_split(core, c->keys);
+	line_open(core, &c->line, c->keys, waiting);
+	begin_attempt(core, c);
+}
+
+void commit_start_alone(struct node_core *core, struct txn *txn) { start_alone(core, txn, NULL); }
+
+void commit_start_group(struct node_core *core, struct ilist *waiting)
+{
+	struct steps shared;
+	uint32_t count = group_choose(waiting, &shared);
+	if (count == 1) {
+		steps_release(&shared);
+		start_alone(core, txn_of_queue(ilist_pop_front(waiting)), waiting);
+		return;
+	}
+	COVER(txn_in_group);
+	core->stats.txn_grouped += count;
+	struct commit *c = commit_new(core, shared.key_count);
+	c->is_group = true;
+	c->shared = shared;
+	c->keys = &c->shared;
+	c->name = (struct txn_name){.rid = txn_private_id(core), .t0 = core_clock(core)};
+	while (count-- > 0) {
+		struct txn *txn = txn_of_queue(ilist_pop_front(waiting));
+		join(c, txn);
+		/* The group's record has to outlive the links to it. */
+		c->name.t0 = MAX(c->name.t0, txn->name.t0);
+		timer_set(core, &txn->deadline, txn->deadline_us, on_member_deadline);
+	}
+	line_open(core, &c->line, c->keys, waiting);
+	begin_attempt(core, c);
+}

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/txn/line.h"
+
+#include "base/mutant.h"
+#include "replication/txn/commit.h"
+
+struct busy_key {
+	struct hmap_node node;
+	struct line *line;
+};
+
+static void on_deadline(struct node_core *core, struct timer *timer)
+{
+	struct txn *txn = container_of(timer, struct txn, deadline);
+	ilist_remove(&txn->queue_link);
+	txn_give_up(core, txn, KV_CONFLICT, slice_str(TXN_PREEMPTED_TEXT));
+}
+
+static struct line *line_for(const struct node_core *core, const struct txn *txn)
+{
+	if (txn->steps.key_count > TXN_RECORD_KEYS_MAX || txn->size > TXN_RECORD_SIZE ||
+	    core->txns->busy.count == 0)
+		return NULL;
+	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
+		struct hmap_node *node = hmap_first_same(&core->txns->busy, txn->steps.keys[i].hash);
+		if (node)
+			return container_of(node, struct busy_key, node)->line;
+	}
+	return NULL;
+}
+
+void line_enter(struct node_core *core, struct txn *txn)
+{
+	KV_ASSERT(!txn->commit && !txn->unconfirmed);
+	struct line *line = MUTANT(txnhasty) ? NULL : line_for(core, txn);
+	if (!line) {
+		commit_start_alone(core, txn);
+		return;
+	}
+	COVER(txn_in_line);
+	ilist_push_back(&line->waiting, &txn->queue_link);
+	timer_set(core, &txn->deadline, txn->deadline_us, on_deadline);
+}
+
+void line_open(struct node_core *core, struct line *line, const struct steps *keys, struct ilist *waiting)
+{
+	*line = (struct line){0};
+	ilist_init(&line->waiting);
+	for (struct ilink *link; waiting && (link = ilist_pop_front(waiting));)
+		ilist_push_back(&line->waiting, link);
+	if (!txns_can_link(core) || keys->key_count > TXN_RECORD_KEYS_MAX)
+		return;
+	line->key_count = keys->key_count;
+	line->keys = xcalloc(line->key_count, sizeof *line->keys);
+	for (uint32_t i = 0; i < line->key_count; i++) {
+		line->keys[i].line = line;
+		hmap_add(&core->txns->busy, &line->keys[i].node, keys->keys[i].hash);
+	}
+}
+
+void line_close(struct node_core *core, struct line *line, bool proceeds)
+{
+	for (uint32_t i = 0; i < line->key_count; i++)
+		hmap_remove(&core->txns->busy, &line->keys[i].node);
+	free(TAKE_PTR(line->keys));
+	line->key_count = 0;
+	if (proceeds && !ilist_is_empty(&line->waiting))
+		commit_start_group(core, &line->waiting);
+	while (ilist_pop_front(&line->waiting))
+		KV_ASSERT(!proceeds);
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Group commit for transactions that want the same keys.
+ *
+ * The problem: a lock passes from one transaction to the next in several round trips. If many clients wait for it, their deadlines
+ * pass before their turn comes, and the more so the farther apart the nodes are.
+ *
+ * So a transaction that shares a key with a commit of this core waits in that commit's line. When the commit ends, its line becomes the
+ * next one: a group that locks each key once and runs its members in their order of arrival. Only one commit for each core then competes
+ * for the locks, and a transaction waits for the one before it rather than for all of them.
+ *
+ * Keys are compared by their hashes; a collision only makes a transaction wait. Large transactions neither wait here nor have a line.
+ */
+#ifndef KV_REPLICATION_TXN_LINE_H
+#define KV_REPLICATION_TXN_LINE_H
+
+#include "replication/txn/txn.h"
+
+/** Of a commit. All private. */
+struct line {
+	struct ilist waiting; /* of struct txn */
+	struct busy_key *keys;
+	uint32_t key_count;
+};
+
+/** Takes over TXN, which needs locks. */
+void line_enter(struct node_core *core, struct txn *txn);
+
+/** From now on, transactions that want one of KEYS wait in LINE, behind those that it takes from WAITING. That may be NULL. */
+void line_open(struct node_core *core, struct line *line, const struct steps *keys, struct ilist *waiting);
+
+/** Ends LINE. With PROCEEDS those in it go on; otherwise the core is being freed, and they are left to txn_free_all. */
+void line_close(struct node_core *core, struct line *line, bool proceeds);
+
+#endif

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/txn/probe.h"
+
+#include "replication/txn/txns.h"
+
+/* The cores of a node have separate clocks, so the ID of an attempt's version has the shard below the node. */
+enum { NODE_SHIFT = 48, SHARD_MASK = 0xFFFF };
+
+node_id attempt_node(struct version attempt)
+{
+	uint64_t node = attempt.id >> NODE_SHIFT;
+	return node < NODES_MAX ? (node_id)node : NODE_NONE;
+}
+
+bool attempt_fresh(struct node_core *core, struct version *ret)
+{
+	if (!core_fresh_version(core, ret))
+		return false;
+	KV_ASSERT(ret->id == (uint64_t)core->self << NODE_SHIFT && core->config.shard <= SHARD_MASK);
+	ret->id |= core->config.shard;
+	return true;
+}
+
+void attempt_mark_set(struct node_core *core, struct attempt_mark *mark, struct version attempt,
+		      attempt_yield_fn *yield)
+{
+	KV_ASSERT(!version_is_none(attempt));
+	attempt_mark_clear(core, mark);
+	mark->attempt = attempt;
+	mark->yield = yield;
+	hmap_add(&core->txns->attempts, &mark->node, hash_u64(attempt.hlc));
+}
+
+void attempt_mark_clear(struct node_core *core, struct attempt_mark *mark)
+{
+	if (!version_is_none(mark->attempt))
+		hmap_remove(&core->txns->attempts, &mark->node);
+	mark->attempt = VERSION_NONE;
+}
+
+bool txn_probe(struct node_core *core, struct call *call, struct version attempt, bool wounds, call_fn *done)
+{
+	node_id node = attempt_node(attempt);
+	uint16_t shard = attempt.id & SHARD_MASK;
+	if (!txns_can_link(core) || node == NODE_NONE || shard >= SHARDS_MAX || !detector_is_reachable(core, node))
+		return false;
+	struct msg *m = core_msg(core, OP_TXN_PROBE, 0, /* reply= */ false);
+	/* A node routes by the partition modulo its number of shards. */
+	m->request = (struct msg_request){
+		.partition = shard, .has_expected = true, .expected = attempt, .delta = wounds};
+	call_start(core, call, node, shard % core->config.shard_count, m,
+		   TXN_PATIENCE_US + 2 * core->detector->farthest_us, done);
+	return true;
+}
+
+static struct attempt_mark *find(const struct node_core *core, struct version attempt)
+{
+	struct hmap_node *node = hmap_first_same(&core->txns->attempts, hash_u64(attempt.hlc));
+	while (node && !version_equal(container_of(node, struct attempt_mark, node)->attempt, attempt))
+		node = hmap_next_same(node);
+	return node ? container_of(node, struct attempt_mark, node) : NULL;
+}
+
+void txn_probe_asked(struct node_core *core, node_id from, const struct msg *m)
+{
+	struct attempt_mark *mark = find(core, m->request.expected);
+	struct msg *reply = core_msg(core, OP_TXN_PROBE, m->id, /* reply= */ true);
+	reply->shard = m->shard;
+	reply->result.status = mark ? KV_OK : KV_NOT_FOUND;
+	core_send_shard(core, from, m->shard, reply);
+	if (COVER_IF(mark && mark->yield && m->request.delta != 0, txn_yields))
+		mark->yield(core, mark);
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Asks the coordinator of an attempt whether it still works on it.
+ *
+ * The problem: no timeout tells a dead lock holder from a slow or distant one, and waiters that abort live holders can keep all of them
+ * from ever committing. So a waiter asks the core that the attempt's version names, and ends the lock only if that core has forgotten
+ * the attempt or does not respond. The response is a hint: safety rests on the transaction record alone.
+ *
+ * A probe also carries a wound. An attempt that still waits for a lock then gives up all that it has, and begins again with its age.
+ * That is cheaper than an abort, and the victim is back in every queue before a younger transaction can pass it.
+ */
+#ifndef KV_REPLICATION_TXN_PROBE_H
+#define KV_REPLICATION_TXN_PROBE_H
+
+#include "replication/core/call.h"
+
+struct attempt_mark;
+
+typedef void attempt_yield_fn(struct node_core *core, struct attempt_mark *mark);
+
+/** Makes an attempt of this core known to probes. Its owner embeds it zeroed, and clears it before freeing it. */
+struct attempt_mark {
+	struct hmap_node node;   /* private */
+	struct version attempt;  /* private; none: not set */
+	attempt_yield_fn *yield; /* takes a wound; the owner clears it once the attempt waits for no lock */
+};
+
+/** The node whose core made the version ATTEMPT; NODE_NONE if none can have. */
+node_id attempt_node(struct version attempt);
+
+/** A fresh version for an attempt of this core. False as core_fresh_version. */
+MUST_USE bool attempt_fresh(struct node_core *core, struct version *ret);
+
+void attempt_mark_set(struct node_core *core, struct attempt_mark *mark, struct version attempt,
+		      attempt_yield_fn *yield);
+void attempt_mark_clear(struct node_core *core, struct attempt_mark *mark);
+
+/** Starts CALL. False, and nothing happens, if the coordinator is down or cannot be asked at this feature level. */
+MUST_USE bool txn_probe(struct node_core *core, struct call *call, struct version attempt, bool wounds,
+			call_fn *done);
+
+/** True if REPLY, which is NULL after a timeout, says that the coordinator will end the lock by itself. */
+static inline bool txn_probe_found(const struct msg *reply) { return reply && reply->result.status == KV_OK; }
+
+void txn_probe_asked(struct node_core *core, node_id from, const struct msg *m);
+
+#endif

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Reads the keys of a transaction that only reads, without locks, by a double collect.
+ *
+ * All keys are read strongly, and then again. If nothing has changed, they all held these values in between, and nothing is locked or
+ * stored. Otherwise the transaction locks them (line.h), or, where a bucket is not confirmed yet, reads on until two rounds agree.
+ */
+#ifndef KV_REPLICATION_TXN_SNAPSHOT_H
+#define KV_REPLICATION_TXN_SNAPSHOT_H
+
+#include "replication/txn/txn.h"
+
+/** Takes over TXN. */
+void snapshot_start(struct node_core *core, struct txn *txn);
+
+/** Cancels the reads of TXN, if it has any. */
+void snapshot_free(struct node_core *core, struct txn *txn);
+
+#endif

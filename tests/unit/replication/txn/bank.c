@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/unit/replication/txn/bank.h"
+
+#include "replication/model/catalog_rules.h"
+#include "tests/support/test.h"
+
+char results[256];
+struct version first_version;
+uint32_t successes;
+
+static void note(const struct cluster *c)
+{
+	size_t at = 0;
+	results[0] = '\0';
+	first_version = c->result.txn.count > 0 ? c->result.txn.results[0].version : VERSION_NONE;
+	successes += c->result.status == KV_OK;
+	for (uint32_t i = 0; i < c->result.txn.count && at < sizeof results - 32; i++) {
+		const struct step_result *r = &c->result.txn.results[i];
+		const char *status = r->skipped                  ? "skipped"
+				     : r->status == KV_OK        ? "ok"
+				     : r->status == KV_NOT_FOUND ? "absent"
+								 : "refused";
+		int size = (int)MIN(r->value.size, (size_t)16);
+		at += (size_t)snprintf(results + at, sizeof results - at, "%s:%.*s ", status, size,
+				       size > 0 ? (const char *)r->value.data : "");
+	}
+}
+
+void give_catalog(struct cluster *c, node_id i, hlc_t bound)
+{
+	const struct catalog_change create = {
+		.kind = CATALOG_BUCKET_CREATE, .name = slice_str("bank"), .policy.strong_writes = true};
+	const struct catalog *created = catalog_apply(catalog_empty(), &create, 1);
+	assert_non_null(created);
+	const struct catalog *catalog =
+		catalog_apply(created, &(struct catalog_change){.kind = CATALOG_CONFIRM, .bound = bound}, 2);
+	assert_non_null(catalog);
+	catalog_unref(created);
+	step(c, i, &(struct node_event){.kind = EV_CATALOG, .catalog = catalog});
+	catalog_unref(catalog);
+}
+
+void start(struct cluster *c, node_id i)
+{
+	start_node(c, i, &c->map);
+	give_catalog(c, i, /* bound= */ 1);
+}
+
+struct txn_step put(const char *key, const char *value)
+{
+	return (struct txn_step){
+		.kind = STEP_UPDATE, .key = slice_str(key), .value = slice_str(value), .update.action = UPDATE_SET};
+}
+
+struct txn_step add(const char *key, int64_t delta)
+{
+	return (struct txn_step){
+		.kind = STEP_UPDATE, .key = slice_str(key), .delta = delta, .update.action = UPDATE_INCR};
+}
+
+struct txn_step get(const char *key) { return (struct txn_step){.kind = STEP_READ, .key = slice_str(key)}; }
+
+struct msg_request request(const struct cluster *c, struct msg_txn txn)
+{
+	static uint64_t clients;
+	return (struct msg_request){
+		.rid = {.client = ++clients, .seq = 1}, .t0 = clock_of(c, 0), .deadline_ms = 1500, .txn = txn};
+}
+
+enum kv_status transact(struct cluster *c, node_id i, struct msg_txn txn)
+{
+	return call(c, i, OP_TXN, "", NULL, request(c, txn));
+}
+
+enum msg_outcome outcome_of(struct cluster *c, struct msg_request r)
+{
+	r.txn = (struct msg_txn){0};
+	assert_int_equal(call(c, 1, OP_TXN_OUTCOME, "", NULL, r), KV_OK);
+	return c->result.outcome;
+}
+
+struct cluster *bank(uint32_t feature_level)
+{
+	struct cluster *c = cluster_make(3);
+	c->map.feature_level = feature_level;
+	c->map.catalog_version = 2;
+	c->features = (1u << feature_level) - 1;
+	c->on_answer = note;
+	for (node_id i = 0; i < 3; i++)
+		start(c, i);
+	pass(c, 3 * USEC_PER_SEC);
+	assert_int_equal(call(c, 0, OP_PUT, "a", "10", strong), KV_OK);
+	assert_int_equal(call(c, 0, OP_PUT, "b", "10", strong), KV_OK);
+	pass(c, 2 * PROMISE_AGE_US);
+	return c;
+}
+
+void assert_clean(const struct cluster *c)
+{
+	for (node_id i = 0; i < 3; i++) {
+		if (!c->nodes[i].core)
+			continue;
+		assert_int_equal(on_disk(c, i, "a").intent, INTENT_NONE);
+		assert_int_equal(on_disk(c, i, "b").intent, INTENT_NONE);
+		assert_int_equal(stats_of(c, i).txn_holds, 0);
+	}
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** Three whole cores with a bucket for transactions. Node 0 is the preferred coordinator of every key. */
+#ifndef KV_UNIT_TXN_BANK_H
+#define KV_UNIT_TXN_BANK_H
+
+#include "tests/unit/replication/core_cluster.h"
+
+#define STEPS(...)                                                                                                 \
+	((struct msg_txn){.count = ARRAY_SIZE(((struct txn_step[]){__VA_ARGS__})),                                 \
+			  .steps = (struct txn_step[]){__VA_ARGS__}})
+
+/** The results of the last response, as "status:value " for each step, with at most 16 bytes of a value. */
+extern char results[256];
+extern struct version first_version; /* of the first of them */
+extern uint32_t successes;
+
+/** Gives node I a catalog in which bucket 0 requires strong writes, and is confirmed with BOUND. */
+void give_catalog(struct cluster *c, node_id i, hlc_t bound);
+
+void start(struct cluster *c, node_id i);
+struct txn_step put(const char *key, const char *value);
+struct txn_step add(const char *key, int64_t delta);
+struct txn_step get(const char *key);
+struct msg_request request(const struct cluster *c, struct msg_txn txn);
+enum kv_status transact(struct cluster *c, node_id i, struct msg_txn txn);
+enum msg_outcome outcome_of(struct cluster *c, struct msg_request r);
+
+/** Keys a and b hold 10 each. */
+struct cluster *bank(uint32_t feature_level);
+
+void assert_clean(const struct cluster *c);
+
+#endif
