@@ -101,6 +101,7 @@
 #define PROMISES_MAX         256u   /* keys whose next ballot a core holds promised */
 #define PROMISE_VALUE_MAX    4096u  /* bytes of a value kept with one */
 #define PROMISE_AGE_US       (1 * USEC_PER_SEC)
+#define PROMISE_AGE_TRIPS    64u                 /* and so many round trips to the farthest node */
 #define BALLOT_WRITES_MAX    64u                 /* writes that one ballot combines */
 #define BALLOT_BYTES_MAX     (4u << 20)          /* of the values in between them */
 #define CONTENTION_US        (10 * USEC_PER_SEC) /* a preempted node delegates a busy key's updates for so long */

@@ -172,7 +172,8 @@ void op_await(struct node_core *core, struct op *op)
 	 * what takes replicas long, such as a large value, would never be done otherwise.
 	 */
 	usec_t spent_us = core->now.mono_us - MIN(op->started_us, core->now.mono_us);
-	usec_t wait_us = MIN(MAX(core->config.replica_timeout_us, spent_us), left_us / 2);
+	usec_t least_us = MAX(core->config.replica_timeout_us, 2 * core->detector->farthest_us);
+	usec_t wait_us = MIN(MAX(least_us, spent_us), left_us / 2);
 	if (BUGGIFY(core, phase_short))
 		wait_us = 0;
 	op_set_timer(core, op, core->now.mono_us + MAX(wait_us, MIN(left_us, PHASE_TIMEOUT_MIN_US)));

@@ -13,7 +13,7 @@ struct txn_detour {
 };
 
 static call_fn on_response;
-static timer_fn on_pause_end;
+static timer_fn on_pause_end, on_long_try;
 static void send_request(struct node_core *core, struct txn_call *call);
 
 /** Makes COMMAND on KEY what CALL sends next. It takes both references. */
@@ -96,7 +96,7 @@ static bool is_contended(const struct node_core *core, const struct txn_call *ca
 	return core->txns->contended_us && core->now.mono_us < *contended_us(core, call);
 }
 
-/** The own replica has not done it, so the preferred coordinator is asked from now on. */
+/** From now on the preferred coordinator is asked, and may keep a lock waiting for long. */
 static void note_contention(struct node_core *core, struct txn_call *call)
 {
 	if (!core->txns->contended_us)
@@ -139,6 +139,9 @@ static usec_t patience_us(const struct node_core *core, const struct txn_call *c
 	usec_t left_us = call->deadline_us - MIN(call->deadline_us, core->now.mono_us);
 	usec_t wait_us =
 		MIN(MAX(core->config.replica_timeout_us, core->now.mono_us - call->started_us), left_us / 2);
+	/* A lock that is asked for again has left the queue meanwhile, and a younger transaction may have passed it. */
+	if (call->queues && is_contended(core, call))
+		wait_us = left_us / 2;
 	return MIN(MAX(wait_us, PHASE_TIMEOUT_MIN_US) + 2 * txns_lock_us(core), left_us);
 }
 
@@ -154,6 +157,8 @@ static void send_request(struct node_core *core, struct txn_call *call)
 	usec_t wait_us = patience_us(core, call);
 	usec_t travel_us = MIN(core->detector->farthest_us, wait_us / 2);
 	call->sent_us = core->now.mono_us;
+	if (call->queues && is_contended(core, call))
+		timer_set(core, &call->pause, core->now.mono_us + core->config.replica_timeout_us, on_long_try);
 	call->position = (uint32_t)position;
 	struct msg *m = core_msg(core, call->command ? OP_REWRITE : OP_GET, 0, /* reply= */ false);
 	actions_hold(core->out, call->key);
@@ -179,6 +184,7 @@ static void start(struct node_core *core, struct txn_call *call, uint32_t bucket
 	call->bucket = bucket;
 	aim(core, call, key, cmd ? rewrite_encode(cmd) : NULL);
 	call->anywhere = !cmd || rewrite_is_on_record(cmd);
+	call->queues = cmd && cmd->kind == REWRITE_LOCK;
 	call->nearby = !call->anywhere && txns_can_link(core) && !is_contended(core, call);
 	call->started_us = core->now.mono_us;
 	call->deadline_us = deadline_us;
@@ -249,6 +255,20 @@ static void try_again(struct node_core *core, struct txn_call *call)
 		send_request(core, call);
 }
 
+/** A long try ends early if its node has fallen silent. */
+static void on_long_try(struct node_core *core, struct timer *timer)
+{
+	struct txn_call *call = container_of(timer, struct txn_call, pause);
+	enum peer_state state = detector_state(core, call->request.from);
+	KV_ASSERT(call_is_running(&call->request));
+	if (state == PEER_UP || state == PEER_SELF) {
+		timer_set(core, timer, core->now.mono_us + core->config.replica_timeout_us, on_long_try);
+		return;
+	}
+	call_cancel(core, &call->request);
+	on_response(core, &call->request, NULL);
+}
+
 static void on_pause_end(struct node_core *core, struct timer *timer)
 {
 	struct txn_call *call = container_of(timer, struct txn_call, pause);
@@ -314,6 +334,7 @@ static void continue_detour(struct node_core *core, struct txn_call *call, const
 static void on_response(struct node_core *core, struct call *request, const struct msg *m)
 {
 	struct txn_call *call = container_of(request, struct txn_call, request);
+	timer_cancel(core, &call->pause);
 	if (call->nearby && !(m && is_final(m->result.status))) {
 		note_contention(core, call);
 		call->preempted = m && m->result.status == KV_CONFLICT;
@@ -338,6 +359,8 @@ static void on_response(struct node_core *core, struct call *request, const stru
 		call->avoided |= 1u << call->position;
 	call->unavailable += status == KV_UNAVAILABLE;
 	call->preempted = status == KV_CONFLICT;
+	if (call->preempted && call->queues)
+		note_contention(core, call);
 	/* During a pause, a younger transaction could take the lock that it has waited for. */
 	if (call->preempted && core->now.mono_us >= call->sent_us + RETRY_BACKOFF_MAX_US)
 		try_again(core, call);

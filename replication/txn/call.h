@@ -50,12 +50,13 @@ struct txn_call {
 	size_t window_bytes;       /* what it takes of the window; 0: nothing */
 	struct txn_detour *detour; /* while a link is resolved */
 	struct call request;       /* in flight */
-	struct timer pause;        /* before the next one */
+	struct timer pause;        /* before the next one, or a check during a long one */
 	txn_call_fn *done;
 	uint32_t bucket;
 	struct blob *key;     /* NULL: it only sleeps */
 	struct blob *command; /* NULL: GET */
 	bool anywhere;        /* there are no rivals to meet at the key's preferred coordinator */
+	bool queues;          /* it is a LOCK */
 	bool nearby;          /* there may be, and the own replica is tried first */
 	usec_t started_us, sent_us, deadline_us;
 	uint32_t position; /* of the replica that was asked last */

@@ -2,8 +2,15 @@
 #include "replication/op/paxos/turn.h"
 
 #include "replication/op/op.h"
+#include "replication/peers/detector.h"
 
 static uint64_t turn_hash(uint32_t bucket, struct slice key) { return hash64_seeded(key, bucket); }
+
+/** A transaction uses its promise when it has waited for its locks, which takes longer between distant nodes. */
+static usec_t promise_age_us(const struct node_core *core)
+{
+	return PROMISE_AGE_US + PROMISE_AGE_TRIPS * core->detector->farthest_us;
+}
 
 void turns_init(struct turns *t)
 {
@@ -145,7 +152,7 @@ bool turn_use(const struct node_core *core, struct op *op, struct version *ret_b
 	turn->next = VERSION_NONE;
 	if (version_is_none(next) || turn->config_epoch != op->row.config_epoch)
 		return false;
-	if (core->now.mono_us >= turn->used_us + PROMISE_AGE_US)
+	if (core->now.mono_us >= turn->used_us + promise_age_us(core))
 		return false;
 	/* Whoever comes late has to look for the attempts of a retry itself. */
 	if (op->retry || op_is_overtaken(core, op) || !turn_is_recent(op, next.hlc))
@@ -189,7 +196,7 @@ void turns_sweep(struct node_core *core)
 	struct ilink *link;
 	while ((link = ilist_first(&t->idle))) {
 		struct turn *turn = container_of(link, struct turn, idle_link);
-		if (core->now.mono_us < turn->used_us + PROMISE_AGE_US && t->idle_count <= PROMISES_MAX)
+		if (core->now.mono_us < turn->used_us + promise_age_us(core) && t->idle_count <= PROMISES_MAX)
 			break;
 		turn_free(t, turn);
 	}

@@ -10,7 +10,8 @@
 enum {
 	CALM_DEADLINE_MS = 10000,
 	CONTEND_COMMITS = 4,
-	LOST_PCT = 5, /* of successes: the response counts as lost */
+	ALONE_COMMITS = 8, /* their times differ with the node that is asked */
+	LOST_PCT = 5,      /* of successes: the response counts as lost */
 	WATCHER_MOVES_PCT = 3,
 	RID_CLIENT = 7000,
 };
@@ -127,7 +128,7 @@ static bool has_more(const struct sim_txn_clients *all)
 		return all->count < all->sim->options.client_count &&
 		       !sim_txn_watcher_is_current(&all->watcher, &all->history);
 	case SIM_TXN_ALONE:
-		return all->clients[0].commits < CONTEND_COMMITS;
+		return all->clients[0].commits < ALONE_COMMITS;
 	case SIM_TXN_CONTEND:
 		break;
 	}

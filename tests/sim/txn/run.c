@@ -115,6 +115,16 @@ static void set_distance(struct sim *sim, usec_t one_way_us)
 	sim_until(sim, NULL, MEASURE_US);
 }
 
+/** Some runs allow a core four operations, which is less than the queue that is measured. */
+static void lift_limit(struct sim *sim)
+{
+	sim->options.ops_max = 0;
+	for (struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++)
+		for (uint32_t i = 0; i < sim->options.core_count; i++)
+			if (n->cores[i].core)
+				node_core_set_ops_max(n->cores[i].core, OPS_MAX);
+}
+
 /** Virtual time for each commit in PHASE; 0 if it fails. */
 static usec_t commit_us(struct sim_txn_clients *all, enum sim_txn_phase phase)
 {
@@ -132,6 +142,7 @@ static bool queues(struct sim_txn_clients *all)
 {
 	struct sim *sim = all->sim;
 	usec_t one_way_us = rng_between(&sim->rng, 20, 60) * USEC_PER_MSEC;
+	lift_limit(sim);
 	set_distance(sim, one_way_us);
 	usec_t alone_us = commit_us(all, SIM_TXN_ALONE);
 	usec_t together_us = alone_us ? commit_us(all, SIM_TXN_CONTEND) : 0;
