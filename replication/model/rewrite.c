@@ -163,6 +163,15 @@ static enum rewrite_verdict judge_record(const struct rewrite *cmd, const struct
 	return decided || aborted ? VERDICT_SAME : VERDICT_CHANGES;
 }
 
+/** No link may expire while its parent can still commit. A part's is ended by its replicas, like a lock (txn/hold.h). */
+static uint64_t expiry_of(const struct txn_record *record, uint64_t before_ms)
+{
+	bool linked = record->state == TXN_LINKED;
+	if (record->state == TXN_DECIDED || (linked && !record->member))
+		return 0;
+	return MAX(before_ms, txn_end_ms(MAX(record->name.t0, linked ? record->parent.t0 : 0)));
+}
+
 static struct blob *change_record(const struct rewrite *cmd, struct record *r)
 {
 	/* The tombstone is written all the same: it rules out a decision that a lower ballot left at a minority. */
@@ -178,9 +187,7 @@ static struct blob *change_record(const struct rewrite *cmd, struct record *r)
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
 	txn_record_append(&bytes, &record);
 	r->org = r->ver;
-	r->expires_ms = record.state == TXN_DECIDED || record.writes.size > 0
-				? 0
-				: MAX(r->expires_ms, txn_end_ms(cmd->name.t0));
+	r->expires_ms = expiry_of(&record, r->expires_ms);
 	return set_value(r, buf_slice(&bytes), slice_of(NULL, 0));
 }
 

@@ -286,7 +286,10 @@ static void send_to_record(struct node_core *core, struct txn_call *call, const 
 	send_request(core, call);
 }
 
-/** True if RESULT is a linked record, whose parent CALL now asks for its verdict. */
+/**
+ * True if RESULT is a linked record, whose parent CALL now asks for its verdict. That parent may be linked too, if another try of its
+ * request is in a group. Its link is then resolved first, and the original command meets the child again.
+ */
 static bool begin_detour(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
 	if (result->value.size == 0 || !call->command || !txn_record_is(call->bucket, blob_slice(call->key)))
@@ -294,10 +297,13 @@ static bool begin_detour(struct node_core *core, struct txn_call *call, const st
 	struct txn_record child = txn_record_decode(result->value);
 	if (child.state != TXN_LINKED)
 		return false;
-	COVER(txn_link_met);
-	call->detour = xmalloc(sizeof *call->detour);
-	*call->detour = (struct txn_detour){
-		.key = blob_ref(call->key), .command = blob_ref(call->command), .child = blob_new(result->value)};
+	if (!COVER_IF(call->detour, txn_link_met_again)) {
+		call->detour = xmalloc(sizeof *call->detour);
+		*call->detour = (struct txn_detour){.key = blob_ref(call->key), .command = blob_ref(call->command)};
+	}
+	blob_unref(call->detour->child);
+	call->detour->child = blob_new(result->value);
+	call->detour->resolving = false;
 	KV_ASSERT(call->detour->child);
 	send_to_record(
 		core, call,
@@ -309,9 +315,8 @@ static void continue_detour(struct node_core *core, struct txn_call *call, const
 {
 	struct txn_detour *detour = call->detour;
 	struct txn_record child = txn_record_decode(blob_slice(detour->child));
-	/* A parent that has expired no longer knows its members. It would not have expired while a part held its writes. */
-	if (!txn_call_succeeded(result) ||
-	    (result->status == KV_NOT_FOUND && child.writes.size == 0 && !MUTANT(txnguess))) {
+	/* A parent that has expired no longer knows its members. It would not have expired while a part held committed writes. */
+	if (!txn_call_succeeded(result) || (result->status == KV_NOT_FOUND && child.member)) {
 		finish(core, call, result);
 		return;
 	}
@@ -348,9 +353,11 @@ static void on_response(struct node_core *core, struct call *request, const stru
 	}
 	enum kv_status status = m->result.status;
 	if (is_final(status)) {
+		if (begin_detour(core, call, &m->result))
+			return;
 		if (call->detour)
 			continue_detour(core, call, &m->result);
-		else if (!begin_detour(core, call, &m->result))
+		else
 			finish(core, call, &m->result);
 		return;
 	}

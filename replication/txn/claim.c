@@ -6,12 +6,14 @@
 /** True if KEY is the first of STEPS in a bucket with a quota. */
 static bool claims(const struct node_core *core, const struct steps *steps, const struct step_key *key)
 {
-	if (key != steps->keys && key[-1].bucket == key->bucket)
+	if (!quota_is_set(core, key->bucket))
 		return false;
-	const struct step_key *first = steps->keys;
-	while (first->bucket != key->bucket)
-		first++;
-	return first == key && quota_is_set(core, key->bucket);
+	/* Backwards, each key is passed once for each bucket. */
+	for (const struct step_key *k = key; k != steps->keys; k--) {
+		if (k[-1].bucket == key->bucket)
+			return false;
+	}
+	return true;
 }
 
 static int64_t growth_of(const struct steps *steps, uint32_t bucket)

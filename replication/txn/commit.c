@@ -67,6 +67,7 @@ static struct txn *leave(struct node_core *core, struct commit *c, struct txn *t
 	ilist_remove(&txn->queue_link);
 	timer_cancel(core, &txn->deadline);
 	txn_call_cancel(core, &txn->record);
+	txn_unclaim(core, &txn->steps, /* committed= */ false);
 	c->linking -= txn->linking;
 	txn->linking = false;
 	txn->commit = NULL;

@@ -11,7 +11,7 @@ struct item {
 	struct release *release;
 	struct item *record; /* that it depends on; NULL for the transaction's own */
 	uint32_t pending;    /* of a record: its keys or parts */
-	bool finishes;       /* of a record: it has committed writes */
+	bool finishes;       /* of a record: it has committed, and does not expire by itself */
 	bool failed;         /* of a record: one of its keys or parts may still need it */
 };
 
@@ -72,6 +72,9 @@ static txn_call_fn on_record;
 static void item_done(struct node_core *core, struct item *item, bool succeeded)
 {
 	struct release *release = item->release;
+	/* The rest of the window may take long then, so waiters had better end their locks themselves. */
+	if (!succeeded)
+		attempt_mark_clear(core, &release->mark);
 	for (struct item *record = item->record; record; record = record->record) {
 		KV_ASSERT(record->pending > 0);
 		record->failed |= !succeeded && !MUTANT(txnforget);
@@ -120,7 +123,7 @@ void release_attempt(struct node_core *core, const struct txn_name *name, struct
 		struct item *record = &release->items[parts.count > 0 ? 1 + k->part : 0];
 		bool writes = won && k->now.written;
 		struct txn_write write = writes ? step_key_write(k) : (struct txn_write){0};
-		record->finishes |= writes;
+		record->finishes |= writes || (won && parts.count > 0); /* a part is linked even without writes */
 		release->items[0].finishes |= writes;
 		release_call(core, &add_item(release, record)->call,
 			     (struct rewrite){.name = parts_holder(parts, name, k), .dead = dead}, k->bucket,

@@ -5,7 +5,6 @@
 #include "replication/core/actions.h"
 #include "replication/op/op.h"
 #include "replication/peers/reply.h"
-#include "replication/txn/claim.h"
 #include "replication/txn/line.h"
 #include "replication/txn/snapshot.h"
 
@@ -17,7 +16,6 @@ static void txn_free(struct node_core *core, struct txn *txn)
 	snapshot_free(core, txn);
 	txn_call_cancel(core, &txn->record);
 	timer_cancel(core, &txn->deadline);
-	txn_unclaim(core, &txn->steps, /* committed= */ false);
 	core->txns->count--;
 	core->txns->bytes -= txn->size + txn->steps.found_size;
 	ilist_remove(&txn->link);

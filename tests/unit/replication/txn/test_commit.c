@@ -289,6 +289,72 @@ static void a_large_transaction_is_whole_wherever_its_coordinator_dies(void **st
 	assert_true(commits_if_it_dies_after(hops + 4));
 }
 
+/** Has node 0 run CMD on its record, as if node 1 had asked. Returns what the record then holds. */
+static enum txn_state rewrite_record(struct cluster *c, struct rewrite cmd, const struct txn_record *body)
+{
+	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
+	static uint64_t id;
+	uint8_t key[TXN_RECORD_KEY_SIZE];
+	if (body)
+		txn_record_append(&bytes, body);
+	cmd.body = buf_slice(&bytes);
+	struct blob *command = rewrite_encode(&cmd);
+	const struct msg m = {.opcode = OP_REWRITE,
+			      .id = ++id,
+			      .request = {.bucket = TXN_BUCKET,
+					  .key = txn_record_key(cmd.name.rid, key),
+					  .value = blob_slice(command)}};
+	keep(c, 0, 1, OP_REWRITE, FOR_REPLIES);
+	tell(c, 1, 0, &m);
+	run(c);
+	heal(c);
+	blob_unref(command);
+	CLEANUP(arena_release) struct arena arena = ARENA_INIT(SIZE_MAX);
+	struct slice value = kept_msg(c, &arena).result.value;
+	enum txn_state held = value.size == 0 && body ? body->state : txn_record_decode(value).state;
+	frames_free(&c->kept);
+	return held;
+}
+
+static enum txn_state store_record(struct cluster *c, struct txn_record record)
+{
+	return rewrite_record(c, (struct rewrite){.kind = REWRITE_DECIDE, .name = record.name}, &record);
+}
+
+static struct txn_name name_of(const struct cluster *c, uint64_t client, uint64_t attempt)
+{
+	return (struct txn_name){.rid = {.client = client}, .t0 = clock_of(c, 0), .attempt = {.hlc = attempt}};
+}
+
+static void a_part_is_not_given_up_while_its_parent_is_linked_to_a_group(void **state)
+{
+	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	const struct txn_name group = name_of(c, 101, 1), member = name_of(c, 102, 1), large = name_of(c, 102, 2),
+			      part = name_of(c, 103, 2);
+	assert_int_equal(store_record(c, (struct txn_record){TXN_LINKED, member, .parent = group, .member = true}),
+			 TXN_LINKED);
+	assert_int_equal(store_record(c, (struct txn_record){TXN_LINKED, part, .parent = large}), TXN_LINKED);
+	pass(c, 3 * TXN_ORPHAN_US);
+	assert_int_equal(rewrite_record(c, (struct rewrite){.kind = REWRITE_OPEN, .name = part}, NULL),
+			 TXN_ABORTED);
+	assert_int_equal(store_record(c, (struct txn_record){.state = TXN_FINISHED, .name = large}), TXN_ABORTED);
+	cluster_free(c);
+}
+
+static void a_link_lasts_as_long_as_its_group_can_commit(void **state)
+{
+	struct cluster *c = bank(FEATURE_TXN_LINKS);
+	struct txn_name group = name_of(c, 101, 1), member = name_of(c, 102, 1);
+	member.t0 -= hlc_from_ms(TXN_KEEP_MS - 500);
+	assert_int_equal(store_record(c, (struct txn_record){TXN_LINKED, member, .parent = group, .member = true}),
+			 TXN_LINKED);
+	pass(c, USEC_PER_SEC);
+	assert_int_equal(outcome_of(c, (struct msg_request){.rid = member.rid, .t0 = member.t0}),
+			 OUTCOME_NOT_APPLIED);
+	assert_int_equal(store_record(c, (struct txn_record){.state = TXN_FINISHED, .name = group}), TXN_ABORTED);
+	cluster_free(c);
+}
+
 static void a_large_transaction_leaves_room_for_others(void **state)
 {
 	static struct many m;
@@ -317,6 +383,8 @@ int main(void)
 		cmocka_unit_test(a_member_does_not_fail_for_the_key_of_another),
 		cmocka_unit_test(a_large_transaction_needs_its_feature_level),
 		cmocka_unit_test(a_large_transaction_is_whole_wherever_its_coordinator_dies),
+		cmocka_unit_test(a_part_is_not_given_up_while_its_parent_is_linked_to_a_group),
+		cmocka_unit_test(a_link_lasts_as_long_as_its_group_can_commit),
 		cmocka_unit_test(a_large_transaction_leaves_room_for_others),
 	};
 	return test_run("core_commit", tests);
