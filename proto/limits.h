@@ -111,6 +111,7 @@
 #define DEADLINE_MIN_MS      1u
 #define DEADLINE_MAX_MS      60000u
 #define REPLICA_TIMEOUT_US   (500 * USEC_PER_MSEC) /* a replica that has not answered by then gets a hint */
+#define ROUND_TRIP_MAX_US    (500 * USEC_PER_MSEC) /* a longer one is a stall, and stretches no timeout further */
 #define PHASE_TIMEOUT_MIN_US (10 * USEC_PER_MSEC)
 #define ANSWER_MARGIN_MAX_US (50 * USEC_PER_MSEC) /* answer that much before the deadline, at most a tenth of it */
 #define RETRY_BACKOFF_MIN_US (2 * USEC_PER_MSEC)  /* between two ballots of one operation, doubled each time */

@@ -124,7 +124,7 @@ void detector_tick(struct node_core *core, bool drained)
 		d->peers[i].heard_us += slept_us;
 		judge_silence(core, i);
 		if (d->peers[i].state == PEER_UP)
-			d->farthest_us = MAX(d->farthest_us, d->peers[i].round_trip_us);
+			d->farthest_us = MAX(d->farthest_us, MIN(d->peers[i].round_trip_us, ROUND_TRIP_MAX_US));
 	}
 	if (now >= d->ping_us) {
 		health_interval(core);
