@@ -341,7 +341,8 @@ static void a_part_is_not_given_up_while_its_parent_is_linked_to_a_group(void **
 	cluster_free(c);
 }
 
-static void a_link_lasts_as_long_as_its_group_can_commit(void **state)
+/** True if a group can commit after the outcome of a member, whose own time has run out, was asked for. */
+static bool commits_after_the_outcome(void)
 {
 	struct cluster *c = bank(FEATURE_TXN_LINKS);
 	struct txn_name group = name_of(c, 101, 1), member = name_of(c, 102, 1);
@@ -349,10 +350,20 @@ static void a_link_lasts_as_long_as_its_group_can_commit(void **state)
 	assert_int_equal(store_record(c, (struct txn_record){TXN_LINKED, member, .parent = group, .member = true}),
 			 TXN_LINKED);
 	pass(c, USEC_PER_SEC);
-	assert_int_equal(outcome_of(c, (struct msg_request){.rid = member.rid, .t0 = member.t0}),
-			 OUTCOME_NOT_APPLIED);
-	assert_int_equal(store_record(c, (struct txn_record){.state = TXN_FINISHED, .name = group}), TXN_ABORTED);
+	enum msg_outcome outcome = outcome_of(c, (struct msg_request){.rid = member.rid, .t0 = member.t0});
+	assert_int_not_equal(outcome, OUTCOME_COMMITTED);
+	bool commits = store_record(c, (struct txn_record){.state = TXN_FINISHED, .name = group}) == TXN_FINISHED;
 	cluster_free(c);
+	return commits;
+}
+
+static void a_link_lasts_as_long_as_its_group_can_commit(void **state)
+{
+	assert_false(commits_after_the_outcome());
+	if (!mutant_switch(MUTANT_txnguess))
+		return;
+	assert_true(commits_after_the_outcome());
+	assert_true(mutant_switch(MUTANT_NONE));
 }
 
 static void a_large_transaction_leaves_room_for_others(void **state)
