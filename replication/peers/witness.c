@@ -17,6 +17,12 @@ static bool is_enabled(const struct node_core *core)
 	return core->map && core->self != NODE_NONE && core->map->desc.feature_level >= FEATURE_WITNESS;
 }
 
+static bool is_from_member(const struct node_core *core, const struct msg_hello *hello)
+{
+	return is_peer(core, hello->index) &&
+	       uuid_equal(&cluster_map_node(core->map, hello->index)->uuid, &hello->node);
+}
+
 /* ---- marks ---- */
 
 /** True if no unbroken history has both. */
@@ -88,6 +94,16 @@ static enum witness_verdict convict(const struct node_core *core, node_id node, 
 		  "then run 'kvctl node replace %.*s ADDRESS' and 'kvctl cluster commit'",
 		  (int)name.size, (const char *)name.data);
 	return node == core->self ? WITNESS_SELF_REVERTED : WITNESS_SENDER_REVERTED;
+}
+
+/** This node may have been reverted to before the upgrade, so it takes nothing from a peer that says so. */
+static enum witness_verdict dispute(struct error *err)
+{
+	error_set(err, KV_NOT_READY,
+		  "a peer has progress marks of this node, which is below feature level %d; if its data directory "
+		  "was reverted, start kvd with an empty one and run 'kvctl node replace'",
+		  FEATURE_WITNESS);
+	return WITNESS_DISPUTED;
 }
 
 /** Appends what NODE has to check, at most two marks. */
@@ -261,11 +277,12 @@ enum witness_verdict witness_judge(struct witness *w, const struct node_core *co
 {
 	if (!core->map || !uuid_equal(&hello->cluster, &core->map->desc.cluster))
 		return WITNESS_FINE;
-	if (COVER_IF(proves_own_rollback(w, core, hello->marks), witness_self_reverted))
-		return convict(core, core->self, err);
+	struct progress_marks marks = is_from_member(core, hello) ? hello->marks : (struct progress_marks){0};
+	if (COVER_IF(proves_own_rollback(w, core, marks), witness_self_reverted))
+		return is_enabled(core) ? convict(core, core->self, err) : dispute(err);
 	/* The sender's own mark may not be durable, so it is not kept. */
-	if (is_peer(core, hello->index) &&
-	    COVER_IF(proves_rollback_of(w, hello->index, hello->marks), witness_sender_reverted))
+	if (is_enabled(core) && marks.count > 0 &&
+	    COVER_IF(proves_rollback_of(w, hello->index, marks), witness_sender_reverted))
 		return convict(core, hello->index, err);
 	w->has_met = w->hurried = true; /* the peer may lack marks that this node has */
 	return WITNESS_FINE;
@@ -274,7 +291,7 @@ enum witness_verdict witness_judge(struct witness *w, const struct node_core *co
 enum witness_verdict witness_hear(struct witness *w, const struct node_core *core, node_id from,
 				  const struct msg_progress *m, struct error *err)
 {
-	if (!is_peer(core, from))
+	if (!is_enabled(core) || !is_peer(core, from))
 		return WITNESS_FINE;
 	if (proves_own_rollback(w, core, m->marks))
 		return convict(core, core->self, err);

@@ -54,6 +54,7 @@ enum witness_verdict {
 	WITNESS_FINE,
 	WITNESS_SELF_REVERTED,   /* this node must stop, and never start again */
 	WITNESS_SENDER_REVERTED, /* its HELLO must be refused with KV_IDENTITY */
+	WITNESS_DISPUTED, /* below FEATURE_WITNESS a mark stops no node: only the connection must be refused */
 };
 
 /** ROW is what was written last, or empty. NONCE is random at each start. False: the row is damaged. */
@@ -74,11 +75,14 @@ void witness_written(struct witness *w, const struct node_core *core,
 struct progress_marks witness_greet(const struct witness *w, const struct node_core *core, node_id to, bool reply,
 				    struct progress_mark room[HELLO_MARKS_MAX]);
 
-/** Judges a peer's HELLO, or its reply, after the peer has proved who it is. ERR says what to do unless all is fine. */
+/**
+ * Judges a peer's HELLO, or its reply, after the peer has proved who it is. Only the marks of a member of this node's map count.
+ * ERR says what to do unless all is fine.
+ */
 MUST_USE enum witness_verdict witness_judge(struct witness *w, const struct node_core *core,
 					    const struct msg_hello *hello, struct error *err);
 
-/** Takes a PROGRESS message of node FROM. Never WITNESS_SENDER_REVERTED: the sender is notified instead. */
+/** Takes a PROGRESS message of node FROM. WITNESS_FINE or WITNESS_SELF_REVERTED: a reverted sender is notified instead. */
 MUST_USE enum witness_verdict witness_hear(struct witness *w, const struct node_core *core, node_id from,
 					   const struct msg_progress *m, struct error *err);
 

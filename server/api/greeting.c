@@ -42,14 +42,22 @@ static void let_in(struct shard *s, struct conn *c, const struct msg_hello *hell
 /** This node has yet to get the map to judge HELLO by: until then its messages come from nobody. */
 static void keep_claim(struct conn *c, const struct msg_hello *hello)
 {
-	c->claim = xmalloc(sizeof *c->claim);
+	struct claim {
+		struct msg_hello hello; /* first, so that freeing it frees the marks */
+		struct progress_mark marks[HELLO_MARKS_MAX];
+	} *claim = xmalloc(sizeof *claim);
+	KV_ASSERT(hello->marks.count <= HELLO_MARKS_MAX);
+	for (uint32_t i = 0; i < hello->marks.count; i++)
+		claim->marks[i] = hello->marks.items[i];
+	c->claim = &claim->hello;
 	*c->claim = (struct msg_hello){.kind = hello->kind,
 				       .cluster = hello->cluster,
 				       .node = hello->node,
 				       .index = hello->index,
 				       .incarnation = hello->incarnation,
 				       .boot_nonce = hello->boot_nonce,
-				       .map_epoch = hello->map_epoch};
+				       .map_epoch = hello->map_epoch,
+				       .marks = {claim->marks, hello->marks.count}};
 }
 
 static void describe_node(struct shard *s, struct msg_hello *ret)

@@ -111,6 +111,8 @@ enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, st
 	pthread_mutex_lock(&p->mutex);
 	enum witness_verdict verdict = witness_judge(&p->witness, s->node.core, hello, err);
 	pthread_mutex_unlock(&p->mutex);
+	if (verdict == WITNESS_DISPUTED)
+		return KV_NOT_READY;
 	if (verdict != WITNESS_SELF_REVERTED)
 		return verdict == WITNESS_FINE ? KV_OK : KV_IDENTITY;
 	server_reject(s->server, hello->index, slice_str(err->message));

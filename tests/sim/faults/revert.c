@@ -145,7 +145,7 @@ void revert_node_wrote(struct sim_node *n)
 static bool passes(struct sim_node *n, struct sim_node *from, enum witness_verdict verdict, const struct error *err)
 {
 	if (verdict != WITNESS_FINE)
-		sim_node_stop(verdict == WITNESS_SELF_REVERTED ? n : from, KV_IDENTITY, slice_str(err->message));
+		sim_node_stop(verdict == WITNESS_SENDER_REVERTED ? from : n, KV_IDENTITY, slice_str(err->message));
 	return verdict == WITNESS_FINE;
 }
 

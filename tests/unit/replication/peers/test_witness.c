@@ -230,6 +230,41 @@ static void nothing_is_stored_or_sent_below_the_feature_level(void **state)
 	assert_int_equal(dial(A, X), X);
 }
 
+/** What X makes of HELLO if it has a mark of X that X never announced. */
+static enum witness_verdict judge_false_mark(struct msg_hello hello)
+{
+	const struct progress_mark mark = {.node = X, .run = 7, .first = 1, .count = 1000};
+	hello.marks = (struct progress_marks){&mark, 1};
+	return witness_judge(&machines[X].witness, core_of(X), &hello, NULL);
+}
+
+static void only_a_member_is_believed(void **state)
+{
+	struct msg_hello member;
+	hello_fill(core_of(A), &member);
+	struct msg_hello stranger = member;
+	memset(&stranger.node, 0x5A, sizeof stranger.node);
+	stranger.map_epoch++;
+	const node_id claimed[] = {COUNT, NODE_NONE, A, X};
+	for (size_t i = 0; i < ARRAY_SIZE(claimed); i++) {
+		stranger.index = claimed[i];
+		assert_int_equal(judge_false_mark(stranger), WITNESS_FINE);
+	}
+	assert_int_equal(judge_false_mark(member), WITNESS_SELF_REVERTED);
+}
+
+static void below_the_feature_level_a_mark_costs_only_its_connection(void **state)
+{
+	begin_at(FEATURE_WITNESS - 1);
+	struct msg_hello member;
+	hello_fill(core_of(A), &member);
+	assert_int_equal(judge_false_mark(member), WITNESS_DISPUTED);
+	const struct progress_mark mark = {.node = X, .run = 7, .first = 1, .count = 1000};
+	const struct msg_progress progress = {.marks = {&mark, 1}};
+	assert_int_equal(witness_hear(&machines[X].witness, core_of(X), A, &progress, NULL), WITNESS_FINE);
+	assert_int_equal(dial(A, X), NODE_NONE);
+}
+
 static void a_damaged_row_is_refused(void **state)
 {
 	advance(A, 1);
@@ -251,6 +286,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(crashes_pauses_and_forgotten_runs_are_no_rollback, begin, end),
 		cmocka_unit_test_setup_teardown(stored_records_hurry_the_mark_and_its_witnesses_once, begin, end),
 		cmocka_unit_test_teardown(nothing_is_stored_or_sent_below_the_feature_level, end),
+		cmocka_unit_test_setup_teardown(only_a_member_is_believed, begin, end),
+		cmocka_unit_test_teardown(below_the_feature_level_a_mark_costs_only_its_connection, end),
 		cmocka_unit_test_setup_teardown(a_damaged_row_is_refused, begin, end),
 	};
 	return test_run("witness", tests);
