@@ -239,7 +239,9 @@ static enum kv_status submit(struct engine *e, struct request *const *requests, 
 enum kv_status engine_submit(struct engine *e, struct request *const *requests, size_t count, struct kv_error *err)
 {
 	enum kv_status status = submit(e, requests, count, err);
-	return status == KV_OK ? KV_OK : request_refuse(requests[0], status, err);
+	if (status != KV_OK)
+		request_not_accepted(requests[0], err);
+	return status;
 }
 
 void engine_close(struct engine *e, unsigned drain_ms)

@@ -66,22 +66,24 @@ void request_set_id(struct request *r, const struct kv_write_id *id)
 
 /* ---- Ending ---- */
 
-/* The code alone must not claim that nothing happened. */
 static void set_in_doubt(const struct request *r, struct kv_error *error)
 {
 	error->in_doubt = true;
 	error->write = request_write_id(r);
-	if (status_class(error->status) != STATUS_DOUBT)
-		error->status = KV_IN_DOUBT;
 }
 
-enum kv_status request_refuse(const struct request *r, enum kv_status status, struct kv_error *err)
+void request_not_accepted(const struct request *r, struct kv_error *err)
 {
-	if (!r->id_given)
-		return status;
-	if (err)
+	if (r->id_given && err)
 		set_in_doubt(r, err);
-	return KV_IN_DOUBT;
+}
+
+/* True if A refuses this try. A node adds its doubt to these codes for every retry, and so for every try with a given ID. */
+static bool refuses_try(const struct request *r, const struct answer *a)
+{
+	bool refusal = status_class(a->status) == STATUS_FINAL || a->status == KV_NO_SPACE ||
+		       a->status == KV_OVERLOADED || a->status == KV_THROTTLED || a->status == KV_CLOCK;
+	return !a->in_doubt || (refusal && r->id_given && r->attempts_before == 0);
 }
 
 /* True if the error of R holds for every try: the request itself is wrong, or the refusal is its stored outcome. */
@@ -133,8 +135,13 @@ static void request_finish(struct request *r, bool answered_in_doubt)
 	bool ok = status_class(status) == STATUS_DONE;
 	bool sent_elsewhere = !ok && r->id_given && !fails_every_try(r);
 	r->error.in_doubt = false;
-	if (request_is_write(r) && !ok && (r->maybe_applied || answered_in_doubt || sent_elsewhere))
+	bool doubted = request_is_write(r) && !ok && (r->maybe_applied || answered_in_doubt);
+	if (doubted || sent_elsewhere)
 		set_in_doubt(r, &r->error);
+	/* The code tells what became of this call's own tries, and must not claim that nothing happened. */
+	bool all_refused = r->id_given && r->refused_count == r->sent_count;
+	if (doubted && !all_refused && status_class(status) != STATUS_DOUBT)
+		r->error.status = KV_IN_DOUBT;
 	if (status == KV_OK)
 		r->error.message[0] = '\0';
 	lanes_leave(&e->lanes, &r->lane, r->error.in_doubt);
@@ -722,6 +729,7 @@ void request_answered(struct link_try *t, struct reply *reply)
 	}
 	if (!status_is_known((uint32_t)a.status))
 		a.in_doubt = true; /* a newer node's code: the careful reading */
+	r->refused_count += refuses_try(r, &a);
 	r->answered_in_round = true;
 	r->policy->refused(r, from, &a);
 }

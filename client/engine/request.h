@@ -116,6 +116,7 @@ struct request {
 	bool maybe_applied;                    /* a write that was sent once without a definite answer */
 	bool answered_in_round;                /* some node answered since `tried` was last cleared */
 	uint32_t tries;                        /* answered attempts and rounds without a connection */
+	uint32_t refused_count;                /* of sent_count: the tries that a node refused */
 	uint32_t contentions;                  /* answers that others were quicker */
 	uint64_t tried[(LINKS_MAX + 63) / 64]; /* a link's number a bit: not again in this round */
 };
@@ -138,8 +139,8 @@ static inline bool request_needs_map(const struct request *r)
 /** Names the write that R repeats or asks about. */
 void request_set_id(struct request *r, const struct kv_write_id *id);
 
-/** For a request that was not accepted: makes ERR (may be NULL) say so if it is in doubt all the same. Returns the status. */
-enum kv_status request_refuse(const struct request *r, enum kv_status status, struct kv_error *err);
+/** For a request that was not accepted: makes ERR (may be NULL) say so if it is in doubt all the same. */
+void request_not_accepted(const struct request *r, struct kv_error *err);
 
 /** The name of a write once it has a time; zero before, and for other requests. */
 struct kv_write_id request_write_id(const struct request *r);

@@ -58,6 +58,22 @@ static void a_put_does_not_undo_a_later_one(void **state)
 	assert_int_equal(add_anew(c, "k", 0, NULL), 2);
 }
 
+static void an_eventual_put_that_names_its_level_each_time_does_not_undo_a_later_one(void **state)
+{
+	struct cluster *c = cluster_new(NULL);
+	const struct kv_write_id id = new_id(c);
+	struct kv_options saved = KV_OPTIONS_INIT, strong = KV_OPTIONS_INIT;
+	saved.write = &id;
+	saved.level = KV_LEVEL_EVENTUAL;
+	saved.acks = KV_ACKS_ALL;
+	saved.timeout_ms = strong.timeout_ms = CALL_MS;
+	strong.level = KV_LEVEL_STRONG;
+	assert_int_equal(kv_put(c->client, &saved, kv_slice_str("k"), kv_slice_str("1"), NULL, NULL), KV_OK);
+	assert_int_equal(kv_put(c->client, &strong, kv_slice_str("k"), kv_slice_str("2"), NULL, NULL), KV_OK);
+	assert_int_equal(kv_put(c->client, &saved, kv_slice_str("k"), kv_slice_str("1"), NULL, NULL), KV_OK);
+	assert_int_equal(add_anew(c, "k", 0, NULL), 2);
+}
+
 static enum kv_status pay(struct cluster *c, const struct kv_write_id *id, struct kv_error *err)
 {
 	struct kv_options o = KV_OPTIONS_INIT;
@@ -102,6 +118,7 @@ int main(int argc, char **argv)
 	static const struct CMUnitTest tests[] = {
 		harness_test(an_increment_counts_once),
 		harness_test(a_put_does_not_undo_a_later_one),
+		harness_test(an_eventual_put_that_names_its_level_each_time_does_not_undo_a_later_one),
 		harness_test(a_committed_transaction_is_never_reported_as_not_applied),
 	};
 	return harness_run(argc, argv, "saved_id", tests);

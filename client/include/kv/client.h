@@ -281,8 +281,10 @@ struct kv_options {
 	struct kv_session *session;
 	/* Request ID for a single-key write; NULL: a new one. The write may have been sent before, so
 	 * the key, value, conditions and level must match every other call with that ID, and a failure is in doubt
-	 * unless it holds for all attempts. If `level` is not set, the write is strong, unless the ID is that of an
-	 * eventual write. Such a write is never repeated as a strong one: the call ends in doubt. */
+	 * unless it holds for all attempts. The status still names the cause, such as KV_DENIED, so only in_doubt
+	 * tells whether the write may have been applied. If `level` is not set, the write is strong, unless the
+	 * library made the ID for an eventual write. Such a write is never repeated as a strong one: the call ends
+	 * in doubt. See kv_write_id_new for IDs that are made in advance. */
 	const struct kv_write_id *write;
 	/* Your W3C trace context as a traceparent header, "00-<32 hex digits>-<16 hex digits>-01"; NULL: none.
 	 * The nodes' spans become children of that span. With the flag 01, they are kept and exported. Any other
@@ -481,6 +483,11 @@ enum kv_status kv_append(struct kv_client *client, const struct kv_options *opti
  * Creates a request ID for a future write. Save it durably, then pass it in kv_options.write. After a crash, any
  * process of the same user can retry that write without applying it twice. The write is strong unless its options
  * name another level.
+ *
+ * The ID does not record the level, so every call with it must name the same one. If the first call names a level
+ * other than strong, or sets no_sync, each repeat must do the same. A repeat without a level is strong: it does not
+ * recognize the weaker write, and can apply it again over a newer value. Do not pass the ID of such a write to
+ * kv_outcome, which can report KV_WRITE_NOT_APPLIED although the write was applied. Repeat the write instead.
  *
  * Blocks until a node reports the cluster time. TIMEOUT_MS 0 means the client's default. KV_NOT_READY,
  * KV_UNAVAILABLE, KV_DEADLINE: no node reported the time.

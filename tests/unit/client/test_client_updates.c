@@ -296,9 +296,10 @@ static void a_write_with_an_id_given_is_sent_as_that_write(void **state)
 	bed_free(&b);
 }
 
-static void a_failure_under_a_given_id_is_in_doubt_unless_every_try_fails_alike(void **state)
+static void a_failure_under_a_given_id_keeps_its_status_and_is_in_doubt_unless_all_tries_fail(void **state)
 {
-	const enum kv_status refusals[] = {KV_UNAVAILABLE, KV_OVERLOADED, KV_DENIED, KV_NO_SPACE, KV_INVALID};
+	const enum kv_status refusals[] = {KV_UNAVAILABLE, KV_OVERLOADED, KV_DENIED,
+					   KV_REFUSED,     KV_NO_SPACE,   KV_INVALID};
 	for (size_t i = 0; i < ARRAY_SIZE(refusals); i++) {
 		struct bed b = bed_make(1, "20000");
 		struct kv_write_id id;
@@ -307,9 +308,26 @@ static void a_failure_under_a_given_id_is_in_doubt_unless_every_try_fails_alike(
 		assert_int_equal(kv_write_id_new(b.client, 0, &id, &b.err), KV_OK);
 		o.write = &id;
 		bed_script_status(&b, "k", refusals[i], /* in_doubt= */ false, 100);
-		assert_int_equal(put(&b, &o, "v", NULL), definite ? KV_INVALID : KV_IN_DOUBT);
+		assert_int_equal(put(&b, &o, "v", NULL), refusals[i]);
 		assert_int_equal(b.err.in_doubt, !definite);
 		assert_int_equal(b.err.write.seq, definite ? 0 : id.seq);
+		bed_free(&b);
+	}
+}
+
+static void a_refusal_keeps_its_status_unless_a_try_of_the_same_call_is_in_doubt(void **state)
+{
+	for (int lost = 0; lost < 2; lost++) {
+		struct bed b = bed_make(1, "20000");
+		struct kv_write_id id;
+		struct kv_options o = defaults;
+		assert_int_equal(kv_write_id_new(b.client, 0, &id, &b.err), KV_OK);
+		o.write = &id;
+		if (lost)
+			bed_script(&b, "k", FAKE_APPLY_DROP, 1);
+		bed_script_status(&b, "k", KV_NO_SPACE, /* in_doubt= */ true, 100); /* as for every retry */
+		assert_int_equal(put(&b, &o, "v", NULL), lost ? KV_IN_DOUBT : KV_NO_SPACE);
+		assert_true(b.err.in_doubt);
 		bed_free(&b);
 	}
 }
@@ -618,7 +636,8 @@ int main(void)
 		cmocka_unit_test(an_id_given_away_keeps_its_lane),
 		cmocka_unit_test(a_write_in_a_session_is_newer_than_what_the_session_saw),
 		cmocka_unit_test(a_write_with_an_id_given_is_sent_as_that_write),
-		cmocka_unit_test(a_failure_under_a_given_id_is_in_doubt_unless_every_try_fails_alike),
+		cmocka_unit_test(a_failure_under_a_given_id_keeps_its_status_and_is_in_doubt_unless_all_tries_fail),
+		cmocka_unit_test(a_refusal_keeps_its_status_unless_a_try_of_the_same_call_is_in_doubt),
 		cmocka_unit_test(a_write_under_a_given_id_is_in_doubt_even_if_it_is_not_sent),
 		cmocka_unit_test(no_id_is_made_without_a_cluster),
 		cmocka_unit_test(a_session_sends_what_it_saw_of_the_key),
