@@ -66,14 +66,17 @@ struct kv_config *ctl_config(struct ctl *ctl)
 	return config;
 }
 
-/** Calls that take no timeout, such as kv_nodes, use the client's. A longer --timeout applies to them too. */
+/**
+ * Calls that take no timeout, such as kv_nodes, use the client's. A longer --timeout applies to them too, and any
+ * --timeout keeps them from waiting longer for a login.
+ */
 static enum kv_status extend_timeout(const struct ctl *ctl, struct kv_config *config, struct kv_error *err)
 {
 	enum { LIBRARY_DEFAULT_MS = 1000 };
 	char text[16];
-	if (ctl->shared || ctl->args.timeout_ms <= LIBRARY_DEFAULT_MS)
+	if (ctl->shared || ctl->args.timeout_ms == 0)
 		return KV_OK;
-	snprintf(text, sizeof text, "%u", ctl->args.timeout_ms);
+	snprintf(text, sizeof text, "%u", MAX(ctl->args.timeout_ms, (uint32_t)LIBRARY_DEFAULT_MS));
 	return kv_config_set(config, "timeout_ms", text, err);
 }
 
@@ -129,7 +132,11 @@ void ctl_shared_release(struct ctl_shared *shared)
 
 unsigned ctl_timeout_ms(const struct ctl *ctl)
 {
-	return ctl->args.timeout_ms ? ctl->args.timeout_ms : ctl->command->timeout_ms;
+	enum { WITH_LOGIN_MIN_MS = 5000 }; /* the library gives a login time of its own only without a timeout */
+	uint32_t usual_ms = ctl->command->timeout_ms;
+	if (usual_ms != 0 && *ctl->args.user)
+		usual_ms = MAX(usual_ms, (uint32_t)WITH_LOGIN_MIN_MS);
+	return ctl->args.timeout_ms ? ctl->args.timeout_ms : usual_ms;
 }
 
 struct kv_options ctl_options(const struct ctl *ctl)

@@ -33,13 +33,12 @@ enum kv_status admin_call_init(struct kv_client *client, struct call *call, uint
 			       enum retry_safety safety, const char *target, unsigned timeout_ms,
 			       struct kv_error *err)
 {
-	uint32_t limit_ms;
-	enum kv_status status = options_timeout(&client->engine.config, timeout_ms, &limit_ms, err);
+	enum kv_status status = options_check_timeout(timeout_ms, err);
 	if (status == KV_OK)
 		status = call_may_wait(client, err);
 	if (status != KV_OK)
 		return status;
-	call_init(client, call, opcode, TARGET_ANY, safety, limit_ms);
+	call_init(client, call, opcode, TARGET_ANY, safety, timeout_ms);
 	return set_target(client, call, target, err);
 }
 

@@ -6,7 +6,7 @@
 enum kv_status map_get(struct kv_client *client, struct reply **ret_source, struct kv_error *err)
 {
 	struct call call;
-	call_init(client, &call, OP_MAP, TARGET_MAP, RETRY_READ, client->engine.config.timeout_ms);
+	call_init(client, &call, OP_MAP, TARGET_MAP, RETRY_READ, /* timeout_ms= */ 0);
 	enum kv_status status = call_run(client, &call, err);
 	if (status == KV_OK)
 		*ret_source = call.request.reply;

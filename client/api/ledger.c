@@ -100,16 +100,15 @@ enum kv_status kv_ledger_open(struct kv_client *client, const struct kv_ledger_o
 			      struct kv_ledger **ret_ledger, struct kv_error *err)
 {
 	struct kv_ledger_options o = KV_LEDGER_OPTIONS_INIT;
-	uint32_t timeout_ms;
 	enum kv_status status = options ? options_copy(options, &o, sizeof o, err) : KV_OK;
 	if (status == KV_OK)
-		status = options_timeout(&client->engine.config, o.timeout_ms, &timeout_ms, err);
+		status = options_check_timeout(o.timeout_ms, err);
 	if (status != KV_OK)
 		return status;
 	struct kv_ledger *l = xcalloc(1, sizeof *l);
 	l->client = client;
 	l->options = o;
-	l->timeout_ms = timeout_ms;
+	l->timeout_ms = o.timeout_ms;
 	status = ledger_begin(l, err);
 	if (status != KV_OK) {
 		kv_ledger_close(l);

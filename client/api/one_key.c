@@ -260,11 +260,10 @@ enum kv_status kv_write_id_new(struct kv_client *client, unsigned timeout_ms, st
 			       struct kv_error *err)
 {
 	struct call call;
-	uint32_t limit_ms;
-	enum kv_status status = options_timeout(&client->engine.config, timeout_ms, &limit_ms, err);
+	enum kv_status status = options_check_timeout(timeout_ms, err);
 	if (status != KV_OK)
 		return status;
-	call_init(client, &call, OP_PUT, TARGET_CLOCK, RETRY_SAME, limit_ms);
+	call_init(client, &call, OP_PUT, TARGET_CLOCK, RETRY_SAME, timeout_ms);
 	status = call_run(client, &call, err);
 	if (status == KV_OK)
 		*ret_id = request_write_id(&call.request);

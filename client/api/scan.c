@@ -156,20 +156,19 @@ enum kv_status kv_scan_open(struct kv_client *client, const struct kv_scan_optio
 			    struct kv_scan **ret_scan, struct kv_error *err)
 {
 	struct kv_scan_options o = KV_SCAN_OPTIONS_INIT;
-	uint32_t timeout_ms;
 	enum kv_status status = options ? options_copy(options, &o, sizeof o, err) : KV_OK;
 	if (status == KV_OK)
 		status = check_options(&o, err);
 	if (status == KV_OK)
 		status = settle_level(&client->engine.config, &o, err);
 	if (status == KV_OK)
-		status = options_timeout(&client->engine.config, o.timeout_ms, &timeout_ms, err);
+		status = options_check_timeout(o.timeout_ms, err);
 	if (status != KV_OK)
 		return status;
 	struct kv_scan *scan = xcalloc(1, sizeof *scan);
 	scan->walk.cluster.client = client;
 	scan->options = o;
-	scan->walk.cluster.timeout_ms = timeout_ms;
+	scan->walk.cluster.timeout_ms = o.timeout_ms;
 	status = scan_begin(scan, err);
 	if (status != KV_OK) {
 		kv_scan_close(scan);

@@ -137,6 +137,7 @@ static enum kv_status poll_ask(struct poll *poll, uint32_t chosen, struct kv_err
 		if (!(chosen & 1u << i))
 			continue;
 		call_init(poll->quorum->client, &calls[i], OP_SCAN, TARGET_NODE, RETRY_READ, timeout_ms);
+		calls[i].request.shares_default = poll->quorum->timeout_ms == 0;
 		calls[i].request.node = poll->nodes[i];
 		calls[i].request.msg.request = *poll->request;
 		calls[i].request.msg.request.level = LEVEL_STRONG; /* a node whose clock is off refuses it */
@@ -280,7 +281,9 @@ enum kv_status scan_quorum_read(struct scan_quorum *quorum, const struct msg_req
 		.quorum = quorum,
 		.request = request,
 		.page = page,
-		.deadline_us = clock_mono_us() + quorum->timeout_ms * USEC_PER_MSEC,
+		.deadline_us =
+			clock_mono_us() +
+			options_timeout_ms(&quorum->client->engine.config, quorum->timeout_ms) * USEC_PER_MSEC,
 	};
 	enum kv_status status = call_may_wait(quorum->client, err);
 	if (status == KV_OK)

@@ -17,7 +17,7 @@
 struct scan_quorum {
 	struct kv_client *client; /* borrowed */
 	struct reply *map;        /* a reference, the owner's to unref; replaced when the cluster has a newer map */
-	uint32_t timeout_ms;      /* for the pages of a quorum, and again for each strong get */
+	uint32_t timeout_ms;      /* for the pages of a quorum, and again for each strong get; 0: the default */
 	bool suspect[NODES_MAX];  /* the node failed when it was last asked, so others are asked first */
 };
 

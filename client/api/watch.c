@@ -64,7 +64,7 @@ static enum kv_status complete_options(const struct kv_client *client, const str
 	struct kv_watch_options o = KV_WATCH_OPTIONS_INIT;
 	enum kv_status status = given ? options_copy(given, &o, sizeof o, err) : KV_OK;
 	if (status == KV_OK)
-		status = options_timeout(&client->engine.config, o.timeout_ms, &o.timeout_ms, err);
+		status = options_check_timeout(o.timeout_ms, err);
 	if (status == KV_OK && (o.one_key || o.prefix.size > 0))
 		status = call_check_sizes(&(struct call_what){.key = slice_in(o.prefix)}, err);
 	if (status != KV_OK)
@@ -134,7 +134,8 @@ static void send_poll(struct kv_watch *w, void (*done)(struct request *r))
 	poll_init(r, OP_WATCH, w->established && !failed ? POLL_PARK_MS : POLL_AT_ONCE_MS, failed, done);
 	if (!w->established) {
 		r->timeout_ms = o->timeout_ms;
-		r->limit_us = clock_mono_us() + o->timeout_ms * USEC_PER_MSEC;
+		r->limit_us = clock_mono_us() +
+			      options_timeout_ms(&w->client->engine.config, o->timeout_ms) * USEC_PER_MSEC;
 		r->tries_max = w->client->engine.config.retry_attempts;
 	}
 	r->prefer = w->home;

@@ -531,6 +531,8 @@ static void on_opened(struct link *link, const struct msg_hello *hello, bool une
 {
 	struct engine *e = engine_of(link->set);
 	e->owner = link->owner;
+	for (struct ilink *l = ilist_first(&e->active); l && e->config.user[0]; l = ilist_next(&e->active, l))
+		request_note_login(container_of(l, struct request, active), link);
 	if (unexpected_node)
 		map_links(e);
 	if (hello->map_epoch > route_epoch(&e->route))
@@ -572,7 +574,6 @@ void engine_fetch_map(struct engine *e, struct link *prefer)
 	struct request *r = &e->map_request;
 	request_init(r, OP_MAP, TARGET_ANY, RETRY_READ, map_done);
 	r->msg.map.have_epoch = route_epoch(&e->route);
-	r->timeout_ms = e->config.timeout_ms;
 	r->tries_max = e->config.retry_attempts;
 	r->prefer = prefer;
 	r->internal = true;

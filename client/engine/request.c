@@ -14,8 +14,9 @@
 #include "proto/opcode.h"
 
 enum {
-	ATTEMPT_MIN_MS = 20, /* less than this left: no try after the present one */
-	TIME_FRESH_MS = 20,  /* a strong write that was queued for longer gets a new t0 */
+	ATTEMPT_MIN_MS = 20,   /* less than this left: no try after the present one */
+	TIME_FRESH_MS = 20,    /* a strong write that was queued for longer gets a new t0 */
+	LOGIN_WAIT_MS = 10000, /* logins may add that much to the default timeout */
 };
 
 #define WEAK_TRY_TEXT                                                                                              \
@@ -348,10 +349,33 @@ static void hedge_passed(struct request *r)
 	timer_set(&r->engine->links, &r->timer, r->attempt_end_us);
 }
 
+/* R is queued on LINK, or waits for a map that is asked for there. */
+static const struct link *link_awaited(const struct request *r)
+{
+	const struct request *asking = r->phase == REQUEST_PARKED ? &r->engine->map_request : r;
+	return asking->phase == REQUEST_QUEUED ? asking->at : NULL;
+}
+
+/* Starts the timeout of R again, as far as logins may delay it. */
+static void restart_timeout(struct request *r, usec_t now_us)
+{
+	usec_t deadline_us = MIN(now_us + r->timeout_ms * USEC_PER_MSEC, r->login_deadline_us);
+	r->on_link.deadline_us = r->deadline_us = MAX(r->deadline_us, deadline_us);
+}
+
+void request_note_login(struct request *r, const struct link *link)
+{
+	if (link_awaited(r) == link)
+		restart_timeout(r, clock_mono_us());
+}
+
 static void on_timer(struct timer *timer)
 {
 	struct request *r = container_of(timer, struct request, timer);
 	usec_t now_us = clock_mono_us();
+	const struct link *awaited = link_awaited(r);
+	if (awaited && awaited->hello)
+		restart_timeout(r, now_us);
 	if (now_us >= r->deadline_us)
 		deadline_passed(r);
 	else if (r->at && now_us < r->attempt_end_us)
@@ -478,11 +502,13 @@ void request_route(struct request *r)
 void request_start(struct request *r, struct engine *engine)
 {
 	KV_ASSERT(r->phase == REQUEST_NEW);
-	KV_ASSERT(r->timeout_ms > 0);
 	KV_ASSERT(r->tries_max > 0);
 	r->engine = engine;
 	usec_t start_us = clock_mono_us() + r->delay_ms * USEC_PER_MSEC;
+	bool waits_for_login = (r->timeout_ms == 0 || r->shares_default) && !engine->config.has_timeout;
+	r->timeout_ms = options_timeout_ms(&engine->config, r->timeout_ms);
 	r->deadline_us = start_us + r->timeout_ms * USEC_PER_MSEC;
+	r->login_deadline_us = r->deadline_us + (waits_for_login ? LOGIN_WAIT_MS * USEC_PER_MSEC : 0);
 	ilist_push_back(&engine->active, &r->active);
 	if (request_is_write(r) && opcode_is_client(r->msg.opcode) && !r->has_time)
 		r->lane = lanes_enter(&engine->lanes, r->key_hash,

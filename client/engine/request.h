@@ -71,7 +71,8 @@ struct request {
 	bool mapless; /* it has waited for a map, to find a near node, and goes on without */
 	enum retry_safety safety;
 	const struct request_policy *policy;
-	uint32_t timeout_ms;
+	uint32_t timeout_ms; /* 0: the client's default; unless that was set, a login does not count against it */
+	bool shares_default; /* timeout_ms is a part of that default */
 	uint32_t tries_max;
 	uint32_t delay_ms; /* it starts that much later */
 	uint32_t park_ms;  /* a poll (long_poll.h): the part of the time-out for which a node may keep it */
@@ -111,6 +112,7 @@ struct request {
 	bool internal;           /* the engine's own, not submitted */
 	usec_t attempt_end_us;   /* while QUEUED or SENT; the timer fires earlier if a hedge is due */
 	usec_t deadline_us;
+	usec_t login_deadline_us;              /* how far logins may move deadline_us */
 	bool has_time;                         /* rid and t0 are set */
 	struct lane lane;                      /* held while rid is made from it */
 	bool maybe_applied;                    /* a write that was sent once without a definite answer */
@@ -150,6 +152,9 @@ void request_start(struct request *r, struct engine *engine);
 
 /** Finds a link for a READY request, or pauses, parks or ends it. */
 void request_route(struct request *r);
+
+/** LINK has opened after a login. If R has waited for that and may do so, its timeout starts again. */
+void request_note_login(struct request *r, const struct link *link);
 
 /** Gives rid and t0 to a write once the cluster's clock is known. */
 void request_assign_time(struct request *r);

@@ -214,6 +214,7 @@ enum kv_status kv_config_set(struct kv_config *config, const char *key, const ch
 		uint32_t *field = key_field(config, row);
 		enum kv_status status = (row->choices ? set_choice : set_number)(field, row, value, err);
 		config->has_level |= status == KV_OK && field == &config->level;
+		config->has_timeout |= status == KV_OK && field == &config->timeout_ms;
 		config->has_acks |= status == KV_OK && field == &config->acks;
 		return status;
 	}
@@ -240,13 +241,11 @@ enum kv_status options_copy(const void *given, void *ret, size_t ret_size, struc
 	return KV_OK;
 }
 
-enum kv_status options_timeout(const struct kv_config *config, unsigned given_ms, uint32_t *ret_ms,
-			       struct kv_error *err)
+enum kv_status options_check_timeout(unsigned given_ms, struct kv_error *err)
 {
 	if (given_ms > DEADLINE_MAX_MS)
 		return client_error(err, KV_INVALID, "timeout_ms is %u; at most %u is allowed", given_ms,
 				    DEADLINE_MAX_MS);
-	*ret_ms = given_ms ? given_ms : config->timeout_ms;
 	return KV_OK;
 }
 
@@ -347,7 +346,7 @@ enum kv_status options_complete(const struct kv_config *config, uint16_t opcode,
 	if (status == KV_OK)
 		status = check_use(opcode, &o, err);
 	if (status == KV_OK)
-		status = options_timeout(config, o.timeout_ms, &o.timeout_ms, err);
+		status = options_check_timeout(o.timeout_ms, err);
 	if (status == KV_OK)
 		status = settle_level(config, opcode, &o, err);
 	if (status == KV_OK)

@@ -30,6 +30,7 @@ struct kv_config {
 	uint32_t no_sync;             /* 0 or 1 */
 	uint32_t staleness_ms;
 	uint32_t timeout_ms;
+	bool has_timeout; /* it was set, and so covers logins too */
 	uint32_t connect_timeout_ms;
 	uint32_t max_inflight;
 	uint32_t retry_attempts;
@@ -58,7 +59,7 @@ bool options_has_condition(const struct kv_options *o);
 
 /**
  * Options of a request with OPCODE (OP_PUT for every put, with conditions or not) as given by a caller whose header may be older
- * or newer than ours, NULL for none, to complete ones: level, acks, no_sync, timeout_ms and, with the level bounded, staleness_ms
+ * or newer than ours, NULL for none, to complete ones: level, acks, no_sync and, with the level bounded, staleness_ms
  * are set. KV_INVALID for a value out of range or what does not go together; KV_UNSUPPORTED for options of a later library.
  */
 MUST_USE enum kv_status options_complete(const struct kv_config *config, uint16_t opcode,
@@ -71,9 +72,13 @@ MUST_USE enum kv_status options_complete(const struct kv_config *config, uint16_
  */
 MUST_USE enum kv_status options_copy(const void *given, void *ret, size_t ret_size, struct kv_error *err);
 
-/** A given time-out or the default, checked. */
-MUST_USE enum kv_status options_timeout(const struct kv_config *config, unsigned given_ms, uint32_t *ret_ms,
-					struct kv_error *err);
+/** KV_INVALID if GIVEN_MS is too long. 0 stands for the default until its request starts. */
+MUST_USE enum kv_status options_check_timeout(unsigned given_ms, struct kv_error *err);
+
+static inline uint32_t options_timeout_ms(const struct kv_config *config, uint32_t given_ms)
+{
+	return given_ms ? given_ms : config->timeout_ms;
+}
 
 static inline struct slice slice_in(struct kv_slice s) { return slice_of(s.data, s.size); }
 static inline struct kv_slice slice_out(struct slice s) { return kv_slice_of(s.data, s.size); }

@@ -8,6 +8,7 @@ import contextlib
 import os
 import pty
 import resource
+import select
 import socket
 import ssl
 import struct
@@ -284,6 +285,40 @@ def a_slow_login_is_not_reported_as_a_missing_connection(c):
     wait_for('the error names the login', lambda: 'has not checked the password' in error_of_an_unanswered_login(c))
 
 
+def a_login_has_time_of_its_own_unless_a_timeout_is_set(c):
+    """A relay holds back the password for longer than the default timeout."""
+    host, port = nodes(c)[0].split(':')
+    environment = {name: value for name, value in c.environment.items() if name != 'KVCTL_TIMEOUT'}
+
+    def relay_slowly(client):
+        with contextlib.suppress(OSError), client, socket.create_connection((host, int(port)), 60) as node:
+            node.sendall(client.recv(65536))
+            client.sendall(node.recv(65536))
+            login_frame = client.recv(65536)
+            if select.select([client], [], [], 1.5)[0]:
+                return  # kvctl has given up
+            node.sendall(login_frame)
+            while True:
+                source = select.select([client, node], [], [])[0][0]
+                data = source.recv(65536)
+                if not data:
+                    return
+                (node if source is client else client).sendall(data)
+
+    def succeeds(*words):
+        with socket.create_server((host, 0)) as relay:
+            relay.settimeout(30)
+            command = [sys.argv[1], *words, '-e', f'{host}:{relay.getsockname()[1]}']
+            with subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL) as kvctl:
+                relay_slowly(relay.accept()[0])
+                return kvctl.wait(60) == 0
+
+    # On a busy machine kvctl may give up before the relay has passed on the greeting.
+    for words in ('put', 'a/slow', '1'), ('get', 'a/slow', '-c', 'strong'), ('node', 'ls'):
+        wait_for(f'{words[0]} outlasts the login', lambda words=words: succeeds(*words))
+    equal(succeeds('get', 'a/slow', '--timeout', '1s'), False)
+
+
 def the_timeout_covers_the_lookups_that_a_command_begins_with(c):
     for command in 'node ls', 'bucket create slow':
         contains(error_of_an_unanswered_login(c, command + ' --timeout 1100ms'), 'after 1100 ms')
@@ -386,6 +421,7 @@ if __name__ == '__main__':
             no_reply_shows_a_password_hash, a_running_client_follows_a_new_password_in_its_file,
             a_thousand_clients_log_in_at_once_while_requests_are_served, failed_logins_are_throttled,
             a_slow_login_is_not_reported_as_a_missing_connection,
+            a_login_has_time_of_its_own_unless_a_timeout_is_set,
             the_timeout_covers_the_lookups_that_a_command_begins_with,
             no_password_is_sent_over_an_open_network, a_context_keeps_the_login, the_prompt_does_not_echo,
             a_node_that_loads_its_catalog_is_not_said_to_be_in_no_cluster,

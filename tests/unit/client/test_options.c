@@ -88,7 +88,7 @@ static void requests_take_defaults_from_the_client(void **state)
 	assert_int_equal(options_complete(c, OP_GET, NULL, &o, NULL), KV_OK);
 	assert_int_equal(o.level, KV_LEVEL_STRONG);
 	assert_int_equal(o.acks, KV_ACKS_ONE);
-	assert_int_equal(o.timeout_ms, 1000);
+	assert_int_equal(options_timeout_ms(c, o.timeout_ms), 1000);
 	kv_config_free(c);
 }
 
