@@ -106,14 +106,36 @@ static enum kv_status check_majorities(const struct reading *r, bool incomplete,
 /** Only salvaged parts have no start time. */
 static bool is_salvaged(const struct reading *r) { return r->infos[0].began_ms == 0; }
 
-/** A salvaged part has no catalog, but its map counts the changes. It takes two to have a confirmed bucket with a name. */
+/** The map counts the catalog's changes. The first one can neither confirm a bucket with a name nor require a login. */
+static bool has_lost_catalog(const struct reading *r)
+{
+	bool lost = false;
+	for (size_t i = 0; i < r->count && is_salvaged(r); i++)
+		lost |= r->sources[i].map->desc.catalog_version > MAX(r->catalog->version, UINT64_C(1));
+	return lost;
+}
+
+static enum kv_status check_catalog(const struct reading *r, bool incomplete, struct error *err)
+{
+	if (!has_lost_catalog(r))
+		return KV_OK;
+	if (!incomplete)
+		return error_set(
+			err, KV_REFUSED,
+			"these salvaged parts lack the current buckets and users, so keys that needed a login "
+			"may be open to anyone; salvage more nodes with this kvd, or run kvctl auth enable on "
+			"the new cluster and pass --yes");
+	fputs("kvd: the current buckets and users are missing, so keys that needed a login may be open to anyone; "
+	      "check kvctl auth whoami and kvctl user ls\n",
+	      stderr);
+	return KV_OK;
+}
+
 static bool may_have_transactions(const struct reading *r)
 {
-	bool may = false;
+	bool may = has_lost_catalog(r);
 	for (uint32_t i = 0; i < r->catalog->bucket_count; i++)
 		may |= r->catalog->buckets[i].policy.strong_writes;
-	for (size_t i = 0; i < r->count && is_salvaged(r); i++)
-		may |= r->sources[i].map->desc.catalog_version > 1;
 	return may;
 }
 
@@ -209,6 +231,8 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 	if (status == KV_OK && r->only_catalog)
 		backup_catalog_write(r->catalog, &r->out);
 	else if (status == KV_OK)
+		status = check_catalog(r, incomplete, err);
+	if (status == KV_OK && !r->only_catalog)
 		status = check_majorities(r, incomplete, err);
 	if (status == KV_OK && !r->only_catalog)
 		status = check_transactions(r, incomplete, err);

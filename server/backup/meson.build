@@ -9,4 +9,5 @@ server_sources += files(
   'recovery.c',
   'recovery_order.c',
   'salvage.c',
+  'salvage_catalog.c',
 )

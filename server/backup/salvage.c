@@ -8,7 +8,9 @@
 
 #include "common/backup_dir.h"
 #include "proto/codec.h"
+#include "replication/model/catalog_image.h"
 #include "replication/model/record.h"
+#include "server/backup/salvage_catalog.h"
 #include "server/disk/identity.h"
 #include "server/disk/map_store.h"
 #include "server/sys/release.h"
@@ -28,6 +30,8 @@ struct salvage {
 	struct cipher *cipher;   /* of the damaged store; NULL: it is not encrypted */
 	struct buf plain;        /* scratch */
 	uint64_t map_epoch;      /* of the map in it */
+	struct salvage_catalog catalog;
+	bool catalog_is_current;
 	uint64_t records, bad_records;
 	struct rocks_losses losses;
 };
@@ -86,6 +90,23 @@ static void take_row(void *arg, enum store_table table, struct store_row row)
 		take_map(s, row);
 	else if (slice_equal(row.key, slice_str(META_IDENTITY)))
 		put(s, STORE_META, row);
+	else
+		salvage_catalog_take(&s->catalog, row);
+}
+
+/** Without a map it does nothing, and `describe` fails. */
+static void put_catalog(struct salvage *s)
+{
+	CLEANUP(arena_release) struct arena arena = {0};
+	struct map_desc map;
+	struct error why;
+	if (map_store_load(s->store, &arena, &map, &why) != KV_OK)
+		return;
+	const struct catalog *c = salvage_catalog_result(&s->catalog, &map);
+	s->catalog_is_current = c->version >= map.catalog_version;
+	if (c->version > 0)
+		put(s, STORE_META, (struct store_row){.key = slice_str(CATALOG_IMAGE_ROW), .value = c->image});
+	catalog_unref(c);
 }
 
 /** Whose backup this is. */
@@ -139,6 +160,8 @@ static enum kv_status make_backup(struct salvage *s, const char *data_dir, const
 		status = store_rocks_open(&config, &s->store, err);
 	if (status == KV_OK)
 		status = rocks_salvage(buf_cstr(&from), buf_cstr(&scratch), take_row, s, &s->losses, err);
+	if (status == KV_OK && s->status == KV_OK)
+		put_catalog(s);
 	if (status == KV_OK && s->status != KV_OK) {
 		struct error why;
 		bool known = store_rocks_failure(s->store, &why);
@@ -183,6 +206,7 @@ static void report(const struct salvage *s, const char *backup_dir)
 {
 	printf("salvaged:               %llu records, into %s\n", (unsigned long long)s->records, backup_dir);
 	printf("MANIFEST:               %s\n", s->losses.manifest ? "unusable" : "readable");
+	printf("buckets and users:      %s\n", s->catalog_is_current ? "salvaged" : "missing or outdated");
 	printf("unreadable table files: %llu\n", (unsigned long long)s->losses.table_files);
 	printf("unreadable key ranges:  %llu\n", (unsigned long long)s->losses.key_ranges);
 	printf("damaged logs:           %llu\n", (unsigned long long)s->losses.logs);
@@ -206,6 +230,7 @@ int salvage_run(const char *data_dir, const char *backup_dir, const char *key_fi
 		status = salvage(&s, data_dir, backup_dir, &err);
 	master_keys_wipe(&s.keys);
 	cipher_free(s.cipher);
+	salvage_catalog_release(&s.catalog);
 	buf_release(&s.plain);
 	buf_release(&s.stored);
 	if (status != KV_OK) {

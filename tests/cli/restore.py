@@ -4,6 +4,7 @@
 usage: restore.py KVCTL KVD
 """
 
+import glob
 import json
 import os
 import shutil
@@ -203,6 +204,48 @@ closed.poll()
     return path
 
 
+def salvage(c):
+    """Salvages the stopped node n1, and returns the part."""
+    words = [c.environment['KVD'], '--salvage', os.path.join(c.dir, 'n1', 'data'), c.path('salvaged')]
+    subprocess.run(words, check=True, capture_output=True, timeout=PATIENCE)
+    return c.path('salvaged')
+
+
+def a_salvaged_part_keeps_settings_buckets_and_logins(kvctl, kvd):
+    with Cluster(kvctl, kvd, nodes=1) as old, Cluster(kvctl, kvd, nodes=1) as new:
+        old.must('config', 'set', 'deletes.keep', '20m')
+        old.must('bucket', 'create', 'pay')
+        old.must('role', 'add', 'clerk')
+        old.must('role', 'grant', 'clerk', 'read', '--bucket', 'pay')
+        put(old, 'pay', 'ada', '100')
+        old.kill('n1')
+        old.start('n1')  # moves the first state of the catalog from the log into a table file
+        root = add_root(old)
+        old.kill('n1')
+        restore(new, salvage(old))
+        equal(new.run('get', 'ada', '--bucket', 'pay')[0], DENIED)
+        equal((contents(new, 'pay', *root), setting(new, 'deletes.keep', *root)), ({'ada': '100'}, '20m'))
+        contains(new.must('role', 'ls', *SLOW, *root).decode(), 'clerk')
+
+
+def a_salvaged_part_that_has_lost_its_users_needs_consent(kvctl, kvd):
+    with Cluster(kvctl, kvd, nodes=1) as old, Cluster(kvctl, kvd, nodes=1) as new:
+        root = add_root(old)
+        put(old, '0', 'salary', '100', *root)
+        old.kill('n1')
+        for path in glob.glob(os.path.join(old.dir, 'n1', 'data', 'store', '*.log')):
+            with open(path, 'r+b') as log:  # the name of the row, so that no record with the catalog is intact
+                damaged = log.read().replace(b'catalog_log', b'CATALOG_LOG')
+                log.seek(0)
+                log.write(damaged)
+        part = salvage(old)
+        code, _, talk = new.run('backup', 'restore', part)
+        equal((code, contents(new, '0')), (REFUSED, {}))
+        contains(talk, 'may be open to anyone')
+        contains(restore(new, part, '--yes')[1], 'may be open to anyone')
+        equal(contents(new, '0'), {'salary': '100'})
+
+
 def an_interrupted_restore_leaves_nothing_open_and_can_be_run_again(kvctl, kvd):
     rows = {f'k{i}': 'v' * 10_000 for i in range(200)}
     with Cluster(kvctl, kvd, nodes=1) as old:
@@ -273,6 +316,8 @@ if __name__ == '__main__':
                         a_dropped_bucket_comes_back_with_its_policy_and_grants,
                         a_key_without_expiry_stays_so_through_export_and_load,
                         settings_and_logins_come_before_the_keys,
+                        a_salvaged_part_keeps_settings_buckets_and_logins,
+                        a_salvaged_part_that_has_lost_its_users_needs_consent,
                         an_interrupted_restore_leaves_nothing_open_and_can_be_run_again,
                         an_empty_redis_bucket_is_not_in_the_way,
                         a_backup_taken_during_moves_is_complete_and_its_folder_restores], *sys.argv[1:3]))
