@@ -299,8 +299,10 @@ def symbols_of_the_library_are_those_of_its_map(w):
     with open(os.path.join(w.source, 'packaging/debian/libkvclient1.symbols'), encoding='utf-8') as file:
         since = dict(re.findall(r'^ (kv_\w+)@\S+ (\S+)$', file.read(), re.M))
     listed = set(since)
-    packaged = must('dpkg-parsechangelog', '-l', os.path.join(w.source, 'packaging/debian/changelog'), '-S', 'Version').strip()
-    for version in set(since.values()):  # dpkg-gensymbols would lower a later one, and so give its symbols to an earlier release
+    changelog = os.path.join(w.source, 'packaging/debian/changelog')
+    packaged = must('dpkg-parsechangelog', '-l', changelog, '-S', 'Version').strip()
+    # dpkg-gensymbols would lower a later version, and so give its symbols to an earlier release.
+    for version in set(since.values()):
         must('dpkg', '--compare-versions', version, 'le', packaged)
     equal(sorted(exported - listed), [])  # to be added to packaging/debian/libkvclient1.symbols
     equal(sorted(listed - exported), [])  # removed from the library: no longer libkvclient1
