@@ -107,7 +107,7 @@ static const struct command table[] = {
 	 "            {\"op\": \"incr\", \"key\": \"bob\", \"by\": 10}]}\n"
 	 "A condition has \"value\", \"version\" or \"exists\". The operations are get, put (\"value\", \"ttl\"),\n"
 	 "del, incr (\"by\") and append (\"value\"). They run in order. Each entry may name its own \"bucket\",\n"
-	 "and every bucket needs --strong-writes. The limits are 100 keys and 4 MiB.\n"
+	 "and every bucket needs --strong-writes. The limits are 10,000 keys and 16 MiB.\n"
 	 "Exit code 4 if a condition or an increment fails; nothing is written, and the error shows what the\n"
 	 "key holds, or what an earlier operation of the transaction left in it.\n"
 	 "Exit code 8 if the transaction is in doubt; pass the ID that it prints to kvctl outcome.\n",

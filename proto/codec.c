@@ -29,7 +29,7 @@ static size_t meta_size_max(uint16_t opcode)
 {
 	if (opcode == OP_HELLO)
 		return HELLO_SIZE_MAX;
-	return opcode_is_admin_sized(opcode) ? META_SIZE_ADMIN_MAX : META_SIZE_MAX;
+	return opcode_is_admin_sized(opcode) ? opcode_meta_max(opcode) : META_SIZE_MAX;
 }
 
 static uint16_t flags_of(const struct msg *m)

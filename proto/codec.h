@@ -60,7 +60,7 @@ size_t codec_glance_frames(struct slice frames, struct msg_glance *ret, size_t c
 static inline size_t codec_arena_max(size_t meta_size)
 {
 	size_t dense = ((size_t)64 << 10) + 256 * meta_size;
-	size_t counted = ((size_t)2 << 20) + 4 * meta_size;
+	size_t counted = ((size_t)2 << 20) + TXN_STEPS_MAX * sizeof(struct txn_step) + 4 * meta_size;
 	return MIN(dense, counted);
 }
 

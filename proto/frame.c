@@ -51,19 +51,19 @@ enum frame_error frame_header_decode(const uint8_t *bytes, const struct frame_li
 		return FRAME_BAD_VERSION;
 	struct frame_header h = frame_header_unchecked(bytes);
 	*ret = h;
-	if (h.meta_size > META_SIZE_ADMIN_MAX || h.value_size > PAGE_SIZE_MAX)
+	if (h.meta_size > opcode_meta_max(h.opcode) || h.value_size > PAGE_SIZE_MAX)
 		return FRAME_HUGE;
 	uint32_t meta_max = opcode_is_admin_sized(h.opcode) ? limits->meta_admin_max : limits->meta_max;
-	/* A transaction holds many values, and its coordinator checks the size of each. */
+	/* A transaction holds many keys and values, and its coordinator checks the size of each. */
 	bool is_txn = h.opcode == OP_TXN && limits->value_max > 0 && h.value_size <= TXN_SIZE_MAX;
-	if (h.meta_size > meta_max || (h.value_size > limits->value_max && !is_txn))
+	if (!is_txn && (h.meta_size > meta_max || h.value_size > limits->value_max))
 		return FRAME_TOO_LARGE;
 	return FRAME_OK;
 }
 
 void frame_header_encode(const struct frame_header *header, uint8_t *ret_bytes)
 {
-	KV_ASSERT(header->meta_size <= META_SIZE_ADMIN_MAX);
+	KV_ASSERT(header->meta_size <= opcode_meta_max(header->opcode));
 	KV_ASSERT(header->value_size <= PAGE_SIZE_MAX);
 	store_le16(ret_bytes + AT_MAGIC, FRAME_MAGIC);
 	ret_bytes[AT_VERSION] = FRAME_VERSION;

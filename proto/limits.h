@@ -14,6 +14,7 @@
 #define VALUE_SIZE_MAX           (16u << 20)
 #define META_SIZE_MAX            (64u << 10) /* protobuf part of a data frame */
 #define META_SIZE_ADMIN_MAX      (1u << 20)  /* of map, scan and admin frames */
+#define META_SIZE_TXN_MAX        (8u << 20)  /* of a transaction and of its results */
 #define HELLO_SIZE_MAX           (16u << 10) /* any frame before HELLO is done */
 #define BATCH_KEYS_MAX           1000u
 #define BATCH_SIZE_MAX           (16u << 20)
@@ -28,13 +29,16 @@
 #define TTL_MS_MAX               (1ull << 47)                  /* the sum with any clock reading fits */
 
 /* One transaction. */
-#define TXN_KEYS_MAX          10000u /* distinct keys */
-#define TXN_STEPS_MAX         20000u
-#define TXN_SIZE_MAX          (16u << 20)  /* bytes of the keys and values of all steps */
-#define TXN_KEYS_SIZE_MAX     (512u << 10) /* of the keys alone, which travel in the meta part */
-#define TXN_LEVEL_3_KEYS_MAX  100u         /* until the cluster has FEATURE_TXN_LINKS */
-#define TXN_LEVEL_3_STEPS_MAX 1000u
-#define TXN_LEVEL_3_SIZE_MAX  (4u << 20)
+#define TXN_KEYS_MAX              10000u /* distinct keys */
+#define TXN_STEPS_MAX             20000u
+#define TXN_SIZE_MAX              (16u << 20) /* bytes of the keys and values of all steps */
+#define TXN_KEYS_SIZE_MAX         (4u << 20)  /* of the keys alone, which travel in the meta part */
+#define TXN_LEVEL_3_KEYS_MAX      100u        /* until the cluster has FEATURE_TXN_LINKS */
+#define TXN_LEVEL_3_STEPS_MAX     1000u
+#define TXN_LEVEL_3_SIZE_MAX      (4u << 20)
+#define TXN_LEVEL_3_KEYS_SIZE_MAX (512u << 10)
+#define TXN_STEPS_PER_SEC         500u       /* the default deadline grows by a second for so many steps */
+#define TXN_BYTES_PER_SEC         (2u << 20) /* and for so many bytes */
 
 /* Running transactions (replication/txn/). */
 #define TXN_KEEP_MS          (10u * 60u * 1000u) /* after its t0, a transaction's outcome is known */
@@ -416,6 +420,12 @@
 #define HANDSHAKES_MAX 1024u
 
 _Static_assert(KEY_SIZE_MAX < META_SIZE_MAX, "a key travels in the meta part");
+_Static_assert(TXN_KEYS_SIZE_MAX + TXN_STEPS_MAX * 200u + META_SIZE_MAX <= META_SIZE_TXN_MAX,
+	       "the other fields of a step take less than 200 bytes");
+_Static_assert(DEADLINE_DEFAULT_MS +
+			       (TXN_STEPS_MAX / TXN_STEPS_PER_SEC + TXN_SIZE_MAX / TXN_BYTES_PER_SEC) * 1000u <=
+		       DEADLINE_MAX_MS,
+	       "the largest transaction has a valid default deadline");
 _Static_assert(VALUE_SIZE_DEFAULT_MAX <= VALUE_SIZE_MAX, "default within the hard limit");
 _Static_assert(MOVE_PAGE_SIZE + KEY_SIZE_MAX + (64u << 10) < PAGE_SIZE_MAX - VALUE_SIZE_MAX,
 	       "a page that is nearly full takes one more record of any size");

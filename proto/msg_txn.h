@@ -126,6 +126,15 @@ static inline size_t txn_size(const struct msg_txn *txn)
 	return size;
 }
 
+/** What the default deadline of a request grows by for TXN. 0 for a small one. */
+static inline uint32_t txn_extra_ms(const struct msg_txn *txn)
+{
+	return (txn->count / TXN_STEPS_PER_SEC + (uint32_t)(txn_size(txn) / TXN_BYTES_PER_SEC)) * 1000u;
+}
+
+/** The limit that TXN exceeds below FEATURE_TXN_LINKS, as a sentence in static storage, or NULL. */
+const char *msg_txn_beyond_level_3(const struct msg_txn *txn);
+
 /**
  * KV_OK, or KV_INVALID or KV_TOO_LARGE with the reason (static storage) if TXN is malformed or over a limit. msg_check
  * applies it. Whether the fields of an update fit its action is for change_update_flaw to say.

@@ -19,6 +19,12 @@ static inline bool opcode_is_admin_sized(uint16_t op)
 	return opcode_has(op, HAS_LARGE_META) || opcode_has_page(op) || op >> 8 == 3 || op >> 8 == 5;
 }
 
+/** The largest meta part that any receiver reads. Its limits may be lower. */
+static inline uint32_t opcode_meta_max(uint16_t op)
+{
+	return op == OP_TXN ? META_SIZE_TXN_MAX : META_SIZE_ADMIN_MAX;
+}
+
 /** Largest value section: PAGE_SIZE_MAX where it is a page of keys or records between nodes, else VALUE_SIZE_MAX. */
 static inline uint32_t opcode_value_max(uint16_t op)
 {

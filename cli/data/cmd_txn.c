@@ -55,10 +55,9 @@ static int load_document(struct ctl *ctl, struct txn_document *document)
 	return status_exit_code(status == KV_CORRUPT ? KV_INVALID : status);
 }
 
-/** Sets BUCKETS[INDEX]; those before it are set. Gives the exit code. */
-static int find_bucket(struct ctl *ctl, struct txn_document *document, size_t index, uint32_t *buckets)
+/** KNOWN maps the names that were found before to their numbers. Gives the exit code. */
+static int find_bucket(struct ctl *ctl, struct txn_entry *e, json_t *known, uint32_t *ret_bucket)
 {
-	struct txn_entry *e = &document->entries[index];
 	uint64_t number = ctl->args.bucket;
 	struct kv_error err;
 	if (e->bucket.size == 0 && number == 0)
@@ -66,17 +65,18 @@ static int find_bucket(struct ctl *ctl, struct txn_document *document, size_t in
 				 "%s has no bucket; name one that has --strong-writes, with \"bucket\" or --bucket",
 				 e->place);
 	if (e->bucket.size == 0 || text_count(buf_cstr(&e->bucket), 0, UINT32_MAX, &number)) {
-		buckets[index] = (uint32_t)number;
+		*ret_bucket = (uint32_t)number;
 		return 0;
 	}
-	for (size_t i = 0; i < index; i++) {
-		if (slice_equal(buf_slice(&document->entries[i].bucket), buf_slice(&e->bucket))) {
-			buckets[index] = buckets[i];
-			return 0;
-		}
+	const json_t *found = json_object_get(known, buf_cstr(&e->bucket));
+	if (found) {
+		*ret_bucket = (uint32_t)json_integer_value(found);
+		return 0;
 	}
 	enum kv_status status =
-		kv_bucket_find(ctl->client, buf_cstr(&e->bucket), ctl_timeout_ms(ctl), &buckets[index], &err);
+		kv_bucket_find(ctl->client, buf_cstr(&e->bucket), ctl_timeout_ms(ctl), ret_bucket, &err);
+	if (status == KV_OK)
+		json_object_set_new(known, buf_cstr(&e->bucket), json_integer(*ret_bucket));
 	if (status != KV_NOT_FOUND)
 		return status == KV_OK ? 0 : ctl_fail(ctl, e->place, &err);
 	ctl_say(ctl, "%s: there is no bucket \"%.64s\"; kvctl bucket ls lists them", e->place,
@@ -259,6 +259,17 @@ static int report(struct ctl *ctl, const struct txn_document *document, const st
 	return ctl_exit_code(err);
 }
 
+/** Without --timeout, the command's default grows as the library's does. */
+static uint32_t timeout_ms_for(const struct ctl *ctl, const struct txn_document *document)
+{
+	size_t size = 0;
+	for (size_t i = 0; i < document->count; i++)
+		size += document->entries[i].key.size + document->entries[i].value.size;
+	size_t seconds =
+		document->count / KV_TXN_STEPS_PER_SEC + MIN(size, (size_t)KV_TXN_SIZE_MAX) / KV_TXN_BYTES_PER_SEC;
+	return ctl_timeout_ms(ctl) + (ctl->args.timeout_ms ? 0 : (uint32_t)seconds * 1000);
+}
+
 int cmd_txn(struct ctl *ctl)
 {
 	CLEANUP(txn_document_release) struct txn_document document = {0};
@@ -267,16 +278,17 @@ int cmd_txn(struct ctl *ctl)
 		return code;
 	if (!ctl_open(ctl, NULL))
 		return ctl_not_open();
-	uint32_t buckets[KV_TXN_STEPS_MAX] = {0};
+	CLEANUP(json_release) json_t *known = json_object();
+	CLEANUP(free_ptr) uint32_t *buckets = xcalloc(document.count, sizeof *buckets);
 	for (size_t i = 0; i < document.count && code == 0; i++)
-		code = find_bucket(ctl, &document, i, buckets);
+		code = find_bucket(ctl, &document.entries[i], known, &buckets[i]);
 	if (code != 0)
 		return code;
 	struct kv_txn *txn = kv_txn_new();
 	for (size_t i = 0; i < document.count; i++)
 		add_step(txn, buckets[i], &document.entries[i]);
 	struct kv_options options = KV_OPTIONS_INIT;
-	options.timeout_ms = ctl_timeout_ms(ctl);
+	options.timeout_ms = timeout_ms_for(ctl, &document);
 	options.session = ctl->session;
 	options.traceparent = ctl->args.traceparent;
 	CLEANUP(kv_item_release) struct kv_item item = {0};

@@ -10,7 +10,8 @@
 
 /* NOLINTBEGIN(misc-redundant-expression): they must stay equal */
 _Static_assert(KV_TXN_KEYS_MAX == TXN_KEYS_MAX && KV_TXN_STEPS_MAX == TXN_STEPS_MAX &&
-		       KV_TXN_SIZE_MAX == TXN_SIZE_MAX,
+		       KV_TXN_SIZE_MAX == TXN_SIZE_MAX && KV_TXN_STEPS_PER_SEC == TXN_STEPS_PER_SEC &&
+		       KV_TXN_BYTES_PER_SEC == TXN_BYTES_PER_SEC,
 	       "the public header repeats these limits");
 /* NOLINTEND(misc-redundant-expression) */
 
@@ -178,9 +179,9 @@ size_t kv_txn_update(struct kv_txn *txn, const struct kv_options *options, struc
 
 /* ---- Requests ---- */
 
-/** The options of a transaction are those of a strong put, without what belongs to one key. */
+/** The options of a transaction are those of a strong put, without what belongs to one key. A default timeout grows by EXTRA_MS. */
 static enum kv_status complete_options(const struct kv_client *client, const struct kv_options *given,
-				       struct kv_options *ret, struct kv_error *err)
+				       uint32_t extra_ms, struct kv_options *ret, struct kv_error *err)
 {
 	struct kv_options o = KV_OPTIONS_INIT;
 	enum kv_status status = given ? options_copy(given, &o, sizeof o, err) : KV_OK;
@@ -194,6 +195,8 @@ static enum kv_status complete_options(const struct kv_client *client, const str
 			"conditions, a fencing token and a time to live belong to a step; use kv_txn_update");
 	o.size = sizeof o;
 	o.level = KV_LEVEL_STRONG;
+	if (o.timeout_ms == 0 && !client->engine.config.has_timeout)
+		o.timeout_ms = client->engine.config.timeout_ms + extra_ms;
 	return options_complete(&client->engine.config, OP_PUT, &o, ret, err);
 }
 
@@ -226,7 +229,7 @@ static enum kv_status prepare_commit(struct kv_client *client, struct request *r
 	enum kv_status status = msg_txn_check(&steps, &why);
 	if (status != KV_OK)
 		return client_error(err, status, "%s", why);
-	status = complete_options(client, options, &o, err);
+	status = complete_options(client, options, txn_extra_ms(&steps), &o, err);
 	if (status != KV_OK)
 		return status;
 	request_init(r, OP_TXN, TARGET_KEY, txn_writes(&steps) || o.write ? RETRY_FOUND : RETRY_READ, done);
@@ -244,7 +247,7 @@ static enum kv_status prepare_outcome(struct kv_client *client, struct request *
 	struct kv_options o = KV_OPTIONS_INIT;
 	if (!id || !write_id_is_set(id))
 		return client_error(err, KV_INVALID, "the request ID is empty");
-	enum kv_status status = complete_options(client, options, &o, err);
+	enum kv_status status = complete_options(client, options, /* extra_ms= */ 0, &o, err);
 	if (status != KV_OK)
 		return status;
 	request_init(r, OP_TXN_OUTCOME, TARGET_ANY, RETRY_READ, done);

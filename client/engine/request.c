@@ -572,6 +572,14 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 		request_fail(r, KV_REFUSED, PASSWORD_KEPT_BACK, TAKE_PTR(r->at)->address);
 		return false;
 	}
+	/* Such a node could not say what is wrong, and may close the connection. */
+	bool is_old = m->opcode == OP_TXN && r->at->feature_level == FEATURE_TXN;
+	const char *limit = is_old ? msg_txn_beyond_level_3(&m->request.txn) : NULL;
+	if (limit) {
+		r->at = NULL;
+		request_fail(r, KV_TOO_LARGE, "%s", limit);
+		return false;
+	}
 	m->id = id;
 	m->epoch = route_epoch(&e->route);
 	if (opcode_body(m->opcode, false) == BODY_REQUEST) {

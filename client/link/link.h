@@ -107,6 +107,7 @@ struct link {
 	struct ilink dirty;             /* in the set's list */
 	node_id expected;               /* node of the map that should answer here, or NODE_NONE */
 	struct uuid node;               /* read-only: who answered last; zero: nobody yet */
+	uint32_t feature_level;         /* read-only: the highest that the node supports */
 	uint64_t owner;                 /* read-only: the user of this connection, for request IDs */
 	bool foreign;                   /* read-only: its last greeting came from a node of another cluster */
 

@@ -154,7 +154,7 @@ static void link_greet(struct link *link)
 				.index = NODE_NONE,
 				.name = slice_str(set->config->name),
 				.map_epoch = link_epoch(link),
-				.frame_size_max = FRAME_HEADER_SIZE + META_SIZE_ADMIN_MAX + VALUE_SIZE_MAX,
+				.frame_size_max = FRAME_HEADER_SIZE + META_SIZE_TXN_MAX + VALUE_SIZE_MAX,
 				.window = set->config->max_inflight,
 			},
 	};
@@ -212,6 +212,7 @@ static void link_open(struct link *link, const struct msg_hello *hello)
 	bool is_other = is_other_node(link, hello);
 	timer_clear(set, &link->timer);
 	link->node = hello->node;
+	link->feature_level = feature_level_of(hello->features);
 	link->owner = request_owner(set->config->user[0] ? slice_str(set->config->user) : hello->user);
 	link->window = MIN(set->config->max_inflight, hello->window ? hello->window : CONN_INFLIGHT_MAX);
 	link->state = LINK_OPEN;

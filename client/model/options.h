@@ -30,7 +30,7 @@ struct kv_config {
 	uint32_t no_sync;             /* 0 or 1 */
 	uint32_t staleness_ms;
 	uint32_t timeout_ms;
-	bool has_timeout; /* it was set, and so covers logins too */
+	bool has_timeout; /* it was set, and so covers logins and transactions of any size */
 	uint32_t connect_timeout_ms;
 	uint32_t max_inflight;
 	uint32_t retry_attempts;

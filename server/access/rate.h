@@ -25,8 +25,8 @@
 
 #define RATE_REPORT_US    (100 * USEC_PER_MSEC)
 #define RATE_BURST_US     (200 * USEC_PER_MSEC)
-#define RATE_RETRY_MIN_MS 10u                 /* so that clients that obey the retry time do not spin */
-#define RATE_LIMITS_MAX   (1u + TXN_KEYS_MAX) /* of one request: its user's and those of its buckets */
+#define RATE_RETRY_MIN_MS 10u                /* so that clients that obey the retry time do not spin */
+#define RATE_LIMITS_MAX   (1u + BUCKETS_MAX) /* of one request: its user's and those of its named buckets */
 
 /** One limit that applies to a request. */
 struct rate_limit {

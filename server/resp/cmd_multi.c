@@ -1,10 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* MULTI, EXEC, DISCARD, WATCH and UNWATCH; see resp_txn.h. */
+#include "base/hash.h"
 #include "server/resp/resp_commands.h"
 
+_Static_assert(TXN_SIZE_MAX + TXN_STEPS_MAX * (sizeof(struct resp_call) + sizeof(struct resp_task) + 256) <=
+		       RESP_MULTI_SIZE_MAX,
+	       "the largest transaction fits, with the names and options of its commands");
+
 struct watched_key {
+	struct hmap_node node;
 	uint32_t bucket;
-	struct buf key;
+	struct slice key;       /* its bytes follow the struct */
 	struct version version; /* of its value or its deletion */
 	bool present;
 	bool known; /* WATCH has read it */
@@ -16,9 +22,8 @@ struct resp_multi {
 	uint32_t queue_count;
 	size_t queue_size;
 	bool spoiled;
-	uint32_t watched_count;
+	struct hmap watched;
 	size_t watched_size; /* charged to the session and to limits.memory */
-	struct watched_key *watched;
 };
 
 static struct resp_call *call_at(struct ilink *link)
@@ -47,19 +52,28 @@ static void drop_queue(struct resp_multi *m)
 {
 	for (struct resp_call *call; (call = first_queued(m));)
 		resp_call_free(call);
+	m->queue_size = 0;
 }
 
 static void multi_free(void *work)
 {
 	struct resp_multi *m = work;
 	drop_queue(m);
-	for (uint32_t i = 0; i < m->watched_count; i++)
-		buf_release(&m->watched[i].key);
+	for (struct hmap_node *node = hmap_first(&m->watched), *next; node; node = next) {
+		next = hmap_next(&m->watched, node);
+		hmap_remove(&m->watched, node);
+		free(container_of(node, struct watched_key, node));
+	}
 	KV_ASSERT(m->session->size >= m->watched_size);
 	m->session->size -= m->watched_size;
 	budget_give(&m->session->shard->server->budget, m->watched_size);
-	free(m->watched);
+	hmap_release(&m->watched);
 	free(m);
+}
+
+size_t resp_multi_size(const struct resp_session *s)
+{
+	return s->multi ? s->multi->queue_size + s->multi->watched_size : 0;
 }
 
 void resp_multi_end(struct resp_session *s)
@@ -81,9 +95,11 @@ void resp_multi_spoil(struct resp_session *s)
 
 static struct watched_key *find_watched(struct resp_multi *m, uint32_t bucket, struct slice key)
 {
-	for (uint32_t i = 0; i < m->watched_count; i++) {
-		if (m->watched[i].bucket == bucket && slice_equal(buf_slice(&m->watched[i].key), key))
-			return &m->watched[i];
+	for (struct hmap_node *node = hmap_first_same(&m->watched, hash64_seeded(key, bucket)); node;
+	     node = hmap_next_same(node)) {
+		struct watched_key *w = container_of(node, struct watched_key, node);
+		if (w->bucket == bucket && slice_equal(w->key, key))
+			return w;
 	}
 	return NULL;
 }
@@ -107,20 +123,22 @@ static void watch_key(struct resp_call *call, struct slice key)
 	struct resp_multi *m = multi_of(call->session);
 	if (find_watched(m, call->request.bucket, key))
 		return;
-	if (m->watched_count == TXN_KEYS_MAX) {
-		resp_call_fail(call, "ERR a transaction may use at most %u keys", TXN_KEYS_MAX);
+	size_t keys_size = m->watched_size - m->watched.count * sizeof(struct watched_key) + key.size;
+	if (m->watched.count == TXN_KEYS_MAX || keys_size > TXN_KEYS_SIZE_MAX) {
+		resp_call_fail(call, "ERR a transaction may use at most %u keys, of %u MiB together", TXN_KEYS_MAX,
+			       TXN_KEYS_SIZE_MAX >> 20);
 		m->spoiled = true;
 		return;
 	}
-	size_t size = sizeof *m->watched + key.size;
+	size_t size = sizeof(struct watched_key) + key.size;
 	if (!resp_call_charge(call, size))
 		return;
 	call->size -= size; /* the key outlives the call */
 	m->watched_size += size;
-	m->watched = xrealloc(m->watched, (m->watched_count + 1) * sizeof *m->watched);
-	struct watched_key *w = &m->watched[m->watched_count++];
-	*w = (struct watched_key){.bucket = call->request.bucket};
-	buf_append_slice(&w->key, key);
+	struct watched_key *w = xmalloc(size);
+	*w = (struct watched_key){.bucket = call->request.bucket,
+				  .key = slice_of(memcpy(w + 1, key.data, key.size), key.size)};
+	hmap_add(&m->watched, &w->node, hash64_seeded(key, w->bucket));
 }
 
 /* If the reads fail, the keys stay watched without a version, and EXEC treats them as changed. */
@@ -186,7 +204,7 @@ void resp_multi_queue(struct resp_call *call)
 	if (call->failed)
 		return;
 	m->queue_count += !m->spoiled;
-	m->queue_size += m->spoiled ? 0 : call->size;
+	m->queue_size += m->spoiled ? 0 : call_at(ilist_last(&m->queue))->size;
 	resp_reply_status(resp_out(call), "QUEUED");
 }
 
@@ -205,7 +223,7 @@ static void reply_all(struct resp_call *call, const struct step_result *results)
 		reply_changed(call);
 		return;
 	}
-	results += m->watched_count;
+	results += m->watched.count;
 	for (struct resp_call *queued = first_queued(m); queued; queued = next_queued(m, queued)) {
 		if (!has_keys(queued))
 			queued->command->run(queued);
@@ -225,11 +243,11 @@ static void reply_all(struct resp_call *call, const struct step_result *results)
 /** False if a key could not be read when it was watched. */
 static bool add_conditions(struct resp_call *call, const struct resp_multi *m)
 {
-	for (uint32_t i = 0; i < m->watched_count; i++) {
-		const struct watched_key *w = &m->watched[i];
+	for (struct hmap_node *node = hmap_first(&m->watched); node; node = hmap_next(&m->watched, node)) {
+		const struct watched_key *w = container_of(node, struct watched_key, node);
 		const struct txn_step step = {STEP_CHECK,
 					      w->bucket,
-					      buf_slice(&w->key),
+					      w->key,
 					      .has_expected = true,
 					      .expected = w->version,
 					      .still_absent = !w->present};

@@ -22,11 +22,12 @@
 #define RESP_QUEUE_SIZE_WAITING (256u << 10) /* the same while it waits for admission */
 #define RESP_WINDOW_SIZE        (4u << 20)   /* bytes expected in the replies to requests in flight */
 #define RESP_REPLY_GUESS_FIRST  (256u << 10) /* the size expected of a reply before any was seen */
-#define RESP_MULTI_SIZE_MAX     (8u << 20)   /* memory of the commands after MULTI; below RESP_QUEUE_SIZE_MAX */
+#define RESP_MULTI_SIZE_MAX     (48u << 20)  /* memory of the commands after MULTI, besides RESP_QUEUE_SIZE_MAX */
 #define RESP_SESSION_KEYS       256u         /* keys whose version is remembered at level session */
 
 /* One request to the core. */
-#define RESP_DEADLINE_US (10 * USEC_PER_SEC) /* including retries */
+#define RESP_DEADLINE_US                                                                                           \
+	(10 * USEC_PER_SEC) /* including retries; a large transaction has twice txn_extra_ms more */
 
 /* Keyspace notifications. */
 #define RESP_SUBSCRIPTIONS_MAX 1024u /* of a connection */

@@ -87,7 +87,7 @@ static bool barrier_is_due(const struct resp_session *s)
 static bool is_full(const struct resp_session *s)
 {
 	size_t size_max = admission_is_waiting(&s->tasks.ticket) ? RESP_QUEUE_SIZE_WAITING : RESP_QUEUE_SIZE_MAX;
-	return s->closing || s->barrier || s->size >= size_max;
+	return s->closing || s->barrier || s->size - resp_multi_size(s) >= size_max;
 }
 
 void resp_session_settle(struct resp_session *s)

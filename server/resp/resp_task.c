@@ -218,7 +218,8 @@ static void stamp(struct resp_session *s, struct resp_attempts *a, struct msg *m
 {
 	struct msg_request *r = &m->request;
 	uint64_t left_ms = (a->deadline_us - MIN(a->deadline_us, now_us)) / USEC_PER_MSEC;
-	r->deadline_ms = (uint32_t)MAX(MIN(left_ms, (uint64_t)DEADLINE_DEFAULT_MS * a->count), (uint64_t)1);
+	uint64_t first_ms = DEADLINE_DEFAULT_MS + txn_extra_ms(&r->txn);
+	r->deadline_ms = (uint32_t)MAX(MIN(left_ms, first_ms * a->count), (uint64_t)1);
 	if (!request_writes(m))
 		return;
 	/* Only tries of one kind recognize each other, whatever has become of the bucket's policy. */
@@ -274,14 +275,13 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 	struct msg m = {.opcode = call->opcode, .id = 1, .request = call->request};
 	uint8_t token[SESSION_KEY_SIZE];
 	usec_t now_us = clock_mono_us();
+	const struct msg_txn txn = resp_txn_steps(&call->txn);
 	if (task->attempts.count++ == 0)
-		task->attempts.deadline_us = now_us + RESP_DEADLINE_US;
+		task->attempts.deadline_us = now_us + RESP_DEADLINE_US + 2 * USEC_PER_MSEC * txn_extra_ms(&txn);
 	m.request.key = task->key;
 	m.request.value = task->value;
 	if (has_txn(call))
-		m = (struct msg){.opcode = OP_TXN,
-				 .id = 1,
-				 .request = {.level = LEVEL_STRONG, .txn = resp_txn_steps(&call->txn)}};
+		m = (struct msg){.opcode = OP_TXN, .id = 1, .request = {.level = LEVEL_STRONG, .txn = txn}};
 	else if (call->plan->prepare)
 		call->plan->prepare(task, &m);
 	if (opcode_has(m.opcode, IS_OPERATION)) {
@@ -305,6 +305,25 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 	shard_route_built(s->shard, &origin, &m, now_us);
 }
 
+/** Moves the ready tasks of the session's first call to the front, all in one pass. Returns the first, or NULL. */
+static struct resp_task *prefer_first_call(struct resp_session *s)
+{
+	struct ilist *ready = &s->tasks.ready;
+	struct ilink *last = NULL;
+	for (struct ilink *link = ilist_first(ready), *next; link; link = next) {
+		next = ilist_next(ready, link);
+		if (&task_of(link)->call->link != ilist_first(&s->calls))
+			continue;
+		ilist_remove(link);
+		if (last)
+			ilist_insert_after(last, link);
+		else
+			ilist_push_front(ready, link);
+		last = link;
+	}
+	return last ? task_of(ilist_first(ready)) : NULL;
+}
+
 /** The task that may run next, or NULL. */
 static struct resp_task *next_task(struct resp_session *s)
 {
@@ -314,9 +333,8 @@ static struct resp_task *next_task(struct resp_session *s)
 	    tasks->in_flight * tasks->reply_size >= RESP_WINDOW_SIZE)
 		return NULL;
 	struct resp_task *task = task_of(ilist_first(&tasks->ready));
-	while (task && s->size >= RESP_QUEUE_SIZE_MAX && &task->call->link != ilist_first(&s->calls))
-		task = task_of(ilist_next(&tasks->ready, &task->link));
-	return task;
+	bool must_yield = s->size >= RESP_QUEUE_SIZE_MAX && &task->call->link != ilist_first(&s->calls);
+	return must_yield ? prefer_first_call(s) : task;
 }
 
 /** Fetches the memory of the first keys that are about to be sent. */

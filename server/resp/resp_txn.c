@@ -11,14 +11,23 @@ void resp_txn_add(struct resp_call *call, struct slice key, struct txn_step step
 	buf_append(&call->txn.steps, &step, sizeof step);
 }
 
-void resp_txn_start(struct resp_call *call, resp_take_fn *take)
+/** Why the call's steps cannot be one transaction in this cluster, or NULL. Asking the core would count towards rate limits. */
+static const char *flaw_of(const struct resp_call *call)
 {
 	const struct msg_txn txn = resp_txn_steps(&call->txn);
 	const char *why;
+	if (msg_txn_check(&txn, &why) != KV_OK)
+		return why;
+	return call->session->shard->feature_level == FEATURE_TXN ? msg_txn_beyond_level_3(&txn) : NULL;
+}
+
+void resp_txn_start(struct resp_call *call, resp_take_fn *take)
+{
 	call->txn.take = take;
 	if (call->queued)
 		return;
-	if (msg_txn_check(&txn, &why) != KV_OK)
+	const char *why = flaw_of(call);
+	if (why)
 		resp_call_fail(call, "%s %s", call->opcode == OP_TXN ? RESP_DISCARDED : "ERR", why);
 	else if (resp_call_charge(call, call->txn.steps.size))
 		resp_tasks_start_together(call);
@@ -76,15 +85,30 @@ bool resp_txn_try(struct resp_call *call)
 		return false;
 	for (uint32_t i = 0; i < call->task_count; i++)
 		resp_txn_add(call, call->tasks[i].key, step_of(call, &call->tasks[i]));
-	const struct msg_txn txn = resp_txn_steps(&call->txn);
-	const char *why;
-	if (!call->queued && msg_txn_check(&txn, &why) != KV_OK) {
+	if (!call->queued && flaw_of(call)) {
 		buf_release(&call->txn.steps);
 		return false;
 	}
 	call->txn.may_split = true;
 	resp_txn_start(call, take_for_each_key);
 	return true;
+}
+
+/** A retry cannot recover the results of a large transaction, but those of plain puts say nothing. */
+static void take_lost_results(struct resp_call *call)
+{
+	const struct msg_txn txn = resp_txn_steps(&call->txn);
+	for (uint32_t i = 0; i < txn.count; i++) {
+		if (!txn_step_is_blind(&txn.steps[i]) || txn.steps[i].update.action != UPDATE_SET ||
+		    txn.steps[i].optional || txn.steps[i].chained) {
+			resp_call_fail(
+				call,
+				"REPLYLOST the transaction was applied, but its reply was lost in a failover");
+			return;
+		}
+	}
+	CLEANUP(free_ptr) struct step_result *results = xcalloc(txn.count, sizeof *results);
+	call->txn.take(call, results);
 }
 
 void resp_txn_answered(struct resp_call *call, const struct msg_result *result)
@@ -94,7 +118,7 @@ void resp_txn_answered(struct resp_call *call, const struct msg_result *result)
 	else if (result->status != KV_OK)
 		resp_call_fail(call, "TRYAGAIN the command was cancelled, and nothing was changed");
 	else if (result->update.lost || result->txn.count != resp_txn_steps(&call->txn).count)
-		resp_call_fail(call, "REPLYLOST the transaction was applied, but its reply was lost in a failover");
+		take_lost_results(call);
 	else
 		call->txn.take(call, result->txn.results);
 }

@@ -62,6 +62,9 @@ void resp_multi_queue(struct resp_call *call);
 /** A command after MULTI was refused, so EXEC will abort. */
 void resp_multi_spoil(struct resp_session *s);
 
+/** The part of the session's size that only EXEC or DISCARD can free: queued commands and watched keys. */
+size_t resp_multi_size(const struct resp_session *s);
+
 /** Forgets MULTI, its commands and the watched keys. */
 void resp_multi_end(struct resp_session *s);
 

@@ -26,7 +26,8 @@
 #define ADMISSION_WINDOW_MIN   (256u << 10)
 #define ADMISSION_WINDOW_FIRST (2u << 20)
 #define ADMISSION_WINDOW_MAX   (16u << 20)
-#define ADMISSION_COUNT_MIN    4u /* requests that may be in flight whatever their size */
+#define ADMISSION_TXN_SIZE_MAX (ADMISSION_WINDOW_MIN / 2) /* that a transaction counts with */
+#define ADMISSION_COUNT_MIN    4u                         /* requests that may be in flight whatever their size */
 
 #define ADMISSION_INTERVAL_US (100 * USEC_PER_MSEC) /* between two adjustments of a window */
 #define ADMISSION_DELAY_US    (50 * USEC_PER_MSEC)  /* queueing delay that admitted requests may have */

@@ -30,6 +30,16 @@ static inline enum admission_class gate_class(uint16_t opcode)
 }
 
 /**
+ * The bytes with which M counts in its window. A large transaction runs for seconds, a few keys at a time, and would keep the
+ * window closed all the while. The core limits the memory of transactions.
+ */
+static inline size_t gate_size(const struct msg *m)
+{
+	size_t size = request_size(&m->request);
+	return m->opcode == OP_TXN ? MIN(size, (size_t)ADMISSION_TXN_SIZE_MAX) : size;
+}
+
+/**
  * The origin with which M, a request of C that has passed gate_check, goes to its core. An operation takes a place in
  * the window of the opcode ADMITTED_AS, which must have room, until its reply.
  */
@@ -38,8 +48,7 @@ static inline struct node_origin gate_enter(struct shard *s, const struct conn *
 {
 	struct node_origin origin = {.shard = s->index, .conn = c->handle, .id = m->id, .opcode = m->opcode};
 	if (opcode_has(m->opcode, IS_OPERATION) && opcode_has(admitted_as, IS_OPERATION)) {
-		origin.pass = admission_enter(&s->intake.admission, gate_class(admitted_as),
-					      request_size(&m->request), now_us);
+		origin.pass = admission_enter(&s->intake.admission, gate_class(admitted_as), gate_size(m), now_us);
 	} else if (opcode_has(m->opcode, IS_POLL)) {
 		origin.catalog_version = shard_catalog_version(s);
 		origin.age = m->request.attempt;

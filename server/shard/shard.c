@@ -172,6 +172,7 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 	struct shard *s = xcalloc(1, sizeof *s);
 	s->server = server;
 	s->index = index;
+	s->feature_level = server->in_cluster ? server->map.feature_level : 0;
 	s->status.index = NODE_NONE;
 	s->opstats = opstats_new();
 	latency_window_init(&s->latency);
@@ -394,6 +395,7 @@ static void run_map(struct loop_item *item, bool live)
 			shard_tell(s, SHARD_MAP, buf_slice(&order->bytes));
 		}
 		rehash_take_level(s->server, map.feature_level);
+		s->feature_level = map.feature_level;
 		node_map_saved(&s->node, &map);
 		s->conns.config.value_size_max = node_core_value_size_max(s->node.core);
 		arena_reset(&s->arena);

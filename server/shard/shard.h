@@ -46,9 +46,10 @@ enum shard_told {
 };
 
 struct shard {
-	struct server *server; /* read-only */
-	uint32_t index;        /* read-only */
-	struct loop loop;      /* private, and all below */
+	struct server *server;  /* read-only */
+	uint32_t index;         /* read-only */
+	uint64_t feature_level; /* read-only: of the cluster, as this shard knows it; 0 without one */
+	struct loop loop;       /* private, and all below */
 	pthread_t thread;
 	struct node node;
 	struct conn_set conns;

@@ -169,9 +169,10 @@ def outcome_knows_transactions(c):
 
 def limits_and_other_buckets_are_refused_with_the_reason(c):
     c.must('bucket', 'create', 'plain')
-    many = [op('put', f'many{i}', value='v') for i in range(101)]
-    large = [op('put', f'large{i}', value='x' * 1000000) for i in range(5)]
-    for then, bucket, why in ((many, 'bank', '100 keys'), (large, 'bank', '4 MiB'),
+    many = [op('put', f'many{i}', value='v') for i in range(10001)]
+    large = [op('put', f'large{i}', value='x' * 1000000) for i in range(17)]
+    for then, bucket, why in ((many, 'bank', '10000 keys'), (large, 'bank', '16 MiB'),
+                              ([op('get', f'{i:04096}') for i in range(1025)], 'bank', '4 MiB together'),
                               (many[:1], 'nosuch', 'no bucket'),
                               ([many[0], op('put', 'k', value='v', bucket=7)], 'bank', 'strong-writes'),
                               ([many[0], op('get', 'k', bucket='plain')], 'bank', 'bucket plain '),
@@ -258,19 +259,20 @@ def watch_notices_expiry_and_a_key_that_came_and_went(c):
 
 
 def redis_commands_beyond_the_limits_run_key_by_key_but_multi_aborts(c):
-    keys = [f'wide{i}' for i in range(101)]
+    keys = [f'wide{i}' for i in range(10001)]
     large = b'x' * 1000000
     with connect(c) as r:
         equal(r.pipeline([['MSET', *[word for key in keys for word in (key, 1)]], ['MGET', *keys], ['DEL', *keys]]),
-              ['+OK', [b'1'] * 101, ':101'])
-        replies = r.pipeline([['MSET', *[word for key in keys[:5] for word in (key, large)]],
-                              ['MGET', *keys[:5], keys[0]], ['SET', keys[0], 1], ['DEL', *keys[:5]]])
-        equal(replies == ['+OK', [large] * 6, '+OK', ':5'], True)
+              ['+OK', [b'1'] * 10001, ':10001'])
+        replies = r.pipeline([['MSET', *[word for key in keys[:17] for word in (key, large)]],
+                              ['MGET', *keys[:5], keys[0]], ['EXISTS', *keys[:17]], ['SET', keys[0], 1],
+                              ['DEL', *keys[:17]]])
+        equal(replies == ['+OK', [large] * 6, ':17', '+OK', ':17'], True)
         for queued in ([['SET', key, 1] for key in keys], [['SET', key, large] for key in keys[:20]],
-                       [['INCR', keys[0]]] * 1001, [['SET', keys[0], 1], ['FLUSHDB']]):
+                       [['INCR', keys[0]]] * 20001, [['SET', keys[0], 1], ['FLUSHDB']]):
             contains(r.pipeline([['MULTI']] + queued + [['EXEC']])[-1], 'EXECABORT')
-        contains(r('MSETNX', *[word for key in keys for word in (key, 1)]), '100 keys')
-        equal(r('EXISTS', *keys), ':0')
+        contains(r('MSETNX', *[word for key in keys for word in (key, 1)]), 'steps')
+        equal(r('EXISTS', *keys[:20], keys[-1]), ':0')
 
 
 def redis_transfers_keep_the_sum_while_a_node_is_killed(c):

@@ -21,7 +21,7 @@ static void make_right(uint8_t *bytes, size_t size)
 		.meta_size = load_le32(bytes + 20),
 		.value_size = load_le32(bytes + 24),
 	};
-	if (h.meta_size > META_SIZE_ADMIN_MAX || h.value_size > PAGE_SIZE_MAX || frame_size(&h) > size)
+	if (h.meta_size > opcode_meta_max(h.opcode) || h.value_size > PAGE_SIZE_MAX || frame_size(&h) > size)
 		return;
 	const uint8_t *meta = bytes + FRAME_HEADER_SIZE;
 	h.body_sum = frame_body_sum(slice_of(meta, h.meta_size), slice_of(meta + h.meta_size, h.value_size));
@@ -38,8 +38,9 @@ static size_t take_frame(struct slice stream, const struct frame_limits *limits)
 		return frame_size(&h);
 	if (error != FRAME_OK || frame_size(&h) > stream.size)
 		return 0;
-	KV_ASSERT(h.value_size <= limits->value_max);
-	KV_ASSERT(h.meta_size <= limits->meta_admin_max);
+	bool is_txn = h.opcode == OP_TXN && limits->value_max > 0;
+	KV_ASSERT(h.value_size <= (is_txn ? MAX(limits->value_max, TXN_SIZE_MAX) : limits->value_max));
+	KV_ASSERT(h.meta_size <= (is_txn ? META_SIZE_TXN_MAX : limits->meta_admin_max));
 	uint8_t again[FRAME_HEADER_SIZE];
 	frame_header_encode(&h, again);
 	KV_ASSERT(memcmp(again, stream.data, sizeof again) == 0);

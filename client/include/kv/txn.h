@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Transactions: conditions, reads and writes on up to 100 keys that take effect together or not at all. The
+ * Transactions: conditions, reads and writes on up to 10,000 keys that take effect together or not at all. The
  * conventions of <kv/client.h> apply, and docs/guide/transactions.md describes the guarantees.
  *
  *     struct kv_txn *txn = kv_txn_new();
@@ -26,9 +26,14 @@ extern "C" {
 
 #pragma GCC visibility push(default)
 
+/* Below feature level 4, a cluster takes 100 keys, 1,000 steps and 4 MiB. */
 #define KV_TXN_KEYS_MAX  10000 /* distinct keys */
 #define KV_TXN_STEPS_MAX 20000
-#define KV_TXN_SIZE_MAX  (16u << 20) /* bytes of the keys and values of all steps */
+#define KV_TXN_SIZE_MAX  (16u << 20) /* bytes of the keys and values of all steps; 4 MiB of them may be keys */
+
+/* The default timeout grows by a second for so many steps, and for so many bytes. */
+#define KV_TXN_STEPS_PER_SEC 500
+#define KV_TXN_BYTES_PER_SEC (2u << 20)
 
 /** A list of steps. One thread may change it at a time. Committing does not change it. */
 struct kv_txn;
@@ -76,7 +81,8 @@ size_t kv_txn_update(struct kv_txn *txn, const struct kv_options *options, struc
 
 /**
  * Runs the transaction. It is applied at most once: conflicts and lost responses are retried under one request ID
- * until the timeout. Of OPTIONS, which may be NULL, timeout_ms, write, session and traceparent apply.
+ * until the timeout. Of OPTIONS, which may be NULL, timeout_ms, write, session and traceparent apply. If neither
+ * they nor the configuration set timeout_ms, the default grows with the size of the transaction.
  *
  * RET_ITEM, which may be NULL, holds the results and the request ID. The caller releases it. It is filled in for:
  *  - KV_OK. Every step took effect. If kv_item_is_lost, the response was lost and the retry could not recover the

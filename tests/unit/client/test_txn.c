@@ -30,16 +30,49 @@ static void an_invalid_transaction_is_not_sent(void **state)
 	fails_with(&b, txn, KV_INVALID, "step 0: the update is NULL");
 	for (uint32_t bucket = 0; bucket <= KV_TXN_KEYS_MAX; bucket++)
 		kv_txn_del(txn, bucket, key);
-	fails_with(&b, txn, KV_TOO_LARGE, "100 keys");
+	fails_with(&b, txn, KV_TOO_LARGE, "10000 keys");
 	for (int i = 0; i <= KV_TXN_STEPS_MAX; i++)
 		kv_txn_add(txn, 1, key, 1);
-	fails_with(&b, txn, KV_TOO_LARGE, "1000 steps");
+	fails_with(&b, txn, KV_TOO_LARGE, "20000 steps");
 	for (int i = 0; i < 2; i++)
 		kv_txn_put(txn, 1, key, kv_slice_of(large, sizeof large), 0);
-	fails_with(&b, txn, KV_TOO_LARGE, "4 MiB");
+	fails_with(&b, txn, KV_TOO_LARGE, "16 MiB");
+	for (uint32_t bucket = 0; bucket <= TXN_KEYS_SIZE_MAX / KEY_SIZE_MAX; bucket++)
+		kv_txn_del(txn, bucket, kv_slice_of(large, KEY_SIZE_MAX));
+	fails_with(&b, txn, KV_TOO_LARGE, "4 MiB together");
 	assert_int_equal(fake_request_count(b.f), 0);
 	kv_txn_free(txn);
 	bed_free(&b);
+}
+
+/** The deadline that a node is told for a transaction of STEPS. */
+static uint32_t deadline_ms_of(const char *configured, uint32_t timeout_ms, uint32_t steps)
+{
+	struct bed b = {.f = fake_start(1)};
+	struct kv_config *config = kv_config_new();
+	struct kv_options options = KV_OPTIONS_INIT;
+	struct kv_txn *txn = kv_txn_new();
+	assert_int_equal(kv_config_set(config, "endpoints", fake_endpoints(b.f), NULL), KV_OK);
+	if (configured)
+		assert_int_equal(kv_config_set(config, "timeout_ms", configured, NULL), KV_OK);
+	assert_int_equal(kv_open(config, &b.client, NULL), KV_OK);
+	options.timeout_ms = timeout_ms;
+	for (uint32_t i = 0; i < steps; i++)
+		kv_txn_add(txn, 1, kv_slice_str("k"), 1);
+	bed_script_status(&b, "k", KV_REFUSED, /* in_doubt= */ false, 1);
+	assert_int_equal(kv_txn_commit(b.client, &options, txn, NULL, NULL), KV_REFUSED);
+	uint32_t deadline_ms = fake_request(b.f, 0).deadline_ms;
+	kv_txn_free(txn);
+	kv_config_free(config);
+	bed_free(&b);
+	return deadline_ms;
+}
+
+static void only_the_default_timeout_grows_with_the_size(void **state)
+{
+	assert_in_range(deadline_ms_of(NULL, 0, KV_TXN_STEPS_MAX), 20001, 41000);
+	assert_in_range(deadline_ms_of("20000", 0, KV_TXN_STEPS_MAX), 1, 20000);
+	assert_in_range(deadline_ms_of(NULL, 20000, KV_TXN_STEPS_MAX), 1, 20000);
 }
 
 static void every_try_has_the_same_id_and_doubt_reports_it(void **state)
@@ -121,6 +154,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_invalid_transaction_is_not_sent),
+		cmocka_unit_test(only_the_default_timeout_grows_with_the_size),
 		cmocka_unit_test(every_try_has_the_same_id_and_doubt_reports_it),
 		cmocka_unit_test(an_id_tells_nothing_about_the_next_one),
 		cmocka_unit_test(an_asynchronous_commit_outlives_its_transaction),

@@ -109,6 +109,61 @@ static void a_decoded_message_does_not_point_into_its_meta_part(void **state)
 		}
 }
 
+static void comes_back(const struct msg *made)
+{
+	CLEANUP(bench_release) struct bench b = bench_start(0);
+	struct frame_parts parts;
+	struct msg read;
+	assert_int_equal(codec_encode(made, &b.frame), KV_OK);
+	assert_true(frame_split(buf_slice(&b.frame), &parts));
+	b.read.limit = codec_arena_max(parts.meta.size);
+	assert_int_equal(codec_decode(&parts.header, parts.meta, parts.value, &b.read, &read), KV_OK);
+	assert_int_equal(read.reply ? read.result.txn.count : read.request.txn.count, TXN_STEPS_MAX);
+}
+
+/* Short steps need the most of the arena for each byte, and long ones the most of the meta part. */
+static void the_largest_transactions_fit_in_a_frame_and_its_arena(void **state)
+{
+	static const uint8_t key[TXN_KEYS_SIZE_MAX / TXN_STEPS_MAX];
+	const struct version last = {UINT64_MAX, UINT64_MAX};
+	const struct txn_step kinds[] = {{STEP_READ, .key = {key, 1}},
+					 {STEP_UPDATE,
+					  UINT32_MAX,
+					  {key, sizeof key},
+					  {key, sizeof key},
+					  {.action = UPDATE_SET,
+					   .if_match = true,
+					   .match_size = sizeof key,
+					   .expires_ms = TTL_MS_MAX,
+					   .offset = UINT32_MAX,
+					   .if_ttl = UINT32_MAX,
+					   .keep_ttl = true,
+					   .want_old = true},
+					  .delta = INT64_MIN,
+					  .ttl_ms = TTL_MS_MAX,
+					  .fence = UINT64_MAX,
+					  .expected = last,
+					  .has_expected = true,
+					  .if_present = true,
+					  .still_absent = true,
+					  .optional = true}};
+	CLEANUP(free_ptr) struct txn_step *steps = xcalloc(TXN_STEPS_MAX, sizeof *steps);
+	CLEANUP(free_ptr) struct step_result *results = xcalloc(TXN_STEPS_MAX, sizeof *results);
+	for (size_t k = 0; k < ARRAY_SIZE(kinds); k++) {
+		for (uint32_t i = 0; i < TXN_STEPS_MAX; i++) {
+			steps[i] = kinds[k];
+			results[i] = (struct step_result){.version = kinds[k].expected,
+							  .expires_ms = kinds[k].fence,
+							  .value = kinds[k].value};
+		}
+		comes_back(&(struct msg){.opcode = OP_TXN, .id = 1, .request.txn = {TXN_STEPS_MAX, steps}});
+		comes_back(&(struct msg){.opcode = OP_TXN,
+					 .reply = true,
+					 .id = 1,
+					 .result.txn = {.count = TXN_STEPS_MAX, .results = results}});
+	}
+}
+
 static void a_head_and_its_value_are_the_whole_frame(void **state)
 {
 	CLEANUP(bench_release) struct bench b = bench_start(3);
@@ -578,6 +633,7 @@ int main(void)
 		cmocka_unit_test(every_message_comes_back_within_the_arena_it_is_promised),
 		cmocka_unit_test(a_glance_finds_the_key_of_every_request_for_one),
 		cmocka_unit_test(a_decoded_message_does_not_point_into_its_meta_part),
+		cmocka_unit_test(the_largest_transactions_fit_in_a_frame_and_its_arena),
 		cmocka_unit_test(a_head_and_its_value_are_the_whole_frame),
 		cmocka_unit_test(frames_are_appended_behind_what_is_there),
 		cmocka_unit_test(every_cut_of_a_frame_is_noticed),

@@ -127,7 +127,7 @@ static void the_limit_holds_through_one_node_or_all(void **state)
 
 static void every_step_of_a_transaction_is_paid_for(void **state)
 {
-	static const uint32_t sizes[][3] = {{100, 100, 100}, {TXN_STEPS_MAX, 300, 300}, {10, 1, 1}, {30, 100, 1}};
+	static const uint32_t sizes[][3] = {{100, 100, 100}, {1000, 300, 300}, {10, 1, 1}, {30, 100, 1}};
 	for (uint32_t i = 0; i < ARRAY_SIZE(sizes) * 4; i++) {
 		struct world *w = world_new(i & 1 ? 3 : 1, 20, i);
 		w->delay_us = i & 2 ? 50 * USEC_PER_MSEC : 0;
