@@ -18,6 +18,8 @@ kvd_preload = shared_module('kvd_preload', 'preload.c', include_directories: roo
 # The same server as an earlier release, and as the one after this one, as far as a cluster of both can tell.
 kvd_first = executable('kvd_first', '../../server/main.c', 'release_first.c', include_directories: root_inc, dependencies: server_dep,
   install: false)
+kvd_third = executable('kvd_third', '../../server/main.c', 'release_third.c', include_directories: root_inc, dependencies: server_dep,
+  install: false)
 kvd_next = executable('kvd_next', '../../server/main.c', 'release_next.c', include_directories: root_inc, dependencies: server_dep,
   install: false)
 

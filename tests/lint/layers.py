@@ -56,6 +56,7 @@ PROJECT = {
                               'tests/cluster/*'],
     # What the first and the next release can do, linked in the place of server/sys/release.c.
     'tests/cluster/release_first.c': ['proto/frame.h', 'server/sys/release.h'],
+    'tests/cluster/release_third.c': ['proto/frame.h', 'server/sys/release.h'],
     'tests/cluster/release_next.c': ['proto/frame.h', 'server/sys/release.h'],
     'tests/cluster/release_before.c': ['proto/opcode.h'],
     'tests/compat': ['kv/*', 'tests/compat/*'],
