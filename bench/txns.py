@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The rows of transactions: two puts compared with a strong put and with etcd, and hot accounts."""
+"""The rows of transactions: two puts compared with a strong put and with etcd, MSET, bytes sent, hot accounts."""
 
 import copy
 import json
@@ -9,9 +9,13 @@ from typing import Any
 import machine
 import servers
 import slices
+import txns_distant
+import txns_large
 
 KEYS_DIVISOR = 20  # a row has this share of the plan's keys, so that it takes about half a minute
 CLIENTS, ACCOUNTS = 64, 8
+MSET_KEYS, VALUE_SIZE = 10, 100
+COUNTED_SIZE = 16 << 10  # of the values whose bytes are counted, so that headers weigh little
 
 
 class KvdTxns(servers.Kvd):
@@ -52,7 +56,7 @@ def uncontended(bench: Any, pair: Any, row: Any, target: Any) -> None:
     kvd = bench.start(KvdTxns, keys=keys)
     if bench.wants('txn_cpu', 'txn_latency'):
         puts = bench.start(servers.Kvd, keys=keys)
-        for name, clients, field, limit in ('txn_cpu', CLIENTS, 'cpu_us', 6), ('txn_latency', 1, 'p50_us', 3):
+        for name, clients, field, limit in ('txn_cpu', CLIENTS, 'cpu_us', 3.5), ('txn_latency', 1, 'p50_us', 3):
             if not bench.wants(name):
                 continue
             ours, put = pair(bench.plan, kvd, puts, 'put_strong', clients=clients, keys=keys)
@@ -68,9 +72,46 @@ def uncontended(bench: Any, pair: Any, row: Any, target: Any) -> None:
             bench.emit(row('txn_etcd', 'etcd', ours, theirs, keys=keys, short=True))
         if bench.wants('txn_etcd_latency'):
             ours, theirs = pair(bench.plan, kvd, etcd, 'txn', clients=1, keys=keys)
-            bench.emit(row('txn_etcd_latency', 'etcd', ours, theirs, ratio=ours['p50_us'] / theirs['p50_us'],
-                           ratio_of='p50', keys=keys, short=True))
+            ratio = ours['p50_us'] / theirs['p50_us']
+            bench.emit(row('txn_etcd_latency', 'etcd', ours, theirs, [target("times etcd's p50", ratio, 1.1)],
+                           ratio=ratio, ratio_of='p50', keys=keys, short=True))
     bench.stop()
+
+
+def mset(bench: Any, row: Any, target: Any) -> None:
+    """MSET and SET in turn at one node's Redis port. The keys are many, so that MSETs seldom meet."""
+    if not bench.wants('txn_mset'):
+        return
+    plan = bench.plan
+    keys = max(plan.keys // MSET_KEYS, MSET_KEYS)
+    kvd = bench.start(servers.KvdRedisPort, keys=keys)
+    *command, address = kvd.load('put', CLIENTS, 1, keys, VALUE_SIZE, plan.turn_seconds, plan.interval_ms)
+    turns: list[list[Any]] = [[], []]
+    for index in (0, 1, 1, 0) * plan.turns:
+        turns[index] += slices.take(kvd, [*command, '--txn', str((MSET_KEYS, 0)[index]), address])[0]
+    ours, sets = (slices.summary(taken) for taken in turns)
+    ratio = ours['cpu_us'] / sets['cpu_us']
+    bench.emit(row('txn_mset', 'SET', ours, sets, [target('times the CPU of a SET', ratio, 6)], ratio=ratio,
+                   ratio_of='cost', keys=keys, short=True))
+    bench.stop()
+
+
+def sent(bench: Any, row: Any, target: Any) -> None:
+    """Counts all that nodes send. Their replies to the client hold no values, and add about one percent."""
+    if not bench.wants('txn_bytes'):
+        return
+    plan, keys, copies = bench.plan, 1000, []
+    for kind, values in (KvdTxns, 2), (servers.Kvd, 1):
+        kvd = bench.start(kind, keys=keys, size=COUNTED_SIZE)
+        before = kvd.counters()['bytes_sent']
+        load = kvd.load('put_strong', 1, 1, keys, COUNTED_SIZE, plan.turn_seconds, plan.interval_ms)
+        count = servers.answered(kvd.run(load))
+        copies.append((kvd.counters()['bytes_sent'] - before) / (count * values * COUNTED_SIZE))
+        bench.stop()
+    ours, put = copies
+    goal = target('bytes sent for each byte of a value', ours, 2.2)  # two other replicas, and headers
+    bench.emit(row('txn_bytes', 'strong put', None, None, [goal], ratio=ours / put, ratio_of='bytes sent',
+                   kvd_copies=ours, peer_copies=put, keys=keys, short=True))
 
 
 def contended(bench: Any, row: Any, target: Any) -> None:
@@ -108,6 +149,10 @@ def run(bench: Any, pair: Any, row: Any, target: Any) -> None:
     short.puts, short.rest_seconds = 0, 1
     try:
         uncontended(bench, pair, row, target)
+        mset(bench, row, target)
+        sent(bench, row, target)
         contended(bench, row, target)
+        txns_distant.run(bench, row, target)
+        txns_large.run(bench, row, target)
     finally:
         bench.plan = plan

@@ -29,7 +29,7 @@ struct load_options {
 	bool preload;      /* instead: store every key once */
 	uint32_t wait;     /* redis: replicas to wait for */
 	uint32_t page;     /* etcd: a get reads so many consecutive keys; 0: one */
-	uint32_t txn;      /* etcd: a put stores so many consecutive keys in a transaction; 0: one, without */
+	uint32_t txn;      /* a put stores so many consecutive keys with Txn or MSET; 0: one, without */
 	bool serializable; /* etcd: any member may answer a get */
 };
 

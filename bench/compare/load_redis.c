@@ -25,6 +25,19 @@ static bool waits(const struct load_options *options)
 	return options->kind == LOAD_PUT && options->wait > 0 && !options->preload;
 }
 
+static void append_mset(struct load_conn *conn, const struct load_lane *lane)
+{
+	char key[LOAD_KEY_SIZE_MAX + 1];
+	const struct load_options *options = conn->options;
+	buf_printf(&conn->out, "*%u\r\n$4\r\nMSET\r\n", 1 + 2 * lane->count);
+	for (uint32_t i = 0; i < lane->count; i++) {
+		size_t size = load_key(options, (lane->number + i) % options->keys, key);
+		buf_printf(&conn->out, "$%zu\r\n%s\r\n$%u\r\n", size, key, options->value_size);
+		buf_append(&conn->out, load_value(options), options->value_size);
+		buf_append_str(&conn->out, "\r\n");
+	}
+}
+
 static void redis_request(struct load_conn *conn, struct load_lane *lane, enum load_kind kind)
 {
 	char key[LOAD_KEY_SIZE_MAX + 1];
@@ -32,6 +45,10 @@ static void redis_request(struct load_conn *conn, struct load_lane *lane, enum l
 	size_t size = load_key(options, lane->number, key);
 	if (kind == LOAD_GET) {
 		buf_printf(&conn->out, "*2\r\n$3\r\nGET\r\n$%zu\r\n%s\r\n", size, key);
+		return;
+	}
+	if (options->txn > 0 && !options->preload) {
+		append_mset(conn, lane);
 		return;
 	}
 	buf_printf(&conn->out, "*3\r\n$3\r\nSET\r\n$%zu\r\n%s\r\n$%u\r\n", size, key, options->value_size);
