@@ -57,22 +57,6 @@ static const char *exceeded_limit(const struct msg_txn *txn)
 	return txn_size(txn) > TXN_SIZE_MAX ? "a transaction may have at most 16 MiB of keys and values" : NULL;
 }
 
-#define UNTIL_LEVEL_4 " below feature level 4; upgrade every node, then run 'kvctl upgrade finalize'"
-
-const char *msg_txn_beyond_level_3(const struct msg_txn *txn)
-{
-	size_t keys_size = 0;
-	if (txn->count > TXN_LEVEL_3_KEYS_MAX && txn_count_keys(txn, NULL) > TXN_LEVEL_3_KEYS_MAX)
-		return "a transaction may use at most 100 keys" UNTIL_LEVEL_4;
-	if (txn->count > TXN_LEVEL_3_STEPS_MAX)
-		return "a transaction may have at most 1000 steps" UNTIL_LEVEL_4;
-	for (uint32_t i = 0; i < txn->count; i++)
-		keys_size += txn->steps[i].key.size;
-	if (keys_size > TXN_LEVEL_3_KEYS_SIZE_MAX)
-		return "the keys of a transaction's steps may have at most 512 KiB together" UNTIL_LEVEL_4;
-	return txn_size(txn) > TXN_LEVEL_3_SIZE_MAX ? "a transaction may have at most 4 MiB" UNTIL_LEVEL_4 : NULL;
-}
-
 enum kv_status msg_txn_check(const struct msg_txn *txn, const char **ret_text)
 {
 	*ret_text = txn->count == 0 ? "a transaction needs at least one step" : NULL;

@@ -74,13 +74,6 @@ static enum kv_status check_step(const struct node_core *core, const struct txn_
 	return check_bucket(core, s->bucket, writes, err);
 }
 
-/** Nodes of release 0.2.0 may have to finish it, or answer its retry. */
-static bool fits_level_3(const struct msg_txn *txn)
-{
-	return txn->count <= TXN_LEVEL_3_STEPS_MAX && txn_size(txn) <= TXN_LEVEL_3_SIZE_MAX &&
-	       (txn->count <= TXN_LEVEL_3_KEYS_MAX || txn_count_keys(txn, NULL) <= TXN_LEVEL_3_KEYS_MAX);
-}
-
 enum kv_status txn_admit(struct node_core *core, const struct msg *m, struct error *err)
 {
 	const struct msg_request *r = &m->request;
@@ -97,11 +90,10 @@ enum kv_status txn_admit(struct node_core *core, const struct msg *m, struct err
 		return error_set(
 			err, KV_CLOCK,
 			"the client's estimate of the cluster clock is more than 500 ms ahead of this node's clock");
-	if (!txns_can_link(core) && !fits_level_3(&r->txn))
-		return error_set(
-			err, KV_TOO_LARGE,
-			"a transaction may have at most %u keys, %u steps and %u MiB until 'kvctl upgrade finalize' has raised the feature level to 4",
-			TXN_LEVEL_3_KEYS_MAX, TXN_LEVEL_3_STEPS_MAX, TXN_LEVEL_3_SIZE_MAX >> 20);
+	/* Nodes of release 0.2.0 may have to finish it, or answer its retry. */
+	const char *limit = txns_can_link(core) ? NULL : msg_txn_beyond_level_3(&r->txn);
+	if (limit)
+		return error_set(err, KV_TOO_LARGE, "%s", limit);
 	bool writes = txn_writes(&r->txn);
 	for (uint32_t i = 0; i < r->txn.count; i++) {
 		enum kv_status status = check_step(core, &r->txn.steps[i], writes, err);

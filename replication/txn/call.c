@@ -13,7 +13,7 @@ struct txn_detour {
 };
 
 static call_fn on_response;
-static timer_fn on_pause_end, on_long_try;
+static timer_fn on_pause_end, on_long_try, on_refill;
 static void send_request(struct node_core *core, struct txn_call *call);
 
 /** Makes COMMAND on KEY what CALL sends next. It takes both references. */
@@ -48,6 +48,8 @@ void txn_call_cancel(struct node_core *core, struct txn_call *call)
 	if (call->window_bytes > 0) {
 		call->window->count--;
 		call->window->bytes -= call->window_bytes;
+		if (!ilist_is_empty(&call->window->waiting))
+			timer_set(core, &call->window->refill, core->now.mono_us, on_refill);
 	}
 	aim(core, call, NULL, NULL);
 	detour_free(call->detour);
@@ -70,6 +72,11 @@ static void window_advance(struct node_core *core, struct txn_window *window)
 	}
 }
 
+static void on_refill(struct node_core *core, struct timer *timer)
+{
+	window_advance(core, container_of(timer, struct txn_window, refill));
+}
+
 void txn_call_sleep(struct node_core *core, struct txn_call *call, usec_t until_us, txn_call_fn *done)
 {
 	txn_call_cancel(core, call);
@@ -81,8 +88,6 @@ static void finish(struct node_core *core, struct txn_call *call, const struct m
 {
 	txn_call_fn *done = call->done;
 	txn_call_cancel(core, call);
-	if (call->window)
-		window_advance(core, call->window);
 	done(core, call, result);
 }
 

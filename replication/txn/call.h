@@ -32,6 +32,7 @@ typedef void txn_call_fn(struct node_core *core, struct txn_call *call, const st
 /** Limits the calls in flight that share it, so that a large transaction leaves room for others. The rest waits in order. */
 struct txn_window {
 	struct ilist waiting; /* private, all */
+	struct timer refill;
 	uint32_t count;
 	size_t bytes;
 };
@@ -40,6 +41,13 @@ static inline void txn_window_init(struct txn_window *window)
 {
 	*window = (struct txn_window){0};
 	ilist_init(&window->waiting);
+}
+
+/** Its calls have ended, or are cancelled. */
+static inline void txn_window_release(struct node_core *core, struct txn_window *window)
+{
+	KV_ASSERT(window->count == 0 && ilist_is_empty(&window->waiting));
+	timer_cancel(core, &window->refill);
 }
 
 struct txn_call {
@@ -78,6 +86,11 @@ void txn_call_get_record(struct node_core *core, struct txn_call *call, struct r
 			 txn_call_fn *done);
 void txn_call_sleep(struct node_core *core, struct txn_call *call, usec_t until_us, txn_call_fn *done);
 void txn_call_cancel(struct node_core *core, struct txn_call *call);
+
+static inline bool txn_call_awaits_window(const struct txn_call *call)
+{
+	return ilink_is_linked(&call->window_link);
+}
 
 static inline bool txn_call_succeeded(const struct msg_result *result)
 {

@@ -93,6 +93,7 @@ static void stop(struct node_core *core, struct commit *c, bool won)
 static void commit_free(struct node_core *core, struct commit *c, bool proceeds)
 {
 	KV_ASSERT(ilist_is_empty(&c->members) && c->linking == 0);
+	txn_window_release(core, &c->window);
 	attempt_mark_clear(core, &c->mark);
 	steps_forget(core, &c->shared);
 	steps_release(&c->shared);

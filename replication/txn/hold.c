@@ -5,6 +5,7 @@
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/replica/slot.h"
+#include "replication/txn/inquiry.h"
 #include "replication/txn/probe.h"
 #include "replication/txn/release.h"
 
@@ -26,6 +27,7 @@ struct hold {
 	bool wounded; /* one of the waiters wounds */
 	bool ending;  /* the call is under way; otherwise it is the timer, or the probe is */
 	struct call probe;
+	struct inquirer inquirer;
 	struct txn_call call;
 	struct waiter *waiters; /* oldest first */
 	uint32_t count, capacity;
@@ -58,6 +60,7 @@ static void hold_free(struct node_core *core, struct hold *hold)
 	wake(core, hold);
 	txn_call_cancel(core, &hold->call);
 	call_cancel(core, &hold->probe);
+	inquiry_cancel(&hold->inquirer);
 	hmap_remove(&core->txns->holds, &hold->node);
 	blob_unref(hold->key);
 	free(hold->waiters);
@@ -78,6 +81,7 @@ static void restart(struct node_core *core, struct hold *hold)
 	hold->since_us = core->now.mono_us;
 	hold->wounded = hold->ending = false;
 	call_cancel(core, &hold->probe);
+	inquiry_cancel(&hold->inquirer);
 	arm(core, hold);
 }
 
@@ -92,19 +96,27 @@ static void on_unlocked(struct node_core *core, struct txn_call *call, const str
 		restart(core, hold);
 }
 
-static void on_aborted(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+/** The thousands of locks that a large transaction may leave are ended a few at a time, unless somebody waits. */
+static struct txn_call *idle_call(struct node_core *core, struct hold *hold)
 {
-	struct hold *hold = container_of(call, struct hold, call);
-	if (!txn_call_succeeded(result)) {
+	txn_call_cancel(core, &hold->call);
+	hold->call.window = hold->count == 0 ? core->txns->help : NULL;
+	hold->call.lenient = true;
+	return &hold->call;
+}
+
+static void on_aborted(struct node_core *core, struct inquirer *inquirer, const struct txn_record *record)
+{
+	struct hold *hold = container_of(inquirer, struct hold, inquirer);
+	if (!record) {
 		restart(core, hold);
 		return;
 	}
-	struct txn_record record = txn_record_decode(result->value);
 	struct txn_write write;
-	bool writes = txn_record_find(&record, &hold->holder, hold->bucket, blob_slice(hold->key), &write);
+	bool writes = txn_record_find(record, &hold->holder, hold->bucket, blob_slice(hold->key), &write);
 	if (writes)
 		COVER(txn_helped_to_commit);
-	release_call(core, call, (struct rewrite){.name = hold->holder}, hold->bucket, hold->key,
+	release_call(core, idle_call(core, hold), (struct rewrite){.name = hold->holder}, hold->bucket, hold->key,
 		     writes ? &write : NULL, on_unlocked);
 }
 
@@ -122,14 +134,14 @@ static void on_record_read(struct node_core *core, struct txn_call *call, const 
 
 static void end_lock(struct node_core *core, struct hold *hold)
 {
-	const struct rewrite abort = {.kind = MUTANT(txnsteal) ? REWRITE_OPEN : REWRITE_ABORT,
-				      .name = hold->holder};
 	const struct rewrite open = {.kind = REWRITE_OPEN, .name = hold->holder};
-	bool is_record = txn_record_is(hold->bucket, blob_slice(hold->key));
+	struct txn_call *call = idle_call(core, hold);
 	hold->ending = true;
 	core->stats.txn_helped++;
-	txn_call_record(core, &hold->call, is_record ? &open : &abort, release_deadline_us(core),
-			is_record ? on_record_read : on_aborted);
+	if (txn_record_is(hold->bucket, blob_slice(hold->key)))
+		txn_call_record(core, call, &open, release_deadline_us(core), on_record_read);
+	else
+		inquire(core, &hold->inquirer, &hold->holder, /* aborts= */ true, on_aborted);
 }
 
 /** A waiter whose deadline has passed wounds nobody. */
@@ -278,7 +290,9 @@ static void enqueue(struct node_core *core, struct hold *hold, struct op *op)
 		hold->waiters[at] = hold->waiters[at - 1];
 	hold->waiters[at] = w;
 	hold->wounded |= COVER_IF(w.wounds, txn_wounds);
-	if (w.wounds || hold->count == 1)
+	if (txn_call_awaits_window(&hold->call))
+		end_lock(core, hold);
+	else if (w.wounds || hold->count == 1)
 		arm(core, hold);
 	(void)hold_turns_away(core, op); /* it has asked for the end of the lock all the same */
 }

@@ -1,22 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/look.h"
 
-#include "base/mutant.h"
-#include "replication/txn/call.h"
 #include "replication/txn/hold.h"
+#include "replication/txn/inquiry.h"
 
 struct look {
 	struct ilink link;
-	struct txn_call call;
+	struct inquirer inquirer;
 	uint64_t op_id;
-	struct blob *child; /* the holder's record, while its parent is read; else NULL */
 };
 
-static void look_free(struct node_core *core, struct look *look)
+static void look_free(struct look *look)
 {
-	txn_call_cancel(core, &look->call);
+	inquiry_cancel(&look->inquirer);
 	ilist_remove(&look->link);
-	blob_unref(look->child);
 	free(look);
 }
 
@@ -24,7 +21,7 @@ void look_free_all(struct node_core *core)
 {
 	struct ilink *link;
 	while ((link = ilist_first(&core->txns->looks)))
-		look_free(core, container_of(link, struct look, link));
+		look_free(container_of(link, struct look, link));
 }
 
 /** True if RECORD cannot tell whether HOLDER wrote the key. */
@@ -36,18 +33,12 @@ static bool has_forgotten(const struct node_core *core, const struct txn_record 
 	return record->state == TXN_FINISHED && txn_record_names(record, holder);
 }
 
-/** VALUE is the holder's record, or the parent of CHILD if there is one. */
-static void answer(struct node_core *core, struct op *op, struct slice value, const struct blob *child)
+static void answer(struct node_core *core, struct op *op, const struct txn_record *record)
 {
 	struct txn_name holder = intent_decode(op->best.rec.value).holder;
-	struct txn_record record = txn_record_decode(value);
-	if (child && record.state != TXN_ABSENT) {
-		const struct txn_record linked = txn_record_decode(blob_slice(child));
-		record = txn_record_follow(&linked, &record);
-	}
-	struct record settled = txn_settle(&op->best.rec, op->bucket, blob_slice(op->key), &record);
+	struct record settled = txn_settle(&op->best.rec, op->bucket, blob_slice(op->key), record);
 	/* Only a ballot may say that a value has expired. */
-	if (COVER_IF(has_forgotten(core, &record, &holder) || record_expired(&settled, core_clock(core)),
+	if (COVER_IF(has_forgotten(core, record, &holder) || record_expired(&settled, core_clock(core)),
 		     look_waits)) {
 		op->level = LEVEL_STRONG; /* one replica might show the same lock again */
 		hold_wait(core, op, &op->best.rec);
@@ -60,31 +51,23 @@ static void answer(struct node_core *core, struct op *op, struct slice value, co
 	op_free(core, op);
 }
 
-static void on_record(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+static void on_record(struct node_core *core, struct inquirer *inquirer, const struct txn_record *record)
 {
-	struct look *look = container_of(call, struct look, call);
+	struct look *look = container_of(inquirer, struct look, inquirer);
 	struct op *op = op_find(core, look->op_id);
-	struct txn_record record = txn_record_decode(result->value);
-	if (op && !look->child && record.state == TXN_LINKED && !record.member && !MUTANT(txnshallow)) {
-		COVER(look_follows);
-		look->child = blob_new(result->value);
-		KV_ASSERT(look->child);
-		txn_call_get_record(core, call, record.parent.rid, op->deadline_us, on_record);
+	look_free(look);
+	if (!op)
 		return;
-	}
-	struct blob *child = TAKE_PTR(look->child);
-	look_free(core, look);
-	if (op && !txn_call_succeeded(result)) {
+	if (!record) {
 		op_fail(core, op, KV_UNAVAILABLE, /* in_doubt= */ false,
 			"a transaction has locked the key, and too few replicas of its record responded; see 'kvctl "
 			"status'");
 		op_free(core, op);
-	} else if (op && !op->best.rec.intent) {
+	} else if (!op->best.rec.intent) {
 		op_get_start(core, op); /* its replicas have changed */
-	} else if (op) {
-		answer(core, op, result->value, child);
+	} else {
+		answer(core, op, record);
 	}
-	blob_unref(child);
 }
 
 void look_start(struct node_core *core, struct op *op)
@@ -102,6 +85,6 @@ void look_start(struct node_core *core, struct op *op)
 	struct look *look = xcalloc(1, sizeof *look);
 	look->op_id = op->id;
 	ilist_push_back(&core->txns->looks, &look->link);
-	txn_call_get_record(core, &look->call, intent_decode(op->best.rec.value).holder.rid, op->deadline_us,
-			    on_record);
+	const struct intent intent = intent_decode(op->best.rec.value);
+	inquire(core, &look->inquirer, &intent.holder, /* aborts= */ false, on_record);
 }

@@ -6,6 +6,7 @@ replication_sources += files(
   'commit.c',
   'group.c',
   'hold.c',
+  'inquiry.c',
   'line.c',
   'look.c',
   'parts.c',

@@ -20,7 +20,7 @@ struct release {
 	struct txn_name name;
 	struct txn_parts parts;
 	struct attempt_mark mark;
-	struct txn_window window;
+	struct txn_window own_window, *window;
 	uint32_t count;
 	struct item items[]; /* the transaction's record, its parts, the keys */
 };
@@ -29,6 +29,7 @@ static void release_free(struct node_core *core, struct release *release)
 {
 	for (uint32_t i = 0; i < release->count; i++)
 		txn_call_cancel(core, &release->items[i].call);
+	txn_window_release(core, &release->own_window);
 	attempt_mark_clear(core, &release->mark);
 	ilist_remove(&release->link);
 	free(release);
@@ -45,21 +46,22 @@ static struct item *add_item(struct release *release, struct item *record)
 {
 	struct item *item = &release->items[release->count++];
 	*item = (struct item){
-		.call = {.window = &release->window, .lenient = true}, .release = release, .record = record};
+		.call = {.window = release->window, .lenient = true}, .release = release, .record = record};
 	if (record)
 		record->pending++;
 	return item;
 }
 
-/** With the records, and room for KEY_COUNT keys. */
+/** With the records, and room for KEY_COUNT keys. HELPS: it stands in for the coordinator. */
 static struct release *release_new(struct node_core *core, const struct txn_name *name, struct txn_parts parts,
-				   uint32_t key_count)
+				   uint32_t key_count, bool helps)
 {
 	KV_ASSERT(parts.count + key_count > 0);
 	struct release *release =
 		xmalloc(sizeof *release + (1 + parts.count + key_count) * sizeof release->items[0]);
 	*release = (struct release){.name = *name, .parts = parts};
-	txn_window_init(&release->window);
+	txn_window_init(&release->own_window);
+	release->window = helps ? core->txns->help : &release->own_window;
 	struct item *own = add_item(release, NULL);
 	for (uint32_t i = 0; i < parts.count; i++)
 		add_item(release, own);
@@ -117,7 +119,7 @@ void release_call(struct node_core *core, struct txn_call *call, struct rewrite 
 void release_attempt(struct node_core *core, const struct txn_name *name, struct version dead,
 		     const struct steps *steps, struct txn_parts parts, bool won)
 {
-	struct release *release = release_new(core, name, parts, steps->key_count);
+	struct release *release = release_new(core, name, parts, steps->key_count, /* helps= */ false);
 	attempt_mark_set(core, &release->mark, name->attempt, /* yield= */ NULL);
 	for (const struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
 		struct item *record = &release->items[parts.count > 0 ? 1 + k->part : 0];
@@ -131,6 +133,15 @@ void release_attempt(struct node_core *core, const struct txn_name *name, struct
 	}
 }
 
+static bool is_released(const struct node_core *core, const struct txn_name *name)
+{
+	const struct ilist *all = &core->txns->releases;
+	struct ilink *link = ilist_first(all);
+	while (link && !txn_name_equal(&container_of(link, struct release, link)->name, name))
+		link = ilist_next(all, link);
+	return link != NULL;
+}
+
 void release_record(struct node_core *core, const struct txn_record *record)
 {
 	KV_ASSERT(record->state == TXN_DECIDED);
@@ -138,9 +149,9 @@ void release_record(struct node_core *core, const struct txn_record *record)
 	uint32_t count = 0;
 	for (struct reader in = reader_of(record->writes); txn_write_take(&in, &write);)
 		count++;
-	if (count + record->parts.count == 0)
+	if (count + record->parts.count == 0 || is_released(core, &record->name))
 		return;
-	struct release *release = release_new(core, &record->name, record->parts, count);
+	struct release *release = release_new(core, &record->name, record->parts, count, /* helps= */ true);
 	release->items[0].finishes = true;
 	for (uint32_t i = 0; i < record->parts.count; i++) {
 		const struct rewrite open = {.kind = REWRITE_OPEN,

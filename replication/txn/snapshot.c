@@ -22,8 +22,11 @@ static txn_call_fn on_read;
 
 void snapshot_free(struct node_core *core, struct txn *txn)
 {
-	for (uint32_t i = 0; txn->snapshot && i < txn->steps.key_count; i++)
+	if (!txn->snapshot)
+		return;
+	for (uint32_t i = 0; i < txn->steps.key_count; i++)
 		txn_call_cancel(core, &txn->snapshot->reads[i].call);
+	txn_window_release(core, &txn->snapshot->window);
 	free(TAKE_PTR(txn->snapshot));
 }
 

@@ -171,7 +171,8 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	struct txn *txn = xcalloc(1, sizeof *txn);
 	txn->client = client;
 	txn->opcode = m->opcode;
-	txn->deadline_us = op_deadline(r, arrived_us);
+	txn->deadline_us =
+		op_deadline(r, arrived_us) + (r->deadline_ms ? 0 : txn_extra_ms(&r->txn) * USEC_PER_MSEC);
 	txn->writes = txn_writes(&r->txn);
 	/* Each try of a read stands for itself. */
 	txn->anonymous = m->opcode == OP_TXN && (!txn->writes || request_id_is_none(r->rid));

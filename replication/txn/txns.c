@@ -3,6 +3,7 @@
 
 #include "replication/txn/commit.h"
 #include "replication/txn/hold.h"
+#include "replication/txn/inquiry.h"
 #include "replication/txn/look.h"
 #include "replication/txn/release.h"
 #include "replication/txn/txn.h"
@@ -13,6 +14,8 @@ void txns_init(struct node_core *core)
 	ilist_init(&core->txns->commits);
 	ilist_init(&core->txns->releases);
 	ilist_init(&core->txns->looks);
+	core->txns->help = xmalloc(sizeof *core->txns->help);
+	txn_window_init(core->txns->help);
 }
 
 void txns_release(struct node_core *core)
@@ -23,6 +26,9 @@ void txns_release(struct node_core *core)
 	release_free_all(core);
 	look_free_all(core);
 	hold_free_all(core);
+	inquiry_free_all(core);
+	txn_window_release(core, all->help);
+	free(all->help);
 	KV_ASSERT(all->bytes == 0 && all->attempts.count == 0 && all->busy.count == 0);
 	hmap_release(&all->attempts);
 	hmap_release(&all->busy);

@@ -10,6 +10,7 @@
  *   probe.h     asks the coordinator of a lock whether it is still at work
  *   release.h   unlocks the keys once an attempt is over
  *   hold.h      queues the operations that meet a lock, and ends locks that are in the way or forgotten
+ *   inquiry.h   fetches the record of a lock's holder, once for all its locks
  *   search.h    finds forgotten locks after a restart
  *   look.h      reads through a lock
  *   call.h      the requests to registers that all of them make
@@ -29,10 +30,12 @@ struct txn_search {
 };
 
 struct txns {
-	struct hmap holds;    /* of struct hold, by bucket and key */
-	struct buf woken;     /* IDs of operations that have stopped waiting for a lock, in the order they go on */
-	struct hmap attempts; /* of struct attempt_mark: those that this core works on */
-	struct hmap busy;     /* of struct busy_key: the keys of its commits, by their hash */
+	struct hmap holds;     /* of struct hold, by bucket and key */
+	struct buf woken;      /* IDs of operations that have stopped waiting for a lock, in the order they go on */
+	struct hmap attempts;  /* of struct attempt_mark: those that this core works on */
+	struct hmap inquiries; /* of struct inquiry, by holder */
+	struct txn_window *help; /* for ending locks and records that nobody waits for */
+	struct hmap busy;        /* of struct busy_key: the keys of its commits, by their hash */
 	struct ilist running, commits, releases, looks;
 	uint32_t count; /* of running */
 	uint64_t bytes; /* of the values that they and the releases keep */
