@@ -61,6 +61,8 @@
 	(VALUE_SIZE_MAX - 1024u)          /* of a record with all that its steps make, and the command around it */
 #define TXN_GROUP_MAX        64u          /* transactions that commit together */
 #define TXN_WINDOW_CALLS     128u         /* requests to registers that one transaction has in flight */
+#define TXN_WINDOW_CALLS_MIN 8u           /* when the nodes are slow to respond */
+#define TXN_WINDOW_GROWTH    8u           /* prompt responses that add one request */
 #define TXN_WINDOW_SIZE      (2u << 20)   /* bytes of their commands; one may pass it */
 #define TXN_INQUIRY_KEEP_US  USEC_PER_SEC /* a core keeps a committed record after it last needed it for a lock */
 #define TXN_INQUIRY_KEEP_MIN 1024u        /* if it has so many bytes of writes */

@@ -60,7 +60,7 @@ void txn_call_cancel(struct node_core *core, struct txn_call *call)
 static void window_advance(struct node_core *core, struct txn_window *window)
 {
 	struct ilink *link;
-	while (window->count < TXN_WINDOW_CALLS && window->bytes < TXN_WINDOW_SIZE &&
+	while (window->count < window->limit && window->bytes < TXN_WINDOW_SIZE &&
 	       (link = ilist_pop_front(&window->waiting))) {
 		struct txn_call *call = container_of(link, struct txn_call, window_link);
 		call->window_bytes = call->key->size + blob_slice(call->command).size;
@@ -77,6 +77,22 @@ static void on_refill(struct node_core *core, struct timer *timer)
 	window_advance(core, container_of(timer, struct txn_window, refill));
 }
 
+/** Adapts the limit to the time that CALL has taken. */
+static void window_adapt(struct node_core *core, const struct txn_call *call)
+{
+	struct txn_window *window = call->window;
+	usec_t prompt_us = core->config.replica_timeout_us / 8 + 2 * txns_lock_us(core);
+	if (core->now.mono_us - call->started_us <= prompt_us) {
+		window->prompt = (window->prompt + 1) % TXN_WINDOW_GROWTH;
+		window->limit += window->prompt == 0 && window->limit < TXN_WINDOW_CALLS;
+	} else if (call->started_us >= window->halved_us) {
+		window->limit = MAX(window->limit / 2, TXN_WINDOW_CALLS_MIN);
+		window->prompt = 0;
+		window->halved_us = core->now.mono_us;
+	}
+	KV_ASSERT(window->limit >= TXN_WINDOW_CALLS_MIN && window->limit <= TXN_WINDOW_CALLS);
+}
+
 void txn_call_sleep(struct node_core *core, struct txn_call *call, usec_t until_us, txn_call_fn *done)
 {
 	txn_call_cancel(core, call);
@@ -87,6 +103,8 @@ void txn_call_sleep(struct node_core *core, struct txn_call *call, usec_t until_
 static void finish(struct node_core *core, struct txn_call *call, const struct msg_result *result)
 {
 	txn_call_fn *done = call->done;
+	if (call->window_bytes > 0)
+		window_adapt(core, call);
 	txn_call_cancel(core, call);
 	done(core, call, result);
 }

@@ -29,17 +29,24 @@ struct txn_detour;
 /** Called once, never within the function that starts the call. RESULT is borrowed, and NULL for txn_call_sleep. */
 typedef void txn_call_fn(struct node_core *core, struct txn_call *call, const struct msg_result *result);
 
-/** Limits the calls in flight that share it, so that a large transaction leaves room for others. The rest waits in order. */
+/**
+ * Limits the calls in flight that share it, so that a large transaction leaves room for others. The rest waits in order.
+ *
+ * Delay-based congestion control: a slow call halves the limit, and prompt ones raise it again. Otherwise the calls would queue
+ * behind each other on a busy node until their tries time out, and the retries would add to the load.
+ */
 struct txn_window {
 	struct ilist waiting; /* private, all */
 	struct timer refill;
-	uint32_t count;
+	uint32_t count, limit;
+	uint32_t prompt; /* calls since the limit last changed */
+	usec_t halved_us;
 	size_t bytes;
 };
 
 static inline void txn_window_init(struct txn_window *window)
 {
-	*window = (struct txn_window){0};
+	*window = (struct txn_window){.limit = TXN_WINDOW_CALLS};
 	ilist_init(&window->waiting);
 }
 
