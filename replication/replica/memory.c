@@ -132,7 +132,9 @@ static bool is_sought(const struct sought *s, struct version ver, struct request
 
 static void note_later(const struct sought *s, struct request_id rid, struct found *found)
 {
-	found->later |= request_id_is_later(rid, s->rid);
+	/* Nearly all are of other clients, and then the owners need not be worked out. */
+	if (rid.client == s->rid.client)
+		found->later |= request_id_is_later(rid, s->rid);
 }
 
 static const struct lineage *walk_below(struct walk *w, const struct sought *s, struct version ver)
