@@ -45,11 +45,16 @@ void output_bytes(struct slice bytes)
 	note_failure();
 }
 
-bool output_flush(void)
+bool output_is_complete(void)
 {
 	fflush(stdout);
 	note_failure();
-	if (failure == 0)
+	return failure == 0;
+}
+
+bool output_flush(void)
+{
+	if (output_is_complete())
 		return true;
 	if (failure != EPIPE) /* who closes the pipe has seen enough */
 		fprintf(stderr, "kvctl: cannot write the output: %s\n", strerror(failure));

@@ -46,6 +46,9 @@ void output_one(enum output_format format, const struct output_column *columns, 
 /** Writes bytes as they are, except to a terminal (cli/text/terminal.h). */
 void output_bytes(struct slice bytes);
 
+/** Flushes standard output. False if something could not be written to it. */
+bool output_is_complete(void);
+
 /** False if something could not be written to standard output; says so. To be asked once, at the end. */
 MUST_USE bool output_flush(void);
 

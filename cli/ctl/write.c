@@ -5,6 +5,7 @@
 
 #include "cli/ctl/receipt.h"
 #include "cli/ctl/trace.h"
+#include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 
 enum { VALUE_SIZE_MAX = 16 << 20 };
@@ -172,4 +173,14 @@ int write_finish(struct ctl *ctl, const char *key, const char *number, const str
 		trace_say(ctl, kv_item_timeline(item));
 	}
 	return err->status == KV_OK ? 0 : write_fail(ctl, key, err, item);
+}
+
+void write_begin_once(void) { interrupt_defer(); }
+
+int write_end_once(const struct ctl *ctl, const struct kv_error *err, int code)
+{
+	bool is_shown = output_is_complete(), is_interrupted = interrupt_pending();
+	if (err->status == KV_OK && (is_interrupted || !is_shown))
+		ctl_say(ctl, "the write was applied; do not repeat it");
+	return is_interrupted ? INTERRUPT_EXIT_CODE : code;
 }

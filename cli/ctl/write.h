@@ -37,4 +37,11 @@ int write_fail(const struct ctl *ctl, const char *key, const struct kv_error *er
 int write_finish(struct ctl *ctl, const char *key, const char *number, const struct kv_error *err,
 		 const struct kv_item *item);
 
+/**
+ * These two surround a write that counts twice if the user repeats it. Between them, the first Ctrl-C waits for the result. The second
+ * function gives the exit code in place of CODE, and says that the write was applied if that code will not.
+ */
+void write_begin_once(void);
+int write_end_once(const struct ctl *ctl, const struct kv_error *err, int code);
+
 #endif

@@ -111,11 +111,12 @@ int cmd_incr(struct ctl *ctl)
 	struct kv_update update = KV_UPDATE_INIT(KV_UPDATE_ADD);
 	update.delta = delta;
 	update.keep_ttl = ctl->args.keep_ttl;
+	write_begin_once();
 	if (options.ttl_ms)
 		kv_update(ctl->client, &options, first_key(ctl), &update, &item, &err);
 	else
 		kv_add(ctl->client, &options, first_key(ctl), delta, NULL, &item, &err);
-	return write_finish(ctl, ctl->operands[0], "value", &err, &item);
+	return write_end_once(ctl, &err, write_finish(ctl, ctl->operands[0], "value", &err, &item));
 }
 
 int cmd_append(struct ctl *ctl)
@@ -132,8 +133,9 @@ int cmd_append(struct ctl *ctl)
 		return ctl_not_open();
 	CLEANUP(kv_item_release) struct kv_item item = {0};
 	struct kv_error err;
+	write_begin_once();
 	kv_append(ctl->client, &options, first_key(ctl), ctl_slice(value), NULL, &item, &err);
-	return write_finish(ctl, ctl->operands[0], "size", &err, &item);
+	return write_end_once(ctl, &err, write_finish(ctl, ctl->operands[0], "size", &err, &item));
 }
 
 /* ---- Time to live ------------------------------------------------------------------------------------------------- */

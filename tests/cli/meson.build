@@ -80,8 +80,10 @@ test('kvctl_look', find_program('/usr/bin/python3'), priority: 1, args: [files('
   protocol: 'tap', timeout: 300, depends: [kvctl, kvd, plant_record], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('kvctl_doctor', find_program('/usr/bin/python3'), args: [files('doctor.py'), kvctl, kvd, kvd_preload], suite: 'insight',
   protocol: 'tap', timeout: 300, depends: [kvctl, kvd, kvd_preload], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+# It keeps every core busy, so it runs alone, and in one phase only.
 test('txn_large', find_program('/usr/bin/python3'), args: [files('txn_large.py'), kvctl, kvd, kvd_third],
-  suite: ['cli', 'slow'], protocol: 'tap', timeout: 400, depends: [kvctl, kvd, kvd_third], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+  suite: 'slow', protocol: 'tap', timeout: 400, is_parallel: false, priority: -1, depends: [kvctl, kvd, kvd_third],
+  env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('kvctl_upgrade', find_program('/usr/bin/python3'), args: [files('upgrade.py'), kvctl, kvd, kvd_next, kvd_first],
   suite: 'insight', protocol: 'tap', timeout: 200, depends: [kvctl, kvd, kvd_next, kvd_first], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('kvctl_backup', find_program('/usr/bin/python3'), priority: 1, args: [files('backup.py'), kvctl, kvd, kvd_before], suite: 'insight',

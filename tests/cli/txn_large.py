@@ -9,6 +9,7 @@ import contextlib
 import json
 import os
 import signal
+import subprocess
 import sys
 import threading
 import urllib.request
@@ -207,6 +208,28 @@ def a_retry_at_another_node_applies_it_once(c):
     await_no_locks(c)
 
 
+def kvctl_says_that_it_committed_after_ctrl_c_or_without_its_output(c):
+    keys = names('interrupted', 2 * PARTED)
+    path = os.path.join(c.dir, 'increments.json')
+    with open(path, 'w', encoding='utf-8') as file:
+        json.dump([{'op': 'incr', 'key': key} for key in keys], file)
+    command = [c.kvctl, 'txn', path, '--bucket', 'bank', '--timeout', '60s']
+    await_no_locks(c)
+    with subprocess.Popen(command, env=c.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as running:
+        # Its results overflow the pipe, so it cannot end before the signal.
+        wait_for('its locks', lambda: metric(c, 0, 'kvd_txn_locks'), 60)
+        running.send_signal(signal.SIGINT)
+        contains(running.communicate()[1].decode(), 'was applied; do not repeat it')
+        equal(running.returncode, 130)
+    with open('/dev/full', 'wb') as full:
+        for words in ['txn', json.dumps([{'op': 'incr', 'key': keys[0]}])], ['incr', keys[0]], ['append', keys[0], '0']:
+            done = subprocess.run([c.kvctl, *words, '--bucket', 'bank', '--timeout', '30s'], env=c.environment,
+                                  stdout=full, stderr=subprocess.PIPE, check=False)
+            contains(done.stderr.decode(), 'was applied; do not repeat it')
+            equal(done.returncode, 1)
+    equal(c.must('get', keys[0], '--bucket', 'bank', '--timeout', '30s').strip(), b'30')
+
+
 def quotas_and_rate_limits_count_all_of_it(c):
     keys = names('limited', PARTED)
     c.must('bucket', 'create', 'limited', '--strong-writes', '--quota', '4MiB')
@@ -301,6 +324,7 @@ def main():
             each_command_on_many_keys_is_one_transaction_that_a_watch_sees,
             a_killed_coordinator_leaves_all_or_nothing_and_no_lock,
             a_retry_at_another_node_applies_it_once,
+            kvctl_says_that_it_committed_after_ctrl_c_or_without_its_output,
             quotas_and_rate_limits_count_all_of_it,
             a_backup_has_each_transaction_whole,
             the_old_limits_hold_until_the_upgrade_is_finalized,
