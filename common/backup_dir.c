@@ -157,7 +157,10 @@ static enum kv_status read_list(const char *path, struct buf *ret, struct error 
 	buf_printf(&name, "%s/" BACKUP_FILE, path);
 	int fd = open(buf_cstr(&name), O_RDONLY | O_CLOEXEC);
 	if (fd < 0 && (errno == ENOENT || errno == ENOTDIR))
-		return error_set(err, KV_NOT_FOUND, "%.160s is no backup: there is no file " BACKUP_FILE, path);
+		return error_set(err, KV_NOT_FOUND,
+				 "%.120s is no backup: there is no file " BACKUP_FILE
+				 "; pass the directory of a part that was copied from a node",
+				 path);
 	if (fd < 0)
 		return io_error(err, "open", path, BACKUP_FILE);
 	ssize_t size;
@@ -255,7 +258,7 @@ enum kv_status backup_dir_refuse(const char *path, struct error *err)
 			return error_set(
 				err, KV_IDENTITY,
 				"%.80s%s is a backup, and no node runs on one: it has forgotten promises. Start with "
-				"an empty directory, and kvctl backup restore",
+				"an empty directory and run 'kvctl node replace', or restore it into a new cluster",
 				path, places[i]);
 	}
 	return KV_OK;

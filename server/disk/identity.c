@@ -172,8 +172,8 @@ static bool is_spent(const char *data_dir, struct error *err)
 	(void)!error_set(
 		err, KV_IDENTITY,
 		"%.100s/" IDENTITY_SPENT_FILE
-		": the cluster rejected this directory because it is a copy, a snapshot, a backup, or from a removed "
-		"node; start with an empty directory instead",
+		": the cluster rejected this directory as a copy, a snapshot, a backup, or from a removed node; "
+		"start with an empty one and run 'kvctl node replace'",
 		data_dir);
 	return true;
 }
