@@ -113,11 +113,9 @@ void recall_fill(struct node_core *core, const struct op *op, struct version att
 		bool only_reason = result == RESULT_FAILED && update_can_return_old(action) && op->write.fence == 0;
 		m->result.update.refusal = only_reason ? REFUSAL_CONDITION : REFUSAL_UNKNOWN;
 		m->result.update.lost = op->write.update.want_old;
-	} else if (action == UPDATE_APPEND || action == UPDATE_SPLICE) {
-		from_number(core, result, m);
 	} else if (action == UPDATE_INCR && result == write_pack_sum(INT64_MIN)) {
 		from_record(core, op, attempt, m);
-	} else if (action == UPDATE_INCR) {
+	} else if (action == UPDATE_INCR || action == UPDATE_APPEND || action == UPDATE_SPLICE) {
 		from_number(core, result, m);
 	} else {
 		from_packed(core, op, attempt, result, m);

@@ -134,6 +134,7 @@ static usec_t commit_us(struct sim_txn_clients *all, enum sim_txn_phase phase)
 		return 0;
 	for (uint32_t i = 0; i < all->count; i++)
 		commits += all->clients[i].commits;
+	KV_ASSERT(commits > 0);
 	return (all->sim->now_us - began_us) / commits + 1;
 }
 
