@@ -222,7 +222,8 @@ def kvctl_says_that_it_committed_after_ctrl_c_or_without_its_output(c):
         contains(running.communicate()[1].decode(), 'was applied; do not repeat it')
         equal(running.returncode, 130)
     with open('/dev/full', 'wb') as full:
-        for words in ['txn', json.dumps([{'op': 'incr', 'key': keys[0]}])], ['incr', keys[0]], ['append', keys[0], '0']:
+        increment = json.dumps([{'op': 'incr', 'key': keys[0]}])
+        for words in ['txn', increment], ['incr', keys[0]], ['append', keys[0], '0']:
             done = subprocess.run([c.kvctl, *words, '--bucket', 'bank', '--timeout', '30s'], env=c.environment,
                                   stdout=full, stderr=subprocess.PIPE, check=False)
             contains(done.stderr.decode(), 'was applied; do not repeat it')
