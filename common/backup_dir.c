@@ -257,8 +257,8 @@ enum kv_status backup_dir_refuse(const char *path, struct error *err)
 		if (access(buf_cstr(&file), F_OK) == 0)
 			return error_set(
 				err, KV_IDENTITY,
-				"%.80s%s is a backup, and no node runs on one: it has forgotten promises. Start with "
-				"an empty directory and run 'kvctl node replace', or restore it into a new cluster",
+				"%.80s%s is a backup, and no node runs on one: it has forgotten promises. Use "
+				"an empty directory and 'kvctl node replace', or 'kvctl backup restore'",
 				path, places[i]);
 	}
 	return KV_OK;
