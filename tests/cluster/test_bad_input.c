@@ -29,7 +29,7 @@ enum {
 	IDLE = 10000,
 	CONNECTIONS_MAX = 16,
 	SILENT = 50,
-	UNKNOWN_FIELDS = 60000
+	UNKNOWN_FIELDS = 200000
 };
 
 static struct cluster *cluster;

@@ -182,7 +182,9 @@ static void whoever_was_replaced_while_it_stood_still_is_heard_no_more(void **st
 	struct process copy;
 	make_later_copy(c, &copy);
 	process_spawn(&copy);
-	await_log(&copy, "event=peer.connected");
+	/* A peer that still listened to the original would see it get ahead of the copy, and reject that too. */
+	await_log(&copy, "event=peer.connected node=0");
+	await_log(&copy, "event=peer.connected node=1");
 	process_resume(&c->nodes[2]);
 	assert_int_not_equal(process_wait(&c->nodes[2], END_MS), 0);
 	/* It hears either of the later start, or of the progress that it lacks. */
