@@ -58,15 +58,17 @@
 #define TXN_RECORD_KEYS_MAX 128u       /* keys of one part of a large transaction, and of a group */
 #define TXN_RECORD_SIZE     (1u << 20) /* bytes of their steps; one key may pass it */
 #define TXN_RECORD_SIZE_MAX                                                                                        \
-	(VALUE_SIZE_MAX - 1024u)          /* of a record with all that its steps make, and the command around it */
-#define TXN_GROUP_MAX        64u          /* transactions that commit together */
-#define TXN_WINDOW_CALLS     128u         /* requests to registers that one transaction has in flight */
-#define TXN_WINDOW_CALLS_MIN 8u           /* when the nodes are slow to respond */
-#define TXN_WINDOW_GROWTH    8u           /* prompt responses that add one request */
-#define TXN_WINDOW_SIZE      (2u << 20)   /* bytes of their commands; one may pass it */
-#define TXN_INQUIRY_KEEP_US  USEC_PER_SEC /* a core keeps a committed record after it last needed it for a lock */
-#define TXN_INQUIRY_KEEP_MIN 1024u        /* if it has so many bytes of writes */
-#define TXN_CONTENDED_KEYS   4096u        /* hashes of keys that a core remembers other nodes to have locked */
+	(VALUE_SIZE_MAX - 1024u)           /* of a record with all that its steps make, and the command around it */
+#define TXN_GROUP_MAX        64u           /* transactions that commit together */
+#define TXN_LINGER_SHARE     4u            /* a group waits this part of a round trip for more members */
+#define TXN_LINGER_MIN_US    USEC_PER_MSEC /* unless that is less */
+#define TXN_WINDOW_CALLS     128u          /* requests to registers that one transaction has in flight */
+#define TXN_WINDOW_CALLS_MIN 8u            /* when the nodes are slow to respond */
+#define TXN_WINDOW_GROWTH    8u            /* prompt responses that add one request */
+#define TXN_WINDOW_SIZE      (2u << 20)    /* bytes of their commands; one may pass it */
+#define TXN_INQUIRY_KEEP_US  USEC_PER_SEC  /* a core keeps a committed record after it last needed it for a lock */
+#define TXN_INQUIRY_KEEP_MIN 1024u         /* if it has so many bytes of writes */
+#define TXN_CONTENDED_KEYS   4096u         /* hashes of keys that a core remembers other nodes to have locked */
 #define TXN_CONTENDED_US     (10 * USEC_PER_SEC) /* for so long */
 #define TXN_ORPHAN_US        (2 * USEC_PER_SEC)  /* longer still, at least, if nothing waits */
 #define TXN_HELP_US          (2 * USEC_PER_SEC)  /* deadline of each request that cleans up */

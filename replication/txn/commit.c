@@ -128,6 +128,26 @@ static void fail(struct node_core *core, struct commit *c, enum kv_status status
 	commit_free(core, c, /* proceeds= */ true);
 }
 
+static void on_lingered(struct node_core *core, struct txn_call *call, const struct msg_result *none)
+{
+	commit_free(core, container_of(call, struct commit, record), /* proceeds= */ true);
+}
+
+/**
+ * Between distant nodes, the clients that were just answered get time to join the line, and so the next group. That costs nothing,
+ * because the keys stay locked for a round trip in any case.
+ */
+static void linger(struct node_core *core, struct commit *c)
+{
+	usec_t linger_us = core->detector->farthest_us / TXN_LINGER_SHARE;
+	if (linger_us < TXN_LINGER_MIN_US || !line_has_waiters(&c->line)) {
+		commit_free(core, c, /* proceeds= */ true);
+		return;
+	}
+	attempt_mark_clear(core, &c->mark);
+	txn_call_sleep(core, &c->record, core->now.mono_us + linger_us, on_lingered);
+}
+
 static void succeed(struct node_core *core, struct commit *c)
 {
 	stop(core, c, /* won= */ true);
@@ -136,7 +156,7 @@ static void succeed(struct node_core *core, struct commit *c)
 		txn_unclaim(core, &txn->steps, /* committed= */ true);
 		txn_answer(core, leave(core, c, txn), &txn->response);
 	}
-	commit_free(core, c, /* proceeds= */ true);
+	linger(core, c);
 }
 
 /** Its record has another decision, which is RECORD, or has expired if that is NULL. */

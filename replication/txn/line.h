@@ -23,6 +23,8 @@ struct line {
 	uint32_t key_count;
 };
 
+static inline bool line_has_waiters(const struct line *line) { return !ilist_is_empty(&line->waiting); }
+
 /** Takes over TXN, which needs locks. */
 void line_enter(struct node_core *core, struct txn *txn);
 
