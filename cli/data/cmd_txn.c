@@ -23,7 +23,7 @@ static enum kv_status read_document(struct ctl *ctl, int fd, struct txn_document
 		status = rows_input_fill(&input, err);
 	if (status == KV_OK && !input.at_end)
 		return error_set(err, KV_TOO_LARGE, "the document is too large; a transaction holds at most %u MiB",
-				 KV_TXN_SIZE_MAX >> 20);
+				 KV_TXN_LARGE_SIZE_MAX >> 20);
 	return status == KV_OK ? txn_document_parse(rows_input_text(&input), document, err) : status;
 }
 
@@ -265,8 +265,8 @@ static uint32_t timeout_ms_for(const struct ctl *ctl, const struct txn_document 
 	size_t size = 0;
 	for (size_t i = 0; i < document->count; i++)
 		size += document->entries[i].key.size + document->entries[i].value.size;
-	size_t seconds =
-		document->count / KV_TXN_STEPS_PER_SEC + MIN(size, (size_t)KV_TXN_SIZE_MAX) / KV_TXN_BYTES_PER_SEC;
+	size_t seconds = document->count / KV_TXN_STEPS_PER_SEC +
+			 MIN(size, (size_t)KV_TXN_LARGE_SIZE_MAX) / KV_TXN_BYTES_PER_SEC;
 	return ctl_timeout_ms(ctl) + (ctl->args.timeout_ms ? 0 : (uint32_t)seconds * 1000);
 }
 

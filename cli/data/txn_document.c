@@ -264,9 +264,9 @@ static enum kv_status read_list(struct txn_document *d, enum field field, struct
 {
 	bool is_array = json_is_array(list.json);
 	size_t count = is_array ? json_array_size(list.json) : list.json != NULL;
-	if (d->count + count > KV_TXN_STEPS_MAX)
+	if (d->count + count > KV_TXN_LARGE_STEPS_MAX)
 		return error_set(err, KV_TOO_LARGE, "a transaction may have at most %d conditions and operations",
-				 KV_TXN_STEPS_MAX);
+				 KV_TXN_LARGE_STEPS_MAX);
 	d->entries = xrealloc(d->entries, (d->count + count + 1) * sizeof *d->entries);
 	for (size_t i = 0; i < count; i++) {
 		struct member m =
@@ -314,7 +314,7 @@ enum kv_status txn_document_parse(struct slice text, struct txn_document *docume
 		return error_set(
 			err, KV_TOO_LARGE,
 			"a transaction may have at most %d conditions and operations, and %u JSON values in all; write a large value as a string",
-			KV_TXN_STEPS_MAX, JSON_VALUES_MAX);
+			KV_TXN_LARGE_STEPS_MAX, JSON_VALUES_MAX);
 	if (status != KV_OK)
 		return fail_syntax(&why, err);
 	const struct member whole = {root, json_text_trim(text)};

@@ -15,7 +15,7 @@
 #include "base/status.h"
 
 /** Of a document's text: the largest transaction fits with every byte escaped. */
-#define TXN_DOCUMENT_SIZE_MAX (8 * KV_TXN_SIZE_MAX)
+#define TXN_DOCUMENT_SIZE_MAX (8 * KV_TXN_LARGE_SIZE_MAX)
 
 enum txn_verb {
 	TXN_GET,

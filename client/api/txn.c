@@ -9,8 +9,8 @@
 #include "proto/keyhash.h"
 
 /* NOLINTBEGIN(misc-redundant-expression): they must stay equal */
-_Static_assert(KV_TXN_KEYS_MAX == TXN_KEYS_MAX && KV_TXN_STEPS_MAX == TXN_STEPS_MAX &&
-		       KV_TXN_SIZE_MAX == TXN_SIZE_MAX && KV_TXN_STEPS_PER_SEC == TXN_STEPS_PER_SEC &&
+_Static_assert(KV_TXN_LARGE_KEYS_MAX == TXN_KEYS_MAX && KV_TXN_LARGE_STEPS_MAX == TXN_STEPS_MAX &&
+		       KV_TXN_LARGE_SIZE_MAX == TXN_SIZE_MAX && KV_TXN_STEPS_PER_SEC == TXN_STEPS_PER_SEC &&
 		       KV_TXN_BYTES_PER_SEC == TXN_BYTES_PER_SEC,
 	       "the public header repeats these limits");
 /* NOLINTEND(misc-redundant-expression) */

@@ -9,7 +9,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct error err;
 	if (txn_document_parse(slice_of(data, size), &d, &err) != KV_OK)
 		return 0;
-	KV_ASSERT(d.count > 0 && d.count <= KV_TXN_STEPS_MAX);
+	KV_ASSERT(d.count > 0 && d.count <= KV_TXN_LARGE_STEPS_MAX);
 	for (size_t i = 0; i < d.count; i++) {
 		KV_ASSERT(d.entries[i].key.size > 0);
 		KV_ASSERT(i == 0 || d.entries[i].verb < TXN_IF_VERSION || d.entries[i - 1].verb >= TXN_IF_VERSION);

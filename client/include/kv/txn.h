@@ -26,10 +26,15 @@ extern "C" {
 
 #pragma GCC visibility push(default)
 
-/* Below feature level 4, a cluster takes 100 keys, 1,000 steps and 4 MiB. */
-#define KV_TXN_KEYS_MAX  10000 /* distinct keys */
-#define KV_TXN_STEPS_MAX 20000
-#define KV_TXN_SIZE_MAX  (16u << 20) /* bytes of the keys and values of all steps; 4 MiB of them may be keys */
+/* What every cluster takes. */
+#define KV_TXN_KEYS_MAX  100 /* distinct keys */
+#define KV_TXN_STEPS_MAX 1000
+#define KV_TXN_SIZE_MAX  (4u << 20) /* bytes of the keys and values of all steps */
+
+/* What a cluster takes from feature level 4. */
+#define KV_TXN_LARGE_KEYS_MAX  10000
+#define KV_TXN_LARGE_STEPS_MAX 20000
+#define KV_TXN_LARGE_SIZE_MAX  (16u << 20) /* 4 MiB of them may be keys */
 
 /* The default timeout grows by a second for so many steps, and for so many bytes. */
 #define KV_TXN_STEPS_PER_SEC 500

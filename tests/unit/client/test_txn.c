@@ -17,7 +17,7 @@ static void fails_with(struct bed *b, struct kv_txn *txn, enum kv_status status,
 
 static void an_invalid_transaction_is_not_sent(void **state)
 {
-	static const char large[KV_TXN_SIZE_MAX / 2];
+	static const char large[KV_TXN_LARGE_SIZE_MAX / 2];
 	struct bed b = bed_make(1, "20000");
 	struct kv_txn *txn = kv_txn_new();
 	struct kv_slice key = kv_slice_str("k");
@@ -28,10 +28,10 @@ static void an_invalid_transaction_is_not_sent(void **state)
 	fails_with(&b, txn, KV_INVALID, "step 1: the key is empty");
 	kv_txn_update(txn, NULL, key, NULL);
 	fails_with(&b, txn, KV_INVALID, "step 0: the update is NULL");
-	for (uint32_t bucket = 0; bucket <= KV_TXN_KEYS_MAX; bucket++)
+	for (uint32_t bucket = 0; bucket <= KV_TXN_LARGE_KEYS_MAX; bucket++)
 		kv_txn_del(txn, bucket, key);
 	fails_with(&b, txn, KV_TOO_LARGE, "10000 keys");
-	for (int i = 0; i <= KV_TXN_STEPS_MAX; i++)
+	for (int i = 0; i <= KV_TXN_LARGE_STEPS_MAX; i++)
 		kv_txn_add(txn, 1, key, 1);
 	fails_with(&b, txn, KV_TOO_LARGE, "20000 steps");
 	for (int i = 0; i < 2; i++)
@@ -70,9 +70,9 @@ static uint32_t deadline_ms_of(const char *configured, uint32_t timeout_ms, uint
 
 static void only_the_default_timeout_grows_with_the_size(void **state)
 {
-	assert_in_range(deadline_ms_of(NULL, 0, KV_TXN_STEPS_MAX), 20001, 41000);
-	assert_in_range(deadline_ms_of("20000", 0, KV_TXN_STEPS_MAX), 1, 20000);
-	assert_in_range(deadline_ms_of(NULL, 20000, KV_TXN_STEPS_MAX), 1, 20000);
+	assert_in_range(deadline_ms_of(NULL, 0, KV_TXN_LARGE_STEPS_MAX), 20001, 41000);
+	assert_in_range(deadline_ms_of("20000", 0, KV_TXN_LARGE_STEPS_MAX), 1, 20000);
+	assert_in_range(deadline_ms_of(NULL, 20000, KV_TXN_LARGE_STEPS_MAX), 1, 20000);
 }
 
 static void every_try_has_the_same_id_and_doubt_reports_it(void **state)
