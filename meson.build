@@ -69,6 +69,7 @@ endif
 
 # Each folder adds its library and a declared dependency of the same name; the order is the architecture.
 subdir('base')
+subdir('collection')
 subdir('common')
 subdir('net')
 subdir('proto')

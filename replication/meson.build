@@ -27,5 +27,5 @@ subdir('txn')
 subdir('feed')
 
 replication_lib = static_library('replication', replication_sources,
-  include_directories: root_inc, dependencies: [base_dep], pic: true)
-replication_dep = declare_dependency(link_with: replication_lib, include_directories: root_inc, dependencies: [base_dep])
+  include_directories: root_inc, dependencies: [base_dep, collection_dep], pic: true)
+replication_dep = declare_dependency(link_with: replication_lib, include_directories: root_inc, dependencies: [base_dep, collection_dep])

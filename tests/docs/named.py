@@ -18,7 +18,7 @@ SPAN = re.compile(r'`(kvctl\s[^`]*|kvd --[^`|]*)`')
 SHOWN = re.compile(r'^(?:\$ )?(kvctl [^#\n]*)', re.MULTILINE)
 # In a message prose may follow at once: the words of the command, then flags, operands and what is filled in.
 NAMED = re.compile(r'\bkvctl(?: [a-z]+){1,3}(?: (?:-[-a-z]+|%s|[A-Z]+\b))*')
-SOURCES = ('cli', 'client', 'common', 'replication', 'server', 'storage')
+SOURCES = ('cli', 'client', 'collection', 'common', 'replication', 'server', 'storage')
 
 
 class Commands:

@@ -14,20 +14,21 @@ from lint import Tap, c_files, read_lines
 # Folder or file -> what may be included there of this project, as patterns of paths. The longest that matches counts.
 PROJECT = {
     'base': ['base/*'],
+    'collection': ['base/*', 'collection/*'],
     'common': ['base/*', 'common/*'],
     'net': ['base/*', 'net/*'],
     'verify': ['base/*', 'verify/*'],
     'proto': ['base/*', 'proto/*'],
-    'replication': ['base/*', 'replication/*', 'proto/msg.h', 'proto/limits.h', 'proto/keyhash.h',
+    'replication': ['base/*', 'collection/*', 'replication/*', 'proto/msg.h', 'proto/limits.h', 'proto/keyhash.h',
                     'proto/scan_merge.h', 'proto/scan_pager.h', 'proto/scan_position.h', 'proto/key_range.h',
                     'proto/request_id.h', 'proto/session_token.h'],
     'storage': ['base/*', 'storage/*'],
-    'server': ['base/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
+    'server': ['base/*', 'collection/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
     'client': ['base/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
     'client/include': ['kv/*'],
     # The recipes use the library as an application does.
     'client/recipes': ['base/*', 'client/recipes/*', 'kv/*'],
-    'cli': ['base/*', 'common/*', 'cli/*', 'verify/*', 'kv/*'],
+    'cli': ['base/*', 'collection/*', 'common/*', 'cli/*', 'verify/*', 'kv/*'],
     'docs': ['kv/*'],
     'bench': ['base/*', 'bench/*', 'kv/*'],
     'bench/compare/echo_server.c': ['base/*', 'net/transport.h', 'server/sys/listener.h', 'server/sys/loop.h'],
@@ -40,7 +41,7 @@ PROJECT = {
     'tests/support/host.h': ['base/*', 'replication/node_core.h', 'storage/row_read.h'],
     'tests/support/host.c': ['base/*', 'replication/*', 'server/disk/diskkey.h', 'storage/index_read.h', 'tests/support/*'],
     'tests/unit': ['base/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*', 'verify/*',
-                   'common/*', 'kv/*', 'tests/support/*', 'tests/unit/*'],
+                   'collection/*', 'common/*', 'kv/*', 'tests/support/*', 'tests/unit/*'],
     'tests/storage': ['base/*', 'storage/*', 'tests/support/*', 'tests/storage/*'],
     'tests/sim': ['base/*', 'proto/*', 'replication/*', 'storage/store.h', 'storage/store_mem.h', 'storage/keyspace.h',
                   'storage/index_read.h', 'storage/row_read.h',
@@ -62,7 +63,7 @@ PROJECT = {
     'tests/compat': ['kv/*', 'tests/compat/*'],
     'tests/cli': ['base/*', 'kv/*', 'tests/support/*', 'tests/cli/*'],
     'tests/fuzz': ['base/*', 'common/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*',
-                   'tests/support/*', 'tests/fuzz/*'],
+                   'collection/*', 'tests/support/*', 'tests/fuzz/*'],
 }
 
 # Folder -> its sub-folders, lowest first -> the others that each may use. Files at the top of the folder may use all of them, and
@@ -161,7 +162,7 @@ SYSTEM = set('''
 COMPUTING = set('''
     assert.h ctype.h errno.h inttypes.h limits.h stdalign.h stdarg.h stdatomic.h stdbool.h stddef.h stdint.h stdlib.h
     string.h strings.h'''.split())
-SYSTEM_ONLY = {'proto': COMPUTING, 'replication': COMPUTING}
+SYSTEM_ONLY = {'collection': COMPUTING, 'proto': COMPUTING, 'replication': COMPUTING}
 
 # Folder -> the system headers it must not have: base and storage know no network.
 NETWORK = {'arpa/inet.h', 'netdb.h', 'netinet/in.h', 'netinet/ip.h', 'netinet/tcp.h', 'sys/socket.h', 'sys/un.h',
@@ -170,7 +171,7 @@ SYSTEM_NOT = {'base': NETWORK, 'common': NETWORK, 'storage': NETWORK}
 
 # Where clocks are read: one file, and the header that bans the rest.
 CLOCK_HEADERS = {'time.h', 'sys/time.h', 'sys/timerfd.h'}
-CLOCK_FREE = ['proto/*', 'replication/*', 'storage/*', 'base/*', 'common/*']
+CLOCK_FREE = ['collection/*', 'proto/*', 'replication/*', 'storage/*', 'base/*', 'common/*']
 CLOCK_FILES = ['base/clock.[ch]', 'base/banned.h']
 
 DIRECTIVE = re.compile(r'^\s*#\s*(include\w*|import)\s*(.*?)\s*$')

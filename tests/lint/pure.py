@@ -2,7 +2,7 @@
 """The replication layer is a function of events: it calls nothing that reads a clock, draws a random number, does I/O or
 starts a thread. Checked on what the compiler left: the undefined symbols of its archive.
 
-usage: pure.py NM REPLICATION_ARCHIVE BASE_ARCHIVE
+usage: pure.py NM REPLICATION_ARCHIVE BASE_ARCHIVE COLLECTION_ARCHIVE
 """
 
 import fnmatch
@@ -71,9 +71,9 @@ def users(replication_nm, name):
     return ', '.join(found)
 
 
-def main(nm, replication, base):
+def main(nm, replication, base, collection):
     tap = Tap()
-    replication_nm, base_nm = run_nm(nm, replication), run_nm(nm, base)
+    replication_nm, base_nm = run_nm(nm, replication) + run_nm(nm, collection), run_nm(nm, base)
     tap.check('both archives have symbols', [
         f'{archive}: none' for archive, text in ((replication, replication_nm), (base, base_nm)) if not symbols(text)[0]])
     tap.check('the replication layer is a function of its events', [
@@ -82,4 +82,4 @@ def main(nm, replication, base):
 
 
 if __name__ == '__main__':
-    main(*sys.argv[1:4])
+    main(*sys.argv[1:5])

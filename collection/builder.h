@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Makes a collection (encoding.h) from items in any order. If a field or member is added twice, the later item counts.
+ * A list keeps the order of its items. One owner, no locking.
+ */
+#ifndef KV_COLLECTION_BUILDER_H
+#define KV_COLLECTION_BUILDER_H
+
+#include "collection/encoding.h"
+
+struct coll_builder {
+	enum value_type type;
+	uint32_t count;   /* read-only: items added, repeats included */
+	struct buf items; /* read-only: encoded, as added. The caller bounds its size */
+};
+
+/** TYPE is not VALUE_STRING. */
+struct coll_builder coll_builder_of(enum value_type type);
+
+/** Fits CLEANUP. */
+void coll_builder_release(struct coll_builder *b);
+
+/** Copies ITEM, whose score must not be NaN. */
+void coll_builder_add(struct coll_builder *b, const struct coll_item *item);
+
+/** Appends the value to OUT and returns the number of its items. With no items it appends nothing. */
+uint32_t coll_builder_finish(const struct coll_builder *b, struct buf *out);
+
+#endif

@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "collection/encoding.h"
+
+enum { LENGTH_BITS = 7, LENGTH_MORE = 0x80, LENGTH_SIZE_MAX = 5 };
+
+static struct slice read_sized(struct reader *in)
+{
+	uint64_t size = 0;
+	for (unsigned i = 0; i < LENGTH_SIZE_MAX; i++) {
+		uint8_t byte = reader_u8(in);
+		size |= (uint64_t)(byte & (LENGTH_MORE - 1)) << LENGTH_BITS * i;
+		if (byte & LENGTH_MORE)
+			continue;
+		if (byte == 0 && i > 0)
+			break;
+		const uint8_t *data = reader_take(in, size);
+		return slice_of(data, in->failed ? 0 : size);
+	}
+	in->failed = true;
+	return slice_of(NULL, 0);
+}
+
+struct coll_item coll_read_item(struct reader *in, enum value_type type)
+{
+	struct coll_item item = {.member = read_sized(in)};
+	if (type == VALUE_HASH) {
+		item.value = read_sized(in);
+	} else if (type == VALUE_ZSET) {
+		uint64_t bits = reader_le64(in);
+		memcpy(&item.score, &bits, sizeof bits);
+	}
+	return item;
+}
+
+struct coll_iter coll_iter_of(enum value_type type, struct slice value)
+{
+	KV_ASSERT(type != VALUE_STRING);
+	struct coll_iter it = {.type = type, .in = reader_of(value)};
+	if (reader_u8(&it.in) != COLL_FORMAT)
+		it.in.failed = true;
+	it.left = reader_le32(&it.in);
+	/* Callers allocate by the count, and an item takes at least one byte. */
+	if (it.left > it.in.rest.size) {
+		it.in.failed = true;
+		it.left = 0;
+	}
+	return it;
+}
+
+bool coll_iter_next(struct coll_iter *it, struct coll_item *ret)
+{
+	if (it->left == 0)
+		return false;
+	struct coll_item item = coll_read_item(&it->in, it->type);
+	if (it->in.failed)
+		return false;
+	it->left--;
+	*ret = item;
+	return true;
+}
+
+int coll_compare(enum value_type type, const struct coll_item *a, const struct coll_item *b)
+{
+	if (type == VALUE_ZSET && a->score < b->score)
+		return -1;
+	if (type == VALUE_ZSET && a->score > b->score)
+		return 1;
+	return slice_compare(a->member, b->member);
+}
+
+static int compare_slices(const void *a, const void *b)
+{
+	return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+/** In a sorted set, equal members need not be neighbours. */
+static bool repeats_a_member(struct slice zset)
+{
+	struct coll_iter it = coll_iter_of(VALUE_ZSET, zset);
+	CLEANUP(free_ptr) struct slice *members = xmalloc(it.left * sizeof *members);
+	size_t count = 0;
+	for (struct coll_item item; coll_iter_next(&it, &item);)
+		members[count++] = item.member;
+	qsort(members, count, sizeof *members, compare_slices);
+	for (size_t i = 1; i < count; i++)
+		if (slice_equal(members[i - 1], members[i]))
+			return true;
+	return false;
+}
+
+const char *coll_flaw(enum value_type type, struct slice value)
+{
+	struct coll_iter it = coll_iter_of(type, value);
+	struct coll_item item, previous = {0};
+	if (it.in.failed)
+		return "the collection has an unknown format or a wrong count";
+	if (it.left == 0)
+		return "the collection is empty";
+	for (bool first = true; coll_iter_next(&it, &item); first = false) {
+		if (__builtin_isnan(item.score))
+			return "a score is not a number";
+		if (!first && type != VALUE_LIST && coll_compare(type, &previous, &item) >= 0)
+			return "the items of the collection are repeated or out of order";
+		previous = item;
+	}
+	if (it.in.failed || it.in.rest.size > 0)
+		return "the items of the collection do not match its size";
+	return type == VALUE_ZSET && repeats_a_member(value) ? "the sorted set has a member twice" : NULL;
+}
+
+static size_t sized_size(struct slice s)
+{
+	size_t size = s.size + 1;
+	for (size_t rest = s.size; rest >= LENGTH_MORE; rest >>= LENGTH_BITS)
+		size++;
+	return size;
+}
+
+size_t coll_item_size(enum value_type type, const struct coll_item *item)
+{
+	size_t size = sized_size(item->member);
+	if (type == VALUE_HASH)
+		return size + sized_size(item->value);
+	return type == VALUE_ZSET ? size + sizeof item->score : size;
+}
+
+static void append_sized(struct buf *out, struct slice s)
+{
+	KV_ASSERT(s.size <= UINT32_MAX);
+	size_t rest = s.size;
+	for (; rest >= LENGTH_MORE; rest >>= LENGTH_BITS)
+		buf_append_u8(out, (uint8_t)(rest | LENGTH_MORE));
+	buf_append_u8(out, (uint8_t)rest);
+	buf_append_slice(out, s);
+}
+
+void coll_append_header(struct buf *out, uint32_t count)
+{
+	buf_append_u8(out, COLL_FORMAT);
+	buf_append_le32(out, count);
+}
+
+void coll_append_item(struct buf *out, enum value_type type, const struct coll_item *item)
+{
+	append_sized(out, item->member);
+	if (type == VALUE_HASH)
+		append_sized(out, item->value);
+	else if (type == VALUE_ZSET)
+		buf_append(out, &item->score, sizeof item->score);
+}

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * How a hash, set, sorted set or list is stored: as one value, sorted, and readable in place.
+ *
+ *   u8   format, 1
+ *   u32  number of items, at least 1 (little-endian): an empty collection is a deleted key
+ *   the items, without gaps
+ *
+ *   type        item                      order
+ *   hash        sized field, sized value  by field; no field twice
+ *   set         sized member              by member; no member twice
+ *   sorted set  sized member, f64 score   by score, then member; no member twice; no NaN
+ *   list        sized element             head first
+ *
+ * Sized bytes follow their length, an unsigned LEB128 number in its shortest form. Members compare as slice_compare does.
+ * The type is not in the value: the record has it. All functions are pure, and none reads outside the bytes that it is given.
+ */
+#ifndef KV_COLLECTION_ENCODING_H
+#define KV_COLLECTION_ENCODING_H
+
+#include "base/buf.h"
+#include "base/bytes.h"
+#include "collection/type.h"
+
+enum { COLL_FORMAT = 1, COLL_HEADER_SIZE = 5 };
+
+/** The slices are borrowed. */
+struct coll_item {
+	struct slice member; /* a field, member or element */
+	struct slice value;  /* only in a hash */
+	double score;        /* only in a sorted set */
+};
+
+/** Reads the items of a value in their stored order. The value must outlive it. */
+struct coll_iter {
+	enum value_type type;
+	uint32_t left;    /* read-only: items that the header still promises */
+	struct reader in; /* read-only: `failed` is set once the value has proved malformed */
+};
+
+/** TYPE is not VALUE_STRING. */
+struct coll_iter coll_iter_of(enum value_type type, struct slice value);
+
+/** False at the end, and at the first item that is cut short. */
+MUST_USE bool coll_iter_next(struct coll_iter *it, struct coll_item *ret);
+
+/** Why the untrusted VALUE is not a collection of TYPE (static storage), or NULL. Takes O(n log n) for a sorted set. */
+const char *coll_flaw(enum value_type type, struct slice value);
+
+/** The stored order of two items of TYPE, which is not a list. <0, 0, >0. */
+int coll_compare(enum value_type type, const struct coll_item *a, const struct coll_item *b);
+
+/** The bytes that coll_append_item appends. */
+size_t coll_item_size(enum value_type type, const struct coll_item *item);
+
+/* For callers that keep the order themselves; others use builder.h. */
+void coll_append_header(struct buf *out, uint32_t count);
+void coll_append_item(struct buf *out, enum value_type type, const struct coll_item *item);
+
+/** Reads one item from IN, which says whether that failed. */
+struct coll_item coll_read_item(struct reader *in, enum value_type type);
+
+#endif

@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: Apache-2.0
+# Hashes, sets, sorted sets and lists: their encoding and their commands, as pure functions.
+collection_sources = files(
+  'builder.c',
+  'encoding.c',
+)
+collection_lib = static_library('collection', collection_sources, include_directories: root_inc, dependencies: base_dep, pic: true)
+collection_dep = declare_dependency(link_with: collection_lib, dependencies: base_dep)

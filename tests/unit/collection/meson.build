@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+kv_tests += {'name': 'coll_encoding', 'suite': 'unit', 'sources': files('test_encoding.c'), 'deps': [collection_dep, cmocka_dep]}
