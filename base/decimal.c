@@ -51,3 +51,37 @@ struct slice decimal_format_float(long double value, char text[DECIMAL_FLOAT_SIZ
 	bool negative_zero = size == 2 && text[0] == '-' && text[1] == '0';
 	return negative_zero ? slice_of(text + 1, 1) : slice_of(text, (size_t)size);
 }
+
+static bool read_double(struct slice text, double *ret, bool *ret_out_of_range)
+{
+	char copy[DECIMAL_FLOAT_SIZE], *end;
+	if (text.size >= sizeof copy)
+		return false;
+	if (text.size > 0)
+		memcpy(copy, text.data, text.size);
+	copy[text.size] = '\0';
+	errno = 0;
+	*ret = strtod(copy, &end);
+	*ret_out_of_range = errno == ERANGE && (isinf(*ret) || fpclassify(*ret) == FP_ZERO);
+	return end == copy + text.size && !isnan(*ret);
+}
+
+bool decimal_parse_double(struct slice text, double *ret)
+{
+	bool out_of_range;
+	return text.size > 0 && !isspace(text.data[0]) && read_double(text, ret, &out_of_range) && !out_of_range;
+}
+
+bool decimal_parse_bound(struct slice text, double *ret)
+{
+	bool out_of_range;
+	return read_double(text, ret, &out_of_range);
+}
+
+struct slice decimal_format_double(double value, char text[DECIMAL_DOUBLE_SIZE])
+{
+	KV_ASSERT(!isnan(value));
+	int size = snprintf(text, DECIMAL_DOUBLE_SIZE, "%.17g", value);
+	KV_ASSERT(size > 0 && (uint32_t)size < DECIMAL_DOUBLE_SIZE);
+	return slice_of(text, (size_t)size);
+}

@@ -22,4 +22,15 @@ MUST_USE bool decimal_parse_float(struct slice text, long double *ret);
 /** Writes the finite VALUE into TEXT, with at most 17 decimal places and without exponent or trailing zeros. */
 struct slice decimal_format_float(long double value, char text[DECIMAL_FLOAT_SIZE]);
 
+/** The same as decimal_parse_float for what strtod reads. */
+MUST_USE bool decimal_parse_double(struct slice text, double *ret);
+
+/** As decimal_parse_double, but with leading spaces, overflow and underflow, and an empty text is 0: the end of a range. */
+MUST_USE bool decimal_parse_bound(struct slice text, double *ret);
+
+#define DECIMAL_DOUBLE_SIZE 32u
+
+/** Writes VALUE, which is not NaN, into TEXT with 17 significant digits, or as "inf" or "-inf". */
+struct slice decimal_format_double(double value, char text[DECIMAL_DOUBLE_SIZE]);
+
 #endif

@@ -1,9 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 resp_syntax_sources += files(
-  'resp_glob.c',
   'resp_parse.c',
-  'resp_reply.c',
-  'resp_text.c',
 )
 server_sources += files(
   'cmd_change.c',

@@ -9,11 +9,11 @@
 #ifndef KV_SERVER_RESP_CALL_H
 #define KV_SERVER_RESP_CALL_H
 
-#include "server/resp/resp_glob.h"
+#include "base/resp_glob.h"
+#include "base/resp_reply.h"
+#include "base/resp_text.h"
 #include "server/resp/resp_limits.h"
-#include "server/resp/resp_reply.h"
 #include "server/resp/resp_session.h"
-#include "server/resp/resp_text.h"
 
 struct resp_command;
 

@@ -13,7 +13,6 @@
 #define RESP_GUEST_ARGS_MAX     10u /* before a login that is required; as in Redis */
 #define RESP_GUEST_ARG_SIZE_MAX (16u << 10)
 #define RESP_NAME_SIZE_MAX      256u        /* CLIENT SETNAME */
-#define RESP_PATTERN_SIZE_MAX   1024u       /* 16 steps for each byte of a key at most (resp_glob.h) */
 #define RESP_LIST_SIZE_MAX      (16u << 20) /* the reply to MGET, SCAN or KEYS */
 #define RESP_KEYS_MAX           100000u     /* keys in the reply to KEYS */
 

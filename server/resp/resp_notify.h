@@ -14,7 +14,7 @@
 
 #include "base/buf.h"
 #include "base/hmap.h"
-#include "server/resp/resp_glob.h"
+#include "base/resp_glob.h"
 #include "server/shard/node.h"
 
 #define RESP_KEYSPACE "__keyspace@"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/resp/resp_parse.h"
 
+#include "base/resp_text.h"
 #include "server/resp/resp_limits.h"
-#include "server/resp/resp_text.h"
 
 enum { LENGTH_LINE_MAX = 24 }; /* a type byte, a 64-bit integer and CRLF */
 

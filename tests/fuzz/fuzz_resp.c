@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** Commands of the Redis protocol: any bytes give a verdict, the same however they arrive, and arguments survive a round trip. */
-#include "server/resp/resp_glob.h"
+#include "base/resp_glob.h"
+#include "base/resp_reply.h"
+#include "base/resp_text.h"
 #include "server/resp/resp_limits.h"
 #include "server/resp/resp_parse.h"
-#include "server/resp/resp_reply.h"
-#include "server/resp/resp_text.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_bytewise(struct slice input, bool guest, enum resp_verdict expected,

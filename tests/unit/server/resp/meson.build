@@ -1,2 +1,1 @@
 # SPDX-License-Identifier: Apache-2.0
-kv_tests += {'name': 'resp_glob', 'suite': 'unit', 'sources': files('test_resp_glob.c'), 'deps': [resp_syntax_dep, cmocka_dep]}

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "server/resp/resp_glob.h"
+#include "base/resp_glob.h"
 
 #include "base/base.h"
-#include "server/resp/resp_limits.h"
 
 enum { BITS = 64, BYTES = 256, WORDS_MAX = RESP_PATTERN_SIZE_MAX / BITS };
 

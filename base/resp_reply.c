@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "server/resp/resp_reply.h"
+#include "base/resp_reply.h"
 
 #include <stdarg.h>
+
+#include "base/decimal.h"
 
 enum { HEAD_SIZE_MAX = 24, ERROR_SIZE_MAX = 1280 };
 
@@ -44,6 +46,18 @@ void resp_reply_bulk(struct buf *out, struct slice bytes)
 void resp_reply_text(struct buf *out, const char *text) { resp_reply_bulk(out, slice_str(text)); }
 
 void resp_reply_null(struct buf *out, bool resp3) { buf_append_str(out, resp3 ? "_\r\n" : "$-1\r\n"); }
+
+void resp_reply_null_array(struct buf *out, bool resp3) { buf_append_str(out, resp3 ? "_\r\n" : "*-1\r\n"); }
+
+void resp_reply_double(struct buf *out, bool resp3, double value)
+{
+	char text[DECIMAL_DOUBLE_SIZE];
+	struct slice number = decimal_format_double(value, text);
+	if (resp3)
+		append_line(out, ',', text);
+	else
+		resp_reply_bulk(out, number);
+}
 
 void resp_reply_verbatim(struct buf *out, bool resp3, struct slice text)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /** Replies of the Redis protocol, appended to a buffer. RESP3 differs from RESP2 only where a function takes it. */
-#ifndef KV_SERVER_RESP_REPLY_H
-#define KV_SERVER_RESP_REPLY_H
+#ifndef KV_BASE_RESP_REPLY_H
+#define KV_BASE_RESP_REPLY_H
 
 #include "base/buf.h"
 
@@ -19,6 +19,10 @@ void resp_reply_integer(struct buf *out, int64_t value);
 void resp_reply_bulk(struct buf *out, struct slice bytes);
 void resp_reply_text(struct buf *out, const char *text);
 void resp_reply_null(struct buf *out, bool resp3);
+void resp_reply_null_array(struct buf *out, bool resp3);
+
+/** VALUE is not NaN. A bulk string in RESP2. */
+void resp_reply_double(struct buf *out, bool resp3, double value);
 
 /** Text for a human, which redis-cli prints without quoting. */
 void resp_reply_verbatim(struct buf *out, bool resp3, struct slice text);

@@ -8,10 +8,12 @@
  *
  * Pure; any thread. Patterns have at most RESP_PATTERN_SIZE_MAX bytes, and every such text is a valid one.
  */
-#ifndef KV_SERVER_RESP_GLOB_H
-#define KV_SERVER_RESP_GLOB_H
+#ifndef KV_BASE_RESP_GLOB_H
+#define KV_BASE_RESP_GLOB_H
 
 #include "base/slice.h"
+
+#define RESP_PATTERN_SIZE_MAX 1024u /* 16 steps for each byte of a text at most */
 
 struct resp_glob;
 
