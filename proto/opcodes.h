@@ -83,6 +83,10 @@
 	X(TIDY,           0x0412, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
 	X(TXN_PROBE,      0x0413, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, 0) \
 	X(FEED,           0x0430, FEED,         FEED,        MEMBER,   PEER,    SHARD,     0) \
+	X(SCRIPT_KEEP,    0x0440, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     HAS_VALUE) \
+	X(SCRIPT_FIND,    0x0441, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     0) \
+	X(SCRIPT_FLUSH,   0x0442, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     0) \
+	X(KEY_CLAIM,      0x0443, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     0) \
 	/* 0x05xx: administration. A node sends CLUSTER_CHANGE only to announce its own new address. */ \
 	X(STATUS,         0x0501, NONE,         STATUS,      CLIENT,   MONITOR, SERVER,    0) \
 	X(CLUSTER_INIT,   0x0502, CLUSTER_INIT, RESULT,      CLIENT,   ADMIN,   FIRST,     0) \
