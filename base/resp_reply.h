@@ -8,6 +8,7 @@
 #define RESP_SYNTAX_ERROR  "ERR syntax error"
 #define RESP_INTEGER_ERROR "ERR value is not an integer or out of range"
 #define RESP_SIZE_ERROR    "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
+#define RESP_TYPE_ERROR    "WRONGTYPE Operation against a key holding the wrong kind of value"
 #define RESP_MEMORY_ERROR  "TRYAGAIN the node has reached limits.memory; retry later"
 #define RESP_DISCARDED     "EXECABORT Transaction discarded because of:"
 

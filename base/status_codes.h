@@ -41,7 +41,8 @@
 	X(KV_AGAIN,            23, RETRY,  1, "not available without waiting") \
 	X(KV_CHECK_FAILED,     24, FINAL, 10, "a check failed") \
 	X(KV_REFUSED,          25, FINAL, 11, "refused for safety") \
-	X(KV_VERSION,          26, FINAL,  1, "no common protocol version")
+	X(KV_VERSION,          26, FINAL,  1, "no common protocol version") \
+	X(KV_WRONG_TYPE,       27, FINAL, 11, "the key holds a value of another type")
 /* clang-format on */
 
 enum kv_status {

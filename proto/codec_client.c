@@ -24,6 +24,8 @@
 	F(BOOL, 15, r->forwarded)                                                                                  \
 	F(BOOL, 16, r->no_sync)                                                                                    \
 	F(FIXED64, 17, r->after)                                                                                   \
+	F(BOOL, 18, r->typed) \
+	F(ENUM, 19, r->type) \
 	F(BOOL, 20, r->has_expected)                                                                               \
 	F(VERSION, 21, r->expected)                                                                                \
 	F(BOOL, 23, r->if_present)                                                                                 \
@@ -185,7 +187,8 @@ static void get_receipt(struct wire *outer, const struct msg_receipt **ret)
 	F(U32, 12, item->cause)                                                                                    \
 	F(U32, 13, item->bucket)                                                                                   \
 	F(U64, 14, item->fence)                                                                                    \
-	F(U32, 15, item->event)
+	F(U32, 15, item->event) \
+	F(ENUM, 16, item->type)
 
 /* The origin is told where it is not the version: both its fields, or none. */
 #define WIRE_PUT_ORG(number, field) codec_put_origin(w, number, field, item->ver)
@@ -276,6 +279,7 @@ static enum kv_status cut_values(struct codec_in *codec, const struct msg_result
 	F(U32, 17, r->staleness_ms)                                                                                \
 	F(TIMELINE, 18, r->timeline)                                                                               \
 	F(U32, 19, r->value_size)                                                                                  \
+	F(ENUM, 20, r->type) \
 	F(U64, 33, r->defaults)                                                                                    \
 	F(U32, 38, r->txn.failed)                                                                                  \
 	F(STEP_RESULTS, 39, r->txn)                                                                                \

@@ -33,6 +33,7 @@ static void set_record(const struct record *r, Kv__Explanation *pb)
 	CODEC_SET(pb, value_hash, r->value_hash);
 	CODEC_SET(pb, value_size, r->value_size);
 	CODEC_SET(pb, expires_ms, r->expires_ms);
+	CODEC_SET(pb, type, r->type);
 	CODEC_SET(pb, fence, r->fence);
 	CODEC_SET(pb, rid_client, r->rid.client);
 	CODEC_SET(pb, rid_seq, r->rid.seq);
@@ -107,6 +108,7 @@ static struct record get_record(const Kv__Explanation *pb)
 		.value_hash = pb->value_hash,
 		.value_size = pb->value_size,
 		.expires_ms = pb->expires_ms,
+		.type = (enum value_type)pb->type,
 		.fence = pb->fence,
 		.rid = {.client = pb->rid_client, .seq = pb->rid_seq},
 	};

@@ -137,6 +137,7 @@ static enum kv_status check_record(const struct record *r)
 {
 	CHECK(at_most(r->lin_count, LIN_MAX));
 	CHECK(at_most(r->value_size, VALUE_SIZE_MAX));
+	CHECK(valid(value_type_is_known(r->type)));
 	if (!r->has_value)
 		return valid(r->value.size == 0);
 	return valid(!r->tombstone && !version_is_zero(r->ver) && r->value.size == r->value_size);

@@ -120,6 +120,8 @@ struct msg_request {
 	struct slice key;
 	struct slice value;  /* PUT, CAS, APPEND, UPDATE: raw bytes outside the meta part */
 	uint64_t value_hash; /* XXH3 of value computed by the client; 0 = none given */
+	enum value_type type; /* PUT, CAS, UPDATE_SET: of the value, which the node validates */
+	bool typed;           /* the sender understands types; others never get a collection (proto/untyped.h) */
 	enum msg_level level;
 	enum msg_acks acks;
 	hlc_t after;  /* strong writes: no earlier eventual write of the client has a later t0; 0: assume t0 */
@@ -188,6 +190,7 @@ struct scan_item {
 	uint32_t bucket; /* SCAN with all_buckets */
 	uint32_t event;  /* WATCH: enum watch_event */
 	uint64_t fence;  /* SCAN: highest fencing token of the key; 0 = none */
+	enum value_type type; /* also where the value is left out */
 };
 
 /** Why an eventual value is in the ledger. Numbers never change. */
@@ -215,6 +218,7 @@ struct msg_result {
 	struct slice value;
 	uint32_t
 		value_size; /* GET with keys_only: of the value that was left out. Nodes of 0.2.0 return the value. */
+	enum value_type type; /* of the value that was read, or that a refused write found; also if it is left out */
 	uint64_t value_hash;
 	uint64_t expires_ms;
 	enum msg_outcome outcome; /* OUTCOME */

@@ -14,7 +14,7 @@ static bool only_looks(const struct txn_step *s)
 	const struct msg_update *u = &s->update;
 	return u->action == 0 && s->value.size == u->match_size && s->delta == 0 && s->ttl_ms == 0 &&
 	       s->fence == 0 && u->expires_ms == 0 && u->offset == 0 && u->if_ttl == 0 && !u->keep_ttl &&
-	       !u->want_old && !s->copies;
+	       !u->want_old && !s->copies && s->type == VALUE_STRING;
 }
 
 static const char *step_flaw(const struct txn_step *s, bool is_first)
@@ -35,7 +35,7 @@ static const char *step_flaw(const struct txn_step *s, bool is_first)
 	if (is_first && (s->chained || s->copies))
 		return "the first step cannot depend on the step before it";
 	if (s->copies &&
-	    (u->action != UPDATE_SET || s->value.size > u->match_size || s->ttl_ms || u->expires_ms || u->keep_ttl))
+	    (u->action != UPDATE_SET || s->value.size > u->match_size || s->type != VALUE_STRING || s->ttl_ms || u->expires_ms || u->keep_ttl))
 		return "a step that copies is a set without a value or an expiry of its own";
 	return NULL;
 }

@@ -44,7 +44,8 @@ struct txn_step {
 	bool still_absent;
 	bool optional; /* if it is refused, it changes nothing and the transaction goes on */
 	bool chained;  /* it is skipped if the step before it was refused or skipped */
-	bool copies;   /* UPDATE_SET stores the value and expiry that the step before it found; refused if none */
+	bool copies; /* UPDATE_SET stores the value, type and expiry that the step before it found; refused if none */
+	enum value_type type; /* UPDATE_SET: of the operand */
 };
 
 struct msg_txn {
@@ -54,13 +55,14 @@ struct msg_txn {
 
 /** What the step alone would have had as its msg_result. */
 struct step_result {
-	enum kv_status status; /* KV_OK, KV_NOT_FOUND; refused: KV_CONDITION_FAILED, KV_TOO_LARGE */
+	enum kv_status status; /* KV_OK, KV_NOT_FOUND; refused: as update_refusal_status */
 	enum update_refusal refusal;
 	bool existed;           /* the key had a value before the step; always false for a blind write */
 	bool skipped;           /* a chained step that did not run; its status is KV_CONDITION_FAILED */
 	struct version version; /* of what was read; after a write, the key's version after the transaction */
 	uint64_t expires_ms;
-	struct slice value; /* READ: the value. UPDATE: as OP_UPDATE returns it */
+	struct slice value;   /* READ: the value. UPDATE: as OP_UPDATE returns it */
+	enum value_type type; /* of what the step found; VALUE_STRING for a blind write */
 };
 
 /**

@@ -9,6 +9,7 @@
 #include "base/slice.h"
 #include "base/status.h"
 #include "base/types.h"
+#include "collection/type.h"
 #include "proto/limits.h"
 #include "proto/opcodes.h"
 
@@ -64,6 +65,9 @@ enum record_intent { INTENT_NONE = 0, INTENT_ON_VALUE = 1, INTENT_ON_ABSENT = 2 
 
 enum { INTENT_SIZE = 84 }; /* bytes at the end of a locked record's value */
 
+/** The feature level from which a value may be a collection. */
+enum { FEATURE_TYPES = 4 };
+
 /**
  * One copy of a key as a replica stores it and messages carry it (docs/internals/consistency.md).
  * ver 0 means absent; then drop_floor tells up to which version tombstones were dropped.
@@ -86,6 +90,7 @@ struct record {
 	struct slice value;
 	uint32_t lin_count;
 	enum record_intent intent;
+	enum value_type type; /* also where only a digest travels; of a locked record, that of the committed value */
 };
 
 /** A strong copy, current or overwritten, that is or descends from an attempt asked about. */

@@ -23,6 +23,7 @@ enum update_action {
 	UPDATE_SPLICE = 5,     /* the operand overwrites it from `offset` on; a gap is filled with zero bytes */
 	UPDATE_INCR = 6,       /* `delta` is added to a canonical decimal integer; an absent key counts as 0 */
 	UPDATE_INCR_FLOAT = 7, /* the operand, a number as text, is added */
+	UPDATE_COLLECTION = 8, /* the operand is a command on a collection */
 };
 
 /** Conditions on the present expiry; all that are set must hold. No expiry counts as infinitely late. */
@@ -58,7 +59,15 @@ enum update_refusal {
 	REFUSAL_NOT_FLOAT = 6,  /* the value or the increment */
 	REFUSAL_NOT_FINITE = 7, /* the sum would be infinite or not a number */
 	REFUSAL_TOO_LARGE = 8,
+	REFUSAL_WRONG_TYPE = 9,
 };
+
+static inline enum kv_status update_refusal_status(enum update_refusal refusal)
+{
+	if (refusal == REFUSAL_WRONG_TYPE)
+		return KV_WRONG_TYPE;
+	return refusal == REFUSAL_TOO_LARGE ? KV_TOO_LARGE : KV_CONDITION_FAILED;
+}
 
 struct msg_update_result {
 	enum update_refusal refusal;

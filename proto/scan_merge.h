@@ -203,6 +203,7 @@ static inline void scan_merge_settle(struct scan_merge *m, uint32_t index, const
 		return;
 	item->value = scan_merge_copy(m, got->value);
 	item->value_hash = got->value_hash;
+	item->type = got->type;
 	item->ver = item->org = got->version;
 	item->expires_ms = got->expires_ms;
 }

@@ -131,7 +131,7 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 		*ret_text = "the value does not match the checksum sent with it; send it again";
 		return KV_CORRUPT;
 	}
-	return KV_OK;
+	return write_check_type(write_action(m->opcode, r), r->type, slice_of(r->value.data, r->value.size - compared), core->map->desc.feature_level, ret_text);
 }
 
 /** Whether the core may take work on now. */

@@ -112,6 +112,7 @@ static struct key_result result_of(const struct msg *reply)
 		result.value = blob_new(r->value);
 		result.status = result.value ? KV_OK : KV_OVERLOADED;
 		result.value_hash = r->value_hash;
+		result.type = r->type;
 		result.expires_ms = r->expires_ms;
 	} else if (r->status == KV_NOT_FOUND && r->expires_ms != 0) {
 		result.expired = true;

@@ -20,6 +20,7 @@ struct key_result {
 	bool expired;           /* this read found the value expired */
 	struct blob *value;     /* KV_OK; take a reference to keep it */
 	uint64_t value_hash, expires_ms;
+	enum value_type type;
 };
 
 static inline bool key_result_is_known(const struct key_result *r)

@@ -76,6 +76,7 @@ static void reply(struct node_core *core, const struct wait_origin *to, const st
 					.version = r->version,
 					.value = blob_slice(r->value),
 					.value_hash = r->value_hash,
+					.type = r->type,
 					.expires_ms = r->expires_ms,
 					.try_other = r->status == KV_UNAVAILABLE};
 	core_lend_value(core, m, r->value);
@@ -152,6 +153,7 @@ static void on_relayed(struct node_core *core, struct call *call, const struct m
 	if (key_result_is_known(&r)) {
 		r.version = m->result.version;
 		r.value_hash = m->result.value_hash;
+		r.type = m->result.type;
 		r.expires_ms = m->result.expires_ms;
 		r.value = blob_new(m->result.value);
 		r.status = r.value ? r.status : KV_OVERLOADED;

@@ -41,6 +41,7 @@ struct page_event {
 	struct version version;
 	struct blob *key, *value;
 	uint64_t value_hash, expires_ms;
+	enum value_type value_type;
 };
 
 struct poll {

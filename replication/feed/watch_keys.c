@@ -259,6 +259,7 @@ static bool deliver(struct node_core *core, struct dirty *d, const struct key_re
 					   .key = d->key,
 					   .value = value,
 					   .value_hash = result->value_hash,
+.value_type = result->type,
 					   .expires_ms = result->expires_ms});
 	if (!w->poll.full && w->poll.count >= w->window)
 		w->window = MIN(w->window * 2, WATCH_WINDOW_MAX);

@@ -84,6 +84,7 @@ static void add_item(struct node_core *core, struct watch *w, const struct scan_
 				   .key = blob_new(item->key),
 				   .value = w->poll.keys_only ? NULL : blob_new(item->value),
 				   .value_hash = item->value_hash,
+.value_type = item->type,
 				   .expires_ms = item->expires_ms};
 	KV_ASSERT(event.key && (event.value || w->poll.keys_only));
 	watch_page_add(core, w, event);
@@ -106,6 +107,7 @@ static void on_key(struct node_core *core, struct key_reader *reader, const stru
 					     .value = blob_slice(result->value),
 					     .org = result->version,
 					     .value_hash = result->value_hash,
+.type = result->type,
 					     .expires_ms = result->expires_ms});
 	end(core, w);
 }

@@ -97,6 +97,7 @@ void watch_page_send(struct node_core *core, struct watch *w)
 					      .ver = e->version,
 					      .org = e->version,
 					      .expires_ms = e->expires_ms,
+.type = e->value_type,
 					      .value_hash = e->value ? e->value_hash : 0};
 	}
 	if (p->count > 0)

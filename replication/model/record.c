@@ -16,7 +16,7 @@ enum record_flag {
 	FLAG_FENCE = 128,
 };
 
-enum { LINEAGE_SIZE = 40, SUM_OFFSET = 4, SUM_END = 8 };
+enum { LINEAGE_SIZE = 40, SUM_OFFSET = 4, SUM_END = 8, INTENT_MASK = 15, TYPE_SHIFT = 4 };
 
 _Static_assert(sizeof(struct lineage) == LINEAGE_SIZE, "lineage entries are read in place");
 _Static_assert(RECORD_HEADER_SIZE % 8 == 0, "lineage entries stay aligned behind the header");
@@ -35,6 +35,10 @@ static uint8_t record_flags(const struct record *r)
 	flags |= r->fence ? FLAG_FENCE : 0u;
 	return (uint8_t)flags;
 }
+
+static uint8_t format_of(enum value_type type) { return type == VALUE_STRING ? RECORD_FORMAT : RECORD_FORMAT_TYPED; }
+
+static enum value_type type_in(struct slice bytes) { return bytes.data[3] >> TYPE_SHIFT; }
 
 static size_t flags_size(uint8_t flags)
 {
@@ -103,7 +107,8 @@ struct blob *record_encode_over(const struct record *r, struct blob *old)
 {
 	KV_ASSERT(!version_is_none(r->ver));
 	KV_ASSERT(r->tombstone || r->has_value);
-	KV_ASSERT(r->lin_count <= LIN_MAX);
+	KV_ASSERT(r->lin_count <= LIN_MAX && value_type_is_known(r->type));
+	enum value_type type = r->tombstone ? VALUE_STRING : r->type;
 	uint8_t flags = record_flags(r);
 	size_t value_size = r->tombstone ? 0 : r->value.size;
 	size_t lin_size = r->lin_count * (size_t)LINEAGE_SIZE;
@@ -111,10 +116,10 @@ struct blob *record_encode_over(const struct record *r, struct blob *old)
 	if (!bytes)
 		return NULL;
 	uint8_t *at = bytes->data;
-	at[0] = RECORD_FORMAT;
+	at[0] = format_of(type);
 	at[1] = flags;
 	at[2] = (uint8_t)r->lin_count;
-	at[3] = (uint8_t)r->intent;
+	at[3] = (uint8_t)(r->intent | type << TYPE_SHIFT);
 	at = put_version(at + SUM_END, r->ver);
 	at = put_u64(put_u64(at, r->rid.client), r->rid.seq);
 	at = put_u64(at, r->value_hash);
@@ -159,7 +164,7 @@ static void read_header(struct reader *in, uint8_t flags, struct record *r)
 
 static bool is_whole(struct slice bytes)
 {
-	return bytes.size >= RECORD_HEADER_SIZE && bytes.data[0] == RECORD_FORMAT &&
+	return bytes.size >= RECORD_HEADER_SIZE && value_type_is_known(type_in(bytes)) && bytes.data[0] == format_of(type_in(bytes)) &&
 	       load_le32(bytes.data + SUM_OFFSET) == record_sum(bytes.data, bytes.size);
 }
 
@@ -171,7 +176,8 @@ enum kv_status record_peek(struct slice bytes, struct record *ret)
 	struct reader in = reader_of(slice_of(bytes.data + SUM_END, bytes.size - SUM_END));
 	*ret = (struct record){0};
 	read_header(&in, flags, ret);
-	ret->intent = bytes.data[3];
+	ret->intent = bytes.data[3] & INTENT_MASK;
+	ret->type = type_in(bytes);
 	return in.failed || version_is_none(ret->ver) ? KV_CORRUPT : KV_OK;
 }
 
@@ -183,11 +189,12 @@ static bool read_body(struct slice bytes, struct record *ret)
 	struct reader in = reader_of(slice_of(bytes.data + SUM_END, bytes.size - SUM_END));
 	read_header(&in, flags, &r);
 	r.lin_count = bytes.data[2];
-	r.intent = bytes.data[3];
+	r.intent = bytes.data[3] & INTENT_MASK;
+	r.type = type_in(bytes);
 	const uint8_t *lin = reader_take(&in, r.lin_count * (size_t)LINEAGE_SIZE);
 	if (in.failed || r.lin_count > LIN_MAX || version_is_none(r.ver) || r.intent > INTENT_ON_ABSENT)
 		return false;
-	if (in.rest.size > UINT32_MAX || (r.tombstone && in.rest.size != 0))
+	if (in.rest.size > UINT32_MAX || (r.tombstone && (in.rest.size != 0 || r.type != VALUE_STRING)))
 		return false;
 	r.lin = r.lin_count ? (const struct lineage *)(const void *)lin : NULL;
 	r.has_value = !r.tombstone;

@@ -4,11 +4,11 @@
  *
  * Layout, little-endian; a field in brackets is there if its flag is set:
  *
- *    0  u8   format, 1
+ *    0  u8   format: 1 for a string or a deletion, 2 for a collection (feature level 4)
  *    1  u8   flags: 1 weak, 2 tombstone, 4 written by a strong operation, 8 org, 16 result, 32 lin_floor,
  *            64 expires, 128 fence
  *    2  u8   lineage entries, at most LIN_MAX
- *    3  u8   enum record_intent; 0 below feature level 3
+ *    3  u8   low 4 bits: enum record_intent, 0 below feature level 3; high 4 bits: enum value_type
  *    4  u32  low 32 bits of XXH3 over all bytes but these four
  *    8  u64  ver.hlc     16 u64 ver.id
  *   24  u64  rid.client  32 u64 rid.seq
@@ -25,6 +25,7 @@
 #include "replication/model/version.h"
 
 #define RECORD_FORMAT      1u
+#define RECORD_FORMAT_TYPED 2u
 #define RECORD_HEADER_SIZE 48u
 
 /** Encodes R into a new blob; NULL when out of memory. The value must be there unless it is a tombstone. */

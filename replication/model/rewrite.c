@@ -112,6 +112,7 @@ static struct blob *lock(const struct rewrite *cmd, struct record *r)
 	uint8_t bytes[INTENT_SIZE];
 	intent_encode(&intent, bytes);
 	r->org = was.org;
+	r->type = was.type;
 	r->intent = was.tombstone ? INTENT_ON_ABSENT : INTENT_ON_VALUE;
 	r->expires_ms = 0;
 	return set_value(r, was.value, slice_of(bytes, sizeof bytes));

@@ -92,12 +92,15 @@ struct txn_record txn_record_follow(const struct txn_record *child, const struct
 	return record;
 }
 
+/** One byte holds the type and, in its lowest bit, whether the write deletes. */
+enum { WRITE_TYPE_SHIFT = 4 };
+
 void txn_write_append(struct buf *out, const struct txn_write *write)
 {
 	buf_append_le32(out, write->bucket);
 	sized_append(out, write->key);
 	version_append(out, write->version);
-	buf_append_u8(out, write->tombstone);
+	buf_append_u8(out, (uint8_t)(write->tombstone | write->type << WRITE_TYPE_SHIFT));
 	buf_append_le64(out, write->expires_ms);
 	buf_append_le64(out, write->fence);
 	sized_append(out, write->value);
@@ -108,12 +111,14 @@ bool txn_write_take(struct reader *in, struct txn_write *ret)
 	ret->bucket = reader_le32(in);
 	ret->key = sized_take(in);
 	ret->version = version_take(in);
-	ret->tombstone = reader_u8(in) != 0;
+	uint8_t form = reader_u8(in);
+	ret->tombstone = form & 1;
+	ret->type = form >> WRITE_TYPE_SHIFT;
 	ret->expires_ms = reader_le64(in);
 	ret->fence = reader_le64(in);
 	ret->value = sized_take(in);
 	return !in->failed && ret->key.size > 0 && ret->key.size <= KEY_SIZE_MAX &&
-	       !(ret->tombstone && ret->value.size > 0);
+	       value_type_is_known(ret->type) && !(ret->tombstone && (ret->value.size > 0 || ret->type != VALUE_STRING));
 }
 
 bool txn_record_find(const struct txn_record *record, const struct txn_name *holder, uint32_t bucket,
@@ -137,6 +142,7 @@ struct record record_unlocked(const struct record *rec, const struct txn_write *
 	r.tombstone = write->tombstone;
 	r.has_value = !write->tombstone;
 	r.value = write->value;
+	r.type = write->type;
 	r.value_size = (uint32_t)write->value.size;
 	r.value_hash = write->tombstone ? 0 : hash64(write->value);
 	r.expires_ms = write->expires_ms;

@@ -56,6 +56,7 @@ struct txn_write {
 	struct slice key;
 	struct version version;
 	bool tombstone;
+	enum value_type type;
 	uint64_t expires_ms;
 	uint64_t fence;
 	struct slice value;

@@ -4,10 +4,11 @@
 #include <inttypes.h>
 
 #include "base/decimal.h"
+#include "collection/encoding.h"
 
 /* ---- requests ---- */
 
-static enum update_action basic_action(uint16_t opcode)
+enum update_action write_action(uint16_t opcode, const struct msg_request *r)
 {
 	switch (opcode) {
 	case OP_PUT:
@@ -19,6 +20,8 @@ static enum update_action basic_action(uint16_t opcode)
 		return UPDATE_INCR;
 	case OP_APPEND:
 		return UPDATE_APPEND;
+	case OP_UPDATE:
+		return r->update.action;
 	default:
 		return 0;
 	}
@@ -29,7 +32,7 @@ void write_init(struct write *w, uint16_t opcode, const struct msg_request *r, s
 	w->basic = opcode != OP_UPDATE;
 	/* ADD and APPEND have a TTL only from their bucket, and give it only to a key that they create. */
 	bool in_place = opcode == OP_ADD || opcode == OP_APPEND;
-	w->update = w->basic ? (struct msg_update){.action = basic_action(opcode),
+	w->update = w->basic ? (struct msg_update){.action = write_action(opcode, r),
 						   .keep_ttl = in_place,
 						   .ttl_if_new = in_place}
 			     : r->update;
@@ -39,6 +42,7 @@ void write_init(struct write *w, uint16_t opcode, const struct msg_request *r, s
 						.expected = r->expected,
 						.hash = r->expected_hash};
 	w->value = value;
+	w->type = r->type;
 	w->delta = r->delta;
 	w->ttl_ms = r->ttl_ms;
 	w->fence = r->fence;
@@ -65,6 +69,25 @@ const char *write_update_flaw(const struct msg_request *r)
 	if (u->action == UPDATE_SPLICE && operand_size == 0)
 		return "a splice needs at least one byte to write";
 	return NULL;
+}
+
+enum kv_status write_check_type(enum update_action action, enum value_type type, struct slice operand,
+				uint64_t feature_level, const char **ret_text)
+{
+	if (type == VALUE_STRING)
+		return KV_OK;
+	if (feature_level < FEATURE_TYPES) {
+		*ret_text =
+			"collections need feature level 4; upgrade every node, then run 'kvctl upgrade finalize'";
+		return KV_UNSUPPORTED;
+	}
+	if (!value_type_is_known(type))
+		*ret_text = "this version does not know the type of the value";
+	else if (action != UPDATE_SET)
+		*ret_text = "only a write that replaces the whole value takes a type";
+	else
+		*ret_text = coll_flaw(type, operand);
+	return *ret_text ? KV_INVALID : KV_OK;
 }
 
 bool write_needs_value(const struct write *w)
@@ -120,6 +143,14 @@ static const char *broken_on_value(const struct write *w, const struct record *o
 	return NULL;
 }
 
+/** True if W compares, returns or changes the present bytes, which has a meaning only for a string. */
+static bool needs_string(const struct write *w)
+{
+	const struct msg_update *u = &w->update;
+	bool computes = u->action >= UPDATE_APPEND && u->action <= UPDATE_INCR_FLOAT;
+	return computes || u->want_old || u->if_match || w->condition.has_hash;
+}
+
 /* ---- actions: each sets e->value, which stays NULL when out of memory, or refuses ---- */
 
 static const char too_large_text[] = "the value would exceed this node's size limit (limits.value_size)";
@@ -127,7 +158,7 @@ static const char too_large_text[] = "the value would exceed this node's size li
 static void refuse(struct write_effect *e, enum update_refusal refusal, const char *text)
 {
 	KV_ASSERT(!e->value);
-	e->status = refusal == REFUSAL_TOO_LARGE ? KV_TOO_LARGE : KV_CONDITION_FAILED;
+	e->status = update_refusal_status(refusal);
 	e->update.refusal = refusal;
 	e->text = text;
 }
@@ -233,9 +264,11 @@ static void act(const struct write *w, const struct record *old, uint32_t size_m
 	switch (w->update.action) {
 	case UPDATE_KEEP:
 		e->value = blob_new(value);
+		e->type = old ? old->type : VALUE_STRING;
 		return;
 	case UPDATE_SET:
 		e->value = w->update.match_size ? blob_new(operand_of(w)) : blob_ref(w->value);
+		e->type = w->type;
 		return;
 	case UPDATE_DELETE:
 		return;
@@ -251,6 +284,8 @@ static void act(const struct write *w, const struct record *old, uint32_t size_m
 	case UPDATE_INCR_FLOAT:
 		increment_float(w, old, size_max, e);
 		return;
+	case UPDATE_COLLECTION:
+		break;
 	}
 	KV_UNREACHABLE("write_update_flaw admits no other action");
 }
@@ -262,11 +297,14 @@ bool write_apply(const struct write *w, const struct record *old, const struct w
 	uint64_t expires_ms = w->ttl_ms ? context->now_ms + w->ttl_ms : u->expires_ms;
 	KV_ASSERT(!old || old->has_value || !write_needs_value(w));
 	*ret = (struct write_effect){.status = KV_OK, .update.existed = old != NULL};
-	if (old && u->want_old)
+	bool wrong_type = old && old->type != VALUE_STRING && needs_string(w);
+	if (old && u->want_old && !wrong_type)
 		ret->returned = old->value;
 	const char *broken = old ? broken_on_value(w, old, expires_ms) : broken_on_absent(w);
 	if (w->fence != 0 && w->fence < context->fence)
 		refuse(ret, REFUSAL_FENCE, "a higher fencing token was used on the key");
+	else if (wrong_type)
+		refuse(ret, REFUSAL_WRONG_TYPE, "the key holds a collection, and the operation needs a string");
 	else if (broken)
 		refuse(ret, REFUSAL_CONDITION, broken);
 	else
@@ -302,6 +340,7 @@ void write_fill(const struct write *w, const struct write_effect *e, struct reco
 	r->has_value = !e->tombstone;
 	r->value = blob_slice(write_stored(e));
 	r->value_size = (uint32_t)r->value.size;
+	r->type = e->tombstone ? VALUE_STRING : e->type;
 	r->value_hash = e->tombstone ? 0 : hash64(r->value);
 	r->expires_ms = e->expires_ms;
 }
@@ -316,5 +355,6 @@ void write_blindly(const struct write *w, uint64_t value_hash, struct version ve
 	ret->value = blob_slice(w->value);
 	ret->value_size = (uint32_t)ret->value.size;
 	ret->value_hash = value_hash;
+	ret->type = w->type;
 	ret->expires_ms = w->ttl_ms ? hlc_ms(version.hlc) + w->ttl_ms : 0;
 }

@@ -22,6 +22,7 @@ struct write {
 	struct write_condition condition;
 	struct blob
 		*value; /* borrowed: the operand, then the bytes for if_match; NULL if the request has neither */
+	enum value_type type; /* UPDATE_SET: of the operand */
 	int64_t delta;
 	uint64_t ttl_ms;
 	uint64_t fence;
@@ -39,6 +40,7 @@ struct write_effect {
 	struct blob
 		*value;  /* that the action made, even if it has expired at once; the caller owns this reference */
 	uint64_t result; /* as the record keeps it */
+	enum value_type type; /* of `value` */
 	uint64_t expires_ms; /* of the new value; 0: never */
 	struct msg_update_result update;
 	/* Private, for write_returned. */
@@ -58,6 +60,16 @@ void write_init(struct write *w, uint16_t opcode, const struct msg_request *r, s
 
 /** Why the UPDATE request R is invalid, or NULL. Static storage. */
 const char *write_update_flaw(const struct msg_request *r);
+
+/**
+ * KV_OK if a write with ACTION may store OPERAND as a value of TYPE in a cluster at FEATURE_LEVEL. Otherwise KV_INVALID or
+ * KV_UNSUPPORTED, and the reason in static storage.
+ */
+MUST_USE enum kv_status write_check_type(enum update_action action, enum value_type type, struct slice operand,
+					 uint64_t feature_level, const char **ret_text);
+
+/** What the request R with OPCODE does to the value; 0 if it writes nothing. */
+enum update_action write_action(uint16_t opcode, const struct msg_request *r);
 
 /** True if W removes its key's value, whatever that is. */
 static inline bool write_deletes(const struct write *w) { return w->update.action == UPDATE_DELETE; }

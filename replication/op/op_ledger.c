@@ -81,6 +81,7 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 		.org = row.winner,
 		.expires_ms = row.ends_ms,
 		.value_hash = row.value_hash,
+		.type = row.type,
 		.tombstone = row.tombstone,
 		.cause = row.cause,
 	};

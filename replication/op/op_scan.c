@@ -11,6 +11,7 @@
 struct scan_request {
 	bool raw;
 	bool all_buckets;
+	bool keys_only;
 	uint16_t leaf_end; /* the page covers only leaves below it; 0: all */
 	uint32_t limit;
 	uint32_t reads; /* of the disk, so far */
@@ -26,6 +27,7 @@ static void keep_request(struct op *op, const struct msg_request *r)
 	struct scan_request *kept = (struct scan_request *)(void *)op->write.value->data;
 	*kept = (struct scan_request){.raw = r->raw,
 				      .all_buckets = r->all_buckets,
+				      .keys_only = r->range.keys_only,
 				      .limit = limit,
 				      .prefix_size = (uint32_t)r->prefix.size};
 	if (r->prefix.size > 0)
@@ -106,7 +108,8 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 		return true;
 	items[(*count)++] = (struct scan_item){
 		.key = actions_copy_slice(core->out, row->key.key),
-		.value = rec.value,
+		.value = want->keys_only ? slice_of(NULL, 0) : rec.value,
+		.type = rec.type,
 		.ver = rec.ver,
 		.org = rec.org,
 		.expires_ms = rec.expires_ms,

@@ -127,6 +127,7 @@ static struct scan_item item_of(const struct listing *l, struct slice key, const
 {
 	return (struct scan_item){.key = key,
 				  .value = l->keys_only ? slice_of(NULL, 0) : rec->value,
+				  .type = rec->type,
 				  .ver = rec->ver,
 				  .org = rec->org,
 				  .expires_ms = rec->expires_ms,

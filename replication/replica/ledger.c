@@ -29,7 +29,7 @@ struct put_list {
 
 static bool same_content(const struct record *a, const struct record *b)
 {
-	return a->tombstone == b->tombstone && (a->tombstone || a->value_hash == b->value_hash);
+	return a->tombstone == b->tombstone && (a->tombstone || (a->value_hash == b->value_hash && a->type == b->type));
 }
 
 /** One client's writes follow each other, in the order of the times it gave them. */
@@ -218,6 +218,7 @@ static void add_entry(struct node_core *core, const struct slot *slot, const str
 		.winner = winner->org,
 		.ends_ms = end_of(core, loser),
 		.value_hash = loser->value_hash,
+		.type = loser->type,
 		.value_size = loser->value_size,
 	};
 	if (row.has_value)

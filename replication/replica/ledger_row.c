@@ -18,7 +18,7 @@ void ledger_row_encode(const struct ledger_row *r, uint8_t *ret)
 	ret[0] = LEDGER_ROW_FORMAT;
 	ret[1] = (uint8_t)((r->has_value ? FLAG_VALUE : 0) | (r->tombstone ? FLAG_TOMBSTONE : 0));
 	ret[2] = (uint8_t)r->cause;
-	ret[3] = 0;
+	ret[3] = (uint8_t)r->type;
 	store_le64(ret + 8, r->winner.hlc);
 	store_le64(ret + 16, r->winner.id);
 	store_le64(ret + 24, r->ends_ms);
@@ -38,6 +38,7 @@ enum kv_status ledger_row_decode(struct slice bytes, struct ledger_row *ret)
 		return KV_CORRUPT;
 	*ret = (struct ledger_row){
 		.cause = (enum ledger_cause)p[2],
+		.type = (enum value_type)p[3],
 		.tombstone = p[1] & FLAG_TOMBSTONE,
 		.has_value = p[1] & FLAG_VALUE,
 		.winner = {load_le64(p + 8), load_le64(p + 16)},

@@ -10,7 +10,7 @@
  *    0  u8   format, 1
  *    1  u8   flags: 1 the value is here, 2 tombstone
  *    2  u8   cause (enum ledger_cause)
- *    3  u8   zero
+ *    3  u8   type of the value (enum value_type); 0 below feature level 4
  *    4  u32  low 32 bits of XXH3 over all bytes but these four
  *    8  u64  winner.hlc   16 u64 winner.id
  *   24  u64  when the entry ends, milliseconds since 1970 on the cluster's clock
@@ -34,6 +34,7 @@ struct ledger_row {
 	struct version winner; /* org of what it lost to */
 	uint64_t ends_ms;
 	uint64_t value_hash, value_size;
+	enum value_type type;
 	struct slice value;
 };
 

@@ -4,13 +4,13 @@
 #include "replication/core/actions.h"
 #include "replication/model/txn_record.h"
 
-enum { RESULT_EXISTED = 1, RESULT_SKIPPED = 2 };
+enum { RESULT_EXISTED = 1, RESULT_SKIPPED = 2, RESULT_TYPE_SHIFT = 4 };
 
 void response_add_result(struct buf *results, const struct step_result *result)
 {
 	buf_append_le16(results, (uint16_t)result->status);
 	buf_append_u8(results, (uint8_t)result->refusal);
-	buf_append_u8(results, (result->existed ? RESULT_EXISTED : 0) | (result->skipped ? RESULT_SKIPPED : 0));
+	buf_append_u8(results, (uint8_t)((result->existed ? RESULT_EXISTED : 0u) | (result->skipped ? RESULT_SKIPPED : 0u) | result->type << RESULT_TYPE_SHIFT));
 	version_append(results, result->version);
 	buf_append_le64(results, result->expires_ms);
 	sized_append(results, result->value);
@@ -24,6 +24,7 @@ static struct step_result take_result(struct reader *in)
 	uint8_t flags = reader_u8(in);
 	result.existed = flags & RESULT_EXISTED;
 	result.skipped = flags & RESULT_SKIPPED;
+	result.type = flags >> RESULT_TYPE_SHIFT;
 	result.version = version_take(in);
 	result.expires_ms = reader_le64(in);
 	result.value = sized_take(in);

@@ -83,7 +83,7 @@ static void on_read(struct node_core *core, struct txn_call *call, const struct 
 		return;
 	}
 	const struct key_value found = {
-		.exists = result->status == KV_OK, .version = result->version, .expires_ms = result->expires_ms};
+		.exists = result->status == KV_OK, .version = result->version, .type = result->type, .expires_ms = result->expires_ms};
 	bool changed = s->rounds > 1 &&
 		       (key->now.exists != found.exists || !version_equal(key->now.version, found.version));
 	if (changed) {

@@ -102,6 +102,7 @@ static struct write write_of(const struct step *step)
 					.present = s->if_present,
 					.expected = s->expected},
 			  .value = step->value,
+.type = s->type,
 			  .delta = s->delta,
 			  .ttl_ms = s->ttl_ms,
 			  .fence = s->fence};
@@ -120,7 +121,7 @@ static bool is_still_absent(const struct key_value *v, struct version expected)
 
 static struct write_effect refusal_of(enum update_refusal refusal, const char *text)
 {
-	return (struct write_effect){.status = refusal == REFUSAL_TOO_LARGE ? KV_TOO_LARGE : KV_CONDITION_FAILED,
+	return (struct write_effect){.status = update_refusal_status(refusal),
 				     .text = text,
 				     .update.refusal = refusal};
 }
@@ -134,6 +135,7 @@ static struct write_effect judge(const struct node_core *core, const struct step
 	const struct record rec = {.org = v->version,
 				   .has_value = v->value != NULL,
 				   .value = blob_slice(v->value),
+.type = v->type,
 				   .expires_ms = v->expires_ms};
 	const struct write_context context = {.fence = v->fence,
 					      .now_ms = hlc_ms(core_clock(core)),
@@ -145,8 +147,10 @@ static struct write_effect judge(const struct node_core *core, const struct step
 				  v->exists ? "the key exists" : "the key has a different version");
 	if (s->copies && !before->exists)
 		return refusal_of(REFUSAL_CONDITION, "the key to copy from is absent");
-	if (s->copies)
+	if (s->copies) {
 		w.update.expires_ms = before->expires_ms;
+		w.type = before->type;
+	}
 	policy_give_ttl(core, s->bucket, &w);
 	if (!write_apply(&w, v->exists ? &rec : NULL, &context, &c))
 		return refusal_of(REFUSAL_TOO_LARGE, "out of memory for the new value");
@@ -160,6 +164,7 @@ static struct step_result result_of(const struct step *step, const struct write_
 	struct step_result result = {.status = c->status,
 				     .refusal = c->update.refusal,
 				     .existed = v->exists && !txn_step_is_blind(s),
+.type = txn_step_is_blind(s) ? VALUE_STRING : v->type,
 				     .version = v->version,
 				     .expires_ms = v->expires_ms};
 	if (c->status != KV_OK) {
@@ -184,6 +189,7 @@ static void write_key(struct key_value *v, const struct write_effect *c, struct 
 				.written = true,
 				.version = v->next,
 				.next = v->next,
+.type = c->tombstone ? VALUE_STRING : c->type,
 				.expires_ms = c->expires_ms,
 				.fence = MAX(v->fence, fence),
 				.value = value};
@@ -192,6 +198,7 @@ static void write_key(struct key_value *v, const struct write_effect *c, struct 
 struct run {
 	struct buf *results;
 	struct key_value before; /* what the step before found; holds a reference */
+	bool typed;              /* as in struct steps */
 	bool refused;            /* that step was refused or skipped */
 	size_t made;             /* bytes of the values that steps have made */
 	size_t written;          /* bytes of the values that the keys would get */
@@ -215,9 +222,15 @@ static struct response run_step(const struct node_core *core, struct step *step,
 	} else {
 		struct write_effect c = judge(core, step, &run->before);
 		struct step_result result = result_of(step, &c);
+		bool unreadable = !run->typed && result.type != VALUE_STRING && (result.value.size > 0 || c.status == KV_WRONG_TYPE);
+		if (unreadable) {
+			blob_unref(c.value);
+			c = refusal_of(REFUSAL_WRONG_TYPE, "the key holds a collection, which the client cannot read");
+			result = result_of(step, &c);
+		}
 		run->refused = c.status != KV_OK;
 		run->returned += result.value.size;
-		if (run->refused && !step->fields.optional) {
+		if (run->refused && (!step->fields.optional || unreadable)) {
 			response = failure(c.status, c.text);
 			buf_clear(run->results);
 			if (found.written) /* by an earlier step, so that version will never exist */
@@ -253,7 +266,7 @@ static const char *excess(const struct node_core *core, const struct run *run)
 
 struct response steps_run(const struct node_core *core, struct steps *steps, struct buf *results)
 {
-	struct run run = {.results = results};
+	struct run run = {.results = results, .typed = steps->typed};
 	struct response response = {.status = KV_OK};
 	const char *too_large = NULL;
 	uint32_t done = 0;
@@ -291,7 +304,8 @@ uint64_t steps_digest(const struct steps *steps, uint64_t salt)
 		digest = hash64_seeded(slice_of(flags, sizeof flags), digest);
 		digest = hash64_seeded(slice_of(words, sizeof words), digest);
 		digest = hash64_seeded(blob_slice(step->key->key), digest);
-		digest = hash64_seeded(blob_slice(step->value), digest);
+		/* A string adds nothing, as in the digests that 0.2.0 has stored. */
+		digest = hash64_seeded(blob_slice(step->value), digest + s->type);
 	}
 	return digest;
 }
@@ -303,6 +317,7 @@ struct txn_write step_key_write(const struct step_key *key)
 				  .key = blob_slice(key->key),
 				  .version = key->now.version,
 				  .tombstone = !key->now.exists,
+.type = key->now.type,
 				  .expires_ms = key->now.expires_ms,
 				  .fence = key->now.fence,
 				  .value = blob_slice(key->now.value)};

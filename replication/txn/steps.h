@@ -17,6 +17,7 @@ struct key_value {
 	struct version version;
 	struct version next; /* its version if it is written */
 	uint64_t expires_ms, fence;
+	enum value_type type;
 	struct blob *value; /* owned; NULL if the key is absent or its value is not wanted */
 };
 
@@ -41,6 +42,7 @@ struct step {
 
 struct steps {
 	uint32_t count, key_count;
+	bool typed; /* the client understands types; else a step that would return a collection fails the transaction */
 	struct step *items;
 	struct step_key *keys;
 	size_t found_size; /* of the values that the keys were found to hold; it counts in txns->bytes */

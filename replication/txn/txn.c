@@ -181,6 +181,7 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 				      .t0 = r->t0 ? r->t0 : core_clock(core)};
 	if (r->txn.count > 0)
 		steps_init(&txn->steps, &r->txn);
+	txn->steps.typed = r->typed;
 	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
 		const struct catalog_bucket *bucket =
 			catalog_bucket_numbered(core->catalog, txn->steps.keys[i].bucket);

@@ -4,7 +4,7 @@
 
 static void append_value(struct buf *out, bool resp3, const struct msg_result *result)
 {
-	if (result->status == KV_OK)
+	if (result->status == KV_OK && result->type == VALUE_STRING)
 		resp_reply_bulk(out, result->value);
 	else
 		resp_reply_null(out, resp3);
@@ -12,7 +12,8 @@ static void append_value(struct buf *out, bool resp3, const struct msg_result *r
 
 static void reply_value(struct resp_task *task, const struct msg_result *result)
 {
-	append_value(resp_out(task->call), task->call->session->resp3, result);
+	if (resp_call_is_string(task->call, result))
+		append_value(resp_out(task->call), task->call->session->resp3, result);
 }
 
 void cmd_get(struct resp_call *call)
@@ -24,11 +25,12 @@ void cmd_get(struct resp_call *call)
 static void keep_value(struct resp_task *task, const struct msg_result *result)
 {
 	struct resp_call *call = task->call;
-	call->numbers[0] += (int64_t)result->value.size;
+	size_t size = result->type == VALUE_STRING ? result->value.size : 0;
+	call->numbers[0] += (int64_t)size;
 	if (call->numbers[0] > RESP_LIST_SIZE_MAX)
 		resp_call_fail(call, "ERR the values exceed %u MiB; get fewer keys at a time",
 			       RESP_LIST_SIZE_MAX >> 20);
-	else if (resp_call_charge(call, result->value.size))
+	else if (resp_call_charge(call, size))
 		append_value(&task->part, call->session->resp3, result);
 }
 
@@ -58,7 +60,9 @@ static void ask_about(struct resp_call *call, const struct resp_plan *plan)
 /* A transaction returns the value itself, and so does a node of 0.2.0. */
 static void reply_length(struct resp_task *task, const struct msg_result *result)
 {
-	resp_reply_integer(resp_out(task->call), (int64_t)MAX(result->value.size, (size_t)result->value_size));
+	if (resp_call_is_string(task->call, result))
+		resp_reply_integer(resp_out(task->call),
+				   (int64_t)MAX(result->value.size, (size_t)result->value_size));
 }
 
 void cmd_strlen(struct resp_call *call)
@@ -77,7 +81,8 @@ static void reply_range(struct resp_task *task, const struct msg_result *result)
 	struct slice range = {0};
 	if (!reversed && start <= end)
 		range = slice_of(result->value.data + start, (size_t)(end - start + 1));
-	resp_reply_bulk(resp_out(task->call), range);
+	if (resp_call_is_string(task->call, result))
+		resp_reply_bulk(resp_out(task->call), range);
 }
 
 void cmd_getrange(struct resp_call *call)
@@ -93,7 +98,7 @@ void cmd_touch(struct resp_call *call) { cmd_exists(call); }
 
 static void reply_type(struct resp_task *task, const struct msg_result *result)
 {
-	resp_reply_status(resp_out(task->call), result->status == KV_OK ? "string" : "none");
+	resp_reply_status(resp_out(task->call), result->status == KV_OK ? value_type_name(result->type) : "none");
 }
 
 void cmd_type(struct resp_call *call)

@@ -17,7 +17,7 @@
 
 struct scan {
 	struct slice pattern;
-	bool no_type_matches;
+	struct slice type; /* the name that TYPE gave; no data: any */
 	uint32_t partitions;
 	uint64_t wanted, examined; /* keys, whether they match or not */
 	usec_t until_us;
@@ -63,11 +63,12 @@ static bool has_room(const struct scan *scan)
 	       clock_mono_us() < scan->until_us;
 }
 
-static void examine(struct scan *scan, const struct resp_glob *glob, struct slice key)
+static void examine(struct scan *scan, const struct resp_glob *glob, const struct scan_item *item)
 {
 	scan->examined++;
-	if (!scan->no_type_matches && resp_glob_match(glob, key)) {
-		resp_reply_bulk(&scan->keys, key);
+	if ((!scan->type.data || resp_is(scan->type, value_type_name(item->type))) &&
+	    resp_glob_match(glob, item->key)) {
+		resp_reply_bulk(&scan->keys, item->key);
 		scan->found++;
 	}
 }
@@ -92,7 +93,7 @@ static void take_page(struct resp_task *task, const struct msg_result *page)
 		struct slice key = page->items[i].key;
 		if (!advance(scan, first + hash_leaf(key_hash(key), scan->partitions)))
 			return;
-		examine(scan, task->call->glob, key);
+		examine(scan, task->call->glob, &page->items[i]);
 	}
 	if (scan->keys.size > RESP_LIST_SIZE_MAX) {
 		resp_call_fail(task->call, "ERR the keys of one hash tag exceed %u MiB; use MATCH, or kvctl scan",
@@ -142,7 +143,7 @@ static void take_range(struct resp_task *task, const struct msg_result *page)
 {
 	struct scan *scan = task->call->work;
 	for (uint32_t i = 0; i < page->item_count; i++)
-		examine(scan, task->call->glob, page->items[i].key);
+		examine(scan, task->call->glob, &page->items[i]);
 	if (scan_pager_advance(&scan->pager, page->cursor, scan->partitions) && has_room(scan))
 		resp_task_again(task);
 }
@@ -204,7 +205,7 @@ static bool parse_options(struct resp_call *call, struct scan *scan)
 		if (resp_is(name, "match"))
 			scan->pattern = call->argv[i + 1];
 		else if (resp_is(name, "type"))
-			scan->no_type_matches = !resp_is(call->argv[i + 1], "string");
+			scan->type = call->argv[i + 1];
 		else if (resp_is(name, "count") && resp_call_integer(call, i + 1, &count) && count > 0)
 			scan->wanted = (uint64_t)count;
 		else

@@ -181,6 +181,8 @@ void cmd_getset(struct resp_call *call)
 /* Redis looks at the time only if the key exists. */
 static void reply_bad_time(struct resp_task *task, const struct msg_result *result)
 {
+	if (!resp_call_is_string(task->call, result))
+		return;
 	if (result->status == KV_OK)
 		check_time(task->call, (enum time_error)task->call->numbers[0]);
 	else

@@ -151,10 +151,19 @@ void resp_call_fail_result(struct resp_call *call, const struct msg_result *resu
 		resp_call_fail(call, "%s %s: %.*s", in_doubt ? "INDOUBT" : error_code(result->status),
 			       partial ? "some of the keys may have been changed" : status_text(KV_IN_DOUBT),
 			       (int)why.size, (const char *)why.data);
+	else if (result->status == KV_WRONG_TYPE)
+		resp_call_fail(call, RESP_TYPE_ERROR);
 	else if (result->update.refusal == REFUSAL_TOO_LARGE)
 		resp_call_fail(call, RESP_SIZE_ERROR);
 	else
 		resp_call_fail(call, "%s %.*s", error_code(result->status), (int)why.size, (const char *)why.data);
+}
+
+bool resp_call_is_string(struct resp_call *call, const struct msg_result *result)
+{
+	if (result->type != VALUE_STRING)
+		resp_call_fail(call, RESP_TYPE_ERROR);
+	return result->type == VALUE_STRING;
 }
 
 bool resp_call_integer(struct resp_call *call, uint32_t index, int64_t *ret)

@@ -91,6 +91,9 @@ void resp_call_fail(struct resp_call *call, const char *format, ...) PRINTF_LIKE
 /** The same for a request that failed. */
 void resp_call_fail_result(struct resp_call *call, const struct msg_result *result, bool in_doubt);
 
+/** False, with the call failed, if the read RESULT has found a collection. */
+MUST_USE bool resp_call_is_string(struct resp_call *call, const struct msg_result *result);
+
 /** Reads argument INDEX as an integer, or fails the call. */
 MUST_USE bool resp_call_integer(struct resp_call *call, uint32_t index, int64_t *ret);
 

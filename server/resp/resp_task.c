@@ -288,6 +288,8 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 		resp_level_apply(s, &m, token);
 		stamp(s, &task->attempts, &m, now_us);
 	}
+	if (opcode_is_client(m.opcode))
+		m.request.typed = true;
 	task->waiter.answered = on_answered;
 	s->tasks.in_flight++;
 	if (call->plan->awaits_catalog) {

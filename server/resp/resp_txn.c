@@ -62,6 +62,7 @@ static void take_for_each_key(struct resp_call *call, const struct step_result *
 		const struct msg_result alone = {.status = r->status,
 						 .version = r->version,
 						 .value = r->value,
+						 .type = r->type,
 						 .expires_ms = r->expires_ms,
 						 .update = {.refusal = r->refusal, .existed = r->existed}};
 		if (status_class(r->status) == STATUS_DONE)

@@ -47,6 +47,7 @@ static inline struct node_origin gate_enter(struct shard *s, const struct conn *
 					    uint16_t admitted_as, usec_t now_us)
 {
 	struct node_origin origin = {.shard = s->index, .conn = c->handle, .id = m->id, .opcode = m->opcode};
+	origin.untyped = opcode_is_client(m->opcode) && m->opcode != OP_MAP && !m->request.typed;
 	if (opcode_has(m->opcode, IS_OPERATION) && opcode_has(admitted_as, IS_OPERATION)) {
 		origin.pass = admission_enter(&s->intake.admission, gate_class(admitted_as), gate_size(m), now_us);
 	} else if (opcode_has(m->opcode, IS_POLL)) {

@@ -4,6 +4,7 @@
 #include "base/klog.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
+#include "proto/untyped.h"
 #include "replication/replica/ahead.h"
 #include "server/disk/map_store.h"
 #include "server/shard/dispatch.h"
@@ -284,7 +285,10 @@ static bool may_have_lost_grant(const struct shard *s, const struct node_origin 
 static void on_reply(void *owner, const struct node_origin *origin, const struct msg *msg)
 {
 	struct shard *s = owner;
-	struct msg warning;
+	struct msg warning, replaced;
+	struct untyped_text text;
+	if (origin->untyped && untyped_replace(msg, &text, &replaced))
+		msg = &replaced;
 	if (origin->pass.backlog_ms > 0 && is_served(origin, msg)) {
 		warning = *msg;
 		warning.result.retry_after_ms = origin->pass.backlog_ms;

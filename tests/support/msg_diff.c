@@ -66,6 +66,7 @@ static const char *differ_step(const struct txn_step *a, const struct txn_step *
 	SAME(optional);
 	SAME(chained);
 	SAME(copies);
+	SAME(type);
 	SAME(update.action);
 	SAME(update.expires_ms);
 	SAME(update.offset);
@@ -85,6 +86,7 @@ static const char *differ_step_result(const struct step_result *a, const struct 
 	SAME(refusal);
 	SAME(existed);
 	SAME(skipped);
+	SAME(type);
 	SAME(expires_ms);
 	return NULL;
 }
@@ -126,6 +128,8 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME(txn.count);
 	for (uint32_t i = 0; i < a->txn.count; i++)
 		SAME_PART(differ_step(&a->txn.steps[i], &b->txn.steps[i]));
+	SAME(type);
+	SAME(typed);
 	SAME(update.action);
 	SAME(update.expires_ms);
 	SAME(update.offset);
@@ -270,6 +274,7 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 	SAME(value_hash);
 	SAME(expires_ms);
 	SAME(try_other);
+	SAME(type);
 	SAME(defaults);
 	SAME(outcome);
 	SAME(staleness_ms);
@@ -298,6 +303,7 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 		SAME_VERSION(items[i].ver);
 		SAME_VERSION(items[i].org);
 		SAME(items[i].expires_ms);
+		SAME(items[i].type);
 		SAME(items[i].value_hash);
 		SAME(items[i].tombstone);
 		SAME(items[i].weak);
@@ -324,6 +330,7 @@ static const char *differ_record(const struct record *a, const struct record *b)
 	SAME(rid.seq);
 	SAME(result);
 	SAME(expires_ms);
+	SAME(type);
 	SAME(fence);
 	SAME(value_hash);
 	SAME(value_size);

@@ -122,6 +122,7 @@ static void gen_step(struct rng *rng, struct arena *arena, bool is_first, struct
 	s->fence = number(rng, 64);
 	s->update.expires_ms = s->copies ? 0 : number(rng, 47);
 	s->update.offset = number32(rng);
+	s->type = s->copies ? VALUE_STRING : (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 	s->update.if_ttl = number32(rng);
 	s->update.keep_ttl = !s->copies && coin(rng);
 	s->update.want_old = coin(rng);
@@ -147,6 +148,7 @@ static void gen_txn_result(struct rng *rng, struct arena *arena, struct msg_txn_
 					     .refusal = (enum update_refusal)rng_below(rng, REFUSAL_TOO_LARGE + 1),
 					     .existed = coin(rng),
 					     .skipped = coin(rng),
+.type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT),
 					     .version = version(rng),
 					     .expires_ms = number(rng, 64),
 					     .value = bytes(rng, arena, 0, 256)};
@@ -188,6 +190,8 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->prefix = bytes(rng, arena, 0, KEY_SIZE_MAX);
 	r->limit = length(rng, 0, SCAN_ITEMS_MAX);
 	r->raw = coin(rng);
+	r->typed = coin(rng);
+	r->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 	r->update.action = (enum update_action)rng_below(rng, UPDATE_INCR_FLOAT + 1);
 	r->update.expires_ms = number(rng, 47);
 	r->update.offset = number32(rng);
@@ -295,6 +299,7 @@ static void gen_page(struct rng *rng, struct arena *arena, struct msg_result *r)
 		item->expires_ms = number(rng, 64);
 		item->value_hash = number(rng, 64);
 		item->weak = coin(rng);
+item->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 		item->strong = coin(rng);
 		item->cause = number32(rng);
 		item->bucket = number32(rng);
@@ -321,6 +326,7 @@ static void gen_result(struct rng *rng, struct arena *arena, uint16_t opcode, st
 	r->expires_ms = number(rng, 64);
 	r->defaults = number(rng, 64);
 	r->try_other = coin(rng);
+r->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 	r->outcome = (enum msg_outcome)rng_between(rng, OUTCOME_NONE, OUTCOME_EXPIRED);
 	r->staleness_ms = number32(rng);
 	r->row_count = (uint16_t)rng_between(rng, 0, ROW_MAX);
@@ -359,6 +365,7 @@ static void gen_record(struct rng *rng, struct arena *arena, bool stored, struct
 	r->has_value = !r->tombstone && !absent && (stored || coin(rng));
 	r->rid = request_id(rng);
 	r->result = number(rng, 64);
+r->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 	r->expires_ms = number(rng, 64);
 	r->fence = number(rng, 64);
 	r->value_hash = number(rng, 64);

@@ -183,6 +183,7 @@ void update_fill_same(const struct op *op, const struct record *m, struct record
 	r->value = m->value;
 	r->value_size = m->value_size;
 	r->value_hash = m->value_hash;
+	r->type = m->type;
 	r->expires_ms = m->expires_ms;
 	r->intent = m->intent;
 }

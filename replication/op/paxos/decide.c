@@ -102,6 +102,7 @@ void update_answer_failed(struct node_core *core, struct op *op)
 		m->result.version = rec->org;
 		m->result.value = rec->has_value ? rec->value : slice_of(NULL, 0);
 		m->result.value_hash = rec->value_hash;
+		m->result.type = rec->type;
 		m->result.expires_ms = rec->expires_ms;
 	}
 	op_answer(core, op, m);

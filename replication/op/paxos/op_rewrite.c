@@ -87,6 +87,7 @@ void op_rewrite_answer(struct node_core *core, struct op *op)
 		size_t skipped = cmd.want_value ? 0 : rec->value.size - INTENT_SIZE;
 		m->result.value = slice_of(rec->value.data + skipped, rec->value.size - skipped);
 		m->result.version = rec->org;
+		m->result.type = rec->type;
 		m->result.update.existed = rec->intent == INTENT_ON_VALUE;
 	} else if (rewrite_is_on_record(&cmd) && cmd.kind != REWRITE_FINISH) {
 		struct txn_record record = txn_record_decode(rec->value);
