@@ -201,6 +201,9 @@ static enum kv_status finish_record(struct codec_in *in, const struct record_rea
 	F(BOOL, 20, r->no_sync)                                                                                    \
 	F(BOOL, 21, r->keep)                                                                                       \
 	F(BOOL, 22, r->search)                                                                                     \
+	F(VERSION, 23, r->splice.base)                                                                             \
+	F(U32, 25, r->splice.kept)                                                                                 \
+	F(U32, 26, r->value_max)                                                                                   \
 	F(FIXED64, 40, r->trace.trace_hi)                                                                          \
 	F(FIXED64, 41, r->trace.trace_lo)                                                                          \
 	F(FIXED64, 42, r->trace.span)                                                                              \
@@ -291,6 +294,7 @@ enum kv_status codec_read_replica(struct codec_in *codec, struct slice meta)
 	F(BOOL, 21, r->no_promise)                                                                                 \
 	F(BOOL, 22, r->out)                                                                                        \
 	F(BOOL, 23, r->no_room)                                                                                    \
+	F(BOOL, 24, r->no_base)                                                                                    \
 	F(VERSION, 30, r->memory_floor)                                                                            \
 	F(CARRIERS, 32, *r)                                                                                        \
 	F(VERSION, 33, r->searched)                                                                                \

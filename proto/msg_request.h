@@ -239,6 +239,14 @@ struct msg_result {
 	bool all_buckets;    /* SCAN: the request's all_buckets was honoured; older nodes ignore it */
 };
 
+enum { FEATURE_SPLICE = 4 };
+
+/** The first KEPT bytes of a value are left out of the message, because the record with version BASE begins with them. */
+struct msg_splice {
+	struct version base;
+	uint32_t kept; /* 0: the value is whole */
+};
+
 /** Coordinator to replica: READ, PREPARE, ACCEPT, COPY, PUSH. */
 struct msg_replica {
 	uint16_t partition;
@@ -256,10 +264,12 @@ struct msg_replica {
 	struct request_id rid; /* PREPARE: look this request up */
 	uint32_t attempt_count;
 	const struct version *attempts;
-	struct record record; /* ACCEPT, COPY, PUSH */
-	uint64_t read_epoch;  /* PUSH: epoch of the row the copy was read under */
-	bool direct;          /* ACCEPT: no ballot was prepared for it */
-	struct version next;  /* ACCEPT: ballot to promise with the store; {0,0} none */
+	struct record record;     /* ACCEPT, COPY, PUSH */
+	uint64_t read_epoch;      /* PUSH: epoch of the row the copy was read under */
+	bool direct;              /* ACCEPT: no ballot was prepared for it */
+	struct version next;      /* ACCEPT: ballot to promise with the store; {0,0} none */
+	struct msg_splice splice; /* ACCEPT */
+	uint32_t value_max;       /* PREPARE: a larger value is not wanted; 0: any size */
 	struct trace_context trace;
 };
 
@@ -294,6 +304,7 @@ struct msg_replica_reply {
 	bool above, no_promise,
 		out; /* REJECT, as in docs/internals/consistency.md. STORED, OLD: above, the value here has an older origin; out, it is a weak copy */
 	bool no_room;                /* BUSY: the disk is nearly full, and the record would take more of it */
+	bool no_base;                /* BUSY: the spliced record cannot be made whole here */
 	struct version memory_floor; /* PROMISE */
 	struct version searched; /* PROMISE: no ancestor of the record above it was asked about; none: not known */
 	uint32_t carrier_count;

@@ -68,6 +68,9 @@ static void add_write(uint64_t number, int64_t delta)
 	char key[32];
 	uint32_t bucket = (uint32_t)load.args[ARG_BUCKET];
 	snprintf(key, sizeof key, "bench/%010llu", (unsigned long long)number);
+	/* A value that equals the old one need not be sent to the replicas. */
+	uint64_t unique = rng_next(&load.rng);
+	memcpy(load.value, &unique, MIN(sizeof unique, (size_t)load.args[ARG_SIZE]));
 	if (load.args[ARG_SIZE] == 0)
 		kv_txn_add(load.txn, bucket, kv_slice_str(key), delta);
 	else

@@ -8,6 +8,7 @@ replication_sources += files(
   'intent.c',
   'record.c',
   'rewrite.c',
+  'splice.c',
   'txn_record.c',
   'write.c',
 )

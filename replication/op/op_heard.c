@@ -92,7 +92,7 @@ void op_replica_answer(struct node_core *core, node_id from, const struct msg *m
 		return;
 	op_trace_replied(core, op, from, m);
 	usec_t took_us = core->now.mono_us - op_asked_us(op, (uint32_t)position);
-	if (is_refusal(m->answer.answer))
+	if (is_refusal(m->answer.answer) && !m->answer.no_base)
 		detector_request_refused(core, from);
 	else if (op->opcode != OP_REWRITE || !op->no_sync) /* else it was allowed to be slow */
 		detector_replica_answered(core, from, work_of(m->opcode), took_us);

@@ -52,6 +52,13 @@ void answer_no_room(struct node_core *core, node_id to, const struct msg *req)
 	core_send(core, to, m);
 }
 
+void answer_no_base(struct node_core *core, node_id to, const struct msg *req)
+{
+	struct msg *m = plain_msg(core, req, ANSWER_BUSY);
+	m->answer.no_base = true;
+	core_send(core, to, m);
+}
+
 /** BYTES, if M's record points into them. An acknowledgement does not, and its record is not looked for in memory again. */
 static struct blob *told_of(const struct msg *m, struct blob *bytes)
 {

@@ -16,6 +16,9 @@ void answer_plain(struct node_core *core, node_id to, const struct msg *req, enu
 /** The same, because the disk is nearly full. */
 void answer_no_room(struct node_core *core, node_id to, const struct msg *req);
 
+/** The same, because REQ is spliced and cannot be made whole. */
+void answer_no_base(struct node_core *core, node_id to, const struct msg *req);
+
 /** Sends M, which is copied; its record points into BYTES. */
 void answer_now(struct node_core *core, node_id to, const struct served *served, const struct msg *m,
 		struct blob *bytes);

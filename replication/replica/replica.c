@@ -7,6 +7,7 @@
 #include "replication/core/setback.h"
 #include "replication/index/index.h"
 #include "replication/model/intent.h"
+#include "replication/model/splice.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 #include "replication/replica/acceptor.h"
@@ -249,10 +250,15 @@ static bool serve(struct node_core *core, struct slot *slot, node_id from, const
 	return true;
 }
 
+static bool wants_value(const struct msg_replica *req, const struct record *rec)
+{
+	return req->want_value && (req->value_max == 0 || rec->value_size <= req->value_max);
+}
+
 /** A record goes out whole only where its value is wanted. */
 static void trim_value(const struct msg_replica *req, struct msg_replica_reply *ret)
 {
-	if (req->want_value || !ret->record.has_value)
+	if (wants_value(req, &ret->record) || !ret->record.has_value)
 		return;
 	ret->record.has_value = false;
 	ret->record.value = slice_of(NULL, 0);
@@ -316,22 +322,22 @@ static bool serve_cached(struct node_core *core, node_id from, const struct msg 
 	return true;
 }
 
-/** True if REQ needs the value of a record whose head is here: to tell it, or to keep what is lost by a write. */
+/** True if REQ needs the value of a record whose head is here: to tell it, to splice it, or to keep what is lost by a write. */
 static bool lacks_value(const struct node_core *core, const struct slot *slot, const struct msg *req)
 {
 	if (slot->state != SLOT_HEAD)
 		return false;
 	bool writes = req->opcode == OP_PUSH || req->opcode == OP_ACCEPT || req->opcode == OP_COPY;
 	if (!writes)
-		return req->replica.want_value;
+		return wants_value(&req->replica, &slot->key_state.rec);
 	const struct record *next = &req->replica.record;
 	/* A slot that writes is whole, also if it only rescues what it refuses. */
-	return meets_strong_record(&slot->key_state.rec, next) ||
+	return req->replica.splice.kept > 0 || meets_strong_record(&slot->key_state.rec, next) ||
 	       ledger_judge_overwrite(&slot->key_state.rec, next) != 0 || rescue_is_needed(core, slot, next);
 }
 
-static void serve_loaded(struct node_core *core, struct slot *slot, node_id from, const struct msg *req,
-			 usec_t arrived_us, usec_t taken_us)
+static void serve_whole(struct node_core *core, struct slot *slot, node_id from, const struct msg *req,
+			usec_t arrived_us, usec_t taken_us)
 {
 	KV_ASSERT(slot->state == SLOT_READY || (slot->state == SLOT_HEAD && !lacks_value(core, slot, req)));
 	if (req->opcode == OP_UNLIST) {
@@ -357,6 +363,22 @@ static void serve_loaded(struct node_core *core, struct slot *slot, node_id from
 	core->stats.replica_rejects += m.answer.answer == ANSWER_REJECT;
 	struct served times = served_now(core, req, arrived_us, taken_us);
 	answer_durable(core, from, &times, req, &m, slot);
+}
+
+static void serve_loaded(struct node_core *core, struct slot *slot, node_id from, const struct msg *req,
+			 usec_t arrived_us, usec_t taken_us)
+{
+	if (req->replica.splice.kept == 0) {
+		serve_whole(core, slot, from, req, arrived_us, taken_us);
+		return;
+	}
+	struct msg whole = *req;
+	whole.value_in = splice_join(&whole.replica, &slot->key_state.rec);
+	if (COVER_IF(whole.value_in, splice_joined))
+		serve_whole(core, slot, from, &whole, arrived_us, taken_us);
+	else
+		answer_no_base(core, from, req);
+	blob_unref(whole.value_in);
 }
 
 static bool is_expired(const struct node_core *core, const struct msg *req, usec_t arrived_us)
@@ -419,7 +441,8 @@ static enum replica_answer refuse(struct node_core *core, node_id from, const st
 		return ANSWER_BUSY;
 	if (stores && !tree_takes(core, r->partition))
 		return ANSWER_BUSY;
-	if (stores && (!value_is_whole(&r->record) || core->write_bytes >= WRITE_BYTES_MAX))
+	bool damaged = stores && r->splice.kept == 0 && !value_is_whole(&r->record);
+	if (damaged || (stores && core->write_bytes >= WRITE_BYTES_MAX))
 		return ANSWER_BUSY;
 	/* A fence is this node's clock: nothing stored may be above it, whatever reading the message itself carried. */
 	if (stores)

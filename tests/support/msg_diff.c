@@ -364,6 +364,10 @@ static const char *differ_replica(const struct msg_replica *a, const struct msg_
 		SAME_VERSION(attempts[i]);
 	SAME(read_epoch);
 	SAME(direct);
+	SAME(value_max);
+	SAME(splice.kept);
+	SAME(splice.base.hlc);
+	SAME(splice.base.id);
 	SAME_VERSION(next);
 	SAME_PART(differ_trace(&a->trace, &b->trace));
 	return differ_record(&a->record, &b->record);
@@ -379,6 +383,7 @@ static const char *differ_answer(const struct msg_replica_reply *a, const struct
 	SAME(above);
 	SAME(no_promise);
 	SAME(no_room);
+	SAME(no_base);
 	SAME(out);
 	SAME_VERSION(memory_floor);
 	SAME_VERSION(searched);

@@ -410,6 +410,9 @@ static void gen_replica(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->read_epoch = number(rng, 64);
 	r->direct = coin(rng);
 	r->next = version(rng);
+	r->value_max = number32(rng);
+	if (opcode == OP_ACCEPT && r->record.has_value)
+		r->splice = (struct msg_splice){.base = version(rng), .kept = (uint32_t)number(rng, 20)};
 	r->trace = trace(rng);
 }
 
@@ -425,6 +428,7 @@ static void gen_answer(struct rng *rng, struct arena *arena, struct msg_replica_
 	r->above = coin(rng);
 	r->no_promise = coin(rng);
 	r->no_room = coin(rng);
+	r->no_base = coin(rng);
 	r->out = coin(rng);
 	r->memory_floor = version(rng);
 	r->searched = version(rng);

@@ -122,7 +122,10 @@ static void update_ask(struct node_core *core, struct op *op)
 	m->replica.search = combine_is_on(core) && (op->paxos.attempt_count > 0 || op->retry || op->paxos.late);
 	m->replica.want_value = op->paxos.values_wanted || op->paxos.attempt_count > 0 ||
 				write_needs_value(&op->write) || op->retry;
-	op_send_all(core, op, op_everyone(op), m);
+	if (op->opcode == OP_REWRITE)
+		op_rewrite_ask(core, op, m);
+	else
+		op_send_all(core, op, op_everyone(op), m);
 }
 
 static void update_prepare(struct node_core *core, struct op *op)
@@ -202,14 +205,15 @@ void update_note_attempt(struct node_core *core, struct op *op, const struct wri
 }
 
 /** Asks for the promise of the ballot after this one, where that pays. */
-static void update_plan_next(struct node_core *core, struct op *op, struct msg_replica *req)
+static void update_plan_next(struct node_core *core, struct op *op, struct msg *req)
 {
 	struct version next;
-	const struct record *r = &req->record;
-	if (!turn_wants_promise(op) || r->value.size > PROMISE_VALUE_MAX || r->expires_ms != 0)
+	const struct record *r = &req->replica.record;
+	bool small = r->value.size <= PROMISE_VALUE_MAX;
+	if (!op->paxos.followed && !(turn_wants_promise(op) && small && r->expires_ms == 0))
 		return;
-	if (combine_fresh_ballot(core, op, &next) && turn_plan(op, r))
-		op->paxos.next = req->next = next;
+	if (combine_fresh_ballot(core, op, &next) && turn_plan(core, op, r, small ? NULL : req->value_in))
+		op->paxos.next = req->replica.next = next;
 }
 
 /** Whom an accept goes to: everyone; in simulations sometimes only the own replica, as if all links broke just then. */
@@ -228,6 +232,7 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	struct record *r = &req->replica.record;
 	struct combination made = {.rec = r, .lin = actions_alloc(core->out, LIN_MAX * sizeof *made.lin)};
 	bool changes = c && c->status == KV_OK;
+	struct msg_splice splice = {0};
 	op->holders = 0;
 	op->paxos.next = VERSION_NONE;
 	op->paxos.next_holders = 0;
@@ -250,13 +255,14 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 		record_lineage_shorten(r, (uint32_t)rng_below(&core->rng, 2));
 	if (changes) {
 		core_lend_value(core, req, made.value);
-		update_plan_next(core, op, &req->replica);
+		update_plan_next(core, op, req);
 	} else if (kind == ACCEPT_REWRITE) {
 		update_fill_same(op, m, r);
 		op_rewrite_fill(op, r);
+		splice = op_rewrite_splice(core, m, r);
 		req->replica.no_sync = op->no_sync;
 		core_lend_value(core, req, op->paxos.made);
-		update_plan_next(core, op, &req->replica);
+		update_plan_next(core, op, req);
 	} else if (kind == ACCEPT_EVENTUAL) {
 		update_fill_same(op, &op->task.record->rec, r);
 		core_lend_value(core, req, op->task.record->value);
@@ -273,7 +279,10 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	op->asked_hlc = asked;
 	op->paxos.accept_kind = kind;
 	op->rejected = 0;
-	op_send_all(core, op, update_accept_to(core, op), req);
+	if (kind == ACCEPT_REWRITE)
+		op_rewrite_send(core, op, update_accept_to(core, op), req, splice);
+	else
+		op_send_all(core, op, update_accept_to(core, op), req);
 	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE)
 		update_again(core, op);
 }
@@ -443,6 +452,8 @@ static void update_on_answer(struct node_core *core, struct op *op, uint32_t pos
 {
 	if (op->phase == PHASE_PREPARING)
 		update_promised(core, op, position, m);
+	else if (op->phase == PHASE_ACCEPTING && m->answer.no_base)
+		op_rewrite_send_whole(core, op, position);
 	else if (op->phase == PHASE_ACCEPTING)
 		update_accepted(core, op, position, m);
 }

@@ -32,6 +32,8 @@ struct paxos_state {
 	enum accept_kind accept_kind;
 	bool defers; /* REWRITE: it ends at the first sign of a rival, to meet it at the preferred coordinator */
 	bool values_wanted; /* the next PREPARE asks for values */
+	bool values_own;    /* the present one has asked only the own replica for a large value */
+	uint32_t spliced;   /* bits: were sent a spliced ACCEPT, and not the whole one yet */
 	bool promised;      /* a quorum has promised at least once */
 	struct blob *made;  /* owned: the new value */
 	uint64_t result;    /* of the attempt in flight, as its record keeps it */
@@ -40,6 +42,7 @@ struct paxos_state {
 	/* its place among the ballots of this core on the key */
 	struct turn *turn; /* NULL: none */
 	struct ilink turn_link;
+	bool followed;         /* REWRITE: its transaction's next command will use the promise */
 	struct version next;   /* ballot asked for with the present ACCEPT; none if not */
 	uint32_t next_holders; /* bits: have promised it */
 

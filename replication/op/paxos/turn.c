@@ -40,6 +40,19 @@ static struct turn *turn_new(struct turns *t, const struct op *op)
 	return turn;
 }
 
+static size_t base_size(const struct turn *turn)
+{
+	return turn->base.rec.value.size + turn->base.rec.lin_count * sizeof *turn->base.lin;
+}
+
+static void drop_base(struct turns *t, struct turn *turn)
+{
+	KV_ASSERT(t->bytes >= base_size(turn));
+	t->bytes -= base_size(turn);
+	record_copy_release(&turn->base);
+	turn->next = VERSION_NONE;
+}
+
 static void turn_free(struct turns *t, struct turn *turn)
 {
 	KV_ASSERT(!turn->running);
@@ -47,7 +60,7 @@ static void turn_free(struct turns *t, struct turn *turn)
 	ilist_remove(&turn->idle_link);
 	t->idle_count--;
 	hmap_remove(&t->map, &turn->node);
-	record_copy_release(&turn->base);
+	drop_base(t, turn);
 	blob_unref(turn->key);
 	free(turn);
 }
@@ -118,11 +131,15 @@ bool turn_wants_promise(const struct op *op)
 	return turn && (turn->hot || !ilist_is_empty(&turn->waiting));
 }
 
-bool turn_plan(struct op *op, const struct record *rec)
+bool turn_plan(struct node_core *core, struct op *op, const struct record *rec, struct blob *value_in)
 {
-	KV_ASSERT(op->paxos.turn && op->paxos.turn->running == op);
-	op->paxos.turn->next = VERSION_NONE;
-	return record_copy_set(&op->paxos.turn->base, rec, /* value_in= */ NULL);
+	struct turn *turn = op->paxos.turn;
+	KV_ASSERT(turn && turn->running == op);
+	drop_base(core->turns, turn);
+	if (rec->value.size > PROMISES_SIZE_MAX / 4 || !record_copy_set(&turn->base, rec, value_in))
+		return false;
+	core->turns->bytes += base_size(turn);
+	return true;
 }
 
 void turn_keep(struct op *op, struct version next)
@@ -196,7 +213,8 @@ void turns_sweep(struct node_core *core)
 	struct ilink *link;
 	while ((link = ilist_first(&t->idle))) {
 		struct turn *turn = container_of(link, struct turn, idle_link);
-		if (core->now.mono_us < turn->used_us + promise_age_us(core) && t->idle_count <= PROMISES_MAX)
+		bool fits = t->idle_count <= PROMISES_MAX && t->bytes <= PROMISES_SIZE_MAX;
+		if (fits && core->now.mono_us < turn->used_us + promise_age_us(core))
 			break;
 		turn_free(t, turn);
 	}

@@ -40,6 +40,7 @@ struct turns {
 	struct hmap map;
 	struct ilist idle; /* longest idle first */
 	uint32_t idle_count;
+	size_t bytes;       /* of the bases of all turns */
 	struct ilist ready; /* of struct op: their turn has come */
 };
 
@@ -60,8 +61,8 @@ void turns_run(struct node_core *core);
 /** True if it pays to ask for the next ballot's promise. */
 bool turn_wants_promise(const struct op *op);
 
-/** A majority is about to be asked to store REC and promise the next ballot; REC is copied. False when out of memory. */
-MUST_USE bool turn_plan(struct op *op, const struct record *rec);
+/** A majority is about to be asked to store REC and promise the next ballot; REC is kept as by record_copy_set. False if it is too large. */
+MUST_USE bool turn_plan(struct node_core *core, struct op *op, const struct record *rec, struct blob *value_in);
 
 /** A majority holds it and has promised NEXT. */
 void turn_keep(struct op *op, struct version next);
