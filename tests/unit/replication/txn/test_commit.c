@@ -382,6 +382,75 @@ static void a_large_transaction_leaves_room_for_others(void **state)
 	cluster_free(c);
 }
 
+enum { LARGE = 64 << 10 };
+
+/** LARGE times LETTER, in static storage. */
+static const char *large(char letter)
+{
+	static char text[LARGE + 1];
+	return memset(text, letter, LARGE);
+}
+
+/** The copies of a large value that the nodes send to each other for TXN. */
+static uint64_t copies_for(struct cluster *c, struct msg_txn txn)
+{
+	uint64_t bytes = 0;
+	for (node_id i = 0; i < 3; i++)
+		c->nodes[i].sent_bytes = 0;
+	assert_int_equal(transact(c, 1, txn), KV_OK);
+	for (node_id i = 0; i < 3; i++)
+		bytes += c->nodes[i].sent_bytes;
+	return bytes / LARGE;
+}
+
+static void assert_all_hold(const struct cluster *c, const char *key, const char *value)
+{
+	for (node_id i = 0; i < 3; i++) {
+		struct record rec = on_disk(c, i, key);
+		assert_int_equal(rec.intent, 0);
+		assert_true(slice_equal(rec.value, slice_str(value)));
+	}
+}
+
+static void a_lock_does_not_move_the_old_value(void **state)
+{
+	struct cluster *c = bank(FEATURE_SPLICE);
+	assert_int_equal(transact(c, 0, STEPS(put("a", large('x')))), KV_OK);
+	pass(c, 2 * PROMISE_AGE_US);
+	/* The record and the unlock, to two replicas each. */
+	assert_int_equal(copies_for(c, STEPS(put("a", large('y')))), 4);
+	assert_int_equal(copies_for(c, STEPS(put("a", "short"), put("b", "too"))), 0);
+	assert_all_hold(c, "a", "short");
+	cluster_free(c);
+}
+
+static void nodes_below_the_feature_level_get_whole_values(void **state)
+{
+	struct cluster *c = bank(FEATURE_TXN);
+	assert_int_equal(transact(c, 1, STEPS(put("a", large('x')))), KV_OK);
+	assert_int_equal(copies_for(c, STEPS(put("a", "short"))), 2);
+	cluster_free(c);
+}
+
+static void a_replica_that_missed_the_old_value_gets_the_whole_lock(void **state)
+{
+	for (node_id behind = 0; behind < 3; behind++) {
+		struct cluster *c = bank(FEATURE_SPLICE);
+		drop(c, ANY, behind, OP_ACCEPT, FOR_REQUESTS);
+		drop(c, ANY, behind, OP_PUSH, FOR_REQUESTS);
+		assert_int_equal(transact(c, behind == 0, STEPS(put("a", large('x')))), KV_OK);
+		heal(c);
+		drop(c, ANY, behind, OP_PUSH, FOR_REQUESTS);
+		drop(c, 1, 2, OP_PREPARE, FOR_REQUESTS);
+		assert_int_not_equal(on_disk(c, behind, "a").value_size, LARGE);
+		ask(c, 1, OP_TXN, "", NULL, patient(c, STEPS(get("a"), add("b", 1))));
+		pass(c, USEC_PER_SEC);
+		assert_string_equal(results, "ok:xxxxxxxxxxxxxxxx ok:11 ");
+		assert_all_hold(c, "a", large('x'));
+		cluster_free(c);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -397,6 +466,9 @@ int main(void)
 		cmocka_unit_test(a_part_is_not_given_up_while_its_parent_is_linked_to_a_group),
 		cmocka_unit_test(a_link_lasts_as_long_as_its_group_can_commit),
 		cmocka_unit_test(a_large_transaction_leaves_room_for_others),
+		cmocka_unit_test(a_lock_does_not_move_the_old_value),
+		cmocka_unit_test(nodes_below_the_feature_level_get_whole_values),
+		cmocka_unit_test(a_replica_that_missed_the_old_value_gets_the_whole_lock),
 	};
 	return test_run("core_commit", tests);
 }
