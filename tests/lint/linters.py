@@ -5,6 +5,7 @@ usage: linters.py ROOT
 """
 
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -48,6 +49,7 @@ def differences(tree, arguments, expected):
 
 def main(root, tree):
     tap = Tap()
+    os.environ['XDG_CACHE_HOME'] = str(tree / 'build')
     database = [{'file': '../base/good.c', 'command': 'gcc -std=gnu17 -mstringop-strategy=libcall'}]
     write(tree, {**EXEMPT, **CLEAN, 'tests/lint/exempt.txt': '\n'.join(EXEMPT), '.gitignore': 'build\n',
                  'build/compile_commands.json': json.dumps(database)})
@@ -60,6 +62,12 @@ def main(root, tree):
     write(tree, {check.split()[1]: text for check, text in FAULTS.items()})
     tap.check('each linter finds a fault in a changed file', differences(tree, ['--changed', 'HEAD'], FAULTS))
     tap.check('only named files are checked', differences(tree, ['tests/new.py'], ['flake8 tests/new.py']))
+
+    write(tree, {'base/user.c': '#include "base/used.h"\nint quotient(int x) { return x / DIVISOR; }\n'})
+    for divisor, expected in (1, []), (1, []), (0, ['clang-tidy base/user.c']), (0, ['clang-tidy base/user.c']):
+        write(tree, {'base/used.h': f'#define DIVISOR {divisor}\n'})
+        tap.check(f'a verdict holds only for the headers that it saw: {divisor}',
+                  differences(tree, ['base/user.c'], expected))
 
     (tree / 'scripts/old').rename(tree / 'scripts/moved')
     tap.check('an exempt file that moved without its entry is noticed', differences(

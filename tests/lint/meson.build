@@ -30,6 +30,6 @@ test('lint_calls', python, suite: 'lint', protocol: 'tap', timeout: 120, env: {'
 linters = [files('../../scripts/lint'), '--build', meson.project_build_root()]
 test('linters', python, suite: 'linters', protocol: 'tap', timeout: 600, priority: 2, depends: [kvd, kvctl],
   args: [linters, '--language', 'python', '--language', 'shell'])
-test('linters_c', python, suite: ['linters', 'slow'], protocol: 'tap', timeout: 900, priority: 2, depends: [kvd, kvctl],
+test('linters_c', python, suite: ['linters', 'slow'], protocol: 'tap', timeout: 1500, priority: 2, depends: [kvd, kvctl],
   args: [linters, '--language', 'c', '--language', 'c++'])
 test('linters_selftest', python, suite: 'linters', protocol: 'tap', timeout: 120, args: ['-B', files('linters.py'), root_path])
