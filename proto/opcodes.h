@@ -87,6 +87,9 @@
 	X(SCRIPT_FIND,    0x0441, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     0) \
 	X(SCRIPT_FLUSH,   0x0442, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     0) \
 	X(KEY_CLAIM,      0x0443, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     0) \
+	X(PUBLISH,        0x0448, CHANNEL,      CHANNEL,     MEMBER,   PEER,    FIRST,     0) \
+	X(LISTEN,         0x0449, CHANNEL,      CHANNEL,     MEMBER,   PEER,    FIRST,     0) \
+	X(TOPICS,         0x044A, CHANNEL,      CHANNEL,     MEMBER,   PEER,    FIRST,     0) \
 	/* 0x05xx: administration. A node sends CLUSTER_CHANGE only to announce its own new address. */ \
 	X(STATUS,         0x0501, NONE,         STATUS,      CLIENT,   MONITOR, SERVER,    0) \
 	X(CLUSTER_INIT,   0x0502, CLUSTER_INIT, RESULT,      CLIENT,   ADMIN,   FIRST,     0) \
@@ -159,6 +162,7 @@
 	X(PROGRESS,     progress,     msg_progress,      progress,        PROTOBUF, NONE) \
 	X(USAGE,        usage,        msg_usage,         bucket_usage,    WIRE,     MESSAGE) \
 	X(FEED,         feed,         msg_feed,          feed,            WIRE,     NONE) \
+	X(CHANNEL,      channel,      msg_channel,       channel,         WIRE,     NONE) \
 	X(TRACE_QUERY,  trace_query,  msg_trace_query,   trace_query,     WIRE,     NONE) \
 	X(TRACES,       traces,       msg_traces,        traces,          WIRE,     STATUS)
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/link/peerq.h"
 
+#include "proto/opcode.h"
+
 /* Less is not worth a write to the counter that all shards share: it is usually sent in the same round. */
 enum { UNCOUNTED_MAX = 64 << 10 };
 
@@ -26,6 +28,8 @@ static enum peerq_priority priority_of(const struct msg *m)
 {
 	if (opcode_has(m->opcode, HAS_BULK) || (m->opcode == OP_PUSH && !m->reply && m->replica.hinted))
 		return PEERQ_BULK;
+	if (opcode_body(m->opcode, m->reply) == BODY_CHANNEL)
+		return PEERQ_NORMAL; /* all alike, because they must stay in order */
 	bool replica = opcode_is_replica(m->opcode);
 	if (!replica && !opcode_has(m->opcode, IS_OPERATION) && !opcode_has(m->opcode, HAS_PAGE))
 		return PEERQ_URGENT;

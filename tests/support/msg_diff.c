@@ -231,6 +231,18 @@ static const char *differ_feed(const struct msg_feed *a, const struct msg_feed *
 	return NULL;
 }
 
+static const char *differ_channel(const struct msg_channel *a, const struct msg_channel *b)
+{
+	SAME(kind);
+	SAME_BYTES(name);
+	SAME_BYTES(value);
+	SAME(run);
+	SAME(sequence);
+	SAME(count);
+	SAME(truncated);
+	return NULL;
+}
+
 static const char *differ_auth(const struct msg_auth *a, const struct msg_auth *b)
 {
 	SAME_BYTES(user);
@@ -528,6 +540,8 @@ const char *msg_difference(const struct msg *a, const struct msg *b)
 		return differ_request(&a->request, &b->request);
 	case BODY_AUTH:
 		return differ_auth(&a->auth, &b->auth);
+	case BODY_CHANNEL:
+		return differ_channel(&a->channel, &b->channel);
 	case BODY_FEED:
 		return differ_feed(&a->feed, &b->feed);
 	case BODY_USAGE:

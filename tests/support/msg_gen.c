@@ -77,6 +77,17 @@ static void gen_feed(struct rng *rng, struct arena *arena, struct msg_feed *f)
 	f->notes = bytes(rng, arena, 0, FEED_NOTES_SIZE_MAX);
 }
 
+static void gen_channel(struct rng *rng, struct arena *arena, struct msg_channel *c)
+{
+	c->kind = (uint32_t)rng_below(rng, TOPIC_KINDS);
+	c->name = bytes(rng, arena, 0, KEY_SIZE_MAX);
+	c->value = bytes(rng, arena, 0, 2000);
+	c->run = number(rng, 64);
+	c->sequence = number(rng, 64);
+	c->count = number(rng, 64);
+	c->truncated = coin(rng);
+}
+
 static void gen_auth(struct rng *rng, struct arena *arena, struct msg_auth *a)
 {
 	a->user = bytes(rng, arena, 0, NAME_SIZE_MAX);
@@ -561,6 +572,9 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 	case BODY_AUTH:
 		gen_auth(rng, arena, &ret->auth);
 		return;
+	case BODY_CHANNEL:
+		gen_channel(rng, arena, &ret->channel);
+		break;
 	case BODY_FEED:
 		gen_feed(rng, arena, &ret->feed);
 		return;

@@ -25,6 +25,8 @@ static const ProtobufCMessageDescriptor *schema_of(struct msg_kind kind)
 		return &kv__auth__descriptor;
 	case BODY_TRACE_QUERY:
 		return &kv__trace_query__descriptor;
+	case BODY_CHANNEL:
+		return &kv__channel__descriptor;
 	case BODY_TRACES:
 		return &kv__traces__descriptor;
 	case BODY_REPLICA:

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The messages between nodes that carry the channels of the Redis port. server/resp/channel_hub.h has the protocol. The
+ * server takes them before any core. Included by proto/msg.h.
+ */
+#ifndef KV_PROTO_MSG_CHANNEL_H
+#define KV_PROTO_MSG_CHANNEL_H
+
+#include "proto/msg_types.h"
+
+/** The feature level of a node that knows these messages. */
+enum { FEATURE_CHANNELS = 4 };
+
+/** The three name spaces of subscriptions. Numbers never change. */
+enum topic_kind { TOPIC_CHANNEL = 0, TOPIC_PATTERN = 1, TOPIC_SHARD_CHANNEL = 2, TOPIC_KINDS };
+
+/** OP_PUBLISH, OP_LISTEN, OP_TOPICS and their replies. */
+struct msg_channel {
+	uint32_t kind;      /* PUBLISH, TOPICS: enum topic_kind */
+	struct slice name;  /* PUBLISH: the channel. TOPICS without a value: a pattern for the names */
+	struct slice value; /* PUBLISH: the message. TOPICS and its reply: rows of names and counts */
+	uint64_t run;       /* PUBLISH, reply to LISTEN: identifies the sending process */
+	uint64_t sequence;  /* the same: how many messages that process has published */
+	uint64_t count;     /* reply to PUBLISH: the subscriptions that get the message */
+	bool truncated;     /* reply to TOPICS: not all rows fit */
+};
+
+#endif
