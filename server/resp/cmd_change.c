@@ -57,6 +57,8 @@ void cmd_setrange(struct resp_call *call)
 		resp_call_fail(call, "ERR offset is out of range");
 	} else if (call->argv[3].size == 0) {
 		cmd_strlen(call);
+	} else if (offset >= INT64_C(512) << 20) { /* Redis refuses it too */
+		resp_call_fail(call, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
 	} else if (offset >= VALUE_SIZE_MAX) {
 		resp_call_fail(call, RESP_SIZE_ERROR);
 	} else {

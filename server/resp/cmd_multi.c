@@ -125,8 +125,8 @@ static void watch_key(struct resp_call *call, struct slice key)
 		return;
 	size_t keys_size = m->watched_size - m->watched.count * sizeof(struct watched_key) + key.size;
 	if (m->watched.count == TXN_KEYS_MAX || keys_size > TXN_KEYS_SIZE_MAX) {
-		resp_call_fail(call, "ERR a transaction may use at most %u keys, of %u MiB together", TXN_KEYS_MAX,
-			       TXN_KEYS_SIZE_MAX >> 20);
+		resp_call_fail(call, RESP_TOO_LARGE " a transaction may use at most %u keys, of %u MiB together",
+			       TXN_KEYS_MAX, TXN_KEYS_SIZE_MAX >> 20);
 		m->spoiled = true;
 		return;
 	}
@@ -149,7 +149,7 @@ void cmd_watch(struct resp_call *call)
 		resp_call_fail(call, "ERR WATCH inside MULTI is not allowed");
 		return;
 	}
-	if (!resp_txn_check_bucket(call, "ERR") || !resp_call_take_keys(call, OP_GET, &plan))
+	if (!resp_txn_check_bucket(call, RESP_UNSUPPORTED) || !resp_call_take_keys(call, OP_GET, &plan))
 		return;
 	for (uint32_t i = 0; i < call->task_count && !call->failed; i++)
 		watch_key(call, call->tasks[i].key);
@@ -192,13 +192,14 @@ void resp_multi_queue(struct resp_call *call)
 {
 	struct resp_multi *m = multi_of(call->session);
 	if (!has_keys(call) && !(call->command->flags & RESP_QUEUES))
-		resp_call_fail(call, "ERR kvd cannot run '%s' in a transaction; send it outside MULTI",
+		resp_call_fail(call,
+			       RESP_UNSUPPORTED " kvd cannot run '%s' in a transaction; send it outside MULTI",
 			       call->command->name);
 	else if (m->queue_count == TXN_STEPS_MAX)
-		resp_call_fail(call, "ERR a transaction may have at most %u commands", TXN_STEPS_MAX);
+		resp_call_fail(call, RESP_TOO_LARGE " a transaction may have at most %u commands", TXN_STEPS_MAX);
 	else if (m->queue_size + call->size > RESP_MULTI_SIZE_MAX)
-		resp_call_fail(call, "ERR a transaction may have at most %u keys and %u MiB", TXN_KEYS_MAX,
-			       TXN_SIZE_MAX >> 20);
+		resp_call_fail(call, RESP_TOO_LARGE " a transaction may have at most %u keys and %u MiB",
+			       TXN_KEYS_MAX, TXN_SIZE_MAX >> 20);
 	else if (!m->spoiled && !resp_call_copy(call, &m->queue))
 		resp_call_fail(call, RESP_MEMORY_ERROR);
 	if (call->failed)
@@ -291,7 +292,7 @@ void cmd_exec(struct resp_call *call)
 	bool watch_failed = s->watch_failed;
 	resp_multi_end(s);
 	if (m->spoiled) {
-		resp_call_fail(call, "EXECABORT Transaction discarded because of previous errors.");
+		resp_call_fail(call, RESP_SPOILED);
 		return;
 	}
 	if (!add_conditions(call, m)) {

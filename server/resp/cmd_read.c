@@ -28,7 +28,7 @@ static void keep_value(struct resp_task *task, const struct msg_result *result)
 	size_t size = result->type == VALUE_STRING ? result->value.size : 0;
 	call->numbers[0] += (int64_t)size;
 	if (call->numbers[0] > RESP_LIST_SIZE_MAX)
-		resp_call_fail(call, "ERR the values exceed %u MiB; get fewer keys at a time",
+		resp_call_fail(call, RESP_TOO_LARGE " the values exceed %u MiB; get fewer keys at a time",
 			       RESP_LIST_SIZE_MAX >> 20);
 	else if (resp_call_charge(call, size))
 		append_value(&task->part, call->session->resp3, result);

@@ -34,7 +34,7 @@ static void rename_key(struct resp_call *call, bool if_absent)
 {
 	static const struct resp_plan plan = {.finish = reply_renamed};
 	struct slice from = call->argv[1], to = call->argv[2];
-	if (!resp_txn_check_bucket(call, "ERR") || !resp_call_take_keys(call, OP_UPDATE, &plan))
+	if (!resp_txn_check_bucket(call, RESP_UNSUPPORTED) || !resp_call_take_keys(call, OP_UPDATE, &plan))
 		return;
 	resp_txn_add(call, from, is_present);
 	if (if_absent)
@@ -64,7 +64,7 @@ void cmd_msetnx(struct resp_call *call)
 		cmd_setnx(call);
 		return;
 	}
-	if (!resp_txn_check_bucket(call, "ERR") || !resp_call_take_keys(call, OP_PUT, &plan))
+	if (!resp_txn_check_bucket(call, RESP_UNSUPPORTED) || !resp_call_take_keys(call, OP_PUT, &plan))
 		return;
 	for (uint32_t i = 0; i < call->task_count; i++) {
 		struct txn_step check = is_absent;

@@ -96,7 +96,8 @@ static void take_page(struct resp_task *task, const struct msg_result *page)
 		examine(scan, task->call->glob, &page->items[i]);
 	}
 	if (scan->keys.size > RESP_LIST_SIZE_MAX) {
-		resp_call_fail(task->call, "ERR the keys of one hash tag exceed %u MiB; use MATCH, or kvctl scan",
+		resp_call_fail(task->call,
+			       RESP_TOO_LARGE " the keys of one hash tag exceed %u MiB; use MATCH, or kvctl scan",
 			       RESP_LIST_SIZE_MAX >> 20);
 		return;
 	}

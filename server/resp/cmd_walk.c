@@ -96,8 +96,8 @@ static void visit(struct resp_call *call, struct walk *walk, struct walker *w, c
 			return;
 		resp_reply_bulk(&walk->keys, item->key);
 		if (++walk->count > RESP_KEYS_MAX || walk->keys.size > RESP_LIST_SIZE_MAX)
-			resp_call_fail(call, "ERR more than %u keys or %u MiB match; use SCAN", RESP_KEYS_MAX,
-				       RESP_LIST_SIZE_MAX >> 20);
+			resp_call_fail(call, RESP_TOO_LARGE " more than %u keys or %u MiB match; use SCAN",
+				       RESP_KEYS_MAX, RESP_LIST_SIZE_MAX >> 20);
 		return;
 	}
 }

@@ -133,13 +133,17 @@ void resp_call_fail(struct resp_call *call, const char *format, ...)
 	resp_reply_error(&call->reply, "%s", text);
 }
 
-static const char *error_code(enum kv_status status)
+static const char *error_code(const struct resp_call *call, enum kv_status status)
 {
 	if (status == KV_DENIED)
 		return "NOPERM";
 	if (status == KV_NO_SPACE)
 		return "OOM";
-	return status_class(status) == STATUS_RETRY || status == KV_DEADLINE ? "TRYAGAIN" : "ERR";
+	if (status_class(status) == STATUS_RETRY || status == KV_DEADLINE)
+		return "TRYAGAIN";
+	if (!(call->command->flags & RESP_WRITE) && call->opcode != OP_TXN)
+		return "ERR";
+	return status == KV_TOO_LARGE ? RESP_TOO_LARGE : RESP_REFUSED;
 }
 
 void resp_call_fail_result(struct resp_call *call, const struct msg_result *result, bool in_doubt)
@@ -148,7 +152,7 @@ void resp_call_fail_result(struct resp_call *call, const struct msg_result *resu
 	bool partial = (call->command->flags & RESP_WRITE) && (call->task_count > 1 || call->work) &&
 		       call->txn.steps.size == 0;
 	if (in_doubt || partial)
-		resp_call_fail(call, "%s %s: %.*s", in_doubt ? "INDOUBT" : error_code(result->status),
+		resp_call_fail(call, "%s %s: %.*s", in_doubt ? "INDOUBT" : error_code(call, result->status),
 			       partial ? "some of the keys may have been changed" : status_text(KV_IN_DOUBT),
 			       (int)why.size, (const char *)why.data);
 	else if (result->status == KV_WRONG_TYPE)
@@ -156,7 +160,8 @@ void resp_call_fail_result(struct resp_call *call, const struct msg_result *resu
 	else if (result->update.refusal == REFUSAL_TOO_LARGE)
 		resp_call_fail(call, RESP_SIZE_ERROR);
 	else
-		resp_call_fail(call, "%s %.*s", error_code(result->status), (int)why.size, (const char *)why.data);
+		resp_call_fail(call, "%s %.*s", error_code(call, result->status), (int)why.size,
+			       (const char *)why.data);
 }
 
 bool resp_call_is_string(struct resp_call *call, const struct msg_result *result)
@@ -268,11 +273,20 @@ static void guard_later_commands(const struct resp_call *call)
 		s->watch_failed = true;
 }
 
+/* A client that got an error for a queued command has been warned, as it would be by Redis. */
+static bool is_unexpected_abort(const struct resp_call *call)
+{
+	return call->failed && call->command && call->command->run == cmd_exec && call->plan &&
+	       !slice_equal(buf_slice(&call->reply), slice_str("-" RESP_SPOILED "\r\n"));
+}
+
 static void complete(struct resp_call *call)
 {
 	call->state = CALL_DONE;
 	if (call->failed)
 		guard_later_commands(call);
+	if (is_unexpected_abort(call))
+		resp_session_close_if_silent(call->session);
 	if (call->audit) /* one that failed after it had begun may have done a part */
 		audit_end(TAKE_PTR(call->audit),
 			  !call->failed ? KV_OK
@@ -297,11 +311,12 @@ static bool check_task(struct resp_call *call, const struct resp_task *task)
 {
 	uint32_t value_size_max = call->session->conn->set->config.value_size_max;
 	if (task->key.size == 0 || task->key.size > KEY_SIZE_MAX)
-		resp_call_fail(call, "ERR a key must have 1 to %u bytes, but this one has %zu", KEY_SIZE_MAX,
+		resp_call_fail(call, "%s a key must have 1 to %u bytes, but this one has %zu",
+			       error_code(call, task->key.size == 0 ? KV_INVALID : KV_TOO_LARGE), KEY_SIZE_MAX,
 			       task->key.size);
 	else if (call->opcode == OP_PUT && task->value.size > value_size_max)
-		resp_call_fail(call, "ERR the value has %zu bytes, but limits.value_size is %u", task->value.size,
-			       value_size_max);
+		resp_call_fail(call, RESP_TOO_LARGE " the value has %zu bytes, but limits.value_size is %u",
+			       task->value.size, value_size_max);
 	else if (call->task_count > 1 && !call->queued) /* EXEC is checked as a whole */
 		return resp_access_check_ahead(call, call->opcode, task->key);
 	return !call->failed;

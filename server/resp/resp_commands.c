@@ -8,35 +8,37 @@ const size_t resp_command_count = ARRAY_SIZE(resp_commands);
 /** Commands of Redis that kvd lacks, separated by spaces, and the reason. */
 static const struct {
 	const char *names, *why;
+	bool is_probe; /* clients send it to learn about the server, and go on after ERR */
 } unsupported[] = {
 	{"hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hrandfield hscan hset hsetnx hstrlen hvals",
-	 "it stores strings, not hashes"},
+	 "it stores strings, not hashes", false},
 	{"blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush lpushx lrange lrem lset "
 	 "ltrim rpop rpoplpush rpush rpushx sort sort_ro",
-	 "it stores strings, not lists"},
+	 "it stores strings, not lists", false},
 	{"sadd scard sdiff sdiffstore sinter sintercard sinterstore sismember smembers smismember smove spop "
 	 "srandmember srem sscan sunion sunionstore",
-	 "it stores strings, not sets"},
+	 "it stores strings, not sets", false},
 	{"bzmpop bzpopmax bzpopmin zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount "
 	 "zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem "
 	 "zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan "
 	 "zscore zunion zunionstore geoadd geodist geohash geopos georadius georadius_ro georadiusbymember "
 	 "georadiusbymember_ro geosearch geosearchstore",
-	 "it stores strings, not sorted sets"},
+	 "it stores strings, not sorted sets", false},
 	{"xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim",
-	 "it stores strings, not streams"},
+	 "it stores strings, not streams", false},
 	{"bitcount bitfield bitfield_ro bitop bitpos getbit setbit pfadd pfcount pfdebug pfmerge pfselftest",
-	 "it has no bitmap or HyperLogLog operations"},
+	 "it has no bitmap or HyperLogLog operations", false},
 	{"eval eval_ro evalsha evalsha_ro fcall fcall_ro function script module",
-	 "it runs no scripts or modules; for locks, use SET with NX or IFEQ, and DELIFEQ"},
-	{"copy move swapdb lcs", "use GET, SET and DEL, with WATCH and MULTI if they must be atomic"},
-	{"publish pubsub spublish ssubscribe sunsubscribe", "its only channels are keyspace notifications"},
+	 "it runs no scripts or modules; for locks, use SET with NX or IFEQ, and DELIFEQ", false},
+	{"copy move swapdb lcs", "use GET, SET and DEL, with WATCH and MULTI if they must be atomic", false},
+	{"publish pubsub spublish ssubscribe sunsubscribe", "its only channels are keyspace notifications", false},
 	{"asking cluster failover psync readonly readwrite replconf replicaof role sentinel slaveof sync",
-	 "any node serves any key, so connect as to a standalone server"},
-	{"acl bgrewriteaof bgsave debug dump lastsave latency memory migrate monitor object restore save shutdown slowlog",
-	 "use kvctl for administration"},
-	{"randomkey", "use SCAN"},
-	{"substr", "use GETRANGE"},
+	 "any node serves any key, so connect as to a standalone server", true},
+	{"acl bgrewriteaof bgsave debug lastsave latency memory monitor object save shutdown slowlog",
+	 "use kvctl for administration", true},
+	{"dump migrate restore", "use kvctl export and kvctl load", false},
+	{"randomkey", "use SCAN", false},
+	{"substr", "use GETRANGE", false},
 };
 
 const struct resp_command *resp_command_find(struct slice name)
@@ -66,15 +68,16 @@ static bool is_listed(const char *names, struct slice name)
 	return false;
 }
 
-/* The error begins as that of Redis in either case, because clients look for it before they fall back. */
+/* Clients look for the words "unknown command" before they fall back. */
 void resp_command_refuse(struct resp_call *call)
 {
 	enum { QUOTED_MAX = 128 };
 	struct slice name = call->argv[0];
 	for (size_t i = 0; i < ARRAY_SIZE(unsupported); i++) {
 		if (is_listed(unsupported[i].names, name)) {
-			resp_call_fail(call, "ERR unknown command '%.*s': kvd does not support it; %s",
-				       RESP_QUOTE(name), unsupported[i].why);
+			resp_call_fail(call, "%s unknown command '%.*s': kvd does not support it; %s",
+				       unsupported[i].is_probe ? "ERR" : RESP_UNSUPPORTED, RESP_QUOTE(name),
+				       unsupported[i].why);
 			return;
 		}
 	}

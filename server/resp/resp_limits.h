@@ -23,6 +23,7 @@
 #define RESP_REPLY_GUESS_FIRST  (256u << 10) /* the size expected of a reply before any was seen */
 #define RESP_MULTI_SIZE_MAX     (48u << 20)  /* memory of the commands after MULTI, besides RESP_QUEUE_SIZE_MAX */
 #define RESP_SESSION_KEYS       256u         /* keys whose version is remembered at level session */
+#define RESP_SILENCE_US         (3 * USEC_PER_SEC) /* after an EXEC that failed, until the connection is closed */
 
 /* One request to the core. */
 #define RESP_DEADLINE_US                                                                                           \

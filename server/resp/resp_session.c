@@ -5,6 +5,21 @@
 #include "replication/replica/ahead.h"
 #include "server/resp/resp_access.h"
 
+static void on_silence(void *data)
+{
+	struct resp_session *s = data;
+	if (!s->silent || s->notify.active > 0)
+		return;
+	s->closing = true;
+	resp_session_settle(s);
+}
+
+void resp_session_close_if_silent(struct resp_session *s)
+{
+	loop_timer_set(&s->silence, clock_mono_us() + RESP_SILENCE_US);
+	s->silent = true;
+}
+
 struct resp_session *resp_session_new(struct resp_port *port, struct shard *shard, struct conn *c)
 {
 	struct resp_session *s = xcalloc(1, sizeof *s);
@@ -15,6 +30,7 @@ struct resp_session *resp_session_new(struct resp_port *port, struct shard *shar
 	ilist_init(&s->calls);
 	resp_tasks_init(s);
 	resp_notify_init(s);
+	loop_timer_init(&s->silence, &shard->loop, on_silence, s);
 	return s;
 }
 
@@ -32,6 +48,7 @@ void resp_session_free(struct resp_session *s)
 	KV_ASSERT(s->size == 0);
 	resp_tasks_release(s);
 	resp_notify_release(s);
+	loop_timer_release(&s->silence);
 	resp_level_release(&s->level);
 	buf_release(&s->name);
 	free(s);
@@ -115,6 +132,7 @@ static size_t take_command(struct resp_session *s, struct slice input)
 {
 	if (!s->caller.access)
 		resp_session_reset(s);
+	s->silent = false;
 	enum resp_verdict verdict = resp_parse(&s->parser, input, resp_access_is_guest(s));
 	if (verdict == RESP_MALFORMED)
 		end_with_error(s, "ERR Protocol error: ", s->parser.why);

@@ -45,10 +45,12 @@ struct resp_session {
 	struct ilist calls;
 	struct resp_call *barrier; /* the last of `calls`, or NULL */
 	struct resp_tasks tasks;
-	size_t size;        /* bytes that the calls hold; counted in limits.memory */
-	struct buf *output; /* the connection's, while a reply is written straight into it */
-	bool taking;        /* inside resp_session_take */
-	bool closing;       /* no more commands are read; the connection closes after the last reply */
+	struct loop_timer silence; /* see resp_session_close_if_silent */
+	size_t size;               /* bytes that the calls hold; counted in limits.memory */
+	struct buf *output;        /* the connection's, while a reply is written straight into it */
+	bool silent;               /* nothing has arrived since that timer was set */
+	bool taking;               /* inside resp_session_take */
+	bool closing;              /* no more commands are read; the connection closes after the last reply */
 };
 
 /* The functions of struct conn_stream. */
@@ -62,6 +64,12 @@ void resp_session_reset(struct resp_session *s);
 
 /** Sends the replies that are due, and arranges for queued work to be done. Call it after a task has ended. */
 void resp_session_settle(struct resp_session *s);
+
+/**
+ * Closes the connection unless another command arrives within RESP_SILENCE_US. phpredis 5 ignores an error in reply to
+ * EXEC and waits for the replies to the queued commands; only the end of the connection makes it raise an exception.
+ */
+void resp_session_close_if_silent(struct resp_session *s);
 
 static inline bool resp_session_is_open(const struct resp_session *s) { return s->conn->state == CONN_OPEN; }
 

@@ -28,7 +28,7 @@ void resp_txn_start(struct resp_call *call, resp_take_fn *take)
 		return;
 	const char *why = flaw_of(call);
 	if (why)
-		resp_call_fail(call, "%s %s", call->opcode == OP_TXN ? RESP_DISCARDED : "ERR", why);
+		resp_call_fail(call, "%s %s", call->opcode == OP_TXN ? RESP_DISCARDED : RESP_TOO_LARGE, why);
 	else if (resp_call_charge(call, call->txn.steps.size))
 		resp_tasks_start_together(call);
 }

@@ -35,7 +35,7 @@ static const char *refusal_text(enum update_refusal refusal)
 	case REFUSAL_NOT_FINITE:
 		return "ERR increment would produce NaN or Infinity";
 	default:
-		return "ERR the command was not applied; the reason was lost in a failover";
+		return RESP_REFUSED " the command was not applied; the reason was lost in a failover";
 	}
 }
 

@@ -106,11 +106,24 @@ def the_policy_of_a_bucket_applies_to_open_connections(c):
 
 def what_is_not_supported_is_refused_and_changes_nothing(c):
     with connect(c) as r:
-        contains(r('LPUSH', 'no', 1), 'not lists')
-        replies = r.pipeline([['MULTI'], ['LPUSH', 'no', 1], ['EXEC'], ['MSET', 'no', 1, '', 2],
+        contains(r('BLPOP', 'no', 1), "-UNSUPPORTED unknown command 'BLPOP'")
+        contains(r('CLUSTER', 'INFO'), "-ERR unknown command 'CLUSTER'")
+        replies = r.pipeline([['MULTI'], ['XADD', 'no', '*', 'a', 1], ['EXEC'], ['MSET', 'no', 1, '', 2],
                               ['SET', 'no', b'x' * (2**20 + 1)], ['GET', 'no']])
         codes = [reply.split()[0] for reply in replies]
-        equal(codes, ['+OK', '-ERR', '-EXECABORT', '-ERR', '-ERR', '$-1'])
+        equal(codes, ['+OK', '-UNSUPPORTED', '-EXECABORT', '-REFUSED', '-TOOLARGE', '$-1'])
+        codes = [r(*words).split()[0] for words in (['GET', 'k' * 5000], ['SET', 'k' * 5000, 1],
+                                                    ['SETRANGE', 'no', 2**24 - 1, 'xx'])]
+        equal(codes, ['-ERR', '-TOOLARGE', '-TOOLARGE'])
+
+
+def a_client_that_waits_after_a_failed_exec_is_disconnected(c):
+    with connect(c) as waits, connect(c) as goes_on, connect(c) as warned:
+        transaction = [['SELECT', 23], ['MULTI'], ['SET', 'k', 1], ['EXEC']]  # a bucket without transactions
+        contains(warned.pipeline([['MULTI'], ['SET', 'k'], ['EXEC']])[-1], '-EXECABORT')
+        equal(goes_on.pipeline([*transaction, ['PING']])[-1], '+PONG')
+        contains(waits.pipeline(transaction)[-1], '-EXECABORT')
+        equal([waits.read(), goes_on('PING'), warned('PING')], [None, '+PONG', '+PONG'])
 
 
 def config_get_limits_the_size_of_all_its_patterns(c):
@@ -253,7 +266,7 @@ TESTS = [the_first_commands_create_the_bucket_of_database_0,
          replies_beyond_the_output_limit_arrive_if_they_are_read, the_documented_commands_are_those_of_the_port,
          flushall_empties_only_database_0_and_the_selected_one, database_0_does_not_take_a_number_that_holds_keys,
          a_node_that_missed_writes_lists_and_flushes_them,
-         a_subscriber_sees_the_writes_of_a_transaction,
+         a_subscriber_sees_the_writes_of_a_transaction, a_client_that_waits_after_a_failed_exec_is_disconnected,
          increments_count_once_while_a_node_dies, the_port_uses_the_certificates_of_the_node,
          dev_up_turns_the_port_on_without_a_key_that_older_releases_refuse]
 
