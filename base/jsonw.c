@@ -87,7 +87,7 @@ void jsonw_text(struct jsonw *w, const char *name, struct slice text)
 	put_text(w->out, text);
 }
 
-static bool is_utf8(struct slice text)
+bool jsonw_is_text(struct slice text)
 {
 	for (size_t size; text.size > 0; text = slice_of(text.data + size, text.size - size)) {
 		size = utf8_size(text);
@@ -99,13 +99,18 @@ static bool is_utf8(struct slice text)
 
 void jsonw_bytes(struct jsonw *w, const char *name, struct slice bytes)
 {
-	if (is_utf8(bytes)) {
+	if (jsonw_is_text(bytes)) {
 		jsonw_text(w, name, bytes);
 		return;
 	}
 	CLEANUP(buf_release) struct buf full = BUF_INIT;
 	buf_printf(&full, "%s_b64", name);
-	begin(w, buf_cstr(&full));
+	jsonw_base64(w, buf_cstr(&full), bytes);
+}
+
+void jsonw_base64(struct jsonw *w, const char *name, struct slice bytes)
+{
+	begin(w, name);
 	buf_append_str(w->out, "\"");
 	base64_encode(w->out, bytes);
 	buf_append_str(w->out, "\"");
@@ -123,6 +128,20 @@ void jsonw_i64(struct jsonw *w, const char *name, int64_t value)
 {
 	begin(w, name);
 	buf_printf(w->out, "%lld", (long long)value);
+}
+
+void jsonw_double(struct jsonw *w, const char *name, double value)
+{
+	enum { DIGITS_MIN = 15, DIGITS_MAX = 17 };
+	char text[sizeof "-1.2345678901234567e-308"];
+	KV_ASSERT(__builtin_isfinite(value));
+	for (int digits = DIGITS_MIN; digits <= DIGITS_MAX; digits++) {
+		snprintf(text, sizeof text, "%.*g", digits, value);
+		if (!__builtin_islessgreater(strtod(text, NULL), value))
+			break;
+	}
+	begin(w, name);
+	buf_append_str(w->out, text);
 }
 
 void jsonw_bool(struct jsonw *w, const char *name, bool value)

@@ -25,6 +25,13 @@ void jsonw_array_end(struct jsonw *w);
 void jsonw_text(struct jsonw *w, const char *name, struct slice text);
 /** As jsonw_text, but bytes that are not UTF-8 stand as base64 under NAME_b64. */
 void jsonw_bytes(struct jsonw *w, const char *name, struct slice bytes);
+void jsonw_base64(struct jsonw *w, const char *name, struct slice bytes);
+
+/** True if jsonw_text would keep all of BYTES. */
+bool jsonw_is_text(struct slice bytes);
+
+/** VALUE is finite. It gets the fewest digits, from 15 on, that read back as the same number. */
+void jsonw_double(struct jsonw *w, const char *name, double value);
 
 void jsonw_str(struct jsonw *w, const char *name, const char *text);
 void jsonw_u64(struct jsonw *w, const char *name, uint64_t value);

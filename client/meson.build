@@ -13,14 +13,14 @@ client_sources += recipes_sources
 
 # Static, for kvctl and the tests, which look inside.
 client_lib = static_library('kvclient_static', client_sources,
-  include_directories: [root_inc, client_inc], dependencies: [net_dep, proto_dep, event_dep, threads_dep], pic: true)
+  include_directories: [root_inc, client_inc], dependencies: [collection_dep, net_dep, proto_dep, event_dep, threads_dep], pic: true)
 client_dep = declare_dependency(link_with: client_lib, include_directories: client_inc,
-  dependencies: [net_dep, proto_dep, event_dep, threads_dep])
+  dependencies: [collection_dep, net_dep, proto_dep, event_dep, threads_dep])
 
 # Shared, for everyone else: exports kv_* and nothing more.
 client_map = meson.current_source_dir() / 'libkvclient.map'
 client_shared = shared_library('kvclient', link_whole: client_lib, soversion: '1', version: '1.0.0',
-  dependencies: [net_dep, proto_dep, event_dep, threads_dep],
+  dependencies: [collection_dep, net_dep, proto_dep, event_dep, threads_dep],
   link_args: ['-Wl,--version-script=' + client_map, '-Wl,-z,nodelete'],
   link_depends: 'libkvclient.map', install: true)
 client_shared_dep = declare_dependency(link_with: client_shared, include_directories: client_inc)

@@ -3,6 +3,7 @@
 collection_sources = files(
   'builder.c',
   'encoding.c',
+  'json.c',
 )
 collection_lib = static_library('collection', collection_sources, include_directories: root_inc, dependencies: base_dep, pic: true)
 collection_dep = declare_dependency(link_with: collection_lib, dependencies: base_dep)

@@ -12,7 +12,7 @@ struct setting {
 	const char *key, *value;
 };
 
-enum { SETTINGS = 12 };
+enum { SETTINGS = 13 };
 
 /** False after an error, which it has told. */
 static bool collect(const struct ctl *ctl, const char *endpoints, struct setting ret[SETTINGS])
@@ -36,6 +36,7 @@ static bool collect(const struct ctl *ctl, const char *endpoints, struct setting
 		{"password_file", password.file},
 		{"password", password.text},
 		{"insecure", args->insecure ? "true" : "false"},
+		{"types", "true"},
 		{"wait_throttled", loads ? "true" : "false"},
 	};
 	memcpy(ret, settings, sizeof settings);

@@ -81,6 +81,30 @@ static void append_base64(const json_t *row, const char *field, enum output_form
 	}
 }
 
+/** Digits of the reals in VALUE. Scores, which come second in a pair, need all of theirs; the rest are measurements. */
+static size_t precision_of(json_t *value)
+{
+	enum { MEASURED = 9, EXACT = 17 };
+	bool exact = json_array_size(value) == 2 && json_is_real(json_array_get(value, 1)) &&
+		     !json_is_number(json_array_get(value, 0));
+	for (size_t i = 0; !exact && i < json_array_size(value); i++)
+		exact = precision_of(json_array_get(value, i)) == EXACT;
+	for (void *at = json_object_iter(value); at && !exact; at = json_object_iter_next(value, at))
+		exact = precision_of(json_object_iter_value(at)) == EXACT;
+	return exact ? EXACT : MEASURED;
+}
+
+/** A collection with its type, as collection_text_describe has it. */
+static void append_collection(const json_t *row, const json_t *value, struct buf *out)
+{
+	const json_t *type = json_object_get(row, "value_type");
+	CLEANUP(json_release)
+	json_t *both = json_pack("{sO?sO}", "type", type ? type : json_object_get(row, "type"), "value", value);
+	CLEANUP(free_ptr) char *text = json_dumps(both, JSON_COMPACT);
+	KV_ASSERT(text != NULL);
+	buf_append_str(out, text);
+}
+
 /** The text of one cell. */
 static void append_cell(const json_t *row, const char *field, enum output_format format, struct buf *out)
 {
@@ -93,13 +117,15 @@ static void append_cell(const json_t *row, const char *field, enum output_format
 		buf_printf(out, "%.1f", json_real_value(value));
 	else if (json_is_boolean(value))
 		buf_append_str(out, json_is_true(value) ? "yes" : "no");
+	else if ((json_is_array(value) || json_is_object(value)) && strcmp(field, "value") == 0)
+		append_collection(row, value, out);
 	else
 		append_base64(row, field, format, out);
 }
 
-static void print_json(const json_t *value, size_t flags)
+static void print_json(json_t *value, size_t flags)
 {
-	json_dumpf(value, stdout, flags | JSON_REAL_PRECISION(9));
+	json_dumpf(value, stdout, flags | JSON_REAL_PRECISION(precision_of(value)));
 	putc('\n', stdout);
 	note_failure();
 }

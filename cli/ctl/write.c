@@ -102,7 +102,7 @@ static void set_present(json_t *row, const struct kv_item *item)
 		return;
 	json_set_version(row, "present_version", item->version);
 	if (item->value.data)
-		json_set_bytes(row, "present_value", ctl_bytes(item->value));
+		json_set_value(row, "present_value", "present_type", kv_item_type(item), ctl_bytes(item->value));
 }
 
 json_t *write_row(struct ctl *ctl, struct slice key, const char *number, const struct kv_error *err,

@@ -8,6 +8,7 @@
 #include "cli/ctl/trace.h"
 #include "cli/ctl/write.h"
 #include "cli/data/commands.h"
+#include "cli/text/collection_text.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
@@ -19,7 +20,7 @@ static json_t *item_row(struct ctl *ctl, struct slice key, bool found, const str
 	json_set_bytes(row, "key", key);
 	json_set_bool(row, "found", found);
 	if (found) {
-		json_set_bytes(row, "value", ctl_bytes(item->value));
+		json_set_value(row, "value", "type", kv_item_type(item), ctl_bytes(item->value));
 		json_set_version(row, "version", item->version);
 		if (item->expires_ms)
 			json_set_number(row, "expires_ms", item->expires_ms);
@@ -54,6 +55,17 @@ static enum kv_status get_newer(struct ctl *ctl, const struct kv_options *option
 	return KV_CLOSED;
 }
 
+static void print_value(const struct kv_item *item)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	bool is_string = kv_item_type(item) == KV_TYPE_STRING;
+	if (!is_string)
+		collection_text_describe((enum value_type)kv_item_type(item), ctl_bytes(item->value), &text);
+	output_bytes(is_string ? ctl_bytes(item->value) : buf_slice(&text));
+	if (output_is_terminal() || !is_string)
+		putchar('\n');
+}
+
 int cmd_get(struct ctl *ctl)
 {
 	static const struct output_column columns[] = {{"KEY", "key", 0},
@@ -77,9 +89,7 @@ int cmd_get(struct ctl *ctl)
 		return INTERRUPT_EXIT_CODE;
 	bool document = ctl->args.output == OUTPUT_JSON || ctl->args.output == OUTPUT_JSONL;
 	if (status == KV_OK && ctl->args.output == OUTPUT_RAW) {
-		output_bytes(ctl_bytes(item.value));
-		if (output_is_terminal())
-			putchar('\n');
+		print_value(&item);
 	} else if (status == KV_OK || (status == KV_NOT_FOUND && document)) {
 		output_one(ctl->args.output, columns, ARRAY_SIZE(columns),
 			   item_row(ctl, slice_str(key), status == KV_OK, &item));

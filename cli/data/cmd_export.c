@@ -75,6 +75,7 @@ static void set_row(struct export_run *x, const struct kv_entry *entry)
 	buf_append_slice(&row->key, ctl_bytes(entry->key));
 	buf_append_slice(&row->value, ctl_bytes(entry->value));
 	row->tombstone = false;
+	row->type = (enum value_type)kv_scan_type(x->scan);
 	row->no_expiry = needs_no_expiry(x, entry);
 	row->ttl_ms = entry->expires_ms ? ttl_left_ms(x, entry->expires_ms) : 0;
 }
@@ -91,7 +92,7 @@ static void write_raw(struct export_run *x, const struct kv_entry *entry, uint32
 	if (entry->tombstone)
 		json_set_bool(row, "tombstone", true);
 	else
-		json_set_bytes(row, "value", ctl_bytes(entry->value));
+		json_set_value(row, "value", "type", kv_scan_type(x->scan), ctl_bytes(entry->value));
 	kv_version_format(entry->version, text);
 	json_set_text(row, "version", text);
 	kv_version_format(entry->copy, text);

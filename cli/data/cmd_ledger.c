@@ -40,12 +40,12 @@ static bool is_kept(const struct kv_ledger_entry *entry)
 	return entry->value.size > 0 || entry->value_hash == 0 || entry->value_hash == kv_hash(entry->value);
 }
 
-static json_t *entry_row(const struct kv_ledger_entry *entry)
+static json_t *entry_row(const struct kv_ledger_entry *entry, enum kv_type type)
 {
 	json_t *row = json_object();
 	json_set_bytes(row, "key", ctl_bytes(entry->key));
 	if (is_kept(entry))
-		json_set_bytes(row, "value", ctl_bytes(entry->value));
+		json_set_value(row, "value", "type", type, ctl_bytes(entry->value));
 	json_set_version(row, "version", entry->version);
 	json_set_version(row, "winner", entry->winner);
 	json_set_text(row, "cause", kv_ledger_cause_name(entry->cause));
@@ -72,7 +72,7 @@ int cmd_ledger_ls(struct ctl *ctl)
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	uint64_t count = 0;
 	for (; count < limit && next_entry(ctl, ledger, &entry, &code); count++)
-		output_add(&out, entry_row(&entry));
+		output_add(&out, entry_row(&entry, kv_ledger_type(ledger)));
 	output_end(&out);
 	if (code == status_exit_code(KV_UNAVAILABLE) || code == status_exit_code(KV_DEADLINE))
 		ctl_say(ctl,
@@ -108,7 +108,8 @@ int cmd_ledger_restore(struct ctl *ctl)
 	} else if (found) {
 		CLEANUP(kv_item_release) struct kv_item item = {0};
 		struct kv_error err;
-		kv_put(ctl->client, &options, kv_slice_str(key), entry.value, &item, &err);
+		kv_put_typed(ctl->client, &options, kv_slice_str(key), kv_ledger_type(ledger), entry.value, &item,
+			     &err);
 		code = write_finish(ctl, key, NULL, &err, &item);
 	} else {
 		ctl_say(ctl, "%s: the conflict ledger has no entry with this version; see kvctl ledger ls", key);

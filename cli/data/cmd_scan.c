@@ -9,12 +9,14 @@
 
 enum { TABLE_ROWS = 1000, PAGE_ITEMS_MAX = 1000 };
 
-static json_t *entry_row(const struct ctl *ctl, const struct kv_entry *entry)
+static json_t *entry_row(const struct ctl *ctl, const struct kv_entry *entry, enum kv_type type)
 {
 	json_t *row = json_object();
 	json_set_bytes(row, "key", ctl_bytes(entry->key));
 	if (!ctl->args.keys_only && !entry->tombstone)
-		json_set_bytes(row, "value", ctl_bytes(entry->value));
+		json_set_value(row, "value", "type", type, ctl_bytes(entry->value));
+	else if (type != KV_TYPE_STRING)
+		json_set_text(row, "type", kv_type_name(type));
 	json_set_version(row, "version", entry->version);
 	if (entry->expires_ms)
 		json_set_number(row, "expires_ms", entry->expires_ms);
@@ -57,7 +59,7 @@ static enum kv_status list_entries(const struct ctl *ctl, struct kv_scan *scan, 
 		struct kv_entry entry;
 		status = kv_scan_next(scan, &entry, err);
 		if (status == KV_OK)
-			output_add(&out, entry_row(ctl, &entry));
+			output_add(&out, entry_row(ctl, &entry, kv_scan_type(scan)));
 	}
 	output_end(&out);
 	return status;

@@ -127,7 +127,7 @@ static json_t *result_rows(const struct txn_document *document, const struct kv_
 		if (e->verb == TXN_INCR || e->verb == TXN_APPEND)
 			json_set(row, e->verb == TXN_INCR ? "value" : "size", json_integer(r.number));
 		else if (e->verb == TXN_GET && r.status == KV_OK)
-			json_set_bytes(row, "value", ctl_bytes(r.value));
+			json_set_value(row, "value", "type", kv_txn_result_type(item, i), ctl_bytes(r.value));
 		if (r.status == KV_OK && (r.version.hlc != 0 || r.version.id != 0))
 			json_set_version(row, "version", r.version);
 		json_array_append_new(rows, row);
@@ -156,7 +156,7 @@ static bool is_uncommitted(const struct kv_txn_result *found)
 	return found->existed && found->version.hlc == 0 && found->version.id == 0;
 }
 
-static json_t *failure_row(const struct txn_entry *e, const struct kv_txn_result *found)
+static json_t *failure_row(const struct txn_entry *e, const struct kv_txn_result *found, enum kv_type type)
 {
 	json_t *row = json_object();
 	json_set_text(row, "entry", e->place);
@@ -167,7 +167,7 @@ static json_t *failure_row(const struct txn_entry *e, const struct kv_txn_result
 	else if (found->existed)
 		json_set_version(row, "present_version", found->version);
 	if (found->existed)
-		json_set_bytes(row, "present_value", ctl_bytes(found->value));
+		json_set_value(row, "present_value", "present_type", type, ctl_bytes(found->value));
 	return row;
 }
 
@@ -192,7 +192,8 @@ static void append_version(struct buf *out, struct kv_version version)
 	buf_printf(out, "version %s", text);
 }
 
-static void say_failure(const struct ctl *ctl, const struct txn_entry *e, const struct kv_txn_result *found)
+static void say_failure(const struct ctl *ctl, const struct txn_entry *e, const struct kv_txn_result *found,
+			enum kv_type type)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	append_quoted(&text, buf_slice(&e->key));
@@ -212,6 +213,9 @@ static void say_failure(const struct ctl *ctl, const struct txn_entry *e, const 
 		append_quoted(&text, ctl_bytes(found->value));
 	} else if (!found->existed) {
 		buf_append_str(&text, ", but it does not exist");
+	} else if (type != KV_TYPE_STRING) {
+		buf_printf(&text, ", but it is a %s at ", kv_type_name(type));
+		append_version(&text, found->version);
 	} else {
 		buf_append_str(&text, ", but it is ");
 		append_quoted(&text, ctl_bytes(found->value));
@@ -239,7 +243,8 @@ static int report(struct ctl *ctl, const struct txn_document *document, const st
 	if (write->client)
 		json_set_text(row, "id", id);
 	if (has_failed)
-		json_set(row, "failed", failure_row(&document->entries[failed], &found));
+		json_set(row, "failed",
+			 failure_row(&document->entries[failed], &found, kv_txn_result_type(item, failed)));
 	bool is_lost = err->status == KV_OK && kv_item_is_lost(item);
 	if (err->status == KV_OK)
 		json_set(row, "results", is_lost ? json_null() : result_rows(document, item));
@@ -251,7 +256,7 @@ static int report(struct ctl *ctl, const struct txn_document *document, const st
 		ctl_say(ctl,
 			"the transaction was applied, but its results were lost with the response; do not repeat it");
 	if (has_failed && err->status == KV_CONDITION_FAILED)
-		say_failure(ctl, &document->entries[failed], &found);
+		say_failure(ctl, &document->entries[failed], &found, kv_txn_result_type(item, failed));
 	else if (err->status != KV_OK)
 		ctl_fail(ctl, NULL, err);
 	if (err->in_doubt && write->client)

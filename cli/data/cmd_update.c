@@ -183,7 +183,7 @@ static enum kv_status expire_once(struct ctl *ctl, const struct kv_options *opti
 	if (status != KV_OK)
 		return status;
 	write.expected = &item.version;
-	return kv_put(ctl->client, &write, first_key(ctl), item.value, ret_item, err);
+	return kv_put_typed(ctl->client, &write, first_key(ctl), kv_item_type(&item), item.value, ret_item, err);
 }
 
 int cmd_expire(struct ctl *ctl)

@@ -13,6 +13,7 @@
 #include "cli/ctl/output.h"
 #include "cli/data/commands.h"
 #include "cli/data/cursor_file.h"
+#include "cli/text/collection_text.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 
@@ -40,7 +41,7 @@ static bool has_value(const struct ctl *ctl, const struct kv_event *event)
 	return event->type == KV_EVENT_PUT && !ctl->args.keys_only;
 }
 
-static int print_event(const struct ctl *ctl, const struct kv_event *event, const char *cursor)
+static int print_event(const struct ctl *ctl, const struct kv_event *event, enum kv_type type, const char *cursor)
 {
 	static const struct output_column columns[] = {
 		{"TYPE", "type", COLUMN_RAW}, {"KEY", "key", COLUMN_RAW}, {"VALUE", "value", COLUMN_RAW}};
@@ -49,7 +50,9 @@ static int print_event(const struct ctl *ctl, const struct kv_event *event, cons
 	if (event->key.size > 0)
 		json_set_bytes(row, "key", ctl_bytes(event->key));
 	if (has_value(ctl, event))
-		json_set_bytes(row, "value", ctl_bytes(event->value));
+		json_set_value(row, "value", "value_type", type, ctl_bytes(event->value));
+	else if (type != KV_TYPE_STRING)
+		json_set_text(row, "value_type", kv_type_name(type));
 	if (event->key.size > 0) {
 		char version[KV_VERSION_TEXT_SIZE];
 		kv_version_format(event->version, version);
@@ -119,14 +122,18 @@ static int spawn(char *const *argv, char *const *environment, struct slice input
 	return failure;
 }
 
-static int run_command(const struct ctl *ctl, const struct kv_event *event, const char *cursor)
+static int run_command(const struct ctl *ctl, const struct kv_event *event, enum kv_type type, const char *cursor)
 {
 	CLEANUP(buf_release) struct buf texts = BUF_INIT;
 	CLEANUP(free_ptr) char **environment = make_environment(event, cursor, &texts);
 	CLEANUP(free_ptr) char **argv = xcalloc((size_t)ctl->operand_count, sizeof *argv);
 	memcpy(argv, ctl->operands + 1, ((size_t)ctl->operand_count - 1) * sizeof *argv);
 	pid_t pid = 0;
-	int failure = spawn(argv, environment, ctl_bytes(event->value), &pid);
+	CLEANUP(buf_release) struct buf described = BUF_INIT;
+	if (type != KV_TYPE_STRING && has_value(ctl, event))
+		collection_text_describe((enum value_type)type, ctl_bytes(event->value), &described);
+	int failure = spawn(argv, environment, described.size > 0 ? buf_slice(&described) : ctl_bytes(event->value),
+			    &pid);
 	if (failure != 0) {
 		ctl_say(ctl, "cannot run %s: %s", argv[0], strerror(failure));
 		return failure == ENOENT ? 127 : 126;
@@ -161,7 +168,8 @@ static int take_event(struct follower *f, const struct kv_event *event)
 	if (event->type != KV_EVENT_PROGRESS) {
 		CLEANUP(buf_release) struct buf cursor = BUF_INIT;
 		base64_encode(&cursor, ctl_bytes(event->cursor));
-		code = (ctl->operand_count > 1 ? run_command : print_event)(ctl, event, buf_cstr(&cursor));
+		code = (ctl->operand_count > 1 ? run_command : print_event)(ctl, event, kv_watch_type(f->watch),
+									    buf_cstr(&cursor));
 		f->event_us = clock_mono_us();
 	}
 	f->changes += event->key.size > 0;

@@ -5,13 +5,25 @@
 #include <sys/time.h>
 
 #include "base/clock.h"
+#include "base/decimal.h"
+#include "cli/text/collection_text.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/text.h"
 
 enum { TYPE_NAME_SIZE_MAX = 64, INFO_FIELD_SIZE_MAX = 64, PTTL_NO_KEY = -2, KEY_SHOWN = 64 };
 
-/** In `sizes`: the key is no string. */
+/** In `sizes`: kvd has no such type. */
 #define NOT_WANTED UINT64_MAX
+
+/** How a value of each type is read. */
+static const struct {
+	const char *name, *command;
+	size_t width; /* elements of the reply for each member */
+} reads[VALUE_TYPE_COUNT] = {
+	[VALUE_STRING] = {"GET", "GET %b", 0},          [VALUE_HASH] = {"HGETALL", "HGETALL %b", 2},
+	[VALUE_SET] = {"SMEMBERS", "SMEMBERS %b", 1},   [VALUE_ZSET] = {"ZRANGE", "ZRANGE %b 0 -1 WITHSCORES", 2},
+	[VALUE_LIST] = {"LRANGE", "LRANGE %b 0 -1", 1},
+};
 
 static void reply_release(redisReply **reply) { freeReplyObject(TAKE_PTR(*reply)); }
 
@@ -149,6 +161,7 @@ void redis_source_release(struct redis_source *source)
 	redisFree(source->link);
 	json_decref(source->skipped);
 	free(source->sizes);
+	free(source->types);
 	*source = (struct redis_source){0};
 }
 
@@ -180,10 +193,12 @@ static void ask_about(struct redis_source *s, const char *command, const redisRe
 	redisAppendCommand(s->link, "%s %b", command, key->str, key->len);
 }
 
-/** Learns which of the page's keys are strings, and how large their values are. */
-static enum kv_status measure_strings(struct redis_source *s, const redisReply *keys, struct error *err)
+/** Learns the types of the page's keys, and how large their values are. */
+static enum kv_status measure_values(struct redis_source *s, const redisReply *keys, struct error *err)
 {
 	free(s->sizes);
+	free(s->types);
+	s->types = xcalloc(keys->elements + 1, sizeof *s->types);
 	s->sizes = xcalloc(keys->elements + 1, sizeof *s->sizes);
 	for (size_t i = 0; i < keys->elements; i++)
 		ask_about(s, "TYPE", keys->element[i]);
@@ -191,12 +206,15 @@ static enum kv_status measure_strings(struct redis_source *s, const redisReply *
 		CLEANUP(reply_release) redisReply *type = NULL;
 		if (expect(s, "TYPE", REDIS_REPLY_STATUS, &type, err) != KV_OK)
 			return KV_IO;
-		s->sizes[i] = strcmp(type->str, "string") == 0 ? 0 : NOT_WANTED;
+		s->sizes[i] = value_type_parse(slice_str(type->str), &s->types[i]) ? 0 : NOT_WANTED;
 		if (s->sizes[i] == NOT_WANTED && strcmp(type->str, "none") != 0)
 			count_skipped(s, type->str);
 	}
 	for (size_t i = 0; i < keys->elements; i++) {
-		if (s->sizes[i] != NOT_WANTED)
+		if (s->types[i] != VALUE_STRING)
+			redisAppendCommand(s->link, "MEMORY USAGE %b", keys->element[i]->str,
+					   keys->element[i]->len);
+		else if (s->sizes[i] != NOT_WANTED)
 			ask_about(s, "STRLEN", keys->element[i]);
 	}
 	for (size_t i = 0; i < keys->elements; i++) {
@@ -205,26 +223,33 @@ static enum kv_status measure_strings(struct redis_source *s, const redisReply *
 			continue;
 		if (receive(s, &size, err) != KV_OK)
 			return KV_IO;
-		/* A user may be denied STRLEN. A value of unknown size gets a pipeline to itself. */
+		/* A user may be denied these commands. A value of unknown size gets a pipeline to itself. */
 		bool known = size->type == REDIS_REPLY_INTEGER && size->integer >= 0;
 		s->sizes[i] = known ? (uint64_t)size->integer : REDIS_SOURCE_PIPELINE_SIZE;
 	}
 	return KV_OK;
 }
 
-/** Sends GET and PTTL for the next keys of the page: as many as fit into a pipeline, and at least one. */
+static bool is_fetched(const struct redis_source *s, size_t index)
+{
+	return s->sizes[index] <=
+	       (s->types[index] == VALUE_STRING ? REDIS_SOURCE_VALUE_SIZE_MAX : REDIS_SOURCE_MEMORY_MAX);
+}
+
+/** Sends a read and PTTL for the next keys of the page: as many as fit into a pipeline, and at least one. */
 static void ask_for_values(struct redis_source *s, const redisReply *keys)
 {
 	KV_ASSERT(s->asked == s->next);
 	s->asked_ms = clock_wall_us() / USEC_PER_MSEC;
 	for (uint64_t bytes = 0; s->asked < keys->elements; s->asked++) {
 		uint64_t size = s->sizes[s->asked];
-		if (size > REDIS_SOURCE_VALUE_SIZE_MAX)
+		if (!is_fetched(s, s->asked))
 			continue;
 		if (bytes > 0 && bytes + size > REDIS_SOURCE_PIPELINE_SIZE)
 			break;
 		bytes += size;
-		ask_about(s, "GET", keys->element[s->asked]);
+		redisAppendCommand(s->link, reads[s->types[s->asked]].command, keys->element[s->asked]->str,
+				   keys->element[s->asked]->len);
 		ask_about(s, "PTTL", keys->element[s->asked]);
 	}
 	KV_ASSERT(s->asked > s->next);
@@ -244,11 +269,43 @@ static enum kv_status next_page(struct redis_source *s, struct error *err)
 	reply_release(&s->page);
 	s->page = TAKE_PTR(page);
 	s->next = s->asked = 0;
-	return measure_strings(s, s->page->element[1], err);
+	return measure_values(s, s->page->element[1], err);
+}
+
+/** KV_INVALID, with KEY before WHY. */
+static enum kv_status refuse_key(const redisReply *key, const struct error *why, struct error *err)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	text_escape_all(&name, slice_of(key->str, MIN(key->len, (size_t)KEY_SHOWN)));
+	return error_set(err, KV_INVALID, "%.100s: %.136s", buf_cstr(&name), why->message);
+}
+
+/** Makes the members in REPLY the value of ROW, which has its type. */
+static enum kv_status read_members(const redisReply *key, const redisReply *reply, struct row *row,
+				   struct error *err)
+{
+	CLEANUP(coll_builder_release) struct coll_builder builder = coll_builder_of(row->type);
+	size_t width = reads[row->type].width;
+	if (reply->elements % width != 0)
+		return unexpected(reads[row->type].name, reply, err);
+	for (size_t i = 0; i < reply->elements; i += width) {
+		const redisReply *first = reply->element[i], *last = reply->element[i + width - 1];
+		struct coll_item item = {.member = slice_of(first->str, first->len)};
+		struct error why;
+		if (row->type == VALUE_HASH)
+			item.value = slice_of(last->str, last->len);
+		if (first->type != REDIS_REPLY_STRING || last->type != REDIS_REPLY_STRING ||
+		    (row->type == VALUE_ZSET && !decimal_parse_double(slice_of(last->str, last->len), &item.score)))
+			return unexpected(reads[row->type].name, reply, err);
+		if (collection_add(&builder, &item, &why) != KV_OK)
+			return refuse_key(key, &why, err);
+	}
+	return coll_builder_finish(&builder, &row->value) > 0 ? KV_OK : KV_NOT_FOUND;
 }
 
 /** KV_NOT_FOUND: KEY has been deleted, or has changed its type, since TYPE. */
-static enum kv_status read_key(struct redis_source *s, const redisReply *key, struct row *row, struct error *err)
+static enum kv_status read_key(struct redis_source *s, const redisReply *key, enum value_type type, struct row *row,
+			       struct error *err)
 {
 	CLEANUP(reply_release) redisReply *value = NULL, *ttl = NULL;
 	if (receive(s, &value, err) != KV_OK || expect(s, "PTTL", REDIS_REPLY_INTEGER, &ttl, err) != KV_OK)
@@ -259,12 +316,15 @@ static enum kv_status read_key(struct redis_source *s, const redisReply *key, st
 	}
 	if (value->type == REDIS_REPLY_NIL || ttl->integer == PTTL_NO_KEY)
 		return KV_NOT_FOUND;
-	if (value->type != REDIS_REPLY_STRING)
-		return unexpected("GET", value, err);
+	if (value->type != (type == VALUE_STRING ? REDIS_REPLY_STRING : REDIS_REPLY_ARRAY))
+		return unexpected(reads[type].name, value, err);
 	row_clear(row);
 	buf_append(&row->key, key->str, key->len);
-	buf_append(&row->value, value->str, value->len);
+	row->type = type;
 	row->expires_ms = ttl->integer < 0 ? 0 : s->asked_ms + (uint64_t)ttl->integer;
+	if (type != VALUE_STRING)
+		return read_members(key, value, row, err);
+	buf_append(&row->value, value->str, value->len);
 	return KV_OK;
 }
 
@@ -274,16 +334,17 @@ static enum kv_status next_key(struct redis_source *s, struct row *row, struct e
 	const redisReply *keys = s->page->element[1], *key = keys->element[s->next];
 	if (s->next == s->asked)
 		ask_for_values(s, keys);
-	uint64_t size = s->sizes[s->next++];
+	size_t index = s->next++;
+	uint64_t size = s->sizes[index];
 	s->seen++;
-	if (size <= REDIS_SOURCE_VALUE_SIZE_MAX)
-		return read_key(s, key, row, err);
+	if (is_fetched(s, index))
+		return read_key(s, key, s->types[index], row, err);
 	if (size == NOT_WANTED)
 		return KV_NOT_FOUND;
-	CLEANUP(buf_release) struct buf name = BUF_INIT;
-	text_escape_all(&name, slice_of(key->str, MIN(key->len, (size_t)KEY_SHOWN)));
-	return error_set(err, KV_INVALID, "%.128s: the value has %llu bytes, and kvd stores at most %u MiB",
-			 buf_cstr(&name), (unsigned long long)size, REDIS_SOURCE_VALUE_SIZE_MAX >> 20);
+	struct error why;
+	error_set(&why, KV_INVALID, "the value has %llu bytes, and kvd stores at most %u MiB",
+		  (unsigned long long)size, REDIS_SOURCE_VALUE_SIZE_MAX >> 20);
+	return refuse_key(key, &why, err);
 }
 
 enum kv_status redis_source_read(struct redis_source *source, struct row *row, struct error *err)

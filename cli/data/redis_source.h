@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The string keys of a running Redis server as rows for `load`, read with hiredis.
+ * The strings, hashes, sets, sorted sets and lists of a running Redis server as rows for `load`, read with hiredis.
  *
- * Each batch is a SCAN, a pipeline of TYPE, one of STRLEN, and pipelines of GET and PTTL whose replies are read one row at a
- * time. Redis counts replies that wait for a client towards maxmemory and evicts keys to make room for them, so the
- * pipelines of GET are bounded by the size of their values.
+ * Each batch is a SCAN, a pipeline of TYPE, one of STRLEN or MEMORY USAGE, and pipelines of reads and PTTL whose replies
+ * are taken one row at a time. One command reads a whole collection, so that it is a state that the key really had. Redis counts replies that wait for a client towards maxmemory and evicts keys to make room for them, so the
+ * pipelines of reads are bounded by the size of their values.
  *
  * The server is only read. The result is no snapshot: a key that changes meanwhile may come in any of its states, and
  * SCAN may return a key twice. One thread.
@@ -25,6 +25,9 @@
 /** No cluster stores a larger value, so it is not fetched. */
 #define REDIS_SOURCE_VALUE_SIZE_MAX (16u << 20)
 
+/** A collection that takes more memory in Redis is not fetched either: Redis needs less than 16 bytes for one of kvd's. */
+#define REDIS_SOURCE_MEMORY_MAX (16 * (uint64_t)REDIS_SOURCE_VALUE_SIZE_MAX)
+
 struct redis_source {
 	/* read-only */
 	uint64_t seen, total; /* keys of all types: so far, and at the start (0: not known) */
@@ -37,7 +40,8 @@ struct redis_source {
 	struct redisContext *link;
 	struct redisReply *page; /* of the last SCAN; NULL before the first */
 	uint64_t *sizes;         /* of the value of each of its keys */
-	size_t next, asked;      /* GET and PTTL are in flight for the keys from `next` up to `asked` */
+	enum value_type *types;  /* the same */
+	size_t next, asked;      /* a read and PTTL are in flight for the keys from `next` up to `asked` */
 	uint64_t asked_ms;       /* wall time before they were sent */
 	uint64_t evicted_before;
 };

@@ -30,6 +30,7 @@ struct ticket {
 	struct ticket *next_free;
 	struct hmap_node node; /* in writer.keys */
 	enum ticket_kind kind;
+	enum kv_type type;
 	uint64_t line;
 	struct kv_options options;
 	struct buf key;
@@ -140,8 +141,8 @@ static void on_answer(struct kv_client *client, const struct kv_error *err, cons
 	}
 	/* The key may have seen a higher token since, which a write without one leaves in place. */
 	ticket->options.fence = 0;
-	if (kv_put_async(client, &ticket->options, ctl_slice(buf_slice(&ticket->key)),
-			 ctl_slice(buf_slice(&ticket->value)), on_answer, ticket, &refusal) != KV_OK)
+	if (kv_put_typed_async(client, &ticket->options, ctl_slice(buf_slice(&ticket->key)), ticket->type,
+			       ctl_slice(buf_slice(&ticket->value)), on_answer, ticket, &refusal) != KV_OK)
 		settle(ticket, &refusal);
 }
 
@@ -239,7 +240,8 @@ static enum kv_status submit(struct ticket *ticket, const struct row *row, struc
 	if (ticket->writer->mode == ROW_WRITER_DRY_RUN)
 		return kv_get_async(client, &ticket->options, key, on_answer, ticket, err);
 	if (ticket->kind == TICKET_VALUE)
-		return kv_put_async(client, &ticket->options, key, value, on_answer, ticket, err);
+		return kv_put_typed_async(client, &ticket->options, key, ticket->type, value, on_answer, ticket,
+					  err);
 	return kv_del_async(client, &ticket->options, key, on_answer, ticket, err);
 }
 
@@ -259,6 +261,7 @@ void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line)
 	if (!ticket)
 		return;
 	ticket->kind = kind;
+	ticket->type = (enum kv_type)row->type;
 	ticket->line = line;
 	ticket->options = options_of(w, row, kind, ttl_ms);
 	buf_clear(&ticket->key);

@@ -187,6 +187,8 @@ static void set_record(json_t *row, const struct kv_explanation *e)
 	snprintf(hash, sizeof hash, "%016llx", (unsigned long long)e->value_hash);
 	json_set_text(row, "value_hash", hash);
 	json_set_number(row, "value_size", e->value_size);
+	if (e->type != KV_TYPE_STRING)
+		json_set_text(row, "type", kv_type_name((enum kv_type)e->type));
 	if (e->expires_ms != 0)
 		json_set_number(row, "expires_ms", e->expires_ms);
 }

@@ -3,6 +3,7 @@
 
 #include "base/base64.h"
 #include "base/buf.h"
+#include "cli/text/collection_text.h"
 #include "cli/text/json_text.h"
 #include "cli/text/text.h"
 
@@ -35,6 +36,19 @@ void json_set_bytes(json_t *object, const char *name, struct slice bytes)
 	buf_printf(&field, "%s_b64", name);
 	base64_encode(&text, bytes);
 	json_set(object, buf_cstr(&field), json_stringn_nocheck((const char *)text.data, text.size));
+}
+
+void json_set_value(json_t *object, const char *name, const char *type_name, enum kv_type type, struct slice value)
+{
+	if (type == KV_TYPE_STRING) {
+		json_set_bytes(object, name, value);
+		return;
+	}
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	collection_text_write((enum value_type)type, value, &text);
+	json_set_text(object, type_name, kv_type_name(type));
+	json_set(object, name,
+		 json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL));
 }
 
 void json_set_text(json_t *object, const char *name, const char *text)

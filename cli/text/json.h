@@ -7,13 +7,14 @@
 #define KV_CLI_JSON_H
 
 #include <jansson.h>
+#include <kv/types.h>
 
 #include "base/slice.h"
 #include "base/status.h"
 
 /**
  * The most values that json_parse builds. Each takes up to 300 bytes of memory, for 3 bytes of text that gzip shrinks another
- * thousandfold. Any JSON of 1 MiB, the default limit of a stored value, has fewer.
+ * thousandfold. Any JSON of 1 MiB has fewer.
  */
 #define JSON_VALUES_MAX 1000000u
 
@@ -31,6 +32,9 @@ void json_set_bytes(json_t *object, const char *name, struct slice bytes);
 void json_set_text(json_t *object, const char *name, const char *text);
 void json_set_number(json_t *object, const char *name, uint64_t number);
 void json_set_bool(json_t *object, const char *name, bool value);
+
+/** A key's value: the bytes of a string, or a collection (collection/json.h) with its type under TYPE_NAME. */
+void json_set_value(json_t *object, const char *name, const char *type_name, enum kv_type type, struct slice value);
 
 /** Takes VALUE over. */
 void json_set(json_t *object, const char *name, json_t *value);

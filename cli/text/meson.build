@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 cli_sources += files(
+  'collection_text.c',
   'interrupt.c',
   'json.c',
   'json_text.c',

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/base64.h"
+#include "cli/text/collection_text.h"
 #include "cli/text/json.h"
 #include "cli/text/numeral.h"
 #include "cli/text/text.h"
@@ -88,8 +89,10 @@ static void format_json(const struct row *row, struct buf *out)
 	json_set_bytes(object, "key", buf_slice(&row->key));
 	if (row->tombstone)
 		json_set_bool(object, "tombstone", true);
-	else
+	else if (row->type == VALUE_STRING)
 		json_set_bytes(object, "value", buf_slice(&row->value));
+	else
+		json_set_text(object, "type", value_type_name(row->type));
 	if (row->ttl_ms || row->no_expiry)
 		json_set_number(object, "ttl_ms", row->ttl_ms);
 	if (is_bucket_name(row->bucket_name))
@@ -102,15 +105,33 @@ static void format_json(const struct row *row, struct buf *out)
 		json_set_number(object, "fence", row->fence);
 	size_t size = json_dumpb(object, NULL, 0, JSON_COMPACT);
 	json_dumpb(object, (char *)buf_extend(out, size), size, JSON_COMPACT);
+	if (row->tombstone || row->type == VALUE_STRING)
+		return;
+	out->size--; /* the closing brace */
+	buf_append_str(out, ",\"value\":");
+	collection_text_write(row->type, buf_slice(&row->value), out);
+	buf_append_u8(out, '}');
+}
+
+/** The cell of ROW's value. That of a collection lies in TEXT. */
+static struct slice value_cell(const struct row *row, struct buf *text)
+{
+	if (row->type == VALUE_STRING)
+		return buf_slice(&row->value);
+	collection_text_write(row->type, buf_slice(&row->value), text);
+	return buf_slice(text);
 }
 
 static void format_tsv(const struct row *row, struct buf *out)
 {
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	text_escape(out, buf_slice(&row->key));
 	buf_append_u8(out, '\t');
-	text_escape(out, buf_slice(&row->value));
+	text_escape(out, value_cell(row, &text));
 	if (row->ttl_ms || row->no_expiry)
 		buf_printf(out, "\t%llu", (unsigned long long)row->ttl_ms);
+	if (row->type != VALUE_STRING)
+		buf_printf(out, "%s\t%s", row->ttl_ms || row->no_expiry ? "" : "\t", value_type_name(row->type));
 }
 
 static bool is_one_of(uint8_t byte, const char *set) { return byte != 0 && strchr(set, byte) != NULL; }
@@ -155,8 +176,9 @@ static bool format_cell(struct slice bytes, struct buf *out)
 
 static void format_csv(const struct row *row, struct buf *out)
 {
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	bool key_encoded = format_cell(buf_slice(&row->key), out);
-	bool value_encoded = format_cell(buf_slice(&row->value), out);
+	bool value_encoded = format_cell(value_cell(row, &text), out) || row->type != VALUE_STRING;
 	const uint64_t numbers[] = {row->ttl_ms, row->bucket, row->fence};
 	for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
 		if (i == 1 && is_bucket_name(row->bucket_name))
@@ -168,7 +190,7 @@ static void format_csv(const struct row *row, struct buf *out)
 	if (key_encoded)
 		buf_append_str(out, value_encoded ? "key " : "key");
 	if (value_encoded)
-		buf_append_str(out, "value");
+		buf_append_str(out, row->type == VALUE_STRING ? "value" : value_type_name(row->type));
 }
 
 void rows_format_header(enum rows_format format, struct buf *out)

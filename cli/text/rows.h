@@ -5,14 +5,16 @@
  *
  * JSON lines:  {"key":"k","value":"v"}
  *   key_b64, value_b64   instead, for bytes that are not UTF-8
+ *   type                 "hash", "set", "zset" or "list": the value is that collection, as in collection/json.h
  *   ttl_ms               the value expires after so many milliseconds
  *   bucket               name or number of the key's bucket; without it the reader's
  *   fence                the key's fencing token; a string of digits if it is above 2^63 - 1
  *   tombstone: true      instead of a value: the key is deleted
- * TSV:         key TAB value [TAB ttl_ms]
+ * TSV:         key TAB value [TAB ttl_ms [TAB type]]
  *   with \t \n \r \\ for tab, newline, carriage return and backslash; every other byte stands for itself.
  * CSV:         RFC 4180 below the header ROWS_CSV_HEADER
  *   The column base64 names the cells ("key", "value" or "key value") that are in base64 because they are not text.
+ *   For a collection it has the type in place of "value". A release that knows no types then refuses the row.
  *   A cell that a spreadsheet would evaluate as a formula gets a leading apostrophe, which reading removes.
  */
 #ifndef KV_CLI_ROWS_H
@@ -20,6 +22,7 @@
 
 #include "base/buf.h"
 #include "base/status.h"
+#include "collection/type.h"
 
 /** ROWS_JSON (any layout, recognized by its content) and ROWS_MAP (one object of keys and values) can only be read. */
 enum rows_format { ROWS_GUESS, ROWS_JSONL, ROWS_TSV, ROWS_CSV, ROWS_JSON, ROWS_MAP };
@@ -30,7 +33,8 @@ enum { ROW_BUCKET_NAME_ROOM = 65 };
 
 /** One row. Zero-initialised is valid; reused from row to row. */
 struct row {
-	struct buf key, value;
+	struct buf key, value; /* a collection is in its stored encoding */
+	enum value_type type;
 	uint64_t ttl_ms;     /* 0: none */
 	uint64_t expires_ms; /* since 1970; 0: not told */
 	uint64_t fence;      /* fencing token; 0: none */

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/base64.h"
+#include "cli/text/collection_text.h"
 #include "cli/text/json.h"
 #include "cli/text/json_text.h"
 #include "cli/text/text.h"
@@ -18,6 +19,7 @@ struct draft {
 	struct row *row;
 	enum origin origin;
 	bool has_key, has_value;
+	struct slice collection; /* the text of the value, if the row has the type of a collection */
 };
 
 struct field {
@@ -93,6 +95,10 @@ static enum kv_status read_value(struct draft *draft, const struct field *field,
 	if (draft->has_value)
 		return error_set(err, KV_INVALID, "the value is given twice");
 	draft->has_value = true;
+	if (draft->row->type != VALUE_STRING && is_base64)
+		return error_set(err, KV_INVALID, "a collection has \"value\", not \"value_b64\"");
+	if (draft->row->type != VALUE_STRING)
+		return collection_text_read(draft->row->type, draft->collection, &draft->row->value, err);
 	if (draft->origin != FROM_KVD && json_is_null(field->value))
 		return KV_OK; /* Consul's empty value */
 	return read_bytes(field, is_base64 || draft->origin != FROM_KVD, &draft->row->value, err);
@@ -121,7 +127,7 @@ static bool skip_field(struct draft *draft, const struct field *field)
 static enum kv_status read_field(struct draft *draft, const struct field *field, struct error *err)
 {
 	static const char *const names[] = {"key",        "key_b64", "value", "value_b64", "ttl_ms",
-					    "expires_ms", "bucket",  "fence", "tombstone"};
+					    "expires_ms", "bucket",  "fence", "tombstone", "type"};
 	struct slice name = slice_str(field->name);
 	if (is_named(name, "key") || is_named(name, "key_b64"))
 		return read_key(draft, field, is_named(name, "key_b64"), err);
@@ -138,6 +144,12 @@ static enum kv_status read_field(struct draft *draft, const struct field *field,
 			return error_set(err, KV_INVALID, "tombstone is neither true nor false");
 		draft->row->tombstone = json_is_true(field->value);
 		return KV_OK;
+	}
+	if (is_named(name, "type")) {
+		enum value_type type;
+		bool known = json_is_string(field->value) && value_type_parse(string_of(field->value), &type) &&
+			     type == draft->row->type;
+		return known ? KV_OK : error_set(err, KV_INVALID, "type must be string, hash, set, zset or list");
 	}
 	if (skip_field(draft, field))
 		return KV_OK;
@@ -165,15 +177,40 @@ static enum origin origin_of(struct rows_input *input, const json_t *object)
 	return FROM_KVD;
 }
 
+/** Gives ROW the type that the object TEXT names. Returns the text of its value if that is a collection. */
+static struct slice find_collection(struct slice text, struct row *row)
+{
+	struct slice name, value, found = {0};
+	enum value_type type;
+	while (json_text_next_member(&text, &name, &value)) {
+		if (is_named(name, "value"))
+			found = value;
+		else if (is_named(name, "type") && value.size > 2 &&
+			 value_type_parse(slice_of(value.data + 1, value.size - 2), &type))
+			row->type = type;
+	}
+	return row->type == VALUE_STRING ? (struct slice){0} : found;
+}
+
 static enum kv_status parse_row(struct rows_input *input, struct slice text, struct row *row, struct error *err)
 {
 	CLEANUP(json_release) json_t *object = NULL;
+	CLEANUP(buf_release) struct buf rest = BUF_INIT;
+	struct slice collection = find_collection(text, row);
+	if (collection.size > 0) { /* jansson gets the row without it */
+		size_t before = (size_t)(collection.data - text.data);
+		buf_append(&rest, text.data, before);
+		buf_append_u8(&rest, '0');
+		buf_append(&rest, collection.data + collection.size, text.size - before - collection.size);
+		text = buf_slice(&rest);
+	}
 	enum kv_status status = parse(text, &object, err);
 	if (status != KV_OK)
 		return status;
 	if (!json_is_object(object))
 		return error_set(err, KV_INVALID, "not a JSON object like {\"key\":\"k\",\"value\":\"v\"}");
-	struct draft draft = {.input = input, .row = row, .origin = origin_of(input, object)};
+	struct draft draft = {
+		.input = input, .row = row, .origin = origin_of(input, object), .collection = collection};
 	/* jansson keeps the members in the order of the text. */
 	for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
 		struct field field = {.name = json_object_iter_key(at), .value = json_object_iter_value(at)};

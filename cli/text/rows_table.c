@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/base64.h"
+#include "cli/text/collection_text.h"
 #include "cli/text/text.h"
 
 enum { CELL_GROWTH = 4096 };
@@ -522,13 +523,31 @@ static enum kv_status unescape(struct rows_table *table, struct rows_input *inpu
 	return KV_OK;
 }
 
+/** True if CELL is the name of a collection's type. */
+static bool names_collection(struct slice cell, enum value_type *ret)
+{
+	return value_type_parse(trimmed(cell), ret) && *ret != VALUE_STRING;
+}
+
+/** The cell of the column base64, without the type of a collection, which goes to RET_TYPE. */
+static struct slice encoded_cells(const struct rows_table *table, enum value_type *ret_type)
+{
+	struct slice cell = trimmed(cell_at(&table->record, table->places[ROWS_COLUMN_BASE64]));
+	size_t key_size =
+		cell.size > strlen("key ") && memcmp(cell.data, "key ", strlen("key ")) == 0 ? strlen("key ") : 0;
+	if (cell.size == 0 || !names_collection(slice_of(cell.data + key_size, cell.size - key_size), ret_type))
+		return cell;
+	return slice_of(cell.data, key_size);
+}
+
 /** Reads the key or the value. */
 static enum kv_status read_bytes(struct rows_table *table, struct rows_input *input, enum rows_column column,
-				 struct buf *out, struct error *err)
+				 struct row *row, struct error *err)
 {
+	struct buf *out = column == ROWS_COLUMN_KEY ? &row->key : &row->value;
 	const char *name = column == ROWS_COLUMN_KEY ? "key" : "value";
 	struct slice cell = cell_at(&table->record, table->places[column]);
-	struct slice encoded = cell_at(&table->record, table->places[ROWS_COLUMN_BASE64]);
+	struct slice encoded = encoded_cells(table, &row->type);
 	if (table->is_csv && cell.size > 0 && cell.data[0] == '\'' && rows_needs_guard(cell)) {
 		if (table->places[ROWS_COLUMN_BASE64]) /* only an export has this column */
 			cell = slice_of(cell.data + 1, cell.size - 1);
@@ -541,8 +560,9 @@ static enum kv_status read_bytes(struct rows_table *table, struct rows_input *in
 	if (is_named(encoded, name) || is_named(encoded, "key value"))
 		return base64_decode(out, cell) ? KV_OK : error_set(err, KV_INVALID, "the %s is not base64", name);
 	if (encoded.size > 0 && !is_named(encoded, "key") && !is_named(encoded, "value"))
-		return error_set(err, KV_INVALID,
-				 "the column base64 must be empty, \"key\", \"value\" or \"key value\"");
+		return error_set(
+			err, KV_INVALID,
+			"the column base64 must be empty, \"key\", \"value\" or \"key value\"; a collection has its type in place of \"value\"");
 	if (table->escapes && contains(cell, '\\'))
 		return unescape(table, input, cell, out, err);
 	buf_append_slice(out, cell);
@@ -562,7 +582,10 @@ static enum kv_status read_third_column(const struct rows_table *table, struct r
 			err, KV_INVALID,
 			"there are %zu columns; quote a value that contains '%c', read the third column as a TTL in milliseconds with --ttl-column yes, or ignore further columns with --ttl-column no",
 			record->filled, table->delimiter);
-	if (record->filled > 3 || row_set_number(row, ROW_TTL_MS, trimmed(cell_at(record, 3)), NULL) != KV_OK)
+	struct slice ttl = trimmed(cell_at(record, 3));
+	bool typed = record->filled == 4 && names_collection(cell_at(record, 4), &row->type);
+	if ((record->filled > 3 && !typed) ||
+	    ((ttl.size > 0 || !typed) && row_set_number(row, ROW_TTL_MS, ttl, NULL) != KV_OK))
 		return error_set(
 			err, KV_INVALID,
 			"only a TTL in milliseconds may follow key and value; --ttl-column no ignores further columns");
@@ -627,6 +650,12 @@ enum kv_status rows_table_read(struct rows_table *table, struct rows_input *inpu
 	if (status == KV_OK)
 		status = check_encoding(table, input, err);
 	if (status == KV_OK)
-		status = read_bytes(table, input, ROWS_COLUMN_KEY, &row->key, err);
-	return status == KV_OK ? read_bytes(table, input, ROWS_COLUMN_VALUE, &row->value, err) : status;
+		status = read_bytes(table, input, ROWS_COLUMN_KEY, row, err);
+	if (status == KV_OK)
+		status = read_bytes(table, input, ROWS_COLUMN_VALUE, row, err);
+	if (status != KV_OK || row->type == VALUE_STRING)
+		return status;
+	CLEANUP(buf_release) struct buf text = row->value;
+	row->value = BUF_INIT;
+	return collection_text_read(row->type, buf_slice(&text), &row->value, err);
 }

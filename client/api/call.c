@@ -140,6 +140,7 @@ static void set_write(struct request *r, const struct call_what *what, const str
 	m->no_sync = o->no_sync;
 	if (opcode_has(what->opcode, HAS_VALUE)) {
 		m->value = what->value;
+		m->type = what->type;
 		m->value_hash = hash64(what->value);
 		m->ttl_ms = o->ttl_ms;
 	}

@@ -53,6 +53,7 @@ MUST_USE enum kv_status call_run(struct kv_client *client, struct call *call, st
 struct call_what {
 	uint16_t opcode; /* OP_PUT and OP_DEL with conditions too */
 	struct slice key, value;
+	enum value_type type;     /* OP_PUT */
 	int64_t delta;            /* OP_ADD, OP_UPDATE */
 	struct msg_update update; /* OP_UPDATE */
 	struct kv_write_id write; /* OP_OUTCOME */

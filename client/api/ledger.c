@@ -3,6 +3,8 @@
  * Reading all ledgers: partition by partition, and in each the ledger of every node of its row, page by page. Entries that
  * another node has told already are passed over.
  */
+#include <kv/types.h>
+
 #include "base/hash.h"
 #include "client/api/map_call.h"
 #include "proto/keyhash.h"
@@ -27,6 +29,7 @@ struct kv_ledger {
 		end;           /* where the next page, or the present one, is from; the last one is before `end` */
 	uint32_t replica;      /* place in its row */
 	struct buf page_start; /* cursor that gives the next page */
+	enum kv_type type;     /* of the entry returned last */
 	struct reply *page;    /* NULL: to be fetched */
 	uint32_t next_item;
 	struct hmap told;     /* by hash of key and version */
@@ -237,12 +240,15 @@ enum kv_status kv_ledger_next(struct kv_ledger *ledger, struct kv_ledger_entry *
 		const struct scan_item *item = next_of_page(ledger);
 		if (item) {
 			entry_fill(ledger, item, node, ret_entry);
+			ledger->type = (enum kv_type)item->type;
 			return client_ok(err);
 		}
 		leave_page(ledger);
 	}
 	return client_error(err, KV_NOT_FOUND, "the ledger has no more entries");
 }
+
+enum kv_type kv_ledger_type(const struct kv_ledger *ledger) { return ledger->type; }
 
 void kv_ledger_close(struct kv_ledger *ledger)
 {

@@ -20,6 +20,7 @@ static void fill_record(const struct record *r, struct kv_explanation *ret)
 	ret->weak = r->weak;
 	ret->tombstone = r->tombstone;
 	ret->strong = r->strong;
+	ret->type = (uint8_t)r->type;
 	ret->value_hash = r->value_hash;
 	ret->value_size = r->value_size;
 	ret->expires_ms = r->expires_ms;

@@ -19,6 +19,7 @@ client_sources += files(
   'scan_sort.c',
   'scan_walk.c',
   'txn.c',
+  'types.c',
   'usage.c',
   'watch.c',
   'whoami.c',

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The calls about one key, waiting and not. */
-#include <kv/txn.h>
+#include <kv/types.h>
 
 #include "client/api/call.h"
 #include "client/model/write_id.h"
@@ -83,6 +83,15 @@ enum kv_status kv_put(struct kv_client *client, const struct kv_options *options
 		      struct kv_slice value, struct kv_item *ret_item, struct kv_error *err)
 {
 	struct call_what what = {.opcode = OP_PUT, .key = slice_in(key), .value = slice_in(value)};
+	return run_one(client, &what, options, ret_item, err);
+}
+
+enum kv_status kv_put_typed(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
+			    enum kv_type type, struct kv_slice value, struct kv_item *ret_item,
+			    struct kv_error *err)
+{
+	struct call_what what = {
+		.opcode = OP_PUT, .key = slice_in(key), .value = slice_in(value), .type = (enum value_type)type};
 	return run_one(client, &what, options, ret_item, err);
 }
 
@@ -350,6 +359,15 @@ enum kv_status kv_put_async(struct kv_client *client, const struct kv_options *o
 			    struct kv_slice value, kv_callback callback, void *arg, struct kv_error *err)
 {
 	struct call_what what = {.opcode = OP_PUT, .key = slice_in(key), .value = slice_in(value)};
+	return start_async(client, &what, options, callback, arg, err);
+}
+
+enum kv_status kv_put_typed_async(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
+				  enum kv_type type, struct kv_slice value, kv_callback callback, void *arg,
+				  struct kv_error *err)
+{
+	struct call_what what = {
+		.opcode = OP_PUT, .key = slice_in(key), .value = slice_in(value), .type = (enum value_type)type};
 	return start_async(client, &what, options, callback, arg, err);
 }
 

@@ -3,6 +3,8 @@
  * kv_scan. It is a walk (client/api/scan_walk.h), unless byte order is wanted and the bucket has no usable index. Then the
  * items of a walk over all partitions are sorted here (client/api/scan_sort.h).
  */
+#include <kv/types.h>
+
 #include "base/rng.h"
 #include "client/api/map_call.h"
 #include "client/api/scan_sort.h"
@@ -27,6 +29,7 @@ struct kv_scan {
 
 	uint32_t bucket;     /* of the entry returned last */
 	uint64_t fence;      /* of the same */
+	enum kv_type type;   /* of the same */
 	struct buf position; /* what kv_scan_cursor lends */
 };
 
@@ -294,12 +297,15 @@ enum kv_status kv_scan_next(struct kv_scan *scan, struct kv_entry *ret_entry, st
 	};
 	scan->bucket = scan->options.all_buckets ? item.bucket : scan->options.bucket;
 	scan->fence = item.fence;
+	scan->type = (enum kv_type)item.type;
 	return client_ok(err);
 }
 
 uint32_t kv_scan_bucket(const struct kv_scan *scan) { return scan->bucket; }
 
 uint64_t kv_scan_fence(const struct kv_scan *scan) { return scan->fence; }
+
+enum kv_type kv_scan_type(const struct kv_scan *scan) { return scan->type; }
 
 const char *kv_scan_no_index(const struct kv_scan *scan)
 {

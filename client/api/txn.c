@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Transactions: the list of steps, its request, and its results. */
-#include <kv/txn.h>
+#include <kv/types.h>
 
 #include "base/decimal.h"
 #include "client/api/call.h"
@@ -121,9 +121,15 @@ size_t kv_txn_get(struct kv_txn *txn, uint32_t bucket, struct kv_slice key)
 
 size_t kv_txn_put(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, struct kv_slice value, uint64_t ttl_ms)
 {
+	return kv_txn_put_typed(txn, bucket, key, KV_TYPE_STRING, value, ttl_ms);
+}
+
+size_t kv_txn_put_typed(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, enum kv_type type,
+			struct kv_slice value, uint64_t ttl_ms)
+{
 	return add(txn, bucket, key,
 		   (struct txn_step){STEP_UPDATE, .value = slice_in(value), .update.action = UPDATE_SET,
-				     .ttl_ms = ttl_ms});
+				     .ttl_ms = ttl_ms, .type = (enum value_type)type});
 }
 
 size_t kv_txn_del(struct kv_txn *txn, uint32_t bucket, struct kv_slice key)
@@ -410,13 +416,24 @@ bool kv_txn_failed(const struct kv_item *item, size_t *ret_step)
 	return txn->failed > 0;
 }
 
-bool kv_txn_result(const struct kv_item *item, size_t step, struct kv_txn_result *ret_result)
+static const struct step_result *result_at(const struct kv_item *item, size_t step)
 {
 	const struct msg_txn_result *txn = results_of(item);
 	size_t first = txn->failed > 0 ? txn->failed - 1 : 0;
-	if (step < first || step - first >= txn->count)
+	return step < first || step - first >= txn->count ? NULL : &txn->results[step - first];
+}
+
+enum kv_type kv_txn_result_type(const struct kv_item *item, size_t step)
+{
+	const struct step_result *r = result_at(item, step);
+	return r ? (enum kv_type)r->type : KV_TYPE_STRING;
+}
+
+bool kv_txn_result(const struct kv_item *item, size_t step, struct kv_txn_result *ret_result)
+{
+	const struct step_result *r = result_at(item, step);
+	if (!r)
 		return false;
-	const struct step_result *r = &txn->results[step - first];
 	int64_t number;
 	*ret_result = (struct kv_txn_result){.status = r->status,
 					     .existed = r->existed,

@@ -9,6 +9,7 @@
  * time: it fails the poll in flight, and the next one is refused.
  */
 #include <errno.h>
+#include <kv/types.h>
 #include <kv/watch.h>
 
 #include "client/api/call.h"
@@ -20,6 +21,7 @@ _Static_assert(KV_EVENT_PUT == (int)WATCH_PUT && KV_EVENT_SYNCED == (int)WATCH_S
 	       "the public header repeats the protocol's numbers");
 
 struct kv_watch {
+	enum kv_type type; /* of the value of the last event */
 	/* Immutable. */
 	struct kv_client *client;
 	struct kv_watch_options options; /* complete; the prefix is `prefix` below */
@@ -178,9 +180,11 @@ static bool next_event(struct kv_watch *w, struct kv_event *ret)
 	const struct msg_result *page = &w->page->msg.result;
 	if (w->progress_due) {
 		w->progress_due = false;
+		w->type = KV_TYPE_STRING;
 		*ret = (struct kv_event){.type = KV_EVENT_PROGRESS};
 	} else if (w->position < page->item_count) {
 		const struct scan_item *item = &page->items[w->position++];
+		w->type = (enum kv_type)item->type;
 		bool has_value = item->event == WATCH_PUT && !w->options.keys_only;
 		*ret = (struct kv_event){
 			.type = (enum kv_event_type)item->event,
@@ -199,6 +203,8 @@ static bool next_event(struct kv_watch *w, struct kv_event *ret)
 	ret->cursor = slice_out(w->position == page->item_count ? page->cursor : buf_slice(&w->cursor));
 	return true;
 }
+
+enum kv_type kv_watch_type(const struct kv_watch *watch) { return watch->type; }
 
 static void notice_cancel(struct kv_watch *w)
 {

@@ -559,6 +559,16 @@ static void renew_time(struct request *r, usec_t left_us)
 		m->t0 = MAX(m->t0, cluster_clock_issue(&r->engine->clock, clock_boot_us()));
 }
 
+static bool writes_collection(const struct msg *m)
+{
+	if (opcode_body(m->opcode, false) != BODY_REQUEST)
+		return false;
+	bool writes = m->request.type != VALUE_STRING;
+	for (uint32_t i = 0; i < m->request.txn.count; i++)
+		writes |= m->request.txn.steps[i].type != VALUE_STRING;
+	return writes;
+}
+
 bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 {
 	struct request *r = request_of(t);
@@ -580,9 +590,17 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 		request_fail(r, KV_TOO_LARGE, "%s", limit);
 		return false;
 	}
+	/* Such a node would ignore the type, and store a string. */
+	if (r->at->feature_level < FEATURE_TYPES && writes_collection(m)) {
+		request_fail(r, KV_UNSUPPORTED,
+			     "%s is too old for collections; upgrade every node, then run 'kvctl upgrade finalize'",
+			     TAKE_PTR(r->at)->address);
+		return false;
+	}
 	m->id = id;
 	m->epoch = route_epoch(&e->route);
 	if (opcode_body(m->opcode, false) == BODY_REQUEST) {
+		m->request.typed = e->config.types;
 		m->request.deadline_ms = r->policy->node_deadline_ms(r, left_ms);
 		/* A node cannot rule out what a retry's first try did, so it doubts where it could refuse. A try that was
 		 * refused did nothing, and the next one is the first again. */

@@ -43,6 +43,7 @@ struct kv_config {
 	char user[NAME_SIZE_MAX + 1];       /* empty: no login by password */
 	char password[PASSWORD_SIZE_MAX + 1], password_file[CLIENT_PATH_MAX + 1];
 	uint32_t insecure; /* 1: passwords may be sent without encryption */
+	uint32_t types;    /* 1: the program understands typed values */
 };
 
 /** Where requests about a key go first. */

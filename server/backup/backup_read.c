@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/jsonw.h"
+#include "collection/json.h"
 #include "common/backup_dir.h"
 #include "common/backup_parts.h"
 #include "replication/model/cluster_map.h"
@@ -198,10 +199,14 @@ static bool write_value(void *arg, const struct keyspace_key *key, const struct 
 	if (key->bucket != 0)
 		jsonw_u64(&w, "bucket", key->bucket);
 	jsonw_bytes(&w, "key", key->key);
-	if (record->tombstone)
+	if (record->tombstone) {
 		jsonw_bool(&w, "tombstone", true);
-	else
+	} else if (record->type == VALUE_STRING) {
 		jsonw_bytes(&w, "value", record->value);
+	} else {
+		jsonw_str(&w, "type", value_type_name(record->type));
+		coll_json_write(&w, "value", record->type, record->value);
+	}
 	if (ttl_ms != 0 && r->all)
 		jsonw_u64(&w, "expires_ms", wall_ms() + ttl_ms);
 	else if (ttl_ms != 0 || (!record->tombstone && has_default_ttl(r, key->bucket)))

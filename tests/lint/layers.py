@@ -24,7 +24,7 @@ PROJECT = {
                     'proto/request_id.h', 'proto/session_token.h'],
     'storage': ['base/*', 'storage/*'],
     'server': ['base/*', 'collection/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
-    'client': ['base/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
+    'client': ['base/*', 'collection/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
     'client/include': ['kv/*'],
     # The recipes use the library as an application does.
     'client/recipes': ['base/*', 'client/recipes/*', 'kv/*'],

@@ -196,6 +196,7 @@ void kv_config_free(struct kv_config *config);
  *   password            none       The password itself, for programs that get it elsewhere.
  *   insecure            false      "true" allows sending passwords without TLS to addresses other than loopback.
  *                                  Otherwise such requests fail with KV_REFUSED.
+ *   types               false      "true": the program reads collections; see <kv/types.h>.
  */
 enum kv_status kv_config_set(struct kv_config *config, const char *key, const char *value, struct kv_error *err);
 

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/text/collection_text.h"
+
+#include "base/base64.h"
+#include "base/decimal.h"
+#include "cli/text/json.h"
+#include "cli/text/json_text.h"
+#include "collection/json.h"
+
+void collection_text_write(enum value_type type, struct slice value, struct buf *out)
+{
+	coll_json_write(&JSONW_INIT(out), NULL, type, value);
+}
+
+void collection_text_describe(enum value_type type, struct slice value, struct buf *out)
+{
+	struct jsonw w = JSONW_INIT(out);
+	jsonw_object(&w, NULL);
+	jsonw_str(&w, "type", value_type_name(type));
+	coll_json_write(&w, "value", type, value);
+	jsonw_object_end(&w);
+}
+
+enum kv_status collection_add(struct coll_builder *builder, const struct coll_item *item, struct error *err)
+{
+	if (COLL_HEADER_SIZE + builder->items.size + coll_item_size(builder->type, item) > COLLECTION_SIZE_MAX)
+		return error_set(
+			err, KV_INVALID,
+			"the %s has more than %u MiB, and kvd stores a collection as one value; split it over several keys",
+			value_type_name(builder->type), COLLECTION_SIZE_MAX >> 20);
+	coll_builder_add(builder, item);
+	return KV_OK;
+}
+
+/** Takes MARK off *REST, if that comes next. */
+static bool take_mark(struct slice *rest, char mark)
+{
+	struct slice text = json_text_trim(*rest);
+	if (text.size == 0 || text.data[0] != mark)
+		return false;
+	*rest = slice_of(text.data + 1, text.size - 1);
+	return true;
+}
+
+static struct slice string_of(const json_t *value)
+{
+	return slice_of(json_string_value(value), json_string_length(value));
+}
+
+/** Takes the next value off *REST, and makes OUT the bytes that it stands for. */
+static bool take_bytes(struct slice *rest, struct buf *out)
+{
+	CLEANUP(json_release) json_t *value = NULL;
+	struct json_text_scan scan = {0};
+	json_error_t why;
+	struct slice text = json_text_trim(*rest);
+	json_text_scan(&scan, text);
+	if (scan.size == 0 || json_parse(slice_of(text.data, scan.size), &value, &why) != KV_OK)
+		return false;
+	*rest = slice_of(text.data + scan.size, text.size - scan.size);
+	buf_clear(out);
+	if (json_is_object(value)) {
+		const json_t *encoded = json_object_get(value, "b64");
+		return json_object_size(value) == 1 && json_is_string(encoded) &&
+		       base64_decode(out, string_of(encoded));
+	}
+	buf_append_slice(out, json_is_string(value) ? string_of(value) : slice_of(text.data, scan.size));
+	return !json_is_array(value) && !json_is_null(value);
+}
+
+/** Takes one member, and what goes with it in a collection of TYPE. */
+static bool take_item(struct slice *rest, enum value_type type, bool in_object, struct buf *first,
+		      struct buf *second, struct coll_item *ret)
+{
+	bool taken;
+	if (type == VALUE_SET || type == VALUE_LIST)
+		taken = take_bytes(rest, first);
+	else if (in_object)
+		taken = take_bytes(rest, first) && take_mark(rest, ':') && take_bytes(rest, second);
+	else
+		taken = take_mark(rest, '[') && take_bytes(rest, first) && take_mark(rest, ',') &&
+			take_bytes(rest, second) && take_mark(rest, ']');
+	*ret = (struct coll_item){.member = buf_slice(first)};
+	if (type == VALUE_HASH)
+		ret->value = buf_slice(second);
+	return taken && (type != VALUE_ZSET || decimal_parse_double(buf_slice(second), &ret->score));
+}
+
+static enum kv_status malformed(const struct coll_builder *builder, struct error *err)
+{
+	static const char *const examples[] = {[VALUE_HASH] = "{\"field\":\"value\"}",
+					       [VALUE_SET] = "[\"a\",\"b\"]",
+					       [VALUE_ZSET] = "[[\"member\",1.5]]",
+					       [VALUE_LIST] = "[\"a\",\"b\"]"};
+	return error_set(err, KV_INVALID, "the %s is malformed at its member %u; write it like %s",
+			 value_type_name(builder->type), builder->count + 1, examples[builder->type]);
+}
+
+enum kv_status collection_text_read(enum value_type type, struct slice text, struct buf *out, struct error *err)
+{
+	KV_ASSERT(type != VALUE_STRING && value_type_is_known(type));
+	CLEANUP(coll_builder_release) struct coll_builder builder = coll_builder_of(type);
+	CLEANUP(buf_release) struct buf first = BUF_INIT, second = BUF_INIT;
+	bool in_object = (type == VALUE_HASH || type == VALUE_ZSET) && take_mark(&text, '{');
+	char end = in_object ? '}' : ']';
+	if (!in_object && !take_mark(&text, '['))
+		return malformed(&builder, err);
+	if (take_mark(&text, end))
+		return error_set(err, KV_INVALID, "the %s is empty, which cannot be stored; leave the row out",
+				 value_type_name(type));
+	do {
+		struct coll_item item;
+		if (!take_item(&text, type, in_object, &first, &second, &item))
+			return malformed(&builder, err);
+		if (collection_add(&builder, &item, err) != KV_OK)
+			return KV_INVALID;
+	} while (take_mark(&text, ','));
+	if (!take_mark(&text, end) || json_text_trim(text).size > 0)
+		return malformed(&builder, err);
+	coll_builder_finish(&builder, out);
+	return KV_OK;
+}

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Typed values: the hashes, sets, sorted sets and lists that Redis clients store. docs/guide/collections.md describes them.
+ *
+ * A client reads them only if its configuration sets "types" to "true". Any other client gets KV_REFUSED for such a key, and
+ * for a page of a scan or a watch that has its value. With "types", every value that a call returns may be a collection, so
+ * ask for its type first. A call that needs a string, such as kv_add or kv_append, then returns KV_WRONG_TYPE.
+ *
+ * A collection is one value. Its bytes are an encoding, which kv_collection_next reads and kv_collection_encode makes. kv_put
+ * and kv_del replace a value of any type.
+ */
+#ifndef KV_TYPES_H
+#define KV_TYPES_H
+
+#include <kv/txn.h>
+#include <kv/watch.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#pragma GCC visibility push(default)
+
+/** Later releases may add types. An absent key counts as a string. */
+enum kv_type { KV_TYPE_STRING = 0, KV_TYPE_HASH = 1, KV_TYPE_SET = 2, KV_TYPE_ZSET = 3, KV_TYPE_LIST = 4 };
+
+/** Returns a static string: "string", "hash", "set", "zset", "list" or "unknown". */
+const char *kv_type_name(enum kv_type type);
+
+/* ---- The type of a value ------------------------------------------------------------------------------------- */
+
+/** Of the value that was read, or that a failed condition found. */
+enum kv_type kv_item_type(const struct kv_item *item);
+
+/** Of the value that the step with index STEP found; see kv_txn_result. */
+enum kv_type kv_txn_result_type(const struct kv_item *item, size_t step);
+
+/** Of the entry or event that was returned last, or passed to the running callback; also with keys_only. */
+enum kv_type kv_scan_type(const struct kv_scan *scan);
+enum kv_type kv_watch_type(const struct kv_watch *watch);
+enum kv_type kv_ledger_type(const struct kv_ledger *ledger);
+
+/* ---- Writing ------------------------------------------------------------------------------------------------- */
+
+/**
+ * These work like kv_put, kv_put_async and kv_txn_put, with the same options and conditions. KV_INVALID: VALUE is not a
+ * collection of TYPE. KV_UNSUPPORTED: the cluster is below feature level 4.
+ */
+enum kv_status kv_put_typed(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
+			    enum kv_type type, struct kv_slice value, struct kv_item *ret_item,
+			    struct kv_error *err);
+enum kv_status kv_put_typed_async(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
+				  enum kv_type type, struct kv_slice value, kv_callback callback, void *arg,
+				  struct kv_error *err);
+size_t kv_txn_put_typed(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, enum kv_type type,
+			struct kv_slice value, uint64_t ttl_ms);
+
+/* ---- The members of a collection ----------------------------------------------------------------------------- */
+
+struct kv_member {
+	struct kv_slice name;  /* the field of a hash, the member of a set or a sorted set, the element of a list */
+	struct kv_slice value; /* only in a hash */
+	double score;          /* only in a sorted set */
+};
+
+/**
+ * Gets the member at *POSITION, which starts at 0, and advances it. The member points into VALUE. Hashes and sets are in byte
+ * order, sorted sets in order of score. Returns false at the end, and if VALUE is no collection of TYPE.
+ */
+bool kv_collection_next(enum kv_type type, struct kv_slice value, size_t *position, struct kv_member *ret_member);
+
+/**
+ * Makes the value of a collection from COUNT members in any order. Except in a list, the last one of a name counts. Free
+ * ret_value->data with free. KV_INVALID: TYPE is no collection, COUNT is 0, or a score is NaN. KV_TOO_LARGE: the members
+ * exceed 16 MiB.
+ */
+enum kv_status kv_collection_encode(enum kv_type type, const struct kv_member *members, size_t count,
+				    struct kv_slice *ret_value, struct kv_error *err);
+
+#pragma GCC visibility pop
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "collection/json.h"
+
+#include "collection/encoding.h"
+
+static void write_bytes(struct jsonw *w, const char *name, struct slice bytes)
+{
+	if (jsonw_is_text(bytes)) {
+		jsonw_text(w, name, bytes);
+		return;
+	}
+	jsonw_object(w, name);
+	jsonw_base64(w, "b64", bytes);
+	jsonw_object_end(w);
+}
+
+/** Many parsers refuse a NUL in the name of a member. */
+static bool fields_are_names(struct slice hash)
+{
+	struct coll_item item;
+	for (struct coll_iter it = coll_iter_of(VALUE_HASH, hash); coll_iter_next(&it, &item);) {
+		if (!jsonw_is_text(item.member) ||
+		    (item.member.size > 0 && memchr(item.member.data, 0, item.member.size)))
+			return false;
+	}
+	return true;
+}
+
+static void write_object(struct jsonw *w, const char *name, struct slice hash)
+{
+	CLEANUP(buf_release) struct buf field = BUF_INIT;
+	struct coll_item item;
+	jsonw_object(w, name);
+	for (struct coll_iter it = coll_iter_of(VALUE_HASH, hash); coll_iter_next(&it, &item);) {
+		buf_clear(&field);
+		buf_append_slice(&field, item.member);
+		write_bytes(w, buf_cstr(&field), item.value);
+	}
+	jsonw_object_end(w);
+}
+
+static void write_pair(struct jsonw *w, enum value_type type, const struct coll_item *item)
+{
+	jsonw_array(w, NULL);
+	write_bytes(w, NULL, item->member);
+	if (type == VALUE_HASH)
+		write_bytes(w, NULL, item->value);
+	else if (__builtin_isfinite(item->score))
+		jsonw_double(w, NULL, item->score);
+	else
+		jsonw_str(w, NULL, item->score < 0 ? "-inf" : "inf");
+	jsonw_array_end(w);
+}
+
+void coll_json_write(struct jsonw *w, const char *name, enum value_type type, struct slice value)
+{
+	KV_ASSERT(type != VALUE_STRING);
+	if (!value_type_is_known(type)) {
+		write_bytes(w, name, value);
+		return;
+	}
+	if (type == VALUE_HASH && fields_are_names(value)) {
+		write_object(w, name, value);
+		return;
+	}
+	struct coll_item item;
+	jsonw_array(w, name);
+	for (struct coll_iter it = coll_iter_of(type, value); coll_iter_next(&it, &item);) {
+		if (type == VALUE_HASH || type == VALUE_ZSET)
+			write_pair(w, type, &item);
+		else
+			write_bytes(w, NULL, item.member);
+	}
+	jsonw_array_end(w);
+}
