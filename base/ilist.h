@@ -83,6 +83,12 @@ static inline struct ilink *ilist_next(const struct ilist *list, const struct il
 	return link->next == &list->head ? NULL : link->next;
 }
 
+/** The link before LINK, or NULL. */
+static inline struct ilink *ilist_prev(const struct ilist *list, const struct ilink *link)
+{
+	return link->prev == &list->head ? NULL : link->prev;
+}
+
 /** Removes and returns the first link, or NULL. */
 static inline struct ilink *ilist_pop_front(struct ilist *list)
 {

@@ -374,7 +374,7 @@ static void start_redis(struct server *s)
 {
 	if (config_redis_is_off(s->config))
 		return;
-	s->resp = resp_port_new(s->shard_count);
+	s->resp = resp_port_new(s);
 	s->redis_door.stream = &s->resp->stream;
 	log_info("redis.listening", L_STR("address", s->redis_door.address),
 		 L_STR("bucket", s->config->redis_bucket));
@@ -524,6 +524,7 @@ void server_close(struct server *s)
 	commit_free(s->commit);
 	upkeep_release(&s->upkeep);
 	doors_close(s);
+	resp_port_stop(s->resp);
 	for (uint32_t i = 0; i < s->shard_count; i++)
 		shard_free(s->shards[i]);
 	free(s->shards);

@@ -10,6 +10,7 @@
 #include "server/api/admin.h"
 #include "server/api/auth.h"
 #include "server/api/greeting.h"
+#include "server/resp/channel_hub.h"
 #include "server/shard/progress.h"
 #include "server/shard/shard.h"
 #include "server/shard/throttle.h"
@@ -136,6 +137,8 @@ static void take_peer_message(struct shard *s, struct conn *c, const struct fram
 	}
 	if (msg->opcode == OP_PROGRESS)
 		progress_hear(s, from, &msg->progress);
+	else if (opcode_body(msg->opcode, msg->reply) == BODY_CHANNEL)
+		channel_hub_hear(s, from, msg);
 	else if (msg->opcode != OP_RATE_REPORT)
 		shard_route_message(s, from, header, meta, value, msg, now_us);
 	else if (from != NODE_NONE)
@@ -193,7 +196,10 @@ static void on_link_hello(void *owner, node_id to, struct msg_hello *ret)
 
 static enum kv_status on_link_greeted(void *owner, const struct msg_hello *reply, struct error *err)
 {
-	return progress_judge(owner, reply, err);
+	enum kv_status status = progress_judge(owner, reply, err);
+	if (status == KV_OK)
+		channel_hub_link_up(owner, reply->index, reply->features);
+	return status;
 }
 
 static struct slice on_link_name(void *owner, node_id index)
@@ -226,6 +232,7 @@ static void failure_run(struct loop_item *item, bool live)
 static void on_failed(void *owner, node_id index, const char *why)
 {
 	struct shard *s = owner;
+	channel_hub_link_failed(s, index);
 	struct failure *f = xcalloc(1, sizeof *f);
 	*f = (struct failure){.item.run = failure_run, .shard = s, .index = index};
 	snprintf(f->why, sizeof f->why, "%s", why);

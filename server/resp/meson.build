@@ -3,10 +3,13 @@ resp_syntax_sources += files(
   'resp_parse.c',
 )
 server_sources += files(
+  'channel_hub.c',
+  'channel_topics.c',
   'cmd_change.c',
   'cmd_connection.c',
   'cmd_login.c',
   'cmd_multi.c',
+  'cmd_publish.c',
   'cmd_read.c',
   'cmd_rename.c',
   'cmd_scan.c',
@@ -17,6 +20,7 @@ server_sources += files(
   'resp_access.c',
   'resp_bucket.c',
   'resp_call.c',
+  'resp_channel.c',
   'resp_commands.c',
   'resp_cursors.c',
   'resp_level.c',

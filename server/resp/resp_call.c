@@ -5,6 +5,7 @@
 
 #include "server/access/audit.h"
 #include "server/resp/resp_access.h"
+#include "server/resp/resp_channel.h"
 #include "server/resp/resp_commands.h"
 
 enum { SMALL_CALL_SIZE = 4096 }; /* never refused for memory: limits.inflight bounds their number */
@@ -229,7 +230,7 @@ static bool is_admitted(struct resp_call *call)
 	else if (resp_session_is_subscriber(call->session) && !(command->flags & RESP_SUBSCRIBED))
 		resp_call_fail(
 			call,
-			"ERR Can't execute '%s': only (P)SUBSCRIBE / (P)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
+			"ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
 			command->name);
 	return !call->failed;
 }
@@ -239,12 +240,24 @@ static bool is_to_be_queued(const struct resp_call *call)
 	return call->session->in_multi && !(call->command && (call->command->flags & RESP_IN_MULTI));
 }
 
+static bool publishes(const struct resp_call *call)
+{
+	return call->command && (call->command->flags & RESP_PUBLISHES);
+}
+
+/* A subscriber that gets a message may count on the writes that the publisher sent before it. */
+static bool must_follow_writes(const struct resp_call *call)
+{
+	const struct ilink *before = publishes(call) ? ilist_prev(&call->session->calls, &call->link) : NULL;
+	return before && !publishes(container_of(before, const struct resp_call, link));
+}
+
 static void run(struct resp_call *call)
 {
 	struct resp_session *s = call->session;
 	bool has_data = call->command->flags & (RESP_READ | RESP_WRITE);
 	bool lacks_bucket = has_data && !resp_bucket_resolve(s);
-	if (lacks_bucket || (call->command->flags & RESP_ALONE)) {
+	if (lacks_bucket || (call->command->flags & RESP_ALONE) || must_follow_writes(call)) {
 		s->barrier = call;
 		if (!is_first(call))
 			return;
@@ -255,10 +268,10 @@ static void run(struct resp_call *call)
 		resp_bucket_create(call);
 	else if (waits_for_catalog(call))
 		resp_bucket_await_catalog(call);
-	else if (is_to_be_queued(call))
-		resp_multi_queue(call);
-	else
+	else if (!is_to_be_queued(call))
 		call->command->run(call);
+	else if (!publishes(call) || resp_publish_admit(call))
+		resp_multi_queue(call);
 }
 
 /** The client may have sent further commands that count on CALL, which has failed. */

@@ -31,7 +31,6 @@ static const struct {
 	{"eval eval_ro evalsha evalsha_ro fcall fcall_ro function script module",
 	 "it runs no scripts or modules; for locks, use SET with NX or IFEQ, and DELIFEQ", false},
 	{"copy move swapdb lcs", "use GET, SET and DEL, with WATCH and MULTI if they must be atomic", false},
-	{"publish pubsub spublish ssubscribe sunsubscribe", "its only channels are keyspace notifications", false},
 	{"asking cluster failover psync readonly readwrite replconf replicaof role sentinel slaveof sync",
 	 "any node serves any key, so connect as to a standalone server", true},
 	{"acl bgrewriteaof bgsave debug lastsave latency memory monitor object save shutdown slowlog",

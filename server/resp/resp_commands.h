@@ -18,6 +18,7 @@ enum resp_command_flag {
 	RESP_IN_MULTI = 1 << 4,   /* runs at once after MULTI */
 	RESP_QUEUES = 1 << 5,     /* has no keys and starts no task, so EXEC can run it */
 	RESP_SETS = 1 << 6,       /* affects later commands, so it waits for the catalog as they do */
+	RESP_PUBLISHES = 1 << 15, /* waits for the commands before it, except for those that also publish */
 	RESP_SUBSCRIBED = 1 << 8, /* allowed while a RESP2 connection has subscriptions */
 };
 
@@ -89,6 +90,11 @@ enum resp_command_flag {
 	X("psubscribe",     cmd_psubscribe, -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED) \
 	X("unsubscribe",    cmd_unsubscribe, -1, -1, RESP_ALONE | RESP_SUBSCRIBED) \
 	X("punsubscribe",   cmd_punsubscribe, -1, -1, RESP_ALONE | RESP_SUBSCRIBED) \
+	X("ssubscribe",     cmd_ssubscribe, -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED) \
+	X("sunsubscribe",   cmd_sunsubscribe, -1, -1, RESP_ALONE | RESP_SUBSCRIBED) \
+	X("publish",        cmd_publish,     3, -1, RESP_WRITE | RESP_PUBLISHES | RESP_QUEUES) \
+	X("spublish",       cmd_spublish,    3, -1, RESP_WRITE | RESP_PUBLISHES | RESP_QUEUES) \
+	X("pubsub",         cmd_pubsub,     -2, -1, RESP_READ | RESP_ALONE) \
 	X("time",           cmd_time,        1, -1, RESP_QUEUES) \
 	X("wait",           cmd_wait,        3, -1, RESP_ALONE | RESP_QUEUES) \
 	X("client",         cmd_client,     -2, -1, RESP_ALONE | RESP_QUEUES) \

@@ -29,13 +29,26 @@
 #define RESP_DEADLINE_US                                                                                           \
 	(10 * USEC_PER_SEC) /* including retries; a large transaction has twice txn_extra_ms more */
 
+/* Channels. */
+#define RESP_CHANNEL_SIZE_MAX  1024u
+#define RESP_SUBSCRIPTIONS_MAX 65536u /* of a connection */
+#define RESP_PATTERNS_COST_MAX                                                                                     \
+	8192u /* the sum of resp_glob_cost over a node's patterns, which every message pays */
+#define RESP_TOPIC_ROWS_SIZE_MAX (4u << 20) /* one node's part of the reply to PUBSUB */
+#define RESP_PUBLISH_WINDOW_SIZE (8u << 20) /* bytes of a node's messages that other nodes have yet to confirm */
+#define RESP_PUBLISH_US          (5 * USEC_PER_SEC) /* for that confirmation */
+#define RESP_LISTEN_US           USEC_PER_SEC       /* between two LISTENs */
+#define RESP_LISTEN_LEASE_US     (10 * USEC_PER_SEC)
+#define RESP_LISTEN_IDLE_US      (60 * USEC_PER_SEC) /* a node listens for so long after its last subscriber has left */
+#define RESP_CHANNEL_TICK_US     (100 * USEC_PER_MSEC) /* between checks while requests wait for other nodes */
+
 /* Keyspace notifications. */
-#define RESP_SUBSCRIPTIONS_MAX 1024u /* of a connection */
-#define RESP_NOTIFY_COST_MAX   2048u /* the sum of resp_glob_cost over its patterns, which every write pays */
-#define RESP_NOTIFY_PAGE_ITEMS 256u  /* events of one poll */
-#define RESP_NOTIFY_TRIES      8u    /* failed polls, over at least RESP_DEADLINE_US, that end a connection */
-#define RESP_NOTIFY_PARK_MS    10000u
-#define RESP_NOTIFY_PAUSE_US   (100 * USEC_PER_MSEC) /* after a poll failed or had to wait */
+#define RESP_NOTIFY_WATCHES_MAX 1024u /* subscriptions of a connection */
+#define RESP_NOTIFY_COST_MAX    2048u /* the sum of resp_glob_cost over its patterns, which every write pays */
+#define RESP_NOTIFY_PAGE_ITEMS  256u  /* events of one poll */
+#define RESP_NOTIFY_TRIES       8u    /* failed polls, over at least RESP_DEADLINE_US, that end a connection */
+#define RESP_NOTIFY_PARK_MS     10000u
+#define RESP_NOTIFY_PAUSE_US    (100 * USEC_PER_MSEC) /* after a poll failed or had to wait */
 
 /* Walks over a bucket. */
 #define RESP_WALKERS           32u                   /* partitions that KEYS, DBSIZE or FLUSHDB reads at a time */

@@ -5,7 +5,7 @@
 #include "base/hash.h"
 #include "proto/retry.h"
 #include "server/access/check.h"
-#include "server/resp/resp_call.h"
+#include "server/resp/resp_channel.h"
 #include "server/shard/gate.h"
 
 static struct resp_subscription *first_of(const struct ilist *list)
@@ -14,17 +14,24 @@ static struct resp_subscription *first_of(const struct ilist *list)
 	return link ? container_of(link, struct resp_subscription, link) : NULL;
 }
 
-static size_t memory_for(struct slice name, const struct resp_glob *glob)
+static struct topics *topics_of(const struct resp_session *s)
 {
-	return sizeof(struct resp_subscription) + name.size + (glob ? resp_glob_size(glob) : 0);
+	return channel_hub_topics(s->shard->server->resp->channels);
+}
+
+/* Its topic has a copy of the name and the pattern, unless another subscription shares it. */
+static size_t memory_for(const struct resp_session *s, struct slice name, const struct resp_glob *glob)
+{
+	return sizeof(struct resp_subscription) + topics_overhead(topics_of(s)) +
+	       2 * (name.size + (glob ? resp_glob_size(glob) : 0));
 }
 
 static void free_subscription(struct resp_subscription *sub)
 {
 	struct resp_session *s = sub->session;
 	ilist_remove(&sub->link);
-	s->notify.held--;
-	budget_give(&s->shard->server->budget, memory_for(sub->name, sub->glob));
+	s->notify.held -= sub->scope.watched;
+	budget_give(&s->shard->server->budget, sub->size);
 	free(sub->glob);
 	buf_release(&sub->cursor);
 	free(sub);
@@ -38,6 +45,24 @@ void resp_notify_begin(struct buf *out, bool resp3, size_t count, const char *ki
 	resp_reply_text(out, kind);
 }
 
+static void put_message(const struct resp_subscription *sub, struct slice channel, struct slice payload,
+			struct buf *out)
+{
+	static const char *const kinds[] = {
+		[TOPIC_CHANNEL] = "message", [TOPIC_PATTERN] = "pmessage", [TOPIC_SHARD_CHANNEL] = "smessage"};
+	resp_notify_begin(out, sub->session->resp3, sub->glob ? 4 : 3, kinds[sub->kind]);
+	if (sub->glob)
+		resp_reply_bulk(out, sub->name);
+	resp_reply_bulk(out, channel);
+	resp_reply_bulk(out, payload);
+}
+
+bool resp_notify_is_reserved(struct slice channel)
+{
+	struct slice head = slice_of(channel.data, MIN(channel.size, strlen(RESP_KEYSPACE)));
+	return slice_equal(head, slice_str(RESP_KEYSPACE)) || slice_equal(head, slice_str(RESP_KEYEVENT));
+}
+
 /** Appends the message that Redis would publish on KIND's channel for SUBJECT, if SUB listens to it. */
 static void publish(const struct resp_subscription *sub, const char *kind, struct slice subject,
 		    struct slice payload, struct buf *out)
@@ -45,14 +70,9 @@ static void publish(const struct resp_subscription *sub, const char *kind, struc
 	CLEANUP(buf_release) struct buf channel = BUF_INIT;
 	buf_printf(&channel, "%s%s__:", kind, sub->scope.database);
 	buf_append_slice(&channel, subject);
-	if (sub->glob ? !resp_glob_match(sub->glob, buf_slice(&channel))
-		      : !slice_equal(sub->name, buf_slice(&channel)))
-		return;
-	resp_notify_begin(out, sub->session->resp3, sub->glob ? 4 : 3, sub->glob ? "pmessage" : "message");
-	if (sub->glob)
-		resp_reply_bulk(out, sub->name);
-	resp_reply_bulk(out, buf_slice(&channel));
-	resp_reply_bulk(out, payload);
+	if (sub->glob ? resp_glob_match(sub->glob, buf_slice(&channel))
+		      : slice_equal(sub->name, buf_slice(&channel)))
+		put_message(sub, buf_slice(&channel), payload, out);
 }
 
 /** False at a gap in the events. */
@@ -200,6 +220,42 @@ static void on_timer(void *data)
 	conn_finish(s->conn);
 }
 
+/* ---- Channels ---- */
+
+static void on_lost(struct topic_member *m, const char *why)
+{
+	const struct resp_subscription *sub = container_of(m, struct resp_subscription, member);
+	if (sub->state == SUBSCRIPTION_ACTIVE)
+		end_connection(sub->session, "TRYAGAIN", slice_str(why));
+}
+
+/* The grant is checked for each message, so that a revocation takes effect at once. */
+static void on_message(struct topic_member *m, struct slice channel, struct slice message)
+{
+	const struct resp_subscription *sub = container_of(m, struct resp_subscription, member);
+	struct resp_session *s = sub->session;
+	struct error err;
+	if (sub->state != SUBSCRIPTION_ACTIVE || !resp_session_is_open(s) || s->notify.verdict.size > 0)
+		return;
+	KV_ASSERT(!s->output);
+	if (resp_channel_check(s, channel, &err) != KV_OK) {
+		end_connection(s, "NOPERM", slice_str(err.message));
+	} else if (conn_can_afford(s->conn, sub->name.size + channel.size + message.size)) {
+		put_message(sub, channel, message, conn_output_open(s->conn));
+		conn_output_close(s->conn);
+	} else {
+		stats_add(&s->shard->server->stats.connections_overrun, 1);
+		conn_close(s->conn);
+	}
+}
+
+bool resp_notify_join(struct resp_subscription *sub)
+{
+	static const struct topic_events events = {.message = on_message, .lost = on_lost};
+	return topics_join(topics_of(sub->session), sub->session->shard, sub->kind, sub->name, &events,
+			   &sub->member);
+}
+
 /* ---- The list ---- */
 
 void resp_notify_init(struct resp_session *s)
@@ -222,27 +278,31 @@ void resp_notify_release(struct resp_session *s)
 	buf_release(&s->notify.verdict);
 }
 
-struct resp_subscription *resp_notify_find(const struct resp_session *s, struct slice name, bool is_pattern)
+struct resp_subscription *resp_notify_find(const struct resp_session *s, enum topic_kind kind, struct slice name)
 {
 	for (struct hmap_node *n = hmap_first_same(&s->notify.by_name, hash64(name)); n; n = hmap_next_same(n)) {
 		struct resp_subscription *sub = container_of(n, struct resp_subscription, node);
-		if ((sub->glob != NULL) == is_pattern && slice_equal(sub->name, name))
+		if (sub->kind == kind && slice_equal(sub->name, name))
 			return sub;
 	}
 	return NULL;
 }
 
-struct resp_subscription *resp_notify_add(struct resp_session *s, struct slice name, struct resp_glob *glob,
-					  const struct resp_scope *scope)
+struct resp_subscription *resp_notify_add(struct resp_session *s, enum topic_kind kind, struct slice name,
+					  struct resp_glob *glob, const struct resp_scope *scope)
 {
-	if (s->notify.held >= CONN_POLLS_MAX ||
-	    !budget_take_client(&s->shard->server->budget, memory_for(name, glob))) {
+	KV_ASSERT((kind == TOPIC_PATTERN) == (glob != NULL));
+	size_t size = memory_for(s, name, glob);
+	if ((scope->watched && s->notify.held >= CONN_POLLS_MAX) ||
+	    !budget_take_client(&s->shard->server->budget, size)) {
 		free(glob);
 		return NULL;
 	}
 	struct resp_subscription *sub = xcalloc(1, sizeof *sub + name.size);
 	sub->name = slice_of(memcpy(sub->bytes, name.data, name.size), name.size);
+	sub->kind = kind;
 	sub->glob = glob;
+	sub->size = size;
 	sub->scope = *scope;
 	if (scope->prefix.size > 0)
 		sub->scope.prefix.data = sub->bytes + (scope->prefix.data - name.data);
@@ -252,7 +312,8 @@ struct resp_subscription *resp_notify_add(struct resp_session *s, struct slice n
 	ilist_push_back(&s->notify.listed, &sub->link);
 	hmap_add(&s->notify.by_name, &sub->node, hash64(name));
 	s->notify.cost += glob ? resp_glob_cost(glob) : 0;
-	s->notify.held++;
+	s->notify.watches += scope->watched;
+	s->notify.held += scope->watched;
 	return sub;
 }
 
@@ -261,7 +322,9 @@ void resp_notify_activate(struct resp_subscription *sub)
 	KV_ASSERT(sub->state == SUBSCRIPTION_NEW);
 	sub->state = SUBSCRIPTION_ACTIVE;
 	sub->session->notify.active++;
-	make_due(sub, 0);
+	sub->session->notify.sharded += sub->kind == TOPIC_SHARD_CHANNEL;
+	if (sub->scope.watched)
+		make_due(sub, 0);
 }
 
 void resp_notify_remove(struct resp_subscription *sub)
@@ -269,6 +332,9 @@ void resp_notify_remove(struct resp_subscription *sub)
 	struct resp_notify *n = &sub->session->notify;
 	KV_ASSERT(sub->state != SUBSCRIPTION_REMOVED);
 	n->active -= sub->state == SUBSCRIPTION_ACTIVE;
+	n->sharded -= sub->state == SUBSCRIPTION_ACTIVE && sub->kind == TOPIC_SHARD_CHANNEL;
+	n->watches -= sub->scope.watched;
+	topics_leave(topics_of(sub->session), sub->session->shard, &sub->member);
 	n->cost -= sub->glob ? resp_glob_cost(sub->glob) : 0;
 	hmap_remove(&n->by_name, &sub->node);
 	sub->state = SUBSCRIPTION_REMOVED;

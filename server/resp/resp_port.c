@@ -2,6 +2,7 @@
 #include "server/resp/resp_port.h"
 
 #include "replication/model/catalog_image.h"
+#include "server/resp/channel_hub.h"
 #include "server/resp/resp_session.h"
 
 static void *on_open(const struct conn_stream *stream, void *owner, struct conn *c)
@@ -21,8 +22,9 @@ bool resp_port_needs_spare(const struct config *config)
 	return !config_redis_is_off(config) && !catalog_bucket_name_fault(slice_str(config->redis_bucket));
 }
 
-struct resp_port *resp_port_new(uint32_t shard_count)
+struct resp_port *resp_port_new(struct server *server)
 {
+	uint32_t shard_count = server->shard_count;
 	struct resp_port *port = xcalloc(1, sizeof *port);
 	port->stream = (struct conn_stream){.open = on_open,
 					    .take = on_take,
@@ -30,6 +32,7 @@ struct resp_port *resp_port_new(uint32_t shard_count)
 					    .free = on_free,
 					    .full = "-ERR max number of clients reached\r\n"};
 	port->cursors = resp_cursors_new();
+	port->channels = channel_hub_new(server);
 	port->shard_count = shard_count;
 	port->shards = xcalloc(shard_count, sizeof *port->shards);
 	for (uint32_t i = 0; i < shard_count; i++) {
@@ -37,6 +40,12 @@ struct resp_port *resp_port_new(uint32_t shard_count)
 		rng_init(&port->shards[i].rng, rng_entropy());
 	}
 	return port;
+}
+
+void resp_port_stop(struct resp_port *port)
+{
+	if (port)
+		channel_hub_stop(port->channels);
 }
 
 void resp_port_free(struct resp_port *port)
@@ -48,6 +57,7 @@ void resp_port_free(struct resp_port *port)
 		buf_release(&port->shards[i].creation.cursor);
 	}
 	resp_cursors_free(port->cursors);
+	channel_hub_free(port->channels);
 	free(port->shards);
 	free(port);
 }

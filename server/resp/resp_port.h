@@ -10,7 +10,8 @@
  *   resp_task                           a command's requests: order on a key, flow control and retries
  *   resp_level, resp_bucket             a connection's consistency level and database
  *   resp_cursors                        positions of SCANs that use the key index
- *   resp_notify                         a connection's subscriptions to keyspace notifications
+ *   resp_notify                         a connection's subscriptions, and keyspace notifications
+ *   resp_channel, channel_*             channels: their guards, a node's subscriptions, and the way between nodes
  *   resp_commands                       the command table; the cmd_* files implement its rows
  */
 #ifndef KV_SERVER_RESP_PORT_H
@@ -22,6 +23,9 @@
 #include "server/link/conn.h"
 #include "server/resp/resp_bucket.h"
 #include "server/resp/resp_cursors.h"
+
+struct channel_hub;
+struct server;
 
 /** What the connections of one shard share. For that shard's thread. */
 struct resp_shard {
@@ -36,12 +40,17 @@ struct resp_port {
 	uint32_t shard_count;
 	struct resp_shard *shards;
 	struct resp_cursors *cursors;
+	struct channel_hub *channels;
 };
 
 /** True if the port may have to create the bucket of database 0, for which it takes the spare bucket. */
 bool resp_port_needs_spare(const struct config *config);
 
-struct resp_port *resp_port_new(uint32_t shard_count);
+/** The shards of SERVER exist, and do not run yet. */
+struct resp_port *resp_port_new(struct server *server);
+
+/** After the shards' threads have ended, and before the shards are freed. NULL is allowed. */
+void resp_port_stop(struct resp_port *port);
 
 /** After the shards and their connections are freed. NULL is allowed. */
 void resp_port_free(struct resp_port *port);

@@ -188,9 +188,11 @@ size_t resp_session_take(struct resp_session *s, struct slice input)
 	if (!resp_session_is_open(s))
 		return taken;
 	s->closing |= starved && s->conn->input_ended;
-	if (s->closing && ilist_is_empty(&s->calls))
+	if (s->closing && ilist_is_empty(&s->calls)) {
+		resp_notify_remove_all(s); /* PUBLISH does not count a connection that lingers */
 		conn_finish(s->conn);
-	else
+	} else {
 		conn_hold(s->conn, is_full(s));
+	}
 	return taken;
 }

@@ -24,10 +24,14 @@ UNCOUNTED = {'HELLO', 'AUTH', 'PING', 'GOAWAY', 'ERROR', 'MAP'}
 OPEN = UNCOUNTED | {'TXN_OUTCOME'}
 # Redis commands that touch no key.
 KEYLESS = {'ping', 'echo', 'auth', 'hello', 'select', 'kv.consistency', 'quit', 'reset', 'multi', 'exec', 'discard',
-           'unwatch', 'unsubscribe', 'punsubscribe', 'time', 'wait', 'client', 'info', 'config', 'command'}
+           'unwatch', 'unsubscribe', 'punsubscribe', 'sunsubscribe',
+           'time', 'wait', 'client', 'info', 'config', 'command'}
+# Channels count as keys of database 0, whichever is selected.
+CHANNELS = {'publish', 'spublish', 'ssubscribe', 'pubsub'}
 # Where a key followed by numbers is not valid. Several forms take several paths.
 ARGUMENTS = {'scan': ['0', '0 MATCH k*'], 'keys': ['*', 'k*'], 'dbsize': [''], 'flushdb': [''], 'flushall': [''],
              'subscribe': ['__keyspace@{}__:k'], 'psubscribe': ['__keyspace@{}__:k*'],
+             'pubsub': ['CHANNELS', 'NUMSUB k', 'NUMPAT', 'SHARDCHANNELS', 'SHARDNUMSUB k'],
              'mset': ['k 1', 'k 1 l 2'], 'mget': ['k', 'k l'], 'del': ['k', 'k l'], 'exists': ['k', 'k l']}
 
 
@@ -118,7 +122,7 @@ def refuses_all(c, user, bucket, limit):
             if limit == 'user' or name not in ('TXN_OUTCOME', 'SCAN'):
                 equal((name, link.status(number, {**fields, ALL_BUCKETS: 1})), (name, THROTTLED))
     # FLUSHALL begins with a scan across buckets, and then waits at each delete.
-    for commands, reply in last_replies(c, user, bucket, {'flushall'} if limit == 'bucket' else set()):
+    for commands, reply in last_replies(c, user, bucket, {'flushall'} | CHANNELS if limit == 'bucket' else set()):
         contains(f'{commands} {reply}', f'-TRYAGAIN {limit} ')
 
 

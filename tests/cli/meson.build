@@ -55,6 +55,7 @@ cli_tests = {
   'one_down': [files('one_down.py'), kvctl, kvd],
   'quota': [files('quota.py'), kvctl, kvd],
   'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
+  'redis_channels': [files('redis_channels.py'), kvctl, kvd],
   'redis_clients': [files('redis_clients.py'), kvctl, kvd],
   'redis_diff': [files('redis_diff.py'), kvctl, kvd],
   'redis_port': [files('redis_port.py'), kvctl, kvd],
@@ -65,7 +66,7 @@ cli_tests = {
   'kvctl_members': [files('members.py'), kvctl, kvd],
 }
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
-cli_sanitized = ['redis_port', 'kvctl_shell', 'kvctl_usage']
+cli_sanitized = ['redis_port', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['recipes', 'kvctl_restore', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
   'kvctl_members', 'kvctl_trace']

@@ -163,7 +163,7 @@ def await_message(r, expected):
 def subscriptions_reply_as_in_redis(c):
     key, pattern = b'__keyspace@5__:k', b'__keyevent@5__:*'
     with Connection(addresses(c)[0]) as r, Connection(addresses(c)[1]) as writer:
-        contains(r('SUBSCRIBE', key, 'news'), 'only keyspace notifications')
+        contains(r('SUBSCRIBE', key, '__keyspace@news'), 'nothing would arrive')
         contains(str(r('SUBSCRIBE', '__keyevent@5__:expire')), 'set, del and expired')
         contains(str(r('PSUBSCRIBE', '__keyevent@*__:rename_*')), 'set, del and expired')
         equal(r('UNSUBSCRIBE'), [b'unsubscribe', '$-1', ':0'])

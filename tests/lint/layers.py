@@ -99,7 +99,7 @@ SUBSYSTEMS = {
         'access': 'sys',
         'shard': 'sys config disk meter link access',
         'status': 'sys config disk meter link access shard',
-        'api': 'sys config disk backup meter link access shard status',
+        'api': 'sys config disk backup meter link access shard status resp',
         'resp': 'sys config disk meter link access shard',
     },
     'client': {
