@@ -95,8 +95,8 @@ node:
   # Maximum number of pending hints per shard and target node. Beyond it, anti-entropy repairs whole partitions when
   # the target returns.
 #  hints: 1000000
-  # Maximum bytes per second that hinted handoff and partition moves send, and that they receive. The node slows them
-  # further when client latency rises.
+  # Maximum bytes per second that hinted handoff, anti-entropy and partition moves send, and that they receive. The node
+  # slows them further when client latency rises.
 #  transfer_rate: 256MiB
   # Disk space to keep free. Below it, writes that need more space fail with NO_SPACE. 0B means 5% of the disk, at
   # most 1GiB.

@@ -73,6 +73,7 @@ enum kv_status codec_encode_tree(struct codec_out *out, const struct msg *m)
 	pb.roots = pointers;
 	CODEC_SET(&pb, partition, t->partition);
 	CODEC_SET(&pb, leaf, t->leaf);
+	CODEC_SET(&pb, more_leaves, t->more_leaves);
 	CODEC_SET_BYTES(&pb, cursor, t->cursor);
 	CODEC_SET(&pb, done, t->done);
 	CODEC_SET(&pb, status, t->status);
@@ -104,7 +105,8 @@ enum kv_status codec_decode_tree(struct codec_in *in, const ProtobufCMessage *me
 	const Kv__Tree *pb = (const Kv__Tree *)meta;
 	struct msg_tree *t = &in->msg->tree;
 	CODEC_GET_COMMON(pb, in->msg);
-	if (!codec_get_u16(pb->partition, &t->partition) || !codec_get_u16(pb->leaf, &t->leaf))
+	if (!codec_get_u16(pb->partition, &t->partition) || !codec_get_u16(pb->leaf, &t->leaf) ||
+	    !codec_get_u16(pb->more_leaves, &t->more_leaves))
 		return KV_INVALID;
 	t->cursor = codec_get_bytes(&pb->cursor);
 	t->done = pb->done;

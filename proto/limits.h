@@ -327,31 +327,37 @@
 #define EXCHANGE_SETTLE_US      (2 * USEC_PER_SEC)    /* leaves that differ now and then again are looked into */
 #define EXCHANGE_SETTLE_MOVE_US (100 * USEC_PER_MSEC) /* the same for a partition that moves */
 #define EXCHANGE_TIMEOUT_US     (5 * USEC_PER_SEC)    /* of one question, or one key */
-#define EXCHANGES_MAX           16u                   /* of a core at a time */
-#define EXCHANGE_BACKGROUND_MAX 8u                    /* of them nobody asked for */
-#define EXCHANGE_WINDOW         16u                   /* keys that one exchange moves at a time */
-#define TREE_SCANS_MAX          8u                    /* partitions whose trees are loaded or built at a time */
-#define TREE_QUIET_US           (10 * USEC_PER_SEC)   /* without a change, until a tree's rows are written */
-#define TREE_RESTS_MAX          4u                    /* trees whose rows are written at a time */
-#define TREE_BUILD_ROWS         256u                  /* records a page, while building a tree */
-#define TREE_KEYS_MAX           1000u                 /* keys of one page */
-#define TREE_SERVED_MAX         64u                   /* questions of others that a core answers at a time */
-#define TREE_LEAVES_SIZE        (LEAVES_PER_PARTITION * 8u + LEAVES_PER_PARTITION / 8u) /* of a page: hashes, weak bits */
-#define SCRUB_INTERVAL_MS       (14ull * 24 * 3600 * 1000)
-#define SCRUB_ROWS              512u  /* records a page: finding the first costs as much as a hundred */
-#define SCRUB_ROWS_HURRIED      1000u /* the same for a scrub that was asked for */
-#define SCRUB_ROWS_PER_SEC      2000u
-#define GC_INTERVAL_US          (30 * USEC_PER_SEC)  /* a partition is looked at for tombstones so often */
-#define GC_GRACE_MS             (4u * 3600u * 1000u) /* tombstones are at least so old: above HINT_AGE_MS */
-#define GC_KEYS_MAX             1000u                /* tombstones of one message */
-#define GC_SESSIONS_MAX         4u                   /* partitions that a core collects in at a time */
-#define GC_TASKS_MAX            32u                  /* steps of others' sessions under way at a replica */
-#define GC_WINDOW               64u                  /* keys of a step looked at at a time */
-#define GC_RENEWALS_MAX         64u                  /* weak copies of one message that get a new version */
-#define GC_RESEND_US            (1 * USEC_PER_SEC)   /* a step is sent again to who has not answered */
-#define GC_STEP_US              (10 * USEC_PER_SEC)  /* and the session ends without it */
-#define GC_REST_MAX_US          (900 * USEC_PER_SEC) /* at most, between two sessions that left nothing to do */
-#define REPAIR_PAIRS_MAX        64u
+#define EXCHANGES_MAX           16u                   /* that moves and purges run on a core at a time */
+#define EXCHANGE_WINDOW         16u                   /* keys that one of them moves at a time */
+#define EXCHANGE_GAP_KEYS       64u  /* of equal leaves that are listed with their neighbours, to save a request */
+#define REPAIR_EXCHANGES        8u   /* that anti-entropy runs on a core at a time */
+#define REPAIR_EXCHANGES_MAX    128u /* while a node catches up: one more for each millisecond of its distance */
+#define REPAIR_KEYS_SHARE       16u  /* keys in flight for each exchange that may run */
+#define REPAIR_WINDOW_SIZE                                                                                         \
+	(2 * HINT_WINDOW_SIZE)                 /* their bytes, rounded up to powers of two; one key may pass it */
+#define REPAIR_SIZE_GUESS  (16u << 10)         /* of a record whose node does not tell its size */
+#define TREE_SCANS_MAX     8u                  /* partitions whose trees are loaded or built at a time */
+#define TREE_QUIET_US      (10 * USEC_PER_SEC) /* without a change, until a tree's rows are written */
+#define TREE_RESTS_MAX     4u                  /* trees whose rows are written at a time */
+#define TREE_BUILD_ROWS    256u                /* records a page, while building a tree */
+#define TREE_KEYS_MAX      1000u               /* keys of one page */
+#define TREE_SERVED_MAX    256u                /* questions of others that a core answers at a time */
+#define TREE_LEAVES_SIZE   (LEAVES_PER_PARTITION * 8u + LEAVES_PER_PARTITION / 8u) /* of a page: hashes, weak bits */
+#define SCRUB_INTERVAL_MS  (14ull * 24 * 3600 * 1000)
+#define SCRUB_ROWS         512u  /* records a page: finding the first costs as much as a hundred */
+#define SCRUB_ROWS_HURRIED 1000u /* the same for a scrub that was asked for */
+#define SCRUB_ROWS_PER_SEC 2000u
+#define GC_INTERVAL_US     (30 * USEC_PER_SEC)  /* a partition is looked at for tombstones so often */
+#define GC_GRACE_MS        (4u * 3600u * 1000u) /* tombstones are at least so old: above HINT_AGE_MS */
+#define GC_KEYS_MAX        1000u                /* tombstones of one message */
+#define GC_SESSIONS_MAX    4u                   /* partitions that a core collects in at a time */
+#define GC_TASKS_MAX       32u                  /* steps of others' sessions under way at a replica */
+#define GC_WINDOW          64u                  /* keys of a step looked at at a time */
+#define GC_RENEWALS_MAX    64u                  /* weak copies of one message that get a new version */
+#define GC_RESEND_US       (1 * USEC_PER_SEC)   /* a step is sent again to who has not answered */
+#define GC_STEP_US         (10 * USEC_PER_SEC)  /* and the session ends without it */
+#define GC_REST_MAX_US     (900 * USEC_PER_SEC) /* at most, between two sessions that left nothing to do */
+#define REPAIR_PAIRS_MAX   64u
 
 /* Looking into a node. */
 #define EXPLAIN_HINTS_MAX  16u /* nodes that one node owes a key: told in one answer */

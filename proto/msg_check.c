@@ -330,7 +330,7 @@ enum kv_status body_check_tree(const struct msg *m)
 	CHECK(valid(t->root_count == 0 || m->opcode == OP_TREE_ROOTS));
 	for (uint32_t i = 0; i < t->root_count; i++)
 		CHECK(valid(t->roots[i].partition < PARTITIONS_MAX));
-	CHECK(valid(t->partition < PARTITIONS_MAX && t->leaf < LEAVES_PER_PARTITION));
+	CHECK(valid(t->partition < PARTITIONS_MAX && (uint32_t)t->leaf + t->more_leaves < LEAVES_PER_PARTITION));
 	CHECK(at_most(t->cursor.size, CURSOR_SIZE_MAX));
 	if (t->page.size == 0)
 		return KV_OK;

@@ -229,12 +229,15 @@ struct tree_root {
 	uint64_t hash;
 };
 
+enum { FEATURE_LEAF_SPANS = 4 };
+
 /** OP_TREE_ROOTS, OP_TREE_LEAVES, OP_TREE_KEYS and replies: where do two replicas of a partition differ? */
 struct msg_tree {
 	uint32_t root_count; /* ROOTS: the sender's; reply: of those the receiver has another hash for */
 	const struct tree_root *roots;
-	uint16_t partition; /* LEAVES, KEYS */
-	uint16_t leaf;      /* KEYS */
+	uint16_t partition;   /* LEAVES, KEYS */
+	uint16_t leaf;        /* KEYS */
+	uint16_t more_leaves; /* KEYS: so many after that one are listed too */
 	struct slice cursor;
 	bool done;
 	struct slice

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Rate control for bulk transfers (hinted handoff and partition moves), so that they use spare capacity only.
+ * Rate control for bulk transfers (hinted handoff, anti-entropy and partition moves), so that they use spare capacity only.
  *
  * Each direction has a token bucket of bytes. Both are filled at one rate, which a multiplicative-increase,
  * multiplicative-decrease controller sets from the p99 latency of the client operations that this shard coordinates:

@@ -20,7 +20,8 @@
 #define PAGE_KEY_HEADER_SIZE    23u
 #define PAGE_CURSOR_HEADER_SIZE 6u
 
-enum page_flags { PAGE_WEAK = 1, PAGE_TOMBSTONE = 2, PAGE_STRONG = 4 };
+/** The bits from PAGE_SIZE_SHIFT on are n if the record has less than 2^n bytes, and 0 if that is not told. */
+enum page_flags { PAGE_WEAK = 1, PAGE_TOMBSTONE = 2, PAGE_STRONG = 4, PAGE_SIZE_SHIFT = 3 };
 
 struct page_record {
 	uint32_t bucket;

@@ -18,7 +18,8 @@ static void exchange_free(struct node_core *core, struct exchange *x)
 	blob_unref(x->own);
 	ilist_remove(&x->link);
 	core->exchanges->count--;
-	core->exchanges->background -= x->background;
+	core->exchanges->ended++;
+	core->exchanges->background -= x->background != NULL;
 	free(x);
 }
 
@@ -94,16 +95,16 @@ static bool make_room(struct node_core *core, uint16_t partition, bool backgroun
 		return false;
 	if (COVER_IF(x != NULL, exchange_gives_way))
 		exchange_finish(core, x, /* complete= */ false);
-	return core->exchanges->count < EXCHANGES_MAX;
+	return background || core->exchanges->count - core->exchanges->background < EXCHANGES_MAX;
 }
 
 static bool start(struct node_core *core, uint16_t partition, uint32_t peers, enum exchange_way way,
-		  bool background, exchange_done_fn done, void *owner)
+		  struct exchange_task *background, exchange_done_fn done, void *owner)
 {
 	struct row row = cluster_map_row(core->map, partition);
 	KV_ASSERT(peers != 0 && peers < 1u << row.count && done);
 	if (!tree_is_ready(core, partition) || (way == EXCHANGE_PUSH && row.move) ||
-	    row_position(&row, core->self) < 0 || !make_room(core, partition, background))
+	    row_position(&row, core->self) < 0 || !make_room(core, partition, background != NULL))
 		return false;
 	struct exchange *x = xcalloc(1, sizeof *x);
 	*x = (struct exchange){.partition = partition,
@@ -112,7 +113,8 @@ static bool start(struct node_core *core, uint16_t partition, uint32_t peers, en
 			       .done = done,
 			       .owner = owner,
 			       .config_epoch = row.config_epoch,
-			       .began = core_clock(core)};
+			       .began = core_clock(core),
+			       .ticked = core->exchanges->ticks};
 	ilist_init(&x->keys);
 	ilist_init(&x->moving);
 	for (uint32_t i = 0; i < row.count; i++) {
@@ -122,7 +124,7 @@ static bool start(struct node_core *core, uint16_t partition, uint32_t peers, en
 	}
 	ilist_push_back(&core->exchanges->running, &x->link);
 	core->exchanges->count++;
-	core->exchanges->background += background;
+	core->exchanges->background += background != NULL;
 	core->stats.exchanges++;
 	ask_leaves(core, x, EXCHANGE_FIRST);
 	return true;
@@ -131,13 +133,14 @@ static bool start(struct node_core *core, uint16_t partition, uint32_t peers, en
 bool exchange_start(struct node_core *core, uint16_t partition, uint32_t peers, enum exchange_way way,
 		    exchange_done_fn done, void *owner)
 {
-	return start(core, partition, peers, way, /* background= */ false, done, owner);
+	return start(core, partition, peers, way, /* background= */ NULL, done, owner);
 }
 
 bool exchange_start_background(struct node_core *core, uint16_t partition, uint32_t peers, exchange_done_fn done,
-			       void *owner)
+			       struct exchange_task *task)
 {
-	return start(core, partition, peers, EXCHANGE_PUSH, /* background= */ true, done, owner);
+	KV_ASSERT(task->width >= REPAIR_EXCHANGES && task->width <= REPAIR_EXCHANGES_MAX);
+	return start(core, partition, peers, EXCHANGE_PUSH, task, done, task);
 }
 
 uint64_t exchange_keys_over(const struct node_core *core, const void *owner)
@@ -220,7 +223,10 @@ static void leaves_told(struct node_core *core, struct exchange *x, uint32_t mem
 	if (!first) {
 		for (uint32_t i = 0; i < LEAVES_PER_PARTITION / 8; i++)
 			x->second[i] &= x->first[i];
-		exchange_next_leaf(core, x);
+		exchange_next_span(core, x);
+	} else if (COVER_IF(x->background && x->background->hasty, exchange_hasty)) {
+		memcpy(x->second, x->first, sizeof x->second);
+		exchange_next_span(core, x);
 	} else if (COVER_IF(any_bit(x->first), exchange_differs)) {
 		x->phase = EXCHANGE_SETTLING;
 		call_cancel(core, &x->question);
@@ -287,14 +293,16 @@ static void tick(struct node_core *core, struct exchange *x)
 
 void exchanges_tick(struct node_core *core)
 {
-	/* An end may start or cancel others: each is looked up again by its place. */
-	for (uint32_t i = 0; i < core->exchanges->count;) {
-		struct ilink *link = ilist_first(&core->exchanges->running);
-		for (uint32_t k = 0; k < i; k++)
-			link = ilist_next(&core->exchanges->running, link);
+	/* An end may start or cancel others, so the walk begins again after each. */
+	struct ilist *running = &core->exchanges->running;
+	uint64_t number = ++core->exchanges->ticks;
+	for (struct ilink *link = ilist_first(running); link;) {
 		struct exchange *x = container_of(link, struct exchange, link);
-		uint32_t count = core->exchanges->count;
-		tick(core, x);
-		i += core->exchanges->count >= count;
+		uint64_t ended = core->exchanges->ended;
+		bool due = x->ticked != number;
+		x->ticked = number;
+		if (due)
+			tick(core, x);
+		link = core->exchanges->ended == ended ? ilist_next(running, link) : ilist_first(running);
 	}
 }

@@ -3,8 +3,8 @@
  * An exchange: brings this node's copy of one partition and those of other replicas in step.
  *
  * It asks the others for their trees' leaves, twice, some time apart: what differs only once was a write under way. Of
- * leaves that differ both times it lists the keys of everyone, a page at a time, and moves the newest record of each key whose
- * versions differ to whoever lacks it, as the way says. Each leaf is gone through once, so an exchange ends however fast its
+ * leaves that differ both times it lists the keys of everyone, a page at a time and neighbouring leaves together. It moves the newest
+ * record of each key whose versions differ to whoever lacks it, as the way says, while it lists the next page. Each leaf is gone through once, so an exchange ends however fast its
  * keys change.
  *
  * COMPLETE means: every leaf was equal at some moment after BEGAN, or all its keys that differed were brought in step, and
@@ -30,11 +30,21 @@ enum exchange_way {
 struct exchanges {
 	struct ilist running; /* private: of struct exchange, oldest first; and all below */
 	uint32_t count;
-	uint32_t background; /* of them repair.c's */
+	uint64_t ended, ticks;   /* counts */
+	uint32_t background;     /* of them repair.c's */
+	uint32_t keys_in_flight; /* of those */
+	size_t bytes_in_flight;
 };
 
 /** The end; not called within exchange_start. BEGAN: this core's clock before the others were asked. */
 typedef void (*exchange_done_fn)(struct node_core *core, void *owner, bool complete, hlc_t began);
+
+/** What repair.c asks of one of its exchanges, and learns from it. It must outlive the exchange. */
+struct exchange_task {
+	uint32_t width; /* exchanges that may run now; the keys in flight grow with it */
+	bool hasty;     /* the replicas are known to differ, so the leaves are asked for only once */
+	bool repaired;  /* set by the exchange: a replica has stored a record that it lacked */
+};
 
 void exchanges_init(struct node_core *core);
 void exchanges_release(struct node_core *core);
@@ -46,9 +56,9 @@ void exchanges_release(struct node_core *core);
 MUST_USE bool exchange_start(struct node_core *core, uint16_t partition, uint32_t peers, enum exchange_way way,
 			     exchange_done_fn done, void *owner);
 
-/** The same for repair.c, by PUSH: gives way to others, and to clients. */
+/** The same for repair.c, by PUSH: gives way to others and to clients, and is paced like hints. TASK is the owner. */
 MUST_USE bool exchange_start_background(struct node_core *core, uint16_t partition, uint32_t peers,
-					exchange_done_fn done, void *owner);
+					exchange_done_fn done, struct exchange_task *task);
 
 /** How many keys OWNER's exchange has read strongly so far; 0 if it has none. */
 uint64_t exchange_keys_over(const struct node_core *core, const void *owner);

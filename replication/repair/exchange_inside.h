@@ -10,7 +10,7 @@ enum exchange_phase {
 	EXCHANGE_FIRST,    /* the others are asked for their leaves */
 	EXCHANGE_SETTLING, /* some differ: a while for writes under way */
 	EXCHANGE_SECOND,   /* asked again */
-	EXCHANGE_LISTING,  /* the keys of a leaf, or of a part of a large one, are listed */
+	EXCHANGE_LISTING,  /* a window of keys is listed, while those of the one before may still move */
 	EXCHANGE_MOVING,   /* those that differ are brought in step */
 	EXCHANGE_FLUSHING, /* what was stored here becomes durable */
 };
@@ -25,13 +25,14 @@ struct exchange {
 	struct ilink link;
 	uint16_t partition;
 	enum exchange_way way;
-	bool background;
-	bool failed;        /* something was left out of step */
-	uint64_t keys_over; /* read strongly so far */
+	struct exchange_task *background; /* NULL unless repair.c has started it */
+	bool failed;                      /* something was left out of step */
+	uint64_t keys_over;               /* read strongly so far */
 	exchange_done_fn done;
 	void *owner;
 	uint64_t config_epoch; /* of the row it is for: another one ends it */
 	hlc_t began;
+	uint64_t ticked; /* number of the last tick that it has seen */
 	enum exchange_phase phase;
 	usec_t until_us; /* of the present phase */
 	struct call question;
@@ -41,13 +42,12 @@ struct exchange {
 	struct blob *own; /* leaves of this node as of the question; NULL: no leaves asked for */
 	uint8_t first[LEAVES_PER_PARTITION / 8];  /* leaves that differed the first time */
 	uint8_t second[LEAVES_PER_PARTITION / 8]; /* and the second */
-	bool begun;                               /* to look into leaves */
-	uint32_t leaf;                            /* the one looked into */
+	uint32_t leaf, leaf_end;                  /* the span that is looked into */
 	struct disk_key cursor;                   /* last key of it that was compared; key points into cursor_key */
 	struct blob *cursor_key;                  /* NULL: at the start */
 	struct exchange_list lists[ROW_MAX + 1];  /* of each member, then of this node */
 	uint64_t scan_token;                      /* of the own keys; 0: no scan is under way */
-	bool last_window;                         /* no key of the leaf is behind those being moved */
+	bool last_window;                         /* no key of the span is behind those being moved */
 	struct ilist keys;                        /* of struct exchange_key: that differ and wait */
 	struct ilist moving;                      /* of struct exchange_key: under way */
 	uint32_t moving_count;
@@ -63,6 +63,8 @@ struct exchange_key {
 	struct blob *key;
 	node_id holder; /* has the newest */
 	struct version best;
+	uint32_t size;     /* of its record, rounded up */
+	uint32_t reserved; /* bytes of the core's window, while it moves in the background */
 	uint32_t lack_count;
 	node_id lack[ROW_MAX]; /* have an older one or none */
 	uint32_t waiting;      /* bits of them: not yet answered */
@@ -80,8 +82,8 @@ void exchange_ask(struct node_core *core, struct exchange *x, const struct msg *
 /** All leaves are gone through: waits for the own writes and ends. */
 void exchange_flush(struct node_core *core, struct exchange *x);
 
-/** Goes on to the next leaf that differs, or to the end. */
-void exchange_next_leaf(struct node_core *core, struct exchange *x);
+/** Goes on to the next span of leaves that differ, or to the end. */
+void exchange_next_span(struct node_core *core, struct exchange *x);
 
 /** A member's keys. */
 void exchange_listed(struct node_core *core, struct exchange *x, uint32_t member, const struct msg *m);

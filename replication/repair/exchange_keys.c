@@ -1,19 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What an exchange does with a leaf that differs: lists everyone's keys of it, compares, and moves records.
+ * What an exchange does with a span of leaves that differ: lists everyone's keys of it, compares, and moves records.
  *
  * Lists come in pages. A window is what all pages together tell of completely: the keys up to the least end of the pages that
  * have more behind them. The next window begins behind it.
  */
 #include "base/mutant.h"
+#include "proto/keyhash.h"
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
 #include "replication/op/op.h"
+#include "replication/peers/detector.h"
+#include "replication/peers/health.h"
 #include "replication/peers/reply.h"
 #include "replication/repair/exchange.h"
 #include "replication/repair/exchange_inside.h"
 #include "replication/repair/tree_serve.h"
 #include "replication/replica/slot.h"
+#include "replication/tree/tree.h"
 
 /* ---- memory ---- */
 
@@ -27,6 +31,9 @@ static void drop_lists(struct exchange *x)
 
 static void key_free(struct node_core *core, struct exchange_key *k)
 {
+	KV_ASSERT(core->exchanges->bytes_in_flight >= k->reserved);
+	core->exchanges->keys_in_flight -= k->reserved > 0;
+	core->exchanges->bytes_in_flight -= k->reserved;
 	call_cancel(core, &k->call);
 	ilist_remove(&k->link);
 	blob_unref(k->key);
@@ -59,6 +66,7 @@ static void list_own(struct node_core *core, struct exchange *x)
 				 .partition = x->partition,
 				 .one_leaf = true,
 				 .leaf = (uint16_t)x->leaf,
+				 .filter.leaf_end = (uint16_t)x->leaf_end,
 				 .has_after = x->cursor_key != NULL,
 				 .after = x->cursor,
 				 .rows_max = BUGGIFY(core, exchange_page_short) ? 1 : TREE_KEYS_MAX,
@@ -71,53 +79,88 @@ static void list_window(struct node_core *core, struct exchange *x)
 {
 	x->phase = EXCHANGE_LISTING;
 	struct msg m = {.opcode = OP_TREE_KEYS, .tree = {.partition = x->partition, .leaf = (uint16_t)x->leaf}};
+	m.tree.more_leaves = (uint16_t)(x->leaf_end - x->leaf - 1);
 	if (x->cursor_key)
 		m.tree.cursor = page_cursor(core->out, &x->cursor);
 	exchange_ask(core, x, &m);
 	list_own(core, x);
 }
 
-void exchange_next_leaf(struct node_core *core, struct exchange *x)
+/** Extends the span over the next leaves that differ, as long as the equal ones between them have few keys. */
+static void widen_span(struct node_core *core, struct exchange *x)
 {
-	x->leaf += x->begun;
-	x->begun = true;
+	const struct tree_leaf *leaves = tree_leaves(core, x->partition);
+	uint64_t gap_keys = 0;
+	if (!leaves || core->map->desc.feature_level < FEATURE_LEAF_SPANS)
+		return;
+	for (uint32_t i = x->leaf_end; i < LEAVES_PER_PARTITION && gap_keys <= EXCHANGE_GAP_KEYS; i++) {
+		bool differs = exchange_bit(x->second, i);
+		gap_keys = differs ? 0 : gap_keys + leaves[i].keys;
+		x->leaf_end = differs ? i + 1 : x->leaf_end;
+		core->stats.exchange_leaves += differs;
+	}
+}
+
+void exchange_next_span(struct node_core *core, struct exchange *x)
+{
+	x->leaf = x->leaf_end;
 	while (x->leaf < LEAVES_PER_PARTITION && !exchange_bit(x->second, x->leaf))
 		x->leaf++;
 	blob_unref(x->cursor_key);
 	x->cursor_key = NULL;
 	x->cursor = (struct disk_key){0};
-	if (x->leaf == LEAVES_PER_PARTITION) {
+	x->leaf_end = x->leaf;
+	if (x->leaf < LEAVES_PER_PARTITION) {
+		core->stats.exchange_leaves++;
+		x->leaf_end++;
+		widen_span(core, x);
+		list_window(core, x);
+	} else if (x->moving_count == 0) {
 		exchange_flush(core, x);
-		return;
 	}
-	core->stats.exchange_leaves++;
-	list_window(core, x);
 }
 
 /* ---- comparing ---- */
 
-static int compare_names(const struct page_key *a, const struct page_key *b)
+/** A listed key. Pages are in the order of the disk, which begins with the leaf. */
+struct name {
+	struct page_key row;
+	uint16_t leaf;
+};
+
+static int compare_names(const struct name *a, const struct name *b)
 {
-	if (a->bucket != b->bucket)
-		return a->bucket < b->bucket ? -1 : 1;
-	return slice_compare(a->key, b->key);
+	if (a->leaf != b->leaf)
+		return a->leaf < b->leaf ? -1 : 1;
+	if (a->row.bucket != b->row.bucket)
+		return a->row.bucket < b->row.bucket ? -1 : 1;
+	return slice_compare(a->row.key, b->row.key);
 }
 
 /** One participant's page, being gone through. */
 struct head {
 	struct reader in;
-	struct page_key key;
+	struct name key;
 	bool valid; /* key is there */
 	bool more;  /* keys that the page does not show are behind it */
 };
 
-/** Takes the next key; false if the page is none, or not in order. */
-static bool advance(struct head *h)
+/** Takes the next key; false if the page is none, not in order, or of other leaves. */
+static bool advance(const struct node_core *core, const struct exchange *x, struct head *h)
 {
-	struct page_key before = h->key;
+	struct name before = h->key;
 	bool had = h->valid;
-	h->valid = page_take_key(&h->in, &h->key);
-	return !h->in.failed && (!had || !h->valid || compare_names(&before, &h->key) < 0);
+	h->valid = page_take_key(&h->in, &h->key.row);
+	if (!h->valid)
+		return !h->in.failed;
+	h->key.leaf = hash_leaf(key_hash(h->key.row.key), core->map->desc.partitions);
+	return h->key.leaf >= x->leaf && h->key.leaf < x->leaf_end && (!had || compare_names(&before, &h->key) < 0);
+}
+
+static uint32_t size_of(const struct page_key *row)
+{
+	uint32_t bits = row->flags >> PAGE_SIZE_SHIFT;
+	return (uint32_t)row->key.size + (bits == 0 ? REPAIR_SIZE_GUESS : MIN(1u << bits, PAGE_SIZE_MAX));
 }
 
 static node_id participant(const struct node_core *core, const struct exchange *x, uint32_t i)
@@ -126,21 +169,22 @@ static node_id participant(const struct node_core *core, const struct exchange *
 }
 
 /** Adds KEY, the least name among the heads, if the versions are not all the same; goes past it. False as advance. */
-static bool take_name(struct node_core *core, struct exchange *x, struct head *heads, const struct page_key *name)
+static bool take_name(struct node_core *core, struct exchange *x, struct head *heads, const struct name *name)
 {
 	uint32_t count = x->member_count + 1;
-	struct exchange_key k = {.x = x, .bucket = name->bucket};
+	struct exchange_key k = {.x = x, .bucket = name->row.bucket};
 	struct version vers[ROW_MAX + 1];
 	bool weak = false;
 	for (uint32_t i = 0; i < count; i++) {
 		bool has = heads[i].valid && compare_names(&heads[i].key, name) == 0;
-		vers[i] = has ? heads[i].key.ver : VERSION_NONE;
-		weak |= has && (heads[i].key.flags & PAGE_WEAK);
+		vers[i] = has ? heads[i].key.row.ver : VERSION_NONE;
+		weak |= has && (heads[i].key.row.flags & PAGE_WEAK);
 		bool better = MUTANT(exchangeold)
 				      ? has && (version_is_none(k.best) || version_less(vers[i], k.best))
 				      : version_less(k.best, vers[i]);
 		if (better) {
 			k.best = vers[i];
+			k.size = size_of(&heads[i].key.row);
 			k.holder = participant(core, x, i);
 		}
 	}
@@ -149,26 +193,26 @@ static bool take_name(struct node_core *core, struct exchange *x, struct head *h
 			k.lack[k.lack_count++] = participant(core, x, i);
 	}
 	bool differs = k.lack_count > 0 || (x->way == EXCHANGE_STRONG && weak);
-	if (differs && !core_is_dropped(core, k.bucket)) {
+	if (differs && exchange_bit(x->second, name->leaf) && !core_is_dropped(core, k.bucket)) {
 		struct exchange_key *added = xcalloc(1, sizeof *added);
 		*added = k;
-		added->key = blob_new(name->key);
+		added->key = blob_new(name->row.key);
 		KV_ASSERT(added->key);
 		ilist_push_back(&x->keys, &added->link);
 	}
 	bool good = true;
-	struct page_key taken = *name;
+	struct name taken = *name;
 	for (uint32_t i = 0; i < count; i++) {
 		if (heads[i].valid && compare_names(&heads[i].key, &taken) == 0)
-			good &= advance(&heads[i]);
+			good &= advance(core, x, &heads[i]);
 	}
 	return good;
 }
 
 /** The least name, or NULL if a page that has more behind it is at its end, or all are. */
-static const struct page_key *least_name(const struct head *heads, uint32_t count)
+static const struct name *least_name(const struct head *heads, uint32_t count)
 {
-	const struct page_key *least = NULL;
+	const struct name *least = NULL;
 	for (uint32_t i = 0; i < count; i++) {
 		if (!heads[i].valid && heads[i].more)
 			return NULL;
@@ -178,16 +222,16 @@ static const struct page_key *least_name(const struct head *heads, uint32_t coun
 	return least;
 }
 
-static void move_cursor(struct exchange *x, const struct page_key *last)
+static void move_cursor(struct exchange *x, const struct name *last)
 {
-	struct blob *name = blob_new(last->key);
+	struct blob *name = blob_new(last->row.key);
 	KV_ASSERT(name);
 	blob_unref(x->cursor_key);
 	x->cursor_key = name;
 	x->cursor = (struct disk_key){.table = DISK_DATA,
 				      .partition = x->partition,
-				      .leaf = (uint16_t)x->leaf,
-				      .bucket = last->bucket,
+				      .leaf = last->leaf,
+				      .bucket = last->row.bucket,
 				      .key = blob_slice(name)};
 }
 
@@ -201,18 +245,18 @@ static bool compare_window(struct node_core *core, struct exchange *x)
 		heads[i].in = reader_of(blob_slice(x->lists[i].page));
 		heads[i].more = !x->lists[i].done;
 		more |= heads[i].more;
-		good &= advance(&heads[i]) && (heads[i].valid || !heads[i].more);
+		good &= advance(core, x, &heads[i]) && (heads[i].valid || !heads[i].more);
 	}
-	const struct page_key *least;
-	struct page_key last = {0};
+	const struct name *least;
+	struct name last = {0};
 	while (good && (least = least_name(heads, count))) {
 		last = *least;
 		good = take_name(core, x, heads, &last);
 	}
 	x->last_window = !COVER_IF(more, exchange_large_leaf);
-	if (good && last.key.size > 0)
+	if (good && last.row.key.size > 0)
 		move_cursor(x, &last);
-	return good && (x->last_window || last.key.size > 0);
+	return good && (x->last_window || last.row.key.size > 0);
 }
 
 static void list_came(struct node_core *core, struct exchange *x)
@@ -301,23 +345,44 @@ static bool begin_key(struct node_core *core, struct exchange_key *k)
 	return true;
 }
 
+/** Takes room for K in the window that anti-entropy has on this core, and in the budget of transfers. False if there is none. */
+static bool reserve(struct node_core *core, struct exchange_key *k)
+{
+	struct exchanges *all = core->exchanges;
+	enum pace_way way = k->holder == core->self ? PACE_OUT : PACE_IN;
+	node_id peer = k->x->members[0];
+	bool troubled = core->disk.state.degraded || detector_is_degraded(core, peer) ||
+			core->detector->peers[peer].health >= HEALTH_POOR;
+	bool fits = all->keys_in_flight < k->x->background->width * REPAIR_KEYS_SHARE &&
+		    all->bytes_in_flight + k->size <= REPAIR_WINDOW_SIZE;
+	if (core_yields(core) || !pace_allows(core, way) || (troubled && k->x->moving_count > 0) ||
+	    (!fits && all->keys_in_flight > 0))
+		return false;
+	KV_ASSERT(k->size > 0 && k->reserved == 0);
+	k->reserved = k->size;
+	all->keys_in_flight++;
+	all->bytes_in_flight += k->size;
+	pace_spend(core, way, k->size);
+	return true;
+}
+
 void exchange_move_keys(struct node_core *core, struct exchange *x)
 {
-	KV_ASSERT(x->phase == EXCHANGE_MOVING);
+	KV_ASSERT(x->phase == EXCHANGE_MOVING || (x->phase == EXCHANGE_LISTING && ilist_is_empty(&x->keys)));
 	struct ilink *link;
-	bool waits = x->background && core_yields(core);
-	while (!waits && x->moving_count < EXCHANGE_WINDOW && (link = ilist_first(&x->keys))) {
+	while ((link = ilist_first(&x->keys))) {
 		struct exchange_key *k = container_of(link, struct exchange_key, link);
-		if (!begin_key(core, k))
+		bool room = x->background ? reserve(core, k) : x->moving_count < EXCHANGE_WINDOW;
+		if (!room || !begin_key(core, k))
 			return;
 		ilist_remove(&k->link);
 		ilist_push_back(&x->moving, &k->link);
 		x->moving_count++;
 	}
-	if (x->moving_count > 0 || !ilist_is_empty(&x->keys))
+	if (x->phase == EXCHANGE_LISTING)
 		return;
 	if (x->last_window)
-		exchange_next_leaf(core, x);
+		exchange_next_span(core, x);
 	else
 		list_window(core, x);
 }
@@ -402,6 +467,8 @@ static void push_answered(struct node_core *core, struct call *call, const struc
 	struct exchange *x = k->x;
 	bool moved = (m->opcode == OP_GC || reply_take_clocks(core, m)) && is_moved(k, m);
 	core->stats.records_repaired += moved;
+	if (x->background)
+		x->background->repaired |= moved && m->answer.answer == ANSWER_STORED;
 	k->waiting &= ~(1u << i);
 	x->failed |= !moved;
 	if (k->waiting)

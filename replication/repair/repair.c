@@ -28,6 +28,7 @@ struct repair_peer;
 
 /** An exchange under way. */
 struct repair_task {
+	struct exchange_task exchange;
 	struct repair_peer *peer; /* NULL: none */
 	uint16_t partition;
 	usec_t began_us;
@@ -53,9 +54,10 @@ struct repair_peer {
 	uint64_t wanted[WORDS]; /* partitions that differ */
 	uint32_t wanted_count;
 	bool wanted_forced; /* found by a round that was forced */
-	uint32_t next;      /* where the search for the next one begins */
-	usec_t up_us;       /* since when the node has been up, as last looked */
-	struct repair_task tasks[EXCHANGE_BACKGROUND_MAX];
+	bool catching_up; /* the last exchange has repaired something, so the others need not wait for writes to settle */
+	uint32_t next; /* where the search for the next one begins */
+	usec_t up_us;  /* since when the node has been up, as last looked */
+	struct repair_task tasks[REPAIR_EXCHANGES_MAX];
 };
 
 static bool has_bit(const uint64_t *bits, uint32_t p) { return bits[p / WORD_BITS] >> p % WORD_BITS & 1; }
@@ -80,6 +82,8 @@ static struct repair_peer *peer_of(struct node_core *core, node_id node)
 	if (!*at) {
 		*at = xcalloc(1, sizeof **at);
 		(*at)->node = node;
+		/* Two nodes that repair a third one begin at different partitions. */
+		(*at)->next = (uint32_t)rng_below(&core->rng, PARTITIONS_MAX);
 		(*at)->next_us = core->now.mono_us + rng_below(&core->rng, core->config.exchange_interval_us);
 	}
 	return *at;
@@ -299,11 +303,12 @@ void repair_roots_told(struct node_core *core, node_id from, const struct msg *m
 
 static void exchanged(struct node_core *core, void *owner, bool complete, hlc_t began)
 {
-	struct repair_task *task = owner;
+	struct repair_task *task = container_of(owner, struct repair_task, exchange);
 	if (complete)
 		repair_note_equal(core, task->partition, task->peer->node, task->began_us, began);
 	else
-		task->peer->missed |= task->peer->wanted_forced;
+		task->peer->missed |= task->peer->wanted_forced || task->exchange.hasty;
+	task->peer->catching_up = task->exchange.repaired;
 	task->peer = NULL;
 }
 
@@ -319,12 +324,13 @@ static uint32_t pick(const struct node_core *core, const struct repair_peer *r)
 	uint32_t partitions = core->map->desc.partitions, found = partitions;
 	for (uint32_t i = 0; i < partitions; i++) {
 		uint32_t p = (r->next + i) % partitions;
-		if (!has_bit(r->wanted, p) || exchange_is_running(core, (uint16_t)p))
+		bool marked = is_marked(core, r->node, p);
+		if (!has_bit(r->wanted, p) || (!marked && found < partitions) ||
+		    exchange_is_running(core, (uint16_t)p))
 			continue;
-		if (COVER_IF(is_marked(core, r->node, p), repair_marked_first))
+		if (COVER_IF(marked, repair_marked_first))
 			return p;
-		if (found == partitions)
-			found = p;
+		found = p;
 	}
 	return found;
 }
@@ -338,10 +344,22 @@ static struct repair_task *free_task(struct repair_peer *r)
 	KV_UNREACHABLE("a peer has no more exchanges than may be under way in all");
 }
 
-/** An exchange mostly waits for writes under way to settle: several go on beside each other. */
+/** True while this node and NODE deliver hints to each other. Repair would send the same records again. */
+static bool hints_flow(const struct node_core *core, node_id node)
+{
+	const struct hint_target *t = core->hints->targets[node];
+	usec_t asked_us = core->hints->asked_us[node];
+	return (t && t->pending >= HINT_PAGE_ITEMS) ||
+	       (asked_us != 0 && core->now.mono_us < asked_us + HINT_SENDER_US);
+}
+
+/** An exchange mostly waits, for writes under way to settle or for a distant node: several go on beside each other. */
 static void start_some(struct node_core *core, struct repair_peer *r)
 {
-	while (r->wanted_count > 0 && core->exchanges->background < EXCHANGE_BACKGROUND_MAX) {
+	uint32_t trip_ms = (uint32_t)(core->detector->peers[r->node].round_trip_us / USEC_PER_MSEC);
+	uint32_t width = MIN(REPAIR_EXCHANGES + trip_ms, REPAIR_EXCHANGES_MAX);
+	r->catching_up &= !hints_flow(core, r->node);
+	while (r->wanted_count > 0 && core->exchanges->background < (r->catching_up ? width : REPAIR_EXCHANGES)) {
 		uint32_t p = pick(core, r);
 		if (p == core->map->desc.partitions)
 			return;
@@ -351,9 +369,12 @@ static void start_some(struct node_core *core, struct repair_peer *r)
 		r->next = p + 1;
 		want_no_more(r, p);
 		*task = (struct repair_task){.peer = r, .partition = (uint16_t)p, .began_us = core->now.mono_us};
-		if (position < 0 || !exchange_start_background(core, (uint16_t)p, 1u << position, exchanged, task))
+		task->exchange = (struct exchange_task){.width = width, .hasty = r->catching_up};
+		if (position < 0 ||
+		    !exchange_start_background(core, (uint16_t)p, 1u << position, exchanged, &task->exchange))
 			task->peer = NULL;
 	}
+	r->catching_up &= r->wanted_count > 0;
 }
 
 /** Has the next round come early if this node has missed writes and its disk is fit to make up for it. */

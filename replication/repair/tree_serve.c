@@ -164,9 +164,11 @@ static void keys_asked(struct node_core *core, node_id from, const struct msg *m
 				 .partition = m->tree.partition,
 				 .one_leaf = true,
 				 .leaf = m->tree.leaf,
+				 .filter.leaf_end = (uint16_t)(m->tree.leaf + m->tree.more_leaves + 1),
 				 .rows_max = BUGGIFY(core, tree_keys_short) ? 1 : TREE_KEYS_MAX,
 				 .bytes_max = SCAN_SIZE_MAX};
-	if (!page_seek(m->tree.cursor, &scan) || (scan.has_after && scan.after.leaf != m->tree.leaf)) {
+	if (!page_seek(m->tree.cursor, &scan) ||
+	    (scan.has_after && (scan.after.leaf < scan.leaf || scan.after.leaf >= scan.filter.leaf_end))) {
 		refuse(core, from, m, KV_INVALID);
 		return;
 	}
@@ -195,6 +197,7 @@ bool page_of_keys(const struct disk_row *rows, uint32_t count, struct blob **ret
 		}
 		unsigned flags = (tree_is_weak(&rec) ? PAGE_WEAK : 0u) | (rec.tombstone ? PAGE_TOMBSTONE : 0u) |
 				 (rec.strong ? PAGE_STRONG : 0u);
+		flags |= (32u - (unsigned)__builtin_clz((uint32_t)rows[i].value.size)) << PAGE_SIZE_SHIFT;
 		struct page_key key = {.bucket = rows[i].key.bucket,
 				       .key = rows[i].key.key,
 				       .ver = rec.ver,

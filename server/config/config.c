@@ -108,7 +108,7 @@ static const struct config_key keys[] = {
 	     "Maximum number of pending hints per shard and target node, 1 to 1000000. Beyond it, "
 	     "anti-entropy repairs whole partitions when the target returns"),
 	LIVE("limits", "transfer_rate", CONFIG_SIZE, "256MiB", MIB, TRANSFER_RATE_MAX, limits_transfer_rate,
-	     "Maximum bytes per second that hinted handoff and partition moves send, and that they "
+	     "Maximum bytes per second that hinted handoff, anti-entropy and partition moves send, and that they "
 	     "receive, 1MiB to 64GiB. The node slows them further when client latency rises"),
 	LIVE("limits", "disk_reserve", CONFIG_SIZE, "0B", 0, UINT64_MAX, limits_disk_reserve,
 	     "Disk space to keep free. Below it, writes that need more space fail with NO_SPACE; "

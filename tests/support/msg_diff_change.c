@@ -130,6 +130,7 @@ static const char *differ_tree(const struct msg_tree *a, const struct msg_tree *
 	}
 	SAME(partition);
 	SAME(leaf);
+	SAME(more_leaves);
 	SAME_BYTES(cursor);
 	SAME(done);
 	SAME_BYTES(page);

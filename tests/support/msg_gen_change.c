@@ -164,6 +164,7 @@ static void gen_tree(struct rng *rng, struct arena *arena, const struct msg *m, 
 	t->roots = roots;
 	t->partition = (uint16_t)rng_below(rng, PARTITIONS_MAX);
 	t->leaf = (uint16_t)rng_below(rng, LEAVES_PER_PARTITION);
+	t->more_leaves = (uint16_t)rng_below(rng, LEAVES_PER_PARTITION - t->leaf);
 	t->cursor = bytes(rng, arena, 0, CURSOR_SIZE_MAX);
 	t->done = coin(rng);
 	t->status = status(rng);

@@ -126,6 +126,76 @@ static void many_differences_of_many_leaves_are_all_mended(void **state)
 	cluster_free(c);
 }
 
+#define HOP_US (40 * USEC_PER_MSEC)
+
+static void hop(struct cluster *c)
+{
+	pass(c, HOP_US);
+	release_kept(c);
+}
+
+/** Node BEHIND lacks COUNT keys with VALUE that the others have, and is a hop away from them. */
+static struct cluster *cluster_behind(node_id behind, uint32_t count, const char *value)
+{
+	struct cluster *c = cluster_make(REPLICAS);
+	c->map.feature_level = FEATURE_LEAF_SPANS;
+	c->features = (1u << FEATURE_LEAF_SPANS) - 1;
+	for (node_id i = 0; i < REPLICAS; i++)
+		start_node(c, i, &c->map);
+	keep(c, ANY, ANY, OP_HEARTBEAT, FOR_BOTH);
+	for (usec_t us = 0; us < 20 * USEC_PER_SEC; us += HOP_US)
+		hop(c);
+	struct record rec = whole_record(now_version(c), value);
+	for (uint32_t i = 0; i < count * 2; i++) {
+		char key[16];
+		snprintf(key, sizeof key, "key-%u", i / 2);
+		plant(c, (node_id)((behind + 1 + i % 2) % REPLICAS), key, &rec);
+	}
+	keep(c, ANY, ANY, ANY, FOR_BOTH);
+	ask_repair(c, 0, /* run= */ true, /* scrub= */ false);
+	return c;
+}
+
+static uint32_t keys_of(const struct cluster *c, node_id i)
+{
+	uint32_t keys = 0;
+	for (uint16_t p = 0; p < PARTITIONS; p++) {
+		for (uint32_t leaf = 0; leaf < LEAVES_PER_PARTITION; leaf++)
+			keys += tree_leaves(c->nodes[i].core, p)[leaf].keys;
+	}
+	return keys;
+}
+
+/** Hints deliver two pages in a round trip. */
+static void a_distant_node_catches_up_at_half_the_rate_of_hints(void **state)
+{
+	enum { COUNT = 8 * HINT_PAGE_ITEMS };
+	for (node_id behind = 0; behind < 2; behind++) {
+		struct cluster *c = cluster_behind(behind, COUNT, "v");
+		uint32_t hops = 0;
+		for (usec_t us = 0; keys_of(c, behind) == 0 && us < CYCLES(1); us += HOP_US)
+			hop(c);
+		for (; keys_of(c, behind) < COUNT && hops < 100; hops++)
+			hop(c);
+		assert_in_range(hops, 1, 2 * COUNT / HINT_PAGE_ITEMS);
+		cluster_free(c);
+	}
+}
+
+static void few_large_records_are_in_flight_at_a_time(void **state)
+{
+	enum { COUNT = 200, SIZE = 60000 };
+	static char value[SIZE + 1];
+	struct cluster *c = cluster_behind(0, COUNT, memset(value, 'v', SIZE));
+	for (usec_t us = 0; keys_of(c, 0) < COUNT && us < CYCLES(1); us += HOP_US) {
+		uint32_t before = keys_of(c, 0);
+		hop(c);
+		assert_true((keys_of(c, 0) - before) * SIZE <= REPAIR_WINDOW_SIZE);
+	}
+	assert_int_equal(keys_of(c, 0), COUNT);
+	cluster_free(c);
+}
+
 static void a_delete_that_one_replica_missed_does_not_come_back(void **state)
 {
 	for (node_id i = 0; i < REPLICAS; i++) {
@@ -563,6 +633,8 @@ int main(void)
 		cmocka_unit_test(what_one_replica_alone_has_reaches_the_others),
 		cmocka_unit_test(what_one_replica_lacks_is_given_to_it),
 		cmocka_unit_test(many_differences_of_many_leaves_are_all_mended),
+		cmocka_unit_test(a_distant_node_catches_up_at_half_the_rate_of_hints),
+		cmocka_unit_test(few_large_records_are_in_flight_at_a_time),
 		cmocka_unit_test(a_delete_that_one_replica_missed_does_not_come_back),
 		cmocka_unit_test(a_node_that_was_down_is_compared_soon),
 		cmocka_unit_test(what_a_coordinator_missed_itself_is_brought_soon),
