@@ -2,8 +2,20 @@
 # Hashes, sets, sorted sets and lists: their encoding and their commands, as pure functions.
 collection_sources = files(
   'builder.c',
+  'call.c',
+  'cmd_combine.c',
+  'cmd_hash.c',
+  'cmd_list.c',
+  'cmd_pick.c',
+  'cmd_set.c',
+  'cmd_zrange.c',
+  'cmd_zset.c',
+  'command.c',
   'encoding.c',
   'json.c',
+  'operand.c',
+  'patch.c',
+  'view.c',
 )
 collection_lib = static_library('collection', collection_sources, include_directories: root_inc, dependencies: base_dep, pic: true)
 collection_dep = declare_dependency(link_with: collection_lib, dependencies: base_dep)

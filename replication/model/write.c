@@ -5,6 +5,7 @@
 
 #include "base/decimal.h"
 #include "collection/encoding.h"
+#include "collection/operand.h"
 
 /* ---- requests ---- */
 
@@ -53,7 +54,7 @@ const char *write_update_flaw(const struct msg_request *r)
 	const struct msg_update *u = &r->update;
 	size_t operand_size = r->value.size - u->match_size;
 	bool has_operand = u->action != UPDATE_KEEP && u->action != UPDATE_DELETE && u->action != UPDATE_INCR;
-	if (u->action < UPDATE_KEEP || u->action > UPDATE_INCR_FLOAT || (u->if_ttl & ~(uint32_t)IF_TTL_ALL))
+	if (u->action < UPDATE_KEEP || u->action > UPDATE_COLLECTION || (u->if_ttl & ~(uint32_t)IF_TTL_ALL))
 		return "this version does not support the update's action or its condition on the expiry";
 	if (r->ttl_ms != 0 && u->expires_ms != 0)
 		return "an update takes a time to live or a time of expiry, not both";
@@ -68,19 +69,18 @@ const char *write_update_flaw(const struct msg_request *r)
 		return "the update has a value, delta or offset that its action does not use";
 	if (u->action == UPDATE_SPLICE && operand_size == 0)
 		return "a splice needs at least one byte to write";
-	return NULL;
+	return u->action == UPDATE_COLLECTION ? coll_operand_flaw(slice_of(r->value.data, operand_size)) : NULL;
 }
 
 enum kv_status write_check_type(enum update_action action, enum value_type type, struct slice operand,
 				uint64_t feature_level, const char **ret_text)
 {
-	if (type == VALUE_STRING)
-		return KV_OK;
-	if (feature_level < FEATURE_TYPES) {
-		*ret_text =
-			"collections need feature level 4; upgrade every node, then run 'kvctl upgrade finalize'";
+	if (feature_level < FEATURE_TYPES && (type != VALUE_STRING || action == UPDATE_COLLECTION)) {
+		*ret_text = WRITE_TYPES_LEVEL_TEXT;
 		return KV_UNSUPPORTED;
 	}
+	if (type == VALUE_STRING)
+		return KV_OK;
 	if (!value_type_is_known(type))
 		*ret_text = "this version does not know the type of the value";
 	else if (action != UPDATE_SET)
@@ -100,6 +100,22 @@ static struct slice operand_of(const struct write *w)
 {
 	KV_ASSERT(w->value && w->value->size >= w->update.match_size);
 	return slice_of(w->value->data, w->value->size - w->update.match_size);
+}
+
+static uint32_t collection_flags(const struct write *w)
+{
+	return w->update.action == UPDATE_COLLECTION ? coll_operand_flags(operand_of(w)) : 0;
+}
+
+bool write_never_grows(const struct write *w)
+{
+	return write_deletes(w) || w->update.action == UPDATE_KEEP || (collection_flags(w) & COLL_SHRINKS);
+}
+
+bool write_is_recoverable(const struct write *w)
+{
+	return !w->update.want_old && w->update.action != UPDATE_INCR_FLOAT &&
+	       !(collection_flags(w) & COLL_RETURNS);
 }
 
 /* ---- conditions ---- */
@@ -258,6 +274,37 @@ static void increment_float(const struct write *w, const struct record *old, uin
 	}
 }
 
+static uint64_t pack_reply(struct slice reply)
+{
+	const int64_t limit = INT64_C(1) << (PACKED_TAG_SHIFT - 1);
+	int64_t number;
+	bool is_integer = reply.data[0] == ':' && decimal_parse(slice_of(reply.data + 1, reply.size - 3), &number);
+	if (!is_integer || number < -limit || number >= limit)
+		return pack_value(/* exists= */ true, &reply);
+	return (uint64_t)PACKED_INTEGER << PACKED_TAG_SHIFT | ((uint64_t)number & (2 * (uint64_t)limit - 1));
+}
+
+static void change_collection(const struct write *w, const struct record *old, uint32_t size_max,
+			      struct write_effect *e)
+{
+	CLEANUP(buf_release) struct buf reply = BUF_INIT;
+	struct coll_key key = {0};
+	if (old)
+		key = (struct coll_key){.exists = true, .type = old->type, .value = old->value};
+	coll_operand_run(operand_of(w), size_max, &key, &reply);
+	e->reply = blob_new(buf_slice(&reply));
+	e->returned = blob_slice(e->reply);
+	if (e->reply && key.change == COLL_UNCHANGED) {
+		refuse(e, REFUSAL_CONDITION, "the command changed nothing");
+	} else if (e->reply) {
+		e->value = blob_new(buf_slice(&key.made));
+		e->type = key.made_type;
+		e->tombstone = key.made.size == 0;
+		e->result = pack_reply(e->returned);
+	}
+	buf_release(&key.made);
+}
+
 static void act(const struct write *w, const struct record *old, uint32_t size_max, struct write_effect *e)
 {
 	struct slice value = old ? old->value : slice_of(NULL, 0);
@@ -285,7 +332,8 @@ static void act(const struct write *w, const struct record *old, uint32_t size_m
 		increment_float(w, old, size_max, e);
 		return;
 	case UPDATE_COLLECTION:
-		break;
+		change_collection(w, old, size_max, e);
+		return;
 	}
 	KV_UNREACHABLE("write_update_flaw admits no other action");
 }
@@ -311,14 +359,16 @@ bool write_apply(const struct write *w, const struct record *old, const struct w
 		act(w, old, context->value_size_max, ret);
 	if (ret->status != KV_OK)
 		return true;
-	if (!ret->value && !write_deletes(w))
+	if (!ret->value && !write_deletes(w)) {
+		write_effect_release(ret);
 		return false;
+	}
 	if (!update_can_return_old(u->action))
 		ret->update.existed = false; /* a retry could not recover it */
 	else if (!w->basic)
 		ret->result = pack_value(old != NULL, u->want_old ? &ret->returned : NULL);
 	ret->expires_ms = u->keep_ttl && old && (old->expires_ms || u->ttl_if_new) ? old->expires_ms : expires_ms;
-	ret->tombstone = write_deletes(w) || (ret->expires_ms != 0 && ret->expires_ms <= context->now_ms);
+	ret->tombstone |= write_deletes(w) || (ret->expires_ms != 0 && ret->expires_ms <= context->now_ms);
 	if (ret->tombstone)
 		ret->expires_ms = 0;
 	return true;

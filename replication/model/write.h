@@ -30,6 +30,9 @@ struct write {
 	bool basic;
 };
 
+#define WRITE_TYPES_LEVEL_TEXT                                                                                     \
+	"collections need feature level 4; upgrade every node, then run 'kvctl upgrade finalize'"
+
 /** Room for a 64-bit number as text. */
 #define WRITE_NUMBER_SIZE 24u
 
@@ -41,8 +44,10 @@ struct write_effect {
 		*value;  /* that the action made, even if it has expired at once; the caller owns this reference */
 	uint64_t result; /* as the record keeps it */
 	enum value_type type; /* of `value` */
-	uint64_t expires_ms; /* of the new value; 0: never */
+	uint64_t expires_ms;  /* of the new value; 0: never */
 	struct msg_update_result update;
+	struct blob
+		*reply; /* of a command on a collection, even if the key does not change; the caller owns it too */
 	/* Private, for write_returned. */
 	struct slice returned;
 	char number[WRITE_NUMBER_SIZE];
@@ -82,6 +87,12 @@ static inline bool write_is_blind(const struct write *w)
 	return replaces && !c->has_expected && !c->has_hash && !c->present && w->fence == 0;
 }
 
+/** True if W cannot make its key's value larger. */
+bool write_never_grows(const struct write *w);
+
+/** True if a record keeps all of the response to W, so that a retry through any node finds it. */
+bool write_is_recoverable(const struct write *w);
+
 /** True if the effect depends on the bytes of the present value. */
 bool write_needs_value(const struct write *w);
 
@@ -89,10 +100,22 @@ bool write_needs_value(const struct write *w);
 MUST_USE bool write_apply(const struct write *w, const struct record *old, const struct write_context *context,
 			  struct write_effect *ret);
 
+/** Gives the references of E back. */
+static inline void write_effect_release(struct write_effect *e)
+{
+	blob_unref(TAKE_PTR(e->value));
+	blob_unref(TAKE_PTR(e->reply));
+}
+
 /** The value that the key gets; NULL for a tombstone. */
 static inline struct blob *write_stored(const struct write_effect *e) { return e->tombstone ? NULL : e->value; }
 
-/** The value in the response to an UPDATE. It points into E, its value or the old record. */
+/**
+ * The value in the response to an UPDATE. It points into E, its blobs or the old record.
+ *
+ * For UPDATE_COLLECTION it is the command's reply, also after a refusal: a command that changes nothing, be it for an error or for
+ * lack of anything to do, is refused with REFUSAL_CONDITION. So it makes no new version, and wakes no watcher.
+ */
 struct slice write_returned(const struct write_effect *e);
 
 /** Gives R the content of E, the effect of W with status KV_OK. R's versions, request ID and lineage stay. */
@@ -109,5 +132,8 @@ static inline uint64_t write_pack_sum(int64_t sum) { return (uint64_t)MAX(sum, R
 
 /** A result that is a value: the top byte is one of these, plus the size for PACKED_INLINE. The bytes follow from the lowest up. */
 enum { PACKED_ABSENT, PACKED_OMITTED, PACKED_INLINE, PACKED_TAG_SHIFT = 56, PACKED_SIZE_MAX = 7 };
+
+/** The tag of a reply in the Redis protocol that is an integer. The other 56 bits are the number, in two's complement. */
+enum { PACKED_INTEGER = PACKED_INLINE + PACKED_SIZE_MAX + 1 };
 
 #endif

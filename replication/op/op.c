@@ -134,6 +134,7 @@ void op_free(struct node_core *core, struct op *op)
 	timer_cancel(core, &op->timer);
 	blob_unref(op->key);
 	blob_unref(op->paxos.made);
+	blob_unref(op->paxos.reply);
 	recall_release(core, op);
 	drop_value(core, op);
 	if (op->task.record) {
@@ -293,9 +294,8 @@ bool op_lacks_room(const struct node_core *core, const struct op *op)
 	uint32_t low = 0;
 	for (uint32_t i = 0; i < op->row.count; i++)
 		low |= detector_disk_is_low(core, op->row.nodes[i]) ? 1u << i : 0;
-	bool keeps = op->write.update.action == UPDATE_KEEP; /* each replica decides */
-	bool stores = !write_deletes(&op->write) && !keeps && op->opcode != OP_GET && op->opcode != OP_OUTCOME;
-	if (low == 0 || !stores)
+	/* For a write that needs no more space than the key has, each replica decides. */
+	if (low == 0 || op->opcode == OP_GET || op->opcode == OP_OUTCOME || write_never_grows(&op->write))
 		return false;
 	uint32_t reachable = op_reachable(core, op);
 	return row_meets(&op->row, reachable, op_need(op)) && !row_meets(&op->row, reachable & ~low, op_need(op));
@@ -466,6 +466,7 @@ void op_linger(struct node_core *core, struct op *op)
 	KV_ASSERT(op->answered);
 	drop_value(core, op);
 	blob_unref(TAKE_PTR(op->paxos.made));
+	blob_unref(TAKE_PTR(op->paxos.reply));
 	usec_t asked_us = op->hedged ? op->hedged_us : op->phase_us;
 	op_set_timer(core, op, asked_us + core->config.replica_timeout_us);
 }

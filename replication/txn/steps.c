@@ -102,7 +102,7 @@ static struct write write_of(const struct step *step)
 					.present = s->if_present,
 					.expected = s->expected},
 			  .value = step->value,
-.type = s->type,
+			  .type = s->type,
 			  .delta = s->delta,
 			  .ttl_ms = s->ttl_ms,
 			  .fence = s->fence};
@@ -121,9 +121,8 @@ static bool is_still_absent(const struct key_value *v, struct version expected)
 
 static struct write_effect refusal_of(enum update_refusal refusal, const char *text)
 {
-	return (struct write_effect){.status = update_refusal_status(refusal),
-				     .text = text,
-				     .update.refusal = refusal};
+	return (struct write_effect){
+		.status = update_refusal_status(refusal), .text = text, .update.refusal = refusal};
 }
 
 /** BEFORE is what the step before found. The effect borrows from the key. */
@@ -135,7 +134,7 @@ static struct write_effect judge(const struct node_core *core, const struct step
 	const struct record rec = {.org = v->version,
 				   .has_value = v->value != NULL,
 				   .value = blob_slice(v->value),
-.type = v->type,
+				   .type = v->type,
 				   .expires_ms = v->expires_ms};
 	const struct write_context context = {.fence = v->fence,
 					      .now_ms = hlc_ms(core_clock(core)),
@@ -164,10 +163,12 @@ static struct step_result result_of(const struct step *step, const struct write_
 	struct step_result result = {.status = c->status,
 				     .refusal = c->update.refusal,
 				     .existed = v->exists && !txn_step_is_blind(s),
-.type = txn_step_is_blind(s) ? VALUE_STRING : v->type,
+				     .type = txn_step_is_blind(s) ? VALUE_STRING : v->type,
 				     .version = v->version,
 				     .expires_ms = v->expires_ms};
-	if (c->status != KV_OK) {
+	if (c->status != KV_OK && s->update.action == UPDATE_COLLECTION) {
+		result.value = write_returned(c);
+	} else if (c->status != KV_OK) {
 		if (!s->optional || s->kind == STEP_READ || s->update.want_old)
 			result.value = blob_slice(v->value);
 	} else if (s->kind == STEP_UPDATE) {
@@ -189,7 +190,7 @@ static void write_key(struct key_value *v, const struct write_effect *c, struct 
 				.written = true,
 				.version = v->next,
 				.next = v->next,
-.type = c->tombstone ? VALUE_STRING : c->type,
+				.type = c->tombstone ? VALUE_STRING : c->type,
 				.expires_ms = c->expires_ms,
 				.fence = MAX(v->fence, fence),
 				.value = value};
@@ -222,10 +223,12 @@ static struct response run_step(const struct node_core *core, struct step *step,
 	} else {
 		struct write_effect c = judge(core, step, &run->before);
 		struct step_result result = result_of(step, &c);
-		bool unreadable = !run->typed && result.type != VALUE_STRING && (result.value.size > 0 || c.status == KV_WRONG_TYPE);
+		bool unreadable = !run->typed && result.type != VALUE_STRING &&
+				  (result.value.size > 0 || c.status == KV_WRONG_TYPE);
 		if (unreadable) {
-			blob_unref(c.value);
-			c = refusal_of(REFUSAL_WRONG_TYPE, "the key holds a collection, which the client cannot read");
+			write_effect_release(&c);
+			c = refusal_of(REFUSAL_WRONG_TYPE,
+				       "the key holds a collection, which the client cannot read");
 			result = result_of(step, &c);
 		}
 		run->refused = c.status != KV_OK;
@@ -244,7 +247,7 @@ static struct response run_step(const struct node_core *core, struct step *step,
 					(found.written ? blob_slice(found.value).size : 0);
 		}
 		run->made += blob_slice(c.value).size;
-		blob_unref(c.value);
+		write_effect_release(&c);
 	}
 	blob_unref(run->before.value);
 	run->before = found;
@@ -317,7 +320,7 @@ struct txn_write step_key_write(const struct step_key *key)
 				  .key = blob_slice(key->key),
 				  .version = key->now.version,
 				  .tombstone = !key->now.exists,
-.type = key->now.type,
+				  .type = key->now.type,
 				  .expires_ms = key->now.expires_ms,
 				  .fence = key->now.fence,
 				  .value = blob_slice(key->now.value)};

@@ -6,6 +6,7 @@ server_sources += files(
   'channel_hub.c',
   'channel_topics.c',
   'cmd_change.c',
+  'cmd_collection.c',
   'cmd_connection.c',
   'cmd_login.c',
   'cmd_multi.c',

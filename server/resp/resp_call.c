@@ -100,6 +100,7 @@ void resp_call_free(struct resp_call *call)
 		call->plan->release(call->work);
 	for (uint32_t i = 0; i < call->task_count; i++)
 		buf_release(&call->tasks[i].part);
+	buf_release(&call->operand);
 	buf_release(&call->txn.steps);
 	buf_release(&call->reply);
 	free(call->glob);

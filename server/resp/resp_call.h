@@ -50,6 +50,7 @@ struct resp_call {
 	int64_t numbers[2];
 	void *work;
 	struct resp_glob *glob; /* of resp_command_take_pattern; freed with the call */
+	struct buf operand;     /* what request.value may point into; freed with the call */
 	struct resp_txn txn;
 	struct audit_line *audit; /* ended with the call */
 

@@ -1,8 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/resp/resp_commands.h"
 
+#include "collection/command.h"
+
 #define RESP_COMMAND_ROW(name, function, arity, key_step, flags) {name, function, arity, key_step, flags},
-const struct resp_command resp_commands[] = {RESP_COMMANDS(RESP_COMMAND_ROW)};
+#define ROW_COLL_ONE(name, arity, access)                        {name, cmd_collection, arity, 0, access},
+#define ROW_COLL_TWO(name, arity, access)
+#define ROW_COLL_ALL(name, arity, access)
+#define ROW_COLL_COUNTED(name, arity, access)
+#define ROW_COLL_INTO(name, arity, access)
+#define COLLECTION_ROW(name, arity, keys, flags)                                                                   \
+	ROW_##keys(#name, arity, ((flags)&COLL_WRITES) ? RESP_WRITE : RESP_READ)
+const struct resp_command resp_commands[] = {RESP_COMMANDS(RESP_COMMAND_ROW) COLL_COMMANDS(COLLECTION_ROW)};
 const size_t resp_command_count = ARRAY_SIZE(resp_commands);
 
 /** Commands of Redis that kvd lacks, separated by spaces, and the reason. */
@@ -10,22 +19,14 @@ static const struct {
 	const char *names, *why;
 	bool is_probe; /* clients send it to learn about the server, and go on after ERR */
 } unsupported[] = {
-	{"hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hrandfield hscan hset hsetnx hstrlen hvals",
-	 "it stores strings, not hashes", false},
-	{"blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush lpushx lrange lrem lset "
-	 "ltrim rpop rpoplpush rpush rpushx sort sort_ro",
-	 "it stores strings, not lists", false},
-	{"sadd scard sdiff sdiffstore sinter sintercard sinterstore sismember smembers smismember smove spop "
-	 "srandmember srem sscan sunion sunionstore",
-	 "it stores strings, not sets", false},
-	{"bzmpop bzpopmax bzpopmin zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount "
-	 "zmpop zmscore zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem "
-	 "zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan "
-	 "zscore zunion zunionstore geoadd geodist geohash geopos georadius georadius_ro georadiusbymember "
-	 "georadiusbymember_ro geosearch geosearchstore",
-	 "it stores strings, not sorted sets", false},
+	{"blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin",
+	 "it has no blocking pops; poll with LPOP, LMOVE or ZPOPMIN", false},
+	{"sort sort_ro", "read the collection and sort it in the client", false},
+	{"geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch "
+	 "geosearchstore",
+	 "it has no geospatial indexes", false},
 	{"xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim",
-	 "it stores strings, not streams", false},
+	 "it has no streams", false},
 	{"bitcount bitfield bitfield_ro bitop bitpos getbit setbit pfadd pfcount pfdebug pfmerge pfselftest",
 	 "it has no bitmap or HyperLogLog operations", false},
 	{"eval eval_ro evalsha evalsha_ro fcall fcall_ro function script module",

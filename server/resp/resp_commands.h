@@ -108,6 +108,9 @@ enum resp_command_flag {
 RESP_COMMANDS(RESP_COMMAND_DECLARE)
 #undef RESP_COMMAND_DECLARE
 
+/** The table also has a row with this function for each of COLL_COMMANDS (collection/command.h). */
+void cmd_collection(struct resp_call *call);
+
 struct resp_command {
 	const char *name;
 	void (*run)(struct resp_call *call);

@@ -97,7 +97,12 @@ void update_answer_failed(struct node_core *core, struct op *op)
 	struct msg *m = op_result(core, op, op->paxos.failure.status);
 	m->result.message = slice_str(op->paxos.failure.text);
 	m->result.update = op->paxos.failure.update;
-	if (visible) {
+	if (op->write.update.action == UPDATE_COLLECTION) {
+		core_lend_value(core, m, op->paxos.reply);
+		m->result.version = visible ? rec->org : VERSION_NONE;
+		m->result.value = blob_slice(op->paxos.reply);
+		m->result.value_hash = hash64(m->result.value);
+	} else if (visible) {
 		core_lend_value(core, m, op->best.value);
 		m->result.version = rec->org;
 		m->result.value = rec->has_value ? rec->value : slice_of(NULL, 0);

@@ -45,12 +45,7 @@ static bool is_blind(const struct node_core *core, const struct op *op)
 }
 
 /** True if a retry could take OP back, and find its whole result in the record (recall.h). */
-static bool is_recoverable(const struct op *op)
-{
-	bool returns_value = op->opcode == OP_UPDATE &&
-			     (op->write.update.want_old || op->write.update.action == UPDATE_INCR_FLOAT);
-	return op->t0 != 0 && !returns_value;
-}
+static bool is_recoverable(const struct op *op) { return op->t0 != 0 && write_is_recoverable(&op->write); }
 
 bool op_delegate(struct node_core *core, struct op *op, const struct msg *m)
 {

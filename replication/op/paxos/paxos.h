@@ -54,7 +54,9 @@ MUST_USE static inline bool update_change(struct node_core *core, struct op *op,
 	if (!write_apply(&op->write, visible ? m : NULL, &context, ret))
 		return false;
 	blob_unref(op->paxos.made);
+	blob_unref(op->paxos.reply);
 	op->paxos.made = ret->value;
+	op->paxos.reply = ret->reply;
 	if (core->hooks.claim && ret->status == KV_OK &&
 	    !op_claim(core, op,
 		      op_key_bytes(op, !ret->tombstone, blob_slice(write_stored(ret)).size) -

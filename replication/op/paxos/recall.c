@@ -2,6 +2,7 @@
 #include "replication/op/paxos/recall.h"
 
 #include "base/bytes.h"
+#include "base/resp_reply.h"
 #include "replication/core/actions.h"
 #include "replication/model/intent.h"
 
@@ -95,6 +96,10 @@ static void from_packed(struct node_core *core, const struct op *op, struct vers
 		uint8_t bytes[sizeof result];
 		store_le64(bytes, result);
 		set_value(m, actions_copy_slice(core->out, slice_of(bytes, tag - PACKED_INLINE)));
+	} else if (tag == PACKED_INTEGER) {
+		CLEANUP(buf_release) struct buf reply = BUF_INIT;
+		resp_reply_integer(&reply, (int64_t)(result << (64 - PACKED_TAG_SHIFT)) >> (64 - PACKED_TAG_SHIFT));
+		set_value(m, actions_copy_slice(core->out, buf_slice(&reply)));
 	} else if (action == UPDATE_KEEP || action == UPDATE_INCR_FLOAT) {
 		from_record(core, op, attempt, m);
 	} else {

@@ -6,7 +6,7 @@
  * result. A previous value or a float does not always fit there, so the response comes from the first of these:
  *
  *   1. the coordinator's notes on its own attempts;
- *   2. the 8 bytes: a size, a sum, or whether the key existed together with a value of up to 7 bytes;
+ *   2. the 8 bytes: a size, a sum, an integer reply, or whether the key existed together with a value of up to 7 bytes;
  *   3. the greatest record, if it still holds what the attempt wrote and that is also what it returns.
  *
  * If none has the value, the response says `lost`. Its status is always certain.

@@ -36,6 +36,7 @@ struct paxos_state {
 	uint32_t spliced;   /* bits: were sent a spliced ACCEPT, and not the whole one yet */
 	bool promised;      /* a quorum has promised at least once */
 	struct blob *made;  /* owned: the new value */
+	struct blob *reply; /* owned: of the command on a collection that was evaluated last */
 	uint64_t result;    /* of the attempt in flight, as its record keeps it */
 	struct paxos_failure failure;
 

@@ -41,7 +41,7 @@ static void it_needs_its_feature_level_and_consistent_fields(void **state)
 	cluster_free(c);
 	c = cluster_with_updates();
 	const struct msg_request invalid[] = {
-		{.update.action = UPDATE_INCR_FLOAT + 1},
+		{.update.action = UPDATE_COLLECTION + 1},
 		UPDATE(SET, .update.if_ttl = IF_TTL_ALL + 1),
 		UPDATE(SET, .ttl_ms = 1, .update.expires_ms = 1),
 		UPDATE(SET, .delta = 1),

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Redis 7.0's commands on hashes, sets, sorted sets and lists, as pure functions.
+ *
+ * A command maps its arguments, a seed and the values of its keys to new values and a reply in the Redis protocol. It does not
+ * know where the values come from, so single commands, transactions and scripts cannot disagree. A command that fails changes
+ * nothing. Time and memory are O(n log n) in the arguments and values, within limits.h. Any thread.
+ */
+#ifndef KV_COLLECTION_COMMAND_H
+#define KV_COLLECTION_COMMAND_H
+
+#include "base/buf.h"
+#include "collection/limits.h"
+#include "collection/type.h"
+
+/** Clients swallow errors with the code ERR, and a write that was refused must not pass unnoticed. */
+#define COLL_SIZE_ERROR                                                                                            \
+	"TOOLARGE the collection would exceed limits.value_size; remove items, or spread them over more keys"
+
+/** Which arguments are keys. */
+enum coll_keys {
+	COLL_ONE,     /* the first */
+	COLL_TWO,     /* the first two */
+	COLL_ALL,     /* all */
+	COLL_COUNTED, /* the first argument is their number, and they follow it */
+	COLL_INTO,    /* the first; the second is the number of further keys, which follow it */
+};
+
+enum coll_flag {
+	COLL_READS = 0,
+	COLL_WRITES = 1 << 0,
+	COLL_SHRINKS = 1 << 1, /* it only removes */
+	COLL_RETURNS = 1 << 2, /* a write that replies with items or a float, not with an integer or OK */
+	COLL_REMOVES = COLL_WRITES | COLL_SHRINKS,
+	COLL_POPS = COLL_REMOVES | COLL_RETURNS,
+};
+
+/* clang-format off */
+
+/** X(name, arity, keys, flags), sorted by name. The arity counts the name; -N is at least N. */
+#define COLL_COMMANDS(X) \
+	X(hdel,             -3, COLL_ONE,     COLL_REMOVES) \
+	X(hexists,           3, COLL_ONE,     COLL_READS) \
+	X(hget,              3, COLL_ONE,     COLL_READS) \
+	X(hgetall,           2, COLL_ONE,     COLL_READS) \
+	X(hincrby,           4, COLL_ONE,     COLL_WRITES) \
+	X(hincrbyfloat,      4, COLL_ONE,     COLL_WRITES | COLL_RETURNS) \
+	X(hkeys,             2, COLL_ONE,     COLL_READS) \
+	X(hlen,              2, COLL_ONE,     COLL_READS) \
+	X(hmget,            -3, COLL_ONE,     COLL_READS) \
+	X(hmset,            -4, COLL_ONE,     COLL_WRITES) \
+	X(hrandfield,       -2, COLL_ONE,     COLL_READS) \
+	X(hscan,            -3, COLL_ONE,     COLL_READS) \
+	X(hset,             -4, COLL_ONE,     COLL_WRITES) \
+	X(hsetnx,            4, COLL_ONE,     COLL_WRITES) \
+	X(hstrlen,           3, COLL_ONE,     COLL_READS) \
+	X(hvals,             2, COLL_ONE,     COLL_READS) \
+	X(lindex,            3, COLL_ONE,     COLL_READS) \
+	X(linsert,           5, COLL_ONE,     COLL_WRITES) \
+	X(llen,              2, COLL_ONE,     COLL_READS) \
+	X(lmove,             5, COLL_TWO,     COLL_WRITES | COLL_RETURNS) \
+	X(lmpop,            -4, COLL_COUNTED, COLL_POPS) \
+	X(lpop,             -2, COLL_ONE,     COLL_POPS) \
+	X(lpos,             -3, COLL_ONE,     COLL_READS) \
+	X(lpush,            -3, COLL_ONE,     COLL_WRITES) \
+	X(lpushx,           -3, COLL_ONE,     COLL_WRITES) \
+	X(lrange,            4, COLL_ONE,     COLL_READS) \
+	X(lrem,              4, COLL_ONE,     COLL_REMOVES) \
+	X(lset,              4, COLL_ONE,     COLL_WRITES) \
+	X(ltrim,             4, COLL_ONE,     COLL_REMOVES) \
+	X(rpop,             -2, COLL_ONE,     COLL_POPS) \
+	X(rpoplpush,         3, COLL_TWO,     COLL_WRITES | COLL_RETURNS) \
+	X(rpush,            -3, COLL_ONE,     COLL_WRITES) \
+	X(rpushx,           -3, COLL_ONE,     COLL_WRITES) \
+	X(sadd,             -3, COLL_ONE,     COLL_WRITES) \
+	X(scard,             2, COLL_ONE,     COLL_READS) \
+	X(sdiff,            -2, COLL_ALL,     COLL_READS) \
+	X(sdiffstore,       -3, COLL_ALL,     COLL_WRITES) \
+	X(sinter,           -2, COLL_ALL,     COLL_READS) \
+	X(sintercard,       -3, COLL_COUNTED, COLL_READS) \
+	X(sinterstore,      -3, COLL_ALL,     COLL_WRITES) \
+	X(sismember,         3, COLL_ONE,     COLL_READS) \
+	X(smembers,          2, COLL_ONE,     COLL_READS) \
+	X(smismember,       -3, COLL_ONE,     COLL_READS) \
+	X(smove,             4, COLL_TWO,     COLL_WRITES) \
+	X(spop,             -2, COLL_ONE,     COLL_POPS) \
+	X(srandmember,      -2, COLL_ONE,     COLL_READS) \
+	X(srem,             -3, COLL_ONE,     COLL_REMOVES) \
+	X(sscan,            -3, COLL_ONE,     COLL_READS) \
+	X(sunion,           -2, COLL_ALL,     COLL_READS) \
+	X(sunionstore,      -3, COLL_ALL,     COLL_WRITES) \
+	X(zadd,             -4, COLL_ONE,     COLL_WRITES) \
+	X(zcard,             2, COLL_ONE,     COLL_READS) \
+	X(zcount,            4, COLL_ONE,     COLL_READS) \
+	X(zdiff,            -3, COLL_COUNTED, COLL_READS) \
+	X(zdiffstore,       -4, COLL_INTO,    COLL_WRITES) \
+	X(zincrby,           4, COLL_ONE,     COLL_WRITES | COLL_RETURNS) \
+	X(zinter,           -3, COLL_COUNTED, COLL_READS) \
+	X(zintercard,       -3, COLL_COUNTED, COLL_READS) \
+	X(zinterstore,      -4, COLL_INTO,    COLL_WRITES) \
+	X(zlexcount,         4, COLL_ONE,     COLL_READS) \
+	X(zmpop,            -4, COLL_COUNTED, COLL_POPS) \
+	X(zmscore,          -3, COLL_ONE,     COLL_READS) \
+	X(zpopmax,          -2, COLL_ONE,     COLL_POPS) \
+	X(zpopmin,          -2, COLL_ONE,     COLL_POPS) \
+	X(zrandmember,      -2, COLL_ONE,     COLL_READS) \
+	X(zrange,           -4, COLL_ONE,     COLL_READS) \
+	X(zrangebylex,      -4, COLL_ONE,     COLL_READS) \
+	X(zrangebyscore,    -4, COLL_ONE,     COLL_READS) \
+	X(zrangestore,      -5, COLL_TWO,     COLL_WRITES) \
+	X(zrank,             3, COLL_ONE,     COLL_READS) \
+	X(zrem,             -3, COLL_ONE,     COLL_REMOVES) \
+	X(zremrangebylex,    4, COLL_ONE,     COLL_REMOVES) \
+	X(zremrangebyrank,   4, COLL_ONE,     COLL_REMOVES) \
+	X(zremrangebyscore,  4, COLL_ONE,     COLL_REMOVES) \
+	X(zrevrange,        -4, COLL_ONE,     COLL_READS) \
+	X(zrevrangebylex,   -4, COLL_ONE,     COLL_READS) \
+	X(zrevrangebyscore, -4, COLL_ONE,     COLL_READS) \
+	X(zrevrank,          3, COLL_ONE,     COLL_READS) \
+	X(zscan,            -3, COLL_ONE,     COLL_READS) \
+	X(zscore,            3, COLL_ONE,     COLL_READS) \
+	X(zunion,           -3, COLL_COUNTED, COLL_READS) \
+	X(zunionstore,      -4, COLL_INTO,    COLL_WRITES)
+
+/* clang-format on */
+
+struct coll_call;
+
+struct coll_command {
+	const char *name;
+	void (*run)(struct coll_call *call); /* private */
+	int arity;
+	enum coll_keys keys;
+	uint32_t flags;
+};
+
+extern const struct coll_command coll_commands[];
+extern const size_t coll_command_count;
+
+enum coll_change {
+	COLL_UNCHANGED,
+	COLL_CHANGED,  /* the key keeps its expiry */
+	COLL_REPLACED, /* the key loses its expiry */
+};
+
+/** One key argument. A key that is named twice has two of these with the same value, and at most one of them changes. */
+struct coll_key {
+	/* The caller sets these and zeroes the rest. The value is borrowed, and may be malformed. */
+	bool exists;
+	enum value_type type;
+	struct slice value;
+
+	enum coll_change change;
+	enum value_type made_type;
+	uint32_t made_count;
+	struct buf made; /* the new value, which the caller releases. Empty after a change: delete the key */
+};
+
+struct coll_call {
+	const struct coll_command *command;
+	uint32_t argc; /* within the command's arity */
+	const struct slice *argv;
+	bool resp3;
+	uint64_t seed;         /* for the commands that pick at random */
+	uint32_t size_max;     /* bytes to which a collection may grow */
+	struct coll_key *keys; /* as many as coll_key_count says */
+	struct buf *out;       /* the reply is appended */
+
+	bool failed;  /* read-only: the reply is an error */
+	size_t start; /* private: of the reply in `out` */
+};
+
+/** Ignores case. NULL if there is no such command. */
+const struct coll_command *coll_command_find(struct slice name);
+
+static inline bool coll_arity_allows(const struct coll_command *command, uint32_t argc)
+{
+	return command->arity > 0 ? argc == (uint32_t)command->arity : argc >= (uint32_t)-command->arity;
+}
+
+/** How many of the arguments are keys. 0 if their number is invalid, which coll_run then reports. */
+uint32_t coll_key_count(const struct coll_command *command, uint32_t argc, const struct slice *argv);
+
+/** The position of key number INDEX among the arguments. */
+uint32_t coll_key_position(const struct coll_command *command, uint32_t index);
+
+/** Writes one reply and sets the changes of the keys. */
+void coll_run(struct coll_call *call);
+
+#endif

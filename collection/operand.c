@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "collection/operand.h"
+
+#include "base/resp_text.h"
+#include "collection/encoding.h"
+
+enum { FLAG_RESP3 = 1 };
+
+struct parsed {
+	uint8_t flags;
+	uint64_t seed;
+	const struct coll_command *command; /* NULL: unknown */
+	struct coll_iter args;              /* after the key */
+};
+
+void coll_operand_encode(const struct coll_call *call, struct buf *out)
+{
+	KV_ASSERT(call->command->keys == COLL_ONE);
+	buf_append_u8(out, call->resp3 ? FLAG_RESP3 : 0);
+	buf_append_le64(out, call->seed);
+	coll_append_header(out, call->argc - 1);
+	coll_append_item(out, VALUE_LIST, &(struct coll_item){.member = slice_str(call->command->name)});
+	for (uint32_t i = 2; i < call->argc; i++)
+		coll_append_item(out, VALUE_LIST, &(struct coll_item){.member = call->argv[i]});
+}
+
+static struct parsed parse(struct slice operand)
+{
+	struct reader in = reader_of(operand);
+	struct parsed p = {.flags = reader_u8(&in)};
+	struct coll_item name;
+	p.seed = reader_le64(&in);
+	p.args = coll_iter_of(VALUE_LIST, in.rest);
+	if (!in.failed && coll_iter_next(&p.args, &name))
+		p.command = coll_command_find(name.member);
+	return p;
+}
+
+const char *coll_operand_flaw(struct slice operand)
+{
+	struct parsed p = parse(operand);
+	if (!p.command || (p.flags & ~FLAG_RESP3) || p.command->keys != COLL_ONE ||
+	    !(p.command->flags & COLL_WRITES))
+		return "the operand is not a command of this version that changes one collection";
+	if (p.args.left > COLL_ARGS_MAX - 2 || !coll_arity_allows(p.command, 2 + p.args.left))
+		return "the command on the collection has a wrong number of arguments";
+	for (struct coll_item arg; coll_iter_next(&p.args, &arg);)
+		continue;
+	return p.args.in.failed || p.args.in.rest.size > 0 ? "the arguments of the command are malformed" : NULL;
+}
+
+uint32_t coll_operand_flags(struct slice operand)
+{
+	struct parsed p = parse(operand);
+	KV_ASSERT(p.command);
+	uint32_t flags = p.command->flags;
+	/* ZADD with INCR replies with a score. Taking a member of that name for the option is harmless. */
+	bool is_zadd = strcmp(p.command->name, "zadd") == 0;
+	for (struct coll_item arg; is_zadd && coll_iter_next(&p.args, &arg);)
+		flags |= resp_is(arg.member, "incr") ? COLL_RETURNS : 0;
+	return flags;
+}
+
+void coll_operand_run(struct slice operand, uint32_t size_max, struct coll_key *key, struct buf *out)
+{
+	struct parsed p = parse(operand);
+	KV_ASSERT(p.command);
+	CLEANUP(free_ptr) struct slice *argv = xmalloc((2 + (size_t)p.args.left) * sizeof *argv);
+	struct coll_call call = {.command = p.command,
+				 .argv = argv,
+				 .resp3 = p.flags & FLAG_RESP3,
+				 .seed = p.seed,
+				 .size_max = size_max,
+				 .keys = key,
+				 .out = out};
+	argv[call.argc++] = slice_str(p.command->name);
+	argv[call.argc++] = slice_str(""); /* a command on one key never looks at its name */
+	for (struct coll_item arg; coll_iter_next(&p.args, &arg);)
+		argv[call.argc++] = arg.member;
+	coll_run(&call);
+}

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * A command that writes one key, as bytes: the operand of UPDATE_COLLECTION. It travels to the key's coordinator, which runs it on
+ * the present value. The seed travels with it, so every attempt on the same value has the same effect.
+ *
+ *   u8   flags: 1 the reply is in RESP3
+ *   u64  seed (little-endian)
+ *   a list (encoding.h) of the command's name and its arguments after the key
+ */
+#ifndef KV_COLLECTION_OPERAND_H
+#define KV_COLLECTION_OPERAND_H
+
+#include "collection/command.h"
+
+/** Appends the arguments, the protocol and the seed of CALL. */
+void coll_operand_encode(const struct coll_call *call, struct buf *out);
+
+/** Why the untrusted OPERAND is not a command that writes one key (static storage), or NULL. */
+const char *coll_operand_flaw(struct slice operand);
+
+/* The rest takes only an operand without a flaw. */
+
+/** Its enum coll_flag. */
+uint32_t coll_operand_flags(struct slice operand);
+
+/** Runs it as coll_run does. */
+void coll_operand_run(struct slice operand, uint32_t size_max, struct coll_key *key, struct buf *out);
+
+#endif
