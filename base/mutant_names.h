@@ -136,6 +136,11 @@
 	X(feedoverflow, "a watch without room drops notes")                                                        \
 	X(feedlist, "the listing of a watch leaves out a key of each page")                                        \
 	X(feedoldttl, "TTLs from before a journal began or a node restarted are not watched")                      \
+	X(marknocheck, "a mark counts although nodes stored locks while it was drained")                           \
+	X(marklocked, "a mark counts nodes that hold a locked key")                                                \
+	X(marknodrain, "a mark does not wait for the notes before it")                                             \
+	X(markminority, "a mark counts without a quorum of every partition")                                       \
+	X(markstuck, "a pause of transactions lasts until it is ended")                                            \
 	X(revertblind, "a node that was reverted to a snapshot is admitted")                                       \
 	X(revertforget, "a node keeps the progress marks of others only in memory")                                \
 	X(revertmute, "progress marks are not passed on to other nodes")                                           \

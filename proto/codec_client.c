@@ -24,8 +24,8 @@
 	F(BOOL, 15, r->forwarded)                                                                                  \
 	F(BOOL, 16, r->no_sync)                                                                                    \
 	F(FIXED64, 17, r->after)                                                                                   \
-	F(BOOL, 18, r->typed) \
-	F(ENUM, 19, r->type) \
+	F(BOOL, 18, r->typed)                                                                                      \
+	F(ENUM, 19, r->type)                                                                                       \
 	F(BOOL, 20, r->has_expected)                                                                               \
 	F(VERSION, 21, r->expected)                                                                                \
 	F(BOOL, 23, r->if_present)                                                                                 \
@@ -33,6 +33,7 @@
 	F(U64, 25, r->fence)                                                                                       \
 	F(BOOL, 26, r->has_expected_hash)                                                                          \
 	F(FIXED64, 27, r->expected_hash)                                                                           \
+	F(U32, 28, r->standby_token)                                                                               \
 	F(U32, 30, r->staleness_ms)                                                                                \
 	F(BYTES, 31, r->session)                                                                                   \
 	F(BOOL, 32, r->receipt_wanted)                                                                             \
@@ -40,6 +41,8 @@
 	F(FIXED64, 34, r->watch.id)                                                                                \
 	F(BOOL, 35, r->watch.initial)                                                                              \
 	F(BOOL, 36, r->watch.one_key)                                                                              \
+	F(U64, 37, r->watch.mark)                                                                                  \
+	F(BOOL, 38, r->fences)                                                                                     \
 	F(STEPS, 39, r->txn)                                                                                       \
 	F(FIXED64, 40, r->trace.trace_hi)                                                                          \
 	F(FIXED64, 41, r->trace.trace_lo)                                                                          \
@@ -187,7 +190,7 @@ static void get_receipt(struct wire *outer, const struct msg_receipt **ret)
 	F(U32, 12, item->cause)                                                                                    \
 	F(U32, 13, item->bucket)                                                                                   \
 	F(U64, 14, item->fence)                                                                                    \
-	F(U32, 15, item->event) \
+	F(U32, 15, item->event)                                                                                    \
 	F(ENUM, 16, item->type)
 
 /* The origin is told where it is not the version: both its fields, or none. */
@@ -279,7 +282,8 @@ static enum kv_status cut_values(struct codec_in *codec, const struct msg_result
 	F(U32, 17, r->staleness_ms)                                                                                \
 	F(TIMELINE, 18, r->timeline)                                                                               \
 	F(U32, 19, r->value_size)                                                                                  \
-	F(ENUM, 20, r->type) \
+	F(ENUM, 20, r->type)                                                                                       \
+	F(U64, 25, r->fence)                                                                                       \
 	F(U64, 33, r->defaults)                                                                                    \
 	F(U32, 38, r->txn.failed)                                                                                  \
 	F(STEP_RESULTS, 39, r->txn)                                                                                \

@@ -5,7 +5,7 @@
 
 #define FEED_FIELDS(F)                                                                                             \
 	CODEC_COMMON(F)                                                                                            \
-	F(U32, 4, f->bucket)                                                                                       \
+	F(U64, 4, f->bucket)                                                                                       \
 	F(U32, 5, f->core)                                                                                         \
 	F(FIXED64, 6, f->after)                                                                                    \
 	F(BOOL, 7, f->from_now)                                                                                    \
@@ -39,7 +39,7 @@ enum kv_status codec_read_feed(struct codec_in *codec, struct slice meta)
 enum kv_status body_check_feed(const struct msg *m)
 {
 	const struct msg_feed *f = &m->feed;
-	CHECK(valid(f->core < SHARDS_MAX && f->cores <= SHARDS_MAX));
+	CHECK(valid(f->bucket <= FEED_ALL_BUCKETS && f->core < SHARDS_MAX && f->cores <= SHARDS_MAX));
 	CHECK(at_most(f->prefix.size, KEY_SIZE_MAX));
 	return at_most(f->notes.size, FEED_NOTES_SIZE_MAX);
 }

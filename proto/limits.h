@@ -317,8 +317,31 @@
 #define WATCH_DIRTY_MAX      1024u
 #define WATCH_DIRTY_BYTES    (16u << 20) /* of all watches, beyond their minimum */
 #define WATCH_GIVEN_MAX      (1u << 18)  /* events that are remembered, to drop the notes of other replicas */
-#define WAITS_MAX            65536u
-#define WAIT_RECHECK_US      (2 * USEC_PER_SEC) /* between two reads of a key whose own copy does not change */
+
+/* The archive. */
+#define ARCHIVE_NAME_MAX         200u   /* of an archiver, and of a standby's source */
+#define ARCHIVE_LEASE_MS         10000u /* without a report, until another archiver may take the lock */
+#define ARCHIVE_INTERVAL_MS      10000u /* between marks, unless the archiver names another time */
+#define ARCHIVE_RETENTION_MS     (24u * 3600u * 1000u) /* of the journal of all buckets, in the same way */
+#define ARCHIVE_SYNC_US          (500 * USEC_PER_MSEC) /* between two exchanges of its progress with another node */
+#define ARCHIVE_SETTLE_US        (3 * USEC_PER_SEC) /* after its start, a node may not have heard of the last report */
+#define ARCHIVE_DIRTY_MAX        4096u              /* WATCH_DIRTY_MAX of the watch of all buckets */
+#define ARCHIVE_WINDOW_MAX       768u               /* the same for WATCH_WINDOW_MAX */
+#define CATALOG_EXPORT_PAGE_SIZE (512u << 10)
+#define MARK_CATCH_UP_US         (1 * USEC_PER_SEC) /* a watch that is further behind pauses no transactions */
+#define MARK_PAUSE_US                                                                                              \
+	(500 * USEC_PER_MSEC) /* longest pause of a first attempt; it doubles while that is too short */
+#define MARK_PAUSE_MAX_US (8 * USEC_PER_SEC)
+#define MARK_TRIPS        16u /* round trips that distance adds to MARK_CATCH_UP_US and MARK_PAUSE_US */
+#define MARK_ROUND_US     (1 * USEC_PER_MSEC)  /* between two rounds that wait for transactions to end */
+#define MARK_GRACE_US     (10 * USEC_PER_MSEC) /* and a round trip: how long a quorum waits for the other nodes */
+#define MARK_ORPHAN_US                                                                                             \
+	(30 * USEC_PER_MSEC) /* and two round trips: how long a lock may stay while nobody works on it */
+#define MARK_REST_US     (100 * USEC_PER_MSEC) /* least time after an attempt that failed */
+#define MARK_REST_FACTOR 4u                    /* and so many times its pause */
+#define MARK_BLOCKED_US  (10 * USEC_PER_SEC) /* missing notes prevent marks for so long, until the watch resyncs */
+#define WAITS_MAX        65536u
+#define WAIT_RECHECK_US  (2 * USEC_PER_SEC) /* between two reads of a key whose own copy does not change */
 
 /* Anti-entropy and tombstones. */
 #define EXCHANGE_INTERVAL_US (60 * USEC_PER_SEC) /* two nodes compare what they share so often */

@@ -9,6 +9,7 @@
 #ifndef KV_PROTO_MSG_H
 #define KV_PROTO_MSG_H
 
+#include "proto/msg_archive.h"
 #include "proto/msg_auth.h"
 #include "proto/msg_bucket.h"
 #include "proto/msg_catalog.h"

@@ -57,10 +57,21 @@ enum catalog_kind {
 	CATALOG_AUTH_DISABLE = 15,
 	CATALOG_ADMIN_RESET = 16, /* name, hash: adds the user if necessary, sets the password, grants admin */
 	CATALOG_USER_REHASH = 17, /* name, hash, and in `prefix` the hash that it replaces; logins stay valid */
-	CATALOG_KINDS,            /* clients may ask for those below */
-	CATALOG_CONFIRM = 128,    /* bound: for every bucket with strong writes that has none yet */
-	CATALOG_SPARE = 129,      /* number (0: none) and bound of the spare bucket */
+	/* These four have a token in `number`: the next one to begin, and the present one to end. Only FEATURE_ARCHIVE knows them. */
+	CATALOG_ARCHIVE_LOCK =
+		18, /* prefix: the archiver's name; rate: ms between marks; the policy's retention; bound: now */
+	CATALOG_ARCHIVE_END = 19,
+	CATALOG_STANDBY_BEGIN = 20, /* prefix: the source */
+	CATALOG_STANDBY_END = 21,
+	CATALOG_KINDS,         /* clients may ask for those below */
+	CATALOG_CONFIRM = 128, /* bound: for every bucket with strong writes that has none yet */
+	CATALOG_SPARE = 129,   /* number (0: none) and bound of the spare bucket */
 };
+
+static inline bool catalog_kind_is_archival(enum catalog_kind kind)
+{
+	return kind >= CATALOG_ARCHIVE_LOCK && kind <= CATALOG_STANDBY_END;
+}
 
 /** The feature level of CATALOG_USER_REHASH, and of hashes with several passes (server/access/password.h). */
 enum { FEATURE_REHASH = 4 };

@@ -7,9 +7,12 @@
 
 #include "proto/msg_types.h"
 
+/** In place of a bucket: the journal of all buckets, which the archive follows. From FEATURE_ARCHIVE. */
+#define FEED_ALL_BUCKETS ((uint64_t)1 << 32)
+
 /** OP_FEED and its reply, between two cores. A position is a stamp of the answering core's journal. */
 struct msg_feed {
-	uint32_t bucket;
+	uint64_t bucket;
 	uint32_t core; /* the sender's */
 	/* request */
 	hlc_t after;         /* notes above this position */

@@ -118,8 +118,8 @@ struct msg_range {
 struct msg_request {
 	uint32_t bucket; /* 0 = default */
 	struct slice key;
-	struct slice value;  /* PUT, CAS, APPEND, UPDATE: raw bytes outside the meta part */
-	uint64_t value_hash; /* XXH3 of value computed by the client; 0 = none given */
+	struct slice value;   /* PUT, CAS, APPEND, UPDATE: raw bytes outside the meta part */
+	uint64_t value_hash;  /* XXH3 of value computed by the client; 0 = none given */
 	enum value_type type; /* PUT, CAS, UPDATE_SET: of the value, which the node validates */
 	bool typed;           /* the sender understands types; others never get a collection (proto/untyped.h) */
 	enum msg_level level;
@@ -135,6 +135,7 @@ struct msg_request {
 	uint32_t attempt; /* 0 on the first try, counts retries */
 	uint64_t ttl_ms;  /* 0 = keep for ever */
 	uint64_t fence;
+	uint32_t standby_token; /* of the client that writes to a standby; 0: any other */
 	bool has_expected;
 	struct version expected; /* {0,0} with has_expected: the key must be absent */
 	bool has_expected_hash;
@@ -154,6 +155,7 @@ struct msg_request {
 	uint32_t limit;   /* items; 0 = SCAN_ITEMS_MAX */
 	bool raw;         /* also tombstones, expired and weak copies: what is on this replica */
 	bool all_buckets; /* keys of every bucket; `bucket` is ignored */
+	bool fences;      /* strong SCAN: also deleted keys that have a fencing token, as tombstones */
 	struct msg_range range;
 	struct msg_watch watch;
 	struct msg_txn txn;
@@ -187,9 +189,9 @@ struct scan_item {
 	bool tombstone, weak, strong;
 	uint32_t
 		cause; /* LEDGER: enum ledger_cause; org is then the version it lost to, expires_ms the entry's end */
-	uint32_t bucket; /* SCAN with all_buckets */
-	uint32_t event;  /* WATCH: enum watch_event */
-	uint64_t fence;  /* SCAN: highest fencing token of the key; 0 = none */
+	uint32_t bucket;      /* SCAN and WATCH with all_buckets */
+	uint32_t event;       /* WATCH: enum watch_event */
+	uint64_t fence;       /* SCAN, WATCH with all_buckets: highest fencing token of the key; 0 = none */
 	enum value_type type; /* also where the value is left out */
 };
 
@@ -218,10 +220,12 @@ struct msg_result {
 	struct slice value;
 	uint32_t
 		value_size; /* GET with keys_only: of the value that was left out. Nodes of 0.2.0 return the value. */
-	enum value_type type; /* of the value that was read, or that a refused write found; also if it is left out */
+	enum value_type
+		type; /* of the value that was read, or that a refused write found; also if it is left out */
 	uint64_t value_hash;
 	uint64_t expires_ms;
 	enum msg_outcome outcome; /* OUTCOME */
+	uint64_t fence;           /* a GET for the change feed: highest fencing token of the key */
 	struct msg_update_result update;
 	struct msg_txn_result txn;
 	uint32_t staleness_ms; /* reads: the value is at most that old, rounded up; 0 = not known */

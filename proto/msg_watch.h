@@ -15,11 +15,15 @@ enum {
 	CONN_POLLS_MAX = 16384, /* parked on one connection; they do not count towards its window */
 };
 
-/** WATCH also takes bucket, prefix, cursor, limit and range.keys_only. deadline_ms is how long it may be parked. */
+/**
+ * WATCH also takes bucket, prefix, cursor, limit and range.keys_only. deadline_ms is how long it may be parked. With all_buckets
+ * it has no prefix and lists nothing: WATCH_SYNCED then says that a scan may begin.
+ */
 struct msg_watch {
-	uint64_t id;  /* random and not 0; the same in every poll of one watch */
-	bool initial; /* without a cursor: list the present state first */
-	bool one_key; /* the prefix is a whole key */
+	uint64_t id;   /* random and not 0; the same in every poll of one watch */
+	bool initial;  /* without a cursor: list the present state first */
+	bool one_key;  /* the prefix is a whole key */
+	uint64_t mark; /* with all_buckets: the number of the mark that is wanted; 0: none */
 };
 
 /** scan_item.event in a reply to WATCH. The event's version is in both `ver` and `org`. Numbers never change. */
@@ -29,6 +33,8 @@ enum watch_event {
 	WATCH_EXPIRE = 3,
 	WATCH_RESYNC = 4, /* no key: history is lost, and the present state follows */
 	WATCH_SYNCED = 5, /* no key: the end of the present state */
+	WATCH_MARK =
+		6, /* no key: the version has the mark's beginning as hlc and its number as id; expires_ms is its end */
 };
 
 /** False for the markers, also for those of later releases. */

@@ -83,6 +83,8 @@
 	X(TIDY,           0x0412, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
 	X(TXN_PROBE,      0x0413, REQUEST,      RESULT,      MEMBER,   PEER,    PARTITION, 0) \
 	X(FEED,           0x0430, FEED,         FEED,        MEMBER,   PEER,    SHARD,     0) \
+	X(MARK,           0x0460, MARK,         MARK,        MEMBER,   PEER,    SHARD,     0) \
+	X(ARCHIVE_SYNC,   0x0461, ARCHIVE,      ARCHIVE,     MEMBER,   PEER,    FIRST,     0) \
 	X(SCRIPT_KEEP,    0x0440, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     HAS_VALUE) \
 	X(SCRIPT_FIND,    0x0441, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     0) \
 	X(SCRIPT_FLUSH,   0x0442, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     0) \
@@ -105,7 +107,9 @@
 	X(CATALOG_CHANGE, 0x0510, CATALOG_CHANGE, RESULT,    CLIENT,   ADMIN,   FIRST,     0) \
 	X(CATALOG_LIST,   0x0511, CATALOG_LIST, CATALOG_LIST, CLIENT,  USER,    FIRST,     0) \
 	X(BUCKET_USAGE,   0x0520, NONE,         USAGE,       CLIENT,   MONITOR, FIRST,     0) \
-	X(TRACES,         0x0540, TRACE_QUERY,  TRACES,      CLIENT,   MONITOR, SERVER,    0)
+	X(TRACES,         0x0540, TRACE_QUERY,  TRACES,      CLIENT,   MONITOR, SERVER,    0) \
+	X(ARCHIVE,        0x0550, ARCHIVE,      ARCHIVE,     CLIENT,   BACKUP,  FIRST,     0) \
+	X(CATALOG_EXPORT, 0x0551, CATALOG_EXPORT, CATALOG_EXPORT, CLIENT, BACKUP, SERVER,  0)
 
 /** X(name, number): assigned, but without a body. The codec refuses them as KV_UNSUPPORTED. */
 #define OPCODES_RESERVED(X) \
@@ -162,6 +166,9 @@
 	X(PROGRESS,     progress,     msg_progress,      progress,        PROTOBUF, NONE) \
 	X(USAGE,        usage,        msg_usage,         bucket_usage,    WIRE,     MESSAGE) \
 	X(FEED,         feed,         msg_feed,          feed,            WIRE,     NONE) \
+	X(MARK,         mark,         msg_mark,          mark,            WIRE,     NONE) \
+	X(ARCHIVE,      archive,      msg_archive,       archive,         WIRE,     MESSAGE) \
+	X(CATALOG_EXPORT, catalog_export, msg_catalog_export, catalog_export, WIRE, MESSAGE) \
 	X(CHANNEL,      channel,      msg_channel,       channel,         WIRE,     NONE) \
 	X(TRACE_QUERY,  trace_query,  msg_trace_query,   trace_query,     WIRE,     NONE) \
 	X(TRACES,       traces,       msg_traces,        traces,          WIRE,     STATUS)
@@ -208,6 +215,7 @@ enum opcode_permission {
 	PERMIT_SCAN,    /* read many keys of the request's bucket */
 	PERMIT_STEPS,   /* read or write the key of each step of a transaction */
 	PERMIT_MONITOR, /* see the state of nodes, including keys but no values */
+	PERMIT_BACKUP,  /* copy all data and the catalog, and pause transactions for that */
 	PERMIT_ADMIN,   /* change nodes or the cluster, or handle backups */
 	PERMIT_PEER,    /* no client: only nodes send it */
 };

@@ -3,6 +3,7 @@
 
 #include "replication/bucket/census.h"
 #include "replication/bucket/quota.h"
+#include "replication/catalog/archive_reports.h"
 #include "replication/catalog/catalog_calls.h"
 #include "replication/catalog/catalog_confirm.h"
 #include "replication/catalog/catalog_copy.h"
@@ -33,6 +34,7 @@
 #include "replication/repair/tree_serve.h"
 #include "replication/replica/replica.h"
 #include "replication/request.h"
+#include "replication/txn/pause.h"
 #include "replication/txn/probe.h"
 
 static void on_replica_answer(struct node_core *core, node_id from, const struct msg *m)
@@ -160,6 +162,17 @@ static void on_join(struct node_core *core, node_id from, const struct msg *m)
 		membership_admit(core, m);
 }
 
+static void on_mark(struct node_core *core, node_id from, const struct msg *m)
+{
+	struct msg *reply = core_msg(core, OP_MARK, m->id, /* reply= */ true);
+	pause_set(core, m->mark.pause_ms * USEC_PER_MSEC);
+	pause_report(core, &reply->mark);
+	reply->mark.noted = journal_noted(core, FEED_ALL_BUCKETS);
+	reply->mark.core = core->config.shard;
+	reply->shard = m->mark.core;
+	core_send_shard(core, from, m->mark.core, reply);
+}
+
 typedef void handler_fn(struct node_core *core, node_id from, const struct msg *m);
 
 /** Takes a message that no call waits for. NULL for a late response, and for replica and client opcodes, which are taken by range. */
@@ -197,6 +210,10 @@ static handler_fn *handler_of(uint16_t opcode, bool reply)
 		return on_gc;
 	case OP_FEED:
 		return reply ? NULL : journal_asked;
+	case OP_MARK:
+		return reply ? NULL : on_mark;
+	case OP_ARCHIVE_SYNC:
+		return archive_reports_synced;
 	case OP_TXN_PROBE:
 		return reply ? NULL : txn_probe_asked;
 	case OP_CENSUS:

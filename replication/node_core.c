@@ -5,6 +5,7 @@
 #include "replication/bucket/census.h"
 #include "replication/bucket/quota.h"
 #include "replication/bucket/sweep.h"
+#include "replication/catalog/archive_reports.h"
 #include "replication/catalog/catalog_calls.h"
 #include "replication/catalog/catalog_confirm.h"
 #include "replication/catalog/catalog_copy.h"
@@ -412,6 +413,11 @@ void node_core_set_transfer_rate(struct node_core *core, uint64_t bytes_per_sec)
 
 uint32_t node_core_value_size_max(const struct node_core *core) { return core->config.value_size_max; }
 
+const struct map_settings *node_core_settings(const struct node_core *core)
+{
+	return core->map ? &core->map->desc.settings : NULL;
+}
+
 uint32_t node_core_replicas(const struct node_core *core) { return core->map ? core->map->desc.replicas : 0; }
 
 uint32_t node_core_partitions(const struct node_core *core) { return core->map ? core->map->desc.partitions : 0; }
@@ -503,6 +509,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	take_catalog(core);
 	catalog_copy_tick(core);
 	catalog_calls_advance(core);
+	archive_reports_tick(core);
 	refill_repairs(core);
 	fill_backlog(core, &core->detector->backlog);
 	detector_tick(core, leaving_is_drained(core));
@@ -640,6 +647,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->ledger_entries = core->ledger->entries.count;
 	ret->rescues_pending = core->rescues->entries.count;
 	feed_stats(core, ret);
+	archive_reports_stats(core, ret);
 	ret->gc_blocked = core->gc->blocked;
 	ret->moves_in = core->moves->in_count;
 	ret->move_bytes_left = moves_bytes_left(core);

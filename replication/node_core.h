@@ -65,6 +65,9 @@ void node_core_set_transfer_rate(struct node_core *core, uint64_t bytes_per_sec)
 /** Largest value a client may write: the map's, else the configuration's. */
 uint32_t node_core_value_size_max(const struct node_core *core);
 
+/** The settings of the whole cluster, valid until the next step; NULL without a map. */
+const struct map_settings *node_core_settings(const struct node_core *core);
+
 /** Replicas of each key as the map wants them, 0 without one. */
 uint32_t node_core_replicas(const struct node_core *core);
 

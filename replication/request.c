@@ -4,6 +4,7 @@
 #include "replication/bucket/census.h"
 #include "replication/bucket/overwrite.h"
 #include "replication/bucket/policy.h"
+#include "replication/catalog/archive_reports.h"
 #include "replication/catalog/catalog_calls.h"
 #include "replication/cluster/form.h"
 #include "replication/cluster/membership.h"
@@ -131,7 +132,9 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 		*ret_text = "the value does not match the checksum sent with it; send it again";
 		return KV_CORRUPT;
 	}
-	return write_check_type(write_action(m->opcode, r), r->type, slice_of(r->value.data, r->value.size - compared), core->map->desc.feature_level, ret_text);
+	return write_check_type(write_action(m->opcode, r), r->type,
+				slice_of(r->value.data, r->value.size - compared), core->map->desc.feature_level,
+				ret_text);
 }
 
 /** Whether the core may take work on now. */
@@ -319,6 +322,7 @@ static const struct handler {
 	[PLACE_MOVE_LIST] = {.serve = move_status_list},
 	[PLACE_CATALOG_CHANGE] = {.serve = catalog_calls_asked},
 	[PLACE_CATALOG_LIST] = {.serve = catalog_calls_asked},
+	[PLACE_ARCHIVE] = {.serve = archive_reports_asked},
 	[PLACE_BUCKET_USAGE] = {.serve = census_asked},
 };
 

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes of the catalog: the calls of <kv/catalog.h> that write. The node validates them. */
+#include "client/api/catalog.h"
+
 #include <kv/catalog.h>
 
 #include "base/rng.h"
@@ -16,8 +18,8 @@ _Static_assert(KV_POLICY_LEVEL == (int)POLICY_LEVEL && KV_POLICY_ACKS == (int)PO
 
 static struct slice text_of(const char *text) { return text ? slice_str(text) : slice_of(NULL, 0); }
 
-static enum kv_status change_with(struct kv_client *client, struct catalog_change change, const char *password,
-				  unsigned timeout_ms, struct kv_error *err)
+enum kv_status catalog_send_change(struct kv_client *client, struct catalog_change change, const char *password,
+				   unsigned timeout_ms, struct kv_error *err)
 {
 	if (password && (password[0] == '\0' || strlen(password) > PASSWORD_SIZE_MAX))
 		return client_error(err, KV_INVALID, "a password has 1 to %u bytes", PASSWORD_SIZE_MAX);
@@ -39,7 +41,7 @@ static enum kv_status change_named(struct kv_client *client, enum catalog_kind k
 {
 	change.kind = kind;
 	change.name = text_of(name);
-	return change_with(client, change, /* password= */ NULL, timeout_ms, err);
+	return catalog_send_change(client, change, /* password= */ NULL, timeout_ms, err);
 }
 
 /* ---- buckets ---- */
@@ -144,8 +146,8 @@ enum kv_status kv_bucket_drop(struct kv_client *client, const char *name, uint32
 enum kv_status kv_user_add(struct kv_client *client, const char *name, const char *password, unsigned timeout_ms,
 			   struct kv_error *err)
 {
-	return change_with(client, (struct catalog_change){.kind = CATALOG_USER_ADD, .name = text_of(name)},
-			   password, timeout_ms, err);
+	return catalog_send_change(client, (struct catalog_change){.kind = CATALOG_USER_ADD, .name = text_of(name)},
+				   password, timeout_ms, err);
 }
 
 enum kv_status kv_user_import(struct kv_client *client, const char *name, const char *hash, unsigned timeout_ms,
@@ -163,8 +165,9 @@ enum kv_status kv_user_remove(struct kv_client *client, const char *name, unsign
 enum kv_status kv_user_set_password(struct kv_client *client, const char *name, const char *password,
 				    unsigned timeout_ms, struct kv_error *err)
 {
-	return change_with(client, (struct catalog_change){.kind = CATALOG_USER_PASSWORD, .name = text_of(name)},
-			   password, timeout_ms, err);
+	return catalog_send_change(client,
+				   (struct catalog_change){.kind = CATALOG_USER_PASSWORD, .name = text_of(name)},
+				   password, timeout_ms, err);
 }
 
 enum kv_status kv_user_set_rate(struct kv_client *client, const char *name, uint32_t rate, unsigned timeout_ms,

@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 client_sources += files(
   'admin.c',
+  'archive.c',
   'backup.c',
   'batch.c',
   'call.c',
   'catalog.c',
   'catalog_get.c',
   'change.c',
+  'changes.c',
   'client.c',
   'cluster.c',
   'get_newer.c',

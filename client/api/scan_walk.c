@@ -72,7 +72,7 @@ static enum kv_status fetch_page(struct scan_walk *walk, struct kv_error *err)
 		m.request.level = LEVEL_EVENTUAL;
 	m.request.limit = walk->rows > 0 ? walk->rows : m.request.limit;
 	/* Below this feature level a node may be of release 0.1.0, which reads one replica whatever the request says. */
-	bool merges = !walk->pager.indexed && m.request.level == LEVEL_STRONG &&
+	bool merges = !walk->pager.indexed && m.request.level == LEVEL_STRONG && !m.request.fences &&
 		      scan_walk_map(walk)->feature_level < FEATURE_RANGE;
 	enum kv_status status =
 		merges ? scan_quorum_read(&walk->cluster, &m.request, &walk->page, err) : ask_node(walk, &m, err);

@@ -8,17 +8,19 @@
  * request. `lock` guards what other threads see. A watch holds a reference to its client, so kv_close may run at any
  * time: it fails the poll in flight, and the next one is refused.
  */
+#include "client/api/watch.h"
+
 #include <errno.h>
 #include <kv/types.h>
-#include <kv/watch.h>
 
-#include "client/api/call.h"
 #include "client/engine/fork.h"
 #include "client/engine/long_poll.h"
 
 _Static_assert(KV_EVENT_PUT == (int)WATCH_PUT && KV_EVENT_SYNCED == (int)WATCH_SYNCED &&
 		       KV_WATCH_CURSOR_SIZE_MAX == WATCH_CURSOR_SIZE_MAX,
 	       "the public header repeats the protocol's numbers");
+
+enum { MARK_NOTICE_MS = 100 }; /* a watch of all buckets parks no longer while a request for a mark may come */
 
 struct kv_watch {
 	enum kv_type type; /* of the value of the last event */
@@ -28,6 +30,7 @@ struct kv_watch {
 	kv_watch_callback callback;      /* NULL: blocking */
 	void *arg;
 	uint64_t id;
+	bool all_buckets;
 	unsigned generation; /* fork_generation of the process that owns it */
 
 	/* The consumer's. */
@@ -38,17 +41,19 @@ struct kv_watch {
 	uint32_t position;       /* of the next event in it */
 	bool established;        /* a poll has succeeded */
 	bool progress_due;       /* before the page's events */
+	uint64_t mark_given;     /* the number of the last mark */
 	bool over;               /* `trouble` is final */
 	struct kv_error trouble; /* of the last poll */
 
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
 	atomic_bool cancelled; /* set under the lock */
-	bool polling;          /* the request is submitted, and its `done` has not begun */
-	bool answered;         /* blocking: the request's outcome is yet to be taken */
-	bool final;            /* blocking: poll_is_final of that outcome */
-	bool calling;          /* the last callback has not returned */
-	bool orphaned;         /* closed without waiting, so the I/O thread frees it */
+	_Atomic uint64_t mark_wanted;
+	bool polling;  /* the request is submitted, and its `done` has not begun */
+	bool answered; /* blocking: the request's outcome is yet to be taken */
+	bool final;    /* blocking: poll_is_final of that outcome */
+	bool calling;  /* the last callback has not returned */
+	bool orphaned; /* closed without waiting, so the I/O thread frees it */
 	uint8_t prefix[];
 };
 
@@ -133,7 +138,10 @@ static void send_poll(struct kv_watch *w, void (*done)(struct request *r))
 	const struct kv_watch_options *o = &w->options;
 	struct request *r = &w->request;
 	bool failed = w->trouble.status != KV_OK;
-	poll_init(r, OP_WATCH, w->established && !failed ? POLL_PARK_MS : POLL_AT_ONCE_MS, failed, done);
+	uint64_t mark = w->mark_wanted;
+	mark = mark > w->mark_given ? mark : 0;
+	uint32_t park_ms = w->all_buckets && mark == 0 ? MARK_NOTICE_MS : POLL_PARK_MS;
+	poll_init(r, OP_WATCH, w->established && !failed ? park_ms : POLL_AT_ONCE_MS, failed, done);
 	if (!w->established) {
 		r->timeout_ms = o->timeout_ms;
 		r->limit_us = clock_mono_us() +
@@ -148,7 +156,9 @@ static void send_poll(struct kv_watch *w, void (*done)(struct request *r))
 		.cursor = buf_slice(&w->cursor),
 		.limit = o->page_items,
 		.range.keys_only = o->keys_only,
-		.watch = {.id = w->id, .initial = o->initial, .one_key = o->one_key},
+		.all_buckets = w->all_buckets,
+		.typed = w->all_buckets,
+		.watch = {.id = w->id, .mark = mark, .initial = o->initial, .one_key = o->one_key},
 	};
 	w->polling = engine_submit(&w->client->engine, &r, 1, &w->trouble) == KV_OK;
 	w->over = !w->polling;
@@ -185,6 +195,8 @@ static bool next_event(struct kv_watch *w, struct kv_event *ret)
 	} else if (w->position < page->item_count) {
 		const struct scan_item *item = &page->items[w->position++];
 		w->type = (enum kv_type)item->type;
+		if (item->event == WATCH_MARK)
+			w->mark_given = item->org.id;
 		bool has_value = item->event == WATCH_PUT && !w->options.keys_only;
 		*ret = (struct kv_event){
 			.type = (enum kv_event_type)item->event,
@@ -254,8 +266,8 @@ static enum kv_status report_trouble(const struct kv_watch *w, struct kv_error *
 	return w->trouble.status;
 }
 
-enum kv_status kv_watch_open(struct kv_client *client, const struct kv_watch_options *options,
-			     struct kv_watch **ret_watch, struct kv_error *err)
+static enum kv_status open_blocking(struct kv_client *client, const struct kv_watch_options *options,
+				    bool all_buckets, struct kv_watch **ret_watch, struct kv_error *err)
 {
 	struct kv_watch_options o = KV_WATCH_OPTIONS_INIT;
 	enum kv_status status = complete_options(client, options, &o, err);
@@ -264,6 +276,7 @@ enum kv_status kv_watch_open(struct kv_client *client, const struct kv_watch_opt
 	if (status != KV_OK)
 		return status;
 	struct kv_watch *w = watch_new(client, &o);
+	w->all_buckets = all_buckets;
 	pthread_mutex_lock(&w->lock);
 	await_page(w, USEC_NEVER);
 	pthread_mutex_unlock(&w->lock);
@@ -273,6 +286,29 @@ enum kv_status kv_watch_open(struct kv_client *client, const struct kv_watch_opt
 	else
 		watch_free(w);
 	return status;
+}
+
+enum kv_status kv_watch_open(struct kv_client *client, const struct kv_watch_options *options,
+			     struct kv_watch **ret_watch, struct kv_error *err)
+{
+	return open_blocking(client, options, /* all_buckets= */ false, ret_watch, err);
+}
+
+enum kv_status watch_open_all(struct kv_client *client, struct kv_slice cursor, struct kv_watch **ret_watch,
+			      struct kv_error *err)
+{
+	struct kv_watch_options options = KV_WATCH_OPTIONS_INIT;
+	options.cursor = cursor;
+	options.timeout_ms = CHANGE_DEADLINE_MS;
+	return open_blocking(client, &options, /* all_buckets= */ true, ret_watch, err);
+}
+
+uint64_t watch_want_mark(struct kv_watch *w) { return ++w->mark_wanted; }
+
+const struct scan_item *watch_last_item(const struct kv_watch *w)
+{
+	KV_ASSERT(w->page && w->position > 0);
+	return &w->page->msg.result.items[w->position - 1];
 }
 
 enum kv_status kv_watch_next(struct kv_watch *w, uint32_t wait_ms, struct kv_event *ret_event, struct kv_error *err)

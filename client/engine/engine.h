@@ -32,6 +32,8 @@ struct engine {
 	pthread_t thread;            /* with own_base */
 	atomic_bool thread_ended;    /* so its ID may be that of another thread */
 
+	_Atomic uint32_t standby_token; /* that its writes carry, from kv_standby_begin to kv_standby_end */
+
 	/* For fork.h. */
 	struct ilink watched;
 	atomic_bool inherited; /* from the parent process, and not yet restarted */

@@ -600,8 +600,9 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 	m->id = id;
 	m->epoch = route_epoch(&e->route);
 	if (opcode_body(m->opcode, false) == BODY_REQUEST) {
-		m->request.typed = e->config.types;
+		m->request.typed |= e->config.types;
 		m->request.deadline_ms = r->policy->node_deadline_ms(r, left_ms);
+		m->request.standby_token = request_is_write(r) ? e->standby_token : 0;
 		/* A node cannot rule out what a retry's first try did, so it doubts where it could refuse. A try that was
 		 * refused did nothing, and the next one is the first again. */
 		m->request.attempt = r->attempts_before + (r->maybe_applied ? r->sent_count : 0);

@@ -153,6 +153,9 @@ static void call_run(struct node_core *core, struct catalog_call *call, const st
 		error_set(&err, KV_REFUSED,
 			  "named buckets, users and roles need feature level 3; upgrade all nodes, then run "
 			  "'kvctl upgrade finalize'");
+	} else if (!lists && core->map->desc.feature_level < FEATURE_ARCHIVE &&
+		   catalog_change_is_archival(c, &call->change)) {
+		error_set(&err, KV_REFUSED, "%s", ARCHIVE_LEVEL_TEXT);
 	} else if (!lists && catalog_check(c, &call->change, &err) == KV_OK) {
 		call_propose(core, call, c);
 		return;
@@ -276,7 +279,9 @@ static enum kv_status admit(const struct node_core *core, const struct msg *m, s
 
 static void keep_change(struct node_core *core, struct catalog_call *call, const struct catalog_change *change)
 {
-	catalog_change_encode(change, core_span(core, core_next_id(core)), &call->bytes);
+	struct catalog_change timed = *change;
+	timed.bound = core_stamp(core); /* kept only for CATALOG_ARCHIVE_LOCK */
+	catalog_change_encode(&timed, core_span(core, core_next_id(core)), &call->bytes);
 	struct reader r = reader_of(buf_slice(&call->bytes));
 	bool whole = catalog_change_decode(&r, &call->change, &call->id);
 	KV_ASSERT(whole && call->bytes.size <= CATALOG_CHANGE_MAX);

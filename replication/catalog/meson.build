@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
+  'archive_reports.c',
   'catalog_calls.c',
   'catalog_confirm.c',
   'catalog_copy.c',

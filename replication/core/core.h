@@ -81,6 +81,7 @@ struct local_msg {
 	X(catalog_confirm, catalog_confirm)                                                                        \
 	X(catalog_spare, catalog_spare)                                                                            \
 	X(catalog_calls, catalog_calls)                                                                            \
+	X(archive_reports, archive_reports)                                                                        \
 	X(census, census)                                                                                          \
 	X(quotas, quotas)                                                                                          \
 	X(sweep, sweep)                                                                                            \

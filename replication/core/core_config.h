@@ -144,7 +144,15 @@ struct core_config {
 	X(watch_reads)        /* strong reads for both */                                                          \
 	X(watch_events)                                                                                            \
 	X(watch_resyncs)                                                                                           \
-	X(clock_waits) /* requests refused because the clock's limit was not durable yet */
+	X(marks_taken)   /* for an archiver that polls here */                                                     \
+	X(marks_failed)  /* attempts that paused transactions in vain */                                           \
+	X(mark_pause_us) /* time that the attempts have paused them */                                             \
+	X(archived)      /* gauge, as are the next four, which only shard 0 fills: 1 or 0 */                       \
+	X(archive_interval_ms)                                                                                     \
+	X(archive_age_ms) /* of the newest mark; without one, since archiving began */                             \
+	X(standby)        /* 1 or 0 */                                                                             \
+	X(standby_age_ms) /* of the newest mark that is applied; 0: none is */                                     \
+	X(clock_waits)    /* requests refused because the clock's limit was not durable yet */
 
 struct core_stats {
 #define CORE_COUNTER_FIELD_(name) uint64_t name;

@@ -22,8 +22,10 @@ struct stored_change {
 	bool transfer;                       /* by a move or a purge */
 };
 
+enum { CHANGED_PUTS_MAX = 2 };
+
 struct core_hooks {
-	/** Returns 1 if it has filled PUT, which then goes into the write of the change. NULL: nobody is notified. */
+	/** Returns how many puts it has added at PUT, which go into the write of the change. NULL: nobody is notified. */
 	uint32_t (*changed)(struct node_core *core, const struct stored_change *change, struct disk_put *put);
 	/** The replica stores REC in PARTITION. The write that makes it durable has not started yet. */
 	void (*stored)(struct node_core *core, uint16_t partition, const struct record *rec);

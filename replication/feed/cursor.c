@@ -4,7 +4,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 
-enum { FORMAT_FIRST = 1, FORMAT_LATE = 2, SUM_SIZE = 4 };
+enum { FORMAT_FIRST = 1, FORMAT_LATE = 2, FORMAT_MARKED = 3, SUM_SIZE = 4 };
 
 _Static_assert(NODES_MAX <= 256 && SHARDS_MAX <= 256, "each fits a byte");
 
@@ -32,7 +32,9 @@ static void decode_late(struct reader *in, uint32_t node_count, struct cursor_la
 void cursor_encode(const struct cursor *c, struct buf *out)
 {
 	KV_ASSERT(out->size == 0 && c->node_count <= NODES_MAX && c->after.size <= CURSOR_SIZE_MAX);
-	buf_append_u8(out, c->late.floor != 0 ? FORMAT_LATE : FORMAT_FIRST);
+	KV_ASSERT(c->marked_epoch == 0 || c->late.floor == 0);
+	uint8_t format = c->late.floor != 0 ? FORMAT_LATE : FORMAT_FIRST;
+	buf_append_u8(out, c->marked_epoch != 0 ? FORMAT_MARKED : format);
 	buf_append_u8(out, (uint8_t)c->listing);
 	buf_append_u8(out, c->unreplicated);
 	buf_append_le16(out, (uint16_t)c->node_count);
@@ -53,6 +55,8 @@ void cursor_encode(const struct cursor *c, struct buf *out)
 	}
 	if (c->late.floor != 0)
 		encode_late(&c->late, out);
+	if (c->marked_epoch != 0)
+		buf_append_le64(out, c->marked_epoch);
 	buf_append_slice(out, c->after);
 	buf_append_le32(out, (uint32_t)hash64(buf_slice(out)));
 }
@@ -65,7 +69,7 @@ bool cursor_decode(struct slice bytes, struct cursor *ret)
 	struct reader in = reader_of(bytes);
 	uint8_t format = reader_u8(&in);
 	if (load_le32(bytes.data + bytes.size) != (uint32_t)hash64(bytes) || format < FORMAT_FIRST ||
-	    format > FORMAT_LATE)
+	    format > FORMAT_MARKED)
 		return false;
 	uint8_t listing = reader_u8(&in), unreplicated = reader_u8(&in);
 	ret->node_count = reader_le16(&in);
@@ -96,6 +100,8 @@ bool cursor_decode(struct slice bytes, struct cursor *ret)
 	ret->late = (struct cursor_late){0};
 	if (format == FORMAT_LATE)
 		decode_late(&in, ret->node_count, &ret->late);
+	ret->marked_epoch = format == FORMAT_MARKED ? reader_le64(&in) : 0;
+	in.failed |= format == FORMAT_MARKED && ret->marked_epoch == 0;
 	ret->after = in.rest;
 	return !in.failed && in.rest.size <= CURSOR_SIZE_MAX;
 }

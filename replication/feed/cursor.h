@@ -3,10 +3,11 @@
  * The cursor of a watch: how far it has read the journals of each node, and how far it has listed the present state.
  * Clients treat it as opaque bytes and may store it, so a format never changes. Little-endian:
  *
- *   format u8 (1 or 2) | listing u8 | unreplicated u8 | node count u16 | cluster u32 | scope u32 | ticket u64 | partition u16
+ *   format u8 (1 to 3) | listing u8 | unreplicated u8 | node count u16 | cluster u32 | scope u32 | ticket u64 | partition u16
  *   for each node index: state u8, and a position u64 unless the state is UNHEARD or DONE
  *   a count u8, and for each core that is ahead of its node: node u8, core u8, position u64
  *   in format 2: floor u64 | others' floor u64 | node u8 | from u64 | until u64
+ *   in format 3, for all buckets: marked epoch u64
  *   where the listing continues: the remaining bytes | checksum u32
  *
  * Pure functions. Decoding trusts nothing.
@@ -70,6 +71,7 @@ struct cursor {
 	uint32_t ahead_count;
 	struct cursor_ahead ahead[CURSOR_AHEAD_MAX];
 	struct cursor_late late;
+	uint64_t marked_epoch; /* of the map at the last mark, or when the watch began; 0: it follows one bucket */
 };
 
 void cursor_encode(const struct cursor *c, struct buf *out);

@@ -47,6 +47,24 @@ static bool is_change(const struct record *before, const struct record *after)
 	return !version_equal(before->org, after->org) && !(was_absent && made_up);
 }
 
+static void append(struct node_core *core, struct journal *j, struct note note, struct disk_put *put)
+{
+	journal_append(core, j, &note, put);
+	journal_askers_wake(core, j);
+}
+
+/** Adds NOTE, of a key in BUCKET, to the journal of all buckets. */
+static void append_to_all(struct node_core *core, struct journal *all, uint32_t bucket, struct note note,
+			  struct disk_put *put)
+{
+	uint8_t key[NOTE_BUCKET_SIZE + KEY_SIZE_MAX];
+	KV_ASSERT(note.key.size <= KEY_SIZE_MAX);
+	store_le32(key, bucket);
+	memcpy(key + NOTE_BUCKET_SIZE, note.key.data, note.key.size);
+	note.key = slice_of(key, NOTE_BUCKET_SIZE + note.key.size);
+	append(core, all, note, put);
+}
+
 static uint32_t on_changed(struct node_core *core, const struct stored_change *change, struct disk_put *put)
 {
 	if (txn_record_is(change->key->bucket, change->key->key))
@@ -73,11 +91,15 @@ static uint32_t on_changed(struct node_core *core, const struct stored_change *c
 	if (note.flags && had_ttl && version_equal(note.version, version_of_expiry(before->org)))
 		note.flags |= NOTE_EXPIRED;
 	waits_stored(core, change->key->bucket, &note);
-	if (!j || !is_noted(core, change))
+	struct journal *all = journal_find(core, FEED_ALL_BUCKETS);
+	if ((!j && !all) || !is_noted(core, change))
 		return 0;
-	journal_append(core, j, &note, put);
-	journal_askers_wake(core, j);
-	return MUTANT(feedvolatile) ? 0 : 1;
+	uint32_t count = 0;
+	if (j)
+		append(core, j, note, &put[count++]);
+	if (all)
+		append_to_all(core, all, change->key->bucket, note, &put[count++]);
+	return MUTANT(feedvolatile) ? 0 : count;
 }
 
 void feed_update_hook(struct node_core *core)

@@ -7,7 +7,7 @@
 
 void follows_init(struct node_core *core) { ilist_init(&core->feed->follows.all); }
 
-struct msg *follow_request(struct node_core *core, uint32_t bucket, uint32_t to_core)
+struct msg *follow_request(struct node_core *core, uint64_t bucket, uint32_t to_core)
 {
 	struct msg *m = core_msg(core, OP_FEED, 0, /* reply= */ false);
 	m->shard = to_core;
@@ -91,7 +91,9 @@ static void on_reply(struct node_core *core, struct call *call, const struct msg
 		take_notes(core, s, &m->feed);
 	else
 		take_first_reply(core, s, &m->feed);
-	ask(core, s);
+	bool few = m->feed.notes.size > 0 && m->feed.notes.size < FEED_NOTES_SIZE_MAX / 2;
+	if (f->bucket != FEED_ALL_BUCKETS || !few || core->now.mono_us < f->hurried_until_us)
+		ask(core, s);
 }
 
 static bool is_drained(const struct followed_node *n)
@@ -126,6 +128,7 @@ static void set_map(struct node_core *core, struct follow *f)
 				n->sources[c]->drained = false;
 		}
 	}
+	watches_map_changed(core, f);
 }
 
 void follows_set_map(struct node_core *core)
@@ -135,7 +138,7 @@ void follows_set_map(struct node_core *core)
 		set_map(core, container_of(link, struct follow, link));
 }
 
-struct follow *follow_open(struct node_core *core, uint32_t bucket)
+struct follow *follow_open(struct node_core *core, uint64_t bucket)
 {
 	struct follows *all = &core->feed->follows;
 	for (struct ilink *link = ilist_first(&all->all); link; link = ilist_next(&all->all, link)) {
@@ -248,7 +251,7 @@ bool follow_pass_barrier(struct node_core *core, struct follow *f, uint64_t barr
 	return !awaited || behind < MIN(core->map->desc.replicas, 2u);
 }
 
-static void follow_tick(struct node_core *core, struct follow *f)
+static void ask_idle(struct node_core *core, struct follow *f)
 {
 	for (node_id i = 0; i < f->node_count; i++) {
 		for (uint32_t c = 0; c < f->nodes[i].count && detector_is_reachable(core, i); c++) {
@@ -256,6 +259,17 @@ static void follow_tick(struct node_core *core, struct follow *f)
 				ask(core, f->nodes[i].sources[c]);
 		}
 	}
+}
+
+void follow_hurry(struct node_core *core, struct follow *f, usec_t until_us)
+{
+	f->hurried_until_us = until_us;
+	ask_idle(core, f);
+}
+
+static void follow_tick(struct node_core *core, struct follow *f)
+{
+	ask_idle(core, f);
 	if (core->now.mono_us < MAX(f->judged_us, f->began_us) + FEED_JUDGE_US)
 		return;
 	f->judged_us = core->now.mono_us;

@@ -39,7 +39,8 @@ struct prefix_size {
 
 struct follow {
 	struct ilink link;
-	uint32_t bucket;
+	uint64_t bucket;             /* or FEED_ALL_BUCKETS */
+	usec_t hurried_until_us;     /* see follow_hurry */
 	struct followed_node *nodes; /* by index */
 	uint32_t node_count;
 	uint64_t barrier_last;
@@ -64,7 +65,13 @@ void follows_set_map(struct node_core *core);
 void follows_tick(struct node_core *core);
 
 /** The follower of BUCKET, started if necessary; NULL if there are too many. Add a watch within this step. */
-struct follow *follow_open(struct node_core *core, uint32_t bucket);
+struct follow *follow_open(struct node_core *core, uint64_t bucket);
+
+/**
+ * The follower of all buckets asks for notes once a tick, because batches cost the nodes much less. Until UNTIL_US it asks without
+ * delay, as all others do.
+ */
+void follow_hurry(struct node_core *core, struct follow *f, usec_t until_us);
 
 /** True once every node that can be expected to answer has done so. */
 bool follow_is_settled(const struct node_core *core, const struct follow *f);
@@ -79,6 +86,6 @@ static inline uint64_t follow_new_barrier(struct follow *f) { return ++f->barrie
 bool follow_pass_barrier(struct node_core *core, struct follow *f, uint64_t barrier);
 
 /** A FEED request for BUCKET to the core TO_CORE. */
-struct msg *follow_request(struct node_core *core, uint32_t bucket, uint32_t to_core);
+struct msg *follow_request(struct node_core *core, uint64_t bucket, uint32_t to_core);
 
 #endif

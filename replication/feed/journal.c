@@ -4,11 +4,13 @@
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
 
-/* Names: a prefix, bucket (4, big-endian), shards (1), shard (1), and for a note its stamp (8, big-endian). */
+/* Names: a prefix, bucket (4, big-endian), shards (1), shard (1), and for a note its stamp (8, big-endian). The journal
+ * of all buckets has bucket 0, and ID_ALL_BUCKETS added to its shards. */
 static const char note_prefix[] = "feed/", state_prefix[] = "feed-state/", state_end[] = "feed-state0";
 
 enum {
 	JOURNAL_ID_SIZE = 6,
+	ID_ALL_BUCKETS = 0x80,
 	STATE_FORMAT = 1,
 	STATE_SUM_AT = 34, /* format u8, active u8, since, floor, trimmed, bytes */
 	STATE_SIZE = STATE_SUM_AT + 8,
@@ -17,6 +19,8 @@ enum {
 	STAMP_MARGIN_MS = 100,
 };
 
+_Static_assert(SHARDS_MAX < ID_ALL_BUCKETS, "the bit is free");
+
 /** The name of J's state, or with STAMP of a note. */
 static struct disk_key row_key(struct node_core *core, const struct journal *j, const hlc_t *stamp)
 {
@@ -24,8 +28,8 @@ static struct disk_key row_key(struct node_core *core, const struct journal *j, 
 	size_t size = prefix.size + JOURNAL_ID_SIZE + (stamp ? sizeof *stamp : 0);
 	uint8_t *name = actions_alloc(core->out, size), *id = name + prefix.size;
 	memcpy(name, prefix.data, prefix.size);
-	store_be32(id, j->bucket);
-	id[4] = j->shards;
+	store_be32(id, (uint32_t)j->bucket);
+	id[4] = j->shards | (j->bucket == FEED_ALL_BUCKETS ? ID_ALL_BUCKETS : 0);
 	id[5] = j->shard;
 	if (stamp)
 		store_le64(id + JOURNAL_ID_SIZE, __builtin_bswap64(*stamp));
@@ -85,7 +89,7 @@ void journals_init(struct node_core *core)
 	core->feed->journals.ended = core->feed->journals.stamp;
 }
 
-static struct journal *journal_new(struct node_core *core, uint32_t bucket, uint32_t shards, uint32_t shard)
+static struct journal *journal_new(struct node_core *core, uint64_t bucket, uint32_t shards, uint32_t shard)
 {
 	struct journal *j = xmalloc(sizeof *j);
 	*j = (struct journal){.bucket = bucket, .shards = (uint8_t)shards, .shard = (uint8_t)shard};
@@ -119,7 +123,7 @@ void journals_release(struct node_core *core)
 	hmap_release(&core->feed->journals.active);
 }
 
-struct journal *journal_find(const struct node_core *core, uint32_t bucket)
+struct journal *journal_find(const struct node_core *core, uint64_t bucket)
 {
 	struct hmap_node *node = hmap_first_same(&core->feed->journals.active, hash_u64(bucket));
 	return node ? container_of(node, struct journal, node) : NULL;
@@ -137,7 +141,8 @@ static void activate(struct node_core *core, struct journal *j)
 	j->tail_floor = core->feed->journals.stamp;
 	hmap_add(&core->feed->journals.active, &j->node, hash_u64(j->bucket));
 	feed_update_hook(core);
-	expiry_survey(core);
+	if (j->bucket != FEED_ALL_BUCKETS) /* an archive keeps the times of expiry */
+		expiry_survey(core);
 }
 
 void journal_deactivate(struct node_core *core, struct journal *j)
@@ -165,7 +170,7 @@ static bool is_newcomer(const struct node_core *core)
 	return true;
 }
 
-struct journal *journal_open(struct node_core *core, uint32_t bucket)
+struct journal *journal_open(struct node_core *core, uint64_t bucket)
 {
 	struct journals *all = &core->feed->journals;
 	KV_ASSERT(all->loaded && core->map->desc.feature_level >= FEATURE_WATCH);
@@ -196,6 +201,8 @@ void journals_set_catalog(struct node_core *core)
 		if (b->policy.retention_ms != 0 || b->policy.retention_bytes != 0)
 			journal_open(core, b->number);
 	}
+	if (core->feed->journals.loaded && core->catalog && core->catalog->archive.active)
+		journal_open(core, FEED_ALL_BUCKETS);
 }
 
 /* ---- loading ---- */
@@ -209,7 +216,8 @@ static bool load_state(struct node_core *core, const struct disk_row *row)
 	const uint8_t *id = row->key.key.data + sizeof state_prefix - 1;
 	if (id[5] % core->config.shard_count != core->config.shard)
 		return true;
-	struct journal *j = journal_new(core, load_be32(id), id[4], id[5]);
+	struct journal *j = journal_new(core, id[4] & ID_ALL_BUCKETS ? FEED_ALL_BUCKETS : load_be32(id),
+					id[4] & ~ID_ALL_BUCKETS, id[5]);
 	j->since = load_le64(state + 2);
 	j->floor = load_le64(state + 10);
 	j->trimmed = load_le64(state + 18);
@@ -274,6 +282,15 @@ hlc_t journal_position(struct node_core *core)
 	struct journals *all = &core->feed->journals;
 	all->stamp = MAX(all->stamp, MIN(core_clock(core), core->clock.limit));
 	return all->stamp;
+}
+
+hlc_t journal_noted(const struct node_core *core, uint64_t bucket)
+{
+	const struct journal *j = journal_find(core, bucket);
+	if (!j)
+		return 0;
+	return ilist_is_empty(&j->tail) ? j->tail_floor
+					: container_of(ilist_last(&j->tail), struct tail_note, link)->stamp;
 }
 
 bool journal_covers_expiry(const struct journal *j, uint64_t expires_ms)

@@ -6,6 +6,8 @@
  * it. It is complete from every position that it has told, through restarts, until its floor passes that position as
  * old notes are deleted. Stamps follow the cluster's clock and never repeat on a core; they compare only within one journal.
  *
+ * While the cluster is archived, one more journal has the notes of all buckets.
+ *
  * A note is visible before it is durable. If a crash loses it, the record is lost with it.
  *
  * Rows are in META (docs/internals/storage-format.md). Their names include the number of shards, so a node that
@@ -29,7 +31,7 @@ struct tail_note {
 struct journal {
 	struct hmap_node node; /* in journals.active, while it is */
 	struct ilink link;     /* in journals.all */
-	uint32_t bucket;
+	uint64_t bucket;       /* or FEED_ALL_BUCKETS */
 	uint8_t shards, shard; /* of the core that wrote it */
 	bool active;
 	hlc_t since;          /* the time of the activation */
@@ -71,16 +73,19 @@ void journals_set_catalog(struct node_core *core);
 void journals_tick(struct node_core *core);
 
 /** The active journal of BUCKET, or NULL. */
-struct journal *journal_find(const struct node_core *core, uint32_t bucket);
+struct journal *journal_find(const struct node_core *core, uint64_t bucket);
 
 /** The same, activated if necessary. The states must be loaded. NULL if there are too many. */
-struct journal *journal_open(struct node_core *core, uint32_t bucket);
+struct journal *journal_open(struct node_core *core, uint64_t bucket);
 
 /** Stamps NOTE and fills PUT, which the caller writes together with the record. */
 void journal_append(struct node_core *core, struct journal *j, struct note *note, struct disk_put *put);
 
 /** The present position: every later note has a higher stamp, also after a restart. */
 hlc_t journal_position(struct node_core *core);
+
+/** A position that no note of BUCKET's journal is above, and that a follower reaches without waiting. 0: it is not active. */
+hlc_t journal_noted(const struct node_core *core, uint64_t bucket);
 
 /** False for a TTL that ended well before the journal began: that is no change to its readers. */
 bool journal_covers_expiry(const struct journal *j, uint64_t expires_ms);

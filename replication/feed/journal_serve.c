@@ -9,7 +9,8 @@ struct asker {
 	struct ilink of_link; /* in journal.askers, while it is parked */
 	node_id from;
 	uint64_t id;
-	uint32_t core, bucket;
+	uint64_t bucket;
+	uint32_t core;
 	hlc_t after;
 	hlc_t scanned_upto; /* the position when the scan began */
 	usec_t until_us;
@@ -143,7 +144,7 @@ void journal_asked(struct node_core *core, node_id from, const struct msg *m)
 	const struct msg_feed *f = &m->feed;
 	/* A position counts only once the clock's durable limit stands for it. */
 	if (!core->feed->journals.loaded || core->map->desc.feature_level < FEATURE_WATCH ||
-	    core->clock.limit <= core->boot_limit || core_is_dropped(core, f->bucket))
+	    core->clock.limit <= core->boot_limit || core_is_dropped(core, (uint32_t)f->bucket))
 		return;
 	struct journal *j = journal_open(core, f->bucket);
 	if (!j)
@@ -163,8 +164,7 @@ void journal_asked(struct node_core *core, node_id from, const struct msg *m)
 		serve_from_disk(core, a, j); /* a scan waits for the writes before it */
 		return;
 	}
-	hlc_t newest = ilist_is_empty(&j->tail) ? j->tail_floor : stamp_at(ilist_last(&j->tail));
-	if (!f->waits || a->after < newest || all->parked_count >= FEED_PARKED_MAX) {
+	if (!f->waits || a->after < journal_noted(core, f->bucket) || all->parked_count >= FEED_PARKED_MAX) {
 		serve(core, a);
 		return;
 	}

@@ -5,19 +5,25 @@
 
 /** What a journal keeps on this core. */
 struct retention {
-	bool asked_for;  /* by the bucket's policy */
+	bool asked_for;  /* by the bucket's policy, or by the archiver */
 	uint64_t age_ms; /* 0: any */
 	uint64_t bytes;
 };
 
 static struct retention retention_of(struct node_core *core, const struct journal *j)
 {
-	const struct catalog_bucket *named = catalog_bucket_numbered(core->catalog, j->bucket);
+	const struct catalog_bucket *named =
+		j->bucket == FEED_ALL_BUCKETS ? NULL : catalog_bucket_numbered(core->catalog, (uint32_t)j->bucket);
+	const struct archive_state *archive = &core->catalog->archive;
 	struct retention r = {.age_ms = FEED_LINGER_US / USEC_PER_MSEC, .bytes = FEED_LINGER_BYTES};
 	if (named && (named->policy.retention_ms != 0 || named->policy.retention_bytes != 0)) {
 		r.asked_for = true;
 		r.age_ms = named->policy.retention_ms;
 		r.bytes = named->policy.retention_bytes ? named->policy.retention_bytes : FEED_RETENTION_BYTES;
+	} else if (j->bucket == FEED_ALL_BUCKETS && archive->active) {
+		r.asked_for = true;
+		r.age_ms = archive->retention_ms ? archive->retention_ms : ARCHIVE_RETENTION_MS;
+		r.bytes = archive->retention_bytes ? archive->retention_bytes : FEED_RETENTION_BYTES;
 	}
 	r.bytes /= core->config.shard_count;
 	if (j->bytes_cap != 0)
@@ -100,7 +106,7 @@ static bool is_wanted(struct node_core *core, const struct journal *j)
 	bool asked = j->asked_us != 0 && core->now.mono_us < j->asked_us + FEED_LINGER_US;
 	if (!ilist_is_empty(&j->askers))
 		return true;
-	return !core_is_dropped(core, j->bucket) && (asked || retention_of(core, j).asked_for);
+	return !core_is_dropped(core, (uint32_t)j->bucket) && (asked || retention_of(core, j).asked_for);
 }
 
 void journals_tick(struct node_core *core)

@@ -107,7 +107,7 @@ static struct key_result result_of(const struct msg *reply)
 	if (!reply)
 		return (struct key_result){.status = KV_UNAVAILABLE};
 	const struct msg_result *r = &reply->result;
-	struct key_result result = {.status = r->status, .version = r->version};
+	struct key_result result = {.status = r->status, .version = r->version, .fence = r->fence};
 	if (r->status == KV_OK) {
 		result.value = blob_new(r->value);
 		result.status = result.value ? KV_OK : KV_OVERLOADED;

@@ -19,7 +19,7 @@ struct key_result {
 	struct version version; /* of the value or the deletion; none if the key has no record */
 	bool expired;           /* this read found the value expired */
 	struct blob *value;     /* KV_OK; take a reference to keep it */
-	uint64_t value_hash, expires_ms;
+	uint64_t value_hash, expires_ms, fence;
 	enum value_type type;
 };
 

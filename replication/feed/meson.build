@@ -13,6 +13,7 @@ replication_sources += files(
   'watch_keys.c',
   'watch_late.c',
   'watch_list.c',
+  'watch_mark.c',
   'watch_nodes.c',
   'watch_page.c',
 )

@@ -4,6 +4,8 @@
  * The bytes are the same in a journal's row and in a FEED reply, little-endian:
  *
  *   stamp u64 | version 16 | flags u8 | key size u16 | key
+ *
+ * In the journal of all buckets, the key begins with its bucket as a u32.
  */
 #ifndef KV_REPLICATION_FEED_NOTE_H
 #define KV_REPLICATION_FEED_NOTE_H
@@ -11,7 +13,7 @@
 #include "base/bytes.h"
 #include "replication/model/version.h"
 
-enum { NOTE_HEAD_SIZE = 27 };
+enum { NOTE_HEAD_SIZE = 27, NOTE_BUCKET_SIZE = 4 };
 enum { NOTE_DELETED = 1, NOTE_EXPIRED = 2 };
 
 struct note {
@@ -45,8 +47,18 @@ MUST_USE static inline bool note_take(struct reader *in, struct note *ret)
 	ret->flags = reader_u8(in);
 	size_t size = reader_le16(in);
 	ret->key = slice_of(reader_take(in, size), size);
-	in->failed |= size == 0 || size > KEY_SIZE_MAX || ret->stamp == 0;
+	in->failed |= size == 0 || size > NOTE_BUCKET_SIZE + KEY_SIZE_MAX || ret->stamp == 0;
 	return !in->failed;
+}
+
+/** The key that NOTED, from the journal of BUCKET, stands for, and its own bucket. Empty if NOTED is too short. */
+static inline struct slice note_key(uint64_t bucket, struct slice noted, uint32_t *ret_bucket)
+{
+	struct reader in = reader_of(noted);
+	uint32_t own = bucket == FEED_ALL_BUCKETS ? reader_le32(&in) : (uint32_t)bucket;
+	if (ret_bucket)
+		*ret_bucket = own;
+	return in.failed ? slice_of(NULL, 0) : in.rest;
 }
 
 static inline bool key_has_prefix(struct slice key, struct slice prefix)

@@ -14,7 +14,7 @@ void watches_init(struct node_core *core)
 
 /* ---- finding the watches of a key ---- */
 
-static struct watch_group *find_group(const struct node_core *core, uint32_t bucket, struct slice prefix)
+static struct watch_group *find_group(const struct node_core *core, uint64_t bucket, struct slice prefix)
 {
 	struct hmap_node *node = hmap_first_same(&core->feed->watches.groups, hash64_seeded(prefix, bucket));
 	for (; node; node = hmap_next_same(node)) {
@@ -44,7 +44,7 @@ static void count_size(struct follow *f, size_t size, bool added)
 
 static void join_group(struct node_core *core, struct watch *w, struct slice prefix)
 {
-	uint32_t bucket = w->follow->bucket;
+	uint64_t bucket = w->follow->bucket;
 	struct watch_group *g = find_group(core, bucket, prefix);
 	if (!g) {
 		g = xmalloc(sizeof *g + prefix.size);
@@ -105,11 +105,12 @@ static struct watch *watch_new(struct node_core *core, struct follow *f, const s
 			    .id = r->watch.id,
 			    .serial = core_span(core, core_next_id(core)),
 			    .one_key = r->watch.one_key,
-			    .initial = r->watch.initial,
+			    .initial = r->watch.initial || r->all_buckets,
 			    .nodes = xcalloc(f->node_count, sizeof *w->nodes),
 			    .node_count = f->node_count,
 			    .window = WATCH_WINDOW_FIRST};
 	w->ticket = w->serial;
+	w->mark = r->all_buckets ? watch_mark_new(w) : NULL;
 	ilist_init(&w->lags);
 	ilist_init(&w->waiting);
 	ilist_init(&w->reading);
@@ -136,6 +137,7 @@ static void watch_free(struct node_core *core, struct watch *w)
 {
 	struct watches *all = &core->feed->watches;
 	forget_all(core, w);
+	watch_mark_free(core, w);
 	leave_group(core, w);
 	ilist_remove(&w->follow_link);
 	if (ilink_is_linked(&w->due_link))
@@ -167,6 +169,7 @@ void watch_lose(struct node_core *core, struct watch *w)
 	for (uint32_t i = 0; i < w->node_count; i++)
 		w->nodes[i] = (struct watch_node){.state = CURSOR_HOLE};
 	w->late = (struct cursor_late){0};
+	watch_mark_reset(core, w, core_epoch(core));
 	w->stage = WATCH_LOST;
 	w->serial = core_span(core, core_next_id(core));
 	watch_make_due(core, w);
@@ -213,6 +216,22 @@ static void close_poll(struct node_core *core, struct watch *w)
 	timer_set(core, &w->timer, core->now.mono_us + WATCH_IDLE_US, on_timer);
 }
 
+static uint64_t bucket_of(const struct msg_request *r) { return r->all_buckets ? FEED_ALL_BUCKETS : r->bucket; }
+
+static enum kv_status admit(const struct node_core *core, uint64_t bucket, const char **ret_text)
+{
+	enum kv_status status = feed_admit(core, (uint32_t)bucket, ret_text);
+	if (status != KV_OK || bucket != FEED_ALL_BUCKETS || core->catalog->archive.active)
+		return status;
+	if (core->catalog->version < core->map->desc.catalog_version) {
+		*ret_text = CATALOG_UNKNOWN_TEXT;
+		return KV_NOT_READY;
+	}
+	*ret_text =
+		"the cluster is not archived, so it keeps no changes of all buckets; take the archiver's lock first";
+	return KV_REFUSED;
+}
+
 static bool is_impaired(const struct watch *w) { return w->follow->impaired || w->poll.failing; }
 
 static void finish(struct node_core *core, struct watch *w)
@@ -221,7 +240,7 @@ static void finish(struct node_core *core, struct watch *w)
 	const char *text = NULL;
 	bool stuck =
 		w->stage == WATCH_NEW || (is_impaired(w) && core->now.mono_us >= p->arrived_us + WATCH_IMPAIRED_US);
-	enum kv_status status = p->count > 0 ? KV_OK : feed_admit(core, w->follow->bucket, &text);
+	enum kv_status status = p->count > 0 ? KV_OK : admit(core, w->follow->bucket, &text);
 	if (status != KV_OK)
 		watch_refuse(core, p->client, p->id, status, text);
 	else if (p->count == 0 && stuck)
@@ -239,6 +258,7 @@ static bool begin(struct node_core *core, struct watch *w)
 	w->unreplicated = false;
 	watch_nodes_begin(w);
 	watch_late_begin(core, w);
+	watch_mark_reset(core, w, core_epoch(core));
 	if (w->initial || !first)
 		watch_list_begin(w);
 	if (first) {
@@ -285,7 +305,7 @@ static void advance(struct node_core *core, struct watch *w)
 		watch_wake_at(w, core->now.mono_us + TICK_US);
 	} else if (w->listing) {
 		watch_list_next(core, w);
-	} else if (w->poll.count == 0) {
+	} else if (watch_mark_advance(core, w) && w->poll.count == 0) {
 		watch_keys_read(core, w);
 		watch_nodes_catch_up(core, w);
 	}
@@ -296,11 +316,15 @@ static void advance(struct node_core *core, struct watch *w)
 static enum kv_status check(struct node_core *core, const struct msg_request *r, struct cursor *ret,
 			    const char **ret_text)
 {
-	enum kv_status status = feed_admit(core, r->bucket, ret_text);
+	enum kv_status status = admit(core, bucket_of(r), ret_text);
 	if (status != KV_OK)
 		return status;
 	if (r->watch.id == 0 || (r->watch.one_key && r->prefix.size == 0)) {
 		*ret_text = "a watch needs an ID, and a watch of one key needs the key";
+		return KV_INVALID;
+	}
+	if (r->all_buckets && (r->prefix.size > 0 || r->range.keys_only)) {
+		*ret_text = "a watch of all buckets has no prefix, and always has values";
 		return KV_INVALID;
 	}
 	if (r->watch.one_key && txn_record_is(r->bucket, r->prefix)) {
@@ -314,7 +338,7 @@ static enum kv_status check(struct node_core *core, const struct msg_request *r,
 		return KV_INVALID;
 	}
 	bool here = ret->cluster == watch_cluster(core);
-	if (here && (ret->scope != watch_scope(r->bucket, r->prefix, r->watch.one_key) ||
+	if (here && (ret->scope != watch_scope(bucket_of(r), r->prefix, r->watch.one_key) ||
 		     ret->partition >= core->map->desc.partitions)) {
 		*ret_text = "the cursor belongs to a watch of another bucket, prefix or key";
 		return KV_INVALID;
@@ -327,7 +351,7 @@ static enum kv_status check(struct node_core *core, const struct msg_request *r,
 static bool continues(const struct watch *w, const struct msg_request *r, const struct cursor *c)
 {
 	return r->cursor.size > 0 && (c->ticket == w->ticket || MUTANT(feedticket)) && w->poll.count == 0 &&
-	       w->stage != WATCH_NEW && w->follow->bucket == r->bucket && w->one_key == r->watch.one_key &&
+	       w->stage != WATCH_NEW && w->follow->bucket == bucket_of(r) && w->one_key == r->watch.one_key &&
 	       slice_equal(watch_prefix(w), r->prefix);
 }
 
@@ -342,6 +366,7 @@ static void resume(struct node_core *core, struct watch *w, const struct cursor 
 	w->listing = c->listing != LISTING_NONE;
 	w->list_barrier = follow_new_barrier(w->follow);
 	scan_pager_seek(&w->list, c->listing == LISTING_BY_KEY, c->partition, c->after);
+	watch_mark_reset(core, w, MAX(c->marked_epoch, (uint64_t)1));
 	watch_nodes_resume(core, w, c);
 }
 
@@ -359,7 +384,7 @@ static struct watch *watch_for(struct node_core *core, const struct msg_request 
 		return w;
 	if (w)
 		watch_free(core, w);
-	struct follow *f = core->feed->watches.by_id.count < WATCHES_MAX ? follow_open(core, r->bucket) : NULL;
+	struct follow *f = core->feed->watches.by_id.count < WATCHES_MAX ? follow_open(core, bucket_of(r)) : NULL;
 	if (!f)
 		return NULL;
 	w = watch_new(core, f, r);
@@ -387,7 +412,8 @@ void watch_asked(struct node_core *core, uint64_t client, const struct msg *m, u
 		.id = m->id,
 		.arrived_us = arrived_us,
 		.deadline_us = feed_deadline_us(r, arrived_us),
-		.limit = MIN(r->limit ? r->limit : SCAN_ITEMS_MAX, SCAN_ITEMS_MAX - 1)}; /* and SYNCED */
+		.limit = MIN(r->limit ? r->limit : SCAN_ITEMS_MAX, SCAN_ITEMS_MAX - 1)}; /* and SYNCED or MARK */
+	watch_mark_want(core, w, r->watch.mark);
 	watch_make_due(core, w);
 }
 

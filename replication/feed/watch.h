@@ -58,6 +58,9 @@ void watches_node_reset(struct node_core *core, struct follow *f, node_id node);
 /** DRAINED: F has read its journals to their end. */
 void watches_node_removed(struct node_core *core, struct follow *f, node_id node, bool drained);
 
+/** F has taken a new map. */
+void watches_map_changed(struct node_core *core, struct follow *f);
+
 /** F has become impaired. */
 void watches_wake(struct node_core *core, struct follow *f);
 

@@ -7,6 +7,7 @@
  *   watch_nodes.c  the position in each node's journals: catching up, holes, removed nodes
  *   watch_late.c   skipping the events that a returning node's notes would repeat
  *   watch_list.c   the present state, for `initial` and after a resync
+ *   watch_mark.c   the marks of the watch of all buckets
  *   watch_page.c   the reply
  */
 #ifndef KV_REPLICATION_FEED_WATCH_INSIDE_H
@@ -19,7 +20,7 @@
 struct watch_group {
 	struct hmap_node node;
 	struct ilist watches;
-	uint32_t bucket;
+	uint64_t bucket;
 	size_t size;
 	uint8_t prefix[];
 };
@@ -40,7 +41,7 @@ struct page_event {
 	enum watch_event type;
 	struct version version;
 	struct blob *key, *value;
-	uint64_t value_hash, expires_ms;
+	uint64_t value_hash, expires_ms, fence;
 	enum value_type value_type;
 };
 
@@ -98,11 +99,18 @@ struct watch {
 	bool list_turn;         /* it may ask for one page */
 	struct call list_call;
 	struct key_reader list_reader;
+
+	struct mark *mark; /* NULL unless it follows all buckets; its keys then begin with their bucket (note.h) */
 };
 
 static inline struct slice watch_prefix(const struct watch *w)
 {
 	return slice_of(w->group->prefix, w->group->size);
+}
+
+static inline uint32_t watch_dirty_max(const struct watch *w)
+{
+	return w->mark ? ARCHIVE_DIRTY_MAX : WATCH_DIRTY_MAX;
 }
 
 static inline struct watch *watch_of_follow(const struct ilink *link)
@@ -156,6 +164,9 @@ void watch_nodes_noted(struct watch *w, node_id node, uint32_t from_core, hlc_t 
 /** The position in the journal of NODE that holds PARTITION, as of the last cursor. */
 hlc_t watch_nodes_reach(const struct watch *w, node_id node, uint16_t partition);
 
+/** True if the watch has been given all notes of the core FROM_CORE of NODE up to POSITION. */
+bool watch_nodes_have_given(const struct watch *w, node_id node, uint32_t from_core, hlc_t position);
+
 /** A position above every note that any node has made so far. */
 hlc_t watch_nodes_after_now(const struct node_core *core);
 
@@ -194,6 +205,24 @@ void watch_list_next(struct node_core *core, struct watch *w);
 bool watch_list_is_running(const struct watch *w);
 void watch_list_stop(struct node_core *core, struct watch *w);
 
+/* watch_mark.c. All but the first accept a watch of one bucket. */
+
+struct mark *watch_mark_new(struct watch *w);
+void watch_mark_free(struct node_core *core, struct watch *w);
+
+/** The watch has a new position, and owes nothing from the maps before EPOCH. */
+void watch_mark_reset(struct node_core *core, struct watch *w, uint64_t epoch);
+uint64_t watch_mark_epoch(const struct watch *w);
+
+/** A poll wants the mark NUMBER, or none. */
+void watch_mark_want(struct node_core *core, struct watch *w, uint64_t number);
+
+/** While the running watch is looked at. May add the mark to the page, or lose the watch. False: no key may be read now. */
+bool watch_mark_advance(struct node_core *core, struct watch *w);
+
+/** Notes of NODE were deleted before the watch read them. */
+void watch_mark_missed(struct watch *w, node_id node);
+
 /* watch_page.c */
 
 /** True if the poll has room for COUNT more events with BYTES of keys and values. */
@@ -204,7 +233,7 @@ void watch_page_add(struct node_core *core, struct watch *w, struct page_event e
 void watch_page_clear(struct watch *w);
 
 /** What a cursor must have in `scope` and `cluster`. */
-uint32_t watch_scope(uint32_t bucket, struct slice prefix, bool one_key);
+uint32_t watch_scope(uint64_t bucket, struct slice prefix, bool one_key);
 uint32_t watch_cluster(const struct node_core *core);
 
 /** Answers the poll with its events and the cursor. */

@@ -24,7 +24,9 @@ struct dirty {
 	struct ilink link; /* in watch.waiting or watch.reading */
 	struct key_reader reader;
 	struct watch *watch;
-	struct blob *key;
+	struct blob *key;  /* as it was noted */
+	struct blob *read; /* without its bucket */
+	uint32_t bucket;
 	usec_t rest_us; /* after a read that failed: the next begins then; 0: none has failed */
 	struct tell *tells;
 	uint16_t count;
@@ -68,7 +70,8 @@ void watch_keys_given(struct node_core *core, const struct watch *w, struct slic
 
 static size_t dirty_size(const struct dirty *d)
 {
-	return sizeof *d + sizeof *d->key + d->key->size + REPLICAS_DEFAULT * sizeof *d->tells;
+	size_t copies = d->read == d->key ? 1 : 2;
+	return sizeof *d + copies * (sizeof *d->key + d->key->size) + REPLICAS_DEFAULT * sizeof *d->tells;
 }
 
 static void dirty_free(struct node_core *core, struct dirty *d)
@@ -80,6 +83,7 @@ static void dirty_free(struct node_core *core, struct dirty *d)
 	all->dirty_bytes -= dirty_size(d);
 	d->watch->dirty_count--;
 	blob_unref(d->key);
+	blob_unref(d->read);
 	free(d->tells);
 	free(d);
 }
@@ -89,7 +93,7 @@ bool watch_keys_have_room(const struct node_core *core, const struct watch *w)
 {
 	size_t budget = w->poll.open ? WATCH_DIRTY_BYTES : WATCH_DIRTY_BYTES / 2;
 	return w->dirty_count < WATCH_DIRTY_MIN ||
-	       (w->dirty_count < WATCH_DIRTY_MAX && core->feed->watches.dirty_bytes < budget);
+	       (w->dirty_count < watch_dirty_max(w) && core->feed->watches.dirty_bytes < budget);
 }
 
 static struct dirty *find_dirty(const struct node_core *core, const struct watch *w, uint64_t hash,
@@ -128,7 +132,9 @@ bool watch_keys_add(struct node_core *core, struct watch *w, node_id node, uint3
 	struct watches *all = &core->feed->watches;
 	bool watched =
 		w->one_key ? slice_equal(note->key, watch_prefix(w)) : key_has_prefix(note->key, watch_prefix(w));
-	if (!watched || note->stamp <= w->nodes[node].position)
+	uint32_t bucket;
+	struct slice read = note_key(w->follow->bucket, note->key, &bucket);
+	if (!watched || read.size == 0 || read.size > KEY_SIZE_MAX || note->stamp <= w->nodes[node].position)
 		return true;
 	watch_nodes_noted(w, node, from_core, note->stamp);
 	uint64_t hash = hash64_seeded(note->key, w->serial);
@@ -141,7 +147,9 @@ bool watch_keys_add(struct node_core *core, struct watch *w, node_id node, uint3
 		*key = *key ? *key : blob_new(note->key);
 		KV_ASSERT(*key);
 		d = xmalloc(sizeof *d);
-		*d = (struct dirty){.watch = w, .key = blob_ref(*key)};
+		*d = (struct dirty){.watch = w, .key = blob_ref(*key), .bucket = bucket};
+		d->read = w->mark ? blob_new(read) : blob_ref(*key);
+		KV_ASSERT(d->read);
 		hmap_add(&all->dirty, &d->node, hash);
 		ilist_push_back(&w->waiting, &d->link);
 		all->dirty_bytes += dirty_size(d);
@@ -195,7 +203,7 @@ void watch_keys_hold_back(const struct watch *w, hlc_t *positions)
 /** A node that has left the key's replicas has handed its record over, and they have noted it. */
 static bool is_replica(const struct node_core *core, const struct dirty *d, const struct tell *t)
 {
-	struct row row = core_locate(core, blob_slice(d->key)).row;
+	struct row row = core_locate(core, blob_slice(d->read)).row;
 	return row_position(&row, t->node) >= 0 && d->watch->follow->nodes[t->node].count > 0;
 }
 
@@ -259,10 +267,11 @@ static bool deliver(struct node_core *core, struct dirty *d, const struct key_re
 					   .key = d->key,
 					   .value = value,
 					   .value_hash = result->value_hash,
-.value_type = result->type,
+					   .fence = result->fence,
+					   .value_type = result->type,
 					   .expires_ms = result->expires_ms});
 	if (!w->poll.full && w->poll.count >= w->window)
-		w->window = MIN(w->window * 2, WATCH_WINDOW_MAX);
+		w->window = MIN(w->window * 2, w->mark ? ARCHIVE_WINDOW_MAX : WATCH_WINDOW_MAX);
 	return true;
 }
 
@@ -271,6 +280,10 @@ static void on_read(struct node_core *core, struct key_reader *reader, const str
 	struct dirty *d = container_of(reader, struct dirty, reader);
 	stop_reading(d);
 	watch_make_due(core, d->watch);
+	if (d->watch->mark && core_is_dropped(core, d->bucket)) {
+		dirty_free(core, d);
+		return;
+	}
 	if (!key_result_is_known(result)) {
 		for (uint32_t i = 0; i < d->count; i++)
 			d->tells[i].failed |= d->tells[i].node == d->via;
@@ -298,7 +311,7 @@ static node_id choose_via(struct node_core *core, const struct dirty *d)
 		if ((!best || d->tells[i].stamp < best->stamp) && can_read(core, d, &d->tells[i]))
 			best = &d->tells[i];
 	}
-	return best ? best->node : key_read_replica(core, blob_slice(d->key), d->rest_us != 0);
+	return best ? best->node : key_read_replica(core, blob_slice(d->read), d->rest_us != 0);
 }
 
 void watch_keys_read(struct node_core *core, struct watch *w)
@@ -321,6 +334,6 @@ void watch_keys_read(struct node_core *core, struct watch *w)
 		ilist_remove(link);
 		ilist_push_back(&w->reading, link);
 		w->reading_count++;
-		key_read(core, &d->reader, w->follow->bucket, d->key, d->via, on_read);
+		key_read(core, &d->reader, d->bucket, d->read, d->via, on_read);
 	}
 }

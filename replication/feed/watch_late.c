@@ -7,6 +7,7 @@
  * That is safe because the key was read strongly: a quorum holds the version, so a second node has noted it. Either that note has made
  * its event, or it will, provided that the watch reads it and does not skip it as well. Therefore:
  *
+ *   - The watch of all buckets never skips, because a mark counts on the notes of each node of its quorum.
  *   - The watch skips for one node at a time, and only while it lacks no other node's notes.
  *   - That node counts as lacking until all others have been read past the last skip. If a second node comes to lack before, the watch
  *     goes back and reads the skipped notes again.
@@ -76,7 +77,7 @@ bool watch_late_skips(struct node_core *core, struct watch *w, struct slice key,
 	/* Replicas that had no record note nothing when a ballot says so. */
 	bool noted = !version_equal(version, version_floor(version.hlc)) && !version_is_none(version);
 	if (core->map->desc.feature_level < FEATURE_WATCH_LATE || !noted || result->expired || w->unreplicated ||
-	    MUTANT(feedrepeat))
+	    w->mark || MUTANT(feedrepeat))
 		return false;
 	const struct row row = core_locate(core, key).row;
 	uint16_t partition = core_locate(core, key).partition;

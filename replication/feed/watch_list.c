@@ -84,7 +84,7 @@ static void add_item(struct node_core *core, struct watch *w, const struct scan_
 				   .key = blob_new(item->key),
 				   .value = w->poll.keys_only ? NULL : blob_new(item->value),
 				   .value_hash = item->value_hash,
-.value_type = item->type,
+				   .value_type = item->type,
 				   .expires_ms = item->expires_ms};
 	KV_ASSERT(event.key && (event.value || w->poll.keys_only));
 	watch_page_add(core, w, event);
@@ -107,7 +107,7 @@ static void on_key(struct node_core *core, struct key_reader *reader, const stru
 					     .value = blob_slice(result->value),
 					     .org = result->version,
 					     .value_hash = result->value_hash,
-.type = result->type,
+					     .type = result->type,
 					     .expires_ms = result->expires_ms});
 	end(core, w);
 }
@@ -117,7 +117,7 @@ static void read_key(struct node_core *core, struct watch *w)
 	node_id via = key_read_replica(core, watch_prefix(w), w->list_rest_us != 0);
 	struct blob *key = via != NODE_NONE ? blob_new(watch_prefix(w)) : NULL;
 	if (key)
-		key_read(core, &w->list_reader, w->follow->bucket, key, via, on_key);
+		key_read(core, &w->list_reader, (uint32_t)w->follow->bucket, key, via, on_key);
 	else
 		watch_wake_at(w, core->now.mono_us + FEED_REST_US);
 	blob_unref(key);
@@ -170,7 +170,7 @@ static void on_page(struct node_core *core, struct call *call, const struct msg 
 static void ask_page(struct node_core *core, struct watch *w)
 {
 	struct msg *m = core_msg(core, OP_RANGE, 0, /* reply= */ false);
-	m->request = (struct msg_request){.bucket = w->follow->bucket,
+	m->request = (struct msg_request){.bucket = (uint32_t)w->follow->bucket,
 					  .level = LEVEL_STRONG,
 					  .deadline_ms = WATCH_LIST_US / USEC_PER_MSEC,
 					  .prefix = actions_copy_slice(core->out, watch_prefix(w)),
@@ -201,6 +201,8 @@ void watch_list_next(struct node_core *core, struct watch *w)
 		read_key(core, w);
 	else if (!is_past_barrier(core, w))
 		watch_wake_at(w, core->now.mono_us + TICK_US);
+	else if (w->mark)
+		end(core, w); /* its client scans the keys itself */
 	else if (take_turn(core, w))
 		ask_page(core, w);
 }

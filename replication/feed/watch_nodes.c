@@ -134,6 +134,7 @@ static bool miss(struct node_core *core, struct watch *w, node_id node)
 {
 	COVER(watch_hole);
 	w->nodes[node].state = CURSOR_HOLE;
+	watch_mark_missed(w, node);
 	return judge(core, w);
 }
 
@@ -235,6 +236,12 @@ static hlc_t core_position(const struct watch *w, node_id node, uint32_t from_co
 {
 	const struct lag *lag = find_lag(w, node, from_core);
 	return MIN(w->follow->nodes[node].sources[from_core]->position, lag ? lag->from : HLC_NEVER);
+}
+
+bool watch_nodes_have_given(const struct watch *w, node_id node, uint32_t from_core, hlc_t position)
+{
+	return w->nodes[node].joined && from_core < w->follow->nodes[node].count &&
+	       core_position(w, node, from_core) >= position;
 }
 
 /** HELD is, for each node, below the notes that are not dealt with. */
@@ -395,7 +402,7 @@ void watch_nodes_catch_up(struct node_core *core, struct watch *w)
 		return;
 	}
 	/* Otherwise the end of a read comes first. */
-	if (w->dirty_count > WATCH_DIRTY_MAX / 2 || !watch_keys_have_room(core, w))
+	if (w->dirty_count > watch_dirty_max(w) / 2 || !watch_keys_have_room(core, w))
 		return;
 	for (struct ilink *link = ilist_first(&w->lags); link; link = ilist_next(&w->lags, link)) {
 		struct lag *lag = container_of(link, struct lag, link);

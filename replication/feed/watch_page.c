@@ -44,9 +44,9 @@ void watch_page_clear(struct watch *w)
 	p->full = false;
 }
 
-uint32_t watch_scope(uint32_t bucket, struct slice prefix, bool one_key)
+uint32_t watch_scope(uint64_t bucket, struct slice prefix, bool one_key)
 {
-	return (uint32_t)hash64_seeded(prefix, (uint64_t)bucket << 1 | one_key);
+	return (uint32_t)hash64_seeded(prefix, bucket << 1 | one_key);
 }
 
 uint32_t watch_cluster(const struct node_core *core)
@@ -75,7 +75,9 @@ static struct slice make_cursor(struct node_core *core, struct watch *w)
 		if (w->cores[i].at.position > w->nodes[w->cores[i].at.node].position)
 			c.ahead[c.ahead_count++] = w->cores[i].at;
 	}
-	if (core->map->desc.feature_level >= FEATURE_WATCH_LATE || w->late.until != 0)
+	if (w->mark)
+		c.marked_epoch = watch_mark_epoch(w);
+	else if (core->map->desc.feature_level >= FEATURE_WATCH_LATE || w->late.until != 0)
 		c.late = w->late;
 	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
 	cursor_encode(&c, &bytes);
@@ -97,14 +99,21 @@ void watch_page_send(struct node_core *core, struct watch *w)
 					      .ver = e->version,
 					      .org = e->version,
 					      .expires_ms = e->expires_ms,
-.type = e->value_type,
+					      .type = e->value_type,
 					      .value_hash = e->value ? e->value_hash : 0};
+		if (w->mark && e->key) {
+			items[i].key = note_key(FEED_ALL_BUCKETS, items[i].key, &items[i].bucket);
+			items[i].fence = e->fence;
+		}
 	}
 	if (p->count > 0)
 		w->ticket = core_span(core, core_next_id(core));
 	core->stats.watch_events += p->count;
 	struct msg *m = core_msg(core, OP_WATCH, p->id, /* reply= */ true);
-	m->result = (struct msg_result){.item_count = p->count, .items = items, .cursor = make_cursor(core, w)};
+	m->result = (struct msg_result){.item_count = p->count,
+					.items = items,
+					.cursor = make_cursor(core, w),
+					.all_buckets = w->mark != NULL};
 	core_reply(core, p->client, m);
 }
 

@@ -111,7 +111,7 @@ bool catalog_allows(const struct catalog *c, const struct catalog_user *user, ui
 		    uint32_t access)
 {
 	KV_ASSERT(access != 0 && access <= ACCESS_ALL);
-	uint32_t missing = user->admin ? 0 : access;
+	uint32_t missing = user->admin ? 0 : access & ~(user->backup ? (uint32_t)ACCESS_READ : 0);
 	for (uint32_t i = 0; i < user->role_count && missing != 0; i++) {
 		const struct catalog_role *role = &c->roles[user->roles[i]];
 		for (uint32_t j = 0; j < role->grant_count && missing != 0; j++) {

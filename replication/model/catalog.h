@@ -14,6 +14,7 @@
 
 #define ROLE_ADMIN   "admin"
 #define ROLE_MONITOR "monitor"
+#define ROLE_BACKUP  "backup" /* built in, unless the catalog has a role of that name */
 
 /** For clients of a node that does not know the catalog yet. */
 #define CATALOG_UNKNOWN_TEXT "the node is still fetching the catalog of buckets and users; try again shortly"
@@ -41,6 +42,24 @@ static inline bool spare_bucket_is_unconfirmed(const struct spare_bucket *s)
 	return s->number != 0 && s->bound == 0;
 }
 
+/** Whether the cluster is archived, and by whom. Once that has ended, only the token remains. */
+struct archive_state {
+	uint32_t token; /* counts the archivers */
+	bool active;
+	uint32_t interval_ms;
+	uint64_t retention_ms, retention_bytes; /* of the journal of all buckets */
+	uint64_t since_ms, locked_ms;           /* when the first archiver, and this one, took the lock */
+	struct slice name;
+};
+
+/** The same for a standby. */
+struct standby_state {
+	uint32_t token; /* counts its writers */
+	bool active;
+	uint32_t first; /* the token of the first writer for this source */
+	struct slice source;
+};
+
 struct catalog_grant {
 	bool all_buckets;
 	uint32_t bucket; /* a number, which need not have a name; 0 with all_buckets */
@@ -61,6 +80,7 @@ struct catalog_user {
 	uint32_t rate;     /* requests a second, across the cluster; 0: no limit */
 	bool admin;        /* the built-in roles */
 	bool monitor;
+	bool backup;
 	uint16_t role_count;
 	uint16_t roles[USER_ROLES_MAX]; /* indexes into catalog.roles, ascending */
 };
@@ -71,6 +91,8 @@ struct catalog {
 	uint32_t bucket_count, user_count, role_count, dropped_count;
 	uint32_t unconfirmed_count; /* of the buckets and the spare one */
 	struct spare_bucket spare;
+	struct archive_state archive;
+	struct standby_state standby;
 	const struct catalog_bucket *buckets; /* these three are sorted by name */
 	const struct catalog_user *users;
 	const struct catalog_role *roles; /* without the built-in ones */
@@ -120,7 +142,7 @@ bool catalog_is_dropped(const struct catalog *c, uint32_t number);
 
 /**
  * True if USER, an entry of C, has all of ACCESS to KEY in BUCKET. Given a prefix as KEY, it answers for every key
- * with that prefix. An admin has all access. It does not look at auth_enabled.
+ * with that prefix. An admin has all access, and the role backup reads. It does not look at auth_enabled.
  */
 bool catalog_allows(const struct catalog *c, const struct catalog_user *user, uint32_t bucket, struct slice key,
 		    uint32_t access);

@@ -35,6 +35,9 @@ static void user_changes(const struct catalog *c, const struct catalog_user *u, 
 	grant.role = slice_str(ROLE_MONITOR);
 	if (u->monitor)
 		fn(data, &grant);
+	grant.role = slice_str(ROLE_BACKUP);
+	if (u->backup)
+		fn(data, &grant);
 	for (uint32_t i = 0; i < u->role_count; i++) {
 		grant.role = c->roles[u->roles[i]].name;
 		fn(data, &grant);

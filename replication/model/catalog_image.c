@@ -3,7 +3,8 @@
 
 #include "base/hash.h"
 
-enum { IMAGE_FORMAT = 1, IMAGE_FORMAT_SPARE = 2, CHECKSUM_SIZE = 8, USER_ADMIN = 1, USER_MONITOR = 2 };
+enum { IMAGE_FORMAT = 1, IMAGE_FORMAT_SPARE = 2, IMAGE_FORMAT_ARCHIVE = 3, CHECKSUM_SIZE = 8 };
+enum { USER_ADMIN = 1, USER_MONITOR = 2, USER_BACKUP = 4 };
 
 /* ---- valid fields ---- */
 
@@ -95,7 +96,10 @@ static void get_policy(struct reader *r, struct bucket_policy *ret)
 
 /* ---- changes ---- */
 
-static bool has_bound(enum catalog_kind kind) { return kind == CATALOG_CONFIRM || kind == CATALOG_SPARE; }
+static bool has_bound(enum catalog_kind kind)
+{
+	return kind == CATALOG_CONFIRM || kind == CATALOG_SPARE || kind == CATALOG_ARCHIVE_LOCK;
+}
 
 void catalog_change_encode(const struct catalog_change *change, uint64_t id, struct buf *out)
 {
@@ -156,16 +160,42 @@ static void put_user(struct buf *out, const struct catalog_user *user)
 	put_text(out, user->hash);
 	buf_append_le64(out, user->since);
 	buf_append_le32(out, user->rate);
-	buf_append_u8(out, (uint8_t)((user->admin ? USER_ADMIN : 0) | (user->monitor ? USER_MONITOR : 0)));
+	buf_append_u8(out, (uint8_t)((user->admin ? USER_ADMIN : 0) | (user->monitor ? USER_MONITOR : 0) |
+				     (user->backup ? USER_BACKUP : 0)));
 	buf_append_u8(out, (uint8_t)user->role_count);
 	for (uint32_t i = 0; i < user->role_count; i++)
 		buf_append_le16(out, user->roles[i]);
 }
 
+static void put_archive(struct buf *out, const struct archive_state *a, const struct standby_state *s)
+{
+	buf_append_le32(out, a->token);
+	buf_append_u8(out, a->active);
+	buf_append_le32(out, a->interval_ms);
+	buf_append_le64(out, a->retention_ms);
+	buf_append_le64(out, a->retention_bytes);
+	buf_append_le64(out, a->since_ms);
+	buf_append_le64(out, a->locked_ms);
+	put_text(out, a->name);
+	buf_append_le32(out, s->token);
+	buf_append_u8(out, s->active);
+	buf_append_le32(out, s->first);
+	put_text(out, s->source);
+}
+
+/** The lowest that can hold C. */
+static uint8_t format_of(const struct catalog *c)
+{
+	if (c->archive.token != 0 || c->standby.token != 0)
+		return IMAGE_FORMAT_ARCHIVE;
+	return c->spare.number != 0 ? IMAGE_FORMAT_SPARE : IMAGE_FORMAT;
+}
+
 void catalog_encode(const struct catalog *c, struct buf *out)
 {
 	size_t start = out->size;
-	buf_append_u8(out, c->spare.number != 0 ? IMAGE_FORMAT_SPARE : IMAGE_FORMAT);
+	uint8_t format = format_of(c);
+	buf_append_u8(out, format);
 	buf_append_le64(out, c->version);
 	buf_append_u8(out, c->auth_enabled);
 	for (uint32_t i = 0; i < CATALOG_RECENT; i++)
@@ -187,10 +217,12 @@ void catalog_encode(const struct catalog *c, struct buf *out)
 	buf_append_le32(out, c->user_count);
 	for (uint32_t i = 0; i < c->user_count; i++)
 		put_user(out, &c->users[i]);
-	if (c->spare.number != 0) {
+	if (format >= IMAGE_FORMAT_SPARE) {
 		buf_append_le32(out, c->spare.number);
 		buf_append_le64(out, c->spare.bound);
 	}
+	if (format >= IMAGE_FORMAT_ARCHIVE)
+		put_archive(out, &c->archive, &c->standby);
 	buf_append_le64(out, hash64(slice_of(out->data + start, out->size - start)));
 }
 
@@ -274,8 +306,10 @@ static void get_user(struct reader *r, const struct catalog *c, struct catalog_u
 	uint8_t built_in = reader_u8(r), role_count = reader_u8(r);
 	ret->admin = built_in & USER_ADMIN;
 	ret->monitor = built_in & USER_MONITOR;
+	ret->backup = built_in & USER_BACKUP;
+	r->failed = r->failed || (ret->backup && catalog_role_named(c, slice_str(ROLE_BACKUP)));
 	r->failed |= catalog_name_fault(ret->name) || ret->hash.size > PASSWORD_HASH_MAX ||
-		     built_in > (USER_ADMIN | USER_MONITOR) || role_count > USER_ROLES_MAX;
+		     built_in > (USER_ADMIN | USER_MONITOR | USER_BACKUP) || role_count > USER_ROLES_MAX;
 	ret->role_count = r->failed ? 0 : role_count;
 	for (uint32_t i = 0; i < ret->role_count; i++) {
 		ret->roles[i] = reader_le16(r);
@@ -307,8 +341,29 @@ static void get_spare(struct reader *r, struct catalog *c)
 	c->spare.number = reader_le32(r);
 	c->spare.bound = reader_le64(r);
 	c->unconfirmed_count += spare_bucket_is_unconfirmed(&c->spare);
-	r->failed = r->failed || c->spare.number == 0 || catalog_bucket_numbered(c, c->spare.number) ||
-		    catalog_is_dropped(c, c->spare.number);
+	if (c->spare.number == 0)
+		r->failed |= c->spare.bound != 0;
+	else
+		r->failed = r->failed || catalog_bucket_numbered(c, c->spare.number) ||
+			    catalog_is_dropped(c, c->spare.number);
+}
+
+static void get_archive(struct reader *r, struct archive_state *a, struct standby_state *s)
+{
+	a->token = reader_le32(r);
+	a->active = get_bool(r);
+	a->interval_ms = reader_le32(r);
+	a->retention_ms = reader_le64(r);
+	a->retention_bytes = reader_le64(r);
+	a->since_ms = reader_le64(r);
+	a->locked_ms = reader_le64(r);
+	a->name = get_text(r);
+	s->token = reader_le32(r);
+	s->active = get_bool(r);
+	s->first = reader_le32(r);
+	s->source = get_text(r);
+	r->failed |= MAX(a->name.size, s->source.size) > ARCHIVE_NAME_MAX || (a->active && a->token == 0) ||
+		     (s->active && s->token == 0);
 }
 
 const struct catalog *catalog_decode(struct slice image)
@@ -325,7 +380,6 @@ const struct catalog *catalog_decode(struct slice image)
 	KV_ASSERT(c->image.data);
 	struct reader r = reader_of(slice_of(c->image.data, size));
 	uint8_t format = reader_u8(&r);
-	bool known = format == IMAGE_FORMAT || format == IMAGE_FORMAT_SPARE;
 	c->version = reader_le64(&r);
 	c->auth_enabled = get_bool(&r);
 	for (uint32_t i = 0; i < CATALOG_RECENT; i++)
@@ -333,9 +387,11 @@ const struct catalog *catalog_decode(struct slice image)
 	get_dropped(&r, c);
 	get_buckets(&r, c);
 	get_roles_and_users(&r, c);
-	if (format == IMAGE_FORMAT_SPARE)
+	if (format >= IMAGE_FORMAT_SPARE)
 		get_spare(&r, c);
-	if (known && !r.failed && r.rest.size == 0)
+	if (format >= IMAGE_FORMAT_ARCHIVE)
+		get_archive(&r, &c->archive, &c->standby);
+	if (format == format_of(c) && !r.failed && r.rest.size == 0)
 		return c;
 	catalog_unref(c);
 	return NULL;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/model/catalog_rules.h"
 
+#include "replication/model/archive_rules.h"
 #include "replication/model/catalog_image.h"
 
 /** For "%.*s". Only valid names are printed, and those are plain text. */
@@ -8,9 +9,19 @@
 
 static bool is_admin_role(struct slice name) { return slice_equal(name, slice_str(ROLE_ADMIN)); }
 
-static bool is_built_in(struct slice name)
+static bool is_backup_role(struct slice name) { return slice_equal(name, slice_str(ROLE_BACKUP)); }
+
+/** Earlier releases have no role backup, so a catalog may have its own. */
+static bool is_built_in(const struct catalog *c, struct slice name)
 {
-	return is_admin_role(name) || slice_equal(name, slice_str(ROLE_MONITOR));
+	return is_admin_role(name) || slice_equal(name, slice_str(ROLE_MONITOR)) ||
+	       (is_backup_role(name) && !catalog_role_named(c, name));
+}
+
+bool catalog_change_is_archival(const struct catalog *c, const struct catalog_change *ch)
+{
+	return catalog_kind_is_archival(ch->kind) ||
+	       (ch->kind == CATALOG_USER_GRANT && is_backup_role(ch->role) && is_built_in(c, ch->role));
 }
 
 /* ---- the change by itself ---- */
@@ -26,6 +37,8 @@ static const char *grant_fault(const struct catalog_change *ch)
 
 static const char *kind_fault(const struct catalog_change *ch)
 {
+	if (catalog_kind_is_archival(ch->kind))
+		return archive_change_fault(ch);
 	switch (ch->kind) {
 	case CATALOG_BUCKET_CREATE:
 		if (ch->number >= BUCKET_VERIFY_FIRST)
@@ -154,8 +167,10 @@ static enum kv_status check_admin_remains(const struct catalog *c, const struct 
 
 static bool has_role(const struct catalog *c, const struct catalog_user *user, struct slice role)
 {
-	if (is_built_in(role))
-		return is_admin_role(role) ? user->admin : user->monitor;
+	if (is_admin_role(role))
+		return user->admin;
+	if (is_built_in(c, role))
+		return is_backup_role(role) ? user->backup : user->monitor;
 	for (uint32_t i = 0; i < user->role_count; i++) {
 		if (slice_equal(c->roles[user->roles[i]].name, role))
 			return true;
@@ -179,10 +194,10 @@ static enum kv_status check_user(const struct catalog *c, const struct catalog_c
 				 "the password of user \"%.*s\" has been set or hashed again", NAME(ch->name));
 	if (ch->kind != CATALOG_USER_GRANT && ch->kind != CATALOG_USER_REVOKE)
 		return KV_OK;
-	if (!is_built_in(ch->role) && !catalog_role_named(c, ch->role))
+	if (!is_built_in(c, ch->role) && !catalog_role_named(c, ch->role))
 		return missing(err, "role", ch->role);
 	bool has = has_role(c, user, ch->role);
-	if (ch->kind == CATALOG_USER_GRANT && !has && !is_built_in(ch->role))
+	if (ch->kind == CATALOG_USER_GRANT && !has && !is_built_in(c, ch->role))
 		return check_room(c, user->role_count, USER_ROLES_MAX, "a user", "roles", err);
 	if (ch->kind == CATALOG_USER_GRANT)
 		return KV_OK;
@@ -212,14 +227,27 @@ static uint32_t find_grant(const struct catalog_role *role, const struct catalog
 	return role->grant_count;
 }
 
+/** A role of one's own may replace the built-in role backup only while no user has that. */
+static enum kv_status check_new_role(const struct catalog *c, struct slice name, struct error *err)
+{
+	if (catalog_role_named(c, name) || (is_built_in(c, name) && !is_backup_role(name)))
+		return exists(err, "role", name);
+	for (uint32_t i = 0; is_backup_role(name) && i < c->user_count; i++) {
+		if (c->users[i].backup)
+			return error_set(
+				err, KV_REFUSED,
+				"user \"%.*s\" has the built-in role backup; revoke it, or choose another name",
+				NAME(c->users[i].name));
+	}
+	return check_room(c, c->role_count, ROLES_MAX, "a cluster", "roles", err);
+}
+
 static enum kv_status check_role(const struct catalog *c, const struct catalog_change *ch, struct error *err)
 {
 	const struct catalog_role *role = catalog_role_named(c, ch->name);
-	if (ch->kind == CATALOG_ROLE_ADD && (role || is_built_in(ch->name)))
-		return exists(err, "role", ch->name);
 	if (ch->kind == CATALOG_ROLE_ADD)
-		return check_room(c, c->role_count, ROLES_MAX, "a cluster", "roles", err);
-	if (is_built_in(ch->name))
+		return check_new_role(c, ch->name, err);
+	if (is_built_in(c, ch->name))
 		return error_set(err, KV_REFUSED, "role \"%.*s\" is built in and cannot be changed",
 				 NAME(ch->name));
 	if (!role)
@@ -258,6 +286,8 @@ enum kv_status catalog_check(const struct catalog *c, const struct catalog_chang
 	enum kv_status status = catalog_change_check(ch, err);
 	if (status != KV_OK)
 		return status;
+	if (catalog_kind_is_archival(ch->kind))
+		return archive_change_check(c, ch, err);
 	switch (ch->kind) {
 	case CATALOG_BUCKET_CREATE:
 		return check_create(c, ch, err);
@@ -407,8 +437,8 @@ static void change_user(struct draft *d, const struct catalog_change *ch)
 		user->admin |= ch->kind == CATALOG_ADMIN_RESET;
 	} else if (is_admin_role(ch->role)) {
 		user->admin = grants;
-	} else if (is_built_in(ch->role)) {
-		user->monitor = grants;
+	} else if (is_built_in(&d->c, ch->role)) {
+		*(is_backup_role(ch->role) ? &user->backup : &user->monitor) = grants;
 	} else {
 		set_user_role(user, (uint16_t)(catalog_role_named(&d->c, ch->role) - d->roles), grants);
 	}
@@ -467,7 +497,9 @@ static void draft_init(struct draft *d, const struct catalog *c, uint64_t id)
 				  .role_count = c->role_count,
 				  .dropped_count = c->dropped_count,
 				  .dropped = c->dropped,
-				  .spare = c->spare},
+				  .spare = c->spare,
+				  .archive = c->archive,
+				  .standby = c->standby},
 			    .memory = ARENA_INIT(SIZE_MAX / 2)};
 	memcpy(d->c.recent, c->recent, sizeof c->recent);
 	d->c.recent[d->c.version % CATALOG_RECENT] = id;
@@ -488,6 +520,8 @@ const struct catalog *catalog_apply(const struct catalog *c, const struct catalo
 		confirm_buckets(&d, ch->bound);
 	else if (ch->kind == CATALOG_SPARE)
 		d.c.spare = (struct spare_bucket){.number = ch->number, .bound = ch->bound};
+	else if (catalog_kind_is_archival(ch->kind))
+		archive_change_apply(&d.c, ch);
 	else if (ch->kind >= CATALOG_ROLE_ADD && ch->kind <= CATALOG_ROLE_REVOKE)
 		change_role(&d, ch);
 	else if (ch->kind == CATALOG_AUTH_ENABLE || ch->kind == CATALOG_AUTH_DISABLE)

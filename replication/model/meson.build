@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 replication_sources += files(
+  'archive_rules.c',
   'catalog.c',
   'catalog_entry.c',
   'catalog_image.c',

@@ -550,6 +550,7 @@ void op_answer_record(struct node_core *core, struct op *op, bool visible)
 	/* A drop floor above a value tells of a deletion that nobody has any more: the version is that of the value, not of it. */
 	bool was_forgotten = !visible && !rec->tombstone && version_at_most(rec->ver, op->drop_max);
 	m->result.version = was_forgotten ? VERSION_NONE : rec->org;
+	m->result.fence = op->read.for_feed ? rec->fence : 0;
 	m->result.type = visible ? rec->type : VALUE_STRING;
 	if (visible && op->read.no_value) {
 		m->result.value_size = rec->value_size;

@@ -122,6 +122,11 @@ static void give_up(struct node_core *core, struct range *r)
 		     "see 'kvctl status' for the nodes that are down");
 }
 
+static bool is_listed(const struct range *r, const struct scan_item *item)
+{
+	return !item->tombstone || (r->request.fences && item->fence != 0);
+}
+
 /** Responds with the entries that are taken. The next page begins after CURSOR. */
 static void answer(struct node_core *core, struct range *r, struct slice cursor)
 {
@@ -131,10 +136,10 @@ static void answer(struct node_core *core, struct range *r, struct slice cursor)
 	m->result.items = items;
 	for (uint32_t i = 0; i < r->taken; i++) {
 		struct scan_item item = merge->entries[i].item;
-		if (item.tombstone)
+		if (!is_listed(r, &item))
 			continue;
 		item.key = actions_copy_slice(core->out, item.key);
-		item.value = actions_copy_slice(core->out, item.value);
+		item.value = item.tombstone ? slice_of(NULL, 0) : actions_copy_slice(core->out, item.value);
 		item.bucket = r->request.all_buckets ? item.bucket : 0;
 		items[m->result.item_count++] = item;
 	}
@@ -218,7 +223,7 @@ static void send_get(struct node_core *core, struct range *r, uint32_t index)
 
 static bool fits(const struct range *r, const struct scan_item *item)
 {
-	return item->tombstone || r->item_count == 0 ||
+	return !is_listed(r, item) || r->item_count == 0 ||
 	       r->size + item->key.size + item->value.size <= SCAN_SIZE_MAX;
 }
 
@@ -230,8 +235,8 @@ static void advance(struct node_core *core, struct range *r)
 		const struct scan_entry *e = &merge->entries[r->taken];
 		if (!e->settled || !fits(r, &e->item))
 			break;
-		r->item_count += !e->item.tombstone;
-		r->size += e->item.tombstone ? 0 : e->item.key.size + e->item.value.size;
+		r->item_count += is_listed(r, &e->item);
+		r->size += is_listed(r, &e->item) ? e->item.key.size + e->item.value.size : 0;
 	}
 	if (r->taken == merge->count || r->item_count == r->request.limit || merge->entries[r->taken].settled) {
 		end_page(core, r);
@@ -446,6 +451,7 @@ void range_start(struct node_core *core, struct op *op, const struct msg *m)
 	r->texts = ARENA_INIT(SIZE_MAX);
 	r->request = (struct msg_request){.bucket = q->bucket,
 					  .all_buckets = q->all_buckets,
+					  .fences = q->fences && m->opcode == OP_SCAN,
 					  .prefix = keep(r, q->prefix),
 					  .cursor = keep(r, q->cursor),
 					  .limit = q->limit ? MIN(q->limit, SCAN_ITEMS_MAX) : SCAN_ITEMS_MAX};

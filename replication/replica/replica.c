@@ -72,7 +72,7 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	slot->bytes = bytes;
 	slot->state = SLOT_READY;
 
-	struct disk_put puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + RESCUE_PUTS_MAX + 1] = {{
+	struct disk_put puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + RESCUE_PUTS_MAX + CHANGED_PUTS_MAX] = {{
 		.key = disk_key_of(core, slot),
 		.value = blob_slice(bytes),
 		.value_in = bytes,
@@ -115,7 +115,7 @@ static void purge_record(struct node_core *core, struct slot *slot, const struct
 	blob_unref(slot->bytes);
 	slot->bytes = NULL;
 	slot->state = SLOT_READY;
-	struct disk_put puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + 1] = {{
+	struct disk_put puts[1 + TREE_PUTS_MAX + INDEX_PUTS_MAX + CHANGED_PUTS_MAX] = {{
 		.key = disk_key_of(core, slot),
 		.remove = true,
 	}};

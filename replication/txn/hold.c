@@ -221,12 +221,24 @@ static struct hold *take_record(struct node_core *core, struct hold *hold, uint3
 void hold_note(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec)
 {
 	struct hold *hold = find(core, bucket, key);
+	core->txns->pause.locks_stored += rec->intent != 0;
 	if (hold && version_at_most(rec->ver, hold->ver))
 		return;
 	if (rec->intent || (txn_record_is(bucket, key) && !rec->tombstone && rec->expires_ms == 0))
 		take_record(core, hold, bucket, key, rec);
 	else if (hold)
 		hold_free(core, hold);
+}
+
+bool hold_has_lock(const struct node_core *core)
+{
+	const struct hmap *holds = &core->txns->holds;
+	for (struct hmap_node *node = hmap_first(holds); node; node = hmap_next(holds, node)) {
+		const struct hold *hold = container_of(node, struct hold, node);
+		if (!txn_record_is(hold->bucket, blob_slice(hold->key)))
+			return true;
+	}
+	return false;
 }
 
 /* ---- waiting ---- */

@@ -14,7 +14,8 @@
  * Each time is longer by what a lock takes at the measured round trips. Below FEATURE_TXN_LINKS nobody is asked, and the patience
  * doubles each time the holder is aborted.
  *
- * All of this is soft state. Safety rests on the registers alone, so a hold may be outdated or missing.
+ * All of this is soft state. The safety of transactions rests on the registers alone, so a hold may be outdated or missing.
+ * Marks ask for more (pause.h).
  */
 #ifndef KV_REPLICATION_TXN_HOLD_H
 #define KV_REPLICATION_TXN_HOLD_H
@@ -23,6 +24,9 @@
 
 /** This core's replica has REC, with its value, for KEY. */
 void hold_note(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec);
+
+/** True if a key is known to be locked. Unfinished transaction records do not count. */
+bool hold_has_lock(const struct node_core *core);
 
 /** OP, which has found the locked record REC, waits. It starts anew when the lock is gone, or ends at its deadline. */
 void hold_wait(struct node_core *core, struct op *op, const struct record *rec);

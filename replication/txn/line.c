@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "replication/txn/commit.h"
+#include "replication/txn/pause.h"
 
 struct busy_key {
 	struct hmap_node node;
@@ -32,6 +33,8 @@ static struct line *line_for(const struct node_core *core, const struct txn *txn
 void line_enter(struct node_core *core, struct txn *txn)
 {
 	KV_ASSERT(!txn->commit && !txn->unconfirmed);
+	if (pause_holds(core, txn))
+		return;
 	struct line *line = MUTANT(txnhasty) ? NULL : line_for(core, txn);
 	if (!line) {
 		commit_start_alone(core, txn);

@@ -10,6 +10,7 @@ replication_sources += files(
   'line.c',
   'look.c',
   'parts.c',
+  'pause.c',
   'probe.c',
   'release.c',
   'response.c',

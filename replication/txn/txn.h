@@ -44,6 +44,7 @@ struct txn {
 	struct commit *commit;     /* of which it is a member */
 	struct timer deadline;     /* in a line or a group */
 	bool linking;              /* its record is being linked to its group */
+	bool paused;               /* it has waited for a mark */
 };
 
 static inline struct txn *txn_of_queue(struct ilink *link)

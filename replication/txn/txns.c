@@ -5,6 +5,7 @@
 #include "replication/txn/hold.h"
 #include "replication/txn/inquiry.h"
 #include "replication/txn/look.h"
+#include "replication/txn/pause.h"
 #include "replication/txn/release.h"
 #include "replication/txn/txn.h"
 
@@ -14,6 +15,7 @@ void txns_init(struct node_core *core)
 	ilist_init(&core->txns->commits);
 	ilist_init(&core->txns->releases);
 	ilist_init(&core->txns->looks);
+	ilist_init(&core->txns->pause.waiting);
 	core->txns->help = xmalloc(sizeof *core->txns->help);
 	txn_window_init(core->txns->help);
 }
@@ -22,6 +24,7 @@ void txns_release(struct node_core *core)
 {
 	struct txns *all = core->txns;
 	commit_free_all(core);
+	pause_release(core);
 	txn_free_all(core);
 	release_free_all(core);
 	look_free_all(core);

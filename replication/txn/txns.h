@@ -13,6 +13,7 @@
  *   inquiry.h   fetches the record of a lock's holder, once for all its locks
  *   search.h    finds forgotten locks after a restart
  *   look.h      reads through a lock
+ *   pause.h     holds transactions back for a mark of the archive
  *   call.h      the requests to registers that all of them make
  *
  * This header has a core's state for all of them.
@@ -21,12 +22,20 @@
 #define KV_REPLICATION_TXNS_H
 
 #include "replication/core/core.h"
+#include "replication/core/timer.h"
 #include "replication/peers/detector.h"
 
 struct txn_search {
 	uint32_t passed; /* partitions of this core */
 	bool scanning;
 	struct blob *cursor; /* in the next one; NULL: its start */
+};
+
+struct txn_pause {
+	bool active;
+	struct timer end;
+	struct ilist waiting;  /* of struct txn */
+	uint64_t locks_stored; /* by this core's replica, since its start */
 };
 
 struct txns {
@@ -40,6 +49,7 @@ struct txns {
 	uint32_t count; /* of running */
 	uint64_t bytes; /* of the values that they and the releases keep */
 	struct txn_search search;
+	struct txn_pause pause;
 	usec_t *contended_us; /* TXN_CONTENDED_KEYS of them, by a hash of the key: until when (call.h); NULL: none yet */
 };
 

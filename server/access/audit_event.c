@@ -14,7 +14,9 @@ static const char *const catalog_actions[] = {
 	[CATALOG_ROLE_REMOVE] = "role.remove",     [CATALOG_ROLE_GRANT] = "role.grant",
 	[CATALOG_ROLE_REVOKE] = "role.revoke",     [CATALOG_AUTH_ENABLE] = "auth.enable",
 	[CATALOG_AUTH_DISABLE] = "auth.disable",   [CATALOG_ADMIN_RESET] = "admin.reset",
-	[CATALOG_USER_REHASH] = "user.rehash",
+	[CATALOG_USER_REHASH] = "user.rehash",     [CATALOG_ARCHIVE_LOCK] = "archive.lock",
+	[CATALOG_ARCHIVE_END] = "archive.end",     [CATALOG_STANDBY_BEGIN] = "standby.begin",
+	[CATALOG_STANDBY_END] = "standby.end",
 };
 _Static_assert(ARRAY_SIZE(catalog_actions) == CATALOG_KINDS, "every change of the catalog has a name");
 
@@ -123,6 +125,9 @@ static void put_catalog_change(struct jsonw *w, const struct catalog_change *c)
 		if (!c->all_buckets && c->bucket.size == 0)
 			jsonw_u64(w, "bucket_number", c->number);
 		put_text(w, "prefix", c->prefix);
+	} else if (catalog_kind_is_archival(c->kind)) {
+		put_text(w, "name", c->prefix);
+		jsonw_u64(w, "token", c->number);
 	} else if (c->kind == CATALOG_USER_RATE || c->rate != 0) {
 		jsonw_u64(w, "rate", c->rate);
 	}
@@ -218,13 +223,13 @@ void audit_denial(const struct caller *caller, const struct catalog *catalog, co
 	audit_end(line, KV_DENIED, slice_str(why));
 }
 
-/** While users are disabled, every caller is an admin. */
+/** While users are disabled, every caller is an admin. The acts of the role backup are never left out either. */
 static enum audit_kind kind_of_acts(struct caller *caller, const struct catalog *catalog)
 {
 	if (catalog && !catalog->auth_enabled)
 		return AUDIT_ADMIN;
 	const struct catalog_user *user = caller_user(caller, catalog);
-	return user && user->admin ? AUDIT_ADMIN : AUDIT_ACT;
+	return user && (user->admin || user->backup) ? AUDIT_ADMIN : AUDIT_ACT;
 }
 
 bool audit_admits_act(struct caller *caller, const struct catalog *catalog)
@@ -269,6 +274,8 @@ void audit_act_answered(struct audit_line *line, const struct msg *reply)
 	enum msg_body body = opcode_body(reply->opcode, /* reply= */ true);
 	if (body == BODY_BACKUPS) {
 		audit_end(line, reply->backups.status, reply->backups.message);
+	} else if (body == BODY_CATALOG_EXPORT) {
+		audit_end(line, reply->catalog_export.status, reply->catalog_export.message);
 	} else if (body == BODY_REPAIR) {
 		audit_end(line, reply->repair.status, slice_of(NULL, 0));
 	} else {

@@ -19,9 +19,11 @@ void audit_login(const struct caller *caller, const char *user, enum caller_proo
 void audit_denial(const struct caller *caller, const struct catalog *catalog, const struct msg *request,
 		  const char *what, const char *why);
 
-/** True if REQUEST needs the role admin and changes something. */
+/** True if REQUEST needs the role admin or backup and changes something, or reads password hashes. */
 static inline bool audit_is_act(const struct msg *request)
 {
+	if (request->opcode == OP_CATALOG_EXPORT)
+		return true;
 	if (opcode_permission(request->opcode) != PERMIT_ADMIN)
 		return false;
 	if (request->opcode == OP_REPAIR)
@@ -34,7 +36,7 @@ bool audit_admits_act(struct caller *caller, const struct catalog *catalog);
 
 /**
  * Begins the line about REQUEST, to be ended when its outcome is known. NULL unless audit_is_act. Only for a request
- * that no one but an admin can make.
+ * that needs the role admin or backup.
  */
 struct audit_line *audit_act(const struct caller *caller, const struct msg *request);
 

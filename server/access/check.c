@@ -21,6 +21,12 @@ static enum opcode_permission permission_of(const struct caller *caller, const s
 		return PERMIT_MONITOR;
 	if (m->opcode == OP_CATALOG_CHANGE && sets_own_password(caller, &m->catalog_change))
 		return PERMIT_USER;
+	if (m->opcode == OP_ARCHIVE && m->archive.work != ARCHIVE_REPORT && m->archive.work != ARCHIVE_UNLOCK)
+		return m->archive.work == ARCHIVE_INFO ? PERMIT_MONITOR : PERMIT_ADMIN;
+	if ((m->opcode == OP_CATALOG_CHANGE && m->catalog_change.change.kind == CATALOG_ARCHIVE_LOCK) ||
+	    (m->opcode == OP_BACKUP && m->backup.work != BACKUP_REMOVE) ||
+	    (m->opcode == OP_WATCH && m->request.all_buckets))
+		return PERMIT_BACKUP;
 	return opcode_permission(m->opcode);
 }
 
@@ -34,7 +40,7 @@ static bool reads_all_buckets(const struct catalog *catalog, const struct catalo
 				return true;
 		}
 	}
-	return user->admin;
+	return user->admin || user->backup;
 }
 
 static bool has_grant(const struct catalog *catalog, const struct catalog_user *user, const struct request_key *k)
@@ -45,8 +51,28 @@ static bool has_grant(const struct catalog *catalog, const struct catalog_user *
 
 static bool has_role(const struct catalog_user *user, enum opcode_permission permission)
 {
-	return user && (permission == PERMIT_USER || (permission == PERMIT_MONITOR && user->monitor) ||
-			((permission == PERMIT_MONITOR || permission == PERMIT_ADMIN) && user->admin));
+	switch (user ? permission : PERMIT_NOBODY) {
+	case PERMIT_USER:
+		return true;
+	case PERMIT_MONITOR:
+		return user->admin || user->backup || user->monitor;
+	case PERMIT_BACKUP:
+		return user->admin || user->backup;
+	case PERMIT_ADMIN:
+		return user->admin;
+	default:
+		return false;
+	}
+}
+
+/** The least role with PERMISSION, or NULL. */
+static const char *role_for(const struct catalog *catalog, enum opcode_permission permission)
+{
+	if (permission == PERMIT_BACKUP)
+		return catalog_role_named(catalog, slice_str(ROLE_BACKUP)) ? ROLE_ADMIN : ROLE_BACKUP;
+	if (permission == PERMIT_MONITOR)
+		return ROLE_MONITOR;
+	return permission == PERMIT_ADMIN ? ROLE_ADMIN : NULL;
 }
 
 static void explain_no_user(const struct caller *caller, struct error *err)
@@ -106,6 +132,10 @@ static const char *purpose_of_catalog_change(enum catalog_kind kind)
 		[CATALOG_ROLE_REVOKE] = "revoke access to keys",
 		[CATALOG_AUTH_ENABLE] = "enable logins",
 		[CATALOG_AUTH_DISABLE] = "disable logins",
+		[CATALOG_ARCHIVE_LOCK] = "archive the cluster",
+		[CATALOG_ARCHIVE_END] = "end archiving",
+		[CATALOG_STANDBY_BEGIN] = "make the cluster a standby",
+		[CATALOG_STANDBY_END] = "promote a standby",
 	};
 	return (size_t)kind < CATALOG_KINDS && purposes[kind] ? purposes[kind] : "change buckets, users or roles";
 }
@@ -152,6 +182,15 @@ static const char *purpose_of(const struct msg *request)
 		return request->catalog_list.section == CATALOG_ROLES ? "see roles" : "see users";
 	case OP_BUCKET_USAGE:
 		return "see the size of buckets";
+	case OP_ARCHIVE:
+		if (request->archive.work == ARCHIVE_STANDBY_REPORT)
+			return "write to a standby";
+		return request->archive.work == ARCHIVE_INFO ? "see the state of the archive"
+							     : "archive the cluster";
+	case OP_WATCH:
+		return "follow all buckets";
+	case OP_CATALOG_EXPORT:
+		return "export the catalog";
 	case OP_TRACES:
 		return "see traces";
 	default:
@@ -171,10 +210,9 @@ static enum kv_status deny(struct caller *caller, const struct catalog *catalog,
 		explain_no_user(caller, err);
 	else if (key)
 		explain_no_grant(caller, catalog, permission, key, err);
-	else if (permission == PERMIT_MONITOR || permission == PERMIT_ADMIN)
+	else if (role_for(catalog, permission))
 		error_set(err, KV_DENIED, "user %s needs the role %s %s %s; ask an admin to grant it", caller->name,
-			  permission == PERMIT_ADMIN ? ROLE_ADMIN : ROLE_MONITOR, purpose ? "to" : "for",
-			  purpose ? purpose : what);
+			  role_for(catalog, permission), purpose ? "to" : "for", purpose ? purpose : what);
 	else
 		error_set(err, KV_DENIED, "clients may not send %s", what);
 	/* The audit log gets the step that is denied, as if it were the request's only key. */

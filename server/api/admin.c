@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "proto/codec.h"
 #include "server/access/audit_event.h"
+#include "server/api/catalog_export.h"
 #include "server/backup/backups.h"
 #include "server/shard/gate.h"
 #include "server/status/status.h"
@@ -357,9 +358,13 @@ static const struct {
 	uint16_t opcode;
 	void (*serve)(struct shard *shard, struct conn *c, const struct msg *request);
 } handlers[] = {
-	{.opcode = OP_STATUS, .serve = admin_reply_status}, {.opcode = OP_CONFIG_GET, .serve = admin_reply_config},
-	{.opcode = OP_CONFIG_SET, .serve = change_config},  {.opcode = OP_HOT_KEYS, .serve = admin_reply_hot_keys},
-	{.opcode = OP_BACKUP, .serve = admin_reply_backup}, {.opcode = OP_TRACES, .serve = admin_reply_traces},
+	{.opcode = OP_STATUS, .serve = admin_reply_status},
+	{.opcode = OP_CONFIG_GET, .serve = admin_reply_config},
+	{.opcode = OP_CONFIG_SET, .serve = change_config},
+	{.opcode = OP_HOT_KEYS, .serve = admin_reply_hot_keys},
+	{.opcode = OP_BACKUP, .serve = admin_reply_backup},
+	{.opcode = OP_TRACES, .serve = admin_reply_traces},
+	{.opcode = OP_CATALOG_EXPORT, .serve = catalog_export_serve},
 };
 
 /* NOLINTNEXTLINE(bugprone-macro-parentheses): one term of a sum */

@@ -94,6 +94,8 @@ static void list_roles(const struct catalog *catalog, const struct catalog_user 
 		buf_append_str(out, ROLE_ADMIN " ");
 	if (user->monitor)
 		buf_append_str(out, ROLE_MONITOR " ");
+	if (user->backup)
+		buf_append_str(out, ROLE_BACKUP " ");
 	for (uint32_t i = 0; i < user->role_count; i++) {
 		buf_append_slice(out, catalog->roles[user->roles[i]].name);
 		buf_append_u8(out, ' ');

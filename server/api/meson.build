@@ -2,6 +2,7 @@
 server_sources += files(
   'admin.c',
   'auth.c',
+  'catalog_export.c',
   'greeting.c',
   'native.c',
 )

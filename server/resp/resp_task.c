@@ -263,6 +263,8 @@ static bool pass_gate(struct resp_session *s, struct resp_task *task, const stru
 	} else if (status != KV_OK) {
 		if (status == KV_THROTTLED)
 			resp_call_fail(call, "TRYAGAIN %s", err.message);
+		else if (status == KV_REFUSED) /* by a standby */
+			resp_call_fail(call, "READONLY %s", err.message);
 		on_answered(&task->waiter,
 			    &(struct msg){.result = {.status = status, .message = slice_str(err.message)}});
 	}

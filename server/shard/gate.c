@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/shard/gate.h"
 
+#include "replication/model/archive_rules.h"
 #include "server/access/check.h"
 #include "server/shard/throttle.h"
 
@@ -23,6 +24,8 @@ enum kv_status gate_check(struct shard *s, struct caller *caller, const struct m
 	KV_ASSERT(!m->reply);
 	const struct catalog *catalog = node_core_catalog(s->node.core);
 	enum kv_status status = access_check(caller, catalog, m, err);
+	if (status == KV_OK && catalog && catalog->standby.token != 0 && request_writes(m))
+		status = standby_admit(catalog, m->request.standby_token, err);
 	if (status == KV_OK && !paid && catalog && catalog->version > 0)
 		status = throttle_admit(s, caller, catalog, m, err, ret_wait_ms);
 	if (status == KV_OK && opcode_row(m->opcode).traits & (HAS_KEY | HAS_STEPS))

@@ -2,7 +2,7 @@
 /**
  * The guards between a client's request and a core, for every port. In order:
  *
- *   1. the access check (server/access/check.h)       gate_check
+ *   1. the access check (server/access/check.h)       gate_check; a standby then refuses the writes of other clients
  *   2. the rate limits (throttle.h)                   gate_check; a denied request costs nothing
  *   3. admission (admission.h)                        the port waits in its own way, then calls gate_enter
  *   4. the quota (replication/bucket/quota.h)         quota_claim in the core, which knows what a write adds
@@ -17,7 +17,7 @@
 #include "server/shard/shard.h"
 
 /**
- * Whether CALLER may send M now: KV_OK, or KV_DENIED, KV_NOT_READY or KV_THROTTLED with the reason in ERR. The last one
+ * Whether CALLER may send M now: KV_OK, or KV_DENIED, KV_REFUSED, KV_NOT_READY or KV_THROTTLED with the reason in ERR. The last one
  * also sets *RET_WAIT_MS. With PAID the rate limits are skipped, as for the node's own retry of a request.
  */
 MUST_USE enum kv_status gate_check(struct shard *s, struct caller *caller, const struct msg *m, bool paid,

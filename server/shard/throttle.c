@@ -81,7 +81,8 @@ enum kv_status throttle_admit(struct shard *s, struct caller *caller, const stru
 			      const struct msg *request, struct error *err, uint32_t *ret_wait_ms)
 {
 	uint32_t key_count = request_key_count(request);
-	if (key_count == 0 && !opcode_has(request->opcode, IS_OPERATION))
+	if (key_count == 0 && !opcode_has(request->opcode, IS_OPERATION) &&
+	    opcode_permission(request->opcode) != PERMIT_BACKUP)
 		return KV_OK;
 	const struct catalog_user *user = caller_user(caller, catalog);
 	struct limits l;
@@ -94,7 +95,8 @@ enum kv_status throttle_admit(struct shard *s, struct caller *caller, const stru
 	}
 	for (uint32_t i = 0; i < key_count; i++) {
 		const struct request_key k = request_key_at(request, i);
-		if (!k.all_buckets || request->opcode != OP_SCAN) /* only a scan reads across buckets */
+		if (!k.all_buckets || (request->opcode != OP_SCAN &&
+				       request->opcode != OP_WATCH)) /* only these read across buckets */
 			count_in_bucket(&l, catalog, k.bucket);
 	}
 	if (l.limits[LIMIT_USER].rate == 0 && l.count == LIMIT_BUCKET)

@@ -22,6 +22,7 @@ FREE, LIMITED = 7, 8  # buckets
 # Opcodes that any user may send. No rate limit counts the first set.
 UNCOUNTED = {'HELLO', 'AUTH', 'PING', 'GOAWAY', 'ERROR', 'MAP'}
 OPEN = UNCOUNTED | {'TXN_OUTCOME'}
+BUCKETLESS = {'TXN_OUTCOME', 'ARCHIVE', 'CATALOG_EXPORT'}
 # Redis commands that touch no key.
 KEYLESS = {'ping', 'echo', 'auth', 'hello', 'select', 'kv.consistency', 'quit', 'reset', 'multi', 'exec', 'discard',
            'unwatch', 'unsubscribe', 'punsubscribe', 'sunsubscribe',
@@ -117,9 +118,9 @@ def a_user_without_roles_is_denied_every_command_and_each_denial_is_recorded(c):
 def refuses_all(c, user, bucket, limit):
     with contextlib.closing(Wire(nodes(c)[0]).log_in(user)) as link:
         for name, number, fields in data_requests(bucket):
-            if limit == 'user' or name != 'TXN_OUTCOME':  # which names no bucket
+            if limit == 'user' or name not in BUCKETLESS:
                 equal((name, link.status(number, fields)), (name, THROTTLED))
-            if limit == 'user' or name not in ('TXN_OUTCOME', 'SCAN'):
+            if limit == 'user' or name not in BUCKETLESS | {'SCAN', 'WATCH'}:  # these two can read all buckets
                 equal((name, link.status(number, {**fields, ALL_BUCKETS: 1})), (name, THROTTLED))
     # FLUSHALL begins with a scan across buckets, and then waits at each delete.
     for commands, reply in last_replies(c, user, bucket, {'flushall'} | CHANNELS if limit == 'bucket' else set()):

@@ -92,3 +92,4 @@ foreach name, args : cluster_tests
     'deps': [cluster_dep, cmocka_dep, jansson_dep] + (name == 'redis' ? [hiredis_dep] : []), 'args': [kvd, kvd_preload, args], 'timeout': 180,
     'priority': name in cluster_long ? 1 : 0}
 endforeach
+subdir('marks')

@@ -46,7 +46,7 @@ REVERTS = {'revertblind', 'revertforget', 'revertmute'}
 
 # What only transactions show: hunted with --txn.
 TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice', 'txnorphan', 'txnrelink',
-       'txnshallow', 'txnhasty'}
+       'txnshallow', 'txnhasty', 'marknocheck', 'marklocked', 'marknodrain', 'markminority', 'markstuck'}
 
 # Nothing in the simulator is known to notice it, nor need be (docs/decisions/0034): hunted like the others but expected to survive.
 OPEN = {'pushepoch'}

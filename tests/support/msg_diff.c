@@ -146,6 +146,9 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 	SAME(range.keys_only);
 	SAME_BYTES(range.partitions);
 	SAME(watch.id);
+	SAME(watch.mark);
+	SAME(fences);
+	SAME(standby_token);
 	SAME(watch.initial);
 	SAME(watch.one_key);
 	return NULL;
@@ -243,6 +246,54 @@ static const char *differ_channel(const struct msg_channel *a, const struct msg_
 	return NULL;
 }
 
+static const char *differ_archive(const struct msg_archive *a, const struct msg_archive *b)
+{
+	SAME(work);
+	SAME(token);
+	SAME(standby_token);
+	SAME(progress.mark_ms);
+	SAME(progress.reported_ms);
+	SAME(progress.unlocked);
+	SAME(progress.standby_first);
+	SAME(progress.standby_mark_ms);
+	SAME(status);
+	SAME_BYTES(message);
+	SAME(archived);
+	SAME(locked);
+	SAME(standby);
+	SAME(interval_ms);
+	SAME(since_ms);
+	SAME(now_ms);
+	SAME_BYTES(archiver);
+	SAME_BYTES(source);
+	return NULL;
+}
+
+static const char *differ_catalog_export(const struct msg_catalog_export *a, const struct msg_catalog_export *b)
+{
+	SAME(version);
+	SAME(map_epoch);
+	SAME(offset);
+	SAME(status);
+	SAME_BYTES(message);
+	SAME(size);
+	SAME(hash);
+	SAME_BYTES(text);
+	return NULL;
+}
+
+static const char *differ_mark(const struct msg_mark *a, const struct msg_mark *b)
+{
+	SAME(core);
+	SAME(pause_ms);
+	SAME(committing);
+	SAME(releasing);
+	SAME(locked);
+	SAME(locks);
+	SAME(noted);
+	return NULL;
+}
+
 static const char *differ_auth(const struct msg_auth *a, const struct msg_auth *b)
 {
 	SAME_BYTES(user);
@@ -297,6 +348,7 @@ static const char *differ_result(const struct msg_result *a, const struct msg_re
 	SAME(update.refusal);
 	SAME(update.existed);
 	SAME(update.lost);
+	SAME(fence);
 	SAME(value_size);
 	SAME(txn.failed);
 	SAME(txn.count);
@@ -544,6 +596,12 @@ const char *msg_difference(const struct msg *a, const struct msg *b)
 		return differ_channel(&a->channel, &b->channel);
 	case BODY_FEED:
 		return differ_feed(&a->feed, &b->feed);
+	case BODY_ARCHIVE:
+		return differ_archive(&a->archive, &b->archive);
+	case BODY_CATALOG_EXPORT:
+		return differ_catalog_export(&a->catalog_export, &b->catalog_export);
+	case BODY_MARK:
+		return differ_mark(&a->mark, &b->mark);
 	case BODY_USAGE:
 		return differ_usage(&a->usage, &b->usage);
 	case BODY_TRACE_QUERY:

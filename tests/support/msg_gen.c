@@ -64,7 +64,7 @@ static void gen_usage(struct rng *rng, struct arena *arena, struct msg_usage *u)
 
 static void gen_feed(struct rng *rng, struct arena *arena, struct msg_feed *f)
 {
-	f->bucket = number32(rng);
+	f->bucket = coin(rng) ? number32(rng) : FEED_ALL_BUCKETS;
 	f->core = (uint32_t)rng_below(rng, SHARDS_MAX);
 	f->after = number(rng, 64);
 	f->from_now = coin(rng);
@@ -86,6 +86,51 @@ static void gen_channel(struct rng *rng, struct arena *arena, struct msg_channel
 	c->sequence = number(rng, 64);
 	c->count = number(rng, 64);
 	c->truncated = coin(rng);
+}
+
+static void gen_archive(struct rng *rng, struct arena *arena, struct msg_archive *a)
+{
+	a->work = (enum archive_work)rng_below(rng, ARCHIVE_WORKS);
+	a->token = number32(rng);
+	a->standby_token = number32(rng);
+	a->progress.mark_ms = number(rng, 64);
+	a->progress.reported_ms = number(rng, 64);
+	a->progress.unlocked = number32(rng);
+	a->progress.standby_first = number32(rng);
+	a->progress.standby_mark_ms = number(rng, 64);
+	a->status = coin(rng) ? KV_OK : KV_CONDITION_FAILED;
+	a->message = bytes(rng, arena, 0, MESSAGE_SIZE_MAX);
+	a->archived = coin(rng);
+	a->locked = coin(rng);
+	a->standby = coin(rng);
+	a->interval_ms = number32(rng);
+	a->since_ms = number(rng, 64);
+	a->now_ms = number(rng, 64);
+	a->archiver = bytes(rng, arena, 0, ARCHIVE_NAME_MAX);
+	a->source = bytes(rng, arena, 0, ARCHIVE_NAME_MAX);
+}
+
+static void gen_catalog_export(struct rng *rng, struct arena *arena, struct msg_catalog_export *e)
+{
+	e->version = number(rng, 64);
+	e->map_epoch = number(rng, 64);
+	e->offset = number32(rng);
+	e->status = coin(rng) ? KV_OK : KV_NOT_READY;
+	e->message = bytes(rng, arena, 0, MESSAGE_SIZE_MAX);
+	e->size = number32(rng);
+	e->hash = number(rng, 64);
+	e->text = bytes(rng, arena, 0, 4096);
+}
+
+static void gen_mark(struct rng *rng, struct msg_mark *k)
+{
+	k->core = (uint32_t)rng_below(rng, SHARDS_MAX);
+	k->pause_ms = (uint32_t)rng_below(rng, MARK_PAUSE_MAX_US / USEC_PER_MSEC + 1);
+	k->committing = coin(rng);
+	k->releasing = coin(rng);
+	k->locked = coin(rng);
+	k->locks = number(rng, 64);
+	k->noted = number(rng, 64);
 }
 
 static void gen_auth(struct rng *rng, struct arena *arena, struct msg_auth *a)
@@ -159,7 +204,7 @@ static void gen_txn_result(struct rng *rng, struct arena *arena, struct msg_txn_
 					     .refusal = (enum update_refusal)rng_below(rng, REFUSAL_TOO_LARGE + 1),
 					     .existed = coin(rng),
 					     .skipped = coin(rng),
-.type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT),
+					     .type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT),
 					     .version = version(rng),
 					     .expires_ms = number(rng, 64),
 					     .value = bytes(rng, arena, 0, 256)};
@@ -221,6 +266,9 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->range.keys_only = coin(rng);
 	r->range.partitions = bytes(rng, arena, 0, PARTITIONS_MAX / 8);
 	r->watch.id = number(rng, 64);
+	r->watch.mark = number(rng, 64);
+	r->fences = coin(rng);
+	r->standby_token = number32(rng);
 	r->watch.initial = coin(rng);
 	r->watch.one_key = coin(rng);
 }
@@ -310,7 +358,7 @@ static void gen_page(struct rng *rng, struct arena *arena, struct msg_result *r)
 		item->expires_ms = number(rng, 64);
 		item->value_hash = number(rng, 64);
 		item->weak = coin(rng);
-item->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
+		item->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 		item->strong = coin(rng);
 		item->cause = number32(rng);
 		item->bucket = number32(rng);
@@ -329,6 +377,7 @@ static void gen_result(struct rng *rng, struct arena *arena, uint16_t opcode, st
 	r->update.refusal = (enum update_refusal)rng_below(rng, REFUSAL_TOO_LARGE + 1);
 	r->update.existed = coin(rng);
 	r->update.lost = coin(rng);
+	r->fence = number(rng, 64);
 	r->value_size = number32(rng);
 	r->retry_after_ms = number32(rng);
 	r->message = bytes(rng, arena, 0, MESSAGE_SIZE_MAX);
@@ -337,7 +386,7 @@ static void gen_result(struct rng *rng, struct arena *arena, uint16_t opcode, st
 	r->expires_ms = number(rng, 64);
 	r->defaults = number(rng, 64);
 	r->try_other = coin(rng);
-r->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
+	r->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 	r->outcome = (enum msg_outcome)rng_between(rng, OUTCOME_NONE, OUTCOME_EXPIRED);
 	r->staleness_ms = number32(rng);
 	r->row_count = (uint16_t)rng_between(rng, 0, ROW_MAX);
@@ -376,7 +425,7 @@ static void gen_record(struct rng *rng, struct arena *arena, bool stored, struct
 	r->has_value = !r->tombstone && !absent && (stored || coin(rng));
 	r->rid = request_id(rng);
 	r->result = number(rng, 64);
-r->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
+	r->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 	r->expires_ms = number(rng, 64);
 	r->fence = number(rng, 64);
 	r->value_hash = number(rng, 64);
@@ -577,6 +626,15 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 		break;
 	case BODY_FEED:
 		gen_feed(rng, arena, &ret->feed);
+		return;
+	case BODY_ARCHIVE:
+		gen_archive(rng, arena, &ret->archive);
+		return;
+	case BODY_CATALOG_EXPORT:
+		gen_catalog_export(rng, arena, &ret->catalog_export);
+		return;
+	case BODY_MARK:
+		gen_mark(rng, &ret->mark);
 		return;
 	case BODY_USAGE:
 		gen_usage(rng, arena, &ret->usage);

@@ -43,6 +43,7 @@ static void build_catalog(void)
 	catalog = catalog_empty();
 	add_user("root", ROLE_ADMIN);
 	add_user("watcher", ROLE_MONITOR);
+	add_user("archiver", ROLE_BACKUP);
 	add_user("nobody", NULL);
 	add_tenant("reader", ACCESS_READ, false);
 	add_tenant("writer", ACCESS_WRITE, false);
@@ -85,11 +86,26 @@ static bool is_for_monitors(const struct msg *m)
 	uint16_t op = m->opcode;
 	return is_for_users(m) || op == OP_STATUS || op == OP_CLUSTER_PLAN || op == OP_MOVE_LIST ||
 	       op == OP_CONFIG_GET || op == OP_HOT_KEYS || op == OP_BUCKET_USAGE || op == OP_TRACES ||
-	       op == OP_CATALOG_LIST || (op == OP_REPAIR && !m->repair.run && !m->repair.scrub);
+	       (op == OP_ARCHIVE && m->archive.work == ARCHIVE_INFO) || op == OP_CATALOG_LIST ||
+	       (op == OP_REPAIR && !m->repair.run && !m->repair.scrub);
+}
+
+static bool is_for_archivers(const struct msg *m)
+{
+	uint16_t op = m->opcode;
+	bool reads = op == OP_GET || op == OP_WAIT || op == OP_EXPLAIN || op == OP_SCAN || op == OP_RANGE ||
+		     op == OP_LEDGER || op == OP_WATCH;
+	return is_for_monitors(m) || reads || op == OP_CATALOG_EXPORT ||
+	       (op == OP_BACKUP && m->backup.work != BACKUP_REMOVE) ||
+	       (op == OP_ARCHIVE && (m->archive.work == ARCHIVE_REPORT || m->archive.work == ARCHIVE_UNLOCK)) ||
+	       (op == OP_CATALOG_CHANGE && m->catalog_change.change.kind == CATALOG_ARCHIVE_LOCK) ||
+	       (op == OP_TXN && m->request.txn.count > 0 && !txn_writes(&m->request.txn));
 }
 
 static void check_everyone(const struct msg *m)
 {
+	if (may("archiver", m) && !is_for_archivers(m))
+		fail_msg("%s is open to the role backup", opcode_name(m->opcode));
 	if (may(NULL, m) != is_for_anyone(m) || may("nobody", m) != is_for_users(m) ||
 	    may("both", m) != is_for_users(m) || may("watcher", m) != is_for_monitors(m))
 		fail_msg("%s is open to the wrong clients", opcode_name(m->opcode));
@@ -182,7 +198,8 @@ static void a_page_needs_read_access_to_all_it_could_hold(void **state)
 		assert_false(may("writer", &m));
 		m.request.all_buckets = true;
 		assert_false(may("reader", &m));
-		assert_true(may("everywhere", &m));
+		assert_int_equal(may("everywhere", &m), pages[i] != OP_WATCH); /* that one can pause transactions */
+		assert_true(may("archiver", &m));
 		m.request.prefix = slice_str("a");
 		assert_false(may("everywhere", &m));
 		assert_true(may("root", &m));

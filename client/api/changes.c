@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The calls of <kv/archive.h> that read keys: changes are a watch of all buckets, and a base is a strong scan of them. */
+#include <kv/archive.h>
+
+#include "client/api/map_call.h"
+#include "client/api/scan_walk.h"
+#include "client/api/watch.h"
+
+struct kv_changes {
+	struct kv_watch *watch;
+	struct kv_change change;
+};
+
+struct kv_base {
+	struct scan_walk walk;
+	struct kv_change change;
+};
+
+/** A node of an earlier release would ignore what the requests ask for. */
+static enum kv_status check_level(struct kv_client *client, struct kv_error *err)
+{
+	struct kv_archive_info info = {.size = sizeof info};
+	return kv_archive_info(client, &info, err);
+}
+
+static struct kv_change change_of_key(const struct scan_item *item, bool deleted)
+{
+	struct kv_change change = {.kind = deleted ? KV_CHANGE_DELETE : KV_CHANGE_PUT,
+				   .bucket = item->bucket,
+				   .key = slice_out(item->key),
+				   .fence = item->fence,
+				   .version = {.hlc = item->org.hlc, .id = item->org.id}};
+	if (!deleted) {
+		change.value = item->value.size > 0 ? slice_out(item->value) : kv_slice_str("");
+		change.type = (enum kv_type)item->type;
+		change.expires_ms = item->expires_ms;
+	}
+	return change;
+}
+
+/* ---- Changes ---- */
+
+enum kv_status kv_changes_open(struct kv_client *client, struct kv_slice cursor, struct kv_changes **ret_changes,
+			       struct kv_error *err)
+{
+	struct kv_watch *watch = NULL;
+	enum kv_status status = check_level(client, err);
+	if (status == KV_OK)
+		status = watch_open_all(client, cursor, &watch, err);
+	if (status != KV_OK)
+		return status;
+	*ret_changes = xcalloc(1, sizeof **ret_changes);
+	(*ret_changes)->watch = watch;
+	return KV_OK;
+}
+
+uint64_t kv_changes_mark(struct kv_changes *changes) { return watch_want_mark(changes->watch); }
+
+/** False if ITEM is no change. WATCH_RESYNC is always followed by WATCH_SYNCED, and only then may a base begin. */
+static bool change_of_event(const struct scan_item *item, struct kv_change *ret)
+{
+	if (watch_event_has_key(item->event))
+		*ret = change_of_key(item, item->event != WATCH_PUT);
+	else if (item->event == WATCH_SYNCED)
+		*ret = (struct kv_change){.kind = KV_CHANGE_RESYNC};
+	else if (item->event == WATCH_MARK)
+		*ret = (struct kv_change){.kind = KV_CHANGE_MARK,
+					  .mark = item->org.id,
+					  .began_ms = hlc_ms(item->org.hlc),
+					  .ended_ms = item->expires_ms};
+	else
+		return false;
+	return true;
+}
+
+enum kv_status kv_changes_next(struct kv_changes *changes, uint32_t wait_ms, const struct kv_change **ret_change,
+			       struct kv_error *err)
+{
+	struct kv_event event;
+	enum kv_status status;
+	do
+		status = kv_watch_next(changes->watch, wait_ms, &event, err);
+	while (status == KV_OK && !change_of_event(watch_last_item(changes->watch), &changes->change));
+	if (status != KV_OK)
+		return status;
+	changes->change.cursor = event.cursor;
+	*ret_change = &changes->change;
+	return KV_OK;
+}
+
+void kv_changes_close(struct kv_changes *changes)
+{
+	if (changes)
+		kv_watch_close(changes->watch);
+	free(changes);
+}
+
+/* ---- A base ---- */
+
+enum kv_status kv_base_open(struct kv_client *client, struct kv_base **ret_base, struct kv_error *err)
+{
+	struct reply *map = NULL;
+	enum kv_status status = check_level(client, err);
+	if (status == KV_OK)
+		status = map_get(client, &map, err);
+	if (status != KV_OK)
+		return status;
+	*ret_base = xcalloc(1, sizeof **ret_base);
+	struct scan_walk *walk = &(*ret_base)->walk;
+	walk->cluster = (struct scan_quorum){.client = client, .map = map, .timeout_ms = CHANGE_DEADLINE_MS};
+	walk->request =
+		(struct msg_request){.level = LEVEL_STRONG, .all_buckets = true, .fences = true, .typed = true};
+	walk->node = KV_NODE_NONE;
+	return client_ok(err);
+}
+
+enum kv_status kv_base_next(struct kv_base *base, const struct kv_change **ret_change, struct kv_error *err)
+{
+	const struct scan_item *item;
+	enum kv_status status = scan_walk_next(&base->walk, &item, err);
+	if (status != KV_OK)
+		return status == KV_NOT_FOUND ? client_error(err, status, "the base is complete") : status;
+	base->change = change_of_key(item, item->tombstone);
+	*ret_change = &base->change;
+	return client_ok(err);
+}
+
+void kv_base_close(struct kv_base *base)
+{
+	if (base)
+		scan_walk_release(&base->walk);
+	free(base);
+}
