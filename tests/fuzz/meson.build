@@ -9,6 +9,7 @@ fuzz_targets = [
   {'name': 'codec', 'sources': fuzz_msg_sources, 'deps': [proto_dep]},
   {'name': 'record', 'sources': [], 'deps': [replication_dep]},
   {'name': 'catalog', 'sources': [], 'deps': [replication_dep]},
+  {'name': 'collection', 'sources': [], 'deps': [collection_dep]},
   {'name': 'cursor', 'sources': [], 'deps': [replication_dep]},
   {'name': 'backup', 'sources': [], 'deps': [common_dep]},
   {'name': 'keyring', 'sources': [], 'deps': [storage_cipher_dep]},

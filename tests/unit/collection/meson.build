@@ -1,2 +1,3 @@
 # SPDX-License-Identifier: Apache-2.0
 kv_tests += {'name': 'coll_encoding', 'suite': 'unit', 'sources': files('test_encoding.c'), 'deps': [collection_dep, cmocka_dep]}
+kv_tests += {'name': 'coll_command', 'suite': 'unit', 'sources': files('test_command.c'), 'deps': [collection_dep, cmocka_dep]}

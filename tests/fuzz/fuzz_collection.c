@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Collections. An input is a command, whose words are separated by spaces, a line break, a byte for the type, and a value that every
+ * key but "-" holds. On any value a command writes exactly one reply. On a valid one it makes only valid values, and a valid value
+ * is the only encoding of its items. A command does the same as an operand.
+ */
+#include "base/decimal.h"
+#include "collection/builder.h"
+#include "collection/operand.h"
+#include "tests/fuzz/fuzz.h"
+
+enum { WORDS_MAX = 32, SIZE_LIMIT = 200 };
+
+static void check_rebuilt(enum value_type type, struct slice value)
+{
+	CLEANUP(coll_builder_release) struct coll_builder builder = coll_builder_of(type);
+	CLEANUP(buf_release) struct buf rebuilt = BUF_INIT;
+	struct coll_iter it = coll_iter_of(type, value);
+	for (struct coll_item item; coll_iter_next(&it, &item);)
+		coll_builder_add(&builder, &item);
+	coll_builder_finish(&builder, &rebuilt);
+	KV_ASSERT(slice_equal(buf_slice(&rebuilt), value));
+}
+
+static void check_reply(struct slice reply)
+{
+	struct reader in = reader_of(reply);
+	for (int64_t expected = 1, count; expected > 0; expected--) {
+		const uint8_t *line = in.rest.data, *end = memchr(line, '\r', in.rest.size);
+		KV_ASSERT(end && strchr("+-:,_$*~%", line[0]));
+		reader_take(&in, (size_t)(end - line) + 2);
+		if (!strchr("$*~%", line[0]))
+			continue;
+		KV_ASSERT(decimal_parse(slice_of(line + 1, (size_t)(end - line) - 1), &count));
+		if (line[0] == '$' && count >= 0)
+			reader_take(&in, (size_t)count + 2);
+		else if (count > 0)
+			expected += line[0] == '%' ? 2 * count : count;
+	}
+	KV_ASSERT(!in.failed && in.rest.size == 0);
+}
+
+static void check_as_operand(const struct coll_call *call)
+{
+	CLEANUP(buf_release) struct buf operand = BUF_INIT, reply = BUF_INIT;
+	struct coll_key key = {.exists = call->keys->exists, .type = call->keys->type, .value = call->keys->value};
+	coll_operand_encode(call, &operand);
+	KV_ASSERT(!coll_operand_flaw(buf_slice(&operand)));
+	coll_operand_run(buf_slice(&operand), call->size_max, &key, &reply);
+	KV_ASSERT(slice_equal(buf_slice(&reply), buf_slice(call->out)));
+	KV_ASSERT(key.change == call->keys->change);
+	KV_ASSERT(slice_equal(buf_slice(&key.made), buf_slice(&call->keys->made)));
+	buf_release(&key.made);
+}
+
+static void check_command(const struct slice *argv, uint32_t argc, struct coll_key held, bool is_valid)
+{
+	CLEANUP(buf_release) struct buf reply = BUF_INIT;
+	struct coll_key keys[WORDS_MAX] = {0};
+	struct coll_call call = {.command = coll_command_find(argv[0]),
+				 .argc = argc,
+				 .argv = argv,
+				 .resp3 = held.value.size % 2 != argc % 2,
+				 .seed = held.value.size,
+				 .size_max = SIZE_LIMIT,
+				 .keys = keys,
+				 .out = &reply};
+	if (!call.command || !coll_arity_allows(call.command, argc))
+		return;
+	uint32_t count = coll_key_count(call.command, argc, argv);
+	for (uint32_t i = 0; i < count; i++) {
+		if (!slice_equal(argv[coll_key_position(call.command, i)], slice_str("-")))
+			keys[i] = held;
+	}
+	coll_run(&call);
+	check_reply(buf_slice(&reply));
+	KV_ASSERT(call.failed == (reply.data[0] == '-'));
+	if (call.command->keys == COLL_ONE && (call.command->flags & COLL_WRITES))
+		check_as_operand(&call);
+	for (struct coll_key *key = keys; key != keys + count; key++) {
+		bool stores = key->change != COLL_UNCHANGED && key->made.size > 0;
+		KV_ASSERT(!stores || !is_valid || !coll_flaw(key->made_type, buf_slice(&key->made)));
+		KV_ASSERT(!stores || !(call.command->flags & COLL_SHRINKS) || key->made.size < key->value.size);
+		buf_release(&key->made);
+	}
+}
+
+static void check_operand(struct slice operand)
+{
+	CLEANUP(buf_release) struct buf reply = BUF_INIT;
+	struct coll_key absent = {0};
+	if (coll_operand_flaw(operand))
+		return;
+	KV_ASSERT(coll_operand_flags(operand) & COLL_WRITES);
+	coll_operand_run(operand, SIZE_LIMIT, &absent, &reply);
+	check_reply(buf_slice(&reply));
+	buf_release(&absent.made);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	check_operand(slice_of(data, size));
+	const uint8_t *end = size > 0 ? memchr(data, '\n', size) : NULL;
+	if (!end || end + 1 == data + size)
+		return 0;
+	struct coll_key held = {.exists = true,
+				.type = end[1] % (VALUE_LIST + 1),
+				.value = slice_of(end + 2, size - (size_t)(end + 2 - data))};
+	bool is_valid = held.type == VALUE_STRING || !coll_flaw(held.type, held.value);
+	if (is_valid && held.type != VALUE_STRING)
+		check_rebuilt(held.type, held.value);
+	struct slice argv[WORDS_MAX];
+	uint32_t argc = 0;
+	for (const uint8_t *word = data, *at = data; at <= end && argc < WORDS_MAX; at++) {
+		if (at < end && *at != ' ')
+			continue;
+		argv[argc++] = slice_of(word, (size_t)(at - word));
+		word = at + 1;
+	}
+	check_command(argv, argc, held, is_valid);
+	return 0;
+}
+
+static const char *const commands[] = {"hset k b 1 x 2 b 3",
+				       "hdel k a c x",
+				       "hincrby k a 5",
+				       "hincrbyfloat k b 0.5",
+				       "hmget k a x",
+				       "hgetall k",
+				       "hrandfield k -3 withvalues",
+				       "hscan k 0 match [ab]* count 5",
+				       "sadd k x a",
+				       "srem k a b c",
+				       "spop k 2",
+				       "smove k - b",
+				       "sunionstore - k k",
+				       "sdiff k -",
+				       "sintercard 2 k k limit 1",
+				       "lpush k x y",
+				       "rpop k 2",
+				       "lrem k -1 b",
+				       "ltrim k 1 -1",
+				       "linsert k after b x",
+				       "lset k -1 x",
+				       "lpos k b rank -1 count 0 maxlen 2",
+				       "lmove k k left right",
+				       "lmpop 2 - k right count 2",
+				       "zadd k gt ch 5 a 0 x 1 b",
+				       "zincrby k -inf c",
+				       "zrem k b",
+				       "zpopmax k 2",
+				       "zmpop 1 k min",
+				       "zrange k (2 -inf byscore rev limit 1 1 withscores",
+				       "zrangestore - k [a + bylex",
+				       "zremrangebyrank k 0 1",
+				       "zinterstore - 2 k k weights 0 inf aggregate min",
+				       "zunion 2 k - withscores",
+				       "zrandmember k 2",
+				       "zscan k 0"};
+
+static enum value_type type_of(const char *command)
+{
+	return command[0] == 'h'   ? VALUE_HASH
+	       : command[0] == 's' ? VALUE_SET
+	       : command[0] == 'z' ? VALUE_ZSET
+				   : VALUE_LIST;
+}
+
+bool fuzz_seed(uint32_t index, struct buf *out)
+{
+	if (index == ARRAY_SIZE(commands)) {
+		const struct slice argv[] = {slice_str("zadd"), slice_str("k"), slice_str("1"), slice_str("a")};
+		coll_operand_encode(
+			&(struct coll_call){.command = coll_command_find(argv[0]), .argc = 4, .argv = argv}, out);
+	}
+	if (index >= ARRAY_SIZE(commands))
+		return index == ARRAY_SIZE(commands);
+	CLEANUP(coll_builder_release) struct coll_builder builder = coll_builder_of(type_of(commands[index]));
+	for (int i = 0; i < 3; i++)
+		coll_builder_add(&builder, &(struct coll_item){slice_of(&"abc"[i], 1), slice_str("12"), i});
+	buf_printf(out, "%s\n%c", commands[index], builder.type);
+	coll_builder_finish(&builder, out);
+	return true;
+}

@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* UPDATE_COLLECTION through three cores: what it stores, what it shares, and what a retry can still return. */
+#include "tests/support/test.h"
+
+#include "collection/operand.h"
+#include "tests/unit/replication/core_cluster.h"
+
+static struct cluster *cluster_at(uint32_t level)
+{
+	struct cluster *c = cluster_make(3);
+	c->map.feature_level = level;
+	c->features = (1u << level) - 1;
+	for (node_id i = 0; i < 3; i++)
+		start_node(c, i, &c->map);
+	pass(c, 3 * USEC_PER_SEC);
+	return c;
+}
+
+/** The first attempt of a new client. */
+static struct msg_request fresh(struct cluster *c)
+{
+	static uint64_t clients;
+	return (struct msg_request){.update = {.action = UPDATE_COLLECTION, .keep_ttl = true},
+				    .rid = {.client = ++clients, .seq = 1},
+				    .t0 = clock_of(c, 0) - 1,
+				    .after = 1,
+				    .deadline_ms = 5000};
+}
+
+/** Sends the command in LINE, whose key is "k", to NODE. */
+static void send_line(struct cluster *c, node_id node, const char *line, struct msg_request r)
+{
+	CLEANUP(buf_release) struct buf operand = BUF_INIT;
+	struct slice argv[8];
+	struct coll_call command = {.argv = argv};
+	for (const char *at = line; *at; at += *at == ' ') {
+		argv[command.argc] = slice_of(at, strcspn(at, " "));
+		at += argv[command.argc++].size;
+	}
+	command.command = coll_command_find(argv[0]);
+	coll_operand_encode(&command, &operand);
+	r.value = buf_slice(&operand);
+	ask(c, node, OP_UPDATE, "k", NULL, r);
+}
+
+/** A retry goes through another node. */
+static void replies(struct cluster *c, const char *line, struct msg_request r, enum kv_status status,
+		    const char *reply)
+{
+	uint32_t answers = c->answers;
+	send_line(c, (node_id)r.attempt, line, r);
+	pass(c, USEC_PER_SEC);
+	assert_int_equal(c->answers, answers + 1);
+	assert_int_equal(c->result.status, status);
+	assert_slice_equal(buf_slice(&c->value), slice_str(reply));
+}
+
+static void it_needs_its_feature_level_and_a_command_that_writes(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_TYPES - 1);
+	replies(c, "sadd k a", fresh(c), KV_UNSUPPORTED, "");
+	cluster_free(c);
+	c = cluster_at(FEATURE_TYPES);
+	replies(c, "scard k", fresh(c), KV_INVALID, "");
+	replies(c, "sadd k", fresh(c), KV_INVALID, "");
+	assert_int_equal(call(c, 0, OP_UPDATE, "k", "sadd k a", fresh(c)), KV_INVALID);
+	assert_int_equal(call(c, 0, OP_UPDATE, "k", NULL, fresh(c)), KV_INVALID);
+	cluster_free(c);
+}
+
+static void only_a_change_makes_a_version_and_the_last_removal_deletes(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_TYPES);
+	replies(c, "lpop k", fresh(c), KV_CONDITION_FAILED, "$-1\r\n");
+	struct msg_request expiring = fresh(c);
+	expiring.ttl_ms = 60000;
+	replies(c, "sadd k a", expiring, KV_OK, ":1\r\n");
+	const struct record first = on_disk(c, 1, "k");
+	assert_int_equal(first.type, VALUE_SET);
+	replies(c, "sadd k a", fresh(c), KV_CONDITION_FAILED, ":0\r\n");
+	assert_true(version_equal(on_disk(c, 1, "k").org, first.org));
+	replies(c, "sadd k b", fresh(c), KV_OK, ":1\r\n");
+	assert_true(first.expires_ms != 0 && on_disk(c, 1, "k").expires_ms == first.expires_ms);
+	replies(c, "srem k a b", fresh(c), KV_OK, ":2\r\n");
+	assert_true(on_disk(c, 1, "k").tombstone);
+	cluster_free(c);
+}
+
+static void replies_twice(struct cluster *c, const char *line, const char *first, const char *again)
+{
+	struct msg_request r = fresh(c);
+	replies(c, line, r, KV_OK, first);
+	r.attempt = 1;
+	replies(c, line, r, KV_OK, again);
+	assert_int_equal(c->result.update.lost, again[0] == '\0');
+}
+
+static void a_retry_has_no_second_effect_and_returns_the_reply_or_says_that_it_is_lost(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_TYPES);
+	replies_twice(c, "rpush k a long b", ":3\r\n", ":3\r\n");
+	replies_twice(c, "lpop k", "$1\r\na\r\n", "$1\r\na\r\n");
+	replies_twice(c, "lpop k", "$4\r\nlong\r\n", "");
+	replies_twice(c, "lset k 0 c", "+OK\r\n", "+OK\r\n");
+	replies(c, "rpop k 5", fresh(c), KV_OK, "*1\r\n$1\r\nc\r\n");
+	replies_twice(c, "hincrby k a -36028797018963968", ":-36028797018963968\r\n", ":-36028797018963968\r\n");
+	replies_twice(c, "hincrby k b 36028797018963967", ":36028797018963967\r\n", ":36028797018963967\r\n");
+	replies_twice(c, "hincrby k b 1", ":36028797018963968\r\n", "");
+	cluster_free(c);
+}
+
+static void a_coordinator_remembers_what_its_own_attempt_popped(void **state)
+{
+	struct cluster *c = cluster_at(FEATURE_TYPES);
+	replies(c, "rpush k first second", fresh(c), KV_OK, ":2\r\n");
+	uint32_t answers = c->answers;
+	drop(c, ANY, 0, OP_ACCEPT, FOR_REPLIES);
+	send_line(c, 0, "lpop k", fresh(c));
+	assert_int_equal(c->answers, answers);
+	heal(c);
+	pass(c, 3 * USEC_PER_SEC);
+	assert_slice_equal(buf_slice(&c->value), slice_str("$5\r\nfirst\r\n"));
+	replies(c, "lpop k", fresh(c), KV_OK, "$6\r\nsecond\r\n");
+	cluster_free(c);
+}
+
+static struct buf heard;
+
+static void note(const struct cluster *c) { buf_append_slice(&heard, buf_slice(&c->value)); }
+
+static void waiting_commands_share_a_ballot_and_each_gets_its_own_reply(void **state)
+{
+	static const char *const lines[] = {"rpush k one", "lpop k",     "lpop k",
+					    "sadd k two",  "sadd k two", "spop k"};
+	struct cluster *c = cluster_at(FEATURE_TYPES);
+	c->on_answer = note;
+	keep(c, ANY, 0, OP_PREPARE, FOR_REPLIES);
+	for (size_t i = 0; i < ARRAY_SIZE(lines); i++)
+		send_line(c, 0, lines[i], fresh(c));
+	heal(c);
+	release_kept(c);
+	assert_int_equal(stats_of(c, 0).ballots_combined, ARRAY_SIZE(lines) - 1);
+	/* The leader of the ballot is answered last. */
+	assert_string_equal(buf_cstr(&heard), "$3\r\none\r\n$-1\r\n:1\r\n:0\r\n$3\r\ntwo\r\n:1\r\n");
+	assert_true(on_disk(c, 1, "k").tombstone);
+	buf_release(&heard);
+	cluster_free(c);
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(it_needs_its_feature_level_and_a_command_that_writes),
+		cmocka_unit_test(only_a_change_makes_a_version_and_the_last_removal_deletes),
+		cmocka_unit_test(a_retry_has_no_second_effect_and_returns_the_reply_or_says_that_it_is_lost),
+		cmocka_unit_test(a_coordinator_remembers_what_its_own_attempt_popped),
+		cmocka_unit_test(waiting_commands_share_a_ballot_and_each_gets_its_own_reply),
+	};
+	return test_run("change_collection", tests);
+}
