@@ -19,7 +19,7 @@ struct bucket_policy {
 	uint64_t retention_ms, retention_bytes; /* of the change feed; the size is that on each node */
 	uint32_t rate;                          /* requests a second, across the cluster */
 	bool strong_writes;                     /* fixed at creation */
-	bool promotes; /* with strong_writes: a write at another level runs as a strong one, and is not refused */
+	bool promotes; /* a write at another level runs as a strong one, and is not refused; see catalog_database_name */
 	bool no_index; /* the same: its keys are not in the key index, so it has no ordered scans */
 };
 

@@ -44,7 +44,7 @@ static uint64_t ttl_left_ms(struct export_run *x, uint64_t expires_ms)
 	return expires_ms > now_ms ? expires_ms - now_ms : 1;
 }
 
-/** A named bucket is written by name, because another cluster gives it another number. */
+/** A named bucket is written by name, because another cluster gives it another number. A database of the Redis port keeps its number. */
 static void set_bucket(struct export_run *x, uint32_t bucket)
 {
 	x->row.bucket = bucket;
@@ -52,7 +52,9 @@ static void set_bucket(struct export_run *x, uint32_t bucket)
 	if (bucket == 0)
 		return;
 	const struct kv_bucket *named = bucket_list_find(&x->named, x->ctl, bucket);
-	if (named)
+	char database[sizeof "redis-db4294967295"];
+	snprintf(database, sizeof database, "redis-db%u", bucket);
+	if (named && strcmp(named->name, database) != 0)
 		snprintf(x->row.bucket_name, sizeof x->row.bucket_name, "%s", named->name);
 	if (x->named.error.status != KV_OK && !x->names_missed)
 		ctl_say(x->ctl, "buckets are written by number, because their names are not available: %s",

@@ -43,6 +43,16 @@ static const struct msg *complete(const struct bucket_policy *policy, const stru
 	return copy;
 }
 
+/** COPY, which may be M, as the strong form of the write M. That keeps every promise of the weaker levels but their availability. */
+static const struct msg *promote(const struct msg *m, struct msg *copy)
+{
+	*copy = *m;
+	copy->request.level = LEVEL_STRONG;
+	copy->request.acks = ACKS_DEFAULT;
+	copy->request.no_sync = false;
+	return copy;
+}
+
 /** M writes to the spare bucket, which the cluster gives up for that. Until it has, only a ballot may write there. */
 static enum kv_status admit_to_spare(struct node_core *core, const struct msg *m, const char **ret_text)
 {
@@ -83,7 +93,10 @@ enum kv_status policy_admit(struct node_core *core, const struct msg **m, struct
 		return KV_OK;
 	*m = complete(policy, *m, copy);
 	bool weak = opcode_has((*m)->opcode, IS_WRITE) && request_level(*m) != LEVEL_STRONG;
-	if (weak && policy->strong_writes && !MUTANT(weakwrites)) {
+	if (weak && policy->promotes && request_level(*m) != LEVEL_BOUNDED && core->map &&
+	    core->map->desc.feature_level >= FEATURE_DATABASES) {
+		*m = promote(*m, copy);
+	} else if (weak && policy->strong_writes && !MUTANT(weakwrites)) {
 		*ret_text = "the bucket was created with --strong-writes; write at level strong, or name no level";
 		return KV_REFUSED;
 	}

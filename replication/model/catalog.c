@@ -107,6 +107,26 @@ static bool covers(const struct catalog_grant *grant, uint32_t bucket, struct sl
 	       slice_equal(slice_of(key.data, grant->prefix.size), grant->prefix);
 }
 
+struct slice catalog_database_name(uint32_t number, char text[DATABASE_NAME_SIZE])
+{
+	if (number < 1 || number > DATABASES_MAX)
+		return slice_of(NULL, 0);
+	snprintf(text, DATABASE_NAME_SIZE, "redis-db%u", number);
+	return slice_str(text);
+}
+
+bool catalog_allows_some(const struct catalog *c, const struct catalog_user *user, uint32_t bucket, uint32_t access)
+{
+	for (uint32_t i = 0; i < user->role_count; i++) {
+		const struct catalog_role *role = &c->roles[user->roles[i]];
+		for (const struct catalog_grant *g = role->grants; g != role->grants + role->grant_count; g++) {
+			if ((g->all_buckets || g->bucket == bucket) && (g->access & access) == access)
+				return true;
+		}
+	}
+	return user->admin;
+}
+
 bool catalog_allows(const struct catalog *c, const struct catalog_user *user, uint32_t bucket, struct slice key,
 		    uint32_t access)
 {

@@ -31,6 +31,15 @@ static inline bool catalog_bucket_is_unconfirmed(const struct catalog_bucket *b)
 	return b->policy.strong_writes && b->bound == 0;
 }
 
+/** From this level on, databases 1 to DATABASES_MAX of the Redis port get a name when they need transactions. */
+enum { FEATURE_DATABASES = 4, DATABASES_MAX = 15, DATABASE_NAME_SIZE = sizeof "redis-db15" };
+
+/**
+ * That name, in TEXT; empty for other numbers. Native clients have always been free to write to these numbers at any level, so a
+ * bucket with strong writes that has such a number and its name promotes their writes. The name alone says so, and backups keep it.
+ */
+struct slice catalog_database_name(uint32_t number, char text[DATABASE_NAME_SIZE]);
+
 /** A number without a name that is confirmed in advance for the bucket that will get it (catalog/catalog_spare.h). */
 struct spare_bucket {
 	uint32_t number; /* 0: there is none */
@@ -146,6 +155,10 @@ bool catalog_is_dropped(const struct catalog *c, uint32_t number);
  */
 bool catalog_allows(const struct catalog *c, const struct catalog_user *user, uint32_t bucket, struct slice key,
 		    uint32_t access);
+
+/** True if USER has ACCESS to at least one prefix of BUCKET. */
+bool catalog_allows_some(const struct catalog *c, const struct catalog_user *user, uint32_t bucket,
+			 uint32_t access);
 
 /** In COUNT entries of SIZE bytes, each beginning with its name: the index of the first that is not below NAME. */
 uint32_t catalog_position(const void *entries, uint32_t count, size_t size, struct slice name);

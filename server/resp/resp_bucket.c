@@ -45,7 +45,29 @@ bool resp_bucket_resolve(struct resp_session *s)
 	return true;
 }
 
-/* ---- Creating database 0 ---- */
+bool resp_bucket_needs_name(const struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	const struct catalog *catalog = catalog_of(s);
+	if (s->bucket.policy.strong_writes || !(s->in_multi || (call->command->flags & RESP_TRANSACTS)))
+		return false;
+	char text[DATABASE_NAME_SIZE];
+	struct slice name = catalog_database_name(s->bucket.number, text);
+	if (name.size == 0 || s->shard->feature_level < FEATURE_DATABASES || catalog_bucket_named(catalog, name) ||
+	    catalog_bucket_numbered(catalog, s->bucket.number) || catalog_is_dropped(catalog, s->bucket.number))
+		return false;
+	/* The name changes how others write there, so a mere reader cannot bring it about. */
+	const struct catalog_user *user = catalog->auth_enabled ? caller_user(&s->caller, catalog) : NULL;
+	return !catalog->auth_enabled ||
+	       (user && catalog_allows_some(catalog, user, s->bucket.number, ACCESS_WRITE));
+}
+
+static bool is_ready(const struct resp_call *call)
+{
+	return resp_bucket_resolve(call->session) && !resp_bucket_needs_name(call);
+}
+
+/* ---- Creating and naming ---- */
 
 enum step { SENT_WAIT, SENT_CHECK, SENT_CREATE }; /* what the call has sent; in call->numbers[0] */
 
@@ -86,17 +108,34 @@ static bool claim(struct resp_session *s)
 	return true;
 }
 
+/** The policy has no level, so the reads of native clients stay as they are. */
+static void prepare_name(struct resp_session *s, struct msg *m)
+{
+	*m = (struct msg){.opcode = OP_CATALOG_CHANGE, .id = m->id};
+	m->catalog_change.change = (struct catalog_change){
+		.kind = CATALOG_BUCKET_CREATE,
+		.name = catalog_database_name(s->bucket.number, s->shared->creation.name),
+		.number = s->bucket.number,
+		.policy.strong_writes = true,
+	};
+}
+
 static void prepare_create(struct resp_task *task, struct msg *m)
 {
 	struct resp_session *s = task->call->session;
 	struct resp_creation *creation = &s->shared->creation;
 	const struct catalog *catalog = catalog_of(s);
 	int64_t *step = &task->call->numbers[0];
-	if (s->bucket.selected || !catalog || resp_bucket_resolve(s) || !claim(s)) {
+	if (!catalog || is_ready(task->call) || !claim(s)) {
 		/* Nothing is to be done here. The core refuses this read until it has the catalog. */
 		*step = SENT_WAIT;
 		*m = (struct msg){
 			.opcode = OP_SCAN, .id = m->id, .request = {.bucket = s->bucket.number, .limit = 1}};
+		return;
+	}
+	if (s->bucket.resolved) {
+		*step = SENT_CREATE;
+		prepare_name(s, m);
 		return;
 	}
 	uint32_t number = candidate(s, catalog);
@@ -141,14 +180,17 @@ static void take_page(struct resp_creation *creation, const struct catalog *cata
 static void on_created(struct resp_task *task, const struct msg_result *result)
 {
 	struct resp_session *s = task->call->session;
-	if (resp_bucket_resolve(s))
+	if (is_ready(task->call)) {
+		if (s->shared->creation.session == s->id)
+			s->shared->creation.claimed_until_us = 0;
 		return;
+	}
 	if (task->call->numbers[0] == SENT_CHECK && s->shared->creation.session == s->id) {
 		take_page(&s->shared->creation, catalog_of(s), result);
 		resp_task_again(task);
 	} else if (!resp_task_retry(task, 0)) {
 		resp_call_fail(task->call,
-			       catalog_of(s) ? "TRYAGAIN the bucket of database 0 is still being created"
+			       catalog_of(s) ? "TRYAGAIN the bucket of this database is still being created"
 					     : "TRYAGAIN this node has not received the catalog of buckets yet");
 	}
 }

@@ -3,12 +3,15 @@
  * The bucket behind a connection's database. Database 0 is the bucket that redis.bucket names, which the first command
  * that needs it creates, as a rule with the number of the spare bucket (catalog_spare.h). Any other number is the bucket
  * with that number.
+ *
+ * Transactions need a named bucket with strong writes, so the first one in database 1 to 15 gives its number a name
+ * (catalog_database_name). The keys stay.
  */
 #ifndef KV_SERVER_RESP_BUCKET_H
 #define KV_SERVER_RESP_BUCKET_H
 
 #include "base/buf.h"
-#include "proto/msg.h"
+#include "replication/model/catalog.h"
 
 struct resp_call;
 struct resp_session;
@@ -34,12 +37,16 @@ struct resp_creation {
 	struct buf cursor;
 	uint64_t session; /* the ID of the connection whose turn it is */
 	usec_t claimed_until_us;
+	char name[DATABASE_NAME_SIZE]; /* of the request that is being sent for another database */
 };
 
 /** Brings s->bucket up to date. False if database 0 has yet to be created, or the catalog is not known yet. */
 MUST_USE bool resp_bucket_resolve(struct resp_session *s);
 
-/** Runs in place of CALL, a barrier, until resp_bucket_resolve succeeds, and then leaves the call waiting again. */
+/** True if CALL needs transactions, and its database, which is resolved, can be named for that first. */
+bool resp_bucket_needs_name(const struct resp_call *call);
+
+/** Runs in place of CALL, a barrier, until resp_bucket_resolve succeeds and it needs no name, and then leaves the call waiting again. */
 void resp_bucket_create(struct resp_call *call);
 
 /** The same until the node has its catalog. It creates nothing and needs no login. */

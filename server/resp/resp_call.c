@@ -257,7 +257,7 @@ static void run(struct resp_call *call)
 {
 	struct resp_session *s = call->session;
 	bool has_data = call->command->flags & (RESP_READ | RESP_WRITE);
-	bool lacks_bucket = has_data && !resp_bucket_resolve(s);
+	bool lacks_bucket = has_data && (!resp_bucket_resolve(s) || resp_bucket_needs_name(call));
 	if (lacks_bucket || (call->command->flags & RESP_ALONE) || must_follow_writes(call)) {
 		s->barrier = call;
 		if (!is_first(call))

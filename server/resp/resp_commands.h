@@ -19,6 +19,7 @@ enum resp_command_flag {
 	RESP_QUEUES = 1 << 5,     /* has no keys and starts no task, so EXEC can run it */
 	RESP_SETS = 1 << 6,       /* affects later commands, so it waits for the catalog as they do */
 	RESP_PUBLISHES = 1 << 15, /* waits for the commands before it, except for those that also publish */
+	RESP_TRANSACTS = 1 << 20, /* needs a bucket with transactions */
 	RESP_SUBSCRIBED = 1 << 8, /* allowed while a RESP2 connection has subscriptions */
 };
 
@@ -41,9 +42,9 @@ enum resp_command_flag {
 	X("incrbyfloat",    cmd_incrbyfloat, 3,  0, RESP_WRITE) \
 	X("mget",           cmd_mget,       -2,  1, RESP_READ) \
 	X("mset",           cmd_mset,       -3,  2, RESP_WRITE) \
-	X("msetnx",         cmd_msetnx,     -3,  2, RESP_WRITE) \
-	X("rename",         cmd_rename,      3,  1, RESP_WRITE) \
-	X("renamenx",       cmd_renamenx,    3,  1, RESP_WRITE) \
+	X("msetnx",         cmd_msetnx,     -3,  2, RESP_WRITE | RESP_TRANSACTS) \
+	X("rename",         cmd_rename,      3,  1, RESP_WRITE | RESP_TRANSACTS) \
+	X("renamenx",       cmd_renamenx,    3,  1, RESP_WRITE | RESP_TRANSACTS) \
 	X("setnx",          cmd_setnx,       3,  0, RESP_WRITE) \
 	X("setex",          cmd_setex,       4,  0, RESP_WRITE) \
 	X("psetex",         cmd_psetex,      4,  0, RESP_WRITE) \
@@ -84,7 +85,7 @@ enum resp_command_flag {
 	X("multi",          cmd_multi,       1, -1, RESP_ALONE | RESP_IN_MULTI | RESP_SETS) \
 	X("exec",           cmd_exec,        1, -1, RESP_ALONE | RESP_IN_MULTI | RESP_SETS) \
 	X("discard",        cmd_discard,     1, -1, RESP_ALONE | RESP_IN_MULTI | RESP_SETS) \
-	X("watch",          cmd_watch,      -2,  1, RESP_READ | RESP_ALONE | RESP_IN_MULTI) \
+	X("watch",          cmd_watch,      -2,  1, RESP_READ | RESP_ALONE | RESP_IN_MULTI | RESP_TRANSACTS) \
 	X("unwatch",        cmd_unwatch,     1, -1, RESP_ALONE | RESP_QUEUES | RESP_SETS) \
 	X("subscribe",      cmd_subscribe,  -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED) \
 	X("psubscribe",     cmd_psubscribe, -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED) \

@@ -58,7 +58,7 @@ static void apply_to_write(struct resp_level *own, const struct bucket_policy *p
 		r->level = LEVEL_STRONG;
 	else
 		r->level = policy->level == LEVEL_BOUNDED ? LEVEL_EVENTUAL : policy->level;
-	if (policy->strong_writes)
+	if (policy->strong_writes && !policy->promotes)
 		r->after = 1; /* there is no earlier eventual write to order it after */
 	if (r->level != LEVEL_STRONG)
 		r->acks = policy->acks;
