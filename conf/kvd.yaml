@@ -89,7 +89,7 @@ node:
 #  operations: 4096
   # Maximum value size, up to 16MiB. Cluster-wide: this value applies when the cluster is formed; afterwards, change
   # it with kvctl config set.
-#  value_size: 1MiB
+#  value_size: 8MiB
   # Total memory for connection buffers, waiting requests and links to other nodes.
 #  memory: 256MiB
   # Maximum number of pending hints per shard and target node. Beyond it, anti-entropy repairs whole partitions when

@@ -10,7 +10,8 @@
 
 /* Sizes of requests, in bytes. */
 #define KEY_SIZE_MAX             4096u
-#define VALUE_SIZE_DEFAULT_MAX   (1u << 20) /* configurable up to VALUE_SIZE_MAX */
+#define VALUE_SIZE_DEFAULT_MAX   (1u << 20) /* of a cluster whose map has no limit: one that 0.1.0 formed */
+#define VALUE_SIZE_NEW_MAX       (8u << 20) /* of a new cluster; configurable up to VALUE_SIZE_MAX */
 #define VALUE_SIZE_MAX           (16u << 20)
 #define META_SIZE_MAX            (64u << 10) /* protobuf part of a data frame */
 #define META_SIZE_ADMIN_MAX      (1u << 20)  /* of map, scan and admin frames */
@@ -463,7 +464,7 @@ _Static_assert(DEADLINE_DEFAULT_MS +
 			       (TXN_STEPS_MAX / TXN_STEPS_PER_SEC + TXN_SIZE_MAX / TXN_BYTES_PER_SEC) * 1000u <=
 		       DEADLINE_MAX_MS,
 	       "the largest transaction has a valid default deadline");
-_Static_assert(VALUE_SIZE_DEFAULT_MAX <= VALUE_SIZE_MAX, "default within the hard limit");
+_Static_assert(VALUE_SIZE_NEW_MAX <= VALUE_SIZE_MAX, "default within the hard limit");
 _Static_assert(MOVE_PAGE_SIZE + KEY_SIZE_MAX + (64u << 10) < PAGE_SIZE_MAX - VALUE_SIZE_MAX,
 	       "a page that is nearly full takes one more record of any size");
 _Static_assert(MOVE_LIST_MAX >= MOVES_NARROW_MAX * NODES_MAX, "a list has room for every move at a time");

@@ -261,8 +261,11 @@ static void form_save(struct node_core *core)
 				.rows = rows,
 				.config_epochs = epochs,
 				.feature_level = common_level(f)};
-	if (desc.feature_level >= FEATURE_SETTINGS)
+	if (desc.feature_level >= FEATURE_SETTINGS) {
 		desc.settings = form_own_settings(core);
+		if (core->config.new_value_size_max != 0)
+			desc.settings.value_size_max = core->config.new_value_size_max;
+	}
 	CLEANUP(buf_release) struct buf change = BUF_INIT;
 	if (desc.feature_level >= FEATURE_SPARE && core->config.keeps_spare)
 		add_spare(core, &desc, &change);

@@ -28,8 +28,9 @@ struct core_config {
 	hlc_t hlc_limit;            /* greatest limit any core of this node ever made durable; 0 on first start */
 	const struct map_desc *map; /* durable map, or NULL before the node is part of a cluster */
 	uint32_t value_size_max; /* 0 = VALUE_SIZE_DEFAULT_MAX. This and gc_grace_ms: until a map says otherwise */
-	uint32_t ops_max;        /* client operations in flight; 0 = OPS_MAX */
-	uint32_t slots_max;      /* keys with volatile state; 0 = SLOTS_MAX */
+	uint32_t new_value_size_max; /* of a cluster that this node forms; 0 = value_size_max */
+	uint32_t ops_max;            /* client operations in flight; 0 = OPS_MAX */
+	uint32_t slots_max;          /* keys with volatile state; 0 = SLOTS_MAX */
 	size_t record_cache_bytes;   /* for records that stay in memory after use; 0: none do */
 	uint64_t hints_max;          /* pending hints a target; 0 = HINT_KEYS_MAX */
 	uint64_t transfer_rate;      /* of the node, for hints and moves; 0 = TRANSFER_RATE_DEFAULT */

@@ -100,7 +100,7 @@ static const struct config_key keys[] = {
 	LIVE("limits", "operations", CONFIG_COUNT, "4096", 16, 1000000, limits_operations,
 	     "Maximum number of concurrent client operations per shard, 16 to 1000000. Further "
 	     "operations get OVERLOADED"),
-	WIDE("limits", "value_size", CONFIG_SIZE, "1MiB", 1024, VALUE_SIZE_MAX, limits_value_size,
+	WIDE("limits", "value_size", CONFIG_SIZE, "8MiB", 1024, VALUE_SIZE_MAX, limits_value_size,
 	     "Maximum value size, 1KiB to 16MiB"),
 	LIVE("limits", "memory", CONFIG_SIZE, "256MiB", 64 * MIB, MIB << 20, limits_memory,
 	     "Total memory for connection buffers, waiting requests and links to other nodes, at least 64MiB"),
@@ -172,7 +172,7 @@ static const struct config_key keys[] = {
 
 _Static_assert(ARRAY_SIZE(keys) <= CONFIG_KEYS_MAX, "tables sized by it");
 _Static_assert(CONNECTIONS_DEFAULT_MAX == 12000 && CONN_INFLIGHT_MAX == 256 && OPS_MAX == 4096, "defaults above");
-_Static_assert(VALUE_SIZE_DEFAULT_MAX == 1 << 20, "defaults above");
+_Static_assert(VALUE_SIZE_NEW_MAX == 8 << 20, "defaults above");
 _Static_assert(TRANSFER_RATE_DEFAULT == 256 << 20, "defaults above");
 _Static_assert(HINT_KEYS_MAX == 1000000, "defaults above");
 _Static_assert(EXCHANGE_INTERVAL_US == 60 * USEC_PER_SEC, "defaults above");

@@ -176,12 +176,22 @@ static bool take_one(struct config *c, const char *name, uint64_t value)
 	return true;
 }
 
+uint32_t settings_unmapped_value_size(const struct config *config)
+{
+	size_t count;
+	const struct config_key *keys = config_keys(&count), *key = config_find(slice_str("limits.value_size"));
+	return config->sources[key - keys] == CONFIG_DEFAULT ? VALUE_SIZE_DEFAULT_MAX
+							     : (uint32_t)config->limits_value_size;
+}
+
 void settings_take_map(struct settings *s, const struct map_settings *map)
 {
 	pthread_mutex_lock(&s->mutex);
 	bool keep = map->deletes_keep_ms != 0 &&
 		    take_one(&s->now, "deletes.keep", map->deletes_keep_ms * USEC_PER_MSEC);
 	bool size = map->value_size_max != 0 && take_one(&s->now, "limits.value_size", map->value_size_max);
+	if (map->value_size_max == 0)
+		s->now.limits_value_size = settings_unmapped_value_size(&s->now);
 	bool offset =
 		map->has_clock_offset && take_one(&s->now, "clock.offset", map->clock_offset_ms * USEC_PER_MSEC);
 	if (keep || size || offset)

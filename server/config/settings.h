@@ -52,6 +52,9 @@ MUST_USE enum kv_status settings_check_cluster(const struct map_settings *asked,
 /** What the node's map says; 0: nothing. It counts before the file, and the log tells if that has something else. */
 void settings_take_map(struct settings *s, const struct map_settings *map);
 
+/** limits.value_size in a cluster whose map has none. Unless CONFIG sets it, that keeps the default that it was formed with. */
+uint32_t settings_unmapped_value_size(const struct config *config);
+
 /** Reads the file again and logs what changed, or why nothing did: then all stays as it is. */
 void settings_reload(struct settings *s);
 

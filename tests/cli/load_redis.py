@@ -37,17 +37,31 @@ def redis_server(c, *flags):
 def strings_arrive_with_their_ttls_where_redis_clients_look(c, source, address):
     strings = {b'key%d' % i: b'value%d' % i for i in range(1000)} | {b'\xff\x00 %s': b'\r\n\x00', b'empty': b''}
     source.pipeline([['SET', key, value] for key, value in strings.items()] +
-                    [['SET', 'brief', 1, 'EX', 5000], ['HSET', 'h1', 'a', 1], ['HSET', 'h2', 'a', 1],
-                     ['RPUSH', 'list', 1]])
+                    [['SET', 'brief', 1, 'EX', 5000], ['XADD', 'stream', '*', 'a', 1]])
     code, out, talk = c.run('load', f'redis://:{ENCODED}@{address}', '-o', 'json')
     report = json.loads(out)
-    equal((code, report['records'], report['skipped']), (0, 1003, {'hash': 2, 'list': 1}))
+    equal((code, report['records'], report['skipped']), (0, 1003, {'stream': 1}))
     contains(talk, 'loading into bucket redis')
-    contains(talk, 'keys of type hash skipped: 2')
+    contains(talk, 'keys of type stream skipped: 1')
     with Connection(addresses(c)[0]) as r:
         equal(r('MGET', *strings), list(strings.values()))
         equal(r.pipeline([['DBSIZE'], ['TTL', 'key1']]), [':1003', ':-1'])
         equal(4500 < int(r('TTL', 'brief')[1:]) <= 5000, True)
+
+
+def collections_arrive_whole(c, source, address):
+    members = [str(i) for i in range(3000)]
+    source.pipeline([['SELECT', 4], ['HSET', 'hash', 'b', b'\xff', 'a', ''], ['PEXPIRE', 'hash', 5_000_000],
+                     ['SADD', 'set', *members], ['RPUSH', 'list', 'b', 'a', 'b'],
+                     ['ZADD', 'zset', 'inf', 'top', 0.1, 'a', '-inf', 'bottom'],
+                     ['RPUSH', 'huge', *[b'x' * 2**20] * 17]])
+    code, _, talk = c.run('load', f'redis://:{ENCODED}@{address}/4', '--timeout', '30s')
+    contains(talk, 'huge: the list has more than 16 MiB')
+    equal((code, {row['key']: (row['type'], row['value'], 'expires_ms' in row)
+                  for row in c.json('scan', '--bucket', '4')}),
+          (2, {'hash': ('hash', {'a': '', 'b': {'b64': '/w=='}}, True), 'set': ('set', sorted(members), False),
+               'list': ('list', ['b', 'a', 'b'], False),
+               'zset': ('zset', [['bottom', '-inf'], ['a', 0.1], ['top', 'inf']], False)}))
 
 
 def the_url_names_the_user_and_the_database(c, source, address):
@@ -60,7 +74,7 @@ def the_url_names_the_user_and_the_database(c, source, address):
 
 
 def a_key_that_kvd_cannot_store_is_reported_and_the_rest_is_loaded(c, source, address):
-    source.pipeline([['SELECT', 6], ['SET', 'large', b'x' * (2**20 + 1)], ['SET', '', 1], ['SET', 'small', 1],
+    source.pipeline([['SELECT', 6], ['SET', 'large', b'x' * (8 * 2**20 + 1)], ['SET', '', 1], ['SET', 'small', 1],
                      ['SETRANGE', 'huge', 2**24, 'x']])
     code, out, talk = c.run('load', f'redis://{ENCODED}@{address}/6', '-o', 'json')
     equal((code != 0, json.loads(out)['records'], json.loads(out)['failed']), (True, 1, 2))
@@ -112,6 +126,7 @@ def main(kvctl, kvd):
     with Cluster(kvctl, kvd, nodes=1) as c, redis_server(c, '--requirepass', PASSWORD) as (source, address):
         equal(source('AUTH', PASSWORD), '+OK')
         return run_tests([strings_arrive_with_their_ttls_where_redis_clients_look,
+                          collections_arrive_whole,
                           the_url_names_the_user_and_the_database,
                           a_key_that_kvd_cannot_store_is_reported_and_the_rest_is_loaded,
                           a_cache_that_is_nearly_full_evicts_nothing,

@@ -56,6 +56,8 @@ cli_tests = {
   'quota': [files('quota.py'), kvctl, kvd],
   'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
   'redis_channels': [files('redis_channels.py'), kvctl, kvd],
+  'typed': [files('typed.py'), kvctl, kvd],
+  'databases': [files('databases.py'), kvctl, kvd],
   'redis_clients': [files('redis_clients.py'), kvctl, kvd],
   'redis_diff': [files('redis_diff.py'), kvctl, kvd],
   'redis_port': [files('redis_port.py'), kvctl, kvd],
@@ -68,7 +70,7 @@ cli_tests = {
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
 cli_sanitized = ['redis_port', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
-cli_slow = ['recipes', 'kvctl_restore', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
+cli_slow = ['databases', 'recipes', 'kvctl_restore', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
   'kvctl_members', 'kvctl_trace']
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])

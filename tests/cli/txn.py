@@ -176,8 +176,8 @@ def limits_and_other_buckets_are_refused_with_the_reason(c):
                               (many[:1], 'nosuch', 'no bucket'),
                               ([many[0], op('put', 'k', value='v', bucket=7)], 'bank', 'strong-writes'),
                               ([many[0], op('get', 'k', bucket='plain')], 'bank', 'bucket plain '),
-                              ([many[0], op('put', 'big', value='x' * 1100000)], 'bank',
-                               '"big" has 1100000 bytes, but limits.value_size is 1048576')):
+                              ([many[0], op('put', 'big', value='x' * 8400000)], 'bank',
+                               '"big" has 8400000 bytes, but limits.value_size is 8388608')):
         code, _, talk = c.run('txn', '-', stdin=json.dumps({'bucket': bucket, 'then': then}).encode())
         equal(code in (0, 4, 8), False)
         contains(talk, why)
@@ -224,7 +224,7 @@ def a_session_reads_what_its_transaction_wrote(c):
 
 def redis_refuses_transactions_in_other_buckets(c):
     with connect(c) as r:
-        replies = r.pipeline([['SELECT', 7], ['MSET', 'a', 1, 'b', 1], ['MULTI'], ['SET', 'a', 2], ['EXEC'],
+        replies = r.pipeline([['SELECT', 70], ['MSET', 'a', 1, 'b', 1], ['MULTI'], ['SET', 'a', 2], ['EXEC'],
                               ['WATCH', 'a'], ['RENAME', 'a', 'c'], ['MSETNX', 'c', 1, 'd', 1], ['MGET', 'a', 'c']])
         equal([replies[i] for i in (1, 3, 8)], ['+OK', '+QUEUED', [b'1', '$-1']])
         contains(replies[4], 'EXECABORT')

@@ -193,7 +193,7 @@ static void value_over_the_limit(struct buf *out)
 {
 	CLEANUP(buf_release) struct buf meta = BUF_INIT, value = BUF_INIT;
 	key_meta(&meta, 3);
-	memset(buf_extend(&value, VALUE_SIZE_DEFAULT_MAX + 1), 'v', VALUE_SIZE_DEFAULT_MAX + 1);
+	memset(buf_extend(&value, VALUE_SIZE_NEW_MAX + 1), 'v', VALUE_SIZE_NEW_MAX + 1);
 	claim(out, (uint32_t)meta.size, (uint32_t)value.size);
 	buf_append_slice(out, buf_slice(&meta));
 	buf_append_slice(out, buf_slice(&value));

@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Databases 1 to 15 of the Redis port get transactions without any setup, and native clients go on using them.
+
+usage: databases.py KVCTL KVD      (TAP on stdout)
+"""
+
+import concurrent.futures
+import json
+import sys
+
+from cluster import Cluster, contains, equal, run_tests, wait_for
+from resp import Connection, addresses
+
+PATIENT = '--timeout', '30s'
+INCREMENT = [['MULTI'], ['INCR', 'n'], ['INCR', 'm'], ['EXEC']]
+
+
+def increment(c, database, node=0, login=()):
+    with Connection(addresses(c)[node]) as r:
+        return r.pipeline([*login, ['SELECT', database], *INCREMENT])[-1]
+
+
+def named(c):
+    return {row['number']: row['name'] for row in c.json('bucket', 'ls') if row['number'] < 100}
+
+
+def the_first_transaction_names_the_bucket_and_the_keys_stay(c):
+    c.must('put', 'n', '5', '--bucket', '1', '--acks', 'all', *PATIENT)
+    with Connection(addresses(c)[0]) as r:
+        equal(r.pipeline([['SELECT', 1], ['MSET', 'a', 1, 'b', 2], ['GET', 'n']]), ['+OK', '+OK', b'5'])
+    equal(named(c), {})
+    equal(increment(c, 1), [':6', ':1'])
+    equal(named(c), {1: 'redis-db1'})
+
+
+def native_clients_write_at_any_level(c):
+    for i, flags in enumerate([[], ['-c', 'eventual'], ['-c', 'eventual', '--acks', 'all'], ['--no-sync'],
+                               ['-c', 'session', '--session-file', c.path('session')], ['-c', 'strong']]):
+        c.must('put', 'n', str(10 * i), '--bucket', '1', *flags, *PATIENT)
+        equal(increment(c, 1)[0], f':{10 * i + 1}')
+    c.must('del', 'n', '--bucket', '1', '-c', 'eventual', *PATIENT)
+    equal(increment(c, 1)[0], ':1')
+    equal({json.loads(line)['bucket'] for line in c.must('export').splitlines()}, {1})
+
+
+def another_name_keeps_its_refusal(c):
+    c.must('bucket', 'create', 'strict', '--number', '2', '--strong-writes')
+    contains(c.run('put', 'k', 'v', '--bucket', '2', '-c', 'eventual')[2], 'REFUSED')
+    c.must('bucket', 'create', 'loose', '--number', '3')
+    contains(increment(c, 3), '--strong-writes')
+
+
+def clients_on_all_nodes_may_begin_at_once(c):
+    with concurrent.futures.ThreadPoolExecutor(12) as pool:
+        replies = list(pool.map(lambda i: increment(c, 4 + i % 2, i % 3), range(12)))
+    equal(sorted(map(str, replies)), sorted(str([f':{n}'] * 2) for n in [*range(1, 7)] * 2))
+
+
+def commands_on_two_keys_name_it_too(c):
+    with Connection(addresses(c)[1]) as r:
+        equal(r.pipeline([['SELECT', 6], ['SET', 'a', 1], ['RENAME', 'a', 'b'], ['SELECT', 15], ['WATCH', 'a']]),
+              ['+OK'] * 5)
+
+
+def a_node_that_is_down_delays_only_the_first_transaction(c):
+    c.kill('n3')
+    equal(increment(c, 4), [':7', ':7'])
+    contains(increment(c, 7), 'n3')
+    with Connection(addresses(c)[0]) as r:
+        equal(r.pipeline([['SELECT', 7], ['INCR', 'n']]), ['+OK', ':1'])
+    c.start('n3')
+    equal(wait_for('a transaction', lambda: isinstance(reply := increment(c, 7), list) and reply, 120), [':2', ':1'])
+
+
+def only_a_user_who_may_write_there_names_it(c):
+    with open(c.path('password'), 'w', encoding='ascii') as file:
+        file.write('a long password\n')
+    c.must('role', 'add', 'app')
+    c.must('role', 'grant', 'app', 'read', '--bucket', '8')
+    c.must('role', 'grant', 'app', 'readwrite', '--bucket', '9')
+    for user, role in ('root', 'admin'), ('ann', 'app'):
+        c.must('user', 'add', user, '--new-password-file', c.path('password'), *PATIENT)
+        c.must('user', 'grant', user, role)
+    c.environment.update(KVCTL_USER='root', KVCTL_PASSWORD='a long password', KVCTL_TIMEOUT='30s')
+    c.must('auth', 'enable')
+    login = [['AUTH', 'ann', 'a long password']]
+    contains(increment(c, 8, login=login), 'EXECABORT')
+    equal(increment(c, 9, login=login), [':1', ':1'])
+    equal((8 in named(c), 9 in named(c)), (False, True))
+
+
+def main(kvctl, kvd):
+    with Cluster(kvctl, kvd) as c:
+        return run_tests([the_first_transaction_names_the_bucket_and_the_keys_stay, native_clients_write_at_any_level,
+                          another_name_keeps_its_refusal, clients_on_all_nodes_may_begin_at_once,
+                          commands_on_two_keys_name_it_too, a_node_that_is_down_delays_only_the_first_transaction,
+                          only_a_user_who_may_write_there_names_it], c)
+
+
+if __name__ == '__main__':
+    sys.exit(main(*sys.argv[1:]))
