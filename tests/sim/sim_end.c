@@ -59,7 +59,7 @@ struct replica_copy sim_copy(struct sim *sim, const struct sim_node *n, uint32_t
 		copy.weak = rec.weak;
 		copy.expires_ms = rec.expires_ms;
 		copy.value_hash = rec.value_hash;
-		copy.value = rec.tombstone ? CONTENT_NONE : value_content(&sim->history, rec.value, key);
+		copy.value = rec.tombstone ? CONTENT_NONE : value_content(&sim->history, rec.type, rec.value, key);
 		if (copy.value == CONTENT_FOREIGN)
 			verdict_fail(&sim->verdict, "value", key, "node %u holds bytes that no client wrote",
 				     n->index);

@@ -58,7 +58,7 @@ static bool entry_holds(struct ledger_check *c, uint32_t key, struct stamp loser
 		return verdict_fail(c->v, "ledger", key, "node %u: a value that lost to itself", c->node);
 	if (!row->tombstone && !row->has_value)
 		return true; /* too large to be kept */
-	uint64_t value = row->tombstone ? CONTENT_NONE : value_content(h, row->value, key);
+	uint64_t value = row->tombstone ? CONTENT_NONE : value_content(h, row->type, row->value, key);
 	if (was_written(h, key, loser, value))
 		return true;
 	return verdict_fail(c->v, "ledger", key, "node %u: value %llu, version %llx.%llx, is of no eventual write",

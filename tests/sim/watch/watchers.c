@@ -138,7 +138,7 @@ static void take_event(struct sim *sim, struct sim_watcher *w, const struct scan
 	}
 	e.type = item->event == WATCH_PUT ? WATCH_LOG_PUT : WATCH_LOG_DELETE;
 	if (e.type == WATCH_LOG_PUT)
-		e.content = value_content(&sim->history, item->value, e.key);
+		e.content = value_content(&sim->history, item->type, item->value, e.key);
 	w->expires_ms[e.key] = item->expires_ms;
 	watch_log_add(&w->log, &sim->history, e);
 }

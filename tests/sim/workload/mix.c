@@ -26,7 +26,8 @@ void sim_mix_draw(uint64_t seed, struct sim_mix *ret)
 {
 	struct rng r;
 	rng_init(&r, hash_u64(seed + 0x6d6978));
-	*ret = (struct sim_mix){.session_count = (uint32_t)rng_between(&r, 1, 4), .presence_pct = 25};
+	*ret = (struct sim_mix){
+		.session_count = (uint32_t)rng_between(&r, 1, 4), .presence_pct = 25, .typed = seed % 4 != 0};
 	if (percent(&r, 25))
 		return;
 	for (uint32_t i = 0; i < SIM_MIX_KEYS_MAX; i++)
@@ -46,6 +47,15 @@ void sim_mix_draw(uint64_t seed, struct sim_mix *ret)
 	ret->expiring_keys = ret->update_pct && percent(&r, 50) ? 1u << rng_below(&r, 2) : 0;
 }
 
+bool sim_mix_is_typed(const struct sim_mix *m, uint32_t key)
+{
+	if (!m->typed || m->update_pct != 0 || m->expiring_keys != 0 || key >= SIM_MIX_KEYS_MAX)
+		return false;
+	if (m->roles[key] == SIM_ROLE_ANY)
+		return m->add_pct == 0 && m->append_pct == 0;
+	return m->roles[key] == SIM_ROLE_CAS || m->roles[key] == SIM_ROLE_FENCED;
+}
+
 void sim_mix_print(const struct sim_mix *m, struct buf *out)
 {
 	static const char *const roles[] = {"any", "counter", "log", "cas", "fenced"};
@@ -57,5 +67,6 @@ void sim_mix_print(const struct sim_mix *m, struct buf *out)
 		   m->ask_any_pct);
 	buf_printf(out, " session=%u%%/%u bounded=%u%% strong_retry=%u%% delta=%s", m->session_pct,
 		   m->session_count, m->bounded_pct, m->retry_pct, deltas[m->delta]);
-	buf_printf(out, " update=%u%% expiring_keys=%u home=%u%%", m->update_pct, m->expiring_keys, m->home_pct);
+	buf_printf(out, " update=%u%% expiring_keys=%u home=%u%% typed=%d", m->update_pct, m->expiring_keys,
+		   m->home_pct, m->typed);
 }

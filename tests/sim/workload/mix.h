@@ -35,6 +35,7 @@ struct sim_mix {
 	uint32_t bounded_pct;         /* of eventual gets: with a bound of staleness */
 	uint32_t retry_pct; /* of strong writes without an answer or in doubt: again through another node */
 	enum sim_delta delta;
+	bool typed;          /* puts write collections where they can: see sim_mix_is_typed */
 	bool hot;            /* made by sim_options_make_hot */
 	bool txn;            /* made by sim_options_make_txn: the rest of the mix does not apply */
 	uint32_t home_pct;   /* of requests: go to the same node, where they wait for each other */
@@ -44,6 +45,9 @@ struct sim_mix {
 };
 
 void sim_mix_draw(uint64_t seed, struct sim_mix *ret);
+
+/** True if KEY gets collections. Nothing may need a string there: no addition, append or update. */
+bool sim_mix_is_typed(const struct sim_mix *m, uint32_t key);
 
 /** Appends it as text, fields separated by spaces. */
 void sim_mix_print(const struct sim_mix *m, struct buf *out);

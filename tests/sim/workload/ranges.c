@@ -107,10 +107,11 @@ static void take_page(struct sim *sim, const struct msg_result *r)
 		uint32_t key = 0;
 		while (key < SIM_KEYS_MAX && !slice_equal(s->names[key], item->key))
 			key++;
-		items[i] = (struct range_item){.key = item->key,
-					       .content = value_content(&sim->history, item->value, key),
-					       .version = {.hi = item->org.hlc, .lo = item->org.id},
-					       .expires = item->expires_ms != 0};
+		items[i] =
+			(struct range_item){.key = item->key,
+					    .content = value_content(&sim->history, item->type, item->value, key),
+					    .version = {.hi = item->org.hlc, .lo = item->org.id},
+					    .expires = item->expires_ms != 0};
 		if (items[i].content == CONTENT_FOREIGN)
 			verdict_fail(&sim->verdict, "value", UINT32_MAX, "a scan saw bytes that no client wrote");
 	}

@@ -75,7 +75,8 @@ void update_done(struct sim *sim, struct history_op *op, const struct msg_result
 				     op->index);
 	} else if (update_can_return_old(action_of(op))) {
 		op->has_found = true;
-		op->found = r->update.existed ? value_content(&sim->history, r->value, op->key) : CONTENT_NONE;
+		op->found =
+			r->update.existed ? value_content(&sim->history, r->type, r->value, op->key) : CONTENT_NONE;
 	} else if (!(op->has_result = value_number(r->value, &op->result))) {
 		verdict_fail(&sim->verdict, "value", op->key, "#%u did not return a number", op->index);
 	}

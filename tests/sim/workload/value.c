@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "collection/encoding.h"
 #include "proto/keyhash.h"
 
 /* Number u64 with a first byte that is no digit, key u32, size u32, then bytes that follow from the number. */
@@ -46,6 +47,40 @@ void value_write(uint64_t number, uint32_t key, uint32_t size, struct buf *out)
 		buf_append_u8(out, (uint8_t)(number * 31 + i));
 }
 
+/* One member: the number and the key in a u64, then bytes that follow from the number. */
+enum value_type value_write_typed(uint64_t number, uint32_t key, uint32_t size, struct buf *out)
+{
+	enum value_type type = (enum value_type)(VALUE_HASH + number % (VALUE_TYPE_COUNT - 1));
+	struct coll_item item = {.member.size = size};
+	while (item.member.size >= sizeof number && COLL_HEADER_SIZE + coll_item_size(type, &item) > size)
+		item.member.size--;
+	if (item.member.size < sizeof number || COLL_HEADER_SIZE + coll_item_size(type, &item) != size) {
+		value_write(number, key, size, out);
+		return VALUE_STRING;
+	}
+	CLEANUP(buf_release) struct buf member = BUF_INIT;
+	buf_append_le64(&member, number << 16 | key);
+	while (member.size < item.member.size)
+		buf_append_u8(&member, (uint8_t)(number * 31 + member.size));
+	item.member = buf_slice(&member);
+	coll_append_header(out, 1);
+	coll_append_item(out, type, &item);
+	return type;
+}
+
+static uint64_t collection_content(struct history *h, enum value_type type, struct slice bytes, uint32_t key)
+{
+	CLEANUP(buf_release) struct buf written = BUF_INIT;
+	struct coll_iter it = coll_iter_of(type, bytes);
+	struct coll_item item;
+	if (bytes.size < HEAD_SIZE || !coll_iter_next(&it, &item) || item.member.size < sizeof(uint64_t))
+		return CONTENT_FOREIGN;
+	uint64_t number = load_le64(item.member.data) >> 16;
+	bool same = value_write_typed(number, key, (uint32_t)bytes.size, &written) == type &&
+		    slice_equal(buf_slice(&written), bytes);
+	return same ? history_saw(h, CONTENT_NONE, &number, 1) : CONTENT_FOREIGN;
+}
+
 /* The value that BYTES begin with; its size, 0 if they begin with none. */
 static uint32_t value_parse(struct slice bytes, uint32_t key, uint64_t *ret_number)
 {
@@ -73,8 +108,10 @@ bool value_number(struct slice text, int64_t *ret)
 	return end == digits + text.size;
 }
 
-uint64_t value_content(struct history *h, struct slice bytes, uint32_t key)
+uint64_t value_content(struct history *h, enum value_type type, struct slice bytes, uint32_t key)
 {
+	if (type != VALUE_STRING)
+		return collection_content(h, type, bytes, key);
 	uint64_t content = CONTENT_NONE, number;
 	size_t at = 0;
 	while (at < bytes.size && bytes.data[at] != MARK)

@@ -6,6 +6,7 @@
 #ifndef KV_SIM_VALUE_H
 #define KV_SIM_VALUE_H
 
+#include "collection/type.h"
 #include "verify/history.h"
 
 /** Bytes of a key: "key-<n>". */
@@ -23,8 +24,14 @@ uint32_t value_size(uint64_t number, uint32_t size_max);
 /** Appends the SIZE bytes of value NUMBER. */
 void value_write(uint64_t number, uint32_t key, uint32_t size, struct buf *out);
 
-/** Names what BYTES, read from KEY, hold: an integer, values one behind the other; CONTENT_FOREIGN if anything else. */
-uint64_t value_content(struct history *h, struct slice bytes, uint32_t key);
+/** The same, as a collection if one of that size can hold it. Its type follows from NUMBER, and is returned. */
+enum value_type value_write_typed(uint64_t number, uint32_t key, uint32_t size, struct buf *out);
+
+/**
+ * Names what BYTES of TYPE, read from KEY, hold: an integer, values one behind the other, or a collection. CONTENT_FOREIGN if
+ * anything else, or if they were written with another type.
+ */
+uint64_t value_content(struct history *h, enum value_type type, struct slice bytes, uint32_t key);
 
 /** Reads a decimal integer that is all of TEXT. */
 bool value_number(struct slice text, int64_t *ret);

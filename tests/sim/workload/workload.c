@@ -126,7 +126,10 @@ static void fill_request(struct sim *sim, const struct sim_client *c, struct his
 	r->delta = op->delta;
 	fill_condition(c, &op->when, r);
 	if (op->kind == HISTORY_PUT || op->kind == HISTORY_APPEND) {
-		value_write(op->value, op->key, op->size, value);
+		if (sim_mix_is_typed(&sim->options.mix, op->key))
+			r->type = value_write_typed(op->value, op->key, op->size, value);
+		else
+			value_write(op->value, op->key, op->size, value);
 		r->value = buf_slice(value);
 		r->value_hash = hash64(r->value);
 	}
@@ -168,8 +171,10 @@ static struct msg_result scan_result(const struct history_op *op, const struct m
 	for (uint32_t i = 0; i < page->item_count; i++) {
 		const struct scan_item *item = &page->items[i];
 		if (slice_equal(item->key, value_key(op->key, text)))
-			return (struct msg_result){
-				.version = item->org, .value = item->value, .expires_ms = item->expires_ms};
+			return (struct msg_result){.version = item->org,
+						   .value = item->value,
+						   .type = item->type,
+						   .expires_ms = item->expires_ms};
 	}
 	return (struct msg_result){.status = page->cursor.size == 0 ? KV_NOT_FOUND : KV_UNAVAILABLE};
 }
@@ -342,9 +347,9 @@ static bool client_retry(struct sim *sim, struct sim_client *c)
 	return true;
 }
 
-static uint64_t content_of(struct sim *sim, const struct history_op *op, struct slice bytes)
+static uint64_t content_of(struct sim *sim, const struct history_op *op, const struct msg_result *r)
 {
-	uint64_t content = value_content(&sim->history, bytes, op->key);
+	uint64_t content = value_content(&sim->history, r->type, r->value, op->key);
 	if (content == CONTENT_FOREIGN)
 		verdict_fail(&sim->verdict, "value", op->key, "#%u saw bytes that no client wrote", op->index);
 	return content;
@@ -356,7 +361,7 @@ static void client_on_get(struct sim *sim, struct sim_client *c, struct history_
 	op->version = (struct stamp){.hi = r->version.hlc, .lo = r->version.id};
 	op->stale_ms = r->staleness_ms;
 	if (found) {
-		op->value = content_of(sim, op, r->value);
+		op->value = content_of(sim, op, r);
 		op->ttl_ms = r->expires_ms != 0;
 	}
 	if (history_is_strong(op)) {
@@ -450,7 +455,7 @@ static void client_on_failure(struct sim *sim, struct sim_client *c, struct hist
 	} else if (r->value.size > 0) {
 		op->has_found = true;
 		op->found_ends = r->expires_ms != 0;
-		op->found = content_of(sim, op, r->value);
+		op->found = content_of(sim, op, r);
 	}
 	bool told = op->has_found || fence || !stamp_is_none(op->version);
 	client_finish(sim, c, told ? HISTORY_FAILED : HISTORY_REFUSED, r->status);
