@@ -103,6 +103,8 @@ static void set_present(json_t *row, const struct kv_item *item)
 	json_set_version(row, "present_version", item->version);
 	if (item->value.data)
 		json_set_value(row, "present_value", "present_type", kv_item_type(item), ctl_bytes(item->value));
+	else if (kv_item_type(item) != KV_TYPE_STRING)
+		json_set_text(row, "present_type", kv_type_name(kv_item_type(item)));
 }
 
 json_t *write_row(struct ctl *ctl, struct slice key, const char *number, const struct kv_error *err,

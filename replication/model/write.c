@@ -164,7 +164,7 @@ static bool needs_string(const struct write *w)
 {
 	const struct msg_update *u = &w->update;
 	bool computes = u->action >= UPDATE_APPEND && u->action <= UPDATE_INCR_FLOAT;
-	return computes || u->want_old || u->if_match || w->condition.has_hash;
+	return computes || u->want_old || u->if_match;
 }
 
 /* ---- actions: each sets e->value, which stays NULL when out of memory, or refuses ---- */

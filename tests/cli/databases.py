@@ -6,6 +6,7 @@ usage: databases.py KVCTL KVD      (TAP on stdout)
 
 import concurrent.futures
 import json
+import os
 import sys
 
 from cluster import Cluster, contains, equal, run_tests, wait_for
@@ -73,7 +74,7 @@ def a_node_that_is_down_delays_only_the_first_transaction(c):
 
 
 def only_a_user_who_may_write_there_names_it(c):
-    with open(c.path('password'), 'w', encoding='ascii') as file:
+    with open(os.open(c.path('password'), os.O_WRONLY | os.O_CREAT, 0o600), 'w', encoding='ascii') as file:
         file.write('a long password\n')
     c.must('role', 'add', 'app')
     c.must('role', 'grant', 'app', 'read', '--bucket', '8')
@@ -81,7 +82,7 @@ def only_a_user_who_may_write_there_names_it(c):
     for user, role in ('root', 'admin'), ('ann', 'app'):
         c.must('user', 'add', user, '--new-password-file', c.path('password'), *PATIENT)
         c.must('user', 'grant', user, role)
-    c.environment.update(KVCTL_USER='root', KVCTL_PASSWORD='a long password', KVCTL_TIMEOUT='30s')
+    c.environment.update(KVCTL_USER='root', KVCTL_PASSWORD_FILE=c.path('password'), KVCTL_TIMEOUT='30s')
     c.must('auth', 'enable')
     login = [['AUTH', 'ann', 'a long password']]
     contains(increment(c, 8, login=login), 'EXECABORT')

@@ -24,6 +24,7 @@ static struct record sample(struct rng *rng, struct lineage lin[LIN_MAX], uint8_
 	r.lin = lin;
 	if (!r.tombstone) {
 		r.has_value = true;
+		r.type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 		r.value = slice_of(value, rng_below(rng, 65));
 		for (size_t i = 0; i < r.value.size; i++)
 			value[i] = (uint8_t)rng_next(rng);
@@ -38,6 +39,7 @@ static void assert_record_equal(const struct record *a, const struct record *b)
 	assert_true(version_equal(a->org, b->org));
 	assert_true(version_equal(a->lin_floor, b->lin_floor));
 	assert_int_equal(a->weak, b->weak);
+	assert_int_equal(a->type, b->type);
 	assert_int_equal(a->strong, b->strong);
 	assert_int_equal(a->tombstone, b->tombstone);
 	assert_int_equal(a->result, b->result);

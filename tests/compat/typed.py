@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Collections begin when an upgrade is finalized, and released programs never take one for a string.
+
+usage: typed.py CACHE BUILD
+"""
+
+import json
+import os
+import sys
+
+import builds
+from builds import PATIENCE
+from cluster import contains, equal, wait_for
+from resp import Connection, addresses
+
+ROW = b'{"key":"h","type":"hash","value":{"a":"1"}}\n'
+STRONG = '-c', 'strong', '--timeout', '30s'
+REFUSED = 11
+
+
+def run(ctl, build, *words, stdin=b'', **variables):
+    """As ctl.run, with the kvctl of BUILD."""
+    own, ctl.kvctl = ctl.kvctl, build.kvctl
+    try:
+        return ctl.run(*words, stdin=stdin, **variables)
+    finally:
+        ctl.kvctl = own
+
+
+def restart(ctl, node, build):
+    ctl.kill(node)
+    equal(ctl.run('dev', 'start', node, '--dir', ctl.dir, KVD=build.kvd)[0], 0)
+    wait_for('a healthy cluster', lambda: ctl.json('status')['state'] == 'healthy', PATIENCE)
+
+
+def assert_refused(result):
+    equal((result[0], b'\x01\x01\x00\x00\x00' in result[1]), (REFUSED, False))
+    contains(result[2], 'holds a hash')
+
+
+def an_upgrade_brings_collections_at_its_end_and_keeps_the_size_limit(old, new):
+    with old.cluster(new.kvctl) as ctl:
+        for node in 'n1', 'n2', 'n3', None:
+            code, _, talk = ctl.run('load', '-', *STRONG, stdin=ROW)
+            equal((code, 'upgrade finalize' in talk, ctl.run('get', 'h', *STRONG)[0]), (2, True, 3))
+            if node:
+                restart(ctl, node, new)
+        wait_for('the new level', lambda: ctl.run('upgrade', 'finalize', '--timeout', '30s')[0] == 0, PATIENCE)
+        wait_for('a collection', lambda: ctl.must('load', '-', *STRONG, stdin=ROW), PATIENCE)
+        equal(json.loads(ctl.must('get', 'h', *STRONG)), {'type': 'hash', 'value': {'a': '1'}})
+        contains(ctl.run('put', 'large', '-', *STRONG, stdin=bytes((1 << 20) + 1))[2], 'TOO_LARGE')
+
+
+def the_released_kvctl_is_refused_and_loses_nothing(old, new):
+    with new.cluster() as ctl:
+        ctl.must('load', '-', '--acks', 'all', '--timeout', '30s', stdin=ROW)
+        for words in (['get', 'h'], ['mget', 'other', 'h'], ['scan'], ['export'], ['incr', 'h'],
+                      ['append', 'h', 'x'], ['cas', 'h', 'x', '--if-absent']):
+            assert_refused(run(ctl, old, *words, '--timeout', '30s'))
+        for form in 'jsonl', 'csv', 'tsv':
+            text = ctl.must('export', '--format', form)
+            equal((form, run(ctl, old, 'load', '-', '--format', form, stdin=text)[0] != 0), (form, True))
+        equal(ctl.json('get', 'h', *STRONG)['value'], {'a': '1'})
+        equal(run(ctl, old, 'put', 'h', 'plain', *STRONG)[0], 0)
+        equal(run(ctl, old, 'get', 'h', *STRONG)[:2], (0, b'plain'))
+
+
+@builds.with_catalog
+def its_transactions_and_watches_are_refused_too(old, new):
+    where = '--bucket', 'bank', '--timeout', '30s'
+    with new.cluster() as ctl:
+        ctl.must('bucket', 'create', 'bank', '--strong-writes')
+        ctl.must('load', '-', *where, stdin=ROW)
+        steps = json.dumps([{'op': 'put', 'key': 'other', 'value': '1'}, {'op': 'get', 'key': 'h'}])
+        for words in ['txn', steps], ['watch', '', '--initial'], ['put', 'h', 'x', '--get'], ['del', 'h', '--get']:
+            assert_refused(run(ctl, old, *words, *where))
+        equal([row['key'] for row in json.loads(run(ctl, old, 'scan', '--keys-only', '-c', 'strong', '-o', 'json',
+                                                    *where)[1])], ['h'])
+        equal(ctl.json('get', 'h', '-c', 'strong', *where)['type'], 'hash')
+
+
+def it_writes_at_any_level_to_a_database_with_transactions(old, new):
+    with new.cluster() as ctl, Connection(addresses(ctl)[0]) as r:
+        equal(r('SELECT', 1), '+OK')
+        for n, level in enumerate(['strong', 'eventual', 'session']):
+            flags = ['--session-file', os.path.join(ctl.base, 'session')] if level == 'session' else []
+            equal(run(ctl, old, 'put', 'n', str(10 * n), '--bucket', '1', '-c', level, *flags)[::2], (0, ''))
+            equal(r.pipeline([['MULTI'], ['INCR', 'n'], ['EXEC']])[-1], [f':{10 * n + 1}'])
+
+
+if __name__ == '__main__':
+    sys.exit(builds.run([an_upgrade_brings_collections_at_its_end_and_keeps_the_size_limit,
+                         the_released_kvctl_is_refused_and_loses_nothing,
+                         its_transactions_and_watches_are_refused_too,
+                         it_writes_at_any_level_to_a_database_with_transactions]))
