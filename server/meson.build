@@ -13,6 +13,7 @@ subdir('backup')
 subdir('meter')
 subdir('access')
 subdir('link')
+subdir('script')
 subdir('shard')
 subdir('status')
 subdir('api')
@@ -33,7 +34,7 @@ resp_syntax_dep = declare_dependency(link_with: resp_syntax_lib, dependencies: b
 
 # server_dep: everything but main, for the tests. server_part_dep: the same without RocksDB.
 server_deps = [base_dep, common_dep, net_dep, proto_dep, replication_dep, storage_rocks_part_dep, config_dep, http_request_dep, event_dep, event_http_dep,
-  resp_syntax_dep, jansson_dep, openssl_dep, threads_dep]
+  resp_syntax_dep, script_dep, jansson_dep, openssl_dep, threads_dep]
 server_lib = static_library('server', page_data, server_sources,
   include_directories: root_inc, dependencies: server_deps)
 server_part_dep = declare_dependency(link_with: server_lib, dependencies: server_deps)
@@ -45,4 +46,8 @@ if get_option('b_sanitize') != 'none'
 else
   jemalloc_dep = dependency('jemalloc', version: '>=5.2', required: get_option('jemalloc'))
 endif
-kvd = executable('kvd', 'main.c', include_directories: root_inc, dependencies: [server_part_dep, rocksdb_inside_dep, jemalloc_dep], install: true)
+# Next to kvd, which looks there first.
+kvd_script = executable('kvd-script', script_helper_sources, include_directories: root_inc, dependencies: script_helper_deps,
+  c_args: script_unsanitized, link_args: script_unsanitized, install: true, install_dir: script_directory)
+kvd = executable('kvd', 'main.c', include_directories: root_inc, dependencies: [server_part_dep, rocksdb_inside_dep, jemalloc_dep],
+  link_depends: kvd_script, install: true)

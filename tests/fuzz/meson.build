@@ -20,6 +20,7 @@ fuzz_targets = [
   {'name': 'password', 'sources': files('../../server/access/password.c'), 'deps': [base_dep, openssl_dep]},
   {'name': 'saga', 'sources': [], 'deps': [client_dep]},
   {'name': 'resp', 'sources': [], 'deps': [resp_syntax_dep]},
+  {'name': 'script', 'sources': [], 'deps': [script_dep]},
 ]
 
 foreach t : fuzz_targets

@@ -97,10 +97,11 @@ SUBSYSTEMS = {
         'meter': '',
         'link': 'sys',
         'access': 'sys',
+        'script': 'sys',
         'shard': 'sys config disk meter link access',
         'status': 'sys config disk meter link access shard',
         'api': 'sys config disk backup meter link access shard status resp',
-        'resp': 'sys config disk meter link access shard',
+        'resp': 'sys config disk meter link access script shard',
     },
     'client': {
         'include': '',
@@ -137,6 +138,9 @@ EXTERNAL = {
     'openssl/*': ['net/tls*.c', 'storage/cipher.c', 'server/access/password.c', 'server/access/login.c',
                   'server/access/peer_gate.c', 'tests/support/*'],
     'jemalloc/*': ['server/shard/shard_memory.c'],
+    'lua*.h': ['server/script/helper/*'],
+    'lauxlib.h': ['server/script/helper/*'],
+    'sha1.h': ['server/script/script_source.c'],
     'csv.h': ['cli/text/rows*.c'],
     'zlib.h': ['cli/text/rows_input.c'],
     'jansson.h': ['cli/*', 'server/status/otlp_reply.c', 'tests/*'],
@@ -156,7 +160,8 @@ SYSTEM = set('''
     sys/auxv.h sys/epoll.h sys/eventfd.h sys/file.h sys/inotify.h sys/ioctl.h sys/mman.h sys/mount.h sys/pidfd.h sys/prctl.h sys/ptrace.h sys/random.h
     sys/resource.h sys/select.h sys/signalfd.h sys/socket.h sys/stat.h sys/statvfs.h sys/syscall.h sys/time.h
     sys/timerfd.h sys/types.h sys/uio.h sys/un.h sys/utsname.h sys/vfs.h sys/wait.h sysexits.h syslog.h termios.h
-    unistd.h linux/inet_diag.h linux/limits.h linux/netlink.h linux/sock_diag.h'''.split())
+    unistd.h linux/audit.h linux/filter.h linux/inet_diag.h linux/limits.h linux/netlink.h linux/seccomp.h
+    linux/sock_diag.h'''.split())
 
 # Folder -> the system headers it is limited to: these layers compute and have no way to reach the machine.
 COMPUTING = set('''

@@ -21,10 +21,10 @@ foreach name, args : lints
 endforeach
 
 test('lint_calls', python, suite: 'lint', protocol: 'tap', timeout: 120, env: {'PYTHONDONTWRITEBYTECODE': '1'},
-  depends: [replication_lib, server_lib, config_lib, client_lib, cli_lib],
+  depends: [replication_lib, server_lib, config_lib, script_lib, client_lib, cli_lib],
   args: [files('calls.py'), root_path, nm.full_path(), 'replication=' + replication_lib.full_path(),
     'server=' + server_lib.full_path(), 'server=' + config_lib.full_path(), 'cli=' + cli_lib.full_path(),
-    'client=' + client_lib.full_path()])
+    'server=' + script_lib.full_path(), 'client=' + client_lib.full_path()])
 
 # clang-tidy reads generated headers, which the programs bring with them. On C++ it takes several times as long.
 linters = [files('../../scripts/lint'), '--build', meson.project_build_root()]

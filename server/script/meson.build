@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+script_directory = get_option('libexecdir') / 'kvd'
+script_shared_sources = files('script_message.c', 'script_source.c')
+md_dep = dependency('libmd')
+script_lib = static_library('script', 'script.c', 'script_process.c', script_shared_sources,
+  c_args: '-DKVD_LIBEXEC_DIR="@0@"'.format(get_option('prefix') / script_directory),
+  dependencies: [base_dep, event_dep, md_dep])
+script_dep = declare_dependency(link_with: script_lib, dependencies: [base_dep, event_dep, md_dep])
+
+# The program kvd-script. It compiles its own copy of the few files that it needs of base/, without sanitizers.
+script_confine_sources = files('helper/confine.c')
+script_helper_sources = script_confine_sources + script_shared_sources + files(
+  '../../base/buf.c',
+  '../../base/decimal.c',
+  '../../base/fd.c',
+  '../../base/panic.c',
+  'helper/channel.c',
+  'helper/convert.c',
+  'helper/lib_cmsgpack.c',
+  'helper/lib_redis.c',
+  'helper/lib_struct.c',
+  'helper/main.c',
+  'helper/run.c',
+  'helper/sandbox.c',
+)
+script_helper_deps = [dependency('lua5.1'), dependency('lua5.1-cjson'), dependency('lua5.1-bitop'), md_dep, math_dep]
+# A sanitizer's runtime needs system calls and address space that a confined process does not get.
+script_unsanitized = ['-fno-sanitize=all']

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** The limits of the script interpreter. docs/reference/scripts.md states them. */
+#ifndef KV_SERVER_SCRIPT_LIMITS_H
+#define KV_SERVER_SCRIPT_LIMITS_H
+
+#include "base/types.h"
+
+/* One run. */
+#define SCRIPT_TIME_MAX_US      (5 * USEC_PER_SEC) /* in the interpreter; waiting for an answer does not count */
+#define SCRIPT_HEAP_SIZE_MAX    (128u << 20)       /* Lua's memory, garbage included */
+#define SCRIPT_MESSAGE_SIZE_MAX (32u << 20)        /* the script with its arguments, one command, or one reply */
+#define SCRIPT_ARGS_MAX         (1u << 16)         /* of one command */
+#define SCRIPT_DEPTH_MAX        1000u              /* nested tables in a reply */
+#define SCRIPT_PACK_DEPTH_MAX   16u                /* nested tables that cmsgpack packs, as in Redis */
+#define SCRIPT_LOG_SIZE_MAX     1024u              /* of a redis.log message */
+#define SCRIPT_LOGS_MAX         100u               /* redis.log messages of a run, and of a pool in a second */
+
+/* A run can be parked while its replay stays within these. */
+#define SCRIPT_REPLAY_SIZE_MAX (1u << 20)
+#define SCRIPT_REPLAY_MAX_US   USEC_PER_SEC
+
+/* One process. */
+#define SCRIPT_ADDRESS_SPACE_MAX (384u << 20) /* enforced by the kernel */
+#define SCRIPT_STACK_SIZE_MAX    (8u << 20)
+#define SCRIPT_KEPT_SIZE_MAX     (16u << 20)  /* a process that keeps more memory after a run is replaced */
+#define SCRIPT_BUFFER_KEPT_MAX   (256u << 10) /* a larger buffer is freed after use */
+#define SCRIPT_SLOTS             256u         /* compiled scripts */
+#define SCRIPT_IDLE_US           USEC_PER_MINUTE
+
+/* One pool, of which each shard has one. */
+#define SCRIPT_PROCESSES_MAX 16u
+#define SCRIPT_SLOW_US       (100 * USEC_PER_MSEC) /* a run that has used this much CPU time is slow */
+#define SCRIPT_SLOW_NICE     10                    /* added to the nice value of its process */
+#define SCRIPT_CHECK_US      (50 * USEC_PER_MSEC)  /* between checks of the running processes */
+#define SCRIPT_RETRY_US      USEC_PER_SEC /* scripts are refused this long after a process could not start */
+
+#endif
