@@ -429,6 +429,11 @@ hlc_t node_core_clock(const struct node_core *core, usec_t wall_us)
 	return wall > core->boot_limit ? hlc_peek(&core->clock, wall_us) : wall;
 }
 
+bool node_core_holds(const struct node_core *core, uint16_t partition)
+{
+	return core->map && core_holds_whole(core, partition);
+}
+
 bool node_core_clock_is_off(const struct node_core *core) { return detector_clock_is_off(core); }
 
 uint64_t node_core_epoch(const struct node_core *core) { return core_epoch(core); }

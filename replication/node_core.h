@@ -74,6 +74,9 @@ uint32_t node_core_replicas(const struct node_core *core);
 /** Number of partitions in the node's map, 0 without one. */
 uint32_t node_core_partitions(const struct node_core *core);
 
+/** True if the map makes this node a replica of PARTITION, and not only the target of its move. */
+bool node_core_holds(const struct node_core *core, uint16_t partition);
+
 /** True if most other nodes contradict this node's wall clock. */
 bool node_core_clock_is_off(const struct node_core *core);
 

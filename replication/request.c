@@ -323,6 +323,7 @@ static const struct handler {
 	[PLACE_CATALOG_CHANGE] = {.serve = catalog_calls_asked},
 	[PLACE_CATALOG_LIST] = {.serve = catalog_calls_asked},
 	[PLACE_ARCHIVE] = {.serve = archive_reports_asked},
+	[PLACE_CENSUS] = {.serve = census_asked},
 	[PLACE_BUCKET_USAGE] = {.serve = census_asked},
 };
 

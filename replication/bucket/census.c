@@ -29,10 +29,14 @@ void census_release(struct node_core *core)
 static void sums_begin(struct usage_sums *s, const struct catalog *c, bool quotas_only)
 {
 	sums_release(s);
-	s->rows = xcalloc(c->bucket_count + 1, sizeof *s->rows);
+	s->rows = xcalloc(c->bucket_count + CENSUS_NUMBERED_END, sizeof *s->rows);
+	bool numbered = !quotas_only && c->bucket_count + CENSUS_NUMBERED_END <= BUCKETS_MAX;
+	for (; numbered && s->count < CENSUS_NUMBERED_END; s->count++)
+		s->rows[s->count].bucket = s->count;
 	for (uint32_t i = 0; i < c->bucket_count; i++) {
 		const struct catalog_bucket *bucket = catalog_bucket_in_order(c, i);
-		if (!quotas_only || bucket->policy.quota_bytes != 0)
+		if (quotas_only ? bucket->policy.quota_bytes != 0
+				: !numbered || bucket->number >= CENSUS_NUMBERED_END)
 			s->rows[s->count++].bucket = bucket->number;
 	}
 }
@@ -48,13 +52,15 @@ static void sums_add(struct usage_sums *s, uint32_t *at, const struct usage_row 
 	s->rows[*at].bytes += row->bytes;
 }
 
-static struct slice sums_encode(struct node_core *core, const struct usage_sums *s)
+static struct slice sums_encode(struct node_core *core, const struct usage_sums *s, bool named_only)
 {
 	KV_ASSERT(s->count <= BUCKETS_MAX);
 	uint8_t *bytes = actions_alloc(core->out, (size_t)s->count * USAGE_ROW_SIZE + 1);
 	size_t size = 0;
 	for (uint32_t i = 0; i < s->count; i++) {
-		if (s->rows[i].bytes == 0)
+		uint32_t bucket = s->rows[i].bucket;
+		if (s->rows[i].bytes == 0 ||
+		    (named_only && bucket < CENSUS_NUMBERED_END && !catalog_bucket_numbered(core->catalog, bucket)))
 			continue;
 		usage_row_put(bytes + size, &s->rows[i]);
 		size += USAGE_ROW_SIZE;
@@ -122,7 +128,7 @@ static void answer_sums(struct node_core *core, node_id from, const struct msg *
 	else if (core->catalog)
 		count_own(core, /* quotas_only= */ false, &all);
 	m->usage.partitions = sums->partitions;
-	m->usage.rows = sums_encode(core, sums);
+	m->usage.rows = sums_encode(core, sums, /* named_only= */ false);
 	send_to(core, from, m);
 }
 
@@ -192,7 +198,7 @@ static void end_round(struct node_core *core)
 		s->rows[i].keys = scale(s->rows[i].keys, s->partitions, core->map->desc.partitions);
 		s->rows[i].bytes = scale(s->rows[i].bytes, s->partitions, core->map->desc.partitions);
 	}
-	struct slice rows = sums_encode(core, s);
+	struct slice rows = sums_encode(core, s, /* named_only= */ true);
 	for (uint32_t i = 0; i < core->config.shard_count; i++) {
 		if (!(c->served.cores & UINT64_C(1) << i))
 			continue;
@@ -203,8 +209,11 @@ static void end_round(struct node_core *core)
 	}
 	bool estimated = c->served.client_count > 0 && s->partitions != copies_in_map(core);
 	for (uint32_t i = 0; i < c->served.client_count; i++) {
-		struct msg *m = core_msg(core, OP_BUCKET_USAGE, c->served.clients[i].id, /* reply= */ true);
+		struct msg *m =
+			core_msg(core, c->served.clients[i].opcode, c->served.clients[i].id, /* reply= */ true);
 		m->usage = (struct msg_usage){.estimated = estimated, .rows = rows};
+		if (m->opcode == OP_CENSUS)
+			m->usage.rows = sums_encode(core, s, /* named_only= */ false);
 		core_reply(core, c->served.clients[i].client, m);
 	}
 	c->id = 0;
@@ -252,14 +261,17 @@ void census_asked(struct node_core *core, uint64_t client, const struct msg *m, 
 	struct census_askers *w = &core->census->waiting;
 	KV_ASSERT(core->config.shard == 0);
 	bool ready = core->map && core->catalog;
-	bool unnamed = ready && core->catalog->bucket_count == 0; /* so also while nodes of 0.1.0 may be running */
+	/* Either holds while nodes of 0.1.0 may be running. */
+	bool unnamed = ready && (m->opcode == OP_CENSUS ? core->map->desc.feature_level < FEATURE_CATALOG
+							: core->catalog->bucket_count == 0);
 	if (ready && !unnamed && w->client_count < CENSUS_CLIENTS_MAX) {
 		w->clients[w->client_count].client = client;
+		w->clients[w->client_count].opcode = m->opcode;
 		w->clients[w->client_count++].id = m->id;
 		census_tick(core);
 		return;
 	}
-	struct msg *reply = core_msg(core, OP_BUCKET_USAGE, m->id, /* reply= */ true);
+	struct msg *reply = core_msg(core, m->opcode, m->id, /* reply= */ true);
 	if (!unnamed) {
 		reply->usage.status = ready ? KV_OVERLOADED : KV_NOT_READY;
 		reply->usage.message = slice_str(ready ? "too many clients are waiting for the size of buckets"

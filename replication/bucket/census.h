@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Adds up the keys and bytes of each named bucket over the cluster: a scatter-gather by core 0 of the node that wants
- * to know. It serves BUCKET_USAGE of clients, and the quotas of the node's own cores (quota.h).
+ * to know. It serves BUCKET_USAGE of clients, and the quotas of the node's own cores (quota.h). The Redis port also
+ * gets the buckets below CENSUS_NUMBERED_END, which are its databases and need no name.
  *
  * In a round, core 0 asks every core of every node that is up for its sums over the partitions that it holds
  * (tree_usage.h). The total is the mean over all copies of partitions that were counted, times the number of
@@ -31,6 +32,7 @@ struct census_askers {
 	uint32_t client_count;
 	struct {
 		uint64_t client, id;
+		uint16_t opcode;
 	} clients[CENSUS_CLIENTS_MAX];
 };
 
@@ -52,7 +54,10 @@ void census_release(struct node_core *core);
 /** Ends a round that is overdue, and starts the next. */
 void census_tick(struct node_core *core);
 
-/** BUCKET_USAGE; only at core 0. The reply is KV_NOT_READY without a catalog, KV_OVERLOADED if too many wait. */
+/**
+ * BUCKET_USAGE, or a CENSUS from the Redis port of this node; only at core 0.
+ * The reply is KV_NOT_READY without a catalog, KV_OVERLOADED if too many wait.
+ */
 void census_asked(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us);
 
 /** A CENSUS request, or a reply that is no total. */

@@ -130,13 +130,19 @@ void topics_leave(struct topics *t, struct shard *s, struct topic_member *m)
 	pthread_mutex_unlock(&t->mutex);
 }
 
+size_t topics_of_kind(struct topics *t, enum topic_kind kind)
+{
+	pthread_mutex_lock(&t->mutex);
+	size_t count = t->by_name[kind].count;
+	pthread_mutex_unlock(&t->mutex);
+	return count;
+}
+
 bool topics_is_empty(struct topics *t)
 {
 	size_t count = 0;
-	pthread_mutex_lock(&t->mutex);
-	for (int kind = 0; kind < TOPIC_KINDS; kind++)
-		count += t->by_name[kind].count;
-	pthread_mutex_unlock(&t->mutex);
+	for (enum topic_kind kind = 0; kind < TOPIC_KINDS; kind++)
+		count += topics_of_kind(t, kind);
 	return count == 0;
 }
 

@@ -47,6 +47,9 @@ void topics_leave(struct topics *t, struct shard *s, struct topic_member *m);
 /** The memory of a topic besides its name and pattern. */
 size_t topics_overhead(const struct topics *t);
 
+/** How many topics of KIND have members. */
+size_t topics_of_kind(struct topics *t, enum topic_kind kind);
+
 bool topics_is_empty(struct topics *t);
 
 /** The members that a message on the channel of M would reach. */

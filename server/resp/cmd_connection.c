@@ -41,6 +41,7 @@ void cmd_quit(struct resp_call *call)
 void cmd_reset(struct resp_call *call)
 {
 	resp_session_reset(call->session);
+	call->muted = false;
 	resp_reply_status(resp_out(call), "RESET");
 }
 
@@ -136,10 +137,29 @@ static void reply_client_info(struct resp_call *call)
 	resp_reply_verbatim(resp_out(call), s->resp3, buf_slice(&text));
 }
 
+static void set_replies(struct resp_call *call, struct slice mode)
+{
+	struct resp_session *s = call->session;
+	if (call->queued) {
+		resp_call_fail(call, RESP_UNSUPPORTED " kvd cannot run CLIENT REPLY in a transaction");
+	} else if (resp_is(mode, "on")) {
+		s->replies = REPLIES_ON;
+		call->muted = false;
+		reply_ok(call);
+	} else if (resp_is(mode, "off")) {
+		s->replies = REPLIES_OFF;
+	} else if (resp_is(mode, "skip")) {
+		s->replies = s->replies == REPLIES_OFF ? REPLIES_OFF : REPLIES_SKIP;
+	} else {
+		resp_call_fail(call, RESP_SYNTAX_ERROR);
+	}
+}
+
 void cmd_client(struct resp_call *call)
 {
 	static const struct resp_subcommand subcommands[] = {{"setname", 3, 3}, {"getname", 2, 2}, {"id", 2, 2},
-							     {"info", 2, 2},    {"setinfo", 4, 4}, {NULL, 0, 0}};
+							     {"info", 2, 2},    {"setinfo", 4, 4}, {"reply", 3, 3},
+							     {NULL, 0, 0}};
 	struct resp_session *s = call->session;
 	if (!resp_command_check_sub(call, subcommands))
 		return;
@@ -155,6 +175,8 @@ void cmd_client(struct resp_call *call)
 		resp_reply_integer(resp_out(call), (int64_t)s->id);
 	} else if (resp_is(sub, "info")) {
 		reply_client_info(call);
+	} else if (resp_is(sub, "reply")) {
+		set_replies(call, call->argv[2]);
 	} else {
 		reply_ok(call); /* SETINFO: nothing shows the name of a client's library */
 	}

@@ -1,48 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* INFO, CONFIG GET and COMMAND: what clients ask before they start. The node describes itself as a standalone server. */
+/* CONFIG GET and COMMAND: what clients ask before they start. */
 #include <inttypes.h>
 
-#include "base/clock.h"
 #include "server/resp/resp_commands.h"
-#include "server/sys/release.h"
-
-/** Appends the heading of section NAME and returns true if the call asks for it. */
-static bool begin_section(const struct resp_call *call, struct buf *text, const char *name)
-{
-	bool wanted = call->argc == 1;
-	for (uint32_t i = 1; i < call->argc; i++) {
-		struct slice asked = call->argv[i];
-		wanted |= resp_is(asked, name) || resp_is(asked, "default") || resp_is(asked, "all") ||
-			  resp_is(asked, "everything");
-	}
-	if (wanted)
-		buf_printf(text, "%s# %c%s\r\n", text->size > 0 ? "\r\n" : "", name[0] - 'a' + 'A', name + 1);
-	return wanted;
-}
-
-void cmd_info(struct resp_call *call)
-{
-	const struct server *server = call->session->shard->server;
-	CLEANUP(buf_release) struct buf text = BUF_INIT;
-	if (begin_section(call, &text, "server"))
-		buf_printf(&text,
-			   "redis_version:%s\r\nredis_mode:standalone\r\nserver_name:kvd\r\nkvd_version:%s\r\n"
-			   "kvd_node:%s\r\nuptime_in_seconds:%" PRIu64 "\r\n",
-			   RESP_REDIS_VERSION, release.version, server->config->node_name,
-			   (clock_mono_us() - server->started_us) / USEC_PER_SEC);
-	if (begin_section(call, &text, "clients"))
-		buf_printf(&text, "connected_clients:%" PRIu64 "\r\nmaxclients:%" PRIu64 "\r\n",
-			   stats_get(&server->stats.connections), stats_get(&server->connections_max));
-	if (begin_section(call, &text, "memory"))
-		buf_append_str(&text, "maxmemory:0\r\nmaxmemory_policy:noeviction\r\n");
-	if (begin_section(call, &text, "persistence"))
-		buf_append_str(&text, "loading:0\r\n");
-	if (begin_section(call, &text, "replication"))
-		buf_append_str(&text, "role:master\r\nconnected_slaves:0\r\n");
-	if (begin_section(call, &text, "cluster"))
-		buf_append_str(&text, "cluster_enabled:0\r\n");
-	resp_reply_verbatim(resp_out(call), call->session->resp3, buf_slice(&text));
-}
 
 static bool is_asked(const struct resp_call *call, const char *name)
 {

@@ -26,6 +26,7 @@ static bool is_for_patterns(const struct resp_call *call) { return kind_of(call)
 static void confirm(struct resp_call *call, const struct slice *name, uint32_t leaving)
 {
 	const struct resp_notify *n = &call->session->notify;
+	call->muted = false; /* it is a message */
 	struct buf *out = resp_out(call);
 	resp_notify_begin(out, call->session->resp3, 3, call->command->name);
 	if (name)

@@ -2,7 +2,8 @@
 /*
  * KEYS, DBSIZE, FLUSHDB and FLUSHALL, which visit every key. Several walkers each take the next partition and read it
  * page by page. A walker that flushes deletes the keys of a page before it reads the next one. KEYS with a literal
- * prefix has one walker read the key index instead, if there is one.
+ * prefix has one walker read the key index instead, if there is one. So has DBSIZE, but only in a small database;
+ * otherwise it returns the estimate of a survey (resp_survey.h).
  */
 #include "base/bytes.h"
 #include "server/access/audit_event.h"
@@ -26,6 +27,8 @@ struct walk {
 	uint32_t partitions, next_partition;
 	uint32_t database_0;
 	uint64_t count;
+	bool index_only; /* DBSIZE in a large store: without the index it returns `estimate` */
+	uint64_t estimate;
 	struct buf keys;
 	struct walker walkers[RESP_WALKERS];
 };
@@ -151,7 +154,9 @@ static void leave_index(struct resp_task *task)
 {
 	struct walk *walk = task->call->work;
 	KV_ASSERT(task == &walk->walkers[0].task);
-	walk->count = 0;
+	walk->count = walk->estimate;
+	if (walk->index_only)
+		return;
 	buf_clear(&walk->keys);
 	resp_task_again(task);
 	start_walkers(task->call, walk, 1, RESP_WALKERS);
@@ -176,7 +181,7 @@ static void start_walk(struct resp_call *call, enum walk_kind kind, struct slice
 	call->work = walk;
 	call->plan = &plan;
 	call->opcode = OP_SCAN;
-	walk->walkers[0].pager.indexed = resp_glob_prefix(pattern).size > 0;
+	walk->walkers[0].pager.indexed = kind == WALK_COUNT || resp_glob_prefix(pattern).size > 0;
 	start_walkers(call, walk, 0, walk->walkers[0].pager.indexed ? 1 : RESP_WALKERS);
 }
 
@@ -186,7 +191,27 @@ void cmd_keys(struct resp_call *call)
 		start_walk(call, WALK_KEYS, call->argv[1]);
 }
 
-void cmd_dbsize(struct resp_call *call) { start_walk(call, WALK_COUNT, slice_of(NULL, 0)); }
+static void count_if_small(struct resp_call *call, const struct resp_figures *figures)
+{
+	const struct resp_tally *tally = &figures->tallies[0];
+	if (tally->stored > RESP_DBSIZE_EXACT_MAX) {
+		resp_reply_integer(resp_out(call), (int64_t)tally->keys);
+		return;
+	}
+	start_walk(call, WALK_COUNT, slice_of(NULL, 0));
+	struct walk *walk = call->work;
+	if (walk && tally->stored > 0 && figures->stored > RESP_DBSIZE_EXACT_MAX) {
+		walk->index_only = true;
+		walk->estimate = tally->keys;
+	}
+}
+
+void cmd_dbsize(struct resp_call *call)
+{
+	const struct resp_figures wanted = {.count = 1, .tallies[0].bucket = call->request.bucket};
+	if (resp_access_admit(call, &(struct msg){.opcode = OP_SCAN, .request = call->request}))
+		resp_survey_start(call, &wanted, RESP_DBSIZE_EXACT_MAX, count_if_small);
+}
 
 /* ASYNC changes nothing that a client of Redis can see: the keys are gone when the reply arrives. */
 static void flush(struct resp_call *call, enum walk_kind kind)

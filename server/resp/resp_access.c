@@ -3,6 +3,7 @@
 
 #include "server/access/check.h"
 #include "server/resp/resp_commands.h"
+#include "server/shard/gate.h"
 
 bool resp_access_is_guest(struct resp_session *s)
 {
@@ -47,5 +48,18 @@ bool resp_access_check_ahead(struct resp_call *call, uint16_t opcode, struct sli
 	if (status != KV_DENIED || resp_access_is_guest(s) || key.size == 0)
 		return settle(call, status, &err);
 	resp_call_fail(call, "NOPERM key \"%.*s\": %s", RESP_QUOTE(key), err.message);
+	return false;
+}
+
+bool resp_access_admit(struct resp_call *call, const struct msg *m)
+{
+	struct resp_session *s = call->session;
+	struct error err;
+	uint32_t wait_ms;
+	enum kv_status status = gate_check(s->shard, &s->caller, m, /* paid= */ false, &err, &wait_ms);
+	call->begun |= status == KV_OK;
+	if (status != KV_THROTTLED)
+		return settle(call, status, &err);
+	resp_call_fail(call, "TRYAGAIN %s", err.message);
 	return false;
 }

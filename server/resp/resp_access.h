@@ -22,4 +22,7 @@ MUST_USE bool resp_access_require(struct resp_call *call, enum opcode_permission
  */
 MUST_USE bool resp_access_check_ahead(struct resp_call *call, uint16_t opcode, struct slice key);
 
+/** Passes M through the gate for a command that does not send it, or fails the call and returns false. */
+MUST_USE bool resp_access_admit(struct resp_call *call, const struct msg *m);
+
 #endif

@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 
+#include "base/clock.h"
 #include "server/access/audit.h"
 #include "server/resp/resp_access.h"
 #include "server/resp/resp_channel.h"
@@ -54,6 +55,9 @@ struct resp_call *resp_call_new(struct resp_session *s, struct slice command, ui
 		resp_split(bytes, command.size, argc, call->argv);
 		call->command = name.data ? row : resp_command_find(call->argv[0]);
 	}
+	call->arrived_us = clock_mono_us();
+	call->muted = argc > 0 && s->replies != REPLIES_ON;
+	s->replies = s->replies == REPLIES_SKIP ? REPLIES_ON : s->replies;
 	ilist_push_back(&s->calls, &call->link);
 	conn_request_began(s->conn);
 	resp_call_charge(call, size);
@@ -114,7 +118,7 @@ struct buf *resp_out(struct resp_call *call)
 	struct resp_session *s = call->session;
 	KV_ASSERT(call->pending <= 1);
 	KV_ASSERT(!call->failed);
-	if (!is_first(call) || !resp_session_is_open(s))
+	if (!is_first(call) || call->muted || !resp_session_is_open(s))
 		return &call->reply;
 	if (!s->output)
 		s->output = conn_output_open(s->conn);
@@ -294,8 +298,25 @@ static bool is_unexpected_abort(const struct resp_call *call)
 	       !slice_equal(buf_slice(&call->reply), slice_str("-" RESP_SPOILED "\r\n"));
 }
 
+static void count(const struct resp_call *call)
+{
+	struct resp_stats *stats = &call->session->shared->stats;
+	resp_stats_add(&stats->errors, call->failed);
+	if (!call->command)
+		return;
+	struct resp_command_stats *own = &stats->commands[call->command - resp_commands];
+	if (call->state == CALL_WAITING) {
+		resp_stats_add(&own->rejected, 1);
+		return;
+	}
+	resp_stats_add(&own->calls, 1);
+	resp_stats_add(&own->failed, call->failed);
+	resp_stats_add(&own->took_us, clock_mono_us() - call->arrived_us);
+}
+
 static void complete(struct resp_call *call)
 {
+	count(call);
 	call->state = CALL_DONE;
 	if (call->failed)
 		guard_later_commands(call);

@@ -57,7 +57,9 @@ struct resp_call {
 	struct ilink link;
 	enum call_state state;
 	bool failed;
-	bool queued;      /* a copy that EXEC runs; it is not among the session's calls */
+	bool queued; /* a copy that EXEC runs; it is not among the session's calls */
+	bool muted;  /* by CLIENT REPLY: the reply is dropped */
+	usec_t arrived_us;
 	bool begun;       /* one of its requests has passed the rate limits */
 	uint32_t pending; /* tasks that have not ended */
 	size_t size;      /* bytes charged to the session */

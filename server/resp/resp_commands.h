@@ -99,7 +99,7 @@ enum resp_command_flag {
 	X("time",           cmd_time,        1, -1, RESP_QUEUES) \
 	X("wait",           cmd_wait,        3, -1, RESP_ALONE | RESP_QUEUES) \
 	X("client",         cmd_client,     -2, -1, RESP_ALONE | RESP_QUEUES) \
-	X("info",           cmd_info,       -1, -1, RESP_QUEUES) \
+	X("info",           cmd_info,       -1, -1, RESP_ALONE | RESP_QUEUES) \
 	X("config",         cmd_config,     -2, -1, RESP_QUEUES) \
 	X("command",        cmd_command,    -1, -1, RESP_QUEUES)
 

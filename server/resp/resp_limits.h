@@ -50,6 +50,11 @@
 #define RESP_NOTIFY_PARK_MS     10000u
 #define RESP_NOTIFY_PAUSE_US    (100 * USEC_PER_MSEC) /* after a poll failed or had to wait */
 
+/* Counting keys. */
+#define RESP_DBSIZE_EXACT_MAX 100000u /* stored keys up to which DBSIZE visits each */
+#define RESP_SURVEY_PAGE_MS   1000u
+#define RESP_SURVEY_FRESH_US  USEC_PER_SEC /* INFO reuses its figures for so long */
+
 /* Walks over a bucket. */
 #define RESP_WALKERS           32u                   /* partitions that KEYS, DBSIZE or FLUSHDB reads at a time */
 #define RESP_SCAN_US           (100 * USEC_PER_MSEC) /* SCAN returns what it has found by then */

@@ -3,7 +3,7 @@
 
 #include "replication/model/catalog_image.h"
 #include "server/resp/channel_hub.h"
-#include "server/resp/resp_session.h"
+#include "server/resp/resp_commands.h"
 
 static void *on_open(const struct conn_stream *stream, void *owner, struct conn *c)
 {
@@ -37,6 +37,7 @@ struct resp_port *resp_port_new(struct server *server)
 	port->shards = xcalloc(shard_count, sizeof *port->shards);
 	for (uint32_t i = 0; i < shard_count; i++) {
 		lanes_init(&port->shards[i].lanes, rng_entropy() | 1);
+		port->shards[i].stats.commands = xcalloc(resp_command_count, sizeof(struct resp_command_stats));
 		rng_init(&port->shards[i].rng, rng_entropy());
 	}
 	return port;
@@ -53,6 +54,7 @@ void resp_port_free(struct resp_port *port)
 	if (!port)
 		return;
 	for (uint32_t i = 0; i < port->shard_count; i++) {
+		free(port->shards[i].stats.commands);
 		lanes_release(&port->shards[i].lanes);
 		buf_release(&port->shards[i].creation.cursor);
 	}

@@ -12,6 +12,7 @@
  *   resp_cursors                        positions of SCANs that use the key index
  *   resp_notify                         a connection's subscriptions, and keyspace notifications
  *   resp_channel, channel_*             channels: their guards, a node's subscriptions, and the way between nodes
+ *   resp_stats, resp_survey             the numbers of commands and of keys, for INFO and DBSIZE
  *   resp_commands                       the command table; the cmd_* files implement its rows
  */
 #ifndef KV_SERVER_RESP_PORT_H
@@ -23,6 +24,8 @@
 #include "server/link/conn.h"
 #include "server/resp/resp_bucket.h"
 #include "server/resp/resp_cursors.h"
+#include "server/resp/resp_stats.h"
+#include "server/resp/resp_survey.h"
 
 struct channel_hub;
 struct server;
@@ -32,6 +35,9 @@ struct resp_shard {
 	struct lanes lanes;
 	struct rng rng;
 	struct resp_creation creation;
+	struct resp_stats stats;
+	struct resp_figures figures; /* for INFO */
+	usec_t surveyed_us;          /* when its last survey began */
 };
 
 struct resp_port {

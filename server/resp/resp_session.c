@@ -59,6 +59,7 @@ void resp_session_reset(struct resp_session *s)
 	caller_init(&s->caller, s->shard->server->access, &s->conn->transport);
 	s->caller.port = "redis";
 	s->resp3 = false;
+	s->replies = REPLIES_ON;
 	s->setting_denied = false;
 	resp_multi_end(s);
 	s->bucket = (struct resp_bucket){0};
@@ -87,7 +88,7 @@ static void send_replies(struct resp_session *s)
 		conn_output_close(s->conn);
 	for (struct resp_call *call;
 	     resp_session_is_open(s) && (call = first_call(s)) && call->state == CALL_DONE;) {
-		if (call->reply.size > 0)
+		if (call->reply.size > 0 && !call->muted)
 			conn_send_bytes(s->conn, buf_slice(&call->reply));
 		if (call == s->barrier)
 			s->barrier = NULL;

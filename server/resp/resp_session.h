@@ -23,6 +23,8 @@
 #include "server/resp/resp_txn.h"
 #include "server/shard/shard.h"
 
+enum resp_replies { REPLIES_ON, REPLIES_OFF, REPLIES_SKIP };
+
 struct resp_session {
 	struct shard *shard;
 	struct resp_shard *shared;
@@ -32,10 +34,11 @@ struct resp_session {
 	/* Settings. RESET clears them. */
 	struct caller caller; /* zero until the first bytes have arrived, which ends the TLS handshake */
 	bool resp3;
-	bool in_multi;            /* between MULTI and EXEC or DISCARD */
-	bool watch_failed;        /* the next EXEC lacks a condition */
-	bool setting_denied;      /* a RESP_SETS command was refused for lack of a login, and none has followed */
-	struct resp_multi *multi; /* watched keys and queued commands; NULL: none */
+	bool in_multi;             /* between MULTI and EXEC or DISCARD */
+	bool watch_failed;         /* the next EXEC lacks a condition */
+	bool setting_denied;       /* a RESP_SETS command was refused for lack of a login, and none has followed */
+	struct resp_multi *multi;  /* watched keys and queued commands; NULL: none */
+	enum resp_replies replies; /* CLIENT REPLY */
 	struct buf name;
 	struct resp_bucket bucket;
 	struct resp_level level;

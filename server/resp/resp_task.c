@@ -173,9 +173,12 @@ static void take_result(struct resp_task *task, const struct msg_result *result)
 {
 	struct resp_call *call = task->call;
 	struct resp_attempts *a = &task->attempts;
+	struct resp_stats *stats = &call->session->shared->stats;
 	bool done = status_class(result->status) == STATUS_DONE;
 	a->in_doubt = !retry_is_decided(result) && a->rid.client != 0 && (a->in_doubt || result->in_doubt);
 	resp_level_learn(call->session, task, result);
+	if (done && call->opcode == OP_GET && !has_txn(call))
+		resp_stats_add(result->status == KV_OK ? &stats->hits : &stats->misses, 1);
 	if (has_txn(call) && !call->failed)
 		take_txn_result(task, result);
 	else if (has_txn(call))

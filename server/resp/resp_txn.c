@@ -57,6 +57,7 @@ static struct txn_step step_of(const struct resp_call *call, const struct resp_t
 
 static void take_for_each_key(struct resp_call *call, const struct step_result *results)
 {
+	struct resp_stats *stats = &call->session->shared->stats;
 	for (uint32_t i = 0; i < call->task_count && !call->failed; i++) {
 		const struct step_result *r = &results[i];
 		const struct msg_result alone = {.status = r->status,
@@ -65,6 +66,8 @@ static void take_for_each_key(struct resp_call *call, const struct step_result *
 						 .type = r->type,
 						 .expires_ms = r->expires_ms,
 						 .update = {.refusal = r->refusal, .existed = r->existed}};
+		if (call->opcode == OP_GET)
+			resp_stats_add(r->status == KV_OK ? &stats->hits : &stats->misses, 1);
 		if (status_class(r->status) == STATUS_DONE)
 			call->plan->answered(&call->tasks[i], &alone);
 		else

@@ -60,6 +60,7 @@ cli_tests = {
   'databases': [files('databases.py'), kvctl, kvd],
   'redis_clients': [files('redis_clients.py'), kvctl, kvd],
   'redis_diff': [files('redis_diff.py'), kvctl, kvd],
+  'redis_info': [files('redis_info.py'), kvctl, kvd],
   'redis_port': [files('redis_port.py'), kvctl, kvd],
   'kvctl_trace': [files('trace.py'), kvctl, kvd],
   'idle': [files('idle.py'), kvctl, kvd],
@@ -71,7 +72,7 @@ cli_tests = {
 cli_sanitized = ['redis_port', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['databases', 'recipes', 'kvctl_restore', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
-  'kvctl_members', 'kvctl_trace']
+  'kvctl_members', 'kvctl_trace', 'redis_info']
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])
   test(name, find_program('/usr/bin/python3'), args: args, suite: suite, protocol: 'tap', timeout: 400,

@@ -126,6 +126,21 @@ def a_client_that_waits_after_a_failed_exec_is_disconnected(c):
         equal([waits.read(), goes_on('PING'), warned('PING')], [None, '+PONG', '+PONG'])
 
 
+def replies_can_be_switched_off(c):
+    with connect(c) as r:
+        r.socket.sendall(b'CLIENT REPLY SKIP\r\nINCR muted\r\nINCR muted\r\nCLIENT REPLY OFF\r\nINCR muted\r\nINCR\r\n')
+        equal([r('CLIENT', 'REPLY', 'ON'), r.read(), r('GETDEL', 'muted')], [':2', '+OK', b'3'])
+
+
+def info_and_dbsize_count_the_keys_of_a_small_database_exactly(c):
+    with connect(c) as r, connect(c, 1) as other:
+        equal(r.pipeline([['SELECT', 13], ['SET', 'a', 1], ['SET', 'b', 1, 'EX', 5000], ['SET', 'c', 1, 'PX', 1]]),
+              ['+OK'] * 4)
+        wait_for('the line', lambda: b'db13:keys=2,expires=1,avg_ttl=49' in other('INFO'))
+        equal(r.pipeline([['DBSIZE'], ['FLUSHDB'], ['DBSIZE']]), [':2', '+OK', ':0'])
+        wait_for('its end', lambda: b'db13' not in other('INFO', 'keyspace'))
+
+
 def config_get_limits_the_size_of_all_its_patterns(c):
     with connect(c) as r:
         for patterns in ['*' * 1025], ['*' * 512, '*' * 513], [''] * 1025:
@@ -267,6 +282,7 @@ TESTS = [the_first_commands_create_the_bucket_of_database_0,
          flushall_empties_only_database_0_and_the_selected_one, database_0_does_not_take_a_number_that_holds_keys,
          a_node_that_missed_writes_lists_and_flushes_them,
          a_subscriber_sees_the_writes_of_a_transaction, a_client_that_waits_after_a_failed_exec_is_disconnected,
+         replies_can_be_switched_off, info_and_dbsize_count_the_keys_of_a_small_database_exactly,
          increments_count_once_while_a_node_dies, the_port_uses_the_certificates_of_the_node,
          dev_up_turns_the_port_on_without_a_key_that_older_releases_refuse]
 
