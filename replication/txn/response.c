@@ -10,7 +10,9 @@ void response_add_result(struct buf *results, const struct step_result *result)
 {
 	buf_append_le16(results, (uint16_t)result->status);
 	buf_append_u8(results, (uint8_t)result->refusal);
-	buf_append_u8(results, (uint8_t)((result->existed ? RESULT_EXISTED : 0u) | (result->skipped ? RESULT_SKIPPED : 0u) | result->type << RESULT_TYPE_SHIFT));
+	buf_append_u8(results,
+		      (uint8_t)((result->existed ? RESULT_EXISTED : 0u) | (result->skipped ? RESULT_SKIPPED : 0u) |
+				result->type << RESULT_TYPE_SHIFT));
 	version_append(results, result->version);
 	buf_append_le64(results, result->expires_ms);
 	sized_append(results, result->value);
@@ -29,6 +31,14 @@ static struct step_result take_result(struct reader *in)
 	result.expires_ms = reader_le64(in);
 	result.value = sized_take(in);
 	return result;
+}
+
+void response_results(const struct response *response, struct step_result *ret)
+{
+	struct reader in = reader_of(response->results);
+	for (uint32_t i = 0; i < response->count; i++)
+		ret[i] = take_result(&in);
+	KV_ASSERT(!in.failed);
 }
 
 void response_append(struct buf *out, const struct response *response)

@@ -23,6 +23,9 @@ void response_append(struct buf *out, const struct response *response);
 /** The result points into BYTES. Its status is KV_CORRUPT if they are malformed. */
 struct response response_decode(struct slice bytes);
 
+/** Fills RET with the `count` results of RESPONSE, which steps_run has made. They point into it. */
+void response_results(const struct response *response, struct step_result *ret);
+
 /** Fills the reply to TXN, with copies in the actions' memory. */
 void response_fill(struct node_core *core, const struct response *response, struct msg_result *ret);
 

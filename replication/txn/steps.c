@@ -126,7 +126,7 @@ static struct write_effect refusal_of(enum update_refusal refusal, const char *t
 }
 
 /** BEFORE is what the step before found. The effect borrows from the key. */
-static struct write_effect judge(const struct node_core *core, const struct step *step,
+static struct write_effect judge(const struct node_core *core, const struct step *step, uint64_t now_ms,
 				 const struct key_value *before)
 {
 	const struct key_value *v = &step->key->now;
@@ -136,9 +136,8 @@ static struct write_effect judge(const struct node_core *core, const struct step
 				   .value = blob_slice(v->value),
 				   .type = v->type,
 				   .expires_ms = v->expires_ms};
-	const struct write_context context = {.fence = v->fence,
-					      .now_ms = hlc_ms(core_clock(core)),
-					      .value_size_max = core->config.value_size_max};
+	const struct write_context context = {
+		.fence = v->fence, .now_ms = now_ms, .value_size_max = core->config.value_size_max};
 	struct write_effect c;
 	struct write w = write_of(step);
 	if (s->still_absent && !is_still_absent(v, s->expected))
@@ -198,6 +197,7 @@ static void write_key(struct key_value *v, const struct write_effect *c, struct 
 
 struct run {
 	struct buf *results;
+	uint64_t now_ms;
 	struct key_value before; /* what the step before found; holds a reference */
 	bool typed;              /* as in struct steps */
 	bool refused;            /* that step was refused or skipped */
@@ -221,7 +221,7 @@ static struct response run_step(const struct node_core *core, struct step *step,
 		response_add_result(run->results,
 				    &(struct step_result){.status = KV_CONDITION_FAILED, .skipped = true});
 	} else {
-		struct write_effect c = judge(core, step, &run->before);
+		struct write_effect c = judge(core, step, run->now_ms, &run->before);
 		struct step_result result = result_of(step, &c);
 		bool unreadable = !run->typed && result.type != VALUE_STRING &&
 				  (result.value.size > 0 || c.status == KV_WRONG_TYPE);
@@ -269,7 +269,13 @@ static const char *excess(const struct node_core *core, const struct run *run)
 
 struct response steps_run(const struct node_core *core, struct steps *steps, struct buf *results)
 {
-	struct run run = {.results = results, .typed = steps->typed};
+	return steps_run_at(core, steps, hlc_ms(core_clock(core)), results);
+}
+
+struct response steps_run_at(const struct node_core *core, struct steps *steps, uint64_t now_ms,
+			     struct buf *results)
+{
+	struct run run = {.results = results, .now_ms = now_ms, .typed = steps->typed};
 	struct response response = {.status = KV_OK};
 	const char *too_large = NULL;
 	uint32_t done = 0;

@@ -67,6 +67,10 @@ void steps_forget(struct node_core *core, struct steps *steps);
 /** Runs the steps on the keys' values. The response points into RESULTS. Unless it says KV_OK, no key counts as written. */
 struct response steps_run(const struct node_core *core, struct steps *steps, struct buf *results);
 
+/** The same as if the cluster's clock read NOW_MS. Of CORE it uses only the limits and the buckets' policies. */
+struct response steps_run_at(const struct node_core *core, struct steps *steps, uint64_t now_ms,
+			     struct buf *results);
+
 /** Tells requests apart. A client that does not know SALT cannot aim for a collision. */
 uint64_t steps_digest(const struct steps *steps, uint64_t salt);
 

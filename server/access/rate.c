@@ -117,6 +117,19 @@ usec_t rates_admit(struct rates *r, const struct rate_limit *limits, size_t coun
 	return longest_us;
 }
 
+void rates_charge(struct rates *r, const struct rate_limit *limits, size_t count, usec_t now_us)
+{
+	for (const struct rate_limit *limit = limits; limit != limits + count; limit++) {
+		if (limit->rate == 0)
+			continue;
+		struct bucket *b = bucket_of(r, limit->id, limit->rate, now_us);
+		note_credit(b, b->credit + 1 + limit->more);
+		b->asked = true;
+		b->balance -= (1 + limit->more) * TOKEN;
+		b->used += 1 + limit->more;
+	}
+}
+
 struct rate_use *rates_report(struct rates *r, usec_t now_us, size_t *ret_count)
 {
 	struct rate_use *uses = NULL;

@@ -50,6 +50,9 @@ void rates_release(struct rates *r);
 MUST_USE usec_t rates_admit(struct rates *r, const struct rate_limit *limits, size_t count, usec_t now_us,
 			    size_t *ret_which);
 
+/** Charges a request that is part of one that was admitted. What the limits lack becomes a debt. */
+void rates_charge(struct rates *r, const struct rate_limit *limits, size_t count, usec_t now_us);
+
 /**
  * Call every RATE_REPORT_US. Returns what the other nodes need to know, for the caller to free, or NULL if
  * *ret_count is 0.

@@ -11,6 +11,7 @@
 #include "server/api/auth.h"
 #include "server/api/greeting.h"
 #include "server/resp/channel_hub.h"
+#include "server/resp/resp_share.h"
 #include "server/shard/progress.h"
 #include "server/shard/shard.h"
 #include "server/shard/throttle.h"
@@ -139,6 +140,8 @@ static void take_peer_message(struct shard *s, struct conn *c, const struct fram
 		progress_hear(s, from, &msg->progress);
 	else if (opcode_body(msg->opcode, msg->reply) == BODY_CHANNEL)
 		channel_hub_hear(s, from, msg);
+	else if (resp_share_takes(msg->opcode))
+		resp_share_hear(s, from, msg);
 	else if (msg->opcode != OP_RATE_REPORT)
 		shard_route_message(s, from, header, meta, value, msg, now_us);
 	else if (from != NODE_NONE)

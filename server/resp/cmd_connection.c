@@ -2,7 +2,6 @@
 /* Commands about the connection itself. */
 #include <inttypes.h>
 
-#include "base/clock.h"
 #include "server/resp/resp_commands.h"
 
 static void reply_ok(struct resp_call *call)
@@ -47,7 +46,7 @@ void cmd_reset(struct resp_call *call)
 
 void cmd_time(struct resp_call *call)
 {
-	hlc_t now = node_core_clock(call->session->shard->node.core, clock_wall_us());
+	hlc_t now = resp_session_clock(call->session);
 	uint64_t us = hlc_ms(now) * USEC_PER_MSEC + now % HLC_UNITS_PER_MS * USEC_PER_MSEC / HLC_UNITS_PER_MS;
 	const uint64_t parts[] = {us / USEC_PER_SEC, us % USEC_PER_SEC};
 	struct buf *out = resp_out(call);

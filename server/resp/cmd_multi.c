@@ -2,6 +2,7 @@
 /* MULTI, EXEC, DISCARD, WATCH and UNWATCH; see resp_txn.h. */
 #include "base/hash.h"
 #include "server/resp/resp_commands.h"
+#include "server/resp/resp_run.h"
 
 _Static_assert(TXN_SIZE_MAX + TXN_STEPS_MAX * (sizeof(struct resp_call) + sizeof(struct resp_task) + 256) <=
 		       RESP_MULTI_SIZE_MAX,
@@ -216,29 +217,38 @@ static void reply_changed(struct resp_call *call)
 	buf_append_str(resp_out(call), call->session->resp3 ? "_\r\n" : "*-1\r\n");
 }
 
-/** Commands without keys run now, so that they have no effect if the transaction aborts. */
-static void reply_all(struct resp_call *call, const struct step_result *results)
+/** The commands with keys have their replies. The others run now, so that they have no effect if the transaction aborts. */
+static void reply_all(struct resp_call *call, bool changed)
 {
 	struct resp_multi *m = call->work;
-	if (!results) {
+	if (changed) {
 		reply_changed(call);
 		return;
 	}
-	results += m->watched.count;
 	for (struct resp_call *queued = first_queued(m); queued; queued = next_queued(m, queued)) {
 		if (!has_keys(queued))
 			queued->command->run(queued);
-		if (!queued->txn.take)
-			continue;
-		queued->txn.take(queued, results);
-		results += resp_txn_steps(&queued->txn).count;
-		if (!queued->failed && queued->plan->finish)
-			queued->plan->finish(queued);
+		resp_run_effects(queued);
 	}
 	struct buf *out = resp_out(call);
 	resp_reply_array(out, m->queue_count);
 	for (struct resp_call *queued = first_queued(m); queued; queued = next_queued(m, queued))
 		buf_append_slice(out, buf_slice(&queued->reply));
+}
+
+static void take_results(struct resp_call *call, const struct step_result *results)
+{
+	struct resp_multi *m = call->work;
+	size_t at = m->watched.count;
+	for (struct resp_call *queued = first_queued(m); queued && results; queued = next_queued(m, queued)) {
+		if (!queued->txn.take)
+			continue;
+		queued->txn.take(queued, results + at);
+		at += resp_txn_steps(&queued->txn).count;
+		if (!queued->failed && queued->plan->finish)
+			queued->plan->finish(queued);
+	}
+	reply_all(call, /* changed= */ !results);
 }
 
 /** False if a key could not be read when it was watched. */
@@ -268,7 +278,13 @@ static void add_steps_of(struct resp_call *call, struct resp_call *queued)
 		buf_clear(&queued->reply);
 	} else if (has_keys(queued) && !resp_bucket_resolve(s)) {
 		resp_call_fail(call, RESP_DISCARDED " database 0 does not exist yet; use it once outside MULTI");
-	} else if (has_keys(queued) && resp_txn_check_bucket(call, RESP_DISCARDED)) {
+	} else if (queued->command->run == cmd_script) {
+		cmd_script_foresee(queued);
+	} else if (!has_keys(queued) || !resp_txn_check_bucket(call, RESP_DISCARDED)) {
+		return;
+	} else if (call->run) {
+		resp_run_add(call, queued);
+	} else {
 		queued->request = (struct msg_request){.bucket = s->bucket.number};
 		queued->command->run(queued);
 		buf_append_slice(&call->txn.steps, buf_slice(&queued->txn.steps));
@@ -278,7 +294,6 @@ static void add_steps_of(struct resp_call *call, struct resp_call *queued)
 void cmd_exec(struct resp_call *call)
 {
 	static const struct resp_plan plan = {.release = multi_free};
-	static const struct step_result no_results;
 	struct resp_session *s = call->session;
 	if (!s->in_multi) {
 		resp_call_fail(call, "ERR EXEC without MULTI");
@@ -299,14 +314,22 @@ void cmd_exec(struct resp_call *call)
 		reply_changed(call);
 		return;
 	}
+	for (struct resp_call *queued = first_queued(m); queued && !call->run; queued = next_queued(m, queued)) {
+		if (queued->command->flags & RESP_RUNS)
+			resp_run_open(call, reply_all);
+	}
 	const struct resp_bucket selected = s->bucket;
 	for (struct resp_call *queued = first_queued(m); queued && !call->failed; queued = next_queued(m, queued))
 		add_steps_of(call, queued);
 	s->bucket = selected;
 	if (watch_failed)
 		resp_call_fail(call, RESP_DISCARDED " an earlier WATCH failed");
-	if (!call->failed && call->txn.steps.size == 0)
-		reply_all(call, &no_results);
-	else if (!call->failed)
-		resp_txn_start(call, reply_all);
+	if (call->failed)
+		return;
+	if (call->run)
+		resp_run_submit(call);
+	else if (call->txn.steps.size == 0)
+		reply_all(call, /* changed= */ false);
+	else
+		resp_txn_start(call, take_results);
 }

@@ -70,7 +70,7 @@ static void describe(struct buf *out, bool resp3, const struct resp_command *com
 		return;
 	}
 	const char *flag = command->flags & RESP_WRITE ? "write" : command->flags & RESP_READ ? "readonly" : NULL;
-	int step = command->key_step;
+	int step = command->flags & RESP_SCRIPT ? -1 : command->key_step;
 	resp_reply_array(out, 10);
 	resp_reply_text(out, command->name);
 	resp_reply_integer(out, command->arity);

@@ -49,7 +49,8 @@ bool resp_bucket_needs_name(const struct resp_call *call)
 {
 	struct resp_session *s = call->session;
 	const struct catalog *catalog = catalog_of(s);
-	if (s->bucket.policy.strong_writes || !(s->in_multi || (call->command->flags & RESP_TRANSACTS)))
+	if (s->bucket.policy.strong_writes ||
+	    !(s->in_multi || (call->command->flags & (RESP_TRANSACTS | RESP_RUNS))))
 		return false;
 	char text[DATABASE_NAME_SIZE];
 	struct slice name = catalog_database_name(s->bucket.number, text);

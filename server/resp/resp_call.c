@@ -8,8 +8,7 @@
 #include "server/resp/resp_access.h"
 #include "server/resp/resp_channel.h"
 #include "server/resp/resp_commands.h"
-
-enum { SMALL_CALL_SIZE = 4096 }; /* never refused for memory: limits.inflight bounds their number */
+#include "server/resp/resp_run.h"
 
 /** The first argument of an array, without splitting the rest. Empty for an inline command. */
 static struct slice peek_name(struct slice command)
@@ -39,6 +38,7 @@ static struct resp_call *allocate(struct resp_session *s, uint32_t task_room, ui
 	memset(call, 0, head_size);
 	call->session = s;
 	call->argc = argc;
+	ilist_init(&call->effects);
 	call->argv = (struct slice *)(void *)((uint8_t *)call + head_size);
 	return call;
 }
@@ -64,36 +64,52 @@ struct resp_call *resp_call_new(struct resp_session *s, struct slice command, ui
 	return call;
 }
 
-bool resp_call_copy(const struct resp_call *call, struct ilist *queue)
+struct resp_call *resp_call_of(struct resp_session *s, const struct slice *argv, uint32_t argc, struct ilist *queue)
 {
+	const struct resp_command *row = resp_command_find(argv[0]);
 	size_t bytes = 0, size;
-	for (uint32_t i = 0; i < call->argc; i++)
-		bytes += call->argv[i].size;
-	uint32_t task_room = MAX(resp_command_key_count(call->command, call->argc), 1u);
-	struct resp_call *copy = allocate(call->session, task_room, call->argc, bytes, &size);
-	uint8_t *at = (uint8_t *)(copy->argv + call->argc);
-	for (uint32_t i = 0; i < call->argc; i++) {
-		copy->argv[i] = slice_of(memcpy(at, call->argv[i].data, call->argv[i].size), call->argv[i].size);
-		at += call->argv[i].size;
+	for (uint32_t i = 0; i < argc; i++)
+		bytes += argv[i].size;
+	struct resp_call *copy = allocate(s, MAX(resp_command_key_count(row, argc), 1u), argc, bytes, &size);
+	uint8_t *at = (uint8_t *)(copy->argv + argc);
+	for (uint32_t i = 0; i < argc; i++) {
+		copy->argv[i] = slice_of(at, argv[i].size);
+		if (argv[i].size > 0)
+			memcpy(at, argv[i].data, argv[i].size);
+		at += argv[i].size;
 	}
-	copy->command = call->command;
+	copy->command = row;
 	copy->queued = true;
 	ilist_push_back(queue, &copy->link);
-	return resp_call_charge(copy, size);
+	resp_call_charge(copy, size);
+	return copy;
+}
+
+bool resp_call_copy(const struct resp_call *call, struct ilist *queue)
+{
+	return !resp_call_of(call->session, call->argv, call->argc, queue)->failed;
 }
 
 bool resp_call_charge(struct resp_call *call, size_t size)
 {
 	charge(call, size);
-	if (budget_take_always(&call->session->shard->server->budget, size) || call->size <= SMALL_CALL_SIZE)
+	if (budget_take_always(&call->session->shard->server->budget, size) || call->size <= RESP_SMALL_SIZE)
 		return true;
 	resp_call_fail(call, RESP_MEMORY_ERROR);
 	return false;
 }
 
+void resp_call_drop_effects(struct resp_call *call)
+{
+	for (struct ilink *link; (link = ilist_first(&call->effects));)
+		resp_call_free(container_of(link, struct resp_call, link));
+}
+
 void resp_call_free(struct resp_call *call)
 {
 	struct resp_session *s = call->session;
+	resp_run_free(call->run);
+	resp_call_drop_effects(call);
 	KV_ASSERT(s->size >= call->size);
 	s->size -= call->size;
 	budget_give(&s->shard->server->budget, call->size);
@@ -105,20 +121,18 @@ void resp_call_free(struct resp_call *call)
 	for (uint32_t i = 0; i < call->task_count; i++)
 		buf_release(&call->tasks[i].part);
 	buf_release(&call->operand);
-	buf_release(&call->txn.steps);
+	resp_txn_release(&call->txn);
 	buf_release(&call->reply);
 	free(call->glob);
 	free(call);
 }
-
-static bool is_first(const struct resp_call *call) { return ilist_first(&call->session->calls) == &call->link; }
 
 struct buf *resp_out(struct resp_call *call)
 {
 	struct resp_session *s = call->session;
 	KV_ASSERT(call->pending <= 1);
 	KV_ASSERT(!call->failed);
-	if (!is_first(call) || call->muted || !resp_session_is_open(s))
+	if (!resp_call_is_first(call) || call->muted || !resp_session_is_open(s))
 		return &call->reply;
 	if (!s->output)
 		s->output = conn_output_open(s->conn);
@@ -139,6 +153,23 @@ void resp_call_fail(struct resp_call *call, const char *format, ...)
 	resp_reply_error(&call->reply, "%s", text);
 }
 
+void resp_call_fail_as(struct resp_call *call, struct slice reply)
+{
+	KV_ASSERT(reply.size > 0 && reply.data[0] == '-');
+	if (call->failed)
+		return;
+	call->failed = true;
+	buf_clear(&call->reply);
+	buf_append_slice(&call->reply, reply);
+}
+
+bool resp_call_is_denied(const struct resp_call *call)
+{
+	struct slice code = slice_of(call->reply.data, MIN(call->reply.size, sizeof "-NOPERM"));
+	return call->failed &&
+	       (slice_equal(code, slice_str("-NOPERM ")) || slice_equal(code, slice_str("-NOAUTH ")));
+}
+
 static const char *error_code(const struct resp_call *call, enum kv_status status)
 {
 	if (status == KV_DENIED)
@@ -156,7 +187,7 @@ void resp_call_fail_result(struct resp_call *call, const struct msg_result *resu
 {
 	struct slice why = result->message.size > 0 ? result->message : slice_str(status_text(result->status));
 	bool partial = (call->command->flags & RESP_WRITE) && (call->task_count > 1 || call->work) &&
-		       call->txn.steps.size == 0;
+		       call->txn.steps.size == 0 && !call->run;
 	if (in_doubt || partial)
 		resp_call_fail(call, "%s %s: %.*s", in_doubt ? "INDOUBT" : error_code(call, result->status),
 			       partial ? "some of the keys may have been changed" : status_text(KV_IN_DOUBT),
@@ -264,7 +295,7 @@ static void run(struct resp_call *call)
 	bool lacks_bucket = has_data && (!resp_bucket_resolve(s) || resp_bucket_needs_name(call));
 	if (lacks_bucket || (call->command->flags & RESP_ALONE) || must_follow_writes(call)) {
 		s->barrier = call;
-		if (!is_first(call))
+		if (!resp_call_is_first(call))
 			return;
 	}
 	call->state = CALL_RUNNING;
@@ -341,15 +372,21 @@ void resp_call_start(struct resp_call *call)
 		complete(call);
 }
 
+bool resp_call_check_key(struct resp_call *call, struct slice key)
+{
+	if (key.size == 0 || key.size > KEY_SIZE_MAX)
+		resp_call_fail(call, "%s a key must have 1 to %u bytes, but this one has %zu",
+			       error_code(call, key.size == 0 ? KV_INVALID : KV_TOO_LARGE), KEY_SIZE_MAX, key.size);
+	return !call->failed;
+}
+
 /** A command with several keys changes none of them if one is invalid or denied. */
 static bool check_task(struct resp_call *call, const struct resp_task *task)
 {
 	uint32_t value_size_max = call->session->conn->set->config.value_size_max;
-	if (task->key.size == 0 || task->key.size > KEY_SIZE_MAX)
-		resp_call_fail(call, "%s a key must have 1 to %u bytes, but this one has %zu",
-			       error_code(call, task->key.size == 0 ? KV_INVALID : KV_TOO_LARGE), KEY_SIZE_MAX,
-			       task->key.size);
-	else if (call->opcode == OP_PUT && task->value.size > value_size_max)
+	if (!resp_call_check_key(call, task->key))
+		return false;
+	if (call->opcode == OP_PUT && task->value.size > value_size_max)
 		resp_call_fail(call, RESP_TOO_LARGE " the value has %zu bytes, but limits.value_size is %u",
 			       task->value.size, value_size_max);
 	else if (call->task_count > 1 && !call->queued) /* EXEC is checked as a whole */
@@ -388,8 +425,9 @@ void resp_call_task_ended(struct resp_call *call)
 	KV_ASSERT(call->pending > 0);
 	if (--call->pending > 0)
 		return;
-	if (!call->failed && call->plan->finish)
-		call->plan->finish(call);
+	void (*finish)(struct resp_call *) = call->txn.take_turn ? call->txn.finish : call->plan->finish;
+	if (!call->failed && finish)
+		finish(call);
 	if (call->state == CALL_RUNNING)
 		complete(call);
 }

@@ -16,6 +16,7 @@
 #include "server/resp/resp_session.h"
 
 struct resp_command;
+struct resp_run;
 
 /** What a command does with its tasks. Only `answered` is required. */
 struct resp_plan {
@@ -52,6 +53,8 @@ struct resp_call {
 	struct resp_glob *glob; /* of resp_command_take_pattern; freed with the call */
 	struct buf operand;     /* what request.value may point into; freed with the call */
 	struct resp_txn txn;
+	struct resp_run *run;     /* of a command with RESP_RUNS, or of an EXEC with one; freed with the call */
+	struct ilist effects;     /* calls by which its script publishes after the commit; freed with the call */
 	struct audit_line *audit; /* ended with the call */
 
 	struct ilink link;
@@ -74,7 +77,24 @@ struct resp_call *resp_call_new(struct resp_session *s, struct slice command, ui
 /** Appends a queued copy of CALL to QUEUE. False if the copy has failed for lack of memory. */
 MUST_USE bool resp_call_copy(const struct resp_call *call, struct ilist *queue);
 
+/** The same for a command that a script asks for, which may be unknown. */
+struct resp_call *resp_call_of(struct resp_session *s, const struct slice *argv, uint32_t argc,
+			       struct ilist *queue);
+
 void resp_call_free(struct resp_call *call);
+void resp_call_drop_effects(struct resp_call *call);
+
+/** True if all earlier commands of its connection have been answered. */
+static inline bool resp_call_is_first(const struct resp_call *call)
+{
+	return ilist_first(&call->session->calls) == &call->link;
+}
+
+/** True if the call has failed for lack of a login or a grant. */
+bool resp_call_is_denied(const struct resp_call *call);
+
+/** Fails the call and returns false unless KEY has a valid size. */
+bool resp_call_check_key(struct resp_call *call, struct slice key);
 
 /** Runs the command, or leaves it waiting as the session's barrier. */
 void resp_call_start(struct resp_call *call);
@@ -90,6 +110,9 @@ struct buf *resp_out(struct resp_call *call);
 
 /** Makes an error, which begins with its code, the reply. Only the first counts. */
 void resp_call_fail(struct resp_call *call, const char *format, ...) PRINTF_LIKE(2, 3);
+
+/** The same with an error reply. */
+void resp_call_fail_as(struct resp_call *call, struct slice reply);
 
 /** The same for a request that failed. */
 void resp_call_fail_result(struct resp_call *call, const struct msg_result *result, bool in_doubt);

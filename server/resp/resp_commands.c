@@ -29,8 +29,7 @@ static const struct {
 	 "it has no streams", false},
 	{"bitcount bitfield bitfield_ro bitop bitpos getbit setbit pfadd pfcount pfdebug pfmerge pfselftest",
 	 "it has no bitmap or HyperLogLog operations", false},
-	{"eval eval_ro evalsha evalsha_ro fcall fcall_ro function script module",
-	 "it runs no scripts or modules; for locks, use SET with NX or IFEQ, and DELIFEQ", false},
+	{"fcall fcall_ro function module", "it has no functions or modules; use EVAL", false},
 	{"copy move swapdb lcs", "use GET, SET and DEL, with WATCH and MULTI if they must be atomic", false},
 	{"asking cluster failover psync readonly readwrite replconf replicaof role sentinel slaveof sync",
 	 "any node serves any key, so connect as to a standalone server", true},
@@ -54,6 +53,8 @@ uint32_t resp_command_key_count(const struct resp_command *command, uint32_t arg
 {
 	if (!command || command->key_step < 0 || argc < 2)
 		return 0;
+	if (command->flags & RESP_SCRIPT)
+		return MIN(argc - MIN(argc, 3u), RESP_SCRIPT_KEYS);
 	return command->key_step == 0 ? 1 : (argc - 1) / (uint32_t)command->key_step;
 }
 
@@ -66,6 +67,14 @@ static bool is_listed(const char *names, struct slice name)
 		at += size + (at[size] == ' ');
 	}
 	return false;
+}
+
+bool resp_command_is_of_redis(struct slice name)
+{
+	size_t i = 0;
+	while (i < ARRAY_SIZE(unsupported) && !is_listed(unsupported[i].names, name))
+		i++;
+	return i < ARRAY_SIZE(unsupported);
 }
 
 /* Clients look for the words "unknown command" before they fall back. */

@@ -21,6 +21,9 @@ enum resp_command_flag {
 	RESP_PUBLISHES = 1 << 15, /* waits for the commands before it, except for those that also publish */
 	RESP_TRANSACTS = 1 << 20, /* needs a bucket with transactions */
 	RESP_SUBSCRIBED = 1 << 8, /* allowed while a RESP2 connection has subscriptions */
+	RESP_RUNS = 1 << 12,      /* an optimistic run: see resp_run.h */
+	RESP_SCRIPT = 1 << 13,    /* runs a script; its third argument counts its keys */
+	RESP_BY_SHA = 1 << 14,    /* names that script by its SHA-1 */
 };
 
 /* clang-format off */
@@ -34,6 +37,8 @@ enum resp_command_flag {
 #define RESP_COMMANDS(X) \
 	X("get",            cmd_get,         2,  0, RESP_READ) \
 	X("set",            cmd_set,        -3,  0, RESP_WRITE) \
+	X("evalsha",        cmd_evalsha,    -3,  1, RESP_WRITE | RESP_RUNS | RESP_SCRIPT | RESP_BY_SHA) \
+	X("eval",           cmd_eval,       -3,  1, RESP_WRITE | RESP_RUNS | RESP_SCRIPT) \
 	X("del",            cmd_del,        -2,  1, RESP_WRITE) \
 	X("incr",           cmd_incr,        2,  0, RESP_WRITE) \
 	X("incrby",         cmd_incrby,      3,  0, RESP_WRITE) \
@@ -69,6 +74,9 @@ enum resp_command_flag {
 	X("expiretime",     cmd_expiretime,  2,  0, RESP_READ) \
 	X("pexpiretime",    cmd_pexpiretime, 2,  0, RESP_READ) \
 	X("persist",        cmd_persist,     2,  0, RESP_WRITE) \
+	X("evalsha_ro",     cmd_evalsha_ro, -3,  1, RESP_READ | RESP_RUNS | RESP_SCRIPT | RESP_BY_SHA) \
+	X("eval_ro",        cmd_eval_ro,    -3,  1, RESP_READ | RESP_RUNS | RESP_SCRIPT) \
+	X("script",         cmd_script,     -2, -1, RESP_ALONE | RESP_QUEUES) \
 	X("scan",           cmd_scan,       -2, -1, RESP_READ | RESP_ALONE) \
 	X("keys",           cmd_keys,        2, -1, RESP_READ | RESP_ALONE) \
 	X("dbsize",         cmd_dbsize,      1, -1, RESP_READ | RESP_ALONE) \
@@ -126,8 +134,11 @@ extern const size_t resp_command_count;
 /** NULL if there is no such command. */
 const struct resp_command *resp_command_find(struct slice name);
 
-/** How many keys COMMAND, which may be NULL, has among ARGC arguments. */
+/** How many keys COMMAND, which may be NULL, has among ARGC arguments. With RESP_RUNS, at most. */
 uint32_t resp_command_key_count(const struct resp_command *command, uint32_t argc);
+
+/** True if Redis has the command NAME, which has no row here. */
+bool resp_command_is_of_redis(struct slice name);
 
 /** Fails a call that has no row, with the reason if Redis has the command. */
 void resp_command_refuse(struct resp_call *call);
@@ -139,6 +150,9 @@ struct resp_subcommand {
 
 /** Fails the call and returns false unless argv[1] is one of SUBCOMMANDS with a valid number of arguments. */
 MUST_USE bool resp_command_check_sub(struct resp_call *call, const struct resp_subcommand *subcommands);
+
+/** For EXEC: if QUEUED is SCRIPT LOAD, caches its script at once, so that a later command can name it. */
+void cmd_script_foresee(struct resp_call *queued);
 
 /** Names the connection, or fails the call. */
 void resp_command_set_name(struct resp_call *call, struct slice name);

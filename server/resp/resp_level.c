@@ -111,6 +111,13 @@ static void note_seen(struct resp_level *own, uint64_t hash, struct version seen
 	own->floor = MAX(own->floor, seen.hlc);
 }
 
+void resp_level_note(struct resp_session *s, uint32_t bucket, struct slice key, struct version version)
+{
+	s->level.floor = MAX(s->level.floor, version.hlc);
+	if (resp_level_in_force(s).level == LEVEL_SESSION)
+		note_seen(&s->level, session_key_hash(bucket, key), version);
+}
+
 /** A transaction's reply has no token, but it has the version of each step. */
 static void learn_steps(struct resp_session *s, const struct msg_txn *txn, const struct msg_txn_result *told)
 {

@@ -36,6 +36,9 @@ void resp_level_apply(struct resp_session *s, struct msg *m, uint8_t token[SESSI
 /** The time of a new write. */
 hlc_t resp_level_issue_time(struct resp_session *s);
 
+/** The connection has read or written VERSION of KEY. */
+void resp_level_note(struct resp_session *s, uint32_t bucket, struct slice key, struct version version);
+
 /** Takes note of the result of TASK's request. */
 void resp_level_learn(struct resp_session *s, const struct resp_task *task, const struct msg_result *result);
 

@@ -42,6 +42,29 @@
 #define RESP_LISTEN_IDLE_US      (60 * USEC_PER_SEC) /* a node listens for so long after its last subscriber has left */
 #define RESP_CHANNEL_TICK_US     (100 * USEC_PER_MSEC) /* between checks while requests wait for other nodes */
 
+/* Scripts and other optimistic runs. Those of a transaction and of server/script/script_limits.h apply as well. */
+#define RESP_SMALL_SIZE                                                                                            \
+	4096u /* a call or a view that is never refused for memory: limits.inflight bounds their number */
+#define RESP_RUN_DEADLINE_US  RESP_DEADLINE_US /* no attempt begins later, and a script that still runs is stopped */
+#define RESP_RUN_SLOW_US      (100 * USEC_PER_MSEC) /* then a script leaves its line, and SCRIPT KILL can end it */
+#define RESP_RUN_SIZE_MAX     (48u << 20)           /* of its replies, and of the messages that it publishes */
+#define RESP_VIEW_SIZE_MAX    (64u << 20)           /* of the keys and values that it holds */
+#define RESP_SCRIPT_KEYS      64u   /* a script that declares more does not overlap with the rest of its pipeline */
+#define RESP_PREFETCH_KEYS    1024u /* declared keys that are read before a script starts */
+#define RESP_BATCH_RUNS       128u  /* that share a commit */
+#define RESP_BATCH_US         (20 * USEC_PER_MSEC) /* after its first run has ended, a batch starts others for so long */
+#define RESP_BATCH_READS      32u                  /* in flight */
+#define RESP_BATCH_CLAIMS     8u                   /* keys that a batch claims */
+#define RESP_CLAIMS_MAX       256u                 /* that a node knows */
+#define RESP_CLAIM_MIN_US     (200 * USEC_PER_MSEC) /* a claim lasts this long, */
+#define RESP_CLAIM_ATTEMPTS   4u                    /* plus the time of so many attempts, */
+#define RESP_CLAIM_MAX_US     (2 * USEC_PER_SEC)    /* and at most this long */
+#define RESP_POLL_US          (USEC_PER_MSEC / 2) /* between looks at another's claim, or at the head of a pipeline */
+#define RESP_SCRIPTS_MAX      10000u              /* in a node's cache */
+#define RESP_SCRIPTS_SIZE_MAX (64u << 20)         /* of their sources, */
+#define RESP_SCRIPTS_SHARE    8u                  /* and at most this fraction of limits.memory */
+#define RESP_SHARE_US         USEC_PER_SEC        /* to wait for other nodes about a script */
+
 /* Keyspace notifications. */
 #define RESP_NOTIFY_WATCHES_MAX 1024u /* subscriptions of a connection */
 #define RESP_NOTIFY_COST_MAX    2048u /* the sum of resp_glob_cost over its patterns, which every write pays */

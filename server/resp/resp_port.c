@@ -3,7 +3,10 @@
 
 #include "replication/model/catalog_image.h"
 #include "server/resp/channel_hub.h"
+#include "server/resp/resp_batch.h"
+#include "server/resp/resp_claims.h"
 #include "server/resp/resp_commands.h"
+#include "server/script/script.h"
 
 static void *on_open(const struct conn_stream *stream, void *owner, struct conn *c)
 {
@@ -33,11 +36,14 @@ struct resp_port *resp_port_new(struct server *server)
 					    .full = "-ERR max number of clients reached\r\n"};
 	port->cursors = resp_cursors_new();
 	port->channels = channel_hub_new(server);
+	port->scripts = resp_scripts_new(&server->budget);
+	port->claims = resp_claims_new();
 	port->shard_count = shard_count;
 	port->shards = xcalloc(shard_count, sizeof *port->shards);
 	for (uint32_t i = 0; i < shard_count; i++) {
 		lanes_init(&port->shards[i].lanes, rng_entropy() | 1);
 		port->shards[i].stats.commands = xcalloc(resp_command_count, sizeof(struct resp_command_stats));
+		ilist_init(&port->shards[i].asks);
 		rng_init(&port->shards[i].rng, rng_entropy());
 	}
 	return port;
@@ -45,8 +51,13 @@ struct resp_port *resp_port_new(struct server *server)
 
 void resp_port_stop(struct resp_port *port)
 {
-	if (port)
-		channel_hub_stop(port->channels);
+	if (!port)
+		return;
+	channel_hub_stop(port->channels);
+	for (uint32_t i = 0; i < port->shard_count; i++) {
+		resp_batches_free(TAKE_PTR(port->shards[i].batches));
+		script_pool_free(TAKE_PTR(port->shards[i].interpreters));
+	}
 }
 
 void resp_port_free(struct resp_port *port)
@@ -60,6 +71,8 @@ void resp_port_free(struct resp_port *port)
 	}
 	resp_cursors_free(port->cursors);
 	channel_hub_free(port->channels);
+	resp_scripts_free(port->scripts);
+	resp_claims_free(port->claims);
 	free(port->shards);
 	free(port);
 }

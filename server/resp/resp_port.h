@@ -13,6 +13,7 @@
  *   resp_notify                         a connection's subscriptions, and keyspace notifications
  *   resp_channel, channel_*             channels: their guards, a node's subscriptions, and the way between nodes
  *   resp_stats, resp_survey             the numbers of commands and of keys, for INFO and DBSIZE
+ *   resp_run                            scripts and commands on several keys; it lists their files
  *   resp_commands                       the command table; the cmd_* files implement its rows
  */
 #ifndef KV_SERVER_RESP_PORT_H
@@ -28,6 +29,10 @@
 #include "server/resp/resp_survey.h"
 
 struct channel_hub;
+struct resp_batches;
+struct resp_claims;
+struct resp_scripts;
+struct script_pool;
 struct server;
 
 /** What the connections of one shard share. For that shard's thread. */
@@ -36,8 +41,12 @@ struct resp_shard {
 	struct rng rng;
 	struct resp_creation creation;
 	struct resp_stats stats;
-	struct resp_figures figures; /* for INFO */
-	usec_t surveyed_us;          /* when its last survey began */
+	struct resp_figures figures;      /* for INFO */
+	usec_t surveyed_us;               /* when its last survey began */
+	struct resp_batches *batches;     /* NULL before the first run */
+	struct script_pool *interpreters; /* NULL before the first script */
+	struct ilist asks;                /* of resp_share.h */
+	hlc_t run_time;                   /* the instant of the last run */
 };
 
 struct resp_port {
@@ -47,6 +56,8 @@ struct resp_port {
 	struct resp_shard *shards;
 	struct resp_cursors *cursors;
 	struct channel_hub *channels;
+	struct resp_scripts *scripts;
+	struct resp_claims *claims;
 };
 
 /** True if the port may have to create the bucket of database 0, for which it takes the spare bucket. */

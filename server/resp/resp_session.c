@@ -68,10 +68,12 @@ void resp_session_reset(struct resp_session *s)
 	resp_level_release(&s->level);
 }
 
-int64_t resp_session_now_ms(const struct resp_session *s)
+hlc_t resp_session_clock(const struct resp_session *s)
 {
-	return (int64_t)hlc_ms(node_core_clock(s->shard->node.core, clock_wall_us()));
+	return s->frozen != 0 ? s->frozen : node_core_clock(s->shard->node.core, clock_wall_us());
 }
+
+int64_t resp_session_now_ms(const struct resp_session *s) { return (int64_t)hlc_ms(resp_session_clock(s)); }
 
 /* With replies outstanding the client would take the error for one of them, so it only sees the connection close. */
 void resp_session_refuse(struct resp_session *s, const char *why)

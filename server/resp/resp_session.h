@@ -44,6 +44,7 @@ struct resp_session {
 	struct resp_level level;
 	struct resp_notify notify;
 
+	hlc_t frozen; /* while a command of a run is evaluated: its instant. Otherwise 0 */
 	struct resp_parser parser;
 	struct ilist calls;
 	struct resp_call *barrier; /* the last of `calls`, or NULL */
@@ -82,7 +83,8 @@ static inline bool resp_session_is_subscriber(const struct resp_session *s)
 	return s->notify.active > 0 && !s->resp3;
 }
 
-/** The cluster's clock, by which keys expire, in milliseconds since 1970. */
+/** The cluster's clock, by which keys expire; the same in milliseconds since 1970. */
+hlc_t resp_session_clock(const struct resp_session *s);
 int64_t resp_session_now_ms(const struct resp_session *s);
 
 #endif

@@ -9,7 +9,9 @@
 #include "replication/replica/ahead.h"
 #include "server/access/audit_event.h"
 #include "server/access/check.h"
+#include "server/resp/resp_claims.h"
 #include "server/resp/resp_commands.h"
+#include "server/resp/resp_view.h"
 #include "server/shard/gate.h"
 
 static struct resp_task *task_of(struct ilink *link)
@@ -86,7 +88,7 @@ void resp_task_start(struct resp_call *call, struct resp_task *task)
 /* A key that is named twice waits for its own first task, so only that one is awaited. */
 void resp_tasks_start_together(struct resp_call *call)
 {
-	KV_ASSERT(call->txn.steps.size > 0 && call->txn.awaited == 0);
+	KV_ASSERT((call->txn.steps.size > 0 || call->txn.take_turn) && call->txn.awaited == 0);
 	for (uint32_t i = 0; i < call->task_count; i++)
 		resp_task_start(call, &call->tasks[i]);
 	call->txn.awaited = call->task_count;
@@ -143,7 +145,41 @@ bool resp_task_retry(struct resp_task *task, uint32_t at_least_ms)
 	return true;
 }
 
-static bool may_retry(const struct resp_attempts *a, const struct msg_result *result)
+void resp_tasks_end_together(struct resp_call *call)
+{
+	call->txn.ended = true;
+	for (struct resp_task *task = call->tasks; task != call->tasks + call->task_count; task++) {
+		if (task->held)
+			end_task(task);
+		task->held = false;
+	}
+	resp_session_settle(call->session);
+}
+
+/* The first task of a key is held. */
+void resp_tasks_postpone(struct resp_call *call)
+{
+	struct resp_task *task = &call->tasks[0];
+	KV_ASSERT(task->held && call->txn.awaited == 0);
+	task->held = false;
+	task->due_us = clock_mono_us() + RESP_POLL_US;
+	pause_task(call->session, task);
+}
+
+void resp_attempts_begin(struct resp_attempts *a, const struct msg_txn *txn, usec_t now_us)
+{
+	if (a->count++ == 0)
+		a->deadline_us = now_us + RESP_DEADLINE_US + 2 * USEC_PER_MSEC * txn_extra_ms(txn);
+}
+
+void resp_attempts_note(struct resp_attempts *a, const struct msg_result *result)
+{
+	a->in_doubt = !retry_is_decided(result) && a->rid.client != 0 && (a->in_doubt || result->in_doubt);
+	if (result->status == KV_CLOCK && !a->in_doubt)
+		a->t0 = 0;
+}
+
+bool resp_attempts_may_retry(const struct resp_attempts *a, const struct msg_result *result)
 {
 	enum retry_safety safety = a->rid.client == 0 ? RETRY_READ : retry_safety_of_write(a->level);
 	return result->status == KV_DEADLINE || retry_answer(safety, result->status, result->in_doubt);
@@ -153,14 +189,12 @@ static void take_txn_result(struct resp_task *task, const struct msg_result *res
 {
 	struct resp_call *call = task->call;
 	struct resp_attempts *a = &task->attempts;
-	if (result->status == KV_CLOCK && !a->in_doubt)
-		a->t0 = 0;
 	if (status_class(result->status) == STATUS_DONE) {
 		resp_txn_answered(call, result);
 	} else if (!a->in_doubt && resp_txn_splits(call, result->status)) {
 		buf_release(&call->txn.steps);
 		task->again = true;
-	} else if (may_retry(a, result) && resp_task_retry(task, result->retry_after_ms)) {
+	} else if (resp_attempts_may_retry(a, result) && resp_task_retry(task, result->retry_after_ms)) {
 		return;
 	} else {
 		resp_call_fail_result(call, result, a->in_doubt);
@@ -175,7 +209,7 @@ static void take_result(struct resp_task *task, const struct msg_result *result)
 	struct resp_attempts *a = &task->attempts;
 	struct resp_stats *stats = &call->session->shared->stats;
 	bool done = status_class(result->status) == STATUS_DONE;
-	a->in_doubt = !retry_is_decided(result) && a->rid.client != 0 && (a->in_doubt || result->in_doubt);
+	resp_attempts_note(a, result);
 	resp_level_learn(call->session, task, result);
 	if (done && call->opcode == OP_GET && !has_txn(call))
 		resp_stats_add(result->status == KV_OK ? &stats->hits : &stats->misses, 1);
@@ -185,7 +219,8 @@ static void take_result(struct resp_task *task, const struct msg_result *result)
 		release_held(call);
 	else if (task->pager && !call->failed && scan_pager_fall_back(task->pager, result->status))
 		call->plan->no_index(task);
-	else if (!done && (call->failed || !may_retry(a, result) || !resp_task_retry(task, result->retry_after_ms)))
+	else if (!done && (call->failed || !resp_attempts_may_retry(a, result) ||
+			   !resp_task_retry(task, result->retry_after_ms)))
 		resp_call_fail_result(call, result, a->in_doubt);
 	else if (done && !call->failed)
 		call->plan->answered(task, result);
@@ -216,8 +251,8 @@ static void on_answered(struct node_waiter *waiter, const struct msg *reply)
 	resp_session_settle(s);
 }
 
-/** Gives M its deadline and, if it writes, the request ID and time that all its attempts share. */
-static void stamp(struct resp_session *s, struct resp_attempts *a, struct msg *m, usec_t now_us)
+void resp_attempts_stamp(struct resp_attempts *a, struct msg *m, struct lanes *lanes, uint64_t owner, hlc_t now,
+			 usec_t now_us)
 {
 	struct msg_request *r = &m->request;
 	uint64_t left_ms = (a->deadline_us - MIN(a->deadline_us, now_us)) / USEC_PER_MSEC;
@@ -231,12 +266,12 @@ static void stamp(struct resp_session *s, struct resp_attempts *a, struct msg *m
 		r->acks = ACKS_DEFAULT;
 	}
 	if (!lane_is_held(&a->lane))
-		a->lane = lanes_enter(&s->shared->lanes, hash64(r->key), m->opcode == OP_TXN ? rng_entropy() : 0);
+		a->lane = lanes_enter(lanes, hash64(r->key), m->opcode == OP_TXN ? rng_entropy() : 0);
 	r->rid = a->rid;
 	if (!a->in_doubt)
-		lane_name(&a->lane, request_owner(slice_str(s->caller.name)), r);
+		lane_name(&a->lane, owner, r);
 	if (!a->in_doubt && (m->opcode != OP_TXN || a->t0 == 0)) /* a transaction keeps its age */
-		a->t0 = resp_level_issue_time(s); /* the node's clock may have been the reason for a refusal */
+		a->t0 = now; /* the node's clock may have been the reason for a refusal */
 	a->level = r->level;
 	a->rid = r->rid;
 	r->t0 = a->t0;
@@ -281,8 +316,7 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 	uint8_t token[SESSION_KEY_SIZE];
 	usec_t now_us = clock_mono_us();
 	const struct msg_txn txn = resp_txn_steps(&call->txn);
-	if (task->attempts.count++ == 0)
-		task->attempts.deadline_us = now_us + RESP_DEADLINE_US + 2 * USEC_PER_MSEC * txn_extra_ms(&txn);
+	resp_attempts_begin(&task->attempts, &txn, now_us);
 	m.request.key = task->key;
 	m.request.value = task->value;
 	if (has_txn(call))
@@ -291,7 +325,10 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 		call->plan->prepare(task, &m);
 	if (opcode_has(m.opcode, IS_OPERATION)) {
 		resp_level_apply(s, &m, token);
-		stamp(s, &task->attempts, &m, now_us);
+		bool writes = request_writes(&m);
+		resp_attempts_stamp(&task->attempts, &m, &s->shared->lanes,
+				    writes ? request_owner(slice_str(s->caller.name)) : 0,
+				    writes ? resp_level_issue_time(s) : 0, now_us);
 	}
 	if (opcode_is_client(m.opcode))
 		m.request.typed = true;
@@ -310,6 +347,29 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 	if (call->plan->for_the_node)
 		origin.audit = audit_act_of_user(&s->caller, node_core_catalog(s->shard->node.core), &m);
 	shard_route_built(s->shard, &origin, &m, now_us);
+}
+
+/** True if TASK would write a key that a run has claimed earlier. It is paused then. */
+static bool yields_to_claim(struct resp_session *s, struct resp_task *task)
+{
+	struct resp_claims *claims = s->shard->server->resp->claims;
+	const struct resp_call *call = task->call;
+	if (!resp_claims_exist(claims) || task->attempts.count > 0)
+		return false;
+	const struct msg_txn txn = resp_txn_steps(&call->txn);
+	usec_t now_us = clock_mono_us();
+	task->since = task->since != 0 ? task->since : resp_session_clock(s);
+	bool yields =
+		txn.count == 0 && task->chained && opcode_has(call->opcode, IS_WRITE) &&
+		resp_claims_delay(claims, resp_view_hash(call->request.bucket, task->key), task->since, 0, now_us);
+	for (uint32_t i = 0; i < txn.count && !yields; i++)
+		yields = txn.steps[i].kind == STEP_UPDATE &&
+			 resp_claims_delay(claims, resp_view_hash(txn.steps[i].bucket, txn.steps[i].key),
+					   task->since, 0, now_us);
+	task->due_us = now_us + RESP_POLL_US;
+	if (yields)
+		pause_task(s, task);
+	return yields;
 }
 
 /** Moves the ready tasks of the session's first call to the front, all in one pass. Returns the first, or NULL. */
@@ -388,11 +448,14 @@ void resp_tasks_send(struct resp_session *s)
 			task->held = true;
 			continue;
 		}
-		if (!is_over(task->call)) {
+		if (is_over(task->call)) {
+			end_task(task);
+			resp_session_settle(s);
+		} else if (task->call->txn.take_turn) {
+			task->held = true;
+			task->call->txn.take_turn(task->call);
+		} else if (!yields_to_claim(s, task)) {
 			send_request(s, task);
-			continue;
 		}
-		end_task(task);
-		resp_session_settle(s);
 	}
 }

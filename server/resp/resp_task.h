@@ -33,6 +33,19 @@ struct resp_attempts {
 	bool in_doubt;        /* an attempt may have been applied */
 };
 
+/** Counts an attempt. The first sets the deadline, which is longer for a large TXN. */
+void resp_attempts_begin(struct resp_attempts *a, const struct msg_txn *txn, usec_t now_us);
+
+/** Gives M its deadline and, if it writes, the request ID and time that all its attempts share. NOW is a new write's time. */
+void resp_attempts_stamp(struct resp_attempts *a, struct msg *m, struct lanes *lanes, uint64_t owner, hlc_t now,
+			 usec_t now_us);
+
+/** Takes note of the result of an attempt. */
+void resp_attempts_note(struct resp_attempts *a, const struct msg_result *result);
+
+/** True if the rules of proto/retry.h allow another attempt after RESULT. */
+bool resp_attempts_may_retry(const struct resp_attempts *a, const struct msg_result *result);
+
 struct resp_task {
 	struct resp_call *call;
 	struct slice key, value;
@@ -47,6 +60,7 @@ struct resp_task {
 	bool chained, again;
 	bool held;     /* it has its turn, and waits for the end of its call's transaction */
 	usec_t due_us; /* while paused */
+	hlc_t since;   /* when it first met a claim (resp_claims.h) */
 	struct resp_attempts attempts;
 };
 
@@ -74,6 +88,12 @@ void resp_task_start(struct resp_call *call, struct resp_task *task);
 
 /** Queues all tasks of a call that has a transaction. It is sent when each key has its turn, and they end with it. */
 void resp_tasks_start_together(struct resp_call *call);
+
+/** After resp_txn.take_turn: ends the call's tasks. The call may be freed by then. */
+void resp_tasks_end_together(struct resp_call *call);
+
+/** After resp_txn.take_turn: has it called again after RESP_POLL_US. */
+void resp_tasks_postpone(struct resp_call *call);
 
 /** From resp_plan.answered: the task goes on with another request. */
 static inline void resp_task_again(struct resp_task *task) { task->again = true; }

@@ -11,6 +11,24 @@ void resp_txn_add(struct resp_call *call, struct slice key, struct txn_step step
 	buf_append(&call->txn.steps, &step, sizeof step);
 }
 
+void resp_txn_store(struct resp_call *call, struct slice key, struct txn_step step)
+{
+	step.bucket = call->request.bucket;
+	step.key = key;
+	step.value.data =
+		step.value.size > 0 ? memcpy(xmalloc(step.value.size), step.value.data, step.value.size) : NULL;
+	buf_append(&call->txn.stores, &step, sizeof step);
+}
+
+void resp_txn_release(struct resp_txn *txn)
+{
+	const struct msg_txn stores = resp_txn_of(&txn->stores);
+	for (uint32_t i = 0; i < stores.count; i++)
+		free((void *)(uintptr_t)stores.steps[i].value.data);
+	buf_release(&txn->stores);
+	buf_release(&txn->steps);
+}
+
 /** Why the call's steps cannot be one transaction in this cluster, or NULL. Asking the core would count towards rate limits. */
 static const char *flaw_of(const struct resp_call *call)
 {

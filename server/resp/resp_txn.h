@@ -5,7 +5,8 @@
  * A command adds steps and starts them. Its tasks then only hold its place in the order of each key, and the last one
  * to get its turn sends the transaction (resp_task.h). After MULTI a copy of each command is queued. EXEC runs the
  * copies, which yield their steps in place of tasks, sends all steps as one transaction, and lets each copy write its
- * reply from the results of its own steps. WATCH notes versions, which become conditions.
+ * reply from the results of its own steps. WATCH notes versions, which become conditions. If a queued command has
+ * RESP_RUNS, its steps are not known beforehand, and EXEC is an optimistic run instead (resp_run.h).
  */
 #ifndef KV_SERVER_RESP_TXN_H
 #define KV_SERVER_RESP_TXN_H
@@ -21,21 +22,31 @@ typedef void resp_take_fn(struct resp_call *call, const struct step_result *resu
 
 /** The transaction of a call. Zero-initialised is none. */
 struct resp_txn {
-	struct buf steps; /* of struct txn_step; they borrow from the call's arguments */
+	struct buf steps;  /* of struct txn_step; they borrow from the call's arguments */
+	struct buf stores; /* the same for resp_run_store, but their values are copies */
 	resp_take_fn *take;
+	/* With these no request is sent: the call is told when all its keys have their turn, and when its tasks have ended. */
+	void (*take_turn)(struct resp_call *call), (*finish)(struct resp_call *call);
 	uint32_t awaited; /* keys on which earlier commands are still at work */
 	bool ended;
 	bool may_split; /* each key could get a request of its own */
 };
 
-static inline struct msg_txn resp_txn_steps(const struct resp_txn *txn)
+static inline struct msg_txn resp_txn_of(const struct buf *steps)
 {
-	return (struct msg_txn){.count = (uint32_t)(txn->steps.size / sizeof(struct txn_step)),
-				.steps = (const struct txn_step *)(const void *)txn->steps.data};
+	return (struct msg_txn){.count = (uint32_t)(steps->size / sizeof(struct txn_step)),
+				.steps = (const struct txn_step *)(const void *)steps->data};
 }
+
+static inline struct msg_txn resp_txn_steps(const struct resp_txn *txn) { return resp_txn_of(&txn->steps); }
+
+void resp_txn_release(struct resp_txn *txn);
 
 /** Appends STEP for KEY in the call's bucket. */
 void resp_txn_add(struct resp_call *call, struct slice key, struct txn_step step);
+
+/** The same for `stores`. */
+void resp_txn_store(struct resp_call *call, struct slice key, struct txn_step step);
 
 /** Runs the call's steps. Its plan, opcode and tasks are set. In a queued call, EXEC does that. */
 void resp_txn_start(struct resp_call *call, resp_take_fn *take);

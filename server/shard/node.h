@@ -33,10 +33,11 @@ struct node_origin {
 	uint64_t conn;            /* handle on that shard; 0: the process itself asked */
 	uint64_t id;              /* the client's, of the request; 0 from the process: it ignores the reply */
 	uint16_t opcode;
-	bool untyped;               /* the client does not understand types (proto/untyped.h) */
-	uint32_t age;               /* of a poll: how often its reply had no room (poll_room.h) */
-	struct audit_line *audit;   /* of an administrative act, or NULL; the reply ends it */
-	struct node_waiter *waiter; /* lives as long as the connection; NULL: the reply is sent as a frame */
+	bool untyped;             /* the client does not understand types (proto/untyped.h) */
+	uint32_t age;             /* of a poll: how often its reply had no room (poll_room.h) */
+	struct audit_line *audit; /* of an administrative act, or NULL; the reply ends it */
+	struct node_waiter
+		*waiter; /* lives as long as the connection, if any; NULL: the reply is sent as a frame */
 	struct admission_pass pass; /* of that shard */
 };
 

@@ -145,8 +145,8 @@ static void refuse_poll(struct conn *c, const struct node_origin *origin, size_t
 static void deliver_answer(struct shard *s, const struct node_origin *origin, const struct msg *msg,
 			   struct slice frame)
 {
-	struct conn *c = conn_find(&s->conns, origin->conn);
-	if (!c)
+	struct conn *c = origin->conn != 0 ? conn_find(&s->conns, origin->conn) : NULL;
+	if (!c && (origin->conn != 0 || !origin->waiter))
 		return; /* nobody waits for it any more */
 	if (origin->waiter) {
 		if (msg)
@@ -301,7 +301,7 @@ static void on_reply(void *owner, const struct node_origin *origin, const struct
 			slice_str("users or grants changed while the request waited; send it again");
 		msg = &warning;
 	}
-	if (origin->conn == 0) {
+	if (origin->conn == 0 && !origin->waiter) {
 		take_own_answer(s, msg);
 	} else if (origin->shard == s->index) {
 		bool served = is_served(origin, msg);

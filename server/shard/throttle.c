@@ -76,30 +76,48 @@ static void count_in_bucket(struct limits *l, const struct catalog *catalog, uin
 	l->names[l->count++] = bucket->name;
 }
 
-/* Each key counts as a request. */
-enum kv_status throttle_admit(struct shard *s, struct caller *caller, const struct catalog *catalog,
-			      const struct msg *request, struct error *err, uint32_t *ret_wait_ms)
+/** False if REQUEST is subject to no limit. Each key counts as a request. */
+static bool find_limits(struct caller *caller, const struct catalog *catalog, const struct msg *request,
+			struct limits *l)
 {
 	uint32_t key_count = request_key_count(request);
 	if (key_count == 0 && !opcode_has(request->opcode, IS_OPERATION) &&
 	    opcode_permission(request->opcode) != PERMIT_BACKUP)
-		return KV_OK;
+		return false;
 	const struct catalog_user *user = caller_user(caller, catalog);
-	struct limits l;
-	l.count = LIMIT_BUCKET;
-	l.limits[LIMIT_USER] = (struct rate_limit){0};
+	l->count = LIMIT_BUCKET;
+	l->limits[LIMIT_USER] = (struct rate_limit){0};
 	if (user && user->rate != 0) {
-		l.limits[LIMIT_USER] = (struct rate_limit){
+		l->limits[LIMIT_USER] = (struct rate_limit){
 			.id = hash64(user->name) | USER_BIT, .rate = user->rate, .more = MAX(key_count, 1u) - 1};
-		l.names[LIMIT_USER] = user->name;
+		l->names[LIMIT_USER] = user->name;
 	}
 	for (uint32_t i = 0; i < key_count; i++) {
 		const struct request_key k = request_key_at(request, i);
 		if (!k.all_buckets || (request->opcode != OP_SCAN &&
 				       request->opcode != OP_WATCH)) /* only these read across buckets */
-			count_in_bucket(&l, catalog, k.bucket);
+			count_in_bucket(l, catalog, k.bucket);
 	}
-	if (l.limits[LIMIT_USER].rate == 0 && l.count == LIMIT_BUCKET)
+	return l->limits[LIMIT_USER].rate != 0 || l->count > LIMIT_BUCKET;
+}
+
+void throttle_charge(struct shard *s, struct caller *caller, const struct catalog *catalog,
+		     const struct msg *request)
+{
+	struct limits l;
+	if (!find_limits(caller, catalog, request, &l))
+		return;
+	struct throttle *t = s->server->throttle;
+	pthread_mutex_lock(&t->mutex);
+	rates_charge(&t->rates, l.limits, l.count, clock_mono_us());
+	pthread_mutex_unlock(&t->mutex);
+}
+
+enum kv_status throttle_admit(struct shard *s, struct caller *caller, const struct catalog *catalog,
+			      const struct msg *request, struct error *err, uint32_t *ret_wait_ms)
+{
+	struct limits l;
+	if (!find_limits(caller, catalog, request, &l))
 		return KV_OK;
 	struct throttle *t = s->server->throttle;
 	size_t which = 0;

@@ -8,6 +8,7 @@ usage: guards.py KVCTL KVD OPCODES_H      (TAP on stdout)
 
 import contextlib
 import hashlib
+import hashlib
 import re
 import sys
 
@@ -26,11 +27,14 @@ BUCKETLESS = {'TXN_OUTCOME', 'ARCHIVE', 'CATALOG_EXPORT'}
 # Redis commands that touch no key.
 KEYLESS = {'ping', 'echo', 'auth', 'hello', 'select', 'kv.consistency', 'quit', 'reset', 'multi', 'exec', 'discard',
            'unwatch', 'unsubscribe', 'punsubscribe', 'sunsubscribe',
-           'time', 'wait', 'client', 'info', 'config', 'command'}
+           'time', 'wait', 'client', 'info', 'config', 'command', 'script'}
 # Channels count as keys of database 0, whichever is selected.
 CHANNELS = {'publish', 'spublish', 'ssubscribe', 'pubsub'}
 # Where a key followed by numbers is not valid. Several forms take several paths.
-ARGUMENTS = {'scan': ['0', '0 MATCH k*'], 'keys': ['*', 'k*'], 'dbsize': [''], 'flushdb': [''], 'flushall': [''],
+SCRIPT = "return(redis.call('get','k'))"
+BY_SHA = [hashlib.sha1(SCRIPT.encode()).hexdigest() + ' 1 k']
+ARGUMENTS = {'eval': [SCRIPT + ' 0', SCRIPT + ' 1 k'], 'eval_ro': [SCRIPT + ' 1 k'], 'evalsha': BY_SHA, 'evalsha_ro': BY_SHA,
+             'scan': ['0', '0 MATCH k*'], 'keys': ['*', 'k*'], 'dbsize': [''], 'flushdb': [''], 'flushall': [''],
              'subscribe': ['__keyspace@{}__:k'], 'psubscribe': ['__keyspace@{}__:k*'],
              'pubsub': ['CHANNELS', 'NUMSUB k', 'NUMPAT', 'SHARDCHANNELS', 'SHARDNUMSUB k'],
              'mset': ['k 1', 'k 1 l 2'], 'mget': ['k', 'k l'], 'del': ['k', 'k l'], 'exists': ['k', 'k l']}
@@ -62,6 +66,7 @@ def data_requests(bucket):
 def session(c, user, bucket):
     redis = Connection(addresses(c)[0])
     equal(redis.pipeline([('AUTH', user, f'{user} secret'), ('SELECT', bucket)]), ['+OK'] * 2)
+    redis('SCRIPT', 'LOAD', SCRIPT)
     return redis
 
 

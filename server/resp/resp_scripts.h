@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * A node's cache of scripts, by SHA-1, and its list of the slow runs that SCRIPT KILL can end.
+ *
+ * The cache holds RESP_SCRIPTS_MAX scripts of RESP_SCRIPTS_SIZE_MAX bytes, which count in limits.memory. It evicts the
+ * least recently used script that came with EVAL, and one that came with SCRIPT LOAD only if there is no other: a client
+ * that generates scripts must not displace those of a client that loads them once. Any thread.
+ */
+#ifndef KV_SERVER_RESP_SCRIPTS_H
+#define KV_SERVER_RESP_SCRIPTS_H
+
+#include "base/hmap.h"
+#include "base/ilist.h"
+#include "server/script/script_source.h"
+#include "server/sys/budget.h"
+
+/** Whether a script's runs have used keys that they did not declare. */
+enum script_habit { HABIT_UNKNOWN, HABIT_DECLARES, HABIT_STRAYS };
+
+struct resp_script {
+	char sha[SCRIPT_SHA_SIZE + 1]; /* read-only, and source */
+	struct slice source;
+	_Atomic enum script_habit habit;
+
+	/* private */
+	_Atomic uint32_t refs;
+	struct budget *budget;
+	struct hmap_node node;
+	struct ilink link;
+	bool loaded;
+};
+
+struct resp_scripts;
+
+/** BUDGET outlives the cache and its scripts. */
+struct resp_scripts *resp_scripts_new(struct budget *budget);
+void resp_scripts_free(struct resp_scripts *scripts);
+
+/** A reference to the script with SHA, in either case. NULL if it is not cached. */
+struct resp_script *resp_scripts_find(struct resp_scripts *scripts, struct slice sha);
+
+/** A reference to the cached script with SOURCE, or to a new one that is not cached yet. */
+struct resp_script *resp_scripts_get(struct resp_scripts *scripts, struct slice source);
+
+/** Caches SCRIPT. LOADED: it came with SCRIPT LOAD. */
+void resp_scripts_keep(struct resp_scripts *scripts, struct resp_script *script, bool loaded);
+
+void resp_scripts_flush(struct resp_scripts *scripts);
+
+/** NULL is allowed. */
+void resp_script_unref(struct resp_script *script);
+
+/** A run that SCRIPT KILL can see. Its owner polls `killed`. Zeroed, it is not listed. */
+struct resp_killable {
+	_Atomic bool killed;
+	const char *user; /* private, and below */
+	struct ilink link;
+};
+
+/** USER outlives the listing. Both calls are for the owner's thread, and do nothing if there is nothing to change. */
+void resp_scripts_list(struct resp_scripts *scripts, struct resp_killable *run, const char *user);
+void resp_scripts_unlist(struct resp_scripts *scripts, struct resp_killable *run);
+
+/** Marks the listed runs of USER, or all if that is NULL. False if there is none. */
+bool resp_scripts_kill(struct resp_scripts *scripts, const char *user);
+
+#endif
