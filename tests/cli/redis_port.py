@@ -109,7 +109,7 @@ def what_is_not_supported_is_refused_and_changes_nothing(c):
         contains(r('BLPOP', 'no', 1), "-UNSUPPORTED unknown command 'BLPOP'")
         contains(r('CLUSTER', 'INFO'), "-ERR unknown command 'CLUSTER'")
         replies = r.pipeline([['MULTI'], ['XADD', 'no', '*', 'a', 1], ['EXEC'], ['MSET', 'no', 1, '', 2],
-                              ['SET', 'no', b'x' * (2**20 + 1)], ['GET', 'no']])
+                              ['SET', 'no', b'x' * (2**23 + 1)], ['GET', 'no']])
         codes = [reply.split()[0] for reply in replies]
         equal(codes, ['+OK', '-UNSUPPORTED', '-EXECABORT', '-REFUSED', '-TOOLARGE', '$-1'])
         codes = [r(*words).split()[0] for words in (['GET', 'k' * 5000], ['SET', 'k' * 5000, 1],
