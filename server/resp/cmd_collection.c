@@ -3,10 +3,11 @@
  * The commands on hashes, sets, sorted sets and lists. collection/command.h computes them; this file brings them their values.
  *
  * A read of one key is OP_GET, and runs here. A write of one key runs at the key's coordinator, as UPDATE_COLLECTION, so that
- * it shares ballots with other writes and is one step of a transaction.
+ * it shares ballots with other writes and is one step of a transaction. A command on several keys is an optimistic run.
  */
 #include "collection/operand.h"
 #include "replication/model/write.h"
+#include "server/resp/resp_run.h"
 #include "server/resp/resp_update.h"
 
 _Static_assert(RESP_ARGS_MAX <= COLL_ARGS_MAX, "every command fits into an operand");
@@ -88,10 +89,55 @@ static void write_one(struct resp_call *call)
 	resp_update_ask(call, UPDATE_COLLECTION, &plan);
 }
 
+static void store(struct resp_call *call, struct slice name, const struct coll_key *key)
+{
+	if (key->made.size == 0)
+		resp_run_delete(call, name);
+	else if (has_feature(call))
+		resp_run_store(call, name, key->made_type, buf_slice(&key->made), key->change == COLL_CHANGED);
+}
+
+static void run_on_values(struct resp_call *call, const struct step_result *found)
+{
+	CLEANUP(buf_release) struct buf reply = BUF_INIT;
+	struct coll_call pure = pure_call(call);
+	uint32_t count = coll_key_count(pure.command, pure.argc, pure.argv);
+	CLEANUP(free_ptr) struct coll_key *keys = xcalloc(count + 1, sizeof *keys);
+	for (uint32_t i = 0; i < count; i++)
+		keys[i] = (struct coll_key){
+			.exists = found[i].status == KV_OK, .type = found[i].type, .value = found[i].value};
+	pure.keys = keys;
+	pure.out = &reply;
+	coll_run(&pure);
+	for (uint32_t i = 0; i < count; i++) {
+		if (keys[i].change != COLL_UNCHANGED)
+			store(call, call->argv[coll_key_position(pure.command, i)], &keys[i]);
+		buf_release(&keys[i].made);
+	}
+	pass_on(call, buf_slice(&reply));
+}
+
+/** The target of a *STORE command is read too: an empty result must not count as a write to a key that is absent. */
+static void use_several(struct resp_call *call)
+{
+	static const struct step_result no_keys;
+	const struct coll_command *command = coll_command_find(call->argv[0]);
+	uint32_t count = coll_key_count(command, call->argc, call->argv);
+	if (count == 0) {
+		run_on_values(call, &no_keys); /* for its error */
+		KV_ASSERT(call->failed);
+	}
+	for (uint32_t i = 0; i < count && !call->failed; i++)
+		resp_run_reads(call, call->argv[coll_key_position(command, i)]);
+	resp_run_start(call, run_on_values);
+}
+
 void cmd_collection(struct resp_call *call)
 {
 	static const struct resp_plan read = {.answered = run_on_value};
-	if (call->command->flags & RESP_WRITE)
+	if (call->command->flags & RESP_RUNS)
+		use_several(call);
+	else if (call->command->flags & RESP_WRITE)
 		write_one(call);
 	else
 		resp_call_ask(call, OP_GET, &read);

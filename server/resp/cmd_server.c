@@ -2,6 +2,7 @@
 /* CONFIG GET and COMMAND: what clients ask before they start. */
 #include <inttypes.h>
 
+#include "collection/command.h"
 #include "server/resp/resp_commands.h"
 
 static bool is_asked(const struct resp_call *call, const char *name)
@@ -70,7 +71,11 @@ static void describe(struct buf *out, bool resp3, const struct resp_command *com
 		return;
 	}
 	const char *flag = command->flags & RESP_WRITE ? "write" : command->flags & RESP_READ ? "readonly" : NULL;
-	int step = command->flags & RESP_SCRIPT ? -1 : command->key_step;
+	const struct coll_command *pure = coll_command_find(slice_str(command->name));
+	enum coll_keys keys = pure ? pure->keys : COLL_ALL;
+	int step = command->flags & RESP_SCRIPT || keys == COLL_COUNTED ? -1
+		   : keys == COLL_INTO                                  ? 0
+									: command->key_step;
 	resp_reply_array(out, 10);
 	resp_reply_text(out, command->name);
 	resp_reply_integer(out, command->arity);
@@ -78,7 +83,7 @@ static void describe(struct buf *out, bool resp3, const struct resp_command *com
 	if (flag)
 		resp_reply_status(out, flag);
 	resp_reply_integer(out, step >= 0);
-	resp_reply_integer(out, step > 0 ? MAX(command->arity - 1, -1) : step + 1);
+	resp_reply_integer(out, keys == COLL_TWO ? 2 : step > 0 ? MAX(command->arity - 1, -1) : step + 1);
 	resp_reply_integer(out, step > 0 ? step : step + 1);
 	for (int i = 0; i < 4; i++)
 		resp_reply_set(out, resp3, 0);

@@ -4,13 +4,9 @@
 #include "collection/command.h"
 
 #define RESP_COMMAND_ROW(name, function, arity, key_step, flags) {name, function, arity, key_step, flags},
-#define ROW_COLL_ONE(name, arity, access)                        {name, cmd_collection, arity, 0, access},
-#define ROW_COLL_TWO(name, arity, access)
-#define ROW_COLL_ALL(name, arity, access)
-#define ROW_COLL_COUNTED(name, arity, access)
-#define ROW_COLL_INTO(name, arity, access)
 #define COLLECTION_ROW(name, arity, keys, flags)                                                                   \
-	ROW_##keys(#name, arity, ((flags)&COLL_WRITES) ? RESP_WRITE : RESP_READ)
+	{#name, cmd_collection, arity, (keys) != COLL_ONE,                                                         \
+	 ((flags)&COLL_WRITES ? RESP_WRITE : RESP_READ) | ((keys) != COLL_ONE ? RESP_RUNS : 0)},
 const struct resp_command resp_commands[] = {RESP_COMMANDS(RESP_COMMAND_ROW) COLL_COMMANDS(COLLECTION_ROW)};
 const size_t resp_command_count = ARRAY_SIZE(resp_commands);
 

@@ -234,7 +234,7 @@ static void add_store(struct resp_call *call, struct slice key, struct txn_step 
 }
 
 void resp_run_store(struct resp_call *call, struct slice key, enum value_type type, struct slice value,
-		    uint64_t expires_ms)
+		    bool keeps_ttl)
 {
 	uint32_t size_max = call->session->conn->set->config.value_size_max;
 	if (value.size > size_max)
@@ -242,7 +242,7 @@ void resp_run_store(struct resp_call *call, struct slice key, enum value_type ty
 			       value.size, size_max);
 	add_store(call, key,
 		  (struct txn_step){STEP_UPDATE, .value = value, .type = type,
-				    .update = {.action = UPDATE_SET, .expires_ms = expires_ms}});
+				    .update = {.action = UPDATE_SET, .keep_ttl = keeps_ttl}});
 }
 
 void resp_run_delete(struct resp_call *call, struct slice key)

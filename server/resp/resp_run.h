@@ -37,11 +37,11 @@ void resp_run_writes(struct resp_call *call, struct slice key);
 void resp_run_start(struct resp_call *call, resp_take_fn *compute);
 
 /**
- * From COMPUTE, for a declared key. VALUE is copied. An EXPIRES_MS of 0 is the bucket's default, as for SET.
+ * From COMPUTE, for a declared key. VALUE is copied. Unless it KEEPS_TTL, the key's expiry is reset, as by SET.
  * They fail the call if the user may not write the key, or the value is too large.
  */
 void resp_run_store(struct resp_call *call, struct slice key, enum value_type type, struct slice value,
-		    uint64_t expires_ms);
+		    bool keeps_ttl);
 void resp_run_delete(struct resp_call *call, struct slice key);
 
 /* ---- For EVAL and EXEC ---- */
