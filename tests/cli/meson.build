@@ -59,6 +59,7 @@ cli_tests = {
   'typed': [files('typed.py'), kvctl, kvd],
   'databases': [files('databases.py'), kvctl, kvd],
   'redis_clients': [files('redis_clients.py'), kvctl, kvd],
+  'redis_collections': [files('redis_collections.py'), kvctl, kvd],
   'redis_diff': [files('redis_diff.py'), kvctl, kvd],
   'redis_info': [files('redis_info.py'), kvctl, kvd],
   'redis_port': [files('redis_port.py'), kvctl, kvd],
@@ -69,7 +70,7 @@ cli_tests = {
   'kvctl_members': [files('members.py'), kvctl, kvd],
 }
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
-cli_sanitized = ['redis_port', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
+cli_sanitized = ['redis_port', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['databases', 'recipes', 'kvctl_restore', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
   'kvctl_members', 'kvctl_trace', 'redis_info']

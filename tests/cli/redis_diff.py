@@ -16,6 +16,7 @@ import sys
 import time
 
 from cluster import Cluster, Skipped, equal, run_tests, wait_for
+from redis_diff_collections import ALL_KEYS, Collections, comparable
 from resp import REDIS_SERVER, Connection, addresses
 
 ROUNDS = 60
@@ -135,6 +136,28 @@ class Commands:
                 (0, [['MULTI']] + body + [end])]
 
 
+class CollectionCommands(Commands):
+    """Draws commands on collections, and a few others on the same keys."""
+
+    def key(self):
+        return self.pick(ALL_KEYS)
+
+    def valid(self):
+        return Collections(self).draw() if self.random.random() < 0.9 else super().valid()
+
+    def draw(self):
+        command = super().draw()
+        is_emulated = command[0] == 'DELIFEQ' or 'IFEQ' in command  # a script words WRONGTYPE differently
+        has_two_errors = command[0] == 'SETRANGE' and 2**29 in command  # kvd reports the size before the type
+        pops_at_random = command[0] == 'SPOP' and len(command) == 2
+        return self.draw() if is_emulated or has_two_errors or pops_at_random else command
+
+    def transaction(self):
+        """An LTRIM that removes nothing is a write only in Redis, where it aborts a transaction."""
+        watch, (index, between), body = super().transaction()
+        return [watch, (index, [command for command in between if command[0] != 'LTRIM']), body]
+
+
 def for_redis(command):
     if command == ['DBSIZE']:  # that of Redis includes expired keys until it happens to remove them
         return ['EVAL', "return #redis.call('keys', '*')", 0]
@@ -157,11 +180,11 @@ def agree(command, ours, theirs, drift_s):
         unit = 1000 if name[0] == 'P' else 1
         is_exact = name.endswith('TIME') and int(theirs[1:]) >= FAR * unit
         return abs(int(ours[1:]) - int(theirs[1:])) <= (0 if is_exact else drift_s * unit)
-    return ours == theirs
+    return comparable(name, ours) == comparable(name, theirs)
 
 
-def compare(seed, nodes, references):
-    commands, started, history = Commands(seed), time.monotonic(), []
+def compare(seed, kind, nodes, references):
+    commands, started, history = kind(seed), time.monotonic(), []
 
     def run(index, batch):
         replies = nodes[index].pipeline(batch)
@@ -215,7 +238,8 @@ def random_commands_give_the_replies_of_redis(cluster, seeds):
         nodes = [stack.enter_context(Connection(address)) for address in addresses(cluster)]
         references = [stack.enter_context(Connection(path)) for _ in nodes]
         for seed in seeds:
-            compare(seed, nodes, references)
+            compare(seed, Commands, nodes, references)
+            compare(seed, CollectionCommands, nodes, references)
 
 
 def main(kvctl, kvd, first='1', count='6'):

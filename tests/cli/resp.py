@@ -19,6 +19,10 @@ def addresses(cluster):
         return [(host, int(port)) for host, port in (line.split(':') for line in file)]
 
 
+class Members(list):
+    """A set of RESP3."""
+
+
 class Connection:
     """A reply is bytes for a bulk string, a list for an array, and otherwise its line, such as '+OK'."""
 
@@ -47,7 +51,7 @@ class Connection:
         if kind in b'$=' and rest != b'-1':
             return self.file.read(int(rest) + 2)[:-2]
         if kind in b'*~' and rest != b'-1':
-            return [self.read() for _ in range(int(rest))]
+            return (Members if kind == b'~' else list)(self.read() for _ in range(int(rest)))
         if kind == b'%':
             return {self.read(): self.read() for _ in range(int(rest))}
         return line[:-2].decode('latin-1')
