@@ -70,6 +70,7 @@ enum kv_status codec_encode_hello(struct codec_out *out, const struct msg *m)
 	CODEC_SET(&pb, status, h->status);
 	CODEC_SET_BYTES(&pb, message, h->message);
 	CODEC_SET_BYTES(&pb, user, h->user);
+	CODEC_SET(&pb, span_us, h->span_us);
 	struct mark_room room;
 	pb.n_marks = h->marks.count;
 	pb.marks = put_marks(h->marks, &room);
@@ -101,6 +102,7 @@ enum kv_status codec_decode_hello(struct codec_in *in, const ProtobufCMessage *m
 	h->status = (enum kv_status)pb->status;
 	h->message = codec_get_bytes(&pb->message);
 	h->user = codec_get_bytes(&pb->user);
+	h->span_us = pb->span_us;
 	return get_marks(in, pb->marks, pb->n_marks, &h->marks);
 }
 
@@ -140,6 +142,7 @@ enum kv_status codec_encode_heartbeat(struct codec_out *out, const struct msg *m
 	CODEC_SET(&pb, stored_hlc, h->stored_hlc);
 	CODEC_SET(&pb, shards, h->shards);
 	CODEC_SET(&pb, drained, h->drained);
+	CODEC_SET(&pb, quorum_us, h->quorum_us);
 	CODEC_SET(&pb, core, h->core);
 	uint32_t backlog[2 * PING_BACKLOG_MAX];
 	KV_ASSERT(h->backlog.count <= PING_BACKLOG_MAX);
@@ -168,6 +171,7 @@ enum kv_status codec_decode_heartbeat(struct codec_in *in, const ProtobufCMessag
 		.stored_hlc = pb->stored_hlc,
 		.shards = pb->shards,
 		.drained = pb->drained,
+		.quorum_us = pb->quorum_us,
 		.core = pb->core,
 	};
 	if (pb->n_backlog % 2 != 0 || pb->n_backlog / 2 > PING_BACKLOG_MAX)

@@ -136,6 +136,19 @@
 #define PING_DOWN_US     (2000 * USEC_PER_MSEC) /* silence until DOWN */
 #define PING_UP_COUNT    2u                     /* answers in a row until UP again */
 
+/* Distance between regions (replication/peers/distance.h, client/link/link_distance.c). */
+#define FAR_US                          (10 * USEC_PER_MSEC) /* shorter round trips, and smaller differences, count as none */
+#define DISTANCE_SAMPLES                3u                   /* probes until the fastest one is believed */
+#define DISTANCE_WINDOW                 60u /* heartbeats; the fastest of one to two such windows counts */
+#define OVERDUE_US                      (100 * USEC_PER_MSEC) /* a distant peer may take this and two round trips to respond */
+#define OVERDUE_CHECK_US                (50 * USEC_PER_MSEC) /* between two checks by what waits for one */
+#define BALLOT_LEAD_MAX_US              (MAX_DRIFT_MS / 2 * USEC_PER_MSEC) /* a distant proposer dates a ballot ahead */
+#define RIVAL_TRIPS                     4u /* a node that wrote a key within so many round trips is a rival */
+#define DEADLINE_TRIPS                  8u /* a default deadline grows by so many of the longest round trips */
+#define DEADLINE_DEFAULT_AT_MS(trip_us) (DEADLINE_DEFAULT_MS + DEADLINE_TRIPS * (trip_us) / USEC_PER_MSEC)
+#define TXN_DELEGATED_STEPS_MAX         64u /* of a transaction that is passed to another region */
+#define TXN_DELEGATED_SIZE_MAX          (32u << 10)
+
 /* Rollback detection (replication/peers/witness.h). */
 #define WITNESS_TICK_US     (20 * USEC_PER_MSEC)
 #define WITNESS_BUSY_US     (50 * USEC_PER_MSEC) /* least time between two marks, */

@@ -36,6 +36,7 @@ struct msg_hello {
 	enum kv_status status;        /* reply only: KV_OK, or why the connection is refused */
 	struct slice message;         /* reply only */
 	struct slice user;            /* reply only: whom the client's certificate names; empty: nobody */
+	uint32_t span_us;             /* reply only: round trip to the farthest peer; 0 within one data centre */
 };
 
 /** W3C trace context. trace_id zero: none. */
@@ -341,6 +342,7 @@ struct msg_heartbeat {
 	hlc_t stored_hlc; /* what the sender acknowledged before this reading of its clock is at the receiver; 0 = unknown */
 	uint32_t shards; /* cores of the sender */
 	bool drained; /* a node that leaves: this core of it has no partition, and no hint or mark for others, any more */
+	uint32_t quorum_us;          /* round trip to the sender's nearest quorum; 0 within one data centre */
 	uint32_t core;               /* which of the sender's cores tells so */
 	struct hint_backlog backlog; /* empty in replies, and from older versions */
 };

@@ -46,7 +46,7 @@
 	X(UPDATE,         0x010E, REQUEST,      RESULT,      BOTH,     WRITE,   KEY,       KEY_UPDATE | HAS_VALUE) \
 	X(RANGE,          0x0110, REQUEST,      RESULT,      BOTH,     SCAN,    PARTITION, IS_OPERATION | HAS_PAGE) \
 	X(WATCH,          0x0120, REQUEST,      RESULT,      CLIENT,   SCAN,    BUCKET,    HAS_PAGE | IS_POLL) \
-	X(TXN,            0x0130, REQUEST,      RESULT,      CLIENT,   STEPS,   KEY,       TRANSACTION | HAS_STEPS | HAS_LARGE_META) \
+	X(TXN,            0x0130, REQUEST,      RESULT,      BOTH,     STEPS,   KEY,       TRANSACTION | HAS_STEPS | HAS_LARGE_META) \
 	X(TXN_OUTCOME,    0x0131, REQUEST,      RESULT,      CLIENT,   USER,    KEY,       TRANSACTION) \
 	X(REWRITE,        0x0132, REQUEST,      RESULT,      MEMBER,   PEER,    KEY,       KEY_UPDATE | HAS_VALUE) \
 	/* 0x02xx: from a coordinator to a replica */ \

@@ -95,6 +95,7 @@ void hello_fill(const struct node_core *core, struct msg_hello *ret)
 		.map_epoch = core_epoch(core),
 		.shards = core->config.shard_count,
 		.features = core->config.features,
+		.span_us = (uint32_t)distance_span_us(core),
 	};
 	if (core->map)
 		ret->cluster = core->map->desc.cluster;

@@ -245,6 +245,8 @@ void inbox_take(struct node_core *core, node_id from, const struct msg *m, usec_
 	/* Past this check only the handlers of SENT_BY_ANY_NODE can find no map, or a sender that is not in it. */
 	if (!opcode_accepts(m->opcode, sender_of(core, from)))
 		return;
+	if (m->reply)
+		distance_answered(core, from);
 	if (m->reply && core->calls.count > 0 && calls_answered(core, from, m))
 		return;
 	handler_fn *handler = handler_of(m->opcode, m->reply);

@@ -545,6 +545,8 @@ void node_core_calm(struct node_core *core)
 	core->config.restless = 0;
 }
 
+usec_t node_core_span_us(const struct node_core *core) { return distance_span_us(core); }
+
 void node_core_set_slow(struct node_core *core, usec_t slow_us) { core->config.slow_us = slow_us; }
 
 void node_core_hold_transactions(struct node_core *core, usec_t until_us) { core->slots->held_until_us = until_us; }

@@ -35,6 +35,9 @@ void node_core_calm(struct node_core *core);
 /** From now on operations that take at least SLOW_US are told of. */
 void node_core_set_slow(struct node_core *core, usec_t slow_us);
 
+/** The round trip to the farthest node; 0 within one data centre. */
+usec_t node_core_span_us(const struct node_core *core);
+
 /** Until UNTIL_US on the monotonic clock, this replica stores no transaction record. For backups; 0 ends it. */
 void node_core_hold_transactions(struct node_core *core, usec_t until_us);
 

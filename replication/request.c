@@ -250,7 +250,7 @@ static void start_scan(struct node_core *core, struct op *op, const struct msg *
 	}
 }
 
-static void handle_txn(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
+static void take_txn(struct node_core *core, uint64_t client, node_id from, const struct msg *m, usec_t arrived_us)
 {
 	const char *text = NULL;
 	enum kv_status status = check_state(core, m, &text);
@@ -258,9 +258,14 @@ static void handle_txn(struct node_core *core, uint64_t client, const struct msg
 	if (status == KV_OK && (status = txn_admit(core, m, &err)) != KV_OK)
 		text = actions_copy(core->out, err.message, strlen(err.message) + 1);
 	if (status == KV_OK)
-		txn_start(core, client, m, arrived_us);
+		txn_start(core, client, from, m, arrived_us);
 	else
-		answer_error(core, client, NODE_NONE, m, arrived_us, status, text);
+		answer_error(core, client, from, m, arrived_us, status, text);
+}
+
+static void handle_txn(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
+{
+	take_txn(core, client, NODE_NONE, m, arrived_us);
 }
 
 static void handle_wait(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
@@ -395,6 +400,10 @@ static bool take_forwarded(struct node_core *core, node_id from, const struct ms
 
 void request_forwarded(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us)
 {
-	if (take_forwarded(core, from, m))
+	if (!take_forwarded(core, from, m))
+		return;
+	if (m->opcode == OP_TXN)
+		take_txn(core, /* client= */ 0, from, m, arrived_us);
+	else
 		handle_operation(core, /* client= */ 0, from, m, arrived_us);
 }

@@ -169,7 +169,8 @@ static void begin_round(struct node_core *core)
 			c->missing_count++;
 		}
 	}
-	c->end_us = core->now.mono_us + (quotas_only ? CENSUS_TIMEOUT_US : CENSUS_CLIENT_TIMEOUT_US);
+	c->end_us = core->now.mono_us +
+		    distance_allow_us(core, quotas_only ? CENSUS_TIMEOUT_US : CENSUS_CLIENT_TIMEOUT_US, 1);
 	c->next_us = core->now.mono_us + c->missing_count * CENSUS_GAP_US;
 }
 

@@ -193,7 +193,7 @@ static bool awaits_confirmation(const struct node_core *core, struct catalog_cal
 	const struct catalog *c = core->catalog_copy->durable;
 	usec_t left_us = call->deadline_us - MIN(call->deadline_us, call->committed_us);
 	if (call->change.kind != CATALOG_BUCKET_CREATE || call->confirmed || !c ||
-	    core->now.mono_us >= call->committed_us + MIN(CONFIRM_WAIT_US, left_us / 2))
+	    core->now.mono_us >= call->committed_us + MIN(distance_allow_us(core, CONFIRM_WAIT_US, 4), left_us / 2))
 		return false;
 	const struct catalog_bucket *bucket = catalog_bucket_numbered(c, call->change.number);
 	if (!bucket || !bucket->policy.strong_writes)

@@ -93,7 +93,7 @@ static void send_votes(struct node_core *core)
 			.ballot = r->ballot, .epoch = r->base + 1, .map = accepting ? &r->proposed->desc : NULL};
 		core_send(core, r->targets[i], m);
 	}
-	r->resend_us = core->now.mono_us + VOTE_RESEND_US;
+	r->resend_us = core->now.mono_us + distance_allow_us(core, VOTE_RESEND_US, 1);
 }
 
 /* ---- the rounds ---- */
@@ -104,7 +104,7 @@ static void begin_phase(struct node_core *core, enum map_phase phase)
 	r->phase = phase;
 	r->message_id = core_next_id(core);
 	r->yes = 0;
-	r->deadline_us = core->now.mono_us + VOTE_TIMEOUT_US;
+	r->deadline_us = core->now.mono_us + distance_allow_us(core, VOTE_TIMEOUT_US, 1);
 	send_votes(core);
 }
 
@@ -158,7 +158,7 @@ void map_register_look(struct node_core *core, usec_t give_up_us, map_verdict_fn
 static void pause_round(struct node_core *core)
 {
 	struct map_register *r = core->map_register;
-	usec_t most_us = VOTE_BACKOFF_MIN_US << MIN(r->tries, 6u);
+	usec_t most_us = distance_allow_us(core, VOTE_BACKOFF_MIN_US << MIN(r->tries, 6u), MIN(r->tries + 1, 3u));
 	r->tries++;
 	r->phase = MAP_PAUSING;
 	r->message_id = 0;

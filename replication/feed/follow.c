@@ -23,7 +23,7 @@ static void ask(struct node_core *core, struct source *s)
 	m->feed.after = s->position;
 	m->feed.from_now = !s->heard;
 	m->feed.waits = s->heard;
-	usec_t timeout_us = s->heard ? FEED_PARK_US + FEED_RESEND_US : FEED_RESEND_US;
+	usec_t timeout_us = distance_allow_us(core, s->heard ? FEED_PARK_US + FEED_RESEND_US : FEED_RESEND_US, 1);
 	call_start(core, &s->call, s->node, s->core, m, timeout_us, on_reply);
 }
 
@@ -180,7 +180,7 @@ static bool is_silent(const struct node_core *core, const struct followed_node *
 {
 	bool silent = !n->heard;
 	for (uint32_t i = 0; i < n->count; i++)
-		silent |= core->now.mono_us > n->sources[i]->heard_us + FEED_SILENT_US;
+		silent |= core->now.mono_us > n->sources[i]->heard_us + distance_allow_us(core, FEED_SILENT_US, 1);
 	return silent;
 }
 
@@ -205,7 +205,7 @@ static bool is_impaired(const struct node_core *core, const struct follow *f)
 
 bool follow_is_settled(const struct node_core *core, const struct follow *f)
 {
-	bool patient = core->now.mono_us < f->began_us + FEED_SETTLE_US, all = true;
+	bool patient = core->now.mono_us < f->began_us + distance_allow_us(core, FEED_SETTLE_US, 2), all = true;
 	for (node_id i = 0; i < f->node_count; i++) {
 		if (f->nodes[i].count == 0 || f->nodes[i].heard)
 			continue;

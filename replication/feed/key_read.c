@@ -155,14 +155,16 @@ void key_reads_send(struct node_core *core)
 		ilist_push_back(&all->sent, link);
 		struct msg *m = core_msg(core, OP_GET, 0, /* reply= */ false);
 		actions_hold(core->out, read->key);
-		m->request = (struct msg_request){.bucket = read->bucket,
-						  .key = blob_slice(read->key),
-						  .level = MUTANT(feedweak) ? LEVEL_EVENTUAL : LEVEL_STRONG,
-						  .deadline_ms = FEED_CALL_US / USEC_PER_MSEC,
-						  .raw = true,
-						  .forwarded = true};
+		m->request = (struct msg_request){
+			.bucket = read->bucket,
+			.key = blob_slice(read->key),
+			.level = MUTANT(feedweak) ? LEVEL_EVENTUAL : LEVEL_STRONG,
+			.deadline_ms = (uint32_t)(distance_allow_us(core, FEED_CALL_US, 3) / USEC_PER_MSEC),
+			.raw = true,
+			.forwarded = true};
 		uint32_t to_core = core_locate(core, m->request.key).partition % core->config.shard_count;
 		core->stats.watch_reads++;
-		call_start(core, &read->call, read->via, to_core, m, FEED_CALL_US, on_reply);
+		call_start(core, &read->call, read->via, to_core, m, distance_allow_us(core, FEED_CALL_US, 4),
+			   on_reply);
 	}
 }

@@ -4,6 +4,7 @@
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
 #include "replication/model/intent.h"
+#include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
 
 /** Who is answered: a client, or the core of another node. */
@@ -173,7 +174,7 @@ static void relay(struct node_core *core, struct wait *w, node_id to)
 					  .expected = w->known,
 					  .deadline_ms = (uint32_t)MAX(wait_us / USEC_PER_MSEC, (usec_t)1),
 					  .forwarded = true};
-	call_start(core, &w->relay, to, 0, m, wait_us + FEED_RESEND_US, on_relayed);
+	call_start(core, &w->relay, to, 0, m, distance_allow_us(core, wait_us + FEED_RESEND_US, 2), on_relayed);
 }
 
 static void start_read(struct node_core *core, struct wait *w)
@@ -199,9 +200,11 @@ static bool is_busy(const struct wait *w) { return key_read_is_running(&w->reade
 
 static void advance(struct node_core *core, struct wait *w)
 {
-	usec_t end_us = w->has_result ? w->deadline_us : MAX(w->deadline_us, w->arrived_us + FEED_FIRST_US);
+	usec_t end_us = w->has_result
+				? w->deadline_us
+				: MAX(w->deadline_us, w->arrived_us + distance_allow_us(core, FEED_FIRST_US, 3));
 	if (w->failed)
-		end_us = MIN(end_us, w->worked_us + WATCH_IMPAIRED_US);
+		end_us = MIN(end_us, w->worked_us + distance_allow_us(core, WATCH_IMPAIRED_US, 2));
 	if (core->now.mono_us >= end_us) {
 		finish(core, w);
 		return;

@@ -2,6 +2,7 @@
 #include "base/mutant.h"
 #include "replication/feed/watch_inside.h"
 #include "replication/model/intent.h"
+#include "replication/peers/detector.h"
 
 static const char impaired_text[] =
 	"this node cannot reach a quorum of every partition; see 'kvctl status', or use another node";
@@ -272,11 +273,11 @@ static bool begin(struct node_core *core, struct watch *w)
 }
 
 /** The time at which the poll is answered, unless something happens before. */
-static usec_t end_us(const struct watch *w)
+static usec_t end_us(const struct node_core *core, const struct watch *w)
 {
 	const struct poll *p = &w->poll;
 	if (w->stage == WATCH_NEW)
-		return p->arrived_us + FEED_FIRST_US;
+		return p->arrived_us + distance_allow_us(core, FEED_FIRST_US, 3);
 	if (p->count == 0)
 		return is_impaired(w) ? MIN(p->deadline_us, p->arrived_us + WATCH_IMPAIRED_US) : p->deadline_us;
 	/* The notes that other replicas have of its events would repeat them after a failover. */
@@ -292,12 +293,12 @@ static void advance(struct node_core *core, struct watch *w)
 	w->wake_us = USEC_NEVER;
 	if (w->stage != WATCH_RUNNING && follow_is_settled(core, w->follow) && !begin(core, w))
 		return;
-	if (core->now.mono_us >= end_us(w)) {
+	if (core->now.mono_us >= end_us(core, w)) {
 		finish(core, w);
 		return;
 	}
 	if (w->poll.full || w->poll.count >= w->poll.limit) {
-		timer_set(core, &w->timer, end_us(w), on_timer);
+		timer_set(core, &w->timer, end_us(core, w), on_timer);
 		return;
 	}
 	/* Changes wait for the end of a listing: one key is never read in two ways at once. */
@@ -309,7 +310,7 @@ static void advance(struct node_core *core, struct watch *w)
 		watch_keys_read(core, w);
 		watch_nodes_catch_up(core, w);
 	}
-	timer_set(core, &w->timer, MIN(w->wake_us, end_us(w)), on_timer);
+	timer_set(core, &w->timer, MIN(w->wake_us, end_us(core, w)), on_timer);
 }
 
 /** What is wrong with the poll R, whose cursor is read into RET. */

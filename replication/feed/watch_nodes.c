@@ -415,6 +415,7 @@ void watch_nodes_catch_up(struct node_core *core, struct watch *w)
 		struct msg *m = follow_request(core, w->follow->bucket, lag->core);
 		m->feed.after = lag->from;
 		m->feed.prefix = actions_copy_slice(core->out, watch_prefix(w));
-		call_start(core, &lag->call, lag->node, lag->core, m, FEED_CALL_US, on_notes);
+		call_start(core, &lag->call, lag->node, lag->core, m, distance_allow_us(core, FEED_CALL_US, 1),
+			   on_notes);
 	}
 }

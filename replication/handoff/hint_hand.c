@@ -108,7 +108,7 @@ static void ask_keeper(struct node_core *core, struct hint_target *t, uint16_t p
 	t->hand = (struct hint_hand){.partition = partition, .epoch = core->map->desc.epoch};
 	struct msg *m = core_msg(core, OP_HINT_OPEN, 0, /* reply= */ false);
 	m->hint = (struct msg_hint){.mark = true, .partition = partition, .target = t->node};
-	call_start(core, &t->hand.call, keeper, core->config.shard, m, core->config.replica_timeout_us,
+	call_start(core, &t->hand.call, keeper, core->config.shard, m, detector_timeout_us(core),
 		   hint_hand_answered);
 }
 

@@ -5,6 +5,7 @@
 #include "replication/core/core.h"
 #include "replication/handoff/hint_replay.h"
 #include "replication/op/op.h"
+#include "replication/peers/detector.h"
 
 static void push_free(struct node_core *core, struct hint_push *p)
 {
@@ -118,9 +119,9 @@ static void send_push(struct node_core *core, struct hint_push *p, const struct 
 	m->replica.hinted = true;
 	m->replica.read_epoch = p->epoch;
 	m->epoch = cluster_map_row(core->map, p->partition).config_epoch;
-	m->replica.deadline_ms = (uint32_t)(core->config.replica_timeout_us / USEC_PER_MSEC);
+	m->replica.deadline_ms = (uint32_t)(detector_timeout_us(core) / USEC_PER_MSEC);
 	actions_hold(core->out, p->key);
-	call_start(core, &p->call, p->target->node, core->config.shard, m, core->config.replica_timeout_us,
+	call_start(core, &p->call, p->target->node, core->config.shard, m, detector_timeout_us(core),
 		   hint_push_answered);
 }
 

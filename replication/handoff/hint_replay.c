@@ -148,8 +148,7 @@ static void ask_credit(struct node_core *core, struct hint_target *t)
 	t->phase = HINT_ASKING;
 	struct msg *m = core_msg(core, OP_HINT_OPEN, 0, /* reply= */ false);
 	m->hint.pending = MAX(t->pending, t->left) + t->dirty_count;
-	call_start(core, &t->ask, t->node, core->config.shard, m, core->config.replica_timeout_us,
-		   hint_replay_granted);
+	call_start(core, &t->ask, t->node, core->config.shard, m, detector_timeout_us(core), hint_replay_granted);
 }
 
 /** Reads the hints of the partition at which the pass stands; those added from now on make it keyed again. */

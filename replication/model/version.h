@@ -35,6 +35,9 @@ static inline struct version version_of_node(hlc_t hlc, node_id node)
 	return (struct version){.hlc = hlc, .id = (uint64_t)node << 48};
 }
 
+/** The coordinator that made V, or VERSION_NODE_CLIENT. */
+static inline node_id version_node(struct version v) { return (node_id)(v.id >> 48); }
+
 /** The version of an eventual write whose client fixed its time: the same for every retry of RID. */
 static inline struct version version_of_request(hlc_t t0, struct request_id rid)
 {

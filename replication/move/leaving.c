@@ -299,7 +299,7 @@ static bool begin_comparing(struct node_core *core)
 	if (!tree_is_ready(core, l->partition) || !row_old_majority(&row, up) || BUGGIFY(core, leaving_uncompared))
 		return false;
 	l->phase = LEAVING_COMPARING;
-	call_open(core, &l->compare, OP_TREE_LEAVES, core->config.replica_timeout_us, leaving_leaves_told);
+	call_open(core, &l->compare, OP_TREE_LEAVES, detector_timeout_us(core), leaving_leaves_told);
 	l->compare_waits = up & row.old;
 	for (uint32_t i = 0; i < row.count; i++) {
 		if (!(l->compare_waits & 1u << i))
@@ -553,8 +553,8 @@ static void push_page(struct node_core *core, const struct disk_row *rows, uint3
 	struct row row = cluster_map_row(core->map, l->partition);
 	KV_ASSERT(l->push_count == 0);
 	l->left = l->ballots_lost = 0;
-	l->push_us = core->now.mono_us +
-		     MAX(core->config.replica_timeout_us, (usec_t)DEADLINE_DEFAULT_MS * USEC_PER_MSEC);
+	l->push_us =
+		core->now.mono_us + MAX(detector_timeout_us(core), (usec_t)DEADLINE_DEFAULT_MS * USEC_PER_MSEC);
 	l->phase = LEAVING_PUSHING;
 	uint32_t taken = hand_over_strong(core, rows, count);
 	if (taken == 0 && count > 0) {

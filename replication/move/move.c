@@ -206,7 +206,7 @@ static void open_again(struct node_core *core, struct move *move)
 	}
 	ask_old_members(core, move);
 	move->retries += move->next_us != 0;
-	move->next_us = core->now.mono_us + core->config.replica_timeout_us;
+	move->next_us = core->now.mono_us + detector_timeout_us(core);
 }
 
 /**

@@ -18,9 +18,10 @@
 #include "replication/peers/reply.h"
 #include "replication/replica/rescue.h"
 
-usec_t op_deadline(const struct msg_request *r, usec_t arrived_us)
+usec_t op_deadline(const struct node_core *core, const struct msg_request *r, usec_t arrived_us)
 {
-	uint32_t ms = r->deadline_ms ? MIN(r->deadline_ms, DEADLINE_MAX_MS) : DEADLINE_DEFAULT_MS;
+	usec_t ms = r->deadline_ms ? MIN(r->deadline_ms, DEADLINE_MAX_MS)
+				   : DEADLINE_DEFAULT_AT_MS(distance_span_us(core));
 	usec_t total_us = (MUTANT(nodeadline) ? DEADLINE_MAX_MS : ms) * USEC_PER_MSEC;
 	/* Answer a little early, so that the client hears it before its own clock runs out. */
 	return arrived_us + total_us - MIN(total_us / 10, ANSWER_MARGIN_MAX_US);
@@ -80,7 +81,7 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	op->value_hash = has_value ? hash64(r->value) : 0;
 	level_take(op, r);
 	op->started_us = core->now.mono_us;
-	op->deadline_us = op_deadline(r, arrived_us);
+	op->deadline_us = op_deadline(core, r, arrived_us);
 
 	struct place place = {.partition = r->partition};
 	if (op_is_page(m->opcode))
@@ -175,6 +176,8 @@ void op_await(struct node_core *core, struct op *op)
 	usec_t spent_us = core->now.mono_us - MIN(op->started_us, core->now.mono_us);
 	usec_t least_us = MAX(core->config.replica_timeout_us, 2 * core->detector->farthest_us);
 	usec_t wait_us = MIN(MAX(least_us, spent_us), left_us / 2);
+	/* A try that is shorter than its round trip cannot succeed. */
+	wait_us = MAX(wait_us, MIN(distance_quorum_us(core, &op->row) * 3 / 2, left_us));
 	if (BUGGIFY(core, phase_short))
 		wait_us = 0;
 	op_set_timer(core, op, core->now.mono_us + MAX(wait_us, MIN(left_us, PHASE_TIMEOUT_MIN_US)));
@@ -241,6 +244,7 @@ void op_send(struct node_core *core, struct op *op, uint32_t position, struct ms
 	op->asked |= 1u << position;
 	op_trace_sent(core, op, op->row.nodes[position], m);
 	core_send(core, op->row.nodes[position], m);
+	distance_asked(core, op->row.nodes[position]);
 }
 
 void op_send_all(struct node_core *core, struct op *op, uint32_t bits, const struct msg *m)
@@ -468,7 +472,7 @@ void op_linger(struct node_core *core, struct op *op)
 	blob_unref(TAKE_PTR(op->paxos.made));
 	blob_unref(TAKE_PTR(op->paxos.reply));
 	usec_t asked_us = op->hedged ? op->hedged_us : op->phase_us;
-	op_set_timer(core, op, asked_us + core->config.replica_timeout_us);
+	op_set_timer(core, op, asked_us + detector_timeout_us(core));
 }
 
 enum op_sight op_judge(const struct node_core *core, const struct op *op, hlc_t asked)

@@ -16,6 +16,7 @@
 #include "replication/model/quorum.h"
 #include "replication/model/write.h"
 #include "replication/op/paxos/state.h"
+#include "replication/peers/distance.h"
 
 struct op;
 
@@ -192,7 +193,7 @@ static inline bool op_is_page(uint16_t opcode) { return opcode_has(opcode, HAS_P
 void ops_init(struct node_core *core);
 
 /** When R, which came at ARRIVED_US, has to be answered. */
-usec_t op_deadline(const struct msg_request *r, usec_t arrived_us);
+usec_t op_deadline(const struct node_core *core, const struct msg_request *r, usec_t arrived_us);
 
 /** A new operation for a request, its deadline running since ARRIVED_US. NULL when out of memory. */
 struct op *op_new(struct node_core *core, const struct op_class *class, const struct msg *m, usec_t arrived_us);
@@ -261,6 +262,12 @@ uint32_t op_reachable(const struct node_core *core, const struct op *op);
 static inline bool op_reaches_majority(const struct node_core *core, const struct op *op)
 {
 	return row_majority(&op->row, op_reachable(core, op));
+}
+
+/** True if a majority can be reached without the distant replicas that are overdue (peers/distance.h). */
+static inline bool op_expects_majority(const struct node_core *core, const struct op *op)
+{
+	return row_majority(&op->row, distance_responsive(core, &op->row));
 }
 
 /** Answers it wants: 1 of the old set, a majority or all of both. */

@@ -3,16 +3,19 @@
  * A request for a key of which this node is no replica: sent on once, to a replica that answers in our place.
  */
 #include "replication/op/op_trace.h"
+#include "replication/peers/distance.h"
 #include "replication/peers/nearest.h"
 
-/** A read goes to the nearest replica, all else to the one that most others send it to as well. */
+/** A read goes to the nearest replica. All else goes where most others of this region send it, or if it is delegated, of all regions. */
 static int choose(struct node_core *core, const struct op *op)
 {
 	if (op->opcode == OP_GET && op->level != LEVEL_STRONG)
 		return nearest_reader_explored(core, &op->row, op->row.old);
 	if (op_is_page(op->opcode))
 		return nearest_reader(core, &op->row, op->row.old); /* the same for all pages, if it can be */
-	return nearest_coordinator(core, &op->row, op->row.old);
+	if (row_position(&op->row, core->self) >= 0)
+		return nearest_coordinator(core, &op->row, op->row.old);
+	return nearest_writer(core, &op->row, op->row.old);
 }
 
 void op_forward_start(struct node_core *core, struct op *op, const struct msg *m)
@@ -32,6 +35,7 @@ void op_forward_start(struct node_core *core, struct op *op, const struct msg *m
 	sent->request = m->request;
 	sent->request.forwarded = true;
 	usec_t left_us = op->deadline_us - MIN(op->deadline_us, core->now.mono_us);
+	left_us -= MIN(distance_us(core, op->row.nodes[position]), left_us / 2);
 	sent->request.deadline_ms = (uint32_t)MAX(left_us / USEC_PER_MSEC, (usec_t)1);
 	core->stats.ops_forwarded++;
 	op->forward_to = op->row.nodes[position];

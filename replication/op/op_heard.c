@@ -51,7 +51,7 @@ static bool is_silent(const struct op *op, uint32_t position)
 
 void op_note_silence(struct node_core *core, const struct op *op)
 {
-	usec_t timeout_us = core->config.replica_timeout_us;
+	usec_t timeout_us = detector_timeout_us(core);
 	if (core->now.mono_us < op->phase_us + timeout_us)
 		return;
 	if (op->phase == PHASE_FORWARDING)

@@ -121,11 +121,19 @@ static bool is_failure(enum kv_status status)
 	}
 }
 
+/** The default allows for a hop to another region, and two rounds. */
+static usec_t slow_us(const struct node_core *core, const struct op *op)
+{
+	if (core->config.slow_us != TRACE_SLOW_US)
+		return core->config.slow_us;
+	return distance_allow_us(core, TRACE_SLOW_US + 2 * distance_quorum_us(core, &op->row), 1);
+}
+
 void op_trace_ended(struct node_core *core, struct op *op)
 {
 	const struct timeline *t = &op->timeline;
 	usec_t took_us = t->answered_us - t->arrived_us;
-	bool slow = took_us >= core->config.slow_us;
+	bool slow = took_us >= slow_us(core, op);
 	if (op_is_internal(op) || !core->out || t->answered_us == 0)
 		return;
 	if (!slow && !t->context.sampled && !is_failure(t->status))

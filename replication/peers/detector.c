@@ -61,6 +61,7 @@ static void fill(struct node_core *core, struct msg_heartbeat *h)
 	h->disk_p99_us = core->disk.state.p99_us;
 	h->disk_free_pct = core->disk.state.free_pct;
 	h->disk_low = core->disk.state.low;
+	h->quorum_us = (uint32_t)core->detector->quorum_us;
 }
 
 static void send_heartbeat(struct node_core *core, node_id to, uint32_t shard, bool drained)
@@ -73,6 +74,15 @@ static void send_heartbeat(struct node_core *core, node_id to, uint32_t shard, b
 					      .backlog = core->detector->backlog};
 	fill(core, &m->heartbeat);
 	core_send(core, to, m);
+	distance_asked(core, to);
+}
+
+void detector_check(struct node_core *core, node_id node)
+{
+	const struct peer *p = peer_of(core, node);
+	if (p && distance_us(core, node) > 0 && p->distance.owed_us == 0 &&
+	    core->now.mono_us >= p->heard_us + OVERDUE_US)
+		send_heartbeat(core, node, core->config.shard, core->detector->drained);
 }
 
 static void send_heartbeats(struct node_core *core, bool drained)
@@ -117,6 +127,7 @@ void detector_tick(struct node_core *core, bool drained)
 	usec_t gap_us = now - d->looked_us;
 	usec_t slept_us = COVER_IF(gap_us > PING_INTERVAL_US, detector_slept) ? gap_us : 0;
 	d->looked_us = now;
+	d->drained = drained;
 	d->farthest_us = 0;
 	for (node_id i = 0; i < d->peers_end; i++) {
 		if (!d->peers[i].known)
@@ -128,6 +139,7 @@ void detector_tick(struct node_core *core, bool drained)
 	}
 	if (now >= d->ping_us) {
 		health_interval(core);
+		distance_survey(core);
 		send_heartbeats(core, drained);
 		d->ping_us = now + PING_INTERVAL_US;
 	}
@@ -176,6 +188,7 @@ static void take_word(struct node_core *core, node_id from, const struct msg_hea
 	detector_hear_life(p, h->incarnation);
 	p->health = MIN(h->health, HEALTH_MAX);
 	p->queue_us = h->queue_us;
+	p->distance.quorum_us = h->quorum_us;
 	p->shards = h->shards;
 	p->disk.free_pct = MIN(h->disk_free_pct, 100u);
 	p->disk.low = h->disk_low;
@@ -210,6 +223,14 @@ static usec_t smooth(usec_t before_us, usec_t sample_us)
 	return before_us ? (before_us * 7 + sample_us) / 8 : MAX(sample_us, (usec_t)1);
 }
 
+/** The first heartbeats have waited for the connection, so they are not averaged. */
+static void note_round_trip(struct peer *p, usec_t took_us)
+{
+	bool restarts = p->distance.samples < DISTANCE_SAMPLES && took_us < p->round_trip_us;
+	p->round_trip_us = smooth(restarts ? 0 : p->round_trip_us, took_us);
+	distance_measured(&p->distance, took_us);
+}
+
 static bool is_slow(const struct peer *p) { return p->timeouts >= REQUEST_TIMEOUTS_MAX; }
 
 /*
@@ -233,7 +254,7 @@ bool detector_answer(struct node_core *core, node_id from, const struct msg *m)
 	usec_t now = core->now.mono_us;
 	const struct msg_heartbeat *h = &m->heartbeat;
 	take_word(core, from, h);
-	p->round_trip_us = smooth(p->round_trip_us, now - MIN(h->sent_us, now));
+	note_round_trip(p, now - MIN(h->sent_us, now));
 	p->heard_us = now;
 	p->map_epoch = h->map_epoch;
 	p->shards = h->shards;
@@ -306,6 +327,11 @@ void detector_request_failed(struct node_core *core, node_id node)
 		p->state = PEER_SUSPECT;
 }
 
+usec_t detector_timeout_us(const struct node_core *core)
+{
+	return distance_allow_us(core, core->config.replica_timeout_us, 1);
+}
+
 enum peer_state detector_state(const struct node_core *core, node_id node)
 {
 	if (node == core->self)
@@ -346,7 +372,8 @@ bool detector_link_is_bad(const struct node_core *core, node_id node)
 	usec_t now = core->now.mono_us;
 	bool silent = now >= p->heard_us + PING_SUSPECT_US;
 	bool asks = p->asked_us != 0 && now < p->asked_us + PING_SUSPECT_US;
-	bool heard = p->probe.reached_us != 0 && now < p->probe.reached_us + PROBE_AGAIN_US + PROBE_TIMEOUT_US;
+	usec_t believed_us = distance_allow_us(core, PROBE_AGAIN_US + PROBE_TIMEOUT_US, 1);
+	bool heard = p->probe.reached_us != 0 && now < p->probe.reached_us + believed_us;
 	return silent && (asks || heard);
 }
 

@@ -23,6 +23,7 @@
 #include "replication/core/step.h"
 #include "replication/model/replica_took.h"
 #include "replication/peers/backlog.h"
+#include "replication/peers/distance.h"
 #include "replication/peers/health.h"
 #include "replication/peers/probe.h"
 
@@ -52,6 +53,7 @@ struct peer {
 	usec_t up_since_us;
 	bool same_zone;
 	struct probe probe;
+	struct distance distance;
 
 	/* As it tells itself. */
 	uint32_t health; /* 0 best to HEALTH_MAX */
@@ -64,11 +66,13 @@ struct peer {
 
 struct detector {
 	struct peer peers[NODES_MAX];
-	node_id peers_end;  /* known ones are below it */
-	usec_t ping_us;     /* when the next heartbeats go out */
-	usec_t looked_us;   /* last tick */
-	usec_t farthest_us; /* the longest round trip to a peer that is up, as of that tick */
+	node_id peers_end;         /* known ones are below it */
+	usec_t ping_us;            /* when the next heartbeats go out */
+	usec_t looked_us;          /* last tick */
+	usec_t farthest_us;        /* the longest round trip to a peer that is up, as of that tick */
+	usec_t span_us, quorum_us; /* of distance_survey */
 	uint64_t seq;
+	bool drained;                  /* as of that tick */
 	struct hint_backlog backlog;   /* of this core, for the next heartbeats; replication/node_core.c fills it */
 	struct backlog_table reported; /* by the others */
 };
@@ -78,6 +82,9 @@ void detector_set_map(struct node_core *core);
 
 /** Sends heartbeats when due and lets silent peers grow suspect. They carry DRAINED: this core may leave the cluster. */
 void detector_tick(struct node_core *core, bool drained);
+
+/** Something waits for NODE without asking it anything. If it is distant, an early heartbeat shows whether it is overdue. */
+void detector_check(struct node_core *core, node_id node);
 
 /** A heartbeat of FROM: returns the reply, in which the caller sets drained and stored_hlc, or NULL if none is due. */
 MUST_USE struct msg *detector_heartbeat(struct node_core *core, node_id from, const struct msg *m);
@@ -100,6 +107,9 @@ void detector_request_refused(struct node_core *core, node_id node);
 
 /** NODE has not answered a read of WAITED_US ago, and nobody will hear it when it does. */
 void detector_read_abandoned(struct node_core *core, node_id node, usec_t waited_us);
+
+/** How long any replica may take to answer one request. */
+usec_t detector_timeout_us(const struct node_core *core);
 
 /** State of NODE; unknown nodes are DOWN. */
 enum peer_state detector_state(const struct node_core *core, node_id node);

@@ -2,6 +2,7 @@
 replication_sources += files(
   'backlog.c',
   'detector.c',
+  'distance.c',
   'health.c',
   'map_spread.c',
   'nearest.c',

@@ -22,7 +22,7 @@ static enum trouble trouble_of(const struct node_core *core, node_id node)
 	if (detector_is_degraded(core, node))
 		return TROUBLE_DEGRADED;
 	bool poor = state != PEER_SELF && core->detector->peers[node].health >= HEALTH_POOR;
-	return state == PEER_SUSPECT || poor ? TROUBLE_SUSPECT : TROUBLE_NONE;
+	return state == PEER_SUSPECT || poor || distance_is_overdue(core, node) ? TROUBLE_SUSPECT : TROUBLE_NONE;
 }
 
 static struct rank rank_of(const struct node_core *core, node_id node)
@@ -115,19 +115,54 @@ usec_t nearest_patience_us(const struct node_core *core, const struct row *row, 
 		else if (spared & 1u << i && us > 0)
 			spared_us = MIN(spared_us, us);
 	}
-	return MAX(MIN(slowest_us, spared_us), READ_HEDGE_MIN_US);
+	/* Between regions the times hardly vary, and any jitter would look like a loss. */
+	usec_t quorum_us = distance_quorum_us(core, row);
+	return MAX(MIN(slowest_us, spared_us), READ_HEDGE_MIN_US + quorum_us + quorum_us / 8);
 }
 
-int nearest_coordinator(const struct node_core *core, const struct row *row, uint32_t bits)
+/** The replicas in BITS that can be reached and have the least trouble. */
+static uint32_t soundest(const struct node_core *core, const struct row *row, uint32_t bits)
 {
-	int best = -1;
+	uint32_t best = 0;
 	enum trouble best_trouble = TROUBLE_DOWN;
 	for (uint32_t i = 0; i < row->count; i++) {
-		enum trouble trouble = trouble_of(core, row->nodes[i]);
-		if (!(bits & 1u << i) || trouble >= best_trouble)
+		enum trouble trouble = bits & 1u << i ? trouble_of(core, row->nodes[i]) : TROUBLE_DOWN;
+		if (trouble == TROUBLE_DOWN || trouble > best_trouble)
 			continue;
-		best = (int)i;
+		best = (trouble == best_trouble ? best : 0) | 1u << i;
 		best_trouble = trouble;
 	}
 	return best;
+}
+
+typedef usec_t measure_fn(const struct node_core *core, node_id node);
+
+/** The replicas in BITS whose measure is within FAR_US of the least. */
+static uint32_t least_by(const struct node_core *core, const struct row *row, uint32_t bits, measure_fn *measure)
+{
+	usec_t least_us = USEC_NEVER;
+	uint32_t best = 0;
+	for (uint32_t i = 0; i < row->count; i++)
+		least_us = bits & 1u << i ? MIN(least_us, measure(core, row->nodes[i])) : least_us;
+	for (uint32_t i = 0; i < row->count; i++)
+		best |= bits & 1u << i && measure(core, row->nodes[i]) - least_us < FAR_US ? 1u << i : 0;
+	return best;
+}
+
+static int first_of(uint32_t bits) { return bits ? __builtin_ctz(bits) : -1; }
+
+int nearest_coordinator(const struct node_core *core, const struct row *row, uint32_t bits)
+{
+	bits = soundest(core, row, bits);
+	for (uint32_t i = 0; i < row->count; i++) {
+		if (bits & 1u << i && distance_own_quorum_us(core, row->nodes[i]) == 0)
+			return first_of(bits);
+	}
+	return first_of(least_by(core, row, bits, distance_own_quorum_us));
+}
+
+int nearest_writer(const struct node_core *core, const struct row *row, uint32_t bits)
+{
+	bits = soundest(core, row, bits);
+	return first_of(distance_span_us(core) > 0 ? least_by(core, row, bits, distance_us) : bits);
 }

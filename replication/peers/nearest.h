@@ -3,8 +3,9 @@
  * Which of a partition's replicas is asked first. Those that cannot be reached are never asked; those in trouble are
  * asked last: first who does not answer requests or says itself that it is overloaded, then whose disk is degraded.
  *
- * For reads, this node's own copy comes first, then the same zone, then the smoothed time of reads. For what a replica has to
- * coordinate, the order of the row: the replicas of a key agree on who it is, and rivals on one key meet there.
+ * For reads, this node's own copy comes first, then the same zone, then the smoothed time of reads. A write goes to the
+ * nearest region. Rivals on one key meet at its preferred coordinator, the replica that is nearest to a quorum; all nodes agree on
+ * it, because each reports its own figure. Ties go by the order of the row, and in one data centre all replicas tie.
  */
 #ifndef KV_REPLICATION_NEAREST_H
 #define KV_REPLICATION_NEAREST_H
@@ -29,8 +30,11 @@ uint32_t nearest_majority(const struct node_core *core, const struct row *row, u
  */
 usec_t nearest_patience_us(const struct node_core *core, const struct row *row, uint32_t asked, uint32_t spared);
 
-/** Position of the replica in BITS that an operation is best sent on to, or -1. */
+/** Position of the preferred coordinator among BITS, or -1. */
 int nearest_coordinator(const struct node_core *core, const struct row *row, uint32_t bits);
+
+/** Position of the replica in BITS that coordinates a key which is not known to be contended, or -1. */
+int nearest_writer(const struct node_core *core, const struct row *row, uint32_t bits);
 
 /**
  * True if this read is to ask more than the nearest majority: one in READ_EXPLORE_ONE_IN, and then none for READ_EXPLORE_PAUSE_US. On a busy

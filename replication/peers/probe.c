@@ -38,7 +38,7 @@ static void begin(struct node_core *core, node_id target, struct probe *p)
 	if (p->asked == 0)
 		return;
 	p->id = core_next_id(core);
-	p->until_us = core->now.mono_us + health_patience_us(core, PROBE_TIMEOUT_US);
+	p->until_us = core->now.mono_us + health_patience_us(core, distance_allow_us(core, PROBE_TIMEOUT_US, 1));
 	for (uint32_t i = 0; i < p->asked; i++) {
 		struct msg *m = core_msg(core, OP_PROBE, p->id, /* reply= */ false);
 		m->probe = (struct msg_probe){.target = target};

@@ -5,6 +5,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/call.h"
 #include "replication/index/index.h"
+#include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
 #include "replication/peers/nearest.h"
 #include "replication/range/range_plan.h"
@@ -183,7 +184,8 @@ static void end_round(struct node_core *core, struct range *r)
 	}
 	forget_round(core, r);
 	/* The index of a new cluster is complete within a few ticks. A real build is not worth waiting for. */
-	bool builds = r->building && core->now.mono_us >= r->op->started_us + RANGE_BUILD_WAIT_US;
+	bool builds = r->building &&
+		      core->now.mono_us >= r->op->started_us + distance_allow_us(core, RANGE_BUILD_WAIT_US, 1);
 	if (builds || !op_back_off(core, r->op))
 		give_up(core, r);
 }

@@ -109,14 +109,19 @@ static void finish(struct node_core *core, struct txn_call *call, const struct m
 	done(core, call, result);
 }
 
-static usec_t *contended_us(const struct node_core *core, const struct txn_call *call)
+static usec_t *contended_us(const struct node_core *core, uint32_t bucket, struct slice key)
 {
-	return &core->txns->contended_us[hash64_seeded(blob_slice(call->key), call->bucket) % TXN_CONTENDED_KEYS];
+	return &core->txns->contended_us[hash64_seeded(key, bucket) % TXN_CONTENDED_KEYS];
+}
+
+bool txn_key_is_contended(const struct node_core *core, uint32_t bucket, struct slice key)
+{
+	return core->txns->contended_us && core->now.mono_us < *contended_us(core, bucket, key);
 }
 
 static bool is_contended(const struct node_core *core, const struct txn_call *call)
 {
-	return core->txns->contended_us && core->now.mono_us < *contended_us(core, call);
+	return txn_key_is_contended(core, call->bucket, blob_slice(call->key));
 }
 
 /** From now on the preferred coordinator is asked, and may keep a lock waiting for long. */
@@ -124,7 +129,7 @@ static void note_contention(struct node_core *core, struct txn_call *call)
 {
 	if (!core->txns->contended_us)
 		core->txns->contended_us = xcalloc(TXN_CONTENDED_KEYS, sizeof *core->txns->contended_us);
-	*contended_us(core, call) = core->now.mono_us + TXN_CONTENDED_US;
+	*contended_us(core, call->bucket, blob_slice(call->key)) = core->now.mono_us + TXN_CONTENDED_US;
 	call->nearby = false;
 }
 
@@ -132,13 +137,16 @@ static void note_contention(struct node_core *core, struct txn_call *call)
 static int choose(struct node_core *core, struct txn_call *call, const struct row *row)
 {
 	int own = row_position(row, core->self);
+	if (distance_span_us(core) > 0)
+		call->avoided |= row->old & ~distance_responsive(core, row);
 	bool has_own = own >= 0 && row->old & ~call->avoided & 1u << own;
 	if (call->anywhere && has_own)
 		return own;
 	int position = nearest_coordinator(core, row, row->old & ~call->avoided);
-	call->nearby &= has_own && position != own;
-	if (call->nearby)
-		return own;
+	int near = has_own ? own : nearest_writer(core, row, row->old & ~call->avoided);
+	call->nearby &= position != near;
+	if (call->nearby || (call->anywhere && near >= 0))
+		return near;
 	if (position >= 0)
 		return position;
 	call->avoided = 0;
@@ -168,6 +176,12 @@ static usec_t patience_us(const struct node_core *core, const struct txn_call *c
 	return MIN(MAX(wait_us, PHASE_TIMEOUT_MIN_US) + 2 * txns_lock_us(core), left_us);
 }
 
+static usec_t next_check_us(const struct node_core *core)
+{
+	return core->now.mono_us +
+	       (distance_span_us(core) > 0 ? OVERDUE_CHECK_US : core->config.replica_timeout_us);
+}
+
 static void send_request(struct node_core *core, struct txn_call *call)
 {
 	struct place place = core_locate(core, blob_slice(call->key));
@@ -180,8 +194,8 @@ static void send_request(struct node_core *core, struct txn_call *call)
 	usec_t wait_us = patience_us(core, call);
 	usec_t travel_us = MIN(core->detector->farthest_us, wait_us / 2);
 	call->sent_us = core->now.mono_us;
-	if (call->queues && is_contended(core, call))
-		timer_set(core, &call->pause, core->now.mono_us + core->config.replica_timeout_us, on_long_try);
+	if ((call->queues && is_contended(core, call)) || distance_us(core, place.row.nodes[position]) > 0)
+		timer_set(core, &call->pause, next_check_us(core), on_long_try);
 	call->position = (uint32_t)position;
 	struct msg *m = core_msg(core, call->command ? OP_REWRITE : OP_GET, 0, /* reply= */ false);
 	actions_hold(core->out, call->key);
@@ -284,8 +298,9 @@ static void on_long_try(struct node_core *core, struct timer *timer)
 	struct txn_call *call = container_of(timer, struct txn_call, pause);
 	enum peer_state state = detector_state(core, call->request.from);
 	KV_ASSERT(call_is_running(&call->request));
-	if (state == PEER_UP || state == PEER_SELF) {
-		timer_set(core, timer, core->now.mono_us + core->config.replica_timeout_us, on_long_try);
+	if ((state == PEER_UP || state == PEER_SELF) && !distance_is_overdue(core, call->request.from)) {
+		detector_check(core, call->request.from);
+		timer_set(core, timer, next_check_us(core), on_long_try);
 		return;
 	}
 	call_cancel(core, &call->request);

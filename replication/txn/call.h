@@ -5,7 +5,7 @@
  * Both can be repeated safely. So a call is sent again, and to other replicas, until it has a final response, its deadline has
  * passed, or no replica reaches a quorum. After an error a REWRITE may still take effect.
  *
- * A command on a key goes to this node's own replica, which saves a hop. If it meets a rival there, the key counts as contended for a
+ * A command on a key goes to this node's own replica or the nearest one, which saves a hop. If it meets a rival there, the key counts as contended for a
  * while, and its commands go to its preferred coordinator, where all nodes' transactions wait in one queue.
  *
  * A command that meets a linked record (model/txn_record.h) aborts the parent's attempt, resolves the link by the parent's verdict, and
@@ -93,6 +93,9 @@ void txn_call_get_record(struct node_core *core, struct txn_call *call, struct r
 			 txn_call_fn *done);
 void txn_call_sleep(struct node_core *core, struct txn_call *call, usec_t until_us, txn_call_fn *done);
 void txn_call_cancel(struct node_core *core, struct txn_call *call);
+
+/** True if a command of this core has lately met a rival on KEY. */
+bool txn_key_is_contended(const struct node_core *core, uint32_t bucket, struct slice key);
 
 static inline bool txn_call_awaits_window(const struct txn_call *call)
 {

@@ -27,6 +27,7 @@ struct hold {
 	bool wounded; /* one of the waiters wounds */
 	bool ending;  /* the call is under way; otherwise it is the timer, or the probe is */
 	struct call probe;
+	struct timer check; /* of a holder in another region, while somebody waits */
 	struct inquirer inquirer;
 	struct txn_call call;
 	struct waiter *waiters; /* oldest first */
@@ -60,6 +61,7 @@ static void hold_free(struct node_core *core, struct hold *hold)
 	wake(core, hold);
 	txn_call_cancel(core, &hold->call);
 	call_cancel(core, &hold->probe);
+	timer_cancel(core, &hold->check);
 	inquiry_cancel(&hold->inquirer);
 	hmap_remove(&core->txns->holds, &hold->node);
 	blob_unref(hold->key);
@@ -175,6 +177,35 @@ static void on_due(struct node_core *core, struct txn_call *call, const struct m
 	hold->wounded = false;
 }
 
+static bool end_if_overdue(struct node_core *core, struct hold *hold)
+{
+	if (hold->ending || !distance_is_overdue(core, attempt_node(hold->holder.attempt)))
+		return false;
+	call_cancel(core, &hold->probe);
+	end_lock(core, hold);
+	return true;
+}
+
+/** The waiters do not sit out their patience for a coordinator whose region seems to be cut off. */
+static void on_check(struct node_core *core, struct timer *timer)
+{
+	struct hold *hold = container_of(timer, struct hold, check);
+	node_id node = attempt_node(hold->holder.attempt);
+	if (hold->count == 0 || hold->ending || distance_us(core, node) == 0)
+		return;
+	if (COVER_IF(end_if_overdue(core, hold), txn_holder_overdue))
+		return;
+	detector_check(core, node);
+	timer_set(core, timer, core->now.mono_us + OVERDUE_CHECK_US, on_check);
+}
+
+void hold_end_if_overdue(struct node_core *core, uint32_t bucket, struct slice key)
+{
+	struct hold *hold = find(core, bucket, key);
+	if (hold)
+		(void)end_if_overdue(core, hold);
+}
+
 static void arm(struct node_core *core, struct hold *hold)
 {
 	if (hold->ending || call_is_running(&hold->probe))
@@ -283,7 +314,8 @@ static void park(struct node_core *core, struct op *op)
 
 static void enqueue(struct node_core *core, struct hold *hold, struct op *op)
 {
-	if (COVER_IF(op->paxos.defers && attempt_node(hold->holder.attempt) != core->self, txn_lock_defers)) {
+	node_id asker = op->remote ? op->from : core->self;
+	if (COVER_IF(op->paxos.defers && attempt_node(hold->holder.attempt) != asker, txn_lock_defers)) {
 		op_fail(core, op, KV_CONFLICT, /* in_doubt= */ false,
 			"a transaction of another node has locked the key");
 		op_free(core, op);
@@ -306,6 +338,8 @@ static void enqueue(struct node_core *core, struct hold *hold, struct op *op)
 		end_lock(core, hold);
 	else if (w.wounds || hold->count == 1)
 		arm(core, hold);
+	if (hold->count == 1 && distance_span_us(core) > 0)
+		timer_set(core, &hold->check, core->now.mono_us, on_check);
 	(void)hold_turns_away(core, op); /* it has asked for the end of the lock all the same */
 }
 

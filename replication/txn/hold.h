@@ -42,4 +42,7 @@ void holds_resume(struct node_core *core);
 
 void hold_free_all(struct node_core *core);
 
+/** Begins to end the lock on KEY, if this core knows of one and its coordinator is overdue (peers/distance.h). */
+void hold_end_if_overdue(struct node_core *core, uint32_t bucket, struct slice key);
+
 #endif

@@ -4,6 +4,7 @@ replication_sources += files(
   'call.c',
   'claim.c',
   'commit.c',
+  'delegate.c',
   'group.c',
   'hold.c',
   'inquiry.c',

@@ -5,6 +5,7 @@
 #include "replication/core/actions.h"
 #include "replication/op/op.h"
 #include "replication/peers/reply.h"
+#include "replication/txn/delegate.h"
 #include "replication/txn/line.h"
 #include "replication/txn/snapshot.h"
 
@@ -15,6 +16,7 @@ static void txn_free(struct node_core *core, struct txn *txn)
 	KV_ASSERT(!txn->commit && !ilink_is_linked(&txn->queue_link));
 	snapshot_free(core, txn);
 	txn_call_cancel(core, &txn->record);
+	call_cancel(core, &txn->delegation);
 	timer_cancel(core, &txn->deadline);
 	core->txns->count--;
 	core->txns->bytes -= txn->size + txn->steps.found_size;
@@ -31,6 +33,25 @@ void txn_free_all(struct node_core *core)
 		txn_free(core, container_of(link, struct txn, link));
 }
 
+static void finish(struct node_core *core, struct txn *txn, struct msg *m)
+{
+	if (txn->from == NODE_NONE) {
+		core_reply(core, txn->client, m);
+	} else {
+		m->id = txn->from_id;
+		m->shard = txn->from_shard;
+		core_send(core, txn->from, m);
+	}
+	txn_free(core, txn);
+}
+
+void txn_relay(struct node_core *core, struct txn *txn, const struct msg_result *result)
+{
+	struct msg *m = core_msg(core, txn->opcode, 0, /* reply= */ true);
+	m->result = *result;
+	finish(core, txn, m);
+}
+
 void txn_answer(struct node_core *core, struct txn *txn, const struct response *response)
 {
 	struct msg *m = core_msg(core, txn->opcode, 0, /* reply= */ true);
@@ -38,8 +59,7 @@ void txn_answer(struct node_core *core, struct txn *txn, const struct response *
 		response_fill(core, response, &m->result);
 	else
 		m->result.outcome = response->status == KV_OK ? OUTCOME_COMMITTED : OUTCOME_NOT_APPLIED;
-	core_reply(core, txn->client, m);
-	txn_free(core, txn);
+	finish(core, txn, m);
 }
 
 void txn_answer_as_decided(struct node_core *core, struct txn *txn, const struct txn_record *record)
@@ -65,8 +85,7 @@ void txn_give_up(struct node_core *core, struct txn *txn, enum kv_status status,
 	m->result.try_other = status == KV_UNAVAILABLE;
 	m->result.in_doubt = txn->writes && (txn->retry || status == KV_IN_DOUBT);
 	core->stats.txn_given_up++;
-	core_reply(core, txn->client, m);
-	txn_free(core, txn);
+	finish(core, txn, m);
 }
 
 void txn_give_up_in_doubt(struct node_core *core, struct txn *txn, enum kv_status status, struct slice text)
@@ -91,8 +110,7 @@ void txn_end_too_old(struct node_core *core, struct txn *txn)
 	}
 	struct msg *m = core_msg(core, txn->opcode, 0, /* reply= */ true);
 	m->result.outcome = OUTCOME_EXPIRED;
-	core_reply(core, txn->client, m);
-	txn_free(core, txn);
+	finish(core, txn, m);
 }
 
 /* ---- the record ---- */
@@ -172,7 +190,7 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	txn->client = client;
 	txn->opcode = m->opcode;
 	txn->deadline_us =
-		op_deadline(r, arrived_us) + (r->deadline_ms ? 0 : txn_extra_ms(&r->txn) * USEC_PER_MSEC);
+		op_deadline(core, r, arrived_us) + (r->deadline_ms ? 0 : txn_extra_ms(&r->txn) * USEC_PER_MSEC);
 	txn->writes = txn_writes(&r->txn);
 	/* Each try of a read stands for itself. */
 	txn->anonymous = m->opcode == OP_TXN && (!txn->writes || request_id_is_none(r->rid));
@@ -196,11 +214,23 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	return txn;
 }
 
-void txn_start(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
+void txn_run(struct node_core *core, struct txn *txn)
+{
+	const struct rewrite open = {.kind = REWRITE_OPEN, .name = txn->name};
+	KV_ASSERT(txn->writes);
+	if (txn->retry && !MUTANT(txntwice))
+		txn_call_record(core, &txn->record, &open, txn->deadline_us, on_opened);
+	else
+		line_enter(core, txn);
+}
+
+void txn_start(struct node_core *core, uint64_t client, node_id from, const struct msg *m, usec_t arrived_us)
 {
 	struct txn *txn = txn_new(core, client, m, arrived_us);
-	const struct rewrite open = {.kind = REWRITE_OPEN, .name = txn->name};
-	core->stats.txn_started += m->opcode == OP_TXN;
+	txn->from = from;
+	txn->from_id = m->id;
+	txn->from_shard = m->shard;
+	core->stats.txn_started += m->opcode == OP_TXN && from == NODE_NONE;
 	if (core->now.mono_us >= txn->deadline_us)
 		txn_give_up(core, txn, KV_DEADLINE,
 			    slice_str("the deadline passed before the request was processed"));
@@ -208,8 +238,6 @@ void txn_start(struct node_core *core, uint64_t client, const struct msg *m, use
 		cancel(core, txn);
 	else if (!txn->writes)
 		snapshot_start(core, txn);
-	else if (txn->retry && !MUTANT(txntwice))
-		txn_call_record(core, &txn->record, &open, txn->deadline_us, on_opened);
-	else
-		line_enter(core, txn);
+	else if (!txn_delegate(core, txn, m))
+		txn_run(core, txn);
 }

@@ -13,8 +13,8 @@
 #include "replication/txn/call.h"
 #include "replication/txn/steps.h"
 
-/** TXN or TXN_OUTCOME from CLIENT, which txn_admit has let in. It is answered exactly once. */
-void txn_start(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us);
+/** TXN or TXN_OUTCOME, which txn_admit has let in: of the node FROM, or of CLIENT if that is NODE_NONE. It is answered exactly once. */
+void txn_start(struct node_core *core, uint64_t client, node_id from, const struct msg *m, usec_t arrived_us);
 
 void txn_free_all(struct node_core *core);
 
@@ -23,6 +23,9 @@ void txn_free_all(struct node_core *core);
 struct txn {
 	struct ilink link;
 	uint64_t client;
+	node_id from; /* that has delegated it, or NODE_NONE */
+	uint64_t from_id;
+	uint32_t from_shard;
 	uint16_t opcode;
 	usec_t deadline_us;
 	bool writes;
@@ -39,10 +42,11 @@ struct txn {
 	struct buf results; /* of the response */
 
 	struct txn_call record;
+	struct call delegation;    /* while another node has it */
 	struct snapshot *snapshot; /* while it reads without locks */
 	struct ilink queue_link;   /* in a line, or among the members of a commit */
 	struct commit *commit;     /* of which it is a member */
-	struct timer deadline;     /* in a line or a group */
+	struct timer deadline;     /* in a line or a group; while it is delegated, the next check */
 	bool linking;              /* its record is being linked to its group */
 	bool paused;               /* it has waited for a mark */
 };
@@ -51,6 +55,9 @@ static inline struct txn *txn_of_queue(struct ilink *link)
 {
 	return link ? container_of(link, struct txn, queue_link) : NULL;
 }
+
+/** Coordinates TXN, which writes, on this core. */
+void txn_run(struct node_core *core, struct txn *txn);
 
 /** A request ID that belongs to this node. */
 struct request_id txn_private_id(struct node_core *core);
@@ -61,6 +68,9 @@ void txn_append_response(struct node_core *core, const struct txn *txn, struct b
 /* Each of these answers and frees TXN, which is in no line and no commit. */
 
 void txn_answer(struct node_core *core, struct txn *txn, const struct response *response);
+
+/** RESULT is that of another coordinator. */
+void txn_relay(struct node_core *core, struct txn *txn, const struct msg_result *result);
 
 /** RECORD is decided, by an earlier try or a cancellation. */
 void txn_answer_as_decided(struct node_core *core, struct txn *txn, const struct txn_record *record);

@@ -4,6 +4,7 @@
  * (docs/internals/consistency.md).
  *
  *   txn.h       a client's request; admit.h checks it, steps.h computes it, response.h stores its result
+ *   delegate.h  passes it to another region, if its keys are contended
  *   snapshot.h  reads its keys without locks, if it only reads
  *   line.h      makes groups of the requests that wait for the same keys on this core
  *   commit.h    locks the keys of a request or a group, and decides it; group.h runs a group, parts.h splits a large one

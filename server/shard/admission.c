@@ -68,21 +68,23 @@ struct admission_pass admission_enter(struct admission *a, enum admission_class 
 	return pass;
 }
 
-static usec_t target_us(const struct admission_window *w)
+static usec_t target_us(const struct admission *a, const struct admission_window *w)
 {
-	return MIN(w->base_us, ADMISSION_BASE_MAX_US) * 3 / 2 + ADMISSION_DELAY_US;
+	/* The base may stem from a request that stayed in its region, so the distance is added to it. */
+	return MIN(w->base_us, ADMISSION_BASE_MAX_US) * 3 / 2 + ADMISSION_DELAY_US +
+	       ADMISSION_BASE_TRIPS * a->span_us;
 }
 
 /*
  * With a standing queue latency is proportional to the window, so scaling it by target / latency reaches the target in
  * one step. The constant increase makes shards that share replicas converge to equal windows.
  */
-static void adjust(struct admission_window *w)
+static void adjust(const struct admission *a, struct admission_window *w)
 {
 	if (w->limit == ADMISSION_WINDOW_MIN && w->base_us < w->least_us)
 		w->base_us +=
 			(w->least_us - w->base_us) / 4; /* so few requests build no queue: the path is slower */
-	uint64_t limit = w->limit * target_us(w) / MAX(w->least_us, (usec_t)1);
+	uint64_t limit = w->limit * target_us(a, w) / MAX(w->least_us, (usec_t)1);
 	if (limit >= w->limit && !w->limiting)
 		return;
 	limit = MIN(MAX(limit, w->limit / 2), w->limit * 3 / 2) + ADMISSION_WINDOW_MIN / 16;
@@ -90,7 +92,7 @@ static void adjust(struct admission_window *w)
 }
 
 /* Only requests that entered after the last adjustment had taken effect show what it did. */
-static void take_sample(struct admission_window *w, usec_t entered_us, usec_t now_us)
+static void take_sample(const struct admission *a, struct admission_window *w, usec_t entered_us, usec_t now_us)
 {
 	if (entered_us < w->since_us + ADMISSION_INTERVAL_US / 4)
 		return;
@@ -99,7 +101,7 @@ static void take_sample(struct admission_window *w, usec_t entered_us, usec_t no
 	w->least_us = MIN(w->least_us, now_us - entered_us);
 	if (now_us < w->until_us)
 		return;
-	adjust(w);
+	adjust(a, w);
 	w->burst = w->completed * ADMISSION_BURST_US / (now_us - w->since_us);
 	w->since_us = now_us;
 	w->least_us = USEC_NEVER;
@@ -120,9 +122,9 @@ void admission_leave(struct admission *a, const struct admission_pass *pass, boo
 		w->reply_size = (uint32_t)(((uint64_t)w->reply_size * 15 + reply_size) / 16);
 	}
 	/* A quick error is no sign of a short queue, but a time-out is one of a long queue. */
-	if (served || took_us > target_us(w)) {
+	if (served || took_us > target_us(a, w)) {
 		w->completed += pass->cost;
-		take_sample(w, pass->entered_us, now_us);
+		take_sample(a, w, pass->entered_us, now_us);
 	}
 	w->used -= pass->cost;
 	w->count--;

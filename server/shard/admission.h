@@ -32,6 +32,7 @@
 #define ADMISSION_INTERVAL_US (100 * USEC_PER_MSEC) /* between two adjustments of a window */
 #define ADMISSION_DELAY_US    (50 * USEC_PER_MSEC)  /* queueing delay that admitted requests may have */
 #define ADMISSION_BASE_MAX_US (200 * USEC_PER_MSEC) /* no higher latency is attributed to network and disk */
+#define ADMISSION_BASE_TRIPS  3u                    /* apart from so many round trips between regions */
 #define ADMISSION_BURST_US    (200 * USEC_PER_MSEC) /* a backlog that clears in this time is served in order */
 #define ADMISSION_WARN_US     (50 * USEC_PER_MSEC)  /* clients hear of a longer wait, so that they send less */
 #define ADMISSION_ROUND_MAX   2048u                 /* requests started in one round of the loop */
@@ -91,6 +92,7 @@ struct admission_window {
 
 struct admission {
 	uint32_t count_max;                                 /* public: requests in flight, of both classes */
+	usec_t span_us;                                     /* public: the round trip to the farthest region */
 	struct admission_window windows[ADMISSION_CLASSES]; /* read-only */
 	struct iheap expiries;                              /* private, and below */
 	uint32_t round_count;

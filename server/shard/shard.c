@@ -133,6 +133,7 @@ static void on_house(void *data)
 		ask_core(s);
 	}
 	publish(s);
+	s->intake.admission.span_us = node_core_span_us(s->node.core);
 	if (s->index == 0)
 		throttle_report(s);
 	if (!s->has_many && s->status.core.record_cache_bytes >= SHARD_MEMORY_MANY) {

@@ -33,6 +33,7 @@ static const char *differ_hello(const struct msg_hello *a, const struct msg_hell
 	SAME(map_epoch);
 	SAME(frame_size_max);
 	SAME(window);
+	SAME(span_us);
 	SAME(shards);
 	SAME_BYTES(auth_mechanisms);
 	SAME_BYTES(user);
@@ -475,6 +476,7 @@ static const char *differ_heartbeat(const struct msg_heartbeat *a, const struct 
 	SAME(queue_us);
 	SAME(disk_p99_us);
 	SAME(disk_free_pct);
+	SAME(quorum_us);
 	SAME(disk_low);
 	SAME(stored_hlc);
 	SAME(shards);

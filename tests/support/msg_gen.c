@@ -42,6 +42,7 @@ static void gen_hello(struct rng *rng, struct arena *arena, struct msg_hello *h)
 	h->map_epoch = number(rng, 64);
 	h->frame_size_max = number32(rng);
 	h->window = number32(rng);
+	h->span_us = number32(rng);
 	h->shards = number32(rng);
 	h->auth_mechanisms = bytes(rng, arena, 0, AUTH_MECHANISMS_SIZE_MAX);
 	h->status = status(rng);
@@ -669,6 +670,7 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 			.stored_hlc = number(rng, 64),
 			.shards = number32(rng),
 			.drained = coin(rng),
+			.quorum_us = number32(rng),
 			.core = number32(rng),
 			.backlog.count = (uint32_t)rng_between(rng, 0, PING_BACKLOG_MAX),
 		};

@@ -6,6 +6,7 @@
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/op/paxos/paxos.h"
 #include "replication/op/paxos/recall.h"
+#include "replication/op/paxos/rival.h"
 #include "replication/op/paxos/turn.h"
 
 static void update_prepare(struct node_core *core, struct op *op);
@@ -33,7 +34,7 @@ static void update_expired(struct node_core *core, struct op *op)
 /** Why a ballot loop without an open attempt came to nothing. */
 static enum kv_status update_excuse(const struct node_core *core, const struct op *op, const char **ret_text)
 {
-	bool majority = op_reaches_majority(core, op);
+	bool majority = op_expects_majority(core, op);
 	if (op->clock_refused && !op->rejected) {
 		*ret_text =
 			"the clock of this node or of a replica is wrong; see 'kvctl status' and correct it (NTP)";
@@ -85,9 +86,15 @@ static bool update_misses_witness(const struct node_core *core, const struct op 
 	return op->opcode == OP_OUTCOME && (op_reachable(core, op) & ~op->quorum.yes) != 0;
 }
 
+/** What can still be refused for certain does not wait for regions that seem to be cut off. */
+static bool update_has_quorum(const struct node_core *core, const struct op *op)
+{
+	return op->paxos.attempt_open || op->retry ? op_reaches_majority(core, op) : op_expects_majority(core, op);
+}
+
 void update_again(struct node_core *core, struct op *op)
 {
-	bool hopeless = !op_reaches_majority(core, op) || op->paxos.attempt_count == ATTEMPTS_MAX ||
+	bool hopeless = !update_has_quorum(core, op) || op->paxos.attempt_count == ATTEMPTS_MAX ||
 			(op->paxos.defers && op->rejected);
 	bool undecidable = op->paxos.unknowable && !update_misses_witness(core, op);
 	core->stats.ballot_retries++;
@@ -95,6 +102,15 @@ void update_again(struct node_core *core, struct op *op)
 		turn_note_contention(core, op);
 	if (hopeless || undecidable || !op_back_off(core, op))
 		update_give_up(core, op);
+}
+
+/** True if the round has failed, or was refused and could only succeed with an overdue replica. */
+static bool update_is_lost(const struct node_core *core, const struct op *op)
+{
+	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE)
+		return true;
+	return op->rejected && distance_span_us(core) > 0 &&
+	       !row_majority(&op->row, op->quorum.yes | (distance_responsive(core, &op->row) & ~op->quorum.no));
 }
 
 /* ---- prepare ---- */
@@ -132,11 +148,14 @@ static void update_prepare(struct node_core *core, struct op *op)
 {
 	struct version ballot;
 	usec_t wait_us = update_wait_us(core, op);
+	if (wait_us == 0 && (wait_us = rival_yield_us(core, op)) > 0)
+		turn_note_contention(core, op);
 	if (wait_us > 0) {
 		if (!op_wait(core, op, wait_us))
 			update_give_up(core, op);
 		return;
 	}
+	rival_lead(core, op);
 	if (!combine_fresh_ballot(core, op, &ballot)) {
 		update_again(core, op);
 		return;
@@ -148,7 +167,7 @@ static void update_prepare(struct node_core *core, struct op *op)
 	op->paxos.ballot = ballot;
 	op->asked_hlc = ballot.hlc;
 	core->stats.ballots++;
-	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE)
+	if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE || !update_has_quorum(core, op))
 		update_give_up(core, op);
 	else
 		update_ask(core, op);
@@ -318,7 +337,7 @@ static void update_promised(struct node_core *core, struct op *op, uint32_t posi
 	}
 	if (quorum_verdict(&op->quorum) == QUORUM_REACHED)
 		update_evaluate(core, op);
-	else if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE)
+	else if (update_is_lost(core, op))
 		update_again(core, op);
 }
 
@@ -373,7 +392,7 @@ static void update_accepted(struct node_core *core, struct op *op, uint32_t posi
 	}
 	if (quorum_verdict(&op->quorum) == QUORUM_REACHED)
 		update_done(core, op);
-	else if (quorum_verdict(&op->quorum) == QUORUM_IMPOSSIBLE)
+	else if (update_is_lost(core, op))
 		update_again(core, op);
 }
 
@@ -386,7 +405,7 @@ static bool update_by_promise(struct node_core *core, struct op *op)
 	struct write_effect c;
 	if (op->paxos.attempt_count > 0 || !turn_use(core, op, &op->paxos.ballot, &base))
 		return false;
-	if (!op_reaches_majority(core, op))
+	if (!op_expects_majority(core, op))
 		return false;
 	/* A failed condition may not be answered from here: someone else may have taken the promise back. */
 	bool rewrites = op->opcode == OP_REWRITE;

@@ -10,6 +10,8 @@
 #include "base/mutant.h"
 #include "replication/op/claim.h"
 #include "replication/op/op.h"
+#include "replication/op/paxos/rival.h"
+#include "replication/op/paxos/turn.h"
 
 static void direct_put(struct node_core *core, struct op *op);
 
@@ -36,10 +38,16 @@ static void direct_to_ballots(struct node_core *core, struct op *op)
 	op_update_start(core, op);
 }
 
+/** A ballot between regions takes so long that a stream of direct writes would preempt it every time. */
+static bool direct_would_preempt(const struct node_core *core, const struct op *op)
+{
+	return distance_span_us(core) > 0 && (turn_is_taken(core, op) || rival_wait_us(core, op) > 0);
+}
+
 void op_direct_start(struct node_core *core, struct op *op)
 {
-	if (!direct_is_allowed(core, op) || BUGGIFY(core, never_direct) || !op_reaches_majority(core, op) ||
-	    !op_claim(core, op, op_put_bytes(op)))
+	if (!direct_is_allowed(core, op) || BUGGIFY(core, never_direct) || !op_expects_majority(core, op) ||
+	    direct_would_preempt(core, op) || !op_claim(core, op, op_put_bytes(op)))
 		op_update_start(core, op);
 	else
 		direct_put(core, op);
@@ -48,6 +56,7 @@ void op_direct_start(struct node_core *core, struct op *op)
 static void direct_put(struct node_core *core, struct op *op)
 {
 	struct version v;
+	rival_lead(core, op);
 	bool fresh = core_fresh_version(core, &v);
 	/* A retry through another node counts on direct attempts to lie within a window above the client's t0. */
 	if (!fresh || COVER_IF(op_is_overtaken(core, op), direct_window_over)) {
@@ -147,6 +156,8 @@ static void direct_on_answer(struct node_core *core, struct op *op, uint32_t pos
 		op->rejected |= 1u << position;
 		op->paxos.out |= a->out ? 1u << position : 0;
 		direct_note_dead(op, position, a);
+		if (!op->paxos.fenced && distance_span_us(core) > 0)
+			turn_note_collision(core, op);
 	}
 	direct_advance(core, op);
 }

@@ -8,5 +8,6 @@ replication_sources += files(
   'op_delegate.c',
   'op_rewrite.c',
   'recall.c',
+  'rival.c',
   'turn.c',
 )

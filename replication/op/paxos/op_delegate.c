@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "replication/op/paxos/combine.h"
+#include "replication/op/paxos/rival.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/peers/nearest.h"
 
@@ -38,7 +39,7 @@ static void delegate_restart(struct node_core *core, struct op *op) { KV_ASSERT(
 static const struct op_class delegate_class = {
 	.answer = delegate_on_answer, .timer = delegate_on_timer, .restart = delegate_restart};
 
-/** An unconditional put or delete needs no ballot, so it waits in no turn. */
+/** An unconditional put or delete needs no ballot, so it waits in no turn. It collides only with other regions. */
 static bool is_blind(const struct node_core *core, const struct op *op)
 {
 	return write_is_blind(&op->write) && !op_may_meet_locks(core, op);
@@ -49,11 +50,17 @@ static bool is_recoverable(const struct op *op) { return op->t0 != 0 && write_is
 
 bool op_delegate(struct node_core *core, struct op *op, const struct msg *m)
 {
-	if (is_blind(core, op) || m->request.forwarded || op->retry || !is_recoverable(op) || !combine_is_on(core))
+	bool blind = is_blind(core, op);
+	if ((blind && distance_span_us(core) == 0) || m->request.forwarded || op->retry || !is_recoverable(op) ||
+	    !combine_is_on(core))
 		return false;
 	KV_ASSERT(op->level == LEVEL_STRONG && row_position(&op->row, core->self) >= 0);
 	int position = nearest_coordinator(core, &op->row, op->row.old);
-	if (position < 0 || op->row.nodes[position] == core->self || !turn_is_contended(core, op))
+	node_id node = position < 0 ? core->self : op->row.nodes[position];
+	if (node == core->self || (blind && distance_us(core, node) == 0))
+		return false;
+	if (!turn_is_contended(core, op) &&
+	    !rival_is_better(core, op->bucket, blob_slice(op->key), node, blind ? 1 : 2))
 		return false;
 	COVER(delegate_forwards);
 	op->class = &delegate_class;

@@ -185,6 +185,25 @@ void turn_note_contention(const struct node_core *core, struct op *op)
 		op->paxos.turn->contended_us = core->now.mono_us + CONTENTION_US;
 }
 
+bool turn_is_taken(const struct node_core *core, const struct op *op)
+{
+	const struct turn *turn = turn_find(core->turns, op->bucket, blob_slice(op->key));
+	return turn && turn->running;
+}
+
+void turn_note_collision(struct node_core *core, const struct op *op)
+{
+	struct turns *t = core->turns;
+	struct turn *turn = turn_find(t, op->bucket, blob_slice(op->key));
+	if (!turn) {
+		turn = turn_new(t, op);
+		turn->used_us = core->now.mono_us;
+		ilist_push_back(&t->idle, &turn->idle_link);
+		t->idle_count++;
+	}
+	turn->contended_us = core->now.mono_us + CONTENTION_US;
+}
+
 bool turn_is_contended(struct node_core *core, const struct op *op)
 {
 	struct turns *t = core->turns;

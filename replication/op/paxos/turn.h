@@ -77,6 +77,12 @@ bool turn_is_recent(const struct op *op, hlc_t hlc);
 /** A ballot of OP, which may have no turn, was preempted. */
 void turn_note_contention(const struct node_core *core, struct op *op);
 
+/** True if a write of this core holds the turn on OP's key. */
+bool turn_is_taken(const struct node_core *core, const struct op *op);
+
+/** A direct write of OP, which has no turn, was refused. */
+void turn_note_collision(struct node_core *core, const struct op *op);
+
 /** True if a ballot on OP's key was preempted within CONTENTION_US, and the key was not idle since. OP counts as a use of it. */
 bool turn_is_contended(struct node_core *core, const struct op *op);
 void turn_end_contention(struct node_core *core, const struct op *op);

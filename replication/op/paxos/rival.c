@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/op/paxos/rival.h"
+
+#include "replication/peers/distance.h"
+#include "replication/replica/slot.h"
+
+void rival_lead(struct node_core *core, const struct op *op)
+{
+	if (!op->rejected || op->clock_refused)
+		return;
+	/* The fate of a blind write may take the promises of all replicas (fate.h). */
+	bool needs_all = op->paxos.attempt_open && op->paxos.direct_tries > 0;
+	usec_t lead_us = needs_all ? distance_span_us(core) : distance_quorum_us(core, &op->row) * 3 / 4;
+	lead_us = MIN(lead_us, BALLOT_LEAD_MAX_US);
+	if (lead_us > 0)
+		core_observe(core, hlc_from_wall_us(core->now.wall_us + lead_us));
+}
+
+/** The ballot that this replica has promised and whose ACCEPT is on its way, or none. */
+static struct version pending_ballot(const struct node_core *core, const struct op *op)
+{
+	const struct slot *slot = slots_find(core->slots, op->bucket, blob_slice(op->key));
+	if (!slot)
+		return VERSION_NONE;
+	const struct key_state *k = &slot->key_state;
+	/* The last writer may have its next ballot promised ahead, and never use it. */
+	bool pending =
+		version_less(k->rec.ver, k->promised) && version_node(k->promised) != version_node(k->rec.ver);
+	return pending ? k->promised : VERSION_NONE;
+}
+
+usec_t rival_wait_us(const struct node_core *core, const struct op *op)
+{
+	struct version ballot = distance_span_us(core) > 0 ? pending_ballot(core, op) : VERSION_NONE;
+	usec_t trip_us = version_is_none(ballot) ? 0 : distance_us(core, version_node(ballot));
+	if (trip_us == 0)
+		return 0;
+	/* The PREPARE took half a round trip, and the ACCEPT follows a whole one later. A ballot with a long lead waits for longer. */
+	usec_t due_us = hlc_ms(ballot.hlc) * USEC_PER_MSEC + trip_us * 7 / 4;
+	return MIN(due_us - MIN(core->now.wall_us, due_us), distance_span_us(core) * 3 / 2);
+}
+
+usec_t rival_yield_us(const struct node_core *core, struct op *op)
+{
+	usec_t wait_us = op->paxos.yielded ? 0 : rival_wait_us(core, op);
+	op->paxos.yielded = wait_us > 0 && core->now.mono_us + 2 * wait_us < op->deadline_us;
+	return op->paxos.yielded ? wait_us : 0;
+}
+
+bool rival_is_better(const struct node_core *core, uint32_t bucket, struct slice key, node_id coordinator,
+		     uint32_t rounds)
+{
+	usec_t trip_us = distance_us(core, coordinator), theirs_us = distance_own_quorum_us(core, coordinator);
+	if (trip_us == 0 || theirs_us == 0 ||
+	    trip_us + rounds * theirs_us > rounds * distance_own_quorum_us(core, core->self))
+		return false;
+	const struct slot *slot = slots_find(core->slots, bucket, key);
+	struct version last = slot ? version_max(slot->key_state.promised, slot->key_state.rec.ver) : VERSION_NONE;
+	return version_node(last) != core->self && last.hlc > core_ago(core, RIVAL_TRIPS * trip_us / USEC_PER_MSEC);
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Fairness between the proposers of distant regions.
+ *
+ * The problem: ballots are clock readings. One from far away is old when it arrives, and its ACCEPT comes a long round trip later.
+ * A busy proposer near the quorum would refuse the first and preempt the second, every time.
+ *
+ * The algorithm has one rule for each:
+ *
+ *   - A proposer that was refused dates its next ballot ahead, by a little more than the time that the ballot travels.
+ *   - A proposer whose own replica has just promised a distant ballot waits for that ballot's ACCEPT before it prepares.
+ *
+ * Neither matters to safety: any proposer may be slow, and any clock may be ahead within MAX_DRIFT_MS. Later writes to the key
+ * are delegated (op_delegate.h).
+ */
+#ifndef KV_REPLICATION_OP_PAXOS_RIVAL_H
+#define KV_REPLICATION_OP_PAXOS_RIVAL_H
+
+#include "replication/op/op.h"
+
+/** Before OP draws a ballot or a version: advances the clock if the last one was refused. */
+void rival_lead(struct node_core *core, const struct op *op);
+
+/** How long the ACCEPT of a distant ballot on the key of OP may still take; 0 if none is expected. */
+usec_t rival_wait_us(const struct node_core *core, const struct op *op);
+
+/** How long OP waits for that before it prepares. After a wait, the next call returns 0. */
+usec_t rival_yield_us(const struct node_core *core, struct op *op);
+
+/**
+ * True if this replica has just seen another node write KEY, and COORDINATOR would finish a request of ROUNDS rounds as soon as
+ * this node, including the way there and back. Then there is nothing to gain by meeting the rival first.
+ */
+bool rival_is_better(const struct node_core *core, uint32_t bucket, struct slice key, node_id coordinator,
+		     uint32_t rounds);
+
+#endif

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/peers/distance.h"
+
+#include "replication/core/core.h"
+#include "replication/model/quorum.h"
+#include "replication/peers/detector.h"
+
+void distance_measured(struct distance *d, usec_t round_trip_us)
+{
+	if (d->samples % DISTANCE_WINDOW == 0) {
+		d->least_us[1] = d->samples > 0 ? d->least_us[0] : round_trip_us;
+		d->least_us[0] = round_trip_us;
+	}
+	d->least_us[0] = MIN(d->least_us[0], round_trip_us);
+	d->samples = d->samples + 1 < 2 * DISTANCE_WINDOW ? d->samples + 1 : DISTANCE_WINDOW;
+}
+
+usec_t distance_us(const struct node_core *core, node_id node)
+{
+	if (node >= NODES_MAX)
+		return 0;
+	const struct distance *d = &core->detector->peers[node].distance;
+	usec_t least_us = MIN(d->least_us[0], d->least_us[1]);
+	return d->samples < DISTANCE_SAMPLES || least_us < FAR_US ? 0 : MIN(least_us, ROUND_TRIP_MAX_US);
+}
+
+usec_t distance_span_us(const struct node_core *core) { return core->detector->span_us; }
+
+/** The least distance within which a quorum of the replicas in BITS lies. */
+static usec_t quorum_among_us(const struct node_core *core, const struct row *row, uint32_t bits)
+{
+	usec_t best_us = distance_span_us(core);
+	for (uint32_t i = 0; i < row->count; i++) {
+		usec_t radius_us = distance_us(core, row->nodes[i]);
+		uint32_t within = 0;
+		for (uint32_t k = 0; k < row->count; k++)
+			within |= distance_us(core, row->nodes[k]) <= radius_us ? 1u << k : 0;
+		if (row_majority(row, within & bits))
+			best_us = MIN(best_us, radius_us);
+	}
+	return best_us;
+}
+
+usec_t distance_quorum_us(const struct node_core *core, const struct row *row)
+{
+	return distance_span_us(core) > 0 ? quorum_among_us(core, row, distance_responsive(core, row)) : 0;
+}
+
+/** Replica sets are spread over the zones alike, so the first one stands for all. */
+static usec_t survey_quorum_us(const struct node_core *core)
+{
+	for (uint32_t p = 0; p < core->map->desc.partitions; p++) {
+		struct row row = cluster_map_row(core->map, (uint16_t)p);
+		if (row_position(&row, core->self) >= 0)
+			return MAX(quorum_among_us(core, &row, row_everyone(&row)), (usec_t)1);
+	}
+	return 0;
+}
+
+void distance_survey(struct node_core *core)
+{
+	struct detector *d = core->detector;
+	KV_ASSERT(core->map);
+	d->span_us = 0;
+	for (node_id i = 0; i < d->peers_end; i++)
+		d->span_us = MAX(d->span_us, distance_us(core, i));
+	d->quorum_us = d->span_us > 0 ? survey_quorum_us(core) : 0;
+}
+
+usec_t distance_own_quorum_us(const struct node_core *core, node_id node)
+{
+	KV_ASSERT(node < NODES_MAX);
+	return node == core->self ? core->detector->quorum_us : core->detector->peers[node].distance.quorum_us;
+}
+
+void distance_asked(struct node_core *core, node_id node)
+{
+	KV_ASSERT(node < NODES_MAX);
+	struct distance *d = &core->detector->peers[node].distance;
+	if (core->detector->span_us == 0)
+		return;
+	d->asked_us = core->now.mono_us;
+	d->owed_us = d->owed_us ? d->owed_us : d->asked_us;
+}
+
+void distance_answered(struct node_core *core, node_id node)
+{
+	if (node >= NODES_MAX || core->detector->peers[node].distance.owed_us == 0)
+		return;
+	struct distance *d = &core->detector->peers[node].distance;
+	/* The last request may be too young for this to be its response. */
+	d->owed_us = core->now.mono_us < d->asked_us + distance_us(core, node) * 3 / 4 ? d->asked_us : 0;
+}
+
+bool distance_is_overdue(const struct node_core *core, node_id node)
+{
+	usec_t trip_us = distance_span_us(core) > 0 ? distance_us(core, node) : 0;
+	if (trip_us == 0)
+		return false;
+	const struct peer *p = &core->detector->peers[node];
+	usec_t patience_us = trip_us + MIN(p->round_trip_us, ROUND_TRIP_MAX_US) + OVERDUE_US;
+	return p->distance.owed_us != 0 &&
+	       core->now.mono_us > p->distance.owed_us + health_patience_us(core, patience_us);
+}
+
+uint32_t distance_responsive(const struct node_core *core, const struct row *row)
+{
+	uint32_t bits = 0;
+	for (uint32_t i = 0; i < row->count; i++) {
+		node_id node = row->nodes[i];
+		bits |= detector_is_reachable(core, node) && !distance_is_overdue(core, node) ? 1u << i : 0;
+	}
+	return bits;
+}
