@@ -277,13 +277,14 @@ enum kv_status scan_quorum_read(struct scan_quorum *quorum, const struct msg_req
 {
 	KV_ASSERT(page->merge.pages == 0);
 	KV_ASSERT(request->partition < map_of(quorum)->partitions);
+	const struct engine *e = &quorum->client->engine;
+	uint32_t stretch_ms = quorum->timeout_ms || e->config.has_timeout ? 0 : e->links.stretch_ms;
 	struct poll poll = {
 		.quorum = quorum,
 		.request = request,
 		.page = page,
-		.deadline_us =
-			clock_mono_us() +
-			options_timeout_ms(&quorum->client->engine.config, quorum->timeout_ms) * USEC_PER_MSEC,
+		.deadline_us = clock_mono_us() +
+			       (options_timeout_ms(&e->config, quorum->timeout_ms) + stretch_ms) * USEC_PER_MSEC,
 	};
 	enum kv_status status = call_may_wait(quorum->client, err);
 	if (status == KV_OK)

@@ -242,6 +242,7 @@ static enum kv_status prepare_commit(struct kv_client *client, struct request *r
 	r->key_hash = key_hash(steps.steps[0].key);
 	r->msg.request.txn = steps;
 	prepare(client, r, &o, o.write);
+	r->shares_default = !options || options->timeout_ms == 0;
 	r->session = o.session ? session_ref(o.session) : NULL;
 	return KV_OK;
 }
@@ -258,6 +259,7 @@ static enum kv_status prepare_outcome(struct kv_client *client, struct request *
 		return status;
 	request_init(r, OP_TXN_OUTCOME, TARGET_ANY, RETRY_READ, done);
 	prepare(client, r, &o, id);
+	r->shares_default = !options || options->timeout_ms == 0;
 	return KV_OK;
 }
 

@@ -531,8 +531,9 @@ static void on_opened(struct link *link, const struct msg_hello *hello, bool une
 {
 	struct engine *e = engine_of(link->set);
 	e->owner = link->owner;
-	for (struct ilink *l = ilist_first(&e->active); l && e->config.user[0]; l = ilist_next(&e->active, l))
-		request_note_login(container_of(l, struct request, active), link);
+	bool took_long = e->config.user[0] || e->links.stretch_ms > 0;
+	for (struct ilink *l = ilist_first(&e->active); l && took_long; l = ilist_next(&e->active, l))
+		request_note_opened(container_of(l, struct request, active), link);
 	if (unexpected_node)
 		map_links(e);
 	if (hello->map_epoch > route_epoch(&e->route))

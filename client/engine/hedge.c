@@ -17,6 +17,10 @@ usec_t hedge_due_us(const struct request *r, usec_t now_us)
 		return USEC_NEVER;
 	/* Connecting takes several round trips. */
 	usec_t usual_us = link_is_open(r->at) ? latency_high_us(&r->at->latency) : link_patience_us(r->at);
+	/* The usual time may be that of reads which stay in their region. */
+	const struct msg_request *m = &r->msg.request;
+	if (m->level == LEVEL_STRONG || m->acks == ACKS_MAJORITY || m->acks == ACKS_ALL)
+		usual_us = MAX(usual_us, 2 * r->engine->links.span_us);
 	return now_us + MAX(usual_us, config->hedge_ms * USEC_PER_MSEC);
 }
 

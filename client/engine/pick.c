@@ -9,10 +9,22 @@ static bool was_tried(const struct request *r, const struct link *link)
 	return r->tried[link->number / 64] & UINT64_C(1) << link->number % 64;
 }
 
+/** A distant node that has been silent since R was refused for lack of a quorum. A new connection would prove itself. */
+static bool may_be_cut_off(const struct request *r, const struct link *link)
+{
+	return r->no_quorum_us != 0 && !r->maybe_applied && link_is_open(link) && link_distance_us(link) > 0 &&
+	       link_heard_us(link) < r->no_quorum_us;
+}
+
+static bool is_eligible(const struct request *r, const struct link *link)
+{
+	return link && !link->draining && !was_tried(r, link) && !may_be_cut_off(r, link);
+}
+
 /* A link that is passed by gets a probe in place of the request. */
 static bool is_candidate(const struct request *r, struct link *link, usec_t now_us, enum link_health worst)
 {
-	if (!link || link->draining || was_tried(r, link))
+	if (!is_eligible(r, link))
 		return false;
 	if (link_health(link, now_us) <= worst)
 		return true;
@@ -20,7 +32,55 @@ static bool is_candidate(const struct request *r, struct link *link, usec_t now_
 	return false;
 }
 
-/** Strong writes that build on what is there meet their rivals at the row's first, wherever that is. */
+static struct slice zone_of(const struct link *link)
+{
+	const struct map_desc *map = link->set->map;
+	return map && link->expected != NODE_NONE ? map->nodes[link->expected].zone : slice_of(NULL, 0);
+}
+
+/** A node that has never responded is taken to be as far away as the others of its zone. */
+static usec_t distance_us(const struct link *link)
+{
+	const struct link_set *set = link->set;
+	struct slice zone = zone_of(link);
+	usec_t us = link_distance_us(link);
+	if (us != DISTANCE_UNKNOWN || zone.size == 0)
+		return us;
+	if (slice_equal(zone, slice_str(set->config->zone)))
+		return 0;
+	for (uint32_t i = 0; i < set->count; i++) {
+		if (slice_equal(zone_of(set->all[i]), zone))
+			us = MIN(us, link_distance_us(set->all[i]));
+	}
+	return us;
+}
+
+/**
+ * The distance up to which one of LINKS counts as nearest; any, in one data centre. A near node that is only late still beats another
+ * region. Links whose distance could change the choice are measured meanwhile.
+ */
+static usec_t radius_us(const struct request *r, struct link *const *links, uint32_t count, usec_t now_us,
+			enum link_health worst)
+{
+	usec_t nearest_us = DISTANCE_UNKNOWN;
+	for (uint32_t i = 0; i < count && r->engine->links.spread; i++) {
+		struct link *link = links[i];
+		if (!is_eligible(r, link) || link->aside || link_health(link, now_us) > MAX(worst, LINK_LATE))
+			continue;
+		usec_t us = distance_us(link);
+		if (us == DISTANCE_UNKNOWN ? nearest_us > 0 : link_is_open(link))
+			link_measure(link, now_us);
+		nearest_us = MIN(nearest_us, us);
+	}
+	return nearest_us == DISTANCE_UNKNOWN ? DISTANCE_UNKNOWN : nearest_us + FAR_US;
+}
+
+static bool is_within(const struct link *link, usec_t radius_us)
+{
+	return radius_us == DISTANCE_UNKNOWN || distance_us(link) <= radius_us;
+}
+
+/** Strong writes that build on what is there meet their rivals at the first of the nearest replicas, whatever its zone. */
 static bool wants_coordinator(const struct request *r)
 {
 	const struct msg_request *m = &r->msg.request;
@@ -41,9 +101,17 @@ static struct link *pick_of_row(const struct request *r, usec_t now_us, enum lin
 	uint32_t count = route_row(route->map, partition, row);
 	if (!wants_coordinator(r))
 		route_prefer_zone(route->map, r->engine->config.zone, row, count);
+	struct link *links[ROW_MAX];
+	for (uint32_t i = 0; i < count; i++)
+		links[i] = route->links[row[i]];
+	usec_t near_us = radius_us(r, links, count, now_us, worst);
 	for (uint32_t i = 0; i < count; i++) {
-		if (is_candidate(r, route->links[row[i]], now_us, worst))
-			return route->links[row[i]];
+		if (!is_candidate(r, links[i], now_us, worst) || !is_within(links[i], near_us))
+			continue;
+		if (link_is_open(links[i]))
+			link_measure(links[i],
+				     now_us); /* the nodes may not know that they are far from this client */
+		return links[i];
 	}
 	return NULL;
 }
@@ -66,9 +134,10 @@ static struct link *pick_of_all(const struct request *r, usec_t now_us, enum lin
 	struct engine *e = r->engine;
 	struct link *first_open = NULL, *first_other = NULL, *next_open = NULL, *next_other = NULL;
 	uint32_t start = e->links.count ? e->turn_start++ % e->links.count : 0;
+	usec_t near_us = radius_us(r, e->links.all, e->links.count, now_us, worst);
 	for (uint32_t i = 0; i < e->links.count; i++) {
 		struct link *link = e->links.all[i];
-		if (link->aside || !is_candidate(r, link, now_us, worst))
+		if (link->aside || !is_candidate(r, link, now_us, worst) || !is_within(link, near_us))
 			continue;
 		struct link **first = link_is_open(link) ? &first_open : &first_other;
 		struct link **next = link_is_open(link) ? &next_open : &next_other;

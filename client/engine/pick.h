@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Which link a request goes to next: one it has not tried in this round, a replica of its key before others, those in the
- * client's zone first unless it is a strong write that rivals may meet, then in the order of the row, or by configuration one of the endpoints before those; among any nodes one that is connected. Links that pause after failures come last. I/O thread.
+ * Which link a request goes to next: one that it has not tried in this round, and a replica of its key before others (by
+ * configuration, one of the endpoints before those). Links that pause after failures come last.
+ *
+ * Among replicas the nearest region comes first; differences below FAR_US do not count. Then comes the client's zone, unless the
+ * request is a strong write that rivals may meet, and then the order of the row. Among any nodes: a near one that is connected.
+ * I/O thread.
  */
 #ifndef KV_CLIENT_PICK_H
 #define KV_CLIENT_PICK_H

@@ -250,6 +250,11 @@ static void pause_request(struct request *r, uint32_t at_least_ms)
 static void deadline_passed(struct request *r)
 {
 	char why[128] = "";
+	if (r->phase == REQUEST_QUEUED && r->at->overdue) {
+		request_fail(r, KV_UNAVAILABLE, "no connection to %.80s within %u ms", r->at->address,
+			     r->timeout_ms);
+		return;
+	}
 	if (r->phase == REQUEST_SENT)
 		snprintf(why, sizeof why, "no response from %.80s", r->at->address);
 	else if (r->phase == REQUEST_QUEUED && link_is_open(r->at))
@@ -356,6 +361,20 @@ static const struct link *link_awaited(const struct request *r)
 	return asking->phase == REQUEST_QUEUED ? asking->at : NULL;
 }
 
+/* The distance of the nodes is learned while the first requests wait. */
+static void stretch_timeout(struct request *r)
+{
+	uint32_t stretch_ms = r->stretches ? r->engine->links.stretch_ms : 0;
+	if (stretch_ms <= r->stretch_ms)
+		return;
+	uint32_t more_ms = MIN(stretch_ms - r->stretch_ms, DEADLINE_MAX_MS - MIN(r->timeout_ms, DEADLINE_MAX_MS));
+	r->stretch_ms = stretch_ms;
+	r->timeout_ms += more_ms;
+	r->deadline_us += more_ms * USEC_PER_MSEC;
+	r->on_link.timeout_ms = r->timeout_ms;
+	r->on_link.deadline_us = r->deadline_us;
+}
+
 /* Starts the timeout of R again, as far as logins may delay it. */
 static void restart_timeout(struct request *r, usec_t now_us)
 {
@@ -363,10 +382,12 @@ static void restart_timeout(struct request *r, usec_t now_us)
 	r->on_link.deadline_us = r->deadline_us = MAX(r->deadline_us, deadline_us);
 }
 
-void request_note_login(struct request *r, const struct link *link)
+void request_note_opened(struct request *r, const struct link *link)
 {
-	if (link_awaited(r) == link)
-		restart_timeout(r, clock_mono_us());
+	if (link_awaited(r) != link)
+		return;
+	stretch_timeout(r);
+	restart_timeout(r, clock_mono_us());
 }
 
 static void on_timer(struct timer *timer)
@@ -374,6 +395,8 @@ static void on_timer(struct timer *timer)
 	struct request *r = container_of(timer, struct request, timer);
 	usec_t now_us = clock_mono_us();
 	const struct link *awaited = link_awaited(r);
+	if (r->phase != REQUEST_SENT) /* the node goes by the deadline that it was sent */
+		stretch_timeout(r);
 	if (awaited && awaited->hello)
 		restart_timeout(r, now_us);
 	if (now_us >= r->deadline_us)
@@ -509,6 +532,8 @@ void request_start(struct request *r, struct engine *engine)
 	r->timeout_ms = options_timeout_ms(&engine->config, r->timeout_ms);
 	r->deadline_us = start_us + r->timeout_ms * USEC_PER_MSEC;
 	r->login_deadline_us = r->deadline_us + (waits_for_login ? LOGIN_WAIT_MS * USEC_PER_MSEC : 0);
+	r->stretches = waits_for_login;
+	stretch_timeout(r);
 	ilist_push_back(&engine->active, &r->active);
 	if (request_is_write(r) && opcode_is_client(r->msg.opcode) && !r->has_time)
 		r->lane = lanes_enter(&engine->lanes, r->key_hash,
@@ -574,6 +599,7 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 	struct request *r = request_of(t);
 	struct engine *e = r->engine;
 	struct msg *m = &r->msg;
+	stretch_timeout(r);
 	usec_t now_us = clock_mono_us();
 	usec_t left_us = r->deadline_us > now_us ? r->deadline_us - now_us : 1;
 	uint32_t left_ms = (uint32_t)((left_us + USEC_PER_MSEC - 1) / USEC_PER_MSEC);
@@ -704,6 +730,27 @@ static bool may_retry(struct request *r, const struct answer *a)
 	       (!budgeted || retry_budget_allows(&e->budget));
 }
 
+/*
+ * The node may have no quorum because this region is cut off. A write to another region would then get no response and end in doubt,
+ * so it goes only to those that respond to a PING first (pick.c). Returns how long that takes.
+ */
+static uint32_t check_other_regions(struct request *r, const struct link *from, const struct answer *a)
+{
+	struct link_set *links = &r->engine->links;
+	if (links->span_us == 0 || a->status != KV_UNAVAILABLE || !request_is_write(r) || r->maybe_applied)
+		return 0;
+	usec_t longest_us = 0;
+	r->no_quorum_us = link_heard_us(from);
+	for (uint32_t i = 0; i < links->count; i++) {
+		struct link *link = links->all[i];
+		if (link == from || !link_is_open(link) || link_distance_us(link) == 0)
+			continue;
+		link_check(link);
+		longest_us = MAX(longest_us, MIN(link_distance_us(link), ROUND_TRIP_MAX_US) + FAR_US);
+	}
+	return (uint32_t)(longest_us / USEC_PER_MSEC);
+}
+
 static void refused(struct request *r, struct link *from, const struct answer *a)
 {
 	struct engine *e = r->engine;
@@ -723,7 +770,8 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 		engine_fetch_map(e, from);
 		return;
 	}
-	pause_request(r, a->retry_after_ms);
+	uint32_t check_ms = check_other_regions(r, from, a);
+	pause_request(r, MAX(a->retry_after_ms, check_ms));
 }
 
 const struct request_policy request_policy_usual = {.budgeted = true,

@@ -112,10 +112,13 @@ struct request {
 	bool internal;           /* the engine's own, not submitted */
 	usec_t attempt_end_us;   /* while QUEUED or SENT; the timer fires earlier if a hedge is due */
 	usec_t deadline_us;
-	usec_t login_deadline_us;              /* how far logins may move deadline_us */
-	bool has_time;                         /* rid and t0 are set */
-	struct lane lane;                      /* held while rid is made from it */
-	bool maybe_applied;                    /* a write that was sent once without a definite answer */
+	usec_t login_deadline_us; /* how far logins may move deadline_us */
+	bool stretches;           /* its timeout is the default, which grows with the distance of the nodes */
+	uint32_t stretch_ms;      /* by so much so far */
+	usec_t no_quorum_us; /* when a node refused this write for lack of a quorum across regions; 0: none did */
+	bool has_time;       /* rid and t0 are set */
+	struct lane lane;    /* held while rid is made from it */
+	bool maybe_applied;  /* a write that was sent once without a definite answer */
 	bool answered_in_round;                /* some node answered since `tried` was last cleared */
 	uint32_t tries;                        /* answered attempts and rounds without a connection */
 	uint32_t refused_count;                /* of sent_count: the tries that a node refused */
@@ -153,8 +156,8 @@ void request_start(struct request *r, struct engine *engine);
 /** Finds a link for a READY request, or pauses, parks or ends it. */
 void request_route(struct request *r);
 
-/** LINK has opened after a login. If R has waited for that and may do so, its timeout starts again. */
-void request_note_login(struct request *r, const struct link *link);
+/** LINK has opened after a login, or from far away. If R has waited for that and may do so, its timeout starts again. */
+void request_note_opened(struct request *r, const struct link *link);
 
 /** Gives rid and t0 to a write once the cluster's clock is known. */
 void request_assign_time(struct request *r);

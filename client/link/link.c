@@ -61,7 +61,7 @@ void link_close(struct link *link)
 	link->abandoned = link->polls = 0;
 	link->congestion = (struct congestion){0};
 	link->pinged_us = link->owed_since_us = 0;
-	link->draining = false;
+	link->draining = link->overdue = false;
 	link->state = LINK_IDLE;
 }
 

@@ -22,12 +22,16 @@
  * With a user configured, GREETING includes the login. A refused login is not tried again for a second, or for as long
  * as the node asks; meanwhile requests get the same refusal.
  *
- * An attempt to connect dials every address of the name in turn, beginning with the one that worked last.
+ * An attempt to connect dials every address of the name in turn, beginning with the one that worked last. When the default
+ * connect_timeout_ms has passed, the link is overdue: its requests may go elsewhere, but the attempt goes on, because the node may
+ * only be far away.
  *
  * Owned by the I/O thread. Frames are written by link_flush. A link knows its owner only through struct link_events.
  */
 #ifndef KV_CLIENT_LINK_H
 #define KV_CLIENT_LINK_H
+
+#include <stdatomic.h>
 
 #include "base/buf.h"
 #include "base/hmap.h"
@@ -93,6 +97,22 @@ struct link_set {
 	uint32_t count;
 	struct tls *tls;    /* NULL: connections are not encrypted */
 	usec_t tls_read_us; /* when certificates were read again last */
+	usec_t span_us; /* read-only: the longest round trip between nodes that one has reported; 0: one data centre */
+	bool spread;    /* read-only: some nodes are distant, from each other or from this client */
+	atomic_uint stretch_ms; /* read-only, on any thread: what distance adds to the default timeout */
+};
+
+#define DISTANCE_UNKNOWN USEC_NEVER
+
+/** Private to link_distance.c and link_ping. It outlasts the connection until the next one is greeted. */
+struct link_distance {
+	usec_t fastest_us; /* of all responses; 0: none yet */
+	usec_t reached_us; /* before that: from dialling to the node's last sign of life */
+	usec_t span_us;    /* from its HELLO */
+	uint64_t ping_id;  /* of the last PING */
+	usec_t pinged_us;
+	uint32_t pings; /* answered, up to DISTANCE_SAMPLES */
+	bool measuring; /* each response to a PING triggers the next */
 };
 
 enum link_state { LINK_IDLE, LINK_RESOLVING, LINK_CONNECTING, LINK_GREETING, LINK_OPEN };
@@ -111,6 +131,8 @@ struct link {
 	uint64_t owner;                 /* read-only: the user of this connection, for request IDs */
 	bool foreign;                   /* read-only: its last greeting came from a node of another cluster */
 
+	bool overdue; /* read-only: it has been connecting for longer than connect_timeout_ms */
+
 	/* Private. */
 	struct ilist queue;
 	struct hmap sent;
@@ -121,7 +143,8 @@ struct link {
 	bool held_back;  /* the congestion window is what the queue waits for */
 	usec_t moved_us; /* when a request left the queue last */
 	uint64_t next_id;
-	struct timer timer;             /* while connecting */
+	struct timer timer; /* while connecting */
+	usec_t dialled_us;
 	struct endpoint_lookup *lookup; /* goes on when the time to connect is over */
 	struct endpoint_addresses addresses;
 	uint32_t address_first; /* where an attempt begins: the one that worked last */
@@ -148,6 +171,7 @@ struct link {
 	usec_t pinged_us;     /* when the unanswered PING was sent; 0: there is none */
 	usec_t owed_since_us; /* when the first request was sent after the last byte came; 0: none was */
 	usec_t heard_us;      /* when the last byte came */
+	struct link_distance distance;
 	struct latency latency;
 	struct latency operation_latency; /* of writes too */
 	char why[160];                    /* why connecting failed last */
@@ -228,5 +252,17 @@ MUST_USE bool link_keep_alive(struct link *link, usec_t now_us);
 
 /** How long the node may be silent before that is unusual. */
 usec_t link_patience_us(const struct link *link);
+
+/** The round trip to the node: 0 if it is below FAR_US or not confirmed, DISTANCE_UNKNOWN if the node has never responded. */
+usec_t link_distance_us(const struct link *link);
+
+/** Routing depends on the distance of this link. Connects or pings with the next flush, unless the distance is settled. */
+void link_measure(struct link *link, usec_t now_us);
+
+/** Pings the node of an open link with the next flush, unless a PING is unanswered. */
+void link_check(struct link *link);
+
+/** When the node sent its last byte. */
+static inline usec_t link_heard_us(const struct link *link) { return link->heard_us; }
 
 #endif

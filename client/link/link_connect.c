@@ -15,6 +15,7 @@
 enum {
 	LOGIN_TIMEOUT_MS = 60000, /* a node checks one password at a time, and many may be waiting */
 	LOGIN_PAUSE_MS = 1000,
+	CONNECT_TRIPS = 6, /* TCP, TLS and HELLO take up to four */
 };
 
 #define CERTIFICATES_FRESH_US (60 * USEC_PER_SEC)
@@ -23,11 +24,37 @@ static void on_writable(evutil_socket_t fd, short what, void *arg);
 
 /* ---- Connecting ---- */
 
+/** How long requests wait for one address before they may go elsewhere. */
+static uint32_t connect_timeout_ms(const struct link *link)
+{
+	const struct kv_config *config = link->set->config;
+	usec_t trip_us = link_distance_us(link);
+	if (config->has_connect_timeout || trip_us == DISTANCE_UNKNOWN)
+		return config->connect_timeout_ms;
+	return MAX(config->connect_timeout_ms,
+		   (uint32_t)(CONNECT_TRIPS * MIN(trip_us, ROUND_TRIP_MAX_US) / USEC_PER_MSEC));
+}
+
+/** An address that others follow is waited for in every second attempt: it may be dead, or the only one that works. */
+static bool may_be_distant(const struct link *link)
+{
+	bool last = link->address_index + 1 >= link->addresses.count;
+	return !link->set->config->has_connect_timeout && link->state != LINK_RESOLVING && !link->hello &&
+	       !link->overdue && (last || link->failures % 2 == 1);
+}
+
 void link_on_connect_timeout(struct timer *timer)
 {
 	struct link *link = container_of(timer, struct link, timer);
-	link_break(link, KV_UNAVAILABLE, "no connection to %s within %u ms", link->address,
-		   link->hello ? LOGIN_TIMEOUT_MS : link->set->config->connect_timeout_ms);
+	const uint32_t longest_ms = CONNECT_TRIPS * ROUND_TRIP_MAX_US / USEC_PER_MSEC;
+	uint32_t waited_ms = link->overdue ? longest_ms : connect_timeout_ms(link);
+	if (may_be_distant(link)) {
+		link->overdue = true;
+		timer_set(link->set, timer, link->dialled_us + longest_ms * USEC_PER_MSEC);
+	} else {
+		link_break(link, KV_UNAVAILABLE, "no connection to %s within %u ms", link->address,
+			   link->hello ? LOGIN_TIMEOUT_MS : waited_ms);
+	}
 	/* Requests that have another node to go to do not wait for the remaining addresses. */
 	link->suspect = true;
 	link_requeue(link);
@@ -82,6 +109,7 @@ static bool link_connect_one(struct link *link)
 	KV_ASSERT(link->writable);
 	event_add(link->writable, NULL);
 	link->state = LINK_CONNECTING;
+	link->dialled_us = clock_mono_us();
 	return true;
 }
 
@@ -102,7 +130,7 @@ void link_start(struct link *link)
 {
 	KV_ASSERT(link->state == LINK_IDLE);
 	struct link_set *set = link->set;
-	timer_set(set, &link->timer, clock_mono_us() + set->config->connect_timeout_ms * USEC_PER_MSEC);
+	timer_set(set, &link->timer, clock_mono_us() + connect_timeout_ms(link) * USEC_PER_MSEC);
 	if (link->dial_next) {
 		link->dial_next = false;
 		link_connect(link);
@@ -164,6 +192,7 @@ static void link_greet(struct link *link)
 	KV_ASSERT(status == KV_OK);
 	link->next_id += 2;
 	link->state = LINK_GREETING;
+	link_note_reached(link);
 	link->owed_since_us = clock_mono_us();
 	event_add(link->readable, NULL);
 	link_mark_dirty(link);
@@ -221,6 +250,10 @@ static void link_open(struct link *link, const struct msg_hello *hello)
 	link->failures = 0;
 	link->paused_until_us = 0;
 	link_mark_dirty(link);
+	for (uint32_t i = 0; i < set->count; i++) {
+		if (set->all[i]->overdue)
+			link_requeue(set->all[i]); /* they may have waited there for lack of a better link */
+	}
 	if (is_other) /* the address, of a load balancer for example, leads to several nodes */
 		link_requeue(link);
 	set->events->opened(link, hello, is_other);
@@ -303,7 +336,10 @@ void link_welcome(struct link *link, struct reply *reply)
 			   link->address);
 		return;
 	}
-	latency_add(&link->latency, clock_mono_us() - link->owed_since_us);
+	usec_t took_us = clock_mono_us() - link->owed_since_us;
+	latency_add(&link->latency, took_us);
+	link_note_hello(link, hello, took_us);
+	link->overdue = false;
 	if (set->config->user[0] && credentials_are_taken(hello))
 		link_log_in(link, reply);
 	else

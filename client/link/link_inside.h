@@ -7,6 +7,7 @@
  *   link_send.c     the queue, its windows, and writing
  *   link_receive.c  reading, and matching replies to requests
  *   link_health.c   the failure detector
+ *   link_distance.c the round trip to the node
  *
  * What runs for each request is within one file, or inline here.
  */
@@ -96,6 +97,16 @@ void link_write(struct link *link);
 
 /** The callback of link->readable. ARG is the link. */
 void link_on_readable(evutil_socket_t fd, short what, void *arg);
+
+/* link_distance.c */
+
+/** The node has taken a step of the handshake. */
+void link_note_reached(struct link *link);
+void link_note_hello(struct link *link, const struct msg_hello *hello, usec_t took_us);
+void link_note_response(struct link *link, usec_t took_us);
+
+/** A response that no request waits for, which may be that to the last PING. */
+void link_note_pong(struct link *link, uint64_t id);
 
 /* link_health.c */
 

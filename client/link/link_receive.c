@@ -78,6 +78,7 @@ static void link_take_frame(struct link *link, struct reply *reply)
 		/* Given up before; the node is alive after all. */
 		if (link->abandoned > 0 && !opcode_has(m->opcode, IS_POLL))
 			link->abandoned--;
+		link_note_pong(link, m->id);
 		link_mark_dirty(link); /* there is room for another one */
 		reply_unref(reply);
 		return;
@@ -89,6 +90,7 @@ static void link_take_frame(struct link *link, struct reply *reply)
 	}
 	if (is_operation(t))
 		link_note_load(link, t, &m->result);
+	link_note_response(link, link->heard_us - MIN(t->sent_us, link->heard_us));
 	link_forget_sent(link, t);
 	link->failures = 0;
 	link->paused_until_us = 0;
@@ -195,6 +197,8 @@ void link_on_readable(evutil_socket_t fd, short what, void *arg)
 	struct link_set *set = link->set;
 	if (!set->events->enter(set))
 		return;
+	if (link->state == LINK_GREETING && !link->hello)
+		link_note_reached(link);
 	link_read(link);
 	set->events->leave(set);
 }

@@ -111,6 +111,8 @@ static void link_ping(struct link *link)
 	const struct msg m = {.opcode = OP_PING, .id = link->next_id, .epoch = link_epoch(link)};
 	enum kv_status status = codec_encode(&m, &link->output);
 	KV_ASSERT(status == KV_OK);
+	link->distance.ping_id = m.id;
+	link->distance.pinged_us = link->pinged_us;
 	link->next_id += 2;
 	link->abandoned++;
 }

@@ -4,6 +4,7 @@ client_sources += files(
   'credentials.c',
   'link.c',
   'link_connect.c',
+  'link_distance.c',
   'link_health.c',
   'link_receive.c',
   'link_send.c',

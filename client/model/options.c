@@ -215,6 +215,7 @@ enum kv_status kv_config_set(struct kv_config *config, const char *key, const ch
 		uint32_t *field = key_field(config, row);
 		enum kv_status status = (row->choices ? set_choice : set_number)(field, row, value, err);
 		config->has_timeout |= status == KV_OK && field == &config->timeout_ms;
+		config->has_connect_timeout |= status == KV_OK && field == &config->connect_timeout_ms;
 		config->has_level |= status == KV_OK && field == &config->level;
 		config->has_acks |= status == KV_OK && field == &config->acks;
 		return status;

@@ -32,6 +32,7 @@ struct kv_config {
 	uint32_t timeout_ms;
 	bool has_timeout; /* it was set, and so covers logins and transactions of any size */
 	uint32_t connect_timeout_ms;
+	bool has_connect_timeout; /* it was set, and so ends the attempt however distant the node is */
 	uint32_t max_inflight;
 	uint32_t retry_attempts;
 	uint32_t wait_throttled; /* 1: a rate limit delays a request until its deadline */

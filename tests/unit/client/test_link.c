@@ -302,17 +302,37 @@ static void a_node_that_answers_the_probe_is_used_again(void **state)
 	view_free(&v);
 }
 
-static void a_node_that_does_not_greet_is_probed_with_new_connections(void **state)
+/** The first replica of "k" closes its connection, and greets no new one. Returns the link to it. */
+static struct link *silence_owner(struct view *v)
+{
+	uint32_t owner = fake_owner(v->f, "k");
+	struct link *link = link_to(v, owner);
+	fake_goaway(v->f, owner);
+	while (link->state != LINK_IDLE)
+		event_base_loop(v->base, EVLOOP_ONCE);
+	fake_freeze(v->f, owner);
+	while (link_is_paused(link, clock_mono_us()))
+		event_base_loop(v->base, EVLOOP_NONBLOCK);
+	return link;
+}
+
+static void a_request_leaves_a_slow_connection_attempt_which_goes_on(void **state)
 {
 	struct view v = view_warm(NULL, NULL);
-	uint32_t owner = fake_owner(v.f, "k");
-	struct link *link = link_to(&v, owner);
-	fake_goaway(v.f, owner);
-	while (link->state != LINK_IDLE)
+	struct link *link = silence_owner(&v);
+	begin_put(&v, "k", kv_slice_str("v"));
+	while (!link->overdue)
 		event_base_loop(v.base, EVLOOP_ONCE);
-	fake_freeze(v.f, owner);
-	while (link_is_paused(link, clock_mono_us()))
-		event_base_loop(v.base, EVLOOP_NONBLOCK);
+	assert_true(link->state == LINK_GREETING && ilist_is_empty(&link->queue));
+	wait_done(&v, 1);
+	assert_int_equal(v.ok, 1);
+	view_free(&v);
+}
+
+static void a_node_that_does_not_greet_is_probed_with_new_connections(void **state)
+{
+	struct view v = view_warm("connect_timeout_ms", "300");
+	struct link *link = silence_owner(&v);
 	begin_put(&v, "k", kv_slice_str("v"));
 	wait_done(&v, 1);
 	assert_int_equal(link->failures, 1);
@@ -553,6 +573,7 @@ int main(void)
 		cmocka_unit_test(new_requests_avoid_a_node_that_is_silent_before_any_has_timed_out),
 		cmocka_unit_test(a_busy_node_is_preferred_to_one_that_missed_its_probe),
 		cmocka_unit_test(a_node_that_answers_the_probe_is_used_again),
+		cmocka_unit_test(a_request_leaves_a_slow_connection_attempt_which_goes_on),
 		cmocka_unit_test(a_node_that_does_not_greet_is_probed_with_new_connections),
 		cmocka_unit_test(a_slow_read_is_answered_by_another_replica),
 		cmocka_unit_test(a_hedge_that_fails_or_hangs_leaves_the_read_to_the_first_replica),
