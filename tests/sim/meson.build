@@ -2,6 +2,7 @@
 #   run/       options, seeds, traces, coverage and shrinking      workload/, txn/, watch/   clients and the operator
 #   node/      machines, disks and the network                     checkers/                 what judges a run
 #   faults/    what goes wrong, and when                           stories/                  scripted counterexamples
+#   regions/   distances, lost regions, and latency in round trips
 sim_lib = static_library('sim',
   'sim.c', 'sim_end.c',
   'run/arguments.c', 'run/costs.c', 'run/cover.c', 'run/hot.c', 'run/options.c', 'run/options_change.c', 'run/runner.c',
@@ -11,6 +12,7 @@ sim_lib = static_library('sim',
   'workload/admin.c', 'workload/buckets.c', 'workload/catalog.c', 'workload/draw.c', 'workload/mix.c', 'workload/ranges.c',
   'workload/session.c', 'workload/update.c', 'workload/value.c', 'workload/workload.c',
   'txn/clients.c', 'txn/request.c', 'txn/run.c', 'txn/token.c', 'txn/watcher.c',
+  'regions/regions.c',
   'watch/repeats.c',
   'watch/watchers.c',
   'checkers/check_cache.c', 'checkers/check_ledger.c', 'checkers/check_settled.c', 'checkers/maps.c',
@@ -54,3 +56,5 @@ kv_tests += {'name': 'sim_watch', 'suite': ['sim', 'seeds'], 'sources': files('w
   'timeout': 900}
 kv_tests += {'name': 'sim_txn', 'suite': ['sim', 'seeds'], 'sources': files('txn/test_sim_txn.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
+kv_tests += {'name': 'sim_regions', 'suite': ['sim', 'seeds'], 'deps': [sim_dep], 'timeout': 900,
+  'sources': files('regions/test_sim_regions.c', 'regions/stopwatch.c', 'run/batch.c')}

@@ -10,6 +10,7 @@
 #include "tests/sim/checkers/check_cache.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/node/wire.h"
+#include "tests/sim/regions/regions.h"
 #include "tests/sim/sim_inside.h"
 #include "tests/sim/watch/repeats.h"
 #include "tests/sim/workload/value.h"
@@ -479,6 +480,7 @@ void sim_init(struct sim *sim, const struct sim_options *options)
 	sim->frame_arena = (struct arena){.limit = FRAME_ARENA_MAX, .keep = SPARE_BYTES_MAX};
 	net_init(&sim->net, &sim->net_rng,
 		 options->node_count + options->client_count + (options->membership || options->ranges));
+	sim_regions_init(sim);
 	/* Two clocks are apart by twice the skew and what they drift in a run; a hybrid clock runs ahead of its own
 	 * physical one by the drift it allows, which happens after a node starts at its old limit. */
 	usec_t skew_us = 2 * options->skew_max_us + 400 * (usec_t)options->drift_max_ppm +

@@ -3,6 +3,7 @@
 
 #include "storage/store_mem.h"
 #include "tests/sim/faults/faults_inside.h"
+#include "tests/sim/regions/regions.h"
 
 struct sim_event *fault_after(struct sim *sim, fault_fn fn, usec_t delay_us)
 {
@@ -46,6 +47,7 @@ void faults_start(struct sim *sim)
 	sim->net.drop_ppm = o->drop_ppm;
 	sim->net.repeat_ppm = o->repeat_ppm;
 	faults_net_start(sim);
+	sim_regions_start(sim);
 	faults_node_start(sim);
 	faults_disk_start(sim);
 	fault_repeat(sim, storm_begins, o->storm_every_us);

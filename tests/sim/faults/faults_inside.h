@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * What the kinds of faults share. Only faults*.c include this.
+ * What the kinds of faults share. Only faults*.c and regions.c include this.
  */
 #ifndef KV_SIM_FAULTS_INSIDE_H
 #define KV_SIM_FAULTS_INSIDE_H

@@ -27,7 +27,7 @@ uint32_t net_send(struct net *net, uint32_t from, uint32_t to, bool may_repeat, 
 	uint32_t copies = may_repeat && rng_chance(net->rng, net->repeat_ppm) ? 2 : 1;
 	for (uint32_t i = 0; i < copies; i++)
 		ret_delays_us[i] = (net->base_us + exponential_us(net->rng, net->tail_us)) * link->slowness +
-				   link->distance_us;
+				   link->distance_us + link->length_us;
 	return copies;
 }
 
@@ -47,5 +47,6 @@ void net_heal(struct net *net)
 	net->drop_ppm = net->repeat_ppm = 0;
 	for (uint32_t from = 0; from < net->ends; from++)
 		for (uint32_t to = 0; to < net->ends; to++)
-			net->links[from][to] = (struct net_link){.slowness = 1};
+			net->links[from][to] =
+				(struct net_link){.slowness = 1, .length_us = net->links[from][to].length_us};
 }

@@ -17,6 +17,7 @@ struct net_link {
 	uint32_t cuts;      /* partitions that separate the ends now */
 	uint32_t slowness;  /* delays are multiplied by this; 1 is normal */
 	usec_t distance_us; /* and then made longer by this */
+	usec_t length_us;   /* and by this, which no healing changes */
 };
 
 struct net {

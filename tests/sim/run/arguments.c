@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <getopt.h>
 
+#include "tests/sim/regions/regions.h"
 #include "tests/sim/run/hot.h"
 #include "tests/sim/txn/run.h"
 #include "tests/sim/workload/ranges.h"
@@ -21,6 +22,7 @@ void arguments_usage(FILE *to)
 	      "  --ranges         a further client runs ordered scans, and nodes rebuild their indexes\n"
 	      "  --watches        consumers follow the keys by watches and waiting gets\n"
 	      "  --reverts        nodes detect rollbacks, and one disk is reverted to a snapshot\n"
+	      "  --regions        the nodes are in three distant regions, and whole regions are lost\n"
 	      "  --hot            all clients update one key without a pause\n"
 	      "  --txn            the clients run transfers and list appends as transactions\n"
 	      "  --mutant NAME    with a seeded bug; only in a build with -Dmutants=true\n"
@@ -108,6 +110,7 @@ enum {
 	OPT_WATCHES,
 	OPT_RANGES,
 	OPT_REVERTS,
+	OPT_REGIONS,
 	OPT_HOT,
 	OPT_TXN,
 	OPT_MUTANT,
@@ -142,6 +145,8 @@ static bool take(struct arguments *ret, int option, const char *text)
 		return ret->watches = true;
 	case OPT_REVERTS:
 		return ret->reverts = true;
+	case OPT_REGIONS:
+		return ret->regions = true;
 	case OPT_HOT:
 		return ret->hot = true;
 	case OPT_TXN:
@@ -195,6 +200,7 @@ bool arguments_parse(int argc, char **argv, struct arguments *ret)
 		{"ranges", no_argument, NULL, OPT_RANGES},
 		{"watches", no_argument, NULL, OPT_WATCHES},
 		{"reverts", no_argument, NULL, OPT_REVERTS},
+		{"regions", no_argument, NULL, OPT_REGIONS},
 		{"hot", no_argument, NULL, OPT_HOT},
 		{"txn", no_argument, NULL, OPT_TXN},
 		{NULL, 0, NULL, 0},
@@ -220,6 +226,8 @@ void arguments_options(const struct arguments *args, uint64_t seed, struct sim_o
 		sim_options_make_hot(ret);
 	if (args->txn)
 		sim_options_make_txn(ret);
+	if (args->regions)
+		sim_options_add_regions(ret);
 	for (int i = 0; i < SIM_CLASS_COUNT; i++)
 		if (args->without >> i & 1)
 			(void)sim_options_take_out(ret, (enum sim_class)i);

@@ -16,6 +16,7 @@ struct arguments {
 	bool watches;
 	bool ranges;
 	bool reverts;
+	bool regions;
 	bool hot; /* all clients update one key */
 	bool txn; /* the clients run transactions */
 	enum mutant mutant;

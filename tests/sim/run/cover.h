@@ -20,6 +20,7 @@
 	X(cuts)                                                                                                    \
 	X(bridges)                                                                                                 \
 	X(swizzles)                                                                                                \
+	X(regions_lost)                                                                                            \
 	X(slow_links)                                                                                              \
 	X(crashes)                                                                                                 \
 	X(crashes_losing) /* of them with unsynced writes lost */                                                  \

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "proto/limits.h"
+#include "tests/sim/regions/regions.h"
 #include "tests/sim/run/hot.h"
 #include "tests/sim/txn/run.h"
 #include "tests/sim/workload/ranges.h"
@@ -363,6 +364,9 @@ static bool take_out_of_network(struct sim_options *o, enum sim_class class)
 	case SIM_CLASS_swizzle:
 		CLEAR(o->swizzle_every_us, 0);
 		break;
+	case SIM_CLASS_region:
+		CLEAR(o->region_loss_every_us, 0);
+		break;
 	case SIM_CLASS_slow:
 		CLEAR(o->slow_every_us, 0);
 		break;
@@ -553,6 +557,9 @@ void sim_options_print(const struct sim_options *o, struct buf *out)
 		   o->lost_every_us);
 	buf_printf(out, " skew_us=%" PRIu64 " drift_ppm=%d jump_every_us=%" PRIu64 " jump_max_us=%" PRIu64,
 		   o->skew_max_us, o->drift_max_ppm, o->jump_every_us, o->jump_max_us);
+	if (o->regions)
+		buf_printf(out, " trips_us=%" PRIu64 ",%" PRIu64 ",%" PRIu64 " region_loss_every_us=%" PRIu64,
+			   o->trips_us[0], o->trips_us[1], o->trips_us[2], o->region_loss_every_us);
 	buf_append_str(out, " ");
 	sim_mix_print(&o->mix, out);
 	sim_options_print_changes(o, out);
@@ -573,6 +580,10 @@ void sim_options_arguments(const struct sim_options *o, uint32_t nodes, struct b
 	if (o->mix.txn) {
 		sim_options_make_txn(&drawn);
 		buf_append_str(out, " --txn");
+	}
+	if (o->regions) {
+		sim_options_add_regions(&drawn);
+		buf_append_str(out, " --regions");
 	}
 	if (o->ranges) {
 		sim_options_add_ranges(&drawn);

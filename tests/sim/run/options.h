@@ -20,6 +20,7 @@
 #define SIM_CORES_MAX   2u
 #define SIM_CLIENTS_MAX 8u
 #define SIM_KEYS_MAX    5u
+#define SIM_REGIONS     3u
 #define SIM_SKIPS_MAX   32u
 #define SIM_FEATURES    15u /* what every node can do: all levels up to 4 */
 
@@ -30,6 +31,7 @@
 	X(tail, "frames are delayed long and overtake each other")                                                 \
 	X(cut, "partitions: one-way, both ways, around a bridge")                                                  \
 	X(swizzle, "nodes are cut off one after the other and come back in another order")                         \
+	X(region, "whole regions are cut off or lose their power")                                                 \
 	X(slow, "slow links")                                                                                      \
 	X(crash, "processes die at any time and in the middle of a sync")                                          \
 	X(step, "processes die between an action and its effect")                                                  \
@@ -162,11 +164,14 @@ struct sim_options {
 	/* The network. */
 	usec_t net_base_us, net_tail_us;
 	uint32_t drop_ppm, repeat_ppm;
-	usec_t cut_every_us;     /* mean time between partitions; 0 = none */
-	usec_t cut_max_us;       /* longest partition */
-	bool cut_clients;        /* clients are cut off as well */
-	usec_t swizzle_every_us; /* mean time between swizzles; 0 = none */
-	usec_t slow_every_us;    /* mean time between slow links; 0 = none */
+	usec_t cut_every_us;          /* mean time between partitions; 0 = none */
+	usec_t cut_max_us;            /* longest partition */
+	bool cut_clients;             /* clients are cut off as well */
+	usec_t swizzle_every_us;      /* mean time between swizzles; 0 = none */
+	usec_t slow_every_us;         /* mean time between slow links; 0 = none */
+	bool regions;                 /* the nodes are far apart (regions/regions.h) */
+	usec_t trips_us[SIM_REGIONS]; /* between regions 0 and 1, 0 and 2, 1 and 2 */
+	usec_t region_loss_every_us;  /* mean time between losses of a region; 0 = none */
 
 	/* The nodes. */
 	usec_t crash_every_us;           /* mean time between crashes; 0 = none */

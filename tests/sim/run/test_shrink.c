@@ -2,6 +2,7 @@
 /* Options as arguments, classes and ranges taken out, and the search for a smaller failure. */
 #include "tests/support/test.h"
 
+#include "tests/sim/regions/regions.h"
 #include "tests/sim/run/arguments.h"
 #include "tests/sim/run/shrink.h"
 
@@ -101,6 +102,7 @@ static void a_class_taken_out_stays_out(void **state)
 			struct sim_options o;
 			sim_options_draw(seed, 0, &o);
 			sim_options_add_changes(&o);
+			sim_options_add_regions(&o);
 			found |= sim_options_take_out(&o, (enum sim_class) class);
 			assert_false(sim_options_take_out(&o, (enum sim_class) class));
 		}
