@@ -158,6 +158,7 @@ static bool take_wait(struct sim *sim, struct sim_watcher *w, const struct msg_r
 		   &(struct scan_item){.event = r->status == KV_OK ? WATCH_PUT : WATCH_DELETE,
 				       .key = slice_str(w->prefix),
 				       .value = r->value,
+				       .type = r->type,
 				       .org = r->version,
 				       .expires_ms = r->expires_ms});
 	return true;
