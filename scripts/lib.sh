@@ -12,7 +12,7 @@ BUILD_PACKAGES="gcc g++ libc6-dev pkg-config meson ninja-build librocksdb-dev li
 # What scripts/test needs besides: for every phase, for the phase slow, and for the phases that build with clang.
 TEST_PACKAGES="ccache clang-format clang-tidy flake8 mypy shellcheck python3 iproute2 procps openssl strace valgrind git redis-tools
 	python3-redis"
-SLOW_TEST_PACKAGES="man-db zsh fish python3-django python3-django-redis ruby ruby-redis libnghttp2-dev"
+SLOW_TEST_PACKAGES="man-db systemd zsh fish python3-django python3-django-redis ruby ruby-redis libnghttp2-dev"
 CLANG_PACKAGES="clang libclang-rt-dev llvm"
 # What release 0.1.0 is built from and the present tree is not, for the phase compat.
 RELEASED_PACKAGES="libcyaml-dev"

@@ -28,6 +28,13 @@ foreach t : kv_tests
     priority: t.get('priority', 0), env: kv_test_env)
 endforeach
 
+# A sanitizer's runtime needs system calls that the unit forbids.
+if get_option('b_sanitize') == 'none'
+  test('script_under_unit', python, suite: 'slow', protocol: 'tap', timeout: 120,
+    args: ['-B', files('unit/server/script/under_unit.py', '../packaging/systemd/kvd.service.in'), kv_test_exes['script'],
+      kvd_script, script_probe])
+endif
+
 # Seeded bugs that a unit test must notice: in the simulator they need more luck than a test has time for.
 if get_option('mutants')
   unit_mutants = {
