@@ -122,6 +122,7 @@ static void run_free(struct script_run *run)
 
 static void run_finish(struct script_run *run, enum script_outcome outcome, struct slice reply)
 {
+	KV_ASSERT(run);
 	const struct script_events *events = run->events;
 	void *data = run->data;
 	run_free(run);

@@ -31,6 +31,7 @@ INSIDE = 'KV_PACKAGE_TEST_INSIDE'
 # What the packages depend on, so that the Debian need not be asked again. An empty list only makes its first run slower.
 DEPENDENCIES = ('libstdc++6', 'libsnappy1v5', 'libbz2-1.0', 'liblz4-1', 'libzstd1', 'zlib1g', 'libevent-core-2.1-7', 'libprotobuf-c1', 'libxxhash0',
                 'libcsv3', 'zlib1g', 'libyaml-0-2', 'libjansson4', 'libsmartcols1', 'libedit2', 'libevent-extra-2.1-7', 'libjemalloc2', 'systemd',
+                'liblua5.1-0', 'lua-cjson', 'lua-bitop', 'libmd0',
                 'libhiredis0.14')
 
 
@@ -318,6 +319,7 @@ def an_older_release_installs_and_waits_to_be_formed(w):
     contains(d.must('getent', 'passwd', 'kvd'), '/var/lib/kvd')
     contains(d.must('kvd', '--config', '/etc/kvd/kvd.yaml', '--check-config'), 'good')
     equal(os.path.exists(d.path('/var/lib/kvd')), False)
+    equal(d.inside('/usr/libexec/kvd/kvd-script')[0], 2)  # it finds its libraries, and prints what it is for
     d.must('install', '-d', '-o', 'kvd', '-g', 'kvd', '-m', '0700', '/var/lib/kvd')  # systemd: StateDirectory=kvd
     d.start()
     equal(d.inside('kvctl', 'status')[0], 5)

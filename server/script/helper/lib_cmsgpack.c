@@ -177,9 +177,9 @@ static void unpack_table(lua_State *lua, struct reader *r, bool array, uint64_t 
 static lua_Number unpack_number(lua_State *lua, struct reader *r, unsigned tag)
 {
 	if (tag >= TAG_UINT8) {
-		unsigned width = 1u << (tag & 3), unused = 64 - 8 * width;
-		uint64_t bits = take_number(lua, r, width);
-		return tag < TAG_INT8 ? (lua_Number)bits : (lua_Number)((int64_t)(bits << unused) >> unused);
+		static const uint64_t signs[] = {1ULL << 7, 1ULL << 15, 1ULL << 31, 1ULL << 63};
+		uint64_t bits = take_number(lua, r, 1u << (tag & 3)), sign = signs[tag & 3];
+		return tag < TAG_INT8 ? (lua_Number)bits : (lua_Number)(int64_t)((bits ^ sign) - sign);
 	}
 	float narrow;
 	double wide;
