@@ -166,8 +166,9 @@ void resp_tasks_postpone(struct resp_call *call)
 	pause_task(call->session, task);
 }
 
-void resp_attempts_begin(struct resp_attempts *a, const struct msg_txn *txn, usec_t now_us)
+void resp_attempts_begin(struct resp_attempts *a, const struct msg_txn *txn, usec_t span_us, usec_t now_us)
 {
+	a->span_us = span_us;
 	if (a->count++ == 0)
 		a->deadline_us = now_us + RESP_DEADLINE_US + 2 * USEC_PER_MSEC * txn_extra_ms(txn);
 }
@@ -256,7 +257,7 @@ void resp_attempts_stamp(struct resp_attempts *a, struct msg *m, struct lanes *l
 {
 	struct msg_request *r = &m->request;
 	uint64_t left_ms = (a->deadline_us - MIN(a->deadline_us, now_us)) / USEC_PER_MSEC;
-	uint64_t first_ms = DEADLINE_DEFAULT_AT_MS(node_core_span_us(s->shard->node.core)) + txn_extra_ms(&r->txn);
+	uint64_t first_ms = DEADLINE_DEFAULT_AT_MS(a->span_us) + txn_extra_ms(&r->txn);
 	r->deadline_ms = (uint32_t)MAX(MIN(left_ms, first_ms * a->count), (uint64_t)1);
 	if (!request_writes(m))
 		return;
@@ -316,7 +317,7 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 	uint8_t token[SESSION_KEY_SIZE];
 	usec_t now_us = clock_mono_us();
 	const struct msg_txn txn = resp_txn_steps(&call->txn);
-	resp_attempts_begin(&task->attempts, &txn, now_us);
+	resp_attempts_begin(&task->attempts, &txn, node_core_span_us(s->shard->node.core), now_us);
 	m.request.key = task->key;
 	m.request.value = task->value;
 	if (has_txn(call))

@@ -28,13 +28,14 @@ struct resp_attempts {
 	struct lane lane;
 	hlc_t t0;
 	usec_t deadline_us;
+	usec_t span_us; /* the round trip to the farthest region */
 	uint32_t count;
 	enum msg_level level; /* of the last attempt */
 	bool in_doubt;        /* an attempt may have been applied */
 };
 
 /** Counts an attempt. The first sets the deadline, which is longer for a large TXN. */
-void resp_attempts_begin(struct resp_attempts *a, const struct msg_txn *txn, usec_t now_us);
+void resp_attempts_begin(struct resp_attempts *a, const struct msg_txn *txn, usec_t span_us, usec_t now_us);
 
 /** Gives M its deadline and, if it writes, the request ID and time that all its attempts share. NOW is a new write's time. */
 void resp_attempts_stamp(struct resp_attempts *a, struct msg *m, struct lanes *lanes, uint64_t owner, hlc_t now,
