@@ -133,6 +133,7 @@
 	X(feedrepeat, "a watch repeats the events that a returning node notes")                                    \
 	X(feedskipall, "a watch skips the late notes of any number of nodes")                                      \
 	X(feednorewind, "a watch keeps its skips although it lacks the notes of a second node")                    \
+	X(tenureblind, "a node is taken for the one that had its index before")                                    \
 	X(feedoverflow, "a watch without room drops notes")                                                        \
 	X(feedlist, "the listing of a watch leaves out a key of each page")                                        \
 	X(feedoldttl, "TTLs from before a journal began or a node restarted are not watched")                      \

@@ -55,6 +55,8 @@ static void set_node(const struct map_node *node, Kv__MapNode *pb)
 	CODEC_SET(pb, gone_staged, node->gone_staged);
 	CODEC_SET(pb, keep_staged, node->keep_staged);
 	CODEC_SET(pb, weight_staged, node->weight_staged);
+	CODEC_SET(pb, tenure, node->tenure);
+	CODEC_SET(pb, removed_epoch, node->removed_epoch);
 	CODEC_SET_BYTES(pb, zone_staged, node->zone_next);
 	pb->has_zone_staged = node->zone_staged;
 	CODEC_SET_NODE(pb, replaces, node->state == NODE_STAGED ? node->replaces : NODE_NONE);
@@ -74,6 +76,8 @@ static enum kv_status get_node(const Kv__MapNode *pb, struct map_node *ret)
 		.gone_staged = pb->gone_staged,
 		.keep_staged = pb->keep_staged,
 		.weight_staged = pb->weight_staged,
+		.tenure = pb->tenure,
+		.removed_epoch = pb->removed_epoch,
 		.zone_staged = pb->has_zone_staged,
 		.zone_next = codec_get_bytes(&pb->zone_staged),
 	};

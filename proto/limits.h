@@ -81,7 +81,8 @@
 #define PARTITIONS_DEFAULT   1024u
 #define PARTITION_META       0xFFFFu /* the cluster map's own register */
 #define LEAVES_PER_PARTITION 1024u
-#define NODES_MAX            256u
+#define NODES_MAX            256u      /* at a time */
+#define TENURE_MAX           0xFFFFFFu /* nodes that may take over the index of a removed one */
 #define REPLICAS_MAX         7u
 #define REPLICAS_DEFAULT     3u
 #define ROW_MAX              (2u * REPLICAS_MAX) /* old and new members together */

@@ -175,6 +175,7 @@ static bool node_state_is_valid(enum node_state state) { return state >= NODE_JO
 
 static enum kv_status check_node_texts(const struct map_node *node)
 {
+	CHECK(at_most(node->tenure, TENURE_MAX));
 	CHECK(at_most(node->name.size, NAME_SIZE_MAX));
 	CHECK(at_most(node->peer_address.size, ADDRESS_SIZE_MAX));
 	CHECK(at_most(node->client_address.size, ADDRESS_SIZE_MAX));

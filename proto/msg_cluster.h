@@ -32,6 +32,9 @@ struct map_node {
 	uint32_t weight_staged; /* a commit makes it the weight; 0: none */
 	bool zone_staged;       /* a commit makes zone_next the zone */
 	struct slice zone_next;
+	uint32_t
+		tenure; /* 0: the first holder of its index; else above those before it (replication/model/tenure.h) */
+	uint64_t removed_epoch; /* REMOVED: of a map in which it was so already; 0: not noted yet */
 };
 
 /** True if a commit does something to NODE. */
@@ -80,6 +83,7 @@ enum {
 	FEATURE_WIDE_MOVES = 3,   /* a node takes over up to MOVES_WIDE_MAX partitions at a time */
 	FEATURE_CATALOG = 3,      /* the map names a version of the catalog */
 	FEATURE_SHAPE = 3,        /* the replication factor, weights and zones change by a commit */
+	FEATURE_TENURE = 4,       /* a new node may get the index of a removed one */
 	FEATURE_RESCUE = 3        /* rescued eventual writes are stored */
 };
 

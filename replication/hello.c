@@ -20,11 +20,10 @@ bool hello_lacks_map(const struct node_core *core, const struct msg_hello *hello
 {
 	if (uuid_is_zero(&hello->cluster) || !core->map)
 		return !core->map;
-	/* Numbers are given once: one that this map has is of no node that a later one brings. */
+	/* A later map may have given it a fresh index, or that of a node that it has removed. */
 	const struct map_desc *map = &core->map->desc;
 	return uuid_equal(&hello->cluster, &map->cluster) && hello->map_epoch > map->epoch &&
-	       hello->index >= map->node_count && hello->index < NODES_MAX &&
-	       !cluster_map_find(core->map, &hello->node);
+	       hello->index < NODES_MAX && !cluster_map_find(core->map, &hello->node);
 }
 
 enum kv_status hello_judge(const struct node_core *core, const struct msg_hello *hello, struct error *err)

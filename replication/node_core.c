@@ -2,6 +2,7 @@
 #include "replication/node_core.h"
 
 #include "base/bytes.h"
+#include "base/mutant.h"
 #include "replication/bucket/census.h"
 #include "replication/bucket/quota.h"
 #include "replication/bucket/sweep.h"
@@ -32,6 +33,7 @@
 #include "replication/inbox.h"
 #include "replication/index/index_build.h"
 #include "replication/model/intent.h"
+#include "replication/model/tenure.h"
 #include "replication/move/leaving.h"
 #include "replication/move/move.h"
 #include "replication/move/move_copy.h"
@@ -333,6 +335,23 @@ static void take_catalog(struct node_core *core)
 
 const struct catalog *node_core_catalog(const struct node_core *core) { return core->catalog; }
 
+/** Forgets the nodes of BEFORE whose indexes others have now. This node may never have seen them removed. */
+static void forget_predecessors(struct node_core *core, const struct map_desc *before)
+{
+	for (node_id i = 0; i < core->map->desc.node_count; i++) {
+		if (!tenure_changed(before, &core->map->desc, i) || MUTANT(tenureblind))
+			continue;
+		(void)COVER_IF(before->nodes[i].state != NODE_REMOVED, removal_unseen);
+		map_spread_forget(core, i);
+		detector_forget(core, i);
+		staleness_forget(core, i);
+		repair_forget(core, i);
+		catalog_copy_forget(core, i);
+		core->driver->heard_us[i] = 0;
+		free(TAKE_PTR(core->recent[i]));
+	}
+}
+
 static void take_map(struct node_core *core, const struct map_desc *desc)
 {
 	if (core->map && core->map->desc.epoch >= desc->epoch)
@@ -355,6 +374,7 @@ static void take_map(struct node_core *core, const struct map_desc *desc)
 			  "install the version that the other nodes run");
 		return;
 	}
+	forget_predecessors(core, before ? &before->desc : NULL);
 	take_settings(core, &desc->settings);
 	slots_set_partitions(core->slots, desc->partitions, version_floor(core->boot_limit));
 	partitions_set_map(core, before);
@@ -385,6 +405,12 @@ struct slice node_core_name_of(const struct node_core *core, node_id index)
 {
 	const struct map_node *node = core->map ? cluster_map_node(core->map, index) : NULL;
 	return node ? node->name : slice_of(NULL, 0);
+}
+
+uint64_t node_core_life_of(const struct node_core *core, node_id index, uint64_t incarnation)
+{
+	const struct map_node *node = core->map ? cluster_map_node(core->map, index) : NULL;
+	return node ? tenure_raise(node, incarnation) : incarnation;
 }
 
 bool node_core_has(const struct node_core *core, node_id index)

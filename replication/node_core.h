@@ -47,6 +47,9 @@ usec_t node_core_deadline_us(const struct node_core *core);
 /** How the map calls node INDEX; empty without a map, or without such a node in it. Lives until the next step. */
 struct slice node_core_name_of(const struct node_core *core, node_id index);
 
+/** INCARNATION of the node with that index, made greater than those of its predecessors (replication/model/tenure.h). */
+uint64_t node_core_life_of(const struct node_core *core, node_id index, uint64_t incarnation);
+
 /** True if the map has a node with INDEX that was not removed. */
 bool node_core_has(const struct node_core *core, node_id index);
 

@@ -137,6 +137,11 @@ static void follow(struct node_core *core)
 
 static disk_read_fn catalog_copy_loaded;
 
+void catalog_copy_forget(struct node_core *core, node_id node)
+{
+	core->catalog_copy->wanted[node] = core->catalog_copy->in_force[node] = 0;
+}
+
 void catalog_copy_map_changed(struct node_core *core)
 {
 	struct catalog_copy *s = core->catalog_copy;

@@ -53,4 +53,7 @@ void catalog_copy_synced(struct node_core *core, node_id from, const struct msg 
 /** The durable catalog if it is the one that the map in force names, else NULL. Borrowed for the step. */
 const struct catalog *catalog_copy_current(const struct node_core *core);
 
+/** NODE's index has passed to another node. */
+void catalog_copy_forget(struct node_core *core, node_id node);
+
 #endif

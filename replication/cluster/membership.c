@@ -9,6 +9,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
+#include "replication/model/tenure.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/reply.h"
 #include "replication/plan/map_draft.h"
@@ -112,7 +113,7 @@ static void change_end(struct node_core *core, struct change *c, enum kv_status 
 	else if (c->origin == FROM_NEWCOMER)
 		answer_newcomer(core, c->order.self.peer_address, c->message_id, c->message_shard, status, text);
 	/* The link to a node that was asked who it is, unless it is the map's by now. */
-	if (c->index != NODE_NONE && c->index >= core->map->desc.node_count)
+	if (c->index != NODE_NONE && tenure_is_open(&core->map->desc, c->index))
 		core_peer(core, c->index, slice_of(NULL, 0));
 	if (s->proposed == c)
 		s->proposed = NULL;
@@ -239,6 +240,7 @@ static void change_propose(struct node_core *core, struct change *c)
 	fill_told(core, told);
 	c->order.live = live;
 	c->order.told = told;
+	c->order.fresh_max = core->config.fresh_indexes;
 	c->order.now_ms = hlc_ms(core_clock(core));
 	c->order.clock_offset_max_ms = setback_offset_max_ms(core);
 	map_draft_init(&draft, &core->map->desc);
@@ -318,35 +320,45 @@ static void send_reserve(struct node_core *core, struct change *c)
 				    .from = core->self,
 				    .index = c->index,
 				    .from_address = core->config.peer_address};
+	core_peer(core, c->index,
+		  c->order.address); /* again, because a farewell to its last holder may have ended */
 	core_send(core, c->index, m);
 	c->resend_us = core->now.mono_us + FORM_RESEND_US;
 }
 
-/** An index that neither the map nor another change has; NODE_NONE if there is none left. */
+static bool is_borrowed(const struct node_core *core, node_id index)
+{
+	const struct ilist *all = &core->membership->changes;
+	struct ilink *l = ilist_first(all);
+	while (l && container_of(l, struct change, link)->index != index)
+		l = ilist_next(all, l);
+	return l != NULL;
+}
+
+/** An index whose link neither the map nor another change needs; NODE_NONE if there is none. */
 static node_id free_index(const struct node_core *core)
 {
-	uint32_t index = core->map->desc.node_count;
-	for (struct ilink *l = ilist_first(&core->membership->changes); l;
-	     l = ilist_next(&core->membership->changes, l)) {
-		const struct change *c = container_of(l, struct change, link);
-		if (c->index != NODE_NONE)
-			index = MAX(index, c->index + 1u);
+	const struct map_desc *map = &core->map->desc;
+	uint32_t first =
+		core->config.fresh_indexes ? tenure_next_index(map, core->config.fresh_indexes) : map->node_count;
+	for (uint32_t i = 0; i < NODES_MAX; i++) {
+		node_id index = (node_id)((first + i) % NODES_MAX);
+		if (tenure_is_open(map, index) && !is_borrowed(core, index))
+			return index;
 	}
-	return index < NODES_MAX ? (node_id)index : NODE_NONE;
+	return NODE_NONE;
 }
 
 static void start_reserve(struct node_core *core, struct change *c)
 {
 	node_id index = free_index(core);
 	if (index == NODE_NONE) {
-		change_end(core, c, KV_REFUSED,
-			   "the cluster has used all its node indexes, which are never reused; form a new cluster");
+		change_end(core, c, KV_REFUSED, NO_INDEX_TEXT);
 		return;
 	}
 	c->index = index;
 	c->phase = CHANGE_RESERVING;
 	c->reach_us = core->now.mono_us + JOIN_REACH_US;
-	core_peer(core, index, c->order.address);
 	send_reserve(core, c);
 }
 
@@ -575,7 +587,7 @@ static void change_tick(struct node_core *core, struct change *c)
 	bool unreached = c->why[0] && core->now.mono_us >= c->reach_us;
 	if (c->phase == CHANGE_RESERVING && (late || unreached))
 		end_reserve(core, c);
-	else if (c->phase == CHANGE_RESERVING && c->index < core->map->desc.node_count)
+	else if (c->phase == CHANGE_RESERVING && !tenure_is_open(&core->map->desc, c->index))
 		start_reserve(core, c); /* another node has the index by now */
 	else if (c->phase == CHANGE_RESERVING && core->now.mono_us >= c->resend_us)
 		send_reserve(core, c);

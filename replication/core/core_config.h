@@ -43,9 +43,10 @@ struct core_config {
 	uint32_t gc_grace_ms;        /* least age of what is collected; 0 = GC_GRACE_MS */
 	usec_t slow_us;              /* operations that take so long are told of; 0 = TRACE_SLOW_US */
 	usec_t gc_interval_us; /* between two looks at a partition's tombstones; 0 = GC_INTERVAL_US or a quarter of it, if less */
-	uint64_t feed_age_ms;  /* simulations only: replaces the time of every bucket's retention; 0 = no */
-	uint64_t buggify_seed; /* simulations only: unlikely paths are taken now and then; 0 = never */
-	uint64_t restless;     /* simulations only: partitions below 64, by bit, whose rows change without need */
+	uint64_t feed_age_ms;   /* simulations only: replaces the time of every bucket's retention; 0 = no */
+	uint64_t buggify_seed;  /* simulations only: unlikely paths are taken now and then; 0 = never */
+	uint64_t restless;      /* simulations only: partitions below 64, by bit, whose rows change without need */
+	uint32_t fresh_indexes; /* simulations only: node indexes are reused from so many on; 0: NODES_MAX */
 };
 
 /** Counters since start and gauges of now. One table, so that names in status, metrics and docs agree. */

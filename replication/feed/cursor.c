@@ -4,7 +4,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 
-enum { FORMAT_FIRST = 1, FORMAT_LATE = 2, FORMAT_MARKED = 3, SUM_SIZE = 4 };
+enum { FORMAT_FIRST = 1, FORMAT_LATE = 2, FORMAT_MARKED = 3, WITH_TENURE = 128, SUM_SIZE = 4 };
 
 _Static_assert(NODES_MAX <= 256 && SHARDS_MAX <= 256, "each fits a byte");
 
@@ -34,7 +34,8 @@ void cursor_encode(const struct cursor *c, struct buf *out)
 	KV_ASSERT(out->size == 0 && c->node_count <= NODES_MAX && c->after.size <= CURSOR_SIZE_MAX);
 	KV_ASSERT(c->marked_epoch == 0 || c->late.floor == 0);
 	uint8_t format = c->late.floor != 0 ? FORMAT_LATE : FORMAT_FIRST;
-	buf_append_u8(out, c->marked_epoch != 0 ? FORMAT_MARKED : format);
+	buf_append_u8(out, (uint8_t)((c->marked_epoch != 0 ? FORMAT_MARKED : format) |
+				     (c->tenure != 0 ? WITH_TENURE : 0)));
 	buf_append_u8(out, (uint8_t)c->listing);
 	buf_append_u8(out, c->unreplicated);
 	buf_append_le16(out, (uint16_t)c->node_count);
@@ -57,6 +58,8 @@ void cursor_encode(const struct cursor *c, struct buf *out)
 		encode_late(&c->late, out);
 	if (c->marked_epoch != 0)
 		buf_append_le64(out, c->marked_epoch);
+	if (c->tenure != 0)
+		buf_append_le32(out, c->tenure);
 	buf_append_slice(out, c->after);
 	buf_append_le32(out, (uint32_t)hash64(buf_slice(out)));
 }
@@ -67,7 +70,7 @@ bool cursor_decode(struct slice bytes, struct cursor *ret)
 		return false;
 	bytes.size -= SUM_SIZE;
 	struct reader in = reader_of(bytes);
-	uint8_t format = reader_u8(&in);
+	uint8_t first = reader_u8(&in), format = first % WITH_TENURE;
 	if (load_le32(bytes.data + bytes.size) != (uint32_t)hash64(bytes) || format < FORMAT_FIRST ||
 	    format > FORMAT_MARKED)
 		return false;
@@ -102,6 +105,8 @@ bool cursor_decode(struct slice bytes, struct cursor *ret)
 		decode_late(&in, ret->node_count, &ret->late);
 	ret->marked_epoch = format == FORMAT_MARKED ? reader_le64(&in) : 0;
 	in.failed |= format == FORMAT_MARKED && ret->marked_epoch == 0;
+	ret->tenure = first & WITH_TENURE ? reader_le32(&in) : 0;
+	in.failed |= first & WITH_TENURE && ret->tenure == 0;
 	ret->after = in.rest;
 	return !in.failed && in.rest.size <= CURSOR_SIZE_MAX;
 }

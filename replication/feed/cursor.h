@@ -8,6 +8,7 @@
  *   a count u8, and for each core that is ahead of its node: node u8, core u8, position u64
  *   in format 2: floor u64 | others' floor u64 | node u8 | from u64 | until u64
  *   in format 3, for all buckets: marked epoch u64
+ *   if 128 is added to the format: tenure u32
  *   where the listing continues: the remaining bytes | checksum u32
  *
  * Pure functions. Decoding trusts nothing.
@@ -66,6 +67,7 @@ struct cursor {
 	enum cursor_listing listing;
 	uint16_t partition; /* LISTING_BY_PARTITION */
 	struct slice after; /* the cursor of the scan; borrowed */
+	uint32_t tenure;    /* the newest that the watch knew (model/tenure.h) */
 	uint32_t node_count;
 	struct cursor_node nodes[NODES_MAX];
 	uint32_t ahead_count;

@@ -3,6 +3,7 @@
 
 #include "replication/feed/feed.h"
 #include "replication/model/quorum.h"
+#include "replication/model/tenure.h"
 #include "replication/peers/detector.h"
 
 void follows_init(struct node_core *core) { ilist_init(&core->feed->follows.all); }
@@ -117,17 +118,27 @@ static void set_map(struct node_core *core, struct follow *f)
 	for (node_id i = 0; i < map->node_count; i++) {
 		struct followed_node *n = &f->nodes[i];
 		bool removed = map->nodes[i].state == NODE_REMOVED;
-		if (removed && (n->count > 0 || i >= known)) {
+		bool succeeds = map->nodes[i].tenure > f->tenure;
+		if (succeeds) {
+			if (n->count > 0 || i >= known) {
+				resize(core, f, i, 0, 0);
+				watches_node_removed(core, f, i, /* drained= */ false);
+			}
+			watches_node_succeeded(core, f, i, tenure_shows_all_since(map, f->tenure));
+		}
+		bool is_new = succeeds || i >= known;
+		if (removed && (n->count > 0 || is_new)) {
 			bool drained = is_drained(n);
 			resize(core, f, i, 0, 0);
 			watches_node_removed(core, f, i, drained);
-		} else if (i >= known) {
+		} else if (is_new) {
 			resize(core, f, i, 0, 1);
 		} else if (n->count > 0 && cluster_map_holds(map, i)) {
 			for (uint32_t c = 0; c < n->count; c++)
 				n->sources[c]->drained = false;
 		}
 	}
+	f->tenure = tenure_newest(map);
 	watches_map_changed(core, f);
 }
 

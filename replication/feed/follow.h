@@ -43,6 +43,7 @@ struct follow {
 	usec_t hurried_until_us;     /* see follow_hurry */
 	struct followed_node *nodes; /* by index */
 	uint32_t node_count;
+	uint32_t tenure; /* the newest in the map */
 	uint64_t barrier_last;
 	usec_t began_us, judged_us;
 	bool impaired; /* too many replicas of some partition are silent */

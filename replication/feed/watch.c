@@ -2,6 +2,7 @@
 #include "base/mutant.h"
 #include "replication/feed/watch_inside.h"
 #include "replication/model/intent.h"
+#include "replication/model/tenure.h"
 #include "replication/peers/detector.h"
 
 static const char impaired_text[] =
@@ -345,7 +346,10 @@ static enum kv_status check(struct node_core *core, const struct msg_request *r,
 		return KV_INVALID;
 	}
 	*ret_text = "the cursor comes from a node with a newer cluster map; try again shortly";
-	return here && ret->node_count > core->map->desc.node_count ? KV_NOT_READY : KV_OK;
+	return here && (ret->node_count > core->map->desc.node_count ||
+			ret->tenure > tenure_newest(&core->map->desc))
+		       ? KV_NOT_READY
+		       : KV_OK;
 }
 
 /** True if the client that sends R has all that W has delivered, and nothing from elsewhere. */
@@ -358,7 +362,7 @@ static bool continues(const struct watch *w, const struct msg_request *r, const 
 
 static void resume(struct node_core *core, struct watch *w, const struct cursor *c)
 {
-	if (c->cluster != watch_cluster(core)) {
+	if (c->cluster != watch_cluster(core) || !watch_nodes_can_resume(core, c)) {
 		watch_lose(core, w);
 		return;
 	}

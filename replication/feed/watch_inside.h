@@ -148,6 +148,9 @@ void watch_keys_given(struct node_core *core, const struct watch *w, struct slic
 
 /** Starts at the follower's present positions, or at those of C. */
 void watch_nodes_begin(struct watch *w);
+/** False if C may lack notes of a node whose index another one has taken since. */
+bool watch_nodes_can_resume(const struct node_core *core, const struct cursor *c);
+
 void watch_nodes_resume(struct node_core *core, struct watch *w, const struct cursor *c);
 
 /** The watch is to fetch the note with STAMP again. */

@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/feed/watch_inside.h"
+#include "replication/model/tenure.h"
 #include "replication/peers/detector.h"
 
 /** A stretch of one journal that the follower has passed and the watch still has to read: above FROM, up to UNTIL. */
@@ -166,15 +167,20 @@ static void join(struct node_core *core, struct watch *w, node_id node)
 	}
 }
 
+static void forget_cores(struct watch *w, node_id node)
+{
+	for (uint32_t i = w->core_count; i-- > 0;) {
+		if (w->cores[i].at.node == node)
+			w->cores[i] = w->cores[--w->core_count];
+	}
+}
+
 void watch_nodes_rewind(struct node_core *core, struct watch *w, node_id node, hlc_t position)
 {
 	struct watch_node *n = &w->nodes[node];
 	KV_ASSERT(n->state == CURSOR_READING);
 	drop_lags(core, w, node);
-	for (uint32_t i = w->core_count; i-- > 0;) {
-		if (w->cores[i].at.node == node)
-			w->cores[i] = w->cores[--w->core_count];
-	}
+	forget_cores(w, node);
 	n->position = MIN(n->position, position);
 	if (n->joined)
 		join(core, w, node);
@@ -210,6 +216,29 @@ void watch_nodes_begin(struct watch *w)
 	}
 }
 
+static bool is_successor(const struct node_core *core, const struct cursor *c, node_id node)
+{
+	return core->map->desc.nodes[node].tenure > c->tenure;
+}
+
+bool watch_nodes_can_resume(const struct node_core *core, const struct cursor *c)
+{
+	for (node_id i = 0; i < core->map->desc.node_count; i++) {
+		if (is_successor(core, c, i) && (i >= c->node_count || c->nodes[i].state != CURSOR_DONE))
+			return false;
+	}
+	return tenure_shows_all_since(&core->map->desc, c->tenure);
+}
+
+/** W owes nothing for the last holder of the index. It reads the new one from the start, like any node that is added. */
+static void begin_successor(struct watch *w, node_id node)
+{
+	COVER(watch_meets_successor);
+	forget_cores(w, node);
+	w->nodes[node] = (struct watch_node){0};
+	w->late.floor = MAX(w->late.floor, w->late.others_floor);
+}
+
 void watch_nodes_resume(struct node_core *core, struct watch *w, const struct cursor *c)
 {
 	KV_ASSERT(!w->cores && c->node_count <= w->node_count);
@@ -217,8 +246,11 @@ void watch_nodes_resume(struct node_core *core, struct watch *w, const struct cu
 	w->cores = c->ahead_count > 0 ? xcalloc(c->ahead_count, sizeof *w->cores) : NULL;
 	for (uint32_t i = 0; i < c->ahead_count; i++)
 		w->cores[i] = (struct watch_core){.at = c->ahead[i], .noted = c->ahead[i].position};
+	w->late = c->late;
 	for (node_id i = 0; i < w->node_count; i++) {
-		if (i < c->node_count)
+		if (is_successor(core, c, i))
+			begin_successor(w, i);
+		else if (i < c->node_count)
 			w->nodes[i] =
 				(struct watch_node){.position = c->nodes[i].position, .state = c->nodes[i].state};
 		if (w->follow->nodes[i].heard)
@@ -226,7 +258,6 @@ void watch_nodes_resume(struct node_core *core, struct watch *w, const struct cu
 		else if (w->follow->nodes[i].count == 0 && !is_removed(w->nodes[i].state))
 			set_gone(core, &w->nodes[i]);
 	}
-	w->late = c->late;
 	if (w->late.floor == 0)
 		w->late.floor = watch_nodes_after_now(core);
 	judge(core, w);
@@ -353,6 +384,18 @@ void watches_node_removed(struct node_core *core, struct follow *f, node_id node
 		else
 			set_gone(core, n);
 		judge(core, w);
+	}
+}
+
+void watches_node_succeeded(struct node_core *core, struct follow *f, node_id node, bool whole)
+{
+	struct watch *w;
+	FOR_RUNNING(w, f)
+	{
+		if (whole && w->nodes[node].state == CURSOR_DONE)
+			begin_successor(w, node);
+		else
+			watch_lose(core, w);
 	}
 }
 

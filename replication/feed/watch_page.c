@@ -4,7 +4,7 @@
 #include "replication/feed/watch_inside.h"
 #include "replication/peers/reply.h"
 
-_Static_assert(CURSOR_SIZE_MAX + NODES_MAX * 9 + CURSOR_AHEAD_MAX * 10 + 72 <= WATCH_CURSOR_SIZE_MAX,
+_Static_assert(CURSOR_SIZE_MAX + NODES_MAX * 9 + CURSOR_AHEAD_MAX * 10 + 76 <= WATCH_CURSOR_SIZE_MAX,
 	       "every cursor can be sent");
 
 bool watch_page_fits(const struct watch *w, uint32_t count, size_t bytes)
@@ -68,6 +68,7 @@ static struct slice make_cursor(struct node_core *core, struct watch *w)
 							: LISTING_BY_PARTITION,
 			   .partition = (uint16_t)w->list.partition,
 			   .after = buf_slice(&w->list.cursor),
+			   .tenure = w->follow->tenure,
 			   .node_count = w->node_count};
 	for (uint32_t i = 0; i < w->node_count; i++)
 		c.nodes[i] = (struct cursor_node){.position = w->nodes[i].position, .state = w->nodes[i].state};

@@ -181,7 +181,9 @@ static enum kv_status check_next_node(const struct map_node *present, const stru
 	if (!next)
 		return error_set(err, KV_INVALID, "node %u is missing: removed nodes must stay in the map",
 				 present->index);
-	if (!uuid_equal(&next->uuid, &present->uuid))
+	if (next->tenure > present->tenure && !uuid_equal(&next->uuid, &present->uuid))
+		return KV_OK; /* it was removed, perhaps in a map in between */
+	if (!uuid_equal(&next->uuid, &present->uuid) || next->tenure != present->tenure)
 		return error_set(err, KV_INVALID, "the identity of node %u changed", next->index);
 	if (present->state == NODE_REMOVED && next->state != NODE_REMOVED)
 		return error_set(err, KV_INVALID, "node %u was removed and cannot rejoin", next->index);

@@ -60,8 +60,8 @@ struct row {
 MUST_USE enum kv_status cluster_map_check(const struct map_desc *desc, struct error *err);
 
 /**
- * Checks NEXT as a later map than PRESENT: the same cluster and partitions, every node still there under its identity,
- * none back that was removed, no partition epoch that goes back or stays where the row or the move differs. Both are checked maps.
+ * Checks NEXT as a later map than PRESENT: the same cluster and partitions, every node still there under its identity or
+ * succeeded (tenure.h), none back that was removed, no partition epoch that goes back or stays where the row or the move differs. Both are checked maps.
  */
 MUST_USE enum kv_status cluster_map_check_next(const struct map_desc *present, const struct map_desc *next,
 					       struct error *err);

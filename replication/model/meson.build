@@ -10,6 +10,7 @@ replication_sources += files(
   'record.c',
   'rewrite.c',
   'splice.c',
+  'tenure.c',
   'txn_record.c',
   'write.c',
 )

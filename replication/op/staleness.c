@@ -57,6 +57,12 @@ void staleness_set_map(struct node_core *core, const struct cluster_map *before)
 	}
 }
 
+void staleness_forget(struct node_core *core, node_id node)
+{
+	struct staleness_peer *p = &core->staleness->peers[node];
+	*p = (struct staleness_peer){.missed_us = p->missed_us}; /* that ends with its hints */
+}
+
 void staleness_hinted(struct node_core *core, node_id node, usec_t since_us)
 {
 	struct staleness_peer *p = &core->staleness->peers[node];

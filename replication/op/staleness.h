@@ -88,4 +88,7 @@ usec_t staleness_known_us(struct node_core *core, const struct op *op);
 /** What is answered to a read: the most that its value is old, in ms, rounded up; 0: not known. */
 uint32_t staleness_of_read(const struct node_core *core, const struct op *op);
 
+/** NODE's index has passed to another node. */
+void staleness_forget(struct node_core *core, node_id node);
+
 #endif

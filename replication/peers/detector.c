@@ -40,6 +40,12 @@ static void take_node(struct node_core *core, const struct map_node *node)
 	p->same_zone = zone_is_ours(core, node);
 }
 
+void detector_forget(struct node_core *core, node_id node)
+{
+	backlog_forget(&core->detector->reported, node);
+	core->detector->peers[node] = (struct peer){0};
+}
+
 void detector_set_map(struct node_core *core)
 {
 	KV_ASSERT(core->map);

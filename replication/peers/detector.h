@@ -159,4 +159,7 @@ bool detector_is_ahead_of_most(const struct node_core *core, int64_t ms);
  */
 bool detector_confirms_setback(const struct node_core *core);
 
+/** NODE's index has passed to another node. */
+void detector_forget(struct node_core *core, node_id node);
+
 #endif

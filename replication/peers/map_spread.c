@@ -154,6 +154,12 @@ void map_spread_map_changed(struct node_core *core, const struct map_desc *befor
 	}
 }
 
+void map_spread_forget(struct node_core *core, node_id node)
+{
+	core->map_spread->farewell_us[node] = 0;
+	core_peer(core, node, slice_of(NULL, 0));
+}
+
 static void end_farewells(struct node_core *core)
 {
 	for (node_id i = 0; i < core->map->desc.node_count; i++) {

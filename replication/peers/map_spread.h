@@ -54,4 +54,7 @@ void map_spread_saved(struct node_core *core);
 
 void map_spread_tick(struct node_core *core);
 
+/** NODE's index has passed to another node. */
+void map_spread_forget(struct node_core *core, node_id node);
+
 #endif

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "replication/core/core.h"
+#include "replication/model/tenure.h"
 
 static bool is_peer(const struct node_core *core, node_id node)
 {
@@ -28,12 +29,16 @@ static bool is_from_member(const struct node_core *core, const struct msg_hello 
 /** True if no unbroken history has both. */
 static bool contradict(const struct progress_mark *a, const struct progress_mark *b)
 {
+	if (tenure_of(a->count) != tenure_of(b->count))
+		return false; /* one is of a predecessor */
 	return a->forked || b->forked || (a->run != b->run && a->first <= b->count && b->first <= a->count);
 }
 
 static void merge(struct progress_mark *into, const struct progress_mark *mark)
 {
-	bool forked = contradict(into, mark);
+	if (tenure_of(mark->count) < tenure_of(into->count))
+		return;
+	bool forked = mark->forked || contradict(into, mark);
 	if (mark->count > into->count)
 		*into = *mark;
 	into->forked = forked;
@@ -45,7 +50,7 @@ static uint64_t own_count(const struct witness *w) { return w->run_count ? w->ru
 static struct progress_mark own_mark(const struct witness *w, const struct node_core *core)
 {
 	KV_ASSERT(w->next_run != 0 || w->run_count > 0);
-	uint64_t next = own_count(w) + 1;
+	uint64_t next = tenure_raise(cluster_map_node(core->map, core->self), own_count(w) + 1);
 	struct progress_mark mark =
 		w->next_run ? (struct progress_mark){.run = w->next_run, .first = next, .count = next}
 			    : w->runs[w->run_count - 1];
@@ -69,7 +74,11 @@ static bool is_own_history(const struct witness *w, const struct progress_mark *
 static bool proves_own_rollback(const struct witness *w, const struct node_core *core, struct progress_marks marks)
 {
 	for (uint32_t i = 0; i < marks.count; i++) {
-		if (marks.items[i].node == core->self && !is_own_history(w, &marks.items[i]))
+		const struct progress_mark *mark = &marks.items[i];
+		if (mark->node != core->self ||
+		    tenure_of(mark->count) != cluster_map_node(core->map, core->self)->tenure)
+			continue;
+		if (!is_own_history(w, mark))
 			return !MUTANT(revertblind);
 	}
 	return false;
@@ -300,7 +309,8 @@ enum witness_verdict witness_hear(struct witness *w, const struct node_core *cor
 		if (!is_peer(core, mark->node))
 			continue;
 		struct witnessed *known = &w->nodes[mark->node];
-		if (mark->node == from || known->shown.count == 0 || known->shown.run == mark->run)
+		if (mark->node == from || known->shown.count == 0 || known->shown.run == mark->run ||
+		    tenure_of(known->shown.count) < tenure_of(mark->count))
 			merge(&known->shown, mark);
 		merge(&known->newest, mark);
 	}

@@ -3,6 +3,7 @@
 
 #include "base/cover.h"
 #include "replication/model/cluster_map.h"
+#include "replication/model/tenure.h"
 
 enum { MAP_DRAFT_SIZE_MAX = 8 << 20 };
 
@@ -53,8 +54,12 @@ void map_draft_init(struct map_draft *d, const struct map_desc *from)
 	d->desc.catalog_change = draft_text(d, from->catalog_change);
 	d->nodes =
 		draft_copy(d, from->nodes, from->node_count * sizeof d->nodes[0], NODES_MAX * sizeof d->nodes[0]);
-	for (uint32_t i = 0; i < from->node_count; i++)
-		copy_texts(d, &d->nodes[i]);
+	for (struct map_node *node = d->nodes; node < d->nodes + from->node_count; node++) {
+		copy_texts(d, node);
+		if (node->state == NODE_REMOVED && node->removed_epoch == 0 &&
+		    from->feature_level >= FEATURE_TENURE)
+			node->removed_epoch = from->epoch;
+	}
 	d->rows = draft_copy(d, from->rows, map_cells(from) * sizeof d->rows[0],
 			     (size_t)from->partitions * REPLICAS_MAX * sizeof d->rows[0]);
 	d->epochs = draft_copy(d, from->config_epochs, from->partitions * sizeof d->epochs[0],
@@ -75,15 +80,17 @@ void map_draft_release(struct map_draft *d)
 	*d = (struct map_draft){0};
 }
 
-bool map_draft_add(struct map_draft *d, const struct map_node *node)
+void map_draft_add(struct map_draft *d, const struct map_node *node)
 {
-	if (d->desc.node_count == NODES_MAX)
-		return false;
-	KV_ASSERT(node->index == d->desc.node_count);
-	struct map_node *at = &d->nodes[d->desc.node_count++];
+	KV_ASSERT(node->index <= d->desc.node_count && tenure_is_open(&d->desc, node->index));
+	bool succeeds = COVER_IF(node->index < d->desc.node_count, index_reused);
+	uint32_t tenure = succeeds ? tenure_newest(&d->desc) + 1 : 0;
+	struct map_node *at = &d->nodes[node->index];
+	d->desc.node_count += !succeeds;
 	*at = *node;
+	at->tenure = tenure;
+	at->removed_epoch = 0;
 	copy_texts(d, at);
-	return true;
 }
 
 void map_draft_address(struct map_draft *d, node_id node, struct slice peer, struct slice client)

@@ -24,8 +24,8 @@ struct map_draft {
 void map_draft_init(struct map_draft *d, const struct map_desc *from);
 void map_draft_release(struct map_draft *d);
 
-/** A node behind the others, its texts copied; false if the map is full. */
-MUST_USE bool map_draft_add(struct map_draft *d, const struct map_node *node);
+/** Adds NODE under its index, which tenure_next_index has given. Its texts are copied. */
+void map_draft_add(struct map_draft *d, const struct map_node *node);
 
 /** Changes the addresses of a node; texts are copied. */
 void map_draft_address(struct map_draft *d, node_id node, struct slice peer, struct slice client);

@@ -10,6 +10,7 @@ enum {
 	FORMAT_CLOCK_OFFSET = 3,
 	FORMAT_CATALOG = 4,
 	FORMAT_SHAPE = 5,
+	FORMAT_TENURE = 6,
 	NODE_LEAVES = 1,
 	NODE_IS_GONE = 2,
 	NODE_STAYS = 4
@@ -76,6 +77,15 @@ static void put_shape(struct buf *out, const struct map_desc *map)
 	}
 }
 
+static bool has_tenures(const struct map_desc *map)
+{
+	for (uint32_t i = 0; i < map->node_count; i++) {
+		if (map->nodes[i].tenure != 0 || map->nodes[i].removed_epoch != 0)
+			return true;
+	}
+	return false;
+}
+
 void map_image_encode(const struct map_desc *map, struct buf *out)
 {
 	KV_ASSERT(map->node_count <= NODES_MAX);
@@ -89,6 +99,8 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 		format = FORMAT_CATALOG;
 	if (changes_shape(map))
 		format = FORMAT_SHAPE;
+	if (has_tenures(map))
+		format = FORMAT_TENURE;
 	buf_append_u8(out, format);
 	buf_append(out, map->cluster.bytes, sizeof map->cluster.bytes);
 	put_text(out, map->name);
@@ -126,6 +138,10 @@ void map_image_encode(const struct map_desc *map, struct buf *out)
 	}
 	if (format >= FORMAT_SHAPE)
 		put_shape(out, map);
+	for (uint32_t i = 0; format >= FORMAT_TENURE && i < map->node_count; i++) {
+		buf_append_le32(out, map->nodes[i].tenure);
+		buf_append_le64(out, map->nodes[i].removed_epoch);
+	}
 }
 
 static struct slice get_text(struct reader *r)
@@ -231,7 +247,7 @@ bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *
 	struct reader r = reader_of(bytes);
 	struct map_desc map = {0};
 	uint8_t format = reader_u8(&r);
-	r.failed |= format < FORMAT_PLAIN || format > FORMAT_SHAPE;
+	r.failed |= format < FORMAT_PLAIN || format > FORMAT_TENURE;
 	get_uuid(&r, &map.cluster);
 	map.name = get_text(&r);
 	map.epoch = reader_le64(&r);
@@ -261,6 +277,10 @@ bool map_image_decode(struct slice bytes, struct arena *arena, struct map_desc *
 	}
 	if (format >= FORMAT_SHAPE)
 		get_shape(&r, nodes, &map);
+	for (uint32_t i = 0; format >= FORMAT_TENURE && i < map.node_count && !r.failed; i++) {
+		nodes[i].tenure = reader_le32(&r);
+		nodes[i].removed_epoch = reader_le64(&r);
+	}
 	if (r.failed || r.rest.size != 0)
 		return false;
 	*ret = map;

@@ -4,6 +4,7 @@
 #include "base/cover.h"
 #include "base/status.h"
 #include "replication/model/quorum.h"
+#include "replication/model/tenure.h"
 
 static enum change_effect refuse(struct error *err, enum kv_status status, const char *text)
 {
@@ -233,15 +234,14 @@ static enum change_effect add_node(struct map_draft *d, const struct change_orde
 			return CHANGE_REFUSED;
 		}
 		struct map_node node = o->self;
-		node.index = (node_id)map->node_count;
+		node.index = tenure_next_index(map, o->fresh_max ? o->fresh_max : NODES_MAX);
+		if (node.index == NODE_NONE)
+			return refuse(err, KV_REFUSED, NO_INDEX_TEXT);
 		node.state = NODE_STAGED;
 		node.replaces = o->node;
 		node.weight = MAX(node.weight, 1u);
 		map_node_unstage(&node);
-		if (!map_draft_add(d, &node))
-			return refuse(
-				err, KV_REFUSED,
-				"the cluster has used all its node indexes, which are never reused; form a new cluster");
+		map_draft_add(d, &node);
 	}
 	if (effect == CHANGE_DRAFTED && replaces && !majorities_stay(map, err))
 		return CHANGE_REFUSED;

@@ -23,11 +23,17 @@ struct change_order {
 	uint64_t expires_ms;          /* TOKEN */
 	uint64_t epoch;               /* COMMIT: of the map that was planned on; 0: any */
 	uint64_t now_ms;              /* on the cluster's clock */
+	uint32_t fresh_max;           /* ADD: see tenure_next_index; 0: NODES_MAX */
 	bool may_have_happened;       /* an earlier try may have become a map that was not seen here */
 	const bool *live;             /* by index: nodes not known to be down */
 	/* ADDRESS: what other nodes told of theirs and the map does not have yet, by index; NULL: nothing */
 	const struct change_order *const *told;
 };
+
+#define NO_INDEX_TEXT                                                                                               \
+	"all 256 node indexes are in use; wait until removed nodes have been replaced in every partition, and run " \
+	"'kvctl upgrade finalize' if an upgrade is pending"
+_Static_assert(NODES_MAX == 256, "NO_INDEX_TEXT names it");
 
 enum change_effect {
 	CHANGE_DRAFTED = 1, /* the draft is the map to propose */

@@ -120,6 +120,17 @@ void repair_set_map(struct node_core *core)
 		forget_strangers(core, (uint16_t)p);
 }
 
+void repair_forget(struct node_core *core, node_id node)
+{
+	struct repair *r = core->repair;
+	for (size_t i = 0; i < (size_t)r->count * ROW_MAX; i++) {
+		if (r->known[i].node == node)
+			r->known[i] = (struct repair_known){0};
+	}
+	if (r->peers[node])
+		r->peers[node]->asking = false;
+}
+
 /* ---- what is known ---- */
 
 static struct repair_known *find_known(const struct node_core *core, uint16_t partition, node_id node)

@@ -52,4 +52,7 @@ uint64_t repair_equal_age_ms(const struct node_core *core, uint16_t partition, n
 /** OP_REPAIR of a client: compares everything now if it says so; returns the reply, for the caller to send. */
 MUST_USE struct msg *repair_asked(struct node_core *core, const struct msg *m);
 
+/** NODE's index has passed to another node. */
+void repair_forget(struct node_core *core, node_id node);
+
 #endif

@@ -18,12 +18,15 @@
 static enum kv_status judge_peer(struct shard *s, const struct conn *c, const struct msg_hello *hello,
 				 struct error *err)
 {
-	struct slice name = node_core_name_of(s->node.core, hello->index);
+	bool known = !hello_lacks_map(s->node.core, hello);
+	struct slice name = known ? node_core_name_of(s->node.core, hello->index) : slice_of(NULL, 0);
+	uint64_t life = node_core_life_of(s->node.core, hello->index, hello->incarnation);
 	enum kv_status status = hello_judge(s->node.core, hello, err);
 	if (status == KV_OK)
 		status = tls_check_node(&c->transport, name.size > 0 ? name : hello->name, err);
-	if (status == KV_OK && hello->index < NODES_MAX)
-		status = lives_judge(&s->server->lives, hello->index, hello, clock_mono_us(), err);
+	if (status == KV_OK && hello->index < NODES_MAX && known)
+		status =
+			lives_judge(&s->server->lives, hello->index, life, hello->boot_nonce, clock_mono_us(), err);
 	if (status == KV_OK)
 		status = progress_judge(s, hello, err);
 	return status == KV_OK ? hello_admit(s->node.core, hello, err) : status;
@@ -34,8 +37,8 @@ static void let_in(struct shard *s, struct conn *c, const struct msg_hello *hell
 	c->peer = hello->index;
 	if (hello->index >= NODES_MAX || hello->incarnation == 0)
 		return;
-	c->life = hello->incarnation;
-	if (lives_enter(&s->server->lives, c->peer, hello, clock_mono_us()))
+	c->life = node_core_life_of(s->node.core, hello->index, hello->incarnation);
+	if (lives_enter(&s->server->lives, c->peer, c->life, hello->boot_nonce, clock_mono_us()))
 		lives_save(&s->server->lives, s->server->commit, &s->loop);
 }
 
@@ -181,7 +184,8 @@ void greeting_take(struct shard *s, struct conn *c, const struct msg_hello *hell
 bool greeting_is_settled(struct shard *s, struct conn *c)
 {
 	struct error err;
-	if (is_shut_out(s, c)) {
+	bool succeeded = c->life != 0 && c->life != node_core_life_of(s->node.core, c->peer, c->life);
+	if (succeeded || is_shut_out(s, c)) {
 		conn_close(c);
 		return false;
 	}

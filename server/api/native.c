@@ -207,7 +207,9 @@ static enum kv_status on_link_greeted(void *owner, const struct msg_hello *reply
 
 static struct slice on_link_name(void *owner, node_id index)
 {
-	return node_core_name_of(((struct shard *)owner)->node.core, index);
+	/* The link of a removed node may lead to one that is being added. */
+	const struct node_core *core = ((struct shard *)owner)->node.core;
+	return node_core_has(core, index) ? node_core_name_of(core, index) : slice_of(NULL, 0);
 }
 
 static void on_rejected(void *owner, node_id index, struct slice why)

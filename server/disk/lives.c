@@ -2,6 +2,7 @@
 #include "server/disk/lives.h"
 
 #include "base/bytes.h"
+#include "replication/model/tenure.h"
 #include "storage/keyspace.h"
 
 void lives_init(struct lives *l) { *l = (struct lives){.mutex = PTHREAD_MUTEX_INITIALIZER}; }
@@ -22,15 +23,18 @@ static void note_heard(struct life *life, usec_t now_us)
 	atomic_store_explicit(&life->heard_us, now_us, memory_order_relaxed);
 }
 
-enum kv_status lives_judge(struct lives *l, node_id node, const struct msg_hello *hello, usec_t now_us,
+static unsigned long long incarnation_of(uint64_t start) { return start & ((UINT64_C(1) << TENURE_SHIFT) - 1); }
+
+enum kv_status lives_judge(struct lives *l, node_id node, uint64_t start, uint64_t nonce, usec_t now_us,
 			   struct error *err)
 {
 	KV_ASSERT(node < NODES_MAX);
 	struct life *life = &l->nodes[node];
 	pthread_mutex_lock(&l->mutex);
-	uint64_t start = hello->incarnation, known = start_of(life);
-	bool other = start == known && life->nonce != 0 && life->nonce != hello->boot_nonce;
-	bool alive = life->open > 0 && silence_us(life, now_us) < LIFE_HEARD_US;
+	uint64_t known = start_of(life);
+	bool other = start == known && life->nonce != 0 && life->nonce != nonce;
+	bool alive =
+		tenure_of(start) == tenure_of(known) && life->open > 0 && silence_us(life, now_us) < LIFE_HEARD_US;
 	pthread_mutex_unlock(&l->mutex);
 	if (start < known)
 		return error_set(
@@ -38,37 +42,36 @@ enum kv_status lives_judge(struct lives *l, node_id node, const struct msg_hello
 			"this node was already seen at incarnation %llu, but this is incarnation %llu: the data "
 			"directory is outdated or a copy; unless the original runs, "
 			"start with an empty one and run 'kvctl node replace'",
-			(unsigned long long)known, (unsigned long long)start);
+			incarnation_of(known), incarnation_of(start));
 	if (other)
 		return error_set(
 			err, KV_IDENTITY,
 			"another process was admitted as incarnation %llu of this node: the data directory is "
 			"outdated or a copy; unless the original runs, "
 			"start with an empty one and run 'kvctl node replace'",
-			(unsigned long long)start);
+			incarnation_of(start));
 	if (start > known && alive)
 		return error_set(
 			err, KV_NOT_READY,
 			"incarnation %llu of this node is still connected, and this is incarnation %llu; stop "
 			"the other process, or this one if its data directory is a copy",
-			(unsigned long long)known, (unsigned long long)start);
+			incarnation_of(known), incarnation_of(start));
 	return KV_OK;
 }
 
-bool lives_enter(struct lives *l, node_id node, const struct msg_hello *hello, usec_t now_us)
+bool lives_enter(struct lives *l, node_id node, uint64_t start, uint64_t nonce, usec_t now_us)
 {
 	KV_ASSERT(node < NODES_MAX);
 	struct life *life = &l->nodes[node];
 	pthread_mutex_lock(&l->mutex);
-	uint64_t start = hello->incarnation;
 	bool later = start > start_of(life);
-	bool named = start == start_of(life) && life->nonce == 0 && hello->boot_nonce != 0;
+	bool named = start == start_of(life) && life->nonce == 0 && nonce != 0;
 	if (later) {
 		atomic_store_explicit(&life->start, start, memory_order_relaxed);
 		life->open = 0; /* connections of earlier ones end with their next message */
 	}
 	if (later || named)
-		life->nonce = hello->boot_nonce;
+		life->nonce = nonce;
 	life->open += start == start_of(life);
 	note_heard(life, now_us);
 	pthread_mutex_unlock(&l->mutex);

@@ -36,14 +36,15 @@ struct lives {
 void lives_init(struct lives *l);
 
 /**
- * Whether the process that says HELLO as NODE may come in. KV_NOT_READY: an earlier one is still heard. KV_IDENTITY: a later one was let
+ * Whether the process that says HELLO as NODE may come in. START is from node_core_life_of.
+ * KV_NOT_READY: an earlier one is still heard. KV_IDENTITY: a later one was let
  * in, or another one of the same number.
  */
-MUST_USE enum kv_status lives_judge(struct lives *l, node_id node, const struct msg_hello *hello, usec_t now_us,
+MUST_USE enum kv_status lives_judge(struct lives *l, node_id node, uint64_t start, uint64_t nonce, usec_t now_us,
 				    struct error *err);
 
 /** A connection of it was let in; it ended. True: no connection of that start was let in before, and lives_save is due. */
-MUST_USE bool lives_enter(struct lives *l, node_id node, const struct msg_hello *hello, usec_t now_us);
+MUST_USE bool lives_enter(struct lives *l, node_id node, uint64_t start, uint64_t nonce, usec_t now_us);
 void lives_leave(struct lives *l, node_id node, uint64_t start);
 
 /** It said something. False: a later start of the node was let in since, and this one is not to be listened to. */

@@ -24,7 +24,9 @@ static void log_nodes(const struct map_desc *before, const struct map_desc *afte
 {
 	for (uint32_t i = 0; i < after->node_count; i++) {
 		const struct map_node *node = &after->nodes[i];
-		const struct map_node *old = i < before->node_count ? &before->nodes[i] : NULL;
+		const struct map_node *old = i < before->node_count && before->nodes[i].tenure == node->tenure
+						     ? &before->nodes[i]
+						     : NULL;
 		if (!old || old->state != node->state)
 			log_info("node.changed", L_U64("node", i), L_BYTES("name", node->name),
 				 L_STR("from", old ? map_log_state(old->state) : "none"),

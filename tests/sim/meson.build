@@ -38,6 +38,8 @@ kv_tests += {'name': 'sim_membership', 'suite': ['sim', 'seeds'], 'sources': fil
   'timeout': 900, 'priority': 3}
 kv_tests += {'name': 'sim_large', 'suite': ['sim', 'slow'], 'sources': files('test_sim_large.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 300}
+kv_tests += {'name': 'sim_tenure', 'suite': 'slow', 'sources': files('test_sim_tenure.c', 'run/batch.c'), 'deps': [sim_dep],
+  'timeout': 300}
 kv_tests += {'name': 'sim_hot', 'suite': ['sim', 'seeds'], 'sources': files('test_sim_hot.c', 'run/batch.c'), 'deps': [sim_dep], 'timeout': 900}
 kv_tests += {'name': 'sim_revert', 'suite': ['sim', 'seeds'], 'sources': files('test_sim_revert.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}

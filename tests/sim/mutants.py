@@ -24,6 +24,7 @@ SLOW = {
 }
 # What only a cluster that changes can show: hunted with --membership.
 MEMBERSHIP = {
+    'tenureblind',
     'noepoch', 'nojoint', 'noxfer', 'ingest', 'nofloor', 'phasemix', 'pushepoch', 'nosession', 'earlysource', 'onesource', 'nodrop',
     'restdrop', 'dropearly', 'gcnoall', 'gcnoseal', 'gcnosync', 'gctime', 'gcweak', 'gcabsent', 'gcnovirt', 'gclin', 'losedisk2',
     'shrinkblind', 'shrinknofloor', 'treehalf', 'treetwice', 'treeunready',

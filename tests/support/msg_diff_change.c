@@ -19,6 +19,8 @@ const char *msg_node_difference(const struct map_node *a, const struct map_node 
 	SAME(gone_staged);
 	SAME(replaces);
 	SAME(weight_staged);
+	SAME(tenure);
+	SAME(removed_epoch);
 	SAME(zone_staged);
 	SAME_BYTES(zone_next);
 	return NULL;

@@ -19,6 +19,8 @@ struct map_node msg_gen_node(struct rng *rng, struct arena *arena, node_id index
 		.weight = number32(rng),
 		.features = number(rng, 64),
 	};
+	node.tenure = coin(rng) ? (uint32_t)number(rng, 24) : 0;
+	node.removed_epoch = coin(rng) ? number(rng, 64) : 0;
 	node.weight_staged = coin(rng) ? number32(rng) : 0;
 	node.zone_staged = coin(rng);
 	node.zone_next = bytes(rng, arena, 0, node.zone_staged ? NAME_SIZE_MAX : 0);

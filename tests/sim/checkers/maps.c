@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "proto/codec.h"
 #include "replication/cluster/move_status.h"
+#include "replication/model/tenure.h"
 #include "replication/plan/placement.h"
 #include "tests/sim/sim.h"
 
@@ -22,7 +23,7 @@ void maps_bury(struct maps *maps, const struct uuid *uuid)
 {
 	if (maps_is_dead(maps, uuid))
 		return;
-	KV_ASSERT(maps->dead_count < MAPS_DEAD_MAX);
+	maps->dead = xrealloc(maps->dead, (maps->dead_count + 1) * sizeof *maps->dead);
 	maps->dead[maps->dead_count++] = *uuid;
 }
 
@@ -167,13 +168,15 @@ static bool voters_are_fit(const struct map_desc *map)
 	return true;
 }
 
-/* Nodes keep their places, and who is removed stays so. */
+/* Nodes keep their places until they are removed, and who is removed stays so. */
 static const char *nodes_fault(const struct map_desc *before, const struct map_desc *after)
 {
 	if (after->node_count < before->node_count)
 		return "a node is missing";
 	for (uint32_t i = 0; i < before->node_count; i++) {
 		const struct map_node *was = &before->nodes[i], *is = &after->nodes[i];
+		if (is->tenure > was->tenure && (was->state == NODE_REMOVED || after->epoch > before->epoch + 1))
+			continue;
 		if (is->index != was->index || !uuid_equal(&is->uuid, &was->uuid))
 			return "a node has another place";
 		if (was->state == NODE_REMOVED && is->state != NODE_REMOVED)
@@ -201,6 +204,24 @@ static void check_rules(struct sim *sim, const struct sim_node *n, const struct 
 		fail(sim, fault, map->epoch, n);
 	if (cluster_map_check_next(&newest->desc, map, &err) != KV_OK)
 		fail(sim, err.message, map->epoch, n);
+}
+
+static void note_succeeded(struct maps *maps, const struct map_desc *next)
+{
+	for (uint32_t i = 0; maps->newest && i < maps->newest->desc.node_count; i++) {
+		if (!tenure_changed(&maps->newest->desc, next, i))
+			continue;
+		maps->succeeded = xrealloc(maps->succeeded, (maps->succeeded_count + 1) * sizeof *maps->succeeded);
+		maps->succeeded[maps->succeeded_count++] = maps->newest->desc.nodes[i].uuid;
+	}
+}
+
+bool maps_is_succeeded(const struct maps *maps, const struct uuid *uuid)
+{
+	for (uint32_t i = 0; i < maps->succeeded_count; i++)
+		if (uuid_equal(&maps->succeeded[i], uuid))
+			return true;
+	return false;
 }
 
 void maps_saw(struct sim *sim, struct sim_node *n, const struct map_desc *map)
@@ -235,6 +256,7 @@ void maps_saw(struct sim *sim, struct sim_node *n, const struct map_desc *map)
 		sim->cover.rows_grown += map_row_size(map, p) > map_row_size(&maps->newest->desc, p);
 		sim->cover.rows_shrunk += map_row_size(map, p) < map_row_size(&maps->newest->desc, p);
 	}
+	note_succeeded(maps, map);
 	cluster_map_free(maps->newest);
 	maps->newest = copy;
 	bury_given_up(maps);
@@ -247,6 +269,8 @@ void maps_release(struct maps *maps)
 		free(maps->owners[i].items);
 	free(maps->owners);
 	free(maps->hashes);
+	free(maps->dead);
+	free(maps->succeeded);
 	cluster_map_free(maps->newest);
 	*maps = (struct maps){0};
 }

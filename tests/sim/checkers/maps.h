@@ -16,8 +16,6 @@
 struct sim;
 struct sim_node;
 
-#define MAPS_DEAD_MAX 64u
-
 /* The members of a partition under one epoch of its row. */
 struct maps_owners {
 	uint64_t config_epoch, hash;
@@ -31,10 +29,12 @@ struct maps_partition {
 struct maps {
 	uint64_t *hashes; /* private: of the map of each epoch, from 1 on; 0: none was seen */
 	uint64_t capacity;
-	struct cluster_map *newest;      /* read-only; NULL before the first */
-	struct maps_partition *owners;   /* private: of each partition */
-	struct uuid dead[MAPS_DEAD_MAX]; /* private */
+	struct cluster_map *newest;    /* read-only; NULL before the first */
+	struct maps_partition *owners; /* private: of each partition */
+	struct uuid *dead;             /* private */
 	uint32_t dead_count;
+	struct uuid *succeeded; /* private */
+	uint32_t succeeded_count;
 	uint32_t partitions; /* private */
 };
 
@@ -45,6 +45,9 @@ void maps_saw(struct sim *sim, struct sim_node *n, const struct map_desc *map);
 
 /** The node of this identity in the newest map, or NULL. */
 const struct map_node *maps_find(const struct maps *maps, const struct uuid *uuid);
+
+/** True if the identity was removed, and another one has its index. */
+bool maps_is_succeeded(const struct maps *maps, const struct uuid *uuid);
 
 /** The disk of this identity is gone. */
 void maps_bury(struct maps *maps, const struct uuid *uuid);

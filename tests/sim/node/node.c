@@ -397,6 +397,7 @@ static void node_start_core(struct sim_node *n, uint32_t index, hlc_t limit, con
 		.join_token = slice_str(n->token),
 		.feed_age_ms = sim_watchers_age_ms(o),
 		.checked_max = CHECKED_MAX,
+		.fresh_indexes = o->fresh_indexes,
 		.restless = o->rows_move && !n->sim->healed ? value_partitions(o->key_count, o->partitions) : 0,
 		.buggify_seed = o->buggify && !n->sim->healed ? hash_u64(o->seed) | 1 : 0,
 	};

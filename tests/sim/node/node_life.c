@@ -110,6 +110,8 @@ void sim_node_renew(struct sim_node *n)
 enum node_state sim_node_state(const struct sim_node *n)
 {
 	const struct map_node *node = maps_find(&n->sim->maps, &n->uuid);
+	if (!node && maps_is_succeeded(&n->sim->maps, &n->uuid))
+		return NODE_REMOVED;
 	return node ? node->state : (enum node_state)0;
 }
 

@@ -124,12 +124,13 @@ struct sim_options {
 	uint32_t change_count;  /* changes that are begun before healing */
 	usec_t change_every_us; /* mean time between two requests of the operator; 0 = none */
 	uint32_t discard_pct, keep_pct, pause_pct, token_pct, gone_pct, move_pct,
-		weight_pct;    /* of what the operator does */
-	uint32_t shape_pct;    /* of the same: changes the replication factor, a weight or a zone; 0: never */
-	uint32_t replicas_min; /* the least factor that it asks for */
-	uint32_t crowd_pct;    /* of times that something is staged and could begin: more is staged first */
-	usec_t reborn_max_us;  /* longest time until a lost or removed node's machine is there again, empty */
-	uint64_t gc_grace_ms;  /* tombstones are at least so old */
+		weight_pct;     /* of what the operator does */
+	uint32_t shape_pct;     /* of the same: changes the replication factor, a weight or a zone; 0: never */
+	uint32_t replicas_min;  /* the least factor that it asks for */
+	uint32_t fresh_indexes; /* of nodes, until those of removed ones are reused; 0: all */
+	uint32_t crowd_pct;     /* of times that something is staged and could begin: more is staged first */
+	usec_t reborn_max_us;   /* longest time until a lost or removed node's machine is there again, empty */
+	uint64_t gc_grace_ms;   /* tombstones are at least so old */
 	usec_t gc_interval_us, exchange_interval_us, move_stuck_us;
 	usec_t replica_timeout_us; /* 0 = default */
 	bool rows_move;            /* replicas of the keys change without need, as soon as they have changed */

@@ -306,6 +306,7 @@ void sim_options_add_changes(struct sim_options *o)
 	draw_background(&r, o);
 	draw_losses(&r, o);
 	o->crowd_pct = 20;
+	o->fresh_indexes = o->seed % 3 == 0;
 	switch (o->seed % 5) {
 	case 0:
 		draw_restless(&r, o);

@@ -72,6 +72,7 @@ static int start_bed(void **state, bool purges)
 	o.membership = o.codec = true;
 	o.watches = false;
 	o.spare_count = 1;
+	o.fresh_indexes = NODES + 1;
 	o.zone_count = 0;
 	o.replicas = 3;
 	o.core_count = 2;
@@ -526,6 +527,49 @@ static void replacing_a_node_causes_no_event(void **state)
 	assert_string_equal(drain(b, SPARE), "put w/new=1; ");
 }
 
+/** Node 3 leaves, and the next node on its machine gets its index. Both are read by a watch at node 0 meanwhile. */
+static void reuse_index_3(struct bed *b)
+{
+	replace_node_3(b);
+	put(b, "w/between", "1");
+	assert_string_equal(drain(b, 0), "put w/between=1; ");
+	pass(b, 10 * USEC_PER_SEC);
+	drain(b, 0);
+	struct slice address = slice_str(b->sim->nodes[3].address);
+	change(b, (struct msg_change){.kind = NODE_ADD, .node = NODE_NONE, .address = address});
+	change(b, (struct msg_change){.kind = CHANGE_COMMIT, .node = NODE_NONE});
+	pass(b, 10 * USEC_PER_SEC);
+	assert_int_equal(b->sim->maps.newest->desc.nodes[3].tenure, 1);
+}
+
+static uint8_t state_in_cursor(const struct bed *b, node_id node)
+{
+	struct cursor c;
+	assert_true(cursor_decode(buf_slice(&b->cursor), &c));
+	return c.nodes[node].state;
+}
+
+static void a_cursor_never_takes_a_successor_for_the_node_before_it(void **state)
+{
+	struct bed *b = *state;
+	CLEANUP(buf_release) struct buf early = BUF_INIT;
+	drain(b, 0);
+	buf_append_slice(&early, buf_slice(&b->cursor));
+	reuse_index_3(b);
+
+	/* This cursor is done with the predecessor, so it goes on and reads the successor too. */
+	assert_int_equal(state_in_cursor(b, 3), CURSOR_DONE);
+	put(b, "w/after", "1");
+	assert_string_equal(drain(b, 1), "put w/after=1; ");
+	assert_int_equal(state_in_cursor(b, 3), CURSOR_READING);
+
+	/* This one has not read the predecessor's last notes. */
+	buf_clear(&b->cursor);
+	buf_append_slice(&b->cursor, buf_slice(&early));
+	drain(b, 2);
+	assert_int_equal(b->counts[WATCH_RESYNC], 1);
+}
+
 static bool is_resized(const struct sim *sim)
 {
 	return !sim->maps.newest->desc.resizing && maps_are_settled(&sim->maps) && sim_maps_are_known(sim);
@@ -742,6 +786,7 @@ int main(void)
 		TEST(skipped_notes_are_read_again_when_a_second_node_lacks),
 		TEST(an_old_write_that_reaches_its_replicas_one_by_one_is_delivered),
 		TEST(replacing_a_node_causes_no_event),
+		TEST(a_cursor_never_takes_a_successor_for_the_node_before_it),
 		cmocka_unit_test_setup_teardown(a_higher_factor_does_not_excuse_the_loss_of_the_only_notes,
 						setup_purging, teardown),
 		TEST(a_node_without_a_quorum_sends_the_watcher_away),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
+#include "replication/model/tenure.h"
 #include "server/disk/lives.h"
 #include "storage/store_mem.h"
 
@@ -10,11 +11,6 @@ enum { NODE = 3 };
 
 static struct lives lives;
 
-static struct msg_hello hello(uint64_t start, uint64_t nonce)
-{
-	return (struct msg_hello){.kind = HELLO_PEER, .index = NODE, .incarnation = start, .boot_nonce = nonce};
-}
-
 static int set_up(void **state)
 {
 	lives_init(&lives);
@@ -23,16 +19,22 @@ static int set_up(void **state)
 
 static void expect(uint64_t start, uint64_t nonce, usec_t now_us, enum kv_status status)
 {
-	struct msg_hello h = hello(start, nonce);
 	struct error err;
-	assert_int_equal(lives_judge(&lives, NODE, &h, now_us, &err), status);
+	assert_int_equal(lives_judge(&lives, NODE, start, nonce, now_us, &err), status);
 }
 
 static bool enter(uint64_t start, uint64_t nonce, usec_t now_us)
 {
-	struct msg_hello h = hello(start, nonce);
 	expect(start, nonce, now_us, KV_OK);
-	return lives_enter(&lives, NODE, &h, now_us);
+	return lives_enter(&lives, NODE, start, nonce, now_us);
+}
+
+static void a_successor_is_let_in_at_once_and_silences_its_predecessor(void **state)
+{
+	uint64_t successor = tenure_raise(&(struct map_node){.tenure = 1}, 1);
+	assert_true(enter(5, 50, NOW_US));
+	assert_true(enter(successor, 60, NOW_US));
+	assert_false(lives_hear(&lives, NODE, 5, NOW_US));
 }
 
 static void a_later_start_waits_until_the_earlier_one_is_gone(void **state)
@@ -105,6 +107,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		lives_test(a_later_start_waits_until_the_earlier_one_is_gone),
+		lives_test(a_successor_is_let_in_at_once_and_silences_its_predecessor),
 		lives_test(silence_is_taken_for_an_end),
 		lives_test(connections_of_a_process_without_a_number_are_counted),
 		lives_test(two_processes_have_no_start_in_common),
