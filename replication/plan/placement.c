@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/plan/placement.h"
 
+#include "base/hash.h"
+#include "replication/model/cluster_map.h"
+
 /** Working state; loads and wishes are scaled by SCALE to stay in integers. */
 struct plan {
 	const struct placement_input *in;
@@ -12,6 +15,7 @@ struct plan {
 	int64_t want[NODES_MAX];
 	int64_t load[NODES_MAX];
 	uint32_t start[NODES_MAX]; /* by position: where the search for a cell to give away begins */
+	bool filled[NODES_MAX];    /* by position: it was given an empty cell of the present table */
 	uint32_t zones;            /* distinct ones among usable nodes */
 	bool spread;               /* zones are a rule, not a wish: no balance is worth a row in fewer of them */
 };
@@ -97,7 +101,10 @@ static bool row_names(const struct plan *p, const node_id *row, node_id node)
 static uint32_t choose_node(const struct plan *p, const node_id *row, uint32_t skip)
 {
 	uint32_t best = p->usable, best_mates = 0;
-	for (uint32_t i = 0; i < p->usable; i++) {
+	/* In the first table, ties begin at another node for each cell. Otherwise few nodes would share all their partitions. */
+	uint64_t first = p->in->rows ? 0 : hash_u64((uint64_t)(row + skip - p->rows)) % p->usable;
+	for (uint32_t turn = 0; turn < p->usable; turn++) {
+		uint32_t i = (uint32_t)((first + turn) % p->usable);
 		if (row_names(p, row, p->nodes[i]->index))
 			continue;
 		uint32_t mates = zone_mates(p, row, skip, p->zone[i]);
@@ -179,6 +186,7 @@ static void fill_row(struct plan *p, node_id *row)
 		KV_ASSERT(chosen < p->usable);
 		row[i] = p->nodes[chosen]->index;
 		p->load[chosen] += SCALE;
+		p->filled[chosen] = p->in->rows != NULL;
 	}
 }
 
@@ -227,9 +235,22 @@ static uint32_t find_partition(const struct plan *p, uint32_t from, uint32_t to,
 	return UINT32_MAX;
 }
 
+/** A partition that FROM does not hold yet and may leave to TO, which costs no further move; UINT32_MAX if there is none. */
+static uint32_t find_unmoved(const struct plan *p, uint32_t from, uint32_t to)
+{
+	for (uint32_t partition = 0; p->filled[from] && partition < p->in->partitions; partition++) {
+		if (!row_has(old_row(p, partition), old_width(p), p->nodes[from]->index) &&
+		    find_cell(p, plan_row(p, partition), from, to, /* zones_too= */ true) < p->in->replicas)
+			return partition;
+	}
+	return UINT32_MAX;
+}
+
 static bool move_one(struct plan *p, uint32_t from, uint32_t to)
 {
-	uint32_t partition = find_partition(p, from, to, /* zones_too= */ true);
+	uint32_t partition = find_unmoved(p, from, to);
+	if (partition == UINT32_MAX)
+		partition = find_partition(p, from, to, /* zones_too= */ true);
 	bool zones_too = partition != UINT32_MAX || p->spread;
 	if (!zones_too)
 		partition = find_partition(p, from, to, zones_too);

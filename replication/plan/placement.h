@@ -3,8 +3,8 @@
  * The planner: which nodes hold which partition. A pure function of the nodes and the present rows; everyone who runs it
  * on the same input gets the same table.
  *
- * Rows are balanced by weight, spread over zones where that is possible, and moved as little as possible. The first node
- * of a row is the preferred coordinator; firsts are spread evenly too.
+ * Rows are balanced by weight, spread over zones where that is possible, and moved as little as possible. A node shares
+ * its partitions with many others, so its replacement copies from many. The first node of a row is the preferred coordinator; firsts are spread evenly too.
  */
 #ifndef KV_REPLICATION_PLACEMENT_H
 #define KV_REPLICATION_PLACEMENT_H

@@ -557,9 +557,11 @@ static void who_is_only_in_a_newer_map_may_bring_it(void **state)
 				  .map_epoch = node_core_epoch(b.core) + 1};
 	assert_int_equal(hello_judge(b.core, &hello, &err), KV_OK);
 	assert_true(hello_lacks_map(b.core, &hello));
-	hello.index = 1; /* numbers are given once: it would speak for node 1 */
-	assert_false(hello_lacks_map(b.core, &hello));
-	assert_int_equal(hello_judge(b.core, &hello, &err), KV_IDENTITY);
+	hello.index = 1; /* it may have succeeded node 1, and speaks for nobody until the map says so */
+	uint64_t incarnation = b.core->detector->peers[1].incarnation;
+	assert_true(hello_lacks_map(b.core, &hello));
+	assert_int_equal(hello_admit(b.core, &hello, &err), KV_OK);
+	assert_int_equal(b.core->detector->peers[1].incarnation, incarnation);
 	hello.index = 7;
 	hello.map_epoch = node_core_epoch(b.core);
 	assert_int_equal(hello_judge(b.core, &hello, &err), KV_IDENTITY);

@@ -56,6 +56,23 @@ static void rows_name_distinct_nodes_and_loads_differ_by_one_at_most(void **stat
 	}
 }
 
+static void a_node_shares_its_partitions_with_nearly_all_of_other_zones(void **state)
+{
+	struct bed b;
+	for (uint32_t nodes = 6; nodes <= 30; nodes += 3) {
+		bed_init(&b, nodes, nodes % 2 ? 1 : 3);
+		struct placement_input in = input(&b, nodes, PARTITIONS_DEFAULT, 3);
+		assert_int_equal(placement_plan(&in, b.rows, NULL), KV_OK);
+		uint64_t peers[NODES] = {0};
+		for (const node_id *row = b.rows; row < b.rows + (size_t)PARTITIONS_DEFAULT * 3; row += 3) {
+			for (uint32_t i = 0; i < 3; i++)
+				peers[row[i]] |= UINT64_C(1) << row[(i + 1) % 3] | UINT64_C(1) << row[(i + 2) % 3];
+		}
+		for (uint32_t i = 0; i < nodes; i++)
+			assert_in_range(__builtin_popcountll(peers[i]), nodes * 2 / 3 - nodes / 15, nodes);
+	}
+}
+
 static void every_row_spans_the_zones(void **state)
 {
 	struct bed b;
@@ -501,6 +518,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(rows_name_distinct_nodes_and_loads_differ_by_one_at_most),
+		cmocka_unit_test(a_node_shares_its_partitions_with_nearly_all_of_other_zones),
 		cmocka_unit_test(every_row_spans_the_zones),
 		cmocka_unit_test(one_zone_for_all_still_gives_full_rows),
 		cmocka_unit_test(firsts_are_spread),
