@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "server/resp/channel_hub.h"
 #include "server/resp/resp_commands.h"
+#include "server/resp/resp_scripts.h"
 #include "server/sys/release.h"
 
 static void put_number(struct buf *text, const char *name, uint64_t number)
@@ -62,6 +63,10 @@ static void put_memory(struct resp_session *s, struct buf *text)
 	put_size(text, "used_memory", size);
 	put_size(text, "used_memory_rss", size);
 	put_size(text, "used_memory_peak", MAX((uint64_t)usage.ru_maxrss << 10, size));
+	size_t scripts_size;
+	put_number(text, "number_of_cached_scripts",
+		   resp_scripts_count(s->shard->server->resp->scripts, &scripts_size));
+	put_size(text, "used_memory_scripts", scripts_size);
 	buf_append_str(text, "maxmemory:0\r\nmaxmemory_policy:noeviction\r\n");
 }
 

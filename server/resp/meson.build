@@ -27,6 +27,7 @@ server_sources += files(
   'resp_channel.c',
   'resp_claims.c',
   'resp_commands.c',
+  'resp_contest.c',
   'resp_cursors.c',
   'resp_errand.c',
   'resp_level.c',

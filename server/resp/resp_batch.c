@@ -3,8 +3,8 @@
 
 #include "base/clock.h"
 #include "proto/request_facts.h"
-#include "server/resp/resp_claims.h"
 #include "server/resp/resp_commands.h"
+#include "server/resp/resp_contest.h"
 #include "server/resp/resp_errand.h"
 
 /** Of one shard. */
@@ -22,11 +22,6 @@ struct batch_request {
 	struct ilink link;
 	struct resp_batch *batch;
 	struct view_key *key; /* of a read; NULL for the commit */
-};
-
-struct claimed_key {
-	uint32_t bucket;
-	struct blob *key;
 };
 
 struct resp_batch {
@@ -54,12 +49,7 @@ struct resp_batch {
 	bool in_doubt;
 
 	/* Until a commit succeeds. */
-	uint32_t losses;
-	hlc_t since;       /* of the oldest member */
-	usec_t attempt_us; /* that the last attempt took */
-	uint64_t owner;
-	uint32_t claimed_count;
-	struct claimed_key claimed[RESP_BATCH_CLAIMS];
+	struct resp_contest contest;
 };
 
 static void advance(struct resp_batch *b);
@@ -137,43 +127,6 @@ static uint32_t member_count(const struct resp_batch *b)
 	return count;
 }
 
-/* ---- Claims ---- */
-
-static void claim(struct resp_batch *b, const struct view_key *key)
-{
-	uint32_t i = 0;
-	while (key && i < b->claimed_count &&
-	       (b->claimed[i].bucket != key->bucket || !slice_equal(blob_slice(b->claimed[i].key), key->key)))
-		i++;
-	struct blob *copy = key && i == b->claimed_count && i < RESP_BATCH_CLAIMS ? blob_new(key->key) : NULL;
-	if (copy)
-		b->claimed[b->claimed_count++] = (struct claimed_key){key->bucket, copy};
-	for (i = 0; i < b->claimed_count; i++)
-		resp_share_claim(b->batches->shard, b->owner, b->claimed[i].bucket, blob_slice(b->claimed[i].key),
-				 b->since, RESP_CLAIM_MIN_US + RESP_CLAIM_ATTEMPTS * b->attempt_us);
-}
-
-static void end_contest(struct resp_batch *b)
-{
-	for (uint32_t i = 0; i < b->claimed_count; i++) {
-		resp_share_claim(b->batches->shard, b->owner, b->claimed[i].bucket, blob_slice(b->claimed[i].key),
-				 b->since, 0);
-		blob_unref(b->claimed[i].key);
-	}
-	b->claimed_count = b->losses = 0;
-}
-
-/** A key that B would write, and that an older run has claimed; or NULL. */
-static const struct view_key *claimed_by_older(struct resp_batch *b)
-{
-	struct resp_claims *claims = port_of(b)->claims;
-	for (const struct view_key *k = NULL; resp_claims_exist(claims) && (k = resp_view_next(&b->view, k));) {
-		if (k->now.written && resp_claims_delay(claims, k->hash, b->since, b->owner, clock_mono_us()))
-			return k;
-	}
-	return NULL;
-}
-
 /* ---- Requests ---- */
 
 static void on_result(struct resp_errand *errand, const struct msg_result *result, bool in_doubt)
@@ -189,11 +142,11 @@ static void on_result(struct resp_errand *errand, const struct msg_result *resul
 	} else {
 		const struct view_key *key;
 		b->verdict = resp_view_committed(&b->view, &errand->m, result, &key);
-		b->attempt_us = clock_mono_us() - b->began_us;
+		b->contest.attempt_us = clock_mono_us() - b->began_us;
 		/* A first loss may be due to a stale copy. A claim of a slow script would delay the others for long. */
-		if (b->verdict == VIEW_CONFLICT && b->losses++ > 0 &&
+		if (b->verdict == VIEW_CONFLICT && b->contest.losses++ > 0 &&
 		    b->executed_us - b->began_us < RESP_CLAIM_MAX_US / 2)
-			claim(b, key);
+			resp_contest_claim(&b->contest, key);
 	}
 	ilist_remove(&r->link);
 	b->request_count--;
@@ -286,9 +239,9 @@ static void begin(struct resp_batch *b)
 		resp_view_watch(&b->view, &watches.steps[i]);
 	b->phase = PHASE_EXECUTE;
 	b->current = run;
-	b->since = run->since;
+	b->contest.since = run->since;
 	b->has_results = b->in_doubt = false;
-	b->strong = b->losses > 0 || reads_one_key(run);
+	b->strong = b->contest.losses > 0 || reads_one_key(run);
 	b->verdict = VIEW_COMMITTED;
 	b->failure.status = KV_OK;
 	loop_timer_set(&b->timer, b->began_us + RESP_RUN_SLOW_US);
@@ -343,13 +296,13 @@ static bool execute_member(struct resp_batch *b)
 static void commit(struct resp_batch *b)
 {
 	struct msg m;
-	const struct view_key *claimed = claimed_by_older(b);
+	const struct view_key *claimed = resp_contest_obstacle(&b->contest, &b->view);
 	b->executed_us = clock_mono_us();
 	b->phase = claimed ? PHASE_DELAYED : PHASE_COMMIT;
 	loop_timer_set(&b->timer, claimed ? b->executed_us + RESP_POLL_US : USEC_NEVER);
 	if (claimed) {
-		b->losses++;
-		claim(b, claimed);
+		b->contest.losses++;
+		resp_contest_claim(&b->contest, claimed);
 	} else if (first_member(b) && resp_view_commit(&b->view, &m)) {
 		send_commit(b, &m);
 	}
@@ -389,7 +342,7 @@ static void end_attempt(struct resp_batch *b)
 	b->phase = PHASE_BEGIN;
 	if (b->failure.status == KV_OK && b->verdict == VIEW_CONFLICT)
 		return;
-	end_contest(b);
+	resp_contest_end(&b->contest);
 	if (b->failure.status == KV_OK)
 		succeed(b);
 	else
@@ -403,8 +356,7 @@ static void batch_free(struct resp_batch *b)
 		hmap_remove(&b->batches->lines, &b->line);
 	if (ilink_is_linked(&b->due_link))
 		ilist_remove(&b->due_link);
-	for (uint32_t i = 0; i < b->claimed_count; i++)
-		blob_unref(b->claimed[i].key);
+	resp_contest_end(&b->contest);
 	ilist_remove(&b->link);
 	loop_timer_release(&b->timer);
 	resp_view_release(&b->view);
@@ -447,10 +399,8 @@ static void advance(struct resp_batch *b)
 	while (take_step(b))
 		continue;
 	b->advancing = false;
-	if (b->phase != PHASE_OVER)
-		return;
-	end_contest(b);
-	batch_free(b);
+	if (b->phase == PHASE_OVER)
+		batch_free(b);
 }
 
 /* ---- Lines ---- */
@@ -462,7 +412,7 @@ static struct resp_batch *batch_new(struct resp_batches *batches)
 	struct shard *shard = batches->shard;
 	struct resp_batch *b = xcalloc(1, sizeof *b);
 	b->batches = batches;
-	b->owner = rng_next(&shard->server->resp->shards[shard->index].rng) | 1;
+	resp_contest_init(&b->contest, shard);
 	ilist_init(&b->waiting);
 	ilist_init(&b->members);
 	ilist_init(&b->requests);
@@ -488,7 +438,7 @@ static void leave_line(struct resp_batch *b)
 	ilist_remove(&slow->link);
 	send_back(b, first_member(b), heir);
 	ilist_push_back(&b->members, &slow->link);
-	end_contest(b);
+	resp_contest_end(&b->contest);
 	if (b->has_results)
 		b->phase = PHASE_BEGIN;
 }
@@ -512,10 +462,10 @@ static void on_timer(void *data)
 {
 	struct resp_batch *b = data;
 	usec_t now_us = clock_mono_us();
-	if (b->phase == PHASE_DELAYED && claimed_by_older(b)) {
+	if (b->phase == PHASE_DELAYED && resp_contest_obstacle(&b->contest, &b->view)) {
 		loop_timer_set(&b->timer, now_us + RESP_POLL_US);
 	} else if (b->phase == PHASE_DELAYED) {
-		claim(b, NULL);
+		resp_contest_claim(&b->contest, NULL);
 		b->phase = PHASE_BEGIN;
 	} else if (b->phase == PHASE_EXECUTE) {
 		const struct resp_program *p = b->current ? &b->current->program : NULL;

@@ -65,12 +65,13 @@ static bool is_listed(const char *names, struct slice name)
 	return false;
 }
 
-bool resp_command_is_of_redis(struct slice name)
+const char *resp_command_why_missing(struct slice name)
 {
-	size_t i = 0;
-	while (i < ARRAY_SIZE(unsupported) && !is_listed(unsupported[i].names, name))
-		i++;
-	return i < ARRAY_SIZE(unsupported);
+	for (size_t i = 0; i < ARRAY_SIZE(unsupported); i++) {
+		if (is_listed(unsupported[i].names, name))
+			return unsupported[i].why;
+	}
+	return NULL;
 }
 
 /* Clients look for the words "unknown command" before they fall back. */

@@ -137,8 +137,8 @@ const struct resp_command *resp_command_find(struct slice name);
 /** How many keys COMMAND, which may be NULL, has among ARGC arguments. With RESP_RUNS, at most. */
 uint32_t resp_command_key_count(const struct resp_command *command, uint32_t argc);
 
-/** True if Redis has the command NAME, which has no row here. */
-bool resp_command_is_of_redis(struct slice name);
+/** Why kvd lacks the command NAME of Redis, in static storage. NULL if Redis lacks it too. */
+const char *resp_command_why_missing(struct slice name);
 
 /** Fails a call that has no row, with the reason if Redis has the command. */
 void resp_command_refuse(struct resp_call *call);

@@ -226,8 +226,12 @@ static bool is_for_scripts(const struct resp_command *row)
 static void check_for_script(struct resp_call *command, bool read_only)
 {
 	const struct resp_command *row = command->command;
-	if (!row && resp_command_is_of_redis(command->argv[0]))
-		resp_command_refuse(command);
+	const char *why = row ? NULL : resp_command_why_missing(command->argv[0]);
+	if (why)
+		resp_call_fail(command,
+			       RESP_UNSUPPORTED
+			       " This Redis command is not allowed from script: kvd lacks '%.*s'; %s",
+			       RESP_QUOTE(command->argv[0]), why);
 	else if (!row)
 		resp_call_fail(command, "ERR Unknown Redis command called from script");
 	else if (row->arity > 0 ? command->argc != (uint32_t)row->arity : command->argc < (uint32_t)-row->arity)

@@ -154,8 +154,12 @@ static void reply(struct resp_call *call)
 		}
 		run->reply(call, run->changed);
 	} else {
+		struct slice only = buf_slice(&run_item_at(run, 0)->reply);
 		resp_run_effects(call);
-		buf_append_slice(resp_out(call), buf_slice(&run_item_at(run, 0)->reply));
+		if (only.data[0] == '-')
+			resp_call_fail_as(call, only);
+		else
+			buf_append_slice(resp_out(call), only);
 	}
 }
 

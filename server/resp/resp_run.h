@@ -12,7 +12,7 @@
  *   resp_view      the keys that were read, the buffered writes, and the request that commits them
  *   resp_batch     attempts: runs on one key share a view and a commit
  *   resp_errand    the requests of a batch
- *   resp_claims    turns on a hot key, between nodes
+ *   resp_claims, resp_contest   turns on a hot key, between nodes
  *   resp_scripts, resp_share   the script cache, and the messages between nodes
  *
  * The rows of these commands have RESP_RUNS. The call owns its run. For the shard's thread.

@@ -143,6 +143,15 @@ void resp_scripts_flush(struct resp_scripts *scripts)
 	pthread_mutex_unlock(&scripts->mutex);
 }
 
+size_t resp_scripts_count(struct resp_scripts *scripts, size_t *ret_size)
+{
+	pthread_mutex_lock(&scripts->mutex);
+	size_t count = scripts->by_sha.count;
+	*ret_size = scripts->size;
+	pthread_mutex_unlock(&scripts->mutex);
+	return count;
+}
+
 void resp_scripts_list(struct resp_scripts *scripts, struct resp_killable *run, const char *user)
 {
 	if (run->user)

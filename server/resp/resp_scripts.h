@@ -47,6 +47,9 @@ void resp_scripts_keep(struct resp_scripts *scripts, struct resp_script *script,
 
 void resp_scripts_flush(struct resp_scripts *scripts);
 
+/** The number of cached scripts. *RET_SIZE gets their bytes. */
+size_t resp_scripts_count(struct resp_scripts *scripts, size_t *ret_size);
+
 /** NULL is allowed. */
 void resp_script_unref(struct resp_script *script);
 
