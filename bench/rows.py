@@ -12,6 +12,7 @@ import sys
 import time
 
 import cold
+import commands
 import machine
 import overload
 import scans
@@ -548,6 +549,9 @@ class Bench:
     def transactions(self):
         txns.run(self, pair, row, target)
 
+    def scripts_and_collections(self):
+        commands.run(self, pair, row, target)
+
     def ordered_scans(self):
         scans.run(self, pair, row, target)
 
@@ -559,7 +563,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.watched, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
+            groups += [self.redis_port, self.scripts_and_collections, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.watched, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
         good = True
         for group in groups:
             try:

@@ -341,6 +341,8 @@ static void set_option(struct load_options *o, const char *name, const char *val
 		o->page = (uint32_t)number(value, 0, 1000);
 	else if (strcmp(name, "--txn") == 0)
 		o->txn = (uint32_t)number(value, 0, 100);
+	else if (strcmp(name, "--command") == 0)
+		o->command = value;
 	else if (strcmp(name, "--serializable") == 0)
 		o->serializable = number(value, 0, 1) == 1;
 	else

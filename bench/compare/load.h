@@ -26,11 +26,12 @@ struct load_options {
 	uint64_t keys;
 	uint32_t key_size, value_size;
 	uint64_t seconds, interval_ms;
-	bool preload;      /* instead: store every key once */
-	uint32_t wait;     /* redis: replicas to wait for */
-	uint32_t page;     /* etcd: a get reads so many consecutive keys; 0: one */
-	uint32_t txn;      /* a put stores so many consecutive keys with Txn or MSET; 0: one, without */
-	bool serializable; /* etcd: any member may answer a get */
+	bool preload;        /* instead: store every key once */
+	uint32_t wait;       /* redis: replicas to wait for */
+	uint32_t page;       /* etcd: a get reads so many consecutive keys; 0: one */
+	uint32_t txn;        /* a put stores so many consecutive keys with Txn or MSET; 0: one, without */
+	const char *command; /* redis: sent in place of SET, with {key} and {value} replaced; NULL: none */
+	bool serializable;   /* etcd: any member may answer a get */
 };
 
 struct load_conn;

@@ -38,6 +38,32 @@ static void append_mset(struct load_conn *conn, const struct load_lane *lane)
 	}
 }
 
+/** A word of the command may end with {key}, or be {value}. */
+static void append_command(struct load_conn *conn, struct slice key)
+{
+	static const char key_mark[] = "{key}", value_mark[] = "{value}";
+	const struct load_options *options = conn->options;
+	size_t count = 1, mark_size = sizeof key_mark - 1;
+	for (const char *at = options->command; *at; at++)
+		count += *at == ' ';
+	buf_printf(&conn->out, "*%zu\r\n", count);
+	for (const char *at = options->command; count > 0; count--) {
+		struct slice word = slice_of(at, strcspn(at, " ")), rest = slice_str("");
+		at += word.size + 1;
+		if (slice_equal(word, slice_str(value_mark))) {
+			word = slice_of(load_value(options), options->value_size);
+		} else if (word.size >= mark_size &&
+			   memcmp(word.data + word.size - mark_size, key_mark, mark_size) == 0) {
+			word.size -= mark_size;
+			rest = key;
+		}
+		buf_printf(&conn->out, "$%zu\r\n", word.size + rest.size);
+		buf_append_slice(&conn->out, word);
+		buf_append_slice(&conn->out, rest);
+		buf_append_str(&conn->out, "\r\n");
+	}
+}
+
 static void redis_request(struct load_conn *conn, struct load_lane *lane, enum load_kind kind)
 {
 	char key[LOAD_KEY_SIZE_MAX + 1];
@@ -45,6 +71,10 @@ static void redis_request(struct load_conn *conn, struct load_lane *lane, enum l
 	size_t size = load_key(options, lane->number, key);
 	if (kind == LOAD_GET) {
 		buf_printf(&conn->out, "*2\r\n$3\r\nGET\r\n$%zu\r\n%s\r\n", size, key);
+		return;
+	}
+	if (options->command) {
+		append_command(conn, slice_of(key, size));
 		return;
 	}
 	if (options->txn > 0 && !options->preload) {
@@ -75,7 +105,7 @@ static bool take_line(struct load_conn *conn, const char *line)
 		redis->set_good = line[0] == '+';
 		return true;
 	}
-	bool good = line[0] == '+';
+	bool good = line[0] == '+' || (line[0] == ':' && conn->options->command);
 	if (redis->second)
 		good = redis->set_good && line[0] == ':' && atoll(line + 1) >= (long long)conn->options->wait;
 	redis->second = false;
