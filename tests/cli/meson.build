@@ -62,7 +62,9 @@ cli_tests = {
   'redis_collections': [files('redis_collections.py'), kvctl, kvd],
   'redis_diff': [files('redis_diff.py'), kvctl, kvd],
   'redis_info': [files('redis_info.py'), kvctl, kvd],
+  'redis_diff_scripts': [files('redis_diff_scripts.py'), kvctl, kvd],
   'redis_port': [files('redis_port.py'), kvctl, kvd],
+  'redis_scripts': [files('redis_scripts.py'), kvctl, kvd],
   'kvctl_trace': [files('trace.py'), kvctl, kvd],
   'idle': [files('idle.py'), kvctl, kvd],
   'insight': [files('insight.py'), kvctl, kvd, meson.project_source_root()],
@@ -70,7 +72,7 @@ cli_tests = {
   'kvctl_members': [files('members.py'), kvctl, kvd],
 }
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
-cli_sanitized = ['redis_port', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
+cli_sanitized = ['redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['databases', 'recipes', 'kvctl_restore', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
   'kvctl_members', 'kvctl_trace', 'redis_info']

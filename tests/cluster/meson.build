@@ -93,3 +93,4 @@ foreach name, args : cluster_tests
     'priority': name in cluster_long ? 1 : 0}
 endforeach
 subdir('marks')
+subdir('scripts')

@@ -283,3 +283,20 @@ size_t process_memory(const struct process *p)
 	fclose(file);
 	return resident * (size_t)sysconf(_SC_PAGESIZE);
 }
+
+int process_redis_port(const struct process *p)
+{
+	static const char prefix[] = "redis=127.0.0.1:";
+	char path[PROCESS_PATH_MAX + 16], line[128];
+	long port = 0;
+	snprintf(path, sizeof path, "%s/addresses", p->data_dir);
+	FILE *file = fopen(path, "re");
+	assert_non_null(file);
+	while (fgets(line, sizeof line, file)) {
+		if (strncmp(line, prefix, strlen(prefix)) == 0)
+			port = strtol(line + strlen(prefix), NULL, 10);
+	}
+	fclose(file);
+	assert_true(port > 0);
+	return (int)port;
+}

@@ -74,4 +74,7 @@ bool process_is_alive(struct process *p);
 /** Resident memory in bytes; 0 without a process. */
 size_t process_memory(const struct process *p);
 
+/** The port on which P, which runs with KVD_LISTEN_REDIS=127.0.0.1:0, speaks the Redis protocol. */
+int process_redis_port(const struct process *p);
+
 #endif

@@ -207,23 +207,6 @@ static void run_free(void *arg)
 	free(run);
 }
 
-static int port_of(const struct process *p)
-{
-	static const char prefix[] = "redis=127.0.0.1:";
-	char path[PROCESS_PATH_MAX + 16], line[128];
-	long port = 0;
-	snprintf(path, sizeof path, "%s/addresses", p->data_dir);
-	FILE *file = fopen(path, "re");
-	assert_non_null(file);
-	while (fgets(line, sizeof line, file)) {
-		if (strncmp(line, prefix, strlen(prefix)) == 0)
-			port = strtol(line + strlen(prefix), NULL, 10);
-	}
-	fclose(file);
-	assert_true(port > 0);
-	return (int)port;
-}
-
 struct goal {
 	const _Atomic uint64_t *counter;
 	uint64_t value;
@@ -246,7 +229,7 @@ static struct run *run_start(struct cluster *c, bool only_increments)
 	struct run *run = xcalloc(1, sizeof *run);
 	run->only_increments = only_increments;
 	for (unsigned i = 0; i < NODES; i++)
-		run->ports[i] = port_of(&c->nodes[i]);
+		run->ports[i] = process_redis_port(&c->nodes[i]);
 	pthread_mutex_init(&run->lock, NULL);
 	history_init(&run->history, KEYS, /* skew_us= */ 0);
 	for (unsigned i = 0; i < CLIENTS; i++) {

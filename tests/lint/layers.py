@@ -146,7 +146,8 @@ EXTERNAL = {
     'jansson.h': ['cli/*', 'server/status/otlp_reply.c', 'tests/*'],
     'libsmartcols/*': ['cli/*'],
     'nghttp2/*': ['bench/compare/load_etcd.c', 'bench/compare/events_etcd.c'],
-    'hiredis/*': ['cli/data/redis_source.c', 'tests/cluster/test_redis.c'],
+    'hiredis/*': ['cli/data/redis_source.c', 'tests/cluster/test_redis.c',
+                  'tests/cluster/scripts/*'],
     'histedit.h': ['cli/editor.c'],
     'cmocka.h': ['tests/*'],
 }
