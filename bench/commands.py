@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The rows of scripts and collections on the Redis port of three nodes, each beside a plain command and beside Redis."""
+"""The rows of scripts and hashes on the Redis port of three nodes, beside a plain command and beside Redis."""
 
 import copy
 import hashlib
@@ -34,10 +34,10 @@ ROWS = {'script': Row(f'{evalsha(SWAP)} {{key}} {{value}}', 'SET {key} {value}',
 
 
 def sending(server: Any, command: str) -> Any:
-    """SERVER under a load of COMMAND. Its CPU includes that of the script processes, which a first second starts."""
+    """SERVER under a load of COMMAND. Its CPU includes the script processes, which a warm-up starts."""
     def load(_: str, clients: int, depth: int, keys: int, size: int, seconds: int, interval_ms: int) -> Any:
-        argv = server.peerload('redis', 'put', [server.address], '--command', command, '--clients', clients, '--depth',
-                               depth, '--keys', keys, '--size', size)
+        argv = server.peerload('redis', 'put', [server.address], '--command', command, '--clients', clients,
+                               '--depth', depth, '--keys', keys, '--size', size)
         if command.startswith('EVALSHA'):
             server.run([*argv[:-1], '--seconds', '1', argv[-1]])
         return [*argv[:-1], '--seconds', str(seconds), '--interval-ms', str(interval_ms), argv[-1]]
@@ -74,7 +74,8 @@ def run(bench: Any, pair: Any, row: Any, target: Any) -> None:
             is_hot, word = one.keys == 1, one.plain.split()[0]
             ratio = ours['ops'] / plain['ops'] if is_hot else ours['cpu_us'] / plain['cpu_us']
             goal = target(f'times the {"rate" if is_hot else "CPU"} of {word}', ratio, one.limit, at_least=is_hot)
-            bench.emit(row(name, word, ours, plain, [goal], ratio=ratio, ratio_of='throughput' if is_hot else 'cost'))
+            ratio_of = 'throughput' if is_hot else 'cost'
+            bench.emit(row(name, word, ours, plain, [goal], ratio=ratio, ratio_of=ratio_of))
         if redis and bench.wants(name + '_redis'):
             ours, theirs = pair(plan, sending(kvd, one.command), sending(redis, one.command), 'put', keys=one.keys)
             bench.emit(row(name + '_redis', 'redis', ours, theirs))

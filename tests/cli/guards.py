@@ -8,7 +8,6 @@ usage: guards.py KVCTL KVD OPCODES_H      (TAP on stdout)
 
 import contextlib
 import hashlib
-import hashlib
 import re
 import sys
 
@@ -33,7 +32,8 @@ CHANNELS = {'publish', 'spublish', 'ssubscribe', 'pubsub'}
 # Where a key followed by numbers is not valid. Several forms take several paths.
 SCRIPT = "return(redis.call('get','k'))"
 BY_SHA = [hashlib.sha1(SCRIPT.encode()).hexdigest() + ' 1 k']
-ARGUMENTS = {'eval': [SCRIPT + ' 0', SCRIPT + ' 1 k'], 'eval_ro': [SCRIPT + ' 1 k'], 'evalsha': BY_SHA, 'evalsha_ro': BY_SHA,
+ARGUMENTS = {'eval': [SCRIPT + ' 0', SCRIPT + ' 1 k'], 'eval_ro': [SCRIPT + ' 1 k'],
+             'evalsha': BY_SHA, 'evalsha_ro': BY_SHA,
              'scan': ['0', '0 MATCH k*'], 'keys': ['*', 'k*'], 'dbsize': [''], 'flushdb': [''], 'flushall': [''],
              'subscribe': ['__keyspace@{}__:k'], 'psubscribe': ['__keyspace@{}__:k*'],
              'pubsub': ['CHANNELS', 'NUMSUB k', 'NUMPAT', 'SHARDCHANNELS', 'SHARDNUMSUB k'],

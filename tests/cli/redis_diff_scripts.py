@@ -3,7 +3,7 @@
 
 usage: redis_diff_scripts.py KVCTL KVD [FIRST_SEED [SEEDS]]
 
-A script calls commands that redis_diff.py draws. It skips some, depending on what it has read, and returns a pair of an
+A script calls commands that redis_diff.py draws. It skips some, depending on what it has read, and returns an
 index and a reply for each of the others. It may end early with an error, which leaves its writes in place.
 """
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Scripts on the Redis port of three nodes with two shards each: transactions, the cache, hot keys, faults and guards.
+"""Scripts on three nodes with two shards each: transactions, the cache, hot keys, faults and guards.
 
 usage: redis_scripts.py KVCTL KVD      (TAP on stdout)
 """
@@ -68,7 +68,8 @@ def a_script_sees_its_writes_and_uses_keys_that_it_did_not_declare(c):
 def writes_before_an_error_stay_and_those_of_a_stopped_script_do_not(c):
     with connect(c) as r:
         contains(r('EVAL', "redis.call('set', 'early', 'x'); redis.call('incr', 'early')", 0), '-ERR value is not')
-        contains(r('EVAL', "redis.call('set', 'early', 'y'); local s = 'x'; while true do s = s .. s end", 0), '-OOM')
+        greedy = "redis.call('set', 'early', 'y'); local s = 'x'; while true do s = s .. s end"
+        contains(r('EVAL', greedy, 0), '-OOM')
         equal(r('GET', 'early'), b'x')
 
 
@@ -110,7 +111,7 @@ def what_cannot_be_part_of_a_transaction_is_refused(c):
 
 
 def a_pipeline_keeps_its_order(c):
-    sometimes = "if ARGV[1] then return redis.call('append', ARGV[1], 's') end; return redis.call('append', KEYS[1], 's')"
+    sometimes = "return redis.call('append', ARGV[1] or KEYS[1], 's')"
     with connect(c) as r:
         for i in range(3):  # the script is new, then known to keep to its keys, then known not to
             r('DEL', 'order', 'elsewhere')
@@ -124,8 +125,8 @@ def a_pipeline_keeps_its_order(c):
 
 
 def scripts_run_inside_multi_and_watch_guards_them(c):
-    body = [['SET', 'm', 1], ['SCRIPT', 'LOAD', COUNT + ' -- m'], ['EVALSHA', sha(COUNT + ' -- m'), 1, 'm'], ['PING'],
-            ['EVALSHA', '0' * 40, 0], ['EVAL', 'error("no")', 0], ['INCR', 'm']]
+    body = [['SET', 'm', 1], ['SCRIPT', 'LOAD', COUNT + ' -- m'], ['EVALSHA', sha(COUNT + ' -- m'), 1, 'm'],
+            ['PING'], ['EVALSHA', '0' * 40, 0], ['EVAL', 'error("no")', 0], ['INCR', 'm']]
     with connect(c) as r, connect(c, 1) as other:
         equal(r('WATCH', 'watched'), '+OK')
         replies = r.pipeline([['MULTI'], *body, ['EXEC']])[-1]
@@ -194,7 +195,8 @@ def every_node_gets_its_turn_on_a_hot_key(c):
             return sum(together([lambda node=node: rival(node) for node in (1, 1, 2)]), [])
         finally:
             done.set()
-    replies = sum(together([rivals] + [lambda: hog('EVAL', COUNT, 1, 'hot')] * 6 + [lambda: hog('INCR', 'hot')] * 2), [])
+    hogs = [lambda: hog('EVAL', COUNT, 1, 'hot')] * 6 + [lambda: hog('INCR', 'hot')] * 2
+    replies = sum(together([rivals, *hogs]), [])
     equal(set(replies), {f':{n + 1}' for n in range(len(replies))})
 
 
@@ -241,12 +243,12 @@ def a_quota_refuses_only_the_script_that_passes_it(c):
 def a_fence_survives_a_script(c):
     with connect(c) as r:
         c.must('put', 'fenced', '1', '--bucket', 'redis', '--fence', '7')
-        equal([r('EVAL', COUNT, 1, 'fenced'), r('EVAL', CALL, 0, 'MSET', 'fenced', 3, 'unfenced', 3)], [':2', '+OK'])
+        equal([r('EVAL', COUNT, 1, 'fenced'), r('EVAL', CALL, 0, 'MSET', 'fenced', 3, 'open', 3)], [':2', '+OK'])
         contains(c.run('put', 'fenced', '0', '--bucket', 'redis', '--fence', '6')[2], 'fencing token')
 
 
 def locks_hold_and_scripts_count_once_while_their_node_is_killed(c):
-    """Each holder of the lock reads and writes a counter with plain commands. A lost update would show two holders."""
+    """A holder of the lock reads and writes a counter with plain commands, so two holders would lose an update."""
     progress, done, killed = threading.Semaphore(0), threading.Event(), addresses(c)[2]
     with connect(c, 2) as r:
         unlock, count = (r('SCRIPT', 'LOAD', script + ' -- survives') for script in (UNLOCK, COUNT))
@@ -300,14 +302,16 @@ def each_command_needs_its_grant_and_counts_towards_the_rate_limit(c):
     with connect(c) as reader, connect(c) as writer, connect(c) as root:
         for name, r in ('reader', reader), ('writer', writer), ('root', root):
             wait_for('the login', lambda name=name, r=r: r('AUTH', name, f'{name} secret') == '+OK')
-        equal([writer('EVAL', CALL, 1, 'a/k', 'SET', 'a/k', 5), reader('EVAL', CALL, 0, 'GET', 'a/k')], ['+OK', b'5'])
+        equal(writer('EVAL', CALL, 1, 'a/k', 'SET', 'a/k', 5), '+OK')
+        equal(reader('EVAL', CALL, 0, 'GET', 'a/k'), b'5')
         for r, denied in [(writer, 'GET a/k'), (writer, 'INCR a/k'), (writer, 'MSET a/k 1 b/k 1'),
                           (writer, 'PUBLISH b/c 1'), (reader, 'DEL a/k'), (reader, 'GET b/k')]:
             contains(f'{denied} {r("EVAL", CALL, 1, "a/k", *denied.split())}', '-NOPERM')
         logged(c, 'access', event='denied', user='reader', key='b/k')
         check = "return {redis.acl_check_cmd('get', 'a/k'), redis.acl_check_cmd('set', 'a/k', 1)}"
         equal(reader('EVAL', check, 0), [':1', '$-1'])
-        contains(writer.pipeline([['MULTI'], ['EVAL', CALL, 0, 'SET', 'a/k', 6], ['GET', 'a/k'], ['EXEC']])[-1], '-NOPERM')
+        replies = writer.pipeline([['MULTI'], ['EVAL', CALL, 0, 'SET', 'a/k', 6], ['GET', 'a/k'], ['EXEC']])
+        contains(replies[-1], '-NOPERM')
         contains(reader('SCRIPT', 'FLUSH'), '-NOPERM')
         equal([root('GET', 'a/k'), root('SCRIPT', 'FLUSH')], [b'5', '+OK'])
         logged(c, 'admin', action='script.flush', user='root')
