@@ -21,6 +21,7 @@ CONTEXT = '''#include <event2/event.h>
 #include <kv/admin.h>
 #include <kv/client.h>
 #include <kv/txn.h>
+#include <kv/types.h>
 #include <kv/watch.h>
 extern struct kv_client *client;
 extern struct kv_config *config;

@@ -32,7 +32,7 @@ static void a_directory_is_all_that_has_to_be_said(void **state)
 	assert_string_equal(config.listen_client, "127.0.0.1:7001");
 	assert_true(config.node_name[0] != '\0');
 	assert_true(config.shards >= 1);
-	assert_int_equal(config.limits_value_size, 1 << 20);
+	assert_int_equal(config.limits_value_size, 8 << 20);
 	assert_int_equal(config.limits_drain_us, 10 * USEC_PER_SEC);
 	assert_int_equal(config.log_level, LOG_INFO);
 }
