@@ -69,6 +69,12 @@ static inline size_t request_size(const struct msg_request *r)
 	return r->key.size + r->value.size + txn_size(&r->txn);
 }
 
+/** What the default deadline grows by for R, whose value or transaction may be large. 0 for a small one. */
+static inline uint32_t request_extra_ms(const struct msg_request *r)
+{
+	return txn_extra_ms(&r->txn) + (uint32_t)(r->value.size / TXN_BYTES_PER_SEC) * 1000u;
+}
+
 /** The key whose partition serves M, which has ROUTE_KEY. */
 static inline struct slice request_routing_key(const struct msg *m)
 {

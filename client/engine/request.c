@@ -12,6 +12,7 @@
 #include "proto/codec.h"
 #include "proto/keyhash.h"
 #include "proto/opcode.h"
+#include "proto/request_facts.h"
 
 enum {
 	ATTEMPT_MIN_MS = 20,   /* less than this left: no try after the present one */
@@ -529,7 +530,10 @@ void request_start(struct request *r, struct engine *engine)
 	r->engine = engine;
 	usec_t start_us = clock_mono_us() + r->delay_ms * USEC_PER_MSEC;
 	bool waits_for_login = (r->timeout_ms == 0 || r->shares_default) && !engine->config.has_timeout;
+	bool grows = waits_for_login && r->timeout_ms == 0 && opcode_has(r->msg.opcode, HAS_VALUE);
 	r->timeout_ms = options_timeout_ms(&engine->config, r->timeout_ms);
+	if (grows)
+		r->timeout_ms += request_extra_ms(&r->msg.request);
 	r->deadline_us = start_us + r->timeout_ms * USEC_PER_MSEC;
 	r->login_deadline_us = r->deadline_us + (waits_for_login ? LOGIN_WAIT_MS * USEC_PER_MSEC : 0);
 	r->stretches = waits_for_login;

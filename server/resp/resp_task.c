@@ -257,7 +257,7 @@ void resp_attempts_stamp(struct resp_attempts *a, struct msg *m, struct lanes *l
 {
 	struct msg_request *r = &m->request;
 	uint64_t left_ms = (a->deadline_us - MIN(a->deadline_us, now_us)) / USEC_PER_MSEC;
-	uint64_t first_ms = DEADLINE_DEFAULT_AT_MS(a->span_us) + txn_extra_ms(&r->txn);
+	uint64_t first_ms = DEADLINE_DEFAULT_AT_MS(a->span_us) + request_extra_ms(r);
 	r->deadline_ms = (uint32_t)MAX(MIN(left_ms, first_ms * a->count), (uint64_t)1);
 	if (!request_writes(m))
 		return;

@@ -85,8 +85,8 @@ def values_grow_at_their_end(c):
     equal((sorted(row), row['size']), (['key', 'size', 'status', 'version'], 3))
     equal(c.must('append', 'a/1', '-', stdin=b'\x00\xff'), b'5\n')
     equal(c.must('get', 'a/1', '-c', 'strong'), b'abc\x00\xff')
-    c.must('put', 'a/2', '-', '-c', 'strong', stdin=b'x' * (1 << 20))
-    equal(c.run('append', 'a/2', 'y')[0], 2)
+    c.must('put', 'a/2', '-', '-c', 'strong', '--timeout', '30s', stdin=b'x' * (8 << 20))
+    equal(c.run('append', 'a/2', 'y', '--timeout', '30s')[0], 2)
 
 
 def what_many_add_at_once_is_added_once(c):

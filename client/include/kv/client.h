@@ -173,7 +173,8 @@ void kv_config_free(struct kv_config *config);
  *   no_sync             false      If true, eventual puts and deletes do not wait for fsync. See kv_options.
  *   staleness_ms        1000       Default staleness limit of bounded reads, 1 to 3600000.
  *   timeout_ms          1000       Default timeout of a call, 1 to 60000.
- *                                  Unless it is set, a call without a timeout may wait 10 s more for a login.
+ *                                  Unless it is set, a call without a timeout may wait 10 s more for a login,
+ *                                  and a write gets a second more for every 2 MiB of its value.
  *   connect_timeout_ms  300        Timeout of one connection attempt, 1 to 60000.
  *   max_inflight        256        Requests in flight per connection, 1 to 4096. The node may lower it.
  *   retry_attempts      3          Attempts per request, including the first, 1 to 16.

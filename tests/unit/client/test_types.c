@@ -6,8 +6,11 @@
 
 static void members_come_back_in_their_order(void **state)
 {
-	const struct kv_member members[] = {{kv_slice_str("b"), .score = 1}, {kv_slice_str("a"), .score = INFINITY}, {kv_slice_str("b"), .score = 2}};
-	static const char *const orders[] = {[KV_TYPE_HASH] = "ab", [KV_TYPE_SET] = "ab", [KV_TYPE_ZSET] = "ba", [KV_TYPE_LIST] = "bab"};
+	const struct kv_member members[] = {{kv_slice_str("b"), .score = 1},
+					    {kv_slice_str("a"), .score = INFINITY},
+					    {kv_slice_str("b"), .score = 2}};
+	static const char *const orders[] = {
+		[KV_TYPE_HASH] = "ab", [KV_TYPE_SET] = "ab", [KV_TYPE_ZSET] = "ba", [KV_TYPE_LIST] = "bab"};
 	for (enum kv_type type = KV_TYPE_HASH; type <= KV_TYPE_LIST; type++) {
 		struct kv_slice value;
 		struct kv_member member;

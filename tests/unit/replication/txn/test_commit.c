@@ -451,9 +451,70 @@ static void a_replica_that_missed_the_old_value_gets_the_whole_lock(void **state
 	}
 }
 
+static struct txn_step put_set(const char *key)
+{
+	static const char one_member[] = "\x01\x01\0\0\0\x01m";
+	struct txn_step step = put(key, "");
+	step.value = slice_of(one_member, sizeof one_member - 1);
+	step.type = VALUE_SET;
+	return step;
+}
+
+static void assert_type(struct cluster *c, const char *key, enum value_type type)
+{
+	assert_int_equal(call(c, 1, OP_GET, key, NULL, strong), KV_OK);
+	assert_int_equal(c->result.type, type);
+}
+
+static void the_type_survives_locks_whose_holder_died(void **state)
+{
+	bool committed = false;
+	for (uint32_t hops = 1; !committed; hops++) {
+		struct cluster *c = bank(FEATURE_TYPES);
+		assert_true(hops < 30);
+		assert_int_equal(transact(c, 0, STEPS(put_set("a"))), KV_OK);
+		spread_out(c);
+		const struct msg_txn swap = STEPS(put("a", "text"), put_set("b"));
+		const struct msg_request r = patient(c, swap);
+		ask(c, 2, OP_TXN, "", NULL, r);
+		for (uint32_t i = 0; i < hops; i++)
+			hop(c);
+		crash(c, 2);
+		heal(c);
+		release_kept(c);
+		committed = outcome_of(c, r) == OUTCOME_COMMITTED;
+		for (int settled = 0; settled < 2; settled++) {
+			assert_type(c, "a", committed ? VALUE_STRING : VALUE_SET);
+			assert_type(c, "b", committed ? VALUE_SET : VALUE_STRING);
+			pass(c, 6 * TXN_ORPHAN_US);
+		}
+		assert_clean(c);
+		cluster_free(c);
+	}
+}
+
+static void a_collection_needs_its_level_its_encoding_and_a_reader_that_knows_types(void **state)
+{
+	struct cluster *c = bank(FEATURE_TXN);
+	assert_int_equal(transact(c, 0, STEPS(put_set("a"))), KV_UNSUPPORTED);
+	cluster_free(c);
+	c = bank(FEATURE_TYPES);
+	struct txn_step cut = put_set("a"), peek = get("a");
+	cut.value.size--;
+	peek.optional = true;
+	assert_int_equal(transact(c, 0, STEPS(cut)), KV_INVALID);
+	assert_int_equal(call(c, 0, OP_PUT, "a", "text", (struct msg_request){.type = VALUE_LIST}), KV_INVALID);
+	assert_int_equal(transact(c, 0, STEPS(put_set("a"))), KV_OK);
+	assert_int_equal(transact(c, 0, STEPS(add("b", 1), peek)), KV_WRONG_TYPE);
+	assert_reads(c, 1, "b", "10");
+	cluster_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_type_survives_locks_whose_holder_died),
+		cmocka_unit_test(a_collection_needs_its_level_its_encoding_and_a_reader_that_knows_types),
 		cmocka_unit_test(many_distant_clients_take_a_few_turns_together),
 		cmocka_unit_test(a_holder_that_is_at_work_keeps_its_lock),
 		cmocka_unit_test(a_younger_holder_yields_without_an_abort),
