@@ -45,8 +45,8 @@ static void ask(void *arg, size_t i)
 	struct explain_node *n = &q->answers[i];
 	if (!n->name)
 		return;
-	n->answers = kv_explain(q->ctl->client, q->nodes[i].client_address, q->ctl->args.bucket, q->key,
-				ctl_timeout_ms(q->ctl), &n->e, &q->errors[i]) == KV_OK;
+	n->answers = kv_explain_typed(q->ctl->client, q->nodes[i].client_address, q->ctl->args.bucket, q->key,
+				      ctl_timeout_ms(q->ctl), &n->e, &n->type, &q->errors[i]) == KV_OK;
 	if (!n->answers)
 		n->error = kv_status_name(q->errors[i].status);
 }
@@ -187,8 +187,6 @@ static void set_record(json_t *row, const struct kv_explanation *e)
 	snprintf(hash, sizeof hash, "%016llx", (unsigned long long)e->value_hash);
 	json_set_text(row, "value_hash", hash);
 	json_set_number(row, "value_size", e->value_size);
-	if (e->type != KV_TYPE_STRING)
-		json_set_text(row, "type", kv_type_name((enum kv_type)e->type));
 	if (e->expires_ms != 0)
 		json_set_number(row, "expires_ms", e->expires_ms);
 }
@@ -226,6 +224,8 @@ static json_t *node_row(const struct inquiry *q, const struct explain *x, const 
 	json_set_bool(row, "in_memory", e->in_memory);
 	json_set_bool(row, "writing", e->writing);
 	set_record(row, e);
+	if (n->type != KV_TYPE_STRING)
+		json_set_text(row, "type", kv_type_name(n->type));
 	set_version(row, "promised", e->promised);
 	json_set_number(row, "overwritten_remembered", e->memories);
 	json_t *floors = json_object();

@@ -59,7 +59,7 @@ bool explain_is_behind(const struct explain *x, const struct explain_node *n)
 static bool contradicts(const struct explain *x, const struct explain_node *n)
 {
 	return x->newest && is_member(n) && has_copy(n) && is_same(n->e.copy, x->newest->e.copy) &&
-	       (n->e.value_hash != x->newest->e.value_hash || n->e.type != x->newest->e.type ||
+	       (n->e.value_hash != x->newest->e.value_hash || n->type != x->newest->type ||
 		n->e.tombstone != x->newest->e.tombstone);
 }
 

@@ -5,7 +5,7 @@
 #ifndef KV_CLI_EXPLAIN_H
 #define KV_CLI_EXPLAIN_H
 
-#include <kv/admin.h>
+#include <kv/types.h>
 
 #include "base/buf.h"
 
@@ -26,6 +26,7 @@ struct explain_node {
 	const char *error; /* if it does not: borrowed */
 	uint16_t index;    /* in the map */
 	struct kv_explanation e;
+	enum kv_type type;
 };
 
 struct explain {

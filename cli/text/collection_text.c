@@ -33,7 +33,7 @@ enum kv_status collection_add(struct coll_builder *builder, const struct coll_it
 }
 
 /** Takes MARK off *REST, if that comes next. */
-static bool take_mark(struct slice *rest, char mark)
+static bool take_mark(struct slice *rest, uint8_t mark)
 {
 	struct slice text = json_text_trim(*rest);
 	if (text.size == 0 || text.data[0] != mark)
@@ -102,7 +102,7 @@ enum kv_status collection_text_read(enum value_type type, struct slice text, str
 	CLEANUP(coll_builder_release) struct coll_builder builder = coll_builder_of(type);
 	CLEANUP(buf_release) struct buf first = BUF_INIT, second = BUF_INIT;
 	bool in_object = (type == VALUE_HASH || type == VALUE_ZSET) && take_mark(&text, '{');
-	char end = in_object ? '}' : ']';
+	uint8_t end = in_object ? '}' : ']';
 	if (!in_object && !take_mark(&text, '['))
 		return malformed(&builder, err);
 	if (take_mark(&text, end))

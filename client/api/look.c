@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Looking into one node: its part in a key, its settings, the keys it is asked for most. */
-#include <kv/admin.h>
+#include <kv/types.h>
 
 #include "client/api/admin.h"
 #include "client/model/options.h"
@@ -20,7 +20,6 @@ static void fill_record(const struct record *r, struct kv_explanation *ret)
 	ret->weak = r->weak;
 	ret->tombstone = r->tombstone;
 	ret->strong = r->strong;
-	ret->type = (uint8_t)r->type;
 	ret->value_hash = r->value_hash;
 	ret->value_size = r->value_size;
 	ret->expires_ms = r->expires_ms;
@@ -83,6 +82,14 @@ static void fill_explanation(const struct msg *m, struct kv_explanation *ret)
 enum kv_status kv_explain(struct kv_client *client, const char *target, uint32_t bucket, struct kv_slice key,
 			  unsigned timeout_ms, struct kv_explanation *ret_explanation, struct kv_error *err)
 {
+	enum kv_type type;
+	return kv_explain_typed(client, target, bucket, key, timeout_ms, ret_explanation, &type, err);
+}
+
+enum kv_status kv_explain_typed(struct kv_client *client, const char *target, uint32_t bucket, struct kv_slice key,
+				unsigned timeout_ms, struct kv_explanation *ret_explanation, enum kv_type *ret_type,
+				struct kv_error *err)
+{
 	struct call call;
 	if (key.size == 0 || key.size > KEY_SIZE_MAX)
 		return client_error(err, KV_INVALID, "the key has %zu bytes: 1 to %u are allowed", key.size,
@@ -95,6 +102,7 @@ enum kv_status kv_explain(struct kv_client *client, const char *target, uint32_t
 	if (status != KV_OK)
 		return status;
 	fill_explanation(&call.request.reply->msg, ret_explanation);
+	*ret_type = (enum kv_type)call.request.reply->msg.explanation.record.type;
 	reply_unref(call.request.reply);
 	return KV_OK;
 }

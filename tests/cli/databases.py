@@ -57,10 +57,12 @@ def clients_on_all_nodes_may_begin_at_once(c):
     equal(sorted(map(str, replies)), sorted(str([f':{n}'] * 2) for n in [*range(1, 7)] * 2))
 
 
-def commands_on_two_keys_name_it_too(c):
+def scripts_and_renames_name_it_too(c):
     with Connection(addresses(c)[1]) as r:
         equal(r.pipeline([['SELECT', 6], ['SET', 'a', 1], ['RENAME', 'a', 'b'], ['SELECT', 15], ['WATCH', 'a']]),
               ['+OK'] * 5)
+        script = "redis.call('SET', 'a', 1); return redis.call('INCR', 'b')"
+        equal(r.pipeline([['SELECT', 10], ['EVAL', script, 0]]), ['+OK', ':1'])
 
 
 def a_node_that_is_down_delays_only_the_first_transaction(c):
@@ -70,7 +72,8 @@ def a_node_that_is_down_delays_only_the_first_transaction(c):
     with Connection(addresses(c)[0]) as r:
         equal(r.pipeline([['SELECT', 7], ['INCR', 'n']]), ['+OK', ':1'])
     c.start('n3')
-    equal(wait_for('a transaction', lambda: isinstance(reply := increment(c, 7), list) and reply, 120), [':2', ':1'])
+    sums = wait_for('a transaction', lambda: isinstance(reply := increment(c, 7), list) and reply, 120)
+    equal(sums, [':2', ':1'])
 
 
 def only_a_user_who_may_write_there_names_it(c):
@@ -92,9 +95,10 @@ def only_a_user_who_may_write_there_names_it(c):
 
 def main(kvctl, kvd):
     with Cluster(kvctl, kvd) as c:
-        return run_tests([the_first_transaction_names_the_bucket_and_the_keys_stay, native_clients_write_at_any_level,
+        return run_tests([the_first_transaction_names_the_bucket_and_the_keys_stay,
+                          native_clients_write_at_any_level,
                           another_name_keeps_its_refusal, clients_on_all_nodes_may_begin_at_once,
-                          commands_on_two_keys_name_it_too, a_node_that_is_down_delays_only_the_first_transaction,
+                          scripts_and_renames_name_it_too, a_node_that_is_down_delays_only_the_first_transaction,
                           only_a_user_who_may_write_there_names_it], c)
 
 

@@ -82,7 +82,8 @@ def every_format_carries_collections_with_their_ttl(c):
 
 def bad_collections_are_refused(c):
     c.must('config', 'set', 'limits.value_size', '1KiB')
-    for kind, value, words in [('set', [], 'is empty'), ('stream', ['a'], 'type must be'), ('hash', ['a'], 'member 1'),
+    for kind, value, words in [('set', [], 'is empty'), ('stream', ['a'], 'type must be'),
+                               ('hash', ['a'], 'member 1'),
                                ('zset', [['a', 1], ['b', 'nan']], 'member 2'), ('list', [['a']], 'malformed'),
                                ('list', 'a', 'malformed'), ('set', [{'b64': '?'}], 'malformed'),
                                ('list', ['x' * MIB] * 17, 'split it'), ('list', ['x' * 2000], 'TOO_LARGE')]:
@@ -132,8 +133,9 @@ def a_node_that_was_down_gets_the_type_and_so_does_a_backup(c):
     c.start('n3')
     wait_for('the hints', lambda: c.must('explain', 'z', '--bucket', '60', '-o', 'json').count(b'"zset"') == 3, 60)
     c.must('backup', 'create', 'typed')
+    parts = [os.path.join(c.dir, f'n{i}', 'data', 'backups', 'typed') for i in (1, 2, 3)]
     with Cluster(c.kvctl, c.environment['KVD'], nodes=1) as new:
-        new.must('backup', 'restore', *(os.path.join(c.dir, f'n{i}', 'data', 'backups', 'typed') for i in (1, 2, 3)))
+        new.must('backup', 'restore', *parts)
         rows = new.json('scan', '--bucket', '60', *STRONG)
         equal((values_of(rows), {'expires_ms' in row for row in rows}), (VALUES, {True}))
 

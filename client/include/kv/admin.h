@@ -258,7 +258,6 @@ struct kv_explanation {
 	struct kv_version version; /* the value's version, as clients see it */
 	bool weak;                 /* stored under a newer Paxos promise, so it counts for no quorum */
 	bool tombstone, strong;    /* a deletion; written by a strong request */
-	uint8_t type;              /* of the value: enum kv_type of <kv/types.h> */
 	uint64_t value_hash;       /* XXH3 */
 	uint32_t value_size;
 	uint64_t expires_ms; /* expiry time; 0: never */

@@ -12,6 +12,7 @@
 #ifndef KV_TYPES_H
 #define KV_TYPES_H
 
+#include <kv/admin.h>
 #include <kv/txn.h>
 #include <kv/watch.h>
 
@@ -39,6 +40,11 @@ enum kv_type kv_txn_result_type(const struct kv_item *item, size_t step);
 enum kv_type kv_scan_type(const struct kv_scan *scan);
 enum kv_type kv_watch_type(const struct kv_watch *watch);
 enum kv_type kv_ledger_type(const struct kv_ledger *ledger);
+
+/** Works like kv_explain, and also gets the type of the node's copy. */
+enum kv_status kv_explain_typed(struct kv_client *client, const char *target, uint32_t bucket, struct kv_slice key,
+				unsigned timeout_ms, struct kv_explanation *ret_explanation, enum kv_type *ret_type,
+				struct kv_error *err);
 
 /* ---- Writing ------------------------------------------------------------------------------------------------- */
 
