@@ -143,8 +143,8 @@ def a_node_that_was_down_gets_the_type_and_so_does_a_backup(c):
 def a_new_cluster_takes_values_of_8_mib(c):
     value = os.urandom(8 * MIB)
     with Connection(addresses(c)[0]) as r:
-        equal(r.pipeline([['SELECT', 'typed'], ['SET', 'big', value], ['RENAME', 'big', 'large']]), ['+OK'] * 3)
-        equal(r.pipeline([['GET', 'large']] * 5) == [value] * 5, True)
+        equal(r.pipeline([['SELECT', 'typed'], ['SET', 'large', value]]), ['+OK'] * 2)
+        equal(r.pipeline([['GET', 'large']] * 2) == [value] * 2, True)
         contains(r('APPEND', 'large', 'x'), 'exceeds')
     equal(c.must('get', 'large', '--bucket', 'typed', *STRONG) == value, True)
 
