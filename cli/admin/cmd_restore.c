@@ -9,6 +9,7 @@
 
 #include "cli/admin/commands.h"
 #include "cli/admin/restore.h"
+#include "cli/admin/restore_catalog.h"
 #include "cli/dev/dev_node.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/rows_reader.h"
@@ -106,11 +107,7 @@ static bool read_entries(int fd, json_t *entries)
 	count.size--;
 	if (!text_count(buf_cstr(&count), 0, UINT32_MAX, &size) || (size > 0 && !read_exactly(fd, size, &text)))
 		return false;
-	for (const char *line = buf_cstr(&text), *end; (end = strchr(line, '\n')); line = end + 1) {
-		if (json_array_append_new(entries, json_loadb(line, (size_t)(end - line), 0, NULL)) != 0)
-			return false;
-	}
-	return true;
+	return restore_entries_parse(buf_cstr(&text), entries);
 }
 
 static int open_backup(void *arg, json_t *entries)

@@ -111,7 +111,10 @@ static int write_rows(struct restore *r)
 	enum kv_status status = KV_OK;
 	struct error why;
 	while (!interrupt_pending() && (status = r->source->read(r->source->arg, &row, &why)) == KV_OK) {
-		row_writer_progress(writer, 0, 0);
+		uint64_t part = 0, whole = 0;
+		if (r->source->measure)
+			r->source->measure(r->source->arg, &part, &whole);
+		row_writer_progress(writer, part, whole);
 		if (!select_row(r, &row))
 			continue;
 		r->selected += !row.tombstone;
@@ -121,6 +124,7 @@ static int write_rows(struct restore *r)
 	r->at_end = status == KV_NOT_FOUND;
 	if (!r->at_end && !interrupt_pending())
 		row_writer_reject(writer, /* line= */ 0, 1, "the restore stops here", &why);
+	row_writer_describe(writer, r->source->summary);
 	return row_writer_finish(writer, /* skipped= */ NULL);
 }
 
@@ -131,8 +135,8 @@ static int check_selection(const struct restore *r)
 	bool has_prefix = args->prefix && *args->prefix;
 	if (r->selected > 0 || (!has_prefix && r->buckets.items[0].named_in_source))
 		return 0;
-	ctl_say(r->ctl, "the backup has no keys%s in bucket %s", has_prefix ? " with that prefix" : "",
-		args->source_bucket);
+	ctl_say(r->ctl, "the %s has no keys%s in bucket %s", restore_noun(r->ctl),
+		has_prefix ? " with that prefix" : "", args->source_bucket);
 	return status_exit_code(KV_NOT_FOUND);
 }
 

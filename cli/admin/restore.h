@@ -22,12 +22,16 @@
 struct restore_source {
 	const char *cluster; /* the ID of the cluster whose data it holds */
 	void *arg;
+	json_t *summary; /* fields to add to the result; NULL: none */
 
 	/** Checks the source, and appends its settings and catalog to the array ENTRIES (restore_catalog.h). */
 	int (*open)(void *arg, json_t *entries);
 
 	/** The next row, with its bucket as a number. KV_NOT_FOUND: there are no more. Any other error ends the restore. */
 	enum kv_status (*read)(void *arg, struct row *row, struct error *why);
+
+	/** How much of the source is read, in any measure. May be NULL. */
+	void (*measure)(void *arg, uint64_t *ret_part, uint64_t *ret_whole);
 
 	/** Called once after a successful open. AT_END: `read` has returned its last row, so 0 confirms that none was missing. */
 	int (*close)(void *arg, bool at_end);

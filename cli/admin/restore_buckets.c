@@ -180,8 +180,14 @@ static int find_source(const struct target *t, const json_t *entries, bool same_
 		number_is_named |= here && ret->from == here->number;
 	}
 	if (name && (!here || number_is_named)) {
-		ctl_say(t->ctl,
-			"the backup has no bucket \"%s\"; kvd --read-backup --catalog DIR lists its buckets", name);
+		if (strcmp(restore_noun(t->ctl), "backup") == 0)
+			ctl_say(t->ctl,
+				"the backup has no bucket \"%s\"; kvd --read-backup --catalog DIR lists its buckets",
+				name);
+		else
+			ctl_say(t->ctl,
+				"this mark has no bucket \"%s\"; if it was dropped, pass an earlier time with --at",
+				name);
 		return status_exit_code(KV_NOT_FOUND);
 	}
 	/* A number without a name, which may have got one since. */
@@ -286,6 +292,16 @@ static unsigned missing_fields(const struct kv_bucket_policy *wanted, const stru
 	       (wanted->retention_bytes && !present->retention_bytes ? KV_POLICY_RETENTION_SIZE : 0u);
 }
 
+static unsigned differing_fields(const struct kv_bucket_policy *a, const struct kv_bucket_policy *b)
+{
+	return (a->level != b->level || a->staleness_ms != b->staleness_ms ? KV_POLICY_LEVEL : 0u) |
+	       (a->acks != b->acks ? KV_POLICY_ACKS : 0u) | (a->ttl_ms != b->ttl_ms ? KV_POLICY_TTL : 0u) |
+	       (a->quota_bytes != b->quota_bytes ? KV_POLICY_QUOTA : 0u) |
+	       (a->rate != b->rate ? KV_POLICY_RATE : 0u) |
+	       (a->retention_ms != b->retention_ms ? KV_POLICY_RETENTION : 0u) |
+	       (a->retention_bytes != b->retention_bytes ? KV_POLICY_RETENTION_SIZE : 0u);
+}
+
 int restore_buckets_finish(const struct restore_buckets *b, struct ctl *ctl)
 {
 	CLEANUP(target_release) struct target t = {.ctl = ctl};
@@ -296,11 +312,39 @@ int restore_buckets_finish(const struct restore_buckets *b, struct ctl *ctl)
 		return ctl_fail(ctl, NULL, &t.err);
 	for (const struct restore_bucket *item = b->items; item != b->items + b->count; item++) {
 		const struct kv_bucket *here = target_find(&t, NULL, item->to);
-		unsigned fields = here ? missing_fields(&item->policy, here->policy) : 0;
+		unsigned fields =
+			here ? (b->mirrors ? differing_fields : missing_fields)(&item->policy, here->policy) : 0;
 		struct kv_bucket_policy policy = item->policy;
 		policy.strong_writes = policy.no_index = 0; /* fixed at creation */
 		if (fields != 0 && kv_bucket_set(ctl->client, item->name, &policy, fields, 0, &t.err) != KV_OK)
 			return fail_bucket(ctl, item, &t.err);
+	}
+	return 0;
+}
+
+static bool was_made_for(const struct kv_bucket *bucket, const json_t *numbers)
+{
+	for (size_t i = 0; i < json_array_size(numbers); i++) {
+		const struct restore_bucket item = {
+			.from = (uint32_t)json_integer_value(json_array_get(numbers, i)), .name = bucket->name};
+		if (bucket->number == item.from || bucket->number == derived_number(&item))
+			return true;
+	}
+	return false;
+}
+
+int restore_buckets_drop(struct ctl *ctl, const json_t *numbers)
+{
+	CLEANUP(target_release) struct target t = {.ctl = ctl};
+	if (!target_fetch(&t))
+		return ctl_fail(ctl, NULL, &t.err);
+	for (size_t i = 0; t.catalog && i < t.catalog->bucket_count; i++) {
+		const struct kv_bucket *bucket = &t.catalog->buckets[i];
+		if (!was_made_for(bucket, numbers))
+			continue;
+		if (kv_bucket_drop(ctl->client, bucket->name, bucket->number, 0, &t.err) != KV_OK)
+			return fail_bucket(ctl, &(struct restore_bucket){.name = bucket->name}, &t.err);
+		ctl_say(ctl, "dropped bucket %s", bucket->name);
 	}
 	return 0;
 }

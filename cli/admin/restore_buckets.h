@@ -37,7 +37,8 @@ struct restore_buckets {
 	struct restore_bucket *items; /* in the order of `from` */
 	size_t count;
 	size_t created; /* or would be, in a dry run */
-	bool defers;    /* limits wait for restore_buckets_finish */
+	bool mirrors; /* may be set before planning: restore_buckets_finish also replaces and clears parts of policies */
+	bool defers; /* limits wait for restore_buckets_finish */
 };
 
 /** Plans the named buckets among ENTRIES (restore_catalog.h). */
@@ -51,6 +52,9 @@ int restore_buckets_create(struct restore_buckets *b, struct ctl *ctl);
 
 /** After the keys of a full restore: gives each bucket the parts of its policy that it lacks. */
 int restore_buckets_finish(const struct restore_buckets *b, struct ctl *ctl);
+
+/** Drops the buckets that a full restore made for those of the source whose numbers are in the array NUMBERS. */
+int restore_buckets_drop(struct ctl *ctl, const json_t *numbers);
 
 /** The bucket that has the number FROM in the source. NULL: it is not in the plan. */
 const struct restore_bucket *restore_buckets_find(const struct restore_buckets *b, uint32_t from);

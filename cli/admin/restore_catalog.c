@@ -8,6 +8,20 @@
 #include "cli/text/interrupt.h"
 #include "cli/text/text.h"
 
+const char *restore_noun(const struct ctl *ctl)
+{
+	return strcmp(ctl->command->name, "backup restore") == 0 ? "backup" : "archive";
+}
+
+bool restore_entries_parse(const char *text, json_t *entries)
+{
+	for (const char *line = text, *end; (end = strchr(line, '\n')); line = end + 1) {
+		if (json_array_append_new(entries, json_loadb(line, (size_t)(end - line), 0, NULL)) != 0)
+			return false;
+	}
+	return true;
+}
+
 const char *restore_entry_text(const json_t *entry, const char *field)
 {
 	const char *text = json_string_value(json_object_get(entry, field));

@@ -13,6 +13,12 @@
 
 #include "cli/ctl/ctl.h"
 
+/** What messages call the source: "backup" or "archive". */
+const char *restore_noun(const struct ctl *ctl);
+
+/** Appends the entries in TEXT, one on each line, to the array ENTRIES. False if a line is not JSON. */
+MUST_USE bool restore_entries_parse(const char *text, json_t *entries);
+
 /** Fields of an entry. One that is missing is "" or 0. */
 const char *restore_entry_text(const json_t *entry, const char *field);
 uint64_t restore_entry_number(const json_t *entry, const char *field);

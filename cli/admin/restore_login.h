@@ -16,10 +16,10 @@
 #define RESTORE_USER "kvctl-restore"
 
 struct restore_login {
-	bool required;           /* read-only: the cluster requires a login */
-	bool manages;            /* private, and all below: this restore may add and remove RESTORE_USER */
-	bool temporary;          /* ctl->client is logged in as RESTORE_USER */
-	struct kv_client *first; /* ctl->client as it was; NULL: not replaced */
+	bool required;  /* read-only: the cluster requires a login */
+	bool manages;   /* this restore may add and remove RESTORE_USER; cleared to leave that to a successor */
+	bool temporary; /* read-only: ctl->client is logged in as RESTORE_USER */
+	struct kv_client *first; /* private, and all below: ctl->client as it was; NULL: not replaced */
 	struct buf folder, file; /* of the password; empty if the user has no home directory */
 };
 

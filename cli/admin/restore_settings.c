@@ -127,6 +127,37 @@ int restore_settings_apply(struct restore_settings *s, struct ctl *ctl, const js
 	return 0;
 }
 
+/** 0 if ENTRIES leave the setting at its default. */
+static uint64_t value_in(const json_t *entries, const char *name)
+{
+	for (size_t i = 0; i < json_array_size(entries); i++) {
+		const json_t *entry = json_array_get(entries, i);
+		if (restore_entry_is(entry, "setting") && strcmp(restore_entry_text(entry, "name"), name) == 0)
+			return restore_entry_number(entry, "value");
+	}
+	return 0;
+}
+
+int restore_settings_update(struct ctl *ctl, const json_t *before, const json_t *after)
+{
+	int code = 0;
+	for (size_t i = 0; i < json_array_size(before) && code == 0; i++) {
+		const json_t *entry = json_array_get(before, i);
+		const char *name = restore_entry_text(entry, "name");
+		struct reading now;
+		struct kv_error err;
+		if (!restore_entry_is(entry, "setting") ||
+		    value_in(after, name) == restore_entry_number(entry, "value"))
+			continue;
+		if (read_setting(ctl->client, NULL, name, ctl_timeout_ms(ctl), &now, &err) != KV_OK)
+			return ctl_fail(ctl, name, &err);
+		uint64_t wanted = value_in(after, name) != 0 ? value_in(after, name) : now.fallback;
+		if (now.value != 0 && now.value != wanted && (code = change(ctl, name, wanted)) == 0)
+			say_setting(ctl, "set", name, wanted, "");
+	}
+	return code;
+}
+
 void restore_settings_admit(struct restore_settings *s, struct ctl *ctl, size_t size)
 {
 	if (s->value_size == 0 || size <= s->value_size_raised)
@@ -141,5 +172,8 @@ void restore_settings_admit(struct restore_settings *s, struct ctl *ctl, size_t 
 int restore_settings_finish(struct restore_settings *s, struct ctl *ctl)
 {
 	KV_ASSERT(s->value_size_raised >= s->value_size);
-	return s->value_size_raised == s->value_size ? 0 : change(ctl, value_size_name, s->value_size);
+	int code = s->value_size_raised == s->value_size ? 0 : change(ctl, value_size_name, s->value_size);
+	if (code == 0)
+		s->value_size_raised = s->value_size;
+	return code;
 }

@@ -22,6 +22,9 @@ struct restore_settings {
 /** Applies the settings among ENTRIES (restore_catalog.h), and waits until the reachable nodes have them. */
 int restore_settings_apply(struct restore_settings *s, struct ctl *ctl, const json_t *entries);
 
+/** For a standby: applies the settings that the source has changed or reset between its entries BEFORE and AFTER. */
+int restore_settings_update(struct ctl *ctl, const json_t *before, const json_t *after);
+
 /** Raises the limit if a value of SIZE bytes exceeds it. If that fails, so does the write. */
 void restore_settings_admit(struct restore_settings *s, struct ctl *ctl, size_t size);
 

@@ -46,6 +46,7 @@ struct row_writer {
 	uint64_t part, whole; /* of the source */
 	struct bucket_list buckets;
 	bool level_checked;
+	json_t *fields; /* for the summary; borrowed */
 	struct ticket *tickets;
 	size_t ticket_count;
 
@@ -127,9 +128,12 @@ static void settle(struct ticket *ticket, const struct kv_error *err)
 
 static bool may_drop_token(const struct ticket *ticket)
 {
-	return ticket->writer->mode == ROW_WRITER_RESTORE && ticket->kind == TICKET_VALUE &&
+	enum row_writer_mode mode = ticket->writer->mode;
+	return (mode == ROW_WRITER_MIRROR || (mode == ROW_WRITER_RESTORE && ticket->kind == TICKET_VALUE)) &&
 	       ticket->options.fence != 0;
 }
+
+static enum kv_status submit(struct ticket *ticket, struct slice value, struct kv_error *err);
 
 static void on_answer(struct kv_client *client, const struct kv_error *err, const struct kv_item *item, void *arg)
 {
@@ -141,8 +145,7 @@ static void on_answer(struct kv_client *client, const struct kv_error *err, cons
 	}
 	/* The key may have seen a higher token since, which a write without one leaves in place. */
 	ticket->options.fence = 0;
-	if (kv_put_typed_async(client, &ticket->options, ctl_slice(buf_slice(&ticket->key)), ticket->type,
-			       ctl_slice(buf_slice(&ticket->value)), on_answer, ticket, &refusal) != KV_OK)
+	if (submit(ticket, buf_slice(&ticket->value), &refusal) != KV_OK)
 		settle(ticket, &refusal);
 }
 
@@ -233,15 +236,15 @@ static struct kv_options options_of(struct row_writer *w, const struct row *row,
 	return options;
 }
 
-static enum kv_status submit(struct ticket *ticket, const struct row *row, struct kv_error *err)
+static enum kv_status submit(struct ticket *ticket, struct slice value, struct kv_error *err)
 {
 	struct kv_client *client = ticket->writer->ctl->client;
-	struct kv_slice key = ctl_slice(buf_slice(&row->key)), value = ctl_slice(buf_slice(&row->value));
+	struct kv_slice key = ctl_slice(buf_slice(&ticket->key));
 	if (ticket->writer->mode == ROW_WRITER_DRY_RUN)
 		return kv_get_async(client, &ticket->options, key, on_answer, ticket, err);
 	if (ticket->kind == TICKET_VALUE)
-		return kv_put_typed_async(client, &ticket->options, key, ticket->type, value, on_answer, ticket,
-					  err);
+		return kv_put_typed_async(client, &ticket->options, key, ticket->type, ctl_slice(value), on_answer,
+					  ticket, err);
 	return kv_del_async(client, &ticket->options, key, on_answer, ticket, err);
 }
 
@@ -251,6 +254,8 @@ void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line)
 	enum ticket_kind kind = w->mode == ROW_WRITER_LOAD ? TICKET_DELETE : TICKET_TOKEN;
 	if (!row->tombstone)
 		kind = time_left(row, &ttl_ms) ? TICKET_VALUE : TICKET_EXPIRED;
+	if (w->mode == ROW_WRITER_MIRROR && kind != TICKET_VALUE)
+		kind = TICKET_DELETE;
 	if (kind == TICKET_EXPIRED && !row->fence) {
 		pthread_mutex_lock(&w->lock);
 		w->ended++;
@@ -269,7 +274,7 @@ void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line)
 	if (may_drop_token(ticket))
 		buf_append_slice(&ticket->value, buf_slice(&row->value));
 	struct kv_error err;
-	if (submit(ticket, row, &err) != KV_OK)
+	if (submit(ticket, buf_slice(&row->value), &err) != KV_OK)
 		settle(ticket, &err);
 }
 
@@ -304,6 +309,16 @@ void row_writer_notice(void *writer, const char *message)
 	pthread_mutex_unlock(&w->lock);
 }
 
+bool row_writer_has_failed(struct row_writer *w)
+{
+	pthread_mutex_lock(&w->lock);
+	bool failed = w->code != 0;
+	pthread_mutex_unlock(&w->lock);
+	return failed || interrupt_pending();
+}
+
+void row_writer_describe(struct row_writer *w, json_t *fields) { w->fields = fields; }
+
 static void summarise(const struct row_writer *w, json_t *skipped)
 {
 	static const struct output_column columns[] = {
@@ -327,6 +342,8 @@ static void summarise(const struct row_writer *w, json_t *skipped)
 	json_set(row, "seconds", json_real(seconds));
 	json_set(row, "records_per_second", json_real(seconds > 0 ? (double)w->records / seconds : 0));
 	json_set_bool(row, "interrupted", interrupt_pending());
+	if (w->fields)
+		json_object_update(row, w->fields);
 	output_one(w->ctl->args.output, columns, ARRAY_SIZE(columns), row);
 }
 
@@ -361,7 +378,8 @@ int row_writer_finish(struct row_writer *w, json_t *skipped)
 		wait_a_moment(w);
 	pthread_mutex_unlock(&w->lock);
 	progress_clear(&w->progress);
-	summarise(w, skipped);
+	if (w->mode != ROW_WRITER_MIRROR)
+		summarise(w, skipped);
 	if (w->mode == ROW_WRITER_DRY_RUN)
 		ctl_say(w->ctl,
 			"keys that would be written: %llu, of which %llu have a value that would be overwritten",

@@ -17,6 +17,8 @@ enum row_writer_mode {
 	/* A tombstone only sets its fencing token, and a key that has seen a higher token than its row still gets the value. */
 	ROW_WRITER_RESTORE,
 	ROW_WRITER_DRY_RUN, /* counts what ROW_WRITER_RESTORE would do, with a read in place of each write */
+	/* For a standby. A tombstone or an expired row deletes, a higher token stops no row, and no summary is printed. */
+	ROW_WRITER_MIRROR,
 };
 
 struct row_writer;
@@ -39,6 +41,12 @@ void row_writer_reject(struct row_writer *w, uint64_t line, uint64_t count, cons
 
 /** Prints MESSAGE without disturbing the progress bar. Fits rows_notice_fn. */
 void row_writer_notice(void *writer, const char *message);
+
+/** True after Ctrl-C, or once a row was not stored. */
+bool row_writer_has_failed(struct row_writer *w);
+
+/** Adds the fields of the object FIELDS (borrowed; may be NULL) to the summary. */
+void row_writer_describe(struct row_writer *w, json_t *fields);
 
 /** Waits for all responses, prints the summary with SKIPPED (borrowed; may be NULL), frees W and returns the exit code. */
 int row_writer_finish(struct row_writer *w, json_t *skipped);
