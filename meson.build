@@ -47,6 +47,10 @@ if with_kvctl
   smartcols_dep = dependency('smartcols')
   edit_dep = dependency('libedit')
   hiredis_dep = dependency('hiredis', version: '>=0.14')
+  zstd_dep = dependency('libzstd')
+  expat_dep = dependency('expat')
+  curl_dep = dependency('libcurl', version: '>=7.88')
+  dl_dep = dependency('dl')
 endif
 if with_server
   rocksdb_dep = dependency('rocksdb', version: '>=7.8')
@@ -78,9 +82,9 @@ if not with_kvctl
   subdir_done()
 endif
 subdir('verify')
+subdir('storage')
 if with_server
   subdir('replication')
-  subdir('storage')
   subdir('server')
   subdir('packaging')
 endif

@@ -2,6 +2,7 @@
 #include "cli/commands.h"
 
 #include "cli/admin/commands.h"
+#include "cli/archive/commands.h"
 #include "cli/bench/commands.h"
 #include "cli/cluster/commands.h"
 #include "cli/data/commands.h"
@@ -31,6 +32,9 @@
 	(CONNECT | FLAG_BIT(FLAG_POLICY_LEVEL) | FLAG_BIT(FLAG_POLICY_ACKS) | FLAG_BIT(FLAG_POLICY_TTL) |          \
 	 FLAG_BIT(FLAG_QUOTA) | FLAG_BIT(FLAG_POLICY_RATE) | FLAG_BIT(FLAG_RETENTION) |                            \
 	 FLAG_BIT(FLAG_RETENTION_SIZE))
+
+#define KEY_FILE     FLAG_BIT(FLAG_ENCRYPTION_KEY_FILE)
+#define READ_ARCHIVE (FLAG_BIT(FLAG_OUTPUT) | FLAG_BIT(FLAG_TIMEOUT) | KEY_FILE)
 
 #define WHICH_PASSWORD                                                                                             \
 	"After this command, --password-file means --new-password-file, unless it directly follows --user.\n"
@@ -462,6 +466,48 @@ static const struct command table[] = {
 		 FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN) | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES) |
 		 FLAG_BIT(FLAG_ENCRYPTION_KEY_FILE),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_restore},
+	{CLUSTER, "archive run", "URL", "back the cluster up continuously, to a directory or S3",
+	 "URL is file:///dir or s3://bucket/prefix. S3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and\n"
+	 "reads AWS_SESSION_TOKEN, AWS_REGION, AWS_ENDPOINT_URL and AWS_CA_BUNDLE.\n"
+	 "It stores a copy of all keys, then their changes, and at each --interval a mark: a consistent state\n"
+	 "that can be restored. It removes what --keep no longer needs. It runs until it is stopped, and\n"
+	 "continues from the last mark when it starts again. A second archiver waits as a spare.\n"
+	 "With --encryption-key-file, objects are encrypted with the first key; further ones are only read.\n"
+	 "With -o jsonl it prints a line for each mark. It needs the role backup.\n"
+	 "Exit code 11 if the archive is another cluster's, or if an encrypted cluster would be archived in\n"
+	 "plain text.\n",
+	 ASK | KEY_FILE | FLAG_BIT(FLAG_MARK_INTERVAL) | FLAG_BIT(FLAG_KEEP_FOR) | FLAG_BIT(FLAG_BACKLOG) |
+		 FLAG_BIT(FLAG_BACKLOG_SIZE) | FLAG_BIT(FLAG_ONCE) | FLAG_BIT(FLAG_UNENCRYPTED),
+	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_run},
+	{CLUSTER, "archive ls", "URL", "list the times that can be restored, and the gaps",
+	 "It reads only the names of the marks, and needs no cluster. Exit code 3 if there is no mark.\n",
+	 READ_ARCHIVE, ALL_OUTPUTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_ls},
+	{CLUSTER, "archive verify", "URL", "read an archive back and check every object",
+	 "It needs no cluster, and the archiver may keep running. Exit code 10 if an object is missing or\n"
+	 "was changed.\n",
+	 READ_ARCHIVE, DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_verify},
+	{CLUSTER, "archive restore", "URL", "restore a cluster or a bucket to a moment, or run a standby",
+	 "It restores the newest mark, or the last one before --at, by the rules of kvctl backup restore.\n"
+	 "Without --bucket, everything is restored into a new cluster of any size. With --bucket, only that\n"
+	 "bucket's keys are, or those with --prefix, and this also works in the cluster that was archived.\n"
+	 "Keys that have a value keep it unless you pass --overwrite, so you can repeat an interrupted restore.\n"
+	 "--follow makes an empty cluster a standby. It keeps applying marks, and the nodes refuse all other\n"
+	 "writers until kvctl archive promote. Run it again to continue after it was stopped.\n"
+	 "Exit code 3 if there is no such mark, bucket or key, and 10 if the archive is damaged.\n",
+	 ASK | KEY_FILE | FLAG_BIT(FLAG_AT) | FLAG_BIT(FLAG_SOURCE_BUCKET) | FLAG_BIT(FLAG_PREFIX) |
+		 FLAG_BIT(FLAG_INTO) | FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN) | FLAG_BIT(FLAG_INFLIGHT) |
+		 FLAG_BIT(FLAG_YES) | FLAG_BIT(FLAG_FOLLOW),
+	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_archive_restore},
+	{CLUSTER, "archive promote", "[URL]", "bring a standby to the newest mark and let it accept writes",
+	 "It takes over from kvctl archive restore --follow, which need not be running. URL is the one that\n"
+	 "the standby follows, unless you give another path to the same archive.\n"
+	 "Exit code 4 if the cluster is not a standby.\n",
+	 ASK | KEY_FILE | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_WITHOUT_ARCHIVE), DOCUMENTS, OUTPUT_TABLE, 10000,
+	 0, 1, cmd_archive_promote},
+	{CLUSTER, "archive end", "", "declare that the cluster is no longer archived",
+	 "The nodes stop keeping changes for an archiver, and stop reporting the age of the newest mark. The\n"
+	 "archive itself stays. Exit code 4 if an archiver is running.\n",
+	 CONNECT, 0, OUTPUT_TABLE, 10000, 0, 0, cmd_archive_end},
 	{CLUSTER, "upgrade status", "", "show each node's version and the cluster's feature level",
 	 "The state is one of:\n"
 	 "  final     the cluster uses the highest feature level that its nodes support\n"

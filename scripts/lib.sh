@@ -8,7 +8,7 @@ ROOT=$(cd "$(dirname "$0")/.." && pwd)
 BUILD_PACKAGES="gcc g++ libc6-dev pkg-config meson ninja-build librocksdb-dev libevent-dev libprotobuf-c-dev
 	protobuf-c-compiler libxxhash-dev libjemalloc-dev libyaml-dev libjansson-dev libsmartcols-dev
 	libssl-dev libcsv-dev zlib1g-dev libedit-dev libhiredis-dev libcmocka-dev scdoc
-	liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libmd-dev"
+	liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libmd-dev libzstd-dev libexpat1-dev libcurl4-openssl-dev"
 # What scripts/test needs besides: for every phase, for the phase slow, and for the phases that build with clang.
 TEST_PACKAGES="ccache clang-format clang-tidy flake8 mypy shellcheck python3 iproute2 procps openssl strace valgrind git redis-tools
 	python3-redis"

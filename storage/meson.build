@@ -10,6 +10,10 @@ storage_cipher_lib = static_library('storage_cipher', 'cipher.c', 'keyring.c',
   include_directories: root_inc, dependencies: [base_dep, openssl_dep])
 storage_cipher_dep = declare_dependency(link_with: storage_cipher_lib, dependencies: [base_dep, openssl_dep])
 
+if not with_server
+  subdir_done()
+endif
+
 # storage_rocks_part_dep: the same and the engine on disk, for a program that says itself how it links RocksDB. storage_rocks_dep: for all others.
 storage_rocks_lib = static_library('storage_rocks', 'rocks_convert.c', 'rocks_dir.c', 'rocks_open.c', 'rocks_options.c', 'rocks_pace.c',
   'rocks_salvage.c', 'rocks_space.c', 'rocks_starts.c', 'rocks_verify.c', 'rocks_view.c', 'store_rocks.c', 'sync_mark.c',

@@ -481,6 +481,22 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_switch(text, &args->overwrite);
 	case FLAG_DRY_RUN:
 		return read_switch(text, &args->dry_run);
+	case FLAG_KEEP_FOR:
+		return read_ttl(text, &args->keep_ms);
+	case FLAG_BACKLOG:
+		return read_ttl(text, &args->backlog_ms);
+	case FLAG_BACKLOG_SIZE:
+		return text_size(text, 1, INT64_MAX, &args->backlog_bytes) ? NULL : "expected a size, like 10GiB";
+	case FLAG_ONCE:
+		return read_switch(text, &args->once);
+	case FLAG_UNENCRYPTED:
+		return read_switch(text, &args->unencrypted);
+	case FLAG_AT:
+		return read_text(text, &args->at);
+	case FLAG_FOLLOW:
+		return read_switch(text, &args->follow);
+	case FLAG_WITHOUT_ARCHIVE:
+		return read_switch(text, &args->without_archive);
 	case FLAG_YES:
 		return read_switch(text, &args->yes);
 	case FLAG_TRACE:
@@ -504,6 +520,7 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 	case FLAG_THREADS:
 		return read_small(text, 1, 64, "expected a number from 1 to 64", &args->threads);
 	case FLAG_INTERVAL:
+	case FLAG_MARK_INTERVAL:
 		return read_ttl(text, &args->interval_ms);
 	case FLAG_HELP:
 		return read_switch(text, &args->help);

@@ -12,6 +12,7 @@ cli_sources += files(
   'rows_table.c',
   'terminal.c',
   'text.c',
+  'timestamp.c',
   'user_dir.c',
   'words.c',
 )

@@ -34,6 +34,7 @@ cli_tests = {
   'kvctl_scan': [files('scan.py'), kvctl, kvd],
   'kvctl_backup_txn': [files('backup_txn.py'), kvctl, kvd],
   'kvctl_restore': [files('restore.py'), kvctl, kvd],
+  'kvctl_archive': [files('archive.py'), kvctl, kvd],
   'kvctl_replaced': [files('replaced.py'), kvctl, kvd],
   'kvctl_load': [files('load.py'), kvctl, kvd],
   'access': [files('access.py'), kvctl, kvd, kvctl_remote],
@@ -91,6 +92,8 @@ test('kvctl_doctor', find_program('/usr/bin/python3'), args: [files('doctor.py')
 test('txn_large', find_program('/usr/bin/python3'), args: [files('txn_large.py'), kvctl, kvd, kvd_third],
   suite: 'slow', protocol: 'tap', timeout: 400, is_parallel: false, priority: -1, depends: [kvctl, kvd, kvd_third],
   env: {'PYTHONDONTWRITEBYTECODE': '1'})
+test('kvctl_archive_faults', find_program('/usr/bin/python3'), args: [files('archive_faults.py'), kvctl, kvd],
+  suite: 'slow', protocol: 'tap', timeout: 900, priority: 1, depends: [kvctl, kvd], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('kvctl_upgrade', find_program('/usr/bin/python3'), args: [files('upgrade.py'), kvctl, kvd, kvd_next, kvd_first],
   suite: 'insight', protocol: 'tap', timeout: 200, depends: [kvctl, kvd, kvd_next, kvd_first], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('kvctl_backup', find_program('/usr/bin/python3'), priority: 1, args: [files('backup.py'), kvctl, kvd, kvd_before], suite: 'insight',

@@ -15,6 +15,7 @@ fuzz_targets = [
   {'name': 'keyring', 'sources': [], 'deps': [storage_cipher_dep]},
   {'name': 'config', 'sources': [], 'deps': [config_dep]},
   {'name': 'rows', 'sources': [], 'deps': [cli_dep]},
+  {'name': 'archive', 'sources': [], 'deps': [cli_dep]},
   {'name': 'txn_document', 'sources': [], 'deps': [cli_dep]},
   {'name': 'http', 'sources': [], 'deps': [http_request_dep]},
   {'name': 'password', 'sources': files('../../server/access/password.c'), 'deps': [base_dep, openssl_dep]},

@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/archive/archiver.h"
+
+#include "base/clock.h"
+#include "cli/archive/recorder.h"
+#include "cli/archive/retention.h"
+#include "cli/archive/segment.h"
+#include "cli/text/interrupt.h"
+#include "cli/text/timestamp.h"
+
+enum { WAIT_MS = 50, ONCE_PATIENCE_MS = 60000 };
+
+struct archiver {
+	struct term *term;
+	struct recorder *recorder;
+	struct kv_changes *changes;
+	struct batch batch;
+	uint64_t requested;      /* the mark that is awaited; 0: none */
+	uint64_t requested_base; /* the base that had ended before it */
+	usec_t due_us;           /* of the next request */
+	struct buf catalog;      /* of the last mark */
+	usec_t unavailable_us;   /* since when no node serves the changes; 0: one does */
+};
+
+/* ---- Marks ---- */
+
+static void request_mark_if_due(struct archiver *a)
+{
+	uint64_t base;
+	if (a->requested != 0 || !recorder_may_mark(a->recorder, &base))
+		return;
+	usec_t now_us = clock_mono_us();
+	if (now_us < a->due_us && (base == 0 || base == a->requested_base))
+		return;
+	a->requested_base = base;
+	a->requested = kv_changes_mark(a->changes);
+	a->due_us = now_us + a->term->interval_ms * USEC_PER_MSEC;
+}
+
+static enum kv_status cluster_time(const struct archiver *a, uint64_t *ret_ms, struct kv_error *err)
+{
+	struct kv_archive_info info = {.size = sizeof info};
+	enum kv_status status = kv_archive_info(a->term->ctl->client, &info, err);
+	*ret_ms = info.now_ms;
+	return status;
+}
+
+/**
+ * The catalog is read after the mark has ended. If it has changed, the mark takes the later time. Otherwise a restore to just before a
+ * bucket was dropped could pick a mark that lacks it.
+ */
+static enum kv_status add_catalog(struct archiver *a, struct kv_error *err)
+{
+	CLEANUP(free_ptr) char *text = NULL;
+	uint64_t now_ms = 0;
+	enum kv_status status = kv_archive_catalog(a->term->ctl->client, &text, err);
+	if (status == KV_OK && !slice_equal(slice_str(text), buf_slice(&a->catalog)))
+		status = cluster_time(a, &now_ms, err);
+	if (status != KV_OK)
+		return status;
+	a->batch.time_ms = MAX(a->batch.time_ms, now_ms);
+	buf_clear(&a->catalog);
+	buf_append_str(&a->catalog, text);
+	buf_append_str(&a->batch.catalog, text);
+	return KV_OK;
+}
+
+static void take_mark(struct archiver *a, const struct kv_change *mark)
+{
+	struct kv_error err;
+	a->requested = 0;
+	a->batch.time_ms = mark->ended_ms;
+	if (add_catalog(a, &err) != KV_OK) {
+		if (term_retry_request(a->term, 1, "read the catalog", &err))
+			a->due_us = MIN(a->due_us, clock_mono_us() + USEC_PER_SEC);
+		return;
+	}
+	a->batch.end = BATCH_MARK;
+	a->batch.base = a->requested_base;
+	buf_append_slice(&a->batch.cursor, ctl_bytes(mark->cursor));
+	recorder_submit(a->recorder, &a->batch);
+}
+
+/* ---- Changes ---- */
+
+static void take_change(struct archiver *a, const struct kv_change *change)
+{
+	if (change->kind == KV_CHANGE_PUT || change->kind == KV_CHANGE_DELETE) {
+		segment_append_change(&a->batch.rows, change);
+		if (a->batch.rows.size >= ARCHIVE_SEGMENT_SIZE)
+			recorder_submit(a->recorder, &a->batch);
+	} else if (change->kind == KV_CHANGE_MARK && change->mark == a->requested) {
+		take_mark(a, change);
+	} else if (change->kind == KV_CHANGE_RESYNC) {
+		batch_release(&a->batch);
+		a->batch.end = BATCH_RESYNC;
+		if (cluster_time(a, &a->batch.time_ms, NULL) != KV_OK)
+			a->batch.time_ms = clock_wall_us() / USEC_PER_MSEC;
+		recorder_submit(a->recorder, &a->batch);
+		a->requested = 0; /* the request after the base replaces it */
+	}
+}
+
+static void note_availability(struct archiver *a, enum kv_status status, const struct kv_error *err)
+{
+	struct term *t = a->term;
+	if (status == KV_UNAVAILABLE && a->unavailable_us == 0) {
+		ctl_say(t->ctl, "waiting for the cluster: %s", err->message);
+		a->unavailable_us = clock_mono_us();
+	} else if (status == KV_OK && a->unavailable_us != 0) {
+		ctl_say(t->ctl, "the cluster responds again");
+		a->unavailable_us = 0;
+	}
+}
+
+static void follow_changes(struct archiver *a)
+{
+	struct term *t = a->term;
+	struct error why;
+	usec_t heard_us = clock_mono_us();
+	while (!term_is_over(t)) {
+		const struct kv_change *change;
+		struct kv_error err;
+		request_mark_if_due(a);
+		enum kv_status status = kv_changes_next(a->changes, WAIT_MS, &change, &err);
+		note_availability(a, status, &err);
+		if (status == KV_OK) {
+			take_change(a, change);
+		} else if (status != KV_DEADLINE && status != KV_UNAVAILABLE) {
+			error_set(&why, status, "cannot follow the changes: %.200s", err.message);
+			term_end(t, &why);
+		}
+		if (t->once && a->requested == 0) {
+			heard_us = clock_mono_us();
+		} else if (t->once && status != KV_OK &&
+			   clock_mono_us() - heard_us > ONCE_PATIENCE_MS * USEC_PER_MSEC) {
+			error_set(&why, KV_UNAVAILABLE, "the cluster did not complete a mark; run kvctl doctor");
+			term_end(t, &why);
+		}
+	}
+}
+
+/* ---- Resuming ---- */
+
+struct resumption {
+	struct mark_list marks;
+	struct archive_mark newest;
+	bool readable, whole; /* the newest mark, and all that it needs */
+};
+
+/** New marks would build on what is missing, and none of them could be restored. So this looks before it continues. */
+static enum kv_status inspect_archive(struct term *t, struct resumption *r, struct error *err)
+{
+	CLEANUP(segment_list_release) struct segment_list segments = {0};
+	enum kv_status status = archive_list_marks(t->archive, NULL, &r->marks, err);
+	if (status != KV_OK || r->marks.count == 0)
+		return status;
+	status = archive_read_mark(t->archive, r->marks.ids[r->marks.count - 1], &r->newest, err);
+	r->readable = status == KV_OK;
+	if (status == KV_OK)
+		status = archive_list_segments(t->archive, &r->newest, NULL, &segments, err);
+	r->whole = status == KV_OK;
+	if (!archive_is_damage(status))
+		return status;
+	ctl_say(t->ctl, "%s", err->message);
+	return KV_OK;
+}
+
+static bool resume(struct term *t, struct resumption *r)
+{
+	struct error why;
+	for (unsigned failures = 1; inspect_archive(t, r, &why) != KV_OK; failures++) {
+		if (why.status == KV_REFUSED || why.status == KV_VERSION)
+			term_end(t, &why);
+		if (!term_retry(t, failures, &why))
+			return false;
+	}
+	t->token = MAX(t->lock_token, r->marks.count > 0 ? r->marks.ids[r->marks.count - 1].token + 1 : 1);
+	if (r->whole) {
+		t->mark_ms = r->newest.id.time_ms;
+		ctl_say(t->ctl, "continuing from the mark of %s", timestamp_of(r->newest.id.time_ms).text);
+	}
+	return true;
+}
+
+static bool open_changes(struct archiver *a, const struct resumption *r)
+{
+	struct kv_slice cursor =
+		r->whole ? kv_slice_of(r->newest.cursor, r->newest.cursor_size) : kv_slice_of(NULL, 0);
+	struct kv_error err;
+	for (unsigned failures = 1; kv_changes_open(a->term->ctl->client, cursor, &a->changes, &err) != KV_OK;
+	     failures++) {
+		if (!term_retry_request(a->term, failures, "follow the changes", &err))
+			return false;
+	}
+	return true;
+}
+
+void archiver_run(struct term *t)
+{
+	struct archiver a = {.term = t};
+	struct resumption r = {0};
+	struct retention retention;
+	if (resume(t, &r) && open_changes(&a, &r)) {
+		size_t count = r.marks.count;
+		/* Without a mark, `last` is zero, and all objects are orphans. */
+		retention_start(&retention, t, &r.marks, r.readable || count == 0 ? &r.newest.last : NULL);
+		a.recorder =
+			recorder_new(t, count > 0 ? &r.marks.ids[count - 1] : NULL, r.whole ? &r.newest : NULL);
+		mark_list_release(&r.marks);
+		follow_changes(&a);
+		recorder_free(a.recorder);
+		retention_stop(&retention, /* finish= */ t->once && t->first_stored != 0 && !interrupt_pending());
+	}
+	kv_changes_close(a.changes);
+	mark_list_release(&r.marks);
+	batch_release(&a.batch);
+	buf_release(&a.catalog);
+}

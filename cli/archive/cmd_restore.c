@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* archive restore: one mark is the source of a restore (cli/admin/restore.h). --follow is in cmd_standby.c. */
+#include "base/clock.h"
+#include "cli/admin/restore.h"
+#include "cli/archive/archive_ctl.h"
+#include "cli/archive/commands.h"
+#include "cli/archive/replay.h"
+#include "cli/text/json.h"
+#include "cli/text/text.h"
+#include "cli/text/timestamp.h"
+
+struct source {
+	struct ctl *ctl;
+	struct archive archive;
+	struct mark_id id;
+	struct segment_list segments;
+	struct replay *replay;
+	enum kv_status status; /* of the last read */
+};
+
+static int choose_mark(struct source *s, const struct mark_list *marks, uint64_t at_ms)
+{
+	CLEANUP(buf_release) struct buf early = BUF_INIT;
+	struct ctl *ctl = s->ctl;
+	size_t count = mark_list_count_until(marks, at_ms);
+	if (count == 0) {
+		ctl_say(ctl, "the archive has no mark before %s; its oldest is of %s", timestamp_of(at_ms).text,
+			timestamp_of(marks->ids[0].time_ms).text);
+		return status_exit_code(KV_NOT_FOUND);
+	}
+	s->id = marks->ids[count - 1];
+	if (count < marks->count && marks->ids[count].number != s->id.number + 1 && at_ms > s->id.time_ms) {
+		ctl_say(ctl,
+			"marks after %s are missing from the archive; pass that time with --at to restore its mark",
+			timestamp_of(s->id.time_ms).text);
+		return status_exit_code(KV_CHECK_FAILED);
+	}
+	uint64_t reference_ms = ctl->args.at ? at_ms : clock_wall_us() / USEC_PER_MSEC;
+	if (reference_ms > s->id.time_ms) {
+		buf_append_str(&early, ", ");
+		text_append_ms(&early, reference_ms - s->id.time_ms);
+		buf_append_str(&early, ctl->args.at ? " before that time" : " ago");
+	}
+	ctl_say(ctl, "restoring the mark of %s%s", timestamp_of(s->id.time_ms).text, buf_cstr(&early));
+	return 0;
+}
+
+static int open_mark(void *arg, json_t *entries)
+{
+	CLEANUP(json_release) json_t *dropped = json_array();
+	struct source *s = arg;
+	struct archive_mark mark;
+	struct error why;
+	if (archive_read_mark(&s->archive, s->id, &mark, &why) != KV_OK ||
+	    archive_read_catalog(&s->archive, &mark.catalog, entries, dropped, &why) != KV_OK ||
+	    archive_list_segments(&s->archive, &mark, NULL, &s->segments, &why) != KV_OK) {
+		int code = archive_ctl_fail(s->ctl, &why);
+		ctl_say(s->ctl, "nothing was restored");
+		return code;
+	}
+	s->replay = replay_new(&s->archive, &s->segments, dropped, ARCHIVE_REPLAY_MEMORY);
+	return 0;
+}
+
+static enum kv_status read_row(void *arg, struct row *row, struct error *why)
+{
+	struct source *s = arg;
+	do
+		s->status = replay_next(s->replay, row, why);
+	while (s->status == KV_OK && row->tombstone && row->fence == 0);
+	if (s->status != KV_OK && s->status != KV_NOT_FOUND)
+		why->status = KV_IO; /* not the user's input; close_mark gives the exit code */
+	return s->status;
+}
+
+static void measure(void *arg, uint64_t *ret_part, uint64_t *ret_whole)
+{
+	const struct source *s = arg;
+	*ret_part = replay_rows_done(s->replay);
+	*ret_whole = s->segments.rows;
+}
+
+static int close_mark(void *arg, bool at_end)
+{
+	struct source *s = arg;
+	replay_free(s->replay);
+	if (s->status != KV_CORRUPT)
+		return at_end ? 0 : status_exit_code(s->status);
+	ctl_say(s->ctl,
+		"the archive is damaged; kvctl archive verify shows what else is, and --at selects another mark");
+	return status_exit_code(KV_CHECK_FAILED);
+}
+
+static int restore_mark(struct source *s)
+{
+	CLEANUP(json_release) json_t *summary = json_object();
+	json_set_number(summary, "mark", s->id.number);
+	json_set_text(summary, "time", timestamp_of(s->id.time_ms).text);
+	const struct restore_source source = {.cluster = s->archive.cluster,
+					      .arg = s,
+					      .summary = summary,
+					      .open = open_mark,
+					      .read = read_row,
+					      .measure = measure,
+					      .close = close_mark};
+	return restore_run(s->ctl, &source);
+}
+
+int cmd_archive_restore(struct ctl *ctl)
+{
+	CLEANUP(mark_list_release) struct mark_list marks = {0};
+	struct source s = {.ctl = ctl};
+	uint64_t at_ms = TIMESTAMP_MS_MAX;
+	if (ctl->args.follow)
+		return cmd_archive_follow(ctl);
+	if (ctl->args.at && !timestamp_parse(ctl->args.at, clock_wall_us() / USEC_PER_MSEC, &at_ms))
+		return ctl_usage(ctl,
+				 "--at %.60s: expected a time with its zone, like 2026-03-01T12:00:00Z or "
+				 "2026-03-01T13:00:00+01:00, or a time ago, like -15m",
+				 ctl->args.at);
+	int code = archive_ctl_open(&s.archive, ctl, ctl->operands[0], &marks);
+	if (code == 0)
+		code = choose_mark(&s, &marks, at_ms);
+	if (code == 0)
+		code = restore_mark(&s);
+	segment_list_release(&s.segments);
+	archive_release(&s.archive);
+	return code;
+}

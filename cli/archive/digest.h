@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** SHA-256, by which a mark names its objects and S3 checks a payload. */
+#ifndef KV_CLI_ARCHIVE_DIGEST_H
+#define KV_CLI_ARCHIVE_DIGEST_H
+
+#include "base/slice.h"
+
+enum { DIGEST_SIZE = 32, DIGEST_TEXT_ROOM = 2 * DIGEST_SIZE + 1 };
+
+struct digest {
+	uint8_t bytes[DIGEST_SIZE];
+};
+
+struct digest digest_of(struct slice bytes);
+
+/** In lower-case hexadecimal digits. */
+void digest_format(const struct digest *digest, char ret[DIGEST_TEXT_ROOM]);
+
+#endif

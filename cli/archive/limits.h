@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** The limits and defaults of kvctl archive. docs/reference/archive.md lists them. */
+#ifndef KV_CLI_ARCHIVE_LIMITS_H
+#define KV_CLI_ARCHIVE_LIMITS_H
+
+enum {
+	ARCHIVE_INTERVAL_MS_DEFAULT = 10000,
+	ARCHIVE_INTERVAL_MS_MIN = 100,
+	ARCHIVE_INTERVAL_MS_MAX = 24 * 3600 * 1000,
+	ARCHIVE_KEEP_MS_DEFAULT = 7 * 24 * 3600 * 1000,
+
+	/* A pause between two marks is a gap if it is longer than both of these. */
+	ARCHIVE_GAP_INTERVALS = 3,
+	ARCHIVE_GAP_MS_MIN = 10000,
+	/* Retention runs ten times in --keep, within these bounds. */
+	ARCHIVE_RETENTION_MS_MIN = 200,
+	ARCHIVE_RETENTION_MS_MAX = 600000,
+	ARCHIVE_FOLLOW_POLL_MS = 500,
+
+	/* A segment ends with the row that takes it to this size, before compression. */
+	ARCHIVE_SEGMENT_SIZE = 16 << 20,
+	/* The content of any object. It leaves room for the largest row in a full segment. */
+	ARCHIVE_OBJECT_SIZE_MAX = 64 << 20,
+	/* A mark names this many segments at most. More go into a list object. */
+	ARCHIVE_MARK_SEGMENTS_MAX = 16,
+	/* Changes below this size never cause a new base, however small the old one is. */
+	ARCHIVE_REBASE_SIZE_MIN = 64 << 20,
+
+	/* The memory in which a restore keeps the changed keys. With more keys it makes several passes. */
+	ARCHIVE_REPLAY_MEMORY = 512 << 20,
+	ARCHIVE_READ_AHEAD = 4, /* segments */
+
+	ARCHIVE_S3_ATTEMPTS = 8,
+	ARCHIVE_S3_LISTING_SIZE_MAX = 16 << 20, /* of one page */
+	ARCHIVE_BACKOFF_MS_FIRST = 50,
+	ARCHIVE_BACKOFF_MS_MAX = 5000,
+};
+
+#endif

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The objects that say what an archive holds, their names, and their content in JSON (docs/reference/archive.md).
+ *
+ * A mark names everything that restoring it needs, by name and SHA-256, and never another mark. So marks can be removed in any order,
+ * and the one authenticated object vouches for all others. A long run of segments is a linked list of list objects, newest first,
+ * which later marks share.
+ *
+ * Every name begins with the fencing token of the archiver that wrote it. Names therefore sort in the order of writing, and two
+ * archivers never write the same one. The decoders accept any bytes.
+ */
+#ifndef KV_CLI_ARCHIVE_MANIFEST_H
+#define KV_CLI_ARCHIVE_MANIFEST_H
+
+#include "base/types.h"
+#include "cli/archive/digest.h"
+#include "cli/archive/limits.h"
+#include "cli/archive/objstore.h"
+
+#define MANIFEST_IDENTITY "kvd-archive"
+#define MANIFEST_MARKS    "marks/"
+#define MANIFEST_DATA     "data/"
+
+enum { MANIFEST_CURSOR_SIZE_MAX = 8192 };
+
+struct object_name {
+	char text[OBJSTORE_NAME_ROOM];
+};
+
+/** Identifies a segment, a list or a catalog. With token 0: none. */
+struct object_id {
+	uint64_t token, number;
+};
+
+int object_id_compare(struct object_id a, struct object_id b);
+struct object_name object_id_name(struct object_id id);
+MUST_USE bool object_id_parse(const char *name, struct object_id *ret);
+
+struct object_ref {
+	struct object_id id;
+	uint64_t size; /* as stored */
+	uint64_t rows; /* of a segment */
+	struct digest digest;
+};
+
+/** Segments, oldest first: those of the list `earlier`, then these. It is the content of a list, too. */
+struct chain {
+	struct object_ref earlier;
+	size_t count;
+	struct object_ref segments[ARCHIVE_MARK_SEGMENTS_MAX];
+};
+
+/** What lies between a mark and the one before it. */
+enum mark_gap {
+	MARK_GAP_NONE,
+	MARK_GAP_PAUSED, /* several intervals without a mark */
+	MARK_GAP_RESYNC, /* changes were lost, so this mark has a new base */
+};
+
+/** What the name of a mark says. */
+struct mark_id {
+	uint64_t token;
+	uint64_t number;  /* 1, 2, ... through the life of the archive */
+	uint64_t time_ms; /* when it ended; it grows with the number */
+	enum mark_gap gap;
+};
+
+struct object_name mark_id_name(struct mark_id id);
+MUST_USE bool mark_id_parse(const char *name, struct mark_id *ret);
+
+/** A base and the changes since it began. */
+struct generation {
+	struct object_id since; /* all its objects are later ones */
+	struct object_ref base; /* a list */
+	struct chain changes;
+	uint64_t began_ms; /* unless it follows a gap: the time of the mark whose `last` is `since` */
+	uint64_t base_bytes, changes_bytes; /* before compression */
+	uint64_t key_id;                    /* that sealed the base */
+};
+
+struct archive_mark {
+	struct mark_id id;
+	char cluster[UUID_TEXT_SIZE];
+	uint64_t first;        /* the number of the oldest mark that retention keeps */
+	struct object_id last; /* it needs no later object, and later changes are in later ones */
+	struct generation generation;
+	struct object_ref catalog;
+	size_t cursor_size;
+	uint8_t cursor[MANIFEST_CURSOR_SIZE_MAX];
+};
+
+/* The encoders append to OUT. After a decoder has returned false, *RET is undefined. */
+
+void manifest_encode_identity(const char *cluster, struct buf *out);
+MUST_USE bool manifest_decode_identity(struct slice text, char ret_cluster[UUID_TEXT_SIZE]);
+
+void manifest_encode_list(const struct chain *chain, struct buf *out);
+
+/** ID is the list's own. It may name only earlier objects, so following lists always ends. */
+MUST_USE bool manifest_decode_list(struct slice text, struct object_id id, struct chain *ret);
+
+void manifest_encode_mark(const struct archive_mark *mark, struct buf *out);
+MUST_USE bool manifest_decode_mark(struct slice text, struct archive_mark *ret);
+
+#endif

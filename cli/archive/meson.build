@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: Apache-2.0
+cli_sources += files(
+  'archive.c',
+  'archive_ctl.c',
+  'archiver.c',
+  'backoff.c',
+  'base_copy.c',
+  'cmd_ls.c',
+  'cmd_restore.c',
+  'cmd_run.c',
+  'cmd_standby.c',
+  'cmd_verify.c',
+  'digest.c',
+  'envelope.c',
+  'key_set.c',
+  'manifest.c',
+  'mirror.c',
+  'objstore.c',
+  'objstore_file.c',
+  'objstore_s3.c',
+  'recorder.c',
+  'replay.c',
+  'retention.c',
+  's3_http.c',
+  's3_xml.c',
+  'segment.c',
+  'standby.c',
+  'term.c',
+)
+# libcurl is loaded when S3 is first used, so only its headers are needed here.
+archive_deps = [storage_cipher_dep, zstd_dep, expat_dep, dl_dep, curl_dep.partial_dependency(compile_args: true)]

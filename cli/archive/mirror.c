@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/archive/mirror.h"
+
+#include <kv/archive.h>
+
+#include "base/base64.h"
+#include "cli/admin/restore_catalog.h"
+#include "cli/admin/restore_login.h"
+#include "cli/text/json.h"
+
+/* ---- Comparing catalogs ---- */
+
+/** A user is the same one whatever its password and rate limit. The caller frees the text. */
+static char *identity_of(const json_t *entry)
+{
+	CLEANUP(json_release) json_t *copy = json_deep_copy(entry);
+	json_object_del(copy, "hash");
+	json_object_del(copy, "rate");
+	char *text = json_dumps(copy, JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY);
+	KV_ASSERT(text);
+	return text;
+}
+
+static json_t *index_of(const json_t *entries)
+{
+	json_t *index = json_object();
+	for (size_t i = 0; i < json_array_size(entries); i++) {
+		CLEANUP(free_ptr) char *identity = identity_of(json_array_get(entries, i));
+		json_object_set(index, identity, json_array_get(entries, i));
+	}
+	return index;
+}
+
+static const json_t *find(const json_t *index, const json_t *entry)
+{
+	CLEANUP(free_ptr) char *identity = identity_of(entry);
+	return json_object_get(index, identity);
+}
+
+static bool is_of_user(const json_t *entry, const char *user)
+{
+	return (restore_entry_is(entry, "user") || restore_entry_is(entry, "user_grant")) &&
+	       strcmp(restore_entry_text(entry, "name"), user) == 0;
+}
+
+/* ---- Roles and users ---- */
+
+static enum kv_status remove_entry(struct kv_client *client, const json_t *entry, struct kv_error *err)
+{
+	CLEANUP(buf_release) struct buf prefix = BUF_INIT;
+	const char *name = restore_entry_text(entry, "name");
+	if (restore_entry_is(entry, "user"))
+		return kv_user_remove(client, name, 0, err);
+	if (restore_entry_is(entry, "user_grant"))
+		return kv_user_revoke(client, name, restore_entry_text(entry, "role"), 0, err);
+	if (restore_entry_is(entry, "role"))
+		return kv_role_remove(client, name, 0, err);
+	if (!base64_decode(&prefix, slice_str(restore_entry_text(entry, "prefix_b64"))))
+		return KV_NOT_FOUND;
+	return kv_role_revoke(client, name, (unsigned)restore_entry_number(entry, "access"),
+			      restore_entry_text(entry, "bucket"), ctl_slice(buf_slice(&prefix)), 0, err);
+}
+
+/** Removes the entries of TYPE that BEFORE has and the index AFTER lacks. */
+static int remove_gone(struct ctl *ctl, const json_t *before, const json_t *after, const char *type)
+{
+	for (size_t i = 0; i < json_array_size(before); i++) {
+		const json_t *entry = json_array_get(before, i);
+		struct kv_error err;
+		if (!restore_entry_is(entry, type) || is_of_user(entry, RESTORE_USER) || find(after, entry))
+			continue;
+		enum kv_status status = remove_entry(ctl->client, entry, &err);
+		if (status != KV_OK && status != KV_NOT_FOUND)
+			return ctl_fail(ctl, restore_entry_text(entry, "name"), &err);
+	}
+	return 0;
+}
+
+static int update_user(struct ctl *ctl, const json_t *before, const json_t *after)
+{
+	const char *name = restore_entry_text(after, "name"), *hash = restore_entry_text(after, "hash");
+	uint64_t rate = restore_entry_number(after, "rate");
+	struct kv_error err;
+	enum kv_status status = KV_OK;
+	if (strcmp(hash, restore_entry_text(before, "hash")) != 0)
+		status = kv_user_import_password(ctl->client, name, hash, 0, &err);
+	if (status == KV_OK && rate != restore_entry_number(before, "rate"))
+		status = kv_user_set_rate(ctl->client, name, (uint32_t)rate, 0, &err);
+	return status == KV_OK || status == KV_NOT_FOUND ? 0 : ctl_fail(ctl, name, &err);
+}
+
+/** With ALL it also restores what the index BEFORE has. */
+static int add_new(struct ctl *ctl, const json_t *before, const json_t *after, bool all)
+{
+	CLEANUP(json_release) json_t *added = json_array();
+	int code = 0;
+	for (size_t i = 0; i < json_array_size(after) && code == 0; i++) {
+		json_t *entry = json_array_get(after, i);
+		const json_t *known = find(before, entry);
+		if (all || !known)
+			json_array_append(added, entry);
+		if (known && restore_entry_is(entry, "user") && !is_of_user(entry, RESTORE_USER))
+			code = update_user(ctl, known, entry);
+	}
+	return code == 0 ? restore_catalog_access(ctl, added) : code;
+}
+
+/** Grants go first, since one that has changed overlaps its successor. Users go last, so that an admin is always left. */
+static int mirror_access(struct ctl *ctl, const json_t *before, const json_t *after, bool all)
+{
+	static const char *const last[] = {"user_grant", "user", "role"};
+	CLEANUP(json_release) json_t *before_index = index_of(before), *after_index = index_of(after);
+	int code = remove_gone(ctl, before, after_index, "role_grant");
+	if (code == 0)
+		code = add_new(ctl, before_index, after, all);
+	for (size_t i = 0; i < ARRAY_SIZE(last) && code == 0; i++)
+		code = remove_gone(ctl, before, after_index, last[i]);
+	return code;
+}
+
+/* ---- The whole catalog ---- */
+
+int mirror_assume_present(struct mirror *m, struct ctl *ctl)
+{
+	CLEANUP(free_ptr) char *text = NULL;
+	CLEANUP(json_release) json_t *all = json_array();
+	struct kv_login *login = NULL;
+	struct kv_error err;
+	KV_ASSERT(!m->entries);
+	if (kv_archive_catalog(ctl->client, &text, &err) != KV_OK ||
+	    kv_whoami(ctl->client, ctl_timeout_ms(ctl), &login, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	bool parsed = restore_entries_parse(text, all);
+	m->entries = json_array();
+	for (size_t i = 0; i < json_array_size(all); i++) {
+		if (!login->user || !is_of_user(json_array_get(all, i), login->user))
+			json_array_append(m->entries, json_array_get(all, i));
+	}
+	kv_login_free(login);
+	if (!parsed)
+		ctl_say(ctl, "this cluster's catalog is malformed; use the kvctl of the same release as kvd");
+	return parsed ? 0 : 1;
+}
+
+int mirror_apply(struct mirror *m, struct ctl *ctl, json_t *entries, const json_t *dropped)
+{
+	struct restore_buckets buckets = {.mirrors = true};
+	int code = restore_buckets_drop(ctl, dropped);
+	if (code == 0)
+		code = restore_buckets_plan_all(&buckets, ctl, entries);
+	if (code == 0 && m->entries)
+		code = restore_settings_update(ctl, m->entries, entries);
+	if (code == 0)
+		code = restore_settings_apply(&m->settings, ctl, entries);
+	if (code == 0)
+		code = restore_buckets_create(&buckets, ctl);
+	/* A drop removes the grants on its bucket, which a new bucket of that name may have again. */
+	if (code == 0)
+		code = mirror_access(ctl, m->entries, entries, /* all= */ !m->applied || buckets.created > 0);
+	m->applied = code == 0;
+	if (code != 0) {
+		restore_buckets_release(&buckets);
+		return code;
+	}
+	restore_buckets_release(&m->buckets);
+	m->buckets = buckets;
+	json_incref(entries);
+	json_decref(m->entries);
+	m->entries = entries;
+	return 0;
+}
+
+void mirror_release(struct mirror *m)
+{
+	restore_buckets_release(&m->buckets);
+	json_decref(m->entries);
+}

@@ -1,0 +1,317 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Objects in S3 or a server like it. Credentials come from the environment alone: there is no discovery. */
+#include <ctype.h>
+
+#include "cli/archive/backoff.h"
+#include "cli/archive/limits.h"
+#include "cli/archive/objstore.h"
+#include "cli/archive/s3_http.h"
+#include "cli/archive/s3_xml.h"
+#include "cli/text/text.h"
+
+enum { PREFIX_SIZE_MAX = 800, BUCKET_SIZE_MAX = 255 };
+
+struct s3_store {
+	struct objstore base;
+	struct s3_http *http;
+	char *bucket_url; /* ends with a slash if the bucket is in the host name */
+	char *prefix;     /* empty, or ends with a slash */
+};
+
+static struct s3_store *s3_of(struct objstore *s) { return container_of(s, struct s3_store, base); }
+
+/* ---- Requests ---- */
+
+static bool is_transient(long code, const char *name)
+{
+	return (code >= 500 && code != 501) || code == 408 || code == 429 || strcmp(name, "RequestTimeout") == 0 ||
+	       strcmp(name, "OperationAborted") == 0 || strcmp(name, "XAmzContentSHA256Mismatch") == 0;
+}
+
+static enum kv_status explain_refusal(long code, struct slice reply, struct error *err)
+{
+	CLEANUP(s3_xml_release) struct s3_xml document = {0};
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	if (s3_xml_parse(reply, &document) && document.code.size > 0) {
+		buf_append_str(&text, " ");
+		text_escape_all(&text, buf_slice(&document.code));
+		buf_append_str(&text, ": ");
+		text_escape_all(&text, buf_slice(&document.message));
+	}
+	const char *name = buf_cstr(&document.code), *advice = "";
+	enum kv_status status = is_transient(code, name) ? KV_UNAVAILABLE : KV_IO;
+	if (code == 401 || code == 403) {
+		status = KV_DENIED;
+		advice = "; check the AWS_* variables and the bucket's policy";
+	} else if (strcmp(name, "NoSuchBucket") == 0) {
+		advice = "; create the bucket first";
+	} else if (code == 404) {
+		status = KV_NOT_FOUND;
+	} else if (code / 100 == 3 || strcmp(name, "AuthorizationHeaderMalformed") == 0) {
+		advice = "; set AWS_REGION to the bucket's region";
+	}
+	return error_set(err, status, "HTTP %ld%.90s%s", code, buf_cstr(&text), advice);
+}
+
+/** A listing that was cut may come without a length, so only its parser notices. */
+static bool is_whole_listing(struct slice reply)
+{
+	CLEANUP(s3_xml_release) struct s3_xml document = {0};
+	return s3_xml_parse(reply, &document) && document.is_listing;
+}
+
+static enum kv_status attempt(struct s3_store *s, const struct s3_http_request *request, bool lists,
+			      struct buf *reply, struct error *err)
+{
+	long code = 0;
+	enum kv_status status = s3_http_send(s->http, request, reply, &code, err);
+	if (status != KV_OK)
+		return status;
+	if (code / 100 != 2)
+		return explain_refusal(code, buf_slice(reply), err);
+	if (lists && !is_whole_listing(buf_slice(reply)))
+		return error_set(err, KV_UNAVAILABLE, "the response is not a listing");
+	return KV_OK;
+}
+
+/** All requests are idempotent. WHAT is the name of an object, or of a folder to list. */
+static enum kv_status send_with_retries(struct s3_store *s, const struct s3_http_request *request, const char *what,
+					struct buf *reply, struct error *err)
+{
+	struct error why;
+	bool lists = what[strlen(what) - 1] == '/';
+	enum kv_status status = attempt(s, request, lists, reply, &why);
+	for (unsigned failures = 1; status == KV_UNAVAILABLE && failures < ARCHIVE_S3_ATTEMPTS; failures++)
+		status = backoff_sleep(backoff_ms(failures)) ? attempt(s, request, lists, reply, &why)
+							     : error_set(&why, KV_CLOSED, "interrupted");
+	return status == KV_OK ? KV_OK
+			       : error_set(err, status, "S3 %s %.70s: %.155s", request->method, what, why.message);
+}
+
+static enum kv_status send_for_object(struct objstore *store, struct s3_http_request request, const char *name,
+				      struct buf *reply, struct error *err)
+{
+	CLEANUP(buf_release) struct buf url = BUF_INIT;
+	struct s3_store *s = s3_of(store);
+	bool has_slash = s->bucket_url[strlen(s->bucket_url) - 1] == '/';
+	buf_printf(&url, "%s%s%s%s", s->bucket_url, has_slash ? "" : "/", s->prefix, name);
+	request.url = buf_cstr(&url);
+	return send_with_retries(s, &request, name, reply, err);
+}
+
+static enum kv_status s3_put(struct objstore *s, const char *name, struct slice bytes, struct error *err)
+{
+	CLEANUP(buf_release) struct buf reply = BUF_INIT;
+	return send_for_object(s, (struct s3_http_request){.method = "PUT", .body = bytes}, name, &reply, err);
+}
+
+static enum kv_status s3_get(struct objstore *s, const char *name, size_t size_max, struct buf *out,
+			     struct error *err)
+{
+	return send_for_object(s, (struct s3_http_request){.method = "GET", .reply_size_max = size_max}, name, out,
+			       err);
+}
+
+static enum kv_status s3_remove(struct objstore *s, const char *name, struct error *err)
+{
+	CLEANUP(buf_release) struct buf reply = BUF_INIT;
+	enum kv_status status = send_for_object(s, (struct s3_http_request){.method = "DELETE"}, name, &reply, err);
+	return status == KV_NOT_FOUND ? KV_OK : status;
+}
+
+/* ---- Listing ---- */
+
+struct page {
+	const char *prefix;
+	const struct objstore_range *range;
+	struct objstore_listing *out;
+	bool past_range;
+};
+
+static void on_object(void *arg, const char *key, uint64_t size)
+{
+	struct page *page = arg;
+	if (strncmp(key, page->prefix, strlen(page->prefix)) != 0)
+		return;
+	const char *name = key + strlen(page->prefix);
+	objstore_listing_add(page->out, page->range, name, size);
+	page->past_range |= page->range->before && strcmp(name, page->range->before) >= 0;
+}
+
+/** Percent-encodes TEXT as the canonical query of a signature does. */
+static void append_escaped(struct buf *out, const char *text)
+{
+	for (const unsigned char *at = (const unsigned char *)text; *at; at++) {
+		if (*at < 0x80 && (isalnum(*at) || strchr("-_.~", *at)))
+			buf_append_u8(out, *at);
+		else
+			buf_printf(out, "%%%02X", *at);
+	}
+}
+
+/** The parameters are in alphabetical order. */
+static const char *listing_url(const struct s3_store *s, const struct objstore_range *range, const char *token,
+			       struct buf *out)
+{
+	buf_clear(out);
+	buf_printf(out, "%s?", s->bucket_url);
+	if (*token) {
+		buf_append_str(out, "continuation-token=");
+		append_escaped(out, token);
+		buf_append_str(out, "&");
+	}
+	buf_append_str(out, "list-type=2&prefix=");
+	append_escaped(out, s->prefix);
+	append_escaped(out, range->folder);
+	if (range->after && !*token) {
+		buf_append_str(out, "&start-after=");
+		append_escaped(out, s->prefix);
+		append_escaped(out, range->after);
+	}
+	return buf_cstr(out);
+}
+
+static enum kv_status s3_list(struct objstore *store, const struct objstore_range *range,
+			      struct objstore_listing *out, struct error *err)
+{
+	CLEANUP(buf_release) struct buf url = BUF_INIT, reply = BUF_INIT, token = BUF_INIT;
+	struct s3_store *s = s3_of(store);
+	struct page page = {.prefix = s->prefix, .range = range, .out = out};
+	for (;;) {
+		CLEANUP(s3_xml_release) struct s3_xml document = {.on_object = on_object, .arg = &page};
+		const struct s3_http_request request = {.method = "GET",
+							.url = listing_url(s, range, buf_cstr(&token), &url),
+							.reply_size_max = ARCHIVE_S3_LISTING_SIZE_MAX};
+		enum kv_status status = send_with_retries(s, &request, range->folder, &reply, err);
+		if (status != KV_OK)
+			return status;
+		bool parsed = s3_xml_parse(buf_slice(&reply), &document);
+		if (parsed && (!document.truncated || page.past_range))
+			return KV_OK;
+		if (document.next_token.size == 0 ||
+		    slice_equal(buf_slice(&document.next_token), buf_slice(&token)))
+			return error_set(
+				err, KV_IO,
+				"the S3 server cut the listing of %s short and gave no new continuation token; "
+				"it must support ListObjectsV2",
+				range->folder);
+		buf_clear(&token);
+		buf_append_slice(&token, buf_slice(&document.next_token));
+	}
+}
+
+/* ---- Opening ---- */
+
+static void s3_close(struct objstore *store)
+{
+	struct s3_store *s = s3_of(store);
+	s3_http_free(s->http);
+	free(s->bucket_url);
+	free(s->prefix);
+	free(s);
+}
+
+/** The first of two variables that is not empty, or NULL. SECOND may be NULL. */
+static const char *variable(const char *first, const char *second)
+{
+	const char *value = getenv(first);
+	if (!(value && *value) && second)
+		value = getenv(second);
+	return value && *value ? value : NULL;
+}
+
+/** True if TEXT has only ASCII letters, digits and OTHERS. */
+static bool is_made_of(struct slice text, const char *others)
+{
+	for (size_t i = 0; i < text.size; i++) {
+		if (text.data[i] >= 0x80 || !(isalnum(text.data[i]) || strchr(others, text.data[i])))
+			return false;
+	}
+	return true;
+}
+
+static enum kv_status read_environment(struct s3_http_options *options, struct error *err)
+{
+	const char *region = variable("AWS_REGION", "AWS_DEFAULT_REGION");
+	options->region = region ? region : "us-east-1";
+	options->access_key = variable("AWS_ACCESS_KEY_ID", NULL);
+	options->secret_key = variable("AWS_SECRET_ACCESS_KEY", NULL);
+	options->session_token = variable("AWS_SESSION_TOKEN", NULL);
+	options->ca_file = variable("AWS_CA_BUNDLE", NULL);
+	if (!options->access_key || !options->secret_key)
+		return error_set(
+			err, KV_INVALID,
+			"S3 needs credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. kvctl reads no "
+			"profile and asks no metadata service");
+	if (!is_made_of(slice_str(options->region), "-_"))
+		return error_set(err, KV_INVALID, "AWS_REGION must be the name of a region, like eu-west-1");
+	if (strpbrk(options->access_key, "\r\n") ||
+	    (options->session_token && strpbrk(options->session_token, "\r\n")))
+		return error_set(err, KV_INVALID,
+				 "AWS_ACCESS_KEY_ID and AWS_SESSION_TOKEN must not hold a line break");
+	return KV_OK;
+}
+
+/** Another server is addressed by path, and so is a bucket whose name cannot be one label of a host name. */
+static enum kv_status locate_bucket(struct slice bucket, const char *region, struct buf *out, struct error *err)
+{
+	const char *endpoint = variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
+	const char *name = (const char *)bucket.data;
+	const char *domain = strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
+	if (!endpoint && is_made_of(bucket, "-")) {
+		buf_printf(out, "https://%.*s.s3.%s.%s/", (int)bucket.size, name, region, domain);
+		return KV_OK;
+	}
+	if (!endpoint) {
+		buf_printf(out, "https://s3.%s.%s", region, domain);
+	} else if ((strncmp(endpoint, "http://", 7) == 0 || strncmp(endpoint, "https://", 8) == 0) &&
+		   is_made_of(slice_str(endpoint), "-_.:/[]") && !strchr(":/", strstr(endpoint, "//")[2])) {
+		buf_append_str(out, endpoint);
+	} else {
+		return error_set(err, KV_INVALID, "AWS_ENDPOINT_URL must be like https://s3.example.com:9000");
+	}
+	while (out->data[out->size - 1] == '/')
+		out->size--;
+	buf_printf(out, "/%.*s", (int)bucket.size, name);
+	return KV_OK;
+}
+
+/** Versions of libcurl differ in how they sign a path that needs escaping, so a prefix must need none. */
+static bool is_prefix(const char *prefix)
+{
+	return strlen(prefix) <= PREFIX_SIZE_MAX && is_made_of(slice_str(prefix), "-_./") && prefix[0] != '/' &&
+	       !strstr(prefix, "//") && !strstr(prefix, "./");
+}
+
+enum kv_status objstore_s3_open(const char *location, unsigned stall_ms, struct objstore **ret, struct error *err)
+{
+	CLEANUP(buf_release) struct buf url = BUF_INIT, prefix = BUF_INIT;
+	struct slice bucket = slice_of(location, strcspn(location, "/"));
+	buf_append_str(&prefix, location + bucket.size + (location[bucket.size] == '/'));
+	if (prefix.size > 0 && prefix.data[prefix.size - 1] != '/')
+		buf_append_str(&prefix, "/");
+	if (!isalnum((unsigned char)location[0]) || bucket.size > BUCKET_SIZE_MAX || !is_made_of(bucket, "-_.") ||
+	    !is_prefix(buf_cstr(&prefix)))
+		return error_set(
+			err, KV_INVALID,
+			"\"s3://%.90s\" is not like s3://bucket/prefix; use letters, digits, '-', '_' and '.', "
+			"with single slashes between the parts",
+			location);
+	struct s3_http_options options = {.stall_ms = stall_ms};
+	struct s3_http *http = NULL;
+	enum kv_status status = read_environment(&options, err);
+	if (status == KV_OK)
+		status = locate_bucket(bucket, options.region, &url, err);
+	if (status == KV_OK)
+		status = s3_http_new(&options, &http, err);
+	if (status != KV_OK)
+		return status;
+	struct s3_store *s = xmalloc(sizeof *s);
+	*s = (struct s3_store){
+		.base = {.put = s3_put, .get = s3_get, .list = s3_list, .remove = s3_remove, .close = s3_close},
+		.http = http,
+		.bucket_url = xstrdup(buf_cstr(&url)),
+		.prefix = xstrdup(buf_cstr(&prefix))};
+	*ret = &s->base;
+	return KV_OK;
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Turns what an archiver has read into objects, in a thread of its own: segments of changes, new bases, catalogs and marks.
+ *
+ * A base is usable from the first mark that is requested after its end, together with the changes since it began. While a new base is
+ * copied, changes therefore belong to two generations, and marks go on with the old one. A mark's object is written last.
+ *
+ * One thread submits. It waits while an earlier batch waits, which bounds the memory when the storage is slow.
+ */
+#ifndef KV_CLI_ARCHIVE_RECORDER_H
+#define KV_CLI_ARCHIVE_RECORDER_H
+
+#include "cli/archive/term.h"
+
+enum batch_end {
+	BATCH_CHANGES,
+	BATCH_MARK,   /* a mark follows its rows */
+	BATCH_RESYNC, /* it has no rows, and changes before it were lost */
+};
+
+/** Zero-initialised is empty. */
+struct batch {
+	enum batch_end end;
+	struct buf rows; /* a segment, in which a key may repeat */
+	/* Of a mark. A resync has only the time. */
+	uint64_t time_ms;
+	uint64_t base; /* what recorder_may_mark returned when it was requested */
+	struct buf cursor, catalog;
+};
+
+/** Fits CLEANUP. */
+void batch_release(struct batch *batch);
+
+struct recorder;
+
+/** NEWEST is the archive's newest mark, or NULL. RESUMED is its content if the changes continue from it, and otherwise NULL. */
+struct recorder *recorder_new(struct term *t, const struct mark_id *newest, const struct archive_mark *resumed);
+
+/** Takes the content of BATCH over, and leaves it empty. */
+void recorder_submit(struct recorder *r, struct batch *batch);
+
+/** True if the last mark is stored, and another could be restored. *RET_BASE is not 0 if a new base waits for it. */
+bool recorder_may_mark(struct recorder *r, uint64_t *ret_base);
+
+/** The term is over. */
+void recorder_free(struct recorder *r);
+
+#endif

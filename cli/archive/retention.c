@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/archive/retention.h"
+
+#include "cli/text/interrupt.h"
+
+/** The last mark before the horizon stays, so that every time within --keep has one. */
+static void choose_first(struct term *t, const struct mark_list *marks)
+{
+	uint64_t newest_ms = marks->count > 0 ? marks->ids[marks->count - 1].time_ms : 0;
+	size_t old = newest_ms > t->keep_ms ? mark_list_count_until(marks, newest_ms - t->keep_ms) : 0;
+	if (old > 0)
+		t->first_wanted = marks->ids[old - 1].number;
+}
+
+static bool is_ours(const char *name)
+{
+	struct mark_id mark;
+	struct object_id object;
+	return mark_id_parse(name, &mark) || object_id_parse(name, &object);
+}
+
+/** A term that ends with --once is over when it removes objects. Any other stops at its end. */
+static bool must_stop(const struct term *t) { return t->once ? interrupt_pending() : term_is_over(t); }
+
+static enum kv_status remove_range(const struct term *t, const struct objstore_range *range, struct error *err)
+{
+	CLEANUP(objstore_listing_release) struct objstore_listing listing = {0};
+	enum kv_status status = objstore_list(t->archive->store, range, &listing, err);
+	for (size_t i = 0; status == KV_OK && i < listing.count; i++) {
+		if (must_stop(t))
+			return KV_CLOSED;
+		if (is_ours(listing.entries[i].name))
+			status = objstore_delete(t->archive->store, listing.entries[i].name, err);
+	}
+	return status;
+}
+
+static enum kv_status remove_orphans(struct retention *r, struct error *err)
+{
+	struct object_name after = object_id_name(r->orphans_after),
+			   own = object_id_name((struct object_id){r->term->token, 0});
+	const struct objstore_range range = {.folder = MANIFEST_DATA, .after = after.text, .before = own.text};
+	enum kv_status status = remove_range(r->term, &range, err);
+	r->has_orphans = status != KV_OK;
+	return status;
+}
+
+/** FIRST is the number of the oldest mark to keep, as it was stored before MARKS were listed. */
+static enum kv_status remove_expired(struct retention *r, const struct mark_list *marks, uint64_t first,
+				     struct error *err)
+{
+	struct archive_mark oldest;
+	size_t at = 0;
+	while (at < marks->count && marks->ids[at].number < first)
+		at++;
+	if (first <= r->removed || at == marks->count)
+		return KV_OK;
+	struct object_name end = mark_id_name(marks->ids[at]);
+	enum kv_status status =
+		remove_range(r->term, &(struct objstore_range){.folder = MANIFEST_MARKS, .before = end.text}, err);
+	if (status == KV_OK)
+		status = archive_read_mark(r->term->archive, marks->ids[at], &oldest, err);
+	if (status != KV_OK)
+		return status;
+	struct object_id since = oldest.generation.since;
+	end = object_id_name((struct object_id){since.token, since.number + 1});
+	status = remove_range(r->term, &(struct objstore_range){.folder = MANIFEST_DATA, .before = end.text}, err);
+	if (status == KV_OK)
+		r->removed = first;
+	return status;
+}
+
+static void run_once(struct retention *r)
+{
+	CLEANUP(mark_list_release) struct mark_list marks = {0};
+	struct error why;
+	uint64_t first = r->term->first_stored;
+	enum kv_status status = archive_list_marks(r->term->archive, NULL, &marks, &why);
+	if (status == KV_OK) {
+		choose_first(r->term, &marks);
+		status = remove_expired(r, &marks, first, &why);
+	}
+	if (status == KV_OK && r->has_orphans)
+		status = remove_orphans(r, &why);
+	if (status != KV_OK && status != KV_CLOSED)
+		ctl_say(r->term->ctl, "old objects were not removed: %s", why.message);
+}
+
+static void *keep_running(void *arg)
+{
+	struct retention *r = arg;
+	uint64_t period_ms = MAX(r->term->keep_ms / 10, (uint64_t)ARCHIVE_RETENTION_MS_MIN);
+	do
+		run_once(r);
+	while (term_sleep(r->term, MIN(period_ms, (uint64_t)ARCHIVE_RETENTION_MS_MAX)));
+	return NULL;
+}
+
+void retention_start(struct retention *r, struct term *t, const struct mark_list *marks,
+		     const struct object_id *orphans_after)
+{
+	*r = (struct retention){.term = t, .has_orphans = orphans_after != NULL};
+	if (orphans_after)
+		r->orphans_after = *orphans_after;
+	t->first_wanted = marks->count > 0 ? marks->ids[0].number : 1;
+	choose_first(t, marks);
+	int failure = pthread_create(&r->thread, NULL, keep_running, r);
+	KV_ASSERT(failure == 0);
+}
+
+void retention_stop(struct retention *r, bool finish)
+{
+	KV_ASSERT(term_is_over(r->term));
+	pthread_join(r->thread, NULL);
+	if (finish)
+		run_once(r);
+}

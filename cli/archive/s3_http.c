@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <curl/curl.h>
+#include <dlfcn.h>
+#include <pthread.h>
+
+#include "base/clock.h"
+#include "cli/archive/digest.h"
+#include "cli/archive/s3_http.h"
+#include "cli/text/interrupt.h"
+
+#define LIBCURL "libcurl.so.4"
+
+enum { IDLE_MAX = 8, ERROR_BODY_SIZE_MAX = 64 << 10 };
+
+/* ---- Loading libcurl ---- */
+
+/* clang-format off */
+#define FUNCTIONS(X) \
+	X(global_init) X(easy_init) X(easy_setopt) X(easy_perform) X(easy_getinfo) X(easy_reset) X(easy_cleanup) \
+	X(easy_strerror) X(slist_append) X(slist_free_all)
+/* clang-format on */
+
+static struct {
+#define POINTER(name) __typeof__(curl_##name) *name; /* NOLINT(bugprone-macro-parentheses): a declarator */
+	FUNCTIONS(POINTER)
+#undef POINTER
+	bool loaded;
+} curl;
+
+static void load_curl(void)
+{
+	void *library = dlopen(LIBCURL, RTLD_NOW | RTLD_LOCAL);
+	bool complete = library != NULL;
+#define LOOK_UP(name) complete = complete && (curl.name = dlsym(library, "curl_" #name)) != NULL;
+	FUNCTIONS(LOOK_UP)
+#undef LOOK_UP
+	curl.loaded = complete && curl.global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
+}
+
+/* ---- Connections ---- */
+
+struct s3_http {
+	struct s3_http_options options;
+	pthread_mutex_t lock;
+	CURL *idle[IDLE_MAX]; /* under lock; each keeps its connection */
+	size_t idle_count;
+};
+
+enum kv_status s3_http_new(const struct s3_http_options *options, struct s3_http **ret, struct error *err)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+	pthread_once(&once, load_curl);
+	if (!curl.loaded)
+		return error_set(err, KV_IO,
+				 "S3 needs " LIBCURL ", which cannot be loaded; install the package libcurl4");
+	struct s3_http *h = xcalloc(1, sizeof *h);
+	h->options = *options;
+	pthread_mutex_init(&h->lock, NULL);
+	*ret = h;
+	return KV_OK;
+}
+
+void s3_http_free(struct s3_http *h)
+{
+	for (size_t i = 0; i < h->idle_count; i++)
+		curl.easy_cleanup(h->idle[i]);
+	pthread_mutex_destroy(&h->lock);
+	free(h);
+}
+
+static CURL *take_handle(struct s3_http *h)
+{
+	pthread_mutex_lock(&h->lock);
+	CURL *handle = h->idle_count > 0 ? h->idle[--h->idle_count] : curl.easy_init();
+	pthread_mutex_unlock(&h->lock);
+	KV_ASSERT(handle);
+	return handle;
+}
+
+static void give_handle(struct s3_http *h, CURL *handle)
+{
+	curl.easy_reset(handle);
+	pthread_mutex_lock(&h->lock);
+	if (h->idle_count < IDLE_MAX)
+		h->idle[h->idle_count++] = handle;
+	else
+		curl.easy_cleanup(handle);
+	pthread_mutex_unlock(&h->lock);
+}
+
+/* ---- A request ---- */
+
+struct transfer {
+	struct buf *reply;
+	size_t reply_size_max;
+	curl_off_t moved; /* bytes, in both directions */
+	usec_t moved_us, stall_us;
+	char message[CURL_ERROR_SIZE];
+};
+
+static size_t on_data(char *data, size_t size, size_t count, void *arg)
+{
+	struct transfer *t = arg;
+	if (t->reply->size + size * count > t->reply_size_max)
+		return 0;
+	buf_append(t->reply, data, size * count);
+	return size * count;
+}
+
+/** libcurl calls it at least once a second. Anything but 0 ends the transfer. */
+static int on_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_total, curl_off_t up)
+{
+	struct transfer *t = arg;
+	if (down + up != t->moved) {
+		t->moved = down + up;
+		t->moved_us = clock_mono_us();
+	}
+	return interrupt_pending() || clock_mono_us() - t->moved_us > t->stall_us;
+}
+
+static struct curl_slist *add_header(struct curl_slist *headers, const char *name, const char *value)
+{
+	CLEANUP(buf_release) struct buf line = BUF_INIT;
+	buf_printf(&line, "%s: %s", name, value);
+	headers = curl.slist_append(headers, buf_cstr(&line));
+	KV_ASSERT(headers);
+	return headers;
+}
+
+static struct curl_slist *make_headers(const struct s3_http *h, const struct s3_http_request *request)
+{
+	char hash[DIGEST_TEXT_ROOM];
+	struct digest digest = digest_of(request->body);
+	digest_format(&digest, hash);
+	struct curl_slist *headers = add_header(NULL, "x-amz-content-sha256", hash);
+	if (h->options.session_token)
+		headers = add_header(headers, "x-amz-security-token", h->options.session_token);
+	if (request->body.size > 0)
+		headers = add_header(headers, "Content-Type", "application/octet-stream");
+	return headers;
+}
+
+static bool set_signature(CURL *handle, const struct s3_http_options *options)
+{
+	CLEANUP(buf_release) struct buf provider = BUF_INIT;
+	buf_printf(&provider, "aws:amz:%s:s3", options->region);
+	curl.easy_setopt(handle, CURLOPT_USERNAME, options->access_key);
+	curl.easy_setopt(handle, CURLOPT_PASSWORD, options->secret_key);
+	/* Without the signature, libcurl would send the secret key as a password. */
+	return curl.easy_setopt(handle, CURLOPT_AWS_SIGV4, buf_cstr(&provider)) == CURLE_OK;
+}
+
+static void set_request(CURL *handle, const struct s3_http_request *request, struct transfer *t)
+{
+	curl.easy_setopt(handle, CURLOPT_URL, request->url);
+	curl.easy_setopt(handle, CURLOPT_CUSTOMREQUEST, request->method);
+	if (request->body.size > 0) {
+		curl.easy_setopt(handle, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)request->body.size);
+		curl.easy_setopt(handle, CURLOPT_POSTFIELDS, request->body.data);
+	}
+	curl.easy_setopt(handle, CURLOPT_USERAGENT, "kvctl/" KVD_VERSION);
+	curl.easy_setopt(handle, CURLOPT_NOSIGNAL, 1L);
+	curl.easy_setopt(handle, CURLOPT_CONNECTTIMEOUT_MS, (long)(t->stall_us / USEC_PER_MSEC));
+	curl.easy_setopt(handle, CURLOPT_ERRORBUFFER, t->message);
+	curl.easy_setopt(handle, CURLOPT_WRITEFUNCTION, on_data);
+	curl.easy_setopt(handle, CURLOPT_WRITEDATA, t);
+	curl.easy_setopt(handle, CURLOPT_XFERINFOFUNCTION, on_progress);
+	curl.easy_setopt(handle, CURLOPT_XFERINFODATA, t);
+	curl.easy_setopt(handle, CURLOPT_NOPROGRESS, 0L);
+}
+
+static enum kv_status translate(CURLcode result, const struct transfer *t, struct error *err)
+{
+	const char *message = t->message[0] ? t->message : curl.easy_strerror(result);
+	switch (result) {
+	case CURLE_OK:
+		return KV_OK;
+	case CURLE_WRITE_ERROR:
+		return error_set(err, KV_TOO_LARGE, "the response is too large");
+	case CURLE_ABORTED_BY_CALLBACK:
+		if (interrupt_pending())
+			return error_set(err, KV_CLOSED, "interrupted");
+		return error_set(err, KV_UNAVAILABLE, "the transfer stalled for %llu ms",
+				 (unsigned long long)(t->stall_us / USEC_PER_MSEC));
+	case CURLE_PEER_FAILED_VERIFICATION:
+		return error_set(err, KV_IO, "%.140s; name the CA's file in AWS_CA_BUNDLE", message);
+	case CURLE_URL_MALFORMAT:
+	case CURLE_SSL_CACERT_BADFILE:
+	case CURLE_UNKNOWN_OPTION:
+		return error_set(err, KV_IO, "%.200s", message);
+	default:
+		return error_set(err, KV_UNAVAILABLE, "%.200s", message);
+	}
+}
+
+enum kv_status s3_http_send(struct s3_http *h, const struct s3_http_request *request, struct buf *reply,
+			    long *ret_code, struct error *err)
+{
+	struct transfer t = {.reply = reply,
+			     .reply_size_max = MAX(request->reply_size_max, (size_t)ERROR_BODY_SIZE_MAX),
+			     .stall_us = h->options.stall_ms * USEC_PER_MSEC};
+	struct curl_slist *headers = make_headers(h, request);
+	CURL *handle = take_handle(h);
+	buf_clear(reply);
+	set_request(handle, request, &t);
+	curl.easy_setopt(handle, CURLOPT_HTTPHEADER, headers);
+	if (h->options.ca_file)
+		curl.easy_setopt(handle, CURLOPT_CAINFO, h->options.ca_file);
+	t.moved_us = clock_mono_us();
+	CURLcode result = set_signature(handle, &h->options) ? curl.easy_perform(handle) : CURLE_UNKNOWN_OPTION;
+	curl.easy_getinfo(handle, CURLINFO_RESPONSE_CODE, ret_code);
+	give_handle(h, handle);
+	curl.slist_free_all(headers);
+	return translate(result, &t, err);
+}

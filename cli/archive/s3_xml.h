@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** The two XML documents of S3 that the archive reads, through Expat. TEXT may be any bytes. */
+#ifndef KV_CLI_ARCHIVE_S3_XML_H
+#define KV_CLI_ARCHIVE_S3_XML_H
+
+#include "base/buf.h"
+
+/** Zero-initialised is valid. */
+struct s3_xml {
+	/* Of a ListObjectsV2 result. on_object is set by the caller, and may be NULL. */
+	void (*on_object)(void *arg, const char *key, uint64_t size);
+	void *arg;
+	bool is_listing, truncated;
+	struct buf next_token;
+	/* Of an error. */
+	struct buf code, message;
+};
+
+/** Fills in DOCUMENT. False if TEXT is not well-formed, or has a document type declaration. */
+MUST_USE bool s3_xml_parse(struct slice text, struct s3_xml *document);
+
+/** Fits CLEANUP. */
+void s3_xml_release(struct s3_xml *document);
+
+#endif

@@ -1,0 +1,333 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/archive/standby.h"
+
+#include "cli/admin/restore_catalog.h"
+#include "cli/archive/archive_ctl.h"
+#include "cli/archive/replay.h"
+#include "cli/data/row_writer.h"
+#include "cli/text/interrupt.h"
+#include "cli/text/json.h"
+#include "cli/text/timestamp.h"
+
+/* ---- The cluster ---- */
+
+void standby_source(const struct kv_archive_info *info, char ret_cluster[UUID_TEXT_SIZE], const char **ret_url)
+{
+	const char *space = strchr(info->source, ' ');
+	snprintf(ret_cluster, UUID_TEXT_SIZE, "%.*s", UUID_TEXT_SIZE - 1, info->source);
+	*ret_url = space ? space + 1 : "";
+}
+
+static int begin(struct standby *s)
+{
+	CLEANUP(buf_release) struct buf source = BUF_INIT;
+	struct kv_error err;
+	buf_append_str(&source, s->archive.cluster);
+	if (source.size + 1 + strlen(s->archive.url) <= KV_ARCHIVE_NAME_MAX)
+		buf_printf(&source, " %s", s->archive.url);
+	return kv_standby_begin(s->ctl->client, buf_cstr(&source), &err) == KV_OK ? 0
+										  : ctl_fail(s->ctl, NULL, &err);
+}
+
+static enum kv_status open_scan(const struct ctl *ctl, struct kv_scan **ret, struct kv_error *err)
+{
+	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
+	options.level = KV_LEVEL_STRONG;
+	options.all_buckets = options.keys_only = true;
+	options.timeout_ms = ctl_timeout_ms(ctl);
+	return kv_scan_open(ctl->client, &options, ret, err);
+}
+
+static int check_empty(const struct ctl *ctl)
+{
+	struct kv_scan *scan = NULL;
+	struct kv_entry entry;
+	struct kv_error err;
+	enum kv_status status = open_scan(ctl, &scan, &err);
+	if (status == KV_OK)
+		status = kv_scan_next(scan, &entry, &err);
+	kv_scan_close(scan);
+	if (status != KV_OK)
+		return status == KV_NOT_FOUND ? 0 : ctl_fail(ctl, NULL, &err);
+	ctl_say(ctl, "this cluster holds keys, which a standby would lose; use an empty cluster");
+	return status_exit_code(KV_REFUSED);
+}
+
+static int become_standby(struct standby *s)
+{
+	int code = check_empty(s->ctl);
+	if (code == 0)
+		code = begin(s);
+	if (code != 0)
+		return code;
+	code = check_empty(s->ctl); /* a writer may have come between the two */
+	if (code != 0)
+		kv_standby_end(s->ctl->client, NULL);
+	s->empty = code == 0;
+	return code;
+}
+
+/** Finds the mark that the cluster has, and with it the catalog. One that is gone or damaged leaves the standby to be filled again. */
+static int find_place(struct standby *s, uint64_t mark_ms)
+{
+	CLEANUP(mark_list_release) struct mark_list marks = {0};
+	CLEANUP(json_release) json_t *entries = json_array(), *dropped = json_array();
+	struct error why;
+	enum kv_status status = archive_list_marks(&s->archive, NULL, &marks, &why);
+	size_t count = mark_list_count_until(&marks, mark_ms);
+	if (status == KV_OK)
+		status = count > 0 ? archive_read_mark(&s->archive, marks.ids[count - 1], &s->at, &why)
+				   : KV_NOT_FOUND;
+	if (status == KV_OK)
+		status = archive_read_catalog(&s->archive, &s->at.catalog, entries, dropped, &why);
+	if (status != KV_OK)
+		return archive_is_damage(status) ? mirror_assume_present(&s->mirror, s->ctl)
+						 : archive_ctl_fail(s->ctl, &why);
+	s->placed = true;
+	s->mirror.entries = TAKE_PTR(entries);
+	return 0;
+}
+
+int standby_open(struct standby *s)
+{
+	struct ctl *ctl = s->ctl;
+	struct kv_cluster_info cluster;
+	struct kv_archive_info info = {.size = sizeof info};
+	struct kv_error err;
+	char source[UUID_TEXT_SIZE];
+	const char *url;
+	if (kv_cluster_info(ctl->client, &cluster, &err) != KV_OK ||
+	    kv_archive_info(ctl->client, &info, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	if (strcmp(cluster.uuid, s->archive.cluster) == 0) {
+		ctl_say(ctl, "a cluster cannot follow its own archive; name the standby's nodes with -e");
+		return status_exit_code(KV_REFUSED);
+	}
+	if (!info.standby)
+		return become_standby(s);
+	standby_source(&info, source, &url);
+	if (strcmp(source, s->archive.cluster) != 0) {
+		ctl_say(ctl, "this is a standby of cluster %s, but the archive is of cluster %s", source,
+			s->archive.cluster);
+		return status_exit_code(KV_WRONG_CLUSTER);
+	}
+	int code = info.standby_mark_ms != 0 ? find_place(s, info.standby_mark_ms) : 0;
+	return code == 0 ? begin(s) : code;
+}
+
+static enum kv_status report(struct standby *s, struct kv_error *err)
+{
+	enum kv_status status = kv_standby_report(s->ctl->client, s->placed ? s->at.id.time_ms : 0, err);
+	/* A promotion also removes the temporary admin. */
+	s->deposed = status == KV_CONDITION_FAILED || (status == KV_DENIED && s->login.temporary);
+	return status;
+}
+
+void standby_check(struct standby *s) { report(s, NULL); }
+
+/* ---- The catalog ---- */
+
+/** Requiring a login may replace the client, and the new one must become the standby's writer. */
+static int require_login(struct standby *s)
+{
+	struct kv_error err;
+	const struct kv_client *client = s->ctl->client;
+	if (report(s, &err) != KV_OK)
+		return ctl_fail(s->ctl, NULL, &err);
+	int code = restore_login_require(&s->login, s->ctl);
+	if (code == 0 && s->ctl->client != client)
+		code = begin(s);
+	s->stuck = code != 0;
+	return code;
+}
+
+static int apply_catalog(struct standby *s, const struct object_ref *catalog)
+{
+	CLEANUP(json_release) json_t *entries = json_array();
+	struct error why;
+	int code = 0;
+	if (!s->mirror.applied || memcmp(&s->catalog, &catalog->digest, sizeof s->catalog) != 0) {
+		json_decref(s->dropped);
+		s->dropped = json_array();
+		s->catalog = (struct digest){0};
+		if (archive_read_catalog(&s->archive, catalog, entries, s->dropped, &why) != KV_OK)
+			return archive_ctl_fail(s->ctl, &why);
+		code = mirror_apply(&s->mirror, s->ctl, entries, s->dropped);
+		s->catalog = catalog->digest;
+	}
+	return code == 0 && !s->login.required && restore_catalog_has_auth(s->mirror.entries) ? require_login(s)
+											      : code;
+}
+
+/* ---- The keys ---- */
+
+struct sweep {
+	struct standby *standby;
+	struct row_writer *writer;
+};
+
+/** The number in the source of the bucket that has NUMBER here. */
+static uint32_t source_bucket(const struct restore_buckets *buckets, uint32_t number)
+{
+	const struct restore_bucket *same = restore_buckets_find(buckets, number);
+	for (size_t i = 0; i < buckets->count && !(same && same->to == number); i++) {
+		if (buckets->items[i].to == number)
+			return buckets->items[i].from;
+	}
+	return number;
+}
+
+static enum kv_status delete_other_keys(void *arg, const struct replay *replay, struct error *why)
+{
+	const struct sweep *sweep = arg;
+	CLEANUP(row_release) struct row row = {.tombstone = true, .has_bucket = true};
+	struct kv_scan *scan = NULL;
+	struct kv_entry entry;
+	struct kv_error err;
+	enum kv_status status = open_scan(sweep->standby->ctl, &scan, &err);
+	while (status == KV_OK && !row_writer_has_failed(sweep->writer) &&
+	       (status = kv_scan_next(scan, &entry, &err)) == KV_OK) {
+		row.bucket = kv_scan_bucket(scan);
+		if (!replay_lacks(replay, source_bucket(&sweep->standby->mirror.buckets, row.bucket),
+				  ctl_bytes(entry.key)))
+			continue;
+		buf_clear(&row.key);
+		buf_append_slice(&row.key, ctl_bytes(entry.key));
+		row_writer_send(sweep->writer, &row, /* line= */ 0);
+	}
+	kv_scan_close(scan);
+	if (status == KV_OK || status == KV_NOT_FOUND)
+		return KV_OK;
+	return error_set(why, status, "cannot scan the standby: %.200s", err.message);
+}
+
+/** With SWEEPS it also deletes the keys that SEGMENTS lack. */
+static int write_rows(struct standby *s, const struct segment_list *segments, bool sweeps)
+{
+	CLEANUP(row_release) struct row row = {0};
+	struct kv_options options = ctl_options(s->ctl);
+	options.level = KV_LEVEL_STRONG;
+	struct row_writer *writer = row_writer_new(s->ctl, &options, ROW_WRITER_MIRROR);
+	struct replay *replay = replay_new(&s->archive, segments, s->dropped, ARCHIVE_REPLAY_MEMORY);
+	struct sweep sweep = {.standby = s, .writer = writer};
+	if (sweeps)
+		replay_set_sweep(replay, delete_other_keys, &sweep);
+	s->empty = false;
+	struct error why;
+	enum kv_status status = KV_OK;
+	s->rows = 0;
+	while (!row_writer_has_failed(writer) && (status = replay_next(replay, &row, &why)) == KV_OK) {
+		const struct restore_bucket *bucket = restore_buckets_find(&s->mirror.buckets, row.bucket);
+		row.bucket = bucket ? bucket->to : row.bucket;
+		row.has_bucket = row.no_expiry = true;
+		restore_settings_admit(&s->mirror.settings, s->ctl, row.value.size);
+		row_writer_progress(writer, replay_rows_done(replay), segments->rows);
+		row_writer_send(writer, &row, /* line= */ 0);
+		s->rows++;
+	}
+	int code = row_writer_finish(writer, /* skipped= */ NULL);
+	replay_free(replay);
+	if (code == 0 && status != KV_NOT_FOUND)
+		code = archive_ctl_fail(s->ctl, &why);
+	return ctl_worse(code, restore_settings_finish(&s->mirror.settings, s->ctl));
+}
+
+/* ---- A step ---- */
+
+/**
+ * Lists the changes from the standby's mark to NEWEST, which is the last of the LATER marks. Where a new base began, they continue in the
+ * mark after which it began. KV_AGAIN: there is no such mark, so some changes are not in the archive.
+ */
+static enum kv_status list_changes(const struct standby *s, const struct mark_list *later,
+				   const struct archive_mark *newest, struct segment_list *out, struct error *err)
+{
+	struct archive_mark mark = *newest;
+	while (object_id_compare(mark.generation.since, s->at.last) > 0) {
+		struct object_id since = mark.generation.since;
+		size_t count = mark_list_count_until(later, MIN(mark.generation.began_ms, mark.id.time_ms - 1));
+		enum kv_status status =
+			count > 0 ? archive_list_segments(&s->archive, &mark, &since, out, err) : KV_AGAIN;
+		if (status == KV_OK)
+			status = archive_read_mark(&s->archive, later->ids[count - 1], &mark, err);
+		if (status != KV_OK)
+			return archive_is_damage(status) ? KV_AGAIN : status;
+		if (object_id_compare(mark.last, since) != 0)
+			return KV_AGAIN;
+	}
+	return archive_list_segments(&s->archive, &mark, &s->at.last, out, err);
+}
+
+static int fill(struct standby *s, const struct archive_mark *newest)
+{
+	CLEANUP(segment_list_release) struct segment_list segments = {0};
+	struct error why;
+	if (archive_list_segments(&s->archive, newest, NULL, &segments, &why) != KV_OK)
+		return archive_ctl_fail(s->ctl, &why);
+	ctl_say(s->ctl, "%sfilling the standby from the mark of %s",
+		s->placed ? "the archive lacks changes that the standby needs; " : "",
+		timestamp_of(newest->id.time_ms).text);
+	int code = apply_catalog(s, &newest->catalog);
+	return code == 0 ? write_rows(s, &segments, /* sweeps= */ !s->empty) : code;
+}
+
+static int advance(struct standby *s, const struct mark_list *later, const struct archive_mark *newest)
+{
+	CLEANUP(segment_list_release) struct segment_list segments = {0};
+	struct error why;
+	enum kv_status status = s->placed ? list_changes(s, later, newest, &segments, &why) : KV_AGAIN;
+	if (status == KV_AGAIN)
+		return fill(s, newest);
+	if (status != KV_OK)
+		return archive_ctl_fail(s->ctl, &why);
+	int code = apply_catalog(s, &newest->catalog);
+	if (code == 0)
+		code = write_rows(s, &segments, /* sweeps= */ false);
+	/* A newer base does without the damaged changes. */
+	if (code == status_exit_code(KV_CHECK_FAILED) &&
+	    object_id_compare(newest->generation.since, s->at.last) > 0)
+		code = fill(s, newest);
+	return code;
+}
+
+int standby_step(struct standby *s, bool *ret_moved)
+{
+	CLEANUP(mark_list_release) struct mark_list later = {0};
+	struct archive_mark newest;
+	struct error why;
+	struct kv_error err;
+	*ret_moved = false;
+	if (archive_list_marks(&s->archive, s->placed ? &s->at.id : NULL, &later, &why) != KV_OK ||
+	    (later.count > 0 && archive_read_mark(&s->archive, later.ids[later.count - 1], &newest, &why) != KV_OK))
+		return archive_ctl_fail(s->ctl, &why);
+	/* Admins may change the catalog of a standby, so the nodes would not stop a deposed writer from doing that. */
+	if (report(s, &err) != KV_OK)
+		return s->deposed ? status_exit_code(KV_CONDITION_FAILED) : ctl_fail(s->ctl, NULL, &err);
+	if (later.count == 0)
+		return 0;
+	int code = advance(s, &later, &newest);
+	if (code != 0)
+		return code;
+	s->at = newest;
+	s->placed = *ret_moved = true;
+	standby_check(s); /* a report that fails is made again by the next step */
+	return 0;
+}
+
+int standby_promote(struct standby *s)
+{
+	struct kv_error err;
+	KV_ASSERT(s->placed);
+	int code = apply_catalog(s, &s->at.catalog);
+	if (code == 0)
+		code = restore_buckets_finish(&s->mirror.buckets, s->ctl);
+	if (code == 0 && kv_standby_end(s->ctl->client, &err) != KV_OK)
+		code = ctl_fail(s->ctl, NULL, &err);
+	return code;
+}
+
+void standby_release(struct standby *s)
+{
+	mirror_release(&s->mirror);
+	json_decref(s->dropped);
+	archive_release(&s->archive);
+}

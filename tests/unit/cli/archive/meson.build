@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+kv_tests += {'name': 'archive_replay', 'suite': 'unit', 'sources': files('test_replay.c'), 'deps': [cli_dep, cmocka_dep]}
