@@ -11,6 +11,7 @@ import subprocess
 import sys
 import time
 
+import archives
 import cold
 import commands
 import machine
@@ -555,6 +556,9 @@ class Bench:
     def ordered_scans(self):
         scans.run(self, pair, row, target)
 
+    def archives(self):
+        archives.run(self, row, target)
+
     def watched(self):
         watches.run(self, pair, row, target)
 
@@ -563,7 +567,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.scripts_and_collections, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.watched, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
+            groups += [self.redis_port, self.scripts_and_collections, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.watched, self.archives, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
         good = True
         for group in groups:
             try:
