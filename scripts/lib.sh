@@ -13,6 +13,9 @@ BUILD_PACKAGES="gcc g++ libc6-dev pkg-config meson ninja-build librocksdb-dev li
 TEST_PACKAGES="ccache clang-format clang-tidy flake8 mypy shellcheck python3 iproute2 procps openssl strace valgrind git redis-tools
 	python3-redis"
 SLOW_TEST_PACKAGES="man-db systemd zsh fish python3-django python3-django-redis ruby ruby-redis libnghttp2-dev"
+LIBRARY_PACKAGES="haproxy prometheus-redis-exporter php-cli php-redis php-laravel-framework php-symfony-cache php-symfony-lock
+	php-symfony-semaphore python3-django python3-django-redis python3-flask-session python3-flask-caching python3-flask-limiter
+	python3-dogpile.cache python3-tooz python3-celery ruby ruby-redis ruby-activesupport ruby-rack-attack"
 CLANG_PACKAGES="clang libclang-rt-dev llvm"
 # What release 0.1.0 is built from and the present tree is not, for the phase compat.
 RELEASED_PACKAGES="libcyaml-dev"
@@ -44,6 +47,13 @@ as_root() {
 
 package_is_installed() {
 	[ "$(dpkg-query -W -f='${db:Status-Status}' "$1" 2>/dev/null)" = installed ]
+}
+
+# For the phase libraries. Debian's npm conflicts with other builds of Node.js, and Debian 13 has no redis-rack.
+library_packages() {
+	echo "$LIBRARY_PACKAGES"
+	command -v npm >/dev/null 2>&1 || echo npm
+	! grep -qs '^12' /etc/debian_version || echo ruby-redis-rack
 }
 
 # Installs those of the named packages that are missing. On a system without dpkg it trusts that they are there.

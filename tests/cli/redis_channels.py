@@ -98,7 +98,8 @@ def names_and_the_patterns_of_a_node_are_limited(c):
 
 def a_subscriber_that_does_not_read_is_disconnected_and_delays_nobody(c):
     message = os.urandom(4 << 20)
-    with subscriber(c, 1, 'SUBSCRIBE', 'big') as slow, subscriber(c, 1, 'SUBSCRIBE', 'big') as quick, connect(c) as r:
+    with subscriber(c, 1, 'SUBSCRIBE', 'big') as slow, subscriber(c, 1, 'SUBSCRIBE', 'big') as quick, \
+            connect(c) as r:
         counts = []
         while len(counts) < 40 and ':1' not in counts:
             counts.append(r('PUBLISH', 'big', message))

@@ -128,7 +128,8 @@ def a_client_that_waits_after_a_failed_exec_is_disconnected(c):
 
 def replies_can_be_switched_off(c):
     with connect(c) as r:
-        r.socket.sendall(b'CLIENT REPLY SKIP\r\nINCR muted\r\nINCR muted\r\nCLIENT REPLY OFF\r\nINCR muted\r\nINCR\r\n')
+        r.socket.sendall(b'CLIENT REPLY SKIP\r\nINCR muted\r\nINCR muted\r\n'
+                         b'CLIENT REPLY OFF\r\nINCR muted\r\nINCR\r\n')
         equal([r('CLIENT', 'REPLY', 'ON'), r.read(), r('GETDEL', 'muted')], [':2', '+OK', b'3'])
 
 

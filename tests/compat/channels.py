@@ -39,7 +39,7 @@ def channels_span_the_upgraded_nodes(old, new):
             for node in 'n2', 'n3':
                 restart(ctl, node, new)
             publish(2, b'all nodes')
-            wait_for('the new level', lambda: ctl.must('upgrade', 'finalize', '--timeout', '30s') is not None, PATIENCE)
+            wait_for('the new level', lambda: ctl.run('upgrade', 'finalize', '--timeout', '30s')[0] == 0, PATIENCE)
             publish(1, b'finalized')
         with open(os.path.join(ctl.dir, 'n1', 'log'), encoding='utf-8') as log:
             equal([line for line in log if 'peer.message_refused' in line], [])

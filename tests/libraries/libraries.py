@@ -1,0 +1,220 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Libraries that use Redis, unmodified, on three nodes: directly, and through HAProxy while each node is killed.
+
+A trial does its library's main job under a new key, and leaves something behind: a session, a held lock, a limit
+that is used up. It returns a check that this is still so, which runs after a node has died.
+
+Each trial is a process of trials.py, .mjs, .php or .rb, which lists its trials if it is given no name. It reads the
+lines "run URL KEY" and "check KEY". It answers each with "ok", "wrong TEXT", "error TEXT" after an exception, or
+"skip TEXT" if the library is not installed.
+
+usage: libraries.py KVCTL KVD MODULES [--redis] [TRIAL...]      (TAP on stdout)
+
+MODULES is where `npm ci` has installed package.json. --redis tests the trials themselves, on redis-server.
+"""
+
+import concurrent.futures
+import contextlib
+import itertools
+import os
+import select
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, '..', 'cli'))
+
+from cluster import Cluster, Skipped, equal, own_network, run_tests, wait_for  # noqa: E402
+from resp import PATIENCE, REDIS_SERVER, Connection, addresses  # noqa: E402
+
+PROGRAMS = [[sys.executable, '-B', 'trials.py'], ['node', 'trials.mjs'],
+            ['php', 'trials.php'], ['ruby', 'trials.rb']]
+HAPROXY = """
+global
+    maxconn 4000
+defaults
+    mode tcp
+    timeout connect 10s
+    timeout client 1h
+    timeout server 1h
+    retries 3
+    option redispatch 1
+listen kvd
+    bind fd@{fd}
+    balance roundrobin
+    default-server check inter 500ms fall 1 rise 1
+    timeout check 10s
+"""
+
+
+class Trial:
+    def __init__(self, program, name):
+        self.name, self.numbers, self.key = name, itertools.count(), None
+        self.process = subprocess.Popen([*program, name], cwd=HERE, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                        bufsize=0, start_new_session=True)
+
+    def close(self):
+        os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.communicate()
+
+    def ask(self, *words):
+        self.process.stdin.write(' '.join(words).encode() + b'\n')
+        if not select.select([self.process.stdout], [], [], PATIENCE)[0]:
+            raise TimeoutError(f'{self.name} hangs')
+        return self.process.stdout.readline().decode().strip() or 'wrong: the process has ended'
+
+    def attempt(self, url):
+        key = f'{self.name}-{next(self.numbers)}'.replace('.', '-')
+        return key, self.ask('run', url, key)
+
+    def run(self, url):
+        self.key, answer = self.attempt(url)
+        if answer.startswith('skip '):
+            raise Skipped(answer.removeprefix('skip '))
+        equal(answer, 'ok')
+
+    def check(self):
+        """A library may raise an error for each connection that has died, but may not give a wrong result."""
+        for _ in range(10):
+            answer = self.ask('check', self.key)
+            if not answer.startswith('error'):
+                break
+        equal(answer, 'ok')
+
+    def keep_busy(self, url, until):
+        """These runs may fail: a library that loses a reply raises an error, or sends the command again."""
+        while not until.is_set():
+            self.attempt(url)
+
+
+class Trials:
+    """Runs a step in all trials at once. One that has failed takes no further steps."""
+
+    def __init__(self, trials):
+        self.trials, self.failures, self.last = trials, {}, None
+        self.pool = concurrent.futures.ThreadPoolExecutor(len(trials))
+
+    def start(self, what, step):
+        def guarded(trial):
+            try:
+                step(trial)
+                self.last = trial.name
+            except Skipped as why:
+                self.failures[trial.name] = why
+            except (AssertionError, OSError) as why:
+                self.failures[trial.name] = AssertionError(f'{trial.name}: {what}: {why}')
+        return [self.pool.submit(guarded, trial) for trial in self.trials if trial.name not in self.failures]
+
+    def finish(self, what, running):
+        began = time.monotonic()
+        for future in running:
+            future.result()
+        print(f'# {what}: {time.monotonic() - began:.1f} s; last was {self.last}', flush=True)
+
+    def all(self, what, step):
+        self.finish(what, self.start(what, step))
+
+    def verdicts(self, text):
+        """A test for each trial, which reports how it has fared so far."""
+        def verdict(name, failure):
+            def test():
+                if failure:
+                    raise failure
+            test.__name__ = f'{name} {text}'
+            return test
+        return [verdict(trial.name, self.failures.get(trial.name)) for trial in self.trials]
+
+
+@contextlib.contextmanager
+def running(*words, **options):
+    with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, **options) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def url_of(address):
+    return 'redis://%s:%d' % address
+
+
+@contextlib.contextmanager
+def balancer(c):
+    with socket.create_server(('127.0.0.1', 0), backlog=1024) as door:
+        with open(c.path('haproxy.cfg'), 'w', encoding='ascii') as file:
+            file.write(HAPROXY.format(fd=door.fileno()))
+            file.writelines(f'    server n{i} {host}:{port}\n' for i, (host, port) in enumerate(addresses(c)))
+        with running(shutil.which('haproxy', path=os.environ['PATH'] + ':/usr/sbin'), '-db', '-f', file.name,
+                     pass_fds=[door.fileno()]):
+            yield url_of(door.getsockname())
+
+
+def directly(trials, url):
+    trials.all('the job', lambda trial: trial.run(url))
+    trials.all('the check', Trial.check)
+    return trials.verdicts('does its job')
+
+
+def while_nodes_die(trials, c, url):
+    trials.all('the job', lambda trial: trial.run(url))
+    for node in 'n1', 'n2', 'n3':
+        killed = threading.Event()
+        busy = trials.start(f'while {node} dies', lambda trial, killed=killed: trial.keep_busy(url, killed))
+        try:
+            c.kill(node)
+        finally:
+            killed.set()
+        trials.finish(f'the jobs that met the death of {node}', busy)
+        trials.all(f'the check without {node}', Trial.check)
+        trials.all(f'the job without {node}', lambda trial: trial.run(url))
+        c.start(node)
+        wait_for('a healthy cluster', lambda: c.json('status')['state'] == 'healthy', PATIENCE)
+    return trials.verdicts('survives the loss of each node behind a load balancer')
+
+
+def on_kvd(trials, kvctl, kvd):
+    with Cluster(kvctl, kvd) as c, balancer(c) as url:
+        return directly(trials, url_of(addresses(c)[0])) + while_nodes_die(trials, c, url)
+
+
+def on_redis(trials):
+    with socket.create_server(('127.0.0.1', 0)) as door:
+        address = door.getsockname()
+    words = 'redis-server', '--bind', address[0], '--port', str(address[1])
+    with tempfile.TemporaryDirectory() as home, running(*words, executable=REDIS_SERVER, cwd=home):
+        with wait_for('redis-server', lambda: Connection(address)):
+            return directly(trials, url_of(address))
+
+
+def listed():
+    """The program of each trial, by name."""
+    return {name: program for program in PROGRAMS
+            for name in subprocess.check_output(program, cwd=HERE, text=True).split()}
+
+
+def the_guide_lists_the_trials():
+    with open(os.path.join(HERE, '../../docs/guide/redis.md'), encoding='utf-8') as file:
+        table = file.read().split('## Libraries')[1].split('\n## ')[0]
+    equal(sorted(table.split('`')[1::2]), sorted(listed()))
+
+
+def main(kvctl, kvd, modules, *words):
+    os.environ['KV_NODE_MODULES'] = os.path.abspath(modules)
+    programs = listed()
+    names = [word for word in words if word != '--redis'] or list(programs)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    own_network()
+    with contextlib.ExitStack() as stack:
+        trials = Trials([stack.enter_context(contextlib.closing(Trial(programs[name], name))) for name in names])
+        tests = on_redis(trials) if '--redis' in words else on_kvd(trials, kvctl, kvd)
+    return run_tests([*tests, the_guide_lists_the_trials])
+
+
+if __name__ == '__main__':
+    sys.exit(main(*sys.argv[1:]))
