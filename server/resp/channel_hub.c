@@ -9,6 +9,7 @@
 #include "server/resp/resp_port.h"
 
 #define CUT_OFF_TEXT    "the node cannot reach half of the cluster; connect to another node"
+#define NO_MEMORY_TEXT  "the node had no memory for a message"
 #define LOG_INTERVAL_US (10 * USEC_PER_SEC)
 
 _Static_assert(RESP_PUBLISH_WINDOW_SIZE + VALUE_SIZE_MAX <= PEERQ_SIZE_MAX, "a healthy link drops no message");
@@ -172,7 +173,7 @@ static uint64_t deliver(struct channel_hub *hub, const struct msg_channel *m)
 {
 	uint64_t count;
 	if (!topics_deliver(hub->topics, m, &count))
-		disconnect_subscribers(hub, "the node had no memory for a message");
+		disconnect_subscribers(hub, NO_MEMORY_TEXT);
 	return count;
 }
 
@@ -427,12 +428,37 @@ static struct channel_request *request_new(struct channel_hub *hub, const struct
 	return r;
 }
 
+struct skip {
+	struct loop_item item;
+	struct channel_hub *hub;
+};
+
+static void run_skip(struct loop_item *item, bool live)
+{
+	struct skip *skip = container_of(item, struct skip, item);
+	if (live) {
+		skip->hub->sequence++;
+		disconnect_subscribers(skip->hub, NO_MEMORY_TEXT);
+	}
+	free(skip);
+}
+
+/** Leaves a gap in place of a message that is dropped after its transaction has committed. */
+static void post_skip(struct channel_hub *hub)
+{
+	struct skip *skip = xmalloc(sizeof *skip);
+	*skip = (struct skip){.item.run = run_skip, .hub = hub};
+	loop_post(&hub->shard->loop, &skip->item);
+}
+
 bool channel_hub_ask(struct channel_hub *hub, const struct channel_asker *asker, uint16_t opcode,
 		     const struct msg_channel *body)
 {
 	KV_ASSERT(asker->done || opcode == OP_PUBLISH);
 	struct channel_request *r =
-		request_new(hub, &(struct msg){.opcode = opcode, .channel = *body}, budget_take_client);
+		request_new(hub, &(struct msg){.opcode = opcode, .channel = *body}, budget_take_waiting);
+	if (!r && !asker->done)
+		post_skip(hub);
 	if (!r)
 		return false;
 	r->asker = *asker;

@@ -72,7 +72,8 @@ bool channel_hub_is_listening(const struct channel_hub *hub, const struct shard 
 
 /**
  * On the asker's thread: starts OP_PUBLISH, OP_LISTEN or OP_TOPICS with a copy of BODY. The messages of one shard keep
- * their order. `done` never runs inside this call. False if limits.memory has no room.
+ * their order. `done` never runs inside this call. False if limits.memory has no room; a message for which nobody
+ * waits then counts as lost.
  */
 MUST_USE bool channel_hub_ask(struct channel_hub *hub, const struct channel_asker *asker, uint16_t opcode,
 			      const struct msg_channel *body);

@@ -285,7 +285,8 @@ static bool publishes(const struct resp_call *call)
 static bool must_follow_writes(const struct resp_call *call)
 {
 	const struct ilink *before = publishes(call) ? ilist_prev(&call->session->calls, &call->link) : NULL;
-	return before && !publishes(container_of(before, const struct resp_call, link));
+	const struct resp_call *previous = before ? container_of(before, const struct resp_call, link) : NULL;
+	return previous && (!publishes(previous) || previous->failed); /* one that was refused has not waited */
 }
 
 static void run(struct resp_call *call)

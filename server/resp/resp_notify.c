@@ -237,9 +237,10 @@ static void on_message(struct topic_member *m, struct slice channel, struct slic
 	struct error err;
 	if (sub->state != SUBSCRIPTION_ACTIVE || !resp_session_is_open(s) || s->notify.verdict.size > 0)
 		return;
-	KV_ASSERT(!s->output);
 	if (resp_channel_check(s, channel, &err) != KV_OK) {
 		end_connection(s, "NOPERM", slice_str(err.message));
+	} else if (s->output) { /* it ends with a whole reply */
+		put_message(sub, channel, message, s->output);
 	} else if (conn_can_afford(s->conn, sub->name.size + channel.size + message.size)) {
 		put_message(sub, channel, message, conn_output_open(s->conn));
 		conn_output_close(s->conn);

@@ -49,7 +49,7 @@ def a_message_reaches_every_node_and_shard_once_and_in_order(c):
 def a_message_follows_the_writes_that_were_sent_before_it(c):
     with subscriber(c, 1, 'SUBSCRIBE', 'done') as listener, connect(c) as writer, connect(c, 1) as reader:
         for i in range(10):
-            commands = [['SET', 'result', i], ['PUBLISH', 'done', i]]
+            commands = [['SET', 'result', i], *[['PUBLISH', 'refused']] * (i % 4 == 2), ['PUBLISH', 'done', i]]
             commands = [['MULTI'], *reversed(commands), ['EXEC']] if i % 2 else commands
             writer.socket.sendall(b''.join(encode(*command) for command in commands))
             equal([listener.read()[2], reader('GET', 'result')], [b'%d' % i] * 2)
@@ -125,6 +125,20 @@ def a_subscriber_whose_node_missed_messages_is_disconnected(c):
         equal(complete('PING'), [b'pong', b''])
 
 
+def a_message_that_finds_no_memory_after_its_commit_leaves_a_gap(c):
+    def limit(size):
+        c.must('config', 'set', 'limits.memory', size, '--node', 'n1')
+
+    large = [['PUBLISH', 'other', b' ' * (9 << 20)]] * 3  # they and one copy exceed half of the memory
+    with subscriber(c, 1, 'SUBSCRIBE', 'gap') as listener, connect(c) as r:
+        limit('64MiB')
+        try:
+            contains(r.pipeline([['MULTI'], *large, ['EXEC']])[-1][0], '-TRYAGAIN')
+            contains(until_closed(listener)[-1], 'messages from another node were lost')
+        finally:
+            limit('256MiB')
+
+
 def subscribers_outlive_another_node_and_hear_it_when_it_is_back(c):
     with subscriber(c, 0, 'SUBSCRIBE', 'life') as stays, connect(c, 1) as r:
         c.kill('n3')
@@ -181,6 +195,7 @@ TESTS = [a_message_reaches_every_node_and_shard_once_and_in_order,
          names_and_the_patterns_of_a_node_are_limited,
          a_subscriber_that_does_not_read_is_disconnected_and_delays_nobody,
          a_subscriber_whose_node_missed_messages_is_disconnected,
+         a_message_that_finds_no_memory_after_its_commit_leaves_a_gap,
          subscribers_outlive_another_node_and_hear_it_when_it_is_back,
          a_node_that_is_cut_off_sends_its_clients_away,
          a_channel_needs_the_grant_of_its_key_in_database_0]
