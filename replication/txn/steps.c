@@ -246,7 +246,9 @@ static struct response run_step(const struct node_core *core, struct step *step,
 			run->written += blob_slice(step->key->now.value).size -
 					(found.written ? blob_slice(found.value).size : 0);
 		}
-		run->made += blob_slice(c.value).size;
+		/* A command on a collection goes through all of it, even if it makes nothing. */
+		bool walks = step->fields.update.action == UPDATE_COLLECTION;
+		run->made += MAX(blob_slice(c.value).size, walks ? blob_slice(found.value).size : 0);
 		write_effect_release(&c);
 	}
 	blob_unref(run->before.value);

@@ -185,6 +185,20 @@ static bool apply(struct resp_run *run, struct resp_view *view, const struct msg
 	return !command->failed;
 }
 
+/** A script yields the thread after each command, and has a time limit. The other commands of a run follow without a pause. */
+static bool may_walk(struct resp_run *run, struct resp_view *view, const struct msg_txn *txn)
+{
+	struct resp_program *p = &run->program;
+	p->walked += p->script ? 0 : resp_view_collections_size(view, txn);
+	if (p->walked > TXN_MADE_MAX)
+		resp_call_fail(
+			run->call,
+			RESP_TOO_LARGE
+			" a transaction may go through at most %u MiB of collections, counting each use; use fewer commands or keys",
+			TXN_MADE_MAX >> 20);
+	return !run->call->failed;
+}
+
 static void evaluate_command(struct resp_run *run, struct resp_view *view)
 {
 	struct resp_call *command = run->program.command;
@@ -382,6 +396,8 @@ static bool take_step(struct resp_run *run, struct resp_view *view)
 		if (has_steps && resp_view_want_steps(view, &txn))
 			return false;
 		stop_clock(run, view);
+		if (has_steps && !may_walk(run, view, &txn))
+			return false;
 		if (has_steps)
 			evaluate_command(run, view);
 		end_command(run);

@@ -49,6 +49,7 @@ struct resp_program {
 	bool resp3;                /* its protocol */
 	uint32_t cost;             /* keys of its commands so far */
 	size_t size;               /* of its replies, and of the commands that wait for the commit */
+	size_t walked;             /* bytes of the collections that its commands outside scripts went through */
 	struct buf stopped;
 };
 

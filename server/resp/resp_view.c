@@ -149,6 +149,16 @@ static void write_key(struct resp_view *v, struct view_key *k, struct key_value 
 	value->value = NULL;
 }
 
+size_t resp_view_collections_size(struct resp_view *v, const struct msg_txn *txn)
+{
+	size_t size = 0;
+	for (uint32_t i = 0; i < txn->count; i++) {
+		const struct key_value *value = &key_of(v, txn->steps[i].bucket, txn->steps[i].key)->now;
+		size += value->type == VALUE_STRING ? 0 : blob_slice(value->value).size;
+	}
+	return size;
+}
+
 struct response resp_view_apply(struct resp_view *v, const struct msg_txn *txn, uint64_t now_ms,
 				struct buf *scratch, struct step_result *results)
 {

@@ -71,6 +71,9 @@ struct view_key *resp_view_take_wanted(struct resp_view *v);
 /** RESULT, KV_OK or KV_NOT_FOUND, is that of a GET of KEY. */
 void resp_view_found(struct resp_view *v, struct view_key *key, const struct msg_result *result, bool strong);
 
+/** The bytes of the collections that the steps of TXN would find, once for each step. */
+size_t resp_view_collections_size(struct resp_view *v, const struct msg_txn *txn);
+
 /**
  * Evaluates TXN at NOW_MS, after resp_view_want_steps has returned false. With KV_OK, RESULTS has an entry for each step.
  * Otherwise nothing has changed. The response and the results point into SCRATCH.

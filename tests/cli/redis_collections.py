@@ -38,6 +38,16 @@ def a_write_beyond_the_size_limit_is_refused_and_changes_nothing(c):
         contains(r('SRANDMEMBER', 'c', -2**62), '-TOOLARGE a negative count')
 
 
+def a_transaction_cannot_go_through_a_collection_without_end(c):
+    """Commands that change nothing take time too. With SINTERCARD, the port runs them and not the core."""
+    member = 'x' * (VALUE_SIZE - 100)
+    with connect(c) as r:
+        equal(r('SADD', 'large', member, 'small'), ':2')
+        for command in ['SADD', 'large', 'small'], ['SINTERCARD', 1, 'large']:
+            reply = r.pipeline([['MULTI'], ['SET', 'witness', 1], *[command] * 1100, ['EXEC']])[-1]
+            equal((reply[:10], r('EXISTS', 'witness')), ('-TOOLARGE ', ':0'))
+
+
 def a_full_bucket_refuses_growth_and_allows_removal(c):
     with new_bucket(c, 'small', '--quota', '16KiB') as r:
         wait_for('the quota', lambda: r('RPUSH', 'list', 'x' * 4096).startswith('-OOM'))
@@ -83,7 +93,8 @@ def pushes_count_once_while_a_node_dies(c):
         equal(r.pipeline([['LRANGE', f'log{i}', 0, -1] for i in range(20)]), [[b'%d' % i for i in range(30)]] * 20)
 
 
-TESTS = [a_write_beyond_the_size_limit_is_refused_and_changes_nothing, a_full_bucket_refuses_growth_and_allows_removal,
+TESTS = [a_write_beyond_the_size_limit_is_refused_and_changes_nothing,
+         a_transaction_cannot_go_through_a_collection_without_end, a_full_bucket_refuses_growth_and_allows_removal,
          only_a_new_or_replaced_collection_gets_the_default_expiry, a_subscriber_sees_a_collection_come_and_go,
          each_element_is_popped_once_through_all_nodes, pushes_count_once_while_a_node_dies]
 
