@@ -109,6 +109,7 @@ class Kvd(Server):
     """A cluster made by kvctl dev up. VARIABLES are settings, as kvd takes them from the environment."""
 
     name = 'kvd'
+    options = ()  # of kvctl dev up
 
     # What is measured -> the mix that asks for it.
     MIXES = {'put_strong': 'put@strong=1', 'get_strong': 'get@strong=1', 'put_eventual': 'put@eventual=1',
@@ -118,7 +119,7 @@ class Kvd(Server):
     def __init__(self, tools, folder, nodes=3, **variables):
         super().__init__(tools, folder)
         self.nodes, self.variables = nodes, variables
-        self.run([tools.path('cli/kvctl'), 'dev', 'up', str(nodes), '--dir', self.dir])
+        self.run([tools.path('cli/kvctl'), 'dev', 'up', str(nodes), '--dir', self.dir, *self.options])
         self.addresses = open(os.path.join(self.dir, 'endpoints'), encoding='utf-8').read().strip()
 
     def environment(self):
@@ -198,14 +199,19 @@ class Etcd(Server):
         super().__init__(tools, folder)
         ports = free_ports(6)
         self.client_ports, peer_ports = ports[:3], ports[3:]
-        everyone = ','.join(f'm{i}=http://127.0.0.1:{port}' for i, port in enumerate(peer_ports))
+        reached = [f'http://127.0.0.1:{self.advertised(i, port)}' for i, port in enumerate(peer_ports)]
+        everyone = ','.join(f'm{i}={url}' for i, url in enumerate(reached))
         for i in range(3):
             client, peer = (f'http://127.0.0.1:{port}' for port in (self.client_ports[i], peer_ports[i]))
             self.spawn([tools.etcd(), '--name', f'm{i}', '--data-dir', os.path.join(self.dir, f'm{i}'),
                         '--listen-client-urls', client, '--advertise-client-urls', client, '--listen-peer-urls', peer,
-                        '--initial-advertise-peer-urls', peer, '--initial-cluster', everyone, '--initial-cluster-state', 'new',
+                        '--initial-advertise-peer-urls', reached[i], '--initial-cluster', everyone, '--initial-cluster-state', 'new',
                         '--quota-backend-bytes', str(8 << 30), '--log-level', 'error'], env=self.environment())
         self.leader = wait_for('a leader of etcd', self.find_leader)
+
+    def advertised(self, member, port):
+        """The port at which the others reach the member that listens on PORT."""
+        return port
 
     def metrics(self, port):
         with urllib.request.urlopen(f'http://127.0.0.1:{port}/metrics', timeout=5) as answer:

@@ -1,91 +1,35 @@
 # SPDX-License-Identifier: Apache-2.0
 """The rows of contention at a distance: Redis clients increment the same two keys on nodes 30 ms apart."""
 
-import asyncio
 import concurrent.futures
 import contextlib
-import functools
-import json
 import os
-import threading
 import time
 from typing import Any
 
 import redis_link
+import regions
 import servers
 
-DELAY_SECONDS = 0.03  # each way
+ROUND_TRIP_MS = 60
 NODES = 3
 CLIENTS = 4, 16, 64
 
 
-async def carry(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
-    """Passes bytes on after the delay, and then the end of the stream."""
-    line: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue()
-
-    async def take() -> None:
-        with contextlib.suppress(OSError):
-            while data := await source.read(1 << 16):
-                line.put_nowait((time.monotonic() + DELAY_SECONDS, data))
-        line.put_nowait((0, b''))
-
-    async def give() -> None:
-        while (item := await line.get())[1]:
-            await asyncio.sleep(item[0] - time.monotonic())
-            if not sink.is_closing():
-                sink.write(item[1])
-        sink.close()
-    await asyncio.gather(take(), give())
-
-
-class DistantKvd(servers.Server):
-    """Three nodes, each of which advertises a proxy that delays both directions as its peer address."""
-
-    name = 'kvd-distant'
+class DistantKvd(regions.KvdRegions):
+    """Its clients use the Redis ports, which are not delayed."""
 
     def __init__(self, tools: Any, folder: str):
-        super().__init__(tools, folder)
-        self.loop = asyncio.new_event_loop()
-        self.thread = threading.Thread(target=self.loop.run_forever, daemon=True)
-        self.thread.start()
-        self.proxies = [asyncio.run_coroutine_threadsafe(asyncio.start_server(
-            functools.partial(self.relay, node), '127.0.0.1', 0), self.loop).result() for node in range(NODES)]
-
-    async def relay(self, node: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        with contextlib.closing(writer), contextlib.suppress(OSError):
-            far_reader, far_writer = await asyncio.open_connection(*self.address(node, 'peer').split(':'))
-            await asyncio.gather(carry(reader, far_writer), carry(far_reader, writer))
-
-    def address(self, node: int, kind: str) -> str:
-        with open(os.path.join(self.dir, f'n{node}', 'addresses'), encoding='utf-8') as file:
-            return dict(line.strip().split('=') for line in file)[kind]
+        super().__init__(tools, folder, str(ROUND_TRIP_MS))
+        with open(os.path.join(self.dir, 'redis'), encoding='utf-8') as file:
+            self.ports = file.read().split()
 
     def preload(self, keys: int, size: int) -> None:
-        """Forms the cluster, and waits until each node commits."""
-        peers = [f'127.0.0.1:{proxy.sockets[0].getsockname()[1]}' for proxy in self.proxies]
-        for node, peer in enumerate(peers):
-            path = os.path.join(self.dir, f'n{node}.yaml')
-            listen = {'client': '127.0.0.1:0', 'peer': '127.0.0.1:0', 'redis': '127.0.0.1:0', 'http': 'off'}
-            with open(path, 'w', encoding='utf-8') as file:
-                json.dump({'node': {'name': f'n{node}', 'data_dir': f'n{node}'}, 'advertise': {'peer': peer},
-                           'listen': listen}, file)
-            self.spawn([self.tools.path('server/kvd'), '--config', os.path.abspath(path)], env=self.environment())
-        servers.wait_for('the nodes', lambda: all(self.address(node, 'redis') for node in range(NODES)))
-        for words in ['cluster', 'init', *peers], ['bucket', 'create', 'redis', '--strong-writes', '-c', 'strong']:
-            self.run([self.tools.path('cli/kvctl'), '-e', self.address(0, 'client'), '--timeout', '30s', *words])
-        for node in range(NODES):
-            with contextlib.closing(redis_link.Link(self.address(node, 'redis'))) as link:
-                servers.wait_for('a commit', lambda: link.ask(redis_link.encode('MSET', 'a', 0, 'b', 0)) == b'+OK')
-
-    def stop(self) -> None:
-        async def end() -> None:
-            for proxy in self.proxies:
-                proxy.close()
-            await asyncio.gather(*asyncio.all_tasks() - {asyncio.current_task()}, return_exceptions=True)
-        super().stop()
-        asyncio.run_coroutine_threadsafe(end(), self.loop).result()
-        self.loop.call_soon_threadsafe(self.loop.stop)
-        self.thread.join()
+        """Waits until each node commits."""
+        for port in self.ports:
+            with contextlib.closing(redis_link.Link(port)) as link:
+                servers.wait_for('a commit', lambda: link.ask(redis_link.encode('MULTI') + redis_link.encode(
+                    'SET', 'a', 0) + redis_link.encode('EXEC'), 3) == [b'+OK'])
 
 
 class Turns:
@@ -98,7 +42,7 @@ class Turns:
     def increment(self, client: int, keys: list[str], end: float) -> None:
         commands = [['MULTI'], *(['INCR', key] for key in keys), ['EXEC']]
         request = b''.join(redis_link.encode(*command) for command in commands)
-        with contextlib.closing(redis_link.Link(self.kvd.address(client % NODES, 'redis'))) as link:
+        with contextlib.closing(redis_link.Link(self.kvd.ports[client % NODES])) as link:
             while (began := time.monotonic()) < end:
                 if isinstance(link.ask(request, len(commands)), list):
                     self.commits[client] += 1
@@ -113,7 +57,7 @@ class Turns:
         with concurrent.futures.ThreadPoolExecutor(clients) as pool:
             list(pool.map(lambda client: self.increment(client, keys, began + seconds), range(clients)))
         self.seconds += time.monotonic() - began
-        with contextlib.closing(redis_link.Link(self.kvd.address(0, 'redis'))) as link:
+        with contextlib.closing(redis_link.Link(self.kvd.ports[0])) as link:
             counters = link.ask(redis_link.encode('MGET', *keys))
         if not any(self.errors) and counters != [b'%d' % (sum(self.commits) - before)] * 2:
             raise RuntimeError(f'the counters are {counters} after {sum(self.commits) - before} commits')

@@ -615,9 +615,11 @@ static const struct command table[] = {
 	 "Node n1 keeps its kvd.yaml, data, log and pid in DIR/n1. DIR/endpoints lists the client addresses in\n"
 	 "the format of KVCTL_ENDPOINTS, and DIR/http lists the addresses of the status pages, one per line.\n"
 	 "Existing nodes are restarted on the same ports.\n"
+	 "With --rtt, the nodes are in three distant zones, and clients of DIR/endpoints are in z1.\n"
 	 "New nodes use the certificate given here as their own, so it must name 127.0.0.1 and URI:kvd-node:*.\n"
 	 "kvctl looks for kvd in $KVD, next to kvctl, then in PATH.\n",
-	 FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_PARTITIONS) | FLAGS_TLS_FILES, 0, OUTPUT_TABLE, 0, 0, 1, cmd_dev_up},
+	 FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_PARTITIONS) | FLAG_BIT(FLAG_RTT) | FLAGS_TLS_FILES, 0, OUTPUT_TABLE, 0,
+	 0, 1, cmd_dev_up},
 	{DEV, "dev down", "", "stop all nodes, keeping their data", "", FLAG_BIT(FLAG_DIR), 0, OUTPUT_TABLE, 0, 0,
 	 0, cmd_dev_down},
 	{DEV, "dev kill", "NODE", "kill a node without warning (SIGKILL)", "", FLAG_BIT(FLAG_DIR), 0, OUTPUT_TABLE,

@@ -27,12 +27,15 @@ static uint32_t missed_by(const struct node_health *node)
 void cluster_health_init(struct cluster_health *h, const struct node_health *nodes, size_t node_count,
 			 uint32_t replicas)
 {
+	KV_ASSERT(node_count <= HEALTH_NODES_MAX);
 	*h = (struct cluster_health){.nodes = nodes,
 				     .node_count = node_count,
 				     .replicas = replicas,
 				     .present_min = UINT32_MAX,
 				     .losable = UINT32_MAX};
 }
+
+static bool is_sure(const struct node_health *node) { return votes(node) && !node->damaged && !node->disk_low; }
 
 /** How a row stands. */
 struct spare {
@@ -52,14 +55,44 @@ static struct spare spare(const struct cluster_health *h, struct health_row row)
 		s.present += serves(node);
 		s.voting += votes(node);
 		s.reading += reads(node);
-		s.sure += votes(node) && !node->damaged && !node->disk_low;
+		s.sure += is_sure(node);
 	}
 	return s;
+}
+
+static void note_zones(struct cluster_health *h, struct health_row row)
+{
+	for (size_t lost = 0; lost < row.count; lost++) {
+		size_t left = 0;
+		for (size_t i = 0; i < row.count; i++) {
+			const struct node_health *node = &h->nodes[row.nodes[i]];
+			left += is_sure(node) && !slice_equal(node->zone, h->nodes[row.nodes[lost]].zone);
+		}
+		h->zone_needed[row.nodes[lost]] |= left <= row.count / 2;
+	}
+}
+
+bool cluster_health_zone(const struct cluster_health *h, size_t position, struct zone_health *ret)
+{
+	KV_ASSERT(position < h->node_count);
+	*ret = (struct zone_health){.losable = h->partitions > 0 && h->without_quorum == 0};
+	for (size_t i = 0; h->nodes[position].member && i < h->node_count; i++) {
+		if (!h->nodes[i].member || !slice_equal(h->nodes[i].zone, h->nodes[position].zone))
+			continue;
+		if (i < position)
+			return false;
+		ret->members++;
+		ret->members_up += serves(&h->nodes[i]);
+		ret->losable &= !h->zone_needed[i];
+	}
+	return ret->members > 0;
 }
 
 void cluster_health_add_partition(struct cluster_health *h, struct health_row row, struct health_row next)
 {
 	struct spare now = spare(h, row), then = next.count > 0 ? spare(h, next) : now;
+	note_zones(h, row);
+	note_zones(h, next);
 	h->partitions++;
 	h->without_quorum += MIN(now.voting, then.voting) < 0;
 	h->without_readers += MIN(now.reading, then.reading) < 0;

@@ -17,10 +17,10 @@ enum cluster_state {
 };
 
 struct node_health {
-	struct slice name; /* borrowed */
-	bool member;       /* neither removed nor only staged: others are not counted, though rows may name them */
-	bool answers;      /* is alive */
-	bool ready;        /* and serves requests */
+	struct slice name, zone; /* borrowed */
+	bool member;  /* neither removed nor only staged: others are not counted, though rows may name them */
+	bool answers; /* is alive */
+	bool ready;   /* and serves requests */
 	uint64_t hints_pending;    /* kept on others, for it */
 	uint32_t partitions_dirty; /* on others, for it */
 	uint32_t seen_down_by;     /* nodes that hold it for down although it answers */
@@ -35,6 +35,8 @@ struct node_health {
 	uint64_t clock_wait_ms; /* its clock went back: it is not ready for this long, but serves reads */
 	bool insecure;          /* whoever reaches it may ask for anything */
 };
+
+enum { HEALTH_NODES_MAX = 256 };
 
 struct cluster_health {
 	/* In: cluster_health_init, and these three afterwards. */
@@ -54,6 +56,7 @@ struct cluster_health {
 	uint32_t under_replicated;         /* with fewer of them than REPLICAS */
 	uint32_t present_min, present_max; /* replicas that serve, strong requests or only eventual ones */
 	uint32_t losable; /* nodes any of which may be lost besides, and every key keeps its majority */
+	bool zone_needed[HEALTH_NODES_MAX]; /* by node: one of its partitions has no majority without its zone */
 
 	/* Out: cluster_health_judge. */
 	enum cluster_state state;
@@ -76,6 +79,14 @@ void cluster_health_add_partition(struct cluster_health *h, struct health_row ro
 
 /** Without partitions: CLUSTER_NONE. */
 void cluster_health_judge(struct cluster_health *h);
+
+struct zone_health {
+	uint32_t members, members_up;
+	bool losable; /* all its nodes may be lost besides, and every key keeps its majority */
+};
+
+/** Judges the zone of the node at POSITION. False unless that is the zone's first member. */
+MUST_USE bool cluster_health_zone(const struct cluster_health *h, size_t position, struct zone_health *ret);
 
 /** Appends the verdict: one line, parts separated by "; ", no full stop, no newline. After cluster_health_judge. */
 void cluster_health_words(const struct cluster_health *h, struct buf *out);

@@ -370,7 +370,8 @@
 #define EXCHANGE_WINDOW         16u                   /* keys that one of them moves at a time */
 #define EXCHANGE_GAP_KEYS       64u  /* of equal leaves that are listed with their neighbours, to save a request */
 #define REPAIR_EXCHANGES        8u   /* that anti-entropy runs on a core at a time */
-#define REPAIR_EXCHANGES_MAX    128u /* while a node catches up: one more for each millisecond of its distance */
+#define REPAIR_EXCHANGES_MAX    128u /* while a node catches up */
+#define REPAIR_EXCHANGES_PER_MS 3u   /* are then added for each millisecond of its distance */
 #define REPAIR_KEYS_SHARE       16u  /* keys in flight for each exchange that may run */
 #define REPAIR_WINDOW_SIZE                                                                                         \
 	(2 * HINT_WINDOW_SIZE)                 /* their bytes, rounded up to powers of two; one key may pass it */

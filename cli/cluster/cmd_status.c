@@ -4,6 +4,7 @@
 #include "cli/cluster/commands.h"
 #include "cli/cluster/survey.h"
 #include "cli/cluster/survey_health.h"
+#include "cli/cluster/zones.h"
 #include "cli/ctl/output.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
@@ -117,6 +118,7 @@ static json_t *document(const struct survey *s, const struct cluster_health *h, 
 			json_array_append_new(nodes, node_row(s, &h->nodes[i], i));
 	}
 	json_set(row, "nodes", nodes);
+	json_set(row, "zones", zones_document(s, h));
 	return row;
 }
 
@@ -156,6 +158,7 @@ static void show(struct ctl *ctl, const struct survey *s, const struct cluster_h
 	json_t *node;
 	json_array_foreach(json_object_get(row, "nodes"), index, node) output_add(&out, json_incref(node));
 	output_end(&out);
+	zones_print(json_object_get(row, "zones"));
 	json_decref(row);
 }
 

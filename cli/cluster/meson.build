@@ -10,4 +10,5 @@ cli_sources += files(
   'repair_sum.c',
   'survey.c',
   'survey_health.c',
+  'zones.c',
 )

@@ -100,6 +100,7 @@ enum kv_status survey_health(struct ctl *ctl, const struct survey *s, struct nod
 {
 	for (size_t i = 0; i < s->node_count; i++) {
 		nodes[i].name = slice_str(s->nodes[i].name);
+		nodes[i].zone = slice_str(s->nodes[i].zone);
 		nodes[i].member = survey_is_member(&s->nodes[i]) && s->nodes[i].state != KV_NODE_STAGED;
 		nodes[i].answers = s->answers[i] || s->errors[i].status == KV_NOT_READY;
 		nodes[i].ready = s->answers[i] && s->answers[i]->ready;

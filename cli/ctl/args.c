@@ -447,6 +447,8 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_small(text, 16, 4096, "expected a power of two from 16 to 4096", &args->partitions);
 	case FLAG_REPLICAS:
 		return read_small(text, 1, 7, "expected an odd number from 1 to 7", &args->replicas);
+	case FLAG_RTT:
+		return NULL; /* dev up reads the text */
 	case FLAG_REPLACE:
 		return *text ? read_text(text, &args->replace) : "expected a node name";
 	case FLAG_GONE:

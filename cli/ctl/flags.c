@@ -85,6 +85,7 @@ static const struct flag_info flags[FLAG_COUNT] = {
 			     "number of partitions: a power of two, 16 to 4096 (default 1024)"},
 	[FLAG_REPLICAS] = {"replicas", 0, "N", false,
 			   "replication factor: 1, 3, 5 or 7 (default 3; 1 with under 3 nodes)"},
+	[FLAG_RTT] = {"rtt", 0, "MS,MS,MS", false, "simulate round trips between zones: z1-z2, z1-z3, z2-z3"},
 	[FLAG_REPLACE] = {"replace", 0, "NODE", false, "dead node to replace"},
 	[FLAG_GONE] = {"gone", 0, NULL, false, "the node is permanently lost; copy its data from other replicas"},
 	[FLAG_PLAN] = {"plan", 0, NULL, false, "show what would happen without changing anything"},

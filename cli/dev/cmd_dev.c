@@ -7,6 +7,7 @@
 #include "cli/ctl/output.h"
 #include "cli/dev/commands.h"
 #include "cli/dev/dev.h"
+#include "cli/dev/relay.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 
@@ -107,6 +108,22 @@ static int run_up(struct dev *dev, unsigned count)
 	return 0;
 }
 
+/** Notes --rtt for a new cluster. An existing one keeps what it has. Returns an exit code. */
+static int take_trips(struct dev *dev, const struct relay_trips *trips)
+{
+	const char *text = dev->ctl->args.texts[FLAG_RTT];
+	struct relay_trips present;
+	struct error err;
+	if (!text || (relay_load(dev->dir, &present) && memcmp(&present, trips, sizeof present) == 0))
+		return 0;
+	if (dev->next_number > 1)
+		return ctl_usage(
+			dev->ctl,
+			"%s already holds a cluster with other round trips; use another --dir, or omit --rtt",
+			dev->dir);
+	return dev_write_file(dev->dir, "rtt", slice_str(text), &err) == KV_OK ? 0 : dev_fail(dev, &err);
+}
+
 int cmd_dev_up(struct ctl *ctl)
 {
 	uint64_t count = NODES_DEFAULT;
@@ -115,6 +132,12 @@ int cmd_dev_up(struct ctl *ctl)
 				 DEV_NODES_MAX);
 	if (ctl->args.partitions & (ctl->args.partitions - 1))
 		return ctl_usage(ctl, "--partitions %u is not a power of two", ctl->args.partitions);
+	struct relay_trips trips = {0};
+	if (ctl->args.texts[FLAG_RTT] && !relay_parse(ctl->args.texts[FLAG_RTT], &trips))
+		return ctl_usage(
+			ctl,
+			"--rtt \"%s\" is not valid; expected one or three numbers of milliseconds up to %d, such as 20,70,90",
+			ctl->args.texts[FLAG_RTT], RELAY_TRIP_MAX_MS);
 	if (mkdir(ctl->args.dir, 0755) != 0 && errno != EEXIST) {
 		ctl_say(ctl, "cannot create %s: %s", ctl->args.dir, strerror(errno));
 		return 1;
@@ -127,7 +150,7 @@ int cmd_dev_up(struct ctl *ctl)
 		code = ctl_usage(ctl,
 				 "%s already holds a cluster of %u node%s; use another --dir, or omit the number",
 				 dev.dir, dev.count, text_plural(dev.count));
-	else
+	else if ((code = take_trips(&dev, &trips)) == 0)
 		code = run_up(&dev, dev.count > 0 ? dev.count : (unsigned)count);
 	dev_close(&dev);
 	return code;

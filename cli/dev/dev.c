@@ -208,7 +208,7 @@ enum kv_status dev_create_node(struct dev *dev, struct error *err)
 	CLEANUP(buf_release) struct buf tls = BUF_INIT;
 	enum kv_status status = append_tls(&dev->ctl->args, &tls, err);
 	if (status == KV_OK)
-		status = dev_node_create(node, dev->next_number, buf_slice(&tls), err);
+		status = dev_node_create(node, buf_slice(&tls), err);
 	if (status == KV_OK) {
 		dev->count++;
 		dev->next_number++;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/rng.h"
+#include "cli/dev/relay.h"
 
 #define SECRET_FILE "../peer.secret" /* from the directory of any node */
 
@@ -17,9 +18,14 @@ enum { TEXT_SIZE_MAX = 64 << 10 };
 
 void dev_node_init(struct dev_node *node, const char *dir, unsigned number)
 {
-	*node = (struct dev_node){0};
+	*node = (struct dev_node){.number = number};
 	snprintf(node->name, sizeof node->name, "n%u", number);
 	snprintf(node->dir, sizeof node->dir, "%s/%s", dir, node->name);
+}
+
+void dev_node_cluster_dir(const struct dev_node *node, char ret[DEV_PATH_SIZE])
+{
+	snprintf(ret, DEV_PATH_SIZE, "%.*s", (int)(strrchr(node->dir, '/') - node->dir), node->dir);
 }
 
 static void node_path(const struct dev_node *node, const char *name, char ret[DEV_PATH_SIZE])
@@ -39,6 +45,12 @@ static bool read_path(const char *path, struct buf *ret)
 	ret->size -= TEXT_SIZE_MAX - got;
 	fclose(file);
 	return true;
+}
+
+bool dev_read_file(const char *dir, const char *name, struct buf *ret)
+{
+	char path[DEV_PATH_SIZE];
+	return snprintf(path, sizeof path, "%s/%s", dir, name) < (int)sizeof path && read_path(path, ret);
 }
 
 enum kv_status dev_write_file(const char *dir, const char *name, struct slice text, struct error *err)
@@ -87,11 +99,15 @@ static enum kv_status create_secret(const struct dev_node *node, struct error *e
 	return good ? KV_OK : error_set(err, KV_IO, "cannot write %.180s: %s", path, strerror(errno));
 }
 
-enum kv_status dev_node_create(const struct dev_node *node, unsigned number, struct slice more, struct error *err)
+enum kv_status dev_node_create(const struct dev_node *node, struct slice more, struct error *err)
 {
+	char dir[DEV_PATH_SIZE];
+	struct relay_trips trips;
+	dev_node_cluster_dir(node, dir);
+	unsigned zone = relay_load(dir, &trips) ? relay_zone(node->number) + 1 : node->number;
 	if (mkdir(node->dir, 0755) != 0 && errno != EEXIST)
 		return error_set(err, KV_IO, "cannot create %.180s: %s", node->dir, strerror(errno));
-	enum kv_status status = number == 1 ? create_secret(node, err) : KV_OK;
+	enum kv_status status = node->number == 1 ? create_secret(node, err) : KV_OK;
 	if (status != KV_OK)
 		return status;
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
@@ -104,15 +120,14 @@ enum kv_status dev_node_create(const struct dev_node *node, unsigned number, str
 		   "  client: 127.0.0.1:0\n"
 		   "  peer: 127.0.0.1:0\n"
 		   "  http: 127.0.0.1:0\n",
-		   node->name, node->dir, number);
+		   node->name, node->dir, zone);
 	buf_append_slice(&text, more);
 	return dev_write_file(node->dir, "kvd.yaml", buf_slice(&text), err);
 }
 
 /* ---- The process -------------------------------------------------------------------------------------------------- */
 
-/** False for a process that has ended and waits to be reaped. */
-static bool is_alive(pid_t pid)
+bool dev_process_is_alive(pid_t pid)
 {
 	char path[64];
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
@@ -148,7 +163,7 @@ pid_t dev_node_pid(const struct dev_node *node)
 	if (!read_path(path, &text))
 		return 0;
 	long pid = strtol(buf_cstr(&text), NULL, 10);
-	if (pid <= 1 || pid > INT32_MAX || !is_alive((pid_t)pid) || !serves_node(node, (pid_t)pid))
+	if (pid <= 1 || pid > INT32_MAX || !dev_process_is_alive((pid_t)pid) || !serves_node(node, (pid_t)pid))
 		return 0;
 	return (pid_t)pid;
 }
@@ -194,6 +209,15 @@ static void share_secret(const struct dev_node *node, const char *config)
 		setenv("KVD_PEER_SECRET_FILE", real, /* replace= */ 0);
 }
 
+/** In the child. */
+static void advertise_relay(const struct relay *relay)
+{
+	if (relay->listeners[RELAY_PEER] < 0)
+		return;
+	setenv("KVD_ADVERTISE_CLIENT", relay->addresses[RELAY_CLIENT], /* replace= */ 1);
+	setenv("KVD_ADVERTISE_PEER", relay->addresses[RELAY_PEER], /* replace= */ 1);
+}
+
 /** In the child: becomes kvd. Tells errno through REPORT if it cannot. */
 NORETURN static void become_kvd(const char *kvd, const char *config, const char *log, int report)
 {
@@ -221,11 +245,19 @@ enum kv_status dev_node_start(struct dev_node *node, const char *kvd, struct err
 	int report[2];
 	node_path(node, "kvd.yaml", config);
 	node_path(node, "log", log);
-	if (pipe2(report, O_CLOEXEC) != 0)
-		return error_set(err, KV_IO, "cannot create a pipe: %s", strerror(errno));
+	struct relay relay;
+	enum kv_status status = relay_open(node, &relay, err);
+	if (status != KV_OK)
+		return status;
+	if (pipe2(report, O_CLOEXEC) != 0) {
+		status = error_set(err, KV_IO, "cannot create a pipe: %s", strerror(errno));
+		relay_start(&relay, node, /* pid= */ 0);
+		return status;
+	}
 	pid_t pid = fork();
 	if (pid == 0) {
 		share_secret(node, config);
+		advertise_relay(&relay);
 		become_kvd(kvd, config, log, report[1]);
 	}
 	close(report[1]);
@@ -233,6 +265,7 @@ enum kv_status dev_node_start(struct dev_node *node, const char *kvd, struct err
 	if (pid > 0 && read(report[0], &reason, sizeof reason) == sizeof reason)
 		waitpid(pid, NULL, 0);
 	close(report[0]);
+	relay_start(&relay, node, reason == 0 ? pid : 0);
 	if (reason != 0)
 		return error_set(err, KV_IO, "cannot start %.160s for %s: %s", kvd, node->name, strerror(reason));
 	node->child = pid;
@@ -301,14 +334,27 @@ static bool find_line(const char *text, const char *door, char ret[DEV_ADDRESS_S
 	return false;
 }
 
+static bool read_addresses(const struct dev_node *node, const char *name, char ret_client[DEV_ADDRESS_SIZE],
+			   char ret_peer[DEV_ADDRESS_SIZE])
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	return dev_read_file(node->dir, name, &text) && find_line(buf_cstr(&text), "client", ret_client) &&
+	       find_line(buf_cstr(&text), "peer", ret_peer);
+}
+
+bool dev_node_relayed(const struct dev_node *node, char ret_client[DEV_ADDRESS_SIZE],
+		      char ret_peer[DEV_ADDRESS_SIZE])
+{
+	return read_addresses(node, "relay", ret_client, ret_peer);
+}
+
 bool dev_node_addresses(const struct dev_node *node, char ret_client[DEV_ADDRESS_SIZE],
 			char ret_peer[DEV_ADDRESS_SIZE])
 {
-	char path[DEV_PATH_SIZE];
-	CLEANUP(buf_release) struct buf text = BUF_INIT;
-	node_path(node, "data/addresses", path);
-	return read_path(path, &text) && find_line(buf_cstr(&text), "client", ret_client) &&
-	       find_line(buf_cstr(&text), "peer", ret_peer);
+	if (!read_addresses(node, "data/addresses", ret_client, ret_peer))
+		return false;
+	(void)!dev_node_relayed(node, ret_client, ret_peer);
+	return true;
 }
 
 bool dev_node_port(const struct dev_node *node, const char *name, char ret[DEV_ADDRESS_SIZE])

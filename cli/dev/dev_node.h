@@ -17,12 +17,15 @@
 
 struct dev_node {
 	char name[16];
+	unsigned number;
 	char dir[DEV_PATH_SIZE]; /* absolute */
 	pid_t child;             /* started by this process, to be reaped; 0: none */
 };
 
 /** Node NUMBER of the cluster in DIR, an absolute path. */
 void dev_node_init(struct dev_node *node, const char *dir, unsigned number);
+
+void dev_node_cluster_dir(const struct dev_node *node, char ret[DEV_PATH_SIZE]);
 
 /** True if the node was set up before. */
 bool dev_node_exists(const struct dev_node *node);
@@ -32,8 +35,10 @@ bool dev_node_has_left(const struct dev_node *node);
 MUST_USE enum kv_status dev_node_mark_left(const struct dev_node *node, struct error *err);
 
 /** Creates the directory and the configuration, which MORE, whole lines, are part of. KV_IO. */
-MUST_USE enum kv_status dev_node_create(const struct dev_node *node, unsigned number, struct slice more,
-					struct error *err);
+MUST_USE enum kv_status dev_node_create(const struct dev_node *node, struct slice more, struct error *err);
+
+/** False also for a process that has ended and waits to be reaped. */
+bool dev_process_is_alive(pid_t pid);
 
 /** The number of its running process, or 0. */
 pid_t dev_node_pid(const struct dev_node *node);
@@ -53,12 +58,19 @@ bool dev_node_has_failed(struct dev_node *node, struct error *err);
 /** Sends SIGNAL_NUMBER to the process, if there is one. */
 void dev_node_signal(const struct dev_node *node, int signal_number);
 
-/** Where it listens. False until kvd has written that. */
+/** The addresses of its relay (relay.h). False if it has none. */
+MUST_USE bool dev_node_relayed(const struct dev_node *node, char ret_client[DEV_ADDRESS_SIZE],
+			       char ret_peer[DEV_ADDRESS_SIZE]);
+
+/** Where it is reached. False until kvd has written where it listens. */
 MUST_USE bool dev_node_addresses(const struct dev_node *node, char ret_client[DEV_ADDRESS_SIZE],
 				 char ret_peer[DEV_ADDRESS_SIZE]);
 
 /** The address of its port NAME, "http" or "redis". False if it has none, or kvd has not written it yet. */
 MUST_USE bool dev_node_port(const struct dev_node *node, const char *name, char ret[DEV_ADDRESS_SIZE]);
+
+/** Appends what DIR/NAME holds, up to a bound. */
+MUST_USE bool dev_read_file(const char *dir, const char *name, struct buf *ret);
 
 /** Replaces DIR/NAME by TEXT as a whole. KV_IO. */
 MUST_USE enum kv_status dev_write_file(const char *dir, const char *name, struct slice text, struct error *err);

@@ -4,4 +4,5 @@ cli_sources += files(
   'cmd_dev_change.c',
   'dev.c',
   'dev_node.c',
+  'relay.c',
 )

@@ -6,6 +6,7 @@
 #include "replication/model/quorum.h"
 #include "replication/op/hints.h"
 #include "replication/peers/detector.h"
+#include "replication/peers/distance.h"
 #include "replication/repair/exchange.h"
 #include "replication/repair/tree_serve.h"
 #include "replication/replica/rescue.h"
@@ -367,8 +368,8 @@ static bool hints_flow(const struct node_core *core, node_id node)
 /** An exchange mostly waits, for writes under way to settle or for a distant node: several go on beside each other. */
 static void start_some(struct node_core *core, struct repair_peer *r)
 {
-	uint32_t trip_ms = (uint32_t)(core->detector->peers[r->node].round_trip_us / USEC_PER_MSEC);
-	uint32_t width = MIN(REPAIR_EXCHANGES + trip_ms, REPAIR_EXCHANGES_MAX);
+	uint32_t trip_ms = (uint32_t)(distance_us(core, r->node) / USEC_PER_MSEC);
+	uint32_t width = MIN(REPAIR_EXCHANGES + REPAIR_EXCHANGES_PER_MS * trip_ms, REPAIR_EXCHANGES_MAX);
 	r->catching_up &= !hints_flow(core, r->node);
 	while (r->wanted_count > 0 && core->exchanges->background < (r->catching_up ? width : REPAIR_EXCHANGES)) {
 		uint32_t p = pick(core, r);

@@ -5,6 +5,7 @@
 #include "common/skew.h"
 
 _Static_assert(sizeof(node_id) == sizeof(uint16_t), "rows of the map are rows of health");
+_Static_assert(NODES_MAX <= HEALTH_NODES_MAX, "every node can be judged");
 
 /** Clocks as far as heartbeats tell: a hybrid clock may run ahead of the node's own by the drift it allows, hence twice that. */
 static void compare_clocks(struct status *s)
@@ -47,6 +48,7 @@ static void fill_nodes(struct status *s)
 	for (uint32_t i = 0; s->map && i < s->map->node_count; i++) {
 		enum node_state state = s->map->nodes[i].state;
 		s->nodes[i].name = s->map->nodes[i].name;
+		s->nodes[i].zone = s->map->nodes[i].zone;
 		s->nodes[i].member = state != NODE_REMOVED && state != NODE_STAGED;
 	}
 	if (s->index != NODE_NONE) { /* of the others only they know */

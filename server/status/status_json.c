@@ -145,6 +145,23 @@ static void put_nodes(struct jsonw *w, const struct status *s)
 	jsonw_array_end(w);
 }
 
+static void put_zones(struct jsonw *w, const struct status *s)
+{
+	jsonw_array(w, "zones");
+	for (size_t i = 0; i < s->health.node_count; i++) {
+		struct zone_health zone;
+		if (!cluster_health_zone(&s->health, i, &zone))
+			continue;
+		jsonw_object(w, NULL);
+		jsonw_text(w, "name", s->nodes[i].zone);
+		jsonw_u64(w, "members", zone.members);
+		jsonw_u64(w, "members_up", zone.members_up);
+		jsonw_bool(w, "losable", zone.losable);
+		jsonw_object_end(w);
+	}
+	jsonw_array_end(w);
+}
+
 static const char *stage_name(enum move_stage stage)
 {
 	static const char *const names[] = {"waiting", "opening", "copying", "checking", "done"};
@@ -182,6 +199,7 @@ static void put_cluster(struct jsonw *w, const struct status *s)
 	jsonw_object_end(w);
 	put_verdict(w, s);
 	put_nodes(w, s);
+	put_zones(w, s);
 	jsonw_array(w, "rows");
 	for (uint32_t p = 0; map && p < map->partitions; p++)
 		put_row(w, NULL, map_row(map, p), map_row_size(map, p));

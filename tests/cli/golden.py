@@ -41,6 +41,8 @@ TEXT = [
 
 
 def normal_value(name, value):
+    if name == 'round_trips_us':
+        return name.upper()
     if isinstance(value, dict):
         return {key: normal_value(key, entry) for key, entry in value.items()}
     if isinstance(value, list):

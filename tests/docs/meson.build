@@ -5,7 +5,7 @@ docs_pages = {
   'readme': files('../../README.md'),
 }
 foreach name : ['archive', 'backups', 'buckets', 'collections', 'concepts', 'deploying', 'encryption', 'getting-started', 'loading',
-    'membership', 'monitoring', 'recipes', 'recovery', 'redis', 'scans', 'security', 'transactions', 'troubleshooting', 'upgrading', 'watch']
+    'membership', 'monitoring', 'recipes', 'recovery', 'redis', 'regions', 'scans', 'security', 'transactions', 'troubleshooting', 'upgrading', 'watch']
   docs_pages += {name.underscorify(): files('../../docs/guide' / name + '.md')}
 endforeach
 foreach name, page : docs_pages

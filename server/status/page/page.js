@@ -145,6 +145,24 @@ function nodeRow(node) {
 		element('td', {className: 'full', 'data-label': 'Client address'}, element('span', {className: 'address'}, node.client_address)));
 }
 
+/** The shortest round trip counts, because load only adds to it. */
+function zoneRow(zone, trips) {
+	const tone = zone.losable ? 'good' : 'warn';
+	return element('tr', {},
+		element('th', {scope: 'row'}, zone.name || '–'),
+		element('td', {'data-label': 'Can be lost'}, element('span', {className: 'state is-' + tone}, icon(tone), zone.losable ? 'yes' : 'no')),
+		cell('Nodes up', `${zone.members_up} of ${zone.members}`, 'n'),
+		cell('Round trip from here', trips.length ? duration(Math.min(...trips)) : '–', 'n'));
+}
+
+/** Zones of one node each in one data centre would only repeat the nodes. */
+function showZones(zones, nodes) {
+	const trips = zones.map(zone => nodes.filter(node => node.zone === zone.name && node.liveness === 'up' && node.round_trip_us)
+		.map(node => node.round_trip_us));
+	$('zones-panel').hidden = zones.length < 2 || !zones.some((zone, i) => zone.members > 1 || trips[i][0] >= 10000);
+	fill($('zones').tBodies[0], ...zones.map((zone, i) => zoneRow(zone, trips[i])));
+}
+
 /* ---- Charts and requests ---- */
 
 function showCharts(s) {
@@ -257,6 +275,7 @@ function show(s) {
 	showVerdict(s);
 	showFigures(s);
 	showNodes(s.nodes);
+	showZones(s.zones, s.nodes);
 	partitionMap.set(s.rows, s.nodes, s.moves.items);
 	showCharts(s);
 	showRequests(s);

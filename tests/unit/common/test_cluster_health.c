@@ -30,6 +30,22 @@ static void assert_verdict(const struct node_health *nodes, size_t count, uint32
 	assert_int_equal(h.state, state);
 }
 
+static void a_zone_with_a_quorum_of_its_own_cannot_be_lost(void **state)
+{
+	static const uint16_t row[] = {0, 1, 2};
+	struct node_health nodes[] = {UP("n1"), UP("n2"), UP("n3")};
+	nodes[0].zone = nodes[2].zone = slice_str("a");
+	nodes[1].zone = slice_str("b");
+	struct cluster_health h;
+	struct zone_health zone;
+	cluster_health_init(&h, nodes, 3, 3);
+	cluster_health_add_partition(&h, (struct health_row){row, 3}, STAYS);
+	cluster_health_judge(&h);
+	assert_true(cluster_health_zone(&h, 0, &zone) && zone.members == 2 && !zone.losable);
+	assert_true(cluster_health_zone(&h, 1, &zone) && zone.members == 1 && zone.losable);
+	assert_false(cluster_health_zone(&h, 2, &zone));
+}
+
 static void a_healthy_cluster_says_what_it_can_lose(void **state)
 {
 	(void)state;
@@ -283,6 +299,7 @@ static void without_a_map_there_is_no_cluster(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_zone_with_a_quorum_of_its_own_cannot_be_lost),
 		cmocka_unit_test(a_healthy_cluster_says_what_it_can_lose),
 		cmocka_unit_test(a_wrong_clock_takes_a_node_out_of_strong_requests),
 		cmocka_unit_test(waiting_for_clocks_refuses_writes_only),
