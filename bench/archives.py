@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The rows of kvctl archive: whether the archiver keeps up, how fast a restore is, and how large the archive gets."""
+"""The rows of kvctl archive: whether it keeps up, how fast a restore is, and how large the archive gets."""
 
 import base64
 import datetime
@@ -97,22 +97,24 @@ def restore_and_size(bench: Any, row: Any, target: Any) -> None:
         stored = sum(os.path.getsize(os.path.join(folder, name))
                      for folder, _, names in os.walk(os.path.join(kvd.dir, 'archive')) for name in names)
         ratio = stored / (2 * keys * (servers.KEY_SIZE + VALUE_SIZE))
-        bench.emit(row('archive_size', 'the data and its changes', None, None, [target('times their size', ratio, 1)],
-                       ratio=ratio, ratio_of='size', keys=keys, short=True))
+        bench.emit(row('archive_size', 'the data and its changes', None, None,
+                       [target('times their size', ratio, 1)], ratio=ratio, ratio_of='size', keys=keys, short=True))
     if not bench.wants('archive_restore'):
         return
-    commands = (['archive', 'restore', url_of(kvd), *key, '--bucket', '1', '--into'],
+    restore = ['archive', 'restore', url_of(kvd), *key, '--bucket', '1']
+    commands = ([*restore, '--into'], [*restore, '--overwrite', '--into'],
                 ['load', path, '-c', 'strong', '--bucket'])
-    turns, took = (0, 1, 1, 0) * min(bench.plan.turns, 2), [0.0, 0.0]
+    turns, took = (0, 1, 2, 2, 1, 0) * min(bench.plan.turns, 2), [0.0] * len(commands)
     for bucket, side in enumerate(turns, 2):
         began = time.monotonic()
         kvd.run(kvctl(kvd, *commands[side], str(bucket)))
         took[side] += time.monotonic() - began
-    ours, load = ({'ops': keys * len(turns) / 2 / seconds} for seconds in took)
+    ours, overwriting, load = ({'ops': keys * turns.count(0) / seconds} for seconds in took)
     ratio = ours['ops'] / load['ops']
-    bench.emit(row('archive_restore', 'kvctl load -c strong', ours, load,
-                   [target('times the rate of load', ratio, 1, at_least=True)], ratio=ratio, ratio_of='ops',
-                   keys=keys, short=True))
+    bench.emit(row('archive_restore', 'kvctl load -c strong', ours, load, [
+        target('times the rate of load', ratio, 1, at_least=True),
+        target('the same with --overwrite', overwriting['ops'] / load['ops'], 1, at_least=True)],
+        ratio=ratio, ratio_of='ops', keys=keys, short=True))
 
 
 def run(bench: Any, row: Any, target: Any) -> None:

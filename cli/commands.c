@@ -490,7 +490,8 @@ static const struct command table[] = {
 	 "It restores the newest mark, or the last one before --at, by the rules of kvctl backup restore.\n"
 	 "Without --bucket, everything is restored into a new cluster of any size. With --bucket, only that\n"
 	 "bucket's keys are, or those with --prefix, and this also works in the cluster that was archived.\n"
-	 "Keys that have a value keep it unless you pass --overwrite, so you can repeat an interrupted restore.\n"
+	 "Keys that have a value keep it unless you pass --overwrite. To complete an interrupted restore, repeat\n"
+	 "it with the time of its mark. Without a fixed time, a full restore needs an empty cluster or --yes.\n"
 	 "--follow makes an empty cluster a standby. It keeps applying marks, and the nodes refuse all other\n"
 	 "writers until kvctl archive promote. Run it again to continue after it was stopped.\n"
 	 "Exit code 3 if there is no such mark, bucket or key, and 10 if the archive is damaged.\n",

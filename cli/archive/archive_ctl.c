@@ -37,3 +37,27 @@ int archive_ctl_open(struct archive *a, const struct ctl *ctl, const char *url, 
 	ctl_say(ctl, "%s", why.message);
 	return status_exit_code(status);
 }
+
+enum kv_status archive_ctl_scan(const struct ctl *ctl, struct kv_scan **ret, struct kv_error *err)
+{
+	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
+	options.level = KV_LEVEL_STRONG;
+	options.all_buckets = options.keys_only = true;
+	options.timeout_ms = ctl_timeout_ms(ctl);
+	return kv_scan_open(ctl->client, &options, ret, err);
+}
+
+int archive_ctl_check_empty(const struct ctl *ctl, const char *consequence)
+{
+	struct kv_scan *scan = NULL;
+	struct kv_entry entry;
+	struct kv_error err;
+	enum kv_status status = archive_ctl_scan(ctl, &scan, &err);
+	if (status == KV_OK)
+		status = kv_scan_next(scan, &entry, &err);
+	kv_scan_close(scan);
+	if (status != KV_OK)
+		return status == KV_NOT_FOUND ? 0 : ctl_fail(ctl, NULL, &err);
+	ctl_say(ctl, "this cluster holds keys, %s", consequence);
+	return status_exit_code(KV_REFUSED);
+}

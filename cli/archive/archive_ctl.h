@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/** What the commands share: opening an archive as the flags say, and reporting its errors. Functions return an exit code. */
+/** What the commands share: opening an archive as the flags say, and reporting errors. An int is an exit code. */
 #ifndef KV_CLI_ARCHIVE_ARCHIVE_CTL_H
 #define KV_CLI_ARCHIVE_ARCHIVE_CTL_H
 
@@ -14,5 +14,11 @@ int archive_ctl_init(struct archive *a, const struct ctl *ctl, const char *url);
 
 /** The same for an archive that must exist. MARKS (may be NULL) gets its marks, of which it must have one. */
 int archive_ctl_open(struct archive *a, const struct ctl *ctl, const char *url, struct mark_list *marks);
+
+/** Opens a strong scan of the keys of all buckets, without values. It reports nothing. */
+MUST_USE enum kv_status archive_ctl_scan(const struct ctl *ctl, struct kv_scan **ret, struct kv_error *err);
+
+/** Refuses a cluster that holds a key. CONSEQUENCE ends the message. */
+int archive_ctl_check_empty(const struct ctl *ctl, const char *consequence);
 
 #endif

@@ -16,6 +16,7 @@ struct source {
 	struct segment_list segments;
 	struct replay *replay;
 	enum kv_status status; /* of the last read */
+	bool has_rows;         /* some were read */
 };
 
 static int choose_mark(struct source *s, const struct mark_list *marks, uint64_t at_ms)
@@ -45,16 +46,30 @@ static int choose_mark(struct source *s, const struct mark_list *marks, uint64_t
 	return 0;
 }
 
+/** Without a fixed time, a repeated restore picks a later mark. The keys of the first run would stay, and tear its transactions. */
+static int check_mixing(const struct ctl *ctl)
+{
+	const struct args *args = &ctl->args;
+	if (args->source_bucket || args->dry_run || args->yes || (args->at && args->at[0] != '-'))
+		return 0;
+	return archive_ctl_check_empty(ctl,
+				       "which would be mixed with those of this mark. To complete a restore, pass "
+				       "the time of its mark with --at. Otherwise use an empty cluster, or --yes");
+}
+
 static int open_mark(void *arg, json_t *entries)
 {
 	CLEANUP(json_release) json_t *dropped = json_array();
 	struct source *s = arg;
 	struct archive_mark mark;
 	struct error why;
+	int code = check_mixing(s->ctl);
+	if (code != 0)
+		return code;
 	if (archive_read_mark(&s->archive, s->id, &mark, &why) != KV_OK ||
 	    archive_read_catalog(&s->archive, &mark.catalog, entries, dropped, &why) != KV_OK ||
 	    archive_list_segments(&s->archive, &mark, NULL, &s->segments, &why) != KV_OK) {
-		int code = archive_ctl_fail(s->ctl, &why);
+		code = archive_ctl_fail(s->ctl, &why);
 		ctl_say(s->ctl, "nothing was restored");
 		return code;
 	}
@@ -68,6 +83,7 @@ static enum kv_status read_row(void *arg, struct row *row, struct error *why)
 	do
 		s->status = replay_next(s->replay, row, why);
 	while (s->status == KV_OK && row->tombstone && row->fence == 0);
+	s->has_rows |= s->status == KV_OK;
 	if (s->status != KV_OK && s->status != KV_NOT_FOUND)
 		why->status = KV_IO; /* not the user's input; close_mark gives the exit code */
 	return s->status;
@@ -103,7 +119,10 @@ static int restore_mark(struct source *s)
 					      .read = read_row,
 					      .measure = measure,
 					      .close = close_mark};
-	return restore_run(s->ctl, &source);
+	int code = restore_run(s->ctl, &source);
+	if (code != 0 && s->has_rows && !s->ctl->args.dry_run && code != status_exit_code(KV_NOT_FOUND))
+		ctl_say(s->ctl, "to continue with the same mark, pass --at %s", timestamp_of(s->id.time_ms).text);
+	return code;
 }
 
 int cmd_archive_restore(struct ctl *ctl)

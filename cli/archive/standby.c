@@ -29,28 +29,9 @@ static int begin(struct standby *s)
 										  : ctl_fail(s->ctl, NULL, &err);
 }
 
-static enum kv_status open_scan(const struct ctl *ctl, struct kv_scan **ret, struct kv_error *err)
-{
-	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
-	options.level = KV_LEVEL_STRONG;
-	options.all_buckets = options.keys_only = true;
-	options.timeout_ms = ctl_timeout_ms(ctl);
-	return kv_scan_open(ctl->client, &options, ret, err);
-}
-
 static int check_empty(const struct ctl *ctl)
 {
-	struct kv_scan *scan = NULL;
-	struct kv_entry entry;
-	struct kv_error err;
-	enum kv_status status = open_scan(ctl, &scan, &err);
-	if (status == KV_OK)
-		status = kv_scan_next(scan, &entry, &err);
-	kv_scan_close(scan);
-	if (status != KV_OK)
-		return status == KV_NOT_FOUND ? 0 : ctl_fail(ctl, NULL, &err);
-	ctl_say(ctl, "this cluster holds keys, which a standby would lose; use an empty cluster");
-	return status_exit_code(KV_REFUSED);
+	return archive_ctl_check_empty(ctl, "which a standby would lose; use an empty cluster");
 }
 
 static int become_standby(struct standby *s)
@@ -184,7 +165,7 @@ static enum kv_status delete_other_keys(void *arg, const struct replay *replay, 
 	struct kv_scan *scan = NULL;
 	struct kv_entry entry;
 	struct kv_error err;
-	enum kv_status status = open_scan(sweep->standby->ctl, &scan, &err);
+	enum kv_status status = archive_ctl_scan(sweep->standby->ctl, &scan, &err);
 	while (status == KV_OK && !row_writer_has_failed(sweep->writer) &&
 	       (status = kv_scan_next(scan, &entry, &err)) == KV_OK) {
 		row.bucket = kv_scan_bucket(scan);

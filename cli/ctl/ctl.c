@@ -218,9 +218,11 @@ void ctl_say(const struct ctl *ctl, const char *format, ...)
 {
 	va_list arguments;
 	va_start(arguments, format);
+	flockfile(stderr);
 	fprintf(stderr, "kvctl %s: ", ctl->command->name);
 	vfprintf(stderr, format, arguments);
 	putc('\n', stderr);
+	funlockfile(stderr);
 	va_end(arguments);
 }
 

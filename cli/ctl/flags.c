@@ -89,7 +89,7 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_REPLACE] = {"replace", 0, "NODE", false, "dead node to replace"},
 	[FLAG_GONE] = {"gone", 0, NULL, false, "the node is permanently lost; copy its data from other replicas"},
 	[FLAG_PLAN] = {"plan", 0, NULL, false, "show what would happen without changing anything"},
-	[FLAG_MARK_INTERVAL] = {"interval", 0, "TIME", false, "time between marks (default 10s)"},
+	[FLAG_MARK_INTERVAL] = {"interval", 0, "TIME", false, "time between marks, from 100ms to 1d (default 10s)"},
 	[FLAG_KEEP_FOR] = {"keep", 0, "TIME", false, "how far back the archive can be restored (default 7d)"},
 	[FLAG_BACKLOG] = {"backlog", 0, "TIME", false,
 			  "how long nodes keep changes for an absent archiver (default 24h)"},

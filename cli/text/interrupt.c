@@ -4,7 +4,7 @@
 #include <signal.h>
 #include <unistd.h>
 
-static volatile sig_atomic_t deferred, pending;
+static _Atomic int deferred, pending; /* any thread may ask */
 
 static void on_interrupt(int number)
 {

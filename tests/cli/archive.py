@@ -153,6 +153,22 @@ def a_mark_carries_types_expiry_tokens_buckets_users_and_settings(c):
             fails(target, CONDITION_FAILED, 'fenc', 'put', f'{when}/deleted', 'x', '--fence', '8', *root)
 
 
+def a_repeated_restore_does_not_mix_two_marks(c):
+    with another(c) as target:
+        url = url_of(c, 'again')
+        put(c, 'again', 'first')
+        mark = once(c, url)
+        with spoiled(files(c, 'again', 'data')[0], flip):
+            fails(target, CHECK_FAILED, 'incomplete', 'archive', 'restore', url, *SLOW)
+        put(target, 'again', 'first')  # as if the restore had got so far
+        put(c, 'again', 'second')
+        once(c, url)
+        fails(target, REFUSED, 'would be mixed', 'archive', 'restore', url)
+        fails(target, REFUSED, 'would be mixed', 'archive', 'restore', url, '--at', '-0s')
+        done = target.json('archive', 'restore', url, '--at', mark['time'], *SLOW)
+        equal((done['mark'], done['kept']), (mark['mark'], 1))
+
+
 def an_encrypted_cluster_needs_a_key_and_the_storage_sees_nothing(c):
     source = another(c)
     source.environment['KVD_STORAGE_ENCRYPTION_KEY_FILE'] = old = secret_file(source, 'old')
@@ -288,7 +304,7 @@ def a_standby_follows_everything_through_a_gap_and_is_promoted(c):
         fails(source, 0, 'no longer has all changes', 'archive', 'run', url, '--once', *root)
         equal(source.json('archive', 'ls', url)[-2]['reason'], 'changes were lost')
         with Background(standby, *follow) as follower:
-            follower.next_marks(1)
+            follower.until('a mark', follower.marks)
             contains(follower.talk(), 'lacks changes')
             put(source, 'last', 'z', *root)
             newest = once(source, url, *root)
@@ -301,11 +317,22 @@ def a_standby_follows_everything_through_a_gap_and_is_promoted(c):
         fails(standby, REFUSED, 'holds keys', *follow, *root)
 
 
-def a_standby_whose_archive_is_lost_needs_consent(c):
+def a_standby_outlives_its_mark_and_needs_consent_without_its_archive(c):
     with another(c) as standby:
-        once(c, url_of(c, 'lost'))
-        with Background(standby, 'archive', 'restore', url_of(c, 'lost'), '--follow') as follower:
-            follower.next_marks(1)
+        url = url_of(c, 'lost')
+        c.must('role', 'add', 'brief', *SLOW)
+        put(c, 'brief', 'x')
+        once(c, url)
+        with Background(standby, 'archive', 'restore', url, '--follow') as follower:
+            follower.reaches(1)
+        c.must('role', 'rm', 'brief', *SLOW)
+        delete(c, 'brief')
+        for _ in range(2):
+            newest = once(c, url, '--keep', '1ms')
+        with Background(standby, 'archive', 'restore', url, '--follow') as follower:
+            follower.reaches(newest['mark'])
+            contains(follower.talk(), 'filling the standby')
+        equal((export(standby), b'brief' in standby.must('role', 'ls')), (export(c), False))
         shutil.rmtree(c.path('lost'))
         fails(standby, NOT_FOUND, '--without-archive', 'archive', 'promote')
         fails(standby, 0, 'part of a mark', 'archive', 'promote', '--without-archive')
@@ -337,11 +364,12 @@ def main():
     with Cluster(*sys.argv[1:3], nodes=1) as c:
         return run_tests([a_mistake_is_undone_from_the_mark_before_it, mistakes_in_the_command_are_explained,
                           a_mark_carries_types_expiry_tokens_buckets_users_and_settings,
+                          a_repeated_restore_does_not_mix_two_marks,
                           an_encrypted_cluster_needs_a_key_and_the_storage_sees_nothing,
                           every_changed_missing_or_swapped_object_is_detected,
                           retention_removes_old_bases_and_keeps_every_mark_whole,
                           a_standby_follows_everything_through_a_gap_and_is_promoted,
-                          a_standby_whose_archive_is_lost_needs_consent,
+                          a_standby_outlives_its_mark_and_needs_consent_without_its_archive,
                           s3_requests_are_signed_retried_and_paged], c)
 
 

@@ -76,9 +76,12 @@ def check_marks(c, target, url, flags, marks):
 
 
 def every_mark_in_a_directory_conserves_the_money(*programs):
+    def move_partitions(archiver):
+        c.must('dev', 'add', '--dir', c.dir, seconds=PATIENCE)
+        archiver.next_marks(2)
     with clusters(programs, {}) as (c, target, _):
         url = 'file://' + c.path('archive')
-        check_marks(c, target, url, (), archive_through_kills(c, url, ()))
+        check_marks(c, target, url, (), archive_through_kills(c, url, (), move_partitions))
 
 
 def every_mark_on_a_server_that_misbehaves_conserves_the_money(*programs):
