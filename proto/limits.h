@@ -344,7 +344,9 @@
 #define ARCHIVE_DIRTY_MAX        4096u              /* WATCH_DIRTY_MAX of the watch of all buckets */
 #define ARCHIVE_WINDOW_MAX       768u               /* the same for WATCH_WINDOW_MAX */
 #define CATALOG_EXPORT_PAGE_SIZE (512u << 10)
-#define MARK_CATCH_UP_US         (1 * USEC_PER_SEC) /* a watch that is further behind pauses no transactions */
+#define MARK_NOTICE_US                                                                                             \
+	(100 * USEC_PER_MSEC) /* an idle poll that wants no mark ends then, so that the next one can ask */
+#define MARK_CATCH_UP_US (1 * USEC_PER_SEC) /* a watch that is further behind pauses no transactions */
 #define MARK_PAUSE_US                                                                                              \
 	(500 * USEC_PER_MSEC) /* longest pause of a first attempt; it doubles while that is too short */
 #define MARK_PAUSE_MAX_US (8 * USEC_PER_SEC)

@@ -20,8 +20,6 @@ _Static_assert(KV_EVENT_PUT == (int)WATCH_PUT && KV_EVENT_SYNCED == (int)WATCH_S
 		       KV_WATCH_CURSOR_SIZE_MAX == WATCH_CURSOR_SIZE_MAX,
 	       "the public header repeats the protocol's numbers");
 
-enum { MARK_NOTICE_MS = 100 }; /* a watch of all buckets parks no longer while a request for a mark may come */
-
 struct kv_watch {
 	enum kv_type type; /* of the value of the last event */
 	/* Immutable. */
@@ -140,8 +138,7 @@ static void send_poll(struct kv_watch *w, void (*done)(struct request *r))
 	bool failed = w->trouble.status != KV_OK;
 	uint64_t mark = w->mark_wanted;
 	mark = mark > w->mark_given ? mark : 0;
-	uint32_t park_ms = w->all_buckets && mark == 0 ? MARK_NOTICE_MS : POLL_PARK_MS;
-	poll_init(r, OP_WATCH, w->established && !failed ? park_ms : POLL_AT_ONCE_MS, failed, done);
+	poll_init(r, OP_WATCH, w->established && !failed ? POLL_PARK_MS : POLL_AT_ONCE_MS, failed, done);
 	if (!w->established) {
 		r->timeout_ms = o->timeout_ms;
 		r->limit_us = clock_mono_us() +

@@ -279,6 +279,9 @@ static usec_t end_us(const struct node_core *core, const struct watch *w)
 	const struct poll *p = &w->poll;
 	if (w->stage == WATCH_NEW)
 		return p->arrived_us + distance_allow_us(core, FEED_FIRST_US, 3);
+	if (p->count == 0 && p->may_want_mark && !is_impaired(w) && w->reading_count == 0 &&
+	    !watch_nodes_are_fetched(w))
+		return MIN(p->deadline_us, p->arrived_us + MARK_NOTICE_US);
 	if (p->count == 0)
 		return is_impaired(w) ? MIN(p->deadline_us, p->arrived_us + WATCH_IMPAIRED_US) : p->deadline_us;
 	/* The notes that other replicas have of its events would repeat them after a failover. */
@@ -413,6 +416,7 @@ void watch_asked(struct node_core *core, uint64_t client, const struct msg *m, u
 	w->poll = (struct poll){
 		.open = true,
 		.keys_only = r->range.keys_only,
+		.may_want_mark = r->all_buckets && r->watch.mark == 0,
 		.client = client,
 		.id = m->id,
 		.arrived_us = arrived_us,

@@ -48,8 +48,9 @@ struct page_event {
 struct poll {
 	bool open;
 	bool keys_only;
-	bool failing; /* the last request of a listing has failed */
-	bool full;    /* something did not fit */
+	bool may_want_mark; /* it wants none, but its client may soon */
+	bool failing;       /* the last request of a listing has failed */
+	bool full;          /* something did not fit */
 	uint64_t client, id;
 	usec_t arrived_us, deadline_us;
 	usec_t first_us; /* when it got its first event */

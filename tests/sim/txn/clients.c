@@ -10,6 +10,7 @@
 enum {
 	CALM_DEADLINE_MS = 10000,
 	CONTEND_COMMITS = 4,
+	CALM_MARKS = 2,
 	ALONE_COMMITS = 8, /* their times differ with the node that is asked */
 	LOST_PCT = 5,      /* of successes: the response counts as lost */
 	WATCHER_MOVES_PCT = 3,
@@ -127,6 +128,8 @@ static bool has_more(const struct sim_txn_clients *all)
 	case SIM_TXN_CATCH_UP:
 		return all->count < all->sim->options.client_count &&
 		       !sim_txn_watcher_is_current(&all->watcher, &all->history);
+	case SIM_TXN_MARKS:
+		return all->archiver.mark_count < all->next;
 	case SIM_TXN_ALONE:
 		return all->clients[0].commits < ALONE_COMMITS;
 	case SIM_TXN_CONTEND:
@@ -145,7 +148,8 @@ static void next_request(struct sim_txn_clients *all, struct sim_txn_client *c)
 		return;
 	if (all->phase == SIM_TXN_WORK)
 		next_work(all, c);
-	else if (all->phase == SIM_TXN_CONTEND || (c->index == 0 && all->phase == SIM_TXN_ALONE))
+	else if (all->phase == SIM_TXN_CONTEND || all->phase == SIM_TXN_MARKS ||
+		 (c->index == 0 && all->phase == SIM_TXN_ALONE))
 		begin(all, c, serial_plan_transfer(&all->plan, h, c->index), /* asking= */ false);
 	else if (c->index == 0 && all->phase == SIM_TXN_OUTCOMES)
 		begin(all, c, next_open(all), /* asking= */ true);
@@ -244,7 +248,7 @@ static void on_answer(struct sim *sim, const struct sim_event *event, const stru
 	struct sim_txn_clients *all = sim->on_answer_arg;
 	struct sim_txn_client *c = &all->clients[event->client];
 	const struct msg_result *r = &m->result;
-	if (sim_token_on_answer(&all->token, event, m))
+	if (sim_archiver_on_answer(&all->archiver, event, m) || sim_token_on_answer(&all->token, event, m))
 		return;
 	if (c->index == all->count && event->token == c->turn)
 		on_page(all, c, r);
@@ -314,12 +318,14 @@ void sim_txn_clients_init(struct sim_txn_clients *all, struct sim *sim)
 	for (uint32_t i = 0; i < SIM_CLIENTS_MAX; i++)
 		all->clients[i] = (struct sim_txn_client){.index = i, .txn = NONE};
 	sim_token_init(&all->token, sim);
+	sim_archiver_init(&all->archiver, sim, &all->history, &all->token);
 	sim->on_answer_arg = all;
 }
 
 void sim_txn_clients_release(struct sim_txn_clients *all)
 {
 	serial_release(&all->history);
+	sim_archiver_release(&all->archiver);
 	buf_release(&all->watcher.cursor);
 	free(all->t0s);
 }
@@ -337,7 +343,7 @@ bool sim_txn_clients_run(struct sim_txn_clients *all, enum sim_txn_phase phase, 
 {
 	struct sim *sim = all->sim;
 	all->phase = phase;
-	all->next = 0;
+	all->next = phase == SIM_TXN_MARKS ? all->archiver.mark_count + CALM_MARKS : 0;
 	for (uint32_t i = 0; i < sim->options.client_count; i++) {
 		all->clients[i].commits = 0;
 		all->clients[i].clock = (struct cluster_clock){0};
@@ -345,9 +351,12 @@ bool sim_txn_clients_run(struct sim_txn_clients *all, enum sim_txn_phase phase, 
 	}
 	if (phase == SIM_TXN_WORK || phase == SIM_TXN_CLOSE)
 		sim_token_set_mode(&all->token, phase == SIM_TXN_WORK ? SIM_TOKEN_WORK : SIM_TOKEN_CLOSE);
+	if (phase == SIM_TXN_WORK || phase == SIM_TXN_MARKS)
+		sim_archiver_start(&all->archiver, /* reckless= */ phase == SIM_TXN_WORK);
 	sim->on_answer = on_answer;
 	bool over = sim_until(sim, phase_is_over, us);
 	sim->on_answer = NULL;
+	sim_archiver_stop(&all->archiver);
 	sim_token_set_mode(&all->token, SIM_TOKEN_REST);
 	for (uint32_t i = 0; i < sim->options.client_count; i++)
 		all->clients[i].turn++;

@@ -10,6 +10,7 @@
 #define KV_SIM_TXN_CLIENTS_H
 
 #include "tests/sim/sim.h"
+#include "tests/sim/txn/archiver.h"
 #include "tests/sim/txn/token.h"
 #include "tests/sim/txn/watcher.h"
 #include "verify/serial_plan.h"
@@ -17,6 +18,7 @@
 enum sim_txn_phase {
 	SIM_TXN_WORK,     /* the mix of verify/serial_plan.h */
 	SIM_TXN_OUTCOMES, /* client 0 asks about everything that is in doubt */
+	SIM_TXN_MARKS,    /* all transfer, until the archiver has a few more marks */
 	SIM_TXN_ALONE,    /* client 0 transfers without a pause, until it has committed a few times */
 	SIM_TXN_CONTEND,  /* all do so */
 	SIM_TXN_CLOSE,    /* client 0 reads every key */
@@ -45,9 +47,10 @@ struct sim_txn_clients {
 	uint32_t count; /* without the watcher, which has the index `count` */
 	struct sim_txn_watcher watcher;
 	struct sim_token token;
+	struct sim_archiver archiver;
 	uint32_t retry_pct, ask_pct, meddle_pct;
 	enum sim_txn_phase phase;
-	uint32_t next; /* of the phase's operations, transactions to ask about, or closing reads */
+	uint32_t next; /* of the phase's operations, transactions to ask about, or closing reads; marks to reach */
 };
 
 /** Draws the mix from the run's seed. */

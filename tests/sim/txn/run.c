@@ -157,16 +157,61 @@ static bool queues(struct sim_txn_clients *all)
 		(uint32_t)(together_us / USEC_PER_MSEC));
 }
 
+/** Crashes as many members as every partition can do without, and returns them as bits. */
+static uint32_t crash_minority(struct sim *sim)
+{
+	uint32_t crashed = 0, left = (sim->maps.newest->desc.replicas - 1) / 2;
+	left -= MIN(left, maps_dead_left(&sim->maps));
+	uint32_t first = (uint32_t)rng_below(&sim->rng, sim->options.node_count);
+	for (uint32_t i = 0; i < sim->options.node_count && left > 0; i++) {
+		struct sim_node *n = &sim->nodes[(first + i) % sim->options.node_count];
+		if (!n->up || !sim_node_is_member(n))
+			continue;
+		sim_node_crash(n);
+		crashed |= 1u << n->index;
+		left--;
+	}
+	return crashed;
+}
+
+static bool all_are_ready(const struct sim *sim)
+{
+	for (const struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++)
+		if (n->up && sim_node_is_member(n) && !sim_node_is_ready(n))
+			return false;
+	return true;
+}
+
+/** The archiver gets marks among continuous transfers while a minority of the nodes is down. */
+static bool marks_go_on(struct sim_txn_clients *all)
+{
+	struct sim *sim = all->sim;
+	if (!all->archiver.exists)
+		return true;
+	if (!sim_archiver_judge(&all->archiver))
+		return false;
+	lift_limit(sim);
+	uint32_t crashed = crash_minority(sim);
+	if (!passes(all, SIM_TXN_MARKS, 2 * CALM_MAX_US, "the archiver gets no marks"))
+		return false;
+	for (uint32_t i = 0; i < sim->options.node_count; i++)
+		if (crashed & 1u << i)
+			sim_node_start(&sim->nodes[i]);
+	sim_until(sim, all_are_ready, CALM_MAX_US);
+	return sim_archiver_judge(&all->archiver) && cleans_up(sim);
+}
+
 static bool works_and_recovers(struct sim_txn_clients *all)
 {
 	struct sim *sim = all->sim;
-	if (!sim_start(sim) || !sim_catalog_create_strong(sim, SIM_TXN_BUCKET))
+	if (!sim_start(sim) || !sim_catalog_create_strong(sim, SIM_TXN_BUCKET) ||
+	    !sim_archiver_lock(&all->archiver))
 		return verdict_fail(&sim->verdict, "liveness", UINT32_MAX, "the cluster does not come up");
 	faults_start(sim);
 	return passes(all, SIM_TXN_WORK, WORK_MAX_US, "the clients do not finish") &&
 	       check_serial(&all->history, &sim->verdict) && sim_finish(sim) && cleans_up(sim) &&
-	       passes(all, SIM_TXN_OUTCOMES, CALM_MAX_US, "a transaction gets no outcome") && queues(all) &&
-	       passes(all, SIM_TXN_CLOSE, CALM_MAX_US, "the closing reads fail") &&
+	       marks_go_on(all) && passes(all, SIM_TXN_OUTCOMES, CALM_MAX_US, "a transaction gets no outcome") &&
+	       queues(all) && passes(all, SIM_TXN_CLOSE, CALM_MAX_US, "the closing reads fail") &&
 	       passes(all, SIM_TXN_CATCH_UP, CALM_MAX_US, "the watcher never gets the final state") &&
 	       check_serial(&all->history, &sim->verdict) && cleans_up(sim);
 }

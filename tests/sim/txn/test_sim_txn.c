@@ -26,6 +26,7 @@ static void a_batch_of_seeds_with_transactions_is_clean(void **state)
 	assert_true(cover.ops_done > 50 * count);
 	assert_true(cover.ops_failed > 0 && cover.ops_doubt > 0 && cover.ops_retried > 0);
 	assert_true(cover.told_committed > 0 && cover.told_never > 0);
+	assert_true(cover.cores.marks_taken > count && cover.cores.marks_failed > 0);
 }
 
 static void finished_records_are_removed(void **state)

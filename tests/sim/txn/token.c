@@ -9,7 +9,7 @@
 #define FIRST_TURN (1u << 30) /* movers share the connections of other clients, whose turns stay below this */
 
 enum {
-	PLACES_MAX = 3,
+	PLACES_MAX = SIM_TOKEN_PLACES_MAX,
 	DEADLINE_MS = 1000,
 	PATIENCE_MS = DEADLINE_MS + 200,
 	LEASE_MAX_MS = 300,
@@ -290,6 +290,14 @@ void sim_token_set_mode(struct sim_token *t, enum sim_token_mode mode)
 		if (t->mode != SIM_TOKEN_REST)
 			pause_mover(t, c);
 	}
+}
+
+uint32_t sim_token_place_of(struct slice key)
+{
+	uint32_t place = 0;
+	while (place < PLACES_MAX && !slice_equal(key, slice_str(key_names[place])))
+		place++;
+	return place;
 }
 
 bool sim_token_is_done(const struct sim_token *t)

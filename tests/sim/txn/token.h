@@ -15,7 +15,7 @@
 
 #include "tests/sim/sim.h"
 
-enum { SIM_TOKEN_MOVERS = 2, SIM_TOKEN_MOVES_MAX = 100 };
+enum { SIM_TOKEN_MOVERS = 2, SIM_TOKEN_MOVES_MAX = 100, SIM_TOKEN_PLACES_MAX = 3 };
 
 enum sim_token_mode {
 	SIM_TOKEN_REST,
@@ -53,6 +53,9 @@ void sim_token_init(struct sim_token *t, struct sim *sim);
 
 /** Abandons the open requests, as clients that die would. */
 void sim_token_set_mode(struct sim_token *t, enum sim_token_mode mode);
+
+/** Which of the token's places KEY is; SIM_TOKEN_PLACES_MAX for any other key. */
+uint32_t sim_token_place_of(struct slice key);
 
 /** False while a closing read is missing. */
 bool sim_token_is_done(const struct sim_token *t);

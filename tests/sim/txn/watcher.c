@@ -13,7 +13,7 @@ struct msg sim_txn_watcher_poll(const struct sim_txn_watcher *w)
 					.watch = {.id = 1, .initial = true}}};
 }
 
-static uint32_t key_number(struct slice name)
+uint32_t sim_txn_key_number(struct slice name)
 {
 	char text[16];
 	uint32_t key = 0;
@@ -30,7 +30,7 @@ void sim_txn_watcher_take(struct sim_txn_watcher *w, struct serial_history *h, u
 	for (const struct scan_item *item = page->items; item < page->items + page->item_count; item++) {
 		if (item->event == WATCH_RESYNC)
 			memset(w->known, 0, sizeof w->known);
-		uint32_t key = key_number(item->key);
+		uint32_t key = sim_txn_key_number(item->key);
 		if (!watch_event_has_key(item->event) || key == SIM_TXN_WATCHED_MAX)
 			continue;
 		uint32_t txn = serial_invoke(h, client);

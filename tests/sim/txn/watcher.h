@@ -18,6 +18,9 @@ struct sim_txn_watcher {
 	bool known[SIM_TXN_WATCHED_MAX];            /* it came after the last resync */
 };
 
+/** The number of the key NAME in a history; SIM_TXN_WATCHED_MAX if it has none below that. */
+uint32_t sim_txn_key_number(struct slice name);
+
 /** The next poll. It borrows the cursor. */
 struct msg sim_txn_watcher_poll(const struct sim_txn_watcher *w);
 

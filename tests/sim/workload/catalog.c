@@ -56,6 +56,8 @@ static struct catalog_change draw_change(struct rng *rng, uint32_t tag)
 	change.role = slice_str(roles[rng_below(rng, ARRAY_SIZE(roles))]);
 	change.access = (uint32_t)rng_between(rng, ACCESS_READ, ACCESS_ALL);
 	change.number = change.kind == CATALOG_BUCKET_CREATE ? BUCKET_PICKED_FIRST + tag : 0;
+	if (catalog_kind_is_archival(change.kind))
+		change.number = 1 + tag % 2;
 	change.hash = slice_str(names[tag % 2]);
 	change.prefix = slice_str(change.kind == CATALOG_USER_REHASH ? names[tag / 2 % 2] : "");
 	change.fields = POLICY_QUOTA;
@@ -109,20 +111,23 @@ void sim_catalog_start(struct sim *sim)
 	sim_buckets_start(sim);
 }
 
-static bool has_spread(const struct sim *sim) { return sim->catalog.newest > 0 && sim_catalog_is_everywhere(sim); }
+static bool has_spread(const struct sim *sim)
+{
+	const struct sim_catalog *s = &sim->catalog;
+	bool made = false;
+	for (uint32_t i = s->first_try; i < s->ask_count; i++)
+		made |= s->asks[i].version != 0;
+	return made && sim_catalog_is_everywhere(sim);
+}
 
-bool sim_catalog_create_strong(struct sim *sim, uint32_t number)
+bool sim_catalog_commit(struct sim *sim, const struct catalog_change *change)
 {
 	struct sim_catalog *s = &sim->catalog;
-	rng_init(&s->rng, hash_u64(sim->options.seed));
-	while (!has_spread(sim) && s->ask_count < CREATE_TRIES_MAX) {
+	s->first_try = s->ask_count;
+	while (!has_spread(sim) && s->ask_count < s->first_try + CREATE_TRIES_MAX) {
 		struct catalog_ask *ask = &s->asks[s->ask_count++];
-		*ask = (struct catalog_ask){.since = s->newest};
-		ask->change = (struct catalog_change){.kind = CATALOG_BUCKET_CREATE,
-						      .name = slice_str("strong"),
-						      .number = number,
-						      .policy.strong_writes = true,
-						      .rate = s->ask_count};
+		*ask = (struct catalog_ask){.change = *change, .since = s->newest};
+		ask->change.rate = s->ask_count;
 		struct msg m = {.opcode = OP_CATALOG_CHANGE, .id = s->ask_count};
 		m.catalog_change =
 			(struct msg_catalog_change){.change = ask->change, .deadline_ms = ASK_DEADLINE_MS};
@@ -130,6 +135,15 @@ bool sim_catalog_create_strong(struct sim *sim, uint32_t number)
 		sim_until(sim, has_spread, ASK_DEADLINE_MS * USEC_PER_MSEC);
 	}
 	return has_spread(sim);
+}
+
+bool sim_catalog_create_strong(struct sim *sim, uint32_t number)
+{
+	rng_init(&sim->catalog.rng, hash_u64(sim->options.seed));
+	return sim_catalog_commit(sim, &(struct catalog_change){.kind = CATALOG_BUCKET_CREATE,
+								.name = slice_str("strong"),
+								.number = number,
+								.policy.strong_writes = true});
 }
 
 /* --- the true order --- */

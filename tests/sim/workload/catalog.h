@@ -42,6 +42,7 @@ struct sim_catalog {
 	struct rng rng;
 	bool keeps_spare; /* nodes keep a spare bucket, and some new buckets take its number */
 	uint32_t ask_count;
+	uint32_t first_try; /* the ask with which sim_catalog_commit began */
 	struct catalog_ask asks[SIM_CATALOG_ASKS_MAX];
 	uint64_t newest;
 	const struct catalog *versions[4 * SIM_CATALOG_ASKS_MAX +
@@ -54,7 +55,10 @@ struct sim_catalog {
 void sim_catalog_start(struct sim *sim);
 void sim_catalog_release(struct sim *sim);
 
-/** Before the faults: creates a bucket with strong writes, and runs until all nodes know it as confirmed. False if they never do. */
+/** Before the faults: makes CHANGE, and runs until all nodes have it. False if they never do. */
+bool sim_catalog_commit(struct sim *sim, const struct catalog_change *change);
+
+/** The same for a new bucket with strong writes, which they then know as confirmed. */
 bool sim_catalog_create_strong(struct sim *sim, uint32_t number);
 
 /** N made MAP durable. FIRST: no node had before. */
