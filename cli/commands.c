@@ -585,7 +585,8 @@ static const struct command table[] = {
 	 CONNECT | FLAG_BIT(FLAG_POLICY_RATE), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_set},
 	{USERS, "user grant", "NAME ROLE", "give a user a role",
 	 "The built-in role admin allows everything. The built-in role monitor allows seeing the state of the\n"
-	 "cluster, including the names of hot keys, but no values.\n",
+	 "cluster, including the names of hot keys, but no values. The built-in role backup adds reading all\n"
+	 "keys and password hashes, which is enough for export, backup create and archive run.\n",
 	 CONNECT, 0, OUTPUT_TABLE, 10000, 2, 2, cmd_user_grant},
 	{USERS, "user revoke", "NAME ROLE", "take a role from a user", "", CONNECT, 0, OUTPUT_TABLE, 10000, 2, 2,
 	 cmd_user_revoke},

@@ -70,6 +70,18 @@ static void add_role(struct output *out, const struct kv_role *role)
 	}
 }
 
+/** A role of that name that somebody has added takes its place. */
+static bool has_built_in_backup(const struct ctl *ctl, const struct kv_catalog *catalog)
+{
+	enum { LEVEL_OF_BACKUP = 4 };
+	struct kv_cluster_info cluster;
+	for (size_t i = 0; i < catalog->role_count; i++) {
+		if (strcmp(catalog->roles[i].name, "backup") == 0)
+			return false;
+	}
+	return kv_cluster_info(ctl->client, &cluster, NULL) == KV_OK && cluster.feature_level >= LEVEL_OF_BACKUP;
+}
+
 int cmd_role_ls(struct ctl *ctl)
 {
 	static const struct output_column columns[] = {{"ROLE", "name", COLUMN_RAW},
@@ -87,6 +99,8 @@ int cmd_role_ls(struct ctl *ctl)
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	output_add(&out, row_of("admin", /* built_in= */ true));
 	output_add(&out, row_of("monitor", /* built_in= */ true));
+	if (has_built_in_backup(ctl, catalog))
+		output_add(&out, row_of("backup", /* built_in= */ true));
 	for (size_t i = 0; i < catalog->role_count; i++)
 		add_role(&out, &catalog->roles[i]);
 	output_end(&out);

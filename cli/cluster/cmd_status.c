@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* status, hint ls. */
 #include "base/types.h"
+#include "cli/cluster/archive_health.h"
 #include "cli/cluster/commands.h"
 #include "cli/cluster/survey.h"
 #include "cli/cluster/survey_health.h"
@@ -93,6 +94,24 @@ static json_t *node_row(const struct survey *s, const struct node_health *health
 	return row;
 }
 
+/** Adds nothing for a cluster that is neither archived nor a standby. */
+static void set_archive(json_t *row, const struct archive_health *h)
+{
+	if (h->archived) {
+		json_t *archive = json_object();
+		json_set_number(archive, h->marked ? "mark_age_ms" : "unmarked_ms", h->age_ms);
+		json_set_number(archive, "interval_ms", h->interval_ms);
+		json_set_bool(archive, "stale", archive_health_is_stale(h));
+		json_set(row, "archive", archive);
+	}
+	if (h->standby) {
+		json_t *standby = json_object();
+		if (h->standby_age_ms != 0)
+			json_set_number(standby, "mark_age_ms", h->standby_age_ms);
+		json_set(row, "standby", standby);
+	}
+}
+
 static json_t *document(const struct survey *s, const struct cluster_health *h, const char *words)
 {
 	json_t *row = json_object(), *cluster = json_object(), *nodes = json_array();
@@ -122,14 +141,29 @@ static json_t *document(const struct survey *s, const struct cluster_health *h, 
 	return row;
 }
 
-static void print_words(const struct cluster_health *h, const char *words)
+static void print_line(void (*describe)(const struct archive_health *, struct buf *),
+		       const struct archive_health *h, bool warns)
+{
+	CLEANUP(buf_release) struct buf line = BUF_INIT;
+	describe(h, &line);
+	if (warns)
+		output_colored("33", buf_cstr(&line));
+	printf("%s\n", warns ? "; see kvctl doctor" : buf_cstr(&line));
+}
+
+static void print_words(const struct cluster_health *h, const char *words, const struct archive_health *archive)
 {
 	static const char *const colors[] = {[CLUSTER_HEALTHY] = "32",
 					     [CLUSTER_DEGRADED] = "33",
 					     [CLUSTER_QUORUM_LOST] = "31",
 					     [CLUSTER_NONE] = "33"};
 	output_colored(colors[h->state], words);
-	printf("\n\n");
+	printf("\n");
+	if (archive->standby)
+		print_line(archive_health_standby_words, archive, archive_health_is_behind(archive));
+	if (archive->archived)
+		print_line(archive_health_words, archive, archive_health_is_stale(archive));
+	printf("\n");
 }
 
 static void show(struct ctl *ctl, const struct survey *s, const struct cluster_health *h)
@@ -147,11 +181,13 @@ static void show(struct ctl *ctl, const struct survey *s, const struct cluster_h
 	CLEANUP(buf_release) struct buf words = BUF_INIT;
 	cluster_health_words(h, &words);
 	json_t *row = document(s, h, buf_cstr(&words));
+	const struct archive_health archive = archive_health_of(s);
+	set_archive(row, &archive);
 	if (ctl->args.output != OUTPUT_TABLE) {
 		output_one(ctl->args.output, NULL, 0, row);
 		return;
 	}
-	print_words(h, buf_cstr(&words));
+	print_words(h, buf_cstr(&words), &archive);
 	struct output out;
 	output_begin(&out, OUTPUT_TABLE, columns, ARRAY_SIZE(columns));
 	size_t index;

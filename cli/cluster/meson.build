@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 cli_sources += files(
+  'archive_health.c',
   'change.c',
   'cmd_cluster.c',
   'cmd_health.c',

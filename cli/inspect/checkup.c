@@ -260,6 +260,7 @@ static void fill_survey(struct checkup *c)
 		.partitions = s->cluster.partitions,
 		.without_majority = c->health.without_quorum,
 		.losable = c->health.losable,
+		.archive = archive_health_of(s),
 	};
 	fill_moves(c);
 	fill_staged(c);

@@ -51,6 +51,9 @@ static const struct rule rules[] = {
 	{"moves.paused", DOCTOR_NOTE, "rebalancing makes no progress while it is paused", check_paused},
 	{"changes.staged", DOCTOR_NOTE, "no data moves until the change is committed", check_staged},
 	{"load.refused", DOCTOR_WARNING, "clients get OVERLOADED and must retry", check_load},
+	{"archive.stale", DOCTOR_WARNING, "writes since then cannot be restored from the archive", check_archive},
+	{"cluster.standby", DOCTOR_NOTE, "it refuses writes, and a failover loses what came after its newest mark",
+	 check_standby},
 	{"versions.mixed", DOCTOR_NOTE, "new features are available only when every node supports them",
 	 check_versions},
 };

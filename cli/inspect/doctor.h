@@ -7,6 +7,7 @@
 #define KV_CLI_DOCTOR_H
 
 #include "base/buf.h"
+#include "cli/cluster/archive_health.h"
 
 enum doctor_severity {
 	DOCTOR_NOTE,     /* worth knowing; nothing to mend */
@@ -97,6 +98,7 @@ struct doctor_survey {
 	uint32_t moves_waiting;
 	bool moves_paused;
 	const char *staged; /* nodes that wait for a commit */
+	struct archive_health archive;
 };
 
 struct doctor_finding {

@@ -242,3 +242,29 @@ void check_load(const struct doctor_survey *s, const struct rule *rule, struct d
 		buf_append_str(&f->next, "inspect its load with kvctl top; reduce the request rate, or add nodes");
 	}
 }
+
+/* ---- The archive ---- */
+
+void check_archive(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	if (!archive_health_is_stale(&s->archive))
+		return;
+	struct doctor_finding *f = doctor_find(d, rule, "cluster");
+	archive_health_words(&s->archive, &f->what);
+	buf_append_str(
+		&f->next,
+		"check that kvctl archive run is running, and read its log; if the cluster is not to be archived any more, run kvctl archive end");
+}
+
+void check_standby(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	if (!s->archive.standby)
+		return;
+	struct doctor_finding *f = doctor_find(d, rule, "cluster");
+	archive_health_standby_words(&s->archive, &f->what);
+	if (archive_health_is_behind(&s->archive)) {
+		f->severity = DOCTOR_WARNING;
+		buf_append_str(&f->next, "check kvctl archive restore --follow, and the primary's archiver; ");
+	}
+	buf_append_str(&f->next, "to fail over, run kvctl archive promote");
+}

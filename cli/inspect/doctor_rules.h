@@ -31,6 +31,7 @@ doctor_check check_majority, check_down, check_ready, check_links, check_version
 
 /* cli/inspect/doctor_cluster.c */
 doctor_check check_copies, check_balance, check_partition_size, check_hints, check_hint_overflow, check_unverified,
-	check_purge, check_ledger, check_moves, check_paused, check_staged, check_load;
+	check_purge, check_ledger, check_moves, check_paused, check_staged, check_load, check_archive,
+	check_standby;
 
 #endif

@@ -142,3 +142,18 @@ groups:
         annotations:
           summary: 'the key index build at {{ $labels.instance }} has stopped with {{ $value }} partitions left'
           description: Until it finishes, scans may read the whole store. Check the free disk space and the log of the node.
+      # A node that is cut off has not heard of the newest marks, so the youngest counts.
+      - alert: KvdArchiveStale
+        expr: min by (job) (kvd_archive_mark_age_seconds) > 3 * max by (job) (kvd_archive_interval_seconds) + 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the newest mark in the archive of {{ $labels.job }} is {{ $value | humanizeDuration }} old'
+          description: Later writes cannot be restored. Check the log of kvctl archive run. If the cluster is not to be archived any more, run kvctl archive end.
+      - alert: KvdStandbyBehind
+        expr: min by (job) (kvd_standby_mark_age_seconds) > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the standby {{ $labels.job }} is {{ $value | humanizeDuration }} behind'
+          description: A failover would lose the writes since then. Check kvctl archive restore --follow, and the archiver of the primary.

@@ -9,7 +9,7 @@ man_kvctl = can_run_kvctl ? ['kvctl', 'kvctl-data', 'kvctl-cluster', 'kvctl-buck
 if scdoc.found()
   man_sources = {}
   man_derived = {}
-  foreach name : ['client', 'update', 'catalog', 'recipes', 'watch', 'txn', 'types', 'admin']
+  foreach name : ['client', 'update', 'catalog', 'recipes', 'watch', 'txn', 'types', 'archive', 'admin']
     man_derived += {'kv_' + name + '.3': ['header', '../../client/include/kv/' + name + '.h']}
   endforeach
   if with_server

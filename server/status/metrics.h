@@ -63,6 +63,6 @@ metric_write_fn metric_build_info, metric_node_info, metric_flags, metric_certif
 	metric_peer_clock, metric_requests, metric_request_duration, metric_request_latency, metric_hints_pending,
 	metric_partitions_dirty, metric_moves_waiting, metric_moves_running, metric_under_replicated,
 	metric_oldest_equal, metric_tombstones, metric_watermark, metric_sync, metric_lag, metric_queue_delay,
-	metric_replica_duration;
+	metric_replica_duration, metric_mark_age, metric_standby_age;
 
 #endif

@@ -85,6 +85,18 @@ void metric_certificate(const struct metric *m, const struct metrics_view *view,
 		put_one(m, view->now->numbers.certificate_left_s, out);
 }
 
+void metric_mark_age(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	if (view->now->core.archived)
+		put_one_ms(m, view->now->core.archive_age_ms, out);
+}
+
+void metric_standby_age(const struct metric *m, const struct metrics_view *view, struct buf *out)
+{
+	if (view->now->core.standby_age_ms != 0)
+		put_one_ms(m, view->now->core.standby_age_ms, out);
+}
+
 void metric_nodes(const struct metric *m, const struct metrics_view *view, struct buf *out)
 {
 	uint64_t counts[NODE_STAGED + 1] = {0};

@@ -37,6 +37,10 @@ tests:
       - {series: 'kvd_index_rows_built_total{job="kvd",instance="b"}', values: '0x60'}
       - {series: 'kvd_index_building{job="kvd",instance="empty"}', values: '0x60'}
       - {series: 'kvd_index_rows_built_total{job="kvd",instance="empty"}', values: '0x60'}
+      - {series: 'kvd_archive_mark_age_seconds{job="kvd",instance="a"}', values: '3700x60'}
+      - {series: 'kvd_archive_mark_age_seconds{job="kvd",instance="b"}', values: '90000x60'}
+      - {series: 'kvd_archive_interval_seconds{job="kvd",instance="a"}', values: '3600x60'}
+      - {series: 'kvd_standby_mark_age_seconds{job="kvd",instance="a"}', values: '15x60'}
     alert_rule_test:
       - {eval_time: 50m, alertname: KvdClusterDown, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdNodeDown, exp_alerts: []}
@@ -57,6 +61,8 @@ tests:
       - {eval_time: 50m, alertname: KvdTransactionsFail, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdWatchesResync, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdIndexBuildStuck, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdArchiveStale, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdStandbyBehind, exp_alerts: []}
   - name: a node is down
     interval: 1m
     input_series:
@@ -154,6 +160,18 @@ tests:
           - {labels: '{alertname="KvdIndexBuildStuck"}', value: 1}
           - {labels: '{alertname="KvdTransactionsFail"}', value: 1}
           - {labels: '{alertname="KvdWatchesResync"}', value: 1}
+  - name: the archiver and the follower of a standby are dead
+    interval: 1m
+    input_series:
+      - {series: 'kvd_archive_mark_age_seconds{job="kvd",instance="a"}', values: '5+60x30'}
+      - {series: 'kvd_archive_interval_seconds{job="kvd",instance="a"}', values: '10x30'}
+      - {series: 'kvd_standby_mark_age_seconds{job="standby",instance="b"}', values: '5+60x30'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="KvdArchiveStale"}', value: 1}
+          - {labels: '{alertname="KvdStandbyBehind"}', value: 1}
   - name: what fires by itself
     interval: 1m
     input_series:

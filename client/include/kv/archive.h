@@ -63,8 +63,8 @@ enum kv_status kv_archive_report(struct kv_client *client, uint64_t token, uint6
 enum kv_status kv_archive_unlock(struct kv_client *client, uint64_t token, struct kv_error *err);
 
 /**
- * Declares that the cluster is not archived any more: nodes drop the changes that they kept, and stop reporting the age of
- * the newest mark. KV_CONDITION_FAILED: an archiver holds the lock.
+ * Declares that the cluster is not archived any more: nodes stop keeping its changes, and stop reporting the age of the
+ * newest mark. KV_CONDITION_FAILED: an archiver holds the lock.
  */
 enum kv_status kv_archive_end(struct kv_client *client, struct kv_error *err);
 

@@ -131,7 +131,7 @@ enum kv_status kv_user_set_password(struct kv_client *client, const char *name, 
 enum kv_status kv_user_set_rate(struct kv_client *client, const char *name, uint32_t rate, unsigned timeout_ms,
 				struct kv_error *err);
 
-/** ROLE is a role that was added, "admin" or "monitor". Granting it twice is not an error. */
+/** ROLE is a role that was added, "admin", "monitor" or "backup". Granting it twice is not an error. */
 enum kv_status kv_user_grant(struct kv_client *client, const char *name, const char *role, unsigned timeout_ms,
 			     struct kv_error *err);
 enum kv_status kv_user_revoke(struct kv_client *client, const char *name, const char *role, unsigned timeout_ms,

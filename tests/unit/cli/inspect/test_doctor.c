@@ -312,6 +312,17 @@ static void rules_about_changes_and_load(void **state)
 	survey.staged = "n4 joins";
 	assert_found("changes.staged", DOCTOR_NOTE, "cluster", "a change is staged but not committed: n4 joins",
 		     "kvctl cluster commit");
+	survey.archive =
+		(struct archive_health){.archived = true, .marked = true, .interval_ms = 10000, .age_ms = 120000};
+	assert_found("archive.stale", DOCTOR_WARNING, "cluster", "the newest mark of the archive is 2m00s old",
+		     "kvctl archive end");
+	survey.archive =
+		(struct archive_health){.archived = true, .interval_ms = 60000, .age_ms = 120000, .standby = true};
+	assert_found("cluster.standby", DOCTOR_NOTE, "cluster",
+		     "this cluster is a read-only standby that has applied no mark yet", "kvctl archive promote");
+	survey.archive = (struct archive_health){.standby = true, .standby_age_ms = 660000};
+	assert_found("cluster.standby", DOCTOR_WARNING, "cluster",
+		     "this cluster is a read-only standby; its newest mark is 11m00s old", "--follow");
 	nodes[1].overloaded = 41;
 	assert_found("load.refused", DOCTOR_WARNING, "n2",
 		     "n2 is overloaded and refused 41 requests in the last second", "kvctl top");
