@@ -11,6 +11,7 @@ import subprocess
 import sys
 import time
 
+import archive_cost
 import archives
 import cold
 import commands
@@ -562,6 +563,7 @@ class Bench:
 
     def archives(self):
         archives.run(self, row, target)
+        archive_cost.run(self, pair, row, target)
 
     def watched(self):
         watches.run(self, pair, row, target)

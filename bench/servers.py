@@ -50,6 +50,8 @@ class Server:
     name = ''
     promise = ''
 
+    companions = ()  # processes that belong to the experiment: neither the server's cost nor a disturbance
+
     def __init__(self, tools, folder):
         self.tools = tools
         self.dir = os.path.join(folder, f'{self.name}-{len(os.listdir(folder))}')

@@ -38,7 +38,7 @@ def take(server, argv, bystanders=()):
     pids = server.pids()
     meter, background_meter = machine.CpuMeter(pids), machine.CpuMeter(pids, named=BACKGROUND_THREADS)
     process = subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=server.environment(), start_new_session=True)
-    others = machine.Others([*pids, *bystanders, process.pid])
+    others = machine.Others([*pids, *bystanders, *server.companions, process.pid])
     last_cpu, last_background, last_written = meter.read_us(), background_meter.read_us(), machine.written_bytes(pids)
     slices, line = [], {}
     try:

@@ -78,6 +78,15 @@ static bool is_shown(size_t offset)
 	return false;
 }
 
+/** The two ages of marks are absent where there is no archive or standby. */
+static bool makes_an_age(size_t offset)
+{
+	return offset == offsetof(struct status, core.archived) ||
+	       offset == offsetof(struct status, core.archive_marked) ||
+	       offset == offsetof(struct status, core.archive_age_ms) ||
+	       offset == offsetof(struct status, core.standby_age_ms);
+}
+
 static void every_number_that_is_counted_is_a_metric(void **state)
 {
 	/* These are told by node instead. */
@@ -88,8 +97,8 @@ static void every_number_that_is_counted_is_a_metric(void **state)
 		offsetof(struct status, numbers.insecure), offsetof(struct status, numbers.config_refused),
 		offsetof(struct status, numbers.encrypted), offsetof(struct status, numbers.certificate_left_s)};
 #define CHECK_(name)                                                                                               \
-	if (!is_shown(offsetof(struct status, core.name)) && offsetof(struct status, core.name) != by_node[0] &&   \
-	    offsetof(struct status, core.name) != by_node[1])                                                      \
+	if (!is_shown(offsetof(struct status, core.name)) && !makes_an_age(offsetof(struct status, core.name)) &&  \
+	    offsetof(struct status, core.name) != by_node[0] && offsetof(struct status, core.name) != by_node[1])  \
 		fail_msg("%s is no metric", #name);
 	CORE_COUNTERS(CHECK_)
 #undef CHECK_
