@@ -32,18 +32,23 @@ struct resp_batch {
 	struct ilist waiting; /* of runs, oldest first */
 	uint32_t singly;      /* of them, are to run one at a time */
 	struct loop_timer timer;
+	uint32_t usual_count; /* of commands in the last script that was followed to its end */
+	uint32_t wary;        /* attempts that are to presume nothing */
 
 	/* The attempt. */
 	enum phase phase;
 	struct ilist members;     /* of runs, in the order of execution */
 	struct resp_run *current; /* the member that is being executed; NULL after the last */
 	bool has_results;         /* an earlier member was executed */
-	bool strong;              /* the level of its reads */
+	bool is_void;             /* a member that was presumed to have ended has not */
+	bool takes_late; /* runs that have arrived since it began may still join; its commit validates all reads */
+	bool strong;     /* the level of its reads */
 	usec_t began_us,
 		executed_us; /* the latter: when its first member ended, and from its commit on, the last */
 	struct resp_view view;
 	struct ilist requests;
 	uint32_t request_count;
+	size_t largest_size; /* 1 + that of the values that were read; 0 before the first */
 	enum view_verdict verdict;
 	struct error failure; /* of a request */
 	bool in_doubt;
@@ -90,6 +95,7 @@ static void on_due(evutil_socket_t fd, short what, void *data)
 static void detach(struct resp_run *run)
 {
 	struct resp_batch *b = TAKE_PTR(run->batch);
+	b->is_void |= run->program.is_presumed;
 	if (run == b->current) {
 		resp_view_undo(&b->view);
 		b->current = next_member(b, run);
@@ -138,6 +144,7 @@ static void on_result(struct resp_errand *errand, const struct msg_result *resul
 			  result->message.size > 0 ? (const char *)result->message.data : "");
 		b->in_doubt = in_doubt;
 	} else if (r->key) {
+		b->largest_size = MAX(b->largest_size, result->value.size + 1);
 		resp_view_found(&b->view, r->key, result, errand->m.request.level == LEVEL_STRONG);
 	} else {
 		const struct view_key *key;
@@ -163,6 +170,12 @@ static struct batch_request *request_new(struct resp_batch *b, const struct msg 
 	return r;
 }
 
+static size_t read_window(const struct resp_batch *b)
+{
+	size_t size = b->largest_size > 0 ? b->largest_size : RESP_REPLY_GUESS_FIRST;
+	return MIN(MAX(RESP_WINDOW_SIZE / size, (size_t)1), (size_t)RESP_BATCH_READS);
+}
+
 /** True if the view has all that it wanted, or B has failed. False while reads are in flight. */
 static bool read_keys(struct resp_batch *b)
 {
@@ -171,7 +184,7 @@ static bool read_keys(struct resp_batch *b)
 		enum kv_status status = resp_view_check(&b->view, &why);
 		if (status != KV_OK && b->failure.status == KV_OK)
 			error_set(&b->failure, status, "%s", why);
-		struct view_key *key = b->failure.status == KV_OK && b->request_count < RESP_BATCH_READS
+		struct view_key *key = b->failure.status == KV_OK && b->request_count < read_window(b)
 					       ? resp_view_take_wanted(&b->view)
 					       : NULL;
 		if (!key)
@@ -215,6 +228,19 @@ static bool reads_one_key(const struct resp_run *run)
 	return (call->command->flags & RESP_READ) && call->task_count == 1;
 }
 
+/** Makes up to ROOM of the waiting runs members, and the first of them the current one. */
+static void admit_waiting(struct resp_batch *b, uint32_t room)
+{
+	KV_ASSERT(!b->current);
+	for (struct resp_run *run; room > 0 && (run = run_at(ilist_pop_front(&b->waiting))); room--) {
+		ilist_push_back(&b->members, &run->link);
+		if (b->current)
+			resp_program_start_early(run);
+		else
+			b->current = run;
+	}
+}
+
 static void begin(struct resp_batch *b)
 {
 	b->began_us = clock_mono_us();
@@ -232,35 +258,77 @@ static void begin(struct resp_batch *b)
 		b->phase = PHASE_OVER;
 		return;
 	}
-	for (uint32_t room = b->singly > 0 ? 1 : RESP_BATCH_RUNS; room > 0 && !ilist_is_empty(&b->waiting); room--)
-		ilist_push_back(&b->members, ilist_pop_front(&b->waiting));
+	admit_waiting(b, b->singly > 0 ? 1 : RESP_BATCH_RUNS);
 	const struct msg_txn watches = resp_txn_steps(&run->call->txn);
 	for (uint32_t i = 0; run->call->opcode == OP_TXN && i < watches.count; i++)
 		resp_view_watch(&b->view, &watches.steps[i]);
 	b->phase = PHASE_EXECUTE;
-	b->current = run;
 	b->contest.since = run->since;
-	b->has_results = b->in_doubt = false;
+	b->has_results = b->in_doubt = b->is_void = false;
+	b->wary -= b->wary > 0;
 	b->strong = b->contest.losses > 0 || reads_one_key(run);
+	b->takes_late = !b->strong && b->singly == 0;
 	b->verdict = VIEW_COMMITTED;
 	b->failure.status = KV_OK;
 	loop_timer_set(&b->timer, b->began_us + RESP_RUN_SLOW_US);
 }
 
 /** A view ends before one of its values expires, and before its first members have waited for long. */
+static bool has_time(const struct resp_batch *b)
+{
+	hlc_t now = node_core_clock(b->batches->shard->node.core, clock_wall_us());
+	return clock_mono_us() - b->executed_us < RESP_BATCH_US &&
+	       (b->view.expires_ms == 0 || b->view.expires_ms > hlc_ms(now));
+}
+
 static void go_to_next_member(struct resp_batch *b)
 {
-	struct resp_session *s = b->current->call->session;
-	uint64_t expires_ms = b->view.expires_ms;
 	resp_scripts_unlist(port_of(b)->scripts, &b->current->killable);
 	resp_view_keep(&b->view);
-	usec_t now_us = clock_mono_us();
-	b->executed_us = b->has_results ? b->executed_us : now_us;
+	b->executed_us = b->has_results ? b->executed_us : clock_mono_us();
 	b->has_results = true;
 	b->current = next_member(b, b->current);
-	if (b->current && (now_us - b->executed_us >= RESP_BATCH_US ||
-			   (expires_ms != 0 && expires_ms <= (uint64_t)resp_session_now_ms(s))))
+	if (b->current && !has_time(b))
 		send_back(b, TAKE_PTR(b->current), b);
+}
+
+/** The clients of the last commit have sent their next scripts meanwhile. Otherwise they would form a batch of their own for ever. */
+static bool admit_late(struct resp_batch *b)
+{
+	if (b->takes_late && b->has_results && !ilist_is_empty(&b->waiting) && has_time(b))
+		admit_waiting(b, RESP_BATCH_RUNS - member_count(b));
+	b->takes_late = false;
+	return b->current != NULL;
+}
+
+/** The last member is always followed to its end, so the line keeps learning what is usual. */
+static bool may_presume_end(const struct resp_batch *b, const struct resp_run *run)
+{
+	const struct resp_program *p = &run->program;
+	return b->wary == 0 && p->script && !p->command && p->answer_count > 0 &&
+	       p->answer_count == b->usual_count && next_member(b, run);
+}
+
+static struct resp_run *first_presumed(const struct resp_batch *b)
+{
+	struct resp_run *run = first_member(b);
+	while (run && !run->program.is_presumed)
+		run = next_member(b, run);
+	return run;
+}
+
+/** False while the script of the current member, which was presumed to have ended, is still running. */
+static bool confirm_member(struct resp_batch *b)
+{
+	struct resp_program *p = &b->current->program;
+	b->is_void = p->asked || p->state != PROGRAM_RUNS || b->current->call->failed;
+	if (b->is_void) {
+		b->wary = RESP_BATCH_WARY;
+	} else if (!p->script) {
+		p->is_presumed = false;
+		resp_scripts_unlist(port_of(b)->scripts, &TAKE_PTR(b->current)->killable);
+	}
+	return b->is_void || !p->script;
 }
 
 /** False while the member waits. */
@@ -269,12 +337,17 @@ static bool execute_member(struct resp_batch *b)
 	struct resp_run *run = b->current;
 	switch (resp_program_advance(run, &b->view)) {
 	case PROGRAM_RUNS:
-		return resp_view_waits(&b->view);
+		if (!may_presume_end(b, run))
+			return resp_view_waits(&b->view);
+		run->program.is_presumed = true;
+		go_to_next_member(b);
+		break;
 	case PROGRAM_STOPPED:
 		resp_view_undo(&b->view);
 		go_to_next_member(b);
 		break;
 	case PROGRAM_ENDED:
+		b->usual_count = run->program.answer_count;
 		go_to_next_member(b);
 		break;
 	case PROGRAM_FAILED:
@@ -375,9 +448,13 @@ static bool take_step(struct resp_batch *b)
 			return false;
 		if (b->failure.status != KV_OK)
 			end_attempt(b);
+		else if (b->is_void)
+			b->phase = PHASE_BEGIN;
 		else if (b->current)
-			return execute_member(b);
-		else
+			return b->current->program.is_presumed ? confirm_member(b) : execute_member(b);
+		else if (first_presumed(b))
+			b->current = first_presumed(b);
+		else if (!admit_late(b))
 			commit(b);
 		return true;
 	case PHASE_COMMIT:
@@ -469,7 +546,7 @@ static void on_timer(void *data)
 		b->phase = PHASE_BEGIN;
 	} else if (b->phase == PHASE_EXECUTE) {
 		const struct resp_program *p = b->current ? &b->current->program : NULL;
-		usec_t slow_us = (p && p->script ? p->started_us : now_us) + RESP_RUN_SLOW_US;
+		usec_t slow_us = (p && p->started_us != 0 ? p->started_us : now_us) + RESP_RUN_SLOW_US;
 		loop_timer_set(&b->timer, slow_us > now_us ? slow_us : now_us + RESP_RUN_SLOW_US);
 		if (slow_us <= now_us)
 			watch_script(b, now_us);
@@ -477,7 +554,11 @@ static void on_timer(void *data)
 	advance(b);
 }
 
-static void wake(struct resp_run *run) { advance(run->batch); }
+static void wake(struct resp_run *run)
+{
+	if (run == run->batch->current)
+		advance(run->batch);
+}
 
 static struct resp_batches *batches_of(struct resp_session *s)
 {

@@ -7,10 +7,12 @@
  *
  * So the runs of a shard that name the same first key form a line. A batch executes those that are waiting one after the
  * other on one view, and commits the view with one request: they all take effect at that instant, in that order. Runs
- * that arrive meanwhile form the next batch.
+ * that arrive too late for that form the next batch.
  *
  *   - A first attempt reads the nearest copy, which is usually this node's. After a conflict it reads strongly, and then
  *     it claims the key (resp_claims.h).
+ *   - Waiting for the interpreter would limit a hot key. So all scripts start together, and one that has called as many commands
+ *     as is usual is presumed to have ended. That is confirmed before the commit; otherwise the attempt is repeated.
  *   - A script that is slow leaves the line, so that it delays nobody.
  *   - If a batch is refused, as for a quota, its runs are repeated one at a time, so that only the one at fault fails.
  *

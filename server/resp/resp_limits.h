@@ -53,9 +53,10 @@
 #define RESP_PREFETCH_KEYS    1024u /* declared keys that are read before a script starts */
 #define RESP_BATCH_RUNS       128u  /* that share a commit */
 #define RESP_BATCH_US         (20 * USEC_PER_MSEC) /* after its first run has ended, a batch starts others for so long */
-#define RESP_BATCH_READS      32u                  /* in flight */
-#define RESP_CONTEST_KEYS     8u                   /* keys that a batch claims */
-#define RESP_CLAIMS_MAX       256u                 /* that a node knows */
+#define RESP_BATCH_WARY       8u   /* attempts that wait for each script to end, after one has not ended as usual */
+#define RESP_BATCH_READS      32u  /* in flight */
+#define RESP_CONTEST_KEYS     8u   /* keys that a batch claims */
+#define RESP_CLAIMS_MAX       256u /* that a node knows */
 #define RESP_CLAIM_MIN_US     (200 * USEC_PER_MSEC) /* a claim lasts this long, */
 #define RESP_CLAIM_ATTEMPTS   4u                    /* plus the time of so many attempts, */
 #define RESP_CLAIM_MAX_US     (2 * USEC_PER_SEC)    /* and at most this long */

@@ -278,8 +278,15 @@ static void answer_check(struct resp_run *run)
 static void on_command(void *data, struct script_run *script, const struct script_command *asked)
 {
 	struct resp_run *run = data;
+	KV_ASSERT(script == run->program.script && !run->program.command);
+	run->program.asked = asked;
+	run->wake(run);
+}
+
+static void take_asked(struct resp_run *run)
+{
 	struct resp_program *p = &run->program;
-	KV_ASSERT(script == p->script && !p->command);
+	const struct script_command *asked = TAKE_PTR(p->asked);
 	p->command = resp_call_of(run->call->session, asked->argv, asked->argc, &p->commands);
 	p->resp3 = asked->resp3;
 	check_for_script(p->command, asked->read_only && !asked->check_only);
@@ -295,7 +302,6 @@ static void on_command(void *data, struct script_run *script, const struct scrip
 		item->script->habit = HABIT_STRAYS;
 	if (!run->is_first && !keeps_to_keys(item, p->command))
 		p->state = PROGRAM_STRAYED;
-	run->wake(run);
 }
 
 static bool is_compile_error(struct slice reply)
@@ -311,6 +317,7 @@ static void on_done(void *data, enum script_outcome outcome, struct slice reply)
 	struct run_item *item = item_of(run);
 	enum script_habit unknown = HABIT_UNKNOWN;
 	p->script = NULL;
+	p->started_us = 0;
 	if (outcome == SCRIPT_DIVERGED) {
 		p->state = PROGRAM_AGAIN;
 	} else if (outcome == SCRIPT_STOPPED) {
@@ -326,20 +333,13 @@ static void on_done(void *data, enum script_outcome outcome, struct slice reply)
 	run->wake(run);
 }
 
-/** The declared keys are read together and beforehand, so that no interpreter is idle meanwhile. */
-static void start_script(struct resp_run *run, struct resp_view *view)
+static void start_script(struct resp_run *run)
 {
 	static const struct script_events events = {.command = on_command, .done = on_done};
 	const struct run_item *item = item_of(run);
 	const struct resp_call *call = item->call;
 	struct resp_session *s = call->session;
 	const struct slice *keys = call->argv + 3;
-	bool lacks = false;
-	for (uint32_t i = 0; i < MIN(item->key_count, RESP_PREFETCH_KEYS); i++)
-		lacks |= resp_program_may_read(run, item->bucket.number, keys[i]) &&
-			 resp_view_want(view, item->bucket.number, keys[i]);
-	if (lacks)
-		return;
 	const struct script_request request = {.user = slice_str(s->caller.name),
 					       .sha = item->script->sha,
 					       .source = item->script->source,
@@ -349,9 +349,32 @@ static void start_script(struct resp_run *run, struct resp_view *view)
 					       .arg_count = call->argc - 3 - item->key_count,
 					       .read_only = !(call->command->flags & RESP_WRITE),
 					       .resp3 = s->resp3};
+	run->program.script = script_start(resp_program_pool(s), &request, &events, run);
+}
+
+void resp_program_start_early(struct resp_run *run)
+{
+	const struct run_item *item = item_of(run);
+	if (item->script && !item->refused && item->script->habit == HABIT_DECLARES)
+		start_script(run);
+}
+
+/** The declared keys are read together and beforehand, so that no interpreter is idle meanwhile. False while they are. */
+static bool begin_script(struct resp_run *run, struct resp_view *view)
+{
+	const struct run_item *item = item_of(run);
+	const struct slice *keys = item->call->argv + 3;
+	bool lacks = false;
+	for (uint32_t i = 0; i < MIN(item->key_count, RESP_PREFETCH_KEYS); i++)
+		lacks |= resp_program_may_read(run, item->bucket.number, keys[i]) &&
+			 resp_view_want(view, item->bucket.number, keys[i]);
+	if (lacks)
+		return false;
 	stop_clock(run, view);
 	run->program.started_us = clock_mono_us();
-	run->program.script = script_start(resp_program_pool(s), &request, &events, run);
+	if (!run->program.script)
+		start_script(run);
+	return true;
 }
 
 /* ---- The program ---- */
@@ -372,6 +395,7 @@ static void end_command(struct resp_run *run)
 	struct resp_call *command = p->command;
 	if (p->script) {
 		script_answer(p->script, buf_slice(&command->reply));
+		p->answer_count++;
 	} else if (resp_call_is_denied(command)) { /* as without scripts, EXEC then runs none of its commands */
 		resp_call_fail_as(run->call, buf_slice(&command->reply));
 	} else {
@@ -403,17 +427,21 @@ static bool take_step(struct resp_run *run, struct resp_view *view)
 		end_command(run);
 		return true;
 	}
-	if (p->script)
+	if (p->started_us != 0 && !p->asked)
 		return false;
+	if (p->started_us != 0) {
+		take_asked(run);
+		return true;
+	}
 	const struct run_item *item = item_of(run);
 	p->bucket = item->bucket;
 	if (item->refused)
 		p->at++;
 	else if (item->script)
-		start_script(run, view);
+		return begin_script(run, view);
 	else
 		start_command(run);
-	return item->refused || !item->script;
+	return true;
 }
 
 enum program_state resp_program_advance(struct resp_run *run, struct resp_view *view)

@@ -39,17 +39,20 @@ enum program_state {
 /** One attempt. */
 struct resp_program {
 	enum program_state state;
-	uint32_t at;               /* the item that is being executed */
-	hlc_t now;                 /* 0 until the first command */
-	struct script_run *script; /* while the interpreter runs the item */
-	usec_t started_us;         /* when it began to */
-	struct resp_bucket bucket; /* selected within the item */
-	struct ilist commands;     /* holds `command` */
-	struct resp_call *command; /* the copy that is being evaluated, or NULL */
-	bool resp3;                /* its protocol */
-	uint32_t cost;             /* keys of its commands so far */
-	size_t size;               /* of its replies, and of the commands that wait for the commit */
-	size_t walked;             /* bytes of the collections that its commands outside scripts went through */
+	uint32_t at;                        /* the item that is being executed */
+	hlc_t now;                          /* 0 until the first command */
+	struct script_run *script;          /* while the interpreter runs the item */
+	usec_t started_us;                  /* since when it has had its turn; 0 before */
+	struct resp_bucket bucket;          /* selected within the item */
+	struct ilist commands;              /* holds `command` */
+	const struct script_command *asked; /* by the script, and not yet looked at */
+	struct resp_call *command;          /* the copy that is being evaluated, or NULL */
+	bool resp3;                         /* its protocol */
+	uint32_t answer_count;              /* commands of scripts that were answered */
+	bool is_presumed;                   /* for resp_batch: it was taken to have ended with its last answer */
+	uint32_t cost;                      /* keys of its commands so far */
+	size_t size;                        /* of its replies, and of the commands that wait for the commit */
+	size_t walked; /* bytes of the collections that its commands outside scripts went through */
 	struct buf stopped;
 };
 
@@ -91,6 +94,12 @@ bool resp_program_may_read(struct resp_run *run, uint32_t bucket, struct slice k
 
 /** Ends the attempt, if there is one, and prepares the next. */
 void resp_program_reset(struct resp_run *run);
+
+/**
+ * Starts the script of RUN before its turn on the view, if that is likely to pay. What a script does up to its first command
+ * depends on no key, and the interpreter takes many such starts in one exchange.
+ */
+void resp_program_start_early(struct resp_run *run);
 
 /** Goes on as far as it can. Call it again once the view has the keys that it wants, and after run->wake. */
 enum program_state resp_program_advance(struct resp_run *run, struct resp_view *view);

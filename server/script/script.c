@@ -12,6 +12,7 @@
 
 enum run_state {
 	RUN_QUEUED,  /* needs a process */
+	RUN_BUNDLED, /* its next step was sent to a process with those of others */
 	RUN_RUNNING, /* its process has the turn */
 	RUN_ASKING,  /* the caller has the turn. Without a process, the run is parked or has an error */
 	RUN_FAILED,  /* its error is delivered by the timer */
@@ -19,11 +20,13 @@ enum run_state {
 
 struct script_run {
 	struct script_pool *pool;
-	struct ilink link; /* in the pool's queued, started or failed */
+	struct ilink link; /* in the pool's quick, queued, started or failed */
 	enum run_state state;
 	const struct script_events *events;
 	void *data;
 	struct worker *worker;
+	struct script_run **place; /* RUN_BUNDLED: in the bundle */
+	uint32_t answer_count;
 	char sha[SCRIPT_SHA_SIZE];
 	uint32_t slot;
 	uint64_t seed;
@@ -48,12 +51,15 @@ struct worker {
 	struct script_pool *pool;
 	struct ilink link; /* in the pool's workers or dying */
 	struct buf user;
-	struct script_run *run; /* NULL: idle */
+	struct script_run *run; /* NULL: idle, unless it has a bundle */
 	bool ready;             /* it has reported that it is confined */
 	bool slow;              /* it was demoted, and ends with its run */
 	usec_t first_cpu_us;    /* at the first check of its run; USEC_NEVER before that */
+	usec_t start_cpu_us;    /* before its run, if that may show its script to be quick; otherwise USEC_NEVER */
 	usec_t idle_since_us;
-	char slots[SCRIPT_SLOTS][SCRIPT_SHA_SIZE]; /* the scripts that it has compiled */
+	struct script_run *bundle[SCRIPT_BUNDLE_RUNS]; /* NULL for a run that was cancelled */
+	uint32_t bundle_next, bundle_count;            /* equal: it has no bundle */
+	char slots[SCRIPT_SLOTS][SCRIPT_SHA_SIZE];     /* the scripts that it has compiled */
 };
 
 struct script_pool {
@@ -61,11 +67,13 @@ struct script_pool {
 	struct server_stats *stats;
 	char *program;
 	uint32_t processes_max;
-	usec_t time_max_us;
+	usec_t time_max_us, quick_us;
 	struct ilist workers; /* the most recently used first */
 	uint32_t worker_count;
 	struct ilist dying; /* killed, and not yet reaped */
 	struct ilist queued, started, failed;
+	struct ilist quick; /* queued runs that can be bundled */
+	struct event bundle_event;
 	struct loop_timer timer;
 	usec_t due_us;
 	struct rng rng;
@@ -74,6 +82,10 @@ struct script_pool {
 	usec_t logs_until_us;
 	uint32_t logs;
 	char diverged[SCRIPT_SLOTS][SCRIPT_SHA_SIZE]; /* scripts that are not parked again */
+	struct quick_script {
+		char sha[SCRIPT_SHA_SIZE];
+		usec_t from_us; /* its runs are bundled */
+	} quick_scripts[SCRIPT_SLOTS];
 };
 
 static void dispatch(struct script_pool *pool);
@@ -108,9 +120,33 @@ static void run_move(struct script_run *run, enum run_state state, struct ilist 
 	ilist_push_back(list, &run->link);
 }
 
+static bool run_is_quick(const struct script_run *run)
+{
+	return run->replayable && run->answer_count <= SCRIPT_QUICK_COMMANDS &&
+	       run->lists.size + run->journal.size <= SCRIPT_QUICK_SIZE_MAX &&
+	       !(run->flags & SCRIPT_FLAG_COMPILE_ONLY);
+}
+
+static bool run_has_been_quick(const struct script_run *run)
+{
+	return memcmp(run->pool->quick_scripts[run->slot].sha, run->sha, SCRIPT_SHA_SIZE) == 0;
+}
+
+/** RUN needs a process. */
+static void run_enqueue(struct script_run *run)
+{
+	struct script_pool *pool = run->pool;
+	const struct quick_script *script = &pool->quick_scripts[run->slot];
+	bool bundles = run_is_quick(run) && run_has_been_quick(run) &&
+		       (script->from_us == 0 || script->from_us <= clock_mono_us());
+	run_move(run, RUN_QUEUED, bundles ? &pool->quick : &pool->queued);
+}
+
 static void run_free(struct script_run *run)
 {
 	KV_ASSERT(!run->worker);
+	if (run->state == RUN_BUNDLED)
+		*run->place = NULL;
 	ilist_remove(&run->link);
 	buf_release(&run->request);
 	buf_release(&run->journal);
@@ -164,11 +200,26 @@ static struct script_run *worker_detach(struct worker *w)
 	return run;
 }
 
+static bool worker_has_bundle(const struct worker *w) { return w->bundle_next < w->bundle_count; }
+
+/** Any run of W's bundle may be at fault, so each starts its step again in a process of its own. */
+static void worker_unbundle(struct worker *w)
+{
+	for (; worker_has_bundle(w); w->bundle_next++) {
+		struct script_run *run = w->bundle[w->bundle_next];
+		if (!run)
+			continue;
+		w->pool->quick_scripts[run->slot].from_us = clock_mono_us() + SCRIPT_BUNDLE_BAN_US;
+		run_move(run, RUN_QUEUED, &w->pool->queued);
+	}
+}
+
 /** Returns the run that W had, or NULL. W's memory, and so its last message, stays valid until the timer fires. */
 static struct script_run *worker_kill(struct worker *w)
 {
 	struct script_pool *pool = w->pool;
 	script_process_kill(&w->process);
+	worker_unbundle(w);
 	ilist_remove(&w->link);
 	ilist_push_back(&pool->dying, &w->link);
 	pool->worker_count--;
@@ -298,6 +349,20 @@ static void take_log(struct script_run *run, const struct script_message *m)
 		 L_STR("severity", levels[m->byte]), L_BYTES("message", m->rest));
 }
 
+static void note_if_quick(const struct worker *w)
+{
+	const struct script_run *run = w->run;
+	struct quick_script *script = &run->pool->quick_scripts[run->slot];
+	if (run_has_been_quick(run) || !run_is_quick(run) || w->start_cpu_us == USEC_NEVER)
+		return;
+	usec_t cpu_us =
+		script_process_cpu_us(&w->process); /* it stands still while the process is on another CPU */
+	if (cpu_us <= w->start_cpu_us || cpu_us - w->start_cpu_us > run->pool->quick_us)
+		return;
+	memcpy(script->sha, run->sha, SCRIPT_SHA_SIZE);
+	script->from_us = 0;
+}
+
 static void take_done(struct worker *w, const struct script_message *m)
 {
 	if (!script_reply_is_valid(m->rest, w->run->flags & SCRIPT_FLAG_RESP3)) {
@@ -306,16 +371,48 @@ static void take_done(struct worker *w, const struct script_message *m)
 	}
 	if (!(m->byte & SCRIPT_FLAG_CACHED))
 		memset(w->slots[w->run->slot], 0, SCRIPT_SHA_SIZE);
+	else
+		note_if_quick(w);
 	struct script_run *run = w->slow || (m->byte & SCRIPT_FLAG_RETIRE) ? worker_kill(w) : worker_detach(w);
 	run_finish(run, SCRIPT_REPLIED, m->rest);
 }
 
-static void take_diverged(struct worker *w)
+static void run_diverge(struct script_run *run)
 {
-	struct script_run *run = w->slow ? worker_kill(w) : worker_detach(w);
 	memcpy(run->pool->diverged[run->slot], run->sha, SCRIPT_SHA_SIZE);
 	run_finish(run, SCRIPT_DIVERGED,
 		   slice_str("-TRYAGAIN the script was interrupted; nothing was written\r\n"));
+}
+
+/** M is from the next run of W's bundle. A run that asks for a command is parked. */
+static void take_bundled(struct worker *w, const struct script_message *m)
+{
+	struct script_run *run = w->bundle[w->bundle_next];
+	bool is_done = m->kind == SCRIPT_MSG_DONE;
+	if (m->kind == SCRIPT_MSG_LOG) {
+		if (run)
+			take_log(run, m);
+		return;
+	}
+	if (is_done ? run && !script_reply_is_valid(m->rest, run->flags & SCRIPT_FLAG_RESP3)
+		    : m->kind != SCRIPT_MSG_COMMAND && m->kind != SCRIPT_MSG_DIVERGED) {
+		worker_kill(w);
+		return;
+	}
+	if (++w->bundle_next == w->bundle_count)
+		worker_detach(w);
+	if (run) {
+		run->state = RUN_ASKING;
+		run->since_us = clock_mono_us();
+	}
+	if (is_done && (m->byte & SCRIPT_FLAG_RETIRE))
+		worker_kill(w);
+	if (run && is_done)
+		run_finish(run, SCRIPT_REPLIED, m->rest);
+	else if (run && m->kind == SCRIPT_MSG_COMMAND)
+		take_command(run, m);
+	else if (run)
+		run_diverge(run);
 }
 
 static void on_message(struct script_process *p, const struct script_message *m)
@@ -325,6 +422,8 @@ static void on_message(struct script_process *p, const struct script_message *m)
 	bool has_turn = w->run && w->run->state == RUN_RUNNING && p->out.size == 0;
 	if (!w->ready)
 		take_ready(w, m);
+	else if (worker_has_bundle(w) && p->out.size == 0)
+		take_bundled(w, m);
 	else if (has_turn && m->kind == SCRIPT_MSG_COMMAND)
 		take_command(w->run, m);
 	else if (has_turn && m->kind == SCRIPT_MSG_DONE)
@@ -332,7 +431,7 @@ static void on_message(struct script_process *p, const struct script_message *m)
 	else if (has_turn && m->kind == SCRIPT_MSG_LOG)
 		take_log(w->run, m);
 	else if (has_turn && m->kind == SCRIPT_MSG_DIVERGED && w->run->journal.size > 0)
-		take_diverged(w);
+		run_diverge(w->slow ? worker_kill(w) : worker_detach(w));
 	else if (has_turn && m->kind == SCRIPT_MSG_EXHAUSTED)
 		run_stop(worker_stop(w, "memory", &pool->stats->scripts_exhausted),
 			 "OOM the script was stopped at its limit of %u MiB; nothing was written",
@@ -383,6 +482,8 @@ static struct worker *worker_find(struct script_pool *pool, struct slice user)
 {
 	struct worker *waiting = NULL, *foreign = NULL;
 	for (struct worker *w = worker_first(pool); w; w = worker_next(w)) {
+		if (worker_has_bundle(w))
+			continue;
 		bool own = slice_equal(buf_slice(&w->user), user);
 		if (own && !w->run)
 			return w;
@@ -415,19 +516,16 @@ static void run_resume(struct script_run *run)
 	script_process_flush(&run->worker->process);
 }
 
-static void run_begin(struct script_run *run, struct worker *w)
+static void worker_engage(struct worker *w)
 {
-	KV_ASSERT(!w->run);
-	struct script_pool *pool = run->pool;
-	w->run = run;
-	run->worker = w;
+	KV_ASSERT(!w->run && !worker_has_bundle(w));
 	w->first_cpu_us = USEC_NEVER;
 	ilist_remove(&w->link);
-	ilist_push_front(&pool->workers, &w->link);
-	run_move(run, RUN_RUNNING, &pool->started);
-	if (run->journal.size > 0)
-		stats_add(&pool->stats->script_replays, 1);
+	ilist_push_front(&w->pool->workers, &w->link);
+}
 
+static void worker_put_run(struct worker *w, const struct script_run *run)
+{
 	bool cached = memcmp(w->slots[run->slot], run->sha, SCRIPT_SHA_SIZE) == 0;
 	memcpy(w->slots[run->slot], run->sha, SCRIPT_SHA_SIZE);
 	struct buf *out = &w->process.out;
@@ -439,11 +537,23 @@ static void run_begin(struct script_run *run, struct worker *w)
 	script_put_string(out, cached ? slice_str("") : run->body);
 	buf_append_slice(out, buf_slice(&run->journal));
 	script_message_end(out, offset);
+}
+
+static void run_begin(struct script_run *run, struct worker *w)
+{
+	worker_engage(w);
+	w->run = run;
+	run->worker = w;
+	w->start_cpu_us = run_has_been_quick(run) ? USEC_NEVER : script_process_cpu_us(&w->process);
+	run_move(run, RUN_RUNNING, &run->pool->started);
+	if (run->journal.size > 0)
+		stats_add(&run->pool->stats->script_replays, 1);
+	worker_put_run(w, run);
 	run_resume(run);
 }
 
 /** Gives processes to the queued runs, in order. */
-static void dispatch(struct script_pool *pool)
+static void start_queued(struct script_pool *pool)
 {
 	for (struct script_run *run; (run = run_first(&pool->queued));) {
 		struct worker *w = worker_find(pool, run->user);
@@ -456,6 +566,87 @@ static void dispatch(struct script_pool *pool)
 			return;
 		}
 	}
+}
+
+/** The quick runs wait for the end of the present callback, which may add more. */
+static void dispatch(struct script_pool *pool)
+{
+	start_queued(pool);
+	if (!ilist_is_empty(&pool->quick))
+		event_active(&pool->bundle_event, 0, 0);
+}
+
+static bool user_has_bundle(struct script_pool *pool, struct slice user)
+{
+	struct worker *w = worker_first(pool);
+	while (w && !(worker_has_bundle(w) && slice_equal(buf_slice(&w->user), user)))
+		w = worker_next(w);
+	return w != NULL;
+}
+
+static struct script_run *next_quick(struct script_run *run, struct slice user)
+{
+	for (struct ilink *link = &run->link; (link = ilist_next(&run->pool->quick, link));) {
+		struct script_run *next = container_of(link, struct script_run, link);
+		if (slice_equal(next->user, user))
+			return next;
+	}
+	return NULL;
+}
+
+/** Sends the quick runs of one user, from FIRST on. */
+static void worker_send_bundle(struct worker *w, struct script_run *first)
+{
+	struct script_pool *pool = w->pool;
+	worker_engage(w);
+	w->bundle_next = w->bundle_count = 0;
+	size_t offset = script_message_begin(&w->process.out, SCRIPT_MSG_BUNDLE, 0);
+	for (struct script_run *run = first, *next;
+	     run && w->bundle_count < SCRIPT_BUNDLE_RUNS && w->process.out.size < SCRIPT_REPLAY_SIZE_MAX;
+	     run = next) {
+		next = next_quick(run, run->user);
+		run->place = &w->bundle[w->bundle_count++];
+		*run->place = run;
+		run_move(run, RUN_BUNDLED, &pool->started);
+		worker_put_run(w, run);
+	}
+	script_message_end(&w->process.out, offset);
+	w->idle_since_us = clock_mono_us();
+	check_by(pool, w->idle_since_us + SCRIPT_CHECK_US);
+	script_process_flush(&w->process);
+}
+
+/** A user has one bundle in flight, so the next one grows with the load. A run that is alone keeps its process. */
+static void on_bundle_due(evutil_socket_t fd, short what, void *data)
+{
+	struct script_pool *pool = data;
+	struct ilink *passed = NULL; /* the last run that has to wait */
+	for (struct ilink *link; (link = passed ? ilist_next(&pool->quick, passed) : ilist_first(&pool->quick));) {
+		struct script_run *run = container_of(link, struct script_run, link);
+		if (user_has_bundle(pool, run->user)) {
+			passed = link;
+			continue;
+		}
+		bool may_bundle = ilist_is_empty(&pool->queued) && next_quick(run, run->user);
+		struct worker *w = may_bundle ? worker_find(pool, run->user) : NULL;
+		if (w) {
+			worker_send_bundle(w, run);
+			continue;
+		}
+		run_move(run, RUN_QUEUED, &pool->queued);
+		start_queued(pool);
+	}
+}
+
+/** As worker_check. Only CPU time counts, so that a busy machine is not taken for a slow script. */
+static usec_t bundle_check(struct worker *w, usec_t now_us)
+{
+	usec_t cpu_us = script_process_cpu_us(&w->process);
+	w->first_cpu_us = MIN(w->first_cpu_us, cpu_us);
+	if (cpu_us - w->first_cpu_us < SCRIPT_BUNDLE_CPU_US && now_us < w->idle_since_us + w->pool->time_max_us)
+		return now_us + SCRIPT_CHECK_US;
+	worker_kill(w);
+	return USEC_NEVER;
 }
 
 /** Applies the time limits to W. Returns when it has to be checked again. */
@@ -511,7 +702,7 @@ static void on_timer(void *data)
 		check_by(pool, now_us + SCRIPT_CHECK_US);
 	for (struct worker *w = worker_first(pool), *next; w; w = next) {
 		next = worker_next(w);
-		check_by(pool, worker_check(w, now_us));
+		check_by(pool, worker_has_bundle(w) ? bundle_check(w, now_us) : worker_check(w, now_us));
 	}
 	dispatch(pool);
 	shed_slow(pool);
@@ -532,11 +723,14 @@ struct script_pool *script_pool_new(struct loop *loop, struct server_stats *stat
 	pool->program = given.program ? xstrdup(given.program) : script_process_find_program();
 	pool->processes_max = given.processes_max ? given.processes_max : SCRIPT_PROCESSES_MAX;
 	pool->time_max_us = given.time_max_us ? given.time_max_us : SCRIPT_TIME_MAX_US;
+	pool->quick_us = given.quick_us ? given.quick_us : SCRIPT_QUICK_US;
 	ilist_init(&pool->workers);
 	ilist_init(&pool->dying);
 	ilist_init(&pool->queued);
 	ilist_init(&pool->started);
 	ilist_init(&pool->failed);
+	ilist_init(&pool->quick);
+	event_assign(&pool->bundle_event, loop->base, -1, 0, on_bundle_due, pool);
 	loop_timer_init(&pool->timer, loop, on_timer, pool);
 	pool->due_us = USEC_NEVER;
 	rng_init(&pool->rng, rng_entropy());
@@ -550,10 +744,11 @@ void script_pool_free(struct script_pool *pool)
 	for (struct worker *w; (w = worker_first(pool));)
 		worker_kill(w);
 	workers_reap(pool, /* wait: */ true);
-	struct ilist *lists[] = {&pool->queued, &pool->started, &pool->failed};
+	struct ilist *lists[] = {&pool->quick, &pool->queued, &pool->started, &pool->failed};
 	for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
 		for (struct script_run *run; (run = run_first(lists[i]));)
 			run_free(run);
+	event_del(&pool->bundle_event);
 	loop_timer_release(&pool->timer);
 	free(pool->program);
 	free(pool);
@@ -620,10 +815,12 @@ struct script_run *script_start(struct script_pool *pool, const struct script_re
 	run->replayable = memcmp(pool->diverged[run->slot], run->sha, SCRIPT_SHA_SIZE) != 0;
 	ilist_push_back(&pool->queued, &run->link);
 	stats_add(&pool->stats->script_runs, 1);
-	if (run_copy(run, request))
-		dispatch(pool);
-	else
+	if (!run_copy(run, request)) {
 		run_defer(run);
+		return run;
+	}
+	run_enqueue(run);
+	dispatch(pool);
 	return run;
 }
 
@@ -635,6 +832,7 @@ void script_answer(struct script_run *run, struct slice reply)
 	/* A parked run needs this answer for its replay, whatever its size. */
 	bool fits = run->journal.size + run->asked.size + reply.size <= SCRIPT_REPLAY_SIZE_MAX;
 	run->replayable = run->replayable && fits;
+	run->answer_count++;
 	if (run->replayable || !run->worker) {
 		script_put_string(&run->journal, buf_slice(&run->asked));
 		script_put_string(&run->journal, reply);
@@ -647,7 +845,7 @@ void script_answer(struct script_run *run, struct slice reply)
 		run_resume(run);
 		return;
 	}
-	run_move(run, RUN_QUEUED, &run->pool->queued);
+	run_enqueue(run);
 	if (run->error.size > 0)
 		run_defer(run);
 	else

@@ -17,6 +17,10 @@
  * parked: it gives up its process, and later replays from its start with the recorded answers. The caller does not see
  * the replayed commands again.
  *
+ * An exchange with a process costs more than most scripts. So when several runs of a user wait, and their scripts have been
+ * quick before, they are sent as one bundle. Each runs up to its next command and is parked there. A bundle that crashes
+ * or takes long is dissolved, and each of its runs gets a process of its own.
+ *
  * No callback runs inside a function of this header. A callback may call any of them but script_pool_free.
  */
 #ifndef KV_SERVER_SCRIPT_H
@@ -71,6 +75,7 @@ struct script_pool_options {
 	const char *program;    /* NULL: kvd-script, next to this program or in its libexec directory */
 	uint32_t processes_max; /* 0: SCRIPT_PROCESSES_MAX */
 	usec_t time_max_us;     /* 0: SCRIPT_TIME_MAX_US */
+	usec_t quick_us;        /* 0: SCRIPT_QUICK_US */
 };
 
 /** Starts no process before the first run. LOOP and STATS outlive the pool. OPTIONS may be NULL. */

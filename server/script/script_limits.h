@@ -19,6 +19,16 @@
 #define SCRIPT_REPLAY_SIZE_MAX (1u << 20)
 #define SCRIPT_REPLAY_MAX_US   USEC_PER_SEC
 
+/* Runs of quick scripts share an exchange with a process. */
+#define SCRIPT_QUICK_US       500u       /* a script is quick once a run has taken no more CPU time */
+#define SCRIPT_QUICK_COMMANDS 8u         /* and has called no more commands; each costs a replay */
+#define SCRIPT_QUICK_SIZE_MAX (8u << 10) /* of a run's arguments, commands and answers */
+#define SCRIPT_BUNDLE_RUNS    64u
+#define SCRIPT_BUNDLE_CPU_US                                                                                       \
+	(40 * USEC_PER_MSEC)                 /* after a check; then its runs start again, each in its own process */
+#define SCRIPT_BUNDLE_BAN_US USEC_PER_MINUTE /* and their scripts are not quick for so long */
+#define SCRIPT_HELD_SIZE_MAX (64u << 10)     /* of the messages that a process collects for one write */
+
 /* One process. */
 #define SCRIPT_ADDRESS_SPACE_MAX (384u << 20) /* enforced by the kernel */
 #define SCRIPT_STACK_SIZE_MAX    (8u << 20)

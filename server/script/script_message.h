@@ -6,7 +6,8 @@
  * size (le32) and its bytes. A list is its length (le32) and that many strings.
  *
  * The two sides take turns: RUN, any number of COMMAND and ANSWER pairs, then DONE or DIVERGED. A RUN in the place of
- * an ANSWER abandons the run before it.
+ * an ANSWER abandons the run before it, and so does a BUNDLE. Each run of a BUNDLE ends with its first COMMAND, DONE or
+ * DIVERGED, and gets no ANSWER.
  */
 #ifndef KV_SERVER_SCRIPT_MESSAGE_H
 #define KV_SERVER_SCRIPT_MESSAGE_H
@@ -34,6 +35,7 @@ enum script_kind {
 	 * command to replay two strings: its COMMAND message without the size, and its answer.
 	 */
 	SCRIPT_MSG_RUN,
+	SCRIPT_MSG_BUNDLE, /* byte: 0; RUN messages */
 };
 
 enum script_flag {

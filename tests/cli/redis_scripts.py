@@ -200,6 +200,19 @@ def every_node_gets_its_turn_on_a_hot_key(c):
     equal(set(replies), {f':{n + 1}' for n in range(len(replies))})
 
 
+def scripts_that_share_a_commit_stay_apart_when_one_takes_another_branch(c):
+    """Every seventh run has more commands, and would see the increment of a run that had overtaken it."""
+    script = """local n = redis.call('incr', KEYS[1])
+                if n % 7 == 0 then return redis.call('incrby', KEYS[1], 0) end; return n"""
+    with contextlib.ExitStack() as stack:
+        clients, replies = [stack.enter_context(connect(c)) for _ in range(24)], []
+        for _ in range(25):
+            for r in clients:
+                r.socket.sendall(encode('EVAL', script, 1, 'branching'))
+            replies += [r.read() for r in clients]
+    equal(set(replies), {f':{n + 1}' for n in range(600)})
+
+
 def a_script_that_loops_delays_nobody_on_its_key_and_can_be_killed(c):
     with connect(c) as looping, contextlib.ExitStack() as stack:
         others = [stack.enter_context(connect(c)) for _ in range(2)]  # one for each shard
@@ -334,6 +347,7 @@ TESTS = [a_script_sees_its_writes_and_uses_keys_that_it_did_not_declare,
          a_script_of_one_node_runs_on_all_and_is_flushed_from_all,
          generated_scripts_do_not_displace_loaded_ones,
          every_node_gets_its_turn_on_a_hot_key,
+         scripts_that_share_a_commit_stay_apart_when_one_takes_another_branch,
          a_script_that_loops_delays_nobody_on_its_key_and_can_be_killed,
          clients_that_go_away_harm_nobody_who_shares_their_commit,
          a_quota_refuses_only_the_script_that_passes_it,

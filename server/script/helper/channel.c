@@ -9,6 +9,9 @@
 enum { READ_SIZE = 16 << 10 };
 
 static struct buf in, out;
+static bool in_bundle;
+static struct reader bundle; /* its further runs, in `in` */
+static struct buf held;      /* what its earlier runs have sent */
 
 static void empty(struct buf *b)
 {
@@ -26,14 +29,30 @@ struct buf *channel_begin(enum script_kind kind, uint8_t byte)
 
 struct slice channel_draft(void) { return slice_of(out.data + SCRIPT_HEADER_SIZE, out.size - SCRIPT_HEADER_SIZE); }
 
-void channel_send(void)
+static void write_all(struct slice bytes)
 {
-	script_message_end(&out, 0);
-	if (!fd_write_all(STDIN_FILENO, buf_slice(&out)))
+	if (!fd_write_all(STDIN_FILENO, bytes))
 		_exit(EXIT_FAILURE);
 }
 
-struct slice channel_receive(void)
+static void write_held(void)
+{
+	write_all(buf_slice(&held));
+	empty(&held);
+}
+
+void channel_send(void)
+{
+	script_message_end(&out, 0);
+	if (held.size > 0 && held.size + out.size > SCRIPT_HELD_SIZE_MAX)
+		write_held();
+	if (in_bundle && out.size <= SCRIPT_HELD_SIZE_MAX)
+		buf_append_slice(&held, buf_slice(&out));
+	else
+		write_all(buf_slice(&out));
+}
+
+static struct slice read_message(void)
 {
 	empty(&in);
 	size_t wanted = SCRIPT_HEADER_SIZE;
@@ -54,8 +73,25 @@ struct slice channel_receive(void)
 	return slice_of(in.data + SCRIPT_HEADER_SIZE, in.size - SCRIPT_HEADER_SIZE);
 }
 
+struct slice channel_receive(void)
+{
+	if (bundle.rest.size == 0) {
+		if (held.size > 0)
+			write_held();
+		struct slice message = read_message();
+		in_bundle = message.data[0] == SCRIPT_MSG_BUNDLE;
+		if (!in_bundle)
+			return message;
+		bundle = reader_of(slice_of(message.data + 2, message.size - 2));
+	}
+	struct slice run = script_take_string(&bundle);
+	KV_ASSERT(!bundle.failed && run.size >= 2);
+	return run;
+}
+
 void channel_exhausted(void)
 {
+	in_bundle = false;
 	channel_begin(SCRIPT_MSG_EXHAUSTED, 0);
 	channel_send();
 	_exit(EXIT_FAILURE);

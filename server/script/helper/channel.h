@@ -11,9 +11,13 @@ struct buf *channel_begin(enum script_kind kind, uint8_t byte);
 /** The message so far, without its size. */
 struct slice channel_draft(void);
 
+/** Inside a bundle, the messages of all its runs leave together. */
 void channel_send(void);
 
-/** The next message without its size, borrowed until the next call. It has at least its kind and its byte. */
+/**
+ * The next message without its size, borrowed until the next call. It has at least its kind and its byte. A BUNDLE is
+ * returned run by run.
+ */
 struct slice channel_receive(void);
 
 /** Reports that the memory limit is reached, and exits. A script could catch a Lua error and go on allocating. */

@@ -276,6 +276,77 @@ static void waiting_runs_are_parked_and_replayed(void **state)
 	assert_true(stats_get(&f.stats.script_replays) > 0);
 }
 
+/** KEYS[1] is a word that says what else it does. Returns the sum of two answers. */
+static const char quick_script[] = "local sum = redis.call('a') "
+				   "if KEYS[1] == 'loop' then " FOREVER " end "
+				   "if KEYS[1] == 'crash' then ('a'):rep(2^20):find(('a?'):rep(2^20)) end "
+				   "if KEYS[1] == 'grow' then local s = 'x' while true do s = s .. s end end "
+				   "if KEYS[1] == 'large' then return ('x'):rep(2^17) end "
+				   "return sum + select(2, pcall(redis.call, 'b'))";
+
+enum { BUNDLED = SCRIPT_BUNDLE_RUNS + 6, ODD_ONE = 3 };
+
+/** Starts runs of a script that has been quick. One of them gets WORD. */
+static void start_bundled(struct trial trials[BUNDLED], const char *word)
+{
+	const struct slice key = slice_str(word);
+	fixture_init(&f, (struct script_pool_options){
+				 .program = program, .time_max_us = USEC_PER_HOUR, .quick_us = USEC_PER_HOUR});
+	expect_reply(quick_script, ":2\r\n");
+	for (size_t i = 0; i < BUNDLED; i++) {
+		trials[i] =
+			(struct trial){.answer = answer_one, .request = {.keys = &key, .key_count = i == ODD_ONE}};
+		trial_start(&trials[i], &f, quick_script);
+		trials[i].request.keys = NULL;
+	}
+}
+
+static void expect_the_others(struct trial trials[BUNDLED])
+{
+	for (size_t i = 0; i < BUNDLED; i++) {
+		if (i == ODD_ONE)
+			continue;
+		trial_expect(&trials[i], &f, SCRIPT_REPLIED, ":2\r\n");
+		assert_int_equal(trials[i].commands, 2);
+	}
+}
+
+static void quick_runs_share_a_process(void **state)
+{
+	struct trial trials[BUNDLED];
+	start_bundled(trials, "large");
+	expect_the_others(trials);
+	trial_expect(&trials[ODD_ONE], &f, SCRIPT_REPLIED, "$131072\r\nxxx");
+	assert_int_equal(stats_get(&f.stats.script_process_starts), 1);
+}
+
+static void a_bundled_run_that_fails_harms_no_other(void **state)
+{
+	static const char *const failures[][2] = {{"crash", "-CRASHED "}, {"grow", "-OOM "}};
+	struct trial trials[BUNDLED];
+	for (size_t i = 0; i < ARRAY_SIZE(failures); i++) {
+		start_bundled(trials, failures[i][0]);
+		expect_the_others(trials);
+		trial_expect(&trials[ODD_ONE], &f, SCRIPT_STOPPED, failures[i][1]);
+		close_pool(NULL);
+	}
+	start_bundled(trials, "loop");
+	expect_the_others(trials);
+	assert_false(trials[ODD_ONE].done);
+	script_cancel(trials[ODD_ONE].run);
+}
+
+static void a_bundled_run_can_be_cancelled(void **state)
+{
+	struct trial trials[BUNDLED];
+	start_bundled(trials, "");
+	trials[ODD_ONE].answer = NULL;
+	event_base_loop(f.loop.base, EVLOOP_ONCE | EVLOOP_NONBLOCK); /* sends the first bundle */
+	script_cancel(trials[ODD_ONE].run);
+	expect_the_others(trials);
+	assert_int_equal(stats_get(&f.stats.script_process_starts), 1);
+}
+
 static void a_script_that_diverges_is_not_parked_again(void **state)
 {
 	open_pool(1);
@@ -468,6 +539,9 @@ int main(int argc, char **argv)
 		POOL_TEST(a_stack_overflow_costs_only_its_process),
 		POOL_TEST(loops_delay_no_other_run),
 		POOL_TEST(waiting_runs_are_parked_and_replayed),
+		POOL_TEST(quick_runs_share_a_process),
+		POOL_TEST(a_bundled_run_that_fails_harms_no_other),
+		POOL_TEST(a_bundled_run_can_be_cancelled),
 		POOL_TEST(a_script_that_diverges_is_not_parked_again),
 		POOL_TEST(users_never_share_a_process),
 		POOL_TEST(a_run_can_be_cancelled_in_every_state),
