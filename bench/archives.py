@@ -18,6 +18,8 @@ VALUE_SIZE = 100
 KEYS_MAX = 200000
 LOAD_SECONDS_MIN = 3
 INTERVAL_SECONDS = 1
+# Row -> the operation, the clients, and the requests that each has in flight.
+LOADS = {'archive_rate': ('put_strong', 64, 1), 'archive_rate_peak': ('put_eventual', 16, 64)}
 
 
 def kvctl(kvd: Any, *words: str) -> list[str]:
@@ -50,7 +52,7 @@ def peak_mib(pid: int) -> float:
         return int(re.findall(r'VmHWM:\s*(\d+)', file.read())[0]) / 1024
 
 
-def keeping_up(bench: Any, row: Any, target: Any) -> None:
+def keeping_up(bench: Any, row: Any, target: Any, name: str) -> None:
     """A mark ends only when the archiver has all changes before it, so the time between marks shows any lag."""
     kvd = bench.start(servers.Kvd, keys=1)
     seconds = max(LOAD_SECONDS_MIN, 2 * bench.plan.seconds)
@@ -62,7 +64,7 @@ def keeping_up(bench: Any, row: Any, target: Any) -> None:
             marks = [archiver.stdout.readline()]
             meters = machine.CpuMeter([archiver.pid]), machine.CpuMeter(kvd.pids())
             before = [meter.read_us() for meter in meters]
-            puts = servers.answered(kvd.run(kvd.load('put_eventual', 16, 64, bench.plan.keys, VALUE_SIZE, seconds,
+            puts = servers.answered(kvd.run(kvd.load(*LOADS[name], bench.plan.keys, VALUE_SIZE, seconds,
                                                      bench.plan.interval_ms)))
             ended = time.time()
             while marks[-1] and time_of(marks[-1]) < ended:
@@ -75,7 +77,7 @@ def keeping_up(bench: Any, row: Any, target: Any) -> None:
         finally:
             archiver.terminate()
     longest = max(time_of(later) - time_of(earlier) for earlier, later in zip(marks, marks[1:]))
-    bench.emit(row('archive_rate', 'the nodes', ours, nodes, [
+    bench.emit(row(name, 'the nodes', ours, nodes, [
         target('longest s between marks', longest, 3 * INTERVAL_SECONDS),
         target('MiB of the archiver', memory, 256)], short=True))
 
@@ -119,8 +121,8 @@ def restore_and_size(bench: Any, row: Any, target: Any) -> None:
 
 def run(bench: Any, row: Any, target: Any) -> None:
     """All rows of this file. ROW and TARGET are the functions of rows.py."""
-    if bench.wants('archive_rate'):
-        keeping_up(bench, row, target)
+    for name in filter(bench.wants, LOADS):
+        keeping_up(bench, row, target, name)
         bench.stop()
     if bench.wants('archive_restore', 'archive_size'):
         restore_and_size(bench, row, target)
