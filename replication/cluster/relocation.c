@@ -55,7 +55,9 @@ static void tell_seed(struct node_core *core)
 	if (slice_equal(seed, config->peer_address))
 		return;
 	core_peer(core, NODE_GUEST, seed);
-	core->guest_until_us = core->now.mono_us + JOIN_RETRY_US;
+	/* The seed's distance is not known. From the second round on, it has the time that a distant one needs. */
+	bool again = core->relocation->seed > config->seed_count + 1;
+	core->guest_until_us = core->now.mono_us + (again ? JOIN_REACH_US : JOIN_RETRY_US);
 	tell_one(core, NODE_GUEST);
 }
 

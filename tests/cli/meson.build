@@ -53,6 +53,7 @@ cli_tests = {
   'watch': [files('watch.py'), kvctl, kvd, follow_config],
   'wire_retry': [files('wire_retry.py'), kvctl, kvd],
   'txn': [files('txn.py'), kvctl, kvd],
+  'distant': [files('distant.py'), kvctl, kvd],
   'one_down': [files('one_down.py'), kvctl, kvd],
   'quota': [files('quota.py'), kvctl, kvd],
   'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
@@ -77,7 +78,7 @@ cli_tests = {
 cli_sanitized = ['redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
-  'kvctl_members', 'kvctl_trace', 'redis_info']
+  'kvctl_members', 'kvctl_trace', 'redis_info', 'distant']
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])
   test(name, find_program('/usr/bin/python3'), args: args, suite: suite, protocol: 'tap', timeout: 400,

@@ -94,3 +94,4 @@ foreach name, args : cluster_tests
 endforeach
 subdir('marks')
 subdir('scripts')
+subdir('regions')

@@ -26,6 +26,11 @@ usec_t sim_regions_trip_us(const struct sim_options *o, uint32_t a, uint32_t b)
 	return a == b ? 0 : o->trips_us[a + b - 1];
 }
 
+usec_t sim_regions_span_us(const struct sim_options *o)
+{
+	return MAX(MAX(o->trips_us[0], o->trips_us[1]), o->trips_us[2]);
+}
+
 void sim_regions_init(struct sim *sim)
 {
 	const struct sim_options *o = &sim->options;

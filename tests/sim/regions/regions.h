@@ -18,6 +18,9 @@ static inline uint32_t sim_region_of(uint32_t node) { return node % SIM_REGIONS;
 /** The round trip between two regions; 0 within one. */
 usec_t sim_regions_trip_us(const struct sim_options *o, uint32_t a, uint32_t b);
 
+/** The longest of them; 0 in a run without regions. */
+usec_t sim_regions_span_us(const struct sim_options *o);
+
 /** Gives the links of the network their lengths. */
 void sim_regions_init(struct sim *sim);
 

@@ -26,11 +26,7 @@ static usec_t quorum_us(const struct stopwatch *w, uint32_t node)
 		   sim_regions_trip_us(o, own, (own + 2) % SIM_REGIONS));
 }
 
-static usec_t longest_us(const struct stopwatch *w)
-{
-	const usec_t *trips_us = w->sim->options.trips_us;
-	return MAX(MAX(trips_us[0], trips_us[1]), trips_us[2]);
-}
+static usec_t longest_us(const struct stopwatch *w) { return sim_regions_span_us(&w->sim->options); }
 
 static void print_clients(struct stopwatch *w)
 {

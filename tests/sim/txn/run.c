@@ -5,6 +5,7 @@
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/sim/faults/faults.h"
+#include "tests/sim/regions/regions.h"
 #include "tests/sim/txn/clients.h"
 #include "tests/sim/txn/request.h"
 #include "verify/check_serial.h"
@@ -15,7 +16,7 @@
 #define CALM_MAX_US  (30 * USEC_PER_SEC)
 #define MEASURE_US   (3 * USEC_PER_SEC) /* until the nodes have measured a new distance */
 
-enum { CLIENTS_MIN = 4, OPS_MOST = 200 };
+enum { CLIENTS_MIN = 4, OPS_MOST = 200, DISTANT_TRIPS = 500 /* that a phase may take between regions */ };
 
 void sim_options_make_txn(struct sim_options *o)
 {
@@ -98,6 +99,7 @@ static bool cleans_up(struct sim *sim)
 
 static bool passes(struct sim_txn_clients *all, enum sim_txn_phase phase, usec_t us, const char *otherwise)
 {
+	us += DISTANT_TRIPS * sim_regions_span_us(&all->sim->options);
 	if (sim_txn_clients_run(all, phase, us))
 		return true;
 	const struct sim_txn_client *last = &all->clients[0];

@@ -4,6 +4,7 @@
 #include "replication/model/record.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
+#include "tests/sim/regions/regions.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/workload/value.h"
 
@@ -15,6 +16,11 @@ enum {
 	CLOSING_TRIES = 30,
 	LOSE_INDEX_PPM = 300000,
 };
+
+static uint32_t deadline_ms(const struct sim *sim)
+{
+	return DEADLINE_MS + (uint32_t)(DEADLINE_TRIPS * sim_regions_span_us(&sim->options) / USEC_PER_MSEC);
+}
 
 void sim_options_add_ranges(struct sim_options *o)
 {
@@ -56,7 +62,7 @@ static void ask(struct sim *sim)
 		.cursor = page->cursor,
 		.limit = page->limit,
 		.level = page->level == HISTORY_STRONG ? LEVEL_STRONG : LEVEL_EVENTUAL,
-		.deadline_ms = DEADLINE_MS,
+		.deadline_ms = deadline_ms(sim),
 		.partition = (uint16_t)rng_below(&s->rng, sim->options.partitions),
 		.range = {.from = page->from, .to = page->to, .reverse = page->reverse},
 	};
@@ -83,7 +89,7 @@ static void scans(struct sim *sim, struct sim_event *event)
 	if (s->ended)
 		draw_scan(sim);
 	ask(sim);
-	scan_at(sim, sim->now_us + 2 * USEC_PER_MSEC * DEADLINE_MS);
+	scan_at(sim, sim->now_us + 2 * USEC_PER_MSEC * deadline_ms(sim));
 }
 
 void sim_ranges_start(struct sim *sim)
@@ -190,7 +196,7 @@ void sim_ranges_close(struct sim *sim)
 	s->ended = false;
 	for (uint32_t i = 0; i < CLOSING_TRIES && !s->ended; i++) {
 		ask(sim);
-		sim_until(sim, is_answered, 2 * USEC_PER_MSEC * DEADLINE_MS);
+		sim_until(sim, is_answered, 2 * USEC_PER_MSEC * deadline_ms(sim));
 	}
 	if (!s->ended || !sim_until(sim, are_built, 10 * USEC_PER_SEC))
 		verdict_fail(&sim->verdict, "liveness", UINT32_MAX, "%s",

@@ -1,0 +1,3 @@
+# SPDX-License-Identifier: Apache-2.0
+kv_tests += {'name': 'cluster_regions', 'suite': ['cluster'], 'sources': files('test_regions.c'),
+  'deps': [cluster_dep, cmocka_dep], 'args': [kvd, kvd_preload], 'timeout': 300}
