@@ -165,8 +165,9 @@ void kv_config_free(struct kv_config *config);
  *   endpoints           required   Client addresses of up to 64 nodes: "host:port,host:port". For IPv6, write
  *                                  "[::1]:7001".
  *   name                kvclient   This client's name in the nodes' logs, up to 64 bytes.
- *   zone                none       The client's zone, up to 64 bytes. Nodes in that zone are tried first, except
- *                                  by strong writes that compare or add, which follow the key's replica order.
+ *   zone                none       The client's zone, up to 64 bytes. Requests go to the nearest replica, as
+ *                                  measured. Among those within 10 ms of it, nodes in this zone are tried first,
+ *                                  except by strong writes that compare or add, which follow the replica order.
  *   level               eventual   Default consistency level: strong (or quorum), session, bounded or eventual.
  *   acks                1          Replicas that must acknowledge an eventual write: 1, majority or all.
  *                                  Unless these two are set, the policy of a named bucket goes first.
