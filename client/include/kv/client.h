@@ -175,8 +175,10 @@ void kv_config_free(struct kv_config *config);
  *   staleness_ms        1000       Default staleness limit of bounded reads, 1 to 3600000.
  *   timeout_ms          1000       Default timeout of a call, 1 to 60000.
  *                                  Unless it is set, a call without a timeout may wait 10 s more for a login,
- *                                  and a write gets a second more for every 2 MiB of its value.
- *   connect_timeout_ms  300        Timeout of one connection attempt, 1 to 60000.
+ *                                  and a write gets a second more for every 2 MiB of its value. Across regions, a
+ *                                  call gets eight of the longest round trips more.
+ *   connect_timeout_ms  300        Timeout of one connection attempt, 1 to 60000. Unless it is set, requests
+ *                                  go elsewhere by then, and the attempt goes on for 3 s.
  *   max_inflight        256        Requests in flight per connection, 1 to 4096. The node may lower it.
  *   retry_attempts      3          Attempts per request, including the first, 1 to 16.
  *   wait_throttled      false      With "true", a request over a rate limit is retried until its timeout, however

@@ -43,7 +43,7 @@ static void send_next(struct sim *sim, struct sim_event *event)
 		r->value = slice_str("1");
 	r->has_expected = c->kind == TIMED_CAS; /* that the key is absent */
 	r->delta = c->kind == TIMED_INCREMENT;
-	if (c->kind != TIMED_GET) {
+	if (c->kind != TIMED_GET && !c->unnamed) {
 		r->rid = (struct request_id){.client = RID_CLIENT, .seq = w->sent};
 		r->t0 = hlc_from_wall_us(sim_node_now(&sim->nodes[c->node]).wall_us);
 	}

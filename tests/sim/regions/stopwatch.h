@@ -18,6 +18,7 @@ struct timed_client {
 	uint16_t node;
 	uint32_t key; /* the number of the key that it shares with others; 0: a new key each time */
 	usec_t think_us;
+	bool unnamed; /* its writes have no request ID, so they cannot be delegated */
 
 	uint32_t done, refused, doubted;
 	struct buf took;      /* of usec_t: the requests that succeeded */

@@ -115,6 +115,25 @@ static void increments_at_equal_distances_do_not_starve(void **state)
 	check_contention(TIMED_INCREMENT, 100, 100, 100, 6);
 }
 
+static void far_reads_and_writes_that_cannot_be_delegated_do_not_starve(void **state)
+{
+	struct stopwatch w;
+	stopwatch_init(&w, 3, 20, 70, 90);
+	for (uint32_t key = 1; key <= SHARED_KEYS; key++) {
+		enum timed_kind kind = key % 2 ? TIMED_GET : TIMED_INCREMENT;
+		stopwatch_add(
+			&w, (struct timed_client){.kind = TIMED_INCREMENT, .node = 0, .key = key, .unnamed = true});
+		stopwatch_add(&w, (struct timed_client){.kind = kind, .node = 2, .key = key, .unnamed = true});
+		run(&w, 100 * longest_us(&w));
+		for (struct timed_client *c = w.clients; c < w.clients + w.count; c++) {
+			assert_int_equal(c->refused + c->doubted, 0);
+			assert_in_range(stopwatch_percentile_us(c, 90), 0, 4 * longest_us(&w));
+		}
+		stopwatch_clear(&w);
+	}
+	stopwatch_release(&w);
+}
+
 /** Checks the clients with keys of their own. Returns how much later than usual the shared keys had their next commit. */
 static usec_t check_stalls(const struct stopwatch *w, uint32_t lost)
 {
@@ -226,6 +245,7 @@ int main(void)
 		cmocka_unit_test(a_far_transaction_does_not_starve),
 		cmocka_unit_test(an_increment_from_400_ms_away_does_not_starve),
 		cmocka_unit_test(increments_at_equal_distances_do_not_starve),
+		cmocka_unit_test(far_reads_and_writes_that_cannot_be_delegated_do_not_starve),
 		cmocka_unit_test(transactions_stall_for_under_a_second_when_a_region_is_cut_off),
 		cmocka_unit_test(an_isolated_region_refuses_strong_writes),
 		cmocka_unit_test(a_batch_of_seeds_across_regions_is_clean),

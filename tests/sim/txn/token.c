@@ -2,6 +2,7 @@
 #include "tests/sim/txn/token.h"
 
 #include "base/hash.h"
+#include "tests/sim/regions/regions.h"
 #include "tests/sim/txn/clients.h"
 #include "tests/sim/txn/request.h"
 #include "tests/sim/workload/value.h"
@@ -11,7 +12,7 @@
 enum {
 	PLACES_MAX = SIM_TOKEN_PLACES_MAX,
 	DEADLINE_MS = 1000,
-	PATIENCE_MS = DEADLINE_MS + 200,
+	PATIENCE_MS = 200, /* beyond it */
 	LEASE_MAX_MS = 300,
 	TRIES_MAX = 4,
 	RID_CLIENT = 7100,
@@ -95,8 +96,10 @@ static void send_attempt(struct sim_token *t, struct sim_token_mover *c)
 {
 	struct txn_step steps[PLACES_MAX + 2];
 	char numbers[2][NUMBER_SIZE];
-	schedule(t, c, PATIENCE_MS * USEC_PER_MSEC);
-	struct msg m = {.opcode = OP_TXN, .id = c->turn, .request.deadline_ms = DEADLINE_MS};
+	usec_t distance_us = sim_regions_span_us(&t->sim->options) * 2 * DEADLINE_TRIPS;
+	uint32_t deadline_ms = DEADLINE_MS + (uint32_t)(distance_us / USEC_PER_MSEC);
+	schedule(t, c, (deadline_ms + PATIENCE_MS) * USEC_PER_MSEC);
+	struct msg m = {.opcode = OP_TXN, .id = c->turn, .request.deadline_ms = deadline_ms};
 	struct msg_request *r = &m.request;
 	if (c->does == SIM_TOKEN_READ_ONE) {
 		m.opcode = OP_GET;

@@ -231,6 +231,65 @@ static void a_read_that_nobody_waits_for_any_more_took_that_long_at_least(void *
 	bed_release(&b);
 }
 
+static void measure(struct bed *b, node_id node, usec_t round_trip_us, uint32_t times)
+{
+	while (times-- > 0)
+		distance_measured(&peer(b, node)->distance, round_trip_us);
+	distance_survey(b->core);
+}
+
+static int writer(struct bed *b)
+{
+	struct row row = row_of(b, 3);
+	return row.nodes[nearest_writer(b->core, &row, row.old)];
+}
+
+static void load_is_not_distance_but_a_lasting_delay_is(void **state)
+{
+	struct bed b = bed_make();
+	measure(&b, 3, 300 * USEC_PER_MSEC, DISTANCE_SAMPLES - 1);
+	assert_int_equal(distance_span_us(b.core), 0);
+	measure(&b, 3, FAR_US - 1, 1);
+	measure(&b, 3, 80 * USEC_PER_MSEC, DISTANCE_WINDOW);
+	assert_int_equal(distance_span_us(b.core), 0);
+	assert_int_equal(writer(&b), 3);
+	measure(&b, 3, 80 * USEC_PER_MSEC, DISTANCE_WINDOW);
+	assert_int_equal(distance_span_us(b.core), 80 * USEC_PER_MSEC);
+	assert_int_equal(writer(&b), 2);
+	bed_release(&b);
+}
+
+static void rivals_meet_nearest_to_a_quorum_once_all_replicas_report_it(void **state)
+{
+	struct bed b = bed_make();
+	peer(&b, 3)->distance.quorum_us = 70 * USEC_PER_MSEC;
+	peer(&b, 2)->distance.quorum_us = 25 * USEC_PER_MSEC;
+	assert_int_equal(coordinator(&b), 3);
+	peer(&b, 1)->distance.quorum_us = 20 * USEC_PER_MSEC;
+	assert_int_equal(coordinator(&b), 2);
+	peer(&b, 2)->state = PEER_SUSPECT;
+	assert_int_equal(coordinator(&b), 1);
+	bed_release(&b);
+}
+
+static void only_a_distant_peer_becomes_overdue_and_a_response_ends_that(void **state)
+{
+	struct bed b = bed_make();
+	measure(&b, 3, 50 * USEC_PER_MSEC, DISTANCE_SAMPLES);
+	measure(&b, 2, 100, DISTANCE_SAMPLES);
+	distance_asked(b.core, 3);
+	distance_asked(b.core, 2);
+	b.core->now.mono_us += OVERDUE_US;
+	assert_false(distance_is_overdue(b.core, 3));
+	b.core->now.mono_us += 2 * OVERDUE_US;
+	assert_true(distance_is_overdue(b.core, 3));
+	assert_false(distance_is_overdue(b.core, 2));
+	assert_int_equal(coordinator(&b), 2);
+	distance_answered(b.core, 3);
+	assert_false(distance_is_overdue(b.core, 3));
+	bed_release(&b);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -243,6 +302,9 @@ int main(void)
 		cmocka_unit_test(who_refuses_is_asked_after_others_for_a_while),
 		cmocka_unit_test(a_read_that_nobody_waits_for_any_more_took_that_long_at_least),
 		cmocka_unit_test(now_and_then_another_sound_one_is_tried),
+		cmocka_unit_test(load_is_not_distance_but_a_lasting_delay_is),
+		cmocka_unit_test(rivals_meet_nearest_to_a_quorum_once_all_replicas_report_it),
+		cmocka_unit_test(only_a_distant_peer_becomes_overdue_and_a_response_ends_that),
 	};
 	return test_run("nearest", tests);
 }
