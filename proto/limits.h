@@ -142,6 +142,7 @@
 #define DISTANCE_SAMPLES                3u                   /* probes until the fastest one is believed */
 #define DISTANCE_WINDOW                 60u /* heartbeats; the fastest of one to two such windows counts */
 #define OVERDUE_US                      (100 * USEC_PER_MSEC) /* a distant peer may take this and two round trips to respond */
+#define OVERDUE_LARGE_SIZE              (64u << 10) /* from this size, a value adds the time that it may travel */
 #define OVERDUE_CHECK_US                (50 * USEC_PER_MSEC) /* between two checks by what waits for one */
 #define BALLOT_LEAD_MAX_US              (MAX_DRIFT_MS / 2 * USEC_PER_MSEC) /* a distant proposer dates a ballot ahead */
 #define RIVAL_TRIPS                     4u /* a node that wrote a key within so many round trips is a rival */

@@ -244,7 +244,7 @@ void op_send(struct node_core *core, struct op *op, uint32_t position, struct ms
 	op->asked |= 1u << position;
 	op_trace_sent(core, op, op->row.nodes[position], m);
 	core_send(core, op->row.nodes[position], m);
-	distance_asked(core, op->row.nodes[position]);
+	distance_asked(core, op->row.nodes[position], m->replica.record.value.size);
 }
 
 void op_send_all(struct node_core *core, struct op *op, uint32_t bits, const struct msg *m)

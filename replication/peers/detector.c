@@ -80,7 +80,7 @@ static void send_heartbeat(struct node_core *core, node_id to, uint32_t shard, b
 					      .backlog = core->detector->backlog};
 	fill(core, &m->heartbeat);
 	core_send(core, to, m);
-	distance_asked(core, to);
+	distance_asked(core, to, /* size= */ 0);
 }
 
 void detector_check(struct node_core *core, node_id node)

@@ -73,7 +73,7 @@ usec_t distance_own_quorum_us(const struct node_core *core, node_id node)
 	return node == core->self ? core->detector->quorum_us : core->detector->peers[node].distance.quorum_us;
 }
 
-void distance_asked(struct node_core *core, node_id node)
+void distance_asked(struct node_core *core, node_id node, size_t size)
 {
 	KV_ASSERT(node < NODES_MAX);
 	struct distance *d = &core->detector->peers[node].distance;
@@ -81,6 +81,9 @@ void distance_asked(struct node_core *core, node_id node)
 		return;
 	d->asked_us = core->now.mono_us;
 	d->owed_us = d->owed_us ? d->owed_us : d->asked_us;
+	if (size >= OVERDUE_LARGE_SIZE)
+		d->busy_us = MIN(MAX(d->busy_us, d->asked_us) + size * USEC_PER_SEC / TXN_BYTES_PER_SEC,
+				 d->asked_us + PING_DOWN_US);
 }
 
 void distance_answered(struct node_core *core, node_id node)
@@ -99,8 +102,8 @@ bool distance_is_overdue(const struct node_core *core, node_id node)
 		return false;
 	const struct peer *p = &core->detector->peers[node];
 	usec_t patience_us = trip_us + MIN(p->round_trip_us, ROUND_TRIP_MAX_US) + OVERDUE_US;
-	return p->distance.owed_us != 0 &&
-	       core->now.mono_us > p->distance.owed_us + health_patience_us(core, patience_us);
+	return p->distance.owed_us != 0 && core->now.mono_us > MAX(p->distance.owed_us, p->distance.busy_us) +
+								       health_patience_us(core, patience_us);
 }
 
 uint32_t distance_responsive(const struct node_core *core, const struct row *row)

@@ -24,6 +24,7 @@ struct distance {
 	uint32_t samples;
 	usec_t owed_us;   /* since when a request is known to be unanswered; 0: none is */
 	usec_t asked_us;  /* when the last request was sent */
+	usec_t busy_us;   /* until then large values may be on their way, and hold up all responses */
 	usec_t quorum_us; /* distance_own_quorum_us as the peer reports it; 0: it does not */
 };
 
@@ -54,8 +55,8 @@ static inline usec_t distance_allow_us(const struct node_core *core, usec_t us, 
 	return us + trips * distance_span_us(core);
 }
 
-/** NODE was sent a request that it answers at once; or a response of it has come. */
-void distance_asked(struct node_core *core, node_id node);
+/** NODE was sent a request that it answers at once, with a value of SIZE bytes; or a response of it has come. */
+void distance_asked(struct node_core *core, node_id node, size_t size);
 void distance_answered(struct node_core *core, node_id node);
 
 bool distance_is_overdue(const struct node_core *core, node_id node);

@@ -26,8 +26,8 @@ class Relay:
     """Delays each direction by half a round trip, and a new connection by a whole one, as TCP's handshake would."""
 
     def __init__(self, loop):
-        self.loop, self.port = loop, None
-        server = asyncio.run_coroutine_threadsafe(asyncio.start_server(self.serve, '127.0.0.1', 0), loop).result()
+        self.loop, self.port, self.tasks = loop, None, []
+        server = asyncio.run_coroutine_threadsafe(asyncio.start_server(self.accept, '127.0.0.1', 0), loop).result()
         self.address = f'127.0.0.1:{server.sockets[0].getsockname()[1]}'
 
     async def carry(self, reader, writer):
@@ -38,8 +38,10 @@ class Relay:
             pass
         self.loop.call_later(TRIP / 2, writer.close)
 
+    def accept(self, reader, writer):
+        self.loop.call_later(TRIP, lambda: self.tasks.append(self.loop.create_task(self.serve(reader, writer))))
+
     async def serve(self, reader, writer):
-        await asyncio.sleep(TRIP)
         try:
             back_reader, back_writer = await asyncio.open_connection('127.0.0.1', self.port or 0)
         except OSError:
@@ -78,8 +80,8 @@ class Distant(Cluster):
                   'advertise': {port: relay.address for port, relay in relays.items()},
                   'tls': {'ca_file': self.path('ca.pem'), 'cert_file': self.path('all.pem'),
                           'key_file': self.path('all.key')}, **more}
+        command = [self.environment['KVD'], '--config', self.secret(name + '.yaml', json.dumps(config).encode())]
         with open(self.path(name + '.log'), 'wb') as log:
-            command = [self.environment['KVD'], '--config', self.secret(name + '.yaml', json.dumps(config).encode())]
             self.processes.append(subprocess.Popen(command, env=self.environment, stderr=log))
 
         def ports():
@@ -91,13 +93,16 @@ class Distant(Cluster):
         self.redis[name] = int(own['redis'])
 
     def form(self):
-        openssl('req', '-x509', *KEY, '-days', '900', *CA, '-keyout', self.path('ca.key'), '-out', self.path('ca.pem'))
+        openssl('req', '-x509', *KEY, '-days', '900', *CA,
+                '-keyout', self.path('ca.key'), '-out', self.path('ca.pem'))
         certify(self, 400)
         for name in 'a', 'b', 'c':
             self.spawn(name)
         self.environment.update(KVCTL_CA_FILE=self.path('ca.pem'), KVCTL_CERT_FILE=self.path('all.pem'),
-                                KVCTL_KEY_FILE=self.path('all.key'), KVCTL_ENDPOINTS=self.relays['a']['client'].address)
-        self.must('cluster', 'init', '--partitions', '16', ','.join(r['peer'].address for r in self.relays.values()))
+                                KVCTL_KEY_FILE=self.path('all.key'),
+                                KVCTL_ENDPOINTS=self.relays['a']['client'].address)
+        peers = ','.join(relays['peer'].address for relays in self.relays.values())
+        self.must('cluster', 'init', '--partitions', '16', peers)
         wait_for('a healthy cluster', lambda: self.must('health') is not None, seconds=60)
         password = self.secret('root.pw', b'far-away-and-long')
         together(lambda: self.must('bucket', 'create', 'bank', '--strong-writes'),
@@ -130,14 +135,15 @@ def status_and_doctor_find_all_nodes_up(c):
 
 
 def backup_export_and_scan_work(c):
-    _, exported, scanned = together(lambda: c.must('backup', 'create', 'far', seconds=120), lambda: c.must('export', seconds=120),
+    _, exported, scanned = together(lambda: c.must('backup', 'create', 'far', seconds=120),
+                                    lambda: c.must('export', seconds=120),
                                     lambda: c.must('scan', '', '-c', 'strong'))
     equal([b'"k"' in exported, b'v' in scanned], [True, True])
 
 
 def a_watch_sees_a_put(c):
-    with subprocess.Popen([c.kvctl, 'watch', 'seen', '--initial', '--limit', '1', '--within', '60s'], env=c.environment,
-                          stdout=subprocess.PIPE) as watch:
+    with subprocess.Popen([c.kvctl, 'watch', 'seen', '--initial', '--limit', '1', '--within', '60s'],
+                          env=c.environment, stdout=subprocess.PIPE) as watch:
         contains(watch.stdout.readline(), b'synced')
         c.must('put', 'seen', 'now', '-c', 'strong')
         equal(watch.stdout.readline(), b'put\tseen\tnow\n')
@@ -146,7 +152,8 @@ def a_watch_sees_a_put(c):
 def the_redis_port_works(c):
     context = ssl.create_default_context(cafile=c.path('ca.pem'))
     context.load_cert_chain(c.path('all.pem'), c.path('all.key'))
-    with context.wrap_socket(socket.create_connection(('127.0.0.1', c.redis['c']), 60), server_hostname='127.0.0.1') as door:
+    plain = socket.create_connection(('127.0.0.1', c.redis['c']), 60)
+    with context.wrap_socket(plain, server_hostname='127.0.0.1') as door:
         replies = door.makefile('rb')
         for command, reply in (('AUTH root far-away-and-long', '+OK'), ('SET r 1', '+OK'), ('INCR r', ':2'),
                                ('MSET r 5 s 6', '+OK'), ('DEL r s', ':2')):
@@ -164,8 +171,8 @@ def a_node_joins(c):
 
 def main():
     with Distant(*sys.argv[1:3]) as c:
-        return run_tests([keys_transactions_and_locks_work, status_and_doctor_find_all_nodes_up, backup_export_and_scan_work,
-                          a_watch_sees_a_put, the_redis_port_works, a_node_joins], c)
+        return run_tests([keys_transactions_and_locks_work, status_and_doctor_find_all_nodes_up,
+                          backup_export_and_scan_work, a_watch_sees_a_put, the_redis_port_works, a_node_joins], c)
 
 
 if __name__ == '__main__':

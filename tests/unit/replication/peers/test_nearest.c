@@ -277,8 +277,8 @@ static void only_a_distant_peer_becomes_overdue_and_a_response_ends_that(void **
 	struct bed b = bed_make();
 	measure(&b, 3, 50 * USEC_PER_MSEC, DISTANCE_SAMPLES);
 	measure(&b, 2, 100, DISTANCE_SAMPLES);
-	distance_asked(b.core, 3);
-	distance_asked(b.core, 2);
+	distance_asked(b.core, 3, /* size= */ 0);
+	distance_asked(b.core, 2, /* size= */ 0);
 	b.core->now.mono_us += OVERDUE_US;
 	assert_false(distance_is_overdue(b.core, 3));
 	b.core->now.mono_us += 2 * OVERDUE_US;
@@ -287,6 +287,11 @@ static void only_a_distant_peer_becomes_overdue_and_a_response_ends_that(void **
 	assert_int_equal(coordinator(&b), 2);
 	distance_answered(b.core, 3);
 	assert_false(distance_is_overdue(b.core, 3));
+	distance_asked(b.core, 3, TXN_BYTES_PER_SEC);
+	b.core->now.mono_us += USEC_PER_SEC;
+	assert_false(distance_is_overdue(b.core, 3));
+	b.core->now.mono_us += 3 * OVERDUE_US;
+	assert_true(distance_is_overdue(b.core, 3));
 	bed_release(&b);
 }
 
