@@ -43,16 +43,33 @@ node:
   # For other nodes. Empty means listen.peer.
 #  peer: ""
 
-# Lets an empty node join a cluster automatically. Members do not need these keys.
+# How an empty node forms or joins a cluster by itself.
 #join:
   # Peer addresses of the nodes to ask for admission, separated by commas.
 #  seeds: ""
-  # File containing a token from kvctl cluster token. It must be readable only by its owner.
+  # File containing a token from kvctl cluster token.
 #  token_file: ""
+  # Peer addresses of the nodes that form the cluster once all of them are reachable and empty. The same on every node.
+#  initial_nodes: ""
+  # Number of partitions of that cluster: a power of two, 16 to 4096.
+#  initial_partitions: 1024
+  # Its replication factor: 1, 3, 5 or 7. 0 means 3, or 1 with fewer than three nodes.
+#  initial_replicas: 0
+  # Its name.
+#  cluster_name: kvd
+  # Join without a token or a commit, replacing a dead member of the same name and address; and admit nodes that do.
+#  automatic: false
+
+# Gives a new cluster an admin, and enables users from the start.
+#auth:
+  # The admin's name.
+#  initial_admin: admin
+  # File containing the password.
+#  initial_password_file: ""
 
 # With users enabled and without TLS, nodes on different machines must prove to each other that they are nodes.
 #peer:
-  # File containing a secret that all nodes share. It must be readable only by its owner.
+  # File containing a secret that all nodes share. Other users must have no access to it.
 #  secret_file: ""
 
 # Number of request threads; each owns a share of the partitions. 0 means 1 on up to 4 cores, otherwise half the
@@ -69,7 +86,7 @@ node:
 #  ca_file: ""
   # This node's certificate. It must list the addresses that clients use, and URI:kvd-node:NAME (node.name).
 #  cert_file: ""
-  # Private key. It must be readable only by its owner.
+  # Private key. Other users must have no access to it.
 #  key_file: ""
   # Require client certificates (mutual TLS). With false, anyone who can connect has full access.
 #  client_auth: true
@@ -119,7 +136,7 @@ node:
 #  write_buffer_size: 4MiB
   # lz4 or zstd. zstd uses a third less disk space and twice the CPU during compaction.
 #  compression: lz4
-  # File with the key that encrypts stored values: 64 hexadecimal digits, readable only by its owner. See docs/guide/encryption.md.
+  # File with the key that encrypts stored values: 64 hexadecimal digits, closed to other users. See docs/guide/encryption.md.
 #  encryption_key_file: ""
   # Number of threads for disk reads and scans.
 #  reader_threads: 2

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/secret.h"
 
 enum {
 	PAYLOAD_MAX = 16 << 10, /* of a record */
@@ -113,30 +114,17 @@ static enum kv_status bad_file(struct error *err, const char *path)
 	return error_set(err, KV_INVALID, "%.150s: %.60s", path, openssl_reason());
 }
 
-/** A file of root's may be for a group: Debian has one for those who use keys. */
-static bool is_private(const struct stat *about)
-{
-	return (about->st_mode & (about->st_uid == 0 ? S_IWGRP | S_IRWXO : S_IRWXG | S_IRWXO)) == 0;
-}
-
 static int refuse_password(char *text, int size, int writing, void *data) { return -1; }
 
 static enum kv_status read_key(SSL_CTX *context, const char *path, struct error *err)
 {
-	struct stat about;
 	FILE *file = fopen(path, "rbe");
-	if (!file || fstat(fileno(file), &about) != 0) {
-		int failed = errno;
-		if (file)
-			fclose(file);
-		return error_set(err, KV_IO, "%.150s: cannot be read: %s", path, strerror(failed));
-	}
-	if (!is_private(&about)) {
+	if (!file)
+		return error_set(err, KV_IO, "%.150s: cannot be read: %s", path, strerror(errno));
+	enum kv_status status = secret_check(fileno(file), path, "private key", err);
+	if (status != KV_OK) {
 		fclose(file);
-		return error_set(
-			err, KV_REFUSED,
-			"%.150s: other users can access this private key; restrict it to its owner (chmod 600)",
-			path);
+		return status;
 	}
 	EVP_PKEY *key = PEM_read_PrivateKey(file, NULL, refuse_password, NULL);
 	fclose(file);

@@ -405,6 +405,7 @@ enum kv_status codec_encode_init(struct codec_out *out, const struct msg *m)
 	CODEC_SET_NODE(&pb, from, i->from);
 	CODEC_SET_NODE(&pb, index, i->index);
 	CODEC_SET_BYTES(&pb, from_address, i->from_address);
+	CODEC_SET(&pb, open, i->open);
 	CODEC_SET(&pb, status, i->status);
 	CODEC_SET_BYTES(&pb, message, i->message);
 	set_node(&i->self, &self);
@@ -421,6 +422,7 @@ enum kv_status codec_decode_init(struct codec_in *in, const ProtobufCMessage *me
 	    !CODEC_GET_NODE(pb, from, &i->from) || !CODEC_GET_NODE(pb, index, &i->index))
 		return KV_INVALID;
 	i->from_address = codec_get_bytes(&pb->from_address);
+	i->open = pb->open;
 	i->status = (enum kv_status)pb->status;
 	i->message = codec_get_bytes(&pb->message);
 	i->self.index = NODE_NONE;

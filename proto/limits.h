@@ -202,6 +202,8 @@
 #define FORM_OFFER_US    (1 * USEC_PER_SEC)    /* map offered to nodes that lack it */
 #define FORM_PULL_US     (500 * USEC_PER_MSEC) /* between two requests for a newer map */
 #define FORM_GUEST_US    (5 * USEC_PER_SEC)    /* link to an asker that is no node of the cluster */
+#define FORM_PROBE_US    (500 * USEC_PER_MSEC) /* between two questions to the other initial nodes */
+#define FORM_LISTEN_US   (3 * USEC_PER_SEC) /* an empty node waits for members of a cluster that it may belong to */
 
 /* Changing the cluster. */
 #define DRIVER_INTERVAL_US  (100 * USEC_PER_MSEC) /* between two maps that the same node proposes */

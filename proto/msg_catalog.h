@@ -7,7 +7,8 @@
 
 #include "proto/msg_types.h"
 
-enum { FEATURE_SPARE = 4 }; /* the catalog may have a spare bucket */
+enum { FEATURE_FIRST_ADMIN = 4 }; /* a first map may enable users */
+enum { FEATURE_SPARE = 4 };       /* the catalog may have a spare bucket */
 
 /** Defaults and limits of a named bucket. 0 means "none" in every field. */
 struct bucket_policy {
@@ -66,6 +67,8 @@ enum catalog_kind {
 	CATALOG_KINDS,         /* clients may ask for those below */
 	CATALOG_CONFIRM = 128, /* bound: for every bucket with strong writes that has none yet */
 	CATALOG_SPARE = 129,   /* number (0: none) and bound of the spare bucket */
+	CATALOG_FIRST_ADMIN =
+		130, /* in a first map. name, hash: adds an admin and enables users; also as CATALOG_SPARE */
 };
 
 static inline bool catalog_kind_is_archival(enum catalog_kind kind)

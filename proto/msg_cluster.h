@@ -154,9 +154,10 @@ struct msg_map {
 
 /** OP_INIT_RESERVE: asks an empty node to take part in forming a cluster; the reply says who it is. */
 struct msg_init {
-	struct uuid cluster;
+	struct uuid cluster; /* zero: a probe, which reserves nothing */
 	node_id from, index; /* the asker and the node asked, in the map to be */
 	struct slice from_address;
+	bool open; /* the cluster is new, and would have no users */
 	/* reply */
 	enum kv_status status;
 	struct slice message;
@@ -191,7 +192,7 @@ struct msg_vote {
 
 /** OP_JOIN and its reply; the map follows by MAP_PUSH. */
 struct msg_join {
-	struct slice token; /* text */
+	struct slice token; /* text; empty: the connection's proof stands in for it */
 	struct map_node self;
 	/* reply */
 	enum kv_status status;

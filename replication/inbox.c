@@ -9,6 +9,7 @@
 #include "replication/catalog/catalog_copy.h"
 #include "replication/catalog/catalog_spare.h"
 #include "replication/cluster/form.h"
+#include "replication/cluster/founding.h"
 #include "replication/cluster/map_acceptor.h"
 #include "replication/cluster/map_register.h"
 #include "replication/cluster/membership.h"
@@ -147,7 +148,11 @@ static void on_tree(struct node_core *core, node_id from, const struct msg *m)
 static void on_init_reserve(struct node_core *core, node_id from, const struct msg *m)
 {
 	(void)from; /* the message names its sender, which may have no index yet */
-	if (!m->reply)
+	if (founding_is_probe(m) && m->reply)
+		founding_answered(core, m);
+	else if (founding_is_probe(m))
+		founding_probed(core, m);
+	else if (!m->reply)
 		form_reserve(core, m);
 	else if (!membership_reserved(core, m))
 		form_reserved(core, m);
@@ -243,8 +248,11 @@ void inbox_take(struct node_core *core, node_id from, const struct msg *m, usec_
 {
 	core_observe(core, m->hlc);
 	/* Past this check only the handlers of SENT_BY_ANY_NODE can find no map, or a sender that is not in it. */
-	if (!opcode_accepts(m->opcode, sender_of(core, from)))
+	if (!opcode_accepts(m->opcode, sender_of(core, from))) {
+		if (!core->map)
+			founding_heard_member(core);
 		return;
+	}
 	if (m->reply)
 		distance_answered(core, from);
 	if (m->reply && core->calls.count > 0 && calls_answered(core, from, m))

@@ -14,6 +14,7 @@
 #include "replication/catalog/catalog_view.h"
 #include "replication/cluster/driver.h"
 #include "replication/cluster/form.h"
+#include "replication/cluster/founding.h"
 #include "replication/cluster/map_acceptor.h"
 #include "replication/cluster/map_register.h"
 #include "replication/cluster/membership.h"
@@ -65,7 +66,7 @@
 #include "replication/txn/search.h"
 #include "replication/txn/txns.h"
 
-enum { CORE_TEXTS_MAX = 16 * 1024 };
+enum { CORE_TEXTS_MAX = 32 * 1024 };
 
 /* ---- wiring ---- */
 
@@ -108,6 +109,16 @@ static struct slice keep_text(struct node_core *core, struct slice text)
 	return copy;
 }
 
+static void keep_initial(struct node_core *core, struct initial_cluster *initial)
+{
+	KV_ASSERT(initial->count <= JOIN_SEEDS_MAX);
+	for (uint32_t i = 0; i < initial->count; i++)
+		initial->nodes[i] = keep_text(core, initial->nodes[i]);
+	initial->name = keep_text(core, initial->name);
+	initial->admin = keep_text(core, initial->admin);
+	initial->admin_hash = keep_text(core, initial->admin_hash);
+}
+
 static void set_defaults(struct core_config *c)
 {
 	c->ops_max = c->ops_max ? c->ops_max : OPS_MAX;
@@ -141,11 +152,12 @@ struct node_core *node_core_new(const struct core_config *config)
 	core->config.seed_count = MIN(config->seed_count, JOIN_SEEDS_MAX);
 	for (uint32_t i = 0; i < core->config.seed_count; i++)
 		core->config.seeds[i] = keep_text(core, config->seeds[i]);
+	keep_initial(core, &core->config.initial);
 	rng_init(&core->rng, config->seed);
 	hlc_init(&core->clock, config->hlc_limit);
 	core->boot_limit = config->hlc_limit;
 	core->self = NODE_NONE;
-	core->catalog = catalog_empty();
+	catalog_view_init(core);
 	core->boot_map = config->map ? cluster_map_new(config->map) : NULL;
 	core->config.map = NULL;
 	/* Message ids of an earlier life must not be mistaken for ours. */
@@ -527,6 +539,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	core->disk.state.low = ev->tick.disk_low || BUGGIFY(core, disk_low);
 	core->disk.state.exhausted = ev->tick.disk_exhausted;
 	form_tick(core);
+	founding_tick(core);
 	newcomer_tick(core);
 	membership_tick(core);
 	if (!core->map)

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/klog.h"
 #include "base/mutant.h"
+#include "base/secret.h"
 #include "net/tls.h"
 #include "server/backup/backup_read.h"
 #include "server/backup/encryption.h"
@@ -50,7 +51,7 @@ struct options {
 };
 
 static const char usage[] =
-	"Usage: kvd --config FILE\n"
+	"Usage: kvd [--config FILE]\n"
 	"       kvd --dev [--config FILE]\n"
 	"       kvd --config FILE --encrypt | --decrypt | --rotate-key OLD_KEY_FILE\n"
 	"       kvd --read-backup DIR... [--fences | --catalog | --all] [--yes] [--encryption-key-file LIST]\n"
@@ -77,9 +78,11 @@ static const char usage[] =
 	"  --encrypt           encrypt the data of a stopped node and delete the unencrypted files\n"
 	"  --decrypt           turn encryption off again on a stopped node\n"
 	"  --rotate-key FILE   change from the old key in FILE to the configured key; the node may be running\n\n"
-	"An environment variable KVD_<SECTION>_<KEY> overrides that key, for example KVD_NODE_DATA_DIR.\n";
+	"An environment variable KVD_<SECTION>_<KEY> overrides that key. With KVD_NODE_DATA_DIR, no file is needed.\n";
 
 static const char mutant_variable[] = "KVD_MUTANT";
+
+static bool is_configured(const struct options *o) { return o->config_file || getenv("KVD_NODE_DATA_DIR"); }
 
 /** -1, or the exit code if the flags of --unsafe-recover do not fit together. */
 static int check_recovery(const struct options *o)
@@ -88,7 +91,7 @@ static int check_recovery(const struct options *o)
 	bool any = order->survivors || order->cluster || order->confirmed;
 	if (!o->recover && !any)
 		return -1;
-	if (o->recover && order->survivors && order->cluster && o->config_file && !o->dev)
+	if (o->recover && order->survivors && order->cluster && is_configured(o) && !o->dev)
 		return -1;
 	fputs("kvd: --unsafe-recover needs --config, --survivors and --cluster; the last two are valid "
 	      "only with it\n"
@@ -104,7 +107,7 @@ static int check_encryption(const struct options *o)
 	bool reads = o->read_backup || o->salvage;
 	const char *problem = NULL;
 	if (commands > 1 ||
-	    (commands == 1 && (reads || o->recover || o->dev || o->check_only || o->moved || !o->config_file)))
+	    (commands == 1 && (reads || o->recover || o->dev || o->check_only || o->moved || !is_configured(o))))
 		problem =
 			"--encrypt, --decrypt and --rotate-key need --config and cannot be combined with another mode";
 	else if (o->key_files && !reads)
@@ -251,8 +254,9 @@ static int parse_options(int argc, char **argv, struct options *ret)
 		fprintf(stderr, "kvd: unexpected argument \"%s\"\nTry kvd --help.\n", argv[optind]);
 		return EXIT_USAGE;
 	}
-	if (!ret->config_file && !ret->dev && !ret->check_only) {
-		fputs("kvd: no configuration; pass --config FILE, or --dev for a temporary test node\n", stderr);
+	if (!is_configured(ret) && !ret->dev && !ret->check_only) {
+		fputs("kvd: no configuration; pass --config FILE, set KVD_NODE_DATA_DIR, or pass --dev for a temporary test node\n",
+		      stderr);
 		return EXIT_USAGE;
 	}
 	return check_recovery(ret);
@@ -350,6 +354,11 @@ static void warn_of_files(const struct config *c)
 		fprintf(stderr, "kvd would not start here: %s\n", err.message);
 	if (join_load_token(c, &join, &err) != KV_OK)
 		fprintf(stderr, "kvd would not join here: %s\n", err.message);
+	char password[PASSWORD_SIZE_MAX + 1];
+	if (c->auth_initial_password_file[0] &&
+	    secret_read_checked(c->auth_initial_password_file, password, sizeof password, &err) != KV_OK)
+		fprintf(stderr, "an empty kvd would not start here: %s\n", err.message);
+	explicit_bzero(password, sizeof password);
 	CLEANUP(master_keys_wipe) struct master_keys keys = {0};
 	if (master_keys_add(&keys, c->storage_encryption_key_file, &err) != KV_OK)
 		fprintf(stderr, "kvd would not start here: %s\n", err.message);

@@ -13,8 +13,10 @@
 #include "base/clock.h"
 #include "base/klog.h"
 #include "base/rng.h"
+#include "base/secret.h"
 #include "common/backup_dir.h"
 #include "server/access/audit.h"
+#include "server/access/password.h"
 #include "server/access/peer_gate.h"
 #include "server/api/native.h"
 #include "server/backup/backups.h"
@@ -70,7 +72,7 @@ static enum kv_status open_store(struct server *s, struct error *err)
 	if (status == KV_OK)
 		status = files_make_directory(s->config->node_data_dir, err);
 	if (status == KV_OK)
-		status = files_check_owner(s->config->node_data_dir, err);
+		status = secret_claim_directory(s->config->node_data_dir, err);
 	if (status == KV_OK)
 		status = files_check_room(s->config->node_data_dir, err);
 	if (status != KV_OK)
@@ -138,6 +140,8 @@ static enum kv_status build_shards(struct server *s, hlc_t hlc_limit, struct err
 		.features = release_features(),
 		.seed_count = s->join.seed_count,
 		.join_token = slice_str(s->join.token),
+		.initial = s->join.initial,
+		.join_automatic = config->join_automatic,
 		.hlc_limit = hlc_limit,
 		.map = s->in_cluster ? &s->map : NULL,
 		.value_size_max = settings_unmapped_value_size(config),
@@ -221,15 +225,32 @@ static enum kv_status open_audit(struct server *s, struct error *err)
 	return KV_OK;
 }
 
+static enum kv_status load_first_admin(const struct config *c, struct join *join, struct error *err)
+{
+	char password[PASSWORD_SIZE_MAX + 1];
+	if (c->auth_initial_password_file[0] == '\0')
+		return KV_OK;
+	enum kv_status status = secret_read_checked(c->auth_initial_password_file, password, sizeof password, err);
+	if (status == KV_OK && !password_hash(slice_str(password), PASSWORD_PASSES, join->admin_hash))
+		status = error_set(err, KV_INTERNAL, "cannot hash the first admin's password; free some memory");
+	explicit_bzero(password, sizeof password);
+	join->initial.admin = slice_str(c->auth_initial_admin);
+	join->initial.admin_hash = slice_str(join->admin_hash);
+	return status;
+}
+
 static enum kv_status open_peer_gate(struct server *s, struct error *err)
 {
 	const struct catalog *stored = NULL;
 	enum kv_status status = catalog_store_load(s->store, &stored, err);
 	if (status != KV_OK)
 		return status;
+	/* The catalog of a new cluster reaches the disk after its map. */
+	bool awaits_users = stored->version == 0 && s->config->auth_initial_password_file[0] &&
+			    (!s->in_cluster || s->map.catalog_version > 0);
 	const struct peer_gate_config config = {.secret_file = s->config->peer_secret_file,
 						.dials_tls = s->tls && s->config->tls_mode != TLS_OFFERED,
-						.users_enabled = stored->auth_enabled};
+						.users_enabled = stored->auth_enabled || awaits_users};
 	catalog_unref(stored);
 	return peer_gate_new(&config, &s->peer_gate, err);
 }
@@ -251,6 +272,8 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 		return status;
 	join_take_seeds(s->config, &s->join);
 	status = s->in_cluster ? check_level(&s->map, err) : join_load_token(s->config, &s->join, err);
+	if (status == KV_OK && !s->in_cluster)
+		status = load_first_admin(s->config, &s->join, err);
 	if (status != KV_OK)
 		return status;
 	if (s->in_cluster) {
@@ -381,6 +404,21 @@ static void start_redis(struct server *s)
 		 L_STR("bucket", s->config->redis_bucket));
 }
 
+/** A node that is listed under another spelling of its address would wait without a word. */
+static void warn_if_unlisted(const struct server *s)
+{
+	const struct initial_cluster *initial = &s->join.initial;
+	const char *own = doors_advertised(s, HELLO_PEER);
+	bool listed = initial->count == 0;
+	for (uint32_t i = 0; i < initial->count; i++)
+		listed |= slice_equal(initial->nodes[i], slice_str(own));
+	if (!listed && !s->in_cluster)
+		log_warn(
+			"join.unlisted", L_STR("address", own),
+			L_STR("action",
+			      "if this is an initial node, set advertise.peer to its entry in join.initial_nodes"));
+}
+
 void server_start(struct server *s, bool form)
 {
 	start_redis(s);
@@ -402,6 +440,7 @@ void server_start(struct server *s, bool form)
 		 L_U64("epoch", s->in_cluster ? s->map.epoch : 0));
 	if (form && !s->in_cluster)
 		form_alone(s);
+	warn_if_unlisted(s);
 	admin_reset_start(s);
 }
 

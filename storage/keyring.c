@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/fd.h"
 #include "base/hash.h"
+#include "base/secret.h"
 
 #define KEYRING_NEW_FILE KEYRING_FILE ".new"
 
@@ -43,12 +44,12 @@ static ssize_t read_up_to(int fd, uint8_t *bytes, size_t size)
 }
 
 /** As read_up_to for the file PATH. */
-static ssize_t read_file(const char *path, uint8_t *bytes, size_t size, struct stat *ret_about)
+static ssize_t read_file(const char *path, uint8_t *bytes, size_t size)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return -1;
-	ssize_t got = fstat(fd, ret_about) == 0 ? read_up_to(fd, bytes, size) : -1;
+	ssize_t got = read_up_to(fd, bytes, size);
 	int failed = errno;
 	close(fd);
 	errno = failed;
@@ -79,18 +80,19 @@ enum kv_status master_keys_add(struct master_keys *keys, const char *path, struc
 	if (keys->count == MASTER_KEYS_MAX)
 		return error_set(err, KV_REFUSED, "more than %d encryption key files were given", MASTER_KEYS_MAX);
 	uint8_t text[KEY_FILE_SIZE_MAX + 1];
-	struct stat about;
-	ssize_t size = read_file(path, text, sizeof text, &about);
-	if (size < 0)
-		return error_set(err, KV_REFUSED, "cannot read the encryption key file %.150s: %s", path,
-				 strerror(errno));
-	bool parsed = size <= KEY_FILE_SIZE_MAX &&
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t size = fd >= 0 ? read_up_to(fd, text, sizeof text) : -1;
+	enum kv_status status =
+		size >= 0 ? secret_check(fd, path, "encryption key", err)
+			  : error_set(err, KV_REFUSED, "cannot read the encryption key file %.150s: %s", path,
+				      strerror(errno));
+	if (fd >= 0)
+		close(fd);
+	bool parsed = status == KV_OK && size <= KEY_FILE_SIZE_MAX &&
 		      master_key_parse(slice_of(text, (size_t)size), &keys->keys[keys->count]);
 	explicit_bzero(text, sizeof text);
-	if (about.st_mode & (S_IRWXG | S_IRWXO))
-		return error_set(err, KV_REFUSED,
-				 "the encryption key file %.150s is accessible to other users; run chmod 600 on it",
-				 path);
+	if (status != KV_OK)
+		return status;
 	if (!parsed)
 		return error_set(err, KV_REFUSED,
 				 "the encryption key file %.110s must hold exactly 64 hexadecimal digits, as "
@@ -179,9 +181,8 @@ static enum kv_status read_keyring(const char *directory, struct buf *ret, struc
 {
 	CLEANUP(buf_release) struct buf path = BUF_INIT;
 	uint8_t bytes[KEYRING_SIZE];
-	struct stat about;
 	buf_printf(&path, "%s/" KEYRING_FILE, directory);
-	ssize_t size = read_file(buf_cstr(&path), bytes, sizeof bytes, &about);
+	ssize_t size = read_file(buf_cstr(&path), bytes, sizeof bytes);
 	if (size < 0)
 		return error_set(err, errno == ENOENT ? KV_NOT_FOUND : KV_IO, "cannot read %.150s: %s",
 				 buf_cstr(&path), strerror(errno));

@@ -3,8 +3,23 @@
 
 #include "base/mutant.h"
 #include "replication/core/core.h"
+#include "replication/model/catalog_rules.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/map_spread.h"
+
+void catalog_view_init(struct node_core *core)
+{
+	const struct initial_cluster *initial = &core->config.initial;
+	core->catalog = catalog_empty();
+	if (initial->admin_hash.size == 0)
+		return;
+	/* A version that no cluster reaches: a login under it ends when the node gets the real catalog. */
+	const struct catalog none = {.version = UINT32_MAX - 1};
+	const struct catalog_change admin = {
+		.kind = CATALOG_FIRST_ADMIN, .name = initial->admin, .hash = initial->admin_hash};
+	core->catalog = catalog_apply(&none, &admin, /* id= */ 1);
+	KV_ASSERT(core->catalog); /* the host has checked the name */
+}
 
 void catalog_view_release(struct node_core *core)
 {
@@ -67,7 +82,7 @@ bool catalog_view_update(struct node_core *core)
 		v->has_map = true;
 		v->restarted = core->boot_map != NULL;
 		v->since_us = core->now.mono_us;
-		core->catalog = NULL;
+		catalog_unref(TAKE_PTR(core->catalog));
 	}
 	const struct catalog *c = core->catalog_stored;
 	if (!c && (core->map->desc.catalog_version == 0 || MUTANT(catalogblind)))

@@ -24,6 +24,8 @@ struct catalog_view {
 	usec_t since_us;
 };
 
+/** Until it has a map, a core goes by an empty catalog, or by one with the initial admin alone. */
+void catalog_view_init(struct node_core *core);
 void catalog_view_release(struct node_core *core);
 
 /** EV_CATALOG. Sets core->catalog_stored, and confirms it to core 0. Call catalog_view_update in the same step. */

@@ -15,6 +15,8 @@ enum form_phase { FORM_RESERVING, FORM_SAVING, FORM_SPREADING };
 struct form {
 	enum form_phase phase;
 	uint64_t client;
+	bool initial;                         /* no client has asked for it */
+	struct uuid expected[JOIN_SEEDS_MAX]; /* initial: who answered the probes */
 	usec_t deadline_us;
 	usec_t resend_us;
 	struct uuid cluster;
@@ -57,11 +59,24 @@ static void reply_status(struct node_core *core, uint64_t client, enum kv_status
 
 static void form_end(struct node_core *core, enum kv_status status, bool in_doubt, const char *text)
 {
-	reply_status(core, core->form->client, status, in_doubt, text);
+	if (!core->form->initial)
+		reply_status(core, core->form->client, status, in_doubt, text);
 	form_release(core);
 	if (!core->map)
 		core->self = NODE_NONE; /* the index was the formation's */
 }
+
+/** The nodes cannot form this cluster, however often they try. */
+static void form_fail(struct node_core *core, enum kv_status status, const char *why)
+{
+	char text[240];
+	snprintf(text, sizeof text, "join.initial_nodes cannot form a cluster: %.190s", why);
+	if (core->form->initial)
+		core_stop(core, KV_REFUSED, text);
+	form_end(core, status, false, why);
+}
+
+static bool has_first_admin(const struct node_core *core) { return core->config.initial.admin_hash.size > 0; }
 
 static int own_position(const struct node_core *core, const struct msg_cluster_init *in)
 {
@@ -113,7 +128,8 @@ static void send_reserves(struct node_core *core)
 		m->init = (struct msg_init){.cluster = f->cluster,
 					    .from = f->self,
 					    .index = i,
-					    .from_address = core->config.peer_address};
+					    .from_address = core->config.peer_address,
+					    .open = !has_first_admin(core)};
 		core_send(core, i, m);
 	}
 	f->resend_us = core->now.mono_us + FORM_RESEND_US;
@@ -140,19 +156,11 @@ struct map_settings form_own_settings(const struct node_core *core)
 
 static void form_check_complete(struct node_core *core);
 
-void form_start(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
+static struct form *form_new(struct node_core *core, const struct msg_cluster_init *in, usec_t arrived_us)
 {
-	const struct msg_cluster_init *in = &m->cluster_init;
-	char text[240];
-	const char *refusal = form_refusal(core, in, text);
-	if (refusal) {
-		reply_status(core, client, KV_REFUSED, false, refusal);
-		return;
-	}
 	struct form *f = xcalloc(1, sizeof *f);
 	core->form = f;
 	f->arena = ARENA_INIT(FORM_ARENA_MAX);
-	f->client = client;
 	f->count = in->address_count;
 	f->self = (node_id)own_position(core, in);
 	f->name = form_copy(f, in->name);
@@ -170,20 +178,52 @@ void form_start(struct node_core *core, uint64_t client, const struct msg *m, us
 	}
 	core->self = f->self;
 	send_reserves(core);
+	return f;
+}
+
+void form_start(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)
+{
+	char text[240];
+	const char *refusal = form_refusal(core, &m->cluster_init, text);
+	if (refusal) {
+		reply_status(core, client, KV_REFUSED, false, refusal);
+		return;
+	}
+	form_new(core, &m->cluster_init, arrived_us)->client = client;
+	form_check_complete(core);
+}
+
+void form_start_initial(struct node_core *core, const struct uuid *expected)
+{
+	const struct initial_cluster *initial = &core->config.initial;
+	const struct msg_cluster_init in = {.name = initial->name,
+					    .partitions = initial->partitions,
+					    .replicas = initial->replicas,
+					    .address_count = initial->count,
+					    .addresses = initial->nodes};
+	char text[240];
+	if (form_refusal(core, &in, text))
+		return;
+	struct form *f = form_new(core, &in, core->now.mono_us);
+	f->initial = true;
+	memcpy(f->expected, expected, initial->count * sizeof *expected);
 	form_check_complete(core);
 }
 
 /** Why this node cannot take part, or NULL. */
 static const char *reserve_refusal(const struct node_core *core, const struct msg_init *in)
 {
-	/* A leader that starts anew has given its former formation up. */
-	bool other =
-		!uuid_equal(&core->reserved_for, &in->cluster) && core->reserved_asker != hash64(in->from_address);
-	if (core->map && !uuid_equal(&core->map->desc.cluster, &in->cluster))
-		return "it already belongs to a cluster";
-	if (!core->map && other &&
-	    (core->form || core->map_spread->saving || core->now.mono_us < core->reserved_until_us))
+	bool same = uuid_equal(&core->reserved_for, &in->cluster);
+	/* A leader that starts anew has given its former formation up, unless that one's map has arrived. */
+	bool other = !same && core->reserved_asker != hash64(in->from_address);
+	if (core->map)
+		return uuid_equal(&core->map->desc.cluster, &in->cluster) ? NULL : FORM_MEMBER_TEXT;
+	if (core->map_spread->saving && !same)
+		return FORM_MEMBER_TEXT;
+	if (other && (core->form || core->now.mono_us < core->reserved_until_us))
 		return "it is forming another cluster";
+	if (in->open && has_first_admin(core))
+		return "it has auth.initial_password_file, but the node that forms the cluster does not";
 	return NULL;
 }
 
@@ -193,15 +233,23 @@ void form_reserve(struct node_core *core, const struct msg *m)
 	if (in->from >= NODES_MAX || in->index >= NODES_MAX || in->from == in->index)
 		return;
 	const char *refusal = reserve_refusal(core, in);
-	/* Who is refused is outside this node's map or formation, where its index belongs to somebody else. */
-	node_id to = core->map || core->form ? NODE_GUEST : in->from;
-	core_peer(core, to, in->from_address);
-	core->guest_until_us = core->now.mono_us + FORM_GUEST_US;
 	if (!core->map && !refusal) {
 		core->reserved_for = in->cluster;
 		core->reserved_asker = hash64(in->from_address);
 		core->reserved_until_us = core->now.mono_us + FORM_RESERVE_US;
 	}
+	form_answer(core, m, refusal);
+}
+
+void form_answer(struct node_core *core, const struct msg *m, const char *refusal)
+{
+	const struct msg_init *in = &m->init;
+	if (in->from >= NODES_MAX || in->index >= NODES_MAX)
+		return;
+	/* Who is refused is outside this node's map or formation, where its index belongs to somebody else. */
+	node_id to = core->map || core->form ? NODE_GUEST : in->from;
+	core_peer(core, to, in->from_address);
+	core->guest_until_us = core->now.mono_us + FORM_GUEST_US;
 	struct msg *reply = core_msg(core, OP_INIT_RESERVE, m->id, /* reply= */ true);
 	reply->shard = m->shard;
 	reply->hlc = core_stamp(core);
@@ -225,16 +273,26 @@ static uint32_t common_level(const struct form *f)
 }
 
 /**
- * Gives the first map a spare bucket, encoded in CHANGE. No node has data yet, and none serves a client before it has the catalog
- * that its map names. So any bound lies above all writes without a ballot.
+ * Gives the first map its admin and a spare bucket, encoded in OUT. No node has data yet, and none serves a client before it has the
+ * catalog that its map names. So the cluster is never open, and any bound lies above all writes without a ballot.
  */
-static void add_spare(struct node_core *core, struct map_desc *first, struct buf *change)
+static void add_catalog(struct node_core *core, struct map_desc *first, struct buf *out)
 {
-	const struct catalog_change spare = {
-		.kind = CATALOG_SPARE, .number = catalog_pick_number(rng_next(&core->rng)), .bound = 1};
-	catalog_change_encode(&spare, core_span(core, core_next_id(core)), change);
+	struct catalog_change change = {.kind = CATALOG_SPARE};
+	if (first->feature_level >= FEATURE_SPARE && core->config.keeps_spare) {
+		change.number = catalog_pick_number(rng_next(&core->rng));
+		change.bound = 1;
+	}
+	if (has_first_admin(core)) {
+		change.kind = CATALOG_FIRST_ADMIN;
+		change.name = core->config.initial.admin;
+		change.hash = core->config.initial.admin_hash;
+	} else if (change.number == 0) {
+		return;
+	}
+	catalog_change_encode(&change, core_span(core, core_next_id(core)), out);
 	first->catalog_version = 1;
-	first->catalog_change = buf_slice(change);
+	first->catalog_change = buf_slice(out);
 }
 
 static void form_save(struct node_core *core)
@@ -246,7 +304,7 @@ static void form_save(struct node_core *core)
 	struct placement_input plan = {
 		.partitions = f->partitions, .replicas = f->replicas, .node_count = f->count, .nodes = f->nodes};
 	if (!rows || !epochs || placement_plan(&plan, rows, &err) != KV_OK) {
-		form_end(core, KV_INVALID, false, rows && epochs ? err.message : "out of memory for the map");
+		form_fail(core, KV_INVALID, rows && epochs ? err.message : "out of memory for the map");
 		return;
 	}
 	for (uint32_t p = 0; p < f->partitions; p++)
@@ -266,12 +324,16 @@ static void form_save(struct node_core *core)
 		if (core->config.new_value_size_max != 0)
 			desc.settings.value_size_max = core->config.new_value_size_max;
 	}
+	if (has_first_admin(core) && desc.feature_level < FEATURE_FIRST_ADMIN) {
+		form_fail(core, KV_REFUSED,
+			  "a node's version is too old for auth.initial_password_file; upgrade it");
+		return;
+	}
 	CLEANUP(buf_release) struct buf change = BUF_INIT;
-	if (desc.feature_level >= FEATURE_SPARE && core->config.keeps_spare)
-		add_spare(core, &desc, &change);
+	add_catalog(core, &desc, &change);
 	desc.voter_count = voters_choose(&desc, NULL, desc.voters);
 	if (cluster_map_check(&desc, &err) != KV_OK) {
-		form_end(core, KV_REFUSED, false, err.message);
+		form_fail(core, KV_REFUSED, err.message);
 		return;
 	}
 	f->phase = FORM_SAVING;
@@ -301,6 +363,11 @@ void form_reserved(struct node_core *core, const struct msg *m)
 			 (const char *)in->self.peer_address.data, (int)in->message.size,
 			 (const char *)in->message.data);
 		form_end(core, KV_REFUSED, false, text);
+		return;
+	}
+	if (f->initial && !uuid_equal(&in->self.uuid, &f->expected[in->index])) {
+		COVER(founding_met_another);
+		form_end(core, KV_REFUSED, false, "");
 		return;
 	}
 	struct map_node *node = &f->nodes[in->index];

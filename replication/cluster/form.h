@@ -14,6 +14,14 @@
 /** OP_CLUSTER_INIT from a client of this node. */
 void form_start(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us);
 
+/** Forms core_config.initial, if its nodes still have the identities in EXPECTED (founding.h). Nobody is answered. */
+void form_start_initial(struct node_core *core, const struct uuid *expected);
+
+#define FORM_MEMBER_TEXT "it already belongs to a cluster"
+
+/** Answers M, an OP_INIT_RESERVE, with who this node is, or with REFUSAL (static storage) if that is not NULL. */
+void form_answer(struct node_core *core, const struct msg *m, const char *refusal);
+
 /** OP_INIT_RESERVE at the node asked, and its answer at the asker. */
 void form_reserve(struct node_core *core, const struct msg *m);
 void form_reserved(struct node_core *core, const struct msg *m);

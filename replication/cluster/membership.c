@@ -514,13 +514,23 @@ void membership_unreached(struct node_core *core, node_id node, struct slice why
 	}
 }
 
-/* ---- joining by token ---- */
+/* ---- nodes that ask to join ---- */
 
 void membership_admit(struct node_core *core, const struct msg *m)
 {
 	const struct msg_join *in = &m->join;
 	if (in->self.peer_address.size == 0 || uuid_is_zero(&in->self.uuid))
 		return;
+	bool automatic = in->token.size == 0;
+	if (automatic && !core->map)
+		return; /* both wait for the cluster to be formed */
+	if (automatic && !core->config.join_automatic) {
+		answer_newcomer(
+			core, in->self.peer_address, m->id, m->shard, KV_DENIED,
+			"the contacted member does not have join.automatic; set it there, or run 'kvctl node add' "
+			"or 'kvctl node replace'");
+		return;
+	}
 	if (!core->map) {
 		answer_newcomer(core, in->self.peer_address, m->id, m->shard, KV_NOT_READY,
 				"the contacted node is not in a cluster itself");
@@ -538,7 +548,8 @@ void membership_admit(struct node_core *core, const struct msg *m)
 		return;
 	c->message_id = m->id;
 	c->message_shard = m->shard;
-	c->order.by_token = true;
+	c->order.by_token = !automatic;
+	c->order.automatic = automatic;
 	c->order.token_hash = token_hash(in->token);
 	keep_self(c, &in->self);
 	propose_first(core);

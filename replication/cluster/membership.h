@@ -42,7 +42,7 @@ bool membership_reserved(struct node_core *core, const struct msg *m);
 /** NODE cannot be reached, for now: told to whoever asked to add it. */
 void membership_unreached(struct node_core *core, node_id node, struct slice why);
 
-/** OP_JOIN from a node outside (newcomer.h). */
+/** OP_JOIN from a node outside (newcomer.h). One without a token must have proved to the host that it is a node of that name. */
 void membership_admit(struct node_core *core, const struct msg *m);
 
 /** A map came into force; time passes. */

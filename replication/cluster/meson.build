@@ -2,6 +2,7 @@
 replication_sources += files(
   'driver.c',
   'form.c',
+  'founding.c',
   'map_acceptor.c',
   'map_register.c',
   'membership.c',

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * An empty node that was given a join token asks one seed after the other to be admitted.
+ * An empty node that has a join token, or joins automatically, asks the initial nodes and the seeds in turn to admit it.
  *
  * Runs on shard 0 of a node without a map. membership_admit is the other side.
  */
@@ -15,9 +15,10 @@ struct node_core;
 struct newcomer {
 	usec_t ask_us;  /* when it asks again */
 	uint32_t seeds; /* that it has asked */
+	bool settled;   /* it has had a map since its start */
 };
 
-/** The answer to OP_JOIN: a refusal that is final stops the node. */
+/** The answer to OP_JOIN: a final refusal of a token stops the node. Without a token it keeps asking. */
 void newcomer_answered(struct node_core *core, const struct msg *m);
 
 /** A map came into force; time passes. */

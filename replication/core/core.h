@@ -73,6 +73,7 @@ struct local_msg {
 	X(map_acceptor, map_acceptor)                                                                              \
 	X(map_register, map_register)                                                                              \
 	X(membership, membership)                                                                                  \
+	X(founding, founding)                                                                                      \
 	X(newcomer, newcomer)                                                                                      \
 	X(relocation, relocation)                                                                                  \
 	X(driver, driver)                                                                                          \

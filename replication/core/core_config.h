@@ -9,6 +9,15 @@
 #include "replication/core/step.h"
 #include "replication/model/replica_took.h"
 
+/** What a node without a map knows of the cluster that is to be formed. */
+struct initial_cluster {
+	uint32_t count;                     /* 0: only an operator forms it (cluster/founding.h) */
+	struct slice nodes[JOIN_SEEDS_MAX]; /* peer addresses, in the same order on all nodes */
+	struct slice name;                  /* these three as in struct msg_cluster_init */
+	uint32_t partitions, replicas;
+	struct slice admin, admin_hash; /* its first user, whoever forms it; an empty hash: users are disabled */
+};
+
 /** What a core is told once. Slices and the map are copied. */
 struct core_config {
 	uint64_t seed;  /* of the core's own random numbers */
@@ -25,6 +34,8 @@ struct core_config {
 		join_token; /* a node without a map asks SEEDS to be admitted with it; empty: it waits to be added */
 	uint32_t seed_count;                /* at most JOIN_SEEDS_MAX */
 	struct slice seeds[JOIN_SEEDS_MAX]; /* peer addresses of nodes of the cluster */
+	struct initial_cluster initial;
+	bool join_automatic;        /* asks to be admitted without a token, and admits nodes that do */
 	hlc_t hlc_limit;            /* greatest limit any core of this node ever made durable; 0 on first start */
 	const struct map_desc *map; /* durable map, or NULL before the node is part of a cluster */
 	uint32_t value_size_max; /* 0 = VALUE_SIZE_DEFAULT_MAX. This and gc_grace_ms: until a map says otherwise */

@@ -98,7 +98,8 @@ static void get_policy(struct reader *r, struct bucket_policy *ret)
 
 static bool has_bound(enum catalog_kind kind)
 {
-	return kind == CATALOG_CONFIRM || kind == CATALOG_SPARE || kind == CATALOG_ARCHIVE_LOCK;
+	return kind == CATALOG_CONFIRM || kind == CATALOG_SPARE || kind == CATALOG_FIRST_ADMIN ||
+	       kind == CATALOG_ARCHIVE_LOCK;
 }
 
 void catalog_change_encode(const struct catalog_change *change, uint64_t id, struct buf *out)

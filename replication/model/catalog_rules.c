@@ -277,12 +277,28 @@ static enum kv_status check_spare(const struct catalog *c, uint32_t number, stru
 	return error_set(err, KV_CONDITION_FAILED, "the spare bucket cannot get the number %u", number);
 }
 
+static struct catalog_change admin_of(const struct catalog_change *first)
+{
+	return (struct catalog_change){.kind = CATALOG_ADMIN_RESET, .name = first->name, .hash = first->hash};
+}
+
+static enum kv_status check_first_admin(const struct catalog *c, const struct catalog_change *ch, struct error *err)
+{
+	const struct catalog_change admin = admin_of(ch);
+	if (c->user_count > 0 || c->spare.number != 0 || (ch->number == 0 && ch->bound != 0))
+		return error_set(err, KV_CONDITION_FAILED, "only a new cluster can get a first admin");
+	enum kv_status status = catalog_change_check(&admin, err);
+	return status == KV_OK && ch->number != 0 ? check_spare(c, ch->number, err) : status;
+}
+
 enum kv_status catalog_check(const struct catalog *c, const struct catalog_change *ch, struct error *err)
 {
 	if (ch->kind == CATALOG_CONFIRM && ch->bound != 0)
 		return c->unconfirmed_count > 0 ? KV_OK : error_set(err, KV_NOT_FOUND, "all buckets are confirmed");
 	if (ch->kind == CATALOG_SPARE)
 		return check_spare(c, ch->number, err);
+	if (ch->kind == CATALOG_FIRST_ADMIN)
+		return check_first_admin(c, ch, err);
 	enum kv_status status = catalog_change_check(ch, err);
 	if (status != KV_OK)
 		return status;
@@ -444,6 +460,14 @@ static void change_user(struct draft *d, const struct catalog_change *ch)
 	}
 }
 
+static void add_first_admin(struct draft *d, const struct catalog_change *ch)
+{
+	const struct catalog_change admin = admin_of(ch);
+	change_user(d, &admin);
+	d->c.auth_enabled = true;
+	d->c.spare = (struct spare_bucket){.number = ch->number, .bound = ch->bound};
+}
+
 /** Users refer to roles by index, and a role was inserted or removed at AT. */
 static void renumber_roles(struct draft *d, uint32_t at, bool inserted)
 {
@@ -520,6 +544,8 @@ const struct catalog *catalog_apply(const struct catalog *c, const struct catalo
 		confirm_buckets(&d, ch->bound);
 	else if (ch->kind == CATALOG_SPARE)
 		d.c.spare = (struct spare_bucket){.number = ch->number, .bound = ch->bound};
+	else if (ch->kind == CATALOG_FIRST_ADMIN)
+		add_first_admin(&d, ch);
 	else if (catalog_kind_is_archival(ch->kind))
 		archive_change_apply(&d.c, ch);
 	else if (ch->kind >= CATALOG_ROLE_ADD && ch->kind <= CATALOG_ROLE_REVOKE)

@@ -12,7 +12,7 @@
 
 /**
  * Checks what does not depend on a catalog: the kind, names, sizes and policy. KV_INVALID, with the reason in ERR. That is also
- * the result for CATALOG_CONFIRM and CATALOG_SPARE, which no client may ask for.
+ * the result for the kinds from CATALOG_CONFIRM on, which no client may ask for.
  */
 MUST_USE enum kv_status catalog_change_check(const struct catalog_change *change, struct error *err);
 

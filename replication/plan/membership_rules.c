@@ -248,6 +248,44 @@ static enum change_effect add_node(struct map_draft *d, const struct change_orde
 	return effect;
 }
 
+static const struct map_node *node_named(const struct map_desc *map, struct slice name)
+{
+	for (uint32_t i = 0; i < map->node_count; i++) {
+		if (map->nodes[i].state != NODE_REMOVED && slice_equal(map->nodes[i].name, name))
+			return &map->nodes[i];
+	}
+	return NULL;
+}
+
+/**
+ * Stages and commits in one map, so that nothing is left half done and nobody else's change is committed. A name alone could be a
+ * mistake in a configuration; a node that also has the member's address has taken its place.
+ */
+static enum change_effect add_automatically(struct map_draft *d, const struct change_order *o, struct error *err)
+{
+	const struct map_node *known = find_node(&d->desc, &o->self.uuid);
+	if (known)
+		return add_again(d, known, o, err);
+	if (cluster_map_is_staged(&d->desc))
+		return refuse(err, KV_CONFLICT,
+			      "other changes are staged; run 'kvctl cluster commit' or 'kvctl cluster discard'");
+	const struct map_node *before = node_named(&d->desc, o->self.name);
+	if (before && !slice_equal(before->peer_address, o->self.peer_address))
+		return refuse_node(
+			&d->desc, err, KV_REFUSED, before->index,
+			"is a member at another address; choose another node.name, or run 'kvctl node replace'");
+	if (before && o->live[before->index])
+		return refuse_node(&d->desc, err, KV_CONFLICT, before->index, "is not known to be down yet");
+	struct change_order add = *o;
+	add.node = before ? before->index : NODE_NONE;
+	enum change_effect effect = add_node(d, &add, err);
+	if (effect == CHANGE_DRAFTED) {
+		COVER(joined_automatically);
+		(void)map_draft_commit(d);
+	}
+	return effect;
+}
+
 /* ---- nodes that go ---- */
 
 static enum change_effect leave(struct map_draft *d, const struct change_order *o, struct error *err)
@@ -606,7 +644,7 @@ static enum change_effect apply(struct map_draft *draft, const struct change_ord
 {
 	switch (order->kind) {
 	case NODE_ADD:
-		return add_node(draft, order, err);
+		return order->automatic ? add_automatically(draft, order, err) : add_node(draft, order, err);
 	case NODE_LEAVE:
 		return leave(draft, order, err);
 	case NODE_GONE:

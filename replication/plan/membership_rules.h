@@ -11,6 +11,7 @@
 struct change_order {
 	enum change_kind kind;
 	bool by_token;        /* ADD: the node asked itself, with the token whose hash is token_hash */
+	bool automatic;       /* ADD: it asked without one; it replaces its namesake, and is committed at once */
 	node_id node;         /* NODE_NONE: none. ADD: whom it replaces */
 	struct map_node self; /* ADD: the node, without index and state */
 	struct slice address, client_address; /* ADDRESS */

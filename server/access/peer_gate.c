@@ -8,11 +8,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/buf.h"
 #include "base/bytes.h"
+#include "base/secret.h"
 #include "server/sys/socket_owner.h"
 
 struct peer_gate {
@@ -44,19 +44,15 @@ static bool split_secrets(struct peer_gate *gate, size_t size)
 
 static enum kv_status read_secrets(struct peer_gate *gate, const char *path, struct error *err)
 {
-	struct stat about = {0};
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
-	ssize_t size = fd >= 0 && fstat(fd, &about) == 0 ? read(fd, gate->text, sizeof gate->text) : -1;
-	int reason = errno;
+	ssize_t size = fd >= 0 ? read(fd, gate->text, sizeof gate->text) : -1;
+	enum kv_status status =
+		size >= 0 ? secret_check(fd, path, "peer secret", err)
+			  : error_set(err, KV_IO, "cannot read peer.secret_file %.150s: %s", path, strerror(errno));
 	if (fd >= 0)
 		close(fd);
-	if (size < 0)
-		return error_set(err, KV_IO, "cannot read peer.secret_file %.150s: %s", path, strerror(reason));
-	if (about.st_mode & (S_IRWXG | S_IRWXO))
-		return error_set(
-			err, KV_REFUSED,
-			"peer.secret_file %.150s is accessible to other users; restrict it to its owner (chmod 600)",
-			path);
+	if (status != KV_OK)
+		return status;
 	if (!split_secrets(gate, (size_t)size))
 		return error_set(
 			err, KV_INVALID,

@@ -10,6 +10,7 @@
 #include "server/sys/release.h"
 
 #define REFUSAL_LOG_INTERVAL_US (1 * USEC_PER_SEC) /* whoever is refused may come again at once */
+#define WAITING_LOG_INTERVAL_US (10 * USEC_PER_SEC)
 
 /**
  * Whether a node may come in as what HELLO says. Its certificate has to name the node that the map has under that number, not the
@@ -198,4 +199,44 @@ bool greeting_is_settled(struct shard *s, struct conn *c)
 	else
 		conn_close(c); /* it says HELLO again, and hears why */
 	return status == KV_OK;
+}
+
+static void log_waiting(const struct msg *reply)
+{
+	static struct log_limit limits[2];
+	bool joins = reply->opcode == OP_JOIN;
+	uint64_t suppressed;
+	if ((joins ? reply->join.status : reply->init.status) == KV_OK ||
+	    !log_limit_pass(&limits[joins], clock_mono_us(), WAITING_LOG_INTERVAL_US, &suppressed))
+		return;
+	CLEANUP(buf_release) struct buf why = BUF_INIT;
+	if (!joins) {
+		buf_append_str(&why, "cannot form a cluster with ");
+		buf_append_slice(&why, reply->init.self.peer_address);
+		buf_append_str(&why, ": ");
+	}
+	buf_append_slice(&why, joins ? reply->join.message : reply->init.message);
+	log_warn("join.waiting", L_BYTES("reason", buf_slice(&why)), L_U64("suppressed", suppressed));
+}
+
+bool greeting_allows_join(struct shard *s, struct conn *c, const struct msg *msg)
+{
+	KV_ASSERT(msg->opcode == OP_JOIN || msg->opcode == OP_INIT_RESERVE);
+	if (msg->reply && node_core_partitions(s->node.core) == 0)
+		log_waiting(msg);
+	if (msg->reply || msg->opcode != OP_JOIN || msg->join.token.size > 0)
+		return true;
+	struct error err;
+	enum kv_status status =
+		c->caller
+			? error_set(
+				  &err, KV_DENIED,
+				  "join.automatic needs a certificate, or the same peer.secret_file as the members")
+			: tls_check_node(&c->transport, msg->join.self.name, &err);
+	if (status == KV_OK)
+		return true;
+	if (c->caller)
+		audit_denial(c->caller, NULL, NULL, opcode_name(OP_JOIN), err.message);
+	conn_send_error(c, msg->opcode, msg->id, KV_DENIED, "%s", err.message);
+	return false;
 }

@@ -20,4 +20,10 @@ void greeting_take(struct shard *s, struct conn *c, const struct msg_hello *hell
 /** Judges a peer again where the map or the catalog requires it. False: the connection is closed. */
 bool greeting_is_settled(struct shard *s, struct conn *c);
 
+/**
+ * Judges MSG, an OP_JOIN or OP_INIT_RESERVE: without a token, only a node that has proved its name may ask to join. False: it was
+ * refused. Logs the refusals that keep this node out of a cluster.
+ */
+bool greeting_allows_join(struct shard *s, struct conn *c, const struct msg *msg);
+
 #endif

@@ -136,6 +136,8 @@ static void take_peer_message(struct shard *s, struct conn *c, const struct fram
 		conn_finish(c);
 		return;
 	}
+	if ((msg->opcode == OP_JOIN || msg->opcode == OP_INIT_RESERVE) && !greeting_allows_join(s, c, msg))
+		return;
 	if (msg->opcode == OP_PROGRESS)
 		progress_hear(s, from, &msg->progress);
 	else if (opcode_body(msg->opcode, msg->reply) == BODY_CHANNEL)

@@ -9,6 +9,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/secret.h"
 #include "common/backup_dir.h"
 #include "server/backup/backups.h"
 #include "server/disk/commit.h"
@@ -42,7 +43,7 @@ static enum kv_status job_begin(struct job *j, const struct config *config, stru
 		return error_set(err, KV_REFUSED,
 				 "another conversion or key rotation is running in %.150s; wait for it", data_dir);
 	status = backup_dir_refuse(data_dir, err);
-	return status == KV_OK ? files_check_owner(data_dir, err) : status;
+	return status == KV_OK ? secret_claim_directory(data_dir, err) : status;
 }
 
 /** Returns the exit code. */

@@ -2,6 +2,7 @@
 /* The offline command around server/backup/recovery.c: opens, tells, writes. */
 #include "base/clock.h"
 #include "base/klog.h"
+#include "base/secret.h"
 #include "common/backup_dir.h"
 #include "proto/codec.h"
 #include "server/backup/recovery.h"
@@ -24,7 +25,7 @@ static enum kv_status open_store(const struct config *config, struct store **ret
 	if (status == KV_OK)
 		status = backup_dir_refuse(config->node_data_dir, err);
 	if (status == KV_OK)
-		status = files_check_owner(config->node_data_dir, err);
+		status = secret_claim_directory(config->node_data_dir, err);
 	if (status != KV_OK)
 		return status;
 	buf_printf(&path, "%s/store", config->node_data_dir);

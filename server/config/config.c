@@ -63,10 +63,26 @@ static const struct config_key keys[] = {
 	    "Up to 16 peer addresses, separated by commas. A new node asks each in turn to admit it. "
 	    "A member that cannot reach any other node announces its address to them"),
 	KEY("join", "token_file", CONFIG_TEXT, "", 0, 3072, join_token_file,
-	    "File containing a join token from `kvctl cluster token`. It must be readable only by "
-	    "its owner"),
+	    "[Secret file](#secret-files) with a join token from `kvctl cluster token`"),
+	KEY("join", "initial_nodes", CONFIG_ADDRESSES, "", 0, 3072, join_initial_nodes,
+	    "Peer addresses of up to 16 nodes, which form the cluster once all of them are reachable and empty. "
+	    "Use the same list on every node"),
+	KEY("join", "initial_partitions", CONFIG_COUNT, "1024", PARTITIONS_MIN, PARTITIONS_MAX,
+	    join_initial_partitions,
+	    "Number of partitions of the cluster that they form: a power of two, 16 to 4096"),
+	KEY("join", "initial_replicas", CONFIG_COUNT, "0", 0, REPLICAS_MAX, join_initial_replicas,
+	    "Its replication factor: 1, 3, 5 or 7. 0 means 3, or 1 with fewer than three nodes"),
+	KEY("join", "cluster_name", CONFIG_NAME, "kvd", 1, NAME_SIZE_MAX, join_cluster_name, "Its name"),
+	KEY("join", "automatic", CONFIG_BOOL, "false", 0, 0, join_automatic,
+	    "On an empty node: join an existing cluster without a token or a commit, replacing a dead member of the "
+	    "same name and peer address. On a member: admit such nodes"),
+	KEY("auth", "initial_admin", CONFIG_NAME, "admin", 1, NAME_SIZE_MAX, auth_initial_admin,
+	    "Name of a new cluster's first user"),
+	KEY("auth", "initial_password_file", CONFIG_TEXT, "", 0, 3072, auth_initial_password_file,
+	    "[Secret file](#secret-files) with that user's password. If set, a new cluster has users enabled from the "
+	    "start. Members do not read it"),
 	KEY("peer", "secret_file", CONFIG_TEXT, "", 0, 3072, peer_secret_file,
-	    "File containing a secret that all nodes share, readable only by its owner. With users enabled and "
+	    "[Secret file](#secret-files) that all nodes share. With users enabled and "
 	    "without TLS, nodes on different machines need it ([peer port](security.md#the-peer-port))"),
 	KEY("", "shards", CONFIG_COUNT, "0", 0, SHARDS_MAX, shards,
 	    "Number of request threads, up to 64; each owns a share of the partitions. 0 means 1 on "
@@ -79,7 +95,7 @@ static const struct config_key keys[] = {
 	    "This node's certificate and any intermediates (PEM). It must list the addresses that "
 	    "clients use, and `URI:kvd-node:` followed by the node name"),
 	KEY("tls", "key_file", CONFIG_TEXT, "", 0, 3072, tls_key_file,
-	    "Private key (PEM, without a passphrase). It must be readable only by its owner"),
+	    "[Secret file](#secret-files) with the private key (PEM, without a passphrase)"),
 	KEY("tls", "client_auth", CONFIG_BOOL, "true", 0, 0, tls_client_auth,
 	    "Require a client certificate signed by the CA (mutual TLS). With `false`, anyone who "
 	    "can connect has full access until users are enabled"),
@@ -134,8 +150,8 @@ static const struct config_key keys[] = {
 	    "lz4 or zstd. zstd uses a third less disk space and twice the CPU during compaction. A "
 	    "change applies to files written afterwards"),
 	KEY("storage", "encryption_key_file", CONFIG_TEXT, "", 0, 3072, storage_encryption_key_file,
-	    "file with the key that encrypts stored values: 64 hexadecimal digits, readable only by its "
-	    "owner. Convert an existing node with `kvd --encrypt`"),
+	    "[Secret file](#secret-files) with the key that encrypts stored values: 64 hexadecimal digits. "
+	    "Convert an existing node with `kvd --encrypt`"),
 	KEY("storage", "reader_threads", CONFIG_COUNT, "2", 1, 64, storage_reader_threads,
 	    "Number of threads for disk reads and scans, 1 to 64"),
 	WIDE("deletes", "keep", CONFIG_DURATION, "4h", USEC_PER_SEC, 24 * 3600 * USEC_PER_SEC, deletes_keep_us,
@@ -174,6 +190,7 @@ _Static_assert(ARRAY_SIZE(keys) <= CONFIG_KEYS_MAX, "tables sized by it");
 _Static_assert(CONNECTIONS_DEFAULT_MAX == 12000 && CONN_INFLIGHT_MAX == 256 && OPS_MAX == 4096, "defaults above");
 _Static_assert(VALUE_SIZE_NEW_MAX == 8 << 20, "defaults above");
 _Static_assert(TRANSFER_RATE_DEFAULT == 256 << 20, "defaults above");
+_Static_assert(PARTITIONS_DEFAULT == 1024, "defaults above");
 _Static_assert(HINT_KEYS_MAX == 1000000, "defaults above");
 _Static_assert(EXCHANGE_INTERVAL_US == 60 * USEC_PER_SEC, "defaults above");
 _Static_assert(TRACE_SLOW_US == 100 * USEC_PER_MSEC, "defaults above");

@@ -43,7 +43,14 @@ struct config {
 	char *advertise_client, *advertise_peer; /* host:port that others dial; empty: the address listened on */
 	/* join */
 	char *join_seeds; /* host:port, separated by commas: whom an empty node asks to be admitted; empty: nobody */
-	char *join_token_file; /* or empty */
+	char *join_token_file;    /* or empty */
+	char *join_initial_nodes; /* as join_seeds: who forms the cluster; empty: an operator does */
+	uint64_t join_initial_partitions, join_initial_replicas;
+	char *join_cluster_name;
+	bool join_automatic;
+	/* auth */
+	char *auth_initial_admin;
+	char *auth_initial_password_file; /* empty: a new cluster has no users */
 	/* peer */
 	char *peer_secret_file; /* or empty */
 	/* without section */

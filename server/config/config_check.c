@@ -19,6 +19,13 @@ bool config_is_encrypted(const struct config *c)
 	return config_has_certificate(c) && c->tls_mode == TLS_REQUIRED;
 }
 
+static bool is_loopback(const char *text)
+{
+	struct address address;
+	bool numeric = address_resolve(slice_str(text), /* numeric_only: */ true, &address, NULL) == KV_OK;
+	return numeric ? address_is_loopback(&address) : strncmp(text, "localhost:", 10) == 0;
+}
+
 /** Without encryption only loopback is safe; an address the others cannot dial helps nobody, unless they dial ADVERTISED. */
 static bool check_address(bool safe, const char *path, const char *text, const char *advertised, unsigned line,
 			  const char *file, struct buf *why)
@@ -33,8 +40,7 @@ static bool check_address(bool safe, const char *path, const char *text, const c
 			file, line, path, text);
 		return false;
 	}
-	bool loopback = numeric ? address_is_loopback(&address) : strncmp(text, "localhost:", 10) == 0;
-	if (!loopback && !safe) {
+	if (!is_loopback(text) && !safe) {
 		buf_printf(
 			why,
 			"%s:%u: %s: %s is not loopback and connections are not encrypted; use a 127.0.0.1 address%s, "
@@ -110,6 +116,41 @@ static bool check_tls(const struct config *c, const struct config_text *texts, c
 	return false;
 }
 
+/** Why the initial nodes cannot form a cluster, or NULL. */
+static const char *initial_fault(const struct config *c)
+{
+	uint64_t count = 0;
+	struct slice one, other;
+	for (const char *at = c->join_initial_nodes; config_address_next(&at, &one); count++) {
+		for (const char *rest = at; config_address_next(&rest, &other);) {
+			if (slice_equal(one, other))
+				return "join.initial_nodes contains the same address twice";
+		}
+	}
+	if (c->join_initial_partitions & (c->join_initial_partitions - 1))
+		return "join.initial_partitions must be a power of two, like 1024";
+	if (c->join_initial_replicas != 0 && c->join_initial_replicas % 2 == 0)
+		return "join.initial_replicas must be 1, 3, 5 or 7";
+	if (count > 0 && c->join_initial_replicas > count)
+		return "join.initial_replicas is above the number of join.initial_nodes; list more nodes, or lower it";
+	return NULL;
+}
+
+static bool check_join(const struct config *c, const char *file, struct buf *why)
+{
+	const char *fault = initial_fault(c);
+	bool dials_tls = config_has_certificate(c) && c->tls_mode != TLS_OFFERED;
+	bool proves = dials_tls || c->peer_secret_file[0] || is_loopback(c->listen_peer);
+	if (!fault && c->join_automatic && !proves)
+		fault = "join.automatic needs a proof that this is a node; set tls.cert_file or peer.secret_file";
+	if (!fault && c->auth_initial_password_file[0] && !proves)
+		fault = "auth.initial_password_file enables users, so nodes must prove that they are nodes; set "
+			"tls.cert_file or peer.secret_file";
+	if (fault)
+		buf_printf(why, "%s: %s\n", file, fault);
+	return !fault;
+}
+
 bool config_check(const struct config *c, const struct config_text *texts, const char *file, struct buf *why)
 {
 	bool safe = c->insecure || config_is_encrypted(c);
@@ -129,7 +170,7 @@ bool config_check(const struct config *c, const struct config_text *texts, const
 				 config_line_of(texts, offsetof(struct config, advertise_client)), file, why);
 	good &= check_advertised("advertise.peer", c->advertise_peer,
 				 config_line_of(texts, offsetof(struct config, advertise_peer)), file, why);
-	if (c->join_token_file[0] && !c->join_seeds[0]) {
+	if (c->join_token_file[0] && !c->join_seeds[0] && !c->join_initial_nodes[0]) {
 		buf_printf(why, "%s:%u: join.token_file needs join.seeds, the nodes to send the token to\n", file,
 			   config_line_of(texts, offsetof(struct config, join_token_file)));
 		good = false;
@@ -143,6 +184,7 @@ bool config_check(const struct config *c, const struct config_text *texts, const
 			   config_line_of(texts, offsetof(struct config, listen_peer)), c->listen_peer);
 		good = false;
 	}
+	good &= check_join(c, file, why);
 	good &= check_tls(c, texts, file, why);
 	good &= check_storage(c, texts, file, why);
 	return good;

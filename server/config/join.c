@@ -4,27 +4,21 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <sys/stat.h>
 #include <unistd.h>
+
+#include "base/secret.h"
 
 static enum kv_status read_token(const char *path, char ret[TOKEN_SIZE_MAX + 1], struct error *err)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	struct stat about;
-	if (fd < 0 || fstat(fd, &about) != 0) {
-		int failed = errno;
-		if (fd >= 0)
-			close(fd);
-		return error_set(err, KV_IO, "cannot read join.token_file %.150s: %s", path, strerror(failed));
-	}
+	if (fd < 0)
+		return error_set(err, KV_IO, "cannot read join.token_file %.150s: %s", path, strerror(errno));
 	char text[TOKEN_SIZE_MAX + 2];
 	ssize_t size = read(fd, text, sizeof text);
+	enum kv_status status = secret_check(fd, path, "join token", err);
 	close(fd);
-	if (about.st_mode & (S_IRWXG | S_IRWXO))
-		return error_set(
-			err, KV_REFUSED,
-			"join.token_file %.150s is accessible to other users; restrict it to its owner (chmod 600)",
-			path);
+	if (status != KV_OK)
+		return status;
 	while (size > 0 && isspace((unsigned char)text[size - 1]))
 		size--;
 	if (size <= 0 || size > (ssize_t)TOKEN_SIZE_MAX || memchr(text, '\0', (size_t)size))
@@ -37,9 +31,28 @@ static enum kv_status read_token(const char *path, char ret[TOKEN_SIZE_MAX + 1],
 	return KV_OK;
 }
 
+static int by_address(const void *a, const void *b)
+{
+	return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+static void take_initial(const struct config *config, struct initial_cluster *ret)
+{
+	*ret = (struct initial_cluster){.name = slice_str(config->join_cluster_name),
+					.partitions = (uint32_t)config->join_initial_partitions,
+					.replicas = (uint32_t)config->join_initial_replicas};
+	struct slice one;
+	for (const char *at = config->join_initial_nodes; config_address_next(&at, &one);) {
+		KV_ASSERT(ret->count < JOIN_SEEDS_MAX);
+		ret->nodes[ret->count++] = one;
+	}
+	qsort(ret->nodes, ret->count, sizeof ret->nodes[0], by_address);
+}
+
 void join_take_seeds(const struct config *config, struct join *ret)
 {
 	*ret = (struct join){0};
+	take_initial(config, &ret->initial);
 	struct slice one;
 	for (const char *at = config->join_seeds; config_address_next(&at, &one);) {
 		KV_ASSERT(ret->seed_count < JOIN_SEEDS_MAX); /* the configuration was checked */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Whom an empty node asks to be admitted to a cluster, and the token it shows: what join.seeds and join.token_file say. A node that is in
- * a cluster, and reaches none of its nodes, tells the seeds where it is.
+ * How an empty node gets into a cluster: whom it asks to be admitted, the token it shows, and the cluster that it forms with the other
+ * initial nodes. A node that is in a cluster, and reaches none of its nodes, tells the seeds where it is.
  */
 #ifndef KV_SERVER_JOIN_H
 #define KV_SERVER_JOIN_H
@@ -9,14 +9,17 @@
 #include "server/config/config.h"
 
 #include "proto/limits.h"
+#include "replication/core/core_config.h"
 
 struct join {
 	uint32_t seed_count;
 	struct slice seeds[JOIN_SEEDS_MAX]; /* point into the configuration */
 	char token[TOKEN_SIZE_MAX + 1];     /* empty: none */
+	struct initial_cluster initial;     /* points into the configuration and admin_hash */
+	char admin_hash[PASSWORD_HASH_MAX + 1];
 };
 
-/** Who is to be asked. */
+/** Who is to be asked, and who forms the cluster. The initial nodes are sorted, so their order in a file does not matter. */
 void join_take_seeds(const struct config *config, struct join *ret);
 
 /**

@@ -2,10 +2,12 @@
 #include "server/shard/admin_reset.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/klog.h"
+#include "base/secret.h"
 #include "replication/model/catalog_image.h"
 #include "server/access/audit_event.h"
 #include "server/access/login.h"
@@ -56,6 +58,17 @@ static enum kv_status parse(struct slice text, uint32_t passes, struct admin_res
 							  : error_set(err, KV_INTERNAL, "cannot hash the password");
 }
 
+/** The file is a command as well as a secret, so it must also come from kvd's own user. */
+static enum kv_status check_file(const char *path, const struct stat *file, struct error *err)
+{
+	int fd = S_ISREG(file->st_mode) && file->st_uid == geteuid() ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+	bool good = fd >= 0 && secret_check(fd, path, "password", NULL) == KV_OK;
+	if (fd >= 0)
+		close(fd);
+	return good ? KV_OK
+		    : error_set(err, KV_REFUSED, RESET_FILE " must be a regular file of kvd's user with mode 0600");
+}
+
 void admin_reset_start(struct server *server)
 {
 	CLEANUP(buf_release) struct buf path = BUF_INIT, text = BUF_INIT;
@@ -63,11 +76,9 @@ void admin_reset_start(struct server *server)
 	struct stat file;
 	if (lstat(path_of(server, &path), &file) != 0)
 		return;
-	if (!S_ISREG(file.st_mode) || file.st_uid != geteuid() || (file.st_mode & (S_IRWXG | S_IRWXO))) {
-		log_failure(RESET_FILE " must be a regular file of kvd's user with mode 0600");
-		return;
-	}
-	enum kv_status status = files_read(server->config->node_data_dir, RESET_FILE, &text, &err);
+	enum kv_status status = check_file(buf_cstr(&path), &file, &err);
+	if (status == KV_OK)
+		status = files_read(server->config->node_data_dir, RESET_FILE, &text, &err);
 	if (status == KV_OK)
 		status = parse(buf_slice(&text), logins_passes(server->access->logins), &server->admin_reset, &err);
 	if (text.size > 0)

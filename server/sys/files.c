@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -33,25 +32,6 @@ enum kv_status files_make_directory(const char *path, struct error *err)
 	if (mkdir(path, 0700) != 0 && errno != EEXIST)
 		return io_error(err, "create", path);
 	return KV_OK;
-}
-
-enum kv_status files_check_owner(const char *path, struct error *err)
-{
-	struct stat about;
-	if (stat(path, &about) != 0)
-		return io_error(err, "access", path);
-	if (about.st_uid == geteuid())
-		return KV_OK;
-	char user[32];
-	const struct passwd *entry = getpwuid(about.st_uid);
-	if (entry)
-		snprintf(user, sizeof user, "%s", entry->pw_name);
-	else
-		snprintf(user, sizeof user, "#%u", about.st_uid);
-	return error_set(err, KV_REFUSED,
-			 "%.100s belongs to user %s, who could not open files created by this user; run kvd as "
-			 "the owner (sudo -u %s)",
-			 path, user, user);
 }
 
 static bool sync_directory(const char *directory)

@@ -8,12 +8,6 @@
 #include "base/buf.h"
 #include "base/status.h"
 
-/**
- * A store that another user's process has written to cannot be opened by its owner any more. KV_REFUSED if PATH is not this process's
- * user's; KV_IO.
- */
-MUST_USE enum kv_status files_check_owner(const char *path, struct error *err);
-
 /** Creates the directory and its parents with mode 0700; one that exists is fine. KV_IO with the reason in ERR. */
 MUST_USE enum kv_status files_make_directory(const char *path, struct error *err);
 

@@ -97,7 +97,7 @@ def a_node_with_the_secret_joins_and_requires_a_login(c):
 
 
 def a_bad_secret_file_stops_the_start(c):
-    os.chmod(write_private(c.path('open'), 'o' * 32), 0o640)
+    os.chmod(write_private(c.path('open'), 'o' * 32), 0o644)
     for path, why in ((c.path('open'), 'chmod 600'), (c.path('missing'), 'No such file'),
                       (write_private(c.path('short'), 'short'), 'one or two lines'),
                       (write_private(c.path('three'), *['x' * 32] * 3), 'one or two lines')):

@@ -154,7 +154,7 @@ def a_missing_or_wrong_key_is_refused_and_changes_no_file(kvctl, kvd):
                             (ctl.base, 'Is a directory'), (make_key(ctl, 'other'), 'wrong encryption key'),
                             (make_key(ctl, 'short', 'abcd\n'), '64 hexadecimal digits'),
                             (make_key(ctl, 'long', 'ab' * 200), '64 hexadecimal digits'),
-                            (make_key(ctl, 'open', mode=0o640), 'chmod 600')]:
+                            (make_key(ctl, 'open', mode=0o644), 'chmod 600')]:
             use_key(ctl, key)
             is_refused(on_node(ctl), reason)
             equal(on_node(ctl, '--decrypt').returncode, REFUSED)

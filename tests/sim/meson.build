@@ -3,6 +3,7 @@
 #   node/      machines, disks and the network                     checkers/                 what judges a run
 #   faults/    what goes wrong, and when                           stories/                  scripted counterexamples
 #   regions/   distances, lost regions, and latency in round trips
+#   founding/  nodes that form and join the cluster by themselves
 sim_lib = static_library('sim',
   'sim.c', 'sim_end.c',
   'run/arguments.c', 'run/costs.c', 'run/cover.c', 'run/hot.c', 'run/options.c', 'run/options_change.c', 'run/runner.c',
@@ -60,3 +61,5 @@ kv_tests += {'name': 'sim_txn', 'suite': ['sim', 'seeds'], 'sources': files('txn
   'timeout': 900}
 kv_tests += {'name': 'sim_regions', 'suite': ['sim', 'seeds'], 'deps': [sim_dep], 'timeout': 900,
   'sources': files('regions/test_sim_regions.c', 'regions/stopwatch.c', 'run/batch.c')}
+kv_tests += {'name': 'sim_founding', 'suite': 'sim', 'deps': [sim_dep], 'timeout': 300,
+  'sources': files('founding/test_sim_founding.c', 'run/batch.c')}

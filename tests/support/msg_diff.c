@@ -512,6 +512,7 @@ static const char *differ_init(const struct msg_init *a, const struct msg_init *
 	SAME(from);
 	SAME(index);
 	SAME_BYTES(from_address);
+	SAME(open);
 	SAME(status);
 	SAME_BYTES(message);
 	return msg_node_difference(&a->self, &b->self);

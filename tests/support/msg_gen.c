@@ -528,6 +528,7 @@ static void gen_init(struct rng *rng, struct arena *arena, bool reply, struct ms
 	i->from = (node_id)rng_below(rng, NODES_MAX);
 	i->index = (node_id)rng_below(rng, NODES_MAX);
 	i->from_address = bytes(rng, arena, 0, ADDRESS_SIZE_MAX);
+	i->open = coin(rng);
 	i->status = status(rng);
 	i->message = bytes(rng, arena, 0, MESSAGE_SIZE_MAX);
 	i->self.index = NODE_NONE;

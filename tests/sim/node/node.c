@@ -363,6 +363,17 @@ static uint32_t node_seeds(const struct sim_node *n, struct slice *ret)
 	return count;
 }
 
+/* All machines but the spare ones are initial nodes. */
+static struct initial_cluster node_initial(const struct sim *sim)
+{
+	const struct sim_options *o = &sim->options;
+	struct initial_cluster initial = {
+		.name = slice_str("sim"), .partitions = o->partitions, .replicas = o->replicas};
+	for (; o->founds && initial.count < o->node_count - o->spare_count; initial.count++)
+		initial.nodes[initial.count] = slice_str(sim->nodes[initial.count].address);
+	return initial;
+}
+
 static void node_start_core(struct sim_node *n, uint32_t index, hlc_t limit, const struct map_desc *map)
 {
 	const struct sim_options *o = &n->sim->options;
@@ -395,6 +406,8 @@ static void node_start_core(struct sim_node *n, uint32_t index, hlc_t limit, con
 		.gc_grace_ms = (uint32_t)o->gc_grace_ms,
 		.gc_interval_us = o->gc_interval_us,
 		.join_token = slice_str(n->token),
+		.initial = node_initial(n->sim),
+		.join_automatic = o->founds,
 		.feed_age_ms = sim_watchers_age_ms(o),
 		.checked_max = CHECKED_MAX,
 		.fresh_indexes = o->fresh_indexes,

@@ -103,6 +103,7 @@ struct sim_options {
 	uint32_t core_count; /* cores a node, 1 or 2 */
 	uint32_t partitions;
 	bool form;        /* empty nodes and a CLUSTER_INIT; otherwise they start with a map */
+	bool founds;      /* empty nodes form it and join it by themselves (founding/) */
 	uint32_t ops_max; /* core limits; 0 = default */
 	uint32_t slots_max;
 	uint64_t hints_max;

@@ -155,7 +155,7 @@ static void unknown_keys_are_refused_with_line_and_suggestion(void **state)
 		       "kvd.yaml:3: unknown key \"limit\"; did you mean \"limits\"?");
 	assert_refused(
 		"zzzzzz: 1\n",
-		"valid keys: node listen redis advertise join peer shards insecure tls limits storage deletes clock "
+		"valid keys: node listen redis advertise join auth peer shards insecure tls limits storage deletes clock "
 		"log audit trace test");
 }
 

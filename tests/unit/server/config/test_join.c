@@ -21,9 +21,10 @@ static void write_token(const char *text, mode_t mode)
 
 static enum kv_status load(const char *seeds, struct join *ret, struct error *err)
 {
-	static char kept[128]; /* the result points into it */
+	static char kept[128], none[1]; /* the result points into it */
 	snprintf(kept, sizeof kept, "%s", seeds);
-	const struct config config = {.join_seeds = kept, .join_token_file = path};
+	const struct config config = {
+		.join_seeds = kept, .join_initial_nodes = none, .join_cluster_name = none, .join_token_file = path};
 	join_take_seeds(&config, ret);
 	return join_load_token(&config, ret, err);
 }
@@ -43,7 +44,7 @@ static void a_token_that_others_can_read_is_refused(void **state)
 {
 	struct join join;
 	struct error err;
-	write_token("token-1\n", 0640);
+	write_token("token-1\n", 0644);
 	assert_int_equal(load("127.0.0.1:1", &join, &err), KV_REFUSED);
 	assert_non_null(strstr(err.message, "chmod 600"));
 }

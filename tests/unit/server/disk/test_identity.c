@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/secret.h"
 #include "server/disk/identity.h"
 #include "server/sys/files.h"
 #include "storage/store_mem.h"
@@ -145,13 +146,13 @@ static void a_first_start_that_crashed_is_finished_by_the_next(void **state)
 static void a_directory_of_another_user_is_refused(void **state)
 {
 	struct error error;
-	assert_int_equal(files_check_owner(dir, &error), KV_OK);
+	assert_int_equal(secret_claim_directory(dir, &error), KV_OK);
 	if (geteuid() != 0 || chown(dir, 1, (gid_t)-1) != 0)
 		skip(); /* nobody else may give a directory away */
-	assert_int_equal(files_check_owner(dir, &error), KV_REFUSED);
+	assert_int_equal(secret_claim_directory(dir, &error), KV_REFUSED);
 	assert_non_null(strstr(error.message, "(sudo -u daemon)"));
 	assert_int_equal(chown(dir, 0, (gid_t)-1), 0);
-	assert_int_equal(files_check_owner("/nowhere", &error), KV_IO);
+	assert_int_equal(secret_claim_directory("/nowhere", &error), KV_IO);
 }
 
 static void the_map_must_know_the_node_at_its_address(void **state)

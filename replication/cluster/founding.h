@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The initial nodes form a cluster without an operator (decision 0203). Runs on shard 0 of a node without a map.
+ *
+ * A node cannot tell a first start from a lost disk, so a cluster may be formed only if no initial node has a map. Asking each
+ * once is not enough: one could answer, then get a map from another, which is wiped before it answers in turn. So the first initial
+ * node collects twice, as in a double-collect snapshot. Probes (OP_INIT_RESERVE without a cluster) learn every node's identity and
+ * change nothing. Then form.h reserves those same identities. An identity never loses its map, so all were empty at the instant
+ * between the two rounds. This needs no clock and no durable state, and a crash at any point leaves either no map or the one.
+ *
+ * Nodes that joined later are not asked. As a precaution, an empty node listens for FORM_LISTEN_US before it takes part, and does not
+ * while members of a cluster send to its address.
+ */
+#ifndef KV_REPLICATION_FOUNDING_H
+#define KV_REPLICATION_FOUNDING_H
+
+#include "proto/msg.h"
+#include "replication/core/step.h"
+
+struct node_core;
+
+struct founding {
+	usec_t probe_us;                   /* when the next round of probes is due; 0: the node has just started */
+	usec_t listen_until_us;            /* since the start */
+	usec_t member_until_us;            /* until then it counts that a member was heard */
+	struct uuid empty[JOIN_SEEDS_MAX]; /* who has answered in this round, by position in the list */
+};
+
+/** True if M, an OP_INIT_RESERVE, is a probe or its answer. */
+static inline bool founding_is_probe(const struct msg *m) { return uuid_is_zero(&m->init.cluster); }
+
+/** A probe at the node asked, and its answer at the asker. */
+void founding_probed(struct node_core *core, const struct msg *m);
+void founding_answered(struct node_core *core, const struct msg *m);
+
+/** A member of some cluster has sent a message to this node's address. */
+void founding_heard_member(struct node_core *core);
+
+void founding_tick(struct node_core *core);
+
+#endif
