@@ -10,8 +10,10 @@
 #include "server/resp/resp_run.h"
 #include "server/resp/resp_update.h"
 
+/* NOLINTBEGIN(misc-redundant-expression): the limits happen to be equal */
 _Static_assert(RESP_ARGS_MAX <= COLL_ARGS_MAX, "every command fits into an operand");
 _Static_assert(COLL_WRITE_REPLY_MAX <= VALUE_SIZE_MAX, "a reply fits into a response");
+/* NOLINTEND(misc-redundant-expression) */
 
 static struct coll_call pure_call(const struct resp_call *call)
 {

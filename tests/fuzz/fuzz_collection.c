@@ -109,7 +109,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	bool is_valid = held.type == VALUE_STRING || !coll_flaw(held.type, held.value);
 	if (is_valid && held.type != VALUE_STRING)
 		check_rebuilt(held.type, held.value);
-	struct slice argv[WORDS_MAX];
+	struct slice argv[WORDS_MAX] = {0};
 	uint32_t argc = 0;
 	for (const uint8_t *word = data, *at = data; at <= end && argc < WORDS_MAX; at++) {
 		if (at < end && *at != ' ')

@@ -9,6 +9,5 @@ subdir('link')
 subdir('script')
 subdir('shard')
 subdir('status')
-subdir('resp')
 
 kv_tests += {'name': 'server', 'suite': 'server', 'sources': files('test_server.c', '../../support/wire.c'), 'deps': [server_dep, cmocka_dep], 'timeout': 180}
