@@ -101,7 +101,7 @@ static struct link *pick_of_row(const struct request *r, usec_t now_us, enum lin
 	uint32_t count = route_row(route->map, partition, row);
 	if (!wants_coordinator(r))
 		route_prefer_zone(route->map, r->engine->config.zone, row, count);
-	struct link *links[ROW_MAX];
+	struct link *links[ROW_MAX] = {0};
 	for (uint32_t i = 0; i < count; i++)
 		links[i] = route->links[row[i]];
 	usec_t near_us = radius_us(r, links, count, now_us, worst);
