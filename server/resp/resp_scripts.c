@@ -179,8 +179,10 @@ bool resp_scripts_kill(struct resp_scripts *scripts, const char *user)
 	for (struct ilink *link = ilist_first(&scripts->killable); link;
 	     link = ilist_next(&scripts->killable, link)) {
 		struct resp_killable *run = container_of(link, struct resp_killable, link);
-		if (!user || strcmp(user, run->user) == 0)
-			found = run->killed = true;
+		if (user && strcmp(user, run->user) != 0)
+			continue;
+		run->killed = true;
+		found = true;
 	}
 	pthread_mutex_unlock(&scripts->mutex);
 	return found;
