@@ -8,6 +8,7 @@
 #include "cli/data/commands.h"
 #include "cli/dev/commands.h"
 #include "cli/inspect/commands.h"
+#include "cli/setup/commands.h"
 #include "cli/text/text.h"
 #include "cli/verify/commands.h"
 
@@ -326,6 +327,16 @@ static const struct command table[] = {
 	 ASK | FLAG_BIT(FLAG_CLIENTS) | FLAG_BIT(FLAG_OPS) | FLAG_BIT(FLAG_DURATION) | FLAG_BIT(FLAG_KEYS) |
 		 FLAG_BIT(FLAG_SEED) | FLAG_BIT(FLAG_KEEP),
 	 DOCUMENTS, OUTPUT_TABLE, 2000, 0, 0, cmd_verify},
+	{CLUSTER, "setup", "DIR [HOST]...", "write the keys and configuration of a new cluster",
+	 "Writes a CA, an admin's password, and each host's certificate, keys and configuration to the new\n"
+	 "directory DIR, adds a context, and prints the remaining steps. The cluster has TLS, users and\n"
+	 "encryption at rest. A HOST is the DNS name or IP address at which clients and nodes reach it.\n"
+	 "The cluster and the context are named after DIR, unless you give --name.\n"
+	 "--add, --client and --renew work on an existing DIR, and never replace a key. --renew applies to the\n"
+	 "given hosts or --client, or else to all certificates.\n",
+	 FLAG_BIT(FLAG_NAME) | FLAG_BIT(FLAG_PARTITIONS) | FLAG_BIT(FLAG_REPLICAS) | FLAG_BIT(FLAG_ADD) |
+		 FLAG_BIT(FLAG_CLIENT) | FLAG_BIT(FLAG_RENEW),
+	 0, OUTPUT_TABLE, 0, 1, -1, cmd_setup},
 	{CLUSTER, "cluster init", "ADDRESS...", "form a cluster from empty nodes",
 	 "Give the peer address (listen.peer) of each node, separated by spaces or commas. The first node that\n"
 	 "kvctl reaches forms the cluster.\n"

@@ -449,6 +449,12 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_small(text, 1, 7, "expected an odd number from 1 to 7", &args->replicas);
 	case FLAG_RTT:
 		return NULL; /* dev up reads the text */
+	case FLAG_ADD:
+		return read_switch(text, &args->add);
+	case FLAG_CLIENT:
+		return read_text(text, &args->client);
+	case FLAG_RENEW:
+		return read_switch(text, &args->renew);
 	case FLAG_REPLACE:
 		return *text ? read_text(text, &args->replace) : "expected a node name";
 	case FLAG_GONE:

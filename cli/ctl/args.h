@@ -77,6 +77,8 @@ struct args {
 	const char *name;
 	uint32_t partitions, replicas; /* 0: the cluster's default */
 	const char *replace;           /* NULL: none */
+	const char *client;            /* of kvctl setup; NULL: none */
+	bool add, renew;
 	bool gone, plan, wait, scrub;
 	uint64_t epoch;                           /* 0: not given */
 	const char *node;                         /* NULL: all */

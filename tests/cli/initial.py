@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes that start as pods do: from variables alone, on shared volumes, forming and joining the cluster by themselves.
+"""Nodes that start as pods do: from variables alone, on shared volumes, forming and joining by themselves.
 
 usage: initial.py KVCTL KVD      (TAP on stdout)
 """
@@ -11,6 +11,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 
 from cluster import Cluster, Skipped, contains, equal, run_tests, wait_for
 
@@ -42,14 +43,16 @@ class Pods(Cluster):
                                 KVCTL_PASSWORD_FILE=self.path('password'), KVCTL_TIMEOUT='30s')
 
     def variables(self, n, **more):
-        return {**self.environment, **self.shared, 'KVD_NODE_NAME': f'p{n}', 'KVD_NODE_DATA_DIR': self.path(f'p{n}'),
+        return {**self.environment, **self.shared, 'KVD_NODE_NAME': f'p{n}',
+                'KVD_NODE_DATA_DIR': self.path(f'p{n}'),
                 'KVD_LISTEN_CLIENT': self.clients[n], 'KVD_LISTEN_PEER': self.peers[n], **more}
 
     def up(self, n, user=None, **more):
         with open(self.path(f'p{n}.log'), 'w', encoding='utf-8') as log:
-            self.processes[n] = subprocess.Popen([self.environment['KVD']], env=self.variables(n, **more), stderr=log,
-                                                 **(user or {}))
-        wait_for('its start', lambda: 'server.started' in self.log(n) or self.processes[n].poll() is not None, PATIENCE)
+            self.processes[n] = subprocess.Popen([self.environment['KVD']], env=self.variables(n, **more),
+                                                 stderr=log, **(user or {}))
+        wait_for('its start', lambda: 'server.started' in self.log(n) or self.processes[n].poll() is not None,
+                 PATIENCE)
 
     def wipe(self, *numbers):
         for n in numbers:
@@ -67,7 +70,8 @@ class Pods(Cluster):
 
     def await_members(self, count):
         def whole():
-            return [node['state'] for node in self.json('node', 'ls') if node['state'] != 'removed'] == ['normal'] * count
+            states = [node['state'] for node in self.json('node', 'ls') if node['state'] != 'removed']
+            return states == ['normal'] * count
         wait_for(f'{count} members', lambda: whole() and self.json('status')['state'] == 'healthy', PATIENCE)
 
     def anonymous(self, *words):
@@ -79,7 +83,8 @@ def contradictions_are_refused(c):
                              ({'KVD_JOIN_INITIAL_PARTITIONS': '100'}, 'power of two'),
                              ({'KVD_JOIN_INITIAL_REPLICAS': '2'}, '1, 3, 5 or 7'),
                              ({'KVD_JOIN_INITIAL_REPLICAS': '5'}, 'list more nodes'),
-                             ({'KVD_LISTEN_PEER': 'p0:1', 'KVD_INSECURE': 'true', 'KVD_PEER_SECRET_FILE': ''}, 'a proof')]:
+                             ({'KVD_LISTEN_PEER': 'p0:1', 'KVD_INSECURE': 'true', 'KVD_PEER_SECRET_FILE': ''},
+                              'a proof')]:
         done = subprocess.run([c.environment['KVD'], '--check-config'], env=c.variables(0, **variables),
                               capture_output=True, encoding='utf-8', check=False)
         equal(done.returncode, 2)
@@ -154,7 +159,8 @@ def a_pod_starts_on_a_volume_and_secrets_that_belong_to_root(c):
     os.makedirs(volume + '/lost+found')
     os.makedirs(secrets + '/..1')
     try:
-        for path in volume, write(secrets + '/..1/key', 'a' * 64):
+        # Kubernetes lets the group write every file of a data volume.
+        for path in volume, write(secrets + '/..1/key', 'a' * 64), write(volume + '/password', 'words', 0o660):
             os.chown(path, 0, POD_GROUP)
     except OSError as why:
         raise Skipped('only root can prepare the volume') from why
@@ -162,17 +168,21 @@ def a_pod_starts_on_a_volume_and_secrets_that_belong_to_root(c):
     os.symlink('..data/key', secrets + '/key')
     for path, mode in (c.base, 0o711), (secrets, 0o755), (secrets + '/..1', 0o755), (volume, 0o2775):
         os.chmod(path, mode)
-    names = 'KVD_PEER_SECRET_FILE', 'KVD_AUTH_INITIAL_PASSWORD_FILE', 'KVD_STORAGE_ENCRYPTION_KEY_FILE'
+    names = 'KVD_PEER_SECRET_FILE', 'KVD_STORAGE_ENCRYPTION_KEY_FILE'
     program = {'executable': shutil.copy(c.environment['KVD'], c.path('kvd'))}
-    variables = {'KVD_JOIN_INITIAL_NODES': '', **{name: secrets + '/key' for name in names}}
-    c.up(4, {**program, 'user': POD_USER, 'group': POD_USER, 'extra_groups': []}, **variables)
+    variables = {'KVD_JOIN_INITIAL_NODES': '', 'KVD_AUTH_INITIAL_PASSWORD_FILE': volume + '/password',
+                 **{name: secrets + '/key' for name in names}}
+    c.up(4, {**program, 'user': POD_USER, 'group': POD_USER, 'extra_groups': []}, KVD_PEER_SECRET_FILE='',
+         KVD_AUTH_INITIAL_PASSWORD_FILE='')
     equal(c.processes[4].wait(), 11)
+    contains(c.log(4), 'fsGroup')
     c.up(4, {**program, 'user': POD_USER, 'group': 0, 'extra_groups': [POD_GROUP]}, **variables)
     contains(c.log(4), 'encrypted=yes')
     equal(os.stat(volume + '/store').st_mode & 0o007, 0)
 
 
 def main():
+    tempfile.tempdir = '/tmp'  # the pod's user cannot enter a private TMPDIR
     c = Pods(*sys.argv[1:3])
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     try:
@@ -181,7 +191,8 @@ def main():
                           the_initial_nodes_form_a_cluster_with_users, a_wiped_first_node_replaces_its_predecessor,
                           a_namesake_at_another_address_replaces_nobody,
                           a_further_node_waits_for_what_is_staged_and_then_joins,
-                          a_node_without_the_secret_is_kept_out_of_an_open_cluster, cluster_init_brings_the_admin_too,
+                          a_node_without_the_secret_is_kept_out_of_an_open_cluster,
+                          cluster_init_brings_the_admin_too,
                           a_pod_starts_on_a_volume_and_secrets_that_belong_to_root], c)
     finally:
         c.wipe(*c.processes)

@@ -109,6 +109,8 @@ test('page', find_program('/usr/bin/python3'), priority: 1, args: [files('page.p
 test('bench', find_program('/usr/bin/python3'), args: [files('bench.py'), meson.project_source_root() / 'bench',
   meson.project_build_root()], suite: ['cli', 'slow'], protocol: 'tap', timeout: 120, depends: [kvctl, kvd, counters, rocks_alone],
   env: {'PYTHONDONTWRITEBYTECODE': '1'})
+test('kvctl_setup', find_program('/usr/bin/python3'), args: [files('setup.py'), kvctl, kvd], suite: 'insight',
+  protocol: 'tap', timeout: 120, depends: [kvctl, kvd], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('initial', find_program('/usr/bin/python3'), args: [files('initial.py'), kvctl, kvd], suite: 'insight',
   protocol: 'tap', timeout: 400, depends: [kvctl, kvd], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('kvctl_views', find_program('/usr/bin/python3'), args: [files('views.py'), kvctl, kvd], suite: 'insight',

@@ -123,10 +123,10 @@ def error(code, name):
 class S3Server(http.server.ThreadingHTTPServer):
     """The next requests meet `faults` (503, 403, 'stall', 'cut' or None), and later ones `standing`."""
 
-    def __init__(self):
-        super().__init__(('127.0.0.1', 0), Handler)
+    def __init__(self, host='127.0.0.1'):
+        super().__init__((host, 0), Handler)
         self.objects, self.faults, self.standing, self.seen = {}, collections.deque(), None, collections.Counter()
-        self.environment = {'AWS_ENDPOINT_URL': f'http://127.0.0.1:{self.server_port}', 'AWS_REGION': REGION,
+        self.environment = {'AWS_ENDPOINT_URL': f'http://{host}:{self.server_port}', 'AWS_REGION': REGION,
                             'AWS_ACCESS_KEY_ID': ACCESS_KEY, 'AWS_SECRET_ACCESS_KEY': SECRET_KEY,
                             'AWS_SESSION_TOKEN': SESSION_TOKEN}
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()

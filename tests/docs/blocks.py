@@ -7,6 +7,7 @@ What a fence of a page says after its three backquotes:
     sh                  commands, run here
     sh install          commands that install packages: run by tests/packaging, in a Debian of their own
     sh systemd          commands about the service: run there, too, in one that was booted
+    sh hosts            commands for several machines: run by hosts.py, in namespaces
     yaml                a configuration, checked by kvd --check-config
     console REASON      commands that cannot be run by a test, and why
     text, c, json, hex  no commands; a word more may say what it shows
@@ -42,7 +43,8 @@ def read_blocks(path):
 
 def is_known(info):
     shown = re.fullmatch(r'(text|c|json|hex)( \S.*)?', info)
-    return info in ('sh', 'sh install', 'sh systemd', 'yaml') or bool(shown) or re.fullmatch(r'console \S.*', info) is not None
+    run = ('sh', 'sh install', 'sh systemd', 'sh hosts', 'yaml')
+    return info in run or bool(shown) or re.fullmatch(r'console \S.*', info) is not None
 
 
 def script(blocks, prelude=''):
@@ -53,7 +55,7 @@ def script(blocks, prelude=''):
     return ''.join(parts)
 
 
-def run_script(text, directory, command, environment):
+def run_script(text, directory, command, environment, seconds=TIMEOUT_SECONDS):
     """Runs it by COMMAND, a list that takes the script's path. Gives how many blocks ended well, and what was said."""
     path, done = os.path.join(directory, '.script'), os.path.join(directory, '.done')
     with open(path, 'w', encoding='utf-8') as file:
@@ -63,7 +65,7 @@ def run_script(text, directory, command, environment):
             process = subprocess.Popen(['sh', '-c', 'exec 3>&1 >&2; exec "$@"', 'sh', *command, path], cwd=directory,
                                        stdin=subprocess.DEVNULL, stdout=marks, stderr=said, env=environment)
             try:
-                process.wait(TIMEOUT_SECONDS)
+                process.wait(seconds)
             except subprocess.TimeoutExpired:
                 process.kill()
                 process.wait()

@@ -1,0 +1,305 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/setup/site.h"
+
+#include <dirent.h>
+#include <errno.h>
+
+#include "cli/setup/folder.h"
+#include "cli/setup/pki.h"
+
+#define ARCHIVER   "clients/archiver"
+#define PROMETHEUS "clients/prometheus"
+
+enum { PRIVATE = 0600, PROGRAM = 0700 };
+
+static const unsigned char deploy_script[] = {
+#include "cli/setup/deploy_script.inc"
+};
+
+static const char users_script[] = "# The users of the archiver and of Prometheus. Run: kvctl shell <users.kvctl\n"
+				   "user add archiver\n"
+				   "user add prometheus\n"
+				   "user grant archiver backup\n"
+				   "user grant prometheus monitor\n";
+
+static const char archive_env[] =
+	"# The settings of kvd-archive.service. deploy adds the URL and the credentials for S3.\n"
+	"ARCHIVE_FLAGS=--encryption-key-file /etc/kvd/archiver/archive.key\n"
+	"KVCTL_CA_FILE=/etc/kvd/archiver/ca.pem\n"
+	"KVCTL_CERT_FILE=/etc/kvd/archiver/client.pem\n"
+	"KVCTL_KEY_FILE=/etc/kvd/archiver/client.key\n";
+
+static const char prometheus_yml[] =
+	"# Written by kvctl setup.\n"
+	"global: {scrape_interval: 15s}\n"
+	"rule_files: [/etc/prometheus/kvd/kvd.rules.yml]\n"
+	"alerting: {alertmanagers: [{static_configs: [{targets: [\"localhost:9093\"]}]}]}\n"
+	"scrape_configs:\n"
+	"  - job_name: kvd\n"
+	"    scheme: https\n"
+	"    file_sd_configs: [{files: [/etc/prometheus/kvd/targets.json]}]\n"
+	"    tls_config:\n"
+	"      ca_file: /etc/prometheus/kvd/ca.pem\n"
+	"      cert_file: /etc/prometheus/kvd/client.pem\n"
+	"      key_file: /etc/prometheus/kvd/client.key\n";
+
+/** What the folders of all nodes are made from. */
+struct secrets {
+	struct pki_pair ca;
+	struct buf storage_key, password;
+};
+
+static void wipe(struct buf *secret)
+{
+	if (secret->size > 0)
+		explicit_bzero(secret->data, secret->size);
+	buf_release(secret);
+}
+
+static void secrets_release(struct secrets *s)
+{
+	pki_pair_release(&s->ca);
+	wipe(&s->storage_key);
+	wipe(&s->password);
+}
+
+static enum kv_status load_ca(const char *dir, struct pki_pair *ret, struct error *err)
+{
+	enum kv_status status = folder_read(dir, "ca.pem", &ret->cert, err);
+	return status == KV_OK ? folder_read(dir, "ca.key", &ret->key, err) : status;
+}
+
+/* ---- texts ---- */
+
+static void append_address(const char *key, const char *host, unsigned port, struct buf *out)
+{
+	buf_printf(out, "  %s: \"", key);
+	host_append(host, port, out);
+	buf_append_str(out, "\"\n");
+}
+
+static void append_join(const struct site_plan *plan, struct buf *out)
+{
+	buf_printf(out, "join:\n  cluster_name: \"%s\"\n  initial_nodes: [\"", plan->name);
+	host_list_join(plan->hosts, PORT_PEER, "\", \"", out);
+	buf_append_str(out, "\"]\n");
+	if (plan->partitions != 0)
+		buf_printf(out, "  initial_partitions: %u\n", plan->partitions);
+	if (plan->replicas != 0)
+		buf_printf(out, "  initial_replicas: %u\n", plan->replicas);
+}
+
+/** PLAN is NULL for a node that is added later. */
+static void append_config(const struct host *host, const struct site_plan *plan, struct buf *out)
+{
+	const char *listen = host_listen_address(host);
+	buf_printf(out,
+		   "# Written by kvctl setup. man kvd.yaml lists all keys.\n"
+		   "node:\n  name: \"%s\"\n  data_dir: /var/lib/kvd\n#  zone: rack-1\nlisten:\n",
+		   host->name);
+	append_address("client", listen, PORT_CLIENT, out);
+	append_address("peer", listen, PORT_PEER, out);
+	append_address("http", listen, PORT_HTTP, out);
+	buf_append_str(out, "#");
+	append_address("redis", listen, 6379, out);
+	buf_append_str(out, "advertise:\n");
+	append_address("client", host->address, PORT_CLIENT, out);
+	append_address("peer", host->address, PORT_PEER, out);
+	if (plan)
+		append_join(plan, out);
+	buf_append_str(out,
+		       "auth:\n  initial_admin: " SITE_ADMIN "\n  initial_password_file: /etc/kvd/admin.password\n"
+		       "tls:\n  ca_file: /etc/kvd/ca.pem\n  cert_file: /etc/kvd/node.pem\n"
+		       "  key_file: /etc/kvd/node.key\n  http: true\n"
+		       "storage:\n  encryption_key_file: /etc/kvd/storage.key\n");
+}
+
+static void append_targets(const struct host_list *hosts, struct buf *out)
+{
+	buf_append_str(out, "[{\"targets\": [\"");
+	host_list_join(hosts, PORT_HTTP, "\", \"", out);
+	buf_append_str(out, "\"]}]\n");
+}
+
+/* ---- folders ---- */
+
+static void put_identity(struct folder *f, const char *place, const struct pki_pair *ca,
+			 const struct pki_subject *subject)
+{
+	CLEANUP(pki_pair_release) struct pki_pair pair = {0};
+	if (!folder_is_good(f) || pki_issue(ca, subject, &pair, &f->err) != KV_OK)
+		return;
+	folder_put(f, place, "ca.pem", buf_slice(&ca->cert), PRIVATE);
+	folder_put(f, place, subject->host ? "node.pem" : "client.pem", buf_slice(&pair.cert), PRIVATE);
+	folder_put(f, place, subject->host ? "node.key" : "client.key", buf_slice(&pair.key), PRIVATE);
+}
+
+static void put_node(struct folder *f, const char *place, const struct secrets *s, const struct host *host,
+		     const struct site_plan *plan)
+{
+	CLEANUP(buf_release) struct buf config = BUF_INIT;
+	append_config(host, plan, &config);
+	put_identity(f, place, &s->ca, &(struct pki_subject){.name = host->name, .host = host->address});
+	folder_put(f, place, "kvd.yaml", buf_slice(&config), PRIVATE);
+	folder_put(f, place, "storage.key", buf_slice(&s->storage_key), PRIVATE);
+	folder_put(f, place, "admin.password", buf_slice(&s->password), PRIVATE);
+}
+
+static void put_services(struct folder *f, const struct pki_pair *ca, const struct host_list *hosts)
+{
+	CLEANUP(wipe) struct buf key = BUF_INIT;
+	CLEANUP(buf_release) struct buf env = BUF_INIT, targets = BUF_INIT;
+	if (!folder_is_good(f) || pki_new_secret(&key, &f->err) != KV_OK)
+		return;
+	buf_printf(&env, "%sKVCTL_ENDPOINTS=", archive_env);
+	host_list_join(hosts, PORT_CLIENT, ",", &env);
+	buf_append_str(&env, "\n");
+	put_identity(f, ARCHIVER, ca, &(struct pki_subject){.name = "archiver"});
+	folder_put(f, ARCHIVER, "archive.key", buf_slice(&key), PRIVATE);
+	folder_put(f, ARCHIVER, "archive.env", buf_slice(&env), PRIVATE);
+	append_targets(hosts, &targets);
+	put_identity(f, PROMETHEUS, ca, &(struct pki_subject){.name = "prometheus"});
+	folder_put(f, PROMETHEUS, "prometheus.yml", slice_str(prometheus_yml), PRIVATE);
+	folder_put(f, PROMETHEUS, "targets.json", buf_slice(&targets), PRIVATE);
+	folder_put(f, ".", "users.kvctl", slice_str(users_script), PRIVATE);
+}
+
+enum kv_status site_create(const char *dir, const struct site_plan *plan, struct error *err)
+{
+	KV_ASSERT(plan->hosts->count > 0 && plan->hosts->count <= HOSTS_INITIAL_MAX);
+	CLEANUP(secrets_release) struct secrets s = {0};
+	if (pki_new_ca(plan->name, &s.ca, err) != KV_OK || pki_new_secret(&s.storage_key, err) != KV_OK ||
+	    pki_new_secret(&s.password, err) != KV_OK)
+		return KV_INTERNAL;
+	CLEANUP(folder_release) struct folder f;
+	folder_begin(&f, dir);
+	folder_put(&f, ".", "ca.pem", buf_slice(&s.ca.cert), PRIVATE);
+	folder_put(&f, ".", "ca.key", buf_slice(&s.ca.key), PRIVATE);
+	folder_put(&f, ".", "storage.key", buf_slice(&s.storage_key), PRIVATE);
+	folder_put(&f, ".", "admin.password", buf_slice(&s.password), PRIVATE);
+	folder_put(&f, ".", "deploy", slice_of(deploy_script, sizeof deploy_script), PROGRAM);
+	for (size_t i = 0; i < plan->hosts->count; i++) {
+		CLEANUP(buf_release) struct buf place = BUF_INIT;
+		buf_printf(&place, "nodes/%s", plan->hosts->items[i].address);
+		put_node(&f, buf_cstr(&place), &s, &plan->hosts->items[i], plan);
+	}
+	put_identity(&f, "clients/" SITE_ADMIN, &s.ca, &(struct pki_subject){.name = SITE_ADMIN});
+	put_services(&f, &s.ca, plan->hosts);
+	return folder_commit(&f, err);
+}
+
+enum kv_status site_add_node(const char *dir, const struct host *host, const struct host_list *all,
+			     struct error *err)
+{
+	CLEANUP(secrets_release) struct secrets s = {0};
+	if (load_ca(dir, &s.ca, err) != KV_OK || folder_read(dir, "storage.key", &s.storage_key, err) != KV_OK ||
+	    folder_read(dir, "admin.password", &s.password, err) != KV_OK)
+		return KV_IO;
+	CLEANUP(buf_release) struct buf path = BUF_INIT, targets = BUF_INIT;
+	CLEANUP(folder_release) struct folder f;
+	buf_printf(&path, "%s/nodes/%s", dir, host->address);
+	folder_begin(&f, buf_cstr(&path));
+	put_node(&f, ".", &s, host, /* plan= */ NULL);
+	enum kv_status status = folder_commit(&f, err);
+	append_targets(all, &targets);
+	return status == KV_OK ? folder_replace(dir, PROMETHEUS "/targets.json", buf_slice(&targets), err) : status;
+}
+
+enum kv_status site_add_client(const char *dir, const char *user, struct error *err)
+{
+	CLEANUP(pki_pair_release) struct pki_pair ca = {0};
+	if (load_ca(dir, &ca, err) != KV_OK)
+		return KV_IO;
+	CLEANUP(buf_release) struct buf path = BUF_INIT;
+	CLEANUP(folder_release) struct folder f;
+	buf_printf(&path, "%s/clients/%s", dir, user);
+	folder_begin(&f, buf_cstr(&path));
+	put_identity(&f, ".", &ca, &(struct pki_subject){.name = user});
+	enum kv_status status = folder_commit(&f, err);
+	if (status == KV_REFUSED)
+		return error_set(err, status, "%s already has a key; add --renew to get a new certificate for it",
+				 user);
+	return status;
+}
+
+/* ---- what is there ---- */
+
+typedef enum kv_status visit_fn(const char *dir, const char *name, void *arg, struct error *err);
+
+/** Neither hidden, nor left by an interrupted run. */
+static int is_folder(const struct dirent *entry) { return entry->d_name[0] != '.' && !strchr(entry->d_name, '~'); }
+
+static enum kv_status each_folder(const char *dir, const char *kind, visit_fn *visit, void *arg, struct error *err)
+{
+	CLEANUP(buf_release) struct buf path = BUF_INIT;
+	struct dirent **entries = NULL;
+	buf_printf(&path, "%s/%s", dir, kind);
+	int count = scandir(buf_cstr(&path), &entries, is_folder, alphasort);
+	if (count < 0)
+		return error_set(err, KV_IO,
+				 "cannot read %.120s: %s; name a directory that kvctl setup has written",
+				 buf_cstr(&path), strerror(errno));
+	enum kv_status status = KV_OK;
+	for (int i = 0; i < count; i++) {
+		if (status == KV_OK)
+			status = visit(dir, entries[i]->d_name, arg, err);
+		free(entries[i]);
+	}
+	free(entries);
+	return status;
+}
+
+static enum kv_status visit_node(const char *dir, const char *name, void *hosts, struct error *err)
+{
+	return host_list_add(hosts, name, err);
+}
+
+enum kv_status site_hosts(const char *dir, struct host_list *ret, struct error *err)
+{
+	return each_folder(dir, "nodes", visit_node, ret, err);
+}
+
+static enum kv_status renew(const char *dir, const struct pki_subject *s, struct error *err)
+{
+	CLEANUP(pki_pair_release) struct pki_pair ca = {0}, pair = {0};
+	CLEANUP(buf_release) struct buf place = BUF_INIT;
+	buf_printf(&place, "%s/%s/%s", dir, s->host ? "nodes" : "clients", s->host ? s->host : s->name);
+	const char *path = buf_cstr(&place);
+	enum kv_status status = load_ca(dir, &ca, err);
+	if (status == KV_OK)
+		status = folder_read(path, s->host ? "node.key" : "client.key", &pair.key, err);
+	if (status == KV_OK)
+		status = pki_issue(&ca, s, &pair, err);
+	if (status == KV_OK)
+		status = folder_replace(path, "ca.pem", buf_slice(&ca.cert), err);
+	if (status == KV_OK)
+		status = folder_replace(path, s->host ? "node.pem" : "client.pem", buf_slice(&pair.cert), err);
+	return status;
+}
+
+enum kv_status site_renew_node(const char *dir, const struct host *host, struct error *err)
+{
+	return renew(dir, &(struct pki_subject){.name = host->name, .host = host->address}, err);
+}
+
+enum kv_status site_renew_client(const char *dir, const char *user, struct error *err)
+{
+	return renew(dir, &(struct pki_subject){.name = user}, err);
+}
+
+static enum kv_status visit_client(const char *dir, const char *name, void *arg, struct error *err)
+{
+	return site_name_is_good(name) ? site_renew_client(dir, name, err) : KV_OK;
+}
+
+enum kv_status site_renew_clients(const char *dir, struct error *err)
+{
+	return each_folder(dir, "clients", visit_client, NULL, err);
+}
+
+bool site_name_is_good(const char *name)
+{
+	size_t size = strlen(name);
+	return size > 0 && size <= HOST_NAME_SIZE_MAX && name[0] != '.' && name[0] != '-' &&
+	       strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.@") == size;
+}

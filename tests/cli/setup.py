@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The files that kvctl setup writes, without a cluster. tests/docs/hosts.py runs one from them.
+
+usage: setup.py KVCTL KVD      (TAP on stdout)
+"""
+
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+
+from cluster import Cluster, contains, equal, run_tests
+
+LONG = 'n1.' + 'x' * 63 + '.example'
+HOSTS = {'db1.example': '-verify_hostname', '10.0.0.2': '-verify_ip', 'fd00::3': '-verify_ip',
+         LONG: '-verify_hostname'}
+
+
+def files(c):
+    paths = pathlib.Path(c.base).rglob('*')
+    return {str(path.relative_to(c.base)): path.read_bytes() for path in paths if path.is_file()}
+
+
+def changed_by(c, *words):
+    before = files(c)
+    c.must('setup', c.path('prod'), *words)
+    after = files(c)
+    return {name.removeprefix('prod/') for name in before | after if before.get(name) != after.get(name)}
+
+
+def verifies(c, certificate, *checks):
+    words = ['openssl', 'verify', '-x509_strict', '-check_ss_sig', '-CAfile', c.path('prod/ca.pem'), *checks]
+    return subprocess.run([*words, c.path('prod/' + certificate)], capture_output=True, check=False).returncode == 0
+
+
+def check_node(c, host, check):
+    folder = c.path(f'prod/nodes/{host}/')
+    for purpose in 'sslserver', 'sslclient':
+        equal(verifies(c, f'nodes/{host}/node.pem', '-purpose', purpose, check, host), True)
+    here = {'KVD_TLS_CA_FILE': 'ca.pem', 'KVD_TLS_CERT_FILE': 'node.pem', 'KVD_TLS_KEY_FILE': 'node.key',
+            'KVD_STORAGE_ENCRYPTION_KEY_FILE': 'storage.key', 'KVD_AUTH_INITIAL_PASSWORD_FILE': 'admin.password'}
+    done = subprocess.run([c.environment['KVD'], '--config', 'kvd.yaml', '--check-config'], cwd=folder,
+                          env={**c.environment, **here}, capture_output=True, check=False)
+    equal((done.returncode, done.stderr), (0, b''))
+
+
+def every_node_gets_valid_private_files(c):
+    steps = c.must('setup', c.path('prod') + '/', *HOSTS, '--partitions', '64', '--replicas', '3').decode()
+    contains(steps, 'deploy node db1.example 10.0.0.2')
+    equal(verifies(c, 'ca.pem'), True)
+    for host, check in HOSTS.items():
+        check_node(c, host, check)
+    equal([path for path in pathlib.Path(c.path('prod')).rglob('*') if path.stat().st_mode & 0o077], [])
+    context, = c.json('ctx', 'ls')
+    equal((context['name'], context['current']), ('prod', True))
+    contains(context['endpoints'], '10.0.0.2:7001,[fd00::3]:7001')
+
+
+def a_client_cannot_pose_as_a_node(c):
+    equal(changed_by(c, '--client', 'shop'),
+          {f'clients/shop/{name}' for name in ('ca.pem', 'client.pem', 'client.key')})
+    equal(verifies(c, 'clients/shop/client.pem', '-purpose', 'sslclient'), True)
+    equal(verifies(c, 'clients/shop/client.pem', '-purpose', 'sslserver'), False)
+
+
+def renewal_changes_only_certificates(c):
+    equal(changed_by(c, '--renew', '10.0.0.2'), {'nodes/10.0.0.2/node.pem'})
+    check_node(c, '10.0.0.2', '-verify_ip')
+    equal(changed_by(c, '--renew', '--client', 'shop'), {'clients/shop/client.pem'})
+    equal(changed_by(c, '--renew'), {f'nodes/{host}/node.pem' for host in HOSTS} |
+          {f'clients/{user}/client.pem' for user in ('admin', 'archiver', 'prometheus', 'shop')})
+
+
+def an_added_host_shares_the_keys_and_forms_nothing(c):
+    equal({name for name in changed_by(c, '--add', 'db5') if not name.startswith('nodes/db5/')},
+          {'clients/prometheus/targets.json'})
+    check_node(c, 'db5', '-verify_hostname')
+    now = files(c)
+    equal(now['prod/nodes/db5/storage.key'], now['prod/storage.key'])
+    equal(b'initial_nodes' in now['prod/nodes/db5/kvd.yaml'], False)
+
+
+def mistakes_change_nothing(c):
+    before, prod, new = files(c), c.path('prod'), c.path('new')
+    for words, code, says in [([prod, 'a', 'b', 'c'], 11, 'already holds'),
+                              ([c.path('kvctl'), 'a'], 11, 'already exists'),
+                              ([new, 'a', '--name', 'prod'], 2, 'it exists'),
+                              ([c.path('no/where'), 'a'], 1, 'cannot create'),
+                              ([new], 2, 'name the hosts'), ([new, 'a', 'A'], 2, 'each host once'),
+                              *(([new, host], 2, 'is not a host')
+                                for host in ('a:7001', 'a,b', '..', '0.0.0.0', '1.2.3')),
+                              ([new, *(f'h{n}' for n in range(17))], 2, 'at most 16'),
+                              ([new, 'a', '--replicas', '3'], 2, 'number of hosts'),
+                              ([new, 'a', '--partitions', '100'], 2, 'power of two'),
+                              ([prod, '--client', 'shop'], 11, '--renew'),
+                              ([prod, '--client', '../x'], 2, 'user name'),
+                              ([prod, '--client', 'x,URI:kvd-node:*'], 2, 'user name'),
+                              ([prod, '--add', 'db6', 'db5'], 2, 'each host once'),
+                              ([prod, '--renew', 'db5', 'db6'], 2, 'no host db6'),
+                              ([new, '--renew'], 1, 'kvctl setup has written')]:
+        got, _, talk = c.run('setup', *words)
+        equal((words, got), (words, code))
+        contains(talk, says)
+    equal(files(c), before)
+    equal(sorted(os.listdir(c.base)), ['kvctl', 'prod'])
+
+
+def a_wrong_ca_key_signs_nothing(c):
+    shutil.copy(c.path('prod/nodes/db5/node.key'), c.path('prod/ca.key'))
+    before = files(c)
+    for words in ['--renew'], ['--client', 'other']:
+        contains(c.run('setup', c.path('prod'), *words)[2], 'ca.key is not')
+    equal(files(c), before)
+
+
+def main():
+    c = Cluster(sys.argv[1], sys.argv[2])
+    try:
+        return run_tests([every_node_gets_valid_private_files, a_client_cannot_pose_as_a_node,
+                          renewal_changes_only_certificates, an_added_host_shares_the_keys_and_forms_nothing,
+                          mistakes_change_nothing, a_wrong_ca_key_signs_nothing], c)
+    finally:
+        shutil.rmtree(c.base)
+
+
+if __name__ == '__main__':
+    sys.exit(main())
