@@ -182,8 +182,12 @@
 #define DISK_WINDOW_US (1 * USEC_PER_SEC) /* over which commits are measured */
 #define DISK_SLOW_US                                                                                               \
 	(200 * USEC_PER_MSEC) /* the slowest hundredth of commits: above it for DISK_SLOW_FOR_US is degraded */
-#define DISK_SLOW_FOR_US (10 * USEC_PER_SEC)
-#define DISK_STUCK_US    (20 * USEC_PER_SEC) /* a commit that takes so long ends the process */
+#define DISK_SLOW_FOR_US    (10 * USEC_PER_SEC)
+#define DISK_STALL_US       (400 * USEC_PER_MSEC) /* a commit that takes so long makes others coordinate writes */
+#define DISK_STALL_FOR_US   (2 * USEC_PER_SEC)    /* and for so long after it */
+#define CERTIFICATE_LOOK_US (1 * USEC_PER_SEC)    /* between looks at the TLS files */
+#define OLD_PASSWORD_MS_MAX (UINT64_C(30) * 86400 * 1000) /* for which a replaced password may stay valid */
+#define DISK_STUCK_US       (20 * USEC_PER_SEC)           /* a commit that takes so long ends the process */
 
 /* Full disks. */
 #define DISK_RESERVE_MAX (1u << 30) /* bytes that stay free unless limits.disk_reserve says otherwise */

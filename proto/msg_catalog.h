@@ -64,6 +64,8 @@ enum catalog_kind {
 	CATALOG_ARCHIVE_END = 19,
 	CATALOG_STANDBY_BEGIN = 20, /* prefix: the source */
 	CATALOG_STANDBY_END = 21,
+	CATALOG_USER_ROTATE =
+		22,            /* name, hash; the old password stays valid for the policy's ttl_ms from `bound` */
 	CATALOG_KINDS,         /* clients may ask for those below */
 	CATALOG_CONFIRM = 128, /* bound: for every bucket with strong writes that has none yet */
 	CATALOG_SPARE = 129,   /* number (0: none) and bound of the spare bucket */
@@ -78,6 +80,9 @@ static inline bool catalog_kind_is_archival(enum catalog_kind kind)
 
 /** The feature level of CATALOG_USER_REHASH, and of hashes with several passes (server/access/password.h). */
 enum { FEATURE_REHASH = 4 };
+
+/** The feature level of CATALOG_USER_ROTATE. */
+enum { FEATURE_ROTATE = 4 };
 
 /** One change of the catalog. */
 struct catalog_change {

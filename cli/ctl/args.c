@@ -490,6 +490,7 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 	case FLAG_DRY_RUN:
 		return read_switch(text, &args->dry_run);
 	case FLAG_KEEP_FOR:
+	case FLAG_KEEP_OLD:
 		return read_ttl(text, &args->keep_ms);
 	case FLAG_BACKLOG:
 		return read_ttl(text, &args->backlog_ms);

@@ -26,6 +26,7 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_SOURCE_BUCKET] = {"bucket", 0, "BUCKET", false, "restore only this bucket, by name or number"},
 	[FLAG_NEW_PASSWORD_FILE] = {"new-password-file", 0, "PATH", false,
 				    "file whose first line is the new password"},
+	[FLAG_KEEP_OLD] = {"keep-old", 0, "TIME", false, "accept the old password too for this long, like 1h"},
 	[FLAG_CONSISTENCY] = {"consistency", 'c', "LEVEL", true,
 			      "strong (or quorum), session, bounded=TIME or eventual (default)"},
 	[FLAG_ACKS] = {"acks", 0, "N", true, "replicas an eventual write waits for: 1 (default), majority or all"},

@@ -170,6 +170,14 @@ enum kv_status kv_user_set_password(struct kv_client *client, const char *name, 
 				   password, timeout_ms, err);
 }
 
+enum kv_status kv_user_rotate_password(struct kv_client *client, const char *name, const char *password,
+				       uint64_t keep_old_ms, unsigned timeout_ms, struct kv_error *err)
+{
+	const struct catalog_change change = {
+		.kind = CATALOG_USER_ROTATE, .name = text_of(name), .policy.ttl_ms = keep_old_ms};
+	return catalog_send_change(client, change, password, timeout_ms, err);
+}
+
 enum kv_status kv_user_set_rate(struct kv_client *client, const char *name, uint32_t rate, unsigned timeout_ms,
 				struct kv_error *err)
 {

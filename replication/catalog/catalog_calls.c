@@ -8,6 +8,7 @@
 #include "replication/cluster/membership.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/core/setback.h"
 #include "replication/model/catalog_image.h"
 #include "replication/model/catalog_rules.h"
 #include "replication/peers/detector.h"
@@ -272,6 +273,11 @@ static enum kv_status admit(const struct node_core *core, const struct msg *m, s
 		return error_set(err, KV_UNSUPPORTED,
 				 "hashing a password again needs feature level 4; upgrade all nodes, then run "
 				 "'kvctl upgrade finalize'");
+	if (changes && m->catalog_change.change.kind == CATALOG_USER_ROTATE &&
+	    core->map->desc.feature_level < FEATURE_ROTATE)
+		return error_set(err, KV_UNSUPPORTED,
+				 "keeping the old password needs feature level 4; upgrade all nodes, then run "
+				 "'kvctl upgrade finalize'");
 	if (changes && m->catalog_change.password.size > 0)
 		return error_set(err, KV_UNSUPPORTED, "this node cannot hash passwords");
 	return changes ? catalog_change_check(&m->catalog_change.change, err) : KV_OK;
@@ -280,7 +286,9 @@ static enum kv_status admit(const struct node_core *core, const struct msg *m, s
 static void keep_change(struct node_core *core, struct catalog_call *call, const struct catalog_change *change)
 {
 	struct catalog_change timed = *change;
-	timed.bound = core_stamp(core); /* kept only for CATALOG_ARCHIVE_LOCK */
+	timed.bound = core_stamp(core);          /* kept only for CATALOG_ARCHIVE_LOCK */
+	if (change->kind == CATALOG_USER_ROTATE) /* logins are checked by the machine's clock */
+		timed.bound = hlc_from_wall_us(core->now.wall_us - setback_offset_ms(core) * USEC_PER_MSEC);
 	catalog_change_encode(&timed, core_span(core, core_next_id(core)), &call->bytes);
 	struct reader r = reader_of(buf_slice(&call->bytes));
 	bool whole = catalog_change_decode(&r, &call->change, &call->id);

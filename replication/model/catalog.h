@@ -82,12 +82,20 @@ struct catalog_role {
 	const struct catalog_grant *grants;
 };
 
+/** A password that was replaced and is still accepted for a while. */
+struct old_password {
+	struct slice hash; /* empty: there is none, and the rest is 0 */
+	uint64_t since;    /* what catalog_user.since was */
+	uint64_t until_ms; /* since 1970, by the machines' clocks */
+};
+
 struct catalog_user {
 	struct slice name;
 	struct slice hash; /* empty: the user has no password */
 	uint64_t since;    /* catalog version that added the user or last set the password */
-	uint32_t rate;     /* requests a second, across the cluster; 0: no limit */
-	bool admin;        /* the built-in roles */
+	struct old_password old;
+	uint32_t rate; /* requests a second, across the cluster; 0: no limit */
+	bool admin;    /* the built-in roles */
 	bool monitor;
 	bool backup;
 	uint16_t role_count;

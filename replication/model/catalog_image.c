@@ -3,7 +3,13 @@
 
 #include "base/hash.h"
 
-enum { IMAGE_FORMAT = 1, IMAGE_FORMAT_SPARE = 2, IMAGE_FORMAT_ARCHIVE = 3, CHECKSUM_SIZE = 8 };
+enum {
+	IMAGE_FORMAT = 1,
+	IMAGE_FORMAT_SPARE = 2,
+	IMAGE_FORMAT_ARCHIVE = 3,
+	IMAGE_FORMAT_ROTATE = 4,
+	CHECKSUM_SIZE = 8
+};
 enum { USER_ADMIN = 1, USER_MONITOR = 2, USER_BACKUP = 4 };
 
 /* ---- valid fields ---- */
@@ -99,7 +105,7 @@ static void get_policy(struct reader *r, struct bucket_policy *ret)
 static bool has_bound(enum catalog_kind kind)
 {
 	return kind == CATALOG_CONFIRM || kind == CATALOG_SPARE || kind == CATALOG_FIRST_ADMIN ||
-	       kind == CATALOG_ARCHIVE_LOCK;
+	       kind == CATALOG_ARCHIVE_LOCK || kind == CATALOG_USER_ROTATE;
 }
 
 void catalog_change_encode(const struct catalog_change *change, uint64_t id, struct buf *out)
@@ -155,7 +161,7 @@ static void put_role(struct buf *out, const struct catalog_role *role)
 	}
 }
 
-static void put_user(struct buf *out, const struct catalog_user *user)
+static void put_user(struct buf *out, const struct catalog_user *user, uint8_t format)
 {
 	put_text(out, user->name);
 	put_text(out, user->hash);
@@ -166,6 +172,12 @@ static void put_user(struct buf *out, const struct catalog_user *user)
 	buf_append_u8(out, (uint8_t)user->role_count);
 	for (uint32_t i = 0; i < user->role_count; i++)
 		buf_append_le16(out, user->roles[i]);
+	if (format >= IMAGE_FORMAT_ROTATE)
+		put_text(out, user->old.hash);
+	if (user->old.hash.size > 0) {
+		buf_append_le64(out, user->old.since);
+		buf_append_le64(out, user->old.until_ms);
+	}
 }
 
 static void put_archive(struct buf *out, const struct archive_state *a, const struct standby_state *s)
@@ -187,6 +199,10 @@ static void put_archive(struct buf *out, const struct archive_state *a, const st
 /** The lowest that can hold C. */
 static uint8_t format_of(const struct catalog *c)
 {
+	for (uint32_t i = 0; i < c->user_count; i++) {
+		if (c->users[i].old.hash.size > 0)
+			return IMAGE_FORMAT_ROTATE;
+	}
 	if (c->archive.token != 0 || c->standby.token != 0)
 		return IMAGE_FORMAT_ARCHIVE;
 	return c->spare.number != 0 ? IMAGE_FORMAT_SPARE : IMAGE_FORMAT;
@@ -217,7 +233,7 @@ void catalog_encode(const struct catalog *c, struct buf *out)
 		put_role(out, &c->roles[i]);
 	buf_append_le32(out, c->user_count);
 	for (uint32_t i = 0; i < c->user_count; i++)
-		put_user(out, &c->users[i]);
+		put_user(out, &c->users[i], format);
 	if (format >= IMAGE_FORMAT_SPARE) {
 		buf_append_le32(out, c->spare.number);
 		buf_append_le64(out, c->spare.bound);
@@ -321,7 +337,17 @@ static void get_user(struct reader *r, const struct catalog *c, struct catalog_u
 	}
 }
 
-static void get_roles_and_users(struct reader *r, struct catalog *c)
+static void get_old_password(struct reader *r, struct old_password *ret)
+{
+	ret->hash = get_text(r);
+	r->failed |= ret->hash.size > PASSWORD_HASH_MAX;
+	if (ret->hash.size == 0)
+		return;
+	ret->since = reader_le64(r);
+	ret->until_ms = reader_le64(r);
+}
+
+static void get_roles_and_users(struct reader *r, struct catalog *c, uint8_t format)
 {
 	struct catalog_role *roles = get_array(r, c, ROLES_MAX, sizeof *roles, &c->role_count);
 	for (uint32_t i = 0; i < c->role_count; i++) {
@@ -333,6 +359,8 @@ static void get_roles_and_users(struct reader *r, struct catalog *c)
 	bool has_admin = false;
 	for (uint32_t i = 0; i < c->user_count; i++) {
 		get_user(r, c, &users[i]);
+		if (format >= IMAGE_FORMAT_ROTATE)
+			get_old_password(r, &users[i].old);
 		r->failed |= i > 0 && slice_compare(users[i - 1].name, users[i].name) >= 0;
 		has_admin |= users[i].admin;
 	}
@@ -390,7 +418,7 @@ const struct catalog *catalog_decode(struct slice image)
 		c->recent[i] = reader_le64(&r);
 	get_dropped(&r, c);
 	get_buckets(&r, c);
-	get_roles_and_users(&r, c);
+	get_roles_and_users(&r, c, format);
 	if (format >= IMAGE_FORMAT_SPARE)
 		get_spare(&r, c);
 	if (format >= IMAGE_FORMAT_ARCHIVE)

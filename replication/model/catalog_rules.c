@@ -64,6 +64,11 @@ static const char *kind_fault(const struct catalog_change *ch)
 		return catalog_name_fault(ch->role);
 	if (!fault && (ch->kind == CATALOG_ROLE_GRANT || ch->kind == CATALOG_ROLE_REVOKE))
 		return grant_fault(ch);
+	if (!fault && ch->kind == CATALOG_USER_ROTATE && ch->hash.size == 0)
+		return "keeping the old password needs a new one";
+	if (!fault && ch->kind == CATALOG_USER_ROTATE &&
+	    (ch->policy.ttl_ms == 0 || ch->policy.ttl_ms > OLD_PASSWORD_MS_MAX))
+		return "an old password can be kept for 1 ms to 30 days";
 	if (!fault && ch->kind == CATALOG_USER_REHASH && (ch->hash.size == 0 || ch->prefix.size == 0))
 		return "hashing a password again needs the old hash and the new one";
 	return fault;
@@ -189,6 +194,8 @@ static enum kv_status check_user(const struct catalog *c, const struct catalog_c
 		return exists(err, "user", ch->name);
 	if (ch->kind == CATALOG_USER_REMOVE)
 		return check_admin_remains(c, user, err);
+	if (ch->kind == CATALOG_USER_ROTATE && user->old.hash.size == 0)
+		return check_room(c, 0, 1, "a user", "old password", err);
 	if (ch->kind == CATALOG_USER_REHASH && !slice_equal(user->hash, ch->prefix))
 		return error_set(err, KV_CONDITION_FAILED,
 				 "the password of user \"%.*s\" has been set or hashed again", NAME(ch->name));
@@ -448,6 +455,11 @@ static void change_user(struct draft *d, const struct catalog_change *ch)
 	} else if (ch->kind == CATALOG_USER_REHASH) {
 		user->hash = ch->hash;
 	} else if (!grants && ch->kind != CATALOG_USER_REVOKE) {
+		user->old = (struct old_password){0};
+		if (ch->kind == CATALOG_USER_ROTATE && user->hash.size > 0)
+			user->old = (struct old_password){.hash = user->hash,
+							  .since = user->since,
+							  .until_ms = hlc_ms(ch->bound) + ch->policy.ttl_ms};
 		user->hash = ch->hash;
 		user->since = d->c.version;
 		user->admin |= ch->kind == CATALOG_ADMIN_RESET;

@@ -14,9 +14,9 @@ static const char *const catalog_actions[] = {
 	[CATALOG_ROLE_REMOVE] = "role.remove",     [CATALOG_ROLE_GRANT] = "role.grant",
 	[CATALOG_ROLE_REVOKE] = "role.revoke",     [CATALOG_AUTH_ENABLE] = "auth.enable",
 	[CATALOG_AUTH_DISABLE] = "auth.disable",   [CATALOG_ADMIN_RESET] = "admin.reset",
-	[CATALOG_USER_REHASH] = "user.rehash",     [CATALOG_ARCHIVE_LOCK] = "archive.lock",
-	[CATALOG_ARCHIVE_END] = "archive.end",     [CATALOG_STANDBY_BEGIN] = "standby.begin",
-	[CATALOG_STANDBY_END] = "standby.end",
+	[CATALOG_USER_ROTATE] = "user.password",   [CATALOG_USER_REHASH] = "user.rehash",
+	[CATALOG_ARCHIVE_LOCK] = "archive.lock",   [CATALOG_ARCHIVE_END] = "archive.end",
+	[CATALOG_STANDBY_BEGIN] = "standby.begin", [CATALOG_STANDBY_END] = "standby.end",
 };
 _Static_assert(ARRAY_SIZE(catalog_actions) == CATALOG_KINDS, "every change of the catalog has a name");
 
@@ -128,6 +128,8 @@ static void put_catalog_change(struct jsonw *w, const struct catalog_change *c)
 	} else if (catalog_kind_is_archival(c->kind)) {
 		put_text(w, "name", c->prefix);
 		jsonw_u64(w, "token", c->number);
+	} else if (c->kind == CATALOG_USER_ROTATE) {
+		jsonw_u64(w, "keep_old_ms", c->policy.ttl_ms);
 	} else if (c->kind == CATALOG_USER_RATE || c->rate != 0) {
 		jsonw_u64(w, "rate", c->rate);
 	}

@@ -3,6 +3,7 @@
 
 #include <netinet/in.h>
 
+#include "base/clock.h"
 #include "net/tls.h"
 #include "server/access/audit_event.h"
 
@@ -44,13 +45,17 @@ void caller_log_in(struct caller *caller, const char *name, uint64_t since)
 	caller->since = since;
 	caller->version = 0; /* the empty catalog, in which nobody is found */
 	caller->found = 0;
+	caller->until_ms = 0;
 }
 
 static void look_up(struct caller *caller, const struct catalog *catalog)
 {
 	const struct catalog_user *user = catalog_user_named(catalog, slice_str(caller->name));
-	bool valid = user && (caller->proof == CALLER_CERTIFICATE ||
-			      (caller->proof == CALLER_PASSWORD && user->since == caller->since));
+	bool by_password = user && caller->proof == CALLER_PASSWORD;
+	bool old = by_password && user->old.hash.size > 0 && user->old.since == caller->since;
+	bool valid = (user && caller->proof == CALLER_CERTIFICATE) ||
+		     (by_password && user->since == caller->since) || old;
+	caller->until_ms = old ? user->old.until_ms : 0;
 	caller->version = catalog->version;
 	caller->found = valid ? (uint32_t)(user - catalog->users) + 1 : 0;
 	if (valid && caller->proof == CALLER_CERTIFICATE && !caller->certificate_logged) {
@@ -65,6 +70,8 @@ const struct catalog_user *caller_user(struct caller *caller, const struct catal
 		return NULL;
 	if (caller->version != catalog->version)
 		look_up(caller, catalog);
+	if (caller->until_ms != 0 && clock_wall_us() / USEC_PER_MSEC >= caller->until_ms)
+		caller->found = 0;
 	KV_ASSERT(caller->found <= catalog->user_count);
 	return caller->found > 0 ? &catalog->users[caller->found - 1] : NULL;
 }

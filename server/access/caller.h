@@ -30,10 +30,11 @@ struct caller {
 	/* private to server/access/ */
 	uint8_t origin[CALLER_ORIGIN_SIZE]; /* what failed logins count against: an IPv4 address or an IPv6 /64 */
 	uint64_t since;                     /* catalog_user.since at the login */
-	bool certificate_logged;            /* in the audit log */
-	bool login_failed;                  /* the last login did */
-	uint64_t version;                   /* of the catalog in which `found` was looked up */
-	uint32_t found;                     /* index into its users, plus 1; 0: none */
+	uint64_t until_ms;       /* the login ends then, because its password was replaced; 0: it was not */
+	bool certificate_logged; /* in the audit log */
+	bool login_failed;       /* the last login did */
+	uint64_t version;        /* of the catalog in which `found` was looked up */
+	uint32_t found;          /* index into its users, plus 1; 0: none */
 };
 
 /** The caller is the name in the certificate of T, or anonymous. The TLS handshake, if any, has finished. */

@@ -6,10 +6,12 @@
 #include "proto/request_id.h"
 #include "server/access/audit_event.h"
 
+/** Not with the old password, which could otherwise outlast its time. */
 static bool sets_own_password(const struct caller *caller, const struct msg_catalog_change *c)
 {
-	return caller->proof == CALLER_PASSWORD && c->change.kind == CATALOG_USER_PASSWORD &&
-	       c->password.size > 0 && slice_equal(c->change.name, slice_str(caller->name));
+	bool sets = c->change.kind == CATALOG_USER_PASSWORD || c->change.kind == CATALOG_USER_ROTATE;
+	return caller->proof == CALLER_PASSWORD && caller->until_ms == 0 && sets && c->password.size > 0 &&
+	       slice_equal(c->change.name, slice_str(caller->name));
 }
 
 /** The permission of its row, except where the fields of M ask for more or less. */
@@ -123,6 +125,7 @@ static const char *purpose_of_catalog_change(enum catalog_kind kind)
 		[CATALOG_USER_ADD] = "add users",
 		[CATALOG_USER_REMOVE] = "remove users",
 		[CATALOG_USER_PASSWORD] = "set this password",
+		[CATALOG_USER_ROTATE] = "set this password",
 		[CATALOG_USER_RATE] = "set the rate limits of users",
 		[CATALOG_USER_GRANT] = "grant roles",
 		[CATALOG_USER_REVOKE] = "revoke roles",

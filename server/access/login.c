@@ -36,6 +36,7 @@ struct attempt {
 	struct login_reply_to to;
 	struct caller caller;
 	bool is_login;
+	uint64_t old_since; /* the result's `since` if the old password fits */
 	struct login_result result;
 };
 
@@ -48,10 +49,11 @@ struct job {
 	struct hmap_node node; /* in logins.by_digest, unless JOB_HASH */
 	uint8_t digest[DIGEST_SIZE];
 	struct ilist attempts;
-	struct buf password, hash;  /* until it has run */
-	usec_t *guesses, *failures; /* the limits of the attempt that started it */
-	usec_t repeats;             /* the limit of JOB_WRONG */
-	usec_t rehash_us;           /* JOB_RIGHT: no new hash is made before then */
+	struct buf password, hash, old_hash; /* until it has run */
+	bool is_old;                         /* JOB_RIGHT: the password fits old_hash */
+	usec_t *guesses, *failures;          /* the limits of the attempt that started it */
+	usec_t repeats;                      /* the limit of JOB_WRONG */
+	usec_t rehash_us;                    /* JOB_RIGHT: no new hash is made before then */
 };
 
 struct logins {
@@ -167,6 +169,7 @@ static void job_free(struct logins *l, struct job *job)
 		hmap_remove(&l->by_digest, &job->node);
 	wipe(&job->password);
 	buf_release(&job->hash);
+	buf_release(&job->old_hash);
 	free(job);
 }
 
@@ -185,6 +188,7 @@ static void job_remember(struct logins *l, struct job *job, enum job_state verdi
 	job->state = verdict;
 	wipe(&job->password);
 	buf_release(&job->hash);
+	buf_release(&job->old_hash);
 	ilist_push_back(&l->verdicts, &job->link);
 	if (l->verdict_count < LOGIN_VERDICTS_MAX)
 		l->verdict_count++;
@@ -206,6 +210,16 @@ static void rehash_if_cheap(struct logins *l, struct job *job, const struct atte
 	memcpy(again->result.name, a->result.name, sizeof a->result.name);
 	memcpy(again->result.replaced, hash.data, hash.size);
 	job_queue(l, JOB_HASH, again, password, /* urgent= */ false);
+}
+
+static void conclude_right(struct logins *l, struct job *job, struct attempt *a, struct slice password,
+			   struct slice hash)
+{
+	if (job->is_old)
+		a->result.since = a->old_since;
+	else
+		rehash_if_cheap(l, job, a, password, hash);
+	conclude(a, KV_OK, "");
 }
 
 /* ---- The thread; it releases the mutex while scrypt runs ---- */
@@ -231,13 +245,15 @@ static void run_verify(struct logins *l, struct job *job)
 	if (wait_us == 0) {
 		pthread_mutex_unlock(&l->mutex);
 		verdict = password_verify(buf_slice(&job->password), buf_slice(&job->hash));
+		bool tries_old = verdict == PASSWORD_WRONG && job->old_hash.size > 0;
+		if (tries_old)
+			verdict = password_verify(buf_slice(&job->password), buf_slice(&job->old_hash));
 		pthread_mutex_lock(&l->mutex);
+		job->is_old = tries_old;
 	}
 	for (struct attempt *a; (a = job_pop_attempt(job));) {
 		if (verdict == PASSWORD_RIGHT)
-			rehash_if_cheap(l, job, a, buf_slice(&job->password), buf_slice(&job->hash));
-		if (verdict == PASSWORD_RIGHT)
-			conclude(a, KV_OK, "");
+			conclude_right(l, job, a, buf_slice(&job->password), buf_slice(&job->hash));
 		else if (verdict == PASSWORD_WRONG)
 			conclude_wrong(a);
 		else if (wait_us > 0)
@@ -354,9 +370,19 @@ static size_t slot_of(const struct logins *l, const struct caller *caller, struc
 /** What an attempt offers, and the limits that apply to it. */
 struct offer {
 	struct slice password, hash;
+	struct slice old_hash; /* empty unless an old password is still valid */
 	uint8_t digest[DIGEST_SIZE];
 	usec_t *guesses, *failures;
 };
+
+/** A verdict holds for one pair of hashes, so one about the old password is not found after its time. */
+static void digest_offer(const struct logins *l, struct slice name, struct offer *offer)
+{
+	digest_of(l, name, offer->hash, offer->password, offer->digest);
+	if (offer->old_hash.size > 0)
+		digest_of(l, slice_of(offer->digest, DIGEST_SIZE), offer->old_hash, slice_of(NULL, 0),
+			  offer->digest);
+}
 
 static void judge_repeat(struct job *job, struct attempt *a, usec_t now_us)
 {
@@ -383,6 +409,7 @@ static void judge_new(struct logins *l, struct attempt *a, const struct offer *o
 	} else {
 		struct job *job = job_queue(l, JOB_VERIFY, a, offer->password, /* urgent= */ false);
 		buf_append_slice(&job->hash, offer->hash);
+		buf_append_slice(&job->old_hash, offer->old_hash);
 		job->guesses = offer->guesses;
 		job->failures = offer->failures;
 		memcpy(job->digest, offer->digest, DIGEST_SIZE);
@@ -406,8 +433,7 @@ static void judge(struct logins *l, struct attempt *a, const struct offer *offer
 		KV_ASSERT(job->state == JOB_RIGHT);
 		ilist_remove(&job->link);
 		ilist_push_back(&l->verdicts, &job->link);
-		rehash_if_cheap(l, job, a, offer->password, offer->hash);
-		conclude(a, KV_OK, "");
+		conclude_right(l, job, a, offer->password, offer->hash);
 	}
 }
 
@@ -431,7 +457,11 @@ void login_start(const struct caller *caller, const struct catalog *catalog, str
 				      .hash = user ? user->hash : slice_of(NULL, 0),
 				      .guesses = &l->guesses[slot_of(l, caller, name)],
 				      .failures = &l->failures[slot_of(l, caller, slice_of(NULL, 0))]};
-		digest_of(l, name, offer.hash, password, offer.digest);
+		if (user && clock_wall_us() / USEC_PER_MSEC < user->old.until_ms) {
+			offer.old_hash = user->old.hash;
+			a->old_since = user->old.since;
+		}
+		digest_offer(l, name, &offer);
 		a->result.since = user ? user->since : 0;
 		pthread_mutex_lock(&l->mutex);
 		judge(l, a, &offer);

@@ -186,7 +186,7 @@ void auth_submit_password(struct shard *s, struct conn *c, const struct msg *req
 	const struct msg_catalog_change *asked = &request->catalog_change;
 	const struct catalog_change *change = &asked->change;
 	bool takes_one = change->kind == CATALOG_USER_ADD || change->kind == CATALOG_USER_PASSWORD ||
-			 change->kind == CATALOG_ADMIN_RESET;
+			 change->kind == CATALOG_USER_ROTATE || change->kind == CATALOG_ADMIN_RESET;
 	if (!takes_one || change->hash.size > 0 || change->name.size == 0 || change->name.size > NAME_SIZE_MAX) {
 		audit_end(begin_act(s, c, request), KV_INVALID, slice_of(NULL, 0));
 		conn_send_error(c, request->opcode, request->id, KV_INVALID,
@@ -199,6 +199,7 @@ void auth_submit_password(struct shard *s, struct conn *c, const struct msg *req
 	wait->change = (struct msg_catalog_change){
 		.change = {.kind = change->kind,
 			   .name = slice_of(wait->name, change->name.size),
+			   .policy.ttl_ms = change->policy.ttl_ms,
 			   .rate = change->rate},
 		.deadline_ms = asked->deadline_ms,
 	};

@@ -127,6 +127,13 @@ enum kv_status kv_user_remove(struct kv_client *client, const char *name, unsign
 enum kv_status kv_user_set_password(struct kv_client *client, const char *name, const char *password,
 				    unsigned timeout_ms, struct kv_error *err);
 
+/**
+ * Sets the password, and keeps the present one valid for KEEP_OLD_MS (at most 30 days), with the logins that used it. A password that
+ * was kept before ends at once. KV_UNSUPPORTED below feature level 4.
+ */
+enum kv_status kv_user_rotate_password(struct kv_client *client, const char *name, const char *password,
+				       uint64_t keep_old_ms, unsigned timeout_ms, struct kv_error *err);
+
 /** RATE is in requests a second across the cluster; 0 removes the limit. */
 enum kv_status kv_user_set_rate(struct kv_client *client, const char *name, uint32_t rate, unsigned timeout_ms,
 				struct kv_error *err);

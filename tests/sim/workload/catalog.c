@@ -62,6 +62,7 @@ static struct catalog_change draw_change(struct rng *rng, uint32_t tag)
 	change.prefix = slice_str(change.kind == CATALOG_USER_REHASH ? names[tag / 2 % 2] : "");
 	change.fields = POLICY_QUOTA;
 	change.policy.quota_bytes = tag % 3 == 0 ? tag : 0;
+	change.policy.ttl_ms = change.kind == CATALOG_USER_ROTATE ? tag : 0;
 	change.policy.strong_writes = change.kind == CATALOG_BUCKET_CREATE && tag % 2 == 0;
 	return change;
 }

@@ -249,7 +249,7 @@ static void users_may_change_only_their_own_password(void **state)
 			.catalog_change = {.change.name = slice_str("nobody"), .password = slice_str("new")}};
 	for (int kind = 1; kind < CATALOG_KINDS; kind++) {
 		m.catalog_change.change.kind = (enum catalog_kind)kind;
-		assert_int_equal(may("nobody", &m), kind == CATALOG_USER_PASSWORD);
+		assert_int_equal(may("nobody", &m), kind == CATALOG_USER_PASSWORD || kind == CATALOG_USER_ROTATE);
 		assert_false(may("watcher", &m));
 	}
 }
