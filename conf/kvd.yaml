@@ -79,8 +79,8 @@ node:
 # Addresses other than loopback require TLS (see below). Set this to true to allow plaintext on a trusted network.
 #insecure: false
 
-# TLS for client and peer connections. Set all three PEM files; docs/guide/deploying.md shows how to create them. SIGHUP
-# reloads them.
+# TLS for client and peer connections. Set all three PEM files; docs/guide/deploying.md shows how to create them. The node
+# reloads them when they change.
 #tls:
   # CA certificate that signs the node and client certificates.
 #  ca_file: ""

@@ -184,6 +184,10 @@ static enum kv_status open_tls(struct server *s, struct error *err)
 	if (!config_has_certificate(c))
 		return KV_OK;
 	const struct tls_files files = {.ca = c->tls_ca_file, .cert = c->tls_cert_file, .key = c->tls_key_file};
+	s->tls_paths[0] = files.ca;
+	s->tls_paths[1] = files.cert;
+	s->tls_paths[2] = files.key;
+	file_watch_init(&s->tls_watch, s->tls_paths, ARRAY_SIZE(s->tls_paths));
 	return tls_new(&files, &s->tls, err);
 }
 
@@ -195,10 +199,24 @@ static void reload_tls(struct server *s)
 		return;
 	if (tls_reload(s->tls, &err) != KV_OK)
 		log_error("certificate.refused", L_STR("reason", err.message),
-			  L_STR("action", "the previous one stays in use; fix the file and send SIGHUP again"));
+			  L_STR("action", "the previous one stays in use until the files are correct"));
 	else
 		log_info("certificate.read", L_STR("file", s->config->tls_cert_file),
 			 L_U64("expires", tls_expires(s->tls)));
+}
+
+/** Reloads the files if they have changed. Returns when to call again. */
+static usec_t watch_tls(struct server *s)
+{
+	if (!s->tls)
+		return USEC_NEVER;
+	usec_t now_us = clock_mono_us();
+	if (now_us >= s->tls_look_us) {
+		s->tls_look_us = now_us + CERTIFICATE_LOOK_US;
+		if (file_watch_look(&s->tls_watch))
+			reload_tls(s);
+	}
+	return s->tls_look_us;
 }
 
 /** A directory inside the data directory is made with the first event. */
@@ -533,6 +551,8 @@ int server_run(struct server *s)
 	while (!signalled && !atomic_load(&s->failed) && !atomic_load(&s->retired)) {
 		tell_if_ready(s);
 		usec_t until_us = s->notify.ready ? USEC_NEVER : clock_mono_us() + SHARD_PUBLISH_US;
+		usec_t tls_us = watch_tls(s);
+		until_us = MIN(until_us, tls_us);
 		usec_t upkeep_us = upkeep_tick(&s->upkeep, s);
 		signalled = wait_for_signal(s, signal_fd, MIN(until_us, upkeep_us));
 	}

@@ -112,7 +112,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
-          description: A node without a valid certificate cannot make or accept connections. Install a new one and reload the node (SIGHUP).
+          description: A node without a valid certificate cannot make or accept connections. Install a new one; the node reloads it by itself.
       - alert: KvdMoveStuck
         expr: max by (job) (kvd_moves_waiting + kvd_moves_running) > 0 and sum by (job) (rate(kvd_moves_bytes_total[15m])) == 0
         for: 30m

@@ -5,6 +5,7 @@
 #include "proto/codec.h"
 #include "proto/opcode.h"
 #include "server/link/conn.h"
+#include "server/sys/address.h"
 
 /* Reads a readable connection may do before the others get their turn; input that is not worth a budget entry. */
 enum { READS_MAX = 4, SMALL_INPUT = 1024 };
@@ -296,14 +297,36 @@ void conn_resume(struct conn *c)
 	conn_update_reading(c);
 }
 
+/** Each port has its own rate limit, so that the noise of one does not hide the failures of another. */
+static void log_handshake(const struct conn *c)
+{
+	static const char *const doors[] = {"client", "peer", "redis"};
+	static struct log_limit limits[ARRAY_SIZE(doors)];
+	size_t door = c->stream ? 2 : c->kind == HELLO_PEER;
+	uint64_t suppressed;
+	if (!log_limit_pass(&limits[door], clock_mono_us(), HANDSHAKE_LOG_INTERVAL_US, &suppressed))
+		return;
+	char from[ADDRESS_TEXT_SIZE] = "unknown";
+	struct address peer = {.size = sizeof peer.storage};
+	if (getpeername(c->transport.fd, (struct sockaddr *)&peer.storage, &peer.size) == 0 &&
+	    peer.storage.ss_family != AF_UNIX)
+		address_format(&peer, from);
+	bool needs_certificate = c->kind == HELLO_PEER || c->set->config.clients_certified;
+	log_warn(
+		"handshake.failed", L_STR("door", doors[door]), L_STR("from", from),
+		L_STR("reason", transport_why(&c->transport)),
+		L_STR("action",
+		      !needs_certificate ? "connect with TLS 1.3"
+		      : c->kind == HELLO_PEER
+			      ? "give that node a certificate from the CA in tls.ca_file"
+			      : "connect with TLS 1.3 and a client certificate from the CA in tls.ca_file, or set tls.client_auth: false"),
+		L_U64("suppressed", suppressed));
+}
+
 /** No encryption was agreed on. Who does not know of it is told; the others heard why from the handshake. */
 static void refuse_handshake(struct conn *c)
 {
-	static struct log_limit limit;
-	uint64_t suppressed;
-	if (log_limit_pass(&limit, clock_mono_us(), HANDSHAKE_LOG_INTERVAL_US, &suppressed))
-		log_warn("handshake.failed", L_STR("door", c->kind == HELLO_PEER ? "peer" : "client"),
-			 L_STR("reason", transport_why(&c->transport)), L_U64("suppressed", suppressed));
+	log_handshake(c);
 	if (tls_give_up(&c->transport))
 		conn_send_error(c, 0, 0, KV_DENIED, "this address requires TLS (kvctl --ca-file, or --tls)");
 	conn_finish(c);

@@ -19,6 +19,7 @@
 #include "server/shard/doors.h"
 #include "server/shard/upkeep.h"
 #include "server/sys/budget.h"
+#include "server/sys/file_watch.h"
 #include "server/sys/notify.h"
 #include "server/sys/reader.h"
 #include "server/sys/stats.h"
@@ -76,7 +77,10 @@ struct server {
 	uint32_t next_shard;                                  /* private to shard 0's thread */
 	struct notify notify;                                 /* private to server_run */
 	struct upkeep upkeep;                                 /* private to server_run */
-	int wake_fd;                                          /* of server_run: a shard went quiet, or failed */
+	const char *tls_paths[3];
+	struct file_watch tls_watch;  /* of those; private to server_run */
+	usec_t tls_look_us;           /* the same */
+	int wake_fd;                  /* of server_run: a shard went quiet, or failed */
 	_Atomic bool failed, refused; /* refused: failed because of its identity or version */
 	_Atomic bool retired;         /* left the cluster, as it was told to */
 	_Atomic bool draining;        /* on its way down */
