@@ -282,7 +282,8 @@ def the_documents_are_there_with_all_they_lead_to(w):
         equal(os.path.exists(os.path.join(tree, 'usr/share/kvd', name)), True)
     home = os.path.join(tree, 'usr/share/doc/kvd')
     pages = glob.glob(home + '/**/*.md', recursive=True)
-    equal({'README.md', 'deploying.md', 'glossary.md', 'architecture.md'} <= {os.path.basename(page) for page in pages}, True)
+    equal({'README.md', 'CHANGELOG.md', 'deploying.md', 'glossary.md', 'architecture.md'} <=
+          {os.path.basename(page) for page in pages}, True)
     missing = []
     for page in pages:
         with open(page, encoding='utf-8') as file:
