@@ -393,6 +393,10 @@ static const struct command table[] = {
 	 "identity.\n"
 	 "Prints the rebalancing plan; no data moves until you run kvctl cluster commit.\n",
 	 ASK | FLAG_BIT(FLAG_GONE), DOCUMENTS, OUTPUT_TABLE, 10000, 1, 1, cmd_node_remove},
+	{CLUSTER, "node ok-to-stop", "NODE", "check whether a node can be stopped now",
+	 "Exit code 0 if every partition of the node keeps a quorum of healthy replicas without it, and 5 if not.\n"
+	 "The check reserves nothing, so stop one node at a time.\n",
+	 ASK, DOCUMENTS, OUTPUT_TABLE, 2000, 1, 1, cmd_node_ok_to_stop},
 	{CLUSTER, "node drain", "NODE", "move all data off a node and remove it from the cluster",
 	 "Combines kvctl node remove and kvctl cluster commit --wait. --plan only shows what would move.\n"
 	 "Ctrl-C stops waiting, but the moves continue; kvctl node keep reverses them.\n"
@@ -588,8 +592,8 @@ static const struct command table[] = {
 	 "only with a certificate. A new user has no roles.\n" WHICH_PASSWORD,
 	 SET_PASSWORD, 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_add},
 	{USERS, "user passwd", "NAME", "set a user's password",
-	 "Logins with the old password end. Users may change their own password.\n" WHICH_PASSWORD, SET_PASSWORD, 0,
-	 OUTPUT_TABLE, 10000, 1, 1, cmd_user_passwd},
+	 "Logins with the old password end, at once or after --keep-old. Users may change their own password.\n" WHICH_PASSWORD,
+	 SET_PASSWORD | FLAG_BIT(FLAG_KEEP_OLD), 0, OUTPUT_TABLE, 10000, 1, 1, cmd_user_passwd},
 	{USERS, "user set", "NAME", "set a user's rate limit",
 	 "--rate limits the user's requests for keys, on all nodes and in all buckets together. Requests over\n"
 	 "the limit exit with 7. --rate none removes the limit.\n",
@@ -637,8 +641,8 @@ static const struct command table[] = {
 	 0, cmd_dev_down},
 	{DEV, "dev kill", "NODE", "kill a node without warning (SIGKILL)", "", FLAG_BIT(FLAG_DIR), 0, OUTPUT_TABLE,
 	 0, 1, 1, cmd_dev_kill},
-	{DEV, "dev start", "NODE", "start a stopped node", "", FLAG_BIT(FLAG_DIR), 0, OUTPUT_TABLE, 0, 1, 1,
-	 cmd_dev_start},
+	{DEV, "dev start", "NODE", "start a stopped node", "", FLAG_BIT(FLAG_DIR) | FLAGS_TLS_FILES, 0,
+	 OUTPUT_TABLE, 0, 1, 1, cmd_dev_start},
 	{DEV, "dev add", "", "start a new node and add it to the cluster",
 	 "Shows progress until the node has received its partitions. With --replace, it replaces a dead node.\n",
 	 FLAG_BIT(FLAG_DIR) | FLAG_BIT(FLAG_REPLACE) | FLAGS_TLS_FILES | FLAGS_LOGIN, 0, OUTPUT_TABLE, 10000, 0, 0,

@@ -88,12 +88,32 @@ bool cluster_health_zone(const struct cluster_health *h, size_t position, struct
 	return ret->members > 0;
 }
 
+/** A quorum may depend on it. */
+static bool is_sound(const struct node_health *node)
+{
+	return votes(node) && !node->unsure && !node->damaged && !node->disk_low && !node->disk_slow &&
+	       missed_by(node) == 0;
+}
+
+static bool needs_stopping_node(const struct cluster_health *h, struct health_row row)
+{
+	bool holds = false;
+	size_t others = 0;
+	for (size_t i = 0; i < row.count; i++) {
+		const struct node_health *node = &h->nodes[row.nodes[i]];
+		holds |= node == h->stopping;
+		others += node != h->stopping && is_sound(node);
+	}
+	return holds && 2 * others <= row.count;
+}
+
 void cluster_health_add_partition(struct cluster_health *h, struct health_row row, struct health_row next)
 {
 	struct spare now = spare(h, row), then = next.count > 0 ? spare(h, next) : now;
 	note_zones(h, row);
 	note_zones(h, next);
 	h->partitions++;
+	h->stop_harms += needs_stopping_node(h, row) || needs_stopping_node(h, next);
 	h->without_quorum += MIN(now.voting, then.voting) < 0;
 	h->without_readers += MIN(now.reading, then.reading) < 0;
 	h->unreachable += now.present == 0 && then.present == 0;
@@ -178,6 +198,14 @@ static bool is_damaged(const struct cluster_health *h, const struct node_health 
 	return serves(node) && node->damaged;
 }
 static bool is_insecure(const struct cluster_health *h, const struct node_health *node) { return node->insecure; }
+static bool is_odd_plain(const struct cluster_health *h, const struct node_health *node)
+{
+	for (size_t i = 0; node->stores_plain && i < h->node_count; i++) {
+		if (h->nodes[i].member && h->nodes[i].encrypts)
+			return true;
+	}
+	return false;
+}
 static bool is_behind(const struct cluster_health *h, const struct node_health *node)
 {
 	return serves(node) && (node->hints_pending > 0 || node->partitions_dirty > 0);
@@ -284,6 +312,28 @@ void cluster_health_words(const struct cluster_health *h, struct buf *out)
 	else if (h->without_quorum == 0)
 		buf_append_str(out, "; no further node can be lost");
 	append_names(h, is_insecure, "has insecure: true", "have insecure: true", out);
+	append_names(h, is_odd_plain, "is not encrypted at rest, unlike other nodes",
+		     "are not encrypted at rest, unlike other nodes", out);
+}
+
+static bool is_unsound(const struct cluster_health *h, const struct node_health *node)
+{
+	return node != h->stopping && !is_sound(node);
+}
+
+void cluster_health_stop_words(const struct cluster_health *h, bool names, struct buf *out)
+{
+	if (h->stop_harms == 0) {
+		buf_append_str(out, "ok to stop");
+		return;
+	}
+	buf_printf(out, "not ok to stop: %u of %u partitions would have no quorum of healthy replicas",
+		   h->stop_harms, h->partitions);
+	if (h->replicas == 1)
+		buf_append_str(out, "; the replication factor is 1");
+	else if (names)
+		append_names(h, is_unsound, "is down, starting or unhealthy", "are down, starting or unhealthy",
+			     out);
 }
 
 const char *cluster_state_name(enum cluster_state state)

@@ -34,18 +34,21 @@ struct node_health {
 			     stops when it needs the record */
 	uint64_t clock_wait_ms; /* its clock went back: it is not ready for this long, but serves reads */
 	bool insecure;          /* whoever reaches it may ask for anything */
+	bool unsure; /* it is starting or has stalled, so no other node should be stopped on its account */
+	bool encrypts, stores_plain; /* its data at rest; neither: not known */
 };
 
 enum { HEALTH_NODES_MAX = 256 };
 
 struct cluster_health {
-	/* In: cluster_health_init, and these three afterwards. */
+	/* In: cluster_health_init, and these four afterwards. */
 	const struct node_health *nodes; /* borrowed */
 	size_t node_count;
-	uint32_t replicas; /* of each key, as the map wants it */
-	uint32_t moving;   /* partitions on their way to other nodes */
-	uint32_t waiting;  /* partitions that have to move and have not begun */
-	bool paused;       /* and do not begin */
+	uint32_t replicas;                  /* of each key, as the map wants it */
+	uint32_t moving;                    /* partitions on their way to other nodes */
+	uint32_t waiting;                   /* partitions that have to move and have not begun */
+	bool paused;                        /* and do not begin */
+	const struct node_health *stopping; /* one of NODES that is to be stopped, or NULL */
 
 	/* Per partition: cluster_health_add_partition. */
 	uint32_t partitions;
@@ -57,6 +60,7 @@ struct cluster_health {
 	uint32_t present_min, present_max; /* replicas that serve, strong requests or only eventual ones */
 	uint32_t losable; /* nodes any of which may be lost besides, and every key keeps its majority */
 	bool zone_needed[HEALTH_NODES_MAX]; /* by node: one of its partitions has no majority without its zone */
+	uint32_t stop_harms; /* of the partitions of STOPPING, those without a quorum of other, sound replicas */
 
 	/* Out: cluster_health_judge. */
 	enum cluster_state state;
@@ -90,6 +94,9 @@ MUST_USE bool cluster_health_zone(const struct cluster_health *h, size_t positio
 
 /** Appends the verdict: one line, parts separated by "; ", no full stop, no newline. After cluster_health_judge. */
 void cluster_health_words(const struct cluster_health *h, struct buf *out);
+
+/** Appends whether STOPPING can be stopped, in the same form. With NAMES it says which nodes are missing. */
+void cluster_health_stop_words(const struct cluster_health *h, bool names, struct buf *out);
 
 /** "healthy", "degraded", "quorum_lost", "no_cluster". Static storage. */
 const char *cluster_state_name(enum cluster_state state);

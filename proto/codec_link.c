@@ -139,6 +139,8 @@ enum kv_status codec_encode_heartbeat(struct codec_out *out, const struct msg *m
 	CODEC_SET(&pb, disk_p99_us, h->disk_p99_us);
 	CODEC_SET(&pb, disk_free_pct, h->disk_free_pct);
 	CODEC_SET(&pb, disk_low, h->disk_low);
+	CODEC_SET(&pb, disk_stalled, h->disk_stalled);
+	CODEC_SET(&pb, starting, h->starting);
 	CODEC_SET(&pb, stored_hlc, h->stored_hlc);
 	CODEC_SET(&pb, shards, h->shards);
 	CODEC_SET(&pb, drained, h->drained);
@@ -172,6 +174,8 @@ enum kv_status codec_decode_heartbeat(struct codec_in *in, const ProtobufCMessag
 		.shards = pb->shards,
 		.drained = pb->drained,
 		.quorum_us = pb->quorum_us,
+		.disk_stalled = pb->disk_stalled,
+		.starting = pb->starting,
 		.core = pb->core,
 	};
 	if (pb->n_backlog % 2 != 0 || pb->n_backlog / 2 > PING_BACKLOG_MAX)

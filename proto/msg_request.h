@@ -339,6 +339,8 @@ struct msg_heartbeat {
 	uint32_t disk_p99_us;
 	uint32_t disk_free_pct;
 	bool disk_low; /* no record that grows is stored */
+	bool disk_stalled;
+	bool starting; /* the sender's core does not count in its quorums yet */
 	hlc_t stored_hlc; /* what the sender acknowledged before this reading of its clock is at the receiver; 0 = unknown */
 	uint32_t shards; /* cores of the sender */
 	bool drained; /* a node that leaves: this core of it has no partition, and no hint or mark for others, any more */

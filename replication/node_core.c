@@ -538,6 +538,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	watch_disk(core, ev->tick.disk_free_pct);
 	core->disk.state.low = ev->tick.disk_low || BUGGIFY(core, disk_low);
 	core->disk.state.exhausted = ev->tick.disk_exhausted;
+	core->disk.state.stalled |= BUGGIFY(core, disk_stalled);
 	form_tick(core);
 	founding_tick(core);
 	newcomer_tick(core);
@@ -719,6 +720,9 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->hints_pending = 0;
 	ret->partitions_dirty = 0;
 	ret->peer_count = 0;
+	ret->starting = !core->detector->welcomed;
+	ret->awaited = welcome_awaited(core);
+	ret->disk_stalled = core->disk.state.stalled;
 	for (node_id i = 0; core->map && i < core->map->desc.node_count; i++) {
 		node_id index = core->map->desc.nodes[i].index;
 		ret->hints_pending += hints_pending(core, index);
@@ -727,6 +731,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 		ret->peer_ahead_ms[ret->peer_count] = core->detector->peers[index].clock_ahead_ms;
 		ret->peer_silent_ms[ret->peer_count] = detector_silent_ms(core, index);
 		ret->peer_hints_elsewhere[ret->peer_count] = backlog_pending(&core->detector->reported, index);
+		ret->peer_unsure[ret->peer_count] = index != core->self && detector_is_unsure(core, index);
 		memcpy(ret->peer_took[ret->peer_count], core->detector->peers[index].took,
 		       sizeof ret->peer_took[0]);
 		struct status_peer *peer = &ret->peers[ret->peer_count++];

@@ -22,6 +22,7 @@
 #include "replication/op/paxos/op_delegate.h"
 #include "replication/op/paxos/op_rewrite.h"
 #include "replication/peers/detector.h"
+#include "replication/peers/nearest.h"
 #include "replication/peers/reply.h"
 #include "replication/range/range.h"
 #include "replication/repair/repair.h"
@@ -332,6 +333,16 @@ static const struct handler {
 	[PLACE_BUCKET_USAGE] = {.serve = census_asked},
 };
 
+/**
+ * True if a write is forwarded because this node's disk has stalled. Nothing of it has begun here, and it is never taken back, so it
+ * has one coordinator like any other.
+ */
+static bool needs_stand_in(const struct node_core *core, const struct handler *handler, const struct op *op,
+			   const struct msg *m)
+{
+	return handler->start == start_write && !m->request.forwarded && nearest_stand_in(core, &op->row) >= 0;
+}
+
 /** The request of CLIENT, or one that FROM has forwarded unless that is NODE_NONE. */
 static void handle_operation(struct node_core *core, uint64_t client, node_id from, const struct msg *m,
 			     usec_t arrived_us)
@@ -362,6 +373,8 @@ static void handle_operation(struct node_core *core, uint64_t client, node_id fr
 		refuse(core, op, KV_DEADLINE, /* in_doubt= */ false,
 		       "the deadline passed before the request was processed");
 	else if (opcode_has(m->opcode, HAS_KEY) && row_position(&op->row, core->self) < 0)
+		start_forward(core, op, m);
+	else if (COVER_IF(needs_stand_in(core, handler, op, m), stalled_forwards))
 		start_forward(core, op, m);
 	else
 		handler->start(core, op, m);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* health: one line and an exit code, for scripts and probes. */
+/* health, node ok-to-stop: one line and an exit code, for scripts and probes. */
 #include "cli/cluster/commands.h"
 #include "cli/cluster/survey_health.h"
 #include "cli/ctl/output.h"
@@ -65,4 +65,37 @@ int cmd_health(struct ctl *ctl)
 		return ctl_fail(ctl, NULL, &err);
 	cluster_health_words(&h, &words);
 	return show(ctl, cluster_state_name(h.state), buf_cstr(&words), survey_exit_code(h.state));
+}
+
+int cmd_node_ok_to_stop(struct ctl *ctl)
+{
+	if (!ctl_open(ctl, NULL))
+		return ctl_not_open();
+	CLEANUP(survey_release) struct survey s = {0};
+	struct kv_error err;
+	if (survey_take(ctl, &s, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	const char *name = ctl->operands[0];
+	size_t at = 0;
+	while (at < s.node_count && !(survey_is_member(&s.nodes[at]) && strcmp(s.nodes[at].name, name) == 0))
+		at++;
+	if (at == s.node_count)
+		return ctl_usage(ctl, "there is no node \"%.64s\"; kvctl node ls lists them", name);
+	CLEANUP(free_ptr) struct node_health *nodes = xcalloc(s.node_count, sizeof *nodes);
+	struct cluster_health h;
+	if (survey_health_stopping(ctl, &s, nodes, &nodes[at], &h, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	CLEANUP(buf_release) struct buf words = BUF_INIT;
+	cluster_health_stop_words(&h, /* names= */ true, &words);
+	if (ctl->args.output == OUTPUT_TABLE) {
+		printf("%s is %s\n", name, buf_cstr(&words));
+	} else {
+		json_t *row = json_object();
+		json_set_text(row, "node", name);
+		json_set_bool(row, "ok_to_stop", h.stop_harms == 0);
+		json_set_number(row, "partitions_at_risk", h.stop_harms);
+		json_set_text(row, "words", buf_cstr(&words));
+		output_one(ctl->args.output, NULL, 0, row);
+	}
+	return h.stop_harms == 0 ? 0 : status_exit_code(KV_UNAVAILABLE);
 }

@@ -85,6 +85,9 @@ static json_t *node_row(const struct survey *s, const struct node_health *health
 	CLEANUP(buf_release) struct buf uptime = BUF_INIT;
 	text_append_ms(&uptime, answer->uptime_ms);
 	json_set(row, "encrypted", json_boolean(survey_counter(answer, "encrypted") != 0));
+	json_set_bool(row, "tls", survey_counter(answer, "encrypted") != 0);
+	if (health->encrypts || health->stores_plain)
+		json_set_bool(row, "encrypted_at_rest", health->encrypts);
 	json_set_text(row, "version", answer->version);
 	json_set_text(row, "uptime", buf_cstr(&uptime));
 	json_set_number(row, "uptime_ms", answer->uptime_ms);
@@ -166,6 +169,39 @@ static void print_words(const struct cluster_health *h, const char *words, const
 	printf("\n");
 }
 
+/** "TLS: all nodes": of the nodes that report the JSON field NAME. */
+static void append_share(const json_t *nodes, const char *title, const char *name, struct buf *out)
+{
+	size_t known = 0, set = 0;
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const json_t *value = json_object_get(json_array_get(nodes, i), name);
+		known += value != NULL;
+		set += json_is_true(value);
+	}
+	buf_printf(out, "%s: ", title);
+	if (set == 0 || set == known)
+		buf_append_str(out, known == 0 ? "unknown" : set == 0 ? "off" : "on");
+	else
+		buf_printf(out, "on %zu of %zu nodes", set, known);
+}
+
+/** Prints nothing for a cluster that uses neither. */
+static void print_encryption(const json_t *nodes)
+{
+	bool any = false;
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const json_t *node = json_array_get(nodes, i);
+		any |= json_is_true(json_object_get(node, "tls")) ||
+		       json_is_true(json_object_get(node, "encrypted_at_rest"));
+	}
+	if (!any)
+		return;
+	CLEANUP(buf_release) struct buf line = BUF_INIT;
+	append_share(nodes, "TLS", "tls", &line);
+	append_share(nodes, "; encryption at rest", "encrypted_at_rest", &line);
+	printf("\n%s\n", buf_cstr(&line));
+}
+
 static void show(struct ctl *ctl, const struct survey *s, const struct cluster_health *h)
 {
 	static const struct output_column columns[] = {{"NODE", "name", 0},
@@ -195,6 +231,7 @@ static void show(struct ctl *ctl, const struct survey *s, const struct cluster_h
 	json_array_foreach(json_object_get(row, "nodes"), index, node) output_add(&out, json_incref(node));
 	output_end(&out);
 	zones_print(json_object_get(row, "zones"));
+	print_encryption(json_object_get(row, "nodes"));
 	json_decref(row);
 }
 

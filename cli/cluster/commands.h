@@ -11,6 +11,7 @@ int cmd_status(struct ctl *ctl);
 int cmd_upgrade_status(struct ctl *ctl);
 int cmd_upgrade_finalize(struct ctl *ctl);
 int cmd_health(struct ctl *ctl);
+int cmd_node_ok_to_stop(struct ctl *ctl);
 int cmd_cluster_init(struct ctl *ctl);
 int cmd_move_ls(struct ctl *ctl);
 int cmd_repair_status(struct ctl *ctl);

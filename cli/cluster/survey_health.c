@@ -98,6 +98,13 @@ static void add_moves(struct ctl *ctl, struct cluster_health *h)
 enum kv_status survey_health(struct ctl *ctl, const struct survey *s, struct node_health *nodes,
 			     struct cluster_health *ret, struct kv_error *err)
 {
+	return survey_health_stopping(ctl, s, nodes, /* stopping= */ NULL, ret, err);
+}
+
+enum kv_status survey_health_stopping(struct ctl *ctl, const struct survey *s, struct node_health *nodes,
+				      const struct node_health *stopping, struct cluster_health *ret,
+				      struct kv_error *err)
+{
 	for (size_t i = 0; i < s->node_count; i++) {
 		nodes[i].name = slice_str(s->nodes[i].name);
 		nodes[i].zone = slice_str(s->nodes[i].zone);
@@ -107,12 +114,18 @@ enum kv_status survey_health(struct ctl *ctl, const struct survey *s, struct nod
 		nodes[i].clock_wait_ms = survey_counter(s->answers[i], "clock_wait_ms");
 		nodes[i].damaged = survey_counter(s->answers[i], "records_corrupt") != 0;
 		nodes[i].insecure = survey_counter(s->answers[i], "insecure") != 0;
+		nodes[i].unsure = survey_counter(s->answers[i], "starting") != 0 ||
+				  survey_counter(s->answers[i], "disk_stalled") != 0;
+		nodes[i].encrypts = survey_counter(s->answers[i], "encrypted_at_rest") != 0;
+		nodes[i].stores_plain = s->answers[i] && survey_has_counter(s->answers[i], "encrypted_at_rest") &&
+					!nodes[i].encrypts;
 	}
 	add_views(s, nodes);
 	find_cut_off(s, nodes);
 	compare_clocks(s, nodes);
 	cluster_health_init(ret, nodes, s->node_count, s->cluster.replicas);
 	ret->moving = s->cluster.move_count;
+	ret->stopping = stopping;
 	add_moves(ctl, ret);
 	enum kv_status status = add_partitions(ctl, s, ret, err);
 	if (status == KV_OK)

@@ -125,6 +125,8 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->write_stopped = survey_counter(answer, "store_write_stopped") != 0;
 	n->config_refused = survey_counter(answer, "config_refused") != 0;
 	n->encrypted = survey_counter(answer, "encrypted") != 0;
+	n->encrypts = health->encrypts;
+	n->stores_plain = health->stores_plain;
 	n->certificate_left_s = survey_counter(answer, "certificate_left_s");
 	n->open_files_max = survey_counter(answer, "open_files_max");
 	n->connections_max = survey_counter(answer, "connections_max");
@@ -163,6 +165,17 @@ static const struct kv_node_status *answer_before(const struct checkup *c, size_
 	return *ret_position < c->first.node_count ? c->first.answers[*ret_position] : NULL;
 }
 
+static bool is_reverted(const struct survey *s, uint16_t index)
+{
+	char name[sizeof "peer_65535_reverted"];
+	snprintf(name, sizeof name, "peer_%u_reverted", index);
+	for (size_t i = 0; i < s->node_count; i++) {
+		if (survey_counter(s->answers[i], name) != 0)
+			return true;
+	}
+	return false;
+}
+
 static void fill_node(struct checkup *c, size_t i, struct doctor_node *n)
 {
 	const struct kv_node *node = &c->second.nodes[i];
@@ -173,6 +186,7 @@ static void fill_node(struct checkup *c, size_t i, struct doctor_node *n)
 				  .error = kv_status_name(c->second.errors[i].status),
 				  .staged = node->state == KV_NODE_STAGED,
 				  .replaced = c->second.errors[i].status == KV_WRONG_CLUSTER,
+				  .reverted = is_reverted(&c->second, node->index),
 				  .peer_address = node->peer_address,
 				  .normal = node->state == KV_NODE_NORMAL,
 				  .weight = node->weight,

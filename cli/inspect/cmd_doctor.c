@@ -77,8 +77,13 @@ int cmd_doctor(struct ctl *ctl)
 		return ctl_not_open();
 	CLEANUP(checkup_release) struct checkup checkup = {0};
 	struct kv_error err;
-	if (checkup_take(ctl, &checkup, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
+	if (checkup_take(ctl, &checkup, &err) != KV_OK) {
+		int code = ctl_fail(ctl, NULL, &err);
+		if (err.status == KV_UNAVAILABLE)
+			ctl_say(ctl,
+				"next: check --endpoints, and on each machine check that kvd runs (systemctl status kvd); if it has exited, the end of its log (journalctl -u kvd) says why");
+		return code;
+	}
 	CLEANUP(doctor_release) struct doctor d;
 	doctor_examine(&d, &checkup.survey);
 	show(ctl, &d, &checkup.survey);

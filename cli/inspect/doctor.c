@@ -22,6 +22,8 @@ static const struct rule rules[] = {
 	{"disk.slow", DOCTOR_WARNING, "writes wait for fsync before they are acknowledged", check_disk_speed},
 	{"settings.insecure", DOCTOR_WARNING, "anyone who can connect to its ports has full access",
 	 check_insecure},
+	{"encryption.mixed", DOCTOR_WARNING, "it holds replicas of the data that the other nodes encrypt",
+	 check_encryption},
 	{"certificate.ends", DOCTOR_WARNING,
 	 "without a valid certificate, the node can neither open nor accept connections", check_certificate},
 	{"settings.deletes_keep", DOCTOR_WARNING,

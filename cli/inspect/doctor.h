@@ -25,6 +25,7 @@ struct doctor_node {
 	bool normal;       /* a full member: neither joining nor leaving */
 	bool staged;       /* it is to join, and waits for a commit */
 	bool replaced;     /* whoever is at its address is not part of the cluster */
+	bool reverted;     /* a peer has refused it, because its data directory went back in time */
 	const char *peer_address;
 	/* All below only if it answers. */
 	bool ready;
@@ -57,7 +58,8 @@ struct doctor_node {
 	bool config_refused;          /* its file has a mistake since it was read last */
 	const char *waiting_settings; /* those that the file has changed and a restart is needed for */
 
-	bool encrypted;
+	bool encrypts, stores_plain; /* its data at rest; neither: not known */
+	bool encrypted;              /* it has TLS */
 	uint64_t certificate_left_s; /* with encrypted */
 
 	uint64_t open_files_max, connections_max, connections_wanted;

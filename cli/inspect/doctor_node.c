@@ -75,6 +75,16 @@ void check_down(const struct doctor_survey *s, const struct rule *rule, struct d
 		if (n->answers)
 			continue;
 		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		if (n->reverted && n->normal) {
+			buf_printf(&f->what,
+				   "%s was rejected, because its data directory was reverted to an earlier state",
+				   n->name);
+			buf_printf(
+				&f->next,
+				"start kvd there with an empty data directory, then run kvctl node replace %s %s",
+				n->name, n->peer_address);
+			continue;
+		}
 		if (n->replaced && n->normal) {
 			buf_printf(
 				&f->what,
@@ -282,6 +292,25 @@ void check_insecure(const struct doctor_survey *s, const struct rule *rule, stru
 	}
 }
 
+void check_encryption(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	bool some_encrypt = false;
+	for (size_t i = 0; i < s->node_count; i++)
+		some_encrypt |= s->nodes[i].encrypts;
+	EACH_ANSWERING(n, s)
+	{
+		if (!some_encrypt || !n->stores_plain)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s stores its data in plain text, while other nodes use encryption at rest",
+			   n->name);
+		buf_printf(
+			&f->next,
+			"stop %s, set storage.encryption_key_file, run kvd --encrypt and start it (docs/guide/encryption.md)",
+			n->name);
+	}
+}
+
 void check_certificate(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	EACH_ANSWERING(n, s)
@@ -295,7 +324,8 @@ void check_certificate(const struct doctor_survey *s, const struct rule *rule, s
 			text_append_ms(&f->what, n->certificate_left_s * 1000);
 		if (n->certificate_left_s < CERTIFICATE_CRITICAL_S)
 			f->severity = DOCTOR_CRITICAL;
-		buf_printf(&f->next, "renew it, or the CA in its chain that expires first, and send %s SIGHUP",
+		buf_printf(&f->next,
+			   "renew it, or the CA in its chain that expires first; %s reloads the files by itself",
 			   n->name);
 	}
 }

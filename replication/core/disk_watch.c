@@ -58,6 +58,9 @@ static uint32_t window_p99_us(const struct disk_watch *w)
 
 void disk_watch_tick(struct disk_watch *w, usec_t now_us, usec_t oldest_us)
 {
+	if (oldest_us >= DISK_STALL_US)
+		w->stalled_until_us = now_us + DISK_STALL_FOR_US;
+	w->state.stalled = now_us < w->stalled_until_us;
 	if (now_us < w->window_us + DISK_WINDOW_US)
 		return;
 	w->window_us = now_us;

@@ -5,6 +5,9 @@
  *
  * Every core writes at least its clock's limit about twice a second, so an idle disk is measured too. A write
  * that does not end is counted as it grows.
+ *
+ * A disk is stalled as soon as one write is overdue. The clock's limit is then about to run out, and with it the core's ability to
+ * issue versions.
  */
 #ifndef KV_REPLICATION_DISK_WATCH_H
 #define KV_REPLICATION_DISK_WATCH_H
@@ -22,6 +25,7 @@ struct disk_state {
 	bool exhausted;    /* own disk only: half of the reserve is used up as well */
 	usec_t since_us;   /* the disk has been in the other state than `degraded` says since then; 0: it is not */
 	bool degraded;
+	bool stalled; /* a write has taken DISK_STALL_US, within the last DISK_STALL_FOR_US */
 };
 
 /** The disk's slowest hundredth is P99_US now. */
@@ -33,6 +37,7 @@ enum { DISK_WATCH_SUB = 4, DISK_WATCH_BUCKETS = 32 * DISK_WATCH_SUB };
 struct disk_watch {
 	struct disk_state state; /* read-only */
 	usec_t window_us;        /* private: when the present window began */
+	usec_t stalled_until_us; /* private */
 	uint32_t count;          /* private: commits in it */
 	uint32_t buckets[DISK_WATCH_BUCKETS];
 };

@@ -252,6 +252,8 @@ void op_note_silence(struct node_core *core, const struct op *op);
 /** A read ends now: what is known of replicas that have not answered it yet is told to the detector. */
 void op_note_abandoned(struct node_core *core, const struct op *op);
 
+#define OP_STALLED_TEXT "this node's disk is slow; use another node, and see 'kvctl doctor'"
+
 /** What a client is told where too few replicas can be reached: TEXT, unless others reach them. */
 const char *op_unreachable_text(const struct node_core *core, const struct op *op, const char *text);
 

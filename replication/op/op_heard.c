@@ -78,6 +78,8 @@ const char *op_unreachable_text(const struct node_core *core, const struct op *o
 		if (detector_link_is_bad(core, op->row.nodes[i]))
 			return "this node cannot reach replicas of the key that are up; use another node";
 	}
+	if (core->disk.state.stalled && op_reaches_majority(core, op))
+		return OP_STALLED_TEXT;
 	/* A strong read that has to write back cannot do so. */
 	return setback_wait_ms(core) > 0 && op_reaches_majority(core, op) ? setback_text(core) : text;
 }

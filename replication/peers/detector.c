@@ -67,6 +67,8 @@ static void fill(struct node_core *core, struct msg_heartbeat *h)
 	h->disk_p99_us = core->disk.state.p99_us;
 	h->disk_free_pct = core->disk.state.free_pct;
 	h->disk_low = core->disk.state.low;
+	h->disk_stalled = core->disk.state.stalled;
+	h->starting = !core->detector->welcomed || !core_is_ready(core);
 	h->quorum_us = (uint32_t)core->detector->quorum_us;
 }
 
@@ -143,6 +145,7 @@ void detector_tick(struct node_core *core, bool drained)
 		if (d->peers[i].state == PEER_UP)
 			d->farthest_us = MAX(d->farthest_us, MIN(d->peers[i].round_trip_us, ROUND_TRIP_MAX_US));
 	}
+	welcome_tick(core);
 	if (now >= d->ping_us) {
 		health_interval(core);
 		distance_survey(core);
@@ -164,6 +167,8 @@ void detector_hear_life(struct peer *p, uint64_t incarnation)
 	p->timeouts = 0;
 	p->health = p->queue_us = 0;
 	p->disk = (struct disk_state){0};
+	p->welcome = (struct welcome){0};
+	p->starting_cores = 0;
 	p->drained_cores = 0;
 	p->drained = false;
 }
@@ -198,6 +203,7 @@ static void take_word(struct node_core *core, node_id from, const struct msg_hea
 	p->shards = h->shards;
 	p->disk.free_pct = MIN(h->disk_free_pct, 100u);
 	p->disk.low = h->disk_low;
+	p->disk.stalled = h->disk_stalled;
 	disk_state_note(&p->disk, h->disk_p99_us, core->now.mono_us);
 	take_drained(core, from, h);
 }
@@ -211,6 +217,7 @@ struct msg *detector_heartbeat(struct node_core *core, node_id from, const struc
 		if (p->clock_us == 0 && core->clock.limit == 0)
 			core->detector->ping_us = core->now.mono_us;
 		take_word(core, from, &m->heartbeat);
+		welcome_asked(p, m);
 		if (m->heartbeat.core == m->shard && p->state != PEER_DOWN)
 			backlog_hear(&core->detector->reported, from, &m->heartbeat);
 	}
@@ -266,6 +273,8 @@ bool detector_answer(struct node_core *core, node_id from, const struct msg *m)
 	p->shards = h->shards;
 	note_clock(core, p, m);
 	p->answers++;
+	p->welcome.answers = true;
+	p->starting_answer = h->starting;
 	if (p->state == PEER_DOWN && p->answers < PING_UP_COUNT)
 		return true;
 	if (is_slow(p)) {
@@ -395,6 +404,21 @@ bool detector_is_degraded(const struct node_core *core, node_id node)
 	if (node == core->self)
 		return core->disk.state.degraded;
 	return node < NODES_MAX && core->detector->peers[node].disk.degraded;
+}
+
+bool detector_is_stalled(const struct node_core *core, node_id node)
+{
+	if (node == core->self)
+		return core->disk.state.stalled;
+	return node < NODES_MAX && core->detector->peers[node].disk.stalled;
+}
+
+bool detector_is_unsure(const struct node_core *core, node_id node)
+{
+	KV_ASSERT(node < NODES_MAX);
+	const struct peer *p = &core->detector->peers[node];
+	return p->state != PEER_UP || !p->welcome.answers || p->starting_cores != 0 || p->starting_answer ||
+	       p->disk.stalled || core->now.mono_us >= p->heard_us + PROBE_FRESH_US;
 }
 
 void detector_tell(const struct node_core *core, node_id node, struct status_peer *ret)

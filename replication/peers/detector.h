@@ -26,6 +26,7 @@
 #include "replication/peers/distance.h"
 #include "replication/peers/health.h"
 #include "replication/peers/probe.h"
+#include "replication/peers/welcome.h"
 
 struct node_core;
 
@@ -54,13 +55,16 @@ struct peer {
 	bool same_zone;
 	struct probe probe;
 	struct distance distance;
+	struct welcome welcome;
 
 	/* As it tells itself. */
 	uint32_t health; /* 0 best to HEALTH_MAX */
 	uint32_t queue_us;
 	uint32_t shards;
 	struct disk_state disk;
-	uint64_t drained_cores; /* bits */
+	uint64_t starting_cores; /* bits: they do not count in their quorums yet */
+	bool starting_answer;    /* nor does the one that answered last */
+	uint64_t drained_cores;  /* bits */
 	bool drained; /* a node that leaves: every core of it says that it holds nothing for others any more */
 };
 
@@ -73,6 +77,7 @@ struct detector {
 	usec_t span_us, quorum_us; /* of distance_survey */
 	uint64_t seq;
 	bool drained;                  /* as of that tick */
+	bool welcomed;                 /* see welcome.h */
 	struct hint_backlog backlog;   /* of this core, for the next heartbeats; replication/node_core.c fills it */
 	struct backlog_table reported; /* by the others */
 };
@@ -128,6 +133,12 @@ bool detector_link_is_bad(const struct node_core *core, node_id node);
 
 /** True if NODE's disk (of this node too) has been slow for a while. */
 bool detector_is_degraded(const struct node_core *core, node_id node);
+
+/** True if a write to NODE's disk (of this node too) is overdue, or just was. */
+bool detector_is_stalled(const struct node_core *core, node_id node);
+
+/** True if a quorum should not depend on the peer NODE: it is starting, its disk has stalled, or it was not heard just now. */
+bool detector_is_unsure(const struct node_core *core, node_id node);
 
 /** True if NODE's disk (of this node too) is so full that it stores no record that grows. */
 bool detector_disk_is_low(const struct node_core *core, node_id node);

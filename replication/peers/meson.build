@@ -8,5 +8,6 @@ replication_sources += files(
   'nearest.c',
   'probe.c',
   'reply.c',
+  'welcome.c',
   'witness.c',
 )

@@ -5,7 +5,7 @@
 #include "replication/model/quorum.h"
 #include "replication/peers/detector.h"
 
-enum trouble { TROUBLE_NONE, TROUBLE_SUSPECT, TROUBLE_DEGRADED, TROUBLE_DOWN };
+enum trouble { TROUBLE_NONE, TROUBLE_SUSPECT, TROUBLE_DEGRADED, TROUBLE_STALLED, TROUBLE_DOWN };
 
 /** What speaks for and against a replica; less is better, the first that differs decides. */
 struct rank {
@@ -120,13 +120,15 @@ usec_t nearest_patience_us(const struct node_core *core, const struct row *row, 
 	return MAX(MIN(slowest_us, spared_us), READ_HEDGE_MIN_US + quorum_us + quorum_us / 8);
 }
 
-/** The replicas in BITS that can be reached and have the least trouble. */
+/** The replicas in BITS that can be reached and have the least trouble with writes. */
 static uint32_t soundest(const struct node_core *core, const struct row *row, uint32_t bits)
 {
 	uint32_t best = 0;
 	enum trouble best_trouble = TROUBLE_DOWN;
 	for (uint32_t i = 0; i < row->count; i++) {
 		enum trouble trouble = bits & 1u << i ? trouble_of(core, row->nodes[i]) : TROUBLE_DOWN;
+		if (detector_is_stalled(core, row->nodes[i]))
+			trouble = MAX(trouble, TROUBLE_STALLED);
 		if (trouble == TROUBLE_DOWN || trouble > best_trouble)
 			continue;
 		best = (trouble == best_trouble ? best : 0) | 1u << i;
@@ -165,4 +167,14 @@ int nearest_writer(const struct node_core *core, const struct row *row, uint32_t
 {
 	bits = soundest(core, row, bits);
 	return first_of(distance_span_us(core) > 0 ? least_by(core, row, bits, distance_us) : bits);
+}
+
+int nearest_stand_in(const struct node_core *core, const struct row *row)
+{
+	if (!core->disk.state.stalled)
+		return -1;
+	int position = nearest_coordinator(core, row, row->old);
+	bool healthy = position >= 0 && detector_state(core, row->nodes[position]) == PEER_UP &&
+		       !detector_is_stalled(core, row->nodes[position]);
+	return healthy ? position : -1;
 }

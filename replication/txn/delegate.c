@@ -18,7 +18,7 @@ static void take_back(struct node_core *core, struct txn *txn, bool in_doubt)
 	COVER(txn_taken_back);
 	call_cancel(core, &txn->delegation);
 	timer_cancel(core, &txn->deadline);
-	txn->retry = in_doubt;
+	txn->retry |= in_doubt;
 	/* The other node may have left locks. They are ended while the record is read, by one node only. */
 	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
 		const struct step_key *key = &txn->steps.keys[i];
@@ -62,11 +62,18 @@ static bool is_contended(const struct node_core *core, const struct steps *steps
 /** The node to delegate to, or NODE_NONE. */
 static node_id choose(const struct node_core *core, const struct txn *txn, const struct msg_request *r)
 {
-	if (distance_span_us(core) == 0 || !txns_can_link(core) || txn->from != NODE_NONE || txn->anonymous ||
-	    txn->retry || r->t0 == 0 || r->txn.count > TXN_DELEGATED_STEPS_MAX ||
-	    txn->size > TXN_DELEGATED_SIZE_MAX)
+	if (!txns_can_link(core) || txn->from != NODE_NONE || txn->anonymous || r->t0 == 0 ||
+	    r->txn.count > TXN_DELEGATED_STEPS_MAX || txn->size > TXN_DELEGATED_SIZE_MAX)
 		return NODE_NONE;
 	const struct txn_step *first = &r->txn.steps[0];
+	if (core->disk.state.stalled) {
+		struct row row = core_locate(core, first->key).row;
+		int position = nearest_stand_in(core, &row);
+		if (COVER_IF(position >= 0, stalled_delegates))
+			return row.nodes[position];
+	}
+	if (distance_span_us(core) == 0 || txn->retry)
+		return NODE_NONE;
 	node_id node = coordinator_of(core, first->key);
 	if (distance_us(core, node) == 0)
 		return NODE_NONE;

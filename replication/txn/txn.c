@@ -94,7 +94,9 @@ void txn_give_up_in_doubt(struct node_core *core, struct txn *txn, enum kv_statu
 		txn_give_up(
 			core, txn, KV_IN_DOUBT,
 			slice_str(
-				"the transaction may have been applied, but too few replicas confirmed it in time; query its outcome"));
+				core->disk.state.stalled
+					? "the transaction may have been applied, but this node's disk is slow; query its outcome"
+					: "the transaction may have been applied, but too few replicas confirmed it in time; query its outcome"));
 	else
 		txn_give_up(core, txn, status, text);
 }

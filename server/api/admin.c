@@ -7,10 +7,11 @@
 #include "server/api/catalog_export.h"
 #include "server/backup/backups.h"
 #include "server/shard/gate.h"
+#include "server/shard/progress.h"
 #include "server/status/status.h"
 
 enum {
-	COUNTERS_MAX = 192 + NODES_MAX, /* fixed ones, and one for each silent peer */
+	COUNTERS_MAX = STATUS_COUNTERS_MAX, /* fixed ones, one for each silent peer, and some for reverted ones */
 	ARENA_LIMIT = 128 << 10,
 	CONFIG_ARENA_LIMIT = 1 << 20,
 	CLUSTER_ENTRIES = 2,
@@ -73,6 +74,19 @@ static bool add_silent_peers(struct counters *c, const struct status *s, struct 
 	return true;
 }
 
+/** "peer_3_reverted", for as many as fit. */
+static void add_reverted_peers(struct counters *c, const struct server *server, struct arena *arena)
+{
+	const size_t size = sizeof "peer_65535_reverted";
+	for (node_id i = 0; i < NODES_MAX && c->count < COUNTERS_MAX; i++) {
+		char *name = progress_refused(server->progress, i) ? arena_alloc(arena, size) : NULL;
+		if (!name)
+			continue;
+		snprintf(name, size, "peer_%u_reverted", i);
+		add(c, name, 1);
+	}
+}
+
 enum kv_status admin_status(struct server *server, struct arena *arena, struct msg_status *ret)
 {
 	struct counters counters = {.items = arena_alloc(arena, COUNTERS_MAX * sizeof *counters.items)};
@@ -85,6 +99,7 @@ enum kv_status admin_status(struct server *server, struct arena *arena, struct m
 	add_latencies(&counters, server);
 	if (!add_silent_peers(&counters, s, arena))
 		return KV_OVERLOADED;
+	add_reverted_peers(&counters, server, arena);
 	memcpy(peers, s->core.peers, s->core.peer_count * sizeof *peers);
 	*ret = (struct msg_status){
 		.cluster = s->cluster,

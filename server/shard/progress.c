@@ -9,6 +9,7 @@
 struct progress {
 	pthread_mutex_t mutex;
 	struct witness witness; /* under the mutex */
+	_Atomic bool reverted[NODES_MAX];
 
 	/* Private to shard 0. */
 	struct shard *shard; /* NULL before the start */
@@ -111,6 +112,8 @@ enum kv_status progress_judge(struct shard *s, const struct msg_hello *hello, st
 	pthread_mutex_lock(&p->mutex);
 	enum witness_verdict verdict = witness_judge(&p->witness, s->node.core, hello, err);
 	pthread_mutex_unlock(&p->mutex);
+	if (hello->index < NODES_MAX)
+		atomic_store(&p->reverted[hello->index], verdict == WITNESS_SENDER_REVERTED);
 	if (verdict == WITNESS_DISPUTED)
 		return KV_NOT_READY;
 	if (verdict != WITNESS_SELF_REVERTED)
@@ -130,4 +133,9 @@ void progress_hear(struct shard *s, node_id from, const struct msg_progress *m)
 	pthread_mutex_unlock(&p->mutex);
 	if (verdict == WITNESS_SELF_REVERTED)
 		server_reject(s->server, from, slice_str(err.message));
+}
+
+bool progress_refused(const struct progress *p, node_id node)
+{
+	return node < NODES_MAX && atomic_load(&p->reverted[node]);
 }

@@ -22,6 +22,9 @@ void progress_free(struct progress *p);
 void progress_start(struct shard *s);
 void progress_stop(struct shard *s);
 
+/** True if the last HELLO of NODE showed that it was reverted. Any thread. */
+bool progress_refused(const struct progress *p, node_id node);
+
 /* On the thread of S, which is any shard. */
 
 /** The marks for a HELLO to node TO, or for a reply. Valid until the next call on this thread. */

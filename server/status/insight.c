@@ -54,7 +54,19 @@ static void get_readiness(struct insight *i, struct http_answer *answer)
 	refresh(i);
 	bool fit = status_is_fit(&i->model, &why);
 	answer->code = fit ? 200 : 503;
-	buf_printf(&answer->body, "%s\n", fit ? "ready" : why);
+	buf_append_str(&answer->body, fit ? "ready" : why);
+	if (i->model.core.starting && i->model.core.awaited != NODE_NONE)
+		buf_printf(&answer->body, " (waiting for the node with index %u)", i->model.core.awaited);
+	buf_append_u8(&answer->body, '\n');
+}
+
+static void get_stop_check(struct insight *i, struct http_answer *answer)
+{
+	refresh(i);
+	answer->code = i->model.health.stop_harms == 0 ? 200 : 503;
+	/* Without names: the page needs no login. */
+	cluster_health_stop_words(&i->model.health, /* names= */ false, &answer->body);
+	buf_append_u8(&answer->body, '\n');
 }
 
 static struct metrics_view look(struct insight *i)
@@ -99,7 +111,8 @@ static void on_request(void *owner, struct http_client *client, const struct htt
 		     {"/metrics", get_metrics, false},
 		     {"/status.json", get_status, false},
 		     {"/healthz", get_health, true},
-		     {"/readyz", get_readiness, true}};
+		     {"/readyz", get_readiness, true},
+		     {"/ok-to-stop", get_stop_check, true}};
 	struct insight *i = owner;
 	for (size_t k = 0; k < ARRAY_SIZE(pages); k++) {
 		if (slice_equal(request->path, slice_str(pages[k].path)) &&

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The HTTP port: /metrics, /healthz, /readyz, /status.json and the page at /, on a thread of its own.
+ * The HTTP port: /metrics, /healthz, /readyz, /ok-to-stop, /status.json and the page at /, on a thread of its own.
  *
  * It reads what shards publish and never waits for one of them; what it costs is bounded by its thread, by server/status/http.h and by
  * INSIGHT_FRESH_US.

@@ -71,6 +71,9 @@ void metric_flags(const struct metric *m, const struct metrics_view *view, struc
 		     {"draining", s->draining},
 		     {"insecure", s->numbers.insecure != 0},
 		     {"encrypted", s->numbers.encrypted != 0},
+		     {"encrypted_at_rest", s->numbers.encrypted_at_rest != 0},
+		     {"starting", s->numbers.starting != 0},
+		     {"disk_stalled", s->numbers.disk_stalled != 0},
 		     {"map_old", s->map_old},
 		     {"config_refused", s->numbers.config_refused != 0}};
 	for (size_t i = 0; i < ARRAY_SIZE(flags); i++) {

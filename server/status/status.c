@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "proto/codec.h"
 #include "server/shard/shard.h"
+#include "storage/store_rocks.h"
 
 /* ---- Slow operations ---- */
 
@@ -47,6 +48,7 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	n->open_files_max = server->open_files_max;
 	n->config_refused = atomic_load(&server->settings.refused);
 	n->encrypted = server->tls != NULL;
+	n->encrypted_at_rest = store_rocks_is_encrypted(server->store);
 	n->insecure = server->config->insecure && !config_is_encrypted(server->config);
 	n->wall_clock_ms = clock_wall_us() / USEC_PER_MSEC;
 	uint64_t ends_s = server->tls ? tls_expires(server->tls) : 0, now_s = n->wall_clock_ms / 1000;
@@ -85,6 +87,7 @@ static void merge_peer(struct core_stats *into, uint32_t at, const struct core_s
 	to->disk_low |= other->disk_low;
 	into->peer_silent_ms[at] = MAX(into->peer_silent_ms[at], from->peer_silent_ms[from_at]);
 	into->peer_hints_elsewhere[at] += from->peer_hints_elsewhere[from_at];
+	into->peer_unsure[at] |= from->peer_unsure[from_at];
 	into->peer_epochs[at] = MAX(into->peer_epochs[at], from->peer_epochs[from_at]);
 	for (unsigned work = 0; work < REPLICA_WORK_COUNT; work++) {
 		into->peer_took[at][work].count += from->peer_took[from_at][work].count;
@@ -100,6 +103,10 @@ static void merge_core(struct core_stats *into, const struct core_stats *from)
 #define ADD_(name) into->name += from->name;
 	CORE_COUNTERS(ADD_)
 #undef ADD_
+	if (from->starting && (!into->starting || into->awaited == NODE_NONE))
+		into->awaited = from->awaited;
+	into->starting |= from->starting;
+	into->disk_stalled |= from->disk_stalled;
 	into->record_count += from->record_count;
 	into->record_bytes += from->record_bytes;
 	into->tombstone_count += from->tombstone_count;
@@ -167,6 +174,8 @@ void status_collect_counts(struct server *server, struct status *ret)
 		ret->numbers.clock_offset_ms = one.clock_offset_ms;
 	}
 	fill_numbers(server, &ret->numbers);
+	ret->numbers.starting = ret->core.starting;
+	ret->numbers.disk_stalled = ret->core.disk_stalled;
 	ret->numbers.keys = ret->core.record_count - ret->core.tombstone_count - ret->core.internal_count;
 	ret->numbers.data_bytes = ret->core.record_bytes;
 	ret->numbers.largest_partition = ret->core.largest.partition;
@@ -312,11 +321,12 @@ void status_collect(struct server *server, struct arena *arena, struct status *r
 
 bool status_is_fit(const struct status *s, const char **ret_why)
 {
-	*ret_why = s->draining  ? "the node is shutting down"
-		   : !s->joined ? "the node is not in a cluster"
-		   : !s->ready  ? "the node cannot issue write timestamps yet"
-		   : s->map_old ? "the node has not received the latest cluster map"
-				: "";
+	*ret_why = s->draining           ? "the node is shutting down"
+		   : !s->joined          ? "the node is not in a cluster"
+		   : !s->ready           ? "the node cannot issue write timestamps yet"
+		   : s->map_old          ? "the node has not received the latest cluster map"
+		   : s->numbers.starting ? "the node is waiting until its peers can reach it"
+					 : "";
 	return **ret_why == '\0';
 }
 

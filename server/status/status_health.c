@@ -43,6 +43,7 @@ static void fill_nodes(struct status *s)
 			.cut_off = silent,
 			.disk_slow = peer->degraded,
 			.disk_low = peer->disk_low,
+			.unsure = s->core.peer_unsure[i],
 		};
 	}
 	for (uint32_t i = 0; s->map && i < s->map->node_count; i++) {
@@ -85,6 +86,7 @@ void status_judge(struct status *s)
 	fill_nodes(s);
 	cluster_health_init(h, s->nodes, map ? map->node_count : 0, map ? map->replicas : 0);
 	if (map) {
+		h->stopping = s->index != NODE_NONE ? &s->nodes[s->index] : NULL;
 		h->moving = map->move_count;
 		h->waiting = s->moves.waiting;
 		h->paused = s->moves.paused;

@@ -56,6 +56,8 @@ static void put_node(struct jsonw *w, const struct status *s)
 	jsonw_bool(w, "draining", s->draining);
 	jsonw_bool(w, "insecure", s->numbers.insecure != 0);
 	jsonw_bool(w, "encrypted", s->numbers.encrypted != 0);
+	jsonw_bool(w, "tls", s->numbers.encrypted != 0);
+	jsonw_bool(w, "encrypted_at_rest", s->numbers.encrypted_at_rest != 0);
 	jsonw_u64(w, "disk_free_pct", s->disk_free_pct);
 	jsonw_object_end(w);
 }

@@ -81,6 +81,7 @@ def the_http_port_as_an_endpoint_is_explained(cluster):
 def a_node_in_good_order_says_so(cluster):
     address = addresses(cluster)[0]
     equal(get(address, '/healthz')[0], 200)
+    wait_for('readiness', lambda: get(address, '/readyz')[0] == 200)
     code, headers, body = get(address, '/readyz')
     equal((code, body), (200, 'ready\n'))
     equal(headers['X-Content-Type-Options'], 'nosniff')

@@ -54,6 +54,7 @@ cli_tests = {
   'wire_retry': [files('wire_retry.py'), kvctl, kvd],
   'txn': [files('txn.py'), kvctl, kvd],
   'distant': [files('distant.py'), kvctl, kvd],
+  'readiness': [files('readiness.py'), kvctl, kvd],
   'one_down': [files('one_down.py'), kvctl, kvd],
   'quota': [files('quota.py'), kvctl, kvd],
   'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
@@ -78,7 +79,7 @@ cli_tests = {
 cli_sanitized = ['redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
-  'kvctl_members', 'kvctl_trace', 'redis_info', 'distant']
+  'kvctl_members', 'kvctl_trace', 'redis_info', 'distant', 'readiness']
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])
   test(name, find_program('/usr/bin/python3'), args: args, suite: suite, protocol: 'tap', timeout: 400,
@@ -88,6 +89,8 @@ endforeach
 # What does not need a second run under the sanitizers.
 test('kvctl_look', find_program('/usr/bin/python3'), priority: 1, args: [files('look.py'), kvctl, kvd, plant_record], suite: 'insight',
   protocol: 'tap', timeout: 300, depends: [kvctl, kvd, plant_record], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+test('running', find_program('/usr/bin/python3'), args: [files('running.py'), kvctl, kvd, kvd_preload], suite: ['insight', 'slow'],
+  protocol: 'tap', timeout: 400, depends: [kvctl, kvd, kvd_preload], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 test('kvctl_doctor', find_program('/usr/bin/python3'), args: [files('doctor.py'), kvctl, kvd, kvd_preload], suite: 'insight',
   protocol: 'tap', timeout: 300, depends: [kvctl, kvd, kvd_preload], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 # It keeps every core busy, so it runs alone, and in one phase only.

@@ -22,7 +22,7 @@ static void a_batch_of_seeds_with_a_hot_key_is_clean(void **state)
 		return;
 	static const char *const marks[] = {"combine_answers", "combine_refuses",   "combine_again",
 					    "combine_finds",   "delegate_forwards", "delegate_takes_back",
-					    "fate_searched"};
+					    "fate_searched",   "stalled_forwards"};
 	for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
 		assert_true(batch_hit(marks[i]));
 	assert_true(cover.cores.ballots_combined > 20 * count);

@@ -477,6 +477,8 @@ static const char *differ_heartbeat(const struct msg_heartbeat *a, const struct 
 	SAME(disk_p99_us);
 	SAME(disk_free_pct);
 	SAME(quorum_us);
+	SAME(disk_stalled);
+	SAME(starting);
 	SAME(disk_low);
 	SAME(stored_hlc);
 	SAME(shards);

@@ -44,6 +44,10 @@ static enum kv_status update_excuse(const struct node_core *core, const struct o
 		*ret_text = op_no_room_text;
 		return KV_NO_SPACE;
 	}
+	if (majority && core->disk.state.stalled && !op->rejected) {
+		*ret_text = OP_STALLED_TEXT;
+		return KV_UNAVAILABLE;
+	}
 	if (majority && (op->rejected || op->phase == PHASE_QUEUED)) {
 		*ret_text = "concurrent strong operations on the key kept preempting this one; retry";
 		return KV_CONFLICT;
@@ -70,6 +74,8 @@ static void update_give_up(struct node_core *core, struct op *op)
 			core, op,
 			op->paxos.unknowable
 				? "the request is too old for the replicas to know its outcome; read the key to find out"
+			: core->disk.state.stalled
+				? "the write may have been applied, but this node's disk is slow; query its outcome"
 				: "the write may have been applied, but too few replicas confirmed it in time; query its "
 				  "outcome");
 		return;

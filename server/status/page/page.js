@@ -72,7 +72,8 @@ function showBar(s) {
 	$('cluster-name').textContent = s.cluster.name || 'no cluster';
 	$('node-name').textContent = s.node.name;
 	$('about').textContent = `kvd ${s.node.version} · up ${long(s.node.uptime_ms / 1000)} · map epoch ${s.cluster.epoch}` +
-		(s.cluster.replicas ? ` · replication factor ${s.cluster.replicas}` : '') + (s.node.insecure ? ' · insecure' : '') + (s.node.encrypted ? ' · encrypted' : '');
+		(s.cluster.replicas ? ` · replication factor ${s.cluster.replicas}` : '') + (s.node.insecure ? ' · insecure' : '') + (s.node.tls ? ' · TLS' : '') +
+		(s.node.encrypted_at_rest ? ' · encrypted at rest' : '');
 }
 
 /* ---- Nodes ---- */

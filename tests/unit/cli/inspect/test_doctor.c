@@ -171,12 +171,12 @@ static void a_certificate_that_ends_is_told_in_time(void **state)
 	make_healthy();
 	nodes[0].encrypted = true;
 	nodes[0].certificate_left_s = 29 * 86400;
-	assert_found("certificate.ends", DOCTOR_WARNING, "n1", "n1's certificate expires in 29d00h", "SIGHUP");
+	assert_found("certificate.ends", DOCTOR_WARNING, "n1", "n1's certificate expires in 29d00h", "renew it");
 	nodes[0].encrypted = true;
 	nodes[0].certificate_left_s = 6 * 86400;
-	assert_found("certificate.ends", DOCTOR_CRITICAL, "n1", "n1's certificate expires in 6d00h", "SIGHUP");
+	assert_found("certificate.ends", DOCTOR_CRITICAL, "n1", "n1's certificate expires in 6d00h", "renew it");
 	nodes[0].encrypted = true;
-	assert_found("certificate.ends", DOCTOR_CRITICAL, "n1", "n1's certificate has expired", "SIGHUP");
+	assert_found("certificate.ends", DOCTOR_CRITICAL, "n1", "n1's certificate has expired", "renew it");
 }
 
 static void rules_about_settings(void **state)

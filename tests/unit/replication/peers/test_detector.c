@@ -603,6 +603,58 @@ static void only_what_others_say_confirms_a_clock(void **state)
 	bed_release(&b);
 }
 
+/** Lets ROUNDS intervals pass, in each of which the nodes in ALIVE answer, and their CORES send heartbeats. */
+static void exchange(struct bed *b, uint32_t rounds, uint32_t alive, uint32_t cores)
+{
+	for (uint32_t round = 0; round < rounds; round++) {
+		pass(b, PING_INTERVAL_US / USEC_PER_MSEC, alive, 0);
+		for (uint32_t i = 0; i < 3 * 2; i++) {
+			struct msg m = {.opcode = OP_HEARTBEAT, .id = 1, .shard = i % 2, .heartbeat = b->says};
+			m.heartbeat.core = m.shard;
+			struct node_event ev = {.kind = EV_MESSAGE,
+						.now = b->now,
+						.message = {.from = (node_id)(i / 2), .msg = &m}};
+			if (alive & 1u << i / 2 && cores & 1u << i % 2)
+				node_core_step(b->core, &ev, &b->out);
+			actions_reset(&b->out);
+		}
+	}
+}
+
+static void a_starting_node_waits_until_every_core_of_its_peers_has_it_up(void **state)
+{
+	struct bed b;
+	bed_init(&b);
+	b.says = (struct msg_heartbeat){.incarnation = 1, .shards = 2};
+	exchange(&b, 20, /* alive= */ 0, /* cores= */ 0);
+	assert_false(b.core->detector->welcomed);
+	exchange(&b, 20, 0x6, 0x1);
+	exchange(&b, PING_UP_COUNT, 0x6, 0x3);
+	pass(&b, 10, 0x6, 0);
+	assert_false(b.core->detector->welcomed);
+	assert_true(b.last.starting);
+	exchange(&b, 2, 0x6, 0x3);
+	assert_true(b.core->detector->welcomed);
+	exchange(&b, 20, 0, 0);
+	assert_true(b.core->detector->welcomed);
+	bed_release(&b);
+}
+
+static void a_starting_node_waits_for_a_peer_that_others_hear_but_not_for_a_dead_one(void **state)
+{
+	struct bed b;
+	bed_init(&b);
+	b.says = (struct msg_heartbeat){.incarnation = 1, .shards = 1};
+	b.helper = HELPER_HEARS;
+	exchange(&b, 6, 0, 0);
+	exchange(&b, 40, 0x2, 0x1);
+	assert_int_equal(welcome_awaited(b.core), 2);
+	b.helper = HELPER_HEARS_NOTHING;
+	exchange(&b, 20, 0x2, 0x1);
+	assert_true(b.core->detector->welcomed);
+	bed_release(&b);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -610,6 +662,8 @@ int main(void)
 		cmocka_unit_test(a_node_that_answers_stays_up),
 		cmocka_unit_test(silence_makes_suspect_then_down),
 		cmocka_unit_test(two_answers_bring_it_back),
+		cmocka_unit_test(a_starting_node_waits_until_every_core_of_its_peers_has_it_up),
+		cmocka_unit_test(a_starting_node_waits_for_a_peer_that_others_hear_but_not_for_a_dead_one),
 		cmocka_unit_test(a_core_that_slept_blames_nobody),
 		cmocka_unit_test(a_clock_that_disagrees_with_the_majority_is_off),
 		cmocka_unit_test(a_clock_that_jumps_is_off_before_any_peer_says_so),

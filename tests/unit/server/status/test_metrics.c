@@ -87,6 +87,15 @@ static bool makes_an_age(size_t offset)
 	       offset == offsetof(struct status, core.standby_age_ms);
 }
 
+static bool is_among(size_t offset, const size_t *offsets, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		if (offsets[i] == offset)
+			return true;
+	}
+	return false;
+}
+
 static void every_number_that_is_counted_is_a_metric(void **state)
 {
 	/* These are told by node instead. */
@@ -94,8 +103,10 @@ static void every_number_that_is_counted_is_a_metric(void **state)
 					 offsetof(struct status, core.partitions_dirty)};
 	/* And these by kvd_state, and by kvd_certificate_remaining_seconds where there is one. */
 	static const size_t written[] = {
-		offsetof(struct status, numbers.insecure), offsetof(struct status, numbers.config_refused),
-		offsetof(struct status, numbers.encrypted), offsetof(struct status, numbers.certificate_left_s)};
+		offsetof(struct status, numbers.insecure),          offsetof(struct status, numbers.config_refused),
+		offsetof(struct status, numbers.starting),          offsetof(struct status, numbers.disk_stalled),
+		offsetof(struct status, numbers.encrypted_at_rest), offsetof(struct status, numbers.encrypted),
+		offsetof(struct status, numbers.certificate_left_s)};
 #define CHECK_(name)                                                                                               \
 	if (!is_shown(offsetof(struct status, core.name)) && !makes_an_age(offsetof(struct status, core.name)) &&  \
 	    offsetof(struct status, core.name) != by_node[0] && offsetof(struct status, core.name) != by_node[1])  \
@@ -104,10 +115,7 @@ static void every_number_that_is_counted_is_a_metric(void **state)
 #undef CHECK_
 #define CHECK_(name)                                                                                               \
 	if (!is_shown(offsetof(struct status, numbers.name)) &&                                                    \
-	    offsetof(struct status, numbers.name) != written[0] &&                                                 \
-	    offsetof(struct status, numbers.name) != written[1] &&                                                 \
-	    offsetof(struct status, numbers.name) != written[2] &&                                                 \
-	    offsetof(struct status, numbers.name) != written[3])                                                   \
+	    !is_among(offsetof(struct status, numbers.name), written, ARRAY_SIZE(written)))                        \
 		fail_msg("%s is no metric", #name);
 	STATUS_SERVER_NUMBERS(CHECK_)
 #undef CHECK_

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/peers/welcome.h"
+
+#include "replication/core/core.h"
+#include "replication/peers/detector.h"
+
+_Static_assert(SHARDS_MAX <= 64, "a bit for each core");
+
+void welcome_asked(struct peer *p, const struct msg *m)
+{
+	const struct msg_heartbeat *h = &m->heartbeat;
+	if (h->core != m->shard || h->core >= SHARDS_MAX || h->incarnation != p->incarnation)
+		return;
+	uint64_t bit = UINT64_C(1) << h->core;
+	p->starting_cores = h->starting ? p->starting_cores | bit : p->starting_cores & ~bit;
+	if (!p->welcome.answers)
+		return;
+	uint32_t i = 0;
+	while (i < PING_UP_COUNT && p->welcome.asked[i] & bit)
+		i++;
+	p->welcome.asked[i] |= bit;
+}
+
+/** True if those cores of P that send their heartbeats to this one have it up. */
+static bool counts_us(const struct node_core *core, const struct peer *p)
+{
+	for (uint32_t i = core->config.shard; i < MIN(p->shards, SHARDS_MAX); i += core->config.shard_count) {
+		if (!(p->welcome.asked[PING_UP_COUNT] >> i & 1))
+			return false;
+	}
+	return p->welcome.answers && p->state != PEER_DOWN;
+}
+
+/** True if NODE is down for the others too. */
+static bool is_dead(const struct node_core *core, node_id node)
+{
+	const struct peer *p = &core->detector->peers[node];
+	bool answered = p->probe.asked > 0 && p->probe.answered == (1u << p->probe.asked) - 1;
+	return p->state == PEER_DOWN && (answered || core->map->desc.replicas == 1) &&
+	       !detector_link_is_bad(core, node);
+}
+
+/** What keeps the core from being welcomed. */
+struct lack {
+	node_id node; /* NODE_NONE: nothing does */
+	bool majority;
+};
+
+static struct lack find_lack(const struct node_core *core)
+{
+	const struct map_desc *map = &core->map->desc;
+	uint32_t members = 0, counting = 0;
+	node_id alive = NODE_NONE, dead = NODE_NONE;
+	for (node_id i = 0; i < map->node_count; i++) {
+		if (map->nodes[i].state == NODE_REMOVED || map->nodes[i].state == NODE_STAGED)
+			continue;
+		members++;
+		if (i == core->self || counts_us(core, &core->detector->peers[i]))
+			counting++;
+		else if (is_dead(core, i))
+			dead = i;
+		else
+			alive = i;
+	}
+	/* A single replica shares no quorum with anybody. */
+	bool lacks_majority = 2 * counting <= members && map->replicas > 1;
+	return (struct lack){.node = alive == NODE_NONE && lacks_majority ? dead : alive,
+			     .majority = lacks_majority};
+}
+
+void welcome_tick(struct node_core *core)
+{
+	KV_ASSERT(core->map);
+	if (core->detector->welcomed)
+		return;
+	struct lack lack = find_lack(core);
+	core->detector->welcomed = lack.node == NODE_NONE;
+	if (core->detector->welcomed || lack.majority)
+		return;
+	/* A probe that found no helper when the node started is not repeated for seconds. */
+	struct probe *probe = &core->detector->peers[lack.node].probe;
+	if (probe->asked == 0)
+		probe->next_us = 0;
+}
+
+node_id welcome_awaited(const struct node_core *core)
+{
+	return core->map && !core->detector->welcomed ? find_lack(core).node : NODE_NONE;
+}

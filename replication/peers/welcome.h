@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Does a node that has just started count in its quorums yet? Until its peers can reach it and their failure detectors have it
+ * up, they leave it out, and stopping one of them takes the quorum away (decision 0205).
+ *
+ * A peer's core has this node up after PING_UP_COUNT answers. So once the links work in both directions, the next heartbeat
+ * after that many shows it. This needs nothing of the peer but its ordinary heartbeats. A core is welcomed when that holds for a
+ * majority of the members, and a probe has shown of each other member that nobody hears it. It then stays so.
+ */
+#ifndef KV_REPLICATION_WELCOME_H
+#define KV_REPLICATION_WELCOME_H
+
+#include "proto/msg.h"
+
+struct node_core;
+struct peer;
+
+/** About one life of one peer. */
+struct welcome {
+	bool answers;                      /* it has answered a heartbeat */
+	uint64_t asked[PING_UP_COUNT + 1]; /* bits of its cores that have sent more than I heartbeats since */
+};
+
+/** P has sent the heartbeat M. */
+void welcome_asked(struct peer *p, const struct msg *m);
+
+/** Sets detector.welcomed when it is time. */
+void welcome_tick(struct node_core *core);
+
+/** A member that this core waits for; NODE_NONE once it is welcomed, and without a map. */
+node_id welcome_awaited(const struct node_core *core);
+
+#endif
