@@ -176,7 +176,7 @@ def generated_scripts_do_not_displace_loaded_ones(c):
 
 
 def every_node_gets_its_turn_on_a_hot_key(c):
-    """The clients of node 0 never pause, and neither do its plain increments."""
+    """Node 0 writes the key, with scripts and plain increments, many times while one script of a rival runs."""
     done = threading.Event()
 
     def hog(*command):
@@ -188,11 +188,11 @@ def every_node_gets_its_turn_on_a_hot_key(c):
 
     def rival(node):
         with connect(c, node) as r:
-            return [r('EVAL', COUNT, 1, 'hot') for _ in range(15)]
+            return [r('EVAL', f'{SPIN}; {COUNT}', 1, 'hot', 5000000) for _ in range(3)]
 
     def rivals():
         try:
-            return sum(together([lambda node=node: rival(node) for node in (1, 1, 2)]), [])
+            return sum(together([lambda node=node: rival(node) for node in (1, 2)]), [])
         finally:
             done.set()
     hogs = [lambda: hog('EVAL', COUNT, 1, 'hot')] * 6 + [lambda: hog('INCR', 'hot')] * 2

@@ -281,6 +281,21 @@ static void check_history(struct run *run)
 	fail_msg("%s\n%s", v.message, buf_cstr(&named));
 }
 
+/** A script that only reads one key has no write that would fail on a stale copy. Undeclared, it waits for no other. */
+static void read_through(struct run *run, unsigned node)
+{
+	struct client c = {.run = run, .index = CLIENTS, .node = node};
+	rng_init(&c.rng, 1);
+	if (!connect_to_node(&c))
+		return;
+	pthread_mutex_lock(&run->lock);
+	struct request r = {.txn = serial_invoke(&run->history, c.index), .form = FORM_UNDECLARED};
+	add_step(run, &r, SERIAL_READ, (uint32_t)(run->committed / TXNS_PER_KEY + 1));
+	pthread_mutex_unlock(&run->lock);
+	perform(&c, &r);
+	redisFree(c.link);
+}
+
 /** Clients still reach NODE, whose own copies become stale. */
 static void isolate_and_heal(struct cluster *c, struct run *run, unsigned node)
 {
@@ -294,6 +309,7 @@ static void isolate_and_heal(struct cluster *c, struct run *run, unsigned node)
 	struct goal goal = {&run->failures, run->failures + 1};
 	harness_await(is_reached, &goal, WAIT_MS, "a client to give up");
 	await_commits(run);
+	read_through(run, node);
 	proxy_heal(c->net);
 	cluster_await_together(c);
 	await_commits(run);
