@@ -32,6 +32,12 @@ http_request_dep = declare_dependency(link_with: http_request_lib, dependencies:
 resp_syntax_lib = static_library('resp_syntax', resp_syntax_sources, include_directories: root_inc, dependencies: base_dep)
 resp_syntax_dep = declare_dependency(link_with: resp_syntax_lib, dependencies: base_dep)
 
+# script_dep: the pool of script processes alone, for its tests and its fuzzer.
+script_lib = static_library('script', script_sources, include_directories: root_inc,
+  c_args: '-DKVD_LIBEXEC_DIR="@0@"'.format(get_option('prefix') / script_directory),
+  dependencies: [base_dep, event_dep, md_dep])
+script_dep = declare_dependency(link_with: script_lib, dependencies: [base_dep, event_dep, md_dep])
+
 # server_dep: everything but main, for the tests. server_part_dep: the same without RocksDB.
 server_deps = [base_dep, common_dep, net_dep, proto_dep, replication_dep, storage_rocks_part_dep, config_dep, http_request_dep, event_dep, event_http_dep,
   resp_syntax_dep, script_dep, jansson_dep, openssl_dep, threads_dep]

@@ -2,10 +2,7 @@
 script_directory = get_option('libexecdir') / 'kvd'
 script_shared_sources = files('script_message.c', 'script_source.c')
 md_dep = dependency('libmd')
-script_lib = static_library('script', 'script.c', 'script_process.c', script_shared_sources,
-  c_args: '-DKVD_LIBEXEC_DIR="@0@"'.format(get_option('prefix') / script_directory),
-  dependencies: [base_dep, event_dep, md_dep])
-script_dep = declare_dependency(link_with: script_lib, dependencies: [base_dep, event_dep, md_dep])
+script_sources = files('script.c', 'script_process.c') + script_shared_sources
 
 # The program kvd-script. It compiles its own copy of the few files that it needs of base/, without sanitizers.
 script_confine_sources = files('helper/confine.c')
