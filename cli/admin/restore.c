@@ -102,12 +102,28 @@ static bool select_row(const struct restore *r, struct row *row)
 	return true;
 }
 
+/** True if this run has created the bucket of --into. Applications may be waiting for a dropped bucket's own name, but not for this. */
+static bool fills_new_bucket(const struct restore *r)
+{
+	return r->partial && r->buckets.created > 0 && r->buckets.items[0].renamed;
+}
+
+/** A condition costs each write a second round. A rate limit would make the requests of a wide window time out. */
+static struct row_writer *new_writer(const struct restore *r)
+{
+	struct kv_options options = r->options;
+	bool is_new = fills_new_bucket(r);
+	bool is_wide = !r->partial || (is_new && r->buckets.items[0].policy.rate == 0);
+	options.if_absent &= !is_new;
+	return row_writer_new(r->ctl, &options, r->ctl->args.dry_run ? ROW_WRITER_DRY_RUN : ROW_WRITER_RESTORE,
+			      is_wide ? ROW_WRITER_WINDOW_WIDE : ROW_WRITER_WINDOW_NORMAL);
+}
+
 static int write_rows(struct restore *r)
 {
 	struct ctl *ctl = r->ctl;
 	CLEANUP(row_release) struct row row = {0};
-	struct row_writer *writer =
-		row_writer_new(ctl, &r->options, ctl->args.dry_run ? ROW_WRITER_DRY_RUN : ROW_WRITER_RESTORE);
+	struct row_writer *writer = new_writer(r);
 	enum kv_status status = KV_OK;
 	struct error why;
 	while (!interrupt_pending() && (status = r->source->read(r->source->arg, &row, &why)) == KV_OK) {

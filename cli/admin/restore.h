@@ -9,6 +9,7 @@
  * A partial restore (--bucket, --prefix, --into) writes to one bucket of any cluster, and creates that bucket if it is missing.
  *
  * Every step can be repeated, and a key that has a value keeps it unless --overwrite is given. So running a restore again completes it.
+ * Writes are therefore conditional, except into a bucket that --into has just created under another name.
  * With --dry-run, the same steps report what they would do.
  */
 #ifndef KV_CLI_ADMIN_RESTORE_H

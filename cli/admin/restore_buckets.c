@@ -207,6 +207,7 @@ int restore_buckets_plan_one(struct restore_buckets *b, struct ctl *ctl, const j
 	int code = find_source(&t, entries, same_cluster, item);
 	if (code != 0)
 		return code;
+	item->renamed = ctl->args.into && !(item->name && strcmp(item->name, ctl->args.into) == 0);
 	if (ctl->args.into)
 		item->name = split(ctl->args.into, &item->to);
 	else if (item->from == 0) /* the default bucket stays that, whatever its name */

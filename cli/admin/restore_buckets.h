@@ -27,6 +27,7 @@ struct restore_bucket {
 	uint32_t from, to; /* its numbers in the source and here */
 	const char *name;  /* here; NULL: none. Borrowed from the entries or the flags */
 	bool named_in_source;
+	bool renamed;                   /* --into gives it another name than it has in the source */
 	struct kv_bucket_policy policy; /* in the source */
 	enum restore_bucket_step step;
 	uint32_t replaced; /* the number that RESTORE_BUCKET_REPLACE drops */

@@ -17,9 +17,10 @@ struct archiver {
 	struct batch batch;
 	uint64_t requested;      /* the mark that is awaited; 0: none */
 	uint64_t requested_base; /* the base that had ended before it */
-	usec_t due_us;           /* of the next request */
-	struct buf catalog;      /* of the last mark */
-	usec_t unavailable_us;   /* since when no node serves the changes; 0: one does */
+	usec_t requested_us;
+	usec_t due_us;         /* of the next request */
+	struct buf catalog;    /* of the last mark */
+	usec_t unavailable_us; /* since when no node serves the changes; 0: one does */
 };
 
 /* ---- Marks ---- */
@@ -33,6 +34,7 @@ static void request_mark_if_due(struct archiver *a)
 	if (now_us < a->due_us && (base == 0 || base == a->requested_base))
 		return;
 	a->requested_base = base;
+	a->requested_us = now_us;
 	a->requested = kv_changes_mark(a->changes);
 	a->due_us = now_us + a->term->interval_ms * USEC_PER_MSEC;
 }
@@ -47,7 +49,8 @@ static enum kv_status cluster_time(const struct archiver *a, uint64_t *ret_ms, s
 
 /**
  * The catalog is read after the mark has ended. If it has changed, the mark takes the later time. Otherwise a restore to just before a
- * bucket was dropped could pick a mark that lacks it.
+ * bucket was dropped could pick a mark that lacks it. The node that tells the time may have a wrong clock, so the time since the request
+ * bounds the step.
  */
 static enum kv_status add_catalog(struct archiver *a, struct kv_error *err)
 {
@@ -58,7 +61,8 @@ static enum kv_status add_catalog(struct archiver *a, struct kv_error *err)
 		status = cluster_time(a, &now_ms, err);
 	if (status != KV_OK)
 		return status;
-	a->batch.time_ms = MAX(a->batch.time_ms, now_ms);
+	uint64_t latest_ms = a->batch.time_ms + (clock_mono_us() - a->requested_us) / USEC_PER_MSEC + 1;
+	a->batch.time_ms = MAX(a->batch.time_ms, MIN(now_ms, latest_ms));
 	buf_clear(&a->catalog);
 	buf_append_str(&a->catalog, text);
 	buf_append_str(&a->batch.catalog, text);

@@ -16,6 +16,7 @@ struct source {
 	struct segment_list segments;
 	struct replay *replay;
 	enum kv_status status; /* of the last read */
+	bool is_fixed;         /* the same command will always pick this mark */
 	bool has_rows;         /* some were read */
 };
 
@@ -30,6 +31,7 @@ static int choose_mark(struct source *s, const struct mark_list *marks, uint64_t
 		return status_exit_code(KV_NOT_FOUND);
 	}
 	s->id = marks->ids[count - 1];
+	s->is_fixed = ctl->args.at && ctl->args.at[0] != '-' && at_ms <= marks->ids[marks->count - 1].time_ms;
 	if (count < marks->count && marks->ids[count].number != s->id.number + 1 && at_ms > s->id.time_ms) {
 		ctl_say(ctl,
 			"marks after %s are missing from the archive; pass that time with --at to restore its mark",
@@ -47,12 +49,12 @@ static int choose_mark(struct source *s, const struct mark_list *marks, uint64_t
 }
 
 /** Without a fixed time, a repeated restore picks a later mark. The keys of the first run would stay, and tear its transactions. */
-static int check_mixing(const struct ctl *ctl)
+static int check_mixing(const struct source *s)
 {
-	const struct args *args = &ctl->args;
-	if (args->source_bucket || args->dry_run || args->yes || (args->at && args->at[0] != '-'))
+	const struct args *args = &s->ctl->args;
+	if (args->source_bucket || args->dry_run || args->yes || s->is_fixed)
 		return 0;
-	return archive_ctl_check_empty(ctl,
+	return archive_ctl_check_empty(s->ctl,
 				       "which would be mixed with those of this mark. To complete a restore, pass "
 				       "the time of its mark with --at. Otherwise use an empty cluster, or --yes");
 }
@@ -63,7 +65,7 @@ static int open_mark(void *arg, json_t *entries)
 	struct source *s = arg;
 	struct archive_mark mark;
 	struct error why;
-	int code = check_mixing(s->ctl);
+	int code = check_mixing(s);
 	if (code != 0)
 		return code;
 	if (archive_read_mark(&s->archive, s->id, &mark, &why) != KV_OK ||

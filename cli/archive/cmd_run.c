@@ -94,7 +94,7 @@ static int take_lock(const struct run *r, uint64_t *ret_token)
 	return INTERRUPT_EXIT_CODE;
 }
 
-/** Returns -1 if the lock was lost. */
+/** Returns -1 if another term should follow: the lock was lost, or the archive needs a new base. */
 static int serve_term(struct run *r)
 {
 	struct ctl *ctl = r->ctl;
@@ -117,7 +117,7 @@ static int serve_term(struct run *r)
 	if (code != 0 || status == KV_OK)
 		return code == 0 && interrupt_pending() ? INTERRUPT_EXIT_CODE : code;
 	code = archive_ctl_fail(ctl, &why);
-	return status == KV_CONDITION_FAILED && !term.once ? -1 : code;
+	return (status == KV_CONDITION_FAILED || term.damaged) && !term.once ? -1 : code;
 }
 
 /* ---- Commands ---- */

@@ -15,6 +15,8 @@ enum {
 	/* Retention runs ten times in --keep, within these bounds. */
 	ARCHIVE_RETENTION_MS_MIN = 200,
 	ARCHIVE_RETENTION_MS_MAX = 600000,
+	/* Every so many of its runs, it checks that the objects of the newest mark exist. */
+	ARCHIVE_RETENTION_RUNS_PER_CHECK = 6,
 	ARCHIVE_FOLLOW_POLL_MS = 500,
 
 	/* A segment ends with the row that takes it to this size, before compression. */

@@ -118,6 +118,54 @@ static int mirror_access(struct ctl *ctl, const json_t *before, const json_t *af
 	return code;
 }
 
+void mirror_suspect(struct mirror *m, const json_t *entries)
+{
+	CLEANUP(json_release) json_t *known = index_of(m->entries);
+	if (!m->entries)
+		m->entries = json_array();
+	for (size_t i = 0; i < json_array_size(entries); i++) {
+		const json_t *entry = json_array_get(entries, i);
+		if (restore_entry_is(entry, "setting") || json_equal(find(known, entry), entry))
+			continue;
+		json_t *copy = json_deep_copy(entry);
+		if (restore_entry_is(entry, "user")) { /* values that no user has, so that update_user sets both */
+			json_set_text(copy, "hash", "unknown");
+			json_object_set_new(copy, "rate", json_integer(-1));
+		}
+		if (!json_equal(find(known, entry), copy))
+			json_array_append(m->entries, copy);
+		json_decref(copy);
+	}
+}
+
+/* ---- Buckets ---- */
+
+static bool has_number(const json_t *numbers, const json_t *number)
+{
+	for (size_t i = 0; i < json_array_size(numbers); i++) {
+		if (json_equal(json_array_get(numbers, i), number))
+			return true;
+	}
+	return false;
+}
+
+/** Only a named bucket can be dropped. The source may have named one and dropped it between two catalogs. */
+static int name_dropped(const struct mirror *m, struct ctl *ctl, const json_t *dropped)
+{
+	for (size_t i = 0; m->dropped && i < json_array_size(dropped); i++) {
+		CLEANUP(buf_release) struct buf name = BUF_INIT;
+		struct kv_error err;
+		if (has_number(m->dropped, json_array_get(dropped, i)))
+			continue;
+		uint32_t number = (uint32_t)json_integer_value(json_array_get(dropped, i));
+		buf_printf(&name, "number-%u", number);
+		enum kv_status status = kv_bucket_adopt(ctl->client, buf_cstr(&name), number, NULL, 0, &err);
+		if (status != KV_OK && status != KV_CONDITION_FAILED) /* it has a name, or is dropped */
+			return ctl_fail(ctl, buf_cstr(&name), &err);
+	}
+	return 0;
+}
+
 /* ---- The whole catalog ---- */
 
 int mirror_assume_present(struct mirror *m, struct ctl *ctl)
@@ -142,10 +190,12 @@ int mirror_assume_present(struct mirror *m, struct ctl *ctl)
 	return parsed ? 0 : 1;
 }
 
-int mirror_apply(struct mirror *m, struct ctl *ctl, json_t *entries, const json_t *dropped)
+int mirror_apply(struct mirror *m, struct ctl *ctl, json_t *entries, json_t *dropped)
 {
 	struct restore_buckets buckets = {.mirrors = true};
-	int code = restore_buckets_drop(ctl, dropped);
+	int code = name_dropped(m, ctl, dropped);
+	if (code == 0)
+		code = restore_buckets_drop(ctl, dropped);
 	if (code == 0)
 		code = restore_buckets_plan_all(&buckets, ctl, entries);
 	if (code == 0 && m->entries)
@@ -159,6 +209,7 @@ int mirror_apply(struct mirror *m, struct ctl *ctl, json_t *entries, const json_
 		code = mirror_access(ctl, m->entries, entries, /* all= */ !m->applied || buckets.created > 0);
 	m->applied = code == 0;
 	if (code != 0) {
+		mirror_suspect(m, entries);
 		restore_buckets_release(&buckets);
 		return code;
 	}
@@ -167,6 +218,9 @@ int mirror_apply(struct mirror *m, struct ctl *ctl, json_t *entries, const json_
 	json_incref(entries);
 	json_decref(m->entries);
 	m->entries = entries;
+	json_incref(dropped);
+	json_decref(m->dropped);
+	m->dropped = dropped;
 	return 0;
 }
 
@@ -174,4 +228,5 @@ void mirror_release(struct mirror *m)
 {
 	restore_buckets_release(&m->buckets);
 	json_decref(m->entries);
+	json_decref(m->dropped);
 }

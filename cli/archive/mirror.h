@@ -15,7 +15,8 @@
 /** Zero-initialised is valid. */
 struct mirror {
 	json_t *entries; /* of the catalog that the standby has (restore_catalog.h); NULL: none. May be set before the first apply */
-	bool applied; /* read-only: by this process, so the two below are valid */
+	json_t *dropped; /* the numbers that the same catalog lists as dropped. May be set with `entries` */
+	bool applied;    /* read-only: by this process, so the two below are valid */
 	struct restore_buckets buckets;
 	struct restore_settings settings;
 };
@@ -23,8 +24,11 @@ struct mirror {
 /** For a standby whose last catalog is no longer in the archive: takes all that it has, except the client's own user, as the source's. */
 int mirror_assume_present(struct mirror *m, struct ctl *ctl);
 
-/** Keeps a reference to ENTRIES. DROPPED is an array of bucket numbers. */
-int mirror_apply(struct mirror *m, struct ctl *ctl, json_t *entries, const json_t *dropped);
+/** The standby may also have any of the roles, users and grants among ENTRIES, from a step that was interrupted. */
+void mirror_suspect(struct mirror *m, const json_t *entries);
+
+/** Keeps references to ENTRIES and to DROPPED, which is an array of bucket numbers. */
+int mirror_apply(struct mirror *m, struct ctl *ctl, json_t *entries, json_t *dropped);
 
 void mirror_release(struct mirror *m);
 

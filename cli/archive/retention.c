@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/archive/retention.h"
 
+#include "base/clock.h"
 #include "cli/text/interrupt.h"
 
-/** The last mark before the horizon stays, so that every time within --keep has one. */
+/** The last mark before the horizon stays, so that every time within --keep has one. One clock that jumps ahead must expire nothing. */
 static void choose_first(struct term *t, const struct mark_list *marks)
 {
 	uint64_t newest_ms = marks->count > 0 ? marks->ids[marks->count - 1].time_ms : 0;
-	size_t old = newest_ms > t->keep_ms ? mark_list_count_until(marks, newest_ms - t->keep_ms) : 0;
+	uint64_t now_ms = MIN(newest_ms, clock_wall_us() / USEC_PER_MSEC);
+	size_t old = now_ms > t->keep_ms ? mark_list_count_until(marks, now_ms - t->keep_ms) : 0;
 	if (old > 0)
 		t->first_wanted = marks->ids[old - 1].number;
 }
@@ -70,6 +72,25 @@ static enum kv_status remove_expired(struct retention *r, const struct mark_list
 	return status;
 }
 
+/** Ends the term if ID lacks an object, since every later mark would lack it too. Other failures wait for the next check. */
+static void check_mark(struct term *t, struct mark_id id)
+{
+	CLEANUP(segment_list_release) struct segment_list segments = {0};
+	CLEANUP(buf_release) struct buf catalog = BUF_INIT;
+	struct archive_mark mark;
+	struct error damage, why;
+	enum kv_status status = archive_read_mark(t->archive, id, &mark, &damage);
+	if (status == KV_OK)
+		status = archive_read(t->archive, &mark.catalog, &catalog, &damage);
+	if (status == KV_OK)
+		status = archive_list_segments(t->archive, &mark, NULL, &segments, &damage);
+	if (!archive_is_damage(status))
+		return;
+	error_set(&why, KV_CORRUPT, "the newest mark cannot be restored: %.200s", damage.message);
+	t->damaged = true;
+	term_end(t, &why);
+}
+
 static void run_once(struct retention *r)
 {
 	CLEANUP(mark_list_release) struct mark_list marks = {0};
@@ -84,6 +105,9 @@ static void run_once(struct retention *r)
 		status = remove_orphans(r, &why);
 	if (status != KV_OK && status != KV_CLOSED)
 		ctl_say(r->term->ctl, "old objects were not removed: %s", why.message);
+	if (++r->runs % ARCHIVE_RETENTION_RUNS_PER_CHECK == 0 && marks.count > 0 && !r->term->once &&
+	    marks.ids[marks.count - 1].token == r->term->token)
+		check_mark(r->term, marks.ids[marks.count - 1]);
 }
 
 static void *keep_running(void *arg)

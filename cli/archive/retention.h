@@ -5,6 +5,8 @@
  * A mark is removed only after a newer one has recorded that it is no longer kept, so that readers can tell an expired mark from a lost
  * one. Marks go before their data. All objects of a mark are later than its `since`, so everything up to the `since` of the oldest
  * mark is garbage, including what crashed archivers left.
+ *
+ * It also ends the term if someone else has removed what the newest mark needs. The next term takes a new base.
  */
 #ifndef KV_CLI_ARCHIVE_RETENTION_H
 #define KV_CLI_ARCHIVE_RETENTION_H
@@ -16,6 +18,7 @@ struct retention {
 	struct object_id orphans_after; /* of earlier archivers */
 	bool has_orphans;
 	uint64_t removed; /* all that only older marks than this need is gone */
+	uint64_t runs;
 	pthread_t thread;
 };
 

@@ -48,25 +48,78 @@ static int become_standby(struct standby *s)
 	return code;
 }
 
-/** Finds the mark that the cluster has, and with it the catalog. One that is gone or damaged leaves the standby to be filled again. */
+/**
+ * An interrupted step may have applied the catalog of any of the MARKS from FIRST on. Most marks share theirs with the one before, so a
+ * binary search finds those that differ. Damaged objects are passed over.
+ */
+static enum kv_status suspect_catalogs(struct standby *s, const struct mark_list *marks, size_t first,
+				       struct error *err)
+{
+	struct object_ref catalog = s->placed ? s->at.catalog : (struct object_ref){0};
+	for (size_t low = first; low < marks->count; low++) {
+		CLEANUP(json_release) json_t *entries = json_array(), *dropped = json_array();
+		struct object_id known = catalog.id;
+		for (size_t high = marks->count; low < high;) {
+			struct archive_mark mark;
+			size_t middle = low + (high - low) / 2;
+			enum kv_status status = archive_read_mark(&s->archive, marks->ids[middle], &mark, err);
+			if (status != KV_OK && !archive_is_damage(status))
+				return status;
+			if (status == KV_OK && object_id_compare(mark.catalog.id, known) != 0) {
+				catalog = mark.catalog;
+				high = middle;
+			} else {
+				low = middle + 1;
+			}
+		}
+		if (low == marks->count)
+			break;
+		enum kv_status status = archive_read_catalog(&s->archive, &catalog, entries, dropped, err);
+		if (status != KV_OK && !archive_is_damage(status))
+			return status;
+		mirror_suspect(&s->mirror, entries);
+	}
+	return KV_OK;
+}
+
+static enum kv_status place_at(struct standby *s, struct mark_id id, struct error *err)
+{
+	CLEANUP(json_release) json_t *entries = json_array(), *dropped = json_array();
+	enum kv_status status = archive_read_mark(&s->archive, id, &s->at, err);
+	if (status == KV_OK)
+		status = archive_read_catalog(&s->archive, &s->at.catalog, entries, dropped, err);
+	if (status != KV_OK)
+		return status;
+	s->placed = true;
+	s->mirror.entries = TAKE_PTR(entries);
+	s->mirror.dropped = TAKE_PTR(dropped);
+	return KV_OK;
+}
+
+/**
+ * Finds the mark that the cluster has, and with it the catalog. One that is gone or damaged leaves the standby to be filled again.
+ * MARK_MS is 0 if the first fill was interrupted.
+ */
 static int find_place(struct standby *s, uint64_t mark_ms)
 {
 	CLEANUP(mark_list_release) struct mark_list marks = {0};
-	CLEANUP(json_release) json_t *entries = json_array(), *dropped = json_array();
 	struct error why;
 	enum kv_status status = archive_list_marks(&s->archive, NULL, &marks, &why);
+	if (marks.count > 0 && marks.ids[marks.count - 1].time_ms < mark_ms) {
+		ctl_say(s->ctl,
+			"the archive ends before the standby's mark of %s; it is a stale copy, or has lost its newest "
+			"marks. Use the current archive, or wait until this one has caught up",
+			timestamp_of(mark_ms).text);
+		return status_exit_code(KV_REFUSED);
+	}
 	size_t count = mark_list_count_until(&marks, mark_ms);
+	if (status == KV_OK && mark_ms != 0)
+		status = count > 0 ? place_at(s, marks.ids[count - 1], &why) : KV_NOT_FOUND;
+	if (archive_is_damage(status))
+		return mirror_assume_present(&s->mirror, s->ctl);
 	if (status == KV_OK)
-		status = count > 0 ? archive_read_mark(&s->archive, marks.ids[count - 1], &s->at, &why)
-				   : KV_NOT_FOUND;
-	if (status == KV_OK)
-		status = archive_read_catalog(&s->archive, &s->at.catalog, entries, dropped, &why);
-	if (status != KV_OK)
-		return archive_is_damage(status) ? mirror_assume_present(&s->mirror, s->ctl)
-						 : archive_ctl_fail(s->ctl, &why);
-	s->placed = true;
-	s->mirror.entries = TAKE_PTR(entries);
-	return 0;
+		status = suspect_catalogs(s, &marks, count, &why);
+	return status == KV_OK ? 0 : archive_ctl_fail(s->ctl, &why);
 }
 
 int standby_open(struct standby *s)
@@ -92,7 +145,7 @@ int standby_open(struct standby *s)
 			s->archive.cluster);
 		return status_exit_code(KV_WRONG_CLUSTER);
 	}
-	int code = info.standby_mark_ms != 0 ? find_place(s, info.standby_mark_ms) : 0;
+	int code = find_place(s, info.standby_mark_ms);
 	return code == 0 ? begin(s) : code;
 }
 
@@ -188,7 +241,7 @@ static int write_rows(struct standby *s, const struct segment_list *segments, bo
 	CLEANUP(row_release) struct row row = {0};
 	struct kv_options options = ctl_options(s->ctl);
 	options.level = KV_LEVEL_STRONG;
-	struct row_writer *writer = row_writer_new(s->ctl, &options, ROW_WRITER_MIRROR);
+	struct row_writer *writer = row_writer_new(s->ctl, &options, ROW_WRITER_MIRROR, ROW_WRITER_WINDOW_WIDE);
 	struct replay *replay = replay_new(&s->archive, segments, s->dropped, ARCHIVE_REPLAY_MEMORY);
 	struct sweep sweep = {.standby = s, .writer = writer};
 	if (sweeps)

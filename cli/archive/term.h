@@ -26,6 +26,7 @@ struct term {
 	_Atomic uint64_t mark_ms; /* of the newest stored mark; 0: none */
 	/* Retention: the oldest mark to keep, and the same as the newest stored mark says it. Only older ones may be removed. */
 	_Atomic uint64_t first_wanted, first_stored;
+	_Atomic bool damaged; /* it was ended so that the next term takes a new base */
 
 	_Atomic uint64_t objects; /* private, and all below */
 	_Atomic bool ending, over;

@@ -99,8 +99,9 @@ static void read_rows(struct load *load)
 
 static void init(struct load *load, struct ctl *ctl, const struct kv_options *options)
 {
-	*load = (struct load){
-		.ctl = ctl, .writer = row_writer_new(ctl, options, ROW_WRITER_LOAD), .buckets = json_object()};
+	*load = (struct load){.ctl = ctl,
+			      .writer = row_writer_new(ctl, options, ROW_WRITER_LOAD, ROW_WRITER_WINDOW_NORMAL),
+			      .buckets = json_object()};
 }
 
 /** Reports the result, releases LOAD and returns the exit code. */

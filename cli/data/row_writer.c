@@ -13,7 +13,7 @@
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 
-enum { INFLIGHT_DEFAULT = 256, ERRORS_SHOWN = 20, KEY_SHOWN = 64, WAKE_MS = 100, LEVEL_OF_TTL_NEVER = 4 };
+enum { ERRORS_SHOWN = 20, KEY_SHOWN = 64, WAKE_MS = 100, LEVEL_OF_TTL_NEVER = 4 };
 
 #define INFLIGHT_BYTES_MAX ((size_t)64 << 20)
 
@@ -349,9 +349,10 @@ static void summarise(const struct row_writer *w, json_t *skipped)
 
 /* ---- Life cycle ---- */
 
-struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *options, enum row_writer_mode mode)
+struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *options, enum row_writer_mode mode,
+				  enum row_writer_window window)
 {
-	uint32_t count = ctl->args.inflight ? ctl->args.inflight : INFLIGHT_DEFAULT;
+	uint32_t count = ctl->args.inflight ? ctl->args.inflight : (uint32_t)window;
 	struct row_writer *w = xmalloc(sizeof *w);
 	*w = (struct row_writer){.ctl = ctl, .options = *options, .mode = mode};
 	w->tickets = xcalloc(count, sizeof *w->tickets);

@@ -21,13 +21,17 @@ enum row_writer_mode {
 	ROW_WRITER_MIRROR,
 };
 
+/** The requests in flight, unless --inflight is given. More of them make larger batches, and delay other clients. */
+enum row_writer_window { ROW_WRITER_WINDOW_NORMAL = 256, ROW_WRITER_WINDOW_WIDE = 1024 };
+
 struct row_writer;
 
 /**
  * OPTIONS apply to each row. With if_absent, a key that has a value keeps it, which is counted and is no failure. The client is
  * open. Ctrl-C is deferred from here on.
  */
-struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *options, enum row_writer_mode mode);
+struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *options, enum row_writer_mode mode,
+				  enum row_writer_window window);
 
 /** Copies ROW, whose bucket is a number, and waits for room in the window. LINE is for messages; 0: none. */
 void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line);

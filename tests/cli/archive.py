@@ -4,19 +4,22 @@
 usage: archive.py KVCTL KVD      (TAP on stdout)
 """
 
+import collections
 import contextlib
 import glob
 import os
 import random
 import shutil
 import sys
+import urllib.request
 
-from archive_tools import SLOW, Background, export, once
+from archive_tools import SLOW, Background, export, once, pause_briefly
 from cluster import Cluster, contains, equal, run_tests, wait_for
 from resp import Connection, addresses
 from s3_server import BUCKET, S3Server
 
 USAGE, NOT_FOUND, CONDITION_FAILED, DENIED, CHECK_FAILED, REFUSED = 2, 3, 4, 9, 10, 11
+HOUR_MS = 3600 * 1000
 
 
 def another(c):
@@ -103,6 +106,34 @@ def a_mistake_is_undone_from_the_mark_before_it(c):
     fails(c, REFUSED, 'its own archive', 'archive', 'restore', url, '--follow')
 
 
+def rounds(c):
+    """Of strong writes, without and with a prepare. The metrics lag a little."""
+    with open(os.path.join(c.dir, 'http'), encoding='utf-8') as file:
+        node = file.read().split()[0]
+    with urllib.request.urlopen(f'http://{node}/metrics', timeout=20) as page:
+        lines = page.read().decode().splitlines()
+    return collections.Counter({kind: int(line.split()[1]) for kind in ('fast', 'full') for line in lines
+                                if line.startswith(f'kvd_strong_rounds_total{{kind="{kind}"')})
+
+
+def only_a_bucket_that_the_restore_invents_is_written_without_conditions(c):
+    url, keys = url_of(c, 'blind'), [f'key{i}' for i in range(200)]
+    c.must('bucket', 'create', 'many', *SLOW)
+    c.must('mput', '--bucket', 'many', *SLOW, *(word for key in keys for word in (key, 'old')))
+    once(c, url)
+    c.must('bucket', 'drop', 'many', '--yes', *SLOW)
+    restore = 'archive', 'restore', url, '--bucket', 'many', *SLOW
+    for into, kind in ('copy', 'fast'), ('many', 'full'):
+        before = rounds(c)
+        c.must(*restore, '--into', into)
+        wait_for(f'{kind} rounds', lambda: pause_briefly() or (rounds(c) - before)[kind] > len(keys) / 2)
+    for into in 'copy', 'many':
+        put(c, keys[0], 'new', '--bucket', into)
+        c.must(*restore, '--into', into)
+        equal(values(c, into), {**dict.fromkeys(keys, 'old'), keys[0]: 'new'})
+        c.must('bucket', 'drop', into, '--yes', *SLOW)
+
+
 def mistakes_in_the_command_are_explained(c):
     url = url_of(c, 'mistakes')
     once(c, url)
@@ -165,6 +196,7 @@ def a_repeated_restore_does_not_mix_two_marks(c):
         once(c, url)
         fails(target, REFUSED, 'would be mixed', 'archive', 'restore', url)
         fails(target, REFUSED, 'would be mixed', 'archive', 'restore', url, '--at', '-0s')
+        fails(target, REFUSED, 'would be mixed', 'archive', 'restore', url, '--at', '2200-01-01T00:00:00Z')
         done = target.json('archive', 'restore', url, '--at', mark['time'], *SLOW)
         equal((done['mark'], done['kept']), (mark['mark'], 1))
 
@@ -260,6 +292,32 @@ def retention_removes_old_bases_and_keeps_every_mark_whole(c):
     equal(values(c, '9'), values(c, '0'))
 
 
+def set_clock(c, node, offset_ms):
+    c.kill(node)
+    equal(c.run('dev', 'start', node, '--dir', c.dir, KVD_TEST_WALL_OFFSET_MS=str(offset_ms))[0], 0)
+
+
+def a_clock_that_jumps_ahead_expires_no_mark(c):
+    with another(c) as source:
+        url = url_of(source, 'jump')
+        marks = [once(source, url) for _ in range(2)]
+        set_clock(source, 'n1', HOUR_MS)
+        marks += [once(source, url, '--keep', '30m') for _ in range(2)]
+        equal(source.json('archive', 'ls', url)[0]['from'], marks[0]['time'])
+
+
+def a_running_archiver_notices_that_its_base_is_gone(c):
+    url = url_of(c, 'emptied')
+    put(c, 'emptied', 'x')
+    with Background(c, 'archive', 'run', url, '--interval', '100ms', '--keep', '2s') as archiver:
+        archiver.next_marks(1)
+        os.remove(files(c, 'emptied', 'data')[0])
+        archiver.says('after a gap')
+        archiver.stop()
+    c.must('archive', 'restore', url, '--bucket', '0', '--into', '11', *SLOW)
+    equal(values(c, '11'), values(c, '0'))
+
+
 def has_fallen_behind(c, name, *login):
     """Tries on a copy, so that the archive does not catch up."""
     shutil.rmtree(c.path('copy'), ignore_errors=True)
@@ -339,6 +397,32 @@ def a_standby_outlives_its_mark_and_needs_consent_without_its_archive(c):
         put(standby, 'k', 'v')
 
 
+def a_standby_keeps_nothing_that_was_removed_and_refuses_a_stale_archive(c):
+    with another(c) as standby:
+        url = url_of(c, 'fresh')
+        put(c, 'doomed', 'x', '--bucket', '78')
+        c.must('bucket', 'create', 'named', *SLOW)
+        once(c, url)
+        shutil.copytree(c.path('fresh'), c.path('stale'))
+        with Background(standby, 'archive', 'restore', url, '--follow') as follower:
+            follower.reaches(1)
+            c.must('bucket', 'create', 'briefly', '--number', '78', *SLOW)
+            for name in 'briefly', 'named':
+                c.must('bucket', 'drop', name, '--yes', *SLOW)
+            follower.reaches(once(c, url)['mark'])
+            follower.stop()
+        equal((export(standby), policies(standby)), (export(c), policies(c)))
+        fails(standby, REFUSED, 'ends before', 'archive', 'promote', url_of(c, 'stale'))
+        for cluster in c, standby:  # as if the follower had died while it applied this mark
+            add_user(cluster, 'visitor', 'monitor')
+        once(c, url)
+        c.must('user', 'rm', 'visitor', *SLOW)
+        once(c, url)
+        add_user(standby, 'local', 'monitor')
+        equal(standby.json('archive', 'promote')['mark'], 4)
+        equal([user['name'] for user in standby.json('user', 'ls')], ['local'])
+
+
 def s3_requests_are_signed_retried_and_paged(c):
     with S3Server() as server:
         c.environment.update(server.environment)
@@ -363,13 +447,17 @@ def s3_requests_are_signed_retried_and_paged(c):
 def main():
     with Cluster(*sys.argv[1:3], nodes=1) as c:
         return run_tests([a_mistake_is_undone_from_the_mark_before_it, mistakes_in_the_command_are_explained,
+                          only_a_bucket_that_the_restore_invents_is_written_without_conditions,
                           a_mark_carries_types_expiry_tokens_buckets_users_and_settings,
                           a_repeated_restore_does_not_mix_two_marks,
                           an_encrypted_cluster_needs_a_key_and_the_storage_sees_nothing,
                           every_changed_missing_or_swapped_object_is_detected,
                           retention_removes_old_bases_and_keeps_every_mark_whole,
+                          a_clock_that_jumps_ahead_expires_no_mark,
+                          a_running_archiver_notices_that_its_base_is_gone,
                           a_standby_follows_everything_through_a_gap_and_is_promoted,
                           a_standby_outlives_its_mark_and_needs_consent_without_its_archive,
+                          a_standby_keeps_nothing_that_was_removed_and_refuses_a_stale_archive,
                           s3_requests_are_signed_retried_and_paged], c)
 
 
