@@ -96,9 +96,7 @@ void overview_help(struct buf *out)
 	}
 	buf_append_str(out, "\nMore commands");
 	append_groups(table, count, out);
-	buf_append_str(out, "\n"
-			    "kvctl help COMMAND describes one. kvctl help all lists every command and the\n"
-			    "exit codes, and kvctl help flags the flags that commands share.\n");
+	buf_append_str(out, "\nSee kvctl help COMMAND, kvctl help all (with exit codes) and kvctl help flags.\n");
 }
 
 void commands_help(struct buf *out)

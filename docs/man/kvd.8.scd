@@ -6,7 +6,7 @@ kvd - node of a replicated key-value store
 
 # SYNOPSIS
 
-*kvd* *--config* _FILE_ [*--check-config*] [*--moved*]
+*kvd* [*--config* _FILE_] [*--check-config*] [*--moved*]
 
 *kvd* *--dev* [*--config* _FILE_]
 
@@ -21,6 +21,8 @@ kvd - node of a replicated key-value store
 kvd runs one node of a replicated key-value store. It stays in the foreground and logs to standard error. A new node waits until
 you form a cluster with it (*kvctl cluster init*) or add it to one (*kvctl node add*). To recover from a permanent
 loss of quorum, use *kvctl unsafe recover*.
+
+Every key has an environment variable, such as *KVD_NODE_DATA_DIR*. With that one set, no file is needed.
 
 # OPTIONS
 
