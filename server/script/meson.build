@@ -2,7 +2,7 @@
 script_directory = get_option('libexecdir') / 'kvd'
 script_shared_sources = files('script_message.c', 'script_source.c')
 md_dep = dependency('libmd')
-script_sources = files('script.c', 'script_process.c') + script_shared_sources
+script_sources = files('script_pool.c', 'script_process.c', 'script_run.c', 'script_worker.c') + script_shared_sources
 
 # The program kvd-script. It compiles its own copy of the few files that it needs of base/, without sanitizers.
 script_confine_sources = files('helper/confine.c')

@@ -7,7 +7,9 @@
  * This subsystem knows no command, key or grant. It reports each command that a script asks for, and its caller
  * checks and answers it. The interpreter has no clock, so a script's time is what the caller answers to TIME.
  *
- *   script            the pool: which run gets which process, and the time limit
+ *   script_pool       which run gets which process, and the time limit
+ *   script_run        a run's states, and its journal
+ *   script_worker     what a process's messages and failures mean for its runs
  *   script_process    one child process: starting, talking to and ending it
  *   script_message    the messages, and the checks of what a process sends
  *   script_source     SHA-1 and the #!lua line
