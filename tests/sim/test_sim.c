@@ -31,6 +31,7 @@ static void check_reached(const struct cover *c)
 		c->cores.copies,
 		c->cores.hints_replayed,
 		c->updates_done,
+		c->updates_on_hashes,
 		c->updates_lost,
 		c->told_never,
 		c->told_expired,

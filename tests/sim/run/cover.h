@@ -76,6 +76,7 @@
 	X(ops_refused)                                                                                             \
 	X(ops_unanswered)                                                                                          \
 	X(updates_done)                                                                                            \
+	X(updates_on_hashes)                                                                                       \
 	X(updates_lost) /* of them with a result that their retry could not recover */                             \
 	X(told_committed)                                                                                          \
 	X(told_never)                                                                                              \

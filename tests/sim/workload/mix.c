@@ -56,6 +56,12 @@ bool sim_mix_is_typed(const struct sim_mix *m, uint32_t key)
 	return m->roles[key] == SIM_ROLE_CAS || m->roles[key] == SIM_ROLE_FENCED;
 }
 
+bool sim_mix_counts_in_hash(const struct sim_mix *m, uint32_t key)
+{
+	return m->typed && m->update_pct != 0 && key < SIM_MIX_KEYS_MAX && m->roles[key] == SIM_ROLE_COUNTER &&
+	       !(m->expiring_keys & 1u << key);
+}
+
 void sim_mix_print(const struct sim_mix *m, struct buf *out)
 {
 	static const char *const roles[] = {"any", "counter", "log", "cas", "fenced"};

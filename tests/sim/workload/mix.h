@@ -49,6 +49,9 @@ void sim_mix_draw(uint64_t seed, struct sim_mix *ret);
 /** True if KEY gets collections. Nothing may need a string there: no addition, append or update. */
 bool sim_mix_is_typed(const struct sim_mix *m, uint32_t key);
 
+/** True if KEY is a counter that is kept in a hash, so that its additions are commands on a collection. */
+bool sim_mix_counts_in_hash(const struct sim_mix *m, uint32_t key);
+
 /** Appends it as text, fields separated by spaces. */
 void sim_mix_print(const struct sim_mix *m, struct buf *out);
 

@@ -73,7 +73,13 @@ static uint64_t collection_content(struct history *h, enum value_type type, stru
 	CLEANUP(buf_release) struct buf written = BUF_INIT;
 	struct coll_iter it = coll_iter_of(type, bytes);
 	struct coll_item item;
-	if (bytes.size < HEAD_SIZE || !coll_iter_next(&it, &item) || item.member.size < sizeof(uint64_t))
+	int64_t sum;
+	if (!coll_iter_next(&it, &item))
+		return CONTENT_FOREIGN;
+	if (type == VALUE_HASH && slice_equal(item.member, slice_str(VALUE_COUNTER_FIELD)))
+		return it.in.rest.size == 0 && value_number(item.value, &sum) ? content_number(sum)
+									      : CONTENT_FOREIGN;
+	if (bytes.size < HEAD_SIZE || item.member.size < sizeof(uint64_t))
 		return CONTENT_FOREIGN;
 	uint64_t number = load_le64(item.member.data) >> 16;
 	bool same = value_write_typed(number, key, (uint32_t)bytes.size, &written) == type &&

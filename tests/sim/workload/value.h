@@ -9,6 +9,9 @@
 #include "collection/type.h"
 #include "verify/history.h"
 
+/** The only field of a hash that holds a counter. */
+#define VALUE_COUNTER_FIELD "n"
+
 /** Bytes of a key: "key-<n>". */
 struct slice value_key(uint32_t key, char text[16]);
 
@@ -28,8 +31,8 @@ void value_write(uint64_t number, uint32_t key, uint32_t size, struct buf *out);
 enum value_type value_write_typed(uint64_t number, uint32_t key, uint32_t size, struct buf *out);
 
 /**
- * Names what BYTES of TYPE, read from KEY, hold: an integer, values one behind the other, or a collection. CONTENT_FOREIGN if
- * anything else, or if they were written with another type.
+ * Names what BYTES of TYPE, read from KEY, hold: an integer, also in a hash, values one behind the other, or a collection.
+ * CONTENT_FOREIGN if anything else, or if they were written with another type.
  */
 uint64_t value_content(struct history *h, enum value_type type, struct slice bytes, uint32_t key);
 

@@ -189,7 +189,7 @@ static void client_send(struct sim *sim, struct sim_client *c)
 	client_wait(sim, c);
 	struct msg m = {.opcode = opcode_of(op), .id = c->turn, .request = {.key = value_key(op->key, key)}};
 	fill_request(sim, c, op, &value, &token, &m.request);
-	if (op->form != HISTORY_PLAIN)
+	if (update_is_used(sim, op))
 		update_request(sim, op, &value, &m);
 	if (is_scan(sim, op))
 		scan_request(sim, &m);
@@ -390,7 +390,8 @@ static void client_on_outcome(struct sim *sim, struct history_op *op, const stru
 	case OUTCOME_COMMITTED:
 		op->told = HISTORY_TOLD_COMMITTED;
 		op->version = (struct stamp){.hi = r->version.hlc, .lo = r->version.id};
-		if ((about->kind == HISTORY_ADD && about->form != HISTORY_UPDATE_OTHER) ||
+		if ((about->kind == HISTORY_ADD && about->form != HISTORY_UPDATE_OTHER &&
+		     !sim_mix_counts_in_hash(&sim->options.mix, about->key)) ||
 		    about->kind == HISTORY_APPEND)
 			client_on_number(sim, op, r);
 		sim->cover.told_committed++;
@@ -427,7 +428,7 @@ static void client_on_success(struct sim *sim, struct sim_client *c, struct hist
 		client_on_outcome(sim, op, r);
 	else
 		op->version = (struct stamp){.hi = r->version.hlc, .lo = r->version.id};
-	if (op->form != HISTORY_PLAIN)
+	if (update_is_used(sim, op))
 		update_done(sim, op, r);
 	else if (op->kind == HISTORY_ADD || op->kind == HISTORY_APPEND)
 		client_on_number(sim, op, r);
