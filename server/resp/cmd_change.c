@@ -48,8 +48,21 @@ void cmd_append(struct resp_call *call)
 	change_value(call, UPDATE_APPEND, &resp_plan_integer);
 }
 
+/* As in Redis, a wrong type is reported before the size. */
+static void refuse_offset(struct resp_task *task, const struct msg_result *result)
+{
+	struct resp_call *call = task->call;
+	if (!resp_call_is_string(call, result))
+		return;
+	if (call->numbers[0] >= INT64_C(512) << 20) /* Redis refuses it too */
+		resp_call_fail(call, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+	else
+		resp_call_fail(call, RESP_SIZE_ERROR);
+}
+
 void cmd_setrange(struct resp_call *call)
 {
+	static const struct resp_plan too_far = {.answered = refuse_offset};
 	int64_t offset;
 	if (!resp_call_integer(call, 2, &offset))
 		return;
@@ -57,10 +70,10 @@ void cmd_setrange(struct resp_call *call)
 		resp_call_fail(call, "ERR offset is out of range");
 	} else if (call->argv[3].size == 0) {
 		cmd_strlen(call);
-	} else if (offset >= INT64_C(512) << 20) { /* Redis refuses it too */
-		resp_call_fail(call, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
 	} else if (offset >= VALUE_SIZE_MAX) {
-		resp_call_fail(call, RESP_SIZE_ERROR);
+		call->numbers[0] = offset;
+		call->request.range.keys_only = true;
+		resp_call_ask(call, OP_GET, &too_far);
 	} else {
 		call->request.value = call->argv[3];
 		call->request.update.offset = (uint32_t)offset;

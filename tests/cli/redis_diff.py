@@ -148,9 +148,8 @@ class CollectionCommands(Commands):
     def draw(self):
         command = super().draw()
         is_emulated = command[0] == 'DELIFEQ' or 'IFEQ' in command  # a script words WRONGTYPE differently
-        has_two_errors = command[0] == 'SETRANGE' and 2**29 in command  # kvd reports the size before the type
         pops_at_random = command[0] == 'SPOP' and len(command) == 2
-        return self.draw() if is_emulated or has_two_errors or pops_at_random else command
+        return self.draw() if is_emulated or pops_at_random else command
 
     def transaction(self):
         """An LTRIM that removes nothing is a write only in Redis, where it aborts a transaction."""

@@ -98,7 +98,8 @@ def string_commands_respect_the_type(c):
     load(c, 'typed')
     refused = [['GET', 'h'], ['STRLEN', 'h'], ['GETRANGE', 'h', 0, 1], ['GETSET', 'h', 1], ['GETDEL', 'h'],
                ['GETEX', 'h', 'EX', 9], ['GETEX', 'h'], ['SET', 'h', 1, 'GET'], ['APPEND', 'h', 1], ['INCR', 'h'],
-               ['INCRBYFLOAT', 'h', 1], ['SETRANGE', 'h', 0, 'x'], ['SETRANGE', 'h', 0, ''], ['DELIFEQ', 'h', 'x']]
+               ['INCRBYFLOAT', 'h', 1], ['SETRANGE', 'h', 0, 'x'], ['SETRANGE', 'h', 0, ''], ['DELIFEQ', 'h', 'x'],
+               ['SETRANGE', 'h', 2**25, 'x'], ['SETRANGE', 'h', 2**29, 'x']]
     others = [(['MGET', 'h', 'text'], ['$-1', b'["a"]']), (['SETNX', 'h', 1], ':0'), (['EXISTS', 'h', 'z'], ':2'),
               (['EXPIRE', 'h', 5000], ':1'), (['PERSIST', 'h'], ':1'), (['RENAME', 'h', 'moved'], '+OK'),
               (['TYPE', 'moved'], '+hash'), (['RENAME', 'moved', 'h'], '+OK'), (['TYPE', 'z'], '+zset')]
