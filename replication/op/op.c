@@ -166,6 +166,14 @@ void op_set_timer(struct node_core *core, struct op *op, usec_t at_us)
 /** The phases in which strong writes are counted. */
 static bool phase_writes(enum op_phase phase) { return phase == PHASE_DIRECT || phase == PHASE_ACCEPTING; }
 
+/** The time that replicas get for the largest value that OP is known to move. A new try or a hint would only send it again. */
+static usec_t value_time_us(const struct op *op)
+{
+	size_t size = MAX(blob_slice(op->write.value).size, blob_slice(op->paxos.made).size);
+	size = MAX(size, op->best.rec.value.size);
+	return size < OVERDUE_LARGE_SIZE ? 0 : size * USEC_PER_SEC / TXN_BYTES_PER_SEC;
+}
+
 void op_await(struct node_core *core, struct op *op)
 {
 	usec_t left_us = op->deadline_us - MIN(op->deadline_us, core->now.mono_us);
@@ -175,7 +183,7 @@ void op_await(struct node_core *core, struct op *op)
 	 */
 	usec_t spent_us = core->now.mono_us - MIN(op->started_us, core->now.mono_us);
 	usec_t least_us = MAX(core->config.replica_timeout_us, 2 * core->detector->farthest_us);
-	usec_t wait_us = MIN(MAX(least_us, spent_us), left_us / 2);
+	usec_t wait_us = MIN(MAX(least_us + value_time_us(op), spent_us), left_us / 2);
 	/* A try that is shorter than its round trip cannot succeed. */
 	wait_us = MAX(wait_us, MIN(distance_quorum_us(core, &op->row) * 3 / 2, left_us));
 	if (BUGGIFY(core, phase_short))
@@ -468,11 +476,12 @@ void op_finish_write(struct node_core *core, struct op *op)
 void op_linger(struct node_core *core, struct op *op)
 {
 	KV_ASSERT(op->answered);
+	usec_t wait_us = detector_timeout_us(core) + value_time_us(op);
 	drop_value(core, op);
 	blob_unref(TAKE_PTR(op->paxos.made));
 	blob_unref(TAKE_PTR(op->paxos.reply));
 	usec_t asked_us = op->hedged ? op->hedged_us : op->phase_us;
-	op_set_timer(core, op, asked_us + detector_timeout_us(core));
+	op_set_timer(core, op, asked_us + wait_us);
 }
 
 enum op_sight op_judge(const struct node_core *core, const struct op *op, hlc_t asked)

@@ -39,7 +39,7 @@ static void send_now(struct resp_errand *e)
 {
 	struct shard *s = e->shard;
 	usec_t now_us = clock_mono_us();
-	resp_attempts_begin(&e->attempts, &e->m.request.txn, node_core_span_us(s->node.core), now_us);
+	resp_attempts_begin(&e->attempts, &e->m.request, node_core_span_us(s->node.core), now_us);
 	resp_attempts_stamp(&e->attempts, &e->m, &shared_of(e)->lanes, e->owner,
 			    write_time(node_core_clock(s->node.core, clock_wall_us()), e->floor), now_us);
 	const struct node_origin origin = {

@@ -26,8 +26,7 @@
 #define RESP_SILENCE_US         (3 * USEC_PER_SEC) /* after an EXEC that failed, until the connection is closed */
 
 /* One request to the core. */
-#define RESP_DEADLINE_US                                                                                           \
-	(10 * USEC_PER_SEC) /* including retries; a large transaction has twice txn_extra_ms more */
+#define RESP_DEADLINE_US (10 * USEC_PER_SEC) /* including retries; a large one has twice request_extra_ms more */
 
 /* Channels. */
 #define RESP_CHANNEL_SIZE_MAX  1024u

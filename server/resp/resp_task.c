@@ -166,11 +166,11 @@ void resp_tasks_postpone(struct resp_call *call)
 	pause_task(call->session, task);
 }
 
-void resp_attempts_begin(struct resp_attempts *a, const struct msg_txn *txn, usec_t span_us, usec_t now_us)
+void resp_attempts_begin(struct resp_attempts *a, const struct msg_request *r, usec_t span_us, usec_t now_us)
 {
 	a->span_us = span_us;
 	if (a->count++ == 0)
-		a->deadline_us = now_us + RESP_DEADLINE_US + 2 * USEC_PER_MSEC * txn_extra_ms(txn);
+		a->deadline_us = now_us + RESP_DEADLINE_US + 2 * USEC_PER_MSEC * request_extra_ms(r);
 }
 
 void resp_attempts_note(struct resp_attempts *a, const struct msg_result *result)
@@ -317,12 +317,12 @@ static void send_request(struct resp_session *s, struct resp_task *task)
 	uint8_t token[SESSION_KEY_SIZE];
 	usec_t now_us = clock_mono_us();
 	const struct msg_txn txn = resp_txn_steps(&call->txn);
-	resp_attempts_begin(&task->attempts, &txn, node_core_span_us(s->shard->node.core), now_us);
 	m.request.key = task->key;
 	m.request.value = task->value;
 	if (has_txn(call))
 		m = (struct msg){.opcode = OP_TXN, .id = 1, .request = {.level = LEVEL_STRONG, .txn = txn}};
-	else if (call->plan->prepare)
+	resp_attempts_begin(&task->attempts, &m.request, node_core_span_us(s->shard->node.core), now_us);
+	if (!has_txn(call) && call->plan->prepare)
 		call->plan->prepare(task, &m);
 	if (opcode_has(m.opcode, IS_OPERATION)) {
 		resp_level_apply(s, &m, token);

@@ -34,8 +34,8 @@ struct resp_attempts {
 	bool in_doubt;        /* an attempt may have been applied */
 };
 
-/** Counts an attempt. The first sets the deadline, which is longer for a large TXN. */
-void resp_attempts_begin(struct resp_attempts *a, const struct msg_txn *txn, usec_t span_us, usec_t now_us);
+/** Counts an attempt. The first sets the deadline, which is longer if R has a large value or transaction. */
+void resp_attempts_begin(struct resp_attempts *a, const struct msg_request *r, usec_t span_us, usec_t now_us);
 
 /** Gives M its deadline and, if it writes, the request ID and time that all its attempts share. NOW is a new write's time. */
 void resp_attempts_stamp(struct resp_attempts *a, struct msg *m, struct lanes *lanes, uint64_t owner, hlc_t now,

@@ -124,6 +124,30 @@ static void a_coordinator_remembers_what_its_own_attempt_popped(void **state)
 	cluster_free(c);
 }
 
+/* Each new ballot would send the value again, and slow the replicas down further. */
+static void replicas_get_more_time_for_a_large_value(void **state)
+{
+	enum { SIZE = 1000 << 10 };
+	struct cluster *c = cluster_at(FEATURE_TYPES);
+	CLEANUP(buf_release) struct buf line = BUF_INIT;
+	buf_append_str(&line, "rpush k ");
+	memset(buf_extend(&line, SIZE), 'x', SIZE);
+	const char *const lines[] = {buf_cstr(&line), "rpush k small"};
+	for (size_t i = 0; i < ARRAY_SIZE(lines); i++) {
+		uint64_t sent = c->nodes[0].sent_bytes;
+		uint32_t answers = c->answers;
+		keep(c, ANY, 0, OP_ACCEPT, FOR_REPLIES);
+		send_line(c, 0, lines[i], fresh(c));
+		pass(c, REPLICA_TIMEOUT_US * 3 / 2);
+		heal(c);
+		release_kept(c);
+		assert_in_range(c->nodes[0].sent_bytes - sent, 0, 3 * SIZE);
+		assert_int_equal(c->answers, answers + 1);
+		assert_int_equal(c->result.status, KV_OK);
+	}
+	cluster_free(c);
+}
+
 static struct buf heard;
 
 static void note(const struct cluster *c) { buf_append_slice(&heard, buf_slice(&c->value)); }
@@ -154,6 +178,7 @@ int main(void)
 		cmocka_unit_test(only_a_change_makes_a_version_and_the_last_removal_deletes),
 		cmocka_unit_test(a_retry_has_no_second_effect_and_returns_the_reply_or_says_that_it_is_lost),
 		cmocka_unit_test(a_coordinator_remembers_what_its_own_attempt_popped),
+		cmocka_unit_test(replicas_get_more_time_for_a_large_value),
 		cmocka_unit_test(waiting_commands_share_a_ballot_and_each_gets_its_own_reply),
 	};
 	return test_run("change_collection", tests);
