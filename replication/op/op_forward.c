@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A request for a key of which this node is no replica: sent on once, to a replica that answers in our place.
+ * A request for a key of which this node is no replica, or a write while its disk is stalled: sent on once, to a replica that
+ * answers in our place.
  */
 #include "replication/op/op_trace.h"
 #include "replication/peers/distance.h"

@@ -66,6 +66,7 @@ static node_id choose(const struct node_core *core, const struct txn *txn, const
 	    r->txn.count > TXN_DELEGATED_STEPS_MAX || txn->size > TXN_DELEGATED_SIZE_MAX)
 		return NODE_NONE;
 	const struct txn_step *first = &r->txn.steps[0];
+	/* A stalled node cannot issue versions, so any healthy replica is better, for a retry too. */
 	if (core->disk.state.stalled) {
 		struct row row = core_locate(core, first->key).row;
 		int position = nearest_stand_in(core, &row);

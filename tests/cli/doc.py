@@ -31,7 +31,7 @@ def section(kvctl, heading, topic):
 def document(kvctl):
     """A command's name is the one or two words before its operands, and its group the heading above it."""
     listing = kvctl_help(kvctl, 'help all')
-    groups = [(group, re.findall(r'^  ([a-z]+(?: [a-z]+)?) ', lines, re.MULTILINE))
+    groups = [(group, re.findall(r'^  ([a-z]+(?: [-a-z]+)?) ', lines, re.MULTILINE))
               for group, lines in re.findall(r'^(\S.*)\n((?:  .*\n)+)', listing, re.MULTILINE)]
     text = HEAD + '\n| Group | Commands |\n| --- | --- |\n'
     for group, names in groups:

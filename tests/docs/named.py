@@ -17,7 +17,7 @@ from blocks import FENCE, Tap
 SPAN = re.compile(r'`(kvctl\s[^`]*|kvd --[^`|]*)`')
 SHOWN = re.compile(r'^(?:\$ )?(kvctl [^#\n]*)', re.MULTILINE)
 # In a message prose may follow at once: the words of the command, then flags, operands and what is filled in.
-NAMED = re.compile(r'\bkvctl(?: [a-z]+){1,3}(?: (?:-[-a-z]+|%s|[A-Z]+\b))*')
+NAMED = re.compile(r'\bkvctl(?: [a-z][-a-z]*){1,3}(?: (?:-[-a-z]+|%s|[A-Z]+\b))*')
 SOURCES = ('cli', 'client', 'collection', 'common', 'replication', 'server', 'storage')
 
 
@@ -26,7 +26,7 @@ class Commands:
         self.kvctl = kvctl
         self.flags_of_kvd = set(re.findall(r'--?[a-z][-a-z]*', subprocess.run([kvd, '--help'], stdout=subprocess.PIPE, encoding='utf-8',
                                                                                check=True, timeout=60).stdout))
-        self.names = set(re.findall(r'^  ([a-z]+(?: [a-z]+)?)(?=  | [A-Z\[])', self.help('all'), re.MULTILINE))
+        self.names = set(re.findall(r'^  ([a-z]+(?: [-a-z]+)?)(?=  | [A-Z\[])', self.help('all'), re.MULTILINE))
         self.nouns = {name.split()[0] for name in self.names}
 
     @functools.cache

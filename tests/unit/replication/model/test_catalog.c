@@ -2,6 +2,7 @@
 /* The rules of the catalog: grants, the last admin, bucket numbers and the limits. */
 #include "tests/support/test.h"
 
+#include "replication/model/catalog_entry.h"
 #include "replication/model/catalog_image.h"
 #include "replication/model/catalog_rules.h"
 
@@ -54,6 +55,29 @@ static void grants_follow_their_role_and_bucket(void **state)
 	assert_true(allows(7, "eu/1", ACCESS_READ));
 	MUST(BUCKET_DROP, "orders");
 	assert_false(allows(7, "eu/1", ACCESS_READ));
+}
+
+static void assert_has_new_hash(void *data, const struct catalog_change *change)
+{
+	assert_int_equal(change->kind, CATALOG_USER_ADD);
+	assert_true(slice_equal(change->hash, S("new")));
+}
+
+static void an_old_password_is_stored_until_the_next_change_and_not_backed_up(void **state)
+{
+	become(catalog_empty());
+	MUST(USER_ADD, "ann", .hash = S("old"));
+	assert_int_equal(TRY(USER_ROTATE, "ann", .hash = S("new")), KV_INVALID);
+	assert_int_equal(TRY(USER_ROTATE, "ann", .policy.ttl_ms = 5), KV_INVALID);
+	MUST(USER_ROTATE, "ann", .hash = S("new"), .policy.ttl_ms = 5, .bound = hlc_from_ms(1000));
+	MUST(USER_ADD, "bob", .hash = S("other"));
+	const struct old_password *old = &c->users[0].old;
+	assert_true(slice_equal(old->hash, S("old")) && old->since == 1 && old->until_ms == 1005);
+	assert_int_equal(c->image.data[0], 4);
+	catalog_entry_changes(c, CATALOG_USERS, 0, assert_has_new_hash, NULL);
+	MUST(USER_PASSWORD, "ann", .hash = S("newer"));
+	assert_int_equal(c->users[0].old.hash.size, 0);
+	assert_int_equal(c->image.data[0], 1);
 }
 
 static void the_last_admin_stays(void **state)
@@ -118,6 +142,7 @@ int main(void)
 		cmocka_unit_test(grants_follow_their_role_and_bucket),
 		cmocka_unit_test(the_last_admin_stays),
 		cmocka_unit_test(a_number_is_never_used_again),
+		cmocka_unit_test(an_old_password_is_stored_until_the_next_change_and_not_backed_up),
 		cmocka_unit_test(the_limits_are_reached_and_named),
 	};
 	return test_run("catalog", tests);
