@@ -104,19 +104,20 @@ def restore_and_size(bench: Any, row: Any, target: Any) -> None:
     if not bench.wants('archive_restore'):
         return
     restore = ['archive', 'restore', url_of(kvd), *key, '--bucket', '1']
-    # A name is a bucket that the restore creates, and a number is one that other clients may be using.
-    commands = (([*restore, '--into'], 'new{}'), ([*restore, '--into'], '{}'),
+    # A restore creates a named bucket, so the load that it is compared with is charged for a creation too.
+    commands = (([*restore, '--into'], 'new{}'), ([*restore, '--into'], '{}'), (['bucket', 'create'], 'empty{}'),
                 (['load', path, '-c', 'strong', '--bucket'], '{}'))
-    turns, took = (0, 1, 2, 2, 1, 0) * min(bench.plan.turns, 2), [0.0] * len(commands)
+    turns, took = (0, 1, 2, 3, 3, 2, 1, 0) * min(bench.plan.turns, 2), [0.0] * len(commands)
     for bucket, side in enumerate(turns, 2):
         (words, name), began = commands[side], time.monotonic()
         kvd.run(kvctl(kvd, *words, name.format(bucket)))
         took[side] += time.monotonic() - began
-    ours, existing, load = ({'ops': keys * turns.count(0) / seconds} for seconds in took)
+    new, existing, creating, loading = took
+    ours, load = ({'ops': keys * turns.count(0) / seconds} for seconds in (new, creating + loading))
     ratio = ours['ops'] / load['ops']
     bench.emit(row('archive_restore', 'kvctl load -c strong', ours, load, [
         target('times the rate of load', ratio, 1, at_least=True)],
-        ratio=ratio, ratio_of='ops', existing_bucket_ratio=existing['ops'] / load['ops'], keys=keys, short=True))
+        ratio=ratio, ratio_of='ops', existing_bucket_ratio=loading / existing, keys=keys, short=True))
 
 
 def run(bench: Any, row: Any, target: Any) -> None:
