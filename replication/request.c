@@ -372,9 +372,8 @@ static void handle_operation(struct node_core *core, uint64_t client, node_id fr
 	if (op_is_late(core, op))
 		refuse(core, op, KV_DEADLINE, /* in_doubt= */ false,
 		       "the deadline passed before the request was processed");
-	else if (opcode_has(m->opcode, HAS_KEY) && row_position(&op->row, core->self) < 0)
-		start_forward(core, op, m);
-	else if (COVER_IF(needs_stand_in(core, handler, op, m), stalled_forwards))
+	else if ((opcode_has(m->opcode, HAS_KEY) && row_position(&op->row, core->self) < 0) ||
+		 COVER_IF(needs_stand_in(core, handler, op, m), stalled_forwards))
 		start_forward(core, op, m);
 	else
 		handler->start(core, op, m);
