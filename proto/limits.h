@@ -350,6 +350,8 @@
 #define ARCHIVE_SETTLE_US        (3 * USEC_PER_SEC) /* after its start, a node may not have heard of the last report */
 #define ARCHIVE_DIRTY_MAX        4096u              /* WATCH_DIRTY_MAX of the watch of all buckets */
 #define ARCHIVE_WINDOW_MAX       768u               /* the same for WATCH_WINDOW_MAX */
+#define ARCHIVE_GATHER_US        (250 * USEC_PER_MSEC) /* and WATCH_GATHER_US: a read that is cut off must be repeated */
+#define ARCHIVE_NEWEST_MAX       (1u << 17) /* keys whose delivered version is remembered, to drop their older notes */
 #define CATALOG_EXPORT_PAGE_SIZE (512u << 10)
 #define MARK_NOTICE_US                                                                                             \
 	(100 * USEC_PER_MSEC) /* an idle poll that wants no mark ends then, so that the next one can ask */
@@ -357,6 +359,7 @@
 #define MARK_PAUSE_US                                                                                              \
 	(500 * USEC_PER_MSEC) /* longest pause of a first attempt; it doubles while that is too short */
 #define MARK_PAUSE_MAX_US (8 * USEC_PER_SEC)
+#define MARK_UNPAUSED_US  (60 * USEC_PER_SEC) /* for an attempt without a pause, by a watch that is behind */
 #define MARK_TRIPS        16u /* round trips that distance adds to MARK_CATCH_UP_US and MARK_PAUSE_US */
 #define MARK_ROUND_US     (1 * USEC_PER_MSEC)  /* between two rounds that wait for transactions to end */
 #define MARK_GRACE_US     (10 * USEC_PER_MSEC) /* and a round trip: how long a quorum waits for the other nodes */

@@ -16,6 +16,7 @@ struct shared_read {
 	uint32_t bucket;
 	node_id via;
 	bool sent;
+	bool urgent; /* one of its readers is not thrifty */
 	struct blob *key;
 };
 
@@ -93,6 +94,7 @@ void key_read(struct node_core *core, struct key_reader *reader, uint32_t bucket
 		core->feed_due = true;
 	}
 	reader->done = done;
+	read->urgent |= !reader->thrifty;
 	ilist_push_back(&read->readers, &reader->link);
 }
 
@@ -161,6 +163,7 @@ void key_reads_send(struct node_core *core)
 			.level = MUTANT(feedweak) ? LEVEL_EVENTUAL : LEVEL_STRONG,
 			.deadline_ms = (uint32_t)(distance_allow_us(core, FEED_CALL_US, 3) / USEC_PER_MSEC),
 			.raw = true,
+			.all_buckets = !read->urgent,
 			.forwarded = true};
 		uint32_t to_core = core_locate(core, m->request.key).partition % core->config.shard_count;
 		core->stats.watch_reads++;

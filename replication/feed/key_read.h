@@ -33,8 +33,9 @@ struct key_reader;
 /** May free the reader, and cancel others. */
 typedef void key_read_fn(struct node_core *core, struct key_reader *reader, const struct key_result *result);
 
-/** The caller's; starts zeroed. All private. */
+/** The caller's; starts zeroed. */
 struct key_reader {
+	bool thrifty; /* cost matters more than delay, so only the nearest quorum is asked at first. The rest is private */
 	struct ilink link;
 	key_read_fn *done;
 };

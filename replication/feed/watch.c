@@ -121,6 +121,8 @@ static struct watch *watch_new(struct node_core *core, struct follow *f, const s
 	join_group(core, w, r->prefix);
 	if (!all->given)
 		all->given = xcalloc(WATCH_GIVEN_MAX, sizeof *all->given);
+	if (w->mark && !all->newest)
+		all->newest = xcalloc(ARCHIVE_NEWEST_MAX, sizeof *all->newest);
 	return w;
 }
 
@@ -162,6 +164,7 @@ void watches_release(struct node_core *core)
 	hmap_release(&all->groups);
 	hmap_release(&all->dirty);
 	free(all->given);
+	free(all->newest);
 }
 
 void watch_lose(struct node_core *core, struct watch *w)
@@ -196,8 +199,10 @@ static void on_timer(struct node_core *core, struct timer *timer)
 		return;
 	}
 	watch_free(core, w);
-	if (core->feed->watches.by_id.count == 0)
-		free(TAKE_PTR(core->feed->watches.given));
+	if (core->feed->watches.by_id.count > 0)
+		return;
+	free(TAKE_PTR(core->feed->watches.given));
+	free(TAKE_PTR(core->feed->watches.newest));
 }
 
 void watches_wake(struct node_core *core, struct follow *f)
@@ -288,7 +293,7 @@ static usec_t end_us(const struct node_core *core, const struct watch *w)
 	bool fetches = watch_nodes_are_fetched(w);
 	if (!fetches && (p->full || p->count >= p->limit || (!w->listing && w->reading_count == 0)))
 		return 0;
-	return MIN(p->deadline_us, p->first_us + WATCH_GATHER_US);
+	return MIN(p->deadline_us, p->first_us + (w->mark ? ARCHIVE_GATHER_US : WATCH_GATHER_US));
 }
 
 static void advance(struct node_core *core, struct watch *w)

@@ -26,6 +26,8 @@ struct watches {
 	struct ilist list_line; /* watches that wait for a turn to list a page */
 	uint32_t list_turns;    /* taken */
 	struct read_window list_window;
+	struct watch_newest
+		*newest; /* ARCHIVE_NEWEST_MAX; NULL unless there has been a watch of all buckets since `given` */
 	uint64_t *given; /* fingerprints of recent events; NULL while there is no watch */
 };
 

@@ -37,6 +37,12 @@ struct watch_core {
 	hlc_t noted;
 };
 
+/** The version of a key that a watch of all buckets has delivered. */
+struct watch_newest {
+	uint64_t key_hash; /* salted with the watch's serial */
+	struct version version;
+};
+
 struct page_event {
 	enum watch_event type;
 	struct version version;

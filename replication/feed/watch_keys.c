@@ -31,6 +31,7 @@ struct dirty {
 	struct tell *tells;
 	uint16_t count;
 	node_id via;
+	bool was_read;
 };
 
 /* ---- what was delivered: a set that forgets, which costs a repeated event at worst ---- */
@@ -64,6 +65,18 @@ void watch_keys_given(struct node_core *core, const struct watch *w, struct slic
 	uint64_t *ways = given_ways(core, print);
 	memmove(ways + 1, ways, (GIVEN_WAYS - 1) * sizeof *ways);
 	ways[0] = print;
+}
+
+/** A watch that is behind meets many notes of a key that one read has dealt with. Without this it would fall further behind. */
+static struct watch_newest *newest_of(const struct node_core *core, uint64_t key_hash)
+{
+	return &core->feed->watches.newest[key_hash % ARCHIVE_NEWEST_MAX];
+}
+
+static bool is_outdated(const struct node_core *core, uint64_t key_hash, struct version version)
+{
+	const struct watch_newest *newest = newest_of(core, key_hash);
+	return newest->key_hash == key_hash && version_less(version, newest->version);
 }
 
 /* ---- dirty keys ---- */
@@ -138,7 +151,8 @@ bool watch_keys_add(struct node_core *core, struct watch *w, node_id node, uint3
 		return true;
 	watch_nodes_noted(w, node, from_core, note->stamp);
 	uint64_t hash = hash64_seeded(note->key, w->serial);
-	if (was_given(core, hash, note->version, note->flags & NOTE_DELETED))
+	if (was_given(core, hash, note->version, note->flags & NOTE_DELETED) ||
+	    (w->mark && is_outdated(core, hash, note->version)))
 		return true;
 	struct dirty *d = find_dirty(core, w, hash, note->key);
 	if (!d) {
@@ -280,6 +294,7 @@ static void on_read(struct node_core *core, struct key_reader *reader, const str
 	struct dirty *d = container_of(reader, struct dirty, reader);
 	stop_reading(d);
 	watch_make_due(core, d->watch);
+	d->was_read = true;
 	if (d->watch->mark && core_is_dropped(core, d->bucket)) {
 		dirty_free(core, d);
 		return;
@@ -293,6 +308,8 @@ static void on_read(struct node_core *core, struct key_reader *reader, const str
 	d->rest_us = 0;
 	if (!deliver(core, d, result))
 		return;
+	if (d->watch->mark)
+		*newest_of(core, d->node.hash) = (struct watch_newest){d->node.hash, result->version};
 	uint16_t kept = 0;
 	for (uint32_t i = 0; i < d->count; i++) {
 		if (!settle(core, d, &d->tells[i], result))
@@ -303,11 +320,14 @@ static void on_read(struct node_core *core, struct key_reader *reader, const str
 		dirty_free(core, d);
 }
 
-/** The node with the oldest note, so that none holds the cursor back for long. */
+/** The node with the oldest note, so that none holds the cursor back for long. For the archive this node comes first, once. */
 static node_id choose_via(struct node_core *core, const struct dirty *d)
 {
 	const struct tell *best = NULL;
 	for (uint32_t i = 0; i < d->count; i++) {
+		if (d->watch->mark && !d->was_read && d->tells[i].node == core->self &&
+		    can_read(core, d, &d->tells[i]))
+			return core->self;
 		if ((!best || d->tells[i].stamp < best->stamp) && can_read(core, d, &d->tells[i]))
 			best = &d->tells[i];
 	}
@@ -334,6 +354,7 @@ void watch_keys_read(struct node_core *core, struct watch *w)
 		ilist_remove(link);
 		ilist_push_back(&w->reading, link);
 		w->reading_count++;
+		d->reader.thrifty = w->mark != NULL;
 		key_read(core, &d->reader, d->bucket, d->read, d->via, on_read);
 	}
 }

@@ -10,6 +10,8 @@
  *   DRAIN     the watch delivers the notes up to those, and then stops reading
  *   CHECK     the pause ends. The mark counts if such a quorum, whose notes are delivered, still has stored no lock
  *
+ * A watch that cannot catch up tries the last three without a pause, which succeeds if no transaction runs meanwhile.
+ *
  * A transaction that is decided before the last read has its locks on quorums, so one node of the mark's quorum has stored the lock of
  * each key. That node knew the lock to have ended before the positions were taken, so the new value is among the notes that are
  * delivered. No read can show any other transaction. Nothing in this depends on the pause, or on a clock.
@@ -51,6 +53,7 @@ struct mark {
 	struct timer timer;
 	bool committing, releasing; /* some core, in this round */
 	uint64_t epoch;             /* of the map during the pause */
+	bool unpaused;              /* the attempt lets transactions run */
 	hlc_t began, ended;
 	usec_t limit_us; /* the phase, or the pause, ends then at the latest; MARK_IDLE: the next attempt may begin */
 	usec_t grace_us;    /* a quorum is enough from then on */
@@ -158,14 +161,21 @@ static usec_t trips_us(const struct node_core *core, uint32_t count) { return co
 
 static bool is_pausing(const struct mark *m) { return m->phase == MARK_QUIET || m->phase == MARK_DRAIN; }
 
+/** A round that has no quorum by then ends without one. Only an attempt without a pause lasts longer. */
+static usec_t round_end_us(const struct node_core *core, const struct mark *m)
+{
+	return m->unpaused ? MIN(m->limit_us, core->now.mono_us + MARK_CATCH_UP_US + trips_us(core, 2))
+			   : m->limit_us;
+}
+
 static void begin_round(struct node_core *core, struct mark *m)
 {
-	usec_t pause_us = is_pausing(m) ? m->limit_us - core->now.mono_us : 0;
+	usec_t pause_us = is_pausing(m) && !m->unpaused ? m->limit_us - core->now.mono_us : 0;
 	call_cancel(core, &m->round);
 	call_open(core, &m->round, OP_MARK, USEC_NEVER, on_report);
 	m->committing = m->releasing = false;
 	m->grace_us = USEC_NEVER;
-	timer_set(core, &m->timer, m->limit_us, on_timer);
+	timer_set(core, &m->timer, round_end_us(core, m), on_timer);
 	for (node_id i = 0; i < m->node_count; i++) {
 		const struct followed_node *followed = &m->watch->follow->nodes[i];
 		struct mark_node *n = &m->nodes[i];
@@ -186,7 +196,7 @@ static void begin_round(struct node_core *core, struct mark *m)
 static void end_pause(struct node_core *core, struct mark *m)
 {
 	KV_ASSERT(is_pausing(m));
-	core->stats.mark_pause_us += core->now.mono_us - m->paused_us;
+	core->stats.mark_pause_us += m->unpaused ? 0 : core->now.mono_us - m->paused_us;
 	follow_hurry(core, m->watch->follow, 0);
 	m->phase = MARK_CHECK;
 	m->limit_us = core->now.mono_us + MARK_PAUSE_US + trips_us(core, 2);
@@ -196,7 +206,7 @@ static void end_pause(struct node_core *core, struct mark *m)
 /** Gives the attempt up, if there is one. Transactions then run for much longer than they were paused. */
 static void give_up(struct node_core *core, struct mark *m)
 {
-	bool paused = is_pausing(m) || m->phase == MARK_CHECK;
+	bool paused = (is_pausing(m) || m->phase == MARK_CHECK) && !m->unpaused;
 	usec_t rest_us = paused ? MARK_REST_FACTOR * (core->now.mono_us - m->paused_us) : 0;
 	if (m->phase == MARK_IDLE)
 		return;
@@ -221,6 +231,7 @@ static void begin_survey(struct node_core *core, struct mark *m)
 	for (uint32_t i = 0; i < m->node_count; i++)
 		m->nodes[i].heals = w->nodes[i].state == CURSOR_HOLE && w->nodes[i].joined;
 	m->phase = MARK_SURVEY;
+	m->unpaused = false;
 	m->began = core_stamp(core);
 	m->limit_us = core->now.mono_us + MARK_CATCH_UP_US + trips_us(core, MARK_TRIPS);
 	begin_round(core, m);
@@ -255,13 +266,14 @@ static void end_survey(struct node_core *core, struct mark *m)
 	give_up(core, m);
 }
 
-static void begin_pause(struct node_core *core, struct mark *m)
+static void begin_quiet(struct node_core *core, struct mark *m, bool unpaused)
 {
+	m->unpaused = unpaused;
 	usec_t pause_us = (MARK_PAUSE_US + trips_us(core, MARK_TRIPS)) << m->doublings;
 	m->phase = MARK_QUIET;
 	m->epoch = core_epoch(core);
 	m->paused_us = m->worked_us = core->now.mono_us;
-	m->limit_us = core->now.mono_us + MIN(pause_us, MARK_PAUSE_MAX_US);
+	m->limit_us = core->now.mono_us + (unpaused ? MARK_UNPAUSED_US : MIN(pause_us, MARK_PAUSE_MAX_US));
 	for (uint32_t i = 0; i < m->node_count; i++)
 		m->nodes[i].now = (struct report){0};
 	begin_round(core, m);
@@ -279,11 +291,12 @@ static void end_quiet_round(struct node_core *core, struct mark *m)
 		m->worked_us = core->now.mono_us;
 	bool idle = !m->committing || BUGGIFY(core, mark_hasty);
 	if (idle && has_quorums(core, &clean))
-		begin_delivery(core, m, MARK_DRAIN, MARK_GRACE_US + trips_us(core, 1));
+		begin_delivery(core, m, MARK_DRAIN,
+			       (m->unpaused ? MARK_CATCH_UP_US : MARK_GRACE_US) + trips_us(core, 1));
 	else if (idle && has_quorums(core, &unlocked))
 		begin_round(core, m);
-	else if (COVER_IF(core->now.mono_us >= m->worked_us + MARK_ORPHAN_US + trips_us(core, 2),
-			  mark_meets_orphan))
+	else if (m->unpaused || COVER_IF(core->now.mono_us >= m->worked_us + MARK_ORPHAN_US + trips_us(core, 2),
+					 mark_meets_orphan))
 		give_up(core, m);
 	else
 		timer_set(core, &m->timer, MIN(core->now.mono_us + MARK_ROUND_US, m->limit_us), on_timer);
@@ -358,9 +371,12 @@ static void on_report(struct node_core *core, struct call *call, const struct ms
 static void on_timer(struct node_core *core, struct timer *timer)
 {
 	struct mark *m = container_of(timer, struct mark, timer);
-	if (core->now.mono_us >= m->limit_us) {
+	bool late = core->now.mono_us >= m->limit_us;
+	if (COVER_IF(late && m->phase == MARK_CATCH_UP, mark_is_behind)) {
+		begin_quiet(core, m, /* unpaused= */ true);
+	} else if (late) {
 		bool too_short = m->phase == MARK_DRAIN || (m->phase == MARK_QUIET && m->worked_us > m->paused_us);
-		m->doublings += too_short && MARK_PAUSE_US << m->doublings < MARK_PAUSE_MAX_US;
+		m->doublings += too_short && !m->unpaused && MARK_PAUSE_US << m->doublings < MARK_PAUSE_MAX_US;
 		give_up(core, m);
 	} else if (call_is_running(&m->round)) {
 		end_round(core, m);
@@ -368,6 +384,16 @@ static void on_timer(struct node_core *core, struct timer *timer)
 		KV_ASSERT(m->phase == MARK_QUIET);
 		begin_round(core, m);
 	}
+}
+
+static bool has_lost_a_node(const struct node_core *core, const struct mark *m)
+{
+	for (node_id i = 0; i < m->node_count; i++) {
+		if (m->nodes[i].clean &&
+		    (!detector_is_reachable(core, i) || m->watch->nodes[i].state != CURSOR_READING))
+			return true;
+	}
+	return false;
 }
 
 /** MARK_CATCH_UP or MARK_DRAIN. */
@@ -378,11 +404,15 @@ static void check_delivery(struct node_core *core, struct mark *m)
 	watch_wake_at(w, core->now.mono_us + MARK_ROUND_US);
 	if (w->reading_count > 0)
 		return;
+	if (m->unpaused && has_lost_a_node(core, m)) {
+		give_up(core, m);
+		return;
+	}
 	if ((!find_drained(m) && core->now.mono_us < m->grace_us) || !has_all_writes(core, m, &m->drained))
 		return;
 	const struct node_set good = clean_and_drained(m);
 	if (m->phase == MARK_CATCH_UP)
-		begin_pause(core, m);
+		begin_quiet(core, m, /* unpaused= */ BUGGIFY(core, mark_unpaused));
 	else if (has_quorums(core, &good))
 		end_pause(core, m);
 }

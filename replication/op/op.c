@@ -68,6 +68,7 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	op->no_sync = r->no_sync;
 	op->receipt_wanted = r->receipt_wanted;
 	op->read.for_feed = r->raw && r->forwarded && m->opcode == OP_GET;
+	op->read.urgent = op->read.for_feed && !r->all_buckets;
 	op->read.no_value = r->range.keys_only && m->opcode == OP_GET;
 	op->paxos.defers = r->raw && m->opcode == OP_REWRITE;
 	op->rid = r->rid;

@@ -67,6 +67,7 @@ struct op_task {
 
 /** Of a read (op_get.c). Its bits are positions in the replica set. */
 struct read_state {
+	bool urgent;   /* for a watch, whose read overlaps with the write: all replicas are asked at once */
 	bool for_feed; /* a strong read that includes this node's copy, and reports an expiry (feed/key_read.h) */
 	bool no_value; /* only the size, version and expiry are returned */
 	bool wide;     /* the replicas that were asked first could not serve it, so all are asked */

@@ -148,9 +148,8 @@ static bool is_too_old(const struct node_core *core, const struct op *op)
  */
 static bool is_sparing(struct node_core *core, const struct op *op)
 {
-	return is_strong(op) && !op_is_internal(op) && !op->read.for_feed && !op->receipt_wanted &&
-	       !op->read.wide && op->row.old == op->row.next && own_position(core, op) >= 0 &&
-	       !nearest_explores(core);
+	return is_strong(op) && !op_is_internal(op) && !op->read.urgent && !op->receipt_wanted && !op->read.wide &&
+	       op->row.old == op->row.next && own_position(core, op) >= 0 && !nearest_explores(core);
 }
 
 /** Replicas that were not asked yet in this phase and may be. */
