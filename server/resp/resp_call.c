@@ -176,6 +176,9 @@ static const char *error_code(const struct resp_call *call, enum kv_status statu
 		return "NOPERM";
 	if (status == KV_NO_SPACE)
 		return "OOM";
+	const struct catalog *catalog = node_core_catalog(call->session->shard->node.core);
+	if (status == KV_REFUSED && (call->command->flags & RESP_WRITE) && catalog && catalog->standby.active)
+		return "READONLY";
 	if (status_class(status) == STATUS_RETRY || status == KV_DEADLINE)
 		return "TRYAGAIN";
 	if (!(call->command->flags & RESP_WRITE) && call->opcode != OP_TXN)

@@ -35,6 +35,7 @@ cli_tests = {
   'kvctl_backup_txn': [files('backup_txn.py'), kvctl, kvd],
   'kvctl_restore': [files('restore.py'), kvctl, kvd],
   'kvctl_archive': [files('archive.py'), kvctl, kvd],
+  'kvctl_archive_status': [files('archive_status.py'), kvctl, kvd],
   'kvctl_replaced': [files('replaced.py'), kvctl, kvd],
   'kvctl_load': [files('load.py'), kvctl, kvd],
   'access': [files('access.py'), kvctl, kvd, kvctl_remote],

@@ -18,9 +18,13 @@ enum {
 	DEATH_PCT = 2,
 	MOVE_PCT = 2,
 	REBASE_PCT = 5,
+	STALL_PCT = 15,
+	STALL_MAX_MS = 400,
 };
 
 static bool percent(struct sim_archiver *a, uint32_t pct) { return rng_below(&a->rng, 100) < pct; }
+
+static bool is_slow(const struct sim_archiver *a) { return a->slow && a->reckless; }
 
 static void on_timer(struct sim *sim, struct sim_event *event);
 
@@ -59,7 +63,7 @@ static struct msg next_poll(struct sim_archiver *a)
 	return (struct msg){.opcode = OP_WATCH,
 			    .request = {.all_buckets = true,
 					.cursor = slice_of(a->now.cursor, a->now.cursor_size),
-					.limit = percent(a, 10) ? 2 : 0,
+					.limit = percent(a, a->slow || !a->reckless ? 80 : 10) ? 1 : 0,
 					.deadline_ms = POLL_MS,
 					.watch = {.id = a->watch_id, .mark = a->wanted}}};
 }
@@ -202,6 +206,8 @@ bool sim_archiver_on_answer(struct sim_archiver *a, const struct sim_event *even
 		take_events(a, r);
 	if (a->reckless && percent(a, DEATH_PCT))
 		restart(a, rng_below(&a->rng, ABSENCE_MAX_MS * USEC_PER_MSEC));
+	else if (is_slow(a) && percent(a, STALL_PCT))
+		schedule(a, rng_below(&a->rng, STALL_MAX_MS * USEC_PER_MSEC), /* asking= */ false);
 	else
 		schedule(a, rng_below(&a->rng, percent(a, 10) ? 20 * USEC_PER_MSEC : 100), /* asking= */ false);
 	return true;
@@ -216,6 +222,7 @@ void sim_archiver_init(struct sim_archiver *a, struct sim *sim, struct serial_hi
 		.sim = sim, .history = h, .token = token, .turn = FIRST_TURN, .watch_id = FIRST_TURN};
 	rng_init(&a->rng, hash_u64(sim->options.seed + FIRST_TURN));
 	a->exists = percent(a, 50);
+	a->slow = percent(a, 40);
 }
 
 void sim_archiver_release(struct sim_archiver *a)

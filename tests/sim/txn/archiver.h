@@ -29,6 +29,7 @@ struct sim_archiver {
 	struct rng rng;
 	bool exists;   /* in this run */
 	bool reckless; /* it dies and moves by chance */
+	bool slow; /* while it is, it takes small pages and stalls, so that transactions run out of patience during a mark */
 	uint64_t turn; /* counts requests and pauses; older time-outs and responses are void */
 	bool asking;
 	uint16_t node;

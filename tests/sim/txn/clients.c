@@ -10,7 +10,7 @@
 enum {
 	CALM_DEADLINE_MS = 10000,
 	CONTEND_COMMITS = 4,
-	CALM_MARKS = 2,
+	CALM_MARKS = 8,
 	ALONE_COMMITS = 8, /* their times differ with the node that is asked */
 	LOST_PCT = 5,      /* of successes: the response counts as lost */
 	WATCHER_MOVES_PCT = 3,
