@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/txn/run.h"
 
+#include "replication/core/core.h"
 #include "replication/model/txn_record.h"
+#include "replication/peers/detector.h"
 #include "storage/keyspace.h"
 #include "storage/store_mem.h"
 #include "tests/sim/faults/faults.h"
@@ -14,7 +16,8 @@
 #define WORK_MAX_US  (600 * USEC_PER_SEC)
 #define CLEAN_MAX_US (120 * USEC_PER_SEC)
 #define CALM_MAX_US  (30 * USEC_PER_SEC)
-#define MEASURE_US   (3 * USEC_PER_SEC) /* until the nodes have measured a new distance */
+#define SETTLE_US    (200 * USEC_PER_MSEC) /* until no message of the old distance is under way */
+#define MEASURE_US   (3 * USEC_PER_SEC)    /* until the nodes have measured a new distance */
 
 enum { CLIENTS_MIN = 4, OPS_MOST = 200, DISTANT_TRIPS = 500 /* that a phase may take between regions */ };
 
@@ -109,11 +112,22 @@ static bool passes(struct sim_txn_clients *all, enum sim_txn_phase phase, usec_t
 			    last->index, last->txn);
 }
 
+/** A node keeps its shortest round trips for a minute, and would take the others for near until then. */
+static void forget_distances(struct sim *sim)
+{
+	for (struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++)
+		for (uint32_t i = 0; i < sim->options.core_count; i++)
+			for (node_id peer = 0; n->cores[i].core && peer < NODES_MAX; peer++)
+				n->cores[i].core->detector->peers[peer].distance = (struct distance){0};
+}
+
 static void set_distance(struct sim *sim, usec_t one_way_us)
 {
 	for (uint32_t from = 0; from < sim->options.node_count; from++)
 		for (uint32_t to = 0; to < sim->options.node_count; to++)
 			sim->net.links[from][to].distance_us = from != to ? one_way_us : 0;
+	sim_until(sim, NULL, SETTLE_US);
+	forget_distances(sim);
 	sim_until(sim, NULL, MEASURE_US);
 }
 
