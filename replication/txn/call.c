@@ -163,13 +163,15 @@ static void back_off(struct node_core *core, struct txn_call *call)
 
 /**
  * A lost message costs one try, not the call. As in op_await, each try has as long as all before it together, and the time that its
- * rounds need at this cluster's distances.
+ * rounds need at this cluster's distances and for a large value.
  */
 static usec_t patience_us(const struct node_core *core, const struct txn_call *call)
 {
 	usec_t left_us = call->deadline_us - MIN(call->deadline_us, core->now.mono_us);
-	usec_t wait_us =
-		MIN(MAX(core->config.replica_timeout_us, core->now.mono_us - call->started_us), left_us / 2);
+	size_t size = blob_slice(call->command).size;
+	usec_t value_us = size < OVERDUE_LARGE_SIZE ? 0 : size * USEC_PER_SEC / TXN_BYTES_PER_SEC;
+	usec_t wait_us = MIN(MAX(core->config.replica_timeout_us + value_us, core->now.mono_us - call->started_us),
+			     left_us / 2);
 	/* A lock that is asked for again has left the queue meanwhile, and a younger transaction may have passed it. */
 	if (call->queues && is_contended(core, call))
 		wait_us = left_us / 2;
