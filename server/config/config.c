@@ -22,8 +22,7 @@
 #define WIDE(...) KEY_(CONFIG_CLUSTER, __VA_ARGS__)
 #define MIB       ((uint64_t)1 << 20)
 
-/* What storage.record_cache_size is between if the machine decides. */
-#define RECORD_CACHE_MIN (64 * MIB)
+/* The largest storage.record_cache_size that the machine's memory leads to. */
 #define RECORD_CACHE_MAX (16384 * MIB)
 
 /* Keys of one section stand together. */
@@ -119,7 +118,8 @@ static const struct config_key keys[] = {
 	WIDE("limits", "value_size", CONFIG_SIZE, "8MiB", 1024, VALUE_SIZE_MAX, limits_value_size,
 	     "Maximum value size, 1KiB to 16MiB"),
 	LIVE("limits", "memory", CONFIG_SIZE, "256MiB", 64 * MIB, MIB << 20, limits_memory,
-	     "Total memory for connection buffers, waiting requests and links to other nodes, at least 64MiB"),
+	     "Total memory for connection buffers, waiting requests and links to other nodes, at least 64MiB. "
+	     "The default is at most an eighth of the machine's or container's memory"),
 	LIVE("limits", "hints", CONFIG_COUNT, "1000000", 1, HINT_KEYS_MAX, limits_hints,
 	     "Maximum number of pending hints per shard and target node, 1 to 1000000. Beyond it, "
 	     "anti-entropy repairs whole partitions when the target returns"),
@@ -136,11 +136,12 @@ static const struct config_key keys[] = {
 	    "configured cache sizes. 0B means the cache sizes plus eight times "
 	    "`storage.write_buffer_size`"),
 	KEY("storage", "cache_size", CONFIG_SIZE, "128MiB", 8 * MIB, MIB << 20, storage_cache_size,
-	    "Size of the block cache, at least 8MiB"),
+	    "Size of the block cache, at least 8MiB. "
+	    "The default is at most a sixteenth of the machine's or container's memory"),
 	KEY("storage", "record_cache_size", CONFIG_SIZE, "0B", 0, MIB << 20, storage_record_cache_size,
 	    "Size of the cache of recently used records, which bypasses the storage engine. A record "
 	    "takes about 170 bytes plus its key and value. Values are evicted first, because writes "
-	    "need only the metadata. 0B means an eighth of the machine's memory, from 64MiB to "
+	    "need only the metadata. 0B means an eighth of the machine's memory, up to "
 	    "16GiB, and at most half of `storage.memory` less `storage.cache_size` and 16MiB. 1B "
 	    "disables the cache"),
 	KEY("storage", "write_buffer_size", CONFIG_SIZE, "4MiB", 1 * MIB, 4096 * MIB, storage_write_buffer_size,
@@ -273,7 +274,7 @@ uint64_t config_record_cache(const struct config *c)
 {
 	if (c->storage_record_cache_size)
 		return c->storage_record_cache_size;
-	uint64_t size = MIN(MAX(machine_memory() / 8, RECORD_CACHE_MIN), RECORD_CACHE_MAX);
+	uint64_t size = MIN(machine_memory() / 8, RECORD_CACHE_MAX);
 	uint64_t left = c->storage_memory - MIN(c->storage_memory, c->storage_cache_size + STORAGE_WRITES_MIN);
 	return c->storage_memory ? MIN(size, left / 2) : size;
 }
@@ -306,6 +307,24 @@ static bool check_clock_offset(const struct config *c, const char *file, struct 
 	return false;
 }
 
+/** Lowers the size at OFFSET to SHARE, or to its minimum, unless the user has set it. */
+static void fit_default(struct config *c, size_t offset, uint64_t share)
+{
+	uint64_t *size = (uint64_t *)(void *)((char *)c + offset);
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+		if (keys[i].offset == offset && c->sources[i] == CONFIG_DEFAULT)
+			*size = MIN(*size, MAX(share / MIB * MIB, (uint64_t)keys[i].min));
+	}
+}
+
+/** The defaults suit 2 GiB and more. In a smaller container they would get the node killed. */
+static void fit_memory(struct config *c)
+{
+	uint64_t memory = machine_memory();
+	fit_default(c, offsetof(struct config, limits_memory), memory / 8);
+	fit_default(c, offsetof(struct config, storage_cache_size), memory / 16);
+}
+
 static void fill_automatic(struct config *c)
 {
 	if (c->shards == 0) {
@@ -331,6 +350,7 @@ enum kv_status config_parse(struct slice yaml, const char *file, const char *con
 		bool good = true;
 		for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
 			good &= take_value(&c, &keys[i], &texts[i], file, environment, why);
+		fit_memory(&c);
 		good &= config_check(&c, texts, file, why);
 		good &= check_clock_offset(&c, file, why);
 		if (!good)

@@ -72,7 +72,7 @@ static void assert_shares(const char *storage, uint64_t record_cache, uint64_t e
 
 static void one_budget_is_shared_out(void **state)
 {
-	uint64_t suits = MIN(MAX(machine_memory() / 8, (uint64_t)64 << 20), (uint64_t)16 << 30) >> 20;
+	uint64_t suits = MIN(machine_memory() / 8, (uint64_t)16 << 30) >> 20;
 	assert_shares("cache_size: 128MiB", suits, 128 + 8 * 4);
 	assert_shares("record_cache_size: 300MiB, cache_size: 64MiB, write_buffer_size: 4MiB", 300, 64 + 8 * 4);
 	assert_shares("memory: 168MiB", (168 - 128 - 16) / 2, 168 - 12);
@@ -266,7 +266,8 @@ static void yaml_means_what_it_means_elsewhere(void **state)
 	assert_string_equal(config.node_data_dir, "null");
 	assert_string_equal(config.node_zone, "");
 	assert_int_equal(config.node_weight, 100);
-	assert_int_equal(config.limits_memory, 256 << 20);
+	assert_int_equal(config.limits_memory, MAX(MIN(machine_memory() / 8 >> 20, (uint64_t)256), (uint64_t)64)
+						       << 20);
 	assert_string_equal(config.join_seeds, "127.0.0.1:1,[::1]:2");
 	assert_true(config.insecure);
 	assert_false(config.tls_client_auth);
