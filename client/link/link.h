@@ -20,7 +20,7 @@
  * time left for an answer is not sent, because it would only end in doubt. It times out here, and newer ones pass it.
  *
  * With a user configured, GREETING includes the login. A refused login is not tried again for a second, or for as long
- * as the node asks; meanwhile requests get the same refusal.
+ * as the node asks; meanwhile requests get the same refusal. A suspect link stays so until its login has succeeded.
  *
  * An attempt to connect dials every address of the name in turn, beginning with the one that worked last. When the default
  * connect_timeout_ms has passed, the link is overdue: its requests may go elsewhere, but the attempt goes on, because the node may

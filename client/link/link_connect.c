@@ -296,7 +296,10 @@ static void link_log_in(struct link *link, struct reply *hello)
 	KV_ASSERT(status == KV_OK);
 	link->next_id += 2;
 	link->hello = reply_ref(hello);
+	/* A node that has restarted checks every password again, which takes longer than going to another. */
+	bool suspect = link->suspect;
 	link_heard(link);
+	link->suspect = suspect;
 	timer_set(set, &link->timer, clock_mono_us() + LOGIN_TIMEOUT_MS * USEC_PER_MSEC);
 	link_mark_dirty(link);
 }

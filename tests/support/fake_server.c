@@ -35,6 +35,7 @@ struct fake_node {
 	bool kill;    /* to be done by the serving thread */
 	bool full;    /* refuses new connections */
 	bool frozen;
+	bool holds_logins;
 	uint32_t leads_to; /* whose connections the listener makes */
 	char address[32];
 	struct fake_step steps[STEPS_MAX];
@@ -160,6 +161,8 @@ static void append_hello(struct fake_server *f, const struct fake_conn *c, const
 	};
 	if (f->epoch)
 		reply.hello.cluster = (struct uuid){{0xc1}};
+	if (f->nodes[c->node].holds_logins)
+		reply.hello.auth_mechanisms = slice_str(AUTH_MECHANISM_PASSWORD);
 	KV_ASSERT(codec_encode(&reply, out) == KV_OK);
 }
 
@@ -334,6 +337,8 @@ static bool serve(struct fake_server *f, struct fake_conn *c, const struct msg *
 			append_refusal(&c->out);
 		else
 			append_hello(f, c, m, &c->out);
+		return true;
+	case OP_AUTH:
 		return true;
 	case OP_MAP:
 		append_map(f, m, &c->out);
@@ -615,6 +620,13 @@ void fake_refuse(struct fake_server *f, uint32_t node)
 	lock(f);
 	f->nodes[node].full = true;
 	pthread_mutex_unlock(&f->lock);
+}
+
+void fake_hold_logins(struct fake_server *f, uint32_t node)
+{
+	lock(f);
+	f->nodes[node].holds_logins = true;
+	unlock_and_wake(f);
 }
 
 void fake_freeze(struct fake_server *f, uint32_t node)

@@ -93,6 +93,9 @@ void fake_refuse(struct fake_server *f, uint32_t node);
 /** NODE reads nothing any more, as if its process stood still. */
 void fake_freeze(struct fake_server *f, uint32_t node);
 
+/** New connections to the node are asked for a password, and their logins get no reply. */
+void fake_hold_logins(struct fake_server *f, uint32_t node);
+
 /** From now on the address of NODE leads to node TO, as that of a load balancer may. */
 void fake_lead(struct fake_server *f, uint32_t node, uint32_t to);
 

@@ -347,6 +347,33 @@ static void a_node_that_does_not_greet_is_probed_with_new_connections(void **sta
 	view_free(&v);
 }
 
+static void a_node_that_returns_is_avoided_until_it_has_checked_the_password(void **state)
+{
+	struct view v = view_warm(NULL, NULL);
+	uint32_t owner = fake_owner(v.f, "k");
+	struct link *link = link_to(&v, owner);
+	struct kv_config *config = &v.client->engine.config;
+	snprintf(config->user, sizeof config->user, "ada");
+	snprintf(config->password, sizeof config->password, "secret");
+	fake_hold_logins(v.f, owner);
+	fake_goaway(v.f, owner);
+	while (link->state != LINK_IDLE)
+		event_base_loop(v.base, EVLOOP_ONCE);
+	while (link_is_paused(link, clock_mono_us()))
+		event_base_loop(v.base, EVLOOP_NONBLOCK);
+	link->suspect = true; /* as after a refused connection */
+	while (!link->hello) {
+		begin_put(&v, "k", kv_slice_str("v"));
+		wait_done(&v, v.done + 1);
+	}
+	assert_true(link_is_paused(link, clock_mono_us()));
+	begin_put(&v, "k", kv_slice_str("v"));
+	wait_done(&v, v.done + 1);
+	assert_int_equal(v.ok, v.done);
+	assert_int_equal(link->state, LINK_GREETING);
+	view_free(&v);
+}
+
 static void a_slow_read_is_answered_by_another_replica(void **state)
 {
 	struct view v = view_warm("timeout_ms", "60000");
@@ -575,6 +602,7 @@ int main(void)
 		cmocka_unit_test(a_node_that_answers_the_probe_is_used_again),
 		cmocka_unit_test(a_request_leaves_a_slow_connection_attempt_which_goes_on),
 		cmocka_unit_test(a_node_that_does_not_greet_is_probed_with_new_connections),
+		cmocka_unit_test(a_node_that_returns_is_avoided_until_it_has_checked_the_password),
 		cmocka_unit_test(a_slow_read_is_answered_by_another_replica),
 		cmocka_unit_test(a_hedge_that_fails_or_hangs_leaves_the_read_to_the_first_replica),
 		cmocka_unit_test(hedges_stop_when_their_budget_is_spent),
