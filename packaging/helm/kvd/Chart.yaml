@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: Apache-2.0
+apiVersion: v2
+name: kvd
+description: A replicated key-value store with a Redis port
+type: application
+version: 0.3.0-dev
+kubeVersion: ">=1.28.0-0"

@@ -1,0 +1,1 @@
+../../../../conf/prometheus/kvd.rules.yml

@@ -1,0 +1,13 @@
+#!/bin/sh
+# SPDX-License-Identifier: Apache-2.0
+# Delays a node's SIGTERM until the Services have dropped the pod, and then until every partition keeps a quorum without it.
+# usage: pre-stop.sh URL SECONDS
+set -eu
+sleep 3
+end=$(($(date +%s) + $2))
+while [ "$(date +%s)" -lt "$end" ]; do
+	# The certificate does not name the loopback address. Only a node that answers "not yet" is worth waiting for.
+	code=$(curl --silent --insecure --noproxy '*' --max-time 5 --output /dev/null --write-out '%{http_code}' "$1") || exit 0
+	[ "$code" = 503 ] || exit 0
+	sleep 1
+done
