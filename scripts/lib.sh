@@ -25,6 +25,9 @@ BENCH_PACKAGES="libnghttp2-dev redis-tools python3"
 # What scripts/package needs to build Debian packages, and what the test of them needs besides.
 PACKAGE_PACKAGES="build-essential debhelper dpkg-dev fakeroot scdoc"
 PACKAGE_TEST_PACKAGES="debootstrap iproute2 lintian mount pkg-config python3 systemd util-linux"
+# What the phase containers needs besides those, from Debian and from conda-forge.
+CONTAINER_TEST_PACKAGES="buildah python3-yaml"
+CONTAINER_CONDA_PACKAGES="kubernetes-helm kubernetes-server docker-compose"
 
 say() {
 	printf '%s\n' "$*" >&2
@@ -70,16 +73,16 @@ need_packages() {
 	as_root env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=600 install -y -qq --no-install-recommends $missing >&2
 }
 
-# Puts Prometheus' promtool into build-test/tools, unless the system has it: from its package, whose service is not wanted.
+# Puts the program $1 into build-test/tools, unless the system has it: from the package $2, whose service is not wanted.
 # Without dpkg or the archive it does nothing, and tests that need it are skipped.
-need_promtool() {
+need_tool() {
 	tools=$ROOT/build-test/tools
-	! command -v promtool >/dev/null 2>&1 && ! [ -x "$tools/promtool" ] || return 0
+	! command -v "$1" >/dev/null 2>&1 && ! [ -x "$tools/$1" ] || return 0
 	command -v apt-get >/dev/null 2>&1 || return 0
-	say "unpacking promtool"
+	say "unpacking $1"
 	mkdir -p "$tools"
-	(cd "$tools" && apt-get download -qq prometheus && dpkg-deb --fsys-tarfile prometheus_*.deb | tar x ./usr/bin/promtool &&
-		mv usr/bin/promtool . && rm -rf usr prometheus_*.deb) >&2 || say "there is no promtool"
+	(cd "$tools" && apt-get download -qq "$2" && dpkg-deb --fsys-tarfile "$2"_*.deb | tar x "./usr/bin/$1" &&
+		mv "usr/bin/$1" . && rm -rf usr "$2"_*.deb) >&2 || say "there is no $1"
 }
 
 # Configures build directory $1 with $COMPILER (gcc by default) and the meson options that follow; again with others applies

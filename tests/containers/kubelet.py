@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Plays the chart's manifests: what a kubelet does with a pod's spec, and the controller with a StatefulSet."""
+
+import base64
+import http.client
+import os
+import re
+import ssl
+import subprocess
+import time
+
+import yaml
+
+from runtime import SOURCE, Container, must, write
+from cluster import equal
+
+CHART = SOURCE + '/packaging/helm/kvd'
+NAMESPACE = 'shop'
+IMAGE = {'image.repository': 'localhost/kvd', 'image.tag': 'latest'}
+
+
+def flags_of(values):
+    return ['--namespace', NAMESPACE, *(f'--set={key}={value}' for key, value in {**IMAGE, **values}.items())]
+
+
+def render(values):
+    return [each for each in yaml.safe_load_all(must('helm', 'template', 'kvd', CHART, *flags_of(values))) if each]
+
+
+def refusal(values):
+    done = subprocess.run(['helm', 'template', 'kvd', CHART, *flags_of(values)], capture_output=True, text=True)
+    equal(done.returncode, 1)
+    return done.stderr
+
+
+def find(objects, kind, prefix='kvd'):
+    return next(each for each in objects if each['kind'] == kind and each['metadata']['name'].startswith(prefix))
+
+
+def expand(text, env):
+    """$(NAME) is replaced if that variable exists, and $$ is a dollar."""
+    return re.sub(r'\$\$|\$\(([^)]*)\)', lambda found: env.get(found[1], found[0]) if found[1] else '$', text)
+
+
+class Release:
+    """The rendered objects with their secrets and claims, and the pods of the StatefulSet by ordinal."""
+
+    def __init__(self, engine, values, secrets):
+        self.engine, self.values, self.secrets = engine, values, secrets
+        self.claims, self.pods = {}, {}
+        self.objects = render(values)
+        for each in self.objects:
+            if each['kind'] == 'Secret':
+                secrets[each['metadata']['name']] = {key: base64.b64decode(text).decode()
+                                                     for key, text in each['data'].items()}
+
+    def upgrade(self, **values):
+        """Runs the hook, and takes the new objects if it succeeds. Gives the hook's container."""
+        objects = render({**self.values, **values})
+        hook = self.run(find(objects, 'Job', 'kvd-check-replicas'))
+        if hook.wait() == 0:
+            self.objects, self.values = objects, {**self.values, **values}
+        return hook
+
+    def claim(self, name, group):
+        """An empty file system after fsGroup was applied."""
+        if name not in self.claims:
+            self.claims[name] = self.engine.directory(0o2775, group)
+            os.mkdir(self.claims[name] + '/lost+found', 0o770)
+        return self.claims[name]
+
+    def secret(self, source, group):
+        """Root's files behind two links, as a kubelet writes them."""
+        folder = self.engine.directory(0o3777, group)
+        for item in source['items']:
+            path = write(f'{folder}/..1/{item["path"]}', self.secrets[source['secretName']][item['key']])
+            os.chmod(path, source['defaultMode'])
+            os.symlink(f'..data/{item["path"]}', f'{folder}/{item["path"]}')
+        os.symlink('..1', folder + '/..data')
+        return folder
+
+    def run(self, owner, name=None, zone=''):
+        """Starts the container of an object's pod template."""
+        spec, name = owner['spec']['template']['spec'], name or owner['metadata']['name']
+        (container,), context = spec['containers'], spec['securityContext']
+        group = context['fsGroup']
+        equal(context['runAsGroup'], group)  # Container has no supplementary groups
+        volumes = {each['metadata']['name']: self.claim(f'{each["metadata"]["name"]}-{name}', group)
+                   for each in owner['spec'].get('volumeClaimTemplates', [])}
+        for each in spec['volumes']:
+            volumes[each['name']] = (self.secret(each['secret'], group) if 'secret' in each
+                                     else self.claim(each['persistentVolumeClaim']['claimName'], group))
+        fields = {'metadata.name': name, "metadata.labels['topology.kubernetes.io/zone']": zone}
+        env = {}
+        for each in container['env']:
+            env[each['name']] = (expand(each['value'], env) if 'value' in each
+                                 else fields[each['valueFrom']['fieldRef']['fieldPath']])
+        mounts = {each['mountPath']: (volumes[each['name']], 'ro' if each.get('readOnly') else 'rw')
+                  for each in container['volumeMounts']}
+        return Container(self.engine, name, [expand(word, env) for word in container.get('args', [])], env, mounts,
+                         f'{context["runAsUser"]}:{group}')
+
+    def spec(self):
+        return find(self.objects, 'StatefulSet')['spec']
+
+    def container(self):
+        return self.spec()['template']['spec']['containers'][0]
+
+    def host(self, ordinal):
+        return f'kvd-{ordinal}.{self.spec()["serviceName"]}.{NAMESPACE}.svc.cluster.local'
+
+    def start(self, ordinal, named=True):
+        self.pods[ordinal] = self.run(find(self.objects, 'StatefulSet'), f'kvd-{ordinal}', f'zone-{ordinal % 3}')
+        if named:
+            self.name(ordinal)
+
+    def name(self, ordinal):
+        peers = find(self.objects, 'Service', self.spec()['serviceName'])['spec']
+        equal((peers['clusterIP'], peers['publishNotReadyAddresses']), ('None', True))
+        self.engine.publish({self.host(ordinal): self.pods[ordinal].address})
+
+    def passes(self, ordinal, probe):
+        get = self.container()[probe]['httpGet']
+        port = next(each['containerPort'] for each in self.container()['ports'] if each['name'] == get['port'])
+        address = self.pods[ordinal].address
+        link = (http.client.HTTPSConnection(address, port, timeout=30, context=ssl._create_unverified_context())
+                if get['scheme'] == 'HTTPS' else http.client.HTTPConnection(address, port, timeout=30))
+        try:
+            link.request('GET', get['path'])
+            return link.getresponse().status == 200
+        finally:
+            link.close()
+
+    def wait(self, ordinal, probe='readinessProbe'):
+        self.pods[ordinal].wait_for(probe, lambda: self.passes(ordinal, probe))
+
+    def wait_available(self, ordinal):
+        end = time.monotonic() + self.spec()['minReadySeconds']
+        self.pods[ordinal].wait_for('minReadySeconds', lambda: time.monotonic() > end)
+        equal(self.passes(ordinal, 'readinessProbe'), True)
+
+    def scale(self):
+        """Starts the missing pods at once, and waits until all are ready."""
+        equal(self.spec()['podManagementPolicy'], 'Parallel')
+        for ordinal in set(range(self.spec()['replicas'])) - set(self.pods):
+            self.start(ordinal)
+        for ordinal in self.pods:
+            self.wait(ordinal)
+
+    def pre_stop(self, ordinal):
+        command = self.container()['lifecycle']['preStop']['exec']['command']
+        return subprocess.Popen(self.pods[ordinal].enter(*command))
+
+    def delete(self, ordinal):
+        equal(self.pre_stop(ordinal).wait(), 0)
+        equal(self.pods[ordinal].stop(), 0)
+        self.lose(ordinal)
+
+    def lose(self, ordinal):
+        self.pods.pop(ordinal).kill()
+        self.engine.publish({self.host(ordinal): None})
