@@ -16,7 +16,7 @@ TXN_CLIENTS = 8  # leaves the archiver a share of the machine, as if it had its 
 
 @contextlib.contextmanager
 def archived(kvd: Any) -> Iterator[None]:
-    """Runs an archiver with the default interval, from its first mark on. It must have taken a later one by the end."""
+    """Runs an archiver with the default interval, from its first mark on. It must take another by the end."""
     argv = archives.kvctl(kvd, 'archive', 'run', archives.url_of(kvd), '-o', 'jsonl')
     with subprocess.Popen(argv, stdout=subprocess.PIPE, env=kvd.environment()) as archiver:
         try:

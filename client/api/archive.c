@@ -21,7 +21,7 @@ static enum kv_status ask(struct kv_client *client, const struct msg *m, struct 
 	call.request.msg = *m;
 	status = call_run(client, &call, err);
 	if (status == KV_UNSUPPORTED)
-		return client_error(err, status, "%s", ARCHIVE_LEVEL_TEXT);
+		client_error(err, status, "%s", ARCHIVE_LEVEL_TEXT);
 	if (status == KV_OK)
 		*ret = call.request.reply;
 	return status;

@@ -2,7 +2,7 @@
 #include "tests/sim/txn/archiver.h"
 
 #include "base/hash.h"
-#include "replication/txn/txns.h"
+#include "replication/txn/pause.h"
 #include "tests/sim/txn/clients.h"
 #include "tests/sim/txn/request.h"
 
@@ -18,6 +18,8 @@ enum {
 	DEATH_PCT = 2,
 	MOVE_PCT = 2,
 	REBASE_PCT = 5,
+	BREAK_PCT = 20,
+	BREAK_MS = 10000, /* after a calm start, so that marks can succeed in the end */
 	STALL_PCT = 15,
 	STALL_MAX_MS = 400,
 };
@@ -187,6 +189,18 @@ static void take_events(struct sim_archiver *a, const struct msg_result *page)
 	}
 }
 
+/** A mark must be safe without the pause. It ends with the next step of each core. */
+static void break_pause(struct sim_archiver *a)
+{
+	for (struct sim_node *n = a->sim->nodes; n < a->sim->nodes + a->sim->options.node_count; n++) {
+		for (uint32_t i = 0; n->up && i < a->sim->options.core_count; i++) {
+			struct node_core *core = n->cores[i].core;
+			if (core && core->txns->pause.active)
+				pause_set(core, /* time_us= */ 0);
+		}
+	}
+}
+
 bool sim_archiver_on_answer(struct sim_archiver *a, const struct sim_event *event, const struct msg *m)
 {
 	const struct msg_result *r = &m->result;
@@ -204,12 +218,15 @@ bool sim_archiver_on_answer(struct sim_archiver *a, const struct sim_event *even
 		take_scan(a, r);
 	else
 		take_events(a, r);
+	if (!a->reckless && a->sim->now_us < a->started_us + BREAK_MS * USEC_PER_MSEC && percent(a, BREAK_PCT))
+		break_pause(a);
 	if (a->reckless && percent(a, DEATH_PCT))
 		restart(a, rng_below(&a->rng, ABSENCE_MAX_MS * USEC_PER_MSEC));
 	else if (is_slow(a) && percent(a, STALL_PCT))
 		schedule(a, rng_below(&a->rng, STALL_MAX_MS * USEC_PER_MSEC), /* asking= */ false);
 	else
-		schedule(a, rng_below(&a->rng, percent(a, 10) ? 20 * USEC_PER_MSEC : 100), /* asking= */ false);
+		schedule(a, rng_below(&a->rng, percent(a, a->reckless ? 10 : 60) ? 20 * USEC_PER_MSEC : 100),
+			 /* asking= */ false);
 	return true;
 }
 
@@ -242,6 +259,7 @@ bool sim_archiver_lock(struct sim_archiver *a)
 void sim_archiver_start(struct sim_archiver *a, bool reckless)
 {
 	a->reckless = reckless;
+	a->started_us = a->sim->now_us;
 	if (a->exists)
 		restart(a, rng_below(&a->rng, INTERVAL_MAX_MS * USEC_PER_MSEC));
 }

@@ -34,6 +34,7 @@ struct sim_archiver {
 	bool asking;
 	uint16_t node;
 	uint64_t watch_id;
+	usec_t started_us;
 	struct sim_archive now, saved;
 
 	bool based;   /* a base has been read since the last resync */
