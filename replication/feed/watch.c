@@ -228,8 +228,14 @@ static uint64_t bucket_of(const struct msg_request *r) { return r->all_buckets ?
 static enum kv_status admit(const struct node_core *core, uint64_t bucket, const char **ret_text)
 {
 	enum kv_status status = feed_admit(core, (uint32_t)bucket, ret_text);
-	if (status != KV_OK || bucket != FEED_ALL_BUCKETS || core->catalog->archive.active)
+	if (status != KV_OK || bucket != FEED_ALL_BUCKETS)
 		return status;
+	if (detector_clock_is_off(core)) {
+		*ret_text = "this node's clock is off, and would give a mark a wrong time; use another node";
+		return KV_CLOCK;
+	}
+	if (core->catalog->archive.active)
+		return KV_OK;
 	if (core->catalog->version < core->map->desc.catalog_version) {
 		*ret_text = CATALOG_UNKNOWN_TEXT;
 		return KV_NOT_READY;

@@ -313,7 +313,7 @@ static bool is_proved(const struct node_core *core, const struct mark *m)
 
 static void end_check(struct node_core *core, struct mark *m)
 {
-	if (COVER_IF(!is_proved(core, m), mark_disturbed)) {
+	if (COVER_IF(!is_proved(core, m), mark_disturbed) || detector_clock_is_off(core)) {
 		give_up(core, m);
 		return;
 	}

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/model/archive_rules.h"
 
-enum { SOURCE_QUOTED_MAX = 48 }; /* clients show 150 bytes of a node's message */
-
 const char *archive_change_fault(const struct catalog_change *change)
 {
 	bool valid = change->prefix.size <= ARCHIVE_NAME_MAX;
@@ -69,7 +67,5 @@ enum kv_status standby_admit(const struct catalog *c, uint32_t token, struct err
 					   : "the standby was promoted");
 	return error_set(
 		err, KV_REFUSED,
-		"this cluster is a read-only standby of %.*s; write to the primary, or run 'kvctl archive promote'",
-		(int)MIN(s->source.size, (size_t)SOURCE_QUOTED_MAX),
-		s->source.size > 0 ? (const char *)s->source.data : "");
+		"this cluster is a read-only standby; write to the primary, or run 'kvctl archive promote'");
 }

@@ -335,7 +335,7 @@ static void the_newest_mark_and_a_standby_outlast_a_restart_of_all_nodes(void **
 	cluster_await_together(cluster);
 	harness_await(all_know_the_mark, NULL, PATIENCE_MS, "the mark to be read from disk");
 	assert_int_equal(put(client, 0, "k", &why), KV_REFUSED);
-	assert_non_null(strstr(why.message, "standby of file:///primary"));
+	assert_non_null(strstr(why.message, "read-only standby"));
 	assert_false(why.in_doubt);
 	MUST(put(writer, 0, "k", &err));
 	kv_close(writer, 0);

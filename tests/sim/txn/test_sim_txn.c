@@ -6,7 +6,7 @@
 #include "tests/sim/run/batch.h"
 #include "tests/sim/txn/run.h"
 
-enum { SEEDS_DEFAULT = 16, MEMBERSHIP_ONE_IN = 4 };
+enum { SEEDS_DEFAULT = 24, MEMBERSHIP_ONE_IN = 4 };
 
 /* Longer than a finished transaction's record is kept. */
 #define FORGOTTEN_US (11 * 60 * USEC_PER_SEC)
