@@ -234,6 +234,14 @@ def fewer_replicas_are_refused_until_the_nodes_are_drained(w):
     all_is_there(w)
 
 
+def a_drained_pod_joins_again_with_a_new_volume(w):
+    shutil.rmtree(w.release.claims.pop('data-kvd-4'))
+    equal(w.release.upgrade(replicas=5).wait(), 0)
+    w.release.scale()
+    settle(w, 5)
+    all_is_there(w)
+
+
 def one_replica_without_tls_starts_and_stops(w):
     w.engine.clear()
     w.release = Release(w.engine, {'tls.enabled': 'false', 'replicas': 1, 'replicationFactor': 1, 'partitions': 16},
@@ -250,4 +258,5 @@ TESTS = [a_cluster_forms_although_its_names_resolve_late,
          the_archiver_and_prometheus_work_with_the_users_that_the_job_adds, a_rolling_restart_fails_no_strong_write,
          a_pod_does_not_stop_while_another_is_missing, all_pods_return_at_new_addresses,
          a_pod_that_lost_its_volume_replaces_its_predecessor, more_replicas_add_nodes_and_restart_none,
-         fewer_replicas_are_refused_until_the_nodes_are_drained, one_replica_without_tls_starts_and_stops]
+         fewer_replicas_are_refused_until_the_nodes_are_drained, a_drained_pod_joins_again_with_a_new_volume,
+         one_replica_without_tls_starts_and_stops]
