@@ -23,7 +23,7 @@ class KvdRegions(servers.Kvd):
     """Its clients are in the region of n1."""
 
     def __init__(self, tools: Any, folder: str, rtt: str, **variables: str):
-        self.options = '--rtt', rtt
+        self.options = ['--rtt', rtt]
         super().__init__(tools, folder, **variables)
 
     def preload(self, keys: int, size: int) -> None:

@@ -111,7 +111,7 @@ class Kvd(Server):
     """A cluster made by kvctl dev up. VARIABLES are settings, as kvd takes them from the environment."""
 
     name = 'kvd'
-    options = ()  # of kvctl dev up
+    options: list[str] = []  # of kvctl dev up
 
     # What is measured -> the mix that asks for it.
     MIXES = {'put_strong': 'put@strong=1', 'get_strong': 'get@strong=1', 'put_eventual': 'put@eventual=1',

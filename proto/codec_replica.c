@@ -102,7 +102,7 @@ struct record_read {
 	F(U64, 15, r->fence)                                                                                       \
 	F(LINEAGE, 16, *r)                                                                                         \
 	F(VERSION, 17, r->lin_floor)                                                                               \
-	F(ENUM, 19, r->intent) \
+	F(ENUM, 19, r->intent)                                                                                     \
 	F(ENUM, 20, r->type)
 
 /* The origin is told where it is not the version: both its fields, or none. */

@@ -51,7 +51,7 @@ static bool cut(struct slice *rest, struct slice *part)
 	F(U32, 20, s->update.offset)                                                                               \
 	F(U64, 21, s->fence)                                                                                       \
 	F(BOOL, 22, s->still_absent)                                                                               \
-	F(BOOL, 23, s->copies) \
+	F(BOOL, 23, s->copies)                                                                                     \
 	F(ENUM, 24, s->type)
 
 uint8_t *codec_txn_put_steps(uint8_t *w, uint32_t number, const struct msg_txn *txn)
@@ -106,7 +106,7 @@ enum kv_status codec_txn_cut_steps(struct slice section, const struct msg_txn *t
 	F(BOOL, 4, r->skipped)                                                                                     \
 	F(VERSION, 5, r->version)                                                                                  \
 	F(U64, 7, r->expires_ms)                                                                                   \
-	F(PART, 8, r->value) \
+	F(PART, 8, r->value)                                                                                       \
 	F(ENUM, 9, r->type)
 
 uint8_t *codec_txn_put_results(uint8_t *w, uint32_t number, const struct msg_txn_result *txn)

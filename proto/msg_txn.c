@@ -34,8 +34,8 @@ static const char *step_flaw(const struct txn_step *s, bool is_first)
 		return "still_absent needs an expected version";
 	if (is_first && (s->chained || s->copies))
 		return "the first step cannot depend on the step before it";
-	if (s->copies &&
-	    (u->action != UPDATE_SET || s->value.size > u->match_size || s->type != VALUE_STRING || s->ttl_ms || u->expires_ms || u->keep_ttl))
+	if (s->copies && (u->action != UPDATE_SET || s->value.size > u->match_size || s->type != VALUE_STRING ||
+			  s->ttl_ms || u->expires_ms || u->keep_ttl))
 		return "a step that copies is a set without a value or an expiry of its own";
 	return NULL;
 }

@@ -90,7 +90,8 @@ struct record {
 	struct slice value;
 	uint32_t lin_count;
 	enum record_intent intent;
-	enum value_type type; /* also where only a digest travels; of a locked record, that of the committed value */
+	enum value_type
+		type; /* also where only a digest travels; of a locked record, that of the committed value */
 };
 
 /** A strong copy, current or overwritten, that is or descends from an attempt asked about. */

@@ -36,7 +36,10 @@ static uint8_t record_flags(const struct record *r)
 	return (uint8_t)flags;
 }
 
-static uint8_t format_of(enum value_type type) { return type == VALUE_STRING ? RECORD_FORMAT : RECORD_FORMAT_TYPED; }
+static uint8_t format_of(enum value_type type)
+{
+	return type == VALUE_STRING ? RECORD_FORMAT : RECORD_FORMAT_TYPED;
+}
 
 static enum value_type type_in(struct slice bytes) { return bytes.data[3] >> TYPE_SHIFT; }
 
@@ -164,7 +167,8 @@ static void read_header(struct reader *in, uint8_t flags, struct record *r)
 
 static bool is_whole(struct slice bytes)
 {
-	return bytes.size >= RECORD_HEADER_SIZE && value_type_is_known(type_in(bytes)) && bytes.data[0] == format_of(type_in(bytes)) &&
+	return bytes.size >= RECORD_HEADER_SIZE && value_type_is_known(type_in(bytes)) &&
+	       bytes.data[0] == format_of(type_in(bytes)) &&
 	       load_le32(bytes.data + SUM_OFFSET) == record_sum(bytes.data, bytes.size);
 }
 

@@ -24,9 +24,9 @@
 #include "base/buf.h"
 #include "replication/model/version.h"
 
-#define RECORD_FORMAT      1u
+#define RECORD_FORMAT       1u
 #define RECORD_FORMAT_TYPED 2u
-#define RECORD_HEADER_SIZE 48u
+#define RECORD_HEADER_SIZE  48u
 
 /** Encodes R into a new blob; NULL when out of memory. The value must be there unless it is a tombstone. */
 MUST_USE struct blob *record_encode(const struct record *r);

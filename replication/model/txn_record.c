@@ -118,7 +118,8 @@ bool txn_write_take(struct reader *in, struct txn_write *ret)
 	ret->fence = reader_le64(in);
 	ret->value = sized_take(in);
 	return !in->failed && ret->key.size > 0 && ret->key.size <= KEY_SIZE_MAX &&
-	       value_type_is_known(ret->type) && !(ret->tombstone && (ret->value.size > 0 || ret->type != VALUE_STRING));
+	       value_type_is_known(ret->type) &&
+	       !(ret->tombstone && (ret->value.size > 0 || ret->type != VALUE_STRING));
 }
 
 bool txn_record_find(const struct txn_record *record, const struct txn_name *holder, uint32_t bucket,

@@ -29,7 +29,8 @@ struct put_list {
 
 static bool same_content(const struct record *a, const struct record *b)
 {
-	return a->tombstone == b->tombstone && (a->tombstone || (a->value_hash == b->value_hash && a->type == b->type));
+	return a->tombstone == b->tombstone &&
+	       (a->tombstone || (a->value_hash == b->value_hash && a->type == b->type));
 }
 
 /** One client's writes follow each other, in the order of the times it gave them. */

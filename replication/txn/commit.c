@@ -386,7 +386,7 @@ static void on_locked(struct node_core *core, struct txn_call *call, const struc
 	const struct key_value found = {.exists = result->update.existed,
 					.version = result->version,
 					.next = intent.version,
-.type = result->type,
+					.type = result->type,
 					.expires_ms = intent.expires_ms,
 					.fence = intent.fence};
 	key->found_bytes = found.exists ? (uint32_t)(key->key->size + value.size) : 0;

@@ -82,8 +82,10 @@ static void on_read(struct node_core *core, struct txn_call *call, const struct 
 		txn_give_up(core, txn, result->status, result->message);
 		return;
 	}
-	const struct key_value found = {
-		.exists = result->status == KV_OK, .version = result->version, .type = result->type, .expires_ms = result->expires_ms};
+	const struct key_value found = {.exists = result->status == KV_OK,
+					.version = result->version,
+					.type = result->type,
+					.expires_ms = result->expires_ms};
 	bool changed = s->rounds > 1 &&
 		       (key->now.exists != found.exists || !version_equal(key->now.version, found.version));
 	if (changed) {

@@ -57,11 +57,11 @@ def json_field_names_are_stable(c):
     equal(sorted(r['node'] for r in receipt['replicas']), ['n1', 'n2', 'n3'])
     status = c.json('status')
     equal(sorted(status), ['cluster', 'hints_pending', 'nodes', 'nodes_losable', 'nodes_total', 'nodes_up',
-                           'partitions_dirty', 'partitions_without_quorum', 'state', 'verdict'])
+                           'partitions_dirty', 'partitions_without_quorum', 'state', 'verdict', 'zones'])
     equal(sorted(status['nodes'][0]), ['client_address', 'clock_wait_ms', 'clock_wrong',
-                                       'damaged', 'data', 'data_bytes', 'degraded', 'disk_low', 'encrypted', 'hints_pending', 'incarnation',
+                                       'damaged', 'data', 'data_bytes', 'degraded', 'disk_low', 'encrypted', 'encrypted_at_rest', 'hints_pending', 'incarnation',
                                        'index', 'insecure', 'keys', 'map_epoch', 'name', 'partitions_dirty', 'peer_address', 'seen_down_by', 'state',
-                                       'state_text', 'unreached_by', 'uptime', 'uptime_ms', 'version', 'zone'])
+                                       'state_text', 'tls', 'unreached_by', 'uptime', 'uptime_ms', 'version', 'zone'])
     equal(sorted(c.json('node', 'ls')[0]), ['client_address', 'down', 'index', 'name', 'partitions', 'peer_address', 'state',
                                             'state_text', 'uuid', 'weight', 'zone'])
     equal(sorted(c.json('partition', 'locate', 'k')), ['hash', 'key', 'leaf', 'map_epoch', 'nodes', 'partition', 'replicas'])

@@ -81,7 +81,8 @@ def a_reverted_node_is_refused_and_replaced_as_its_message_says(kvctl, kvd):
         assert 'event=peer.connected' not in log, log
         contains(start_n3_in_vain(ctl), 'the cluster rejected this directory')
         ctl.start('n2')
-        advice = {f['subject']: f['next'] for f in ctl.json('doctor', codes=(10,))['findings'] if f['rule'] == 'node.down'}
+        findings = ctl.json('doctor', codes=(10,))['findings']
+        advice = {f['subject']: f['next'] for f in findings if f['rule'] == 'node.down'}
         contains(advice['n3'], 'with an empty data directory')
         equal(strong(ctl, 'get', 'balance'), b'0')
 

@@ -14,7 +14,8 @@ from blocks import FENCE, Tap
 LINK = re.compile(r'\]\(([^)\s]+)\)')
 CODE = re.compile(r'`[^`\n]*`')
 NAMED = re.compile(r'\bdocs/[-\w/]+\.md(?:#[-\w]+)?')
-PATH = re.compile(r'`((?:base|bench|cli|client|collection|common|net|proto|replication|server|storage|tests)/[-\w/.]*)`')
+PATH = re.compile(r'`((?:base|bench|cli|client|collection|common|net|proto|replication|server|storage|tests)'
+                  r'/[-\w/.]*)`')
 SOURCES = {'.c', '.h', '.cc', '.proto', '.py', '.md', '.build', '.yaml', '.yml', '.in', '.scd', '.docs'}
 # tests/compat names pages of earlier releases.
 SKIPPED = re.compile(r'\.|build|tests/compat')

@@ -27,6 +27,15 @@ BAD_INCLUDES = [
     ('base/buf.c', '#include "tests/support/test.h"'),
     ('base/buf.c', '#include <sys/socket.h>'),
     ('base/buf.c', '#include <time.h>'),
+    # collection is pure, and each library of scripts and archives has one home
+    ('collection/encoding.c', '#include "proto/msg.h"'),
+    ('cli/archive/envelope.c', '#include "storage/store.h"'),
+    ('server/resp/resp_call.c', '#include <lua.h>'),
+    ('server/script/script_pool.c', '#include <lauxlib.h>'),
+    ('server/resp/resp_call.c', '#include <sha1.h>'),
+    ('cli/data/load.c', '#include <zstd.h>'),
+    ('cli/data/load.c', '#include <expat.h>'),
+    ('server/status/otlp.c', '#include <curl/curl.h>'),
     # proto: base only, no machine
     ('proto/frame.c', '#include "replication/core/step.h"'),
     ('proto/frame.c', '#include "storage/store.h"'),

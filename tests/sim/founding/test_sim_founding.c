@@ -199,6 +199,20 @@ static void a_first_node_that_crashes_with_the_only_map_finishes_later(void **st
 	world_free(sim);
 }
 
+static void a_node_that_is_wiped_during_the_forming_makes_it_begin_again(void **state)
+{
+	struct sim *sim = world_new(6, 3);
+	net_heal(&sim->net);
+	start_listed(sim);
+	await(sim, is_forming);
+	wipe(&sim->nodes[2]);
+	start_listed(sim);
+	await(sim, is_whole);
+	assert_true(batch_hit("founding_met_another"));
+	assert_int_equal(sim->maps.newest->desc.node_count, 3);
+	world_free(sim);
+}
+
 static void a_later_member_keeps_wiped_initial_nodes_from_forming(void **state)
 {
 	struct sim *sim = formed(5, 3);
@@ -273,7 +287,7 @@ static void no_order_of_faults_forms_a_second_cluster(void **state)
 	if (count < SEEDS_DEFAULT)
 		return;
 	assert_true(recovered > count / 3);
-	assert_true(batch_hit("founding_met_another") && batch_hit("founding_refused"));
+	assert_true(batch_hit("founding_refused"));
 }
 
 int main(void)
@@ -283,6 +297,7 @@ int main(void)
 		cmocka_unit_test(a_wiped_first_node_replaces_its_predecessor),
 		cmocka_unit_test(two_wiped_nodes_form_nothing_while_the_third_is_cut_off),
 		cmocka_unit_test(a_first_node_that_crashes_with_the_only_map_finishes_later),
+		cmocka_unit_test(a_node_that_is_wiped_during_the_forming_makes_it_begin_again),
 		cmocka_unit_test(a_later_member_keeps_wiped_initial_nodes_from_forming),
 		cmocka_unit_test(no_order_of_faults_forms_a_second_cluster),
 	};
