@@ -109,7 +109,7 @@ static void put_policy(struct jsonw *w, const struct bucket_policy *p, uint32_t 
 static void put_catalog_change(struct jsonw *w, const struct catalog_change *c)
 {
 	put_name(w, "action", NAME_IN(catalog_actions, c->kind));
-	put_text(w, "name", c->name);
+	put_text(w, "name", catalog_kind_is_archival(c->kind) ? c->prefix : c->name);
 	put_text(w, "role", c->role);
 	if (c->kind == CATALOG_BUCKET_CREATE) {
 		jsonw_u64(w, "bucket_number", c->number);
@@ -126,7 +126,6 @@ static void put_catalog_change(struct jsonw *w, const struct catalog_change *c)
 			jsonw_u64(w, "bucket_number", c->number);
 		put_text(w, "prefix", c->prefix);
 	} else if (catalog_kind_is_archival(c->kind)) {
-		put_text(w, "name", c->prefix);
 		jsonw_u64(w, "token", c->number);
 	} else if (c->kind == CATALOG_USER_ROTATE) {
 		jsonw_u64(w, "keep_old_ms", c->policy.ttl_ms);
