@@ -31,6 +31,8 @@ BAD_INCLUDES = [
     ('collection/encoding.c', '#include "proto/msg.h"'),
     ('cli/archive/envelope.c', '#include "storage/store.h"'),
     ('server/resp/resp_call.c', '#include <lua.h>'),
+    ('server/resp/resp_call.c', '#include <lualib.h>'),
+    ('server/resp/resp_call.c', '#include <lua-cjson.h>'),
     ('server/script/script_pool.c', '#include <lauxlib.h>'),
     ('server/resp/resp_call.c', '#include <sha1.h>'),
     ('cli/data/load.c', '#include <zstd.h>'),

@@ -113,6 +113,14 @@ static void cut_off(struct sim *sim, uint32_t node)
 
 static bool is_forming(const struct sim *sim) { return sim->nodes[0].up && sim->nodes[0].cores[0].core->form; }
 
+/** Looks after every event, because sim_until could miss the few milliseconds. */
+static bool reaches_forming(struct sim *sim, usec_t us)
+{
+	for (usec_t end_us = sim->now_us + us; !is_forming(sim) && sim_step(sim, end_us);)
+		;
+	return is_forming(sim);
+}
+
 static bool first_has_map(const struct sim *sim) { return sim->nodes[0].epoch > 0; }
 
 /** Every machine that runs is a full member, and no dead one is left. */
@@ -204,7 +212,7 @@ static void a_node_that_is_wiped_during_the_forming_makes_it_begin_again(void **
 	struct sim *sim = world_new(6, 3);
 	net_heal(&sim->net);
 	start_listed(sim);
-	await(sim, is_forming);
+	assert_true(reaches_forming(sim, SETTLE_US));
 	wipe(&sim->nodes[2]);
 	start_listed(sim);
 	await(sim, is_whole);
@@ -263,7 +271,7 @@ static bool run_seed(uint64_t seed)
 	struct rng *rng = &sim->fault_rng;
 	start_listed(sim);
 	for (uint64_t left = rng_between(rng, 1, FAULTS); left > 0 && !sim->verdict.violated; left--) {
-		bool aims = !is_forming(sim) && sim_until(sim, is_forming, rng_below(rng, 8 * USEC_PER_SEC));
+		bool aims = !is_forming(sim) && reaches_forming(sim, rng_below(rng, 8 * USEC_PER_SEC));
 		for (uint64_t steps = aims ? rng_below(rng, FORMING_STEPS) : 1; steps > 0; steps--)
 			sim_step(sim, sim->now_us + USEC_PER_SEC);
 		strike(sim);
