@@ -243,7 +243,8 @@ static struct txn_step step_of(const struct resp_view *v, const struct view_key 
 		return step;
 	step.value = blob_slice(k->now.value);
 	step.type = k->now.type;
-	step.update.expires_ms = k->now.expires_ms;
+	/* The longest TTLs end after the last time that a request can name, which is in the year 6429. */
+	step.update.expires_ms = MIN(k->now.expires_ms, (uint64_t)TTL_MS_MAX);
 	step.ttl_ms = k->now.expires_ms == 0 ? endless_ttl(v) : 0;
 	return step;
 }

@@ -83,6 +83,16 @@ def time_stands_still(c):
         equal(r('EVAL', COUNT, 1, 'brief'), ':1')
 
 
+def the_longest_ttl_can_be_set_and_kept(c):
+    """Its end lies beyond the last time of expiry that a request can name."""
+    ttl = 2 ** 47 - 1
+    with connect(c) as r:
+        for key in [f'lasting{i}' for i in range(8)]:  # on both shards
+            equal([r('EVAL', CALL, 0, 'SET', key, 1, 'PX', ttl), r('PEXPIRE', key, ttl)], ['+OK', ':1'])
+            equal([r('EVAL', CALL, 0, 'INCR', key), r('PEXPIRE', key, ttl)], [':2', ':1'])
+        equal([r('EVAL', CALL, 0, 'RENAME', key, 'last'), r('PEXPIRETIME', 'last')], ['+OK', f':{2 ** 47}'])
+
+
 def select_lasts_until_the_script_ends(c):
     c.must('bucket', 'create', 'second', '--number', '22', '--strong-writes', '--ttl', '1h')
     script = """redis.call('set', 'here', 0); redis.call('select', 22); redis.call('mset', 'here', 22, 'kept', 1)
@@ -338,6 +348,7 @@ def each_command_needs_its_grant_and_counts_towards_the_rate_limit(c):
 TESTS = [a_script_sees_its_writes_and_uses_keys_that_it_did_not_declare,
          writes_before_an_error_stay_and_those_of_a_stopped_script_do_not,
          time_stands_still,
+         the_longest_ttl_can_be_set_and_kept,
          select_lasts_until_the_script_ends,
          a_numbered_database_needs_no_setup,
          what_cannot_be_part_of_a_transaction_is_refused,
