@@ -204,13 +204,13 @@ static bool check_room(struct resp_call *call, const struct resp_scope *scope)
 	return !call->failed;
 }
 
-/* A pattern such as `*` covers both kinds of channels. Its notifications do not depend on a grant for the others. */
+/* Patterns such as `*` and `__key*` cover both kinds of channels. Their notifications need no grant for the others. */
 static bool wants_topic(struct resp_call *call, struct slice literal, const struct resp_scope *scope)
 {
 	struct error err;
 	if (!scope->watched)
 		return resp_channel_admit(call, OP_GET, literal);
-	return literal.size < strlen("__key") && resp_channel_check(call->session, literal, &err) == KV_OK;
+	return !resp_notify_is_reserved(literal) && resp_channel_check(call->session, literal, &err) == KV_OK;
 }
 
 static void add(struct resp_call *call, struct slice name)

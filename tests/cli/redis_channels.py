@@ -83,6 +83,16 @@ def a_star_gets_messages_and_notifications_which_nobody_can_forge(c):
         wait_for('its end', lambda: r('PUBSUB', 'NUMPAT') == ':0')
 
 
+def a_pattern_for_notifications_also_gets_the_ordinary_channels_that_it_matches(c):
+    with connect(c) as r:
+        for pattern, channel in (b'__key*', b'__keyring'), (b'__keyspace*', b'__keyspaces'):
+            with subscriber(c, 1, 'PSUBSCRIBE', pattern) as listener:
+                equal(r('PUBLISH', channel, 'x'), ':1')
+                equal(listener.read(), [b'pmessage', pattern, channel, b'x'])
+                equal([r('SET', 'k', 1), listener.read()[2:]], ['+OK', [b'__keyspace@0__:k', b'set']])
+            wait_for('its end', lambda: r('PUBSUB', 'NUMPAT') == ':0')
+
+
 def names_and_the_patterns_of_a_node_are_limited(c):
     def patterns(first):
         return ['p*{}{:03}*'.format('a' * 980, i) for i in range(first, first + 128)]
@@ -192,6 +202,7 @@ TESTS = [a_message_reaches_every_node_and_shard_once_and_in_order,
          a_message_follows_the_writes_that_were_sent_before_it,
          patterns_and_shard_channels_are_counted_over_all_nodes,
          a_star_gets_messages_and_notifications_which_nobody_can_forge,
+         a_pattern_for_notifications_also_gets_the_ordinary_channels_that_it_matches,
          names_and_the_patterns_of_a_node_are_limited,
          a_subscriber_that_does_not_read_is_disconnected_and_delays_nobody,
          a_subscriber_whose_node_missed_messages_is_disconnected,
