@@ -4,7 +4,8 @@
  * on the same input gets the same table.
  *
  * Rows are balanced by weight, spread over zones where that is possible, and moved as little as possible. A node shares
- * its partitions with many others, so its replacement copies from many. The first node of a row is the preferred coordinator; firsts are spread evenly too.
+ * its partitions with many others, so its replacement copies from many. The first node of a row is the preferred coordinator;
+ * firsts are spread evenly too.
  */
 #ifndef KV_REPLICATION_PLACEMENT_H
 #define KV_REPLICATION_PLACEMENT_H

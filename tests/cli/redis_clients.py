@@ -70,11 +70,8 @@ def redis_py_works(c):
     equal(r.pipeline(transaction=False).incr('n').incrbyfloat('n', 0.5).mget('a', 'none').execute(),
           [1, 1.5, [b'x', None]])
     equal((sorted(r.scan_iter()), r.info()['redis_mode']), ([b'a', b'n'], 'standalone'))
-    try:
-        raise AssertionError(r.pipeline().set('a', 'in a numbered database').execute())
-    except redis.ResponseError as error:
-        contains(str(error), '--strong-writes')
-    equal(r.getdel('a'), b'x')
+    equal(r.pipeline().set('a', 'in a numbered database').execute(), [True])
+    equal(r.getdel('a'), b'in a numbered database')
 
 
 def redis_py_runs_transactions(c):
