@@ -88,7 +88,7 @@ enum kv_status master_keys_add(struct master_keys *keys, const char *path, struc
 				      strerror(errno));
 	if (fd >= 0)
 		close(fd);
-	bool parsed = status == KV_OK && size <= KEY_FILE_SIZE_MAX &&
+	bool parsed = status == KV_OK && size >= 0 && size <= KEY_FILE_SIZE_MAX &&
 		      master_key_parse(slice_of(text, (size_t)size), &keys->keys[keys->count]);
 	explicit_bzero(text, sizeof text);
 	if (status != KV_OK)
