@@ -14,7 +14,10 @@ MARKUP = re.compile(r'([\\*_`#\[\]|~<>.;:+-])')
 HEADERS = {'recipes': 'locks, elections, rate limits, idempotent handlers and sagas in the client library',
            'watch': 'watches in the client library', 'txn': 'transactions in the client library',
            'client': 'client library', 'update': 'atomic updates in the client library',
-           'catalog': 'buckets, users and roles in the client library', 'admin': 'administration in the client library'}
+           'catalog': 'buckets, users and roles in the client library',
+           'types': 'collections in the client library',
+           'archive': 'continuous backup in the client library',
+           'admin': 'administration in the client library'}
 
 
 def text(line):

@@ -46,6 +46,8 @@ def encrypted_bank(release):
 def catalog(ctl, fields=None):
     """The buckets, users and roles, without sizes. Given an earlier result, only the FIELDS that it has."""
     listed = {noun: ctl.json(noun, 'ls') for noun in ('bucket', 'user', 'role')}
+    # Feature level 4 has one more built-in role.
+    listed['role'] = [row for row in listed['role'] if not (row['built_in'] and row['name'] == 'backup')]
     return {noun: [{name: row.get(name) for name in (fields[noun][i] if fields else row)
                     if name not in ('keys', 'bytes', 'estimated')} for i, row in enumerate(rows)]
             for noun, rows in listed.items()}
