@@ -31,7 +31,7 @@ INSIDE = 'KV_PACKAGE_TEST_INSIDE'
 # What the packages depend on, so that the Debian need not be asked again. An empty list only makes its first run slower.
 DEPENDENCIES = ('libstdc++6', 'libsnappy1v5', 'libbz2-1.0', 'liblz4-1', 'libzstd1', 'zlib1g', 'libevent-core-2.1-7', 'libprotobuf-c1', 'libxxhash0',
                 'libcsv3', 'zlib1g', 'libyaml-0-2', 'libjansson4', 'libsmartcols1', 'libedit2', 'libevent-extra-2.1-7', 'libjemalloc2', 'systemd',
-                'liblua5.1-0', 'lua-cjson', 'lua-bitop', 'libmd0',
+                'liblua5.1-0', 'lua-cjson', 'lua-bitop', 'libmd0', 'libexpat1',
                 'libhiredis0.14')
 
 
