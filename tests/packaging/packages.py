@@ -28,11 +28,11 @@ MIRROR = os.environ.get('KV_MIRROR', '')  # empty: debootstrap's own
 SUITE = 'bookworm'
 EXPOSURE_MAX = 15  # tenths, of systemd-analyze security; docs/guide/deploying.md names it
 INSIDE = 'KV_PACKAGE_TEST_INSIDE'
-# What the packages depend on, so that the Debian need not be asked again. An empty list only makes its first run slower.
+# What the packages depend on or recommend, so that the Debian need not be asked again.
 DEPENDENCIES = ('libstdc++6', 'libsnappy1v5', 'libbz2-1.0', 'liblz4-1', 'libzstd1', 'zlib1g', 'libevent-core-2.1-7', 'libprotobuf-c1', 'libxxhash0',
                 'libcsv3', 'zlib1g', 'libyaml-0-2', 'libjansson4', 'libsmartcols1', 'libedit2', 'libevent-extra-2.1-7', 'libjemalloc2', 'systemd',
                 'liblua5.1-0', 'lua-cjson', 'lua-bitop', 'libmd0', 'libexpat1',
-                'libhiredis0.14')
+                'libhiredis0.14', 'libcurl4', 'ca-certificates')
 
 
 def run(*words, **options):
