@@ -168,9 +168,19 @@ static usec_t round_end_us(const struct node_core *core, const struct mark *m)
 			   : m->limit_us;
 }
 
+/** The check gets a head start, or the locks of the nearest nodes could overtake it on the way to a distant one. */
+static usec_t pause_left_us(const struct node_core *core, const struct mark *m)
+{
+	if (m->unpaused)
+		return 0;
+	if (is_pausing(m))
+		return m->limit_us - core->now.mono_us;
+	return m->phase == MARK_CHECK ? trips_us(core, 1) / 2 : 0;
+}
+
 static void begin_round(struct node_core *core, struct mark *m)
 {
-	usec_t pause_us = is_pausing(m) && !m->unpaused ? m->limit_us - core->now.mono_us : 0;
+	usec_t pause_us = pause_left_us(core, m);
 	call_cancel(core, &m->round);
 	call_open(core, &m->round, OP_MARK, USEC_NEVER, on_report);
 	m->committing = m->releasing = false;
