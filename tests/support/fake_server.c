@@ -534,6 +534,14 @@ struct fake_server *fake_start(uint32_t node_count)
 
 static void lock(struct fake_server *f) { pthread_mutex_lock(&f->lock); }
 
+pid_t fake_fork(struct fake_server *f)
+{
+	lock(f);
+	pid_t child = fork();
+	pthread_mutex_unlock(&f->lock);
+	return child;
+}
+
 static void unlock_and_wake(struct fake_server *f)
 {
 	(void)eventfd_write(f->wake, 1);

@@ -9,6 +9,8 @@
 #ifndef KV_TESTS_SUPPORT_FAKE_SERVER_H
 #define KV_TESTS_SUPPORT_FAKE_SERVER_H
 
+#include <sys/types.h>
+
 #include "proto/msg.h"
 
 #define FAKE_NODES_MAX  4u
@@ -65,6 +67,9 @@ struct fake_server *fake_start(uint32_t node_count);
 struct fake_server *fake_start_empty(uint32_t node_count);
 
 void fake_stop(struct fake_server *f);
+
+/** fork(), at a moment when the nodes' thread is idle. AddressSanitizer's allocator would stay locked in the child otherwise. */
+pid_t fake_fork(struct fake_server *f);
 
 /** "127.0.0.1:port" of a node. Borrowed. */
 const char *fake_address(const struct fake_server *f, uint32_t node);

@@ -86,7 +86,7 @@ static int close_client(void **state)
 
 static pid_t start_child(bool (*work)(void))
 {
-	pid_t child = fork();
+	pid_t child = fake_fork(nodes);
 	assert_true(child >= 0);
 	if (child == 0) {
 		alarm(PATIENCE_SEC);
@@ -185,7 +185,7 @@ static _Atomic pid_t forked;
 
 static void fork_when_done(struct kv_client *c, const struct kv_error *error, const struct kv_item *item, void *arg)
 {
-	forked = fork();
+	forked = fake_fork(nodes);
 	if (forked == 0)
 		alarm(PATIENCE_SEC);
 	if (forked == 0 && !base)
