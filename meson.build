@@ -57,6 +57,8 @@ if with_server
   # What kvd itself is linked with: the archive, where there is one (docs/internals/performance.md).
   rocksdb_inside_dep = cc.find_library('rocksdb', static: true,
     required: get_option('engine_inside').disable_auto_if(get_option('b_sanitize') != 'none'))
+  isal_dep = dependency('libisal', required: get_option('isal'))
+  with_isal = isal_dep.found() and rocksdb_inside_dep.found()
   if rocksdb_inside_dep.found()
     foreach name : ['bz2', 'lz4', 'snappy', 'stdc++', 'z', 'zstd']
       rocksdb_inside_dep = declare_dependency(dependencies: [rocksdb_inside_dep, cc.find_library(name)])

@@ -1,13 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
 
-/* Compiled in: no call for a short key, and no state whose layout a shared library could change. */
-#define XXH_INLINE_ALL
-#include <xxhash.h>
+#ifdef KV_HASH_AVX2
+#include <sys/platform/x86.h>
+#endif
 
-enum { JOINED_SIZE_MAX = 512 }; /* so few bytes are copied together faster than a stream is set up */
+#include "base/hash_avx2.h"
+#include "base/hash_xxh3.h"
 
-uint64_t hash64(struct slice bytes) { return XXH3_64bits(bytes.data, bytes.size); }
+enum { SHORT_SIZE_MAX = 240 }; /* up to it XXH3 uses no vectors */
+
+uint64_t hash64(struct slice bytes)
+{
+	return bytes.size <= SHORT_SIZE_MAX ? XXH3_64bits(bytes.data, bytes.size)
+					    : hash64_two(bytes, slice_of(NULL, 0));
+}
 
 uint64_t hash64_seeded(struct slice bytes, uint64_t seed)
 {
@@ -16,22 +23,11 @@ uint64_t hash64_seeded(struct slice bytes, uint64_t seed)
 
 uint64_t hash64_two(struct slice first, struct slice second)
 {
-	if (second.size == 0)
-		return hash64(first);
-	if (first.size == 0)
-		return hash64(second);
-	uint8_t both[JOINED_SIZE_MAX];
-	if (first.size + second.size <= sizeof both) {
-		memcpy(both, first.data, first.size);
-		memcpy(both + first.size, second.data, second.size);
-		return hash64(slice_of(both, first.size + second.size));
-	}
-	/* Not on the stack: gcc's address sanitizer does not align what it keeps apart there by the 64 bytes that this asks for. */
-	static _Thread_local XXH3_state_t state;
-	XXH3_64bits_reset(&state);
-	XXH3_64bits_update(&state, first.data, first.size);
-	XXH3_64bits_update(&state, second.data, second.size);
-	return XXH3_64bits_digest(&state);
+#ifdef KV_HASH_AVX2
+	if (first.size + second.size > SHORT_SIZE_MAX && CPU_FEATURE_ACTIVE(AVX2))
+		return hash64_avx2(first, second);
+#endif
+	return xxh3_two(first, second);
 }
 
 struct hash_run {

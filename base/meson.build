@@ -28,7 +28,15 @@ base_sources = files(
   'secret.c', 'status.c',
   'uuid.c',
 )
-base_lib = static_library('base', base_sources,
+base_objects = []
+base_args = []
+if host_machine.cpu_family() == 'x86_64' and cc.has_header('sys/platform/x86.h')
+  base_args += '-DKV_HASH_AVX2'
+  # Without link-time optimization, which could carry the flag to other code.
+  base_objects += static_library('hash_avx2', 'hash_avx2.c', c_args: '-mavx2', override_options: 'b_lto=false',
+    include_directories: root_inc, dependencies: xxhash_dep, pic: true).extract_objects('hash_avx2.c')
+endif
+base_lib = static_library('base', base_sources, objects: base_objects, c_args: base_args,
   include_directories: root_inc, dependencies: [xxhash_dep, threads_dep], pic: true)
 base_dep = declare_dependency(link_with: base_lib, include_directories: root_inc)
 

@@ -6,7 +6,7 @@ ROOT=$(cd "$(dirname "$0")/.." && pwd)
 
 # Names that Debian 12 and 13 share. What kvd and kvctl are built from, cmocka included because the tests are configured with them.
 BUILD_PACKAGES="gcc g++ libc6-dev pkg-config meson ninja-build librocksdb-dev libevent-dev libprotobuf-c-dev
-	protobuf-c-compiler libxxhash-dev libjemalloc-dev libyaml-dev libjansson-dev libsmartcols-dev
+	protobuf-c-compiler libxxhash-dev libisal-dev libjemalloc-dev libyaml-dev libjansson-dev libsmartcols-dev
 	libssl-dev libcsv-dev zlib1g-dev libedit-dev libhiredis-dev libcmocka-dev scdoc
 	liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libmd-dev libzstd-dev libexpat1-dev libcurl4-openssl-dev"
 # What scripts/test needs besides: for every phase, for the phase slow, and for the phases that build with clang.

@@ -20,3 +20,10 @@ storage_rocks_lib = static_library('storage_rocks', 'rocks_convert.c', 'rocks_di
   include_directories: root_inc, dependencies: [storage_dep, storage_cipher_dep, rocksdb_dep.partial_dependency(compile_args: true)])
 storage_rocks_part_dep = declare_dependency(link_with: storage_rocks_lib, dependencies: [storage_dep, storage_cipher_dep])
 storage_rocks_dep = declare_dependency(dependencies: [storage_rocks_part_dep, rocksdb_dep])
+
+# The symbol is that of rocks_crc.h. A source of the program, because an archive's member would be passed over before RocksDB asks for it.
+rocks_crc_dep = declare_dependency(sources: files('rocks_crc.c'), dependencies: isal_dep)
+if with_isal
+  rocksdb_inside_dep = declare_dependency(dependencies: [rocksdb_inside_dep, rocks_crc_dep],
+    link_args: '-Wl,--wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm')
+endif

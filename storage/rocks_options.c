@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/rocks_options.h"
 
+#include "storage/rocks_crc.h"
+
+extern __typeof(rocks_crc_extend) rocks_crc_extend __attribute__((weak)); /* NULL unless it is linked in */
+
 #define MIB ((uint64_t)1 << 20)
 
 /* Of table files below the first level: all of them stay open. */
@@ -28,7 +32,8 @@ enum {
 	WRITE_BUFFERS = 6,     /* memtables of a table: one that is written to, others on their way to the disk */
 	LEVEL0_FILES_MIN = 4,
 	LEVEL0_FILES_MAX = 48,
-	CHECKSUM_XXH3 = 4,  /* ChecksumType of RocksDB's table format; c.h has no name for it */
+	CHECKSUM_CRC32C = 1, /* ChecksumType of RocksDB's table format; c.h has no names for them */
+	CHECKSUM_XXH3 = 4,
 	FORMAT_VERSION = 5, /* of table files: full bloom filters that stay accurate when large */
 	/* FATAL. A line that RocksDB cannot write into its own log, because the disk is full, makes its next line fail an
 	   assertion in builds that have them, Debian's for one. It logs a full disk as a warning and as an error, so at
@@ -129,7 +134,8 @@ static void set_blocks(rocksdb_options_t *o, rocksdb_cache_t *cache, size_t bloc
 	rocksdb_block_based_options_set_block_cache(blocks, cache);
 	rocksdb_block_based_options_set_no_block_cache(blocks, 0);
 	rocksdb_block_based_options_set_block_size(blocks, block_size);
-	rocksdb_block_based_options_set_checksum(blocks, CHECKSUM_XXH3);
+	/* Whichever is faster in this program. A file names its own, and every build reads both. */
+	rocksdb_block_based_options_set_checksum(blocks, rocks_crc_extend ? CHECKSUM_CRC32C : CHECKSUM_XXH3);
 	rocksdb_block_based_options_set_format_version(blocks, FORMAT_VERSION);
 	/* The block options own the filter; one policy is never set twice. */
 	if (bloom)

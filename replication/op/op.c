@@ -79,7 +79,8 @@ struct op *op_new(struct node_core *core, const struct op_class *class, const st
 	op->bucket = r->bucket;
 	op->key = key;
 	op->counted = value != NULL;
-	op->value_hash = has_value ? hash64(r->value) : 0;
+	if (has_value) /* a checksum that came with a value has been checked */
+		op->value_hash = r->value.size > 0 && r->value_hash != 0 ? r->value_hash : hash64(r->value);
 	level_take(op, r);
 	op->started_us = core->now.mono_us;
 	op->deadline_us = op_deadline(core, r, arrived_us);

@@ -133,7 +133,8 @@ GENERATED = {'*.pb-c.h': ['proto/codec*.[ch]', 'tests/unit/proto/test_codec_wire
 
 # External header -> the only files that may include it.
 EXTERNAL = {
-    'xxhash.h': ['base/hash.c'],
+    'xxhash.h': ['base/hash.c', 'base/hash_xxh3.h'],
+    'isa-l/*': ['storage/rocks_crc.c'],
     'protobuf-c/*': ['proto/codec*.[ch]', 'tests/unit/proto/test_codec_wire.c'],
     'rocksdb/*': ['storage/store_rocks.c', 'storage/rocks_options.[ch]', 'storage/rocks_pace.[ch]', 'tests/cluster/plant_record.c'],
     'event2/*': ['server/*', 'client/*', 'cli/bench/bench_worker.c', 'cli/dev/relay.c',
