@@ -190,8 +190,19 @@ static size_t on_coming(void *owner, struct slice frames)
 	return size;
 }
 
-const struct conn_events native_conn_events = {
-	.hello = on_hello, .closed = on_closed, .coming = on_coming, .message = on_message};
+_Static_assert((int)CONN_GLANCES_MAX <= (int)AHEAD_MANY, "the core takes all glances at once");
+
+static void on_streams_coming(void *owner, const struct msg_glance *glances, size_t count)
+{
+	struct shard *s = owner;
+	ahead_many(s->node.core, glances, count);
+}
+
+const struct conn_events native_conn_events = {.hello = on_hello,
+					       .closed = on_closed,
+					       .coming = on_coming,
+					       .streams_coming = on_streams_coming,
+					       .message = on_message};
 
 static void on_link_hello(void *owner, node_id to, struct msg_hello *ret)
 {

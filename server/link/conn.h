@@ -45,12 +45,16 @@ struct conn_stream {
 	void *(*open)(const struct conn_stream *stream, void *owner, struct conn *c);
 	/* Returns how many bytes of INPUT it consumed; it is shown the rest again. After conn_wake INPUT may be empty. */
 	size_t (*take)(void *session, struct slice input);
+	/* True, with RET pointing into INPUT, if that seems to begin with a request about a key. It may be wrong. */
+	bool (*glance)(const void *session, struct slice input, struct msg_glance *ret);
 	/* Sends WHY as an error about the whole connection. */
 	void (*refuse)(void *session, const char *why);
 	/* The connection is closed, and no caller up the stack refers to it. */
 	void (*free)(void *session);
 	const char *full; /* sent to a client that limits.connections has no place for */
 };
+
+enum { CONN_GLANCES_MAX = 16 };
 
 enum conn_state {
 	CONN_HELLO, /* nothing but HELLO is taken */
@@ -101,6 +105,8 @@ struct conn_events {
 	void (*closed)(void *owner, struct conn *c);
 	/* FRAMES, unchecked and of any connections, are next. Returns how many of these bytes it need not be shown again. May be NULL. */
 	size_t (*coming)(void *owner, struct slice frames);
+	/* The same for the first requests of up to CONN_GLANCES_MAX streams. May be NULL. */
+	void (*streams_coming)(void *owner, const struct msg_glance *glances, size_t count);
 	/* Any message after HELLO. HEADER, META and VALUE are the frame it came from. */
 	void (*message)(void *owner, struct conn *c, const struct frame_header *header, struct slice meta,
 			struct slice value, const struct msg *msg);

@@ -332,10 +332,28 @@ static void refuse_handshake(struct conn *c)
 	conn_finish(c);
 }
 
+/** Shows the owner what the streams among the arrivals from FIRST on, whose bytes begin at DATA, ask for first. */
+static void show_streams_coming(struct conn_set *set, uint32_t first, const uint8_t *data)
+{
+	struct msg_glance glances[CONN_GLANCES_MAX];
+	size_t count = 0;
+	for (uint32_t i = first; i < MIN(set->arrival_count, first + CONN_GLANCES_MAX); i++) {
+		const struct conn *c = set->arrivals[i].conn;
+		struct slice input = slice_of(data, set->arrivals[i].size);
+		if (c->stream && c->stream->glance && c->state == CONN_OPEN && c->in.size == 0)
+			count += c->stream->glance(c->session, input, &glances[count]);
+		data += input.size;
+	}
+	if (count > 1 && set->config.events->streams_coming)
+		set->config.events->streams_coming(set->config.owner, glances, count);
+}
+
 void conn_set_serve(struct conn_set *set)
 {
 	const uint8_t *data = set->scratch;
 	for (uint32_t i = 0; i < set->arrival_count; i++) {
+		if (i % CONN_GLANCES_MAX == 0 && i + 1 < set->arrival_count && !set->clients_wait)
+			show_streams_coming(set, i, data);
 		const struct conn_arrival *arrival = &set->arrivals[i];
 		arrival->conn->arrived = false;
 		process(arrival->conn, data, arrival->size);

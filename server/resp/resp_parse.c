@@ -214,3 +214,34 @@ void resp_split(uint8_t *command, size_t size, uint32_t count, struct slice *ret
 		KV_ASSERT(found);
 	}
 }
+
+/** Takes the short line at *AT that begins with MARK and has a number. */
+static bool glance_number(struct slice input, size_t *at, uint8_t mark, size_t *ret)
+{
+	enum { DIGITS_MAX = 4 };
+	if (*at >= input.size || input.data[*at] != mark)
+		return false;
+	++*at;
+	size_t end = MIN(input.size, *at + DIGITS_MAX);
+	for (*ret = 0; *at < end && input.data[*at] >= '0' && input.data[*at] <= '9'; ++*at)
+		*ret = *ret * 10 + (size_t)(input.data[*at] - '0');
+	*at += 2;
+	return *at <= input.size;
+}
+
+static bool glance_argument(struct slice input, size_t *at, struct slice *ret)
+{
+	size_t size;
+	if (!glance_number(input, at, '$', &size) || size > input.size - *at)
+		return false;
+	*ret = slice_of(input.data + *at, size);
+	*at += size + 2;
+	return true;
+}
+
+bool resp_glance(struct slice input, struct slice *ret_name, struct slice *ret_key)
+{
+	size_t at = 0, count;
+	return glance_number(input, &at, '*', &count) && glance_argument(input, &at, ret_name) &&
+	       glance_argument(input, &at, ret_key);
+}

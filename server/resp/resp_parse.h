@@ -28,6 +28,9 @@ struct resp_parser {
 /** Checks the command at the start of INPUT. GUEST applies the lower limits for a client that has yet to log in. */
 enum resp_verdict resp_parse(struct resp_parser *p, struct slice input, bool guest);
 
+/** Guesses, without checking the syntax, the first two arguments of the array that INPUT begins with. They lie within INPUT. */
+bool resp_glance(struct slice input, struct slice *ret_name, struct slice *ret_key);
+
 /** Finds the COUNT arguments of a parsed command. They point into COMMAND, where inline ones are unquoted in place. */
 void resp_split(uint8_t *command, size_t size, uint32_t count, struct slice *ret_args);
 

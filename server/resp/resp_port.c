@@ -16,6 +16,17 @@ static void *on_open(const struct conn_stream *stream, void *owner, struct conn 
 
 static size_t on_take(void *session, struct slice input) { return resp_session_take(session, input); }
 
+static bool on_glance(const void *session, struct slice input, struct msg_glance *ret)
+{
+	const struct resp_session *s = session;
+	struct slice name;
+	if (!resp_glance(input, &name, &ret->key))
+		return false;
+	ret->bucket = s->bucket.number;
+	ret->opcode = name.size > 0 && (name.data[0] == 'G' || name.data[0] == 'g') ? OP_GET : OP_PUT;
+	return true;
+}
+
 static void on_refuse(void *session, const char *why) { resp_session_refuse(session, why); }
 
 static void on_free(void *session) { resp_session_free(session); }
@@ -31,6 +42,7 @@ struct resp_port *resp_port_new(struct server *server)
 	struct resp_port *port = xcalloc(1, sizeof *port);
 	port->stream = (struct conn_stream){.open = on_open,
 					    .take = on_take,
+					    .glance = on_glance,
 					    .refuse = on_refuse,
 					    .free = on_free,
 					    .full = "-ERR max number of clients reached\r\n"};

@@ -3,6 +3,7 @@
 #include "base/resp_glob.h"
 #include "base/resp_reply.h"
 #include "base/resp_text.h"
+#include "proto/limits.h"
 #include "server/resp/resp_limits.h"
 #include "server/resp/resp_parse.h"
 #include "tests/fuzz/fuzz.h"
@@ -41,6 +42,21 @@ static void check_arguments(struct slice command, uint32_t count)
 	}
 }
 
+/** A glance stays within the input, and is right about an array of short arguments. */
+static void check_glance(struct slice input)
+{
+	struct slice name, key;
+	if (resp_glance(input, &name, &key))
+		KV_ASSERT(name.data + name.size <= key.data && key.data + key.size <= input.data + input.size);
+	struct slice word = slice_of(input.data, MIN(input.size, (size_t)KEY_SIZE_MAX));
+	CLEANUP(buf_release) struct buf get = BUF_INIT;
+	resp_reply_array(&get, 2);
+	resp_reply_bulk(&get, slice_str("GET"));
+	resp_reply_bulk(&get, word);
+	KV_ASSERT(resp_glance(buf_slice(&get), &name, &key) && slice_equal(name, slice_str("GET")) &&
+		  slice_equal(key, word));
+}
+
 static void check_stream(struct slice rest, bool guest)
 {
 	for (;;) {
@@ -60,6 +76,7 @@ static void check_stream(struct slice rest, bool guest)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+	check_glance(slice_of(data, size));
 	check_stream(slice_of(data, size), /* guest= */ false);
 	check_stream(slice_of(data, size), /* guest= */ true);
 	return 0;
