@@ -95,6 +95,7 @@
 /* The register. Times as in `docs/internals/consistency.md`. */
 #define LIN_MAX              128u   /* lineage entries in a record */
 #define LIN_AGE_MS           60000u /* older ones are dropped into lin_floor */
+#define LIN_BLIND_AGE_MS     1000u  /* the same, when a blind write replaces a stable record */
 #define LIN_ANCHOR_MS        5000u  /* gap in a lineage that lanes may leave */
 #define MEM_MAX              1024u  /* remembered overwritten copies a key */
 #define MEM_AGE_US           (10 * USEC_PER_SEC)
@@ -342,15 +343,16 @@
 #define WATCH_GIVEN_MAX      (1u << 18)  /* events that are remembered, to drop the notes of other replicas */
 
 /* The archive. */
-#define ARCHIVE_NAME_MAX         200u   /* of an archiver, and of a standby's source */
-#define ARCHIVE_LEASE_MS         10000u /* without a report, until another archiver may take the lock */
-#define ARCHIVE_INTERVAL_MS      10000u /* between marks, unless the archiver names another time */
-#define ARCHIVE_RETENTION_MS     (24u * 3600u * 1000u) /* of the journal of all buckets, in the same way */
-#define ARCHIVE_SYNC_US          (500 * USEC_PER_MSEC) /* between two exchanges of its progress with another node */
-#define ARCHIVE_SETTLE_US        (3 * USEC_PER_SEC) /* after its start, a node may not have heard of the last report */
-#define ARCHIVE_DIRTY_MAX        4096u              /* WATCH_DIRTY_MAX of the watch of all buckets */
-#define ARCHIVE_WINDOW_MAX       768u               /* the same for WATCH_WINDOW_MAX */
-#define ARCHIVE_GATHER_US        (250 * USEC_PER_MSEC) /* and WATCH_GATHER_US: a read that is cut off must be repeated */
+#define ARCHIVE_NAME_MAX     200u                  /* of an archiver, and of a standby's source */
+#define ARCHIVE_LEASE_MS     10000u                /* without a report, until another archiver may take the lock */
+#define ARCHIVE_INTERVAL_MS  10000u                /* between marks, unless the archiver names another time */
+#define ARCHIVE_RETENTION_MS (24u * 3600u * 1000u) /* of the journal of all buckets, in the same way */
+#define ARCHIVE_SYNC_US      (500 * USEC_PER_MSEC) /* between two exchanges of its progress with another node */
+#define ARCHIVE_SETTLE_US    (3 * USEC_PER_SEC) /* after its start, a node may not have heard of the last report */
+#define ARCHIVE_DIRTY_MAX    4096u              /* WATCH_DIRTY_MAX of the watch of all buckets */
+#define ARCHIVE_WINDOW_MAX   768u               /* the same for WATCH_WINDOW_MAX */
+#define ARCHIVE_GATHER_US    (250 * USEC_PER_MSEC) /* and WATCH_GATHER_US: a read that is cut off must be repeated */
+	(50 * USEC_PER_MSEC) /* that its reads wait longer than others before they ask more replicas */
 #define ARCHIVE_NEWEST_MAX       (1u << 17) /* keys whose delivered version is remembered, to drop their older notes */
 #define CATALOG_EXPORT_PAGE_SIZE (512u << 10)
 #define MARK_NOTICE_US                                                                                             \

@@ -84,6 +84,7 @@ enum {
 	FEATURE_CATALOG = 3,      /* the map names a version of the catalog */
 	FEATURE_SHAPE = 3,        /* the replication factor, weights and zones change by a commit */
 	FEATURE_TENURE = 4,       /* a new node may get the index of a removed one */
+	FEATURE_BLIND_CUT = 4,    /* replicas remember the ancestors that a blind write cuts off */
 	FEATURE_RESCUE = 3        /* rescued eventual writes are stored */
 };
 

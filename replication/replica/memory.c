@@ -64,8 +64,9 @@ void memories_add(struct memories *m, const struct record *old, const struct rec
 	if (m->count == m->capacity)
 		memories_grow(m);
 	/* A weak record is not remembered when its turn comes, so nothing may hang on it. */
-	bool chained = !next->weak && is_built_on(next, old->ver);
-	uint32_t lin_count = chained ? unseen_ancestors(m, old) : old->lin_count;
+	bool cut_off = COVER_IF(version_equal(next->lin_floor, old->ver), memory_of_cut_off);
+	bool chained = !next->weak && (cut_off || is_built_on(next, old->ver));
+	uint32_t lin_count = chained && !cut_off ? unseen_ancestors(m, old) : old->lin_count;
 	m->count++;
 	struct memory *last = memories_at(m, m->count - 1);
 	*last = (struct memory){.ver = old->ver,

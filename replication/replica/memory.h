@@ -9,6 +9,7 @@
  *
  * A chained copy does keep its newest ancestors that never were copies here: the writes that its ballot combined, and records that this
  * replica missed. Combined writes fill a lineage within milliseconds; the chain of copies then stands in for the part that was cut off.
+ * A copy at which its overwriter's lineage was cut is chained too, and keeps its whole lineage.
  */
 #ifndef KV_REPLICATION_MEMORY_H
 #define KV_REPLICATION_MEMORY_H

@@ -248,6 +248,29 @@ static uint32_t update_accept_to(struct node_core *core, const struct op *op)
 	return own >= 0 && BUGGIFY(core, own_replica_apart) ? 1u << own : op_everyone(op);
 }
 
+/** True if the ballot's base M is known to be stable. That of a ballot which was promised ahead always is. */
+static bool update_builds_on_stable(const struct op *op, const struct record *m)
+{
+	return op->noted == 0 || update_is_stable(op, m);
+}
+
+/**
+ * A blind write needs no lineage of its own, and others need it only for attempts that may still be open. A quorum remembers the
+ * stable record M with its lineage (replica/memory.h), so the ancestors that no rival is still asking about are cut off.
+ */
+static void update_cut_lineage(const struct node_core *core, const struct op *op, const struct record *m,
+			       struct record *r)
+{
+	if (!write_is_blind(&op->write) || core->map->desc.feature_level < FEATURE_BLIND_CUT ||
+	    !update_builds_on_stable(op, m))
+		return;
+	uint32_t kept = r->lin_count;
+	while (kept > 0 && r->lin[kept - 1].ver.hlc + hlc_from_ms(LIN_BLIND_AGE_MS) < r->ver.hlc)
+		kept--;
+	if (COVER_IF(kept < r->lin_count, lineage_cut_blind))
+		record_lineage_shorten(r, kept);
+}
+
 void update_accept(struct node_core *core, struct op *op, const struct record *m, enum accept_kind kind,
 		   const struct write_effect *c)
 {
@@ -276,6 +299,8 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 		update_note_attempt(core, op, c, op->paxos.ballot);
 	}
 	record_lineage_after(m, op->paxos.ballot.hlc, made.lin, made.lin_count, r);
+	if (changes)
+		update_cut_lineage(core, op, m, r);
 	if (BUGGIFY(core, lineage_short))
 		record_lineage_shorten(r, (uint32_t)rng_below(&core->rng, 2));
 	if (changes) {

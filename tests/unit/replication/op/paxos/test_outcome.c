@@ -140,9 +140,68 @@ static void a_blind_write_and_restarts_leave_nothing_to_decide_by(void **state)
 	cluster_free(c);
 }
 
+static struct cluster *cluster_that_cuts(void)
+{
+	struct cluster *c = cluster_make(3);
+	c->map.feature_level = FEATURE_BLIND_CUT;
+	c->features = (1u << FEATURE_BLIND_CUT) - 1;
+	for (node_id i = 0; i < 3; i++)
+		start_node(c, i, &c->map);
+	pass(c, 3 * USEC_PER_SEC);
+	return c;
+}
+
+/** A retry takes a ballot, as every put does in a bucket with strong writes. */
+static void put_by_ballot(struct cluster *c, uint64_t client)
+{
+	struct msg_request put = write_of(c, client, 1);
+	put.attempt = 1;
+	assert_int_equal(call(c, 0, OP_PUT, "k", "theirs", put), KV_OK);
+	pass(c, 50 * USEC_PER_MSEC);
+}
+
+static void a_blind_ballot_keeps_only_recent_ancestors(void **state)
+{
+	struct cluster *c = cluster_that_cuts();
+	for (uint64_t client = 1; client <= 20; client++)
+		put_by_ballot(c, client);
+	assert_in_range(on_disk(c, 1, "k").lin_count, 1, 3);
+	pass(c, LIN_BLIND_AGE_MS * USEC_PER_MSEC);
+	struct version last = on_disk(c, 1, "k").ver;
+	put_by_ballot(c, 21);
+	assert_int_equal(on_disk(c, 1, "k").lin_count, 0);
+	assert_true(version_equal(on_disk(c, 1, "k").lin_floor, last));
+	cluster_free(c);
+}
+
+/** Node 2 never had the two increments, and node 1 is gone. So only node 0 can tell that the put was built on them. */
+static void one_replica_remembers_what_a_blind_ballot_cut_off(void **state)
+{
+	struct cluster *c = cluster_that_cuts();
+	drop(c, ANY, 2, OP_PREPARE, FOR_REQUESTS);
+	drop(c, ANY, 2, OP_ACCEPT, FOR_REQUESTS);
+	drop(c, ANY, 2, OP_PUSH, FOR_REQUESTS);
+	struct msg_request adds[2];
+	for (uint64_t i = 0; i < ARRAY_SIZE(adds); i++) {
+		adds[i] = write_of(c, 7 + i, 1);
+		adds[i].delta = 1;
+		assert_int_equal(call(c, 0, OP_ADD, "k", NULL, adds[i]), KV_OK);
+	}
+	pass(c, 2 * LIN_BLIND_AGE_MS * USEC_PER_MSEC);
+	put_by_ballot(c, 9);
+	assert_int_equal(on_disk(c, 0, "k").lin_count, 0);
+	crash(c, 1);
+	heal(c);
+	for (uint64_t i = 0; i < ARRAY_SIZE(adds); i++)
+		assert_int_equal(outcome_of(c, adds[i]), OUTCOME_COMMITTED);
+	cluster_free(c);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_blind_ballot_keeps_only_recent_ancestors),
+		cmocka_unit_test(one_replica_remembers_what_a_blind_ballot_cut_off),
 		cmocka_unit_test(a_key_that_a_ballot_created_had_no_earlier_write),
 		cmocka_unit_test(a_lineage_that_was_cut_below_the_request_covers_it),
 		cmocka_unit_test(the_previous_put_of_a_settled_lane_hides_nothing),
