@@ -352,6 +352,7 @@
 #define ARCHIVE_DIRTY_MAX    4096u              /* WATCH_DIRTY_MAX of the watch of all buckets */
 #define ARCHIVE_WINDOW_MAX   768u               /* the same for WATCH_WINDOW_MAX */
 #define ARCHIVE_GATHER_US    (250 * USEC_PER_MSEC) /* and WATCH_GATHER_US: a read that is cut off must be repeated */
+#define ARCHIVE_HEDGE_US                                                                                           \
 	(50 * USEC_PER_MSEC) /* that its reads wait longer than others before they ask more replicas */
 #define ARCHIVE_NEWEST_MAX       (1u << 17) /* keys whose delivered version is remembered, to drop their older notes */
 #define CATALOG_EXPORT_PAGE_SIZE (512u << 10)

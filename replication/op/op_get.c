@@ -182,6 +182,8 @@ static void get_ask(struct node_core *core, struct op *op, uint32_t asked, uint3
 	if (spared == 0)
 		return;
 	usec_t soon_us = core->now.mono_us + nearest_patience_us(core, &op->row, op->asked, spared);
+	if (op->read.for_feed) /* the archive reads in bursts, which wait for each other */
+		soon_us += ARCHIVE_HEDGE_US;
 	op_set_timer(core, op, MIN(timer_due_us(&op->timer), soon_us));
 }
 
