@@ -141,6 +141,10 @@
 	X(marklocked, "a mark counts nodes that hold a locked key")                                                \
 	X(marknodrain, "a mark does not wait for the notes before it")                                             \
 	X(markminority, "a mark counts without a quorum of every partition")                                       \
+	X(markbase, "a base does not raise the promise floors of the replicas that it reads")                      \
+	X(marksettle, "a base settles a key without the replica that has its newest copy")                         \
+	X(markadopt, "a ballot that makes a replica's own value stable leaves no note there")                      \
+	X(markheal, "a mark makes up for missing notes without raising promise floors")                            \
 	X(markstuck, "a pause of transactions lasts until it is ended")                                            \
 	X(revertblind, "a node that was reverted to a snapshot is admitted")                                       \
 	X(revertforget, "a node keeps the progress marks of others only in memory")                                \

@@ -61,6 +61,7 @@ struct msg_catalog_export {
 struct msg_mark {
 	uint32_t core;     /* the sender's */
 	uint32_t pause_ms; /* start no transaction for so long; 0 ends a pause */
+	hlc_t floor;       /* raise the promise floors of all partitions to it first; 0: none */
 	/* reply */
 	bool committing; /* a transaction of this core is being locked or decided */
 	bool releasing;  /* one is being unlocked */

@@ -125,6 +125,7 @@ struct msg_request {
 	bool typed;           /* the sender understands types; others never get a collection (proto/untyped.h) */
 	enum msg_level level;
 	enum msg_acks acks;
+	/* A strong SCAN of all buckets: the replicas that it reads first raise their promise floor to it; 0: none. */
 	hlc_t after;  /* strong writes: no earlier eventual write of the client has a later t0; 0: assume t0 */
 	bool no_sync; /* eventual PUT, DEL: acks counts replicas that have it in memory */
 	uint32_t deadline_ms;  /* remaining when sent; 0 = DEADLINE_DEFAULT_MS */
@@ -260,6 +261,7 @@ struct msg_replica {
 	uint32_t deadline_ms; /* remaining when sent */
 	bool want_value;      /* READ: answer the value, not only its hash */
 	bool no_sync;         /* PUSH, READ: the answer need not wait for the disk */
+	bool adopts;          /* ACCEPT: it keeps the origin of a record that was not known to be stable */
 	bool keep;            /* PUSH: the replica answers for this eventual write until a quorum has it */
 	bool search;          /* PREPARE: also look among the ancestors that the lineage has dropped */
 	bool hinted;          /* PUSH: replay of a hint */

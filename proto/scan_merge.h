@@ -31,7 +31,7 @@ struct scan_entry {
 	struct scan_item item; /* with its bucket */
 	uint16_t partition;
 	uint16_t leaf; /* 0 in byte order */
-	uint16_t page; /* the number of the page that listed it */
+	uint16_t page; /* the number of the page that listed it; once merged, its newest copy */
 	bool settled;  /* `item` is the result; a tombstone if the key is absent */
 };
 
@@ -107,11 +107,16 @@ static inline struct scan_entry scan_merge_combine(const struct scan_merge *m, u
 	struct scan_entry e = m->entries[*at];
 	struct scan_position position = scan_entry_position(&e);
 	uint32_t agreeing = 0, copies = 0;
+	struct version newest = e.item.ver;
 	for (; *at < m->count && scan_position_compare(scan_entry_position(&m->entries[*at]), position) == 0;
 	     ++*at) {
 		const struct scan_item *copy = &m->entries[*at].item;
 		agreeing += !copy->weak && copy->ver.hlc == e.item.ver.hlc && copy->ver.id == e.item.ver.id;
 		copies++;
+		if (copy->ver.hlc > newest.hlc || (copy->ver.hlc == newest.hlc && copy->ver.id > newest.id)) {
+			newest = copy->ver;
+			e.page = m->entries[*at].page;
+		}
 		e.item.strong |= copy->strong;
 		e.item.fence = MAX(e.item.fence, copy->fence);
 	}

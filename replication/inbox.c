@@ -167,12 +167,22 @@ static void on_join(struct node_core *core, node_id from, const struct msg *m)
 		membership_admit(core, m);
 }
 
+static bool raise_floors(struct node_core *core, hlc_t floor)
+{
+	for (uint32_t p = core->config.shard; floor != 0 && p < core->slots->partitions;
+	     p += core->config.shard_count) {
+		if (!replica_raise_floor(core, (uint16_t)p, floor))
+			return false;
+	}
+	return true;
+}
+
 static void on_mark(struct node_core *core, node_id from, const struct msg *m)
 {
 	struct msg *reply = core_msg(core, OP_MARK, m->id, /* reply= */ true);
 	pause_set(core, m->mark.pause_ms * USEC_PER_MSEC);
 	pause_report(core, &reply->mark);
-	reply->mark.noted = journal_noted(core, FEED_ALL_BUCKETS);
+	reply->mark.noted = raise_floors(core, m->mark.floor) ? journal_noted(core, FEED_ALL_BUCKETS) : 0;
 	reply->mark.core = core->config.shard;
 	reply->shard = m->mark.core;
 	core_send_shard(core, from, m->mark.core, reply);

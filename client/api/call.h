@@ -9,7 +9,8 @@
 
 struct kv_client {
 	struct engine engine;
-	atomic_uint references; /* the program's until kv_close, and one for each watch */
+	atomic_uint references;   /* the program's until kv_close, and one for each watch */
+	_Atomic hlc_t base_floor; /* from the last resync of a kv_changes, for the base that follows it */
 };
 
 /**

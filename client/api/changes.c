@@ -2,11 +2,13 @@
 /* The calls of <kv/archive.h> that read keys: changes are a watch of all buckets, and a base is a strong scan of them. */
 #include <kv/archive.h>
 
+#include "client/api/call.h"
 #include "client/api/map_call.h"
 #include "client/api/scan_walk.h"
 #include "client/api/watch.h"
 
 struct kv_changes {
+	struct kv_client *client; /* the watch keeps it */
 	struct kv_watch *watch;
 	struct kv_change change;
 };
@@ -50,6 +52,7 @@ enum kv_status kv_changes_open(struct kv_client *client, struct kv_slice cursor,
 	if (status != KV_OK)
 		return status;
 	*ret_changes = xcalloc(1, sizeof **ret_changes);
+	(*ret_changes)->client = client;
 	(*ret_changes)->watch = watch;
 	return KV_OK;
 }
@@ -83,6 +86,8 @@ enum kv_status kv_changes_next(struct kv_changes *changes, uint32_t wait_ms, con
 	while (status == KV_OK && !change_of_event(watch_last_item(changes->watch), &changes->change));
 	if (status != KV_OK)
 		return status;
+	if (changes->change.kind == KV_CHANGE_RESYNC)
+		changes->client->base_floor = watch_last_item(changes->watch)->org.hlc;
 	changes->change.cursor = event.cursor;
 	*ret_change = &changes->change;
 	return KV_OK;
@@ -108,8 +113,11 @@ enum kv_status kv_base_open(struct kv_client *client, struct kv_base **ret_base,
 	*ret_base = xcalloc(1, sizeof **ret_base);
 	struct scan_walk *walk = &(*ret_base)->walk;
 	walk->cluster = (struct scan_quorum){.client = client, .map = map, .timeout_ms = CHANGE_DEADLINE_MS};
-	walk->request =
-		(struct msg_request){.level = LEVEL_STRONG, .all_buckets = true, .fences = true, .typed = true};
+	walk->request = (struct msg_request){.level = LEVEL_STRONG,
+					     .all_buckets = true,
+					     .fences = true,
+					     .typed = true,
+					     .after = client->base_floor};
 	walk->node = KV_NODE_NONE;
 	return client_ok(err);
 }

@@ -20,6 +20,7 @@ struct stored_change {
 	const struct disk_key *key;
 	const struct record *before, *after; /* AFTER is NULL for a purge */
 	bool transfer;                       /* by a move or a purge */
+	bool adopts; /* even with BEFORE's origin, AFTER may be what makes that value stable */
 };
 
 enum { CHANGED_PUTS_MAX = 2 };

@@ -39,12 +39,25 @@ static bool is_noted(const struct node_core *core, const struct stored_change *c
 	return !copied || (__builtin_popcount(row.old) == 1 && __builtin_popcount(row.next) > 1);
 }
 
+static bool is_made_up(const struct record *rec)
+{
+	return rec->tombstone && version_equal(rec->org, version_floor(rec->org.hlc));
+}
+
 /** A ballot may store the same value again, or a tombstone that only says that there is no record. */
 static bool is_change(const struct record *before, const struct record *after)
 {
 	bool was_absent = version_is_none(before->ver) || before->tombstone;
-	bool made_up = after->tombstone && version_equal(after->org, version_floor(after->org.hlc));
-	return !version_equal(before->org, after->org) && !(was_absent && made_up);
+	return !version_equal(before->org, after->org) && !(was_absent && is_made_up(after));
+}
+
+/**
+ * The archive may not have read this replica's note of the value, if it is older than its base or was lost. A mark that lacks the
+ * other replica which now stores the value needs a new note from here.
+ */
+static bool is_adoption(const struct stored_change *change, const struct record *before, const struct record *after)
+{
+	return change->adopts && !is_made_up(after) && version_equal(before->org, after->org) && !MUTANT(markadopt);
 }
 
 static void append(struct node_core *core, struct journal *j, struct note note, struct disk_put *put)
@@ -73,6 +86,7 @@ static uint32_t on_changed(struct node_core *core, const struct stored_change *c
 	const struct record new = change->after ? record_committed(change->after) : old;
 	const struct record *after = change->after ? &new : NULL;
 	struct journal *j = journal_find(core, change->key->bucket);
+	struct journal *all = journal_find(core, FEED_ALL_BUCKETS);
 	if (after && !after->tombstone && after->expires_ms != 0)
 		expiry_stored(core, change->key, after->expires_ms);
 	struct note note = {.key = change->key->key, .flags = NOTE_DELETED};
@@ -83,7 +97,13 @@ static uint32_t on_changed(struct node_core *core, const struct stored_change *c
 			return 0;
 		note.version = version_of_expiry(before->org);
 	} else if (!is_change(before, after)) {
-		return 0;
+		if (!all || !is_noted(core, change) ||
+		    !COVER_IF(is_adoption(change, before, after), feed_notes_adoption))
+			return 0;
+		note.version = after->org;
+		note.flags = after->tombstone ? NOTE_DELETED : 0;
+		append_to_all(core, all, change->key->bucket, note, put);
+		return 1;
 	} else {
 		note.version = after->org;
 		note.flags = after->tombstone ? NOTE_DELETED : 0;
@@ -91,7 +111,6 @@ static uint32_t on_changed(struct node_core *core, const struct stored_change *c
 	if (note.flags && had_ttl && version_equal(note.version, version_of_expiry(before->org)))
 		note.flags |= NOTE_EXPIRED;
 	waits_stored(core, change->key->bucket, &note);
-	struct journal *all = journal_find(core, FEED_ALL_BUCKETS);
 	if ((!j && !all) || !is_noted(core, change))
 		return 0;
 	uint32_t count = 0;

@@ -74,7 +74,8 @@ void watch_list_stop(struct node_core *core, struct watch *w)
 static void end(struct node_core *core, struct watch *w)
 {
 	watch_list_forget(w);
-	watch_page_add(core, w, (struct page_event){.type = WATCH_SYNCED});
+	watch_page_add(core, w,
+		       (struct page_event){.type = WATCH_SYNCED, .version.hlc = w->mark ? core_stamp(core) : 0});
 }
 
 static void add_item(struct node_core *core, struct watch *w, const struct scan_item *item)

@@ -178,9 +178,20 @@ static usec_t pause_left_us(const struct node_core *core, const struct mark *m)
 	return m->phase == MARK_CHECK ? trips_us(core, 1) / 2 : 0;
 }
 
+/** A write that only a hole has a note of must not become stable under its version once the hole is healed. */
+static hlc_t floor_of(const struct mark *m)
+{
+	for (uint32_t i = 0; i < m->node_count; i++) {
+		if (m->nodes[i].heals && !MUTANT(markheal))
+			return m->began;
+	}
+	return 0;
+}
+
 static void begin_round(struct node_core *core, struct mark *m)
 {
 	usec_t pause_us = pause_left_us(core, m);
+	hlc_t floor = floor_of(m);
 	call_cancel(core, &m->round);
 	call_open(core, &m->round, OP_MARK, USEC_NEVER, on_report);
 	m->committing = m->releasing = false;
@@ -196,6 +207,7 @@ static void begin_round(struct node_core *core, struct mark *m)
 			struct msg *ask = core_msg(core, OP_MARK, m->round.id, /* reply= */ false);
 			ask->shard = c;
 			ask->mark = (struct msg_mark){.core = core->config.shard,
+						      .floor = floor,
 						      .pause_ms = (uint32_t)(pause_us / USEC_PER_MSEC)};
 			n->now.asked |= (uint64_t)1 << c;
 			core_send_shard(core, i, c, ask);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One page of one partition as this node has it: no quorum, no order but the disk's. */
+#include "base/mutant.h"
 #include "proto/scan_position.h"
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
 #include "replication/model/intent.h"
 #include "replication/op/op_trace.h"
+#include "replication/replica/replica.h"
 #include "replication/tree/tree.h"
 
 /** What the page needs of the request; lives in op->write.value. */
@@ -77,6 +79,12 @@ void op_scan_start(struct node_core *core, struct op *op, const struct msg *m)
 	struct disk_scan scan = {.table = DISK_DATA, .partition = op->partition};
 	if (!page_seek(r->cursor, &scan)) {
 		op_fail(core, op, KV_INVALID, false, "the cursor does not come from a scan of this partition");
+		op_free(core, op);
+		return;
+	}
+	bool for_base = r->raw && r->all_buckets && op->level == LEVEL_STRONG && r->after != 0;
+	if (for_base && !MUTANT(markbase) && !replica_raise_floor(core, op->partition, r->after)) {
+		op_fail(core, op, KV_CLOCK, false, "the base begins at a time that is ahead of this node's clock");
 		op_free(core, op);
 		return;
 	}

@@ -32,7 +32,8 @@ struct range {
 	struct range_plan plan;
 	struct call pages;
 	struct scan_merge merge;
-	size_t counted; /* of the merge's memory, in core->op_bytes */
+	node_id page_nodes[NODES_MAX]; /* who has sent each of its pages */
+	size_t counted;                /* of the merge's memory, in core->op_bytes */
 
 	/* Entries before `taken` are on the page. Those before `asked` are settled or wait for a get. */
 	uint32_t taken, asked;
@@ -205,7 +206,9 @@ static void send_get(struct node_core *core, struct range *r, uint32_t index)
 {
 	const struct scan_entry *e = &r->merge.entries[index];
 	struct row row = cluster_map_row(core->map, e->partition);
-	int position = nearest_reader(core, &row, row.old);
+	/* No later note may tell an archive of a copy that its base has met, so the get has to include it. */
+	bool for_base = r->request.after != 0 && !MUTANT(marksettle);
+	int position = for_base ? row_position(&row, r->page_nodes[e->page]) : nearest_reader(core, &row, row.old);
 	if (position < 0)
 		return;
 	struct msg *m = core_msg(core, OP_GET, 0, /* reply= */ false);
@@ -214,6 +217,7 @@ static void send_get(struct node_core *core, struct range *r, uint32_t index)
 					  .level = r->request.level,
 					  .acks = r->request.acks,
 					  .deadline_ms = ms_left(core, r->op),
+					  .raw = for_base,
 					  .forwarded = true};
 	struct range_get *get = &r->reads[index % RANGE_GETS_MAX];
 	get->range = r;
@@ -300,6 +304,7 @@ static void ask_page(struct node_core *core, const struct range *r, const struct
 	} else {
 		m->request.partition = r->op->partition;
 		m->request.all_buckets = q->all_buckets;
+		m->request.after = q->after;
 		m->request.deadline_ms = ms_left(core, r->op);
 		m->request.raw = m->request.forwarded = true;
 	}
@@ -378,6 +383,7 @@ static void on_page(struct node_core *core, struct call *call, const struct msg 
 		return;
 	}
 	share->answered = true;
+	r->page_nodes[r->merge.pages - 1] = share->node;
 	count_memory(core, r);
 	if (r->merge.pages == r->plan.share_count)
 		merge_pages(core, r);
@@ -453,6 +459,7 @@ void range_start(struct node_core *core, struct op *op, const struct msg *m)
 	r->texts = ARENA_INIT(SIZE_MAX);
 	r->request = (struct msg_request){.bucket = q->bucket,
 					  .all_buckets = q->all_buckets,
+					  .after = q->all_buckets ? q->after : 0,
 					  .fences = q->fences && m->opcode == OP_SCAN,
 					  .prefix = keep(r, q->prefix),
 					  .cursor = keep(r, q->cursor),

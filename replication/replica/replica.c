@@ -46,9 +46,9 @@ static void let_write_wait(struct node_core *core, struct slot *slot)
 	slot->write_may_wait = true;
 }
 
-static bool store_record(struct node_core *core, struct slot *slot, const struct record *rec, bool weak,
-			 bool transfer)
+static bool store_record(struct node_core *core, struct slot *slot, const struct msg *req, bool weak)
 {
+	const struct record *rec = &req->replica.record;
 	bool rescues = rescue_is_needed(core, slot, rec);
 	if (rescues && COVER_IF(!rescue_has_room(core, slot), rescues_full))
 		return false;
@@ -81,9 +81,13 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	actions_hold(core->out, bytes);
 	tree_put(core, &puts[0].key, &before, &stored, puts, &count);
 	index_put(core, &puts[0].key, &before, &stored, puts, &count);
+	const struct stored_change change = {.key = &puts[0].key,
+					     .before = &before,
+					     .after = &stored,
+					     .transfer = req->opcode == OP_PUSH && req->replica.transfer,
+					     .adopts = req->opcode != OP_ACCEPT || req->replica.adopts};
 	if (core->hooks.changed)
-		count += core->hooks.changed(
-			core, &(struct stored_change){&puts[0].key, &before, &stored, transfer}, puts + count);
+		count += core->hooks.changed(core, &change, puts + count);
 	if (rescues)
 		count += rescue_save(core, slot, &before, puts + count);
 	/* The weak copy was rescued whatever replaced it; its successor stands for it now. */
@@ -175,9 +179,10 @@ static bool rescue_refused(struct node_core *core, struct slot *slot, const stru
 	return true;
 }
 
-static bool serve_push(struct node_core *core, struct slot *slot, node_id from, const struct msg_replica *r,
+static bool serve_push(struct node_core *core, struct slot *slot, node_id from, const struct msg *req,
 		       struct msg_replica_reply *ret)
 {
+	const struct msg_replica *r = &req->replica;
 	const struct partition_floors *f = slots_floors(core->slots, slot->partition);
 	struct row row = cluster_map_row(core->map, slot->partition);
 	struct push_way way = {.read_epoch = r->read_epoch,
@@ -189,7 +194,7 @@ static bool serve_push(struct node_core *core, struct slot *slot, node_id from, 
 		rescue_doubt(core, slot->partition, slot->leaf);
 	if (acceptor_push(&slot->key_state, f, &r->record, &way, ret, &weak) != ACCEPTOR_STORE)
 		return rescue_refused(core, slot, &r->record, in_charge);
-	if (!store_record(core, slot, &r->record, weak, r->transfer))
+	if (!store_record(core, slot, req, weak))
 		return false;
 	if (r->no_sync)
 		let_write_wait(core, slot);
@@ -203,7 +208,7 @@ static bool serve_accept(struct node_core *core, struct slot *slot, const struct
 	const struct partition_floors *f = slots_floors(core->slots, slot->partition);
 	const struct msg_replica *r = &req->replica;
 	if (acceptor_accept(k, f, &r->record, accept_way(req), ret) == ACCEPTOR_STORE) {
-		if (!store_record(core, slot, &r->record, /* weak= */ false, /* transfer= */ false))
+		if (!store_record(core, slot, req, /* weak= */ false))
 			return false;
 		if (r->no_sync)
 			let_write_wait(core, slot);
@@ -240,7 +245,7 @@ static bool serve(struct node_core *core, struct slot *slot, node_id from, const
 		return serve_accept(core, slot, req, ret);
 	case OP_PUSH:
 		if (!r->purge)
-			return serve_push(core, slot, from, r, ret);
+			return serve_push(core, slot, from, req, ret);
 		purge_record(core, slot, r);
 		ret->answer = ANSWER_STORED;
 		break;
@@ -554,6 +559,18 @@ void replica_transfer(struct node_core *core, const struct msg *m, bool absent)
 {
 	KV_ASSERT(m->opcode == OP_PUSH && m->replica.transfer);
 	take_request(core, core->self, m, core->now.mono_us, absent);
+}
+
+bool replica_raise_floor(struct node_core *core, uint16_t partition, hlc_t hlc)
+{
+	struct version floor = version_floor(hlc);
+	/* The floor lives in memory; after a restart the clock's durable limit stands for it. */
+	if (core_is_ahead(core, floor) || hlc > core->clock.limit)
+		return false;
+	core_observe(core, hlc);
+	struct partition_floors *f = slots_floors(core->slots, partition);
+	f->promise = version_max(f->promise, floor);
+	return true;
 }
 
 /** While the record was read the map may have changed, and floors with it. */

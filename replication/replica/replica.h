@@ -15,6 +15,9 @@ void replica_request(struct node_core *core, node_id from, const struct msg *m, 
  */
 void replica_transfer(struct node_core *core, const struct msg *m, bool absent);
 
+/** From now on no version up to HLC becomes a strong copy in PARTITION. False, and nothing changes, if HLC is too far ahead. */
+MUST_USE bool replica_raise_floor(struct node_core *core, uint16_t partition, hlc_t hlc);
+
 /** Writes up to core->write_done became durable: lets answers go and settles slots. */
 void replica_written(struct node_core *core);
 

@@ -32,6 +32,8 @@ kv_tests += {'name': 'sim_costs', 'suite': 'sim', 'sources': files('run/test_cos
 # Where rules can be broken the stories show what they are for.
 kv_tests += {'name': 'stories', 'suite': get_option('mutants') ? 'mutants' : 'sim', 'sources': files('stories/test_stories.c', 'stories/story.c'),
   'deps': [sim_dep], 'timeout': 180}
+kv_tests += {'name': 'stories_marks', 'suite': get_option('mutants') ? 'mutants' : 'sim', 'sources': files('stories/test_marks.c', 'stories/story.c'),
+  'deps': [sim_dep], 'timeout': 180}
 kv_tests += {'name': 'sim_parts', 'suite': 'sim', 'sources': files('test_parts.c'), 'deps': [sim_dep]}
 kv_tests += {'name': 'sim', 'suite': ['sim', 'seeds'], 'sources': files('test_sim.c', 'run/batch.c'), 'deps': [sim_dep], 'timeout': 900,
   'priority': 2}

@@ -129,6 +129,7 @@ struct kv_base;
 /**
  * Reads all keys of all buckets strongly, in no order: a KV_CHANGE_PUT for each value, and a KV_CHANGE_DELETE for each
  * deleted key that has a fencing token. It is no snapshot. Another thread may follow the changes meanwhile.
+ * After a KV_CHANGE_RESYNC, use the client that has received it: marks may lack a write otherwise.
  */
 enum kv_status kv_base_open(struct kv_client *client, struct kv_base **ret_base, struct kv_error *err);
 

@@ -301,6 +301,8 @@ void update_accept(struct node_core *core, struct op *op, const struct record *m
 	record_lineage_after(m, op->paxos.ballot.hlc, made.lin, made.lin_count, r);
 	if (changes)
 		update_cut_lineage(core, op, m, r);
+	else
+		req->replica.adopts = !update_builds_on_stable(op, m);
 	if (BUGGIFY(core, lineage_short))
 		record_lineage_shorten(r, (uint32_t)rng_below(&core->rng, 2));
 	if (changes) {

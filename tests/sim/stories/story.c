@@ -389,3 +389,20 @@ const char *story_run(story_fn tell, uint64_t seed, enum mutant mutant)
 		fail_msg("seed %u, %s: %s", (unsigned)seed, mutant_name(mutant), how.verdict.message);
 	return how.clean ? NULL : how.verdict.check;
 }
+
+/* Runs of each story: with other delays it is the same. */
+#define SEEDS (SANITIZED ? 2u : 5u)
+
+void story_needs(enum mutant mutant, story_fn tell)
+{
+	const char *check = NULL;
+	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+		check = story_run(tell, seed, MUTANT_NONE);
+		if (check)
+			fail_msg("seed %u violates %s", (unsigned)seed, check);
+		if (mutant_is_built() && !(check = story_run(tell, seed, mutant)))
+			fail_msg("seed %u: nothing notices %s", (unsigned)seed, mutant_name(mutant));
+	}
+	if (check)
+		print_message("# %s: noticed by %s\n", mutant_name(mutant), check);
+}

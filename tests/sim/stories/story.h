@@ -53,6 +53,9 @@ typedef void (*story_fn)(struct story *s);
  */
 const char *story_run(story_fn tell, uint64_t seed, enum mutant mutant);
 
+/** Fails the test unless TELL is clean, and a checker notices when it is told without the rule that MUTANT breaks. */
+void story_needs(enum mutant mutant, story_fn tell);
+
 /** Runs until CONDITION holds; a story in which it never does fails. */
 #define story_until(s, condition)                                                                                  \
 	do {                                                                                                       \

@@ -14,24 +14,6 @@
 #include "tests/sim/stories/story.h"
 #include "tests/sim/workload/value.h"
 
-/* Runs of each story: with other delays it is the same. */
-#define SEEDS (SANITIZED ? 2u : 5u)
-
-/* TELL is clean; without the rule that MUTANT breaks a checker notices. */
-static void assert_needs(enum mutant mutant, story_fn tell)
-{
-	const char *check = NULL;
-	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-		check = story_run(tell, seed, MUTANT_NONE);
-		if (check)
-			fail_msg("seed %u violates %s", (unsigned)seed, check);
-		if (mutant_is_built() && !(check = story_run(tell, seed, mutant)))
-			fail_msg("seed %u: nothing notices %s", (unsigned)seed, mutant_name(mutant));
-	}
-	if (check)
-		print_message("# %s: noticed by %s\n", mutant_name(mutant), check);
-}
-
 /* --- what nodes have --- */
 
 static bool has_copy(const struct story *s, uint16_t node) { return !stamp_is_none(story_copy(s, node).ver); }
@@ -105,7 +87,7 @@ static void tell_nofloor(struct story *s)
 
 static void a_new_member_is_bound_by_what_those_before_it_promised(void **state)
 {
-	assert_needs(MUTANT_nofloor, tell_nofloor);
+	story_needs(MUTANT_nofloor, tell_nofloor);
 }
 
 static void tell_shrinknofloor(struct story *s)
@@ -117,7 +99,7 @@ static void tell_shrinknofloor(struct story *s)
 
 static void who_stays_in_a_smaller_set_is_bound_by_what_the_others_promised(void **state)
 {
-	assert_needs(MUTANT_shrinknofloor, tell_shrinknofloor);
+	story_needs(MUTANT_shrinknofloor, tell_shrinknofloor);
 }
 
 /* Nodes 0 and 1 acknowledge a write that nobody can send to node 2, which then becomes the only replica. */
@@ -133,7 +115,7 @@ static void tell_shrinkblind(struct story *s)
 
 static void who_stays_in_a_smaller_set_fetches_what_it_missed(void **state)
 {
-	assert_needs(MUTANT_shrinkblind, tell_shrinkblind);
+	story_needs(MUTANT_shrinkblind, tell_shrinkblind);
 }
 
 /*
@@ -174,7 +156,7 @@ static void tell_nosession(struct story *s)
 
 static void an_answer_to_an_earlier_try_of_a_move_does_not_count(void **state)
 {
-	assert_needs(MUTANT_nosession, tell_nosession);
+	story_needs(MUTANT_nosession, tell_nosession);
 }
 
 /*
@@ -221,7 +203,7 @@ static void tell_phasemix(struct story *s)
 	story_call(s, 2, STORY_STRONG(GET));
 }
 
-static void answers_of_two_rows_do_not_add_up(void **state) { assert_needs(MUTANT_phasemix, tell_phasemix); }
+static void answers_of_two_rows_do_not_add_up(void **state) { story_needs(MUTANT_phasemix, tell_phasemix); }
 
 /* --- deletions --- */
 
@@ -247,7 +229,7 @@ static void tell_gcabsent(struct story *s)
 
 static void a_replica_without_the_key_does_not_hold_its_deletion(void **state)
 {
-	assert_needs(MUTANT_gcabsent, tell_gcabsent);
+	story_needs(MUTANT_gcabsent, tell_gcabsent);
 }
 
 static bool all_have_deletion(const struct story *s)
@@ -286,7 +268,7 @@ static void tell_gcweak(struct story *s)
 	story_call(s, 1, STORY_STRONG(GET));
 }
 
-static void a_weak_deletion_is_not_forgotten(void **state) { assert_needs(MUTANT_gcweak, tell_gcweak); }
+static void a_weak_deletion_is_not_forgotten(void **state) { story_needs(MUTANT_gcweak, tell_gcweak); }
 
 /* --- what is handed on --- */
 
@@ -310,7 +292,7 @@ static void tell_dropearly(struct story *s)
 
 static void who_leaves_a_row_hands_over_what_it_alone_has(void **state)
 {
-	assert_needs(MUTANT_dropearly, tell_dropearly);
+	story_needs(MUTANT_dropearly, tell_dropearly);
 }
 
 static bool has_index_row(const struct story *s, uint16_t node)
@@ -374,7 +356,7 @@ static void tell_treeunready(struct story *s)
 
 static void a_hash_tree_says_nothing_before_it_is_complete(void **state)
 {
-	assert_needs(MUTANT_treeunready, tell_treeunready);
+	story_needs(MUTANT_treeunready, tell_treeunready);
 }
 
 /* --- one key --- */
@@ -409,7 +391,7 @@ static void tell_crashprom(struct story *s)
 	story_pass(s, USEC_PER_SEC);
 }
 
-static void a_promise_outlives_a_restart(void **state) { assert_needs(MUTANT_crashprom, tell_crashprom); }
+static void a_promise_outlives_a_restart(void **state) { story_needs(MUTANT_crashprom, tell_crashprom); }
 
 /*
  * A put has reached node 1 alone, where an update replaces it. Nodes 0 and 2 refuse the put: an eventual write with
@@ -438,7 +420,7 @@ static void tell_deadprom(struct story *s)
 	story_pass(s, USEC_PER_SEC);
 }
 
-static void a_refusal_for_a_promise_proves_nothing(void **state) { assert_needs(MUTANT_deadprom, tell_deadprom); }
+static void a_refusal_for_a_promise_proves_nothing(void **state) { story_needs(MUTANT_deadprom, tell_deadprom); }
 
 /*
  * Node 2 has a first update, node 0 a second one; both were to be made only where there is nothing. A reader at
@@ -472,7 +454,7 @@ static void tell_linack(struct story *s)
 	story_pass(s, USEC_PER_SEC);
 }
 
-static void a_descendant_is_not_the_write_itself(void **state) { assert_needs(MUTANT_linack, tell_linack); }
+static void a_descendant_is_not_the_write_itself(void **state) { story_needs(MUTANT_linack, tell_linack); }
 
 /*
  * Node 2 alone has a deletion, says so, and loses its disk. Though it gets all that others have before it answers
@@ -503,7 +485,7 @@ static void tell_losedisk2(struct story *s)
 	story_until(s, story_is_over(s, read));
 }
 
-static void who_lost_its_disk_is_another(void **state) { assert_needs(MUTANT_losedisk2, tell_losedisk2); }
+static void who_lost_its_disk_is_another(void **state) { story_needs(MUTANT_losedisk2, tell_losedisk2); }
 
 int main(void)
 {

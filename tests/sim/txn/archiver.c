@@ -75,6 +75,7 @@ static struct msg next_scan(const struct sim_archiver *a)
 	return (struct msg){.opcode = OP_SCAN,
 			    .request = {.all_buckets = true,
 					.fences = true,
+					.after = a->base_floor,
 					.level = LEVEL_STRONG,
 					.partition = a->partition,
 					.cursor = buf_slice(&a->scan_cursor),
@@ -181,6 +182,7 @@ static void take_events(struct sim_archiver *a, const struct msg_result *page)
 			take_row(a, item, /* changed= */ true);
 		} else if (item->event == WATCH_SYNCED) {
 			a->based = false;
+			a->base_floor = item->org.hlc;
 			begin_base(a);
 		} else if (item->event == WATCH_MARK && item->org.id == a->wanted) {
 			KV_ASSERT(item + 1 == page->items + page->item_count); /* or the cursor would be past it */

@@ -41,6 +41,7 @@ struct sim_archiver {
 	bool listing; /* one is being read */
 	uint16_t partition;
 	struct buf scan_cursor;
+	hlc_t base_floor;
 
 	uint64_t wanted, number; /* of the mark that is asked for, or 0; of the last one that was */
 	uint64_t began;          /* in the history's order */

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Stories (story.h) of a write whose first copy has no note that the archive reads, and whose second copy is made on a node that
+ * fails at once. Node 0 has the first copy and node 1 the second. Node 2 serves the archiver, and is pushed nothing.
+ */
+#include "tests/support/test.h"
+
+#include "replication/peers/detector.h"
+#include "tests/sim/stories/story.h"
+#include "tests/sim/workload/catalog.h"
+#include "tests/sim/workload/value.h"
+
+enum { ARCHIVE_NODE = 2, FIRST_TURN = 1 << 20, ASK_MS = 400, WRITE_MS = 50000 };
+
+/* Each story has a process of its own. */
+static struct {
+	uint32_t turn;
+	bool answered, synced;
+	enum kv_status status;
+	struct buf cursor;
+	hlc_t floor;
+	uint64_t marked;
+	uint32_t read, lost;    /* rules: a get through node 0, which ends the loss of the writes to node 2 */
+	struct version version; /* of the key in the archive */
+} archive = {.turn = FIRST_TURN};
+
+static void on_answer(struct sim *sim, const struct sim_event *event, const struct msg *m)
+{
+	if (event->token < FIRST_TURN) {
+		workload_on_answer(sim, (struct sim_event *)(uintptr_t)event);
+		return;
+	}
+	const struct msg_result *r = &m->result;
+	archive.answered = true;
+	archive.status = r->status;
+	if (m->opcode == OP_WATCH && r->status == KV_OK) {
+		buf_clear(&archive.cursor);
+		buf_append_slice(&archive.cursor, r->cursor);
+	}
+	for (const struct scan_item *item = r->items; item < r->items + r->item_count; item++) {
+		if (m->opcode == OP_SCAN || watch_event_has_key(item->event)) {
+			archive.version = item->org;
+		} else if (item->event == WATCH_SYNCED) {
+			if (archive.synced)
+				verdict_fail(&sim->verdict, "story", 0, "the watch has lost its position");
+			archive.synced = true;
+			archive.floor = item->org.hlc;
+		} else if (item->event == WATCH_MARK) {
+			archive.marked = item->org.id;
+		}
+	}
+}
+
+static void ask(struct story *s, struct msg m)
+{
+	m.id = ++archive.turn;
+	m.request.all_buckets = true;
+	m.request.deadline_ms = ASK_MS;
+	archive.answered = false;
+	sim_send(s->sim, sim_client_end(s->sim, SIM_CLIENTS_MAX - 1), ARCHIVE_NODE, &m, archive.turn);
+	for (story_await(s, "the archiver's response"); !archive.answered; story_step(s)) {
+		if (story_met(s, archive.read))
+			story_let(s, archive.read | archive.lost);
+	}
+}
+
+static void poll_for(struct story *s, uint64_t mark)
+{
+	ask(s, (struct msg){.opcode = OP_WATCH,
+			    .request = {.cursor = buf_slice(&archive.cursor), .watch = {.id = 1, .mark = mark}}});
+}
+
+static void begin_archiving(struct story *s)
+{
+	bool locked =
+		sim_catalog_commit(s->sim, &(struct catalog_change){.kind = CATALOG_ARCHIVE_LOCK, .number = 1});
+	KV_ASSERT(locked);
+	s->sim->on_answer = on_answer;
+	s->deadline_ms = WRITE_MS;
+	story_lose(s, STORY_ANYONE, ARCHIVE_NODE, OP_PUSH);
+}
+
+static void take_base(struct story *s)
+{
+	while (!archive.synced)
+		poll_for(s, 0);
+	do
+		ask(s, (struct msg){.opcode = OP_SCAN,
+				    .request = {.level = LEVEL_STRONG,
+						.partition = story_partition(s),
+						.after = archive.floor}});
+	while (archive.status != KV_OK);
+}
+
+static void take_mark(struct story *s)
+{
+	for (uint64_t number = archive.marked + 1; archive.marked != number;)
+		poll_for(s, number);
+}
+
+struct stuck {
+	uint32_t op, held;
+};
+
+/** A put that only node 0 has stored. */
+static struct stuck begin_write(struct story *s)
+{
+	archive.read = story_hold(s, ARCHIVE_NODE, 0, OP_GET);
+	archive.lost = story_lose(s, STORY_ANYONE, ARCHIVE_NODE, OP_ACCEPT) |
+		       story_lose(s, STORY_ANYONE, ARCHIVE_NODE, OP_COPY);
+	struct stuck w = {.held = story_hold(s, 0, 1, OP_ACCEPT) | story_hold(s, 0, 1, OP_PUSH) |
+				  story_hold(s, 0, STORY_ANYONE, OP_PREPARE)};
+	w.op = story_ask(s, 0, STORY_STRONG(PUT));
+	story_until(s, !stamp_is_none(story_copy(s, 0).ver) && story_met(s, w.held) && story_met(s, archive.lost));
+	return w;
+}
+
+/** The write is acknowledged with node 1, which fails before its notes are read. The next mark must have it. */
+static void end_write(struct story *s, struct stuck w)
+{
+	story_lose(s, 1, ARCHIVE_NODE, STORY_ANSWER(OP_FEED));
+	story_let(s, w.held);
+	story_until(s, story_is_over(s, w.op));
+	story_until(s, s->sim->history.ops[w.op].outcome == HISTORY_DONE);
+	story_cut(s, 1, STORY_ANYONE);
+	take_mark(s);
+	if (archive.version.hlc != story_copy(s, 0).org.hi)
+		verdict_fail(&s->sim->verdict, "mark", UINT32_MAX, "a mark lacks an acknowledged write");
+	story_pass(s, 1);
+}
+
+/* The base reads nodes 1 and 2. */
+static void tell_unseen(struct story *s)
+{
+	begin_archiving(s);
+	struct stuck w = begin_write(s);
+	story_lose(s, ARCHIVE_NODE, 0, OP_SCAN);
+	take_base(s);
+	end_write(s, w);
+}
+
+/* The base reads nodes 0 and 2, but a get through node 2 would read nodes 1 and 2. */
+static void tell_seen(struct story *s)
+{
+	begin_archiving(s);
+	struct stuck w = begin_write(s);
+	story_lose(s, ARCHIVE_NODE, 1, OP_SCAN);
+	uint32_t apart = story_lose(s, ARCHIVE_NODE, 0, OP_READ);
+	take_base(s);
+	story_let(s, apart);
+	end_write(s, w);
+}
+
+/* The watch begins without node 0, so the note of the write lies in a hole, which a mark heals. */
+static void tell_healed(struct story *s)
+{
+	begin_archiving(s);
+	uint32_t apart = story_cut(s, 0, ARCHIVE_NODE);
+	story_until(s, !detector_is_reachable(story_core(s, ARCHIVE_NODE), 0));
+	take_base(s);
+	story_let(s, apart);
+	uint32_t unheard = story_lose(s, ARCHIVE_NODE, 0, OP_FEED);
+	story_until(s, detector_is_reachable(story_core(s, 0), ARCHIVE_NODE));
+	struct stuck w = begin_write(s);
+	story_let(s, unheard);
+	for (usec_t end_us = s->sim->now_us + 3 * USEC_PER_SEC; s->sim->now_us < end_us;)
+		take_mark(s);
+	end_write(s, w);
+}
+
+static void a_base_closes_the_versions_below_it(void **state) { story_needs(MUTANT_markbase, tell_unseen); }
+
+static void a_value_that_a_ballot_makes_stable_is_noted_again(void **state)
+{
+	story_needs(MUTANT_markadopt, tell_unseen);
+}
+
+static void a_base_settles_the_copy_that_it_met(void **state) { story_needs(MUTANT_marksettle, tell_seen); }
+
+static void healing_a_hole_closes_the_versions_in_it(void **state) { story_needs(MUTANT_markheal, tell_healed); }
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_base_closes_the_versions_below_it),
+		cmocka_unit_test(a_value_that_a_ballot_makes_stable_is_noted_again),
+		cmocka_unit_test(a_base_settles_the_copy_that_it_met),
+		cmocka_unit_test(healing_a_hole_closes_the_versions_in_it),
+	};
+	return test_run("stories_marks", tests);
+}
