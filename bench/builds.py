@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tells whether a change makes kvd faster: clusters of two builds serve the same load in short turns.
 
-usage: builds.py OLD NEW [put_strong|get_strong|get_eventual|put_eventual|put|get] [--seconds N] [--keys N]
+usage: builds.py OLD NEW [put_strong|get_strong|get_eventual|put_eventual|put|get] [--seconds N] [--keys N] [--size BYTES]
 
 The last two are for one node alone. OLD and NEW are build directories with server/kvd and cli/kvctl.
 
@@ -34,7 +34,7 @@ def compare(clusters, options):
     began_us, loads, seconds = [meter.read_us() for meter in meters], [], [0, 0]
     try:
         for cluster in clusters:
-            argv = cluster.load(options.operation, rows.CLIENTS, 1, options.keys, rows.VALUE_SIZE, options.seconds, 1000 * options.seconds)
+            argv = cluster.load(options.operation, rows.CLIENTS, 1, options.keys, options.size, options.seconds, 1000 * options.seconds)
             loads.append(subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, env=cluster.environment()))
             loads[-1].send_signal(signal.SIGSTOP)
         for index in (0, 1, 1, 0) * math.ceil(options.seconds / COMPARISONS / TURN_SECONDS / 4):
@@ -64,12 +64,13 @@ def main():
     parser.add_argument('operation', nargs='?', default='put_strong', choices=sorted(servers.Kvd.MIXES))
     parser.add_argument('--seconds', type=int, default=60)
     parser.add_argument('--keys', type=int, default=1000000)
+    parser.add_argument('--size', type=int, default=rows.VALUE_SIZE)
     options = parser.parse_args()
     folder, clusters = tempfile.mkdtemp(prefix='bench-', dir=options.builds[1]), []
     try:
         for build in options.builds:
             clusters.append(servers.Kvd(run.Tools(build), folder, nodes=1 if options.operation in ('put', 'get') else 3))
-            clusters[-1].preload(options.keys, rows.VALUE_SIZE)
+            clusters[-1].preload(options.keys, options.size)
         time.sleep(rows.FULL['rest_seconds'])
         found = [compare(clusters, options) for _ in range(COMPARISONS)]
     finally:

@@ -18,8 +18,6 @@ STORAGE_MIB, BUFFERS_MIB, PROCESS_MIB = 256, 256, 64
 SETTINGS = {'KVD_STORAGE_MEMORY': f'{STORAGE_MIB}MiB', 'KVD_STORAGE_CACHE_SIZE': '64MiB',
             'KVD_LIMITS_MEMORY': f'{BUFFERS_MIB}MiB'}
 RECOVERY_SECONDS = 5
-# A SET takes a ballot, so its record keeps a minute of lineage. While that fills, throughput falls under any load.
-LINEAGE_SECONDS = 60
 
 
 @dataclass(frozen=True)
@@ -31,9 +29,11 @@ class Case:
     peak: tuple[int, int]
     flood: tuple[int, int]
     redis: bool = False
+    fresh: bool = False  # an empty cluster with the default settings
 
 
 CASES = {'overload': Case(100, 100000, (16, 64), (256, 256)),
+         'overload_fresh': Case(100, 100000, (16, 64), (256, 256), fresh=True),
          'overload_large': Case(64 << 10, 2000, (16, 4), (64, 64)),
          'overload_redis': Case(100, 100000, (16, 64), (256, 256), redis=True)}
 
@@ -69,12 +69,10 @@ def peak_resident_mib(pid: int) -> float:
 
 
 def measure(bench: Any, row: Any, target: Any, name: str) -> float:
-    """Emits the row NAME if it is wanted. Returns the highest resident size of a node, in MiB."""
+    """Emits the row NAME if it is wanted. Returns the highest resident size of a node with SETTINGS, in MiB."""
     case, seconds = CASES[name], max(bench.plan.seconds, 3)
     kind = servers.KvdRedisPort if case.redis else servers.Kvd
-    kvd = bench.start(kind, keys=case.keys, size=case.size, **SETTINGS)
-    if case.redis:
-        Phase(kvd, case, case.peak, LINEAGE_SECONDS)
+    kvd = bench.start(kind, keys=1) if case.fresh else bench.start(kind, keys=case.keys, size=case.size, **SETTINGS)
     peak = Phase(kvd, case, case.peak, seconds).goodput()
     flood = Phase(kvd, case, case.flood, seconds)
     after = Phase(kvd, case, case.peak, RECOVERY_SECONDS + 1).goodput(RECOVERY_SECONDS - 2)
@@ -91,14 +89,14 @@ def measure(bench: Any, row: Any, target: Any, name: str) -> float:
     if bench.wants(name):
         bench.emit(row(name, 'peak', {'ops': flood.goodput()}, {'ops': peak}, targets, ratio=ratio,
                        ratio_of='goodput', statuses=flood.statuses))
-    return resident
+    return 0 if case.fresh else resident
 
 
 def run(bench: Any, row: Any, target: Any) -> None:
     """All rows of this file. ROW and TARGET are the functions of rows.py."""
     memory = bench.wants('overload_memory')
     sizes = [measure(bench, row, target, name) for name, case in CASES.items()
-             if bench.wants(name) or (memory and not case.redis)]
+             if bench.wants(name) or (memory and not case.redis and not case.fresh)]
     if memory and sizes:
         budget = STORAGE_MIB + BUFFERS_MIB + PROCESS_MIB
         bench.emit(row('overload_memory', None, None, None, [target('MiB resident', max(sizes), budget)]))

@@ -21,6 +21,7 @@ Line = collections.namedtuple('Line', 'title rows method key_factor', defaults=[
 SECTIONS = {
     'Three nodes': [
         Line('Strong put', ['put_strong', 'put_strong_redis']),
+        Line('Put in a bucket with strong writes', ['put_strong_writes']),
         Line('Strong get', ['get_strong']),
         Line('Eventual get', ['get_eventual']),
         Line('Eventual put without fsync', ['put_eventual']),
@@ -40,11 +41,12 @@ SECTIONS = {
         Line('Strong put, data beyond the caches', ['cold_put'], key_factor=2),
         Line('Strong get from the disk', ['cold_disk'], 'The table files are evicted from the page cache every 10 ms.', key_factor=2),
     ],
-    'The Redis port, one node': [
-        Line('GET', ['port_get_redis']),
-        Line('SET', ['port_set_redis', 'port_set_kvrocks'],
+    'The Redis port, three nodes': [
+        Line('GET', ['cluster_get_redis', 'cluster_get_valkey'], 'All clients use one node, as they use one primary. A GET reads a quorum.'),
+        Line('SET', ['cluster_set_redis', 'cluster_set_valkey'],
              'Database 0 allows transactions, so each SET takes a Paxos ballot. The put of an ordinary bucket does not.'),
-        Line('SET, 16 pipelined', ['port_set_16_redis']),
+        Line('SET, 16 pipelined', ['cluster_set_16_redis', 'cluster_set_16_valkey']),
+        Line('INCR', ['cluster_incr_redis', 'cluster_incr_valkey']),
     ],
 }
 
@@ -56,9 +58,10 @@ FIGURES = [
     Figure('Catch-up after an outage, keys/s', 'catch_up', 'kvd_ops', 1,
            'A node misses one write of every key and returns to an idle cluster. Both caches have 8 MiB.'),
     Figure('Copying to a new node, keys/s', 'join', 'kvd_ops', 1, 'A fourth node joins an idle cluster. Both caches have 8 MiB.'),
+    Figure('Goodput under overload, % of the peak', 'overload_fresh', 'share of peak goodput', 0.01,
+           '256 clients keep 256 strong puts in flight each, on a new cluster. The peak is that of 16 clients with 64 each.'),
     Figure('Goodput of the Redis port under overload, % of its peak', 'overload_redis', 'share of peak goodput', 0.01,
-           '256 clients keep 256 SETs in flight each. The peak is that of 16 clients with 64 each. The load generator shares '
-           "the nodes' cores, so runs vary from about 70% to all of the peak."),
+           "The same with SETs. The load generator shares the nodes' cores, so both figures vary by a fifth between runs."),
 ]
 
 LINES = [line for lines in SECTIONS.values() for line in lines]
@@ -66,9 +69,10 @@ PAGE_ROWS = [name for line in LINES for name in line.rows] + [figure.row for fig
 
 # The baselines that the page compares CPU time with, by their names in the results.
 BASELINES = {
-    'etcd': 'etcd', 'etcd serializable': 'etcd serializable', 'kvrocks': 'Kvrocks', 'redis': 'Redis',
+    'etcd': 'etcd', 'etcd serializable': 'etcd serializable',
     'redis 1+2 WAIT 1': 'Redis with WAIT 1', 'redis 1+2 everysec': 'Redis with everysec', 'kvd with 3 nodes': 'three nodes',
-    'all keys cached': 'a cached key',
+    'all keys cached': 'a cached key', 'ordinary bucket': 'an ordinary bucket', 'redis 1+2': 'Redis with replicas',
+    'valkey 1+2': 'Valkey with replicas',
 }
 
 # A ratio that is closer to 1 than this varies by as much between runs.

@@ -17,6 +17,7 @@ import cold
 import commands
 import machine
 import overload
+import port_cluster
 import regions
 import scans
 import servers
@@ -552,6 +553,9 @@ class Bench:
     def transactions(self):
         txns.run(self, pair, row, target)
 
+    def port_of_three_nodes(self):
+        port_cluster.run(self, pair, row, target)
+
     def scripts_and_collections(self):
         commands.run(self, pair, row, target)
 
@@ -573,7 +577,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.scripts_and_collections, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
+            groups += [self.redis_port, self.port_of_three_nodes, self.scripts_and_collections, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
         good = True
         for group in groups:
             try:

@@ -271,12 +271,15 @@ class Redis(Server):
         for i, port in enumerate(ports):
             home = os.path.join(self.dir, f'r{i}')
             os.mkdir(home)
-            argv = [tools.redis(), '--port', str(port), '--bind', '127.0.0.1', '--dir', home, '--appendonly', 'yes',
+            argv = [self.program(), '--port', str(port), '--bind', '127.0.0.1', '--dir', home, '--appendonly', 'yes',
                     '--appendfsync', 'everysec' if relaxed else 'always', '--save', '', '--auto-aof-rewrite-percentage', '0', '--daemonize', 'no']
             if i > 0:
                 argv += ['--replicaof', '127.0.0.1', str(ports[0]), '--repl-diskless-sync-delay', '0']
             self.spawn(argv)
         wait_for('redis', self.is_ready)
+
+    def program(self):
+        return self.tools.redis()
 
     def ask(self, command):
         with socket.create_connection(('127.0.0.1', self.port), 5) as link:
