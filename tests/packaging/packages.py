@@ -32,7 +32,7 @@ INSIDE = 'KV_PACKAGE_TEST_INSIDE'
 DEPENDENCIES = ('libstdc++6', 'libsnappy1v5', 'libbz2-1.0', 'liblz4-1', 'libzstd1', 'zlib1g', 'libevent-core-2.1-7', 'libprotobuf-c1', 'libxxhash0',
                 'libcsv3', 'zlib1g', 'libyaml-0-2', 'libjansson4', 'libsmartcols1', 'libedit2', 'libevent-extra-2.1-7', 'libjemalloc2', 'systemd',
                 'liblua5.1-0', 'lua-cjson', 'lua-bitop', 'libmd0', 'libexpat1',
-                'libhiredis0.14', 'libcurl4', 'ca-certificates')
+                'libisal2', 'libhiredis0.14', 'libcurl4', 'ca-certificates')
 
 
 def run(*words, **options):
