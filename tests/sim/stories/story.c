@@ -390,13 +390,10 @@ const char *story_run(story_fn tell, uint64_t seed, enum mutant mutant)
 	return how.clean ? NULL : how.verdict.check;
 }
 
-/* Runs of each story: with other delays it is the same. */
-#define SEEDS (SANITIZED ? 2u : 5u)
-
 void story_needs(enum mutant mutant, story_fn tell)
 {
 	const char *check = NULL;
-	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+	for (uint64_t seed = 1; seed <= STORY_SEEDS; seed++) {
 		check = story_run(tell, seed, MUTANT_NONE);
 		if (check)
 			fail_msg("seed %u violates %s", (unsigned)seed, check);

@@ -16,6 +16,9 @@
 #include "base/mutant.h"
 #include "tests/sim/sim.h"
 
+/* Runs of each story: with other delays it is the same. */
+#define STORY_SEEDS (SANITIZED ? 2u : 5u)
+
 #define STORY_RULES_MAX 32u
 #define STORY_ANYONE    UINT16_MAX
 

@@ -323,7 +323,7 @@ static void tell_return(struct story *s)
 
 static void a_partition_that_returns_leaves_no_old_index_rows(void **state)
 {
-	for (uint64_t seed = 1; seed <= SEEDS; seed++)
+	for (uint64_t seed = 1; seed <= STORY_SEEDS; seed++)
 		assert_null(story_run(tell_return, seed, MUTANT_NONE));
 }
 
