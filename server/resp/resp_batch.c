@@ -41,6 +41,7 @@ struct resp_batch {
 	struct resp_run *current; /* the member that is being executed; NULL after the last */
 	bool has_results;         /* an earlier member was executed */
 	bool is_void;             /* a member that was presumed to have ended has not */
+	bool was_left;            /* the view has the writes of a member whose client has gone */
 	bool takes_late; /* runs that have arrived since it began may still join; its commit validates all reads */
 	bool strong;     /* the level of its reads */
 	usec_t began_us,
@@ -264,7 +265,7 @@ static void begin(struct resp_batch *b)
 		resp_view_watch(&b->view, &watches.steps[i]);
 	b->phase = PHASE_EXECUTE;
 	b->contest.since = run->since;
-	b->has_results = b->in_doubt = b->is_void = false;
+	b->has_results = b->in_doubt = b->is_void = b->was_left = false;
 	b->wary -= b->wary > 0;
 	b->strong = b->contest.losses > 0 || reads_one_key(run);
 	b->takes_late = !b->strong && b->singly == 0;
@@ -386,7 +387,7 @@ static void fail(struct resp_batch *b)
 	uint32_t count = member_count(b);
 	enum kv_status status = b->failure.status;
 	bool is_outage = status == KV_DEADLINE || (status_class(status) == STATUS_RETRY && status != KV_NO_SPACE);
-	if (count > 1 && !b->in_doubt && !is_outage) {
+	if ((count > 1 || b->was_left) && !b->in_doubt && !is_outage) {
 		b->singly = count;
 		return;
 	}
@@ -595,6 +596,7 @@ void resp_batch_leave(struct resp_run *run)
 {
 	if (!run->batch)
 		return;
+	run->batch->was_left |= run->program.now != 0; /* it has had its turn */
 	schedule(run->batch);
 	detach(run);
 }

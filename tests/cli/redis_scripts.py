@@ -248,6 +248,32 @@ def clients_that_go_away_harm_nobody_who_shares_their_commit(c):
     equal(len(set(counts)), 120)
 
 
+def a_script_does_not_get_the_refusal_of_a_client_that_has_gone(c):
+    """The node notices the reset when it replies to the MSET, which is about when the script commits."""
+    c.must('bucket', 'create', 'tight', '--strong-writes', '--quota', '64KiB')
+    grow = "redis.call('incr', KEYS[1]); redis.call('set', KEYS[2], string.rep('x', 100000))"
+    done = threading.Event()
+
+    def leave():
+        try:
+            for i in range(200):
+                with connect(c) as r:
+                    wait_for('the bucket', lambda r=r: r('SELECT', 'tight') == '+OK')
+                    r.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack('ii', 1, 0))
+                    r.socket.sendall(encode('MSET', 'a', i, 'b', i) + encode('EVAL', grow, 2, 'n', 'large'))
+        finally:
+            done.set()
+
+    def stay():
+        with connect(c) as r:
+            wait_for('the bucket', lambda: r('SELECT', 'tight') == '+OK')
+            return {r('EVAL', COUNT, 1, 'n')[:4].rstrip('0123456789') for _ in iter(done.is_set, True)}
+    with connect(c) as r:
+        wait_for('the bucket', lambda: r('SELECT', 'tight') == '+OK')
+        contains(r('EVAL', grow, 2, 'n', 'large'), '-OOM')
+    equal(together([leave, stay])[1] - {':'}, set())
+
+
 def a_quota_refuses_only_the_script_that_passes_it(c):
     c.must('bucket', 'create', 'small', '--strong-writes', '--quota', '64KiB')
 
@@ -361,6 +387,7 @@ TESTS = [a_script_sees_its_writes_and_uses_keys_that_it_did_not_declare,
          scripts_that_share_a_commit_stay_apart_when_one_takes_another_branch,
          a_script_that_loops_delays_nobody_on_its_key_and_can_be_killed,
          clients_that_go_away_harm_nobody_who_shares_their_commit,
+         a_script_does_not_get_the_refusal_of_a_client_that_has_gone,
          a_quota_refuses_only_the_script_that_passes_it,
          a_fence_survives_a_script,
          locks_hold_and_scripts_count_once_while_their_node_is_killed,
