@@ -10,10 +10,20 @@
 
 enum { SHORT_SIZE_MAX = 240 }; /* up to it XXH3 uses no vectors */
 
+/** Apart, so that short inputs pay nothing for the choice. */
+static __attribute__((noinline)) uint64_t hash_long(struct slice first, struct slice second)
+{
+#ifdef KV_HASH_AVX2
+	if (CPU_FEATURE_ACTIVE(AVX2))
+		return hash64_avx2(first, second);
+#endif
+	return xxh3_two(first, second);
+}
+
 uint64_t hash64(struct slice bytes)
 {
 	return bytes.size <= SHORT_SIZE_MAX ? XXH3_64bits(bytes.data, bytes.size)
-					    : hash64_two(bytes, slice_of(NULL, 0));
+					    : hash_long(bytes, slice_of(NULL, 0));
 }
 
 uint64_t hash64_seeded(struct slice bytes, uint64_t seed)
@@ -23,11 +33,7 @@ uint64_t hash64_seeded(struct slice bytes, uint64_t seed)
 
 uint64_t hash64_two(struct slice first, struct slice second)
 {
-#ifdef KV_HASH_AVX2
-	if (first.size + second.size > SHORT_SIZE_MAX && CPU_FEATURE_ACTIVE(AVX2))
-		return hash64_avx2(first, second);
-#endif
-	return xxh3_two(first, second);
+	return first.size + second.size <= SHORT_SIZE_MAX ? xxh3_two(first, second) : hash_long(first, second);
 }
 
 struct hash_run {

@@ -47,7 +47,7 @@ class Valkey(Redis):
 class KvdStrongWrites(txns.KvdTxns):
     """Its load is plain requests in a bucket with strong writes."""
 
-    load = servers.Kvd.load  # type: ignore[assignment]
+    load = servers.Kvd.load
 
 
 def against(bench: Any, pair: Any, row: Any, target: Any, kvd: Any, kind: Any, keys: int) -> None:

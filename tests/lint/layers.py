@@ -173,7 +173,7 @@ SYSTEM = set('''
     sys/resource.h sys/select.h sys/signalfd.h sys/socket.h sys/stat.h sys/statvfs.h sys/syscall.h sys/time.h
     sys/timerfd.h sys/types.h sys/uio.h sys/un.h sys/utsname.h sys/vfs.h sys/wait.h sysexits.h syslog.h termios.h
     unistd.h linux/audit.h linux/filter.h linux/inet_diag.h linux/limits.h linux/netlink.h linux/seccomp.h
-    linux/sock_diag.h'''.split())
+    sys/platform/x86.h linux/sock_diag.h'''.split())
 
 # Folder -> the system headers it is limited to: these layers compute and have no way to reach the machine.
 COMPUTING = set('''

@@ -140,6 +140,7 @@ BAD_INCLUDES = [
     ('cli/data/cmd_load.c', '#include <csv.h>'),
     ('cli/data/cmd_load.c', '#include <zlib.h>'),
     ('base/buf.c', '#include <xxhash.h>'),
+    ('storage/wal_check.c', '#include <isa-l/crc.h>'),
     ('storage/keyspace.c', '#include <xxhash.h>'),
     ('proto/frame.c', '#include <protobuf-c/protobuf-c.h>'),
     ('replication/core/step.h', '#include <protobuf-c/protobuf-c.h>'),
