@@ -187,6 +187,8 @@ def what_three_differently_damaged_nodes_hold_is_salvaged_whole(kvctl, kvd):
             equal({path: os.path.getsize(path) for path in store_files(ctl, node, '*')}, before)
         equal(salvage('n1', 'n1').returncode, 11)
         assert restored('n1') == rows, 'a damaged MANIFEST costs no record'
+        os.truncate(store_files(ctl, 'n2', 'MANIFEST-*')[-1], 100)
+        contains(' '.join(salvage('n2', 'cut').stdout.split()), 'MANIFEST: unusable')
         lost = len(rows.keys() - restored('n3').keys())
         assert 0 < lost < 20, f'a damaged block costs the records in it, not {lost}'
         new.must('backup', 'restore', *map(ctl.path, NODES), seconds=PATIENCE)
