@@ -12,6 +12,7 @@
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/rows.h"
+#include "cli/text/text.h"
 
 enum { RETRIES = 5, BUCKETS_NAMED_MAX = 16 };
 
@@ -216,7 +217,8 @@ static int run_export(struct export_run *x)
 			ctl_say(x->ctl,
 				"-c eventual needs only one replica of each partition, but may miss writes");
 	}
-	ctl_say(x->ctl, "%llu records%s", (unsigned long long)x->count, interrupt_pending() ? ", interrupted" : "");
+	ctl_say(x->ctl, "%llu record%s%s", (unsigned long long)x->count, text_plural(x->count),
+		interrupt_pending() ? ", interrupted" : "");
 	return interrupt_pending() ? INTERRUPT_EXIT_CODE : code;
 }
 

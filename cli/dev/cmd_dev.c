@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <sys/stat.h>
 
+#include "cli/ctl/context.h"
 #include "cli/ctl/output.h"
 #include "cli/dev/commands.h"
 #include "cli/dev/dev.h"
@@ -79,6 +80,19 @@ static enum kv_status create_nodes(struct dev *dev, unsigned count, struct error
 	return status;
 }
 
+/** KVCTL_ENDPOINTS replaces only the endpoints of the current context. */
+static void warn_of_context(const struct ctl *ctl)
+{
+	CLEANUP(contexts_release) struct contexts all = {0};
+	struct error err;
+	const struct context *c =
+		contexts_load(&all, &err) == KV_OK && all.current ? contexts_find(&all, all.current) : NULL;
+	if (c && (c->tls || c->ca_file || c->user))
+		ctl_say(ctl,
+			"the TLS and login settings of the context %s also apply to this cluster; to do without them, run kvctl ctx use default",
+			c->name);
+}
+
 static int run_up(struct dev *dev, unsigned count)
 {
 	CLEANUP(buf_release) struct buf endpoints = BUF_INIT;
@@ -102,6 +116,7 @@ static int run_up(struct dev *dev, unsigned count)
 	char http[DEV_ADDRESS_SIZE];
 	if (dev_node_port(&dev->nodes[0], "http", http))
 		ctl_say(dev->ctl, "status page: http://%s/", http);
+	warn_of_context(dev->ctl);
 	ctl_say(dev->ctl, "%u node%s running in %s; to connect, run:", dev->count, text_plural(dev->count),
 		dev->dir);
 	printf("export KVCTL_ENDPOINTS=%s\n", buf_cstr(&endpoints));

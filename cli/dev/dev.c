@@ -34,6 +34,10 @@ bool dev_open(struct dev *dev, struct ctl *ctl)
 {
 	*dev = (struct dev){.ctl = ctl, .lock_fd = -1};
 	CLEANUP(free_ptr) char *path = realpath(ctl->args.dir, NULL);
+	if (!path && errno == ENOENT) {
+		ctl_say(ctl, "there is no local cluster in %s; name its directory with --dir", ctl->args.dir);
+		return false;
+	}
 	if (!path || strlen(path) >= sizeof dev->dir) {
 		ctl_say(ctl, "%s: %s", ctl->args.dir, path ? "the path is too long" : strerror(errno));
 		return false;

@@ -114,12 +114,22 @@ def a_wrong_ca_key_signs_nothing(c):
     equal(files(c), before)
 
 
+def a_local_cluster_warns_of_the_context(c):
+    local = c.path('local')
+    contains(c.run('dev', 'down', '--dir', local)[2], 'there is no local cluster')
+    try:
+        contains(c.run('dev', 'up', '1', '--partitions', '16', '--dir', local)[2], 'run kvctl ctx use default')
+    finally:
+        c.run('dev', 'down', '--dir', local)
+
+
 def main():
     c = Cluster(sys.argv[1], sys.argv[2])
     try:
         return run_tests([every_node_gets_valid_private_files, a_client_cannot_pose_as_a_node,
                           renewal_changes_only_certificates, an_added_host_shares_the_keys_and_forms_nothing,
-                          mistakes_change_nothing, a_wrong_ca_key_signs_nothing], c)
+                          mistakes_change_nothing, a_wrong_ca_key_signs_nothing,
+                          a_local_cluster_warns_of_the_context], c)
     finally:
         shutil.rmtree(c.base)
 
