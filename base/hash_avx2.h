@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/** XXH3 compiled for AVX2, which hashes long inputs about three times as fast. For hash.c, on processors that have it. */
+/** XXH3 compiled for AVX2, which hashes long inputs more than twice as fast. For hash.c, on processors that have it. */
 #ifndef KV_BASE_HASH_AVX2_H
 #define KV_BASE_HASH_AVX2_H
 
