@@ -108,6 +108,7 @@ static void seeds_that_once_failed_are_clean(void **state)
 	assert_true(batch_seed_is_clean(49506, /* membership= */ true, later, &cover));
 	assert_true(batch_seed_is_clean(12161, /* membership= */ true, later, &cover));
 	assert_true(batch_seed_is_clean(85046, /* membership= */ true, later, &cover));
+	assert_true(batch_seed_is_clean(993, /* membership= */ true, 0, &cover));
 }
 
 /* What the seed drew before stays, so that a seed of a fixed cluster means the same run as ever; but for the kinds of runs that

@@ -45,19 +45,21 @@ static void reject(struct sim_node *n, const struct error *err)
 		sim_node_stop(n, KV_IDENTITY, slice_str(err->message));
 }
 
-/* Judges what the process of FROM says of itself, unless it has said the same before. */
+/* Judges what the process of FROM says of itself, unless it has said the same before and its index has no successor since. */
 static bool greet(struct sim_node *n, struct sim_node *from, const struct msg_hello *hello)
 {
 	struct sim_greeting *known = &n->links.greetings[from->index];
 	bool in_cluster = !uuid_is_zero(&hello->cluster);
+	uint64_t tenure = node_core_life_of(n->cores[0].core, hello->index, 0);
 	if (known->boot == from->boot && known->life == from->life && known->in_cluster == in_cluster &&
-	    known->index == hello->index && !known->refused)
+	    known->index == hello->index && known->tenure == tenure && !known->refused)
 		return true;
 	*known = (struct sim_greeting){.boot = from->boot,
 				       .own_boot = n->boot,
 				       .life = from->life,
 				       .in_cluster = in_cluster,
-				       .index = hello->index};
+				       .index = hello->index,
+				       .tenure = tenure};
 	struct error err = {0};
 	known->refused = hello_judge(n->cores[0].core, hello, NULL) == KV_OK && !revert_greet(n, from, hello);
 	for (uint32_t i = 0; i < n->sim->options.core_count && !known->refused; i++) {

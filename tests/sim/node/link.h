@@ -24,6 +24,7 @@ struct sim_greeting {
 	uint32_t life;
 	bool in_cluster;
 	node_id index;
+	uint64_t tenure; /* of INDEX, when it was said */
 	bool refused;
 };
 
