@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/** SHA-256, by which a mark names its objects and S3 checks a payload. */
+/** SHA-256, by which a mark names its objects and S3 checks a request. */
 #ifndef KV_CLI_ARCHIVE_DIGEST_H
 #define KV_CLI_ARCHIVE_DIGEST_H
 
@@ -12,6 +12,9 @@ struct digest {
 };
 
 struct digest digest_of(struct slice bytes);
+
+/** HMAC-SHA-256. */
+struct digest digest_keyed(struct slice key, struct slice bytes);
 
 /** In lower-case hexadecimal digits. */
 void digest_format(const struct digest *digest, char ret[DIGEST_TEXT_ROOM]);

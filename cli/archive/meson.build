@@ -22,6 +22,7 @@ cli_sources += files(
   'replay.c',
   'retention.c',
   's3_http.c',
+  's3_sign.c',
   's3_xml.c',
   'segment.c',
   'standby.c',

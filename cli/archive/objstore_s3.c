@@ -276,7 +276,7 @@ static enum kv_status locate_bucket(struct slice bucket, const char *region, str
 	return KV_OK;
 }
 
-/** Versions of libcurl differ in how they sign a path that needs escaping, so a prefix must need none. */
+/** A path is sent and signed as it is, so a prefix must need no escaping. */
 static bool is_prefix(const char *prefix)
 {
 	return strlen(prefix) <= PREFIX_SIZE_MAX && is_made_of(slice_str(prefix), "-_./") && prefix[0] != '/' &&

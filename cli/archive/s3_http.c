@@ -4,8 +4,8 @@
 #include <pthread.h>
 
 #include "base/clock.h"
-#include "cli/archive/digest.h"
 #include "cli/archive/s3_http.h"
+#include "cli/archive/s3_sign.h"
 #include "cli/text/interrupt.h"
 
 #define LIBCURL "libcurl.so.4"
@@ -118,36 +118,19 @@ static int on_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_o
 	return interrupt_pending() || clock_mono_us() - t->moved_us > t->stall_us;
 }
 
-static struct curl_slist *add_header(struct curl_slist *headers, const char *name, const char *value)
-{
-	CLEANUP(buf_release) struct buf line = BUF_INIT;
-	buf_printf(&line, "%s: %s", name, value);
-	headers = curl.slist_append(headers, buf_cstr(&line));
-	KV_ASSERT(headers);
-	return headers;
-}
-
 static struct curl_slist *make_headers(const struct s3_http *h, const struct s3_http_request *request)
 {
-	char hash[DIGEST_TEXT_ROOM];
-	struct digest digest = digest_of(request->body);
-	digest_format(&digest, hash);
-	struct curl_slist *headers = add_header(NULL, "x-amz-content-sha256", hash);
-	if (h->options.session_token)
-		headers = add_header(headers, "x-amz-security-token", h->options.session_token);
+	CLEANUP(buf_release) struct buf lines = BUF_INIT;
+	struct curl_slist *headers = NULL;
+	s3_sign(&h->options, request, clock_wall_us(), &lines);
 	if (request->body.size > 0)
-		headers = add_header(headers, "Content-Type", "application/octet-stream");
+		buf_append_str(&lines, "Content-Type: application/octet-stream");
+	const char *all = buf_cstr(&lines);
+	for (size_t at = 0; at < lines.size; at += strlen(all + at) + 1) {
+		headers = curl.slist_append(headers, all + at);
+		KV_ASSERT(headers);
+	}
 	return headers;
-}
-
-static bool set_signature(CURL *handle, const struct s3_http_options *options)
-{
-	CLEANUP(buf_release) struct buf provider = BUF_INIT;
-	buf_printf(&provider, "aws:amz:%s:s3", options->region);
-	curl.easy_setopt(handle, CURLOPT_USERNAME, options->access_key);
-	curl.easy_setopt(handle, CURLOPT_PASSWORD, options->secret_key);
-	/* Without the signature, libcurl would send the secret key as a password. */
-	return curl.easy_setopt(handle, CURLOPT_AWS_SIGV4, buf_cstr(&provider)) == CURLE_OK;
 }
 
 static void set_request(CURL *handle, const struct s3_http_request *request, struct transfer *t)
@@ -186,7 +169,6 @@ static enum kv_status translate(CURLcode result, const struct transfer *t, struc
 		return error_set(err, KV_IO, "%.140s; name the CA's file in AWS_CA_BUNDLE", message);
 	case CURLE_URL_MALFORMAT:
 	case CURLE_SSL_CACERT_BADFILE:
-	case CURLE_UNKNOWN_OPTION:
 		return error_set(err, KV_IO, "%.200s", message);
 	default:
 		return error_set(err, KV_UNAVAILABLE, "%.200s", message);
@@ -207,7 +189,7 @@ enum kv_status s3_http_send(struct s3_http *h, const struct s3_http_request *req
 	if (h->options.ca_file)
 		curl.easy_setopt(handle, CURLOPT_CAINFO, h->options.ca_file);
 	t.moved_us = clock_mono_us();
-	CURLcode result = set_signature(handle, &h->options) ? curl.easy_perform(handle) : CURLE_UNKNOWN_OPTION;
+	CURLcode result = curl.easy_perform(handle);
 	curl.easy_getinfo(handle, CURLINFO_RESPONSE_CODE, ret_code);
 	give_handle(h, handle);
 	curl.slist_free_all(headers);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * One attempt at an HTTP request that is signed with AWS Signature Version 4, through libcurl.
+ * One attempt at a signed HTTP request (s3_sign.h), through libcurl.
  *
  * libcurl is loaded at the first use, because it brings some thirty libraries that would slow down every start of kvctl. Redirects are
  * not followed. Any number of threads may share a client, which keeps their connections open.
@@ -20,7 +20,8 @@ struct s3_http_options {
 
 struct s3_http_request {
 	const char *method; /* GET, PUT or DELETE */
-	const char *url;    /* its query is sorted and escaped: libcurl 7.88 signs it as it is */
+	const char
+		*url; /* it is signed as it is, so its path needs no escaping and its query is sorted and escaped */
 	struct slice body;
 	size_t reply_size_max;
 };
