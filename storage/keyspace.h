@@ -15,6 +15,7 @@
 
 #include "base/buf.h"
 
+#define PARTITION_KEY_SIZE    2u /* the part of a data key that is its partition */
 #define DATA_KEY_PREFIX_SIZE  8u
 #define HINT_KEY_PREFIX_SIZE  10u
 #define TREE_KEY_SIZE         4u

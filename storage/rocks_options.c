@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/rocks_options.h"
 
+#include "storage/keyspace.h"
 #include "storage/rocks_crc.h"
 
 extern __typeof(rocks_crc_extend) rocks_crc_extend __attribute__((weak)); /* NULL unless it is linked in */
@@ -180,6 +181,19 @@ static void change_options(rocksdb_options_t **o, const char *text, char **messa
 	*o = changed;
 }
 
+/**
+ * A seek reads a block of every table file, and a block is at least as large as its values. Without these options, a scan of all
+ * partitions would read each large value once for every partition before it. With them, the Bloom filter of a file also names its
+ * partitions, and a large value starts a block of its own.
+ */
+static void set_partition_filter(rocksdb_options_t **o)
+{
+	_Static_assert(PARTITION_KEY_SIZE == 2, "the size of the prefix below");
+	char *message = NULL;
+	change_options(o, "prefix_extractor=fixed:2;block_based_table_factory={block_size_deviation=99}", &message);
+	KV_ASSERT(!message);
+}
+
 /** With any filter RocksDB rewrites every file after 30 days, so that the filter sees it. Ours only sets the pace. */
 static void set_filter(rocksdb_options_t **o, rocksdb_compactionfilter_t *filter)
 {
@@ -211,6 +225,7 @@ void rocks_options_init(struct rocks_options *o, const struct rocks_config *conf
 	/* Searching a memtable takes as long as asking twenty files' filters, and it seldom has a key that is not cached. */
 	rocksdb_options_set_memtable_prefix_bloom_size_ratio(o->tables[STORE_DATA], MEMTABLE_BLOOM_RATIO);
 	rocksdb_options_set_memtable_whole_key_filtering(o->tables[STORE_DATA], 1);
+	set_partition_filter(&o->tables[STORE_DATA]);
 	set_filter(&o->tables[STORE_DATA], filter);
 	if (config->compression == ROCKS_ZSTD)
 		rocksdb_options_set_bottommost_compression(o->tables[STORE_DATA], rocksdb_zstd_compression);

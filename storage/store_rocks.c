@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/fetch.h"
+#include "storage/keyspace.h"
 #include "storage/rocks_inside.h"
 
 enum {
@@ -264,6 +265,14 @@ static rocksdb_readoptions_t *scan_options(struct slice end)
 	return options;
 }
 
+/** True if all keys from FIRST up to END begin with the same partition number. */
+static bool is_in_one_partition(struct slice first, struct slice end)
+{
+	if (first.size < PARTITION_KEY_SIZE || end.size < PARTITION_KEY_SIZE || first.data[0] != end.data[0])
+		return false;
+	return end.data[1] == first.data[1] || (end.data[1] == first.data[1] + 1 && end.size == PARTITION_KEY_SIZE);
+}
+
 enum scan_kind { SCAN_LONG, SCAN_SHORT, SCAN_SHORT_REVERSE };
 
 static enum kv_status scan_open(struct store *s, enum store_table table, struct slice first, struct slice end,
@@ -283,6 +292,9 @@ static enum kv_status scan_open(struct store *s, enum store_table table, struct 
 	if (end.size > 0)
 		memcpy(scan->end, end.data, end.size);
 	scan->options = scan_options(slice_of(scan->end, end.size));
+	/* The seek then passes over the files whose Bloom filter lacks the partition. */
+	if (kind == SCAN_LONG && table == STORE_DATA && is_in_one_partition(first, end))
+		rocksdb_readoptions_set_total_order_seek(scan->options, 0);
 	if (kind != SCAN_LONG) {
 		rocksdb_readoptions_set_fill_cache(scan->options, 1);
 		rocksdb_set_perf_level(rocksdb_enable_count);

@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Scans of one partition pass over the table files that have none of its rows, and still see every row. */
+#include "tests/support/test.h"
+
+#include <fcntl.h>
+#include <ftw.h>
+#include <glob.h>
+
+#include "base/bytes.h"
+#include "base/rng.h"
+#include "storage/keyspace.h"
+#include "storage/rocks_space.h"
+#include "storage/store_mem.h"
+#include "storage/store_rocks.h"
+
+enum { PARTITIONS = 1024, LEAVES = 4, KEYS_IN_LEAF = 2, LARGE_SIZE = 1 << 20 };
+
+/** The options with which 0.2.0 wrote its table files. */
+#define WITHOUT_PARTITION_FILTER "prefix_extractor=nullptr"
+
+static char root[256];
+static struct rng rng;
+
+static int set_up(void **state)
+{
+	const char *base = getenv("TMPDIR");
+	snprintf(root, sizeof root, "%s/kvd-scans-XXXXXX", base ? base : "/tmp");
+	rng_init(&rng, 1);
+	return mkdtemp(root) ? 0 : -1;
+}
+
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *ftw) { return remove(path); }
+
+static int tear_down(void **state) { return nftw(root, remove_entry, 16, FTW_DEPTH | FTW_PHYS); }
+
+static struct store *open_store(const char *changes)
+{
+	const struct rocks_config config = {.path = root,
+					    .cache_size = 4 << 20,
+					    .write_buffer_size = 4 << 20,
+					    .create_if_missing = true,
+					    .changes = changes};
+	struct store *s = NULL;
+	struct error err = {0};
+	if (store_rocks_open(&config, &s, &err) != KV_OK)
+		fail_msg("%s", err.message);
+	return s;
+}
+
+static void append_random(struct buf *out, size_t size)
+{
+	while (out->size < size)
+		buf_append_le64(out, rng_next(&rng));
+}
+
+static void append_random_key(struct buf *out, uint32_t partitions)
+{
+	uint8_t name = (uint8_t)rng_below(&rng, KEYS_IN_LEAF);
+	keyspace_data_key(out, &(struct keyspace_key){.partition = (uint16_t)rng_below(&rng, partitions),
+						      .leaf = (uint16_t)rng_below(&rng, LEAVES),
+						      .key = slice_of(&name, 1)});
+}
+
+/** Writes a random row to S and to MODEL, or removes one if SIZE is 0. */
+static void change_row(struct store *s, struct store *model, uint32_t partitions, size_t size)
+{
+	CLEANUP(buf_release) struct buf key = BUF_INIT, value = BUF_INIT;
+	append_random_key(&key, partitions);
+	append_random(&value, size);
+	const struct store_op op = {
+		.table = STORE_DATA, .remove = size == 0, .key = buf_slice(&key), .value = buf_slice(&value)};
+	assert_int_equal(store_write(s, &op, 1, /* sync= */ false), KV_OK);
+	assert_int_equal(store_write(model, &op, 1, /* sync= */ false), KV_OK);
+}
+
+static void assert_same_rows(struct store *s, struct store *model, const struct buf *first, const struct buf *end)
+{
+	struct store_scan *scan, *expected;
+	assert_int_equal(store_scan_open(s, STORE_DATA, buf_slice(first), buf_slice(end), &scan), KV_OK);
+	assert_int_equal(store_scan_open(model, STORE_DATA, buf_slice(first), buf_slice(end), &expected), KV_OK);
+	struct store_row row, wanted;
+	enum kv_status status;
+	while (store_scan_next(model, expected, &wanted, &status)) {
+		assert_true(store_scan_next(s, scan, &row, &status));
+		assert_slice_equal(row.key, wanted.key);
+		assert_slice_equal(row.value, wanted.value);
+	}
+	assert_false(store_scan_next(s, scan, &row, &status));
+	assert_int_equal(status, KV_OK);
+	store_scan_close(s, scan);
+	store_scan_close(model, expected);
+}
+
+static void assert_same_partitions(struct store *s, struct store *model, uint32_t partitions)
+{
+	CLEANUP(buf_release) struct buf first = BUF_INIT, end = BUF_INIT;
+	for (uint32_t p = 0; p < partitions; p++) {
+		keyspace_data_range((uint16_t)p, &first, &end);
+		assert_same_rows(s, model, &first, &end);
+	}
+}
+
+/** What the read calls of this process have returned so far. */
+static uint64_t bytes_read(void)
+{
+	FILE *f = fopen("/proc/self/io", "re");
+	char line[64];
+	assert_non_null(f);
+	assert_non_null(fgets(line, sizeof line, f));
+	fclose(f);
+	assert_memory_equal(line, "rchar: ", strlen("rchar: "));
+	return strtoull(line + strlen("rchar: "), NULL, 10);
+}
+
+static void a_large_value_is_not_read_for_other_partitions(void **state)
+{
+	enum { FILES = 8, SMALL_IN_FILE = 100, READS_OF_A_VALUE_MAX = 8 };
+	struct store *s = open_store(NULL), *model = store_mem_new(1);
+	for (int file = 0; file < FILES; file++) {
+		for (int i = 0; i < SMALL_IN_FILE; i++)
+			change_row(s, model, PARTITIONS, 64);
+		change_row(s, model, PARTITIONS, LARGE_SIZE);
+		assert_true(rocks_space_flush(s));
+	}
+	uint64_t before = bytes_read();
+	assert_same_partitions(s, model, PARTITIONS);
+	assert_in_range((bytes_read() - before) / LARGE_SIZE, FILES, FILES * READS_OF_A_VALUE_MAX);
+	store_close(s);
+	store_close(model);
+}
+
+/** Removes a partition, or a range that begins and ends inside partitions. */
+static void remove_some(struct store *s, struct store *model, uint32_t partitions)
+{
+	CLEANUP(buf_release) struct buf first = BUF_INIT, end = BUF_INIT, unused = BUF_INIT;
+	uint16_t p = (uint16_t)rng_below(&rng, partitions);
+	keyspace_data_range(p, &first, &end);
+	if (rng_below(&rng, 2) == 0) {
+		keyspace_leaf_range(p, 1, &first, &unused);
+		keyspace_leaf_range((uint16_t)(p + rng_below(&rng, 8)), 2, &unused, &end);
+	}
+	assert_int_equal(store_remove_range(s, STORE_DATA, buf_slice(&first), buf_slice(&end)), KV_OK);
+	assert_int_equal(store_remove_range(model, STORE_DATA, buf_slice(&first), buf_slice(&end)), KV_OK);
+}
+
+/** Small files, so that a level has many and a partition spans some. Every other start writes them as 0.2.0 did. */
+static void scans_agree_with_the_model_over_old_and_new_files(void **state)
+{
+	enum { STARTS = 6, ROUNDS = SANITIZED ? 3 : 10, FEW_PARTITIONS = 300 };
+	struct store *model = store_mem_new(1);
+	CLEANUP(buf_release) struct buf first = BUF_INIT, end = BUF_INIT;
+	for (int start = 0; start < STARTS; start++) {
+		struct store *s =
+			open_store(start % 2 == 0 ? "target_file_size_base=16384;" WITHOUT_PARTITION_FILTER
+						  : "target_file_size_base=16384");
+		for (int round = 0; round < ROUNDS; round++) {
+			for (uint64_t i = rng_below(&rng, 200); i > 0; i--)
+				change_row(s, model, FEW_PARTITIONS, rng_below(&rng, 3) * 1000);
+			remove_some(s, model, FEW_PARTITIONS);
+			if (rng_below(&rng, 4) > 0)
+				assert_true(rocks_space_flush(s));
+			if (rng_below(&rng, 4) == 0)
+				rocks_space_merge_first(s);
+			assert_same_partitions(s, model, FEW_PARTITIONS);
+			keyspace_leaf_range((uint16_t)rng_below(&rng, FEW_PARTITIONS), 1, &first, &end);
+			assert_same_rows(s, model, &first, &end);
+			buf_clear(&end);
+			assert_same_rows(s, model, &first, &end);
+		}
+		store_close(s);
+	}
+	store_close(model);
+}
+
+static void flip_bit(const char *path, off_t offset)
+{
+	int fd = open(path, O_RDWR | O_CLOEXEC);
+	uint8_t byte;
+	assert_int_equal(pread(fd, &byte, 1, offset), 1);
+	byte ^= 1;
+	assert_int_equal(pwrite(fd, &byte, 1, offset), 1);
+	close(fd);
+}
+
+static enum kv_status scan_partitions(struct store *s, uint32_t partitions)
+{
+	CLEANUP(buf_release) struct buf first = BUF_INIT, end = BUF_INIT;
+	enum kv_status status = KV_OK;
+	for (uint32_t p = 0; p < partitions && status == KV_OK; p++) {
+		struct store_scan *scan = NULL;
+		struct store_row row;
+		keyspace_data_range((uint16_t)p, &first, &end);
+		status = store_scan_open(s, STORE_DATA, buf_slice(&first), buf_slice(&end), &scan);
+		while (status == KV_OK && store_scan_next(s, scan, &row, &status))
+			continue;
+		store_scan_close(s, scan);
+	}
+	return status;
+}
+
+/** See storage/rocks_starts.h. */
+static void a_damaged_first_block_of_any_file_is_reported(void **state)
+{
+	enum { FEW_PARTITIONS = 40, FLIPPED_OFFSET = 10 };
+	struct store *s = open_store("target_file_size_base=16384"), *model = store_mem_new(1);
+	for (int i = 0; i < 200; i++) {
+		change_row(s, model, FEW_PARTITIONS, 1000);
+		if (i % 100 == 99)
+			assert_true(rocks_space_flush(s));
+	}
+	rocks_space_merge_first(s);
+	store_close(s);
+	store_close(model);
+	char pattern[sizeof root + sizeof "/*.sst"];
+	snprintf(pattern, sizeof pattern, "%s/*.sst", root);
+	glob_t files;
+	assert_int_equal(glob(pattern, 0, NULL, &files), 0);
+	size_t reported = 0;
+	for (size_t i = 0; i < files.gl_pathc; i++) {
+		s = open_store(NULL);
+		flip_bit(files.gl_pathv[i], FLIPPED_OFFSET);
+		reported += scan_partitions(s, FEW_PARTITIONS) == KV_CORRUPT;
+		flip_bit(files.gl_pathv[i], FLIPPED_OFFSET);
+		store_close(s);
+	}
+	assert_true(files.gl_pathc > 4);
+	assert_int_equal(reported, files.gl_pathc - 1); /* one file has the row "probe" and no data */
+	globfree(&files);
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_large_value_is_not_read_for_other_partitions, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(scans_agree_with_the_model_over_old_and_new_files, set_up,
+						tear_down),
+		cmocka_unit_test_setup_teardown(a_damaged_first_block_of_any_file_is_reported, set_up, tear_down),
+	};
+	return test_run("partition_scans", tests);
+}
