@@ -521,7 +521,7 @@ static void leave_line(struct resp_batch *b)
 		b->phase = PHASE_BEGIN;
 }
 
-/** Looks after a script that has run for RESP_RUN_SLOW_US. */
+/** Looks after a script that has run for RESP_RUN_SLOW_US. The scripts of one MULTI count together. */
 static void watch_script(struct resp_batch *b, usec_t now_us)
 {
 	struct resp_run *run = b->current;
@@ -547,7 +547,7 @@ static void on_timer(void *data)
 		b->phase = PHASE_BEGIN;
 	} else if (b->phase == PHASE_EXECUTE) {
 		const struct resp_program *p = b->current ? &b->current->program : NULL;
-		usec_t slow_us = (p && p->started_us != 0 ? p->started_us : now_us) + RESP_RUN_SLOW_US;
+		usec_t slow_us = (p && p->first_started_us != 0 ? p->first_started_us : now_us) + RESP_RUN_SLOW_US;
 		loop_timer_set(&b->timer, slow_us > now_us ? slow_us : now_us + RESP_RUN_SLOW_US);
 		if (slow_us <= now_us)
 			watch_script(b, now_us);

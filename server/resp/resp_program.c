@@ -372,6 +372,8 @@ static bool begin_script(struct resp_run *run, struct resp_view *view)
 		return false;
 	stop_clock(run, view);
 	run->program.started_us = clock_mono_us();
+	if (run->program.first_started_us == 0)
+		run->program.first_started_us = run->program.started_us;
 	if (!run->program.script)
 		start_script(run);
 	return true;

@@ -43,6 +43,7 @@ struct resp_program {
 	hlc_t now;                          /* 0 until the first command */
 	struct script_run *script;          /* while the interpreter runs the item */
 	usec_t started_us;                  /* since when it has had its turn; 0 before */
+	usec_t first_started_us;            /* the same for the first script of the attempt */
 	struct resp_bucket bucket;          /* selected within the item */
 	struct ilist commands;              /* holds `command` */
 	const struct script_command *asked; /* by the script, and not yet looked at */

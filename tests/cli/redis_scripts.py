@@ -233,6 +233,18 @@ def a_script_that_loops_delays_nobody_on_its_key_and_can_be_killed(c):
         equal([looping.read(), looping('GET', 'shared')], ['-ERR Script killed by user with SCRIPT KILL...', b'2'])
 
 
+def many_short_scripts_in_one_multi_count_as_one_slow_script(c):
+    count = 3000
+    with connect(c) as slow, connect(c) as other:
+        equal(slow('MULTI'), '+OK')
+        slow.socket.sendall(encode('EVAL', SPIN + '; ' + COUNT, 1, 'many', 2000000) * count)
+        equal({slow.read() for _ in range(count)}, {'+QUEUED'})
+        slow.socket.sendall(encode('EXEC'))
+        wait_for('a slow script', lambda: other('SCRIPT', 'KILL') == '+OK')
+        contains(slow.read(), 'killed by user')
+        equal(other('EVAL', COUNT, 1, 'many'), ':1')
+
+
 def clients_that_go_away_harm_nobody_who_shares_their_commit(c):
     def leave():
         for _ in range(40):
@@ -386,6 +398,7 @@ TESTS = [a_script_sees_its_writes_and_uses_keys_that_it_did_not_declare,
          every_node_gets_its_turn_on_a_hot_key,
          scripts_that_share_a_commit_stay_apart_when_one_takes_another_branch,
          a_script_that_loops_delays_nobody_on_its_key_and_can_be_killed,
+         many_short_scripts_in_one_multi_count_as_one_slow_script,
          clients_that_go_away_harm_nobody_who_shares_their_commit,
          a_script_does_not_get_the_refusal_of_a_client_that_has_gone,
          a_quota_refuses_only_the_script_that_passes_it,
