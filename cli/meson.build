@@ -2,6 +2,7 @@
 cli_sources = files(
   'cmd_ctx.c',
   'commands.c',
+  'commands_find.c',
   'complete.c',
   'completion.c',
   'editor.c',

@@ -8,6 +8,7 @@ client_sources += files(
   'long_poll.c',
   'pick.c',
   'request.c',
+  'request_send.c',
   'route.c',
   'session.c',
 )

@@ -8,15 +8,12 @@
 #include "client/engine/engine.h"
 #include "client/engine/hedge.h"
 #include "client/engine/pick.h"
-#include "client/link/credentials.h"
-#include "proto/codec.h"
 #include "proto/keyhash.h"
 #include "proto/opcode.h"
 #include "proto/request_facts.h"
 
 enum {
 	ATTEMPT_MIN_MS = 20,   /* less than this left: no try after the present one */
-	TIME_FRESH_MS = 20,    /* a strong write that was queued for longer gets a new t0 */
 	LOGIN_WAIT_MS = 10000, /* logins may add that much to the default timeout */
 };
 
@@ -24,8 +21,6 @@ enum {
 	"the write must be strong, but a try at a weaker level may have been applied; read the key, or write it again with a new request ID"
 
 static void on_timer(struct timer *timer);
-
-static struct request *request_of(struct link_try *t) { return container_of(t, struct request, on_link); }
 
 void request_init(struct request *r, uint16_t opcode, enum request_target target, enum retry_safety safety,
 		  void (*done)(struct request *r))
@@ -362,8 +357,7 @@ static const struct link *link_awaited(const struct request *r)
 	return asking->phase == REQUEST_QUEUED ? asking->at : NULL;
 }
 
-/* The distance of the nodes is learned while the first requests wait. */
-static void stretch_timeout(struct request *r)
+void request_stretch_timeout(struct request *r)
 {
 	uint32_t stretch_ms = r->stretches ? r->engine->links.stretch_ms : 0;
 	if (stretch_ms <= r->stretch_ms)
@@ -387,7 +381,7 @@ void request_note_opened(struct request *r, const struct link *link)
 {
 	if (link_awaited(r) != link)
 		return;
-	stretch_timeout(r);
+	request_stretch_timeout(r);
 	restart_timeout(r, clock_mono_us());
 }
 
@@ -397,7 +391,7 @@ static void on_timer(struct timer *timer)
 	usec_t now_us = clock_mono_us();
 	const struct link *awaited = link_awaited(r);
 	if (r->phase != REQUEST_SENT) /* the node goes by the deadline that it was sent */
-		stretch_timeout(r);
+		request_stretch_timeout(r);
 	if (awaited && awaited->hello)
 		restart_timeout(r, now_us);
 	if (now_us >= r->deadline_us)
@@ -537,7 +531,7 @@ void request_start(struct request *r, struct engine *engine)
 	r->deadline_us = start_us + r->timeout_ms * USEC_PER_MSEC;
 	r->login_deadline_us = r->deadline_us + (waits_for_login ? LOGIN_WAIT_MS * USEC_PER_MSEC : 0);
 	r->stretches = waits_for_login;
-	stretch_timeout(r);
+	request_stretch_timeout(r);
 	ilist_push_back(&engine->active, &r->active);
 	if (request_is_write(r) && opcode_is_client(r->msg.opcode) && !r->has_time)
 		r->lane = lanes_enter(&engine->lanes, r->key_hash,
@@ -551,120 +545,6 @@ void request_start(struct request *r, struct engine *engine)
 }
 
 void request_requeue(struct link_try *t) { make_ready(request_of(t)); }
-
-/* ---- Sending ---- */
-
-void request_assign_time(struct request *r)
-{
-	struct engine *e = r->engine;
-	if (r->has_time || !request_is_write(r) || !opcode_is_client(r->msg.opcode))
-		return;
-	if (!cluster_clock_is_set(&e->clock))
-		return;
-	/* The session may come from another client, whose clock is ahead of this one's or, in a damaged token, of all: other writes go by ours. */
-	hlc_t seen = session_token_hlc(r->msg.request.session);
-	r->msg.request.t0 = write_time(cluster_clock_issue(&e->clock, clock_boot_us()), seen);
-	if (r->msg.request.level == LEVEL_STRONG)
-		r->msg.request.after = e->clock.eventual;
-	else
-		e->clock.eventual = MAX(e->clock.eventual, r->msg.request.t0);
-	r->has_time = true;
-}
-
-/** For a node that waits for another one: it is to say which did not answer before nobody listens any more. */
-static uint32_t answer_within_ms(uint32_t left_ms) { return MAX(left_ms - left_ms / 10, 1u); }
-
-static uint32_t all_time_left_ms(const struct request *r, uint32_t left_ms) { return left_ms; }
-
-/*
- * A strong put loses its fast round DIRECT_WINDOW_MS after its t0. Nobody knows the t0 of a write that was never sent,
- * so the time in the queue need not count.
- */
-static void renew_time(struct request *r, usec_t left_us)
-{
-	struct msg_request *m = &r->msg.request;
-	if (lane_is_held(&r->lane) && r->has_time && r->sent_count == 0 && m->level == LEVEL_STRONG &&
-	    left_us + TIME_FRESH_MS * USEC_PER_MSEC < r->timeout_ms * USEC_PER_MSEC)
-		m->t0 = MAX(m->t0, cluster_clock_issue(&r->engine->clock, clock_boot_us()));
-}
-
-static bool writes_collection(const struct msg *m)
-{
-	if (opcode_body(m->opcode, false) != BODY_REQUEST)
-		return false;
-	bool writes = m->request.type != VALUE_STRING;
-	for (uint32_t i = 0; i < m->request.txn.count; i++)
-		writes |= m->request.txn.steps[i].type != VALUE_STRING;
-	return writes;
-}
-
-bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
-{
-	struct request *r = request_of(t);
-	struct engine *e = r->engine;
-	struct msg *m = &r->msg;
-	stretch_timeout(r);
-	usec_t now_us = clock_mono_us();
-	usec_t left_us = r->deadline_us > now_us ? r->deadline_us - now_us : 1;
-	uint32_t left_ms = (uint32_t)((left_us + USEC_PER_MSEC - 1) / USEC_PER_MSEC);
-	if (m->opcode == OP_CATALOG_CHANGE && m->catalog_change.password.size > 0 &&
-	    !credentials_may_travel(&e->config, &r->at->transport)) {
-		request_fail(r, KV_REFUSED, PASSWORD_KEPT_BACK, TAKE_PTR(r->at)->address);
-		return false;
-	}
-	/* Such a node could not say what is wrong, and may close the connection. */
-	bool is_old = m->opcode == OP_TXN && r->at->feature_level == FEATURE_TXN;
-	const char *limit = is_old ? msg_txn_beyond_level_3(&m->request.txn) : NULL;
-	if (limit) {
-		r->at = NULL;
-		request_fail(r, KV_TOO_LARGE, "%s", limit);
-		return false;
-	}
-	/* Such a node would ignore the type, and store a string. */
-	if (r->at->feature_level < FEATURE_TYPES && writes_collection(m)) {
-		request_fail(r, KV_UNSUPPORTED,
-			     "%s is too old for collections; upgrade every node, then run 'kvctl upgrade finalize'",
-			     TAKE_PTR(r->at)->address);
-		return false;
-	}
-	m->id = id;
-	m->epoch = route_epoch(&e->route);
-	if (opcode_body(m->opcode, false) == BODY_REQUEST) {
-		m->request.typed |= e->config.types;
-		m->request.deadline_ms = r->policy->node_deadline_ms(r, left_ms);
-		m->request.standby_token = request_is_write(r) ? e->standby_token : 0;
-		/* A node cannot rule out what a retry's first try did, so it doubts where it could refuse. A try that was
-		 * refused did nothing, and the next one is the first again. */
-		m->request.attempt = r->attempts_before + (r->maybe_applied ? r->sent_count : 0);
-		m->request.attempt = MAX(m->request.attempt, (uint32_t)r->id_given);
-		if (!r->maybe_applied)
-			lane_name(&r->lane, r->at->owner, &m->request);
-		renew_time(r, left_us);
-		request_assign_time(r);
-		if (request_is_write(r) && !r->has_time)
-			r->safety = RETRY_ONCE; /* the node makes a name for it, another one each time */
-	} else if (m->opcode == OP_CLUSTER_INIT) {
-		m->cluster_init.deadline_ms = answer_within_ms(left_ms);
-	} else if (m->opcode == OP_CLUSTER_CHANGE) {
-		m->change.deadline_ms = MIN(answer_within_ms(left_ms), DEADLINE_MAX_MS);
-	} else if (m->opcode == OP_CATALOG_CHANGE) {
-		m->catalog_change.deadline_ms = MIN(answer_within_ms(left_ms), DEADLINE_MAX_MS);
-	} else if (m->opcode == OP_CATALOG_LIST) {
-		m->catalog_list.deadline_ms = MIN(answer_within_ms(left_ms), DEADLINE_MAX_MS);
-	}
-	enum kv_status status = codec_encode(m, out);
-	if (status != KV_OK) {
-		r->at = NULL;
-		request_fail(r, status, "the request cannot be sent: %s", status_text(status));
-		return false;
-	}
-	r->phase = REQUEST_SENT;
-	r->sent_count++;
-	r->on_link.sent_us = now_us;
-	request_wait_for_node(r, now_us,
-			      retry_unanswered(r->safety) ? r->policy->attempt_end_us(r, now_us) : r->deadline_us);
-	return true;
-}
 
 /* ---- What happened ---- */
 
@@ -777,6 +657,8 @@ static void refused(struct request *r, struct link *from, const struct answer *a
 	uint32_t check_ms = check_other_regions(r, from, a);
 	pause_request(r, MAX(a->retry_after_ms, check_ms));
 }
+
+static uint32_t all_time_left_ms(const struct request *r, uint32_t left_ms) { return left_ms; }
 
 const struct request_policy request_policy_usual = {.budgeted = true,
 						    .attempt_end_us = attempt_deadline_us,

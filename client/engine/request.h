@@ -162,6 +162,11 @@ void request_note_opened(struct request *r, const struct link *link);
 /** Gives rid and t0 to a write once the cluster's clock is known. */
 void request_assign_time(struct request *r);
 
+/** Lengthens the timeout of R by what has been learned about the distance of the nodes since it began. */
+void request_stretch_timeout(struct request *r);
+
+static inline struct request *request_of(struct link_try *t) { return container_of(t, struct request, on_link); }
+
 /* For struct link_events. */
 MUST_USE bool request_encode(struct link_try *t, uint64_t id, struct buf *out);
 void request_answered(struct link_try *t, struct reply *reply);
