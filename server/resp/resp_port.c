@@ -2,10 +2,10 @@
 #include "server/resp/resp_port.h"
 
 #include "replication/model/catalog_image.h"
-#include "server/resp/channel_hub.h"
-#include "server/resp/resp_batch.h"
-#include "server/resp/resp_claims.h"
-#include "server/resp/resp_commands.h"
+#include "server/resp/channels/channel_hub.h"
+#include "server/resp/commands/resp_commands.h"
+#include "server/resp/engine/resp_batch.h"
+#include "server/resp/engine/resp_claims.h"
 #include "server/script/script.h"
 
 static void *on_open(const struct conn_stream *stream, void *owner, struct conn *c)

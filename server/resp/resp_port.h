@@ -23,10 +23,10 @@
 #include "proto/lanes.h"
 #include "server/config/config.h"
 #include "server/link/conn.h"
-#include "server/resp/resp_bucket.h"
-#include "server/resp/resp_cursors.h"
-#include "server/resp/resp_stats.h"
-#include "server/resp/resp_survey.h"
+#include "server/resp/commands/resp_survey.h"
+#include "server/resp/session/resp_bucket.h"
+#include "server/resp/shared/resp_cursors.h"
+#include "server/resp/shared/resp_stats.h"
 
 struct channel_hub;
 struct resp_batches;

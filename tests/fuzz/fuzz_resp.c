@@ -4,8 +4,8 @@
 #include "base/resp_reply.h"
 #include "base/resp_text.h"
 #include "proto/limits.h"
-#include "server/resp/resp_limits.h"
-#include "server/resp/resp_parse.h"
+#include "server/resp/syntax/resp_limits.h"
+#include "server/resp/syntax/resp_parse.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_bytewise(struct slice input, bool guest, enum resp_verdict expected,

@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Commands about the connection itself. */
+#include <inttypes.h>
+
+#include "server/resp/commands/resp_commands.h"
+
+static void reply_ok(struct resp_call *call)
+{
+	if (!call->failed)
+		resp_reply_status(resp_out(call), "OK");
+}
+
+static void reply_pong_as_message(struct resp_call *call)
+{
+	struct buf *out = resp_out(call);
+	resp_notify_begin(out, /* resp3= */ false, 2, "pong");
+	resp_reply_bulk(out, call->argc == 2 ? call->argv[1] : slice_str(""));
+}
+
+void cmd_ping(struct resp_call *call)
+{
+	if (call->argc > 2)
+		resp_call_fail_arity(call);
+	else if (resp_session_is_subscriber(call->session))
+		reply_pong_as_message(call);
+	else if (call->argc == 2)
+		cmd_echo(call);
+	else
+		resp_reply_status(resp_out(call), "PONG");
+}
+
+void cmd_echo(struct resp_call *call) { resp_reply_bulk(resp_out(call), call->argv[1]); }
+
+void cmd_quit(struct resp_call *call)
+{
+	call->session->closing = true;
+	reply_ok(call);
+}
+
+void cmd_reset(struct resp_call *call)
+{
+	resp_session_reset(call->session);
+	call->muted = false;
+	resp_reply_status(resp_out(call), "RESET");
+}
+
+void cmd_time(struct resp_call *call)
+{
+	hlc_t now = resp_session_clock(call->session);
+	uint64_t us = hlc_ms(now) * USEC_PER_MSEC + now % HLC_UNITS_PER_MS * USEC_PER_MSEC / HLC_UNITS_PER_MS;
+	const uint64_t parts[] = {us / USEC_PER_SEC, us % USEC_PER_SEC};
+	struct buf *out = resp_out(call);
+	resp_reply_array(out, ARRAY_SIZE(parts));
+	for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
+		char text[24];
+		snprintf(text, sizeof text, "%" PRIu64, parts[i]);
+		resp_reply_text(out, text);
+	}
+}
+
+/* A write is on its replicas before it is acknowledged, so there is nothing to wait for. One of them is the primary. */
+void cmd_wait(struct resp_call *call)
+{
+	const struct resp_session *s = call->session;
+	int64_t wanted, timeout_ms;
+	if (!resp_call_integer(call, 1, &wanted))
+		return;
+	if (!decimal_parse(call->argv[2], &timeout_ms)) {
+		resp_call_fail(call, "ERR timeout is not an integer or out of range");
+	} else if (timeout_ms < 0) {
+		resp_call_fail(call, "ERR timeout is negative");
+	} else {
+		uint32_t replicas = MAX(node_core_replicas(s->shard->node.core), 1u);
+		enum msg_acks acks = s->level.least_acks;
+		resp_reply_integer(resp_out(call), acks == ACKS_ONE   ? 0
+						   : acks == ACKS_ALL ? replicas - 1
+								      : replicas / 2);
+	}
+}
+
+static const char *const acks_names[] = {[ACKS_ONE] = "one", [ACKS_MAJORITY] = "majority", [ACKS_ALL] = "all"};
+
+static void reply_consistency(struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	if (!resp_bucket_resolve(s))
+		s->bucket.policy = (struct bucket_policy){0};
+	struct bucket_policy now = resp_level_in_force(s);
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	buf_append_str(&text, level_text(now.level));
+	if (now.level == LEVEL_BOUNDED)
+		buf_printf(&text, " %u", now.staleness_ms);
+	if (now.acks != ACKS_DEFAULT && now.level != LEVEL_STRONG)
+		buf_printf(&text, " %s", acks_names[now.acks]);
+	resp_reply_bulk(resp_out(call), buf_slice(&text));
+}
+
+void cmd_consistency(struct resp_call *call)
+{
+	enum msg_level level = LEVEL_STRONG;
+	enum msg_acks acks = ACKS_DEFAULT;
+	int64_t bound_ms = 0;
+	uint32_t used = 2;
+	if (call->argc == 1) {
+		reply_consistency(call);
+		return;
+	}
+	while (level != LEVEL_DEFAULT && !resp_is(call->argv[1], level_text(level)))
+		level--;
+	if (level == LEVEL_BOUNDED && call->argc > used && decimal_parse(call->argv[used], &bound_ms))
+		used++;
+	for (enum msg_acks a = ACKS_ONE; a <= ACKS_ALL && level != LEVEL_STRONG && call->argc == used + 1; a++) {
+		if (resp_is(call->argv[used], acks_names[a]))
+			acks = a;
+	}
+	if (level == LEVEL_DEFAULT || call->argc != used + (acks != ACKS_DEFAULT) ||
+	    (level == LEVEL_BOUNDED && (bound_ms < 1 || bound_ms > UINT32_MAX))) {
+		resp_call_fail(call,
+			       "ERR syntax error; expected strong, or one of session, bounded MILLISECONDS and "
+			       "eventual, optionally followed by one, majority or all");
+		return;
+	}
+	struct resp_level *own = &call->session->level;
+	own->level = level;
+	own->staleness_ms = (uint32_t)bound_ms;
+	own->acks = acks;
+	reply_ok(call);
+}
+
+static void reply_client_info(struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	buf_printf(&text, "id=%" PRIu64 " name=%s db=%u resp=%d\n", s->id, buf_cstr(&s->name),
+		   s->bucket.selected ? s->bucket.number : 0, s->resp3 ? 3 : 2);
+	resp_reply_verbatim(resp_out(call), s->resp3, buf_slice(&text));
+}
+
+static void set_replies(struct resp_call *call, struct slice mode)
+{
+	struct resp_session *s = call->session;
+	if (call->queued) {
+		resp_call_fail(call, RESP_UNSUPPORTED " kvd cannot run CLIENT REPLY in a transaction");
+	} else if (resp_is(mode, "on")) {
+		s->replies = REPLIES_ON;
+		call->muted = false;
+		reply_ok(call);
+	} else if (resp_is(mode, "off")) {
+		s->replies = REPLIES_OFF;
+	} else if (resp_is(mode, "skip")) {
+		s->replies = s->replies == REPLIES_OFF ? REPLIES_OFF : REPLIES_SKIP;
+	} else {
+		resp_call_fail(call, RESP_SYNTAX_ERROR);
+	}
+}
+
+void cmd_client(struct resp_call *call)
+{
+	static const struct resp_subcommand subcommands[] = {{"setname", 3, 3}, {"getname", 2, 2}, {"id", 2, 2},
+							     {"info", 2, 2},    {"setinfo", 4, 4}, {"reply", 3, 3},
+							     {NULL, 0, 0}};
+	struct resp_session *s = call->session;
+	if (!resp_command_check_sub(call, subcommands))
+		return;
+	struct slice sub = call->argv[1];
+	if (resp_is(sub, "setname")) {
+		resp_command_set_name(call, call->argv[2]);
+		reply_ok(call);
+	} else if (resp_is(sub, "getname") && s->name.size == 0) {
+		resp_reply_null(resp_out(call), s->resp3);
+	} else if (resp_is(sub, "getname")) {
+		resp_reply_bulk(resp_out(call), buf_slice(&s->name));
+	} else if (resp_is(sub, "id")) {
+		resp_reply_integer(resp_out(call), (int64_t)s->id);
+	} else if (resp_is(sub, "info")) {
+		reply_client_info(call);
+	} else if (resp_is(sub, "reply")) {
+		set_replies(call, call->argv[2]);
+	} else {
+		reply_ok(call); /* SETINFO: nothing shows the name of a client's library */
+	}
+}
+
+void resp_command_set_name(struct resp_call *call, struct slice name)
+{
+	for (size_t i = 0; i < name.size; i++) {
+		if (name.data[i] < '!' || name.data[i] > '~')
+			resp_call_fail(call,
+				       "ERR Client names cannot contain spaces, newlines or special characters.");
+	}
+	if (name.size > RESP_NAME_SIZE_MAX)
+		resp_call_fail(call, "ERR a client name may have at most %u bytes", RESP_NAME_SIZE_MAX);
+	if (call->failed)
+		return;
+	buf_clear(&call->session->name);
+	buf_append_slice(&call->session->name, name);
+}

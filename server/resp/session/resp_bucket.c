@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Also the command SELECT. */
+#include "server/resp/session/resp_bucket.h"
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "replication/model/catalog.h"
+#include "server/resp/commands/resp_commands.h"
+
+static const struct catalog *catalog_of(const struct resp_session *s)
+{
+	return node_core_catalog(s->shard->node.core);
+}
+
+/** Finds the bucket that TEXT, a number or a name, stands for. */
+static bool find(const struct catalog *catalog, struct slice text, uint32_t *ret)
+{
+	int64_t number;
+	if (decimal_parse(text, &number)) {
+		*ret = (uint32_t)number;
+		return number >= 0 && number <= UINT32_MAX;
+	}
+	const struct catalog_bucket *bucket = catalog ? catalog_bucket_named(catalog, text) : NULL;
+	*ret = bucket ? bucket->number : 0;
+	return bucket != NULL;
+}
+
+bool resp_bucket_of_database_0(const struct resp_session *s, uint32_t *ret)
+{
+	return find(catalog_of(s), slice_str(s->shard->server->config->redis_bucket), ret);
+}
+
+bool resp_bucket_resolve(struct resp_session *s)
+{
+	struct resp_bucket *b = &s->bucket;
+	const struct catalog *catalog = catalog_of(s);
+	if (catalog && b->resolved && b->catalog_version == catalog->version)
+		return true;
+	b->resolved = catalog && (b->selected || resp_bucket_of_database_0(s, &b->number));
+	if (!b->resolved)
+		return false;
+	const struct catalog_bucket *named = catalog_bucket_numbered(catalog, b->number);
+	b->policy = named ? named->policy : (struct bucket_policy){0};
+	b->catalog_version = catalog->version;
+	return true;
+}
+
+bool resp_bucket_needs_name(const struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	const struct catalog *catalog = catalog_of(s);
+	if (s->bucket.policy.strong_writes ||
+	    !(s->in_multi || (call->command->flags & (RESP_TRANSACTS | RESP_RUNS))))
+		return false;
+	char text[DATABASE_NAME_SIZE];
+	struct slice name = catalog_database_name(s->bucket.number, text);
+	if (name.size == 0 || s->shard->feature_level < FEATURE_DATABASES || catalog_bucket_named(catalog, name) ||
+	    catalog_bucket_numbered(catalog, s->bucket.number) || catalog_is_dropped(catalog, s->bucket.number))
+		return false;
+	/* The name changes how others write there, so a mere reader cannot bring it about. */
+	const struct catalog_user *user = catalog->auth_enabled ? caller_user(&s->caller, catalog) : NULL;
+	return !catalog->auth_enabled ||
+	       (user && catalog_allows_some(catalog, user, s->bucket.number, ACCESS_WRITE));
+}
+
+static bool is_ready(const struct resp_call *call)
+{
+	return resp_bucket_resolve(call->session) && !resp_bucket_needs_name(call);
+}
+
+/* ---- Creating and naming ---- */
+
+enum step { SENT_WAIT, SENT_CHECK, SENT_CREATE }; /* what the call has sent; in call->numbers[0] */
+
+static struct slice name_of_database_0(const struct resp_session *s)
+{
+	return slice_str(s->shard->server->config->redis_bucket);
+}
+
+/** The spare bucket, unless it has keys. It is the same on every node, so nodes that race propose the same bucket. */
+static uint32_t candidate(const struct resp_session *s, const struct catalog *catalog)
+{
+	struct resp_creation *creation = &s->shared->creation;
+	if (catalog->spare.number != 0 && catalog->spare.number != creation->used_spare)
+		return catalog->spare.number;
+	for (;; creation->rejected++) {
+		uint32_t number = catalog_pick_number(hash_u64(hash64(name_of_database_0(s)) + creation->rejected));
+		if (!catalog_bucket_numbered(catalog, number) && !catalog_is_dropped(catalog, number))
+			return number;
+	}
+}
+
+static void check_from_start(struct resp_creation *creation, uint32_t number)
+{
+	creation->number = number;
+	creation->partition = 0;
+	buf_clear(&creation->cursor);
+}
+
+/** True if it is this connection's turn to take the next step. */
+static bool claim(struct resp_session *s)
+{
+	struct resp_creation *creation = &s->shared->creation;
+	usec_t now_us = clock_mono_us();
+	if (creation->session != s->id && now_us < creation->claimed_until_us)
+		return false;
+	creation->session = s->id;
+	creation->claimed_until_us = now_us + RESP_CREATION_CLAIM_US;
+	return true;
+}
+
+/** The policy has no level, so the reads of native clients stay as they are. */
+static void prepare_name(struct resp_session *s, struct msg *m)
+{
+	*m = (struct msg){.opcode = OP_CATALOG_CHANGE, .id = m->id};
+	m->catalog_change.change = (struct catalog_change){
+		.kind = CATALOG_BUCKET_CREATE,
+		.name = catalog_database_name(s->bucket.number, s->shared->creation.name),
+		.number = s->bucket.number,
+		.policy.strong_writes = true,
+	};
+}
+
+static void prepare_create(struct resp_task *task, struct msg *m)
+{
+	struct resp_session *s = task->call->session;
+	struct resp_creation *creation = &s->shared->creation;
+	const struct catalog *catalog = catalog_of(s);
+	int64_t *step = &task->call->numbers[0];
+	if (!catalog || is_ready(task->call) || !claim(s)) {
+		/* Nothing is to be done here. The core refuses this read until it has the catalog. */
+		*step = SENT_WAIT;
+		*m = (struct msg){
+			.opcode = OP_SCAN, .id = m->id, .request = {.bucket = s->bucket.number, .limit = 1}};
+		return;
+	}
+	if (s->bucket.resolved) {
+		*step = SENT_CREATE;
+		prepare_name(s, m);
+		return;
+	}
+	uint32_t number = candidate(s, catalog);
+	if (number != creation->number)
+		check_from_start(creation, number);
+	if (creation->partition < node_core_partitions(s->shard->node.core)) {
+		*step = SENT_CHECK;
+		*m = (struct msg){.opcode = OP_SCAN,
+				  .id = m->id,
+				  .request = {.bucket = number,
+					      .level = LEVEL_STRONG,
+					      .partition = (uint16_t)creation->partition,
+					      .cursor = buf_slice(&creation->cursor)}};
+		return;
+	}
+	*step = SENT_CREATE;
+	*m = (struct msg){.opcode = OP_CATALOG_CHANGE, .id = m->id};
+	m->catalog_change.change = (struct catalog_change){
+		.kind = CATALOG_BUCKET_CREATE,
+		.name = name_of_database_0(s),
+		.number = number,
+		.policy = {.level = LEVEL_STRONG, .strong_writes = true},
+	};
+}
+
+static void take_page(struct resp_creation *creation, const struct catalog *catalog, const struct msg_result *page)
+{
+	if (page->item_count > 0) {
+		if (catalog_is_spare(catalog, creation->number))
+			creation->used_spare = creation->number;
+		else
+			creation->rejected++;
+		check_from_start(creation, 0);
+		return;
+	}
+	buf_clear(&creation->cursor);
+	buf_append_slice(&creation->cursor, page->cursor);
+	creation->partition += page->cursor.size == 0;
+}
+
+/* Another connection may be creating it, or may have done so without this shard having heard of that yet. */
+static void on_created(struct resp_task *task, const struct msg_result *result)
+{
+	struct resp_session *s = task->call->session;
+	if (is_ready(task->call)) {
+		if (s->shared->creation.session == s->id)
+			s->shared->creation.claimed_until_us = 0;
+		return;
+	}
+	if (task->call->numbers[0] == SENT_CHECK && s->shared->creation.session == s->id) {
+		take_page(&s->shared->creation, catalog_of(s), result);
+		resp_task_again(task);
+	} else if (!resp_task_retry(task, 0)) {
+		resp_call_fail(task->call,
+			       catalog_of(s) ? "TRYAGAIN the bucket of this database is still being created"
+					     : "TRYAGAIN this node has not received the catalog of buckets yet");
+	}
+}
+
+static void start_again(struct resp_call *call)
+{
+	call->tasks[0] = (struct resp_task){0};
+	call->plan = NULL;
+	call->numbers[0] = 0;
+	call->state = CALL_WAITING;
+}
+
+void resp_bucket_create(struct resp_call *call)
+{
+	static const struct resp_plan plan = {
+		.prepare = prepare_create, .answered = on_created, .finish = start_again, .for_the_node = true};
+	KV_ASSERT(call == call->session->barrier);
+	call->plan = &plan;
+	resp_task_start(call, &call->tasks[0]);
+}
+
+static void on_catalog(struct resp_task *task, const struct msg_result *result)
+{
+	KV_ASSERT(catalog_of(task->call->session));
+}
+
+void resp_bucket_await_catalog(struct resp_call *call)
+{
+	static const struct resp_plan plan = {
+		.answered = on_catalog, .finish = start_again, .awaits_catalog = true};
+	KV_ASSERT(call == call->session->barrier);
+	call->plan = &plan;
+	resp_task_start(call, &call->tasks[0]);
+}
+
+/* ---- SELECT ---- */
+
+void cmd_select(struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	const struct catalog *catalog = catalog_of(s);
+	struct slice text = call->argv[1];
+	uint32_t number = 0;
+	int64_t index;
+	if (resp_is(text, "0") || slice_equal(text, slice_str(s->shard->server->config->redis_bucket)))
+		s->bucket = (struct resp_bucket){0};
+	else if (find(catalog, text, &number) && !(catalog && catalog_is_dropped(catalog, number)))
+		s->bucket = (struct resp_bucket){.selected = true, .number = number};
+	else if (decimal_parse(text, &index))
+		resp_call_fail(call, "ERR DB index is out of range");
+	else
+		resp_call_fail(call, "ERR no bucket is named '%.*s'; see kvctl bucket ls", RESP_QUOTE(text));
+	if (!call->failed)
+		resp_reply_status(resp_out(call), "OK");
+}

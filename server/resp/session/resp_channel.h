@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * What the commands on channels share: the guards, and waiting for the hub (channel_hub.h).
+ *
+ * Channels belong to no database. For grants and rate limits a channel counts as the key of that name in database 0.
+ * For the shard's thread.
+ */
+#ifndef KV_SERVER_RESP_CHANNEL_H
+#define KV_SERVER_RESP_CHANNEL_H
+
+#include "server/resp/channels/channel_hub.h"
+#include "server/resp/session/resp_call.h"
+
+/** Whether the connection may receive from NAME, a channel or the literal start of a pattern. As access_check. */
+MUST_USE enum kv_status resp_channel_check(struct resp_session *s, struct slice name, struct error *err);
+
+/**
+ * Fails the call and returns false unless it may publish to NAME (OP_PUT) or receive from it (OP_GET). A call counts
+ * once in the rate limits.
+ */
+MUST_USE bool resp_channel_admit(struct resp_call *call, uint16_t opcode, struct slice name);
+
+/** Keeps CALL running until DONE, which gets it as `asker.owner` and ends with resp_channel_end. Fails it without memory. */
+void resp_channel_ask(struct resp_call *call, uint16_t opcode, const struct msg_channel *body,
+		      void (*done)(struct channel_request *r));
+
+/** The `done` of a call whose plan writes the reply. A request that failed fails the call. */
+void resp_channel_end(struct channel_request *r);
+
+/*
+ * cmd_publish.c. Inside a transaction or a script, PUBLISH is checked before the commit with one of these. After the
+ * commit its queued call sends the message, and replies at once with the number of subscriptions on this node.
+ */
+
+/** Fails the call and returns false unless it may publish. */
+MUST_USE bool resp_publish_admit(struct resp_call *call);
+
+/** The same, and writes the reply. It sends nothing. */
+void resp_publish_rehearse(struct resp_call *call);
+
+#endif

@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The subscriptions of a connection. One to a channel is a member of a topic (channel_topics.h). One to keyspace
+ * notifications is a watch (proto/msg_watch.h) that the connection polls on its own node, and whose events it writes as
+ * Redis's messages. A pattern such as `*` is both.
+ *
+ * A slow subscriber costs bounded memory. With too much unsent output its watches are not polled, which loses nothing
+ * within the bucket's retention. Channels cannot wait, so at the output limit the connection is closed.
+ * Redis has no way to report a gap or a revoked grant, so these close the connection.
+ *
+ * The session owns its subscriptions. One that is removed while its poll is parked stays until the core has answered.
+ * Polls are sent from a timer, because a core may not be called from inside its own reply. For the shard's thread.
+ */
+#ifndef KV_SERVER_RESP_NOTIFY_H
+#define KV_SERVER_RESP_NOTIFY_H
+
+#include "base/buf.h"
+#include "base/hmap.h"
+#include "base/resp_glob.h"
+#include "server/resp/channels/channel_topics.h"
+#include "server/shard/node.h"
+
+#define RESP_KEYSPACE "__keyspace@"
+#define RESP_KEYEVENT "__keyevent@"
+
+struct resp_session;
+
+/** What a channel or a pattern needs to be watched. */
+struct resp_scope {
+	bool watched; /* otherwise the rest is zero */
+	uint32_t bucket;
+	char database[16];   /* as channels name the bucket */
+	struct slice prefix; /* a part of the subscription's name */
+	bool one_key;
+};
+
+enum resp_subscription_state { SUBSCRIPTION_NEW, SUBSCRIPTION_ACTIVE, SUBSCRIPTION_REMOVED };
+
+struct resp_subscription {
+	struct ilink link; /* in resp_notify.listed, or .removed */
+	enum resp_subscription_state state;
+	enum topic_kind kind;
+	struct resp_glob *glob; /* of a pattern */
+	struct slice name;
+	struct resp_scope scope;
+	struct buf cursor;
+
+	/* private */
+	struct resp_session *session;
+	struct hmap_node node; /* in resp_notify.by_name while it is listed */
+	struct topic_member member;
+	size_t size; /* taken from limits.memory */
+	uint64_t id;
+	struct node_waiter waiter;
+	struct ilink due_link;
+	bool parked;
+	uint32_t failures; /* of polls, in a row */
+	usec_t failing_us; /* when the first of them failed */
+	uint8_t bytes[];   /* of the name */
+};
+
+/** The subscriptions of one session. */
+struct resp_notify {
+	struct ilist listed; /* NEW and ACTIVE, oldest first */
+	uint32_t active;     /* how many of them are ACTIVE */
+	uint32_t sharded;    /* how many of those are to shard channels */
+	uint32_t watches;    /* how many of the listed ones are watched */
+	uint32_t cost;       /* the sum of resp_glob_cost over them */
+
+	/* private */
+	uint32_t held; /* watched ones, listed or removed */
+	struct hmap by_name;
+	struct ilist removed, due;
+	struct loop_timer timer;
+	struct buf verdict; /* the error with which the timer closes the connection */
+};
+
+void resp_notify_init(struct resp_session *s);
+void resp_notify_release(struct resp_session *s);
+
+/**
+ * Lists a NEW subscription, copying NAME, into which SCOPE points. It takes over GLOB, also if it fails. NULL: a limit or
+ * limits.memory is reached.
+ */
+struct resp_subscription *resp_notify_add(struct resp_session *s, enum topic_kind kind, struct slice name,
+					  struct resp_glob *glob, const struct resp_scope *scope);
+
+/** The listed subscription with that name, or NULL. */
+struct resp_subscription *resp_notify_find(const struct resp_session *s, enum topic_kind kind, struct slice name);
+
+/** Makes SUB a member of its topic. False if the node's patterns would exceed RESP_PATTERNS_COST_MAX. */
+MUST_USE bool resp_notify_join(struct resp_subscription *sub);
+
+/** True if only keyspace notifications may use CHANNEL. */
+bool resp_notify_is_reserved(struct slice channel);
+
+/** The request that continues from SUB's cursor, or establishes the watch if it has none. It borrows from SUB. */
+struct msg_request resp_notify_request(const struct resp_subscription *sub);
+
+/** Starts to deliver the events after SUB's cursor. */
+void resp_notify_activate(struct resp_subscription *sub);
+
+/** Nothing more is delivered for SUB, which may be freed. */
+void resp_notify_remove(struct resp_subscription *sub);
+void resp_notify_remove_all(struct resp_session *s);
+
+/** Appends the header of a message with COUNT elements, and KIND as the first. */
+void resp_notify_begin(struct buf *out, bool resp3, size_t count, const char *kind);
+
+#endif
