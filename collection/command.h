@@ -31,6 +31,7 @@ enum coll_flag {
 	COLL_WRITES = 1 << 0,
 	COLL_SHRINKS = 1 << 1, /* it only removes */
 	COLL_RETURNS = 1 << 2, /* a write that replies with items or a float, not with an integer or OK */
+	COLL_STORES = 1 << 3,  /* it replaces its first key, and only reads the others */
 	COLL_REMOVES = COLL_WRITES | COLL_SHRINKS,
 	COLL_POPS = COLL_REMOVES | COLL_RETURNS,
 };
@@ -75,10 +76,10 @@ enum coll_flag {
 	X(sadd,             -3, COLL_ONE,     COLL_WRITES) \
 	X(scard,             2, COLL_ONE,     COLL_READS) \
 	X(sdiff,            -2, COLL_ALL,     COLL_READS) \
-	X(sdiffstore,       -3, COLL_ALL,     COLL_WRITES) \
+	X(sdiffstore,       -3, COLL_ALL,     COLL_WRITES | COLL_STORES) \
 	X(sinter,           -2, COLL_ALL,     COLL_READS) \
 	X(sintercard,       -3, COLL_COUNTED, COLL_READS) \
-	X(sinterstore,      -3, COLL_ALL,     COLL_WRITES) \
+	X(sinterstore,      -3, COLL_ALL,     COLL_WRITES | COLL_STORES) \
 	X(sismember,         3, COLL_ONE,     COLL_READS) \
 	X(smembers,          2, COLL_ONE,     COLL_READS) \
 	X(smismember,       -3, COLL_ONE,     COLL_READS) \
@@ -88,16 +89,16 @@ enum coll_flag {
 	X(srem,             -3, COLL_ONE,     COLL_REMOVES) \
 	X(sscan,            -3, COLL_ONE,     COLL_READS) \
 	X(sunion,           -2, COLL_ALL,     COLL_READS) \
-	X(sunionstore,      -3, COLL_ALL,     COLL_WRITES) \
+	X(sunionstore,      -3, COLL_ALL,     COLL_WRITES | COLL_STORES) \
 	X(zadd,             -4, COLL_ONE,     COLL_WRITES) \
 	X(zcard,             2, COLL_ONE,     COLL_READS) \
 	X(zcount,            4, COLL_ONE,     COLL_READS) \
 	X(zdiff,            -3, COLL_COUNTED, COLL_READS) \
-	X(zdiffstore,       -4, COLL_INTO,    COLL_WRITES) \
+	X(zdiffstore,       -4, COLL_INTO,    COLL_WRITES | COLL_STORES) \
 	X(zincrby,           4, COLL_ONE,     COLL_WRITES | COLL_RETURNS) \
 	X(zinter,           -3, COLL_COUNTED, COLL_READS) \
 	X(zintercard,       -3, COLL_COUNTED, COLL_READS) \
-	X(zinterstore,      -4, COLL_INTO,    COLL_WRITES) \
+	X(zinterstore,      -4, COLL_INTO,    COLL_WRITES | COLL_STORES) \
 	X(zlexcount,         4, COLL_ONE,     COLL_READS) \
 	X(zmpop,            -4, COLL_COUNTED, COLL_POPS) \
 	X(zmscore,          -3, COLL_ONE,     COLL_READS) \
@@ -107,7 +108,7 @@ enum coll_flag {
 	X(zrange,           -4, COLL_ONE,     COLL_READS) \
 	X(zrangebylex,      -4, COLL_ONE,     COLL_READS) \
 	X(zrangebyscore,    -4, COLL_ONE,     COLL_READS) \
-	X(zrangestore,      -5, COLL_TWO,     COLL_WRITES) \
+	X(zrangestore,      -5, COLL_TWO,     COLL_WRITES | COLL_STORES) \
 	X(zrank,             3, COLL_ONE,     COLL_READS) \
 	X(zrem,             -3, COLL_ONE,     COLL_REMOVES) \
 	X(zremrangebylex,    4, COLL_ONE,     COLL_REMOVES) \
@@ -120,7 +121,7 @@ enum coll_flag {
 	X(zscan,            -3, COLL_ONE,     COLL_READS) \
 	X(zscore,            3, COLL_ONE,     COLL_READS) \
 	X(zunion,           -3, COLL_COUNTED, COLL_READS) \
-	X(zunionstore,      -4, COLL_INTO,    COLL_WRITES)
+	X(zunionstore,      -4, COLL_INTO,    COLL_WRITES | COLL_STORES)
 
 /* clang-format on */
 

@@ -3,7 +3,7 @@
 #ifndef KV_COLLECTION_LIMITS_H
 #define KV_COLLECTION_LIMITS_H
 
-#define COLL_ARGS_MAX        (1u << 16)  /* of an operand (operand.h), with the name and the key */
+#define COLL_ARGS_MAX        (1u << 20)  /* of an operand (operand.h), with the name and the key */
 #define COLL_READ_REPLY_MAX  (64u << 20) /* bytes; any hash, set or sorted set fits */
 #define COLL_WRITE_REPLY_MAX (16u << 20) /* bytes; the reply travels between nodes as a value */
 #define COLL_REPEATS_MAX     100000u     /* items that a negative count may pick */
