@@ -523,6 +523,7 @@ static void on_received(struct link *from, const struct msg *m)
 		for (struct ilink *l = ilist_first(&e->active); l; l = ilist_next(&e->active, l))
 			request_assign_time(container_of(l, struct request, active));
 	}
+	e->heard_epoch = MAX(e->heard_epoch, m->epoch);
 	if (m->epoch > route_epoch(&e->route) && m->opcode != OP_MAP && link_is_open(from))
 		engine_fetch_map(e, from);
 }

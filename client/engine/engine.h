@@ -46,6 +46,7 @@ struct engine {
 	struct cluster_clock clock;
 	struct retry_budget budget, hedge_budget;
 	struct route route;
+	uint64_t heard_epoch; /* the highest in any response; the map of `route` may still be older */
 	struct link_set links;
 	uint32_t turn_start;   /* where the search for any node begins: spreads load */
 	struct ilist ready;    /* requests to be routed */

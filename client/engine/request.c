@@ -679,6 +679,11 @@ void request_answered(struct link_try *t, struct reply *reply)
 	struct answer a = answer_of(&reply->msg);
 	if (reply->msg.opcode == OP_ERROR && a.status == KV_OK)
 		a.status = KV_INTERNAL;
+	/* A node that is cut off denies that the cluster is archived. Its old map shows that another node knows better. */
+	if (a.status == KV_REFUSED && r->msg.opcode == OP_WATCH && r->msg.request.all_buckets &&
+	    reply->msg.epoch < e->heard_epoch)
+		a = (struct answer){.status = KV_NOT_READY,
+				    .message = slice_str("the node has an old cluster map")};
 	if (!value_is_whole(&reply->msg))
 		a = (struct answer){.status = KV_CORRUPT,
 				    .message = slice_str("the value does not match its hash")};
