@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # What kvd and kvctl share.
 common_sources = files(
+  'archive_health.c',
   'backup_dir.c',
   'backup_list.c',
   'backup_parts.c',

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 cli_sources += files(
+  'archive_intent.c',
   'backup_cover.c',
   'cmd_backup.c',
   'cmd_bucket.c',

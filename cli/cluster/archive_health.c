@@ -2,7 +2,6 @@
 #include "cli/cluster/archive_health.h"
 
 #include "cli/cluster/survey.h"
-#include "cli/text/text.h"
 
 struct archive_health archive_health_of(const struct survey *s)
 {
@@ -16,6 +15,8 @@ struct archive_health archive_health_of(const struct survey *s)
 			continue;
 		uint64_t age_ms = survey_counter(answer, "archive_age_ms");
 		uint64_t standby_age_ms = survey_counter(answer, "standby_age_ms");
+		if (survey_counter(answer, "archived"))
+			h.missing = (!h.archived || h.missing) && survey_counter(answer, "archive_missing");
 		if (survey_counter(answer, "archived") && (!h.archived || age_ms < h.age_ms)) {
 			h.archived = true;
 			h.age_ms = age_ms;
@@ -27,26 +28,4 @@ struct archive_health archive_health_of(const struct survey *s)
 			h.standby_age_ms = standby_age_ms;
 	}
 	return h;
-}
-
-void archive_health_words(const struct archive_health *h, struct buf *out)
-{
-	KV_ASSERT(h->archived);
-	buf_append_str(out, h->marked ? "the newest mark of the archive is "
-				      : "the archive has no mark yet, and began ");
-	text_append_ms(out, h->age_ms);
-	buf_append_str(out, h->marked ? " old" : " ago");
-}
-
-void archive_health_standby_words(const struct archive_health *h, struct buf *out)
-{
-	KV_ASSERT(h->standby);
-	buf_append_str(out, "this cluster is a read-only standby");
-	if (h->standby_age_ms == 0) {
-		buf_append_str(out, " that has applied no mark yet");
-		return;
-	}
-	buf_append_str(out, "; its newest mark is ");
-	text_append_ms(out, h->standby_age_ms);
-	buf_append_str(out, " old");
 }

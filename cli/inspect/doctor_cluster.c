@@ -251,6 +251,8 @@ void check_archive(const struct doctor_survey *s, const struct rule *rule, struc
 		return;
 	struct doctor_finding *f = doctor_find(d, rule, "cluster");
 	archive_health_words(&s->archive, &f->what);
+	if (s->archive.missing)
+		buf_append_str(&f->next, "a restored or promoted cluster needs a new archive URL; ");
 	buf_append_str(
 		&f->next,
 		"check that kvctl archive run is running, and read its log; if the cluster is not to be archived any more, run kvctl archive end");

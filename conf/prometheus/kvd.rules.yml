@@ -150,6 +150,13 @@ groups:
         annotations:
           summary: 'the newest mark in the archive of {{ $labels.job }} is {{ $value | humanizeDuration }} old'
           description: Later writes cannot be restored. Check the log of kvctl archive run. If the cluster is not to be archived any more, run kvctl archive end.
+      - alert: KvdArchiveMissing
+        expr: min by (job) (kvd_archive_missing) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.job }} is meant to be archived, but has no mark and no working archiver'
+          description: Check the log of kvctl archive run. A restored or promoted cluster needs a new URL. If the cluster needs no archive, run kvctl archive end.
       - alert: KvdStandbyBehind
         expr: min by (job) (kvd_standby_mark_age_seconds) > 600
         for: 5m

@@ -141,6 +141,7 @@ void archive_reports_stats(const struct node_core *core, struct core_stats *ret)
 		return;
 	ret->archived = c->archive.active;
 	ret->archive_marked = mark_ms(core) != 0;
+	ret->archive_missing = c->archive.active && mark_ms(core) == 0 && !is_locked(core);
 	ret->archive_interval_ms = c->archive.interval_ms;
 	ret->archive_age_ms = age_ms(core, MAX(mark_ms(core), c->archive.since_ms));
 	ret->standby = c->standby.active;

@@ -157,11 +157,12 @@ struct core_config {
 	X(watch_reads)        /* strong reads for both */                                                          \
 	X(watch_events)                                                                                            \
 	X(watch_resyncs)                                                                                           \
-	X(marks_taken)    /* for an archiver that polls here */                                                    \
-	X(marks_failed)   /* attempts that paused transactions in vain */                                          \
-	X(mark_pause_us)  /* time that the attempts have paused them */                                            \
-	X(archived)       /* gauge, as are the next five, which only shard 0 fills: 1 or 0 */                      \
-	X(archive_marked) /* 1 if it has a mark */                                                                 \
+	X(marks_taken)     /* for an archiver that polls here */                                                   \
+	X(marks_failed)    /* attempts that paused transactions in vain */                                         \
+	X(mark_pause_us)   /* time that the attempts have paused them */                                           \
+	X(archived)        /* gauge, as are the next six, which only shard 0 fills: 1 or 0 */                      \
+	X(archive_marked)  /* 1 if it has a mark */                                                                \
+	X(archive_missing) /* 1 if it has none, and no archiver holds the lock */                                  \
 	X(archive_interval_ms)                                                                                     \
 	X(archive_age_ms) /* of the newest mark; without one, since archiving began */                             \
 	X(standby)        /* 1 or 0 */                                                                             \

@@ -223,6 +223,8 @@ static void write_head(struct reading *r)
 {
 	CLEANUP(buf_release) struct buf head = BUF_INIT;
 	backup_catalog_write_settings(&backup_merge_newest_map(r->sources, r->count)->desc.settings, &head);
+	if (r->catalog->archive.active) /* as a setting, because every kvctl skips those that a cluster lacks */
+		buf_append_str(&head, "{\"type\":\"setting\",\"name\":\"archived\",\"value\":1}\n");
 	backup_catalog_write(r->catalog, &head);
 	buf_printf(&r->out, "%zu\n", head.size);
 	buf_append_slice(&r->out, buf_slice(&head));

@@ -255,6 +255,8 @@ static const struct metric metrics[] = {
 	/* The archive. */
 	WRITTEN("kvd_archive_mark_age_seconds", METRIC_GAUGE, NULL, metric_mark_age,
 		"Age of the newest stored mark, or of the archive if it has none; absent unless the cluster is archived"),
+	GAUGE("kvd_archive_missing", CORE(archive_missing), METRIC_ONE,
+	      "1 if the cluster is meant to be archived, but has no mark and no working archiver"),
 	GAUGE("kvd_archive_interval_seconds", CORE(archive_interval_ms), METRIC_MS,
 	      "Time between marks that the archiver intends; 0 unless the cluster is archived"),
 	PARTS("kvd_archive_marks_total", METRIC_COUNTER, "result",

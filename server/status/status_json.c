@@ -2,6 +2,7 @@
 #include "server/status/status_json.h"
 
 #include "base/jsonw.h"
+#include "common/archive_health.h"
 
 static void put_uuid(struct jsonw *w, const char *name, const struct uuid *id)
 {
@@ -89,6 +90,23 @@ static void put_verdict(struct jsonw *w, const struct status *s)
 	jsonw_u64(w, "cluster_hints_pending", h->hints_pending);
 	jsonw_u64(w, "partitions_dirty", h->partitions_dirty);
 	jsonw_u64(w, "moving", h->moving);
+	jsonw_object_end(w);
+}
+
+static void put_archive(struct jsonw *w, const struct core_stats *core)
+{
+	const struct archive_health h = {.archived = core->archived,
+					 .marked = core->archive_marked,
+					 .missing = core->archive_missing,
+					 .interval_ms = core->archive_interval_ms,
+					 .age_ms = core->archive_age_ms};
+	if (!h.archived)
+		return;
+	CLEANUP(buf_release) struct buf words = BUF_INIT;
+	archive_health_words(&h, &words);
+	jsonw_object(w, "archive");
+	jsonw_bool(w, "stale", archive_health_is_stale(&h));
+	jsonw_text(w, "words", buf_slice(&words));
 	jsonw_object_end(w);
 }
 
@@ -200,6 +218,7 @@ static void put_cluster(struct jsonw *w, const struct status *s)
 	jsonw_u64(w, "replicas", map ? map->replicas : 0);
 	jsonw_object_end(w);
 	put_verdict(w, s);
+	put_archive(w, &s->core);
 	put_nodes(w, s);
 	put_zones(w, s);
 	jsonw_array(w, "rows");

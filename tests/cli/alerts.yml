@@ -39,6 +39,8 @@ tests:
       - {series: 'kvd_index_rows_built_total{job="kvd",instance="empty"}', values: '0x60'}
       - {series: 'kvd_archive_mark_age_seconds{job="kvd",instance="a"}', values: '3700x60'}
       - {series: 'kvd_archive_mark_age_seconds{job="kvd",instance="b"}', values: '90000x60'}
+      - {series: 'kvd_archive_missing{job="kvd",instance="a"}', values: '0x60'}
+      - {series: 'kvd_archive_missing{job="kvd",instance="b"}', values: '1x60'}
       - {series: 'kvd_archive_interval_seconds{job="kvd",instance="a"}', values: '3600x60'}
       - {series: 'kvd_standby_mark_age_seconds{job="kvd",instance="a"}', values: '15x60'}
     alert_rule_test:
@@ -61,6 +63,7 @@ tests:
       - {eval_time: 50m, alertname: KvdTransactionsFail, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdWatchesResync, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdIndexBuildStuck, exp_alerts: []}
+      - {eval_time: 50m, alertname: KvdArchiveMissing, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdArchiveStale, exp_alerts: []}
       - {eval_time: 50m, alertname: KvdStandbyBehind, exp_alerts: []}
   - name: a node is down
@@ -165,11 +168,13 @@ tests:
     input_series:
       - {series: 'kvd_archive_mark_age_seconds{job="kvd",instance="a"}', values: '5+60x30'}
       - {series: 'kvd_archive_interval_seconds{job="kvd",instance="a"}', values: '10x30'}
+      - {series: 'kvd_archive_missing{job="restored",instance="c"}', values: '1x30'}
       - {series: 'kvd_standby_mark_age_seconds{job="standby",instance="b"}', values: '5+60x30'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples:
+          - {labels: '{alertname="KvdArchiveMissing"}', value: 1}
           - {labels: '{alertname="KvdArchiveStale"}', value: 1}
           - {labels: '{alertname="KvdStandbyBehind"}', value: 1}
   - name: what fires by itself

@@ -50,6 +50,14 @@ function showVerdict(s) {
 	document.title = `${verdict.text} · ${s.cluster.name || 'kvd'} at ${s.node.name}`;
 }
 
+function showArchive(archive) {
+	$('archive').hidden = !archive;
+	if (!archive)
+		return;
+	$('archive').className = archive.stale ? 'is-bad' : 'dim';
+	$('archive').textContent = archive.words + (archive.stale ? '; see kvctl doctor' : '');
+}
+
 function figure(name, value, kind) {
 	return element('div', {}, element('dt', {}, name), element('dd', {className: kind || ''}, value));
 }
@@ -274,6 +282,7 @@ function show(s) {
 	}
 	showBar(s);
 	showVerdict(s);
+	showArchive(s.archive);
 	showFigures(s);
 	showNodes(s.nodes);
 	showZones(s.zones, s.nodes);
