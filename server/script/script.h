@@ -46,6 +46,7 @@ struct script_request {
 	bool read_only;    /* EVAL_RO or EVALSHA_RO */
 	bool resp3;        /* the client's protocol, in which the reply is encoded */
 	bool compile_only; /* SCRIPT LOAD: nothing runs, and the reply is +OK or the compiler's error */
+	bool speculative;  /* started before its turn: its first command may wait for other runs to end */
 };
 
 /** A command that a script asks for. Untrusted. Borrowed until the run is answered or cancelled. */
@@ -87,7 +88,12 @@ struct script_pool *script_pool_new(struct loop *loop, struct server_stats *stat
 /** The loop no longer runs, but is not yet released. Cancels all runs and ends all processes. NULL is allowed. */
 void script_pool_free(struct script_pool *pool);
 
-/** Never fails: every error arrives through `done`. The run is valid until then, or until it is cancelled. */
+/**
+ * Every error arrives through `done`. The run is valid until then, or until it is cancelled.
+ *
+ * Returns NULL only for a speculative request, unless its script is known to be quick and can be parked. Such a run would
+ * hold a process that the runs before it need. The caller starts it again when its turn has come.
+ */
 struct script_run *script_start(struct script_pool *pool, const struct script_request *request,
 				const struct script_events *events, void *data);
 

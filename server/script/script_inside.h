@@ -29,7 +29,7 @@ struct script_run {
 	uint32_t slot;
 	uint64_t seed;
 	uint8_t flags; /* of RUN */
-	bool read_only;
+	bool read_only, speculative;
 	bool replayable;                /* the journal is complete, and short enough */
 	struct buf request;             /* holds the next three */
 	struct slice user, lists, body; /* lists: KEYS and ARGV, encoded */

@@ -5,9 +5,12 @@
 
 static bool may_start(const struct script_pool *pool) { return clock_mono_us() >= pool->retry_us; }
 
+/** A speculative run may be waiting for the run that needs the process, so it is parked whatever its replay costs. */
 static bool worker_can_park(const struct worker *w)
 {
-	return w->run && w->run->state == RUN_ASKING && w->run->replayable && !w->slow;
+	const struct script_run *run = w->run;
+	return run && run->state == RUN_ASKING && !w->slow &&
+	       (run->replayable || (run->speculative && run->answer_count == 0));
 }
 
 /**

@@ -25,14 +25,17 @@ bool script_run_has_been_quick(const struct script_run *run)
 	return memcmp(run->pool->quick_scripts[run->slot].sha, run->sha, SCRIPT_SHA_SIZE) == 0;
 }
 
+static bool may_bundle(const struct script_run *run)
+{
+	usec_t from_us = run->pool->quick_scripts[run->slot].from_us;
+	return script_run_is_quick(run) && script_run_has_been_quick(run) &&
+	       (from_us == 0 || from_us <= clock_mono_us());
+}
+
 /** RUN needs a process. */
 static void run_enqueue(struct script_run *run)
 {
-	struct script_pool *pool = run->pool;
-	const struct quick_script *script = &pool->quick_scripts[run->slot];
-	bool bundles = script_run_is_quick(run) && script_run_has_been_quick(run) &&
-		       (script->from_us == 0 || script->from_us <= clock_mono_us());
-	script_run_move(run, RUN_QUEUED, bundles ? &pool->quick : &pool->queued);
+	script_run_move(run, RUN_QUEUED, may_bundle(run) ? &run->pool->quick : &run->pool->queued);
 }
 
 void script_run_free(struct script_run *run)
@@ -130,7 +133,7 @@ static bool run_copy(struct script_run *run, const struct script_request *reques
 			       "-ERR Can not execute a script with write flag using *_ro command.\r\n");
 		return false;
 	}
-	size_t size = list_size(request->keys, request->key_count) + list_size(request->args, request->arg_count);
+	size_t size = run->lists.size;
 	if (size + source.body.size > SCRIPT_MESSAGE_SIZE_MAX) {
 		buf_printf(&run->error, "-ERR the script and its arguments exceed %u MiB\r\n",
 			   SCRIPT_MESSAGE_SIZE_MAX >> 20);
@@ -164,6 +167,13 @@ struct script_run *script_start(struct script_pool *pool, const struct script_re
 			       (request->compile_only ? SCRIPT_FLAG_COMPILE_ONLY : 0));
 	run->replayable = memcmp(pool->diverged[run->slot], run->sha, SCRIPT_SHA_SIZE) != 0;
 	ilist_push_back(&pool->queued, &run->link);
+	run->speculative = request->speculative;
+	run->lists.size =
+		list_size(request->keys, request->key_count) + list_size(request->args, request->arg_count);
+	if (run->speculative && !may_bundle(run)) {
+		script_run_free(run);
+		return NULL;
+	}
 	stats_add(&pool->stats->script_runs, 1);
 	if (!run_copy(run, request)) {
 		run_defer(run);

@@ -363,6 +363,28 @@ static void a_script_that_diverges_is_not_parked_again(void **state)
 	trial_expect(&other, &f, SCRIPT_REPLIED, ":2\r\n");
 }
 
+static void a_speculative_run_never_keeps_a_process(void **state)
+{
+	fixture_init(&f, (struct script_pool_options){
+				 .program = program, .processes_max = 1, .quick_us = USEC_PER_HOUR});
+	static const char source[] = "return redis.call('set', collectgarbage('count'), ('x'):rep(#KEYS * 2e6))";
+	struct trial first = {.answer = answer_one};
+	struct trial early = {.request = {.speculative = true, .keys = &(struct slice){0}, .key_count = 1}};
+	trial_start(&early, &f, source);
+	assert_null(early.run); /* it may be slow */
+	while (!early.run) {
+		trial_start(&first, &f, source);
+		trial_expect(&first, &f, SCRIPT_REPLIED, ":1\r\n");
+		trial_start(&early, &f, source);
+	}
+	fixture_until(&f, early.commands == 1);
+	expect_reply("return #('x'):rep(99999)", ":99999\r\n");
+	answer_one(&early);
+	trial_expect(&early, &f, SCRIPT_DIVERGED, "-TRYAGAIN ");
+	trial_start(&early, &f, source);
+	assert_null(early.run);
+}
+
 static void users_never_share_a_process(void **state)
 {
 	open_pool(1);
@@ -543,6 +565,7 @@ int main(int argc, char **argv)
 		POOL_TEST(a_bundled_run_that_fails_harms_no_other),
 		POOL_TEST(a_bundled_run_can_be_cancelled),
 		POOL_TEST(a_script_that_diverges_is_not_parked_again),
+		POOL_TEST(a_speculative_run_never_keeps_a_process),
 		POOL_TEST(users_never_share_a_process),
 		POOL_TEST(a_run_can_be_cancelled_in_every_state),
 		POOL_TEST(a_killed_process_is_replaced),
