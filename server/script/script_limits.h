@@ -8,7 +8,7 @@
 /* One run. */
 #define SCRIPT_TIME_MAX_US      (5 * USEC_PER_SEC) /* in the interpreter; waiting for an answer does not count */
 #define SCRIPT_HEAP_SIZE_MAX    (128u << 20)       /* Lua's memory, garbage included */
-#define SCRIPT_MESSAGE_SIZE_MAX (32u << 20)        /* the script with its arguments, one command, or one reply */
+#define SCRIPT_MESSAGE_SIZE_MAX (64u << 20)        /* the script with its arguments, one command, or one reply */
 #define SCRIPT_ARGS_MAX         (1u << 16)         /* of one command */
 #define SCRIPT_DEPTH_MAX        1000u              /* nested tables in a reply */
 #define SCRIPT_PACK_DEPTH_MAX   16u                /* nested tables that cmsgpack packs, as in Redis */
@@ -30,7 +30,7 @@
 #define SCRIPT_HELD_SIZE_MAX (64u << 10)     /* of the messages that a process collects for one write */
 
 /* One process. */
-#define SCRIPT_ADDRESS_SPACE_MAX (384u << 20) /* enforced by the kernel */
+#define SCRIPT_ADDRESS_SPACE_MAX (512u << 20) /* enforced by the kernel */
 #define SCRIPT_STACK_SIZE_MAX    (8u << 20)
 #define SCRIPT_KEPT_SIZE_MAX     (16u << 20)  /* a process that keeps more memory after a run is replaced */
 #define SCRIPT_BUFFER_KEPT_MAX   (256u << 10) /* a larger buffer is freed after use */

@@ -180,8 +180,8 @@ static void odd_values_get_a_reply(void **state)
 	expect_reply("error(redis)", "-ERR unknown error script: ");
 	expect_reply("local a = {} a[1] = a return a", "*1\r\n*1\r\n");
 	expect_reply("local a = {('x'):rep(2^20)} a[2] = a a[3] = a return a",
-		     "-ERR the script's reply exceeds 32 MiB");
-	expect_reply("local s = ('x'):rep(2^10):rep(2^14) return redis.pcall('set', s, s)",
+		     "-ERR the script's reply exceeds 64 MiB");
+	expect_reply("local s = ('x'):rep(2^10):rep(2^14) return redis.pcall('set', s, s, s, s)",
 		     "-ERR the command is too large");
 	expect_reply("return {unpack({}, -2^31, 2^31 - 1)}", "-ERR user_script:1: too many results to unpack");
 	expect_reply("return bit.tohex(65535, -2^31)", "$8\r\n0000FFFF\r\n");
