@@ -12,16 +12,25 @@
 enum { OUTPUT_PAUSE = 1 << 20, OUTPUT_FAIR = 64 << 10 };
 
 #define UNENCODABLE_LOG_INTERVAL_US (10 * USEC_PER_SEC)
+#define UNREAD_LOG_INTERVAL_US      USEC_PER_SEC
 
-/* Clients of other protocols may send a whole pipeline before they read any reply, so they are given more room. */
+bool conn_memory_is_short(const struct conn *c)
+{
+	return budget_used(c->set->config.budget) > budget_limit(c->set->config.budget) / 2;
+}
+
+/* Of a pipeline whose client does not read, the node holds the replies or the commands, whichever are smaller. */
 bool conn_is_backlogged(const struct conn *c)
 {
-	return c->out.size > (c->stream ? c->set->config.output_max / 2 : OUTPUT_PAUSE);
+	return c->out.size > OUTPUT_PAUSE + c->credit ||
+	       (c->stream && c->out.size > OUTPUT_FAIR && conn_memory_is_short(c));
 }
 
 bool conn_can_afford(const struct conn *c, size_t size)
 {
 	const struct budget *budget = c->set->config.budget;
+	if (c->out.size + size > c->set->config.output_max)
+		return false;
 	return c->out.size + size <= OUTPUT_FAIR || budget_used(budget) + size <= budget_limit(budget) / 4 * 3;
 }
 
@@ -46,7 +55,7 @@ void conn_hold(struct conn *c, bool held)
 
 void conn_update_reading(struct conn *c)
 {
-	bool wanted = !conn_is_paused(c) && !c->input_ended;
+	bool wanted = c->ahead ? conn_ahead_update(c) : !conn_is_paused(c) && !c->input_ended;
 	if (c->state == CONN_DEAD || wanted == c->reading)
 		return;
 	c->reading = wanted;
@@ -84,6 +93,31 @@ static void mark_dirty(struct conn *c)
 		ilist_push_back(&c->set->dirty, &c->dirty_link);
 }
 
+void conn_log_unread(const struct conn *c, const char *limit)
+{
+	static struct log_limit repeats;
+	uint64_t suppressed;
+	if (!log_limit_pass(&repeats, clock_mono_us(), UNREAD_LOG_INTERVAL_US, &suppressed))
+		return;
+	char from[ADDRESS_TEXT_SIZE];
+	conn_format_remote(c, from);
+	log_warn("connection.unread", L_STR("from", from), L_STR("limit", limit),
+		 L_U64("unsent_bytes", c->out.size), L_STR("action", "make the client read its replies sooner"),
+		 L_U64("suppressed", suppressed));
+}
+
+void conn_note_overrun(const struct conn *c, const char *limit)
+{
+	stats_add(&c->set->config.stats->connections_overrun, 1);
+	conn_log_unread(c, limit);
+}
+
+void conn_note_progress(struct conn *c)
+{
+	if (c->watch == &c->set->stall_watch)
+		conn_watch(c, c->watch);
+}
+
 /** Accounts for SIZE new bytes of output and closes a connection that takes none. */
 static void output_added(struct conn *c, size_t size)
 {
@@ -93,8 +127,8 @@ static void output_added(struct conn *c, size_t size)
 	c->out_taken += size;
 	bool fits = budget_take_always(set->config.budget, size);
 	stats_add(&set->config.stats->frames_sent, 1);
-	if (c->out.size > set->config.output_max || (!fits && c->out.size > OUTPUT_FAIR)) {
-		stats_add(&set->config.stats->connections_overrun, 1);
+	if ((!c->stream && c->out.size > set->config.output_max) || (!fits && c->out.size > OUTPUT_FAIR)) {
+		conn_note_overrun(c, fits ? "size" : "limits.memory");
 		conn_close(c);
 		return;
 	}
@@ -191,6 +225,7 @@ void conn_finish(struct conn *c)
 		return;
 	c->state = CONN_CLOSING;
 	conn_give_back_input(c);
+	conn_ahead_free(c);
 	conn_watch_end(c);
 	mark_dirty(c);
 	conn_update_reading(c);
@@ -210,24 +245,27 @@ static void set_writing(struct conn *c, bool writing)
 void conn_flush(struct conn *c)
 {
 	size_t sent;
-	bool was_backlogged = conn_is_backlogged(c);
+	bool may_have_paused = c->out.size > OUTPUT_FAIR;
 	enum transport_result result = outq_write(&c->out, &c->transport, &sent);
 	if (sent > 0) {
 		stats_add(&c->set->config.stats->bytes_sent, sent);
 		budget_give(c->set->config.budget, sent);
 		c->out_taken -= sent;
+		c->credit = c->out.size > 0 ? c->credit - MIN(c->credit, sent) : 0;
+		c->stalled = false;
+		conn_note_progress(c);
 	}
 	if (result == TRANSPORT_CLOSED || result == TRANSPORT_FAILED) {
 		conn_close(c);
 		return;
 	}
 	set_writing(c, result == TRANSPORT_AGAIN);
-	if (c->stream && was_backlogged && !conn_is_backlogged(c))
+	if (c->stream && may_have_paused && sent > 0 && !conn_is_backlogged(c))
 		conn_wake(c);
 	if (c->state == CONN_OPEN) {
 		if (!c->writing && c->watch)
 			conn_watch(c, NULL);
-		else if (c->writing && (sent > 0 || !c->watch))
+		else if (c->writing && !c->watch)
 			conn_watch(c, &c->set->stall_watch);
 	}
 	if (c->state == CONN_CLOSING && !c->writing)

@@ -11,7 +11,8 @@
  * takes no answers is closed when its output passes CONN_OUTPUT_MAX, or after standing still for CONN_STALL_US.
  *
  * A connection with a conn_stream speaks another protocol. It has the same encryption, memory budget and time limits,
- * but no HELLO and no frames: the stream is given the bytes.
+ * but no HELLO and no frames: the stream is given the bytes. Its client may write a whole pipeline before it reads, so only the
+ * budget limits its replies, and it is still read while they stand still (conn_ahead.c).
  *
  * All calls on the loop's thread. A closed connection stays in memory until conn_set_flush; who keeps it longer keeps a
  * handle, which a closed connection no longer answers to.
@@ -25,6 +26,7 @@
 #include "proto/frame.h"
 #include "proto/msg.h"
 #include "server/link/outq.h"
+#include "server/sys/address.h"
 #include "server/sys/budget.h"
 #include "server/sys/loop.h"
 #include "server/sys/stats.h"
@@ -34,7 +36,9 @@
 #define CONN_STALL_US     (30 * USEC_PER_SEC) /* unsent output without progress */
 #define CONN_INPUT_US                                                                                              \
 	(60 * USEC_PER_SEC) /* for a large frame to arrive: what it will take is set aside from the start */
-#define CONN_LINGER_US (1 * USEC_PER_SEC) /* for the other side to read the last answer */
+#define CONN_LINGER_US (1 * USEC_PER_SEC)   /* for the other side to read the last answer */
+#define CONN_AHEAD_US  (50 * USEC_PER_MSEC) /* a stream's output stands still, until it is read ahead */
+#define CONN_FULL_US   (5 * USEC_PER_SEC)   /* the same without memory for that, until its pipeline is cut */
 
 struct conn;
 struct conn_set;
@@ -90,6 +94,9 @@ struct conn {
 	uint64_t skip;              /* bytes of a refused body still to come */
 	size_t in_taken, out_taken; /* from the budget */
 	struct outq out;
+	struct conn_ahead *ahead; /* stream: input that follows `in`; usually NULL */
+	size_t credit;            /* stream: input consumed while output was waiting, less the output sent */
+	bool stalled;             /* stream: nothing was sent for CONN_AHEAD_US */
 	struct ilink all_link, dirty_link, resume_link, watch_link;
 	struct ilist *watch; /* the time limit that runs, if any */
 	usec_t watched_us;
@@ -202,7 +209,7 @@ bool conn_is_backlogged(const struct conn *c);
 
 static inline size_t conn_unsent_size(const struct conn *c) { return c->out.size; }
 
-/** False if SIZE more bytes of output would take the memory that other connections and other nodes need. */
+/** False if SIZE more bytes of output would pass CONN_OUTPUT_MAX, or take memory that other connections and nodes need. */
 bool conn_can_afford(const struct conn *c, size_t size);
 
 /** True while nothing more may be taken from the connection. */
@@ -252,5 +259,32 @@ void conn_give_back_input(struct conn *c);
 
 /** Internal: switches the read event on or off. */
 void conn_update_reading(struct conn *c);
+
+/** Internal: half of the budget is in use, so pipelines get no more of it. */
+bool conn_memory_is_short(const struct conn *c);
+
+/** Internal: logs that C is ended for its unread output, because of LIMIT; the same, and counts it. */
+void conn_log_unread(const struct conn *c, const char *limit);
+void conn_note_overrun(const struct conn *c, const char *limit);
+
+/** Internal: the address of the other side, or "unknown". */
+void conn_format_remote(const struct conn *c, char ret[ADDRESS_TEXT_SIZE]);
+
+/** Internal: a stream's pipeline has advanced, so CONN_STALL_US begins again. */
+void conn_note_progress(struct conn *c);
+
+/** Internal: shows the stream what was kept and DATA, and keeps what it leaves. */
+void conn_show_stream(struct conn *c, const uint8_t *data, size_t size);
+
+/** Internal: an open stream has made no progress for STILL_US. May begin to read ahead. */
+void conn_ahead_check(struct conn *c, usec_t still_us);
+
+/** Internal, with c->ahead: queues input; queues its end; schedules the next piece, and says whether to read. */
+void conn_ahead_add(struct conn *c, const uint8_t *data, size_t size);
+void conn_ahead_end(struct conn *c);
+bool conn_ahead_update(struct conn *c);
+
+/** Internal: drops what was read ahead, if anything. */
+void conn_ahead_free(struct conn *c);
 
 #endif

@@ -233,8 +233,7 @@ static bool keep_stream(struct conn *c, const uint8_t *data, size_t size)
 	return false;
 }
 
-/** Shows the stream what was kept and DATA, and keeps what it leaves. */
-static void process_stream(struct conn *c, const uint8_t *data, size_t size)
+void conn_show_stream(struct conn *c, const uint8_t *data, size_t size)
 {
 	bool kept = c->in.size > 0;
 	if (c->state != CONN_OPEN || (kept && size > 0 && !keep_stream(c, data, size)))
@@ -243,6 +242,10 @@ static void process_stream(struct conn *c, const uint8_t *data, size_t size)
 	size_t taken = c->stream->take(c->session, input);
 	if (c->state != CONN_OPEN || (kept && taken == 0))
 		return;
+	if (c->writing && taken > 0) {
+		c->credit += taken;
+		conn_note_progress(c);
+	}
 	struct buf before = c->in;
 	c->in = BUF_INIT;
 	conn_give_back_input(c);
@@ -255,7 +258,7 @@ static void process_stream(struct conn *c, const uint8_t *data, size_t size)
 static void process(struct conn *c, const uint8_t *data, size_t size)
 {
 	if (c->stream) {
-		process_stream(c, data, size);
+		(c->ahead ? conn_ahead_add : conn_show_stream)(c, data, size);
 		return;
 	}
 	while (size > 0 && takes_input(c) && (c->skip > 0 || !conn_is_paused(c))) {
@@ -286,7 +289,7 @@ void conn_resume(struct conn *c)
 	if (!takes_input(c))
 		return;
 	if (c->stream) {
-		process_stream(c, NULL, 0);
+		conn_show_stream(c, NULL, 0);
 	} else if (!conn_is_paused(c)) { /* again, if a limit was lowered since */
 		struct buf kept = c->in;
 		conn_give_back_input(c);
@@ -295,6 +298,16 @@ void conn_resume(struct conn *c)
 		buf_release(&kept);
 	}
 	conn_update_reading(c);
+}
+
+void conn_format_remote(const struct conn *c, char ret[ADDRESS_TEXT_SIZE])
+{
+	struct address peer = {.size = sizeof peer.storage};
+	if (getpeername(c->transport.fd, (struct sockaddr *)&peer.storage, &peer.size) == 0 &&
+	    peer.storage.ss_family != AF_UNIX)
+		address_format(&peer, ret);
+	else
+		snprintf(ret, ADDRESS_TEXT_SIZE, "unknown");
 }
 
 /** Each port has its own rate limit, so that the noise of one does not hide the failures of another. */
@@ -306,11 +319,8 @@ static void log_handshake(const struct conn *c)
 	uint64_t suppressed;
 	if (!log_limit_pass(&limits[door], clock_mono_us(), HANDSHAKE_LOG_INTERVAL_US, &suppressed))
 		return;
-	char from[ADDRESS_TEXT_SIZE] = "unknown";
-	struct address peer = {.size = sizeof peer.storage};
-	if (getpeername(c->transport.fd, (struct sockaddr *)&peer.storage, &peer.size) == 0 &&
-	    peer.storage.ss_family != AF_UNIX)
-		address_format(&peer, from);
+	char from[ADDRESS_TEXT_SIZE];
+	conn_format_remote(c, from);
 	bool needs_certificate = c->kind == HELLO_PEER || c->set->config.clients_certified;
 	log_warn(
 		"handshake.failed", L_STR("door", doors[door]), L_STR("from", from),
@@ -368,7 +378,10 @@ void conn_set_serve(struct conn_set *set)
 /** Commands that were received still run, and the stream closes the connection after the last reply. */
 static void end_input(struct conn *c)
 {
-	c->input_ended = true;
+	if (c->ahead)
+		conn_ahead_end(c);
+	else
+		c->input_ended = true;
 	conn_update_reading(c);
 	conn_wake(c);
 }
@@ -395,7 +408,7 @@ static bool read_once(struct conn *c)
 	enum transport_result result = transport_read(&c->transport, parts + first, 2 - first, &size);
 	if (result == TRANSPORT_FAILED && c->state == CONN_HELLO && c->transport.tls)
 		refuse_handshake(c);
-	else if (result == TRANSPORT_CLOSED && c->state == CONN_OPEN && c->stream)
+	else if (result == TRANSPORT_CLOSED && c->stream && (c->state == CONN_OPEN || c->writing))
 		end_input(c);
 	else if (result != TRANSPORT_OK && result != TRANSPORT_AGAIN)
 		conn_close(c);

@@ -117,6 +117,7 @@ void conn_close(struct conn *c)
 	if (c->state == CONN_DEAD)
 		return;
 	c->state = CONN_DEAD;
+	conn_ahead_free(c);
 	if (set->config.events->closed)
 		set->config.events->closed(set->config.owner, c);
 	event_del(&c->read_event);
@@ -195,7 +196,8 @@ void conn_watch(struct conn *c, struct ilist *watch)
 void conn_watch_end(struct conn *c)
 {
 	struct ilist *silent = &c->set->silent[c->kind].watch;
-	conn_watch(c, c->watch == silent ? silent : &c->set->linger_watch);
+	struct ilist *end = c->stream && c->out.size > 0 ? &c->set->stall_watch : &c->set->linger_watch;
+	conn_watch(c, c->watch == silent ? silent : end);
 }
 
 static void check_watch(struct conn_set *set, struct ilist *watch, usec_t limit_us, usec_t now_us, bool counts)
@@ -204,6 +206,8 @@ static void check_watch(struct conn_set *set, struct ilist *watch, usec_t limit_
 		struct conn *c = container_of(link, struct conn, watch_link);
 		if (now_us < c->watched_us + limit_us)
 			return;
+		if (watch == &set->stall_watch)
+			conn_log_unread(c, "time");
 		if (counts)
 			stats_add(&set->config.stats->connections_timed_out, 1);
 		conn_close(c);
@@ -228,6 +232,18 @@ static void check_input(struct conn_set *set, usec_t now_us)
 	}
 }
 
+static void check_streams(struct conn_set *set, usec_t now_us)
+{
+	for (struct ilink *link = ilist_first(&set->stall_watch); link;
+	     link = ilist_next(&set->stall_watch, link)) {
+		struct conn *c = container_of(link, struct conn, watch_link);
+		if (now_us < c->watched_us + CONN_AHEAD_US)
+			return;
+		if (c->stream && c->state == CONN_OPEN)
+			conn_ahead_check(c, now_us - c->watched_us);
+	}
+}
+
 void conn_set_check_times(struct conn_set *set, usec_t now_us)
 {
 	for (int kind = 0; kind < HELLO_KINDS; kind++)
@@ -235,6 +251,7 @@ void conn_set_check_times(struct conn_set *set, usec_t now_us)
 	check_watch(set, &set->stall_watch, CONN_STALL_US, now_us, /* counts: */ true);
 	check_watch(set, &set->linger_watch, CONN_LINGER_US, now_us, /* counts: */ false);
 	check_input(set, now_us);
+	check_streams(set, now_us);
 }
 
 void conn_set_drain(struct conn_set *set)

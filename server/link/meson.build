@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'conn.c',
+  'conn_ahead.c',
   'conn_input.c',
   'conn_set.c',
   'outq.c',

@@ -69,6 +69,7 @@ cli_tests = {
   'redis_diff_scripts': [files('redis_diff_scripts.py'), kvctl, kvd],
   'redis_port': [files('redis_port.py'), kvctl, kvd],
   'redis_scripts': [files('redis_scripts.py'), kvctl, kvd],
+  'redis_sizes': [files('redis_sizes.py'), kvctl, kvd],
   'kvctl_trace': [files('trace.py'), kvctl, kvd],
   'idle': [files('idle.py'), kvctl, kvd],
   'insight': [files('insight.py'), kvctl, kvd, meson.project_source_root()],
