@@ -327,7 +327,13 @@
 #define EXPIRY_TURN_MS       300u                  /* between the replicas of an expired key */
 #define EXPIRY_AGAIN_MS      1000u                 /* until a replica checks that the key has its tombstone */
 #define EXPIRY_SCANS_MAX     16u                   /* leaves read at a time */
-#define EXPIRY_READS_MAX     128u                  /* no leaf is read while so many tombstones are being written */
+#define EXPIRY_AGAIN_MAX_MS  60000u                /* between two attempts at a key whose quorum is missing */
+#define EXPIRY_READS_MAX     128u                  /* tombstones being written at a time */
+#define EXPIRY_READ_SIZE_MAX (8u << 20)            /* of the values that they replace */
+#define EXPIRY_VALUE_MIN     64u                   /* a tombstone frees next to nothing of a smaller value */
+#define EXPIRY_KEYS_SIZE_MAX (16u << 20)           /* memory of a core for the keys that will expire */
+#define EXPIRY_NEAR_MS       60000u                /* keys that expire later get only half of it */
+#define EXPIRY_SURVEY_PER_MS 4u                    /* leaves read for their TTLs after a start */
 #define EXPIRY_SURVEY_MAX    64u                   /* trees searched for TTLs in one tick */
 #define WATCHES_MAX          65536u
 #define WATCH_IDLE_US        (30 * USEC_PER_SEC)  /* without a poll, until a node forgets a watch */
