@@ -15,8 +15,10 @@ import archive_cost
 import archives
 import cold
 import commands
+import large_collections
 import machine
 import overload
+import pipelines
 import port_cluster
 import regions
 import scans
@@ -559,6 +561,12 @@ class Bench:
     def scripts_and_collections(self):
         commands.run(self, pair, row, target)
 
+    def pipelines_in_order(self):
+        pipelines.run(self, pair, row, target)
+
+    def collections_of_any_size(self):
+        large_collections.Collections(self, pair, row, target).run()
+
     def across_regions(self):
         regions.run(self, row, target)
 
@@ -577,7 +585,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.port_of_three_nodes, self.scripts_and_collections, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
+            groups += [self.redis_port, self.port_of_three_nodes, self.pipelines_in_order, self.scripts_and_collections, self.collections_of_any_size, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
         good = True
         for group in groups:
             try:

@@ -26,7 +26,8 @@ import rows
 class Tools:
     """Where programs are."""
 
-    def __init__(self, build):
+    def __init__(self, build, old_kvd=None):
+        self.old_kvd = old_kvd and os.path.abspath(old_kvd)
         self.build = os.path.abspath(build)
 
     def path(self, name):
@@ -50,6 +51,7 @@ def parse(words):
     parser.add_argument('--seconds', type=int, metavar='N', help='of each run')
     parser.add_argument('--turns', type=int, metavar='N', help='a short row: A B B A so many times, without waiting for a compaction')
     parser.add_argument('--dir', metavar='DIR', help='where data goes: the disk to measure')
+    parser.add_argument('--old-kvd', metavar='PROGRAM', help='the kvd of an earlier release, for the rows that compare with it')
     parser.add_argument('--report', action='store_true', help='measure nothing: write docs/reference/benchmarks.md from docs/reference/benchmarks.json')
     return parser.parse_args(words)
 
@@ -95,7 +97,7 @@ def main(words):
     if options.report:
         report.write()
         return 0
-    tools = Tools(options.build)
+    tools = Tools(options.build, options.old_kvd)
     only = report.PAGE_ROWS if options.page else options.only.split(',') if options.only else None
     build = build_name()
     folder = tempfile.mkdtemp(prefix='bench-', dir=options.dir or tools.build)

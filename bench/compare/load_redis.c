@@ -2,6 +2,7 @@
 /* Redis: pipelined RESP. A put with --wait is SET and WAIT, sent together, and good if WAIT counts enough replicas. */
 #include <stdio.h>
 
+#include "base/rng.h"
 #include "bench/compare/load.h"
 
 struct redis {
@@ -9,9 +10,16 @@ struct redis {
 	uint64_t skip;   /* bytes of a value, and its line end, still to come */
 	bool second;     /* the next answer is WAIT's */
 	bool set_good;
+	long long items;  /* of an array, still to come */
+	const char *next; /* the semicolon before the next command; NULL: the first */
+	struct rng rng;
 };
 
-static void redis_open(struct load_conn *conn) { conn->state = xcalloc(1, sizeof(struct redis)); }
+static void redis_open(struct load_conn *conn)
+{
+	struct redis *redis = conn->state = xcalloc(1, sizeof *redis);
+	rng_init(&redis->rng, rng_entropy());
+}
 
 static void redis_close(struct load_conn *conn)
 {
@@ -38,24 +46,37 @@ static void append_mset(struct load_conn *conn, const struct load_lane *lane)
 	}
 }
 
-/** A word of the command may end with {key}, or be {value}. */
+static bool cut_ending(struct slice *word, const char *ending)
+{
+	size_t size = strlen(ending);
+	bool has = word->size >= size && memcmp(word->data + word->size - size, ending, size) == 0;
+	word->size -= has ? size : 0;
+	return has;
+}
+
+/** A word may be {value}, or end with {key} or with {random}, which is ten digits. Commands between semicolons take turns. */
 static void append_command(struct load_conn *conn, struct slice key)
 {
-	static const char key_mark[] = "{key}", value_mark[] = "{value}";
 	const struct load_options *options = conn->options;
-	size_t count = 1, mark_size = sizeof key_mark - 1;
-	for (const char *at = options->command; *at; at++)
+	struct redis *redis = conn->state;
+	const char *command = redis->next ? redis->next + 1 : options->command;
+	redis->next = strchr(command, ';');
+	size_t count = 1;
+	for (const char *at = command; *at && at != redis->next; at++)
 		count += *at == ' ';
 	buf_printf(&conn->out, "*%zu\r\n", count);
-	for (const char *at = options->command; count > 0; count--) {
-		struct slice word = slice_of(at, strcspn(at, " ")), rest = slice_str("");
+	for (const char *at = command; count > 0; count--) {
+		char digits[24];
+		struct slice word = slice_of(at, strcspn(at, " ;")), rest = slice_str("");
 		at += word.size + 1;
-		if (slice_equal(word, slice_str(value_mark))) {
+		if (slice_equal(word, slice_str("{value}"))) {
 			word = slice_of(load_value(options), options->value_size);
-		} else if (word.size >= mark_size &&
-			   memcmp(word.data + word.size - mark_size, key_mark, mark_size) == 0) {
-			word.size -= mark_size;
+		} else if (cut_ending(&word, "{key}")) {
 			rest = key;
+		} else if (cut_ending(&word, "{random}")) {
+			snprintf(digits, sizeof digits, "%010llu",
+				 (unsigned long long)rng_below(&redis->rng, UINT64_C(10000000000)));
+			rest = slice_str(digits);
 		}
 		buf_printf(&conn->out, "$%zu\r\n", word.size + rest.size);
 		buf_append_slice(&conn->out, word);
@@ -92,10 +113,19 @@ static void redis_request(struct load_conn *conn, struct load_lane *lane, enum l
 static bool take_line(struct load_conn *conn, const char *line)
 {
 	struct redis *redis = conn->state;
+	if (line[0] == '*') {
+		redis->items = atoll(line + 1);
+		if (redis->items <= 0)
+			load_answer_oldest(conn, redis->items == 0);
+		return true;
+	}
 	if (line[0] == '$') {
 		long long size = atoll(line + 1);
 		redis->skip = size < 0 ? 0 : (uint64_t)size + 2;
-		load_answer_oldest(conn, size == (long long)conn->options->value_size);
+		if (redis->items <= 0 || --redis->items == 0)
+			load_answer_oldest(conn, conn->options->command
+							 ? size >= 0
+							 : size == (long long)conn->options->value_size);
 		return true;
 	}
 	if (line[0] != '+' && line[0] != ':' && line[0] != '-')
