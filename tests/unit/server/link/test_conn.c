@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "base/clock.h"
 #include "base/hash.h"
 #include "server/link/conn.h"
 #include "tests/support/wire.h"
@@ -472,6 +473,32 @@ static void the_handle_of_a_closed_connection_finds_nothing(void **state)
 	close(pair[1]);
 }
 
+static void *open_stream(const struct conn_stream *stream, void *owner, struct conn *c) { return NULL; }
+
+static void finish_a_stream(void)
+{
+	static const struct conn_stream stream = {.open = open_stream, .free = free};
+	conn_accept_stream(&host->conns, accepted_fd, HELLO_CLIENT, &stream);
+	struct conn *c = container_of(ilist_last(&host->conns.all), struct conn, all_link);
+	conn_send_bytes(c, slice_of(host->filler, VALUE_MAX));
+	conn_finish(c);
+	conn_set_flush(&host->conns);
+	conn_read(c);
+	conn_set_check_times(&host->conns, clock_mono_us() + 2 * CONN_LINGER_US);
+}
+
+static void a_stream_that_ends_has_time_to_read_its_replies(void **state)
+{
+	int pair[2];
+	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
+	assert_int_equal(fcntl(pair[0], F_SETFL, O_NONBLOCK), 0);
+	assert_int_equal(shutdown(pair[1], SHUT_WR), 0);
+	accepted_fd = pair[0];
+	on_host(finish_a_stream);
+	assert_int_equal(recv(pair[1], host->filler, VALUE_MAX, MSG_WAITALL), VALUE_MAX);
+	close(pair[1]);
+}
+
 static void expire(void) { conn_set_check_times(&host->conns, UINT64_MAX / 2); }
 
 static void who_says_no_hello_in_time_is_closed(void **state)
@@ -659,6 +686,7 @@ int main(void)
 		host_test(a_request_that_memory_cannot_hold_is_refused_and_skipped),
 		cmocka_unit_test(clients_leave_room_for_what_other_nodes_send),
 		host_test(the_handle_of_a_closed_connection_finds_nothing),
+		host_test(a_stream_that_ends_has_time_to_read_its_replies),
 		host_test(who_says_no_hello_in_time_is_closed),
 		host_test(a_large_frame_that_does_not_end_in_time_closes),
 		host_test(a_window_that_is_lowered_as_it_opens_stays_closed),
