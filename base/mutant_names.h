@@ -146,6 +146,9 @@
 	X(markadopt, "a ballot that makes a replica's own value stable leaves no note there")                      \
 	X(markheal, "a mark makes up for missing notes without raising promise floors")                            \
 	X(markstuck, "a pause of transactions lasts until it is ended")                                            \
+	X(portorder, "a pipeline runs the commands of different keys concurrently")                                \
+	X(portback, "a command that is repeated goes to the end of its pipeline")                                  \
+	X(portlost, "a pop is evaluated where a failover can lose its reply")                                      \
 	X(revertblind, "a node that was reverted to a snapshot is admitted")                                       \
 	X(revertforget, "a node keeps the progress marks of others only in memory")                                \
 	X(revertmute, "progress marks are not passed on to other nodes")                                           \

@@ -32,6 +32,8 @@ node:
 #redis:
   # The bucket behind database 0. It is created on first use. Use the same value on every node.
 #  bucket: redis
+  # With false, the commands of a connection keep their order only on each key.
+#  ordered: true
   # FLUSHALL empties the selected database and those below this number.
 #  flushall_databases: 1
 

@@ -34,6 +34,7 @@
 	F(BOOL, 26, r->has_expected_hash)                                                                          \
 	F(FIXED64, 27, r->expected_hash)                                                                           \
 	F(U32, 28, r->standby_token)                                                                               \
+	F(BOOL, 29, r->recallable)                                                                                 \
 	F(U32, 30, r->staleness_ms)                                                                                \
 	F(BYTES, 31, r->session)                                                                                   \
 	F(BOOL, 32, r->receipt_wanted)                                                                             \

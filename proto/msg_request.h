@@ -143,7 +143,8 @@ struct msg_request {
 	bool has_expected_hash;
 	uint64_t expected_hash; /* XXH3 that the present value must have */
 	bool if_present;
-	int64_t delta; /* ADD, UPDATE */
+	bool recallable; /* TXN: refuse it if its results are too large for a retry to get them */
+	int64_t delta;   /* ADD, UPDATE */
 	struct msg_update update;
 	struct slice session; /* token */
 	struct trace_context trace;

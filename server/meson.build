@@ -5,6 +5,7 @@ server_sources = files(
 config_sources = []
 http_request_sources = []
 resp_syntax_sources = []
+resp_engine_sources = []
 # Lowest first; tests/lint/layers.py says which may use which.
 subdir('sys')
 subdir('config')
@@ -32,6 +33,11 @@ http_request_dep = declare_dependency(link_with: http_request_lib, dependencies:
 resp_syntax_lib = static_library('resp_syntax', resp_syntax_sources, include_directories: root_inc, dependencies: base_dep)
 resp_syntax_dep = declare_dependency(link_with: resp_syntax_lib, dependencies: base_dep)
 
+# resp_engine_dep: the part of the Redis port that the simulator runs.
+resp_engine_deps = [base_dep, proto_dep, replication_dep, threads_dep]
+resp_engine_lib = static_library('resp_engine', resp_engine_sources, include_directories: root_inc, dependencies: resp_engine_deps)
+resp_engine_dep = declare_dependency(link_with: resp_engine_lib, dependencies: resp_engine_deps)
+
 # script_dep: the pool of script processes alone, for its tests and its fuzzer.
 script_lib = static_library('script', script_sources, include_directories: root_inc,
   c_args: '-DKVD_LIBEXEC_DIR="@0@"'.format(get_option('prefix') / script_directory),
@@ -40,7 +46,7 @@ script_dep = declare_dependency(link_with: script_lib, dependencies: [base_dep, 
 
 # server_dep: everything but main, for the tests. server_part_dep: the same without RocksDB.
 server_deps = [base_dep, common_dep, net_dep, proto_dep, replication_dep, storage_rocks_part_dep, config_dep, http_request_dep, event_dep, event_http_dep,
-  resp_syntax_dep, script_dep, jansson_dep, openssl_dep, threads_dep]
+  resp_syntax_dep, resp_engine_dep, script_dep, jansson_dep, openssl_dep, threads_dep]
 server_lib = static_library('server', page_data, server_sources,
   include_directories: root_inc, dependencies: server_deps)
 server_part_dep = declare_dependency(link_with: server_lib, dependencies: server_deps)

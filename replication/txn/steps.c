@@ -287,6 +287,8 @@ struct response steps_run_at(const struct node_core *core, struct steps *steps, 
 		too_large = response.status == KV_OK ? excess(core, &run) : NULL;
 	}
 	blob_unref(run.before.value);
+	if (steps->recallable && response.status == KV_OK && !too_large && results->size > TXN_RESULTS_KEPT_MAX)
+		too_large = "the results of a recallable transaction may have at most 64 KiB";
 	if (too_large) {
 		response = failure(KV_TOO_LARGE, too_large);
 	} else {

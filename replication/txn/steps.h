@@ -42,6 +42,7 @@ struct step {
 
 struct steps {
 	uint32_t count, key_count;
+	bool recallable; /* as in msg_request */
 	bool typed; /* the client understands types; else a step that would return a collection fails the transaction */
 	struct step *items;
 	struct step_key *keys;

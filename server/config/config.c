@@ -51,6 +51,9 @@ static const struct config_key keys[] = {
 	KEY("redis", "bucket", CONFIG_NAME, "redis", 1, NAME_SIZE_MAX, redis_bucket,
 	    "Name or number of the bucket that Redis clients see as database 0. A missing one is created with strong "
 	    "writes and strong reads. Use the same value on every node."),
+	KEY("redis", "ordered", CONFIG_BOOL, "true", 0, 0, redis_ordered,
+	    "The commands of a connection take effect in the order in which they were sent. With `false`, only those on "
+	    "one key do, unless the connection sends `KV.ORDER connection`."),
 	KEY("redis", "flushall_databases", CONFIG_COUNT, "1", 1, 65536, redis_flushall_databases,
 	    "`FLUSHALL` empties the selected database and those below this number. Database N is the bucket with the "
 	    "number N, so raise it only if no other application uses those buckets."),

@@ -38,6 +38,7 @@ struct config {
 	char *listen_redis;                /* as listen_http */
 	/* redis */
 	char *redis_bucket;
+	bool redis_ordered;
 	uint64_t redis_flushall_databases;
 	/* advertise */
 	char *advertise_client, *advertise_peer; /* host:port that others dial; empty: the address listened on */

@@ -4,8 +4,10 @@
 #include "replication/model/catalog_image.h"
 #include "server/resp/channels/channel_hub.h"
 #include "server/resp/commands/resp_commands.h"
-#include "server/resp/engine/resp_batch.h"
 #include "server/resp/engine/resp_claims.h"
+#include "server/resp/resp_dispatch.h"
+#include "server/resp/shared/resp_host.h"
+#include "server/resp/shared/resp_scripts.h"
 #include "server/script/script.h"
 
 static void *on_open(const struct conn_stream *stream, void *owner, struct conn *c)
@@ -14,7 +16,7 @@ static void *on_open(const struct conn_stream *stream, void *owner, struct conn 
 				owner, c);
 }
 
-static size_t on_take(void *session, struct slice input) { return resp_session_take(session, input); }
+static size_t on_take(void *session, struct slice input) { return resp_dispatch(session, input); }
 
 static bool on_glance(const void *session, struct slice input, struct msg_glance *ret)
 {
@@ -46,6 +48,7 @@ struct resp_port *resp_port_new(struct server *server)
 					    .refuse = on_refuse,
 					    .free = on_free,
 					    .full = "-ERR max number of clients reached\r\n"};
+	port->table = (struct resp_table){resp_commands, resp_command_find, resp_command_why_missing};
 	port->cursors = resp_cursors_new();
 	port->channels = channel_hub_new(server);
 	port->scripts = resp_scripts_new(&server->budget);
@@ -53,10 +56,11 @@ struct resp_port *resp_port_new(struct server *server)
 	port->shard_count = shard_count;
 	port->shards = xcalloc(shard_count, sizeof *port->shards);
 	for (uint32_t i = 0; i < shard_count; i++) {
-		lanes_init(&port->shards[i].lanes, rng_entropy() | 1);
+		port->shards[i].shard = server->shards[i];
 		port->shards[i].stats.commands = xcalloc(resp_command_count, sizeof(struct resp_command_stats));
 		ilist_init(&port->shards[i].asks);
-		rng_init(&port->shards[i].rng, rng_entropy());
+		ilist_init(&port->shards[i].sessions);
+		resp_host_init(&port->shards[i], port->claims);
 	}
 	return port;
 }
@@ -67,7 +71,9 @@ void resp_port_stop(struct resp_port *port)
 		return;
 	channel_hub_stop(port->channels);
 	for (uint32_t i = 0; i < port->shard_count; i++) {
-		resp_batches_free(TAKE_PTR(port->shards[i].batches));
+		for (struct ilink *link; (link = ilist_first(&port->shards[i].sessions));)
+			resp_session_stop(container_of(link, struct resp_session, link));
+		resp_host_release(&port->shards[i]);
 		script_pool_free(TAKE_PTR(port->shards[i].interpreters));
 	}
 }
@@ -78,7 +84,6 @@ void resp_port_free(struct resp_port *port)
 		return;
 	for (uint32_t i = 0; i < port->shard_count; i++) {
 		free(port->shards[i].stats.commands);
-		lanes_release(&port->shards[i].lanes);
 		buf_release(&port->shards[i].creation.cursor);
 	}
 	resp_cursors_free(port->cursors);

@@ -41,12 +41,13 @@ static inline size_t gate_size(const struct msg *m)
 
 /**
  * The origin with which M, a request of C that has passed gate_check, goes to its core. An operation takes a place in
- * the window of the opcode ADMITTED_AS, which must have room, until its reply.
+ * the window of the opcode ADMITTED_AS, which must have room, until its reply. C is NULL if the reply goes to a waiter.
  */
 static inline struct node_origin gate_enter(struct shard *s, const struct conn *c, const struct msg *m,
 					    uint16_t admitted_as, usec_t now_us)
 {
-	struct node_origin origin = {.shard = s->index, .conn = c->handle, .id = m->id, .opcode = m->opcode};
+	struct node_origin origin = {
+		.shard = s->index, .conn = c ? c->handle : 0, .id = m->id, .opcode = m->opcode};
 	origin.untyped = opcode_is_client(m->opcode) && m->opcode != OP_MAP && !m->request.typed;
 	if (opcode_has(m->opcode, IS_OPERATION) && opcode_has(admitted_as, IS_OPERATION)) {
 		origin.pass = admission_enter(&s->intake.admission, gate_class(admitted_as), gate_size(m), now_us);

@@ -101,33 +101,58 @@ static bool find_limits(struct caller *caller, const struct catalog *catalog, co
 	return l->limits[LIMIT_USER].rate != 0 || l->count > LIMIT_BUCKET;
 }
 
-void throttle_charge(struct shard *s, struct caller *caller, const struct catalog *catalog,
-		     const struct msg *request)
+static void charge(struct shard *s, const struct rate_limit *limits, size_t count)
 {
-	struct limits l;
-	if (!find_limits(caller, catalog, request, &l))
-		return;
 	struct throttle *t = s->server->throttle;
 	pthread_mutex_lock(&t->mutex);
-	rates_charge(&t->rates, l.limits, l.count, clock_mono_us());
+	rates_charge(&t->rates, limits, count, clock_mono_us());
 	pthread_mutex_unlock(&t->mutex);
+}
+
+static enum kv_status admit(struct shard *s, const struct limits *l, struct error *err, uint32_t *ret_wait_ms)
+{
+	struct throttle *t = s->server->throttle;
+	size_t which = 0;
+	pthread_mutex_lock(&t->mutex);
+	usec_t wait_us = rates_admit(&t->rates, l->limits, l->count, clock_mono_us(), &which);
+	pthread_mutex_unlock(&t->mutex);
+	if (wait_us == 0)
+		return KV_OK;
+	*ret_wait_ms = (uint32_t)MAX((wait_us + USEC_PER_MSEC - 1) / USEC_PER_MSEC, (usec_t)RATE_RETRY_MIN_MS);
+	return refuse(s, which, l->names[which], l->limits[which].rate, *ret_wait_ms, err);
 }
 
 enum kv_status throttle_admit(struct shard *s, struct caller *caller, const struct catalog *catalog,
 			      const struct msg *request, struct error *err, uint32_t *ret_wait_ms)
 {
 	struct limits l;
-	if (!find_limits(caller, catalog, request, &l))
+	return find_limits(caller, catalog, request, &l) ? admit(s, &l, err, ret_wait_ms) : KV_OK;
+}
+
+enum kv_status throttle_enter(struct shard *s, struct caller *caller, const struct catalog *catalog,
+			      uint32_t bucket, bool is_first, struct error *err)
+{
+	struct limits l;
+	uint32_t wait_ms;
+	if (!find_limits(caller, catalog, &(struct msg){.opcode = OP_GET, .request.bucket = bucket}, &l))
 		return KV_OK;
-	struct throttle *t = s->server->throttle;
-	size_t which = 0;
-	pthread_mutex_lock(&t->mutex);
-	usec_t wait_us = rates_admit(&t->rates, l.limits, l.count, clock_mono_us(), &which);
-	pthread_mutex_unlock(&t->mutex);
-	if (wait_us == 0)
-		return KV_OK;
-	*ret_wait_ms = (uint32_t)MAX((wait_us + USEC_PER_MSEC - 1) / USEC_PER_MSEC, (usec_t)RATE_RETRY_MIN_MS);
-	return refuse(s, which, l.names[which], l.limits[which].rate, *ret_wait_ms, err);
+	if (!is_first) {
+		charge(s, &l.limits[LIMIT_USER], 1);
+		l.limits[LIMIT_USER] = (struct rate_limit){0};
+	}
+	return admit(s, &l, err, &wait_ms);
+}
+
+void throttle_charge(struct shard *s, struct caller *caller, const struct catalog *catalog, uint32_t bucket,
+		     uint32_t count)
+{
+	struct limits l;
+	KV_ASSERT(count > 0);
+	if (!find_limits(caller, catalog, &(struct msg){.opcode = OP_GET, .request.bucket = bucket}, &l))
+		return;
+	for (size_t i = 0; i < l.count; i++)
+		l.limits[i].more = count - 1;
+	charge(s, l.limits, l.count);
 }
 
 void throttle_report(struct shard *s)

@@ -25,9 +25,13 @@ void throttle_free(struct throttle *t);
 MUST_USE enum kv_status throttle_admit(struct shard *s, struct caller *caller, const struct catalog *catalog,
 				       const struct msg *request, struct error *err, uint32_t *ret_wait_ms);
 
-/** Charges REQUEST, a part of one that was admitted, even if that runs up a debt. */
-void throttle_charge(struct shard *s, struct caller *caller, const struct catalog *catalog,
-		     const struct msg *request);
+/** For a script that comes to use BUCKET: charges one key. The user's limit refuses it only if it IS_FIRST. */
+MUST_USE enum kv_status throttle_enter(struct shard *s, struct caller *caller, const struct catalog *catalog,
+				       uint32_t bucket, bool is_first, struct error *err);
+
+/** Charges COUNT further keys, even if that runs up a debt. */
+void throttle_charge(struct shard *s, struct caller *caller, const struct catalog *catalog, uint32_t bucket,
+		     uint32_t count);
 
 /** Sends this node's report. On shard 0, every RATE_REPORT_US. */
 void throttle_report(struct shard *s);

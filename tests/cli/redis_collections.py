@@ -38,14 +38,14 @@ def a_write_beyond_the_size_limit_is_refused_and_changes_nothing(c):
         contains(r('SRANDMEMBER', 'c', -2**62), '-TOOLARGE a negative count')
 
 
-def a_transaction_cannot_go_through_a_collection_without_end(c):
-    """Commands that change nothing take time too. With SINTERCARD, the port runs them and not the core."""
+def a_transaction_may_use_a_large_collection_many_times(c):
+    """More often than a core would, which cannot pause between steps."""
     member = 'x' * (VALUE_SIZE - 100)
     with connect(c) as r:
         equal(r('SADD', 'large', member, 'small'), ':2')
-        for command in ['SADD', 'large', 'small'], ['SINTERCARD', 1, 'large']:
+        for command, count in (['SADD', 'large', 'small'], ':0'), (['SINTERCARD', 1, 'large'], ':2'):
             reply = r.pipeline([['MULTI'], ['SET', 'witness', 1], *[command] * 1100, ['EXEC']])[-1]
-            equal((reply[:10], r('EXISTS', 'witness')), ('-TOOLARGE ', ':0'))
+            equal((reply, r('DEL', 'witness')), (['+OK'] + [count] * 1100, ':1'))
 
 
 def a_full_bucket_refuses_growth_and_allows_removal(c):
@@ -94,7 +94,7 @@ def pushes_count_once_while_a_node_dies(c):
 
 
 TESTS = [a_write_beyond_the_size_limit_is_refused_and_changes_nothing,
-         a_transaction_cannot_go_through_a_collection_without_end, a_full_bucket_refuses_growth_and_allows_removal,
+         a_transaction_may_use_a_large_collection_many_times, a_full_bucket_refuses_growth_and_allows_removal,
          only_a_new_or_replaced_collection_gets_the_default_expiry, a_subscriber_sees_a_collection_come_and_go,
          each_element_is_popped_once_through_all_nodes, pushes_count_once_while_a_node_dies]
 

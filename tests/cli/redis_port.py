@@ -175,7 +175,7 @@ def the_cost_of_the_patterns_of_a_connection_is_limited(c):
 
 def a_malformed_stream_gets_an_error_after_the_earlier_replies(c):
     for bad, why in [(b'GET / HTTP/1.1\r\nHost: x\r\n\r\n', 'not HTTP'),
-                     (b'*65537\r\n', 'invalid multibulk length'),
+                     (b'*1048577\r\n', 'invalid multibulk length'),
                      (b'*1\r\n$16777217\r\n', 'invalid bulk length'), (b'*1\r\n:1\r\n', "expected '$', got ':'"),
                      (b'*1\r\n$1\r\nabc', 'expected CRLF'), (b'GET "a\r\n', 'unbalanced quotes'),
                      (b'x' * 70000, 'too big inline request'), (b'\x16\x03\x01', 'binary data')]:

@@ -24,6 +24,8 @@ PROJECT = {
                     'proto/request_id.h', 'proto/session_token.h'],
     'storage': ['base/*', 'storage/*'],
     'server': ['base/*', 'collection/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
+    # The simulator runs it.
+    'server/resp/engine': ['base/*', 'collection/*', 'proto/*', 'replication/*', 'server/resp/*', 'server/sys/budget.h'],
     'client': ['base/*', 'collection/*', 'net/*', 'proto/*', 'client/*', 'kv/*'],
     'client/include': ['kv/*'],
     # The recipes use the library as an application does.
@@ -104,6 +106,15 @@ SUBSYSTEMS = {
         'status': 'sys config disk meter link access shard',
         'api': 'sys config disk backup meter link access shard status resp',
         'resp': 'sys config disk meter link access script shard',
+    },
+    'server/resp': {
+        'syntax': '',
+        'engine': 'syntax',
+        'shared': 'syntax engine',
+        'channels': 'syntax shared',
+        'session': 'syntax engine shared channels',
+        'program': 'syntax engine shared session',
+        'commands': 'syntax engine shared channels session program',
     },
     'client': {
         'include': '',
@@ -216,24 +227,26 @@ def generated_problem(path, target):
     return 'unknown'
 
 
-def subsystem_of(path):
-    """(folder, sub-folder) of PATH; the sub-folder is '' at the top of the folder."""
-    parts = path.split('/')
-    return parts[0], parts[1] if len(parts) > 2 else ''
+def subsystem_of(folder, path):
+    """The sub-folder of FOLDER that holds PATH: '' at its top, and None outside it."""
+    if not path.startswith(folder + '/'):
+        return None
+    name, slash, _ = path[len(folder) + 1:].partition('/')
+    return name if slash else ''
 
 
 def order_problem(path, target):
     """What is wrong with PATH using TARGET by the order of SUBSYSTEMS, or None."""
-    folder, user = subsystem_of(path)
-    target_folder, used = subsystem_of(target)
-    if folder not in SUBSYSTEMS or not user:
-        return None
-    if user not in SUBSYSTEMS[folder]:
-        return 'its sub-folder has no row in the table of subsystems'
-    allowed = [user, *SUBSYSTEMS[folder][user].split()]
-    if target_folder != folder or used in allowed:
-        return None
-    return f'of {folder}/ this subsystem may use only ' + ', '.join(allowed)
+    for folder, table in SUBSYSTEMS.items():
+        user, used = subsystem_of(folder, path), subsystem_of(folder, target)
+        if not user:
+            continue
+        if user not in table:
+            return 'its sub-folder has no row in the table of subsystems'
+        allowed = [user, *table[user].split()]
+        if used is not None and used not in allowed:
+            return f'of {folder}/ this subsystem may use only ' + ', '.join(allowed)
+    return None
 
 
 def project_problem(path, target):

@@ -15,16 +15,17 @@ lints = {
 }
 if is_variable('replication_lib')
   lints += {'lint_pure': [files('pure.py'), nm.full_path(), replication_lib, base_lib, collection_lib]}
+  lints += {'lint_port': [files('port.py'), root_path, nm.full_path(), resp_engine_lib, replication_lib, proto_lib, base_lib, collection_lib]}
 endif
 foreach name, args : lints
   test(name, python, args: args, suite: 'lint', protocol: 'tap', timeout: 120, env: {'PYTHONDONTWRITEBYTECODE': '1'})
 endforeach
 
 test('lint_calls', python, suite: 'lint', protocol: 'tap', timeout: 120, env: {'PYTHONDONTWRITEBYTECODE': '1'},
-  depends: [replication_lib, server_lib, config_lib, script_lib, client_lib, cli_lib],
+  depends: [replication_lib, server_lib, config_lib, script_lib, resp_engine_lib, client_lib, cli_lib],
   args: [files('calls.py'), root_path, nm.full_path(), 'replication=' + replication_lib.full_path(),
     'server=' + server_lib.full_path(), 'server=' + config_lib.full_path(), 'cli=' + cli_lib.full_path(),
-    'server=' + script_lib.full_path(), 'client=' + client_lib.full_path()])
+    'server=' + script_lib.full_path(), 'server=' + resp_engine_lib.full_path(), 'client=' + client_lib.full_path()])
 
 # clang-tidy reads generated headers, which the programs bring with them. On C++ it takes several times as long.
 linters = [files('../../scripts/lint'), '--build', meson.project_build_root()]

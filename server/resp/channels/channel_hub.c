@@ -5,7 +5,7 @@
 #include "base/klog.h"
 #include "replication/peers/detector.h"
 #include "server/link/peerq.h"
-#include "server/resp/resp_port.h"
+#include "server/resp/shared/resp_shared.h"
 #include "server/resp/syntax/resp_limits.h"
 
 #define CUT_OFF_TEXT    "the node cannot reach half of the cluster; connect to another node"

@@ -4,13 +4,13 @@
 
 static void change_value(struct resp_call *call, enum update_action action, const struct resp_plan *plan)
 {
-	call->request.update.keep_ttl = true;
+	call->step.update.keep_ttl = true;
 	resp_update_ask(call, action, plan);
 }
 
 static void increment(struct resp_call *call, int64_t delta)
 {
-	call->request.delta = delta;
+	call->step.delta = delta;
 	change_value(call, UPDATE_INCR, &resp_plan_integer);
 }
 
@@ -38,20 +38,19 @@ void cmd_decrby(struct resp_call *call)
 
 void cmd_incrbyfloat(struct resp_call *call)
 {
-	call->request.value = call->argv[2];
+	call->step.value = call->argv[2];
 	change_value(call, UPDATE_INCR_FLOAT, &resp_plan_float);
 }
 
 void cmd_append(struct resp_call *call)
 {
-	call->request.value = call->argv[2];
+	call->step.value = call->argv[2];
 	change_value(call, UPDATE_APPEND, &resp_plan_integer);
 }
 
 /* As in Redis, a wrong type is reported before the size. */
-static void refuse_offset(struct resp_task *task, const struct msg_result *result)
+static void refuse_offset(struct resp_call *call, const struct msg_result *result)
 {
-	struct resp_call *call = task->call;
 	if (!resp_call_is_string(call, result))
 		return;
 	if (call->numbers[0] >= INT64_C(512) << 20) /* Redis refuses it too */
@@ -62,45 +61,44 @@ static void refuse_offset(struct resp_task *task, const struct msg_result *resul
 
 void cmd_setrange(struct resp_call *call)
 {
-	static const struct resp_plan too_far = {.answered = refuse_offset};
+	static const struct resp_plan too_far = {.take = refuse_offset};
 	int64_t offset;
 	if (!resp_call_integer(call, 2, &offset))
 		return;
 	if (offset < 0) {
 		resp_call_fail(call, "ERR offset is out of range");
 	} else if (call->argv[3].size == 0) {
-		cmd_strlen(call);
+		call->op.keys_only = true;
+		resp_steps_for_keys(call, STEP_READ, &resp_plan_length);
 	} else if (offset >= VALUE_SIZE_MAX) {
 		call->numbers[0] = offset;
-		call->request.range.keys_only = true;
-		resp_call_ask(call, OP_GET, &too_far);
+		call->op.keys_only = true;
+		resp_steps_for_keys(call, STEP_READ, &too_far);
 	} else {
-		call->request.value = call->argv[3];
-		call->request.update.offset = (uint32_t)offset;
+		call->step.value = call->argv[3];
+		call->step.update.offset = (uint32_t)offset;
 		change_value(call, UPDATE_SPLICE, &resp_plan_integer);
 	}
 }
 
 void cmd_del(struct resp_call *call)
 {
-	call->request.if_present = true;
+	call->step.if_present = true;
 	resp_update_ask(call, UPDATE_DELETE, &resp_plan_count);
 }
 
-void cmd_unlink(struct resp_call *call) { cmd_del(call); }
-
 void cmd_getdel(struct resp_call *call)
 {
-	call->request.if_present = true;
-	call->request.update.want_old = true;
+	call->step.if_present = true;
+	call->step.update.want_old = true;
 	resp_update_ask(call, UPDATE_DELETE, &resp_plan_previous);
 }
 
 void cmd_delifeq(struct resp_call *call)
 {
-	call->request.value = call->argv[2];
-	call->request.update.if_match = true;
-	call->request.update.match_size = (uint32_t)call->argv[2].size;
+	call->step.value = call->argv[2];
+	call->step.update.if_match = true;
+	call->step.update.match_size = (uint32_t)call->argv[2].size;
 	resp_update_ask(call, UPDATE_DELETE, &resp_plan_count);
 }
 
@@ -128,7 +126,7 @@ static bool parse_ttl_conditions(struct resp_call *call)
 		resp_call_fail(call, "ERR NX and XX, GT or LT options at the same time are not compatible");
 	if ((all & IF_TTL_LATER) && (all & IF_TTL_EARLIER))
 		resp_call_fail(call, "ERR GT and LT options at the same time are not compatible");
-	call->request.update.if_ttl = all;
+	call->step.update.if_ttl = all;
 	return !call->failed;
 }
 
@@ -153,6 +151,6 @@ void cmd_pexpireat(struct resp_call *call) { expire(call, TIME_ABSOLUTE | TIME_M
 
 void cmd_persist(struct resp_call *call)
 {
-	call->request.update.if_ttl = IF_TTL_SOME;
+	call->step.update.if_ttl = IF_TTL_SOME;
 	resp_update_ask(call, UPDATE_KEEP, &resp_plan_count);
 }

@@ -3,12 +3,12 @@
  * The commands on hashes, sets, sorted sets and lists. collection/command.h computes them; this file brings them their values.
  *
  * A read of one key is OP_GET, and runs here. A write of one key runs at the key's coordinator, as UPDATE_COLLECTION, so that
- * it shares ballots with other writes and is one step of a transaction. A command on several keys is an optimistic run.
+ * it shares ballots with other writes and is one step of a transaction. A command on several keys computes on a view.
  */
 #include "collection/operand.h"
 #include "replication/model/write.h"
 #include "server/resp/commands/resp_update.h"
-#include "server/resp/program/resp_run.h"
+#include "server/resp/engine/resp_view.h"
 
 /* NOLINTBEGIN(misc-redundant-expression): the limits happen to be equal */
 _Static_assert(RESP_ARGS_MAX <= COLL_ARGS_MAX, "every command fits into an operand");
@@ -22,48 +22,43 @@ static struct coll_call pure_call(const struct resp_call *call)
 				 .argc = call->argc,
 				 .argv = call->argv,
 				 .resp3 = s->resp3,
-				 .seed = rng_next(&s->shared->rng),
+				 .seed = rng_next(&s->shared->engine.rng),
 				 .size_max = s->conn->set->config.value_size_max};
 	KV_ASSERT(pure.command);
 	return pure;
 }
 
-/** A short command can have a long reply, which counts towards limits.memory from now on. */
 static void pass_on(struct resp_call *call, struct slice reply)
 {
 	enum { FRAMING_SIZE = sizeof "-\r\n" - 1 };
 	KV_ASSERT(reply.size >= FRAMING_SIZE);
 	if (reply.data[0] == '-')
 		resp_call_fail(call, "%.*s", (int)(reply.size - FRAMING_SIZE), (const char *)reply.data + 1);
-	else if (!call->failed && ((call->command->flags & RESP_WRITE) || resp_call_charge(call, reply.size)))
-		buf_append_slice(resp_out(call), reply);
+	else if (!call->failed)
+		buf_append_slice(&call->reply, reply);
 }
 
-static void run_on_value(struct resp_task *task, const struct msg_result *result)
+static void run_on_value(struct resp_call *call, const struct msg_result *result)
 {
 	CLEANUP(buf_release) struct buf reply = BUF_INIT;
 	struct coll_key key = {.exists = result->status == KV_OK, .type = result->type, .value = result->value};
-	struct coll_call pure = pure_call(task->call);
+	struct coll_call pure = pure_call(call);
 	pure.keys = &key;
 	pure.out = &reply;
 	coll_run(&pure);
-	pass_on(task->call, buf_slice(&reply));
+	pass_on(call, buf_slice(&reply));
 }
 
-/* A retry may learn only whether the first attempt changed the key. If it did not, the command can safely run again. */
-static void take_reply(struct resp_task *task, const struct msg_result *result)
+static void take_reply(struct resp_call *call, const struct msg_result *result)
 {
-	struct resp_call *call = task->call;
 	if (result->value.size >= sizeof "_\r\n" - 1)
 		pass_on(call, result->value);
 	else if (result->status == KV_OK)
 		resp_call_fail(
 			call,
 			"REPLYLOST the command was applied, but the value of its reply was lost in a failover");
-	else if (result->update.refusal == REFUSAL_UNKNOWN)
-		resp_task_again(task);
 	else
-		resp_call_fail_result(call, result, /* in_doubt= */ false);
+		resp_call_fail_result(call, result);
 }
 
 static bool has_feature(struct resp_call *call)
@@ -76,7 +71,7 @@ static bool has_feature(struct resp_call *call)
 
 static void write_one(struct resp_call *call)
 {
-	static const struct resp_plan plan = {.answered = take_reply};
+	static const struct resp_plan plan = {.take = take_reply};
 	struct coll_call pure = pure_call(call);
 	struct buf *operand = &call->operand;
 	buf_clear(operand);
@@ -86,61 +81,74 @@ static void write_one(struct resp_call *call)
 			       operand->size, pure.size_max);
 	if (!has_feature(call) || !resp_call_charge(call, operand->size))
 		return;
-	call->request.value = buf_slice(operand);
-	call->request.update.keep_ttl = true;
+	call->step.value = buf_slice(operand);
+	call->step.update.keep_ttl = true;
 	resp_update_ask(call, UPDATE_COLLECTION, &plan);
 }
 
-static void store(struct resp_call *call, struct slice name, const struct coll_key *key)
+static void store(struct resp_call *call, struct resp_view *view, struct slice name, const struct coll_key *key)
 {
-	if (key->made.size == 0)
-		resp_run_delete(call, name);
-	else if (has_feature(call))
-		resp_run_store(call, name, key->made_type, buf_slice(&key->made), key->change == COLL_CHANGED);
+	struct txn_step step = {STEP_UPDATE, call->bucket, name, .update.action = UPDATE_DELETE};
+	if (key->made.size > 0) {
+		step.value = buf_slice(&key->made);
+		step.type = key->made_type;
+		step.update = (struct msg_update){.action = UPDATE_SET, .keep_ttl = key->change == COLL_CHANGED};
+	}
+	resp_view_write(view, &step, call->op.now);
 }
 
-static void run_on_values(struct resp_call *call, const struct step_result *found)
+static enum resp_progress run_on_view(struct resp_call *call, struct resp_view *view)
 {
 	CLEANUP(buf_release) struct buf reply = BUF_INIT;
 	struct coll_call pure = pure_call(call);
-	uint32_t count = coll_key_count(pure.command, pure.argc, pure.argv);
+	uint32_t count = call->op.step_count;
 	CLEANUP(free_ptr) struct coll_key *keys = xcalloc(count + 1, sizeof *keys);
-	for (uint32_t i = 0; i < count; i++)
+	for (uint32_t i = 0; i < count; i++) {
+		const struct key_value *found = resp_view_read(view, call->bucket, resp_steps_at(&call->op, i).key);
 		keys[i] = (struct coll_key){
-			.exists = found[i].status == KV_OK, .type = found[i].type, .value = found[i].value};
+			.exists = found->exists, .type = found->type, .value = blob_slice(found->value)};
+	}
 	pure.keys = keys;
 	pure.out = &reply;
 	coll_run(&pure);
 	for (uint32_t i = 0; i < count; i++) {
-		if (keys[i].change != COLL_UNCHANGED)
-			store(call, call->argv[coll_key_position(pure.command, i)], &keys[i]);
+		if (keys[i].change != COLL_UNCHANGED) {
+			store(call, view, resp_steps_at(&call->op, i).key, &keys[i]);
+			view->returns |= (pure.command->flags & COLL_RETURNS) != 0;
+		}
 		buf_release(&keys[i].made);
 	}
 	pass_on(call, buf_slice(&reply));
+	return PROGRESS_ENDED;
 }
 
 /** The target of a *STORE command is read too: an empty result must not count as a write to a key that is absent. */
 static void use_several(struct resp_call *call)
 {
-	static const struct step_result no_keys;
+	static const struct resp_plan plan = {.compute = run_on_view};
+	static const struct txn_step reads = {.kind = STEP_READ};
+	static const struct txn_step changes = {STEP_UPDATE, .update.action = UPDATE_DELETE, .if_present = true};
 	const struct coll_command *command = coll_command_find(call->argv[0]);
 	uint32_t count = coll_key_count(command, call->argc, call->argv);
 	if (count == 0) {
-		run_on_values(call, &no_keys); /* for its error */
+		run_on_view(call, NULL); /* for its error */
 		KV_ASSERT(call->failed);
 	}
-	for (uint32_t i = 0; i < count && !call->failed; i++)
-		resp_run_reads(call, call->argv[coll_key_position(command, i)]);
-	resp_run_start(call, run_on_values);
+	for (uint32_t i = 0; i < count && !call->failed; i++) {
+		bool is_target = (command->flags & COLL_WRITES) && (i == 0 || !(command->flags & COLL_STORES));
+		resp_steps_add(call, call->argv[coll_key_position(command, i)], is_target ? changes : reads);
+	}
+	resp_steps_end(call, &plan);
 }
 
 void cmd_collection(struct resp_call *call)
 {
-	static const struct resp_plan read = {.answered = run_on_value};
-	if (call->command->flags & RESP_RUNS)
+	static const struct resp_plan read = {.take = run_on_value};
+	call->op.computes = call->command->flags & RESP_READ;
+	if (call->command->key_step != 0)
 		use_several(call);
 	else if (call->command->flags & RESP_WRITE)
 		write_one(call);
 	else
-		resp_call_ask(call, OP_GET, &read);
+		resp_steps_for_keys(call, STEP_READ, &read);
 }

@@ -24,7 +24,7 @@ void cmd_ping(struct resp_call *call)
 	else if (resp_session_is_subscriber(call->session))
 		reply_pong_as_message(call);
 	else if (call->argc == 2)
-		cmd_echo(call);
+		resp_reply_bulk(resp_out(call), call->argv[1]);
 	else
 		resp_reply_status(resp_out(call), "PONG");
 }
@@ -71,7 +71,7 @@ void cmd_wait(struct resp_call *call)
 		resp_call_fail(call, "ERR timeout is negative");
 	} else {
 		uint32_t replicas = MAX(node_core_replicas(s->shard->node.core), 1u);
-		enum msg_acks acks = s->level.least_acks;
+		enum msg_acks acks = s->pipeline.level.least_acks;
 		resp_reply_integer(resp_out(call), acks == ACKS_ONE   ? 0
 						   : acks == ACKS_ALL ? replicas - 1
 								      : replicas / 2);
@@ -85,7 +85,7 @@ static void reply_consistency(struct resp_call *call)
 	struct resp_session *s = call->session;
 	if (!resp_bucket_resolve(s))
 		s->bucket.policy = (struct bucket_policy){0};
-	struct bucket_policy now = resp_level_in_force(s);
+	struct bucket_policy now = resp_session_policy(s);
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	buf_append_str(&text, level_text(now.level));
 	if (now.level == LEVEL_BOUNDED)
@@ -120,10 +120,29 @@ void cmd_consistency(struct resp_call *call)
 			       "eventual, optionally followed by one, majority or all");
 		return;
 	}
-	struct resp_level *own = &call->session->level;
+	struct resp_level *own = &call->session->pipeline.level;
 	own->level = level;
 	own->staleness_ms = (uint32_t)bound_ms;
 	own->acks = acks;
+	reply_ok(call);
+}
+
+void cmd_order(struct resp_call *call)
+{
+	bool *by_key = &call->session->pipeline.by_key;
+	if (call->argc == 1) {
+		resp_reply_text(resp_out(call), *by_key ? "key" : "connection");
+	} else if (call->argc == 2 && (resp_is(call->argv[1], "key") || resp_is(call->argv[1], "connection"))) {
+		*by_key = resp_is(call->argv[1], "key");
+		reply_ok(call);
+	} else {
+		resp_call_fail(call, "ERR syntax error; expected connection or key");
+	}
+}
+
+void cmd_select(struct resp_call *call)
+{
+	resp_bucket_select(call, call->argv[1]);
 	reply_ok(call);
 }
 

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "server/resp/channels/channel_hub.h"
 #include "server/resp/commands/resp_commands.h"
+#include "server/resp/commands/resp_survey.h"
 #include "server/resp/shared/resp_scripts.h"
 #include "server/sys/release.h"
 
@@ -25,6 +26,7 @@ static void put_server(struct resp_session *s, struct buf *text)
 		"tcp_port:%s\r\n",
 		RESP_REDIS_VERSION, release.version, server->config->node_name,
 		strrchr(server->redis_door.address, ':') + 1);
+	put_number(text, "arch_bits", 8 * sizeof(void *));
 	put_number(text, "process_id", (uint64_t)getpid());
 	put_number(text, "uptime_in_seconds", uptime_s);
 	put_number(text, "uptime_in_days", uptime_s / 86400);

@@ -2,7 +2,7 @@
 /* AUTH and HELLO. */
 #include "server/access/login.h"
 #include "server/resp/commands/resp_commands.h"
-#include "server/resp/session/resp_access.h"
+#include "server/resp/session/resp_gate.h"
 
 #define DEFAULT_USER "default" /* of AUTH with a password alone */
 
@@ -77,8 +77,7 @@ static void on_login(void *owner, uint64_t handle, const struct login_result *re
 		resp_call_fail(call, "ERR %s", result->message);
 	else if (status != KV_OK)
 		resp_call_fail(call, "%s %s", status == KV_NOT_READY ? "LOADING" : "TRYAGAIN", result->message);
-	resp_call_task_ended(call);
-	resp_session_settle(s);
+	resp_call_resume(call);
 }
 
 /** PLAN->finish writes the reply once the login has succeeded. */
@@ -87,7 +86,7 @@ static void log_in(struct resp_call *call, struct slice user, struct slice passw
 	struct resp_session *s = call->session;
 	KV_ASSERT(call == s->barrier);
 	call->plan = plan;
-	call->pending++;
+	resp_call_suspend(call);
 	const struct login_reply_to to = {
 		.loop = &s->shard->loop, .done = on_login, .owner = s->shard, .handle = s->conn->handle};
 	login_start(&s->caller, node_core_catalog(s->shard->node.core), user, password, &to);
@@ -116,7 +115,7 @@ void cmd_hello(struct resp_call *call)
 		return;
 	if (g.user && !is_open_default(call, *g.user))
 		log_in(call, *g.user, *g.password, &plan);
-	else if (resp_access_require(call, PERMIT_USER))
+	else if (resp_gate_require(call, PERMIT_USER))
 		finish_hello(call, &g);
 }
 

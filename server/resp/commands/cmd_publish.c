@@ -9,13 +9,13 @@ static const struct resp_plan replied_by_done;
 
 static struct msg_channel message_of(const struct resp_call *call)
 {
-	return (struct msg_channel){.kind = call->command->run == cmd_spublish ? TOPIC_SHARD_CHANNEL
-									       : TOPIC_CHANNEL,
+	return (struct msg_channel){.kind = call->command->flags & RESP_SHARDED ? TOPIC_SHARD_CHANNEL
+										: TOPIC_CHANNEL,
 				    .name = call->argv[1],
 				    .value = call->argv[2]};
 }
 
-bool resp_publish_admit(struct resp_call *call)
+static bool admit(struct resp_call *call)
 {
 	const struct msg_channel m = message_of(call);
 	if (m.kind == TOPIC_CHANNEL && resp_notify_is_reserved(m.name))
@@ -33,12 +33,6 @@ static void reply_own_count(struct resp_call *call)
 	resp_reply_integer(resp_out(call), (int64_t)topics_count(topics, &m));
 }
 
-void resp_publish_rehearse(struct resp_call *call)
-{
-	if (resp_publish_admit(call))
-		reply_own_count(call);
-}
-
 static void on_published(struct channel_request *r)
 {
 	if (!r->failure)
@@ -51,8 +45,11 @@ void cmd_publish(struct resp_call *call)
 	struct shard *shard = call->session->shard;
 	const struct msg_channel m = message_of(call);
 	call->plan = &replied_by_done;
-	if (!call->queued) {
-		if (resp_publish_admit(call))
+	if (call->rehearsal) {
+		if (admit(call))
+			reply_own_count(call);
+	} else if (!call->queued) {
+		if (admit(call))
 			resp_channel_ask(call, OP_PUBLISH, &m, on_published);
 	} else if (channel_hub_ask(shard->server->resp->channels, &(struct channel_asker){.shard = shard},
 				   OP_PUBLISH, &m)) {
@@ -61,8 +58,6 @@ void cmd_publish(struct resp_call *call)
 		resp_call_fail(call, RESP_MEMORY_ERROR);
 	}
 }
-
-void cmd_spublish(struct resp_call *call) { cmd_publish(call); }
 
 /* ---- PUBSUB ---- */
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Commands that read keys. Each is OP_GET, and takes what it needs from the value or its expiry. */
+/* Commands that read keys. Each takes what it needs from the value or its expiry. */
 #include "server/resp/commands/resp_update.h"
 
 static void append_value(struct buf *out, bool resp3, const struct msg_result *result)
@@ -10,106 +10,93 @@ static void append_value(struct buf *out, bool resp3, const struct msg_result *r
 		resp_reply_null(out, resp3);
 }
 
-static void reply_value(struct resp_task *task, const struct msg_result *result)
+static void reply_value(struct resp_call *call, const struct msg_result *result)
 {
-	if (resp_call_is_string(task->call, result))
-		append_value(resp_out(task->call), task->call->session->resp3, result);
+	if (resp_call_is_string(call, result))
+		append_value(resp_out(call), call->session->resp3, result);
 }
 
-void cmd_get(struct resp_call *call)
-{
-	static const struct resp_plan plan = {.answered = reply_value};
-	resp_call_ask(call, OP_GET, &plan);
-}
+const struct resp_plan resp_plan_value = {.take = reply_value};
 
-static void keep_value(struct resp_task *task, const struct msg_result *result)
+void cmd_get(struct resp_call *call) { resp_steps_for_keys(call, STEP_READ, &resp_plan_value); }
+
+static void keep_value(struct resp_call *call, const struct msg_result *result)
 {
-	struct resp_call *call = task->call;
 	size_t size = result->type == VALUE_STRING ? result->value.size : 0;
-	call->numbers[0] += (int64_t)size;
-	if (call->numbers[0] > RESP_LIST_SIZE_MAX)
+	if (call->reply.size == 0)
+		resp_reply_array(&call->reply, call->op.step_count);
+	call->tally += (int64_t)size;
+	if (call->tally > RESP_LIST_SIZE_MAX)
 		resp_call_fail(call, RESP_TOO_LARGE " the values exceed %u MiB; get fewer keys at a time",
 			       RESP_LIST_SIZE_MAX >> 20);
-	else if (resp_call_charge(call, size))
-		append_value(&task->part, call->session->resp3, result);
-}
-
-static void reply_values(struct resp_call *call)
-{
-	struct buf *out = resp_out(call);
-	resp_reply_array(out, call->task_count);
-	for (uint32_t i = 0; i < call->task_count; i++) {
-		buf_append_slice(out, buf_slice(&call->tasks[i].part));
-		buf_release(&call->tasks[i].part);
-	}
+	else
+		append_value(&call->reply, call->session->resp3, result);
 }
 
 void cmd_mget(struct resp_call *call)
 {
-	static const struct resp_plan plan = {.answered = keep_value, .finish = reply_values};
-	resp_call_ask(call, OP_GET, &plan);
+	static const struct resp_plan plan = {.take = keep_value};
+	resp_steps_for_keys(call, STEP_READ, &plan);
 }
 
 /** For commands that need the size or the expiry at most, so that no value travels. */
 static void ask_about(struct resp_call *call, const struct resp_plan *plan)
 {
-	call->request.range.keys_only = true;
-	resp_call_ask(call, OP_GET, plan);
+	call->op.keys_only = true;
+	resp_steps_for_keys(call, STEP_READ, plan);
 }
 
 /* A transaction returns the value itself, and so does a node of 0.2.0. */
-static void reply_length(struct resp_task *task, const struct msg_result *result)
+static void reply_length(struct resp_call *call, const struct msg_result *result)
 {
-	if (resp_call_is_string(task->call, result))
-		resp_reply_integer(resp_out(task->call),
-				   (int64_t)MAX(result->value.size, (size_t)result->value_size));
+	if (resp_call_is_string(call, result))
+		resp_reply_integer(resp_out(call), (int64_t)MAX(result->value.size, (size_t)result->value_size));
 }
 
-void cmd_strlen(struct resp_call *call)
-{
-	static const struct resp_plan plan = {.answered = reply_length};
-	ask_about(call, &plan);
-}
+const struct resp_plan resp_plan_length = {.take = reply_length};
+
+void cmd_strlen(struct resp_call *call) { ask_about(call, &resp_plan_length); }
 
 /* As in Redis 7, an end before the start of the value counts as its first byte. */
-static void reply_range(struct resp_task *task, const struct msg_result *result)
+static void reply_range(struct resp_call *call, const struct msg_result *result)
 {
-	int64_t start = task->call->numbers[0], end = task->call->numbers[1], size = (int64_t)result->value.size;
+	int64_t start = call->numbers[0], end = call->numbers[1], size = (int64_t)result->value.size;
 	bool reversed = start < 0 && end < 0 && start > end;
 	start = start < 0 ? MAX(size + start, 0) : start;
 	end = MIN(end < 0 ? MAX(size + end, 0) : end, size - 1);
 	struct slice range = {0};
 	if (!reversed && start <= end)
 		range = slice_of(result->value.data + start, (size_t)(end - start + 1));
-	if (resp_call_is_string(task->call, result))
-		resp_reply_bulk(resp_out(task->call), range);
+	if (resp_call_is_string(call, result))
+		resp_reply_bulk(resp_out(call), range);
 }
 
 void cmd_getrange(struct resp_call *call)
 {
-	static const struct resp_plan plan = {.answered = reply_range};
+	static const struct resp_plan plan = {.take = reply_range};
 	if (resp_call_integer(call, 2, &call->numbers[0]) && resp_call_integer(call, 3, &call->numbers[1]))
-		resp_call_ask(call, OP_GET, &plan);
+		resp_steps_for_keys(call, STEP_READ, &plan);
 }
 
-void cmd_exists(struct resp_call *call) { ask_about(call, &resp_plan_count); }
-
-void cmd_touch(struct resp_call *call) { cmd_exists(call); }
-
-static void reply_type(struct resp_task *task, const struct msg_result *result)
+void cmd_exists(struct resp_call *call)
 {
-	resp_reply_status(resp_out(task->call), result->status == KV_OK ? value_type_name(result->type) : "none");
+	call->step.if_present = call->step.optional = true;
+	resp_steps_for_keys(call, STEP_CHECK, &resp_plan_count);
+}
+
+static void reply_type(struct resp_call *call, const struct msg_result *result)
+{
+	resp_reply_status(resp_out(call), result->status == KV_OK ? value_type_name(result->type) : "none");
 }
 
 void cmd_type(struct resp_call *call)
 {
-	static const struct resp_plan plan = {.answered = reply_type};
+	static const struct resp_plan plan = {.take = reply_type};
 	ask_about(call, &plan);
 }
 
-static void reply_expiry(struct resp_task *task, const struct msg_result *result)
+static void reply_expiry(struct resp_call *call, const struct msg_result *result)
 {
-	struct resp_call *call = task->call;
 	int64_t form = call->numbers[0], time = (int64_t)result->expires_ms;
 	if (result->status != KV_OK || time == 0) {
 		resp_reply_integer(resp_out(call), result->status == KV_OK ? -1 : -2);
@@ -122,7 +109,7 @@ static void reply_expiry(struct resp_task *task, const struct msg_result *result
 
 static void ask_expiry(struct resp_call *call, unsigned form)
 {
-	static const struct resp_plan plan = {.answered = reply_expiry};
+	static const struct resp_plan plan = {.take = reply_expiry};
 	call->numbers[0] = form;
 	ask_about(call, &plan);
 }

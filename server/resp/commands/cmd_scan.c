@@ -14,6 +14,7 @@
 #include "proto/scan_position.h"
 #include "replication/core/page.h"
 #include "server/resp/commands/resp_commands.h"
+#include "server/resp/session/resp_query.h"
 
 struct scan {
 	struct slice pattern;
@@ -45,15 +46,15 @@ static void seek(struct scan *scan, uint32_t position)
 		scan_position_append_leaf(&scan->pager.cursor, position % LEAVES_PER_PARTITION);
 }
 
-static void prepare_page(struct resp_task *task, struct msg *m)
+static void prepare_page(struct resp_call *call, struct scan_pager *pager, struct msg *m)
 {
-	const struct scan *scan = task->call->work;
+	const struct scan *scan = call->work;
 	uint64_t limit = scan->pager.indexed ? scan->wanted - scan->examined
 					     : MAX(scan->wanted, (uint64_t)RESP_SCAN_ROWS_MIN);
 	m->request.prefix = resp_glob_prefix(scan->pattern);
 	m->request.limit = (uint32_t)MIN(limit, (uint64_t)SCAN_ITEMS_MAX);
 	m->request.range.keys_only = true;
-	scan_pager_fill(&scan->pager, task->call->session->shard->index % scan->partitions, m);
+	scan_pager_fill(&scan->pager, call->session->shard->index % scan->partitions, m);
 }
 
 /** True if the reply may take more keys. */
@@ -85,18 +86,18 @@ static bool advance(struct scan *scan, uint32_t position)
 	return !crossed || has_room(scan);
 }
 
-static void take_page(struct resp_task *task, const struct msg_result *page)
+static void take_page(struct resp_call *call, struct scan_pager *pager, const struct msg_result *page)
 {
-	struct scan *scan = task->call->work;
+	struct scan *scan = call->work;
 	uint32_t first = scan->position - scan->position % LEAVES_PER_PARTITION;
 	for (uint32_t i = 0; i < page->item_count; i++) {
 		struct slice key = page->items[i].key;
 		if (!advance(scan, first + hash_leaf(key_hash(key), scan->partitions)))
 			return;
-		examine(scan, task->call->glob, &page->items[i]);
+		examine(scan, call->glob, &page->items[i]);
 	}
 	if (scan->keys.size > RESP_LIST_SIZE_MAX) {
-		resp_call_fail(task->call,
+		resp_call_fail(call,
 			       RESP_TOO_LARGE " the keys of one hash tag exceed %u MiB; use MATCH, or kvctl scan",
 			       RESP_LIST_SIZE_MAX >> 20);
 		return;
@@ -106,7 +107,7 @@ static void take_page(struct resp_task *task, const struct msg_result *page)
 		     first + (more ? load_le16(page->cursor.data) % LEAVES_PER_PARTITION : LEAVES_PER_PARTITION)))
 		return;
 	scan_pager_advance(&scan->pager, page->cursor, scan->partitions);
-	resp_task_again(task);
+	resp_query_start(call, OP_SCAN, &scan->pager);
 }
 
 static void reply_page(struct buf *out, const struct scan *scan, uint64_t next)
@@ -137,26 +138,25 @@ static struct resp_cursors *cursors_of(const struct resp_call *call)
 
 static uint64_t scope_of(const struct resp_call *call, const struct scan *scan)
 {
-	return hash64(resp_glob_prefix(scan->pattern)) ^ hash_u64(call->request.bucket);
+	return hash64(resp_glob_prefix(scan->pattern)) ^ hash_u64(call->bucket);
 }
 
-static void take_range(struct resp_task *task, const struct msg_result *page)
+static void take_range(struct resp_call *call, struct scan_pager *pager, const struct msg_result *page)
 {
-	struct scan *scan = task->call->work;
+	struct scan *scan = call->work;
 	for (uint32_t i = 0; i < page->item_count; i++)
-		examine(scan, task->call->glob, &page->items[i]);
+		examine(scan, call->glob, &page->items[i]);
 	if (scan_pager_advance(&scan->pager, page->cursor, scan->partitions) && has_room(scan))
-		resp_task_again(task);
+		resp_query_start(call, OP_SCAN, &scan->pager);
 }
 
-static void leave_index(struct resp_task *task)
+static void leave_index(struct resp_call *call)
 {
-	struct resp_call *call = task->call;
 	struct scan *scan = call->work;
 	scan->examined = scan->found = 0;
 	buf_clear(&scan->keys);
 	call->plan = &storage_plan;
-	resp_task_again(task);
+	resp_query_start(call, OP_SCAN, &scan->pager);
 }
 
 static void finish_range(struct resp_call *call)
@@ -235,7 +235,5 @@ void cmd_scan(struct resp_call *call)
 	struct scan *kept = memcpy(xmalloc(sizeof scan), &scan, sizeof scan);
 	call->work = kept;
 	call->plan = kept->pager.indexed ? &index_plan : &storage_plan;
-	call->opcode = OP_SCAN;
-	call->tasks[0].pager = &kept->pager;
-	resp_task_start(call, &call->tasks[0]);
+	resp_query_start(call, OP_SCAN, &kept->pager);
 }

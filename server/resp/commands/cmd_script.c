@@ -1,19 +1,38 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* EVAL, EVALSHA, their read-only forms, and SCRIPT; see resp_run.h. After MULTI, SCRIPT waits for no other node. */
+/* EVAL, EVALSHA, their read-only forms, and SCRIPT; see resp_program.h. After MULTI, SCRIPT waits for no other node. */
 #include "base/clock.h"
 #include "server/access/audit_event.h"
 #include "server/resp/commands/resp_commands.h"
 #include "server/resp/program/resp_program.h"
-#include "server/resp/session/resp_access.h"
+#include "server/resp/session/resp_gate.h"
+#include "server/resp/shared/resp_scripts.h"
+#include "server/resp/shared/resp_share.h"
 #include "server/script/script.h"
 
-void cmd_eval(struct resp_call *call) { resp_run_script(call); }
+static void on_committed(struct resp_call *call, bool changed)
+{
+	resp_program_publish(call);
+	call->failed = call->reply.data[0] == '-';
+}
 
-void cmd_evalsha(struct resp_call *call) { resp_run_script(call); }
+static void release_program(void *call) { resp_program_free(call); }
 
-void cmd_eval_ro(struct resp_call *call) { resp_run_script(call); }
-
-void cmd_evalsha_ro(struct resp_call *call) { resp_run_script(call); }
+/* An earlier command of the connection may bring the script that it names. */
+void cmd_eval(struct resp_call *call)
+{
+	static const struct resp_plan plan = {.committed = on_committed, .release = release_program};
+	resp_program_add(call, call);
+	if (resp_program_lacks_script(call))
+		call->session->barrier = call;
+	if (resp_program_lacks_script(call) && !resp_call_is_first(call)) {
+		resp_program_free(call);
+		call->state = CALL_WAITING;
+		return;
+	}
+	call->plan = &plan;
+	call->work = call;
+	resp_program_start(call);
+}
 
 /** What a SCRIPT command waits for. */
 struct script_work {
@@ -23,12 +42,13 @@ struct script_work {
 	struct resp_ask ask;
 	uint32_t next; /* EXISTS: the argument to look for */
 	usec_t deadline_us;
+	void (*reply)(struct resp_call *call);
 };
 
 static void work_free(void *data)
 {
 	struct script_work *w = data;
-	if (w->compiler && w->call->session->shared->interpreters) /* at shutdown the pool goes first */
+	if (w->compiler)
 		script_cancel(w->compiler);
 	resp_share_cancel(&w->ask);
 	resp_script_unref(w->script);
@@ -40,30 +60,29 @@ static struct resp_scripts *scripts_of(const struct resp_call *call)
 	return call->session->shard->server->resp->scripts;
 }
 
-/** START, and later resp_tasks_end_together, lead to REPLY. */
+static void finish(struct resp_call *call) { ((struct script_work *)call->work)->reply(call); }
+
+/** REPLY follows once START, and whatever it has suspended the call for, is done. */
 static void wait_for(struct resp_call *call, void (*start)(struct resp_call *call),
 		     void (*reply)(struct resp_call *call))
 {
-	static const struct resp_plan plan = {.release = work_free};
+	static const struct resp_plan plan = {.finish = finish, .release = work_free};
 	struct script_work *w = xcalloc(1, sizeof *w);
 	w->call = call;
 	call->work = w;
 	call->plan = &plan;
-	call->task_count = 1;
-	call->txn.take_turn = start;
-	call->txn.finish = reply;
-	resp_tasks_start_together(call);
+	w->reply = reply;
+	start(call);
+	if (call->pending == 0)
+		reply(call);
 }
 
-static void on_shared(struct resp_ask *ask)
-{
-	resp_tasks_end_together(container_of(ask, struct script_work, ask)->call);
-}
+static void on_shared(struct resp_ask *ask) { resp_call_resume(container_of(ask, struct script_work, ask)->call); }
 
 static void share(struct script_work *w, uint16_t opcode, struct slice argument)
 {
-	if (!resp_share_ask(w->call->session->shard, &w->ask, opcode, argument, on_shared))
-		resp_tasks_end_together(w->call);
+	if (resp_share_ask(w->call->session->shard, &w->ask, opcode, argument, on_shared))
+		resp_call_suspend(w->call);
 }
 
 /* ---- LOAD ---- */
@@ -80,11 +99,12 @@ static void on_compiled(void *data, enum script_outcome outcome, struct slice re
 	w->compiler = NULL;
 	if (reply.data[0] == '-') {
 		resp_call_fail_as(w->call, reply);
-		resp_tasks_end_together(w->call);
+		resp_call_resume(w->call);
 		return;
 	}
 	resp_scripts_keep(scripts_of(w->call), w->script, /* loaded= */ true);
 	share(w, OP_SCRIPT_KEEP, w->script->source);
+	resp_call_resume(w->call);
 }
 
 /** Nothing runs while a script is compiled, so only a damaged interpreter gets here. */
@@ -103,9 +123,11 @@ static void compile(struct resp_call *call)
 					       .source = w->script->source,
 					       .compile_only = true};
 	w->compiler = script_start(resp_program_pool(call->session), &request, &events, w);
+	resp_call_suspend(call);
 }
 
-void cmd_script_foresee(struct resp_call *queued)
+/** In an EXEC, a later command can name the script. */
+static void keep_unchecked(struct resp_call *queued)
 {
 	if (queued->argc != 3 || !resp_is(queued->argv[1], "load"))
 		return;
@@ -117,7 +139,7 @@ void cmd_script_foresee(struct resp_call *queued)
 static void load_unchecked(struct resp_call *call)
 {
 	char sha[SCRIPT_SHA_SIZE + 1];
-	cmd_script_foresee(call);
+	keep_unchecked(call);
 	resp_share_ask(call->session->shard, NULL, OP_SCRIPT_KEEP, call->argv[2], NULL);
 	script_sha1(call->argv[2], sha);
 	resp_reply_text(resp_out(call), sha);
@@ -141,17 +163,26 @@ static void reply_cached(struct resp_call *call)
 		resp_reply_integer(out, is_cached(call, call->argv[i]));
 }
 
-static void find_next(struct resp_ask *ask)
+static void find_next(struct script_work *w);
+
+static void on_found(struct resp_ask *ask)
 {
 	struct script_work *w = container_of(ask, struct script_work, ask);
+	find_next(w);
+	resp_call_resume(w->call);
+}
+
+static void find_next(struct script_work *w)
+{
 	struct resp_call *call = w->call;
 	while (w->next < call->argc && clock_mono_us() < w->deadline_us) {
 		struct slice sha = call->argv[w->next++];
 		if (sha.size == SCRIPT_SHA_SIZE && !is_cached(call, sha) &&
-		    resp_share_ask(call->session->shard, ask, OP_SCRIPT_FIND, sha, find_next))
+		    resp_share_ask(call->session->shard, &w->ask, OP_SCRIPT_FIND, sha, on_found)) {
+			resp_call_suspend(call);
 			return;
+		}
 	}
-	resp_tasks_end_together(call);
 }
 
 static void find_all(struct resp_call *call)
@@ -159,7 +190,7 @@ static void find_all(struct resp_call *call)
 	struct script_work *w = call->work;
 	w->next = 2;
 	w->deadline_us = clock_mono_us() + RESP_SHARE_US;
-	find_next(&w->ask);
+	find_next(w);
 }
 
 /* ---- FLUSH and KILL ---- */
@@ -178,7 +209,7 @@ static void flush(struct resp_call *call)
 		resp_call_fail(call, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
 		return;
 	}
-	if (!resp_access_require(call, PERMIT_ADMIN))
+	if (!resp_gate_require(call, PERMIT_ADMIN))
 		return;
 	if (!audit_admits_act(&s->caller, catalog)) {
 		resp_call_fail(call, "TRYAGAIN " AUDIT_FULL_TEXT);
@@ -216,7 +247,9 @@ void cmd_script(struct resp_call *call)
 	if (!resp_command_check_sub(call, subcommands))
 		return;
 	struct slice sub = call->argv[1];
-	if (resp_is(sub, "flush"))
+	if (call->rehearsal)
+		keep_unchecked(call);
+	else if (resp_is(sub, "flush"))
 		flush(call);
 	else if (resp_is(sub, "kill"))
 		kill_slow(call);

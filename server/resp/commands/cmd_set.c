@@ -99,25 +99,31 @@ static bool check_time(struct resp_call *call, enum time_error error)
 	return error == TIME_VALID;
 }
 
-static void note_refusal(struct resp_task *task, const struct msg_result *result)
+static void note_refusal(struct resp_call *call, const struct msg_result *result)
 {
-	task->call->numbers[0] |= result->status != KV_OK;
+	call->tally |= result->status != KV_OK;
 }
 
 static void reply_ok_or_null(struct resp_call *call)
 {
-	if (call->numbers[0])
+	if (call->tally)
 		resp_reply_null(resp_out(call), call->session->resp3);
 	else
 		resp_reply_status(resp_out(call), "OK");
 }
 
-static const struct resp_plan plan_ok = {.answered = note_refusal, .finish = reply_ok_or_null};
+static const struct resp_plan plan_ok = {.take = note_refusal, .finish = reply_ok_or_null};
+
+static void put(struct resp_call *call)
+{
+	call->step.update.action = UPDATE_SET;
+	resp_steps_for_keys(call, STEP_UPDATE, &plan_ok);
+}
 
 /** The request carries the bytes to compare behind the value. They are moved there over the options between them. */
 static void append_match(struct resp_call *call, struct slice match)
 {
-	struct msg_request *r = &call->request;
+	struct txn_step *r = &call->step;
 	KV_ASSERT(match.data > r->value.data + r->value.size);
 	memmove((uint8_t *)(uintptr_t)r->value.data + r->value.size, match.data, match.size);
 	r->value.size += match.size;
@@ -127,7 +133,7 @@ static void append_match(struct resp_call *call, struct slice match)
 
 void cmd_set(struct resp_call *call)
 {
-	struct msg_request *r = &call->request;
+	struct txn_step *r = &call->step;
 	struct options o = {0};
 	if (!parse_options(call, 3, FOR_SET, &o) || !check_time(call, take_time_option(call, &o)))
 		return;
@@ -140,16 +146,16 @@ void cmd_set(struct resp_call *call)
 	if (condition == OPTION_IFEQ)
 		append_match(call, o.argument[GROUP_CONDITION]);
 	if (condition == OPTION_NONE && !r->update.keep_ttl && !r->update.want_old && r->update.expires_ms == 0)
-		resp_call_ask(call, OP_PUT, &plan_ok);
+		put(call);
 	else
 		resp_update_ask(call, UPDATE_SET, r->update.want_old ? &resp_plan_previous : &plan_ok);
 }
 
 static void set_with_ttl(struct resp_call *call, unsigned form)
 {
-	call->request.value = call->argv[3];
+	call->step.value = call->argv[3];
 	if (check_time(call, take_time(call, call->argv[2], form)))
-		resp_call_ask(call, OP_PUT, &plan_ok);
+		put(call);
 }
 
 void cmd_setex(struct resp_call *call) { set_with_ttl(call, TIME_SECONDS); }
@@ -161,47 +167,47 @@ void cmd_mset(struct resp_call *call)
 	if (call->argc % 2 == 0)
 		resp_call_fail_arity(call);
 	else
-		resp_call_ask(call, OP_PUT, &plan_ok);
+		put(call);
 }
 
 void cmd_setnx(struct resp_call *call)
 {
-	call->request.value = call->argv[2];
-	call->request.has_expected = true;
+	call->step.value = call->argv[2];
+	call->step.has_expected = true;
 	resp_update_ask(call, UPDATE_SET, &resp_plan_count);
 }
 
 void cmd_getset(struct resp_call *call)
 {
-	call->request.value = call->argv[2];
-	call->request.update.want_old = true;
+	call->step.value = call->argv[2];
+	call->step.update.want_old = true;
 	resp_update_ask(call, UPDATE_SET, &resp_plan_previous);
 }
 
 /* Redis looks at the time only if the key exists. */
-static void reply_bad_time(struct resp_task *task, const struct msg_result *result)
+static void reply_bad_time(struct resp_call *call, const struct msg_result *result)
 {
-	if (!resp_call_is_string(task->call, result))
+	if (!resp_call_is_string(call, result))
 		return;
 	if (result->status == KV_OK)
-		check_time(task->call, (enum time_error)task->call->numbers[0]);
+		check_time(call, (enum time_error)call->numbers[0]);
 	else
-		resp_reply_null(resp_out(task->call), task->call->session->resp3);
+		resp_reply_null(resp_out(call), call->session->resp3);
 }
 
 void cmd_getex(struct resp_call *call)
 {
-	static const struct resp_plan plan_bad_time = {.answered = reply_bad_time};
+	static const struct resp_plan plan_bad_time = {.take = reply_bad_time};
 	struct options o = {0};
 	if (!parse_options(call, 2, FOR_GETEX, &o))
 		return;
 	call->numbers[0] = take_time_option(call, &o);
 	if (call->numbers[0] != TIME_VALID) {
-		resp_call_ask(call, OP_GET, &plan_bad_time);
+		resp_steps_for_keys(call, STEP_READ, &plan_bad_time);
 	} else if (!o.given[GROUP_EXPIRY]) {
-		cmd_get(call);
+		resp_steps_for_keys(call, STEP_READ, &resp_plan_value);
 	} else {
-		call->request.update.want_old = true;
+		call->step.update.want_old = true;
 		resp_update_ask(call, UPDATE_KEEP, &resp_plan_previous);
 	}
 }

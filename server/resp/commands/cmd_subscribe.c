@@ -6,6 +6,7 @@
  */
 #include "server/resp/commands/resp_commands.h"
 #include "server/resp/session/resp_channel.h"
+#include "server/resp/session/resp_query.h"
 
 static struct resp_subscription *next_listed(struct resp_session *s, const struct resp_subscription *after)
 {
@@ -15,9 +16,9 @@ static struct resp_subscription *next_listed(struct resp_session *s, const struc
 
 static enum topic_kind kind_of(const struct resp_call *call)
 {
-	if (call->command->run == cmd_ssubscribe || call->command->run == cmd_sunsubscribe)
+	if (call->command->flags & RESP_SHARDED)
 		return TOPIC_SHARD_CHANNEL;
-	return call->command->name[0] == 'p' ? TOPIC_PATTERN : TOPIC_CHANNEL;
+	return call->command->flags & RESP_PATTERNS ? TOPIC_PATTERN : TOPIC_CHANNEL;
 }
 
 static bool is_for_patterns(const struct resp_call *call) { return kind_of(call) == TOPIC_PATTERN; }
@@ -156,20 +157,20 @@ static void await_listening(struct resp_call *call)
 		resp_channel_ask(call, OP_LISTEN, &(struct msg_channel){0}, resp_channel_end);
 }
 
-static void prepare_start(struct resp_task *task, struct msg *m)
+static void prepare_start(struct resp_call *call, struct scan_pager *pager, struct msg *m)
 {
-	m->request = resp_notify_request(next_unwatched(task->call->session));
+	m->request = resp_notify_request(next_unwatched(call->session));
 }
 
-static void on_started(struct resp_task *task, const struct msg_result *result)
+static void on_started(struct resp_call *call, struct scan_pager *pager, const struct msg_result *result)
 {
-	struct resp_session *s = task->call->session;
+	struct resp_session *s = call->session;
 	KV_ASSERT(result->cursor.size > 0);
 	buf_append_slice(&next_unwatched(s)->cursor, result->cursor);
 	if (next_unwatched(s))
-		resp_task_again(task);
+		resp_query_start(call, OP_WATCH, NULL);
 	else
-		await_listening(task->call);
+		await_listening(call);
 }
 
 static void confirm_all(struct resp_call *call)
@@ -238,7 +239,6 @@ void cmd_subscribe(struct resp_call *call)
 	struct resp_session *s = call->session;
 	call->plan = &plan;
 	call->work = s;
-	call->opcode = OP_WATCH;
 	for (uint32_t i = 1; i < call->argc && !call->failed; i++) {
 		if (!resp_notify_find(s, kind_of(call), call->argv[i]))
 			add(call, call->argv[i]);
@@ -246,16 +246,12 @@ void cmd_subscribe(struct resp_call *call)
 	if (call->failed)
 		return;
 	if (next_unwatched(s))
-		resp_task_start(call, &call->tasks[0]);
+		resp_query_start(call, OP_WATCH, NULL);
 	else
 		await_listening(call);
 	if (!call->failed && call->pending == 0)
 		confirm_all(call);
 }
-
-void cmd_psubscribe(struct resp_call *call) { cmd_subscribe(call); }
-
-void cmd_ssubscribe(struct resp_call *call) { cmd_subscribe(call); }
 
 /* ---- Unsubscribing ---- */
 
@@ -285,7 +281,3 @@ void cmd_unsubscribe(struct resp_call *call)
 		confirm(call, &call->argv[i], 0);
 	}
 }
-
-void cmd_punsubscribe(struct resp_call *call) { cmd_unsubscribe(call); }
-
-void cmd_sunsubscribe(struct resp_call *call) { cmd_unsubscribe(call); }

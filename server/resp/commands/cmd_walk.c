@@ -8,14 +8,15 @@
 #include "base/bytes.h"
 #include "server/access/audit_event.h"
 #include "server/resp/commands/resp_commands.h"
-#include "server/resp/session/resp_access.h"
+#include "server/resp/commands/resp_survey.h"
+#include "server/resp/session/resp_gate.h"
+#include "server/resp/session/resp_query.h"
 
 enum walk_kind { WALK_KEYS, WALK_COUNT, WALK_FLUSH, WALK_FLUSH_ALL };
 
 enum { DOOMED_HEAD_SIZE = 6 }; /* bucket u32 | key size u16, before each key */
 
 struct walker {
-	struct resp_task task;
 	struct scan_pager pager;
 	struct buf doomed; /* keys to delete, from `doomed_at` on */
 	size_t doomed_at;
@@ -46,10 +47,10 @@ static void release_walk(void *work)
 
 static bool is_deleting(const struct walker *w) { return w->doomed_at < w->doomed.size; }
 
-static void prepare_step(struct resp_task *task, struct msg *m)
+static void prepare_step(struct resp_call *call, struct scan_pager *pager, struct msg *m)
 {
-	const struct walk *walk = task->call->work;
-	const struct walker *w = container_of(task, struct walker, task);
+	const struct walk *walk = call->work;
+	const struct walker *w = container_of(pager, struct walker, pager);
 	struct msg_request *r = &m->request;
 	if (is_deleting(w)) {
 		const uint8_t *at = w->doomed.data + w->doomed_at;
@@ -61,7 +62,7 @@ static void prepare_step(struct resp_task *task, struct msg *m)
 	}
 	r->prefix = resp_glob_prefix(walk->pattern);
 	r->range.keys_only = true;
-	scan_pager_fill(&w->pager, task->call->session->shard->index % walk->partitions, m);
+	scan_pager_fill(&w->pager, call->session->shard->index % walk->partitions, m);
 	r->all_buckets = walk->kind == WALK_FLUSH_ALL;
 	if (walk->kind == WALK_FLUSH || walk->kind == WALK_FLUSH_ALL)
 		r->level = LEVEL_STRONG; /* no acknowledged key may survive */
@@ -77,7 +78,7 @@ static void doom(struct walker *w, uint32_t bucket, struct slice key)
 /* Any other bucket, numbered or named, may belong to an application that has nothing to do with Redis. */
 static bool is_database(const struct resp_call *call, const struct walk *walk, uint32_t bucket)
 {
-	return bucket == call->request.bucket || bucket == walk->database_0 ||
+	return bucket == call->bucket || bucket == walk->database_0 ||
 	       (bucket > 0 && bucket < call->session->shard->server->config->redis_flushall_databases);
 }
 
@@ -88,7 +89,7 @@ static void visit(struct resp_call *call, struct walk *walk, struct walker *w, c
 		walk->count++;
 		return;
 	case WALK_FLUSH:
-		doom(w, call->request.bucket, item->key);
+		doom(w, call->bucket, item->key);
 		return;
 	case WALK_FLUSH_ALL:
 		if (is_database(call, walk, item->bucket))
@@ -105,23 +106,23 @@ static void visit(struct resp_call *call, struct walk *walk, struct walker *w, c
 	}
 }
 
-static void take_step(struct resp_task *task, const struct msg_result *result)
+static void take_step(struct resp_call *call, struct scan_pager *pager, const struct msg_result *result)
 {
-	struct walk *walk = task->call->work;
-	struct walker *w = container_of(task, struct walker, task);
+	struct walk *walk = call->work;
+	struct walker *w = container_of(pager, struct walker, pager);
 	if (is_deleting(w)) {
 		w->doomed_at += DOOMED_HEAD_SIZE + (size_t)load_le16(w->doomed.data + w->doomed_at + 4);
 	} else {
 		buf_clear(&w->doomed);
 		w->doomed_at = 0;
-		for (uint32_t i = 0; i < result->item_count && !task->call->failed; i++)
-			visit(task->call, walk, w, &result->items[i]);
+		for (uint32_t i = 0; i < result->item_count && !call->failed; i++)
+			visit(call, walk, w, &result->items[i]);
 		scan_pager_advance(&w->pager, result->cursor, walk->partitions);
 		if (!w->pager.indexed && result->cursor.size == 0)
 			w->pager.partition = walk->next_partition++;
 	}
 	if (is_deleting(w) || w->pager.partition < walk->partitions)
-		resp_task_again(task);
+		resp_query_start(call, OP_SCAN, pager);
 }
 
 static void finish_walk(struct resp_call *call)
@@ -138,28 +139,25 @@ static void finish_walk(struct resp_call *call)
 	}
 }
 
-/** Starts the walkers from FIRST up to END, each with the partition of its number. Those before FIRST are running. */
-static void start_walkers(struct resp_call *call, struct walk *walk, uint32_t first, uint32_t end)
+/** Starts the walkers up to END, each with the partition of its number. */
+static void start_walkers(struct resp_call *call, struct walk *walk, uint32_t end)
 {
 	walk->next_partition = MIN(walk->partitions, end);
-	for (uint32_t i = first; i < MIN(walk->partitions, end); i++) {
+	for (uint32_t i = 0; i < MIN(walk->partitions, end); i++) {
 		struct walker *w = &walk->walkers[i];
 		w->pager.partition = i;
-		w->task.pager = &w->pager;
-		resp_task_start(call, &w->task);
+		resp_query_start(call, OP_SCAN, &w->pager);
 	}
 }
 
-static void leave_index(struct resp_task *task)
+static void leave_index(struct resp_call *call)
 {
-	struct walk *walk = task->call->work;
-	KV_ASSERT(task == &walk->walkers[0].task);
+	struct walk *walk = call->work;
 	walk->count = walk->estimate;
 	if (walk->index_only)
 		return;
 	buf_clear(&walk->keys);
-	resp_task_again(task);
-	start_walkers(task->call, walk, 1, RESP_WALKERS);
+	start_walkers(call, walk, RESP_WALKERS);
 }
 
 static void start_walk(struct resp_call *call, enum walk_kind kind, struct slice pattern)
@@ -177,12 +175,11 @@ static void start_walk(struct resp_call *call, enum walk_kind kind, struct slice
 	walk->pattern = pattern;
 	walk->partitions = partitions;
 	if (!resp_bucket_of_database_0(call->session, &walk->database_0))
-		walk->database_0 = call->request.bucket;
+		walk->database_0 = call->bucket;
 	call->work = walk;
 	call->plan = &plan;
-	call->opcode = OP_SCAN;
 	walk->walkers[0].pager.indexed = kind == WALK_COUNT || resp_glob_prefix(pattern).size > 0;
-	start_walkers(call, walk, 0, walk->walkers[0].pager.indexed ? 1 : RESP_WALKERS);
+	start_walkers(call, walk, walk->walkers[0].pager.indexed ? 1 : RESP_WALKERS);
 }
 
 void cmd_keys(struct resp_call *call)
@@ -208,8 +205,8 @@ static void count_if_small(struct resp_call *call, const struct resp_figures *fi
 
 void cmd_dbsize(struct resp_call *call)
 {
-	const struct resp_figures wanted = {.count = 1, .tallies[0].bucket = call->request.bucket};
-	if (resp_access_admit(call, &(struct msg){.opcode = OP_SCAN, .request = call->request}))
+	const struct resp_figures wanted = {.count = 1, .tallies[0].bucket = call->bucket};
+	if (resp_gate_admit(call, &(struct msg){.opcode = OP_SCAN, .id = 1, .request.bucket = call->bucket}))
 		resp_survey_start(call, &wanted, RESP_DBSIZE_EXACT_MAX, count_if_small);
 }
 
@@ -224,20 +221,19 @@ static void flush(struct resp_call *call, enum walk_kind kind)
 		resp_call_fail(call, "TRYAGAIN " AUDIT_FULL_TEXT);
 	} else {
 		call->audit = audit_act_on_bucket(&s->caller, node_core_catalog(s->shard->node.core),
-						  call->command->name, call->request.bucket);
+						  call->command->name, call->bucket);
 		start_walk(call, kind, slice_of(NULL, 0));
 	}
 }
 
 void cmd_flushdb(struct resp_call *call)
 {
-	const struct slice all = slice_of(NULL, 0);
-	if (resp_access_check_ahead(call, OP_SCAN, all) && resp_access_check_ahead(call, OP_DEL, all))
+	if (resp_gate_permits(call))
 		flush(call, WALK_FLUSH);
 }
 
 void cmd_flushall(struct resp_call *call)
 {
-	if (resp_access_require(call, PERMIT_ADMIN))
+	if (resp_gate_permits(call))
 		flush(call, WALK_FLUSH_ALL);
 }

@@ -6,7 +6,7 @@
 #define RESP_COMMAND_ROW(name, function, arity, key_step, flags) {name, function, arity, key_step, flags},
 #define COLLECTION_ROW(name, arity, keys, flags)                                                                   \
 	{#name, cmd_collection, arity, (keys) != COLL_ONE,                                                         \
-	 ((flags)&COLL_WRITES ? RESP_WRITE : RESP_READ) | ((keys) != COLL_ONE ? RESP_RUNS : 0)},
+	 ((flags)&COLL_WRITES ? RESP_WRITE : RESP_READ) | ((keys) != COLL_ONE ? RESP_TRANSACTS : 0)},
 const struct resp_command resp_commands[] = {RESP_COMMANDS(RESP_COMMAND_ROW) COLL_COMMANDS(COLLECTION_ROW)};
 const size_t resp_command_count = ARRAY_SIZE(resp_commands);
 
@@ -43,15 +43,6 @@ const struct resp_command *resp_command_find(struct slice name)
 			return &resp_commands[i];
 	}
 	return NULL;
-}
-
-uint32_t resp_command_key_count(const struct resp_command *command, uint32_t argc)
-{
-	if (!command || command->key_step < 0 || argc < 2)
-		return 0;
-	if (command->flags & RESP_SCRIPT)
-		return MIN(argc - MIN(argc, 3u), RESP_SCRIPT_KEYS);
-	return command->key_step == 0 ? 1 : (argc - 1) / (uint32_t)command->key_step;
 }
 
 static bool is_listed(const char *names, struct slice name)

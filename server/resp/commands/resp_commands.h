@@ -6,39 +6,18 @@
 #ifndef KV_SERVER_RESP_COMMANDS_H
 #define KV_SERVER_RESP_COMMANDS_H
 
-#include "server/resp/session/resp_call.h"
+#include "server/resp/session/resp_steps.h"
 
 #define RESP_REDIS_VERSION "7.0.15" /* whose replies the port gives; clients choose commands by it */
 
-enum resp_command_flag {
-	RESP_READ = 1 << 0,       /* only reads the selected bucket */
-	RESP_WRITE = 1 << 1,      /* may change it */
-	RESP_ALONE = 1 << 2,      /* a barrier: see resp_session.h */
-	RESP_GUEST = 1 << 3,      /* allowed before a login */
-	RESP_IN_MULTI = 1 << 4,   /* runs at once after MULTI */
-	RESP_QUEUES = 1 << 5,     /* has no keys and starts no task, so EXEC can run it */
-	RESP_SETS = 1 << 6,       /* affects later commands, so it waits for the catalog as they do */
-	RESP_PUBLISHES = 1 << 15, /* waits for the commands before it, except for those that also publish */
-	RESP_TRANSACTS = 1 << 20, /* needs a bucket with transactions */
-	RESP_SUBSCRIBED = 1 << 8, /* allowed while a RESP2 connection has subscriptions */
-	RESP_RUNS = 1 << 12,      /* an optimistic run: see resp_run.h */
-	RESP_SCRIPT = 1 << 13,    /* runs a script; its third argument counts its keys */
-	RESP_BY_SHA = 1 << 14,    /* names that script by its SHA-1 */
-};
-
 /* clang-format off */
 
-/**
- * X(name, function, arity, key step, flags), most frequent first.
- *
- * The arity counts the name; -N is at least N. The key step is -1 without keys and 0 for one key. Otherwise the
- * arguments are keys (1), or keys and values (2).
- */
+/** X(name, function, arity, key step, flags), as in struct resp_command, most frequent first. */
 #define RESP_COMMANDS(X) \
 	X("get",            cmd_get,         2,  0, RESP_READ) \
 	X("set",            cmd_set,        -3,  0, RESP_WRITE) \
-	X("evalsha",        cmd_evalsha,    -3,  1, RESP_WRITE | RESP_RUNS | RESP_SCRIPT | RESP_BY_SHA) \
-	X("eval",           cmd_eval,       -3,  1, RESP_WRITE | RESP_RUNS | RESP_SCRIPT) \
+	X("evalsha",        cmd_eval,       -3,  1, RESP_WRITE | RESP_TRANSACTS | RESP_SCRIPT | RESP_BY_SHA) \
+	X("eval",           cmd_eval,       -3,  1, RESP_WRITE | RESP_TRANSACTS | RESP_SCRIPT) \
 	X("del",            cmd_del,        -2,  1, RESP_WRITE) \
 	X("incr",           cmd_incr,        2,  0, RESP_WRITE) \
 	X("incrby",         cmd_incrby,      3,  0, RESP_WRITE) \
@@ -61,9 +40,9 @@ enum resp_command_flag {
 	X("strlen",         cmd_strlen,      2,  0, RESP_READ) \
 	X("getrange",       cmd_getrange,    4,  0, RESP_READ) \
 	X("setrange",       cmd_setrange,    4,  0, RESP_WRITE) \
-	X("unlink",         cmd_unlink,     -2,  1, RESP_WRITE) \
+	X("unlink",         cmd_del,        -2,  1, RESP_WRITE) \
 	X("exists",         cmd_exists,     -2,  1, RESP_READ) \
-	X("touch",          cmd_touch,      -2,  1, RESP_READ) \
+	X("touch",          cmd_exists,      -2,  1, RESP_READ) \
 	X("type",           cmd_type,        2,  0, RESP_READ) \
 	X("expire",         cmd_expire,     -3,  0, RESP_WRITE) \
 	X("pexpire",        cmd_pexpire,    -3,  0, RESP_WRITE) \
@@ -74,42 +53,43 @@ enum resp_command_flag {
 	X("expiretime",     cmd_expiretime,  2,  0, RESP_READ) \
 	X("pexpiretime",    cmd_pexpiretime, 2,  0, RESP_READ) \
 	X("persist",        cmd_persist,     2,  0, RESP_WRITE) \
-	X("evalsha_ro",     cmd_evalsha_ro, -3,  1, RESP_READ | RESP_RUNS | RESP_SCRIPT | RESP_BY_SHA) \
-	X("eval_ro",        cmd_eval_ro,    -3,  1, RESP_READ | RESP_RUNS | RESP_SCRIPT) \
-	X("script",         cmd_script,     -2, -1, RESP_ALONE | RESP_QUEUES) \
-	X("scan",           cmd_scan,       -2, -1, RESP_READ | RESP_ALONE) \
-	X("keys",           cmd_keys,        2, -1, RESP_READ | RESP_ALONE) \
-	X("dbsize",         cmd_dbsize,      1, -1, RESP_READ | RESP_ALONE) \
-	X("flushdb",        cmd_flushdb,    -1, -1, RESP_WRITE | RESP_ALONE) \
-	X("flushall",       cmd_flushall,   -1, -1, RESP_WRITE | RESP_ALONE) \
-	X("ping",           cmd_ping,       -1, -1, RESP_SUBSCRIBED | RESP_QUEUES) \
-	X("echo",           cmd_echo,        2, -1, RESP_QUEUES) \
+	X("evalsha_ro",     cmd_eval,       -3,  1, RESP_READ | RESP_TRANSACTS | RESP_SCRIPT | RESP_BY_SHA) \
+	X("eval_ro",        cmd_eval,       -3,  1, RESP_READ | RESP_TRANSACTS | RESP_SCRIPT) \
+	X("script",         cmd_script,     -2, -1, RESP_ALONE | RESP_QUEUES | RESP_REHEARSES) \
+	X("scan",           cmd_scan,       -2, -1, RESP_READ | RESP_ALONE | RESP_ALL_KEYS) \
+	X("keys",           cmd_keys,        2, -1, RESP_READ | RESP_ALONE | RESP_ALL_KEYS) \
+	X("dbsize",         cmd_dbsize,      1, -1, RESP_READ | RESP_ALONE | RESP_ALL_KEYS) \
+	X("flushdb",        cmd_flushdb,    -1, -1, RESP_WRITE | RESP_ALONE | RESP_ALL_KEYS) \
+	X("flushall",       cmd_flushall,   -1, -1, RESP_WRITE | RESP_ALONE | RESP_ALL_KEYS | RESP_ADMIN) \
+	X("ping",           cmd_ping,       -1, -1, RESP_SUBSCRIBED | RESP_QUEUES | RESP_IN_SCRIPT) \
+	X("echo",           cmd_echo,        2, -1, RESP_QUEUES | RESP_IN_SCRIPT) \
 	X("auth",           cmd_auth,       -2, -1, RESP_ALONE | RESP_GUEST | RESP_SETS) \
 	X("hello",          cmd_hello,      -1, -1, RESP_ALONE | RESP_GUEST | RESP_SETS) \
-	X("select",         cmd_select,      2, -1, RESP_ALONE | RESP_QUEUES | RESP_SETS) \
+	X("select",         cmd_select,      2, -1, RESP_ALONE | RESP_QUEUES | RESP_SETS | RESP_IN_SCRIPT | RESP_REHEARSES) \
 	X("kv.consistency", cmd_consistency,-1, -1, RESP_ALONE | RESP_QUEUES | RESP_SETS) \
+	X("kv.order",       cmd_order,      -1, -1, RESP_ALONE) \
 	X("quit",           cmd_quit,       -1, -1, RESP_GUEST | RESP_IN_MULTI | RESP_SUBSCRIBED) \
 	X("reset",          cmd_reset,       1, -1, RESP_ALONE | RESP_GUEST | RESP_IN_MULTI | RESP_SUBSCRIBED) \
 	X("multi",          cmd_multi,       1, -1, RESP_ALONE | RESP_IN_MULTI | RESP_SETS) \
-	X("exec",           cmd_exec,        1, -1, RESP_ALONE | RESP_IN_MULTI | RESP_SETS) \
+	X("exec",           cmd_exec,        1, -1, RESP_ALONE | RESP_IN_MULTI | RESP_SETS | RESP_COMMITS) \
 	X("discard",        cmd_discard,     1, -1, RESP_ALONE | RESP_IN_MULTI | RESP_SETS) \
-	X("watch",          cmd_watch,      -2,  1, RESP_READ | RESP_ALONE | RESP_IN_MULTI | RESP_TRANSACTS) \
+	X("watch",          cmd_watch,      -2,  1, RESP_READ | RESP_ALONE | RESP_IN_MULTI | RESP_TRANSACTS | RESP_WATCHES) \
 	X("unwatch",        cmd_unwatch,     1, -1, RESP_ALONE | RESP_QUEUES | RESP_SETS) \
 	X("subscribe",      cmd_subscribe,  -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED) \
-	X("psubscribe",     cmd_psubscribe, -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED) \
+	X("psubscribe",     cmd_subscribe,  -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED | RESP_PATTERNS) \
 	X("unsubscribe",    cmd_unsubscribe, -1, -1, RESP_ALONE | RESP_SUBSCRIBED) \
-	X("punsubscribe",   cmd_punsubscribe, -1, -1, RESP_ALONE | RESP_SUBSCRIBED) \
-	X("ssubscribe",     cmd_ssubscribe, -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED) \
-	X("sunsubscribe",   cmd_sunsubscribe, -1, -1, RESP_ALONE | RESP_SUBSCRIBED) \
-	X("publish",        cmd_publish,     3, -1, RESP_WRITE | RESP_PUBLISHES | RESP_QUEUES) \
-	X("spublish",       cmd_spublish,    3, -1, RESP_WRITE | RESP_PUBLISHES | RESP_QUEUES) \
+	X("punsubscribe",   cmd_unsubscribe,  -1, -1, RESP_ALONE | RESP_SUBSCRIBED | RESP_PATTERNS) \
+	X("ssubscribe",     cmd_subscribe,  -2, -1, RESP_READ | RESP_ALONE | RESP_SUBSCRIBED | RESP_SHARDED) \
+	X("sunsubscribe",   cmd_unsubscribe,  -1, -1, RESP_ALONE | RESP_SUBSCRIBED | RESP_SHARDED) \
+	X("publish",        cmd_publish,     3, -1, RESP_WRITE | RESP_PUBLISHES | RESP_QUEUES | RESP_IN_SCRIPT) \
+	X("spublish",       cmd_publish,     3, -1, RESP_WRITE | RESP_PUBLISHES | RESP_QUEUES | RESP_SHARDED | RESP_IN_SCRIPT) \
 	X("pubsub",         cmd_pubsub,     -2, -1, RESP_READ | RESP_ALONE) \
-	X("time",           cmd_time,        1, -1, RESP_QUEUES) \
+	X("time",           cmd_time,        1, -1, RESP_QUEUES | RESP_IN_SCRIPT) \
 	X("wait",           cmd_wait,        3, -1, RESP_ALONE | RESP_QUEUES) \
 	X("client",         cmd_client,     -2, -1, RESP_ALONE | RESP_QUEUES) \
-	X("info",           cmd_info,       -1, -1, RESP_ALONE | RESP_QUEUES) \
+	X("info",           cmd_info,       -1, -1, RESP_ALONE | RESP_QUEUES | RESP_IN_SCRIPT) \
 	X("config",         cmd_config,     -2, -1, RESP_QUEUES) \
-	X("command",        cmd_command,    -1, -1, RESP_QUEUES)
+	X("command",        cmd_command,    -1, -1, RESP_QUEUES | RESP_IN_SCRIPT)
 
 /* clang-format on */
 
@@ -120,22 +100,11 @@ RESP_COMMANDS(RESP_COMMAND_DECLARE)
 /** The table also has a row with this function for each of COLL_COMMANDS (collection/command.h). */
 void cmd_collection(struct resp_call *call);
 
-struct resp_command {
-	const char *name;
-	void (*run)(struct resp_call *call);
-	int arity;
-	int key_step;
-	uint32_t flags;
-};
-
 extern const struct resp_command resp_commands[];
 extern const size_t resp_command_count;
 
 /** NULL if there is no such command. */
 const struct resp_command *resp_command_find(struct slice name);
-
-/** How many keys COMMAND, which may be NULL, has among ARGC arguments. With RESP_RUNS, at most. */
-uint32_t resp_command_key_count(const struct resp_command *command, uint32_t argc);
 
 /** Why kvd lacks the command NAME of Redis, in static storage. NULL if Redis lacks it too. */
 const char *resp_command_why_missing(struct slice name);
@@ -150,9 +119,6 @@ struct resp_subcommand {
 
 /** Fails the call and returns false unless argv[1] is one of SUBCOMMANDS with a valid number of arguments. */
 MUST_USE bool resp_command_check_sub(struct resp_call *call, const struct resp_subcommand *subcommands);
-
-/** For EXEC: if QUEUED is SCRIPT LOAD, caches its script at once, so that a later command can name it. */
-void cmd_script_foresee(struct resp_call *queued);
 
 /** Names the connection, or fails the call. */
 void resp_command_set_name(struct resp_call *call, struct slice name);

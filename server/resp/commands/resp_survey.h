@@ -14,28 +14,14 @@
 #define KV_SERVER_RESP_SURVEY_H
 
 #include "base/types.h"
-#include "server/resp/syntax/resp_limits.h"
+#include "server/resp/shared/resp_stats.h"
 
 struct resp_call;
-
-struct resp_tally {
-	uint32_t database, bucket;
-	uint64_t stored; /* by the census */
-	uint64_t keys;   /* that have not expired */
-	uint64_t expires, mean_ttl_ms;
-};
-
-struct resp_figures {
-	bool counted;    /* the census replied; otherwise all numbers are 0 */
-	uint64_t stored; /* in all buckets that it counts */
-	uint32_t count;
-	struct resp_tally tallies[RESP_DATABASES];
-};
 
 /**
  * Fills in the tallies of WANTED, of which the caller sets the databases and buckets. No page is read unless the census
  * finds more than STORED_MIN keys in a database. CALL has no `work`, and keeps running until DONE has returned. DONE may
- * write the reply or start tasks. It is not called if the connection closes.
+ * write the reply or start queries. It is not called if the connection closes.
  */
 void resp_survey_start(struct resp_call *call, const struct resp_figures *wanted, uint64_t stored_min,
 		       void (*done)(struct resp_call *call, const struct resp_figures *figures));

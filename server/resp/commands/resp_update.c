@@ -3,7 +3,7 @@
 
 bool resp_update_expiry(struct resp_call *call, int64_t time, unsigned form)
 {
-	struct msg_request *r = &call->request;
+	struct txn_step *r = &call->step;
 	if ((form & TIME_SECONDS) && __builtin_mul_overflow(time, 1000, &time))
 		return false;
 	if (time > (int64_t)TTL_MS_MAX)
@@ -19,8 +19,9 @@ bool resp_update_expiry(struct resp_call *call, int64_t time, unsigned form)
 
 void resp_update_ask(struct resp_call *call, enum update_action action, const struct resp_plan *plan)
 {
-	call->request.update.action = action;
-	resp_call_ask(call, OP_UPDATE, plan);
+	call->step.update.action = action;
+	call->step.optional = true;
+	resp_steps_for_keys(call, STEP_UPDATE, plan);
 }
 
 static const char *refusal_text(enum update_refusal refusal)
@@ -42,12 +43,11 @@ static const char *refusal_text(enum update_refusal refusal)
 /* Only its condition can refuse these actions, so a retry need not have found the reason. */
 bool resp_update_is_decided(struct resp_call *call, const struct msg_result *result)
 {
-	enum update_action action = call->request.update.action;
-	bool computes = call->opcode == OP_UPDATE && action != UPDATE_KEEP && action != UPDATE_SET &&
-			action != UPDATE_DELETE;
+	enum update_action action = call->step.update.action;
+	bool computes = !update_can_return_old(action);
 	if (result->status != KV_OK && computes)
 		resp_call_fail(call, "%s", refusal_text(result->update.refusal));
-	else if (result->update.lost && (computes || call->request.update.want_old))
+	else if (result->update.lost && (computes || call->step.update.want_old))
 		resp_call_fail(
 			call,
 			"REPLYLOST the command was %sapplied, but the value of its reply was lost in a failover",
@@ -55,16 +55,15 @@ bool resp_update_is_decided(struct resp_call *call, const struct msg_result *res
 	return !call->failed;
 }
 
-static void count_key(struct resp_task *task, const struct msg_result *result)
+static void count_key(struct resp_call *call, const struct msg_result *result)
 {
-	task->call->numbers[0] += result->status == KV_OK;
+	call->tally += result->status == KV_OK;
 }
 
-static void reply_count(struct resp_call *call) { resp_reply_integer(resp_out(call), call->numbers[0]); }
+static void reply_count(struct resp_call *call) { resp_reply_integer(resp_out(call), call->tally); }
 
-static void reply_previous(struct resp_task *task, const struct msg_result *result)
+static void reply_previous(struct resp_call *call, const struct msg_result *result)
 {
-	struct resp_call *call = task->call;
 	if (!resp_update_is_decided(call, result))
 		return;
 	if (result->update.existed)
@@ -73,25 +72,24 @@ static void reply_previous(struct resp_task *task, const struct msg_result *resu
 		resp_reply_null(resp_out(call), call->session->resp3);
 }
 
-static void reply_integer(struct resp_task *task, const struct msg_result *result)
+static void reply_integer(struct resp_call *call, const struct msg_result *result)
 {
 	int64_t number;
-	if (!resp_update_is_decided(task->call, result))
+	if (!resp_update_is_decided(call, result))
 		return;
 	if (decimal_parse(result->value, &number))
-		resp_reply_integer(resp_out(task->call), number);
+		resp_reply_integer(resp_out(call), number);
 	else
-		resp_call_fail(task->call,
-			       "REPLYLOST the command was applied, but its coordinator returned no number");
+		resp_call_fail(call, "REPLYLOST the command was applied, but its coordinator returned no number");
 }
 
-static void reply_float(struct resp_task *task, const struct msg_result *result)
+static void reply_float(struct resp_call *call, const struct msg_result *result)
 {
-	if (resp_update_is_decided(task->call, result))
-		resp_reply_bulk(resp_out(task->call), result->value);
+	if (resp_update_is_decided(call, result))
+		resp_reply_bulk(resp_out(call), result->value);
 }
 
-const struct resp_plan resp_plan_count = {.answered = count_key, .finish = reply_count};
-const struct resp_plan resp_plan_previous = {.answered = reply_previous};
-const struct resp_plan resp_plan_integer = {.answered = reply_integer};
-const struct resp_plan resp_plan_float = {.answered = reply_float};
+const struct resp_plan resp_plan_count = {.take = count_key, .finish = reply_count};
+const struct resp_plan resp_plan_previous = {.take = reply_previous};
+const struct resp_plan resp_plan_integer = {.take = reply_integer};
+const struct resp_plan resp_plan_float = {.take = reply_float};

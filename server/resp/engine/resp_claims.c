@@ -4,7 +4,14 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "server/resp/syntax/resp_limits.h"
+#include "server/resp/engine/resp_pipeline.h"
+
+struct resp_claim {
+	uint64_t owner; /* random; with the hash it names the claim */
+	uint64_t key_hash;
+	hlc_t since;
+	usec_t until_us; /* on this node's monotonic clock */
+};
 
 struct resp_claims {
 	pthread_mutex_t mutex;
@@ -42,18 +49,25 @@ static uint32_t prune(struct resp_claims *claims, const struct resp_claim *like,
 	return count;
 }
 
-void resp_claims_put(struct resp_claims *claims, const struct resp_claim *claim, usec_t now_us)
+void resp_claims_hear(struct resp_claims *claims, const struct msg_request *r, usec_t now_us)
 {
+	const struct resp_claim claim = {.owner = r->rid.client,
+					 .key_hash = resp_key_hash(r->bucket, r->key),
+					 .since = r->t0,
+					 .until_us =
+						 now_us + MIN(r->deadline_ms * USEC_PER_MSEC, RESP_CLAIM_MAX_US)};
 	pthread_mutex_lock(&claims->mutex);
-	uint32_t count = prune(claims, claim, now_us);
-	if (claim->until_us > now_us && count < RESP_CLAIMS_MAX)
-		claims->items[count++] = *claim;
+	uint32_t count = prune(claims, &claim, now_us);
+	if (claim.until_us > now_us && count < RESP_CLAIMS_MAX)
+		claims->items[count++] = claim;
 	claims->count = count;
 	pthread_mutex_unlock(&claims->mutex);
 }
 
-bool resp_claims_delay(struct resp_claims *claims, uint64_t key_hash, hlc_t since, uint64_t owner, usec_t now_us)
+static bool has_older(struct resp_engine *e, uint64_t key_hash, hlc_t since, uint64_t owner)
 {
+	struct resp_claims *claims = e->claims;
+	usec_t now_us = resp_engine_now_us(e);
 	bool delays = false;
 	pthread_mutex_lock(&claims->mutex);
 	uint32_t count = prune(claims, NULL, now_us);
@@ -63,4 +77,70 @@ bool resp_claims_delay(struct resp_claims *claims, uint64_t key_hash, hlc_t sinc
 	claims->count = count;
 	pthread_mutex_unlock(&claims->mutex);
 	return delays;
+}
+
+bool resp_claims_delay(struct resp_op *op, uint64_t hash)
+{
+	struct resp_engine *e = op->pipeline->engine;
+	if (!resp_claims_exist(e->claims))
+		return false;
+	op->since = op->since != 0 ? op->since : e->host->clock(e);
+	return has_older(e, hash, op->since, /* owner= */ 0);
+}
+
+/* ---- The claims of a group ---- */
+
+void resp_claimant_init(struct resp_claimant *c, struct resp_engine *e)
+{
+	*c = (struct resp_claimant){.engine = e, .owner = rng_next(&e->rng) | 1};
+}
+
+static bool has_key(const struct resp_claimant *c, const struct view_key *key)
+{
+	for (const struct claimed_key *k = c->keys; k != c->keys + c->key_count; k++) {
+		if (k->bucket == key->bucket && slice_equal(blob_slice(k->key), key->key))
+			return true;
+	}
+	return false;
+}
+
+static void announce(const struct resp_claimant *c, usec_t duration_us)
+{
+	for (const struct claimed_key *k = c->keys; k != c->keys + c->key_count; k++) {
+		const struct msg m = {.opcode = OP_KEY_CLAIM,
+				      .id = 1,
+				      .request = {.bucket = k->bucket,
+						  .key = blob_slice(k->key),
+						  .rid.client = c->owner,
+						  .t0 = c->since,
+						  .deadline_ms = (uint32_t)(MIN(duration_us, RESP_CLAIM_MAX_US) /
+									    USEC_PER_MSEC)}};
+		resp_claims_hear(c->engine->claims, &m.request, resp_engine_now_us(c->engine));
+		c->engine->host->broadcast(c->engine, &m);
+	}
+}
+
+void resp_claimant_claim(struct resp_claimant *c, const struct view_key *key)
+{
+	struct blob *copy = key && c->key_count < RESP_CLAIM_KEYS && !has_key(c, key) ? blob_new(key->key) : NULL;
+	if (copy)
+		c->keys[c->key_count++] = (struct claimed_key){key->bucket, copy};
+	announce(c, RESP_CLAIM_MIN_US + RESP_CLAIM_ATTEMPTS * c->attempt_us);
+}
+
+void resp_claimant_end(struct resp_claimant *c)
+{
+	announce(c, /* duration_us= */ 0);
+	while (c->key_count > 0)
+		blob_unref(c->keys[--c->key_count].key);
+}
+
+const struct view_key *resp_claimant_obstacle(const struct resp_claimant *c, const struct resp_view *view)
+{
+	struct resp_claims *claims = c->engine->claims;
+	for (const struct view_key *k = NULL; resp_claims_exist(claims) && (k = resp_view_next(view, k));) {
+		if (k->now.written && has_older(c->engine, k->hash, c->since, c->owner))
+			return k;
+	}
+	return NULL;
 }

@@ -2,40 +2,55 @@
 /**
  * Claims: fairness on a hot key, between nodes and between shards.
  *
- * The problem: an optimistic run loses to any write that comes between its read and its commit. The node that wrote last
- * is always a round trip ahead, so the runs of the others could lose for ever.
+ * The problem: an optimistic commit loses to any write that comes after its read. The node that wrote last is always a
+ * round trip ahead, so the others could lose for ever.
  *
- * A run that has lost claims the key on all nodes. Writes of the Redis port that arrived later than the run then wait
- * until it ends the claim, or the claim expires. The oldest run waits for nobody, so there is no deadlock. A claim is
- * only advice: correctness rests on the commit's conditions, and a lost message costs only time.
- *
- * This is one node's table. Any thread.
+ * A group (resp_group.h) that has lost claims the key on all nodes. Writes of the Redis port that arrived later then wait
+ * until it ends the claim, or the claim expires. The oldest waits for nobody, so there is no deadlock. A claim is only advice:
+ * correctness rests on the commit's conditions, and a lost message costs only time.
  */
 #ifndef KV_SERVER_RESP_CLAIMS_H
 #define KV_SERVER_RESP_CLAIMS_H
 
-#include "base/hlc.h"
-#include "base/types.h"
+#include "server/resp/engine/resp_view.h"
 
-struct resp_claim {
-	uint64_t owner;    /* random; with the hash it names the claim */
-	uint64_t key_hash; /* resp_view_hash */
-	hlc_t since;       /* when its run arrived */
-	usec_t until_us;   /* on this node's monotonic clock */
-};
-
-struct resp_claims;
-
+/** One node's table. Any thread. */
 struct resp_claims *resp_claims_new(void);
 void resp_claims_free(struct resp_claims *claims);
 
-/** Adds or renews CLAIM; one that has expired at NOW_US is removed. Beyond RESP_CLAIMS_MAX it is ignored. */
-void resp_claims_put(struct resp_claims *claims, const struct resp_claim *claim, usec_t now_us);
+/** Takes the body of an OP_KEY_CLAIM. Beyond RESP_CLAIMS_MAX it is ignored. */
+void resp_claims_hear(struct resp_claims *claims, const struct msg_request *r, usec_t now_us);
 
 /** False if there is no claim at all. Takes no lock. */
 bool resp_claims_exist(const struct resp_claims *claims);
 
-/** True if a write of OWNER (0: it makes no claims) that arrived at SINCE has to wait. */
-bool resp_claims_delay(struct resp_claims *claims, uint64_t key_hash, hlc_t since, uint64_t owner, usec_t now_us);
+/** True if OP, which makes no claims, has to wait before it writes the key with HASH. */
+bool resp_claims_delay(struct resp_op *op, uint64_t hash);
+
+/** The claims of one group. */
+struct resp_claimant {
+	hlc_t since;       /* when its oldest operation arrived */
+	usec_t attempt_us; /* that its last attempt took; a claim lasts for several */
+
+	/* private */
+	struct resp_engine *engine;
+	uint64_t owner;
+	uint32_t key_count;
+	struct claimed_key {
+		uint32_t bucket;
+		struct blob *key;
+	} keys[RESP_CLAIM_KEYS];
+};
+
+void resp_claimant_init(struct resp_claimant *c, struct resp_engine *e);
+
+/** Claims KEY, which may be NULL, and renews the earlier claims. */
+void resp_claimant_claim(struct resp_claimant *c, const struct view_key *key);
+
+/** Ends all claims. C then owns no memory. */
+void resp_claimant_end(struct resp_claimant *c);
+
+/** A key that VIEW would write, and that an older group has claimed. NULL if there is none. */
+const struct view_key *resp_claimant_obstacle(const struct resp_claimant *c, const struct resp_view *view);
 
 #endif

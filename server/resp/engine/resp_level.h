@@ -11,8 +11,7 @@
 #include "proto/msg.h"
 #include "proto/session_token.h"
 
-struct resp_session;
-struct resp_task;
+struct node_core;
 struct resp_seen;
 
 /** Zero-initialised is valid. */
@@ -27,19 +26,21 @@ struct resp_level {
 
 void resp_level_release(struct resp_level *level);
 
-/** The policy of the bucket, with the level, bound and acks that apply to this connection. */
-struct bucket_policy resp_level_in_force(const struct resp_session *s);
+/** POLICY, that of a bucket, with the level, bound and acks that apply to this connection. */
+struct bucket_policy resp_level_in_force(const struct resp_level *own, struct bucket_policy policy);
 
-/** Sets the level of M and what goes with it. M may point into TOKEN afterwards. */
-void resp_level_apply(struct resp_session *s, struct msg *m, uint8_t token[SESSION_KEY_SIZE]);
+/** Makes POLICY say how the bucket with NUMBER takes writes now. */
+void resp_level_refresh(struct bucket_policy *policy, const struct node_core *core, uint32_t number);
 
-/** The time of a new write. */
-hlc_t resp_level_issue_time(struct resp_session *s);
+/** Sets the level of M and what goes with it, by the POLICY in force. M may point into TOKEN afterwards. */
+void resp_level_apply(struct resp_level *own, const struct bucket_policy *policy, struct msg *m,
+		      uint8_t token[SESSION_KEY_SIZE]);
 
 /** The connection has read or written VERSION of KEY. */
-void resp_level_note(struct resp_session *s, uint32_t bucket, struct slice key, struct version version);
+void resp_level_note(struct resp_level *own, const struct bucket_policy *policy, uint32_t bucket, struct slice key,
+		     struct version version);
 
-/** Takes note of the result of TASK's request. */
-void resp_level_learn(struct resp_session *s, const struct resp_task *task, const struct msg_result *result);
+/** Takes the TOKEN, which may be empty, of a response about KEY. */
+void resp_level_learn(struct resp_level *own, uint32_t bucket, struct slice key, struct slice token);
 
 #endif

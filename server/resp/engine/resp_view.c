@@ -3,30 +3,51 @@
 
 #include "proto/request_facts.h"
 #include "replication/bucket/policy.h"
-#include "server/resp/session/resp_txn.h"
-#include "server/resp/syntax/resp_limits.h"
+#include "server/resp/engine/resp_level.h"
+#include "server/resp/engine/resp_request.h"
+
+#define HLC_UNITS_PER_US (HLC_UNITS_PER_MS / USEC_PER_MSEC + 1)
+#define MEMORY_TEXT      "the node has reached limits.memory; retry later"
+
+void resp_view_fail(struct resp_view *v, enum kv_status status, struct slice message)
+{
+	KV_ASSERT(status != KV_OK);
+	if (v->failure.status == KV_OK)
+		error_set(&v->failure, status, "%.*s", (int)message.size,
+			  message.size > 0 ? (const char *)message.data : "");
+}
 
 static void resize(struct resp_view *v, size_t from, size_t to)
 {
-	struct budget *budget = &v->shard->server->budget;
 	KV_ASSERT(v->size >= from);
 	v->size = v->size - from + to;
-	if (to < from)
-		budget_give(budget, from - to);
-	else if (to > from && !budget_take_always(budget, to - from) && v->size > RESP_SMALL_SIZE)
-		v->out_of_memory = true;
+	if (to <= from) {
+		budget_give(v->engine->budget, from - to);
+		return;
+	}
+	bool fits = budget_take_always(v->engine->budget, to - from) || v->size <= RESP_SMALL_SIZE;
+	if (v->by_hash.count > TXN_KEYS_MAX)
+		error_set(&v->failure, KV_TOO_LARGE, "a transaction may use at most %u keys", TXN_KEYS_MAX);
+	else if (v->size > RESP_VIEW_SIZE_MAX)
+		error_set(&v->failure, KV_TOO_LARGE,
+			  "the values that a transaction reads and writes may have at most %u MiB together",
+			  RESP_VIEW_SIZE_MAX >> 20);
+	else if (!fits)
+		resp_view_fail(v, KV_OVERLOADED, slice_str(MEMORY_TEXT));
 }
 
-void resp_view_init(struct resp_view *v, struct shard *shard)
+void resp_view_init(struct resp_view *v, struct resp_engine *e, struct resp_timer *loaded)
 {
-	*v = (struct resp_view){.shard = shard};
+	*v = (struct resp_view){.engine = e, .loaded = loaded};
 	ilist_init(&v->keys);
 	ilist_init(&v->wanted);
 	ilist_init(&v->changed);
+	ilist_init(&v->reads);
 }
 
 void resp_view_release(struct resp_view *v)
 {
+	resp_request_cancel_all(&v->reads);
 	resp_view_keep(v);
 	for (struct ilink *link; (link = ilist_pop_front(&v->keys));) {
 		struct view_key *k = container_of(link, struct view_key, link);
@@ -47,7 +68,7 @@ struct view_key *resp_view_next(const struct resp_view *v, const struct view_key
 
 static struct view_key *key_of(struct resp_view *v, uint32_t bucket, struct slice key)
 {
-	uint64_t hash = resp_view_hash(bucket, key);
+	uint64_t hash = resp_key_hash(bucket, key);
 	for (struct hmap_node *node = hmap_first_same(&v->by_hash, hash); node; node = hmap_next_same(node)) {
 		struct view_key *k = container_of(node, struct view_key, node);
 		if (k->bucket == bucket && slice_equal(k->key, key))
@@ -74,40 +95,28 @@ void resp_view_watch(struct resp_view *v, const struct txn_step *step)
 
 /* ---- Reading ---- */
 
-bool resp_view_want(struct resp_view *v, uint32_t bucket, struct slice key)
+static void want(struct resp_view *v, const struct txn_step *step)
 {
-	struct view_key *k = key_of(v, bucket, key);
-	if (k->loaded || k->now.written)
-		return false;
-	if (!k->asked)
-		ilist_push_back(&v->wanted, &k->wanted_link);
+	struct view_key *k = key_of(v, step->bucket, step->key);
+	if (k->asked || k->now.written)
+		return;
+	ilist_push_back(&v->wanted, &k->wanted_link);
 	k->asked = true;
-	return true;
 }
 
-static bool step_reads(const struct msg_txn *txn, uint32_t index)
+bool resp_view_want_op(struct resp_view *v, struct resp_op *op)
 {
-	return (request_step_access(txn, index) & ACCESS_READ) != 0;
-}
-
-bool resp_view_want_steps(struct resp_view *v, const struct msg_txn *txn)
-{
-	bool lacks = false;
-	for (uint32_t i = 0; i < txn->count; i++)
-		lacks |= step_reads(txn, i) && resp_view_want(v, txn->steps[i].bucket, txn->steps[i].key);
-	return lacks;
+	for (uint32_t i = 0; i < op->step_count && v->failure.status == KV_OK; i++) {
+		const struct txn_step step = op->events->step(op, i);
+		if (!txn_step_is_blind(&step))
+			want(v, &step);
+	}
+	return resp_view_waits(v);
 }
 
 bool resp_view_waits(const struct resp_view *v)
 {
-	const char *why;
-	return !ilist_is_empty(&v->wanted) || resp_view_check(v, &why) != KV_OK;
-}
-
-struct view_key *resp_view_take_wanted(struct resp_view *v)
-{
-	struct ilink *link = ilist_pop_front(&v->wanted);
-	return link ? container_of(link, struct view_key, wanted_link) : NULL;
+	return !ilist_is_empty(&v->wanted) || v->read_count > 0 || v->failure.status != KV_OK;
 }
 
 /** Takes over the reference that VALUE holds. */
@@ -120,23 +129,72 @@ static void set_value(struct resp_view *v, struct view_key *k, struct key_value 
 		v->expires_ms = value.expires_ms;
 }
 
-void resp_view_found(struct resp_view *v, struct view_key *key, const struct msg_result *result, bool strong)
+static bool build_read(struct resp_request *r, struct msg *m)
 {
-	KV_ASSERT(key->asked && !key->loaded && !key->now.written);
-	key->loaded = true;
-	key->strong = strong;
-	key->existed = result->status == KV_OK;
-	key->version = result->version;
-	if (!key->existed)
-		return;
-	struct blob *value = blob_new(result->value);
-	v->out_of_memory |= !value;
-	set_value(v, key,
-		  (struct key_value){
-			  .exists = true, .expires_ms = result->expires_ms, .type = result->type, .value = value});
+	const struct resp_view *v = r->owner;
+	const struct view_key *key = r->data;
+	m->request.bucket = key->bucket;
+	m->request.key = key->key;
+	m->request.level = v->strong ? LEVEL_STRONG : LEVEL_EVENTUAL;
+	return true;
 }
 
-/* ---- Writing ---- */
+static void on_read(struct resp_request *r, const struct msg *reply)
+{
+	struct resp_view *v = r->owner;
+	struct view_key *key = r->data;
+	const struct msg_result *result = &reply->result;
+	KV_ASSERT(key->asked && !key->loaded && !key->now.written);
+	v->read_count--;
+	v->largest_size = MAX(v->largest_size, result->value.size + 1);
+	resp_timer_set(v->engine, v->loaded, 0);
+	key->loaded = true;
+	key->existed = result->status == KV_OK;
+	key->version = result->version;
+	struct blob *value = key->existed ? blob_new(result->value) : NULL;
+	if (value)
+		set_value(v, key,
+			  (struct key_value){.exists = true,
+					     .expires_ms = result->expires_ms,
+					     .type = result->type,
+					     .value = value});
+	else if (key->existed)
+		resp_view_fail(v, KV_OVERLOADED, slice_str(MEMORY_TEXT));
+	else if (result->status != KV_NOT_FOUND)
+		resp_view_fail(v, result->status, result->message);
+}
+
+bool resp_view_load(struct resp_view *v)
+{
+	static const struct resp_request_events events = {.build = build_read, .done = on_read};
+	size_t size = v->largest_size > 0 ? v->largest_size : RESP_REPLY_GUESS_FIRST;
+	while (!ilist_is_empty(&v->wanted) && v->failure.status == KV_OK && v->read_count < RESP_DIRECT_WINDOW &&
+	       v->read_count * size < RESP_WINDOW_SIZE) {
+		struct resp_request *r = resp_request_start(v->engine, OP_GET, &events, v);
+		r->data = container_of(ilist_pop_front(&v->wanted), struct view_key, wanted_link);
+		r->retries = v->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
+		ilist_push_back(&v->reads, &r->link);
+		v->read_count++;
+	}
+	return v->read_count == 0;
+}
+
+const struct key_value *resp_view_read(struct resp_view *v, uint32_t bucket, struct slice key)
+{
+	struct view_key *k = key_of(v, bucket, key);
+	KV_ASSERT(k->loaded || k->now.written);
+	k->matters |= !k->now.written;
+	return &k->now;
+}
+
+hlc_t resp_view_instant(struct resp_view *v)
+{
+	struct resp_engine *e = v->engine;
+	e->instant = MAX(e->host->clock(e), e->instant + HLC_UNITS_PER_US);
+	return v->expires_ms != 0 ? MIN(e->instant, hlc_from_ms(v->expires_ms) - 1) : e->instant;
+}
+
+/* ---- Evaluating ---- */
 
 static void write_key(struct resp_view *v, struct view_key *k, struct key_value *value)
 {
@@ -149,18 +207,14 @@ static void write_key(struct resp_view *v, struct view_key *k, struct key_value 
 	value->value = NULL;
 }
 
-size_t resp_view_collections_size(struct resp_view *v, const struct msg_txn *txn)
+static bool step_reads(const struct msg_txn *txn, uint32_t index)
 {
-	size_t size = 0;
-	for (uint32_t i = 0; i < txn->count; i++) {
-		const struct key_value *value = &key_of(v, txn->steps[i].bucket, txn->steps[i].key)->now;
-		size += value->type == VALUE_STRING ? 0 : blob_slice(value->value).size;
-	}
-	return size;
+	return (request_step_access(txn, index) & ACCESS_READ) != 0;
 }
 
-struct response resp_view_apply(struct resp_view *v, const struct msg_txn *txn, uint64_t now_ms,
-				struct buf *scratch, struct step_result *results)
+/** RESULTS gets an entry for each step, which points into SCRATCH. False if the view has failed instead. */
+static bool apply(struct resp_view *v, const struct msg_txn *txn, uint64_t now_ms, struct buf *scratch,
+		  struct step_result *results)
 {
 	struct steps steps;
 	steps_init(&steps, txn);
@@ -170,20 +224,80 @@ struct response resp_view_apply(struct resp_view *v, const struct msg_txn *txn, 
 		struct key_value *value = &steps.items[i].key->now;
 		k->matters |= step_reads(txn, i) && !k->now.written;
 		KV_ASSERT(k->loaded || !k->matters);
+		v->returns |= resp_step_returns(&txn->steps[i]);
 		blob_unref(value->value);
 		*value = k->now;
 		value->written = false;
 		blob_ref(value->value);
 	}
-	struct response response = steps_run_at(v->shard->node.core, &steps, now_ms, scratch);
+	struct response response = steps_run_at(v->engine->core, &steps, now_ms, scratch);
 	for (struct step_key *s = steps.keys; s != steps.keys + steps.key_count; s++) {
 		if (s->now.written)
 			write_key(v, key_of(v, s->bucket, blob_slice(s->key)), &s->now);
 	}
 	if (response.status == KV_OK)
 		response_results(&response, results);
+	else
+		resp_view_fail(v, response.status, response.message);
 	steps_release(&steps);
-	return response;
+	return v->failure.status == KV_OK;
+}
+
+void resp_view_write(struct resp_view *v, const struct txn_step *step, hlc_t now)
+{
+	CLEANUP(buf_release) struct buf scratch = BUF_INIT;
+	struct step_result result;
+	apply(v, &(struct msg_txn){1, step}, hlc_ms(now), &scratch, &result);
+}
+
+/** Evaluates CHAIN, the next steps of OP. False if OP has ended itself. A plain read needs no copy of the value. */
+static bool run_chain(struct resp_view *v, struct resp_op *op, const struct msg_txn *chain)
+{
+	if (chain->count == 1 && chain->steps->kind == STEP_READ) {
+		const struct key_value *now = resp_view_read(v, chain->steps->bucket, chain->steps->key);
+		const struct msg_result result = {.status = now->exists ? KV_OK : KV_NOT_FOUND,
+						  .value = blob_slice(now->value),
+						  .type = now->type,
+						  .expires_ms = now->expires_ms};
+		return op->events->take(op, op->taken++, &result);
+	}
+	CLEANUP(buf_release) struct buf scratch = BUF_INIT;
+	CLEANUP(free_ptr) struct step_result *results = xmalloc(chain->count * sizeof *results);
+	bool applied = apply(v, chain, hlc_ms(op->now), &scratch, results);
+	for (uint32_t i = 0; applied && i < chain->count; i++) {
+		const struct msg_result result = resp_step_result(&results[i]);
+		if (!op->events->take(op, op->taken++, &result))
+			return false;
+	}
+	return true;
+}
+
+enum resp_progress resp_view_run(struct resp_view *v, struct resp_op *op)
+{
+	CLEANUP(buf_release) struct buf steps = BUF_INIT;
+	KV_ASSERT(op->now != 0);
+	while (op->taken < op->step_count) {
+		buf_clear(&steps);
+		for (uint32_t i = op->taken; i < op->step_count && v->failure.status == KV_OK; i++) {
+			const struct txn_step step = op->events->step(op, i);
+			if (i > op->taken && !step.chained)
+				break;
+			buf_append(&steps, &step, sizeof step);
+			key_of(v, step.bucket, step.key);
+		}
+		const struct msg_txn chain = resp_steps_of(&steps);
+		for (uint32_t i = 0; i < chain.count; i++) {
+			if (step_reads(&chain, i))
+				want(v, &chain.steps[i]);
+		}
+		if (resp_view_waits(v))
+			return PROGRESS_WAITS;
+		if (!run_chain(v, op, &chain))
+			return PROGRESS_ABORTED;
+		if (op->taken < op->step_count && resp_engine_must_yield(v->engine))
+			return PROGRESS_YIELDS;
+	}
+	return PROGRESS_ENDED;
 }
 
 void resp_view_keep(struct resp_view *v)
@@ -205,28 +319,13 @@ void resp_view_undo(struct resp_view *v)
 	resp_view_keep(v);
 }
 
-_Static_assert(TXN_KEYS_MAX == 10000 && RESP_VIEW_SIZE_MAX >> 20 == 64, /* NOLINT(misc-redundant-expression) */
-	       "the messages repeat the limits");
-
-enum kv_status resp_view_check(const struct resp_view *v, const char **ret_text)
-{
-	if (v->by_hash.count > TXN_KEYS_MAX)
-		*ret_text = "a transaction may use at most 10000 keys";
-	else if (v->size > RESP_VIEW_SIZE_MAX)
-		*ret_text = "the values that a transaction reads and writes may have at most 64 MiB together";
-	else if (v->out_of_memory)
-		*ret_text = "the node has reached limits.memory; retry later";
-	else
-		return KV_OK;
-	return v->by_hash.count > TXN_KEYS_MAX || v->size > RESP_VIEW_SIZE_MAX ? KV_TOO_LARGE : KV_OVERLOADED;
-}
-
 /* ---- Committing ---- */
 
 /** The TTL that leaves a value without an expiry: the bucket's default was applied when the step was evaluated. */
 static uint64_t endless_ttl(const struct resp_view *v)
 {
-	return v->shard->feature_level >= FEATURE_TTL_NEVER ? TTL_MS_MAX : 0;
+	const struct node_core *core = v->engine->core;
+	return core->map && core->map->desc.feature_level >= FEATURE_TTL_NEVER ? TTL_MS_MAX : 0;
 }
 
 /* All conditions hold at one instant, so it does not matter whether an absent key has had a value in between. */
@@ -249,24 +348,12 @@ static struct txn_step step_of(const struct resp_view *v, const struct view_key 
 	return step;
 }
 
-static struct msg request_of(const struct txn_step *s)
+static void request_one(const struct resp_view *v, const struct txn_step *step, struct msg *m)
 {
-	struct msg m = {.opcode = OP_GET, .request = {.bucket = s->bucket, .key = s->key, .level = LEVEL_STRONG}};
-	struct msg_request *r = &m.request;
-	if (s->kind == STEP_CHECK) {
-		r->range.keys_only = true;
-		return m;
-	}
-	/* A put that depends on nothing needs one round less. */
-	bool is_put = !s->has_expected && s->update.action == UPDATE_SET && s->update.expires_ms == 0;
-	m.opcode = is_put ? OP_PUT : OP_UPDATE;
-	r->update = is_put ? (struct msg_update){0} : s->update;
-	r->value = s->value;
-	r->type = s->type;
-	r->ttl_ms = s->ttl_ms;
-	r->has_expected = s->has_expected;
-	r->expected = s->expected;
-	return m;
+	struct bucket_policy policy = {.level = LEVEL_STRONG};
+	resp_level_refresh(&policy, v->engine->core, step->bucket);
+	resp_step_request(step, m);
+	resp_level_apply(&(struct resp_level){0}, &policy, m, (uint8_t[SESSION_KEY_SIZE]){0});
 }
 
 bool resp_view_commit(struct resp_view *v, struct msg *ret)
@@ -280,14 +367,20 @@ bool resp_view_commit(struct resp_view *v, struct msg *ret)
 		buf_append(&v->steps, &step, sizeof step);
 		last = k;
 	}
-	const struct msg_txn txn = resp_txn_of(&v->steps);
-	if (txn.count == 0 || (txn.count == 1 && last && last->strong && txn.steps[0].kind == STEP_CHECK))
+	const struct msg_txn txn = resp_steps_of(&v->steps);
+	if (txn.count == 0 || (txn.count == 1 && last && v->strong && txn.steps[0].kind == STEP_CHECK))
 		return false;
-	if (txn.count == 1 && last)
-		*ret = request_of(&txn.steps[0]);
-	else
-		*ret = (struct msg){.opcode = OP_TXN, .request = {.level = LEVEL_STRONG, .txn = txn}};
-	return true;
+	*ret = (struct msg){.opcode = OP_TXN, .id = 1, .request.level = LEVEL_STRONG};
+	if (txn.count == 1 && last) {
+		request_one(v, &txn.steps[0], ret);
+		return true;
+	}
+	const char *why;
+	enum kv_status status = msg_txn_check(&txn, &why);
+	if (status != KV_OK)
+		resp_view_fail(v, status, slice_str(why));
+	ret->request.txn = txn;
+	return status == KV_OK;
 }
 
 static enum view_verdict judge_txn(struct resp_view *v, const struct msg_txn *txn, const struct msg_result *result,

@@ -2,21 +2,57 @@
 #include "server/resp/program/resp_program.h"
 
 #include "base/clock.h"
-#include "server/access/check.h"
-#include "server/resp/commands/resp_commands.h"
-#include "server/resp/session/resp_channel.h"
-#include "server/script/script.h"
-#include "server/shard/gate.h"
-#include "server/shard/throttle.h"
+#include "server/resp/engine/resp_group.h"
+#include "server/resp/engine/resp_view.h"
+#include "server/resp/program/resp_asked.h"
+#include "server/resp/session/resp_gate.h"
+#include "server/resp/shared/resp_scripts.h"
+#include "server/resp/shared/resp_share.h"
 
-#define HLC_UNITS_PER_US (HLC_UNITS_PER_MS / USEC_PER_MSEC + 1)
+#define NO_SCRIPT_ERROR "NOSCRIPT No matching script. Please use EVAL."
 
-static const struct catalog *catalog_of(const struct resp_run *run)
+struct item {
+	struct resp_call *call;
+	struct resp_bucket bucket;  /* that was selected */
+	struct resp_script *script; /* a reference; NULL for another command, or if it is not found */
+	uint32_t key_count;         /* that the script declares */
+};
+
+struct attempt {
+	uint32_t at;                        /* the item that is being executed */
+	bool has_begun;                     /* that item */
+	struct script_run *script;          /* while the interpreter runs it */
+	enum script_outcome outcome;        /* of the last script */
+	struct resp_bucket bucket;          /* selected within the item */
+	const struct script_command *asked; /* by the script, and not yet looked at */
+	struct resp_call *command;          /* that is being evaluated, or NULL */
+	bool resp3;                         /* its protocol */
+};
+
+struct resp_program {
+	struct resp_call *call;
+	struct buf items;      /* of struct item */
+	struct ilist commands; /* holds the command of a script */
+	struct attempt a;
+	struct resp_tab tab;
+	usec_t started_us; /* its first script */
+	uint32_t finding;  /* items whose scripts were looked for */
+	struct resp_ask ask;
+	struct resp_killable killable;
+};
+
+static uint32_t item_count(const struct resp_program *p) { return (uint32_t)(p->items.size / sizeof(struct item)); }
+
+static struct item *item_at(const struct resp_program *p, uint32_t index)
 {
-	return node_core_catalog(run->call->session->shard->node.core);
+	KV_ASSERT(index < item_count(p));
+	return (struct item *)(void *)p->items.data + index;
 }
 
-static struct run_item *item_of(const struct resp_run *run) { return run_item_at(run, run->program.at); }
+static struct resp_scripts *scripts_of(const struct resp_call *call)
+{
+	return call->session->shard->server->resp->scripts;
+}
 
 struct script_pool *resp_program_pool(struct resp_session *s)
 {
@@ -25,283 +61,14 @@ struct script_pool *resp_program_pool(struct resp_session *s)
 	return s->shared->interpreters;
 }
 
-bool resp_program_may_read(struct resp_run *run, uint32_t bucket, struct slice key)
-{
-	const struct catalog *catalog = catalog_of(run);
-	if (key.size == 0 || key.size > KEY_SIZE_MAX || !catalog)
-		return false;
-	const struct catalog_user *user = caller_user(&run->call->session->caller, catalog);
-	return !catalog->auth_enabled || (user && catalog_allows(catalog, user, bucket, key, ACCESS_READ));
-}
-
-static void drop_command(struct resp_program *p)
-{
-	if (p->command)
-		resp_call_free(TAKE_PTR(p->command));
-}
-
-void resp_program_reset(struct resp_run *run)
-{
-	struct resp_program *p = &run->program;
-	if (p->script)
-		script_cancel(p->script);
-	drop_command(p);
-	buf_release(&p->stopped);
-	*p = (struct resp_program){0};
-	ilist_init(&p->commands);
-	for (uint32_t i = 0; i < run_item_count(run); i++) {
-		struct run_item *item = run_item_at(run, i);
-		resp_call_drop_effects(item->call);
-		if (!item->refused)
-			buf_clear(&item->reply);
-	}
-}
-
-/** Counts SIZE bytes that the attempt holds until its commit. The call keeps the charge of its largest attempt. */
-static void hold(struct resp_run *run, size_t size)
-{
-	run->program.size += size;
-	if (run->program.size > RESP_RUN_SIZE_MAX)
-		resp_call_fail(run->call,
-			       RESP_TOO_LARGE " the replies and messages of a transaction may have at most %u MiB",
-			       RESP_RUN_SIZE_MAX >> 20);
-	else if (run->program.size > run->charged)
-		resp_call_charge(run->call, run->program.size - run->charged);
-	run->charged = MAX(run->charged, run->program.size);
-}
-
-static void end_item(struct resp_run *run, struct slice reply)
-{
-	hold(run, reply.size);
-	buf_append_slice(&item_of(run)->reply, reply);
-	run->program.at++;
-}
-
-/* ---- One command ---- */
-
-/** The settings of the connection, which a command sees differently inside a run. */
-struct own_settings {
-	struct resp_bucket bucket;
-	bool resp3;
-};
-
-static struct own_settings enter(struct resp_run *run)
-{
-	struct resp_session *s = run->call->session;
-	const struct own_settings own = {s->bucket, s->resp3};
-	s->bucket = run->program.bucket;
-	s->resp3 = run->program.resp3;
-	s->frozen = run->program.now;
-	return own;
-}
-
-static void leave(struct resp_run *run, struct own_settings own)
-{
-	struct resp_session *s = run->call->session;
-	run->program.bucket = s->bucket;
-	s->bucket = own.bucket;
-	s->resp3 = own.resp3;
-	s->frozen = 0;
-}
-
-/** Scripts use TIME as a unique name, so no two runs of a shard get the same microsecond. What the view holds is alive. */
-static void stop_clock(struct resp_run *run, const struct resp_view *view)
-{
-	struct resp_session *s = run->call->session;
-	if (run->program.now != 0)
-		return;
-	hlc_t now = s->shared->run_time = MAX(resp_session_clock(s), s->shared->run_time + HLC_UNITS_PER_US);
-	run->program.now = view->expires_ms != 0 ? MIN(now, hlc_from_ms(view->expires_ms) - 1) : now;
-}
-
-/** The run was admitted as a whole, so what its commands cost becomes a debt. A second attempt is free. */
-static void pay(struct resp_run *run, struct msg_txn steps)
-{
-	struct resp_session *s = run->call->session;
-	struct msg m = {.opcode = OP_TXN, .request.txn = steps};
-	struct msg_txn *txn = &m.request.txn;
-	uint32_t free_count = MIN(run->paid - run->program.cost, txn->count);
-	run->program.cost += txn->count;
-	run->paid = MAX(run->paid, run->program.cost);
-	if (txn->count == free_count)
-		return;
-	txn->steps += free_count;
-	txn->count -= free_count;
-	throttle_charge(s->shard, &s->caller, catalog_of(run), &m);
-}
-
-static void check_access(struct resp_run *run, struct resp_call *command)
-{
-	struct resp_session *s = run->call->session;
-	const struct msg m = {.opcode = OP_TXN, .request.txn = resp_txn_steps(&command->txn)};
-	struct error err;
-	uint32_t wait_ms;
-	const char *why;
-	enum kv_status status = msg_txn_check(&m.request.txn, &why);
-	if (status != KV_OK)
-		error_set(&err, status, "%s", why);
-	else
-		status = gate_check(s->shard, &s->caller, &m, /* paid= */ true, &err, &wait_ms);
-	if (status != KV_OK)
-		resp_call_fail_result(command,
-				      &(struct msg_result){.status = status, .message = slice_str(err.message)},
-				      /* in_doubt= */ false);
-}
-
-/** Calls the function of the program's command, which replies or yields steps. */
-static void prepare_command(struct resp_run *run)
-{
-	struct resp_call *command = run->program.command;
-	const struct own_settings own = enter(run);
-	struct resp_session *s = command->session;
-	if ((command->command->flags & (RESP_READ | RESP_WRITE)) && !resp_bucket_resolve(s))
-		resp_call_fail(command, "TRYAGAIN database 0 does not exist yet; use it once outside a script");
-	command->request = (struct msg_request){.bucket = s->bucket.number};
-	command->begun = true; /* no rate limit refuses it */
-	if (!command->failed && (command->command->flags & RESP_PUBLISHES))
-		resp_publish_rehearse(command);
-	else if (!command->failed)
-		command->command->run(command);
-	leave(run, own);
-	if (!command->failed && command->txn.steps.size > 0)
-		check_access(run, command);
-}
-
-/** False, with the command failed, if TXN was refused. */
-static bool apply(struct resp_run *run, struct resp_view *view, const struct msg_txn *txn, resp_take_fn *take)
-{
-	struct resp_call *command = run->program.command;
-	CLEANUP(buf_release) struct buf scratch = BUF_INIT;
-	CLEANUP(free_ptr) struct step_result *results = xmalloc(MAX(txn->count, 1u) * sizeof *results);
-	struct response response = {.status = KV_OK};
-	if (txn->count > 0)
-		response = resp_view_apply(view, txn, hlc_ms(run->program.now), &scratch, results);
-	if (response.status != KV_OK)
-		resp_call_fail_result(command,
-				      &(struct msg_result){.status = response.status, .message = response.message},
-				      /* in_doubt= */ false);
-	else if (take)
-		take(command, results);
-	return !command->failed;
-}
-
-/** A script yields the thread after each command, and has a time limit. The other commands of a run follow without a pause. */
-static bool may_walk(struct resp_run *run, struct resp_view *view, const struct msg_txn *txn)
-{
-	struct resp_program *p = &run->program;
-	p->walked += p->script ? 0 : resp_view_collections_size(view, txn);
-	if (p->walked > TXN_MADE_MAX)
-		resp_call_fail(
-			run->call,
-			RESP_TOO_LARGE
-			" a transaction may go through at most %u MiB of collections, counting each use; use fewer commands or keys",
-			TXN_MADE_MAX >> 20);
-	return !run->call->failed;
-}
-
-static void evaluate_command(struct resp_run *run, struct resp_view *view)
-{
-	struct resp_call *command = run->program.command;
-	const struct msg_txn txn = resp_txn_steps(&command->txn);
-	const struct own_settings own = enter(run);
-	pay(run, txn);
-	if (apply(run, view, &txn, command->txn.take) && command->plan && command->plan->finish)
-		command->plan->finish(command);
-	const struct msg_txn stores = resp_txn_of(&command->txn.stores);
-	if (!command->failed && stores.count > 0)
-		apply(run, view, &stores, NULL);
-	leave(run, own);
-}
-
-/** True if COMMAND uses only keys that the script of ITEM has declared. A message must follow all earlier writes. */
-static bool keeps_to_keys(const struct run_item *item, const struct resp_call *command)
-{
-	for (uint32_t i = 0; i < command->task_count; i++) {
-		uint32_t k = 0;
-		while (k < item->key_count && !slice_equal(item->call->argv[3 + k], command->tasks[i].key))
-			k++;
-		if (k == item->key_count)
-			return false;
-	}
-	return command->failed || !(command->command->flags & RESP_PUBLISHES);
-}
-
 /* ---- Scripts ---- */
-
-static bool is_for_scripts(const struct resp_command *row)
-{
-	if (row->key_step >= 0)
-		return row->run != cmd_watch && !(row->flags & RESP_SCRIPT);
-	return row->run == cmd_select || ((row->flags & RESP_QUEUES) && !(row->flags & RESP_ALONE) &&
-					  row->run != cmd_config && row->run != cmd_script);
-}
-
-/** Fails COMMAND, with the words of Redis, unless a script may call it. */
-static void check_for_script(struct resp_call *command, bool read_only)
-{
-	const struct resp_command *row = command->command;
-	const char *why = row ? NULL : resp_command_why_missing(command->argv[0]);
-	if (why)
-		resp_call_fail(command,
-			       RESP_UNSUPPORTED
-			       " This Redis command is not allowed from script: kvd lacks '%.*s'; %s",
-			       RESP_QUOTE(command->argv[0]), why);
-	else if (!row)
-		resp_call_fail(command, "ERR Unknown Redis command called from script");
-	else if (row->arity > 0 ? command->argc != (uint32_t)row->arity : command->argc < (uint32_t)-row->arity)
-		resp_call_fail(command, "ERR Wrong number of args calling Redis command from script");
-	else if (!is_for_scripts(row) && row->key_step < 0 && (row->flags & (RESP_READ | RESP_WRITE)) &&
-		 !(row->flags & RESP_SUBSCRIBED))
-		resp_call_fail(command,
-			       RESP_UNSUPPORTED " kvd cannot run '%s' in a script, because it uses all keys",
-			       row->name);
-	else if (!is_for_scripts(row))
-		resp_call_fail(command, "ERR This Redis command is not allowed from script");
-	else if (read_only && (row->flags & RESP_WRITE))
-		resp_call_fail(command, "ERR Write commands are not allowed from read-only scripts.");
-}
-
-/** redis.acl_check_cmd */
-static void answer_check(struct resp_run *run)
-{
-	struct resp_program *p = &run->program;
-	struct resp_call *command = p->command;
-	if (command->command && !command->failed)
-		prepare_command(run);
-	const char *reply = resp_call_is_denied(command) ? ":0\r\n" : ":1\r\n";
-	script_answer(
-		p->script,
-		slice_str(command->command ? reply : "-ERR Invalid command passed to redis.acl_check_cmd()\r\n"));
-	drop_command(p);
-}
 
 static void on_command(void *data, struct script_run *script, const struct script_command *asked)
 {
-	struct resp_run *run = data;
-	KV_ASSERT(script == run->program.script && !run->program.command);
-	run->program.asked = asked;
-	run->wake(run);
-}
-
-static void take_asked(struct resp_run *run)
-{
-	struct resp_program *p = &run->program;
-	const struct script_command *asked = TAKE_PTR(p->asked);
-	p->command = resp_call_of(run->call->session, asked->argv, asked->argc, &p->commands);
-	p->resp3 = asked->resp3;
-	check_for_script(p->command, asked->read_only && !asked->check_only);
-	if (asked->check_only) {
-		answer_check(run);
-		return;
-	}
-	if (!p->command->failed)
-		prepare_command(run);
-	struct run_item *item = item_of(run);
-	if (item->key_count <= RESP_SCRIPT_KEYS && item->script->habit != HABIT_STRAYS &&
-	    !keeps_to_keys(item, p->command))
-		item->script->habit = HABIT_STRAYS;
-	if (!run->is_first && !keeps_to_keys(item, p->command))
-		p->state = PROGRAM_STRAYED;
+	struct resp_program *p = data;
+	KV_ASSERT(script == p->a.script && !p->a.command);
+	p->a.asked = asked;
+	resp_group_resume(&p->call->op);
 }
 
 static bool is_compile_error(struct slice reply)
@@ -310,33 +77,36 @@ static bool is_compile_error(struct slice reply)
 	return reply.size >= start.size && slice_equal(slice_of(reply.data, start.size), start);
 }
 
-static void on_done(void *data, enum script_outcome outcome, struct slice reply)
+static void end_item(struct resp_program *p)
 {
-	struct resp_run *run = data;
-	struct resp_program *p = &run->program;
-	struct run_item *item = item_of(run);
-	enum script_habit unknown = HABIT_UNKNOWN;
-	p->script = NULL;
-	p->started_us = 0;
-	if (outcome == SCRIPT_DIVERGED) {
-		p->state = PROGRAM_AGAIN;
-	} else if (outcome == SCRIPT_STOPPED) {
-		p->state = PROGRAM_STOPPED;
-		buf_append_slice(&p->stopped, reply);
-	} else {
-		atomic_compare_exchange_strong(&item->script->habit, &unknown, HABIT_DECLARES);
-		if (!(item->call->command->flags & RESP_BY_SHA) && !is_compile_error(reply))
-			resp_scripts_keep(run->call->session->shard->server->resp->scripts, item->script,
-					  /* loaded= */ false);
-		end_item(run, reply);
-	}
-	run->wake(run);
+	struct resp_call *call = item_at(p, p->a.at++)->call;
+	p->a.has_begun = false;
+	resp_steps_count_reply(p->call, call->reply.size);
+	if (!resp_call_charge_reply(call))
+		resp_call_fail(p->call, RESP_MEMORY_ERROR);
 }
 
-static void start_script(struct resp_run *run)
+static void on_done(void *data, enum script_outcome outcome, struct slice reply)
+{
+	struct resp_program *p = data;
+	struct item *item = item_at(p, p->a.at);
+	p->a.script = NULL;
+	p->a.outcome = outcome;
+	if (outcome == SCRIPT_STOPPED) {
+		resp_call_fail_as(p->call, reply);
+	} else if (outcome == SCRIPT_REPLIED) {
+		if (!(item->call->command->flags & RESP_BY_SHA) && !is_compile_error(reply))
+			resp_scripts_keep(scripts_of(p->call), item->script, /* loaded= */ false);
+		buf_append_slice(&item->call->reply, reply);
+		end_item(p);
+	}
+	resp_group_resume(&p->call->op);
+}
+
+static void start_script(struct resp_program *p, bool speculative)
 {
 	static const struct script_events events = {.command = on_command, .done = on_done};
-	const struct run_item *item = item_of(run);
+	const struct item *item = item_at(p, p->a.at);
 	const struct resp_call *call = item->call;
 	struct resp_session *s = call->session;
 	const struct slice *keys = call->argv + 3;
@@ -348,115 +118,329 @@ static void start_script(struct resp_run *run)
 					       .args = keys + item->key_count,
 					       .arg_count = call->argc - 3 - item->key_count,
 					       .read_only = !(call->command->flags & RESP_WRITE),
-					       .resp3 = s->resp3};
-	run->program.script = script_start(resp_program_pool(s), &request, &events, run);
+					       .resp3 = s->resp3,
+					       .speculative = speculative};
+	p->a.script = script_start(resp_program_pool(s), &request, &events, p);
 }
 
-void resp_program_start_early(struct resp_run *run)
+/** What a script does up to its first command depends on no key, and the interpreter takes many starts in one exchange. */
+static void warm_up(struct resp_op *op)
 {
-	const struct run_item *item = item_of(run);
-	if (item->script && !item->refused && item->script->habit == HABIT_DECLARES)
-		start_script(run);
+	struct resp_program *p = resp_call_of_op(op)->program;
+	if (item_at(p, 0)->call == p->call)
+		start_script(p, /* speculative= */ true);
 }
 
-/** The declared keys are read together and beforehand, so that no interpreter is idle meanwhile. False while they are. */
-static bool begin_script(struct resp_run *run, struct resp_view *view)
+/** The scripts of one EXEC count together. */
+static void watch_time(struct resp_program *p)
 {
-	const struct run_item *item = item_of(run);
-	const struct slice *keys = item->call->argv + 3;
-	bool lacks = false;
-	for (uint32_t i = 0; i < MIN(item->key_count, RESP_PREFETCH_KEYS); i++)
-		lacks |= resp_program_may_read(run, item->bucket.number, keys[i]) &&
-			 resp_view_want(view, item->bucket.number, keys[i]);
-	if (lacks)
-		return false;
-	stop_clock(run, view);
-	run->program.started_us = clock_mono_us();
-	if (run->program.first_started_us == 0)
-		run->program.first_started_us = run->program.started_us;
-	if (!run->program.script)
-		start_script(run);
-	return true;
+	usec_t took_us = p->started_us != 0 && p->a.at < item_count(p) ? clock_mono_us() - p->started_us : 0;
+	if (took_us < RESP_SLOW_US / 2)
+		return;
+	resp_scripts_list(scripts_of(p->call), &p->killable, p->call->session->caller.name);
+	if (p->killable.killed)
+		resp_call_fail(p->call, "ERR Script killed by user with SCRIPT KILL...");
+	else if (took_us >= RESP_SCRIPT_US)
+		resp_call_fail(p->call, RESP_REFUSED " the script did not end within %u s, so nothing was changed",
+			       (unsigned)(RESP_SCRIPT_US / USEC_PER_SEC));
 }
 
-/* ---- The program ---- */
+/* ---- One command ---- */
 
-static void start_command(struct resp_run *run)
+/** Inside a program a command sees other settings than those of its connection. A second call changes back. */
+static void swap_settings(struct resp_program *p)
 {
-	struct resp_program *p = &run->program;
-	const struct resp_call *call = item_of(run)->call;
-	p->command = resp_call_of(call->session, call->argv, call->argc, &p->commands);
-	p->resp3 = call->session->resp3;
-	if (!p->command->failed)
-		prepare_command(run);
+	struct resp_session *s = p->call->session;
+	const struct resp_bucket bucket = s->bucket;
+	bool resp3 = s->resp3;
+	s->bucket = p->a.bucket;
+	s->resp3 = p->a.resp3;
+	s->frozen = s->frozen != 0 ? 0 : p->call->op.now;
+	p->a.bucket = bucket;
+	p->a.resp3 = resp3;
 }
 
-static void end_command(struct resp_run *run)
+static void begin_command(struct resp_program *p, struct resp_call *command)
 {
-	struct resp_program *p = &run->program;
-	struct resp_call *command = p->command;
-	if (p->script) {
-		script_answer(p->script, buf_slice(&command->reply));
-		p->answer_count++;
-	} else if (resp_call_is_denied(command)) { /* as without scripts, EXEC then runs none of its commands */
-		resp_call_fail_as(run->call, buf_slice(&command->reply));
-	} else {
-		end_item(run, buf_slice(&command->reply));
+	p->a.command = command;
+	command->begun = true;
+	command->op.now = p->call->op.now;
+	if (command->op.events && resp_gate_admit_steps(command))
+		resp_gate_charge(p->call, &p->tab, command->bucket, command->op.step_count);
+	else if (command->op.events && !p->a.script) /* as without scripts, EXEC then runs none of its commands */
+		resp_call_fail_as(p->call, buf_slice(&command->reply));
+}
+
+static void answer_script(struct resp_program *p, struct resp_call *command)
+{
+	struct resp_call *item = item_at(p, p->a.at)->call;
+	uint32_t bucket = command->bucket;
+	script_answer(p->a.script, buf_slice(&command->reply));
+	p->call->op.answers += item == p->call;
+	if (command->failed || !command->rehearsal) {
+		resp_call_free(command);
+		return;
 	}
-	if (p->script && !command->failed && (command->command->flags & RESP_PUBLISHES)) {
-		pay(run, (struct msg_txn){1, &(struct txn_step){.bucket = command->request.bucket}});
-		hold(run, command->size);
-		ilist_remove(&command->link);
-		ilist_push_back(&item_of(run)->call->effects, &TAKE_PTR(p->command)->link);
-	}
-	drop_command(p);
+	if (!resp_bucket_of_database_0(command->session, &bucket))
+		bucket = command->bucket;
+	resp_gate_charge(p->call, &p->tab, bucket, 1);
+	resp_steps_count_reply(p->call, command->size);
+	ilist_remove(&command->link);
+	ilist_push_back(&item->effects, &command->link);
 }
 
-/** False while it waits. */
-static bool take_step(struct resp_run *run, struct resp_view *view)
+static enum resp_progress evaluate_command(struct resp_program *p, struct resp_view *view)
 {
-	struct resp_program *p = &run->program;
-	if (p->command) {
-		const struct msg_txn txn = resp_txn_steps(&p->command->txn);
-		bool has_steps = !p->command->failed && p->command->txn.take;
-		if (has_steps && resp_view_want_steps(view, &txn))
-			return false;
-		stop_clock(run, view);
-		if (has_steps && !may_walk(run, view, &txn))
-			return false;
-		if (has_steps)
-			evaluate_command(run, view);
-		end_command(run);
-		return true;
+	struct resp_call *command = p->a.command;
+	enum resp_progress progress = PROGRESS_ENDED;
+	if (command->op.events && !command->failed) {
+		swap_settings(p);
+		progress = resp_steps_run(&command->op, view);
+		swap_settings(p);
 	}
-	if (p->started_us != 0 && !p->asked)
-		return false;
-	if (p->started_us != 0) {
-		take_asked(run);
-		return true;
-	}
-	const struct run_item *item = item_of(run);
-	p->bucket = item->bucket;
-	if (item->refused)
-		p->at++;
-	else if (item->script)
-		return begin_script(run, view);
+	if (progress == PROGRESS_ABORTED)
+		resp_call_fail_as(p->call, buf_slice(&command->reply));
+	if (progress != PROGRESS_ENDED || resp_view_waits(view))
+		return progress == PROGRESS_ENDED ? PROGRESS_WAITS : progress;
+	p->a.command = NULL;
+	if (p->a.script)
+		answer_script(p, command);
 	else
-		start_command(run);
-	return true;
+		end_item(p);
+	return PROGRESS_ENDED;
 }
 
-enum program_state resp_program_advance(struct resp_run *run, struct resp_view *view)
+/* ---- An attempt ---- */
+
+static void begin_item(struct resp_program *p)
 {
-	struct resp_program *p = &run->program;
-	while (p->state == PROGRAM_RUNS && !run->call->failed) {
-		const char *why;
-		if (resp_view_check(view, &why) != KV_OK)
-			break;
-		if (p->at == run_item_count(run))
-			p->state = PROGRAM_ENDED;
-		else if (!take_step(run, view))
-			break;
+	const struct item *item = item_at(p, p->a.at);
+	p->a.has_begun = true;
+	p->a.bucket = item->bucket;
+	p->a.resp3 = p->call->session->resp3;
+	if (!item->script) {
+		begin_command(p, item->call);
+		return;
 	}
-	return run->call->failed ? PROGRAM_FAILED : p->state;
+	p->started_us = p->started_us != 0 ? p->started_us : clock_mono_us();
+	if (!p->a.script)
+		start_script(p, /* speculative= */ false);
+}
+
+/** PROGRESS_ENDED if another step can follow. */
+static enum resp_progress take_step(struct resp_program *p, struct resp_view *view)
+{
+	if (p->a.command)
+		return evaluate_command(p, view);
+	if (!p->a.has_begun) {
+		begin_item(p);
+		return PROGRESS_ENDED;
+	}
+	if (!p->a.asked)
+		return PROGRESS_WAITS;
+	if (!view)
+		return PROGRESS_VOID;
+	p->a.resp3 = p->a.asked->resp3;
+	swap_settings(p);
+	struct resp_call *command = resp_asked_call(p->call->session, TAKE_PTR(p->a.asked), &p->commands);
+	swap_settings(p);
+	begin_command(p, command);
+	return PROGRESS_ENDED;
+}
+
+static enum resp_progress run(struct resp_op *op, struct resp_view *view)
+{
+	struct resp_call *call = resp_call_of_op(op);
+	struct resp_program *p = call->program;
+	enum resp_progress progress = PROGRESS_ENDED;
+	if (p->a.outcome != SCRIPT_REPLIED) /* a stale read may be why it was stopped, so that is validated too */
+		return p->a.outcome == SCRIPT_STOPPED ? PROGRESS_UNDONE : PROGRESS_VOID;
+	watch_time(p);
+	while (progress == PROGRESS_ENDED && !call->failed && p->a.at < item_count(p)) {
+		progress = take_step(p, view);
+		if (progress == PROGRESS_ENDED && !p->a.has_begun &&
+		    resp_engine_must_yield(&call->session->shared->engine))
+			progress = PROGRESS_YIELDS;
+	}
+	if (progress == PROGRESS_ENDED)
+		resp_scripts_unlist(scripts_of(call), &p->killable);
+	return call->failed ? PROGRESS_ABORTED : progress;
+}
+
+static void end_attempt(struct resp_program *p)
+{
+	if (p->a.script)
+		script_cancel(p->a.script);
+	resp_call_free_all(&p->commands);
+	resp_scripts_unlist(scripts_of(p->call), &p->killable);
+	p->a = (struct attempt){0};
+	p->tab.used = 0;
+	p->started_us = 0;
+}
+
+static void rewind_program(struct resp_op *op)
+{
+	struct resp_program *p = resp_call_of_op(op)->program;
+	end_attempt(p);
+	for (uint32_t i = 0; i < item_count(p); i++) {
+		const struct item *item = item_at(p, i);
+		resp_call_free_all(&item->call->effects);
+		if (item->script)
+			buf_clear(&item->call->reply);
+	}
+	resp_steps_rewind(op);
+}
+
+static void on_op_done(struct resp_op *op, const struct msg_result *failure)
+{
+	end_attempt(resp_call_of_op(op)->program);
+	resp_steps_done(op, failure);
+}
+
+void resp_program_publish(struct resp_call *item)
+{
+	for (struct resp_call *effect; (effect = resp_call_at(ilist_first(&item->effects)));
+	     resp_call_free(effect)) {
+		effect->rehearsal = false;
+		effect->command->run(effect);
+	}
+}
+
+/* ---- Making a program ---- */
+
+static void parse_script(struct item *item)
+{
+	struct resp_call *call = item->call;
+	bool by_sha = call->command->flags & RESP_BY_SHA;
+	int64_t count = 0;
+	struct script_source source;
+	if (by_sha && call->argv[1].size != SCRIPT_SHA_SIZE)
+		resp_call_fail(call, NO_SCRIPT_ERROR);
+	else if (!decimal_parse(call->argv[2], &count))
+		resp_call_fail(call, RESP_INTEGER_ERROR);
+	else if (count > call->argc - 3)
+		resp_call_fail(call, "ERR Number of keys can't be greater than number of args");
+	else if (count < 0)
+		resp_call_fail(call, "ERR Number of keys can't be negative");
+	else if (!by_sha && !script_source_parse(call->argv[1], &call->reply, &source))
+		call->failed = true;
+	if (call->failed)
+		return;
+	item->key_count = (uint32_t)count;
+	item->script = (by_sha ? resp_scripts_find : resp_scripts_get)(scripts_of(call), call->argv[1]);
+}
+
+void resp_program_add(struct resp_call *call, struct resp_call *item)
+{
+	struct item added = {.call = item, .bucket = call->session->bucket};
+	if (!call->program) {
+		call->program = xcalloc(1, sizeof *call->program);
+		call->program->call = call;
+		ilist_init(&call->program->commands);
+	}
+	if (item->command->flags & RESP_SCRIPT)
+		parse_script(&added);
+	buf_append(&call->program->items, &added, sizeof added);
+}
+
+void resp_program_free(struct resp_call *call)
+{
+	struct resp_program *p = TAKE_PTR(call->program);
+	if (!p)
+		return;
+	end_attempt(p);
+	resp_share_cancel(&p->ask);
+	for (uint32_t i = 0; i < item_count(p); i++)
+		resp_script_unref(item_at(p, i)->script);
+	buf_release(&p->items);
+	buf_release(&p->tab.buckets);
+	free(p);
+}
+
+/** A user who may not read a key could only delay those who may. Nothing is logged. */
+static void foresee_read(struct resp_call *call, uint32_t bucket, struct slice key)
+{
+	const struct catalog *catalog = node_core_catalog(call->session->shard->node.core);
+	const struct catalog_user *user = caller_user(&call->session->caller, catalog);
+	const struct txn_step step = {.kind = STEP_READ, .bucket = bucket, .key = key};
+	if (key.size == 0 || key.size > KEY_SIZE_MAX ||
+	    (catalog->auth_enabled && !(user && catalog_allows(catalog, user, bucket, key, ACCESS_READ))))
+		return;
+	buf_append(&call->steps, &step, sizeof step);
+	call->op.step_count++;
+}
+
+/** The keys that are known are read together and beforehand, so that no interpreter is idle meanwhile. */
+static void foresee_item(struct resp_call *call, const struct item *item)
+{
+	struct resp_op *op = &item->call->op;
+	call->op.writes |= (item->call->command->flags & RESP_WRITE) != 0;
+	for (uint32_t i = 0; i < item->key_count && call->op.step_count < RESP_PREFETCH_KEYS; i++)
+		foresee_read(call, item->bucket.number, item->call->argv[3 + i]);
+	for (uint32_t i = 0; op->events && i < op->step_count && call->op.step_count < TXN_STEPS_MAX; i++) {
+		const struct txn_step step = resp_steps_at(op, i);
+		if (!txn_step_is_blind(&step))
+			foresee_read(call, step.bucket, step.key);
+	}
+}
+
+static void submit(struct resp_program *p)
+{
+	static const struct resp_op_events events = {.step = resp_steps_at,
+						     .run = run,
+						     .warm_up = warm_up,
+						     .rewind = rewind_program,
+						     .done = on_op_done};
+	struct resp_call *call = p->call;
+	for (uint32_t i = 0; i < item_count(p); i++)
+		foresee_item(call, item_at(p, i));
+	if (call->failed || !resp_call_charge(call, call->steps.size))
+		return;
+	call->op.events = &events;
+	call->op.watches.steps = resp_steps_of(&call->steps).steps;
+	call->op.policy = resp_session_policy(call->session);
+	resp_steps_submit(call);
+}
+
+static bool lacks_script(const struct item *item)
+{
+	return (item->call->command->flags & RESP_SCRIPT) && !item->call->failed && !item->script;
+}
+
+bool resp_program_lacks_script(const struct resp_call *call) { return lacks_script(item_at(call->program, 0)); }
+
+static void find_scripts(struct resp_program *p, bool has_asked);
+
+static void on_asked(struct resp_ask *ask)
+{
+	struct resp_program *p = container_of(ask, struct resp_program, ask);
+	find_scripts(p, /* has_asked= */ true);
+	resp_pipeline_wake(&p->call->session->pipeline);
+	resp_call_resume(p->call);
+}
+
+static void find_scripts(struct resp_program *p, bool has_asked)
+{
+	struct resp_call *call = p->call;
+	for (; p->finding < item_count(p); p->finding++, has_asked = false) {
+		struct item *item = item_at(p, p->finding);
+		if (!lacks_script(item) ||
+		    (item->script = resp_scripts_find(scripts_of(call), item->call->argv[1])))
+			continue;
+		KV_ASSERT(call == call->session->barrier);
+		if (!has_asked && resp_call_has_time(call) &&
+		    resp_share_ask(call->session->shard, &p->ask, OP_SCRIPT_FIND, item->call->argv[1], on_asked)) {
+			resp_call_suspend(call);
+			return;
+		}
+		resp_call_fail(item->call, NO_SCRIPT_ERROR);
+	}
+	submit(p);
+}
+
+void resp_program_start(struct resp_call *call)
+{
+	struct resp_program *p = call->program;
+	if (!call->failed && resp_gate_charge(call, &p->tab, item_at(p, 0)->bucket.number, 0))
+		find_scripts(p, /* has_asked= */ false);
 }

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Also the command SELECT. */
 #include "server/resp/session/resp_bucket.h"
 
 #include "base/clock.h"
 #include "base/hash.h"
 #include "replication/model/catalog.h"
-#include "server/resp/commands/resp_commands.h"
+#include "server/resp/session/resp_query.h"
 
 static const struct catalog *catalog_of(const struct resp_session *s)
 {
@@ -49,8 +48,7 @@ bool resp_bucket_needs_name(const struct resp_call *call)
 {
 	struct resp_session *s = call->session;
 	const struct catalog *catalog = catalog_of(s);
-	if (s->bucket.policy.strong_writes ||
-	    !(s->in_multi || (call->command->flags & (RESP_TRANSACTS | RESP_RUNS))))
+	if (s->bucket.policy.strong_writes || !(s->in_multi || (call->command->flags & RESP_TRANSACTS)))
 		return false;
 	char text[DATABASE_NAME_SIZE];
 	struct slice name = catalog_database_name(s->bucket.number, text);
@@ -70,7 +68,7 @@ static bool is_ready(const struct resp_call *call)
 
 /* ---- Creating and naming ---- */
 
-enum step { SENT_WAIT, SENT_CHECK, SENT_CREATE }; /* what the call has sent; in call->numbers[0] */
+enum step { SENT_CHECK, SENT_CREATE }; /* what the call has sent; in call->numbers[0] */
 
 static struct slice name_of_database_0(const struct resp_session *s)
 {
@@ -121,15 +119,14 @@ static void prepare_name(struct resp_session *s, struct msg *m)
 	};
 }
 
-static void prepare_create(struct resp_task *task, struct msg *m)
+static void prepare_create(struct resp_call *call, struct scan_pager *pager, struct msg *m)
 {
-	struct resp_session *s = task->call->session;
+	struct resp_session *s = call->session;
 	struct resp_creation *creation = &s->shared->creation;
 	const struct catalog *catalog = catalog_of(s);
-	int64_t *step = &task->call->numbers[0];
-	if (!catalog || is_ready(task->call) || !claim(s)) {
-		/* Nothing is to be done here. The core refuses this read until it has the catalog. */
-		*step = SENT_WAIT;
+	int64_t *step = &call->numbers[0];
+	if (is_ready(call) || !claim(s)) { /* since the request began; any cheap one will do */
+		*step = SENT_CREATE;
 		*m = (struct msg){
 			.opcode = OP_SCAN, .id = m->id, .request = {.bucket = s->bucket.number, .limit = 1}};
 		return;
@@ -178,27 +175,42 @@ static void take_page(struct resp_creation *creation, const struct catalog *cata
 }
 
 /* Another connection may be creating it, or may have done so without this shard having heard of that yet. */
-static void on_created(struct resp_task *task, const struct msg_result *result)
+static void create_in_turn(struct resp_call *call);
+
+static void wait_for_creation(struct resp_call *call)
 {
-	struct resp_session *s = task->call->session;
-	if (is_ready(task->call)) {
+	if (!resp_call_pause(call, create_in_turn))
+		resp_call_fail(call, catalog_of(call->session)
+					     ? "TRYAGAIN the bucket of this database is still being created"
+					     : "TRYAGAIN " CATALOG_UNKNOWN_TEXT);
+}
+
+static void create_in_turn(struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	if (is_ready(call)) {
 		if (s->shared->creation.session == s->id)
 			s->shared->creation.claimed_until_us = 0;
-		return;
+	} else if (catalog_of(s) && claim(s)) {
+		resp_query_start(call, /* opcode= */ 0, NULL);
+	} else {
+		wait_for_creation(call);
 	}
-	if (task->call->numbers[0] == SENT_CHECK && s->shared->creation.session == s->id) {
+}
+
+static void on_created(struct resp_call *call, struct scan_pager *pager, const struct msg_result *result)
+{
+	struct resp_session *s = call->session;
+	bool has_page = call->numbers[0] == SENT_CHECK && s->shared->creation.session == s->id;
+	if (has_page) {
 		take_page(&s->shared->creation, catalog_of(s), result);
-		resp_task_again(task);
-	} else if (!resp_task_retry(task, 0)) {
-		resp_call_fail(task->call,
-			       catalog_of(s) ? "TRYAGAIN the bucket of this database is still being created"
-					     : "TRYAGAIN this node has not received the catalog of buckets yet");
+		call->waiting_us = 0;
 	}
+	(has_page || is_ready(call) ? create_in_turn : wait_for_creation)(call);
 }
 
 static void start_again(struct resp_call *call)
 {
-	call->tasks[0] = (struct resp_task){0};
 	call->plan = NULL;
 	call->numbers[0] = 0;
 	call->state = CALL_WAITING;
@@ -210,30 +222,32 @@ void resp_bucket_create(struct resp_call *call)
 		.prepare = prepare_create, .answered = on_created, .finish = start_again, .for_the_node = true};
 	KV_ASSERT(call == call->session->barrier);
 	call->plan = &plan;
-	resp_task_start(call, &call->tasks[0]);
+	create_in_turn(call);
 }
 
-static void on_catalog(struct resp_task *task, const struct msg_result *result)
+/* The commands behind it count on its setting, so they must not run. */
+static void look_for_catalog(struct resp_call *call)
 {
-	KV_ASSERT(catalog_of(task->call->session));
+	if (catalog_of(call->session) || resp_call_pause(call, look_for_catalog))
+		return;
+	resp_call_fail(call, "TRYAGAIN " CATALOG_UNKNOWN_TEXT);
+	call->session->closing = true;
 }
 
 void resp_bucket_await_catalog(struct resp_call *call)
 {
-	static const struct resp_plan plan = {
-		.answered = on_catalog, .finish = start_again, .awaits_catalog = true};
+	static const struct resp_plan plan = {.finish = start_again};
 	KV_ASSERT(call == call->session->barrier);
 	call->plan = &plan;
-	resp_task_start(call, &call->tasks[0]);
+	look_for_catalog(call);
 }
 
-/* ---- SELECT ---- */
+/* ---- For commands ---- */
 
-void cmd_select(struct resp_call *call)
+void resp_bucket_select(struct resp_call *call, struct slice text)
 {
 	struct resp_session *s = call->session;
 	const struct catalog *catalog = catalog_of(s);
-	struct slice text = call->argv[1];
 	uint32_t number = 0;
 	int64_t index;
 	if (resp_is(text, "0") || slice_equal(text, slice_str(s->shard->server->config->redis_bucket)))
@@ -244,6 +258,21 @@ void cmd_select(struct resp_call *call)
 		resp_call_fail(call, "ERR DB index is out of range");
 	else
 		resp_call_fail(call, "ERR no bucket is named '%.*s'; see kvctl bucket ls", RESP_QUOTE(text));
-	if (!call->failed)
-		resp_reply_status(resp_out(call), "OK");
+}
+
+bool resp_bucket_check_transactions(struct resp_call *call, const char *code)
+{
+	const struct resp_session *s = call->session;
+	if (s->bucket.policy.strong_writes)
+		return true;
+	const struct catalog *catalog = node_core_catalog(s->shard->node.core);
+	const struct catalog_bucket *named = catalog ? catalog_bucket_numbered(catalog, s->bucket.number) : NULL;
+	char number[16];
+	snprintf(number, sizeof number, "%u", s->bucket.number);
+	struct slice name = named ? named->name : slice_str(number);
+	resp_call_fail(call,
+		       "%s bucket %.*s accepts eventual writes, so it has no transactions; SELECT one made with "
+		       "'kvctl bucket create NAME --strong-writes'",
+		       code, RESP_QUOTE(name));
+	return false;
 }

@@ -25,21 +25,6 @@ struct resp_bucket {
 	struct bucket_policy policy;
 };
 
-/**
- * One shard's search for a number for database 0. Any number may hold keys that were written without a name, so the
- * whole store is scanned for them first. One connection at a time does that, and another continues if it goes away.
- */
-struct resp_creation {
-	uint32_t used_spare; /* a spare bucket that turned out to have keys */
-	uint32_t rejected;   /* other numbers that turned out to be in use */
-	uint32_t number;     /* that is being checked; 0: none */
-	uint32_t partition;  /* it has no keys before this partition and `cursor` */
-	struct buf cursor;
-	uint64_t session; /* the ID of the connection whose turn it is */
-	usec_t claimed_until_us;
-	char name[DATABASE_NAME_SIZE]; /* of the request that is being sent for another database */
-};
-
 /** Brings s->bucket up to date. False if database 0 has yet to be created, or the catalog is not known yet. */
 MUST_USE bool resp_bucket_resolve(struct resp_session *s);
 
@@ -54,5 +39,11 @@ void resp_bucket_await_catalog(struct resp_call *call);
 
 /** The bucket of database 0. False if there is none yet. */
 MUST_USE bool resp_bucket_of_database_0(const struct resp_session *s, uint32_t *ret);
+
+/** Fails the call with CODE and the reason, and returns false, unless the selected bucket has strong writes. */
+MUST_USE bool resp_bucket_check_transactions(struct resp_call *call, const char *code);
+
+/** Selects the database or bucket that TEXT names, or fails the call. */
+void resp_bucket_select(struct resp_call *call, struct slice text);
 
 #endif

@@ -2,9 +2,9 @@
 /**
  * One command, from its bytes to its reply.
  *
- * A command's function checks the arguments. It then either writes the reply to resp_out, or fills in `request` and
- * starts tasks, whose results go to a resp_plan. The first task that fails makes its error the reply, and the call's
- * other tasks send nothing further. The session owns the call, which owns a copy of the arguments for retries.
+ * A command's function checks the arguments. It then writes the reply to resp_out, or describes an operation on keys
+ * (resp_steps.h), or suspends the call while it waits for something else, such as requests of its own (resp_query.h).
+ * The session owns the call, which owns a copy of the arguments.
  */
 #ifndef KV_SERVER_RESP_CALL_H
 #define KV_SERVER_RESP_CALL_H
@@ -12,28 +12,35 @@
 #include "base/resp_glob.h"
 #include "base/resp_reply.h"
 #include "base/resp_text.h"
+#include "proto/scan_pager.h"
+#include "server/resp/session/resp_command.h"
 #include "server/resp/session/resp_session.h"
-#include "server/resp/syntax/resp_limits.h"
 
-struct resp_command;
-struct resp_run;
+struct resp_program;
 
-/** What a command does with its tasks. Only `answered` is required. */
+/** How a command goes on after its function has returned. It has only those that apply. */
 struct resp_plan {
-	/* Adjusts M, which holds the call's request with the task's key and value, before each attempt. */
-	void (*prepare)(struct resp_task *task, struct msg *m);
-	/* Takes a result of KV_OK, KV_NOT_FOUND or KV_CONDITION_FAILED. It may call resp_task_again. */
-	void (*answered)(struct resp_task *task, const struct msg_result *result);
-	/* The task's pager has started again without the index. It may call resp_task_again. */
-	void (*no_index)(struct resp_task *task);
-	/* Writes the reply after the last task, unless one failed. Without it, `answered` writes the reply. */
-	void (*finish)(struct resp_call *call);
-	/* Frees `work`. */
-	void (*release)(void *work);
-	/* The requests are the node's own, and their results reach no client, so any user may cause them. */
+	/* With steps: takes each result of KV_OK, KV_NOT_FOUND or KV_CONDITION_FAILED. Any other fails the call. */
+	void (*take)(struct resp_call *call, const struct msg_result *result);
+	/* In its place: reads and writes the view itself, and writes the reply. The steps only declare its keys. */
+	enum resp_progress (*compute)(struct resp_call *call, struct resp_view *view);
+	/* The results so far are void. */
+	void (*rewind)(struct resp_call *call);
+	/* The operation has taken effect, unless a watched key has CHANGED. */
+	void (*committed)(struct resp_call *call, bool changed);
+
+	/* With queries: completes M, which has the call's bucket, before each attempt. */
+	void (*prepare)(struct resp_call *call, struct scan_pager *pager, struct msg *m);
+	void (*answered)(struct resp_call *call, struct scan_pager *pager, const struct msg_result *result);
+	/* The pager has started again without the index. */
+	void (*no_index)(struct resp_call *call);
+	/* The queries are the node's own, and their results reach no client, so any user may cause them. */
 	bool for_the_node;
-	/* No request is sent: the task ends when the node has its catalog. */
-	bool awaits_catalog;
+
+	/* Writes the reply after the last result, or when the call has been resumed, unless it has failed. */
+	void (*finish)(struct resp_call *call);
+	/* Frees `work`, if that is set. */
+	void (*release)(void *work);
 };
 
 enum call_state { CALL_WAITING, CALL_RUNNING, CALL_DONE };
@@ -46,43 +53,49 @@ struct resp_call {
 
 	/* For the command. */
 	const struct resp_plan *plan;
-	uint16_t opcode;
-	struct msg_request request; /* the bucket is set already */
-	int64_t numbers[2];
+	uint32_t bucket;      /* that is selected */
+	struct txn_step step; /* for resp_steps_for_keys */
+	struct buf steps;     /* of resp_steps_add */
+	struct resp_op op;    /* it has one if op.events is set */
+	int64_t numbers[2];   /* from its arguments */
+	int64_t tally;        /* from its results */
 	void *work;
 	struct resp_glob *glob; /* of resp_command_take_pattern; freed with the call */
-	struct buf operand;     /* what request.value may point into; freed with the call */
-	struct resp_txn txn;
-	struct resp_run *run;     /* of a command with RESP_RUNS, or of an EXEC with one; freed with the call */
+	struct buf operand;     /* what step.value may point into; freed with the call */
+	struct resp_program *program;
 	struct ilist effects;     /* calls by which its script publishes after the commit; freed with the call */
 	struct audit_line *audit; /* ended with the call */
 
 	struct ilink link;
 	enum call_state state;
 	bool failed;
-	bool queued; /* a copy that EXEC runs; it is not among the session's calls */
+	bool queued; /* a part of an EXEC or a script; it is not among the session's calls */
 	bool muted;  /* by CLIENT REPLY: the reply is dropped */
 	usec_t arrived_us;
-	bool begun;       /* one of its requests has passed the rate limits */
-	uint32_t pending; /* tasks that have not ended */
-	size_t size;      /* bytes charged to the session */
+	usec_t waiting_us; /* see resp_call_has_time */
+	bool rehearsal;   /* it runs before its transaction's commit, and again after it; it may send nothing yet */
+	bool begun;       /* it has passed the rate limits */
+	uint32_t pending; /* see resp_call_suspend */
+	uint32_t hits, misses;
+	size_t size;         /* bytes charged to the session */
+	size_t reply_charge; /* the part of them for `reply` */
 	struct buf reply;
-	uint32_t task_count;
-	struct resp_task tasks[]; /* one for each key, and at least one */
 };
+
+static inline struct resp_call *resp_call_at(struct ilink *link)
+{
+	return link ? container_of(link, struct resp_call, link) : NULL;
+}
 
 /** Copies COMMAND, which resp_parse found to have ARGC arguments, and appends the call to the session's. */
 struct resp_call *resp_call_new(struct resp_session *s, struct slice command, uint32_t argc);
 
-/** Appends a queued copy of CALL to QUEUE. False if the copy has failed for lack of memory. */
-MUST_USE bool resp_call_copy(const struct resp_call *call, struct ilist *queue);
-
-/** The same for a command that a script asks for, which may be unknown. */
+/** Appends a queued call with a copy of ARGV to QUEUE. It fails for lack of memory; its command may be unknown. */
 struct resp_call *resp_call_of(struct resp_session *s, const struct slice *argv, uint32_t argc,
 			       struct ilist *queue);
 
 void resp_call_free(struct resp_call *call);
-void resp_call_drop_effects(struct resp_call *call);
+void resp_call_free_all(struct ilist *calls);
 
 /** True if all earlier commands of its connection have been answered. */
 static inline bool resp_call_is_first(const struct resp_call *call)
@@ -96,15 +109,6 @@ bool resp_call_is_denied(const struct resp_call *call);
 /** Fails the call and returns false unless KEY has a valid size. */
 bool resp_call_check_key(struct resp_call *call, struct slice key);
 
-/** Runs the command, or leaves it waiting as the session's barrier. */
-void resp_call_start(struct resp_call *call);
-
-/** Gives the call a task for each of the command's keys, without starting them. False if the call has failed. */
-MUST_USE bool resp_call_take_keys(struct resp_call *call, uint16_t opcode, const struct resp_plan *plan);
-
-/** Sends a request with OPCODE for each of the command's keys, or one transaction for all (resp_txn.h). */
-void resp_call_ask(struct resp_call *call, uint16_t opcode, const struct resp_plan *plan);
-
 /** Where the reply goes. Write all of it at once, in the call's last step. */
 struct buf *resp_out(struct resp_call *call);
 
@@ -115,7 +119,7 @@ void resp_call_fail(struct resp_call *call, const char *format, ...) PRINTF_LIKE
 void resp_call_fail_as(struct resp_call *call, struct slice reply);
 
 /** The same for a request that failed. */
-void resp_call_fail_result(struct resp_call *call, const struct msg_result *result, bool in_doubt);
+void resp_call_fail_result(struct resp_call *call, const struct msg_result *result);
 
 /** False, with the call failed, if the read RESULT has found a collection. */
 MUST_USE bool resp_call_is_string(struct resp_call *call, const struct msg_result *result);
@@ -129,7 +133,22 @@ void resp_call_fail_arity(struct resp_call *call);
 /** Accounts for SIZE more bytes that the call holds. Fails the call and returns false beyond limits.memory. */
 bool resp_call_charge(struct resp_call *call, size_t size);
 
-/** For resp_task: one of the call's tasks has ended. */
-void resp_call_task_ended(struct resp_call *call);
+/** Accounts for the present size of `reply`. False if it has grown beyond limits.memory. */
+bool resp_call_charge_reply(struct resp_call *call);
+
+/** The call does not end until it has been resumed as often as it was suspended. */
+static inline void resp_call_suspend(struct resp_call *call) { call->pending++; }
+
+/** Not from inside the command's function. The call may be freed when this returns. */
+void resp_call_resume(struct resp_call *call);
+
+/** False once RESP_DEADLINE_US have passed since this was first asked, or the node shuts down. */
+bool resp_call_has_time(struct resp_call *call);
+
+/** Suspends CALL, the barrier, until THEN has run after RESP_PAUSE_US. False if it has no time left. */
+MUST_USE bool resp_call_pause(struct resp_call *call, void (*then)(struct resp_call *call));
+
+/** CALL has its reply, and is not suspended. */
+void resp_call_complete(struct resp_call *call);
 
 #endif

@@ -53,7 +53,7 @@ void resp_channel_ask(struct resp_call *call, uint16_t opcode, const struct msg_
 	const struct channel_asker asker = {
 		.shard = s->shard, .conn = s->conn->handle, .done = done, .owner = call};
 	if (channel_hub_ask(s->shard->server->resp->channels, &asker, opcode, body))
-		call->pending++;
+		resp_call_suspend(call);
 	else
 		resp_call_fail(call, RESP_MEMORY_ERROR);
 }
@@ -61,9 +61,7 @@ void resp_channel_ask(struct resp_call *call, uint16_t opcode, const struct msg_
 void resp_channel_end(struct channel_request *r)
 {
 	struct resp_call *call = r->asker.owner;
-	struct resp_session *s = call->session;
 	if (r->failure)
 		resp_call_fail(call, "TRYAGAIN %s", r->failure);
-	resp_call_task_ended(call);
-	resp_session_settle(s);
+	resp_call_resume(call);
 }

@@ -27,15 +27,4 @@ void resp_channel_ask(struct resp_call *call, uint16_t opcode, const struct msg_
 /** The `done` of a call whose plan writes the reply. A request that failed fails the call. */
 void resp_channel_end(struct channel_request *r);
 
-/*
- * cmd_publish.c. Inside a transaction or a script, PUBLISH is checked before the commit with one of these. After the
- * commit its queued call sends the message, and replies at once with the number of subscriptions on this node.
- */
-
-/** Fails the call and returns false unless it may publish. */
-MUST_USE bool resp_publish_admit(struct resp_call *call);
-
-/** The same, and writes the reply. It sends nothing. */
-void resp_publish_rehearse(struct resp_call *call);
-
 #endif

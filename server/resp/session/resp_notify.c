@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "proto/retry.h"
 #include "server/access/check.h"
+#include "server/resp/engine/resp_request.h"
 #include "server/resp/session/resp_channel.h"
 #include "server/shard/gate.h"
 
@@ -151,9 +152,9 @@ static void take_failure(struct resp_subscription *sub, const struct msg_result 
 			       result->message.size > 0 ? result->message : slice_str(status_text(result->status)));
 }
 
-static void on_page(struct node_waiter *waiter, const struct msg *reply)
+static void on_page(struct resp_request *r, const struct msg *reply)
 {
-	struct resp_subscription *sub = container_of(waiter, struct resp_subscription, waiter);
+	struct resp_subscription *sub = r->owner;
 	struct resp_session *s = sub->session;
 	KV_ASSERT(sub->parked);
 	sub->parked = false;
@@ -176,9 +177,16 @@ static void on_page(struct node_waiter *waiter, const struct msg *reply)
 	}
 }
 
+static bool build_poll(struct resp_request *r, struct msg *m)
+{
+	m->request = resp_notify_request(r->owner);
+	return true;
+}
+
 /** False if SUB has to wait, and with it the connection's other subscriptions. */
 static bool send_poll(struct resp_subscription *sub)
 {
+	static const struct resp_request_events events = {.build = build_poll, .done = on_page};
 	struct resp_session *s = sub->session;
 	const struct msg m = {.opcode = OP_WATCH, .id = 1, .request = resp_notify_request(sub)};
 	struct error err;
@@ -192,10 +200,9 @@ static bool send_poll(struct resp_subscription *sub)
 		return false;
 	ilist_remove(&sub->due_link);
 	sub->parked = true;
-	usec_t now_us = clock_mono_us();
-	struct node_origin origin = gate_enter(s->shard, s->conn, &m, m.opcode, now_us);
-	origin.waiter = &sub->waiter;
-	shard_route_built(s->shard, &origin, &m, now_us);
+	struct resp_request *r = resp_request_start(&s->shared->engine, OP_WATCH, &events, sub);
+	r->retries = RETRIES_NONE;
+	ilist_push_back(&s->requests, &r->link);
 	return true;
 }
 
@@ -203,11 +210,8 @@ static void on_timer(void *data)
 {
 	struct resp_session *s = data;
 	struct resp_notify *n = &s->notify;
-	/* Polls that are answered at once join the list again, and wait for the next round. */
-	const struct ilink *last = ilist_last(&n->due);
-	for (bool more = last != NULL; more && resp_session_is_open(s) && n->verdict.size == 0;) {
-		struct ilink *link = ilist_first(&n->due);
-		more = link != last;
+	for (struct ilink *link;
+	     resp_session_is_open(s) && n->verdict.size == 0 && (link = ilist_first(&n->due));) {
 		if (!send_poll(container_of(link, struct resp_subscription, due_link))) {
 			loop_timer_set(&n->timer, clock_mono_us() + RESP_NOTIFY_PAUSE_US);
 			break;
@@ -308,8 +312,7 @@ struct resp_subscription *resp_notify_add(struct resp_session *s, enum topic_kin
 	if (scope->prefix.size > 0)
 		sub->scope.prefix.data = sub->bytes + (scope->prefix.data - name.data);
 	sub->session = s;
-	sub->id = rng_next(&s->shared->rng) | 1;
-	sub->waiter.answered = on_page;
+	sub->id = rng_next(&s->shared->engine.rng) | 1;
 	ilist_push_back(&s->notify.listed, &sub->link);
 	hmap_add(&s->notify.by_name, &sub->node, hash64(name));
 	s->notify.cost += glob ? resp_glob_cost(glob) : 0;

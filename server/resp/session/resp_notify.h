@@ -9,7 +9,7 @@
  * Redis has no way to report a gap or a revoked grant, so these close the connection.
  *
  * The session owns its subscriptions. One that is removed while its poll is parked stays until the core has answered.
- * Polls are sent from a timer, because a core may not be called from inside its own reply. For the shard's thread.
+ * For the shard's thread.
  */
 #ifndef KV_SERVER_RESP_NOTIFY_H
 #define KV_SERVER_RESP_NOTIFY_H
@@ -51,7 +51,6 @@ struct resp_subscription {
 	struct topic_member member;
 	size_t size; /* taken from limits.memory */
 	uint64_t id;
-	struct node_waiter waiter;
 	struct ilink due_link;
 	bool parked;
 	uint32_t failures; /* of polls, in a row */

@@ -2,8 +2,8 @@
 #include "server/resp/session/resp_session.h"
 
 #include "base/clock.h"
-#include "replication/replica/ahead.h"
-#include "server/resp/session/resp_access.h"
+#include "server/resp/engine/resp_request.h"
+#include "server/resp/session/resp_multi.h"
 
 static void on_silence(void *data)
 {
@@ -20,6 +20,21 @@ void resp_session_close_if_silent(struct resp_session *s)
 	s->silent = true;
 }
 
+static void on_pause(void *data)
+{
+	struct resp_session *s = data;
+	s->after_pause(s->barrier);
+	resp_call_resume(s->barrier);
+}
+
+/* Without order, replies can pile up behind one command. That one must still be able to run. */
+static bool is_congested(const struct resp_pipeline *p)
+{
+	const struct resp_session *s = container_of(p, const struct resp_session, pipeline);
+	return !resp_session_is_open(s) || conn_is_backlogged(s->conn) ||
+	       (s->size >= 2 * RESP_QUEUE_SIZE_MAX && p->running > 0);
+}
+
 struct resp_session *resp_session_new(struct resp_port *port, struct shard *shard, struct conn *c)
 {
 	struct resp_session *s = xcalloc(1, sizeof *s);
@@ -28,28 +43,34 @@ struct resp_session *resp_session_new(struct resp_port *port, struct shard *shar
 	s->conn = c;
 	s->id = atomic_fetch_add(&port->last_id, 1) + 1;
 	ilist_init(&s->calls);
-	resp_tasks_init(s);
+	ilist_init(&s->requests);
+	ilist_push_back(&s->shared->sessions, &s->link);
+	resp_pipeline_init(&s->pipeline, &s->shared->engine, is_congested);
+	loop_timer_init(&s->pause, &shard->loop, on_pause, s);
 	resp_notify_init(s);
 	loop_timer_init(&s->silence, &shard->loop, on_silence, s);
 	return s;
 }
 
-static struct resp_call *first_call(const struct resp_session *s)
+static struct resp_call *first_call(const struct resp_session *s) { return resp_call_at(ilist_first(&s->calls)); }
+
+void resp_session_stop(struct resp_session *s)
 {
-	struct ilink *link = ilist_first(&s->calls);
-	return link ? container_of(link, struct resp_call, link) : NULL;
+	ilist_remove(&s->link);
+	resp_request_cancel_all(&s->requests);
+	resp_pipeline_release(&s->pipeline);
+	resp_call_free_all(&s->calls);
 }
 
 void resp_session_free(struct resp_session *s)
 {
-	for (struct resp_call *call; (call = first_call(s));)
-		resp_call_free(call);
+	if (ilink_is_linked(&s->link))
+		resp_session_stop(s);
 	resp_multi_end(s);
 	KV_ASSERT(s->size == 0);
-	resp_tasks_release(s);
 	resp_notify_release(s);
 	loop_timer_release(&s->silence);
-	resp_level_release(&s->level);
+	loop_timer_release(&s->pause);
 	buf_release(&s->name);
 	free(s);
 }
@@ -65,7 +86,16 @@ void resp_session_reset(struct resp_session *s)
 	s->bucket = (struct resp_bucket){0};
 	resp_notify_remove_all(s);
 	buf_release(&s->name);
-	resp_level_release(&s->level);
+	resp_level_release(&s->pipeline.level);
+	s->pipeline.by_key = !s->shard->server->config->redis_ordered;
+}
+
+struct bucket_policy resp_session_policy(const struct resp_session *s)
+{
+	struct bucket_policy policy = resp_level_in_force(&s->pipeline.level, s->bucket.policy);
+	if (s->multi) /* what is read after WATCH must not be older than the versions that EXEC compares */
+		policy.level = LEVEL_STRONG;
+	return policy;
 }
 
 hlc_t resp_session_clock(const struct resp_session *s)
@@ -99,14 +129,14 @@ static void send_replies(struct resp_session *s)
 	}
 }
 
-static bool barrier_is_due(const struct resp_session *s)
+bool resp_session_barrier_is_due(const struct resp_session *s)
 {
 	return s->barrier && s->barrier == first_call(s) && s->barrier->state == CALL_WAITING;
 }
 
-static bool is_full(const struct resp_session *s)
+bool resp_session_is_full(const struct resp_session *s)
 {
-	size_t size_max = admission_is_waiting(&s->tasks.ticket) ? RESP_QUEUE_SIZE_WAITING : RESP_QUEUE_SIZE_MAX;
+	size_t size_max = s->pipeline.unadmitted > 0 ? RESP_QUEUE_SIZE_WAITING : RESP_QUEUE_SIZE_MAX;
 	return s->closing || s->barrier || s->size - resp_multi_size(s) >= size_max;
 }
 
@@ -115,87 +145,7 @@ void resp_session_settle(struct resp_session *s)
 	send_replies(s);
 	if (s->taking || !resp_session_is_open(s))
 		return;
-	conn_hold(s->conn, is_full(s));
-	bool can_send = !ilist_is_empty(&s->tasks.ready) && !admission_is_waiting(&s->tasks.ticket);
-	if (s->closing || s->conn->input_ended || barrier_is_due(s) || can_send)
+	conn_hold(s->conn, resp_session_is_full(s));
+	if (s->closing || s->conn->input_ended || resp_session_barrier_is_due(s))
 		conn_wake(s->conn);
-}
-
-/** Queues an error as the last reply of the connection. */
-static void end_with_error(struct resp_session *s, const char *code, const char *why)
-{
-	struct resp_call *call = resp_call_new(s, slice_of(NULL, 0), 0);
-	resp_reply_error(&call->reply, "%s%s", code, why);
-	call->state = CALL_DONE;
-	s->closing = true;
-}
-
-/** Starts the command at the start of INPUT and returns its size; 0 if it is incomplete or ends the connection. */
-static size_t take_command(struct resp_session *s, struct slice input)
-{
-	if (!s->caller.access)
-		resp_session_reset(s);
-	s->silent = false;
-	enum resp_verdict verdict = resp_parse(&s->parser, input, resp_access_is_guest(s));
-	if (verdict == RESP_MALFORMED)
-		end_with_error(s, "ERR Protocol error: ", s->parser.why);
-	else if (verdict == RESP_PARSED && s->shard->draining)
-		end_with_error(s, "TRYAGAIN ", "the node is shutting down; reconnect and send the command again");
-	if (verdict == RESP_INCOMPLETE || s->closing)
-		return 0;
-	size_t size = s->parser.size;
-	if (s->parser.count > 0) {
-		s->shard->sched.messages++;
-		stats_add(&s->shard->server->stats.frames_received, 1);
-		resp_call_start(resp_call_new(s, slice_of(input.data, size), s->parser.count));
-	}
-	s->parser = (struct resp_parser){0};
-	return size;
-}
-
-static bool may_take(const struct resp_session *s)
-{
-	return resp_session_is_open(s) && !is_full(s) && s->conn->inflight < s->conn->set->config.inflight_max &&
-	       !conn_is_backlogged(s->conn);
-}
-
-static void run_due_work(struct resp_session *s)
-{
-	do {
-		send_replies(s);
-		if (resp_session_is_open(s) && barrier_is_due(s))
-			resp_call_start(s->barrier);
-		send_replies(s);
-		resp_tasks_send(s);
-	} while (resp_session_is_open(s) && barrier_is_due(s));
-}
-
-/* Commands are taken in batches whose keys' memory is fetched together. */
-size_t resp_session_take(struct resp_session *s, struct slice input)
-{
-	KV_ASSERT(!s->taking);
-	s->taking = true;
-	size_t taken = 0;
-	bool starved = false;
-	do {
-		for (int i = 0; i < AHEAD_MANY && !starved && may_take(s); i++) {
-			size_t size = taken == input.size
-					      ? 0
-					      : take_command(s, slice_of(input.data + taken, input.size - taken));
-			taken += size;
-			starved = size == 0;
-		}
-		run_due_work(s);
-	} while (!starved && may_take(s));
-	s->taking = false;
-	if (!resp_session_is_open(s))
-		return taken;
-	s->closing |= starved && s->conn->input_ended;
-	if (s->closing && ilist_is_empty(&s->calls)) {
-		resp_notify_remove_all(s); /* PUBLISH does not count a connection that lingers */
-		conn_finish(s->conn);
-	} else {
-		conn_hold(s->conn, is_full(s));
-	}
-	return taken;
 }

@@ -2,24 +2,22 @@
 /**
  * One connection of the Redis port.
  *
- * Commands start as they are read and may finish in any order; `calls` keeps them in the order of arrival, and replies
- * leave from its head. A command marked RESP_ALONE is a barrier: it starts when all earlier ones have finished, and
+ * `calls` keeps the commands in the order of arrival, and replies leave from its head. The pipeline orders what they do
+ * with keys. A command marked RESP_ALONE is a barrier: it starts when all earlier ones have finished, and
  * nothing is read until it has finished. Only such commands change the connection's settings, so these are constant
  * while other commands are in flight.
  *
- * A core may not be called from inside its own reply, so replies only queue further work, and resp_session_take does
+ * A core may not be called from inside its own reply, so replies only queue further work, and resp_dispatch does
  * it. The connection owns the session. For the shard's thread.
  */
 #ifndef KV_SERVER_RESP_SESSION_H
 #define KV_SERVER_RESP_SESSION_H
 
 #include "server/access/caller.h"
-#include "server/resp/engine/resp_level.h"
-#include "server/resp/resp_port.h"
+#include "server/resp/engine/resp_pipeline.h"
 #include "server/resp/session/resp_bucket.h"
 #include "server/resp/session/resp_notify.h"
-#include "server/resp/session/resp_task.h"
-#include "server/resp/session/resp_txn.h"
+#include "server/resp/shared/resp_shared.h"
 #include "server/resp/syntax/resp_parse.h"
 #include "server/shard/shard.h"
 
@@ -30,6 +28,7 @@ struct resp_session {
 	struct resp_shard *shared;
 	struct conn *conn;
 	uint64_t id;
+	struct ilink link; /* in shared->sessions, until resp_session_stop */
 
 	/* Settings. RESET clears them. */
 	struct caller caller; /* zero until the first bytes have arrived, which ends the TLS handshake */
@@ -41,32 +40,44 @@ struct resp_session {
 	enum resp_replies replies; /* CLIENT REPLY */
 	struct buf name;
 	struct resp_bucket bucket;
-	struct resp_level level;
 	struct resp_notify notify;
 
-	hlc_t frozen; /* while a command of a run is evaluated: its instant. Otherwise 0 */
+	hlc_t frozen; /* while a command of a program is evaluated: its instant. Otherwise 0 */
 	struct resp_parser parser;
 	struct ilist calls;
-	struct resp_call *barrier; /* the last of `calls`, or NULL */
-	struct resp_tasks tasks;
+	struct resp_call *barrier;     /* the last of `calls`, or NULL */
+	struct resp_pipeline pipeline; /* it has the settings of KV.CONSISTENCY and KV.ORDER */
+	struct ilist requests;         /* those that are no part of an operation */
+	bool has_published;            /* since `calls` was last empty */
+	struct loop_timer pause;       /* see resp_call_pause */
+	void (*after_pause)(struct resp_call *call);
 	struct loop_timer silence; /* see resp_session_close_if_silent */
 	size_t size;               /* bytes that the calls hold; counted in limits.memory */
 	struct buf *output;        /* the connection's, while a reply is written straight into it */
 	bool silent;               /* nothing has arrived since that timer was set */
-	bool taking;               /* inside resp_session_take */
+	bool taking;               /* inside resp_dispatch */
 	bool closing;              /* no more commands are read; the connection closes after the last reply */
 };
 
 /* The functions of struct conn_stream. */
 struct resp_session *resp_session_new(struct resp_port *port, struct shard *shard, struct conn *c);
-size_t resp_session_take(struct resp_session *s, struct slice input);
 void resp_session_refuse(struct resp_session *s, const char *why);
 void resp_session_free(struct resp_session *s);
+
+/** Drops all calls, so that the session no longer uses the engine. Only resp_session_free may follow. */
+void resp_session_stop(struct resp_session *s);
+
+/** True if the barrier can start now; if no further command may be read. */
+bool resp_session_barrier_is_due(const struct resp_session *s);
+bool resp_session_is_full(const struct resp_session *s);
+
+/** The policy of the selected bucket, with the connection's level. */
+struct bucket_policy resp_session_policy(const struct resp_session *s);
 
 /** Restores the settings of a new connection. */
 void resp_session_reset(struct resp_session *s);
 
-/** Sends the replies that are due, and arranges for queued work to be done. Call it after a task has ended. */
+/** Sends the replies that are due, and arranges for queued work to be done. */
 void resp_session_settle(struct resp_session *s);
 
 /**

@@ -4,13 +4,11 @@
 #include "base/clock.h"
 #include "replication/peers/detector.h"
 #include "server/resp/engine/resp_claims.h"
-#include "server/resp/engine/resp_view.h"
-#include "server/resp/resp_port.h"
 #include "server/resp/shared/resp_scripts.h"
+#include "server/resp/shared/resp_shared.h"
 #include "server/resp/syntax/resp_limits.h"
 
-/** Returns the number of nodes that were sent M. */
-static uint32_t send_to_all(struct shard *s, const struct msg *m)
+uint32_t resp_share_send(struct shard *s, const struct msg *m)
 {
 	const struct core_stats *core = &s->status.core;
 	uint32_t count = 0;
@@ -42,9 +40,9 @@ bool resp_share_ask(struct shard *s, struct resp_ask *ask, uint16_t opcode, stru
 		    void (*done)(struct resp_ask *ask))
 {
 	struct resp_shard *shared = &s->server->resp->shards[s->index];
-	struct msg m = {.opcode = opcode, .id = rng_next(&shared->rng) | 1, .shard = s->index};
+	struct msg m = {.opcode = opcode, .id = rng_next(&shared->engine.rng) | 1, .shard = s->index};
 	*(opcode == OP_SCRIPT_KEEP ? &m.request.value : &m.request.key) = argument;
-	uint32_t count = send_to_all(s, &m);
+	uint32_t count = resp_share_send(s, &m);
 	if (count == 0 || !ask)
 		return false;
 	KV_ASSERT(!ilink_is_linked(&ask->link));
@@ -53,32 +51,6 @@ bool resp_share_ask(struct shard *s, struct resp_ask *ask, uint16_t opcode, stru
 	loop_timer_init(&ask->timer, &s->loop, end_ask, ask);
 	loop_timer_set(&ask->timer, clock_mono_us() + RESP_SHARE_US);
 	return true;
-}
-
-static void note_claim(struct resp_port *port, const struct msg_request *r)
-{
-	usec_t now_us = clock_mono_us();
-	const struct resp_claim claim = {.owner = r->rid.client,
-					 .key_hash = resp_view_hash(r->bucket, r->key),
-					 .since = r->t0,
-					 .until_us =
-						 now_us + MIN(r->deadline_ms * USEC_PER_MSEC, RESP_CLAIM_MAX_US)};
-	resp_claims_put(port->claims, &claim, now_us);
-}
-
-void resp_share_claim(struct shard *s, uint64_t owner, uint32_t bucket, struct slice key, hlc_t since,
-		      usec_t duration_us)
-{
-	const struct msg m = {
-		.opcode = OP_KEY_CLAIM,
-		.id = 1,
-		.request = {.bucket = bucket,
-			    .key = key,
-			    .rid.client = owner,
-			    .t0 = since,
-			    .deadline_ms = (uint32_t)(MIN(duration_us, RESP_CLAIM_MAX_US) / USEC_PER_MSEC)}};
-	note_claim(s->server->resp, &m.request);
-	send_to_all(s, &m);
 }
 
 /** A reply on its way to the shard that asked. */
@@ -135,7 +107,7 @@ void resp_share_hear(struct shard *s, node_id from, const struct msg *m)
 		if (port && m->reply)
 			hear_reply(s, m);
 		else if (port)
-			note_claim(port, &m->request);
+			resp_claims_hear(port->claims, &m->request, clock_mono_us());
 		return;
 	}
 	struct msg reply = {.opcode = m->opcode, .reply = true, .id = m->id, .shard = m->shard};

@@ -33,9 +33,8 @@ bool resp_share_ask(struct shard *s, struct resp_ask *ask, uint16_t opcode, stru
 /** DONE is not called. ASK need not be in flight. */
 void resp_share_cancel(struct resp_ask *ask);
 
-/** Claims KEY on all nodes (resp_claims.h), this one included. A DURATION_US of 0 ends the claim. */
-void resp_share_claim(struct shard *s, uint64_t owner, uint32_t bucket, struct slice key, hlc_t since,
-		      usec_t duration_us);
+/** Sends M to the other nodes that are up, and returns their number. */
+uint32_t resp_share_send(struct shard *s, const struct msg *m);
 
 static inline bool resp_share_takes(uint16_t opcode) { return opcode >= OP_SCRIPT_KEEP && opcode <= OP_KEY_CLAIM; }
 

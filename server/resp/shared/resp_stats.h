@@ -3,6 +3,7 @@
 #ifndef KV_SERVER_RESP_STATS_H
 #define KV_SERVER_RESP_STATS_H
 
+#include "server/resp/syntax/resp_limits.h"
 #include "server/sys/stats.h"
 
 struct resp_command_stats {
@@ -16,6 +17,21 @@ struct resp_stats {
 	struct resp_command_stats *commands; /* one for each row of resp_commands */
 	_Atomic uint64_t errors;             /* also for unknown commands */
 	_Atomic uint64_t hits, misses;       /* of the reads of one key */
+};
+
+/** The keys of one database (commands/resp_survey.h). */
+struct resp_tally {
+	uint32_t database, bucket;
+	uint64_t stored; /* by the census */
+	uint64_t keys;   /* that have not expired */
+	uint64_t expires, mean_ttl_ms;
+};
+
+struct resp_figures {
+	bool counted;    /* the census replied; otherwise all numbers are 0 */
+	uint64_t stored; /* in all buckets that it counts */
+	uint32_t count;
+	struct resp_tally tallies[RESP_DATABASES];
 };
 
 /** With one writer, no atomic addition is needed. */

@@ -6,9 +6,10 @@
 #include "proto/limits.h"
 
 /* One command. */
-#define RESP_ARGS_MAX           (1u << 16)
+#define RESP_ARGS_MAX           (1u << 20)
+#define RESP_KEYLESS_ARGS_MAX   (1u << 16) /* of a command without keys, which runs without a pause */
 #define RESP_ARG_SIZE_MAX       VALUE_SIZE_MAX
-#define RESP_COMMAND_SIZE_MAX   (VALUE_SIZE_MAX + (1u << 20))
+#define RESP_COMMAND_SIZE_MAX   (64u << 20)
 #define RESP_INLINE_SIZE_MAX    (64u << 10)
 #define RESP_GUEST_ARGS_MAX     10u /* before a login that is required; as in Redis */
 #define RESP_GUEST_ARG_SIZE_MAX (16u << 10)
@@ -22,11 +23,29 @@
 #define RESP_WINDOW_SIZE        (4u << 20)   /* bytes expected in the replies to requests in flight */
 #define RESP_REPLY_GUESS_FIRST  (256u << 10) /* the size expected of a reply before any was seen */
 #define RESP_MULTI_SIZE_MAX     (48u << 20)  /* memory of the commands after MULTI, besides RESP_QUEUE_SIZE_MAX */
-#define RESP_SESSION_KEYS       256u         /* keys whose version is remembered at level session */
-#define RESP_SILENCE_US         (3 * USEC_PER_SEC) /* after an EXEC that failed, until the connection is closed */
+#define RESP_PAUSE_US           (10 * USEC_PER_MSEC) /* of a barrier that waits, or has worked for long */
+#define RESP_SESSION_KEYS       256u                 /* keys whose version is remembered at level session */
+#define RESP_SILENCE_US         (3 * USEC_PER_SEC)   /* after an EXEC that failed, until the connection is closed */
 
-/* One request to the core. */
-#define RESP_DEADLINE_US (10 * USEC_PER_SEC) /* including retries; a large one has twice request_extra_ms more */
+/* The engine. */
+#define RESP_DEADLINE_US                                                                                           \
+	(10 * USEC_PER_SEC) /* of a request, with retries; a large one has twice request_extra_ms more */
+#define RESP_DOUBT_US        (300 * USEC_PER_SEC) /* the same if it may have removed what its reply returns */
+#define RESP_SLICE_US        (5 * USEC_PER_MSEC)  /* of long work, */
+#define RESP_YIELD_US        100u                 /* and the pause after it */
+#define RESP_TURN_BATCHES    16u                  /* that a pipeline starts before others get a turn */
+#define RESP_DIRECT_WINDOW   256u                 /* requests in flight for one operation or view */
+#define RESP_BATCH_STEPS     1024u
+#define RESP_BATCH_KEYS      TXN_RECORD_KEYS_MAX /* more would make a large transaction */
+#define RESP_BATCH_SIZE      TXN_RECORD_SIZE
+#define RESP_BATCH_RUN       8u   /* reads, or operations on one key, that are better off in a batch of their own */
+#define RESP_BATCH_RUNS_MIN  3u   /* keys in a row from which a transaction is quicker than one request each */
+#define RESP_BATCH_REPEATS   256u /* further steps on the same keys that a core is given to evaluate */
+#define RESP_HOT_WRITERS     2u   /* other batches that write a key which is hot */
+#define RESP_WRITER_SLOTS    32768u
+#define RESP_PATIENCE        2u           /* lost commits after which a batch takes locks, */
+#define RESP_CONTENDED_US    USEC_PER_SEC /* as do those on its key for so long */
+#define RESP_CONTENDED_SLOTS 1024u
 
 /* Channels. */
 #define RESP_CHANNEL_SIZE_MAX  1024u
@@ -41,29 +60,28 @@
 #define RESP_LISTEN_IDLE_US      (60 * USEC_PER_SEC) /* a node listens for so long after its last subscriber has left */
 #define RESP_CHANNEL_TICK_US     (100 * USEC_PER_MSEC) /* between checks while requests wait for other nodes */
 
-/* Scripts and other optimistic runs. Those of a transaction and of server/script/script_limits.h apply as well. */
+/* Scripts and other optimistic commits. Those of a transaction and of server/script/script_limits.h apply as well. */
 #define RESP_SMALL_SIZE                                                                                            \
 	4096u /* a call or a view that is never refused for memory: limits.inflight bounds their number */
-#define RESP_RUN_DEADLINE_US  RESP_DEADLINE_US /* no attempt begins later, and a script that still runs is stopped */
-#define RESP_RUN_SLOW_US      (100 * USEC_PER_MSEC) /* then a script leaves its line, and SCRIPT KILL can end it */
-#define RESP_RUN_SIZE_MAX     (48u << 20)           /* of its replies, and of the messages that it publishes */
-#define RESP_VIEW_SIZE_MAX    (64u << 20)           /* of the keys and values that it holds */
-#define RESP_SCRIPT_KEYS      64u   /* a script that declares more does not overlap with the rest of its pipeline */
-#define RESP_PREFETCH_KEYS    1024u /* declared keys that are read before a script starts */
-#define RESP_BATCH_RUNS       128u  /* that share a commit */
-#define RESP_BATCH_US         (20 * USEC_PER_MSEC) /* after its first run has ended, a batch starts others for so long */
-#define RESP_BATCH_WARY       8u   /* attempts that wait for each script to end, after one has not ended as usual */
-#define RESP_BATCH_READS      32u  /* in flight */
-#define RESP_CONTEST_KEYS     8u   /* keys that a batch claims */
+#define RESP_SCRIPT_US        RESP_DEADLINE_US      /* then a script that still runs is stopped */
+#define RESP_EVALUATION_US    (60 * USEC_PER_SEC)   /* the same for any other operation on a view */
+#define RESP_SLOW_US          (100 * USEC_PER_MSEC) /* then a script leaves its line, and SCRIPT KILL can end it */
+#define RESP_REPLIES_SIZE_MAX (48u << 20)          /* of a script or an EXEC, with the messages that it publishes */
+#define RESP_VIEW_SIZE_MAX    (64u << 20)          /* of the keys and values that a view holds */
+#define RESP_PREFETCH_KEYS    1024u                /* declared keys that are read before a script starts */
+#define RESP_GROUP_PROGRAMS   128u                 /* that share a commit */
+#define RESP_GROUP_US         (20 * USEC_PER_MSEC) /* after its first member has ended, a group starts others for so long */
+#define RESP_GROUP_WARY       8u   /* attempts that wait for each script to end, after one has not ended as usual */
+#define RESP_CLAIM_KEYS       8u   /* keys that a group claims */
 #define RESP_CLAIMS_MAX       256u /* that a node knows */
 #define RESP_CLAIM_MIN_US     (200 * USEC_PER_MSEC) /* a claim lasts this long, */
 #define RESP_CLAIM_ATTEMPTS   4u                    /* plus the time of so many attempts, */
 #define RESP_CLAIM_MAX_US     (2 * USEC_PER_SEC)    /* and at most this long */
-#define RESP_POLL_US          (USEC_PER_MSEC / 2) /* between looks at another's claim, or at the head of a pipeline */
-#define RESP_SCRIPTS_MAX      10000u              /* in a node's cache */
-#define RESP_SCRIPTS_SIZE_MAX (64u << 20)         /* of their sources, */
-#define RESP_SCRIPTS_SHARE    8u                  /* and at most this fraction of limits.memory */
-#define RESP_SHARE_US         USEC_PER_SEC        /* to wait for other nodes about a script */
+#define RESP_POLL_US          (USEC_PER_MSEC / 2)   /* between looks at another's claim */
+#define RESP_SCRIPTS_MAX      10000u                /* in a node's cache */
+#define RESP_SCRIPTS_SIZE_MAX (64u << 20)           /* of their sources, */
+#define RESP_SCRIPTS_SHARE    8u                    /* and at most this fraction of limits.memory */
+#define RESP_SHARE_US         USEC_PER_SEC          /* to wait for other nodes about a script */
 
 /* Keyspace notifications. */
 #define RESP_NOTIFY_WATCHES_MAX 1024u /* subscriptions of a connection */

@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/resp/engine/resp_direct.h"
+
+#include "proto/retry.h"
+#include "server/resp/engine/resp_claims.h"
+#include "server/resp/engine/resp_pipeline.h"
+#include "server/resp/engine/resp_request.h"
+
+struct slot {
+	uint32_t index;
+	uint64_t hash;
+	struct msg_result *result; /* a copy, while an earlier step has none */
+};
+
+struct direct {
+	struct resp_op *op;
+	struct ilist requests;
+	struct resp_timer timer;
+	uint32_t sent, taken, width;
+	bool stopped;
+	struct msg_result *failure; /* a copy */
+	struct slot slots[];        /* a ring, with the steps from `taken` up to `sent` */
+};
+
+static void direct_free(struct direct *d)
+{
+	resp_request_cancel_all(&d->requests);
+	resp_timer_set(d->op->pipeline->engine, &d->timer, USEC_NEVER);
+	for (uint32_t i = 0; i < d->width; i++)
+		free(d->slots[i].result);
+	free(d->failure);
+	free(d);
+}
+
+void resp_direct_cancel(struct resp_op *op) { direct_free(op->runner); }
+
+/** One allocation, in which only the value and the message are valid slices. */
+static struct msg_result *copy_result(const struct msg_result *result)
+{
+	struct msg_result *copy = xmalloc(sizeof *copy + result->value.size + result->message.size);
+	uint8_t *bytes = (uint8_t *)(copy + 1);
+	*copy = *result;
+	if (result->value.size > 0)
+		copy->value.data = memcpy(bytes, result->value.data, result->value.size);
+	if (result->message.size > 0)
+		copy->message.data = memcpy(bytes + result->value.size, result->message.data, result->message.size);
+	return copy;
+}
+
+static bool build(struct resp_request *r, struct msg *m)
+{
+	struct resp_op *op = ((struct direct *)r->owner)->op;
+	const struct slot *slot = r->data;
+	if (r->attempts == 0 && op->writes && resp_claims_delay(op, slot->hash)) {
+		resp_request_postpone(r, RESP_POLL_US);
+		return false;
+	}
+	const struct txn_step step = op->events->step(op, slot->index);
+	resp_step_request(&step, m);
+	m->request.range.keys_only |= op->keys_only;
+	if (r->attempts > 0)
+		resp_level_refresh(&op->policy, r->engine->core, step.bucket);
+	resp_level_apply(&op->pipeline->level, &op->policy, m, r->token);
+	if (op->strong)
+		m->request.level = LEVEL_STRONG;
+	return true;
+}
+
+static void on_done(struct resp_request *r, const struct msg *reply);
+
+static void send_step(struct direct *d, struct slot *slot)
+{
+	static const struct resp_request_events events = {.build = build, .done = on_done};
+	struct resp_request *r =
+		resp_pipeline_request(d->op->pipeline, d->op->writes ? OP_PUT : OP_GET, &events, d);
+	r->data = slot;
+	r->retries = d->op->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
+	ilist_push_back(&d->requests, &r->link);
+}
+
+/** False if the next step has to wait, for a response or for the timer. */
+static bool send_next(struct direct *d)
+{
+	struct resp_op *op = d->op;
+	struct resp_engine *e = op->pipeline->engine;
+	uint32_t open = d->sent - d->taken;
+	if (d->sent == op->step_count || open == d->width || open * op->pipeline->reply_size >= RESP_WINDOW_SIZE)
+		return false;
+	const struct txn_step step = op->events->step(op, d->sent);
+	uint64_t hash = resp_key_hash(step.bucket, step.key);
+	for (uint32_t i = d->taken; op->writes && i < d->sent; i++) {
+		if (d->slots[i % d->width].hash == hash)
+			return false;
+	}
+	usec_t wait_us = resp_engine_must_yield(e) ? RESP_YIELD_US : 0;
+	if (wait_us == 0 && op->atomicity == ATOMIC_NEVER && op->events->pace)
+		wait_us = op->events->pace(op, d->sent);
+	d->stopped = wait_us == USEC_NEVER;
+	if (wait_us > 0) {
+		if (!d->stopped)
+			resp_timer_set(e, &d->timer, resp_engine_now_us(e) + wait_us);
+		return false;
+	}
+	struct slot *slot = &d->slots[d->sent % d->width];
+	*slot = (struct slot){.index = d->sent++, .hash = hash};
+	send_step(d, slot);
+	return true;
+}
+
+static void advance(struct resp_timer *timer)
+{
+	struct direct *d = container_of(timer, struct direct, timer);
+	struct resp_op *op = d->op;
+	while (!d->stopped && send_next(d))
+		continue;
+	if (!ilist_is_empty(&d->requests) || (!d->stopped && d->taken < op->step_count))
+		return;
+	CLEANUP(free_ptr) struct msg_result *failure = TAKE_PTR(d->failure);
+	direct_free(d);
+	resp_pipeline_end(op, failure);
+}
+
+static void take(struct direct *d, const struct msg_result *result)
+{
+	struct resp_op *op = d->op;
+	size_t before = op->reply_size;
+	d->stopped = !op->events->take(op, d->taken++, result);
+	resp_pipeline_expect(op->pipeline, MAX(result->value.size, op->reply_size - MIN(before, op->reply_size)));
+}
+
+/** A retry may learn only that the first attempt changed nothing, but not why. Then the step can safely run again. */
+static bool lacks_reason(const struct txn_step *step, const struct msg_result *result)
+{
+	return result->status != KV_OK && result->update.refusal == REFUSAL_UNKNOWN && result->value.size == 0 &&
+	       !update_can_return_old(step->update.action);
+}
+
+static void on_done(struct resp_request *r, const struct msg *reply)
+{
+	struct direct *d = r->owner;
+	struct slot *slot = r->data;
+	const struct msg_result *result = &reply->result;
+	const struct txn_step step = d->op->events->step(d->op, slot->index);
+	resp_level_learn(&d->op->pipeline->level, step.bucket, step.key, result->session);
+	if (!retry_is_decided(result)) {
+		d->failure = d->failure ? d->failure : copy_result(result);
+		d->failure->in_doubt = r->in_doubt || (d->stopped && d->failure->in_doubt);
+		d->stopped = true;
+	} else if (!d->stopped && lacks_reason(&step, result)) {
+		send_step(d, slot);
+	} else if (!d->stopped && slot->index == d->taken) {
+		take(d, result);
+	} else if (!d->stopped) {
+		slot->result = copy_result(result);
+	}
+	while (!d->stopped && d->slots[d->taken % d->width].result) {
+		CLEANUP(free_ptr) struct msg_result *kept = TAKE_PTR(d->slots[d->taken % d->width].result);
+		take(d, kept);
+	}
+	advance(&d->timer);
+}
+
+void resp_direct_start(struct resp_op *op)
+{
+	KV_ASSERT(op->step_count == 1 || (op->step_count > 1 && op->atomicity != ATOMIC_ALWAYS));
+	uint32_t width = MIN(op->step_count, RESP_DIRECT_WINDOW);
+	struct direct *d = op->runner = xcalloc(1, sizeof *d + width * sizeof d->slots[0]);
+	d->op = op;
+	d->width = width;
+	d->timer.run = advance;
+	d->sent = 1;
+	d->slots[0].hash = op->hash;
+	ilist_init(&d->requests);
+	send_step(d, &d->slots[0]);
+	while (send_next(d))
+		continue;
+}
