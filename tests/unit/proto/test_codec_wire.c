@@ -4,6 +4,7 @@
 
 #include <protobuf-c/protobuf-c.h>
 
+#include "proto/catalog.pb-c.h"
 #include "proto/client.pb-c.h"
 #include "proto/map.pb-c.h"
 #include "proto/opcode.h"
@@ -16,26 +17,11 @@ enum { SEEDS = 200, DAMAGES = 100 };
 /** The schema of a message's meta part, or NULL if generated code packs it anyway. */
 static const ProtobufCMessageDescriptor *schema_of(struct msg_kind kind)
 {
-	switch (opcode_body(kind.opcode, kind.reply)) {
-	case BODY_REQUEST:
-		return &kv__request__descriptor;
-	case BODY_RESULT:
-		return &kv__result__descriptor;
-	case BODY_AUTH:
-		return &kv__auth__descriptor;
-	case BODY_TRACE_QUERY:
-		return &kv__trace_query__descriptor;
-	case BODY_CHANNEL:
-		return &kv__channel__descriptor;
-	case BODY_TRACES:
-		return &kv__traces__descriptor;
-	case BODY_REPLICA:
-		return &kv__replica_request__descriptor;
-	case BODY_ANSWER:
-		return &kv__replica_reply__descriptor;
-	default:
-		return NULL;
-	}
+#define SCHEMA_PROTOBUF(message)                            NULL
+#define SCHEMA_WIRE(message)                                &kv__##message##__descriptor
+#define SCHEMA(name, member, type, message, codec, outcome) [BODY_##name] = SCHEMA_##codec(message),
+	static const ProtobufCMessageDescriptor *const schemas[] = {MSG_BODIES(SCHEMA)};
+	return schemas[opcode_body(kind.opcode, kind.reply)];
 }
 
 /** Appends to RET what protobuf-c makes of META; false if it is malformed to it. */
