@@ -375,18 +375,6 @@ static void an_old_map_is_fetched_anew_and_the_request_goes_on(void **state)
 	bed_free(&b);
 }
 
-static void a_node_that_says_goaway_gets_nothing_new_but_answers_what_it_has(void **state)
-{
-	struct bed b = bed_make(3, "20000");
-	uint32_t owner = fake_owner(b.f, "w");
-	assert_int_equal(put(&b, KV_LEVEL_STRONG, "w", "v"), KV_OK);
-	fake_goaway(b.f, owner);
-	assert_true(fake_wait_connections(b.f, owner, 0));
-	assert_value(&b, "w", "v");
-	assert_int_not_equal(fake_request(b.f, 1).node, owner);
-	bed_free(&b);
-}
-
 static void a_node_without_room_for_a_connection_is_a_failure_with_its_reason(void **state)
 {
 	struct fake_server *f = fake_start(1);
@@ -499,6 +487,32 @@ static void answers_may_come_in_any_order_on_one_connection(void **state)
 	for (uint32_t i = 0; i < 8; i++)
 		assert_int_equal(t.order[i], 7 - i);
 	assert_int_equal(t.ok, 8);
+	bed_free(&b);
+}
+
+static void a_node_that_says_goaway_gets_nothing_new_but_answers_what_it_has(void **state)
+{
+	struct bed b = bed_make(3, "20000");
+	struct tally t = TALLY_INIT;
+	struct mark mark = {.tally = &t};
+	struct kv_options strong = level(KV_LEVEL_STRONG);
+	struct kv_slice key = kv_slice_str("w");
+	uint32_t owner = fake_owner(b.f, "w");
+	fake_script(b.f, owner, (struct fake_step){.action = FAKE_HOLD, .count = 1});
+	assert_int_equal(kv_put_async(b.client, &strong, key, key, on_done, &mark, NULL), KV_OK);
+	assert_true(fake_wait_requests(b.f, 1));
+	assert_int_equal(fake_request(b.f, 0).node, owner);
+	fake_goaway(b.f, owner);
+	/* The first may cross the GOAWAY, but then its reply comes behind that. */
+	for (int i = 0; i < 2; i++)
+		assert_int_equal(put(&b, KV_LEVEL_STRONG, "w", "v"), KV_OK);
+	assert_int_not_equal(fake_request(b.f, 2).node, owner);
+	assert_int_equal(t.count, 0);
+	fake_release(b.f);
+	wait_tally(&t, 1);
+	assert_int_equal(t.ok, 1);
+	assert_true(fake_wait_connections(b.f, owner, 0));
+	assert_int_equal(fake_request_count(b.f), 3); /* it was not sent again */
 	bed_free(&b);
 }
 
