@@ -20,7 +20,7 @@ import sys
 # Noticed only after many seeds, or not yet: scripts/mutants hunts them.
 SLOW = {
     'failshort', 'prepver', 'linack', 'deadprom', 'crashprom', 'yfail', 'readahead',
-    'noepoch', 'pushepoch', 'earlysource', 'onesource', 'nodrop', 'gcnovirt', 'gclin', 'losedisk2', 'treetwice', 'ylow', 'norescue',
+    'noepoch', 'earlysource', 'onesource', 'nodrop', 'gcnovirt', 'gclin', 'losedisk2', 'treetwice', 'ylow', 'norescue',
 }
 # What only a cluster that changes can show: hunted with --membership.
 MEMBERSHIP = {
@@ -49,9 +49,6 @@ REVERTS = {'revertblind', 'revertforget', 'revertmute'}
 TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice', 'txnorphan', 'txnrelink',
        'txnshallow', 'txnhasty', 'marknocheck', 'marklocked', 'marknodrain', 'markminority', 'markstuck'}
 
-# Nothing in the simulator is known to notice it, nor need be (docs/decisions/0034): hunted like the others but expected to survive.
-OPEN = {'pushepoch'}
-
 # What chance does not bring about, tests/sim/stories/test_stories.c does.
 STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', 'gcabsent', 'gcweak', 'dropearly', 'treeunready',
            'markbase', 'marksettle', 'markadopt', 'markheal'}
@@ -64,6 +61,7 @@ ELSEWHERE = {'deadmixed', 'mapearly', 'mapforget', 'mapvoters', 'mapfresh', 'map
              'feedoverflow', 'feedoldttl', 'feedskipall', 'feednorewind',  # watch/test_watch.c
              'txnblind', 'confirmlow',  # test_txn.c
              'txnpair', 'txnsame', 'txnguess',  # test_commit.c
+             'pushepoch',  # test_joint.c
              'confirmold',  # test_new_bucket.c
              'combinelow', 'searchgap'}  # test_combine.c
 
@@ -129,11 +127,10 @@ def main():
             rows.append((name, text, check, count))
             if not args.table:
                 how = f'{check} after {count} seeds' if check else f'survived {args.seeds} seeds'
-                todo = ' # TODO nothing is known to notice it' if name in OPEN else ''
-                print(f'{"ok" if check else "not ok"} {number} - {name}: {how}, {seconds:.1f} s{todo}', flush=True)
+                print(f'{"ok" if check else "not ok"} {number} - {name}: {how}, {seconds:.1f} s', flush=True)
     if args.table:
         print_table(rows, args.seeds)
-    sys.exit(0 if all(check or name in OPEN for name, _, check, _ in rows) else 1)
+    sys.exit(0 if all(check for _, _, check, _ in rows) else 1)
 
 
 if __name__ == '__main__':

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/support/test.h"
 
+#include "replication/op/hints.h"
 #include "replication/op/op.h"
 #include "replication/replica/partition.h"
 #include "tests/unit/replication/core_cluster.h"
@@ -366,6 +367,35 @@ static void strong_records_read_in_an_older_epoch_are_not_pushed(void **state)
 	cluster_free(c);
 }
 
+static void a_hint_that_was_read_before_the_row_changed_is_read_again(void **state)
+{
+	struct cluster *c = before_move();
+	crash(c, 2);
+	assert_int_equal(call(c, 0, OP_PUT, "k", "missed", strong), KV_OK);
+	pass(c, 5 * USEC_PER_SEC);
+	drop(c, ANY, ANY, OP_TREE_ROOTS, FOR_BOTH);
+	c->nodes[0].hold_reads = true;
+	start_node(c, 2, &c->map);
+	const struct hint_target *hints = c->nodes[0].core->hints->targets[2];
+	for (int ticks = 0; hints->unsent == 0; ticks++) {
+		assert_true(ticks < 1000);
+		if (ilist_is_empty(&c->nodes[0].jobs))
+			pass(c, TICK_US);
+		else
+			do_one_job(c, 0);
+	}
+	begin_move(c, (node_id[]){0, 2, 3});
+	give_map_to_all(c);
+	while (hints->unsent > 0)
+		do_one_job(c, 0);
+	run(c);
+	assert_slice_equal(on_disk(c, 2, "k").value, slice_str("v0"));
+	c->nodes[0].hold_reads = false;
+	pass(c, 10 * USEC_PER_SEC);
+	assert_slice_equal(on_disk(c, 2, "k").value, slice_str("missed"));
+	cluster_free(c);
+}
+
 static void who_has_left_the_row_pushes_no_strong_records(void **state)
 {
 	struct cluster *c = joint(leaving);
@@ -681,6 +711,7 @@ int main(void)
 		cmocka_unit_test(a_ballot_of_before_is_not_overtaken_from_below_by_members_that_never_promised_it),
 		cmocka_unit_test(a_late_write_below_the_fence_does_not_count_at_a_new_member),
 		cmocka_unit_test(strong_records_read_in_an_older_epoch_are_not_pushed),
+		cmocka_unit_test(a_hint_that_was_read_before_the_row_changed_is_read_again),
 		cmocka_unit_test(who_has_left_the_row_pushes_no_strong_records),
 		cmocka_unit_test(what_is_transferred_passes_the_seal_but_not_the_drop_floor),
 		cmocka_unit_test(promises_of_two_rows_do_not_add_up),
