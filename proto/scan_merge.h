@@ -191,7 +191,8 @@ static inline void scan_merge_run(struct scan_merge *m, const uint8_t *asked, en
 		struct scan_entry e =
 			scan_merge_combine(m, asked ? asked[m->entries[at].partition] : m->pages, &at);
 		e.settled |= rule == SCAN_ANY_COPY;
-		scan_entry_judge_expiry(&e, rule, MAX(now, m->clock));
+		/* A replica's clock may be wrong, so it may cause a get but must not hide a key. */
+		scan_entry_judge_expiry(&e, rule, rule == SCAN_STRONG ? MAX(now, m->clock) : now);
 		m->entries[count++] = e;
 	}
 	m->count = count;

@@ -86,10 +86,12 @@ static struct node_core *allocate(void)
 	return &block->core;
 }
 
-static void on_stored(struct node_core *core, uint16_t partition, const struct record *rec)
+static void on_stored(struct node_core *core, const struct stored_change *change)
 {
-	gc_stored(core, partition, rec);
-	leaving_note_stored(core, partition, rec->ver);
+	gc_stored(core, change->key->partition, change->after);
+	leaving_note_stored(core, change->key->partition, change->after->ver);
+	if (change->before->expires_ms != 0 || change->after->expires_ms != 0)
+		expiry_stored(core, change);
 }
 
 static const struct core_hooks hooks = {.stored = on_stored,
@@ -462,6 +464,8 @@ uint32_t node_core_partitions(const struct node_core *core) { return core->map ?
 
 hlc_t node_core_clock(const struct node_core *core, usec_t wall_us)
 {
+	if (detector_clock_is_off(core))
+		return detector_time(core);
 	wall_us = with_offset(core, wall_us);
 	hlc_t wall = hlc_from_wall_us(wall_us);
 	return wall > core->boot_limit ? hlc_peek(&core->clock, wall_us) : wall;

@@ -3,6 +3,7 @@
 
 #include "replication/core/actions.h"
 #include "replication/op/claim.h"
+#include "replication/peers/detector.h"
 
 static void on_timer(struct node_core *core, struct op *op) { KV_UNREACHABLE("the disk answers in any case"); }
 
@@ -26,7 +27,7 @@ static void on_read(struct node_core *core, void *owner, const struct disk_read 
 		refuse(core, op, KV_CORRUPT, RECORD_CORRUPT_TEXT);
 		return;
 	}
-	int64_t before = op_key_bytes(op, !record_hidden(&old, core_clock(core)),
+	int64_t before = op_key_bytes(op, !record_hidden(&old, detector_time(core)),
 				      read->found ? record_value_size(read->value) : 0);
 	if (cluster_map_row(core->map, op->partition).config_epoch != op->row.config_epoch)
 		refuse(core, op, KV_STALE, "the replicas of the key have changed; refresh the map");

@@ -241,7 +241,7 @@ static void change_propose(struct node_core *core, struct change *c)
 	c->order.live = live;
 	c->order.told = told;
 	c->order.fresh_max = core->config.fresh_indexes;
-	c->order.now_ms = hlc_ms(core_clock(core));
+	c->order.now_ms = hlc_ms(detector_time(core));
 	c->order.clock_offset_max_ms = setback_offset_max_ms(core);
 	map_draft_init(&draft, &core->map->desc);
 	enum change_effect effect = change_apply(&draft, &c->order, &err);
@@ -373,7 +373,7 @@ static void make_token(struct node_core *core, struct change *c, uint64_t ttl_ms
 	KV_ASSERT(size > 0 && size < 40);
 	c->token = slice_of(text, (size_t)size);
 	c->order.token_hash = token_hash(c->token);
-	c->order.expires_ms = hlc_ms(core_clock(core)) + (ttl_ms ? ttl_ms : (uint64_t)TOKEN_TTL_DEFAULT_MS);
+	c->order.expires_ms = hlc_ms(detector_time(core)) + (ttl_ms ? ttl_ms : (uint64_t)TOKEN_TTL_DEFAULT_MS);
 }
 
 void membership_change(struct node_core *core, uint64_t client, const struct msg *m, usec_t arrived_us)

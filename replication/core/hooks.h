@@ -28,9 +28,9 @@ enum { CHANGED_PUTS_MAX = 2 };
 struct core_hooks {
 	/** Returns how many puts it has added at PUT, which go into the write of the change. NULL: nobody is notified. */
 	uint32_t (*changed)(struct node_core *core, const struct stored_change *change, struct disk_put *put);
-	/** The replica stores REC in PARTITION. The write that makes it durable has not started yet. */
-	void (*stored)(struct node_core *core, uint16_t partition, const struct record *rec);
-	/** The same, with the key. NULL: nobody is notified. */
+	/** The replica stores a record. The write that makes it durable has not started yet. */
+	void (*stored)(struct node_core *core, const struct stored_change *change);
+	/** The same, for transactions. NULL: nobody is notified. */
 	void (*stored_key)(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec);
 	/** Takes over OP, which has found that a transaction has locked its key. REC is the record, with its value. */
 	void (*locked)(struct node_core *core, struct op *op, const struct record *rec);

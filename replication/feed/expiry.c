@@ -5,7 +5,9 @@
 #include "base/mutant.h"
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
+#include "replication/model/intent.h"
 #include "replication/op/op.h"
+#include "replication/peers/detector.h"
 #include "replication/tree/tree.h"
 
 #define NOT_DUE UINT64_MAX
@@ -15,6 +17,38 @@ struct expiry_partition {
 	uint16_t number;
 	uint64_t due_ms[LEAVES_PER_PARTITION];
 };
+
+struct expiry_key {
+	struct hmap_node node;
+	struct iheap_item item;
+	uint64_t expires_ms;
+	uint32_t bucket, value_size;
+	uint16_t partition, leaf, size;
+	bool tried;
+	uint8_t bytes[];
+};
+
+static void forget_key(struct expiry *e, struct expiry_key *k)
+{
+	KV_ASSERT(e->keys_size >= sizeof *k + k->size);
+	hmap_remove(&e->keys, &k->node);
+	iheap_remove(&e->keys_due, &k->item);
+	e->keys_size -= sizeof *k + k->size;
+	free(k);
+}
+
+static uint64_t hash_of(const struct disk_key *key) { return hash_u64(hash64(key->key) + key->bucket); }
+
+static struct expiry_key *find_key(const struct expiry *e, const struct disk_key *key)
+{
+	struct hmap_node *node = e->keys.count > 0 ? hmap_first_same(&e->keys, hash_of(key)) : NULL;
+	for (; node; node = hmap_next_same(node)) {
+		struct expiry_key *k = container_of(node, struct expiry_key, node);
+		if (k->bucket == key->bucket && slice_equal(slice_of(k->bytes, k->size), key->key))
+			return k;
+	}
+	return NULL;
+}
 
 static void forget(struct expiry *e, struct expiry_partition *p)
 {
@@ -29,16 +63,16 @@ void expiry_release(struct node_core *core)
 	for (struct iheap_item *item; (item = iheap_first(&e->due));)
 		forget(e, container_of(item, struct expiry_partition, item));
 	iheap_release(&e->due);
-	e->due = (struct iheap){0};
+	for (struct iheap_item *item; (item = iheap_first(&e->keys_due));)
+		forget_key(e, container_of(item, struct expiry_key, item));
+	iheap_release(&e->keys_due);
+	hmap_release(&e->keys);
 	free(TAKE_PTR(e->of));
-	e->surveys = false;
 }
 
 static void set_due(struct node_core *core, uint16_t partition, uint16_t leaf, uint64_t due_ms)
 {
 	struct expiry *e = &core->feed->expiry;
-	if (!e->of)
-		return;
 	struct expiry_partition *p = e->of[partition];
 	if (!p) {
 		p = e->of[partition] = xcalloc(1, sizeof *p);
@@ -71,15 +105,52 @@ static bool has_quota(const struct node_core *core, uint32_t number)
 	return bucket && bucket->policy.quota_bytes != 0;
 }
 
-void expiry_stored(struct node_core *core, const struct disk_key *key, uint64_t expires_ms)
+static bool is_wanted(const struct node_core *core, const struct disk_key *key, const struct record *rec)
 {
-	if (journal_find(core, key->bucket) || has_quota(core, key->bucket))
-		set_due(core, key->partition, key->leaf, turn_ms(core, key->partition, expires_ms));
+	if (rec->tombstone || rec->expires_ms == 0 || txn_record_is(key->bucket, key->key))
+		return false;
+	if (rec->value_size >= EXPIRY_VALUE_MIN || has_quota(core, key->bucket))
+		return true;
+	const struct journal *j = journal_find(core, key->bucket);
+	return j && journal_covers_expiry(j, rec->expires_ms);
 }
 
-bool expiry_is_needed(const struct node_core *core)
+/** The sooner a key is due, the more of the memory it may use. So keys that are due always find some. */
+static size_t room_for(uint64_t due_ms, uint64_t now_ms)
 {
-	return core->feed->journals.active.count > 0 || core->feed->expiry.quotas != 0;
+	size_t quarters = due_ms <= now_ms ? 4 : due_ms <= now_ms + EXPIRY_NEAR_MS ? 3 : 2;
+	return EXPIRY_KEYS_SIZE_MAX / 4 * quarters;
+}
+
+static void schedule(struct node_core *core, const struct disk_key *key, const struct record *rec)
+{
+	struct expiry *e = &core->feed->expiry;
+	uint64_t now_ms = hlc_ms(detector_time(core)), due_ms = turn_ms(core, key->partition, rec->expires_ms);
+	if (e->keys_size >= room_for(due_ms, now_ms)) {
+		set_due(core, key->partition, key->leaf, MAX(due_ms, now_ms + EXPIRY_AGAIN_MS));
+		return;
+	}
+	struct expiry_key *k = xmalloc(sizeof *k + key->key.size);
+	*k = (struct expiry_key){.expires_ms = rec->expires_ms,
+				 .bucket = key->bucket,
+				 .value_size = rec->value_size,
+				 .partition = key->partition,
+				 .leaf = key->leaf,
+				 .size = (uint16_t)key->key.size};
+	memcpy(k->bytes, key->key.data, k->size);
+	e->keys_size += sizeof *k + k->size;
+	hmap_add(&e->keys, &k->node, hash_of(key));
+	iheap_add(&e->keys_due, &k->item, due_ms);
+}
+
+void expiry_stored(struct node_core *core, const struct stored_change *change)
+{
+	struct expiry *e = &core->feed->expiry;
+	struct expiry_key *known = find_key(e, change->key);
+	if (known)
+		forget_key(e, known);
+	if (e->of && is_wanted(core, change->key, change->after))
+		schedule(core, change->key, change->after);
 }
 
 void expiry_set_catalog(struct node_core *core)
@@ -102,6 +173,17 @@ void expiry_survey(struct node_core *core)
 		e->of = xcalloc(core->map->desc.partitions, sizeof(struct expiry_partition *));
 	e->surveys = !MUTANT(feedoldttl);
 	e->survey_next = core->config.shard;
+	e->surveyed = 0;
+}
+
+/** When the next leaf of a survey is read. Unless something waits for that, a node that has just started catches up first. */
+static uint64_t survey_due_ms(struct node_core *core)
+{
+	struct expiry *e = &core->feed->expiry;
+	uint64_t now_ms = hlc_ms(core_clock(core));
+	if (core->feed->journals.active.count > 0 || e->quotas != 0 || core->disk.state.low)
+		return now_ms; /* not 0: a TTL that has just ended must not wait for all of these */
+	return now_ms + GC_INTERVAL_US / USEC_PER_MSEC + e->surveyed++ / EXPIRY_SURVEY_PER_MS;
 }
 
 static void survey_some(struct node_core *core)
@@ -115,41 +197,46 @@ static void survey_some(struct node_core *core)
 			if (!leaves)
 				return; /* it is being loaded */
 			for (uint32_t leaf = 0; leaf < LEAVES_PER_PARTITION; leaf++) {
-				/* Now, not 0: a TTL that has just ended must not wait for all of these. */
 				if (leaves[leaf].ending > 0)
-					set_due(core, partition, (uint16_t)leaf, hlc_ms(core_clock(core)));
+					set_due(core, partition, (uint16_t)leaf, survey_due_ms(core));
 			}
 		}
 		e->survey_next += core->config.shard_count;
 	}
 }
 
+static void start_due(struct node_core *core);
+
+/** If it has succeeded, the tombstone takes the key out of the schedule. */
 static void on_read(struct node_core *core, const struct op *op, bool complete)
 {
-	(void)complete; /* the next scan of the leaf tells */
-	core->feed->expiry.reads--;
+	struct expiry *e = &core->feed->expiry;
+	KV_ASSERT(e->reads > 0);
+	e->read_size -= e->read_size / e->reads;
+	e->reads--;
+	if (complete)
+		start_due(core);
 }
 
-static void look_at(struct node_core *core, const struct disk_key *key, const struct record *rec)
+/** Reads K. If that has left no tombstone here, K goes back to its leaf, for longer each time. */
+static void expire(struct node_core *core, struct expiry_key *k, uint64_t now_ms)
 {
 	struct expiry *e = &core->feed->expiry;
-	if (rec->tombstone || rec->expires_ms == 0)
+	if (k->tried || position_in(core, k->partition) < 0) {
+		uint64_t overdue_ms = now_ms - MIN(now_ms, k->expires_ms);
+		set_due(core, k->partition, k->leaf, now_ms + MIN(overdue_ms / 8, (uint64_t)EXPIRY_AGAIN_MAX_MS));
+		forget_key(e, k);
 		return;
-	const struct journal *j = journal_find(core, key->bucket);
-	if (!(j && journal_covers_expiry(j, rec->expires_ms)) && !has_quota(core, key->bucket))
-		return;
-	uint64_t now_ms = hlc_ms(core_clock(core)), due_ms = turn_ms(core, key->partition, rec->expires_ms);
-	if (due_ms <= now_ms) {
-		due_ms = now_ms + EXPIRY_AGAIN_MS;
-		if (e->reads < 2 * EXPIRY_READS_MAX &&
-		    op_stabilize(core, key->bucket, key->key, /* every= */ false, on_read, e))
-			e->reads++;
 	}
-	set_due(core, key->partition, key->leaf, due_ms);
+	k->tried = true;
+	iheap_set(&e->keys_due, &k->item, now_ms + EXPIRY_AGAIN_MS);
+	if (op_stabilize(core, k->bucket, slice_of(k->bytes, k->size), /* every= */ false, on_read, e)) {
+		e->reads++;
+		e->read_size += k->value_size;
+	}
 }
 
 static disk_scan_fn on_leaf;
-static void start_due(struct node_core *core);
 
 static void scan_leaf(struct node_core *core, struct expiry_scan *s, const struct disk_key *after)
 {
@@ -178,7 +265,9 @@ static void on_leaf(struct node_core *core, void *owner, const struct disk_row *
 			core_stop(core, KV_CORRUPT, RECORD_CORRUPT_TEXT);
 			return;
 		}
-		look_at(core, &rows[i].key, &rec);
+		rec.value_size = record_value_size(rows[i].value);
+		if (is_wanted(core, &rows[i].key, &rec) && !find_key(&core->feed->expiry, &rows[i].key))
+			schedule(core, &rows[i].key, &rec);
 	}
 	if (!done && count > 0)
 		scan_leaf(core, s, &rows[count - 1].key);
@@ -211,10 +300,33 @@ static bool take_due(struct node_core *core, struct expiry_scan *s)
 	return false;
 }
 
+/** A clock that has jumped stays above its durable limit until the peers have confirmed it. */
+static bool trusts_clock(const struct node_core *core)
+{
+	return core_is_ready(core) && core_clock(core) <= core->clock.limit && !detector_clock_is_off(core);
+}
+
+/** False if keys that are due have to wait. Clients keep most of the core's operations. */
+static bool read_due(struct node_core *core)
+{
+	struct expiry *e = &core->feed->expiry;
+	uint64_t now_ms = hlc_ms(core_clock(core));
+	uint32_t reads_max = MIN(EXPIRY_READS_MAX, core->config.ops_max / 4 + 1);
+	for (uint32_t taken = 0; taken < EXPIRY_READS_MAX; taken++) {
+		struct iheap_item *item = iheap_first(&e->keys_due);
+		if (!item || item->key > now_ms)
+			return true;
+		if (e->reads >= reads_max || e->read_size >= EXPIRY_READ_SIZE_MAX)
+			break;
+		expire(core, container_of(item, struct expiry_key, item), now_ms);
+	}
+	return false;
+}
+
 static void start_due(struct node_core *core)
 {
 	struct expiry *e = &core->feed->expiry;
-	if (e->reads >= EXPIRY_READS_MAX || !core_is_ready(core))
+	if (!trusts_clock(core) || !read_due(core))
 		return;
 	for (uint32_t i = 0; i < EXPIRY_SCANS_MAX; i++) {
 		if (e->scans[i].running)
@@ -227,12 +339,11 @@ static void start_due(struct node_core *core)
 
 void expiry_tick(struct node_core *core)
 {
+	/* Below that level a ballot could displace an eventual write. */
+	if (core->map->desc.feature_level < FEATURE_RESCUE || !core->catalog || !trusts_clock(core))
+		return;
 	if (!core->feed->expiry.of)
-		return;
-	if (!expiry_is_needed(core)) {
-		expiry_release(core);
-		return;
-	}
+		expiry_survey(core);
 	survey_some(core);
 	start_due(core);
 }

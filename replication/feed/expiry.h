@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Makes expiry a change that is noted. A value whose TTL ends stays on disk until something reads it strongly, which
- * writes a tombstone. For buckets with a journal, this module does that read on time. It does the same for buckets with a
- * quota, in which a value counts until it has its tombstone. That needs a quorum, whereas a purge needs all replicas.
+ * Active expiry. A value whose TTL ends stays on disk until something reads it strongly, which writes a tombstone. This module
+ * does that read on time, so that the space is freed, a quota stops counting it, and a journal notes it. That needs a quorum, whereas
+ * a purge needs all replicas and waits for deletes.keep. Without a journal or a quota, values below EXPIRY_VALUE_MIN are left to the purge.
  *
- * It keeps no keys, only the earliest end of a TTL for each leaf of a partition, and scans a leaf when that is due.
- * Values from before the journal or the quota are found through the hash trees, which count the TTLs of each leaf. The replicas of
- * a key take turns by their position in the row, so normally only the first one reads.
+ * The schedule has two levels, like a hierarchical timing wheel. Keys are kept by name in a heap of bounded size, so that an expiry
+ * reads no other key. Of those that do not fit, only the earliest time of each leaf is kept. A leaf that is due is scanned, which moves
+ * its keys into the heap. Nothing is stored: after a start, the hash trees show which leaves have TTLs.
+ *
+ * The replicas of a key take turns by their position in the row, so normally only the first one reads. A read that fails is
+ * repeated later. The core owns all memory here.
  */
 #ifndef KV_REPLICATION_FEED_EXPIRY_H
 #define KV_REPLICATION_FEED_EXPIRY_H
@@ -20,12 +23,17 @@ struct expiry_scan {
 
 /** All private. */
 struct expiry {
-	struct expiry_partition **of; /* for each partition of the map, or NULL; NULL while no bucket needs it */
+	struct expiry_partition **of; /* for each partition of the map, or NULL; NULL before the first survey */
 	struct iheap due;             /* of struct expiry_partition, by milliseconds on the cluster's clock */
-	uint32_t survey_next;         /* partition whose tree is looked at next */
+	struct hmap keys;             /* of struct expiry_key */
+	struct iheap keys_due;        /* the same, by that clock */
+	size_t keys_size;
+	uint32_t surveyed;    /* leaves that the survey has found */
+	uint32_t survey_next; /* partition whose tree is looked at next */
 	bool surveys;
-	uint64_t quotas; /* hash of the buckets that have a quota; 0: there are none */
-	uint32_t reads;  /* in flight */
+	uint64_t quotas;  /* hash of the buckets that have a quota; 0: there are none */
+	uint32_t reads;   /* in flight */
+	size_t read_size; /* about so much of values is in them */
 	struct expiry_scan scans[EXPIRY_SCANS_MAX];
 };
 
@@ -34,14 +42,11 @@ void expiry_release(struct node_core *core);
 /** A journal became active: looks for the TTLs that are already stored. */
 void expiry_survey(struct node_core *core);
 
-/** core->catalog is another snapshot. Call feed_update_hook afterwards. */
+/** core->catalog is another snapshot. */
 void expiry_set_catalog(struct node_core *core);
 
-/** True while a bucket has a journal or a quota. */
-bool expiry_is_needed(const struct node_core *core);
-
-/** The replica stores a value with a TTL. */
-void expiry_stored(struct node_core *core, const struct disk_key *key, uint64_t expires_ms);
+/** The replica stores a record, and that or the one before it has a TTL. */
+void expiry_stored(struct node_core *core, const struct stored_change *change);
 
 void expiry_tick(struct node_core *core);
 

@@ -87,8 +87,6 @@ static uint32_t on_changed(struct node_core *core, const struct stored_change *c
 	const struct record *after = change->after ? &new : NULL;
 	struct journal *j = journal_find(core, change->key->bucket);
 	struct journal *all = journal_find(core, FEED_ALL_BUCKETS);
-	if (after && !after->tombstone && after->expires_ms != 0)
-		expiry_stored(core, change->key, after->expires_ms);
 	struct note note = {.key = change->key->key, .flags = NOTE_DELETED};
 	bool had_ttl = !before->tombstone && before->expires_ms != 0;
 	if (!after) {
@@ -123,7 +121,7 @@ static uint32_t on_changed(struct node_core *core, const struct stored_change *c
 
 void feed_update_hook(struct node_core *core)
 {
-	bool needed = expiry_is_needed(core) || core->feed->waits.by_key.count > 0;
+	bool needed = core->feed->journals.active.count > 0 || core->feed->waits.by_key.count > 0;
 	core->hooks.changed = needed ? on_changed : NULL;
 }
 

@@ -2,6 +2,7 @@
 /* Retention: which journals stay active, and which notes are deleted. */
 #include "replication/core/actions.h"
 #include "replication/feed/feed.h"
+#include "replication/peers/detector.h"
 
 /** What a journal keeps on this core. */
 struct retention {
@@ -39,7 +40,8 @@ static struct retention retention_of(struct node_core *core, const struct journa
 
 static bool is_older(const struct node_core *core, hlc_t stamp, uint64_t age_ms)
 {
-	return age_ms != 0 && stamp < core_ago(core, age_ms);
+	return age_ms != 0 && stamp < core_ago(core, age_ms) &&
+	       hlc_ms(stamp) + age_ms <= hlc_ms(detector_time(core));
 }
 
 /** Deleting starts a sixteenth beyond the retention, so that it goes in batches. */

@@ -136,7 +136,7 @@ static void take_result(struct node_core *core, struct wait *w, const struct key
 		return;
 	}
 	if (!w->failed && r->expires_ms != 0) {
-		uint64_t left_ms = r->expires_ms - MIN(r->expires_ms, hlc_ms(core_clock(core)));
+		uint64_t left_ms = r->expires_ms - MIN(r->expires_ms, hlc_ms(detector_time(core)));
 		pause_us = MIN(pause_us, (left_ms + 1) * USEC_PER_MSEC);
 	}
 	w->read_us = core->now.mono_us + pause_us;

@@ -389,7 +389,7 @@ static void take_row(struct node_core *core, struct hint_target *t, const struct
 	hlc_t created = 0;
 	if (!t->whole) {
 		bool valid = hints_parse(in->value, &ver, &created);
-		if (!valid || created + hlc_from_ms(HINT_AGE_MS) < core_clock(core)) {
+		if (!valid || created + hlc_from_ms(HINT_AGE_MS) < detector_time(core)) {
 			core->stats.hints_expired++;
 			hints_set_dirty(core, t, in->key.partition, true);
 			hints_remove(core, t, &in->key);

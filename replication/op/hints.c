@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/peers/detector.h"
 
 enum { HINT_VALUE_SIZE = 33, HINT_FLAG_STRONG = 2, HINT_FLAG_TOMBSTONE = 4 };
 
@@ -179,7 +180,7 @@ void hints_add(struct node_core *core, node_id target, uint16_t partition, uint1
 	uint8_t *value = actions_alloc(core->out, HINT_VALUE_SIZE);
 	store_le64(value, ver.hlc);
 	store_le64(value + 8, ver.id);
-	store_le64(value + 16, core_clock(core));
+	store_le64(value + 16, detector_time(core));
 	value[24] = (uint8_t)((strong ? HINT_FLAG_STRONG : 0) | (tombstone ? HINT_FLAG_TOMBSTONE : 0));
 	store_le64(value + 25, core->map->desc.epoch);
 	struct disk_put put = {

@@ -486,13 +486,15 @@ void op_linger(struct node_core *core, struct op *op)
 	op_set_timer(core, op, asked_us + wait_us);
 }
 
-enum op_sight op_judge(const struct node_core *core, const struct op *op, hlc_t asked)
+enum op_sight op_judge(const struct node_core *core, const struct op *op)
 {
 	const struct record *m = &op->best.rec;
-	if (record_hidden(m, asked) || version_at_most(m->ver, op->drop_max))
+	bool by_estimate = m->expires_ms != 0 && op->level != LEVEL_STRONG;
+	if (record_hidden(m, by_estimate ? detector_time(core) : op->asked_hlc) ||
+	    version_at_most(m->ver, op->drop_max))
 		return SIGHT_HIDDEN;
 	/* Expired between the question and now: someone else may or may not have seen it gone. Ask again. */
-	return record_expired(m, core_clock(core)) ? SIGHT_AGAIN : SIGHT_VISIBLE;
+	return !by_estimate && record_expired(m, core_clock(core)) ? SIGHT_AGAIN : SIGHT_VISIBLE;
 }
 
 static void fill_outcome(struct msg_result *r, uint64_t result)
@@ -559,7 +561,7 @@ void op_answer_record(struct node_core *core, struct op *op, bool visible)
 	if (rec->intent) {
 		committed = record_committed(rec);
 		rec = &committed;
-		visible &= !record_hidden(rec, core_clock(core));
+		visible &= !record_hidden(rec, detector_time(core));
 	}
 	struct msg *m = op_result(core, op, visible ? KV_OK : KV_NOT_FOUND);
 	/* A drop floor above a value tells of a deletion that nobody has any more: the version is that of the value, not of it. */

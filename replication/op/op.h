@@ -402,9 +402,9 @@ void op_update_run(struct node_core *core, struct op *op);
 /** A strong read that found no stable record goes on by ballot. */
 void op_update_identity(struct node_core *core, struct op *op);
 
-/** What a reader is told of the best record, given that ASKED is known at a majority. */
+/** What a reader is told of the best record, given that asked_hlc is known at a majority. A weaker read goes by detector_time. */
 enum op_sight { SIGHT_HIDDEN, SIGHT_VISIBLE, SIGHT_AGAIN };
-enum op_sight op_judge(const struct node_core *core, const struct op *op, hlc_t asked);
+enum op_sight op_judge(const struct node_core *core, const struct op *op);
 
 /** Takes the row of its partition from the map in force. What is known by position in the old one is forgotten. */
 void op_take_row(struct node_core *core, struct op *op, const struct row *row);

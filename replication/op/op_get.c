@@ -289,7 +289,7 @@ static bool has_expired(const struct op *op)
 
 static void get_answer(struct node_core *core, struct op *op)
 {
-	enum op_sight sight = op_judge(core, op, is_strong(op) ? op->asked_hlc : core_clock(core));
+	enum op_sight sight = op_judge(core, op);
 	if (sight == SIGHT_AGAIN) {
 		get_read(core, op);
 		return;

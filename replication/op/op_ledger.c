@@ -9,6 +9,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
 #include "replication/op/op_trace.h"
+#include "replication/peers/detector.h"
 #include "replication/replica/ledger_row.h"
 
 _Static_assert(PAGE_CURSOR_HEADER_SIZE + KEY_SIZE_MAX + LEDGER_KEY_SUFFIX_SIZE <= CURSOR_SIZE_MAX,
@@ -72,7 +73,7 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 	struct version loser;
 	if (!ledger_key_decode(in->key.key, &key, &loser) || ledger_row_decode(in->value, &row) != KV_OK)
 		return false;
-	if (!is_wanted(op, in->key.bucket, key) || row.ends_ms <= hlc_ms(core_clock(core)))
+	if (!is_wanted(op, in->key.bucket, key) || row.ends_ms <= hlc_ms(detector_time(core)))
 		return true;
 	items[(*count)++] = (struct scan_item){
 		.key = actions_copy_slice(core->out, key),

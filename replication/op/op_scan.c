@@ -6,6 +6,7 @@
 #include "replication/core/page.h"
 #include "replication/model/intent.h"
 #include "replication/op/op_trace.h"
+#include "replication/peers/detector.h"
 #include "replication/replica/replica.h"
 #include "replication/tree/tree.h"
 
@@ -112,7 +113,7 @@ static bool add_item(struct node_core *core, const struct op *op, const struct d
 	/* The holder of a lock may have committed, which the get that settles a weak copy finds out. */
 	rec.weak |= want->raw && rec.intent;
 	rec = record_committed(&rec);
-	if (!want->raw && record_hidden(&rec, core_clock(core)))
+	if (!want->raw && record_hidden(&rec, detector_time(core)))
 		return true;
 	items[(*count)++] = (struct scan_item){
 		.key = actions_copy_slice(core->out, row->key.key),

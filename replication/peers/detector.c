@@ -474,6 +474,28 @@ bool detector_clock_is_off(const struct node_core *core)
 	return disagree * 2 > others + 1;
 }
 
+hlc_t detector_time(const struct node_core *core)
+{
+	int64_t far_ms[NODES_MAX]; /* in ascending order */
+	uint32_t count = 0, nodes = 1;
+	for (node_id i = 0; i < core->detector->peers_end; i++) {
+		const struct peer *p = &core->detector->peers[i];
+		nodes += p->known;
+		if (!p->known || !detector_clock_differs(core, i))
+			continue;
+		uint32_t at = count++;
+		for (; at > 0 && far_ms[at - 1] > p->clock_ahead_ms; at--)
+			far_ms[at] = far_ms[at - 1];
+		far_ms[at] = p->clock_ahead_ms;
+	}
+	uint32_t half = nodes / 2;
+	if (count <= half)
+		return core_clock(core);
+	int64_t median_ms = far_ms[half] < 0 ? far_ms[half] : MAX(far_ms[count - 1 - half], (int64_t)0);
+	int64_t now_ms = (int64_t)(core->now.wall_us / USEC_PER_MSEC) + median_ms;
+	return median_ms == 0 ? core_clock(core) : hlc_from_ms((uint64_t)MAX(now_ms, (int64_t)0));
+}
+
 bool detector_confirms_clock(const struct node_core *core, usec_t since_us, int64_t ms)
 {
 	uint32_t agree = 0, others = 0;

@@ -155,6 +155,12 @@ void detector_clock_gained(struct node_core *core, int64_t gained_us);
 /** True if this node's physical clock is further than MAX_DRIFT_MS from those of a majority of all nodes. */
 bool detector_clock_is_off(const struct node_core *core);
 
+/**
+ * The time by which things expire: core_clock, unless most nodes' clocks were last seen far from it on one side. Then it is their
+ * median, which a minority of wrong clocks cannot move. It is an estimate, and not for versions.
+ */
+hlc_t detector_time(const struct node_core *core);
+
 /** NODE's clock is further from this node's than any two that are right can be. */
 bool detector_clock_differs(const struct node_core *core, node_id node);
 

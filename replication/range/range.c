@@ -275,7 +275,7 @@ static void merge_pages(struct node_core *core, struct range *r)
 	enum scan_rule rule = r->cover == COVER_ONE ? SCAN_ANY_COPY : SCAN_SAME_COPIES;
 	call_cancel(core, &r->pages);
 	scan_merge_run(&r->merge, r->plan.copies, r->request.level == LEVEL_STRONG ? SCAN_STRONG : rule,
-		       core_clock(core));
+		       r->request.level == LEVEL_STRONG ? core_clock(core) : detector_time(core));
 	r->building = false;
 	op_await(core, r->op);
 	advance(core, r);

@@ -3,6 +3,7 @@
 
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
+#include "replication/peers/detector.h"
 #include "replication/replica/acceptor.h"
 #include "replication/replica/ledger_row.h"
 #include "replication/replica/memory.h"
@@ -194,7 +195,7 @@ static void count_added(struct node_core *core, enum ledger_cause cause)
 
 static uint64_t end_of(const struct node_core *core, const struct record *loser)
 {
-	uint64_t ends_ms = hlc_ms(core_clock(core)) + LEDGER_AGE_MS;
+	uint64_t ends_ms = hlc_ms(detector_time(core)) + LEDGER_AGE_MS;
 	return loser->expires_ms ? MIN(ends_ms, loser->expires_ms) : ends_ms;
 }
 
@@ -252,7 +253,7 @@ void ledger_pushed_late(struct node_core *core, const struct slot *slot, const s
 	if (push->hinted || push->deadline_ms == 0)
 		return;
 	const struct key_state *k = &slot->key_state;
-	enum ledger_cause cause = ledger_judge_late(&push->record, &k->rec, core_clock(core));
+	enum ledger_cause cause = ledger_judge_late(&push->record, &k->rec, detector_time(core));
 	/* What was stored here lately is the same message, or the same write, once more. */
 	if (!cause || memories_have(&k->mem, push->record.ver))
 		return;
@@ -266,7 +267,7 @@ void ledger_pushed_late(struct node_core *core, const struct slot *slot, const s
 
 void ledger_tick(struct node_core *core)
 {
-	uint64_t now_ms = hlc_ms(core_clock(core));
+	uint64_t now_ms = hlc_ms(detector_time(core));
 	struct put_list puts = {0};
 	const struct ledger_entry *e;
 	while (puts.count < LEDGER_SWEEP_ITEMS && (e = first_to_end(core->ledger)) && e->end.key <= now_ms) {

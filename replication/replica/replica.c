@@ -93,7 +93,7 @@ static bool store_record(struct node_core *core, struct slot *slot, const struct
 	/* The weak copy was rescued whatever replaced it; its successor stands for it now. */
 	if (before.weak && !before.strong && !stored.weak && !stored.strong)
 		rescue_doubt(core, slot->partition, slot->leaf);
-	core->hooks.stored(core, slot->partition, &stored);
+	core->hooks.stored(core, &change);
 	if (core->hooks.stored_key)
 		core->hooks.stored_key(core, slot->bucket, slot_key(slot), &stored);
 	note_write(core, slot, ledger_write_over(core, slot, &before, &stored, puts, count));

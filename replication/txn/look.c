@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/txn/look.h"
 
+#include "replication/peers/detector.h"
 #include "replication/txn/hold.h"
 #include "replication/txn/inquiry.h"
 
@@ -37,9 +38,9 @@ static void answer(struct node_core *core, struct op *op, const struct txn_recor
 {
 	struct txn_name holder = intent_decode(op->best.rec.value).holder;
 	struct record settled = txn_settle(&op->best.rec, op->bucket, blob_slice(op->key), record);
+	hlc_t now = MAX(core_clock(core), detector_time(core));
 	/* Only a ballot may say that a value has expired. */
-	if (COVER_IF(has_forgotten(core, record, &holder) || record_expired(&settled, core_clock(core)),
-		     look_waits)) {
+	if (COVER_IF(has_forgotten(core, record, &holder) || record_expired(&settled, now), look_waits)) {
 		op->level = LEVEL_STRONG; /* one replica might show the same lock again */
 		hold_wait(core, op, &op->best.rec);
 		return;

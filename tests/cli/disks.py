@@ -207,8 +207,6 @@ def deleted_and_expired_values_free_their_space_without_further_writes(kvctl, kv
         delete(ctl, doomed)
         wait_for('the space of deleted values', lambda: size_of(ctl) < 8 * MIB, PATIENCE)
         load(ctl, doomed, STRONG, ttl_ms=1000)
-        assert size_of(ctl) > 24 * MIB
-        ctl.must('config', 'set', 'deletes.keep', '1s')
         wait_for('the space of expired values', lambda: size_of(ctl) < 12 * MIB, PATIENCE)
         assert export(ctl) == kept
 

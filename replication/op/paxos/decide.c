@@ -93,7 +93,7 @@ static bool update_past_is_settled(struct node_core *core, struct op *op, const 
 void update_answer_failed(struct node_core *core, struct op *op)
 {
 	const struct record *rec = &op->best.rec;
-	bool visible = op_judge(core, op, op->asked_hlc) != SIGHT_HIDDEN;
+	bool visible = op_judge(core, op) != SIGHT_HIDDEN;
 	struct msg *m = op_result(core, op, op->paxos.failure.status);
 	m->result.message = slice_str(op->paxos.failure.text);
 	m->result.update = op->paxos.failure.update;
@@ -149,7 +149,7 @@ static void update_write(struct node_core *core, struct op *op, const struct rec
 			core->hooks.locked(core, op, m);
 		return;
 	}
-	enum op_sight sight = op_judge(core, op, op->asked_hlc);
+	enum op_sight sight = op_judge(core, op);
 	if (sight == SIGHT_AGAIN) {
 		update_again(core, op);
 		return;
@@ -176,7 +176,7 @@ static void update_write(struct node_core *core, struct op *op, const struct rec
 
 void update_answer_read(struct node_core *core, struct op *op)
 {
-	enum op_sight sight = op_judge(core, op, op->asked_hlc);
+	enum op_sight sight = op_judge(core, op);
 	if (sight == SIGHT_AGAIN) {
 		update_again(core, op);
 		return;
