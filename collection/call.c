@@ -7,7 +7,7 @@ enum { ERROR_SIZE_MAX = 240 };
 
 bool coll_fail(struct coll_call *call, const char *format, ...)
 {
-	if (call->failed)
+	if (!coll_goes_on(call))
 		return false;
 	char text[ERROR_SIZE_MAX];
 	va_list args;
@@ -23,6 +23,32 @@ bool coll_fail(struct coll_call *call, const char *format, ...)
 void coll_fail_arity(struct coll_call *call)
 {
 	coll_fail(call, "ERR wrong number of arguments for '%s' command", call->command->name);
+}
+
+void *coll_zeroed(struct coll_call *call, size_t size)
+{
+	return memset(coll_alloc(&call->progress->arena, size), 0, size);
+}
+
+struct slice coll_copy(struct coll_call *call, struct slice bytes)
+{
+	struct slice copy = arena_copy(&call->progress->arena, bytes);
+	KV_ASSERT(copy.data);
+	return copy;
+}
+
+void *coll_state(struct coll_call *call, size_t size)
+{
+	if (!call->progress->state)
+		call->progress->state = coll_zeroed(call, size);
+	return call->progress->state;
+}
+
+bool coll_may_hold(struct coll_call *call)
+{
+	const struct coll_progress *p = call->progress;
+	return (p->rows.count <= COLL_HELD_ITEMS_MAX && p->arena.used <= COLL_HELD_SIZE_MAX) ||
+	       coll_fail(call, COLL_HELD_ERROR);
 }
 
 /* ---- arguments ---- */
@@ -76,51 +102,122 @@ bool coll_mpop(struct coll_call *call, const char *start, const char *end, struc
 
 /* ---- values ---- */
 
-bool coll_open(struct coll_call *call, uint32_t index, enum value_type type, struct coll_view *view)
+static struct coll_view *open_key(const struct coll_key *key, enum value_type type, struct coll_effort *effort)
 {
+	struct coll_draft *draft = key->draft;
+	struct coll_view *view;
+	if (draft && draft->view && draft->view->type == type) {
+		KV_ASSERT(key->exists == (draft->view->count > 0));
+		return draft->view;
+	}
+	if (!key->exists) {
+		view = coll_view_new(type);
+	} else if (draft) {
+		struct buf copy = BUF_INIT;
+		buf_append_slice(&copy, key->value);
+		view = coll_view_adopt(type, &copy);
+	} else {
+		view = coll_view_open(type, key->value);
+	}
+	if (draft) {
+		coll_draft_release(draft);
+		draft->view = view;
+	}
+	effort->spent += key->value.size / BYTES_PER_COST;
+	return view;
+}
+
+bool coll_open(struct coll_call *call, uint32_t index, enum value_type type, struct coll_view **ret)
+{
+	struct coll_progress *p = call->progress;
 	const struct coll_key *key = &call->keys[index];
-	view->type = type;
-	if (!key->exists)
-		return true;
-	if (key->type != type)
-		return coll_fail(call, RESP_TYPE_ERROR);
-	return coll_view_init(view, type, key->value) || coll_fail(call, COLL_CORRUPT_ERROR);
+	KV_ASSERT(index < p->key_count);
+	if (!p->views[index]) {
+		if (key->exists && key->type != type)
+			coll_fail(call, RESP_TYPE_ERROR);
+		else if ((p->views[index] = open_key(key, type, &p->effort)))
+			coll_view_attach(p->views[index], key->pages, &p->effort);
+		else
+			p->effort.malformed = true;
+	}
+	*ret = p->views[index];
+	return *ret != NULL;
 }
 
-void coll_begin(struct coll_key *key, enum value_type type, enum coll_change change)
+struct coll_edits *coll_edits_of(struct coll_call *call, uint32_t index)
 {
-	enum { GROWTH_GUESS = 256 };
-	KV_ASSERT(key->change == COLL_UNCHANGED);
-	KV_ASSERT(key->made.size == 0);
-	key->change = change;
-	key->made_type = type;
-	buf_reserve(&key->made, (change == COLL_CHANGED ? key->value.size : 0) + GROWTH_GUESS);
-	coll_append_header(&key->made, 0); /* coll_run fills the count in */
+	struct coll_progress *p = call->progress;
+	KV_ASSERT(call->command->flags & COLL_WRITES);
+	KV_ASSERT(!coll_halted(&p->effort));
+	for (uint32_t i = 0; i < p->changed_count; i++) {
+		if (p->changed[i].key == &call->keys[index])
+			return &p->changed[i].edits;
+	}
+	KV_ASSERT(p->changed_count < CHANGED_KEYS_MAX);
+	struct coll_changed *changed = &p->changed[p->changed_count++];
+	changed->key = &call->keys[index];
+	changed->edits.view = p->views[index];
+	changed->edits.arena = &p->arena;
+	return &changed->edits;
 }
 
-void coll_put(struct coll_key *key, const struct coll_item *item)
+void coll_splice(struct coll_call *call, uint32_t index, struct coll_span span, const struct coll_item *item)
 {
-	coll_append_item(&key->made, key->made_type, item);
-	key->made_count++;
+	if (item || coll_span_count(span) > 0)
+		coll_edits_splice(coll_edits_of(call, index), TREE_ITEMS, span, item);
 }
 
-void coll_put_span(struct coll_key *key, const struct coll_view *view, struct coll_span span)
+void *coll_collect(struct coll_call *call, const struct coll_tree *tree, const struct coll_item *item, size_t size)
 {
-	KV_ASSERT(view->type == key->made_type);
-	buf_append_slice(&key->made, coll_view_bytes(view, span));
-	key->made_count += coll_span_count(span);
+	KV_ASSERT(size >= sizeof *item);
+	struct coll_progress *p = call->progress;
+	struct coll_item *kept = coll_zeroed(call, size);
+	*kept = *item;
+	coll_tree_keep(tree, &p->arena, kept);
+	coll_sort_add(&p->rows, kept);
+	p->effort.spent += COST_ITEM;
+	return kept;
 }
 
-void coll_splice(struct coll_key *key, const struct coll_view *view, struct coll_span span,
-		 const struct coll_item *item)
+bool coll_may_store(struct coll_call *call)
 {
-	if (!item && coll_span_count(span) == 0)
-		return;
-	coll_begin(key, view->type, COLL_CHANGED);
-	coll_put_span(key, view, (struct coll_span){0, span.from});
-	if (item)
-		coll_put(key, item);
-	coll_put_span(key, view, (struct coll_span){span.to, view->count});
+	const struct coll_key *key = call->keys;
+	size_t size = call->progress->rows_size, old = coll_is_root(key->type, key->value) ? 0 : key->value.size;
+	return size == 0 || COLL_HEADER_SIZE + size <= MAX((size_t)call->size_max, old) ||
+	       coll_fail(call, COLL_SIZE_ERROR);
+}
+
+static void order_store(struct coll_call *call, enum value_type type, uint32_t count)
+{
+	KV_ASSERT(call->command->flags & COLL_STORES);
+	call->progress->stored_type = type;
+	resp_reply_integer(call->out, count);
+}
+
+void coll_store_rows(struct coll_call *call, enum value_type type)
+{
+	order_store(call, type, call->progress->rows.count);
+}
+
+void coll_store_span(struct coll_call *call, struct coll_view *view, struct coll_span span)
+{
+	struct coll_progress *p = call->progress;
+	bool in_order = view->trees->order != ORDER_HASH;
+	for (uint32_t *done = coll_state(call, sizeof *done); *done < coll_span_count(span); ++*done) {
+		struct coll_item item;
+		if (!coll_tree_read(view->trees, span, /* reverse= */ false, *done, &item))
+			return;
+		p->rows_size += coll_item_size(view->type, &item);
+		if (!coll_may_store(call))
+			return;
+		if (in_order && *done == 0)
+			coll_append_header(&p->stored, coll_span_count(span));
+		if (in_order)
+			coll_append_item(&p->stored, view->type, &item);
+		else
+			coll_collect(call, view->trees, &item, sizeof item);
+	}
+	order_store(call, view->type, coll_span_count(span));
 }
 
 /* ---- replies ---- */
@@ -136,7 +233,7 @@ bool coll_may_reply(struct coll_call *call)
 
 void coll_reply_head(struct coll_call *call, enum coll_shape shape, uint32_t count)
 {
-	resp_reply_array(call->out, shape == SHAPE_FLAT ? 2 * (size_t)count : count);
+	resp_reply_array(call->out, shape == SHAPE_FLAT || shape == SHAPE_TEXT ? 2 * (size_t)count : count);
 }
 
 void coll_reply_item(struct coll_call *call, enum value_type type, enum coll_shape shape,
@@ -149,19 +246,26 @@ void coll_reply_item(struct coll_call *call, enum value_type type, enum coll_sha
 	if (shape != SHAPE_MEMBER && type == VALUE_HASH)
 		resp_reply_bulk(call->out, item->value);
 	else if (shape != SHAPE_MEMBER)
-		resp_reply_double(call->out, call->resp3, item->score);
+		resp_reply_double(call->out, call->resp3 && shape != SHAPE_TEXT, item->score);
+	if (shape != SHAPE_MEMBER && type == VALUE_ZSET)
+		call->progress->effort.spent += COST_SEARCH; /* for printing the score */
 }
 
-void coll_reply_items(struct coll_call *call, const struct coll_view *view, struct coll_span span, bool reverse,
+void coll_reply_items(struct coll_call *call, struct coll_view *view, struct coll_span span, bool reverse,
 		      enum coll_shape shape)
 {
-	for (uint32_t i = 0; i < coll_span_count(span) && coll_may_reply(call); i++) {
-		struct coll_item item = coll_view_at(view, reverse ? span.to - 1 - i : span.from + i);
-		coll_reply_item(call, view->type, shape, &item);
-	}
+	call->progress->listing = (struct coll_listing){
+		.type = view->type, .shape = shape, .tree = view->trees, .span = span, .reverse = reverse};
 }
 
-void coll_reply_span(struct coll_call *call, const struct coll_view *view, struct coll_span span, bool reverse,
+void coll_reply_rows(struct coll_call *call, enum value_type type, struct coll_tree *tree, enum coll_shape shape)
+{
+	struct coll_progress *p = call->progress;
+	p->listing = (struct coll_listing){
+		.type = type, .shape = shape, .tree = tree, .picked = true, .span = {0, p->rows.count}};
+}
+
+void coll_reply_span(struct coll_call *call, struct coll_view *view, struct coll_span span, bool reverse,
 		     enum coll_shape shape)
 {
 	coll_reply_head(call, shape, coll_span_count(span));
@@ -170,7 +274,11 @@ void coll_reply_span(struct coll_call *call, const struct coll_view *view, struc
 
 void coll_reply_count(struct coll_call *call, enum value_type type)
 {
-	COLL_VIEW(view);
-	if (coll_open(call, 0, type, &view))
-		resp_reply_integer(call->out, view.count);
+	struct coll_view *view;
+	const struct coll_key *key = call->keys;
+	struct coll_root root;
+	if (key->exists && key->type == type && !key->draft && coll_root_read(key->value, &root))
+		resp_reply_integer(call->out, root.count);
+	else if (coll_open(call, 0, type, &view))
+		resp_reply_integer(call->out, view->count);
 }

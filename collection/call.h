@@ -2,7 +2,7 @@
 /**
  * What the functions of the commands share: arguments, errors, replies and new values. Private to this folder.
  *
- * A function that returns false has failed the call, and the command then returns without a further reply.
+ * A function that returns false has failed the call or halted the run (progress.h), and the command then returns at once.
  * Commands check their arguments and keys in the order in which Redis does, so that the same error wins.
  */
 #ifndef KV_COLLECTION_CALL_H
@@ -10,8 +10,7 @@
 
 #include "base/resp_reply.h"
 #include "base/resp_text.h"
-#include "collection/command.h"
-#include "collection/view.h"
+#include "collection/progress.h"
 
 #define COLL_COMMAND_DECLARE(name, ...) void coll_##name(struct coll_call *call);
 COLL_COMMANDS(COLL_COMMAND_DECLARE)
@@ -21,8 +20,24 @@ COLL_COMMANDS(COLL_COMMAND_DECLARE)
 #define COLL_NEGATIVE_ERROR "ERR value is out of range, must be positive"
 #define COLL_NUMKEYS_ERROR  "ERR numkeys should be greater than 0"
 #define COLL_CORRUPT_ERROR  "CORRUPT the stored collection is malformed; delete the key or restore it from a backup"
+#define COLL_HELD_ERROR     "TOOLARGE the command would hold too many items in memory; ask for fewer at a time"
 
-/** Replaces the reply by an error. Only the first counts. Returns false. */
+static inline bool coll_goes_on(const struct coll_call *call)
+{
+	return !call->failed && !coll_halted(&call->progress->effort);
+}
+
+/** Memory that lasts as long as the call. */
+void *coll_zeroed(struct coll_call *call, size_t size);
+struct slice coll_copy(struct coll_call *call, struct slice bytes);
+
+/** The command's own progress: zeroed at first, and the same in every run. */
+void *coll_state(struct coll_call *call, size_t size);
+
+/** Fails the call if it holds more than limits.h allows. Every loop that collects asks this. */
+bool coll_may_hold(struct coll_call *call);
+
+/** Replaces the reply by an error. Only the first counts, and none after the run has halted. Returns false. */
 bool coll_fail(struct coll_call *call, const char *format, ...) PRINTF_LIKE(2, 3);
 void coll_fail_arity(struct coll_call *call);
 
@@ -53,30 +68,31 @@ MUST_USE bool coll_mpop(struct coll_call *call, const char *start, const char *e
 
 /* ---- values ---- */
 
-/** Opens key number INDEX as TYPE; an absent key is empty. VIEW is zeroed before, and released afterwards in any case. */
-MUST_USE bool coll_open(struct coll_call *call, uint32_t index, enum value_type type, struct coll_view *view);
+/** Opens key number INDEX as TYPE; an absent key is empty. The call owns the view. */
+MUST_USE bool coll_open(struct coll_call *call, uint32_t index, enum value_type type, struct coll_view **ret);
 
-/** Starts a new, empty value for KEY, to which items are added in their stored order. */
-void coll_begin(struct coll_key *key, enum value_type type, enum coll_change change);
-void coll_put(struct coll_key *key, const struct coll_item *item);
-void coll_put_span(struct coll_key *key, const struct coll_view *view, struct coll_span span);
+/** The edits of the opened key number INDEX, which thereby counts as changed. They last into the next run, so list each once. */
+struct coll_edits *coll_edits_of(struct coll_call *call, uint32_t index);
 
-/** Gives KEY the items of VIEW with ITEM, which may be NULL, in the place of SPAN. Replacing nothing by nothing is no change. */
-void coll_splice(struct coll_key *key, const struct coll_view *view, struct coll_span span,
-		 const struct coll_item *item);
+/** Orders ITEM, which may be NULL, into the place of SPAN. Spans ascend. Replacing nothing by nothing is no change. */
+void coll_splice(struct coll_call *call, uint32_t index, struct coll_span span, const struct coll_item *item);
+
+/** Adds ITEM of TREE to the call's `rows`, at the start of SIZE zeroed bytes, which it returns. */
+void *coll_collect(struct coll_call *call, const struct coll_tree *tree, const struct coll_item *item, size_t size);
+
+/** Fails the call if the rows are too large for the value of the first key. */
+bool coll_may_store(struct coll_call *call);
+
+/** Orders that the rows replace the first key, and replies with their number. */
+void coll_store_rows(struct coll_call *call, enum value_type type);
+
+/** Likewise for the items of SPAN. Uses coll_state. */
+void coll_store_span(struct coll_call *call, struct coll_view *view, struct coll_span span);
 
 /* ---- replies ---- */
 
 /** False once the call has failed, which it does here if its reply is too long. Every loop that replies asks this. */
 bool coll_may_reply(struct coll_call *call);
-
-/** What a reply has of each item. */
-enum coll_shape {
-	SHAPE_MEMBER,
-	SHAPE_VALUE,
-	SHAPE_FLAT,   /* the member, then its value or score */
-	SHAPE_NESTED, /* an array of those two */
-};
 
 /** The shape of WITHSCORES and WITHVALUES. */
 static inline enum coll_shape coll_pairs(const struct coll_call *call)
@@ -89,10 +105,13 @@ void coll_reply_head(struct coll_call *call, enum coll_shape shape, uint32_t cou
 void coll_reply_item(struct coll_call *call, enum value_type type, enum coll_shape shape,
 		     const struct coll_item *item);
 
-/** The items of SPAN without a header, and as an array. */
-void coll_reply_items(struct coll_call *call, const struct coll_view *view, struct coll_span span, bool reverse,
+/** Ends the reply with the call's `rows`, without a header: their items, or with TREE the items at those positions. */
+void coll_reply_rows(struct coll_call *call, enum value_type type, struct coll_tree *tree, enum coll_shape shape);
+
+/** Ends it with the items of SPAN: without a header, and as an array. */
+void coll_reply_items(struct coll_call *call, struct coll_view *view, struct coll_span span, bool reverse,
 		      enum coll_shape shape);
-void coll_reply_span(struct coll_call *call, const struct coll_view *view, struct coll_span span, bool reverse,
+void coll_reply_span(struct coll_call *call, struct coll_view *view, struct coll_span span, bool reverse,
 		     enum coll_shape shape);
 
 /** The whole of HLEN, SCARD, ZCARD and LLEN. */

@@ -2,12 +2,19 @@
 /*
  * Unions, intersections and differences of sets and sorted sets.
  *
- * The members that the result can have go into a sorted table: those of all inputs for a union, and those of the first input
- * otherwise. Each input then adds its scores to the table. As in Redis, the smaller inputs do so first, which decides how a sum rounds.
+ * An intersection or difference streams its first input and looks each member up in the others, so it holds only its result and
+ * can stop at a limit. Paged inputs share one order, so each page is read once. A union adds its inputs to a hash table, and so does
+ * a difference of many. As in Redis, the smaller inputs come first, which decides how a sum rounds.
  */
+#include "base/hash.h"
 #include "collection/call.h"
 
 #define LIMIT_ERROR "ERR LIMIT can't be negative"
+
+enum {
+	PROBED_INPUTS_MAX = 8, /* of a difference whose first input fits a table */
+	ITEMS_PER_PAGE_GUESS = 64,
+};
 
 enum operation { UNION, INTERSECTION, DIFFERENCE };
 enum outlet { TO_REPLY, TO_KEY, TO_COUNT };
@@ -15,13 +22,14 @@ enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX };
 
 struct input {
 	const struct coll_key *key;
+	struct coll_view *view; /* NULL if the key is absent */
 	uint32_t count;
 	double weight;
 };
 
 struct row {
-	struct slice member;
-	double score;
+	struct coll_item item;
+	struct hmap_node link;
 	uint32_t inputs; /* that have the member */
 };
 
@@ -32,16 +40,14 @@ struct job {
 	enum aggregate aggregate;
 	bool with_scores;
 	int64_t limit; /* 0: none */
-	uint32_t input_count, row_count;
+	uint32_t input_count;
 	struct input *inputs;
-	struct row *rows;
-};
 
-static void job_release(struct job *job)
-{
-	free(job->inputs);
-	free(job->rows);
-}
+	/* How far it has come. */
+	uint32_t opened, input, position;
+	uint64_t input_size, read;
+	uint32_t sifted, found; /* rows of the table; members of the result */
+};
 
 /* ---- arguments ---- */
 
@@ -106,7 +112,10 @@ static bool parse(struct coll_call *call, struct job *job)
 		return false;
 	}
 	job->input_count = key_count - targets;
-	job->inputs = xmalloc(job->input_count * sizeof *job->inputs);
+	if (job->input_count > COLL_INPUTS_MAX)
+		return coll_fail(call, "TOOLARGE a command may combine at most %u keys; combine fewer",
+				 COLL_INPUTS_MAX);
+	job->inputs = coll_zeroed(call, job->input_count * sizeof *job->inputs);
 	for (uint32_t i = 0; i < job->input_count; i++)
 		job->inputs[i] = (struct input){.key = &call->keys[targets + i], .weight = 1};
 	if (job->type == VALUE_ZSET && !check_types(call, job))
@@ -116,12 +125,7 @@ static bool parse(struct coll_call *call, struct job *job)
 	return !call->failed && check_types(call, job);
 }
 
-/* ---- the table ---- */
-
-static struct coll_iter items_of(const struct input *input)
-{
-	return input->key->exists ? coll_iter_of(input->key->type, input->key->value) : (struct coll_iter){0};
-}
+/* ---- the inputs ---- */
 
 static int by_count(const void *left, const void *right)
 {
@@ -131,144 +135,218 @@ static int by_count(const void *left, const void *right)
 	return (a->key > b->key) - (a->key < b->key);
 }
 
-static bool measure_inputs(struct coll_call *call, struct job *job)
+static bool fail_inputs(struct coll_call *call)
 {
-	uint64_t items = 0, size = 0;
-	for (uint32_t i = 0; i < job->input_count; i++) {
-		job->inputs[i].count = items_of(&job->inputs[i]).left;
-		items += job->inputs[i].count;
-		size += job->inputs[i].key->value.size;
+	return coll_fail(call,
+			 "TOOLARGE the inputs may have at most %u members and %u MiB together; combine fewer keys",
+			 COLL_INPUT_ITEMS_MAX, COLL_INPUT_SIZE_MAX >> 20);
+}
+
+static bool open_inputs(struct coll_call *call, struct job *job)
+{
+	KV_ASSERT(job->inputs);
+	while (job->opened < job->input_count) {
+		struct input *input = &job->inputs[job->opened];
+		const struct coll_key *key = input->key;
+		if (!coll_step(&call->progress->effort, COST_SEARCH))
+			return false;
+		job->input_size += key->value.size / (coll_is_root(key->type, key->value) ? 2 : 1);
+		if (job->input_size > COLL_INPUT_SIZE_MAX)
+			return fail_inputs(call);
+		if (key->exists && !coll_open(call, (uint32_t)(key - call->keys), key->type, &input->view))
+			return false;
+		input->count = key->exists ? input->view->count : 0;
+		if (++job->opened == job->input_count && job->operation != DIFFERENCE)
+			qsort(job->inputs, job->input_count, sizeof *job->inputs, by_count);
 	}
-	if (items > COLL_INPUT_ITEMS_MAX || size > COLL_INPUT_SIZE_MAX)
-		return coll_fail(
-			call,
-			"TOOLARGE the inputs may have at most %u members and %u MiB together; combine fewer keys",
-			COLL_INPUT_ITEMS_MAX, COLL_INPUT_SIZE_MAX >> 20);
-	if (job->operation != DIFFERENCE)
-		qsort(job->inputs, job->input_count, sizeof *job->inputs, by_count);
 	return true;
 }
 
-static int by_member(const void *a, const void *b)
+/** Not the index of a plain sorted set, which may appear between two runs. */
+static struct coll_tree *tree_of(const struct input *input)
 {
-	return slice_compare(((const struct row *)a)->member, ((const struct row *)b)->member);
+	return input->view->paged ? coll_view_members(input->view) : input->view->trees;
 }
 
-static void make_table(struct job *job)
+/** Reads the item at the job's position. With a limit, it reads only as far ahead as it has come. */
+static bool read_input(struct coll_call *call, struct job *job, const struct input *input, struct coll_item *ret)
 {
-	uint32_t sources = job->operation == UNION ? job->input_count : 1, count = 0;
-	size_t room = 1;
-	for (uint32_t i = 0; i < sources; i++)
-		room += job->inputs[i].count;
-	job->rows = xmalloc(room * sizeof *job->rows);
-	for (uint32_t i = 0; i < sources; i++) {
-		struct coll_iter it = items_of(&job->inputs[i]);
-		for (struct coll_item item; coll_iter_next(&it, &item);)
-			job->rows[count++] = (struct row){.member = item.member};
-	}
-	qsort(job->rows, count, sizeof *job->rows, by_member);
-	for (uint32_t i = 0; i < count; i++) {
-		if (job->row_count == 0 || by_member(&job->rows[job->row_count - 1], &job->rows[i]) != 0)
-			job->rows[job->row_count++] = job->rows[i];
-	}
+	struct coll_span span = {0, job->limit > 0 ? MIN(input->count, 2 * job->position + 1) : input->count};
+	if (call->effort == 0 && ++job->read > COLL_INPUT_ITEMS_MAX)
+		fail_inputs(call);
+	return !call->failed && coll_may_hold(call) &&
+	       coll_tree_read(tree_of(input), span, /* reverse= */ false, job->position, ret);
 }
 
 static double zero_if_nan(double score) { return __builtin_isnan(score) ? 0 : score; }
 
-/** SCORE is NaN for infinity times 0. Redis takes that as 0, except from the later inputs of an intersection. */
-static void add_score(const struct job *job, struct row *row, double score)
+/** Infinity times a weight of 0 is NaN. Redis takes that as 0, except from the later inputs of an intersection. */
+static void add_score(const struct job *job, struct row *row, const struct input *input,
+		      const struct coll_item *item)
 {
+	double score = input->weight * (input->view->type == VALUE_SET ? 1 : item->score);
 	if (row->inputs == 0 || job->operation == UNION)
 		score = zero_if_nan(score);
 	if (row->inputs++ == 0)
-		row->score = score;
+		row->item.score = score;
 	else if (job->aggregate == AGGREGATE_SUM)
-		row->score = zero_if_nan(row->score + score);
+		row->item.score = zero_if_nan(row->item.score + score);
 	else if (job->aggregate == AGGREGATE_MIN)
-		row->score = score < row->score ? score : row->score;
+		row->item.score = score < row->item.score ? score : row->item.score;
 	else
-		row->score = score > row->score ? score : row->score;
+		row->item.score = score > row->item.score ? score : row->item.score;
 }
 
-static bool add_input(struct coll_call *call, struct job *job, const struct input *input)
+/** Counts ITEM as a member of the result. */
+static bool admit(struct coll_call *call, struct job *job, const struct coll_item *item)
 {
-	struct coll_iter it = items_of(input);
-	for (struct coll_item item; coll_iter_next(&it, &item);) {
-		struct row *row = bsearch(&(struct row){.member = item.member}, job->rows, job->row_count,
-					  sizeof *job->rows, by_member);
-		if (row)
-			add_score(job, row, input->weight * (it.type == VALUE_SET ? 1 : item.score));
+	job->found++;
+	call->progress->rows_size += coll_item_size(job->type, item);
+	return job->outlet != TO_KEY || coll_may_store(call);
+}
+
+/* ---- by looking up ---- */
+
+/** Asks for the pages of OTHER that the next members of the first input will need. */
+static void probe_ahead(const struct job *job, const struct input *other)
+{
+	struct coll_tree *tree = tree_of(job->inputs);
+	uint64_t stride = 1 + (uint64_t)job->inputs->count * ITEMS_PER_PAGE_GUESS / other->count;
+	uint64_t pages = coll_missing_max(tree->effort), ahead = stride * pages;
+	uint64_t end = job->position + (job->limit > 0 ? MIN(ahead, job->position) : ahead);
+	for (uint64_t at = job->position + stride;
+	     at < MIN(end, job->inputs->count) && tree->effort->missing < pages; at += stride) {
+		struct coll_item item = coll_tree_at(tree, (uint32_t)at);
+		if (item.member.data)
+			coll_tree_rank(tree_of(other), coll_place_of(ORDER_HASH, &item));
 	}
-	return (!it.in.failed && it.in.rest.size == 0) || coll_fail(call, COLL_CORRUPT_ERROR);
 }
 
-static struct coll_item item_of(const struct row *row)
+/** Whether ROW's member belongs to the result. Adds its scores. */
+static bool probe(struct coll_call *call, const struct job *job, struct row *row)
 {
-	return (struct coll_item){.member = row->member, .score = row->score};
-}
-
-static int by_score(const void *left, const void *right)
-{
-	struct coll_item a = item_of(left), b = item_of(right);
-	return coll_compare(VALUE_ZSET, &a, &b);
-}
-
-/** Leaves the rows of the result, in its stored order. */
-static void select_rows(struct job *job)
-{
-	uint32_t count = 0, needed = job->operation == DIFFERENCE ? 1 : job->input_count;
-	for (uint32_t i = 0; i < job->row_count; i++) {
-		if (job->operation == UNION || job->rows[i].inputs == needed)
-			job->rows[count++] = job->rows[i];
+	for (const struct input *other = job->inputs + 1; other != job->inputs + job->input_count; other++) {
+		struct coll_item item;
+		uint32_t position;
+		bool found = other->count > 0 && coll_view_find(other->view, row->item.member, &position, &item);
+		if (other->count > 0 && call->progress->effort.missing)
+			probe_ahead(job, other);
+		if (!coll_goes_on(call) || found != (job->operation == INTERSECTION))
+			return false;
+		if (found)
+			add_score(job, row, other, &item);
 	}
-	job->row_count = count;
-	if (job->type == VALUE_ZSET && job->outlet != TO_COUNT)
-		qsort(job->rows, count, sizeof *job->rows, by_score);
+	return true;
+}
+
+static bool stream(struct coll_call *call, struct job *job)
+{
+	const struct input *first = job->inputs;
+	for (; job->position < first->count && (job->limit == 0 || job->found < job->limit); job->position++) {
+		struct row row = {0};
+		for (uint32_t i = 1; i < job->input_count; i++) {
+			if (job->inputs[i].view &&
+			    !coll_view_expect(job->inputs[i].view, job->limit > 0 ? 1 : first->count))
+				return false;
+		}
+		if (!read_input(call, job, first, &row.item))
+			return false;
+		add_score(job, &row, first, &row.item);
+		if (probe(call, job, &row) && admit(call, job, &row.item) && job->outlet != TO_COUNT)
+			coll_collect(call, tree_of(first), &row.item, sizeof row.item);
+		if (!coll_goes_on(call))
+			return false;
+	}
+	return true;
+}
+
+/* ---- by a table ---- */
+
+static void add_to_table(struct coll_call *call, struct job *job, const struct input *input,
+			 const struct coll_item *item)
+{
+	struct hmap *table = &call->progress->table;
+	uint64_t hash = hash64_seeded(item->member, call->seed);
+	call->progress->effort.spent += COST_SEARCH;
+	for (struct hmap_node *node = hmap_first_same(table, hash); node; node = hmap_next_same(node)) {
+		struct row *row = container_of(node, struct row, link);
+		if (slice_equal(row->item.member, item->member)) {
+			add_score(job, row, input, item);
+			return;
+		}
+	}
+	if (job->operation == UNION ? !admit(call, job, item) : input != job->inputs)
+		return;
+	struct row *row = coll_collect(call, tree_of(input), item, sizeof *row);
+	hmap_add(table, &row->link, hash);
+	add_score(job, row, input, item);
+}
+
+static bool tabulate(struct coll_call *call, struct job *job)
+{
+	struct coll_sort *rows = &call->progress->rows;
+	for (; job->input < job->input_count; job->input++, job->position = 0) {
+		const struct input *input = &job->inputs[job->input];
+		for (struct coll_item item; job->position < input->count; job->position++) {
+			if (!read_input(call, job, input, &item))
+				return false;
+			add_to_table(call, job, input, &item);
+		}
+	}
+	for (; job->operation == DIFFERENCE && job->sifted < rows->count; job->sifted++) {
+		struct row *row = container_of(rows->rows[job->sifted].item, struct row, item);
+		if (!coll_step(&call->progress->effort, COST_ITEM))
+			return false;
+		if (row->inputs == 1 && admit(call, job, &row->item))
+			rows->rows[job->found - 1].item = &row->item;
+	}
+	if (!call->failed)
+		rows->count = job->found;
+	return !call->failed;
+}
+
+static bool needs_table(const struct job *job)
+{
+	if (job->operation != DIFFERENCE)
+		return job->operation == UNION;
+	uint64_t items = 0, first = job->inputs->count;
+	for (uint32_t i = 0; i < job->input_count; i++)
+		items += job->inputs[i].count;
+	return job->input_count > PROBED_INPUTS_MAX && first <= COLL_INPUT_ITEMS_MAX &&
+	       first * job->input_count > items;
 }
 
 /* ---- the result ---- */
 
-static void store_rows(struct coll_call *call, const struct job *job)
-{
-	coll_begin(call->keys, job->type, COLL_REPLACED);
-	for (uint32_t i = 0; i < job->row_count; i++) {
-		struct coll_item item = item_of(&job->rows[i]);
-		coll_put(call->keys, &item);
-	}
-	resp_reply_integer(call->out, job->row_count);
-}
-
 static void reply_rows(struct coll_call *call, const struct job *job)
 {
+	struct coll_progress *p = call->progress;
 	enum coll_shape shape = job->with_scores ? coll_pairs(call) : SHAPE_MEMBER;
+	if (!coll_sort_run(&p->rows, coll_order_of(job->type, /* paged= */ false), &p->effort))
+		return;
 	if (job->type == VALUE_SET)
-		resp_reply_set(call->out, call->resp3, job->row_count);
+		resp_reply_set(call->out, call->resp3, job->found);
 	else
-		coll_reply_head(call, shape, job->row_count);
-	for (uint32_t i = 0; i < job->row_count && coll_may_reply(call); i++) {
-		struct coll_item item = item_of(&job->rows[i]);
-		coll_reply_item(call, job->type, shape, &item);
-	}
+		coll_reply_head(call, shape, job->found);
+	coll_reply_rows(call, job->type, NULL, shape);
 }
 
 static void combine(struct coll_call *call, enum value_type type, enum operation operation, enum outlet outlet)
 {
-	CLEANUP(job_release) struct job job = {.type = type, .operation = operation, .outlet = outlet};
-	if (!parse(call, &job) || !measure_inputs(call, &job))
-		return;
-	make_table(&job);
-	for (uint32_t i = 0; i < job.input_count; i++) {
-		if (!add_input(call, &job, &job.inputs[i]))
+	struct job *job = coll_state(call, sizeof *job);
+	if (!job->inputs) {
+		*job = (struct job){.type = type, .operation = operation, .outlet = outlet};
+		if (!parse(call, job))
 			return;
 	}
-	select_rows(&job);
+	if (!open_inputs(call, job) || !(needs_table(job) ? tabulate(call, job) : stream(call, job)))
+		return;
 	if (outlet == TO_KEY)
-		store_rows(call, &job);
+		coll_store_rows(call, type);
 	else if (outlet == TO_REPLY)
-		reply_rows(call, &job);
+		reply_rows(call, job);
 	else
-		resp_reply_integer(call->out,
-				   job.limit > 0 ? MIN(job.limit, (int64_t)job.row_count) : job.row_count);
+		resp_reply_integer(call->out, job->found);
 }
 
 void coll_sunion(struct coll_call *call) { combine(call, VALUE_SET, UNION, TO_REPLY); }

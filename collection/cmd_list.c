@@ -2,7 +2,7 @@
 /* The commands on lists. */
 #include "collection/call.h"
 
-static bool open_list(struct coll_call *call, uint32_t index, struct coll_view *view)
+static bool open_list(struct coll_call *call, uint32_t index, struct coll_view **view)
 {
 	return coll_open(call, index, VALUE_LIST, view);
 }
@@ -11,20 +11,18 @@ static uint64_t magnitude(int64_t number) { return number < 0 ? -(uint64_t)numbe
 
 static void push(struct coll_call *call, bool at_tail, bool creates)
 {
-	COLL_VIEW(view);
-	struct coll_key *key = call->keys;
+	struct coll_view *view;
+	uint32_t *pushed = coll_state(call, sizeof *pushed);
 	if (!open_list(call, 0, &view))
 		return;
-	if (key->exists || creates) {
-		coll_begin(key, VALUE_LIST, COLL_CHANGED);
-		if (at_tail)
-			coll_put_span(key, &view, coll_view_all(&view));
-		for (uint32_t i = 2; i < call->argc; i++)
-			coll_put(key, &(struct coll_item){.member = call->argv[at_tail ? i : call->argc + 1 - i]});
-		if (!at_tail)
-			coll_put_span(key, &view, coll_view_all(&view));
+	for (; (view->count > 0 || creates) && *pushed < call->argc - 2; ++*pushed) {
+		const struct coll_item item = {
+			.member = call->argv[at_tail ? 2 + *pushed : call->argc - 1 - *pushed]};
+		if (!coll_step(&call->progress->effort, COST_ITEM))
+			return;
+		coll_splice(call, 0, coll_view_end(view, at_tail, 0), &item);
 	}
-	resp_reply_integer(call->out, key->made_count);
+	resp_reply_integer(call->out, (int64_t)view->count + *pushed);
 }
 
 void coll_lpush(struct coll_call *call) { push(call, /* at_tail= */ false, /* creates= */ true); }
@@ -37,7 +35,7 @@ void coll_rpushx(struct coll_call *call) { push(call, /* at_tail= */ true, /* cr
 
 static void pop(struct coll_call *call, bool at_tail)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	int64_t count = 1;
 	bool counted = call->argc == 3;
 	if (call->argc > 3)
@@ -45,16 +43,16 @@ static void pop(struct coll_call *call, bool at_tail)
 	if (call->failed || (counted && !coll_at_least(call, 2, 0, COLL_NEGATIVE_ERROR, &count)) ||
 	    !open_list(call, 0, &view))
 		return;
-	struct coll_span span = coll_view_end(&view, at_tail, count);
-	if (view.count == 0 && counted)
+	struct coll_span span = coll_view_end(view, at_tail, count);
+	if (view->count == 0 && counted)
 		resp_reply_null_array(call->out, call->resp3);
-	else if (view.count == 0)
+	else if (view->count == 0)
 		resp_reply_null(call->out, call->resp3);
 	else if (counted)
-		coll_reply_span(call, &view, span, at_tail, SHAPE_MEMBER);
+		coll_reply_span(call, view, span, at_tail, SHAPE_MEMBER);
 	else
-		resp_reply_bulk(call->out, coll_view_at(&view, span.from).member);
-	coll_splice(call->keys, &view, span, NULL);
+		coll_reply_items(call, view, span, /* reverse= */ false, SHAPE_MEMBER);
+	coll_splice(call, 0, span, NULL);
 }
 
 void coll_lpop(struct coll_call *call) { pop(call, /* at_tail= */ false); }
@@ -63,39 +61,37 @@ void coll_rpop(struct coll_call *call) { pop(call, /* at_tail= */ true); }
 
 void coll_lmpop(struct coll_call *call)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	struct coll_mpop m;
 	if (!coll_mpop(call, "left", "right", &m) || !open_list(call, m.key, &view))
 		return;
-	struct coll_span span = coll_view_end(&view, m.from_end, m.count);
+	struct coll_span span = coll_view_end(view, m.from_end, m.count);
 	resp_reply_array(call->out, 2);
 	resp_reply_bulk(call->out, call->argv[coll_key_position(call->command, m.key)]);
-	coll_reply_span(call, &view, span, m.from_end, SHAPE_MEMBER);
-	coll_splice(&call->keys[m.key], &view, span, NULL);
+	coll_reply_span(call, view, span, m.from_end, SHAPE_MEMBER);
+	coll_splice(call, m.key, span, NULL);
 }
 
 static void move(struct coll_call *call, bool from_tail, bool to_tail)
 {
-	COLL_VIEW(source);
-	COLL_VIEW(target);
+	struct coll_view *source;
+	struct coll_view *target;
 	if (!call->keys[0].exists) {
 		resp_reply_null(call->out, call->resp3);
 		return;
 	}
 	if (!open_list(call, 0, &source) || !open_list(call, 1, &target))
 		return;
-	struct coll_span taken = coll_view_end(&source, from_tail, 1), stays = coll_view_all(&target);
-	struct coll_item item = coll_view_at(&source, taken.from);
-	if (slice_equal(call->argv[1], call->argv[2]))
-		stays = coll_view_end(&target, !from_tail, target.count - 1);
-	else
-		coll_splice(&call->keys[0], &source, taken, NULL);
-	coll_begin(&call->keys[1], VALUE_LIST, COLL_CHANGED);
+	struct coll_span taken = coll_view_end(source, from_tail, 1), end = coll_view_end(target, to_tail, 0);
+	struct coll_item item = coll_tree_at(source->trees, taken.from);
+	if (!coll_goes_on(call))
+		return;
+	coll_tree_keep(source->trees, &call->progress->arena, &item);
 	if (!to_tail)
-		coll_put(&call->keys[1], &item);
-	coll_put_span(&call->keys[1], &target, stays);
+		coll_splice(call, 1, end, &item);
+	coll_splice(call, slice_equal(call->argv[1], call->argv[2]) ? 1 : 0, taken, NULL);
 	if (to_tail)
-		coll_put(&call->keys[1], &item);
+		coll_splice(call, 1, end, &item);
 	resp_reply_bulk(call->out, item.member);
 }
 
@@ -111,122 +107,155 @@ void coll_rpoplpush(struct coll_call *call) { move(call, /* from_tail= */ true, 
 void coll_llen(struct coll_call *call) { coll_reply_count(call, VALUE_LIST); }
 
 /** Finds the element at the index in argument 2. *RET is empty if there is none; Redis then ignores the argument of an absent key. */
-static bool open_at_index(struct coll_call *call, struct coll_view *view, struct coll_span *ret)
+static bool open_at_index(struct coll_call *call, struct coll_view **view, struct coll_span *ret)
 {
 	int64_t index = 0;
-	if (!open_list(call, 0, view) || (view->count > 0 && !coll_integer(call, 2, &index)))
+	if (!open_list(call, 0, view) || ((*view)->count > 0 && !coll_integer(call, 2, &index)))
 		return false;
-	*ret = coll_view_ranks(view, index, index);
+	*ret = coll_view_ranks(*view, index, index);
 	return true;
 }
 
 void coll_lindex(struct coll_call *call)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	struct coll_span span;
 	if (!open_at_index(call, &view, &span))
 		return;
 	if (coll_span_count(span) == 0)
 		resp_reply_null(call->out, call->resp3);
 	else
-		resp_reply_bulk(call->out, coll_view_at(&view, span.from).member);
+		coll_reply_items(call, view, span, /* reverse= */ false, SHAPE_MEMBER);
 }
 
 void coll_lset(struct coll_call *call)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	struct coll_span span;
 	if (!open_at_index(call, &view, &span))
 		return;
 	if (coll_span_count(span) == 0) {
-		coll_fail(call, "ERR %s", view.count == 0 ? "no such key" : "index out of range");
+		coll_fail(call, "ERR %s", view->count == 0 ? "no such key" : "index out of range");
 		return;
 	}
-	coll_splice(call->keys, &view, span, &(struct coll_item){.member = call->argv[3]});
+	coll_splice(call, 0, span, &(struct coll_item){.member = call->argv[3]});
 	resp_reply_status(call->out, "OK");
 }
 
-static bool open_range(struct coll_call *call, struct coll_view *view, struct coll_span *ret)
+static bool open_range(struct coll_call *call, struct coll_view **view, struct coll_span *ret)
 {
 	int64_t first, last;
 	if (!coll_integer(call, 2, &first) || !coll_integer(call, 3, &last) || !open_list(call, 0, view))
 		return false;
-	*ret = coll_view_ranks(view, first, last);
+	*ret = coll_view_ranks(*view, first, last);
 	return true;
 }
 
 void coll_lrange(struct coll_call *call)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	struct coll_span span;
 	if (open_range(call, &view, &span))
-		coll_reply_span(call, &view, span, /* reverse= */ false, SHAPE_MEMBER);
+		coll_reply_span(call, view, span, /* reverse= */ false, SHAPE_MEMBER);
 }
 
 void coll_ltrim(struct coll_call *call)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	struct coll_span span;
 	if (!open_range(call, &view, &span))
 		return;
-	if (coll_span_count(span) < view.count) {
-		coll_begin(call->keys, VALUE_LIST, COLL_CHANGED);
-		coll_put_span(call->keys, &view, span);
-	}
+	coll_splice(call, 0, (struct coll_span){0, span.from}, NULL);
+	coll_splice(call, 0, (struct coll_span){span.to, view->count}, NULL);
 	resp_reply_status(call->out, "OK");
+}
+
+/** A search for an element, in the terms of LPOS. */
+struct lpos {
+	int64_t rank;   /* of the first match that counts; negative from the tail */
+	int64_t count;  /* 0: all; -1: one, and not as an array */
+	int64_t maxlen; /* 0: all */
+};
+
+struct search {
+	uint32_t searched, matches, found;
+	uint32_t removed; /* rows, by LREM */
+};
+
+/** Adjacent matches share a row, whose prefix holds their span. */
+static struct coll_span matches_at(const struct coll_call *call, uint32_t row)
+{
+	uint64_t prefix = call->progress->rows.rows[row].prefix;
+	return (struct coll_span){(uint32_t)(prefix >> 32), (uint32_t)prefix};
+}
+
+static void note_match(struct coll_call *call, uint32_t at)
+{
+	struct coll_sort *rows = &call->progress->rows;
+	struct coll_span span = {at, at + 1}, last = rows->count > 0 ? matches_at(call, rows->count - 1) : span;
+	if (last.to == span.from)
+		span.from = last.from;
+	else if (last.from == span.to)
+		span.to = last.to;
+	else
+		coll_sort_add(rows, NULL);
+	rows->rows[rows->count - 1].prefix = (uint64_t)span.from << 32 | span.to;
+}
+
+/** Collects the matches in the call's rows, in the order of the search. NULL if the call does not go on. */
+static struct search *search(struct coll_call *call, struct coll_view *view, struct slice element, struct lpos o)
+{
+	struct search *s = coll_state(call, sizeof *s);
+	int64_t end = o.maxlen == 0 ? view->count : MIN(o.maxlen, (int64_t)view->count);
+	bool reverse = o.rank < 0;
+	for (; s->searched < end && (o.count == 0 || s->found < magnitude(o.count)); s->searched++) {
+		/* A search that may end early reads only as far ahead as it has come. */
+		int64_t ahead = o.count == 0 ? end : MIN(end, 2 * (int64_t)s->searched + 1);
+		struct coll_item item;
+		if (!coll_may_hold(call) ||
+		    !coll_tree_read(view->trees, coll_view_end(view, reverse, ahead), reverse, s->searched, &item))
+			return NULL;
+		if (!slice_equal(item.member, element) || ++s->matches < magnitude(o.rank))
+			continue;
+		note_match(call, reverse ? view->count - 1 - s->searched : s->searched);
+		s->found++;
+	}
+	return s;
 }
 
 void coll_linsert(struct coll_call *call)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	bool after;
-	uint32_t at;
-	if (!coll_either(call, 2, "before", "after", &after) || !open_list(call, 0, &view))
+	if (!coll_either(call, 2, "before", "after", &after) || !open_list(call, 0, &view) ||
+	    !search(call, view, call->argv[3], (struct lpos){.rank = 1, .count = 1}))
 		return;
-	if (!coll_view_find(&view, call->argv[3], &at)) {
-		resp_reply_integer(call->out, view.count == 0 ? 0 : -1);
+	if (call->progress->rows.count == 0) {
+		resp_reply_integer(call->out, view->count == 0 ? 0 : -1);
 		return;
 	}
-	coll_splice(call->keys, &view, (struct coll_span){at + after, at + after},
-		    &(struct coll_item){.member = call->argv[4]});
-	resp_reply_integer(call->out, call->keys->made_count);
-}
-
-static bool is_at(const struct coll_view *view, uint32_t position, struct slice element)
-{
-	return slice_equal(coll_view_at(view, position).member, element);
+	uint32_t at = matches_at(call, 0).from + after;
+	coll_splice(call, 0, (struct coll_span){at, at}, &(struct coll_item){.member = call->argv[4]});
+	resp_reply_integer(call->out, (int64_t)view->count + 1);
 }
 
 void coll_lrem(struct coll_call *call)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	int64_t count;
 	if (!coll_integer(call, 2, &count) || !open_list(call, 0, &view))
 		return;
-	/* All matches among the `searched` elements at that end go. */
-	uint32_t searched = 0, removed = 0;
-	for (; searched < view.count && (count == 0 || removed < magnitude(count)); searched++)
-		removed += is_at(&view, count < 0 ? view.count - 1 - searched : searched, call->argv[3]);
-	resp_reply_integer(call->out, removed);
-	if (removed == 0)
+	struct search *s =
+		search(call, view, call->argv[3], (struct lpos){.rank = count < 0 ? -1 : 1, .count = count});
+	if (!s)
 		return;
-	struct coll_span span = coll_view_end(&view, count < 0, searched);
-	uint32_t kept = 0;
-	coll_begin(call->keys, VALUE_LIST, COLL_CHANGED);
-	for (uint32_t i = span.from; i < span.to; i++) {
-		if (!is_at(&view, i, call->argv[3]))
-			continue;
-		coll_put_span(call->keys, &view, (struct coll_span){kept, i});
-		kept = i + 1;
+	for (uint32_t rows = call->progress->rows.count; s->removed < rows; s->removed++) {
+		if (!coll_step(&call->progress->effort, COST_ITEM))
+			return;
+		coll_splice(call, 0, matches_at(call, count < 0 ? rows - 1 - s->removed : s->removed), NULL);
 	}
-	coll_put_span(call->keys, &view, (struct coll_span){kept, view.count});
+	resp_reply_integer(call->out, s->found);
 }
-
-struct lpos {
-	int64_t rank;
-	int64_t count;  /* 0: all; -1: one, and not as an array */
-	int64_t maxlen; /* 0: all */
-};
 
 static bool parse_lpos_option(struct coll_call *call, uint32_t at, struct lpos *o)
 {
@@ -246,8 +275,7 @@ static bool parse_lpos_option(struct coll_call *call, uint32_t at, struct lpos *
 
 void coll_lpos(struct coll_call *call)
 {
-	COLL_VIEW(view);
-	CLEANUP(buf_release) struct buf positions = BUF_INIT;
+	struct coll_view *view;
 	struct lpos o = {.rank = 1, .count = -1};
 	for (uint32_t i = 3; i < call->argc; i += 2) {
 		if (!parse_lpos_option(call, i, &o))
@@ -255,18 +283,16 @@ void coll_lpos(struct coll_call *call)
 	}
 	if (!open_list(call, 0, &view))
 		return;
-	uint32_t searched = o.maxlen == 0 ? view.count : (uint32_t)MIN(o.maxlen, (int64_t)view.count);
-	uint32_t matches = 0, found = 0;
-	for (uint32_t i = 0; i < searched && (o.count == 0 || found < magnitude(o.count)); i++) {
-		uint32_t at = o.rank < 0 ? view.count - 1 - i : i;
-		if (!is_at(&view, at, call->argv[2]) || ++matches < magnitude(o.rank))
-			continue;
-		resp_reply_integer(&positions, at);
-		found++;
-	}
+	const struct search *s = search(call, view, call->argv[2], o);
+	if (!s)
+		return;
 	if (o.count >= 0)
-		resp_reply_array(call->out, found);
-	else if (found == 0)
+		resp_reply_array(call->out, s->found);
+	else if (s->found == 0)
 		resp_reply_null(call->out, call->resp3);
-	buf_append_slice(call->out, buf_slice(&positions));
+	for (uint32_t row = 0; row < call->progress->rows.count; row++) {
+		struct coll_span span = matches_at(call, row);
+		for (uint32_t i = 0; i < coll_span_count(span) && coll_may_reply(call); i++)
+			resp_reply_integer(call->out, o.rank < 0 ? span.to - 1 - i : span.from + i);
+	}
 }

@@ -2,40 +2,58 @@
 /* The commands that pick items of a hash, set or sorted set: at random, or by a pattern. */
 #include <inttypes.h>
 
+#include "base/hash.h"
 #include "base/resp_glob.h"
 #include "base/rng.h"
 #include "collection/call.h"
 
-/** COUNT positions of VIEW in random order, which the caller frees. DISTINCT ones come from a partial Fisher-Yates shuffle. */
-static uint32_t *draw(const struct coll_call *call, const struct coll_view *view, uint32_t count, bool distinct)
-{
-	KV_ASSERT(distinct ? count <= view->count : count == 0 || view->count > 0);
-	bool shuffles = distinct && count > 1;
-	uint32_t *positions = xmalloc((1 + (size_t)(shuffles ? view->count : count)) * sizeof *positions);
+enum { SCAN_COUNT_DEFAULT = 10, CURSOR_SHIFT = 32, MATCHED_BYTES_PER_COST = 32 };
+
+struct draw {
 	struct rng rng;
-	rng_init(&rng, call->seed);
-	if (!shuffles) {
-		for (uint32_t i = 0; i < count; i++)
-			positions[i] = (uint32_t)rng_below(&rng, view->count);
-		return positions;
-	}
-	for (uint32_t i = 0; i < view->count; i++)
-		positions[i] = i;
-	for (uint32_t i = 0; i < count; i++) {
-		uint32_t other = i + (uint32_t)rng_below(&rng, view->count - i), picked = positions[other];
-		positions[other] = positions[i];
-		positions[i] = picked;
-	}
-	return positions;
+	uint32_t removed; /* by SPOP */
+};
+
+/** Scales instead of dividing, so that a retry on a collection that has changed a little needs the same pages. */
+static uint32_t draw_below(struct draw *d, uint32_t bound)
+{
+	uint64_t bits = rng_next(&d->rng);
+	return (uint32_t)(((bits >> 32) * bound + ((bits & UINT32_MAX) * bound >> 32)) >> 32);
 }
 
-static void reply_drawn(struct coll_call *call, const struct coll_view *view, const uint32_t *positions,
-			uint32_t count, enum coll_shape shape)
+/** Collects COUNT random positions of VIEW in the call's rows. DISTINCT ones come from Floyd's algorithm, and are sorted. */
+static bool draw(struct coll_call *call, struct draw *d, const struct coll_view *view, uint32_t count,
+		 bool distinct)
 {
-	for (uint32_t i = 0; i < count && coll_may_reply(call); i++) {
-		struct coll_item item = coll_view_at(view, positions[i]);
-		coll_reply_item(call, view->type, shape, &item);
+	KV_ASSERT(distinct ? count <= view->count : count == 0 || view->count > 0);
+	struct coll_progress *p = call->progress;
+	if (count > COLL_HELD_ITEMS_MAX)
+		return coll_fail(call, COLL_HELD_ERROR);
+	if (p->rows.count == 0)
+		rng_init(&d->rng, call->seed);
+	while (p->rows.count < count) {
+		if (!coll_step(&p->effort, COST_SEARCH))
+			return false;
+		uint32_t last = view->count - (distinct ? count - p->rows.count : 1), at = draw_below(d, last + 1);
+		if (distinct && count > 1) {
+			at = hmap_first_same(&p->table, hash_u64(at)) ? last : at; /* hash_u64 has no collisions */
+			hmap_add(&p->table, coll_zeroed(call, sizeof(struct hmap_node)), hash_u64(at));
+		}
+		coll_sort_add(&p->rows, NULL)->prefix = at;
 	}
+	return !distinct || coll_sort_run(&p->rows, ORDER_NONE, &p->effort);
+}
+
+/** Shuffles them, unless they are so many that pages would be loaded repeatedly. */
+static void reply_drawn(struct coll_call *call, struct draw *d, struct coll_view *view, enum coll_shape shape)
+{
+	const struct coll_sort *drawn = &call->progress->rows;
+	for (uint32_t i = 1; i < drawn->count && (!view->paged || drawn->count <= COLL_RESTART_PAGES); i++) {
+		struct coll_row *other = &drawn->rows[draw_below(d, i + 1)], row = *other;
+		*other = drawn->rows[i];
+		drawn->rows[i] = row;
+	}
+	coll_reply_rows(call, view->type, view->trees, shape);
 }
 
 /** WITH is the option that asks for pairs; NULL for a set. */
@@ -57,24 +75,26 @@ static bool parse_count(struct coll_call *call, const char *with, int64_t *ret)
 
 static void pick(struct coll_call *call, enum value_type type, const char *with)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	int64_t wanted = 1;
 	if ((call->argc > 2 && !parse_count(call, with, &wanted)) || !coll_open(call, 0, type, &view))
 		return;
-	bool repeats = wanted < 0 && view.count > 0;
+	bool repeats = wanted < 0 && view->count > 0;
 	if (repeats && -wanted > COLL_REPEATS_MAX) {
 		coll_fail(call, "TOOLARGE a negative count may pick at most %u items; ask for fewer at a time",
 			  COLL_REPEATS_MAX);
 		return;
 	}
-	uint32_t count = (uint32_t)(repeats ? -wanted : MIN(MAX(wanted, 0), (int64_t)view.count));
+	uint32_t count = (uint32_t)(repeats ? -wanted : MIN(MAX(wanted, 0), (int64_t)view->count));
 	enum coll_shape shape = call->argc == 4 ? coll_pairs(call) : SHAPE_MEMBER;
-	CLEANUP(free_ptr) uint32_t *positions = draw(call, &view, count, !repeats);
+	struct draw *d = coll_state(call, sizeof *d);
+	if (!draw(call, d, view, count, !repeats))
+		return;
 	if (call->argc > 2)
 		coll_reply_head(call, shape, count);
 	else if (count == 0)
 		resp_reply_null(call->out, call->resp3);
-	reply_drawn(call, &view, positions, count, shape);
+	reply_drawn(call, d, view, shape);
 }
 
 void coll_hrandfield(struct coll_call *call) { pick(call, VALUE_HASH, "withvalues"); }
@@ -83,41 +103,34 @@ void coll_srandmember(struct coll_call *call) { pick(call, VALUE_SET, NULL); }
 
 void coll_zrandmember(struct coll_call *call) { pick(call, VALUE_ZSET, "withscores"); }
 
-static int ascending(const void *left, const void *right)
-{
-	uint32_t a = *(const uint32_t *)left, b = *(const uint32_t *)right;
-	return (a > b) - (a < b);
-}
-
 void coll_spop(struct coll_call *call)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	int64_t wanted = 1;
 	if (call->argc > 3)
 		coll_fail(call, RESP_SYNTAX_ERROR);
 	if (call->failed || (call->argc == 3 && !coll_at_least(call, 2, 0, COLL_NEGATIVE_ERROR, &wanted)) ||
 	    !coll_open(call, 0, VALUE_SET, &view))
 		return;
-	uint32_t count = (uint32_t)MIN(wanted, (int64_t)view.count), kept = 0;
-	CLEANUP(free_ptr) uint32_t *positions = draw(call, &view, count, /* distinct= */ true);
+	uint32_t count = (uint32_t)MIN(wanted, (int64_t)view->count);
+	struct draw *d = coll_state(call, sizeof *d);
+	if (!draw(call, d, view, count, /* distinct= */ true))
+		return;
+	for (; d->removed < count; d->removed++) {
+		uint32_t at = (uint32_t)call->progress->rows.rows[d->removed].prefix;
+		if (!coll_step(&call->progress->effort, COST_ITEM))
+			return;
+		coll_splice(call, 0, (struct coll_span){at, at + 1}, NULL);
+	}
 	if (call->argc == 3)
 		resp_reply_set(call->out, call->resp3, count);
 	else if (count == 0)
 		resp_reply_null(call->out, call->resp3);
-	if (count == 0)
-		return;
-	reply_drawn(call, &view, positions, count, SHAPE_MEMBER);
-	qsort(positions, count, sizeof *positions, ascending);
-	coll_begin(call->keys, VALUE_SET, COLL_CHANGED);
-	for (uint32_t i = 0; i < count; i++) {
-		coll_put_span(call->keys, &view, (struct coll_span){kept, positions[i]});
-		kept = positions[i] + 1;
-	}
-	coll_put_span(call->keys, &view, (struct coll_span){kept, view.count});
+	reply_drawn(call, d, view, SHAPE_MEMBER);
 }
 
 /** True if strtoul would read all of TEXT. */
-static bool is_cursor(struct slice text)
+static bool parse_cursor(struct slice text, uint64_t *ret)
 {
 	uint64_t number = 0;
 	bool has_sign = text.size > 1 && (text.data[0] == '+' || text.data[0] == '-');
@@ -126,49 +139,77 @@ static bool is_cursor(struct slice text)
 		    __builtin_add_overflow(number, text.data[i] - '0', &number))
 			return false;
 	}
+	*ret = has_sign && text.data[0] == '-' ? -number : number;
 	return true;
 }
 
-static bool parse_scan_options(struct coll_call *call, struct slice *pattern)
+static bool parse_scan_options(struct coll_call *call, struct slice *pattern, int64_t *count)
 {
 	for (uint32_t i = 3; i < call->argc; i += 2) {
-		int64_t count = 0;
 		bool has_value = i + 1 < call->argc;
 		if (has_value && coll_arg_is(call, i, "match"))
 			*pattern = call->argv[i + 1];
-		else if (!has_value || !coll_arg_is(call, i, "count") || !coll_integer(call, i + 1, &count) ||
-			 count < 1)
+		else if (!has_value || !coll_arg_is(call, i, "count") || !coll_integer(call, i + 1, count) ||
+			 *count < 1)
 			return coll_fail(call, RESP_SYNTAX_ERROR);
 	}
 	return pattern->size <= RESP_PATTERN_SIZE_MAX ||
 	       coll_fail(call, "ERR a pattern may have at most %u bytes", RESP_PATTERN_SIZE_MAX);
 }
 
-/** Each call would read the whole value again, so the first returns every match, as Redis does for a small collection. */
+/**
+ * The items of a paged collection that one call visits. *CURSOR becomes that of the next.
+ *
+ * A cursor is the high half of a member's hash, which Lua and JavaScript can hold as a number. A call takes all members that share
+ * one, so a scan returns each lasting member exactly once, however the pages change.
+ */
+static struct coll_span scan_span(struct coll_tree *tree, int64_t count, uint64_t *cursor)
+{
+	KV_ASSERT(tree->order == ORDER_HASH);
+	struct coll_span span = {tree->rope.count, tree->rope.count};
+	if (*cursor <= UINT32_MAX)
+		span.from = coll_tree_rank(tree, (struct coll_place){.prefix = *cursor << CURSOR_SHIFT});
+	*cursor = 0;
+	if (coll_halted(tree->effort) || count >= coll_span_count(span))
+		return span;
+	struct coll_item last = coll_tree_at(tree, span.from + (uint32_t)count - 1);
+	*cursor = (uint32_t)((coll_place_of(ORDER_HASH, &last).prefix >> CURSOR_SHIFT) + 1);
+	if (*cursor != 0 && !coll_halted(tree->effort))
+		span.to = coll_tree_rank(tree, (struct coll_place){.prefix = *cursor << CURSOR_SHIFT});
+	span.to = MAX(span.from, span.to);
+	return span;
+}
+
+/** A plain value comes whole, whatever the cursor is, as a small collection does in Redis. */
 static void scan(struct coll_call *call, enum value_type type)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	struct slice pattern = slice_str("*");
-	if (!is_cursor(call->argv[2]))
+	uint64_t cursor = 0;
+	int64_t count = SCAN_COUNT_DEFAULT;
+	if (!parse_cursor(call->argv[2], &cursor))
 		coll_fail(call, "ERR invalid cursor");
 	if (call->failed || !coll_open(call, 0, type, &view) ||
-	    (view.count > 0 && !parse_scan_options(call, &pattern)))
+	    (view->count > 0 && !parse_scan_options(call, &pattern, &count)))
 		return;
+	struct coll_tree *tree = view->paged ? coll_view_members(view) : view->trees;
+	struct coll_span span = view->paged ? scan_span(tree, count, &cursor) : coll_view_all(view);
 	CLEANUP(free_ptr) struct resp_glob *glob = resp_glob_new(pattern);
-	CLEANUP(free_ptr) uint32_t *matches = xmalloc((1 + (size_t)view.count) * sizeof *matches);
-	uint32_t count = 0;
-	for (uint32_t i = 0; i < view.count; i++) {
-		if (resp_glob_match(glob, coll_view_at(&view, i).member))
-			matches[count++] = i;
+	for (uint32_t *visited = coll_state(call, sizeof *visited); *visited < coll_span_count(span); ++*visited) {
+		struct coll_item item;
+		if (!coll_may_hold(call) || !coll_tree_read(tree, span, /* reverse= */ false, *visited, &item))
+			return;
+		tree->effort->spent += item.member.size / MATCHED_BYTES_PER_COST;
+		if (resp_glob_match(glob, item.member))
+			coll_collect(call, tree, &item, sizeof item);
 	}
-	enum coll_shape shape = type == VALUE_SET ? SHAPE_MEMBER : SHAPE_FLAT;
-	bool resp3 = call->resp3;
+	enum coll_shape shape = type == VALUE_SET ? SHAPE_MEMBER : SHAPE_TEXT;
+	char text[sizeof "4294967295"];
+	snprintf(text, sizeof text, "%" PRIu32, view->paged ? (uint32_t)cursor : 0);
 	resp_reply_array(call->out, 2);
-	resp_reply_text(call->out, "0");
-	coll_reply_head(call, shape, count);
-	call->resp3 = false; /* these scores are strings in both protocols */
-	reply_drawn(call, &view, matches, count, shape);
-	call->resp3 = resp3;
+	resp_reply_text(call->out, text);
+	coll_reply_head(call, shape, call->progress->rows.count);
+	coll_reply_rows(call, type, NULL, shape);
 }
 
 void coll_hscan(struct coll_call *call) { scan(call, VALUE_HASH); }

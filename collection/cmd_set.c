@@ -2,7 +2,7 @@
 /* The commands on the members of sets. See also cmd_pick.c and cmd_combine.c. */
 #include "collection/patch.h"
 
-static bool open_members(struct coll_patch *patch, struct coll_call *call, uint32_t index, uint32_t first)
+static bool open_members(struct coll_patch **patch, struct coll_call *call, uint32_t index, uint32_t first)
 {
 	return coll_patch_open(patch, call, index, VALUE_SET, first, /* step= */ 1);
 }
@@ -11,13 +11,12 @@ static bool add(struct coll_entry *entry) { return !entry->present && coll_entry
 
 void coll_sadd(struct coll_call *call)
 {
-	COLL_PATCH(patch);
+	struct coll_patch *patch;
 	if (!open_members(&patch, call, 0, 2))
 		return;
 	int64_t added = 0;
-	for (uint32_t i = 0; i < patch.count; i++)
-		added += add(&patch.entries[i]);
-	coll_patch_store(&patch);
+	for (uint32_t i = 2; i < call->argc; i++)
+		added += add(coll_patch_entry(patch, i));
 	resp_reply_integer(call->out, added);
 }
 
@@ -27,13 +26,13 @@ void coll_scard(struct coll_call *call) { coll_reply_count(call, VALUE_SET); }
 
 static void reply_presence(struct coll_call *call, bool as_array)
 {
-	COLL_PATCH(patch);
+	struct coll_patch *patch;
 	if (!open_members(&patch, call, 0, 2))
 		return;
 	if (as_array)
 		resp_reply_array(call->out, call->argc - 2);
 	for (uint32_t i = 2; i < call->argc; i++)
-		resp_reply_integer(call->out, coll_patch_entry(&patch, call->argv[i])->present);
+		resp_reply_integer(call->out, coll_patch_entry(patch, i)->present);
 }
 
 void coll_sismember(struct coll_call *call) { reply_presence(call, /* as_array= */ false); }
@@ -42,27 +41,25 @@ void coll_smismember(struct coll_call *call) { reply_presence(call, /* as_array=
 
 void coll_smembers(struct coll_call *call)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	if (!coll_open(call, 0, VALUE_SET, &view))
 		return;
-	resp_reply_set(call->out, call->resp3, view.count);
-	coll_reply_items(call, &view, coll_view_all(&view), /* reverse= */ false, SHAPE_MEMBER);
+	resp_reply_set(call->out, call->resp3, view->count);
+	coll_reply_items(call, view, coll_view_all(view), /* reverse= */ false, SHAPE_MEMBER);
 }
 
 void coll_smove(struct coll_call *call)
 {
-	COLL_PATCH(source);
-	COLL_PATCH(target);
+	struct coll_patch *source;
+	struct coll_patch *target;
 	if (!call->keys[0].exists) {
 		resp_reply_integer(call->out, 0);
 		return;
 	}
 	if (!open_members(&source, call, 0, 3) || !open_members(&target, call, 1, 3))
 		return;
-	resp_reply_integer(call->out, source.entries->present);
-	if (slice_equal(call->argv[1], call->argv[2]) || !coll_entry_remove(source.entries))
+	resp_reply_integer(call->out, source->entries->present);
+	if (slice_equal(call->argv[1], call->argv[2]) || !coll_entry_remove(source->entries))
 		return;
-	add(target.entries);
-	coll_patch_store(&source);
-	coll_patch_store(&target);
+	add(target->entries);
 }

@@ -36,22 +36,20 @@ static bool parse_bound(struct coll_call *call, uint32_t index, enum range_by by
 	       coll_fail(call, "ERR min or max not valid string range item");
 }
 
-static int compare_with(const struct coll_item *item, enum range_by by, const struct bound *bound)
-{
-	if (by == BY_SCORE)
-		return (item->score > bound->score) - (item->score < bound->score);
-	return bound->infinity != 0 ? -bound->infinity : slice_compare(item->member, bound->member);
-}
-
 /** How many items are below BOUND, or with OR_EQUAL not above it. */
-static uint32_t count_below(const struct coll_view *view, enum range_by by, const struct bound *bound,
-			    bool or_equal)
+static uint32_t count_below(struct coll_view *view, enum range_by by, const struct bound *bound, bool or_equal)
 {
+	if (by == BY_SCORE) {
+		struct coll_place place = coll_place_of(ORDER_SCORE, &(struct coll_item){.score = bound->score});
+		place.prefix += or_equal;
+		return coll_tree_rank(view->trees, place);
+	}
+	if (bound->infinity != 0)
+		return bound->infinity < 0 ? 0 : view->count;
 	uint32_t low = 0, high = view->count;
-	while (low < high) {
+	while (low < high && !coll_halted(view->trees->effort)) {
 		uint32_t middle = low + (high - low) / 2;
-		struct coll_item item = coll_view_at(view, middle);
-		int order = compare_with(&item, by, bound);
+		int order = slice_compare(coll_tree_at(view->trees, middle).member, bound->member);
 		if (order < 0 || (order == 0 && or_equal))
 			low = middle + 1;
 		else
@@ -60,7 +58,7 @@ static uint32_t count_below(const struct coll_view *view, enum range_by by, cons
 	return low;
 }
 
-static struct coll_span span_of(const struct coll_view *view, const struct query *q)
+static struct coll_span span_of(struct coll_view *view, const struct query *q)
 {
 	if (q->by == BY_RANK) {
 		struct coll_span span = coll_view_ranks(view, q->low.rank, q->high.rank);
@@ -78,7 +76,7 @@ static struct coll_span span_of(const struct coll_view *view, const struct query
 }
 
 /** Opens key number INDEX, which the two bounds follow. */
-static bool open_span(struct coll_call *call, uint32_t index, struct query *q, struct coll_view *view,
+static bool open_span(struct coll_call *call, uint32_t index, struct query *q, struct coll_view **view,
 		      struct coll_span *ret)
 {
 	bool swapped = q->reverse && q->by != BY_RANK;
@@ -86,8 +84,8 @@ static bool open_span(struct coll_call *call, uint32_t index, struct query *q, s
 	    !parse_bound(call, index + 3, q->by, swapped ? &q->low : &q->high) ||
 	    !coll_open(call, index, VALUE_ZSET, view))
 		return false;
-	*ret = span_of(view, q);
-	return true;
+	*ret = span_of(*view, q);
+	return coll_goes_on(call);
 }
 
 /** Only ZRANGE and ZRANGESTORE are GENERAL: they choose the kind of range and its direction by options. */
@@ -121,12 +119,12 @@ static bool parse_options(struct coll_call *call, uint32_t first, bool general, 
 
 static void list(struct coll_call *call, enum range_by by, bool reverse)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	struct query q = {.by = by, .reverse = reverse, .limit = -1};
 	struct coll_span span;
 	if (parse_options(call, 4, /* general= */ by == BY_RANK && !reverse, &q) &&
 	    open_span(call, 0, &q, &view, &span))
-		coll_reply_span(call, &view, span, q.reverse, q.with_scores ? coll_pairs(call) : SHAPE_MEMBER);
+		coll_reply_span(call, view, span, q.reverse, q.with_scores ? coll_pairs(call) : SHAPE_MEMBER);
 }
 
 void coll_zrange(struct coll_call *call) { list(call, BY_RANK, /* reverse= */ false); }
@@ -143,26 +141,24 @@ void coll_zrevrangebylex(struct coll_call *call) { list(call, BY_LEX, /* reverse
 
 void coll_zrangestore(struct coll_call *call)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	struct query q = {.limit = -1};
 	struct coll_span span;
 	if (!parse_options(call, 5, /* general= */ true, &q) || !open_span(call, 1, &q, &view, &span))
 		return;
-	coll_begin(call->keys, VALUE_ZSET, COLL_REPLACED);
-	coll_put_span(call->keys, &view, span);
-	resp_reply_integer(call->out, coll_span_count(span));
+	coll_store_span(call, view, span);
 }
 
 /** Replies with the number of items in the range. The commands that write remove them. */
 static void count(struct coll_call *call, enum range_by by)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	struct query q = {.by = by, .limit = -1};
 	struct coll_span span;
 	if (!open_span(call, 0, &q, &view, &span))
 		return;
 	if (call->command->flags & COLL_WRITES)
-		coll_splice(call->keys, &view, span, NULL);
+		coll_splice(call, 0, span, NULL);
 	resp_reply_integer(call->out, coll_span_count(span));
 }
 

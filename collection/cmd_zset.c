@@ -21,8 +21,13 @@ static uint32_t zadd_flag(const struct coll_call *call, uint32_t index)
 	return 0;
 }
 
+struct zadd {
+	uint32_t checked, added; /* pairs */
+	int64_t counted;
+};
+
 /** The pairs of a score and a member start at argument FIRST. */
-static bool check_zadd(struct coll_call *call, uint32_t flags, uint32_t first)
+static bool check_zadd(struct coll_call *call, uint32_t flags, uint32_t first, struct zadd *z)
 {
 	uint32_t rest = call->argc - first, exclusive = flags & (ZADD_NX | ZADD_GT | ZADD_LT);
 	double score;
@@ -34,7 +39,9 @@ static bool check_zadd(struct coll_call *call, uint32_t flags, uint32_t first)
 		return coll_fail(call, "ERR GT, LT, and/or NX options at the same time are not compatible");
 	if ((flags & ZADD_INCR) && rest > 2)
 		return coll_fail(call, "ERR INCR option supports a single increment-element pair");
-	for (uint32_t i = first; i < call->argc; i += 2) {
+	for (uint32_t i = first + 2 * z->checked; i < call->argc; i += 2, z->checked++) {
+		if (!coll_step(&call->progress->effort, COST_ITEM))
+			return false;
 		if (!decimal_parse_double(call->argv[i], &score))
 			return coll_fail(call, COLL_FLOAT_ERROR);
 	}
@@ -62,31 +69,32 @@ static enum outcome add_member(struct coll_entry *entry, uint32_t flags, double 
 
 static void add(struct coll_call *call, uint32_t flags)
 {
-	COLL_PATCH(patch);
+	struct coll_patch *patch;
+	struct zadd *z = coll_state(call, sizeof *z);
 	uint32_t first = 2;
 	for (uint32_t flag; (flag = zadd_flag(call, first)); first++)
 		flags |= flag;
-	if (!check_zadd(call, flags, first) ||
+	if (!check_zadd(call, flags, first, z) ||
 	    !coll_patch_open(&patch, call, 0, VALUE_ZSET, first + 1, /* step= */ 2))
 		return;
 	enum outcome outcome = SKIPPED;
-	int64_t counted = 0;
-	for (uint32_t i = first; i < call->argc; i += 2) {
+	for (uint32_t i = first + 2 * z->added; i < call->argc; i += 2, z->added++) {
+		if (!coll_step(&call->progress->effort, COST_ITEM))
+			return;
 		double score;
 		bool checked = decimal_parse_double(call->argv[i], &score);
 		KV_ASSERT(checked);
-		outcome = add_member(coll_patch_entry(&patch, call->argv[i + 1]), flags, score);
-		counted += outcome == ADDED || (outcome == UPDATED && (flags & ZADD_CH));
+		outcome = add_member(coll_patch_entry(patch, i + 1), flags, score);
+		z->counted += outcome == ADDED || (outcome == UPDATED && (flags & ZADD_CH));
 	}
-	coll_patch_store(&patch);
 	if (!(flags & ZADD_INCR))
-		resp_reply_integer(call->out, counted);
+		resp_reply_integer(call->out, z->counted);
 	else if (outcome == NOT_A_NUMBER)
 		coll_fail(call, "ERR resulting score is not a number (NaN)");
 	else if (outcome == SKIPPED)
 		resp_reply_null(call->out, call->resp3);
 	else
-		resp_reply_double(call->out, call->resp3, patch.entries->item.score);
+		resp_reply_double(call->out, call->resp3, patch->entries->item.score);
 }
 
 void coll_zadd(struct coll_call *call) { add(call, 0); }
@@ -99,13 +107,13 @@ void coll_zcard(struct coll_call *call) { coll_reply_count(call, VALUE_ZSET); }
 
 static void reply_scores(struct coll_call *call, bool as_array)
 {
-	COLL_PATCH(patch);
+	struct coll_patch *patch;
 	if (!coll_patch_open(&patch, call, 0, VALUE_ZSET, /* first= */ 2, /* step= */ 1))
 		return;
 	if (as_array)
 		resp_reply_array(call->out, call->argc - 2);
 	for (uint32_t i = 2; i < call->argc; i++) {
-		const struct coll_entry *entry = coll_patch_entry(&patch, call->argv[i]);
+		const struct coll_entry *entry = coll_patch_entry(patch, i);
 		if (entry->present)
 			resp_reply_double(call->out, call->resp3, entry->item.score);
 		else
@@ -119,14 +127,15 @@ void coll_zmscore(struct coll_call *call) { reply_scores(call, /* as_array= */ t
 
 static void reply_rank(struct coll_call *call, bool reverse)
 {
-	COLL_VIEW(view);
-	uint32_t at;
-	if (!coll_open(call, 0, VALUE_ZSET, &view))
+	struct coll_patch *patch;
+	if (!coll_patch_open(&patch, call, 0, VALUE_ZSET, /* first= */ 2, /* step= */ 1))
 		return;
-	if (coll_view_find(&view, call->argv[2], &at))
-		resp_reply_integer(call->out, reverse ? view.count - 1 - at : at);
-	else
+	if (!patch->entries->present) {
 		resp_reply_null(call->out, call->resp3);
+		return;
+	}
+	uint32_t at = coll_tree_rank(patch->view->trees, coll_place_of(ORDER_SCORE, &patch->entries->item));
+	resp_reply_integer(call->out, reverse ? patch->view->count - 1 - at : at);
 }
 
 void coll_zrank(struct coll_call *call) { reply_rank(call, /* reverse= */ false); }
@@ -135,12 +144,12 @@ void coll_zrevrank(struct coll_call *call) { reply_rank(call, /* reverse= */ tru
 
 static void pop_from(struct coll_call *call, const struct coll_mpop *m, enum coll_shape shape)
 {
-	COLL_VIEW(view);
+	struct coll_view *view;
 	if (!coll_open(call, m->key, VALUE_ZSET, &view))
 		return;
-	struct coll_span span = coll_view_end(&view, m->from_end, m->count);
-	coll_reply_span(call, &view, span, m->from_end, shape);
-	coll_splice(&call->keys[m->key], &view, span, NULL);
+	struct coll_span span = coll_view_end(view, m->from_end, m->count);
+	coll_reply_span(call, view, span, m->from_end, shape);
+	coll_splice(call, m->key, span, NULL);
 }
 
 static void pop(struct coll_call *call, bool highest)

@@ -9,6 +9,17 @@ enum { NAME_SIZE_MAX = sizeof "zremrangebyscore" };
 const struct coll_command coll_commands[] = {COLL_COMMANDS(COLL_COMMAND_ROW)};
 const size_t coll_command_count = ARRAY_SIZE(coll_commands);
 
+static void flatten(struct coll_call *call)
+{
+	struct coll_view *view;
+	if (!call->keys->exists || call->keys->type == VALUE_STRING)
+		coll_fail(call, RESP_TYPE_ERROR);
+	else if (coll_open(call, 0, call->keys->type, &view))
+		coll_store_span(call, view, coll_view_all(view));
+}
+
+const struct coll_command coll_flatten = {"flatten", flatten, 2, COLL_ONE, COLL_WRITES | COLL_STORES};
+
 static int compare_name(const void *name, const void *command)
 {
 	return strcmp(name, ((const struct coll_command *)command)->name);
@@ -45,36 +56,4 @@ uint32_t coll_key_position(const struct coll_command *command, uint32_t index)
 {
 	bool after_count = command->keys == COLL_COUNTED || (command->keys == COLL_INTO && index > 0);
 	return 1 + index + after_count;
-}
-
-/** A collection that is over a limit which was lowered may still shrink. */
-static void finish_value(struct coll_call *call, struct coll_key *key)
-{
-	if (key->made_count == 0) {
-		buf_clear(&key->made);
-		if (!key->exists)
-			key->change = COLL_UNCHANGED;
-		return;
-	}
-	store_le32(key->made.data + 1, key->made_count);
-	if (key->made.size > MAX((size_t)call->size_max, key->value.size))
-		coll_fail(call, COLL_SIZE_ERROR);
-}
-
-void coll_run(struct coll_call *call)
-{
-	uint32_t count = coll_key_count(call->command, call->argc, call->argv);
-	call->failed = false;
-	call->start = call->out->size;
-	call->command->run(call);
-	coll_may_reply(call);
-	KV_ASSERT(call->out->size > call->start);
-	for (uint32_t i = 0; i < count; i++) {
-		if (call->keys[i].change == COLL_UNCHANGED)
-			continue;
-		KV_ASSERT(call->command->flags & COLL_WRITES);
-		finish_value(call, &call->keys[i]);
-	}
-	for (uint32_t i = 0; i < count && call->failed; i++)
-		call->keys[i].change = COLL_UNCHANGED;
 }

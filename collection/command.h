@@ -4,14 +4,14 @@
  *
  * A command maps its arguments, a seed and the values of its keys to new values and a reply in the Redis protocol. It does not
  * know where the values come from, so single commands, transactions and scripts cannot disagree. A command that fails changes
- * nothing. Time and memory are O(n log n) in the arguments and values, within limits.h. Any thread.
+ * nothing. It costs one pass over each plain value or root (page.h), and O(log n) for each item that it touches. Any thread.
  */
 #ifndef KV_COLLECTION_COMMAND_H
 #define KV_COLLECTION_COMMAND_H
 
-#include "base/buf.h"
+#include "collection/draft.h"
 #include "collection/limits.h"
-#include "collection/type.h"
+#include "collection/page.h"
 
 /** Clients swallow errors with the code ERR, and a write that was refused must not pass unnoticed. */
 #define COLL_SIZE_ERROR                                                                                            \
@@ -138,6 +138,9 @@ struct coll_command {
 extern const struct coll_command coll_commands[];
 extern const size_t coll_command_count;
 
+/** Not in that table: replaces its one key by the plain value with the same items, or fails beyond `size_max`. Reads no argument. */
+extern const struct coll_command coll_flatten;
+
 enum coll_change {
 	COLL_UNCHANGED,
 	COLL_CHANGED,  /* the key keeps its expiry */
@@ -150,7 +153,10 @@ struct coll_key {
 	bool exists;
 	enum value_type type;
 	struct slice value;
+	const struct coll_pages *pages; /* of a root. NULL: all are missing */
+	struct coll_draft *draft;       /* for all keys of a call, or for none */
 
+	bool full; /* the command failed because the value or root would be too large. A flush may make room */
 	enum coll_change change;
 	enum value_type made_type;
 	uint32_t made_count;
@@ -163,12 +169,15 @@ struct coll_call {
 	const struct slice *argv;
 	bool resp3;
 	uint64_t seed;         /* for the commands that pick at random */
-	uint32_t size_max;     /* bytes to which a collection may grow */
+	uint32_t size_max;     /* bytes to which a plain value may grow; a root has COLL_ROOT_SIZE_MAX */
 	struct coll_key *keys; /* as many as coll_key_count says */
 	struct buf *out;       /* the reply is appended */
+	uint32_t
+		effort; /* work after which a run pauses, such as COLL_EFFORT. 0: it neither pauses nor keeps progress */
 
-	bool failed;  /* read-only: the reply is an error */
-	size_t start; /* private: of the reply in `out` */
+	struct coll_progress *progress; /* private */
+	bool failed;                    /* read-only: the reply is an error */
+	size_t start;                   /* private: of the reply in `out` */
 };
 
 /** Ignores case. NULL if there is no such command. */
@@ -185,7 +194,16 @@ uint32_t coll_key_count(const struct coll_command *command, uint32_t argc, const
 /** The position of key number INDEX among the arguments. */
 uint32_t coll_key_position(const struct coll_command *command, uint32_t index);
 
-/** Writes one reply and sets the changes of the keys. */
-void coll_run(struct coll_call *call);
+/**
+ * With COLL_DONE, it has written one reply and set the changes of the keys. Otherwise run it again:
+ *
+ * Without `effort`, the run has left no trace, and the next may have other values. It needs all its pages at once.
+ * With `effort`, the next run goes on where this one stopped, and needs only the pages that this one asked for. The call, its keys,
+ * the bytes that they borrow and `out` must stay as they are until then.
+ */
+enum coll_status coll_run(struct coll_call *call);
+
+/** Gives up an unfinished call and its part of `out`, if any. A write given up after COLL_PAUSED spoils its drafts. Fits CLEANUP. */
+void coll_abandon(struct coll_call *call);
 
 #endif

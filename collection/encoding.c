@@ -1,23 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/encoding.h"
 
-enum { LENGTH_BITS = 7, LENGTH_MORE = 0x80, LENGTH_SIZE_MAX = 5 };
+enum { LENGTH_BITS = 7, LENGTH_MORE = 0x80, LENGTH_SIZE_MAX = 9 };
 
-static struct slice read_sized(struct reader *in)
+static inline uint64_t read_number(struct reader *in)
 {
-	uint64_t size = 0;
+	uint64_t number = 0;
 	for (unsigned i = 0; i < LENGTH_SIZE_MAX; i++) {
 		uint8_t byte = reader_u8(in);
-		size |= (uint64_t)(byte & (LENGTH_MORE - 1)) << LENGTH_BITS * i;
+		number |= (uint64_t)(byte & (LENGTH_MORE - 1)) << LENGTH_BITS * i;
 		if (byte & LENGTH_MORE)
 			continue;
 		if (byte == 0 && i > 0)
 			break;
-		const uint8_t *data = reader_take(in, size);
-		return slice_of(data, in->failed ? 0 : size);
+		return number;
 	}
 	in->failed = true;
-	return slice_of(NULL, 0);
+	return 0;
+}
+
+uint64_t coll_read_number(struct reader *in) { return read_number(in); }
+
+static inline struct slice read_sized(struct reader *in)
+{
+	uint64_t size = read_number(in);
+	const uint8_t *data = reader_take(in, size);
+	return slice_of(data, in->failed ? 0 : size);
 }
 
 struct coll_item coll_read_item(struct reader *in, enum value_type type)
@@ -124,13 +132,17 @@ size_t coll_item_size(enum value_type type, const struct coll_item *item)
 	return type == VALUE_ZSET ? size + sizeof item->score : size;
 }
 
+void coll_append_number(struct buf *out, uint64_t number)
+{
+	for (; number >= LENGTH_MORE; number >>= LENGTH_BITS)
+		buf_append_u8(out, (uint8_t)(number | LENGTH_MORE));
+	buf_append_u8(out, (uint8_t)number);
+}
+
 static void append_sized(struct buf *out, struct slice s)
 {
 	KV_ASSERT(s.size <= UINT32_MAX);
-	size_t rest = s.size;
-	for (; rest >= LENGTH_MORE; rest >>= LENGTH_BITS)
-		buf_append_u8(out, (uint8_t)(rest | LENGTH_MORE));
-	buf_append_u8(out, (uint8_t)rest);
+	coll_append_number(out, s.size);
 	buf_append_slice(out, s);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * How a hash, set, sorted set or list is stored: as one value, sorted, and readable in place.
+ * A hash, set, sorted set or list as one plain value: sorted, and readable in place. Large ones have pages (page.h).
  *
  *   u8   format, 1
  *   u32  number of items, at least 1 (little-endian): an empty collection is a deleted key
@@ -56,6 +56,10 @@ size_t coll_item_size(enum value_type type, const struct coll_item *item);
 /* For callers that keep the order themselves; others use builder.h. */
 void coll_append_header(struct buf *out, uint32_t count);
 void coll_append_item(struct buf *out, enum value_type type, const struct coll_item *item);
+
+/* An unsigned LEB128 number below 2^63. */
+void coll_append_number(struct buf *out, uint64_t number);
+uint64_t coll_read_number(struct reader *in);
 
 /** Reads one item from IN, which says whether that failed. */
 struct coll_item coll_read_item(struct reader *in, enum value_type type);

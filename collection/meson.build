@@ -11,11 +11,22 @@ collection_sources = files(
   'cmd_zrange.c',
   'cmd_zset.c',
   'command.c',
+  'draft.c',
+  'edit.c',
   'encoding.c',
+  'flush.c',
   'json.c',
+  'node.c',
   'operand.c',
+  'order.c',
+  'page.c',
   'patch.c',
+  'rewrite.c',
+  'rope.c',
+  'run.c',
+  'tree.c',
   'view.c',
+  'walk.c',
 )
 collection_lib = static_library('collection', collection_sources, include_directories: root_inc, dependencies: base_dep, pic: true)
 collection_dep = declare_dependency(link_with: collection_lib, dependencies: base_dep)

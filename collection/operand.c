@@ -61,21 +61,28 @@ uint32_t coll_operand_flags(struct slice operand)
 	return flags;
 }
 
-void coll_operand_run(struct slice operand, uint32_t size_max, struct coll_key *key, struct buf *out)
+struct slice *coll_operand_decode(struct slice operand, struct coll_call *call)
 {
 	struct parsed p = parse(operand);
 	KV_ASSERT(p.command);
-	CLEANUP(free_ptr) struct slice *argv = xmalloc((2 + (size_t)p.args.left) * sizeof *argv);
-	struct coll_call call = {.command = p.command,
-				 .argv = argv,
-				 .resp3 = p.flags & FLAG_RESP3,
-				 .seed = p.seed,
-				 .size_max = size_max,
-				 .keys = key,
-				 .out = out};
-	argv[call.argc++] = slice_str(p.command->name);
-	argv[call.argc++] = slice_str(""); /* a command on one key never looks at its name */
+	struct slice *argv = xmalloc((2 + (size_t)p.args.left) * sizeof *argv);
+	call->command = p.command;
+	call->argv = argv;
+	call->argc = 0;
+	call->resp3 = p.flags & FLAG_RESP3;
+	call->seed = p.seed;
+	argv[call->argc++] = slice_str(p.command->name);
+	argv[call->argc++] = slice_str(""); /* a command on one key never looks at its name */
 	for (struct coll_item arg; coll_iter_next(&p.args, &arg);)
-		argv[call.argc++] = arg.member;
-	coll_run(&call);
+		argv[call->argc++] = arg.member;
+	return argv;
+}
+
+enum coll_status coll_operand_run(struct slice operand, uint32_t size_max, struct coll_key *key, struct buf *out)
+{
+	struct coll_call call = {.size_max = size_max, .keys = key, .out = out};
+	struct slice *argv = coll_operand_decode(operand, &call);
+	enum coll_status status = coll_run(&call);
+	free(argv);
+	return status;
 }

@@ -23,7 +23,10 @@ const char *coll_operand_flaw(struct slice operand);
 /** Its enum coll_flag. */
 uint32_t coll_operand_flags(struct slice operand);
 
-/** Runs it as coll_run does. */
-void coll_operand_run(struct slice operand, uint32_t size_max, struct coll_key *key, struct buf *out);
+/** Sets the command, arguments, protocol and seed of CALL. Returns its `argv`, which the caller frees. */
+MUST_USE struct slice *coll_operand_decode(struct slice operand, struct coll_call *call);
+
+/** Runs it as coll_run does without `effort`. */
+enum coll_status coll_operand_run(struct slice operand, uint32_t size_max, struct coll_key *key, struct buf *out);
 
 #endif

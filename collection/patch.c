@@ -1,76 +1,72 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/patch.h"
 
-_Static_assert(offsetof(struct coll_entry, item.member) == 0, "by_member compares entries and slices");
-
-static int by_member(const void *a, const void *b)
+static struct coll_entry *sorted_at(const struct coll_patch *patch, uint32_t index)
 {
-	return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
+	return container_of(patch->sort.rows[index].item, struct coll_entry, item);
 }
 
-static struct coll_entry *lookup(const struct coll_patch *patch, struct slice member)
+static bool sort_members(struct coll_call *call, struct coll_patch *patch)
 {
-	return bsearch(&member, patch->entries, patch->count, sizeof *patch->entries, by_member);
+	struct coll_effort *effort = &call->progress->effort;
+	uint32_t named = (call->argc - patch->first + patch->step - 1) / patch->step;
+	if (!patch->entries) {
+		if (!coll_view_expect(patch->view, named))
+			return false;
+		patch->entries = coll_alloc(&call->progress->arena, named * sizeof *patch->entries);
+	}
+	for (uint32_t i = patch->sort.count; i < named; i++) {
+		if (!coll_step(effort, COST_ITEM))
+			return false;
+		patch->entries[i] =
+			(struct coll_entry){.item.member = call->argv[patch->first + i * patch->step], .same = i};
+		coll_sort_add(&patch->sort, &patch->entries[i].item);
+	}
+	return coll_sort_run(&patch->sort, coll_view_members(patch->view)->order, effort);
 }
 
-static void note_stored(const struct coll_patch *patch, struct coll_entry *entry, uint32_t position)
+static void find_member(struct coll_call *call, const struct coll_patch *patch, struct coll_entry *entry)
 {
-	*entry = (struct coll_entry){.item = coll_view_at(&patch->view, position),
-				     .present = true,
-				     .stored = true,
-				     .position = position};
-}
-
-/** A sorted set is not ordered by member, so its items look for their entries. */
-static void find_stored(const struct coll_patch *patch)
-{
-	const struct coll_view *view = &patch->view;
-	if (view->type == VALUE_ZSET) {
-		for (uint32_t i = 0; i < view->count; i++) {
-			struct coll_entry *entry = lookup(patch, coll_view_at(view, i).member);
-			if (entry)
-				note_stored(patch, entry, i);
-		}
+	struct coll_item item = {0};
+	entry->present = entry->stored = coll_view_find(patch->view, entry->item.member, &entry->position, &item);
+	entry->item.score = entry->stored_score = item.score;
+	if (!coll_goes_on(call) || ((call->command->flags & COLL_WRITES) && patch->sort.count > 1))
 		return;
-	}
-	for (uint32_t i = 0, position; i < patch->count; i++) {
-		if (coll_view_find(view, patch->entries[i].item.member, &position))
-			note_stored(patch, &patch->entries[i], position);
-	}
+	item.member = slice_of(NULL, 0);
+	coll_tree_keep(coll_view_members(patch->view), &call->progress->arena, &item);
+	entry->item.value = item.value;
 }
 
-bool coll_patch_open(struct coll_patch *patch, struct coll_call *call, uint32_t index, enum value_type type,
+bool coll_patch_open(struct coll_patch **ret, struct coll_call *call, uint32_t index, enum value_type type,
 		     uint32_t first, uint32_t step)
 {
 	KV_ASSERT(first < call->argc);
-	if (!coll_open(call, index, type, &patch->view))
+	KV_ASSERT(index < CHANGED_KEYS_MAX);
+	struct coll_effort *effort = &call->progress->effort;
+	struct coll_patch *patch = &call->progress->patches[index];
+	patch->key = index;
+	patch->first = first;
+	patch->step = step;
+	if (!coll_open(call, index, type, &patch->view) || !sort_members(call, patch))
 		return false;
-	uint32_t named = (call->argc - first + step - 1) / step;
-	struct coll_entry *entries = xmalloc(named * sizeof *entries);
-	for (uint32_t i = 0; i < named; i++)
-		entries[i] = (struct coll_entry){.item.member = call->argv[first + i * step]};
-	qsort(entries, named, sizeof *entries, by_member);
-	patch->key = &call->keys[index];
-	patch->entries = entries;
-	for (uint32_t i = 0; i < named; i++) {
-		if (patch->count == 0 || by_member(&entries[patch->count - 1], &entries[i]) != 0)
-			entries[patch->count++] = entries[i];
+	for (uint32_t i = patch->found;
+	     i < patch->sort.count && coll_may_hold(call) && coll_step(effort, COST_ITEM); i++) {
+		struct coll_entry *entry = sorted_at(patch, i);
+		if (i > 0 && slice_equal(sorted_at(patch, i - 1)->item.member, entry->item.member))
+			entry->same = sorted_at(patch, i - 1)->same;
+		else
+			find_member(call, patch, entry);
+		patch->found += !effort->missing;
 	}
-	find_stored(patch);
-	return true;
+	*ret = patch;
+	return coll_goes_on(call);
 }
 
-void coll_patch_release(struct coll_patch *patch)
+struct coll_entry *coll_patch_entry(const struct coll_patch *patch, uint32_t argument)
 {
-	coll_view_release(&patch->view);
-	free(TAKE_PTR(patch->entries));
-}
-
-struct coll_entry *coll_patch_entry(const struct coll_patch *patch, struct slice member)
-{
-	struct coll_entry *entry = lookup(patch, member);
-	KV_ASSERT(entry);
-	return entry;
+	uint32_t index = (argument - patch->first) / patch->step;
+	KV_ASSERT(index < patch->sort.count);
+	return &patch->entries[patch->entries[index].same];
 }
 
 bool coll_entry_set(struct coll_entry *entry, struct slice value, double score)
@@ -91,53 +87,34 @@ bool coll_entry_remove(struct coll_entry *entry)
 	return was_there;
 }
 
-/** Inserts ITEM before the stored item at POSITION. Without ITEM, it drops that stored item. */
-struct edit {
-	uint32_t position;
-	const struct coll_item *item;
-};
-
-/* The scores of a hash or a set are all 0, so the order of a sorted set serves them too. */
-static int by_position(const void *left, const void *right)
+void coll_patch_store(struct coll_call *call, struct coll_patch *patch)
 {
-	const struct edit *a = left, *b = right;
-	if (a->position != b->position)
-		return a->position < b->position ? -1 : 1;
-	return a->item && b->item ? coll_compare(VALUE_ZSET, a->item, b->item) : !a->item - !b->item;
-}
-
-void coll_patch_store(const struct coll_patch *patch)
-{
-	const struct coll_view *view = &patch->view;
-	CLEANUP(free_ptr) struct edit *edits = xmalloc(2 * sizeof *edits * patch->count);
-	uint32_t count = 0, kept = 0;
-	for (const struct coll_entry *e = patch->entries; e != patch->entries + patch->count; e++) {
-		if (e->changed && e->stored)
-			edits[count++] = (struct edit){.position = e->position};
-		if (e->changed && e->present)
-			edits[count++] = (struct edit){coll_view_search(view, &e->item), &e->item};
+	for (; patch->listed < patch->sort.count && coll_step(&call->progress->effort, COST_ITEM);
+	     patch->listed++) {
+		const struct coll_entry *e = sorted_at(patch, patch->listed);
+		if (!e->changed)
+			continue;
+		struct coll_view *view = patch->view;
+		struct coll_edits *edits = coll_edits_of(call, patch->key);
+		const struct coll_item old = {.member = e->item.member, .score = e->stored_score};
+		if (coll_view_members(view)->order != ORDER_SCORE)
+			coll_edits_splice(edits, view->tree_count - 1,
+					  (struct coll_span){e->position, e->position + e->stored},
+					  e->present ? &e->item : NULL);
+		if (view->type == VALUE_ZSET && e->present)
+			coll_edits_place(edits, TREE_ITEMS, &e->item, /* inserts= */ true);
+		if (view->type == VALUE_ZSET && e->stored)
+			coll_edits_place(edits, TREE_ITEMS, &old, /* inserts= */ false);
 	}
-	if (count == 0)
-		return;
-	qsort(edits, count, sizeof *edits, by_position);
-	coll_begin(patch->key, view->type, COLL_CHANGED);
-	for (const struct edit *edit = edits; edit != edits + count; edit++) {
-		coll_put_span(patch->key, view, (struct coll_span){kept, edit->position});
-		if (edit->item)
-			coll_put(patch->key, edit->item);
-		kept = edit->position + !edit->item;
-	}
-	coll_put_span(patch->key, view, (struct coll_span){kept, view->count});
 }
 
 void coll_remove_members(struct coll_call *call, enum value_type type)
 {
-	COLL_PATCH(patch);
+	struct coll_patch *patch;
 	if (!coll_patch_open(&patch, call, 0, type, /* first= */ 2, /* step= */ 1))
 		return;
 	int64_t removed = 0;
-	for (uint32_t i = 0; i < patch.count; i++)
-		removed += coll_entry_remove(&patch.entries[i]);
-	coll_patch_store(&patch);
+	for (uint32_t i = 2; i < call->argc; i++)
+		removed += coll_entry_remove(coll_patch_entry(patch, i));
 	resp_reply_integer(call->out, removed);
 }

@@ -1,61 +1,162 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/view.h"
 
-bool coll_view_init(struct coll_view *view, enum value_type type, struct slice value)
+enum {
+	PASSES_MAX = 16, /* linear searches that cost about as much as building an index */
+	UNINDEXED_ITEMS_MAX = 32,
+	ROOT_HEADER_SIZE_MAX = 256,
+};
+
+struct coll_view *coll_view_new(enum value_type type)
 {
-	KV_ASSERT(value.size <= UINT32_MAX);
-	struct coll_iter it = coll_iter_of(type, value);
-	*view = (struct coll_view){.type = type,
-				   .data = value.data,
-				   .offsets = xmalloc(((size_t)it.left + 1) * sizeof *view->offsets)};
-	view->offsets[0] = COLL_HEADER_SIZE;
-	for (struct coll_item item; coll_iter_next(&it, &item);) {
-		if (__builtin_isnan(item.score))
+	struct coll_view *view = xcalloc(1, sizeof *view);
+	view->type = view->trees[TREE_ITEMS].type = view->trees[TREE_INDEX].type = type;
+	view->tree_count = 1;
+	view->trees[TREE_ITEMS].order = coll_order_of(type, /* paged= */ false);
+	view->trees[TREE_INDEX].order = ORDER_HASH;
+	view->arena = view->sorted_items = ARENA_INIT(SIZE_MAX);
+	return view;
+}
+
+struct coll_view *coll_view_open(enum value_type type, struct slice value)
+{
+	COLL_TOP(top);
+	bool paged = coll_is_root(type, value);
+	if (!(paged ? coll_top_decode(type, value, &top) : coll_plain_decode(type, value, top.nodes)))
+		return NULL;
+	struct coll_view *view = coll_view_new(type);
+	view->count = (uint32_t)top.nodes->count;
+	view->paged = paged;
+	view->root = top.root;
+	view->serial = paged ? top.serial : view->count;
+	view->tree_count = paged ? top.tree_count : 1;
+	view->trees[TREE_ITEMS].order = coll_order_of(type, paged);
+	for (uint32_t i = 0; i < view->tree_count; i++) {
+		view->trees[i].id = top.root.tree;
+		view->trees[i].rope = coll_rope_of(&top.nodes[i], &view->arena);
+		if (top.nodes[i].child_count > 0)
+			view->trees[i].child = *top.nodes[i].children;
+	}
+	return view;
+}
+
+struct coll_view *coll_view_adopt(enum value_type type, struct buf *value)
+{
+	struct coll_view *view = coll_view_open(type, buf_slice(value));
+	if (view)
+		view->owned[TREE_ITEMS] = *value;
+	else
+		buf_release(value);
+	*value = BUF_INIT;
+	return view;
+}
+
+void coll_view_free(struct coll_view *view)
+{
+	if (!view)
+		return;
+	coll_view_stop_hashing(view);
+	for (uint32_t i = 0; i < TREES_MAX; i++) {
+		coll_tree_forget(&view->trees[i]);
+		buf_release(&view->owned[i]);
+	}
+	arena_release(&view->arena);
+	free(view);
+}
+
+void coll_view_attach(struct coll_view *view, const struct coll_pages *pages, struct coll_effort *effort)
+{
+	for (uint32_t i = 0; i < TREES_MAX; i++) {
+		coll_tree_forget(&view->trees[i]);
+		view->trees[i].pages = pages;
+		view->trees[i].effort = effort;
+	}
+}
+
+void coll_view_encode(const struct coll_view *view, struct buf *out)
+{
+	if (view->count == 0)
+		return;
+	CLEANUP(coll_top_release)
+	struct coll_top top = {
+		.root = view->root, .serial = view->serial, .tree_count = view->paged ? view->tree_count : 1};
+	for (uint32_t i = 0; i < top.tree_count; i++) {
+		if (view->trees[i].child.number != 0)
+			coll_node_add_child(&top.nodes[i], &view->trees[i].child);
+		coll_rope_list(&view->trees[i].rope, &top.nodes[i]);
+	}
+	KV_ASSERT(top.nodes->count == view->count);
+	buf_reserve(out, coll_view_size(view));
+	if (view->paged) {
+		coll_top_encode(&top, out);
+		return;
+	}
+	coll_append_header(out, view->count);
+	for (uint32_t i = 0; i < top.nodes->piece_count; i++)
+		buf_append(out, top.nodes->pieces[i].data, top.nodes->pieces[i].size);
+}
+
+size_t coll_view_size(const struct coll_view *view)
+{
+	if (!view->paged)
+		return COLL_HEADER_SIZE + view->trees->rope.run_size;
+	size_t size = ROOT_HEADER_SIZE_MAX;
+	for (uint32_t i = 0; i < view->tree_count; i++)
+		size += view->trees[i].rope.run_size + view->trees[i].rope.piece_count * PIECE_SIZE_GUESS;
+	return size;
+}
+
+void coll_view_stop_hashing(struct coll_view *view)
+{
+	if (view->sorting.count == 0)
+		return;
+	coll_sort_release(&view->sorting);
+	arena_release(&view->sorted_items);
+}
+
+bool coll_view_hash(struct coll_view *view, uint32_t target)
+{
+	KV_ASSERT(!view->paged);
+	COLL_NODE(node);
+	struct buf *bytes = &view->owned[TREE_INDEX];
+	if (view->sorting.count == 0)
+		buf_clear(bytes);
+	for (struct coll_item item; view->sorting.count < view->count;) {
+		if (!coll_tree_read(view->trees, coll_view_all(view), /* reverse= */ false, view->sorting.count,
+				    &item))
 			return false;
-		view->offsets[++view->count] = (uint32_t)(value.size - it.in.rest.size);
+		*coll_sort_add(&view->sorting, coll_alloc(&view->sorted_items, sizeof item))->item = item;
 	}
-	return !it.in.failed && it.in.rest.size == 0 && view->count > 0;
+	if (!coll_sort_encode(&view->sorting, view->type, ORDER_HASH, view->trees->effort, bytes))
+		return false;
+	coll_view_stop_hashing(view);
+	bool sound = coll_plain_decode(view->type, buf_slice(bytes), &node);
+	KV_ASSERT(sound);
+	coll_tree_forget(&view->trees[target]);
+	view->trees[target].rope = coll_rope_of(&node, &view->arena);
+	view->trees[target].order = ORDER_HASH;
+	view->tree_count = target + 1;
+	return true;
 }
 
-void coll_view_release(struct coll_view *view) { free(TAKE_PTR(view->offsets)); }
-
-struct slice coll_view_bytes(const struct coll_view *view, struct coll_span span)
+bool coll_view_expect(struct coll_view *view, uint32_t lookups)
 {
-	KV_ASSERT(span.from <= span.to);
-	KV_ASSERT(span.to <= view->count);
-	if (span.from == span.to)
-		return slice_of(NULL, 0);
-	return slice_of(view->data + view->offsets[span.from], view->offsets[span.to] - view->offsets[span.from]);
+	return coll_view_members(view)->order != ORDER_SCORE || view->count <= UNINDEXED_ITEMS_MAX ||
+	       (uint64_t)view->passes + lookups <= PASSES_MAX || coll_view_hash(view, TREE_INDEX);
 }
 
-struct coll_item coll_view_at(const struct coll_view *view, uint32_t position)
+bool coll_view_find(struct coll_view *view, struct slice member, uint32_t *position, struct coll_item *ret)
 {
-	struct reader in = reader_of(coll_view_bytes(view, (struct coll_span){position, position + 1}));
-	return coll_read_item(&in, view->type);
-}
-
-uint32_t coll_view_search(const struct coll_view *view, const struct coll_item *item)
-{
-	KV_ASSERT(view->type != VALUE_LIST);
-	uint32_t low = 0, high = view->count;
-	while (low < high) {
-		uint32_t middle = low + (high - low) / 2;
-		struct coll_item there = coll_view_at(view, middle);
-		if (coll_compare(view->type, &there, item) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	return low;
-}
-
-bool coll_view_find(const struct coll_view *view, struct slice member, uint32_t *ret)
-{
-	bool sorted = view->type == VALUE_HASH || view->type == VALUE_SET;
-	uint32_t at = sorted ? coll_view_search(view, &(struct coll_item){.member = member}) : 0;
-	for (uint32_t end = sorted ? MIN(at + 1, view->count) : view->count; at < end; at++) {
-		if (slice_equal(coll_view_at(view, at).member, member)) {
-			*ret = at;
+	struct coll_tree *tree = coll_view_members(view);
+	if (tree->order != ORDER_SCORE)
+		return coll_tree_find(tree, coll_place_of(tree->order, &(struct coll_item){.member = member}),
+				      position, ret);
+	view->passes++;
+	tree->effort->spent += view->count;
+	for (*position = 0; *position < view->count; ++*position) {
+		struct coll_item item = coll_tree_at(tree, *position);
+		if (slice_equal(item.member, member)) {
+			*ret = item;
 			return true;
 		}
 	}

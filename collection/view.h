@@ -1,45 +1,72 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Random access to the items of an encoded collection. One pass notes where each item starts, which takes four bytes an item.
- * Searches are then binary, and a command copies the items that it keeps in runs. The value must outlive the view.
+ * An opened collection, plain or paged: its trees (tree.h), which commands read alike. Opening takes one pass over the value, which
+ * must outlive the view. edit.h changes it. Private to this folder.
  */
 #ifndef KV_COLLECTION_VIEW_H
 #define KV_COLLECTION_VIEW_H
 
-#include "collection/encoding.h"
+#include "collection/tree.h"
 
-/** Zero-initialised but for its type, it is an empty collection. */
 struct coll_view {
 	enum value_type type;
 	uint32_t count;
-	const uint8_t *data; /* private */
-	uint32_t *offsets;   /* private: count + 1 */
+	bool paged;
+	struct coll_root root; /* if paged */
+	uint64_t serial;       /* of the next item that is inserted */
+	uint32_t tree_count;   /* a plain sorted set gets its index only once that pays */
+	struct coll_tree trees[TREES_MAX];
+	struct arena arena;          /* for the ropes and inserted items */
+	struct buf owned[TREES_MAX]; /* bytes that the trees borrow, if they are not the caller's */
+
+	/* private */
+	uint32_t passes;          /* linear searches for a member so far */
+	struct coll_sort sorting; /* for coll_view_hash */
+	struct arena sorted_items;
 };
 
-/** Declares an empty view that is released at the end of its scope. */
-#define COLL_VIEW(name) CLEANUP(coll_view_release) struct coll_view name = {0}
+/** An empty, plain collection. */
+struct coll_view *coll_view_new(enum value_type type);
 
-/** The items at the positions from `from` up to, but without, `to`. */
-struct coll_span {
-	uint32_t from, to;
-};
+/** NULL if VALUE is malformed. */
+struct coll_view *coll_view_open(enum value_type type, struct slice value);
 
-static inline uint32_t coll_span_count(struct coll_span span) { return span.to - span.from; }
+/** Likewise, and takes the bytes of VALUE over. */
+struct coll_view *coll_view_adopt(enum value_type type, struct buf *value);
 
-/** False if VALUE is malformed. The order of the items is not checked: a wrong one gives wrong answers, and no other harm. */
-MUST_USE bool coll_view_init(struct coll_view *view, enum value_type type, struct slice value);
-void coll_view_release(struct coll_view *view);
+/** NULL is allowed. */
+void coll_view_free(struct coll_view *view);
 
-struct coll_item coll_view_at(const struct coll_view *view, uint32_t position);
+/** Begins a run in which the view is read. */
+void coll_view_attach(struct coll_view *view, const struct coll_pages *pages, struct coll_effort *effort);
 
-/** The encoded items of SPAN. */
-struct slice coll_view_bytes(const struct coll_view *view, struct coll_span span);
+/** Appends the value or root; nothing if there are no items. */
+void coll_view_encode(const struct coll_view *view, struct buf *out);
 
-/** The position of the first item that is not before ITEM. Not for a list. */
-uint32_t coll_view_search(const struct coll_view *view, const struct coll_item *item);
+/** As coll_draft_size. */
+size_t coll_view_size(const struct coll_view *view);
 
-/** The first position of MEMBER. A binary search in a hash or a set, and a linear one otherwise. */
-MUST_USE bool coll_view_find(const struct coll_view *view, struct slice member, uint32_t *ret);
+/** What a piece of a root counts in that, beyond its items. */
+enum { PIECE_SIZE_GUESS = 12 };
+
+/** Makes tree number TARGET of a plain view hold its items in ORDER_HASH. False if the run has paused. */
+MUST_USE bool coll_view_hash(struct coll_view *view, uint32_t target);
+
+/** Drops what an unfinished coll_view_hash has done. */
+void coll_view_stop_hashing(struct coll_view *view);
+
+/** Prepares for so many calls of coll_view_find. False if the run has paused. */
+MUST_USE bool coll_view_expect(struct coll_view *view, uint32_t lookups);
+
+/** The tree in which members are looked up. */
+static inline struct coll_tree *coll_view_members(struct coll_view *view)
+{
+	return &view->trees[view->tree_count - 1];
+}
+
+/** Looks for MEMBER in that tree. Even if it is absent, *POSITION is its place, unless the tree is ordered by score. */
+MUST_USE bool coll_view_find(struct coll_view *view, struct slice member, uint32_t *position,
+			     struct coll_item *ret);
 
 static inline struct coll_span coll_view_all(const struct coll_view *view)
 {

@@ -72,7 +72,8 @@ static void check_command(const struct slice *argv, uint32_t argc, struct coll_k
 		if (!slice_equal(argv[coll_key_position(call.command, i)], slice_str("-")))
 			keys[i] = held;
 	}
-	coll_run(&call);
+	if (coll_run(&call) == COLL_MISSING)
+		return; /* fuzz_pages.c has pages */
 	check_reply(buf_slice(&reply));
 	KV_ASSERT(call.failed == (reply.data[0] == '-'));
 	if (call.command->keys == COLL_ONE && (call.command->flags & COLL_WRITES))
@@ -80,7 +81,8 @@ static void check_command(const struct slice *argv, uint32_t argc, struct coll_k
 	for (struct coll_key *key = keys; key != keys + count; key++) {
 		bool stores = key->change != COLL_UNCHANGED && key->made.size > 0;
 		KV_ASSERT(!stores || !is_valid || !coll_flaw(key->made_type, buf_slice(&key->made)));
-		KV_ASSERT(!stores || !(call.command->flags & COLL_SHRINKS) || key->made.size < key->value.size);
+		KV_ASSERT(!stores || !is_valid || !(call.command->flags & COLL_SHRINKS) ||
+			  key->made.size < key->value.size);
 		buf_release(&key->made);
 	}
 }

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "collection/order.h"
+
+#include "base/hash.h"
+
+enum { MOVES_PER_COST = 8, ROWS_MIN = 8 };
+
+enum coll_order coll_order_of(enum value_type type, bool paged)
+{
+	KV_ASSERT(type != VALUE_STRING);
+	if (type == VALUE_HASH || type == VALUE_SET)
+		return paged ? ORDER_HASH : ORDER_MEMBER;
+	return type == VALUE_ZSET ? ORDER_SCORE : ORDER_NONE;
+}
+
+struct coll_place coll_place_of(enum coll_order order, const struct coll_item *item)
+{
+	const uint64_t sign = UINT64_C(1) << 63;
+	uint64_t prefix = 0;
+	if (order == ORDER_HASH) {
+		prefix = hash64(item->member);
+	} else if (order == ORDER_SCORE) {
+		uint64_t bits = load_le64(&item->score);
+		prefix = bits & sign ? -bits : bits | sign; /* the same for both zeros */
+	} else if (order == ORDER_MEMBER && item->member.size >= sizeof prefix) {
+		prefix = __builtin_bswap64(load_le64(item->member.data));
+	} else if (order == ORDER_MEMBER) {
+		for (size_t i = 0; i < item->member.size; i++)
+			prefix |= (uint64_t)item->member.data[i] << (56 - 8 * i);
+	}
+	return (struct coll_place){prefix, item->member};
+}
+
+void coll_sort_release(struct coll_sort *sort)
+{
+	if (!sort->rows)
+		return;
+	free(sort->rows);
+	free(sort->spare);
+	*sort = (struct coll_sort){0};
+}
+
+struct coll_row *coll_sort_add(struct coll_sort *sort, struct coll_item *item)
+{
+	KV_ASSERT(!sort->spare);
+	if (sort->count == sort->capacity) {
+		sort->capacity = MAX(2 * sort->capacity, (uint32_t)ROWS_MIN);
+		sort->rows = xrealloc(sort->rows, sort->capacity * sizeof *sort->rows);
+	}
+	sort->rows[sort->count] = (struct coll_row){.item = item};
+	return &sort->rows[sort->count++];
+}
+
+static bool row_before(const struct coll_row *a, const struct coll_row *b, struct coll_effort *effort)
+{
+	if (a->prefix != b->prefix)
+		return a->prefix < b->prefix;
+	effort->spent += COST_ITEM;
+	return slice_compare(a->item->member, b->item->member) < 0;
+}
+
+/** Merges the pairs of sorted runs of WIDTH rows into `spare`. */
+static bool merge_pass(struct coll_sort *s, uint32_t width, struct coll_effort *effort)
+{
+	for (; s->merged < s->count; s->merged++) {
+		if (s->merged % MOVES_PER_COST == 0 && !coll_step(effort, COST_ITEM))
+			return false;
+		uint32_t start = s->merged & ~(2 * width - 1);
+		uint32_t middle = MIN(start + width, s->count), end = MIN(middle + width, s->count);
+		if (s->merged == start) {
+			s->left = start;
+			s->right = middle;
+		}
+		bool right = s->left == middle ||
+			     (s->right < end && row_before(&s->rows[s->right], &s->rows[s->left], effort));
+		s->spare[s->merged] = s->rows[right ? s->right : s->left];
+		s->right += right;
+		s->left += !right;
+	}
+	s->merged = 0;
+	return true;
+}
+
+bool coll_sort_run(struct coll_sort *sort, enum coll_order order, struct coll_effort *effort)
+{
+	for (; order != ORDER_NONE && sort->placed < sort->count; sort->placed++) {
+		struct coll_row *row = &sort->rows[sort->placed];
+		if (!coll_step(effort, COST_ITEM + row->item->member.size / BYTES_PER_COST))
+			return false;
+		row->prefix = coll_place_of(order, row->item).prefix;
+	}
+	for (; 1u << sort->passes < sort->count; sort->passes++) {
+		if (!sort->spare)
+			sort->spare = xmalloc(sort->count * sizeof *sort->spare);
+		if (!merge_pass(sort, 1u << sort->passes, effort))
+			return false;
+		struct coll_row *sorted = sort->spare;
+		sort->spare = sort->rows;
+		sort->rows = sorted;
+	}
+	return true;
+}
+
+bool coll_sort_encode(struct coll_sort *sort, enum value_type type, enum coll_order order,
+		      struct coll_effort *effort, struct buf *out)
+{
+	if (!coll_sort_run(sort, order, effort))
+		return false;
+	for (; sort->encoded < sort->count; sort->encoded++) {
+		const struct coll_item *item = sort->rows[sort->encoded].item;
+		if (!coll_step(effort, COST_ITEM + coll_item_size(type, item) / BYTES_PER_COST))
+			return false;
+		if (sort->encoded == 0)
+			coll_append_header(out, sort->count);
+		coll_append_item(out, type, item);
+	}
+	return true;
+}

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The orders of items, and a stable merge sort that can pause. Private to this folder.
+ * Each order compares a 64-bit prefix and then the member, so that most comparisons and separators need only the number.
+ */
+#ifndef KV_COLLECTION_ORDER_H
+#define KV_COLLECTION_ORDER_H
+
+#include "collection/effort.h"
+
+enum coll_order {
+	ORDER_NONE,   /* a list */
+	ORDER_MEMBER, /* a plain hash or set */
+	ORDER_HASH, /* a paged one, and the index of a sorted set: hash64 of the member, which gives scans a cursor */
+	ORDER_SCORE,
+};
+
+/** A place in an order. */
+struct coll_place {
+	uint64_t prefix;
+	struct slice member;
+};
+
+enum coll_order coll_order_of(enum value_type type, bool paged);
+struct coll_place coll_place_of(enum coll_order order, const struct coll_item *item);
+
+static inline bool coll_place_before(struct coll_place a, struct coll_place b)
+{
+	return a.prefix != b.prefix ? a.prefix < b.prefix : slice_compare(a.member, b.member) < 0;
+}
+
+struct coll_row {
+	uint64_t prefix;
+	struct coll_item *item; /* borrowed; may be the start of a larger struct */
+};
+
+/** Zero-initialised, it is empty. Rows are added, then sorted, then perhaps encoded. */
+struct coll_sort {
+	uint32_t count;
+	struct coll_row *rows;
+	/* private */
+	struct coll_row *spare;
+	uint32_t capacity, placed, passes, left, right, merged, encoded;
+};
+
+void coll_sort_release(struct coll_sort *sort);
+struct coll_row *coll_sort_add(struct coll_sort *sort, struct coll_item *item);
+
+/** False if it has paused. With ORDER_NONE the caller has set distinct prefixes, and there need be no items. */
+MUST_USE bool coll_sort_run(struct coll_sort *sort, enum coll_order order, struct coll_effort *effort);
+
+/** Sorts, and writes the items like a plain value to OUT, which is empty at first. False if it has paused. */
+MUST_USE bool coll_sort_encode(struct coll_sort *sort, enum value_type type, enum coll_order order,
+			       struct coll_effort *effort, struct buf *out);
+
+#endif

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The headers of roots and pages, around their nodes. */
+#include "collection/page.h"
+
+#include "collection/node.h"
+
+enum { REMOVED_SHARE = 4 }; /* removals do not make a root larger, so they can wait longer */
+
+void coll_page_encode(const struct coll_node *node, uint64_t stamp, struct buf *out)
+{
+	KV_ASSERT(stamp != 0);
+	buf_append_u8(out, COLL_FORMAT_PAGE);
+	buf_append_le64(out, stamp);
+	coll_node_encode(node, /* serials= */ false, out);
+}
+
+static uint64_t read_stamp(struct reader *in) { return reader_u8(in) == COLL_FORMAT_PAGE ? reader_le64(in) : 0; }
+
+uint64_t coll_page_stamp(struct slice page)
+{
+	struct reader in = reader_of(page);
+	return read_stamp(&in);
+}
+
+static bool decode_page(struct slice page, struct coll_node *node)
+{
+	struct reader in = reader_of(page);
+	return read_stamp(&in) != 0 && coll_node_decode(&in, /* serials= */ false, node) && in.rest.size == 0;
+}
+
+enum coll_status coll_page_load(const struct coll_pages *pages, uint64_t tree, const struct coll_child *child,
+				struct coll_node *node)
+{
+	const struct coll_ref ref = {tree, child->number, child->stamp};
+	struct slice page = pages ? pages->get(pages->context, &ref) : slice_of(NULL, 0);
+	if (page.size == 0)
+		return COLL_MISSING;
+	bool sound = coll_page_stamp(page) == child->stamp && decode_page(page, node) &&
+		     node->count == child->count && (node->child_count == 0) == (child->height == 0);
+	for (uint32_t i = 0; sound && i < node->child_count; i++)
+		sound = node->children[i].height + 1 == child->height;
+	return sound ? COLL_DONE : COLL_MALFORMED;
+}
+
+void coll_top_release(struct coll_top *top)
+{
+	for (uint32_t i = 0; i < TREES_MAX; i++)
+		coll_node_release(&top->nodes[i]);
+}
+
+void coll_top_encode(const struct coll_top *top, struct buf *out)
+{
+	uint64_t weight = 0;
+	for (const struct coll_node *node = top->nodes; node != top->nodes + top->tree_count; node++) {
+		KV_ASSERT(node->child_count <= 1);
+		KV_ASSERT(node->count == top->nodes->count);
+		uint64_t own = MAX(coll_node_buffered(node), coll_node_weight(node) / REMOVED_SHARE);
+		weight += node->child_count && node->children->debt ? UINT32_MAX : own;
+	}
+	buf_append_u8(out, COLL_FORMAT_ROOT);
+	buf_append_le32(out, (uint32_t)top->nodes->count);
+	buf_append_le64(out, top->root.tree);
+	buf_append_le64(out, top->root.stamp);
+	coll_append_number(out, top->root.next_page);
+	coll_append_number(out, COLL_HEADER_SIZE + coll_node_size(top->nodes));
+	coll_append_number(out, top->serial);
+	buf_append_le32(out, (uint32_t)MIN(weight, UINT32_MAX));
+	buf_append_u8(out, (uint8_t)top->tree_count);
+	for (uint32_t i = 0; i < top->tree_count; i++)
+		coll_node_encode(&top->nodes[i], /* serials= */ true, out);
+}
+
+bool coll_top_decode_header(struct reader *in, struct coll_top *top)
+{
+	if (reader_u8(in) != COLL_FORMAT_ROOT)
+		return false;
+	top->root.count = reader_le32(in);
+	top->root.tree = reader_le64(in);
+	top->root.stamp = reader_le64(in);
+	top->root.next_page = coll_read_number(in);
+	top->root.size = coll_read_number(in);
+	top->serial = coll_read_number(in);
+	top->weight = reader_le32(in);
+	top->tree_count = reader_u8(in);
+	return !in->failed && top->root.count > 0 && top->root.next_page > 0 && top->tree_count >= 1 &&
+	       top->tree_count <= TREES_MAX;
+}
+
+static bool decode_top(struct slice value, struct coll_top *top)
+{
+	struct reader in = reader_of(value);
+	if (!coll_top_decode_header(&in, top))
+		return false;
+	for (struct coll_node *node = top->nodes; node != top->nodes + top->tree_count; node++) {
+		if (!coll_node_decode(&in, /* serials= */ true, node) || node->child_count > 1 ||
+		    node->count != top->root.count)
+			return false;
+	}
+	return in.rest.size == 0;
+}
+
+bool coll_top_decode(enum value_type type, struct slice value, struct coll_top *top)
+{
+	return decode_top(value, top) && top->tree_count == (type == VALUE_ZSET ? TREES_MAX : 1);
+}
+
+bool coll_root_read(struct slice value, struct coll_root *ret)
+{
+	struct reader in = reader_of(value);
+	struct coll_top top;
+	if (!coll_top_decode_header(&in, &top))
+		return false;
+	*ret = top.root;
+	return true;
+}
+
+bool coll_children(struct slice bytes, uint64_t tree, struct buf *refs)
+{
+	COLL_TOP(top);
+	if (!(coll_page_stamp(bytes) ? decode_page(bytes, top.nodes) : decode_top(bytes, &top)))
+		return false;
+	for (const struct coll_node *node = top.nodes; node != top.nodes + TREES_MAX; node++) {
+		for (uint32_t i = 0; i < node->child_count; i++) {
+			const struct coll_ref ref = {tree, node->children[i].number, node->children[i].stamp};
+			buf_append(refs, &ref, sizeof ref);
+		}
+	}
+	return true;
+}

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * What a call keeps from one run to the next. Private to this folder.
+ *
+ * A command's function decides: it writes the start of the reply, and orders the rest (call.h). If the run halts before that is done,
+ * the function starts again in the next run, where its long loops skip what they have finished. run.c then carries out the orders.
+ */
+#ifndef KV_COLLECTION_PROGRESS_H
+#define KV_COLLECTION_PROGRESS_H
+
+#include "base/hmap.h"
+#include "collection/command.h"
+#include "collection/edit.h"
+
+enum { CHANGED_KEYS_MAX = 2 };
+
+enum coll_phase { PHASE_DECIDE, PHASE_REPLY, PHASE_RESOLVE, PHASE_APPLY };
+
+/** What a reply has of each item. */
+enum coll_shape {
+	SHAPE_MEMBER,
+	SHAPE_VALUE,
+	SHAPE_FLAT,   /* the member, then its value or score */
+	SHAPE_TEXT,   /* likewise, but a score is a string in both protocols */
+	SHAPE_NESTED, /* an array of those two */
+};
+
+/** The items with which the reply ends. */
+struct coll_listing {
+	enum value_type type;
+	enum coll_shape shape;
+	struct coll_tree *tree; /* NULL: the items of the call's `rows` */
+	bool picked;            /* the prefixes of those rows are the positions in the tree */
+	struct coll_span span;
+	bool reverse;
+	uint32_t done;
+};
+
+/** The members that a command names in one key (patch.h). */
+struct coll_patch {
+	struct coll_view *view;
+	uint32_t key, first, step;
+	struct coll_entry *entries; /* one for each argument */
+	struct coll_sort sort;      /* of those */
+	uint32_t found, listed;
+};
+
+struct coll_progress {
+	enum coll_phase phase;
+	struct coll_effort effort;
+	struct arena arena;
+	uint32_t key_count;
+	struct coll_view **views; /* by key; NULL until it is opened. Owned, unless the key has a draft */
+
+	/* For the command's function. */
+	void *state;
+	struct coll_patch patches[CHANGED_KEYS_MAX];
+	struct coll_sort rows; /* items or positions that it has collected */
+	size_t rows_size;      /* bytes of those items */
+	struct hmap table;
+
+	/* Its orders. */
+	struct coll_listing listing;
+	uint32_t changed_count;
+	struct coll_changed {
+		struct coll_key *key;
+		bool emptied;
+		struct coll_edits edits;
+	} changed[CHANGED_KEYS_MAX];
+	enum value_type stored_type; /* as which `rows` replace the first key; VALUE_STRING if they do not */
+	struct buf stored;           /* the new value. Items that need no sorting go here at once */
+};
+
+#endif

@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "collection/tree.h"
+
+enum {
+	INNER_PAGE_MISSES = 8, /* what a missing inner page counts, since more are missing below it */
+	AHEAD_RUNS_PER_PAGE = 32,
+};
+
+struct coll_level {
+	struct coll_child child; /* that was asked for last */
+	enum coll_status status;
+	struct coll_node node;
+	struct coll_rope rope;
+	struct arena arena;
+};
+
+void coll_tree_forget(struct coll_tree *tree)
+{
+	tree->window = (struct coll_span){0, 0};
+	if (!tree->levels)
+		return;
+	for (uint32_t i = 0; i <= tree->child.height; i++) {
+		coll_node_release(&tree->levels[i].node);
+		arena_release(&tree->levels[i].arena);
+	}
+	free(TAKE_PTR(tree->levels));
+}
+
+/** NULL if the page is missing or malformed. */
+static struct coll_level *enter(struct coll_tree *tree, const struct coll_child *child)
+{
+	KV_ASSERT(child->number != 0);
+	KV_ASSERT(child->height <= tree->child.height);
+	if (!tree->levels)
+		tree->levels = xcalloc(tree->child.height + 1u, sizeof *tree->levels);
+	struct coll_level *level = &tree->levels[child->height];
+	if (level->child.number != child->number || level->child.count != child->count) {
+		coll_node_release(&level->node);
+		arena_reset(&level->arena);
+		level->arena.limit = level->arena.keep = SIZE_MAX;
+		level->child = *child;
+		level->status = coll_page_load(tree->pages, tree->id, child, &level->node);
+		tree->effort->spent += COST_PAGE + level->node.piece_count / 4;
+		if (level->status == COLL_DONE)
+			level->rope = coll_rope_of(&level->node, &level->arena);
+		else if (level->status == COLL_MISSING)
+			tree->effort->missing += child->height ? INNER_PAGE_MISSES : 1;
+		else
+			tree->effort->malformed = true;
+	}
+	return level->status == COLL_DONE ? level : NULL;
+}
+
+/** Narrows AROUND to the COUNT items of which POSITION is number INDEX. */
+static void narrow(struct coll_span *around, uint32_t position, uint32_t index, uint32_t count)
+{
+	KV_ASSERT(index < count);
+	around->from = position - MIN(position - around->from, index);
+	around->to = position + MIN(around->to - position, count - index);
+}
+
+/**
+ * The run that holds POSITION, as its item number *RET_INDEX, or NULL if a page is lacking.
+ * *AROUND becomes the positions next to it that lie in the same run, or below that page.
+ */
+static const struct coll_piece *descend(struct coll_tree *tree, uint32_t position, struct coll_span *around,
+					uint32_t *ret_index)
+{
+	struct coll_rope *rope = &tree->rope;
+	const struct coll_child *child = &tree->child;
+	*around = (struct coll_span){0, rope->count};
+	for (uint32_t at = position, start;;) {
+		const struct coll_piece *piece = coll_rope_at(rope, at, &start);
+		narrow(around, position, at - start, piece->count);
+		if (piece->data) {
+			*ret_index = at - start;
+			return piece;
+		}
+		for (at = at - start + (uint32_t)piece->first; at >= child->count; child++)
+			at -= child->count;
+		narrow(around, position, at, child->count);
+		struct coll_level *level = enter(tree, child);
+		if (!level)
+			return NULL;
+		rope = &level->rope;
+		child = level->node.children;
+	}
+}
+
+static bool move_window(struct coll_tree *tree, uint32_t position)
+{
+	struct coll_span around;
+	uint32_t index;
+	const struct coll_piece *found = descend(tree, position, &around, &index);
+	if (!found)
+		return false;
+	struct coll_piece run = *found;
+	coll_piece_take(&run, tree->type, index - (position - around.from));
+	tree->window = around;
+	tree->next = around.from;
+	tree->start = tree->rest = slice_of(run.data, run.size);
+	tree->effort->spent += COST_ITEM;
+	return true;
+}
+
+struct coll_item coll_tree_at(struct coll_tree *tree, uint32_t position)
+{
+	KV_ASSERT(position < tree->rope.count);
+	if ((position < tree->window.from || position >= tree->window.to) && !move_window(tree, position))
+		return (struct coll_item){0};
+	bool goes_on = position >= tree->next;
+	struct reader in = reader_of(goes_on ? tree->rest : tree->start);
+	for (uint32_t at = goes_on ? tree->next : tree->window.from; at < position; at++)
+		coll_read_item(&in, tree->type);
+	struct coll_item item = coll_read_item(&in, tree->type);
+	tree->next = position + 1;
+	tree->rest = in.rest;
+	tree->effort->spent += (item.member.size + item.value.size) / BYTES_PER_COST;
+	if (!in.failed && !__builtin_isnan(item.score))
+		return item;
+	tree->effort->malformed = true;
+	return (struct coll_item){0};
+}
+
+static void ask_ahead(struct coll_tree *tree, struct coll_span span, bool reverse)
+{
+	uint32_t pages = coll_missing_max(tree->effort), index;
+	for (uint32_t i = 0;
+	     i < pages * AHEAD_RUNS_PER_PAGE && span.from < span.to && tree->effort->missing < pages; i++) {
+		struct coll_span around;
+		descend(tree, reverse ? span.to - 1 : span.from, &around, &index);
+		span = reverse ? (struct coll_span){span.from, around.from}
+			       : (struct coll_span){around.to, span.to};
+	}
+}
+
+bool coll_tree_read(struct coll_tree *tree, struct coll_span span, bool reverse, uint32_t index,
+		    struct coll_item *ret)
+{
+	KV_ASSERT(index < coll_span_count(span));
+	if (coll_halted(tree->effort) || !coll_step(tree->effort, COST_ITEM))
+		return false;
+	span = reverse ? (struct coll_span){span.from, span.to - index}
+		       : (struct coll_span){span.from + index, span.to};
+	*ret = coll_tree_at(tree, reverse ? span.to - 1 : span.from);
+	if (tree->effort->missing)
+		ask_ahead(tree, span, reverse);
+	return !coll_halted(tree->effort);
+}
+
+struct search {
+	const struct coll_tree *tree;
+	struct coll_place place;
+	/* The result among the items of a node's children, and then among its own. */
+	uint32_t rank;
+	bool found;
+	struct coll_item item;
+};
+
+static struct coll_place read_place(const struct coll_tree *tree, struct reader *in, struct coll_item *item)
+{
+	*item = coll_read_item(in, tree->type);
+	tree->effort->malformed |= in->failed || __builtin_isnan(item->score);
+	return coll_place_of(tree->order, item);
+}
+
+static bool starts_no_later(const void *search, const struct coll_piece *piece)
+{
+	const struct search *s = search;
+	if (!piece->data)
+		return piece->first < (uint64_t)s->rank + s->found;
+	struct reader in = coll_run_reader(piece);
+	struct coll_item item;
+	return !coll_place_before(s->place, read_place(s->tree, &in, &item));
+}
+
+static void search_node(struct coll_rope *rope, struct search *s)
+{
+	uint32_t start = 0, before = 0;
+	const struct coll_piece *piece = coll_rope_search(rope, starts_no_later, s, &start);
+	if (piece && piece->data) {
+		struct reader in = coll_run_reader(piece);
+		while (before < piece->count && coll_place_before(read_place(s->tree, &in, &s->item), s->place))
+			before++;
+		s->found = !coll_place_before(s->place, coll_place_of(s->tree->order, &s->item));
+	} else if (piece) {
+		before = MIN(s->rank - (uint32_t)piece->first, piece->count);
+	}
+	s->found &= piece && before < piece->count;
+	s->rank = start + before;
+}
+
+/* The separators lead down to a leaf. On the way back, each node's pieces translate the rank among its children into its own. */
+bool coll_tree_find(struct coll_tree *tree, struct coll_place place, uint32_t *rank, struct coll_item *ret)
+{
+	KV_ASSERT(tree->order != ORDER_NONE);
+	struct search s = {.tree = tree, .place = place};
+	*rank = 0;
+	uint32_t skipped[COLL_HEIGHT_MAX], levels = tree->child.number ? tree->child.height + 1u : 0;
+	const struct coll_child *child = &tree->child;
+	for (uint32_t height = levels; height-- > 0;) {
+		const struct coll_level *level = enter(tree, child);
+		if (!level)
+			return false;
+		skipped[height] = 0;
+		child = level->node.children;
+		for (uint32_t i = 1; i < level->node.child_count && !coll_place_before(place, child[1].low); i++)
+			skipped[height] += child++->count;
+	}
+	for (uint32_t height = 0; height < levels; height++) {
+		s.rank += skipped[height];
+		search_node(&tree->levels[height].rope, &s);
+	}
+	search_node(&tree->rope, &s);
+	tree->effort->spent += COST_SEARCH + (s.item.member.size + s.item.value.size) / BYTES_PER_COST;
+	*rank = s.rank;
+	if (s.found)
+		*ret = s.item;
+	return s.found;
+}
+
+uint32_t coll_tree_rank(struct coll_tree *tree, struct coll_place place)
+{
+	uint32_t rank;
+	struct coll_item item;
+	coll_tree_find(tree, place, &rank, &item);
+	return rank;
+}
+
+void coll_tree_keep(const struct coll_tree *tree, struct arena *arena, struct coll_item *item)
+{
+	if (tree->child.number == 0)
+		return;
+	item->member = arena_copy(arena, item->member);
+	item->value = arena_copy(arena, item->value);
+	KV_ASSERT(item->member.data && item->value.data);
+}
