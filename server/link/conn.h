@@ -260,10 +260,10 @@ void conn_give_back_input(struct conn *c);
 /** Internal: switches the read event on or off. */
 void conn_update_reading(struct conn *c);
 
-/** Internal: half of the budget is in use, so pipelines get no more of it. */
+/** True if half of the budget is in use, so pipelines get no more of it. */
 bool conn_memory_is_short(const struct conn *c);
 
-/** Internal: logs that C is ended for its unread output, because of LIMIT; the same, and counts it. */
+/** Logs that C is ended for its unread output, because of LIMIT; the same, and counts it. */
 void conn_log_unread(const struct conn *c, const char *limit);
 void conn_note_overrun(const struct conn *c, const char *limit);
 

@@ -258,6 +258,8 @@ void conn_show_stream(struct conn *c, const uint8_t *data, size_t size)
 static void process(struct conn *c, const uint8_t *data, size_t size)
 {
 	if (c->stream) {
+		if (c->watch == &c->set->linger_watch)
+			conn_watch_end(c); /* its client reads the error only after it has sent all */
 		(c->ahead ? conn_ahead_add : conn_show_stream)(c, data, size);
 		return;
 	}

@@ -109,8 +109,9 @@ void resp_multi_queue(struct resp_call *call)
 	else if (m->queue_count == TXN_STEPS_MAX)
 		resp_call_fail(call, RESP_TOO_LARGE " a transaction may have at most %u commands", TXN_STEPS_MAX);
 	else if (m->queue_size + call->size > RESP_MULTI_SIZE_MAX)
-		resp_call_fail(call, RESP_TOO_LARGE " a transaction may have at most %u keys and %u MiB",
-			       TXN_KEYS_MAX, TXN_SIZE_MAX >> 20);
+		resp_call_fail(call,
+			       RESP_TOO_LARGE " the commands of a transaction may take at most %u MiB of memory",
+			       RESP_MULTI_SIZE_MAX >> 20);
 	else if (!m->spoiled && resp_call_of(call->session, call->argv, call->argc, &m->queue)->failed)
 		resp_call_fail(call, RESP_MEMORY_ERROR);
 	else if (!m->spoiled && (call->command->flags & RESP_PUBLISHES))

@@ -249,7 +249,7 @@ static void on_message(struct topic_member *m, struct slice channel, struct slic
 		put_message(sub, channel, message, conn_output_open(s->conn));
 		conn_output_close(s->conn);
 	} else {
-		stats_add(&s->shard->server->stats.connections_overrun, 1);
+		conn_note_overrun(s->conn, conn_memory_is_short(s->conn) ? "limits.memory" : "size");
 		conn_close(s->conn);
 	}
 }

@@ -12,6 +12,12 @@ static enum resp_verdict refuse(struct resp_parser *p, const char *why)
 	return RESP_MALFORMED;
 }
 
+static enum resp_verdict refuse_beyond(struct resp_parser *p, const char *why, unsigned limit, const char *unit)
+{
+	snprintf(p->why, sizeof p->why, "%s; the limit is %u %s", why, limit, unit);
+	return RESP_MALFORMED;
+}
+
 /** Reads a line like "$12\r\n" at *AT, whatever its first byte, and steps over it. */
 static enum resp_verdict take_length(struct slice input, size_t *at, int64_t *ret)
 {
@@ -32,8 +38,10 @@ static enum resp_verdict parse_count(struct resp_parser *p, struct slice input, 
 {
 	int64_t count = 0;
 	enum resp_verdict verdict = take_length(input, &p->size, &count);
-	if (verdict == RESP_MALFORMED || count > RESP_ARGS_MAX)
+	if (verdict == RESP_MALFORMED)
 		return refuse(p, "invalid multibulk length");
+	if (count > RESP_ARGS_MAX)
+		return refuse_beyond(p, "invalid multibulk length", RESP_ARGS_MAX, "arguments");
 	if (guest && count > RESP_GUEST_ARGS_MAX)
 		return refuse(p, "unauthenticated multibulk length");
 	p->count = (uint32_t)MAX(count, 0);
@@ -53,13 +61,15 @@ static enum resp_verdict parse_bulk(struct resp_parser *p, struct slice input, b
 	enum resp_verdict verdict = take_length(input, &at, &length);
 	if (verdict == RESP_INCOMPLETE)
 		return verdict;
-	if (verdict == RESP_MALFORMED || length < 0 || length > RESP_ARG_SIZE_MAX)
+	if (verdict == RESP_MALFORMED || length < 0)
 		return refuse(p, "invalid bulk length");
+	if (length > RESP_ARG_SIZE_MAX)
+		return refuse_beyond(p, "invalid bulk length", RESP_ARG_SIZE_MAX >> 20, "MiB");
 	if (guest && length > RESP_GUEST_ARG_SIZE_MAX)
 		return refuse(p, "unauthenticated bulk length");
 	size_t end = at + (size_t)length + 2;
 	if (end > RESP_COMMAND_SIZE_MAX)
-		return refuse(p, "too big request");
+		return refuse_beyond(p, "too big request", RESP_COMMAND_SIZE_MAX >> 20, "MiB");
 	if (end > input.size)
 		return RESP_INCOMPLETE;
 	if (input.data[end - 2] != '\r' || input.data[end - 1] != '\n')
@@ -165,7 +175,9 @@ static enum resp_verdict parse_inline(struct resp_parser *p, struct slice input)
 	const uint8_t *end = memchr(input.data + p->size, '\n', size - p->size);
 	p->size = end ? (size_t)(end + 1 - input.data) : size;
 	if (!end)
-		return size == RESP_INLINE_SIZE_MAX ? refuse(p, "too big inline request") : RESP_INCOMPLETE;
+		return size == RESP_INLINE_SIZE_MAX
+			       ? refuse_beyond(p, "too big inline request", RESP_INLINE_SIZE_MAX >> 10, "KiB")
+			       : RESP_INCOMPLETE;
 	struct slice line = slice_of(input.data, p->size);
 	if (is_http(line))
 		return refuse(p, "this port speaks the Redis protocol, not HTTP");
