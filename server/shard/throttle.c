@@ -129,6 +129,17 @@ enum kv_status throttle_admit(struct shard *s, struct caller *caller, const stru
 	return find_limits(caller, catalog, request, &l) ? admit(s, &l, err, ret_wait_ms) : KV_OK;
 }
 
+enum kv_status throttle_admit_user(struct shard *s, struct caller *caller, const struct catalog *catalog,
+				   struct error *err)
+{
+	struct limits l;
+	uint32_t wait_ms;
+	if (!find_limits(caller, catalog, &(struct msg){.opcode = OP_GET}, &l))
+		return KV_OK;
+	l.count = LIMIT_USER + 1;
+	return admit(s, &l, err, &wait_ms);
+}
+
 enum kv_status throttle_enter(struct shard *s, struct caller *caller, const struct catalog *catalog,
 			      uint32_t bucket, bool is_first, struct error *err)
 {

@@ -81,7 +81,7 @@ static void on_shared(struct resp_ask *ask) { resp_call_resume(container_of(ask,
 
 static void share(struct script_work *w, uint16_t opcode, struct slice argument)
 {
-	if (resp_share_ask(w->call->session->shard, &w->ask, opcode, argument, on_shared))
+	if (resp_share_ask(w->call->session->shard, &w->ask, resp_call_user(w->call), opcode, argument, on_shared))
 		resp_call_suspend(w->call);
 }
 
@@ -93,17 +93,24 @@ static void reply_sha(struct resp_call *call)
 	resp_reply_text(resp_out(call), w->script->sha);
 }
 
+/** False, with the call failed, if the cache does not take SCRIPT. */
+static bool keep(struct resp_call *call, struct resp_script *script)
+{
+	if (!resp_scripts_keep(scripts_of(call), script, resp_call_user(call), /* loaded= */ true))
+		resp_call_fail(
+			call,
+			"OOM the script exceeds this user's share of the script cache; raise limits.memory, or have an admin run SCRIPT FLUSH");
+	return !call->failed;
+}
+
 static void on_compiled(void *data, enum script_outcome outcome, struct slice reply)
 {
 	struct script_work *w = data;
 	w->compiler = NULL;
-	if (reply.data[0] == '-') {
+	if (reply.data[0] == '-')
 		resp_call_fail_as(w->call, reply);
-		resp_call_resume(w->call);
-		return;
-	}
-	resp_scripts_keep(scripts_of(w->call), w->script, /* loaded= */ true);
-	share(w, OP_SCRIPT_KEEP, w->script->source);
+	else if (keep(w->call, w->script))
+		share(w, OP_SCRIPT_KEEP, w->script->source);
 	resp_call_resume(w->call);
 }
 
@@ -126,23 +133,22 @@ static void compile(struct resp_call *call)
 	resp_call_suspend(call);
 }
 
-/** In an EXEC, a later command can name the script. */
-static void keep_unchecked(struct resp_call *queued)
+/** In an EXEC, a later command can name the script, so the rehearsal already keeps it. */
+static void load(struct resp_call *call)
 {
-	if (queued->argc != 3 || !resp_is(queued->argv[1], "load"))
+	if (!resp_gate_admit_user(call))
 		return;
-	struct resp_script *script = resp_scripts_get(scripts_of(queued), queued->argv[2]);
-	resp_scripts_keep(scripts_of(queued), script, /* loaded= */ true);
+	if (!call->queued) {
+		wait_for(call, compile, reply_sha);
+		return;
+	}
+	struct resp_script *script = resp_scripts_get(scripts_of(call), call->argv[2]);
+	if (keep(call, script) && !call->rehearsal) {
+		resp_share_ask(call->session->shard, NULL, resp_call_user(call), OP_SCRIPT_KEEP, script->source,
+			       NULL);
+		resp_reply_text(resp_out(call), script->sha);
+	}
 	resp_script_unref(script);
-}
-
-static void load_unchecked(struct resp_call *call)
-{
-	char sha[SCRIPT_SHA_SIZE + 1];
-	keep_unchecked(call);
-	resp_share_ask(call->session->shard, NULL, OP_SCRIPT_KEEP, call->argv[2], NULL);
-	script_sha1(call->argv[2], sha);
-	resp_reply_text(resp_out(call), sha);
 }
 
 /* ---- EXISTS ---- */
@@ -178,7 +184,8 @@ static void find_next(struct script_work *w)
 	while (w->next < call->argc && clock_mono_us() < w->deadline_us) {
 		struct slice sha = call->argv[w->next++];
 		if (sha.size == SCRIPT_SHA_SIZE && !is_cached(call, sha) &&
-		    resp_share_ask(call->session->shard, &w->ask, OP_SCRIPT_FIND, sha, on_found)) {
+		    resp_share_ask(call->session->shard, &w->ask, resp_call_user(call), OP_SCRIPT_FIND, sha,
+				   on_found)) {
 			resp_call_suspend(call);
 			return;
 		}
@@ -223,7 +230,7 @@ static void flush(struct resp_call *call)
 		wait_for(call, flush_others, reply_ok);
 		return;
 	}
-	resp_share_ask(s->shard, NULL, OP_SCRIPT_FLUSH, slice_of(NULL, 0), NULL);
+	resp_share_ask(s->shard, NULL, resp_call_user(call), OP_SCRIPT_FLUSH, slice_of(NULL, 0), NULL);
 	reply_ok(call);
 }
 
@@ -247,18 +254,16 @@ void cmd_script(struct resp_call *call)
 	if (!resp_command_check_sub(call, subcommands))
 		return;
 	struct slice sub = call->argv[1];
-	if (call->rehearsal)
-		keep_unchecked(call);
+	if (resp_is(sub, "load"))
+		load(call);
+	else if (call->rehearsal)
+		return;
 	else if (resp_is(sub, "flush"))
 		flush(call);
 	else if (resp_is(sub, "kill"))
 		kill_slow(call);
-	else if (resp_is(sub, "exists") && call->queued)
-		reply_cached(call);
-	else if (resp_is(sub, "exists"))
-		wait_for(call, find_all, reply_cached);
 	else if (call->queued)
-		load_unchecked(call);
+		reply_cached(call);
 	else
-		wait_for(call, compile, reply_sha);
+		wait_for(call, find_all, reply_cached);
 }

@@ -96,7 +96,8 @@ static void on_done(void *data, enum script_outcome outcome, struct slice reply)
 		resp_call_fail_as(p->call, reply);
 	} else if (outcome == SCRIPT_REPLIED) {
 		if (!(item->call->command->flags & RESP_BY_SHA) && !is_compile_error(reply))
-			resp_scripts_keep(scripts_of(p->call), item->script, /* loaded= */ false);
+			resp_scripts_keep(scripts_of(p->call), item->script, resp_call_user(p->call),
+					  /* loaded= */ false);
 		buf_append_slice(&item->call->reply, reply);
 		end_item(p);
 	}
@@ -429,7 +430,8 @@ static void find_scripts(struct resp_program *p, bool has_asked)
 			continue;
 		KV_ASSERT(call == call->session->barrier);
 		if (!has_asked && resp_call_has_time(call) &&
-		    resp_share_ask(call->session->shard, &p->ask, OP_SCRIPT_FIND, item->call->argv[1], on_asked)) {
+		    resp_share_ask(call->session->shard, &p->ask, resp_call_user(call), OP_SCRIPT_FIND,
+				   item->call->argv[1], on_asked)) {
 			resp_call_suspend(call);
 			return;
 		}

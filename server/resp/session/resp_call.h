@@ -103,6 +103,11 @@ static inline bool resp_call_is_first(const struct resp_call *call)
 	return ilist_first(&call->session->calls) == &call->link;
 }
 
+static inline uint64_t resp_call_user(const struct resp_call *call)
+{
+	return request_owner(slice_str(call->session->caller.name));
+}
+
 /** True if the call has failed for lack of a login or a grant. */
 bool resp_call_is_denied(const struct resp_call *call);
 

@@ -124,6 +124,16 @@ bool resp_gate_admit_steps(struct resp_call *call)
 	return resp_gate_admit(call, &(struct msg){.opcode = OP_TXN, .request.txn = resp_steps_of(&steps)});
 }
 
+bool resp_gate_admit_user(struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	const struct catalog *catalog = node_core_catalog(s->shard->node.core);
+	struct error err;
+	call->begun = call->begun || !catalog ||
+		      settle(call, throttle_admit_user(s->shard, &s->caller, catalog, &err), &err);
+	return call->begun;
+}
+
 usec_t resp_gate_continue(struct resp_call *call, const struct msg *m, bool is_retry)
 {
 	struct error err;

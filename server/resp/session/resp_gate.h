@@ -25,6 +25,9 @@ MUST_USE bool resp_gate_admit(struct resp_call *call, const struct msg *m);
 /** The same for the call's operation. If that is not atomic, only its first step is charged. */
 MUST_USE bool resp_gate_admit_steps(struct resp_call *call);
 
+/** The same for a call that uses no bucket, so that only its user's rate limit applies. */
+MUST_USE bool resp_gate_admit_user(struct resp_call *call);
+
 /** Charges a further step of such an operation, as resp_op_events.pace does. */
 usec_t resp_gate_pace(struct resp_call *call, uint32_t index);
 

@@ -58,7 +58,7 @@ void resp_query_start(struct resp_call *call, uint16_t opcode, struct scan_pager
 	static const struct resp_request_events events = {.build = build, .done = on_done};
 	struct resp_session *s = call->session;
 	KV_ASSERT(call == s->barrier);
-	s->pipeline.user = request_owner(slice_str(s->caller.name));
+	s->pipeline.user = resp_call_user(call);
 	struct resp_request *r = resp_pipeline_request(&s->pipeline, opcode, &events, call);
 	r->data = pager;
 	ilist_push_back(&s->requests, &r->link);

@@ -7,11 +7,28 @@
 #include "base/resp_text.h"
 #include "server/resp/syntax/resp_limits.h"
 
+/** One user's share. */
+struct user {
+	struct hmap_node node; /* its hash is the user's ID */
+	struct ilink link;
+	struct ilist queues[2]; /* of holds, by `loaded`; the oldest first */
+	size_t count, size;
+};
+
+/** Keeps a script in the cache for one user. */
+struct hold {
+	struct hmap_node node;
+	struct ilink link;
+	struct resp_script *script;
+	uint64_t use_count; /* the script's, when the hold was queued */
+	bool loaded;
+};
+
 struct resp_scripts {
 	pthread_mutex_t mutex; /* for all below, and for the private fields of scripts and listed runs */
 	struct budget *budget;
-	struct hmap by_sha;
-	struct ilist by_use[2]; /* by `loaded`; least recently used first */
+	struct hmap by_sha, by_user, holds;
+	struct ilist users;
 	size_t size;
 	struct ilist killable;
 };
@@ -21,8 +38,7 @@ struct resp_scripts *resp_scripts_new(struct budget *budget)
 	struct resp_scripts *scripts = xcalloc(1, sizeof *scripts);
 	pthread_mutex_init(&scripts->mutex, NULL);
 	scripts->budget = budget;
-	ilist_init(&scripts->by_use[0]);
-	ilist_init(&scripts->by_use[1]);
+	ilist_init(&scripts->users);
 	ilist_init(&scripts->killable);
 	return scripts;
 }
@@ -32,6 +48,8 @@ void resp_scripts_free(struct resp_scripts *scripts)
 	KV_ASSERT(ilist_is_empty(&scripts->killable));
 	resp_scripts_flush(scripts);
 	hmap_release(&scripts->by_sha);
+	hmap_release(&scripts->by_user);
+	hmap_release(&scripts->holds);
 	pthread_mutex_destroy(&scripts->mutex);
 	free(scripts);
 }
@@ -63,8 +81,7 @@ static struct resp_script *look_up(struct resp_scripts *scripts, struct slice sh
 		struct resp_script *script = container_of(node, struct resp_script, node);
 		if (!resp_is(sha, script->sha))
 			continue;
-		ilist_remove(&script->link);
-		ilist_push_back(&scripts->by_use[script->loaded], &script->link);
+		script->use_count++;
 		return script;
 	}
 	return NULL;
@@ -99,46 +116,136 @@ struct resp_script *resp_scripts_get(struct resp_scripts *scripts, struct slice 
 	return script;
 }
 
-/** False if the cache is empty. */
-static bool evict(struct resp_scripts *scripts)
+static uint64_t hold_hash(const struct user *user, const struct resp_script *script)
 {
-	struct ilink *link = ilist_pop_front(&scripts->by_use[ilist_is_empty(&scripts->by_use[0])]);
-	if (!link)
-		return false;
-	struct resp_script *script = container_of(link, struct resp_script, link);
+	return user->node.hash ^ hash_of(script->sha);
+}
+
+static struct hold *hold_find(struct resp_scripts *scripts, const struct user *user,
+			      const struct resp_script *script)
+{
+	for (struct hmap_node *node = hmap_first_same(&scripts->holds, hold_hash(user, script)); node;
+	     node = hmap_next_same(node)) {
+		struct hold *hold = container_of(node, struct hold, node);
+		if (hold->script == script)
+			return hold;
+	}
+	return NULL;
+}
+
+static struct hold *hold_new(struct resp_scripts *scripts, struct user *user, struct resp_script *script)
+{
+	struct hold *hold = xcalloc(1, sizeof *hold);
+	hold->script = script;
+	hmap_add(&scripts->holds, &hold->node, hold_hash(user, script));
+	user->count++;
+	user->size += sizeof *hold + size_of(script);
+	scripts->size += sizeof *hold;
+	budget_take_always(scripts->budget, sizeof *hold);
+	if (script->hold_count++ == 0) {
+		atomic_fetch_add(&script->refs, 1);
+		hmap_add(&scripts->by_sha, &script->node, hash_of(script->sha));
+		scripts->size += size_of(script);
+	}
+	return hold;
+}
+
+static void hold_free(struct resp_scripts *scripts, struct user *user, struct hold *hold)
+{
+	struct resp_script *script = hold->script;
+	KV_ASSERT(script->hold_count > 0);
+	hmap_remove(&scripts->holds, &hold->node);
+	user->count--;
+	user->size -= sizeof *hold + size_of(script);
+	scripts->size -= sizeof *hold;
+	budget_give(scripts->budget, sizeof *hold);
+	free(hold);
+	if (--script->hold_count > 0)
+		return;
 	hmap_remove(&scripts->by_sha, &script->node);
 	scripts->size -= size_of(script);
 	resp_script_unref(script);
+}
+
+static void hold_enqueue(struct user *user, struct hold *hold)
+{
+	hold->use_count = hold->script->use_count;
+	ilist_push_back(&user->queues[hold->loaded], &hold->link);
+}
+
+/** False if USER holds nothing. */
+static bool evict(struct resp_scripts *scripts, struct user *user)
+{
+	struct ilist *queue = &user->queues[ilist_is_empty(&user->queues[0])];
+	for (struct ilink *link; (link = ilist_pop_front(queue));) {
+		struct hold *hold = container_of(link, struct hold, link);
+		if (hold->use_count == hold->script->use_count) {
+			hold_free(scripts, user, hold);
+			return true;
+		}
+		hold_enqueue(user, hold);
+	}
+	return false;
+}
+
+/** Whether the share of USER has room for COUNT scripts of SIZE bytes in all. */
+static bool fits(const struct resp_scripts *scripts, const struct user *user, size_t count, size_t size)
+{
+	size_t size_max = MIN(budget_limit(scripts->budget) / RESP_SCRIPTS_SHARE, (uint64_t)RESP_SCRIPTS_SIZE_MAX);
+	KV_ASSERT(user->size <= scripts->size);
+	return count + (scripts->by_sha.count - user->count) / 2 <= RESP_SCRIPTS_MAX &&
+	       size + (scripts->size - user->size) / 2 <= size_max;
+}
+
+static bool make_room(struct resp_scripts *scripts, struct user *user, size_t size)
+{
+	while (!fits(scripts, user, user->count + 1, user->size + size))
+		if (!fits(scripts, user, 1, size) || !evict(scripts, user))
+			return false;
 	return true;
 }
 
-void resp_scripts_keep(struct resp_scripts *scripts, struct resp_script *script, bool loaded)
+static struct user *user_of(struct resp_scripts *scripts, uint64_t id)
 {
-	size_t size_max = MIN(budget_limit(scripts->budget) / RESP_SCRIPTS_SHARE, (uint64_t)RESP_SCRIPTS_SIZE_MAX);
+	struct hmap_node *node = hmap_first_same(&scripts->by_user, id);
+	if (node)
+		return container_of(node, struct user, node);
+	struct user *user = xcalloc(1, sizeof *user);
+	ilist_init(&user->queues[0]);
+	ilist_init(&user->queues[1]);
+	hmap_add(&scripts->by_user, &user->node, id);
+	ilist_push_back(&scripts->users, &user->link);
+	return user;
+}
+
+bool resp_scripts_keep(struct resp_scripts *scripts, struct resp_script *script, uint64_t user_id, bool loaded)
+{
 	pthread_mutex_lock(&scripts->mutex);
+	struct user *user = user_of(scripts, user_id);
 	struct resp_script *cached = look_up(scripts, slice_of(script->sha, SCRIPT_SHA_SIZE));
-	if (cached) {
-		ilist_remove(&cached->link);
-		cached->loaded |= loaded;
-	} else {
-		while ((scripts->by_sha.count >= RESP_SCRIPTS_MAX || scripts->size + size_of(script) > size_max) &&
-		       evict(scripts))
-			continue;
-		cached = script;
-		cached->loaded = loaded;
-		atomic_fetch_add(&cached->refs, 1);
-		hmap_add(&scripts->by_sha, &cached->node, hash_of(cached->sha));
-		scripts->size += size_of(cached);
+	struct hold *hold = cached ? hold_find(scripts, user, cached) : NULL;
+	if (hold)
+		ilist_remove(&hold->link);
+	else if (make_room(scripts, user, sizeof *hold + size_of(script)))
+		hold = hold_new(scripts, user, cached ? cached : script);
+	if (hold) {
+		hold->loaded |= loaded;
+		hold_enqueue(user, hold);
 	}
-	ilist_push_back(&scripts->by_use[cached->loaded], &cached->link);
 	pthread_mutex_unlock(&scripts->mutex);
+	return hold != NULL;
 }
 
 void resp_scripts_flush(struct resp_scripts *scripts)
 {
 	pthread_mutex_lock(&scripts->mutex);
-	while (evict(scripts))
-		continue;
+	for (struct ilink *link; (link = ilist_pop_front(&scripts->users));) {
+		struct user *user = container_of(link, struct user, link);
+		while (evict(scripts, user))
+			continue;
+		hmap_remove(&scripts->by_user, &user->node);
+		free(user);
+	}
 	KV_ASSERT(scripts->size == 0);
 	pthread_mutex_unlock(&scripts->mutex);
 }

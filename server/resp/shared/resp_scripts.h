@@ -2,9 +2,12 @@
 /**
  * A node's cache of scripts, by SHA-1, and its list of the slow runs that SCRIPT KILL can end.
  *
- * The cache holds RESP_SCRIPTS_MAX scripts of RESP_SCRIPTS_SIZE_MAX bytes, which count in limits.memory. It evicts the
- * least recently used script that came with EVAL, and one that came with SCRIPT LOAD only if there is no other: a client
- * that generates scripts must not displace those of a client that loads them once. Any thread.
+ * Some clients do not recover from NOSCRIPT, so a user evicts only its own scripts, and a script stays while any user holds it.
+ * A user's share is RESP_SCRIPTS_MAX scripts of RESP_SCRIPTS_SIZE_MAX bytes, less half of what only others hold. These are the
+ * dynamic thresholds of Choudhury and Hahne: each user leaves room for the next, and all stay below twice the limits.
+ *
+ * Eviction is by second chance. It takes a script that came with SCRIPT LOAD only if none came with EVAL: a client that
+ * generates scripts must not displace those of a client that loads them once. Scripts count in limits.memory. Any thread.
  */
 #ifndef KV_SERVER_RESP_SCRIPTS_H
 #define KV_SERVER_RESP_SCRIPTS_H
@@ -14,20 +17,16 @@
 #include "server/script/script_source.h"
 #include "server/sys/budget.h"
 
-/** Whether a script's runs have used keys that they did not declare. */
-enum script_habit { HABIT_UNKNOWN, HABIT_DECLARES, HABIT_STRAYS };
-
 struct resp_script {
 	char sha[SCRIPT_SHA_SIZE + 1]; /* read-only, and source */
 	struct slice source;
-	_Atomic enum script_habit habit;
 
 	/* private */
 	_Atomic uint32_t refs;
 	struct budget *budget;
 	struct hmap_node node;
-	struct ilink link;
-	bool loaded;
+	uint32_t hold_count;
+	uint64_t use_count;
 };
 
 struct resp_scripts;
@@ -42,8 +41,8 @@ struct resp_script *resp_scripts_find(struct resp_scripts *scripts, struct slice
 /** A reference to the cached script with SOURCE, or to a new one that is not cached yet. */
 struct resp_script *resp_scripts_get(struct resp_scripts *scripts, struct slice source);
 
-/** Caches SCRIPT. LOADED: it came with SCRIPT LOAD. */
-void resp_scripts_keep(struct resp_scripts *scripts, struct resp_script *script, bool loaded);
+/** Caches SCRIPT for the user whose request_owner is USER_ID. LOADED: it came with SCRIPT LOAD. False if it exceeds the share. */
+bool resp_scripts_keep(struct resp_scripts *scripts, struct resp_script *script, uint64_t user_id, bool loaded);
 
 void resp_scripts_flush(struct resp_scripts *scripts);
 

@@ -36,17 +36,18 @@ static void end_ask(void *data)
 	ask->done(ask);
 }
 
-bool resp_share_ask(struct shard *s, struct resp_ask *ask, uint16_t opcode, struct slice argument,
+bool resp_share_ask(struct shard *s, struct resp_ask *ask, uint64_t user_id, uint16_t opcode, struct slice argument,
 		    void (*done)(struct resp_ask *ask))
 {
 	struct resp_shard *shared = &s->server->resp->shards[s->index];
 	struct msg m = {.opcode = opcode, .id = rng_next(&shared->engine.rng) | 1, .shard = s->index};
 	*(opcode == OP_SCRIPT_KEEP ? &m.request.value : &m.request.key) = argument;
+	m.request.rid.client = user_id;
 	uint32_t count = resp_share_send(s, &m);
 	if (count == 0 || !ask)
 		return false;
 	KV_ASSERT(!ilink_is_linked(&ask->link));
-	*ask = (struct resp_ask){.done = done, .id = m.id, .pending = count};
+	*ask = (struct resp_ask){.done = done, .id = m.id, .user_id = user_id, .pending = count};
 	ilist_push_back(&shared->asks, &ask->link);
 	loop_timer_init(&ask->timer, &s->loop, end_ask, ask);
 	loop_timer_set(&ask->timer, clock_mono_us() + RESP_SHARE_US);
@@ -58,7 +59,7 @@ struct heard {
 	struct loop_item item;
 	struct resp_shard *shared;
 	uint64_t id;
-	bool found;
+	struct resp_script *found;
 };
 
 static void heard_run(struct loop_item *item, bool live)
@@ -69,16 +70,20 @@ static void heard_run(struct loop_item *item, bool live)
 		struct resp_ask *ask = container_of(link, struct resp_ask, link);
 		if (ask->id != h->id)
 			continue;
+		if (h->found)
+			resp_scripts_keep(h->shared->shard->server->resp->scripts, h->found, ask->user_id,
+					  /* loaded= */ true);
 		if (--ask->pending == 0 || h->found)
 			end_ask(ask);
-		return;
+		break;
 	}
+	resp_script_unref(h->found);
 }
 
-static void keep(struct resp_port *port, struct slice source, bool loaded)
+static void keep(struct resp_port *port, const struct msg_request *r)
 {
-	struct resp_script *script = resp_scripts_get(port->scripts, source);
-	resp_scripts_keep(port->scripts, script, loaded);
+	struct resp_script *script = resp_scripts_get(port->scripts, r->value);
+	resp_scripts_keep(port->scripts, script, r->rid.client, /* loaded= */ true);
 	resp_script_unref(script);
 }
 
@@ -88,12 +93,9 @@ static void hear_reply(struct shard *s, const struct msg *m)
 	if (m->shard >= server->shard_count)
 		return;
 	struct heard *h = xmalloc(sizeof *h);
-	*h = (struct heard){.item.run = heard_run,
-			    .shared = &server->resp->shards[m->shard],
-			    .id = m->id,
-			    .found = m->opcode == OP_SCRIPT_FIND && m->result.status == KV_OK};
-	if (h->found)
-		keep(server->resp, m->result.value, /* loaded= */ true);
+	*h = (struct heard){.item.run = heard_run, .shared = &server->resp->shards[m->shard], .id = m->id};
+	if (m->opcode == OP_SCRIPT_FIND && m->result.status == KV_OK)
+		h->found = resp_scripts_get(server->resp->scripts, m->result.value);
 	loop_post(&server->shards[m->shard]->loop, &h->item);
 }
 
@@ -113,7 +115,7 @@ void resp_share_hear(struct shard *s, node_id from, const struct msg *m)
 	struct msg reply = {.opcode = m->opcode, .reply = true, .id = m->id, .shard = m->shard};
 	struct resp_script *found = NULL;
 	if (port && m->opcode == OP_SCRIPT_KEEP)
-		keep(port, m->request.value, /* loaded= */ true);
+		keep(port, &m->request);
 	else if (port && m->opcode == OP_SCRIPT_FLUSH)
 		resp_scripts_flush(port->scripts);
 	else if (port && (found = resp_scripts_find(port->scripts, m->request.key)))

@@ -18,7 +18,7 @@ struct resp_ask {
 	void (*done)(struct resp_ask *ask); /* private, and all below */
 	struct ilink link;
 	struct loop_timer timer;
-	uint64_t id;
+	uint64_t id, user_id;
 	uint32_t pending;
 };
 
@@ -26,8 +26,9 @@ struct resp_ask {
  * Sends OPCODE: OP_SCRIPT_KEEP with a source, OP_SCRIPT_FIND with a SHA-1, or OP_SCRIPT_FLUSH. DONE is called later, when all
  * have replied, when the script that was asked for is in the cache, or after RESP_SHARE_US. It may not call a core. False,
  * and it is not called, if there is nobody to ask. With ASK NULL, nothing waits for the replies.
+ * The script is cached for USER_ID, as by resp_scripts_keep.
  */
-bool resp_share_ask(struct shard *s, struct resp_ask *ask, uint16_t opcode, struct slice argument,
+bool resp_share_ask(struct shard *s, struct resp_ask *ask, uint64_t user_id, uint16_t opcode, struct slice argument,
 		    void (*done)(struct resp_ask *ask));
 
 /** DONE is not called. ASK need not be in flight. */

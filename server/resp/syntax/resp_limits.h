@@ -78,7 +78,7 @@
 #define RESP_CLAIM_ATTEMPTS   4u                    /* plus the time of so many attempts, */
 #define RESP_CLAIM_MAX_US     (2 * USEC_PER_SEC)    /* and at most this long */
 #define RESP_POLL_US          (USEC_PER_MSEC / 2)   /* between looks at another's claim */
-#define RESP_SCRIPTS_MAX      10000u                /* in a node's cache */
+#define RESP_SCRIPTS_MAX      10000u                /* of a user in a node's cache */
 #define RESP_SCRIPTS_SIZE_MAX (64u << 20)           /* of their sources, */
 #define RESP_SCRIPTS_SHARE    8u                    /* and at most this fraction of limits.memory */
 #define RESP_SHARE_US         USEC_PER_SEC          /* to wait for other nodes about a script */
