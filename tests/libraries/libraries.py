@@ -31,6 +31,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, '..', 'cli'))
 
 from cluster import Cluster, Skipped, equal, own_network, run_tests, wait_for  # noqa: E402
+from redis_order import during, five_nodes, kill_with_writes_in_flight, revive  # noqa: E402
 from resp import PATIENCE, REDIS_SERVER, Connection, addresses  # noqa: E402
 
 PROGRAMS = [[sys.executable, '-B', 'trials.py'], ['node', 'trials.mjs'],
@@ -183,6 +184,19 @@ def on_kvd(trials, kvctl, kvd):
         return directly(trials, url_of(addresses(c)[0])) + while_nodes_die(trials, c, url)
 
 
+def on_five_nodes(kvctl, kvd):
+    def rounds(producer, worker):
+        with contextlib.closing(Trial(['node', 'order.mjs', url_of(producer)], url_of(worker))) as queue:
+            for number in itertools.count():
+                yield equal(queue.ask(str(number)), 'ok')
+
+    def automatic_pipelines_of_ioredis_keep_their_order_and_replies_while_other_nodes_die():
+        with five_nodes(kvctl, kvd) as c:
+            during([lambda: kill_with_writes_in_flight(c, 'n2'), lambda: revive(c, 'n2'), lambda: c.kill('n3')],
+                   [rounds(addresses(c)[4], addresses(c)[0])])
+    return [automatic_pipelines_of_ioredis_keep_their_order_and_replies_while_other_nodes_die]
+
+
 def on_redis(trials):
     with socket.create_server(('127.0.0.1', 0)) as door:
         address = door.getsockname()
@@ -213,6 +227,8 @@ def main(kvctl, kvd, modules, *words):
     with contextlib.ExitStack() as stack:
         trials = Trials([stack.enter_context(contextlib.closing(Trial(programs[name], name))) for name in names])
         tests = on_redis(trials) if '--redis' in words else on_kvd(trials, kvctl, kvd)
+    if not words:
+        tests += on_five_nodes(kvctl, kvd)
     return run_tests([*tests, the_guide_lists_the_trials])
 
 
