@@ -45,7 +45,7 @@ struct job {
 
 	/* How far it has come. */
 	uint32_t opened, input, position;
-	uint64_t input_size, read;
+	uint64_t input_size, input_items, read;
 	uint32_t sifted, found; /* rows of the table; members of the result */
 };
 
@@ -156,6 +156,7 @@ static bool open_inputs(struct coll_call *call, struct job *job)
 		if (key->exists && !coll_open(call, (uint32_t)(key - call->keys), key->type, &input->view))
 			return false;
 		input->count = key->exists ? input->view->count : 0;
+		job->input_items += input->count;
 		if (++job->opened == job->input_count && job->operation != DIFFERENCE)
 			qsort(job->inputs, job->input_count, sizeof *job->inputs, by_count);
 	}
@@ -285,6 +286,7 @@ static void add_to_table(struct coll_call *call, struct job *job, const struct i
 static bool tabulate(struct coll_call *call, struct job *job)
 {
 	struct coll_sort *rows = &call->progress->rows;
+	hmap_reserve(&call->progress->table, MIN(job->input_items, COLL_HELD_ITEMS_MAX));
 	for (; job->input < job->input_count; job->input++, job->position = 0) {
 		const struct input *input = &job->inputs[job->input];
 		for (struct coll_item item; job->position < input->count; job->position++) {
@@ -309,11 +311,9 @@ static bool needs_table(const struct job *job)
 {
 	if (job->operation != DIFFERENCE)
 		return job->operation == UNION;
-	uint64_t items = 0, first = job->inputs->count;
-	for (uint32_t i = 0; i < job->input_count; i++)
-		items += job->inputs[i].count;
+	uint64_t first = job->inputs->count;
 	return job->input_count > PROBED_INPUTS_MAX && first <= COLL_INPUT_ITEMS_MAX &&
-	       first * job->input_count > items;
+	       first * job->input_count > job->input_items;
 }
 
 /* ---- the result ---- */

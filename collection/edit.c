@@ -159,7 +159,6 @@ bool coll_edits_apply(struct coll_edits *edits)
 {
 	CLEANUP(buf_release) struct buf scratch = BUF_INIT;
 	struct coll_view *view = edits->view;
-	coll_view_stop_hashing(view);
 	for (uint32_t i = 0; i < view->tree_count; i++) {
 		struct coll_edit_list *list = &edits->lists[i];
 		KV_ASSERT(list->resolved == list->sort.count);

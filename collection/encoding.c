@@ -3,7 +3,7 @@
 
 enum { LENGTH_BITS = 7, LENGTH_MORE = 0x80, LENGTH_SIZE_MAX = 9 };
 
-static inline uint64_t read_number(struct reader *in)
+uint64_t coll_read_long_number(struct reader *in)
 {
 	uint64_t number = 0;
 	for (unsigned i = 0; i < LENGTH_SIZE_MAX; i++) {
@@ -17,27 +17,6 @@ static inline uint64_t read_number(struct reader *in)
 	}
 	in->failed = true;
 	return 0;
-}
-
-uint64_t coll_read_number(struct reader *in) { return read_number(in); }
-
-static inline struct slice read_sized(struct reader *in)
-{
-	uint64_t size = read_number(in);
-	const uint8_t *data = reader_take(in, size);
-	return slice_of(data, in->failed ? 0 : size);
-}
-
-struct coll_item coll_read_item(struct reader *in, enum value_type type)
-{
-	struct coll_item item = {.member = read_sized(in)};
-	if (type == VALUE_HASH) {
-		item.value = read_sized(in);
-	} else if (type == VALUE_ZSET) {
-		uint64_t bits = reader_le64(in);
-		memcpy(&item.score, &bits, sizeof bits);
-	}
-	return item;
 }
 
 struct coll_iter coll_iter_of(enum value_type type, struct slice value)
@@ -134,9 +113,11 @@ size_t coll_item_size(enum value_type type, const struct coll_item *item)
 
 void coll_append_number(struct buf *out, uint64_t number)
 {
+	uint8_t *at = buf_extend(out, LENGTH_SIZE_MAX + 1);
 	for (; number >= LENGTH_MORE; number >>= LENGTH_BITS)
-		buf_append_u8(out, (uint8_t)(number | LENGTH_MORE));
-	buf_append_u8(out, (uint8_t)number);
+		*at++ = (uint8_t)(number | LENGTH_MORE);
+	*at++ = (uint8_t)number;
+	out->size = (size_t)(at - out->data);
 }
 
 static void append_sized(struct buf *out, struct slice s)

@@ -59,9 +59,37 @@ void coll_append_item(struct buf *out, enum value_type type, const struct coll_i
 
 /* An unsigned LEB128 number below 2^63. */
 void coll_append_number(struct buf *out, uint64_t number);
-uint64_t coll_read_number(struct reader *in);
+uint64_t coll_read_long_number(struct reader *in);
+
+static inline uint64_t coll_read_number(struct reader *in)
+{
+	if (in->rest.size > 0 && in->rest.data[0] <= INT8_MAX)
+		return reader_u8(in);
+	struct reader copy = *in; /* lets the caller keep IN in registers */
+	uint64_t number = coll_read_long_number(&copy);
+	*in = copy;
+	return number;
+}
+
+static inline struct slice coll_read_sized(struct reader *in)
+{
+	uint64_t size = coll_read_number(in);
+	const uint8_t *data = reader_take(in, size);
+	return slice_of(data, in->failed ? 0 : size);
+}
 
 /** Reads one item from IN, which says whether that failed. */
-struct coll_item coll_read_item(struct reader *in, enum value_type type);
+static inline __attribute__((always_inline)) struct coll_item coll_read_item(struct reader *in,
+									     enum value_type type)
+{
+	struct coll_item item = {.member = coll_read_sized(in)};
+	if (type == VALUE_HASH) {
+		item.value = coll_read_sized(in);
+	} else if (type == VALUE_ZSET) {
+		uint64_t bits = reader_le64(in);
+		memcpy(&item.score, &bits, sizeof bits);
+	}
+	return item;
+}
 
 #endif

@@ -36,13 +36,11 @@ static uint64_t name_of(const struct coll_piece *piece)
 
 static bool convert(enum value_type type, struct slice value, uint64_t tree, struct buf *out)
 {
-	struct coll_effort effort = {0};
 	struct coll_view *view = coll_is_root(type, value) ? NULL : coll_view_open(type, value);
 	if (!view)
 		return false;
-	coll_view_attach(view, NULL, &effort);
-	bool done = type == VALUE_LIST || coll_view_hash(view, type == VALUE_ZSET ? TREE_INDEX : TREE_ITEMS);
-	KV_ASSERT(done);
+	if (type != VALUE_LIST)
+		coll_view_hash(view, type == VALUE_ZSET ? TREE_INDEX : TREE_ITEMS);
 	view->paged = true;
 	view->root = (struct coll_root){.tree = tree, .stamp = tree, .next_page = 1};
 	coll_view_encode(view, out);
@@ -160,9 +158,14 @@ static enum coll_status plan_root(struct coll_flush *f, struct slice root, enum 
 static enum coll_status plan_plain(struct coll_flush *f)
 {
 	CLEANUP(buf_release) struct buf root = BUF_INIT;
-	if (f->value.size * (f->type == VALUE_ZSET ? TREES_MAX : 1) > COLL_CONVERT_SIZE_MAX)
+	COLL_NODE(node);
+	size_t least = f->value.size * (f->type == VALUE_ZSET ? TREES_MAX : 1);
+	if (least > COLL_CONVERT_SIZE_MAX)
 		return COLL_DONE;
-	if (!convert(f->type, f->value, f->tree, &root))
+	bool surely_fits = least + (size_t)coll_iter_of(f->type, f->value).left * TREES_MAX + COLL_PAGE_SIZE <=
+			   COLL_ROOT_SIZE_MAX;
+	if (!(surely_fits ? coll_plain_decode(f->type, f->value, &node)
+			  : convert(f->type, f->value, f->tree, &root)))
 		return COLL_MALFORMED;
 	if (root.size > COLL_ROOT_SIZE_MAX)
 		return plan_root(f, buf_slice(&root), STEP_BOTH);
@@ -214,6 +217,7 @@ static bool rebase(struct reader *in, enum value_type type, const struct coll_no
 	uint32_t count = reader_le32(in);
 	const uint8_t *moves = reader_take(in, count * sizeof(struct move));
 	uint64_t end = 0;
+	coll_node_reserve(out, old->piece_count);
 	for (uint32_t i = 0; i < old->piece_count && !in->failed; i++) {
 		for (struct coll_piece rest = old->pieces[i]; rest.count > 0;) {
 			uint64_t name = name_of(&rest);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/node.h"
 
-enum { CAPACITY_MIN = 16 };
+enum { CAPACITY_MIN = 16, RESERVED_PIECES_MAX = 1 << 19 };
 
 struct coll_piece coll_piece_take(struct coll_piece *piece, enum value_type type, uint32_t count)
 {
@@ -38,6 +38,14 @@ static void *make_room(void *array, uint32_t count, uint32_t *capacity, size_t s
 	return xrealloc(array, *capacity * size);
 }
 
+void coll_node_reserve(struct coll_node *node, uint32_t count)
+{
+	if (count <= node->piece_capacity)
+		return;
+	node->pieces = xrealloc(node->pieces, count * sizeof *node->pieces);
+	node->piece_capacity = count;
+}
+
 void coll_node_add_child(struct coll_node *node, const struct coll_child *child)
 {
 	node->children = make_room(node->children, node->child_count, &node->child_capacity, sizeof *child);
@@ -46,7 +54,7 @@ void coll_node_add_child(struct coll_node *node, const struct coll_child *child)
 	node->below_size += child->size;
 }
 
-void coll_node_add(struct coll_node *node, struct coll_piece piece)
+static inline __attribute__((always_inline)) void add_piece(struct coll_node *node, struct coll_piece piece)
 {
 	if (piece.count == 0)
 		return;
@@ -62,6 +70,8 @@ void coll_node_add(struct coll_node *node, struct coll_piece piece)
 	node->pieces = make_room(node->pieces, node->piece_count, &node->piece_capacity, sizeof piece);
 	node->pieces[node->piece_count++] = piece;
 }
+
+void coll_node_add(struct coll_node *node, struct coll_piece piece) { add_piece(node, piece); }
 
 static uint64_t removed_size(const struct coll_node *node)
 {
@@ -108,11 +118,11 @@ static bool decode_child(struct reader *in, struct coll_child *child)
 	child->width = reader_u8(in);
 	child->debt = reader_u8(in);
 	child->low.prefix = reader_le64(in);
-	child->low.member = coll_read_item(in, VALUE_SET).member;
+	child->low.member = coll_read_sized(in);
 	return !in->failed && child->number != 0 && child->height < COLL_HEIGHT_MAX && child->debt <= DEBT_OVERFULL;
 }
 
-/** Writes the run at FROM together with those after it that fit. Returns the index of the next piece. */
+/** Describes the run at FROM together with those after it that fit. Returns the index of the next piece. */
 static uint32_t encode_run(const struct coll_node *node, uint32_t from, bool serials, struct buf *out)
 {
 	struct coll_piece run = node->pieces[from];
@@ -129,8 +139,6 @@ static uint32_t encode_run(const struct coll_node *node, uint32_t from, bool ser
 	if (serials)
 		coll_append_number(out, run.first);
 	coll_append_number(out, run.size);
-	for (uint32_t i = from; i < to; i++)
-		buf_append(out, node->pieces[i].data, node->pieces[i].size);
 	return to;
 }
 
@@ -142,6 +150,10 @@ void coll_node_encode(const struct coll_node *node, bool serials, struct buf *ou
 	buf_append_u8(out, (uint8_t)node->child_count);
 	for (uint32_t i = 0; i < node->child_count; i++)
 		encode_child(&node->children[i], out);
+	/* The items lie apart from the table of pieces, so that decoding touches few cache lines. */
+	coll_append_number(out, node->run_size);
+	for (uint32_t i = 0; i < node->piece_count; i++)
+		buf_append(out, node->pieces[i].data, node->pieces[i].size);
 	uint64_t end = 0;
 	for (uint32_t i = 0; i < node->piece_count;) {
 		const struct coll_piece *piece = &node->pieces[i];
@@ -167,6 +179,9 @@ bool coll_node_decode(struct reader *in, bool serials, struct coll_node *node)
 			return false;
 		coll_node_add_child(node, &child);
 	}
+	struct reader items = reader_of(coll_read_sized(in));
+	coll_node_reserve(
+		node, (uint32_t)MIN(in->rest.size / 2, RESERVED_PIECES_MAX)); /* a piece takes two bytes or more */
 	for (uint64_t tag, end = 0; (tag = coll_read_number(in)) != 0;) {
 		uint64_t count = tag / 2;
 		struct coll_piece piece = {.count = (uint32_t)count};
@@ -176,15 +191,15 @@ bool coll_node_decode(struct reader *in, bool serials, struct coll_node *node)
 		} else {
 			piece.first = serials ? coll_read_number(in) : 0;
 			uint64_t size = coll_read_number(in);
-			piece.data = reader_take(in, size);
+			piece.data = reader_take(&items, size);
 			piece.size = (uint32_t)size;
-			in->failed |= count == 0 || count > RUN_ITEMS_MAX || count > size;
+			in->failed |= items.failed || count == 0 || count > RUN_ITEMS_MAX || count > size;
 		}
 		if (in->failed || end > node->below)
 			return false;
-		coll_node_add(node, piece);
+		add_piece(node, piece);
 	}
-	return !in->failed && node->count <= COLL_ITEMS_MAX && node->below <= UINT32_MAX;
+	return !in->failed && items.rest.size == 0 && node->count <= COLL_ITEMS_MAX && node->below <= UINT32_MAX;
 }
 
 bool coll_plain_decode(enum value_type type, struct slice value, struct coll_node *node)

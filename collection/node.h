@@ -85,6 +85,9 @@ struct coll_piece coll_piece_take(struct coll_piece *piece, enum value_type type
 void coll_node_release(struct coll_node *node);
 void coll_node_add_child(struct coll_node *node, const struct coll_child *child);
 
+/** Makes room for so many pieces. */
+void coll_node_reserve(struct coll_node *node, uint32_t count);
+
 /** Joins adjacent ranges, and ignores an empty piece. */
 void coll_node_add(struct coll_node *node, struct coll_piece piece);
 

@@ -116,3 +116,65 @@ bool coll_sort_encode(struct coll_sort *sort, enum value_type type, enum coll_or
 	}
 	return true;
 }
+
+struct hashed {
+	uint64_t hash;
+	struct slice bytes; /* of the item */
+};
+
+static int by_hash(const void *left, const void *right)
+{
+	const struct hashed *a = left, *b = right;
+	if (a->hash != b->hash)
+		return a->hash < b->hash ? -1 : 1;
+	struct reader in_a = reader_of(a->bytes), in_b = reader_of(b->bytes);
+	return slice_compare(coll_read_sized(&in_a), coll_read_sized(&in_b));
+}
+
+static struct hashed read_hashed(struct reader *in, enum value_type type)
+{
+	struct slice bytes = in->rest;
+	uint64_t hash = hash64(coll_read_item(in, type).member);
+	KV_ASSERT(!in->failed);
+	return (struct hashed){hash, slice_of(bytes.data, bytes.size - in->rest.size)};
+}
+
+/** Sorts the ITEMS into TO by comparing them. There are few, unless hashes collide. */
+static void sort_bucket(enum value_type type, struct slice items, uint8_t *to, struct buf *scratch)
+{
+	size_t count = 0;
+	buf_clear(scratch);
+	for (struct reader in = reader_of(items); in.rest.size > 0; count++)
+		*(struct hashed *)(void *)buf_extend(scratch, sizeof(struct hashed)) = read_hashed(&in, type);
+	struct hashed *rows = (void *)scratch->data;
+	if (count > 1)
+		qsort(rows, count, sizeof *rows, by_hash);
+	for (size_t i = 0; i < count; to += rows[i++].bytes.size)
+		memcpy(to, rows[i].bytes.data, rows[i].bytes.size);
+}
+
+void coll_sort_by_hash(enum value_type type, struct slice value, struct buf *out)
+{
+	const struct coll_iter it = coll_iter_of(type, value);
+	const uint64_t buckets = it.left / 2 + 1;
+	KV_ASSERT(it.left > 0);
+	CLEANUP(buf_release) struct buf scratch = BUF_INIT;
+	CLEANUP(free_ptr) uint32_t *offsets = xcalloc(buckets + 1, sizeof *offsets);
+	CLEANUP(free_ptr) uint8_t *spread = xmalloc(value.size);
+	for (struct reader in = it.in; in.rest.size > 0;) {
+		struct hashed item = read_hashed(&in, type);
+		offsets[((item.hash >> 32) * buckets >> 32) + 1] += (uint32_t)item.bytes.size;
+	}
+	for (uint64_t i = 0; i < buckets; i++)
+		offsets[i + 1] += offsets[i];
+	for (struct reader in = it.in; in.rest.size > 0;) {
+		struct hashed item = read_hashed(&in, type);
+		uint32_t *offset = &offsets[(item.hash >> 32) * buckets >> 32];
+		memcpy(spread + *offset, item.bytes.data, item.bytes.size);
+		*offset += (uint32_t)item.bytes.size;
+	}
+	coll_append_header(out, it.left);
+	uint8_t *sorted = buf_extend(out, it.in.rest.size);
+	for (uint32_t i = 0, start = 0; i < buckets; start = offsets[i++])
+		sort_bucket(type, slice_of(spread + start, offsets[i] - start), sorted + start, &scratch);
+}

@@ -53,4 +53,7 @@ MUST_USE bool coll_sort_run(struct coll_sort *sort, enum coll_order order, struc
 MUST_USE bool coll_sort_encode(struct coll_sort *sort, enum value_type type, enum coll_order order,
 			       struct coll_effort *effort, struct buf *out);
 
+/** Appends the well-formed plain VALUE with its items in ORDER_HASH. It cannot pause, so it is a bucket sort, in linear time. */
+void coll_sort_by_hash(enum value_type type, struct slice value, struct buf *out);
+
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The pieces of one node (node.h) in a splay tree with counts, after Sleator and Tarjan. Finding, inserting and removing by position
+ * The pieces (node.h) of a root or plain value in a splay tree with counts, after Sleator and Tarjan. Finding, inserting and removing by position
  * take amortized O(log n), however much a root has buffered, and O(1) in sequence. Reads change its shape. Private to this folder.
  */
 #ifndef KV_COLLECTION_ROPE_H

@@ -10,8 +10,7 @@ struct coll_level {
 	struct coll_child child; /* that was asked for last */
 	enum coll_status status;
 	struct coll_node node;
-	struct coll_rope rope;
-	struct arena arena;
+	uint32_t *starts; /* of its pieces. A page does not change, so it needs no rope */
 };
 
 void coll_tree_forget(struct coll_tree *tree)
@@ -21,9 +20,26 @@ void coll_tree_forget(struct coll_tree *tree)
 		return;
 	for (uint32_t i = 0; i <= tree->child.height; i++) {
 		coll_node_release(&tree->levels[i].node);
-		arena_release(&tree->levels[i].arena);
+		free(tree->levels[i].starts);
 	}
 	free(TAKE_PTR(tree->levels));
+}
+
+static void note_starts(struct coll_level *level)
+{
+	level->starts = xrealloc(level->starts, ((size_t)level->node.piece_count + 1) * sizeof *level->starts);
+	for (uint32_t i = 0, start = 0; i < level->node.piece_count; start += level->node.pieces[i++].count)
+		level->starts[i] = start;
+}
+
+static const struct coll_piece *piece_at(const struct coll_level *level, uint32_t position, uint32_t *ret_start)
+{
+	uint32_t low = 0;
+	KV_ASSERT(position < level->node.count && level->node.piece_count > 0);
+	for (uint32_t left = level->node.piece_count; left > 1; left -= left / 2)
+		low += level->starts[low + left / 2] <= position ? left / 2 : 0;
+	*ret_start = level->starts[low];
+	return &level->node.pieces[low];
 }
 
 /** NULL if the page is missing or malformed. */
@@ -36,13 +52,11 @@ static struct coll_level *enter(struct coll_tree *tree, const struct coll_child 
 	struct coll_level *level = &tree->levels[child->height];
 	if (level->child.number != child->number || level->child.count != child->count) {
 		coll_node_release(&level->node);
-		arena_reset(&level->arena);
-		level->arena.limit = level->arena.keep = SIZE_MAX;
 		level->child = *child;
 		level->status = coll_page_load(tree->pages, tree->id, child, &level->node);
 		tree->effort->spent += COST_PAGE + level->node.piece_count / 4;
 		if (level->status == COLL_DONE)
-			level->rope = coll_rope_of(&level->node, &level->arena);
+			note_starts(level);
 		else if (level->status == COLL_MISSING)
 			tree->effort->missing += child->height ? INNER_PAGE_MISSES : 1;
 		else
@@ -66,11 +80,12 @@ static void narrow(struct coll_span *around, uint32_t position, uint32_t index, 
 static const struct coll_piece *descend(struct coll_tree *tree, uint32_t position, struct coll_span *around,
 					uint32_t *ret_index)
 {
-	struct coll_rope *rope = &tree->rope;
+	const struct coll_level *level = NULL;
 	const struct coll_child *child = &tree->child;
-	*around = (struct coll_span){0, rope->count};
+	*around = (struct coll_span){0, tree->rope.count};
 	for (uint32_t at = position, start;;) {
-		const struct coll_piece *piece = coll_rope_at(rope, at, &start);
+		const struct coll_piece *piece =
+			level ? piece_at(level, at, &start) : coll_rope_at(&tree->rope, at, &start);
 		narrow(around, position, at - start, piece->count);
 		if (piece->data) {
 			*ret_index = at - start;
@@ -79,10 +94,9 @@ static const struct coll_piece *descend(struct coll_tree *tree, uint32_t positio
 		for (at = at - start + (uint32_t)piece->first; at >= child->count; child++)
 			at -= child->count;
 		narrow(around, position, at, child->count);
-		struct coll_level *level = enter(tree, child);
+		level = enter(tree, child);
 		if (!level)
 			return NULL;
-		rope = &level->rope;
 		child = level->node.children;
 	}
 }
@@ -174,10 +188,10 @@ static bool starts_no_later(const void *search, const struct coll_piece *piece)
 	return !coll_place_before(s->place, read_place(s->tree, &in, &item));
 }
 
-static void search_node(struct coll_rope *rope, struct search *s)
+/** PIECE, which may be NULL, is the last of its node that starts no later than the place. */
+static void search_piece(struct search *s, const struct coll_piece *piece, uint32_t start)
 {
-	uint32_t start = 0, before = 0;
-	const struct coll_piece *piece = coll_rope_search(rope, starts_no_later, s, &start);
+	uint32_t before = 0;
 	if (piece && piece->data) {
 		struct reader in = coll_run_reader(piece);
 		while (before < piece->count && coll_place_before(read_place(s->tree, &in, &s->item), s->place))
@@ -188,6 +202,19 @@ static void search_node(struct coll_rope *rope, struct search *s)
 	}
 	s->found &= piece && before < piece->count;
 	s->rank = start + before;
+}
+
+static void search_page(struct search *s, const struct coll_level *level)
+{
+	uint32_t low = 0;
+	for (uint32_t high = level->node.piece_count; low < high;) {
+		uint32_t middle = low + (high - low) / 2;
+		if (starts_no_later(s, &level->node.pieces[middle]))
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	search_piece(s, low ? &level->node.pieces[low - 1] : NULL, low ? level->starts[low - 1] : 0);
 }
 
 /* The separators lead down to a leaf. On the way back, each node's pieces translate the rank among its children into its own. */
@@ -209,9 +236,11 @@ bool coll_tree_find(struct coll_tree *tree, struct coll_place place, uint32_t *r
 	}
 	for (uint32_t height = 0; height < levels; height++) {
 		s.rank += skipped[height];
-		search_node(&tree->levels[height].rope, &s);
+		search_page(&s, &tree->levels[height]);
 	}
-	search_node(&tree->rope, &s);
+	uint32_t start = 0;
+	const struct coll_piece *piece = coll_rope_search(&tree->rope, starts_no_later, &s, &start);
+	search_piece(&s, piece, start);
 	tree->effort->spent += COST_SEARCH + (s.item.member.size + s.item.value.size) / BYTES_PER_COST;
 	*rank = s.rank;
 	if (s.found)

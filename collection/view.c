@@ -14,7 +14,7 @@ struct coll_view *coll_view_new(enum value_type type)
 	view->tree_count = 1;
 	view->trees[TREE_ITEMS].order = coll_order_of(type, /* paged= */ false);
 	view->trees[TREE_INDEX].order = ORDER_HASH;
-	view->arena = view->sorted_items = ARENA_INIT(SIZE_MAX);
+	view->arena = ARENA_INIT(SIZE_MAX);
 	return view;
 }
 
@@ -55,7 +55,6 @@ void coll_view_free(struct coll_view *view)
 {
 	if (!view)
 		return;
-	coll_view_stop_hashing(view);
 	for (uint32_t i = 0; i < TREES_MAX; i++) {
 		coll_tree_forget(&view->trees[i]);
 		buf_release(&view->owned[i]);
@@ -83,6 +82,7 @@ void coll_view_encode(const struct coll_view *view, struct buf *out)
 	for (uint32_t i = 0; i < top.tree_count; i++) {
 		if (view->trees[i].child.number != 0)
 			coll_node_add_child(&top.nodes[i], &view->trees[i].child);
+		coll_node_reserve(&top.nodes[i], (uint32_t)view->trees[i].rope.piece_count);
 		coll_rope_list(&view->trees[i].rope, &top.nodes[i]);
 	}
 	KV_ASSERT(top.nodes->count == view->count);
@@ -106,43 +106,32 @@ size_t coll_view_size(const struct coll_view *view)
 	return size;
 }
 
-void coll_view_stop_hashing(struct coll_view *view)
-{
-	if (view->sorting.count == 0)
-		return;
-	coll_sort_release(&view->sorting);
-	arena_release(&view->sorted_items);
-}
-
-bool coll_view_hash(struct coll_view *view, uint32_t target)
+void coll_view_hash(struct coll_view *view, uint32_t target)
 {
 	KV_ASSERT(!view->paged);
 	COLL_NODE(node);
+	CLEANUP(buf_release) struct buf plain = BUF_INIT;
 	struct buf *bytes = &view->owned[TREE_INDEX];
-	if (view->sorting.count == 0)
-		buf_clear(bytes);
-	for (struct coll_item item; view->sorting.count < view->count;) {
-		if (!coll_tree_read(view->trees, coll_view_all(view), /* reverse= */ false, view->sorting.count,
-				    &item))
-			return false;
-		*coll_sort_add(&view->sorting, coll_alloc(&view->sorted_items, sizeof item))->item = item;
-	}
-	if (!coll_sort_encode(&view->sorting, view->type, ORDER_HASH, view->trees->effort, bytes))
-		return false;
-	coll_view_stop_hashing(view);
+	KV_ASSERT(bytes->size == 0);
+	coll_view_encode(view, &plain);
+	coll_sort_by_hash(view->type, buf_slice(&plain), bytes);
 	bool sound = coll_plain_decode(view->type, buf_slice(bytes), &node);
 	KV_ASSERT(sound);
 	coll_tree_forget(&view->trees[target]);
 	view->trees[target].rope = coll_rope_of(&node, &view->arena);
 	view->trees[target].order = ORDER_HASH;
 	view->tree_count = target + 1;
-	return true;
 }
 
 bool coll_view_expect(struct coll_view *view, uint32_t lookups)
 {
-	return coll_view_members(view)->order != ORDER_SCORE || view->count <= UNINDEXED_ITEMS_MAX ||
-	       (uint64_t)view->passes + lookups <= PASSES_MAX || coll_view_hash(view, TREE_INDEX);
+	if (coll_view_members(view)->order != ORDER_SCORE || view->count <= UNINDEXED_ITEMS_MAX ||
+	    (uint64_t)view->passes + lookups <= PASSES_MAX)
+		return true;
+	if (!coll_step(view->trees->effort, view->count))
+		return false;
+	coll_view_hash(view, TREE_INDEX);
+	return true;
 }
 
 bool coll_view_find(struct coll_view *view, struct slice member, uint32_t *position, struct coll_item *ret)

@@ -18,11 +18,7 @@ struct coll_view {
 	struct coll_tree trees[TREES_MAX];
 	struct arena arena;          /* for the ropes and inserted items */
 	struct buf owned[TREES_MAX]; /* bytes that the trees borrow, if they are not the caller's */
-
-	/* private */
-	uint32_t passes;          /* linear searches for a member so far */
-	struct coll_sort sorting; /* for coll_view_hash */
-	struct arena sorted_items;
+	uint32_t passes;             /* private: linear searches for a member so far */
 };
 
 /** An empty, plain collection. */
@@ -49,11 +45,8 @@ size_t coll_view_size(const struct coll_view *view);
 /** What a piece of a root counts in that, beyond its items. */
 enum { PIECE_SIZE_GUESS = 12 };
 
-/** Makes tree number TARGET of a plain view hold its items in ORDER_HASH. False if the run has paused. */
-MUST_USE bool coll_view_hash(struct coll_view *view, uint32_t target);
-
-/** Drops what an unfinished coll_view_hash has done. */
-void coll_view_stop_hashing(struct coll_view *view);
+/** Makes tree number TARGET of a plain view with items hold them in ORDER_HASH. Only once; it takes linear time. */
+void coll_view_hash(struct coll_view *view, uint32_t target);
 
 /** Prepares for so many calls of coll_view_find. False if the run has paused. */
 MUST_USE bool coll_view_expect(struct coll_view *view, uint32_t lookups);
