@@ -38,7 +38,7 @@ static inline hlc_t write_time(hlc_t now, hlc_t floor) { return MAX(now, floor +
 static inline bool retry_is_decided(const struct msg_result *result)
 {
 	return status_class(result->status) == STATUS_DONE || result->txn.failed > 0 ||
-	       result->update.refusal == REFUSAL_TOO_LARGE || result->update.refusal == REFUSAL_WRONG_TYPE;
+	       result->update.refusal != REFUSAL_NONE;
 }
 
 /** After a request was sent and its connection was lost, or no answer came in time. */

@@ -80,6 +80,8 @@ void response_fill(struct node_core *core, const struct response *response, stru
 	ret->status = response->status;
 	ret->message = actions_copy_slice(core->out, response->message);
 	ret->update.lost = response->lost;
+	if (response->status == KV_TOO_LARGE && response->failed == 0)
+		ret->update.refusal = REFUSAL_UNKNOWN; /* no step is at fault, but it is decided all the same */
 	ret->txn =
 		(struct msg_txn_result){.failed = response->failed, .count = response->count, .results = results};
 }

@@ -3,6 +3,7 @@
 #include "tests/support/test.h"
 
 #include "base/mutant.h"
+#include "proto/retry.h"
 #include "replication/model/rewrite.h"
 #include "tests/unit/replication/txn/bank.h"
 
@@ -331,6 +332,7 @@ static void large_values_are_limited_and_not_kept_for_a_retry(void **state)
 	for (size_t i = 1; i < ARRAY_SIZE(steps); i++)
 		steps[i] = get("a");
 	assert_int_equal(transact(c, 1, (struct msg_txn){ARRAY_SIZE(steps), steps}), KV_TOO_LARGE);
+	assert_true(retry_is_decided(&c->result));
 	assert_reads(c, 0, "b", "10");
 	free(large);
 	cluster_free(c);
