@@ -74,6 +74,7 @@ static void send_step(struct direct *d, struct slot *slot)
 	struct resp_request *r =
 		resp_pipeline_request(d->op->pipeline, d->op->writes ? OP_PUT : OP_GET, &events, d);
 	r->data = slot;
+	r->insists = d->op->returns;
 	r->retries = d->op->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 	ilist_push_back(&d->requests, &r->link);
 }

@@ -314,7 +314,7 @@ static void fail(struct group *g)
 		while ((op = next_in(&g->members, NULL)))
 			finish(op, &failure);
 		/* The line has waited out this deadline too. */
-		while (resp_failure_is_outage(&failure) && (op = next_in(&g->waiting, op)))
+		while (resp_failure_hurries(&failure) && (op = next_in(&g->waiting, op)))
 			op->hurried = true;
 	}
 }

@@ -159,6 +159,11 @@ bool resp_failure_is_outage(const struct msg_result *failure)
 	       (status_class(failure->status) == STATUS_RETRY && failure->status != KV_NO_SPACE);
 }
 
+bool resp_failure_hurries(const struct msg_result *failure)
+{
+	return resp_failure_is_outage(failure) && (failure->status != KV_OVERLOADED || failure->in_doubt);
+}
+
 void resp_pipeline_end(struct resp_op *op, const struct msg_result *failure)
 {
 	struct resp_queue *q = op->queue;
@@ -166,7 +171,7 @@ void resp_pipeline_end(struct resp_op *op, const struct msg_result *failure)
 	ilist_remove(&op->link);
 	if (!failure)
 		q->room = MIN(q->room + 1, RESP_BATCH_STEPS);
-	else if (!op->hurried && resp_failure_is_outage(failure))
+	else if (!op->hurried && resp_failure_hurries(failure))
 		hurry(q);
 	settle_queue(op->pipeline, q);
 	op->events->done(op, failure);

@@ -72,6 +72,9 @@ static inline struct resp_op *resp_queue_next(const struct resp_queue *q, const 
 /** True if FAILURE is due to the state of the cluster, and not to the operation. */
 bool resp_failure_is_outage(const struct msg_result *failure);
 
+/** True if those behind FAILURE have waited out a deadline. A view that lacks memory fails at once. */
+bool resp_failure_hurries(const struct msg_result *failure);
+
 /** Calls `done`, which may free OP. */
 void resp_pipeline_end(struct resp_op *op, const struct msg_result *failure);
 

@@ -161,7 +161,9 @@ static bool retry(struct resp_request *r, const struct msg_result *result)
 	if (!r->in_doubt && r->retries == RETRIES_IN_DOUBT)
 		return false;
 	enum retry_safety safety = r->rid.client == 0 ? RETRY_READ : retry_safety_of_write(r->level);
-	if (result->status != KV_DEADLINE && !retry_answer(safety, result->status, result->in_doubt))
+	bool may_pass =
+		result->status == KV_DEADLINE || (result->status == KV_NO_SPACE && r->in_doubt && r->insists);
+	if (!may_pass && !retry_answer(safety, result->status, result->in_doubt))
 		return false;
 	usec_t due_us = resp_engine_now_us(e) + retry_pause_us(&e->rng, r->attempts, result->retry_after_ms);
 	if (due_us >= deadline_of(r) || e->host->is_stopping(e))
