@@ -5,7 +5,7 @@
 
 #include "verify/precedence.h"
 
-#define FAIL(c, ...) verdict_fail((c)->v, "serial", UINT32_MAX, __VA_ARGS__)
+#define FAIL(c, ...) verdict_fail((c)->v, (c)->name, UINT32_MAX, __VA_ARGS__)
 #define NONE         UINT32_MAX
 
 enum fate { FATE_UNKNOWN, FATE_COMMITTED, FATE_ABORTED };
@@ -17,6 +17,7 @@ struct access {
 };
 
 struct checker {
+	const char *name;
 	const struct serial_history *h;
 	enum fate *fates;  /* by transaction */
 	uint64_t *done_by; /* by transaction: the order number by which it had taken effect, or HISTORY_NEVER */
@@ -318,6 +319,27 @@ static void check_sums(struct checker *c)
 	}
 }
 
+/* --- connections --- */
+
+/* LATER has committed, and so has everything that it had to wait for. */
+static void follow_earlier(struct checker *c, uint32_t later)
+{
+	const struct serial_history *h = c->h;
+	const struct serial_txn *t = &h->txns[later];
+	for (uint32_t i = later; i-- > 0;) {
+		const struct serial_txn *e = &h->txns[i];
+		if (!e->pipelined || e->client != t->client || e->outcome == HISTORY_DOUBT ||
+		    c->fates[i] == FATE_ABORTED)
+			continue;
+		if (e->by_key && t->by_key && h->steps[e->first].key != h->steps[t->first].key)
+			continue;
+		c->fates[i] = FATE_COMMITTED;
+		precedence_add(&c->graph, i, later, PRECEDENCE_SENT, NONE);
+		if (!e->by_key || t->by_key)
+			return; /* the rest precedes E */
+	}
+}
+
 /* --- the whole history --- */
 
 static int by_key(const void *a, const void *b)
@@ -365,9 +387,10 @@ static void check_cycles(struct checker *c)
 		FAIL(c, "no serial order exists: %s", buf_cstr(&cycle));
 }
 
-bool check_serial(const struct serial_history *h, struct verdict *v)
+static bool check(const struct serial_history *h, bool in_order, struct verdict *v)
 {
 	struct checker c = {
+		.name = in_order ? "order" : "serial",
 		.h = h,
 		.fates = xcalloc((size_t)h->txn_count + 1, sizeof(c.fates[0])),
 		.done_by = xcalloc((size_t)h->txn_count + 1, sizeof(c.done_by[0])),
@@ -383,6 +406,9 @@ bool check_serial(const struct serial_history *h, struct verdict *v)
 	for (uint32_t i = 0; i < h->step_count && !v->violated; i++)
 		if (h->steps[i].seen && h->steps[i].key >= h->account_count)
 			settle_writers(&c, &h->steps[i]);
+	for (uint32_t i = h->txn_count; in_order && i-- > 0;)
+		if (h->txns[i].pipelined && c.fates[i] == FATE_COMMITTED)
+			follow_earlier(&c, i);
 	check_sums(&c);
 	check_keys(&c);
 	if (!v->violated)
@@ -393,4 +419,11 @@ bool check_serial(const struct serial_history *h, struct verdict *v)
 	free(c.listed);
 	free(c.accesses);
 	return !v->violated;
+}
+
+bool check_serial(const struct serial_history *h, struct verdict *v) { return check(h, /* in_order= */ false, v); }
+
+bool check_connection_order(const struct serial_history *h, struct verdict *v)
+{
+	return check(h, /* in_order= */ true, v);
 }

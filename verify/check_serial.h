@@ -25,4 +25,10 @@
 /** Returns false and fills V on a violation. The message names transactions as T and their index. */
 bool check_serial(const struct serial_history *h, struct verdict *v);
 
+/**
+ * The same, and the pipelined transactions of each connection take effect in the order in which they were sent. Those that got an
+ * error are exempt. One without a response must have committed if a later one has. The time is quadratic at worst.
+ */
+bool check_connection_order(const struct serial_history *h, struct verdict *v);
+
 #endif

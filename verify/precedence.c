@@ -118,6 +118,8 @@ static void describe(const struct adjacency *a, uint32_t start, struct buf *out)
 			continue;
 		if (e->reason == PRECEDENCE_TIME)
 			buf_printf(out, "T%u -time-> ", e->from);
+		else if (e->reason == PRECEDENCE_SENT)
+			buf_printf(out, "T%u -sent-> ", e->from);
 		else
 			buf_printf(out, "T%u -%s(key %u)-> ", e->from, reasons[e->reason], e->key);
 	}

@@ -15,6 +15,7 @@ enum precedence_reason {
 	PRECEDENCE_WR,   /* the second read what the first wrote */
 	PRECEDENCE_RW,   /* the second overwrote what the first read */
 	PRECEDENCE_TIME, /* the first ended before the second began */
+	PRECEDENCE_SENT, /* one connection sent the first before the second */
 };
 
 struct precedence_edge;

@@ -42,6 +42,8 @@ struct serial_txn {
 	uint32_t first, count; /* its steps */
 	bool single;           /* sent as a single-key operation */
 	bool weak;             /* a single read below the strong level */
+	bool pipelined;        /* sent without waiting for earlier responses; `client` is its connection */
+	bool by_key;           /* pipelined, on one key, and not ordered with others of this kind on other keys */
 	enum history_outcome outcome;
 	uint64_t invoke, complete;
 	uint64_t told_committed, told_never; /* when `outcome` or an earlier response first said so; 0: never */

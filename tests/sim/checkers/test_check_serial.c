@@ -61,6 +61,12 @@ static bool read_word(struct serial_txn *t, const char *word)
 		t->outcome = HISTORY_FAILED;
 	else if (strcmp(word, "single") == 0)
 		t->single = true;
+	else if (strcmp(word, "piped") == 0)
+		t->pipelined = true;
+	else if (strcmp(word, "keyed") == 0)
+		t->pipelined = t->by_key = true;
+	else if (strcmp(word, "other") == 0)
+		t->client = 1;
 	else if (strcmp(word, "weak") == 0)
 		t->single = t->weak = true;
 	else if (strncmp(word, "committed:", 10) == 0)
@@ -104,7 +110,7 @@ static void expect(const char *text, const char *wanted)
 	struct verdict v = {0};
 	char *copy = strdup(text);
 	read_history(&h, copy);
-	bool holds = check_serial(&h, &v);
+	bool holds = check_serial(&h, &v) && check_connection_order(&h, &v);
 	free(copy);
 	serial_release(&h);
 	if (wanted ? holds || !strstr(v.message, wanted) : !holds)
@@ -125,6 +131,26 @@ static void dependency_cycles_are_found(void **state)
 	expect("1-20 x+\n2-19 y+\n3-18 x=0 y=\n4-17 x= y=1", CYCLE);   /* long fork */
 	expect("1-8 a?0 a+5@10 b-5@10\n2-7 a?0 a+3@20 b-3@20", CYCLE); /* a condition that did not hold */
 	expect("1-8 a+5@10 b-5@20\n2-7 a+3@20 b-3@10", CYCLE);
+}
+
+static void a_connection_keeps_its_order(void **state)
+{
+	expect("1-8 piped x+\n2-9 piped y+\n3-4 x=0 y=", NULL);
+	expect("1-8 piped x+\n2-9 piped y+\n3-4 x= y=1", "T0 -sent-> T1");
+	expect("1-8 piped x+\n2-9 piped other y+\n3-4 x= y=1", NULL);
+	expect("1-8 piped x=2\n2-9 piped y=\n3-7 x+ y+", "T0 -sent-> T1"); /* reads */
+	expect("1- piped x+\n2- piped y+\n3-4 x=0 y=", NULL);              /* a crash */
+	expect("1- piped x+\n2- piped y+\n3-4 x= y=1", "T0 -sent-> T1");
+	expect("1-3 piped doubt x+\n2-4 piped y+\n5-6 x= y=1\n7-8 x=0", NULL);
+	expect("1-7 piped x+\n2-8 piped refused x+\n3-9 piped y+\n4-5 x= y=2", "T0 -sent-> T2");
+}
+
+static void order_by_key_binds_one_key_and_all_other_transactions(void **state)
+{
+	expect("1-8 keyed x+\n2-9 keyed y+\n3-4 x= y=1", NULL);
+	expect("1-7 keyed x+\n2-8 keyed y+\n3-9 keyed x=", "T0 -sent-> T2");
+	expect("1-7 keyed x+\n2-8 keyed y+\n3-9 piped x= y=1", "T0 -sent-> T2");
+	expect("1-7 piped x+ y+\n2-8 keyed x=0\n3-9 keyed y=", "T0 -sent-> T2");
 }
 
 static void real_time_orders_transactions(void **state)
@@ -287,6 +313,8 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(dependency_cycles_are_found),
+		cmocka_unit_test(a_connection_keeps_its_order),
+		cmocka_unit_test(order_by_key_binds_one_key_and_all_other_transactions),
 		cmocka_unit_test(real_time_orders_transactions),
 		cmocka_unit_test(aborted_writes_are_never_read),
 		cmocka_unit_test(intermediate_states_are_never_read),
