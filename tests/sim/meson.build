@@ -4,6 +4,7 @@
 #   faults/    what goes wrong, and when                           stories/                  scripted counterexamples
 #   regions/   distances, lost regions, and latency in round trips
 #   founding/  nodes that form and join the cluster by themselves
+#   port/      the engine of the Redis port, and its connections
 sim_lib = static_library('sim',
   'sim.c', 'sim_end.c',
   'run/arguments.c', 'run/costs.c', 'run/cover.c', 'run/hot.c', 'run/options.c', 'run/options_change.c', 'run/runner.c',
@@ -12,13 +13,14 @@ sim_lib = static_library('sim',
   'faults/aim.c', 'faults/faults.c', 'faults/faults_disk.c', 'faults/faults_net.c', 'faults/faults_node.c', 'faults/revert.c',
   'workload/admin.c', 'workload/buckets.c', 'workload/catalog.c', 'workload/draw.c', 'workload/mix.c', 'workload/ranges.c',
   'workload/session.c', 'workload/update.c', 'workload/value.c', 'workload/workload.c',
+  'port/command.c', 'port/host.c', 'port/plan.c', 'port/record.c', 'port/run.c',
   'regions/regions.c',
   'txn/archiver.c', 'txn/clients.c', 'txn/request.c', 'txn/run.c', 'txn/token.c', 'txn/watcher.c',
   'watch/repeats.c',
   'watch/watchers.c',
   'checkers/check_cache.c', 'checkers/check_ledger.c', 'checkers/check_marks.c', 'checkers/check_settled.c', 'checkers/maps.c',
   '../../client/engine/cluster_clock.c', '../../server/shard/dispatch.c',
-  include_directories: root_inc, dependencies: [host_dep, verify_dep])
+  include_directories: root_inc, dependencies: [host_dep, verify_dep, resp_engine_dep])
 sim_dep = declare_dependency(link_with: sim_lib,
   dependencies: [host_dep, verify_dep, cmocka_dep])
 
@@ -60,6 +62,8 @@ kv_tests += {'name': 'watch_steps', 'suite': get_option('mutants') ? 'mutants' :
 kv_tests += {'name': 'sim_watch', 'suite': ['sim', 'seeds'], 'sources': files('watch/test_sim_watch.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
 kv_tests += {'name': 'sim_txn', 'suite': ['sim', 'seeds'], 'sources': files('txn/test_sim_txn.c', 'run/batch.c'), 'deps': [sim_dep],
+  'timeout': 900}
+kv_tests += {'name': 'sim_port', 'suite': ['sim', 'seeds'], 'sources': files('port/test_sim_port.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
 kv_tests += {'name': 'sim_regions', 'suite': ['sim', 'seeds'], 'deps': [sim_dep], 'timeout': 900,
   'sources': files('regions/test_sim_regions.c', 'regions/stopwatch.c', 'run/batch.c')}

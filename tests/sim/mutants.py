@@ -49,6 +49,9 @@ REVERTS = {'revertblind', 'revertforget', 'revertmute'}
 TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice', 'txnorphan', 'txnrelink',
        'txnshallow', 'txnhasty', 'marknocheck', 'marklocked', 'marknodrain', 'markminority', 'markstuck'}
 
+# What only connections of the Redis port show: hunted with --port.
+PORT = {'portorder', 'portback', 'portlost'}
+
 # What chance does not bring about, tests/sim/stories/test_stories.c does.
 STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', 'gcabsent', 'gcweak', 'dropearly', 'treeunready',
            'markbase', 'marksettle', 'markadopt', 'markheal'}
@@ -79,6 +82,7 @@ def hunt(kvsim, name, first, seeds):
     kind += ['--watches'] if name in WATCHES else []
     kind += ['--reverts'] if name in REVERTS else []
     kind += ['--txn'] if name in TXN else []
+    kind += ['--port'] if name in PORT else []
     done = subprocess.run([kvsim, '--mutant', name, '--seed', str(first), '--count', str(seeds), '--shrink', '0'] + kind,
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     found = re.search(r'^FIRST seed=\d+ run=(\d+) check=(\S+)$', done.stdout, re.MULTILINE)

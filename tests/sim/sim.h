@@ -62,6 +62,7 @@ struct sim_event {
 	struct disk_work *work; /* DISK, and FAULT of a late map */
 	uint64_t shown;         /* DISK: writes that the disk had been given when it was carried out */
 	void (*fault)(struct sim *sim, struct sim_event *event); /* FAULT */
+	void *arg;                                               /* FAULT: its own */
 	uint64_t a, b;                                           /* FAULT: its own; of others, a is a test's */
 };
 

@@ -20,6 +20,8 @@
 /* How far behind its time an answer may be: a core looks at its deadlines when it is called, at least once a tick. */
 #define ANSWER_LATE_MAX_US (2 * USEC_PER_MSEC)
 
+#define GUEST_CLIENT UINT64_C(0xFFF)
+
 /* --- clocks --- */
 
 static usec_t node_elapsed_us(const struct sim_node *n, usec_t at_us)
@@ -46,6 +48,8 @@ static usec_t node_time_of(const struct sim_node *n, usec_t mono_us)
 	usec_t wait_us = MIN(mono_us - now_mono_us, 3600 * USEC_PER_SEC);
 	return n->sim->now_us + wait_us + wait_us / 2000 + 1; /* drift is at most 500 ppm */
 }
+
+usec_t sim_node_time_of(const struct sim_node *n, usec_t mono_us) { return node_time_of(n, mono_us); }
 
 /* --- actions --- */
 
@@ -85,6 +89,11 @@ static void act_reply(struct sim_node *n, const struct action *a)
 {
 	uint32_t client = (uint32_t)(a->reply.client >> 48);
 	uint64_t token = a->reply.client & 0xFFFFFFFFFFFF;
+	if (client == GUEST_CLIENT) {
+		if (n->guest)
+			n->guest->answered(n->guest, token, a->reply.msg);
+		return;
+	}
 	if (a->reply.msg->opcode == OP_RANGE) {
 		check_deadline(n, client, token);
 		sim_ranges_replied(n->sim, token, a->reply.msg);
@@ -292,6 +301,22 @@ void sim_node_offer_catalog(struct sim_node *n, uint32_t core, const struct cata
 		node_die(n);
 }
 
+void sim_node_ask(struct sim_node *n, uint32_t core, uint64_t token, const struct msg *m)
+{
+	KV_ASSERT(n->actions.count == 0); /* not from inside a reply */
+	struct node_event ev = {.kind = EV_REQUEST};
+	ev.request.client = GUEST_CLIENT << 48 | token;
+	ev.request.msg = m;
+	ev.request.arrived_us = sim_node_now(n).mono_us;
+	node_step(n, core, &ev);
+}
+
+void sim_node_reap(struct sim_node *n)
+{
+	if (n->dying)
+		node_die(n);
+}
+
 /* --- start and crash --- */
 
 void sim_node_init(struct sim_node *n, struct sim *sim, uint16_t index)
@@ -450,6 +475,8 @@ void sim_node_crash(struct sim_node *n)
 {
 	KV_ASSERT(n->up);
 	usec_t since_us = n->queue.count > 0 ? n->queue.items[0].since_us : n->sim->now_us;
+	if (n->guest)
+		n->guest->crashed(n->guest);
 	node_free_cores(n);
 	size_t lost = store_mem_crash(n->store, &n->sim->disk_rng);
 	if (lost > 0)

@@ -52,6 +52,12 @@ struct sim_asked {
 	usec_t due_us;  /* monotonic */
 };
 
+/** What shares the process with the cores, as the Redis port does. Neither event may call a core. */
+struct sim_guest {
+	void (*answered)(struct sim_guest *guest, uint64_t token, const struct msg *reply);
+	void (*crashed)(struct sim_guest *guest);
+};
+
 /**
  * A machine at one end of the network, and the node that lives there: its identity and disk may be replaced by others.
  */
@@ -89,6 +95,7 @@ struct sim_node {
 	struct disk_queue queue;
 	struct actions actions;
 	struct sim_asked asked[SIM_CLIENTS_MAX + 1];
+	struct sim_guest *guest; /* or NULL */
 };
 
 void sim_node_init(struct sim_node *n, struct sim *sim, uint16_t index);
@@ -124,6 +131,13 @@ bool sim_node_is_spare(const struct sim_node *n);
 
 /** EV_CATALOG for one core. The node is up and not paused. */
 void sim_node_offer_catalog(struct sim_node *n, uint32_t core, const struct catalog *c);
+
+/** A request of the guest. The process may be dying afterwards, and the guest's event ends with sim_node_reap. */
+void sim_node_ask(struct sim_node *n, uint32_t core, uint64_t token, const struct msg *m);
+void sim_node_reap(struct sim_node *n);
+
+/** When the node's monotonic clock will show MONO_US, and after the present. */
+usec_t sim_node_time_of(const struct sim_node *n, usec_t mono_us);
 
 /** Handles FRAME, DISK, SYNC and TICK events of this node. Takes the event. */
 void sim_node_handle(struct sim_node *n, struct sim_event *event);

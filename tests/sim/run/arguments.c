@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <getopt.h>
 
+#include "tests/sim/port/run.h"
 #include "tests/sim/regions/regions.h"
 #include "tests/sim/run/hot.h"
 #include "tests/sim/txn/run.h"
@@ -24,6 +25,7 @@ void arguments_usage(FILE *to)
 	      "  --reverts        nodes detect rollbacks, and one disk is reverted to a snapshot\n"
 	      "  --regions        the nodes are in three distant regions, and whole regions are lost\n"
 	      "  --hot            all clients update one key without a pause\n"
+	      "  --port           the clients send pipelines through the engine of the Redis port\n"
 	      "  --txn            the clients run transfers and list appends as transactions\n"
 	      "  --mutant NAME    with a seeded bug; only in a build with -Dmutants=true\n"
 	      "  --list-mutants   their names and the rules they break\n"
@@ -112,6 +114,7 @@ enum {
 	OPT_REVERTS,
 	OPT_REGIONS,
 	OPT_HOT,
+	OPT_PORT,
 	OPT_TXN,
 	OPT_MUTANT,
 	OPT_LIST,
@@ -149,6 +152,8 @@ static bool take(struct arguments *ret, int option, const char *text)
 		return ret->regions = true;
 	case OPT_HOT:
 		return ret->hot = true;
+	case OPT_PORT:
+		return ret->port = true;
 	case OPT_TXN:
 		return ret->txn = true;
 	case OPT_MUTANT:
@@ -202,6 +207,7 @@ bool arguments_parse(int argc, char **argv, struct arguments *ret)
 		{"reverts", no_argument, NULL, OPT_REVERTS},
 		{"regions", no_argument, NULL, OPT_REGIONS},
 		{"hot", no_argument, NULL, OPT_HOT},
+		{"port", no_argument, NULL, OPT_PORT},
 		{"txn", no_argument, NULL, OPT_TXN},
 		{NULL, 0, NULL, 0},
 	};
@@ -224,6 +230,8 @@ void arguments_options(const struct arguments *args, uint64_t seed, struct sim_o
 		sim_options_add_changes(ret);
 	if (args->hot)
 		sim_options_make_hot(ret);
+	if (args->port)
+		sim_options_make_port(ret);
 	if (args->txn)
 		sim_options_make_txn(ret);
 	if (args->regions)

@@ -17,8 +17,9 @@ struct arguments {
 	bool ranges;
 	bool reverts;
 	bool regions;
-	bool hot; /* all clients update one key */
-	bool txn; /* the clients run transactions */
+	bool hot;  /* all clients update one key */
+	bool port; /* the clients are connections of the Redis port */
+	bool txn;  /* the clients run transactions */
 	enum mutant mutant;
 	bool verbose, keep_going, list_mutants, help;
 	uint32_t shrink_s; /* longest search for a smaller failure; 0: none */

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "proto/limits.h"
+#include "tests/sim/port/run.h"
 #include "tests/sim/regions/regions.h"
 #include "tests/sim/run/hot.h"
 #include "tests/sim/txn/run.h"
@@ -576,6 +577,10 @@ void sim_options_arguments(const struct sim_options *o, uint32_t nodes, struct b
 	if (o->mix.hot) {
 		sim_options_make_hot(&drawn);
 		buf_append_str(out, " --hot");
+	}
+	if (o->mix.port) {
+		sim_options_make_port(&drawn);
+		buf_append_str(out, " --port");
 	}
 	if (o->mix.txn) {
 		sim_options_make_txn(&drawn);

@@ -132,7 +132,7 @@ static void set_distance(struct sim *sim, usec_t one_way_us)
 }
 
 /** Some runs allow a core four operations, which is less than the queue that is measured. */
-static void lift_limit(struct sim *sim)
+void sim_txn_lift_limit(struct sim *sim)
 {
 	sim->options.ops_max = 0;
 	for (struct sim_node *n = sim->nodes; n < sim->nodes + sim->options.node_count; n++)
@@ -159,7 +159,7 @@ static bool queues(struct sim_txn_clients *all)
 {
 	struct sim *sim = all->sim;
 	usec_t one_way_us = rng_between(&sim->rng, 20, 60) * USEC_PER_MSEC;
-	lift_limit(sim);
+	sim_txn_lift_limit(sim);
 	set_distance(sim, one_way_us);
 	usec_t alone_us = commit_us(all, SIM_TXN_ALONE);
 	usec_t together_us = alone_us ? commit_us(all, SIM_TXN_CONTEND) : 0;
@@ -206,7 +206,7 @@ static bool marks_go_on(struct sim_txn_clients *all)
 		return true;
 	if (!sim_archiver_judge(&all->archiver))
 		return false;
-	lift_limit(sim);
+	sim_txn_lift_limit(sim);
 	uint32_t crashed = crash_minority(sim);
 	if (!passes(all, SIM_TXN_MARKS, 2 * CALM_MAX_US, "the archiver gets no marks"))
 		return false;

@@ -21,6 +21,9 @@ void sim_options_make_txn(struct sim_options *o);
 /** Like sim_run. On a violation, the transactions that it names are appended to EXPLANATION. */
 bool sim_txn_run(struct sim *sim, struct buf *explanation);
 
+/** Gives the cores the usual limit of operations in flight. */
+void sim_txn_lift_limit(struct sim *sim);
+
 /** After a run: the number of transaction records on the disks, expired or not. */
 uint32_t sim_txn_records(struct sim *sim);
 

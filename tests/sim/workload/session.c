@@ -16,7 +16,7 @@ static uint64_t hash_of(uint32_t key)
 	return key_hash(value_key(key, text));
 }
 
-void session_token(const struct session *s, uint32_t key, bool without, struct buf *out)
+void session_token(const struct sim_session *s, uint32_t key, bool without, struct buf *out)
 {
 	KV_ASSERT(key < ARRAY_SIZE(s->copies));
 	const struct stamp *copy = &s->copies[key];
@@ -29,7 +29,7 @@ void session_token(const struct session *s, uint32_t key, bool without, struct b
 	buf_append_le64(out, copy->lo);
 }
 
-bool session_take(struct session *s, uint32_t key, struct slice token, struct stamp *ret)
+bool session_take(struct sim_session *s, uint32_t key, struct slice token, struct stamp *ret)
 {
 	KV_ASSERT(key < ARRAY_SIZE(s->copies));
 	*ret = (struct stamp){0, 0};

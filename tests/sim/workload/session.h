@@ -11,14 +11,14 @@
 
 #define SESSIONS_MAX 4u
 
-struct session {
+struct sim_session {
 	struct stamp copies[8]; /* by key */
 };
 
 /** Appends the token to send with a request for KEY. WITHOUT: leave the key's entry out and mark the token overflowed. */
-void session_token(const struct session *s, uint32_t key, bool without, struct buf *out);
+void session_token(const struct sim_session *s, uint32_t key, bool without, struct buf *out);
 
 /** Takes an answer's token into the session; *ret is what it holds for KEY. False if it is malformed or of another key. */
-bool session_take(struct session *s, uint32_t key, struct slice token, struct stamp *ret);
+bool session_take(struct sim_session *s, uint32_t key, struct slice token, struct stamp *ret);
 
 #endif

@@ -114,7 +114,7 @@ static void fill_request(struct sim *sim, const struct sim_client *c, struct his
 			r->rid.client = op->attempts;
 	}
 	if (op->session) {
-		const struct session *session = &sim->work.sessions[op->session - 1];
+		const struct sim_session *session = &sim->work.sessions[op->session - 1];
 		bool without = rng_chance(&sim->rng, 50000);
 		session_token(session, op->key, without, token);
 		op->floor = without ? (struct stamp){0, 0} : session->copies[op->key];

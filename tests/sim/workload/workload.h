@@ -60,7 +60,7 @@ struct workload {
 	uint32_t ops_left;
 	uint64_t values;               /* given out */
 	uint64_t fences[SIM_KEYS_MAX]; /* greatest used */
-	struct session sessions[SESSIONS_MAX];
+	struct sim_session sessions[SESSIONS_MAX];
 	bool final;            /* the closing reads: strong gets of every key through every node */
 	uint32_t final_next;   /* next of them */
 	uint32_t final_failed; /* of those asked, without an answer */
