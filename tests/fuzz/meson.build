@@ -10,6 +10,7 @@ fuzz_targets = [
   {'name': 'record', 'sources': [], 'deps': [replication_dep]},
   {'name': 'catalog', 'sources': [], 'deps': [replication_dep]},
   {'name': 'collection', 'sources': [], 'deps': [collection_dep]},
+  {'name': 'pages', 'sources': files('../support/paged.c'), 'deps': [collection_dep]},
   {'name': 'cursor', 'sources': [], 'deps': [replication_dep]},
   {'name': 'backup', 'sources': [], 'deps': [common_dep]},
   {'name': 'keyring', 'sources': [], 'deps': [storage_cipher_dep]},

@@ -44,6 +44,7 @@ PROJECT = {
     # Runs cores for the simulator and the unit fixtures.
     'tests/support/host.h': ['base/*', 'replication/node_core.h', 'storage/row_read.h'],
     'tests/support/host.c': ['base/*', 'replication/*', 'server/disk/diskkey.h', 'storage/index_read.h', 'tests/support/*'],
+    'tests/support/paged.h': ['collection/*'],
     'tests/unit': ['base/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*', 'verify/*',
                    'collection/*', 'common/*', 'kv/*', 'tests/support/*', 'tests/unit/*'],
     'tests/storage': ['base/*', 'storage/*', 'tests/support/*', 'tests/storage/*'],
