@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The pieces (node.h) of a root or plain value in a splay tree with counts, after Sleator and Tarjan. Finding, inserting and removing by position
- * take amortized O(log n), however much a root has buffered, and O(1) in sequence. Reads change its shape. Private to this folder.
+ * The pieces (node.h) of a root or plain value in a treap with counts. Finding, inserting and removing by position take O(log n),
+ * however much a root has buffered. Its ranks come from addresses, which clients cannot predict; the shape decides no result
+ * on a well-formed value. Private to this folder.
  */
 #ifndef KV_COLLECTION_ROPE_H
 #define KV_COLLECTION_ROPE_H
@@ -38,10 +39,10 @@ struct coll_rope coll_rope_of(const struct coll_node *node, struct arena *arena)
 void coll_rope_list(const struct coll_rope *rope, struct coll_node *node);
 
 /** The piece that holds POSITION, and the position at which it starts. */
-const struct coll_piece *coll_rope_at(struct coll_rope *rope, uint32_t position, uint32_t *ret_start);
+const struct coll_piece *coll_rope_at(const struct coll_rope *rope, uint32_t position, uint32_t *ret_start);
 
 /** Likewise the last piece for which BEFORE holds, as it does for all earlier ones. NULL if there is none. */
-const struct coll_piece *coll_rope_search(struct coll_rope *rope,
+const struct coll_piece *coll_rope_search(const struct coll_rope *rope,
 					  bool (*before)(const void *context, const struct coll_piece *piece),
 					  const void *context, uint32_t *ret_start);
 
