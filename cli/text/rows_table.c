@@ -272,6 +272,8 @@ static size_t column_named(struct slice cell)
 		return ROWS_COLUMN_KEY;
 	if (is_named(cell, "value"))
 		return ROWS_COLUMN_VALUE;
+	if (is_named(cell, "type"))
+		return ROWS_COLUMN_TYPE;
 	return is_named(cell, "base64") ? ROWS_COLUMN_BASE64 : ROWS_COLUMN_COUNT;
 }
 
@@ -523,10 +525,38 @@ static enum kv_status unescape(struct rows_table *table, struct rows_input *inpu
 	return KV_OK;
 }
 
+static bool names_type(struct slice cell, enum value_type *ret)
+{
+	for (enum value_type type = 0; (int)type < VALUE_TYPE_COUNT; type++) {
+		if (is_named(cell, value_type_name(type))) {
+			*ret = type;
+			return true;
+		}
+	}
+	return false;
+}
+
 /** True if CELL is the name of a collection's type. */
 static bool names_collection(struct slice cell, enum value_type *ret)
 {
-	return value_type_parse(trimmed(cell), ret) && *ret != VALUE_STRING;
+	return names_type(cell, ret) && *ret != VALUE_STRING;
+}
+
+/** The tables of other programs have columns of this name too, with other words in them. */
+static enum kv_status read_type(const struct rows_table *table, struct rows_input *input, struct row *row,
+				struct error *err)
+{
+	struct slice cell = trimmed(cell_at(&table->record, table->places[ROWS_COLUMN_TYPE]));
+	enum value_type beside = row->type;
+	if (cell.size > 0 && !names_type(cell, &row->type))
+		rows_notice(
+			input, NOTICE_TYPE,
+			"line %llu: the type is not string, hash, set, zset or list, so it is ignored and the value is stored as a string",
+			(unsigned long long)input->row_line);
+	if (beside != VALUE_STRING && beside != row->type)
+		return error_set(err, KV_INVALID,
+				 "the columns type and base64 name different types; empty one of them");
+	return KV_OK;
 }
 
 /** The cell of the column base64, without the type of a collection, which goes to RET_TYPE. */
@@ -583,7 +613,7 @@ static enum kv_status read_third_column(const struct rows_table *table, struct r
 			"there are %zu columns; quote a value that contains '%c', read the third column as a TTL in milliseconds with --ttl-column yes, or ignore further columns with --ttl-column no",
 			record->filled, table->delimiter);
 	struct slice ttl = trimmed(cell_at(record, 3));
-	bool typed = record->filled == 4 && names_collection(cell_at(record, 4), &row->type);
+	bool typed = record->filled == 4 && names_type(cell_at(record, 4), &row->type);
 	if ((record->filled > 3 && !typed) ||
 	    ((ttl.size > 0 || !typed) && row_set_number(row, ROW_TTL_MS, ttl, NULL) != KV_OK))
 		return error_set(
@@ -653,6 +683,8 @@ enum kv_status rows_table_read(struct rows_table *table, struct rows_input *inpu
 		status = read_bytes(table, input, ROWS_COLUMN_KEY, row, err);
 	if (status == KV_OK)
 		status = read_bytes(table, input, ROWS_COLUMN_VALUE, row, err);
+	if (status == KV_OK)
+		status = read_type(table, input, row, err);
 	if (status != KV_OK || row->type == VALUE_STRING)
 		return status;
 	CLEANUP(buf_release) struct buf text = row->value;

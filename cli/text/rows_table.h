@@ -18,7 +18,13 @@
 #define ROWS_TITLE_ROWS_MAX 10
 
 /** The numeric columns come first, as in enum row_number. */
-enum rows_column { ROWS_COLUMN_KEY = ROW_NUMBER_COUNT, ROWS_COLUMN_VALUE, ROWS_COLUMN_BASE64, ROWS_COLUMN_COUNT };
+enum rows_column {
+	ROWS_COLUMN_KEY = ROW_NUMBER_COUNT,
+	ROWS_COLUMN_VALUE,
+	ROWS_COLUMN_BASE64,
+	ROWS_COLUMN_TYPE,
+	ROWS_COLUMN_COUNT
+};
 
 /** The cells of one record. */
 struct rows_record {

@@ -112,6 +112,19 @@ def a_header_is_skipped_and_names_the_columns(c):
     equal(0 < rows[0]['ttl_ms'] <= 600000, True)
 
 
+def a_header_may_name_the_type(c):
+    for name, text in [('tsv', 'key\tvalue\tttl_ms\ttype\nk\t["a"]\t\tset\ns\t["a"]\t\tstring\n'),
+                       ('tsv', 'k\t["a"]\t\tset\ns\t["a"]\t\tstring\n'),
+                       ('csv', 'key,Type,value\nk,SET,"[""a""]"\ns,,"[""a""]"\n')]:
+        bucket = str(next(BUCKETS))
+        c.must('load', '-', '--format', name, '--bucket', bucket, '-c', 'strong', stdin=text.encode())
+        equal({row['key']: (row.get('type'), row['value']) for row in exported(c, bucket)},
+              {'k': ('set', ['a']), 's': (None, '["a"]')})
+    check(c, 'a.csv', 'key,value,type\nk,v,fruit\n', {'k': 'v'}, says=['stored as a string'])
+    refused(c, 'a.csv', 'key,value,type\nk,v,set\n')
+    refused(c, 'a.csv', 'key,value,type,base64\nk,[1],set,list\n', 'different types')
+
+
 def tsv_has_titles_and_headers_as_csv_has(c):
     for name, delimiter in ('a.tsv', '\t'), ('a.csv', ','):
         def table(text, *rest, **more):
@@ -292,7 +305,7 @@ def main():
              json_comes_in_several_layouts, exports_of_etcd_and_consul_are_decoded,
              a_file_in_the_wrong_format_stores_nothing, the_last_row_of_a_key_wins,
              a_slow_pipe_is_loaded_as_it_comes, a_csv_export_holds_no_formula_and_loads_back,
-             context_files_take_lists_and_have_limits]
+             a_header_may_name_the_type, context_files_take_lists_and_have_limits]
     with Cluster(sys.argv[1], sys.argv[2]) as cluster:
         return run_tests(tests, cluster)
 
