@@ -2,6 +2,7 @@
 #include "cli/text/timestamp.h"
 
 #include <ctype.h>
+#include <strings.h>
 
 #include "cli/text/text.h"
 
@@ -27,56 +28,77 @@ static bool take(const char **at, int count, const char *after, int *ret)
 	return !*after || (**at && strchr(after, *(*at)++));
 }
 
-static bool take_seconds(const char **at, int64_t *ret)
+/** The date and the time, as if in UTC. The seconds and their fraction are optional. */
+static bool take_time_ms(const char **at, int64_t *ret)
 {
 	struct tm given = {0};
 	if (!take(at, 4, "-", &given.tm_year) || !take(at, 2, "-", &given.tm_mon) ||
 	    !take(at, 2, "Tt ", &given.tm_mday) || !take(at, 2, ":", &given.tm_hour) ||
-	    !take(at, 2, ":", &given.tm_min) || !take(at, 2, "", &given.tm_sec))
+	    !take(at, 2, "", &given.tm_min))
 		return false;
+	bool has_seconds = **at == ':';
+	int64_t fraction_ms = 0;
+	*at += has_seconds;
+	if (has_seconds && !take(at, 2, "", &given.tm_sec))
+		return false;
+	if (has_seconds && **at == '.' && isdigit((unsigned char)(*at)[1])) {
+		for (int64_t weight = 100; isdigit((unsigned char)*++*at); weight /= 10)
+			fraction_ms += weight * (**at - '0');
+	}
 	given.tm_year -= 1900;
 	given.tm_mon -= 1;
 	if (given.tm_sec == 60) /* a leap second */
 		given.tm_sec = 59;
 	struct tm normal = given;
-	*ret = timegm(&normal);
+	*ret = (int64_t)timegm(&normal) * 1000 + fraction_ms;
 	return normal.tm_mon == given.tm_mon && normal.tm_mday == given.tm_mday && normal.tm_min == given.tm_min &&
 	       normal.tm_hour == given.tm_hour;
 }
 
-static bool read_offset(const char *at, int *ret_seconds)
+static bool read_offset_ms(const char *at, int64_t *ret)
 {
-	int hours, minutes;
+	int hours, minutes = 0;
+	at += *at == ' ';
+	*ret = 0;
+	if (strcasecmp(at, "Z") == 0 || strcasecmp(at, "UTC") == 0 || strcasecmp(at, "GMT") == 0)
+		return true;
 	char sign = *at++;
-	*ret_seconds = 0;
-	if (sign == 'Z' || sign == 'z')
-		return !*at;
-	if ((sign != '+' && sign != '-') || !take(&at, 2, ":", &hours) || !take(&at, 2, "", &minutes))
+	if ((sign != '+' && sign != '-') || !take(&at, 2, "", &hours))
 		return false;
-	*ret_seconds = (sign == '-' ? -60 : 60) * (hours * 60 + minutes);
+	bool has_minutes = *at != '\0';
+	at += *at == ':';
+	if (has_minutes && !take(&at, 2, "", &minutes))
+		return false;
+	*ret = (int64_t)(hours * 60 + minutes) * (sign == '-' ? -60000 : 60000);
 	return !*at && hours < 24 && minutes < 60;
+}
+
+/** Subtracts one or more durations, like "1h30m". */
+static bool read_ago(const char *text, uint64_t now_ms, uint64_t *ret_ms)
+{
+	do {
+		CLEANUP(buf_release) struct buf part = BUF_INIT;
+		size_t size = strspn(text, "0123456789");
+		uint64_t ago_ms;
+		size += strcspn(text + size, "0123456789");
+		buf_append_slice(&part, slice_of(text, size));
+		if (!text_duration_ms(buf_cstr(&part), &ago_ms) || ago_ms > now_ms)
+			return false;
+		now_ms -= ago_ms;
+		text += size;
+	} while (*text);
+	*ret_ms = now_ms;
+	return true;
 }
 
 bool timestamp_parse(const char *text, uint64_t now_ms, uint64_t *ret_ms)
 {
-	uint64_t ago_ms;
-	if (text[0] == '-') {
-		if (!text_duration_ms(text + 1, &ago_ms) || ago_ms > now_ms)
-			return false;
-		*ret_ms = now_ms - ago_ms;
-		return true;
-	}
-	int64_t seconds, fraction_ms = 0;
-	int offset;
-	if (!take_seconds(&text, &seconds))
+	int64_t ms, offset_ms;
+	if (text[0] == '-')
+		return read_ago(text + 1, now_ms, ret_ms);
+	if (!take_time_ms(&text, &ms) || !read_offset_ms(text, &offset_ms) || ms < offset_ms ||
+	    ms - offset_ms > (int64_t)TIMESTAMP_MS_MAX)
 		return false;
-	if (text[0] == '.' && isdigit((unsigned char)text[1])) {
-		for (int64_t weight = 100; isdigit((unsigned char)*++text); weight /= 10)
-			fraction_ms += weight * (*text - '0');
-	}
-	if (!read_offset(text, &offset) || seconds < offset ||
-	    seconds - offset > (int64_t)(TIMESTAMP_MS_MAX / 1000))
-		return false;
-	*ret_ms = (uint64_t)((seconds - offset) * 1000 + fraction_ms);
+	*ret_ms = (uint64_t)(ms - offset_ms);
 	return true;
 }

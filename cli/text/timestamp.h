@@ -14,7 +14,10 @@ struct timestamp {
 /** In UTC: "2026-03-01T12:00:00.250Z". */
 struct timestamp timestamp_of(uint64_t ms);
 
-/** Reads RFC 3339, which needs an offset or Z, or a time before NOW_MS like "-15m". Digits beyond milliseconds are dropped. */
+/**
+ * Reads RFC 3339, or a time before NOW_MS like "-1h30m". Seconds are optional, and digits beyond milliseconds are dropped. The zone is
+ * required, and may follow a space: Z, UTC, GMT, +01, +0100 or +01:00.
+ */
 MUST_USE bool timestamp_parse(const char *text, uint64_t now_ms, uint64_t *ret_ms);
 
 #endif

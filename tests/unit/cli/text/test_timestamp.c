@@ -18,6 +18,12 @@ static void times_are_read_in_any_zone(void **state)
 		     {"2026-03-01T11:59:60Z", NOON_MS - 1000},
 		     {"1970-01-01T00:00:00Z", 0},
 		     {"9999-12-31T23:59:59.999Z", TIMESTAMP_MS_MAX},
+		     {"2026-03-01T13:00:00+0100", NOON_MS},
+		     {"2026-03-01 13:00 +01", NOON_MS},
+		     {"2026-03-01 12:00:00 UTC", NOON_MS},
+		     {"2026-03-01T12:00Z", NOON_MS},
+		     {"2026-03-01T06:30-05:30", NOON_MS},
+		     {"-1h30m", NOON_MS - 5400000},
 		     {"-15m", NOON_MS - 900000}};
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		uint64_t ms = 1, again = 1;
@@ -33,6 +39,14 @@ static void times_that_are_ambiguous_or_do_not_exist_are_refused(void **state)
 	static const char *const texts[] = {"",
 					    "-",
 					    "-15",
+					    "-1h30",
+					    "-1h-30m",
+					    "2026-03-01T12:00",
+					    "2026-03-01T12:00.5Z",
+					    "2026-03-01T12:00+01:",
+					    "2026-03-01T12:00+100",
+					    "2026-03-01 12:00 CET",
+					    "2026-03-01 12:00 UTC+1",
 					    "15m",
 					    "-99999d",
 					    "2026-03-01",
