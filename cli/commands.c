@@ -212,7 +212,7 @@ static const struct command table[] = {
 	 "Redis:       redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]; the password may be in REDISCLI_AUTH\n"
 	 "  copies strings and collections with their TTLs; without --bucket, into the bucket that the\n"
 	 "  Redis port serves under the same database number\n"
-	 "A header in TSV or CSV names the columns: key, value, ttl_ms, expires_ms, bucket, fence.\n"
+	 "A header in TSV or CSV names the columns: key, value, ttl_ms, expires_ms, bucket, fence, type.\n"
 	 "The format comes from --format, else from the file's name, else from its content. gzip, UTF-16 and byte order\n"
 	 "marks are recognized. Where a file can be read in two ways, a notice names the flag that decides.\n"
 	 "A file in the wrong format is refused before the first write. Otherwise bad lines are reported with their numbers\n"
@@ -468,13 +468,13 @@ static const struct command table[] = {
 	 "value keep it unless you pass --overwrite, so you can repeat an interrupted restore.\n"
 	 "Without --bucket, everything is restored into a new cluster of any size: first the cluster-wide\n"
 	 "settings, buckets, roles and users, then the keys. If the backup's cluster required a login, so does\n"
-	 "the new one before it gets a key. Restore each backup into a separate cluster.\n"
+	 "the new one before it gets a key.\n"
 	 "With --bucket, only that bucket's keys are restored, or those with --prefix. This also works in the\n"
 	 "cluster that was backed up. A bucket that was dropped is created again. Exit code 3 if the backup\n"
 	 "has no such bucket or keys.\n"
 	 "The restore is refused (exit code 11) if the parts lack a quorum of some partition or may hold half a\n"
-	 "transaction, or if --bucket would put keys that needed a login into a cluster that needs none.\n"
-	 "--yes accepts all three.\n"
+	 "transaction, if a full restore finds keys or another restore in the cluster, or if --bucket would put\n"
+	 "keys that needed a login into a cluster that needs none. --yes accepts all four.\n"
 	 "kvctl runs kvd to read the files. It looks for it in $KVD, next to kvctl, then in PATH.\n",
 	 ASK | FLAG_BIT(FLAG_SOURCE_BUCKET) | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_INTO) |
 		 FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN) | FLAG_BIT(FLAG_INFLIGHT) | FLAG_BIT(FLAG_YES) |
@@ -505,10 +505,11 @@ static const struct command table[] = {
 	 "Without --bucket, everything is restored into a new cluster of any size. With --bucket, only that\n"
 	 "bucket's keys are, or those with --prefix, and this also works in the cluster that was archived.\n"
 	 "Keys that have a value keep it unless you pass --overwrite. To complete an interrupted restore, repeat\n"
-	 "it with the time of its mark. Without a fixed time, a full restore needs an empty cluster or --yes.\n"
+	 "it with the time of its mark. Any other full restore needs a new cluster or --yes.\n"
 	 "--follow makes an empty cluster a standby. It keeps applying marks, and the nodes refuse all other\n"
 	 "writers until kvctl archive promote. Run it again to continue after it was stopped.\n"
-	 "Exit code 3 if there is no such mark, bucket or key, and 10 if the archive is damaged.\n",
+	 "Exit code 3 if there is no such mark, bucket or key, 10 if the archive is damaged, and 11 if --at is\n"
+	 "in the future or the cluster holds another state.\n",
 	 ASK | KEY_FILE | FLAG_BIT(FLAG_AT) | FLAG_BIT(FLAG_SOURCE_BUCKET) | FLAG_BIT(FLAG_PREFIX) |
 		 FLAG_BIT(FLAG_INTO) | FLAG_BIT(FLAG_OVERWRITE) | FLAG_BIT(FLAG_DRY_RUN) | FLAG_BIT(FLAG_INFLIGHT) |
 		 FLAG_BIT(FLAG_YES) | FLAG_BIT(FLAG_FOLLOW),

@@ -70,6 +70,7 @@ enum kv_status codec_encode_catalog_change(struct codec_out *out, const struct m
 	pb.change = &item;
 	CODEC_SET_BYTES(&pb, password, m->catalog_change.password);
 	CODEC_SET(&pb, deadline_ms, m->catalog_change.deadline_ms);
+	CODEC_SET(&pb, standby_token, m->catalog_change.standby_token);
 	return codec_emit(out, &pb.base, slice_of(NULL, 0));
 }
 
@@ -81,6 +82,7 @@ enum kv_status codec_decode_catalog_change(struct codec_in *in, const ProtobufCM
 		return KV_INVALID;
 	in->msg->catalog_change = (struct msg_catalog_change){.change = get_item(pb->change),
 							      .password = codec_get_bytes(&pb->password),
+							      .standby_token = pb->standby_token,
 							      .deadline_ms = pb->deadline_ms};
 	return KV_OK;
 }

@@ -62,10 +62,11 @@ enum catalog_kind {
 	CATALOG_ARCHIVE_LOCK =
 		18, /* prefix: the archiver's name; rate: ms between marks; the policy's retention; bound: now */
 	CATALOG_ARCHIVE_END = 19,
-	CATALOG_STANDBY_BEGIN = 20, /* prefix: the source */
+	CATALOG_STANDBY_BEGIN = 20, /* prefix: the source; in a map, fields: 1 if it is exclusive */
 	CATALOG_STANDBY_END = 21,
 	CATALOG_USER_ROTATE =
 		22,            /* name, hash; the old password stays valid for the policy's ttl_ms from `bound` */
+	CATALOG_RESTORE = 23,  /* number: the next token of a standby; prefix: what is restored */
 	CATALOG_KINDS,         /* clients may ask for those below */
 	CATALOG_CONFIRM = 128, /* bound: for every bucket with strong writes that has none yet */
 	CATALOG_SPARE = 129,   /* number (0: none) and bound of the spare bucket */
@@ -75,8 +76,14 @@ enum catalog_kind {
 
 static inline bool catalog_kind_is_archival(enum catalog_kind kind)
 {
-	return kind >= CATALOG_ARCHIVE_LOCK && kind <= CATALOG_STANDBY_END;
+	return (kind >= CATALOG_ARCHIVE_LOCK && kind <= CATALOG_STANDBY_END) || kind == CATALOG_RESTORE;
 }
+
+/** The feature level of CATALOG_RESTORE, and of standby_state.exclusive. */
+enum { FEATURE_RESTORE = 5 };
+
+/** In place of a standby's token, on the CATALOG_ADMIN_RESET that a node makes of its file reset-admin. */
+#define STANDBY_TOKEN_RESET UINT32_MAX
 
 /** The feature level of CATALOG_USER_REHASH, and of hashes with several passes (server/access/password.h). */
 enum { FEATURE_REHASH = 4 };
@@ -106,8 +113,9 @@ struct catalog_change {
 /** OP_CATALOG_CHANGE. The reply is a msg_result. */
 struct msg_catalog_change {
 	struct catalog_change change;
-	struct slice password; /* clear text, which the server turns into change.hash before the core sees it */
-	uint32_t deadline_ms;  /* 0 = CHANGE_DEADLINE_MS */
+	struct slice password;  /* clear text, which the server turns into change.hash before the core sees it */
+	uint32_t deadline_ms;   /* 0 = CHANGE_DEADLINE_MS */
+	uint32_t standby_token; /* as in a write; of CATALOG_STANDBY_BEGIN: the one that it asks for */
 };
 
 enum catalog_section { CATALOG_BUCKETS = 1, CATALOG_USERS = 2, CATALOG_ROLES = 3 };

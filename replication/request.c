@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/request.h"
 
+#include "proto/request_facts.h"
 #include "replication/bucket/census.h"
 #include "replication/bucket/overwrite.h"
 #include "replication/bucket/policy.h"
@@ -15,6 +16,7 @@
 #include "replication/explain.h"
 #include "replication/feed/feed.h"
 #include "replication/gc/gc.h"
+#include "replication/model/archive_rules.h"
 #include "replication/model/recent.h"
 #include "replication/op/claim.h"
 #include "replication/op/level.h"
@@ -387,14 +389,26 @@ static bool names_txn_record(const struct msg *m)
 	       txn_record_is(r->bucket, m->opcode == OP_WATCH ? r->prefix : r->key);
 }
 
+/** Every port's requests pass here. A core without a catalog refuses all writes anyway (check_state). */
+static enum kv_status check_standby(const struct node_core *core, const struct msg *m, struct error *err)
+{
+	if (!core->catalog || core->catalog->standby.token == 0 || !request_writes(m))
+		return KV_OK;
+	return standby_admit(core->catalog, m->request.standby_token, err);
+}
+
 void request_from_client(struct node_core *core, const struct node_event *ev)
 {
 	const struct msg *m = ev->request.msg;
 	const struct handler *handler = &handlers[opcode_place(m->opcode)];
+	struct error err;
 	core_observe(core, m->hlc);
 	if (names_txn_record(m))
 		answer_error(core, ev->request.client, NODE_NONE, m, ev->request.arrived_us, KV_REFUSED,
 			     "the key is reserved for the record of a transaction");
+	else if (check_standby(core, m, &err) != KV_OK)
+		answer_error(core, ev->request.client, NODE_NONE, m, ev->request.arrived_us, err.status,
+			     actions_copy(core->out, err.message, strlen(err.message) + 1));
 	else if (handler->serve)
 		handler->serve(core, ev->request.client, m, ev->request.arrived_us);
 	else

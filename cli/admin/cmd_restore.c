@@ -14,6 +14,7 @@
 #include "cli/text/interrupt.h"
 #include "cli/text/rows_reader.h"
 #include "cli/text/text.h"
+#include "cli/text/timestamp.h"
 #include "common/backup_dir.h"
 #include "common/backup_parts.h"
 
@@ -154,21 +155,44 @@ static int close_backup(void *arg, bool at_end)
 	return at_end || code == EXIT_DAMAGED ? code : 0;
 }
 
+/** INFO is that of the first part. Salvaged parts have no time, so their size tells them from others. kvd reports unreadable ones. */
+static void name_state(const struct backup_parts *parts, struct backup_info info, struct buf *out)
+{
+	uint64_t size = 0;
+	struct error ignored;
+	if (info.began_ms != 0) {
+		buf_printf(out, "the backup %s of %s", info.name,
+			   timestamp_of(MIN(info.began_ms, TIMESTAMP_MS_MAX)).text);
+		return;
+	}
+	for (size_t i = 0; i < parts->count; i++)
+		size += backup_dir_read(parts->paths[i], &info, &ignored) == KV_OK ? info.size : 0;
+	buf_printf(out, "%llu salvaged bytes", (unsigned long long)size);
+}
+
 int cmd_backup_restore(struct ctl *ctl)
 {
 	CLEANUP(backup_parts_release) struct backup_parts parts = {0};
+	CLEANUP(buf_release) struct buf state = BUF_INIT;
 	struct backup_info info;
 	struct error why;
 	char cluster[UUID_TEXT_SIZE];
 	backup_parts_add(&parts, ctl->operands[0]);
+	for (int i = 1; i < ctl->operand_count; i++)
+		backup_parts_add(&parts, ctl->operands[i]);
 	enum kv_status status = backup_dir_read(parts.paths[0], &info, &why);
 	if (status != KV_OK) {
 		ctl_say(ctl, "%s", why.message);
 		return status_exit_code(status);
 	}
 	uuid_format(&info.cluster, cluster);
+	name_state(&parts, info, &state);
 	struct reader reader = {.ctl = ctl};
-	const struct restore_source source = {
-		.cluster = cluster, .arg = &reader, .open = open_backup, .read = read_row, .close = close_backup};
+	const struct restore_source source = {.cluster = cluster,
+					      .state = buf_cstr(&state),
+					      .arg = &reader,
+					      .open = open_backup,
+					      .read = read_row,
+					      .close = close_backup};
 	return restore_run(ctl, &source);
 }

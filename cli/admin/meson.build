@@ -14,5 +14,7 @@ cli_sources += files(
   'restore_buckets.c',
   'restore_catalog.c',
   'restore_login.c',
+  'restore_rows.c',
   'restore_settings.c',
+  'restore_target.c',
 )

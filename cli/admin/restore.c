@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/admin/restore.h"
 
-#include "cli/admin/restore_buckets.h"
+#include "cli/admin/archive_intent.h"
 #include "cli/admin/restore_catalog.h"
 #include "cli/admin/restore_login.h"
-#include "cli/admin/restore_settings.h"
-#include "cli/data/row_writer.h"
+#include "cli/admin/restore_rows.h"
+#include "cli/admin/restore_target.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 
@@ -14,7 +14,7 @@ struct restore {
 	const struct restore_source *source;
 	struct kv_options options; /* of each row */
 	bool partial;
-	bool same_cluster; /* the source holds data of the cluster that is written to */
+	struct restore_target target;
 	json_t *entries;
 	struct restore_login login;
 	struct restore_settings settings;
@@ -35,22 +35,6 @@ static int check_flags(struct restore *r)
 	return 0;
 }
 
-/** The cluster that was backed up has newer values, and deletions, that a full restore would undo. */
-static int check_cluster(struct restore *r)
-{
-	struct kv_cluster_info cluster;
-	struct kv_error err;
-	if (kv_cluster_info(r->ctl->client, &cluster, &err) != KV_OK)
-		return ctl_fail(r->ctl, NULL, &err);
-	r->same_cluster = strcmp(r->source->cluster, cluster.uuid) == 0;
-	if (!r->same_cluster || r->partial)
-		return 0;
-	ctl_say(r->ctl,
-		"cannot restore everything into the cluster that was backed up, because keys deleted since then "
-		"would reappear. Restore into a new cluster, or select keys with --bucket and --prefix");
-	return status_exit_code(KV_REFUSED);
-}
-
 /* ---- Before the keys ---- */
 
 static int prepare_partial(struct restore *r)
@@ -62,11 +46,11 @@ static int prepare_partial(struct restore *r)
 			"pass --yes");
 		return status_exit_code(KV_REFUSED);
 	}
-	int code = restore_buckets_plan_one(&r->buckets, ctl, r->entries, r->same_cluster);
+	int code = restore_buckets_plan_one(&r->buckets, ctl, r->entries, r->target.same_cluster);
 	if (code == 0)
 		code = restore_buckets_create(&r->buckets, ctl);
 	/* A drop removes the grants on its bucket. In another cluster, a role of the same name is another role. */
-	if (code == 0 && r->buckets.created > 0 && r->same_cluster && !ctl->args.into)
+	if (code == 0 && r->buckets.created > 0 && r->target.same_cluster && !ctl->args.into)
 		code = restore_catalog_grants(ctl, r->entries, r->buckets.items[0].name);
 	return code;
 }
@@ -74,7 +58,13 @@ static int prepare_partial(struct restore *r)
 static int prepare_full(struct restore *r)
 {
 	struct ctl *ctl = r->ctl;
+	char identity[KV_ARCHIVE_NAME_MAX + 1];
+	snprintf(identity, sizeof identity, "%s of cluster %s", r->source->state, r->source->cluster);
 	int code = restore_buckets_plan_all(&r->buckets, ctl, r->entries);
+	if (code == 0)
+		code = restore_target_check(&r->target, ctl, identity);
+	if (code == 0)
+		code = restore_target_record(&r->target, ctl, identity);
 	if (code == 0)
 		code = restore_settings_apply(&r->settings, ctl, r->entries);
 	if (code == 0)
@@ -87,20 +77,6 @@ static int prepare_full(struct restore *r)
 }
 
 /* ---- The keys ---- */
-
-/** Gives ROW its bucket in this cluster. False if it is not selected. */
-static bool select_row(const struct restore *r, struct row *row)
-{
-	struct slice prefix = slice_str(r->ctl->args.prefix ? r->ctl->args.prefix : "");
-	bool matches = slice_equal(slice_of(row->key.data, MIN(row->key.size, prefix.size)), prefix);
-	const struct restore_bucket *bucket = restore_buckets_find(&r->buckets, row->bucket);
-	if ((r->partial && !bucket) || !matches)
-		return false;
-	row->bucket = bucket ? bucket->to : row->bucket;
-	row->has_bucket = true;
-	row->no_expiry = true; /* unless it has a time: a restore applies no default TTL */
-	return true;
-}
 
 /** True if this run has created the bucket of --into. Applications may be waiting for a dropped bucket's own name, but not for this. */
 static bool fills_new_bucket(const struct restore *r)
@@ -121,23 +97,12 @@ static struct row_writer *new_writer(const struct restore *r)
 
 static int write_rows(struct restore *r)
 {
-	struct ctl *ctl = r->ctl;
-	CLEANUP(row_release) struct row row = {0};
 	struct row_writer *writer = new_writer(r);
-	enum kv_status status = KV_OK;
+	struct restore_rows rows = {
+		.entries = r->entries, .buckets = &r->buckets, .settings = &r->settings, .writer = writer};
 	struct error why;
-	while (!interrupt_pending() && (status = r->source->read(r->source->arg, &row, &why)) == KV_OK) {
-		uint64_t part = 0, whole = 0;
-		if (r->source->measure)
-			r->source->measure(r->source->arg, &part, &whole);
-		row_writer_progress(writer, part, whole);
-		if (!select_row(r, &row))
-			continue;
-		r->selected += !row.tombstone;
-		restore_settings_admit(&r->settings, ctl, row.value.size);
-		row_writer_send(writer, &row, /* line= */ 0);
-	}
-	r->at_end = status == KV_NOT_FOUND;
+	r->at_end = restore_rows_copy(&rows, r->ctl, r->source, &why) == KV_NOT_FOUND;
+	r->selected = rows.values;
 	if (!r->at_end && !interrupt_pending())
 		row_writer_reject(writer, /* line= */ 0, 1, "the restore stops here", &why);
 	row_writer_describe(writer, r->source->summary);
@@ -178,6 +143,9 @@ static int restore_opened(struct restore *r)
 				? ", and its buckets lack their quotas, rate limits and TTLs"
 				: "",
 			code == INTERRUPT_EXIT_CODE ? "" : "fix the cause and ");
+	if (code == 0 && !r->partial && !ctl->args.dry_run &&
+	    (r->source->archived || archive_intent_in(r->entries)))
+		code = archive_intent_declare(ctl);
 	return code == 0 && r->partial ? check_selection(r) : code;
 }
 
@@ -193,7 +161,8 @@ int restore_run(struct ctl *ctl, const struct restore_source *source)
 		return ctl_not_open();
 	code = restore_login_begin(&r.login, ctl, source->cluster, /* needs_admin= */ !r.partial);
 	if (code == 0)
-		code = check_cluster(&r);
+		code = restore_target_open(&r.target, ctl, r.partial ? RESTORE_PARTIAL : RESTORE_FULL,
+					   source->cluster);
 	if (code == 0)
 		code = source->open(source->arg, entries);
 	if (code == 0)

@@ -2,7 +2,7 @@
 /**
  * The rules of a restore, whatever holds the data: what is selected, which bucket it goes to, and in which order.
  *
- * A full restore fills a new cluster. It checks the source and the bucket names before it changes anything. Then it restores the
+ * A full restore fills a new cluster (restore_target.h). It checks the source and the bucket names before it changes anything. Then it restores the
  * settings, the buckets and the access rules, and only then the keys, so an interruption never leaves keys without the login that
  * guarded them. Quotas, rate limits and default TTLs come last, so that they do not get in the way.
  *
@@ -22,6 +22,8 @@
 /** Where the data comes from. Functions that return an exit code have reported their error. */
 struct restore_source {
 	const char *cluster; /* the ID of the cluster whose data it holds */
+	const char *state;   /* which of that cluster's states it is, in words, like "the mark of TIME" */
+	bool archived;       /* that cluster was, whatever the entries say */
 	void *arg;
 	json_t *summary; /* fields to add to the result; NULL: none */
 

@@ -12,7 +12,23 @@
 
 /* Derived numbers lie between these two, like those that kv_bucket_create picks. */
 #define DERIVED_FIRST 0x80000000u
-#define DERIVED_END   0xF0000000u
+#define DERIVED_END   RESTORE_VERIFY_FIRST
+
+/** The names that the Redis port gives its databases, by number. */
+static const char *const database_names[] = {NULL,         "redis-db1",  "redis-db2",  "redis-db3",
+					     "redis-db4",  "redis-db5",  "redis-db6",  "redis-db7",
+					     "redis-db8",  "redis-db9",  "redis-db10", "redis-db11",
+					     "redis-db12", "redis-db13", "redis-db14", "redis-db15"};
+
+/** 0 if NAME, which may be NULL, is none of them. */
+static uint32_t database_named(const char *name)
+{
+	for (uint32_t i = 1; name && i < ARRAY_SIZE(database_names); i++) {
+		if (strcmp(name, database_names[i]) == 0)
+			return i;
+	}
+	return 0;
+}
 
 /* ---- What is here ---- */
 
@@ -54,23 +70,33 @@ static bool is_dropped(const struct target *t, uint32_t number)
 	       KV_REFUSED;
 }
 
-/** True only if BUCKET is the Redis port's, and a strong scan finds no key in it. */
-static bool gives_way(const struct target *t, const struct kv_bucket *bucket)
+/** True only if a strong scan finds no key in the bucket, and it is not the default one. */
+static bool may_drop(const struct target *t, uint32_t number)
 {
-	CLEANUP(buf_release) struct buf name = BUF_INIT;
 	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
 	struct kv_scan *scan;
 	struct kv_entry entry;
-	redis_bucket_name(t->ctl, &name);
-	options.bucket = bucket->number;
+	options.bucket = number;
 	options.level = KV_LEVEL_STRONG;
 	options.timeout_ms = ctl_timeout_ms(t->ctl);
-	if (strcmp(bucket->name, buf_cstr(&name)) != 0 || bucket->number == 0 ||
-	    kv_scan_open(t->ctl->client, &options, &scan, NULL) != KV_OK)
+	if (number == 0 || kv_scan_open(t->ctl->client, &options, &scan, NULL) != KV_OK)
 		return false;
 	enum kv_status status = kv_scan_next(scan, &entry, NULL);
 	kv_scan_close(scan);
 	return status == KV_NOT_FOUND;
+}
+
+/** True only if BUCKET is that of database 0 of the Redis port, and is empty. */
+static bool gives_way(const struct target *t, const struct kv_bucket *bucket)
+{
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	redis_bucket_name(t->ctl, &name);
+	return strcmp(bucket->name, buf_cstr(&name)) == 0 && may_drop(t, bucket->number);
+}
+
+static bool is_free(const struct target *t, uint32_t number)
+{
+	return !target_find(t, NULL, number) && !is_dropped(t, number);
 }
 
 /* ---- Planning ---- */
@@ -85,6 +111,7 @@ static struct restore_bucket item_of(const json_t *entry)
 {
 	struct restore_bucket item = {.from = (uint32_t)restore_entry_number(entry, "number"),
 				      .name = restore_entry_text(entry, "name"),
+				      .database = (uint32_t)restore_entry_number(entry, "database"),
 				      .named_in_source = true,
 				      .policy = KV_BUCKET_POLICY_INIT};
 	struct kv_bucket_policy *p = &item.policy;
@@ -102,7 +129,8 @@ static struct restore_bucket item_of(const json_t *entry)
 	return item;
 }
 
-static int plan_named(const struct target *t, struct restore_bucket *item)
+/** With MIRRORS any empty namesake gives way, since nobody else can drop a bucket of a standby. */
+static int plan_named(const struct target *t, struct restore_bucket *item, bool mirrors)
 {
 	const struct kv_bucket *namesake = target_find(t, item->name, 0), *owner = target_find(t, NULL, item->from);
 	if (namesake && (namesake->number == item->from || namesake->number == derived_number(item) ||
@@ -110,7 +138,8 @@ static int plan_named(const struct target *t, struct restore_bucket *item)
 		item->to = namesake->number;
 		return 0;
 	}
-	if (namesake && !gives_way(t, namesake)) {
+	if (namesake &&
+	    !(mirrors || item->database != 0 ? may_drop(t, namesake->number) : gives_way(t, namesake))) {
 		ctl_say(t->ctl,
 			"bucket %s: CONDITION_FAILED: this cluster has another bucket of that name; drop it, or restore "
 			"the buckets one by one with --bucket and --into",
@@ -126,6 +155,10 @@ static int plan_named(const struct target *t, struct restore_bucket *item)
 	}
 	item->step = namesake ? RESTORE_BUCKET_REPLACE : RESTORE_BUCKET_ADOPT;
 	item->replaced = namesake ? namesake->number : 0;
+	if (!namesake && item->database != 0 && is_free(t, item->database) && may_drop(t, item->database)) {
+		item->step = RESTORE_BUCKET_SUCCEED;
+		item->replaced = item->database;
+	}
 	if (owner || is_dropped(t, item->from))
 		item->to = derived_number(item);
 	return 0;
@@ -150,9 +183,28 @@ int restore_buckets_plan_all(struct restore_buckets *b, struct ctl *ctl, const j
 		if (!restore_entry_is(json_array_get(entries, i), "bucket"))
 			continue;
 		b->items[b->count] = item_of(json_array_get(entries, i));
-		code = ctl_worse(code, plan_named(&t, &b->items[b->count++]));
+		code = ctl_worse(code, plan_named(&t, &b->items[b->count++], b->mirrors));
 	}
 	qsort(b->items, b->count, sizeof *b->items, compare_sources);
+	return code;
+}
+
+int restore_buckets_check_standby(struct ctl *ctl, const json_t *entries)
+{
+	CLEANUP(restore_buckets_release) struct restore_buckets b = {0};
+	CLEANUP(target_release) struct target t = {.ctl = ctl};
+	int code = restore_buckets_plan_all(&b, ctl, entries);
+	if (code == 0 && !target_fetch(&t))
+		return ctl_fail(ctl, NULL, &t.err);
+	for (size_t i = 0; t.catalog && i < t.catalog->bucket_count; i++) {
+		const struct kv_bucket *here = &t.catalog->buckets[i];
+		if (here->number >= DERIVED_FIRST || restore_buckets_find(&b, here->number) || gives_way(&t, here))
+			continue;
+		ctl_say(ctl,
+			"bucket %s has the number %u, which the source may give another name; create the same bucket there, or use a new cluster",
+			here->name, here->number);
+		code = status_exit_code(KV_CONDITION_FAILED);
+	}
 	return code;
 }
 
@@ -175,11 +227,16 @@ static int find_source(const struct target *t, const json_t *entries, bool same_
 		if (!restore_entry_is(json_array_get(entries, i), "bucket"))
 			continue;
 		*ret = item_of(json_array_get(entries, i));
-		if (name ? strcmp(ret->name, name) == 0 : ret->from == number)
+		if (name ? strcmp(ret->name, name) == 0
+			 : ret->from == number || (number != 0 && ret->database == number))
 			return 0;
-		number_is_named |= here && ret->from == here->number;
+		number_is_named |= database_named(name) != 0 ? ret->from == database_named(name)
+							     : here && ret->from == here->number;
 	}
-	if (name && (!here || number_is_named)) {
+	if (database_named(name) != 0 && !number_is_named) { /* the database had no name yet */
+		number = database_named(name);
+		here = NULL;
+	} else if (name && (!here || number_is_named)) {
 		if (strcmp(restore_noun(t->ctl), "backup") == 0)
 			ctl_say(t->ctl,
 				"the backup has no bucket \"%s\"; kvd --read-backup --catalog DIR lists its buckets",
@@ -212,8 +269,18 @@ int restore_buckets_plan_one(struct restore_buckets *b, struct ctl *ctl, const j
 		item->name = split(ctl->args.into, &item->to);
 	else if (item->from == 0) /* the default bucket stays that, whatever its name */
 		item->name = NULL;
+	if (!item->name && item->to < ARRAY_SIZE(database_names) && is_dropped(&t, item->to))
+		item->name = database_names[item->to];
 	const struct kv_bucket *here = item->name ? target_find(&t, item->name, 0) : NULL;
-	if (item->name) {
+	uint32_t database = database_named(item->name);
+	if (database != 0) { /* it may have clients, and keys */
+		item->renamed = false;
+		item->policy.strong_writes |= !item->named_in_source;
+	}
+	if (database != 0 && !here && is_free(&t, database)) {
+		item->step = RESTORE_BUCKET_ADOPT;
+		item->to = database;
+	} else if (item->name) {
 		item->step = here ? RESTORE_BUCKET_USE : RESTORE_BUCKET_CREATE;
 		item->to = here ? here->number : derived_number(item); /* where a dry run finds no keys */
 	} else if (is_dropped(&t, item->to)) {
@@ -234,7 +301,9 @@ static enum kv_status create(struct ctl *ctl, struct restore_bucket *item, bool 
 		policy.rate = 0;
 	}
 	enum kv_status status = KV_OK;
-	if (item->step == RESTORE_BUCKET_REPLACE)
+	if (item->step == RESTORE_BUCKET_SUCCEED) /* only a named bucket can be dropped */
+		status = kv_bucket_adopt(ctl->client, item->name, item->replaced, NULL, 0, err);
+	if (status == KV_OK && item->replaced != 0)
 		status = kv_bucket_drop(ctl->client, item->name, item->replaced, 0, err);
 	if (status == KV_OK && item->step == RESTORE_BUCKET_CREATE)
 		status = kv_bucket_create(ctl->client, item->name, &policy, 0, &item->to, err);
@@ -353,7 +422,7 @@ int restore_buckets_drop(struct ctl *ctl, const json_t *numbers)
 const struct restore_bucket *restore_buckets_find(const struct restore_buckets *b, uint32_t from)
 {
 	const struct restore_bucket wanted = {.from = from};
-	return bsearch(&wanted, b->items, b->count, sizeof wanted, compare_sources);
+	return b->items ? bsearch(&wanted, b->items, b->count, sizeof wanted, compare_sources) : NULL;
 }
 
 void restore_buckets_release(struct restore_buckets *b) { free(b->items); }

@@ -7,6 +7,8 @@
  * empty, and that of kvctl verify is used as it is. A bucket whose number cannot be had gets one that is derived from it, so that a
  * repeated restore recognises the bucket.
  *
+ * Database N of the Redis port is bucket N, or the bucket redis-dbN once that number was dropped. Either kind of restore keeps it reachable.
+ *
  * Functions that return an exit code have reported their error.
  */
 #ifndef KV_CLI_ADMIN_RESTORE_BUCKETS_H
@@ -16,21 +18,27 @@
 
 #include "cli/ctl/ctl.h"
 
+/** Numbers from here on belong to kvctl verify. */
+#define RESTORE_VERIFY_FIRST 0xF0000000u
+
 enum restore_bucket_step {
 	RESTORE_BUCKET_USE,     /* it exists, or has no name */
 	RESTORE_BUCKET_ADOPT,   /* name the number `to` */
 	RESTORE_BUCKET_REPLACE, /* the same, after dropping the empty bucket of that name */
+	RESTORE_BUCKET_SUCCEED, /* the same, after dropping the unused number of its database, as the source has */
 	RESTORE_BUCKET_CREATE,  /* with any unused number */
 };
 
 struct restore_bucket {
 	uint32_t from, to; /* its numbers in the source and here */
 	const char *name;  /* here; NULL: none. Borrowed from the entries or the flags */
+	uint32_t
+		database; /* of the Redis port, if the source has dropped that number and uses this bucket instead; 0: none */
 	bool named_in_source;
 	bool renamed;                   /* --into gives it another name than it has in the source */
 	struct kv_bucket_policy policy; /* in the source */
 	enum restore_bucket_step step;
-	uint32_t replaced; /* the number that RESTORE_BUCKET_REPLACE drops */
+	uint32_t replaced; /* the number that is dropped first; 0: none */
 };
 
 /** Zero-initialised before planning. Read-only. */
@@ -44,6 +52,9 @@ struct restore_buckets {
 
 /** Plans the named buckets among ENTRIES (restore_catalog.h). */
 int restore_buckets_plan_all(struct restore_buckets *b, struct ctl *ctl, const json_t *entries);
+
+/** For a cluster that is to become a standby of ENTRIES: refuses buckets that are in the way, or could get in the way later. */
+int restore_buckets_check_standby(struct ctl *ctl, const json_t *entries);
 
 /** Plans the one bucket of --bucket and --into. SAME_CLUSTER: the source is of this cluster, so a number means the same in both. */
 int restore_buckets_plan_one(struct restore_buckets *b, struct ctl *ctl, const json_t *entries, bool same_cluster);

@@ -189,8 +189,8 @@ int restore_login_require(struct restore_login *l, struct ctl *ctl)
 	enum kv_status status = check_lasting_admin(ctl, &err);
 	if (status == KV_OK && !(has_login && log_in(l, ctl, /* password= */ NULL, &err) == KV_OK))
 		status = add_temporary_admin(l, ctl, &err);
-	if (status == KV_OK)
-		status = kv_auth_set(ctl->client, true, 0, &err);
+	if (status == KV_OK) /* a standby accepts this only from its writer, which is still the first client */
+		status = kv_auth_set(l->first, true, 0, &err);
 	l->required = status == KV_OK || err.in_doubt;
 	if (status != KV_OK)
 		return ctl_fail(ctl, "the keys need a login, which this cluster cannot require yet", &err);

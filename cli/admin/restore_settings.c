@@ -127,8 +127,7 @@ int restore_settings_apply(struct restore_settings *s, struct ctl *ctl, const js
 	return 0;
 }
 
-/** 0 if ENTRIES leave the setting at its default. */
-static uint64_t value_in(const json_t *entries, const char *name)
+uint64_t restore_settings_value(const json_t *entries, const char *name)
 {
 	for (size_t i = 0; i < json_array_size(entries); i++) {
 		const json_t *entry = json_array_get(entries, i);
@@ -147,11 +146,12 @@ int restore_settings_update(struct ctl *ctl, const json_t *before, const json_t 
 		struct reading now;
 		struct kv_error err;
 		if (!restore_entry_is(entry, "setting") ||
-		    value_in(after, name) == restore_entry_number(entry, "value"))
+		    restore_settings_value(after, name) == restore_entry_number(entry, "value"))
 			continue;
 		if (read_setting(ctl->client, NULL, name, ctl_timeout_ms(ctl), &now, &err) != KV_OK)
 			return ctl_fail(ctl, name, &err);
-		uint64_t wanted = value_in(after, name) != 0 ? value_in(after, name) : now.fallback;
+		uint64_t wanted = restore_settings_value(after, name) != 0 ? restore_settings_value(after, name)
+									   : now.fallback;
 		if (now.value != 0 && now.value != wanted && (code = change(ctl, name, wanted)) == 0)
 			say_setting(ctl, "set", name, wanted, "");
 	}

@@ -19,6 +19,9 @@ struct restore_settings {
 	uint64_t value_size_raised; /* as it is now */
 };
 
+/** 0 if ENTRIES leave the setting at its default. */
+uint64_t restore_settings_value(const json_t *entries, const char *name);
+
 /** Applies the settings among ENTRIES (restore_catalog.h), and waits until the reachable nodes have them. */
 int restore_settings_apply(struct restore_settings *s, struct ctl *ctl, const json_t *entries);
 

@@ -2,6 +2,7 @@
 #include "cli/archive/archive_ctl.h"
 
 #include "cli/text/interrupt.h"
+#include "cli/text/text.h"
 
 int archive_ctl_fail(const struct ctl *ctl, const struct error *why)
 {
@@ -38,26 +39,12 @@ int archive_ctl_open(struct archive *a, const struct ctl *ctl, const char *url, 
 	return status_exit_code(status);
 }
 
-enum kv_status archive_ctl_scan(const struct ctl *ctl, struct kv_scan **ret, struct kv_error *err)
+void archive_ctl_warn_if_lacking(const struct ctl *ctl, const struct archive_mark *mark, const char *advice)
 {
-	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
-	options.level = KV_LEVEL_STRONG;
-	options.all_buckets = options.keys_only = true;
-	options.timeout_ms = ctl_timeout_ms(ctl);
-	return kv_scan_open(ctl->client, &options, ret, err);
-}
-
-int archive_ctl_check_empty(const struct ctl *ctl, const char *consequence)
-{
-	struct kv_scan *scan = NULL;
-	struct kv_entry entry;
-	struct kv_error err;
-	enum kv_status status = archive_ctl_scan(ctl, &scan, &err);
-	if (status == KV_OK)
-		status = kv_scan_next(scan, &entry, &err);
-	kv_scan_close(scan);
-	if (status != KV_OK)
-		return status == KV_NOT_FOUND ? 0 : ctl_fail(ctl, NULL, &err);
-	ctl_say(ctl, "this cluster holds keys, %s", consequence);
-	return status_exit_code(KV_REFUSED);
+	CLEANUP(buf_release) struct buf names = BUF_INIT;
+	text_escape_all(&names, slice_str(mark->lacks.names));
+	if (names.size > 0)
+		ctl_say(ctl,
+			"warning: the mark was taken without %s, so it lacks the eventual writes that no other node had; %s",
+			buf_cstr(&names), advice);
 }

@@ -15,10 +15,7 @@ int archive_ctl_init(struct archive *a, const struct ctl *ctl, const char *url);
 /** The same for an archive that must exist. MARKS (may be NULL) gets its marks, of which it must have one. */
 int archive_ctl_open(struct archive *a, const struct ctl *ctl, const char *url, struct mark_list *marks);
 
-/** Opens a strong scan of the keys of all buckets, without values. It reports nothing. */
-MUST_USE enum kv_status archive_ctl_scan(const struct ctl *ctl, struct kv_scan **ret, struct kv_error *err);
-
-/** Refuses a cluster that holds a key. CONSEQUENCE ends the message. */
-int archive_ctl_check_empty(const struct ctl *ctl, const char *consequence);
+/** Names the nodes that MARK lacks, if any. ADVICE ends the message. */
+void archive_ctl_warn_if_lacking(const struct ctl *ctl, const struct archive_mark *mark, const char *advice);
 
 #endif

@@ -80,6 +80,7 @@ static void take_mark(struct archiver *a, const struct kv_change *mark)
 		return;
 	}
 	a->batch.end = BATCH_MARK;
+	a->batch.lacks = mark_lacks_of(mark->lacks);
 	a->batch.base = a->requested_base;
 	buf_append_slice(&a->batch.cursor, ctl_bytes(mark->cursor));
 	recorder_submit(a->recorder, &a->batch);

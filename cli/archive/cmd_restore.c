@@ -16,14 +16,23 @@ struct source {
 	struct segment_list segments;
 	struct replay *replay;
 	enum kv_status status; /* of the last read */
-	bool is_fixed;         /* the same command will always pick this mark */
-	bool has_rows;         /* some were read */
+	json_t *summary;
+	bool has_rows; /* some were read */
 };
 
 static int choose_mark(struct source *s, const struct mark_list *marks, uint64_t at_ms)
 {
 	CLEANUP(buf_release) struct buf early = BUF_INIT;
 	struct ctl *ctl = s->ctl;
+	/* The marks of a cluster with a clock.offset are ahead of this machine. */
+	uint64_t now_ms = MAX(clock_wall_us() / USEC_PER_MSEC, marks->ids[marks->count - 1].time_ms);
+	if (ctl->args.at && at_ms > now_ms + ARCHIVE_FUTURE_MS_MAX) {
+		ctl_say(ctl,
+			"--at %s is in the future: it is %s now. Z means UTC, so give a local time with its offset, like +01:00. "
+			"For the newest mark, leave --at out",
+			timestamp_of(at_ms).text, timestamp_of(now_ms).text);
+		return status_exit_code(KV_REFUSED);
+	}
 	size_t count = mark_list_count_until(marks, at_ms);
 	if (count == 0) {
 		ctl_say(ctl, "the archive has no mark before %s; its oldest is of %s", timestamp_of(at_ms).text,
@@ -31,7 +40,6 @@ static int choose_mark(struct source *s, const struct mark_list *marks, uint64_t
 		return status_exit_code(KV_NOT_FOUND);
 	}
 	s->id = marks->ids[count - 1];
-	s->is_fixed = ctl->args.at && ctl->args.at[0] != '-' && at_ms <= marks->ids[marks->count - 1].time_ms;
 	if (count < marks->count && marks->ids[count].number != s->id.number + 1 && at_ms > s->id.time_ms) {
 		ctl_say(ctl,
 			"marks after %s are missing from the archive; pass that time with --at to restore its mark",
@@ -48,33 +56,21 @@ static int choose_mark(struct source *s, const struct mark_list *marks, uint64_t
 	return 0;
 }
 
-/** Without a fixed time, a repeated restore picks a later mark. The keys of the first run would stay, and tear its transactions. */
-static int check_mixing(const struct source *s)
-{
-	const struct args *args = &s->ctl->args;
-	if (args->source_bucket || args->dry_run || args->yes || s->is_fixed)
-		return 0;
-	return archive_ctl_check_empty(s->ctl,
-				       "which would be mixed with those of this mark. To complete a restore, pass "
-				       "the time of its mark with --at. Otherwise use an empty cluster, or --yes");
-}
-
 static int open_mark(void *arg, json_t *entries)
 {
 	CLEANUP(json_release) json_t *dropped = json_array();
 	struct source *s = arg;
 	struct archive_mark mark;
 	struct error why;
-	int code = check_mixing(s);
-	if (code != 0)
-		return code;
 	if (archive_read_mark(&s->archive, s->id, &mark, &why) != KV_OK ||
 	    archive_read_catalog(&s->archive, &mark.catalog, entries, dropped, &why) != KV_OK ||
 	    archive_list_segments(&s->archive, &mark, NULL, &s->segments, &why) != KV_OK) {
-		code = archive_ctl_fail(s->ctl, &why);
+		int code = archive_ctl_fail(s->ctl, &why);
 		ctl_say(s->ctl, "nothing was restored");
 		return code;
 	}
+	mark_lacks_describe(&mark.lacks, s->summary);
+	archive_ctl_warn_if_lacking(s->ctl, &mark, "a later mark may have them");
 	s->replay = replay_new(&s->archive, &s->segments, dropped, ARCHIVE_REPLAY_MEMORY);
 	return 0;
 }
@@ -111,10 +107,14 @@ static int close_mark(void *arg, bool at_end)
 
 static int restore_mark(struct source *s)
 {
-	CLEANUP(json_release) json_t *summary = json_object();
+	CLEANUP(json_release) json_t *summary = s->summary = json_object();
+	CLEANUP(buf_release) struct buf state = BUF_INIT;
+	buf_printf(&state, "the mark of %s", timestamp_of(s->id.time_ms).text);
 	json_set_number(summary, "mark", s->id.number);
 	json_set_text(summary, "time", timestamp_of(s->id.time_ms).text);
 	const struct restore_source source = {.cluster = s->archive.cluster,
+					      .state = buf_cstr(&state),
+					      .archived = true,
 					      .arg = s,
 					      .summary = summary,
 					      .open = open_mark,
@@ -137,7 +137,7 @@ int cmd_archive_restore(struct ctl *ctl)
 	if (ctl->args.at && !timestamp_parse(ctl->args.at, clock_wall_us() / USEC_PER_MSEC, &at_ms))
 		return ctl_usage(ctl,
 				 "--at %.60s: expected a time with its zone, like 2026-03-01T12:00:00Z or "
-				 "2026-03-01T13:00:00+01:00, or a time ago, like -15m",
+				 "2026-03-01T13:00:00+01:00, or a time ago, like -1h30m",
 				 ctl->args.at);
 	int code = archive_ctl_open(&s.archive, ctl, ctl->operands[0], &marks);
 	if (code == 0)

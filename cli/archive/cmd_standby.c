@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* archive restore --follow and archive promote. */
+#include "cli/admin/archive_intent.h"
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/backoff.h"
 #include "cli/archive/commands.h"
@@ -20,6 +21,7 @@ static void print_mark(const struct standby *s, enum output_format format)
 	json_set_number(row, "mark", s->at.id.number);
 	json_set_text(row, "time", timestamp_of(s->at.id.time_ms).text);
 	json_set_number(row, "records", s->rows);
+	mark_lacks_describe(&s->at.lacks, row);
 	output_one(format, columns, ARRAY_SIZE(columns), row);
 	fflush(stdout);
 }
@@ -47,6 +49,10 @@ static int keep_following(struct standby *s)
 		}
 		if (code != 0 && (s->stuck || !may_pass(code)))
 			return code;
+		if (code == status_exit_code(KV_DENIED) && failures == 0 && *ctl->args.user)
+			ctl_say(ctl,
+				"if the source has changed the password of %s, so has the standby; put the new one into the --password-file",
+				ctl->args.user);
 		if (code == 0 && s->placed && (!announced || failures > 0))
 			ctl_say(ctl, "following %s; the standby has the mark of %s", s->archive.url,
 				timestamp_of(s->at.id.time_ms).text);
@@ -130,8 +136,6 @@ static int promote(struct standby *s)
 	struct ctl *ctl = s->ctl;
 	struct kv_archive_info info = {.size = sizeof info};
 	struct kv_error err;
-	char source[UUID_TEXT_SIZE];
-	const char *url;
 	if (kv_archive_info(ctl->client, &info, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
 	if (!info.standby) {
@@ -140,8 +144,7 @@ static int promote(struct standby *s)
 	}
 	if (ctl->args.without_archive)
 		return promote_as_it_is(ctl);
-	standby_source(&info, source, &url);
-	url = ctl->operand_count > 0 ? ctl->operands[0] : url;
+	const char *url = ctl->operand_count > 0 ? ctl->operands[0] : standby_url(&info);
 	if (!*url)
 		return ctl_usage(ctl, "the standby does not know the URL of its archive; give it");
 	int code = archive_ctl_open(&s->archive, ctl, url, NULL);
@@ -150,6 +153,7 @@ static int promote(struct standby *s)
 	if (code == 0) {
 		print_mark(s, ctl->args.output);
 		ctl_say(ctl, "promoted: the cluster accepts writes");
+		archive_ctl_warn_if_lacking(ctl, &s->at, "keep the old cluster's disks if you need them");
 	} else {
 		ctl_say(ctl,
 			"the cluster was not promoted. If the archive is lost, --without-archive promotes it as it is");
@@ -168,7 +172,10 @@ int cmd_archive_promote(struct ctl *ctl)
 	int code = restore_login_begin(&s.login, ctl, LOGIN_SOURCE, /* needs_admin= */ true);
 	if (code == 0)
 		code = promote(&s);
-	code = ctl_worse(code, restore_login_end(&s.login, ctl, /* complete= */ code == 0));
+	bool promoted = code == 0;
+	if (promoted)
+		code = archive_intent_declare(ctl);
+	code = ctl_worse(code, restore_login_end(&s.login, ctl, /* complete= */ promoted));
 	standby_release(&s);
 	return code;
 }

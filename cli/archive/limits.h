@@ -17,6 +17,8 @@ enum {
 	ARCHIVE_RETENTION_MS_MAX = 600000,
 	/* Every so many of its runs, it checks that the objects of the newest mark exist. */
 	ARCHIVE_RETENTION_RUNS_PER_CHECK = 6,
+	/* --at may be this far ahead, since it may come from the clock of another machine. */
+	ARCHIVE_FUTURE_MS_MAX = 1000,
 	ARCHIVE_FOLLOW_POLL_MS = 500,
 
 	/* A segment ends with the row that takes it to this size, before compression. */

@@ -75,7 +75,25 @@ bool mark_id_parse(const char *name, struct mark_id *ret)
 	return false;
 }
 
+struct mark_lacks mark_lacks_of(const char *names)
+{
+	struct mark_lacks lacks = {.known = names != NULL};
+	if (!names)
+		return lacks;
+	size_t size = strnlen(names, sizeof lacks.names - sizeof "...");
+	while (size > 0 && names[size] != '\0' && names[size] != ',')
+		size--;
+	snprintf(lacks.names, sizeof lacks.names, "%.*s%s", (int)size, names, names[size] ? "..." : "");
+	return lacks;
+}
+
 /* ---- Encoding ---- */
+
+void mark_lacks_describe(const struct mark_lacks *lacks, json_t *object)
+{
+	if (lacks->known)
+		json_set_text(object, "lacks", lacks->names);
+}
 
 static void set_base64(json_t *object, const char *field, struct slice bytes)
 {
@@ -141,6 +159,7 @@ void manifest_encode_mark(const struct archive_mark *mark, struct buf *out)
 	json_set(object, "changes", chain_json(&g->changes));
 	json_set_number(object, "changes_bytes", g->changes_bytes);
 	json_set(object, "catalog", ref_json(&mark->catalog));
+	mark_lacks_describe(&mark->lacks, object);
 	set_base64(object, "cursor", slice_of(mark->cursor, mark->cursor_size));
 	dump(object, out);
 }
@@ -229,6 +248,7 @@ bool manifest_decode_mark(struct slice text, struct archive_mark *ret)
 {
 	CLEANUP(json_release) json_t *object = load(text);
 	struct generation *g = &ret->generation;
+	ret->lacks = mark_lacks_of(json_string_value(json_object_get(object, "lacks")));
 	g->key_id = strtoull(get_text(object, "base_key"), NULL, 16);
 	return mark_id_parse(get_text(object, "name"), &ret->id) && get_cluster(object, ret->cluster) &&
 	       get_number(object, "first", &ret->first) && ret->first <= ret->id.number &&

@@ -12,6 +12,8 @@
 #ifndef KV_CLI_ARCHIVE_MANIFEST_H
 #define KV_CLI_ARCHIVE_MANIFEST_H
 
+#include <jansson.h>
+
 #include "base/types.h"
 #include "cli/archive/digest.h"
 #include "cli/archive/limits.h"
@@ -21,7 +23,7 @@
 #define MANIFEST_MARKS    "marks/"
 #define MANIFEST_DATA     "data/"
 
-enum { MANIFEST_CURSOR_SIZE_MAX = 8192 };
+enum { MANIFEST_CURSOR_SIZE_MAX = 8192, MANIFEST_LACKS_ROOM = 1024 };
 
 struct object_name {
 	char text[OBJSTORE_NAME_ROOM];
@@ -78,6 +80,18 @@ struct generation {
 	uint64_t key_id;                    /* that sealed the base */
 };
 
+/** The nodes whose eventual writes a mark may lack. */
+struct mark_lacks {
+	bool known;                      /* release 0.3.0 does not say */
+	char names[MANIFEST_LACKS_ROOM]; /* like "n1, n4"; a longer list ends with "..." */
+};
+
+/** NAMES is NULL if they are not known. */
+struct mark_lacks mark_lacks_of(const char *names);
+
+/** Gives OBJECT the field "lacks", if that is known. */
+void mark_lacks_describe(const struct mark_lacks *lacks, json_t *object);
+
 struct archive_mark {
 	struct mark_id id;
 	char cluster[UUID_TEXT_SIZE];
@@ -85,6 +99,7 @@ struct archive_mark {
 	struct object_id last; /* it needs no later object, and later changes are in later ones */
 	struct generation generation;
 	struct object_ref catalog;
+	struct mark_lacks lacks;
 	size_t cursor_size;
 	uint8_t cursor[MANIFEST_CURSOR_SIZE_MAX];
 };

@@ -4,6 +4,7 @@
 #include <kv/archive.h>
 
 #include "base/base64.h"
+#include "base/clock.h"
 #include "cli/admin/restore_catalog.h"
 #include "cli/admin/restore_login.h"
 #include "cli/text/json.h"
@@ -76,17 +77,91 @@ static int remove_gone(struct ctl *ctl, const json_t *before, const json_t *afte
 	return 0;
 }
 
-static int update_user(struct ctl *ctl, const json_t *before, const json_t *after)
+static int update_rate(struct ctl *ctl, const json_t *before, const json_t *after)
 {
-	const char *name = restore_entry_text(after, "name"), *hash = restore_entry_text(after, "hash");
+	const char *name = restore_entry_text(after, "name");
 	uint64_t rate = restore_entry_number(after, "rate");
 	struct kv_error err;
-	enum kv_status status = KV_OK;
-	if (strcmp(hash, restore_entry_text(before, "hash")) != 0)
-		status = kv_user_import_password(ctl->client, name, hash, 0, &err);
-	if (status == KV_OK && rate != restore_entry_number(before, "rate"))
-		status = kv_user_set_rate(ctl->client, name, (uint32_t)rate, 0, &err);
+	if (rate == restore_entry_number(before, "rate"))
+		return 0;
+	enum kv_status status = kv_user_set_rate(ctl->client, name, (uint32_t)rate, 0, &err);
 	return status == KV_OK || status == KV_NOT_FOUND ? 0 : ctl_fail(ctl, name, &err);
+}
+
+/** Appends the entries of the standby's own catalog. */
+static int read_present(struct ctl *ctl, json_t *entries)
+{
+	CLEANUP(free_ptr) char *text = NULL;
+	struct kv_error err;
+	if (kv_archive_catalog(ctl->client, &text, &err) != KV_OK)
+		return ctl_fail(ctl, NULL, &err);
+	if (restore_entries_parse(text, entries))
+		return 0;
+	ctl_say(ctl, "this cluster's catalog is malformed; use the kvctl of the same release as kvd");
+	return 1;
+}
+
+/** The passwords that --keep-old has kept, by the names of their users. */
+static json_t *old_passwords_in(const json_t *entries)
+{
+	json_t *index = json_object();
+	for (size_t i = 0; i < json_array_size(entries); i++) {
+		const json_t *all = json_object_get(json_array_get(entries, i), "old_passwords");
+		for (size_t k = 0; k < json_array_size(all); k++)
+			json_object_set(index, restore_entry_text(json_array_get(all, k), "name"),
+					json_array_get(all, k));
+	}
+	return index;
+}
+
+/** The hashes of one user's passwords. */
+struct passwords {
+	const char *before, *after, *old; /* in the source: at the last catalog, now, and still accepted now */
+	uint64_t keep_ms;                 /* of `old`; 0: there is none */
+	const char *here;
+	bool old_here; /* the standby keeps one already */
+};
+
+static enum kv_status set_password(struct kv_client *client, const char *name, const struct passwords *p,
+				   struct kv_error *err)
+{
+	bool same = strcmp(p->here, p->after) == 0;
+	if (same ? p->keep_ms == 0 || p->old_here : strcmp(p->before, p->after) == 0)
+		return KV_OK;
+	if (p->keep_ms == 0)
+		return kv_user_import_password(client, name, p->after, 0, err);
+	/* A rotation keeps the present password, so one that the standby has missed must become that first. */
+	enum kv_status status = KV_OK;
+	if (same || (strcmp(p->here, p->old) != 0 && strcmp(p->before, p->old) != 0))
+		status = kv_user_import_rotation(client, name, p->old, p->keep_ms, 0, err);
+	return status == KV_OK ? kv_user_import_rotation(client, name, p->after, p->keep_ms, 0, err) : status;
+}
+
+/** Setting a password again would end its logins, among them perhaps the follower's. So this looks at what the standby has. */
+static int update_passwords(struct ctl *ctl, const json_t *before, const json_t *after)
+{
+	CLEANUP(json_release) json_t *present = json_array();
+	int code = read_present(ctl, present);
+	CLEANUP(json_release)
+	json_t *here = index_of(present), *old_here = old_passwords_in(present), *olds = old_passwords_in(after);
+	for (size_t i = 0; i < json_array_size(after) && code == 0; i++) {
+		const json_t *user = json_array_get(after, i);
+		if (!restore_entry_is(user, "user") || is_of_user(user, RESTORE_USER) || !find(here, user))
+			continue;
+		const char *name = restore_entry_text(user, "name");
+		const json_t *known = find(before, user), *old = json_object_get(olds, name);
+		uint64_t until_ms = restore_entry_number(old, "until_ms"), now_ms = clock_wall_us() / USEC_PER_MSEC;
+		const struct passwords p = {.before = restore_entry_text(known ? known : user, "hash"),
+					    .after = restore_entry_text(user, "hash"),
+					    .old = restore_entry_text(old, "hash"),
+					    .keep_ms = until_ms - MIN(until_ms, now_ms),
+					    .here = restore_entry_text(find(here, user), "hash"),
+					    .old_here = json_object_get(old_here, name) != NULL};
+		struct kv_error err;
+		if (set_password(ctl->client, name, &p, &err) != KV_OK)
+			code = ctl_fail(ctl, name, &err);
+	}
+	return code;
 }
 
 /** With ALL it also restores what the index BEFORE has. */
@@ -100,7 +175,7 @@ static int add_new(struct ctl *ctl, const json_t *before, const json_t *after, b
 		if (all || !known)
 			json_array_append(added, entry);
 		if (known && restore_entry_is(entry, "user") && !is_of_user(entry, RESTORE_USER))
-			code = update_user(ctl, known, entry);
+			code = update_rate(ctl, known, entry);
 	}
 	return code == 0 ? restore_catalog_access(ctl, added) : code;
 }
@@ -113,6 +188,8 @@ static int mirror_access(struct ctl *ctl, const json_t *before, const json_t *af
 	int code = remove_gone(ctl, before, after_index, "role_grant");
 	if (code == 0)
 		code = add_new(ctl, before_index, after, all);
+	if (code == 0)
+		code = update_passwords(ctl, before_index, after);
 	for (size_t i = 0; i < ARRAY_SIZE(last) && code == 0; i++)
 		code = remove_gone(ctl, before, after_index, last[i]);
 	return code;
@@ -128,7 +205,7 @@ void mirror_suspect(struct mirror *m, const json_t *entries)
 		if (restore_entry_is(entry, "setting") || json_equal(find(known, entry), entry))
 			continue;
 		json_t *copy = json_deep_copy(entry);
-		if (restore_entry_is(entry, "user")) { /* values that no user has, so that update_user sets both */
+		if (restore_entry_is(entry, "user")) { /* values that no user has, so that both are set */
 			json_set_text(copy, "hash", "unknown");
 			json_object_set_new(copy, "rate", json_integer(-1));
 		}
@@ -170,24 +247,20 @@ static int name_dropped(const struct mirror *m, struct ctl *ctl, const json_t *d
 
 int mirror_assume_present(struct mirror *m, struct ctl *ctl)
 {
-	CLEANUP(free_ptr) char *text = NULL;
 	CLEANUP(json_release) json_t *all = json_array();
 	struct kv_login *login = NULL;
 	struct kv_error err;
 	KV_ASSERT(!m->entries);
-	if (kv_archive_catalog(ctl->client, &text, &err) != KV_OK ||
-	    kv_whoami(ctl->client, ctl_timeout_ms(ctl), &login, &err) != KV_OK)
+	if (kv_whoami(ctl->client, ctl_timeout_ms(ctl), &login, &err) != KV_OK)
 		return ctl_fail(ctl, NULL, &err);
-	bool parsed = restore_entries_parse(text, all);
+	int code = read_present(ctl, all);
 	m->entries = json_array();
 	for (size_t i = 0; i < json_array_size(all); i++) {
 		if (!login->user || !is_of_user(json_array_get(all, i), login->user))
 			json_array_append(m->entries, json_array_get(all, i));
 	}
 	kv_login_free(login);
-	if (!parsed)
-		ctl_say(ctl, "this cluster's catalog is malformed; use the kvctl of the same release as kvd");
-	return parsed ? 0 : 1;
+	return code;
 }
 
 int mirror_apply(struct mirror *m, struct ctl *ctl, json_t *entries, json_t *dropped)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/archive/recorder.h"
 
+#include "cli/archive/archive_ctl.h"
 #include "cli/archive/base_copy.h"
 #include "cli/archive/segment.h"
 #include "cli/ctl/output.h"
@@ -151,8 +152,13 @@ static void report_mark(const struct recorder *r)
 	json_set_text(row, "time", timestamp_of(r->mark.id.time_ms).text);
 	json_set_number(row, "changes", r->rows);
 	json_set_number(row, "bytes", r->bytes);
+	mark_lacks_describe(&r->mark.lacks, row);
 	output_one(r->term->once ? format : OUTPUT_JSONL, columns, ARRAY_SIZE(columns), row);
 	fflush(stdout);
+	if (r->term->once)
+		archive_ctl_warn_if_lacking(
+			r->term->ctl, &r->mark,
+			"before a migration, bring every node back, run kvctl repair run --wait, and repeat this");
 }
 
 static bool store_mark(struct recorder *r, const struct batch *batch)
@@ -163,6 +169,7 @@ static bool store_mark(struct recorder *r, const struct batch *batch)
 	mark->id = next_id(r, batch->time_ms);
 	mark->first = MAX(mark->first, (uint64_t)r->term->first_wanted);
 	mark->last = term_last_id(r->term);
+	mark->lacks = batch->lacks;
 	mark->cursor_size = batch->cursor.size;
 	memcpy(mark->cursor, batch->cursor.data, batch->cursor.size);
 	struct object_name name = mark_id_name(mark->id);

@@ -26,6 +26,7 @@ struct batch {
 	uint64_t time_ms;
 	uint64_t base; /* what recorder_may_mark returned when it was requested */
 	struct buf cursor, catalog;
+	struct mark_lacks lacks;
 };
 
 /** Fits CLEANUP. */

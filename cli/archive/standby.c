@@ -2,20 +2,20 @@
 #include "cli/archive/standby.h"
 
 #include "cli/admin/restore_catalog.h"
+#include "cli/admin/restore_rows.h"
+#include "cli/admin/restore_target.h"
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/replay.h"
-#include "cli/data/row_writer.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/timestamp.h"
 
 /* ---- The cluster ---- */
 
-void standby_source(const struct kv_archive_info *info, char ret_cluster[UUID_TEXT_SIZE], const char **ret_url)
+const char *standby_url(const struct kv_archive_info *info)
 {
 	const char *space = strchr(info->source, ' ');
-	snprintf(ret_cluster, UUID_TEXT_SIZE, "%.*s", UUID_TEXT_SIZE - 1, info->source);
-	*ret_url = space ? space + 1 : "";
+	return space ? space + 1 : "";
 }
 
 static int begin(struct standby *s)
@@ -29,22 +29,40 @@ static int begin(struct standby *s)
 										  : ctl_fail(s->ctl, NULL, &err);
 }
 
-static int check_empty(const struct ctl *ctl)
+/** Leaves ENTRIES empty if the archive has no mark yet. */
+static enum kv_status read_newest_catalog(const struct standby *s, json_t *entries, struct error *err)
 {
-	return archive_ctl_check_empty(ctl, "which a standby would lose; use an empty cluster");
+	CLEANUP(mark_list_release) struct mark_list marks = {0};
+	CLEANUP(json_release) json_t *dropped = json_array();
+	struct archive_mark mark;
+	enum kv_status status = archive_list_marks(&s->archive, NULL, &marks, err);
+	if (status != KV_OK || marks.count == 0)
+		return status;
+	status = archive_read_mark(&s->archive, marks.ids[marks.count - 1], &mark, err);
+	return status == KV_OK ? archive_read_catalog(&s->archive, &mark.catalog, entries, dropped, err) : status;
 }
 
-static int become_standby(struct standby *s)
+static int check_new(struct ctl *ctl, struct restore_target *target, const json_t *entries)
 {
-	int code = check_empty(s->ctl);
+	int code = restore_target_check(target, ctl, /* identity= */ NULL);
+	return code == 0 ? restore_buckets_check_standby(ctl, entries) : code;
+}
+
+static int become_standby(struct standby *s, struct restore_target *target)
+{
+	CLEANUP(json_release) json_t *entries = json_array();
+	struct error why;
+	if (read_newest_catalog(s, entries, &why) != KV_OK)
+		return archive_ctl_fail(s->ctl, &why);
+	int code = check_new(s->ctl, target, entries);
 	if (code == 0)
 		code = begin(s);
 	if (code != 0)
 		return code;
-	code = check_empty(s->ctl); /* a writer may have come between the two */
+	code = check_new(s->ctl, target, entries); /* a writer may have come between the two */
 	if (code != 0)
 		kv_standby_end(s->ctl->client, NULL);
-	s->empty = code == 0;
+	s->empty = code == 0 && target->empty;
 	return code;
 }
 
@@ -124,28 +142,13 @@ static int find_place(struct standby *s, uint64_t mark_ms)
 
 int standby_open(struct standby *s)
 {
-	struct ctl *ctl = s->ctl;
-	struct kv_cluster_info cluster;
-	struct kv_archive_info info = {.size = sizeof info};
-	struct kv_error err;
-	char source[UUID_TEXT_SIZE];
-	const char *url;
-	if (kv_cluster_info(ctl->client, &cluster, &err) != KV_OK ||
-	    kv_archive_info(ctl->client, &info, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
-	if (strcmp(cluster.uuid, s->archive.cluster) == 0) {
-		ctl_say(ctl, "a cluster cannot follow its own archive; name the standby's nodes with -e");
-		return status_exit_code(KV_REFUSED);
-	}
-	if (!info.standby)
-		return become_standby(s);
-	standby_source(&info, source, &url);
-	if (strcmp(source, s->archive.cluster) != 0) {
-		ctl_say(ctl, "this is a standby of cluster %s, but the archive is of cluster %s", source,
-			s->archive.cluster);
-		return status_exit_code(KV_WRONG_CLUSTER);
-	}
-	int code = find_place(s, info.standby_mark_ms);
+	struct restore_target target;
+	int code = restore_target_open(&target, s->ctl, RESTORE_STANDBY, s->archive.cluster);
+	if (code != 0)
+		return code;
+	if (!target.info.standby)
+		return become_standby(s, &target);
+	code = find_place(s, target.info.standby_mark_ms);
 	return code == 0 ? begin(s) : code;
 }
 
@@ -218,7 +221,7 @@ static enum kv_status delete_other_keys(void *arg, const struct replay *replay, 
 	struct kv_scan *scan = NULL;
 	struct kv_entry entry;
 	struct kv_error err;
-	enum kv_status status = archive_ctl_scan(sweep->standby->ctl, &scan, &err);
+	enum kv_status status = restore_target_scan(sweep->standby->ctl, &scan, &err);
 	while (status == KV_OK && !row_writer_has_failed(sweep->writer) &&
 	       (status = kv_scan_next(scan, &entry, &err)) == KV_OK) {
 		row.bucket = kv_scan_bucket(scan);
@@ -235,10 +238,27 @@ static enum kv_status delete_other_keys(void *arg, const struct replay *replay, 
 	return error_set(why, status, "cannot scan the standby: %.200s", err.message);
 }
 
+struct reading {
+	struct replay *replay;
+	uint64_t rows;
+};
+
+static enum kv_status read_row(void *arg, struct row *row, struct error *why)
+{
+	const struct reading *r = arg;
+	return replay_next(r->replay, row, why);
+}
+
+static void measure(void *arg, uint64_t *ret_part, uint64_t *ret_whole)
+{
+	const struct reading *r = arg;
+	*ret_part = replay_rows_done(r->replay);
+	*ret_whole = r->rows;
+}
+
 /** With SWEEPS it also deletes the keys that SEGMENTS lack. */
 static int write_rows(struct standby *s, const struct segment_list *segments, bool sweeps)
 {
-	CLEANUP(row_release) struct row row = {0};
 	struct kv_options options = ctl_options(s->ctl);
 	options.level = KV_LEVEL_STRONG;
 	struct row_writer *writer = row_writer_new(s->ctl, &options, ROW_WRITER_MIRROR, ROW_WRITER_WINDOW_WIDE);
@@ -248,17 +268,15 @@ static int write_rows(struct standby *s, const struct segment_list *segments, bo
 		replay_set_sweep(replay, delete_other_keys, &sweep);
 	s->empty = false;
 	struct error why;
-	enum kv_status status = KV_OK;
-	s->rows = 0;
-	while (!row_writer_has_failed(writer) && (status = replay_next(replay, &row, &why)) == KV_OK) {
-		const struct restore_bucket *bucket = restore_buckets_find(&s->mirror.buckets, row.bucket);
-		row.bucket = bucket ? bucket->to : row.bucket;
-		row.has_bucket = row.no_expiry = true;
-		restore_settings_admit(&s->mirror.settings, s->ctl, row.value.size);
-		row_writer_progress(writer, replay_rows_done(replay), segments->rows);
-		row_writer_send(writer, &row, /* line= */ 0);
-		s->rows++;
-	}
+	struct reading reading = {.replay = replay, .rows = segments->rows};
+	const struct restore_source source = {.arg = &reading, .read = read_row, .measure = measure};
+	struct restore_rows rows = {.entries = s->mirror.entries,
+				    .buckets = &s->mirror.buckets,
+				    .settings = &s->mirror.settings,
+				    .writer = writer,
+				    .stops_at_failure = true};
+	enum kv_status status = restore_rows_copy(&rows, s->ctl, &source, &why);
+	s->rows = rows.count;
 	int code = row_writer_finish(writer, /* skipped= */ NULL);
 	replay_free(replay);
 	if (code == 0 && status != KV_NOT_FOUND)
@@ -333,7 +351,7 @@ int standby_step(struct standby *s, bool *ret_moved)
 	if (archive_list_marks(&s->archive, s->placed ? &s->at.id : NULL, &later, &why) != KV_OK ||
 	    (later.count > 0 && archive_read_mark(&s->archive, later.ids[later.count - 1], &newest, &why) != KV_OK))
 		return archive_ctl_fail(s->ctl, &why);
-	/* Admins may change the catalog of a standby, so the nodes would not stop a deposed writer from doing that. */
+	/* The nodes would not stop a deposed writer from changing their settings. */
 	if (report(s, &err) != KV_OK)
 		return s->deposed ? status_exit_code(KV_CONDITION_FAILED) : ctl_fail(s->ctl, NULL, &err);
 	if (later.count == 0)

@@ -35,8 +35,8 @@ struct standby {
 	bool empty; /* the cluster is known to have no key */
 };
 
-/** The two parts of a standby's source, which INFO holds: the ID of the archived cluster, and the URL. That is "" if it was too long. */
-void standby_source(const struct kv_archive_info *info, char ret_cluster[UUID_TEXT_SIZE], const char **ret_url);
+/** The URL, which follows the ID of the archived cluster in a standby's source. It is "" if it was too long. */
+const char *standby_url(const struct kv_archive_info *info);
 
 /** Makes the cluster, which must be empty, a standby, or takes it over if it is one of this archive. The login has begun. */
 int standby_open(struct standby *s);

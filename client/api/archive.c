@@ -208,6 +208,33 @@ enum kv_status kv_user_import_password(struct kv_client *client, const char *nam
 	return catalog_send_change(client, change, /* password= */ NULL, timeout_ms, err);
 }
 
+enum kv_status kv_user_import_rotation(struct kv_client *client, const char *name, const char *hash,
+				       uint64_t keep_old_ms, unsigned timeout_ms, struct kv_error *err)
+{
+	const struct catalog_change change = {.kind = CATALOG_USER_ROTATE,
+					      .name = slice_str(name ? name : ""),
+					      .hash = slice_str(hash ? hash : ""),
+					      .policy.ttl_ms = MIN(keep_old_ms, (uint64_t)OLD_PASSWORD_MS_MAX)};
+	return catalog_send_change(client, change, /* password= */ NULL, timeout_ms, err);
+}
+
+/* ---- A restore ---- */
+
+enum kv_status kv_restore_begin(struct kv_client *client, const char *previous, const char *source,
+				struct kv_error *err)
+{
+	struct kv_archive_info info = {0};
+	uint32_t token = 0;
+	enum kv_status status = ask_state(client, info_request, &info, &token, err);
+	if (status != KV_OK)
+		return status;
+	if (strcmp(info.source, previous ? previous : "") != 0)
+		return client_error(err, KV_CONDITION_FAILED,
+				    "another restore or a standby has begun in this cluster");
+	return send_change(client, (struct catalog_change){.kind = CATALOG_RESTORE, .number = token + 1}, source,
+			   err);
+}
+
 /* ---- A standby ---- */
 
 enum kv_status kv_standby_begin(struct kv_client *client, const char *source, struct kv_error *err)

@@ -30,6 +30,8 @@ enum kv_status catalog_send_change(struct kv_client *client, struct catalog_chan
 		return status;
 	call.request.msg.catalog_change =
 		(struct msg_catalog_change){.change = change, .password = text_of(password)};
+	call.request.msg.catalog_change.standby_token =
+		change.kind == CATALOG_STANDBY_BEGIN ? change.number : client->engine.standby_token;
 	status = call_run(client, &call, err);
 	if (status == KV_OK)
 		reply_unref(call.request.reply);

@@ -59,6 +59,12 @@ enum kv_status kv_changes_open(struct kv_client *client, struct kv_slice cursor,
 
 uint64_t kv_changes_mark(struct kv_changes *changes) { return watch_want_mark(changes->watch); }
 
+/** NULL unless VALUE ends with a zero byte. */
+static const char *text_in(struct slice value)
+{
+	return value.size > 0 && value.data[value.size - 1] == 0 ? (const char *)value.data : NULL;
+}
+
 /** False if ITEM is no change. WATCH_RESYNC is always followed by WATCH_SYNCED, and only then may a base begin. */
 static bool change_of_event(const struct scan_item *item, struct kv_change *ret)
 {
@@ -70,7 +76,8 @@ static bool change_of_event(const struct scan_item *item, struct kv_change *ret)
 		*ret = (struct kv_change){.kind = KV_CHANGE_MARK,
 					  .mark = item->org.id,
 					  .began_ms = hlc_ms(item->org.hlc),
-					  .ended_ms = item->expires_ms};
+					  .ended_ms = item->expires_ms,
+					  .lacks = text_in(item->value)};
 	else
 		return false;
 	return true;

@@ -9,6 +9,7 @@
 #include "replication/core/actions.h"
 #include "replication/core/core.h"
 #include "replication/core/setback.h"
+#include "replication/model/archive_rules.h"
 #include "replication/model/catalog_image.h"
 #include "replication/model/catalog_rules.h"
 #include "replication/peers/detector.h"
@@ -32,6 +33,7 @@ struct catalog_call {
 	uint64_t id;                  /* of the change */
 	struct buf bytes;             /* the encoded change, or the texts of `list` */
 	struct catalog_change change; /* borrows from bytes */
+	uint32_t standby_token;
 	struct msg_catalog_list list;
 };
 
@@ -157,7 +159,8 @@ static void call_run(struct node_core *core, struct catalog_call *call, const st
 	} else if (!lists && core->map->desc.feature_level < FEATURE_ARCHIVE &&
 		   catalog_change_is_archival(c, &call->change)) {
 		error_set(&err, KV_REFUSED, "%s", ARCHIVE_LEVEL_TEXT);
-	} else if (!lists && catalog_check(c, &call->change, &err) == KV_OK) {
+	} else if (!lists && standby_admit_change(c, call->change.kind, call->standby_token, &err) == KV_OK &&
+		   catalog_check(c, &call->change, &err) == KV_OK) {
 		call_propose(core, call, c);
 		return;
 	}
@@ -278,6 +281,11 @@ static enum kv_status admit(const struct node_core *core, const struct msg *m, s
 		return error_set(err, KV_UNSUPPORTED,
 				 "keeping the old password needs feature level 4; upgrade all nodes, then run "
 				 "'kvctl upgrade finalize'");
+	if (changes && m->catalog_change.change.kind == CATALOG_RESTORE &&
+	    core->map->desc.feature_level < FEATURE_RESTORE)
+		return error_set(err, KV_UNSUPPORTED,
+				 "recording a restore needs feature level 5; upgrade all nodes, then run "
+				 "'kvctl upgrade finalize'");
 	if (changes && m->catalog_change.password.size > 0)
 		return error_set(err, KV_UNSUPPORTED, "this node cannot hash passwords");
 	return changes ? catalog_change_check(&m->catalog_change.change, err) : KV_OK;
@@ -289,6 +297,8 @@ static void keep_change(struct node_core *core, struct catalog_call *call, const
 	timed.bound = core_stamp(core);          /* kept only for CATALOG_ARCHIVE_LOCK */
 	if (change->kind == CATALOG_USER_ROTATE) /* logins are checked by the machine's clock */
 		timed.bound = hlc_from_wall_us(core->now.wall_us - setback_offset_ms(core) * USEC_PER_MSEC);
+	if (change->kind == CATALOG_STANDBY_BEGIN)
+		timed.fields = call->standby_token != 0 && core->map->desc.feature_level >= FEATURE_RESTORE;
 	catalog_change_encode(&timed, core_span(core, core_next_id(core)), &call->bytes);
 	struct reader r = reader_of(buf_slice(&call->bytes));
 	bool whole = catalog_change_decode(&r, &call->change, &call->id);
@@ -323,6 +333,7 @@ void catalog_calls_asked(struct node_core *core, uint64_t client, const struct m
 	struct catalog_call *call = xcalloc(1, sizeof *call);
 	call->opcode = m->opcode;
 	call->client = client;
+	call->standby_token = changes ? m->catalog_change.standby_token : 0;
 	call->deadline_us = arrived_us + (deadline_ms ? deadline_ms : CHANGE_DEADLINE_MS) * USEC_PER_MSEC;
 	if (changes)
 		keep_change(core, call, &m->catalog_change.change);

@@ -16,6 +16,7 @@
  * each key. That node knew the lock to have ended before the positions were taken, so the new value is among the notes that are
  * delivered. No read can show any other transaction. Nothing in this depends on the pause, or on a clock.
  */
+#include "base/hash.h"
 #include "base/mutant.h"
 #include "replication/feed/watch_inside.h"
 #include "replication/model/quorum.h"
@@ -35,7 +36,8 @@ struct mark_node {
 	hlc_t noted[SHARDS_MAX];
 	uint32_t cores; /* that `noted` is about; 0: the node has not reported its positions */
 	bool clean;     /* free of locks since before those positions */
-	bool heals;     /* it has a hole, all of which is older than the attempt */
+	bool included; /* drained at some time in this attempt, so the mark has the eventual writes that only it holds */
+	bool heals; /* it has a hole, all of which is older than the attempt */
 };
 
 struct node_set {
@@ -141,12 +143,13 @@ static bool find_drained(struct mark *m)
 	memset(held, 0xFF, sizeof held);
 	watch_keys_hold_back(w, held);
 	for (node_id i = 0; i < m->node_count; i++) {
-		const struct mark_node *n = &m->nodes[i];
+		struct mark_node *n = &m->nodes[i];
 		bool given = n->cores > 0 && n->cores == w->follow->nodes[i].count;
 		for (uint32_t c = 0; given && c < n->cores; c++)
 			given = (held[i] >= n->noted[c] && watch_nodes_have_given(w, i, c, n->noted[c])) ||
 				MUTANT(marknodrain);
 		m->drained.has[i] = given && w->nodes[i].state == CURSOR_READING;
+		n->included |= m->drained.has[i];
 		all &= given || n->cores == 0;
 	}
 	return all;
@@ -439,14 +442,34 @@ static void check_delivery(struct node_core *core, struct mark *m)
 		end_pause(core, m);
 }
 
+/** The value of WATCH_MARK. NULL when out of memory. */
+static struct blob *name_lacking(const struct node_core *core, const struct mark *m)
+{
+	CLEANUP(buf_release) struct buf names = BUF_INIT;
+	KV_ASSERT(m->node_count <= core->map->desc.node_count);
+	for (uint32_t i = 0; i < m->node_count; i++) {
+		const struct map_node *node = &core->map->desc.nodes[i];
+		if (m->nodes[i].included || node->state == NODE_REMOVED)
+			continue;
+		buf_append_str(&names, names.size > 0 ? ", " : "");
+		buf_append_slice(&names, node->name.size > 0 ? node->name : slice_str("unnamed"));
+	}
+	buf_append_u8(&names, 0);
+	return blob_new(buf_slice(&names));
+}
+
 /** Whatever was missed before the attempt is now delivered, by the notes of other nodes. */
 static void give(struct node_core *core, struct mark *m)
 {
 	struct watch *w = m->watch;
+	struct blob *lacking = name_lacking(core, m);
 	watch_page_add(core, w,
 		       (struct page_event){.type = WATCH_MARK,
 					   .version = {.hlc = m->began, .id = m->wanted},
+					   .value = lacking,
+					   .value_hash = hash64(blob_slice(lacking)),
 					   .expires_ms = hlc_ms(m->ended)});
+	blob_unref(lacking);
 	for (uint32_t i = 0; i < m->node_count; i++) {
 		if (COVER_IF(m->nodes[i].heals && w->nodes[i].state == CURSOR_HOLE, mark_heals_hole))
 			w->nodes[i].state = CURSOR_READING;

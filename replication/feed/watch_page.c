@@ -24,9 +24,10 @@ void watch_page_add(struct node_core *core, struct watch *w, struct page_event e
 	if (p->count == 0)
 		p->first_us = core->now.mono_us;
 	p->events[p->count++] = event;
+	p->bytes += event.value ? blob_ref(event.value)->size : 0;
 	if (!event.key)
 		return;
-	p->bytes += blob_ref(event.key)->size + (event.value ? blob_ref(event.value)->size : 0);
+	p->bytes += blob_ref(event.key)->size;
 	p->full |= p->bytes >= SCAN_SIZE_MAX;
 	watch_keys_given(core, w, blob_slice(event.key), event.version, event.type != WATCH_PUT);
 }

@@ -14,8 +14,11 @@ const char *archive_change_fault(const struct catalog_change *change)
 enum kv_status archive_change_check(const struct catalog *c, const struct catalog_change *change, struct error *err)
 {
 	bool archives = change->kind == CATALOG_ARCHIVE_LOCK || change->kind == CATALOG_ARCHIVE_END;
-	bool begins = change->kind == CATALOG_ARCHIVE_LOCK || change->kind == CATALOG_STANDBY_BEGIN;
+	bool begins = change->kind != CATALOG_ARCHIVE_END && change->kind != CATALOG_STANDBY_END;
 	uint32_t present = archives ? c->archive.token : c->standby.token;
+	if (change->kind == CATALOG_RESTORE && (c->standby.active || change->number != present + 1))
+		return error_set(err, KV_CONDITION_FAILED,
+				 "another restore or a standby has begun in this cluster");
 	if (change->number == present + begins)
 		return KV_OK;
 	return error_set(err, KV_CONDITION_FAILED, "%s",
@@ -45,8 +48,12 @@ void archive_change_apply(struct catalog *draft, const struct catalog_change *ch
 	case CATALOG_STANDBY_BEGIN:
 		draft->standby = (struct standby_state){.token = change->number,
 							.active = true,
+							.exclusive = change->fields != 0,
 							.first = continues ? s.first : change->number,
 							.source = change->prefix};
+		return;
+	case CATALOG_RESTORE:
+		draft->standby = (struct standby_state){.token = change->number, .source = change->prefix};
 		return;
 	default:
 		KV_ASSERT(change->kind == CATALOG_STANDBY_END);
@@ -68,4 +75,14 @@ enum kv_status standby_admit(const struct catalog *c, uint32_t token, struct err
 	return error_set(
 		err, KV_REFUSED,
 		"this cluster is a read-only standby; write to the primary, or run 'kvctl archive promote'");
+}
+
+enum kv_status standby_admit_change(const struct catalog *c, enum catalog_kind kind, uint32_t token,
+				    struct error *err)
+{
+	/* Without the reset, a lost password would rule out the promotion. */
+	bool exempt =
+		catalog_kind_is_archival(kind) || (kind == CATALOG_ADMIN_RESET && token == STANDBY_TOKEN_RESET);
+	KV_ASSERT(c->standby.active || !c->standby.exclusive);
+	return exempt || (token == 0 && !c->standby.exclusive) ? KV_OK : standby_admit(c, token, err);
 }

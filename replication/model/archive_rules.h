@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The changes of the catalog that begin and end archiving and a standby (catalog_kind_is_archival).
+ * The changes of the catalog that begin and end archiving and a standby, and begin a restore (catalog_kind_is_archival).
  *
  * Each is a compare-and-set on a token, so of two archivers or two writers of a standby at most one holds the newest. Stateless;
  * any thread.
@@ -24,5 +24,9 @@ void archive_change_apply(struct catalog *draft, const struct catalog_change *ch
  * Whether a client with the standby token TOKEN, or 0, may write keys. KV_REFUSED, or KV_NOT_READY if the token is newer than C.
  */
 MUST_USE enum kv_status standby_admit(const struct catalog *c, uint32_t token, struct error *err);
+
+/** The same for a change of buckets, users or roles. C is the catalog that it would be applied to. */
+MUST_USE enum kv_status standby_admit_change(const struct catalog *c, enum catalog_kind kind, uint32_t token,
+					     struct error *err);
 
 #endif

@@ -115,6 +115,15 @@ struct slice catalog_database_name(uint32_t number, char text[DATABASE_NAME_SIZE
 	return slice_str(text);
 }
 
+uint32_t catalog_database_bucket(const struct catalog *c, uint32_t database)
+{
+	char text[DATABASE_NAME_SIZE];
+	if (!c || database > DATABASES_MAX || !catalog_is_dropped(c, database))
+		return database;
+	const struct catalog_bucket *successor = catalog_bucket_named(c, catalog_database_name(database, text));
+	return successor ? successor->number : database;
+}
+
 bool catalog_allows_some(const struct catalog *c, const struct catalog_user *user, uint32_t bucket, uint32_t access)
 {
 	for (uint32_t i = 0; i < user->role_count; i++) {

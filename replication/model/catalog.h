@@ -61,10 +61,11 @@ struct archive_state {
 	struct slice name;
 };
 
-/** The same for a standby. */
+/** The same for a standby. A full restore also takes a token, and leaves its source here while `active` is false. */
 struct standby_state {
 	uint32_t token; /* counts its writers */
 	bool active;
+	bool exclusive; /* only its writer may change the catalog. Writers of release 0.3.0 send no token with such changes */
 	uint32_t first; /* the token of the first writer for this source */
 	struct slice source;
 };
@@ -153,6 +154,12 @@ static inline uint32_t catalog_pick_number(uint64_t bits)
 {
 	return BUCKET_PICKED_FIRST + (uint32_t)(bits % (BUCKET_VERIFY_FIRST - BUCKET_PICKED_FIRST));
 }
+
+/**
+ * The number of the bucket behind DATABASE, which is not 0. It is the same number, unless that was dropped and another bucket has the
+ * database's name now, as after a restore. C may be NULL.
+ */
+uint32_t catalog_database_bucket(const struct catalog *c, uint32_t database);
 
 /** True if NUMBER belonged to a bucket that was dropped. This is permanent. */
 bool catalog_is_dropped(const struct catalog *c, uint32_t number);

@@ -10,6 +10,7 @@ enum {
 	IMAGE_FORMAT_ROTATE = 4,
 	CHECKSUM_SIZE = 8
 };
+enum { STANDBY_EXCLUSIVE = 2 };
 enum { USER_ADMIN = 1, USER_MONITOR = 2, USER_BACKUP = 4 };
 
 /* ---- valid fields ---- */
@@ -191,7 +192,7 @@ static void put_archive(struct buf *out, const struct archive_state *a, const st
 	buf_append_le64(out, a->locked_ms);
 	put_text(out, a->name);
 	buf_append_le32(out, s->token);
-	buf_append_u8(out, s->active);
+	buf_append_u8(out, s->exclusive ? STANDBY_EXCLUSIVE : s->active);
 	buf_append_le32(out, s->first);
 	put_text(out, s->source);
 }
@@ -391,11 +392,13 @@ static void get_archive(struct reader *r, struct archive_state *a, struct standb
 	a->locked_ms = reader_le64(r);
 	a->name = get_text(r);
 	s->token = reader_le32(r);
-	s->active = get_bool(r);
+	uint8_t mode = reader_u8(r);
+	s->active = mode != 0;
+	s->exclusive = mode == STANDBY_EXCLUSIVE;
 	s->first = reader_le32(r);
 	s->source = get_text(r);
 	r->failed |= MAX(a->name.size, s->source.size) > ARCHIVE_NAME_MAX || (a->active && a->token == 0) ||
-		     (s->active && s->token == 0);
+		     (s->active && s->token == 0) || mode > STANDBY_EXCLUSIVE;
 }
 
 const struct catalog *catalog_decode(struct slice image)

@@ -44,6 +44,9 @@ static enum kv_status check_bucket(const struct node_core *core, uint32_t number
 	if (!bucket && core_is_dropped(core, number))
 		return error_set(err, KV_REFUSED,
 				 "bucket %u was dropped; a new bucket of the same name has another number", number);
+	/* A standby cannot name the bucket for this, and need not: all writes of its follower are strong. */
+	if (!bucket && !writes && core->catalog->standby.active)
+		return KV_OK;
 	if (!bucket && core->catalog->version < core->map->desc.catalog_version)
 		return error_set(err, KV_NOT_READY,
 				 "the node has not heard of the newest buckets yet; try again shortly");

@@ -206,9 +206,10 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
 		const struct catalog_bucket *bucket =
 			catalog_bucket_numbered(core->catalog, txn->steps.keys[i].bucket);
-		KV_ASSERT(bucket && (bucket->bound != 0 || !txn->writes)); /* txn_admit */
-		txn->unconfirmed |= bucket->bound == 0;
-		txn->bound = MAX(txn->bound, bucket->bound);
+		hlc_t bound = bucket ? bucket->bound : 0;
+		KV_ASSERT(bound != 0 || !txn->writes); /* txn_admit */
+		txn->unconfirmed |= bound == 0;
+		txn->bound = MAX(txn->bound, bound);
 	}
 	txn->size = txn_size(&r->txn);
 	core->txns->bytes += txn->size;

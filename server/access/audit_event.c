@@ -17,6 +17,7 @@ static const char *const catalog_actions[] = {
 	[CATALOG_USER_ROTATE] = "user.password",   [CATALOG_USER_REHASH] = "user.rehash",
 	[CATALOG_ARCHIVE_LOCK] = "archive.lock",   [CATALOG_ARCHIVE_END] = "archive.end",
 	[CATALOG_STANDBY_BEGIN] = "standby.begin", [CATALOG_STANDBY_END] = "standby.end",
+	[CATALOG_RESTORE] = "restore.begin",
 };
 _Static_assert(ARRAY_SIZE(catalog_actions) == CATALOG_KINDS, "every change of the catalog has a name");
 

@@ -139,6 +139,7 @@ static const char *purpose_of_catalog_change(enum catalog_kind kind)
 		[CATALOG_ARCHIVE_END] = "end archiving",
 		[CATALOG_STANDBY_BEGIN] = "make the cluster a standby",
 		[CATALOG_STANDBY_END] = "promote a standby",
+		[CATALOG_RESTORE] = "restore a cluster",
 	};
 	return (size_t)kind < CATALOG_KINDS && purposes[kind] ? purposes[kind] : "change buckets, users or roles";
 }

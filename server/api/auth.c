@@ -202,6 +202,7 @@ void auth_submit_password(struct shard *s, struct conn *c, const struct msg *req
 			   .policy.ttl_ms = change->policy.ttl_ms,
 			   .rate = change->rate},
 		.deadline_ms = asked->deadline_ms,
+		.standby_token = asked->standby_token,
 	};
 	const struct catalog_user *user = caller_user(c->caller, node_core_catalog(s->node.core));
 	login_hash(c->caller, asked->password, /* urgent= */ user && user->admin, &to);

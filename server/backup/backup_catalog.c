@@ -22,7 +22,12 @@ enum kv_status backup_catalog_load(const struct backup_source *sources, size_t c
 	return newest ? KV_OK : status;
 }
 
-static void write_bucket(struct jsonw *w, const struct catalog_change *change)
+struct listing {
+	const struct catalog *catalog;
+	struct buf *out;
+};
+
+static void write_bucket(struct jsonw *w, const struct catalog *c, const struct catalog_change *change)
 {
 	const struct bucket_policy *p = &change->policy;
 	jsonw_u64(w, "number", change->number);
@@ -37,6 +42,29 @@ static void write_bucket(struct jsonw *w, const struct catalog_change *change)
 	jsonw_bool(w, "strong_writes", p->strong_writes);
 	if (p->no_index)
 		jsonw_bool(w, "no_index", true);
+	for (uint32_t database = 1; database <= DATABASES_MAX; database++) {
+		if (database != change->number && catalog_database_bucket(c, database) == change->number)
+			jsonw_u64(w, "database", database);
+	}
+}
+
+/** They are not in the users' own entries, because a follower of release 0.3.0 removes a user whose entry gains a field. */
+static void write_old_passwords(struct jsonw *w, const struct catalog *c)
+{
+	size_t count = 0;
+	for (const struct catalog_user *user = c->users; user != c->users + c->user_count; user++) {
+		if (user->old.hash.size == 0)
+			continue;
+		if (count++ == 0)
+			jsonw_array(w, "old_passwords");
+		jsonw_object(w, NULL);
+		jsonw_text(w, "name", user->name);
+		jsonw_text(w, "hash", user->old.hash);
+		jsonw_u64(w, "until_ms", user->old.until_ms);
+		jsonw_object_end(w);
+	}
+	if (count > 0)
+		jsonw_array_end(w);
 }
 
 static void write_grant(struct jsonw *w, const struct catalog_change *change)
@@ -50,20 +78,23 @@ static void write_grant(struct jsonw *w, const struct catalog_change *change)
 	jsonw_str(w, "prefix_b64", buf_cstr(&prefix));
 }
 
-static void write_change(void *out, const struct catalog_change *change)
+static void write_change(void *arg, const struct catalog_change *change)
 {
 	static const char *const types[CATALOG_KINDS] = {
 		[CATALOG_BUCKET_CREATE] = "bucket",  [CATALOG_ROLE_ADD] = "role",
 		[CATALOG_ROLE_GRANT] = "role_grant", [CATALOG_USER_ADD] = "user",
 		[CATALOG_USER_GRANT] = "user_grant", [CATALOG_AUTH_ENABLE] = "auth"};
-	struct jsonw w = JSONW_INIT(out);
+	const struct listing *l = arg;
+	struct jsonw w = JSONW_INIT(l->out);
 	KV_ASSERT(types[change->kind]);
 	jsonw_object(&w, NULL);
 	jsonw_str(&w, "type", types[change->kind]);
 	if (change->name.size > 0)
 		jsonw_text(&w, "name", change->name);
 	if (change->kind == CATALOG_BUCKET_CREATE)
-		write_bucket(&w, change);
+		write_bucket(&w, l->catalog, change);
+	if (change->kind == CATALOG_AUTH_ENABLE)
+		write_old_passwords(&w, l->catalog);
 	if (change->kind == CATALOG_ROLE_GRANT)
 		write_grant(&w, change);
 	if (change->kind == CATALOG_USER_GRANT)
@@ -73,18 +104,19 @@ static void write_change(void *out, const struct catalog_change *change)
 	if (change->rate != 0)
 		jsonw_u64(&w, "rate", change->rate);
 	jsonw_object_end(&w);
-	buf_append_str(out, "\n");
+	buf_append_str(l->out, "\n");
 }
 
 void backup_catalog_write(const struct catalog *c, struct buf *out)
 {
 	static const enum catalog_section order[] = {CATALOG_BUCKETS, CATALOG_ROLES, CATALOG_USERS};
+	struct listing listing = {.catalog = c, .out = out};
 	for (size_t s = 0; s < ARRAY_SIZE(order); s++) {
 		for (uint32_t i = 0; i < catalog_entry_count(c, order[s]); i++)
-			catalog_entry_changes(c, order[s], i, write_change, out);
+			catalog_entry_changes(c, order[s], i, write_change, &listing);
 	}
 	if (c->auth_enabled)
-		write_change(out, &(struct catalog_change){.kind = CATALOG_AUTH_ENABLE});
+		write_change(&listing, &(struct catalog_change){.kind = CATALOG_AUTH_ENABLE});
 }
 
 static void write_setting(const char *name, uint64_t value, struct buf *out)

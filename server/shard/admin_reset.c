@@ -29,6 +29,7 @@ static void submit(struct server *server)
 	const struct admin_reset *reset = &server->admin_reset;
 	const struct msg msg = {.opcode = OP_CATALOG_CHANGE,
 				.id = 1,
+				.catalog_change.standby_token = STANDBY_TOKEN_RESET,
 				.catalog_change.change = {.kind = CATALOG_ADMIN_RESET,
 							  .name = slice_str(reset->name),
 							  .hash = slice_str(reset->hash)}};

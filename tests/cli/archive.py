@@ -196,7 +196,7 @@ def a_repeated_restore_does_not_mix_two_marks(c):
         once(c, url)
         fails(target, REFUSED, 'would be mixed', 'archive', 'restore', url)
         fails(target, REFUSED, 'would be mixed', 'archive', 'restore', url, '--at', '-0s')
-        fails(target, REFUSED, 'would be mixed', 'archive', 'restore', url, '--at', '2200-01-01T00:00:00Z')
+        fails(target, REFUSED, 'in the future', 'archive', 'restore', url, '--at', '2200-01-01T00:00:00Z')
         done = target.json('archive', 'restore', url, '--at', mark['time'], *SLOW)
         equal((done['mark'], done['kept']), (mark['mark'], 1))
 
@@ -404,6 +404,7 @@ def a_standby_keeps_nothing_that_was_removed_and_refuses_a_stale_archive(c):
         c.must('bucket', 'create', 'named', *SLOW)
         once(c, url)
         shutil.copytree(c.path('fresh'), c.path('stale'))
+        add_user(standby, 'local', 'monitor')
         with Background(standby, 'archive', 'restore', url, '--follow') as follower:
             follower.reaches(1)
             c.must('bucket', 'create', 'briefly', '--number', '78', *SLOW)
@@ -413,12 +414,15 @@ def a_standby_keeps_nothing_that_was_removed_and_refuses_a_stale_archive(c):
             follower.stop()
         equal((export(standby), policies(standby)), (export(c), policies(c)))
         fails(standby, REFUSED, 'ends before', 'archive', 'promote', url_of(c, 'stale'))
-        for cluster in c, standby:  # as if the follower had died while it applied this mark
-            add_user(cluster, 'visitor', 'monitor')
+        add_user(c, 'visitor', 'monitor')
+        put(c, 'visit', 'x')
+        earlier = set(files(c, 'fresh', 'data'))
         once(c, url)
+        with spoiled(min(set(files(c, 'fresh', 'data')) - earlier), flip):  # the step ends after the catalog
+            fails(standby, CHECK_FAILED, 'not promoted', 'archive', 'promote')
+        contains(standby.must('user', 'ls'), b'visitor')
         c.must('user', 'rm', 'visitor', *SLOW)
         once(c, url)
-        add_user(standby, 'local', 'monitor')
         equal(standby.json('archive', 'promote')['mark'], 4)
         equal([user['name'] for user in standby.json('user', 'ls')], ['local'])
 

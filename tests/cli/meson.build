@@ -33,6 +33,8 @@ cli_tests = {
   'kvctl_export': [files('export.py'), kvctl, kvd],
   'kvctl_scan': [files('scan.py'), kvctl, kvd],
   'kvctl_backup_txn': [files('backup_txn.py'), kvctl, kvd],
+  'kvctl_restore_state': [files('restore_state.py'), kvctl, kvd],
+  'standby': [files('standby.py'), kvctl, kvd, files('../../proto/opcodes.h')],
   'kvctl_restore': [files('restore.py'), kvctl, kvd],
   'kvctl_archive': [files('archive.py'), kvctl, kvd],
   'kvctl_archive_status': [files('archive_status.py'), kvctl, kvd],
@@ -82,7 +84,7 @@ cli_tests = {
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
 cli_sanitized = ['redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
-cli_slow = ['kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
+cli_slow = ['kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
   'kvctl_members', 'kvctl_trace', 'redis_info', 'distant', 'readiness']
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])

@@ -21,7 +21,7 @@ PROJECT = {
     'proto': ['base/*', 'collection/type.h', 'proto/*'],
     'replication': ['base/*', 'collection/*', 'replication/*', 'proto/msg.h', 'proto/limits.h', 'proto/keyhash.h',
                     'proto/scan_merge.h', 'proto/scan_pager.h', 'proto/scan_position.h', 'proto/key_range.h',
-                    'proto/request_id.h', 'proto/session_token.h'],
+                    'proto/request_facts.h', 'proto/request_id.h', 'proto/session_token.h'],
     'storage': ['base/*', 'storage/*'],
     'server': ['base/*', 'collection/*', 'common/*', 'net/*', 'proto/*', 'replication/*', 'storage/*', 'server/*'],
     # The simulator runs it.

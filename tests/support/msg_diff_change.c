@@ -431,6 +431,7 @@ const char *msg_change_difference(const struct msg *a, const struct msg *b)
 	case BODY_CATALOG_CHANGE:
 		SAME_BYTES(catalog_change.password);
 		SAME(catalog_change.deadline_ms);
+		SAME(catalog_change.standby_token);
 		return differ_catalog_item(&a->catalog_change.change, &b->catalog_change.change);
 	case BODY_CATALOG_LIST:
 		return differ_catalog_list(&a->catalog_list, &b->catalog_list);

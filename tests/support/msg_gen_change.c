@@ -493,6 +493,7 @@ void msg_gen_change(struct rng *rng, struct arena *arena, struct msg *ret)
 			(struct msg_catalog_change){.change = gen_item(rng, arena),
 						    .password = bytes(rng, arena, 0, PASSWORD_SIZE_MAX),
 						    .deadline_ms = (uint32_t)rng_below(rng, DEADLINE_MAX_MS)};
+		ret->catalog_change.standby_token = number32(rng);
 		ret->catalog_change.change.hash = bytes(rng, arena, 0, PASSWORD_HASH_MAX);
 		return;
 	case BODY_CATALOG_LIST:

@@ -95,6 +95,8 @@ struct kv_change {
 	/* Changes that are opened with it miss nothing after this one, but may repeat earlier ones. Opaque, at most
 	 * 8192 bytes; absent in a base. */
 	struct kv_slice cursor;
+	/* Of a mark: the nodes whose eventual writes it may lack, like "n1, n4". "": none. NULL: the node is too old to say. */
+	const char *lacks;
 };
 
 struct kv_changes;
@@ -152,11 +154,25 @@ enum kv_status kv_archive_catalog(struct kv_client *client, char **ret_text, str
 enum kv_status kv_user_import_password(struct kv_client *client, const char *name, const char *hash,
 				       unsigned timeout_ms, struct kv_error *err);
 
+/** The same, but the present password stays valid for KEEP_OLD_MS, or for 30 days if that is less. */
+enum kv_status kv_user_import_rotation(struct kv_client *client, const char *name, const char *hash,
+				       uint64_t keep_old_ms, unsigned timeout_ms, struct kv_error *err);
+
+/* ---- A restore ----------------------------------------------------------------------------------------------- */
+
+/**
+ * Records that the cluster is being filled from SOURCE, a name of the backup or mark, which kv_archive_info then returns.
+ * KV_CONDITION_FAILED: the cluster is a standby, or its record is no longer PREVIOUS ("": none). Needs admin and feature level 5.
+ */
+enum kv_status kv_restore_begin(struct kv_client *client, const char *previous, const char *source,
+				struct kv_error *err);
+
 /* ---- A standby ----------------------------------------------------------------------------------------------- */
 
 /**
  * Makes the cluster a standby of SOURCE, a name for operators. Until kv_standby_end, it refuses writes of keys with
  * KV_REFUSED, except those of CLIENT. If it is a standby already, CLIENT takes over from the earlier writer.
+ * From feature level 5, the same holds for changes of buckets, users and roles.
  */
 enum kv_status kv_standby_begin(struct kv_client *client, const char *source, struct kv_error *err);
 
@@ -187,7 +203,7 @@ struct kv_archive_info {
 	uint64_t
 		standby_mark_ms; /* the same for a standby. After a failure of nodes it may be that of an earlier report */
 	char archiver[KV_ARCHIVE_NAME_MAX + 1];
-	char source[KV_ARCHIVE_NAME_MAX + 1];
+	char source[KV_ARCHIVE_NAME_MAX + 1]; /* of the standby, or else of kv_restore_begin */
 };
 
 /** What one node knows. It needs no quorum, and the role backup or monitor. */

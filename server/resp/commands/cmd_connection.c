@@ -150,8 +150,8 @@ static void reply_client_info(struct resp_call *call)
 {
 	struct resp_session *s = call->session;
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
-	buf_printf(&text, "id=%" PRIu64 " name=%s db=%u resp=%d\n", s->id, buf_cstr(&s->name),
-		   s->bucket.selected ? s->bucket.number : 0, s->resp3 ? 3 : 2);
+	buf_printf(&text, "id=%" PRIu64 " name=%s db=%u resp=%d\n", s->id, buf_cstr(&s->name), s->bucket.database,
+		   s->resp3 ? 3 : 2);
 	resp_reply_verbatim(resp_out(call), s->resp3, buf_slice(&text));
 }
 

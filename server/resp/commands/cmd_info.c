@@ -224,7 +224,9 @@ void cmd_info(struct resp_call *call)
 	struct resp_figures wanted = {0};
 	wanted.count = resp_bucket_of_database_0(s, &wanted.tallies[0].bucket);
 	for (uint32_t database = 1; database < RESP_DATABASES; database++)
-		wanted.tallies[wanted.count++] = (struct resp_tally){.database = database, .bucket = database};
+		wanted.tallies[wanted.count++] = (struct resp_tally){
+			.database = database,
+			.bucket = catalog_database_bucket(node_core_catalog(s->shard->node.core), database)};
 	s->shared->surveyed_us = now_us;
 	resp_survey_start(call, &wanted, /* stored_min= */ 0, on_surveyed);
 }

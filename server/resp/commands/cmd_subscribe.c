@@ -102,7 +102,7 @@ static bool read_scope(struct resp_call *call, struct slice name, struct resp_sc
 {
 	const struct resp_session *s = call->session;
 	bool is_pattern = is_for_patterns(call);
-	uint32_t database = s->bucket.selected ? s->bucket.number : 0;
+	uint32_t database = s->bucket.database;
 	struct slice rest = name, literal = resp_glob_prefix(name);
 	bool of_keys = skip(&rest, RESP_KEYSPACE);
 	bool has_head = (of_keys || skip(&rest, RESP_KEYEVENT)) &&
@@ -112,7 +112,7 @@ static bool read_scope(struct resp_call *call, struct slice name, struct resp_sc
 		ret->one_key = ret->prefix.size == rest.size;
 	}
 	snprintf(ret->database, sizeof ret->database, "%u", database);
-	ret->bucket = database;
+	ret->bucket = catalog_database_bucket(node_core_catalog(s->shard->node.core), database);
 	ret->watched = true;
 	if (!has_head && !(is_pattern && literal.size < name.size))
 		resp_call_fail(call,

@@ -78,8 +78,12 @@ static void doom(struct walker *w, uint32_t bucket, struct slice key)
 /* Any other bucket, numbered or named, may belong to an application that has nothing to do with Redis. */
 static bool is_database(const struct resp_call *call, const struct walk *walk, uint32_t bucket)
 {
-	return bucket == call->bucket || bucket == walk->database_0 ||
-	       (bucket > 0 && bucket < call->session->shard->server->config->redis_flushall_databases);
+	const struct shard *shard = call->session->shard;
+	uint64_t count = shard->server->config->redis_flushall_databases;
+	bool found = bucket == call->bucket || bucket == walk->database_0 || (bucket > 0 && bucket < count);
+	for (uint32_t database = 1; !found && database < count && database <= DATABASES_MAX; database++)
+		found = bucket == catalog_database_bucket(node_core_catalog(shard->node.core), database);
+	return found;
 }
 
 static void visit(struct resp_call *call, struct walk *walk, struct walker *w, const struct scan_item *item)

@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
-#include "replication/model/catalog.h"
+#include "replication/model/archive_rules.h"
 #include "server/resp/session/resp_query.h"
 
 static const struct catalog *catalog_of(const struct resp_session *s)
@@ -35,11 +35,16 @@ bool resp_bucket_resolve(struct resp_session *s)
 	const struct catalog *catalog = catalog_of(s);
 	if (catalog && b->resolved && b->catalog_version == catalog->version)
 		return true;
-	b->resolved = catalog && (b->selected || resp_bucket_of_database_0(s, &b->number));
+	b->number = catalog_database_bucket(catalog, b->database);
+	b->absent = !b->selected && !resp_bucket_of_database_0(s, &b->number);
+	b->resolved = catalog && (!b->absent || catalog->standby.active);
 	if (!b->resolved)
 		return false;
+	if (b->absent)
+		b->number = UINT32_MAX;
 	const struct catalog_bucket *named = catalog_bucket_numbered(catalog, b->number);
-	b->policy = named ? named->policy : (struct bucket_policy){0};
+	bool standby = catalog->standby.active;
+	b->policy = named ? named->policy : (struct bucket_policy){.strong_writes = standby, .promotes = standby};
 	b->catalog_version = catalog->version;
 	return true;
 }
@@ -48,6 +53,10 @@ bool resp_bucket_needs_name(const struct resp_call *call)
 {
 	struct resp_session *s = call->session;
 	const struct catalog *catalog = catalog_of(s);
+	/* A write must not keep the empty number until after a promotion. The core refuses that of a transaction. */
+	if (s->bucket.absent)
+		return !s->in_multi &&
+		       (call->command->flags & (RESP_WRITE | RESP_SCRIPT | RESP_PUBLISHES)) == RESP_WRITE;
 	if (s->bucket.policy.strong_writes || !(s->in_multi || (call->command->flags & RESP_TRANSACTS)))
 		return false;
 	char text[DATABASE_NAME_SIZE];
@@ -125,7 +134,8 @@ static void prepare_create(struct resp_call *call, struct scan_pager *pager, str
 	struct resp_creation *creation = &s->shared->creation;
 	const struct catalog *catalog = catalog_of(s);
 	int64_t *step = &call->numbers[0];
-	if (is_ready(call) || !claim(s)) { /* since the request began; any cheap one will do */
+	if (is_ready(call) || catalog->standby.active ||
+	    !claim(s)) { /* since the request began; any cheap one will do */
 		*step = SENT_CREATE;
 		*m = (struct msg){
 			.opcode = OP_SCAN, .id = m->id, .request = {.bucket = s->bucket.number, .limit = 1}};
@@ -188,9 +198,12 @@ static void wait_for_creation(struct resp_call *call)
 static void create_in_turn(struct resp_call *call)
 {
 	struct resp_session *s = call->session;
+	struct error err;
 	if (is_ready(call)) {
 		if (s->shared->creation.session == s->id)
 			s->shared->creation.claimed_until_us = 0;
+	} else if (catalog_of(s) && standby_admit(catalog_of(s), /* token= */ 0, &err) != KV_OK) {
+		resp_call_fail(call, "READONLY %s", err.message);
 	} else if (catalog_of(s) && claim(s)) {
 		resp_query_start(call, /* opcode= */ 0, NULL);
 	} else {
@@ -252,8 +265,15 @@ void resp_bucket_select(struct resp_call *call, struct slice text)
 	int64_t index;
 	if (resp_is(text, "0") || slice_equal(text, slice_str(s->shard->server->config->redis_bucket)))
 		s->bucket = (struct resp_bucket){0};
-	else if (find(catalog, text, &number) && !(catalog && catalog_is_dropped(catalog, number)))
-		s->bucket = (struct resp_bucket){.selected = true, .number = number};
+	else if (find(catalog, text, &number) &&
+		 !(catalog && catalog_is_dropped(catalog, catalog_database_bucket(catalog, number))))
+		s->bucket = (struct resp_bucket){
+			.selected = true, .database = number, .number = catalog_database_bucket(catalog, number)};
+	else if (decimal_parse(text, &index) && index > 0 && index <= DATABASES_MAX)
+		resp_call_fail(
+			call,
+			"ERR DB index is out of range: its bucket was dropped; restore or create the bucket redis-db%u",
+			number);
 	else if (decimal_parse(text, &index))
 		resp_call_fail(call, "ERR DB index is out of range");
 	else

@@ -2,10 +2,12 @@
 /**
  * The bucket behind a connection's database. Database 0 is the bucket that redis.bucket names, which the first command
  * that needs it creates, as a rule with the number of the spare bucket (catalog_spare.h). Any other number is the bucket
- * with that number.
+ * with that number, or its successor (catalog_database_bucket).
  *
  * Transactions need a named bucket with strong writes, so the first one in database 1 to 15 gives its number a name
  * (catalog_database_name). The keys stay.
+ *
+ * A standby gets its buckets from its follower alone. There, a missing database 0 reads as empty, and reads need no name.
  */
 #ifndef KV_SERVER_RESP_BUCKET_H
 #define KV_SERVER_RESP_BUCKET_H
@@ -18,9 +20,11 @@ struct resp_session;
 
 /** Zero-initialised is database 0. */
 struct resp_bucket {
-	bool selected; /* `number` was chosen by SELECT */
+	bool selected; /* `database` was chosen by SELECT */
+	uint32_t database;
 	bool resolved; /* the rest is valid for `catalog_version` */
 	uint64_t catalog_version;
+	bool absent; /* database 0 of a standby that lacks it; `number` has no keys */
 	uint32_t number;
 	struct bucket_policy policy;
 };

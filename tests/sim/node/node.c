@@ -202,11 +202,13 @@ static void on_frame(struct sim_node *n, const struct sim_event *event)
 	uint32_t core = wire_core(m, node_core_partitions(n->cores[0].core), sim->options.core_count);
 	trace_add(&sim->trace, sim->now_us, TRACE_deliver, event->from, n->index, wire_label(m), m->id);
 	usec_t mono_us = sim_node_now(n).mono_us;
+	struct msg as_follower;
 	struct node_event ev = {0};
 	if (event->from >= sim->options.node_count) {
 		ev.kind = EV_REQUEST;
 		ev.request.client = (uint64_t)event->client << 48 | event->token;
-		ev.request.msg = m;
+		const struct catalog *catalog = n->cores[core].core ? node_core_catalog(n->cores[core].core) : NULL;
+		ev.request.msg = sim_catalog_sign(catalog, m, &as_follower);
 		ev.request.arrived_us = mono_us;
 		if (opcode_is_client(m->opcode) && m->opcode != OP_WATCH && !sim_watchers_own(event->token))
 			n->asked[event->client] =

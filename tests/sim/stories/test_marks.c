@@ -20,6 +20,7 @@ static struct {
 	struct buf cursor;
 	hlc_t floor;
 	uint64_t marked;
+	bool lacks;             /* the last mark names a node */
 	uint32_t read, lost;    /* rules: a get through node 0, which ends the loss of the writes to node 2 */
 	struct version version; /* of the key in the archive */
 } archive = {.turn = FIRST_TURN};
@@ -47,6 +48,7 @@ static void on_answer(struct sim *sim, const struct sim_event *event, const stru
 			archive.floor = item->org.hlc;
 		} else if (item->event == WATCH_MARK) {
 			archive.marked = item->org.id;
+			archive.lacks = item->value.size > 1;
 		}
 	}
 }
@@ -126,6 +128,8 @@ static void end_write(struct story *s, struct stuck w)
 	take_mark(s);
 	if (archive.version.hlc != story_copy(s, 0).org.hi)
 		verdict_fail(&s->sim->verdict, "mark", UINT32_MAX, "a mark lacks an acknowledged write");
+	if (!archive.lacks)
+		verdict_fail(&s->sim->verdict, "mark", UINT32_MAX, "a mark does not name the node that is cut off");
 	story_pass(s, 1);
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "replication/core/core.h"
+#include "replication/model/archive_rules.h"
 #include "replication/model/catalog_image.h"
 #include "replication/model/catalog_rules.h"
 #include "replication/peers/detector.h"
@@ -49,7 +50,9 @@ void sim_catalog_release(struct sim *sim)
 static struct catalog_change draw_change(struct rng *rng, uint32_t tag)
 {
 	static const char *const names[] = {"a", "b"}, *const roles[] = {"a", "b", ROLE_ADMIN};
-	struct catalog_change change = {.kind = (enum catalog_kind)rng_below(rng, CATALOG_KINDS), .rate = tag};
+	struct catalog_change change = {.kind = (enum catalog_kind)rng_below(rng, CATALOG_RESTORE), .rate = tag};
+	if (change.kind == CATALOG_STANDBY_END && tag % 3 == 0)
+		change.kind = CATALOG_RESTORE; /* it competes for the same tokens */
 	if (rng_chance(rng, 400000))
 		change.kind = rng_chance(rng, 700000) ? CATALOG_BUCKET_CREATE : CATALOG_BUCKET_DROP;
 	change.name = slice_str(names[rng_below(rng, ARRAY_SIZE(names))]);
@@ -81,6 +84,12 @@ static void asks(struct sim *sim, struct sim_event *event)
 		ask->change.number = spare;
 	struct msg m = {.opcode = OP_CATALOG_CHANGE, .id = s->ask_count};
 	m.catalog_change = (struct msg_catalog_change){.change = ask->change, .deadline_ms = ASK_DEADLINE_MS};
+	const struct standby_state *standby = &version_of(s, s->newest)->standby;
+	if (ask->change.kind == CATALOG_STANDBY_BEGIN)
+		ask->standby_token = ask->change.number;
+	else if (standby->active && s->ask_count % 4 != 0)
+		ask->standby_token = standby->token;
+	m.catalog_change.standby_token = ask->standby_token;
 	if (ask->change.kind == 0) {
 		m.opcode = OP_CATALOG_LIST;
 		m.catalog_list = (struct msg_catalog_list){
@@ -91,6 +100,15 @@ static void asks(struct sim *sim, struct sim_event *event)
 	struct sim_event *next = sim_event_new(SIM_FAULT);
 	next->fault = asks;
 	sim_at(sim, next, sim->now_us + (rng_chance(&s->rng, 500000) ? 0 : rng_below(&s->rng, PAUSE_MAX_US)));
+}
+
+const struct msg *sim_catalog_sign(const struct catalog *c, const struct msg *m, struct msg *copy)
+{
+	if (!c || !c->standby.active || !opcode_has(m->opcode, IS_OPERATION))
+		return m;
+	*copy = *m;
+	copy->request.standby_token = c->standby.token;
+	return copy;
 }
 
 static void keep_spare(struct sim *sim)
@@ -248,6 +266,9 @@ static void add_version(struct sim *sim, const struct map_desc *map)
 		VIOLATED(sim, "request %u was committed although the rules refuse it", change.rate);
 		return;
 	}
+	const struct standby_state *standby = &version_of(s, s->newest)->standby;
+	if (standby->exclusive && !catalog_kind_is_archival(change.kind) && ask->standby_token != standby->token)
+		VIOLATED(sim, "request %u changed a standby without its token", change.rate);
 	ask->version = ++s->newest;
 	s->versions[s->newest] = next;
 	sim->cover.catalog_changes++;
@@ -346,7 +367,8 @@ static void check_in_force(struct sim_node *coordinator, uint64_t version)
 static bool was_refusable(const struct sim_catalog *s, const struct catalog_ask *ask, enum kv_status status)
 {
 	for (uint64_t v = ask->since; v <= s->newest; v++) {
-		if (catalog_check(version_of(s, v), &ask->change, NULL) == status)
+		if (catalog_check(version_of(s, v), &ask->change, NULL) == status ||
+		    standby_admit_change(version_of(s, v), ask->change.kind, ask->standby_token, NULL) == status)
 			return true;
 	}
 	return false;

@@ -25,9 +25,10 @@ struct sim_node;
 
 struct catalog_ask {
 	struct catalog_change change; /* kind 0: a list. Texts are static; `rate` is the request's index plus 1 */
-	uint64_t since;               /* the newest version when it was sent */
-	uint64_t version;             /* that it made; 0: none so far */
-	bool failed;                  /* without doubt */
+	uint32_t standby_token;
+	uint64_t since;   /* the newest version when it was sent */
+	uint64_t version; /* that it made; 0: none so far */
+	bool failed;      /* without doubt */
 };
 
 /** What is known of the identity that lives on one machine. */
@@ -75,5 +76,8 @@ void sim_catalog_replied(struct sim_node *n, uint64_t token, const struct msg *m
 
 /** True if every running member serves by the newest catalog, and all its buckets are confirmed. */
 bool sim_catalog_is_everywhere(const struct sim *sim);
+
+/** M, or in a standby with the catalog C (may be NULL) a COPY with its token: the other workloads go on there, as its follower. */
+const struct msg *sim_catalog_sign(const struct catalog *c, const struct msg *m, struct msg *copy);
 
 #endif

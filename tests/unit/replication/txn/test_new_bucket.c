@@ -455,6 +455,37 @@ static void a_spare_bucket_that_is_written_to_is_given_up(void **state)
 	cluster_free(c);
 }
 
+/* No gate stands before these cores. */
+static void a_standby_reads_a_bucket_without_a_name_and_its_cores_refuse_every_write(void **state)
+{
+	struct cluster *c = cluster_make(3);
+	c->map.feature_level = FEATURE_RESTORE;
+	c->features = (1u << FEATURE_RESTORE) - 1;
+	c->save_maps = true;
+	c->on_answer = note;
+	for (node_id i = 0; i < 3; i++)
+		start_node(c, i, &c->map);
+	pass(c, 3 * USEC_PER_SEC);
+	ask_change(c, (struct catalog_change){.kind = CATALOG_STANDBY_BEGIN, .number = 1});
+	assert_int_equal(
+		call(c, 0, OP_PUT, "a", "10", (struct msg_request){.level = LEVEL_STRONG, .standby_token = 1}),
+		KV_OK);
+	for (uint16_t opcode = 1; opcode != 0; opcode++) {
+		if (!opcode_has(opcode, IS_WRITE) && opcode != OP_TXN)
+			continue;
+		assert_int_equal(call(c, 1, opcode, opcode == OP_TXN ? "" : "a", NULL,
+				      opcode == OP_TXN ? transfer(c) : strong),
+				 KV_REFUSED);
+		assert_non_null(strstr(message, "read-only standby"));
+	}
+	const struct txn_step reads[] = {{.kind = STEP_READ, .key = slice_str("a")},
+					 {.kind = STEP_READ, .key = slice_str("b")}};
+	assert_int_equal(call(c, 1, OP_TXN, "", NULL, (struct msg_request){.txn = {.count = 2, .steps = reads}}),
+			 KV_OK);
+	assert_true(holds(c, "a", "10"));
+	cluster_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -471,6 +502,7 @@ int main(void)
 		cmocka_unit_test(the_refusal_of_a_write_advises_no_removal_that_would_be_refused),
 		cmocka_unit_test(a_bucket_that_takes_the_spare_number_needs_only_a_quorum),
 		cmocka_unit_test(a_spare_bucket_that_is_written_to_is_given_up),
+		cmocka_unit_test(a_standby_reads_a_bucket_without_a_name_and_its_cores_refuse_every_write),
 	};
 	return cmocka_run_group_tests_name("core_new_bucket", tests, NULL, NULL);
 }

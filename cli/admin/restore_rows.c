@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/admin/restore_rows.h"
+
+#include "cli/text/interrupt.h"
+
+/** Gives ROW its bucket in this cluster. False if it is not selected. */
+static bool select_row(const struct restore_rows *r, const struct args *args, struct row *row)
+{
+	struct slice prefix = slice_str(args->prefix ? args->prefix : "");
+	bool matches = slice_equal(slice_of(row->key.data, MIN(row->key.size, prefix.size)), prefix);
+	const struct restore_bucket *bucket = restore_buckets_find(r->buckets, row->bucket);
+	if ((args->source_bucket && !bucket) || !matches)
+		return false;
+	row->bucket = bucket ? bucket->to : row->bucket;
+	row->has_bucket = true;
+	row->no_expiry = true; /* unless it has a time: a restore applies no default TTL */
+	return true;
+}
+
+enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl, const struct restore_source *source,
+				 struct error *why)
+{
+	CLEANUP(row_release) struct row row = {0};
+	uint64_t ahead_ms = restore_settings_value(r->entries, "clock.ahead"); /* the source's clock.offset */
+	enum kv_status status = KV_OK;
+	KV_ASSERT(r->count == 0 && r->writer);
+	while (!(r->stops_at_failure ? row_writer_has_failed(r->writer) : interrupt_pending()) &&
+	       (status = source->read(source->arg, &row, why)) == KV_OK) {
+		uint64_t part = 0, whole = 0;
+		if (source->measure)
+			source->measure(source->arg, &part, &whole);
+		row_writer_progress(r->writer, part, whole);
+		if (!select_row(r, &ctl->args, &row))
+			continue;
+		if (row.expires_ms > ahead_ms)
+			row.expires_ms -= ahead_ms;
+		r->count++;
+		r->values += !row.tombstone;
+		restore_settings_admit(r->settings, ctl, row.value.size);
+		row_writer_send(r->writer, &row, /* line= */ 0);
+	}
+	return status;
+}

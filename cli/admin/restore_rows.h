@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** Copies the rows of a source into this cluster, for restores and standbys alike: it maps their buckets and their expiry times. */
+#ifndef KV_CLI_ADMIN_RESTORE_ROWS_H
+#define KV_CLI_ADMIN_RESTORE_ROWS_H
+
+#include "cli/admin/restore.h"
+#include "cli/admin/restore_buckets.h"
+#include "cli/admin/restore_settings.h"
+#include "cli/data/row_writer.h"
+
+/** All pointers are borrowed. */
+struct restore_rows {
+	const json_t *entries; /* of the source (restore_catalog.h) */
+	const struct restore_buckets *buckets;
+	struct restore_settings *settings;
+	struct row_writer *writer;
+	bool stops_at_failure;  /* of a write */
+	uint64_t count, values; /* results: the rows that were sent, and those among them that are no tombstones */
+};
+
+/**
+ * Sends the rows that --bucket and --prefix select, using only `read` and `measure` of SOURCE. KV_NOT_FOUND: all were read. KV_OK: it
+ * stopped for Ctrl-C or a failed write. Any other status is the source's, and WHY explains it.
+ */
+MUST_USE enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl,
+					  const struct restore_source *source, struct error *why);
+
+#endif

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The one rule for whether a restore or a new standby may write to a cluster.
+ *
+ * A restore keeps the values that it finds, so two states in one cluster would tear transactions. A whole state therefore needs a cluster
+ * without keys, or one that records the very same state as its source. That record is a compare-and-set in the catalog
+ * (kv_restore_begin), so of two restores that start together only one goes on.
+ *
+ * Functions that return an exit code have reported their error. The client is open.
+ */
+#ifndef KV_CLI_ADMIN_RESTORE_TARGET_H
+#define KV_CLI_ADMIN_RESTORE_TARGET_H
+
+#include <kv/archive.h>
+
+#include "cli/ctl/ctl.h"
+
+enum restore_kind { RESTORE_PARTIAL, RESTORE_FULL, RESTORE_STANDBY };
+
+/** Read-only. It owns nothing. */
+struct restore_target {
+	enum restore_kind kind;
+	bool same_cluster;           /* as the source's */
+	bool records;                /* its feature level has kv_restore_begin */
+	bool empty;                  /* restore_target_check found no key at all */
+	struct kv_archive_info info; /* zero below feature level 4 */
+};
+
+/** Refuses what the source's CLUSTER, an ID, rules out by itself: that same cluster, and a standby that it does not feed. */
+int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_kind kind, const char *cluster);
+
+/**
+ * Refuses a cluster that holds another state than IDENTITY, which is NULL for a new standby. --yes and --dry-run make that a warning,
+ * except for a standby. It changes nothing.
+ */
+int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *identity);
+
+/** After the check, and before the first change of a full restore. */
+int restore_target_record(const struct restore_target *t, struct ctl *ctl, const char *identity);
+
+/** Opens a strong scan of the keys of all buckets, without values. It reports nothing. */
+MUST_USE enum kv_status restore_target_scan(const struct ctl *ctl, struct kv_scan **ret, struct kv_error *err);
+
+#endif
