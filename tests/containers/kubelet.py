@@ -62,6 +62,9 @@ class Release:
             self.objects, self.values = objects, {**self.values, **values}
         return hook
 
+    def form(self):
+        return self.run(find(self.objects, 'Job', 'kvd-form'))
+
     def claim(self, name, group):
         """An empty file system after fsGroup was applied."""
         if name not in self.claims:

@@ -48,10 +48,10 @@ class ApiServer:
             'users': [{'name': 'test', 'user': {'token': self.token}}],
             'contexts': [{'name': 'test', 'context': {'cluster': 'test', 'user': 'test'}}]}))
 
-    def call(self, path, body=None):
+    def call(self, path, body=None, method=None):
         request = urllib.request.Request(f'https://127.0.0.1:{PORT}{path}', body and json.dumps(body).encode(),
                                          {'Authorization': 'Bearer ' + self.token,
-                                          'Content-Type': 'application/json'})
+                                          'Content-Type': 'application/json'}, method=method)
         try:
             with urllib.request.urlopen(request, timeout=PATIENCE,
                                         context=ssl.create_default_context(cafile=self.ca)) as reply:
@@ -113,6 +113,18 @@ def check_zone(w, api):
         equal((container.wait(), read(zone + '/name')), (0, expected))
 
 
+def check_forming(api):
+    """Upgrades keep the Job that forms the cluster only until it has succeeded."""
+    def forming():
+        return [job for job in json.loads(api.call(jobs))['items'] if '-form-' in job['metadata']['name']]
+    jobs = f'/apis/batch/v1/namespaces/{NAMESPACE}/jobs'
+    (job,) = forming()
+    api.call(f'{jobs}/{job["metadata"]["name"]}/status', {**job, 'status': {'succeeded': 1}}, 'PUT')
+    for _ in range(2):
+        must('helm', 'upgrade', '--no-hooks', 'kvd', CHART, *flags_of(EVERYTHING))
+        equal(forming(), [])
+
+
 def an_api_server_accepts_an_installation_and_an_upgrade_that_keeps_the_passwords(w):
     with contextlib.closing(ApiServer(w.engine.directory(0o700))) as api:
         wait_for('the API server', lambda: api.call('/readyz'), PATIENCE)
@@ -125,6 +137,7 @@ def an_api_server_accepts_an_installation_and_an_upgrade_that_keeps_the_password
             check_pods(api, render(values))
             passwords.append(json.loads(api.call(f'/api/v1/namespaces/{NAMESPACE}/secrets/kvd-auth'))['data'])
         check_zone(w, api)
+        check_forming(api)
         must('helm', 'uninstall', 'kvd', '--namespace', NAMESPACE, '--no-hooks')
         must('helm', 'install', 'kvd', CHART, *flags_of(PLAIN))
         passwords.append(json.loads(api.call(f'/api/v1/namespaces/{NAMESPACE}/secrets/kvd-auth'))['data'])

@@ -102,6 +102,7 @@ def a_cluster_forms_although_its_names_resolve_late(w):
     secrets = {**issue(w.engine.directory(0o700)),
                **{name: {'key': os.urandom(32).hex()} for name in ('disk', 'archive')}}
     w.release, w.written = Release(w.engine, VALUES, secrets), [b'first']
+    forming = w.release.form()
     w.users = w.release.run(find(w.release.objects, 'Job', 'kvd-users'))
     for ordinal in range(3):
         w.release.start(ordinal, named=False)
@@ -113,6 +114,7 @@ def a_cluster_forms_although_its_names_resolve_late(w):
         w.release.name(ordinal)
     w.release.scale()
     equal({name: each['zone'] for name, each in members(w).items()}, {f'kvd-{n}': f'zone-{n}' for n in range(3)})
+    equal(forming.wait(), 0)
     connect(w, 1).set('first', 'first')
     all_is_there(w)
 
@@ -242,12 +244,28 @@ def a_drained_pod_joins_again_with_a_new_volume(w):
     all_is_there(w)
 
 
+def pods_that_lost_their_volumes_form_nothing_even_if_the_chart_is_installed_again(w):
+    for ordinal in range(5):
+        w.release.lose(ordinal)
+    for ordinal in range(3):
+        shutil.rmtree(w.release.claims.pop(f'data-kvd-{ordinal}'))
+        w.release.start(ordinal)
+        w.release.wait(ordinal, 'startupProbe')
+    forming = w.release.form()
+    forming.wait_for('several rounds', lambda: forming.log().count('waiting for https://kvd-4') > 3)
+    w.release.start(3)
+    equal(forming.wait(), 0)
+    contains(forming.log(), 'exists already')
+    contains(w.release.pods[0].must('curl', '-sk', 'https://127.0.0.1:7201/readyz'), 'not in a cluster')
+
+
 def one_replica_without_tls_starts_and_stops(w):
     w.engine.clear()
     w.release = Release(w.engine, {'tls.enabled': 'false', 'replicas': 1, 'replicationFactor': 1, 'partitions': 16},
                         {})
     w.release.pods[0] = w.release.run(find(w.release.objects, 'StatefulSet'), 'kvd-0')  # without a zone
     w.release.name(0)
+    equal(w.release.form().wait(), 0)
     w.release.scale()
     kvctl(w, 'put', 'key', 'value', '-c', 'strong')
     w.release.delete(0)
@@ -259,4 +277,5 @@ TESTS = [a_cluster_forms_although_its_names_resolve_late,
          a_pod_does_not_stop_while_another_is_missing, all_pods_return_at_new_addresses,
          a_pod_that_lost_its_volume_replaces_its_predecessor, more_replicas_add_nodes_and_restart_none,
          fewer_replicas_are_refused_until_the_nodes_are_drained, a_drained_pod_joins_again_with_a_new_volume,
+         pods_that_lost_their_volumes_form_nothing_even_if_the_chart_is_installed_again,
          one_replica_without_tls_starts_and_stops]

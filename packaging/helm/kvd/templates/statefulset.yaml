@@ -16,10 +16,7 @@
   "KVD_ADVERTISE_PEER" (printf "%s:7101" $host)
   "KVD_LISTEN_HTTP" "0.0.0.0:7201"
   "KVD_LISTEN_REDIS" (ternary "0.0.0.0:6379" "off" .Values.redis.enabled)
-  "KVD_JOIN_CLUSTER_NAME" $name
-  "KVD_JOIN_INITIAL_NODES" (include "kvd.initialNodes" .)
-  "KVD_JOIN_INITIAL_PARTITIONS" (int .Values.partitions)
-  "KVD_JOIN_INITIAL_REPLICAS" (int .Values.replicationFactor)
+  "KVD_JOIN_SEEDS" (include "kvd.initialNodes" .)
   "KVD_JOIN_AUTOMATIC" true
   "KVD_AUTH_INITIAL_PASSWORD_FILE" "/etc/kvd/auth/admin-password" }}
 {{- $auth := list "admin-password" }}
