@@ -18,9 +18,12 @@ from cluster import Cluster, Skipped, run_tests  # noqa: E402
 
 Release = collections.namedtuple('Release', 'version commit level')
 RELEASES = [Release('0.1.0', 'fe6841b9319cf483b2167f917f9c90746cbe8ce2', level=2),
-            Release('0.2.0', '2709c1d06641fbe5b7dfb0a037777e2fd560d3cf', level=3)]
+            Release('0.2.0', '2709c1d06641fbe5b7dfb0a037777e2fd560d3cf', level=3),
+            Release('0.3.0', '87e9559e9e4e7fab762ee493cd5e62d2f43f5b92', level=4)]
 # The feature level that brought the catalog, the key index, transactions and watches.
 CATALOG_LEVEL = 3
+# The one that brought collections, channels, archives, standbys and the reuse of node indexes.
+ARCHIVE_LEVEL = 4
 PATIENCE = 120
 # No optimization and no static RocksDB, to build quickly. abidiff needs the debug information.
 OPTIONS = ['--buildtype=debug', '-Dtests=false', '-Dengine_inside=disabled']
@@ -80,16 +83,16 @@ def build_release(cache, release):
     subprocess.run(['ninja', '-C', old.build, *TARGETS], check=True)
 
 
-def with_catalog(test):
-    """Restricts TEST to the releases from CATALOG_LEVEL on."""
-    test.applies = lambda release: release.level >= CATALOG_LEVEL
-    return test
+def at_levels(first=0, below=sys.maxsize):
+    """A decorator that restricts a test to the releases of these feature levels."""
+    def restrict(test):
+        test.applies = lambda release: first <= release.level < below
+        return test
+    return restrict
 
 
-def before_catalog(test):
-    """Restricts TEST to the releases below CATALOG_LEVEL."""
-    test.applies = lambda release: release.level < CATALOG_LEVEL
-    return test
+with_catalog, before_catalog = at_levels(CATALOG_LEVEL), at_levels(below=CATALOG_LEVEL)
+with_archives, before_archives = at_levels(ARCHIVE_LEVEL), at_levels(below=ARCHIVE_LEVEL)
 
 
 def against(release, test):

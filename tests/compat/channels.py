@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Channels work among the upgraded nodes of a cluster, and no node of the release is sent their messages.
+"""Channels work among the upgraded nodes of a cluster, and no node that lacks them is sent their messages.
 
 usage: channels.py CACHE BUILD
 """
@@ -32,8 +32,11 @@ def channels_span_the_upgraded_nodes(old, new):
             publish(0, b'one node')
             restart(ctl, 'n2', new)
             publish(1, b'two nodes')
-            with Connection(addresses(ctl)[2]) as r:
-                contains(r('PUBLISH', 'news', 'old'), '-ERR unknown command')
+            if old.level >= builds.ARCHIVE_LEVEL:
+                publish(2, b'from the release')
+            else:
+                with Connection(addresses(ctl)[2]) as r:
+                    contains(r('PUBLISH', 'news', 'old'), '-ERR unknown command')
             restart(ctl, 'n2', old)
             publish(0, b'one went back')
             for node in 'n2', 'n3':

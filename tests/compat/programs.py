@@ -116,7 +116,8 @@ def flags_lost(old, new, *command):
 
 
 def every_command_and_flag_is_still_there(old, new):
-    listing = subprocess.check_output([old.kvctl, '--help'], text=True)
+    everything = ['help', 'all'] if old.level >= builds.ARCHIVE_LEVEL else ['--help']
+    listing = subprocess.check_output([old.kvctl, *everything], text=True)
     commands = [words.split() for words in re.findall(r'^  ([a-z]+(?: [a-z]+)?)(?:  | [A-Z\[])', listing, re.M)]
     equal(len(commands) > 60, True)
     for command in commands:
@@ -156,6 +157,8 @@ def programs_for(release):
         programs += [(f'{ours}/caller_catalog.c', [], 'all calls worked'),
                      (f'{examples}/elect.c', ['alice'], 'alice leads'),
                      (f'{examples}/saga.c', ['t1', 'Paris'], 't1: completed')]
+    if release.level >= builds.ARCHIVE_LEVEL:
+        programs += [(f'{ours}/caller_archive.c', [], 'all calls worked')]
     return programs
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster rolls from a release to the present build under load, and loses nothing that it acknowledged.
 
-Where the release has them, the load includes logins, transactions, watches and changes of the catalog.
+Where the release has them, the load includes logins, transactions, watches, collections and new buckets.
 
 usage: rolling.py CACHE BUILD
 """
@@ -18,8 +18,10 @@ import sys
 
 import bank
 import builds
+from archive_tools import pause_briefly
 from builds import CATALOG_LEVEL, PATIENCE, pid_of
 from cluster import contains, equal, wait_for
+from resp import Connection, addresses
 
 LEVELS = ['-c', 'strong'], ['--acks', 'majority'], ['--acks', '1']
 ROUNDS_PER_STEP = 6
@@ -98,6 +100,30 @@ class Teller(Writer):
         equal(len(self.committed) <= count <= len(self.committed) + self.doubts, True)
         for request in self.committed[::max(len(self.committed) // 10, 1)]:
             equal(self.ask('outcome', request), (0, b'committed\n'))
+
+
+class Collector:
+    """One client that adds to a collection of each type, through the Redis port of one node after the other."""
+
+    def __init__(self, ctl):
+        self.ports, self.stops, self.rounds, self.added = addresses(ctl), False, 0, []
+        self.login = ['AUTH', 'root', bank.password('root')]
+
+    def write(self):
+        for n in itertools.takewhile(lambda _: not self.stops, itertools.count()):
+            adds = ['HSET', 'hash', n, 'x' * 500], ['SADD', 'set', n], ['ZADD', 'zset', n, n], ['RPUSH', 'list', n]
+            with contextlib.suppress(OSError), Connection(self.ports[n % len(self.ports)]) as r:
+                if all(reply.startswith(':') for reply in r.pipeline([self.login, *adds])[1:]):
+                    self.added.append(b'%d' % n)
+                    self.rounds += 1
+            pause_briefly()
+
+    def check(self):
+        with Connection(self.ports[0]) as r:
+            equal(r(*self.login), '+OK')
+            for read in ['HKEYS', 'hash'], ['SMEMBERS', 'set'], ['ZRANGE', 'zset', 0, -1]:
+                equal(set(self.added) - set(r(*read)), set())
+            equal([item for item in r('LRANGE', 'list', 0, -1) if item in self.added], self.added)
 
 
 def runs(pid):
@@ -192,6 +218,8 @@ def a_cluster_rolls_under_load_and_then_raises_its_feature_level(old, new):
             writers += [Teller(ctl, *client) for client in clients.items()]
             watchers = [stack.enter_context(bank.Watcher(ctl, *client)) for client in clients.items()]
             roll.buckets = []
+        if old.level >= builds.ARCHIVE_LEVEL:
+            writers.append(Collector(ctl))
         running = [pool.submit(writer.write) for writer in writers]
         try:
             roll.upgrade(old, new)

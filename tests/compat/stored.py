@@ -5,19 +5,23 @@ usage: stored.py CACHE BUILD
 """
 
 import base64
+import concurrent.futures
 import json
 import os
 import random
 import shutil
 import subprocess
 import sys
+import threading
 
 import builds
 from builds import CATALOG_LEVEL, PATIENCE, before_catalog
 from cluster import contains, equal, wait_for
+from resp import Connection, addresses
 
 NODES = 'n1', 'n2', 'n3'
 BUCKETS = 0, 7
+NODES_MAX = 256
 HOUR_MS = 3600_000
 # Values that one format or another could take for something else.
 TEXTS = {b'empty': b'', b'tab\tand\nnewline\\': b'a\tb\r\n\\n"c",', 'grüße'.encode(): '世界'.encode(),
@@ -262,10 +266,113 @@ def the_release_refuses_encrypted_data_and_opens_it_once_decrypted(old, new):
         assert_whole(ctl, expected, 'a')
 
 
+def add_to_collections(ctl, numbers):
+    """Adds to a collection of each type, in two databases. The first call gives the hash a TTL."""
+    with Connection(addresses(ctl)[0]) as r:
+        for database in 0, 3:
+            replies = r.pipeline([['SELECT', database], ['MULTI'], ['RPUSH', 'list', *numbers],
+                                  ['SADD', 'set', *numbers],
+                                  ['HSET', 'hash', *(word for n in numbers for word in (n, b'\xff%99d' % n))],
+                                  ['ZADD', 'zset', *(word for n in numbers for word in (-n, n))],
+                                  ['EXPIRE', 'hash', 3600, 'NX'], ['EXEC']])
+            equal(replies[-1][1:4], [f':{len(numbers)}'] * 3)
+
+
+def assert_collections(ctl, count):
+    members = [b'%d' % n for n in range(count)]
+    with Connection(addresses(ctl)[0]) as r:
+        for database in 0, 3:
+            equal(r('SELECT', database), '+OK')
+            equal((r('LRANGE', 'list', 0, -1), r('ZREVRANGE', 'zset', 0, -1)), (members, members))
+            equal((set(r('SMEMBERS', 'set')), r('HLEN', 'hash')), (set(members), f':{count}'))
+            equal(r('HMGET', 'hash', *members), [b'\xff%99d' % n for n in range(count)])
+            equal((0 < int(r('TTL', 'hash')[1:]) <= 3600, r('TTL', 'list')), (True, ':-1'))
+
+
+def wait_until_healthy(ctl):
+    wait_for('a healthy cluster', lambda: ctl.json('status')['state'] == 'healthy', PATIENCE)
+
+
+def finalize(ctl):
+    wait_for('the upgrade to be finalized', lambda: ctl.must('upgrade', 'finalize') is not None and
+             ctl.json('upgrade', 'status')['feature_level'] > builds.ARCHIVE_LEVEL, PATIENCE)
+
+
+def use_up_node_indexes(ctl):
+    """Stages empty nodes and discards them, until every index has had one."""
+    def stage(number):
+        data = ctl.path(f'guest{number}')
+        variables = {'KVD_NODE_NAME': f'guest{number}', 'KVD_NODE_DATA_DIR': data, 'KVD_SHARDS': '1',
+                     'KVD_LISTEN_CLIENT': f'127.0.1.{number}:0', 'KVD_LISTEN_PEER': f'127.0.1.{number}:0',
+                     'KVD_LISTEN_HTTP': 'off'}
+        with subprocess.Popen([ctl.environment['KVD']], env={**ctl.environment, **variables},
+                              stderr=subprocess.PIPE, text=True) as guest:
+            try:
+                started = next(line for line in guest.stderr if 'server.started' in line)
+                with turn:
+                    ctl.must('node', 'add', started.split(' peer=')[1].split()[0], '--timeout', '30s')
+                    ctl.must('cluster', 'discard', '--timeout', '30s')
+            finally:
+                guest.kill()
+        shutil.rmtree(data)
+    turn = threading.Lock()
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        list(pool.map(stage, range(1, NODES_MAX - len(NODES) + 1)))
+
+
+@builds.with_archives
+def a_store_with_collections_and_reused_node_indexes_opens_rolls_back_and_grows(old, new):
+    def members():
+        return {node['name']: (node['index'], node['uuid']) for node in ctl.json('node', 'ls')
+                if node['state'] == 'normal'}
+
+    with old.cluster() as ctl:
+        add_to_collections(ctl, range(2000))
+        use_up_node_indexes(ctl)
+        ctl.must('dev', 'add', '--dir', ctl.dir, seconds=PATIENCE)
+        before = members()
+        equal(before['n4'][0], len(NODES))  # that of the first guest
+        for count, build in enumerate([new, old, new], 2000):
+            for node in before:
+                ctl.kill(node)
+            ctl.kvctl = build.kvctl
+            start_as(ctl, build)
+            wait_until_healthy(ctl)
+            equal(members(), before)
+            assert_collections(ctl, count)
+            add_to_collections(ctl, [count])
+        finalize(ctl)
+        add_to_collections(ctl, [2003])
+        ctl.must('dev', 'add', '--dir', ctl.dir, seconds=PATIENCE)
+        equal(members()['n5'][0], len(NODES) + 1)
+        ctl.kill('n2')
+        assert_collections(ctl, 2004)
+
+
+@builds.with_archives
+def collections_come_back_from_a_backup_and_an_export(old, new):
+    with old.cluster() as source:
+        add_to_collections(source, range(2000))
+        source.must('backup', 'create', 'nightly')
+        rows = source.must('export', '-c', 'strong')
+        source.must('dev', 'down', '--dir', source.dir)
+        with new.cluster() as ctl:
+            ctl.must('backup', 'restore', *(f'{source.dir}/{node}/data/backups/nightly' for node in NODES))
+            assert_collections(ctl, 2000)
+        with new.cluster() as ctl:
+            ctl.must('bucket', 'create', 'redis', '--strong-writes')
+            ctl.must('load', '-', '-c', 'strong', '--timeout', '30s', stdin=rows)
+            assert_collections(ctl, 2000)
+            ctl.kvctl = old.kvctl
+            equal(len(ctl.json('get', 'hash', '--bucket', 'redis', '-c', 'strong')['value']), 2000)
+
+
 if __name__ == '__main__':
     sys.exit(builds.run([a_data_directory_opens_after_a_clean_stop,
                          a_data_directory_opens_after_a_crash_with_tables_a_log_and_hints,
                          numbered_buckets_get_a_name_a_size_and_a_policy_in_place,
                          an_old_store_gets_its_key_index_after_the_upgrade_and_keeps_it_when_encrypted,
                          a_backup_verifies_and_restores_with_either_kvctl, export_files_load_in_every_format,
-                         the_release_refuses_encrypted_data_and_opens_it_once_decrypted]))
+                         the_release_refuses_encrypted_data_and_opens_it_once_decrypted,
+                         a_store_with_collections_and_reused_node_indexes_opens_rolls_back_and_grows,
+                         collections_come_back_from_a_backup_and_an_export]))

@@ -38,6 +38,7 @@ def assert_refused(result):
     contains(result[2], 'holds a hash')
 
 
+@builds.before_archives
 def an_upgrade_brings_collections_at_its_end_and_keeps_the_size_limit(old, new):
     with old.cluster(new.kvctl) as ctl:
         for node in 'n1', 'n2', 'n3', None:
@@ -51,6 +52,7 @@ def an_upgrade_brings_collections_at_its_end_and_keeps_the_size_limit(old, new):
         contains(ctl.run('put', 'large', '-', *STRONG, stdin=bytes((1 << 20) + 1))[2], 'TOO_LARGE')
 
 
+@builds.before_archives
 def the_released_kvctl_is_refused_and_loses_nothing(old, new):
     with new.cluster() as ctl:
         ctl.must('load', '-', '--acks', 'all', '--timeout', '30s', stdin=ROW)
@@ -65,7 +67,7 @@ def the_released_kvctl_is_refused_and_loses_nothing(old, new):
         equal(run(ctl, old, 'get', 'h', *STRONG)[:2], (0, b'plain'))
 
 
-@builds.with_catalog
+@builds.at_levels(builds.CATALOG_LEVEL, below=builds.ARCHIVE_LEVEL)
 def its_transactions_and_watches_are_refused_too(old, new):
     where = '--bucket', 'bank', '--timeout', '30s'
     with new.cluster() as ctl:
