@@ -149,6 +149,14 @@
 	X(portorder, "a pipeline runs the commands of different keys concurrently")                                \
 	X(portback, "a command that is repeated goes to the end of its pipeline")                                  \
 	X(portlost, "a pop is evaluated where a failover can lose its reply")                                      \
+	X(pagestale, "a cached page is used whatever its stamp")                                                   \
+	X(pageoldroot, "a transaction stores a root from before a flush")                                          \
+	X(pageanchor, "a rename leaves the anchor as it is")                                                       \
+	X(pageshared, "a copy shares the pages of its source")                                                     \
+	X(pageversion, "a flush counts as a write")                                                                \
+	X(pageleak, "a flush keeps the pages that it no longer names")                                             \
+	X(pagesweep, "the sweeper deletes an anchor that a rename has changed")                                    \
+	X(pageorphan, "pages are swept only by the node that deleted their anchor")                                \
 	X(revertblind, "a node that was reverted to a snapshot is admitted")                                       \
 	X(revertforget, "a node keeps the progress marks of others only in memory")                                \
 	X(revertmute, "progress marks are not passed on to other nodes")                                           \

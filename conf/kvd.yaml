@@ -109,6 +109,8 @@ node:
   # Maximum value size, up to 16MiB. Cluster-wide: this value applies when the cluster is formed; afterwards, change
   # it with kvctl config set.
 #  value_size: 8MiB
+  # Size above which a collection is split into pages, and the size of those pages. 0B keeps each one in one value.
+#  collection_page_size: 0B
   # Total memory for connection buffers, waiting requests and links to other nodes.
 #  memory: 256MiB
   # Maximum number of pending hints per shard and target node. Beyond it, anti-entropy repairs whole partitions when

@@ -24,6 +24,7 @@ subdir('cluster')
 subdir('catalog')
 subdir('bucket')
 subdir('txn')
+subdir('pages')
 subdir('feed')
 
 replication_lib = static_library('replication', replication_sources,

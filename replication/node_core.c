@@ -44,6 +44,9 @@
 #include "replication/op/op_rescue.h"
 #include "replication/op/paxos/turn.h"
 #include "replication/op/staleness.h"
+#include "replication/pages/fetch.h"
+#include "replication/pages/flusher.h"
+#include "replication/pages/sweeper.h"
 #include "replication/peers/detector.h"
 #include "replication/peers/health.h"
 #include "replication/peers/map_spread.h"
@@ -94,10 +97,18 @@ static void on_stored(struct node_core *core, const struct stored_change *change
 		expiry_stored(core, change);
 }
 
+static bool is_held(struct node_core *core, struct op *op)
+{
+	return flusher_holds_op(core, op) || hold_wait_if_known(core, op);
+}
+
 static const struct core_hooks hooks = {.stored = on_stored,
 					.stored_key = hold_note,
 					.locked = txns_locked,
-					.held = hold_wait_if_known,
+					.held = is_held,
+					.txn_held = flusher_holds_txn,
+					.lacks_pages = fetch_start,
+					.flush_due = flusher_note,
 					.grown = quotas_grown,
 					.missed = repair_missed,
 					.equal = leaving_note_equal};
@@ -183,6 +194,9 @@ struct node_core *node_core_new(const struct core_config *config)
 	rescues_init(core);
 	feed_init(core);
 	txns_init(core);
+	page_cache_init(core->page_cache, config->record_cache_bytes / PAGE_CACHE_SHARE);
+	fetches_init(core);
+	flusher_init(core);
 	listings_init(core);
 	ranges_init(core);
 	tidy_init(core);
@@ -222,7 +236,11 @@ void node_core_free(struct node_core *core)
 	move_status_release(core);
 	membership_release(core);
 	feed_release(core);
+	sweeper_release(core);
+	flusher_release(core);
+	fetches_release(core);
 	txns_release(core);
+	page_cache_release(core->page_cache);
 	census_release(core);
 	quotas_release(core);
 	sweep_release(core);
@@ -348,6 +366,8 @@ static void take_catalog(struct node_core *core)
 }
 
 const struct catalog *node_core_catalog(const struct node_core *core) { return core->catalog; }
+
+struct page_cache *node_core_page_cache(const struct node_core *core) { return core->page_cache; }
 
 /** Forgets the nodes of BEFORE whose indexes others have now. This node may never have seen them removed. */
 static void forget_predecessors(struct node_core *core, const struct map_desc *before)
@@ -575,6 +595,7 @@ static void on_tick(struct node_core *core, const struct node_event *ev)
 	gc_tick(core);
 	sweep_tick(core);
 	txn_search_tick(core);
+	sweeper_tick(core);
 	index_build_tick(core);
 	quotas_tick(core);
 	census_tick(core);

@@ -56,6 +56,9 @@ bool node_core_has(const struct node_core *core, node_id index);
 /** True once the core can issue versions: it has a map, its clock limit is durable and its clock has passed the old one, and knows the catalog. */
 bool node_core_is_ready(const struct node_core *core);
 
+/** For the commands that the core's thread runs outside it (model/page_set.h). It lives as long as the core. */
+struct page_cache *node_core_page_cache(const struct node_core *core);
+
 /** The catalog that requests go by, until the next step. NULL: not known yet, so clients must retry. */
 const struct catalog *node_core_catalog(const struct node_core *core);
 

@@ -127,7 +127,12 @@ static enum kv_status check_request(const struct node_core *core, const struct m
 		return r->partition < core->map->desc.partitions ? KV_OK : KV_INVALID;
 	}
 	size_t compared = m->opcode == OP_UPDATE ? r->update.match_size : 0;
-	if (r->value.size - compared > core->config.value_size_max) {
+	if (coll_is_root(r->type, r->value) && m->opcode != OP_UPDATE && !core->catalog->standby.active) {
+		*ret_text = "the value is not a collection in the plain format";
+		return KV_INVALID;
+	}
+	if (r->value.size - compared > core->config.value_size_max &&
+	    !write_is_unlimited(r->key, r->type, r->value)) {
 		*ret_text = "the value is larger than this node's limit (limits.value_size)";
 		return KV_TOO_LARGE;
 	}
@@ -207,7 +212,7 @@ static void start_write(struct node_core *core, struct op *op, const struct msg 
 {
 	const char *no_room = COVER_IF(op_lacks_room(core, op), write_lacks_room) ? op_no_room_text : NULL;
 	make_request_id(core, op);
-	if (opcode_has(op->opcode, IS_WRITE))
+	if (opcode_has(op->opcode, IS_WRITE) && !page_key_is(blob_slice(op->key)))
 		policy_give_ttl(core, op->bucket, &op->write);
 	if (no_room) {
 		refuse(core, op, KV_NO_SPACE, /* in_doubt= */ op->retry || op->sent_before, no_room);

@@ -147,6 +147,7 @@ static enum kv_status build_shards(struct server *s, hlc_t hlc_limit, struct err
 		.value_size_max = settings_unmapped_value_size(config),
 		.new_value_size_max = (uint32_t)config->limits_value_size,
 		.ops_max = (uint32_t)config->limits_operations,
+		.page_size = (uint32_t)config->limits_collection_page_size,
 		.hints_max = config->limits_hints,
 		.transfer_rate = config->limits_transfer_rate,
 		.record_cache_bytes = config_record_cache(config) / config->shards,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/core.h"
 
+#include "collection/flush.h"
 #include "proto/keyhash.h"
 #include "replication/core/actions.h"
 #include "replication/core/setback.h"
@@ -212,6 +213,19 @@ bool core_buggify(struct node_core *core, const char *place)
 {
 	bool at_work = hash64_seeded(slice_str(place), core->config.buggify_seed) % 4 == 0;
 	return at_work && rng_chance(&core->rng, 200000);
+}
+
+uint32_t core_page_size(const struct node_core *core)
+{
+	uint32_t wanted = core->config.page_size ? core->config.page_size : COLL_PAGE_SIZE;
+	/* A plain value has to convert well before it reaches the limit. */
+	return MAX(MIN(wanted, core->config.value_size_max / 4), COLL_PAGE_SIZE_MIN);
+}
+
+bool core_flush_is_due(const struct node_core *core, enum value_type type, struct slice value)
+{
+	return type != VALUE_STRING && (core->config.page_size != 0 || coll_is_root(type, value)) &&
+	       coll_flush_is_due(type, value, core_page_size(core));
 }
 
 struct place core_locate(const struct node_core *core, struct slice key)

@@ -88,6 +88,10 @@ struct local_msg {
 	X(sweep, sweep)                                                                                            \
 	X(feed, feed)                                                                                              \
 	X(txns, txns)                                                                                              \
+	X(page_cache, page_cache)                                                                                  \
+	X(fetches, fetches)                                                                                        \
+	X(flusher, flusher)                                                                                        \
+	X(sweeper, sweeper)                                                                                        \
 	X(explains, explains)
 
 struct node_core {
@@ -197,6 +201,12 @@ hlc_t core_gc_horizon(const struct node_core *core);
 
 /** Epoch of the map in force; 0 without one. */
 static inline uint64_t core_epoch(const struct node_core *core) { return core->map ? core->map->desc.epoch : 0; }
+
+/** The size that flushes give to the pages of large collections. */
+uint32_t core_page_size(const struct node_core *core);
+
+/** True if VALUE should be converted to pages, or is a root that should be flushed. */
+bool core_flush_is_due(const struct node_core *core, enum value_type type, struct slice value);
 
 /** True if BUCKET is known to be dropped. */
 static inline bool core_is_dropped(const struct node_core *core, uint32_t bucket)

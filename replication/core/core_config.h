@@ -43,6 +43,7 @@ struct core_config {
 	uint32_t ops_max;            /* client operations in flight; 0 = OPS_MAX */
 	uint32_t slots_max;          /* keys with volatile state; 0 = SLOTS_MAX */
 	size_t record_cache_bytes;   /* for records that stay in memory after use; 0: none do */
+	uint32_t page_size;          /* of large collections; 0: none is converted, and no tree is swept */
 	uint64_t hints_max;          /* pending hints a target; 0 = HINT_KEYS_MAX */
 	uint64_t transfer_rate;      /* of the node, for hints and moves; 0 = TRANSFER_RATE_DEFAULT */
 	usec_t replica_timeout_us;   /* 0 = REPLICA_TIMEOUT_US */
@@ -55,6 +56,7 @@ struct core_config {
 	usec_t slow_us;              /* operations that take so long are told of; 0 = TRACE_SLOW_US */
 	usec_t gc_interval_us; /* between two looks at a partition's tombstones; 0 = GC_INTERVAL_US or a quarter of it, if less */
 	uint64_t feed_age_ms;   /* simulations only: replaces the time of every bucket's retention; 0 = no */
+	usec_t sweep_round_us;  /* simulations only: 0 = SWEEPER_ROUND_US */
 	uint64_t buggify_seed;  /* simulations only: unlikely paths are taken now and then; 0 = never */
 	uint64_t restless;      /* simulations only: partitions below 64, by bit, whose rows change without need */
 	uint32_t fresh_indexes; /* simulations only: node indexes are reused from so many on; 0: NODES_MAX */

@@ -14,6 +14,7 @@
 
 struct node_core;
 struct op;
+struct txn;
 
 /** A record is replaced, or purged. */
 struct stored_change {
@@ -34,8 +35,14 @@ struct core_hooks {
 	void (*stored_key)(struct node_core *core, uint32_t bucket, struct slice key, const struct record *rec);
 	/** Takes over OP, which has found that a transaction has locked its key. REC is the record, with its value. */
 	void (*locked)(struct node_core *core, struct op *op, const struct record *rec);
-	/** Takes over the strong write OP, and returns true, if its key is known to be locked. */
+	/** Takes over the strong write OP, and returns true, if its key is known to be locked, or to need a flush first. */
 	bool (*held)(struct node_core *core, struct op *op);
+	/** The same for a transaction and a flush. */
+	bool (*txn_held)(struct node_core *core, struct txn *txn);
+	/** Takes over the write OP, whose op->paxos.pages lacks pages of ROOT. */
+	void (*lacks_pages)(struct node_core *core, struct op *op, const struct record *root);
+	/** KEY probably holds a value of SIZE bytes for which core_flush_is_due. */
+	void (*flush_due)(struct node_core *core, uint32_t bucket, struct blob *key, size_t size);
 	/** The keys and values of BUCKET in PARTITION grow by BYTES on this node. NULL: nobody is notified. */
 	void (*grown)(struct node_core *core, uint16_t partition, uint32_t bucket, int64_t bytes);
 	/** Decides whether a write may make BUCKET grow by BYTES: quota_claim (bucket/quota.h). NULL: there are no quotas. */

@@ -108,7 +108,10 @@ static uint32_t on_changed(struct node_core *core, const struct stored_change *c
 	}
 	if (note.flags && had_ttl && version_equal(note.version, version_of_expiry(before->org)))
 		note.flags |= NOTE_EXPIRED;
-	waits_stored(core, change->key->bucket, &note);
+	if (after && version_same_write(before->org, after->org))
+		j = NULL; /* a flush, which only the archive has to see */
+	else
+		waits_stored(core, change->key->bucket, &note);
 	if ((!j && !all) || !is_noted(core, change))
 		return 0;
 	uint32_t count = 0;

@@ -117,7 +117,8 @@ static bool is_news(const struct wait *w, const struct key_result *r)
 {
 	if (r->status == KV_NOT_FOUND && version_is_none(w->known))
 		return false;
-	return version_less(w->known, r->version) || version_is_none(r->version);
+	bool flushed = r->type != VALUE_STRING && version_same_write(w->known, r->version);
+	return (version_less(w->known, r->version) && !flushed) || version_is_none(r->version);
 }
 
 static void take_result(struct node_core *core, struct wait *w, const struct key_result *r, usec_t pause_us)

@@ -36,8 +36,10 @@ struct dirty {
 
 /* ---- what was delivered: a set that forgets, which costs a repeated event at worst ---- */
 
-static uint64_t fingerprint(uint64_t key_hash, struct version version, bool deleted)
+static uint64_t fingerprint(const struct watch *w, uint64_t key_hash, struct version version, bool deleted)
 {
+	if (!w->mark)
+		version = version_of_write(version);
 	return hash_u64(key_hash ^ hash_u64(version.hlc ^ hash_u64(version.id * 2 + deleted) ^ version.id >> 63)) |
 	       1;
 }
@@ -47,9 +49,10 @@ static uint64_t *given_ways(const struct node_core *core, uint64_t print)
 	return core->feed->watches.given + (print >> 32) % (WATCH_GIVEN_MAX / GIVEN_WAYS) * GIVEN_WAYS;
 }
 
-static bool was_given(const struct node_core *core, uint64_t key_hash, struct version version, bool deleted)
+static bool was_given(const struct node_core *core, const struct watch *w, uint64_t key_hash,
+		      struct version version, bool deleted)
 {
-	uint64_t print = fingerprint(key_hash, version, deleted);
+	uint64_t print = fingerprint(w, key_hash, version, deleted);
 	const uint64_t *ways = given_ways(core, print);
 	for (uint32_t i = 0; i < GIVEN_WAYS; i++) {
 		if (ways[i] == print)
@@ -61,7 +64,7 @@ static bool was_given(const struct node_core *core, uint64_t key_hash, struct ve
 void watch_keys_given(struct node_core *core, const struct watch *w, struct slice key, struct version version,
 		      bool deleted)
 {
-	uint64_t print = fingerprint(hash64_seeded(key, w->serial), version, deleted);
+	uint64_t print = fingerprint(w, hash64_seeded(key, w->serial), version, deleted);
 	uint64_t *ways = given_ways(core, print);
 	memmove(ways + 1, ways, (GIVEN_WAYS - 1) * sizeof *ways);
 	ways[0] = print;
@@ -151,7 +154,7 @@ bool watch_keys_add(struct node_core *core, struct watch *w, node_id node, uint3
 		return true;
 	watch_nodes_noted(w, node, from_core, note->stamp);
 	uint64_t hash = hash64_seeded(note->key, w->serial);
-	if (was_given(core, hash, note->version, note->flags & NOTE_DELETED) ||
+	if (was_given(core, w, hash, note->version, note->flags & NOTE_DELETED) ||
 	    (w->mark && is_outdated(core, hash, note->version)))
 		return true;
 	struct dirty *d = find_dirty(core, w, hash, note->key);
@@ -261,7 +264,7 @@ static bool deliver(struct node_core *core, struct dirty *d, const struct key_re
 {
 	struct watch *w = d->watch;
 	bool deleted = result->status == KV_NOT_FOUND, expired = result->expired;
-	if (was_given(core, d->node.hash, result->version, deleted))
+	if (was_given(core, w, d->node.hash, result->version, deleted))
 		return true;
 	if (has_one_teller(d) &&
 	    watch_late_skips(core, w, blob_slice(d->key), d->tells[0].node, d->tells[0].stamp, result))

@@ -42,7 +42,7 @@ void index_put(struct node_core *core, const struct disk_key *key, const struct 
 	bool appears =
 		!goes && !after->tombstone && !is_value(before) && !(MUTANT(indexrevive) && before->tombstone);
 	/* Also in a bucket without an index: its number may have been in use before it was named. */
-	if (goes || (appears && index_covers(core, key->bucket)))
+	if (goes || (appears && index_covers_key(core, key->bucket, key->key)))
 		puts[(*count)++] = index_row(core, key, /* remove= */ goes);
 }
 

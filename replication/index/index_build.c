@@ -106,7 +106,7 @@ static void index_build_scan_done(struct node_core *core, void *owner, const str
 	for (uint32_t i = 0; i < count; i++) {
 		const struct disk_key *key = &rows[i].key;
 		bool own = key->partition % core->config.shard_count == core->config.shard;
-		if (own && index_covers(core, key->bucket) && !core_is_dropped(core, key->bucket))
+		if (own && index_covers_key(core, key->bucket, key->key) && !core_is_dropped(core, key->bucket))
 			puts[put_count++] = index_row(core, key, /* remove= */ false);
 	}
 	core->stats.index_built += put_count;

@@ -29,6 +29,9 @@ struct txn_name {
 	struct version attempt;
 };
 
+/** Set in `tries` by a flush or a sweep, whose locks a nearly full disk accepts. */
+#define INTENT_UPKEEP (UINT32_C(1) << 31)
+
 struct intent {
 	struct txn_name holder;
 	uint32_t tries;         /* earlier attempts that were aborted */

@@ -7,6 +7,7 @@ replication_sources += files(
   'catalog_rules.c',
   'cluster_map.c',
   'intent.c',
+  'page_set.c',
   'record.c',
   'rewrite.c',
   'splice.c',

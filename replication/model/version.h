@@ -56,6 +56,28 @@ static inline struct version version_of_expiry(struct version org)
 	return (struct version){.hlc = org.hlc, .id = org.id + (org.id < UINT64_MAX)};
 }
 
+/* These bits of an origin's ID count the flushes of a large collection since its last write. Only archives take them for changes. */
+#define VERSION_FLUSH_STEP (UINT64_C(1) << 16)
+#define VERSION_FLUSH_BITS (UINT32_MAX * VERSION_FLUSH_STEP)
+
+static inline struct version version_of_flush(struct version org)
+{
+	KV_ASSERT(!version_is_of_request(org));
+	return (struct version){.hlc = org.hlc, .id = org.id + VERSION_FLUSH_STEP};
+}
+
+/** ORG as it was before any flush. */
+static inline struct version version_of_write(struct version org)
+{
+	return (struct version){.hlc = org.hlc,
+				.id = version_is_of_request(org) ? org.id : org.id & ~VERSION_FLUSH_BITS};
+}
+
+static inline bool version_same_write(struct version a, struct version b)
+{
+	return version_equal(version_of_write(a), version_of_write(b));
+}
+
 static inline bool request_id_is_none(struct request_id rid) { return rid.client == 0 && rid.seq == 0; }
 
 static inline bool request_id_equal(struct request_id a, struct request_id b)

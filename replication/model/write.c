@@ -85,15 +85,19 @@ enum kv_status write_check_type(enum update_action action, enum value_type type,
 		*ret_text = "this version does not know the type of the value";
 	else if (action != UPDATE_SET)
 		*ret_text = "only a write that replaces the whole value takes a type";
+	else if (feature_level >= FEATURE_PAGES && root_of(type, operand).tree != 0)
+		*ret_text = NULL;
 	else
 		*ret_text = coll_flaw(type, operand);
 	return *ret_text ? KV_INVALID : KV_OK;
 }
 
+static bool sets_root(const struct write *w) { return coll_is_root(w->type, blob_slice(w->value)); }
+
 bool write_needs_value(const struct write *w)
 {
 	const struct msg_update *u = &w->update;
-	return u->want_old || u->if_match || u->action == UPDATE_KEEP || u->action > UPDATE_DELETE;
+	return u->want_old || u->if_match || u->action == UPDATE_KEEP || u->action > UPDATE_DELETE || sets_root(w);
 }
 
 static struct slice operand_of(const struct write *w)
@@ -134,7 +138,42 @@ static const char *broken_on_absent(const struct write *w)
 	return needs_key ? "the key is absent" : NULL;
 }
 
-static const char *broken_on_value(const struct write *w, const struct record *old, uint64_t expires_ms)
+/** A flush is no change. But a script that stored a plain value over its conversion would keep a busy key from ever converting. */
+static bool has_version(const struct write *w, const struct record *old)
+{
+	bool exact = old->type == VALUE_STRING || (!w->basic && w->type != VALUE_STRING && !sets_root(w));
+	return exact ? version_equal(old->org, w->condition.expected)
+		     : version_same_write(old->org, w->condition.expected);
+}
+
+bool write_flatten(enum value_type type, struct slice root, const struct coll_pages *pages, uint32_t size_max,
+		   struct buf *ret)
+{
+	CLEANUP(buf_release) struct buf reply = BUF_INIT;
+	const struct slice argv[2] = {0};
+	struct coll_key key = {.exists = true, .type = type, .value = root, .pages = pages};
+	struct coll_call call = {.command = &coll_flatten,
+				 .argc = 2,
+				 .argv = argv,
+				 .size_max = size_max,
+				 .keys = &key,
+				 .out = &reply};
+	bool done = coll_run(&call) == COLL_DONE;
+	*ret = key.made;
+	return done;
+}
+
+/** Clients know the hash of the plain value. False if pages are lacking. */
+static bool hash_of_root(enum value_type type, struct slice root, const struct coll_pages *pages, uint64_t *ret)
+{
+	CLEANUP(buf_release) struct buf plain = BUF_INIT;
+	bool done = write_flatten(type, root, pages, VALUE_SIZE_MAX, &plain);
+	*ret = hash64(plain.size > 0 ? buf_slice(&plain) : root);
+	return done;
+}
+
+static const char *broken_on_value(const struct write *w, const struct record *old, uint64_t hash,
+				   uint64_t expires_ms)
 {
 	const struct write_condition *c = &w->condition;
 	const struct msg_update *u = &w->update;
@@ -142,9 +181,9 @@ static const char *broken_on_value(const struct write *w, const struct record *o
 	uint64_t wanted = expires_ms ? expires_ms : UINT64_MAX;
 	if (c->has_expected && version_is_none(c->expected))
 		return "the key exists";
-	if (c->has_expected && !version_equal(old->org, c->expected))
+	if (c->has_expected && !has_version(w, old))
 		return "the key has a different version";
-	if (c->has_hash && old->value_hash != c->hash)
+	if (c->has_hash && hash != c->hash)
 		return "the key has a different value";
 	if (u->if_match && !slice_equal(old->value, slice_of(w->value->data + operand_of(w).size, u->match_size)))
 		return "the key has a different value";
@@ -284,14 +323,22 @@ static uint64_t pack_reply(struct slice reply)
 	return (uint64_t)PACKED_INTEGER << PACKED_TAG_SHIFT | ((uint64_t)number & (2 * (uint64_t)limit - 1));
 }
 
-static void change_collection(const struct write *w, const struct record *old, uint32_t size_max,
+static const struct write_effect without_pages = {
+	.status = KV_NOT_READY, .text = "the pages of the collection are not loaded", .lacks_pages = true};
+
+static void change_collection(const struct write *w, const struct record *old, const struct write_context *context,
 			      struct write_effect *e)
 {
 	CLEANUP(buf_release) struct buf reply = BUF_INIT;
 	struct coll_key key = {0};
 	if (old)
 		key = (struct coll_key){.exists = true, .type = old->type, .value = old->value};
-	coll_operand_run(operand_of(w), size_max, &key, &reply);
+	key.pages = context->pages;
+	key.draft = context->draft;
+	if (coll_operand_run(operand_of(w), context->value_size_max, &key, &reply) == COLL_MISSING) {
+		*e = without_pages;
+		return;
+	}
 	e->reply = blob_new(buf_slice(&reply));
 	e->returned = blob_slice(e->reply);
 	if (e->reply && key.change == COLL_UNCHANGED) {
@@ -299,14 +346,28 @@ static void change_collection(const struct write *w, const struct record *old, u
 	} else if (e->reply) {
 		e->value = blob_new(buf_slice(&key.made));
 		e->type = key.made_type;
-		e->tombstone = key.made.size == 0;
+		e->tombstone = key.made_count == 0;
 		e->result = pack_reply(e->returned);
 	}
 	buf_release(&key.made);
 }
 
-static void act(const struct write *w, const struct record *old, uint32_t size_max, struct write_effect *e)
+bool write_lacks_pages(const struct write *w, enum value_type type, struct slice root,
+		       const struct coll_pages *pages)
 {
+	uint64_t hash;
+	struct write_effect e = {.lacks_pages = w->condition.has_hash && !hash_of_root(type, root, pages, &hash)};
+	if (w->update.action == UPDATE_COLLECTION)
+		change_collection(w, &(struct record){.type = type, .value = root},
+				  &(struct write_context){.pages = pages, .value_size_max = VALUE_SIZE_MAX}, &e);
+	write_effect_release(&e);
+	return e.lacks_pages;
+}
+
+static void act(const struct write *w, const struct record *old, const struct write_context *context,
+		struct write_effect *e)
+{
+	uint32_t size_max = context->value_size_max;
 	struct slice value = old ? old->value : slice_of(NULL, 0);
 	switch (w->update.action) {
 	case UPDATE_KEEP:
@@ -332,7 +393,7 @@ static void act(const struct write *w, const struct record *old, uint32_t size_m
 		increment_float(w, old, size_max, e);
 		return;
 	case UPDATE_COLLECTION:
-		change_collection(w, old, size_max, e);
+		change_collection(w, old, context, e);
 		return;
 	}
 	KV_UNREACHABLE("write_update_flaw admits no other action");
@@ -348,7 +409,16 @@ bool write_apply(const struct write *w, const struct record *old, const struct w
 	bool wrong_type = old && old->type != VALUE_STRING && needs_string(w);
 	if (old && u->want_old && !wrong_type)
 		ret->returned = old->value;
-	const char *broken = old ? broken_on_value(w, old, expires_ms) : broken_on_absent(w);
+	uint64_t hash = old ? old->value_hash : 0;
+	if (old && w->condition.has_hash && coll_is_root(old->type, old->value) &&
+	    !hash_of_root(old->type, old->value, context->pages, &hash)) {
+		*ret = without_pages;
+		return true;
+	}
+	const char *broken = old ? broken_on_value(w, old, hash, expires_ms) : broken_on_absent(w);
+	if (!broken && sets_root(w) && !context->takes_any_root &&
+	    !(old && root_same_pages(root_of(old->type, old->value), root_of(w->type, operand_of(w)))))
+		broken = WRITE_OLD_ROOT_TEXT;
 	if (w->fence != 0 && w->fence < context->fence)
 		refuse(ret, REFUSAL_FENCE, "a higher fencing token was used on the key");
 	else if (wrong_type)
@@ -356,7 +426,7 @@ bool write_apply(const struct write *w, const struct record *old, const struct w
 	else if (broken)
 		refuse(ret, REFUSAL_CONDITION, broken);
 	else
-		act(w, old, context->value_size_max, ret);
+		act(w, old, context, ret);
 	if (ret->status != KV_OK)
 		return true;
 	if (!ret->value && !write_deletes(w)) {

@@ -8,6 +8,8 @@
 #ifndef KV_REPLICATION_MODEL_WRITE_H
 #define KV_REPLICATION_MODEL_WRITE_H
 
+#include "collection/draft.h"
+#include "replication/model/page_set.h"
 #include "replication/model/record.h"
 
 /** What a client requires of the present value. All that is set must hold. */
@@ -33,12 +35,15 @@ struct write {
 #define WRITE_TYPES_LEVEL_TEXT                                                                                     \
 	"collections need feature level 4; upgrade every node, then run 'kvctl upgrade finalize'"
 
+#define WRITE_OLD_ROOT_TEXT "the collection has changed since it was read"
+
 /** Room for a 64-bit number as text. */
 #define WRITE_NUMBER_SIZE 24u
 
 struct write_effect {
 	enum kv_status status; /* KV_OK: the key changes. Otherwise why not */
 	const char *text;      /* static; NULL with KV_OK */
+	bool lacks_pages;      /* there is no verdict yet: load them, and evaluate the write again */
 	bool tombstone;
 	struct blob
 		*value;  /* that the action made, even if it has expired at once; the caller owns this reference */
@@ -58,6 +63,9 @@ struct write_context {
 	uint64_t fence;  /* of the key */
 	uint64_t now_ms; /* on the cluster's clock */
 	uint32_t value_size_max;
+	const struct coll_pages *pages; /* of the record, if it is a root */
+	struct coll_draft *draft;       /* optional: a command changes it, and leaves the effect's value empty */
+	bool takes_any_root;            /* else a root replaces only one that names the same pages */
 };
 
 /** Translates the request R with OPCODE. VALUE holds its value. */
@@ -99,6 +107,20 @@ bool write_needs_value(const struct write *w);
 /** Evaluates W on OLD, which is NULL if the key is absent. False when out of memory; RET then owns nothing. */
 MUST_USE bool write_apply(const struct write *w, const struct record *old, const struct write_context *context,
 			  struct write_effect *ret);
+
+/** True if W, on the ROOT of TYPE, asks PAGES for one that is not at hand. */
+bool write_lacks_pages(const struct write *w, enum value_type type, struct slice root,
+		       const struct coll_pages *pages);
+
+/** Gives the empty RET the plain value with the items of ROOT, unless that exceeds SIZE_MAX. False if pages are lacking. */
+MUST_USE bool write_flatten(enum value_type type, struct slice root, const struct coll_pages *pages,
+			    uint32_t size_max, struct buf *ret);
+
+/** True if limits.value_size does not apply: a root or a page has more bytes than its largest item. */
+static inline bool write_is_unlimited(struct slice key, enum value_type type, struct slice operand)
+{
+	return coll_is_root(type, operand) || page_key_is(key);
+}
 
 /** Gives the references of E back. */
 static inline void write_effect_release(struct write_effect *e)

@@ -138,6 +138,7 @@ void op_free(struct node_core *core, struct op *op)
 	blob_unref(op->key);
 	blob_unref(op->paxos.made);
 	blob_unref(op->paxos.reply);
+	page_set_free(op->paxos.pages);
 	recall_release(core, op);
 	drop_value(core, op);
 	if (op->task.record) {
@@ -383,7 +384,7 @@ struct msg *op_result(struct node_core *core, const struct op *op, enum kv_statu
 
 void op_unlist(struct node_core *core, const struct op *op, struct version deleted)
 {
-	if (!index_covers(core, op->bucket))
+	if (!index_covers_key(core, op->bucket, blob_slice(op->key)))
 		return;
 	actions_hold(core->out, op->key);
 	for (uint32_t i = 0; i < op->row.count; i++) {
@@ -408,6 +409,8 @@ void op_answer(struct node_core *core, struct op *op, struct msg *m)
 	core->op_count--;
 	turn_leave(core, op);
 	op_unclaim(core, op);
+	if (op->paxos.unflushed > 0)
+		core->hooks.flush_due(core, op->bucket, op->key, op->paxos.unflushed);
 	if (op_is_internal(op)) {
 		if (op->task.done)
 			op->task.done(core, op, m->result.status == KV_OK || m->result.status == KV_NOT_FOUND);

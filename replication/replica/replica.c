@@ -2,6 +2,7 @@
 #include "replication/replica/replica.h"
 
 #include "base/mutant.h"
+#include "collection/page.h"
 #include "proto/keyhash.h"
 #include "replication/core/actions.h"
 #include "replication/core/setback.h"
@@ -275,7 +276,8 @@ static void trim_value(const struct msg_replica *req, struct msg_replica_reply *
  *
  * A purge is the exception. It frees expired values only once all replicas hold the same, so the records that it transfers may use
  * half of the reserve. A move also transfers records, but it frees nothing here. So may what ends a transaction, whose
- * locks would otherwise keep its keys from being deleted.
+ * locks would otherwise keep its keys from being deleted. So may large collections, which shrink only by way of a larger root, a flush
+ * or a sweep. Coordinators refuse the commands that add to them.
  */
 static bool lacks_room(const struct node_core *core, const struct slot *slot, const struct msg *req)
 {
@@ -285,7 +287,10 @@ static bool lacks_room(const struct node_core *core, const struct slot *slot, co
 		return false;
 	bool for_purge = req->replica.transfer && !cluster_map_row(core->map, slot->partition).move;
 	bool for_txn = (here->intent && !next->intent) || txn_record_is(slot->bucket, slot_key(slot));
-	return !(for_purge || for_txn) || core->disk.state.exhausted;
+	bool for_pages =
+		next->intent ? next->value.size >= INTENT_SIZE && intent_decode(next->value).tries & INTENT_UPKEEP
+			     : coll_is_root(next->type, next->value);
+	return !(for_purge || for_txn || for_pages) || core->disk.state.exhausted;
 }
 
 static struct msg answer_of(const struct node_core *core, const struct msg *req)

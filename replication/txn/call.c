@@ -199,13 +199,14 @@ static void send_request(struct node_core *core, struct txn_call *call)
 	if ((call->queues && is_contended(core, call)) || distance_us(core, place.row.nodes[position]) > 0)
 		timer_set(core, &call->pause, next_check_us(core), on_long_try);
 	call->position = (uint32_t)position;
-	struct msg *m = core_msg(core, call->command ? OP_REWRITE : OP_GET, 0, /* reply= */ false);
+	uint16_t plain = call->plain == CALL_DELETE ? OP_DEL : OP_GET;
+	struct msg *m = core_msg(core, call->command ? OP_REWRITE : plain, 0, /* reply= */ false);
 	actions_hold(core->out, call->key);
 	core_lend_value(core, m, call->command);
 	m->request.bucket = call->bucket;
 	m->request.key = blob_slice(call->key);
 	m->request.value = blob_slice(call->command);
-	m->request.level = LEVEL_STRONG;
+	m->request.level = call->plain == CALL_PEEK ? LEVEL_EVENTUAL : LEVEL_STRONG;
 	m->request.deadline_ms = (uint32_t)MAX((wait_us - travel_us) / USEC_PER_MSEC, (usec_t)1);
 	m->request.forwarded = true;
 	m->request.raw = call->nearby;
@@ -215,12 +216,13 @@ static void send_request(struct node_core *core, struct txn_call *call)
 
 /** Takes the reference to KEY. */
 static void start(struct node_core *core, struct txn_call *call, uint32_t bucket, struct blob *key,
-		  const struct rewrite *cmd, usec_t deadline_us, txn_call_fn *done)
+		  const struct rewrite *cmd, enum call_plain plain, usec_t deadline_us, txn_call_fn *done)
 {
 	KV_ASSERT(key);
 	txn_call_cancel(core, call);
 	call->done = done;
 	call->bucket = bucket;
+	call->plain = plain;
 	aim(core, call, key, cmd ? rewrite_encode(cmd) : NULL);
 	call->anywhere = !cmd || rewrite_is_on_record(cmd);
 	call->queues = cmd && cmd->kind == REWRITE_LOCK;
@@ -238,13 +240,19 @@ static void start(struct node_core *core, struct txn_call *call, uint32_t bucket
 void txn_call_get(struct node_core *core, struct txn_call *call, uint32_t bucket, struct blob *key,
 		  usec_t deadline_us, txn_call_fn *done)
 {
-	start(core, call, bucket, blob_ref(key), NULL, deadline_us, done);
+	start(core, call, bucket, blob_ref(key), NULL, CALL_GET, deadline_us, done);
 }
 
 void txn_call_key(struct node_core *core, struct txn_call *call, uint32_t bucket, struct blob *key,
 		  const struct rewrite *cmd, usec_t deadline_us, txn_call_fn *done)
 {
-	start(core, call, bucket, blob_ref(key), cmd, deadline_us, done);
+	start(core, call, bucket, blob_ref(key), cmd, CALL_GET, deadline_us, done);
+}
+
+void txn_call_plain(struct node_core *core, struct txn_call *call, enum call_plain plain, uint32_t bucket,
+		    struct slice key, usec_t deadline_us, txn_call_fn *done)
+{
+	start(core, call, bucket, blob_new(key), NULL, plain, deadline_us, done);
 }
 
 static struct blob *record_key(struct request_id rid)
@@ -256,13 +264,13 @@ static struct blob *record_key(struct request_id rid)
 void txn_call_record(struct node_core *core, struct txn_call *call, const struct rewrite *cmd, usec_t deadline_us,
 		     txn_call_fn *done)
 {
-	start(core, call, TXN_BUCKET, record_key(cmd->name.rid), cmd, deadline_us, done);
+	start(core, call, TXN_BUCKET, record_key(cmd->name.rid), cmd, CALL_GET, deadline_us, done);
 }
 
 void txn_call_get_record(struct node_core *core, struct txn_call *call, struct request_id rid, usec_t deadline_us,
 			 txn_call_fn *done)
 {
-	start(core, call, TXN_BUCKET, record_key(rid), NULL, deadline_us, done);
+	start(core, call, TXN_BUCKET, record_key(rid), NULL, CALL_GET, deadline_us, done);
 }
 
 static bool is_final(enum kv_status status)

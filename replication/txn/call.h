@@ -57,6 +57,13 @@ static inline void txn_window_release(struct node_core *core, struct txn_window 
 	timer_cancel(core, &window->refill);
 }
 
+/** What a call without a command asks for. */
+enum call_plain {
+	CALL_GET,
+	CALL_PEEK,   /* an eventual GET */
+	CALL_DELETE, /* of a key that is never written again, so that a repeat does no harm */
+};
+
 struct txn_call {
 	struct txn_window *window; /* set by the caller while the call is idle; NULL: none */
 	bool lenient; /* the same: time spent waiting for the window does not count towards the deadline */
@@ -69,10 +76,11 @@ struct txn_call {
 	txn_call_fn *done;
 	uint32_t bucket;
 	struct blob *key;     /* NULL: it only sleeps */
-	struct blob *command; /* NULL: GET */
-	bool anywhere;        /* there are no rivals to meet at the key's preferred coordinator */
-	bool queues;          /* it is a LOCK */
-	bool nearby;          /* there may be, and the own replica is tried first */
+	struct blob *command; /* NULL: `plain` */
+	enum call_plain plain;
+	bool anywhere; /* there are no rivals to meet at the key's preferred coordinator */
+	bool queues;   /* it is a LOCK */
+	bool nearby;   /* there may be, and the own replica is tried first */
 	usec_t started_us, sent_us, deadline_us;
 	uint32_t position; /* of the replica that was asked last */
 	uint32_t avoided;  /* bits: replicas that failed */
@@ -85,6 +93,9 @@ void txn_call_get(struct node_core *core, struct txn_call *call, uint32_t bucket
 		  usec_t deadline_us, txn_call_fn *done);
 void txn_call_key(struct node_core *core, struct txn_call *call, uint32_t bucket, struct blob *key,
 		  const struct rewrite *cmd, usec_t deadline_us, txn_call_fn *done);
+
+void txn_call_plain(struct node_core *core, struct txn_call *call, enum call_plain plain, uint32_t bucket,
+		    struct slice key, usec_t deadline_us, txn_call_fn *done);
 
 /** For the record of the transaction cmd->name. */
 void txn_call_record(struct node_core *core, struct txn_call *call, const struct rewrite *cmd, usec_t deadline_us,

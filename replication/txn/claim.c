@@ -20,7 +20,7 @@ static int64_t growth_of(const struct steps *steps, uint32_t bucket)
 {
 	int64_t bytes = 0;
 	for (const struct step_key *k = steps->keys; k != steps->keys + steps->key_count; k++) {
-		if (k->bucket == bucket && k->now.written)
+		if (k->bucket == bucket && k->now.written && !k->shrinks)
 			bytes += (int64_t)(k->now.exists ? k->key->size + blob_slice(k->now.value).size : 0) -
 				 k->found_bytes;
 	}
@@ -31,7 +31,7 @@ bool txn_claim(struct node_core *core, struct steps *steps)
 {
 	for (uint32_t i = 0; core->hooks.claim && i < steps->key_count; i++) {
 		struct step_key *k = &steps->keys[i];
-		if (claims(core, steps, k) &&
+		if (!steps->upkeep && claims(core, steps, k) &&
 		    !quota_claim(core, k->bucket, growth_of(steps, k->bucket), &k->claimed))
 			return false;
 	}

@@ -7,9 +7,11 @@
 #include "replication/txn/claim.h"
 #include "replication/txn/group.h"
 #include "replication/txn/line.h"
+#include "replication/txn/page_load.h"
 #include "replication/txn/parts.h"
 #include "replication/txn/probe.h"
 #include "replication/txn/release.h"
+#include "replication/txn/roots.h"
 
 #define HOLD_POLL_US (10 * USEC_PER_MSEC) /* a backup's hold usually ends long before its lease */
 
@@ -44,6 +46,8 @@ struct commit {
 	uint32_t linking; /* members whose records have not */
 	struct attempt_mark mark;
 
+	struct page_set pages;
+	struct page_load load;
 	struct txn_call record;
 	struct txn_window window;
 	struct commit_call calls[]; /* one for each key; then the parts use the first ones */
@@ -79,6 +83,7 @@ static void cancel_calls(struct node_core *core, struct commit *c)
 	for (uint32_t i = 0; i < c->keys->key_count; i++)
 		txn_call_cancel(core, &c->calls[i].call);
 	txn_call_cancel(core, &c->record);
+	page_load_cancel(core, &c->load);
 }
 
 /** Stops the attempt, and unlocks its keys if it is the decision (WON) or can never be. Otherwise the record decides, later. */
@@ -97,6 +102,7 @@ static void commit_free(struct node_core *core, struct commit *c, bool proceeds)
 	attempt_mark_clear(core, &c->mark);
 	steps_forget(core, &c->shared);
 	steps_release(&c->shared);
+	page_set_release(&c->pages);
 	ilist_remove(&c->link);
 	line_close(core, &c->line, proceeds);
 	free(c);
@@ -148,11 +154,20 @@ static void linger(struct node_core *core, struct commit *c)
 	txn_call_sleep(core, &c->record, core->now.mono_us + linger_us, on_lingered);
 }
 
+static void ask_for_flushes(struct node_core *core, const struct steps *keys)
+{
+	for (const struct step_key *k = keys->keys; !keys->upkeep && k != keys->keys + keys->key_count; k++) {
+		if (k->now.value && core_flush_is_due(core, k->now.type, blob_slice(k->now.value)))
+			core->hooks.flush_due(core, k->bucket, k->key, k->now.value->size);
+	}
+}
+
 static void succeed(struct node_core *core, struct commit *c)
 {
+	ask_for_flushes(core, c->keys);
 	stop(core, c, /* won= */ true);
 	for (struct txn *txn; (txn = first_member(c));) {
-		core->stats.txn_committed += txn->writes && txn->response.status == KV_OK;
+		core->stats.txn_committed += txn->writes && !txn->done && txn->response.status == KV_OK;
 		txn_unclaim(core, &txn->steps, /* committed= */ true);
 		txn_answer(core, leave(core, c, txn), &txn->response);
 	}
@@ -280,29 +295,76 @@ static void link_parts(struct node_core *core, struct commit *c)
 
 /* ---- the steps ---- */
 
+static void advance(struct node_core *core, struct commit *c);
+
+static void on_pages_loaded(struct node_core *core, struct page_load *load, enum kv_status status, const char *text)
+{
+	struct commit *c = container_of(load, struct commit, load);
+	KV_ASSERT(c->stage == COMMIT_LOCKING && c->pending == 0);
+	if (status == KV_OK)
+		advance(core, c);
+	else if (status == KV_NOT_FOUND)
+		fail(core, c, KV_CONFLICT,
+		     slice_str("a page of a collection was replaced while the transaction read it; retry"));
+	else
+		fail(core, c, status, slice_str(text));
+}
+
+/** Ends a run that began with SAVED. True if it is void. */
+static bool loads_pages(struct node_core *core, struct commit *c, struct step_key *saved)
+{
+	bool lacks = page_set_missing(&c->pages) > 0;
+	steps_unsave(c->keys, saved, /* restores= */ lacks && saved);
+	if (lacks && !saved) /* a step has brought the root along, and no key has it */
+		fail(core, c, KV_CONFLICT, slice_str(WRITE_OLD_ROOT_TEXT));
+	else if (COVER_IF(lacks, txn_loads_pages))
+		page_load_start(core, &c->load, &c->pages, c->deadline_us, on_pages_loaded);
+	return lacks;
+}
+
+/** TXN renames a large collection, and begins again with more keys. */
+static void add_anchors(struct node_core *core, struct commit *c, struct txn *txn)
+{
+	roots_add_anchors(leave(core, c, txn));
+	line_enter(core, txn);
+}
+
 static void run_alone(struct node_core *core, struct commit *c)
 {
 	struct txn *txn = first_member(c);
-	txn->response = steps_run(core, &txn->steps, &txn->results);
-	if (!txn_claim(core, &txn->steps))
+	struct step_key *saved = steps_save(c->keys);
+	roots_run(core, txn, &c->pages);
+	if (loads_pages(core, c, saved))
+		return;
+	if (txn->anchors.size > 0) {
+		txn->dead = c->dead;
+		stop(core, c, /* won= */ false);
+		add_anchors(core, c, txn);
+		commit_free(core, c, /* proceeds= */ true);
+	} else if (!txn_claim(core, &txn->steps)) {
 		fail(core, c, KV_NO_SPACE, slice_str(QUOTA_FULL_TEXT));
-	else if (c->parts.count > 0)
+	} else if (c->parts.count > 0) {
 		link_parts(core, c);
-	else
+	} else {
 		propose(core, c);
+	}
 }
 
 static void run_group(struct node_core *core, struct commit *c)
 {
 	size_t size = 0;
+	struct step_key *saved = steps_save(c->keys);
 	for (struct txn *txn = first_member(c), *next; txn; txn = next) {
 		next = next_member(c, txn);
 		if (size > TXN_RECORD_SIZE || (size > 0 && BUGGIFY(core, txn_group_full)))
 			line_enter(core, leave(core, c, txn));
-		else if (!group_run(core, &c->shared, txn, &size))
+		else if (!group_run(core, &c->shared, txn, &c->pages, &size))
 			txn_give_up(core, leave(core, c, txn), KV_NO_SPACE, slice_str(QUOTA_FULL_TEXT));
+		else if (txn->anchors.size > 0)
+			add_anchors(core, c, txn);
 	}
-	propose(core, c);
+	if (!loads_pages(core, c, saved))
+		propose(core, c);
 }
 
 /** A key is locked, or a member is linked or has left. */
@@ -312,9 +374,10 @@ static void advance(struct node_core *core, struct commit *c)
 		fail(core, c, KV_DEADLINE, slice_str(""));
 		return;
 	}
-	if (c->stage != COMMIT_LOCKING || c->pending > 0)
+	if (c->stage != COMMIT_LOCKING || c->pending > 0 || page_load_is_running(&c->load))
 		return;
 	c->mark.yield = NULL;
+	page_set_rewind(&c->pages);
 	if (!c->is_group)
 		run_alone(core, c);
 	else if (c->linking == 0)
@@ -428,6 +491,7 @@ static void on_wounded(struct node_core *core, struct attempt_mark *mark)
 static void lock_keys(struct node_core *core, struct commit *c)
 {
 	struct rewrite lock = {.kind = REWRITE_LOCK, .dead = c->dead, .after = c->bound, .tries = c->tries};
+	lock.tries |= c->keys->upkeep ? INTENT_UPKEEP : 0;
 	steps_forget(core, c->keys);
 	c->pending = c->keys->key_count;
 	for (uint32_t i = 0; i < c->keys->key_count; i++) {
@@ -476,6 +540,7 @@ static struct commit *commit_new(struct node_core *core, uint32_t key_count)
 	struct commit *c = xcalloc(1, sizeof *c + key_count * sizeof c->calls[0]);
 	ilist_init(&c->members);
 	txn_window_init(&c->window);
+	page_set_init(&c->pages, core->page_cache);
 	for (uint32_t i = 0; i < key_count; i++) {
 		c->calls[i].commit = c;
 		c->calls[i].call.window = &c->window;

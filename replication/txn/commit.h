@@ -7,6 +7,8 @@
  * clients get their responses then, and the keys are rewritten afterwards (release.h). An aborted attempt is followed by another of the
  * same age, which takes over the locks that are left. So is one that yields to an older transaction (probe.h).
  *
+ * If the steps lack pages of a large collection, these are loaded under the locks, where no flush can replace them, and the steps run again.
+ *
  * Two kinds of records leave the decision to that one (model/txn_record.h), and it is proposed only when all of them are linked:
  *
  *   - A group has a record of its own. Its members' records are linked while the keys are locked, so that a retry or TXN_OUTCOME

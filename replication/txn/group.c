@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "replication/txn/claim.h"
+#include "replication/txn/roots.h"
 
 /* A version's successor is taken by its expiry (version_of_expiry). */
 enum { VERSION_STEP = 2 };
@@ -54,7 +55,7 @@ uint32_t group_choose(const struct ilist *waiting, struct steps *ret)
 	return count;
 }
 
-bool group_run(struct node_core *core, struct steps *shared, struct txn *txn, size_t *size)
+bool group_run(struct node_core *core, struct steps *shared, struct txn *txn, struct page_set *pages, size_t *size)
 {
 	struct step_key *const end = txn->steps.keys + txn->steps.key_count;
 	steps_forget(core, &txn->steps);
@@ -66,7 +67,9 @@ bool group_run(struct node_core *core, struct steps *shared, struct txn *txn, si
 		k->now.value = k->wants_value ? blob_ref(own->now.value) : NULL;
 		k->found_bytes = own->found_bytes;
 	}
-	txn->response = steps_run(core, &txn->steps, &txn->results);
+	roots_run(core, txn, pages);
+	if (page_set_missing(pages) > 0 || txn->anchors.size > 0)
+		return true; /* the run is void */
 	if (!txn_claim(core, &txn->steps))
 		return false;
 	*size += txn->results.size;

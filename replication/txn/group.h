@@ -17,7 +17,8 @@ uint32_t group_choose(const struct ilist *waiting, struct steps *ret);
  * Runs TXN on SHARED, which is locked, and sets its response. The bytes that it writes and returns are added to *SIZE. False, and SHARED
  * stays as it is, if a quota refuses it.
  */
-MUST_USE bool group_run(struct node_core *core, struct steps *shared, struct txn *txn, size_t *size);
+MUST_USE bool group_run(struct node_core *core, struct steps *shared, struct txn *txn, struct page_set *pages,
+			size_t *size);
 
 /** Appends the responses of MEMBERS, as the group's record keeps them. */
 void group_append_responses(struct node_core *core, const struct ilist *members, struct buf *out);

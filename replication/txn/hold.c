@@ -52,7 +52,7 @@ static struct hold *find(const struct node_core *core, uint32_t bucket, struct s
 static void wake(struct node_core *core, struct hold *hold)
 {
 	for (uint32_t i = 0; i < hold->count; i++)
-		buf_append_le64(&core->txns->woken, hold->waiters[i].op_id);
+		txns_wake(core, hold->waiters[i].op_id);
 	hold->count = 0;
 }
 

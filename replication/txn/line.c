@@ -19,7 +19,8 @@ static void on_deadline(struct node_core *core, struct timer *timer)
 
 static struct line *line_for(const struct node_core *core, const struct txn *txn)
 {
-	if (txn->steps.key_count > TXN_RECORD_KEYS_MAX || txn->size > TXN_RECORD_SIZE ||
+	/* In a group, the members after a flush would need pages that are not stored yet. */
+	if (txn->steps.upkeep || txn->steps.key_count > TXN_RECORD_KEYS_MAX || txn->size > TXN_RECORD_SIZE ||
 	    core->txns->busy.count == 0)
 		return NULL;
 	for (uint32_t i = 0; i < txn->steps.key_count; i++) {

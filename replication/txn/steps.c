@@ -8,7 +8,14 @@ static bool uses_value(const struct txn_step *s)
 {
 	bool only_tests_presence =
 		s->kind == STEP_CHECK && s->optional && !s->update.if_match && !s->update.want_old;
-	return !txn_step_is_blind(s) && !only_tests_presence;
+	return (!txn_step_is_blind(s) && !only_tests_presence) || coll_is_root(s->type, s->value);
+}
+
+struct step_key step_key_of(uint32_t bucket, struct slice key)
+{
+	struct step_key made = {.bucket = bucket, .key = blob_new(key), .hash = hash64_seeded(key, bucket)};
+	KV_ASSERT(made.key);
+	return made;
 }
 
 void steps_init(struct steps *steps, const struct msg_txn *txn)
@@ -24,10 +31,8 @@ void steps_init(struct steps *steps, const struct msg_txn *txn)
 		struct step *step = &steps->items[i];
 		*step = (struct step){.fields = *s, .value = blob_new(s->value), .key = &steps->keys[key_of[i]]};
 		if (!step->key->key)
-			*step->key = (struct step_key){.bucket = s->bucket,
-						       .key = blob_new(s->key),
-						       .hash = hash64_seeded(s->key, s->bucket)};
-		KV_ASSERT(step->value && step->key->key);
+			*step->key = step_key_of(s->bucket, s->key);
+		KV_ASSERT(step->value);
 		step->fields.key = step->fields.value = slice_of(NULL, 0);
 		step->key->wants_value |= uses_value(s) || (i + 1 < txn->count && s[1].copies);
 		step->key->size += (uint32_t)(s->key.size + s->value.size);
@@ -46,6 +51,70 @@ void steps_release(struct steps *steps)
 	free(steps->items);
 	free(steps->keys);
 	*steps = (struct steps){0};
+}
+
+struct step_key *steps_add_keys(struct steps *steps, uint32_t count)
+{
+	struct step_key *keys = xcalloc(steps->key_count + count, sizeof *keys);
+	memcpy(keys, steps->keys, steps->key_count * sizeof *keys);
+	for (uint32_t i = 0; i < steps->count; i++)
+		steps->items[i].key = keys + (steps->items[i].key - steps->keys);
+	free(steps->keys);
+	steps->keys = keys;
+	steps->key_count += count;
+	return keys + steps->key_count - count;
+}
+
+static bool is_root(const struct key_value *v) { return coll_is_root(v->type, blob_slice(v->value)); }
+
+struct step_key *steps_save(const struct steps *steps)
+{
+	bool has_root = false;
+	for (uint32_t i = 0; i < steps->key_count; i++)
+		has_root |= is_root(&steps->keys[i].now);
+	struct step_key *saved = has_root ? xcalloc(steps->key_count, sizeof *saved) : NULL;
+	for (uint32_t i = 0; saved && i < steps->key_count; i++) {
+		saved[i] = steps->keys[i];
+		blob_ref(saved[i].now.value);
+	}
+	return saved;
+}
+
+void steps_unsave(struct steps *steps, struct step_key *saved, bool restores)
+{
+	KV_ASSERT(saved || !restores);
+	for (uint32_t i = 0; saved && i < steps->key_count; i++) {
+		blob_unref(restores ? steps->keys[i].now.value : saved[i].now.value);
+		if (restores)
+			steps->keys[i] = saved[i];
+	}
+	free(saved);
+}
+
+const char steps_copy_too_large_text[] =
+	"a collection larger than limits.value_size can be renamed within its bucket, but not copied";
+const char steps_written_too_large_text[] = "the values that a transaction writes may have at most 16 MiB together";
+
+bool steps_flatten(const struct node_core *core, struct steps *steps, uint32_t bucket, struct key_value *v)
+{
+	CLEANUP(buf_release) struct buf plain = BUF_INIT;
+	if (!write_flatten(v->type, blob_slice(v->value), page_set_source(steps->pages, bucket),
+			   core->config.value_size_max, &plain))
+		return steps->pages != NULL;
+	struct blob *value = plain.size > 0 ? blob_new(buf_slice(&plain)) : NULL;
+	if (!value)
+		return false;
+	blob_unref(v->value);
+	v->value = value;
+	return true;
+}
+
+void steps_drop_writes(struct steps *steps)
+{
+	for (uint32_t i = 0; i < steps->key_count; i++) {
+		steps->keys[i].now.written = false;
+		blob_unref(TAKE_PTR(steps->keys[i].now.value));
+	}
 }
 
 struct step_key *steps_find(const struct steps *steps, const struct step_key *like)
@@ -125,9 +194,14 @@ static struct write_effect refusal_of(enum update_refusal refusal, const char *t
 		.status = update_refusal_status(refusal), .text = text, .update.refusal = refusal};
 }
 
+static bool uses_draft(const struct step *step)
+{
+	return step->fields.update.action == UPDATE_COLLECTION && is_root(&step->key->now);
+}
+
 /** BEFORE is what the step before found. The effect borrows from the key. */
-static struct write_effect judge(const struct node_core *core, const struct step *step, uint64_t now_ms,
-				 const struct key_value *before)
+static struct write_effect judge(const struct node_core *core, struct steps *steps, const struct step *step,
+				 uint64_t now_ms, struct key_value *before)
 {
 	const struct key_value *v = &step->key->now;
 	const struct txn_step *s = &step->fields;
@@ -136,8 +210,6 @@ static struct write_effect judge(const struct node_core *core, const struct step
 				   .value = blob_slice(v->value),
 				   .type = v->type,
 				   .expires_ms = v->expires_ms};
-	const struct write_context context = {
-		.fence = v->fence, .now_ms = now_ms, .value_size_max = core->config.value_size_max};
 	struct write_effect c;
 	struct write w = write_of(step);
 	if (s->still_absent && !is_still_absent(v, s->expected))
@@ -146,10 +218,22 @@ static struct write_effect judge(const struct node_core *core, const struct step
 	if (s->copies && !before->exists)
 		return refusal_of(REFUSAL_CONDITION, "the key to copy from is absent");
 	if (s->copies) {
+		uint32_t from = step[-1].fields.bucket;
+		if (from != s->bucket && is_root(before) && !steps_flatten(core, steps, from, before))
+			return refusal_of(REFUSAL_TOO_LARGE, steps_copy_too_large_text);
+		if (from != s->bucket && is_root(before))
+			return (struct write_effect){.status = KV_NOT_READY, .lacks_pages = true};
 		w.update.expires_ms = before->expires_ms;
 		w.type = before->type;
 	}
-	policy_give_ttl(core, s->bucket, &w);
+	if (!page_key_is(blob_slice(step->key->key)))
+		policy_give_ttl(core, s->bucket, &w);
+	const struct write_context context = {.fence = v->fence,
+					      .now_ms = now_ms,
+					      .value_size_max = core->config.value_size_max,
+					      .pages = page_set_source(steps->pages, s->bucket),
+					      .draft = uses_draft(step) ? &step->key->draft : NULL,
+					      .takes_any_root = true};
 	if (!write_apply(&w, v->exists ? &rec : NULL, &context, &c))
 		return refusal_of(REFUSAL_TOO_LARGE, "out of memory for the new value");
 	return c;
@@ -196,6 +280,7 @@ static void write_key(struct key_value *v, const struct write_effect *c, struct 
 }
 
 struct run {
+	struct steps *steps;
 	struct buf *results;
 	uint64_t now_ms;
 	struct key_value before; /* what the step before found; holds a reference */
@@ -211,9 +296,27 @@ static struct response failure(enum kv_status status, const char *text)
 	return (struct response){.status = status, .message = slice_str(text)};
 }
 
+static void close_draft(struct step_key *key, struct run *run)
+{
+	if (key->drafted && key->now.exists) {
+		CLEANUP(buf_release) struct buf root = BUF_INIT;
+		coll_draft_encode(&key->draft, &root);
+		run->made += root.size;
+		run->written += root.size - key->now.value->size;
+		blob_unref(key->now.value);
+		key->now.value = blob_new(buf_slice(&root));
+		KV_ASSERT(key->now.value);
+	}
+	key->drafted = false;
+	coll_draft_release(&key->draft);
+}
+
 /** KV_OK unless STEP fails the transaction. */
 static struct response run_step(const struct node_core *core, struct step *step, struct run *run)
 {
+	bool drafts = uses_draft(step), is_last = step + 1 == run->steps->items + run->steps->count;
+	if (!drafts || (!is_last && step[1].fields.copies))
+		close_draft(step->key, run);
 	struct key_value found = step->key->now;
 	struct response response = {.status = KV_OK};
 	blob_ref(found.value);
@@ -221,7 +324,7 @@ static struct response run_step(const struct node_core *core, struct step *step,
 		response_add_result(run->results,
 				    &(struct step_result){.status = KV_CONDITION_FAILED, .skipped = true});
 	} else {
-		struct write_effect c = judge(core, step, run->now_ms, &run->before);
+		struct write_effect c = judge(core, run->steps, step, run->now_ms, &run->before);
 		struct step_result result = result_of(step, &c);
 		bool unreadable = !run->typed && result.type != VALUE_STRING &&
 				  (result.value.size > 0 || c.status == KV_WRONG_TYPE);
@@ -233,7 +336,8 @@ static struct response run_step(const struct node_core *core, struct step *step,
 		}
 		run->refused = c.status != KV_OK;
 		run->returned += result.value.size;
-		if (run->refused && (!step->fields.optional || unreadable)) {
+		/* A void run goes on, to find what else it lacks. */
+		if (c.lacks_pages ? !run->steps->pages : run->refused && (!step->fields.optional || unreadable)) {
 			response = failure(c.status, c.text);
 			buf_clear(run->results);
 			if (found.written) /* by an earlier step, so that version will never exist */
@@ -241,13 +345,15 @@ static struct response run_step(const struct node_core *core, struct step *step,
 		}
 		response_add_result(run->results, &result);
 		if (!run->refused && step->fields.kind == STEP_UPDATE) {
-			write_key(&step->key->now, &c, step->fields.copies ? run->before.value : c.value,
+			struct blob *made = drafts ? found.value : c.value;
+			step->key->drafted = drafts;
+			write_key(&step->key->now, &c, step->fields.copies ? run->before.value : made,
 				  step->fields.fence);
 			run->written += blob_slice(step->key->now.value).size -
 					(found.written ? blob_slice(found.value).size : 0);
 		}
-		/* A command on a collection goes through all of it, even if it makes nothing. */
-		bool walks = step->fields.update.action == UPDATE_COLLECTION;
+		/* A command on a plain collection goes through all of it, even if it makes nothing. */
+		bool walks = step->fields.update.action == UPDATE_COLLECTION && !drafts;
 		run->made += MAX(blob_slice(c.value).size, walks ? blob_slice(found.value).size : 0);
 		write_effect_release(&c);
 	}
@@ -259,14 +365,15 @@ static struct response run_step(const struct node_core *core, struct step *step,
 /** The limit that the steps so far have passed, or NULL. */
 static const char *excess(const struct node_core *core, const struct run *run)
 {
+	if (run->steps->upkeep)
+		return NULL; /* a few large items may fill its pages */
 	if (run->returned > TXN_SIZE_MAX)
 		return "a transaction may return at most 16 MiB of values; read fewer keys";
 	if (run->made > TXN_MADE_MAX)
 		return "the steps of a transaction may make at most 64 MiB of values in all; combine those on one key";
 	if (run->written > TXN_LEVEL_3_SIZE_MAX && !txns_can_link(core))
 		return "a transaction may write at most 4 MiB until 'kvctl upgrade finalize' has raised the feature level to 4";
-	return run->written > TXN_SIZE_MAX ? "the values that a transaction writes may have at most 16 MiB together"
-					   : NULL;
+	return run->written > TXN_SIZE_MAX ? steps_written_too_large_text : NULL;
 }
 
 struct response steps_run(const struct node_core *core, struct steps *steps, struct buf *results)
@@ -277,11 +384,13 @@ struct response steps_run(const struct node_core *core, struct steps *steps, str
 struct response steps_run_at(const struct node_core *core, struct steps *steps, uint64_t now_ms,
 			     struct buf *results)
 {
-	struct run run = {.results = results, .now_ms = now_ms, .typed = steps->typed};
+	struct run run = {.steps = steps, .results = results, .now_ms = now_ms, .typed = steps->typed};
 	struct response response = {.status = KV_OK};
 	const char *too_large = NULL;
 	uint32_t done = 0;
 	buf_clear(results);
+	if (steps->upkeep && !steps->upkeep(&steps->keys[0].now, blob_slice(steps->items[done++].value)))
+		return failure(KV_CONDITION_FAILED, WRITE_OLD_ROOT_TEXT);
 	while (done < steps->count && response.status == KV_OK && !too_large) {
 		response = run_step(core, &steps->items[done++], &run);
 		too_large = response.status == KV_OK ? excess(core, &run) : NULL;
@@ -289,6 +398,10 @@ struct response steps_run_at(const struct node_core *core, struct steps *steps, 
 	blob_unref(run.before.value);
 	if (steps->recallable && response.status == KV_OK && !too_large && results->size > TXN_RESULTS_KEPT_MAX)
 		too_large = "the results of a recallable transaction may have at most 64 KiB";
+	for (uint32_t i = 0; i < steps->key_count; i++)
+		close_draft(&steps->keys[i], &run);
+	if (response.status == KV_OK && !too_large)
+		too_large = excess(core, &run);
 	if (too_large) {
 		response = failure(KV_TOO_LARGE, too_large);
 	} else {
@@ -296,10 +409,8 @@ struct response steps_run_at(const struct node_core *core, struct steps *steps, 
 		response.count = response.status == KV_OK ? done : 1;
 		response.results = buf_slice(results);
 	}
-	for (uint32_t i = 0; response.status != KV_OK && i < steps->key_count; i++) {
-		steps->keys[i].now.written = false;
-		blob_unref(TAKE_PTR(steps->keys[i].now.value));
-	}
+	if (response.status != KV_OK)
+		steps_drop_writes(steps);
 	return response;
 }
 

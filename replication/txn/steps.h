@@ -7,6 +7,8 @@
 #ifndef KV_REPLICATION_TXN_STEPS_H
 #define KV_REPLICATION_TXN_STEPS_H
 
+#include "collection/draft.h"
+#include "replication/model/page_set.h"
 #include "replication/model/txn_record.h"
 #include "replication/txn/response.h"
 
@@ -29,6 +31,10 @@ struct step_key {
 	uint32_t size; /* bytes of its steps */
 	uint32_t part; /* parts.h */
 	struct key_value now;
+	/* Only within a run: commands in a row change a root without encoding it. */
+	struct coll_draft draft;
+	bool drafted; /* now.value lacks those changes */
+	bool shrinks; /* its root has lost items (roots.h) */
 	uint32_t
 		found_bytes; /* what it counted in its bucket when it was locked; for buckets with a quota (claim.h) */
 	uint32_t claimed;    /* for its bucket, if it is the first key there */
@@ -40,10 +46,15 @@ struct step {
 	struct step_key *key;
 };
 
+/** Stands for the first step of a flush or a sweep, and may change the value of its KEY. False fails the transaction. */
+typedef bool upkeep_fn(struct key_value *key, struct slice operand);
+
 struct steps {
 	uint32_t count, key_count;
 	bool recallable; /* as in msg_request */
 	bool typed; /* the client understands types; else a step that would return a collection fails the transaction */
+	upkeep_fn *upkeep;      /* NULL for a client's transaction */
+	struct page_set *pages; /* for commands on roots. A run after which it lacks pages is void */
 	struct step *items;
 	struct step_key *keys;
 	size_t found_size; /* of the values that the keys were found to hold; it counts in txns->bytes */
@@ -52,6 +63,26 @@ struct steps {
 /** Copies TXN, which has passed msg_txn_check. */
 void steps_init(struct steps *steps, const struct msg_txn *txn);
 void steps_release(struct steps *steps);
+
+/** A key that holds nothing. It owns a copy of KEY. */
+struct step_key step_key_of(uint32_t bucket, struct slice key);
+
+/** Makes room for COUNT keys that no step names, and returns the first for the caller to set. The other keys move. */
+struct step_key *steps_add_keys(struct steps *steps, uint32_t count);
+
+/** A copy of what the keys hold, if one of them is a root; else NULL. */
+struct step_key *steps_save(const struct steps *steps);
+
+/** Frees SAVED. If RESTORES, the keys first get back what they held. */
+void steps_unsave(struct steps *steps, struct step_key *saved, bool restores);
+
+/** Replaces the root V, whose pages are in BUCKET, by its plain value, unless pages are lacking. False if that is too large. */
+MUST_USE bool steps_flatten(const struct node_core *core, struct steps *steps, uint32_t bucket,
+			    struct key_value *v);
+extern const char steps_copy_too_large_text[], steps_written_too_large_text[];
+
+/** After a run: no key counts as written. */
+void steps_drop_writes(struct steps *steps);
 
 /** The key of STEPS that equals LIKE, or NULL. For a few keys only. */
 struct step_key *steps_find(const struct steps *steps, const struct step_key *like);

@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "replication/core/actions.h"
+#include "replication/model/page_limits.h"
 #include "replication/op/op.h"
 #include "replication/peers/reply.h"
 #include "replication/txn/delegate.h"
@@ -23,6 +24,7 @@ static void txn_free(struct node_core *core, struct txn *txn)
 	ilist_remove(&txn->link);
 	steps_release(&txn->steps);
 	buf_release(&txn->results);
+	buf_release(&txn->anchors);
 	free(txn);
 }
 
@@ -35,7 +37,9 @@ void txn_free_all(struct node_core *core)
 
 static void finish(struct node_core *core, struct txn *txn, struct msg *m)
 {
-	if (txn->from == NODE_NONE) {
+	if (txn->done) {
+		txn->done(core, txn->owner, m->result.status == KV_OK ? &txn->steps.keys[0].now : NULL);
+	} else if (txn->from == NODE_NONE) {
 		core_reply(core, txn->client, m);
 	} else {
 		m->id = txn->from_id;
@@ -55,7 +59,9 @@ void txn_relay(struct node_core *core, struct txn *txn, const struct msg_result 
 void txn_answer(struct node_core *core, struct txn *txn, const struct response *response)
 {
 	struct msg *m = core_msg(core, txn->opcode, 0, /* reply= */ true);
-	if (txn->opcode == OP_TXN)
+	if (txn->done)
+		m->result.status = response->status;
+	else if (txn->opcode == OP_TXN)
 		response_fill(core, response, &m->result);
 	else
 		m->result.outcome = response->status == KV_OK ? OUTCOME_COMMITTED : OUTCOME_NOT_APPLIED;
@@ -84,7 +90,7 @@ void txn_give_up(struct node_core *core, struct txn *txn, enum kv_status status,
 	m->result.message = actions_copy_slice(core->out, text);
 	m->result.try_other = status == KV_UNAVAILABLE;
 	m->result.in_doubt = txn->writes && (txn->retry || status == KV_IN_DOUBT);
-	core->stats.txn_given_up++;
+	core->stats.txn_given_up += !txn->done;
 	finish(core, txn, m);
 }
 
@@ -120,10 +126,10 @@ void txn_end_too_old(struct node_core *core, struct txn *txn)
 void txn_append_response(struct node_core *core, const struct txn *txn, struct buf *out)
 {
 	struct response kept = txn->response;
-	if (kept.results.size > (txn->writes ? TXN_RESULTS_KEPT_MAX : 0))
+	if (kept.results.size > (txn->writes && !txn->done ? TXN_RESULTS_KEPT_MAX : 0))
 		kept = (struct response){
 			.status = kept.status, .lost = true, .failed = kept.failed, .message = kept.message};
-	if (txn->opcode == OP_TXN) {
+	if (txn->opcode == OP_TXN && !txn->done) {
 		kept.salt = rng_next(&core->rng) | 1;
 		kept.digest = steps_digest(&txn->steps, kept.salt);
 	}
@@ -224,8 +230,25 @@ void txn_run(struct node_core *core, struct txn *txn)
 	KV_ASSERT(txn->writes);
 	if (txn->retry && !MUTANT(txntwice))
 		txn_call_record(core, &txn->record, &open, txn->deadline_us, on_opened);
-	else
+	else if (!core->hooks.txn_held(core, txn))
 		line_enter(core, txn);
+}
+
+void txn_start_upkeep(struct node_core *core, const struct msg_txn *steps, upkeep_fn *upkeep, upkeep_done_fn *done,
+		      void *owner)
+{
+	const struct msg m = {.opcode = OP_TXN,
+			      .request = {.txn = *steps,
+					  .typed = true,
+					  .deadline_ms = FLUSH_DEADLINE_US / USEC_PER_MSEC + txn_extra_ms(steps)}};
+	struct txn *txn = txn_new(core, /* client= */ 0, &m, core->now.mono_us);
+	KV_ASSERT(txn->writes && txn->anonymous);
+	txn->from = NODE_NONE;
+	txn->done = done;
+	txn->owner = owner;
+	txn->steps.upkeep = upkeep;
+	txn->steps.keys[0].wants_value = true;
+	line_enter(core, txn);
 }
 
 void txn_start(struct node_core *core, uint64_t client, node_id from, const struct msg *m, usec_t arrived_us)

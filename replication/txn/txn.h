@@ -16,6 +16,16 @@
 /** TXN or TXN_OUTCOME, which txn_admit has let in: of the node FROM, or of CLIENT if that is NODE_NONE. It is answered exactly once. */
 void txn_start(struct node_core *core, uint64_t client, node_id from, const struct msg *m, usec_t arrived_us);
 
+/** FIRST is what the first key holds after the commit, borrowed. NULL: the transaction has failed, or is in doubt. */
+typedef void upkeep_done_fn(struct node_core *core, void *owner, const struct key_value *first);
+
+/**
+ * Runs a copy of STEPS, in a confirmed bucket, for a flush or a sweep. UPKEEP stands for the first step. Neither a quota nor a nearly full
+ * disk refuses it. DONE is called once unless the core is freed first, and never within this call.
+ */
+void txn_start_upkeep(struct node_core *core, const struct msg_txn *steps, upkeep_fn *upkeep, upkeep_done_fn *done,
+		      void *owner);
+
 void txn_free_all(struct node_core *core);
 
 /* The rest is for the files of this folder. */
@@ -26,6 +36,8 @@ struct txn {
 	node_id from; /* that has delegated it, or NODE_NONE */
 	uint64_t from_id;
 	uint32_t from_shard;
+	upkeep_done_fn *done; /* in place of a client */
+	void *owner;
 	uint16_t opcode;
 	usec_t deadline_us;
 	bool writes;
@@ -40,6 +52,7 @@ struct txn {
 	bool unconfirmed;     /* one of its buckets is, so it cannot lock */
 	struct response response;
 	struct buf results; /* of the response */
+	struct buf anchors; /* buckets and keys that its last run found it has to lock too (roots.h) */
 
 	struct txn_call record;
 	struct call delegation;    /* while another node has it */

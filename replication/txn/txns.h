@@ -8,6 +8,7 @@
  *   snapshot.h  reads its keys without locks, if it only reads
  *   line.h      makes groups of the requests that wait for the same keys on this core
  *   commit.h    locks the keys of a request or a group, and decides it; group.h runs a group, parts.h splits a large one
+ *   roots.h     keeps one owner for the pages of a large collection; page_load.h reads them
  *   probe.h     asks the coordinator of a lock whether it is still at work
  *   release.h   unlocks the keys once an attempt is over
  *   hold.h      queues the operations that meet a lock, and ends locks that are in the way or forgotten
@@ -47,8 +48,9 @@ struct txns {
 	struct txn_window *help; /* for ending locks and records that nobody waits for */
 	struct hmap busy;        /* of struct busy_key: the keys of its commits, by their hash */
 	struct ilist running, commits, releases, looks;
-	uint32_t count; /* of running */
-	uint64_t bytes; /* of the values that they and the releases keep */
+	uint32_t count;    /* of running */
+	uint64_t bytes;    /* of the values that they and the releases keep */
+	size_t page_bytes; /* that running loads of pages have pinned */
 	struct txn_search search;
 	struct txn_pause pause;
 	usec_t *contended_us; /* TXN_CONTENDED_KEYS of them, by a hash of the key: until when (call.h); NULL: none yet */
@@ -61,6 +63,9 @@ static inline bool txns_can_link(const struct node_core *core)
 {
 	return core->map->desc.feature_level >= FEATURE_TXN_LINKS;
 }
+
+/** The operation, if it still waits in PHASE_QUEUED under OP_ID, starts again at the end of the step. */
+static inline void txns_wake(struct node_core *core, uint64_t op_id) { buf_append_le64(&core->txns->woken, op_id); }
 
 /** What distance adds to the time that a request for a free lock takes. */
 static inline usec_t txns_lock_us(const struct node_core *core)

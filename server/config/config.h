@@ -64,13 +64,14 @@ struct config {
 	enum tls_mode tls_mode;
 	/* limits */
 	uint64_t limits_connections;
-	uint64_t limits_inflight;      /* unanswered requests a connection */
-	uint64_t limits_operations;    /* client operations in flight a shard */
-	uint64_t limits_value_size;    /* bytes */
-	uint64_t limits_memory;        /* bytes, buffers of all connections */
-	uint64_t limits_hints;         /* a shard and node that misses changes */
-	uint64_t limits_transfer_rate; /* bytes a second, for hints and moves */
-	uint64_t limits_disk_reserve;  /* bytes that are to stay free; 0: a share of the disk */
+	uint64_t limits_inflight;             /* unanswered requests a connection */
+	uint64_t limits_operations;           /* client operations in flight a shard */
+	uint64_t limits_value_size;           /* bytes */
+	uint64_t limits_collection_page_size; /* bytes; 0: collections are not paged */
+	uint64_t limits_memory;               /* bytes, buffers of all connections */
+	uint64_t limits_hints;                /* a shard and node that misses changes */
+	uint64_t limits_transfer_rate;        /* bytes a second, for hints and moves */
+	uint64_t limits_disk_reserve;         /* bytes that are to stay free; 0: a share of the disk */
 	usec_t limits_drain_us;
 	/* storage */
 	uint64_t storage_memory; /* bytes; both caches and unwritten writes together; 0: as they need */

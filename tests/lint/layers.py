@@ -93,6 +93,7 @@ SUBSYSTEMS = {
         'catalog': 'model core peers cluster',
         'bucket': 'model core peers tree op',
         'txn': 'model core peers tree replica op bucket',
+        'pages': 'model core peers op range txn',
         'feed': 'model core peers tree op',
     },
     'server': {

@@ -3,6 +3,7 @@
 #   node/      machines, disks and the network                     checkers/                 what judges a run
 #   faults/    what goes wrong, and when                           stories/                  scripted counterexamples
 #   regions/   distances, lost regions, and latency in round trips
+#   pages/     clients and checks of large collections
 #   founding/  nodes that form and join the cluster by themselves
 #   port/      the engine of the Redis port, and its connections
 sim_lib = static_library('sim',
@@ -14,6 +15,7 @@ sim_lib = static_library('sim',
   'workload/admin.c', 'workload/buckets.c', 'workload/catalog.c', 'workload/draw.c', 'workload/mix.c', 'workload/ranges.c',
   'workload/session.c', 'workload/update.c', 'workload/value.c', 'workload/workload.c',
   'port/command.c', 'port/host.c', 'port/plan.c', 'port/record.c', 'port/run.c',
+  'pages/clients.c', 'pages/run.c',
   'regions/regions.c',
   'txn/archiver.c', 'txn/clients.c', 'txn/request.c', 'txn/run.c', 'txn/token.c', 'txn/watcher.c',
   'watch/repeats.c',
@@ -64,6 +66,8 @@ kv_tests += {'name': 'sim_watch', 'suite': ['sim', 'seeds'], 'sources': files('w
 kv_tests += {'name': 'sim_txn', 'suite': ['sim', 'seeds'], 'sources': files('txn/test_sim_txn.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
 kv_tests += {'name': 'sim_port', 'suite': ['sim', 'seeds'], 'sources': files('port/test_sim_port.c', 'run/batch.c'), 'deps': [sim_dep],
+  'timeout': 900}
+kv_tests += {'name': 'sim_pages', 'suite': ['sim', 'seeds'], 'sources': files('pages/test_sim_pages.c', 'run/batch.c'), 'deps': [sim_dep],
   'timeout': 900}
 kv_tests += {'name': 'sim_regions', 'suite': ['sim', 'seeds'], 'deps': [sim_dep], 'timeout': 900,
   'sources': files('regions/test_sim_regions.c', 'regions/stopwatch.c', 'run/batch.c')}

@@ -52,6 +52,9 @@ TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice'
 # What only connections of the Redis port show: hunted with --port.
 PORT = {'portorder', 'portback', 'portlost'}
 
+# What only large collections show: hunted with --pages.
+PAGES = {'pagestale', 'pageoldroot', 'pageanchor', 'pageshared', 'pageversion', 'pageleak', 'pagesweep', 'pageorphan'}
+
 # What chance does not bring about, tests/sim/stories/test_stories.c does.
 STORIES = {'nofloor', 'shrinkblind', 'shrinknofloor', 'nosession', 'phasemix', 'gcabsent', 'gcweak', 'dropearly', 'treeunready',
            'markbase', 'marksettle', 'markadopt', 'markheal'}
@@ -83,6 +86,7 @@ def hunt(kvsim, name, first, seeds):
     kind += ['--reverts'] if name in REVERTS else []
     kind += ['--txn'] if name in TXN else []
     kind += ['--port'] if name in PORT else []
+    kind += ['--pages'] if name in PAGES else []
     done = subprocess.run([kvsim, '--mutant', name, '--seed', str(first), '--count', str(seeds), '--shrink', '0'] + kind,
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
     found = re.search(r'^FIRST seed=\d+ run=(\d+) check=(\S+)$', done.stdout, re.MULTILINE)

@@ -2,7 +2,7 @@
 """Runs many seeds of the simulator on all processors and adds up what they reached.
 
 usage: seeds.py KVSIM COUNT [--first N] [--jobs N] [--batch N] [--nodes M] [--membership] [--marks]
-                            [--txn | --watches | --ranges | --hot]
+                            [--txn | --pages | --watches | --ranges | --hot]
 
 Prints each failing seed with the command that replays it, and totals for the batch. Fails if a seed violates a check, and
 with --marks if a COVER mark was never hit: clusters that do not change hit none of those about changes.
@@ -44,7 +44,7 @@ def arguments():
     parser.add_argument('--membership', action='store_true')
     parser.add_argument('--marks', action='store_true')
     workload = parser.add_mutually_exclusive_group()
-    for flag in ('--txn', '--watches', '--ranges', '--hot'):
+    for flag in ('--txn', '--pages', '--watches', '--ranges', '--hot'):
         workload.add_argument(flag, dest='workload', action='store_const', const=flag)
     return parser.parse_intermixed_args()
 

@@ -516,7 +516,8 @@ static void update_on_timer(struct node_core *core, struct op *op)
 		op_finish_write(core, op);
 	else if (op_is_late(core, op))
 		update_give_up(core, op);
-	else if (op->phase == PHASE_BACKOFF && !op->paxos.turn && !update_is_read(op))
+	else if ((op->phase == PHASE_BACKOFF || op->phase == PHASE_QUEUED) && !op->paxos.turn &&
+		 !update_is_read(op))
 		update_queue(core, op);
 	else if (op->phase == PHASE_BACKOFF)
 		update_prepare(core, op);

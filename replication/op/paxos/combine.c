@@ -119,7 +119,7 @@ static bool apply(struct node_core *core, struct op *op, struct combination *mad
 	if (!update_change(core, op, r, !r->tombstone, r->fence, ret) || ret->status == KV_NO_SPACE)
 		return false;
 	if (ret->status != KV_OK)
-		return op_take_best(core, op, r, made->value);
+		return ret->lacks_pages || op_take_best(core, op, r, made->value);
 	r->rid = op->rid;
 	write_fill(&op->write, ret, r);
 	made->value = write_stored(ret);
@@ -131,7 +131,8 @@ static void gather(struct node_core *core, const struct record *base, hlc_t lowe
 {
 	size_t bytes = 0;
 	struct op *op = first_waiting(all->items[0].op);
-	for (; op && all->count < BALLOT_WRITES_MAX; op = next_waiting(op)) {
+	for (struct op *next; op && all->count < BALLOT_WRITES_MAX; op = next) {
+		next = next_waiting(op);
 		struct member *member = &all->items[all->count];
 		bytes += made->rec->value.size;
 		/* Whoever finds a value expired first has to make that so, with a ballot of its own. */
@@ -139,10 +140,26 @@ static void gather(struct node_core *core, const struct record *base, hlc_t lowe
 			return;
 		if (!may_join(core, all, op, base, lowest) || !apply(core, op, made, &member->change))
 			return;
+		if (member->change.lacks_pages) {
+			core->hooks.lacks_pages(core, op, made->rec);
+			continue;
+		}
 		member->op = op;
 		all->count++;
 		all->writers += member->change.status == KV_OK;
 	}
+}
+
+void combine_fetch(struct node_core *core, struct op *leader, const struct record *root)
+{
+	struct op *op = first_waiting(leader);
+	for (size_t bytes = 0; op && bytes <= BALLOT_BYTES_MAX;
+	     bytes += root->value.size, op = first_waiting(leader)) {
+		if (!write_lacks_pages(&op->write, root->type, root->value, update_pages(core, op, root)))
+			break;
+		core->hooks.lacks_pages(core, op, root);
+	}
+	core->hooks.lacks_pages(core, leader, root);
 }
 
 /** MEMBER waits for LEADER's ballot from now on. VERSION is its own, or that of the value which fails its condition. */

@@ -56,4 +56,7 @@ void combine_accepted(struct node_core *core, struct op *leader);
 /** A later ballot of LEADER found that its ATTEMPT took effect: answers and frees the waiting writes that were combined with it. */
 void combine_found(struct node_core *core, struct op *leader, struct version attempt);
 
+/** LEADER lacks pages of ROOT, and leaves to load them. So do the next writes that would only spend a PREPARE to find the same. */
+void combine_fetch(struct node_core *core, struct op *leader, const struct record *root);
+
 #endif

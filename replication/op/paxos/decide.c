@@ -22,6 +22,50 @@ bool update_has_value(struct node_core *core, struct op *op, const struct record
 	return false;
 }
 
+const struct coll_pages *update_pages(struct node_core *core, struct op *op, const struct record *m)
+{
+	if (!coll_is_root(m->type, m->value))
+		return NULL;
+	if (!op->paxos.pages) {
+		op->paxos.pages = xmalloc(sizeof *op->paxos.pages);
+		page_set_init(op->paxos.pages, core->page_cache);
+	}
+	page_set_rewind(op->paxos.pages);
+	return page_set_source(op->paxos.pages, op->bucket);
+}
+
+static bool update_claim(struct node_core *core, struct op *op, const struct record *m, bool visible,
+			 const struct write_effect *e)
+{
+	struct slice made = blob_slice(write_stored(e));
+	int64_t growth = op_key_bytes(op, !e->tombstone, made.size) - op_key_bytes(op, visible, m->value_size);
+	return op_claim(core, op,
+			root_has_lost_items(root_of(m->type, m->value), root_of(e->type, made)) ? 0 : growth);
+}
+
+bool update_change(struct node_core *core, struct op *op, const struct record *m, bool visible, uint64_t fence,
+		   struct write_effect *ret)
+{
+	const struct write_context context = {.fence = fence,
+					      .now_ms = hlc_ms(core_clock(core)),
+					      .value_size_max = core->config.value_size_max,
+					      .pages = update_pages(core, op, m),
+					      .takes_any_root = core->catalog && core->catalog->standby.active};
+	if (!write_apply(&op->write, visible ? m : NULL, &context, ret))
+		return false;
+	blob_unref(op->paxos.made);
+	blob_unref(op->paxos.reply);
+	op->paxos.made = ret->value;
+	op->paxos.reply = ret->reply;
+	if (core->hooks.claim && ret->status == KV_OK && !update_claim(core, op, m, visible, ret))
+		*ret = (struct write_effect){.status = KV_NO_SPACE, .text = QUOTA_FULL_TEXT};
+	/* A command may be refused because the value is full, so that asks for a flush too. */
+	struct slice left = ret->status == KV_OK ? blob_slice(write_stored(ret)) : m->value;
+	bool due = core_flush_is_due(core, ret->status == KV_OK ? ret->type : m->type, left);
+	op->paxos.unflushed = due ? (uint32_t)left.size : 0;
+	return true;
+}
+
 bool update_is_stable(const struct op *op, const struct record *m)
 {
 	return version_is_none(m->ver) || row_majority(&op->row, op_strong_holders(op, m->ver));
@@ -155,7 +199,8 @@ static void update_write(struct node_core *core, struct op *op, const struct rec
 		return;
 	}
 	bool visible = sight == SIGHT_VISIBLE;
-	if (write_needs_value(&op->write) && visible && !update_has_value(core, op, m))
+	bool may_hash_root = op->write.condition.has_hash && m->type != VALUE_STRING;
+	if ((write_needs_value(&op->write) || may_hash_root) && visible && !update_has_value(core, op, m))
 		return;
 	if (!update_change(core, op, m, visible, op->fence_max, &c)) {
 		op_fail(core, op, KV_OVERLOADED, /* in_doubt= */ op->retry || op->paxos.attempt_open,
@@ -165,6 +210,8 @@ static void update_write(struct node_core *core, struct op *op, const struct rec
 	}
 	if (c.status == KV_OK) {
 		update_accept(core, op, m, ACCEPT_MINE, &c);
+	} else if (c.lacks_pages) {
+		combine_fetch(core, op, m);
 	} else if (c.status == KV_NO_SPACE) {
 		/* This is not stored as the outcome: a retry may find room. */
 		op_fail(core, op, c.status, /* in_doubt= */ op->retry || op->paxos.attempt_open, c.text);

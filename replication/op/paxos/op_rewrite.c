@@ -32,7 +32,7 @@ void op_rewrite_start(struct node_core *core, struct op *op)
 	op->retry = false;
 	op->after = MUTANT(confirmlow) ? 0 : cmd.after;
 	core_observe(core, op->after);
-	if (cmd.kind == REWRITE_LOCK && op_lacks_room(core, op)) {
+	if (cmd.kind == REWRITE_LOCK && !(cmd.tries & INTENT_UPKEEP) && op_lacks_room(core, op)) {
 		op_fail(core, op, KV_NO_SPACE, /* in_doubt= */ false, op_no_room_text);
 		op_free(core, op);
 		return;

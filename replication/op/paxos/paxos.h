@@ -46,24 +46,11 @@ static inline bool update_is_read(const struct op *op) { return op->opcode == OP
  * write_apply with this node's limits and the bucket's quota; the new value then lies in op->paxos.made. A time to live starts now, since the ballot may have
  * been promised long ago.
  */
-MUST_USE static inline bool update_change(struct node_core *core, struct op *op, const struct record *m,
-					  bool visible, uint64_t fence, struct write_effect *ret)
-{
-	struct write_context context = {
-		.fence = fence, .now_ms = hlc_ms(core_clock(core)), .value_size_max = core->config.value_size_max};
-	if (!write_apply(&op->write, visible ? m : NULL, &context, ret))
-		return false;
-	blob_unref(op->paxos.made);
-	blob_unref(op->paxos.reply);
-	op->paxos.made = ret->value;
-	op->paxos.reply = ret->reply;
-	if (core->hooks.claim && ret->status == KV_OK &&
-	    !op_claim(core, op,
-		      op_key_bytes(op, !ret->tombstone, blob_slice(write_stored(ret)).size) -
-			      op_key_bytes(op, visible, m->value_size)))
-		*ret = (struct write_effect){.status = KV_NO_SPACE, .text = QUOTA_FULL_TEXT};
-	return true;
-}
+MUST_USE bool update_change(struct node_core *core, struct op *op, const struct record *m, bool visible,
+			    uint64_t fence, struct write_effect *ret);
+
+/** What OP reads the pages of the root M through, for one evaluation. NULL if M is no root. */
+const struct coll_pages *update_pages(struct node_core *core, struct op *op, const struct record *m);
 
 static inline void update_note_failure(struct op *op, const struct write_effect *e)
 {

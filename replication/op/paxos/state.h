@@ -6,6 +6,7 @@
 #include "base/ilist.h"
 #include "replication/model/record.h"
 
+struct page_set;
 struct recall_note;
 struct turn;
 
@@ -40,6 +41,11 @@ struct paxos_state {
 	struct blob *reply; /* owned: of the command on a collection that was evaluated last */
 	uint64_t result;    /* of the attempt in flight, as its record keeps it */
 	struct paxos_failure failure;
+
+	/* a large collection */
+	struct page_set *pages;  /* owned; NULL until the write has met a root */
+	uint64_t outdated_stamp; /* of the last root whose pages were gone */
+	uint32_t unflushed;      /* size of the value that the write leaves, if that is due for a flush; else 0 */
 
 	/* its place among the ballots of this core on the key */
 	struct turn *turn; /* NULL: none */

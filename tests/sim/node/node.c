@@ -424,6 +424,8 @@ static void node_start_core(struct sim_node *n, uint32_t index, hlc_t limit, con
 		.ops_max = o->ops_max,
 		.slots_max = o->slots_max,
 		.record_cache_bytes = o->record_cache_bytes,
+		.page_size = o->mix.page_size,
+		.sweep_round_us = o->seed % 2 ? 50 * USEC_PER_MSEC : 0,
 		.hints_max = o->hints_max,
 		.tick_us = o->tick_us,
 		.replica_timeout_us = o->replica_timeout_us,

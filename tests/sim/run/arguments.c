@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <getopt.h>
 
+#include "tests/sim/pages/run.h"
 #include "tests/sim/port/run.h"
 #include "tests/sim/regions/regions.h"
 #include "tests/sim/run/hot.h"
@@ -27,6 +28,7 @@ void arguments_usage(FILE *to)
 	      "  --hot            all clients update one key without a pause\n"
 	      "  --port           the clients send pipelines through the engine of the Redis port\n"
 	      "  --txn            the clients run transfers and list appends as transactions\n"
+	      "  --pages          the clients change, rename and delete collections with tiny pages\n"
 	      "  --mutant NAME    with a seeded bug; only in a build with -Dmutants=true\n"
 	      "  --list-mutants   their names and the rules they break\n"
 	      "  --keep-going     goes on after a violation\n"
@@ -116,6 +118,7 @@ enum {
 	OPT_HOT,
 	OPT_PORT,
 	OPT_TXN,
+	OPT_PAGES,
 	OPT_MUTANT,
 	OPT_LIST,
 	OPT_KEEP,
@@ -156,6 +159,8 @@ static bool take(struct arguments *ret, int option, const char *text)
 		return ret->port = true;
 	case OPT_TXN:
 		return ret->txn = true;
+	case OPT_PAGES:
+		return ret->pages = true;
 	case OPT_MUTANT:
 		return mutant_parse(text, &ret->mutant);
 	case OPT_LIST:
@@ -209,6 +214,7 @@ bool arguments_parse(int argc, char **argv, struct arguments *ret)
 		{"hot", no_argument, NULL, OPT_HOT},
 		{"port", no_argument, NULL, OPT_PORT},
 		{"txn", no_argument, NULL, OPT_TXN},
+		{"pages", no_argument, NULL, OPT_PAGES},
 		{NULL, 0, NULL, 0},
 	};
 	*ret = (struct arguments){.seed = 1, .count = 1, .mutant = MUTANT_NONE, .shrink_s = 20};
@@ -234,6 +240,8 @@ void arguments_options(const struct arguments *args, uint64_t seed, struct sim_o
 		sim_options_make_port(ret);
 	if (args->txn)
 		sim_options_make_txn(ret);
+	if (args->pages)
+		sim_options_make_pages(ret);
 	if (args->regions)
 		sim_options_add_regions(ret);
 	for (int i = 0; i < SIM_CLASS_COUNT; i++)

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "proto/limits.h"
+#include "tests/sim/pages/run.h"
 #include "tests/sim/port/run.h"
 #include "tests/sim/regions/regions.h"
 #include "tests/sim/run/hot.h"
@@ -582,7 +583,10 @@ void sim_options_arguments(const struct sim_options *o, uint32_t nodes, struct b
 		sim_options_make_port(&drawn);
 		buf_append_str(out, " --port");
 	}
-	if (o->mix.txn) {
+	if (o->mix.page_size) {
+		sim_options_make_pages(&drawn);
+		buf_append_str(out, " --pages");
+	} else if (o->mix.txn) {
 		sim_options_make_txn(&drawn);
 		buf_append_str(out, " --txn");
 	}

@@ -5,6 +5,7 @@
 #include <malloc.h>
 #include <signal.h>
 
+#include "tests/sim/pages/run.h"
 #include "tests/sim/port/run.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/txn/run.h"
@@ -50,9 +51,10 @@ void runner_run(const struct sim_options *options, enum runner_talk talk, struct
 	running = sim;
 	signal(SIGABRT, on_abort);
 	*ret = (struct run_result){0};
-	ret->clean = options->mix.port  ? sim_port_run(sim, &ret->text)
-		     : options->mix.txn ? sim_txn_run(sim, &ret->text)
-					: sim_run(sim);
+	ret->clean = options->mix.port        ? sim_port_run(sim, &ret->text)
+		     : options->mix.page_size ? sim_pages_run(sim)
+		     : options->mix.txn       ? sim_txn_run(sim, &ret->text)
+					      : sim_run(sim);
 	if (!ret->clean) {
 		sim_explain(sim, &ret->text);
 		snprintf(ret->check, sizeof ret->check, "%s", sim->verdict.check);

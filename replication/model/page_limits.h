@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** What bounds the loading, flushing and sweeping of pages. Those of a single command are in collection/limits.h. */
+#ifndef KV_REPLICATION_MODEL_PAGE_LIMITS_H
+#define KV_REPLICATION_MODEL_PAGE_LIMITS_H
+
+#define PAGE_CACHE_SHARE 4u           /* the page cache has this part of the record cache's size */
+#define PAGE_LOAD_CALLS  16u          /* reads that one load has in flight */
+#define PAGE_PINNED_MAX  (256u << 20) /* bytes of pages that one write or transaction may read */
+#define PAGE_LOADING_MAX (512u << 20) /* and that all hold which wait for more on one core */
+
+#define FLUSH_FULL_PAGES    4u   /* writers wait while a root is larger than so many pages */
+#define FLUSH_BUDGET_MAX    256u /* pages of one flush of a very large root */
+#define FLUSHES_RUNNING_MAX 16u  /* on a core; other keys wait for their turn */
+#define FLUSH_FAILURES_MAX  3u   /* in a row, until a key is left to its next write or the sweeper */
+#define FLUSH_DEADLINE_US   (10 * USEC_PER_SEC)
+#define FLUSH_DEFER_US      (20 * USEC_PER_MSEC) /* between looks at a root that another core is flushing */
+
+#define SWEEPER_ROUND_US (5 * USEC_PER_SEC)   /* between two passes over all trees */
+#define SWEEPER_TREE_US  (20 * USEC_PER_MSEC) /* after each live tree, and each bucket */
+#define SWEEPER_ROWS     32u                  /* pages that a node deletes at once */
+
+#endif

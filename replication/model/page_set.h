@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The pages of large collections that are in memory: a shard's LRU cache, and the set that one command works on.
+ *
+ * A page is named with its stamp, so a cached copy is never outdated, only useless. A command runs until it lacks pages, and runs
+ * again when they are loaded. Its set collects what it lacked and pins what it got, so that it finishes with a cache of any size.
+ *
+ * Nothing here loads a page. A cache and its sets belong to one thread, and neither may be moved.
+ */
+#ifndef KV_REPLICATION_MODEL_PAGE_SET_H
+#define KV_REPLICATION_MODEL_PAGE_SET_H
+
+#include "base/blob.h"
+#include "base/hmap.h"
+#include "base/ilist.h"
+#include "collection/page.h"
+#include "collection/page_key.h"
+
+struct page_name {
+	uint32_t bucket;
+	uint64_t tree, number, stamp;
+};
+
+/** Private, but for reading `bytes`. */
+struct page_table {
+	struct hmap map;
+	struct ilist order;
+	size_t bytes;
+};
+
+/** It has at most one version of each page. */
+struct page_cache {
+	struct page_table pages;
+	size_t bytes_max;
+};
+
+void page_cache_init(struct page_cache *cache, size_t bytes_max);
+void page_cache_release(struct page_cache *cache);
+
+/** Copies VALUE, which has NAME's stamp. An empty one removes the page. */
+void page_cache_put(struct page_cache *cache, const struct page_name *name, struct slice value);
+
+struct page_set {
+	struct page_table pinned;
+	/* The rest is private. */
+	struct page_cache *cache;
+	struct buf wanted; /* of struct page_name */
+	struct coll_pages source;
+	uint32_t bucket;
+};
+
+void page_set_init(struct page_set *set, struct page_cache *cache);
+
+/** Also accepts a zeroed set. */
+void page_set_release(struct page_set *set);
+
+/** For a set on the heap, or NULL. */
+static inline void page_set_free(struct page_set *set)
+{
+	if (set)
+		page_set_release(set);
+	free(set);
+}
+
+/** What a command reads the pages of BUCKET through, until this is called with another bucket. NULL if SET is. */
+const struct coll_pages *page_set_source(struct page_set *set, uint32_t bucket);
+
+/** How many distinct pages were lacking since the last rewind. Offers do not change that. */
+static inline uint32_t page_set_missing(const struct page_set *set)
+{
+	return (uint32_t)(set->wanted.size / sizeof(struct page_name));
+}
+
+struct page_name page_set_wanted(const struct page_set *set, uint32_t index);
+
+/** Pins and caches a copy of the untrusted VALUE. False if it is not the page NAME. */
+MUST_USE bool page_set_offer(struct page_set *set, const struct page_name *name, struct slice value);
+
+/** Call it once before each further run. It forgets the misses, and unpins the pages that the last run did not ask for. */
+void page_set_rewind(struct page_set *set);
+
+/** The header of VALUE; all zero unless it is a root. */
+static inline struct coll_root root_of(enum value_type type, struct slice value)
+{
+	struct coll_root root;
+	return coll_is_root(type, value) && coll_root_read(value, &root) ? root : (struct coll_root){0};
+}
+
+/** True if A and B are roots that name the same pages. */
+static inline bool root_same_pages(struct coll_root a, struct coll_root b)
+{
+	return a.tree != 0 && a.tree == b.tree && a.stamp == b.stamp;
+}
+
+/** A removal is a buffered change, so it makes the root larger. Quotas must let it pass all the same. */
+static inline bool root_has_lost_items(struct coll_root before, struct coll_root after)
+{
+	return root_same_pages(before, after) && after.count < before.count;
+}
+
+#endif

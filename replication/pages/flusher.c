@@ -1,0 +1,321 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/pages/flusher.h"
+
+#include "base/mutant.h"
+#include "collection/flush.h"
+#include "replication/op/paxos/turn.h"
+#include "replication/pages/pages.h"
+#include "replication/txn/hold.h"
+#include "replication/txn/line.h"
+#include "replication/txn/page_load.h"
+
+/** The work on one key, in rounds of one transaction. */
+struct flush {
+	struct hmap_node node;
+	struct ilink link; /* in the queue */
+	uint32_t bucket;
+	struct blob *key;
+	bool written;   /* since the round began */
+	bool defers;    /* another core is flushing */
+	uint64_t stamp; /* of the root, when it was read last */
+	uint32_t failures;
+
+	bool full;
+	struct buf ops;    /* IDs of those that wait */
+	struct ilist txns; /* the same, of struct txn */
+
+	struct txn_call call;
+	struct blob *value;
+	struct coll_flush plan;
+	struct page_set pages;
+	struct page_load load;
+};
+
+static txn_call_fn on_root;
+static page_load_fn on_loaded;
+
+static struct flush *find(const struct node_core *core, uint32_t bucket, struct slice key)
+{
+	const struct hmap *all = &core->flusher->by_key;
+	struct hmap_node *node = all->count ? hmap_first_same(all, hash64_seeded(key, bucket)) : NULL;
+	for (; node; node = hmap_next_same(node)) {
+		struct flush *f = container_of(node, struct flush, node);
+		if (f->bucket == bucket && slice_equal(blob_slice(f->key), key))
+			return f;
+	}
+	return NULL;
+}
+
+/* ---- back-pressure ---- */
+
+static bool is_full(const struct node_core *core, size_t size)
+{
+	return size > MIN(FLUSH_FULL_PAGES * core_page_size(core), core->config.value_size_max / 2);
+}
+
+static void resume_txn(struct node_core *core, struct timer *timer)
+{
+	struct txn *txn = container_of(timer, struct txn, deadline);
+	ilist_remove(&txn->queue_link);
+	timer_cancel(core, timer);
+	line_enter(core, txn);
+}
+
+static void resume_writers(struct node_core *core, struct flush *f)
+{
+	f->full = false;
+	for (size_t at = 0; at < f->ops.size; at += sizeof(uint64_t))
+		txns_wake(core, load_le64(f->ops.data + at));
+	buf_clear(&f->ops);
+	for (struct ilink *link; (link = ilist_first(&f->txns));)
+		resume_txn(core, &txn_of_queue(link)->deadline);
+}
+
+bool flusher_holds_op(struct node_core *core, struct op *op)
+{
+	if (op->write.update.action != UPDATE_COLLECTION && op->write.type == VALUE_STRING)
+		return false;
+	struct flush *f = find(core, op->bucket, blob_slice(op->key));
+	if (!f || !f->full || op_is_hurried(core, op) || op->paxos.attempt_count > 0)
+		return false;
+	if (hold_turns_away(core, op))
+		return true;
+	COVER(page_write_waits);
+	turn_leave(core, op);
+	op_pause(core, op, PHASE_QUEUED, (op->started_us + op->deadline_us) / 2 + 1);
+	buf_append_le64(&f->ops, op->id);
+	return true;
+}
+
+bool flusher_holds_txn(struct node_core *core, struct txn *txn)
+{
+	for (uint32_t i = 0; core->flusher->by_key.count > 0 && i < txn->steps.count; i++) {
+		const struct step *s = &txn->steps.items[i];
+		bool buffers = s->fields.update.action == UPDATE_COLLECTION || s->fields.type != VALUE_STRING;
+		struct flush *f = buffers ? find(core, s->key->bucket, blob_slice(s->key->key)) : NULL;
+		if (!f || !f->full)
+			continue;
+		ilist_push_back(&f->txns, &txn->queue_link);
+		timer_set(core, &txn->deadline, (core->now.mono_us + txn->deadline_us) / 2, resume_txn);
+		return true;
+	}
+	return false;
+}
+
+/* ---- rounds ---- */
+
+static void forget_plan(struct flush *f)
+{
+	coll_flush_release(&f->plan);
+	page_set_release(&f->pages);
+	blob_unref(TAKE_PTR(f->value));
+	f->plan = (struct coll_flush){0};
+	f->pages = (struct page_set){0};
+}
+
+static void flush_free(struct node_core *core, struct flush *f)
+{
+	KV_ASSERT(ilist_is_empty(&f->txns));
+	txn_call_cancel(core, &f->call);
+	page_load_cancel(core, &f->load);
+	forget_plan(f);
+	hmap_remove(&core->flusher->by_key, &f->node);
+	buf_release(&f->ops);
+	blob_unref(f->key);
+	free(f);
+}
+
+static void start_rounds(struct node_core *core)
+{
+	struct flusher *all = core->flusher;
+	for (struct ilink *link; all->running < FLUSHES_RUNNING_MAX && (link = ilist_pop_front(&all->queue));) {
+		struct flush *f = container_of(link, struct flush, link);
+		all->running++;
+		f->written = false;
+		txn_call_get(core, &f->call, f->bucket, f->key, core->now.mono_us + FLUSH_DEADLINE_US, on_root);
+	}
+}
+
+static void enqueue(struct node_core *core, struct txn_call *call, const struct msg_result *none)
+{
+	ilist_push_back(&core->flusher->queue, &container_of(call, struct flush, call)->link);
+	start_rounds(core);
+}
+
+enum round_end { ROUND_IDLE, ROUND_FLUSHED, ROUND_DEFERRED, ROUND_FAILED };
+
+static void end_round(struct node_core *core, struct flush *f, enum round_end end)
+{
+	KV_ASSERT(core->flusher->running > 0);
+	core->flusher->running--;
+	forget_plan(f);
+	f->defers = end == ROUND_DEFERRED || end == ROUND_FAILED;
+	f->failures = end == ROUND_FAILED ? f->failures + 1 : 0;
+	if ((end == ROUND_IDLE && !f->written) || f->failures == FLUSH_FAILURES_MAX) {
+		resume_writers(core, f);
+		flush_free(core, f);
+	} else {
+		usec_t pause_us = f->defers ? FLUSH_DEFER_US + 2 * txns_lock_us(core) : 0;
+		txn_call_sleep(core, &f->call, core->now.mono_us + pause_us, enqueue);
+	}
+	start_rounds(core);
+}
+
+/* ---- one round ---- */
+
+static bool edit_root(struct key_value *root, struct slice step)
+{
+	CLEANUP(buf_release) struct buf made = BUF_INIT;
+	if (root->type == VALUE_STRING || !coll_flush_apply(step, root->type, blob_slice(root->value), &made))
+		return false;
+	blob_unref(root->value);
+	root->value = blob_new(buf_slice(&made));
+	KV_ASSERT(root->value);
+	bool has_room = !version_is_of_request(root->version) && !MUTANT(pageversion);
+	root->version = has_room ? version_of_flush(root->version) : root->next;
+	root->written = true;
+	return true;
+}
+
+static void on_committed(struct node_core *core, void *owner, const struct key_value *root)
+{
+	struct flush *f = owner;
+	if (COVER_IF(!root, page_flush_fails)) {
+		end_round(core, f, ROUND_FAILED);
+		return;
+	}
+	for (uint32_t i = 0; i < f->plan.write_count; i++) {
+		const struct page_name name = {f->bucket, f->plan.tree, f->plan.writes[i].number, f->plan.stamp};
+		page_cache_put(core->page_cache, &name, buf_slice(&f->plan.writes[i].bytes));
+	}
+	if (!is_full(core, root->value->size))
+		resume_writers(core, f);
+	f->written = false; /* ROOT has those writes */
+	end_round(core, f,
+		  core_flush_is_due(core, root->type, blob_slice(root->value)) ? ROUND_FLUSHED : ROUND_IDLE);
+}
+
+static struct txn_step step_of(const struct flush *f, struct slice key, struct slice value)
+{
+	return (struct txn_step){STEP_UPDATE, .bucket = f->bucket, .key = key, .value = value,
+				 .update.action = value.size > 0 ? UPDATE_SET : UPDATE_DELETE};
+}
+
+static void commit(struct node_core *core, struct flush *f)
+{
+	const struct coll_flush *plan = &f->plan;
+	struct txn_step *steps = xcalloc(plan->write_count + 2, sizeof *steps);
+	uint8_t(*keys)[PAGE_KEY_SIZE] = xcalloc(plan->write_count + 1, sizeof *keys);
+	uint32_t count = 0;
+	steps[count++] = step_of(f, blob_slice(f->key), buf_slice(&plan->step));
+	for (uint32_t i = 0; i < plan->write_count; i++) {
+		const struct coll_page_write *page = &plan->writes[i];
+		if (page->bytes.size > 0 || !MUTANT(pageleak))
+			steps[count++] = step_of(f, page_key_make(plan->tree, page->number, keys[i]),
+						 buf_slice(&page->bytes));
+	}
+	if (!coll_is_root(plan->type, plan->value))
+		steps[count++] = step_of(f, page_key_make(plan->tree, PAGE_ANCHOR, keys[plan->write_count]),
+					 blob_slice(f->key));
+	txn_start_upkeep(core, &(struct msg_txn){.count = count, .steps = steps}, edit_root, on_committed, f);
+	free(keys);
+	free(steps);
+}
+
+static void plan(struct node_core *core, struct flush *f)
+{
+	page_set_rewind(&f->pages);
+	enum coll_status status = coll_flush_plan(&f->plan);
+	if (status == COLL_MISSING)
+		page_load_start(core, &f->load, &f->pages, core->now.mono_us + FLUSH_DEADLINE_US, on_loaded);
+	else if (status != COLL_DONE || !pages_are_kept(core, f->bucket) || f->plan.write_count + 2 > TXN_KEYS_MAX)
+		end_round(core, f, ROUND_FAILED);
+	else if (f->plan.step.size == 0)
+		end_round(core, f, ROUND_IDLE);
+	else
+		commit(core, f);
+}
+
+static void on_loaded(struct node_core *core, struct page_load *load, enum kv_status status, const char *text)
+{
+	struct flush *f = container_of(load, struct flush, load);
+	if (status == KV_OK)
+		plan(core, f);
+	else
+		end_round(core, f, ROUND_FAILED);
+}
+
+static uint64_t fresh_id(struct node_core *core)
+{
+	uint64_t id = rng_next(&core->rng);
+	return MAX(id, (uint64_t)1);
+}
+
+static void begin_plan(struct node_core *core, struct flush *f, enum value_type type, struct slice value)
+{
+	uint64_t tree = root_of(type, value).tree;
+	uint32_t page_size = core_page_size(core);
+	/* Each round rewrites the root, so a large one is worth more pages. */
+	uint32_t budget = MIN(COLL_FLUSH_BUDGET + (uint32_t)value.size / page_size, FLUSH_BUDGET_MAX);
+	f->value = blob_new(value);
+	KV_ASSERT(f->value);
+	page_set_init(&f->pages, core->page_cache);
+	f->plan = (struct coll_flush){.type = type,
+				      .value = blob_slice(f->value),
+				      .pages = page_set_source(&f->pages, f->bucket),
+				      .page_size = page_size,
+				      .budget = budget,
+				      .stamp = fresh_id(core)};
+	f->plan.tree = tree ? tree : fresh_id(core);
+	plan(core, f);
+}
+
+static void on_root(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	struct flush *f = container_of(call, struct flush, call);
+	if (!txn_call_succeeded(result)) {
+		end_round(core, f, ROUND_FAILED);
+		return;
+	}
+	uint64_t before = f->stamp;
+	f->stamp = root_of(result->type, result->value).stamp;
+	if (!is_full(core, result->value.size))
+		resume_writers(core, f);
+	if (!core_flush_is_due(core, result->type, result->value))
+		end_round(core, f, ROUND_IDLE);
+	else if (f->defers && f->stamp != before)
+		end_round(core, f, ROUND_DEFERRED);
+	else
+		begin_plan(core, f, result->type, result->value);
+}
+
+/* ---- life ---- */
+
+void flusher_note(struct node_core *core, uint32_t bucket, struct blob *key, size_t size)
+{
+	struct flush *f = find(core, bucket, blob_slice(key));
+	if (!f && !pages_are_kept(core, bucket))
+		return;
+	if (!f) {
+		f = xmalloc(sizeof *f);
+		*f = (struct flush){.bucket = bucket, .key = blob_ref(key)};
+		ilist_init(&f->txns);
+		hmap_add(&core->flusher->by_key, &f->node, hash64_seeded(blob_slice(key), bucket));
+		enqueue(core, &f->call, NULL);
+	}
+	f->written = true;
+	f->full |= is_full(core, size);
+}
+
+void flusher_init(struct node_core *core) { ilist_init(&core->flusher->queue); }
+
+void flusher_release(struct node_core *core)
+{
+	for (struct hmap_node *node; (node = hmap_first(&core->flusher->by_key));) {
+		struct flush *f = container_of(node, struct flush, node);
+		while (ilist_pop_front(&f->txns))
+			continue;
+		flush_free(core, f);
+	}
+	hmap_release(&core->flusher->by_key);
+}

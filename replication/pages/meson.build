@@ -1,0 +1,6 @@
+# SPDX-License-Identifier: Apache-2.0
+replication_sources += files(
+  'fetch.c',
+  'flusher.c',
+  'sweeper.c',
+)

@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/txn/page_load.h"
+
+#include "replication/model/page_limits.h"
+
+struct page_read {
+	struct txn_call call;
+	struct page_load *load;
+	struct page_name name;
+	bool strong;
+};
+
+static txn_call_fn on_read;
+
+static void count_bytes(struct node_core *core, struct page_load *load, size_t bytes)
+{
+	KV_ASSERT(core->txns->page_bytes >= load->counted);
+	core->txns->page_bytes += bytes - load->counted;
+	load->counted = bytes;
+}
+
+void page_load_cancel(struct node_core *core, struct page_load *load)
+{
+	for (uint32_t i = 0; i < load->read_count; i++)
+		txn_call_cancel(core, &load->reads[i].call);
+	count_bytes(core, load, 0);
+	free(load->reads);
+	*load = (struct page_load){0};
+}
+
+static void finish(struct node_core *core, struct page_load *load, enum kv_status status, const char *text)
+{
+	page_load_fn *done = load->done;
+	page_load_cancel(core, load);
+	done(core, load, status, text);
+}
+
+static void ask(struct node_core *core, struct page_read *read, bool strong)
+{
+	uint8_t bytes[PAGE_KEY_SIZE];
+	read->strong = strong;
+	txn_call_plain(core, &read->call, strong ? CALL_GET : CALL_PEEK, read->name.bucket,
+		       page_key_make(read->name.tree, read->name.number, bytes), read->load->deadline_us, on_read);
+}
+
+static void ask_next(struct node_core *core, struct page_read *read)
+{
+	read->name = page_set_wanted(read->load->set, read->load->begun++);
+	ask(core, read, /* strong= */ false);
+}
+
+static void advance(struct node_core *core, struct page_read *read)
+{
+	struct page_load *load = read->load;
+	count_bytes(core, load, load->set->pinned.bytes);
+	if (load->counted > PAGE_PINNED_MAX)
+		finish(core, load, KV_TOO_LARGE,
+		       "a write may read at most 256 MiB of a collection; change fewer items at once");
+	else if (core->txns->page_bytes > PAGE_LOADING_MAX)
+		finish(core, load, KV_OVERLOADED,
+		       "too many large commands on collections are in flight on this node; slow down");
+	else if (++load->loaded == page_set_missing(load->set))
+		finish(core, load, KV_OK, NULL);
+	else if (load->begun < page_set_missing(load->set))
+		ask_next(core, read);
+}
+
+static void on_read(struct node_core *core, struct txn_call *call, const struct msg_result *result)
+{
+	struct page_read *read = container_of(call, struct page_read, call);
+	struct page_load *load = read->load;
+	if (result->status == KV_REFUSED)
+		finish(core, load, KV_REFUSED, "the bucket was dropped");
+	else if (result->status == KV_DEADLINE)
+		finish(core, load, KV_DEADLINE, "the deadline passed before the pages of the collection were read");
+	else if (!txn_call_succeeded(result))
+		finish(core, load, KV_UNAVAILABLE,
+		       "not enough replicas of a page of the collection responded; see 'kvctl status'");
+	else if (page_set_offer(load->set, &read->name, result->value))
+		advance(core, read);
+	else if (COVER_IF(!read->strong, page_read_strongly))
+		ask(core, read, /* strong= */ true);
+	else
+		finish(core, load, KV_NOT_FOUND, PAGE_LOST_TEXT);
+}
+
+void page_load_start(struct node_core *core, struct page_load *load, struct page_set *set, usec_t deadline_us,
+		     page_load_fn *done)
+{
+	uint32_t count = MIN(page_set_missing(set), PAGE_LOAD_CALLS);
+	KV_ASSERT(count > 0 && !page_load_is_running(load));
+	*load = (struct page_load){.set = set,
+				   .done = done,
+				   .reads = xcalloc(count, sizeof *load->reads),
+				   .read_count = count,
+				   .deadline_us = deadline_us};
+	for (uint32_t i = 0; i < count; i++) {
+		load->reads[i].load = load;
+		ask_next(core, &load->reads[i]);
+	}
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Loads the pages that a set lacks (model/page_set.h).
+ *
+ * Any copy with the right stamp will do, so one replica is asked first. If it has another, the page is read strongly. If that
+ * differs too, the root that named it is outdated.
+ *
+ * The caller embeds a zeroed struct page_load, and cancels it before freeing it or the set.
+ */
+#ifndef KV_REPLICATION_TXN_PAGE_LOAD_H
+#define KV_REPLICATION_TXN_PAGE_LOAD_H
+
+#include "replication/model/page_set.h"
+#include "replication/txn/call.h"
+
+#define PAGE_LOST_TEXT "a page of the collection is missing; restore the key from a backup, or delete it"
+
+struct page_load;
+
+/**
+ * Called once, never within page_load_start. STATUS is KV_OK, KV_NOT_FOUND for an outdated root, or an error that TEXT (static)
+ * explains.
+ */
+typedef void page_load_fn(struct node_core *core, struct page_load *load, enum kv_status status, const char *text);
+
+/** All private. */
+struct page_load {
+	struct page_set *set;
+	page_load_fn *done;
+	struct page_read *reads; /* NULL: not running */
+	uint32_t read_count, begun, loaded;
+	size_t counted; /* in txns->page_bytes */
+	usec_t deadline_us;
+};
+
+void page_load_start(struct node_core *core, struct page_load *load, struct page_set *set, usec_t deadline_us,
+		     page_load_fn *done);
+void page_load_cancel(struct node_core *core, struct page_load *load);
+
+static inline bool page_load_is_running(const struct page_load *load) { return load->reads != NULL; }
+
+#endif

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Batches of seeds with large collections, as kvsim --pages runs them. KV_SIM_FIRST and KV_SIM_PAGES_SEEDS choose others. */
+#include "tests/support/test.h"
+
+#include "tests/sim/pages/run.h"
+#include "tests/sim/run/batch.h"
+
+enum { SEEDS_DEFAULT = 12, MEMBERSHIP_ONE_IN = 4 };
+
+static void a_batch_of_seeds_with_large_collections_is_clean(void **state)
+{
+	static const char *const marks[] = {"page_read_strongly", "page_root_outdated", "page_anchor_moved",
+					    "page_write_waits",   "page_flush_fails",   "page_swept",
+					    "txn_loads_pages"};
+	uint64_t first = batch_number("KV_SIM_FIRST", 1), count = batch_number("KV_SIM_PAGES_SEEDS", SEEDS_DEFAULT);
+	struct cover cover = {0};
+	for (uint64_t seed = first; seed < first + count; seed++) {
+		struct sim_options options;
+		batch_options(seed, /* membership= */ seed % MEMBERSHIP_ONE_IN == 0, &options);
+		sim_options_make_pages(&options);
+		assert_true(batch_run_is_clean(&options, &cover));
+	}
+	if (count < SEEDS_DEFAULT)
+		return;
+	for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
+		assert_true(batch_hit(marks[i]));
+	assert_true(cover.ops_done > 30 * count && cover.ops_retried > 0);
+}
+
+int main(void)
+{
+	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_batch_of_seeds_with_large_collections_is_clean),
+	};
+	return test_run("sim_pages", tests);
+}
