@@ -5,6 +5,7 @@ resp_syntax_sources += files(
 resp_engine_sources += files(
   'engine/resp_batch.c',
   'engine/resp_claims.c',
+  'engine/resp_collection.c',
   'engine/resp_direct.c',
   'engine/resp_engine.c',
   'engine/resp_group.c',

@@ -2,13 +2,13 @@
 /*
  * The commands on hashes, sets, sorted sets and lists. collection/command.h computes them; this file brings them their values.
  *
- * A read of one key is OP_GET, and runs here. A write of one key runs at the key's coordinator, as UPDATE_COLLECTION, so that
+ * A read of one key is OP_GET, and runs here if the collection is small. A write of one key runs at the key's coordinator, as UPDATE_COLLECTION, so that
  * it shares ballots with other writes and is one step of a transaction. A command on several keys computes on a view.
  */
 #include "collection/operand.h"
 #include "replication/model/write.h"
 #include "server/resp/commands/resp_update.h"
-#include "server/resp/engine/resp_view.h"
+#include "server/resp/engine/resp_collection.h"
 
 /* NOLINTBEGIN(misc-redundant-expression): the limits happen to be equal */
 _Static_assert(RESP_ARGS_MAX <= COLL_ARGS_MAX, "every command fits into an operand");
@@ -61,6 +61,17 @@ static void take_reply(struct resp_call *call, const struct msg_result *result)
 		resp_call_fail_result(call, result);
 }
 
+static void take_read(struct resp_call *call, const struct msg_result *result)
+{
+	(call->op.evaluated ? take_reply : run_on_value)(call, result);
+}
+
+static bool give_command(struct resp_call *call, struct coll_call *ret)
+{
+	*ret = pure_call(call);
+	return true;
+}
+
 static bool has_feature(struct resp_call *call)
 {
 	uint64_t level = call->session->shard->feature_level;
@@ -86,40 +97,13 @@ static void write_one(struct resp_call *call)
 	resp_update_ask(call, UPDATE_COLLECTION, &plan);
 }
 
-static void store(struct resp_call *call, struct resp_view *view, struct slice name, const struct coll_key *key)
-{
-	struct txn_step step = {STEP_UPDATE, call->bucket, name, .update.action = UPDATE_DELETE};
-	if (key->made.size > 0) {
-		step.value = buf_slice(&key->made);
-		step.type = key->made_type;
-		step.update = (struct msg_update){.action = UPDATE_SET, .keep_ttl = key->change == COLL_CHANGED};
-	}
-	resp_view_write(view, &step, call->op.now);
-}
-
 static enum resp_progress run_on_view(struct resp_call *call, struct resp_view *view)
 {
-	CLEANUP(buf_release) struct buf reply = BUF_INIT;
-	struct coll_call pure = pure_call(call);
-	uint32_t count = call->op.step_count;
-	CLEANUP(free_ptr) struct coll_key *keys = xcalloc(count + 1, sizeof *keys);
-	for (uint32_t i = 0; i < count; i++) {
-		const struct key_value *found = resp_view_read(view, call->bucket, resp_steps_at(&call->op, i).key);
-		keys[i] = (struct coll_key){
-			.exists = found->exists, .type = found->type, .value = blob_slice(found->value)};
-	}
-	pure.keys = keys;
-	pure.out = &reply;
-	coll_run(&pure);
-	for (uint32_t i = 0; i < count; i++) {
-		if (keys[i].change != COLL_UNCHANGED) {
-			store(call, view, resp_steps_at(&call->op, i).key, &keys[i]);
-			view->returns |= (pure.command->flags & COLL_RETURNS) != 0;
-		}
-		buf_release(&keys[i].made);
-	}
-	pass_on(call, buf_slice(&reply));
-	return PROGRESS_ENDED;
+	const struct coll_call pure = pure_call(call);
+	enum resp_progress progress =
+		resp_collection_run(view, &call->op, &pure, call->op.step_count, &call->reply);
+	call->failed = progress == PROGRESS_ENDED && call->reply.data[0] == '-';
+	return progress;
 }
 
 /** The target of a *STORE command is read too: an empty result must not count as a write to a key that is absent. */
@@ -131,7 +115,7 @@ static void use_several(struct resp_call *call)
 	const struct coll_command *command = coll_command_find(call->argv[0]);
 	uint32_t count = coll_key_count(command, call->argc, call->argv);
 	if (count == 0) {
-		run_on_view(call, NULL); /* for its error */
+		run_on_value(call, &(struct msg_result){.status = KV_NOT_FOUND}); /* for its error */
 		KV_ASSERT(call->failed);
 	}
 	for (uint32_t i = 0; i < count && !call->failed; i++) {
@@ -143,7 +127,7 @@ static void use_several(struct resp_call *call)
 
 void cmd_collection(struct resp_call *call)
 {
-	static const struct resp_plan read = {.take = run_on_value};
+	static const struct resp_plan read = {.take = take_read, .command = give_command};
 	call->op.computes = call->command->flags & RESP_READ;
 	if (call->command->key_step != 0)
 		use_several(call);

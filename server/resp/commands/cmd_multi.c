@@ -119,15 +119,27 @@ static void reply_all(struct resp_call *call, bool changed)
 	reply_rest(call);
 }
 
-static void take_result(struct resp_call *call, const struct msg_result *result)
+/** The operation that the next result is for. */
+static struct resp_op *next_taker(struct exec *x)
 {
-	struct exec *x = call->work;
 	while (!x->taker || !x->taker->op.events || x->taken == x->taker->op.step_count) {
 		x->taker = resp_multi_next(x->multi, x->taker);
 		x->taken = 0;
 	}
-	struct resp_op *op = &x->taker->op;
+	return &x->taker->op;
+}
+
+static bool next_command(struct resp_call *call, struct coll_call *ret)
+{
+	return resp_op_command(next_taker(call->work), ret);
+}
+
+static void take_result(struct resp_call *call, const struct msg_result *result)
+{
+	struct exec *x = call->work;
+	struct resp_op *op = next_taker(x);
 	size_t before = op->reply_size;
+	op->evaluated = call->op.evaluated;
 	op->writes = !resp_op_is_tentative(&call->op);
 	if (op->events->take(op, x->taken++, result))
 		resp_steps_count_reply(call, op->reply_size - before);
@@ -145,8 +157,11 @@ static void rewind_exec(struct resp_call *call)
 	}
 }
 
-static const struct resp_plan exec_plan = {
-	.take = take_result, .rewind = rewind_exec, .committed = reply_all, .release = release_exec};
+static const struct resp_plan exec_plan = {.take = take_result,
+					   .command = next_command,
+					   .rewind = rewind_exec,
+					   .committed = reply_all,
+					   .release = release_exec};
 
 /** False if a key could not be read when it was watched. */
 static bool add_conditions(struct resp_call *call, const struct resp_multi *m)

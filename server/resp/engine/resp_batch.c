@@ -16,12 +16,12 @@ struct facts {
 
 static unsigned methods_of(const struct resp_op *op)
 {
-	if (op->events->run)
+	if (op->events->run || (op->refused & METHOD_DIRECT))
 		return METHOD_OPTIMISTIC;
 	if (op->weak || op->atomicity == ATOMIC_NEVER)
 		return METHOD_DIRECT;
 	bool is_direct = op->atomicity == ATOMIC_IF_POSSIBLE || (op->step_count == 1 && op->watches.count == 0);
-	return (METHOD_OPTIMISTIC | (op->policy.strong_writes ? METHOD_LOCKING : 0u) |
+	return (METHOD_OPTIMISTIC | (op->policy.strong_writes && !op->is_large ? METHOD_LOCKING : 0u) |
 		(is_direct ? METHOD_DIRECT : 0u)) &
 	       ~op->refused;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/resp/engine/resp_direct.h"
 
+#include "collection/operand.h"
 #include "proto/retry.h"
 #include "server/resp/engine/resp_claims.h"
 #include "server/resp/engine/resp_pipeline.h"
@@ -18,6 +19,7 @@ struct direct {
 	struct resp_timer timer;
 	uint32_t sent, taken, width;
 	bool stopped;
+	struct buf operand;         /* of a read that this node completes with the pages (server/shard/unfold.h) */
 	struct msg_result *failure; /* a copy */
 	struct slot slots[];        /* a ring, with the steps from `taken` up to `sent` */
 };
@@ -29,6 +31,7 @@ static void direct_free(struct direct *d)
 	for (uint32_t i = 0; i < d->width; i++)
 		free(d->slots[i].result);
 	free(d->failure);
+	buf_release(&d->operand);
 	free(d);
 }
 
@@ -47,9 +50,20 @@ static struct msg_result *copy_result(const struct msg_result *result)
 	return copy;
 }
 
+/** A command or its reply is too large for a message. */
+static void leave_to_view(struct direct *d)
+{
+	struct resp_op *op = d->op;
+	op->refused |= METHOD_DIRECT;
+	direct_free(d);
+	resp_pipeline_give_back(op);
+}
+
 static bool build(struct resp_request *r, struct msg *m)
 {
-	struct resp_op *op = ((struct direct *)r->owner)->op;
+	struct direct *d = r->owner;
+	struct resp_op *op = d->op;
+	struct coll_call call;
 	const struct slot *slot = r->data;
 	if (r->attempts == 0 && op->writes && resp_claims_delay(op, slot->hash)) {
 		resp_request_postpone(r, RESP_POLL_US);
@@ -58,9 +72,20 @@ static bool build(struct resp_request *r, struct msg *m)
 	const struct txn_step step = op->events->step(op, slot->index);
 	resp_step_request(&step, m);
 	m->request.range.keys_only |= op->keys_only;
+	if (op->is_large && d->operand.size == 0 && resp_op_command(op, &call))
+		coll_operand_encode(&call, &d->operand);
+	op->evaluated = d->operand.size > 0;
+	if (op->evaluated && d->operand.size > VALUE_SIZE_MAX) {
+		leave_to_view(d);
+		return false;
+	}
+	if (op->evaluated) {
+		m->request.value = buf_slice(&d->operand);
+		m->request.update.action = UPDATE_COLLECTION;
+	}
 	if (r->attempts > 0)
 		resp_level_refresh(&op->policy, r->engine->core, step.bucket);
-	resp_level_apply(&op->pipeline->level, &op->policy, m, r->token);
+	resp_level_apply(&op->pipeline->level, &op->policy, m, r->scratch);
 	if (op->strong)
 		m->request.level = LEVEL_STRONG;
 	return true;
@@ -143,11 +168,17 @@ static void on_done(struct resp_request *r, const struct msg *reply)
 	const struct msg_result *result = &reply->result;
 	const struct txn_step step = d->op->events->step(d->op, slot->index);
 	resp_level_learn(&d->op->pipeline->level, step.bucket, step.key, result->session);
+	if (d->op->evaluated && result->status == KV_TOO_LARGE) {
+		leave_to_view(d);
+		return;
+	}
 	if (!retry_is_decided(result)) {
 		d->failure = d->failure ? d->failure : copy_result(result);
 		d->failure->in_doubt = r->in_doubt || (d->stopped && d->failure->in_doubt);
 		d->stopped = true;
-	} else if (!d->stopped && lacks_reason(&step, result)) {
+	} else if (!d->stopped &&
+		   (lacks_reason(&step, result) ||
+		    (!d->op->evaluated && resp_op_meets_large(d->op, result->type, result->value)))) {
 		send_step(d, slot);
 	} else if (!d->stopped && slot->index == d->taken) {
 		take(d, result);

@@ -57,7 +57,7 @@ struct resp_host {
 struct resp_engine {
 	/* The host sets these before resp_engine_init. They outlive the engine. */
 	const struct resp_host *host;
-	const struct node_core *core; /* only for its limits, its map and its catalog */
+	struct node_core *core; /* only for its limits, map, catalog and page cache */
 	struct budget *budget;
 	struct resp_claims *claims; /* of the node */
 
@@ -76,6 +76,7 @@ struct resp_engine {
 	/* Hints by the hash of a key. A collision costs only time. */
 	uint16_t writers[RESP_WRITER_SLOTS];       /* batches in flight that write it */
 	usec_t contended_us[RESP_CONTENDED_SLOTS]; /* until then, optimism does not pay */
+	uint64_t large[RESP_CONTENDED_SLOTS];      /* the hash itself, if the key has held a large collection */
 };
 
 /** The rest of E is zero. SEED differs from that of every other engine, earlier ones included. */

@@ -67,7 +67,7 @@ static struct resp_op *detach(struct resp_op *op)
 	struct group *g = TAKE_PTR(op->runner);
 	g->a.is_void |= op->presumed;
 	if (op == g->a.current) {
-		resp_view_undo(&g->view);
+		g->a.is_void |= !resp_view_undo(&g->view);
 		pass_turn(g, next_in(&g->members, op));
 	}
 	ilist_remove(&op->group_link);
@@ -210,6 +210,8 @@ static bool execute_member(struct group *g, struct resp_op *op)
 		g->a.current_us = resp_engine_now_us(g->engine);
 	if (op->presumed)
 		return confirm_member(g, op);
+	if (op->now == 0 && op->events->run)
+		resp_view_settle(&g->view);
 	if (op->now == 0)
 		op->now = resp_view_instant(&g->view);
 	switch (op->events->run ? op->events->run(op, &g->view) : resp_view_run(&g->view, op)) {
@@ -224,7 +226,7 @@ static bool execute_member(struct group *g, struct resp_op *op)
 	case PROGRESS_YIELDS:
 		break;
 	case PROGRESS_UNDONE:
-		resp_view_undo(&g->view);
+		g->a.is_void |= !resp_view_undo(&g->view);
 		go_to_next_member(g);
 		break;
 	case PROGRESS_ENDED:
@@ -351,6 +353,12 @@ static void lose(struct group *g)
 static void end_attempt(struct group *g)
 {
 	bool has_failed = g->view.failure.status != KV_OK;
+	if (g->view.outdated) {
+		g->a.verdict = VIEW_CONFLICT;
+		g->a.conflict = g->view.outdated;
+		g->a.executed_us = resp_engine_now_us(g->engine);
+		g->claimant.attempt_us = MAX(g->claimant.attempt_us, g->a.executed_us - g->a.began_us);
+	}
 	if (!has_failed && (g->a.verdict == VIEW_CONFLICT || g->a.phase == PHASE_DELAYED)) {
 		lose(g);
 	} else {
@@ -393,7 +401,7 @@ static bool take_step(struct group *g)
 	case PHASE_EXECUTE:
 		if (!resp_view_load(&g->view))
 			return false;
-		if (g->view.failure.status != KV_OK)
+		if (g->view.failure.status != KV_OK || g->view.outdated)
 			end_attempt(g);
 		else if (g->a.is_void)
 			g->a.phase = PHASE_BEGIN;

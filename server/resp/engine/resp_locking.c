@@ -66,6 +66,8 @@ static void succeed(const struct locking *l, const struct msg_result *result)
 	bool stops = false;
 	for (uint32_t left = l->count, at = op->watches.count; left > 0; left--) {
 		struct resp_op *next = resp_queue_next(op->queue, op);
+		for (uint32_t i = at; !l->writes && !stops && i < MIN(at + op->step_count, result->txn.count); i++)
+			stops = resp_op_meets_large(op, result->txn.results[i].type, result->txn.results[i].value);
 		if (stops) {
 			resp_pipeline_give_back(op);
 		} else {
@@ -86,7 +88,7 @@ static void fail_several(const struct locking *l, const struct msg_result *failu
 	op->queue->room = l->count / 2;
 	for (uint32_t left = l->count; left > 0; left--) {
 		struct resp_op *next = resp_queue_next(op->queue, op);
-		if (failure->status == KV_TOO_LARGE && op->returns)
+		if (failure->status == KV_TOO_LARGE && (op->returns || op->computes))
 			op->refused |= METHOD_LOCKING;
 		if (failure->in_doubt)
 			resp_pipeline_end(op, failure);
@@ -124,7 +126,7 @@ void resp_locking_start(struct resp_op *first, uint32_t count)
 		returns |= op->returns;
 	}
 	/* One large EXEC or DEL that takes nothing out is better off with its locks. */
-	l->recallable = l->writes && (returns || count > 1);
+	l->recallable = l->writes && (returns || count > 1 || first->computes);
 	l->request = resp_pipeline_request(first->pipeline, l->writes ? OP_TXN : OP_GET, &events, l);
 	l->request->retries = count > 1 || first->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
 	l->request->insists = returns;

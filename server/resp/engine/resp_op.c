@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "collection/operand.h"
+#include "server/resp/engine/resp_pipeline.h"
 
 void resp_op_append_steps(struct resp_op *op, struct buf *steps)
 {
@@ -61,6 +62,16 @@ bool resp_step_returns(const struct txn_step *step)
 		(action == UPDATE_COLLECTION && (coll_operand_flags(step->value) & COLL_RETURNS)));
 }
 
+bool resp_op_meets_large(struct resp_op *op, enum value_type type, struct slice value)
+{
+	if (!op->computes || !op->events->command || type == VALUE_STRING ||
+	    (value.size <= RESP_LARGE_SIZE && !coll_is_root(type, value)))
+		return false;
+	op->pipeline->engine->large[op->hash % RESP_CONTENDED_SLOTS] = op->hash;
+	op->is_large = true;
+	return true;
+}
+
 void resp_op_examine(struct resp_op *op)
 {
 	KV_ASSERT(op->step_count > 0 || op->watches.count > 0 || op->events->run);
@@ -78,6 +89,7 @@ void resp_op_examine(struct resp_op *op)
 		op->weak = count == 1 && op->policy.level != LEVEL_STRONG && !op->strong && !op->events->run &&
 			   (step.kind != STEP_UPDATE || (is_put(&step) && !op->policy.strong_writes));
 	}
+	op->is_large = op->computes && op->pipeline->engine->large[op->hash % RESP_CONTENDED_SLOTS] == op->hash;
 }
 
 void resp_op_rewind(struct resp_op *op)
@@ -85,5 +97,5 @@ void resp_op_rewind(struct resp_op *op)
 	op->events->rewind(op);
 	op->now = op->reply_size = 0;
 	op->taken = op->answers = 0;
-	op->presumed = false;
+	op->presumed = op->evaluated = false;
 }

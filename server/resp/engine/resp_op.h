@@ -13,6 +13,7 @@
 
 #include "server/resp/engine/resp_engine.h"
 
+struct coll_call;
 struct resp_op;
 struct resp_queue;
 struct resp_view;
@@ -40,6 +41,8 @@ struct resp_op_events {
 	enum resp_progress (*run)(struct resp_op *op, struct resp_view *view);
 	/* The program's turn comes soon, so it may begin what depends on no key. */
 	void (*warm_up)(struct resp_op *op);
+	/* With `computes`: true if the next result is read for a command on a collection, which RET then gets. */
+	bool (*command)(struct resp_op *op, struct coll_call *ret);
 	/* With ATOMIC_NEVER: how long step INDEX, which is not the first, has to wait. USEC_NEVER ends the operation. */
 	usec_t (*pace)(struct resp_op *op, uint32_t index);
 };
@@ -58,7 +61,7 @@ struct resp_op {
 	enum resp_atomicity atomicity;
 	bool strong;    /* whatever the level of the policy */
 	bool keys_only; /* its reads need no value */
-	bool computes;  /* a reply can cost much more than its result */
+	bool computes;  /* it has reads for commands on collections */
 	bool writes;    /* to be set for a program that may; otherwise the steps say */
 
 	/* The owner keeps these up to date during an evaluation. */
@@ -69,6 +72,7 @@ struct resp_op {
 	enum resp_method method; /* METHOD_NONE while it waits */
 	hlc_t now;               /* on a view: its instant; otherwise 0 */
 	uint32_t taken;          /* results, on a view */
+	bool evaluated;          /* the results of those reads have the replies, in place of the collections */
 
 	/* private to this folder */
 	struct resp_pipeline *pipeline;
@@ -80,6 +84,7 @@ struct resp_op {
 	uint32_t patience; /* lost commits after which its batch leaves its group; 0: never */
 	unsigned refused;  /* methods */
 	bool one_key;
+	bool is_large; /* see resp_op_meets_large */
 	bool weak;     /* its level is not strong */
 	bool returns;  /* a step replies with what it removed or replaced, which no retry can recover */
 	bool counted;  /* in resp_engine.writers */
@@ -114,6 +119,14 @@ struct msg_result resp_step_result(const struct step_result *result);
 
 /** See resp_op.returns. */
 bool resp_step_returns(const struct txn_step *step);
+
+static inline bool resp_op_command(struct resp_op *op, struct coll_call *ret)
+{
+	return op->computes && op->events->command && op->events->command(op, ret);
+}
+
+/** True if OP has read VALUE for a command that takes pages or time. It has to run again, where it gets the reply instead. */
+bool resp_op_meets_large(struct resp_op *op, enum value_type type, struct slice value);
 
 /** Derives the private facts of OP from its steps. */
 void resp_op_examine(struct resp_op *op);

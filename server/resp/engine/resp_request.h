@@ -10,6 +10,7 @@
 #ifndef KV_SERVER_RESP_REQUEST_H
 #define KV_SERVER_RESP_REQUEST_H
 
+#include "collection/page_key.h"
 #include "proto/session_token.h"
 #include "server/resp/engine/resp_engine.h"
 
@@ -36,8 +37,8 @@ struct resp_request {
 	uint64_t user;                  /* request_owner, for a write */
 	hlc_t *floor;                   /* a write is ordered after this time, and raises it */
 	enum resp_retries retries;
-	bool insists;                    /* a doubt is pursued for RESP_DOUBT_US */
-	uint8_t token[SESSION_KEY_SIZE]; /* for `build` to point to */
+	bool insists;                                      /* a doubt is pursued for RESP_DOUBT_US */
+	uint8_t scratch[SESSION_KEY_SIZE + PAGE_KEY_SIZE]; /* for `build` to point to */
 
 	/* read-only */
 	struct resp_engine *engine;

@@ -3,6 +3,7 @@
 
 #include "proto/request_facts.h"
 #include "replication/bucket/policy.h"
+#include "server/resp/engine/resp_collection.h"
 #include "server/resp/engine/resp_level.h"
 #include "server/resp/engine/resp_request.h"
 
@@ -17,7 +18,7 @@ void resp_view_fail(struct resp_view *v, enum kv_status status, struct slice mes
 			  message.size > 0 ? (const char *)message.data : "");
 }
 
-static void resize(struct resp_view *v, size_t from, size_t to)
+void resp_view_resize(struct resp_view *v, size_t from, size_t to)
 {
 	KV_ASSERT(v->size >= from);
 	v->size = v->size - from + to;
@@ -47,15 +48,17 @@ void resp_view_init(struct resp_view *v, struct resp_engine *e, struct resp_time
 
 void resp_view_release(struct resp_view *v)
 {
+	resp_collection_abandon(v);
 	resp_request_cancel_all(&v->reads);
 	resp_view_keep(v);
 	for (struct ilink *link; (link = ilist_pop_front(&v->keys));) {
 		struct view_key *k = container_of(link, struct view_key, link);
 		hmap_remove(&v->by_hash, &k->node);
 		blob_unref(k->now.value);
+		coll_draft_release(&k->draft);
 		free(k);
 	}
-	resize(v, v->size, 0);
+	resp_view_resize(v, v->size, 0);
 	hmap_release(&v->by_hash);
 	buf_release(&v->steps);
 }
@@ -80,7 +83,7 @@ static struct view_key *key_of(struct resp_view *v, uint32_t bucket, struct slic
 		.bucket = bucket, .key = slice_of(memcpy(k + 1, key.data, key.size), key.size), .hash = hash};
 	hmap_add(&v->by_hash, &k->node, hash);
 	ilist_push_back(&v->keys, &k->link);
-	resize(v, 0, sizeof *k + key.size);
+	resp_view_resize(v, 0, sizeof *k + key.size);
 	return k;
 }
 
@@ -116,17 +119,37 @@ bool resp_view_want_op(struct resp_view *v, struct resp_op *op)
 
 bool resp_view_waits(const struct resp_view *v)
 {
-	return !ilist_is_empty(&v->wanted) || v->read_count > 0 || v->failure.status != KV_OK;
+	return !ilist_is_empty(&v->wanted) || v->read_count > 0 || resp_collection_lacks_pages(v) || v->outdated ||
+	       v->failure.status != KV_OK;
 }
 
 /** Takes over the reference that VALUE holds. */
 static void set_value(struct resp_view *v, struct view_key *k, struct key_value value)
 {
-	resize(v, blob_slice(k->now.value).size, blob_slice(value.value).size);
+	resp_view_resize(v, blob_slice(k->now.value).size, blob_slice(value.value).size);
 	blob_unref(k->now.value);
 	k->now = value;
 	if (value.expires_ms != 0 && (v->expires_ms == 0 || value.expires_ms < v->expires_ms))
 		v->expires_ms = value.expires_ms;
+}
+
+void resp_view_start_read(struct resp_view *v, const struct resp_request_events *events, void *data)
+{
+	struct resp_request *r = resp_request_start(v->engine, OP_GET, events, v);
+	r->data = data;
+	r->retries = v->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
+	ilist_push_back(&v->reads, &r->link);
+	v->read_count++;
+}
+
+void resp_view_end_read(struct resp_view *v, const struct msg_result *result)
+{
+	KV_ASSERT(v->read_count > 0);
+	v->read_count--;
+	v->largest_size = MAX(v->largest_size, result->value.size + 1);
+	resp_timer_set(v->engine, v->loaded, 0);
+	if (result->status != KV_OK && result->status != KV_NOT_FOUND)
+		resp_view_fail(v, result->status, result->message);
 }
 
 static bool build_read(struct resp_request *r, struct msg *m)
@@ -145,9 +168,7 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 	struct view_key *key = r->data;
 	const struct msg_result *result = &reply->result;
 	KV_ASSERT(key->asked && !key->loaded && !key->now.written);
-	v->read_count--;
-	v->largest_size = MAX(v->largest_size, result->value.size + 1);
-	resp_timer_set(v->engine, v->loaded, 0);
+	resp_view_end_read(v, result);
 	key->loaded = true;
 	key->existed = result->status == KV_OK;
 	key->version = result->version;
@@ -160,31 +181,32 @@ static void on_read(struct resp_request *r, const struct msg *reply)
 					     .value = value});
 	else if (key->existed)
 		resp_view_fail(v, KV_OVERLOADED, slice_str(MEMORY_TEXT));
-	else if (result->status != KV_NOT_FOUND)
-		resp_view_fail(v, result->status, result->message);
 }
 
 bool resp_view_load(struct resp_view *v)
 {
 	static const struct resp_request_events events = {.build = build_read, .done = on_read};
 	size_t size = v->largest_size > 0 ? v->largest_size : RESP_REPLY_GUESS_FIRST;
-	while (!ilist_is_empty(&v->wanted) && v->failure.status == KV_OK && v->read_count < RESP_DIRECT_WINDOW &&
+	while (v->failure.status == KV_OK && !v->outdated && v->read_count < RESP_DIRECT_WINDOW &&
 	       v->read_count * size < RESP_WINDOW_SIZE) {
-		struct resp_request *r = resp_request_start(v->engine, OP_GET, &events, v);
-		r->data = container_of(ilist_pop_front(&v->wanted), struct view_key, wanted_link);
-		r->retries = v->hurried ? RETRIES_IN_DOUBT : RETRIES_USUAL;
-		ilist_push_back(&v->reads, &r->link);
-		v->read_count++;
+		if (resp_collection_lacks_pages(v))
+			resp_collection_read_page(v);
+		else if (!ilist_is_empty(&v->wanted))
+			resp_view_start_read(
+				v, &events,
+				container_of(ilist_pop_front(&v->wanted), struct view_key, wanted_link));
+		else
+			break;
 	}
 	return v->read_count == 0;
 }
 
-const struct key_value *resp_view_read(struct resp_view *v, uint32_t bucket, struct slice key)
+struct view_key *resp_view_read(struct resp_view *v, uint32_t bucket, struct slice key)
 {
 	struct view_key *k = key_of(v, bucket, key);
 	KV_ASSERT(k->loaded || k->now.written);
 	k->matters |= !k->now.written;
-	return &k->now;
+	return k;
 }
 
 hlc_t resp_view_instant(struct resp_view *v)
@@ -196,13 +218,48 @@ hlc_t resp_view_instant(struct resp_view *v)
 
 /* ---- Evaluating ---- */
 
-static void write_key(struct resp_view *v, struct view_key *k, struct key_value *value)
+void resp_view_will_change(struct resp_view *v, struct view_key *k)
 {
-	if (!ilink_is_linked(&k->changed_link)) {
-		ilist_push_back(&v->changed, &k->changed_link);
-		k->before = k->now;
-		resize(v, 0, blob_slice(blob_ref(k->before.value)).size);
-	}
+	if (ilink_is_linked(&k->changed_link))
+		return;
+	ilist_push_back(&v->changed, &k->changed_link);
+	k->before = k->now;
+	k->was_drafted = k->is_drafted;
+	resp_view_resize(v, 0, blob_slice(blob_ref(k->before.value)).size);
+}
+
+static void drop_draft(struct view_key *k)
+{
+	coll_draft_release(&k->draft);
+	k->is_drafted = false;
+}
+
+static void encode_draft(struct resp_view *v, struct view_key *k)
+{
+	CLEANUP(buf_release) struct buf bytes = BUF_INIT;
+	if (!k->is_drafted)
+		return;
+	struct key_value value = k->now;
+	coll_draft_encode(&k->draft, &bytes);
+	value.value = blob_new(buf_slice(&bytes));
+	k->is_drafted = false;
+	if (value.value)
+		set_value(v, k, value);
+	else
+		resp_view_fail(v, KV_OVERLOADED, slice_str(MEMORY_TEXT));
+}
+
+void resp_view_settle(struct resp_view *v)
+{
+	for (struct view_key *k = NULL; (k = resp_view_next(v, k));)
+		encode_draft(v, k);
+}
+
+static void write_key(struct resp_view *v, struct view_key *k, struct key_value *value, bool keeps_items)
+{
+	resp_view_will_change(v, k);
+	if (!keeps_items || !value->exists)
+		drop_draft(k);
 	set_value(v, k, *value);
 	value->value = NULL;
 }
@@ -225,6 +282,8 @@ static bool apply(struct resp_view *v, const struct msg_txn *txn, uint64_t now_m
 		k->matters |= step_reads(txn, i) && !k->now.written;
 		KV_ASSERT(k->loaded || !k->matters);
 		v->returns |= resp_step_returns(&txn->steps[i]);
+		if (txn->count > 1) /* a chain may copy it; other steps look only at the type and the expiry */
+			encode_draft(v, k);
 		blob_unref(value->value);
 		*value = k->now;
 		value->written = false;
@@ -233,7 +292,8 @@ static bool apply(struct resp_view *v, const struct msg_txn *txn, uint64_t now_m
 	struct response response = steps_run_at(v->engine->core, &steps, now_ms, scratch);
 	for (struct step_key *s = steps.keys; s != steps.keys + steps.key_count; s++) {
 		if (s->now.written)
-			write_key(v, key_of(v, s->bucket, blob_slice(s->key)), &s->now);
+			write_key(v, key_of(v, s->bucket, blob_slice(s->key)), &s->now,
+				  txn->count == 1 && txn->steps->update.action == UPDATE_KEEP);
 	}
 	if (response.status == KV_OK)
 		response_results(&response, results);
@@ -254,7 +314,10 @@ void resp_view_write(struct resp_view *v, const struct txn_step *step, hlc_t now
 static bool run_chain(struct resp_view *v, struct resp_op *op, const struct msg_txn *chain)
 {
 	if (chain->count == 1 && chain->steps->kind == STEP_READ) {
-		const struct key_value *now = resp_view_read(v, chain->steps->bucket, chain->steps->key);
+		struct view_key *k = resp_view_read(v, chain->steps->bucket, chain->steps->key);
+		const struct key_value *now = &k->now;
+		if (!op->keys_only)
+			encode_draft(v, k);
 		const struct msg_result result = {.status = now->exists ? KV_OK : KV_NOT_FOUND,
 						  .value = blob_slice(now->value),
 						  .type = now->type,
@@ -292,8 +355,11 @@ enum resp_progress resp_view_run(struct resp_view *v, struct resp_op *op)
 		}
 		if (resp_view_waits(v))
 			return PROGRESS_WAITS;
-		if (!run_chain(v, op, &chain))
-			return PROGRESS_ABORTED;
+		enum resp_progress progress;
+		if (!resp_collection_step(v, op, chain.steps, &progress))
+			progress = run_chain(v, op, &chain) ? PROGRESS_ENDED : PROGRESS_ABORTED;
+		if (progress != PROGRESS_ENDED)
+			return progress;
 		if (op->taken < op->step_count && resp_engine_must_yield(v->engine))
 			return PROGRESS_YIELDS;
 	}
@@ -304,19 +370,24 @@ void resp_view_keep(struct resp_view *v)
 {
 	for (struct ilink *link; (link = ilist_pop_front(&v->changed));) {
 		struct view_key *k = container_of(link, struct view_key, changed_link);
-		resize(v, blob_slice(k->before.value).size, 0);
+		resp_view_resize(v, blob_slice(k->before.value).size, 0);
 		blob_unref(TAKE_PTR(k->before.value));
 	}
 }
 
-void resp_view_undo(struct resp_view *v)
+bool resp_view_undo(struct resp_view *v)
 {
+	bool is_whole = true;
+	resp_collection_abandon(v);
 	for (struct ilink *link = ilist_first(&v->changed); link; link = ilist_next(&v->changed, link)) {
 		struct view_key *k = container_of(link, struct view_key, changed_link);
 		blob_ref(k->before.value);
 		set_value(v, k, k->before);
+		drop_draft(k);
+		is_whole &= !k->was_drafted;
 	}
 	resp_view_keep(v);
+	return is_whole;
 }
 
 /* ---- Committing ---- */
@@ -360,6 +431,9 @@ bool resp_view_commit(struct resp_view *v, struct msg *ret)
 {
 	const struct view_key *last = NULL;
 	KV_ASSERT(ilist_is_empty(&v->changed));
+	resp_view_settle(v);
+	if (v->failure.status != KV_OK)
+		return false;
 	for (const struct view_key *k = resp_view_next(v, NULL); k; k = resp_view_next(v, k)) {
 		if (!k->matters && !k->now.written)
 			continue;
@@ -409,8 +483,9 @@ enum view_verdict resp_view_committed(struct resp_view *v, const struct msg *m, 
 		return judge_txn(v, &m->request.txn, result, ret_key);
 	struct view_key *k = key_of(v, m->request.bucket, m->request.key);
 	bool ok = result->status == KV_OK;
-	bool holds =
-		m->opcode != OP_GET ? ok : ok == k->existed && (!ok || version_equal(result->version, k->version));
+	bool holds = m->opcode != OP_GET
+			     ? ok
+			     : ok == k->existed && (!ok || version_same_write(result->version, k->version));
 	k->version = result->version;
 	*ret_key = holds ? NULL : k;
 	return holds ? VIEW_COMMITTED : VIEW_CONFLICT;

@@ -12,6 +12,7 @@
 #ifndef KV_SERVER_RESP_VIEW_H
 #define KV_SERVER_RESP_VIEW_H
 
+#include "collection/draft.h"
 #include "replication/txn/steps.h"
 #include "server/resp/engine/resp_op.h"
 
@@ -22,10 +23,14 @@ struct view_key {
 	struct version version; /* that was read; after resp_view_committed, the one that the key has */
 	struct key_value now;   /* `written` if a step has changed it */
 
-	/* private */
+	/* private to this folder */
 	struct hmap_node node;
 	struct ilink link, wanted_link, changed_link;
 	struct key_value before; /* while changed_link is linked: what resp_view_undo restores */
+	struct coll_draft draft;
+	size_t draft_size; /* that is charged for it */
+	bool is_drafted;   /* the draft is newer than now.value */
+	bool was_drafted;  /* and so `before` is not */
 	bool asked, loaded;
 	bool existed; /* when it was read */
 	bool matters; /* a step depended on what was read */
@@ -38,10 +43,11 @@ struct resp_view {
 	/* read-only */
 	struct resp_engine *engine;
 	uint64_t expires_ms; /* no value here expires earlier; 0: none expires */
-	bool returns;        /* see resp_op; a program may set it too */
+	bool returns;        /* see resp_op */
 	struct error failure;
+	const struct view_key *outdated; /* it cannot commit, since the pages of this root are gone */
 
-	/* private */
+	/* private to this folder */
 	struct resp_timer *loaded;
 	struct hmap by_hash;
 	struct ilist keys, wanted, changed, reads;
@@ -50,6 +56,8 @@ struct resp_view {
 	struct buf steps;    /* of the commit, beginning with the watches */
 	uint32_t watch_count;
 	size_t size;
+	struct view_command *command; /* resp_collection.h */
+	size_t command_size;
 };
 
 /** LOADED runs after each read. */
@@ -82,15 +90,12 @@ hlc_t resp_view_instant(struct resp_view *v);
 /** Evaluates the steps of OP at op->now, from where it stopped. OP need not be in a pipeline, so a program can use this. */
 enum resp_progress resp_view_run(struct resp_view *v, struct resp_op *op);
 
-/** For programs: what KEY holds, which was asked for. Borrowed until it is written. The commit depends on it. */
-const struct key_value *resp_view_read(struct resp_view *v, uint32_t bucket, struct slice key);
-
-/** For programs: evaluates STEP at NOW. If it depends on its key, that was asked for. A refusal fails the view. */
-void resp_view_write(struct resp_view *v, const struct txn_step *step, hlc_t now);
-
 /** Keeps, or takes back, the writes since the last call of either. */
 void resp_view_keep(struct resp_view *v);
-void resp_view_undo(struct resp_view *v);
+bool resp_view_undo(struct resp_view *v);
+
+/** Encodes the drafts. Without that since the last keep, resp_view_undo may return false, and the view is then useless. */
+void resp_view_settle(struct resp_view *v);
 
 /** Builds the request that validates and applies the view. It points into the view. False if none is needed, or it has failed. */
 MUST_USE bool resp_view_commit(struct resp_view *v, struct msg *ret);
@@ -100,5 +105,25 @@ enum view_verdict { VIEW_COMMITTED, VIEW_CONFLICT, VIEW_WATCH_CHANGED };
 /** Judges RESULT, of class STATUS_DONE, of the commit M. With VIEW_CONFLICT, *RET_KEY is the key at fault, if known. */
 enum view_verdict resp_view_committed(struct resp_view *v, const struct msg *m, const struct msg_result *result,
 				      const struct view_key **ret_key);
+
+/* ---- For resp_collection.c ---- */
+
+/** KEY, which was asked for. The commit depends on it. */
+struct view_key *resp_view_read(struct resp_view *v, uint32_t bucket, struct slice key);
+
+/** Notes what resp_view_undo has to restore. */
+void resp_view_will_change(struct resp_view *v, struct view_key *k);
+
+/** Evaluates STEP, a blind write, at NOW. A refusal fails the view. */
+void resp_view_write(struct resp_view *v, const struct txn_step *step, hlc_t now);
+
+/** A part of the view has changed its size. */
+void resp_view_resize(struct resp_view *v, size_t from, size_t to);
+
+struct resp_request_events;
+
+/** A GET whose `done` has to call the second. */
+void resp_view_start_read(struct resp_view *v, const struct resp_request_events *events, void *data);
+void resp_view_end_read(struct resp_view *v, const struct msg_result *result);
 
 #endif

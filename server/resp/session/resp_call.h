@@ -24,6 +24,8 @@ struct resp_plan {
 	void (*take)(struct resp_call *call, const struct msg_result *result);
 	/* In its place: reads and writes the view itself, and writes the reply. The steps only declare its keys. */
 	enum resp_progress (*compute)(struct resp_call *call, struct resp_view *view);
+	/* As resp_op_events.command. */
+	bool (*command)(struct resp_call *call, struct coll_call *ret);
 	/* The results so far are void. */
 	void (*rewind)(struct resp_call *call);
 	/* The operation has taken effect, unless a watched key has CHANGED. */

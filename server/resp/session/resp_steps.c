@@ -91,10 +91,20 @@ enum resp_progress resp_steps_run(struct resp_op *op, struct resp_view *view)
 	return afford_reply(call) ? progress : PROGRESS_ABORTED;
 }
 
+static bool command(struct resp_op *op, struct coll_call *ret)
+{
+	struct resp_call *call = resp_call_of_op(op);
+	return call->plan->command(call, ret);
+}
+
 static usec_t pace(struct resp_op *op, uint32_t index) { return resp_gate_pace(resp_call_of_op(op), index); }
 
-static const struct resp_op_events fixed_events = {
-	.step = resp_steps_at, .take = take, .rewind = resp_steps_rewind, .done = resp_steps_done, .pace = pace};
+static const struct resp_op_events fixed_events = {.step = resp_steps_at,
+						   .take = take,
+						   .rewind = resp_steps_rewind,
+						   .done = resp_steps_done,
+						   .command = command,
+						   .pace = pace};
 static const struct resp_op_events computed_events = {
 	.step = resp_steps_at, .run = resp_steps_run, .rewind = resp_steps_rewind, .done = resp_steps_done};
 

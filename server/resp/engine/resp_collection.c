@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/resp/engine/resp_collection.h"
+
+#include "collection/operand.h"
+#include "replication/model/page_set.h"
+#include "server/resp/engine/resp_request.h"
+
+struct view_command {
+	struct coll_call call;
+	struct slice *argv; /* owned, if they come from an operand */
+	struct buf out;
+	struct page_set pages;
+	uint32_t asked; /* of the pages that it lacks */
+	uint32_t key_count;
+	struct view_key *keys[];
+};
+
+/* ---- Pages ---- */
+
+bool resp_collection_lacks_pages(const struct resp_view *v)
+{
+	return v->command && v->command->asked < page_set_missing(&v->command->pages);
+}
+
+static struct page_name page_of(const struct resp_request *r)
+{
+	return page_set_wanted(&((struct resp_view *)r->owner)->command->pages, (uint32_t)(uintptr_t)r->data);
+}
+
+static bool build_any(struct resp_request *r, struct msg *m)
+{
+	const struct page_name name = page_of(r);
+	m->request.bucket = name.bucket;
+	m->request.key = page_key_make(name.tree, name.number, r->scratch);
+	m->request.level = LEVEL_EVENTUAL;
+	return true;
+}
+
+static bool build_strong(struct resp_request *r, struct msg *m)
+{
+	build_any(r, m);
+	m->request.level = LEVEL_STRONG;
+	return true;
+}
+
+static bool take_page(struct resp_request *r, const struct msg_result *result)
+{
+	struct resp_view *v = r->owner;
+	const struct page_name name = page_of(r);
+	resp_view_end_read(v, result);
+	return result->status == KV_OK && page_set_offer(&v->command->pages, &name, result->value);
+}
+
+static void on_strong(struct resp_request *r, const struct msg *reply)
+{
+	struct resp_view *v = r->owner;
+	const struct view_command *c = v->command;
+	if (take_page(r, &reply->result))
+		return;
+	for (uint32_t i = 0; i < c->key_count; i++) {
+		const struct key_value *now = &c->keys[i]->now;
+		if (!v->outdated || root_of(now->type, blob_slice(now->value)).tree == page_of(r).tree)
+			v->outdated = c->keys[i];
+	}
+}
+
+static void on_any(struct resp_request *r, const struct msg *reply)
+{
+	static const struct resp_request_events events = {.build = build_strong, .done = on_strong};
+	if (!take_page(r, &reply->result) && status_class(reply->result.status) == STATUS_DONE)
+		resp_view_start_read(r->owner, &events, r->data);
+}
+
+void resp_collection_read_page(struct resp_view *v)
+{
+	static const struct resp_request_events events = {.build = build_any, .done = on_any};
+	KV_ASSERT(resp_collection_lacks_pages(v));
+	resp_view_start_read(v, &events, (void *)(uintptr_t)v->command->asked++);
+}
+
+/* ---- The command ---- */
+
+void resp_collection_abandon(struct resp_view *v)
+{
+	struct view_command *c = TAKE_PTR(v->command);
+	if (!c)
+		return;
+	resp_request_cancel_all(&v->reads); /* no key is read while a command runs */
+	v->read_count = 0;
+	coll_abandon(&c->call);
+	for (uint32_t i = 0; i < c->key_count; i++)
+		buf_release(&c->call.keys[i].made);
+	page_set_release(&c->pages);
+	resp_view_resize(v, v->command_size, 0);
+	v->command_size = 0;
+	buf_release(&c->out);
+	free(c->call.keys);
+	free(c->argv);
+	free(c);
+}
+
+static void begin(struct resp_view *v, struct resp_op *op, const struct coll_call *call, uint32_t key_count)
+{
+	KV_ASSERT(!v->command && key_count > 0);
+	struct view_command *c = v->command = xcalloc(1, sizeof *c + key_count * sizeof(struct view_key *));
+	c->key_count = key_count;
+	c->call = *call;
+	c->call.size_max = node_core_value_size_max(v->engine->core);
+	c->call.effort = COLL_EFFORT;
+	c->call.out = &c->out;
+	c->call.keys = xcalloc(key_count, sizeof(struct coll_key));
+	page_set_init(&c->pages, node_core_page_cache(v->engine->core));
+	for (uint32_t i = 0; i < key_count; i++) {
+		const struct txn_step step = op->events->step(op, op->taken + i);
+		struct view_key *k = c->keys[i] = resp_view_read(v, step.bucket, step.key);
+		if (step.kind == STEP_UPDATE)
+			resp_view_will_change(v, k);
+		c->call.keys[i] = (struct coll_key){.exists = k->now.exists,
+						    .type = k->now.type,
+						    .value = blob_slice(k->now.value),
+						    .pages = page_set_source(&c->pages, step.bucket),
+						    .draft = &k->draft};
+	}
+}
+
+/** A key that appears or goes is written by a step, which knows the rules for its expiry. */
+static void store(struct resp_view *v, struct view_key *k, const struct coll_key *made, hlc_t now)
+{
+	CLEANUP(buf_release) struct buf value = BUF_INIT;
+	struct txn_step step = {STEP_UPDATE, k->bucket, k->key, .update.action = UPDATE_DELETE};
+	if (k->now.exists && made->change == COLL_CHANGED && made->made_count > 0) {
+		k->is_drafted = k->now.written = true;
+		return;
+	}
+	if (made->made_count > 0) {
+		coll_draft_encode(&k->draft, &value);
+		step.value = buf_slice(&value);
+		step.type = made->made_type;
+		step.update.action = UPDATE_SET;
+	}
+	k->is_drafted = false;
+	resp_view_write(v, &step, now);
+}
+
+static enum resp_progress go_on(struct resp_view *v, hlc_t now)
+{
+	struct view_command *c = v->command;
+	page_set_rewind(&c->pages);
+	c->asked = 0;
+	enum coll_status status = coll_run(&c->call);
+	resp_view_resize(v, v->command_size, c->out.size);
+	v->command_size = c->out.size;
+	if (status != COLL_DONE)
+		return status == COLL_MISSING ? PROGRESS_WAITS : PROGRESS_YIELDS;
+	for (uint32_t i = 0; i < c->key_count; i++) {
+		struct view_key *k = c->keys[i];
+		if (c->call.keys[i].change != COLL_UNCHANGED) {
+			store(v, k, &c->call.keys[i], now);
+			v->returns |= (c->call.command->flags & COLL_RETURNS) != 0;
+		}
+		size_t size = k->is_drafted ? coll_draft_size(&k->draft) : 0;
+		resp_view_resize(v, k->draft_size, size);
+		k->draft_size = size;
+	}
+	return PROGRESS_ENDED;
+}
+
+enum resp_progress resp_collection_run(struct resp_view *v, struct resp_op *op, const struct coll_call *call,
+				       uint32_t key_count, struct buf *out)
+{
+	if (!v->command)
+		begin(v, op, call, key_count);
+	enum resp_progress progress = go_on(v, op->now);
+	if (progress == PROGRESS_ENDED) {
+		buf_append_slice(out, buf_slice(&v->command->out));
+		resp_collection_abandon(v);
+	}
+	return progress;
+}
+
+bool resp_collection_step(struct resp_view *v, struct resp_op *op, const struct txn_step *step,
+			  enum resp_progress *ret)
+{
+	struct coll_call call = {0};
+	if (!v->command && step->kind == STEP_UPDATE && step->update.action == UPDATE_COLLECTION) {
+		struct slice *argv = coll_operand_decode(step->value, &call);
+		begin(v, op, &call, 1);
+		v->command->argv = argv;
+	} else if (!v->command && step->kind == STEP_READ && resp_op_command(op, &call)) {
+		begin(v, op, &call, 1);
+	}
+	if (!v->command)
+		return false;
+	if ((*ret = go_on(v, op->now)) != PROGRESS_ENDED)
+		return true;
+	const struct coll_key *key = v->command->call.keys;
+	struct msg_result result = {.value = buf_slice(&v->command->out)};
+	if (step->kind == STEP_READ ? !key->exists : key->change == COLL_UNCHANGED)
+		result.status = step->kind == STEP_READ ? KV_NOT_FOUND : KV_CONDITION_FAILED;
+	op->evaluated = true;
+	*ret = op->events->take(op, op->taken++, &result) ? PROGRESS_ENDED : PROGRESS_ABORTED;
+	resp_collection_abandon(v);
+	return true;
+}
