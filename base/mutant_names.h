@@ -148,6 +148,7 @@
 	X(markstuck, "a pause of transactions lasts until it is ended")                                            \
 	X(portorder, "a pipeline runs the commands of different keys concurrently")                                \
 	X(portback, "a command that is repeated goes to the end of its pipeline")                                  \
+	X(portwake, "an empty pop also counts for the pushes that came after it began")                            \
 	X(portlost, "a pop is evaluated where a failover can lose its reply")                                      \
 	X(pagestale, "a cached page is used whatever its stamp")                                                   \
 	X(pageoldroot, "a transaction stores a root from before a flush")                                          \

@@ -29,6 +29,7 @@ struct wait {
 	usec_t read_us;   /* of the next read */
 	bool changed;     /* the own copy, since the last read began */
 	bool failed;      /* the last read */
+	bool keys_only;   /* the value is left out */
 	bool has_result;
 	struct key_result result; /* of the last read that succeeded; owns its value */
 };
@@ -129,7 +130,7 @@ static void take_result(struct node_core *core, struct wait *w, const struct key
 	} else {
 		blob_unref(w->result.value);
 		w->result = *r;
-		w->result.value = r->value ? blob_ref(r->value) : NULL;
+		w->result.value = r->value && !w->keys_only ? blob_ref(r->value) : NULL;
 		w->has_result = true;
 	}
 	if (!w->failed && is_news(w, r)) {
@@ -174,6 +175,7 @@ static void relay(struct node_core *core, struct wait *w, node_id to)
 					  .has_expected = true,
 					  .expected = w->known,
 					  .deadline_ms = (uint32_t)MAX(wait_us / USEC_PER_MSEC, (usec_t)1),
+					  .range.keys_only = w->keys_only,
 					  .forwarded = true};
 	call_start(core, &w->relay, to, 0, m, distance_allow_us(core, wait_us + FEED_RESEND_US, 2), on_relayed);
 }
@@ -237,6 +239,7 @@ void wait_asked(struct node_core *core, uint64_t client, node_id from, const str
 			   .bucket = r->bucket,
 			   .key = key,
 			   .known = r->expected,
+			   .keys_only = r->range.keys_only,
 			   .deadline_us = feed_deadline_us(r, arrived_us),
 			   .arrived_us = arrived_us};
 	hmap_add(&all->by_key, &w->node, hash64_seeded(r->key, r->bucket));

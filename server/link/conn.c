@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/link/conn.h"
 
+#include <poll.h>
 #include <stdarg.h>
 
 #include "base/clock.h"
@@ -45,6 +46,12 @@ void conn_wake(struct conn *c)
 {
 	if (c->state != CONN_DEAD && !ilink_is_linked(&c->resume_link))
 		ilist_push_back(&c->set->resume, &c->resume_link);
+}
+
+bool conn_has_hung_up(const struct conn *c)
+{
+	struct pollfd socket = {.fd = c->transport.fd, .events = POLLRDHUP};
+	return c->input_ended || poll(&socket, 1, 0) > 0;
 }
 
 void conn_hold(struct conn *c, bool held)

@@ -198,6 +198,9 @@ void conn_request_ended(struct conn *c);
 struct buf *conn_output_open(struct conn *c);
 void conn_output_close(struct conn *c);
 
+/** True if the client has closed its side, also while the connection is not read. Asks the kernel. */
+bool conn_has_hung_up(const struct conn *c);
+
 /** Stops or resumes reading. */
 void conn_hold(struct conn *c, bool held);
 

@@ -15,10 +15,12 @@ resp_engine_sources += files(
   'engine/resp_pipeline.c',
   'engine/resp_request.c',
   'engine/resp_view.c',
+  'engine/resp_wait.c',
 )
 server_sources += files(
   'channels/channel_hub.c',
   'channels/channel_topics.c',
+  'commands/cmd_block.c',
   'commands/cmd_change.c',
   'commands/cmd_collection.c',
   'commands/cmd_connection.c',
@@ -41,6 +43,7 @@ server_sources += files(
   'program/resp_program.c',
   'resp_dispatch.c',
   'resp_port.c',
+  'session/resp_block.c',
   'session/resp_bucket.c',
   'session/resp_call.c',
   'session/resp_channel.c',

@@ -38,6 +38,9 @@ ARGUMENTS = {'eval': [SCRIPT + ' 0', SCRIPT + ' 1 k'], 'eval_ro': [SCRIPT + ' 1 
              'scan': ['0', '0 MATCH k*'], 'keys': ['*', 'k*'], 'dbsize': [''], 'flushdb': [''], 'flushall': [''],
              'subscribe': ['__keyspace@{}__:k'], 'psubscribe': ['__keyspace@{}__:k*'],
              'pubsub': ['CHANNELS', 'NUMSUB k', 'NUMPAT', 'SHARDCHANNELS', 'SHARDNUMSUB k'],
+             **dict.fromkeys(('blpop', 'brpop', 'bzpopmin', 'bzpopmax'), ['k 0.001', 'k l 0.001']),
+             'blmove': ['k l LEFT LEFT 0.001'], 'brpoplpush': ['k l 0.001'],
+             'blmpop': ['0.001 1 k LEFT'], 'bzmpop': ['0.001 1 k MIN'],
              'lmove': ['k l LEFT LEFT'], 'lmpop': ['1 k LEFT'], 'zmpop': ['1 k MIN'],
              **dict.fromkeys(('sintercard', 'zdiff', 'zinter', 'zintercard', 'zunion'), ['2 k l']),
              'mset': ['k 1', 'k 1 l 2'], 'mget': ['k', 'k l'], 'del': ['k', 'k l'], 'exists': ['k', 'k l']}

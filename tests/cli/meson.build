@@ -61,6 +61,7 @@ cli_tests = {
   'one_down': [files('one_down.py'), kvctl, kvd],
   'quota': [files('quota.py'), kvctl, kvd],
   'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
+  'redis_blocking': [files('redis_blocking.py'), kvctl, kvd],
   'redis_channels': [files('redis_channels.py'), kvctl, kvd],
   'typed': [files('typed.py'), kvctl, kvd],
   'databases': [files('databases.py'), kvctl, kvd],
@@ -82,7 +83,7 @@ cli_tests = {
   'kvctl_members': [files('members.py'), kvctl, kvd],
 }
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
-cli_sanitized = ['redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
+cli_sanitized = ['redis_blocking', 'redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
   'kvctl_members', 'kvctl_trace', 'redis_info', 'distant', 'readiness']

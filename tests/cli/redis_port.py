@@ -106,7 +106,7 @@ def the_policy_of_a_bucket_applies_to_open_connections(c):
 
 def what_is_not_supported_is_refused_and_changes_nothing(c):
     with connect(c) as r:
-        contains(r('BLPOP', 'no', 1), "-UNSUPPORTED unknown command 'BLPOP'")
+        contains(r('SORT', 'no'), "-UNSUPPORTED unknown command 'SORT'")
         contains(r('CLUSTER', 'INFO'), "-ERR unknown command 'CLUSTER'")
         replies = r.pipeline([['MULTI'], ['XADD', 'no', '*', 'a', 1], ['EXEC'], ['MSET', 'no', 1, '', 2],
                               ['SET', 'no', b'x' * (2**23 + 1)], ['GET', 'no']])

@@ -37,7 +37,10 @@ static void put_clients(struct resp_session *s, struct buf *text)
 	const struct server *server = s->shard->server;
 	put_number(text, "connected_clients", stats_get(&server->stats.connections));
 	put_number(text, "maxclients", stats_get(&server->connections_max));
-	put_number(text, "blocked_clients", 0);
+	uint64_t blocked = 0;
+	for (uint32_t i = 0; i < server->resp->shard_count; i++)
+		blocked += stats_get(&server->resp->shards[i].stats.blocked);
+	put_number(text, "blocked_clients", blocked);
 }
 
 /** 0 without /proc. */

@@ -71,7 +71,8 @@ static void describe(struct buf *out, bool resp3, const struct resp_command *com
 		return;
 	}
 	const char *flag = command->flags & RESP_WRITE ? "write" : command->flags & RESP_READ ? "readonly" : NULL;
-	const struct coll_command *pure = coll_command_find(slice_str(command->name));
+	bool pops = (command->flags & RESP_BLOCKING_POP) == RESP_BLOCKING_POP;
+	const struct coll_command *pure = coll_command_find(slice_str(command->name + pops));
 	enum coll_keys keys = pure ? pure->keys : COLL_ALL;
 	int step = command->flags & RESP_SCRIPT || keys == COLL_COUNTED ? -1
 		   : keys == COLL_INTO                                  ? 0
@@ -83,7 +84,10 @@ static void describe(struct buf *out, bool resp3, const struct resp_command *com
 	if (flag)
 		resp_reply_status(out, flag);
 	resp_reply_integer(out, step >= 0);
-	resp_reply_integer(out, keys == COLL_TWO ? 2 : step > 0 ? MAX(command->arity - 1, -1) : step + 1);
+	resp_reply_integer(out, keys == COLL_TWO   ? 2
+				: pops && step > 0 ? -2
+				: step > 0         ? MAX(command->arity - 1, -1)
+						   : step + 1);
 	resp_reply_integer(out, step > 0 ? step : step + 1);
 	for (int i = 0; i < 4; i++)
 		resp_reply_set(out, resp3, 0);

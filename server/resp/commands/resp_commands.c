@@ -15,8 +15,6 @@ static const struct {
 	const char *names, *why;
 	bool is_probe; /* clients send it to learn about the server, and go on after ERR */
 } unsupported[] = {
-	{"blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin",
-	 "it has no blocking pops; poll with LPOP, LMOVE or ZPOPMIN", false},
 	{"sort sort_ro", "read the collection and sort it in the client", false},
 	{"geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch "
 	 "geosearchstore",

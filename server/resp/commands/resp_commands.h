@@ -53,6 +53,14 @@
 	X("expiretime",     cmd_expiretime,  2,  0, RESP_READ) \
 	X("pexpiretime",    cmd_pexpiretime, 2,  0, RESP_READ) \
 	X("persist",        cmd_persist,     2,  0, RESP_WRITE) \
+	X("blpop",          cmd_block_list, -3, 1, RESP_BLOCKING_POP) \
+	X("brpop",          cmd_block_list, -3, 1, RESP_BLOCKING_POP) \
+	X("blmove",         cmd_block_list,  6, 1, RESP_BLOCKING_POP) \
+	X("brpoplpush",     cmd_block_list,  4, 1, RESP_BLOCKING_POP) \
+	X("blmpop",         cmd_block_list, -5, 1, RESP_BLOCKING_POP) \
+	X("bzpopmin",       cmd_block_zset, -3, 1, RESP_BLOCKING_POP) \
+	X("bzpopmax",       cmd_block_zset, -3, 1, RESP_BLOCKING_POP) \
+	X("bzmpop",         cmd_block_zset, -5, 1, RESP_BLOCKING_POP) \
 	X("evalsha_ro",     cmd_eval,       -3,  1, RESP_READ | RESP_TRANSACTS | RESP_SCRIPT | RESP_BY_SHA) \
 	X("eval_ro",        cmd_eval,       -3,  1, RESP_READ | RESP_TRANSACTS | RESP_SCRIPT) \
 	X("script",         cmd_script,     -2, -1, RESP_ALONE | RESP_QUEUES | RESP_REHEARSES) \

@@ -13,32 +13,38 @@ struct resp_claim {
 	usec_t until_us; /* on this node's monotonic clock */
 };
 
-struct resp_claims {
+struct table {
 	pthread_mutex_t mutex;
 	_Atomic uint32_t count; /* written under the mutex */
 	struct resp_claim items[RESP_CLAIMS_MAX];
 };
 
+struct resp_claims {
+	struct table writes, turns;
+};
+
 struct resp_claims *resp_claims_new(void)
 {
 	struct resp_claims *claims = xcalloc(1, sizeof *claims);
-	pthread_mutex_init(&claims->mutex, NULL);
+	pthread_mutex_init(&claims->writes.mutex, NULL);
+	pthread_mutex_init(&claims->turns.mutex, NULL);
 	return claims;
 }
 
 void resp_claims_free(struct resp_claims *claims)
 {
-	pthread_mutex_destroy(&claims->mutex);
+	pthread_mutex_destroy(&claims->writes.mutex);
+	pthread_mutex_destroy(&claims->turns.mutex);
 	free(claims);
 }
 
 bool resp_claims_exist(const struct resp_claims *claims)
 {
-	return atomic_load_explicit(&claims->count, memory_order_relaxed) > 0;
+	return atomic_load_explicit(&claims->writes.count, memory_order_relaxed) > 0;
 }
 
 /** Removes the expired claims, and the one with the name of LIKE, which may be NULL. Returns how many are left. */
-static uint32_t prune(struct resp_claims *claims, const struct resp_claim *like, usec_t now_us)
+static uint32_t prune(struct table *claims, const struct resp_claim *like, usec_t now_us)
 {
 	uint32_t count = claims->count;
 	for (uint32_t i = count; i-- > 0;) {
@@ -49,13 +55,15 @@ static uint32_t prune(struct resp_claims *claims, const struct resp_claim *like,
 	return count;
 }
 
-void resp_claims_hear(struct resp_claims *claims, const struct msg_request *r, usec_t now_us)
+void resp_claims_hear(struct resp_claims *all, const struct msg_request *r, usec_t now_us)
 {
+	struct table *claims = r->if_present ? &all->turns : &all->writes;
 	const struct resp_claim claim = {.owner = r->rid.client,
 					 .key_hash = resp_key_hash(r->bucket, r->key),
 					 .since = r->t0,
 					 .until_us =
-						 now_us + MIN(r->deadline_ms * USEC_PER_MSEC, RESP_CLAIM_MAX_US)};
+						 now_us + MIN(r->deadline_ms * USEC_PER_MSEC,
+							      r->if_present ? RESP_TURN_US : RESP_CLAIM_MAX_US)};
 	pthread_mutex_lock(&claims->mutex);
 	uint32_t count = prune(claims, &claim, now_us);
 	if (claim.until_us > now_us && count < RESP_CLAIMS_MAX)
@@ -64,9 +72,8 @@ void resp_claims_hear(struct resp_claims *claims, const struct msg_request *r, u
 	pthread_mutex_unlock(&claims->mutex);
 }
 
-static bool has_older(struct resp_engine *e, uint64_t key_hash, hlc_t since, uint64_t owner)
+static bool has_older(struct resp_engine *e, struct table *claims, uint64_t key_hash, hlc_t since, uint64_t owner)
 {
-	struct resp_claims *claims = e->claims;
 	usec_t now_us = resp_engine_now_us(e);
 	bool delays = false;
 	pthread_mutex_lock(&claims->mutex);
@@ -85,7 +92,28 @@ bool resp_claims_delay(struct resp_op *op, uint64_t hash)
 	if (!resp_claims_exist(e->claims))
 		return false;
 	op->since = op->since != 0 ? op->since : e->host->clock(e);
-	return has_older(e, hash, op->since, /* owner= */ 0);
+	return has_older(e, &e->claims->writes, hash, op->since, /* owner= */ 0);
+}
+
+bool resp_claims_has_turn(struct resp_engine *e, uint64_t hash, hlc_t since, uint64_t owner)
+{
+	return e->claims->turns.count > 0 && has_older(e, &e->claims->turns, hash, since, owner);
+}
+
+void resp_claims_announce_turn(struct resp_engine *e, uint64_t owner, uint32_t bucket, struct slice key,
+			       hlc_t since)
+{
+	const struct msg m = {.opcode = OP_KEY_CLAIM,
+			      .id = 1,
+			      .request = {.bucket = bucket,
+					  .key = key,
+					  .rid.client = owner,
+					  .t0 = since,
+					  .if_present = true,
+					  .deadline_ms = since != 0 ? RESP_TURN_US / USEC_PER_MSEC : 0}};
+	resp_claims_hear(e->claims, &m.request, resp_engine_now_us(e));
+	if (e->core->map && e->core->map->desc.feature_level >= FEATURE_TURNS)
+		e->host->broadcast(e, &m);
 }
 
 /* ---- The claims of a group ---- */
@@ -139,7 +167,7 @@ const struct view_key *resp_claimant_obstacle(const struct resp_claimant *c, con
 {
 	struct resp_claims *claims = c->engine->claims;
 	for (const struct view_key *k = NULL; resp_claims_exist(claims) && (k = resp_view_next(view, k));) {
-		if (k->now.written && has_older(c->engine, k->hash, c->since, c->owner))
+		if (k->now.written && has_older(c->engine, &claims->writes, k->hash, c->since, c->owner))
 			return k;
 	}
 	return NULL;

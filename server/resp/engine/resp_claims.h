@@ -19,13 +19,23 @@ struct resp_claims *resp_claims_new(void);
 void resp_claims_free(struct resp_claims *claims);
 
 /** Takes the body of an OP_KEY_CLAIM. Beyond RESP_CLAIMS_MAX it is ignored. */
-void resp_claims_hear(struct resp_claims *claims, const struct msg_request *r, usec_t now_us);
+void resp_claims_hear(struct resp_claims *all, const struct msg_request *r, usec_t now_us);
 
 /** False if there is no claim at all. Takes no lock. */
 bool resp_claims_exist(const struct resp_claims *claims);
 
 /** True if OP, which makes no claims, has to wait before it writes the key with HASH. */
 bool resp_claims_delay(struct resp_op *op, uint64_t hash);
+
+/** From this feature level on, a waiter (resp_wait.h) can claim the next turn at a key. That delays no write. */
+enum { FEATURE_TURNS = 5 };
+
+/** Claims it for RESP_TURN_US, for a waiter that arrived at SINCE. With 0 it ends the claim of OWNER. */
+void resp_claims_announce_turn(struct resp_engine *e, uint64_t owner, uint32_t bucket, struct slice key,
+			       hlc_t since);
+
+/** True if an older waiter of another owner has the turn at the key with HASH. */
+bool resp_claims_has_turn(struct resp_engine *e, uint64_t hash, hlc_t since, uint64_t owner);
 
 /** The claims of one group. */
 struct resp_claimant {

@@ -3,6 +3,7 @@
 
 #include "server/resp/engine/resp_group.h"
 #include "server/resp/engine/resp_request.h"
+#include "server/resp/engine/resp_wait.h"
 
 void resp_engine_init(struct resp_engine *e, uint64_t seed)
 {
@@ -17,6 +18,7 @@ void resp_engine_init(struct resp_engine *e, uint64_t seed)
 
 void resp_engine_release(struct resp_engine *e)
 {
+	resp_wait_free_all(e);
 	resp_group_free_all(e);
 	resp_request_free_all(e);
 	KV_ASSERT(ilist_is_empty(&e->soon) && e->timers.count == 0);

@@ -17,6 +17,8 @@
  *   optimistic  resp_group.h    evaluated here on a view (resp_view.h), and committed if what it read is unchanged.
  *                               Batches on one key commit as a group, and groups take turns by claims (resp_claims.h)
  *
+ * A blocking command repeats its operation whenever resp_wait.h says so.
+ *
  * The engine knows no command, user, clock or socket. Its host provides time and transport, so the simulator runs the same
  * code as a shard. There is one engine for each shard, and all calls are for that thread.
  */
@@ -41,7 +43,7 @@ struct resp_host {
 	usec_t (*now_us)(struct resp_engine *e);    /* monotonic, and above 0 */
 	hlc_t (*clock)(struct resp_engine *e);      /* the cluster's */
 	uint64_t (*secret)(struct resp_engine *e);  /* a number that no client can guess */
-	bool (*is_stopping)(struct resp_engine *e); /* then nothing is retried */
+	bool (*is_stopping)(struct resp_engine *e); /* then only a pop in doubt is retried */
 	/* Asks for resp_engine_tick at DUE_US, in place of any later time. With 0 it asks for one more, at once. */
 	void (*wake)(struct resp_engine *e, usec_t due_us);
 	/* True if R may be sent now. Otherwise the host calls resp_request_admitted later, unless R is withdrawn. */
@@ -72,6 +74,7 @@ struct resp_engine {
 	usec_t slice_end_us;
 	struct ilist requests, groups;
 	struct hmap lines; /* of the groups that others may join, by the hash of their key */
+	struct hmap waits; /* the lines of resp_wait.h, likewise */
 	hlc_t instant;     /* of the last operation on a view */
 	/* Hints by the hash of a key. A collision costs only time. */
 	uint16_t writers[RESP_WRITER_SLOTS];       /* batches in flight that write it */

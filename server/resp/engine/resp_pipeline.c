@@ -95,7 +95,9 @@ static void advance_in_turn(struct resp_timer *timer)
 
 void resp_pipeline_submit(struct resp_pipeline *p, struct resp_op *op)
 {
-	KV_ASSERT(!op->pipeline);
+	KV_ASSERT(!ilink_is_linked(&op->link));
+	if (op->pipeline) /* it has run before */
+		memset(&op->method, 0, sizeof *op - offsetof(struct resp_op, method));
 	op->pipeline = p;
 	op->queue = &p->main;
 	resp_op_examine(op);

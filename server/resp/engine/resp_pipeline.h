@@ -54,7 +54,7 @@ void resp_pipeline_init(struct resp_pipeline *p, struct resp_engine *e,
 /** Drops all operations, without `done`. Those that run may still take effect. Not from inside an event. */
 void resp_pipeline_release(struct resp_pipeline *p);
 
-/** Appends OP. Submit all that have arrived before the pipeline runs, so that they can form a batch. */
+/** Appends OP, which is new or rewound. Submit all that have arrived before the pipeline runs, so that they can form a batch. */
 void resp_pipeline_submit(struct resp_pipeline *p, struct resp_op *op);
 
 /** Starts what may start: now, which is not for the inside of a core's reply, or soon. */

@@ -166,7 +166,7 @@ static bool retry(struct resp_request *r, const struct msg_result *result)
 	if (!may_pass && !retry_answer(safety, result->status, result->in_doubt))
 		return false;
 	usec_t due_us = resp_engine_now_us(e) + retry_pause_us(&e->rng, r->attempts, result->retry_after_ms);
-	if (due_us >= deadline_of(r) || e->host->is_stopping(e))
+	if (due_us >= deadline_of(r) || (e->host->is_stopping(e) && !(r->in_doubt && r->insists)))
 		return false;
 	resp_timer_set(e, &r->timer, due_us);
 	return true;

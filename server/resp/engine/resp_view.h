@@ -106,7 +106,7 @@ enum view_verdict { VIEW_COMMITTED, VIEW_CONFLICT, VIEW_WATCH_CHANGED };
 enum view_verdict resp_view_committed(struct resp_view *v, const struct msg *m, const struct msg_result *result,
 				      const struct view_key **ret_key);
 
-/* ---- For resp_collection.c ---- */
+/* ---- For commands on collections ---- */
 
 /** KEY, which was asked for. The commit depends on it. */
 struct view_key *resp_view_read(struct resp_view *v, uint32_t bucket, struct slice key);

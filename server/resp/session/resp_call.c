@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "server/access/audit.h"
+#include "server/resp/session/resp_block.h"
 #include "server/resp/session/resp_multi.h"
 
 static void charge(struct resp_call *call, size_t size)
@@ -96,6 +97,7 @@ void resp_call_free_all(struct ilist *calls)
 void resp_call_free(struct resp_call *call)
 {
 	struct resp_session *s = call->session;
+	resp_block_free(call->block);
 	resp_call_free_all(&call->effects);
 	resp_stats_add(&s->shared->stats.hits, call->hits);
 	resp_stats_add(&s->shared->stats.misses, call->misses);
@@ -261,6 +263,7 @@ static void count(const struct resp_call *call)
 
 void resp_call_complete(struct resp_call *call)
 {
+	resp_block_free(TAKE_PTR(call->block));
 	count(call);
 	call->state = CALL_DONE;
 	if (call->failed)

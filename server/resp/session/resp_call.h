@@ -16,6 +16,7 @@
 #include "server/resp/session/resp_command.h"
 #include "server/resp/session/resp_session.h"
 
+struct resp_block;
 struct resp_program;
 
 /** How a command goes on after its function has returned. It has only those that apply. */
@@ -65,6 +66,7 @@ struct resp_call {
 	struct resp_glob *glob; /* of resp_command_take_pattern; freed with the call */
 	struct buf operand;     /* what step.value may point into; freed with the call */
 	struct resp_program *program;
+	struct resp_block *block; /* ended with the call */
 	struct ilist effects;     /* calls by which its script publishes after the commit; freed with the call */
 	struct audit_line *audit; /* ended with the call */
 

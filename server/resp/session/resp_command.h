@@ -28,6 +28,8 @@ enum resp_command_flag {
 	RESP_ADMIN = 1 << 17,     /* needs the role admin */
 	RESP_SHARDED = 1 << 18,   /* is about shard channels */
 	RESP_PATTERNS = 1 << 19,  /* is about patterns of channels */
+	RESP_BLOCKS = 1 << 20,    /* may wait for its keys: see resp_block.h */
+	RESP_BLOCKING_POP = RESP_BLOCKS | RESP_ALONE | RESP_WRITE | RESP_TRANSACTS,
 };
 
 struct resp_command {

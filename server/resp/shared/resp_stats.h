@@ -16,6 +16,7 @@ struct resp_command_stats {
 struct resp_stats {
 	struct resp_command_stats *commands; /* one for each row of resp_commands */
 	_Atomic uint64_t errors;             /* also for unknown commands */
+	_Atomic uint64_t blocked;            /* clients, now */
 	_Atomic uint64_t hits, misses;       /* of the reads of one key */
 };
 

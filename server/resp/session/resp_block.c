@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/resp/session/resp_block.h"
+
+#include "base/clock.h"
+#include "server/resp/engine/resp_wait.h"
+#include "server/resp/session/resp_gate.h"
+
+struct resp_block {
+	struct resp_call *call;
+	struct resp_waiter waiter;
+	struct loop_timer check;
+	bool is_counted; /* in blocked_clients */
+};
+
+static struct resp_block *block_of(struct resp_waiter *w) { return container_of(w, struct resp_block, waiter); }
+
+void resp_block_free(struct resp_block *block)
+{
+	if (!block)
+		return;
+	resp_stats_add(&block->call->session->shared->stats.blocked, 0 - (uint64_t)block->is_counted);
+	resp_wait_end(&block->waiter);
+	loop_timer_release(&block->check);
+	free(block);
+}
+
+bool resp_block_has_waited(const struct resp_call *call) { return call->block && call->block->waiter.has_tried; }
+
+/** False, with the call failed, if it must not wait or take anything any more. */
+static bool may_go_on(struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	bool is_gone = !resp_session_is_open(s) || conn_has_hung_up(s->conn);
+	if (!is_gone && !s->shard->draining)
+		return resp_gate_require(call, PERMIT_USER) && resp_gate_permits(call);
+	resp_call_fail(call, "TRYAGAIN the node is shutting down; reconnect and send the command again");
+	call->muted |= is_gone;
+	s->closing = true;
+	return false;
+}
+
+/* All checks of a shard fall on one instant, so that idle clients wake its thread only once. */
+static void check_later(struct resp_block *b)
+{
+	loop_timer_set(&b->check, (clock_mono_us() / RESP_BLOCK_CHECK_US + 1) * RESP_BLOCK_CHECK_US);
+}
+
+static void on_check(void *data)
+{
+	struct resp_block *b = data;
+	if (b->waiter.is_awake || may_go_on(b->call))
+		check_later(b);
+	else
+		resp_call_resume(b->call);
+}
+
+static void on_attempt(struct resp_waiter *w)
+{
+	struct resp_call *call = block_of(w)->call;
+	resp_op_rewind(&call->op);
+	if (may_go_on(call)) {
+		resp_steps_submit(call);
+		resp_pipeline_wake(&call->session->pipeline);
+	}
+	resp_call_resume(call);
+}
+
+static void on_expired(struct resp_waiter *w) { resp_call_resume(block_of(w)->call); }
+
+static void suspend(struct resp_block *b)
+{
+	resp_stats_add(&b->call->session->shared->stats.blocked, !b->is_counted);
+	b->is_counted = true;
+	resp_call_suspend(b->call);
+	check_later(b);
+}
+
+void resp_block_attempted(struct resp_call *call, bool changed)
+{
+	if (!call->block || call->tally != 0)
+		return;
+	resp_wait_again(&call->block->waiter);
+	suspend(call->block);
+}
+
+void resp_block_start(struct resp_call *call, uint32_t key_count, enum value_type type, uint64_t timeout_ms)
+{
+	static const struct resp_waiter_events events = {.attempt = on_attempt, .expired = on_expired};
+	struct resp_session *s = call->session;
+	if (call->failed || call->queued || !resp_gate_admit_steps(call))
+		return;
+	KV_ASSERT(call == s->barrier && call->op.strong);
+	bool is_endless = timeout_ms == 0 || timeout_ms > TTL_MS_MAX;
+	struct resp_block *b = call->block = xmalloc(sizeof *b);
+	*b = (struct resp_block){
+		.call = call,
+		.waiter = {.events = &events,
+			   .op = &call->op,
+			   .key_count = key_count,
+			   .type = type,
+			   .takes = call->command->flags & RESP_WRITE,
+			   .deadline_us = is_endless ? USEC_NEVER : clock_mono_us() + timeout_ms * USEC_PER_MSEC}};
+	loop_timer_init(&b->check, &s->shard->loop, on_check, b);
+	if (resp_wait_begin(&s->shared->engine, &b->waiter))
+		resp_steps_submit(call);
+	else
+		suspend(b);
+}
