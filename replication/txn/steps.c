@@ -286,6 +286,7 @@ struct run {
 	struct key_value before; /* what the step before found; holds a reference */
 	bool typed;              /* as in struct steps */
 	bool refused;            /* that step was refused or skipped */
+	bool returns_root;       /* a read has */
 	size_t made;             /* bytes of the values that steps have made */
 	size_t written;          /* bytes of the values that the keys would get */
 	size_t returned;         /* bytes of the values in the results */
@@ -336,6 +337,7 @@ static struct response run_step(const struct node_core *core, struct step *step,
 		}
 		run->refused = c.status != KV_OK;
 		run->returned += result.value.size;
+		run->returns_root |= step->fields.kind == STEP_READ && coll_is_root(result.type, result.value);
 		/* A void run goes on, to find what else it lacks. */
 		if (c.lacks_pages ? !run->steps->pages : run->refused && (!step->fields.optional || unreadable)) {
 			response = failure(c.status, c.text);
@@ -396,8 +398,10 @@ struct response steps_run_at(const struct node_core *core, struct steps *steps, 
 		too_large = response.status == KV_OK ? excess(core, &run) : NULL;
 	}
 	blob_unref(run.before.value);
-	if (steps->recallable && response.status == KV_OK && !too_large && results->size > TXN_RESULTS_KEPT_MAX)
-		too_large = "the results of a recallable transaction may have at most 64 KiB";
+	if (steps->recallable && response.status == KV_OK && !too_large &&
+	    (results->size > TXN_RESULTS_KEPT_MAX || run.returns_root))
+		too_large =
+			"the results of a recallable transaction may have at most 64 KiB, and no collection with pages";
 	for (uint32_t i = 0; i < steps->key_count; i++)
 		close_draft(&steps->keys[i], &run);
 	if (response.status == KV_OK && !too_large)

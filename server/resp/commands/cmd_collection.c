@@ -92,6 +92,9 @@ static void write_one(struct resp_call *call)
 			       operand->size, pure.size_max);
 	if (!has_feature(call) || !resp_call_charge(call, operand->size))
 		return;
+	/* A collection gets pages only once its database has a name (resp_bucket.h), so some writes look whether it needs them. */
+	call->op.measures =
+		!call->session->bucket.policy.strong_writes && pure.seed % RESP_LARGE_SIZE < 4 * operand->size;
 	call->step.value = buf_slice(operand);
 	call->step.update.keep_ttl = true;
 	resp_update_ask(call, UPDATE_COLLECTION, &plan);

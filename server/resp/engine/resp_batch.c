@@ -176,7 +176,7 @@ struct resp_batch resp_batch_form(struct resp_queue *q)
 	if (can_share(first) && resp_queue_next(q, first))
 		f = gather(first, f);
 	KV_ASSERT(f.methods != 0);
-	if (f.methods == METHOD_DIRECT || (f.count == 1 && suits_direct))
+	if (f.methods == METHOD_DIRECT || (f.count == 1 && suits_direct && !first->measures))
 		return direct;
 	bool can_lock = (f.methods & METHOD_LOCKING) &&
 			(!f.one_key || !(f.methods & METHOD_OPTIMISTIC) || is_confirmed(first));

@@ -161,6 +161,8 @@ static enum resp_progress go_on(struct resp_view *v, hlc_t now)
 		size_t size = k->is_drafted ? coll_draft_size(&k->draft) : 0;
 		resp_view_resize(v, k->draft_size, size);
 		k->draft_size = size;
+		if (MAX(size, blob_slice(k->now.value).size) > RESP_LARGE_SIZE)
+			v->engine->large[k->hash % RESP_CONTENDED_SLOTS] = k->hash;
 	}
 	return PROGRESS_ENDED;
 }

@@ -93,6 +93,12 @@ void resp_engine_tick(struct resp_engine *e);
 
 static inline usec_t resp_engine_now_us(struct resp_engine *e) { return e->host->now_us(e); }
 
+/** A hint: whether the key with HASH (resp_key_hash) has been seen with a large collection. */
+static inline bool resp_engine_is_large(const struct resp_engine *e, uint64_t hash)
+{
+	return e->large[hash % RESP_CONTENDED_SLOTS] == hash;
+}
+
 /** True if long work has to stop, and go on after resp_timer_yield. */
 bool resp_engine_must_yield(struct resp_engine *e);
 

@@ -89,7 +89,7 @@ void resp_op_examine(struct resp_op *op)
 		op->weak = count == 1 && op->policy.level != LEVEL_STRONG && !op->strong && !op->events->run &&
 			   (step.kind != STEP_UPDATE || (is_put(&step) && !op->policy.strong_writes));
 	}
-	op->is_large = op->computes && op->pipeline->engine->large[op->hash % RESP_CONTENDED_SLOTS] == op->hash;
+	op->is_large = op->computes && resp_engine_is_large(op->pipeline->engine, op->hash);
 }
 
 void resp_op_rewind(struct resp_op *op)

@@ -61,6 +61,7 @@ struct resp_op {
 	enum resp_atomicity atomicity;
 	bool strong;    /* whatever the level of the policy */
 	bool keys_only; /* its reads need no value */
+	bool measures;  /* it prefers a view, which notes whether its collection is large */
 	bool computes;  /* it has reads for commands on collections */
 	bool writes;    /* to be set for a program that may; otherwise the steps say */
 

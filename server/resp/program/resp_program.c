@@ -440,9 +440,14 @@ static void find_scripts(struct resp_program *p, bool has_asked)
 	submit(p);
 }
 
+/* A user without a grant there must not use up the rate of the bucket. */
 void resp_program_start(struct resp_call *call)
 {
 	struct resp_program *p = call->program;
-	if (!call->failed && resp_gate_charge(call, &p->tab, item_at(p, 0)->bucket.number, 0))
+	const struct catalog *catalog = node_core_catalog(call->session->shard->node.core);
+	const struct catalog_user *user = caller_user(&call->session->caller, catalog);
+	uint32_t bucket = item_at(p, 0)->bucket.number;
+	bool may_use = !catalog->auth_enabled || (user && catalog_allows_some(catalog, user, bucket, ACCESS_READ));
+	if (!call->failed && resp_gate_charge(call, &p->tab, may_use ? bucket : UINT32_MAX, 0))
 		find_scripts(p, /* has_asked= */ false);
 }

@@ -3,7 +3,9 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "collection/page_key.h"
 #include "replication/model/archive_rules.h"
+#include "replication/peers/detector.h"
 #include "server/resp/session/resp_query.h"
 
 static const struct catalog *catalog_of(const struct resp_session *s)
@@ -49,6 +51,16 @@ bool resp_bucket_resolve(struct resp_session *s)
 	return true;
 }
 
+/** With a node down the name would not be confirmed, and commands on several keys would fail until then. */
+static bool needs_pages(const struct resp_call *call)
+{
+	const struct resp_session *s = call->session;
+	return (call->command->flags & RESP_WRITE) && call->command->key_step == 0 &&
+	       s->shard->feature_level >= FEATURE_PAGES &&
+	       resp_engine_is_large(&s->shared->engine, resp_key_hash(s->bucket.number, call->argv[1])) &&
+	       detector_first_unreachable(s->shard->node.core) == NODE_NONE;
+}
+
 bool resp_bucket_needs_name(const struct resp_call *call)
 {
 	struct resp_session *s = call->session;
@@ -57,7 +69,8 @@ bool resp_bucket_needs_name(const struct resp_call *call)
 	if (s->bucket.absent)
 		return !s->in_multi &&
 		       (call->command->flags & (RESP_WRITE | RESP_SCRIPT | RESP_PUBLISHES)) == RESP_WRITE;
-	if (s->bucket.policy.strong_writes || !(s->in_multi || (call->command->flags & RESP_TRANSACTS)))
+	if (s->bucket.policy.strong_writes ||
+	    !(s->in_multi || (call->command->flags & RESP_TRANSACTS) || needs_pages(call)))
 		return false;
 	char text[DATABASE_NAME_SIZE];
 	struct slice name = catalog_database_name(s->bucket.number, text);

@@ -5,7 +5,7 @@
  * with that number, or its successor (catalog_database_bucket).
  *
  * Transactions need a named bucket with strong writes, so the first one in database 1 to 15 gives its number a name
- * (catalog_database_name). The keys stay.
+ * (catalog_database_name). So does a write to a large collection, whose pages need transactions. The keys stay.
  *
  * A standby gets its buckets from its follower alone. There, a missing database 0 reads as empty, and reads need no name.
  */
