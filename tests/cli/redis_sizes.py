@@ -70,15 +70,21 @@ def a_pipeline_beyond_the_memory_ends_with_an_error_that_names_the_limit(c):
 
 
 def many_clients_that_do_not_read_leave_room_for_the_others(c):
-    value = b'v' * 20000
-    with contextlib.ExitStack() as stack, connect(c) as other:
+    value = b'v' * 100000
+    with least_memory(c), contextlib.ExitStack() as stack, connect(c) as other:
         equal(other('SET', 'page', value), '+OK')
-        idle = [stack.enter_context(connect(c)) for _ in range(20)]
+        idle = [stack.enter_context(connect(c)) for _ in range(40)]
         for r in idle:
-            r.socket.sendall(encode('GET', 'page') * 1200)
+            r.socket.sendall(encode('GET', 'page') * 150)
+        hits = []
+
+        def stands_still():
+            hits.append(other('INFO', 'stats').split(b'keyspace_hits:')[1].split()[0])
+            return hits[-5:] == hits[-1:] * 5
+        wait_for('the backlog', stands_still)
         for r in idle:
             equal(len(other('ECHO', 'x' * MIB)), MIB)
-            equal(all(r.read() == value for _ in range(1200)), True)
+            equal(all(r.read() == value for _ in range(150)), True)
 
 
 def in_multi(r, commands):

@@ -98,7 +98,7 @@ static struct facts extended(struct facts f, const struct resp_op *previous, con
 static bool may_join(const struct resp_op *first, const struct facts *f, const struct resp_op *op,
 		     const struct facts *next)
 {
-	size_t results_max = next->writes && !next->one_key ? TXN_RESULTS_KEPT_MAX / 2 : RESP_WINDOW_SIZE;
+	size_t results_max = next->writes && !next->one_key ? TXN_RESULTS_KEPT_MAX / 2 : op->pipeline->window;
 	if (!can_share(op) || next->count > op->queue->room || next->steps > RESP_BATCH_STEPS ||
 	    next->size > RESP_BATCH_SIZE || next->reads * op->pipeline->reply_size > results_max)
 		return false;

@@ -78,6 +78,7 @@ struct resp_engine {
 	hlc_t instant;     /* of the last operation on a view */
 	/* Hints by the hash of a key. A collision costs only time. */
 	uint16_t writers[RESP_WRITER_SLOTS];       /* batches in flight that write it */
+	size_t expected_size;                      /* the sum of its pipelines' */
 	usec_t contended_us[RESP_CONTENDED_SLOTS]; /* until then, optimism does not pay */
 	uint64_t large[RESP_CONTENDED_SLOTS];      /* the hash itself, if the key has held a large collection */
 };

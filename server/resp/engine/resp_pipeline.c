@@ -40,6 +40,20 @@ static void move_to_key(struct resp_pipeline *p, struct resp_op *op)
 	op->queue = q;
 }
 
+static void set_expected(struct resp_pipeline *p, size_t size)
+{
+	p->engine->expected_size += size - p->expected_size;
+	p->expected_size = size;
+}
+
+/** Replies may stay unread, so the windows of all connections together have to fit into the memory. */
+static size_t window_of(const struct resp_engine *e)
+{
+	uint64_t half = budget_limit(e->budget) / 2, taken = budget_used(e->budget) + e->expected_size;
+	size_t share = (half - MIN(half, taken)) / RESP_WINDOW_SHARE;
+	return MIN(MAX(share, (size_t)RESP_WINDOW_SIZE_MIN), (size_t)RESP_WINDOW_SIZE);
+}
+
 static void start_batch(struct resp_pipeline *p, struct resp_queue *q)
 {
 	KV_ASSERT(q->running == 0);
@@ -52,6 +66,7 @@ static void start_batch(struct resp_pipeline *p, struct resp_queue *q)
 		p->engine->writers[op->hash % RESP_WRITER_SLOTS] += op->counted;
 	}
 	p->running += batch.count;
+	set_expected(p, MIN(p->running * p->reply_size, p->window));
 	if (batch.method == METHOD_DIRECT)
 		resp_direct_start(first);
 	else if (batch.method == METHOD_LOCKING)
@@ -72,8 +87,9 @@ static void advance(struct resp_timer *timer)
 	for (struct resp_op *op;
 	     p->main.running == 0 && (op = resp_queue_next(&p->main, NULL)) && is_ordered_by_key(op);)
 		move_to_key(p, op);
+	p->window = window_of(p->engine);
 	for (uint32_t started = 0; has_work(p); started++) {
-		if (p->unadmitted > 0 || p->running * p->reply_size >= RESP_WINDOW_SIZE || p->is_congested(p))
+		if (p->unadmitted > 0 || p->running * p->reply_size >= p->window || p->is_congested(p))
 			return;
 		if (started == RESP_TURN_BATCHES) { /* their requests show whether admission is open */
 			resp_pipeline_wake(p);
@@ -132,7 +148,8 @@ static void uncount(struct resp_op *op)
 {
 	KV_ASSERT(op->method != METHOD_NONE && op->queue->running > 0);
 	op->pipeline->engine->writers[op->hash % RESP_WRITER_SLOTS] -= op->counted;
-	op->pipeline->running--;
+	if (--op->pipeline->running == 0)
+		set_expected(op->pipeline, 0);
 	op->queue->running--;
 	op->runner = NULL;
 }

@@ -43,8 +43,10 @@ struct resp_pipeline {
 	struct hmap queues; /* of single keys */
 	struct ilist ready; /* those of them that run nothing */
 	struct resp_timer timer;
-	size_t reply_size;  /* expected of the next result */
-	usec_t progress_us; /* when an operation last left a view by its own doing */
+	size_t reply_size;    /* expected of the next result */
+	size_t window;        /* bytes of results that it may expect at a time */
+	size_t expected_size; /* of the results of those that run, as of its last start */
+	usec_t progress_us;   /* when an operation last left a view by its own doing */
 };
 
 /** No batch starts while IS_CONGESTED says that replies pile up. The owner then calls resp_pipeline_run when that ends. */

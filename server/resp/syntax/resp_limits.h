@@ -21,6 +21,8 @@
 #define RESP_QUEUE_SIZE_MAX     (16u << 20)  /* bytes of commands and unsent replies from which on it is not read */
 #define RESP_QUEUE_SIZE_WAITING (256u << 10) /* the same while it waits for admission */
 #define RESP_WINDOW_SIZE        (4u << 20)   /* bytes expected in the replies to requests in flight */
+#define RESP_WINDOW_SIZE_MIN    (64u << 10)  /* the same when memory is short */
+#define RESP_WINDOW_SHARE       16u /* a window takes this fraction of what is left of half of limits.memory */
 #define RESP_REPLY_GUESS_FIRST  (256u << 10) /* the size expected of a reply before any was seen */
 #define RESP_MULTI_SIZE_MAX     (48u << 20)  /* memory of the commands after MULTI, besides RESP_QUEUE_SIZE_MAX */
 #define RESP_PAUSE_US           (10 * USEC_PER_MSEC) /* of a barrier that waits, or has worked for long */
