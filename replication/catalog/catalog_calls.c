@@ -182,6 +182,10 @@ static bool is_awaited(const struct node_core *core, const struct catalog_call *
 {
 	const struct peer *p = &core->detector->peers[node];
 	usec_t now_us = core->now.mono_us;
+	/* A node that is half cut off never confirms. The archiver does without it, and its lease would run out meanwhile. */
+	if (call->change.kind == CATALOG_ARCHIVE_LOCK && node != core->self &&
+	    now_us >= call->committed_us + PING_DOWN_US)
+		return false;
 	bool returning = p->known && p->asked_us != 0 && now_us < p->asked_us + PING_SUSPECT_US &&
 			 now_us < call->committed_us + PING_DOWN_US;
 	return core->catalog_copy->in_force[node] < call->version &&
