@@ -481,11 +481,13 @@ static const struct command table[] = {
 		 FLAG_BIT(FLAG_ENCRYPTION_KEY_FILE),
 	 DOCUMENTS, OUTPUT_TABLE, 10000, 1, -1, cmd_backup_restore},
 	{CLUSTER, "archive run", "URL", "back the cluster up continuously, to a directory or S3",
-	 "URL is file:///dir or s3://bucket/prefix. S3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and\n"
-	 "reads AWS_SESSION_TOKEN, AWS_REGION, AWS_ENDPOINT_URL and AWS_CA_BUNDLE.\n"
+	 "URL is file:///dir or s3://bucket/prefix. S3 credentials come from AWS_ACCESS_KEY_ID and\n"
+	 "AWS_SECRET_ACCESS_KEY, from AWS_WEB_IDENTITY_TOKEN_FILE, or from AWS_PROFILE. It also reads\n"
+	 "AWS_REGION, AWS_ENDPOINT_URL, AWS_CA_BUNDLE and KVCTL_S3_SSE.\n"
 	 "It stores a copy of all keys, then their changes, and at each --interval a mark: a consistent state\n"
 	 "that can be restored. It removes what --keep no longer needs. It runs until it is stopped, and\n"
 	 "continues from the last mark when it starts again. A second archiver waits as a spare.\n"
+	 "The archive remembers --keep, --backlog and --backlog-size until they are given again.\n"
 	 "With --encryption-key-file, objects are encrypted with the first key; further ones are only read.\n"
 	 "With -o jsonl it prints a line for each mark. It needs the role backup.\n"
 	 "Exit code 11 if the archive is another cluster's, or if an encrypted cluster would be archived in\n"

@@ -50,11 +50,11 @@ static enum kv_status fetch(const struct archive *a, const char *name, const str
 
 /* ---- Identity ---- */
 
-enum kv_status archive_read_identity(const struct archive *a, char ret_cluster[UUID_TEXT_SIZE], struct error *err)
+enum kv_status archive_read_identity(const struct archive *a, struct archive_identity *ret, struct error *err)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
 	enum kv_status status = fetch(a, MANIFEST_IDENTITY, NULL, &text, err);
-	if (status == KV_OK && !manifest_decode_identity(buf_slice(&text), ret_cluster))
+	if (status == KV_OK && !manifest_decode_identity(buf_slice(&text), ret))
 		return malformed(MANIFEST_IDENTITY, err);
 	return status;
 }
@@ -62,7 +62,10 @@ enum kv_status archive_read_identity(const struct archive *a, char ret_cluster[U
 enum kv_status archive_identify(struct archive *a, struct error *err)
 {
 	CLEANUP(mark_list_release) struct mark_list marks = {0};
-	enum kv_status status = archive_read_identity(a, a->cluster, err);
+	struct archive_identity identity;
+	enum kv_status status = archive_read_identity(a, &identity, err);
+	if (status == KV_OK)
+		memcpy(a->cluster, identity.cluster, UUID_TEXT_SIZE);
 	if (!archive_is_damage(status))
 		return status;
 	/* Every mark names the cluster too, so the loss of this one object does not cost the archive. */
@@ -76,24 +79,6 @@ enum kv_status archive_identify(struct archive *a, struct error *err)
 	if (marks.count > 0 && (status = archive_read_mark(a, marks.ids[marks.count - 1], &newest, err)) == KV_OK)
 		memcpy(a->cluster, newest.cluster, UUID_TEXT_SIZE);
 	return status;
-}
-
-enum kv_status archive_claim(struct archive *a, const char *cluster, struct error *err)
-{
-	CLEANUP(buf_release) struct buf text = BUF_INIT, object = BUF_INIT;
-	enum kv_status status = archive_identify(a, err);
-	if (status == KV_OK && strcmp(a->cluster, cluster) != 0)
-		return error_set(
-			err, KV_WRONG_CLUSTER,
-			"the archive belongs to cluster %s, and this is cluster %s; give each cluster a URL "
-			"of its own",
-			a->cluster, cluster);
-	if (status != KV_OK && status != KV_NOT_FOUND)
-		return status;
-	snprintf(a->cluster, sizeof a->cluster, "%s", cluster);
-	manifest_encode_identity(cluster, &text);
-	envelope_wrap(a->keys, MANIFEST_IDENTITY, buf_slice(&text), &object);
-	return objstore_put(a->store, MANIFEST_IDENTITY, buf_slice(&object), err);
 }
 
 /* ---- Objects ---- */
@@ -184,6 +169,11 @@ enum kv_status archive_list_marks(const struct archive *a, const struct mark_id 
 		struct mark_id id;
 		if (!mark_id_parse(listing.entries[i].name, &id))
 			continue;
+		const struct mark_id before = out->count > 0 ? out->ids[out->count - 1] : (struct mark_id){0};
+		if (before.token == id.token && before.number == id.number) {
+			out->twins[0] = before;
+			out->twins[1] = id;
+		}
 		while (out->count > 0 && out->ids[out->count - 1].number >= id.number)
 			out->count--;
 		out->ids[out->count++] = id;

@@ -17,7 +17,7 @@ struct archive {
 	const char *url; /* borrowed */
 	struct objstore *store;
 	struct envelope_keys *keys;
-	char cluster[UUID_TEXT_SIZE]; /* whose data it holds; empty until archive_identify or archive_claim */
+	char cluster[UUID_TEXT_SIZE]; /* whose data it holds; empty until archive_identify or claim_take */
 };
 
 /** Makes no request. KEY_FILES is a comma-separated list, or NULL. KV_INVALID, KV_REFUSED, KV_IO. */
@@ -31,11 +31,8 @@ void archive_release(struct archive *a);
 MUST_USE enum kv_status archive_identify(struct archive *a, struct error *err);
 
 /** Reads only the object that says so. */
-MUST_USE enum kv_status archive_read_identity(const struct archive *a, char ret_cluster[UUID_TEXT_SIZE],
+MUST_USE enum kv_status archive_read_identity(const struct archive *a, struct archive_identity *ret,
 					      struct error *err);
-
-/** Creates the archive of CLUSTER, or seals its identity with the first key. KV_WRONG_CLUSTER: it is another cluster's. */
-MUST_USE enum kv_status archive_claim(struct archive *a, const char *cluster, struct error *err);
 
 /** True for the errors that say that an object is missing or not as it was written. */
 bool archive_is_damage(enum kv_status status);
@@ -67,6 +64,8 @@ MUST_USE enum kv_status archive_read_mark(const struct archive *a, struct mark_i
 struct mark_list {
 	struct mark_id *ids;
 	size_t count;
+	struct mark_id
+		twins[2]; /* the last two with one token and number, which no archiver writes alone; or zeros */
 };
 
 /**

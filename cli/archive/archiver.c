@@ -156,7 +156,11 @@ struct resumption {
 static enum kv_status inspect_archive(struct term *t, struct resumption *r, struct error *err)
 {
 	CLEANUP(segment_list_release) struct segment_list segments = {0};
-	enum kv_status status = archive_list_marks(t->archive, NULL, &r->marks, err);
+	enum kv_status status = claim_check(t->archive, &t->identity, err);
+	if (status == KV_OK || archive_is_damage(status))
+		status = archive_list_marks(t->archive, NULL, &r->marks, err);
+	if (status == KV_OK)
+		status = claim_check_marks(t->archive, &r->marks, err);
 	if (status != KV_OK || r->marks.count == 0)
 		return status;
 	status = archive_read_mark(t->archive, r->marks.ids[r->marks.count - 1], &r->newest, err);
@@ -174,8 +178,6 @@ static bool resume(struct term *t, struct resumption *r)
 {
 	struct error why;
 	for (unsigned failures = 1; inspect_archive(t, r, &why) != KV_OK; failures++) {
-		if (why.status == KV_REFUSED || why.status == KV_VERSION)
-			term_end(t, &why);
 		if (!term_retry(t, failures, &why))
 			return false;
 	}
@@ -200,6 +202,14 @@ static bool open_changes(struct archiver *a, const struct resumption *r)
 	return true;
 }
 
+/** Records the retention, and seals the identity with the first key. */
+static bool store_identity(struct term *t)
+{
+	CLEANUP(buf_release) struct buf object = BUF_INIT;
+	claim_wrap(t->archive, &t->identity, &object);
+	return term_put(t, MANIFEST_IDENTITY, buf_slice(&object));
+}
+
 void archiver_run(struct term *t)
 {
 	struct archiver a = {.term = t};
@@ -212,7 +222,8 @@ void archiver_run(struct term *t)
 		a.recorder =
 			recorder_new(t, count > 0 ? &r.marks.ids[count - 1] : NULL, r.whole ? &r.newest : NULL);
 		mark_list_release(&r.marks);
-		follow_changes(&a);
+		if (store_identity(t))
+			follow_changes(&a);
 		recorder_free(a.recorder);
 		retention_stop(&retention, /* finish= */ t->once && t->first_stored != 0 && !interrupt_pending());
 	}

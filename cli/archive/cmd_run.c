@@ -5,10 +5,12 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "cli/admin/archive_intent.h"
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/archiver.h"
 #include "cli/archive/backoff.h"
 #include "cli/archive/commands.h"
+#include "cli/archive/retention.h"
 #include "cli/cluster/each_node.h"
 #include "cli/text/interrupt.h"
 
@@ -17,7 +19,9 @@ enum { LOCK_POLL_MS = 500, ASK_MS = 3000, HOST_ROOM = 64 };
 struct run {
 	struct ctl *ctl;
 	struct archive archive;
-	uint64_t interval_ms, keep_ms;
+	struct archive_identity identity; /* as last read */
+	uint64_t interval_ms;
+	bool confirmed; /* as a spare, it has seen a mark of the holder */
 };
 
 /* ---- Plain text ---- */
@@ -25,15 +29,19 @@ struct run {
 struct inquiry {
 	struct kv_client *client;
 	const struct kv_node *nodes;
-	_Atomic bool answered, encrypted;
+	_Atomic bool answered, encrypted, denied;
 };
 
 static void ask_node(void *arg, size_t i)
 {
 	struct inquiry *q = arg;
 	struct kv_settings *all;
-	if (q->nodes[i].state == KV_NODE_REMOVED ||
-	    kv_settings_get(q->client, q->nodes[i].client_address, ASK_MS, &all, NULL) != KV_OK)
+	if (q->nodes[i].state == KV_NODE_REMOVED)
+		return;
+	enum kv_status status = kv_settings_get(q->client, q->nodes[i].client_address, ASK_MS, &all, NULL);
+	if (status_class(status) == STATUS_FINAL)
+		q->denied = true;
+	if (status != KV_OK)
 		return;
 	for (const struct kv_setting *s = all->settings; s != all->settings + all->count; s++) {
 		if (strcmp(s->name, "storage.encryption_key_file") == 0 && s->value && *s->value)
@@ -57,6 +65,10 @@ static int check_plain_text(struct ctl *ctl)
 	kv_nodes_free(nodes);
 	if (q.answered && !q.encrypted)
 		return 0;
+	if (!q.answered && !q.denied) {
+		ctl_say(ctl, "no node responds; see kvctl status");
+		return status_exit_code(KV_UNAVAILABLE);
+	}
 	ctl_say(ctl, "%s, and the archive would be in plain text; pass --encryption-key-file, or --unencrypted",
 		q.encrypted ? "this cluster encrypts its data at rest"
 			    : "no node told this user whether it encrypts its data at rest");
@@ -65,23 +77,62 @@ static int check_plain_text(struct ctl *ctl)
 
 /* ---- The lock ---- */
 
-/** Waits as a spare while another archiver holds the lock, and for a cluster that is unavailable. */
-static int take_lock(const struct run *r, uint64_t *ret_token)
+/** deploy waits for these words. The holder of the lock may be writing to another URL, so the archive is the witness. */
+static void confirm_holder(struct run *r, const struct kv_archive_info *info)
 {
-	struct ctl *ctl = r->ctl;
+	CLEANUP(mark_list_release) struct mark_list marks = {0};
+	if (r->confirmed || r->ctl->args.once ||
+	    archive_list_marks(&r->archive, &(struct mark_id){.token = info->token}, &marks, NULL) != KV_OK ||
+	    marks.count == 0)
+		return;
+	r->confirmed = true;
+	ctl_say(r->ctl, "a mark is stored by %s", info->archiver);
+}
+
+static enum kv_status try_lock(const struct run *r, uint64_t *ret_token, struct kv_error *err)
+{
+	const struct archive_identity wanted = retention_with_flags(r->identity, &r->ctl->args);
 	struct kv_archive_options options = KV_ARCHIVE_OPTIONS_INIT;
 	char host[HOST_ROOM] = "", name[KV_ARCHIVE_NAME_MAX + 1];
 	gethostname(host, sizeof host - 1);
 	snprintf(name, sizeof name, "%s:%d %.120s", host, (int)getpid(), r->archive.url);
 	options.name = name;
 	options.interval_ms = (uint32_t)r->interval_ms;
-	options.retention_ms = ctl->args.backlog_ms;
-	options.retention_bytes = ctl->args.backlog_bytes;
+	options.retention_ms = wanted.backlog_ms;
+	options.retention_bytes = wanted.backlog_bytes;
+	return kv_archive_lock(r->ctl->client, &options, ret_token, err);
+}
+
+/** An archiver that cannot use the storage must leave the lock to one that can. */
+static int await_storage(struct run *r)
+{
+	struct error why;
+	for (unsigned failures = 1; claim_take(&r->archive, &r->identity, &why) != KV_OK; failures++) {
+		if (r->ctl->args.once || term_is_refusal(why.status))
+			return archive_ctl_fail(r->ctl, &why);
+		if (failures == 1)
+			ctl_say(r->ctl, "waiting for the storage: %s", why.message);
+		if (!backoff_sleep(backoff_ms(failures)))
+			return INTERRUPT_EXIT_CODE;
+	}
+	return 0;
+}
+
+/** Waits as a spare while another archiver holds the lock, and for a cluster that is unavailable. */
+static int take_lock(struct run *r, uint64_t *ret_token)
+{
+	struct ctl *ctl = r->ctl;
 	usec_t until_us = ctl->args.once ? clock_mono_us() + 2 * USEC_PER_MSEC * KV_ARCHIVE_LEASE_MS : USEC_NEVER;
 	enum kv_status reported = KV_OK;
 	do {
+		struct kv_archive_info info = {.size = sizeof info};
 		struct kv_error err;
-		enum kv_status status = kv_archive_lock(ctl->client, &options, ret_token, &err);
+		enum kv_status status = kv_archive_info(ctl->client, &info, &err);
+		int code = status == KV_OK && !info.locked ? await_storage(r) : 0;
+		if (code != 0)
+			return code;
+		if (status == KV_OK)
+			status = try_lock(r, ret_token, &err);
 		if (status == KV_OK)
 			return 0;
 		if (status_class(status) == STATUS_FINAL || clock_mono_us() > until_us)
@@ -90,6 +141,8 @@ static int take_lock(const struct run *r, uint64_t *ret_token)
 			ctl_say(ctl, "waiting %s: %s",
 				status == KV_CONDITION_FAILED ? "as a spare" : "for the cluster", err.message);
 		reported = status;
+		if (info.locked)
+			confirm_holder(r, &info);
 	} while (backoff_sleep(LOCK_POLL_MS));
 	return INTERRUPT_EXIT_CODE;
 }
@@ -98,15 +151,13 @@ static int take_lock(const struct run *r, uint64_t *ret_token)
 static int serve_term(struct run *r)
 {
 	struct ctl *ctl = r->ctl;
-	struct term term = {.ctl = ctl,
-			    .archive = &r->archive,
-			    .interval_ms = r->interval_ms,
-			    .keep_ms = r->keep_ms,
-			    .once = ctl->args.once};
+	struct term term = {
+		.ctl = ctl, .archive = &r->archive, .interval_ms = r->interval_ms, .once = ctl->args.once};
 	struct error why;
 	int code = take_lock(r, &term.lock_token);
 	if (code != 0)
 		return code;
+	term.identity = r->identity;
 	term_begin(&term);
 	code = check_plain_text(ctl); /* again: a spare may have waited for months */
 	if (code == 0) {
@@ -114,6 +165,7 @@ static int serve_term(struct run *r)
 		archiver_run(&term);
 	}
 	enum kv_status status = term_release(&term, &why);
+	r->identity = term.identity;
 	if (code != 0 || status == KV_OK)
 		return code == 0 && interrupt_pending() ? INTERRUPT_EXIT_CODE : code;
 	code = archive_ctl_fail(ctl, &why);
@@ -122,7 +174,7 @@ static int serve_term(struct run *r)
 
 /* ---- Commands ---- */
 
-/** Finds every mistake in the set-up before the cluster counts as archived. */
+/** Finds the mistakes in the set-up. Nobody may be reading the log of a service, so the cluster learns of them too. */
 static int prepare(struct run *r)
 {
 	struct ctl *ctl = r->ctl;
@@ -133,16 +185,21 @@ static int prepare(struct run *r)
 	if (ctl->args.unencrypted && ctl->args.encryption_key_files)
 		return ctl_usage(ctl, "--unencrypted cannot be combined with --encryption-key-file");
 	int code = archive_ctl_init(&r->archive, ctl, ctl->operands[0]);
-	if (code != 0)
+	if (code == status_exit_code(KV_INVALID))
 		return code;
 	if (!ctl_open(ctl, NULL))
-		return ctl_not_open();
+		return code != 0 ? code : ctl_not_open();
 	if (kv_cluster_info(ctl->client, &cluster, &err) != KV_OK ||
 	    kv_archive_info(ctl->client, &info, &err) != KV_OK)
-		return ctl_fail(ctl, NULL, &err);
-	code = check_plain_text(ctl);
-	if (code == 0 && archive_claim(&r->archive, cluster.uuid, &why) != KV_OK)
+		return code != 0 ? code : ctl_fail(ctl, NULL, &err);
+	r->identity = retention_with_flags(r->identity, &ctl->args);
+	memcpy(r->identity.cluster, cluster.uuid, UUID_TEXT_SIZE);
+	if (code == 0)
+		code = check_plain_text(ctl);
+	if (code == 0 && claim_take(&r->archive, &r->identity, &why) != KV_OK)
 		code = archive_ctl_fail(ctl, &why);
+	if (code != 0 && !info.standby)
+		archive_intent_declare(ctl);
 	return code;
 }
 
@@ -150,8 +207,7 @@ int cmd_archive_run(struct ctl *ctl)
 {
 	const struct args *args = &ctl->args;
 	struct run r = {.ctl = ctl,
-			.interval_ms = args->interval_ms ? args->interval_ms : ARCHIVE_INTERVAL_MS_DEFAULT,
-			.keep_ms = args->keep_ms ? args->keep_ms : ARCHIVE_KEEP_MS_DEFAULT};
+			.interval_ms = args->interval_ms ? args->interval_ms : ARCHIVE_INTERVAL_MS_DEFAULT};
 	if (r.interval_ms < ARCHIVE_INTERVAL_MS_MIN || r.interval_ms > ARCHIVE_INTERVAL_MS_MAX)
 		return ctl_usage(ctl, "--interval must be from 100ms to 1d");
 	int code = prepare(&r);

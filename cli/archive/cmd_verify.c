@@ -167,9 +167,9 @@ static void check_numbers(struct check *c, const struct mark_list *marks)
 static void check_identity(struct check *c)
 {
 	struct error why;
-	char cluster[UUID_TEXT_SIZE];
+	struct archive_identity identity;
 	c->mark = UINT64_MAX;
-	judge(c, archive_read_identity(&c->archive, cluster, &why), &why);
+	judge(c, archive_read_identity(&c->archive, &identity, &why), &why);
 }
 
 static int report(struct check *c)

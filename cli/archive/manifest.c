@@ -132,10 +132,13 @@ static void dump(json_t *object, struct buf *out)
 	json_decref(object);
 }
 
-void manifest_encode_identity(const char *cluster, struct buf *out)
+void manifest_encode_identity(const struct archive_identity *identity, struct buf *out)
 {
 	json_t *object = json_object();
-	json_set_text(object, "cluster", cluster);
+	json_set_text(object, "cluster", identity->cluster);
+	json_set_number(object, "keep_ms", MIN(identity->keep_ms, (uint64_t)INT64_MAX));
+	json_set_number(object, "backlog_ms", MIN(identity->backlog_ms, (uint64_t)INT64_MAX));
+	json_set_number(object, "backlog_bytes", MIN(identity->backlog_bytes, (uint64_t)INT64_MAX));
 	dump(object, out);
 }
 
@@ -232,10 +235,17 @@ static bool read_chain(const json_t *object, struct object_id last, struct chain
 	return object_id_compare(before, last) <= 0 && object_id_compare(ret->earlier.id, last) <= 0;
 }
 
-bool manifest_decode_identity(struct slice text, char ret_cluster[UUID_TEXT_SIZE])
+static bool get_number_or_zero(const json_t *object, const char *field, uint64_t *ret)
+{
+	return get_number(object, field, ret) || !json_object_get(object, field);
+}
+
+bool manifest_decode_identity(struct slice text, struct archive_identity *ret)
 {
 	CLEANUP(json_release) json_t *object = load(text);
-	return get_cluster(object, ret_cluster);
+	return get_cluster(object, ret->cluster) && get_number_or_zero(object, "keep_ms", &ret->keep_ms) &&
+	       get_number_or_zero(object, "backlog_ms", &ret->backlog_ms) &&
+	       get_number_or_zero(object, "backlog_bytes", &ret->backlog_bytes);
 }
 
 bool manifest_decode_list(struct slice text, struct object_id id, struct chain *ret)

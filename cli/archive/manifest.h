@@ -104,10 +104,17 @@ struct archive_mark {
 	uint8_t cursor[MANIFEST_CURSOR_SIZE_MAX];
 };
 
+/** Whose archive it is, and what it was told to keep. */
+struct archive_identity {
+	char cluster[UUID_TEXT_SIZE];
+	uint64_t keep_ms;                   /* 0: unknown, since release 0.3.0 does not record it */
+	uint64_t backlog_ms, backlog_bytes; /* 0: the default */
+};
+
 /* The encoders append to OUT. After a decoder has returned false, *RET is undefined. */
 
-void manifest_encode_identity(const char *cluster, struct buf *out);
-MUST_USE bool manifest_decode_identity(struct slice text, char ret_cluster[UUID_TEXT_SIZE]);
+void manifest_encode_identity(const struct archive_identity *identity, struct buf *out);
+MUST_USE bool manifest_decode_identity(struct slice text, struct archive_identity *ret);
 
 void manifest_encode_list(const struct chain *chain, struct buf *out);
 

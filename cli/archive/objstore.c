@@ -38,7 +38,13 @@ void objstore_close(struct objstore *s)
 enum kv_status objstore_put(struct objstore *s, const char *name, struct slice bytes, struct error *err)
 {
 	KV_ASSERT(is_name(name));
-	return s->put(s, name, bytes, err);
+	return s->put(s, name, bytes, /* if_absent= */ false, err);
+}
+
+enum kv_status objstore_create(struct objstore *s, const char *name, struct slice bytes, struct error *err)
+{
+	KV_ASSERT(is_name(name));
+	return s->put(s, name, bytes, /* if_absent= */ true, err);
 }
 
 enum kv_status objstore_get(struct objstore *s, const char *name, size_t size_max, struct buf *out,

@@ -5,7 +5,7 @@
  * A name is "FILE" or "FOLDER/FILE", of letters, digits, '-' and '.'. A put is atomic and durable: a reader sees the whole
  * object or none. Any number of threads may share a store. Calls block, and retry what may pass.
  *
- * Every call can fail with KV_IO, KV_DENIED, KV_UNAVAILABLE (the retries ran out) or KV_CLOSED (Ctrl-C).
+ * Every call can fail with KV_IO, KV_DENIED, KV_INVALID (no credentials), KV_UNAVAILABLE (the retries ran out) or KV_CLOSED (Ctrl-C).
  */
 #ifndef KV_CLI_ARCHIVE_OBJSTORE_H
 #define KV_CLI_ARCHIVE_OBJSTORE_H
@@ -35,7 +35,8 @@ struct objstore_range {
 
 /** A back end embeds this. */
 struct objstore {
-	enum kv_status (*put)(struct objstore *s, const char *name, struct slice bytes, struct error *err);
+	enum kv_status (*put)(struct objstore *s, const char *name, struct slice bytes, bool if_absent,
+			      struct error *err);
 	enum kv_status (*get)(struct objstore *s, const char *name, size_t size_max, struct buf *out,
 			      struct error *err);
 	enum kv_status (*list)(struct objstore *s, const struct objstore_range *range, struct objstore_listing *out,
@@ -50,7 +51,15 @@ MUST_USE enum kv_status objstore_open(const char *url, unsigned stall_ms, struct
 /** NULL is allowed. */
 void objstore_close(struct objstore *s);
 
+/** KV_NO_SPACE: the storage is full. */
 MUST_USE enum kv_status objstore_put(struct objstore *s, const char *name, struct slice bytes, struct error *err);
+
+/**
+ * A put that leaves an existing object as it is. That is no error, since it may be from an attempt whose response was lost: read the
+ * object to learn who won. Storage without conditional writes replaces it.
+ */
+MUST_USE enum kv_status objstore_create(struct objstore *s, const char *name, struct slice bytes,
+					struct error *err);
 
 /** Replaces the content of OUT. KV_NOT_FOUND. KV_CORRUPT: the object is larger than SIZE_MAX. */
 MUST_USE enum kv_status objstore_get(struct objstore *s, const char *name, size_t size_max, struct buf *out,

@@ -34,7 +34,8 @@ static const char *parent_of(const char *path, struct buf *out)
 
 static enum kv_status fail(struct error *err, const char *action, const char *path)
 {
-	return error_set(err, errno == EACCES ? KV_DENIED : KV_IO, "cannot %s %.160s: %s", action, path,
+	enum kv_status status = errno == ENOSPC || errno == EDQUOT ? KV_NO_SPACE : KV_IO;
+	return error_set(err, errno == EACCES ? KV_DENIED : status, "cannot %s %.160s: %s", action, path,
 			 strerror(errno));
 }
 
@@ -55,7 +56,16 @@ static bool make_folder(const char *path)
 	return mkdir(path, 0700) == 0 ? sync_folder(parent_of(path, &parent)) : errno == EEXIST;
 }
 
-static enum kv_status file_put(struct objstore *s, const char *name, struct slice bytes, struct error *err)
+/** A link fails if its name exists, also on NFS. Some file systems have no links. */
+static bool publish(const char *temporary, const char *path, bool if_absent)
+{
+	if (if_absent && (link(temporary, path) == 0 || errno == EEXIST || access(path, F_OK) == 0))
+		return unlink(temporary) == 0;
+	return rename(temporary, path) == 0;
+}
+
+static enum kv_status file_put(struct objstore *s, const char *name, struct slice bytes, bool if_absent,
+			       struct error *err)
 {
 	CLEANUP(buf_release) struct buf path = BUF_INIT, folder = BUF_INIT, temporary = BUF_INIT;
 	parent_of(path_of(s, name, &path), &folder);
@@ -71,7 +81,7 @@ static enum kv_status file_put(struct objstore *s, const char *name, struct slic
 		fd_write_all(fd, bytes) && fsync(fd) == 0 ? KV_OK : fail(err, "write", buf_cstr(&path));
 	close(fd);
 	if (status == KV_OK &&
-	    (rename(buf_cstr(&temporary), buf_cstr(&path)) != 0 || !sync_folder(buf_cstr(&folder))))
+	    (!publish(buf_cstr(&temporary), buf_cstr(&path), if_absent) || !sync_folder(buf_cstr(&folder))))
 		status = fail(err, "store", buf_cstr(&path));
 	if (status != KV_OK)
 		unlink(buf_cstr(&temporary));

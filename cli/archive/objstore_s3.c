@@ -1,19 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Objects in S3 or a server like it. Credentials come from the environment alone: there is no discovery. */
+/* Objects in S3 or a server like it. */
 #include <ctype.h>
 
 #include "cli/archive/backoff.h"
 #include "cli/archive/limits.h"
 #include "cli/archive/objstore.h"
-#include "cli/archive/s3_http.h"
+#include "cli/archive/s3_credentials.h"
+#include "cli/archive/s3_profile.h"
 #include "cli/archive/s3_xml.h"
-#include "cli/text/text.h"
 
 enum { PREFIX_SIZE_MAX = 800, BUCKET_SIZE_MAX = 255 };
 
 struct s3_store {
 	struct objstore base;
 	struct s3_http *http;
+	struct s3_credentials *credentials;
+	json_t *profile;  /* the options of `http` borrow from it */
 	char *bucket_url; /* ends with a slash if the bucket is in the host name */
 	char *prefix;     /* empty, or ends with a slash */
 };
@@ -25,22 +27,27 @@ static struct s3_store *s3_of(struct objstore *s) { return container_of(s, struc
 static bool is_transient(long code, const char *name)
 {
 	return (code >= 500 && code != 501) || code == 408 || code == 429 || strcmp(name, "RequestTimeout") == 0 ||
-	       strcmp(name, "OperationAborted") == 0 || strcmp(name, "XAmzContentSHA256Mismatch") == 0;
+	       strcmp(name, "OperationAborted") == 0 || strcmp(name, "XAmzContentSHA256Mismatch") == 0 ||
+	       strcmp(name, "BadDigest") == 0 || strcmp(name, "ConditionalRequestConflict") == 0;
 }
 
-static enum kv_status explain_refusal(long code, struct slice reply, struct error *err)
+static enum kv_status explain_refusal(const struct s3_http_request *request, long code, struct slice reply,
+				      struct error *err)
 {
 	CLEANUP(s3_xml_release) struct s3_xml document = {0};
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
-	if (s3_xml_parse(reply, &document) && document.code.size > 0) {
-		buf_append_str(&text, " ");
-		text_escape_all(&text, buf_slice(&document.code));
-		buf_append_str(&text, ": ");
-		text_escape_all(&text, buf_slice(&document.message));
-	}
+	const char *words = s3_xml_parse(reply, &document) ? s3_xml_error(&document, &text) : "";
 	const char *name = buf_cstr(&document.code), *advice = "";
 	enum kv_status status = is_transient(code, name) ? KV_UNAVAILABLE : KV_IO;
-	if (code == 401 || code == 403) {
+	if (request->if_absent && (code == 501 || strcmp(name, "NotImplemented") == 0)) {
+		status = KV_UNSUPPORTED;
+	} else if (code == 507 || strstr(name, "QuotaExceeded")) {
+		status = KV_NO_SPACE;
+	} else if (strcmp(name, "ExpiredToken") == 0 || strcmp(name, "InvalidToken") == 0 ||
+		   strcmp(name, "TokenRefreshRequired") == 0) {
+		status = KV_DENIED;
+		advice = "; use credentials that renew, or give new ones";
+	} else if (code == 401 || code == 403) {
 		status = KV_DENIED;
 		advice = "; check the AWS_* variables and the bucket's policy";
 	} else if (strcmp(name, "NoSuchBucket") == 0) {
@@ -50,7 +57,7 @@ static enum kv_status explain_refusal(long code, struct slice reply, struct erro
 	} else if (code / 100 == 3 || strcmp(name, "AuthorizationHeaderMalformed") == 0) {
 		advice = "; set AWS_REGION to the bucket's region";
 	}
-	return error_set(err, status, "HTTP %ld%.90s%s", code, buf_cstr(&text), advice);
+	return error_set(err, status, "HTTP %ld%.90s%s", code, words, advice);
 }
 
 /** A listing that was cut may come without a length, so only its parser notices. */
@@ -60,15 +67,28 @@ static bool is_whole_listing(struct slice reply)
 	return s3_xml_parse(reply, &document) && document.is_listing;
 }
 
+/** KEYS get the credentials that it has sent, if any. */
+static enum kv_status send_signed(struct s3_store *s, const struct s3_http_request *request, struct s3_keys *keys,
+				  struct buf *reply, struct error *err)
+{
+	long code = 0;
+	enum kv_status status = s3_credentials_get(s->credentials, keys, err);
+	if (status == KV_OK)
+		status = s3_http_send(s->http, request, keys, reply, &code, err);
+	if (status != KV_OK || code / 100 == 2 || (code == 412 && request->if_absent))
+		return status;
+	return explain_refusal(request, code, buf_slice(reply), err);
+}
+
 static enum kv_status attempt(struct s3_store *s, const struct s3_http_request *request, bool lists,
 			      struct buf *reply, struct error *err)
 {
-	long code = 0;
-	enum kv_status status = s3_http_send(s->http, request, reply, &code, err);
+	struct s3_keys keys = {0};
+	enum kv_status status = send_signed(s, request, &keys, reply, err);
+	if (status == KV_DENIED && keys.access[0] && s3_credentials_replace(s->credentials, &keys))
+		status = send_signed(s, request, &keys, reply, err);
 	if (status != KV_OK)
 		return status;
-	if (code / 100 != 2)
-		return explain_refusal(code, buf_slice(reply), err);
 	if (lists && !is_whole_listing(buf_slice(reply)))
 		return error_set(err, KV_UNAVAILABLE, "the response is not a listing");
 	return KV_OK;
@@ -99,10 +119,14 @@ static enum kv_status send_for_object(struct objstore *store, struct s3_http_req
 	return send_with_retries(s, &request, name, reply, err);
 }
 
-static enum kv_status s3_put(struct objstore *s, const char *name, struct slice bytes, struct error *err)
+static enum kv_status s3_put(struct objstore *s, const char *name, struct slice bytes, bool if_absent,
+			     struct error *err)
 {
 	CLEANUP(buf_release) struct buf reply = BUF_INIT;
-	return send_for_object(s, (struct s3_http_request){.method = "PUT", .body = bytes}, name, &reply, err);
+	struct s3_http_request request = {.method = "PUT", .body = bytes, .if_absent = if_absent};
+	enum kv_status status = send_for_object(s, request, name, &reply, err);
+	request.if_absent = false;
+	return status == KV_UNSUPPORTED ? send_for_object(s, request, name, &reply, err) : status;
 }
 
 static enum kv_status s3_get(struct objstore *s, const char *name, size_t size_max, struct buf *out,
@@ -138,17 +162,6 @@ static void on_object(void *arg, const char *key, uint64_t size)
 	page->past_range |= page->range->before && strcmp(name, page->range->before) >= 0;
 }
 
-/** Percent-encodes TEXT as the canonical query of a signature does. */
-static void append_escaped(struct buf *out, const char *text)
-{
-	for (const unsigned char *at = (const unsigned char *)text; *at; at++) {
-		if (*at < 0x80 && (isalnum(*at) || strchr("-_.~", *at)))
-			buf_append_u8(out, *at);
-		else
-			buf_printf(out, "%%%02X", *at);
-	}
-}
-
 /** The parameters are in alphabetical order. */
 static const char *listing_url(const struct s3_store *s, const struct objstore_range *range, const char *token,
 			       struct buf *out)
@@ -157,16 +170,16 @@ static const char *listing_url(const struct s3_store *s, const struct objstore_r
 	buf_printf(out, "%s?", s->bucket_url);
 	if (*token) {
 		buf_append_str(out, "continuation-token=");
-		append_escaped(out, token);
+		s3_http_escape(out, token);
 		buf_append_str(out, "&");
 	}
 	buf_append_str(out, "list-type=2&prefix=");
-	append_escaped(out, s->prefix);
-	append_escaped(out, range->folder);
+	s3_http_escape(out, s->prefix);
+	s3_http_escape(out, range->folder);
 	if (range->after && !*token) {
 		buf_append_str(out, "&start-after=");
-		append_escaped(out, s->prefix);
-		append_escaped(out, range->after);
+		s3_http_escape(out, s->prefix);
+		s3_http_escape(out, range->after);
 	}
 	return buf_cstr(out);
 }
@@ -205,19 +218,12 @@ static enum kv_status s3_list(struct objstore *store, const struct objstore_rang
 static void s3_close(struct objstore *store)
 {
 	struct s3_store *s = s3_of(store);
+	s3_credentials_free(s->credentials);
 	s3_http_free(s->http);
+	json_decref(s->profile);
 	free(s->bucket_url);
 	free(s->prefix);
 	free(s);
-}
-
-/** The first of two variables that is not empty, or NULL. SECOND may be NULL. */
-static const char *variable(const char *first, const char *second)
-{
-	const char *value = getenv(first);
-	if (!(value && *value) && second)
-		value = getenv(second);
-	return value && *value ? value : NULL;
 }
 
 /** True if TEXT has only ASCII letters, digits and OTHERS. */
@@ -230,50 +236,66 @@ static bool is_made_of(struct slice text, const char *others)
 	return true;
 }
 
-static enum kv_status read_environment(struct s3_http_options *options, struct error *err)
+static enum kv_status read_options(const json_t *profile, struct s3_http_options *o, struct error *err)
 {
-	const char *region = variable("AWS_REGION", "AWS_DEFAULT_REGION");
-	options->region = region ? region : "us-east-1";
-	options->access_key = variable("AWS_ACCESS_KEY_ID", NULL);
-	options->secret_key = variable("AWS_SECRET_ACCESS_KEY", NULL);
-	options->session_token = variable("AWS_SESSION_TOKEN", NULL);
-	options->ca_file = variable("AWS_CA_BUNDLE", NULL);
-	if (!options->access_key || !options->secret_key)
+	const char *region = s3_profile_setting(profile, "AWS_REGION", "AWS_DEFAULT_REGION", "region");
+	o->region = region ? region : "us-east-1";
+	o->ca_file = s3_profile_setting(profile, "AWS_CA_BUNDLE", NULL, "ca_bundle");
+	o->sse = s3_profile_variable("KVCTL_S3_SSE", NULL);
+	o->sse_key = s3_profile_variable("KVCTL_S3_SSE_KMS_KEY_ID", NULL);
+	bool kms = o->sse && (strcmp(o->sse, "aws:kms") == 0 || strcmp(o->sse, "aws:kms:dsse") == 0);
+	if (!is_made_of(slice_str(o->region), "-_"))
+		return error_set(err, KV_INVALID, "AWS_REGION must be the name of a region, like eu-west-1");
+	if (o->sse && !kms && strcmp(o->sse, "AES256") != 0)
+		return error_set(err, KV_INVALID, "KVCTL_S3_SSE must be AES256, aws:kms or aws:kms:dsse");
+	if (o->sse_key && !(kms && is_made_of(slice_str(o->sse_key), "-_.:/")))
 		return error_set(
 			err, KV_INVALID,
-			"S3 needs credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. kvctl reads no "
-			"profile and asks no metadata service");
-	if (!is_made_of(slice_str(options->region), "-_"))
-		return error_set(err, KV_INVALID, "AWS_REGION must be the name of a region, like eu-west-1");
-	if (strpbrk(options->access_key, "\r\n") ||
-	    (options->session_token && strpbrk(options->session_token, "\r\n")))
-		return error_set(err, KV_INVALID,
-				 "AWS_ACCESS_KEY_ID and AWS_SESSION_TOKEN must not hold a line break");
+			"KVCTL_S3_SSE_KMS_KEY_ID must be the ID, alias or ARN of a key, and needs KVCTL_S3_SSE=aws:kms");
 	return KV_OK;
 }
 
-/** Another server is addressed by path, and so is a bucket whose name cannot be one label of a host name. */
-static enum kv_status locate_bucket(struct slice bucket, const char *region, struct buf *out, struct error *err)
+static const char *domain_of(const char *region)
 {
-	const char *endpoint = variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
-	const char *name = (const char *)bucket.data;
-	const char *domain = strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
-	if (!endpoint && is_made_of(bucket, "-")) {
-		buf_printf(out, "https://%.*s.s3.%s.%s/", (int)bucket.size, name, region, domain);
-		return KV_OK;
-	}
+	return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
+}
+
+/** Appends the URL of SERVICE, with a slash at its end. ENDPOINT is NULL for Amazon's. */
+static enum kv_status locate_service(const char *service, const char *endpoint, const char *region, struct buf *out,
+				     struct error *err)
+{
 	if (!endpoint) {
-		buf_printf(out, "https://s3.%s.%s", region, domain);
+		buf_printf(out, "https://%s.%s.%s", service, region, domain_of(region));
 	} else if ((strncmp(endpoint, "http://", 7) == 0 || strncmp(endpoint, "https://", 8) == 0) &&
 		   is_made_of(slice_str(endpoint), "-_.:/[]") && !strchr(":/", strstr(endpoint, "//")[2])) {
 		buf_append_str(out, endpoint);
 	} else {
-		return error_set(err, KV_INVALID, "AWS_ENDPOINT_URL must be like https://s3.example.com:9000");
+		return error_set(err, KV_INVALID, "AWS_ENDPOINT_URL must be like https://%s.example.com:9000",
+				 service);
 	}
 	while (out->data[out->size - 1] == '/')
 		out->size--;
-	buf_printf(out, "/%.*s", (int)bucket.size, name);
+	buf_append_str(out, "/");
 	return KV_OK;
+}
+
+/** Another server is addressed by path, and so is a bucket whose name cannot be one label of a host name. */
+static enum kv_status locate_bucket(const json_t *profile, struct slice bucket, const char *region, struct buf *out,
+				    struct error *err)
+{
+	const char *endpoint =
+		s3_profile_setting(profile, "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "endpoint_url");
+	if (!endpoint && s3_profile_text(profile, "services"))
+		return error_set(err, KV_INVALID,
+				 "kvctl does not read the services of a profile; set AWS_ENDPOINT_URL");
+	if (!endpoint && is_made_of(bucket, "-")) {
+		buf_printf(out, "https://%.*s.s3.%s.%s/", (int)bucket.size, (const char *)bucket.data, region,
+			   domain_of(region));
+		return KV_OK;
+	}
+	enum kv_status status = locate_service("s3", endpoint, region, out, err);
+	buf_append_slice(out, bucket);
+	return status;
 }
 
 /** A path is sent and signed as it is, so a prefix must need no escaping. */
@@ -285,7 +307,8 @@ static bool is_prefix(const char *prefix)
 
 enum kv_status objstore_s3_open(const char *location, unsigned stall_ms, struct objstore **ret, struct error *err)
 {
-	CLEANUP(buf_release) struct buf url = BUF_INIT, prefix = BUF_INIT;
+	CLEANUP(buf_release) struct buf url = BUF_INIT, sts_url = BUF_INIT, prefix = BUF_INIT;
+	CLEANUP(json_release) json_t *profile = json_object();
 	struct slice bucket = slice_of(location, strcspn(location, "/"));
 	buf_append_str(&prefix, location + bucket.size + (location[bucket.size] == '/'));
 	if (prefix.size > 0 && prefix.data[prefix.size - 1] != '/')
@@ -299,9 +322,14 @@ enum kv_status objstore_s3_open(const char *location, unsigned stall_ms, struct 
 			location);
 	struct s3_http_options options = {.stall_ms = stall_ms};
 	struct s3_http *http = NULL;
-	enum kv_status status = read_environment(&options, err);
+	enum kv_status status = s3_credentials_are_fixed() ? KV_OK : s3_profile_load(profile, err);
+	const char *sts = s3_profile_setting(profile, "AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL", "endpoint_url");
 	if (status == KV_OK)
-		status = locate_bucket(bucket, options.region, &url, err);
+		status = read_options(profile, &options, err);
+	if (status == KV_OK)
+		status = locate_bucket(profile, bucket, options.region, &url, err);
+	if (status == KV_OK && !s3_credentials_are_fixed())
+		status = locate_service("sts", sts, options.region, &sts_url, err);
 	if (status == KV_OK)
 		status = s3_http_new(&options, &http, err);
 	if (status != KV_OK)
@@ -310,6 +338,8 @@ enum kv_status objstore_s3_open(const char *location, unsigned stall_ms, struct 
 	*s = (struct s3_store){
 		.base = {.put = s3_put, .get = s3_get, .list = s3_list, .remove = s3_remove, .close = s3_close},
 		.http = http,
+		.credentials = s3_credentials_new(http, buf_cstr(&sts_url)),
+		.profile = json_incref(profile),
 		.bucket_url = xstrdup(buf_cstr(&url)),
 		.prefix = xstrdup(buf_cstr(&prefix))};
 	*ret = &s->base;

@@ -184,11 +184,14 @@ static void record_mark(struct recorder *r, const struct batch *batch)
 	if (batch->base != 0 && batch->base == r->copy.finished)
 		adopt_base(r);
 	/* If the lock is still held, every mark of a successor is later than this one. */
-	if (!r->restorable || !record_catalog(r, batch) || !term_renew(t) || !store_mark(r, batch))
+	if (!r->restorable || !record_catalog(r, batch) || !term_check_marks(t, &r->mark.id) || !term_renew(t) ||
+	    !store_mark(r, batch))
 		return;
 	if (r->mark.id.gap != MARK_GAP_NONE)
 		ctl_say(t->ctl, "marks continue at %s, after a gap", timestamp_of(r->mark.id.time_ms).text);
 	t->mark_ms = r->mark.id.time_ms;
+	if (t->first_stored == 0 && !t->once) /* deploy waits for these words */
+		ctl_say(t->ctl, "a mark is stored, of %s", timestamp_of(r->mark.id.time_ms).text);
 	t->first_stored = r->mark.first;
 	term_renew(t);
 	/* With --once, a base that is due is taken, but not a second one. */

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include <ctype.h>
 #include <curl/curl.h>
 #include <dlfcn.h>
 #include <pthread.h>
@@ -118,11 +119,12 @@ static int on_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_o
 	return interrupt_pending() || clock_mono_us() - t->moved_us > t->stall_us;
 }
 
-static struct curl_slist *make_headers(const struct s3_http *h, const struct s3_http_request *request)
+static struct curl_slist *make_headers(const struct s3_http *h, const struct s3_http_request *request,
+				       const struct s3_keys *keys)
 {
 	CLEANUP(buf_release) struct buf lines = BUF_INIT;
 	struct curl_slist *headers = NULL;
-	s3_sign(&h->options, request, clock_wall_us(), &lines);
+	s3_sign(&h->options, keys, request, clock_wall_us(), &lines);
 	if (request->body.size > 0)
 		buf_append_str(&lines, "Content-Type: application/octet-stream");
 	const char *all = buf_cstr(&lines);
@@ -175,13 +177,15 @@ static enum kv_status translate(CURLcode result, const struct transfer *t, struc
 	}
 }
 
-enum kv_status s3_http_send(struct s3_http *h, const struct s3_http_request *request, struct buf *reply,
-			    long *ret_code, struct error *err)
+/** LOCATION gets the target of a redirect. */
+static enum kv_status send_once(struct s3_http *h, const struct s3_http_request *request,
+				const struct s3_keys *keys, struct buf *reply, struct buf *location, long *ret_code,
+				struct error *err)
 {
 	struct transfer t = {.reply = reply,
 			     .reply_size_max = MAX(request->reply_size_max, (size_t)ERROR_BODY_SIZE_MAX),
 			     .stall_us = h->options.stall_ms * USEC_PER_MSEC};
-	struct curl_slist *headers = make_headers(h, request);
+	struct curl_slist *headers = keys ? make_headers(h, request, keys) : NULL;
 	CURL *handle = take_handle(h);
 	buf_clear(reply);
 	set_request(handle, request, &t);
@@ -191,7 +195,50 @@ enum kv_status s3_http_send(struct s3_http *h, const struct s3_http_request *req
 	t.moved_us = clock_mono_us();
 	CURLcode result = curl.easy_perform(handle);
 	curl.easy_getinfo(handle, CURLINFO_RESPONSE_CODE, ret_code);
+	char *target = NULL;
+	curl.easy_getinfo(handle, CURLINFO_REDIRECT_URL, &target);
+	buf_append_str(location, target ? target : "");
 	give_handle(h, handle);
 	curl.slist_free_all(headers);
 	return translate(result, &t, err);
+}
+
+/** A redirect must not drop TLS: the request has a session token, and perhaps plain data. */
+static bool may_follow(const char *from, const char *to)
+{
+	bool plain =
+		strncmp(from, "http://", strlen("http://")) == 0 && strncmp(to, "http://", strlen("http://")) == 0;
+	return (plain || strncmp(to, "https://", strlen("https://")) == 0) && strchr(strstr(to, "//") + 2, '/');
+}
+
+enum kv_status s3_http_send(struct s3_http *h, const struct s3_http_request *request, const struct s3_keys *keys,
+			    struct buf *reply, long *ret_code, struct error *err)
+{
+	CLEANUP(buf_release) struct buf url = BUF_INIT;
+	struct s3_http_request next = *request;
+	for (unsigned redirects = 0; redirects <= ARCHIVE_S3_REDIRECTS_MAX; redirects++) {
+		CLEANUP(buf_release) struct buf location = BUF_INIT;
+		enum kv_status status = send_once(h, &next, keys, reply, &location, ret_code, err);
+		if (status != KV_OK || *ret_code != 307 || !keys)
+			return status;
+		/* The query stays, since it is in the form that a signature needs. */
+		location.size = strcspn(buf_cstr(&location), "?#");
+		if (!may_follow(next.url, buf_cstr(&location)))
+			return error_set(err, KV_IO,
+					 "HTTP 307 without an https:// location; check AWS_ENDPOINT_URL");
+		buf_clear(&url);
+		buf_printf(&url, "%s%s", buf_cstr(&location), request->url + strcspn(request->url, "?"));
+		next.url = buf_cstr(&url);
+	}
+	return error_set(err, KV_IO, "too many redirects; check AWS_ENDPOINT_URL and AWS_REGION");
+}
+
+void s3_http_escape(struct buf *out, const char *text)
+{
+	for (const unsigned char *at = (const unsigned char *)text; *at; at++) {
+		if (*at < 0x80 && (isalnum(*at) || strchr("-_.~", *at)))
+			buf_append_u8(out, *at);
+		else
+			buf_printf(out, "%%%02X", *at);
+	}
 }

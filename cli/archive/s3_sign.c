@@ -38,10 +38,11 @@ static void add_header(struct signed_headers *h, const char *name, struct slice 
 }
 
 /** The key is the secret, narrowed by each part of the scope in turn. */
-static struct digest sign_text(const struct s3_http_options *options, const char *day, struct slice text)
+static struct digest sign_text(const struct s3_http_options *options, const struct s3_keys *keys, const char *day,
+			       struct slice text)
 {
 	CLEANUP(buf_release) struct buf secret = BUF_INIT;
-	buf_printf(&secret, "AWS4%s", options->secret_key);
+	buf_printf(&secret, "AWS4%s", keys->secret);
 	struct digest key = digest_keyed(buf_slice(&secret), slice_str(day));
 	const struct slice rest[] = {slice_str(options->region), slice_str("s3"), slice_str("aws4_request"), text};
 	for (size_t i = 0; i < ARRAY_SIZE(rest); i++)
@@ -56,8 +57,8 @@ static const char *hash_of(struct slice bytes, char ret[DIGEST_TEXT_ROOM])
 	return ret;
 }
 
-void s3_sign(const struct s3_http_options *options, const struct s3_http_request *request, usec_t wall_us,
-	     struct buf *out)
+void s3_sign(const struct s3_http_options *options, const struct s3_keys *keys,
+	     const struct s3_http_request *request, usec_t wall_us, struct buf *out)
 {
 	char stamp[sizeof "20130524T000000Z"], day[sizeof "20130524"];
 	time_t seconds = (time_t)(wall_us / USEC_PER_SEC);
@@ -69,11 +70,22 @@ void s3_sign(const struct s3_http_options *options, const struct s3_http_request
 	char payload[DIGEST_TEXT_ROOM], hex[DIGEST_TEXT_ROOM];
 	struct url_parts url = split_url(request->url);
 	struct signed_headers headers = {.names = BUF_INIT, .canonical = BUF_INIT, .lines = out};
+	CLEANUP(buf_release) struct buf md5 = BUF_INIT;
+	bool stores = strcmp(request->method, "PUT") == 0;
+	/* Object Lock needs a checksum. Unlike x-amz-checksum-*, every server knows this one. */
+	if (stores && digest_append_md5(&md5, request->body))
+		add_header(&headers, "content-md5", buf_slice(&md5));
 	add_header(&headers, "host", url.host);
+	if (request->if_absent)
+		add_header(&headers, "if-none-match", slice_str("*"));
 	add_header(&headers, "x-amz-content-sha256", slice_str(hash_of(request->body, payload)));
 	add_header(&headers, "x-amz-date", slice_str(stamp));
-	if (options->session_token)
-		add_header(&headers, "x-amz-security-token", slice_str(options->session_token));
+	if (keys->token[0])
+		add_header(&headers, "x-amz-security-token", slice_str(keys->token));
+	if (stores && options->sse)
+		add_header(&headers, "x-amz-server-side-encryption", slice_str(options->sse));
+	if (stores && options->sse_key)
+		add_header(&headers, "x-amz-server-side-encryption-aws-kms-key-id", slice_str(options->sse_key));
 
 	CLEANUP(buf_release) struct buf canonical = BUF_INIT, scope = BUF_INIT, text = BUF_INIT;
 	buf_printf(&canonical, "%s\n%.*s\n%.*s\n%s\n%s\n%s", request->method, (int)url.path.size,
@@ -81,10 +93,10 @@ void s3_sign(const struct s3_http_options *options, const struct s3_http_request
 		   buf_cstr(&headers.canonical), buf_cstr(&headers.names), payload);
 	buf_printf(&scope, "%s/%s/s3/aws4_request", day, options->region);
 	buf_printf(&text, ALGORITHM "\n%s\n%s\n%s", stamp, buf_cstr(&scope), hash_of(buf_slice(&canonical), hex));
-	struct digest signature = sign_text(options, day, buf_slice(&text));
+	struct digest signature = sign_text(options, keys, day, buf_slice(&text));
 	digest_format(&signature, hex);
 	buf_printf(out, "Authorization: " ALGORITHM " Credential=%s/%s, SignedHeaders=%s, Signature=%s",
-		   options->access_key, buf_cstr(&scope), buf_cstr(&headers.names), hex);
+		   keys->access, buf_cstr(&scope), buf_cstr(&headers.names), hex);
 	buf_append_u8(out, 0);
 	buf_release(&headers.names);
 	buf_release(&headers.canonical);

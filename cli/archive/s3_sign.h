@@ -10,8 +10,8 @@
 #include "base/types.h"
 #include "cli/archive/s3_http.h"
 
-/** Appends the header lines that sign REQUEST at the time WALL_US, Host among them. Each ends with a zero byte. It cannot fail. */
-void s3_sign(const struct s3_http_options *options, const struct s3_http_request *request, usec_t wall_us,
-	     struct buf *out);
+/** Appends the header lines that sign REQUEST at the time WALL_US, and all that are signed. Each ends with a zero byte. It cannot fail. */
+void s3_sign(const struct s3_http_options *options, const struct s3_keys *keys,
+	     const struct s3_http_request *request, usec_t wall_us, struct buf *out);
 
 #endif

@@ -3,6 +3,7 @@
 #include <limits.h>
 
 #include "cli/archive/s3_xml.h"
+#include "cli/text/text.h"
 
 struct parse {
 	XML_Parser parser;
@@ -51,6 +52,14 @@ static void on_end(void *arg, const char *name)
 		keep(p, &d->code);
 	else if (strcmp(name, "Message") == 0)
 		keep(p, &d->message);
+	else if (strcmp(name, "AccessKeyId") == 0)
+		keep(p, &d->access_key);
+	else if (strcmp(name, "SecretAccessKey") == 0)
+		keep(p, &d->secret_key);
+	else if (strcmp(name, "SessionToken") == 0)
+		keep(p, &d->session_token);
+	else if (strcmp(name, "Expiration") == 0)
+		keep(p, &d->expiration);
 	p->depth--;
 }
 
@@ -77,9 +86,24 @@ bool s3_xml_parse(struct slice text, struct s3_xml *document)
 	return parsed;
 }
 
+const char *s3_xml_error(const struct s3_xml *document, struct buf *out)
+{
+	if (document->code.size > 0) {
+		buf_append_str(out, " ");
+		text_escape_all(out, buf_slice(&document->code));
+		buf_append_str(out, ": ");
+		text_escape_all(out, buf_slice(&document->message));
+	}
+	return buf_cstr(out);
+}
+
 void s3_xml_release(struct s3_xml *document)
 {
 	buf_release(&document->next_token);
+	buf_release(&document->access_key);
+	buf_release(&document->secret_key);
+	buf_release(&document->session_token);
+	buf_release(&document->expiration);
 	buf_release(&document->code);
 	buf_release(&document->message);
 }

@@ -26,7 +26,7 @@ bool term_sleep(const struct term *t, uint64_t ms)
 	return !term_is_over(t);
 }
 
-bool term_retry(struct term *t, unsigned failures, const struct error *why)
+static bool back_off(struct term *t, unsigned failures, const struct error *why)
 {
 	if (t->once && !interrupt_pending())
 		term_end(t, why);
@@ -35,6 +35,19 @@ bool term_retry(struct term *t, unsigned failures, const struct error *why)
 	if (failures % REPORT_EVERY == 1)
 		ctl_say(t->ctl, "%s; trying again", why->message);
 	return term_sleep(t, backoff_ms(failures));
+}
+
+bool term_is_refusal(enum kv_status status)
+{
+	return status == KV_WRONG_CLUSTER || status == KV_REFUSED || status == KV_VERSION;
+}
+
+bool term_retry(struct term *t, unsigned failures, const struct error *why)
+{
+	t->failing = true;
+	if (term_is_refusal(why->status))
+		term_end(t, why);
+	return back_off(t, failures, why);
 }
 
 static bool is_final(enum kv_status status)
@@ -48,7 +61,7 @@ bool term_retry_request(struct term *t, unsigned failures, const char *what, con
 	error_set(&why, err->status, "cannot %s: %.200s", what, err->message);
 	if (is_final(err->status))
 		term_end(t, &why);
-	return term_retry(t, failures, &why);
+	return back_off(t, failures, &why);
 }
 
 /* ---- The lock ---- */
@@ -65,11 +78,25 @@ bool term_renew(struct term *t)
 	return status == KV_OK;
 }
 
+static void look_for_successor(struct term *t)
+{
+	struct kv_archive_info info = {.size = sizeof info};
+	struct error why;
+	if (kv_archive_info(t->ctl->client, &info, NULL) != KV_OK || info.token <= t->lock_token)
+		return;
+	error_set(&why, KV_CONDITION_FAILED, "the storage fails, and a spare has taken over (%.150s)",
+		  info.archiver);
+	term_end(t, &why);
+}
+
 static void *keep_renewing(void *arg)
 {
 	struct term *t = arg;
-	for (bool renewed = true; term_sleep(t, renewed ? RENEW_MS : RENEW_MS / 4);)
-		renewed = term_renew(t);
+	for (bool renewed = true; term_sleep(t, renewed ? RENEW_MS : RENEW_MS / 4);) {
+		renewed = !t->failing && term_renew(t);
+		if (t->failing)
+			look_for_successor(t);
+	}
 	return NULL;
 }
 
@@ -99,11 +126,52 @@ struct object_id term_next_id(struct term *t)
 
 struct object_id term_last_id(const struct term *t) { return (struct object_id){t->token, t->objects}; }
 
+bool term_check_marks(struct term *t, const struct mark_id *last)
+{
+	CLEANUP(mark_list_release) struct mark_list later = {0};
+	struct error why;
+	for (unsigned failures = 1; archive_list_marks(t->archive, last, &later, &why) != KV_OK ||
+				    claim_check_marks(t->archive, &later, &why) != KV_OK;
+	     failures++) {
+		if (!term_retry(t, failures, &why))
+			return false;
+	}
+	return true;
+}
+
+/** Storage that has lost the identity may have lost everything. The next term claims and inspects it again. */
+static enum kv_status check_claim(struct term *t, const char *name, struct error *err)
+{
+	struct archive_identity identity;
+	enum kv_status status = claim_check(t->archive, &identity, err);
+	if (!archive_is_damage(status))
+		return status;
+	if (strcmp(name, MANIFEST_IDENTITY) == 0)
+		return KV_OK;
+	t->damaged = true;
+	term_end(t, err);
+	return status;
+}
+
+/** Servers have many ways to say that they are full, so the first failure of any kind makes room. */
+static enum kv_status try_put(struct term *t, const char *name, struct slice object, bool first, struct error *err)
+{
+	enum kv_status status = check_claim(t, name, err);
+	if (status != KV_OK)
+		return status;
+	status = objstore_put(t->archive->store, name, object, err);
+	if (status == KV_OK || !first || term_is_over(t))
+		return status;
+	t->make_room(t->make_room_arg);
+	return t->once ? objstore_put(t->archive->store, name, object, err) : status;
+}
+
 bool term_put(struct term *t, const char *name, struct slice object)
 {
 	struct error why;
 	for (unsigned failures = 0; !term_is_over(t);) {
-		if (objstore_put(t->archive->store, name, object, &why) == KV_OK) {
+		if (try_put(t, name, object, failures == 0, &why) == KV_OK) {
+			t->failing = false;
 			if (failures > 0)
 				ctl_say(t->ctl, "the storage accepts writes again");
 			return true;

@@ -94,7 +94,7 @@ static const struct flag_info flags[FLAG_COUNT] = {
 	[FLAG_GONE] = {"gone", 0, NULL, false, "the node is permanently lost; copy its data from other replicas"},
 	[FLAG_PLAN] = {"plan", 0, NULL, false, "show what would happen without changing anything"},
 	[FLAG_MARK_INTERVAL] = {"interval", 0, "TIME", false, "time between marks, from 100ms to 1d (default 10s)"},
-	[FLAG_KEEP_FOR] = {"keep", 0, "TIME", false, "how far back the archive can be restored (default 7d)"},
+	[FLAG_KEEP_FOR] = {"keep", 0, "TIME", false, "how far back the archive can be restored (7d for a new one)"},
 	[FLAG_BACKLOG] = {"backlog", 0, "TIME", false,
 			  "how long nodes keep changes for an absent archiver (default 24h)"},
 	[FLAG_BACKLOG_SIZE] = {"backlog-size", 0, "SIZE", false, "how much of them each node keeps (default 1GiB)"},

@@ -168,6 +168,19 @@ static int add_nodes(const struct ctl *ctl, struct host_list *hosts)
 	return 0;
 }
 
+/** The script of an earlier release would erase the archivers' credentials. */
+static int renew_script(const struct ctl *ctl)
+{
+	struct error err;
+	bool replaced = false;
+	if (site_renew_script(ctl->operands[0], &replaced, &err) != KV_OK)
+		return fail(ctl, &err);
+	if (replaced)
+		ctl_say(ctl,
+			"deploy is now this release's, and needs its packages on the hosts; the earlier one is deploy.old");
+	return 0;
+}
+
 static int renew(const struct ctl *ctl, struct host_list *hosts)
 {
 	const char *dir = ctl->operands[0];
@@ -191,7 +204,7 @@ static int renew(const struct ctl *ctl, struct host_list *hosts)
 	print_deploy(ctl, hosts);
 	if (all)
 		printf("Deploy the archiver and Prometheus again too, and give other clients their client.pem.\n");
-	return 0;
+	return renew_script(ctl);
 }
 
 static int issue_client(const struct ctl *ctl)
@@ -208,7 +221,7 @@ static int issue_client(const struct ctl *ctl)
 	if (!ctl->args.renew)
 		printf("It logs in as the user %s:\n  kvctl user add %s\n  kvctl user grant %s ROLE\n", user, user,
 		       user);
-	return 0;
+	return ctl->args.renew ? renew_script(ctl) : 0;
 }
 
 int cmd_setup(struct ctl *ctl)

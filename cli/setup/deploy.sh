@@ -6,10 +6,15 @@
 #   deploy archiver URL HOST...    kvd-archive.service, with the AWS_ variables of this shell
 #   deploy prometheus HOST...      Debian's Prometheus, with kvd's alerts
 #
+# It succeeds when the service does its job, and waits WAIT seconds for that (default 300). An archiver keeps the settings and
+# credentials that it is not given.
+#
 # The hosts need the packages kvd and kvctl. The login must be root, or allow sudo without a password. SSH replaces the command
 # ssh, as in SSH='ssh -l root'. Without ssh, copy a folder and this script to the host, and run "sh deploy --here ROLE" in it.
 set -eu
 umask 077
+WAIT=${WAIT:-300}
+since=
 
 fail() {
 	echo "deploy: $*" >&2
@@ -33,6 +38,35 @@ keep() {
 		fail "$2/$1 is another key, so nothing was changed; move it away only if no data needs it"
 }
 
+# log UNIT: what it has written since it last started, and after $since.
+log() {
+	journalctl --quiet --output cat ${since:+--since "@$since"} \
+		"_SYSTEMD_INVOCATION_ID=$(systemctl show --property InvocationID --value "$1")"
+}
+
+# count UNIT PATTERN
+count() {
+	log "$1" | grep -cE "$2" || true
+}
+
+# said UNIT PATTERN [TIMES]: more often than that.
+said() {
+	[ "$(count "$1" "$2")" -gt "${3:-0}" ]
+}
+
+# await UNIT COMMAND...: fails, and shows the log, if the service stops or the time passes before COMMAND succeeds.
+await() {
+	unit=$1 end=$(($(date +%s) + WAIT))
+	shift
+	while [ "$(systemctl is-active "$unit")" = active ]; do
+		if "$@"; then return 0; fi
+		[ "$(date +%s)" -lt $end ] || break
+		sleep 1
+	done
+	journalctl --quiet --output cat --lines 8 --unit "$unit" >&2
+	return 1
+}
+
 here_node() {
 	keep storage.key /etc/kvd
 	if [ ! -e /etc/kvd/storage.key ] && grep -s '^peer=' /var/lib/kvd/addresses | grep -qvx 'peer=127.0.0.1:7101'; then
@@ -47,15 +81,75 @@ here_node() {
 		(cd / && runuser -u kvd -- kvd --config /etc/kvd/kvd.yaml --encrypt >/dev/null)
 	fi
 	systemctl --quiet enable kvd
+	# A start returns when the node serves, but a reload only sends a signal.
+	if [ "$(systemctl is-active kvd)" != active ]; then
+		systemctl restart kvd
+		return
+	fi
+	since=$(date +%s) WAIT=10
+	reloads=$(count kvd 'certificate\.(read|refused)') refusals=$(count kvd '(config|certificate)\.refused')
 	systemctl reload-or-restart kvd
+	# A higher log level hides the success, but not a refusal.
+	await kvd said kvd 'certificate\.(read|refused)' "$reloads" 2>/dev/null || [ "$(systemctl is-active kvd)" = active ] ||
+		fail "kvd has stopped; see journalctl -u kvd"
+	! said kvd '(config|certificate)\.refused' "$refusals" || fail "$(log kvd | grep '\.refused' | tail -n 1)"
+}
+
+# Prints the host's settings with those of archive.env and given.env. A line of archive.env that was deployed before does not undo
+# a change on the host. A session token belongs to its access key.
+merge_settings() {
+	cp /etc/kvd/archiver/deployed.env . 2>/dev/null ||
+		echo 'ARCHIVE_FLAGS=--encryption-key-file /etc/kvd/archiver/archive.key' >deployed.env
+	touch given.env
+	awk -F= '
+		FILENAME == "deployed.env" { deployed[$0]; next }
+		FILENAME == "host.env" { line[++n] = $0; at[$1] = n; next }
+		!/^[A-Za-z_0-9]+=/ || (FILENAME == "archive.env" && ($0 in deployed) && ($1 in at)) { next }
+		!($1 in at) { at[$1] = ++n }
+		$1 == "AWS_ACCESS_KEY_ID" && line[at[$1]] != $0 { rekeyed = 1 }
+		{ line[at[$1]] = $0; given[$1] }
+		END {
+			if (rekeyed && !("AWS_SESSION_TOKEN" in given)) delete line[at["AWS_SESSION_TOKEN"]]
+			for (i = 1; i <= n; i++) if (i in line) print line[i]
+		}' deployed.env host.env archive.env given.env
+}
+
+# start_archiver SETTINGS
+start_archiver() {
+	install -m 600 "$1" /etc/kvd/archive.env.new
+	mv /etc/kvd/archive.env.new /etc/kvd/archive.env
+	systemctl restart kvd-archive
+}
+
+# An archiver asks for the lock only after it has logged in and written to the storage.
+here_archiver_files() {
+	keep archive.key /etc/kvd/archiver
+	if [ -e /etc/kvd/archive.env ]; then cat /etc/kvd/archive.env; fi >host.env
+	merge_settings >merged.env
+	put kvd-archive /etc/kvd/archiver ca.pem client.pem client.key archive.key
+	systemctl --quiet enable kvd-archive
+	start_archiver merged.env
+	if ! await kvd-archive said kvd-archive 'archiving cluster|waiting as a spare'; then
+		grep -q '^ARCHIVE_URL=.' host.env || fail "the archiver does not work"
+		start_archiver host.env
+		fail "the archiver does not work with these settings, so it has its earlier ones again"
+	fi
+	install -m 600 archive.env /etc/kvd/archiver/deployed.env
+}
+
+here_archiver_mark() {
+	await kvd-archive said kvd-archive 'a mark is stored' ||
+		fail "no mark is stored yet. If a large base is being copied, leave the service running and watch kvctl status"
 }
 
 here_archiver() {
-	keep archive.key /etc/kvd/archiver
-	put kvd-archive /etc/kvd/archiver ca.pem client.pem client.key archive.key
-	install -m 600 archive.env /etc/kvd/archive.env
-	systemctl --quiet enable kvd-archive
-	systemctl restart kvd-archive
+	here_archiver_files
+	here_archiver_mark
+}
+
+# scrapes SINCE: Prometheus has scraped a node after that time.
+scrapes() {
+	promtool query instant "${PROMETHEUS_URL:-http://localhost:9090}" "timestamp(kvd_map_epoch) > $1" 2>/dev/null | grep -q '=>'
 }
 
 here_prometheus() {
@@ -68,18 +162,26 @@ here_prometheus() {
 	put prometheus /etc/prometheus/kvd ca.pem client.pem client.key targets.json kvd.rules.yml prometheus.yml
 	grep -q /etc/prometheus/kvd/ $config ||
 		fail "$config was left as it is; add the job and the rules from /etc/prometheus/kvd/prometheus.yml to it"
+	promtool check config $config >check.log 2>&1 || fail "$(cat check.log)"
 	systemctl reload-or-restart prometheus
+	await prometheus scrapes "$(date +%s)" ||
+		fail "Prometheus scrapes no node; see its page of targets, or set PROMETHEUS_URL if it is not at localhost:9090"
 }
 
-# send ROLE FOLDER HOST
+# send STEP FOLDER HOST
 send() {
 	[ -d "$2" ] || fail "there is no $2; kvctl setup --add writes the files of a new host"
 	# shellcheck disable=SC2016 # the host expands these
-	remote='d=$(mktemp -d) && cd "$d" && tar -xf - && $([ "$(id -u)" = 0 ] || echo sudo -n) sh deploy --here '$1
+	remote='d=$(mktemp -d) && cd "$d" && tar -xf - && $([ "$(id -u)" = 0 ] || echo sudo -n)'
+	remote="$remote env WAIT=$WAIT PROMETHEUS_URL='${PROMETHEUS_URL:-}' sh deploy --here $1"
 	# shellcheck disable=SC2016,SC2086 # SSH may have options
 	tar -cf - -C "$site" deploy -C "$2" . | ${SSH:-ssh} "$3" "$remote"'; code=$?; rm -rf "$d"; exit $code' ||
 		fail "$3 failed; fix that and run the command again"
-	echo "$3: the $1 is installed"
+	case $1 in
+	archiver_files) ;;
+	archiver_mark) echo "$3: the archiver is installed, and a mark is stored" ;;
+	*) echo "$3: the $1 is installed" ;;
+	esac
 }
 
 usage() {
@@ -88,6 +190,7 @@ usage() {
 }
 
 [ $# -ge 2 ] || usage
+case $WAIT in *[!0-9]*) fail "WAIT must be a number of seconds" ;; esac
 site=$(cd "$(dirname "$0")" && pwd)
 role=$1
 shift
@@ -106,10 +209,12 @@ archiver)
 	cp "$site"/clients/archiver/* "$copy"
 	{
 		printf 'ARCHIVE_URL=%s\n' "$1"
-		env | grep '^AWS_' || true
-	} >>"$copy/archive.env"
+		env | grep -E '^(AWS|KVCTL_S3)_[A-Z0-9_]*=.' || true
+	} >"$copy/given.env"
 	shift
-	for host; do send archiver "$copy" "$host"; done
+	# Until all have restarted, one with the earlier URL may hold the lock.
+	for host; do send archiver_files "$copy" "$host"; done
+	for host; do send archiver_mark "$copy" "$host"; done
 	;;
 prometheus)
 	for host; do send prometheus "$site/clients/prometheus" "$host"; done

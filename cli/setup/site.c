@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <sys/stat.h>
 
 #include "cli/setup/folder.h"
 #include "cli/setup/pki.h"
@@ -295,6 +296,22 @@ static enum kv_status visit_client(const char *dir, const char *name, void *arg,
 enum kv_status site_renew_clients(const char *dir, struct error *err)
 {
 	return each_folder(dir, "clients", visit_client, NULL, err);
+}
+
+enum kv_status site_renew_script(const char *dir, bool *ret_replaced, struct error *err)
+{
+	CLEANUP(buf_release) struct buf old = BUF_INIT, path = BUF_INIT;
+	const struct slice script = slice_of(deploy_script, sizeof deploy_script);
+	*ret_replaced = folder_read(dir, "deploy", &old, err) == KV_OK && !slice_equal(buf_slice(&old), script);
+	if (!*ret_replaced)
+		return KV_OK;
+	enum kv_status status = folder_replace(dir, "deploy.old", buf_slice(&old), err);
+	if (status == KV_OK)
+		status = folder_replace(dir, "deploy", script, err);
+	buf_printf(&path, "%s/deploy", dir);
+	if (status == KV_OK && chmod(buf_cstr(&path), PROGRAM) != 0)
+		return error_set(err, KV_IO, "cannot make %.160s executable: %s", buf_cstr(&path), strerror(errno));
+	return status;
 }
 
 bool site_name_is_good(const char *name)

@@ -38,6 +38,9 @@ MUST_USE enum kv_status site_add_client(const char *dir, const char *user, struc
 MUST_USE enum kv_status site_renew_node(const char *dir, const struct host *host, struct error *err);
 MUST_USE enum kv_status site_renew_client(const char *dir, const char *user, struct error *err);
 
+/** Gives DIR this release's deploy script. One that differs is kept as deploy.old. */
+MUST_USE enum kv_status site_renew_script(const char *dir, bool *ret_replaced, struct error *err);
+
 /** Renews the certificates of all clients. */
 MUST_USE enum kv_status site_renew_clients(const char *dir, struct error *err);
 

@@ -5,23 +5,29 @@ usage: archive_status.py KVCTL KVD      (TAP on stdout)
 """
 
 import contextlib
+import glob
 import http.client
+import json
 import os
 import sys
 
-from archive import DENIED, add_user, another, fails, put, url_of
+from archive import DENIED, REFUSED, add_user, another, fails, put, url_of
 from archive_tools import PATIENCE, SLOW, Background, once
 from audit import logged
 from cluster import Cluster, contains, equal, run_tests, wait_for
 from resp import Connection, addresses
 
 
-def metric(c, name):
+def page(c, path):
     with open(os.path.join(c.dir, 'http'), encoding='ascii') as file:
         address = file.read().split()[0]
     with contextlib.closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as link:
-        link.request('GET', '/metrics')
-        return [float(line.split()[-1]) for line in link.getresponse() if line.startswith(f'{name} '.encode())]
+        link.request('GET', path)
+        return link.getresponse().readlines()
+
+
+def metric(c, name):
+    return [float(line.split()[-1]) for line in page(c, '/metrics') if line.startswith(f'{name} '.encode())]
 
 
 def status(c):
@@ -50,6 +56,35 @@ def a_standby_says_so_and_refuses_every_write_of_the_redis_port(c):
             equal(r('GET', 'k'), b'v')
 
 
+def says_that_it_lacks_an_archive(c):
+    words = 'is meant to be archived, but has no mark'
+    wait_for('status', lambda: words in c.must('status', *SLOW).decode())
+    equal(status(c)['archive']['stale'], True)
+    contains(c.run('doctor', *SLOW)[1].decode(), words)
+    wait_for('the metric', lambda: metric(c, 'kvd_archive_missing') == [1])
+    wait_for('the page', lambda: words in json.loads(b''.join(page(c, '/status.json')))['archive']['words'])
+
+
+def a_cluster_knows_that_it_needs_an_archive_before_its_first_mark(c):
+    url = url_of(c, 'archive')
+    c.must('backup', 'create', 'archived', *SLOW)
+    parts = glob.glob(f'{c.dir}/**/archived', recursive=True)
+
+    def promote(new):
+        with Background(new, 'archive', 'restore', url, '--follow') as follower:
+            follower.reaches(1)
+        equal('archive' in status(new), False)
+        new.must('archive', 'promote')
+    for begin in (lambda new: new.must('archive', 'restore', url, *SLOW), promote,
+                  lambda new: new.must('backup', 'restore', *parts, *SLOW),
+                  lambda new: fails(new, REFUSED, 'restored or promoted', 'archive', 'run', url)):
+        with another(c) as new:
+            begin(new)
+            says_that_it_lacks_an_archive(new)
+            once(new, url_of(new, 'own'))
+            wait_for('the mark', lambda: not status(new)['archive']['stale'])
+
+
 def the_newest_mark_ages_until_archiving_is_ended(c):
     first = wait_for('the mark', lambda: status(c).get('archive', {}).get('mark_age_ms'))
     wait_for('it to age', lambda: metric(c, 'kvd_archive_mark_age_seconds') > [first / 1000])
@@ -76,6 +111,7 @@ def the_role_backup_exports_and_backs_up_and_is_audited(c):
 def main():
     with Cluster(*sys.argv[1:3], nodes=1) as c:
         return run_tests([a_standby_says_so_and_refuses_every_write_of_the_redis_port,
+                          a_cluster_knows_that_it_needs_an_archive_before_its_first_mark,
                           the_newest_mark_ages_until_archiving_is_ended,
                           the_role_backup_exports_and_backs_up_and_is_audited], c)
 

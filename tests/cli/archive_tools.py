@@ -18,6 +18,7 @@ CALLER = dict(os.environ)  # for installing a package
 for variable in [name for name in os.environ if name.startswith('AWS_') or name.lower().endswith('_proxy')]:
     del os.environ[variable]
 os.environ['AWS_ENDPOINT_URL'] = 'http://127.0.0.1:0'
+os.environ['AWS_CONFIG_FILE'] = os.environ['AWS_SHARED_CREDENTIALS_FILE'] = os.devnull
 
 PATIENCE = 180
 SLOW = '--timeout', '30s'

@@ -37,6 +37,7 @@ cli_tests = {
   'standby': [files('standby.py'), kvctl, kvd, files('../../proto/opcodes.h')],
   'kvctl_restore': [files('restore.py'), kvctl, kvd],
   'kvctl_archive': [files('archive.py'), kvctl, kvd],
+  'kvctl_archive_storage': [files('archive_storage.py'), kvctl, kvd],
   'kvctl_archive_status': [files('archive_status.py'), kvctl, kvd],
   'kvctl_replaced': [files('replaced.py'), kvctl, kvd],
   'kvctl_load': [files('load.py'), kvctl, kvd],

@@ -180,6 +180,15 @@ def moves_that_are_paused_say_how_to_go_on(ctl, browser):
     wait_for('and its end', lambda: 'paused' not in text(browser, '#moves-note'))
 
 
+def a_missing_archive_is_shown_until_a_mark_is_stored(ctl, browser):
+    equal(ctl.run('archive', 'run', 'file://' + ctl.path('not/mounted'))[0], 1)
+    wait_for('the warning', lambda: 'no working archiver; see kvctl doctor' in text(browser, '#archive'))
+    ctl.must('archive', 'run', 'file://' + ctl.path('archive'), '--once')
+    wait_for('the mark', lambda: 'the newest mark of the archive is' in text(browser, '#archive'))
+    wait_for('the lock to be free', lambda: ctl.run('archive', 'end')[0] == 0)
+    wait_for('the end', lambda: browser.run('document.getElementById("archive").hidden'))
+
+
 def a_move_shows_its_progress(ctl, browser):
     """Real ones of this cluster would be over before they are seen: the node's answer gets one on its way to the page."""
     browser.run('''(() => { window.answered = window.fetch; window.fetch = async (...what) => {
@@ -295,7 +304,7 @@ TESTS = [the_verdict_comes_first, every_node_and_partition_is_shown, a_node_lead
          keys_and_bytes_are_shown, old_failures_are_not_shown_as_recent,
          nothing_comes_from_elsewhere, it_is_worked_by_keyboard, a_screen_reader_finds_names,
          moves_that_are_paused_say_how_to_go_on, a_move_shows_its_progress, slow_operations_and_old_comparisons_are_listed,
-         a_timeline_has_a_lane_for_each_node,
+         a_timeline_has_a_lane_for_each_node, a_missing_archive_is_shown_until_a_mark_is_stored,
          text_is_legible_in_light_and_dark, a_dead_node_is_said_at_once, no_window_needs_scrolling_sideways,
          a_narrow_window_needs_no_scrolling_sideways,
          a_node_that_returns_makes_it_whole_again, a_page_whose_node_is_gone_says_so]

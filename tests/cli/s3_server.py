@@ -38,7 +38,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def is_signed(self, path, query):
         given = AUTHORIZATION.fullmatch(self.headers.get('Authorization', ''))
-        if not given or self.headers['x-amz-security-token'] != SESSION_TOKEN:
+        if not given or self.headers['x-amz-security-token'] not in self.server.tokens:
             return False
         access, scope, names, signature = given.groups()
         date = self.headers['x-amz-date']
@@ -76,13 +76,21 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def execute(self, path, query, body):
         bucket, _, key = path[1:].partition('/')
+        if self.command == 'POST':
+            return self.server.sts(dict(urllib.parse.parse_qsl(body.decode())))
         if not self.is_signed(path, query):
             return error(403, 'SignatureDoesNotMatch')
         if self.headers['x-amz-content-sha256'] != hashlib.sha256(body).hexdigest():
             return error(400, 'XAmzContentSHA256Mismatch')
         if bucket != BUCKET:
             return error(404, 'NoSuchBucket')
+        if refusal := self.server.rule(self, key, body):
+            return refusal
         if self.command == 'PUT':
+            if self.headers['Content-MD5'] != base64.b64encode(hashlib.md5(body).digest()).decode():
+                return error(400, 'InvalidRequest')  # as with Object Lock
+            if self.headers['If-None-Match'] == '*' and self.server.objects.setdefault(key, body) is not body:
+                return error(412, 'PreconditionFailed')
             self.server.objects[key] = body
             return 200, b''
         if self.command == 'DELETE':
@@ -107,13 +115,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.rfile.read(fault == 'stall')
             return
         self.send_response(code)
+        if code == 307:
+            self.send_header('Location', reply.decode())
         if not (fault == 'cut' and query):  # a listing that is cut has no length that would tell
             self.send_header('Content-Length', str(len(reply)))
         self.end_headers()
         self.wfile.write(reply[:len(reply) // 2] if self.close_connection else reply)
         self.rfile.read(fault == 'stall')  # until the client gives up
 
-    do_GET = do_PUT = do_DELETE = respond
+    do_GET = do_PUT = do_DELETE = do_POST = respond
 
 
 def error(code, name):
@@ -121,12 +131,16 @@ def error(code, name):
 
 
 class S3Server(http.server.ThreadingHTTPServer):
-    """The next requests meet `faults` (503, 403, 'stall', 'cut' or None), and later ones `standing`."""
+    """The next requests meet `faults` (503, 403, 'stall', 'cut' or None), and later ones `standing`.
 
-    def __init__(self, host='127.0.0.1'):
-        super().__init__((host, 0), Handler)
+    `rule(request, key, body)` may return another response to a signed request, and `sts(form)` responds to a POST.
+    """
+
+    def __init__(self, port=0):
+        super().__init__(('127.0.0.1', port), Handler)
         self.objects, self.faults, self.standing, self.seen = {}, collections.deque(), None, collections.Counter()
-        self.environment = {'AWS_ENDPOINT_URL': f'http://{host}:{self.server_port}', 'AWS_REGION': REGION,
+        self.tokens, self.rule, self.sts = {SESSION_TOKEN}, lambda *_: None, lambda _: error(403, 'AccessDenied')
+        self.environment = {'AWS_ENDPOINT_URL': f'http://127.0.0.1:{self.server_port}', 'AWS_REGION': REGION,
                             'AWS_ACCESS_KEY_ID': ACCESS_KEY, 'AWS_SECRET_ACCESS_KEY': SECRET_KEY,
                             'AWS_SESSION_TOKEN': SESSION_TOKEN}
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()

@@ -72,6 +72,16 @@ def renewal_changes_only_certificates(c):
           {f'clients/{user}/client.pem' for user in ('admin', 'archiver', 'prometheus', 'shop')})
 
 
+def renewal_replaces_the_script_of_an_earlier_release(c):
+    script = pathlib.Path(c.path('prod/deploy'))
+    current = script.read_text()
+    for words in ['10.0.0.2'], ['--client', 'archiver']:
+        script.write_text('earlier')
+        contains(changed_by(c, '--renew', *words), 'deploy')
+        equal((script.read_text(), script.stat().st_mode & 0o777), (current, 0o700))
+        equal(script.with_suffix('.old').read_text(), 'earlier')
+
+
 def an_added_host_shares_the_keys_and_forms_nothing(c):
     equal({name for name in changed_by(c, '--add', 'db5') if not name.startswith('nodes/db5/')},
           {'clients/prometheus/targets.json'})
@@ -128,6 +138,7 @@ def main():
     try:
         return run_tests([every_node_gets_valid_private_files, a_client_cannot_pose_as_a_node,
                           renewal_changes_only_certificates, an_added_host_shares_the_keys_and_forms_nothing,
+                          renewal_replaces_the_script_of_an_earlier_release,
                           mistakes_change_nothing, a_wrong_ca_key_signs_nothing,
                           a_local_cluster_warns_of_the_context], c)
     finally:

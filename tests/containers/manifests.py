@@ -83,6 +83,11 @@ def the_rules_are_those_of_the_packages(w):
           yaml.safe_load(read(SOURCE + '/conf/prometheus/kvd.rules.yml')))
 
 
+def the_archiver_can_have_a_web_identity(w):
+    archiver = find(render({**EVERYTHING, 'archiver.serviceAccountName': 'backup'}), 'Deployment')
+    equal(archiver['spec']['template']['spec']['serviceAccountName'], 'backup')
+
+
 def check_pods(api, objects):
     """The API server checks a pod more strictly than a template, and against the restricted security standard."""
     for each in objects:
@@ -145,4 +150,5 @@ def an_api_server_accepts_an_installation_and_an_upgrade_that_keeps_the_password
 
 
 TESTS = [the_chart_passes_its_lint_and_refuses_what_cannot_work, the_rules_are_those_of_the_packages,
+         the_archiver_can_have_a_web_identity,
          an_api_server_accepts_an_installation_and_an_upgrade_that_keeps_the_passwords]

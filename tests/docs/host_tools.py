@@ -94,12 +94,27 @@ def start(name, pid_file):
             return
 
 
+def journalctl(*words):
+    """The log of a unit begins at its last start, and its name serves as the ID of that start."""
+    log = WORLD / os.uname().nodename / f'{words[-1].removeprefix("_SYSTEMD_INVOCATION_ID=")}.log'
+    print(log.read_text() if log.exists() else '', end='')
+
+
+def promtool(*words):
+    if words[0] == 'query' and not (WORLD / 'no-scrapes').exists():
+        print('{job="kvd"} => 1')
+
+
 def systemctl(*words):
-    verb, name = [word for word in words if not word.startswith('--')]
-    if verb == 'enable' or name == 'prometheus':
-        return
+    verb, *_, name = [word for word in words if not word.startswith('--')]
     pid_file = WORLD / os.uname().nodename / f'{name}.pid'
     pid = int(pid_file.read_text()) if pid_file.exists() else None
+    if verb == 'show':
+        print(name)
+    if verb == 'is-active':
+        print('active' if name == 'prometheus' or is_running(pid) else 'failed')
+    if verb in ('enable', 'show', 'is-active') or name == 'prometheus':
+        return
     if verb == 'reload-or-restart' and is_running(pid):
         os.kill(pid, signal.SIGHUP)
         return
@@ -111,7 +126,8 @@ def systemctl(*words):
         start(name, pid_file)
 
 
-TOOLS = {'ssh': ssh, 'scp': scp, 'sudo': sudo, 'apt-get': apt_get, 'systemctl': systemctl}
+TOOLS = {'ssh': ssh, 'scp': scp, 'sudo': sudo, 'apt-get': apt_get, 'systemctl': systemctl, 'journalctl': journalctl,
+         'promtool': promtool}
 
 if __name__ == '__main__':
     TOOLS[os.path.basename(sys.argv[0])](*sys.argv[1:])

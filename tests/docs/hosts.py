@@ -8,6 +8,8 @@ host_tools.py stands in for ssh, apt-get and systemd, and S3 is a server in this
 program's PID namespace.
 """
 
+import concurrent.futures
+import ctypes
 import json
 import os
 import pathlib
@@ -23,7 +25,7 @@ from blocks import ALONE, read_blocks, run_script, script
 from host_tools import TOOLS
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), '..', 'cli'))
-from cluster import contains, equal, run_tests, wait_for  # noqa: E402
+from cluster import CLONE_NEWNET, contains, equal, run_tests, wait_for  # noqa: E402
 from s3_server import S3Server  # noqa: E402
 
 HOSTS, OWN_ADDRESS, PATIENCE = {f'db{n}': f'10.77.0.{n}' for n in range(1, 5)}, '10.77.0.100', 200
@@ -54,7 +56,9 @@ class World:
               f'ip address add {OWN_ADDRESS}/24 dev lan')
         for name, address in HOSTS.items():
             self.add_host(name, address)
-        self.s3 = S3Server(OWN_ADDRESS)
+        self.s3 = S3Server()
+        with concurrent.futures.ThreadPoolExecutor(1) as thread:
+            list(thread.map(self.serve_s3, self.holders))
         self.environment = {'PATH': f'{root}/bin:/usr/sbin:/usr/bin:/sbin:/bin', 'HOME': str(self.home),
                             'LC_ALL': 'C.UTF-8', **self.s3.environment}
 
@@ -75,6 +79,12 @@ class World:
         shell(f'ip link add {name} up master lan type veth peer name eth0 netns {holder.pid};'
               f'nsenter -t {holder.pid} --net sh -ec "ip link set lo up; ip link set eth0 up;'
               f'ip address add {address}/24 dev eth0"')
+
+    def serve_s3(self, holder):
+        """Moves this thread to a host's network, and serves the same bucket on its loopback."""
+        with open(f'/proc/{holder.pid}/ns/net', 'rb') as network:
+            equal(ctypes.CDLL(None).setns(network.fileno(), CLONE_NEWNET), 0)
+        S3Server(self.s3.server_port).objects = self.s3.objects
 
     def play(self, blocks):
         done, said = run_script(script(blocks), self.home, ['sh'], self.environment, PATIENCE)
@@ -114,6 +124,7 @@ def fewer_than_ten_commands_set_it_up(w):
     contains(w.blocks[2].text, 'deploy prometheus')
     equal(sum(len(block.text.splitlines()) for block in w.blocks[:3]), 9)
     w.play(w.blocks[:3])
+    equal(any('/marks/' in name for name in w.s3.objects.copy()), True)
     equal(json.loads(w.must('kvctl status -o json'))['nodes_up'], 3)
 
 
@@ -147,6 +158,41 @@ def certificates_are_renewed_without_a_restart(w):
     equal((w.root / 'db1/kvd.pid').read_text(), pid)
 
 
+def deploy_keeps_what_it_is_not_given(w):
+    path = w.root / 'db1/etc/kvd/archive.env'
+    edited = path.read_text().replace('ARCHIVE_FLAGS=', 'ARCHIVE_FLAGS=--keep 30d ') + 'KVCTL_TIMEOUT=20s\n'
+    path.write_text(edited)
+    command = f'unset {" ".join(w.s3.environment.keys() - {"AWS_ENDPOINT_URL"})}; prod/deploy archiver '
+    contains(w.must(command + 's3://backups/moved db1 db2'), 'db2: the archiver is installed, and a mark is stored')
+    equal(any(name.startswith('moved/marks/') for name in w.s3.objects.copy()), True)
+    equal(path.read_text(), edited.replace('s3://backups/kvd', 's3://backups/moved'))
+    w.must('sed -i "s/^ARCHIVE_FLAGS=/&--keep 60d /" prod/clients/archiver/archive.env')
+    w.must(command + 's3://backups/moved db1')
+    contains(path.read_text(), 'ARCHIVE_FLAGS=--keep 60d --enc')
+
+
+def deploy_fails_unless_the_service_does_its_job(w):
+    def fails(command, text):
+        done = w.run(command)
+        contains(done.stderr, text)
+        equal((done.returncode, done.stdout), (1, ''))
+    path = w.root / 'db1/etc/kvd/archive.env'
+    before = path.read_text()
+    fails('AWS_SECRET_ACCESS_KEY=wrong prod/deploy archiver s3://backups/moved db1 db2', 'SignatureDoesNotMatch')
+    equal(path.read_text(), before)
+    fails('AWS_ACCESS_KEY_ID= prod/deploy archiver s3://backups/moved db3', 'no credentials')
+    w.must('cp prod/deploy prod/clients/archiver/* ../db3')
+    w.must('echo ARCHIVE_URL=s3://backups/unused >>../db3/archive.env; env | grep ^AWS_ >>../db3/archive.env')
+    w.must('ssh db3 "sh deploy --here archiver_files"')  # a spare, while the holder writes elsewhere
+    fails('ssh db3 "WAIT=1 sh deploy --here archiver_mark"', 'no mark is stored')
+    (w.root / 'no-scrapes').touch()
+    fails('WAIT=0 prod/deploy prometheus db3', 'scrapes no node')
+    (w.root / 'no-scrapes').unlink()
+    w.must('ssh db3 "chmod 700 /etc/kvd"')
+    fails('prod/deploy node db3', 'certificate.refused')
+    w.must('ssh db3 "chmod 755 /etc/kvd" && prod/deploy node db3')
+
+
 def a_host_is_added(w):
     w.must('scp kvd_*.deb db4: && ssh db4 "apt-get install ./kvd_*.deb"')
     w.play(w.blocks[5:])
@@ -177,6 +223,7 @@ def main(kvd, kvctl, source):
             world = World(kvd, kvctl, source, pathlib.Path(root))
             return run_tests([fewer_than_ten_commands_set_it_up, it_has_tls_users_and_encryption_at_rest,
                               it_is_archived_and_monitored, certificates_are_renewed_without_a_restart,
+                              deploy_keeps_what_it_is_not_given, deploy_fails_unless_the_service_does_its_job,
                               a_host_is_added, the_keys_of_another_cluster_replace_none], world)
         finally:
             for pid_file in pathlib.Path(root).glob('db*/*.pid'):

@@ -48,8 +48,8 @@ static void check_manifests(struct slice bytes)
 	const struct object_id own = {1, 9};
 	struct archive_mark mark;
 	struct chain chain;
-	char cluster[UUID_TEXT_SIZE];
-	KV_ASSERT(!manifest_decode_identity(bytes, cluster) || strlen(cluster) == UUID_TEXT_SIZE - 1);
+	struct archive_identity identity;
+	KV_ASSERT(!manifest_decode_identity(bytes, &identity) || strlen(identity.cluster) == UUID_TEXT_SIZE - 1);
 	KV_ASSERT(!manifest_decode_list(bytes, own, &chain) || object_id_compare(chain.earlier.id, own) < 0);
 	if (!manifest_decode_mark(bytes, &mark))
 		return;

@@ -71,6 +71,8 @@ archiver:
   claimName: ""
   # A Secret whose entries become variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL.
   envSecretName: ""
+  # An existing ServiceAccount whose web identity replaces the keys, as with IAM roles for service accounts on EKS.
+  serviceAccountName: ""
   # A Secret whose entry "key" encrypts the archive. Required with encryption at rest.
   keySecretName: ""
   # Further flags of kvctl archive run, like [--keep, 30d].

@@ -23,6 +23,9 @@ spec:
         {{- include "kvd.labels" (list $ "archiver") | nindent 8 }}
     spec:
       {{- include "kvd.pod" $ | nindent 6 }}
+      {{- with .serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       containers:
         - name: archiver
           {{- include "kvd.container" $ | nindent 10 }}
