@@ -15,9 +15,9 @@ def encode(*words: Any) -> bytes:
 class Link:
     """A reply is a list for an array, the bytes of a value, and otherwise its line, such as b'+OK'."""
 
-    def __init__(self, address: str):
+    def __init__(self, address: str, timeout: float = TIMEOUT_SECONDS, source: str = ''):
         host, port = address.rsplit(':', 1)
-        self.socket = socket.create_connection((host, int(port)), TIMEOUT_SECONDS)
+        self.socket = socket.create_connection((host, int(port)), timeout, (source, 0))
         self.file = self.socket.makefile('rb')
 
     def close(self) -> None:

@@ -20,6 +20,7 @@ import machine
 import overload
 import pipelines
 import port_cluster
+import queues
 import regions
 import scans
 import servers
@@ -567,6 +568,9 @@ class Bench:
     def collections_of_any_size(self):
         large_collections.Collections(self, pair, row, target).run()
 
+    def job_queues(self):
+        queues.Queues(self, pair, row, target).run()
+
     def across_regions(self):
         regions.run(self, row, target)
 
@@ -585,7 +589,7 @@ class Bench:
         self.quick = quick
         groups = [self.three_nodes, self.one_node]
         if not quick:
-            groups += [self.redis_port, self.port_of_three_nodes, self.pipelines_in_order, self.scripts_and_collections, self.collections_of_any_size, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
+            groups += [self.redis_port, self.port_of_three_nodes, self.pipelines_in_order, self.scripts_and_collections, self.collections_of_any_size, self.job_queues, self.floor_against_redis, self.memory, self.large_values, self.open_loop, self.overloaded, self.anti_entropy, self.encryption, self.noisy_tenant, self.access, self.hot_counter, self.ordered_scans, self.transactions, self.across_regions, self.watched, self.archives, self.moving, self.transfers, self.more_nodes, self.more_keys, self.cold_data]
         good = True
         for group in groups:
             try:

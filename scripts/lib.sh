@@ -20,7 +20,7 @@ CLANG_PACKAGES="clang libclang-rt-dev llvm"
 # What release 0.1.0 is built from and the present tree is not, for the phase compat.
 RELEASED_PACKAGES="libcyaml-dev"
 # What scripts/bench needs besides: a way to talk to etcd, and Redis, whose server is in its package of tools.
-BENCH_PACKAGES="libnghttp2-dev redis-tools python3"
+BENCH_PACKAGES="libnghttp2-dev redis-tools python3 iproute2 nftables"
 
 # What scripts/package needs to build Debian packages, and what the test of them needs besides.
 PACKAGE_PACKAGES="build-essential debhelper dpkg-dev fakeroot scdoc"

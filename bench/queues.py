@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The rows of job queues on three nodes."""
+
+import contextlib
+import copy
+import json
+import os
+import re
+import sys
+import time
+from typing import Any
+
+import commands
+import machine
+import servers
+from large_collections import SMALL, filled, must
+from redis_link import Link, encode, latencies
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+MODULES = os.environ.get('NODE_PATH', os.path.join(HERE, '../build-test/npm/node_modules'))
+ROUNDS, WAITERS, IDLE_SECONDS, JOBS = 300, 1000, 10, 2000
+
+
+def await_blocked(link: Link, count: int) -> None:
+    while int(re.findall(rb'blocked_clients:(\d+)', must(link, 'INFO', 'clients'))[0]) != count:
+        continue
+
+
+class Queues:
+    """PAIR, ROW and TARGET are the functions of rows.py."""
+
+    def __init__(self, bench: Any, pair: Any, row: Any, target: Any) -> None:
+        self.bench, self.pair, self.row, self.target = bench, pair, row, target
+        self.links = contextlib.ExitStack()
+        self.server: Any = None
+        self.addresses: list[str] = []
+
+    def link(self, node: int) -> Link:
+        return self.links.enter_context(contextlib.closing(Link(self.addresses[node % len(self.addresses)])))
+
+    def wake(self, name: str) -> None:
+        pusher, waiter, observer = self.link(0), self.link(1), self.link(1)
+        wakes, sets = [], []
+        for _ in range(ROUNDS):
+            waiter.socket.sendall(encode('BLPOP', 'wake', 0))
+            await_blocked(observer, 1)
+            began = time.monotonic()
+            must(pusher, 'SET', 'plain', 'x' * 100)
+            pushed = time.monotonic()
+            must(pusher, 'RPUSH', 'wake', 'x' * 100)
+            if waiter.read() != [b'wake', b'x' * 100]:
+                raise RuntimeError('the waiter did not get the item')
+            wakes.append(1e6 * (time.monotonic() - pushed))
+            sets.append(1e6 * (pushed - began))
+        ours, theirs = latencies(wakes), latencies(sets)
+        ratio = ours['p50_us'] / theirs['p50_us']
+        self.bench.emit(self.row(name, 'SET', ours, theirs, [self.target('times the p50', ratio, 3)], ratio=ratio,
+                                 ratio_of='cost'))
+
+    def share_of_core(self) -> float:
+        meter = machine.CpuMeter(self.server.pids())
+        before_us = meter.read_us()
+        time.sleep(IDLE_SECONDS)
+        return float(meter.read_us() - before_us) / 1e6 / IDLE_SECONDS
+
+    def idle(self, name: str) -> None:
+        without = self.share_of_core()
+        for number in range(WAITERS):
+            self.link(number).socket.sendall(encode('BLPOP', f'idle:{number * name.endswith("keys")}', 0))
+        await_blocked(self.link(2), WAITERS // 3)
+        added = 100 * (self.share_of_core() - without)
+        self.bench.emit(self.row(name, None, None, None, [self.target('% of a core', added, 2)]))
+
+    def drain(self, name: str) -> None:
+        """Jobs arrive as fast as they leave, so that each backlog keeps its length."""
+        plan = copy.copy(self.bench.plan)
+        plan.puts = 0
+        lists = [filled(self.bench, self.server, 'RPUSH', count) for count in (plan.keys, SMALL)]
+        sides = (commands.sending(self.server, f'RPUSH {one} {{value}};BLPOP {one} 1') for one in lists)
+        ours, theirs = self.pair(plan, *sides, 'put')
+        self.emit_rates(name, f'{SMALL} jobs', ours, theirs, 0.5)
+
+    def bullmq(self, name: str) -> None:
+        rates = {16: 0.0, 1: 0.0}
+        for workers in 16, 1, 1, 16:
+            words = ['env', f'NODE_PATH={MODULES}', 'node', os.path.join(HERE, 'bullmq.js'), str(workers), str(JOBS)]
+            rates[workers] += float(self.server.run(words + self.addresses, seconds=300)) / 2
+        self.emit_rates(name, 'one worker', {'ops': rates[16]}, {'ops': rates[1]}, 1)
+
+    def emit_rates(self, name: str, peer: str, ours: Any, theirs: Any, least: float) -> None:
+        ratio = ours['ops'] / theirs['ops']
+        self.bench.emit(self.row(name, peer, ours, theirs, [self.target('times the rate', ratio, least, True)],
+                                 ratio=ratio, ratio_of='rate'))
+
+    def failover(self, name: str) -> None:
+        words = ['unshare', '--net', sys.executable, '-B', os.path.join(HERE, 'failover.py'), self.bench.tools.build]
+        outcomes = json.loads(self.server.run(words + [self.bench.folder]))
+        self.bench.emit(self.row(name, 'Redis with Sentinel', None, None,
+                                 [self.target('jobs lost', outcomes['kvd']['lost'], 0)], outcomes=outcomes))
+
+    def run(self) -> None:
+        rows = {'queue_wake': self.wake, 'queue_idle': self.idle, 'queue_idle_keys': self.idle,
+                'queue_bullmq': self.bullmq, 'queue_drain': self.drain, 'queue_failover': self.failover}
+        if not self.bench.wants(*rows):
+            return
+        self.server = self.bench.start(servers.KvdRedisPort, keys=SMALL)
+        with open(os.path.join(self.server.dir, 'redis'), encoding='utf-8') as file:
+            self.addresses = file.read().split()
+        for name, measure in rows.items():
+            with self.links:
+                if self.bench.wants(name):
+                    measure(name)
+        self.bench.stop(self.server)
