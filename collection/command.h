@@ -29,9 +29,10 @@ enum coll_keys {
 enum coll_flag {
 	COLL_READS = 0,
 	COLL_WRITES = 1 << 0,
-	COLL_SHRINKS = 1 << 1, /* it only removes */
-	COLL_RETURNS = 1 << 2, /* a write that replies with items or a float, not with an integer or OK */
-	COLL_STORES = 1 << 3,  /* it replaces its first key, and only reads the others */
+	COLL_SHRINKS = 1 << 1,  /* it only removes */
+	COLL_RETURNS = 1 << 2,  /* a write that replies with items or a float, not with an integer or OK */
+	COLL_STORES = 1 << 3,   /* it replaces its first key, and only reads the others */
+	COLL_SEARCHES = 1 << 8, /* a write that may go through any number of items */
 	COLL_REMOVES = COLL_WRITES | COLL_SHRINKS,
 	COLL_POPS = COLL_REMOVES | COLL_RETURNS,
 };
@@ -57,7 +58,7 @@ enum coll_flag {
 	X(hstrlen,           3, COLL_ONE,     COLL_READS) \
 	X(hvals,             2, COLL_ONE,     COLL_READS) \
 	X(lindex,            3, COLL_ONE,     COLL_READS) \
-	X(linsert,           5, COLL_ONE,     COLL_WRITES) \
+	X(linsert,           5, COLL_ONE,     COLL_WRITES | COLL_SEARCHES) \
 	X(llen,              2, COLL_ONE,     COLL_READS) \
 	X(lmove,             5, COLL_TWO,     COLL_WRITES | COLL_RETURNS) \
 	X(lmpop,            -4, COLL_COUNTED, COLL_POPS) \
@@ -66,7 +67,7 @@ enum coll_flag {
 	X(lpush,            -3, COLL_ONE,     COLL_WRITES) \
 	X(lpushx,           -3, COLL_ONE,     COLL_WRITES) \
 	X(lrange,            4, COLL_ONE,     COLL_READS) \
-	X(lrem,              4, COLL_ONE,     COLL_REMOVES) \
+	X(lrem,              4, COLL_ONE,     COLL_REMOVES | COLL_SEARCHES) \
 	X(lset,              4, COLL_ONE,     COLL_WRITES) \
 	X(ltrim,             4, COLL_ONE,     COLL_REMOVES) \
 	X(rpop,             -2, COLL_ONE,     COLL_POPS) \
@@ -111,9 +112,9 @@ enum coll_flag {
 	X(zrangestore,      -5, COLL_TWO,     COLL_WRITES | COLL_STORES) \
 	X(zrank,             3, COLL_ONE,     COLL_READS) \
 	X(zrem,             -3, COLL_ONE,     COLL_REMOVES) \
-	X(zremrangebylex,    4, COLL_ONE,     COLL_REMOVES) \
-	X(zremrangebyrank,   4, COLL_ONE,     COLL_REMOVES) \
-	X(zremrangebyscore,  4, COLL_ONE,     COLL_REMOVES) \
+	X(zremrangebylex,    4, COLL_ONE,     COLL_REMOVES | COLL_SEARCHES) \
+	X(zremrangebyrank,   4, COLL_ONE,     COLL_REMOVES | COLL_SEARCHES) \
+	X(zremrangebyscore,  4, COLL_ONE,     COLL_REMOVES | COLL_SEARCHES) \
 	X(zrevrange,        -4, COLL_ONE,     COLL_READS) \
 	X(zrevrangebylex,   -4, COLL_ONE,     COLL_READS) \
 	X(zrevrangebyscore, -4, COLL_ONE,     COLL_READS) \

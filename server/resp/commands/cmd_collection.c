@@ -80,6 +80,13 @@ static bool has_feature(struct resp_call *call)
 	return !call->failed;
 }
 
+/** A core cannot pause. */
+static bool may_take_long(const struct resp_call *call)
+{
+	uint32_t flags = coll_command_find(call->argv[0])->flags;
+	return call->argc > RESP_CORE_ARGS || (flags & COLL_SEARCHES);
+}
+
 static void write_one(struct resp_call *call)
 {
 	static const struct resp_plan plan = {.take = take_reply};
@@ -93,8 +100,9 @@ static void write_one(struct resp_call *call)
 	if (!has_feature(call) || !resp_call_charge(call, operand->size))
 		return;
 	/* A collection gets pages only once its database has a name (resp_bucket.h), so some writes look whether it needs them. */
-	call->op.measures =
+	call->op.prefers_view =
 		!call->session->bucket.policy.strong_writes && pure.seed % RESP_LARGE_SIZE < 4 * operand->size;
+	call->op.prefers_view |= may_take_long(call);
 	call->step.value = buf_slice(operand);
 	call->step.update.keep_ttl = true;
 	resp_update_ask(call, UPDATE_COLLECTION, &plan);

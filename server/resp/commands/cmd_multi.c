@@ -198,6 +198,7 @@ static bool add_command(struct resp_call *call, struct resp_call *queued)
 		return false;
 	if (!resp_steps_describe(queued))
 		return true;
+	call->op.prefers_view |= queued->op.prefers_view;
 	call->op.computes |= queued->op.computes;
 	for (uint32_t i = 0; i < queued->op.step_count && resp_steps_of(&call->steps).count <= TXN_STEPS_MAX; i++) {
 		const struct txn_step step = resp_steps_at(&queued->op, i);

@@ -11,7 +11,7 @@ struct facts {
 	uint32_t reads; /* steps whose results can be large */
 	size_t size;
 	unsigned methods; /* that all operations allow */
-	bool one_key, writes, computes;
+	bool one_key, writes, computes, prefers_view;
 };
 
 static unsigned methods_of(const struct resp_op *op)
@@ -59,6 +59,11 @@ static bool is_hot(const struct resp_op *op, bool batch_writes)
 	       (batch_writes ? RESP_HOT_WRITERS : 1u);
 }
 
+static bool is_in_crowd(const struct resp_pipeline *p)
+{
+	return p->engine->busy >= RESP_CROWD && p->count <= RESP_CROWD && node_core_span_us(p->engine->core) == 0;
+}
+
 static bool can_share(const struct resp_op *op)
 {
 	return (methods_of(op) & METHOD_OPTIMISTIC) && op->watches.count == 0;
@@ -90,6 +95,7 @@ static struct facts extended(struct facts f, const struct resp_op *previous, con
 	f.size += op->size;
 	f.methods &= methods_of(op);
 	f.writes |= op->writes;
+	f.prefers_view |= op->prefers_view;
 	f.computes |= op->computes;
 	return f;
 }
@@ -104,8 +110,8 @@ static bool may_join(const struct resp_op *first, const struct facts *f, const s
 		return false;
 	if (next->one_key)
 		return true;
-	if (!op->policy.strong_writes || !first->policy.strong_writes || next->keys > RESP_BATCH_KEYS ||
-	    is_hot(op, next->writes) || is_hot(first, next->writes))
+	if (is_in_crowd(op->pipeline) || !op->policy.strong_writes || !first->policy.strong_writes ||
+	    next->keys > RESP_BATCH_KEYS || is_hot(op, next->writes) || is_hot(first, next->writes))
 		return false;
 	if (f->count >= RESP_BATCH_RUN && (f->one_key || f->writes != next->writes))
 		return false;
@@ -146,7 +152,7 @@ static struct facts gather(struct resp_op *first, struct facts f)
 /** The core evaluates a transaction without a pause, and a reply that is too large has to show before the commit. */
 static bool suits_view(struct resp_op *first, const struct facts *f)
 {
-	if (f->one_key || (f->computes && (f->writes || f->steps > f->count)))
+	if (f->one_key || f->prefers_view || (f->computes && (f->writes || f->steps > f->count)))
 		return true;
 	if (f->count > 1 || f->steps <= RESP_BATCH_REPEATS || first->atomicity != ATOMIC_ALWAYS)
 		return f->steps > f->keys + RESP_BATCH_REPEATS;
@@ -176,7 +182,7 @@ struct resp_batch resp_batch_form(struct resp_queue *q)
 	if (can_share(first) && resp_queue_next(q, first))
 		f = gather(first, f);
 	KV_ASSERT(f.methods != 0);
-	if (f.methods == METHOD_DIRECT || (f.count == 1 && suits_direct && !first->measures))
+	if (f.methods == METHOD_DIRECT || (f.count == 1 && suits_direct && !first->prefers_view))
 		return direct;
 	bool can_lock = (f.methods & METHOD_LOCKING) &&
 			(!f.one_key || !(f.methods & METHOD_OPTIMISTIC) || is_confirmed(first));

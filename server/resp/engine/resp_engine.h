@@ -75,6 +75,7 @@ struct resp_engine {
 	struct ilist requests, groups;
 	struct hmap lines; /* of the groups that others may join, by the hash of their key */
 	struct hmap waits; /* the lines of resp_wait.h, likewise */
+	uint32_t busy;     /* pipelines with operations */
 	hlc_t instant;     /* of the last operation on a view */
 	/* Hints by the hash of a key. A collision costs only time. */
 	uint16_t writers[RESP_WRITER_SLOTS];       /* batches in flight that write it */

@@ -59,11 +59,11 @@ struct resp_op {
 	struct msg_txn watches;      /* checks that are conditions of the whole */
 	struct bucket_policy policy; /* resp_level_in_force */
 	enum resp_atomicity atomicity;
-	bool strong;    /* whatever the level of the policy */
-	bool keys_only; /* its reads need no value */
-	bool measures;  /* it prefers a view, which notes whether its collection is large */
-	bool computes;  /* it has reads for commands on collections */
-	bool writes;    /* to be set for a program that may; otherwise the steps say */
+	bool strong;       /* whatever the level of the policy */
+	bool keys_only;    /* its reads need no value */
+	bool prefers_view; /* which can pause, and notes whether a collection is large */
+	bool computes;     /* it has reads for commands on collections */
+	bool writes;       /* to be set for a program that may; otherwise the steps say */
 
 	/* The owner keeps these up to date during an evaluation. */
 	size_t reply_size;

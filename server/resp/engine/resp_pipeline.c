@@ -116,6 +116,7 @@ void resp_pipeline_submit(struct resp_pipeline *p, struct resp_op *op)
 		memset(&op->method, 0, sizeof *op - offsetof(struct resp_op, method));
 	op->pipeline = p;
 	op->queue = &p->main;
+	p->engine->busy += p->count++ == 0;
 	resp_op_examine(op);
 	ilist_push_back(&p->main.ops, &op->link);
 }
@@ -188,6 +189,7 @@ void resp_pipeline_end(struct resp_op *op, const struct msg_result *failure)
 	struct resp_queue *q = op->queue;
 	uncount(op);
 	ilist_remove(&op->link);
+	op->pipeline->engine->busy -= --op->pipeline->count == 0;
 	if (!failure)
 		q->room = MIN(q->room + 1, RESP_BATCH_STEPS);
 	else if (!op->hurried && resp_failure_hurries(failure))
@@ -250,6 +252,7 @@ static void drop_ops(struct resp_queue *q)
 
 void resp_pipeline_release(struct resp_pipeline *p)
 {
+	p->engine->busy -= p->count > 0;
 	drop_ops(&p->main);
 	while (ilist_pop_front(&p->ready))
 		continue;

@@ -39,6 +39,7 @@ struct resp_pipeline {
 
 	/* private to this folder */
 	bool (*is_congested)(const struct resp_pipeline *p);
+	uint32_t count; /* of operations */
 	struct resp_queue main;
 	struct hmap queues; /* of single keys */
 	struct ilist ready; /* those of them that run nothing */

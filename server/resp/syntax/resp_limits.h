@@ -44,7 +44,9 @@
 #define RESP_BATCH_RUNS_MIN  3u   /* keys in a row from which a transaction is quicker than one request each */
 #define RESP_BATCH_REPEATS   256u /* further steps on the same keys that a core is given to evaluate */
 #define RESP_LARGE_SIZE      (64u << 10) /* of a collection that is read without a pause */
-#define RESP_HOT_WRITERS     2u          /* other batches that write a key which is hot */
+#define RESP_CORE_ARGS       4096u       /* of a write to a collection that a core is given to evaluate */
+#define RESP_CROWD           32u /* busy pipelines that fill the messages and fsyncs of a shard, one short batch each */
+#define RESP_HOT_WRITERS     2u /* other batches that write a key which is hot */
 #define RESP_WRITER_SLOTS    32768u
 #define RESP_PATIENCE        2u           /* lost commits after which a batch takes locks, */
 #define RESP_CONTENDED_US    USEC_PER_SEC /* as do those on its key for so long */
