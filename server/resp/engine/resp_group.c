@@ -307,8 +307,9 @@ static void fail(struct group *g)
 					   .message = slice_str(g->view.failure.message),
 					   .in_doubt = g->a.in_doubt};
 	struct resp_op *op = next_in(&g->members, NULL);
-	if (g->a.count > 1 && !failure.in_doubt) {
-		g->room = resp_failure_is_outage(&failure) ? 1 : g->a.count / 2;
+	bool began_with_others = op && g->view.hurried && !op->hurried; /* so its reads were not retried */
+	if ((g->a.count > 1 || began_with_others) && !failure.in_doubt) {
+		g->room = resp_failure_is_outage(&failure) ? 1 : MAX(g->a.count / 2, 1u);
 	} else if (op && resp_batch_has_fallback(op, &failure)) {
 		give_back(g, op->queue);
 		resp_pipeline_refuse(detach(op), &failure);
