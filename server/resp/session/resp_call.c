@@ -183,6 +183,7 @@ void resp_call_fail_result(struct resp_call *call, const struct msg_result *resu
 	uint32_t flags = call->command->flags;
 	bool in_doubt = result->in_doubt && status_class(result->status) != STATUS_DONE;
 	bool partial = (flags & RESP_WRITE) && call->begun &&
+		       strcmp(error_code(call, result->status), "READONLY") != 0 &&
 		       ((flags & RESP_ALL_KEYS) || (call->op.method == METHOD_DIRECT && call->op.step_count > 1));
 	if (in_doubt || partial)
 		resp_call_fail(call, "%s %s: %.*s", in_doubt ? "INDOUBT" : error_code(call, result->status),
