@@ -3,7 +3,7 @@
 
 #include "collection/encoding.h"
 
-static void write_bytes(struct jsonw *w, const char *name, struct slice bytes)
+void coll_json_write_bytes(struct jsonw *w, const char *name, struct slice bytes)
 {
 	if (jsonw_is_text(bytes)) {
 		jsonw_text(w, name, bytes);
@@ -34,7 +34,7 @@ static void write_object(struct jsonw *w, const char *name, struct slice hash)
 	for (struct coll_iter it = coll_iter_of(VALUE_HASH, hash); coll_iter_next(&it, &item);) {
 		buf_clear(&field);
 		buf_append_slice(&field, item.member);
-		write_bytes(w, buf_cstr(&field), item.value);
+		coll_json_write_bytes(w, buf_cstr(&field), item.value);
 	}
 	jsonw_object_end(w);
 }
@@ -42,9 +42,9 @@ static void write_object(struct jsonw *w, const char *name, struct slice hash)
 static void write_pair(struct jsonw *w, enum value_type type, const struct coll_item *item)
 {
 	jsonw_array(w, NULL);
-	write_bytes(w, NULL, item->member);
+	coll_json_write_bytes(w, NULL, item->member);
 	if (type == VALUE_HASH)
-		write_bytes(w, NULL, item->value);
+		coll_json_write_bytes(w, NULL, item->value);
 	else if (__builtin_isfinite(item->score))
 		jsonw_double(w, NULL, item->score);
 	else
@@ -56,7 +56,7 @@ void coll_json_write(struct jsonw *w, const char *name, enum value_type type, st
 {
 	KV_ASSERT(type != VALUE_STRING);
 	if (!value_type_is_known(type)) {
-		write_bytes(w, name, value);
+		coll_json_write_bytes(w, name, value);
 		return;
 	}
 	if (type == VALUE_HASH && fields_are_names(value)) {
@@ -69,7 +69,7 @@ void coll_json_write(struct jsonw *w, const char *name, enum value_type type, st
 		if (type == VALUE_HASH || type == VALUE_ZSET)
 			write_pair(w, type, &item);
 		else
-			write_bytes(w, NULL, item.member);
+			coll_json_write_bytes(w, NULL, item.member);
 	}
 	jsonw_array_end(w);
 }

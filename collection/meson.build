@@ -20,6 +20,7 @@ collection_sources = files(
   'operand.c',
   'order.c',
   'page.c',
+  'parts.c',
   'patch.c',
   'rewrite.c',
   'rope.c',

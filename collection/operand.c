@@ -13,14 +13,16 @@ struct parsed {
 	struct coll_iter args;              /* after the key */
 };
 
+/** The first that the operand holds. */
+static uint32_t first_argument(const struct coll_command *command) { return command->keys == COLL_ONE ? 2 : 1; }
+
 void coll_operand_encode(const struct coll_call *call, struct buf *out)
 {
-	KV_ASSERT(call->command->keys == COLL_ONE);
 	buf_append_u8(out, call->resp3 ? FLAG_RESP3 : 0);
 	buf_append_le64(out, call->seed);
-	coll_append_header(out, call->argc - 1);
+	coll_append_header(out, call->argc + 1 - first_argument(call->command));
 	coll_append_item(out, VALUE_LIST, &(struct coll_item){.member = slice_str(call->command->name)});
-	for (uint32_t i = 2; i < call->argc; i++)
+	for (uint32_t i = first_argument(call->command); i < call->argc; i++)
 		coll_append_item(out, VALUE_LIST, &(struct coll_item){.member = call->argv[i]});
 }
 
@@ -36,17 +38,38 @@ static struct parsed parse(struct slice operand)
 	return p;
 }
 
-const char *coll_operand_flaw(struct slice operand)
+static const char *arguments_flaw(struct parsed p)
 {
-	struct parsed p = parse(operand);
-	if (!p.command || (p.flags & ~FLAG_RESP3) || p.command->keys != COLL_ONE ||
-	    !(p.command->flags & COLL_WRITES))
-		return "the operand is not a command of this version that changes one collection";
-	if (p.args.left > COLL_ARGS_MAX - 2 || !coll_arity_allows(p.command, 2 + p.args.left))
+	if (p.flags & ~FLAG_RESP3)
+		return "the command on the collection has a flag that this version does not know";
+	if (p.args.left > COLL_ARGS_MAX - 2 ||
+	    !coll_arity_allows(p.command, first_argument(p.command) + p.args.left))
 		return "the command on the collection has a wrong number of arguments";
 	for (struct coll_item arg; coll_iter_next(&p.args, &arg);)
 		continue;
 	return p.args.in.failed || p.args.in.rest.size > 0 ? "the arguments of the command are malformed" : NULL;
+}
+
+const char *coll_operand_flaw(struct slice operand)
+{
+	struct parsed p = parse(operand);
+	bool fits = p.command && p.command->keys == COLL_ONE && (p.command->flags & COLL_WRITES);
+	return fits ? arguments_flaw(p)
+		    : "the operand is not a command of this version that changes one collection";
+}
+
+const char *coll_operand_read_flaw(struct slice operand)
+{
+	struct parsed p = parse(operand);
+	bool fits = p.command && p.command->keys == COLL_ONE && !(p.command->flags & COLL_WRITES);
+	return fits ? arguments_flaw(p) : "the operand is not a command of this version that reads one collection";
+}
+
+const char *coll_operand_several_flaw(struct slice operand)
+{
+	struct parsed p = parse(operand);
+	bool fits = p.command && p.command->keys != COLL_ONE;
+	return fits ? arguments_flaw(p) : "the operand is not a command of this version that takes several keys";
 }
 
 uint32_t coll_operand_flags(struct slice operand)
@@ -72,7 +95,8 @@ struct slice *coll_operand_decode(struct slice operand, struct coll_call *call)
 	call->resp3 = p.flags & FLAG_RESP3;
 	call->seed = p.seed;
 	argv[call->argc++] = slice_str(p.command->name);
-	argv[call->argc++] = slice_str(""); /* a command on one key never looks at its name */
+	if (p.command->keys == COLL_ONE)
+		argv[call->argc++] = slice_str(""); /* a command on one key never looks at its name */
 	for (struct coll_item arg; coll_iter_next(&p.args, &arg);)
 		argv[call->argc++] = arg.member;
 	return argv;

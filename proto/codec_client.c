@@ -68,7 +68,8 @@
 	F(BOOL, 60, r->update.if_match)                                                                            \
 	F(U32, 61, r->update.match_size)                                                                           \
 	F(U32, 62, r->update.offset)                                                                               \
-	F(BOOL, 63, r->update.want_old)
+	F(BOOL, 63, r->update.want_old)                                                                            \
+	F(ENUM, 64, r->large)
 
 enum kv_status codec_write_request(struct codec_out *out, const struct msg *m)
 {

@@ -50,7 +50,12 @@ enum kv_status body_check_request(const struct msg *m)
 	if (opcode_has(m->opcode, HAS_KEY))
 		CHECK(check_key(r->key));
 	CHECK(at_most(r->key.size, KEY_SIZE_MAX));
-	CHECK(valid(r->value.size == 0 || opcode_has(m->opcode, HAS_VALUE)));
+	bool reads_with_value =
+		m->opcode == OP_GET && (r->update.action == UPDATE_COLLECTION || r->large == LARGE_PAGES);
+	CHECK(valid(r->value.size == 0 || opcode_has(m->opcode, HAS_VALUE) || reads_with_value));
+	if (r->large == LARGE_PAGES)
+		CHECK(valid(reads_with_value && r->value.size % LARGE_REF_SIZE == 0 &&
+			    r->value.size / LARGE_REF_SIZE <= LARGE_REFS_MAX));
 	CHECK(at_most(r->value.size, VALUE_SIZE_MAX));
 	CHECK(valid(r->level <= LEVEL_STRONG));
 	CHECK(valid(r->acks <= ACKS_ALL));

@@ -115,6 +115,17 @@ struct msg_range {
 	struct slice partitions; /* LIST: a bit for each partition to list, lowest bit first */
 };
 
+/** What a read makes of a collection in pages. Numbers never change. */
+enum msg_large {
+	LARGE_REFUSE = 0, /* its whole value, and KV_TOO_LARGE above limits.value_size */
+	LARGE_OMIT = 1,   /* the same, but an empty value in place of that status */
+	LARGE_PAGES = 2,  /* GET: its root, or the pages that the request's value names */
+	LARGE_WHOLE =
+		3, /* TXN, set by nodes: the core itself does as LARGE_REFUSE says. Otherwise it returns roots */
+};
+
+enum { LARGE_REF_SIZE = 24, LARGE_REFS_MAX = 128 }; /* of LARGE_PAGES: a tree, a number and a stamp each */
+
 /** A client's request: every opcode 0x01xx. */
 struct msg_request {
 	uint32_t bucket; /* 0 = default */
@@ -125,6 +136,7 @@ struct msg_request {
 	bool typed;           /* the sender understands types; others never get a collection (proto/untyped.h) */
 	enum msg_level level;
 	enum msg_acks acks;
+	enum msg_large large;
 	/* A strong SCAN of all buckets: the replicas that it reads first raise their promise floor to it; 0: none. */
 	hlc_t after;  /* strong writes: no earlier eventual write of the client has a later t0; 0: assume t0 */
 	bool no_sync; /* eventual PUT, DEL: acks counts replicas that have it in memory */
@@ -163,6 +175,12 @@ struct msg_request {
 	struct msg_watch watch;
 	struct msg_txn txn;
 };
+
+/** True for the base and the changes of an archive, which have roots and hidden keys as they are stored. */
+static inline bool request_lists_pages(uint16_t opcode, const struct msg_request *r)
+{
+	return r->all_buckets && r->prefix.size == 0 && (opcode == OP_WATCH || (opcode == OP_SCAN && r->fences));
+}
 
 struct receipt_replica {
 	node_id node;

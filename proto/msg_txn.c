@@ -40,6 +40,16 @@ static const char *step_flaw(const struct txn_step *s, bool is_first)
 	return NULL;
 }
 
+/** A step of a command has a bucket and a key, and the first one the operand. */
+static const char *command_step_flaw(struct txn_step s, bool is_first)
+{
+	bool fits = s.update.action == UPDATE_COMMAND && (s.value.size > 0) == is_first && !s.has_expected &&
+		    !s.if_present && !s.update.if_match && !s.optional && !s.chained;
+	s.update.action = 0;
+	s.value.size = 0;
+	return fits && only_looks(&s) ? step_flaw(&s, is_first) : "the steps of a command may name only its keys";
+}
+
 static const char *exceeded_limit(const struct msg_txn *txn)
 {
 	size_t keys_size = 0;
@@ -61,7 +71,8 @@ enum kv_status msg_txn_check(const struct msg_txn *txn, const char **ret_text)
 {
 	*ret_text = txn->count == 0 ? "a transaction needs at least one step" : NULL;
 	for (uint32_t i = 0; i < txn->count && !*ret_text; i++)
-		*ret_text = step_flaw(&txn->steps[i], i == 0);
+		*ret_text = txn_is_command(txn) ? command_step_flaw(txn->steps[i], i == 0)
+						: step_flaw(&txn->steps[i], i == 0);
 	if (*ret_text)
 		return KV_INVALID;
 	*ret_text = exceeded_limit(txn);

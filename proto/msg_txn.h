@@ -85,6 +85,11 @@ static inline bool txn_step_is_blind(const struct txn_step *s)
 	       !u->keep_ttl && !u->want_old;
 }
 
+static inline bool txn_is_command(const struct msg_txn *txn)
+{
+	return txn->count > 0 && txn->steps[0].update.action == UPDATE_COMMAND;
+}
+
 static inline bool txn_writes(const struct msg_txn *txn)
 {
 	for (uint32_t i = 0; i < txn->count; i++) {

@@ -24,6 +24,8 @@ enum update_action {
 	UPDATE_INCR = 6,       /* `delta` is added to a canonical decimal integer; an absent key counts as 0 */
 	UPDATE_INCR_FLOAT = 7, /* the operand, a number as text, is added */
 	UPDATE_COLLECTION = 8, /* the operand is a command on a collection */
+	UPDATE_COMMAND =
+		9, /* of all steps of a transaction: they are the keys of the command in the first operand */
 };
 
 /** Conditions on the present expiry; all that are set must hold. No expiry counts as infinitely late. */

@@ -175,10 +175,10 @@ static inline uint32_t wire_tag(struct wire *in)
 }
 
 /** Passes over a field that no list names; KNOWN has a bit for each number that one does name. */
-static inline void wire_skip(struct wire *in, uint32_t tag, uint64_t known)
+static inline void wire_skip(struct wire *in, uint32_t tag, unsigned __int128 known)
 {
 	uint32_t number = tag >> 3;
-	if (number < 64 && known >> number & 1) {
+	if (number < 128 && known >> number & 1) {
 		in->failed = true;
 		return;
 	}
@@ -295,7 +295,7 @@ static inline int64_t wire_zigzag(uint64_t v) { return (int64_t)(v >> 1 ^ (0 - (
 #define WIRE_SIZE_VERSION(field)       (2 * WIRE_FIELD_MAX)
 
 /* A bit for each number of a list, for wire_skip. */
-#define WIRE_KNOWN(kind, number, field) | (uint64_t)WIRE_BITS_##kind << (number)
+#define WIRE_KNOWN(kind, number, field) | (unsigned __int128)WIRE_BITS_##kind << (number)
 #define WIRE_BITS_U64                   1
 #define WIRE_BITS_U32                   1
 #define WIRE_BITS_U16                   1

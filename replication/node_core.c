@@ -741,6 +741,8 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 		const struct tree_usage *u = tree_usage_of(core, (uint16_t)p);
 		if (u && u->count > 0 && u->entries[u->count - 1].bucket == TXN_BUCKET) /* the highest number */
 			ret->internal_count += MIN((uint64_t)u->entries[u->count - 1].keys, keys - tombstones);
+		if (u)
+			ret->internal_count += tree_usage_hidden(u, keys - tombstones);
 	}
 	ret->hints_pending = 0;
 	ret->partitions_dirty = 0;

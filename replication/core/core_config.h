@@ -178,7 +178,7 @@ struct core_stats {
 	/* Stored records, and the size of these and their keys, in the partitions whose hash tree is ready. */
 	uint64_t record_count, record_bytes;
 	uint64_t tombstone_count; /* of these records */
-	uint64_t internal_count;  /* of the others, those in the bucket of transaction records */
+	uint64_t internal_count;  /* of the others, transaction records and hidden keys */
 	struct partition_size {
 		uint64_t partition, records, bytes;
 	} largest; /* of those partitions, by bytes; all 0 if they are empty */

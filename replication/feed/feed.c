@@ -2,6 +2,7 @@
 #include "replication/feed/feed.h"
 
 #include "base/mutant.h"
+#include "collection/hidden_key.h"
 #include "replication/model/intent.h"
 
 void feed_init(struct node_core *core)
@@ -85,7 +86,7 @@ static uint32_t on_changed(struct node_core *core, const struct stored_change *c
 	const struct record old = record_committed(change->before), *before = &old;
 	const struct record new = change->after ? record_committed(change->after) : old;
 	const struct record *after = change->after ? &new : NULL;
-	struct journal *j = journal_find(core, change->key->bucket);
+	struct journal *j = hidden_key_is(change->key->key) ? NULL : journal_find(core, change->key->bucket);
 	struct journal *all = journal_find(core, FEED_ALL_BUCKETS);
 	struct note note = {.key = change->key->key, .flags = NOTE_DELETED};
 	bool had_ttl = !before->tombstone && before->expires_ms != 0;

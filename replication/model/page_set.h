@@ -79,6 +79,9 @@ MUST_USE bool page_set_offer(struct page_set *set, const struct page_name *name,
 /** Call it once before each further run. It forgets the misses, and unpins the pages that the last run did not ask for. */
 void page_set_rewind(struct page_set *set);
 
+/** The size in a root is an estimate. Only one that is this many times a limit counts as above it without a look at the pages. */
+enum { PAGE_ESTIMATE_LEEWAY = 4 };
+
 /** The header of VALUE; all zero unless it is a root. */
 static inline struct coll_root root_of(enum value_type type, struct slice value)
 {

@@ -395,6 +395,8 @@ static void act(const struct write *w, const struct record *old, const struct wr
 	case UPDATE_COLLECTION:
 		change_collection(w, old, context, e);
 		return;
+	case UPDATE_COMMAND:
+		break;
 	}
 	KV_UNREACHABLE("write_update_flaw admits no other action");
 }

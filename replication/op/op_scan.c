@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One page of one partition as this node has it: no quorum, no order but the disk's. */
 #include "base/mutant.h"
+#include "collection/hidden_key.h"
 #include "proto/scan_position.h"
 #include "replication/core/actions.h"
 #include "replication/core/page.h"
@@ -18,6 +19,7 @@ struct scan_request {
 	uint16_t leaf_end; /* the page covers only leaves below it; 0: all */
 	uint32_t limit;
 	uint32_t reads; /* of the disk, so far */
+	bool lists_pages;
 	uint32_t prefix_size;
 	uint8_t prefix[];
 };
@@ -31,6 +33,7 @@ static void keep_request(struct op *op, const struct msg_request *r)
 	*kept = (struct scan_request){.raw = r->raw,
 				      .all_buckets = r->all_buckets,
 				      .keys_only = r->range.keys_only,
+				      .lists_pages = request_lists_pages(OP_SCAN, r),
 				      .limit = limit,
 				      .prefix_size = (uint32_t)r->prefix.size};
 	if (r->prefix.size > 0)
@@ -55,6 +58,11 @@ static uint16_t choose_leaf_end(const struct node_core *core, const struct disk_
 	return end < LEAVES_PER_PARTITION ? (uint16_t)end : 0;
 }
 
+static bool is_internal(uint32_t bucket, struct slice key)
+{
+	return txn_record_is(bucket, key) || hidden_key_is(key);
+}
+
 /** SCAN says where the rows begin. */
 static void read_rows(struct node_core *core, struct op *op, struct disk_scan scan, uint32_t rows_max)
 {
@@ -67,7 +75,7 @@ static void read_rows(struct node_core *core, struct op *op, struct disk_scan sc
 		.all_buckets = want->all_buckets,
 		.bucket = op->bucket,
 		.prefix = actions_copy_slice(core->out, slice_of(want->prefix, want->prefix_size)),
-		.hides = txn_record_is,
+		.hides = want->lists_pages ? txn_record_is : is_internal,
 		.leaf_end = want->leaf_end};
 	core_scan(core, &scan, op_scan_done, op);
 }

@@ -2,6 +2,7 @@
 #include "replication/range/listing.h"
 
 #include "base/mutant.h"
+#include "collection/hidden_key.h"
 #include "proto/key_range.h"
 #include "replication/core/actions.h"
 #include "replication/index/index.h"
@@ -17,7 +18,7 @@ struct listing {
 	uint64_t id, epoch;
 	uint32_t shard; /* the asker's */
 	uint32_t bucket;
-	bool keys_only, strong;
+	bool keys_only, strong, reverse;
 	struct partition_set partitions;
 };
 
@@ -99,6 +100,7 @@ void listing_asked(struct node_core *core, node_id from, const struct msg *m)
 			      .shard = m->shard,
 			      .bucket = r->bucket,
 			      .keys_only = r->range.keys_only,
+			      .reverse = r->range.reverse,
 			      .strong = r->level == LEVEL_STRONG};
 	if (r->range.partitions.size > 0)
 		memcpy(l->partitions.bits, r->range.partitions.data,
@@ -157,7 +159,7 @@ static bool fill_page(struct node_core *core, const struct listing *l, const str
 		/* The holder of a lock may have committed, which the get that settles a weak copy finds out. */
 		rec.weak |= rec.intent != INTENT_NONE;
 		rec = record_committed(&rec);
-		if (bytes.size > 0)
+		if (bytes.size > 0 && !hidden_key_is(key->key))
 			items[page->item_count++] = item_of(l, actions_copy_slice(core->out, key->key), &rec);
 	}
 	return true;
@@ -170,6 +172,12 @@ static bool overflows_frame(const struct disk_row *rows, uint32_t count)
 	for (uint32_t i = 0; i < count; i++)
 		size += rows[i].value.size;
 	return count > 1 && size > VALUE_SIZE_MAX;
+}
+
+/** The pages of collections are adjacent in the index, so a listing that has reached them skips them all. */
+static struct slice cursor_after(const struct listing *l, struct slice key)
+{
+	return page_key_is(key) ? slice_str(l->reverse ? PAGE_KEY_PREFIX "0" : PAGE_KEY_PREFIX "g") : key;
 }
 
 static void listing_scan_done(struct node_core *core, void *owner, const struct disk_row *rows, uint32_t count,
@@ -189,7 +197,7 @@ static void listing_scan_done(struct node_core *core, void *owner, const struct 
 		page = (struct msg_result){.status = KV_CORRUPT};
 	}
 	if (page.status == KV_OK && !done)
-		page.cursor = actions_copy_slice(core->out, rows[count - 1].key.key);
+		page.cursor = actions_copy_slice(core->out, cursor_after(l, rows[count - 1].key.key));
 	core->stats.index_rows_read += count;
 	reply(core, l, &page);
 }

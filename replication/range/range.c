@@ -305,6 +305,7 @@ static void ask_page(struct node_core *core, const struct range *r, const struct
 		m->request.partition = r->op->partition;
 		m->request.all_buckets = q->all_buckets;
 		m->request.after = q->after;
+		m->request.fences = q->fences;
 		m->request.deadline_ms = ms_left(core, r->op);
 		m->request.raw = m->request.forwarded = true;
 	}

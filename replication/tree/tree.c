@@ -43,7 +43,7 @@ void tree_add(const struct node_core *core, struct tree *t, uint16_t leaf, const
 	t->bytes += item->size;
 	t->tombstones += item->tombstone;
 	if (!t->uncounted)
-		tree_usage_add(&t->usage, item->bucket, item->live_size, core->catalog_stored);
+		tree_usage_add(&t->usage, item->bucket, item->live_size, item->hidden, core->catalog_stored);
 	tree_note_change(t, leaf);
 }
 
@@ -64,7 +64,7 @@ void tree_take(struct tree *t, uint16_t leaf, const struct tree_item *item)
 	t->keys--;
 	t->bytes -= item->size;
 	t->tombstones -= item->tombstone;
-	tree_usage_take(&t->usage, item->bucket, item->live_size);
+	tree_usage_take(&t->usage, item->bucket, item->live_size, item->hidden);
 	tree_note_change(t, leaf);
 }
 
@@ -81,6 +81,7 @@ static struct tree_item item_of(const struct disk_key *key, const struct record 
 		.live_size = record_is_deleted(rec)
 				     ? 0
 				     : (uint32_t)key->key.size + record_committed_size(rec, rec->value_size),
+		.hidden = hidden_key_is(key->key),
 		.tombstone = rec->tombstone,
 		.weak = tree_is_weak(rec),
 		.ending = !rec->tombstone && rec->expires_ms != 0,

@@ -3,6 +3,7 @@
 #ifndef KV_REPLICATION_TREE_INSIDE_H
 #define KV_REPLICATION_TREE_INSIDE_H
 
+#include "collection/hidden_key.h"
 #include "replication/core/core.h"
 #include "replication/tree/tree.h"
 
@@ -25,7 +26,7 @@ struct tree_item {
 	uint64_t size;
 	uint32_t bucket;
 	uint32_t live_size; /* of key and value; 0 for a tombstone */
-	bool tombstone, weak, ending;
+	bool tombstone, weak, ending, hidden;
 };
 
 /** A key that the build has not come to, and that a page read from now on may not show as it is. */

@@ -41,7 +41,7 @@ static bool has_room(const struct tree_usage *u, uint32_t bucket, const struct c
 	       (known && (catalog_bucket_numbered(known, bucket) || catalog_is_dropped(known, bucket)));
 }
 
-void tree_usage_add(struct tree_usage *u, uint32_t bucket, uint32_t bytes, const struct catalog *known)
+void tree_usage_add(struct tree_usage *u, uint32_t bucket, uint32_t bytes, bool hidden, const struct catalog *known)
 {
 	uint32_t at = position(u, bucket);
 	if (at == u->count || u->entries[at].bucket != bucket) {
@@ -51,11 +51,11 @@ void tree_usage_add(struct tree_usage *u, uint32_t bucket, uint32_t bytes, const
 	}
 	struct usage_entry *e = &u->entries[at];
 	e->records++;
-	e->keys += bytes > 0;
+	e->keys += bytes > 0 && !hidden;
 	e->bytes += bytes;
 }
 
-void tree_usage_take(struct tree_usage *u, uint32_t bucket, uint32_t bytes)
+void tree_usage_take(struct tree_usage *u, uint32_t bucket, uint32_t bytes, bool hidden)
 {
 	uint32_t at = position(u, bucket);
 	if (at == u->count || u->entries[at].bucket != bucket)
@@ -63,12 +63,19 @@ void tree_usage_take(struct tree_usage *u, uint32_t bucket, uint32_t bytes)
 	/* The record may have come while its bucket was left out, so nothing may fall below 0. */
 	struct usage_entry *e = &u->entries[at];
 	KV_ASSERT(e->records > 0);
-	e->keys -= bytes > 0 && e->keys > 0;
+	e->keys -= bytes > 0 && !hidden && e->keys > 0;
 	e->bytes -= MIN(e->bytes, (uint64_t)bytes);
 	if (--e->records > 0)
 		return;
 	u->count--;
 	memmove(e, e + 1, (u->count - at) * sizeof *e);
+}
+
+uint64_t tree_usage_hidden(const struct tree_usage *u, uint64_t live)
+{
+	for (uint32_t i = 0; i < u->count; i++)
+		live -= MIN(live, (uint64_t)u->entries[i].keys);
+	return u->count < USAGE_BUCKETS_MAX ? live : 0;
 }
 
 bool tree_usage_equal(const struct tree_usage *a, const struct tree_usage *b)

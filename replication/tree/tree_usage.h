@@ -17,8 +17,8 @@
 struct usage_entry {
 	uint32_t bucket;
 	uint32_t records; /* tombstones included; never 0 */
-	uint32_t keys;    /* without them */
-	uint64_t bytes;   /* of those keys and their values */
+	uint32_t keys;    /* without them, and without hidden keys (collection/hidden_key.h) */
+	uint64_t bytes;   /* of all keys that have a value, and of the values */
 };
 
 struct tree_usage {
@@ -30,8 +30,12 @@ struct tree_usage {
 void tree_usage_clear(struct tree_usage *u);
 
 /** Adds a record, or takes it away. BYTES is 0 exactly for a tombstone. KNOWN is the node's catalog, or NULL. */
-void tree_usage_add(struct tree_usage *u, uint32_t bucket, uint32_t bytes, const struct catalog *known);
-void tree_usage_take(struct tree_usage *u, uint32_t bucket, uint32_t bytes);
+void tree_usage_add(struct tree_usage *u, uint32_t bucket, uint32_t bytes, bool hidden,
+		    const struct catalog *known);
+void tree_usage_take(struct tree_usage *u, uint32_t bucket, uint32_t bytes, bool hidden);
+
+/** How many of the partition's LIVE records U does not count as keys. 0 if it may have left buckets out. */
+uint64_t tree_usage_hidden(const struct tree_usage *u, uint64_t live);
 
 bool tree_usage_equal(const struct tree_usage *a, const struct tree_usage *b);
 

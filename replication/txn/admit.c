@@ -3,6 +3,7 @@
 
 #include "replication/model/write.h"
 #include "replication/peers/detector.h"
+#include "replication/txn/command.h"
 #include "replication/txn/txns.h"
 
 enum { KEY_QUOTED_MAX = 48, BUCKET_QUOTED_MAX = 32 };
@@ -59,6 +60,17 @@ static enum kv_status check_bucket(const struct node_core *core, uint32_t number
 			 (int)name.size, (const char *)name.data);
 }
 
+static enum kv_status check_command(const struct node_core *core, const struct msg_txn *txn, struct error *err)
+{
+	if (core->map->desc.feature_level < FEATURE_PAGES)
+		return error_set(
+			err, KV_UNSUPPORTED,
+			"this command needs feature level 5; upgrade every node, then run 'kvctl upgrade finalize'");
+	const char *flaw = txn_writes(txn) ? txn_command_flaw(txn) : "the core runs only commands that write";
+	return flaw ? error_set(err, KV_INVALID, "%s", flaw)
+		    : check_bucket(core, txn->steps[0].bucket, /* writes= */ true, err);
+}
+
 static enum kv_status check_step(const struct node_core *core, const struct txn_step *s, bool writes,
 				 struct error *err)
 {
@@ -105,11 +117,11 @@ enum kv_status txn_admit(struct node_core *core, const struct msg *m, struct err
 	if (limit)
 		return error_set(err, KV_TOO_LARGE, "%s", limit);
 	bool writes = txn_writes(&r->txn);
-	for (uint32_t i = 0; i < r->txn.count; i++) {
-		enum kv_status status = check_step(core, &r->txn.steps[i], writes, err);
-		if (status != KV_OK)
-			return status;
-	}
+	enum kv_status status = txn_is_command(&r->txn) ? check_command(core, &r->txn, err) : KV_OK;
+	for (uint32_t i = 0; i < r->txn.count && status == KV_OK && !txn_is_command(&r->txn); i++)
+		status = check_step(core, &r->txn.steps[i], writes, err);
+	if (status != KV_OK)
+		return status;
 	if (core->txns->count >= MAX(core->config.ops_max / TXN_OPS_SHARE, 1u) ||
 	    core->txns->bytes >= TXN_BYTES_MAX)
 		return error_set(err, KV_OVERLOADED,

@@ -3,6 +3,7 @@ replication_sources += files(
   'admit.c',
   'call.c',
   'claim.c',
+  'command.c',
   'commit.c',
   'delegate.c',
   'group.c',

@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "replication/model/write.h"
+#include "replication/txn/command.h"
 
 /** A tree that the transaction has found. */
 struct found_tree {
@@ -96,7 +97,8 @@ void roots_run(struct node_core *core, struct txn *txn, struct page_set *pages)
 	}
 	buf_clear(&txn->anchors);
 	steps->pages = pages;
-	txn->response = steps_run(core, steps, &txn->results);
+	bool is_command = steps->items[0].fields.update.action == UPDATE_COMMAND;
+	txn->response = (is_command ? txn_command_run : steps_run)(core, steps, &txn->results);
 	size_t settled = 0;
 	bool verbatim = steps->upkeep || core->catalog->standby.active;
 	for (struct step_key *k = steps->keys; k != end && !verbatim && page_set_missing(pages) == 0; k++) {

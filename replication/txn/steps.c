@@ -312,6 +312,24 @@ static void close_draft(struct step_key *key, struct run *run)
 	coll_draft_release(&key->draft);
 }
 
+/** Replaces the root that STEP returns by its plain value, in PLAIN. A refused step does without one that is too large. */
+static void return_whole(const struct node_core *core, struct steps *steps, const struct step *step,
+			 struct write_effect *c, struct step_result *result, struct buf *plain)
+{
+	uint64_t estimate = root_of(result->type, result->value).size;
+	bool done = estimate / PAGE_ESTIMATE_LEEWAY > core->config.value_size_max ||
+		    write_flatten(result->type, result->value, page_set_source(steps->pages, step->fields.bucket),
+				  core->config.value_size_max, plain);
+	if (done && plain->size == 0 && c->status == KV_OK) {
+		write_effect_release(c);
+		*c = refusal_of(
+			REFUSAL_TOO_LARGE,
+			"the collection is larger than limits.value_size; read it in parts with kv_command, kvctl do or a Redis client");
+		*result = result_of(step, c);
+	}
+	result->value = buf_slice(plain);
+}
+
 /** KV_OK unless STEP fails the transaction. */
 static struct response run_step(const struct node_core *core, struct step *step, struct run *run)
 {
@@ -327,6 +345,9 @@ static struct response run_step(const struct node_core *core, struct step *step,
 	} else {
 		struct write_effect c = judge(core, run->steps, step, run->now_ms, &run->before);
 		struct step_result result = result_of(step, &c);
+		CLEANUP(buf_release) struct buf plain = BUF_INIT;
+		if (run->steps->whole && coll_is_root(result.type, result.value))
+			return_whole(core, run->steps, step, &c, &result, &plain);
 		bool unreadable = !run->typed && result.type != VALUE_STRING &&
 				  (result.value.size > 0 || c.status == KV_WRONG_TYPE);
 		if (unreadable) {

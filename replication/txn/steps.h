@@ -52,6 +52,7 @@ typedef bool upkeep_fn(struct key_value *key, struct slice operand);
 struct steps {
 	uint32_t count, key_count;
 	bool recallable; /* as in msg_request */
+	bool whole;      /* results hold plain values in place of roots */
 	bool typed; /* the client understands types; else a step that would return a collection fails the transaction */
 	upkeep_fn *upkeep;      /* NULL for a client's transaction */
 	struct page_set *pages; /* for commands on roots. A run after which it lacks pages is void */

@@ -208,6 +208,7 @@ static struct txn *txn_new(struct node_core *core, uint64_t client, const struct
 	if (r->txn.count > 0)
 		steps_init(&txn->steps, &r->txn);
 	txn->steps.typed = r->typed;
+	txn->steps.whole = r->typed && r->large == LARGE_WHOLE;
 	txn->steps.recallable = r->recallable;
 	for (uint32_t i = 0; i < txn->steps.key_count; i++) {
 		const struct catalog_bucket *bucket =

@@ -76,6 +76,8 @@ bool auth_admit(struct shard *s, struct conn *c, const struct msg *request)
 			  &(struct msg){.opcode = request->opcode, .reply = true, .id = request->id, .result = no});
 		return false;
 	}
+	if (status == KV_OK)
+		status = gate_check_values(s, c->caller, request, &err);
 	if (status == KV_OK) {
 		status = check_enable(s, request, &err);
 		if (status != KV_OK)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/backup/backup_merge.h"
 
+#include "collection/hidden_key.h"
 #include "proto/keyhash.h"
 #include "replication/model/cluster_map.h"
 #include "replication/model/txn_record.h"
@@ -188,20 +189,27 @@ static uint64_t highest_fence(const struct backup_source *sources, size_t count,
 	return fence;
 }
 
+/** Appends the key of the row of NAME to ROW_KEY, and returns its partition. */
+static uint16_t locate(const struct backup_source *sources, uint32_t bucket, struct slice name, struct buf *row_key)
+{
+	uint32_t partitions = sources[0].map->desc.partitions;
+	struct keyspace_key key = {.bucket = bucket, .key = name};
+	key.partition = hash_partition(key_hash(name), partitions);
+	key.leaf = hash_leaf(key_hash(name), partitions);
+	keyspace_data_key(row_key, &key);
+	return key.partition;
+}
+
 /** Puts the newest value of the record of transaction RID into the empty RET, if there is one. Its expiry does not matter. */
 static enum kv_status read_transaction(const struct backup_source *sources, size_t count, struct request_id rid,
 				       struct buf *ret, struct error *err)
 {
 	CLEANUP(buf_release) struct buf row_key = BUF_INIT, row = BUF_INIT;
 	uint8_t bytes[TXN_RECORD_KEY_SIZE];
-	uint32_t partitions = sources[0].map->desc.partitions;
-	struct keyspace_key key = {.bucket = TXN_BUCKET, .key = txn_record_key(rid, bytes)};
-	key.partition = hash_partition(key_hash(key.key), partitions);
-	key.leaf = hash_leaf(key_hash(key.key), partitions);
-	keyspace_data_key(&row_key, &key);
+	uint16_t partition = locate(sources, TXN_BUCKET, txn_record_key(rid, bytes), &row_key);
 	struct version newest = VERSION_NONE;
 	for (const struct backup_source *s = sources; s != sources + count; s++) {
-		struct row replicas = cluster_map_row(s->map, key.partition);
+		struct row replicas = cluster_map_row(s->map, partition);
 		struct record record;
 		if (row_position(&replicas, s->index) < 0)
 			continue;
@@ -221,6 +229,45 @@ static enum kv_status read_transaction(const struct backup_source *sources, size
 	return KV_OK;
 }
 
+/** Resolves the lock of RECORD, if it has one. Its value may then lie in OWN, which is empty. */
+static enum kv_status settle(const struct backup_source *sources, size_t count, uint32_t bucket, struct slice key,
+			     struct buf *own, struct record *record, struct error *err)
+{
+	if (!record->intent)
+		return KV_OK;
+	CLEANUP(buf_release) struct buf parents = BUF_INIT;
+	enum kv_status status = read_transaction(sources, count, intent_decode(record->value).holder.rid, own, err);
+	struct txn_record decision = txn_record_decode(buf_slice(own));
+	if (status == KV_OK && decision.state == TXN_LINKED) {
+		status = read_transaction(sources, count, decision.parent.rid, &parents, err);
+		const struct txn_record parent = txn_record_decode(buf_slice(&parents));
+		decision = txn_record_follow(&decision, &parent);
+	}
+	if (status == KV_OK)
+		*record = txn_settle(record, bucket, key, &decision);
+	return status;
+}
+
+void backup_merge_read_page(const struct backup_source *sources, size_t count, uint32_t bucket,
+			    const struct coll_ref *ref, struct buf *out)
+{
+	CLEANUP(buf_release) struct buf row_key = BUF_INIT;
+	uint8_t bytes[PAGE_KEY_SIZE];
+	struct slice key = page_key_make(ref->tree, ref->number, bytes);
+	locate(sources, bucket, key, &row_key);
+	for (const struct backup_source *s = sources; s != sources + count; s++) {
+		CLEANUP(buf_release) struct buf row = BUF_INIT, decided = BUF_INIT;
+		struct record record;
+		if (store_get(s->store, STORE_DATA, buf_slice(&row_key), /* cache_only= */ false, &row) == KV_OK &&
+		    record_decode(buf_slice(&row), &record) == KV_OK &&
+		    settle(sources, count, bucket, key, &decided, &record, NULL) == KV_OK &&
+		    coll_page_stamp(record.value) == ref->stamp) {
+			buf_append_slice(out, record.value);
+			return;
+		}
+	}
+}
+
 static enum kv_status take_best(struct backup_source *sources, size_t count, const struct backup_source *best,
 				backup_clock *now_ms, backup_take *take, void *arg, struct error *err)
 {
@@ -228,23 +275,12 @@ static enum kv_status take_best(struct backup_source *sources, size_t count, con
 	struct record record = best->record;
 	bool parsed = keyspace_data_parse(buf_slice(&best->key), &key);
 	KV_ASSERT(parsed); /* it was before */
-	if (txn_record_is(key.bucket, key.key))
+	if (txn_record_is(key.bucket, key.key) || hidden_key_is(key.key))
 		return KV_OK;
-	CLEANUP(buf_release) struct buf own = BUF_INIT;
-	CLEANUP(buf_release) struct buf parents = BUF_INIT;
-	if (record.intent) {
-		enum kv_status status =
-			read_transaction(sources, count, intent_decode(record.value).holder.rid, &own, err);
-		struct txn_record decision = txn_record_decode(buf_slice(&own));
-		if (status == KV_OK && decision.state == TXN_LINKED) {
-			status = read_transaction(sources, count, decision.parent.rid, &parents, err);
-			const struct txn_record parent = txn_record_decode(buf_slice(&parents));
-			decision = txn_record_follow(&decision, &parent);
-		}
-		if (status != KV_OK)
-			return status;
-		record = txn_settle(&best->record, key.bucket, key.key, &decision);
-	}
+	CLEANUP(buf_release) struct buf decided = BUF_INIT;
+	enum kv_status status = settle(sources, count, key.bucket, key.key, &decided, &record, err);
+	if (status != KV_OK)
+		return status;
 	bool expires = record.expires_ms != 0;
 	uint64_t at_ms =
 		expires ? now_ms() + backup_merge_newest_map(sources, count)->desc.settings.clock_offset_ms : 0;

@@ -8,13 +8,14 @@
  * has the value.
  *
  * A key that a transaction has locked gets that transaction's write if its record says that it committed, and otherwise keeps its value.
- * The transaction records themselves are left out.
+ * The transaction records themselves are left out, and so are hidden keys (collection/hidden_key.h).
  *
  * A store counts for what its own map gives it: rows of other partitions are left-overs on their way out.
  */
 #ifndef KV_SERVER_BACKUP_MERGE_H
 #define KV_SERVER_BACKUP_MERGE_H
 
+#include "collection/page.h"
 #include "proto/msg.h"
 #include "storage/keyspace.h"
 #include "storage/store.h"
@@ -45,6 +46,10 @@ const struct cluster_map *backup_merge_newest_map(const struct backup_source *so
  * many there are.
  */
 uint32_t backup_merge_lacks(const struct backup_source *sources, size_t count, uint32_t *ret_partitions);
+
+/** Appends the page REF of a collection in BUCKET from any source that has it; nothing if none does. */
+void backup_merge_read_page(const struct backup_source *sources, size_t count, uint32_t bucket,
+			    const struct coll_ref *ref, struct buf *out);
 
 /** Takes a value that lives for another TTL_MS; 0: for ever. What it is given is borrowed for the call. False ends the merge with KV_CLOSED. */
 typedef bool backup_take(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms);

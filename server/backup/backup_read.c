@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "collection/json.h"
+#include "collection/parts.h"
 #include "common/backup_dir.h"
 #include "common/backup_parts.h"
 #include "replication/model/cluster_map.h"
@@ -22,6 +23,9 @@ struct reading {
 	struct backup_info *infos;
 	struct buf out;
 	uint64_t values;
+	uint64_t torn; /* collections that lack a page */
+	struct coll_parts parts;
+	uint32_t parts_bucket;
 	bool fences, only_catalog, all;
 	const struct catalog *catalog;
 	struct master_keys keys;
@@ -189,11 +193,9 @@ static bool has_default_ttl(const struct reading *r, uint32_t bucket)
 	return named && named->policy.ttl_ms != 0;
 }
 
-static bool write_value(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms)
+static bool write_row(struct reading *r, const struct keyspace_key *key, const struct record *record,
+		      uint64_t ttl_ms)
 {
-	struct reading *r = arg;
-	if ((record->tombstone && !r->fences) || catalog_is_dropped(r->catalog, key->bucket))
-		return true;
 	struct jsonw w = JSONW_INIT(&r->out);
 	jsonw_object(&w, NULL);
 	if (key->bucket != 0)
@@ -205,6 +207,10 @@ static bool write_value(void *arg, const struct keyspace_key *key, const struct 
 		jsonw_bytes(&w, "value", record->value);
 	} else {
 		jsonw_str(&w, "type", value_type_name(record->type));
+		if (r->parts.number > 1 || r->parts.more)
+			jsonw_u64(&w, "part", r->parts.number);
+		if (r->parts.more)
+			jsonw_bool(&w, "more", true);
 		coll_json_write(&w, "value", record->type, record->value);
 	}
 	if (ttl_ms != 0 && r->all)
@@ -215,8 +221,40 @@ static bool write_value(void *arg, const struct keyspace_key *key, const struct 
 		write_fence(&w, record->fence);
 	jsonw_object_end(&w);
 	buf_append_str(&r->out, "\n");
-	r->values += !record->tombstone;
+	r->values += !record->tombstone && !r->parts.more;
 	return r->out.size < OUTPUT_SIZE || flush(r);
+}
+
+static void read_page(struct coll_parts *parts, const struct coll_ref *ref, struct buf *out)
+{
+	const struct reading *r = container_of(parts, struct reading, parts);
+	backup_merge_read_page(r->sources, r->count, r->parts_bucket, ref, out);
+}
+
+static bool write_value(void *arg, const struct keyspace_key *key, const struct record *record, uint64_t ttl_ms)
+{
+	struct reading *r = arg;
+	if ((record->tombstone && !r->fences) || catalog_is_dropped(r->catalog, key->bucket))
+		return true;
+	r->parts = (struct coll_parts){record->type, record->value, .read = read_page};
+	r->parts_bucket = key->bucket;
+	if (!coll_is_root(record->type, record->value))
+		return write_row(r, key, record, ttl_ms);
+	CLEANUP(buf_release) struct buf value = BUF_INIT, name = BUF_INIT;
+	struct record part = *record;
+	/* A collection that a get returns whole is one row. */
+	size_t size = MAX((size_t)backup_merge_newest_map(r->sources, r->count)->desc.settings.value_size_max,
+			  (size_t)COLL_PART_SIZE);
+	for (; coll_parts_next(&r->parts, size, &value); size = COLL_PART_SIZE) {
+		part.value = buf_slice(&value);
+		bool written = write_row(r, key, &part, ttl_ms);
+		if (!written || !r->parts.more)
+			return written;
+	}
+	jsonw_text(&JSONW_INIT(&name), NULL, key->key);
+	fprintf(stderr, "kvd: the collection %s in bucket %u lacks a page\n", buf_cstr(&name), key->bucket);
+	r->torn++;
+	return true;
 }
 
 static void write_head(struct reading *r)
@@ -249,6 +287,11 @@ static enum kv_status read_all(struct reading *r, char *const *paths, bool incom
 		status = backup_merge(r->sources, r->count, wall_ms, write_value, r, err);
 	if (status == KV_CLOSED || (status == KV_OK && !flush(r)))
 		return error_set(err, KV_IO, "cannot write to standard output: %s", strerror(errno));
+	if (status == KV_OK && r->torn > 0)
+		return error_set(
+			err, KV_CORRUPT,
+			"collections that cannot be read: %llu; add the directories of more nodes, or use another backup",
+			(unsigned long long)r->torn);
 	return status;
 }
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "server/shard/gate.h"
 
+#include "collection/page.h"
+#include "collection/page_key.h"
 #include "replication/model/archive_rules.h"
 #include "server/access/check.h"
 #include "server/shard/throttle.h"
@@ -18,6 +20,44 @@ static void count_request(struct shard *s, const struct msg *m)
 	stats_add(writes ? &s->server->stats.requests_write : &s->server->stats.requests_read, 1);
 }
 
+/** Only nodes may make or change a tree of pages. The writer of a standby copies those of its source. */
+static enum kv_status check_copies_trees(struct shard *s, struct caller *caller, const struct msg *m,
+					 const char *why, struct error *err)
+{
+	const struct catalog *catalog = node_core_catalog(s->node.core);
+	if (!catalog || catalog->standby.token == 0 || !request_writes(m))
+		return error_set(err, KV_REFUSED, "%s", why);
+	if (s->feature_level < FEATURE_PAGES)
+		return error_set(
+			err, KV_UNSUPPORTED,
+			"large collections need feature level 5; upgrade every node of the standby, then run 'kvctl upgrade finalize'");
+	return access_require(caller, catalog, PERMIT_ADMIN, "copying large collections", err);
+}
+
+static bool names_page(const struct msg *m)
+{
+	bool names = false;
+	for (uint32_t i = 0; i < request_key_count(m); i++)
+		names |= page_key_is(request_key_at(m, i).key);
+	return names;
+}
+
+enum kv_status gate_check_values(struct shard *s, struct caller *caller, const struct msg *m, struct error *err)
+{
+	if (!request_writes(m))
+		return KV_OK;
+	const struct msg_request *r = &m->request;
+	bool has_root = coll_is_root(r->type, r->value);
+	for (uint32_t i = 0; i < r->txn.count; i++)
+		has_root |= coll_is_root(r->txn.steps[i].type, r->txn.steps[i].value);
+	return has_root
+		       ? check_copies_trees(
+				 s, caller, m,
+				 "the value is only the root of a large collection; use a newer kvctl to restore it",
+				 err)
+		       : KV_OK;
+}
+
 enum kv_status gate_check(struct shard *s, struct caller *caller, const struct msg *m, bool paid, struct error *err,
 			  uint32_t *ret_wait_ms)
 {
@@ -26,6 +66,9 @@ enum kv_status gate_check(struct shard *s, struct caller *caller, const struct m
 	enum kv_status status = access_check(caller, catalog, m, err);
 	if (status == KV_OK && catalog && catalog->standby.token != 0 && request_writes(m))
 		status = standby_admit(catalog, m->request.standby_token, err);
+	if (status == KV_OK && names_page(m))
+		status = check_copies_trees(s, caller, m, "the key is reserved for the pages of large collections",
+					    err);
 	if (status == KV_OK && !paid && catalog && catalog->version > 0)
 		status = throttle_admit(s, caller, catalog, m, err, ret_wait_ms);
 	if (status == KV_OK && opcode_row(m->opcode).traits & (HAS_KEY | HAS_STEPS))

@@ -8,6 +8,7 @@ server_sources += files(
   'intake.c',
   'node.c',
   'node_disk.c',
+  'page_fetch.c',
   'poll_room.c',
   'progress.c',
   'rehash.c',
@@ -17,5 +18,7 @@ server_sources += files(
   'shard_route.c',
   'shard_sched.c',
   'throttle.c',
+  'unfold.c',
+  'unfold_work.c',
   'upkeep.c',
 )

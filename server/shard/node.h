@@ -20,6 +20,7 @@
 #include "server/sys/stats.h"
 
 struct audit_line;
+struct unfold;
 
 /** Takes the reply to a request that did not arrive as a frame. It may not call back into the node. */
 struct node_waiter {
@@ -37,7 +38,8 @@ struct node_origin {
 	uint32_t age;             /* of a poll: how often its reply had no room (poll_room.h) */
 	struct audit_line *audit; /* of an administrative act, or NULL; the reply ends it */
 	struct node_waiter
-		*waiter; /* lives as long as the connection, if any; NULL: the reply is sent as a frame */
+		*waiter;       /* lives as long as the connection, if any; NULL: the reply is sent as a frame */
+	struct unfold *unfold; /* on the core's shard (unfold.h), or NULL */
 	struct admission_pass pass; /* of that shard */
 };
 

@@ -10,6 +10,7 @@
 #include "replication/core/setback.h"
 #include "replication/hello.h"
 #include "server/access/caller.h"
+#include "server/shard/page_fetch.h"
 #include "server/shard/progress.h"
 #include "server/shard/rehash.h"
 #include "server/shard/shard_memory.h"
@@ -187,6 +188,9 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 	}
 	pthread_mutex_init(&s->status_mutex, NULL);
 	traces_init(&s->traces);
+	ilist_init(&s->unfolds.all);
+	ilist_init(&s->unfolds.waiting);
+	ilist_init(&s->page_fetches);
 	s->hot = xcalloc(1, sizeof *s->hot);
 	s->hot_last = xcalloc(1, sizeof *s->hot_last);
 	loop_set_after_round(&s->loop, after_round, s);
@@ -258,11 +262,13 @@ void shard_free(struct shard *s)
 		return;
 	conn_set_release(&s->conns);
 	intake_release(s);
+	unfolds_release(s);
 	peer_set_release(&s->peers);
 	loop_timer_release(&s->house);
 	progress_stop(s);
 	/* First what came back from the threads and was not looked at, then what it refers to. */
 	loop_drop_inbox(&s->loop);
+	page_fetches_release(s);
 	node_release(&s->node);
 	catalog_unref(s->catalog);
 	loop_release(&s->loop);
@@ -456,7 +462,7 @@ static void run_request(struct loop_item *item, bool live)
 		s->arena.limit = codec_arena_max(header.meta_size);
 		enum kv_status status = codec_decode(&header, meta, value, &s->arena, &msg);
 		KV_ASSERT(status == KV_OK);
-		node_request(&s->node, &order->origin, &msg, clock_mono_us());
+		unfold_request(s, &order->origin, &msg, clock_mono_us());
 		arena_reset(&s->arena);
 	}
 	order_free(order);

@@ -23,6 +23,7 @@
 #include "server/shard/node.h"
 #include "server/shard/server_state.h"
 #include "server/shard/shard_sched.h"
+#include "server/shard/unfold.h"
 
 /** What a shard tells the others about itself, every SHARD_PUBLISH_US. */
 struct shard_status {
@@ -55,6 +56,8 @@ struct shard {
 	struct conn_set conns;
 	struct peer_set peers;
 	struct intake intake;
+	struct unfolds unfolds;
+	struct ilist page_fetches;
 	struct loop_timer house;
 	usec_t house_us; /* when it is due */
 	usec_t ask_us;   /* when the core is asked again for what SHARD_ASK_US is for */
@@ -149,6 +152,9 @@ void shard_route_message(struct shard *s, node_id from, const struct frame_heade
 
 /** Hands over a request that was built here and passes msg_check. It is encoded only if it crosses to another shard. */
 void shard_route_built(struct shard *s, const struct node_origin *origin, const struct msg *msg, usec_t now_us);
+
+/** Sends MSG, the reply to a request that the core of S has served, to its origin. */
+void shard_reply(struct shard *s, const struct node_origin *origin, const struct msg *msg);
 
 /** For node_origin.catalog_version. */
 uint32_t shard_catalog_version(const struct shard *s);

@@ -53,7 +53,7 @@ static void crossing_run(struct loop_item *item, bool live)
 		enum kv_status status = codec_decode(&x->header, meta, value, &s->arena, &msg);
 		KV_ASSERT(status == KV_OK); /* it was decoded once already */
 		if (x->is_request)
-			node_request(&s->node, &x->origin, &msg, x->arrived_us);
+			unfold_request(s, &x->origin, &msg, x->arrived_us);
 		else
 			node_message(&s->node, x->from, &msg, x->arrived_us);
 		arena_reset(&s->arena);
@@ -79,7 +79,7 @@ void shard_route_request(struct shard *s, const struct node_origin *origin, cons
 {
 	uint32_t to = dispatch_shard(msg, node_core_partitions(s->node.core), s->server->shard_count);
 	if (to == s->index)
-		node_request(&s->node, origin, msg, now_us);
+		unfold_request(s, origin, msg, now_us);
 	else
 		cross(s, to,
 		      &(struct crossing){
@@ -91,7 +91,7 @@ void shard_route_built(struct shard *s, const struct node_origin *origin, const 
 {
 	uint32_t to = dispatch_shard(msg, node_core_partitions(s->node.core), s->server->shard_count);
 	if (to == s->index) {
-		node_request(&s->node, origin, msg, now_us);
+		unfold_request(s, origin, msg, now_us);
 		return;
 	}
 	stats_add(&s->server->stats.requests_crossed, 1);
@@ -282,9 +282,8 @@ static bool may_have_lost_grant(const struct shard *s, const struct node_origin 
 	return catalog && catalog->auth_enabled && shows_keys;
 }
 
-static void on_reply(void *owner, const struct node_origin *origin, const struct msg *msg)
+void shard_reply(struct shard *s, const struct node_origin *origin, const struct msg *msg)
 {
-	struct shard *s = owner;
 	struct msg warning, replaced;
 	struct untyped_text text;
 	if (origin->untyped && untyped_replace(msg, &text, &replaced))
@@ -310,6 +309,11 @@ static void on_reply(void *owner, const struct node_origin *origin, const struct
 	} else {
 		post_answer(s->server->shards[origin->shard], origin, msg);
 	}
+}
+
+static void on_reply(void *owner, const struct node_origin *origin, const struct msg *msg)
+{
+	unfold_reply(owner, origin, msg);
 }
 
 /** A message to another core of this node: taken as if a peer had sent it. One that cannot be encoded is lost. */

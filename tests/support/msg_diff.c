@@ -131,6 +131,7 @@ static const char *differ_request(const struct msg_request *a, const struct msg_
 		SAME_PART(differ_step(&a->txn.steps[i], &b->txn.steps[i]));
 	SAME(type);
 	SAME(typed);
+	SAME(large);
 	SAME(recallable);
 	SAME(update.action);
 	SAME(update.expires_ms);

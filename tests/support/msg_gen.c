@@ -248,6 +248,7 @@ static void gen_request(struct rng *rng, struct arena *arena, uint16_t opcode, s
 	r->limit = length(rng, 0, SCAN_ITEMS_MAX);
 	r->raw = coin(rng);
 	r->typed = coin(rng);
+	r->large = coin(rng) ? LARGE_OMIT : LARGE_REFUSE;
 	r->recallable = coin(rng);
 	r->type = (enum value_type)rng_below(rng, VALUE_TYPE_COUNT);
 	r->update.action = (enum update_action)rng_below(rng, UPDATE_INCR_FLOAT + 1);

@@ -75,7 +75,7 @@ static bool build(struct resp_request *r, struct msg *m)
 	if (op->is_large && d->operand.size == 0 && resp_op_command(op, &call))
 		coll_operand_encode(&call, &d->operand);
 	op->evaluated = d->operand.size > 0;
-	if (op->evaluated) {
+	if (op->evaluated && d->operand.size > VALUE_SIZE_MAX) {
 		leave_to_view(d);
 		return false;
 	}

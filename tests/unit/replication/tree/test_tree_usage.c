@@ -7,14 +7,14 @@
 static void a_bucket_is_listed_while_it_has_a_record(void **state)
 {
 	struct tree_usage u = {0};
-	tree_usage_add(&u, 9, 100, NULL);
-	tree_usage_add(&u, 3, 10, NULL);
-	tree_usage_add(&u, 3, 0, NULL);
-	tree_usage_take(&u, 3, 10);
+	tree_usage_add(&u, 9, 100, false, NULL);
+	tree_usage_add(&u, 3, 10, false, NULL);
+	tree_usage_add(&u, 3, 0, false, NULL);
+	tree_usage_take(&u, 3, 10, false);
 	assert_int_equal(u.count, 2);
 	assert_int_equal(u.entries[0].bucket, 3);
 	assert_int_equal(u.entries[0].keys + u.entries[0].bytes, 0);
-	tree_usage_take(&u, 3, 0);
+	tree_usage_take(&u, 3, 0, false);
 	assert_int_equal(u.count, 1);
 	assert_int_equal(u.entries[0].bytes, 100);
 	tree_usage_clear(&u);
@@ -28,8 +28,8 @@ static void beyond_the_limit_only_named_buckets_are_counted(void **state)
 	const struct catalog *c = catalog_apply(catalog_empty(), &create, 1);
 	struct tree_usage u = {0};
 	for (uint32_t bucket = 0; bucket <= NAMED; bucket++)
-		tree_usage_add(&u, bucket, 10, c);
-	tree_usage_take(&u, USAGE_BUCKETS_MAX, 10);
+		tree_usage_add(&u, bucket, 10, false, c);
+	tree_usage_take(&u, USAGE_BUCKETS_MAX, 10, false);
 	assert_int_equal(u.count, USAGE_BUCKETS_MAX + 1);
 	assert_int_equal(u.entries[USAGE_BUCKETS_MAX].bucket, NAMED);
 	tree_usage_clear(&u);
@@ -40,8 +40,8 @@ static void only_whole_entries_in_order_are_decoded(void **state)
 {
 	struct tree_usage u = {0}, read = {0};
 	uint8_t bytes[40];
-	tree_usage_add(&u, 1, 10, NULL);
-	tree_usage_add(&u, 2, 20, NULL);
+	tree_usage_add(&u, 1, 10, false, NULL);
+	tree_usage_add(&u, 2, 20, false, NULL);
 	assert_int_equal(tree_usage_size(&u), sizeof bytes);
 	tree_usage_encode(&u, bytes);
 	for (size_t size = 0; size <= sizeof bytes; size++) {

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** Cuts a large collection into plain values (encoding.h), for files and for loading it. Pure. */
+#ifndef KV_COLLECTION_PARTS_H
+#define KV_COLLECTION_PARTS_H
+
+#include "collection/page.h"
+
+enum { COLL_PART_SIZE = 1 << 20 }; /* bytes; what the tools write */
+
+/** The caller sets the first three fields and zeroes the rest. It owns nothing. */
+struct coll_parts {
+	enum value_type type;
+	struct slice root;
+	/** Appends the stored value of the page with REF's number to OUT; nothing if there is none. */
+	void (*read)(struct coll_parts *parts, const struct coll_ref *ref, struct buf *out);
+
+	uint32_t number;   /* read-only: of the last part, from 1 */
+	bool more;         /* read-only: another part follows it */
+	uint32_t position; /* private */
+};
+
+/** Replaces OUT with the next part: at most SIZE_LIMIT bytes, or one item. False if a page is missing or malformed. */
+MUST_USE bool coll_parts_next(struct coll_parts *parts, size_t size_limit, struct buf *out);
+
+#endif

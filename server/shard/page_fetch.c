@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/shard/page_fetch.h"
+
+#include "base/clock.h"
+#include "server/shard/shard.h"
+
+struct page_read {
+	struct node_waiter waiter;
+	struct page_fetch *fetch;
+	struct page_name name;
+	enum msg_level level; /* LEVEL_DEFAULT: the slot is free */
+	bool sent;
+};
+
+struct page_fetch {
+	struct ilink link;
+	struct loop_item item;
+	struct shard *shard;
+	struct page_set *set; /* NULL: cancelled */
+	usec_t deadline_us;
+	page_fetch_fn *done;
+	void *owner;
+	enum kv_status status;
+	bool awake; /* `item` is posted or running */
+	uint32_t begun, sent, read_count;
+	struct page_read reads[];
+};
+
+static void wake(struct page_fetch *f)
+{
+	if (!f->awake)
+		loop_post(&f->shard->loop, &f->item);
+	f->awake = true;
+}
+
+static void on_page(struct node_waiter *waiter, const struct msg *reply)
+{
+	struct page_read *read = container_of(waiter, struct page_read, waiter);
+	struct page_fetch *f = read->fetch;
+	enum kv_status status = reply->result.status;
+	KV_ASSERT(read->sent && f->sent > 0);
+	read->sent = false;
+	f->sent--;
+	bool found = f->set && status == KV_OK && page_set_offer(f->set, &read->name, reply->result.value);
+	if (!found && read->level == LEVEL_STRONG)
+		f->status = status_class(status) == STATUS_DONE ? KV_STALE : status;
+	read->level = found || read->level == LEVEL_STRONG ? LEVEL_DEFAULT : LEVEL_STRONG;
+	wake(f);
+}
+
+/** A copy gets only half of the time, in case its node is down. */
+static void send_read(struct page_fetch *f, struct page_read *read)
+{
+	uint8_t key[PAGE_KEY_SIZE];
+	usec_t now_us = clock_mono_us();
+	usec_t left_ms = (f->deadline_us - MIN(f->deadline_us, now_us)) / USEC_PER_MSEC /
+			 (read->level == LEVEL_STRONG ? 1 : 2);
+	const struct node_origin origin = {
+		.shard = f->shard->index, .id = 1, .opcode = OP_GET, .waiter = &read->waiter};
+	const struct msg m = {.opcode = OP_GET,
+			      .id = 1,
+			      .request = {.bucket = read->name.bucket,
+					  .key = page_key_make(read->name.tree, read->name.number, key),
+					  .level = read->level,
+					  .deadline_ms = (uint32_t)MIN(left_ms + 1, (usec_t)DEADLINE_MAX_MS)}};
+	read->sent = true;
+	f->sent++;
+	shard_route_built(f->shard, &origin, &m, now_us);
+}
+
+static void advance(struct loop_item *item, bool live)
+{
+	struct page_fetch *f = container_of(item, struct page_fetch, item);
+	if (!live)
+		return;
+	bool sends = false;
+	for (struct page_read *read = f->reads; f->set && read != f->reads + f->read_count; read++) {
+		if (read->level == LEVEL_DEFAULT && f->begun < page_set_missing(f->set))
+			*read = (struct page_read){
+				{on_page}, f, page_set_wanted(f->set, f->begun++), .level = LEVEL_EVENTUAL};
+		if (read->level != LEVEL_DEFAULT && !read->sent) {
+			send_read(f, read);
+			sends = true;
+		}
+	}
+	f->awake = false;
+	if (sends) {
+		wake(f); /* memory may have answered some at once */
+	} else if (f->sent == 0) {
+		ilist_remove(&f->link);
+		if (f->set)
+			f->done(f->owner, f->status);
+		free(f);
+	}
+}
+
+struct page_fetch *page_fetch_start(struct shard *s, struct page_set *set, usec_t deadline_us, page_fetch_fn *done,
+				    void *owner)
+{
+	uint32_t count = MIN(page_set_missing(set), (uint32_t)PAGE_FETCH_READS_MAX);
+	struct page_fetch *f = xcalloc(1, sizeof *f + count * sizeof *f->reads);
+	*f = (struct page_fetch){.item.run = advance,
+				 .shard = s,
+				 .set = set,
+				 .deadline_us = deadline_us,
+				 .done = done,
+				 .owner = owner,
+				 .read_count = count};
+	ilist_push_back(&s->page_fetches, &f->link);
+	wake(f);
+	return f;
+}
+
+void page_fetch_cancel(struct page_fetch *fetch)
+{
+	if (fetch)
+		fetch->set = NULL;
+}
+
+void page_fetches_release(struct shard *s)
+{
+	for (struct ilink *link; (link = ilist_pop_front(&s->page_fetches));)
+		free(container_of(link, struct page_fetch, link));
+}

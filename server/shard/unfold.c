@@ -1,0 +1,314 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/shard/unfold.h"
+
+#include "base/clock.h"
+#include "collection/operand.h"
+#include "proto/codec.h"
+#include "proto/request_facts.h"
+#include "replication/txn/command.h"
+#include "server/shard/page_fetch.h"
+#include "server/shard/shard.h"
+#include "server/shard/unfold_work.h"
+
+/** A request that may need pages. Most never do, so it stays a frame until then. */
+struct unfold {
+	struct ilink link;
+	struct buf frame;
+	usec_t arrived_us;
+	bool computes; /* its result is not the core's, even without a root */
+	struct job *job;
+};
+
+struct job {
+	struct ilink link; /* while it waits to become heavy */
+	struct shard *shard;
+	struct node_origin origin;
+	usec_t deadline_us;
+	struct loop_timer timer;
+	struct msg request, reply;
+	struct arena request_arena, reply_arena;
+	struct buf reply_frame;
+	struct page_set pages;
+	struct page_fetch *fetch;
+	struct unfold_work work;
+	enum unfold_status status; /* of the last run */
+	uint32_t failures;
+	bool heavy;
+};
+
+static void decode(const struct buf *frame, struct arena *arena, struct msg *ret)
+{
+	struct frame_header header;
+	enum frame_error error = frame_header_decode(frame->data, &FRAME_LIMITS_OPEN(VALUE_SIZE_MAX), &header);
+	KV_ASSERT(error == FRAME_OK); /* this process encoded it */
+	struct slice meta = slice_of(frame->data + FRAME_HEADER_SIZE, header.meta_size);
+	arena_reset(arena);
+	arena->limit = codec_arena_max(meta.size);
+	*ret = (struct msg){0};
+	enum kv_status status =
+		codec_decode(&header, meta, slice_of(meta.data + meta.size, header.value_size), arena, ret);
+	KV_ASSERT(status == KV_OK);
+}
+
+/* ---- Taking turns ---- */
+
+/** False if J has to wait. Its timer fires when it is its turn, or at its deadline. */
+static bool become_heavy(struct job *j)
+{
+	struct unfolds *all = &j->shard->unfolds;
+	if (!j->heavy && all->heavy == UNFOLD_HEAVY_MAX) {
+		ilist_push_back(&all->waiting, &j->link);
+		loop_timer_set(&j->timer, j->deadline_us);
+		return false;
+	}
+	all->heavy += !j->heavy;
+	j->heavy = true;
+	return true;
+}
+
+static void end_turn(struct job *j)
+{
+	struct unfolds *all = &j->shard->unfolds;
+	struct ilink *link = j->heavy ? ilist_pop_front(&all->waiting) : NULL;
+	KV_ASSERT(all->heavy >= j->heavy);
+	all->heavy -= j->heavy && !link;
+	j->heavy = false;
+	if (link) {
+		struct job *next = container_of(link, struct job, link);
+		next->heavy = true;
+		loop_timer_set(&next->timer, clock_mono_us());
+	}
+}
+
+/* ---- Ending ---- */
+
+static void unfold_free(struct unfold *u)
+{
+	struct job *j = u->job;
+	if (j) {
+		if (ilink_is_linked(&j->link))
+			ilist_remove(&j->link);
+		end_turn(j);
+		loop_timer_release(&j->timer);
+		page_fetch_cancel(j->fetch);
+		unfold_work_release(&j->work);
+		page_set_release(&j->pages);
+		arena_release(&j->request_arena);
+		arena_release(&j->reply_arena);
+		buf_release(&j->reply_frame);
+		free(j);
+	}
+	ilist_remove(&u->link);
+	buf_release(&u->frame);
+	free(u);
+}
+
+void unfolds_release(struct shard *s)
+{
+	for (struct ilink *link; (link = ilist_first(&s->unfolds.all));)
+		unfold_free(container_of(link, struct unfold, link));
+}
+
+static void finish(struct shard *s, const struct node_origin *origin, const struct msg *reply)
+{
+	shard_reply(s, origin, reply);
+	if (origin->unfold)
+		unfold_free(origin->unfold);
+}
+
+static void refuse(struct shard *s, const struct node_origin *origin, enum kv_status status, const char *text)
+{
+	finish(s, origin,
+	       &(struct msg){.opcode = origin->opcode,
+			     .reply = true,
+			     .id = origin->id,
+			     .result = {.status = status, .message = slice_str(text)}});
+}
+
+/* ---- The job ---- */
+
+/** The core gets the plain read, without the command or the list of pages. */
+static void ask_core(struct shard *s, const struct node_origin *origin, const struct msg *m, usec_t arrived_us)
+{
+	CLEANUP(free_ptr) struct txn_step *steps = NULL;
+	struct msg plain = *m;
+	struct msg_txn *txn = &plain.request.txn;
+	plain.request.value = slice_of(NULL, 0);
+	plain.request.update.action = 0;
+	plain.request.large = LARGE_REFUSE;
+	if (txn_is_command(txn)) {
+		steps = xcalloc(txn->count, sizeof *steps);
+		for (uint32_t i = 0; i < txn->count; i++)
+			steps[i] = (struct txn_step){STEP_READ, .bucket = txn->steps[i].bucket,
+						     .key = txn->steps[i].key};
+		txn->steps = steps;
+	}
+	node_request(&s->node, origin, &plain, arrived_us);
+}
+
+static void run(struct job *j);
+
+static void on_fetched(void *owner, enum kv_status status)
+{
+	struct job *j = owner;
+	j->fetch = NULL;
+	page_set_rewind(&j->pages);
+	if (status == KV_OK || (status == KV_STALE && j->request.request.large == LARGE_PAGES)) {
+		run(j);
+		return;
+	}
+	/* The fewer collections a listing has, the sooner all their pages are at hand together. */
+	if (j->failures > 0 && j->reply.result.item_count > 1)
+		j->request.request.limit = j->reply.result.item_count / 2;
+	j->status = UNFOLD_AGAIN;
+	loop_timer_set(&j->timer,
+		       clock_mono_us() + MIN(j->failures / 4, (uint32_t)UNFOLD_PAUSE_MS_MAX) * USEC_PER_MSEC);
+	j->failures++;
+}
+
+static void fetch(struct job *j)
+{
+	j->fetch = page_fetch_start(j->shard, &j->pages, j->deadline_us, on_fetched, j);
+}
+
+/** May be called from inside a reply. */
+static void run(struct job *j)
+{
+	j->status = unfold_work_run(&j->work);
+	if (j->status == UNFOLD_DONE) {
+		finish(j->shard, &j->origin, &j->reply);
+		return;
+	}
+	if ((j->status == UNFOLD_PAUSED || page_set_missing(&j->pages) > UNFOLD_LIGHT_PAGES) && !become_heavy(j))
+		return;
+	if (j->status == UNFOLD_MISSING)
+		fetch(j);
+	else
+		loop_timer_set(&j->timer, clock_mono_us());
+}
+
+static void on_timer(void *data)
+{
+	struct job *j = data;
+	if (clock_mono_us() >= j->deadline_us) {
+		refuse(j->shard, &j->origin, KV_UNAVAILABLE,
+		       "the pages of a large collection could not be read in time; try again, raise the timeout, or read less of it");
+	} else if (j->status == UNFOLD_AGAIN) {
+		if (opcode_has(j->origin.opcode, IS_POLL))
+			end_turn(j); /* it may be parked */
+		ask_core(j->shard, &j->origin, &j->request, j->origin.unfold->arrived_us);
+	} else if (j->status == UNFOLD_MISSING) {
+		fetch(j);
+	} else {
+		run(j);
+	}
+}
+
+static struct job *job_new(struct shard *s, const struct node_origin *origin)
+{
+	struct job *j = xcalloc(1, sizeof *j);
+	j->shard = s;
+	j->origin = *origin;
+	decode(&origin->unfold->frame, &j->request_arena, &j->request);
+	usec_t time_ms = j->request.request.deadline_ms ? j->request.request.deadline_ms : DEADLINE_DEFAULT_MS;
+	time_ms += opcode_has(origin->opcode, IS_POLL) ? UNFOLD_POLL_MS : 0;
+	j->deadline_us = origin->unfold->arrived_us + time_ms * USEC_PER_MSEC;
+	loop_timer_init(&j->timer, &s->loop, on_timer, j);
+	page_set_init(&j->pages, node_core_page_cache(s->node.core));
+	return j;
+}
+
+/* ---- Replies ---- */
+
+static bool has_root(const struct msg_result *r)
+{
+	bool has = coll_is_root(r->type, r->value);
+	for (uint32_t i = 0; i < r->item_count; i++)
+		has |= coll_is_root(r->items[i].type, r->items[i].value);
+	for (uint32_t i = 0; i < r->txn.count; i++)
+		has |= coll_is_root(r->txn.results[i].type, r->txn.results[i].value);
+	return has;
+}
+
+static void begin_work(struct job *j, const struct msg *reply)
+{
+	unfold_work_release(&j->work);
+	buf_clear(&j->reply_frame);
+	if (codec_encode(reply, &j->reply_frame) != KV_OK) {
+		refuse(j->shard, &j->origin, KV_TOO_LARGE,
+		       "the values exceed the size of a response; read fewer keys");
+		return;
+	}
+	decode(&j->reply_frame, &j->reply_arena, &j->reply);
+	j->work = (struct unfold_work){.request = &j->request,
+				       .result = &j->reply.result,
+				       .pages = &j->pages,
+				       .size_max = j->shard->conns.config.value_size_max,
+				       .gathers = j->failures > 0 && (j->heavy || !j->origin.unfold->computes)};
+	run(j);
+}
+
+void unfold_reply(struct shard *s, const struct node_origin *origin, const struct msg *reply)
+{
+	struct unfold *u = origin->unfold;
+	if (u && (u->computes ? status_class(reply->result.status) == STATUS_DONE : has_root(&reply->result))) {
+		if (!u->job)
+			u->job = job_new(s, origin);
+		begin_work(u->job, reply);
+	} else if (!origin->waiter && opcode_has(origin->opcode, IS_WRITE) && has_root(&reply->result)) {
+		struct msg without = *reply; /* a failed condition need not return the value that it found */
+		without.result.value = slice_of(NULL, 0);
+		finish(s, origin, &without);
+	} else {
+		finish(s, origin, reply);
+	}
+}
+
+/* ---- Requests ---- */
+
+/** The Redis port has a waiter, and loads pages itself. */
+static bool wants_whole_values(const struct shard *s, const struct node_origin *origin, const struct msg *m)
+{
+	const struct msg_request *r = &m->request;
+	if (origin->waiter || !r->typed || r->large == LARGE_PAGES || request_lists_pages(m->opcode, r) ||
+	    opcode_has(m->opcode, IS_WRITE))
+		return false;
+	const struct catalog *catalog = node_core_catalog(s->node.core);
+	const struct catalog_bucket *named = catalog ? catalog_bucket_numbered(catalog, r->bucket) : NULL;
+	return m->opcode == OP_TXN || r->all_buckets || (named ? named->policy.strong_writes : r->bucket != 0);
+}
+
+static const char *command_flaw(const struct msg *m)
+{
+	if (m->opcode == OP_TXN)
+		return txn_command_flaw(&m->request.txn);
+	return m->request.large == LARGE_PAGES ? NULL : coll_operand_read_flaw(m->request.value);
+}
+
+static void start(struct shard *s, struct node_origin origin, const struct msg *m, bool computes, usec_t arrived_us)
+{
+	struct unfold *u = origin.unfold = xmalloc(sizeof *u);
+	*u = (struct unfold){.arrived_us = arrived_us, .computes = computes};
+	ilist_push_back(&s->unfolds.all, &u->link);
+	const char *flaw = computes ? command_flaw(m) : NULL;
+	if (flaw || codec_encode(m, &u->frame) != KV_OK)
+		refuse(s, &origin, KV_INVALID, flaw ? flaw : "the request is too large");
+	else
+		ask_core(s, &origin, m, arrived_us);
+}
+
+void unfold_request(struct shard *s, const struct node_origin *origin, const struct msg *m, usec_t arrived_us)
+{
+	bool computes = m->opcode == OP_GET ? m->request.value.size > 0
+					    : m->opcode == OP_TXN && txn_is_command(&m->request.txn);
+	if (!computes &&
+	    (!opcode_is_client(m->opcode) || m->opcode == OP_MAP || !wants_whole_values(s, origin, m))) {
+		node_request(&s->node, origin, m, arrived_us);
+	} else if (request_writes(m)) {
+		struct msg whole = *m; /* it cannot be run again, so it reads the pages while it has its locks */
+		whole.request.large = LARGE_WHOLE;
+		node_request(&s->node, origin, &whole, arrived_us);
+	} else {
+		start(s, *origin, m, computes, arrived_us);
+	}
+}

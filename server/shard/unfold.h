@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Completes the reads that need the pages of a collection. The core returns only the root (collection/page.h).
+ *
+ * A native get, scan, watch or read-only transaction gets whole values in place of roots. A read with a command gets the command's
+ * reply, and one with LARGE_PAGES the pages that it names. The result is that of the root which the core returned, so the read keeps
+ * its level. If a flush has replaced one of its pages meanwhile, the core gets the same request again, until the deadline.
+ *
+ * Long work pauses every few milliseconds, and only UNFOLD_HEAVY_MAX requests do it at a time, which bounds the memory.
+ * For the thread of the shard whose core serves the request.
+ */
+#ifndef KV_SERVER_SHARD_UNFOLD_H
+#define KV_SERVER_SHARD_UNFOLD_H
+
+#include "server/shard/node.h"
+
+enum {
+	UNFOLD_HEAVY_MAX = 4,
+	UNFOLD_LIGHT_PAGES = 8, /* a request that lacks more at once is heavy */
+	UNFOLD_LISTING_SIZE =
+		4 << 20, /* bytes of the collections on one page of a scan or watch; the first may exceed it */
+	UNFOLD_GATHER_SIZE = 64 << 20, /* bytes of pages that a request may hold in order to outrun the flushes */
+	UNFOLD_POLL_MS = 10000,        /* what a poll gets beyond its deadline */
+	UNFOLD_PAUSE_MS_MAX = 50,      /* before the core is asked again */
+};
+
+struct shard;
+
+struct unfolds {
+	struct ilist all, waiting;
+	uint32_t heavy;
+};
+
+/** Gives the request M to the core. */
+void unfold_request(struct shard *s, const struct node_origin *origin, const struct msg *m, usec_t arrived_us);
+
+/** Takes the core's REPLY, and passes it to shard_reply, now or later. */
+void unfold_reply(struct shard *s, const struct node_origin *origin, const struct msg *reply);
+
+/** Forgets all requests, when the loop has ended. */
+void unfolds_release(struct shard *s);
+
+#endif
