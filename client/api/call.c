@@ -139,13 +139,11 @@ static void set_write(struct request *r, const struct call_what *what, const str
 		m->acks = (enum msg_acks)o->acks;
 	m->no_sync = o->no_sync;
 	if (opcode_has(what->opcode, HAS_VALUE)) {
-		m->value = what->value;
 		m->type = what->type;
 		m->value_hash = hash64(what->value);
 		m->ttl_ms = o->ttl_ms;
 	}
 	m->delta = what->delta;
-	m->update = what->update;
 	m->fence = o->fence;
 	set_condition(m, o);
 	if (o->write)
@@ -173,6 +171,9 @@ enum kv_status call_prepare(struct kv_client *client, struct request *r, const s
 
 	struct msg_request *m = &r->msg.request;
 	m->key = what->key;
+	m->value = what->value;
+	m->update = what->update;
+	m->large = what->large;
 	m->bucket = options->bucket;
 	m->level = (enum msg_level)options->level;
 	m->receipt_wanted = options->receipt;

@@ -56,11 +56,22 @@ struct call_what {
 	struct slice key, value;
 	enum value_type type;     /* OP_PUT */
 	int64_t delta;            /* OP_ADD, OP_UPDATE */
-	struct msg_update update; /* OP_UPDATE */
+	struct msg_update update; /* OP_UPDATE; OP_GET with a command */
+	enum msg_large large;     /* OP_GET */
 	struct kv_write_id write; /* OP_OUTCOME */
 };
 
+/** What kv_get and kv_get_async do, for any request on one key. The second changes WHAT. */
+enum kv_status call_one(struct kv_client *client, const struct call_what *what, const struct kv_options *options,
+			struct kv_item *ret_item, struct kv_error *err);
+enum kv_status call_one_async(struct kv_client *client, struct call_what *what, const struct kv_options *options,
+			      kv_callback callback, void *arg, struct kv_error *err);
+
+struct kv_txn;
 struct kv_update;
+
+/** Appends STEP, as the calls of <kv/txn.h> do. */
+size_t call_add_step(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, struct txn_step step);
 
 /** The request for GIVEN. Its value may lie in BYTES. The node checks that the fields fit the action. */
 MUST_USE enum kv_status call_update_what(struct kv_slice key, const struct kv_update *given, struct buf *bytes,

@@ -146,3 +146,22 @@ void kv_base_close(struct kv_base *base)
 		scan_walk_release(&base->walk);
 	free(base);
 }
+
+/* ---- Pages ---- */
+
+_Static_assert(KV_ARCHIVE_PAGES_MAX == LARGE_REFS_MAX, "the public header repeats this limit");
+
+enum kv_status kv_archive_pages(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
+				const struct kv_page_ref *pages, size_t count, struct kv_item *ret_item,
+				struct kv_error *err)
+{
+	CLEANUP(buf_release) struct buf refs = BUF_INIT;
+	for (size_t i = 0; i < MIN(count, (size_t)LARGE_REFS_MAX); i++) {
+		buf_append_le64(&refs, pages[i].tree);
+		buf_append_le64(&refs, pages[i].number);
+		buf_append_le64(&refs, pages[i].stamp);
+	}
+	const struct call_what what = {
+		.opcode = OP_GET, .key = slice_in(key), .value = buf_slice(&refs), .large = LARGE_PAGES};
+	return call_one(client, &what, options, ret_item, err);
+}

@@ -11,6 +11,7 @@ client_sources += files(
   'changes.c',
   'client.c',
   'cluster.c',
+  'command.c',
   'get_newer.c',
   'ledger.c',
   'look.c',

@@ -72,6 +72,12 @@ static enum kv_status run_one(struct kv_client *client, const struct call_what *
 	return status;
 }
 
+enum kv_status call_one(struct kv_client *client, const struct call_what *what, const struct kv_options *options,
+			struct kv_item *ret_item, struct kv_error *err)
+{
+	return run_one(client, what, options, ret_item, err);
+}
+
 enum kv_status kv_get(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
 		      struct kv_item *ret_item, struct kv_error *err)
 {
@@ -346,6 +352,12 @@ static enum kv_status start_async(struct kv_client *client, struct call_what *wh
 	}
 	(void)TAKE_PTR(call); /* its callback frees it, perhaps already has */
 	return client_ok(err);
+}
+
+enum kv_status call_one_async(struct kv_client *client, struct call_what *what, const struct kv_options *options,
+			      kv_callback callback, void *arg, struct kv_error *err)
+{
+	return start_async(client, what, options, callback, arg, err);
 }
 
 enum kv_status kv_get_async(struct kv_client *client, const struct kv_options *options, struct kv_slice key,

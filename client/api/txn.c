@@ -83,7 +83,7 @@ static size_t count_step(struct kv_txn *txn, const struct kv_error *why)
 	return txn->count++;
 }
 
-static size_t add(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, struct txn_step step)
+size_t call_add_step(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, struct txn_step step)
 {
 	struct kv_error why;
 	step.bucket = bucket;
@@ -94,29 +94,31 @@ static size_t add(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, stru
 
 size_t kv_txn_if_version(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, struct kv_version version)
 {
-	return add(txn, bucket, key,
-		   (struct txn_step){STEP_CHECK, .has_expected = true, .expected = {version.hlc, version.id}});
+	return call_add_step(
+		txn, bucket, key,
+		(struct txn_step){STEP_CHECK, .has_expected = true, .expected = {version.hlc, version.id}});
 }
 
 size_t kv_txn_if_value(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, struct kv_slice value)
 {
 	const struct msg_update match = {.if_match = true, .match_size = (uint32_t)value.size};
-	return add(txn, bucket, key, (struct txn_step){STEP_CHECK, .value = slice_in(value), .update = match});
+	return call_add_step(txn, bucket, key,
+			     (struct txn_step){STEP_CHECK, .value = slice_in(value), .update = match});
 }
 
 size_t kv_txn_if_absent(struct kv_txn *txn, uint32_t bucket, struct kv_slice key)
 {
-	return add(txn, bucket, key, (struct txn_step){STEP_CHECK, .has_expected = true});
+	return call_add_step(txn, bucket, key, (struct txn_step){STEP_CHECK, .has_expected = true});
 }
 
 size_t kv_txn_if_present(struct kv_txn *txn, uint32_t bucket, struct kv_slice key)
 {
-	return add(txn, bucket, key, (struct txn_step){STEP_CHECK, .if_present = true});
+	return call_add_step(txn, bucket, key, (struct txn_step){STEP_CHECK, .if_present = true});
 }
 
 size_t kv_txn_get(struct kv_txn *txn, uint32_t bucket, struct kv_slice key)
 {
-	return add(txn, bucket, key, (struct txn_step){.kind = STEP_READ});
+	return call_add_step(txn, bucket, key, (struct txn_step){.kind = STEP_READ});
 }
 
 size_t kv_txn_put(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, struct kv_slice value, uint64_t ttl_ms)
@@ -127,26 +129,27 @@ size_t kv_txn_put(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, stru
 size_t kv_txn_put_typed(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, enum kv_type type,
 			struct kv_slice value, uint64_t ttl_ms)
 {
-	return add(txn, bucket, key,
-		   (struct txn_step){STEP_UPDATE, .value = slice_in(value), .update.action = UPDATE_SET,
-				     .ttl_ms = ttl_ms, .type = (enum value_type)type});
+	return call_add_step(txn, bucket, key,
+			     (struct txn_step){STEP_UPDATE, .value = slice_in(value), .update.action = UPDATE_SET,
+					       .ttl_ms = ttl_ms, .type = (enum value_type)type});
 }
 
 size_t kv_txn_del(struct kv_txn *txn, uint32_t bucket, struct kv_slice key)
 {
-	return add(txn, bucket, key, (struct txn_step){STEP_UPDATE, .update.action = UPDATE_DELETE});
+	return call_add_step(txn, bucket, key, (struct txn_step){STEP_UPDATE, .update.action = UPDATE_DELETE});
 }
 
 size_t kv_txn_add(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, int64_t delta)
 {
 	const struct msg_update update = {.action = UPDATE_INCR, .keep_ttl = true};
-	return add(txn, bucket, key, (struct txn_step){STEP_UPDATE, .update = update, .delta = delta});
+	return call_add_step(txn, bucket, key, (struct txn_step){STEP_UPDATE, .update = update, .delta = delta});
 }
 
 size_t kv_txn_append(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, struct kv_slice value)
 {
 	const struct msg_update update = {.action = UPDATE_APPEND, .keep_ttl = true};
-	return add(txn, bucket, key, (struct txn_step){STEP_UPDATE, .value = slice_in(value), .update = update});
+	return call_add_step(txn, bucket, key,
+			     (struct txn_step){STEP_UPDATE, .value = slice_in(value), .update = update});
 }
 
 static enum kv_status step_options(const struct kv_options *given, struct kv_options *o, struct kv_error *err)
@@ -161,6 +164,17 @@ static enum kv_status step_options(const struct kv_options *given, struct kv_opt
 	return KV_OK;
 }
 
+/** Appends STEP with the bucket, conditions and fencing token of O. */
+static size_t add_with(struct kv_txn *txn, const struct kv_options *o, struct kv_slice key, struct txn_step step)
+{
+	step.fence = o->fence;
+	step.has_expected = o->if_absent || o->expected;
+	step.if_present = o->if_present;
+	if (o->expected)
+		step.expected = (struct version){o->expected->hlc, o->expected->id};
+	return call_add_step(txn, o->bucket, key, step);
+}
+
 size_t kv_txn_update(struct kv_txn *txn, const struct kv_options *options, struct kv_slice key,
 		     const struct kv_update *update)
 {
@@ -170,17 +184,26 @@ size_t kv_txn_update(struct kv_txn *txn, const struct kv_options *options, struc
 	struct kv_error why;
 	if (step_options(options, &o, &why) != KV_OK || call_update_what(key, update, &bytes, &what, &why) != KV_OK)
 		return count_step(txn, &why);
-	struct txn_step step = {STEP_UPDATE,
-				.value = what.value,
-				.update = what.update,
-				.delta = what.delta,
-				.ttl_ms = o.ttl_ms,
-				.fence = o.fence,
-				.has_expected = o.if_absent || o.expected,
-				.if_present = o.if_present};
-	if (o.expected)
-		step.expected = (struct version){o.expected->hlc, o.expected->id};
-	return add(txn, o.bucket, key, step);
+	return add_with(txn, &o, key,
+			(struct txn_step){STEP_UPDATE, .value = what.value, .update = what.update,
+					  .delta = what.delta, .ttl_ms = o.ttl_ms});
+}
+
+size_t kv_txn_move(struct kv_txn *txn, const struct kv_options *options, struct kv_slice from, struct kv_slice to)
+{
+	struct kv_options o = KV_OPTIONS_INIT;
+	struct kv_error why;
+	if (step_options(options, &o, &why) != KV_OK)
+		return count_step(txn, &why);
+	struct txn_step expiry = {STEP_UPDATE, .update.action = UPDATE_KEEP};
+	call_add_step(txn, o.bucket, from, expiry);
+	kv_txn_del(txn, o.bucket, from);
+	size_t index =
+		add_with(txn, &o, to, (struct txn_step){STEP_UPDATE, .update.action = UPDATE_SET, .copies = true});
+	expiry.ttl_ms = o.ttl_ms == KV_TTL_NEVER ? 0 : o.ttl_ms;
+	if (o.ttl_ms != 0)
+		call_add_step(txn, o.bucket, to, expiry);
+	return index;
 }
 
 /* ---- Requests ---- */

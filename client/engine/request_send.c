@@ -3,6 +3,7 @@
 #include "client/engine/engine.h"
 #include "client/engine/request.h"
 #include "client/link/credentials.h"
+#include "collection/page_key.h"
 #include "proto/codec.h"
 #include "proto/opcode.h"
 #include "proto/request_facts.h"
@@ -51,6 +52,12 @@ static bool writes_collection(const struct msg *m)
 	return writes;
 }
 
+static bool has_command(const struct msg *m)
+{
+	return opcode_body(m->opcode, false) == BODY_REQUEST &&
+	       (m->request.update.action == UPDATE_COLLECTION || txn_is_command(&m->request.txn));
+}
+
 bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 {
 	struct request *r = request_of(t);
@@ -73,8 +80,9 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 		request_fail(r, KV_TOO_LARGE, "%s", limit);
 		return false;
 	}
-	/* Such a node would ignore the type, and store a string. */
-	if (r->at->feature_level < FEATURE_TYPES && writes_collection(m)) {
+	/* Such a node would ignore the type, and store a string. It would call a command malformed. */
+	if ((r->at->feature_level < FEATURE_TYPES && writes_collection(m)) ||
+	    (r->at->feature_level < FEATURE_PAGES && has_command(m))) {
 		request_fail(r, KV_UNSUPPORTED,
 			     "%s is too old for collections; upgrade every node, then run 'kvctl upgrade finalize'",
 			     TAKE_PTR(r->at)->address);
@@ -83,7 +91,9 @@ bool request_encode(struct link_try *t, uint64_t id, struct buf *out)
 	m->id = id;
 	m->epoch = route_epoch(&e->route);
 	if (opcode_body(m->opcode, false) == BODY_REQUEST) {
-		m->request.typed |= e->config.types;
+		m->request.typed |= e->config.types || has_command(m) || m->request.large == LARGE_PAGES;
+		if (e->config.omit_large && m->request.large == LARGE_REFUSE)
+			m->request.large = LARGE_OMIT;
 		m->request.deadline_ms = r->policy->node_deadline_ms(r, left_ms);
 		m->request.standby_token = request_is_write(r) ? e->standby_token : 0;
 		/* A node cannot rule out what a retry's first try did, so it doubts where it could refuse. A try that was

@@ -103,6 +103,7 @@ static const struct key_row key_rows[] = {
 	{"tls", offsetof(struct kv_config, tls), false, 0, 0, tls_choices},
 	{"insecure", offsetof(struct kv_config, insecure), 0, 0, 0, bool_choices},
 	{"types", offsetof(struct kv_config, types), 0, 0, 0, bool_choices},
+	{"omit_large", offsetof(struct kv_config, omit_large), 0, 0, 0, bool_choices},
 };
 
 static uint32_t *key_field(struct kv_config *config, const struct key_row *row)

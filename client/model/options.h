@@ -43,8 +43,9 @@ struct kv_config {
 	char server_name[ADDRESS_SIZE_MAX]; /* that certificates are for; empty: the host dialled */
 	char user[NAME_SIZE_MAX + 1];       /* empty: no login by password */
 	char password[PASSWORD_SIZE_MAX + 1], password_file[CLIENT_PATH_MAX + 1];
-	uint32_t insecure; /* 1: passwords may be sent without encryption */
-	uint32_t types;    /* 1: the program understands typed values */
+	uint32_t insecure;   /* 1: passwords may be sent without encryption */
+	uint32_t types;      /* 1: the program understands typed values */
+	uint32_t omit_large; /* 1: a collection above limits.value_size comes without its value */
 };
 
 /** Where requests about a key go first. */

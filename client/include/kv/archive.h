@@ -141,6 +141,25 @@ enum kv_status kv_base_next(struct kv_base *base, const struct kv_change **ret_c
 /** Accepts NULL. */
 void kv_base_close(struct kv_base *base);
 
+/* ---- Large collections --------------------------------------------------------------------------------------- */
+
+#define KV_ARCHIVE_PAGES_MAX 128
+
+struct kv_page_ref {
+	uint64_t tree, number, stamp;
+};
+
+/**
+ * Changes and bases hold a large collection as it is stored: a root under its key, and pages under reserved keys
+ * (docs/internals/storage-format.md). This reads those of one KEY like kv_get, and needs only the grant to read that key.
+ *
+ * If COUNT is 0, the item has the stored value. Otherwise its value is a list with an element for each of the first PAGES, at
+ * least one. An element is empty if the collection no longer has that page.
+ */
+enum kv_status kv_archive_pages(struct kv_client *client, const struct kv_options *options, struct kv_slice key,
+				const struct kv_page_ref *pages, size_t count, struct kv_item *ret_item,
+				struct kv_error *err);
+
 /* ---- The catalog --------------------------------------------------------------------------------------------- */
 
 /**

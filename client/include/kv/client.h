@@ -201,6 +201,7 @@ void kv_config_free(struct kv_config *config);
  *   insecure            false      "true" allows sending passwords without TLS to addresses other than loopback.
  *                                  Otherwise such requests fail with KV_REFUSED.
  *   types               false      "true": the program reads collections; see <kv/types.h>.
+ *   omit_large          false      "true": a collection above limits.value_size is read with an empty value.
  */
 enum kv_status kv_config_set(struct kv_config *config, const char *key, const char *value, struct kv_error *err);
 

@@ -6,8 +6,11 @@
  * for a page of a scan or a watch that has its value. With "types", every value that a call returns may be a collection, so
  * ask for its type first. A call that needs a string, such as kv_add or kv_append, then returns KV_WRONG_TYPE.
  *
- * A collection is one value. Its bytes are an encoding, which kv_collection_next reads and kv_collection_encode makes. kv_put
- * and kv_del replace a value of any type.
+ * kv_command reads and changes the items of a collection of any size. The other calls treat it as one value, whose bytes
+ * kv_collection_next reads and kv_collection_encode makes. kv_put and kv_del replace a value of any type.
+ *
+ * A get, scan, watch or transaction that would return a collection above limits.value_size fails with KV_TOO_LARGE. With
+ * "omit_large" in the configuration it returns the type and an empty value instead, except in a transaction that writes.
  */
 #ifndef KV_TYPES_H
 #define KV_TYPES_H
@@ -60,6 +63,48 @@ enum kv_status kv_put_typed_async(struct kv_client *client, const struct kv_opti
 				  struct kv_error *err);
 size_t kv_txn_put_typed(struct kv_txn *txn, uint32_t bucket, struct kv_slice key, enum kv_type type,
 			struct kv_slice value, uint64_t ttl_ms);
+
+/**
+ * Appends the steps that move the value of FROM to TO, in constant time. The transaction fails if FROM is absent. OPTIONS apply
+ * to TO as in kv_txn_update, so the value gets the TTL of a put. Returns the index of the step that has their conditions.
+ */
+size_t kv_txn_move(struct kv_txn *txn, const struct kv_options *options, struct kv_slice from, struct kv_slice to);
+
+/* ---- Commands ------------------------------------------------------------------------------------------------ */
+
+/**
+ * Runs one of Redis's commands on hashes, sets, sorted sets and lists. WORDS are its name and its arguments, such as "HSET",
+ * "user:7", "name" and "Ada". It needs feature level 5, and not "types". With KV_OK, the value of RET_ITEM is the reply, which
+ * kv_reply_next reads. The caller releases the item. OPTIONS and RET_ITEM may be NULL.
+ *
+ *  - A read of one key takes the options of kv_get, with any level.
+ *  - A write of one key takes those of kv_update, and is applied at most once. The key keeps its TTL unless ttl_ms is set. If
+ *    err->in_doubt, pass err->write to kv_outcome. A failover can lose the reply of a pop, which KV_IN_DOUBT then says.
+ *  - A command that can take several keys, such as LMOVE, LMPOP or SINTER, is a transaction. It is always strong, needs a
+ *    bucket with strong writes, and its reply survives a failover. If err->in_doubt, pass err->write to kv_txn_outcome.
+ *
+ * Where Redis replies with an error, this returns KV_WRONG_TYPE, KV_TOO_LARGE or KV_INVALID with its text, and nothing has
+ * changed. A reply has at most 16 MiB.
+ */
+enum kv_status kv_command(struct kv_client *client, const struct kv_options *options, const struct kv_slice *words,
+			  size_t count, struct kv_item *ret_item, struct kv_error *err);
+
+/** Works like kv_command, and copies the words. It can fail as kv_put_async does. */
+enum kv_status kv_command_async(struct kv_client *client, const struct kv_options *options,
+				const struct kv_slice *words, size_t count, kv_callback callback, void *arg,
+				struct kv_error *err);
+
+enum kv_reply_kind { KV_REPLY_NULL = 0, KV_REPLY_INTEGER = 1, KV_REPLY_STRING = 2, KV_REPLY_ARRAY = 3 };
+
+/** One element of a reply, as in Redis's protocol version 2. A score is a string. */
+struct kv_reply {
+	enum kv_reply_kind kind;
+	int64_t number;        /* the integer, or how many elements the array has. They come next */
+	struct kv_slice bytes; /* the string */
+};
+
+/** Gets the element at *POSITION, which starts at 0, and advances it. The element points into VALUE. Returns false at the end. */
+bool kv_reply_next(struct kv_slice value, size_t *position, struct kv_reply *ret_reply);
 
 /* ---- The members of a collection ----------------------------------------------------------------------------- */
 
