@@ -25,6 +25,8 @@ struct restore_source {
 	const char *state;   /* which of that cluster's states it is, in words, like "the mark of TIME" */
 	bool archived;       /* that cluster was, whatever the entries say */
 	void *arg;
+	/** NULL, or takes a selected ROW whose value is a root. `read` returns its items later. */
+	enum kv_status (*put_aside)(void *arg, const struct row *row, struct error *why);
 	json_t *summary; /* fields to add to the result; NULL: none */
 
 	/** Checks the source, and appends its settings and catalog to the array ENTRIES (restore_catalog.h). */

@@ -2,6 +2,7 @@
 #include "cli/admin/restore_rows.h"
 
 #include "cli/text/interrupt.h"
+#include "collection/page.h"
 
 /** Gives ROW its bucket in this cluster. False if it is not selected. */
 static bool select_row(const struct restore_rows *r, const struct args *args, struct row *row)
@@ -30,8 +31,14 @@ enum kv_status restore_rows_copy(struct restore_rows *r, struct ctl *ctl, const 
 		if (source->measure)
 			source->measure(source->arg, &part, &whole);
 		row_writer_progress(r->writer, part, whole);
+		const struct row original = row;
 		if (!select_row(r, &ctl->args, &row))
 			continue;
+		if (source->put_aside && !ctl->args.dry_run && coll_is_root(row.type, buf_slice(&row.value))) {
+			if ((status = source->put_aside(source->arg, &original, why)) != KV_OK)
+				break;
+			continue;
+		}
 		if (row.expires_ms > ahead_ms)
 			row.expires_ms -= ahead_ms;
 		r->count++;

@@ -38,7 +38,7 @@ int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_
 	return status_exit_code(KV_REFUSED);
 }
 
-enum kv_status restore_target_scan(const struct ctl *ctl, struct kv_scan **ret, struct kv_error *err)
+static enum kv_status scan_keys(const struct ctl *ctl, struct kv_scan **ret, struct kv_error *err)
 {
 	struct kv_scan_options options = KV_SCAN_OPTIONS_INIT;
 	options.level = KV_LEVEL_STRONG;
@@ -55,7 +55,7 @@ static enum kv_status find_key(struct restore_target *t, const struct ctl *ctl, 
 	uint32_t of_verify;
 	if (kv_bucket_find(ctl->client, VERIFY_TXN_BUCKET, ctl_timeout_ms(ctl), &of_verify, NULL) != KV_OK)
 		of_verify = RESTORE_VERIFY_FIRST;
-	enum kv_status status = restore_target_scan(ctl, &scan, err);
+	enum kv_status status = scan_keys(ctl, &scan, err);
 	t->empty = true;
 	while (status == KV_OK && (status = kv_scan_next(scan, &entry, err)) == KV_OK) {
 		t->empty = false;

@@ -38,7 +38,4 @@ int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *
 /** After the check, and before the first change of a full restore. */
 int restore_target_record(const struct restore_target *t, struct ctl *ctl, const char *identity);
 
-/** Opens a strong scan of the keys of all buckets, without values. It reports nothing. */
-MUST_USE enum kv_status restore_target_scan(const struct ctl *ctl, struct kv_scan **ret, struct kv_error *err);
-
 #endif

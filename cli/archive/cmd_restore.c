@@ -4,17 +4,20 @@
 #include "cli/admin/restore.h"
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/commands.h"
-#include "cli/archive/replay.h"
+#include "cli/archive/large_rows.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
 #include "cli/text/timestamp.h"
+#include "collection/hidden_key.h"
 
 struct source {
 	struct ctl *ctl;
 	struct archive archive;
 	struct mark_id id;
 	struct segment_list segments;
-	struct replay *replay;
+	struct replay *replay; /* NULL after its last row */
+	struct large_rows *large;
+	bool torn;             /* a collection lacked a page */
 	enum kv_status status; /* of the last read */
 	json_t *summary;
 	bool has_rows; /* some were read */
@@ -72,15 +75,38 @@ static int open_mark(void *arg, json_t *entries)
 	mark_lacks_describe(&mark.lacks, s->summary);
 	archive_ctl_warn_if_lacking(s->ctl, &mark, "a later mark may have them");
 	s->replay = replay_new(&s->archive, &s->segments, dropped, ARCHIVE_REPLAY_MEMORY);
+	s->large = large_rows_new(&s->archive, &s->segments, dropped);
 	return 0;
+}
+
+static enum kv_status next_row(struct source *s, struct row *row, struct error *why)
+{
+	enum kv_status status;
+	while (s->replay) {
+		status = replay_next(s->replay, row, why);
+		if (status == KV_NOT_FOUND)
+			replay_free(TAKE_PTR(s->replay));
+		else if (status != KV_OK ||
+			 ((!row->tombstone || row->fence != 0) && !hidden_key_is(buf_slice(&row->key))))
+			return status;
+	}
+	while ((status = large_rows_next(s->large, row, why)) == KV_INVALID) {
+		ctl_say(s->ctl, "%s", why->message);
+		s->torn = true;
+	}
+	return status;
+}
+
+static enum kv_status put_aside(void *arg, const struct row *row, struct error *why)
+{
+	struct source *s = arg;
+	return large_rows_add(s->large, row, why);
 }
 
 static enum kv_status read_row(void *arg, struct row *row, struct error *why)
 {
 	struct source *s = arg;
-	do
-		s->status = replay_next(s->replay, row, why);
-	while (s->status == KV_OK && row->tombstone && row->fence == 0);
+	s->status = next_row(s, row, why);
 	s->has_rows |= s->status == KV_OK;
 	if (s->status != KV_OK && s->status != KV_NOT_FOUND)
 		why->status = KV_IO; /* not the user's input; close_mark gives the exit code */
@@ -90,7 +116,7 @@ static enum kv_status read_row(void *arg, struct row *row, struct error *why)
 static void measure(void *arg, uint64_t *ret_part, uint64_t *ret_whole)
 {
 	const struct source *s = arg;
-	*ret_part = replay_rows_done(s->replay);
+	*ret_part = s->replay ? replay_rows_done(s->replay) : s->segments.rows;
 	*ret_whole = s->segments.rows;
 }
 
@@ -98,7 +124,8 @@ static int close_mark(void *arg, bool at_end)
 {
 	struct source *s = arg;
 	replay_free(s->replay);
-	if (s->status != KV_CORRUPT)
+	large_rows_free(s->large);
+	if (s->status != KV_CORRUPT && !s->torn)
 		return at_end ? 0 : status_exit_code(s->status);
 	ctl_say(s->ctl,
 		"the archive is damaged; kvctl archive verify shows what else is, and --at selects another mark");
@@ -119,6 +146,7 @@ static int restore_mark(struct source *s)
 					      .summary = summary,
 					      .open = open_mark,
 					      .read = read_row,
+					      .put_aside = put_aside,
 					      .measure = measure,
 					      .close = close_mark};
 	int code = restore_run(s->ctl, &source);

@@ -46,4 +46,7 @@ enum {
 	ARCHIVE_BACKOFF_MS_MAX = 5000,
 };
 
+/** The bytes of large collections whose pages a restore collects in one pass. */
+#define ARCHIVE_SPOOL_SIZE (4ull << 30)
+
 #endif

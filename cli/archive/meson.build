@@ -14,6 +14,7 @@ cli_sources += files(
   'digest.c',
   'envelope.c',
   'key_set.c',
+  'large_rows.c',
   'manifest.c',
   'mirror.c',
   'objstore.c',

@@ -139,7 +139,7 @@ static bool is_due(struct replay *r, const struct segment_row *row)
 	return is_last && r->position > r->pass.returned;
 }
 
-static void copy_row(const struct segment_row *from, struct row *row)
+void replay_copy_row(const struct segment_row *from, struct row *row)
 {
 	row_clear(row);
 	buf_append_slice(&row->key, from->key);
@@ -161,7 +161,7 @@ enum kv_status replay_next(struct replay *r, struct row *row, struct error *err)
 			r->position++;
 			if (!is_due(r, &found))
 				continue;
-			copy_row(&found, row);
+			replay_copy_row(&found, row);
 			return KV_OK;
 		}
 		enum kv_status status = r->opened < r->segments->count ? open_segment(r, err) : end_pass(r, err);

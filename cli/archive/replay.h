@@ -10,6 +10,7 @@
 #define KV_CLI_ARCHIVE_REPLAY_H
 
 #include "cli/archive/archive.h"
+#include "cli/archive/segment.h"
 #include "cli/text/rows.h"
 
 struct replay;
@@ -29,6 +30,8 @@ void replay_set_sweep(struct replay *r, replay_sweep_fn *sweep, void *arg);
 
 /** For a sweep. Of a key without a row it is true in exactly one pass, and of any other never. */
 bool replay_lacks(const struct replay *r, uint32_t bucket, struct slice key);
+
+void replay_copy_row(const struct segment_row *from, struct row *row);
 
 /** An estimate of how many of the segments' rows are done. */
 uint64_t replay_rows_done(const struct replay *r);

@@ -218,21 +218,22 @@ static enum kv_status delete_other_keys(void *arg, const struct replay *replay, 
 {
 	const struct sweep *sweep = arg;
 	CLEANUP(row_release) struct row row = {.tombstone = true, .has_bucket = true};
-	struct kv_scan *scan = NULL;
-	struct kv_entry entry;
+	struct kv_base *base = NULL; /* unlike a scan, it has the pages of collections */
+	const struct kv_change *entry;
 	struct kv_error err;
-	enum kv_status status = restore_target_scan(sweep->standby->ctl, &scan, &err);
+	enum kv_status status = kv_base_open(sweep->standby->ctl->client, &base, &err);
 	while (status == KV_OK && !row_writer_has_failed(sweep->writer) &&
-	       (status = kv_scan_next(scan, &entry, &err)) == KV_OK) {
-		row.bucket = kv_scan_bucket(scan);
-		if (!replay_lacks(replay, source_bucket(&sweep->standby->mirror.buckets, row.bucket),
-				  ctl_bytes(entry.key)))
+	       (status = kv_base_next(base, &entry, &err)) == KV_OK) {
+		row.bucket = entry->bucket;
+		if (entry->kind != KV_CHANGE_PUT ||
+		    !replay_lacks(replay, source_bucket(&sweep->standby->mirror.buckets, row.bucket),
+				  ctl_bytes(entry->key)))
 			continue;
 		buf_clear(&row.key);
-		buf_append_slice(&row.key, ctl_bytes(entry.key));
+		buf_append_slice(&row.key, ctl_bytes(entry->key));
 		row_writer_send(sweep->writer, &row, /* line= */ 0);
 	}
-	kv_scan_close(scan);
+	kv_base_close(base);
 	if (status == KV_OK || status == KV_NOT_FOUND)
 		return KV_OK;
 	return error_set(why, status, "cannot scan the standby: %.200s", err.message);

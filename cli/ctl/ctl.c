@@ -12,7 +12,7 @@ struct setting {
 	const char *key, *value;
 };
 
-enum { SETTINGS = 13 };
+enum { SETTINGS = 14 };
 
 /** False after an error, which it has told. */
 static bool collect(const struct ctl *ctl, const char *endpoints, struct setting ret[SETTINGS])
@@ -38,6 +38,7 @@ static bool collect(const struct ctl *ctl, const char *endpoints, struct setting
 		{"password", password.text},
 		{"insecure", args->insecure ? "true" : "false"},
 		{"types", "true"},
+		{"omit_large", "true"},
 		{"wait_throttled", loads ? "true" : "false"},
 	};
 	memcpy(ret, settings, sizeof settings);

@@ -99,7 +99,8 @@ static void append_collection(const json_t *row, const json_t *value, struct buf
 {
 	const json_t *type = json_object_get(row, "value_type");
 	CLEANUP(json_release)
-	json_t *both = json_pack("{sO?sO}", "type", type ? type : json_object_get(row, "type"), "value", value);
+	json_t *both = json_pack("{sO?sO}", "type", type ? type : json_object_get(row, "type"),
+				 value ? "value" : "too_large", value ? value : json_true());
 	CLEANUP(free_ptr) char *text = json_dumps(both, JSON_COMPACT);
 	KV_ASSERT(text != NULL);
 	buf_append_str(out, text);
@@ -117,7 +118,8 @@ static void append_cell(const json_t *row, const char *field, enum output_format
 		buf_printf(out, "%.1f", json_real_value(value));
 	else if (json_is_boolean(value))
 		buf_append_str(out, json_is_true(value) ? "yes" : "no");
-	else if ((json_is_array(value) || json_is_object(value)) && strcmp(field, "value") == 0)
+	else if ((json_is_array(value) || json_is_object(value) || json_object_get(row, "too_large")) &&
+		 strcmp(field, "value") == 0)
 		append_collection(row, value, out);
 	else
 		append_base64(row, field, format, out);

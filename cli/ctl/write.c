@@ -134,7 +134,7 @@ json_t *write_row(struct ctl *ctl, struct slice key, const char *number, const s
 int write_fail(const struct ctl *ctl, const char *key, const struct kv_error *err, const struct kv_item *item)
 {
 	char version[KV_VERSION_TEXT_SIZE];
-	int code = ctl_fail(ctl, key, err);
+	int code = ctl_fail(ctl, *key ? key : NULL, err);
 	if (err->status == KV_CONDITION_FAILED && !is_absent(item->version)) {
 		kv_version_format(item->version, version);
 		ctl_say(ctl, "%s: the current version is %s", key, version);
@@ -144,8 +144,8 @@ int write_fail(const struct ctl *ctl, const char *key, const struct kv_error *er
 		append_id(&id, &err->write, slice_str(key));
 		if (ctl->args.bucket)
 			buf_printf(&id, " --bucket %u", ctl->args.bucket);
-		ctl_say(ctl, "%s: to find out whether the write was applied, run kvctl outcome %s", key,
-			buf_cstr(&id));
+		ctl_say(ctl, "%s%sto find out whether the write was applied, run kvctl outcome %s", key,
+			*key ? ": " : "", buf_cstr(&id));
 	}
 	return code;
 }

@@ -55,6 +55,16 @@ static enum kv_status get_newer(struct ctl *ctl, const struct kv_options *option
 	return KV_CLOSED;
 }
 
+/** Returns the exit code for ITEM, which was found. */
+static int check_whole(const struct ctl *ctl, const char *key, const struct kv_item *item)
+{
+	static const struct kv_error err = {
+		.status = KV_TOO_LARGE,
+		.message =
+			"the collection is larger than limits.value_size; read it with kvctl do or kvctl export"};
+	return kv_item_type(item) != KV_TYPE_STRING && item->value.size == 0 ? ctl_fail(ctl, key, &err) : 0;
+}
+
 static void print_value(const struct kv_item *item)
 {
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
@@ -98,7 +108,7 @@ int cmd_get(struct ctl *ctl)
 		receipt_say(ctl, item.receipt);
 		trace_say(ctl, kv_item_timeline(&item));
 	}
-	return status == KV_OK ? 0 : ctl_fail(ctl, key, &err);
+	return status == KV_OK ? check_whole(ctl, key, &item) : ctl_fail(ctl, key, &err);
 }
 
 int cmd_put(struct ctl *ctl)
@@ -212,6 +222,8 @@ static int show_items(struct ctl *ctl, const struct kv_outcome *outcomes)
 	output_begin(&out, ctl->args.output, columns, ARRAY_SIZE(columns));
 	for (int i = 0; i < ctl->operand_count; i++) {
 		const struct kv_error *err = &outcomes[i].error;
+		if (err->status == KV_OK)
+			code = ctl_worse(code, check_whole(ctl, ctl->operands[i], &outcomes[i].item));
 		if (err->status == KV_OK || ctl->args.output != OUTPUT_RAW) {
 			json_t *row =
 				item_row(ctl, slice_str(ctl->operands[i]), err->status == KV_OK, &outcomes[i].item);

@@ -9,12 +9,13 @@
 #include "cli/data/bucket_list.h"
 #include "cli/data/commands.h"
 #include "cli/data/scan_options.h"
+#include "cli/data/snapshot.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/rows.h"
 #include "cli/text/text.h"
 
-enum { RETRIES = 5, BUCKETS_NAMED_MAX = 16 };
+enum { RETRIES = 5, BUCKETS_NAMED_MAX = 16, KEY_SHOWN = 64 };
 
 struct export_run {
 	struct ctl *ctl;
@@ -24,6 +25,7 @@ struct export_run {
 	struct row row;
 	struct buf line;
 	uint64_t count;          /* rows written */
+	int code;                /* of the collections that could not be written */
 	bool narrowed;           /* it began with all buckets and had to continue with bucket 0 */
 	bool clock_offset_known; /* asked for at the first value that expires */
 	uint64_t clock_offset_ms;
@@ -77,7 +79,8 @@ static void set_row(struct export_run *x, const struct kv_entry *entry)
 	buf_clear(&row->value);
 	buf_append_slice(&row->key, ctl_bytes(entry->key));
 	buf_append_slice(&row->value, ctl_bytes(entry->value));
-	row->tombstone = false;
+	row->tombstone = row->more = false;
+	row->part = 0;
 	row->type = (enum value_type)kv_scan_type(x->scan);
 	row->no_expiry = needs_no_expiry(x, entry);
 	row->ttl_ms = entry->expires_ms ? ttl_left_ms(x, entry->expires_ms) : 0;
@@ -145,12 +148,56 @@ static void note_bucket_left_out(struct export_run *x, uint32_t bucket)
 		x->more_buckets = true;
 }
 
+static void write_row(struct export_run *x)
+{
+	buf_clear(&x->line);
+	rows_format_row(x->format, &x->row, &x->line);
+	output_bytes(buf_slice(&x->line));
+}
+
+/** Writes the collection whose value the scan has left out, as it is now. */
+static enum kv_status write_large(struct export_run *x, struct kv_entry entry, struct error *why)
+{
+	CLEANUP(snapshot_release) struct snapshot s = {0};
+	struct kv_options options = KV_OPTIONS_INIT;
+	options.bucket = kv_scan_bucket(x->scan);
+	options.level = x->options.level;
+	options.timeout_ms = x->ctl->args.timeout_ms;
+	enum kv_status status = snapshot_take(&s, x->ctl->client, &options, entry.key, why);
+	if (status != KV_OK)
+		return status;
+	entry.value = s.item.value;
+	entry.expires_ms = s.item.expires_ms;
+	set_row(x, &entry);
+	x->row.type = s.parts.type;
+	do {
+		if (coll_is_root(s.parts.type, s.parts.root) && !row_take_part(&x->row, &s.parts))
+			return error_set(why, KV_CORRUPT, "a page of the collection is malformed");
+		write_row(x);
+	} while (x->row.more && !interrupt_pending() && !ferror(stdout));
+	return KV_OK;
+}
+
+static void note_not_written(struct export_run *x, struct kv_slice key, const struct error *why)
+{
+	if (why->status == KV_NOT_FOUND || interrupt_pending())
+		return;
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	text_escape_all(&name, slice_of(key.data, MIN(key.size, (size_t)KEY_SHOWN)));
+	ctl_say(x->ctl, "%s was not written: %s", buf_cstr(&name), why->message);
+	x->code = ctl_worse(x->code, status_exit_code(why->status));
+}
+
 /** Rows name their bucket only in an export of all buckets: those of one bucket can be loaded into any other. */
 static void write_entry(struct export_run *x, const struct kv_entry *entry)
 {
 	uint32_t bucket = x->options.all_buckets ? kv_scan_bucket(x->scan) : 0;
+	bool is_large = kv_scan_type(x->scan) != KV_TYPE_STRING && entry->value.size == 0;
+	struct error why = {.status = KV_TOO_LARGE, .message = "--raw omits the items of a large collection"};
 	if (x->options.raw) {
 		write_raw(x, entry, bucket);
+		if (is_large)
+			note_not_written(x, entry->key, &why);
 	} else if (x->format == ROWS_TSV && bucket != 0) {
 		note_bucket_left_out(x, bucket);
 		return;
@@ -159,9 +206,12 @@ static void write_entry(struct export_run *x, const struct kv_entry *entry)
 		set_bucket(x, bucket);
 		x->row.fence = kv_scan_fence(x->scan);
 		x->fences_left_out += x->format == ROWS_TSV && x->row.fence != 0;
-		buf_clear(&x->line);
-		rows_format_row(x->format, &x->row, &x->line);
-		output_bytes(buf_slice(&x->line));
+		if (!is_large) {
+			write_row(x);
+		} else if (write_large(x, *entry, &why) != KV_OK) {
+			note_not_written(x, entry->key, &why);
+			return;
+		}
 	}
 	x->count++;
 }
@@ -210,7 +260,7 @@ static int run_export(struct export_run *x)
 			progress_update(&progress, x->count, 0, 0);
 	}
 	progress_clear(&progress);
-	int code = report_left_out(x);
+	int code = ctl_worse(x->code, report_left_out(x));
 	if (status != KV_OK && status != KV_NOT_FOUND) {
 		code = ctl_fail(x->ctl, "not everything was written", &err);
 		if (x->options.level == KV_LEVEL_STRONG && status != KV_DENIED)

@@ -17,6 +17,7 @@ int cmd_cas(struct ctl *ctl);
 int cmd_replace(struct ctl *ctl, const struct slice *value);
 int cmd_incr(struct ctl *ctl);
 int cmd_append(struct ctl *ctl);
+int cmd_do(struct ctl *ctl);
 int cmd_txn(struct ctl *ctl);
 int cmd_outcome(struct ctl *ctl);
 int cmd_ttl(struct ctl *ctl);

@@ -47,3 +47,14 @@ enum kv_status redis_bucket_choose(struct ctl *ctl, uint32_t database, uint32_t 
 			database);
 	return status;
 }
+
+bool redis_bucket_adopt(struct kv_client *client, uint32_t number, unsigned timeout_ms)
+{
+	enum { DATABASES_MAX = 15 };
+	CLEANUP(buf_release) struct buf name = BUF_INIT;
+	struct kv_bucket_policy policy = KV_BUCKET_POLICY_INIT;
+	policy.strong_writes = true;
+	buf_printf(&name, "redis-db%u", number);
+	return number >= 1 && number <= DATABASES_MAX &&
+	       kv_bucket_adopt(client, buf_cstr(&name), number, &policy, timeout_ms, NULL) == KV_OK;
+}

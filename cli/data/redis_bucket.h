@@ -15,4 +15,7 @@ void redis_bucket_name(struct ctl *ctl, struct buf *ret);
 MUST_USE enum kv_status redis_bucket_choose(struct ctl *ctl, uint32_t database, uint32_t *ret,
 					    struct kv_error *err);
 
+/** Gives the unnamed bucket NUMBER strong writes as the Redis port would, if it is one of its databases 1 to 15. True if it did. */
+bool redis_bucket_adopt(struct kv_client *client, uint32_t number, unsigned timeout_ms);
+
 #endif

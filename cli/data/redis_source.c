@@ -3,14 +3,22 @@
 
 #include <hiredis/hiredis.h>
 #include <sys/time.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/decimal.h"
-#include "cli/text/collection_text.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/text.h"
+#include "collection/builder.h"
+#include "collection/parts.h"
 
-enum { TYPE_NAME_SIZE_MAX = 64, INFO_FIELD_SIZE_MAX = 64, PTTL_NO_KEY = -2, KEY_SHOWN = 64 };
+enum {
+	TYPE_NAME_SIZE_MAX = 64,
+	INFO_FIELD_SIZE_MAX = 64,
+	PTTL_NO_KEY = -2,
+	KEY_SHOWN = 64,
+	HEADER_SIZE_MAX = 8192
+};
 
 /** In `sizes`: kvd has no such type. */
 #define NOT_WANTED UINT64_MAX
@@ -115,6 +123,8 @@ static enum kv_status look_around(struct redis_source *s, struct error *err)
 	s->total = size->type == REDIS_REPLY_INTEGER ? (uint64_t)size->integer : 0;
 	s->is_cluster = info_number(info, "cluster_enabled") != 0;
 	s->is_stale = link && strncmp(link, "up", 2) != 0;
+	uint64_t limit = info_number(info, "maxmemory");
+	s->room = limit ? limit - MIN(limit, info_number(info, "used_memory")) : NOT_WANTED - 1;
 	s->evicted_before = info_number(info, "evicted_keys");
 	/* A replica that has keys may be all that is left of its primary. One that is syncing is about to drop them. */
 	if (s->is_stale && (s->total == 0 || info_number(info, "master_sync_in_progress") != 0))
@@ -232,8 +242,15 @@ static enum kv_status measure_values(struct redis_source *s, const redisReply *k
 
 static bool is_fetched(const struct redis_source *s, size_t index)
 {
-	return s->sizes[index] <=
-	       (s->types[index] == VALUE_STRING ? REDIS_SOURCE_VALUE_SIZE_MAX : REDIS_SOURCE_MEMORY_MAX);
+	return s->sizes[index] <= (s->types[index] == VALUE_STRING ? REDIS_SOURCE_VALUE_SIZE_MAX
+								   : MAX(REDIS_SOURCE_MEMORY_MAX, s->room));
+}
+
+/** Such a collection has a pipeline to itself, and its reply is read an element at a time. */
+static bool is_streamed(const struct redis_source *s, size_t index)
+{
+	return s->types[index] != VALUE_STRING && s->sizes[index] >= REDIS_SOURCE_PIPELINE_SIZE &&
+	       is_fetched(s, index);
 }
 
 /** Sends a read and PTTL for the next keys of the page: as many as fit into a pipeline, and at least one. */
@@ -245,7 +262,7 @@ static void ask_for_values(struct redis_source *s, const redisReply *keys)
 		uint64_t size = s->sizes[s->asked];
 		if (!is_fetched(s, s->asked))
 			continue;
-		if (bytes > 0 && bytes + size > REDIS_SOURCE_PIPELINE_SIZE)
+		if (is_streamed(s, s->asked) || (bytes > 0 && bytes + size > REDIS_SOURCE_PIPELINE_SIZE))
 			break;
 		bytes += size;
 		redisAppendCommand(s->link, reads[s->types[s->asked]].command, keys->element[s->asked]->str,
@@ -280,27 +297,99 @@ static enum kv_status refuse_key(const redisReply *key, const struct error *why,
 	return error_set(err, KV_INVALID, "%.100s: %.136s", buf_cstr(&name), why->message);
 }
 
+/** LAST is the value or score of the member FIRST, or the same. */
+static enum kv_status add_member(struct coll_builder *builder, const redisReply *first, const redisReply *last,
+				 struct error *err)
+{
+	struct coll_item item = {.member = slice_of(first->str, first->len)};
+	if (builder->type == VALUE_HASH)
+		item.value = slice_of(last->str, last->len);
+	if (first->type != REDIS_REPLY_STRING || last->type != REDIS_REPLY_STRING ||
+	    (builder->type == VALUE_ZSET && !decimal_parse_double(slice_of(last->str, last->len), &item.score)))
+		return unexpected(reads[builder->type].name, last, err);
+	coll_builder_add(builder, &item);
+	return KV_OK;
+}
+
 /** Makes the members in REPLY the value of ROW, which has its type. */
-static enum kv_status read_members(const redisReply *key, const redisReply *reply, struct row *row,
-				   struct error *err)
+static enum kv_status read_members(const redisReply *reply, struct row *row, struct error *err)
 {
 	CLEANUP(coll_builder_release) struct coll_builder builder = coll_builder_of(row->type);
 	size_t width = reads[row->type].width;
 	if (reply->elements % width != 0)
 		return unexpected(reads[row->type].name, reply, err);
 	for (size_t i = 0; i < reply->elements; i += width) {
-		const redisReply *first = reply->element[i], *last = reply->element[i + width - 1];
-		struct coll_item item = {.member = slice_of(first->str, first->len)};
-		struct error why;
-		if (row->type == VALUE_HASH)
-			item.value = slice_of(last->str, last->len);
-		if (first->type != REDIS_REPLY_STRING || last->type != REDIS_REPLY_STRING ||
-		    (row->type == VALUE_ZSET && !decimal_parse_double(slice_of(last->str, last->len), &item.score)))
-			return unexpected(reads[row->type].name, reply, err);
-		if (collection_add(&builder, &item, &why) != KV_OK)
-			return refuse_key(key, &why, err);
+		if (add_member(&builder, reply->element[i], reply->element[i + width - 1], err) != KV_OK)
+			return KV_IO;
 	}
 	return coll_builder_finish(&builder, &row->value) > 0 ? KV_OK : KV_NOT_FOUND;
+}
+
+/** The next part of the collection that is being streamed. */
+static enum kv_status read_part(struct redis_source *s, struct row *row, struct error *err)
+{
+	const redisReply *key = s->page->element[1]->element[s->next - 1];
+	CLEANUP(coll_builder_release) struct coll_builder builder = coll_builder_of(s->types[s->next - 1]);
+	for (; s->members_left > 0 && builder.items.size < COLL_PART_SIZE; s->members_left--) {
+		CLEANUP(reply_release) redisReply *first = NULL, *last = NULL;
+		if (receive(s, &first, err) != KV_OK ||
+		    (reads[builder.type].width == 2 && receive(s, &last, err) != KV_OK) ||
+		    add_member(&builder, first, last ? last : first, err) != KV_OK)
+			return KV_IO;
+	}
+	row_clear(row);
+	buf_append(&row->key, key->str, key->len);
+	row->type = builder.type;
+	row->expires_ms = s->expires_ms;
+	row->part = ++s->part;
+	row->more = s->members_left > 0;
+	return coll_builder_finish(&builder, &row->value) > 0 ? KV_OK : KV_NOT_FOUND;
+}
+
+/** Sends the pending command, and takes the first line of its reply. hiredis then takes each element of an array for a reply. */
+static bool take_header(struct redis_source *s, struct buf *line)
+{
+	for (int sent = 0; !sent;) {
+		if (redisBufferWrite(s->link, &sent) != REDIS_OK)
+			return false;
+	}
+	for (uint8_t byte = 0; byte != '\n'; buf_append_u8(line, byte)) {
+		if (line->size == HEADER_SIZE_MAX || read(s->link->fd, &byte, 1) != 1)
+			return false;
+	}
+	return line->size >= sizeof "*0\r\n" - 1;
+}
+
+/** Returns the first part of KEY. No reply is outstanding. */
+static enum kv_status begin_stream(struct redis_source *s, const redisReply *key, enum value_type type,
+				   struct row *row, struct error *err)
+{
+	CLEANUP(reply_release) redisReply *ttl = NULL;
+	CLEANUP(buf_release) struct buf line = BUF_INIT;
+	uint64_t now_ms = clock_wall_us() / USEC_PER_MSEC;
+	int64_t count;
+	ask_about(s, "PTTL", key);
+	if (expect(s, "PTTL", REDIS_REPLY_INTEGER, &ttl, err) != KV_OK)
+		return KV_IO;
+	if (ttl->integer == PTTL_NO_KEY)
+		return KV_NOT_FOUND;
+	redisAppendCommand(s->link, reads[type].command, key->str, key->len);
+	if (!take_header(s, &line))
+		return error_set(err, KV_IO, "cannot read from Redis: no reply to %s", reads[type].name);
+	line.size -= 2;
+	buf_cstr(&line);
+	const redisReply head = {.type = line.data[0] == '-' ? REDIS_REPLY_ERROR : 0, .str = (char *)line.data + 1};
+	if (is_error(&head, "WRONGTYPE")) {
+		count_skipped(s, "other");
+		return KV_NOT_FOUND;
+	}
+	if (line.data[0] != '*' || !decimal_parse(slice_str(head.str), &count) || count < 0 ||
+	    (uint64_t)count % reads[type].width != 0)
+		return unexpected(reads[type].name, &head, err);
+	s->members_left = (uint64_t)count / reads[type].width;
+	s->expires_ms = ttl->integer < 0 ? 0 : now_ms + (uint64_t)ttl->integer;
+	s->part = 0;
+	return read_part(s, row, err);
 }
 
 /** KV_NOT_FOUND: KEY has been deleted, or has changed its type, since TYPE. */
@@ -323,7 +412,7 @@ static enum kv_status read_key(struct redis_source *s, const redisReply *key, en
 	row->type = type;
 	row->expires_ms = ttl->integer < 0 ? 0 : s->asked_ms + (uint64_t)ttl->integer;
 	if (type != VALUE_STRING)
-		return read_members(key, value, row, err);
+		return read_members(value, row, err);
 	buf_append(&row->value, value->str, value->len);
 	return KV_OK;
 }
@@ -332,24 +421,36 @@ static enum kv_status read_key(struct redis_source *s, const redisReply *key, en
 static enum kv_status next_key(struct redis_source *s, struct row *row, struct error *err)
 {
 	const redisReply *keys = s->page->element[1], *key = keys->element[s->next];
-	if (s->next == s->asked)
+	if (s->next == s->asked && !is_streamed(s, s->next))
 		ask_for_values(s, keys);
 	size_t index = s->next++;
 	uint64_t size = s->sizes[index];
 	s->seen++;
+	if (is_streamed(s, index)) {
+		KV_ASSERT(s->asked == index);
+		s->asked++;
+		return begin_stream(s, key, s->types[index], row, err);
+	}
 	if (is_fetched(s, index))
 		return read_key(s, key, s->types[index], row, err);
 	if (size == NOT_WANTED)
 		return KV_NOT_FOUND;
 	struct error why;
-	error_set(&why, KV_INVALID, "the value has %llu bytes, and kvd stores at most %u MiB",
-		  (unsigned long long)size, REDIS_SOURCE_VALUE_SIZE_MAX >> 20);
+	if (s->types[index] != VALUE_STRING)
+		error_set(&why, KV_INVALID,
+			  "reading its %llu MiB would take Redis above maxmemory; raise that limit for the load",
+			  (unsigned long long)size >> 20);
+	else
+		error_set(&why, KV_INVALID, "the value has %llu bytes, and kvd stores at most %u MiB",
+			  (unsigned long long)size, REDIS_SOURCE_VALUE_SIZE_MAX >> 20);
 	return refuse_key(key, &why, err);
 }
 
 enum kv_status redis_source_read(struct redis_source *source, struct row *row, struct error *err)
 {
 	KV_ASSERT(source->link);
+	if (source->members_left > 0)
+		return read_part(source, row, err);
 	while (!interrupt_pending()) {
 		if (!source->page || source->next == source->page->element[1]->elements) {
 			enum kv_status status = next_page(source, err);

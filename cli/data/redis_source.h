@@ -25,7 +25,7 @@
 /** No cluster stores a larger value, so it is not fetched. */
 #define REDIS_SOURCE_VALUE_SIZE_MAX (16u << 20)
 
-/** A collection that takes more memory in Redis is not fetched either: Redis needs less than 16 bytes for one of kvd's. */
+/** A collection that takes more memory in Redis is fetched only if its reply fits below maxmemory. */
 #define REDIS_SOURCE_MEMORY_MAX (16 * (uint64_t)REDIS_SOURCE_VALUE_SIZE_MAX)
 
 struct redis_source {
@@ -44,6 +44,9 @@ struct redis_source {
 	size_t next, asked;      /* a read and PTTL are in flight for the keys from `next` up to `asked` */
 	uint64_t asked_ms;       /* wall time before they were sent */
 	uint64_t evicted_before;
+	uint64_t room;                     /* bytes below maxmemory */
+	uint64_t members_left, expires_ms; /* of the collection that is being returned in parts */
+	uint32_t part;
 };
 
 /**

@@ -9,6 +9,8 @@
 #include "cli/ctl/output.h"
 #include "cli/ctl/progress.h"
 #include "cli/data/bucket_list.h"
+#include "cli/data/staging.h"
+#include "cli/text/collection_text.h"
 #include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
@@ -32,10 +34,22 @@ struct ticket {
 	enum ticket_kind kind;
 	enum kv_type type;
 	uint64_t line;
+	usec_t taken_us;
 	struct kv_options options;
 	struct buf key;
-	struct buf value; /* only while the write may have to be sent again without its token */
+	struct buf value; /* only while the write may have to be sent again, without its token or staged */
 	size_t size;      /* bytes of key and value */
+};
+
+/** The collection whose parts are arriving. */
+struct joined {
+	struct row row; /* without a value; `part` is the last so far, and `more` is false if there is none */
+	uint64_t line;  /* of its first part */
+	size_t size;
+	struct coll_builder builder;
+	bool overflowed;       /* no put can take it */
+	struct ticket *ticket; /* then, unless its items are not needed */
+	struct staging staging;
 };
 
 struct row_writer {
@@ -49,12 +63,14 @@ struct row_writer {
 	json_t *fields; /* for the summary; borrowed */
 	struct ticket *tickets;
 	size_t ticket_count;
+	struct joined joined;
 
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
 	/* Under lock. */
 	struct ticket *free_tickets;
-	struct hmap keys; /* tickets in flight, by the hash of their key; a collision only costs a wait */
+	struct ticket *oversized; /* in flight: collections whose put was too large, linked by next_free */
+	struct hmap keys;         /* tickets in flight, by the hash of their key; a collision only costs a wait */
 	uint32_t inflight;
 	size_t inflight_bytes;
 	uint64_t records, bytes; /* stored */
@@ -133,12 +149,28 @@ static bool may_drop_token(const struct ticket *ticket)
 	       ticket->options.fence != 0;
 }
 
+static bool may_stage(const struct ticket *ticket)
+{
+	enum row_writer_mode mode = ticket->writer->mode;
+	return ticket->kind == TICKET_VALUE && ticket->type != KV_TYPE_STRING &&
+	       (mode == ROW_WRITER_LOAD || mode == ROW_WRITER_RESTORE);
+}
+
 static enum kv_status submit(struct ticket *ticket, struct slice value, struct kv_error *err);
 
 static void on_answer(struct kv_client *client, const struct kv_error *err, const struct kv_item *item, void *arg)
 {
 	struct ticket *ticket = arg;
 	struct kv_error refusal;
+	if (err->status == KV_TOO_LARGE && may_stage(ticket)) {
+		struct row_writer *w = ticket->writer;
+		pthread_mutex_lock(&w->lock);
+		ticket->next_free = w->oversized;
+		w->oversized = ticket;
+		pthread_cond_signal(&w->changed);
+		pthread_mutex_unlock(&w->lock);
+		return;
+	}
 	if (err->status != KV_CONDITION_FAILED || !may_drop_token(ticket)) {
 		settle(ticket, err);
 		return;
@@ -147,6 +179,51 @@ static void on_answer(struct kv_client *client, const struct kv_error *err, cons
 	ticket->options.fence = 0;
 	if (submit(ticket, buf_slice(&ticket->value), &refusal) != KV_OK)
 		settle(ticket, &refusal);
+}
+
+/* ---- Staging ---- */
+
+static struct slice items_of(const struct buf *value)
+{
+	KV_ASSERT(value->size > COLL_HEADER_SIZE);
+	return slice_of(value->data + COLL_HEADER_SIZE, value->size - COLL_HEADER_SIZE);
+}
+
+static void begin_staging(struct staging *s, const struct ticket *ticket, struct slice items)
+{
+	staging_begin(s, ticket->writer->ctl->client, &ticket->options, buf_slice(&ticket->key),
+		      (enum value_type)ticket->type);
+	staging_add(s, items);
+}
+
+static void commit_staging(struct staging *s, struct ticket *ticket)
+{
+	struct kv_options *options = &ticket->options;
+	if (options->ttl_ms != 0 && options->ttl_ms != KV_TTL_NEVER)
+		options->ttl_ms -=
+			MIN(options->ttl_ms - 1, (uint64_t)((clock_mono_us() - ticket->taken_us) / USEC_PER_MSEC));
+	staging_commit(s, options);
+	if (s->error.status == KV_CONDITION_FAILED && may_drop_token(ticket)) {
+		options->fence = 0;
+		staging_commit(s, options);
+	}
+	staging_end(s);
+	settle(ticket, &s->error);
+}
+
+/** Under lock, which it leaves meanwhile. False if there was nothing to do. */
+static bool stage_oversized(struct row_writer *w)
+{
+	struct ticket *ticket = w->oversized;
+	struct staging staging;
+	if (!ticket)
+		return false;
+	w->oversized = ticket->next_free;
+	pthread_mutex_unlock(&w->lock);
+	begin_staging(&staging, ticket, items_of(&ticket->value));
+	commit_staging(&staging, ticket);
+	pthread_mutex_lock(&w->lock);
+	return true;
 }
 
 /* ---- Sending ---- */
@@ -161,7 +238,8 @@ static void wait_a_moment(struct row_writer *w)
 	usec_t at_us = clock_mono_us() + WAKE_MS * USEC_PER_MSEC;
 	until.tv_sec = (time_t)(at_us / USEC_PER_SEC);
 	until.tv_nsec = (long)(at_us % USEC_PER_SEC * 1000);
-	pthread_cond_timedwait(&w->changed, &w->lock, &until);
+	if (!stage_oversized(w))
+		pthread_cond_timedwait(&w->changed, &w->lock, &until);
 	show_progress(w);
 }
 
@@ -171,7 +249,7 @@ static struct ticket *take_ticket(struct row_writer *w, const struct row *row)
 	size_t size = row->key.size + row->value.size;
 	uint64_t hash = hash64(buf_slice(&row->key));
 	pthread_mutex_lock(&w->lock);
-	while (!interrupt_pending() && (!w->free_tickets || hmap_first_same(&w->keys, hash) ||
+	while (!interrupt_pending() && (!w->free_tickets || w->oversized || hmap_first_same(&w->keys, hash) ||
 					(w->inflight > 0 && w->inflight_bytes + size > INFLIGHT_BYTES_MAX)))
 		wait_a_moment(w);
 	struct ticket *ticket = interrupt_pending() ? NULL : w->free_tickets;
@@ -248,7 +326,8 @@ static enum kv_status submit(struct ticket *ticket, struct slice value, struct k
 	return kv_del_async(client, &ticket->options, key, on_answer, ticket, err);
 }
 
-void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line)
+/** NULL if nothing is to be sent for ROW. */
+static struct ticket *ticket_for(struct row_writer *w, const struct row *row, uint64_t line)
 {
 	uint64_t ttl_ms = 0;
 	enum ticket_kind kind = w->mode == ROW_WRITER_LOAD ? TICKET_DELETE : TICKET_TOKEN;
@@ -260,22 +339,121 @@ void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line)
 		pthread_mutex_lock(&w->lock);
 		w->ended++;
 		pthread_mutex_unlock(&w->lock);
-		return;
+		return NULL;
 	}
 	struct ticket *ticket = take_ticket(w, row);
 	if (!ticket)
-		return;
+		return NULL;
+	ticket->taken_us = clock_mono_us();
 	ticket->kind = kind;
 	ticket->type = (enum kv_type)row->type;
 	ticket->line = line;
 	ticket->options = options_of(w, row, kind, ttl_ms);
 	buf_clear(&ticket->key);
 	buf_append_slice(&ticket->key, buf_slice(&row->key));
-	if (may_drop_token(ticket))
+	return ticket;
+}
+
+/** TICKET may be NULL. */
+static void send_whole(struct ticket *ticket, const struct row *row)
+{
+	if (!ticket)
+		return;
+	if (may_drop_token(ticket) || may_stage(ticket))
 		buf_append_slice(&ticket->value, buf_slice(&row->value));
 	struct kv_error err;
 	if (submit(ticket, buf_slice(&row->value), &err) != KV_OK)
 		settle(ticket, &err);
+}
+
+/* ---- Collections in parts ---- */
+
+/** Drops the collection whose parts were arriving, if there is one. */
+static void abandon_parts(struct row_writer *w)
+{
+	struct joined *j = &w->joined;
+	struct kv_error err = {.status = KV_INVALID};
+	if (!j->row.more)
+		return;
+	snprintf(err.message, sizeof err.message, "part %u of the collection is missing, so none of it was stored",
+		 j->row.part + 1);
+	if (j->ticket)
+		staging_end(&j->staging);
+	pthread_mutex_lock(&w->lock);
+	if (!interrupt_pending())
+		note_failure(w, &(struct ticket){.key = j->row.key, .line = j->line}, &err);
+	if (j->ticket)
+		give_back(w, j->ticket);
+	pthread_mutex_unlock(&w->lock);
+	coll_builder_release(&j->builder);
+	row_release(&j->row);
+	*j = (struct joined){0};
+}
+
+static void add_part(struct row_writer *w, const struct row *row)
+{
+	struct joined *j = &w->joined;
+	struct coll_item item;
+	if (j->ticket) {
+		staging_add(&j->staging, items_of(&row->value));
+		j->size += row->value.size;
+	}
+	if (j->overflowed)
+		return;
+	for (struct coll_iter it = coll_iter_of(row->type, buf_slice(&row->value)); coll_iter_next(&it, &item);)
+		coll_builder_add(&j->builder, &item);
+	j->size = j->builder.items.size;
+	j->overflowed = COLL_HEADER_SIZE + j->size > COLLECTION_SIZE_MAX;
+	j->ticket = j->overflowed ? ticket_for(w, &j->row, j->line) : NULL;
+	if (j->ticket && may_stage(j->ticket))
+		begin_staging(&j->staging, j->ticket, buf_slice(&j->builder.items));
+	else
+		send_whole(TAKE_PTR(j->ticket), &j->row); /* a dry run, or only a token */
+}
+
+static void end_parts(struct row_writer *w)
+{
+	struct joined *j = &w->joined;
+	if (j->ticket) {
+		pthread_mutex_lock(&w->lock);
+		j->ticket->size += j->size;
+		w->inflight_bytes += j->size;
+		pthread_mutex_unlock(&w->lock);
+		commit_staging(&j->staging, j->ticket);
+	} else if (!j->overflowed) {
+		coll_builder_finish(&j->builder, &j->row.value);
+		send_whole(ticket_for(w, &j->row, j->line), &j->row);
+	}
+	coll_builder_release(&j->builder);
+	row_release(&j->row);
+	*j = (struct joined){0};
+}
+
+void row_writer_send(struct row_writer *w, const struct row *row, uint64_t line)
+{
+	struct joined *j = &w->joined;
+	KV_ASSERT(row->part == 0 || (w->mode != ROW_WRITER_MIRROR && !row->tombstone));
+	if (row->part != j->row.part + 1 || row->type != j->row.type || row->bucket != j->row.bucket ||
+	    !slice_equal(buf_slice(&row->key), buf_slice(&j->row.key)))
+		abandon_parts(w);
+	if (row->part == 0) {
+		send_whole(ticket_for(w, row, line), row);
+		return;
+	}
+	if (row->part == 1) {
+		*j = (struct joined){.row = *row, .line = line, .builder = coll_builder_of(row->type)};
+		j->row.key = j->row.value = BUF_INIT;
+		buf_append_slice(&j->row.key, buf_slice(&row->key));
+	} else if (!j->row.more) {
+		row_writer_reject(w, line, 1, "not stored",
+				  &(struct error){.status = KV_INVALID,
+						  .message = "an earlier part of this collection is missing"});
+		return;
+	}
+	j->row.part = row->part;
+	add_part(w, row);
+	if (!row->more)
+		end_parts(w);
 }
 
 /* ---- Reporting ---- */
@@ -374,6 +552,7 @@ struct row_writer *row_writer_new(struct ctl *ctl, const struct kv_options *opti
 
 int row_writer_finish(struct row_writer *w, json_t *skipped)
 {
+	abandon_parts(w);
 	pthread_mutex_lock(&w->lock);
 	while (w->inflight > 0)
 		wait_a_moment(w);

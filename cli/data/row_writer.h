@@ -4,6 +4,8 @@
  *
  * One thread sends, and the client's thread counts the responses. A window bounds the requests in flight, in number (--inflight)
  * and in bytes. A row waits while an earlier row of its key is in flight, so the last one wins.
+ *
+ * The parts of a collection are joined. One that is too large for a put is stored through staging.h, by the sending thread.
  */
 #ifndef KV_CLI_DATA_ROW_WRITER_H
 #define KV_CLI_DATA_ROW_WRITER_H

@@ -17,16 +17,19 @@ void collection_text_describe(enum value_type type, struct slice value, struct b
 	struct jsonw w = JSONW_INIT(out);
 	jsonw_object(&w, NULL);
 	jsonw_str(&w, "type", value_type_name(type));
-	coll_json_write(&w, "value", type, value);
+	if (value.size == 0)
+		jsonw_bool(&w, "too_large", true);
+	else
+		coll_json_write(&w, "value", type, value);
 	jsonw_object_end(&w);
 }
 
-enum kv_status collection_add(struct coll_builder *builder, const struct coll_item *item, struct error *err)
+static enum kv_status collection_add(struct coll_builder *builder, const struct coll_item *item, struct error *err)
 {
 	if (COLL_HEADER_SIZE + builder->items.size + coll_item_size(builder->type, item) > COLLECTION_SIZE_MAX)
 		return error_set(
 			err, KV_INVALID,
-			"the %s has more than %u MiB, and kvd stores a collection as one value; split it over several keys",
+			"the %s has more than %u MiB, the limit for one row; split it into rows with \"part\" and \"more\"",
 			value_type_name(builder->type), COLLECTION_SIZE_MAX >> 20);
 	coll_builder_add(builder, item);
 	return KV_OK;

@@ -25,8 +25,4 @@ void collection_text_describe(enum value_type type, struct slice value, struct b
 MUST_USE enum kv_status collection_text_read(enum value_type type, struct slice text, struct buf *out,
 					     struct error *err);
 
-/** Adds ITEM. KV_INVALID: the collection would exceed COLLECTION_SIZE_MAX. */
-MUST_USE enum kv_status collection_add(struct coll_builder *builder, const struct coll_item *item,
-				       struct error *err);
-
 #endif

@@ -45,8 +45,12 @@ void json_set_value(json_t *object, const char *name, const char *type_name, enu
 		return;
 	}
 	CLEANUP(buf_release) struct buf text = BUF_INIT;
-	collection_text_write((enum value_type)type, value, &text);
 	json_set_text(object, type_name, kv_type_name(type));
+	if (value.size == 0) {
+		json_set_bool(object, "too_large", true);
+		return;
+	}
+	collection_text_write((enum value_type)type, value, &text);
 	json_set(object, name,
 		 json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL));
 }

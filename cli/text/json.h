@@ -33,7 +33,10 @@ void json_set_text(json_t *object, const char *name, const char *text);
 void json_set_number(json_t *object, const char *name, uint64_t number);
 void json_set_bool(json_t *object, const char *name, bool value);
 
-/** A key's value: the bytes of a string, or a collection (collection/json.h) with its type under TYPE_NAME. */
+/**
+ * A key's value: the bytes of a string, or a collection (collection/json.h) with its type under TYPE_NAME. One whose value was left
+ * out has "too_large" in place of NAME.
+ */
 void json_set_value(json_t *object, const char *name, const char *type_name, enum kv_type type, struct slice value);
 
 /** Takes VALUE over. */

@@ -6,10 +6,12 @@
 #include <strings.h>
 
 #include "base/base64.h"
+#include "base/decimal.h"
 #include "cli/text/collection_text.h"
 #include "cli/text/json.h"
 #include "cli/text/numeral.h"
 #include "cli/text/text.h"
+#include "collection/parts.h"
 
 void row_release(struct row *row)
 {
@@ -22,6 +24,23 @@ void row_clear(struct row *row)
 	*row = (struct row){.key = row->key, .value = row->value};
 	buf_clear(&row->key);
 	buf_clear(&row->value);
+}
+
+bool row_take_part(struct row *row, struct coll_parts *parts)
+{
+	bool whole = coll_parts_next(parts, COLL_PART_SIZE, &row->value);
+	row->more = parts->more;
+	row->part = parts->number > 1 || parts->more ? parts->number : 0;
+	return whole;
+}
+
+bool row_set_part(struct row *row, struct slice digits)
+{
+	int64_t number;
+	if (!decimal_parse(digits, &number) || number < 1 || number > INT32_MAX)
+		return false;
+	row->part = (uint32_t)number;
+	return true;
 }
 
 const char *row_number_name(enum row_number field)
@@ -93,6 +112,10 @@ static void format_json(const struct row *row, struct buf *out)
 		json_set_bytes(object, "value", buf_slice(&row->value));
 	else
 		json_set_text(object, "type", value_type_name(row->type));
+	if (row->part)
+		json_set_number(object, "part", row->part);
+	if (row->more)
+		json_set_bool(object, "more", true);
 	if (row->ttl_ms || row->no_expiry)
 		json_set_number(object, "ttl_ms", row->ttl_ms);
 	if (is_bucket_name(row->bucket_name))
@@ -209,5 +232,7 @@ void rows_format_row(enum rows_format format, const struct row *row, struct buf 
 		format_tsv(row, out);
 	else
 		format_csv(row, out);
+	if (format != ROWS_JSONL && row->part) /* the type is last */
+		buf_printf(out, "/%u%s", row->part, row->more ? "+" : "");
 	buf_append_u8(out, '\n');
 }

@@ -6,6 +6,7 @@
  * JSON lines:  {"key":"k","value":"v"}
  *   key_b64, value_b64   instead, for bytes that are not UTF-8
  *   type                 "hash", "set", "zset" or "list": the value is that collection, as in collection/json.h
+ *   part, more           a large collection takes consecutive rows, numbered from 1. All but the last have "more": true
  *   ttl_ms               the value expires after so many milliseconds
  *   bucket               name or number of the key's bucket; without it the reader's
  *   fence                the key's fencing token; a string of digits if it is above 2^63 - 1
@@ -15,6 +16,7 @@
  * CSV:         RFC 4180 below the header ROWS_CSV_HEADER
  *   The column base64 names the cells ("key", "value" or "key value") that are in base64 because they are not text.
  *   For a collection it has the type in place of "value". A release that knows no types then refuses the row.
+ *   Here and in TSV, the type of a part is like "hash/1+", and that of the last like "hash/2".
  *   A cell that a spreadsheet would evaluate as a formula gets a leading apostrophe, which reading removes.
  */
 #ifndef KV_CLI_ROWS_H
@@ -39,6 +41,8 @@ struct row {
 	uint64_t expires_ms; /* since 1970; 0: not told */
 	uint64_t fence;      /* fencing token; 0: none */
 	uint32_t bucket;     /* written if it is not 0 */
+	uint32_t part;       /* of a collection in several rows, from 1; 0: the value is whole */
+	bool more;           /* another part follows */
 	bool has_bucket;     /* set by reading: the row names its bucket, which may be 0 */
 	bool no_expiry;      /* the row says, with a TTL of 0, that its value never expires */
 	bool tombstone;
@@ -50,6 +54,14 @@ void row_release(struct row *row);
 
 /** Empties the row and keeps its memory. */
 void row_clear(struct row *row);
+
+struct coll_parts;
+
+/** Makes the next of PARTS the value of ROW. False if a page is missing. */
+MUST_USE bool row_take_part(struct row *row, struct coll_parts *parts);
+
+/** Sets the part. False unless DIGITS are a number from 1. */
+MUST_USE bool row_set_part(struct row *row, struct slice digits);
 
 enum row_number { ROW_TTL_MS, ROW_EXPIRES_MS, ROW_BUCKET, ROW_FENCE, ROW_NUMBER_COUNT };
 

@@ -151,6 +151,15 @@ static enum kv_status read_field(struct draft *draft, const struct field *field,
 			     type == draft->row->type;
 		return known ? KV_OK : error_set(err, KV_INVALID, "type must be string, hash, set, zset or list");
 	}
+	if (is_named(name, "part") && draft->row->type != VALUE_STRING)
+		return row_set_part(draft->row, field->text)
+			       ? KV_OK
+			       : error_set(err, KV_INVALID, "part must be a number from 1");
+	if (is_named(name, "more") && draft->row->type != VALUE_STRING) {
+		draft->row->more = json_is_true(field->value);
+		return json_is_boolean(field->value) ? KV_OK
+						     : error_set(err, KV_INVALID, "more is neither true nor false");
+	}
 	if (skip_field(draft, field))
 		return KV_OK;
 	const char *nearest = text_nearest(field->name, names, ARRAY_SIZE(names));
@@ -222,6 +231,8 @@ static enum kv_status parse_row(struct rows_input *input, struct slice text, str
 	}
 	if (!draft.has_key)
 		return error_set(err, KV_INVALID, "there is no \"key\"");
+	if ((row->more && row->part == 0) || (row->part != 0 && !draft.has_value))
+		return error_set(err, KV_INVALID, "a part of a collection needs \"part\" and \"value\"");
 	if (draft.has_value && row->tombstone)
 		return error_set(err, KV_INVALID, "a tombstone has a value");
 	if (!draft.has_value && !row->tombstone && draft.origin != FROM_ETCD) /* etcd omits an empty value */

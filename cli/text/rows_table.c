@@ -525,11 +525,19 @@ static enum kv_status unescape(struct rows_table *table, struct rows_input *inpu
 	return KV_OK;
 }
 
-static bool names_type(struct slice cell, enum value_type *ret)
+/** Sets the type of ROW, and the part of a collection. */
+static bool names_type(struct slice cell, struct row *row)
 {
+	cell = trimmed(cell);
+	const uint8_t *slash = cell.size > 0 ? memchr(cell.data, '/', cell.size) : NULL;
+	size_t size = slash ? (size_t)(slash - cell.data) : cell.size;
+	bool more = slash && cell.data[cell.size - 1] == '+';
 	for (enum value_type type = 0; (int)type < VALUE_TYPE_COUNT; type++) {
-		if (is_named(cell, value_type_name(type))) {
-			*ret = type;
+		if (is_named(slice_of(cell.data, size), value_type_name(type)) &&
+		    (!slash || (type != VALUE_STRING &&
+				row_set_part(row, slice_of(slash + 1, cell.size - size - 1 - more))))) {
+			row->type = type;
+			row->more |= more;
 			return true;
 		}
 	}
@@ -537,9 +545,9 @@ static bool names_type(struct slice cell, enum value_type *ret)
 }
 
 /** True if CELL is the name of a collection's type. */
-static bool names_collection(struct slice cell, enum value_type *ret)
+static bool names_collection(struct slice cell, struct row *row)
 {
-	return names_type(cell, ret) && *ret != VALUE_STRING;
+	return names_type(cell, row) && row->type != VALUE_STRING;
 }
 
 /** The tables of other programs have columns of this name too, with other words in them. */
@@ -548,7 +556,7 @@ static enum kv_status read_type(const struct rows_table *table, struct rows_inpu
 {
 	struct slice cell = trimmed(cell_at(&table->record, table->places[ROWS_COLUMN_TYPE]));
 	enum value_type beside = row->type;
-	if (cell.size > 0 && !names_type(cell, &row->type))
+	if (cell.size > 0 && !names_type(cell, row))
 		rows_notice(
 			input, NOTICE_TYPE,
 			"line %llu: the type is not string, hash, set, zset or list, so it is ignored and the value is stored as a string",
@@ -559,13 +567,13 @@ static enum kv_status read_type(const struct rows_table *table, struct rows_inpu
 	return KV_OK;
 }
 
-/** The cell of the column base64, without the type of a collection, which goes to RET_TYPE. */
-static struct slice encoded_cells(const struct rows_table *table, enum value_type *ret_type)
+/** The cell of the column base64, without the type of a collection, which goes to ROW. */
+static struct slice encoded_cells(const struct rows_table *table, struct row *row)
 {
 	struct slice cell = trimmed(cell_at(&table->record, table->places[ROWS_COLUMN_BASE64]));
 	size_t key_size =
 		cell.size > strlen("key ") && memcmp(cell.data, "key ", strlen("key ")) == 0 ? strlen("key ") : 0;
-	if (cell.size == 0 || !names_collection(slice_of(cell.data + key_size, cell.size - key_size), ret_type))
+	if (cell.size == 0 || !names_collection(slice_of(cell.data + key_size, cell.size - key_size), row))
 		return cell;
 	return slice_of(cell.data, key_size);
 }
@@ -577,7 +585,7 @@ static enum kv_status read_bytes(struct rows_table *table, struct rows_input *in
 	struct buf *out = column == ROWS_COLUMN_KEY ? &row->key : &row->value;
 	const char *name = column == ROWS_COLUMN_KEY ? "key" : "value";
 	struct slice cell = cell_at(&table->record, table->places[column]);
-	struct slice encoded = encoded_cells(table, &row->type);
+	struct slice encoded = encoded_cells(table, row);
 	if (table->is_csv && cell.size > 0 && cell.data[0] == '\'' && rows_needs_guard(cell)) {
 		if (table->places[ROWS_COLUMN_BASE64]) /* only an export has this column */
 			cell = slice_of(cell.data + 1, cell.size - 1);
@@ -613,7 +621,7 @@ static enum kv_status read_third_column(const struct rows_table *table, struct r
 			"there are %zu columns; quote a value that contains '%c', read the third column as a TTL in milliseconds with --ttl-column yes, or ignore further columns with --ttl-column no",
 			record->filled, table->delimiter);
 	struct slice ttl = trimmed(cell_at(record, 3));
-	bool typed = record->filled == 4 && names_type(cell_at(record, 4), &row->type);
+	bool typed = record->filled == 4 && names_type(cell_at(record, 4), row);
 	if ((record->filled > 3 && !typed) ||
 	    ((ttl.size > 0 || !typed) && row_set_number(row, ROW_TTL_MS, ttl, NULL) != KV_OK))
 		return error_set(

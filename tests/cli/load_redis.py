@@ -54,9 +54,9 @@ def collections_arrive_whole(c, source, address):
     source.pipeline([['SELECT', 4], ['HSET', 'hash', 'b', b'\xff', 'a', ''], ['PEXPIRE', 'hash', 5_000_000],
                      ['SADD', 'set', *members], ['RPUSH', 'list', 'b', 'a', 'b'],
                      ['ZADD', 'zset', 'inf', 'top', 0.1, 'a', '-inf', 'bottom'],
-                     ['RPUSH', 'huge', *[b'x' * 2**20] * 17]])
+                     ['RPUSH', 'huge', b'x' * 17 * 2**20]])
     code, _, talk = c.run('load', f'redis://:{ENCODED}@{address}/4', '--timeout', '30s')
-    contains(talk, 'huge: the list has more than 16 MiB')
+    contains(talk, 'huge: TOO_LARGE')
     equal((code, {row['key']: (row['type'], row['value'], 'expires_ms' in row)
                   for row in c.json('scan', '--bucket', '4')}),
           (2, {'hash': ('hash', {'a': '', 'b': {'b64': '/w=='}}, True), 'set': ('set', sorted(members), False),

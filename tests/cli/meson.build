@@ -10,6 +10,8 @@ foreach call : ['kv_get', 'kv_put', 'kv_del', 'kv_cas', 'kv_get_newer_async', 'k
 endforeach
 recipes_stepped = static_library('recipes_stepped', recipes_sources, include_directories: [root_inc, client_inc],
   c_args: [recipes_stepped_args, '-Dkv_update(...)=stepped_kv_update(__VA_ARGS__)'], dependencies: threads_dep)
+collection_driver = executable('collection_driver', 'collection_driver.c', include_directories: root_inc,
+  dependencies: [client_shared_dep, collection_dep, base_dep, threads_dep], install: false)
 recipes_programs = [executable('recipes_driver', 'recipes_driver.c', include_directories: root_inc, link_whole: recipes_stepped,
   dependencies: [client_shared_dep, base_dep, threads_dep], install: false)]
 foreach name : ['elect', 'lock', 'once', 'rate', 'saga']
@@ -64,6 +66,7 @@ cli_tests = {
   'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
   'redis_blocking': [files('redis_blocking.py'), kvctl, kvd],
   'redis_channels': [files('redis_channels.py'), kvctl, kvd],
+  'large_collections': [files('large_collections.py'), kvctl, kvd, collection_driver],
   'typed': [files('typed.py'), kvctl, kvd],
   'databases': [files('databases.py'), kvctl, kvd],
   'redis_clients': [files('redis_clients.py'), kvctl, kvd],

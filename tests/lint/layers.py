@@ -32,7 +32,7 @@ PROJECT = {
     'client/recipes': ['base/*', 'client/recipes/*', 'kv/*'],
     'cli': ['base/*', 'collection/*', 'common/*', 'cli/*', 'verify/*', 'kv/*'],
     # Seals objects with the cipher of encryption at rest, and reads its key files.
-    'cli/archive': ['base/*', 'cli/*', 'kv/*', 'storage/keyring.h'],
+    'cli/archive': ['base/*', 'collection/*', 'cli/*', 'kv/*', 'storage/keyring.h'],
     'docs': ['kv/*'],
     'bench': ['base/*', 'bench/*', 'kv/*'],
     'bench/compare/echo_server.c': ['base/*', 'net/transport.h', 'server/sys/listener.h', 'server/sys/loop.h'],
@@ -67,7 +67,7 @@ PROJECT = {
     'tests/cluster/release_next.c': ['proto/frame.h', 'server/sys/release.h'],
     'tests/cluster/release_before.c': ['proto/opcode.h'],
     'tests/compat': ['kv/*', 'tests/compat/*'],
-    'tests/cli': ['base/*', 'kv/*', 'tests/support/*', 'tests/cli/*'],
+    'tests/cli': ['base/*', 'collection/*', 'kv/*', 'tests/support/*', 'tests/cli/*'],
     'tests/fuzz': ['base/*', 'common/*', 'proto/*', 'replication/*', 'storage/*', 'server/*', 'client/*', 'cli/*',
                    'collection/*', 'tests/support/*', 'tests/fuzz/*'],
 }

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* do: any command on a collection. */
+#include "cli/ctl/receipt.h"
+#include "cli/ctl/trace.h"
+#include "cli/ctl/write.h"
+#include "cli/data/commands.h"
+#include "cli/text/json.h"
+#include "cli/text/text.h"
+#include "collection/command.h"
+#include "collection/json.h"
+
+enum { DEPTH_MAX = 8 };
+
+/** Writes the element at *POSITION, with all that it contains. */
+static void write_element(struct jsonw *w, struct kv_slice reply, size_t *position, unsigned depth)
+{
+	struct kv_reply element = {0};
+	if (depth == DEPTH_MAX || !kv_reply_next(reply, position, &element))
+		*position = reply.size;
+	if (element.kind == KV_REPLY_NULL) {
+		jsonw_null(w, NULL);
+	} else if (element.kind == KV_REPLY_INTEGER) {
+		jsonw_i64(w, NULL, element.number);
+	} else if (element.kind == KV_REPLY_STRING) {
+		coll_json_write_bytes(w, NULL, ctl_bytes(element.bytes));
+	} else {
+		jsonw_array(w, NULL);
+		for (int64_t i = 0; i < element.number && *position < reply.size; i++)
+			write_element(w, reply, position, depth + 1);
+		jsonw_array_end(w);
+	}
+}
+
+static json_t *reply_json(struct kv_slice reply)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	size_t position = 0;
+	write_element(&JSONW_INIT(&text), reply, &position, /* depth= */ 0);
+	return json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
+}
+
+/** A string alone is printed as `get` prints it. */
+static void print_reply(struct kv_slice reply, const struct kv_reply *first)
+{
+	CLEANUP(buf_release) struct buf text = BUF_INIT;
+	struct kv_reply element;
+	if (first->kind == KV_REPLY_STRING) {
+		output_bytes(ctl_bytes(first->bytes));
+		if (output_is_terminal())
+			putchar('\n');
+		return;
+	}
+	for (size_t position = 0; kv_reply_next(reply, &position, &element);) {
+		if (element.kind == KV_REPLY_INTEGER)
+			buf_printf(&text, "%lld", (long long)element.number);
+		text_escape(&text, ctl_bytes(element.bytes));
+		if (element.kind != KV_REPLY_ARRAY)
+			buf_append_u8(&text, '\n');
+	}
+	if (text.size > 0)
+		output_bytes(buf_slice(&text));
+}
+
+/** KEY is empty for a transaction. Returns the exit code. */
+static int report(struct ctl *ctl, const char *key, const struct kv_error *err, const struct kv_item *item)
+{
+	struct kv_reply first;
+	bool found = err->status == KV_OK && kv_reply_next(item->value, &(size_t){0}, &first) &&
+		     first.kind != KV_REPLY_NULL;
+	if (ctl->args.output != OUTPUT_RAW) {
+		json_t *row = write_row(ctl, slice_str(key), NULL, err, item);
+		if (!*key)
+			json_object_del(row, "key");
+		if (item->version.hlc == 0)
+			json_object_del(row, "version");
+		if (err->status == KV_OK)
+			json_set(row, "reply", reply_json(item->value));
+		output_one(ctl->args.output, NULL, 0, row);
+	} else {
+		if (found)
+			print_reply(item->value, &first);
+		receipt_say(ctl, item->receipt);
+		trace_say(ctl, kv_item_timeline(item));
+	}
+	if (err->status != KV_OK)
+		return write_fail(ctl, key, err, item);
+	return found ? 0 : status_exit_code(KV_NOT_FOUND);
+}
+
+int cmd_do(struct ctl *ctl)
+{
+	const struct coll_command *command = coll_command_find(slice_str(ctl->operands[0]));
+	if (!command)
+		return ctl_usage(ctl, "\"%.40s\" is not a command on a hash, set, sorted set or list",
+				 ctl->operands[0]);
+	bool writes = command->flags & COLL_WRITES;
+	if ((!writes || command->keys != COLL_ONE) &&
+	    (args_typed(&ctl->args, FLAG_TTL) || args_typed(&ctl->args, FLAG_FENCE)))
+		return ctl_usage(ctl, "--ttl and --fence apply only to commands that write one key");
+	struct kv_options options = ctl_options(ctl);
+	if (writes && !ctl_write_options(ctl, /* strong_only= */ true, &options))
+		return 2;
+	if (!ctl_open(ctl, NULL))
+		return ctl_not_open();
+	CLEANUP(free_ptr) struct kv_slice *words = xcalloc((size_t)ctl->operand_count, sizeof *words);
+	for (int i = 0; i < ctl->operand_count; i++)
+		words[i] = kv_slice_str(ctl->operands[i]);
+	CLEANUP(kv_item_release) struct kv_item item = {0};
+	struct kv_error err;
+	if (writes)
+		write_begin_once();
+	kv_command(ctl->client, &options, words, (size_t)ctl->operand_count, &item, &err);
+	int code = report(ctl, command->keys == COLL_ONE ? ctl->operands[1] : "", &err, &item);
+	return writes ? write_end_once(ctl, &err, code) : code;
+}

@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "cli/data/staging.h"
+
+#include <kv/types.h>
+#include <time.h>
+
+#include "base/clock.h"
+#include "base/rng.h"
+#include "cli/data/redis_bucket.h"
+#include "cli/text/interrupt.h"
+#include "collection/hidden_key.h"
+
+struct score_text {
+	char digits[sizeof "-2.2250738585072014e-308"];
+};
+
+/** Finds out early what would fail the commit, and waits until a new bucket has transactions. */
+static enum kv_status probe(struct staging *s, bool if_absent)
+{
+	const struct kv_options *o = &s->options;
+	usec_t deadline_us = clock_mono_us() + o->timeout_ms * USEC_PER_MSEC;
+	struct kv_txn *txn = kv_txn_new();
+	if (if_absent)
+		kv_txn_if_absent(txn, o->bucket, ctl_slice(s->key));
+	kv_txn_del(txn, o->bucket, ctl_slice(buf_slice(&s->name)));
+	enum kv_status status = kv_txn_commit(s->client, o, txn, NULL, &s->error);
+	bool adopted = status == KV_REFUSED && redis_bucket_adopt(s->client, o->bucket, o->timeout_ms);
+	while ((status == KV_NOT_READY || (status == KV_REFUSED && adopted)) && clock_mono_us() < deadline_us &&
+	       !interrupt_pending()) {
+		nanosleep(&(struct timespec){.tv_nsec = STAGING_PAUSE_MS * 1000000L}, NULL);
+		status = kv_txn_commit(s->client, o, txn, NULL, &s->error);
+	}
+	kv_txn_free(txn);
+	s->error.in_doubt = false; /* the real key is untouched */
+	return status;
+}
+
+void staging_begin(struct staging *s, struct kv_client *client, const struct kv_options *options, struct slice key,
+		   enum value_type type)
+{
+	KV_ASSERT(type != VALUE_STRING && value_type_is_known(type));
+	*s = (struct staging){.client = client,
+			      .options = KV_OPTIONS_INIT,
+			      .type = type,
+			      .key = key,
+			      .command_size = STAGING_COMMAND_SIZE};
+	s->options.level = KV_LEVEL_STRONG;
+	s->options.bucket = options->bucket;
+	s->options.timeout_ms = MAX(options->timeout_ms, (uint32_t)STAGING_TIMEOUT_MS);
+	buf_append(&s->name, key.data, MIN(key.size, (size_t)STAGING_KEY_START_MAX));
+	buf_printf(&s->name, "%s%016llx", STAGING_KEY_MARK, (unsigned long long)rng_entropy());
+	if (probe(s, options->if_absent) == KV_REFUSED)
+		s->error = (struct kv_error){
+			.status = KV_TOO_LARGE,
+			.message =
+				"a collection above limits.value_size needs a bucket with strong writes; use one, or split it over several keys"};
+}
+
+/** Sends the next items of IN as one command, and returns their number. */
+static size_t send_command(struct staging *s, struct reader *in)
+{
+	static const char *const names[VALUE_TYPE_COUNT] = {
+		[VALUE_HASH] = "HSET", [VALUE_SET] = "SADD", [VALUE_ZSET] = "ZADD", [VALUE_LIST] = "RPUSH"};
+	CLEANUP(free_ptr) struct kv_slice *words = xmalloc((2 + 2 * (size_t)STAGING_COMMAND_ITEMS) * sizeof *words);
+	CLEANUP(free_ptr) struct score_text *scores = xmalloc(STAGING_COMMAND_ITEMS * sizeof *scores);
+	size_t count = 0, items = 0, size = in->rest.size;
+	words[count++] = kv_slice_str(names[s->type]);
+	words[count++] = ctl_slice(buf_slice(&s->name));
+	for (struct reader next = *in; in->rest.size > 0 && items < STAGING_COMMAND_ITEMS; *in = next, items++) {
+		const struct coll_item item = coll_read_item(&next, s->type);
+		KV_ASSERT(!next.failed);
+		if (items > 0 && size - next.rest.size > s->command_size)
+			break;
+		if (s->type == VALUE_ZSET) {
+			snprintf(scores[items].digits, sizeof scores->digits, "%.17g", item.score);
+			words[count++] = kv_slice_str(scores[items].digits);
+		}
+		words[count++] = ctl_slice(item.member);
+		if (s->type == VALUE_HASH)
+			words[count++] = ctl_slice(item.value);
+	}
+	struct kv_options options = s->options;
+	options.ttl_ms = STAGING_TTL_MS;
+	options.if_present = s->exists;
+	s->exists |= kv_command(s->client, &options, words, count, NULL, &s->error) == KV_OK;
+	s->error.in_doubt = false; /* the real key is untouched */
+	return items;
+}
+
+static void note_expiry(struct staging *s)
+{
+	s->error = (struct kv_error){
+		.status = KV_DEADLINE,
+		.message = "the load paused for so long that the first items have expired; run it again"};
+}
+
+void staging_add(struct staging *s, struct slice items)
+{
+	while (items.size > 0 && s->error.status == KV_OK) {
+		struct reader in = reader_of(items);
+		if (interrupt_pending()) {
+			s->error = (struct kv_error){.status = KV_CLOSED, .message = "interrupted"};
+		} else if (send_command(s, &in) > 1 && s->error.status == KV_TOO_LARGE) {
+			s->command_size = (items.size - in.rest.size) / 2;
+			s->error.status = KV_OK;
+		} else if (s->error.status == KV_CONDITION_FAILED) {
+			note_expiry(s);
+		} else {
+			items = in.rest;
+		}
+	}
+}
+
+void staging_commit(struct staging *s, const struct kv_options *options)
+{
+	if (!s->exists || (s->error.status != KV_OK && s->error.status != KV_CONDITION_FAILED))
+		return;
+	CLEANUP(kv_item_release) struct kv_item item = {0};
+	struct kv_txn *txn = kv_txn_new();
+	size_t failed, conditions = kv_txn_move(txn, options, ctl_slice(buf_slice(&s->name)), ctl_slice(s->key));
+	s->exists = kv_txn_commit(s->client, &s->options, txn, &item, &s->error) != KV_OK;
+	if (s->error.status == KV_CONDITION_FAILED && kv_txn_failed(&item, &failed) && failed < conditions)
+		note_expiry(s);
+	kv_txn_free(txn);
+}
+
+void staging_end(struct staging *s)
+{
+	s->options.timeout_ms = 0; /* its TTL does the same */
+	if (s->exists)
+		kv_del(s->client, &s->options, ctl_slice(buf_slice(&s->name)), NULL, NULL);
+	buf_release(&s->name);
+}
