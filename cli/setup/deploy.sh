@@ -95,23 +95,33 @@ here_node() {
 	! said kvd '(config|certificate)\.refused' "$refusals" || fail "$(log kvd | grep '\.refused' | tail -n 1)"
 }
 
-# Prints the host's settings with those of archive.env and given.env. A line of archive.env that was deployed before does not undo
-# a change on the host. A session token belongs to its access key.
+# set_line NAME=VALUE: in merged.env. Only built-in commands see the value, which may be secret.
+set_line() {
+	found=
+	while IFS= read -r old || [ -n "$old" ]; do
+		[ "${old%%=*}" != "${1%%=*}" ] || old=$1 found=yes
+		printf '%s\n' "$old"
+	done <merged.env >next.env
+	[ -n "$found" ] || printf '%s\n' "$1" >>next.env
+	mv next.env merged.env
+}
+
+# Adds archive.env and given.env to the host's settings. A line of archive.env that was deployed before does not undo a change on
+# the host. A session token belongs to its access key.
 merge_settings() {
 	cp /etc/kvd/archiver/deployed.env . 2>/dev/null ||
 		echo 'ARCHIVE_FLAGS=--encryption-key-file /etc/kvd/archiver/archive.key' >deployed.env
 	touch given.env
-	awk -F= '
-		FILENAME == "deployed.env" { deployed[$0]; next }
-		FILENAME == "host.env" { line[++n] = $0; at[$1] = n; next }
-		!/^[A-Za-z_0-9]+=/ || (FILENAME == "archive.env" && ($0 in deployed) && ($1 in at)) { next }
-		!($1 in at) { at[$1] = ++n }
-		$1 == "AWS_ACCESS_KEY_ID" && line[at[$1]] != $0 { rekeyed = 1 }
-		{ line[at[$1]] = $0; given[$1] }
-		END {
-			if (rekeyed && !("AWS_SESSION_TOKEN" in given)) delete line[at["AWS_SESSION_TOKEN"]]
-			for (i = 1; i <= n; i++) if (i in line) print line[i]
-		}' deployed.env host.env archive.env given.env
+	grep '^[A-Za-z_0-9]*=' archive.env | while IFS= read -r line; do
+		if ! printf '%s\n' "$line" | grep -qxFf deployed.env || ! grep -q "^${line%%=*}=" host.env; then
+			printf '%s\n' "$line"
+		fi
+	done | cat - given.env >changes.env
+	cp host.env merged.env
+	if grep '^AWS_ACCESS_KEY_ID=' changes.env | grep -qvxFf host.env; then
+		sed -i '/^AWS_SESSION_TOKEN=/d' merged.env
+	fi
+	while IFS= read -r line; do set_line "$line"; done <changes.env
 }
 
 # start_archiver SETTINGS
@@ -125,7 +135,7 @@ start_archiver() {
 here_archiver_files() {
 	keep archive.key /etc/kvd/archiver
 	if [ -e /etc/kvd/archive.env ]; then cat /etc/kvd/archive.env; fi >host.env
-	merge_settings >merged.env
+	merge_settings
 	put kvd-archive /etc/kvd/archiver ca.pem client.pem client.key archive.key
 	systemctl --quiet enable kvd-archive
 	start_archiver merged.env

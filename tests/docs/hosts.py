@@ -166,9 +166,11 @@ def deploy_keeps_what_it_is_not_given(w):
     contains(w.must(command + 's3://backups/moved db1 db2'), 'db2: the archiver is installed, and a mark is stored')
     equal(any(name.startswith('moved/marks/') for name in w.s3.objects.copy()), True)
     equal(path.read_text(), edited.replace('s3://backups/kvd', 's3://backups/moved'))
+    path.write_text(path.read_text() + 'AWS_PROFILE=last')
     w.must('sed -i "s/^ARCHIVE_FLAGS=/&--keep 60d /" prod/clients/archiver/archive.env')
     w.must(command + 's3://backups/moved db1')
     contains(path.read_text(), 'ARCHIVE_FLAGS=--keep 60d --enc')
+    contains(path.read_text(), '\nAWS_PROFILE=last\n')
 
 
 def deploy_fails_unless_the_service_does_its_job(w):
