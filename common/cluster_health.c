@@ -301,7 +301,8 @@ void cluster_health_words(const struct cluster_health *h, struct buf *out)
 	if (h->state == CLUSTER_NONE) {
 		buf_append_str(
 			out,
-			"no cluster yet; form one with kvctl cluster init and the nodes' peer addresses, or wait if join.initial_nodes is set");
+			"no cluster yet; form one with kvctl cluster init and the nodes' peer addresses, or wait if join.initial_nodes is set; "
+			"if these nodes have lost their data, see docs/guide/recovery.md first");
 		return;
 	}
 	buf_printf(out, "%u of %u node%s up", h->members_up, h->members, plural(h->members));

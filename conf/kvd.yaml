@@ -59,6 +59,8 @@ node:
 #  initial_replicas: 0
   # Its name.
 #  cluster_name: kvd
+  # If set, the node forms that cluster only if this file exists. It deletes the file once it is a member.
+#  initial_permit_file: ""
   # Join without a token or a commit, replacing a dead member of the same name and address; and admit nodes that do.
 #  automatic: false
 

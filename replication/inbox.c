@@ -257,12 +257,12 @@ static enum opcode_sender sender_of(const struct node_core *core, node_id from)
 void inbox_take(struct node_core *core, node_id from, const struct msg *m, usec_t arrived_us)
 {
 	core_observe(core, m->hlc);
+	bool accepted = opcode_accepts(m->opcode, sender_of(core, from));
+	if (!core->map && (!accepted || m->epoch != 0))
+		founding_heard_member(core);
 	/* Past this check only the handlers of SENT_BY_ANY_NODE can find no map, or a sender that is not in it. */
-	if (!opcode_accepts(m->opcode, sender_of(core, from))) {
-		if (!core->map)
-			founding_heard_member(core);
+	if (!accepted)
 		return;
-	}
 	if (m->reply)
 		distance_answered(core, from);
 	if (m->reply && core->calls.count > 0 && calls_answered(core, from, m))

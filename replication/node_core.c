@@ -748,6 +748,7 @@ void node_core_stats(const struct node_core *core, struct core_stats *ret)
 	ret->partitions_dirty = 0;
 	ret->peer_count = 0;
 	ret->starting = !core->detector->welcomed;
+	ret->form_obstacle = founding_obstacle(core);
 	ret->awaited = welcome_awaited(core);
 	ret->disk_stalled = core->disk.state.stalled;
 	for (node_id i = 0; core->map && i < core->map->desc.node_count; i++) {

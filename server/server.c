@@ -290,12 +290,14 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 	if (status != KV_OK && status != KV_NOT_FOUND)
 		return status;
 	join_take_seeds(s->config, &s->join);
+	s->join.initial.barred = !join_is_permitted(s->config);
 	status = s->in_cluster ? check_level(&s->map, err) : join_load_token(s->config, &s->join, err);
 	if (status == KV_OK && !s->in_cluster)
 		status = load_first_admin(s->config, &s->join, err);
 	if (status != KV_OK)
 		return status;
 	if (s->in_cluster) {
+		join_spend_permit(s->config);
 		map_log_changed(&s->map_log, &s->map);
 		settings_take_map(&s->settings, &s->map.settings);
 	}

@@ -125,6 +125,7 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->write_stopped = survey_counter(answer, "store_write_stopped") != 0;
 	n->config_refused = survey_counter(answer, "config_refused") != 0;
 	n->encrypted = survey_counter(answer, "encrypted") != 0;
+	n->met_foreign = survey_counter(answer, "foreign_cluster") != 0;
 	n->encrypts = health->encrypts;
 	n->stores_plain = health->stores_plain;
 	n->certificate_left_s = survey_counter(answer, "certificate_left_s");

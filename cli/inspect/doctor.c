@@ -15,6 +15,8 @@ static const struct rule rules[] = {
 	 "a node whose clock is off by 500 ms refuses strong requests, and last-write-wins orders "
 	 "eventual writes by clock",
 	 check_clocks},
+	{"cluster.foreign", DOCTOR_CRITICAL,
+	 "two clusters claim the same address, so clients may be using the wrong one", check_foreign},
 	{"record.damaged", DOCTOR_CRITICAL,
 	 "the record may have held a Paxos promise, so the node stops when it needs the record", check_damage},
 	{"disk.full", DOCTOR_WARNING,

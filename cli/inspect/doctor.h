@@ -62,6 +62,8 @@ struct doctor_node {
 	bool encrypted;              /* it has TLS */
 	uint64_t certificate_left_s; /* with encrypted */
 
+	bool met_foreign; /* a node of another cluster, lately */
+
 	uint64_t open_files_max, connections_max, connections_wanted;
 
 	uint64_t hints_pending;    /* on all others, for it */

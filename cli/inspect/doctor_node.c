@@ -260,6 +260,19 @@ void check_disk_speed(const struct doctor_survey *s, const struct rule *rule, st
 	}
 }
 
+void check_foreign(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (!n->met_foreign)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s has received messages from another cluster in the last minute", n->name);
+		buf_printf(&f->next, "find WRONG_CLUSTER in %s's log, and stop the cluster that lacks your data",
+			   n->name);
+	}
+}
+
 void check_damage(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
 {
 	EACH_ANSWERING(n, s)

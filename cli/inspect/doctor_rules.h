@@ -25,8 +25,8 @@ struct doctor_finding *doctor_find(struct doctor *d, const struct rule *rule, co
 		if (node->answers)
 
 /* cli/inspect/doctor_node.c */
-doctor_check check_majority, check_down, check_ready, check_links, check_versions, check_clocks, check_room,
-	check_disk_speed, check_damage, check_insecure, check_encryption, check_certificate, check_keep,
+doctor_check check_majority, check_down, check_ready, check_links, check_foreign, check_versions, check_clocks,
+	check_room, check_disk_speed, check_damage, check_insecure, check_encryption, check_certificate, check_keep,
 	check_test_settings, check_waiting_settings, check_config, check_files;
 
 /* cli/inspect/doctor_cluster.c */

@@ -74,6 +74,11 @@ here_node() {
 	fi
 	kvd --config kvd.yaml --check-config >/dev/null 2>check.log || fail "$(cat check.log)"
 	cmp -s kvd.yaml /etc/kvd/kvd.yaml || cp -p /etc/kvd/kvd.yaml /etc/kvd/kvd.yaml.old
+	# Only the first installation may form a cluster. A host that has its key has been installed before.
+	if [ -e first-installation ] && [ ! -e /etc/kvd/storage.key ]; then
+		[ -d /var/lib/kvd ] || install -d -o kvd -g kvd -m 700 /var/lib/kvd
+		install -o kvd -g kvd -m 600 first-installation /var/lib/kvd
+	fi
 	put kvd /etc/kvd ca.pem node.pem node.key storage.key admin.password kvd.yaml
 	# The package starts an empty node, whose store is not encrypted.
 	if [ -d /var/lib/kvd/store ] && [ ! -e /var/lib/kvd/store/KEYRING ]; then
@@ -210,7 +215,10 @@ case $role in
 	"here_$1"
 	;;
 node)
-	for host; do send node "$site/nodes/$host" "$host"; done
+	for host; do
+		send node "$site/nodes/$host" "$host"
+		rm -f "$site/nodes/$host/first-installation"
+	done
 	;;
 archiver)
 	case $#:$1 in 1:*) usage ;; *:s3://* | *:file://*) ;; *) usage ;; esac

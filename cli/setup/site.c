@@ -9,6 +9,7 @@
 #include "cli/setup/pki.h"
 
 #define ARCHIVER   "clients/archiver"
+#define PERMIT     "first-installation" /* deploy moves it to the host */
 #define PROMETHEUS "clients/prometheus"
 
 enum { PRIVATE = 0600, PROGRAM = 0700 };
@@ -84,6 +85,7 @@ static void append_join(const struct site_plan *plan, struct buf *out)
 	buf_printf(out, "join:\n  cluster_name: \"%s\"\n  initial_nodes: [\"", plan->name);
 	host_list_join(plan->hosts, PORT_PEER, "\", \"", out);
 	buf_append_str(out, "\"]\n");
+	buf_append_str(out, "  initial_permit_file: /var/lib/kvd/" PERMIT "\n");
 	if (plan->partitions != 0)
 		buf_printf(out, "  initial_partitions: %u\n", plan->partitions);
 	if (plan->replicas != 0)
@@ -142,6 +144,8 @@ static void put_node(struct folder *f, const char *place, const struct secrets *
 	append_config(host, plan, &config);
 	put_identity(f, place, &s->ca, &(struct pki_subject){.name = host->name, .host = host->address});
 	folder_put(f, place, "kvd.yaml", buf_slice(&config), PRIVATE);
+	if (plan)
+		folder_put(f, place, PERMIT, slice_str("Lets this node form a new cluster, once.\n"), PRIVATE);
 	folder_put(f, place, "storage.key", buf_slice(&s->storage_key), PRIVATE);
 	folder_put(f, place, "admin.password", buf_slice(&s->password), PRIVATE);
 }

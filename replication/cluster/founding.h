@@ -6,10 +6,14 @@
  * once is not enough: one could answer, then get a map from another, which is wiped before it answers in turn. So the first initial
  * node collects twice, as in a double-collect snapshot. Probes (OP_INIT_RESERVE without a cluster) learn every node's identity and
  * change nothing. Then form.h reserves those same identities. An identity never loses its map, so all were empty at the instant
- * between the two rounds. This needs no clock and no durable state, and a crash at any point leaves either no map or the one.
+ * between the two rounds. This needs no clock and no stored promise, and a crash at any point leaves either no map or the one.
  *
- * Nodes that joined later are not asked. As a precaution, an empty node listens for FORM_LISTEN_US before it takes part, and does not
- * while members of a cluster send to its address.
+ * That proves nothing once all initial nodes are wiped, so a node takes part only if it has no reason to suspect a cluster:
+ *   - it has listened for FORM_LISTEN_US, and has never heard from a member. An initial node keeps that on disk,
+ *     because the members are stopped for a recovery. Hearsay is not kept, or wiped nodes would pass it back and forth for ever
+ *   - each of its seeds has just answered that it is empty too
+ *   - the operator has not barred it
+ * None of this holds up an operator's `cluster init`.
  */
 #ifndef KV_REPLICATION_FOUNDING_H
 #define KV_REPLICATION_FOUNDING_H
@@ -20,10 +24,11 @@
 struct node_core;
 
 struct founding {
-	usec_t probe_us;                   /* when the next round of probes is due; 0: the node has just started */
-	usec_t listen_until_us;            /* since the start */
-	usec_t member_until_us;            /* until then it counts that a member was heard */
-	struct uuid empty[JOIN_SEEDS_MAX]; /* who has answered in this round, by position in the list */
+	usec_t probe_us;        /* when the next round of probes is due; 0: the node has just started */
+	usec_t listen_until_us; /* since the start */
+	bool loaded, heard;     /* the disk has been read; a member was heard */
+	usec_t seed_until_us[JOIN_SEEDS_MAX]; /* until then a seed counts as empty */
+	struct uuid empty[JOIN_SEEDS_MAX];    /* who has answered in this round, by position in the list */
 };
 
 /** True if M, an OP_INIT_RESERVE, is a probe or its answer. */
@@ -35,6 +40,9 @@ void founding_answered(struct node_core *core, const struct msg *m);
 
 /** A member of some cluster has sent a message to this node's address. */
 void founding_heard_member(struct node_core *core);
+
+/** Why this initial node forms no cluster, and what to do about it: static text. NULL if it has a map, or nothing of its own holds it up. */
+const char *founding_obstacle(const struct node_core *core);
 
 void founding_tick(struct node_core *core);
 

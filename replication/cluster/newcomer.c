@@ -4,15 +4,14 @@
 #include "replication/cluster/form.h"
 #include "replication/core/core.h"
 
-static uint32_t contact_count(const struct core_config *config)
+uint32_t newcomer_contact_count(const struct core_config *config)
 {
 	return config->initial.count + config->seed_count;
 }
 
-/** The address of the link INDEX. The initial nodes come first, at the indexes that founding.h gives them. */
-static struct slice contact(const struct core_config *config, node_id index)
+struct slice newcomer_contact(const struct core_config *config, node_id index)
 {
-	KV_ASSERT(index < contact_count(config));
+	KV_ASSERT(index < newcomer_contact_count(config));
 	uint32_t count = config->initial.count;
 	return index < count ? config->initial.nodes[index] : config->seeds[index - count];
 }
@@ -22,17 +21,17 @@ void newcomer_tick(struct node_core *core)
 	struct newcomer *s = core->newcomer;
 	const struct core_config *config = &core->config;
 	bool may_ask = config->join_token.size > 0 || config->join_automatic;
-	if (config->shard != 0 || core->map || !may_ask || contact_count(config) == 0 || core->form)
+	if (config->shard != 0 || core->map || !may_ask || newcomer_contact_count(config) == 0 || core->form)
 		return;
 	/* While it takes part in forming a cluster its links are that one's. */
 	if (core->now.mono_us < s->ask_us || core->now.mono_us < core->reserved_until_us)
 		return;
 	COVER(join_asked);
 	s->ask_us = core->now.mono_us + JOIN_RETRY_US;
-	node_id to = (node_id)(s->seeds++ % contact_count(config));
-	if (slice_equal(contact(config, to), config->peer_address))
-		to = (node_id)(s->seeds++ % contact_count(config));
-	core_peer(core, to, contact(config, to));
+	node_id to = (node_id)(s->seeds++ % newcomer_contact_count(config));
+	if (slice_equal(newcomer_contact(config, to), config->peer_address))
+		to = (node_id)(s->seeds++ % newcomer_contact_count(config));
+	core_peer(core, to, newcomer_contact(config, to));
 	struct msg *m = core_msg(core, OP_JOIN, core_next_id(core), /* reply= */ false);
 	m->join.token = config->join_token;
 	m->join.self = form_describe_self(core, 0);
@@ -66,7 +65,7 @@ void newcomer_map_changed(struct node_core *core)
 	if (s->seeds == 0 && core->config.initial.count == 0)
 		return;
 	/* Links that the map has not given to another node. */
-	for (node_id i = 0; i < contact_count(&core->config); i++) {
+	for (node_id i = 0; i < newcomer_contact_count(&core->config); i++) {
 		const struct map_node *node = cluster_map_node(core->map, i);
 		if (i == core->self || !node || node->state == NODE_REMOVED)
 			core_peer(core, i, slice_of(NULL, 0));

@@ -10,6 +10,7 @@
 #include "proto/msg.h"
 #include "replication/core/step.h"
 
+struct core_config;
 struct node_core;
 
 struct newcomer {
@@ -17,6 +18,10 @@ struct newcomer {
 	uint32_t seeds; /* that it has asked */
 	bool settled;   /* it has had a map since its start */
 };
+
+/** The links of a node without a map, and the address of each: first the initial nodes, then the seeds. */
+uint32_t newcomer_contact_count(const struct core_config *config);
+struct slice newcomer_contact(const struct core_config *config, node_id index);
 
 /** The answer to OP_JOIN: a final refusal of a token stops the node. Without a token it keeps asking. */
 void newcomer_answered(struct node_core *core, const struct msg *m);

@@ -15,6 +15,7 @@ struct initial_cluster {
 	struct slice nodes[JOIN_SEEDS_MAX]; /* peer addresses, in the same order on all nodes */
 	struct slice name;                  /* these three as in struct msg_cluster_init */
 	uint32_t partitions, replicas;
+	bool barred;                    /* this is not its first installation */
 	struct slice admin, admin_hash; /* its first user, whoever forms it; an empty hash: users are disabled */
 };
 
@@ -186,6 +187,7 @@ struct core_stats {
 	bool starting;   /* it does not count in its quorums yet (replication/peers/welcome.h) */
 	node_id awaited; /* then a member that it waits for, or NODE_NONE */
 	bool disk_stalled;
+	const char *form_obstacle; /* founding_obstacle */
 	struct status_peer peers[NODES_MAX];
 	/* Of the peer at the same place, as last told; 0 before, and of this node. */
 	uint64_t peer_epochs[NODES_MAX];

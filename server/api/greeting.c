@@ -23,6 +23,8 @@ static enum kv_status judge_peer(struct shard *s, const struct conn *c, const st
 	struct slice name = known ? node_core_name_of(s->node.core, hello->index) : slice_of(NULL, 0);
 	uint64_t life = node_core_life_of(s->node.core, hello->index, hello->incarnation);
 	enum kv_status status = hello_judge(s->node.core, hello, err);
+	if (status == KV_WRONG_CLUSTER)
+		atomic_store(&s->server->stats.foreign_us, clock_mono_us());
 	if (status == KV_OK)
 		status = tls_check_node(&c->transport, name.size > 0 ? name : hello->name, err);
 	if (status == KV_OK && hello->index < NODES_MAX && known)

@@ -75,6 +75,9 @@ static const struct config_key keys[] = {
 	KEY("join", "initial_replicas", CONFIG_COUNT, "0", 0, REPLICAS_MAX, join_initial_replicas,
 	    "Its replication factor: 1, 3, 5 or 7. 0 means 3, or 1 with fewer than three nodes"),
 	KEY("join", "cluster_name", CONFIG_NAME, "kvd", 1, NAME_SIZE_MAX, join_cluster_name, "Its name"),
+	KEY("join", "initial_permit_file", CONFIG_TEXT, "", 0, 3072, join_initial_permit_file,
+	    "If set, an initial node forms a cluster only if this file exists at its start. "
+	    "The node deletes it once it is a member"),
 	KEY("join", "automatic", CONFIG_BOOL, "false", 0, 0, join_automatic,
 	    "On an empty node: join an existing cluster without a token or a commit, replacing a dead member of the "
 	    "same name and peer address. On a member: admit such nodes"),
@@ -162,7 +165,7 @@ static const struct config_key keys[] = {
 	KEY("storage", "reader_threads", CONFIG_COUNT, "2", 1, 64, storage_reader_threads,
 	    "Number of threads for disk reads and scans, 1 to 64"),
 	WIDE("deletes", "keep", CONFIG_DURATION, "4h", USEC_PER_SEC, 24 * 3600 * USEC_PER_SEC, deletes_keep_us,
-	     "Minimum time to keep tombstones and expired values before reclaiming their space, 1s to "
+	     "Minimum time to keep tombstones before reclaiming their space, 1s to "
 	     "24h. At 20m or less, a write that only one node acknowledged may be lost if that node leaves "
 	     "the cluster right away"),
 	WIDE("clock", "offset", CONFIG_DURATION, "0s", 0, CLOCK_OFFSET_MAX_MS *USEC_PER_MSEC, clock_offset_us,

@@ -46,6 +46,7 @@ struct config {
 	char *join_seeds; /* host:port, separated by commas: whom an empty node asks to be admitted; empty: nobody */
 	char *join_token_file;    /* or empty */
 	char *join_initial_nodes; /* as join_seeds: who forms the cluster; empty: an operator does */
+	char *join_initial_permit_file;
 	uint64_t join_initial_partitions, join_initial_replicas;
 	char *join_cluster_name;
 	bool join_automatic;

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "base/klog.h"
 #include "base/secret.h"
 
 static enum kv_status read_token(const char *path, char ret[TOKEN_SIZE_MAX + 1], struct error *err)
@@ -58,6 +59,19 @@ void join_take_seeds(const struct config *config, struct join *ret)
 		KV_ASSERT(ret->seed_count < JOIN_SEEDS_MAX); /* the configuration was checked */
 		ret->seeds[ret->seed_count++] = one;
 	}
+}
+
+bool join_is_permitted(const struct config *config)
+{
+	return config->join_initial_permit_file[0] == '\0' || access(config->join_initial_permit_file, F_OK) == 0;
+}
+
+void join_spend_permit(const struct config *config)
+{
+	const char *path = config->join_initial_permit_file;
+	if (access(path, F_OK) == 0 && unlink(path) != 0)
+		log_warn("join.permit_kept", L_STR("file", path), L_STR("reason", strerror(errno)),
+			 L_STR("action", "delete it, or this node may form a second cluster if it is wiped"));
 }
 
 enum kv_status join_load_token(const struct config *config, struct join *ret, struct error *err)

@@ -28,4 +28,10 @@ void join_take_seeds(const struct config *config, struct join *ret);
  */
 MUST_USE enum kv_status join_load_token(const struct config *config, struct join *ret, struct error *err);
 
+/** False if join.initial_permit_file is set and missing. */
+bool join_is_permitted(const struct config *config);
+
+/** The node is a member: deletes that file, or logs why it cannot. */
+void join_spend_permit(const struct config *config);
+
 #endif

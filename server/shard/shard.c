@@ -397,6 +397,8 @@ static void run_map(struct loop_item *item, bool live)
 		enum kv_status status = codec_map_decode(buf_slice(&order->bytes), &s->arena, &map);
 		KV_ASSERT(status == KV_OK); /* this process encoded it */
 		if (s->index == 0) {
+			if (node_core_epoch(s->node.core) == 0)
+				join_spend_permit(s->server->config);
 			map_log_changed(&s->server->map_log, &map);
 			settings_take_map(&s->server->settings, &map.settings);
 			shard_tell(s, SHARD_MAP, buf_slice(&order->bytes));

@@ -33,6 +33,13 @@ static void start_repair(struct server *s)
 	log_info("repair.started", L_STR("reason", "torn write"));
 }
 
+static void log_obstacle(struct upkeep *u, const char *obstacle)
+{
+	if (obstacle && obstacle != u->obstacle)
+		log_warn("join.not_forming", L_STR("reason", obstacle));
+	u->obstacle = obstacle;
+}
+
 usec_t upkeep_tick(struct upkeep *u, struct server *s)
 {
 	usec_t now_us = clock_mono_us();
@@ -50,6 +57,8 @@ usec_t upkeep_tick(struct upkeep *u, struct server *s)
 	for (uint32_t i = 0; i < s->shard_count; i++) {
 		struct shard_status status;
 		shard_status_copy(s->shards[i], &status);
+		if (i == 0)
+			log_obstacle(u, status.core.form_obstacle);
 		if (!status.ready || status.core.trees_building > 0)
 			return u->next_us;
 		facts.live_size += status.core.record_bytes + status.core.record_count * row_overhead;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Periodic care of a node's store: the repair after a torn write, and the facts that server/disk/reclaim.h decides on. Both wait until all
- * Merkle trees are loaded.
+ * Merkle trees are loaded. An empty initial node logs instead why it forms no cluster.
  *
  * On the thread of server_run.
  */
@@ -16,6 +16,7 @@ struct server;
 struct upkeep {
 	struct reclaim *reclaim;
 	bool repair_due;
+	const char *obstacle; /* that was logged last */
 	usec_t next_us;
 };
 

@@ -360,6 +360,8 @@ static const struct metric metrics[] = {
 	      "Key requests received from clients, including retries, whatever their result",
 	      PART("kind=\"read\"", NUMBER(requests_read)), PART("kind=\"write\"", NUMBER(requests_write))),
 	COUNTER("kvd_requests_crossed_total", NUMBER(requests_crossed), "Messages passed to another shard"),
+	GAUGE("kvd_peer_foreign_cluster", NUMBER(foreign_cluster), METRIC_ONE,
+	      "1 if this node has met a node of another cluster in the last minute"),
 	PARTS("kvd_peer_links_total", METRIC_COUNTER, "event",
 	      "Connections to other nodes that were established, or that failed or broke",
 	      PART("event=\"connected\"", NUMBER(peer_connects)), PART("event=\"failed\"", NUMBER(peer_failures))),

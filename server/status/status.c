@@ -50,6 +50,8 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	n->encrypted = server->tls != NULL;
 	n->encrypted_at_rest = store_rocks_is_encrypted(server->store);
 	n->insecure = server->config->insecure && !config_is_encrypted(server->config);
+	usec_t foreign_us = stats_get(&server->stats.foreign_us);
+	n->foreign_cluster = foreign_us != 0 && clock_mono_us() < foreign_us + STATUS_FOREIGN_US;
 	n->wall_clock_ms = clock_wall_us() / USEC_PER_MSEC;
 	uint64_t ends_s = server->tls ? tls_expires(server->tls) : 0, now_s = n->wall_clock_ms / 1000;
 	n->certificate_left_s = ends_s > now_s ? ends_s - now_s : 0;

@@ -35,6 +35,7 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(encrypted_at_rest)  /* 0 or 1 */                                                                         \
 	X(encrypted)          /* 0 or 1: it has TLS */                                                             \
 	X(certificate_left_s) /* until it ends; 0 without one */                                                   \
+	X(foreign_cluster)    /* 0 or 1: it has met a node of another cluster within STATUS_FOREIGN_US */          \
 	X(wall_clock_ms)                                                                                           \
 	X(clock_wait_ms)     /* gauge: until a clock that went back has caught up */                               \
 	X(clock_offset_ms)   /* gauge: clock.offset */                                                             \
@@ -105,6 +106,7 @@ struct status {
 	struct slow_op slow[STATUS_SLOW_MAX];
 };
 
+#define STATUS_FOREIGN_US (60 * USEC_PER_SEC) /* a refused node tries again much sooner */
 #define STATUS_MAP_LAG_US (5 * USEC_PER_SEC)
 
 /** Fills who, fitness and what is counted; RET's other members are not touched. */

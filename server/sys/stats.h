@@ -55,6 +55,7 @@ struct server_stats {
 #define SERVER_COUNTER_FIELD_(name) _Atomic uint64_t name;
 	SERVER_COUNTERS(SERVER_COUNTER_FIELD_)
 #undef SERVER_COUNTER_FIELD_
+	_Atomic uint64_t foreign_us; /* monotonic: the last HELLO with a node of another cluster; 0: none */
 };
 
 static inline void stats_add(_Atomic uint64_t *counter, uint64_t count)

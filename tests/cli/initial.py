@@ -5,6 +5,7 @@ usage: initial.py KVCTL KVD      (TAP on stdout)
 """
 
 import contextlib
+import json
 import os
 import shutil
 import signal
@@ -54,11 +55,15 @@ class Pods(Cluster):
         wait_for('its start', lambda: 'server.started' in self.log(n) or self.processes[n].poll() is not None,
                  PATIENCE)
 
-    def wipe(self, *numbers):
+    def stop(self, *numbers):
         for n in numbers:
             process = self.processes.pop(n)
             process.kill()
             process.wait()
+
+    def wipe(self, *numbers):
+        self.stop(*numbers)
+        for n in numbers:
             shutil.rmtree(self.path(f'p{n}'), ignore_errors=True)
 
     def log(self, n):
@@ -73,6 +78,9 @@ class Pods(Cluster):
             states = [node['state'] for node in self.json('node', 'ls') if node['state'] != 'removed']
             return states == ['normal'] * count
         wait_for(f'{count} members', lambda: whole() and self.json('status')['state'] == 'healthy', PATIENCE)
+
+    def state(self, n):
+        return json.loads(self.run('-e', self.clients[n], 'status', '-o', 'json')[1])['state']
 
     def anonymous(self, *words):
         return self.run(*words, KVCTL_USER='', KVCTL_PASSWORD_FILE='')[0]
@@ -154,6 +162,57 @@ def cluster_init_brings_the_admin_too(c):
     c.wipe(4)
 
 
+def wiped_nodes_remember_a_cluster_whose_survivor_is_stopped(c):
+    c.wipe(0, 1, 2)
+    for n in range(3):
+        c.up(n, KVD_JOIN_SEEDS=c.peers[3])
+    for n in range(3):
+        c.await_log(n, 'this node has heard from an existing cluster')
+    c.stop(3, 0, 1, 2)
+    for n in range(3):
+        c.up(n)
+    for n in range(3):
+        c.await_log(n, 'this node has heard from an existing cluster')
+        equal(c.state(n), 'no_cluster')
+
+
+def an_operator_may_start_again_and_doctor_reports_the_old_cluster(c):
+    def rules(n):
+        report = json.loads(c.run('-e', c.clients[n], 'doctor', '-o', 'json', '--timeout', '3s')[1] or '{}')
+        return {finding['rule'] for finding in report.get('findings', [])}
+    c.must('cluster', 'init', *c.peers[:3], '--partitions', '16')
+    c.await_members(3)
+    equal('cluster.foreign' in rules(0), False)
+    c.up(3)
+    for n in 0, 3:
+        wait_for('the finding', lambda: 'cluster.foreign' in rules(n), PATIENCE)
+    c.wipe(0, 1, 2, 3)
+
+
+def a_silent_seed_of_any_initial_node_holds_up_the_forming(c):
+    alias = c.peers[1].replace('127.0.0.1', 'localhost')
+    for n in range(3):
+        c.up(n, KVD_JOIN_SEEDS=f'{c.peers[0]},{alias},{c.peers[3]}' if n == 1 else '')
+    c.up(4, KVD_JOIN_INITIAL_NODES=c.peers[4], KVD_JOIN_SEEDS=c.peers[3])
+    for n in 4, 1:
+        c.await_log(n, 'a node of join.seeds has not confirmed')
+        equal(c.state(n), 'no_cluster')
+    c.wipe(4)
+    c.up(3)
+    c.await_members(4)
+    c.wipe(0, 1, 2, 3)
+
+
+def a_permit_forms_one_cluster(c):
+    alone = {'KVD_JOIN_INITIAL_NODES': c.peers[0], 'KVD_JOIN_INITIAL_PERMIT_FILE': write(c.path('permit'), '')}
+    c.up(0, **alone)
+    c.await_members(1)
+    c.wipe(0)
+    c.up(0, **alone)
+    c.await_log(0, 'this is not the first installation')
+    equal(c.state(0), 'no_cluster')
+
+
 def a_pod_starts_on_a_volume_and_secrets_that_belong_to_root(c):
     volume, secrets = c.path('p4'), c.path('secrets')
     os.makedirs(volume + '/lost+found')
@@ -193,6 +252,9 @@ def main():
                           a_further_node_waits_for_what_is_staged_and_then_joins,
                           a_node_without_the_secret_is_kept_out_of_an_open_cluster,
                           cluster_init_brings_the_admin_too,
+                          wiped_nodes_remember_a_cluster_whose_survivor_is_stopped,
+                          an_operator_may_start_again_and_doctor_reports_the_old_cluster,
+                          a_silent_seed_of_any_initial_node_holds_up_the_forming, a_permit_forms_one_cluster,
                           a_pod_starts_on_a_volume_and_secrets_that_belong_to_root], c)
     finally:
         c.wipe(*c.processes)

@@ -211,6 +211,16 @@ def the_keys_of_another_cluster_replace_none(w):
     equal((w.root / 'db1/etc/kvd/ca.pem').read_text(), (w.home / 'prod/ca.pem').read_text())
 
 
+def hosts_that_are_installed_again_form_no_second_cluster(w):
+    equal([*w.root.glob('db*/lib/kvd/first-*'), *w.home.glob('prod/nodes/*/first-*')], [])
+    for host in HOSTS:
+        w.must(f'ssh {host} "systemctl stop kvd && rm -r /var/lib/kvd/* /etc/kvd/storage.key"')
+    w.must('prod/deploy node db1 db2 db3')
+    wait_for('the reason', lambda: 'not the first installation' in (w.root / 'db1/kvd.log').read_text(), PATIENCE)
+    contains(w.run('kvctl status').stdout, 'no cluster yet')
+    w.must('kvctl cluster init db1:7101 db2:7101 db3:7101 --partitions 16')
+
+
 def main(kvd, kvctl, source):
     if os.getpid() != 1:
         probe = 'ip link add lan type bridge && ip link add type veth && setpriv --reuid 64901 true'
@@ -226,7 +236,8 @@ def main(kvd, kvctl, source):
             return run_tests([fewer_than_ten_commands_set_it_up, it_has_tls_users_and_encryption_at_rest,
                               it_is_archived_and_monitored, certificates_are_renewed_without_a_restart,
                               deploy_keeps_what_it_is_not_given, deploy_fails_unless_the_service_does_its_job,
-                              a_host_is_added, the_keys_of_another_cluster_replace_none], world)
+                              a_host_is_added, the_keys_of_another_cluster_replace_none,
+                              hosts_that_are_installed_again_form_no_second_cluster], world)
         finally:
             for pid_file in pathlib.Path(root).glob('db*/*.pid'):
                 subprocess.run(['sh', '-c', f'kill -9 {pid_file.read_text()}'], capture_output=True, check=False)

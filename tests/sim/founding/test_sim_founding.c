@@ -5,6 +5,7 @@
  */
 #include "tests/support/test.h"
 
+#include "replication/cluster/founding.h"
 #include "replication/core/core.h"
 #include "tests/sim/run/batch.h"
 #include "tests/sim/sim.h"
@@ -231,6 +232,14 @@ static void a_later_member_keeps_wiped_initial_nodes_from_forming(void **state)
 	start_listed(sim);
 	sim_until(sim, NULL, WATCH_US);
 	assert_int_equal(map_holders(sim), 1);
+	crash(&sim->nodes[3]); /* as for a recovery */
+	sim_until(sim, NULL, WATCH_US);
+	for (uint32_t i = 0; i < 3; i++)
+		crash(&sim->nodes[i]);
+	wipe(&sim->nodes[0]);
+	start_listed(sim);
+	sim_until(sim, NULL, WATCH_US);
+	assert_int_equal(map_holders(sim), 1);
 	world_free(sim);
 }
 
@@ -264,6 +273,15 @@ static uint32_t dead_members(const struct sim *sim)
 	return dead;
 }
 
+/** Nobody can tell that its last member is gone, so it takes an operator to form the next. */
+static bool remembers_a_lost_cluster(const struct sim *sim)
+{
+	bool heard = false;
+	for (uint32_t i = 0; i < listed_count(sim); i++)
+		heard |= sim->nodes[i].up && sim->nodes[i].cores[0].core->founding->heard;
+	return heard && map_holders(sim) == 0;
+}
+
 /** True if the cluster was left with a quorum, and has become whole. */
 static bool run_seed(uint64_t seed)
 {
@@ -279,7 +297,7 @@ static bool run_seed(uint64_t seed)
 	net_heal(&sim->net);
 	start_listed(sim);
 	sim_until(sim, NULL, WATCH_US / 2);
-	bool recovers = dead_members(sim) <= 1;
+	bool recovers = dead_members(sim) <= 1 && !remembers_a_lost_cluster(sim);
 	if (recovers)
 		await(sim, is_whole);
 	world_free(sim);
