@@ -112,7 +112,7 @@ node:
   # it with kvctl config set.
 #  value_size: 8MiB
   # Size above which a collection is split into pages, and the size of those pages. 0B keeps each one in one value.
-#  collection_page_size: 0B
+#  collection_page_size: 16KiB
   # Total memory for connection buffers, waiting requests and links to other nodes.
 #  memory: 256MiB
   # Maximum number of pending hints per shard and target node. Beyond it, anti-entropy repairs whole partitions when

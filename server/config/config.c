@@ -123,7 +123,7 @@ static const struct config_key keys[] = {
 	     "operations get OVERLOADED"),
 	WIDE("limits", "value_size", CONFIG_SIZE, "8MiB", 1024, VALUE_SIZE_MAX, limits_value_size,
 	     "Maximum value size, 1KiB to 16MiB"),
-	KEY("limits", "collection_page_size", CONFIG_SIZE, "0B", 0, MIB, limits_collection_page_size,
+	KEY("limits", "collection_page_size", CONFIG_SIZE, "16KiB", 0, MIB, limits_collection_page_size,
 	    "Size above which a collection is split into pages, and the size of those pages, up to 1MiB. "
 	    "0B keeps each collection in one value"),
 	LIVE("limits", "memory", CONFIG_SIZE, "256MiB", 64 * MIB, MIB << 20, limits_memory,
