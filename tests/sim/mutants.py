@@ -50,7 +50,7 @@ TXN = {'txnsteal', 'txnunfenced', 'txnforget', 'txnstale', 'txnonce', 'txntwice'
        'txnshallow', 'txnhasty', 'marknocheck', 'marklocked', 'marknodrain', 'markminority', 'markstuck'}
 
 # What only connections of the Redis port show: hunted with --port.
-PORT = {'portorder', 'portback', 'portlost'}
+PORT = {'portorder', 'portback', 'portlost', 'portwake'}
 
 # What only large collections show: hunted with --pages.
 PAGES = {'pagestale', 'pageoldroot', 'pageanchor', 'pageshared', 'pageversion', 'pageleak', 'pagesweep', 'pageorphan'}

@@ -2,6 +2,7 @@
 #include "tests/sim/port/command.h"
 
 #include "base/cover.h"
+#include "collection/command.h"
 #include "server/resp/engine/resp_group.h"
 #include "server/resp/engine/resp_view.h"
 #include "tests/sim/txn/request.h"
@@ -16,7 +17,23 @@ static struct sim_action *action_at(struct sim_command *c, uint32_t index)
 	return &c->actions[c->op.watches.count + index];
 }
 
-static bool has_all_results(const struct sim_command *c) { return c->op.watches.count + c->taken == c->count; }
+static bool shows_item(const struct sim_action *a)
+{
+	return a->value.size > 0 && memchr(a->value.data, '#', a->value.size);
+}
+
+bool sim_command_has_item(const struct sim_command *c)
+{
+	for (uint32_t i = 0; i < c->taken; i++)
+		if (shows_item(&c->actions[c->op.watches.count + i]))
+			return true;
+	return false;
+}
+
+static bool has_all_results(const struct sim_command *c)
+{
+	return c->op.watches.count + c->taken == c->count || (c->stops_at_item && sim_command_has_item(c));
+}
 
 static struct txn_step read_of(const struct sim_action *a)
 {
@@ -29,12 +46,34 @@ static struct txn_step step(struct resp_op *op, uint32_t index)
 	return c->is_script ? read_of(action_at(c, index)) : action_at(c, index)->step;
 }
 
-static void keep_result(struct sim_command *c, const struct msg_result *result)
+static bool next_peek(struct sim_command *c, struct coll_call *ret)
+{
+	static const struct slice argv[] = {{(const uint8_t *)"lrange", 6},
+					    {(const uint8_t *)"k", 1},
+					    {(const uint8_t *)"0", 1},
+					    {(const uint8_t *)"-1", 2}};
+	*ret = (struct coll_call){.command = coll_command_find(argv[0]), .argc = ARRAY_SIZE(argv), .argv = argv};
+	return action_at(c, c->taken)->verb == VERB_PEEK;
+}
+
+static bool command(struct resp_op *op, struct coll_call *ret) { return next_peek(command_of(op), ret); }
+
+static void keep_result(struct sim_command *c, bool is_evaluated, const struct msg_result *result)
 {
 	struct sim_action *a = action_at(c, c->taken);
 	a->result = *result;
 	buf_clear(&a->value);
-	buf_append_slice(&a->value, result->value);
+	struct coll_call call;
+	if (is_evaluated || !next_peek(c, &call)) {
+		buf_append_slice(&a->value, result->value);
+	} else {
+		call.keys = &(struct coll_key){
+			.exists = result->status == KV_OK, .type = result->type, .value = result->value};
+		call.out = &a->value;
+		if (coll_run(&call) != COLL_DONE)
+			verdict_fail(c->record->verdict, "reply", UINT32_MAX, "T%u got a root without its pages",
+				     c->txn);
+	}
 	c->op.reply_size += result->value.size;
 }
 
@@ -42,7 +81,7 @@ static bool take(struct resp_op *op, uint32_t index, const struct msg_result *re
 {
 	struct sim_command *c = command_of(op);
 	KV_ASSERT(index == c->taken);
-	keep_result(c, result);
+	keep_result(c, op->evaluated, result);
 	c->taken++;
 	return true;
 }
@@ -51,7 +90,9 @@ static void rewind_command(struct resp_op *op)
 {
 	struct sim_command *c = command_of(op);
 	sim_timer_cancel(&c->interpreter);
-	c->taken = c->inner.taken = 0;
+	for (uint32_t i = 0; i < c->count; i++)
+		buf_clear(&c->actions[i].value);
+	c->taken = 0;
 	c->has_spoken = false;
 }
 
@@ -82,18 +123,25 @@ static struct txn_step inner_step(struct resp_op *op, uint32_t index)
 
 static bool inner_take(struct resp_op *op, uint32_t index, const struct msg_result *result)
 {
-	keep_result(container_of(op, struct sim_command, inner), result);
+	keep_result(container_of(op, struct sim_command, inner), op->evaluated, result);
 	return true;
 }
 
-/** False if the present action waits for the view. */
-static bool evaluate(struct sim_command *c, struct resp_view *view)
+static bool inner_command(struct resp_op *op, struct coll_call *ret)
 {
-	static const struct resp_op_events events = {.step = inner_step, .take = inner_take};
+	return next_peek(container_of(op, struct sim_command, inner), ret);
+}
+
+/** Of the present action. */
+static enum resp_progress evaluate(struct sim_command *c, struct resp_view *view)
+{
+	static const struct resp_op_events events = {
+		.step = inner_step, .take = inner_take, .command = inner_command};
 	struct sim_action *a = action_at(c, c->taken);
-	c->inner = (struct resp_op){.events = &events, .step_count = 1, .now = c->op.now};
-	if (resp_view_run(view, &c->inner) != PROGRESS_ENDED)
-		return false;
+	c->inner = (struct resp_op){.events = &events, .step_count = 1, .computes = true, .now = c->op.now};
+	enum resp_progress progress = resp_view_run(view, &c->inner);
+	if (progress != PROGRESS_ENDED)
+		return progress;
 	if (a->verb == VERB_APPEND) {
 		struct txn_step put = a->step;
 		buf_append_slice(&a->value, put.value);
@@ -102,7 +150,7 @@ static bool evaluate(struct sim_command *c, struct resp_view *view)
 		resp_view_write(view, &put, c->op.now);
 		a->result.status = KV_OK;
 	}
-	return !resp_view_waits(view);
+	return resp_view_waits(view) ? PROGRESS_WAITS : PROGRESS_ENDED;
 }
 
 static enum resp_progress run(struct resp_op *op, struct resp_view *view)
@@ -116,8 +164,9 @@ static enum resp_progress run(struct resp_op *op, struct resp_view *view)
 	}
 	if (c->has_spoken) {
 		COVER_IF(!view, port_presumed_wrongly);
-		if (!view || !evaluate(c, view))
-			return view ? PROGRESS_WAITS : PROGRESS_VOID;
+		enum resp_progress progress = view ? evaluate(c, view) : PROGRESS_VOID;
+		if (progress != PROGRESS_ENDED)
+			return progress;
 		c->has_spoken = false;
 		c->taken++;
 		op->answers++;
@@ -129,10 +178,12 @@ static enum resp_progress run(struct resp_op *op, struct resp_view *view)
 
 /* --- replies --- */
 
+/* A view knows that a pop has found nothing, and then no item is at stake. */
 static bool pops(const struct sim_command *c)
 {
 	for (uint32_t i = 0; i < c->count; i++)
-		if (c->actions[i].verb == VERB_POP)
+		if (c->actions[i].verb == VERB_POP &&
+		    (c->op.method != METHOD_OPTIMISTIC || shows_item(&c->actions[i])))
 			return true;
 	return false;
 }
@@ -197,7 +248,7 @@ static void done(struct resp_op *op, const struct msg_result *failure)
 void sim_command_submit(struct sim_command *c, struct resp_pipeline *p, uint32_t connection)
 {
 	static const struct resp_op_events fixed = {
-		.step = step, .take = take, .rewind = rewind_command, .done = done};
+		.step = step, .take = take, .command = command, .rewind = rewind_command, .done = done};
 	static const struct resp_op_events script = {
 		.step = step, .run = run, .warm_up = interpret, .rewind = rewind_command, .done = done};
 	struct serial_history *h = &c->record->history;
@@ -213,6 +264,7 @@ void sim_command_submit(struct sim_command *c, struct resp_pipeline *p, uint32_t
 		sim_record_add(c->record, a);
 		h->txns[c->txn].by_key &= a->key == c->actions[0].key;
 		c->is_doomed |= a->verb == VERB_FAIL || a->verb == VERB_STRAY;
+		op->computes |= !c->is_script && a->verb == VERB_PEEK;
 		op->writes |= c->is_script && a->step.kind == STEP_UPDATE;
 	}
 	if (c->is_doomed)

@@ -25,6 +25,7 @@ struct sim_command {
 	uint32_t count;
 	bool must_succeed; /* no fault excuses an error */
 	bool is_script;
+	bool stops_at_item;        /* a script ends with the first pop that finds one */
 	enum resp_progress ending; /* of a script; PROGRESS_VOID only once */
 	uint32_t declared;         /* actions whose keys a script names beforehand */
 	uint32_t slow_at;          /* a script is slow before its message with this number, from 1 */
@@ -41,6 +42,9 @@ struct sim_command {
 
 /** Records C as a command of CONNECTION, and appends it to P. Its reply is checked and recorded before `ended`. */
 void sim_command_submit(struct sim_command *c, struct resp_pipeline *p, uint32_t connection);
+
+/** True if a result of C shows an item. */
+bool sim_command_has_item(const struct sim_command *c);
 
 /** After `ended` or resp_pipeline_release. */
 void sim_command_free(struct sim_command *c);

@@ -2,6 +2,7 @@
 #include "tests/sim/port/host.h"
 
 #include "base/cover.h"
+#include "collection/page_key.h"
 #include "server/resp/engine/resp_claims.h"
 #include "server/resp/engine/resp_request.h"
 #include "tests/sim/node/wire.h"
@@ -158,6 +159,13 @@ static void send_request(struct resp_request *r, const struct msg *m)
 {
 	struct sim_host *h = shard_of(r->engine)->host;
 	struct hosted *x = hosted_of(r);
+	/* A server would run the command with its pages. This answer leaves that to a view. */
+	if (m->opcode == OP_GET && m->request.update.action == UPDATE_COLLECTION) {
+		resp_request_answered(
+			r, &(struct msg){.opcode = OP_GET, .reply = true, .result.status = KV_TOO_LARGE});
+		return;
+	}
+	COVER_IF(m->opcode == OP_GET && page_key_is(m->request.key), port_page_read);
 	x->token = ++h->last_token;
 	x->core = wire_core(m, node_core_partitions(r->engine->core), h->node->sim->options.core_count);
 	ilist_push_back(&h->sent, &x->link);
@@ -195,7 +203,9 @@ static void broadcast(struct resp_engine *e, const struct msg *m)
 		event->fault = on_claim;
 		event->node = to;
 		host_encode(m, &event->bytes);
-		sim_at(n->sim, event, n->sim->now_us + delays_us[0]);
+		usec_t *at_us = &shard_of(e)->host->claimed_us[to];
+		*at_us = MAX(*at_us, n->sim->now_us + delays_us[0]);
+		sim_at(n->sim, event, *at_us);
 	}
 }
 
@@ -278,7 +288,7 @@ bool sim_host_is_idle(const struct sim_node *n)
 	const struct sim_host *h = n->guest ? host_at(n->guest) : NULL;
 	for (uint32_t i = 0; h && i < n->sim->options.core_count; i++) {
 		const struct resp_engine *e = &h->shards[i].engine;
-		if (!ilist_is_empty(&e->requests) || !ilist_is_empty(&e->groups) ||
+		if (e->expected_size != 0 || !ilist_is_empty(&e->requests) || !ilist_is_empty(&e->groups) ||
 		    memcmp(e->writers, no_writers, sizeof no_writers) != 0)
 			return false;
 	}

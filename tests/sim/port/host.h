@@ -36,8 +36,9 @@ struct sim_host {
 	struct ilist sent; /* of requests without a response */
 	uint64_t last_token;
 	usec_t now_us;
-	uint32_t delay_ppm; /* of requests: they wait for admission */
-	uint32_t stall_ppm; /* of looks at the clock: time has passed */
+	usec_t claimed_us[SIM_NODES_MAX]; /* when its last claim reaches each node; a link keeps their order */
+	uint32_t delay_ppm;               /* of requests: they wait for admission */
+	uint32_t stall_ppm;               /* of looks at the clock: time has passed */
 	bool has_lacked_space;
 	void (*close_all)(struct sim_host *host);
 };

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/port/plan.h"
 
-/* A key's record can recall a result of up to 7 bytes, so items are longer. */
-enum { ITEM_SIZE = 12, LARGE_ITEMS = 4, POP_MAX = 3 };
+enum { LARGE_ITEMS = 4, POP_MAX = 3 };
 
 static uint32_t between(struct sim_plan *p, uint32_t low, uint32_t high)
 {
@@ -18,11 +17,13 @@ void sim_plan_init(struct sim_plan *p, struct rng *rng)
 {
 	*p = (struct sim_plan){.rng = rng};
 	p->has_transactions = sim_plan_percent(p, 80);
+	p->has_workers = sim_plan_percent(p, 40);
 	p->hot_key = sim_plan_percent(p, 30) ? SIM_COUNTERS : sim_plan_percent(p, 50) ? SIM_LOGS : SIM_QUEUES;
 	p->hot_pct = share(p, 100);
 	p->repeat_pct = share(p, 90);
 	p->queue_pct = share(p, 90);
 	p->read_pct = between(p, 10, 60);
+	p->push_pct = between(p, 55, 90);
 	p->failing_pct = share(p, 10);
 	p->multi_pct = share(p, 50);
 	p->watch_pct = p->has_transactions ? share(p, 15) : 0;
@@ -52,7 +53,9 @@ static enum sim_verb draw_verb(struct sim_plan *p, uint32_t client, uint32_t key
 	if (sim_plan_percent(p, p->failing_pct))
 		return (enum sim_verb)between(p, VERB_MISMATCH, VERB_STRAY);
 	if (key >= SIM_QUEUES)
-		return sim_plan_percent(p, 60) ? VERB_PUSH : VERB_POP;
+		return sim_plan_percent(p, p->read_pct / 2) ? VERB_PEEK
+		       : sim_plan_percent(p, p->push_pct)   ? VERB_PUSH
+							    : VERB_POP;
 	if (sim_plan_percent(p, p->read_pct))
 		return VERB_READ;
 	if (key >= SIM_REGISTERS && key < SIM_LOGS)
@@ -64,7 +67,7 @@ static void draw_action(struct sim_plan *p, uint32_t client, bool is_first, stru
 {
 	a->key = p->last_key = is_first || p->has_transactions ? draw_key(p, client) : p->last_key;
 	a->verb = draw_verb(p, client, a->key);
-	a->amount = a->verb == VERB_POP ? between(p, 1, POP_MAX) : ITEM_SIZE;
+	a->amount = a->verb == VERB_POP ? between(p, 1, POP_MAX) : SIM_ITEM_SIZE;
 	if (a->verb == VERB_PUSH && p->large_left > 0 && sim_plan_percent(p, 15)) {
 		p->large_left--;
 		a->amount = between(p, TXN_RESULTS_KEPT_MAX * 3 / 4, TXN_RESULTS_KEPT_MAX * 3 / 2);
@@ -83,7 +86,6 @@ void sim_plan_draw(struct sim_plan *p, uint32_t client, struct sim_command *c)
 		draw_action(p, client, c->count == 0, &c->actions[c->count]);
 		only_pushes &= c->actions[c->count++].verb == VERB_PUSH;
 	}
-	c->op.computes = sim_plan_percent(p, 5);
 	c->is_script = sim_plan_percent(p, p->script_pct);
 	c->ending = sim_plan_percent(p, p->odd_pct) ? odd_endings[between(p, 0, 2)] : PROGRESS_ENDED;
 	c->declared = sim_plan_percent(p, p->odd_pct) ? between(p, 0, c->count) : c->count;

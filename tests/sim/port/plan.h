@@ -8,14 +8,15 @@
 struct sim_plan {
 	struct rng *rng;
 	bool has_transactions; /* the bucket; otherwise each command has one key */
+	bool has_workers;
 	uint32_t hot_key;
-	uint32_t hot_pct, repeat_pct, queue_pct, read_pct, failing_pct; /* of actions */
-	uint32_t multi_pct, watch_pct, script_pct;                      /* of commands */
-	uint32_t odd_pct;                                               /* of scripts */
-	uint32_t by_key_pct, crowd_pct;                                 /* of connections; a crowd shares a shard */
-	uint32_t close_pct, eager_pct;                                  /* of a client's turns */
-	uint32_t burst_max;                                             /* commands that are sent together */
-	uint32_t large_left;                                            /* items */
+	uint32_t hot_pct, repeat_pct, queue_pct, read_pct, push_pct, failing_pct; /* of actions */
+	uint32_t multi_pct, watch_pct, script_pct;                                /* of commands */
+	uint32_t odd_pct;                                                         /* of scripts */
+	uint32_t by_key_pct, crowd_pct; /* of connections; a crowd shares a shard */
+	uint32_t close_pct, eager_pct;  /* of a client's turns */
+	uint32_t burst_max;             /* commands that are sent together */
+	uint32_t large_left;            /* items */
 	uint32_t last_key;
 };
 

@@ -12,8 +12,10 @@
 struct note {
 	enum sim_verb verb;
 	uint32_t amount;
-	uint32_t place;  /* of a pushed item among those that were popped, from 1; 0 if it was not */
-	uint32_t popper; /* the transaction that got it */
+	uint32_t place;        /* of a pushed item among those that were popped, from 1; 0 if it was not */
+	uint32_t popper;       /* the transaction that got it */
+	uint32_t first, count; /* of a pop or peek: its part of `shown` */
+	bool shows_all;        /* the queue had no further item */
 };
 
 static struct note *note_at(const struct sim_record *r, size_t step)
@@ -36,6 +38,7 @@ void sim_record_release(struct sim_record *r)
 {
 	serial_release(&r->history);
 	buf_release(&r->notes);
+	buf_release(&r->shown);
 }
 
 /* --- steps --- */
@@ -65,6 +68,7 @@ void sim_record_add(struct sim_record *r, struct sim_action *a)
 	*step = (struct txn_step){.kind = STEP_UPDATE, .bucket = SIM_TXN_BUCKET, .key = value_key(a->key, a->name)};
 	switch (a->verb) {
 	case VERB_READ:
+	case VERB_PEEK:
 		step->kind = STEP_READ;
 		break;
 	case VERB_WATCH:
@@ -117,19 +121,28 @@ static void take_items(struct sim_record *r, struct sim_action *a)
 {
 	const struct serial_history *h = &r->history;
 	uint32_t txn = h->steps[a->index].txn;
-	COVER_IF(a->value.size > TXN_RESULTS_KEPT_MAX, port_large_result);
+	struct note *note = note_at(r, a->index);
+	note->first = (uint32_t)(r->shown.size / sizeof(size_t));
+	COVER_IF(a->verb == VERB_POP && a->value.size > TXN_RESULTS_KEPT_MAX, port_large_result);
 	for (const char *at = strchr(buf_cstr(&a->value), '#'); at; at = strchr(at + 1, '#')) {
 		size_t push = strtoul(at + 1, NULL, 10);
 		struct note *item = push < h->step_count && h->steps[push].key == a->key ? note_at(r, push) : NULL;
 		if (!item || item->verb != VERB_PUSH || item->amount != strcspn(at, "\r")) {
-			FAIL(r, "queue", "T%u popped an item that nobody had pushed", txn);
+			FAIL(r, "queue", "T%u got an item that nobody had pushed", txn);
 			return;
 		}
+		buf_append(&r->shown, &push, sizeof push);
+		note->count++;
+		if (a->verb == VERB_PEEK)
+			continue;
 		if (item->place != 0)
 			FAIL(r, "queue", "T%u and T%u popped the same item", item->popper, txn);
 		item->place = ++r->popped;
 		item->popper = txn;
 	}
+	note->shows_all = a->verb == VERB_PEEK || note->count < a->amount;
+	if (a->verb == VERB_PEEK)
+		r->lengths[a->key - SIM_QUEUES] = note->count;
 }
 
 void sim_record_result(struct sim_record *r, struct sim_action *a, bool has_version)
@@ -137,12 +150,13 @@ void sim_record_result(struct sim_record *r, struct sim_action *a, bool has_vers
 	struct serial_step *s = &r->history.steps[a->index];
 	enum kv_status status = a->result.status;
 	bool found_no_item = a->verb == VERB_POP && slice_equal(buf_slice(&a->value), slice_str("*-1\r\n"));
-	bool has_succeeded = status == KV_OK || found_no_item || (a->verb == VERB_READ && status == KV_NOT_FOUND);
+	bool has_succeeded =
+		status == KV_OK || found_no_item || (a->step.kind == STEP_READ && status == KV_NOT_FOUND);
 	if (a->result.update.lost && a->verb != VERB_MISMATCH)
 		FAIL(r, "reply", "the reply to T%u was lost, although its node lives", s->txn);
 	else if (has_succeeded == (a->verb == VERB_MISMATCH))
 		FAIL(r, "reply", "T%u got %s for key %u", s->txn, status_name(status), a->key);
-	if (a->verb == VERB_POP)
+	if (a->verb == VERB_POP || a->verb == VERB_PEEK)
 		take_items(r, a);
 	if (a->verb == VERB_PUT)
 		s->version.hi = (uint64_t)s->new_balance;
@@ -194,6 +208,30 @@ static void check_first_in_first_out(struct sim_record *r, uint32_t push)
 	}
 }
 
+/* STEP shows a whole queue: each item once that was certainly there, and none that certainly was not. */
+static void check_content(struct sim_record *r, uint32_t step)
+{
+	const struct serial_history *h = &r->history;
+	const struct serial_txn *t = txn_at(r, step);
+	const struct note *note = note_at(r, step);
+	CLEANUP(free_ptr) uint32_t *times = xcalloc(h->step_count, sizeof *times);
+	for (uint32_t i = 0; i < note->count; i++)
+		times[((const size_t *)(const void *)r->shown.data)[note->first + i]]++;
+	for (uint32_t i = 0; i < h->step_count; i++) {
+		const struct note *item = note_at(r, i);
+		const struct serial_txn *pusher = txn_at(r, i),
+					*popper = item->place ? &h->txns[item->popper] : NULL;
+		if (item->verb != VERB_PUSH || h->steps[i].key != h->steps[step].key || pusher == t || popper == t)
+			continue;
+		bool is_there = popper && precedes(pusher, t) && precedes(t, popper);
+		bool is_away = precedes(t, pusher) || (popper && precedes(popper, t)) ||
+			       (pusher->outcome != HISTORY_DONE && !is_open(pusher));
+		if (times[i] < (is_there ? 1u : 0u) || times[i] > (is_away ? 0u : 1u))
+			FAIL(r, "queue", "T%u saw the item of T%u %u times", h->steps[step].txn, h->steps[i].txn,
+			     times[i]);
+	}
+}
+
 static void check_queue(struct sim_record *r, uint32_t key)
 {
 	const struct serial_history *h = &r->history;
@@ -207,6 +245,8 @@ static void check_queue(struct sim_record *r, uint32_t key)
 		missing += note->verb == VERB_PUSH && t->outcome == HISTORY_DONE && note->place == 0;
 		if (note->place != 0 && t->outcome != HISTORY_DONE && !is_open(t))
 			FAIL(r, "queue", "T%u popped an item of T%u, which failed", note->popper, h->steps[i].txn);
+		if (note->shows_all)
+			check_content(r, i);
 		if (note->place != 0)
 			check_first_in_first_out(r, i);
 	}

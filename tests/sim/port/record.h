@@ -21,6 +21,9 @@ enum {
 	SIM_PORT_KEYS = SIM_QUEUES + 2,
 };
 
+/* A key's record can recall a result of up to 7 bytes, so items are longer. */
+enum { SIM_ITEM_SIZE = 12, SIM_ALL_ITEMS = 1000000 };
+
 enum sim_verb {
 	VERB_READ,
 	VERB_WATCH, /* a counter, at the version that was last seen */
@@ -29,6 +32,7 @@ enum sim_verb {
 	VERB_APPEND,
 	VERB_PUSH,     /* an item of `amount` bytes */
 	VERB_POP,      /* up to `amount` items */
+	VERB_PEEK,     /* reads all items */
 	VERB_MISMATCH, /* a write whose condition never holds; its command goes on */
 	VERB_FAIL,     /* the same, but it fails its command */
 	VERB_STRAY,    /* a put into a bucket that does not exist, which only a core can refuse */
@@ -49,7 +53,9 @@ struct sim_record {
 	struct serial_history history;
 	struct verdict *verdict;
 	struct buf notes; /* private: one for each step */
-	uint32_t popped;  /* items */
+	struct buf shown; /* private: the items in replies, as the steps that pushed them */
+	uint32_t lengths[SIM_PORT_KEYS - SIM_QUEUES]; /* at the last peek */
+	uint32_t popped;                              /* items */
 	struct {
 		struct version version;
 		int64_t value;
