@@ -74,6 +74,7 @@ cli_tests = {
   'redis_diff': [files('redis_diff.py'), kvctl, kvd],
   'redis_info': [files('redis_info.py'), kvctl, kvd],
   'redis_diff_scripts': [files('redis_diff_scripts.py'), kvctl, kvd],
+  'redis_large': [files('redis_large.py'), kvctl, kvd],
   'redis_port': [files('redis_port.py'), kvctl, kvd],
   'redis_scripts': [files('redis_scripts.py'), kvctl, kvd],
   'redis_gate': [files('redis_gate.py'), kvctl, kvd],
@@ -87,7 +88,7 @@ cli_tests = {
   'kvctl_members': [files('members.py'), kvctl, kvd],
 }
 # Those whose stories take other paths through kvctl than each other, for builds with sanitizers.
-cli_sanitized = ['redis_blocking', 'redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
+cli_sanitized = ['redis_blocking', 'redis_large', 'redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
   'kvctl_members', 'kvctl_trace', 'redis_info', 'distant', 'readiness']
