@@ -102,6 +102,7 @@ TESTS = [a_write_beyond_the_size_limit_is_refused_and_changes_nothing,
 def main(kvctl, kvd):
     cluster = Cluster(kvctl, kvd)
     cluster.environment.update(KVD_SHARDS='2', KVD_LIMITS_VALUE_SIZE=f'{VALUE_SIZE // 1024}KiB')
+    cluster.environment['KVD_LIMITS_COLLECTION_PAGE_SIZE'] = '0B'  # redis_large.py has pages
     with cluster:
         return run_tests(TESTS, cluster)
 
