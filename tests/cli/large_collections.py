@@ -11,13 +11,14 @@ import glob
 import json
 import os
 import random
+import signal
 import subprocess
 import sys
 import threading
 
 from archive import add_user, fails
 from archive_tools import PATIENCE, SLOW, Background, await_commits, once, pause_briefly
-from cluster import Cluster, Skipped, contains, equal, run_tests, wait_for
+from cluster import Cluster, Skipped, contains, equal, pause, run_tests, wait_for
 from load_redis import redis_server
 from resp import REDIS_SERVER, Connection, addresses
 
@@ -136,6 +137,7 @@ def no_scan_watch_or_count_shows_a_page(c):
     with Connection(addresses(c)[0]) as r:
         r('SELECT', 'data')
         equal((r('DBSIZE'), len(r('KEYS', '*'))), (f':{len(DATA)}', len(DATA)))
+        equal(r('LRANGE', 'large/list', 0, -1) == [item.encode() for item in DATA['large/list']], True)
         contains(r('SET', b'\xff\xffkvd.page:' + b'1' * 32, 'x'), 'reserved')
     wait_for('the counts', lambda: (row := usage(c, 'data'))['keys'] == len(DATA) and row['bytes'] > 400_000)
     wait_for('the nodes', lambda: {node['keys'] for node in c.json('status')['nodes']} == {len(DATA)})
@@ -259,6 +261,23 @@ def parts_arrive_together_or_not_at_all(c):
             same(exported(new, form), {'list': items[:80]})
 
 
+def a_listing_of_many_whole_values_is_cut_into_pages(c):
+    values = {f'{i:02}/list': [f'{i}' + 'x' * 10_000] * 40 for i in range(45)}  # more than one response holds
+    with Cluster(c.kvctl, c.environment['KVD'], nodes=1) as new:
+        create(new, 'data')
+        with Background(new, 'watch', '', '--bucket', 'data', '--initial') as live:
+            live.until('the start', live.marks)
+            pause(live.process.pid)
+            load(new, 'data', values)
+            wait_for('the pages', lambda: (row := usage(new, 'data'))['keys'] == 45 and row['bytes'] > 45 * 401_500)
+            same({row['key']: row['value'] for row in new.json('scan', '--bucket', 'data', *SLOW)}, values)
+            live.process.send_signal(signal.SIGCONT)
+            with Background(new, 'watch', '', '--bucket', 'data', '--initial') as initial:
+                for watch in live, initial:
+                    watch.until('the puts', lambda w=watch: {event.get('key') for event in w.marks()} >= set(values))
+                    same({event['key']: event['value'] for event in watch.marks() if 'key' in event}, values)
+
+
 def a_load_from_redis_streams_large_collections(c):
     if not REDIS_SERVER:
         raise Skipped('redis-server is not installed')
@@ -299,6 +318,7 @@ def main(kvctl, kvd):
                           kvctl_and_the_library_run_commands,
                           an_export_and_a_backup_hold_one_state_of_a_busy_collection,
                           an_archive_and_a_standby_do_too, parts_arrive_together_or_not_at_all,
+                          a_listing_of_many_whole_values_is_cut_into_pages,
                           a_load_from_redis_streams_large_collections,
                           a_grant_on_its_key_is_all_that_a_collection_needs], c)
 
