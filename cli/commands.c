@@ -108,6 +108,7 @@ static const struct command table[] = {
 	 "A read of one key has the level of -c. A write is always strong, and is applied only once, even if\n"
 	 "the request is retried. A command that can take several keys is strong too, and its bucket needs\n"
 	 "--strong-writes. The keys of Redis clients are in --bucket redis.\n"
+	 "BLPOP, BLMOVE and the like are such commands. They wait for an item: kvctl do BRPOP jobs 0.\n"
 	 "Prints a string as get does, and an array with one element on each line, escaped as in TSV.\n"
 	 "Exit code 3 if the reply is null, and 11 if a key has another type.\n",
 	 UPDATE | FLAG_BIT(FLAG_TTL), OUTPUT_JSON | OUTPUT_JSONL | OUTPUT_RAW, OUTPUT_RAW, 5000, 2, -1, cmd_do},

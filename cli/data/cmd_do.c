@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* do: any command on a collection. */
+#include "base/clock.h"
 #include "cli/ctl/receipt.h"
 #include "cli/ctl/trace.h"
 #include "cli/ctl/write.h"
 #include "cli/data/commands.h"
+#include "cli/text/interrupt.h"
 #include "cli/text/json.h"
 #include "cli/text/text.h"
-#include "collection/command.h"
+#include "collection/blocking.h"
 #include "collection/json.h"
 
 enum { DEPTH_MAX = 8 };
@@ -87,9 +89,33 @@ static int report(struct ctl *ctl, const char *key, const struct kv_error *err, 
 	return found ? 0 : status_exit_code(KV_NOT_FOUND);
 }
 
+/** A blocking command waits a second at a time, because Ctrl-C must not cut off the reply with its item. */
+static void run(struct ctl *ctl, const struct kv_options *options, const struct coll_blocking *blocking,
+		struct kv_slice *words, struct kv_item *item, struct kv_error *err)
+{
+	CLEANUP(buf_release) struct buf seconds = BUF_INIT;
+	size_t count = (size_t)ctl->operand_count, at = blocking && blocking->timeout_first ? 1 : count - 1;
+	uint64_t timeout_us = 0;
+	bool waits = blocking && coll_blocking_timeout(ctl_bytes(words[at]), &timeout_us);
+	usec_t now_us = clock_mono_us(), until_us = now_us + timeout_us;
+	struct kv_reply first;
+	do {
+		buf_clear(&seconds);
+		buf_printf(&seconds, "%ue-6", (unsigned)MIN(until_us - now_us + 1, (usec_t)USEC_PER_SEC));
+		if (waits)
+			words[at] = ctl_slice(buf_slice(&seconds));
+		kv_item_release(item);
+		kv_command(ctl->client, options, words, count, item, err);
+		now_us = clock_mono_us();
+	} while (now_us < until_us && !interrupt_pending() && err->status == KV_OK &&
+		 kv_reply_next(item->value, &(size_t){0}, &first) && first.kind == KV_REPLY_NULL);
+}
+
 int cmd_do(struct ctl *ctl)
 {
-	const struct coll_command *command = coll_command_find(slice_str(ctl->operands[0]));
+	const struct coll_blocking *blocking = coll_blocking_find(slice_str(ctl->operands[0]));
+	const struct coll_command *command =
+		coll_command_find(slice_str(blocking ? blocking->attempt : ctl->operands[0]));
 	if (!command)
 		return ctl_usage(ctl, "\"%.40s\" is not a command on a hash, set, sorted set or list",
 				 ctl->operands[0]);
@@ -109,7 +135,9 @@ int cmd_do(struct ctl *ctl)
 	struct kv_error err;
 	if (writes)
 		write_begin_once();
-	kv_command(ctl->client, &options, words, (size_t)ctl->operand_count, &item, &err);
+	run(ctl, &options, blocking, words, &item, &err);
 	int code = report(ctl, command->keys == COLL_ONE ? ctl->operands[1] : "", &err, &item);
+	if (code == status_exit_code(KV_NOT_FOUND))
+		err.status = KV_NOT_FOUND; /* nothing was applied */
 	return writes ? write_end_once(ctl, &err, code) : code;
 }

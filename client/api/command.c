@@ -6,6 +6,7 @@
 #include "base/resp_reply.h"
 #include "base/rng.h"
 #include "client/api/call.h"
+#include "client/api/command_wait.h"
 #include "collection/operand.h"
 
 struct command {
@@ -55,6 +56,10 @@ static enum kv_status prepare(struct command *c, const struct kv_options *option
 	uint64_t seed =
 		c->options.write ? hash_u64(c->options.write->client + c->options.write->seq) : rng_entropy();
 	const struct coll_call call = {.command = command, .argc = (uint32_t)count, .argv = argv, .seed = seed};
+	if (!command && coll_blocking_find(argv[0]))
+		return client_error(
+			err, KV_INVALID,
+			"only kv_command can block; pop without blocking, and wait with kv_get_newer_async");
 	if (!command)
 		return client_error(err, KV_INVALID, "\"%.*s\" is not a command on a hash, set, sorted set or list",
 				    RESP_QUOTE(argv[0]));
@@ -121,7 +126,10 @@ enum kv_status kv_command(struct kv_client *client, const struct kv_options *opt
 	CLEANUP(command_release) struct command c = {0};
 	struct kv_item item = {0};
 	struct kv_error result = {0};
-	bool runs = prepare(&c, options, words, count, &result) == KV_OK;
+	const struct coll_blocking *blocking = count > 0 ? coll_blocking_find(slice_in(words[0])) : NULL;
+	if (blocking)
+		command_wait(client, options, blocking, words, count, &item, &result);
+	bool runs = !blocking && prepare(&c, options, words, count, &result) == KV_OK;
 	for (uint32_t tries = 1; runs; tries++) {
 		kv_item_release(&item);
 		if (c.txn)

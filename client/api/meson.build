@@ -12,6 +12,7 @@ client_sources += files(
   'client.c',
   'cluster.c',
   'command.c',
+  'command_wait.c',
   'get_newer.c',
   'ledger.c',
   'look.c',

@@ -8,6 +8,7 @@
  */
 #include <kv/archive.h>
 #include <kv/catalog.h>
+#include <pthread.h>
 #include <semaphore.h>
 
 #include "base/bytes.h"
@@ -85,8 +86,21 @@ static void run_twice(const char *text, const char *reply)
 	options.write = NULL;
 }
 
+/** Waits for something else first, so that the other thread is usually waiting by then. */
+static void *push_later(void *arg)
+{
+	struct kv_slice words[WORDS_MAX];
+	CHECK(kv_command(client, &options, words, split("BLPOP c:none 0.2", words), NULL, NULL) == KV_OK);
+	CHECK(kv_command(client, &options, words, split("RPUSH c:jobs j", words), NULL, NULL) == KV_OK);
+	return NULL;
+}
+
 static void check_commands(void)
 {
+	pthread_t pusher;
+	CHECK(pthread_create(&pusher, NULL, push_later, NULL) == 0);
+	CHECK(run("BLPOP c:none c:jobs 0") == KV_OK && replied("*2\r\n$6\r\nc:jobs\r\n$1\r\nj\r\n"));
+	pthread_join(pusher, NULL);
 	run_twice("RPUSH c:from a b c d", ":4\r\n");
 	run_twice("LMOVE c:from c:to LEFT RIGHT", "$1\r\na\r\n");
 	run_twice("LMPOP 2 c:none c:from LEFT", "*2\r\n$6\r\nc:from\r\n*1\r\n$1\r\nb\r\n");

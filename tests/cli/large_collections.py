@@ -105,7 +105,8 @@ def writers(c, bucket):
                 i, amount = rng.randrange(len(fields)), rng.randrange(1000)
                 if r('HSET', key, fields[i], amount, fields[i ^ 1], -amount) == ':0':
                     commits.append(key)
-    threads = [threading.Thread(target=write, args=each) for each in zip(('medium/hash', 'large/hash'), addresses(c))]
+    threads = [threading.Thread(target=write, args=each)
+               for each in zip(('medium/hash', 'large/hash'), addresses(c))]
     for thread in threads:
         thread.start()
     try:
@@ -162,7 +163,8 @@ def a_program_gets_the_whole_value_or_a_clear_status(c):
 def kvctl_and_the_library_run_commands(c):
     names = DATA['large/set']
     for level in 'eventual', 'bounded=1s', 'strong':
-        row = c.json('do', 'zrank', 'large/zset', names[700], '--bucket', 'data', '-c', level, '--receipt', *SLOW)
+        row = c.json('do', 'zrank', 'large/zset', names[700], '--bucket', 'data', '-c', level, '--receipt',
+                     *SLOW)
         equal((row['reply'], row['receipt']['asked']), (700, level.split('=')[0]))
     equal(sorted(do(c, 'SINTER', 'large/set', 'medium/set')), DATA['medium/set'])
     for reply, *words in [(names[0], 'LMOVE', 'large/list', 'large/list', 'RIGHT', 'LEFT'),
@@ -171,7 +173,8 @@ def kvctl_and_the_library_run_commands(c):
                           (200, 'SINTERSTORE', 'c:set', 'large/set', 'medium/set'), (0, 'SADD', 'c:set', names[0]),
                           (0, 'SDIFFSTORE', 'c:set', 'c:set', 'large/set'), (0, 'SCARD', 'c:set'),
                           (2, 'HSET', 'c:hash', 'a', 'b\nc', 'd', os.fsdecode(b'\xff'), '--ttl', '1h'),
-                          (-1, 'HINCRBY', 'c:hash', 'n', -1), ([None, {'b64': '/w=='}], 'HMGET', 'c:hash', 'x', 'd')]:
+                          (-1, 'HINCRBY', 'c:hash', 'n', -1),
+                          ([None, {'b64': '/w=='}], 'HMGET', 'c:hash', 'x', 'd')]:
         equal((words, do(c, *words)), (words, reply))
     command = 'do', '--bucket', 'data', *SLOW
     equal(c.must(*command, '--', 'ZCOUNT', 'large/zset', '-inf', '0'), b'2\n')
@@ -180,13 +183,39 @@ def kvctl_and_the_library_run_commands(c):
     equal(int(c.must('ttl', 'c:hash', '--bucket', 'data', *SLOW)) > 0, True)
     for code, text, *words in [(REFUSED, 'WRONG_TYPE', 'LLEN', 'large/set'), (USAGE, 'not a command', 'GET', 'k'),
                                (REFUSED, 'WRONG_TYPE', 'SMOVE', 'large/set', 'c:hash', names[0]),
-                               (USAGE, 'takes 2 arguments', 'HGET', 'k'), (USAGE, 'number of its', 'ZUNION', '2', 'k'),
+                               (USAGE, 'takes 2 arguments', 'HGET', 'k'),
+                               (USAGE, 'number of its', 'ZUNION', '2', 'k'),
                                (USAGE, 'not an integer', 'HINCRBY', 'c:hash', 'a', '1'),
                                (TOO_LARGE, 'TOO_LARGE', 'SUNIONSTORE', 'c:set', 'large/set')]:
         fails(c, code, text, *command, *words)
     drive(c, 'data', 'commands')
     c.must('del', '--prefix', 'c:', '--bucket', 'data', '--yes', *SLOW)
     is_one_state(exported(c, 'data'))
+
+
+def each_item_goes_to_one_waiter(c):
+    command = 'do', '--bucket', 'data', *SLOW
+    with contextlib.ExitStack() as stack:
+        *waiters, left = (stack.enter_context(Background(c, *command, 'BRPOP', 'c:none', key, '0'))
+                          for key in ('c:jobs', 'c:jobs', 'c:jobs', 'c:never'))
+        equal(do(c, 'BLPOP', 'c:jobs', 'c:none', 0.3), None)
+        for job in 'abc':
+            do(c, 'LPUSH', 'c:jobs', job)
+        for waiter in waiters:
+            waiter.ends_well()
+        equal(sorted(waiter.marks()[0]['reply'] for waiter in waiters), [['c:jobs', job] for job in 'abc'])
+        left.process.terminate()
+        equal((left.process.wait(PATIENCE) != 0, 'applied' in left.talk()), (True, False))
+    for reply, *words in [(3, 'ZADD', 'c:z', 1, 'a', 2, 'b', 3, 'c'), (['c:z', 'c', '3'], 'BZPOPMAX', 'c:z', 0),
+                          (['c:z', 'a', '1'], 'BZPOPMIN', 'c:none', 'c:z', 0), (1, 'RPUSH', 'c:a', 'x'),
+                          (['c:z', [['b', '2']]], 'BZMPOP', 0, 1, 'c:z', 'MIN'),
+                          ('x', 'BRPOPLPUSH', 'c:a', 'c:b', 0),
+                          (None, 'BLMOVE', 'c:a', 'c:b', 'LEFT', 'LEFT', 0.01),
+                          (['c:b', ['x']], 'BLMPOP', 0, 2, 'c:a', 'c:b', 'LEFT', 'COUNT', 5)]:
+        equal((words, do(c, *words)), (words, reply))
+    fails(c, USAGE, 'timeout in seconds', *command, 'BLPOP', 'c:a', '-1')
+    fails(c, USAGE, 'number of its keys', *command, 'BLMPOP', '0', '9', 'c:a', 'LEFT')
+    fails(c, REFUSED, 'WRONG_TYPE', *command, 'BLPOP', 'large/set', '0')
 
 
 def an_export_and_a_backup_hold_one_state_of_a_busy_collection(c):
@@ -274,7 +303,7 @@ def a_listing_of_many_whole_values_is_cut_into_pages(c):
             live.process.send_signal(signal.SIGCONT)
             with Background(new, 'watch', '', '--bucket', 'data', '--initial') as initial:
                 for watch in live, initial:
-                    watch.until('the puts', lambda w=watch: {event.get('key') for event in w.marks()} >= set(values))
+                    watch.until('the puts', lambda w=watch: {e.get('key') for e in w.marks()} >= set(values))
                     same({event['key']: event['value'] for event in watch.marks() if 'key' in event}, values)
 
 
@@ -288,7 +317,8 @@ def a_load_from_redis_streams_large_collections(c):
         create(new, 'data', '--ttl', '1h')
         equal(new.json('load', f'redis://{address}', '--bucket', 'data', *SLOW)['records'], 4)
         same(exported(new, 'data'), {'a': '1', 'b': '2', 'hash': fields, 'list': DATA['large/list'] * 4})
-        equal([int(new.must('ttl', key, '--bucket', 'data', *SLOW)) // 1_000_000 for key in ('hash', 'list')], [4, -1])
+        equal([int(new.must('ttl', key, '--bucket', 'data', *SLOW)) // 1_000_000 for key in ('hash', 'list')],
+              [4, -1])
         source('MOVE', 'list', 3)
         new.must('load', f'redis://{address}/3', *SLOW)
         equal(do(new, 'LLEN', 'list', bucket='redis-db3'), 4000)
@@ -315,7 +345,7 @@ def main(kvctl, kvd):
     with cluster(kvctl, kvd) as c:
         create(c, 'data')
         return run_tests([no_scan_watch_or_count_shows_a_page, a_program_gets_the_whole_value_or_a_clear_status,
-                          kvctl_and_the_library_run_commands,
+                          kvctl_and_the_library_run_commands, each_item_goes_to_one_waiter,
                           an_export_and_a_backup_hold_one_state_of_a_busy_collection,
                           an_archive_and_a_standby_do_too, parts_arrive_together_or_not_at_all,
                           a_listing_of_many_whole_values_is_cut_into_pages,

@@ -82,6 +82,8 @@ size_t kv_txn_move(struct kv_txn *txn, const struct kv_options *options, struct 
  *    err->in_doubt, pass err->write to kv_outcome. A failover can lose the reply of a pop, which KV_IN_DOUBT then says.
  *  - A command that can take several keys, such as LMOVE, LMPOP or SINTER, is a transaction. It is always strong, needs a
  *    bucket with strong writes, and its reply survives a failover. If err->in_doubt, pass err->write to kv_txn_outcome.
+ *  - BLPOP, BLMOVE and the other blocking pops and moves repeat such a transaction until it takes an item. After their timeout
+ *    the reply is null. timeout_ms applies to each attempt, and `write` must not be set.
  *
  * Where Redis replies with an error, this returns KV_WRONG_TYPE, KV_TOO_LARGE or KV_INVALID with its text, and nothing has
  * changed. A reply has at most 16 MiB.
@@ -89,7 +91,7 @@ size_t kv_txn_move(struct kv_txn *txn, const struct kv_options *options, struct 
 enum kv_status kv_command(struct kv_client *client, const struct kv_options *options, const struct kv_slice *words,
 			  size_t count, struct kv_item *ret_item, struct kv_error *err);
 
-/** Works like kv_command, and copies the words. It can fail as kv_put_async does. */
+/** Works like kv_command, and copies the words, but takes no blocking command. It can fail as kv_put_async does. */
 enum kv_status kv_command_async(struct kv_client *client, const struct kv_options *options,
 				const struct kv_slice *words, size_t count, kv_callback callback, void *arg,
 				struct kv_error *err);
