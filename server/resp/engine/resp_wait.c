@@ -25,11 +25,13 @@ struct wait_line {
 	usec_t failing_us; /* since when polls have failed; 0 if the last did not */
 	struct resp_timer timer;
 
+	struct version polled;  /* of the last response, which may be that of a deletion */
 	struct version version; /* of the key's value; none if it is absent */
 	enum value_type type;
 	struct version drained; /* a taker found nothing after the key had this */
 	uint32_t awake, credit; /* takers that it has woken, and how many it may */
 	usec_t yields_us;       /* the end of another shard's head start; 0: none has begun */
+	uint32_t lapses;        /* head starts in a row that were too short; each doubles the next */
 	uint64_t owner;         /* of its claim */
 	const struct resp_waiter *claimer;
 };
@@ -65,11 +67,14 @@ static bool has_news(const struct wait_place *place)
 static bool yields(struct wait_line *line, const struct resp_waiter *w)
 {
 	struct resp_engine *e = line->engine;
-	if (!resp_claims_has_turn(e, line->node.hash, w->since, line->owner))
+	if (!resp_claims_has_turn(e, line->node.hash, w->since, line->owner)) {
+		line->lapses = 0;
 		return false;
+	}
 	usec_t now_us = resp_engine_now_us(e);
 	if (line->yields_us == 0)
-		line->yields_us = now_us + RESP_HEAD_START_US + RESP_CLAIM_ATTEMPTS * node_core_span_us(e->core);
+		line->yields_us = now_us + (RESP_HEAD_START_US << line->lapses) +
+				  RESP_CLAIM_ATTEMPTS * node_core_span_us(e->core);
 	if (now_us < line->yields_us)
 		resp_timer_set(e, &line->timer, now_us + RESP_POLL_US);
 	return now_us < line->yields_us;
@@ -79,6 +84,8 @@ static void wake_takers(struct resp_timer *timer)
 {
 	struct wait_line *line = container_of(timer, struct wait_line, timer);
 	if (!version_less(line->drained, line->version)) {
+		if (line->yields_us != 0 && resp_engine_now_us(line->engine) >= line->yields_us)
+			line->lapses = MIN(line->lapses + 1, RESP_HEAD_START_LAPSES);
 		line->yields_us = 0;
 		line->credit = 1;
 		return;
@@ -109,6 +116,12 @@ static void claim_turn(struct wait_line *line, const struct resp_waiter *w)
 	resp_claims_announce_turn(line->engine, line->owner, line->bucket, line->key, w ? w->since : 0);
 }
 
+static void count_loss(struct wait_line *line, struct resp_waiter *w)
+{
+	if (++w->losses >= RESP_WAIT_LOSSES && !line->claimer)
+		claim_turn(line, w);
+}
+
 static void line_free(struct wait_line *line)
 {
 	KV_ASSERT(ilist_is_empty(&line->takers) && ilist_is_empty(&line->readers) && line->awake == 0);
@@ -134,7 +147,7 @@ static bool build_poll(struct resp_request *r, struct msg *m)
 	m->request = (struct msg_request){.bucket = line->bucket,
 					  .key = line->key,
 					  .has_expected = true,
-					  .expected = line->version,
+					  .expected = line->polled,
 					  .deadline_ms = RESP_WAIT_PARK_MS,
 					  .range.keys_only = true};
 	return true;
@@ -170,6 +183,11 @@ static void on_poll(struct resp_request *r, const struct msg *reply)
 		return;
 	}
 	line->failing_us = 0;
+	/* An item that came and went unseen wakes nobody, but the oldest taker has lost it. */
+	if (result->status == KV_NOT_FOUND && version_is_none(line->version) && line->polled.hlc != 0 &&
+	    version_less(line->polled, result->version) && !ilist_is_empty(&line->takers))
+		count_loss(line, next_place(&line->takers, NULL)->waiter);
+	line->polled = result->version;
 	line->version = result->status == KV_OK ? result->version : (struct version){0};
 	line->type = result->type;
 	if (line->claimer)
@@ -207,6 +225,7 @@ static struct wait_line *line_of(struct resp_engine *e, const struct txn_step *s
 		.bucket = step->bucket,
 		.key = slice_of(memcpy(line + 1, step->key.data, step->key.size), step->key.size),
 		.timer.run = wake_takers,
+		.polled.id = 1, /* with none, a WAIT ignores deletions */
 		.credit = 1,
 		.owner = rng_next(&e->rng) | 1};
 	budget_take_always(e->budget, sizeof *line + sizeof(struct resp_request) + line->key.size);
@@ -283,8 +302,7 @@ void resp_wait_again(struct resp_waiter *w)
 		line->credit = 1;
 		if (w->type == line->type)
 			line->drained = version_max(line->drained, MUTANT(portwake) ? line->version : waker->seen);
-		if (++w->losses >= RESP_WAIT_LOSSES && !line->claimer)
-			claim_turn(line, w);
+		count_loss(line, w);
 	}
 	fall_asleep(w);
 	if (resp_engine_now_us(w->engine) >= w->deadline_us) { /* before its lines can wake it */

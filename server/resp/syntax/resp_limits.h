@@ -53,13 +53,14 @@
 #define RESP_CONTENDED_SLOTS 1024u
 
 /* Blocking commands. */
-#define RESP_WAIT_PARK_MS   10000u
-#define RESP_WAIT_PAUSE_US  (100 * USEC_PER_MSEC) /* after a WAIT has failed */
-#define RESP_WAIT_BLIND_US  (2 * USEC_PER_SEC)    /* of such failures, until the waiters try for themselves */
-#define RESP_WAIT_LOSSES    2u                    /* after which a waiter claims the next turn, */
-#define RESP_TURN_US        (3 * USEC_PER_MSEC * RESP_WAIT_PARK_MS) /* for so long */
-#define RESP_HEAD_START_US  (20 * USEC_PER_MSEC)                    /* that it gets, plus some round trips */
-#define RESP_BLOCK_CHECK_US (500 * USEC_PER_MSEC) /* between looks at a waiter's connection and grants */
+#define RESP_WAIT_PARK_MS      10000u
+#define RESP_WAIT_PAUSE_US     (100 * USEC_PER_MSEC) /* after a WAIT has failed */
+#define RESP_WAIT_BLIND_US     (2 * USEC_PER_SEC)    /* of such failures, until the waiters try for themselves */
+#define RESP_WAIT_LOSSES       2u                    /* after which a waiter claims the next turn, */
+#define RESP_TURN_US           (3 * USEC_PER_MSEC * RESP_WAIT_PARK_MS) /* for so long */
+#define RESP_HEAD_START_US     (20 * USEC_PER_MSEC)                    /* that it gets, plus some round trips */
+#define RESP_HEAD_START_LAPSES 4u                                      /* times that it is doubled */
+#define RESP_BLOCK_CHECK_US    (500 * USEC_PER_MSEC) /* between looks at a waiter's connection and grants */
 
 /* Channels. */
 #define RESP_CHANNEL_SIZE_MAX  1024u
