@@ -110,8 +110,9 @@ static bool may_join(const struct resp_op *first, const struct facts *f, const s
 		return false;
 	if (next->one_key)
 		return true;
-	if (is_in_crowd(op->pipeline) || !op->policy.strong_writes || !first->policy.strong_writes ||
-	    next->keys > RESP_BATCH_KEYS || is_hot(op, next->writes) || is_hot(first, next->writes))
+	if ((next->writes && is_in_crowd(op->pipeline)) || !op->policy.strong_writes ||
+	    !first->policy.strong_writes || next->keys > RESP_BATCH_KEYS || is_hot(op, next->writes) ||
+	    is_hot(first, next->writes))
 		return false;
 	if (f->count >= RESP_BATCH_RUN && (f->one_key || f->writes != next->writes))
 		return false;

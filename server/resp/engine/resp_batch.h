@@ -5,7 +5,7 @@
  *
  *   - Consecutive operations on one key run optimistically, and so share one ballot. Under contention they lock.
  *   - Operations on several keys form one transaction, if their bucket has transactions.
- *     But many short pipelines in one data centre share round trips anyway, and are cheaper one key at a time.
+ *     But many short pipelines in one data centre share round trips anyway, and write more cheaply one key at a time.
  *   - A hot key gets a batch of its own. A transaction would hold its lock for several round trips, while single requests
  *     of many connections share ballots.
  *   - Many consecutive reads get a batch of their own, which needs no locks.
