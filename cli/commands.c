@@ -213,7 +213,7 @@ static const struct command table[] = {
 	 "  bucket               where the key is, instead of --bucket\n"
 	 "  fence                the key's fencing token; such a row is a strong write\n"
 	 "  tombstone            true, instead of a value: delete the key\n"
-	 "  type                 hash, set, zset or list: the value is that collection, as JSON\n"
+	 "  type                 hash, set, zset, list or stream: the value is that collection, as JSON\n"
 	 "JSON:        an array of such rows, a map {\"k\":\"v\"}, or the output of etcdctl get -w json or consul kv export\n"
 	 "TSV:         key TAB value [TAB ttl_ms [TAB type]]\n"
 	 "  with \\t \\n \\r \\\\ for tab, newline, carriage return and backslash\n"

@@ -3,6 +3,8 @@
 
 #include <stdarg.h>
 
+#include "collection/stream.h"
+
 enum { ERROR_SIZE_MAX = 240 };
 
 bool coll_fail(struct coll_call *call, const char *format, ...)
@@ -239,6 +241,11 @@ void coll_reply_head(struct coll_call *call, enum coll_shape shape, uint32_t cou
 void coll_reply_item(struct coll_call *call, enum value_type type, enum coll_shape shape,
 		     const struct coll_item *item)
 {
+	if (shape == SHAPE_ENTRY) {
+		call->progress->effort.malformed |= !stream_reply_entry(call->out, item);
+		call->progress->effort.spent += COST_SEARCH;
+		return;
+	}
 	if (shape == SHAPE_NESTED)
 		resp_reply_array(call->out, 2);
 	if (shape != SHAPE_VALUE)

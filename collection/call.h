@@ -14,6 +14,7 @@
 
 #define COLL_COMMAND_DECLARE(name, ...) void coll_##name(struct coll_call *call);
 COLL_COMMANDS(COLL_COMMAND_DECLARE)
+COLL_OWN_COMMANDS(COLL_COMMAND_DECLARE)
 #undef COLL_COMMAND_DECLARE
 
 #define COLL_FLOAT_ERROR    "ERR value is not a valid float"

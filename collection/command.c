@@ -7,6 +7,7 @@ enum { NAME_SIZE_MAX = sizeof "zremrangebyscore" };
 
 #define COLL_COMMAND_ROW(name, arity, keys, flags) {#name, coll_##name, arity, keys, flags},
 const struct coll_command coll_commands[] = {COLL_COMMANDS(COLL_COMMAND_ROW)};
+static const struct coll_command own_commands[] = {COLL_OWN_COMMANDS(COLL_COMMAND_ROW)};
 const size_t coll_command_count = ARRAY_SIZE(coll_commands);
 
 static void flatten(struct coll_call *call)
@@ -33,7 +34,10 @@ const struct coll_command *coll_command_find(struct slice name)
 	/* Only letters become letters, and no byte becomes NUL. */
 	for (size_t i = 0; i < name.size; i++)
 		lower[i] = (char)(name.data[i] | ('a' - 'A'));
-	return bsearch(lower, coll_commands, coll_command_count, sizeof *coll_commands, compare_name);
+	const struct coll_command *found =
+		bsearch(lower, coll_commands, coll_command_count, sizeof *coll_commands, compare_name);
+	return found ? found
+		     : bsearch(lower, own_commands, ARRAY_SIZE(own_commands), sizeof *own_commands, compare_name);
 }
 
 uint32_t coll_key_count(const struct coll_command *command, uint32_t argc, const struct slice *argv)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * Redis 7.0's commands on hashes, sets, sorted sets and lists, as pure functions.
+ * Redis 7.0's commands on hashes, sets, sorted sets, lists and streams, as pure functions.
  *
  * A command maps its arguments, a seed and the values of its keys to new values and a reply in the Redis protocol. It does not
  * know where the values come from, so single commands, transactions and scripts cannot disagree. A command that fails changes
@@ -33,6 +33,7 @@ enum coll_flag {
 	COLL_RETURNS = 1 << 2,  /* a write that replies with items or a float, not with an integer or OK */
 	COLL_STORES = 1 << 3,   /* it replaces its first key, and only reads the others */
 	COLL_SEARCHES = 1 << 8, /* a write that may go through any number of items */
+	COLL_STREAM = 1 << 4,   /* a write that needs FEATURE_STREAMS. Its seed is the time, in ms since 1970 */
 	COLL_REMOVES = COLL_WRITES | COLL_SHRINKS,
 	COLL_POPS = COLL_REMOVES | COLL_RETURNS,
 };
@@ -91,6 +92,12 @@ enum coll_flag {
 	X(sscan,            -3, COLL_ONE,     COLL_READS) \
 	X(sunion,           -2, COLL_ALL,     COLL_READS) \
 	X(sunionstore,      -3, COLL_ALL,     COLL_WRITES | COLL_STORES) \
+	X(xadd,             -5, COLL_ONE,     COLL_WRITES | COLL_STREAM | COLL_RETURNS) \
+	X(xdel,             -3, COLL_ONE,     COLL_REMOVES | COLL_STREAM) \
+	X(xlen,              2, COLL_ONE,     COLL_READS) \
+	X(xrange,           -4, COLL_ONE,     COLL_READS) \
+	X(xrevrange,        -4, COLL_ONE,     COLL_READS) \
+	X(xtrim,            -4, COLL_ONE,     COLL_REMOVES | COLL_STREAM) \
 	X(zadd,             -4, COLL_ONE,     COLL_WRITES) \
 	X(zcard,             2, COLL_ONE,     COLL_READS) \
 	X(zcount,            4, COLL_ONE,     COLL_READS) \
@@ -123,6 +130,11 @@ enum coll_flag {
 	X(zscore,            3, COLL_ONE,     COLL_READS) \
 	X(zunion,           -3, COLL_COUNTED, COLL_READS) \
 	X(zunionstore,      -4, COLL_INTO,    COLL_WRITES | COLL_STORES)
+
+/** Not of Redis: the form in which XREAD runs (stream.h), and "xload KEY MEMBER VALUE...", with which tools append stored items. */
+#define COLL_OWN_COMMANDS(X) \
+	X(xfollow,          -6, COLL_COUNTED, COLL_READS) \
+	X(xload,            -4, COLL_ONE,     COLL_WRITES | COLL_STREAM)
 
 /* clang-format on */
 
@@ -169,7 +181,7 @@ struct coll_call {
 	uint32_t argc; /* within the command's arity */
 	const struct slice *argv;
 	bool resp3;
-	uint64_t seed;         /* for the commands that pick at random */
+	uint64_t seed;         /* for the commands that pick at random, and see COLL_STREAM */
 	uint32_t size_max;     /* bytes to which a plain value may grow; a root has COLL_ROOT_SIZE_MAX */
 	struct coll_key *keys; /* as many as coll_key_count says */
 	struct buf *out;       /* the reply is appended */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/encoding.h"
 
+#include "collection/stream.h"
+
 enum { LENGTH_BITS = 7, LENGTH_MORE = 0x80, LENGTH_SIZE_MAX = 9 };
 
 uint64_t coll_read_long_number(struct reader *in)
@@ -88,6 +90,8 @@ const char *coll_flaw(enum value_type type, struct slice value)
 			return "a score is not a number";
 		if (!first && type != VALUE_LIST && coll_compare(type, &previous, &item) >= 0)
 			return "the items of the collection are repeated or out of order";
+		if (type == VALUE_STREAM && !stream_item_is_valid(&item, /* is_last= */ it.left == 0))
+			return "an entry of the stream needs an ID above 0-0, and fields with a value each";
 		previous = item;
 	}
 	if (it.in.failed || it.in.rest.size > 0)
@@ -106,7 +110,7 @@ static size_t sized_size(struct slice s)
 size_t coll_item_size(enum value_type type, const struct coll_item *item)
 {
 	size_t size = sized_size(item->member);
-	if (type == VALUE_HASH)
+	if (value_type_has_values(type))
 		return size + sized_size(item->value);
 	return type == VALUE_ZSET ? size + sizeof item->score : size;
 }
@@ -136,7 +140,7 @@ void coll_append_header(struct buf *out, uint32_t count)
 void coll_append_item(struct buf *out, enum value_type type, const struct coll_item *item)
 {
 	append_sized(out, item->member);
-	if (type == VALUE_HASH)
+	if (value_type_has_values(type))
 		append_sized(out, item->value);
 	else if (type == VALUE_ZSET)
 		buf_append(out, &item->score, sizeof item->score);

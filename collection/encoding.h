@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * A hash, set, sorted set or list as one plain value: sorted, and readable in place. Large ones have pages (page.h).
+ * A collection as one plain value: sorted, and readable in place. Large ones have pages (page.h).
  *
  *   u8   format, 1
  *   u32  number of items, at least 1 (little-endian): an empty collection is a deleted key
@@ -11,6 +11,7 @@
  *   set         sized member              by member; no member twice
  *   sorted set  sized member, f64 score   by score, then member; no member twice; no NaN
  *   list        sized element             head first
+ *   stream      sized ID, sized fields    by ID; see stream.h
  *
  * Sized bytes follow their length, an unsigned LEB128 number in its shortest form. Members compare as slice_compare does.
  * The type is not in the value: the record has it. All functions are pure, and none reads outside the bytes that it is given.
@@ -27,7 +28,7 @@ enum { COLL_FORMAT = 1, COLL_HEADER_SIZE = 5 };
 /** The slices are borrowed. */
 struct coll_item {
 	struct slice member; /* a field, member or element */
-	struct slice value;  /* only in a hash */
+	struct slice value;  /* only in a hash or a stream */
 	double score;        /* only in a sorted set */
 };
 
@@ -83,7 +84,7 @@ static inline __attribute__((always_inline)) struct coll_item coll_read_item(str
 									     enum value_type type)
 {
 	struct coll_item item = {.member = coll_read_sized(in)};
-	if (type == VALUE_HASH) {
+	if (value_type_has_values(type)) {
 		item.value = coll_read_sized(in);
 	} else if (type == VALUE_ZSET) {
 		uint64_t bits = reader_le64(in);

@@ -39,7 +39,7 @@ static bool convert(enum value_type type, struct slice value, uint64_t tree, str
 	struct coll_view *view = coll_is_root(type, value) ? NULL : coll_view_open(type, value);
 	if (!view)
 		return false;
-	if (type != VALUE_LIST)
+	if (type != VALUE_LIST && type != VALUE_STREAM)
 		coll_view_hash(view, type == VALUE_ZSET ? TREE_INDEX : TREE_ITEMS);
 	view->paged = true;
 	view->root = (struct coll_root){.tree = tree, .stamp = tree, .next_page = 1};

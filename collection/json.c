@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "collection/json.h"
 
-#include "collection/encoding.h"
+#include "collection/stream.h"
 
 void coll_json_write_bytes(struct jsonw *w, const char *name, struct slice bytes)
 {
@@ -52,6 +52,19 @@ static void write_pair(struct jsonw *w, enum value_type type, const struct coll_
 	jsonw_array_end(w);
 }
 
+static void write_entry(struct jsonw *w, const struct coll_item *item)
+{
+	char text[STREAM_ID_TEXT_SIZE];
+	struct coll_item word;
+	jsonw_array(w, NULL);
+	jsonw_text(w, NULL, stream_id_format(stream_id_of(item->member), text));
+	jsonw_array(w, NULL);
+	for (struct coll_iter it = coll_iter_of(VALUE_LIST, item->value); coll_iter_next(&it, &word);)
+		coll_json_write_bytes(w, NULL, word.member);
+	jsonw_array_end(w);
+	jsonw_array_end(w);
+}
+
 void coll_json_write(struct jsonw *w, const char *name, enum value_type type, struct slice value)
 {
 	KV_ASSERT(type != VALUE_STRING);
@@ -66,7 +79,9 @@ void coll_json_write(struct jsonw *w, const char *name, enum value_type type, st
 	struct coll_item item;
 	jsonw_array(w, name);
 	for (struct coll_iter it = coll_iter_of(type, value); coll_iter_next(&it, &item);) {
-		if (type == VALUE_HASH || type == VALUE_ZSET)
+		if (type == VALUE_STREAM)
+			write_entry(w, &item);
+		else if (type == VALUE_HASH || type == VALUE_ZSET)
 			write_pair(w, type, &item);
 		else
 			coll_json_write_bytes(w, NULL, item.member);

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Hashes, sets, sorted sets and lists: their encoding and their commands, as pure functions.
+# Hashes, sets, sorted sets, lists and streams: their encoding and their commands, as pure functions.
 collection_sources = files(
   'builder.c',
   'call.c',
@@ -8,6 +8,7 @@ collection_sources = files(
   'cmd_list.c',
   'cmd_pick.c',
   'cmd_set.c',
+  'cmd_stream.c',
   'cmd_zrange.c',
   'cmd_zset.c',
   'command.c',
@@ -25,6 +26,7 @@ collection_sources = files(
   'rewrite.c',
   'rope.c',
   'run.c',
+  'stream.c',
   'tree.c',
   'view.c',
   'walk.c',

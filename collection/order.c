@@ -10,7 +10,7 @@ enum coll_order coll_order_of(enum value_type type, bool paged)
 	KV_ASSERT(type != VALUE_STRING);
 	if (type == VALUE_HASH || type == VALUE_SET)
 		return paged ? ORDER_HASH : ORDER_MEMBER;
-	return type == VALUE_ZSET ? ORDER_SCORE : ORDER_NONE;
+	return type == VALUE_ZSET ? ORDER_SCORE : type == VALUE_STREAM ? ORDER_MEMBER : ORDER_NONE;
 }
 
 struct coll_place coll_place_of(enum coll_order order, const struct coll_item *item)

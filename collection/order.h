@@ -10,7 +10,7 @@
 
 enum coll_order {
 	ORDER_NONE,   /* a list */
-	ORDER_MEMBER, /* a plain hash or set */
+	ORDER_MEMBER, /* a stream; a plain hash or set */
 	ORDER_HASH, /* a paged one, and the index of a sorted set: hash64 of the member, which gives scans a cursor */
 	ORDER_SCORE,
 };

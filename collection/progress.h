@@ -22,7 +22,8 @@ enum coll_shape {
 	SHAPE_VALUE,
 	SHAPE_FLAT,   /* the member, then its value or score */
 	SHAPE_TEXT,   /* likewise, but a score is a string in both protocols */
-	SHAPE_NESTED, /* an array of those two */
+	SHAPE_ENTRY,  /* of a stream */
+	SHAPE_NESTED, /* an array of the member and its value or score */
 };
 
 /** The items with which the reply ends. */
@@ -39,6 +40,7 @@ struct coll_listing {
 /** The members that a command names in one key (patch.h). */
 struct coll_patch {
 	struct coll_view *view;
+	const struct slice *words; /* if set before it is opened, they stand for the arguments */
 	uint32_t key, first, step;
 	struct coll_entry *entries; /* one for each argument */
 	struct coll_sort sort;      /* of those */
@@ -54,6 +56,7 @@ struct coll_progress {
 
 	/* For the command's function. */
 	void *state;
+	size_t replied; /* bytes of the reply that the next run keeps */
 	struct coll_patch patches[CHANGED_KEYS_MAX];
 	struct coll_sort rows; /* items or positions that it has collected */
 	size_t rows_size;      /* bytes of those items */

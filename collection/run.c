@@ -53,7 +53,7 @@ void coll_abandon(struct coll_call *call)
 
 static void decide(struct coll_call *call)
 {
-	call->out->size = call->start;
+	call->out->size = call->start + call->progress->replied;
 	call->command->run(call);
 }
 

@@ -9,16 +9,29 @@
 #include "base/slice.h"
 
 /** Numbers never change. A deletion and an absent key count as strings. */
-enum value_type { VALUE_STRING = 0, VALUE_HASH = 1, VALUE_SET = 2, VALUE_ZSET = 3, VALUE_LIST = 4 };
+enum value_type {
+	VALUE_STRING = 0,
+	VALUE_HASH = 1,
+	VALUE_SET = 2,
+	VALUE_ZSET = 3,
+	VALUE_LIST = 4,
+	VALUE_STREAM = 5
+};
 
-enum { VALUE_TYPE_COUNT = VALUE_LIST + 1 };
+enum { VALUE_TYPE_COUNT = VALUE_STREAM + 1 };
 
 static inline bool value_type_is_known(uint32_t type) { return type < VALUE_TYPE_COUNT; }
+
+/** Whether each item has a value beside its member. */
+static inline bool value_type_has_values(enum value_type type)
+{
+	return type == VALUE_HASH || type == VALUE_STREAM;
+}
 
 /** As Redis's TYPE spells it; "unknown" for a type of a later release. Static storage. */
 static inline const char *value_type_name(enum value_type type)
 {
-	static const char *const names[VALUE_TYPE_COUNT] = {"string", "hash", "set", "zset", "list"};
+	static const char *const names[VALUE_TYPE_COUNT] = {"string", "hash", "set", "zset", "list", "stream"};
 	return value_type_is_known(type) ? names[type] : "unknown";
 }
 

@@ -113,11 +113,11 @@ static void run(struct ctl *ctl, const struct kv_options *options, const struct 
 
 int cmd_do(struct ctl *ctl)
 {
-	const struct coll_blocking *blocking = coll_blocking_find(slice_str(ctl->operands[0]));
-	const struct coll_command *command =
-		coll_command_find(slice_str(blocking ? blocking->attempt : ctl->operands[0]));
+	const char *name = strcasecmp(ctl->operands[0], "xread") == 0 ? "xfollow" : ctl->operands[0];
+	const struct coll_blocking *blocking = coll_blocking_find(slice_str(name));
+	const struct coll_command *command = coll_command_find(slice_str(blocking ? blocking->attempt : name));
 	if (!command)
-		return ctl_usage(ctl, "\"%.40s\" is not a command on a hash, set, sorted set or list",
+		return ctl_usage(ctl, "\"%.40s\" is not a command on a hash, set, sorted set, list or stream",
 				 ctl->operands[0]);
 	bool writes = command->flags & COLL_WRITES;
 	if ((!writes || command->keys != COLL_ONE) &&

@@ -132,6 +132,8 @@ static void say_skipped(struct ctl *ctl, const struct redis_source *source)
 	json_t *count;
 	json_object_foreach(source->skipped, type, count)
 		ctl_say(ctl, "keys of type %s skipped: %lld", type, (long long)json_integer_value(count));
+	if (source->groups > 0)
+		ctl_say(ctl, "consumer groups skipped: %llu; kvd has none", (unsigned long long)source->groups);
 	if (source->is_cluster)
 		ctl_say(ctl, "this server holds only its share of a Redis Cluster; load from each primary");
 	if (source->is_stale)

@@ -11,6 +11,7 @@
 #include "cli/text/text.h"
 #include "collection/builder.h"
 #include "collection/parts.h"
+#include "collection/stream.h"
 
 enum {
 	TYPE_NAME_SIZE_MAX = 64,
@@ -30,7 +31,7 @@ static const struct {
 } reads[VALUE_TYPE_COUNT] = {
 	[VALUE_STRING] = {"GET", "GET %b", 0},          [VALUE_HASH] = {"HGETALL", "HGETALL %b", 2},
 	[VALUE_SET] = {"SMEMBERS", "SMEMBERS %b", 1},   [VALUE_ZSET] = {"ZRANGE", "ZRANGE %b 0 -1 WITHSCORES", 2},
-	[VALUE_LIST] = {"LRANGE", "LRANGE %b 0 -1", 1},
+	[VALUE_LIST] = {"LRANGE", "LRANGE %b 0 -1", 1}, [VALUE_STREAM] = {"XRANGE", "XRANGE %b - +", 1},
 };
 
 static void reply_release(redisReply **reply) { freeReplyObject(TAKE_PTR(*reply)); }
@@ -249,7 +250,8 @@ static bool is_fetched(const struct redis_source *s, size_t index)
 /** Such a collection has a pipeline to itself, and its reply is read an element at a time. */
 static bool is_streamed(const struct redis_source *s, size_t index)
 {
-	return s->types[index] != VALUE_STRING && s->sizes[index] >= REDIS_SOURCE_PIPELINE_SIZE &&
+	return s->types[index] != VALUE_STRING &&
+	       (s->types[index] == VALUE_STREAM || s->sizes[index] >= REDIS_SOURCE_PIPELINE_SIZE) &&
 	       is_fetched(s, index);
 }
 
@@ -325,18 +327,71 @@ static enum kv_status read_members(const redisReply *reply, struct row *row, str
 	return coll_builder_finish(&builder, &row->value) > 0 ? KV_OK : KV_NOT_FOUND;
 }
 
+static bool read_id(const redisReply *text, uint8_t member[STREAM_ID_SIZE])
+{
+	struct stream_id id;
+	if (text->type != REDIS_REPLY_STRING || !stream_id_parse(slice_of(text->str, text->len), 0, &id))
+		return false;
+	stream_id_member(id, member);
+	return true;
+}
+
+/** Adds an ENTRY of a stream, and sets ID to its ID. */
+static enum kv_status add_entry(struct coll_builder *builder, const redisReply *entry, uint8_t id[STREAM_ID_SIZE],
+				struct error *err)
+{
+	CLEANUP(buf_release) struct buf fields = BUF_INIT;
+	if (entry->elements != 2 || !read_id(entry->element[0], id))
+		return unexpected("XRANGE", entry, err);
+	const redisReply *words = entry->element[1];
+	coll_append_header(&fields, (uint32_t)words->elements);
+	for (size_t i = 0; i < words->elements; i++)
+		coll_append_item(
+			&fields, VALUE_LIST,
+			&(struct coll_item){.member = slice_of(words->element[i]->str, words->element[i]->len)});
+	coll_builder_add(builder, &(struct coll_item){slice_of(id, STREAM_ID_SIZE), buf_slice(&fields), 0});
+	return KV_OK;
+}
+
+/** Ends a stream with its last ID, if that is above the one of its NEWEST entry. */
+static enum kv_status add_last_id(struct redis_source *s, const redisReply *key,
+				  const uint8_t newest[STREAM_ID_SIZE], struct coll_builder *builder,
+				  struct error *err)
+{
+	CLEANUP(reply_release) redisReply *info = NULL;
+	uint8_t id[STREAM_ID_SIZE];
+	redisAppendCommand(s->link, "XINFO STREAM %b", key->str, key->len);
+	if (receive(s, &info, err) != KV_OK)
+		return KV_IO;
+	if (info->type != REDIS_REPLY_ARRAY && !is_error(info, "ERR no such key") && !is_error(info, "WRONGTYPE"))
+		return unexpected("XINFO", info, err);
+	for (size_t i = 0; i + 1 < info->elements; i += 2) {
+		struct slice name = slice_of(info->element[i]->str, info->element[i]->len);
+		if (slice_equal(name, slice_str("groups")))
+			s->groups += (uint64_t)info->element[i + 1]->integer;
+		if (slice_equal(name, slice_str("last-generated-id")) && read_id(info->element[i + 1], id) &&
+		    (builder->count == 0 || memcmp(id, newest, sizeof id) > 0))
+			coll_builder_add(builder, &(struct coll_item){.member = slice_of(id, sizeof id)});
+	}
+	return KV_OK;
+}
+
 /** The next part of the collection that is being streamed. */
 static enum kv_status read_part(struct redis_source *s, struct row *row, struct error *err)
 {
 	const redisReply *key = s->page->element[1]->element[s->next - 1];
 	CLEANUP(coll_builder_release) struct coll_builder builder = coll_builder_of(s->types[s->next - 1]);
+	uint8_t id[STREAM_ID_SIZE] = {0};
 	for (; s->members_left > 0 && builder.items.size < COLL_PART_SIZE; s->members_left--) {
 		CLEANUP(reply_release) redisReply *first = NULL, *last = NULL;
 		if (receive(s, &first, err) != KV_OK ||
 		    (reads[builder.type].width == 2 && receive(s, &last, err) != KV_OK) ||
-		    add_member(&builder, first, last ? last : first, err) != KV_OK)
+		    (builder.type == VALUE_STREAM ? add_entry(&builder, first, id, err)
+						  : add_member(&builder, first, last ? last : first, err)) != KV_OK)
 			return KV_IO;
 	}
+	if (builder.type == VALUE_STREAM && s->members_left == 0 && add_last_id(s, key, id, &builder, err) != KV_OK)
+		return KV_IO;
 	row_clear(row);
 	buf_append(&row->key, key->str, key->len);
 	row->type = builder.type;

@@ -45,6 +45,7 @@ struct redis_source {
 	uint64_t asked_ms;       /* wall time before they were sent */
 	uint64_t evicted_before;
 	uint64_t room;                     /* bytes below maxmemory */
+	uint64_t groups;                   /* read-only: consumer groups of the streams, which are left behind */
 	uint64_t members_left, expires_ms; /* of the collection that is being returned in parts */
 	uint32_t part;
 };

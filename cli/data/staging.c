@@ -59,8 +59,11 @@ void staging_begin(struct staging *s, struct kv_client *client, const struct kv_
 /** Sends the next items of IN as one command, and returns their number. */
 static size_t send_command(struct staging *s, struct reader *in)
 {
-	static const char *const names[VALUE_TYPE_COUNT] = {
-		[VALUE_HASH] = "HSET", [VALUE_SET] = "SADD", [VALUE_ZSET] = "ZADD", [VALUE_LIST] = "RPUSH"};
+	static const char *const names[VALUE_TYPE_COUNT] = {[VALUE_HASH] = "HSET",
+							    [VALUE_SET] = "SADD",
+							    [VALUE_ZSET] = "ZADD",
+							    [VALUE_LIST] = "RPUSH",
+							    [VALUE_STREAM] = "XLOAD"};
 	CLEANUP(free_ptr) struct kv_slice *words = xmalloc((2 + 2 * (size_t)STAGING_COMMAND_ITEMS) * sizeof *words);
 	CLEANUP(free_ptr) struct score_text *scores = xmalloc(STAGING_COMMAND_ITEMS * sizeof *scores);
 	size_t count = 0, items = 0, size = in->rest.size;
@@ -76,7 +79,7 @@ static size_t send_command(struct staging *s, struct reader *in)
 			words[count++] = kv_slice_str(scores[items].digits);
 		}
 		words[count++] = ctl_slice(item.member);
-		if (s->type == VALUE_HASH)
+		if (value_type_has_values(s->type))
 			words[count++] = ctl_slice(item.value);
 	}
 	struct kv_options options = s->options;

@@ -6,6 +6,7 @@
 #include "cli/text/json.h"
 #include "cli/text/json_text.h"
 #include "collection/json.h"
+#include "collection/stream.h"
 
 void collection_text_write(enum value_type type, struct slice value, struct buf *out)
 {
@@ -71,6 +72,25 @@ static bool take_bytes(struct slice *rest, struct buf *out)
 	return !json_is_array(value) && !json_is_null(value);
 }
 
+/** Takes ["ID",["field","value"]], and makes ID and FIELDS the member and the value that a stream stores. */
+static bool take_entry(struct slice *rest, struct buf *id, struct buf *fields)
+{
+	CLEANUP(coll_builder_release) struct coll_builder words = coll_builder_of(VALUE_LIST);
+	struct stream_id parsed;
+	if (!take_mark(rest, '[') || !take_bytes(rest, id) || !stream_id_parse(buf_slice(id), 0, &parsed) ||
+	    !take_mark(rest, ',') || !take_mark(rest, '['))
+		return false;
+	while (!take_mark(rest, ']')) {
+		if ((words.count > 0 && !take_mark(rest, ',')) || !take_bytes(rest, fields))
+			return false;
+		coll_builder_add(&words, &(struct coll_item){.member = buf_slice(fields)});
+	}
+	buf_clear(id);
+	buf_clear(fields);
+	stream_id_member(parsed, buf_extend(id, STREAM_ID_SIZE));
+	return coll_builder_finish(&words, fields) % 2 == 0 && take_mark(rest, ']');
+}
+
 /** Takes one member, and what goes with it in a collection of TYPE. */
 static bool take_item(struct slice *rest, enum value_type type, bool in_object, struct buf *first,
 		      struct buf *second, struct coll_item *ret)
@@ -78,13 +98,15 @@ static bool take_item(struct slice *rest, enum value_type type, bool in_object, 
 	bool taken;
 	if (type == VALUE_SET || type == VALUE_LIST)
 		taken = take_bytes(rest, first);
+	else if (type == VALUE_STREAM)
+		taken = take_entry(rest, first, second);
 	else if (in_object)
 		taken = take_bytes(rest, first) && take_mark(rest, ':') && take_bytes(rest, second);
 	else
 		taken = take_mark(rest, '[') && take_bytes(rest, first) && take_mark(rest, ',') &&
 			take_bytes(rest, second) && take_mark(rest, ']');
 	*ret = (struct coll_item){.member = buf_slice(first)};
-	if (type == VALUE_HASH)
+	if (value_type_has_values(type))
 		ret->value = buf_slice(second);
 	return taken && (type != VALUE_ZSET || decimal_parse_double(buf_slice(second), &ret->score));
 }
@@ -94,7 +116,8 @@ static enum kv_status malformed(const struct coll_builder *builder, struct error
 	static const char *const examples[] = {[VALUE_HASH] = "{\"field\":\"value\"}",
 					       [VALUE_SET] = "[\"a\",\"b\"]",
 					       [VALUE_ZSET] = "[[\"member\",1.5]]",
-					       [VALUE_LIST] = "[\"a\",\"b\"]"};
+					       [VALUE_LIST] = "[\"a\",\"b\"]",
+					       [VALUE_STREAM] = "[[\"1-0\",[\"field\",\"value\"]]]"};
 	return error_set(err, KV_INVALID, "the %s is malformed at its member %u; write it like %s",
 			 value_type_name(builder->type), builder->count + 1, examples[builder->type]);
 }

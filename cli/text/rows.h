@@ -5,7 +5,7 @@
  *
  * JSON lines:  {"key":"k","value":"v"}
  *   key_b64, value_b64   instead, for bytes that are not UTF-8
- *   type                 "hash", "set", "zset" or "list": the value is that collection, as in collection/json.h
+ *   type                 "hash", "set", "zset", "list" or "stream": the value is that collection, as in collection/json.h
  *   part, more           a large collection takes consecutive rows, numbered from 1. All but the last have "more": true
  *   ttl_ms               the value expires after so many milliseconds
  *   bucket               name or number of the key's bucket; without it the reader's

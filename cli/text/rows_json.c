@@ -149,7 +149,8 @@ static enum kv_status read_field(struct draft *draft, const struct field *field,
 		enum value_type type;
 		bool known = json_is_string(field->value) && value_type_parse(string_of(field->value), &type) &&
 			     type == draft->row->type;
-		return known ? KV_OK : error_set(err, KV_INVALID, "type must be string, hash, set, zset or list");
+		return known ? KV_OK
+			     : error_set(err, KV_INVALID, "type must be string, hash, set, zset, list or stream");
 	}
 	if (is_named(name, "part") && draft->row->type != VALUE_STRING)
 		return row_set_part(draft->row, field->text)

@@ -559,7 +559,7 @@ static enum kv_status read_type(const struct rows_table *table, struct rows_inpu
 	if (cell.size > 0 && !names_type(cell, row))
 		rows_notice(
 			input, NOTICE_TYPE,
-			"line %llu: the type is not string, hash, set, zset or list, so it is ignored and the value is stored as a string",
+			"line %llu: the type is not string, hash, set, zset, list or stream, so it is ignored and the value is stored as a string",
 			(unsigned long long)input->row_line);
 	if (beside != VALUE_STRING && beside != row->type)
 		return error_set(err, KV_INVALID,

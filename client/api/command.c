@@ -2,12 +2,16 @@
 /* Commands on collections. One on a single key is a GET or an UPDATE with an operand, and any other is a transaction. */
 #include <kv/types.h>
 
+#include "base/clock.h"
 #include "base/decimal.h"
+#include "base/hlc.h"
 #include "base/resp_reply.h"
+#include "base/resp_text.h"
 #include "base/rng.h"
 #include "client/api/call.h"
 #include "client/api/command_wait.h"
 #include "collection/operand.h"
+#include "collection/stream.h"
 
 struct command {
 	struct kv_options options;
@@ -51,17 +55,32 @@ static enum kv_status prepare(struct command *c, const struct kv_options *option
 		argv[i] = slice_in(words[i]);
 		size += argv[i].size;
 	}
+	if (resp_is(argv[0], "xread")) {
+		struct stream_read read;
+		const char *error = stream_read_parse((uint32_t)count, argv, &read);
+		free(argv);
+		argv = read.argv;
+		count = read.argc;
+		if (error || read.block_ms >= 0)
+			return client_error(
+				err, KV_INVALID, "%s",
+				error ? error + strlen("ERR ")
+				      : "XREAD takes no BLOCK here; wait for the key to change, then read it");
+	}
 	const struct coll_command *command = coll_command_find(argv[0]);
 	/* A write that is sent again under its ID must be the same request. */
 	uint64_t seed =
 		c->options.write ? hash_u64(c->options.write->client + c->options.write->seq) : rng_entropy();
+	if (command && (command->flags & COLL_STREAM))
+		seed = c->options.write ? hlc_ms(c->options.write->t0) : clock_wall_us() / USEC_PER_MSEC;
 	const struct coll_call call = {.command = command, .argc = (uint32_t)count, .argv = argv, .seed = seed};
 	if (!command && coll_blocking_find(argv[0]))
 		return client_error(
 			err, KV_INVALID,
 			"only kv_command can block; pop without blocking, and wait with kv_get_newer_async");
 	if (!command)
-		return client_error(err, KV_INVALID, "\"%.*s\" is not a command on a hash, set, sorted set or list",
+		return client_error(err, KV_INVALID,
+				    "\"%.*s\" is not a command on a hash, set, sorted set, list or stream",
 				    RESP_QUOTE(argv[0]));
 	if (!coll_arity_allows(command, call.argc))
 		return client_error(err, KV_INVALID, "%s takes %s%d arguments, not %zu", command->name,

@@ -7,7 +7,8 @@
 #include "collection/builder.h"
 
 _Static_assert(KV_TYPE_HASH == (int)VALUE_HASH && KV_TYPE_SET == (int)VALUE_SET &&
-		       KV_TYPE_ZSET == (int)VALUE_ZSET && KV_TYPE_LIST == (int)VALUE_LIST,
+		       KV_TYPE_ZSET == (int)VALUE_ZSET && KV_TYPE_LIST == (int)VALUE_LIST &&
+		       KV_TYPE_STREAM == (int)VALUE_STREAM,
 	       "the public header repeats the wire's numbers");
 
 const char *kv_type_name(enum kv_type type) { return value_type_name((enum value_type)type); }
@@ -40,7 +41,7 @@ enum kv_status kv_collection_encode(enum kv_type type, const struct kv_member *m
 				    struct kv_slice *ret_value, struct kv_error *err)
 {
 	if (!is_collection(type))
-		return client_error(err, KV_INVALID, "type %u is not a hash, set, sorted set or list",
+		return client_error(err, KV_INVALID, "type %u is not a hash, set, sorted set, list or stream",
 				    (unsigned)type);
 	if (count == 0)
 		return client_error(err, KV_INVALID, "a collection cannot be empty; delete the key instead");

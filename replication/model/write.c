@@ -6,6 +6,7 @@
 #include "base/decimal.h"
 #include "collection/encoding.h"
 #include "collection/operand.h"
+#include "collection/stream.h"
 
 /* ---- requests ---- */
 
@@ -72,11 +73,21 @@ const char *write_update_flaw(const struct msg_request *r)
 	return u->action == UPDATE_COLLECTION ? coll_operand_flaw(slice_of(r->value.data, operand_size)) : NULL;
 }
 
+static bool writes_stream(enum update_action action, enum value_type type, struct slice operand)
+{
+	return type == VALUE_STREAM || (action == UPDATE_COLLECTION && !coll_operand_flaw(operand) &&
+					(coll_operand_flags(operand) & COLL_STREAM));
+}
+
 enum kv_status write_check_type(enum update_action action, enum value_type type, struct slice operand,
 				uint64_t feature_level, const char **ret_text)
 {
 	if (feature_level < FEATURE_TYPES && (type != VALUE_STRING || action == UPDATE_COLLECTION)) {
 		*ret_text = WRITE_TYPES_LEVEL_TEXT;
+		return KV_UNSUPPORTED;
+	}
+	if (feature_level < FEATURE_STREAMS && writes_stream(action, type, operand)) {
+		*ret_text = STREAM_LEVEL_TEXT;
 		return KV_UNSUPPORTED;
 	}
 	if (type == VALUE_STRING)

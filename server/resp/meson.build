@@ -34,6 +34,7 @@ server_sources += files(
   'commands/cmd_script.c',
   'commands/cmd_server.c',
   'commands/cmd_set.c',
+  'commands/cmd_stream.c',
   'commands/cmd_subscribe.c',
   'commands/cmd_walk.c',
   'commands/resp_commands.c',

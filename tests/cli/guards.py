@@ -41,6 +41,7 @@ ARGUMENTS = {'eval': [SCRIPT + ' 0', SCRIPT + ' 1 k'], 'eval_ro': [SCRIPT + ' 1 
              **dict.fromkeys(('blpop', 'brpop', 'bzpopmin', 'bzpopmax'), ['k 0.001', 'k l 0.001']),
              'blmove': ['k l LEFT LEFT 0.001'], 'brpoplpush': ['k l 0.001'],
              'blmpop': ['0.001 1 k LEFT'], 'bzmpop': ['0.001 1 k MIN'],
+             'xread': ['STREAMS k 0', 'BLOCK 1 STREAMS k l 0 0'],
              'lmove': ['k l LEFT LEFT'], 'lmpop': ['1 k LEFT'], 'zmpop': ['1 k MIN'],
              **dict.fromkeys(('sintercard', 'zdiff', 'zinter', 'zintercard', 'zunion'), ['2 k l']),
              'mset': ['k 1', 'k 1 l 2'], 'mget': ['k', 'k l'], 'del': ['k', 'k l'], 'exists': ['k', 'k l']}

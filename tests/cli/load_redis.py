@@ -37,15 +37,16 @@ def redis_server(c, *flags):
 def strings_arrive_with_their_ttls_where_redis_clients_look(c, source, address):
     strings = {b'key%d' % i: b'value%d' % i for i in range(1000)} | {b'\xff\x00 %s': b'\r\n\x00', b'empty': b''}
     source.pipeline([['SET', key, value] for key, value in strings.items()] +
-                    [['SET', 'brief', 1, 'EX', 5000], ['XADD', 'stream', '*', 'a', 1]])
+                    [['SET', 'brief', 1, 'EX', 5000], ['XADD', 'stream', '*', 'a', 1],
+                     ['XGROUP', 'CREATE', 'stream', 'group', 0]])
     code, out, talk = c.run('load', f'redis://:{ENCODED}@{address}', '-o', 'json')
     report = json.loads(out)
-    equal((code, report['records'], report['skipped']), (0, 1003, {'stream': 1}))
+    equal((code, report['records'], report['skipped']), (0, 1004, {}))
     contains(talk, 'loading into bucket redis')
-    contains(talk, 'keys of type stream skipped: 1')
+    contains(talk, 'consumer groups skipped: 1')
     with Connection(addresses(c)[0]) as r:
         equal(r('MGET', *strings), list(strings.values()))
-        equal(r.pipeline([['DBSIZE'], ['TTL', 'key1']]), [':1003', ':-1'])
+        equal(r.pipeline([['DBSIZE'], ['TTL', 'key1']]), [':1004', ':-1'])
         equal(4500 < int(r('TTL', 'brief')[1:]) <= 5000, True)
 
 
@@ -54,12 +55,16 @@ def collections_arrive_whole(c, source, address):
     source.pipeline([['SELECT', 4], ['HSET', 'hash', 'b', b'\xff', 'a', ''], ['PEXPIRE', 'hash', 5_000_000],
                      ['SADD', 'set', *members], ['RPUSH', 'list', 'b', 'a', 'b'],
                      ['ZADD', 'zset', 'inf', 'top', 0.1, 'a', '-inf', 'bottom'],
+                     ['XADD', 'log', 1, 'a', ''], ['XADD', 'log', 2, 'b', 1], ['XDEL', 'log', 2],
+                     ['XADD', 'one', 1, 'a', 'b'], ['XADD', 'none', 'MAXLEN', 0, 3, 'a', 1],
                      ['RPUSH', 'huge', b'x' * 17 * 2**20]])
     code, _, talk = c.run('load', f'redis://:{ENCODED}@{address}/4', '--timeout', '30s')
     contains(talk, 'huge: TOO_LARGE')
     equal((code, {row['key']: (row['type'], row['value'], 'expires_ms' in row)
                   for row in c.json('scan', '--bucket', '4')}),
           (2, {'hash': ('hash', {'a': '', 'b': {'b64': '/w=='}}, True), 'set': ('set', sorted(members), False),
+               'log': ('stream', [['1-0', ['a', '']], ['2-0', []]], False),
+               'one': ('stream', [['1-0', ['a', 'b']]], False), 'none': ('stream', [['3-0', []]], False),
                'list': ('list', ['b', 'a', 'b'], False),
                'zset': ('zset', [['bottom', '-inf'], ['a', 0.1], ['top', 'inf']], False)}))
 

@@ -232,13 +232,23 @@ def redis_server(cluster):
             server.kill()
 
 
-def random_commands_give_the_replies_of_redis(cluster, seeds):
+def random_commands_give_the_replies_of_redis(cluster, seeds, kinds=(Commands, CollectionCommands)):
     with redis_server(cluster) as path, contextlib.ExitStack() as stack:
         nodes = [stack.enter_context(Connection(address)) for address in addresses(cluster)]
         references = [stack.enter_context(Connection(path)) for _ in nodes]
         for seed in seeds:
-            compare(seed, Commands, nodes, references)
-            compare(seed, CollectionCommands, nodes, references)
+            for kind in kinds:
+                compare(seed, kind, nodes, references)
+
+
+def so_they_do_with_a_page_for_every_few_items(_, seeds):
+    cluster = Cluster(*sys.argv[1:3])
+    cluster.environment.update(KVD_REDIS_FLUSHALL_DATABASES='16', KVD_LIMITS_COLLECTION_PAGE_SIZE='32B')
+    with cluster:
+        with Connection(addresses(cluster)[0]) as r:
+            r('SADD', 'paged', *range(100))
+            wait_for('the set to get pages', lambda: r('SSCAN', 'paged', 0)[0] != b'0')
+        random_commands_give_the_replies_of_redis(cluster, seeds, [CollectionCommands])
 
 
 def main(kvctl, kvd, first='1', count='6'):
@@ -246,7 +256,8 @@ def main(kvctl, kvd, first='1', count='6'):
     cluster.environment['KVD_REDIS_FLUSHALL_DATABASES'] = '16'
     with cluster:
         seeds = range(int(first), int(first) + int(count))
-        return run_tests([random_commands_give_the_replies_of_redis], cluster, seeds)
+        return run_tests([random_commands_give_the_replies_of_redis, so_they_do_with_a_page_for_every_few_items],
+                         cluster, seeds)
 
 
 if __name__ == '__main__':

@@ -20,6 +20,7 @@ VALUES = {'h': ('hash', {'': '', 'a': {'b64': '/w=='}, 'b': 'x"\\\t\n,\u00e9'}),
           'z': ('zset', [['low', '-inf'], ['a', 0.1], ['b', 1234567890123.456], ['c', 1e300], ['high', 'inf']]),
           'l': ('list', ['b', '', 'a', 'b', '\0']),
           's': ('set', ['=1', 'a', {'b64': 'gA=='}]),
+          'x': ('stream', [['1-0', ['f', {'b64': 'gA=='}, 'f', '']], ['10-2', []]]),
           'text': (None, '["a"]')}
 
 
@@ -82,7 +83,9 @@ def every_format_carries_collections_with_their_ttl(c):
 
 def bad_collections_are_refused(c):
     c.must('config', 'set', 'limits.value_size', '1KiB')
-    for kind, value, words in [('set', [], 'is empty'), ('stream', ['a'], 'type must be'),
+    for kind, value, words in [('set', [], 'is empty'), ('bitmap', ['a'], 'type must be'),
+                               ('stream', [['1-0', ['f']]], 'member 1'),
+                               ('stream', [['0', ['f', 'v']]], 'above 0-0'),
                                ('hash', ['a'], 'member 1'),
                                ('zset', [['a', 1], ['b', 'nan']], 'member 2'), ('list', [['a']], 'malformed'),
                                ('list', 'a', 'malformed'), ('set', [{'b64': '?'}], 'malformed'),

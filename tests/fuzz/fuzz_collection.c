@@ -7,6 +7,7 @@
 #include "base/decimal.h"
 #include "collection/builder.h"
 #include "collection/operand.h"
+#include "collection/stream.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { WORDS_MAX = 32, SIZE_LIMIT = 200 };
@@ -106,7 +107,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (!end || end + 1 == data + size)
 		return 0;
 	struct coll_key held = {.exists = true,
-				.type = end[1] % (VALUE_LIST + 1),
+				.type = end[1] % VALUE_TYPE_COUNT,
 				.value = slice_of(end + 2, size - (size_t)(end + 2 - data))};
 	bool is_valid = held.type == VALUE_STRING || !coll_flaw(held.type, held.value);
 	if (is_valid && held.type != VALUE_STRING)
@@ -158,12 +159,19 @@ static const char *const commands[] = {"hset k b 1 x 2 b 3",
 				       "zinterstore - 2 k k weights 0 inf aggregate min",
 				       "zunion 2 k - withscores",
 				       "zrandmember k 2",
-				       "zscan k 0"};
+				       "zscan k 0",
+				       "xadd k maxlen ~ 1 limit 1 9-* f v",
+				       "xtrim k minid 9",
+				       "xdel k 1 3 3",
+				       "xrange k (1 + count 1",
+				       "xfollow 2 k - 1 $ 0 again",
+				       "xload k 0123456789abcdef "};
 
 static enum value_type type_of(const char *command)
 {
 	return command[0] == 'h'   ? VALUE_HASH
 	       : command[0] == 's' ? VALUE_SET
+	       : command[0] == 'x' ? VALUE_STREAM
 	       : command[0] == 'z' ? VALUE_ZSET
 				   : VALUE_LIST;
 }
@@ -178,8 +186,14 @@ bool fuzz_seed(uint32_t index, struct buf *out)
 	if (index >= ARRAY_SIZE(commands))
 		return index == ARRAY_SIZE(commands);
 	CLEANUP(coll_builder_release) struct coll_builder builder = coll_builder_of(type_of(commands[index]));
-	for (int i = 0; i < 3; i++)
-		coll_builder_add(&builder, &(struct coll_item){slice_of(&"abc"[i], 1), slice_str("12"), i});
+	for (uint32_t i = 0; i < 3; i++) {
+		uint8_t id[STREAM_ID_SIZE];
+		struct coll_item item = {slice_of(&"abc"[i], 1), slice_str("12"), i};
+		if (builder.type == VALUE_STREAM)
+			item = (struct coll_item){stream_id_member((struct stream_id){i + 1, 0}, id),
+						  slice_of("\1\2\0\0\0\1f\1v", 9), 0};
+		coll_builder_add(&builder, &item);
+	}
 	buf_printf(out, "%s\n%c", commands[index], builder.type);
 	coll_builder_finish(&builder, out);
 	return true;

@@ -26,6 +26,11 @@ static const char *const commands[VALUE_TYPE_COUNT][8][WORDS_MAX] = {
 			{"zremrangebyscore", "a", "2", "9"},
 			{"zlexcount", "a", "[1", "(5"},
 			{"zrangestore", "a", "b", "0", "-1"}},
+	[VALUE_STREAM] = {{"xadd", "a", "minid", "9", "*", "f", "v"},
+			  {"xdel", "a", "3", "11"},
+			  {"xtrim", "a", "maxlen", "0"},
+			  {"xrevrange", "a", "20", "(2"},
+			  {"xfollow", "1", "a", "5", "0", "once"}},
 	[VALUE_LIST] = {{"lpush", "a", "x", "y"},
 			{"lrem", "a", "0", "7"},
 			{"ltrim", "a", "3", "-3"},
@@ -94,7 +99,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct reader in = reader_of(slice_of(data, size));
 	struct slice pages[PAGES_MAX]; /* the step has the place of number 0 */
 	const struct coll_pages source = {get, pages};
-	struct coll_key key = {.exists = true, .type = VALUE_HASH + reader_u8(&in) % VALUE_LIST, .pages = &source};
+	struct coll_key key = {
+		.exists = true, .type = VALUE_HASH + reader_u8(&in) % VALUE_STREAM, .pages = &source};
 	key.value = coll_read_item(&in, VALUE_LIST).member;
 	for (int i = 0; i < PAGES_MAX; i++) {
 		pages[i] = coll_read_item(&in, VALUE_LIST).member;
@@ -118,13 +124,13 @@ static void append(struct buf *out, const struct buf *bytes)
 
 bool fuzz_seed(uint32_t index, struct buf *out)
 {
-	static const char *const adds[] = {"hset", "sadd", "zadd", "rpush"};
+	static const char *const adds[] = {"hset a", "sadd a", "zadd a", "rpush a", "xadd a *"};
 	CLEANUP(coll_flush_release) struct coll_flush flush = {0};
 	PAGED(p, SMALL_PAGE);
 	if (index >= 2 * ARRAY_SIZE(adds))
 		return false;
 	for (int left = index % 2 ? 36 : 12; left > 0; left--) {
-		paged_run(&p, "%s a %d %d", adds[index / 2], left, 40 - left);
+		paged_run(&p, "%s %d %d", adds[index / 2], left, 40 - left);
 		if (left > 3)
 			paged_settle(&p);
 	}

@@ -26,9 +26,16 @@ extern "C" {
 #pragma GCC visibility push(default)
 
 /** Later releases may add types. An absent key counts as a string. */
-enum kv_type { KV_TYPE_STRING = 0, KV_TYPE_HASH = 1, KV_TYPE_SET = 2, KV_TYPE_ZSET = 3, KV_TYPE_LIST = 4 };
+enum kv_type {
+	KV_TYPE_STRING = 0,
+	KV_TYPE_HASH = 1,
+	KV_TYPE_SET = 2,
+	KV_TYPE_ZSET = 3,
+	KV_TYPE_LIST = 4,
+	KV_TYPE_STREAM = 5
+};
 
-/** Returns a static string: "string", "hash", "set", "zset", "list" or "unknown". */
+/** Returns a static string: "string", "hash", "set", "zset", "list", "stream" or "unknown". */
 const char *kv_type_name(enum kv_type type);
 
 /* ---- The type of a value ------------------------------------------------------------------------------------- */
@@ -73,7 +80,7 @@ size_t kv_txn_move(struct kv_txn *txn, const struct kv_options *options, struct 
 /* ---- Commands ------------------------------------------------------------------------------------------------ */
 
 /**
- * Runs one of Redis's commands on hashes, sets, sorted sets and lists. WORDS are its name and its arguments, such as "HSET",
+ * Runs one of Redis's commands on collections, streams included. WORDS are its name and its arguments, such as "HSET",
  * "user:7", "name" and "Ada". It needs feature level 5, and not "types". With KV_OK, the value of RET_ITEM is the reply, which
  * kv_reply_next reads. The caller releases the item. OPTIONS and RET_ITEM may be NULL.
  *
@@ -110,9 +117,13 @@ bool kv_reply_next(struct kv_slice value, size_t *position, struct kv_reply *ret
 
 /* ---- The members of a collection ----------------------------------------------------------------------------- */
 
+/**
+ * In a stream, the name is an entry's ID, as two big-endian 64-bit numbers, and the value is a KV_TYPE_LIST of its fields and their
+ * values. If the newest entry was removed, the last member has its ID and an empty value.
+ */
 struct kv_member {
 	struct kv_slice name;  /* the field of a hash, the member of a set or a sorted set, the element of a list */
-	struct kv_slice value; /* only in a hash */
+	struct kv_slice value; /* only in a hash or a stream */
 	double score;          /* only in a sorted set */
 };
 

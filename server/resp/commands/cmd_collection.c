@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The commands on hashes, sets, sorted sets and lists. collection/command.h computes them; this file brings them their values.
+ * The commands on hashes, sets, sorted sets, lists and streams. collection/command.h computes them; this file brings them their values.
  *
  * A read of one key is OP_GET, and runs here if the collection is small. A write of one key runs at the key's coordinator, as UPDATE_COLLECTION, so that
  * it shares ballots with other writes and is one step of a transaction. A command on several keys computes on a view.
  */
 #include "collection/operand.h"
+#include "collection/stream.h"
 #include "replication/model/write.h"
 #include "server/resp/commands/resp_update.h"
 #include "server/resp/engine/resp_collection.h"
@@ -25,6 +26,8 @@ static struct coll_call pure_call(const struct resp_call *call)
 				 .seed = rng_next(&s->shared->engine.rng),
 				 .size_max = s->conn->set->config.value_size_max};
 	KV_ASSERT(pure.command);
+	if (pure.command->flags & COLL_STREAM)
+		pure.seed = (uint64_t)resp_session_now_ms(s);
 	return pure;
 }
 
@@ -72,10 +75,12 @@ static bool give_command(struct resp_call *call, struct coll_call *ret)
 	return true;
 }
 
-static bool has_feature(struct resp_call *call)
+static bool has_feature(struct resp_call *call, const struct coll_command *command)
 {
 	uint64_t level = call->session->shard->feature_level;
-	if (level != 0 && level < FEATURE_TYPES)
+	if (level != 0 && level < FEATURE_STREAMS && (command->flags & COLL_STREAM))
+		resp_call_fail(call, RESP_UNSUPPORTED " " STREAM_LEVEL_TEXT);
+	else if (level != 0 && level < FEATURE_TYPES)
 		resp_call_fail(call, RESP_UNSUPPORTED " " WRITE_TYPES_LEVEL_TEXT);
 	return !call->failed;
 }
@@ -97,7 +102,7 @@ static void write_one(struct resp_call *call)
 	if (operand->size > pure.size_max)
 		resp_call_fail(call, RESP_TOO_LARGE " the arguments have %zu bytes, but limits.value_size is %u",
 			       operand->size, pure.size_max);
-	if (!has_feature(call) || !resp_call_charge(call, operand->size))
+	if (!has_feature(call, pure.command) || !resp_call_charge(call, operand->size))
 		return;
 	/* A collection gets pages only once its database has a name (resp_bucket.h), so some writes look whether it needs them. */
 	call->op.prefers_view =

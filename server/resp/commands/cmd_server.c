@@ -73,7 +73,7 @@ static void describe(struct buf *out, bool resp3, const struct resp_command *com
 	const char *flag = command->flags & RESP_WRITE ? "write" : command->flags & RESP_READ ? "readonly" : NULL;
 	bool pops = (command->flags & RESP_BLOCKING_POP) == RESP_BLOCKING_POP;
 	const struct coll_command *pure = coll_command_find(slice_str(command->name + pops));
-	enum coll_keys keys = pure ? pure->keys : COLL_ALL;
+	enum coll_keys keys = pure ? pure->keys : command->flags & RESP_BLOCKS ? COLL_COUNTED : COLL_ALL;
 	int step = command->flags & RESP_SCRIPT || keys == COLL_COUNTED ? -1
 		   : keys == COLL_INTO                                  ? 0
 									: command->key_step;

@@ -19,8 +19,9 @@ static const struct {
 	{"geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch "
 	 "geosearchstore",
 	 "it has no geospatial indexes", false},
-	{"xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim",
-	 "it has no streams", false},
+	{"xack xautoclaim xclaim xgroup xpending xreadgroup",
+	 "its streams have no consumer groups; use XREAD, or a list with BLMOVE", false},
+	{"xinfo xsetid", "use XLEN, XRANGE and XADD", false},
 	{"bitcount bitfield bitfield_ro bitop bitpos getbit setbit pfadd pfcount pfdebug pfmerge pfselftest",
 	 "it has no bitmap or HyperLogLog operations", false},
 	{"fcall fcall_ro function module", "it has no functions or modules; use EVAL", false},

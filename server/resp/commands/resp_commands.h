@@ -53,6 +53,7 @@
 	X("expiretime",     cmd_expiretime,  2,  0, RESP_READ) \
 	X("pexpiretime",    cmd_pexpiretime, 2,  0, RESP_READ) \
 	X("persist",        cmd_persist,     2,  0, RESP_WRITE) \
+	X("xread",          cmd_xread,      -4,  1, RESP_READ | RESP_TRANSACTS | RESP_BLOCKS | RESP_ALONE) \
 	X("blpop",          cmd_block_list, -3, 1, RESP_BLOCKING_POP) \
 	X("brpop",          cmd_block_list, -3, 1, RESP_BLOCKING_POP) \
 	X("blmove",         cmd_block_list,  6, 1, RESP_BLOCKING_POP) \

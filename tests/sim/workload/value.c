@@ -50,7 +50,7 @@ void value_write(uint64_t number, uint32_t key, uint32_t size, struct buf *out)
 /* One member: the number and the key in a u64, then bytes that follow from the number. */
 enum value_type value_write_typed(uint64_t number, uint32_t key, uint32_t size, struct buf *out)
 {
-	enum value_type type = (enum value_type)(VALUE_HASH + number % (VALUE_TYPE_COUNT - 1));
+	enum value_type type = (enum value_type)(VALUE_HASH + number % VALUE_LIST);
 	struct coll_item item = {.member.size = size};
 	while (item.member.size >= sizeof number && COLL_HEADER_SIZE + coll_item_size(type, &item) > size)
 		item.member.size--;

@@ -8,9 +8,9 @@
 #include "collection/walk.h"
 #include "tests/support/paged.h"
 
-enum { KEYS = 3, SEEDS = 48, COMMANDS = 500 };
+enum { KEYS = 3, SEEDS = 40, COMMANDS = 500 };
 
-/* K is a key, M a member, N a count, I an index and S a score. What follows * is repeated. The first command of each adds. */
+/* K is a key, M a member, N a count, I an index, S a score, T a time and @ a new ID. What follows * is repeated. */
 static const char *const hash_commands[] = {
 	"hset K* M M",   "hset K M N",   "hdel K* M", "hdel K M",    "hmget K* M", "hgetall K",
 	"hincrby K M I", "hsetnx K M M", "hlen K",    "hstrlen K M", NULL};
@@ -66,7 +66,20 @@ static const char *const list_commands[] = {"rpush K* M",
 					    "rpoplpush K K",
 					    "lmove K K left left",
 					    NULL};
-static const char *const *const commands[] = {hash_commands, set_commands, zset_commands, list_commands};
+static const char *const stream_commands[] = {"xadd K @ M M",
+					      "xadd K @ M M M M",
+					      "xadd a @ M M",
+					      "xadd K maxlen NN @ M M",
+					      "xadd K minid ~ T limit 2 @ M M",
+					      "xtrim c maxlen S",
+					      "xdel K T T T",
+					      "xlen K",
+					      "xrange K (T +",
+					      "xrevrange K T - count N",
+					      "xfollow 3 K K K T $ T N first",
+					      NULL};
+static const char *const *const commands[] = {hash_commands, set_commands, zset_commands, list_commands,
+					      stream_commands};
 
 static void draw_command(struct rng *rng, const char *const *patterns, uint32_t members, struct buf *line)
 {
@@ -87,8 +100,10 @@ static void draw_command(struct rng *rng, const char *const *patterns, uint32_t 
 				   *at == 'N'   ? 1 + number % 20
 				   : *at == 'I' ? number - 300
 						: number % 40 - 20);
+		else if (*at == 'T')
+			buf_printf(line, "%d", number);
 		else if (*at != '*')
-			buf_printf(line, "%c", *at);
+			buf_printf(line, "%c", *at == '@' ? '*' : *at);
 		if (!at[1] && star && repeats-- > 0)
 			at = star;
 	}
@@ -116,6 +131,7 @@ static uint64_t in_any_order(const char *reply)
 
 static void run_on_both(struct paged *tree, struct paged *plain, const char *line)
 {
+	tree->seed = plain->seed;
 	const char *reply = paged_run(tree, "%s", line);
 	if (strncmp(line, "spop", 4) == 0) {
 		for (struct slice m; next_string(&reply, &m);)

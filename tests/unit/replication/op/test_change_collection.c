@@ -61,6 +61,7 @@ static void it_needs_its_feature_level_and_a_command_that_writes(void **state)
 	replies(c, "sadd k a", fresh(c), KV_UNSUPPORTED, "");
 	cluster_free(c);
 	c = cluster_at(FEATURE_TYPES);
+	replies(c, "xadd k * f v", fresh(c), KV_UNSUPPORTED, "");
 	replies(c, "scard k", fresh(c), KV_INVALID, "");
 	replies(c, "sadd k", fresh(c), KV_INVALID, "");
 	assert_int_equal(call(c, 0, OP_UPDATE, "k", "sadd k a", fresh(c)), KV_INVALID);

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * The items of a stream. An entry's member is its ID, as two big-endian u64 so that IDs sort as bytes. Its value is a plain list
+ * (encoding.h) of its fields and their values.
+ *
+ * IDs must rise even after the newest entry was removed, so that entry stays as a last item with an empty value until another is
+ * added. A stream without entries therefore still has one item, and exists. All functions are pure.
+ */
+#ifndef KV_COLLECTION_STREAM_H
+#define KV_COLLECTION_STREAM_H
+
+#include "collection/command.h"
+
+enum { FEATURE_STREAMS = 5 };
+
+#define STREAM_LEVEL_TEXT "streams need feature level 5; upgrade every node, then run 'kvctl upgrade finalize'"
+
+enum { STREAM_ID_SIZE = 16, STREAM_ID_TEXT_SIZE = 2 * sizeof "18446744073709551615" };
+
+struct stream_id {
+	uint64_t ms, seq;
+};
+
+/** Reads "MS-SEQ", or "MS", which gets the sequence number SEQ. */
+MUST_USE bool stream_id_parse(struct slice text, uint64_t seq, struct stream_id *ret);
+struct slice stream_id_format(struct stream_id id, char text[STREAM_ID_TEXT_SIZE]);
+
+/** 0-0 if MEMBER has the wrong size. */
+struct stream_id stream_id_of(struct slice member);
+struct slice stream_id_member(struct stream_id id, uint8_t bytes[STREAM_ID_SIZE]);
+
+/** Whether the untrusted ITEM can be in a stream. */
+bool stream_item_is_valid(const struct coll_item *item, bool is_last);
+
+/** Appends an entry in the Redis protocol. False if ITEM is none. */
+MUST_USE bool stream_reply_entry(struct buf *out, const struct coll_item *item);
+
+/* The last argument of xfollow. With the second and third, the reply without entries is a status: the IDs, each before a space. */
+#define XREAD_ONCE  "once"
+#define XREAD_FIRST "first"
+#define XREAD_AGAIN "again" /* and a key of another type counts as absent */
+
+/** XREAD, rewritten as "xfollow NUMKEYS KEY... ID... COUNT once", so that its keys are where other commands have them. */
+struct stream_read {
+	uint32_t argc, key_count;
+	struct slice *argv; /* the caller frees it. It borrows the words of XREAD */
+	int64_t block_ms;   /* -1 without BLOCK */
+};
+
+/** Returns Redis's error (static storage), or NULL. */
+const char *stream_read_parse(uint32_t argc, const struct slice *argv, struct stream_read *ret);
+
+#endif
