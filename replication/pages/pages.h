@@ -20,6 +20,7 @@
 #include "replication/core/core.h"
 #include "replication/model/page_limits.h"
 #include "replication/model/page_set.h"
+#include "replication/peers/detector.h"
 
 /** True if this core may flush and sweep in BUCKET. A standby only mirrors what its source does. */
 static inline bool pages_are_kept(const struct node_core *core, uint32_t bucket)
@@ -27,7 +28,7 @@ static inline bool pages_are_kept(const struct node_core *core, uint32_t bucket)
 	if (!core->catalog || core->catalog->standby.active || core->map->desc.feature_level < FEATURE_PAGES)
 		return false;
 	const struct catalog_bucket *named = catalog_bucket_numbered(core->catalog, bucket);
-	return named && named->policy.strong_writes && named->bound != 0;
+	return named && named->policy.strong_writes && named->bound != 0 && !detector_clock_is_off(core);
 }
 
 #endif

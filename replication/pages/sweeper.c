@@ -29,7 +29,7 @@ static void pass_tree(struct node_core *core)
 	rest(core, SWEEPER_TREE_US);
 }
 
-/** Bucket 0 has no pages, and stands for the time between two passes. */
+/** Each pass begins with bucket 0. */
 static void pass_bucket(struct node_core *core)
 {
 	struct sweeper *s = core->sweeper;
@@ -208,6 +208,7 @@ void sweeper_tick(struct node_core *core)
 	if (core->sweeper->started || core->config.shard != 0 || core->config.page_size == 0)
 		return;
 	core->sweeper->started = true;
+	pass_key(core->sweeper, slice_str(PAGE_KEY_PREFIX));
 	rest(core, 0);
 }
 
