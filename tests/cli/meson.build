@@ -80,6 +80,7 @@ cli_tests = {
   'redis_scripts': [files('redis_scripts.py'), kvctl, kvd],
   'redis_gate': [files('redis_gate.py'), kvctl, kvd],
   'redis_order': [files('redis_order.py'), kvctl, kvd],
+  'page_upkeep': [files('page_upkeep.py'), kvctl, kvd],
   'redis_sizes': [files('redis_sizes.py'), kvctl, kvd],
   'kvctl_trace': [files('trace.py'), kvctl, kvd],
   'idle': [files('idle.py'), kvctl, kvd],
