@@ -482,7 +482,7 @@ static const struct command table[] = {
 	 "cluster that was backed up. A bucket that was dropped is created again. Exit code 3 if the backup\n"
 	 "has no such bucket or keys.\n"
 	 "The restore is refused (exit code 11) if the parts lack a quorum of some partition or may hold half a\n"
-	 "transaction, if a full restore finds keys or another restore in the cluster, or if --bucket would put\n"
+	 "transaction, if a full restore finds another restore in the cluster, or if --bucket would put\n"
 	 "keys that needed a login into a cluster that needs none. --yes accepts all four.\n"
 	 "kvctl runs kvd to read the files. It looks for it in $KVD, next to kvctl, then in PATH.\n",
 	 ASK | FLAG_BIT(FLAG_SOURCE_BUCKET) | FLAG_BIT(FLAG_PREFIX) | FLAG_BIT(FLAG_INTO) |

@@ -190,6 +190,7 @@ int cmd_backup_restore(struct ctl *ctl)
 	struct reader reader = {.ctl = ctl};
 	const struct restore_source source = {.cluster = cluster,
 					      .state = buf_cstr(&state),
+					      .tolerates_keys = true,
 					      .arg = &reader,
 					      .open = open_backup,
 					      .read = read_row,

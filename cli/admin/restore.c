@@ -62,7 +62,7 @@ static int prepare_full(struct restore *r)
 	snprintf(identity, sizeof identity, "%s of cluster %s", r->source->state, r->source->cluster);
 	int code = restore_buckets_plan_all(&r->buckets, ctl, r->entries);
 	if (code == 0)
-		code = restore_target_check(&r->target, ctl, identity);
+		code = restore_target_check(&r->target, ctl, identity, r->source->tolerates_keys);
 	if (code == 0)
 		code = restore_target_record(&r->target, ctl, identity);
 	if (code == 0)

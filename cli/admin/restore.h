@@ -24,6 +24,7 @@ struct restore_source {
 	const char *cluster; /* the ID of the cluster whose data it holds */
 	const char *state;   /* which of that cluster's states it is, in words, like "the mark of TIME" */
 	bool archived;       /* that cluster was, whatever the entries say */
+	bool tolerates_keys; /* that clients wrote to the target: scripts probe a new cluster before they restore a backup */
 	void *arg;
 	/** NULL, or takes a selected ROW whose value is a root. `read` returns its items later. */
 	enum kv_status (*put_aside)(void *arg, const struct row *row, struct error *why);

@@ -66,7 +66,7 @@ static enum kv_status find_key(struct restore_target *t, const struct ctl *ctl, 
 	return status;
 }
 
-int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *identity)
+int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *identity, bool tolerates_keys)
 {
 	const char *earlier = t->info.source, *holds = *earlier ? earlier : "keys";
 	struct kv_error err;
@@ -80,9 +80,9 @@ int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *
 		ctl_say(ctl, "this cluster holds %s, which a standby would lose; use a new cluster", holds);
 		return status_exit_code(KV_REFUSED);
 	}
-	if (ctl->args.yes) {
+	if (ctl->args.yes || (tolerates_keys && !*earlier)) {
 		ctl_say(ctl,
-			"warning: this cluster holds %s, so the result is a mix of two states, with parts of transactions",
+			"warning: this cluster holds %s, so the result is a mix of two states, and may have parts of transactions",
 			holds);
 		return 0;
 	}

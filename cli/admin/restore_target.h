@@ -31,11 +31,11 @@ int restore_target_open(struct restore_target *t, struct ctl *ctl, enum restore_
 
 /**
  * Refuses a cluster that holds another state than IDENTITY, which is NULL for a new standby. --yes and --dry-run make that a warning,
- * except for a standby. It changes nothing.
+ * except for a standby. So does TOLERATES_KEYS, if no restore or promotion is recorded. It changes nothing.
  */
-int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *identity);
+int restore_target_check(struct restore_target *t, struct ctl *ctl, const char *identity, bool tolerates_keys);
 
-/** After the check, and before the first change of a full restore. */
+/** After the check, and before the first change of a full restore; or after a promotion. */
 int restore_target_record(const struct restore_target *t, struct ctl *ctl, const char *identity);
 
 #endif

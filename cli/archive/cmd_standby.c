@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* archive restore --follow and archive promote. */
 #include "cli/admin/archive_intent.h"
+#include "cli/admin/restore_target.h"
 #include "cli/archive/archive_ctl.h"
 #include "cli/archive/backoff.h"
 #include "cli/archive/commands.h"
@@ -162,6 +163,14 @@ static int promote(struct standby *s)
 	return code;
 }
 
+/** So that no restore mixes another state into it. */
+static int record_promotion(struct ctl *ctl)
+{
+	struct restore_target target;
+	int code = restore_target_open(&target, ctl, RESTORE_FULL, /* cluster= */ "");
+	return code == 0 ? restore_target_record(&target, ctl, "keys from its time as a standby") : code;
+}
+
 int cmd_archive_promote(struct ctl *ctl)
 {
 	struct standby s = {.ctl = ctl};
@@ -174,7 +183,9 @@ int cmd_archive_promote(struct ctl *ctl)
 		code = promote(&s);
 	bool promoted = code == 0;
 	if (promoted)
-		code = archive_intent_declare(ctl);
+		code = record_promotion(ctl);
+	if (promoted)
+		code = ctl_worse(code, archive_intent_declare(ctl));
 	code = ctl_worse(code, restore_login_end(&s.login, ctl, /* complete= */ promoted));
 	standby_release(&s);
 	return code;

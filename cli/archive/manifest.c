@@ -80,7 +80,9 @@ struct mark_lacks mark_lacks_of(const char *names)
 	struct mark_lacks lacks = {.known = names != NULL};
 	if (!names)
 		return lacks;
-	size_t size = strnlen(names, sizeof lacks.names - sizeof "...");
+	size_t size = strnlen(names, sizeof lacks.names);
+	if (size == sizeof lacks.names)
+		size -= sizeof "...";
 	while (size > 0 && names[size] != '\0' && names[size] != ',')
 		size--;
 	snprintf(lacks.names, sizeof lacks.names, "%.*s%s", (int)size, names, names[size] ? "..." : "");

@@ -35,6 +35,7 @@ def copies(c, name):
         with Background(target, 'archive', 'restore', url_of(c, 'archive'), '--follow') as follower:
             follower.reaches(1)
         target.must('archive', 'promote', *SLOW)
+        fails(target, REFUSED, 'would be mixed', *restore)
         yield target
 
 
@@ -46,9 +47,6 @@ def a_cluster_takes_one_state_only(c):
     seconds = sources(c, 'second')
     for first, second in zip(firsts, seconds):
         with another(c) as target:
-            put(target, 'mine', 'v')
-            fails(target, REFUSED, 'holds keys', *first)
-            target.must('del', 'mine', '-c', 'strong')
             target.must('bucket', 'create', 'kvctl-verify', *SLOW)
             put(target, 'left by verify', 'v', '--bucket', 'kvctl-verify')
             target.must(*second, '--dry-run')
@@ -62,6 +60,10 @@ def a_cluster_takes_one_state_only(c):
             target.must(*first)
             equal(values(target, '0'), {'ada': '100'})
             fails(target, 0, 'a mix of two states', *second, '--yes')
+    with another(c) as target:
+        put(target, 'probe', 'v')
+        fails(target, REFUSED, 'holds keys', *firsts[0])
+        fails(target, 0, 'warning: this cluster holds keys', *firsts[1])
     with another(c) as target, Background(target, *firsts[0]) as one, Background(target, *seconds[0]) as other:
         done = [restore.process.wait(PATIENCE) == 0 for restore in (one, other)]
         equal((sum(done), values(target, '0')), (1, {'ada': '100'} if done[0] else {'ada': '60', 'bob': '40'}))
