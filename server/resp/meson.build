@@ -22,6 +22,7 @@ server_sources += files(
   'channels/channel_topics.c',
   'commands/cmd_block.c',
   'commands/cmd_change.c',
+  'commands/cmd_client.c',
   'commands/cmd_collection.c',
   'commands/cmd_connection.c',
   'commands/cmd_info.c',

@@ -52,6 +52,8 @@ def auth_and_hello_log_in_and_reset_logs_out(c):
 def a_role_limits_every_command_and_a_denied_one_changes_nothing(c):
     add_user(c, 'ann', 'readwrite', bucket='redis')
     with log_in(c, 'ann') as ann, log_in(c, 'root') as root:
+        equal([[user in r('CLIENT', 'LIST') for user in (b' user=ann ', b' user=root ')] for r in (ann, root)],
+              [[True, False], [True, True]])
         for row in root('COMMAND'):
             if row[3] == ':1':  # it has a key
                 words = [row[0], 'b/k'] + ['1'] * (abs(int(row[1][1:])) - 2)

@@ -126,6 +126,29 @@ def a_client_that_waits_after_a_failed_exec_is_disconnected(c):
         equal([waits.read(), goes_on('PING'), warned('PING')], [None, '+PONG', '+PONG'])
 
 
+def client_list_shows_the_connections_of_all_shards(c):
+    def listed(*words):
+        rows = [dict(field.split('=') for field in line.split())
+                for line in r('CLIENT', 'LIST', *words).decode().splitlines()]
+        return {row['addr']: (row['flags'], row['db']) for row in rows if row['name'] == 'listed'}
+
+    with connect(c) as r:
+        with contextlib.ExitStack() as stack:
+            others = [stack.enter_context(connect(c)) for _ in range(16)]
+            ids = [o.pipeline([['CLIENT', 'SETNAME', 'listed'], ['CLIENT', 'ID']])[1][1:] for o in others]
+            places = ['%s:%d' % o.socket.getsockname() for o in others]
+            equal(listed(), dict.fromkeys(places, ('N', '0')))
+            equal(set(listed('ID', ids[5], ids[2])), {places[5], places[2]})
+            others[0]('SUBSCRIBE', 'news')
+            equal([listed('TYPE', 'pubsub'), len(listed('TYPE', 'normal'))], [{places[0]: ('P', '0')}, 15])
+            for leaves in others:
+                leaves.socket.sendall(b'CLIENT LIST\r\n' * 20)
+        wait_for('closed connections to go', lambda: not listed())
+        for words in ['ID'], ['ID', 'x'], ['TYPE', 'x']:
+            contains(r('CLIENT', 'LIST', *words), '-ERR')
+        contains(str(r.pipeline([['MULTI'], ['CLIENT', 'LIST'], ['EXEC']])), 'in a transaction')
+
+
 def replies_can_be_switched_off(c):
     with connect(c) as r:
         r.socket.sendall(b'CLIENT REPLY SKIP\r\nINCR muted\r\nINCR muted\r\n'
@@ -283,6 +306,7 @@ TESTS = [the_first_commands_create_the_bucket_of_database_0,
          flushall_empties_only_database_0_and_the_selected_one, database_0_does_not_take_a_number_that_holds_keys,
          a_node_that_missed_writes_lists_and_flushes_them,
          a_subscriber_sees_the_writes_of_a_transaction, a_client_that_waits_after_a_failed_exec_is_disconnected,
+         client_list_shows_the_connections_of_all_shards,
          replies_can_be_switched_off, info_and_dbsize_count_the_keys_of_a_small_database_exactly,
          increments_count_once_while_a_node_dies, the_port_uses_the_certificates_of_the_node,
          dev_up_turns_the_port_on_without_a_key_that_older_releases_refuse]

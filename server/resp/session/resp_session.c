@@ -42,6 +42,7 @@ struct resp_session *resp_session_new(struct resp_port *port, struct shard *shar
 	s->shared = &port->shards[shard->index];
 	s->conn = c;
 	s->id = atomic_fetch_add(&port->last_id, 1) + 1;
+	s->opened_us = clock_mono_us();
 	ilist_init(&s->calls);
 	ilist_init(&s->requests);
 	ilist_push_back(&s->shared->sessions, &s->link);

@@ -28,6 +28,7 @@ struct resp_session {
 	struct resp_shard *shared;
 	struct conn *conn;
 	uint64_t id;
+	usec_t opened_us;
 	struct ilink link; /* in shared->sessions, until resp_session_stop */
 
 	/* Settings. RESET clears them. */
