@@ -57,6 +57,8 @@ def a_role_limits_every_command_and_a_denied_one_changes_nothing(c):
         for row in root('COMMAND'):
             if row[3] == ':1':  # it has a key
                 words = [row[0], 'b/k'] + ['1'] * (abs(int(row[1][1:])) - 2)
+                words[1:] = {b'blmove': ['b/k', 'b/k', 'LEFT', 'LEFT', 1],
+                             b'xread': ['STREAMS', 'b/k', 0]}.get(row[0], words[1:])
                 equal((words, code(ann(*words))), (words, '-NOPERM'))
         for words in ('MSET a/k x b/k x', 'DEL a/k b/k', 'MGET a/k b/k', 'SCAN 0', 'KEYS *', 'KEYS a*', 'DBSIZE',
                       'FLUSHDB', 'FLUSHALL'):
