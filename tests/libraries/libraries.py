@@ -6,7 +6,7 @@ that is used up. It returns a check that this is still so, which runs after a no
 
 Each trial is a process of trials.py, .mjs, .php or .rb, which lists its trials if it is given no name. It reads the
 lines "run URL KEY" and "check KEY". It answers each with "ok", "wrong TEXT", "error TEXT" after an exception, or
-"skip TEXT" if the library is not installed.
+"skip TEXT" if the library is not installed. Job queues have their own steps; see queues.py.
 
 usage: libraries.py KVCTL KVD MODULES [--redis] [TRIAL...]      (TAP on stdout)
 
@@ -31,6 +31,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, '..', 'cli'))
 
 from cluster import Cluster, Skipped, equal, own_network, run_tests, wait_for  # noqa: E402
+from queues import QUEUES, Queue  # noqa: E402
 from redis_order import during, five_nodes, kill_with_writes_in_flight, revive  # noqa: E402
 from resp import PATIENCE, REDIS_SERVER, Connection, addresses  # noqa: E402
 
@@ -162,16 +163,20 @@ def directly(trials, url):
     return trials.verdicts('does its job')
 
 
+def kill_during(trials, c, node, step):
+    killed = threading.Event()
+    busy = trials.start(f'while {node} dies', lambda trial: step(trial, killed))
+    try:
+        c.kill(node)
+    finally:
+        killed.set()
+    trials.finish(f'the jobs that met the death of {node}', busy)
+
+
 def while_nodes_die(trials, c, url):
     trials.all('the job', lambda trial: trial.run(url))
     for node in 'n1', 'n2', 'n3':
-        killed = threading.Event()
-        busy = trials.start(f'while {node} dies', lambda trial, killed=killed: trial.keep_busy(url, killed))
-        try:
-            c.kill(node)
-        finally:
-            killed.set()
-        trials.finish(f'the jobs that met the death of {node}', busy)
+        kill_during(trials, c, node, lambda trial, killed: trial.keep_busy(url, killed))
         trials.all(f'the check without {node}', Trial.check)
         trials.all(f'the job without {node}', lambda trial: trial.run(url))
         c.start(node)
@@ -182,6 +187,24 @@ def while_nodes_die(trials, c, url):
 def on_kvd(trials, kvctl, kvd):
     with Cluster(kvctl, kvd) as c, balancer(c) as url:
         return directly(trials, url_of(addresses(c)[0])) + while_nodes_die(trials, c, url)
+
+
+def job_queues(names, kvctl, kvd):
+    with Cluster(kvctl, kvd) as c, balancer(c) as url, contextlib.ExitStack() as stack:
+        queues = Trials([stack.enter_context(contextlib.closing(Queue(name, url, c.base, Trial)))
+                         for name in names])
+        queues.all('each kind of job', Queue.run_each_kind)
+        queues.all('a stalled job', Queue.recover)
+        tests = queues.verdicts('runs each kind of job that it has')
+        for node in 'n1', 'n2', 'n3':
+            queues.all('a backlog', Queue.build_backlog)
+            kill_during(queues, c, node, Queue.keep_adding)
+            queues.all(f'the backlog without {node}', Queue.drain)
+            queues.all(f'each kind of job without {node}', Queue.run_each_kind)
+            c.start(node)
+            wait_for('a healthy cluster', lambda: c.json('status')['state'] == 'healthy', PATIENCE)
+        queues.all('the statistics', Queue.count)
+        return tests + queues.verdicts('loses no waiting job while each node is killed')
 
 
 def on_five_nodes(kvctl, kvd):
@@ -195,6 +218,14 @@ def on_five_nodes(kvctl, kvd):
             during([lambda: kill_with_writes_in_flight(c, 'n2'), lambda: revive(c, 'n2'), lambda: c.kill('n3')],
                    [rounds(addresses(c)[4], addresses(c)[0])])
     return [automatic_pipelines_of_ioredis_keep_their_order_and_replies_while_other_nodes_die]
+
+
+def cache_tags(kvctl, kvd):
+    def tags_of_several_pages_are_invalidated_and_flushed():
+        with Cluster(kvctl, kvd) as c:
+            for library in 'laravel', 'symfony-sets', 'symfony-versions':
+                subprocess.run(['php', 'tags.php', library, url_of(addresses(c)[0]), '2000'], cwd=HERE, check=True)
+    return [tags_of_several_pages_are_invalidated_and_flushed]
 
 
 def on_redis(trials):
@@ -212,24 +243,28 @@ def listed():
             for name in subprocess.check_output(program, cwd=HERE, text=True).split()}
 
 
-def the_guide_lists_the_trials():
-    with open(os.path.join(HERE, '../../docs/guide/redis.md'), encoding='utf-8') as file:
+def the_reference_lists_the_trials():
+    with open(os.path.join(HERE, '../../docs/reference/redis.md'), encoding='utf-8') as file:
         table = file.read().split('## Libraries')[1].split('\n## ')[0]
-    equal(sorted(table.split('`')[1::2]), sorted(listed()))
+    equal(sorted(table.split('`')[1::2]), sorted([*listed(), *QUEUES]))
 
 
 def main(kvctl, kvd, modules, *words):
     os.environ['KV_NODE_MODULES'] = os.path.abspath(modules)
     programs = listed()
-    names = [word for word in words if word != '--redis'] or list(programs)
+    names = [word for word in words if word != '--redis'] or [*programs, *QUEUES]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     own_network()
     with contextlib.ExitStack() as stack:
-        trials = Trials([stack.enter_context(contextlib.closing(Trial(programs[name], name))) for name in names])
-        tests = on_redis(trials) if '--redis' in words else on_kvd(trials, kvctl, kvd)
+        tests = []
+        if trials := [stack.enter_context(contextlib.closing(Trial(programs[name], name)))
+                      for name in names if name not in QUEUES]:
+            tests = on_redis(Trials(trials)) if '--redis' in words else on_kvd(Trials(trials), kvctl, kvd)
+    if '--redis' not in words and (queues := [name for name in names if name in QUEUES]):
+        tests += job_queues(queues, kvctl, kvd)
     if not words:
-        tests += on_five_nodes(kvctl, kvd)
-    return run_tests([*tests, the_guide_lists_the_trials])
+        tests += on_five_nodes(kvctl, kvd) + cache_tags(kvctl, kvd)
+    return run_tests([*tests, the_reference_lists_the_trials])
 
 
 if __name__ == '__main__':
