@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "collection/hidden_key.h"
 #include "replication/model/record.h"
 #include "replication/tree/tree.h"
 #include "storage/keyspace.h"
@@ -52,7 +53,7 @@ static bool add_row(void *arg, struct slice name, struct slice value)
 	if (catalog->newest > 0 && catalog_is_dropped(catalog->versions[catalog->newest], at.bucket))
 		held->dropped = at.bucket;
 	if (!rec.tombstone)
-		held->usage += usage_hash(at.bucket, 1, at.key.size + rec.value_size);
+		held->usage += usage_hash(at.bucket, !hidden_key_is(at.key), at.key.size + rec.value_size);
 	s->fenced[at.partition] |= rec.fence != 0;
 	if (rec.tombstone) {
 		held->tombstones++;
