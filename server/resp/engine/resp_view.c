@@ -87,6 +87,16 @@ static struct view_key *key_of(struct resp_view *v, uint32_t bucket, struct slic
 	return k;
 }
 
+uint32_t resp_view_count_new(const struct resp_view *v, struct resp_op *op)
+{
+	uint32_t count = 0;
+	for (uint32_t i = 0; i < op->step_count; i++) {
+		const struct txn_step step = op->events->step(op, i);
+		count += !hmap_first_same(&v->by_hash, resp_key_hash(step.bucket, step.key));
+	}
+	return count;
+}
+
 void resp_view_watch(struct resp_view *v, const struct txn_step *step)
 {
 	KV_ASSERT(step->kind == STEP_CHECK && step->value.size == 0);

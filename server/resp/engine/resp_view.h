@@ -72,6 +72,9 @@ void resp_view_watch(struct resp_view *v, const struct txn_step *step);
 
 static inline size_t resp_view_key_count(const struct resp_view *v) { return v->by_hash.count; }
 
+/** How many steps of OP name a key that the view does not have. */
+uint32_t resp_view_count_new(const struct resp_view *v, struct resp_op *op);
+
 /** Only the first failure counts. */
 void resp_view_fail(struct resp_view *v, enum kv_status status, struct slice message);
 
