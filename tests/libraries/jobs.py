@@ -3,6 +3,7 @@
 
 import asyncio
 import datetime
+import os
 import pathlib
 import sys
 import time
@@ -13,12 +14,14 @@ TTL = 3600  # seconds; longer than the whole test
 
 def perform(job):
     began, free, done = (pathlib.Path(HOME, f'{job}.{stage}') for stage in ('began', 'free', 'done'))
-    first = not began.exists()
+    first, parent = not began.exists(), os.getppid()
     began.touch()
     if first and job.startswith('retry'):
         raise ValueError('the first attempt')
     while (first and job.startswith('stall')) or (job.startswith('hold') and not free.exists()):
         time.sleep(0.05)
+        if os.getppid() != parent:  # RQ runs a job in its own process group, which outlives a killed worker
+            os._exit(1)
     done.touch()
     return job.upper()
 
