@@ -8,6 +8,7 @@
 #include "collection/call.h"
 
 enum { SCAN_COUNT_DEFAULT = 10, CURSOR_SHIFT = 32, MATCHED_BYTES_PER_COST = 32 };
+enum { SCAN_PLAIN_MIN = 4096, SCAN_BIN_SHIFT = 22, SCAN_BINS = 1 << (32 - SCAN_BIN_SHIFT) };
 
 struct draw {
 	struct rng rng;
@@ -157,6 +158,11 @@ static bool parse_scan_options(struct coll_call *call, struct slice *pattern, in
 	       coll_fail(call, "ERR a pattern may have at most %u bytes", RESP_PATTERN_SIZE_MAX);
 }
 
+static uint64_t cursor_of(const struct coll_item *item)
+{
+	return coll_place_of(ORDER_HASH, item).prefix >> CURSOR_SHIFT;
+}
+
 /**
  * The items of a paged collection that one call visits. *CURSOR becomes that of the next.
  *
@@ -173,14 +179,38 @@ static struct coll_span scan_span(struct coll_tree *tree, int64_t count, uint64_
 	if (coll_halted(tree->effort) || count >= coll_span_count(span))
 		return span;
 	struct coll_item last = coll_tree_at(tree, span.from + (uint32_t)count - 1);
-	*cursor = (uint32_t)((coll_place_of(ORDER_HASH, &last).prefix >> CURSOR_SHIFT) + 1);
+	*cursor = (uint32_t)(cursor_of(&last) + 1);
 	if (*cursor != 0 && !coll_halted(tree->effort))
 		span.to = coll_tree_rank(tree, (struct coll_place){.prefix = *cursor << CURSOR_SHIFT});
 	span.to = MAX(span.from, span.to);
 	return span;
 }
 
-/** A plain value comes whole, whatever the cursor is, as a small collection does in Redis. */
+struct scan_state {
+	uint32_t visited, counted;
+	uint32_t bins[]; /* for scan_end */
+};
+
+/**
+ * A large value that has no pages yet is not in hash order, so a histogram finds the cursor *RET that is about COUNT items
+ * after FROM. That reads all items, so it takes at least SCAN_PLAIN_MIN. False if it has paused.
+ */
+static bool scan_end(struct coll_view *view, struct scan_state *state, uint64_t from, int64_t count, uint64_t *ret)
+{
+	for (struct coll_item item; state->counted < view->count; state->counted++) {
+		if (!coll_tree_read(view->trees, coll_view_all(view), /* reverse= */ false, state->counted, &item))
+			return false;
+		uint64_t at = cursor_of(&item);
+		state->bins[at >> SCAN_BIN_SHIFT] += at >= from;
+	}
+	uint64_t bin = 0;
+	for (int64_t left = MAX(count, (int64_t)SCAN_PLAIN_MIN); left > 0 && bin < SCAN_BINS; bin++)
+		left -= state->bins[bin];
+	*ret = bin << SCAN_BIN_SHIFT;
+	return true;
+}
+
+/** A small plain value comes whole, whatever the cursor is, as in Redis. */
 static void scan(struct coll_call *call, enum value_type type)
 {
 	struct coll_view *view;
@@ -194,18 +224,26 @@ static void scan(struct coll_call *call, enum value_type type)
 		return;
 	struct coll_tree *tree = view->paged ? coll_view_members(view) : view->trees;
 	struct coll_span span = view->paged ? scan_span(tree, count, &cursor) : coll_view_all(view);
+	bool sifts = !view->paged && view->count > SCAN_PLAIN_MIN;
+	struct scan_state *state = coll_state(call, sizeof *state + (sifts ? SCAN_BINS * sizeof *state->bins : 0));
+	uint64_t from = cursor;
+	if (sifts && !scan_end(view, state, from, count, &cursor))
+		return;
 	CLEANUP(free_ptr) struct resp_glob *glob = resp_glob_new(pattern);
-	for (uint32_t *visited = coll_state(call, sizeof *visited); *visited < coll_span_count(span); ++*visited) {
+	for (; state->visited < coll_span_count(span); state->visited++) {
 		struct coll_item item;
-		if (!coll_may_hold(call) || !coll_tree_read(tree, span, /* reverse= */ false, *visited, &item))
+		if (!coll_may_hold(call) ||
+		    !coll_tree_read(tree, span, /* reverse= */ false, state->visited, &item))
 			return;
 		tree->effort->spent += item.member.size / MATCHED_BYTES_PER_COST;
+		if (sifts && (cursor_of(&item) < from || cursor_of(&item) >= cursor))
+			continue;
 		if (resp_glob_match(glob, item.member))
 			coll_collect(call, tree, &item, sizeof item);
 	}
 	enum coll_shape shape = type == VALUE_SET ? SHAPE_MEMBER : SHAPE_TEXT;
 	char text[sizeof "4294967295"];
-	snprintf(text, sizeof text, "%" PRIu32, view->paged ? (uint32_t)cursor : 0);
+	snprintf(text, sizeof text, "%" PRIu32, view->paged || sifts ? (uint32_t)cursor : 0);
 	resp_reply_array(call->out, 2);
 	resp_reply_text(call->out, text);
 	coll_reply_head(call, shape, call->progress->rows.count);

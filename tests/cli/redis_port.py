@@ -149,6 +149,24 @@ def client_list_shows_the_connections_of_all_shards(c):
         contains(str(r.pipeline([['MULTI'], ['CLIENT', 'LIST'], ['EXEC']])), 'in a transaction')
 
 
+def a_scan_pages_a_large_collection_that_has_no_pages_yet(c):
+    script = """
+        for i = 1, 10 do
+            local words = {}
+            for j = 1, 2000 do words[j] = i * 2000 + j end
+            redis.call(ARGV[1], KEYS[1], unpack(words))
+        end
+        local pages, cursor = {}, '0'
+        repeat cursor, pages[#pages + 1] = unpack(redis.call(ARGV[2], KEYS[1], cursor)) until cursor == '0'
+        redis.call('DEL', KEYS[1])
+        return pages"""
+    with connect(c) as r:
+        for add, scan, count in ('SADD', 'SSCAN', 5), ('HSET', 'HSCAN', 3), ('ZADD', 'ZSCAN', 3):
+            pages = r('EVAL', script, 1, 'unpaged', add, scan)
+            equal(len(pages), count)
+            equal(sorted(int(word) for page in pages for word in page), list(range(2001, 22001)))
+
+
 def replies_can_be_switched_off(c):
     with connect(c) as r:
         r.socket.sendall(b'CLIENT REPLY SKIP\r\nINCR muted\r\nINCR muted\r\n'
@@ -306,7 +324,7 @@ TESTS = [the_first_commands_create_the_bucket_of_database_0,
          flushall_empties_only_database_0_and_the_selected_one, database_0_does_not_take_a_number_that_holds_keys,
          a_node_that_missed_writes_lists_and_flushes_them,
          a_subscriber_sees_the_writes_of_a_transaction, a_client_that_waits_after_a_failed_exec_is_disconnected,
-         client_list_shows_the_connections_of_all_shards,
+         client_list_shows_the_connections_of_all_shards, a_scan_pages_a_large_collection_that_has_no_pages_yet,
          replies_can_be_switched_off, info_and_dbsize_count_the_keys_of_a_small_database_exactly,
          increments_count_once_while_a_node_dies, the_port_uses_the_certificates_of_the_node,
          dev_up_turns_the_port_on_without_a_key_that_older_releases_refuse]

@@ -223,8 +223,8 @@ def on_five_nodes(kvctl, kvd):
 def cache_tags(kvctl, kvd):
     def tags_of_several_pages_are_invalidated_and_flushed():
         with Cluster(kvctl, kvd) as c:
-            for library in 'laravel', 'symfony-sets', 'symfony-versions':
-                subprocess.run(['php', 'tags.php', library, url_of(addresses(c)[0]), '2000'], cwd=HERE, check=True)
+            for library, count in ('laravel', '2000'), ('symfony-sets', '12000'), ('symfony-versions', '2000'):
+                subprocess.run(['php', 'tags.php', library, url_of(addresses(c)[0]), count], cwd=HERE, check=True)
     return [tags_of_several_pages_are_invalidated_and_flushed]
 
 
