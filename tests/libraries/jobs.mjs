@@ -2,9 +2,9 @@
 // An application of BullMQ; see queues.py.
 import { deepStrictEqual as expect } from 'node:assert';
 import { existsSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
-import { setTimeout as sleep } from 'node:timers/promises';
 
 const { Queue, QueueEvents, Worker } = createRequire(`${process.env.KV_NODE_MODULES}/`)('bullmq');
 const [role, url, home] = process.argv.slice(2);
@@ -13,10 +13,11 @@ const ignore = () => {};
 
 async function perform({ name }) {
   const first = !existsSync(`${home}/${name}.began`);
+  const gate = await open(first && /^(hold|stall)/.test(name) ? `${home}/gate` : '/dev/null');
   writeFileSync(`${home}/${name}.began`, '');
+  await gate.readFile();
+  await gate.close();
   if (first && name.startsWith('retry')) throw new Error('the first attempt');
-  const waits = name.startsWith('hold') || (first && name.startsWith('stall'));
-  while (waits && !existsSync(`${home}/${name}.free`)) await sleep(50);
   writeFileSync(`${home}/${name}.done`, '');
   return name.toUpperCase();
 }

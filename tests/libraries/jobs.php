@@ -12,13 +12,11 @@ class Job
     {
         global $home;
         $first = !file_exists("$home/$name.began");
+        $gate = fopen($first && preg_match('/^(hold|stall)/', $name) ? "$home/gate" : '/dev/null', 'r');
         touch("$home/$name.began");
+        stream_get_contents($gate);
         if ($first && str_starts_with($name, 'retry')) {
             throw new DomainException('the first attempt');
-        }
-        $waits = str_starts_with($name, 'hold') || ($first && str_starts_with($name, 'stall'));
-        while ($waits && !file_exists("$home/$name.free")) {
-            usleep(50000);
         }
         touch("$home/$name.done");
         $job->delete();

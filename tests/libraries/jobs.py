@@ -13,15 +13,15 @@ TTL = 3600  # seconds; longer than the whole test
 
 
 def perform(job):
-    began, free, done = (pathlib.Path(HOME, f'{job}.{stage}') for stage in ('began', 'free', 'done'))
-    first, parent = not began.exists(), os.getppid()
-    began.touch()
+    began, done = (pathlib.Path(HOME, f'{job}.{stage}') for stage in ('began', 'done'))
+    first = not began.exists()
+    with open(f'{HOME}/gate' if first and job.startswith(('hold', 'stall')) else os.devnull, 'rb') as gate:
+        began.touch()
+        gate.read()
+    if first and job.startswith('stall'):
+        os._exit(1)  # RQ runs a job in its own process group, which outlives a killed worker
     if first and job.startswith('retry'):
         raise ValueError('the first attempt')
-    while (first and job.startswith('stall')) or (job.startswith('hold') and not free.exists()):
-        time.sleep(0.05)
-        if os.getppid() != parent:  # RQ runs a job in its own process group, which outlives a killed worker
-            os._exit(1)
     done.touch()
     return job.upper()
 
@@ -69,9 +69,9 @@ class Rq:
 
     def result(self, job):
         """The scheduler and the cleanup run here, since a new worker waits minutes to take them over."""
-        if job.startswith('stall') and not pathlib.Path(HOME, f'{job}.free').exists():
+        if job.startswith('stall') and not pathlib.Path(HOME, f'{job}.cleaned').exists():
             self.queue.started_job_registry.cleanup(time.time() + TTL)
-            pathlib.Path(HOME, f'{job}.free').touch()
+            pathlib.Path(HOME, f'{job}.cleaned').touch()
         if not job.startswith('plain') and (self.scheduler.acquired_locks or self.scheduler.acquire_locks()):
             self.scheduler.enqueue_scheduled_jobs()
             self.scheduler.heartbeat()

@@ -24,11 +24,12 @@ class Job
 
   def perform(job)
     first = !File.exist?("#{HOME}/#{job}.began")
-    FileUtils.touch("#{HOME}/#{job}.began")
+    File.open(first && job.start_with?('hold', 'stall') ? "#{HOME}/gate" : File::NULL) do |gate|
+      FileUtils.touch("#{HOME}/#{job}.began")
+      gate.read
+    end
     raise 'the first attempt' if first && job.start_with?('retry')
 
-    sleep if first && job.start_with?('stall')
-    sleep 0.05 while job.start_with?('hold') && !File.exist?("#{HOME}/#{job}.free")
     FileUtils.touch("#{HOME}/#{job}.done")
   end
 end

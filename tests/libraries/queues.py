@@ -9,8 +9,8 @@ one job at a time. With "ask URL DIR NAME" it answers these lines with "ok", or 
     stats COUNT    its statistics show an empty queue and, if it counts them, at least COUNT finished jobs
 
 A job creates DIR/JOB.began and then DIR/JOB.done, so the evidence is outside of kvd. Its name gives its kind:
-"delayed" is due after a second, "retry" fails the first time, "stall" hangs the first time, and "hold" waits for
-DIR/JOB.free.
+"delayed" is due after a second, "retry" fails the first time, and "stall" and "hold" first read the
+pipe DIR/gate to its end.
 """
 
 import contextlib
@@ -20,7 +20,6 @@ import pathlib
 import signal
 import subprocess
 import sys
-import time
 
 from cluster import equal, wait_for
 from resp import PATIENCE
@@ -35,8 +34,9 @@ POLL = 0.2  # seconds
 class Queue:
     def __init__(self, name, url, home, start_client):
         self.name, self.home, self.numbers = name, pathlib.Path(home, name), itertools.count()
-        self.accepted, self.holding = [], None
+        self.accepted, self.gate = [], None
         self.home.mkdir()
+        os.mkfifo(self.home / 'gate')
         self.words = [*QUEUES[name], 'work', url, self.home, name]
         self.client = start_client([*QUEUES[name], 'ask', url, self.home], name)
         self.start_worker()
@@ -59,8 +59,8 @@ class Queue:
         """Some workers exit when they lose a connection. This starts them again, as a service manager does."""
         def is_ok():
             if (said := answer()) != 'ok':
-                time.sleep(POLL)
-                if self.worker.poll() is not None:
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    self.worker.wait(POLL)
                     self.stop_worker()
                     self.start_worker()
             equal(said, 'ok')
@@ -84,7 +84,9 @@ class Queue:
         return jobs[-1]
 
     def begin(self, kind):
-        job = self.add(kind)
+        self.gate = os.open(self.home / 'gate', os.O_RDWR)
+        job = f'{kind}-{next(self.numbers)}'
+        self.until(f'{job} is accepted', lambda: self.client.ask('add', job))
         self.until(job, lambda: self.has(job, 'began'))
         return job
 
@@ -99,7 +101,7 @@ class Queue:
 
     def build_backlog(self):
         """The worker is kept busy, so these jobs are not handed out before the node has died."""
-        self.holding = self.begin('hold')
+        self.begin('hold')
         if self.name == 'celery-broker':
             self.add('plain')  # it can have one more pop under way
         self.accepted = [self.add('plain') for _ in range(BACKLOG)]
@@ -109,7 +111,7 @@ class Queue:
             self.accepted.append(self.add('plain'))
 
     def drain(self):
-        (self.home / f'{self.holding}.free').touch()
+        os.close(self.gate)
         self.finish(self.accepted)
 
     def recover(self):
@@ -117,6 +119,7 @@ class Queue:
         if self.name != 'channels-redis':
             job = self.begin('stall')
             self.stop_worker(signal.SIGTERM if self.name == 'sidekiq' else signal.SIGKILL)
+            os.close(self.gate)
             self.start_worker()
             self.finish([job])
 
