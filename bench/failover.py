@@ -98,13 +98,16 @@ def redis(build: str, folder: str, settings: list[str]) -> dict[str, float]:
             with open(f'{home}/sentinel.conf', 'w', encoding='ascii') as file:
                 file.write(f'port {7100 + n}\n{SENTINEL}')
             server = ['--port', str(7000 + n), *settings, *(['--replicaof', '127.0.0.1', '7000'] if n else [])]
-            for words in [*server, '--bind', '127.0.0.1', '--protected-mode', 'no'], ['sentinel.conf', '--sentinel']:
-                process = stack.enter_context(subprocess.Popen([f'{build}/peers/redis-server', *words], cwd=home,
-                                                               stdout=subprocess.DEVNULL, group=None if n else GROUP))
+            server += ['--bind', '127.0.0.1', '--protected-mode', 'no']
+            for words in server, ['sentinel.conf', '--sentinel']:
+                process = subprocess.Popen([f'{build}/peers/redis-server', *words], cwd=home,
+                                           stdout=subprocess.DEVNULL, group=None if n else GROUP)
+                stack.enter_context(process)
                 stack.callback(process.kill)
                 pids.append(process.pid)
         wait_until(lambda: all(b'slaves=2,sentinels=3' in ask(f'127.0.0.1:{7100 + n}', 'INFO') for n in range(3)))
-        return produce(master, pids[:2])
+        outcome = produce(master, pids[:2])
+    return outcome
 
 
 def main(build: str, parent: str) -> None:

@@ -83,7 +83,8 @@ class Queues:
     def bullmq(self, name: str) -> None:
         rates = {16: 0.0, 1: 0.0}
         for workers in 16, 1, 1, 16:
-            words = ['env', f'NODE_PATH={MODULES}', 'node', os.path.join(HERE, 'bullmq.js'), str(workers), str(JOBS)]
+            words = ['env', f'NODE_PATH={MODULES}', 'node', os.path.join(HERE, 'bullmq.js')]
+            words += [str(workers), str(JOBS)]
             rates[workers] += float(self.server.run(words + self.addresses, seconds=300)) / 2
         self.emit_rates(name, 'one worker', {'ops': rates[16]}, {'ops': rates[1]}, 1)
 
@@ -93,8 +94,8 @@ class Queues:
                                  ratio=ratio, ratio_of='rate'))
 
     def failover(self, name: str) -> None:
-        words = ['unshare', '--net', sys.executable, '-B', os.path.join(HERE, 'failover.py'), self.bench.tools.build]
-        outcomes = json.loads(self.server.run(words + [self.bench.folder]))
+        words = ['unshare', '--net', sys.executable, '-B', os.path.join(HERE, 'failover.py')]
+        outcomes = json.loads(self.server.run(words + [self.bench.tools.build, self.bench.folder]))
         self.bench.emit(self.row(name, 'Redis with Sentinel', None, None,
                                  [self.target('jobs lost', outcomes['kvd']['lost'], 0)], outcomes=outcomes))
 

@@ -45,7 +45,8 @@ def random_command(rng):
     timeout, side = pick(['0.001'] * 12 + ['-1', 'x']), pick(['LEFT', 'RIGHT'] * 5 + ['up'])
     counted = [timeout, pick([len(keys)] * 9 + [0, 7]), *keys]
     count = pick([[], [], ['COUNT', 2], ['COUNT', 0], ['COUNT', 1, 'more']])
-    return pick([['RPUSH', pick('ab'), rng.random(), 'x', 'y'], ['ZADD', pick('cd'), rng.randint(1, 9), rng.random()],
+    return pick([['RPUSH', pick('ab'), rng.random(), 'x', 'y'],
+                 ['ZADD', pick('cd'), rng.randint(1, 9), rng.random()],
                  ['ZADD', pick('cd'), 1.5, 'm', 2, 'n'], [pick(['BLPOP', 'BRPOP']), *keys, timeout],
                  [pick(['BZPOPMIN', 'BZPOPMAX']), *keys, timeout], ['BRPOPLPUSH', keys[0], keys[-1], timeout],
                  ['BLMOVE', keys[0], keys[-1], side, 'LEFT', timeout], ['BLMPOP', *counted, side, *count],

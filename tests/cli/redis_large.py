@@ -37,7 +37,8 @@ def a_script_with_too_many_keys_applies_nothing_unless_it_catches_the_errors(c):
     loop = "local n = 0; for i = 1, 10100 do n = n + (%s'set', 'many' .. i, 1) and 1 or 0) end; return n"
     with connect(c) as r:
         equal((r('EVAL', loop % 'redis.call(', 0)[:9], r('EXISTS', 'many1')), ('-TOOLARGE', ':0'))
-        equal((r('EVAL', loop % 'pcall(redis.call, ', 0), r('MGET', 'many1000', 'many1001')), (':1000', [b'1', '$-1']))
+        equal(r('EVAL', loop % 'pcall(redis.call, ', 0), ':1000')
+        equal(r('MGET', 'many1000', 'many1001'), [b'1', '$-1'])
 
 
 def a_database_gets_a_name_when_it_needs_pages(c):

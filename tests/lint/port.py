@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Redis port: its engine reaches no clock, socket or log, and only the command table names a command's function.
+"""The port's engine reaches no clock, socket or log, and only the command table names a command's function.
 
 usage: port.py ROOT NM ENGINE_ARCHIVE LOWER_ARCHIVE...
 """

@@ -131,6 +131,7 @@ BAD_INCLUDES = [
     ('tests/cli/test_load.c', '#include "client/pool.h"'),
     ('tests/unit/base/test_buf.c', '#include "tests/sim/sim.h"'),
     ('tests/support/test.h', '#include "server/shard/node.h"'),
+    ('tests/support/paged.h', '#include "server/shard/node.h"'),
     ('tests/support/host.h', '#include "server/shard/node.h"'),
     ('tests/support/host.c', '#include "storage/store_rocks.h"'),
     ('tests/fuzz/fuzz_frame.c', '#include "tests/sim/sim.h"'),

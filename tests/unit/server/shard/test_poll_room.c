@@ -6,7 +6,7 @@
 enum { PAGE = 1 << 20, MEMORY = 64 << 20 };
 
 static struct budget budget = {.limit = MEMORY};
-static struct conn_set set = {.config.budget = &budget};
+static struct conn_set set = {.config.budget = &budget, .config.output_max = CONN_OUTPUT_MAX};
 
 static void a_poll_that_was_refused_has_room_that_new_ones_cannot_take(void **state)
 {
