@@ -32,10 +32,18 @@ enum kv_status catalog_send_change(struct kv_client *client, struct catalog_chan
 		(struct msg_catalog_change){.change = change, .password = text_of(password)};
 	call.request.msg.catalog_change.standby_token =
 		change.kind == CATALOG_STANDBY_BEGIN ? change.number : client->engine.standby_token;
-	status = call_run(client, &call, err);
-	if (status == KV_OK)
-		reply_unref(call.request.reply);
-	return status;
+	status = call_run_many(client, (struct call *[]){&call}, 1, err);
+	if (status != KV_OK)
+		return status;
+	struct request *r = &call.request;
+	/* The commit decides who has the lock. An archiver does without a node that lags, as without one that is down. */
+	if (change.kind == CATALOG_ARCHIVE_LOCK && r->reply && r->reply->msg.opcode == OP_CATALOG_CHANGE &&
+	    r->reply->msg.result.outcome == OUTCOME_COMMITTED)
+		r->error = (struct kv_error){.status = KV_OK};
+	reply_unref(r->reply);
+	if (err)
+		*err = r->error;
+	return r->error.status;
 }
 
 static enum kv_status change_named(struct kv_client *client, enum catalog_kind kind, const char *name,

@@ -57,15 +57,17 @@ void catalog_calls_release(struct node_core *core)
 /* ---- replies ---- */
 
 static void answer(struct node_core *core, uint64_t client, uint16_t opcode, enum kv_status status,
-		   const char *text)
+		   enum msg_outcome outcome, const char *text)
 {
 	struct msg *m = core_msg(core, opcode, 0, /* reply= */ true);
 	struct slice message = actions_copy_slice(core->out, slice_str(text));
 	if (opcode == OP_CATALOG_LIST)
 		m->catalog_list = (struct msg_catalog_list){.status = status, .message = message};
 	else
-		m->result = (struct msg_result){
-			.status = status, .in_doubt = status == KV_IN_DOUBT, .message = message};
+		m->result = (struct msg_result){.status = status,
+						.in_doubt = status == KV_IN_DOUBT,
+						.outcome = outcome,
+						.message = message};
 	core_reply(core, client, m);
 }
 
@@ -79,7 +81,8 @@ static void answer_list(struct node_core *core, uint64_t client, const struct ca
 
 static void call_end(struct node_core *core, struct catalog_call *call, enum kv_status status, const char *text)
 {
-	answer(core, call->client, call->opcode, status, text);
+	bool unconfirmed = call->phase == CALL_COMMITTED && status == KV_IN_DOUBT;
+	answer(core, call->client, call->opcode, status, unconfirmed ? OUTCOME_COMMITTED : OUTCOME_NONE, text);
 	call_free(core, call);
 }
 
@@ -102,6 +105,10 @@ static void call_commit(struct node_core *core, struct catalog_call *call)
 {
 	call->phase = CALL_COMMITTED;
 	call->committed_us = core->now.mono_us;
+	/* A node that is half cut off never confirms, and the archiver's lease is running already. */
+	if (call->change.kind == CATALOG_ARCHIVE_LOCK)
+		call->deadline_us =
+			MIN(call->deadline_us, call->committed_us + ARCHIVE_LEASE_MS * USEC_PER_MSEC / 3);
 }
 
 static void call_decided(struct node_core *core, void *owner, enum map_verdict verdict)
@@ -182,10 +189,6 @@ static bool is_awaited(const struct node_core *core, const struct catalog_call *
 {
 	const struct peer *p = &core->detector->peers[node];
 	usec_t now_us = core->now.mono_us;
-	/* A node that is half cut off never confirms. The archiver does without it, and its lease would run out meanwhile. */
-	if (call->change.kind == CATALOG_ARCHIVE_LOCK && node != core->self &&
-	    now_us >= call->committed_us + PING_DOWN_US)
-		return false;
 	bool returning = p->known && p->asked_us != 0 && now_us < p->asked_us + PING_SUSPECT_US &&
 			 now_us < call->committed_us + PING_DOWN_US;
 	return core->catalog_copy->in_force[node] < call->version &&
@@ -326,7 +329,7 @@ void catalog_calls_asked(struct node_core *core, uint64_t client, const struct m
 	bool changes = m->opcode == OP_CATALOG_CHANGE;
 	KV_ASSERT(core->config.shard == 0);
 	if (admit(core, m, &err) != KV_OK) {
-		answer(core, client, m->opcode, err.status, err.message);
+		answer(core, client, m->opcode, err.status, OUTCOME_NONE, err.message);
 		return;
 	}
 	if (!changes && !m->catalog_list.latest) {

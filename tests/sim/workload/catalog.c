@@ -400,6 +400,8 @@ void sim_catalog_replied(struct sim_node *n, uint64_t token, const struct msg *m
 		return;
 	}
 	enum kv_status status = m->result.status;
+	if (m->result.outcome == OUTCOME_COMMITTED && ask->version == 0)
+		VIOLATED(sim, "request %" PRIu64 " is reported as committed but made no version", token);
 	if (m->result.in_doubt)
 		return;
 	ask->failed = status != KV_OK;
