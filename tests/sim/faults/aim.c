@@ -2,11 +2,16 @@
 #include "tests/sim/faults/aim.h"
 
 #include "base/hash.h"
+#include "collection/page_key.h"
 #include "tests/sim/faults/faults_inside.h"
 #include "tests/sim/workload/value.h"
 
 /* Who is silent after an accept that nobody got is so for a part of this. */
 #define QUIET_MAX_US (1500 * USEC_PER_MSEC)
+
+/* Long enough for a flush to replace the page that is asked for. */
+#define PAGE_HOLD_MAX_US (400 * USEC_PER_MSEC)
+#define PAGE_HOLD_PPM    300000u
 
 static const struct sim_aim *aim_of(const struct sim *sim) { return &sim->options.aim; }
 
@@ -100,10 +105,18 @@ static bool is_shut_out(struct sim *sim, uint16_t from, uint16_t to, const struc
 	return (fate_of(sim, from, m, 4) + to) % 2 == 0;
 }
 
+static bool is_page_peek(const struct msg *m)
+{
+	return m->opcode == OP_GET && !m->reply && m->request.level == LEVEL_EVENTUAL &&
+	       page_key_is(m->request.key);
+}
+
 bool aim_at_frame(struct sim *sim, uint16_t from, uint16_t to, const struct msg *m, usec_t *ret_extra_us)
 {
 	const struct sim_aim *a = aim_of(sim);
 	*ret_extra_us = 0;
+	if (!sim->healed && is_page_peek(m) && rng_chance(&sim->net_rng, PAGE_HOLD_PPM))
+		*ret_extra_us = rng_between(&sim->net_rng, 1, PAGE_HOLD_MAX_US);
 	if (sim->healed || from == to || !a->on)
 		return false;
 	if (is_mute(sim, from, m) || sim->aim.quiet_until_us[from] > sim->now_us)

@@ -5,7 +5,7 @@
 #include "tests/sim/pages/run.h"
 #include "tests/sim/run/batch.h"
 
-enum { SEEDS_DEFAULT = 12, MEMBERSHIP_ONE_IN = 4 };
+enum { SEEDS_DEFAULT = 32, MEMBERSHIP_ONE_IN = 4 };
 
 static void a_batch_of_seeds_with_large_collections_is_clean(void **state)
 {
