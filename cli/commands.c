@@ -103,12 +103,12 @@ static const struct command table[] = {
 	 "The change is strong and atomic, and gives the key a new version. never removes the time to live.\n"
 	 "Exit code 3 if the key does not exist.\n",
 	 UPDATE, ALL_OUTPUTS, OUTPUT_RAW, 0, 2, 2, cmd_expire},
-	{DATA, "do", "COMMAND ARGUMENT...", "run a Redis command on a hash, set, sorted set or list",
+	{DATA, "do", "COMMAND ARGUMENT...", "run a Redis command on a collection",
 	 "For example: kvctl do HSET user:7 name Ada. Put -- before COMMAND if an argument like -inf follows.\n"
 	 "A read of one key has the level of -c. A write is always strong, and is applied only once, even if\n"
 	 "the request is retried. A command that can take several keys is strong too, and its bucket needs\n"
 	 "--strong-writes. The keys of Redis clients are in --bucket redis.\n"
-	 "BLPOP, BLMOVE and the like are such commands. They wait for an item: kvctl do BRPOP jobs 0.\n"
+	 "BLPOP, BLMOVE and the like are such commands, and wait: kvctl do --bucket redis BRPOP jobs 0.\n"
 	 "Prints a string as get does, and an array with one element on each line, escaped as in TSV.\n"
 	 "Exit code 3 if the reply is null, and 11 if a key has another type.\n",
 	 UPDATE | FLAG_BIT(FLAG_TTL), OUTPUT_JSON | OUTPUT_JSONL | OUTPUT_RAW, OUTPUT_RAW, 5000, 2, -1, cmd_do},

@@ -9,6 +9,7 @@ import os
 import random
 import select
 import signal
+import socket
 import sys
 
 from access import add_user, enable
@@ -127,6 +128,20 @@ def a_client_that_is_gone_or_has_timed_out_takes_nothing(c):
         equal(r('LLEN', 'kept'), ':1')
 
 
+def a_client_that_leaves_during_an_outage_stops_trying(c):
+    others = 'n2', 'n3', 'n4', 'n5'
+    for node in others:
+        c.kill(node)
+    with connect(c) as leaver:
+        leaver.socket.sendall(encode('BLPOP', 'no', 'nothing', 0))
+        leaver.socket.shutdown(socket.SHUT_WR)
+        reply = leaver.read()
+    for node in others:
+        c.start(node)
+    equal(reply, None)  # and not TRYAGAIN, after trying to the end
+    wait_for('the cluster', lambda: c.must('health'))
+
+
 def a_node_that_shuts_down_delivers_what_it_has_popped(c):
     def work():
         with connect(c, 4) as r:
@@ -167,6 +182,7 @@ TESTS = [the_replies_are_those_of_redis,
          no_waiter_starves_beside_those_that_come_back_at_once,
          a_client_that_is_gone_or_has_timed_out_takes_nothing,
          a_node_that_shuts_down_delivers_what_it_has_popped,
+         a_client_that_leaves_during_an_outage_stops_trying,
          a_revoked_grant_ends_a_wait]
 
 

@@ -10,6 +10,7 @@ struct resp_block {
 	struct resp_waiter waiter;
 	struct loop_timer check;
 	bool is_counted; /* in blocked_clients */
+	bool was_gone;   /* its client, at the last check */
 };
 
 static struct resp_block *block_of(struct resp_waiter *w) { return container_of(w, struct resp_block, waiter); }
@@ -45,9 +46,14 @@ static void check_later(struct resp_block *b)
 	loop_timer_set(&b->check, (clock_mono_us() / RESP_BLOCK_CHECK_US + 1) * RESP_BLOCK_CHECK_US);
 }
 
+/* An attempt can wait long for a quorum. Closing the connection cancels it, unless it is about to reply anyway. */
 static void on_check(void *data)
 {
 	struct resp_block *b = data;
+	struct conn *c = b->call->session->conn;
+	if (b->was_gone && resp_session_is_open(b->call->session))
+		conn_close(c);
+	b->was_gone = b->waiter.is_awake && resp_session_is_open(b->call->session) && conn_has_hung_up(c);
 	if (b->waiter.is_awake || may_go_on(b->call))
 		check_later(b);
 	else
@@ -72,7 +78,6 @@ static void suspend(struct resp_block *b)
 	resp_stats_add(&b->call->session->shared->stats.blocked, !b->is_counted);
 	b->is_counted = true;
 	resp_call_suspend(b->call);
-	check_later(b);
 }
 
 void resp_block_attempted(struct resp_call *call, bool changed)
@@ -101,6 +106,7 @@ void resp_block_start(struct resp_call *call, uint32_t key_count, enum value_typ
 			   .takes = call->command->flags & RESP_WRITE,
 			   .deadline_us = is_endless ? USEC_NEVER : clock_mono_us() + timeout_ms * USEC_PER_MSEC}};
 	loop_timer_init(&b->check, &s->shard->loop, on_check, b);
+	check_later(b);
 	if (resp_wait_begin(&s->shared->engine, &b->waiter))
 		resp_steps_submit(call);
 	else
