@@ -77,6 +77,7 @@ static struct resp_op *detach(struct resp_op *op)
 /** OP has its reply. The time of those behind it begins now. */
 static void finish(struct resp_op *op, const struct msg_result *failure)
 {
+	KV_ASSERT(op->pipeline && op->method == METHOD_OPTIMISTIC);
 	op->pipeline->progress_us = resp_engine_now_us(op->pipeline->engine);
 	resp_pipeline_expect(op->pipeline, op->reply_size);
 	resp_pipeline_end(detach(op), failure);

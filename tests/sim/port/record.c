@@ -189,6 +189,7 @@ static void check_register_read(struct sim_record *r, struct serial_step *read)
 
 static bool precedes(const struct serial_txn *a, const struct serial_txn *b)
 {
+	KV_ASSERT(a && b);
 	return a->outcome == HISTORY_DONE && (a->complete < b->invoke || (a->client == b->client && a <= b));
 }
 
