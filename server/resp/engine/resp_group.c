@@ -329,7 +329,8 @@ static void lose(struct group *g)
 	static const char text[] = "the keys kept changing or were unavailable, so nothing was changed";
 	const struct msg_result late = {.status = KV_CONFLICT, .message = slice_str(text)};
 	usec_t now_us = resp_engine_now_us(g->engine);
-	if (++g->losses > 1 && resp_view_key_count(&g->view) > RESP_CLAIM_KEYS)
+	if (++g->losses > RESP_CLAIM_KEYS &&
+	    resp_view_key_count(&g->view) > RESP_CLAIM_KEYS) /* claims have not helped */
 		g->room = MAX(g->a.count / 2, 1u);
 	for (struct resp_op *op = next_in(&g->members, NULL), *next; op; op = next) {
 		next = next_in(&g->members, op);
