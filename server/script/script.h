@@ -43,10 +43,11 @@ struct script_request {
 	struct slice source;
 	const struct slice *keys, *args;
 	uint32_t key_count, arg_count;
-	bool read_only;    /* EVAL_RO or EVALSHA_RO */
-	bool resp3;        /* the client's protocol, in which the reply is encoded */
-	bool compile_only; /* SCRIPT LOAD: nothing runs, and the reply is +OK or the compiler's error */
-	bool speculative;  /* started before its turn: its first command may wait for other runs to end */
+	usec_t time_max_us; /* in the interpreter; 0: that of the pool */
+	bool read_only;     /* EVAL_RO or EVALSHA_RO */
+	bool resp3;         /* the client's protocol, in which the reply is encoded */
+	bool compile_only;  /* SCRIPT LOAD: nothing runs, and the reply is +OK or the compiler's error */
+	bool speculative;   /* started before its turn: its first command may wait for other runs to end */
 };
 
 /** A command that a script asks for. Untrusted. Borrowed until the run is answered or cancelled. */

@@ -20,6 +20,7 @@ struct script_run {
 	struct script_pool *pool;
 	struct ilink link; /* in the pool's quick, queued, started or failed */
 	enum run_state state;
+	usec_t time_max_us;
 	const struct script_events *events;
 	void *data;
 	struct worker *worker;

@@ -189,10 +189,11 @@ static usec_t worker_check(struct worker *w, usec_t now_us)
 	}
 	if (!run || run->state != RUN_RUNNING)
 		return (run ? now_us : w->idle_since_us) + SCRIPT_IDLE_US;
-	if (run->spent_us + (now_us - run->since_us) >= pool->time_max_us) {
+	if (run->spent_us + (now_us - run->since_us) >= run->time_max_us) {
+		usec_t limit_us = run->time_max_us;
 		script_run_stop(script_worker_stop(w, "time", &pool->stats->scripts_timed_out),
 				"BUSY the script was stopped at its limit of %llu ms; nothing was written",
-				(unsigned long long)(pool->time_max_us / USEC_PER_MSEC));
+				(unsigned long long)(limit_us / USEC_PER_MSEC));
 		return USEC_NEVER;
 	}
 	usec_t cpu_us = script_process_cpu_us(&w->process);

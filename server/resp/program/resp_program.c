@@ -125,6 +125,7 @@ static void start_script(struct resp_program *p, bool speculative)
 					       .arg_count = call->argc - 3 - item->key_count,
 					       .read_only = !(call->command->flags & RESP_WRITE),
 					       .resp3 = s->resp3,
+					       .time_max_us = p->is_rationed ? RESP_RATIONED_US : 0,
 					       .speculative = speculative};
 	p->a.script = script_start(resp_program_pool(s), &request, &events, p);
 }
