@@ -160,6 +160,8 @@ def a_node_that_shuts_down_delivers_what_it_has_popped(c):
         r('RPUSH', 'backlog', *range(5000))
         equal(sum(together([work] * 8 + [stop])) + int(r('LLEN', 'backlog')[1:]), 5000)
         contains(idle.read(), '-TRYAGAIN the node is shutting down')
+    with contextlib.suppress(AssertionError):  # it may have exited already
+        c.kill('n5')  # a start leaves a node alone that is still shutting down
     wait_for('the node to start', lambda: c.start('n5') is None)
 
 
