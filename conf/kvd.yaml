@@ -94,6 +94,8 @@ node:
 #  key_file: ""
   # Require client certificates (mutual TLS). With false, anyone who can connect has full access.
 #  client_auth: true
+  # The same for the Redis port, where false lets clients log in with a password alone. Unless set, it follows client_auth.
+#  redis_client_auth: true
   # required encrypts every connection. Two modes help to enable TLS on a running cluster (docs/guide/deploying.md);
   # both accept plaintext and TLS. offered connects to other nodes in plaintext, preferred with TLS.
 #  mode: required

@@ -104,6 +104,9 @@ static const struct config_key keys[] = {
 	KEY("tls", "client_auth", CONFIG_BOOL, "true", 0, 0, tls_client_auth,
 	    "Require a client certificate signed by the CA (mutual TLS). With `false`, anyone who "
 	    "can connect has full access until users are enabled"),
+	KEY("tls", "redis_client_auth", CONFIG_BOOL, "true", 0, 0, tls_redis_client_auth,
+	    "The same for the Redis port. Unless set, it follows `tls.client_auth`. With `false` and users enabled, "
+	    "`rediss://user:password@host` is all that a client needs"),
 	KEY("tls", "mode", CONFIG_TLS_MODE, "required", 0, 0, tls_mode,
 	    "`required` encrypts all connections. Two modes help to enable TLS on a running cluster; "
 	    "both accept plaintext and TLS. `offered` connects to other nodes in plaintext, "
@@ -336,6 +339,8 @@ static void fit_memory(struct config *c)
 
 static void fill_automatic(struct config *c)
 {
+	if (c->sources[config_find(slice_str("tls.redis_client_auth")) - keys] == CONFIG_DEFAULT)
+		c->tls_redis_client_auth = c->tls_client_auth;
 	if (c->shards == 0) {
 		uint64_t cores = machine_cores();
 		c->shards = cores <= 4 ? 1 : MIN(cores / 2, (uint64_t)16);

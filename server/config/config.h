@@ -60,7 +60,7 @@ struct config {
 	bool insecure;
 	/* tls */
 	char *tls_ca_file, *tls_cert_file, *tls_key_file; /* empty: connections are not encrypted */
-	bool tls_client_auth;
+	bool tls_client_auth, tls_redis_client_auth;
 	bool tls_http;
 	enum tls_mode tls_mode;
 	/* limits */

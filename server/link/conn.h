@@ -127,6 +127,7 @@ struct conn_config {
 	struct server_stats *stats;
 	struct tls *tls;        /* NULL: connections are not encrypted */
 	bool clients_certified; /* encrypted, clients show a certificate, as nodes do */
+	bool streams_certified; /* the same for clients of the Redis port */
 	bool plain_too;         /* who does not speak TLS is taken as well */
 	uint32_t inflight_max;
 	uint32_t value_size_max;          /* from clients; nodes may send up to VALUE_SIZE_MAX */

@@ -312,6 +312,19 @@ void conn_format_remote(const struct conn *c, char ret[ADDRESS_TEXT_SIZE])
 		snprintf(ret, ADDRESS_TEXT_SIZE, "unknown");
 }
 
+static const char *handshake_advice(const struct conn *c)
+{
+	if (c->kind == HELLO_PEER)
+		return "give that node a certificate from the CA in tls.ca_file";
+	if (c->stream && c->set->config.streams_certified)
+		return "connect with TLS 1.3 and a client certificate from the CA in tls.ca_file, or set "
+		       "tls.redis_client_auth: false";
+	if (!c->stream && c->set->config.clients_certified)
+		return "connect with TLS 1.3 and a client certificate from the CA in tls.ca_file, or set "
+		       "tls.client_auth: false";
+	return "connect with TLS 1.3";
+}
+
 /** Each port has its own rate limit, so that the noise of one does not hide the failures of another. */
 static void log_handshake(const struct conn *c)
 {
@@ -323,16 +336,9 @@ static void log_handshake(const struct conn *c)
 		return;
 	char from[ADDRESS_TEXT_SIZE];
 	conn_format_remote(c, from);
-	bool needs_certificate = c->kind == HELLO_PEER || c->set->config.clients_certified;
-	log_warn(
-		"handshake.failed", L_STR("door", doors[door]), L_STR("from", from),
-		L_STR("reason", transport_why(&c->transport)),
-		L_STR("action",
-		      !needs_certificate ? "connect with TLS 1.3"
-		      : c->kind == HELLO_PEER
-			      ? "give that node a certificate from the CA in tls.ca_file"
-			      : "connect with TLS 1.3 and a client certificate from the CA in tls.ca_file, or set tls.client_auth: false"),
-		L_U64("suppressed", suppressed));
+	log_warn("handshake.failed", L_STR("door", doors[door]), L_STR("from", from),
+		 L_STR("reason", transport_why(&c->transport)), L_STR("action", handshake_advice(c)),
+		 L_U64("suppressed", suppressed));
 }
 
 /** No encryption was agreed on. Who does not know of it is told; the others heard why from the handshake. */

@@ -48,7 +48,7 @@ static _Atomic uint64_t *gauge_of(struct conn *c)
 }
 
 /** Who connects and says nothing cannot keep the others out. */
-static void open_transport(struct conn_set *set, struct conn *c, int fd)
+static void open_transport(struct conn_set *set, struct conn *c, int fd, bool is_stream)
 {
 	if (!set->config.tls) {
 		transport_init_tcp(&c->transport, fd);
@@ -59,7 +59,8 @@ static void open_transport(struct conn_set *set, struct conn *c, int fd)
 		stats_add(&set->config.stats->connections_timed_out, 1);
 		conn_close(container_of(ilist_first(&silent->watch), struct conn, watch_link));
 	}
-	bool certified = c->kind == HELLO_PEER || set->config.clients_certified;
+	bool certified = c->kind == HELLO_PEER ||
+			 (is_stream ? set->config.streams_certified : set->config.clients_certified);
 	tls_accept(set->config.tls, &c->transport, fd, certified);
 	if (!certified)
 		tls_ask_certificate(&c->transport);
@@ -81,7 +82,7 @@ void conn_accept_stream(struct conn_set *set, int fd, enum hello_kind kind, cons
 	c->kind = kind;
 	c->peer = NODE_NONE;
 	c->handle = (uint64_t)slot->generation << 32 | index;
-	open_transport(set, c, fd);
+	open_transport(set, c, fd, stream != NULL);
 	slot->conn = c;
 	ilist_push_back(&set->all, &c->all_link);
 	set->count++;

@@ -204,6 +204,7 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 					    .stats = &server->stats,
 					    .tls = server->tls,
 					    .clients_certified = server->config->tls_client_auth,
+					    .streams_certified = server->config->tls_redis_client_auth,
 					    .plain_too = server->config->tls_mode != TLS_REQUIRED,
 					    .inflight_max = (uint32_t)server->config->limits_inflight,
 					    .value_size_max = (uint32_t)server->config->limits_value_size});

@@ -66,7 +66,7 @@ def a_redis_client_without_a_certificate_is_explained_in_the_log(c):
             equal(link('PING'), None)
         return [line for line in logged(c, 'handshake.failed') if 'door=redis' in line]
     line = wait_for('a line', refused)[0]
-    for part in 'from=127.0.0.1:', 'it sent no certificate', 'tls.client_auth':
+    for part in 'from=127.0.0.1:', 'it sent no certificate', 'tls.redis_client_auth':
         contains(line, part)
 
 

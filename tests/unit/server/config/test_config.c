@@ -271,6 +271,7 @@ static void yaml_means_what_it_means_elsewhere(void **state)
 	assert_string_equal(config.join_seeds, "127.0.0.1:1,[::1]:2");
 	assert_true(config.insecure);
 	assert_false(config.tls_client_auth);
+	assert_false(config.tls_redis_client_auth);
 	assert_int_equal(config.log_level, LOG_WARN);
 	assert_refused("node: {data_dir: null}\n", "node.data_dir is missing");
 	assert_refused("node: {data_dir: ~}\n", "node.data_dir is missing");
@@ -324,6 +325,7 @@ static void certificates_take_the_place_of_a_trusted_network(void **state)
 	assert_int_equal(parse(buf_cstr(&text), NULL, &config, &why), KV_OK);
 	assert_true(config_is_encrypted(&config));
 	assert_true(config.tls_client_auth);
+	assert_true(config.tls_redis_client_auth);
 	/* The status page is not encrypted. */
 	buf_clear(&text);
 	buf_printf(&text, "node: {data_dir: /d}\nlisten: {http: \"10.0.0.1:7201\"}\n%s", tls);
