@@ -8,6 +8,9 @@
 
 #include "collection/encoding.h"
 
+/* A stream's entries never replace each other, so callers refuse one that has fewer items than were added. */
+#define COLL_REPEATED_ID_TEXT "two entries of the stream have the same ID; give each its own"
+
 struct coll_builder {
 	enum value_type type;
 	uint32_t count;   /* read-only: items added, repeats included */

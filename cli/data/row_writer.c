@@ -421,8 +421,12 @@ static void end_parts(struct row_writer *w)
 		pthread_mutex_unlock(&w->lock);
 		commit_staging(&j->staging, j->ticket);
 	} else if (!j->overflowed) {
-		coll_builder_finish(&j->builder, &j->row.value);
-		send_whole(ticket_for(w, &j->row, j->line), &j->row);
+		if (coll_builder_finish(&j->builder, &j->row.value) < j->builder.count &&
+		    j->row.type == VALUE_STREAM)
+			row_writer_reject(w, j->line, 1, "not stored",
+					  &(struct error){.status = KV_INVALID, .message = COLL_REPEATED_ID_TEXT});
+		else
+			send_whole(ticket_for(w, &j->row, j->line), &j->row);
 	}
 	coll_builder_release(&j->builder);
 	row_release(&j->row);

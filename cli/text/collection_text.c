@@ -143,6 +143,7 @@ enum kv_status collection_text_read(enum value_type type, struct slice text, str
 	} while (take_mark(&text, ','));
 	if (!take_mark(&text, end) || json_text_trim(text).size > 0)
 		return malformed(&builder, err);
-	coll_builder_finish(&builder, out);
+	if (coll_builder_finish(&builder, out) < builder.count && type == VALUE_STREAM)
+		return error_set(err, KV_INVALID, COLL_REPEATED_ID_TEXT);
 	return KV_OK;
 }

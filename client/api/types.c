@@ -57,7 +57,8 @@ enum kv_status kv_collection_encode(enum kv_type type, const struct kv_member *m
 		coll_builder_add(&builder, &item);
 	}
 	CLEANUP(buf_release) struct buf value = BUF_INIT;
-	coll_builder_finish(&builder, &value);
+	if (coll_builder_finish(&builder, &value) < count && type == KV_TYPE_STREAM)
+		return client_error(err, KV_INVALID, COLL_REPEATED_ID_TEXT);
 	*ret_value = kv_slice_of(memcpy(xmalloc(value.size), value.data, value.size), value.size);
 	return client_ok(err);
 }

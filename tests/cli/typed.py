@@ -86,6 +86,7 @@ def bad_collections_are_refused(c):
     for kind, value, words in [('set', [], 'is empty'), ('bitmap', ['a'], 'type must be'),
                                ('stream', [['1-0', ['f']]], 'member 1'),
                                ('stream', [['0', ['f', 'v']]], 'above 0-0'),
+                               ('stream', [['1-0', ['f', 'v']], ['1', ['g', 'w']]], 'the same ID'),
                                ('hash', ['a'], 'member 1'),
                                ('zset', [['a', 1], ['b', 'nan']], 'member 2'), ('list', [['a']], 'malformed'),
                                ('list', 'a', 'malformed'), ('set', [{'b64': '?'}], 'malformed'),
@@ -93,6 +94,9 @@ def bad_collections_are_refused(c):
         code, _, talk = c.run('load', '-', '--bucket', '50', *STRONG, stdin=lines({'k': (kind, value)}))
         equal((kind, code), (kind, 2))
         contains(talk, words)
+    parts = [{'key': 'k', 'type': 'stream', 'part': n, 'more': n < 2, 'value': [['1', ['f', 'v']]]} for n in (1, 2)]
+    code, _, talk = c.run('load', '-', '--bucket', '50', *STRONG, stdin='\n'.join(map(json.dumps, parts)).encode())
+    equal((code, 'the same ID' in talk), (2, True))
     c.must('config', 'set', 'limits.value_size', '8MiB')
     equal(c.json('scan', '--bucket', '50', *STRONG), [])
 

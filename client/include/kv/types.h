@@ -135,8 +135,8 @@ bool kv_collection_next(enum kv_type type, struct kv_slice value, size_t *positi
 
 /**
  * Makes the value of a collection from COUNT members in any order. Except in a list, the last one of a name counts. Free
- * ret_value->data with free. KV_INVALID: TYPE is no collection, COUNT is 0, or a score is NaN. KV_TOO_LARGE: the members
- * exceed 16 MiB.
+ * ret_value->data with free. KV_INVALID: TYPE is no collection, COUNT is 0, a score is NaN, or a stream repeats an ID.
+ * KV_TOO_LARGE: the members exceed 16 MiB.
  */
 enum kv_status kv_collection_encode(enum kv_type type, const struct kv_member *members, size_t count,
 				    struct kv_slice *ret_value, struct kv_error *err);

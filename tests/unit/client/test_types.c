@@ -36,6 +36,8 @@ static void what_is_no_collection_is_refused(void **state)
 	assert_int_equal(kv_collection_encode(KV_TYPE_SET, &member, 0, &value, NULL), KV_INVALID);
 	assert_int_equal(kv_collection_encode(KV_TYPE_ZSET, &member, 1, &value, NULL), KV_INVALID);
 	assert_int_equal(kv_collection_encode(KV_TYPE_LIST, &huge, 1, &value, NULL), KV_TOO_LARGE);
+	const struct kv_member entry = {.name = kv_slice_str("an ID, 16 bytes.")}, twice[] = {entry, entry};
+	assert_int_equal(kv_collection_encode(KV_TYPE_STREAM, twice, 2, &value, NULL), KV_INVALID);
 }
 
 int main(void)
