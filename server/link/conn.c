@@ -62,7 +62,8 @@ void conn_hold(struct conn *c, bool held)
 
 void conn_update_reading(struct conn *c)
 {
-	bool wanted = c->ahead ? conn_ahead_update(c) : !conn_is_paused(c) && !c->input_ended;
+	bool has_room = !conn_is_paused(c) || (c->awaits_end && !conn_memory_is_short(c));
+	bool wanted = c->ahead ? conn_ahead_update(c) : has_room && !c->input_ended;
 	if (c->state == CONN_DEAD || wanted == c->reading)
 		return;
 	c->reading = wanted;

@@ -84,6 +84,7 @@ struct conn {
 	void *session;                    /* the stream's */
 	bool input_ended;                 /* stream: the client sends no more, but may wait for replies */
 	struct transport transport;       /* private, and all below */
+	bool awaits_end;                  /* by conn_await_end */
 	bool held;                        /* by conn_hold */
 	struct event read_event, write_event;
 	bool reading, writing, ended;
@@ -202,6 +203,12 @@ void conn_output_close(struct conn *c);
 /** True if the client has closed its side, also while the connection is not read. Asks the kernel. */
 bool conn_has_hung_up(const struct conn *c);
 
+/**
+ * A client's close arrives only after all that it has sent. So while AWAITS, a stream that is held is read ahead, unless memory is
+ * short. Takes effect with the next conn_hold.
+ */
+static inline void conn_await_end(struct conn *c, bool awaits) { c->awaits_end = awaits; }
+
 /** Stops or resumes reading. */
 void conn_hold(struct conn *c, bool held);
 
@@ -287,6 +294,9 @@ void conn_ahead_check(struct conn *c, usec_t still_us);
 void conn_ahead_add(struct conn *c, const uint8_t *data, size_t size);
 void conn_ahead_end(struct conn *c);
 bool conn_ahead_update(struct conn *c);
+
+/** Internal: an open stream begins to read ahead. */
+void conn_ahead_begin(struct conn *c);
 
 /** Internal: drops what was read ahead, if anything. */
 void conn_ahead_free(struct conn *c);

@@ -4,6 +4,7 @@
  *
  * Back-pressure would deadlock with such a client. So while a backlog of output stands still, input is still read, and is
  * queued without being executed. When the client reads again, the stream gets one piece of the queue in each round of the loop.
+ * The same lets a stream see its client close while a command blocks (conn_await_end).
  *
  * The queue grows until half of the memory budget is in use. If the client then reads nothing for CONN_FULL_US, its pipeline is
  * cut: the queue and all further input are dropped, so that its write ends. It gets the replies that it is owed, and an error.
@@ -90,6 +91,14 @@ static void on_timer(void *data)
 	conn_update_reading(c);
 }
 
+void conn_ahead_begin(struct conn *c)
+{
+	KV_ASSERT(c->stream && !c->ahead);
+	c->ahead = xcalloc(1, sizeof *c->ahead);
+	ilist_init(&c->ahead->pieces);
+	loop_timer_init(&c->ahead->timer, c->set->config.loop, on_timer, c);
+}
+
 bool conn_ahead_update(struct conn *c)
 {
 	struct conn_ahead *a = c->ahead;
@@ -97,6 +106,8 @@ bool conn_ahead_update(struct conn *c)
 		a->is_armed = true;
 		loop_timer_set(&a->timer, clock_mono_us() + 1);
 	}
+	if (c->awaits_end && !conn_memory_is_short(c))
+		return !a->has_ended;
 	return !a->has_ended && (a->is_cut || (c->stalled && !a->is_full && conn_is_backlogged(c)));
 }
 
@@ -137,9 +148,7 @@ void conn_ahead_check(struct conn *c, usec_t still_us)
 		if (c->ahead->is_full && !c->ahead->is_cut && still_us >= CONN_FULL_US)
 			cut(c);
 	} else if (!c->input_ended) {
-		c->ahead = xcalloc(1, sizeof *c->ahead);
-		ilist_init(&c->ahead->pieces);
-		loop_timer_init(&c->ahead->timer, c->set->config.loop, on_timer, c);
+		conn_ahead_begin(c);
 	}
 	conn_update_reading(c);
 }

@@ -260,6 +260,8 @@ static void process(struct conn *c, const uint8_t *data, size_t size)
 	if (c->stream) {
 		if (c->watch == &c->set->linger_watch)
 			conn_watch_end(c); /* its client reads the error only after it has sent all */
+		if (c->awaits_end && !c->ahead && c->state == CONN_OPEN && c->in.size + size > SMALL_INPUT)
+			conn_ahead_begin(c);
 		(c->ahead ? conn_ahead_add : conn_show_stream)(c, data, size);
 		return;
 	}
