@@ -32,6 +32,8 @@ node:
 #redis:
   # The bucket behind database 0. It is created on first use. Use the same value on every node.
 #  bucket: redis
+  # The name of the master for Sentinel clients. Use the same value on every node.
+#  master_name: kvd
   # With false, the commands of a connection keep their order only on each key.
 #  ordered: true
   # FLUSHALL empties the selected database and those below this number.
@@ -44,6 +46,8 @@ node:
 #  client: ""
   # For other nodes. Empty means listen.peer.
 #  peer: ""
+  # For Sentinel clients. Empty means listen.redis, with the host of advertise.client in place of 0.0.0.0.
+#  redis: ""
 
 # How an empty node forms or joins a cluster by itself.
 #join:

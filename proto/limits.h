@@ -136,6 +136,7 @@
 #define PING_INTERVAL_US (500 * USEC_PER_MSEC)
 #define PING_SUSPECT_US  (1500 * USEC_PER_MSEC) /* silence until SUSPECT */
 #define PING_DOWN_US     (2000 * USEC_PER_MSEC) /* silence until DOWN */
+#define STRANDED_US      (1500 * USEC_PER_MSEC) /* a node cannot serve strong requests, until it sends clients away */
 #define PING_UP_COUNT    2u                     /* answers in a row until UP again */
 
 /* Distance between regions (replication/peers/distance.h, client/link/link_distance.c). */

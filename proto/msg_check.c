@@ -34,6 +34,7 @@ enum kv_status body_check_hello(const struct msg *m)
 	CHECK(at_most(h->user.size, NAME_SIZE_MAX));
 	CHECK(at_most(h->peer_address.size, ADDRESS_SIZE_MAX));
 	CHECK(at_most(h->http_address.size, ADDRESS_SIZE_MAX));
+	CHECK(at_most(h->redis_address.size, ADDRESS_SIZE_MAX));
 	CHECK(at_most(h->auth_mechanisms.size, AUTH_MECHANISMS_SIZE_MAX));
 	CHECK(check_marks(h->marks, HELLO_MARKS_MAX));
 	return at_most(h->message.size, MESSAGE_SIZE_MAX);

@@ -19,14 +19,15 @@ struct msg_hello {
 	enum hello_kind kind;
 	uint32_t proto_min, proto_max; /* reply: both are the chosen one */
 	uint64_t features;
-	struct uuid cluster;       /* zero: none yet */
-	struct uuid node;          /* zero for clients */
-	node_id index;             /* NODE_NONE for clients and nodes without a map */
-	uint64_t incarnation;      /* starts of this node so far */
-	uint64_t boot_nonce;       /* random at each start: tells two processes with one identity apart */
-	struct slice name;         /* client name and version, or node name */
-	struct slice peer_address; /* where the sender listens for peers; empty for clients */
-	struct slice http_address; /* of its status page, as others reach it; empty: none */
+	struct uuid cluster;        /* zero: none yet */
+	struct uuid node;           /* zero for clients */
+	node_id index;              /* NODE_NONE for clients and nodes without a map */
+	uint64_t incarnation;       /* starts of this node so far */
+	uint64_t boot_nonce;        /* random at each start: tells two processes with one identity apart */
+	struct slice name;          /* client name and version, or node name */
+	struct slice peer_address;  /* where the sender listens for peers; empty for clients */
+	struct slice http_address;  /* of its status page, as others reach it; empty: none */
+	struct slice redis_address; /* the same for its Redis port */
 	uint64_t map_epoch;
 	uint32_t frame_size_max;
 	uint32_t window; /* requests the sender accepts unanswered */

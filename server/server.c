@@ -600,6 +600,7 @@ void server_close(struct server *s)
 	map_log_release(&s->map_log);
 	settings_release(&s->settings);
 	pages_release(&s->pages);
+	pages_release(&s->redis_ports);
 	fatal_set_store(NULL, NULL);
 	fatal_set_data_dir(NULL);
 	store_close(s->store);

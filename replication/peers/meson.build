@@ -6,6 +6,7 @@ replication_sources += files(
   'health.c',
   'map_spread.c',
   'nearest.c',
+  'obstacle.c',
   'probe.c',
   'reply.c',
   'welcome.c',

@@ -76,6 +76,7 @@ static void describe_node(struct shard *s, struct msg_hello *ret)
 	ret->window = s->conns.config.inflight_max;
 	ret->shards = s->server->shard_count;
 	ret->http_address = slice_str(s->server->pages.own);
+	ret->redis_address = slice_str(s->server->redis_ports.own);
 }
 
 void greeting_fill(struct shard *s, struct msg_hello *ret)
@@ -182,6 +183,7 @@ void greeting_take(struct shard *s, struct conn *c, const struct msg_hello *hell
 	else
 		let_in(s, c, hello);
 	pages_note(&s->server->pages, hello->index, hello->http_address);
+	pages_note(&s->server->redis_ports, hello->index, hello->redis_address);
 }
 
 bool greeting_is_settled(struct shard *s, struct conn *c)

@@ -51,6 +51,8 @@ static const struct config_key keys[] = {
 	KEY("redis", "bucket", CONFIG_NAME, "redis", 1, NAME_SIZE_MAX, redis_bucket,
 	    "Name or number of the bucket that Redis clients see as database 0. A missing one is created with strong "
 	    "writes and strong reads. Use the same value on every node."),
+	KEY("redis", "master_name", CONFIG_NAME, "kvd", 1, NAME_SIZE_MAX, redis_master_name,
+	    "Name of the master for [Sentinel clients](redis.md#sentinel). Use the same value on every node."),
 	KEY("redis", "ordered", CONFIG_BOOL, "true", 0, 0, redis_ordered,
 	    "The commands of a connection take effect in the order in which they were sent. With `false`, only those on "
 	    "one key do, unless the connection sends `KV.ORDER connection`."),
@@ -61,6 +63,9 @@ static const struct config_key keys[] = {
 	    "Address that clients use to reach this node. Defaults to `listen.client`"),
 	KEY("advertise", "peer", CONFIG_ADDRESS, "", 0, ADDRESS_SIZE_MAX - 1, advertise_peer,
 	    "Address that other nodes use to reach this node. Defaults to `listen.peer`"),
+	KEY("advertise", "redis", CONFIG_ADDRESS, "", 0, ADDRESS_SIZE_MAX - 1, advertise_redis,
+	    "Address that Sentinel clients are given for this node. Defaults to `listen.redis`, with the host of "
+	    "`advertise.client` if that listens on every interface."),
 	KEY("join", "seeds", CONFIG_ADDRESSES, "", 0, 3072, join_seeds,
 	    "Up to 16 peer addresses, separated by commas. A new node asks each in turn to admit it. "
 	    "A member that cannot reach any other node announces its address to them"),

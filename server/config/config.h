@@ -38,10 +38,12 @@ struct config {
 	char *listen_redis;                /* as listen_http */
 	/* redis */
 	char *redis_bucket;
+	char *redis_master_name;
 	bool redis_ordered;
 	uint64_t redis_flushall_databases;
 	/* advertise */
 	char *advertise_client, *advertise_peer; /* host:port that others dial; empty: the address listened on */
+	char *advertise_redis;
 	/* join */
 	char *join_seeds; /* host:port, separated by commas: whom an empty node asks to be admitted; empty: nobody */
 	char *join_token_file;    /* or empty */

@@ -170,6 +170,8 @@ bool config_check(const struct config *c, const struct config_text *texts, const
 				 config_line_of(texts, offsetof(struct config, advertise_client)), file, why);
 	good &= check_advertised("advertise.peer", c->advertise_peer,
 				 config_line_of(texts, offsetof(struct config, advertise_peer)), file, why);
+	good &= check_advertised("advertise.redis", c->advertise_redis,
+				 config_line_of(texts, offsetof(struct config, advertise_redis)), file, why);
 	if (c->join_token_file[0] && !c->join_seeds[0] && !c->join_initial_nodes[0]) {
 		buf_printf(why, "%s:%u: join.token_file needs join.seeds, the nodes to send the token to\n", file,
 			   config_line_of(texts, offsetof(struct config, join_token_file)));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
  * Where the nodes' status pages are: each says so in its HELLO when it connects to another, and the page of one node leads to
- * those of the others. Any thread.
+ * those of the others. A second table has their Redis ports, for SENTINEL. Any thread.
  */
 #ifndef KV_SERVER_PAGES_H
 #define KV_SERVER_PAGES_H

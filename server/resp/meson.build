@@ -33,6 +33,7 @@ server_sources += files(
   'commands/cmd_rename.c',
   'commands/cmd_scan.c',
   'commands/cmd_script.c',
+  'commands/cmd_sentinel.c',
   'commands/cmd_server.c',
   'commands/cmd_set.c',
   'commands/cmd_stream.c',

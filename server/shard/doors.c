@@ -78,6 +78,9 @@ enum kv_status doors_open(struct server *s, bool moved, struct error *err)
 		return status;
 	open_http(s);
 	pages_init(&s->pages, s->http_door.address, doors_advertised(s, HELLO_PEER));
+	const char *redis = config_redis_is_off(s->config) ? "" : s->config->advertise_redis;
+	pages_init(&s->redis_ports, redis[0] ? redis : s->redis_door.address,
+		   redis[0] ? redis : doors_advertised(s, HELLO_CLIENT));
 	return KV_OK;
 }
 

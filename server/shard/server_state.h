@@ -69,7 +69,7 @@ struct server {
 	struct server_door redis_door;                        /* the same */
 	struct resp_port *resp;                               /* NULL without that door */
 	struct lives lives;                                   /* shared */
-	struct pages pages;                                   /* shared */
+	struct pages pages, redis_ports;                      /* shared */
 	struct insight *insight;                              /* the HTTP port, or NULL */
 	struct settings settings;                             /* shared */
 	struct budget budget;                                 /* shared */

@@ -9,12 +9,29 @@
 #include "proto/codec.h"
 #include "replication/core/setback.h"
 #include "replication/hello.h"
+#include "replication/peers/obstacle.h"
 #include "server/access/caller.h"
 #include "server/shard/page_fetch.h"
 #include "server/shard/progress.h"
 #include "server/shard/rehash.h"
 #include "server/shard/shard_memory.h"
 #include "server/shard/throttle.h"
+
+/* Retries bridge a short outage, which costs less than moving all clients. */
+static void check_obstacle(struct shard *s, usec_t now_us)
+{
+	const char *why = obstacle_find(s->node.core);
+	if (!why || s->obstacle_us == 0)
+		s->obstacle_us = why ? now_us : 0;
+	if (now_us < s->obstacle_us + STRANDED_US + node_core_span_us(s->node.core) && !s->stranded)
+		return;
+	if (s->index == 0 && why && !s->stranded)
+		log_warn("node.stranded", L_STR("reason", why),
+			 L_STR("action", "strong requests need another node; see kvctl doctor"));
+	else if (s->index == 0 && !why && s->stranded)
+		log_info("node.stranded_ended", L_STR("reason", s->stranded));
+	s->stranded = why;
+}
 
 static void publish(struct shard *s)
 {
@@ -33,6 +50,7 @@ static void publish(struct shard *s)
 	s->status.index = node_core_index(s->node.core);
 	s->status.epoch = node_core_epoch(s->node.core);
 	s->status.ready = node_core_is_ready(s->node.core);
+	s->status.stranded = s->stranded;
 	const struct catalog *before = s->catalog;
 	s->catalog = catalog_ref(node_core_catalog(s->node.core));
 	catalog_unref(before);
@@ -133,6 +151,7 @@ static void on_house(void *data)
 		s->ask_us = now_us + SHARD_ASK_US;
 		ask_core(s);
 	}
+	check_obstacle(s, now_us);
 	publish(s);
 	s->intake.admission.span_us = node_core_span_us(s->node.core);
 	if (s->index == 0)

@@ -32,6 +32,7 @@ struct shard_status {
 	node_id index;
 	uint64_t epoch;
 	bool ready;
+	const char *stranded;                    /* as in struct shard */
 	uint64_t clock_wait_ms, clock_offset_ms; /* see replication/core/setback.h */
 };
 
@@ -50,7 +51,9 @@ struct shard {
 	struct server *server;  /* read-only */
 	uint32_t index;         /* read-only */
 	uint64_t feature_level; /* read-only: of the cluster, as this shard knows it; 0 without one */
-	struct loop loop;       /* private, and all below */
+	usec_t obstacle_us; /* read-only: since when it has had one (replication/peers/obstacle.h); 0: it has none */
+	const char *stranded; /* read-only: that obstacle, once it has lasted STRANDED_US; otherwise NULL */
+	struct loop loop;     /* private, and all below */
 	pthread_t thread;
 	struct node node;
 	struct conn_set conns;

@@ -80,6 +80,7 @@ static int parse_line(struct slice line, struct http_request *ret)
 	ret->keep = one_one;
 	const uint8_t *query = memchr(target.data, '?', target.size);
 	ret->path = query ? slice_of(target.data, (size_t)(query - target.data)) : target;
+	ret->query = query ? slice_of(query + 1, target.size - ret->path.size - 1) : slice_of(NULL, 0);
 	return 0;
 }
 
@@ -117,6 +118,21 @@ enum http_parse http_request_parse(struct slice bytes, struct http_request *ret,
 	while (*ret_code == 0 && cut(&rest, "\r\n", &line))
 		*ret_code = parse_header(line, ret);
 	return *ret_code ? HTTP_REFUSED : HTTP_PARSED;
+}
+
+bool http_request_parameter(const struct http_request *request, const char *name, struct slice *ret)
+{
+	for (struct slice rest = request->query, pair, key; rest.size > 0;) {
+		if (!cut(&rest, "&", &pair)) {
+			pair = rest;
+			rest.size = 0;
+		}
+		if (cut(&pair, "=", &key) && slice_equal(key, slice_str(name))) {
+			*ret = pair;
+			return true;
+		}
+	}
+	return false;
 }
 
 const char *http_reason(int code)

@@ -14,6 +14,7 @@
 
 struct http_request {
 	struct slice path;        /* begins with '/'; without the query; not decoded */
+	struct slice query;       /* after the '?'; not decoded */
 	struct slice credentials; /* of Authorization: Basic, still in base64; empty: none */
 	bool head;                /* HEAD */
 	bool keep;                /* the connection stays open */
@@ -28,6 +29,9 @@ enum http_parse {
 
 /** Looks at what BYTES begin with. *ret borrows from BYTES. REFUSED: *ret_code is 400, 405, 413, 414, 431 or 505. */
 MUST_USE enum http_parse http_request_parse(struct slice bytes, struct http_request *ret, int *ret_code);
+
+/** The first value of NAME in the query, not decoded. False if there is none. */
+bool http_request_parameter(const struct http_request *request, const char *name, struct slice *ret);
 
 /** "Not Found". Static storage. */
 const char *http_reason(int code);

@@ -18,7 +18,8 @@ struct insight {
 	struct loop_timer step;
 	struct arena arena; /* of the model */
 	struct status model;
-	usec_t model_us; /* when it was collected; 0: never */
+	usec_t model_us;                    /* when it was collected; 0: never */
+	const struct http_request *request; /* while it is answered */
 	struct trend trend;
 	struct hist recent_us[OPSTATS_OP_COUNT][OPSTATS_LEVEL_COUNT];
 };
@@ -51,8 +52,20 @@ static void get_health(struct insight *i, struct http_answer *answer)
 static void get_readiness(struct insight *i, struct http_answer *answer)
 {
 	const char *why;
+	struct slice level = slice_str("eventual");
+	bool is_strong =
+		http_request_parameter(i->request, "level", &level) && slice_equal(level, slice_str("strong"));
+	if (!is_strong && !slice_equal(level, slice_str("eventual"))) {
+		answer->code = 400;
+		buf_append_str(&answer->body, "level must be strong or eventual\n");
+		return;
+	}
 	refresh(i);
 	bool fit = status_is_fit(&i->model, &why);
+	if (fit && is_strong && i->model.stranded) {
+		fit = false;
+		why = i->model.stranded;
+	}
 	answer->code = fit ? 200 : 503;
 	buf_append_str(&answer->body, fit ? "ready" : why);
 	if (i->model.core.starting && i->model.core.awaited != NODE_NONE)
@@ -114,6 +127,7 @@ static void on_request(void *owner, struct http_client *client, const struct htt
 		     {"/readyz", get_readiness, true},
 		     {"/ok-to-stop", get_stop_check, true}};
 	struct insight *i = owner;
+	i->request = request;
 	for (size_t k = 0; k < ARRAY_SIZE(pages); k++) {
 		if (slice_equal(request->path, slice_str(pages[k].path)) &&
 		    (pages[k].open || http_gate_admit(i->server, client, request, answer)))

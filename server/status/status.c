@@ -162,11 +162,13 @@ void status_collect_counts(struct server *server, struct status *ret)
 	memset(&ret->core, 0, sizeof ret->core);
 	fill_who(server, ret);
 	ret->ready = true;
+	ret->stranded = NULL;
 	ret->numbers.clock_wait_ms = 0;
 	for (uint32_t i = 0; i < server->shard_count; i++) {
 		shard_status_copy(server->shards[i], &one);
 		merge_core(&ret->core, &one.core);
 		ret->ready = ret->ready && one.ready;
+		ret->stranded = ret->stranded ? ret->stranded : one.stranded;
 		ret->numbers.clock_wait_ms = MAX(ret->numbers.clock_wait_ms, one.clock_wait_ms);
 		if (i > 0)
 			continue;

@@ -75,9 +75,10 @@ struct status {
 
 	/* Fit to serve? */
 	bool joined;
-	bool ready;    /* every core can issue versions */
-	bool draining; /* it is going down */
-	bool map_old;  /* a peer told of a newer map for longer than STATUS_MAP_LAG_US */
+	bool ready;           /* every core can issue versions */
+	bool draining;        /* it is going down */
+	bool map_old;         /* a peer told of a newer map for longer than STATUS_MAP_LAG_US */
+	const char *stranded; /* why strong requests need another node, in static storage; or NULL */
 
 	/* Counted. */
 	struct core_stats core; /* of all cores together; of peers the gloomiest view */

@@ -25,7 +25,7 @@ OPEN = UNCOUNTED | {'TXN_OUTCOME'}
 BUCKETLESS = {'TXN_OUTCOME', 'ARCHIVE', 'CATALOG_EXPORT'}
 # Redis commands that touch no key.
 KEYLESS = {'ping', 'echo', 'auth', 'hello', 'select', 'kv.consistency', 'kv.order',
-           'quit', 'reset', 'multi', 'exec', 'discard',
+           'quit', 'reset', 'multi', 'exec', 'discard', 'role', 'sentinel',
            'unwatch', 'unsubscribe', 'punsubscribe', 'sunsubscribe',
            'time', 'wait', 'client', 'info', 'config', 'command', 'script'}
 # Channels count as keys of database 0, whichever is selected.

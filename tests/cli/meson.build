@@ -65,6 +65,7 @@ cli_tests = {
   'quota': [files('quota.py'), kvctl, kvd],
   'kvctl_load_redis': [files('load_redis.py'), kvctl, kvd],
   'redis_blocking': [files('redis_blocking.py'), kvctl, kvd],
+  'redis_stranded': [files('redis_stranded.py'), kvctl, kvd],
   'redis_channels': [files('redis_channels.py'), kvctl, kvd],
   'large_collections': [files('large_collections.py'), kvctl, kvd, collection_driver],
   'typed': [files('typed.py'), kvctl, kvd],
@@ -93,7 +94,7 @@ cli_tests = {
 cli_sanitized = ['redis_blocking', 'redis_large', 'redis_port', 'redis_scripts', 'redis_collections', 'redis_channels', 'kvctl_shell', 'kvctl_usage']
 # Those that scripts/test leaves to its phase slow.
 cli_slow = ['kvctl_zones', 'databases', 'recipes', 'kvctl_restore', 'kvctl_restore_state', 'kvctl_backup_txn', 'redis_clients', 'txn', 'disks', 'idle', 'insight', 'kvctl_export',
-  'kvctl_members', 'kvctl_trace', 'redis_info', 'distant', 'readiness']
+  'kvctl_members', 'kvctl_trace', 'redis_info', 'distant', 'readiness', 'redis_stranded']
 foreach name, args : cli_tests
   suite = ['cli'] + (name in cli_sanitized ? ['sanitized'] : []) + (name in cli_slow ? ['slow'] : [])
   test(name, find_program('/usr/bin/python3'), args: args, suite: suite, protocol: 'tap', timeout: 400,

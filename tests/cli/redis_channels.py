@@ -164,7 +164,10 @@ def subscribers_outlive_another_node_and_hear_it_when_it_is_back(c):
 
 
 def a_node_that_is_cut_off_sends_its_clients_away(c):
-    with subscriber(c, 0, 'SUBSCRIBE', 'alone') as listener, connect(c) as r:
+    def r(*command):
+        with connect(c) as fresh:
+            return fresh(*command)
+    with subscriber(c, 0, 'SUBSCRIBE', 'alone') as listener:
         c.kill('n2')
         c.kill('n3')
         try:

@@ -5,10 +5,12 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';
+import { bySentinel } from './ioredis_options.mjs';
 
 const { Queue, QueueEvents, Worker } = createRequire(`${process.env.KV_NODE_MODULES}/`)('bullmq');
 const [role, url, home] = process.argv.slice(2);
-const connection = { host: new URL(url).hostname, port: Number(new URL(url).port) };
+const connection = url.startsWith('{') ? bySentinel(JSON.parse(url), 12000)
+  : { host: new URL(url).hostname, port: Number(new URL(url).port) };
 const ignore = () => {};
 
 async function perform({ name }) {

@@ -6,7 +6,8 @@ that is used up. It returns a check that this is still so, which runs after a no
 
 Each trial is a process of trials.py, .mjs, .php or .rb, which lists its trials if it is given no name. It reads the
 lines "run URL KEY" and "check KEY". It answers each with "ok", "wrong TEXT", "error TEXT" after an exception, or
-"skip TEXT" if the library is not installed. Job queues have their own steps; see queues.py.
+"skip TEXT" if the library is not installed. Job queues have their own steps; see queues.py. The trial
+"failover" is that of failover.py.
 
 usage: libraries.py KVCTL KVD MODULES [--redis] [TRIAL...]      (TAP on stdout)
 
@@ -31,12 +32,15 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, '..', 'cli'))
 
 from cluster import Cluster, Skipped, equal, own_network, run_tests, wait_for  # noqa: E402
+from failover import by_sentinel, cut_off  # noqa: E402
 from queues import QUEUES, Queue  # noqa: E402
 from redis_order import during, five_nodes, kill_with_writes_in_flight, revive  # noqa: E402
+from redis_stranded import address_of, wait_until_serving  # noqa: E402
 from resp import PATIENCE, REDIS_SERVER, Connection, addresses  # noqa: E402
 
 PROGRAMS = [[sys.executable, '-B', 'trials.py'], ['node', 'trials.mjs'],
             ['php', 'trials.php'], ['ruby', 'trials.rb']]
+NODES = 'n1', 'n2', 'n3'
 HAPROXY = """
 global
     maxconn 4000
@@ -50,7 +54,8 @@ defaults
 listen kvd
     bind fd@{fd}
     balance roundrobin
-    default-server check inter 500ms fall 1 rise 1
+    option httpchk GET /readyz?level=strong
+    default-server check inter 500ms fall 1 rise 1 on-marked-down shutdown-sessions
     timeout check 10s
 """
 
@@ -148,10 +153,12 @@ def url_of(address):
 
 @contextlib.contextmanager
 def balancer(c):
+    wait_until_serving(c, NODES)
     with socket.create_server(('127.0.0.1', 0), backlog=1024) as door:
         with open(c.path('haproxy.cfg'), 'w', encoding='ascii') as file:
             file.write(HAPROXY.format(fd=door.fileno()))
-            file.writelines(f'    server n{i} {host}:{port}\n' for i, (host, port) in enumerate(addresses(c)))
+            file.writelines(f'    server {node} {host}:{port} port {address_of(c, node, "http")[1]}\n'
+                            for node, (host, port) in zip(NODES, addresses(c)))
         with running(shutil.which('haproxy', path=os.environ['PATH'] + ':/usr/sbin'), '-db', '-f', file.name,
                      pass_fds=[door.fileno()]):
             yield url_of(door.getsockname())
@@ -175,7 +182,7 @@ def kill_during(trials, c, node, step):
 
 def while_nodes_die(trials, c, url):
     trials.all('the job', lambda trial: trial.run(url))
-    for node in 'n1', 'n2', 'n3':
+    for node in NODES:
         kill_during(trials, c, node, lambda trial, killed: trial.keep_busy(url, killed))
         trials.all(f'the check without {node}', Trial.check)
         trials.all(f'the job without {node}', lambda trial: trial.run(url))
@@ -196,7 +203,7 @@ def job_queues(names, kvctl, kvd):
         queues.all('each kind of job', Queue.run_each_kind)
         queues.all('a stalled job', Queue.recover)
         tests = queues.verdicts('runs each kind of job that it has')
-        for node in 'n1', 'n2', 'n3':
+        for node in NODES:
             queues.all('a backlog', Queue.build_backlog)
             kill_during(queues, c, node, Queue.keep_adding)
             queues.all(f'the backlog without {node}', Queue.drain)
@@ -218,6 +225,17 @@ def on_five_nodes(kvctl, kvd):
             during([lambda: kill_with_writes_in_flight(c, 'n2'), lambda: revive(c, 'n2'), lambda: c.kill('n3')],
                    [rounds(addresses(c)[4], addresses(c)[0])])
     return [automatic_pipelines_of_ioredis_keep_their_order_and_replies_while_other_nodes_die]
+
+
+def by_health_check(kvctl, kvd):
+    def is_served(url):
+        with Connection(('127.0.0.1', int(url.split(':')[2]))) as r:
+            return r('SET', 'k', 'v') == '+OK'
+
+    def haproxy_sends_no_client_to_a_node_that_is_cut_off():
+        with Cluster(kvctl, kvd) as c, balancer(c) as url, cut_off(c):
+            wait_for('ten clients in a row', lambda: all(is_served(url) for _ in range(10)), PATIENCE)
+    return [haproxy_sends_no_client_to_a_node_that_is_cut_off]
 
 
 def cache_tags(kvctl, kvd):
@@ -258,10 +276,12 @@ def main(kvctl, kvd, modules, *words):
     with contextlib.ExitStack() as stack:
         tests = []
         if trials := [stack.enter_context(contextlib.closing(Trial(programs[name], name)))
-                      for name in names if name not in QUEUES]:
+                      for name in names if name not in (*QUEUES, 'failover')]:
             tests = on_redis(Trials(trials)) if '--redis' in words else on_kvd(Trials(trials), kvctl, kvd)
     if '--redis' not in words and (queues := [name for name in names if name in QUEUES]):
         tests += job_queues(queues, kvctl, kvd)
+    if not words or 'failover' in words:
+        tests += by_sentinel(kvctl, kvd, Trial, Trials) + by_health_check(kvctl, kvd)
     if not words:
         tests += on_five_nodes(kvctl, kvd) + cache_tags(kvctl, kvd)
     return run_tests([*tests, the_reference_lists_the_trials])

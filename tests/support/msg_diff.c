@@ -30,6 +30,7 @@ static const char *differ_hello(const struct msg_hello *a, const struct msg_hell
 	SAME_BYTES(name);
 	SAME_BYTES(peer_address);
 	SAME_BYTES(http_address);
+	SAME_BYTES(redis_address);
 	SAME(map_epoch);
 	SAME(frame_size_max);
 	SAME(window);

@@ -56,10 +56,23 @@ static bool may_match(struct slice literal)
 	return memcmp(literal.data, RESP_KEYSPACE, size) == 0 || memcmp(literal.data, RESP_KEYEVENT, size) == 0;
 }
 
+/** What clients of a Sentinel subscribe to. No node publishes there, but a refusal would keep them from connecting. */
+static bool is_sentinel_event(struct slice name)
+{
+	static const char *const names[] = {
+		"+switch-master", "switch-master", "[-+]sdown",          "[-+]odown",
+		"+slave",         "+sentinel",     "+slave-reconf-done", "+replica-reconf-done"};
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+		if (slice_equal(name, slice_str(names[i])))
+			return true;
+	}
+	return false;
+}
+
 static bool needs_watch(const struct resp_call *call, struct slice name)
 {
 	struct slice literal = resp_glob_prefix(name);
-	if (kind_of(call) == TOPIC_SHARD_CHANNEL)
+	if (kind_of(call) == TOPIC_SHARD_CHANNEL || is_sentinel_event(name))
 		return false;
 	return resp_notify_is_reserved(name) ||
 	       (is_for_patterns(call) && literal.size < name.size && may_match(literal));
@@ -206,10 +219,11 @@ static bool check_room(struct resp_call *call, const struct resp_scope *scope)
 }
 
 /* Patterns such as `*` and `__key*` cover both kinds of channels. Their notifications need no grant for the others. */
-static bool wants_topic(struct resp_call *call, struct slice literal, const struct resp_scope *scope)
+static bool wants_topic(struct resp_call *call, struct slice name, const struct resp_scope *scope)
 {
+	struct slice literal = is_for_patterns(call) ? resp_glob_prefix(name) : name;
 	struct error err;
-	if (!scope->watched)
+	if (!scope->watched && !is_sentinel_event(name))
 		return resp_channel_admit(call, OP_GET, literal);
 	return !resp_notify_is_reserved(literal) && resp_channel_check(call->session, literal, &err) == KV_OK;
 }
@@ -220,7 +234,7 @@ static void add(struct resp_call *call, struct slice name)
 	if ((is_for_patterns(call) && !resp_command_take_pattern(call, name)) ||
 	    (needs_watch(call, name) && !read_scope(call, name, &scope)) || !check_room(call, &scope))
 		return;
-	bool joins = wants_topic(call, is_for_patterns(call) ? resp_glob_prefix(name) : name, &scope);
+	bool joins = wants_topic(call, name, &scope);
 	if (call->failed)
 		return;
 	struct resp_subscription *sub =

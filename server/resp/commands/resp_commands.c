@@ -26,7 +26,7 @@ static const struct {
 	 "it has no bitmap or HyperLogLog operations", false},
 	{"fcall fcall_ro function module", "it has no functions or modules; use EVAL", false},
 	{"copy move swapdb lcs", "use GET, SET and DEL, with WATCH and MULTI if they must be atomic", false},
-	{"asking cluster failover psync readonly readwrite replconf replicaof role sentinel slaveof sync",
+	{"asking cluster failover psync readonly readwrite replconf replicaof slaveof sync",
 	 "any node serves any key, so connect as to a standalone server", true},
 	{"acl bgrewriteaof bgsave debug lastsave latency memory monitor object save shutdown slowlog",
 	 "use kvctl for administration", true},

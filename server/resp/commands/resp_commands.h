@@ -97,6 +97,8 @@
 	X("wait",           cmd_wait,        3, -1, RESP_ALONE | RESP_QUEUES) \
 	X("client",         cmd_client,     -2, -1, RESP_ALONE | RESP_QUEUES) \
 	X("info",           cmd_info,       -1, -1, RESP_ALONE | RESP_QUEUES | RESP_IN_SCRIPT) \
+	X("role",           cmd_role,        1, -1, RESP_QUEUES) \
+	X("sentinel",       cmd_sentinel,   -2, -1, RESP_QUEUES) \
 	X("config",         cmd_config,     -2, -1, RESP_QUEUES) \
 	X("command",        cmd_command,    -1, -1, RESP_QUEUES | RESP_IN_SCRIPT)
 

@@ -44,6 +44,8 @@ struct resp_host {
 	hlc_t (*clock)(struct resp_engine *e);      /* the cluster's */
 	uint64_t (*secret)(struct resp_engine *e);  /* a number that no client can guess */
 	bool (*is_stopping)(struct resp_engine *e); /* then only a pop in doubt is retried */
+	bool (*is_stranded)(
+		struct resp_engine *e); /* then a strong request is retried only in doubt; may be NULL */
 	/* Asks for resp_engine_tick at DUE_US, in place of any later time. With 0 it asks for one more, at once. */
 	void (*wake)(struct resp_engine *e, usec_t due_us);
 	/* True if R may be sent now. Otherwise the host calls resp_request_admitted later, unless R is withdrawn. */

@@ -73,6 +73,7 @@ struct resp_op {
 	enum resp_method method; /* METHOD_NONE while it waits */
 	hlc_t now;               /* on a view: its instant; otherwise 0 */
 	uint32_t taken;          /* results, on a view */
+	bool weak;               /* its level is not strong */
 	bool evaluated;          /* the results of those reads have the replies, in place of the collections */
 
 	/* private to this folder */
@@ -86,7 +87,6 @@ struct resp_op {
 	unsigned refused;  /* methods */
 	bool one_key;
 	bool is_large; /* see resp_op_meets_large */
-	bool weak;     /* its level is not strong */
 	bool returns;  /* a step replies with what it removed or replaced, which no retry can recover */
 	bool counted;  /* in resp_engine.writers */
 	bool hurried;  /* it has waited behind one that ran out of time, so it is not retried */

@@ -71,6 +71,7 @@ static void send_attempt(struct resp_request *r)
 		name_write(r, &m);
 	if (opcode_is_client(m.opcode))
 		m.request.typed = true;
+	r->is_weak = is_operation && request_level(&m) != LEVEL_STRONG;
 	r->state = REQUEST_SENT;
 	e->host->send(r, &m);
 }
@@ -159,6 +160,8 @@ static bool retry(struct resp_request *r, const struct msg_result *result)
 	if (retry_is_decided(result))
 		return false;
 	if (!r->in_doubt && r->retries == RETRIES_IN_DOUBT)
+		return false;
+	if (!r->in_doubt && !r->is_weak && e->host->is_stranded && e->host->is_stranded(e))
 		return false;
 	enum retry_safety safety = r->rid.client == 0 ? RETRY_READ : retry_safety_of_write(r->level);
 	bool may_pass =

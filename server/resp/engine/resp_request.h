@@ -56,6 +56,7 @@ struct resp_request {
 	hlc_t t0;
 	usec_t deadline_us;
 	enum msg_level level; /* of the last attempt */
+	bool is_weak;         /* that attempt was below level strong */
 	max_align_t host[];   /* zeroed, for the host */
 };
 

@@ -20,6 +20,7 @@ void resp_block_free(struct resp_block *block)
 	if (!block)
 		return;
 	resp_stats_add(&block->call->session->shared->stats.blocked, 0 - (uint64_t)block->is_counted);
+	conn_await_end(block->call->session->conn, false);
 	resp_wait_end(&block->waiter);
 	loop_timer_release(&block->check);
 	free(block);
@@ -32,9 +33,10 @@ static bool may_go_on(struct resp_call *call)
 {
 	struct resp_session *s = call->session;
 	bool is_gone = !resp_session_is_open(s) || conn_has_hung_up(s->conn);
-	if (!is_gone && !s->shard->draining)
+	if (!is_gone && !s->shard->draining && !s->shard->stranded)
 		return resp_gate_require(call, PERMIT_USER) && resp_gate_permits(call);
-	resp_call_fail(call, "TRYAGAIN the node is shutting down; reconnect and send the command again");
+	resp_call_fail(call, RESP_LEAVE_FORMAT,
+		       s->shard->stranded ? s->shard->stranded : "the node is shutting down");
 	call->muted |= is_gone;
 	s->closing = true;
 	return false;
@@ -106,6 +108,7 @@ void resp_block_start(struct resp_call *call, uint32_t key_count, enum value_typ
 			   .takes = call->command->flags & RESP_WRITE,
 			   .deadline_us = is_endless ? USEC_NEVER : clock_mono_us() + timeout_ms * USEC_PER_MSEC}};
 	loop_timer_init(&b->check, &s->shard->loop, on_check, b);
+	conn_await_end(s->conn, true);
 	check_later(b);
 	if (resp_wait_begin(&s->shared->engine, &b->waiter))
 		resp_steps_submit(call);

@@ -4,7 +4,8 @@
  *
  * It is described like any other, and its operation runs once for each attempt. An attempt that finds nothing leaves `tally`
  * at 0, and writes the reply for a time-out. In an EXEC or a script there is only that one attempt, as in Redis.
- * The wait also ends when the client is gone, a grant is revoked or the node shuts down. Only the first ends an attempt.
+ * The wait also ends when the client is gone, a grant is revoked, or the node shuts down or is stranded.
+ * Only the first ends an attempt.
  */
 #ifndef KV_SERVER_RESP_BLOCK_H
 #define KV_SERVER_RESP_BLOCK_H

@@ -153,11 +153,15 @@ void resp_call_fail_as(struct resp_call *call, struct slice reply)
 	buf_append_slice(&call->reply, reply);
 }
 
+static bool has_failed_with(const struct resp_call *call, const char *code)
+{
+	return call->failed &&
+	       slice_equal(slice_of(call->reply.data, MIN(call->reply.size, strlen(code))), slice_str(code));
+}
+
 bool resp_call_is_denied(const struct resp_call *call)
 {
-	struct slice code = slice_of(call->reply.data, MIN(call->reply.size, sizeof "-NOPERM"));
-	return call->failed &&
-	       (slice_equal(code, slice_str("-NOPERM ")) || slice_equal(code, slice_str("-NOAUTH ")));
+	return has_failed_with(call, "-NOPERM ") || has_failed_with(call, "-NOAUTH ");
 }
 
 static const char *error_code(const struct resp_call *call, enum kv_status status)
@@ -177,6 +181,19 @@ static const char *error_code(const struct resp_call *call, enum kv_status statu
 	return status == KV_TOO_LARGE ? RESP_TOO_LARGE : RESP_REFUSED;
 }
 
+/** Why the client of CALL, which has met an outage, should use another node; NULL if it should not. */
+static const char *why_to_leave(const struct resp_call *call)
+{
+	const struct resp_session *s = call->session;
+	if (!s->shard->stranded || !call->command ||
+	    !(call->command->flags & (RESP_READ | RESP_WRITE | RESP_COMMITS)))
+		return NULL;
+	bool is_weak = call->begun && call->op.events
+			       ? call->op.weak
+			       : (call->command->flags & RESP_READ) && resp_session_policy(s).level != LEVEL_STRONG;
+	return is_weak ? NULL : s->shard->stranded;
+}
+
 void resp_call_fail_result(struct resp_call *call, const struct msg_result *result)
 {
 	struct slice why = result->message.size > 0 ? result->message : slice_str(status_text(result->status));
@@ -189,6 +206,8 @@ void resp_call_fail_result(struct resp_call *call, const struct msg_result *resu
 		resp_call_fail(call, "%s %s: %.*s", in_doubt ? "INDOUBT" : error_code(call, result->status),
 			       partial ? "some of the keys may have been changed" : status_text(KV_IN_DOUBT),
 			       (int)why.size, (const char *)why.data);
+	else if (resp_failure_is_outage(result) && why_to_leave(call))
+		resp_call_fail(call, RESP_LEAVE_FORMAT, why_to_leave(call));
 	else if (result->status == KV_WRONG_TYPE)
 		resp_call_fail(call, RESP_TYPE_ERROR);
 	else if (result->update.refusal == REFUSAL_TOO_LARGE)
@@ -269,6 +288,8 @@ void resp_call_complete(struct resp_call *call)
 	call->state = CALL_DONE;
 	if (call->failed)
 		guard_later_commands(call);
+	if ((has_failed_with(call, "-TRYAGAIN ") || has_failed_with(call, "-INDOUBT ")) && why_to_leave(call))
+		call->session->closing = true; /* only that makes a client ask its balancer or Sentinels again */
 	if (is_unexpected_abort(call))
 		resp_session_close_if_silent(call->session);
 	if (call->audit) /* one that failed after it had begun may have done a part */
@@ -304,7 +325,8 @@ bool resp_call_has_time(struct resp_call *call)
 {
 	usec_t now_us = clock_mono_us();
 	call->waiting_us = call->waiting_us != 0 ? call->waiting_us : now_us;
-	return now_us - call->waiting_us < RESP_DEADLINE_US && !call->session->shard->draining;
+	return now_us - call->waiting_us < RESP_DEADLINE_US && !call->session->shard->draining &&
+	       !why_to_leave(call);
 }
 
 bool resp_call_pause(struct resp_call *call, void (*then)(struct resp_call *call))

@@ -16,6 +16,8 @@
 #include "server/resp/session/resp_command.h"
 #include "server/resp/session/resp_session.h"
 
+#define RESP_LEAVE_FORMAT "TRYAGAIN %s; reconnect and send the command again"
+
 struct resp_block;
 struct resp_program;
 
@@ -151,7 +153,7 @@ static inline void resp_call_suspend(struct resp_call *call) { call->pending++; 
 /** Not from inside the command's function. The call may be freed when this returns. */
 void resp_call_resume(struct resp_call *call);
 
-/** False once RESP_DEADLINE_US have passed since this was first asked, or the node shuts down. */
+/** False once RESP_DEADLINE_US have passed since this was first asked, or the node shuts down or is stranded. */
 bool resp_call_has_time(struct resp_call *call);
 
 /** Suspends CALL, the barrier, until THEN has run after RESP_PAUSE_US. False if it has no time left. */

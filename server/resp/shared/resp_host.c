@@ -33,6 +33,8 @@ static uint64_t secret(struct resp_engine *e) { return rng_entropy(); }
 
 static bool is_stopping(struct resp_engine *e) { return shared_of(e)->shard->draining; }
 
+static bool is_stranded(struct resp_engine *e) { return shared_of(e)->shard->stranded != NULL; }
+
 static void on_tick_timer(void *engine) { resp_engine_tick(engine); }
 
 static void on_tick_event(evutil_socket_t fd, short what, void *engine) { resp_engine_tick(engine); }
@@ -95,6 +97,7 @@ void resp_host_init(struct resp_shard *shared, struct resp_claims *claims)
 					      .clock = cluster_clock,
 					      .secret = secret,
 					      .is_stopping = is_stopping,
+					      .is_stranded = is_stranded,
 					      .wake = wake,
 					      .admit = admit,
 					      .withdraw = withdraw,

@@ -142,6 +142,7 @@ static void hello_names_a_kind_and_a_range(void **state)
 	verdict_after(hello, m.hello.name = of_size(NAME_SIZE_MAX + 1), KV_TOO_LARGE);
 	verdict_after(hello, m.hello.peer_address = of_size(ADDRESS_SIZE_MAX + 1), KV_TOO_LARGE);
 	verdict_after(hello, m.hello.http_address = of_size(ADDRESS_SIZE_MAX + 1), KV_TOO_LARGE);
+	verdict_after(hello, m.hello.redis_address = of_size(ADDRESS_SIZE_MAX + 1), KV_TOO_LARGE);
 	verdict_after(hello, m.hello.auth_mechanisms = of_size(AUTH_MECHANISMS_SIZE_MAX + 1), KV_TOO_LARGE);
 	verdict_after(hello, m.hello.message = of_size(MESSAGE_SIZE_MAX + 1), KV_TOO_LARGE);
 }

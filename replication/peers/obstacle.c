@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/peers/obstacle.h"
+
+#include "replication/core/core.h"
+#include "replication/core/setback.h"
+#include "replication/peers/detector.h"
+
+/* A node that has just responded again is about to be up, so requests should wait for it. */
+static bool is_reached(const struct node_core *core, node_id node)
+{
+	return detector_is_reachable(core, node) ||
+	       (core->detector->peers[node].known &&
+		detector_silent_ms(core, node) * USEC_PER_MSEC < PING_SUSPECT_US);
+}
+
+static bool is_quorum(uint32_t reached, uint32_t members)
+{
+	KV_ASSERT(members != 0);
+	return 2 * __builtin_popcount(reached & members) > __builtin_popcount(members);
+}
+
+static bool has_quorum(const struct node_core *core, uint16_t partition)
+{
+	const struct row row = cluster_map_row(core->map, partition);
+	uint32_t reached = 0;
+	for (uint32_t i = 0; i < row.count; i++)
+		reached |= (uint32_t)is_reached(core, row.nodes[i]) << i;
+	return is_quorum(reached, row.old) && is_quorum(reached, row.next);
+}
+
+static bool is_cut_off(const struct node_core *core)
+{
+	const struct map_desc *map = &core->map->desc;
+	uint32_t members = 0, reached = 0, served = 0;
+	for (node_id i = 0; i < map->node_count; i++) {
+		bool is_member = map->nodes[i].state != NODE_REMOVED && map->nodes[i].state != NODE_STAGED;
+		members += is_member;
+		reached += is_member && is_reached(core, i);
+	}
+	uint32_t needed = 2 * reached < members ? (map->partitions + 1) / 2 : 1;
+	KV_ASSERT(needed <= map->partitions);
+	for (uint32_t p = 0; p < map->partitions && served < needed; p++)
+		served += has_quorum(core, (uint16_t)p);
+	return served < needed;
+}
+
+const char *obstacle_find(const struct node_core *core)
+{
+	if (!core->map)
+		return NULL;
+	if (is_cut_off(core))
+		return "the node cannot reach a quorum";
+	if (detector_clock_is_off(core))
+		return "the node's clock differs from those of the other nodes";
+	return setback_wait_ms(core) > 0 ? "the node's clock went back, and has not caught up yet" : NULL;
+}

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/**
+ * Should clients take their strong requests to another node? A node that is cut off, or whose clock is wrong, looks alive to a load
+ * balancer and fails them.
+ *
+ * A node is cut off if it reaches a quorum of no partition, or a minority of the members and quorums of fewer than half of the
+ * partitions. So the three survivors of five nodes are not, although some keys fail: they fail everywhere. The failure detector
+ * says who is reached. The verdict is a hint for routing, and no guarantee depends on it.
+ */
+#ifndef KV_REPLICATION_OBSTACLE_H
+#define KV_REPLICATION_OBSTACLE_H
+
+struct node_core;
+
+/** What keeps CORE from serving strong requests now, as a sentence in static storage. NULL if nothing does, and without a map. */
+const char *obstacle_find(const struct node_core *core);
+
+#endif

@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whether a node offers itself for strong requests: /readyz?level=strong, SENTINEL, ROLE and its Redis connections.
+
+usage: redis_stranded.py KVCTL KVD      (TAP on stdout)
+"""
+
+import contextlib
+import http.client
+import os
+import sys
+
+from cluster import Cluster, contains, equal, run_tests, wait_for
+from redis_blocking import waiting
+from redis_scripts import connect
+from resp import PATIENCE, addresses
+
+STRONG = '/readyz?level=strong'
+NODES = 'n1', 'n2', 'n3', 'n4', 'n5'
+STRONG_PIPELINES = [[['GET', 'a']], [['SET', 'a', 2]], [['INCR', 'a']], [['MSET', 'a', 2, 'b', 2]],
+                    [['MGET', 'a', 'b']], [['LPOP', 'l']], [['BLPOP', 'l', 'm', 0]], [['KEYS', '*']],
+                    [['WATCH', 'a']], [['EVAL', "return redis.call('INCR', 'a')", 1, 'a']],
+                    [['MULTI'], ['INCR', 'a'], ['INCR', 'b'], ['EXEC']], [['INCR', 'a'], ['INCR', 'b']] * 5]
+
+
+def address_of(c, node, port):
+    with open(os.path.join(c.dir, node, 'data', 'addresses'), encoding='utf-8') as file:
+        host, number = dict(line.split('=') for line in file.read().split())[port].split(':')
+    return host, int(number)
+
+
+def get(c, node, path=STRONG):
+    with contextlib.closing(http.client.HTTPConnection(*address_of(c, node, 'http'), timeout=PATIENCE)) as link:
+        link.request('GET', path)
+        answer = link.getresponse()
+        return answer.status, answer.read().decode()
+
+
+def wait_until_serving(c, nodes):
+    wait_for('nodes that serve', lambda: all(get(c, node)[0] == 200 for node in nodes), PATIENCE)
+
+
+def sentinels(r):
+    rows = [dict(zip(row[::2], row[1::2])) for row in r('SENTINEL', 'SENTINELS', 'main')]
+    return {(row[b'ip'].decode(), int(row[b'port'])): row[b'flags'] for row in rows}
+
+
+def each_node_names_itself_the_master_and_the_others_as_sentinels(c):
+    for node, (host, port) in enumerate(addresses(c)):
+        own, others = [host.encode(), b'%d' % port], set(addresses(c)) - {(host, port)}
+        with connect(c, node) as r:
+            wait_for('the sentinels', lambda: sentinels(r) == dict.fromkeys(others, b'sentinel'))
+            equal(r('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'main'), own)
+            equal(r('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'kvd'), '*-1')
+            contains(r('SENTINEL', 'MASTER', 'kvd'), '-ERR No such master')
+            contains(r('SENTINEL', 'FAILOVER', 'main'), '-ERR unknown subcommand')
+            equal([r('ROLE'), r('SENTINEL', 'REPLICAS', 'main')], [[b'master', ':0', []], []])
+            r('HELLO', 3)
+            master, = r('SENTINEL', 'MASTERS')
+            equal(r('SENTINEL', 'MASTER', 'main'), master)
+            equal([master[name] for name in (b'ip', b'port', b'num-other-sentinels')], [*own, b'4'])
+
+
+def a_misspelled_level_is_an_error(c):
+    queries = {'level=strog': 400, 'level=': 400, 'a&level=x&b': 400, 'level=eventual': 200, 'verbose': 200}
+    equal({query: get(c, 'n1', '/readyz?' + query)[0] for query in queries}, queries)
+
+
+def check_that_n1_sends_clients_away(c, why):
+    wait_for(why, lambda: why in get(c, 'n1')[1], PATIENCE)
+    equal(get(c, 'n1')[0], 503)
+    for pipeline in STRONG_PIPELINES:
+        with connect(c) as r:
+            wait_for('this shard to agree', lambda: r('ROLE')[0] == b'slave')
+            contains(f'{pipeline} {r.pipeline(pipeline)[-1]}', f'-TRYAGAIN {why}')
+            equal(r.read(), None)
+    with connect(c) as r:
+        equal([r('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'main'), r('SENTINEL', 'MASTERS')], ['*-1', []])
+        contains(r('SENTINEL', 'MASTER', 'main'), why)
+        equal(list(sentinels(r).values()), [b'sentinel'] * 4)
+        equal(r.pipeline([['KV.CONSISTENCY', 'eventual'], ['GET', c.local], ['PING']]), ['+OK', b'here', '+PONG'])
+
+
+def three_nodes_of_five_keep_their_clients(c):
+    down = set(sorted(set(c.json('partition', 'locate', 'lost')['nodes']) - {'n1'})[:2])
+    for node in down:
+        c.kill(node)
+    with connect(c) as r:
+        contains(r('GET', 'lost'), '-TRYAGAIN')  # after all its retries, so the node has had time to judge
+        equal(r('ROLE')[0], b'master')
+        equal(list(sentinels(r).values()).count(b's_down,sentinel'), 2)
+    equal([get(c, node)[0] for node in set(NODES) - down], [200] * 3)
+    for node in down:
+        c.start(node)
+    wait_until_serving(c, NODES)
+
+
+def a_node_without_a_quorum_sends_its_clients_away_until_it_has_one(c):
+    with waiting(c, 0, 'BLPOP', 'idle', 0) as waiter:
+        for node in NODES[1:]:
+            c.kill(node)
+        contains(waiter.read(), '-TRYAGAIN the node cannot reach a quorum')
+        equal(waiter.read(), None)
+    check_that_n1_sends_clients_away(c, 'the node cannot reach a quorum')
+    equal(get(c, 'n1', '/readyz'), (200, 'ready\n'))
+    for node in NODES[1:]:
+        c.start(node)
+    wait_until_serving(c, NODES)
+    with connect(c) as r:
+        equal(r('MGET', 'a', 'b'), [b'1', b'1'])
+
+
+def so_does_a_node_whose_clock_is_wrong(c):
+    c.kill('n1')
+    equal(c.run('dev', 'start', 'n1', '--dir', c.dir, KVD_TEST_WALL_OFFSET_MS='5000')[0], 0)
+    check_that_n1_sends_clients_away(c, "the node's clock differs")
+    equal([get(c, node)[0] for node in NODES[1:]], [200] * 4)
+
+
+def main(kvctl, kvd):
+    c = Cluster(kvctl, kvd, nodes=len(NODES))
+    c.environment.update(KVD_SHARDS='2', KVD_REDIS_MASTER_NAME='main')
+    with c:
+        wait_until_serving(c, NODES)
+        c.local = next(key for key in map(str, range(99)) if 'n1' in c.json('partition', 'locate', key)['nodes'])
+        with connect(c) as r:
+            equal(r.pipeline([['MSET', 'a', 1, 'b', 1], ['SET', c.local, 'here']]), ['+OK'] * 2)
+        return run_tests([each_node_names_itself_the_master_and_the_others_as_sentinels,
+                          a_misspelled_level_is_an_error, three_nodes_of_five_keep_their_clients,
+                          a_node_without_a_quorum_sends_its_clients_away_until_it_has_one,
+                          so_does_a_node_whose_clock_is_wrong], c)
+
+
+if __name__ == '__main__':
+    sys.exit(main(*sys.argv[1:]))
