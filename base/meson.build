@@ -26,6 +26,7 @@ base_sources = files(
   'resp_text.c',
   'rng.c',
   'secret.c', 'status.c',
+  'striped.c',
   'uuid.c',
 )
 base_objects = []
