@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/klog.h"
+#include "base/machine.h"
 #include "base/rng.h"
 #include "base/secret.h"
 #include "common/backup_dir.h"
@@ -85,6 +86,7 @@ static enum kv_status open_store(struct server *s, struct error *err)
 							 .cache_size = s->config->storage_cache_size,
 							 .write_buffer_size = s->config->storage_write_buffer_size,
 							 .headroom = headroom,
+							 .cores = (unsigned)machine_cores(),
 							 .compression = s->config->storage_compression,
 							 .create_if_missing = true,
 							 .keys = &keys},

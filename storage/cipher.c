@@ -35,12 +35,19 @@ struct opener {
 	struct subkey subkey;
 };
 
+struct cipher_lease {
+	struct subkey subkey;
+	uint64_t next, end; /* its counters */
+};
+
 struct cipher {
 	struct cipher_key key;
 	EVP_CIPHER *algorithm;
 	struct opener openers[OPENERS];
 	uint8_t gap[CACHE_LINE_SIZE]; /* readers share no cache line with the writer */
-	struct subkey sealer;
+	struct cipher_lease *own;     /* cipher_seal's */
+	bool has_salt;
+	uint8_t salt[CIPHER_SALT_SIZE];       /* of the subkey that seals */
 	uint64_t sealed_values, sealed_bytes; /* under that subkey */
 };
 
@@ -82,7 +89,7 @@ void cipher_free(struct cipher *c)
 		return;
 	for (size_t i = 0; i < OPENERS; i++)
 		EVP_CIPHER_CTX_free(c->openers[i].subkey.context);
-	EVP_CIPHER_CTX_free(c->sealer.context);
+	cipher_lease_free(c->own);
 	EVP_CIPHER_free(c->algorithm);
 	cipher_key_wipe(&c->key);
 	free(c);
@@ -115,34 +122,56 @@ static void transform(EVP_CIPHER_CTX *context, uint8_t domain, const uint8_t *he
 		must(EVP_CipherUpdate(context, out, &size, in.data, (int)in.size) == 1 && (size_t)size == in.size);
 }
 
-static void renew_sealer(struct cipher *c)
-{
-	uint8_t salt[CIPHER_SALT_SIZE];
-	must(RAND_bytes(salt, sizeof salt) == 1);
-	subkey_set(c, &c->sealer, salt, /* encrypt= */ true);
-	c->sealed_values = c->sealed_bytes = 0;
-}
-
 void cipher_skip(struct cipher *c, uint64_t values, uint64_t bytes)
 {
 	c->sealed_values += values;
 	c->sealed_bytes += bytes;
 }
 
+void cipher_lease(struct cipher *c, uint64_t values, uint64_t bytes, struct cipher_lease **lease)
+{
+	KV_ASSERT(values <= CIPHER_SUBKEY_VALUES_MAX && bytes <= CIPHER_SUBKEY_BYTES_MAX);
+	if (!c->has_salt || c->sealed_values + values > CIPHER_SUBKEY_VALUES_MAX ||
+	    c->sealed_bytes + bytes > CIPHER_SUBKEY_BYTES_MAX) {
+		must(RAND_bytes(c->salt, sizeof c->salt) == 1);
+		c->has_salt = true;
+		c->sealed_values = c->sealed_bytes = 0;
+	}
+	if (!*lease)
+		*lease = xcalloc(1, sizeof **lease);
+	struct cipher_lease *l = *lease;
+	if (!l->subkey.context || memcmp(l->subkey.salt, c->salt, CIPHER_SALT_SIZE) != 0)
+		subkey_set(c, &l->subkey, c->salt, /* encrypt= */ true);
+	l->next = c->sealed_values;
+	cipher_skip(c, values, bytes);
+	l->end = c->sealed_values;
+}
+
+void cipher_lease_free(struct cipher_lease *lease)
+{
+	if (lease)
+		EVP_CIPHER_CTX_free(lease->subkey.context);
+	free(lease);
+}
+
 void cipher_seal(struct cipher *c, uint8_t domain, struct slice name, struct slice value, struct buf *out)
 {
-	if (!c->sealer.context || c->sealed_values >= CIPHER_SUBKEY_VALUES_MAX ||
-	    c->sealed_bytes + value.size > CIPHER_SUBKEY_BYTES_MAX)
-		renew_sealer(c);
+	cipher_lease(c, 1, value.size, &c->own);
+	cipher_lease_seal(c->own, domain, name, value, out);
+}
+
+void cipher_lease_seal(struct cipher_lease *lease, uint8_t domain, struct slice name, struct slice value,
+		       struct buf *out)
+{
+	KV_ASSERT(lease->next < lease->end);
 	uint8_t *header = buf_extend(out, value.size + CIPHER_OVERHEAD), *tag = header + HEADER_SIZE + value.size;
-	memcpy(header, c->sealer.salt, CIPHER_SALT_SIZE);
-	store_le32(header + CIPHER_SALT_SIZE, (uint32_t)c->sealed_values);
-	cipher_skip(c, 1, value.size);
-	transform(c->sealer.context, domain, header, name, value, header + HEADER_SIZE);
+	memcpy(header, lease->subkey.salt, CIPHER_SALT_SIZE);
+	store_le32(header + CIPHER_SALT_SIZE, (uint32_t)lease->next++);
+	transform(lease->subkey.context, domain, header, name, value, header + HEADER_SIZE);
 	OSSL_PARAM wanted[] = {OSSL_PARAM_octet_string(OSSL_CIPHER_PARAM_AEAD_TAG, tag, TAG_SIZE), OSSL_PARAM_END};
 	int size;
-	must(EVP_EncryptFinal_ex(c->sealer.context, tag, &size) == 1);
-	must(EVP_CIPHER_CTX_get_params(c->sealer.context, wanted) == 1);
+	must(EVP_EncryptFinal_ex(lease->subkey.context, tag, &size) == 1);
+	must(EVP_CIPHER_CTX_get_params(lease->subkey.context, wanted) == 1);
 }
 
 /** Takes an opener and gives it the subkey of SALT. Each thread starts in its own range, so it rarely finds one taken. */

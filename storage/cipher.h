@@ -13,8 +13,8 @@
  * The caller's name for the value is the associated data. A value therefore opens only under the domain and the name
  * that it was sealed with.
  *
- * Threads: cipher_seal from one thread at a time, cipher_open from any number beside it. OpenSSL fails here only when it
- * is out of memory or has no AES, and that aborts the process.
+ * Threads: cipher_seal and cipher_lease from one thread at a time, cipher_open from any number beside it. OpenSSL fails here
+ * only when it is out of memory or has no AES, and that aborts the process.
  */
 #ifndef KV_STORAGE_CIPHER_H
 #define KV_STORAGE_CIPHER_H
@@ -54,6 +54,19 @@ void cipher_free(struct cipher *c);
 
 /** Appends the sealed form of VALUE to OUT. VALUE may be empty and is below 2 GiB. */
 void cipher_seal(struct cipher *c, uint8_t domain, struct slice name, struct slice value, struct buf *out);
+
+/** A range of nonces with which another thread seals. Leases share the cipher's subkey, so readers derive no more of those. */
+struct cipher_lease;
+
+/** Replaces *LEASE, which may be NULL and is not in use, by one for so many VALUES of BYTES in all. */
+void cipher_lease(struct cipher *c, uint64_t values, uint64_t bytes, struct cipher_lease **lease);
+
+/** As cipher_seal. Asserts that the lease is not used up. */
+void cipher_lease_seal(struct cipher_lease *lease, uint8_t domain, struct slice name, struct slice value,
+		       struct buf *out);
+
+/** NULL is allowed. */
+void cipher_lease_free(struct cipher_lease *lease);
 
 /** Appends the value in SEALED, which may be any bytes, to OUT. False, with OUT's content unchanged, if it is not authentic. */
 MUST_USE bool cipher_open(struct cipher *c, uint8_t domain, struct slice name, struct slice sealed,

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/** What store_rocks.c, rocks_open.c, rocks_space.c and rocks_convert.c share. */
+/** What store_rocks.c, rocks_open.c, rocks_write.c, rocks_space.c and rocks_convert.c share. */
 #ifndef KV_STORAGE_ROCKS_INSIDE_H
 #define KV_STORAGE_ROCKS_INSIDE_H
 
 #include <pthread.h>
 
+#include "base/striped.h"
 #include "storage/rocks_pace.h"
 #include "storage/rocks_starts.h"
 #include "storage/store_rocks.h"
@@ -20,9 +21,8 @@ struct store_rocks {
 	rocksdb_writeoptions_t *write_unsynced;
 	rocksdb_readoptions_t *read_any;
 	rocksdb_readoptions_t *read_cached;
-	rocksdb_writebatch_t *batch; /* store_write's, empty between its calls; or NULL */
-	struct cipher *cipher;       /* NULL: the store is not encrypted */
-	struct buf sealed;           /* store_write's scratch */
+	struct rocks_writer *writers[1 + STORE_PARTS_MAX]; /* NULL before their first use */
+	struct cipher *cipher;                             /* NULL: the store is not encrypted */
 	char *path;
 	struct rocks_pace pace;
 	int directory;             /* open, and locked unless the store is read-only; -1 before that */
@@ -31,7 +31,8 @@ struct store_rocks {
 	struct rocks_starts starts;
 	uint64_t step_limit; /* rocks_step_limit of its configuration */
 
-	_Atomic uint64_t batches, syncs, ops, reads, reads_again, markers_passed;
+	struct striped reads, reads_again;
+	_Atomic uint64_t batches, syncs, ops, markers_passed;
 	_Atomic uint64_t scans_open;
 
 	_Atomic int failed; /* enum kv_status of failure, KV_OK before */
@@ -46,6 +47,15 @@ enum kv_status rocks_status_of(const char *message);
 
 /** Takes MESSAGE, keeps it if it is the first, and returns the status. From here on every call fails. */
 enum kv_status store_rocks_fail(struct store_rocks *r, const char *what, char *message);
+
+/** The status of that first failure, or KV_OK. */
+enum kv_status store_rocks_failed(struct store_rocks *r);
+
+/**
+ * RocksDB counts each comparison of keys, in memory of the thread's own that takes a call to find. Nobody reads these
+ * counters: they are off for each thread that reads or writes here, except during a short scan.
+ */
+void rocks_stop_counting(void);
 
 /** A store without a database yet. */
 struct store_rocks *store_rocks_alloc(void);

@@ -31,6 +31,8 @@ enum {
 	BLOOM_BITS_PER_KEY = 10,
 	LEVELS_BASE_FILES = 4, /* memtables' worth of a table file */
 	WRITE_BUFFERS = 6,     /* memtables of a table: one that is written to, others on their way to the disk */
+	CORES_PER_FLUSH = 8,
+	CORES_PER_COMPACTION = 4,
 	LEVEL0_FILES_MIN = 4,
 	LEVEL0_FILES_MAX = 48,
 	CHECKSUM_CRC32C = 1, /* ChecksumType of RocksDB's table format; c.h has no names for them */
@@ -78,7 +80,6 @@ static uint64_t fitted(const struct rocks_config *config, uint64_t size, unsigne
 /** What bounds memory, disk and noise. */
 static void set_resources(rocksdb_options_t *o, const struct rocks_config *config)
 {
-	rocksdb_options_set_max_background_jobs(o, 2);
 	/* All memtables of all tables together: near it the oldest is written out, however little it holds. */
 	rocksdb_options_set_db_write_buffer_size(o, config->memory - config->cache_size);
 	/* Small steps of write-back, so that a commit's sync does not wait behind a whole compaction's pages. */
@@ -203,6 +204,24 @@ static void set_filter(rocksdb_options_t **o, rocksdb_compactionfilter_t *filter
 	rocksdb_options_set_compaction_filter(*o, filter);
 }
 
+/** Each compaction needs headroom of its own. Where there is little, one compaction is divided among the threads instead. */
+static void set_threads(rocksdb_options_t **o, const struct rocks_config *config)
+{
+	uint64_t threads = MAX(config->cores / CORES_PER_COMPACTION, 1u);
+	uint64_t fit = config->headroom ? config->headroom / (HEADROOM_STEPS * STEP_SIZE_MAX) : threads;
+	uint64_t compactions = MAX(MIN(fit, threads / 2), (uint64_t)1);
+	rocksdb_options_set_max_background_compactions(*o, (int)compactions);
+	rocksdb_options_set_max_subcompactions(*o, (uint32_t)(threads / compactions));
+	rocksdb_options_set_max_background_flushes(
+		*o, MIN(1 + (int)config->cores / CORES_PER_FLUSH, WRITE_BUFFERS - 1));
+	/* For storage/rocks_write.h: the parts wait for an fsync, which is too long to spin, and they all fit one record. */
+	rocksdb_options_set_allow_concurrent_memtable_write(*o, 1);
+	rocksdb_options_set_enable_write_thread_adaptive_yield(*o, 0);
+	char *message = NULL;
+	change_options(o, "max_write_batch_group_size_bytes=32M", &message);
+	KV_ASSERT(!message);
+}
+
 void rocks_options_init(struct rocks_options *o, const struct rocks_config *config,
 			rocksdb_compactionfilter_t *filter)
 {
@@ -215,6 +234,7 @@ void rocks_options_init(struct rocks_options *o, const struct rocks_config *conf
 	o->db = table_options(o->cache, MIB, 4096, /* bloom= */ false);
 	set_safety(o->db);
 	set_resources(o->db, config);
+	set_threads(&o->db, config);
 	rocksdb_options_set_create_if_missing(o->db, config->create_if_missing);
 	/* A store may be older than a table, or a crash while it was made left some out; a damaged one fails its own checks. */
 	rocksdb_options_set_create_missing_column_families(o->db, 1);

@@ -11,7 +11,7 @@
  * Errors: KV_IO and KV_CORRUPT from any call mean that the state on disk is uncertain. The caller stops the process; no call
  * may follow but store_close.
  *
- * Threads: store_write from one thread at a time; the read calls from any number of threads beside it.
+ * Threads: the write calls from one thread at a time; the read calls from any number of threads beside it.
  */
 #ifndef KV_STORAGE_STORE_H
 #define KV_STORAGE_STORE_H
@@ -38,6 +38,14 @@ struct store_op {
 	struct slice value;
 };
 
+/** One batch of store_write_parts. */
+struct store_part {
+	const struct store_op *ops;
+	size_t count; /* 1 or more */
+};
+
+enum { STORE_PARTS_MAX = 16 };
+
 struct store;
 struct store_scan;
 
@@ -62,6 +70,8 @@ struct store_stats {
 
 struct store_class {
 	enum kv_status (*write)(struct store *s, const struct store_op *ops, size_t count, bool sync);
+	enum kv_status (*write_parts)(struct store *s, const struct store_part *parts,
+				      size_t count); /* may be NULL */
 	enum kv_status (*get)(struct store *s, enum store_table table, struct slice key, bool cache_only,
 			      struct buf *ret);
 	enum kv_status (*look)(struct store *s, enum store_table table, struct slice key, struct buf *ret);
@@ -87,6 +97,21 @@ MUST_USE static inline enum kv_status store_write(struct store *s, const struct 
 						  bool sync)
 {
 	return s->class->write(s, ops, count, sync);
+}
+
+/**
+ * Writes up to STORE_PARTS_MAX batches durably, in parallel if the engine can. They have no order among them, so no two change
+ * the same key, and a crash during the call may leave any of them. It takes one sync more than store_write.
+ */
+MUST_USE static inline enum kv_status store_write_parts(struct store *s, const struct store_part *parts,
+							size_t count)
+{
+	if (s->class->write_parts)
+		return s->class->write_parts(s, parts, count);
+	enum kv_status status = KV_OK;
+	for (size_t i = 0; i < count && status == KV_OK; i++)
+		status = store_write(s, parts[i].ops, parts[i].count, /* sync= */ i + 1 == count);
+	return status;
 }
 
 /**

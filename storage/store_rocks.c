@@ -1,19 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/store_rocks.h"
 
-#include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <unistd.h>
 
-#include "base/fetch.h"
 #include "storage/keyspace.h"
-#include "storage/rocks_inside.h"
-
-enum {
-	BATCH_KEPT_MAX = 1 << 20, /* bytes of a batch whose memory the next one has */
-	VALUE_FETCHED = 256,      /* bytes of a value; the processor finds the rest by itself */
-};
+#include "storage/rocks_write.h"
 
 /* Table numbers are cipher domains, which makes them part of an encrypted store's format. */
 _Static_assert(STORE_DATA == 0 && STORE_META == 1 && STORE_TREE == 2 && STORE_HINT == 3 && STORE_LEDGER == 4,
@@ -45,11 +38,7 @@ struct store_rocks *store_rocks_of(struct store *s)
 	return container_of(s, struct store_rocks, store);
 }
 
-/**
- * RocksDB counts each comparison of keys, in memory of the thread's own that takes a call to find. Nobody reads these
- * counters: they are off for each thread that reads or writes here, except during a short scan.
- */
-static void stop_counting(void)
+void rocks_stop_counting(void)
 {
 	static _Thread_local bool stopped;
 	if (!stopped)
@@ -89,7 +78,7 @@ enum kv_status store_rocks_fail(struct store_rocks *r, const char *what, char *m
 	return status;
 }
 
-static enum kv_status store_rocks_failed(struct store_rocks *r)
+enum kv_status store_rocks_failed(struct store_rocks *r)
 {
 	return (enum kv_status)atomic_load_explicit(&r->failed, memory_order_relaxed);
 }
@@ -117,80 +106,6 @@ bool store_rocks_torn(struct store *s, struct rocks_torn *ret)
 	return r->torn.size > 0;
 }
 
-/** All writes so far are durable. The mark says so before any of them is acknowledged. */
-static enum kv_status mark_synced(struct store_rocks *r)
-{
-	if (sync_marker_advance(&r->marker, rocksdb_get_latest_sequence_number(r->db)))
-		return KV_OK;
-	return store_rocks_fail(r, "write of " SYNC_MARK_FILE, xstrdup(strerror(errno)));
-}
-
-static void batch_add(struct store_rocks *r, rocksdb_writebatch_t *batch, const struct store_op *op)
-{
-	KV_ASSERT(op->table < STORE_TABLE_COUNT);
-	KV_ASSERT(op->key.size > 0);
-	const char *key = (const char *)op->key.data;
-	if (op->remove) {
-		rocksdb_writebatch_delete_cf(batch, r->tables[op->table], key, op->key.size);
-		return;
-	}
-	struct slice value = op->value;
-	if (r->cipher) {
-		buf_clear(&r->sealed);
-		cipher_seal(r->cipher, (uint8_t)op->table, op->key, value, &r->sealed);
-		value = buf_slice(&r->sealed);
-	}
-	rocksdb_writebatch_put_cf(batch, r->tables[op->table], key, op->key.size,
-				  value.size > 0 ? (const char *)value.data : "", value.size);
-}
-
-/** An error is never retried: the kernel forgets pages whose sync failed. */
-static enum kv_status batch_write(struct store_rocks *r, rocksdb_writebatch_t *batch, bool sync)
-{
-	char *message = NULL;
-	rocksdb_write(r->db, sync ? r->write_synced : r->write_unsynced, batch, &message);
-	if (message)
-		return store_rocks_fail(r, "write", message);
-	return sync ? mark_synced(r) : KV_OK;
-}
-
-static enum kv_status write_ops(struct store_rocks *r, const struct store_op *ops, size_t ops_count, bool sync)
-{
-	if (!r->batch)
-		r->batch = rocksdb_writebatch_create();
-	KV_ASSERT(rocksdb_writebatch_count(r->batch) == 0);
-	for (size_t i = 0; i < ops_count; i++) /* another thread has made them */
-		fetch(ops[i].value.data, MIN(ops[i].value.size, (size_t)VALUE_FETCHED));
-	for (size_t i = 0; i < ops_count; i++)
-		batch_add(r, r->batch, &ops[i]);
-	enum kv_status status = batch_write(r, r->batch, sync);
-	size_t size;
-	rocksdb_writebatch_data(r->batch, &size);
-	if (size > BATCH_KEPT_MAX)
-		rocksdb_writebatch_destroy(TAKE_PTR(r->batch));
-	else
-		rocksdb_writebatch_clear(r->batch);
-	return status;
-}
-
-static enum kv_status store_rocks_write(struct store *s, const struct store_op *ops, size_t ops_count, bool sync)
-{
-	struct store_rocks *r = store_rocks_of(s);
-	if (store_rocks_failed(r) != KV_OK)
-		return store_rocks_failed(r);
-	stop_counting();
-	count(&r->batches, 1);
-	count(&r->syncs, sync);
-	count(&r->ops, ops_count);
-	if (ops_count > 0)
-		return write_ops(r, ops, ops_count, sync);
-	if (!sync)
-		return KV_OK;
-	char *message = NULL;
-	rocksdb_flush_wal(r->db, /* sync= */ 1, &message);
-	return message ? store_rocks_fail(r, "sync", message) : mark_synced(r);
-}
-
 /** Takes PINNED over, the stored value of KEY. KV_CORRUPT if it is not authentic. */
 static enum kv_status take_pinned(struct store_rocks *r, enum store_table table, struct slice key,
 				  rocksdb_pinnableslice_t *pinned, struct buf *ret)
@@ -216,8 +131,8 @@ static enum kv_status store_rocks_get(struct store *s, enum store_table table, s
 	KV_ASSERT(key.size > 0);
 	if (store_rocks_failed(r) != KV_OK)
 		return store_rocks_failed(r);
-	stop_counting();
-	count(&r->reads, 1);
+	rocks_stop_counting();
+	striped_count(&r->reads, 1);
 	char *message = NULL;
 	rocksdb_pinnableslice_t *pinned =
 		rocksdb_get_pinned_cf(r->db, cache_only ? r->read_cached : r->read_any, r->tables[table],
@@ -226,7 +141,7 @@ static enum kv_status store_rocks_get(struct store *s, enum store_table table, s
 		KV_ASSERT(!pinned);
 		if (!cache_only || rocks_status_of(message) != KV_AGAIN)
 			return store_rocks_fail(r, "read", message);
-		count(&r->reads_again, 1);
+		striped_count(&r->reads_again, 1);
 		rocksdb_free(message);
 		return KV_AGAIN;
 	}
@@ -240,8 +155,8 @@ static enum kv_status store_rocks_look(struct store *s, enum store_table table, 
 	struct store_rocks *r = store_rocks_of(s);
 	KV_ASSERT(table < STORE_TABLE_COUNT);
 	KV_ASSERT(key.size > 0);
-	stop_counting();
-	count(&r->reads, 1);
+	rocks_stop_counting();
+	striped_count(&r->reads, 1);
 	char *message = NULL;
 	rocksdb_pinnableslice_t *pinned = rocksdb_get_pinned_cf(r->db, r->read_any, r->tables[table],
 								(const char *)key.data, key.size, &message);
@@ -282,7 +197,7 @@ static enum kv_status scan_open(struct store *s, enum store_table table, struct 
 	KV_ASSERT(table < STORE_TABLE_COUNT);
 	if (store_rocks_failed(r) != KV_OK)
 		return store_rocks_failed(r);
-	stop_counting();
+	rocks_stop_counting();
 	struct store_scan *scan = xmalloc(sizeof *scan + end.size + first.size);
 	*scan = (struct store_scan){
 		.r = r, .table = table, .end_size = end.size, .reverse = kind == SCAN_SHORT_REVERSE};
@@ -467,7 +382,7 @@ static enum kv_status store_rocks_remove_range(struct store *s, enum store_table
 	if (order <= 0 && to_table_end)
 		rocksdb_writebatch_delete_cf(batch, r->tables[table], (const char *)end.data, end.size);
 	bool any = rocksdb_writebatch_count(batch) > 0;
-	enum kv_status status = any ? batch_write(r, batch, /* sync= */ true) : KV_OK;
+	enum kv_status status = any ? rocks_write_batch(r, batch) : KV_OK;
 	rocksdb_writebatch_destroy(batch);
 	return status;
 }
@@ -479,8 +394,8 @@ static void store_rocks_stats(struct store *s, struct store_stats *ret)
 		.batches = atomic_load_explicit(&r->batches, memory_order_relaxed),
 		.syncs = atomic_load_explicit(&r->syncs, memory_order_relaxed),
 		.ops = atomic_load_explicit(&r->ops, memory_order_relaxed),
-		.reads = atomic_load_explicit(&r->reads, memory_order_relaxed),
-		.reads_again = atomic_load_explicit(&r->reads_again, memory_order_relaxed),
+		.reads = striped_sum(&r->reads),
+		.reads_again = striped_sum(&r->reads_again),
 		.markers_passed = atomic_load_explicit(&r->markers_passed, memory_order_relaxed),
 	};
 	static const char *const sizes[] = {"rocksdb.estimate-live-data-size", "rocksdb.cur-size-all-mem-tables"};
@@ -502,6 +417,7 @@ static void store_rocks_stats(struct store *s, struct store_stats *ret)
 
 void store_rocks_free(struct store_rocks *r)
 {
+	rocks_write_release(r);
 	if (r->db)
 		rocksdb_cancel_all_background_work(r->db, /* wait= */ 1);
 	for (size_t i = 0; i < STORE_TABLE_COUNT; i++)
@@ -516,10 +432,7 @@ void store_rocks_free(struct store_rocks *r)
 	sync_marker_end(&r->marker, /* clean= */ store_rocks_failed(r) == KV_OK);
 	if (r->directory >= 0)
 		close(r->directory);
-	if (r->batch)
-		rocksdb_writebatch_destroy(r->batch);
 	cipher_free(r->cipher);
-	buf_release(&r->sealed);
 	free(r->path);
 	rocks_pace_release(&r->pace);
 	rocks_starts_release(&r->starts);
@@ -559,12 +472,13 @@ static void store_rocks_close(struct store *s)
 	KV_ASSERT(atomic_load(&r->scans_open) == 0);
 	/* Nobody was promised the unsynced tail, so an error here takes nothing from anyone. */
 	if (r->marker.active)
-		(void)store_rocks_write(s, NULL, 0, /* sync= */ true);
+		(void)rocks_write(s, NULL, 0, /* sync= */ true);
 	store_rocks_free(r);
 }
 
 static const struct store_class store_rocks_class = {
-	.write = store_rocks_write,
+	.write = rocks_write,
+	.write_parts = rocks_write_parts,
 	.get = store_rocks_get,
 	.look = store_rocks_look,
 	.scan_open = store_rocks_scan_open,

@@ -35,6 +35,7 @@ struct rocks_config {
 	uint64_t cache_size;        /* bytes of the block cache, less than memory; 0: the default */
 	uint64_t write_buffer_size; /* bytes of one memtable of the data table, up to six exist; 0: the default */
 	uint64_t headroom; /* bytes of the disk that stay free: files and compactions are sized to fit; 0: plenty */
+	unsigned cores;    /* of the machine, for the number of background threads; 0: few */
 	enum rocks_compression compression;
 	const char *changes; /* RocksDB's options in its own words, in place of ours: to measure them; NULL: none */
 	bool read_only;      /* of a checkpoint: changes nothing there, and nothing can be written */

@@ -10,10 +10,8 @@
 #include "base/clock.h"
 #include "base/klog.h"
 #include "proto/limits.h"
+#include "server/disk/commit_group.h"
 #include "server/disk/fatal.h"
-
-/* One engine batch at most; a longer queue is split, so that memory for the batch stays bounded. */
-enum { GROUP_BYTES_MAX = 2 << 20, GROUP_OPS_MAX = 16384 };
 
 /* Free space is looked at after either: a fast writer could use up a small reserve within a second. */
 #define ROOM_LOOK_US   (1 * USEC_PER_SEC)
@@ -36,11 +34,10 @@ struct commit {
 	sem_t wakes;          /* no system call unless the thread waits for it */
 	pthread_t thread;
 	_Atomic bool stopping;
-	struct store_op *ops; /* of the group being built */
-	size_t ops_capacity;
-	const char *directory; /* whose room is looked at; NULL: none */
-	usec_t room_us;        /* when to look again */
-	size_t room_bytes;     /* written since the last look */
+	struct commit_group group; /* being written */
+	const char *directory;     /* whose room is looked at; NULL: none */
+	usec_t room_us;            /* when to look again */
+	size_t room_bytes;         /* written since the last look */
 	_Atomic uint64_t keep_free;
 	uint64_t (*backlog)(struct store *store); /* may be NULL */
 	usec_t gather_us;                         /* how long to wait before the next group */
@@ -52,41 +49,6 @@ static void count(_Atomic uint64_t *counter, uint64_t add)
 {
 	/* One writer: a plain load and store would do; relaxed keeps readers on other threads defined. */
 	atomic_fetch_add_explicit(counter, add, memory_order_relaxed);
-}
-
-static void ops_reserve(struct commit *c, size_t need)
-{
-	if (need <= c->ops_capacity)
-		return;
-	c->ops_capacity = MAX(need, c->ops_capacity * 2);
-	c->ops = xrealloc(c->ops, c->ops_capacity * sizeof *c->ops);
-}
-
-/** Takes writes from *PENDING until the group is full; returns the number of operations in it. */
-static size_t gather(struct commit *c, struct mpsc_node **pending, struct mpsc_node **ret_end, size_t *ret_bytes)
-{
-	size_t ops = 0, bytes = 0;
-	uint64_t writes = 0;
-	struct mpsc_node *node = *pending;
-	while (node) {
-		struct commit_write *write = container_of(node, struct commit_write, link);
-		if (write->drops)
-			break; /* goes alone, in its turn */
-		if (ops > 0 && (bytes >= GROUP_BYTES_MAX || ops + write->count > GROUP_OPS_MAX))
-			break;
-		ops_reserve(c, ops + write->count);
-		if (write->count > 0)
-			memcpy(c->ops + ops, write->ops, write->count * sizeof *write->ops);
-		ops += write->count;
-		for (size_t i = 0; i < write->count; i++)
-			bytes += write->ops[i].key.size + write->ops[i].value.size;
-		writes++;
-		node = node->next;
-	}
-	count(&c->stats.writes, writes);
-	*ret_end = node;
-	*ret_bytes = bytes;
-	return ops;
 }
 
 /** Tells who queued the writes from NODE up to END that they are durable; a loop is woken once for all in a row. Gives their number. */
@@ -202,15 +164,6 @@ static usec_t gather_time(uint64_t writes, usec_t took_us)
 	return MIN(MAX(rest_us, took_us / 2), GATHER_CYCLE_US);
 }
 
-static bool has_data(const struct store_op *ops, size_t count)
-{
-	for (size_t i = 0; i < count; i++) {
-		if (ops[i].table == STORE_DATA)
-			return true;
-	}
-	return false;
-}
-
 static void commit_group(struct commit *c, struct mpsc_node **pending)
 {
 	struct commit_write *first = container_of(*pending, struct commit_write, link);
@@ -219,21 +172,24 @@ static void commit_group(struct commit *c, struct mpsc_node **pending)
 		commit_drop(c, first);
 		return;
 	}
-	struct mpsc_node *end;
-	size_t bytes;
-	size_t ops = gather(c, pending, &end, &bytes);
+	struct commit_group *g = &c->group;
+	struct mpsc_node *end = commit_group_gather(g, *pending);
+	count(&c->stats.writes, g->writes);
 	usec_t start_us = clock_mono_us();
 	atomic_store_explicit(&c->stats.writing_since_us, start_us, memory_order_relaxed);
-	enum kv_status status = store_write(c->store, c->ops, ops, /* sync: */ true);
+	enum kv_status status = g->part_count > 1 ? store_write_parts(c->store, g->parts, g->part_count)
+						  : store_write(c->store, g->ops, g->count, /* sync: */ true);
 	atomic_store_explicit(&c->stats.writing_since_us, 0, memory_order_relaxed);
 	if (status != KV_OK)
 		fatal_store("commit.failed", status);
-	look_at_room(c, start_us, bytes);
+	look_at_room(c, start_us, g->bytes);
 	usec_t took_us = clock_mono_us() - start_us;
+	commit_group_took(g, took_us);
 	count(&c->stats.groups, 1);
-	count(&c->stats.data_groups, has_data(c->ops, ops));
-	count(&c->stats.records, ops);
-	count(&c->stats.bytes, bytes);
+	count(&c->stats.data_groups, g->has_data);
+	count(&c->stats.split_groups, g->part_count > 1);
+	count(&c->stats.records, g->count);
+	count(&c->stats.bytes, g->bytes);
 	count(&c->stats.busy_us, took_us);
 	hist_add(&c->sync_us, took_us);
 	if (took_us > atomic_load_explicit(&c->stats.group_us_max, memory_order_relaxed))
@@ -323,7 +279,7 @@ void commit_free(struct commit *c)
 	wake(c);
 	pthread_join(c->thread, NULL);
 	sem_destroy(&c->wakes);
-	free(c->ops);
+	commit_group_release(&c->group);
 	free(c);
 }
 

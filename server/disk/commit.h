@@ -7,6 +7,8 @@
  * one shard become durable, and come back, in the order in which the shard queued them. An engine error is fatal: what is
  * on disk is then uncertain, so the process logs it and aborts; the node's quorum repairs what the restart does not bring
  * back.
+ *
+ * A large group is split by shard, and the engine writes the parts in parallel (server/disk/commit_group.h).
  */
 #ifndef KV_SERVER_COMMIT_H
 #define KV_SERVER_COMMIT_H
@@ -25,17 +27,19 @@ struct commit_write {
 	const struct store_op *ops; /* public; they and their bytes live until done runs */
 	size_t count;               /* public: 1 or more */
 	bool may_wait;              /* public: nobody waits for it */
+	uint8_t lane; /* public: 1 + the number of the only shard that writes these rows; 0: any shard may */
 	bool drops; /* public: each operation removes the range from its key up to its value (empty: the table's end) */
 };
 
 /** Monotonic, written by the commit thread, readable by any. */
 struct commit_stats {
-	_Atomic uint64_t groups;      /* batches handed to the engine, each with one sync */
-	_Atomic uint64_t data_groups; /* of them: those that changed a record */
-	_Atomic uint64_t writes;      /* of the shards, in those batches */
-	_Atomic uint64_t records;     /* rows changed by them */
-	_Atomic uint64_t bytes;       /* of their keys and values */
-	_Atomic uint64_t busy_us;     /* time spent in the engine */
+	_Atomic uint64_t groups;       /* batches handed to the engine, each with one sync */
+	_Atomic uint64_t data_groups;  /* of them: those that changed a record */
+	_Atomic uint64_t split_groups; /* of them: those that were written in parallel */
+	_Atomic uint64_t writes;       /* of the shards, in those batches */
+	_Atomic uint64_t records;      /* rows changed by them */
+	_Atomic uint64_t bytes;        /* of their keys and values */
+	_Atomic uint64_t busy_us;      /* time spent in the engine */
 	_Atomic uint64_t group_us_max;
 	_Atomic usec_t writing_since_us; /* the engine has a batch since then; 0: it has none */
 	_Atomic uint32_t free_pct;       /* room on the disk, 1 to 100; 0: not known */

@@ -2,6 +2,7 @@
 server_sources += files(
   'catalog_store.c',
   'commit.c',
+  'commit_group.c',
   'diskkey.c',
   'fatal.c',
   'identity.c',

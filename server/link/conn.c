@@ -134,7 +134,7 @@ static void output_added(struct conn *c, size_t size)
 		return;
 	c->out_taken += size;
 	bool fits = budget_take_always(set->config.budget, size);
-	stats_add(&set->config.stats->frames_sent, 1);
+	striped_count(&set->config.stats->frames_sent, 1);
 	if ((!c->stream && c->out.size > set->config.output_max) || (!fits && c->out.size > OUTPUT_FAIR)) {
 		conn_note_overrun(c, fits ? "size" : "limits.memory");
 		conn_close(c);
@@ -256,7 +256,7 @@ void conn_flush(struct conn *c)
 	bool may_have_paused = c->out.size > OUTPUT_FAIR;
 	enum transport_result result = outq_write(&c->out, &c->transport, &sent);
 	if (sent > 0) {
-		stats_add(&c->set->config.stats->bytes_sent, sent);
+		striped_count(&c->set->config.stats->bytes_sent, sent);
 		budget_give(c->set->config.budget, sent);
 		c->out_taken -= sent;
 		c->credit = c->out.size > 0 ? c->credit - MIN(c->credit, sent) : 0;

@@ -83,7 +83,7 @@ static void take_frame(struct conn *c, const struct frame_header *header, const 
 	struct conn_set *set = c->set;
 	struct slice meta = slice_of(body, header->meta_size);
 	struct slice value = slice_of(body + header->meta_size, header->value_size);
-	stats_add(&set->config.stats->frames_received, 1);
+	striped_count(&set->config.stats->frames_received, 1);
 	if (!frame_body_check(header, meta, value)) {
 		stats_add(&set->config.stats->frames_bad, 1);
 		conn_send_error(c, header->opcode, header->request_id, KV_CORRUPT,
@@ -426,7 +426,7 @@ static bool read_once(struct conn *c)
 		conn_open(c);
 	if (result != TRANSPORT_OK)
 		return false;
-	stats_add(&set->config.stats->bytes_received, size);
+	striped_count(&set->config.stats->bytes_received, size);
 	size_t filled = MIN(size, gap);
 	c->in.size += filled;
 	if (filled > 0 && filled == gap)

@@ -134,7 +134,7 @@ static void flush(struct peer_link *link)
 {
 	size_t sent;
 	enum transport_result result = peerq_write(&link->out, &link->transport, &sent);
-	stats_add(&link->set->config.stats->bytes_sent, sent);
+	striped_count(&link->set->config.stats->bytes_sent, sent);
 	if (result == TRANSPORT_CLOSED || result == TRANSPORT_FAILED) {
 		fail(link, transport_why(&link->transport), 0);
 		return;
@@ -143,7 +143,7 @@ static void flush(struct peer_link *link)
 	if (result != TRANSPORT_OK)
 		return;
 	if (link->state != LINK_GREETING)
-		stats_add(&link->set->config.stats->peer_messages_sent, link->out_count);
+		striped_count(&link->set->config.stats->peer_messages_sent, link->out_count);
 	link->out_count = 0;
 	if (link->state == LINK_ENDING) {
 		disconnect(link);
@@ -292,7 +292,7 @@ static void on_readable(evutil_socket_t fd, short what, void *data)
 		return;
 	}
 	link->in.size += size;
-	stats_add(&link->set->config.stats->bytes_received, size);
+	striped_count(&link->set->config.stats->bytes_received, size);
 	while (take_frame(link))
 		;
 	if (link->has_events && link->in.size == 0)
@@ -530,7 +530,7 @@ void peer_send(struct peer_set *set, node_id index, const struct msg *msg)
 				  L_U64("suppressed", suppressed));
 		return;
 	}
-	stats_add(&set->config.stats->frames_sent, 1);
+	striped_count(&set->config.stats->frames_sent, 1);
 	if (!up) {
 		link->waiting_count++;
 		return;

@@ -137,7 +137,7 @@ static size_t take_command(struct resp_session *s, struct slice input)
 	size_t size = s->parser.size;
 	if (s->parser.count > 0) {
 		s->shard->sched.messages++;
-		stats_add(&s->shard->server->stats.frames_received, 1);
+		striped_count(&s->shard->server->stats.frames_received, 1);
 		start(resp_call_new(s, slice_of(input.data, size), s->parser.count));
 	}
 	s->parser = (struct resp_parser){0};

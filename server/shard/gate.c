@@ -17,7 +17,7 @@ static void count_request(struct shard *s, const struct msg *m)
 	for (uint32_t i = 0; r->attempt == 0 && i < r->txn.count; i++)
 		hot_keys_note(s->hot, r->txn.steps[i].bucket, r->txn.steps[i].key,
 			      r->txn.steps[i].kind != STEP_UPDATE);
-	stats_add(writes ? &s->server->stats.requests_write : &s->server->stats.requests_read, 1);
+	striped_count(writes ? &s->server->stats.requests_write : &s->server->stats.requests_read, 1);
 }
 
 /** Only nodes may make or change a tree of pages. The writer of a standby copies those of its source. */

@@ -181,6 +181,7 @@ static void on_tick(void *data)
 void node_init(struct node *n, const struct node_config *config)
 {
 	*n = (struct node){.config = *config, .request_free = REQUEST_NONE};
+	n->lane = (uint8_t)(1 + config->core->shard);
 	n->config.core = NULL; /* borrowed for the call */
 	ilist_init(&n->ready);
 	ilist_init(&n->spare);

@@ -73,6 +73,7 @@ struct node {
 	struct node_core *core;    /* read-only */
 	struct node_config config; /* private, and all below */
 	struct actions actions;
+	uint8_t lane; /* of its writes: server/disk/commit.h */
 	struct loop_timer tick;
 	struct ilist ready; /* reads to be delivered */
 	struct ilist spare; /* read structs for reuse */

@@ -117,14 +117,14 @@ void node_disk_read(struct node *n, uint64_t token, const struct disk_key *key, 
 	}
 	enum kv_status status = try_memory(n, read);
 	if (status == KV_AGAIN) {
-		stats_add(&n->config.stats->reads_pooled, 1);
+		striped_count(&n->config.stats->reads_pooled, 1);
 		reader_queue(n->config.reader, &read->job);
 		n->reads_queued = true;
 		return;
 	}
 	if (!is_answer(status))
 		fatal_store("read.failed", status);
-	stats_add(&n->config.stats->reads_cached, 1);
+	striped_count(&n->config.stats->reads_cached, 1);
 	read->found = status == KV_OK;
 	ilist_push_back(&n->ready, &read->link);
 }
@@ -225,6 +225,7 @@ void node_disk_write(struct node *n, const struct action *write)
 		w->ops[held].value = puts[held].value;
 	}
 	KV_ASSERT(bytes.data == (uint8_t *)(w->ops + count));
+	w->write.lane = n->lane;
 	w->write.may_wait = write->write.may_wait;
 	n->write_awaited |= commit_queue(n->config.commit, &w->write);
 }

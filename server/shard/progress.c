@@ -76,7 +76,7 @@ static void on_tick(void *data)
 	p->op = (struct store_op){
 		.table = STORE_META, .key = slice_str(META_PROGRESS), .value = buf_slice(&p->row)};
 	p->write = (struct commit_write){
-		.done.run = on_written, .owner = &s->loop, .ops = &p->op, .count = 1, .may_wait = true};
+		.done.run = on_written, .owner = &s->loop, .ops = &p->op, .count = 1, .may_wait = true, .lane = 1};
 	commit_submit(s->server->commit, &p->write);
 }
 

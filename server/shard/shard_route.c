@@ -70,7 +70,7 @@ static void cross(struct shard *s, uint32_t to, const struct crossing *about, st
 	memcpy(x->body, meta.data, meta.size);
 	if (value.size > 0)
 		memcpy(x->body + meta.size, value.data, value.size);
-	stats_add(&s->server->stats.requests_crossed, 1);
+	striped_count(&s->server->stats.requests_crossed, 1);
 	loop_post(&x->to->loop, &x->item);
 }
 
@@ -94,7 +94,7 @@ void shard_route_built(struct shard *s, const struct node_origin *origin, const 
 		unfold_request(s, origin, msg, now_us);
 		return;
 	}
-	stats_add(&s->server->stats.requests_crossed, 1);
+	striped_count(&s->server->stats.requests_crossed, 1);
 	shard_post_request(s->server->shards[to], origin, msg);
 }
 

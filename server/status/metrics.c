@@ -276,6 +276,8 @@ static const struct metric metrics[] = {
 	      "Group commit totals: batches, shard writes, rows and bytes",
 	      PART("what=\"batches\"", NUMBER(commit_groups)), PART("what=\"writes\"", NUMBER(commit_writes)),
 	      PART("what=\"rows\"", NUMBER(commit_records)), PART("what=\"bytes\"", NUMBER(commit_bytes))),
+	COUNTER("kvd_commit_parallel_total", NUMBER(commit_split_groups),
+		"Group commits that several threads wrote."),
 	COUNTER("kvd_progress_marks_total", NUMBER(progress_marks),
 		"Progress marks that this node has stored and announced, for rollback detection"),
 	{.name = "kvd_commit_busy_seconds_total",

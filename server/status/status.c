@@ -36,7 +36,9 @@ static size_t slow_ops_recent(struct server *server, struct slow_op *ret, size_t
 static void fill_numbers(const struct server *server, struct status_numbers *n)
 {
 #define COPY_(name) n->name = stats_get(&server->stats.name);
-	SERVER_COUNTERS(COPY_)
+#define SUM_(name)  n->name = striped_sum(&server->stats.name);
+	SERVER_COUNTERS_BY_KIND(COPY_, SUM_)
+#undef SUM_
 #undef COPY_
 	const struct commit_stats *commit = commit_stats(server->commit);
 	struct store_stats store;
@@ -56,6 +58,7 @@ static void fill_numbers(const struct server *server, struct status_numbers *n)
 	uint64_t ends_s = server->tls ? tls_expires(server->tls) : 0, now_s = n->wall_clock_ms / 1000;
 	n->certificate_left_s = ends_s > now_s ? ends_s - now_s : 0;
 	n->commit_groups = stats_get(&commit->groups);
+	n->commit_split_groups = stats_get(&commit->split_groups);
 	n->commit_writes = stats_get(&commit->writes);
 	n->commit_records = stats_get(&commit->records);
 	n->commit_bytes = stats_get(&commit->bytes);

@@ -45,6 +45,7 @@ enum { STATUS_PEER_UP = 1, STATUS_PEER_SUSPECT, STATUS_PEER_DOWN, STATUS_PEER_MY
 	X(largest_partition_records) /* gauge: including tombstones */                                             \
 	X(largest_partition_bytes)   /* gauge */                                                                   \
 	X(commit_groups)                                                                                           \
+	X(commit_split_groups)                                                                                     \
 	X(commit_writes)                                                                                           \
 	X(commit_records)                                                                                          \
 	X(commit_bytes)                                                                                            \

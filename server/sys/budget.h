@@ -8,11 +8,11 @@
 
 #include <stdatomic.h>
 
-#include "base/base.h"
+#include "base/striped.h"
 
 struct budget {
-	_Atomic uint64_t used;  /* private */
-	_Atomic uint64_t links; /* private: the part of it that links to other nodes hold */
+	struct striped used;    /* private */
+	struct striped links;   /* private: the part of it that links to other nodes hold */
 	_Atomic uint64_t limit; /* may change while in use */
 };
 
@@ -24,9 +24,10 @@ static inline uint64_t budget_limit(const struct budget *budget)
 /** Takes SIZE bytes if all that is taken stays within SHARE; false and nothing taken otherwise. */
 MUST_USE static inline bool budget_take_within(struct budget *budget, size_t size, uint64_t share)
 {
-	if (atomic_fetch_add_explicit(&budget->used, size, memory_order_relaxed) + size <= share)
+	striped_add(&budget->used, (int64_t)size);
+	if (!striped_exceeds(&budget->used, share))
 		return true;
-	atomic_fetch_sub_explicit(&budget->used, size, memory_order_relaxed);
+	striped_add(&budget->used, -(int64_t)size);
 	return false;
 }
 
@@ -54,36 +55,30 @@ MUST_USE static inline bool budget_take_waiting(struct budget *budget, size_t si
 /** Takes SIZE bytes even beyond the limit: for answers, which free more than they take. False if now over it. */
 static inline bool budget_take_always(struct budget *budget, size_t size)
 {
-	return atomic_fetch_add_explicit(&budget->used, size, memory_order_relaxed) + size <= budget_limit(budget);
+	striped_add(&budget->used, (int64_t)size);
+	return !striped_exceeds(&budget->used, budget_limit(budget));
 }
 
-static inline void budget_give(struct budget *budget, size_t size)
-{
-	uint64_t before = atomic_fetch_sub_explicit(&budget->used, size, memory_order_relaxed);
-	KV_ASSERT(before >= size);
-}
+static inline void budget_give(struct budget *budget, size_t size) { striped_add(&budget->used, -(int64_t)size); }
 
 /** Links to other nodes take what they have queued, and queue no more once they hold a quarter of the limit. */
 static inline void budget_take_link(struct budget *budget, size_t size)
 {
-	atomic_fetch_add_explicit(&budget->links, size, memory_order_relaxed);
+	striped_add(&budget->links, (int64_t)size);
 	budget_take_always(budget, size);
 }
 
 static inline void budget_give_link(struct budget *budget, size_t size)
 {
-	atomic_fetch_sub_explicit(&budget->links, size, memory_order_relaxed);
+	striped_add(&budget->links, -(int64_t)size);
 	budget_give(budget, size);
 }
 
 static inline bool budget_links_are_full(const struct budget *budget)
 {
-	return atomic_load_explicit(&budget->links, memory_order_relaxed) >= budget_limit(budget) / 4;
+	return budget_limit(budget) < 4 || striped_exceeds(&budget->links, budget_limit(budget) / 4 - 1);
 }
 
-static inline uint64_t budget_used(const struct budget *budget)
-{
-	return atomic_load_explicit(&budget->used, memory_order_relaxed);
-}
+static inline uint64_t budget_used(const struct budget *budget) { return striped_sum(&budget->used); }
 
 #endif

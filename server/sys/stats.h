@@ -7,9 +7,12 @@
 
 #include <stdatomic.h>
 
-#include "base/base.h"
+#include "base/striped.h"
 
-#define SERVER_COUNTERS(X)                                                                                         \
+#define SERVER_COUNTERS(X) SERVER_COUNTERS_BY_KIND(X, X)
+
+/* HOT: all shards count it for every request. */
+#define SERVER_COUNTERS_BY_KIND(X, HOT)                                                                            \
 	X(connections)       /* gauge */                                                                           \
 	X(connections_peer)  /* gauge: of other nodes */                                                           \
 	X(connections_plain) /* gauge: of both, without encryption */                                              \
@@ -17,15 +20,15 @@
 	X(connections_refused)   /* over the limit, or while draining */                                           \
 	X(connections_timed_out) /* no HELLO in time, or a reader that stood still */                              \
 	X(connections_overrun)   /* closed because unsent output passed its limit */                               \
-	X(frames_received)                                                                                         \
-	X(frames_sent)                                                                                             \
+	HOT(frames_received)                                                                                       \
+	HOT(frames_sent)                                                                                           \
 	X(frames_bad) /* did not match their checksums */                                                          \
-	X(bytes_received)                                                                                          \
-	X(bytes_sent)                                                                                              \
-	X(requests_read) /* of clients, for keys: as they come in, retries included */                             \
-	X(requests_write)                                                                                          \
-	X(requests_crossed) /* handed to another shard's core */                                                   \
-	X(audit_written)    /* lines */                                                                            \
+	HOT(bytes_received)                                                                                        \
+	HOT(bytes_sent)                                                                                            \
+	HOT(requests_read) /* of clients, for keys: as they come in, retries included */                           \
+	HOT(requests_write)                                                                                        \
+	HOT(requests_crossed) /* handed to another shard's core */                                                 \
+	X(audit_written)      /* lines */                                                                          \
 	X(audit_failed)                                                                                            \
 	X(audit_suppressed) /* events that were only counted */                                                    \
 	X(throttled_user)   /* requests refused because of a rate limit */                                         \
@@ -33,10 +36,10 @@
 	X(progress_marks) /* of this node, stored and announced */                                                 \
 	X(peer_connects)  /* outgoing links that came up */                                                        \
 	X(peer_failures)  /* attempts that failed and links that broke */                                          \
-	X(peer_messages_sent)                                                                                      \
+	HOT(peer_messages_sent)                                                                                    \
 	X(peer_messages_dropped) /* to nodes that cannot be reached or do not take them fast enough */             \
-	X(reads_cached)          /* answered from memory on the loop */                                            \
-	X(reads_pooled)          /* handed to the reader threads */                                                \
+	HOT(reads_cached)        /* answered from memory on the loop */                                            \
+	HOT(reads_pooled)        /* handed to the reader threads */                                                \
 	X(script_processes)      /* gauge */                                                                       \
 	X(script_process_starts)                                                                                   \
 	X(script_runs)                                                                                             \
@@ -53,7 +56,9 @@
 
 struct server_stats {
 #define SERVER_COUNTER_FIELD_(name) _Atomic uint64_t name;
-	SERVER_COUNTERS(SERVER_COUNTER_FIELD_)
+#define SERVER_HOT_FIELD_(name)     struct striped name;
+	SERVER_COUNTERS_BY_KIND(SERVER_COUNTER_FIELD_, SERVER_HOT_FIELD_)
+#undef SERVER_HOT_FIELD_
 #undef SERVER_COUNTER_FIELD_
 	_Atomic uint64_t foreign_us; /* monotonic: the last HELLO with a node of another cluster; 0: none */
 };

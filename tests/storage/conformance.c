@@ -538,6 +538,28 @@ static void readers_beside_the_writer_see_whole_batches(void **state)
 	assert_int_equal(atomic_load(&r.torn), 0);
 }
 
+static void parts_are_all_written_each_in_its_order(void **state)
+{
+	enum { ROWS = 200, ROUNDS = 5 };
+	static uint32_t numbers[STORE_PARTS_MAX * ROWS];
+	static struct store_op ops[STORE_PARTS_MAX][2 * ROWS];
+	struct store_part parts[STORE_PARTS_MAX];
+	for (uint32_t round = 0; round < ROUNDS; round++) {
+		for (uint32_t i = 0; i < ARRAY_SIZE(numbers); i++) {
+			numbers[i] = round * (uint32_t)ARRAY_SIZE(numbers) + i;
+			struct slice key = slice_of(&numbers[i], sizeof numbers[i]);
+			struct store_op *part = ops[i / ROWS];
+			part[i % ROWS] = (struct store_op){.key = key, .value = slice_str("replaced")};
+			part[ROWS + i % ROWS] = (struct store_op){.key = key, .value = key};
+			parts[i / ROWS] = (struct store_part){part, ARRAY_SIZE(ops[0])};
+		}
+		assert_int_equal(store_write_parts(*state, parts, STORE_PARTS_MAX), KV_OK);
+	}
+	*state = engine->reopen(*state);
+	for (uint32_t i = 0; i < ROUNDS * ARRAY_SIZE(numbers); i++)
+		assert_value(*state, STORE_DATA, slice_of(&i, sizeof i), slice_of(&i, sizeof i));
+}
+
 #define CONFORMANCE_TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int conformance_run(const struct conformance_engine *engine_, const struct CMUnitTest *extra, size_t extra_count)
@@ -558,6 +580,7 @@ int conformance_run(const struct conformance_engine *engine_, const struct CMUni
 		CONFORMANCE_TEST(scan_sees_the_state_as_of_its_opening),
 		CONFORMANCE_TEST(removed_range_is_exact_and_durable),
 		CONFORMANCE_TEST(synced_data_survives_reopening),
+		CONFORMANCE_TEST(parts_are_all_written_each_in_its_order),
 		CONFORMANCE_TEST(counters_count),
 		CONFORMANCE_TEST(random_calls_match_a_model),
 		CONFORMANCE_TEST(readers_beside_the_writer_see_whole_batches),

@@ -100,6 +100,30 @@ static void a_restart_and_either_limit_bring_a_new_subkey(void **state)
 	cipher_free(restarted);
 }
 
+static void leases_share_a_subkey_but_no_nonce(void **state)
+{
+	struct cipher *c = cipher_new(&(struct cipher_key){{1}});
+	struct cipher_lease *leases[2] = {0};
+	CLEANUP(buf_release) struct buf own = BUF_INIT, leased = BUF_INIT;
+	cipher_lease(c, 2, 2 * VALUE.size, &leases[0]);
+	cipher_lease(c, 2, 2 * VALUE.size, &leases[1]);
+	assert_int_equal(seal(c, &own), 4);
+	for (unsigned i = 0; i < 4; i++) {
+		buf_clear(&leased);
+		cipher_lease_seal(leases[i % 2], DOMAIN, NAME, VALUE, &leased);
+		assert_int_equal(load_le32(leased.data + CIPHER_SALT_SIZE), i % 2 * 2 + i / 2);
+		assert_memory_equal(leased.data, own.data, CIPHER_SALT_SIZE);
+		assert_true(opens(c, DOMAIN, NAME, buf_slice(&leased)));
+	}
+	cipher_lease(c, CIPHER_SUBKEY_VALUES_MAX - 4, 0, &leases[0]); /* one more than is left */
+	buf_clear(&leased);
+	cipher_lease_seal(leases[0], DOMAIN, NAME, VALUE, &leased);
+	assert_memory_not_equal(leased.data, own.data, CIPHER_SALT_SIZE);
+	cipher_lease_free(leases[0]);
+	cipher_lease_free(leases[1]);
+	cipher_free(c);
+}
+
 struct shared {
 	struct cipher *cipher;
 	struct buf sealed[SALTS];
@@ -175,6 +199,7 @@ int main(void)
 		cmocka_unit_test(the_stored_format_is_the_documented_one),
 		cmocka_unit_test(a_value_opens_only_unchanged_and_under_its_key_domain_and_name),
 		cmocka_unit_test(a_restart_and_either_limit_bring_a_new_subkey),
+		cmocka_unit_test(leases_share_a_subkey_but_no_nonce),
 		cmocka_unit_test(threads_open_values_of_more_subkeys_than_they_cache),
 		cmocka_unit_test(a_key_is_64_hexadecimal_digits),
 		cmocka_unit_test(a_keyring_needs_its_key_and_one_intact_copy),

@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "server/disk/commit.h"
+#include "server/disk/commit_group.h"
 #include "server/disk/watchdog.h"
 #include "storage/store_mem.h"
 #include "tests/support/death.h"
@@ -313,6 +313,49 @@ static void what_is_queued_at_the_end_is_still_written(void **state)
 	store_close(store);
 }
 
+enum { MANY = 4 * GROUP_SPLIT_OPS_MIN };
+
+/** Gathers COUNT writes of so many SHARDS in turn, of which the first has FIRST_LANE. A value's size is its write's number. */
+static size_t parts_of(struct commit_group *g, unsigned count, unsigned shards, uint8_t first_lane)
+{
+	static struct write writes[MANY];
+	for (unsigned i = 0; i < count; i++) {
+		writes[i].op.value.size = i;
+		writes[i].commit =
+			(struct commit_write){.link.next = i + 1 < count ? &writes[i + 1].commit.link : NULL,
+					      .ops = &writes[i].op,
+					      .count = 1,
+					      .lane = i ? (uint8_t)(1 + i % shards) : first_lane};
+	}
+	assert_null(commit_group_gather(g, &writes[0].commit.link));
+	assert_int_equal(g->count, count);
+	return g->part_count;
+}
+
+static void a_large_group_is_split_by_shard_and_keeps_the_order_of_each(void **state)
+{
+	CLEANUP(commit_group_release) struct commit_group g = {0};
+	assert_int_equal(parts_of(&g, MANY, 4, 1), 4);
+	for (unsigned i = 0; i < MANY; i++)
+		assert_int_equal(g.parts[i % 4].ops[i / 4].value.size, i);
+	assert_int_equal(parts_of(&g, MANY, 3 * STORE_PARTS_MAX, 1), STORE_PARTS_MAX);
+}
+
+static void a_group_stays_whole_for_one_shard_a_shared_row_or_a_slow_disk(void **state)
+{
+	CLEANUP(commit_group_release) struct commit_group g = {0};
+	assert_int_equal(parts_of(&g, MANY, 1, 1), 0);
+	assert_int_equal(parts_of(&g, MANY, 4, 0), 0);
+	for (unsigned i = 0; i < MANY; i++)
+		assert_int_equal(g.ops[i].value.size, i);
+	assert_int_equal(parts_of(&g, 8, 4, 1), 0);
+	for (unsigned i = 0; i < 100; i++)
+		commit_group_took(&g, 10 * USEC_PER_MSEC);
+	assert_int_equal(parts_of(&g, MANY, 4, 1), 0);
+	commit_group_took(&g, 100);
+	assert_int_equal(parts_of(&g, MANY, 4, 1), 4);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -322,6 +365,8 @@ int main(void)
 		cmocka_unit_test(each_loop_of_a_group_is_woken_and_told_which_write_is_its_last),
 		cmocka_unit_test(what_is_queued_at_the_end_is_still_written),
 		cmocka_unit_test(no_write_is_left_behind_and_none_overtakes_another),
+		cmocka_unit_test(a_large_group_is_split_by_shard_and_keeps_the_order_of_each),
+		cmocka_unit_test(a_group_stays_whole_for_one_shard_a_shared_row_or_a_slow_disk),
 		cmocka_unit_test(a_write_that_hangs_ends_the_process),
 		cmocka_unit_test(the_room_on_the_disk_is_known_after_the_first_write),
 	};

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/disk/commit_group.h"
+
+enum { SYNC_RISE_GROUPS = 64 }; /* the estimate of a sync falls at once, and rises over so many small groups */
+
+static const struct commit_write *write_of(struct mpsc_node *node)
+{
+	return container_of(node, struct commit_write, link);
+}
+
+static size_t part_of(const struct commit_write *write) { return write->lane % STORE_PARTS_MAX; }
+
+static bool split_pays(const struct commit_group *g, const size_t *counts)
+{
+	size_t largest = 0;
+	for (size_t i = 0; i < STORE_PARTS_MAX; i++)
+		largest = MAX(largest, counts[i]);
+	size_t others = g->count - largest;
+	return others >= GROUP_SPLIT_OPS_MIN && others * GROUP_OP_US >= g->sync_us;
+}
+
+/** Copies the operations of the writes up to END. With COUNTS, the sizes of the parts, it sorts them by part. */
+static void lay_out(struct commit_group *g, struct mpsc_node *first, const struct mpsc_node *end,
+		    const size_t *counts)
+{
+	if (g->count > g->capacity) {
+		g->capacity = MAX(g->count, g->capacity * 2);
+		g->ops = xrealloc(g->ops, g->capacity * sizeof *g->ops);
+	}
+	size_t next[STORE_PARTS_MAX] = {0};
+	for (size_t i = 0, at = 0; counts && i < STORE_PARTS_MAX; at += counts[i++]) {
+		next[i] = at;
+		if (counts[i] > 0)
+			g->parts[g->part_count++] = (struct store_part){g->ops + at, counts[i]};
+	}
+	for (struct mpsc_node *node = first; node != end; node = node->next) {
+		const struct commit_write *write = write_of(node);
+		size_t *at = &next[counts ? part_of(write) : 0];
+		KV_ASSERT(*at + write->count <= g->count);
+		if (write->count > 0)
+			memcpy(g->ops + *at, write->ops, write->count * sizeof *write->ops);
+		*at += write->count;
+	}
+}
+
+struct mpsc_node *commit_group_gather(struct commit_group *g, struct mpsc_node *first)
+{
+	KV_ASSERT(first && !write_of(first)->drops);
+	g->count = g->writes = g->bytes = g->part_count = 0;
+	g->has_data = false;
+	size_t counts[STORE_PARTS_MAX] = {0};
+	bool ordered = false;
+	struct mpsc_node *end = first;
+	for (; end && !write_of(end)->drops; end = end->next) {
+		const struct commit_write *write = write_of(end);
+		if (g->count > 0 && (g->bytes >= GROUP_BYTES_MAX || g->count + write->count > GROUP_OPS_MAX))
+			break;
+		for (size_t i = 0; i < write->count; i++) {
+			g->bytes += write->ops[i].key.size + write->ops[i].value.size;
+			g->has_data |= write->ops[i].table == STORE_DATA;
+		}
+		ordered |= write->lane == 0 && write->count > 0;
+		counts[part_of(write)] += write->count;
+		g->count += write->count;
+		g->writes++;
+	}
+	lay_out(g, first, end, !ordered && split_pays(g, counts) ? counts : NULL);
+	return end;
+}
+
+void commit_group_took(struct commit_group *g, usec_t took_us)
+{
+	if (g->count == 0)
+		return; /* a sync of nothing is faster than any other */
+	if (took_us < g->sync_us)
+		g->sync_us = took_us;
+	else if (g->count < GROUP_SPLIT_OPS_MIN)
+		g->sync_us += (took_us - g->sync_us) / SYNC_RISE_GROUPS;
+}
+
+void commit_group_release(struct commit_group *g) { free(TAKE_PTR(g->ops)); }
