@@ -2,8 +2,9 @@
 """
 Measures a cluster under far more load than it can serve: goodput, writes in doubt, recovery and resident memory.
 
-A run has three phases on one cluster: the peak, the flood, and the load of the peak again. Native clients have the
-library's default timeout of one second, because a long one would hide requests that wait.
+One cluster gets rising loads, then the flood, then a moderate load again. The peak is the best goodput of them
+all. Native clients have the library's default timeout of one second, because a long one would hide
+requests that wait.
 """
 
 import json
@@ -22,11 +23,11 @@ RECOVERY_SECONDS = 5
 
 @dataclass(frozen=True)
 class Case:
-    """PEAK and FLOOD are the number of clients and the requests that each keeps in flight."""
+    """MODERATE and FLOOD are the number of clients and the requests that each keeps in flight."""
 
     size: int
     keys: int
-    peak: tuple[int, int]
+    moderate: tuple[int, int]
     flood: tuple[int, int]
     redis: bool = False
     fresh: bool = False  # an empty cluster with the default settings
@@ -73,14 +74,17 @@ def measure(bench: Any, row: Any, target: Any, name: str) -> float:
     case, seconds = CASES[name], max(bench.plan.seconds, 3)
     kind = servers.KvdRedisPort if case.redis else servers.Kvd
     kvd = bench.start(kind, keys=1) if case.fresh else bench.start(kind, keys=case.keys, size=case.size, **SETTINGS)
-    peak = Phase(kvd, case, case.peak, seconds).goodput()
+    clients, depth = case.moderate
+    rising = [Phase(kvd, case, load, seconds).goodput()
+              for load in ((clients, max(depth // 16, 1)), case.moderate, (4 * clients, 2 * depth))]
     flood = Phase(kvd, case, case.flood, seconds)
-    after = Phase(kvd, case, case.peak, RECOVERY_SECONDS + 1).goodput(RECOVERY_SECONDS - 2)
+    after = Phase(kvd, case, case.moderate, RECOVERY_SECONDS + 1).goodput(RECOVERY_SECONDS - 2)
     resident = max(map(peak_resident_mib, kvd.pids()))
     bench.stop(kvd)
+    peak = max(*rising, flood.goodput(), after)
     ratio, served = flood.goodput() / peak, flood.statuses.get('OK', 0)
     targets = [target('share of peak goodput', ratio, 0.8, at_least=True),
-               target('share of peak goodput 5 s later', after / peak, 0.9, at_least=True)]
+               target('share of the earlier goodput 5 s later', after / rising[1], 0.9, at_least=True)]
     if case.redis:
         targets.append(target('errors', sum(flood.statuses.values()) - served, 0))
     else:

@@ -20,7 +20,7 @@ Line = collections.namedtuple('Line', 'title rows method key_factor', defaults=[
 
 SECTIONS = {
     'Three nodes': [
-        Line('Strong put', ['put_strong', 'put_strong_redis']),
+        Line('Strong put', ['put_strong', 'put_strong_redis', 'put_strong_waitaof']),
         Line('Put in a bucket with strong writes', ['put_strong_writes']),
         Line('Strong get', ['get_strong']),
         Line('Eventual get', ['get_eventual']),
@@ -34,7 +34,7 @@ SECTIONS = {
     ],
     'More nodes and more data': [
         Line('Strong put, nine nodes', ['nine_nodes_put'],
-             'The same 64 requests are spread over three times as many processes, so batches are smaller.'),
+             '192 clients, so that each node has as many as with three nodes and 64. A node has more peers, so it batches fewer messages for each.'),
         Line('Strong get, nine nodes', ['nine_nodes_get']),
         Line('Strong get, data beyond the caches', ['cold_get'],
              'The record cache and the block cache have 32 MiB each, and the files are in the page cache.', key_factor=2),
@@ -43,7 +43,7 @@ SECTIONS = {
     ],
     'The Redis port, three nodes': [
         Line('GET', ['cluster_get_redis', 'cluster_get_valkey'], 'All clients use one node, as they use one primary. A GET reads a quorum.'),
-        Line('SET', ['cluster_set_redis', 'cluster_set_valkey'],
+        Line('SET', ['cluster_set_redis', 'cluster_set_valkey', 'cluster_set_waitaof'],
              'Database 0 allows transactions, so each SET takes a Paxos ballot. The put of an ordinary bucket does not.'),
         Line('SET, 16 pipelined', ['cluster_set_16_redis', 'cluster_set_16_valkey']),
         Line('INCR', ['cluster_incr_redis', 'cluster_incr_valkey']),
@@ -59,7 +59,7 @@ FIGURES = [
            'A node misses one write of every key and returns to an idle cluster. Both caches have 8 MiB.'),
     Figure('Copying to a new node, keys/s', 'join', 'kvd_ops', 1, 'A fourth node joins an idle cluster. Both caches have 8 MiB.'),
     Figure('Goodput under overload, % of the peak', 'overload_fresh', 'share of peak goodput', 0.01,
-           '256 clients keep 256 strong puts in flight each, on a new cluster. The peak is that of 16 clients with 64 each.'),
+           '256 clients keep 256 strong puts in flight each, on a new cluster. The peak is the best of all loads from 64 to 65,536 in flight.'),
     Figure('Goodput of the Redis port under overload, % of its peak', 'overload_redis', 'share of peak goodput', 0.01,
            "The same with SETs. The load generator shares the nodes' cores, so both figures vary by a fifth between runs."),
 ]
@@ -72,7 +72,7 @@ BASELINES = {
     'etcd': 'etcd', 'etcd serializable': 'etcd serializable',
     'redis 1+2 WAIT 1': 'Redis with WAIT 1', 'redis 1+2 everysec': 'Redis with everysec', 'kvd with 3 nodes': 'three nodes',
     'all keys cached': 'a cached key', 'ordinary bucket': 'an ordinary bucket', 'redis 1+2': 'Redis with replicas',
-    'valkey 1+2': 'Valkey with replicas',
+    'valkey 1+2': 'Valkey with replicas', 'valkey 1+2 WAITAOF 1 1': 'Valkey with WAITAOF',
 }
 
 # A ratio that is closer to 1 than this varies by as much between runs.
@@ -150,7 +150,8 @@ def text_of(about, rows):
     last = max(rows.values(), key=lambda row: row['when'])
     parts = [f'Commit {last["build"]} was measured on {last["when"].split()[0]}, on {about["cores"]} cores of {about["cpu"]} with '
              f'{about["memory_mib"]:,} MiB of memory and Linux {about["kernel"]}.\nUnless noted, keys have 16 bytes and values '
-             f'{about["value_size"]} bytes, and {about["clients"]} clients have one request in flight each.\n',
+             f'{about["value_size"]} bytes, and {about["clients"]} clients have one request in flight each.\n'
+             + (f'The baselines are {", ".join(about["peers"])}.\n' if about.get('peers') else ''),
              '![CPU time per operation](benchmarks.svg)\n']
     for heading, lines in SECTIONS.items():
         if measured(lines, rows):

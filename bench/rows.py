@@ -91,7 +91,7 @@ def row(name, peer, kvd, other, targets=(), ratio=None, ratio_of='cpu', **more):
     return result
 
 
-def pair(plan, kvd, peer, operation, depth=1, clients=CLIENTS, size=VALUE_SIZE, keys=None, peer_keys=None):
+def pair(plan, kvd, peer, operation, depth=1, clients=CLIENTS, size=VALUE_SIZE, keys=None, peer_keys=None, peer_clients=None):
     """Summaries of both, from A B B A some times."""
     all_keys = keys or plan.keys, peer_keys or keys or plan.keys
     sides = Side(kvd), Side(peer)
@@ -102,7 +102,7 @@ def pair(plan, kvd, peer, operation, depth=1, clients=CLIENTS, size=VALUE_SIZE, 
         turns += 1
         for index in (0, 1, 1, 0):
             side = sides[index]
-            load = side.server.load(operation, clients, depth, all_keys[index], size, plan.turn_seconds, plan.interval_ms)
+            load = side.server.load(operation, (clients, peer_clients or clients)[index], depth, all_keys[index], size, plan.turn_seconds, plan.interval_ms)
             side.run(load, sides[1 - index].server.pids())
     if least:
         let_rest(plan, *(side.server for side in ours))
@@ -359,7 +359,7 @@ class Bench:
             return
         less, more = self.start(servers.Kvd), self.start(servers.Kvd, nodes=9)
         for name, operation in (('nine_nodes_put', 'put_strong'), ('nine_nodes_get', 'get_strong')):
-            self.growth(name, 'kvd with 3 nodes', operation, more, less, 1.1)
+            self.growth(name, 'kvd with 3 nodes', operation, more, less, 1.1, clients=3 * CLIENTS, peer_clients=CLIENTS)
         self.stop(less, more)
 
     def anti_entropy(self):
@@ -499,7 +499,7 @@ class Bench:
             ratio = ours['ops'] * nodes / engine['ops']
             self.emit(row(name, 'rocksdb alone, batches of 8', ours, engine,
                           [target('share of what the engine alone writes', ratio, 0.6, at_least=True)], ratio=ratio,
-                          ratio_of='bytes written'))
+                          ratio_of='bytes written', keys=keys))
             self.stop(kvd)
 
     # ---- Point 6: latency under load ----

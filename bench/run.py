@@ -11,6 +11,7 @@ BUILD is a build directory with -Dbench=true. Run through scripts/bench, which m
 import argparse
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -34,10 +35,15 @@ class Tools:
         return os.path.join(self.build, name)
 
     def etcd(self):
-        return self.path('peers/usr/bin/etcd')
+        return shutil.which('etcd') or self.path('peers/usr/bin/etcd')
 
     def redis(self):
         return self.path('peers/redis-server')
+
+    def versions(self) -> list[str]:
+        programs = {'etcd': self.etcd(), 'Redis': self.redis(), 'Valkey': 'valkey-server', 'Kvrocks': 'kvrocks'}
+        told = {name: subprocess.run([path, '--version'], capture_output=True, text=True).stdout for name, path in programs.items() if shutil.which(path)}
+        return [' '.join([name, *re.findall(r'\d+\.\d+\.\d+', text)[:1]]) for name, text in told.items()]
 
 
 def parse(words):
@@ -65,13 +71,13 @@ def build_name():
     return commit + ('-dirty' if git('status', '--porcelain') else '') if commit else 'unknown'
 
 
-def save(plan, row):
+def save(plan, tools, row):
     """Keeps a result for the report, in place of an earlier one of that row, with what it was measured on."""
     with open(report.RESULTS, encoding='utf-8') as file:
         kept = json.load(file)['rows']
     at = next((i for i, one in enumerate(kept) if one['row'] == row['row']), len(kept))
     kept[at:at + 1] = [row]
-    about = {**machine.settings(), 'keys': plan.keys, 'value_size': rows.VALUE_SIZE, 'clients': rows.CLIENTS,
+    about = {**machine.settings(), 'peers': tools.versions(), 'keys': plan.keys, 'value_size': rows.VALUE_SIZE, 'clients': rows.CLIENTS,
              'seconds_a_turn': plan.turn_seconds, 'when': time.strftime('%Y-%m-%d %H:%M UTC', time.gmtime())}
     with open(report.RESULTS, 'w', encoding='utf-8') as file:
         json.dump({'about': about, 'rows': kept}, file, indent=1)
@@ -114,7 +120,7 @@ def main(words):
         else:
             show(row)
         if not options.quick:
-            save(plan, row)
+            save(plan, tools, row)
 
     def end(*_):
         raise KeyboardInterrupt

@@ -335,6 +335,8 @@ static void set_option(struct load_options *o, const char *name, const char *val
 		o->seconds = number(value, 1, 3600);
 	else if (strcmp(name, "--interval-ms") == 0)
 		o->interval_ms = number(value, 1, 60000);
+	else if (strcmp(name, "--wait-aof") == 0)
+		o->wait_aof = number(value, 0, 1);
 	else if (strcmp(name, "--wait") == 0)
 		o->wait = (uint32_t)number(value, 0, 16);
 	else if (strcmp(name, "--page") == 0)

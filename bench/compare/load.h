@@ -27,6 +27,7 @@ struct load_options {
 	uint32_t key_size, value_size;
 	uint64_t seconds, interval_ms;
 	bool preload;        /* instead: store every key once */
+	bool wait_aof;       /* redis: wait for their fsync, and the primary's */
 	uint32_t wait;       /* redis: replicas to wait for */
 	uint32_t page;       /* etcd: a get reads so many consecutive keys; 0: one */
 	uint32_t txn;        /* a put stores so many consecutive keys with Txn or MSET; 0: one, without */

@@ -105,7 +105,10 @@ static void redis_request(struct load_conn *conn, struct load_lane *lane, enum l
 	buf_printf(&conn->out, "*3\r\n$3\r\nSET\r\n$%zu\r\n%s\r\n$%u\r\n", size, key, options->value_size);
 	buf_append(&conn->out, load_value(options), options->value_size);
 	buf_append_str(&conn->out, "\r\n");
-	if (waits(options))
+	if (waits(options) && options->wait_aof)
+		buf_printf(&conn->out, "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n%u\r\n$4\r\n5000\r\n",
+			   options->wait);
+	else if (waits(options))
 		buf_printf(&conn->out, "*3\r\n$4\r\nWAIT\r\n$1\r\n%u\r\n$4\r\n5000\r\n", options->wait);
 }
 
@@ -133,6 +136,10 @@ static bool take_line(struct load_conn *conn, const char *line)
 	if (waits(conn->options) && !redis->second) {
 		redis->second = true;
 		redis->set_good = line[0] == '+';
+		return true;
+	}
+	if (redis->second && redis->items > 0 && --redis->items > 0) { /* WAITAOF counts the primary first */
+		redis->set_good &= line[0] == ':' && line[1] == '1';
 		return true;
 	}
 	bool good = line[0] == '+' || (line[0] == ':' && conn->options->command);
