@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: Apache-2.0
+name: CI
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      image: debian:12
+      # The tests make namespaces and mounts, keep their nodes' files in memory, and need orphans to be reaped.
+      options: --privileged --init --shm-size 8g
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the phase compat builds the released commits
+      - run: git config --global --add safe.directory "$PWD"
+      - run: .ci/run
