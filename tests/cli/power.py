@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Power cuts under load. Each node has an ext4 image of its own, which is shut down without a flush of its data or journal.
+"""Power cuts under load. Each node has an ext4 image of its own, which is shut down without a flush.
 
 usage: power.py KVCTL KVD
 
