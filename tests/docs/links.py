@@ -57,7 +57,7 @@ def main(root):
     docs = root / 'docs'
     index = docs / 'README.md'
     tap = Tap(5)
-    controls = [resolves(docs, index, link) for link in ('#guide', '#no-such-heading', 'no-such-page.md')]
+    controls = [resolves(docs, index, link) for link in ('#reference', '#no-such-heading', 'no-such-page.md')]
     tap.point(controls == [True, False, False] and index in paths, 'a wrong link is noticed')
     broken = [f'{page}: {link}' for page in paths if page.suffix == '.md' for link in links(page)
               if not resolves(page.parent, page, link)]
