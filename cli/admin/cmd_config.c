@@ -6,6 +6,7 @@
 #include "cli/admin/commands.h"
 #include "cli/cluster/change.h"
 #include "cli/cluster/each_node.h"
+#include "cli/cluster/own_setting.h"
 #include "cli/cluster/survey.h"
 #include "cli/ctl/output.h"
 #include "cli/dev/dev_node.h"
@@ -233,18 +234,6 @@ int cmd_config_get(struct ctl *ctl)
 	return code;
 }
 
-/** Keys that are a node's own, so that nodes differ in them. */
-static bool is_own(const char *name)
-{
-	static const char *const own[] = {"node.name", "node.data_dir", "node.zone",
-					  "listen.",   "advertise.",    "join."};
-	for (size_t i = 0; i < ARRAY_SIZE(own); i++) {
-		if (strncmp(name, own[i], strlen(own[i])) == 0)
-			return true;
-	}
-	return false;
-}
-
 /** Nodes run with different values of the key, wherever they have them from. */
 static bool has_several_values(const struct panel *p, const char *name)
 {
@@ -261,12 +250,12 @@ static bool has_several_values(const struct panel *p, const char *name)
 /** Something of the key is worth a look: a value other than the default's, a difference, a change that waits. */
 static bool differs(const struct panel *p, const char *name)
 {
-	if (!is_own(name) && has_several_values(p, name))
+	if (!own_setting(name) && has_several_values(p, name))
 		return true;
 	for (size_t i = 0; i < p->count; i++) {
 		const struct kv_setting *s = find(p->settings[i], name);
 		bool changed = s && s->source != KV_SETTING_DEFAULT && strcmp(s->value, s->fallback) != 0;
-		if (s && (s->waits || (changed && s->scope != KV_SETTING_FORMED && !is_own(name))))
+		if (s && (s->waits || (changed && s->scope != KV_SETTING_FORMED && !own_setting(name))))
 			return true;
 	}
 	return false;

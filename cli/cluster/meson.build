@@ -8,6 +8,7 @@ cli_sources += files(
   'cmd_status.c',
   'cmd_upgrade.c',
   'each_node.c',
+  'own_setting.c',
   'repair_sum.c',
   'survey.c',
   'survey_health.c',

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/inspect/checkup.h"
 
+#include <kv/catalog.h>
 #include <poll.h>
 
 #include "cli/cluster/change.h"
@@ -44,10 +45,17 @@ static void append_setting(struct buf *out, const char *name, const char *value)
 	buf_printf(out, "%s%s=%s", out->size ? ", " : "", name, value);
 }
 
-static void fill_settings(struct checkup_node *asked, struct doctor_node *n)
+static bool redis_needs_no_certificate(const struct checkup_node *n)
+{
+	const char *address = setting(n, "listen.redis"), *required = setting(n, "tls.redis_client_auth");
+	return address && *address && strcmp(address, "off") != 0 && required && strcmp(required, "false") == 0;
+}
+
+static void fill_settings(struct checkup_node *asked, bool users_enabled, struct doctor_node *n)
 {
 	uint64_t number;
 	n->settings_known = asked->settings != NULL;
+	n->settings = asked->settings;
 	for (size_t i = 0; asked->settings && i < asked->settings->count; i++) {
 		const struct kv_setting *s = &asked->settings->settings[i];
 		if (strncmp(s->name, "test.", 5) == 0 && strcmp(s->value, s->fallback) != 0)
@@ -61,7 +69,9 @@ static void fill_settings(struct checkup_node *asked, struct doctor_node *n)
 	bool encrypted = certificate && *certificate;
 	if (!encrypted && insecure && strcmp(insecure, "true") == 0)
 		n->insecure = "insecure: true";
-	if (encrypted && client_auth && strcmp(client_auth, "false") == 0)
+	if (encrypted && !users_enabled && redis_needs_no_certificate(asked))
+		n->insecure = "tls.redis_client_auth: false, and users are disabled";
+	if (encrypted && !users_enabled && client_auth && strcmp(client_auth, "false") == 0)
 		n->insecure = "tls.client_auth: false";
 	if (encrypted && mode && strcmp(mode, "required") != 0)
 		n->insecure = "a tls.mode that accepts unencrypted connections";
@@ -200,7 +210,7 @@ static void fill_node(struct checkup *c, size_t i, struct doctor_node *n)
 	fill_status(c, i, before, n);
 	if (position == c->first.node_count)
 		return;
-	fill_settings(&c->asked[position], n);
+	fill_settings(&c->asked[position], c->users_enabled, n);
 	fill_repair(c, &c->asked[position], n);
 }
 
@@ -242,6 +252,16 @@ static void note_staged_shape(struct ctl *ctl, struct checkup *c)
 				   c->second.nodes[i].name, n->has_zone ? "zone" : "weight");
 	}
 	kv_staged_free(staged);
+}
+
+static bool has_users(struct ctl *ctl)
+{
+	struct kv_login *login;
+	if (kv_whoami(ctl->client, ctl_timeout_ms(ctl), &login, NULL) != KV_OK)
+		return false;
+	bool enabled = login->auth_enabled;
+	kv_login_free(login);
+	return enabled;
 }
 
 static void fill_staged(struct checkup *c)
@@ -301,6 +321,7 @@ enum kv_status checkup_take(struct ctl *ctl, struct checkup *ret, struct kv_erro
 	if (kv_moves_get(ctl->client, NULL, ctl_timeout_ms(ctl), &ret->moves, NULL) != KV_OK)
 		ret->moves = NULL;
 	note_staged_shape(ctl, ret);
+	ret->users_enabled = has_users(ctl);
 	fill_survey(ret);
 	return KV_OK;
 }

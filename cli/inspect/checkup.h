@@ -25,6 +25,7 @@ struct checkup {
 	struct node_health *health_nodes;
 	struct doctor_node *nodes;
 	struct doctor_move *doctor_moves;
+	bool users_enabled;
 	struct buf staged;
 	struct doctor_survey survey; /* what all this comes to; points into the rest */
 };

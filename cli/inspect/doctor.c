@@ -31,6 +31,8 @@ static const struct rule rules[] = {
 	{"settings.deletes_keep", DOCTOR_WARNING,
 	 "a node rejects a missed eventual write if its hint arrives later than deletes.keep", check_keep},
 	{"settings.test", DOCTOR_WARNING, "test settings are not safe in production", check_test_settings},
+	{"settings.differ", DOCTOR_NOTE, "how a request is served depends on the node that it reaches",
+	 check_drift},
 	{"settings.waiting", DOCTOR_NOTE, "the node uses the old values until it restarts", check_waiting_settings},
 	{"config.refused", DOCTOR_WARNING, "the node will fail to start with this file", check_config},
 	{"files.limit", DOCTOR_WARNING, "connections beyond that limit are refused", check_files},

@@ -15,6 +15,8 @@ enum doctor_severity {
 	DOCTOR_CRITICAL, /* to be mended now */
 };
 
+struct kv_settings;
+
 #define DOCTOR_NEVER UINT64_MAX
 
 /** What is known of a node. Texts are borrowed; absent ones are NULL. */
@@ -52,6 +54,7 @@ struct doctor_node {
 	uint64_t largest_records, largest_bytes;
 
 	bool settings_known;
+	const struct kv_settings *settings;
 	const char *insecure; /* the setting by which anybody may ask it for anything; NULL: none */
 	uint64_t deletes_keep_ms;
 	const char *test_settings;    /* those of section test that are set */

@@ -34,4 +34,7 @@ doctor_check check_copies, check_balance, check_partition_size, check_hints, che
 	check_purge, check_ledger, check_moves, check_paused, check_staged, check_load, check_archive,
 	check_standby;
 
+/* cli/inspect/doctor_drift.c */
+doctor_check check_drift;
+
 #endif

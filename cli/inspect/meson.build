@@ -7,6 +7,7 @@ cli_sources += files(
   'cmd_trace.c',
   'doctor.c',
   'doctor_cluster.c',
+  'doctor_drift.c',
   'doctor_node.c',
   'explain.c',
   'screen.c',

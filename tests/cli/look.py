@@ -264,7 +264,9 @@ def a_partition_that_moves_is_told_with_who_comes_and_goes(ctl):
     node = Node(ctl, 'n4')
     try:
         ctl.must('node', 'add', node.peer())
-        found = rules(ctl, 0)
+        found = rules(ctl, 10)
+        equal([f['what'] for f in ctl.json('doctor', codes=(10,))['findings'] if f['severity'] != 'note'],
+              ['the nodes differ in listen.redis: on (n1, n2, n3), off (n4)'])
         contains(found['changes.staged']['what'], 'n4 joins')
         wait_until_heard(ctl, 'n4')
         pause(node.process.pid)  # moves to it begin, and go no further

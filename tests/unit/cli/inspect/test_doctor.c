@@ -2,6 +2,8 @@
 /* A case for each rule: the survey that it finds something in, and that a healthy one gives nothing. */
 #include "tests/support/test.h"
 
+#include <kv/admin.h>
+
 #include "cli/inspect/doctor.h"
 
 enum { NODES = 3 };
@@ -179,6 +181,45 @@ static void a_certificate_that_ends_is_told_in_time(void **state)
 	assert_found("certificate.ends", DOCTOR_CRITICAL, "n1", "n1's certificate has expired", "renew it");
 }
 
+/** n2 has the value ODD, and the others USUAL by default. */
+static void set_apart(const char *name, const char *usual, const char *odd, enum kv_setting_source source)
+{
+	static struct kv_setting rows[NODES];
+	static struct kv_settings lists[NODES];
+	make_healthy();
+	for (int i = 0; i < NODES; i++) {
+		rows[i] = (struct kv_setting){.name = name,
+					      .value = i == 1 ? odd : usual,
+					      .scope = KV_SETTING_STATIC,
+					      .source = i == 1 ? source : KV_SETTING_DEFAULT};
+		lists[i] = (struct kv_settings){.count = 1, .settings = &rows[i]};
+		nodes[i].settings = &lists[i];
+	}
+}
+
+static void assert_may_differ(const char *name, enum kv_setting_source source)
+{
+	CLEANUP(doctor_release) struct doctor d;
+	set_apart(name, "1", "2", source);
+	doctor_examine(&d, &survey);
+	assert_int_equal(d.count, 0);
+}
+
+static void settings_that_differ_by_accident_are_found(void **state)
+{
+	set_apart("listen.redis", "off", "0.0.0.0:6379", KV_SETTING_FILE);
+	assert_found("settings.differ", DOCTOR_WARNING, "cluster",
+		     "the nodes differ in listen.redis: off (n1, n3), on (n2)", "config get listen.redis");
+	set_apart("log.level", "info", "debug", KV_SETTING_SET);
+	nodes[0].settings = NULL;
+	assert_found("settings.differ", DOCTOR_NOTE, "cluster",
+		     "the nodes differ in log.level: debug (n2), info (n3)", "alike");
+	assert_may_differ("listen.redis", KV_SETTING_FILE);
+	assert_may_differ("node.zone", KV_SETTING_FILE);
+	assert_may_differ("tls.cert_file", KV_SETTING_FILE);
+	assert_may_differ("shards", KV_SETTING_DEFAULT);
+}
+
 static void rules_about_settings(void **state)
 {
 	make_healthy();
@@ -353,6 +394,7 @@ int main(void)
 		cmocka_unit_test(rules_about_disks),
 		cmocka_unit_test(a_certificate_that_ends_is_told_in_time),
 		cmocka_unit_test(rules_about_settings),
+		cmocka_unit_test(settings_that_differ_by_accident_are_found),
 		cmocka_unit_test(rules_about_copies),
 		cmocka_unit_test(a_partition_that_is_far_larger_is_named_once),
 		cmocka_unit_test(rules_about_changes_and_load),
