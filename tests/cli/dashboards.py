@@ -71,6 +71,11 @@ def every_alert_is_explained(root):
     equal(sorted(name for row in rows for name in re.findall(r'\w+', row)), sorted(alerts))
 
 
+def the_chart_has_a_copy_of_the_rules(root):
+    """A link would dangle in a copy of the chart's folder."""
+    equal(read(root, 'packaging/helm/kvd/files/kvd.rules.yml'), read(root, 'conf/prometheus/kvd.rules.yml'))
+
+
 def prometheus_takes_the_rules(root):
     tool = find_promtool(root)
     if not tool:
@@ -116,6 +121,7 @@ def prometheus_takes_the_dashboards_expressions(root):
 
 def main():
     tests = [alert_rules_name_metrics_that_there_are, the_dashboard_names_metrics_that_there_are,
+             the_chart_has_a_copy_of_the_rules,
              every_alert_is_explained, prometheus_takes_the_rules, alerts_fire_where_they_should_and_not_beside_it, prometheus_takes_the_dashboards_expressions]
     return run_tests(tests, sys.argv[1])
 

@@ -4,6 +4,7 @@
 import contextlib
 import json
 import os
+import shutil
 import ssl
 import subprocess
 import urllib.error
@@ -20,7 +21,7 @@ EVERYTHING = {'tls.secretName': 'tls', 'encryption.secretName': 'disk', 'archive
               'archiver.url': 's3://backups/kvd', 'archiver.envSecretName': 's3', 'archiver.keySecretName': 'key',
               'spread.zoneFromNode': 'true', 'env.KVD_LIMITS_HINTS': 1000000, 'env.KVD_LISTEN_HTTP': '[::]:7201',
               'podLabels.team': 'a', 'podAnnotations.note': 'b', 'nodeSelector.disk': 'ssd',
-              'redis.serviceType': 'NodePort',
+              'redis.serviceType': 'NodePort', 'updateStrategy': 'OnDelete',
               'tolerations[0].operator': 'Exists', 'image.pullSecrets[0].name': 'pull'}
 PORT = 6443  # the network namespace is the test's own
 
@@ -81,6 +82,23 @@ def the_chart_passes_its_lint_and_refuses_what_cannot_work(w):
 def the_rules_are_those_of_the_packages(w):
     equal(find(render({**PLAIN, 'prometheus.rules': 'true'}), 'PrometheusRule')['spec'],
           yaml.safe_load(read(SOURCE + '/conf/prometheus/kvd.rules.yml')))
+
+
+def a_copy_of_the_chart_works_as_a_dependency(w):
+    parent = w.engine.directory(0o700)
+    shutil.copytree(CHART, parent + '/charts/kvd', symlinks=True)
+    write(parent + '/Chart.yaml', '{apiVersion: v2, name: shop, version: 1.0.0, '
+                                  'dependencies: [{name: kvd, version: "*", condition: kvd.enabled}]}')
+    write(parent + '/values.yaml', 'kvd: {image: {repository: kvd, tag: a}, tls: {enabled: false}, '
+                                   'prometheus: {rules: true}}')
+    contains(must('helm', 'template', 'shop', parent, '--set=kvd.enabled=true'), 'alert: Kvd')
+    equal(must('helm', 'template', 'shop', parent, '--set=kvd.enabled=false').strip(), '')
+
+
+def the_certificate_can_have_shared_names(w):
+    spec = find(render({'tls.certManager.enabled': 'true', 'tls.certManager.issuerRef.name': 'ca',
+                        'tls.certManager.sharedNames': '{kv.example,10.0.0.9}'}), 'Certificate')['spec']
+    equal((spec['dnsNames'][-1], spec['ipAddresses']), ('kv.example', ['10.0.0.9']))
 
 
 def the_archiver_can_have_a_web_identity(w):
@@ -150,5 +168,6 @@ def an_api_server_accepts_an_installation_and_an_upgrade_that_keeps_the_password
 
 
 TESTS = [the_chart_passes_its_lint_and_refuses_what_cannot_work, the_rules_are_those_of_the_packages,
+         a_copy_of_the_chart_works_as_a_dependency, the_certificate_can_have_shared_names,
          the_archiver_can_have_a_web_identity,
          an_api_server_accepts_an_installation_and_an_upgrade_that_keeps_the_passwords]

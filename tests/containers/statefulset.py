@@ -183,6 +183,29 @@ def a_pod_does_not_stop_while_another_is_missing(w):
     equal(hook.wait(PATIENCE), 0)
 
 
+def an_upgrade_is_refused_if_it_would_replace_a_pod_while_another_is_down(w):
+    for ordinal, code in (1, 1), (2, 0):
+        settle(w, 3)
+        w.release.lose(ordinal)
+        wait_for('the loss to be known', lambda: members(w)[f'kvd-{ordinal}']['down'], PATIENCE)
+        equal(w.release.upgrade(updateStrategy='OnDelete').wait(), 0)
+        equal(w.release.spec()['updateStrategy'], {'type': 'OnDelete'})
+        hook = w.release.upgrade(updateStrategy='RollingUpdate')
+        equal((hook.wait(), 'refused: kvd-2 is not' in hook.log()), (code, bool(code)))
+        w.release.scale()
+
+
+def a_pod_without_a_quorum_leaves_only_the_redis_service(w):
+    for ordinal in 1, 2:
+        w.release.lose(ordinal)
+    w.release.pods[0].wait_for('its probe to fail', lambda: not w.release.passes(0, 'readinessProbe'))
+    equal(w.release.passes(0, 'livenessProbe'), True)
+    equal([each['metadata']['name'] for each in w.release.objects
+           if each['kind'] == 'Service' and not each['spec'].get('publishNotReadyAddresses')], ['kvd-redis'])
+    kvctl(w, 'put', 'eventual', 'value')
+    w.release.scale()
+
+
 def all_pods_return_at_new_addresses(w):
     before = {name: each['uuid'] for name, each in members(w).items()}
     for ordinal in range(3):
@@ -274,7 +297,10 @@ def one_replica_without_tls_starts_and_stops(w):
 TESTS = [a_cluster_forms_although_its_names_resolve_late,
          a_client_needs_a_login_and_reaches_the_cluster_through_its_service,
          the_archiver_and_prometheus_work_with_the_users_that_the_job_adds, a_rolling_restart_fails_no_strong_write,
-         a_pod_does_not_stop_while_another_is_missing, all_pods_return_at_new_addresses,
+         a_pod_does_not_stop_while_another_is_missing,
+         an_upgrade_is_refused_if_it_would_replace_a_pod_while_another_is_down,
+         a_pod_without_a_quorum_leaves_only_the_redis_service,
+         all_pods_return_at_new_addresses,
          a_pod_that_lost_its_volume_replaces_its_predecessor, more_replicas_add_nodes_and_restart_none,
          fewer_replicas_are_refused_until_the_nodes_are_drained, a_drained_pod_joins_again_with_a_new_volume,
          pods_that_lost_their_volumes_form_nothing_even_if_the_chart_is_installed_again,

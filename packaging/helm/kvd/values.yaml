@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # docs/guide/containers.md explains how to use the chart.
 
+# Only a parent chart reads this, through "condition: kvd.enabled".
+enabled: true
+
 # scripts/image builds the image. Push it to your registry, and name it here.
 image:
   repository: ""
@@ -24,6 +27,8 @@ tls:
     enabled: false
     # Like {name: my-ca, kind: Issuer}. Empty: the chart creates a CA for this cluster.
     issuerRef: {}
+    # Further DNS names or IPv4 addresses in the certificate, like that of a load balancer.
+    sharedNames: []
 
 auth:
   # A Secret with admin-password, and with peer-secret (without TLS), archiver-password (with the archiver) and
@@ -59,6 +64,9 @@ spread:
   # kvd takes a node's zone from the pod's label topology.kubernetes.io/zone. If your Kubernetes does not set that label,
   # true reads it from the Node, with a ClusterRole that may get Nodes.
   zoneFromNode: false
+
+# With OnDelete an upgrade restarts no pod, and each gets its new settings when you delete it. Use it to repair a pod that is down.
+updateStrategy: RollingUpdate
 
 # How long a pod that is told to stop waits until the others have their quorums without it.
 stopWaitSeconds: 300

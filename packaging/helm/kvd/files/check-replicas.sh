@@ -1,25 +1,42 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Fails if a StatefulSet of this size would leave out a member of the cluster.
-# usage: check-replicas.sh NAME REPLICAS DOMAIN
+# Fails if a StatefulSet of this size would leave out a member of the cluster, or its rolling update would take a quorum away.
+# usage: check-replicas.sh NAME REPLICAS DOMAIN [ROLLING]      ROLLING false skips the second check
 set -eu
-if ! members=$(kvctl node ls --output jsonl --timeout 10s); then
-	# An upgrade must be able to repair a cluster that is down, unless it also removes a pod.
-	status=0
-	curl --silent --noproxy '*' --max-time 5 --output /dev/null "http://$1-$2.$3:7201/healthz" || status=$?
-	[ "$status" -ne 6 ] || exit 0 # the name does not resolve
-	echo "refused: cannot list the cluster's nodes, so $1-$2 may still hold data; keep the number of replicas" >&2
+name=$1 replicas=$2 domain=$3 rolling=${4:-true}
+
+refuse() {
+	echo "refused: $*" >&2
 	exit 1
-fi
-status=0
-for member in $(echo "$members" | grep -v '"state":"removed"' | sed -E 's/.*"name":"([^"]*)".*/\1/'); do
-	ordinal=${member#"$1"-}
-	case $ordinal in
-	'' | *[!0-9]*) continue ;;
-	esac
-	if [ "$ordinal" -ge "$2" ]; then
-		echo "refused: $member still holds data; first run: kubectl exec $1-0 -- kvctl node drain $member" >&2
-		status=1
-	fi
+}
+
+# Reads rows of nodes, and writes "ORDINAL NAME" from the highest ordinal down. A member that is not a pod gets -1.
+pods() {
+	grep -v '"state":"removed"' | sed -E 's/.*"name":"([^"]*)".*/-1 \1/; s/^-1 ('"$name"'-([0-9]+))$/\2 \1/' | sort -rn
+}
+
+members=$(kvctl node ls --output jsonl --timeout 10s) || {
+	listed=$? resolved=0
+	curl --silent --noproxy '*' --max-time 5 --output /dev/null "http://$name-$replicas.$domain:7201/healthz" || resolved=$?
+	# 6: the name does not resolve
+	[ "$resolved" -eq 6 ] ||
+		refuse "cannot list the cluster's nodes, so $name-$replicas may still hold data; keep the number of replicas"
+	[ "$listed,$rolling" != 9,true ] || refuse "cannot log in to check the quorums; put the password of admin into the Secret"
+	# An upgrade must be able to repair a cluster that is down.
+	exit 0
+}
+
+echo "$members" | pods | while read -r ordinal member; do
+	[ "$ordinal" -lt "$replicas" ] ||
+		refuse "$member still holds data; first run: kubectl exec $name-0 -- kvctl node drain $member"
 done
-exit "$status"
+[ "$rolling" = true ] || exit 0
+
+# Kubernetes replaces the pods from the highest down. It waits for each, but does not look at the lower ones. So the pods below
+# the lowest one that is down are safe, and a rollback can repair an upgrade that failed at its first pod.
+down=$(echo "$members" | grep '"down":true' | pods | tail -n 1)
+echo "$members" | grep -v '"down":true' | pods | while read -r ordinal member; do
+	[ -z "$down" ] || [ "$ordinal" -ge "${down% *}" ] || continue
+	answer=$(kvctl node ok-to-stop "$member" --timeout 10s 2>&1) ||
+		refuse "$answer; repair that first, or upgrade with updateStrategy=OnDelete and delete only the pods that are down"
+done

@@ -1,1 +1,166 @@
-../../../../conf/prometheus/kvd.rules.yml
+# Alerts for kvd clusters, each scraped under its own job: "kvd", "kvd-orders" (docs/reference/alerts.md).
+groups:
+  - name: kvd
+    rules:
+      - alert: KvdClusterDown
+        expr: 2 * sum by (job) (up{job=~"kvd.*"}) <= count by (job) (up{job=~"kvd.*"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'at least half of the nodes of {{ $labels.job }} are not responding'
+          description: Strong requests need a quorum. Start the nodes. If they are running, check that Prometheus can reach them.
+      # An isolated node sees all others as down, so a majority of the reporting nodes must agree.
+      - alert: KvdNodeDown
+        expr: up{job=~"kvd.*"} == 0 or avg by (job, peer) (kvd_peer_up == bool 0) > 0.5
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'node {{ or $labels.peer $labels.instance }} is down'
+          description: Start the node; it catches up automatically. The other nodes keep hints for it for three hours. If it refuses to start because of a damaged record, replace it (kvctl node replace NODE ADDRESS).
+      - alert: KvdQuorumLost
+        expr: min by (job) (kvd_partitions_without_quorum and on (job, instance) kvd_map_epoch > 0) > 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value }} partitions of {{ $labels.job }} have no quorum'
+          description: Strong requests for their keys are refused until nodes come back.
+      - alert: KvdNoNodeToLose
+        expr: >-
+          min by (job) (kvd_losable_nodes and on (job, instance) kvd_map_epoch > 0) == 0
+          and min by (job) (kvd_partitions_under_replicated and on (job, instance) kvd_map_epoch > 0) > 0
+          and min by (job) (kvd_partitions_without_quorum and on (job, instance) kvd_map_epoch > 0) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'one more node failure would cause a loss of quorum in {{ $labels.job }}'
+          description: Some partitions have been under-replicated for ten minutes. Start the node, or replace it with kvctl node replace.
+      - alert: KvdRequestsFail
+        expr: >-
+          sum by (job) (rate(kvd_requests_total{result=~"unavailable|deadline|in_doubt|clock|internal|io|corrupt|no_space"}[5m]))
+          / sum by (job) (rate(kvd_requests_total[5m])) > 0.01
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail'
+          description: Requests fail because of server-side errors. See kvctl status and the logs.
+      - alert: KvdSlow
+        expr: >-
+          histogram_quantile(0.99, sum by (job, instance, le) (rate(kvd_request_duration_seconds_bucket[5m]))) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'p99 request latency at {{ $labels.instance }} is {{ $value | humanizeDuration }}'
+          description: Check kvd_wal_sync_duration_seconds for a slow disk and kvd_event_loop_lag_seconds for a lack of CPU.
+      - alert: KvdOverloaded
+        expr: sum by (job, instance, reason) (rate(kvd_shed_total[5m])) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} refuses {{ $value | humanize }} requests per second ({{ $labels.reason }})'
+          description: A limit is reached. Add nodes, raise the limit or slow the clients down.
+      - alert: KvdDiskFull
+        expr: kvd_disk_free_ratio > 0 and kvd_disk_free_ratio < 0.1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left'
+          description: Free disk space or add nodes. Below limits.disk_reserve, writes that need more space are refused. If the disk still fills up, the node stops to protect acknowledged writes.
+      - alert: KvdDiskSlow
+        expr: max by (job, peer) (kvd_peer_disk_slow) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the disk of {{ $labels.peer }} is slow'
+          description: Requests prefer other replicas until the disk recovers. Check the disk.
+      - alert: KvdHintsPile
+        expr: sum by (job, target) (kvd_hints_pending) > 1000 and deriv(sum by (job, target) (kvd_hints_pending)[15m:1m]) >= 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} hints are pending for {{ $labels.target }} and the backlog is not shrinking'
+          description: Check that the node is up and that the other nodes can reach it. After three hours, anti-entropy repair replaces hinted handoff.
+      - alert: KvdUnverified
+        expr: kvd_aae_oldest_equal_seconds > 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'replicas at {{ $labels.instance }} have not been verified by anti-entropy for {{ $value | humanizeDuration }}'
+          description: kvctl repair status lists them. A replica that is down cannot be verified.
+      - alert: KvdDeletesWait
+        expr: kvd_gc_watermark_age_seconds > 7 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'tombstones at {{ $labels.instance }} have been waiting to be purged for {{ $value | humanizeDuration }}'
+          description: Tombstones are purged once all replicas agree. A replica is missing; start or replace it.
+      - alert: KvdCorruption
+        expr: increase(kvd_corruption_total{where="record"}[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has a damaged record'
+          description: An inspection (kvctl explain) found the record. The node will stop when a request needs it, because its Paxos promises may be lost. Replace the node with an empty one.
+      - alert: KvdClock
+        expr: abs(kvd_peer_clock_ahead_seconds) > 0.5
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by {{ $value | humanizeDuration }}'
+          description: A node whose clock disagrees with the majority refuses to coordinate writes. Fix its time synchronization (NTP).
+      - alert: KvdCertificateEnds
+        expr: kvd_certificate_remaining_seconds < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+          description: A node without a valid certificate cannot make or accept connections. Install a new one; the node reloads it by itself.
+      - alert: KvdMoveStuck
+        expr: max by (job) (kvd_moves_waiting + kvd_moves_running) > 0 and sum by (job) (rate(kvd_moves_bytes_total[15m])) == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} partitions of {{ $labels.job }} need to move, but no data is being copied'
+          description: kvctl move ls shows what they are waiting for. Check whether moves are paused or a new node is down.
+      - alert: KvdTransactionsFail
+        expr: sum by (job) (rate(kvd_txn_given_up_total[5m])) / sum by (job) (rate(kvd_txn_total[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the transactions in {{ $labels.job }} fail or end in doubt'
+          description: Failed conditions do not count. If kvd_txn_restarts_total rises too, transactions contend for the same keys; otherwise see kvctl status.
+      # One resync is normal for a consumer that was away for long.
+      - alert: KvdWatchesResync
+        expr: sum by (job) (increase(kvd_watch_resyncs_total[15m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'watches in {{ $labels.job }} keep losing their history'
+          description: Each resync lists all watched keys again. Speed the consumers up, or give the bucket more history (kvctl bucket set --retention and --retention-size).
+      - alert: KvdIndexBuildStuck
+        expr: kvd_index_building > 0 and changes(kvd_index_building[15m]) == 0 and rate(kvd_index_rows_built_total[15m]) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the key index build at {{ $labels.instance }} has stopped with {{ $value }} partitions left'
+          description: Until it finishes, scans may read the whole store. Check the free disk space and the log of the node.
+      # A node that is cut off has not heard of the newest marks, so the youngest counts.
+      - alert: KvdArchiveStale
+        expr: min by (job) (kvd_archive_mark_age_seconds) > 3 * max by (job) (kvd_archive_interval_seconds) + 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the newest mark in the archive of {{ $labels.job }} is {{ $value | humanizeDuration }} old'
+          description: Later writes cannot be restored. Check the log of kvctl archive run. If the cluster is not to be archived any more, run kvctl archive end.
+      - alert: KvdArchiveMissing
+        expr: min by (job) (kvd_archive_missing) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.job }} is meant to be archived, but has no mark and no working archiver'
+          description: Check the log of kvctl archive run. A restored or promoted cluster needs a new URL. If the cluster needs no archive, run kvctl archive end.
+      - alert: KvdStandbyBehind
+        expr: min by (job) (kvd_standby_mark_age_seconds) > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the standby {{ $labels.job }} is {{ $value | humanizeDuration }} behind'
+          description: A failover would lose the writes since then. Check kvctl archive restore --follow, and the archiver of the primary.

@@ -51,5 +51,16 @@ spec:
     - {{ . }}.{{ $.Release.Namespace }}.svc
     - {{ . }}.{{ include "kvd.suffix" $ }}
     {{- end }}
+    {{- $addresses := list }}
+    {{- range .Values.tls.certManager.sharedNames }}
+    {{- if regexMatch "^[0-9.]+$" . }}
+    {{- $addresses = append $addresses . }}
+    {{- else }}
+    - {{ quote . }}
+    {{- end }}
+    {{- end }}
+  {{- with $addresses }}
+  ipAddresses: {{ toJson . }}
+  {{- end }}
   issuerRef: {{ .Values.tls.certManager.issuerRef | default (dict "name" (printf "%s-ca" $name) "kind" "Issuer") | toJson }}
 {{- end }}

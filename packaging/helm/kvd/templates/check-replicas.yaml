@@ -1,5 +1,5 @@
 {{- /* SPDX-License-Identifier: Apache-2.0 */}}
-# Stops an upgrade or a rollback that would remove a pod whose node has not been drained.
+# Stops an upgrade or a rollback that would remove a pod whose node has not been drained, or take a quorum away.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -26,6 +26,8 @@ spec:
             - {{ include "kvd.name" . }}
             - {{ int .Values.replicas | quote }}
             - {{ include "kvd.domain" . }}
+            {{- /* With one replica of each key there is no quorum to protect. */}}
+            - {{ and (ne (toString .Values.updateStrategy) "OnDelete") (gt (int .Values.replicationFactor) 1) | quote }}
           env:
             {{- include "kvd.clientEnv" (list . "admin") | nindent 12 }}
           volumeMounts:

@@ -19,6 +19,10 @@ kind: Service
 metadata:
   {{- include "kvd.metadata" (list . "node" "") | nindent 2 }}
 spec:
+  {{- if .Values.redis.enabled }}
+  # A pod has one readiness, which here needs a quorum. Eventual requests and the status page must work without one.
+  publishNotReadyAddresses: true
+  {{- end }}
   selector:
     {{- include "kvd.selector" (list . "node") | nindent 4 }}
   ports:

@@ -50,7 +50,7 @@ spec:
   podManagementPolicy: Parallel
   # Clients need a moment to connect and log in to a restarted node, before the next one goes.
   minReadySeconds: 10
-  updateStrategy: {type: RollingUpdate}
+  updateStrategy: {type: {{ .Values.updateStrategy | default "RollingUpdate" }}}
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels:
@@ -128,8 +128,9 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # A Redis client stays with the pod that the Service chose, so that pod must serve strong requests.
           readinessProbe:
-            httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}
+            httpGet: {path: "/readyz{{ if .Values.redis.enabled }}?level=strong{{ end }}", port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 2
           lifecycle:
