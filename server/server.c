@@ -70,6 +70,12 @@ static enum kv_status open_store(struct server *s, struct error *err)
 	enum kv_status status = master_keys_add(&keys, s->config->storage_encryption_key_file, err);
 	if (status == KV_OK)
 		status = backup_dir_refuse(s->config->node_data_dir, err);
+	if (status == KV_OK && files_is_read_only(s->config->node_data_dir))
+		status = error_set(
+			err, KV_IO,
+			"node.data_dir: %.80s is read-only for kvd; under systemd, create it for kvd's user, "
+			"outside /home, and add it to ReadWritePaths (systemctl edit kvd)",
+			s->config->node_data_dir);
 	if (status == KV_OK)
 		status = files_make_directory(s->config->node_data_dir, err);
 	if (status == KV_OK)

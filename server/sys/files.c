@@ -3,7 +3,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/fd.h"
@@ -32,6 +34,17 @@ enum kv_status files_make_directory(const char *path, struct error *err)
 	if (mkdir(path, 0700) != 0 && errno != EEXIST)
 		return io_error(err, "create", path);
 	return KV_OK;
+}
+
+bool files_is_read_only(const char *path)
+{
+	CLEANUP(free_ptr) char *copy = xstrdup(path);
+	struct statvfs about;
+	for (char *part = copy; statvfs(part, &about) != 0; part = dirname(part)) {
+		if (part[strspn(part, "./")] == '\0')
+			return false;
+	}
+	return (about.f_flag & ST_RDONLY) != 0;
 }
 
 static bool sync_directory(const char *directory)

@@ -19,6 +19,9 @@ MUST_USE enum kv_status files_check_room(const char *directory, struct error *er
 
 #define FILES_ROOM ((size_t)1 << 20)
 
+/** True if PATH, or else its nearest parent that can be reached, is mounted read-only for this process. */
+bool files_is_read_only(const char *path);
+
 /** Makes the names in DIRECTORY durable. */
 MUST_USE enum kv_status files_sync_directory(const char *directory, struct error *err);
 
