@@ -341,9 +341,10 @@ static const struct command table[] = {
 	 "encryption at rest. A HOST is the DNS name or IP address at which clients and nodes reach it.\n"
 	 "The cluster and the context are named after DIR, unless you give --name.\n"
 	 "--add, --client and --renew work on an existing DIR, and never replace a key. --renew applies to the\n"
-	 "given hosts or --client, or else to all certificates.\n",
+	 "given hosts or --client, or else to all certificates; then --shared-name replaces the shared names.\n"
+	 "An added host gets the settings that most other hosts have in DIR.\n",
 	 FLAG_BIT(FLAG_NAME) | FLAG_BIT(FLAG_PARTITIONS) | FLAG_BIT(FLAG_REPLICAS) | FLAG_BIT(FLAG_ADD) |
-		 FLAG_BIT(FLAG_CLIENT) | FLAG_BIT(FLAG_RENEW),
+		 FLAG_BIT(FLAG_CLIENT) | FLAG_BIT(FLAG_RENEW) | FLAG_BIT(FLAG_REDIS) | FLAG_BIT(FLAG_SHARED_NAME),
 	 0, OUTPUT_TABLE, 0, 1, -1, cmd_setup},
 	{CLUSTER, "cluster init", "ADDRESS...", "form a cluster from empty nodes",
 	 "Give the peer address (listen.peer) of each node, separated by spaces or commas. The first node that\n"

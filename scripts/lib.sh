@@ -29,6 +29,8 @@ PACKAGE_TEST_PACKAGES="debootstrap iproute2 lintian mount pkg-config python3 sys
 # What the phase containers needs besides those, from Debian and from conda-forge.
 CONTAINER_TEST_PACKAGES="buildah python3-yaml"
 CONTAINER_CONDA_PACKAGES="kubernetes-helm kubernetes-server docker-compose"
+# And the phase hosts.
+HOST_TEST_PACKAGES="systemd-container"
 
 say() {
 	printf '%s\n' "$*" >&2

@@ -455,6 +455,10 @@ static const char *set_flag(struct args *args, enum flag flag, const char *text)
 		return read_text(text, &args->client);
 	case FLAG_RENEW:
 		return read_switch(text, &args->renew);
+	case FLAG_REDIS:
+		return read_switch(text, &args->redis);
+	case FLAG_SHARED_NAME:
+		return read_text(text, &args->shared_name);
 	case FLAG_REPLACE:
 		return *text ? read_text(text, &args->replace) : "expected a node name";
 	case FLAG_GONE:

@@ -78,7 +78,8 @@ struct args {
 	uint32_t partitions, replicas; /* 0: the cluster's default */
 	const char *replace;           /* NULL: none */
 	const char *client;            /* of kvctl setup; NULL: none */
-	bool add, renew;
+	bool add, renew, redis;
+	const char *shared_name; /* NULL: not given */
 	bool gone, plan, wait, scrub;
 	uint64_t epoch;                           /* 0: not given */
 	const char *node;                         /* NULL: all */

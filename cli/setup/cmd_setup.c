@@ -109,7 +109,9 @@ static int create(const struct ctl *ctl, struct host_list *hosts)
 	const struct site_plan plan = {.name = args_given(&ctl->args, FLAG_NAME) ? ctl->args.name : basename(copy),
 				       .hosts = hosts,
 				       .partitions = ctl->args.partitions,
-				       .replicas = ctl->args.replicas};
+				       .replicas = ctl->args.replicas,
+				       .redis = ctl->args.redis,
+				       .shared_names = ctl->args.shared_name ? ctl->args.shared_name : ""};
 	struct error err;
 	if (add_operands(ctl, hosts, &err) != KV_OK || contexts_load(&contexts, &err) != KV_OK)
 		return fail(ctl, &err);
@@ -154,8 +156,13 @@ static int add_nodes(const struct ctl *ctl, struct host_list *hosts)
 	if (add_operands(ctl, hosts, &err) != KV_OK)
 		return fail(ctl, &err);
 	for (size_t i = first; i < hosts->count; i++) {
-		if (site_add_node(dir, &hosts->items[i], hosts, &err) != KV_OK)
+		CLEANUP(buf_release) struct buf undecided = BUF_INIT;
+		if (site_add_node(dir, &hosts->items[i], hosts, first, &undecided, &err) != KV_OK)
 			return fail(ctl, &err);
+		if (undecided.size > 0)
+			ctl_say(ctl,
+				"check these settings in %s/nodes/%s/kvd.yaml, which vary from host to host: %s",
+				dir, hosts->items[i].address, buf_cstr(&undecided));
 	}
 	printf("Install the packages on each new host. Then start its node and add it:\n");
 	print_deploy(ctl, hosts);
@@ -191,10 +198,12 @@ static int renew(const struct ctl *ctl, struct host_list *hosts)
 		if (!host_list_find(hosts, ctl->operands[i]))
 			return ctl_usage(ctl, "%s/nodes has no host %s; --add adds one", dir, ctl->operands[i]);
 	}
+	if (status == KV_OK && ctl->args.shared_name)
+		status = site_share_names(dir, ctl->args.shared_name, &err);
 	for (int i = 1; status == KV_OK && i < ctl->operand_count; i++)
-		status = site_renew_node(dir, host_list_find(hosts, ctl->operands[i]), &err);
+		status = site_renew_node(dir, host_list_find(hosts, ctl->operands[i]), hosts, &err);
 	for (size_t i = 0; status == KV_OK && all && i < hosts->count; i++)
-		status = site_renew_node(dir, &hosts->items[i], &err);
+		status = site_renew_node(dir, &hosts->items[i], hosts, &err);
 	if (status == KV_OK && all)
 		status = site_renew_clients(dir, &err);
 	if (status != KV_OK)
@@ -231,6 +240,16 @@ int cmd_setup(struct ctl *ctl)
 		return ctl_usage(ctl, "the directory's name is empty");
 	if ((args->add || args->renew || args->client) && (args->given & SHAPE))
 		return ctl_usage(ctl, "--name, --partitions and --replicas apply only to a new cluster");
+	if ((args->add || args->renew || args->client) && args->redis)
+		return ctl_usage(ctl,
+				 "--redis applies only to a new cluster; in an existing one, set listen.redis and "
+				 "tls.redis_client_auth in nodes/*/kvd.yaml, which added hosts follow");
+	if (args->shared_name && (args->add || args->client || (args->renew && ctl->operand_count > 1)))
+		return ctl_usage(
+			ctl,
+			"--shared-name applies to all hosts; give it to a new cluster, or to --renew without hosts");
+	if (flag_set_has(args->repeated, FLAG_SHARED_NAME))
+		return ctl_usage(ctl, "give --shared-name once, and separate the names with commas");
 	if (args->add && (args->renew || args->client))
 		return ctl_usage(ctl, "--add cannot be combined with --renew or --client");
 	if (args->client)

@@ -3,6 +3,7 @@
 # Installs the files that kvctl setup wrote beside this script, over ssh, and starts their service.
 #
 #   deploy node HOST...            kvd.service. A node that is running only reloads its files
+#   deploy restart HOST...         restarts the nodes in turn, each when the others have their quorums without it
 #   deploy archiver URL HOST...    kvd-archive.service, with the AWS_ variables of this shell
 #   deploy prometheus HOST...      Debian's Prometheus, with kvd's alerts
 #
@@ -14,6 +15,8 @@
 set -eu
 umask 077
 WAIT=${WAIT:-300}
+# Clients need a moment to connect and log in to a restarted node, before the next one goes.
+RECONNECT_SECONDS=10
 since=
 
 fail() {
@@ -67,6 +70,30 @@ await() {
 	return 1
 }
 
+# node_setting KEY: of the section node in the installed file.
+node_setting() {
+	sed -nE "s/^([^#]*[ {,])?$1: *(\"([^\"]*)\"|'([^']*)'|([^ ,}]*)).*/\3\4\5/p" /etc/kvd/kvd.yaml | tr -d '\r' | head -n 1
+}
+
+# With root's contexts, whichever variables sudo has kept.
+root_kvctl() {
+	HOME=~root XDG_CONFIG_HOME='' kvctl "$@"
+}
+
+# The context becomes root's current one unless root has others.
+add_context() {
+	(cd admin && put root /etc/kvd/admin client.pem client.key)
+	root_kvctl ctx add kvd-node --endpoints "$(cat admin/endpoints)" --ca-file /etc/kvd/ca.pem \
+		--cert-file /etc/kvd/admin/client.pem --key-file /etc/kvd/admin/client.key
+}
+
+start_node() {
+	systemctl restart kvd 2>/dev/null && return
+	journalctl --sync
+	journalctl --quiet --output cat --lines 8 --unit kvd >&2
+	fail "kvd does not start"
+}
+
 here_node() {
 	keep storage.key /etc/kvd
 	if [ ! -e /etc/kvd/storage.key ] && grep -s '^peer=' /var/lib/kvd/addresses | grep -qvx 'peer=127.0.0.1:7101'; then
@@ -79,16 +106,19 @@ here_node() {
 		[ -d /var/lib/kvd ] || install -d -o kvd -g kvd -m 700 /var/lib/kvd
 		install -o kvd -g kvd -m 600 first-installation /var/lib/kvd
 	fi
-	put kvd /etc/kvd ca.pem node.pem node.key storage.key admin.password kvd.yaml
 	# The package starts an empty node, whose store is not encrypted.
-	if [ -d /var/lib/kvd/store ] && [ ! -e /var/lib/kvd/store/KEYRING ]; then
+	[ -e /etc/kvd/storage.key ] || systemctl stop kvd
+	put kvd /etc/kvd ca.pem node.pem node.key storage.key admin.password kvd.yaml
+	[ ! -d admin ] || add_context
+	store=$(node_setting data_dir)/store
+	if [ -d "$store" ] && [ ! -e "$store/KEYRING" ]; then
 		systemctl stop kvd
 		(cd / && runuser -u kvd -- kvd --config /etc/kvd/kvd.yaml --encrypt >/dev/null)
 	fi
 	systemctl --quiet enable kvd
 	# A start returns when the node serves, but a reload only sends a signal.
 	if [ "$(systemctl is-active kvd)" != active ]; then
-		systemctl restart kvd
+		start_node
 		return
 	fi
 	since=$(date +%s) WAIT=10
@@ -98,6 +128,36 @@ here_node() {
 	await kvd said kvd 'certificate\.(read|refused)' "$reloads" 2>/dev/null || [ "$(systemctl is-active kvd)" = active ] ||
 		fail "kvd has stopped; see journalctl -u kvd"
 	! said kvd '(config|certificate)\.refused' "$refusals" || fail "$(log kvd | grep '\.refused' | tail -n 1)"
+	! said kvd 'config\.waits' || echo "deploy: some changed settings apply only after deploy restart" >&2
+}
+
+# ask ARGUMENT...: runs kvctl until it succeeds, and leaves what it last said in $answer. Waiting does not fix a wrong name (2) or
+# login (9).
+ask() {
+	end=$(($(date +%s) + WAIT))
+	until answer=$(root_kvctl --context kvd-node "$@" 2>&1); do
+		case $? in 2 | 9) return 1 ;; esac
+		[ "$(date +%s)" -lt $end ] || return 1
+		# After an interrupt this write fails, so no node is restarted when nobody waits for it any more.
+		echo "waiting: $answer" >&2
+		sleep 2
+	done
+}
+
+here_restart() {
+	[ -d /etc/kvd/admin ] || fail "kvctl has no login on this host; run kvctl setup --renew and deploy node first"
+	if ! check=$(cd / && runuser -u kvd -- kvd --config /etc/kvd/kvd.yaml --check-config 2>&1) ||
+		echo "$check" | grep -q '^kvd would not start'; then
+		fail "the node was not restarted: $check"
+	fi
+	cmp -s kvd.yaml /etc/kvd/kvd.yaml || echo "deploy: the host keeps its own kvd.yaml; deploy node would replace it" >&2
+	name=$(node_setting name)
+	if [ "$(systemctl is-active kvd)" = active ]; then
+		ask node ok-to-stop "$name" || fail "the node was not restarted: $answer"
+		echo "$answer" >&2
+	fi
+	start_node
+	ask health --node "$name" || fail "the node has not come back: $answer"
 }
 
 # set_line NAME=VALUE: in merged.env. Only built-in commands see the value, which may be secret.
@@ -194,13 +254,14 @@ send() {
 		fail "$3 failed; fix that and run the command again"
 	case $1 in
 	archiver_files) ;;
+	restart) echo "$3: the node has restarted, and is ready" ;;
 	archiver_mark) echo "$3: the archiver is installed, and a mark is stored" ;;
 	*) echo "$3: the $1 is installed" ;;
 	esac
 }
 
 usage() {
-	echo "usage: deploy node HOST... | deploy archiver URL HOST... | deploy prometheus HOST..." >&2
+	echo "usage: deploy node HOST... | deploy restart HOST... | deploy archiver URL HOST... | deploy prometheus HOST..." >&2
 	exit 2
 }
 
@@ -211,13 +272,21 @@ role=$1
 shift
 case $role in
 --here)
-	command -v kvd >/dev/null || fail "install the packages kvd and kvctl on this host first"
+	{ command -v kvd && command -v kvctl; } >/dev/null || fail "install the packages kvd and kvctl on this host first"
 	"here_$1"
 	;;
 node)
 	for host; do
 		send node "$site/nodes/$host" "$host"
 		rm -f "$site/nodes/$host/first-installation"
+	done
+	;;
+restart)
+	pause=0
+	for host; do
+		sleep $pause
+		send restart "$site/nodes/$host" "$host"
+		pause=$RECONNECT_SECONDS
 	done
 	;;
 archiver)

@@ -57,7 +57,7 @@ static void name_node(struct host *host)
 	host->name[size] = '\0';
 }
 
-enum kv_status host_list_add(struct host_list *list, const char *address, struct error *err)
+static enum kv_status check_host(const char *address, struct error *err)
 {
 	if (strlen(address) > HOST_SIZE_MAX || is_wildcard(address) ||
 	    !(host_is_ip(address) || is_dns_name(address)))
@@ -65,6 +65,29 @@ enum kv_status host_list_add(struct host_list *list, const char *address, struct
 				 "\"%.80s\" is not a host; give a DNS name or an IP address without a port, like "
 				 "db1.example.com or 10.0.0.1",
 				 address);
+	return KV_OK;
+}
+
+enum kv_status host_append_alt_names(const char *names, struct buf *out, struct error *err)
+{
+	CLEANUP(free_ptr) char *copy = xstrdup(names);
+	unsigned count = 0;
+	for (char *rest = copy, *name; (name = strsep(&rest, ", \t\r\n"));) {
+		if (*name == '\0')
+			continue;
+		if (check_host(name, err) != KV_OK)
+			return KV_INVALID;
+		if (++count > SHARED_NAMES_MAX)
+			return error_set(err, KV_INVALID, "the nodes can share at most %d names", SHARED_NAMES_MAX);
+		buf_printf(out, ",%s:%s", host_is_ip(name) ? "IP" : "DNS", name);
+	}
+	return KV_OK;
+}
+
+enum kv_status host_list_add(struct host_list *list, const char *address, struct error *err)
+{
+	if (check_host(address, err) != KV_OK)
+		return KV_INVALID;
 	if (list->count == HOSTS_MAX)
 		return error_set(err, KV_INVALID, "a cluster can have at most %d nodes", HOSTS_MAX);
 	struct host *host = &list->items[list->count];

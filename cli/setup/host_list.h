@@ -16,6 +16,8 @@ enum {
 	PORT_CLIENT = 7001,
 	PORT_PEER = 7101,
 	PORT_HTTP = 7201,
+	PORT_REDIS = 6379,
+	SHARED_NAMES_MAX = 16,
 };
 
 struct host {
@@ -39,6 +41,12 @@ const char *host_listen_address(const struct host *host);
 
 /** KV_INVALID: ADDRESS is no host, the list has it or its node's name already, or the list is full. */
 MUST_USE enum kv_status host_list_add(struct host_list *list, const char *address, struct error *err);
+
+/**
+ * Appends ",DNS:NAME" or ",IP:ADDRESS" for each of NAMES, which commas or white space separate. KV_INVALID: one is no host, or
+ * there are more than SHARED_NAMES_MAX.
+ */
+MUST_USE enum kv_status host_append_alt_names(const char *names, struct buf *out, struct error *err);
 
 /** NULL if the list does not have it. */
 const struct host *host_list_find(const struct host_list *list, const char *address);

@@ -3,6 +3,7 @@ cli_sources += files(
   'cmd_setup.c',
   'folder.c',
   'host_list.c',
+  'node_config.c',
   'pki.c',
   'site.c',
 )

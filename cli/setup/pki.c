@@ -120,7 +120,8 @@ static X509 *new_leaf(const struct pki_subject *s, EVP_PKEY *key, X509 *issuer)
 	snprintf(common_name, sizeof common_name, s->host ? "node %.59s" : "%s", s->name);
 	CLEANUP(buf_release) struct buf names = BUF_INIT;
 	if (s->host)
-		buf_printf(&names, "%s:%s,URI:kvd-node:%s", host_is_ip(s->host) ? "IP" : "DNS", s->host, s->name);
+		buf_printf(&names, "%s:%s%s,URI:kvd-node:%s", host_is_ip(s->host) ? "IP" : "DNS", s->host,
+			   s->shared, s->name);
 	else
 		buf_printf(&names, "URI:kvd-user:%s", s->name);
 	CLEANUP(cert_free_ptr) X509 *cert = new_cert(common_name, key, PKI_LEAF_DAYS);
@@ -137,6 +138,7 @@ enum kv_status pki_issue(const struct pki_pair *ca, const struct pki_subject *su
 			 struct error *err)
 {
 	KV_ASSERT(pair->cert.size == 0);
+	KV_ASSERT(!subject->host == !subject->shared);
 	CLEANUP(cert_free_ptr) X509 *issuer = read_cert(&ca->cert);
 	CLEANUP(key_free_ptr) EVP_PKEY *issuer_key = read_key(&ca->key);
 	if (!issuer || !issuer_key || X509_check_private_key(issuer, issuer_key) != 1)

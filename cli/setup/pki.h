@@ -19,10 +19,11 @@ struct pki_pair {
 /** Wipes the key. Fits CLEANUP. */
 void pki_pair_release(struct pki_pair *pair);
 
-/** Whom a certificate is for. The caller has checked that the texts contain no comma. */
+/** Whom a certificate is for. The caller has checked that name and host contain no comma. */
 struct pki_subject {
-	const char *name; /* of the node or user */
-	const char *host; /* a node's DNS name or IP address; NULL: it is a user */
+	const char *name;   /* of the node or user */
+	const char *host;   /* a node's DNS name or IP address; NULL: it is a user */
+	const char *shared; /* of a node: further hosts, as host_append_alt_names writes them */
 };
 
 /** Fills RET, which is empty, with a new CA for the cluster NAME. KV_INTERNAL. */

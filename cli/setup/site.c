@@ -4,13 +4,15 @@
 #include <dirent.h>
 #include <errno.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/setup/folder.h"
+#include "cli/setup/node_config.h"
 #include "cli/setup/pki.h"
 
 #define ARCHIVER   "clients/archiver"
-#define PERMIT     "first-installation" /* deploy moves it to the host */
 #define PROMETHEUS "clients/prometheus"
+#define SHARED     "shared-names"
 
 enum { PRIVATE = 0600, PROGRAM = 0700 };
 
@@ -49,6 +51,7 @@ static const char prometheus_yml[] =
 struct secrets {
 	struct pki_pair ca;
 	struct buf storage_key, password;
+	struct buf shared; /* for pki_subject */
 };
 
 static void wipe(struct buf *secret)
@@ -63,6 +66,7 @@ static void secrets_release(struct secrets *s)
 	pki_pair_release(&s->ca);
 	wipe(&s->storage_key);
 	wipe(&s->password);
+	buf_release(&s->shared);
 }
 
 static enum kv_status load_ca(const char *dir, struct pki_pair *ret, struct error *err)
@@ -71,51 +75,29 @@ static enum kv_status load_ca(const char *dir, struct pki_pair *ret, struct erro
 	return status == KV_OK ? folder_read(dir, "ca.key", &ret->key, err) : status;
 }
 
+static bool is_missing(const char *dir, const char *name)
+{
+	CLEANUP(buf_release) struct buf path = BUF_INIT;
+	buf_printf(&path, "%s/%s", dir, name);
+	return access(buf_cstr(&path), F_OK) != 0 && errno == ENOENT;
+}
+
+static enum kv_status load_shared(const char *dir, struct buf *out, struct error *err)
+{
+	CLEANUP(buf_release) struct buf names = BUF_INIT;
+	enum kv_status status = is_missing(dir, SHARED) ? KV_OK : folder_read(dir, SHARED, &names, err);
+	return status == KV_OK ? host_append_alt_names(buf_cstr(&names), out, err) : status;
+}
+
+enum kv_status site_share_names(const char *dir, const char *names, struct error *err)
+{
+	CLEANUP(buf_release) struct buf checked = BUF_INIT, line = BUF_INIT;
+	buf_printf(&line, "%s\n", names);
+	enum kv_status status = host_append_alt_names(names, &checked, err);
+	return status == KV_OK ? folder_replace(dir, SHARED, buf_slice(&line), err) : status;
+}
+
 /* ---- texts ---- */
-
-static void append_address(const char *key, const char *host, unsigned port, struct buf *out)
-{
-	buf_printf(out, "  %s: \"", key);
-	host_append(host, port, out);
-	buf_append_str(out, "\"\n");
-}
-
-static void append_join(const struct site_plan *plan, struct buf *out)
-{
-	buf_printf(out, "join:\n  cluster_name: \"%s\"\n  initial_nodes: [\"", plan->name);
-	host_list_join(plan->hosts, PORT_PEER, "\", \"", out);
-	buf_append_str(out, "\"]\n");
-	buf_append_str(out, "  initial_permit_file: /var/lib/kvd/" PERMIT "\n");
-	if (plan->partitions != 0)
-		buf_printf(out, "  initial_partitions: %u\n", plan->partitions);
-	if (plan->replicas != 0)
-		buf_printf(out, "  initial_replicas: %u\n", plan->replicas);
-}
-
-/** PLAN is NULL for a node that is added later. */
-static void append_config(const struct host *host, const struct site_plan *plan, struct buf *out)
-{
-	const char *listen = host_listen_address(host);
-	buf_printf(out,
-		   "# Written by kvctl setup. man kvd.yaml lists all keys.\n"
-		   "node:\n  name: \"%s\"\n  data_dir: /var/lib/kvd\n#  zone: rack-1\nlisten:\n",
-		   host->name);
-	append_address("client", listen, PORT_CLIENT, out);
-	append_address("peer", listen, PORT_PEER, out);
-	append_address("http", listen, PORT_HTTP, out);
-	buf_append_str(out, "#");
-	append_address("redis", listen, 6379, out);
-	buf_append_str(out, "advertise:\n");
-	append_address("client", host->address, PORT_CLIENT, out);
-	append_address("peer", host->address, PORT_PEER, out);
-	if (plan)
-		append_join(plan, out);
-	buf_append_str(out,
-		       "auth:\n  initial_admin: " SITE_ADMIN "\n  initial_password_file: /etc/kvd/admin.password\n"
-		       "tls:\n  ca_file: /etc/kvd/ca.pem\n  cert_file: /etc/kvd/node.pem\n"
-		       "  key_file: /etc/kvd/node.key\n  http: true\n"
-		       "storage:\n  encryption_key_file: /etc/kvd/storage.key\n");
-}
 
 static void append_targets(const struct host_list *hosts, struct buf *out)
 {
@@ -137,15 +119,26 @@ static void put_identity(struct folder *f, const char *place, const struct pki_p
 	folder_put(f, place, subject->host ? "node.key" : "client.key", buf_slice(&pair.key), PRIVATE);
 }
 
-static void put_node(struct folder *f, const char *place, const struct secrets *s, const struct host *host,
-		     const struct site_plan *plan)
+/** What kvctl needs on a node. Root there has full access in any case, through the node's own key. */
+static void put_node_login(struct folder *f, const char *place, const struct pki_pair *ca,
+			   const struct host_list *all)
 {
-	CLEANUP(buf_release) struct buf config = BUF_INIT;
-	append_config(host, plan, &config);
-	put_identity(f, place, &s->ca, &(struct pki_subject){.name = host->name, .host = host->address});
-	folder_put(f, place, "kvd.yaml", buf_slice(&config), PRIVATE);
-	if (plan)
-		folder_put(f, place, PERMIT, slice_str("Lets this node form a new cluster, once.\n"), PRIVATE);
+	CLEANUP(buf_release) struct buf endpoints = BUF_INIT;
+	host_list_join(all, PORT_CLIENT, ",", &endpoints);
+	buf_append_str(&endpoints, "\n");
+	put_identity(f, place, ca, &(struct pki_subject){.name = SITE_ADMIN});
+	folder_put(f, place, "endpoints", buf_slice(&endpoints), PRIVATE);
+}
+
+static void put_node(struct folder *f, const char *place, struct secrets *s, const struct host *host,
+		     const struct host_list *all, struct slice config)
+{
+	CLEANUP(buf_release) struct buf login = BUF_INIT;
+	const struct pki_subject node = {.name = host->name, .host = host->address, .shared = buf_cstr(&s->shared)};
+	buf_printf(&login, "%s/" SITE_ADMIN, place);
+	put_identity(f, place, &s->ca, &node);
+	put_node_login(f, buf_cstr(&login), &s->ca, all);
+	folder_put(f, place, "kvd.yaml", config, PRIVATE);
 	folder_put(f, place, "storage.key", buf_slice(&s->storage_key), PRIVATE);
 	folder_put(f, place, "admin.password", buf_slice(&s->password), PRIVATE);
 }
@@ -176,17 +169,25 @@ enum kv_status site_create(const char *dir, const struct site_plan *plan, struct
 	if (pki_new_ca(plan->name, &s.ca, err) != KV_OK || pki_new_secret(&s.storage_key, err) != KV_OK ||
 	    pki_new_secret(&s.password, err) != KV_OK)
 		return KV_INTERNAL;
+	if (host_append_alt_names(plan->shared_names, &s.shared, err) != KV_OK)
+		return KV_INVALID;
+	CLEANUP(buf_release) struct buf names = BUF_INIT;
 	CLEANUP(folder_release) struct folder f;
+	buf_printf(&names, "%s\n", plan->shared_names);
 	folder_begin(&f, dir);
+	folder_put(&f, ".", SHARED, buf_slice(&names), PRIVATE);
 	folder_put(&f, ".", "ca.pem", buf_slice(&s.ca.cert), PRIVATE);
 	folder_put(&f, ".", "ca.key", buf_slice(&s.ca.key), PRIVATE);
 	folder_put(&f, ".", "storage.key", buf_slice(&s.storage_key), PRIVATE);
 	folder_put(&f, ".", "admin.password", buf_slice(&s.password), PRIVATE);
 	folder_put(&f, ".", "deploy", slice_of(deploy_script, sizeof deploy_script), PROGRAM);
 	for (size_t i = 0; i < plan->hosts->count; i++) {
-		CLEANUP(buf_release) struct buf place = BUF_INIT;
+		CLEANUP(buf_release) struct buf place = BUF_INIT, config = BUF_INIT;
 		buf_printf(&place, "nodes/%s", plan->hosts->items[i].address);
-		put_node(&f, buf_cstr(&place), &s, &plan->hosts->items[i], plan);
+		node_config_initial(&plan->hosts->items[i], plan, &config);
+		put_node(&f, buf_cstr(&place), &s, &plan->hosts->items[i], plan->hosts, buf_slice(&config));
+		folder_put(&f, buf_cstr(&place), NODE_CONFIG_PERMIT,
+			   slice_str("Lets this node form a new cluster, once.\n"), PRIVATE);
 	}
 	put_identity(&f, "clients/" SITE_ADMIN, &s.ca, &(struct pki_subject){.name = SITE_ADMIN});
 	put_services(&f, &s.ca, plan->hosts);
@@ -194,18 +195,24 @@ enum kv_status site_create(const char *dir, const struct site_plan *plan, struct
 }
 
 enum kv_status site_add_node(const char *dir, const struct host *host, const struct host_list *all,
-			     struct error *err)
+			     size_t old_count, struct buf *undecided, struct error *err)
 {
+	KV_ASSERT(old_count < all->count);
 	CLEANUP(secrets_release) struct secrets s = {0};
 	if (load_ca(dir, &s.ca, err) != KV_OK || folder_read(dir, "storage.key", &s.storage_key, err) != KV_OK ||
 	    folder_read(dir, "admin.password", &s.password, err) != KV_OK)
 		return KV_IO;
-	CLEANUP(buf_release) struct buf path = BUF_INIT, targets = BUF_INIT;
+	CLEANUP(buf_release) struct buf path = BUF_INIT, targets = BUF_INIT, config = BUF_INIT;
+	enum kv_status status = load_shared(dir, &s.shared, err);
+	if (status == KV_OK)
+		status = node_config_like(dir, host, all->items, old_count, &config, undecided, err);
+	if (status != KV_OK)
+		return status;
 	CLEANUP(folder_release) struct folder f;
 	buf_printf(&path, "%s/nodes/%s", dir, host->address);
 	folder_begin(&f, buf_cstr(&path));
-	put_node(&f, ".", &s, host, /* plan= */ NULL);
-	enum kv_status status = folder_commit(&f, err);
+	put_node(&f, ".", &s, host, all, buf_slice(&config));
+	status = folder_commit(&f, err);
 	append_targets(all, &targets);
 	return status == KV_OK ? folder_replace(dir, PROMETHEUS "/targets.json", buf_slice(&targets), err) : status;
 }
@@ -264,12 +271,9 @@ enum kv_status site_hosts(const char *dir, struct host_list *ret, struct error *
 	return each_folder(dir, "nodes", visit_node, ret, err);
 }
 
-static enum kv_status renew(const char *dir, const struct pki_subject *s, struct error *err)
+static enum kv_status renew(const char *dir, const char *path, const struct pki_subject *s, struct error *err)
 {
 	CLEANUP(pki_pair_release) struct pki_pair ca = {0}, pair = {0};
-	CLEANUP(buf_release) struct buf place = BUF_INIT;
-	buf_printf(&place, "%s/%s/%s", dir, s->host ? "nodes" : "clients", s->host ? s->host : s->name);
-	const char *path = buf_cstr(&place);
 	enum kv_status status = load_ca(dir, &ca, err);
 	if (status == KV_OK)
 		status = folder_read(path, s->host ? "node.key" : "client.key", &pair.key, err);
@@ -282,14 +286,40 @@ static enum kv_status renew(const char *dir, const struct pki_subject *s, struct
 	return status;
 }
 
-enum kv_status site_renew_node(const char *dir, const struct host *host, struct error *err)
+/** Release 0.3.0 wrote no login into NODE, a node's folder. */
+static enum kv_status renew_node_login(const char *dir, const char *node, const struct host_list *all,
+				       struct error *err)
 {
-	return renew(dir, &(struct pki_subject){.name = host->name, .host = host->address}, err);
+	CLEANUP(buf_release) struct buf path = BUF_INIT;
+	CLEANUP(pki_pair_release) struct pki_pair ca = {0};
+	buf_printf(&path, "%s/" SITE_ADMIN, node);
+	if (!is_missing(node, SITE_ADMIN))
+		return renew(dir, buf_cstr(&path), &(struct pki_subject){.name = SITE_ADMIN}, err);
+	if (load_ca(dir, &ca, err) != KV_OK)
+		return KV_IO;
+	CLEANUP(folder_release) struct folder f;
+	folder_begin(&f, buf_cstr(&path));
+	put_node_login(&f, ".", &ca, all);
+	return folder_commit(&f, err);
+}
+
+enum kv_status site_renew_node(const char *dir, const struct host *host, const struct host_list *all,
+			       struct error *err)
+{
+	CLEANUP(buf_release) struct buf path = BUF_INIT, shared = BUF_INIT;
+	buf_printf(&path, "%s/nodes/%s", dir, host->address);
+	enum kv_status status = load_shared(dir, &shared, err);
+	const struct pki_subject node = {.name = host->name, .host = host->address, .shared = buf_cstr(&shared)};
+	if (status == KV_OK)
+		status = renew(dir, buf_cstr(&path), &node, err);
+	return status == KV_OK ? renew_node_login(dir, buf_cstr(&path), all, err) : status;
 }
 
 enum kv_status site_renew_client(const char *dir, const char *user, struct error *err)
 {
-	return renew(dir, &(struct pki_subject){.name = user}, err);
+	CLEANUP(buf_release) struct buf path = BUF_INIT;
+	buf_printf(&path, "%s/clients/%s", dir, user);
+	return renew(dir, buf_cstr(&path), &(struct pki_subject){.name = user}, err);
 }
 
 static enum kv_status visit_client(const char *dir, const char *name, void *arg, struct error *err)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /**
- * The directory that kvctl setup writes; docs/guide/production.md lists its files. Each sub-folder holds what one machine or client
+ * The directory that kvctl setup writes; docs/reference/setup.md lists its files. Each sub-folder holds what one machine or client
  * needs, and the script deploy installs it. No function here replaces a key.
  *
  * Errors: KV_IO; KV_INVALID for a damaged file; KV_REFUSED if what is to be created exists.
@@ -17,6 +17,8 @@ struct site_plan {
 	const char *name;
 	const struct host_list *hosts;
 	uint32_t partitions, replicas; /* 0: the default */
+	bool redis;                    /* the Redis port is open, also to clients without a certificate */
+	const char *shared_names;      /* in every node's certificate, separated by commas; may be empty */
 };
 
 MUST_USE enum kv_status site_create(const char *dir, const struct site_plan *plan, struct error *err);
@@ -24,9 +26,15 @@ MUST_USE enum kv_status site_create(const char *dir, const struct site_plan *pla
 /** Fills RET, which is empty, with the hosts that have a folder in DIR, in order of their names. */
 MUST_USE enum kv_status site_hosts(const char *dir, struct host_list *ret, struct error *err);
 
-/** Writes the folder of HOST, whose node then waits to be added. ALL are the hosts with it. */
+/**
+ * Writes the folder of HOST, one of ALL, whose node then waits to be added. It is configured like the first OLD_COUNT of them;
+ * see node_config_like for UNDECIDED.
+ */
 MUST_USE enum kv_status site_add_node(const char *dir, const struct host *host, const struct host_list *all,
-				      struct error *err);
+				      size_t old_count, struct buf *undecided, struct error *err);
+
+/** Replaces the names that all nodes' certificates get from now on. KV_INVALID: one is no host. */
+MUST_USE enum kv_status site_share_names(const char *dir, const char *names, struct error *err);
 
 /** True if the user NAME is safe in a path and in a certificate. */
 bool site_name_is_good(const char *name);
@@ -35,7 +43,8 @@ bool site_name_is_good(const char *name);
 MUST_USE enum kv_status site_add_client(const char *dir, const char *user, struct error *err);
 
 /** Replace a certificate with a new one for the same key. */
-MUST_USE enum kv_status site_renew_node(const char *dir, const struct host *host, struct error *err);
+MUST_USE enum kv_status site_renew_node(const char *dir, const struct host *host, const struct host_list *all,
+					struct error *err);
 MUST_USE enum kv_status site_renew_client(const char *dir, const char *user, struct error *err);
 
 /** Gives DIR this release's deploy script. One that differs is kept as deploy.old. */

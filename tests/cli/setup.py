@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The files that kvctl setup writes, without a cluster. tests/docs/hosts.py runs one from them.
+"""The files that kvctl setup writes, without a cluster. tests/hosts/production.py runs one from them.
 
 usage: setup.py KVCTL KVD      (TAP on stdout)
 """
 
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -38,6 +39,11 @@ def check_node(c, host, check):
     folder = c.path(f'prod/nodes/{host}/')
     for purpose in 'sslserver', 'sslclient':
         equal(verifies(c, f'nodes/{host}/node.pem', '-purpose', purpose, check, host), True)
+    for shared in ('-verify_hostname', 'kv.example'), ('-verify_ip', '10.0.0.9'):
+        equal(verifies(c, f'nodes/{host}/node.pem', *shared), True)
+    equal(verifies(c, f'nodes/{host}/admin/client.pem', '-purpose', 'sslclient'), True)
+    for line in '\n  redis: "', '\n  redis_client_auth: false\n':
+        contains(pathlib.Path(folder, 'kvd.yaml').read_text(), line)
     here = {'KVD_TLS_CA_FILE': 'ca.pem', 'KVD_TLS_CERT_FILE': 'node.pem', 'KVD_TLS_KEY_FILE': 'node.key',
             'KVD_STORAGE_ENCRYPTION_KEY_FILE': 'storage.key', 'KVD_AUTH_INITIAL_PASSWORD_FILE': 'admin.password'}
     done = subprocess.run([c.environment['KVD'], '--config', 'kvd.yaml', '--check-config'], cwd=folder,
@@ -46,7 +52,8 @@ def check_node(c, host, check):
 
 
 def every_node_gets_valid_private_files(c):
-    steps = c.must('setup', c.path('prod') + '/', *HOSTS, '--partitions', '64', '--replicas', '3').decode()
+    steps = c.must('setup', c.path('prod') + '/', *HOSTS, '--partitions', '64', '--replicas', '3', '--redis',
+                   '--shared-name', 'kv.example,10.0.0.9').decode()
     contains(steps, 'deploy node db1.example 10.0.0.2')
     equal(verifies(c, 'ca.pem'), True)
     for host, check in HOSTS.items():
@@ -65,10 +72,11 @@ def a_client_cannot_pose_as_a_node(c):
 
 
 def renewal_changes_only_certificates(c):
-    equal(changed_by(c, '--renew', '10.0.0.2'), {'nodes/10.0.0.2/node.pem'})
+    equal(changed_by(c, '--renew', '10.0.0.2'), {'nodes/10.0.0.2/node.pem', 'nodes/10.0.0.2/admin/client.pem'})
     check_node(c, '10.0.0.2', '-verify_ip')
     equal(changed_by(c, '--renew', '--client', 'shop'), {'clients/shop/client.pem'})
-    equal(changed_by(c, '--renew'), {f'nodes/{host}/node.pem' for host in HOSTS} |
+    equal(changed_by(c, '--renew'),
+          {f'nodes/{host}/{name}.pem' for host in HOSTS for name in ('node', 'admin/client')} |
           {f'clients/{user}/client.pem' for user in ('admin', 'archiver', 'prometheus', 'shop')})
 
 
@@ -91,6 +99,37 @@ def an_added_host_shares_the_keys_and_forms_nothing(c):
     equal(b'initial_nodes' in now['prod/nodes/db5/kvd.yaml'], False)
 
 
+def an_added_host_gets_the_settings_that_most_others_have(c):
+    for host in HOSTS:
+        path = pathlib.Path(c.path(f'prod/nodes/{host}/kvd.yaml'))
+        text = re.sub('http: ".*', 'http: 127.0.0.1:9000', path.read_text()).replace('#  zone', '  zone')
+        text += 'shards: 3\nredis: {bucket: shop}\naudit: {dir: \'/a "b"\'}\n'
+        path.write_text(text.replace(':6379', ':6380') + ('log: {level: debug}\n' if host == '10.0.0.2' else ''))
+    code, _, talk = c.run('setup', c.path('prod'), '--add', 'fd00::7')
+    equal(code, 0)
+    check_node(c, 'fd00::7', '-verify_ip')
+    text = files(c)['prod/nodes/fd00::7/kvd.yaml'].decode()
+    for part in ('\nshards: 3\n', 'redis:\n  bucket: shop\n', 'redis: "[::]:6380"', 'http: "127.0.0.1:9000"',
+                 'peer: "[fd00::7]:7101"', 'name: "fd00__7"', r'dir: "/a \"b\""'):
+        contains(text, part)
+    equal(re.findall('debug|\n  zone|join', text), [])
+    equal([key in talk for key in ('node.zone', 'log.level', 'advertise')], [True, True, False])
+    good = path.read_text()
+    path.write_text(good + 'log: [')
+    contains(c.run('setup', c.path('prod'), '--add', 'db8')[2], 'kvd.yaml:')
+    equal(os.path.exists(c.path('prod/nodes/db8')), False)
+    path.write_text(good)
+
+
+def renewal_gives_an_earlier_directory_shared_names_and_logins(c):
+    os.remove(c.path('prod/shared-names'))
+    shutil.rmtree(c.path('prod/nodes/db5/admin'))
+    contains(changed_by(c, '--renew'), 'nodes/db5/admin/client.key')
+    for words, named in (['--shared-name', 'new.example'], True), ([], True), (['--shared-name', ''], False):
+        changed_by(c, '--renew', *words)
+        equal(verifies(c, 'nodes/db5/node.pem', '-verify_hostname', 'new.example'), named)
+
+
 def mistakes_change_nothing(c):
     before, prod, new = files(c), c.path('prod'), c.path('new')
     for words, code, says in [([prod, 'a', 'b', 'c'], 11, 'already holds'),
@@ -108,6 +147,11 @@ def mistakes_change_nothing(c):
                               ([prod, '--client', 'x,URI:kvd-node:*'], 2, 'user name'),
                               ([prod, '--add', 'db6', 'db5'], 2, 'each host once'),
                               ([prod, '--renew', 'db5', 'db6'], 2, 'no host db6'),
+                              ([new, 'a', '--shared-name', 'b,URI:kvd-node:*'], 2, 'is not a host'),
+                              ([new, 'a', '--shared-name', 'b', '--shared-name', 'c'], 2, 'commas'),
+                              ([prod, '--renew', '--shared-name', 'b:6379'], 2, 'is not a host'),
+                              ([prod, '--renew', 'db5', '--shared-name', 'b'], 2, 'all hosts'),
+                              ([prod, '--add', 'db6', '--redis'], 2, 'listen.redis'),
                               ([new, '--renew'], 1, 'kvctl setup has written')]:
         got, _, talk = c.run('setup', *words)
         equal((words, got), (words, code))
@@ -139,6 +183,8 @@ def main():
         return run_tests([every_node_gets_valid_private_files, a_client_cannot_pose_as_a_node,
                           renewal_changes_only_certificates, an_added_host_shares_the_keys_and_forms_nothing,
                           renewal_replaces_the_script_of_an_earlier_release,
+                          an_added_host_gets_the_settings_that_most_others_have,
+                          renewal_gives_an_earlier_directory_shared_names_and_logins,
                           mistakes_change_nothing, a_wrong_ca_key_signs_nothing,
                           a_local_cluster_warns_of_the_context], c)
     finally:

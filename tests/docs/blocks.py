@@ -7,7 +7,7 @@ What a fence of a page says after its three backquotes:
     sh                  commands, run here
     sh install          commands that install packages: run by tests/packaging, in a Debian of their own
     sh systemd          commands about the service: run there, too, in one that was booted
-    sh hosts            commands for several machines: run by hosts.py, in namespaces
+    sh hosts            commands for several machines: run by tests/hosts/production.py
     yaml                a configuration, checked by kvd --check-config
     console REASON      commands that cannot be run by a test, and why
     text, c, json, hex  no commands; a word more may say what it shows

@@ -20,9 +20,6 @@ endforeach
 test('docs_fences', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap',
   args: ['-B', files('fences.py'), meson.project_source_root(), docs_run])
 
-test('docs_production', find_program('/usr/bin/python3'), suite: 'slow', protocol: 'tap', timeout: 900, depends: [kvctl, kvd],
-  args: ['-B', files('hosts.py'), kvd, kvctl, meson.project_source_root()])
-
 test('docs_links', find_program('/usr/bin/python3'), suite: 'docs', protocol: 'tap',
   args: ['-B', files('links.py'), meson.project_source_root()])
 
