@@ -295,6 +295,20 @@ static const struct command table[] = {
 	 "On a terminal, the display refreshes every second until you press q or Ctrl-C. Otherwise it is\n"
 	 "printed --count times (default 1).\n",
 	 ASK | FLAG_BIT(FLAG_TIMES), DOCUMENTS, OUTPUT_TABLE, 2000, 0, 0, cmd_top},
+	{CLUSTER, "client ls", "[FILTER...]", "list the connections of clients, busiest first",
+	 "Covers the native and the Redis port of all nodes. A connection must match every FILTER:\n"
+	 "  HOST[:PORT]  its address, in numbers\n"
+	 "  name=NAME    its name, from CLIENT SETNAME or the library's setting \"name\"\n"
+	 "  user=USER    its user\n"
+	 "  ID           its ID; needs --node, because each node has its own IDs\n"
+	 "REQ/S covers two seconds, and REQUESTS the whole connection. A table has at most --limit rows\n"
+	 "(default 50). If some nodes cannot be queried, the exit code is that of the worst failure.\n",
+	 ASK | FLAG_BIT(FLAG_NODE) | FLAG_BIT(FLAG_LIMIT), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 0, 4, cmd_client_ls},
+	{CLUSTER, "client kill", "FILTER...", "close the connections of clients",
+	 "Closes the connections that kvctl client ls lists for the same filters. Their requests in flight may\n"
+	 "still take effect. Most clients reconnect; to slow one down, use kvctl user set --rate.\n"
+	 "Exit code 3 if no connection matches.\n",
+	 ASK | FLAG_BIT(FLAG_NODE), ALL_OUTPUTS, OUTPUT_TABLE, 2000, 1, 4, cmd_client_kill},
 	{CLUSTER, "trace ls", "", "list recent request traces, newest first",
 	 "Each shard keeps its last 256 traces: of requests that were sampled, were sent with --trace, failed,\n"
 	 "or took at least trace.slow. Requests that a node served as a replica are listed only if they were\n"

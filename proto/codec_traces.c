@@ -41,7 +41,8 @@ enum kv_status codec_read_trace_query(struct codec_in *codec, struct slice meta)
 #define KEPT_FIELDS(F)                                                                                             \
 	F(U64, 1, kept->wall_us)                                                                                   \
 	F(BOOL, 2, kept->slow)                                                                                     \
-	F(TIMELINE, 3, kept->timeline)
+	F(TIMELINE, 3, kept->timeline)                                                                             \
+	F(BYTES, 4, kept->client)
 
 static uint8_t *put_list(uint8_t *w, uint32_t number, const struct msg_traces *t)
 {

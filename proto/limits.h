@@ -432,6 +432,14 @@
 #define TRACES_TOLD_MAX    1000u /* of a node, without their spans */
 #define TRACES_WHOLE_MAX   32u   /* of one trace on a node, with them */
 
+/* Lists of clients. */
+#define CLIENT_NAME_SIZE_MAX 256u
+#define CLIENT_TEXT_SIZE_MAX 64u                /* of its address, its user and its last command */
+#define CLIENT_LABEL_SIZE    200u               /* "user@address (name)" with its NUL; a long name is cut */
+#define CLIENT_ROWS_MAX      1000u              /* on one page */
+#define CLIENTS_BUSIEST      10u                /* on the status page */
+#define CLIENT_WINDOW_US     (2 * USEC_PER_SEC) /* over which their rates are measured */
+
 /* Hinted handoff and moves together, in bytes a second and in each direction. */
 #define TRANSFER_RATE_DEFAULT (256u << 20) /* ceiling of a node: limits.transfer_rate */
 #define TRANSFER_RATE_MAX     (64ull << 30)

@@ -14,6 +14,7 @@
 #include "proto/msg_bucket.h"
 #include "proto/msg_catalog.h"
 #include "proto/msg_channel.h"
+#include "proto/msg_clients.h"
 #include "proto/msg_feed.h"
 #include "proto/msg_look.h"
 

@@ -464,6 +464,7 @@ enum kv_status body_check_traces(const struct msg *m)
 	for (uint32_t i = 0; i < m->traces.count; i++) {
 		CHECK(valid(m->traces.traces[i].timeline != NULL));
 		CHECK(check_timeline(m->traces.traces[i].timeline));
+		CHECK(at_most(m->traces.traces[i].client.size, CLIENT_LABEL_SIZE));
 	}
 	return KV_OK;
 }

@@ -175,6 +175,7 @@ struct kept_timeline {
 	usec_t wall_us; /* when the request came to the node, since 1970 */
 	bool slow;      /* it took longer than it should */
 	const struct msg_timeline *timeline;
+	struct slice client; /* empty: unknown */
 };
 
 /** Reply to OP_TRACES. */

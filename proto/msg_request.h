@@ -100,9 +100,11 @@ struct msg_timeline {
 	usec_t took_us; /* until the answer */
 	uint32_t span_count;
 	const struct timeline_span *spans;
-	uint32_t left_out; /* events that there was no room for */
-	usec_t arrived_us; /* monotonic; stays on the node */
-	bool slow;         /* it took longer than it should; stays on the node */
+	uint32_t left_out;   /* events that there was no room for */
+	usec_t arrived_us;   /* monotonic; stays on the node */
+	bool slow;           /* it took longer than it should; stays on the node */
+	uint64_t token;      /* of the EV_REQUEST; 0 if another node asked. Stays on the node */
+	struct slice client; /* who sent a slow request, as the host describes it. Stays on the node */
 };
 
 enum { FEATURE_RANGE = 3 };

@@ -78,6 +78,7 @@
 	X(PROBE,          0x0409, PROBE,        PROBE,       MEMBER,   PEER,    SHARD,     0) \
 	X(RATE_REPORT,    0x0420, RATE_REPORT,  RATE_REPORT, MEMBER,   PEER,    FIRST,     0) \
 	X(PROGRESS,       0x0421, PROGRESS,     PROGRESS,    MEMBER,   PEER,    FIRST,     0) \
+	X(NODE_REPORT,    0x0422, NONE,         NODE_REPORT, MEMBER,   PEER,    FIRST,     0) \
 	X(CENSUS,         0x0410, USAGE,        USAGE,       MEMBER,   PEER,    SHARD,     0) \
 	X(LIST,           0x0411, REQUEST,      RESULT,      MEMBER,   PEER,    SHARD,     HAS_PAGE) \
 	X(TIDY,           0x0412, REPLICA,      ANSWER,      MEMBER,   PEER,    PARTITION, 0) \
@@ -108,6 +109,8 @@
 	X(CATALOG_LIST,   0x0511, CATALOG_LIST, CATALOG_LIST, CLIENT,  USER,    FIRST,     0) \
 	X(BUCKET_USAGE,   0x0520, NONE,         USAGE,       CLIENT,   MONITOR, FIRST,     0) \
 	X(TRACES,         0x0540, TRACE_QUERY,  TRACES,      CLIENT,   MONITOR, SERVER,    0) \
+	X(CLIENT_LIST,    0x0541, CLIENT_QUERY, CLIENTS,     CLIENT,   MONITOR, SERVER,    0) \
+	X(CLIENT_KILL,    0x0542, CLIENT_QUERY, CLIENTS,     CLIENT,   ADMIN,   SERVER,    0) \
 	X(ARCHIVE,        0x0550, ARCHIVE,      ARCHIVE,     CLIENT,   BACKUP,  FIRST,     0) \
 	X(CATALOG_EXPORT, 0x0551, CATALOG_EXPORT, CATALOG_EXPORT, CLIENT, BACKUP, SERVER,  0)
 
@@ -170,6 +173,9 @@
 	X(ARCHIVE,      archive,      msg_archive,       archive,         WIRE,     MESSAGE) \
 	X(CATALOG_EXPORT, catalog_export, msg_catalog_export, catalog_export, WIRE, MESSAGE) \
 	X(CHANNEL,      channel,      msg_channel,       channel,         WIRE,     NONE) \
+	X(CLIENT_QUERY, client_query, msg_client_query,  client_query,    WIRE,     NONE) \
+	X(CLIENTS,      clients,      msg_clients,       clients,         WIRE,     MESSAGE) \
+	X(NODE_REPORT,  node_report,  msg_node_report,   node_report,     WIRE,     NONE) \
 	X(TRACE_QUERY,  trace_query,  msg_trace_query,   trace_query,     WIRE,     NONE) \
 	X(TRACES,       traces,       msg_traces,        traces,          WIRE,     STATUS)
 

@@ -32,6 +32,7 @@
 #include "server/shard/throttle.h"
 #include "server/status/exporter.h"
 #include "server/status/insight.h"
+#include "server/status/overview.h"
 #include "server/sys/files.h"
 #include "server/sys/release.h"
 #include "storage/keyspace.h"
@@ -342,6 +343,7 @@ static enum kv_status open_steps(struct server *s, bool moved, struct error *err
 	s->access = access_new(s->config->insecure);
 	s->access->audit = s->audit;
 	s->throttle = throttle_new();
+	s->overview = overview_new();
 	s->backup_reader = reader_new(1);
 	s->reader = reader_new((unsigned)s->config->storage_reader_threads);
 	status = build_shards(s, hlc_limit, err);
@@ -600,6 +602,7 @@ void server_close(struct server *s)
 		shard_free(s->shards[i]);
 	free(s->shards);
 	progress_free(s->progress);
+	overview_free(s->overview);
 	resp_port_free(s->resp);
 	audit_free(s->audit);
 	peer_gate_free(s->peer_gate);

@@ -140,6 +140,7 @@ static void fill_status(const struct checkup *c, size_t i, const struct kv_node_
 	n->stores_plain = health->stores_plain;
 	n->certificate_left_s = survey_counter(answer, "certificate_left_s");
 	n->open_files_max = survey_counter(answer, "open_files_max");
+	n->connections = survey_counter(answer, "connections");
 	n->connections_max = survey_counter(answer, "connections_max");
 	n->connections_wanted = survey_counter(answer, "connections_wanted");
 	n->hints_overflowed = growth(before, answer, "hints_overflowed");

@@ -132,6 +132,8 @@ static json_t *kept_row(const struct found *f, const struct kv_kept_trace *kept)
 	json_set_text(row, "took", buf_cstr(&took));
 	json_set_number(row, "took_us", t->took_us);
 	json_set_bool(row, "slow", kept->slow);
+	if (t->client)
+		json_set_text(row, "client", t->client);
 	return row;
 }
 
@@ -145,7 +147,8 @@ int cmd_trace_ls(struct ctl *ctl)
 						       {"LEVEL", "level", COLUMN_RAW},
 						       {"STATUS", "status", COLUMN_RAW},
 						       {"TOOK", "took", COLUMN_RIGHT},
-						       {"SLOW", "slow", 0}};
+						       {"SLOW", "slow", 0},
+						       {"CLIENT", "client", 0}};
 	CLEANUP(found_release) struct found f = {.ctl = ctl};
 	uint64_t left = ctl->args.limit ? ctl->args.limit : LISTED;
 	int code = find(&f);

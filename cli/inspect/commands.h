@@ -7,6 +7,8 @@
 
 #include "cli/ctl/ctl.h"
 
+int cmd_client_ls(struct ctl *ctl);
+int cmd_client_kill(struct ctl *ctl);
 int cmd_explain(struct ctl *ctl);
 int cmd_doctor(struct ctl *ctl);
 int cmd_top(struct ctl *ctl);

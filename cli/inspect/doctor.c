@@ -36,6 +36,7 @@ static const struct rule rules[] = {
 	{"settings.waiting", DOCTOR_NOTE, "the node uses the old values until it restarts", check_waiting_settings},
 	{"config.refused", DOCTOR_WARNING, "the node will fail to start with this file", check_config},
 	{"files.limit", DOCTOR_WARNING, "connections beyond that limit are refused", check_files},
+	{"connections.limit", DOCTOR_WARNING, "at the limit, applications cannot connect", check_connections},
 	{"copies.few", DOCTOR_NOTE, "if a node fails, its keys are lost or have no quorum for strong writes",
 	 check_copies},
 	{"ownership.unbalanced", DOCTOR_WARNING, "the fullest node limits the capacity of the cluster",

@@ -67,7 +67,7 @@ struct doctor_node {
 
 	bool met_foreign; /* a node of another cluster, lately */
 
-	uint64_t open_files_max, connections_max, connections_wanted;
+	uint64_t open_files_max, connections, connections_max, connections_wanted;
 
 	uint64_t hints_pending;    /* on all others, for it */
 	int64_t hints_growth;      /* since the first look */

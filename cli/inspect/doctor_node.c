@@ -18,6 +18,7 @@ enum {
 	KEEP_LEAST_MS = 3 * 3600 * 1000, /* as long as hints are kept */
 	CERTIFICATE_WARNING_S = 30 * 86400,
 	CERTIFICATE_CRITICAL_S = 7 * 86400,
+	CONNECTIONS_WARNING_PCT = 90,
 };
 
 /* ---- Nodes ---- */
@@ -394,6 +395,20 @@ void check_config(const struct doctor_survey *s, const struct rule *rule, struct
 		buf_printf(&f->what, "%s's configuration file is invalid", n->name);
 		buf_printf(&f->next,
 			   "run kvctl config check FILE on that machine, fix the errors, then send %s SIGHUP",
+			   n->name);
+	}
+}
+
+void check_connections(const struct doctor_survey *s, const struct rule *rule, struct doctor *d)
+{
+	EACH_ANSWERING(n, s)
+	{
+		if (n->connections * 100 <= n->connections_max * CONNECTIONS_WARNING_PCT)
+			continue;
+		struct doctor_finding *f = doctor_find(d, rule, n->name);
+		buf_printf(&f->what, "%s has %llu client connections, and its limit is %llu", n->name,
+			   (unsigned long long)n->connections, (unsigned long long)n->connections_max);
+		buf_printf(&f->next, "find their owner with kvctl client ls --node %s, or raise limits.connections",
 			   n->name);
 	}
 }

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 cli_sources += files(
   'checkup.c',
+  'cmd_client.c',
   'cmd_doctor.c',
   'cmd_explain.c',
   'cmd_top.c',

@@ -240,13 +240,16 @@ static struct kv_traces *traces_build(const struct msg_traces *m)
 	KV_ASSERT(list);
 	for (uint32_t i = 0; i < m->count; i++) {
 		const struct kept_timeline *from = &m->traces[i];
+		struct kv_timeline *timeline = timeline_out(from->timeline, 0, &kept->arena);
+		char *client = arena_alloc(&kept->arena, from->client.size + 1);
+		KV_ASSERT(timeline && client);
+		timeline->client = from->client.size > 0 ? keep_text(&client, from->client) : NULL;
 		list[i] = (struct kv_kept_trace){
 			.arrived_us = from->wall_us,
 			.slow = from->slow,
 			.replica = from->timeline->spans[0].kind == SPAN_SERVE,
-			.timeline = timeline_out(from->timeline, 0, &kept->arena),
+			.timeline = timeline,
 		};
-		KV_ASSERT(list[i].timeline);
 	}
 	kept->out = (struct kv_traces){.count = m->count, .traces = list};
 	return &kept->out;

@@ -13,6 +13,7 @@ client_sources += files(
   'cluster.c',
   'command.c',
   'command_wait.c',
+  'connections.c',
   'get_newer.c',
   'ledger.c',
   'look.c',

@@ -64,7 +64,7 @@ static const char *result_of(const struct timeline_span *s)
 	return NULL;
 }
 
-const struct kv_timeline *timeline_out(const struct msg_timeline *t, usec_t took_us, struct arena *arena)
+struct kv_timeline *timeline_out(const struct msg_timeline *t, usec_t took_us, struct arena *arena)
 {
 	struct kv_timeline *out = arena_alloc(arena, sizeof *out);
 	struct kv_span *spans = arena_alloc(arena, (t->span_count + 1) * sizeof *spans);

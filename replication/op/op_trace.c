@@ -140,6 +140,7 @@ void op_trace_ended(struct node_core *core, struct op *op)
 		return;
 	struct msg_timeline *told = tell(core, op);
 	told->slow = slow;
+	told->token = op->client;
 	actions_add(core->out, ACT_TRACE)->trace.timeline = told;
 }
 

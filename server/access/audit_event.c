@@ -178,6 +178,11 @@ static void put_arguments(struct jsonw *w, const struct catalog *catalog, const 
 	} else if (m->opcode == OP_CONFIG_SET) {
 		put_text(w, "name", m->config_set.name);
 		put_text(w, "value", m->config_set.value);
+	} else if (m->opcode == OP_CLIENT_KILL) {
+		put_number(w, "client_id", m->client_query.id);
+		put_text(w, "client_address", m->client_query.address);
+		put_text(w, "client_name", m->client_query.name);
+		put_text(w, "client_user", m->client_query.user);
 	} else if (m->opcode == OP_CLUSTER_INIT) {
 		put_text(w, "name", m->cluster_init.name);
 	} else if (m->opcode == OP_REPAIR) {
@@ -267,6 +272,21 @@ struct audit_line *audit_act_on_bucket(struct caller *caller, const struct catal
 		put_bucket(&line->json, catalog, bucket);
 	}
 	return line;
+}
+
+void audit_act_done(const struct caller *caller, const char *action)
+{
+	struct audit_line *line = audit_begin(AUDIT_ADMIN, caller, caller->name);
+	if (line)
+		jsonw_str(&line->json, "action", action);
+	audit_end(line, KV_OK, slice_of(NULL, 0));
+}
+
+void audit_kill_ended(struct audit_line *line, uint64_t count)
+{
+	if (line)
+		jsonw_u64(&line->json, "closed", count);
+	audit_end(line, KV_OK, slice_of(NULL, 0));
 }
 
 void audit_act_answered(struct audit_line *line, const struct msg *reply)

@@ -48,6 +48,12 @@ struct audit_line *audit_act_of_user(struct caller *caller, const struct catalog
 struct audit_line *audit_act_on_bucket(struct caller *caller, const struct catalog *catalog, const char *action,
 				       uint32_t bucket);
 
+/** Records an admin's act that has no arguments and cannot fail. */
+void audit_act_done(const struct caller *caller, const char *action);
+
+/** Ends LINE (may be NULL), which is about a CLIENT_KILL that has closed COUNT connections. */
+void audit_kill_ended(struct audit_line *line, uint64_t count);
+
 /** Ends LINE (may be NULL) with the outcome that REPLY reports. */
 void audit_act_answered(struct audit_line *line, const struct msg *reply);
 

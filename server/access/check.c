@@ -197,6 +197,10 @@ static const char *purpose_of(const struct msg *request)
 		return "export the catalog";
 	case OP_TRACES:
 		return "see traces";
+	case OP_CLIENT_LIST:
+		return "see clients";
+	case OP_CLIENT_KILL:
+		return "close the connections of clients";
 	default:
 		return NULL;
 	}
@@ -276,13 +280,18 @@ enum kv_status access_check(struct caller *caller, const struct catalog *catalog
 	return deny(caller, catalog, permission, NULL, request, opcode_name(request->opcode), err);
 }
 
+bool access_has(struct caller *caller, const struct catalog *catalog, enum opcode_permission permission)
+{
+	return catalog && (!catalog->auth_enabled || has_role(caller_user(caller, catalog), permission));
+}
+
 enum kv_status access_require(struct caller *caller, const struct catalog *catalog,
 			      enum opcode_permission permission, const char *what, struct error *err)
 {
 	KV_ASSERT(permission == PERMIT_USER || permission == PERMIT_MONITOR || permission == PERMIT_ADMIN);
 	if (!catalog)
 		return not_ready(err);
-	if (!catalog->auth_enabled || has_role(caller_user(caller, catalog), permission))
+	if (access_has(caller, catalog, permission))
 		return KV_OK;
 	return deny(caller, catalog, permission, NULL, NULL, what, err);
 }

@@ -8,7 +8,7 @@
  *
  * Replies are not filtered. Instead, a write whose reply depends on the stored value also needs read access.
  *
- * Both functions return KV_OK, KV_DENIED, or KV_NOT_READY if CATALOG is NULL (not known yet), with the reason in ERR.
+ * The checks return KV_OK, KV_DENIED, or KV_NOT_READY if CATALOG is NULL (not known yet), with the reason in ERR.
  * They allow everything while users are disabled. They run on the caller's thread and take no lock.
  */
 #ifndef KV_SERVER_ACCESS_CHECK_H
@@ -23,5 +23,8 @@ MUST_USE enum kv_status access_check(struct caller *caller, const struct catalog
 /** The same for an act without a request. PERMISSION is PERMIT_USER, _MONITOR or _ADMIN; WHAT names the act. */
 MUST_USE enum kv_status access_require(struct caller *caller, const struct catalog *catalog,
 				       enum opcode_permission permission, const char *what, struct error *err);
+
+/** True if access_require would return KV_OK. Nothing is recorded as a denial. */
+bool access_has(struct caller *caller, const struct catalog *catalog, enum opcode_permission permission);
 
 #endif

@@ -5,6 +5,7 @@
 #include "proto/codec.h"
 #include "server/access/audit_event.h"
 #include "server/api/catalog_export.h"
+#include "server/api/client_admin.h"
 #include "server/backup/backups.h"
 #include "server/shard/gate.h"
 #include "server/shard/progress.h"
@@ -357,8 +358,10 @@ static void admin_reply_traces(struct shard *shard, struct conn *c, const struct
 	for (size_t i = 0; i < count; i++) {
 		timelines[i] = found[i]->timeline;
 		timelines[i].span_count = whole ? timelines[i].span_count : 1;
-		told[i] = (struct kept_timeline){
-			.wall_us = found[i]->wall_us, .slow = timelines[i].slow, .timeline = &timelines[i]};
+		told[i] = (struct kept_timeline){.wall_us = found[i]->wall_us,
+						 .slow = timelines[i].slow,
+						 .timeline = &timelines[i],
+						 .client = timelines[i].client};
 	}
 	reply.traces = (struct msg_traces){.count = (uint32_t)count, .traces = told};
 	conn_send(c, &reply);
@@ -379,6 +382,8 @@ static const struct {
 	{.opcode = OP_HOT_KEYS, .serve = admin_reply_hot_keys},
 	{.opcode = OP_BACKUP, .serve = admin_reply_backup},
 	{.opcode = OP_TRACES, .serve = admin_reply_traces},
+	{.opcode = OP_CLIENT_LIST, .serve = client_admin_serve},
+	{.opcode = OP_CLIENT_KILL, .serve = client_admin_serve},
 	{.opcode = OP_CATALOG_EXPORT, .serve = catalog_export_serve},
 };
 

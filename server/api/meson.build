@@ -3,6 +3,7 @@ server_sources += files(
   'admin.c',
   'auth.c',
   'catalog_export.c',
+  'client_admin.c',
   'greeting.c',
   'native.c',
 )

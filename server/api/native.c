@@ -15,6 +15,7 @@
 #include "server/shard/progress.h"
 #include "server/shard/shard.h"
 #include "server/shard/throttle.h"
+#include "server/status/overview.h"
 
 static void take_request(struct shard *s, struct conn *c, const struct frame_header *header, struct slice meta,
 			 struct slice value, const struct msg *msg)
@@ -63,6 +64,8 @@ static void take_client_message(struct shard *s, struct conn *c, const struct fr
 				opcode_name(msg->opcode));
 		return;
 	}
+	if (opcode_route(msg->opcode) != ROUTE_LINK)
+		clients_count(&s->clients, c->client, opcode_name(msg->opcode));
 	if (!auth_admit(s, c, msg))
 		return;
 	if (audit_is_act(msg) && !audit_admits_act(c->caller, node_core_catalog(s->node.core))) {
@@ -140,6 +143,8 @@ static void take_peer_message(struct shard *s, struct conn *c, const struct fram
 		return;
 	if (msg->opcode == OP_PROGRESS)
 		progress_hear(s, from, &msg->progress);
+	else if (msg->opcode == OP_NODE_REPORT)
+		overview_hear(s, from, msg);
 	else if (opcode_body(msg->opcode, msg->reply) == BODY_CHANNEL)
 		channel_hub_hear(s, from, msg);
 	else if (resp_share_takes(msg->opcode))
@@ -166,14 +171,20 @@ static void on_message(void *owner, struct conn *c, const struct frame_header *h
 static void on_hello(void *owner, struct conn *c, const struct msg_hello *hello, struct msg *ret_reply)
 {
 	greeting_take(owner, c, hello, ret_reply);
-	if (c->kind == HELLO_CLIENT && ret_reply->hello.status == KV_OK)
+	if (c->reserved && ret_reply->hello.status == KV_OK && !reserve_admit(owner, c, hello->name))
+		ret_reply->hello.status = KV_OVERLOADED;
+	if (c->kind == HELLO_CLIENT && ret_reply->hello.status == KV_OK) {
 		auth_greet(owner, c, &ret_reply->hello);
+		clients_enter(owner, c, c->caller);
+		client_set_name(c->client, hello->name);
+	}
 	tell_time(owner, ret_reply);
 }
 
 static void on_closed(void *owner, struct conn *c)
 {
 	struct shard *s = owner;
+	clients_leave(s, c);
 	free(TAKE_PTR(c->claim));
 	free(TAKE_PTR(c->caller));
 	free(TAKE_PTR(c->auth_wait));

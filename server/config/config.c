@@ -121,7 +121,7 @@ static const struct config_key keys[] = {
 	    "([HTTP port](security.md#the-http-port))"),
 	LIVE("limits", "connections", CONFIG_COUNT, "12000", 16, 1000000, limits_connections,
 	     "Maximum number of client connections, 16 to 1000000. Further connections get "
-	     "OVERLOADED, or are closed if TLS is on. Reduced, with a warning, to fit the open file "
+	     "OVERLOADED, except for 64 of kvctl. Reduced, with a warning, to fit the open file "
 	     "limit"),
 	LIVE("limits", "inflight", CONFIG_COUNT, "256", 1, 65536, limits_inflight,
 	     "Maximum number of requests in flight per connection, 1 to 65536. At the limit, the node "

@@ -77,6 +77,8 @@ struct conn {
 	struct msg_hello *claim;          /* of a peer: the owner's, who frees it when told that it is closed */
 	struct caller *caller;            /* of a native client after HELLO; the owner's, like claim */
 	struct auth_wait *auth_wait;      /* the same, while its password is checked */
+	struct client *client;            /* the owner's; NULL for a peer, and before a native HELLO */
+	bool reserved;                    /* the owner's: it is beyond limits.connections */
 	uint32_t inflight;                /* requests not answered yet */
 	uint32_t polls;                   /* parked requests (IS_POLL); not in `inflight`. The owner counts them */
 	usec_t poll_turn_us;              /* the owner's: when the poll that was refused last is to return */
@@ -174,7 +176,8 @@ void conn_set_release(struct conn_set *set);
 void conn_accept(struct conn_set *set, int fd, enum hello_kind kind);
 
 /** The same for a client that speaks STREAM; NULL is the native protocol. */
-void conn_accept_stream(struct conn_set *set, int fd, enum hello_kind kind, const struct conn_stream *stream);
+struct conn *conn_accept_stream(struct conn_set *set, int fd, enum hello_kind kind,
+				const struct conn_stream *stream);
 
 /** The connection that HANDLE was taken from, or NULL if it is closed. */
 struct conn *conn_find(struct conn_set *set, uint64_t handle);
@@ -278,7 +281,7 @@ bool conn_memory_is_short(const struct conn *c);
 void conn_log_unread(const struct conn *c, const char *limit);
 void conn_note_overrun(const struct conn *c, const char *limit);
 
-/** Internal: the address of the other side, or "unknown". */
+/** The address of the other side, or "unknown". */
 void conn_format_remote(const struct conn *c, char ret[ADDRESS_TEXT_SIZE]);
 
 /** Internal: a stream's pipeline has advanced, so CONN_STALL_US begins again. */

@@ -70,7 +70,8 @@ static void open_transport(struct conn_set *set, struct conn *c, int fd, bool is
 
 void conn_accept(struct conn_set *set, int fd, enum hello_kind kind) { conn_accept_stream(set, fd, kind, NULL); }
 
-void conn_accept_stream(struct conn_set *set, int fd, enum hello_kind kind, const struct conn_stream *stream)
+struct conn *conn_accept_stream(struct conn_set *set, int fd, enum hello_kind kind,
+				const struct conn_stream *stream)
 {
 	if (set->slot_free == SLOT_NONE)
 		slots_grow(set);
@@ -91,11 +92,12 @@ void conn_accept_stream(struct conn_set *set, int fd, enum hello_kind kind, cons
 	conn_watch(c, &set->silent[kind].watch);
 	conn_start(c);
 	if (!stream)
-		return;
+		return c;
 	c->stream = stream;
 	c->session = stream->open(stream, set->config.owner, c);
 	if (!c->transport.tls)
 		conn_open(c);
+	return c;
 }
 
 struct conn *conn_find(struct conn_set *set, uint64_t handle)

@@ -4,6 +4,7 @@ server_sources += files(
   'latency_window.c',
   'map_log.c',
   'opstats.c',
+  'process.c',
   'slow_ops.c',
   'traces.c',
 )

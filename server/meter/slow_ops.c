@@ -113,5 +113,6 @@ void slow_op_log(const struct slow_op *op, struct version ballot, struct log_lim
 		 L_U64("epoch", op->epoch), L_STR("status", status_name(op->status)),
 		 L_STR("in_doubt", op->in_doubt ? "yes" : "no"), L_U64("took_us", op->took_us),
 		 L_U64("queue_us", op->queue_us), L_U64("rounds", op->rounds), L_STR("ballot", version),
-		 L_STR("timeline", op->timeline), L_U64("suppressed", suppressed));
+		 L_STR("timeline", op->timeline), L_STR("client", op->client[0] ? op->client : "none"),
+		 L_U64("suppressed", suppressed));
 }

@@ -33,6 +33,7 @@ struct slow_op {
 	/* "read@31+612(1=record@31+590 2=unanswered@31+612)": each round of messages and pause, when it began and how long it took, in
 	   microseconds since the arrival; in brackets who answered what, and what of it the replica says was queue, disk, sync */
 	char timeline[SLOW_OP_TIMELINE_SIZE];
+	char client[CLIENT_LABEL_SIZE]; /* empty: another node asked, or the client is not known */
 };
 
 /** Fills RET from a timeline that arrived at WALL_US. */

@@ -27,7 +27,7 @@ void traces_release(struct traces *t)
 	pthread_mutex_destroy(&t->mutex);
 }
 
-void traces_keep(struct traces *t, const struct msg_timeline *timeline, usec_t wall_us)
+struct kept_trace *kept_trace_new(const struct msg_timeline *timeline, usec_t wall_us)
 {
 	size_t size = timeline->span_count * sizeof timeline->spans[0];
 	struct kept_trace *kept = xmalloc(sizeof *kept + size);
@@ -36,6 +36,16 @@ void traces_keep(struct traces *t, const struct msg_timeline *timeline, usec_t w
 	kept->timeline = *timeline;
 	memcpy(kept->spans, timeline->spans, size);
 	kept->timeline.spans = kept->spans;
+	KV_ASSERT(timeline->client.size <= sizeof kept->client);
+	if (timeline->client.size > 0)
+		memcpy(kept->client, timeline->client.data, timeline->client.size);
+	kept->timeline.client = slice_of(kept->client, timeline->client.size);
+	return kept;
+}
+
+void traces_keep(struct traces *t, const struct msg_timeline *timeline, usec_t wall_us)
+{
+	struct kept_trace *kept = kept_trace_new(timeline, wall_us);
 	pthread_mutex_lock(&t->mutex);
 	struct kept_trace **place = &t->ring[t->count++ % TRACES_KEPT];
 	struct kept_trace *oldest = *place;

@@ -21,8 +21,12 @@ struct kept_trace {
 	_Atomic uint32_t refs;
 	usec_t wall_us; /* when it arrived, since 1970 */
 	struct msg_timeline timeline;
+	char client[CLIENT_LABEL_SIZE]; /* holds timeline.client */
 	struct timeline_span spans[];
 };
+
+/** A copy of TIMELINE, which arrived at WALL_US, with one reference. */
+struct kept_trace *kept_trace_new(const struct msg_timeline *timeline, usec_t wall_us);
 
 /** NULL is allowed. */
 void kept_trace_unref(struct kept_trace *trace);

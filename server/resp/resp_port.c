@@ -6,6 +6,7 @@
 #include "server/resp/commands/resp_commands.h"
 #include "server/resp/engine/resp_claims.h"
 #include "server/resp/resp_dispatch.h"
+#include "server/resp/session/resp_slowlog.h"
 #include "server/resp/shared/resp_host.h"
 #include "server/resp/shared/resp_scripts.h"
 #include "server/script/script.h"
@@ -50,6 +51,7 @@ struct resp_port *resp_port_new(struct server *server)
 					    .full = "-ERR max number of clients reached\r\n"};
 	port->table = (struct resp_table){resp_commands, resp_command_find, resp_command_why_missing};
 	port->cursors = resp_cursors_new();
+	port->slowlog = resp_slowlog_new(shard_count);
 	port->channels = channel_hub_new(server);
 	port->scripts = resp_scripts_new(&server->budget);
 	port->claims = resp_claims_new();
@@ -87,6 +89,7 @@ void resp_port_free(struct resp_port *port)
 		buf_release(&port->shards[i].creation.cursor);
 	}
 	resp_cursors_free(port->cursors);
+	resp_slowlog_free(port->slowlog);
 	channel_hub_free(port->channels);
 	resp_scripts_free(port->scripts);
 	resp_claims_free(port->claims);

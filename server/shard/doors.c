@@ -110,8 +110,10 @@ static uint64_t places(const struct server *s, enum hello_kind kind)
 
 static bool is_full(const struct server *s, enum hello_kind kind)
 {
-	return stats_get(kind == HELLO_PEER ? &s->stats.connections_peer : &s->stats.connections) >=
-	       places(s, kind);
+	uint64_t count = stats_get(kind == HELLO_PEER ? &s->stats.connections_peer : &s->stats.connections);
+	if (kind == HELLO_CLIENT && count >= places(s, kind))
+		count -= reserve_count(s->shards[0]);
+	return count >= places(s, kind);
 }
 
 uint32_t doors_silent_max(const struct server *s, enum hello_kind kind)
@@ -125,15 +127,19 @@ static void on_accepted(void *owner, int fd)
 {
 	struct server_door *door = owner;
 	struct server *s = door->server;
-	if (is_full(s, door->kind)) {
+	bool full = is_full(s, door->kind);
+	if (full && door == &s->client_door) {
+		reserve_accept(s->shards[0], fd);
+		return;
+	}
+	if (full) {
 		stats_add(&s->stats.connections_refused, 1);
 		if (s->tls)
 			close(fd); /* a reason would cost a handshake */
 		else if (door->stream)
 			listener_refuse_with(fd, slice_str(door->stream->full));
 		else
-			listener_refuse(fd, KV_OVERLOADED,
-					"the node has reached limits.connections; use another node or retry later");
+			listener_refuse(fd, KV_OVERLOADED, DOORS_FULL_TEXT);
 		return;
 	}
 	uint32_t to = s->next_shard++ % s->shard_count;

@@ -11,6 +11,8 @@
 #include "proto/msg.h"
 #include "server/sys/listener.h"
 
+#define DOORS_FULL_TEXT "the node has reached limits.connections; use another node or retry later"
+
 struct conn_stream;
 struct server;
 

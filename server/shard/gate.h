@@ -52,6 +52,7 @@ static inline struct node_origin gate_enter(struct shard *s, const struct conn *
 {
 	struct node_origin origin = {
 		.shard = s->index, .conn = c ? c->handle : 0, .id = m->id, .opcode = m->opcode};
+	origin.client = c ? c->client->id : 0;
 	origin.untyped = opcode_is_client(m->opcode) && m->opcode != OP_MAP && !m->request.typed;
 	if (opcode_has(m->opcode, IS_OPERATION) && opcode_has(admitted_as, IS_OPERATION)) {
 		origin.pass = admission_enter(&s->intake.admission, gate_class(admitted_as), gate_size(m), now_us);

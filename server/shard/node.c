@@ -28,7 +28,7 @@ static void requests_grow(struct node *n)
 	uint32_t count = n->request_count ? n->request_count * 2 : REQUESTS_FIRST;
 	n->requests = xrealloc(n->requests, count * sizeof *n->requests);
 	for (uint32_t i = count; i-- > n->request_count;) {
-		n->requests[i] = (struct node_request){.next_free = n->request_free};
+		n->requests[i] = (struct node_request){.generation = 1, .next_free = n->request_free};
 		n->request_free = i;
 	}
 	n->request_count = count;
@@ -70,9 +70,13 @@ static void reply(struct node *n, uint64_t token, const struct msg *msg)
 {
 	const struct node_request *request = request_close(n, token);
 	const struct node_origin origin = request->origin;
-	if (opcode_is_client(origin.opcode) && origin.opcode != OP_MAP)
-		opstats_answered(n->config.opstats, origin.opcode, request->level, msg->result.status,
-				 clock_mono_us() - request->arrived_us);
+	if (opcode_is_client(origin.opcode) && origin.opcode != OP_MAP) {
+		usec_t took_us = clock_mono_us() - request->arrived_us;
+		opstats_answered(n->config.opstats, origin.opcode, request->level, msg->result.status, took_us);
+		if (took_us >= n->slow_us && opcode_has(origin.opcode, IS_OPERATION))
+			n->slow_replies[n->slow_count++ % NODE_SLOW_REPLIES] =
+				(struct slow_reply){token, origin.client};
+	}
 	struct msg answer = *msg;
 	answer.id = origin.id;
 	if (msg->opcode == OP_CLUSTER_CHANGE)
@@ -180,7 +184,7 @@ static void on_tick(void *data)
 
 void node_init(struct node *n, const struct node_config *config)
 {
-	*n = (struct node){.config = *config, .request_free = REQUEST_NONE};
+	*n = (struct node){.config = *config, .slow_us = config->core->slow_us, .request_free = REQUEST_NONE};
 	n->lane = (uint8_t)(1 + config->core->shard);
 	n->config.core = NULL; /* borrowed for the call */
 	ilist_init(&n->ready);
@@ -270,6 +274,16 @@ void node_flush(struct node *n)
 		reader_wake(n->config.reader);
 	n->reads_queued = false;
 	loop_timer_set(&n->tick, node_core_deadline_us(n->core));
+}
+
+uint64_t node_slow_client(const struct node *n, uint64_t token)
+{
+	for (uint64_t age = 1; token != 0 && age <= MIN(n->slow_count, (uint64_t)NODE_SLOW_REPLIES); age++) {
+		const struct slow_reply *slow = &n->slow_replies[(n->slow_count - age) % NODE_SLOW_REPLIES];
+		if (slow->token == token)
+			return slow->client;
+	}
+	return 0;
 }
 
 uint32_t node_requests_open(const struct node *n) { return n->requests_open; }

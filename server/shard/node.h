@@ -33,6 +33,7 @@ struct node_origin {
 	uint32_t catalog_version; /* of a poll: the low bits of the version under which its grants were checked */
 	uint64_t conn;            /* handle on that shard; 0: the process itself asked */
 	uint64_t id;              /* the client's, of the request; 0 from the process: it ignores the reply */
+	uint64_t client;          /* its ID in clients.h; 0: none */
 	uint16_t opcode;
 	bool untyped;             /* the client does not understand types (proto/untyped.h) */
 	uint32_t age;             /* of a poll: how often its reply had no room (poll_room.h) */
@@ -69,8 +70,11 @@ struct node_config {
 
 struct node_request;
 
+enum { NODE_SLOW_REPLIES = 1024 };
+
 struct node {
 	struct node_core *core;    /* read-only */
+	usec_t slow_us;            /* public: trace.slow */
 	struct node_config config; /* private, and all below */
 	struct actions actions;
 	uint8_t lane; /* of its writes: server/disk/commit.h */
@@ -88,6 +92,11 @@ struct node {
 	unsigned read_misses; /* recent reads that memory could not answer, less those that it could */
 	unsigned read_skips;  /* reads since memory was last tried */
 	bool write_awaited;   /* and the commit thread is yet to be told */
+	/* A ring. An operation is traced when its last replica has responded, which may be long after the reply. */
+	struct slow_reply {
+		uint64_t token, client;
+	} slow_replies[NODE_SLOW_REPLIES];
+	uint64_t slow_count;
 };
 
 /** Makes the core; nothing runs before node_start. */
@@ -113,6 +122,9 @@ void node_catalog_saved(struct node *n, const struct catalog *catalog);
 
 /** End of a round: sends its reads and writes to the disk, all together, and sets the timer to the core's next deadline. */
 void node_flush(struct node *n);
+
+/** The client of the request with TOKEN, if its reply was among the last slow ones. Otherwise 0. */
+uint64_t node_slow_client(const struct node *n, uint64_t token);
 
 /** Requests whose answer is still to come. Polls do not count: nobody waits for a parked one before stopping. */
 uint32_t node_requests_open(const struct node *n);

@@ -15,8 +15,10 @@
 #include "server/disk/lives.h"
 #include "server/link/pages.h"
 #include "server/meter/map_log.h"
+#include "server/meter/process.h"
 #include "server/shard/admin_reset.h"
 #include "server/shard/doors.h"
+#include "server/shard/reserve.h"
 #include "server/shard/upkeep.h"
 #include "server/sys/budget.h"
 #include "server/sys/file_watch.h"
@@ -29,6 +31,7 @@ struct audit;
 struct backups;
 struct exporter;
 struct insight;
+struct overview;
 struct peer_gate;
 struct progress;
 struct resp_port;
@@ -75,6 +78,10 @@ struct server {
 	struct budget budget;                                 /* shared */
 	struct server_stats stats;                            /* shared */
 	uint32_t next_shard;                                  /* private to shard 0's thread */
+	struct reserve reserve;                               /* the same */
+	struct cpu_meter cpu;                                 /* shard 0's thread writes it */
+	struct overview *overview;                            /* shared */
+	_Atomic uint64_t clients_entered;                     /* since the start */
 	struct notify notify;                                 /* private to server_run */
 	struct upkeep upkeep;                                 /* private to server_run */
 	const char *tls_paths[3];

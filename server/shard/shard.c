@@ -147,6 +147,11 @@ static void on_house(void *data)
 	if (s->house_us != 0)
 		hist_add(&s->opstats->loop_lag_us, now_us > s->house_us ? now_us - s->house_us : 0);
 	conn_set_check_times(&s->conns, now_us);
+	clients_turn(&s->clients, now_us);
+	if (s->index == 0) {
+		reserve_check_times(s, now_us);
+		cpu_meter_turn(&s->server->cpu, now_us);
+	}
 	if (now_us >= s->ask_us) {
 		s->ask_us = now_us + SHARD_ASK_US;
 		ask_core(s);
@@ -174,6 +179,7 @@ static void after_round(void *data)
 	conn_set_serve(&s->conns);
 	intake_run(s); /* after everything that concerns admitted work */
 	conn_set_flush(&s->conns);
+	clients_trim(&s->clients);
 	intake_flush(s);
 	peer_set_flush(&s->peers);
 	node_flush(&s->node);
@@ -207,6 +213,7 @@ enum kv_status shard_new(struct server *server, uint32_t index, const struct cor
 	}
 	pthread_mutex_init(&s->status_mutex, NULL);
 	traces_init(&s->traces);
+	clients_init(&s->clients);
 	ilist_init(&s->unfolds.all);
 	ilist_init(&s->unfolds.waiting);
 	ilist_init(&s->page_fetches);
@@ -281,6 +288,7 @@ void shard_free(struct shard *s)
 	if (!s)
 		return;
 	conn_set_release(&s->conns);
+	clients_release(&s->clients);
 	intake_release(s);
 	unfolds_release(s);
 	peer_set_release(&s->peers);
@@ -392,6 +400,7 @@ static void run_limits(struct loop_item *item, bool live)
 		node_core_set_hints_max(s->node.core, order->hints_max);
 		node_core_set_transfer_rate(s->node.core, order->transfer_rate);
 		node_core_set_slow(s->node.core, order->slow_us);
+		s->node.slow_us = order->slow_us;
 	}
 	order_free(order);
 }

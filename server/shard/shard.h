@@ -19,6 +19,7 @@
 #include "server/meter/hot_keys.h"
 #include "server/meter/latency_window.h"
 #include "server/meter/traces.h"
+#include "server/shard/clients.h"
 #include "server/shard/intake.h"
 #include "server/shard/node.h"
 #include "server/shard/server_state.h"
@@ -57,6 +58,7 @@ struct shard {
 	pthread_t thread;
 	struct node node;
 	struct conn_set conns;
+	struct clients clients;
 	struct peer_set peers;
 	struct intake intake;
 	struct unfolds unfolds;
@@ -164,5 +166,10 @@ uint32_t shard_catalog_version(const struct shard *s);
 
 /** What becomes of the actions of a shard's core. */
 extern const struct node_events shard_node_events;
+
+/* shard_trace.c */
+
+/** Keeps a trace of the core of SHARD, a struct shard, and logs it with its client if it was slow. */
+void shard_trace(void *shard, const struct msg_timeline *timeline);
 
 #endif

@@ -346,25 +346,6 @@ static void on_peer(void *owner, node_id index, struct slice address)
 	peer_point(&((struct shard *)owner)->peers, index, address);
 }
 
-static void on_trace(void *owner, const struct msg_timeline *timeline)
-{
-	static struct log_limit limits[2]; /* of requests, and of what is served as a replica */
-	struct shard *s = owner;
-	usec_t now_us = clock_mono_us();
-	stats_add(&s->server->stats.traces_slow, timeline->slow);
-	if (timeline->slow && !timeline->context.sampled && !intake_traces_slow(s, now_us))
-		return;
-	usec_t wall_us = clock_wall_us() - (now_us - timeline->arrived_us);
-	stats_add(&s->server->stats.traces_kept, 1);
-	traces_keep(&s->traces, timeline, wall_us);
-	if (!timeline->slow)
-		return;
-	struct slow_op slow;
-	slow_op_tell(timeline, wall_us, &slow);
-	traces_keep_slow(&s->traces, &slow);
-	slow_op_log(&slow, timeline->ballot, &limits[slow.replica]);
-}
-
 static void on_map_stored(void *owner, struct slice stored)
 {
 	struct shard *s = owner;
@@ -398,7 +379,7 @@ const struct node_events shard_node_events = {
 	.send = on_send,
 	.reply = on_reply,
 	.peer = on_peer,
-	.trace = on_trace,
+	.trace = shard_trace,
 	.save_map = on_save_map,
 	.catalog = on_catalog,
 	.stop = on_stop,

@@ -20,6 +20,7 @@ struct session {
 	struct buf credentials;
 	enum session_state state; /* of that login */
 	struct login_result result;
+	bool sees_details;
 };
 
 static void wipe(struct buf *secret)
@@ -150,6 +151,13 @@ bool http_gate_admit(struct server *server, struct http_client *client, const st
 	bool admitted = catalog->auth_enabled || session->state != SESSION_SETTLED
 				? admit_user(client, catalog, request->credentials, answer)
 				: admit_without_users(server->config, client, answer);
+	session->sees_details = catalog->auth_enabled || !server->tls || !server->config->tls_client_auth ||
+				session->connected.proof == CALLER_CERTIFICATE;
 	catalog_unref(catalog);
 	return admitted;
+}
+
+bool http_gate_shows_details(const struct http_client *client)
+{
+	return ((const struct session *)client->session)->sees_details;
 }

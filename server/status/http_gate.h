@@ -20,6 +20,12 @@
 MUST_USE bool http_gate_admit(struct server *server, struct http_client *client, const struct http_request *request,
 			      struct http_answer *answer);
 
+/**
+ * Whether the request that was just admitted may see clients and buckets. It may not if certificates alone protect the
+ * client ports, and it came without one.
+ */
+bool http_gate_shows_details(const struct http_client *client);
+
 /** Frees an http_client.session. NULL is allowed. */
 void http_gate_forget(void *session);
 

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "server/status/http_gate.h"
 #include "server/status/metrics.h"
+#include "server/status/overview.h"
 #include "server/status/page_data.h"
 #include "server/status/status_json.h"
 
@@ -15,6 +16,7 @@ struct insight {
 	struct loop loop;
 	pthread_t thread;
 	struct http http;
+	const struct http_client *client; /* whose request is being answered */
 	struct loop_timer step;
 	struct arena arena; /* of the model */
 	struct status model;
@@ -102,7 +104,20 @@ static void get_status(struct insight *i, struct http_answer *answer)
 	const struct metrics_view view = look(i);
 	answer->code = 200;
 	answer->type = "application/json";
-	status_json(&view, &i->trend, clock_wall_us(), &answer->body);
+	status_json(&view, &i->trend, clock_wall_us(), http_gate_shows_details(i->client), &answer->body);
+}
+
+static void get_cluster(struct insight *i, struct http_answer *answer)
+{
+	const struct overview_round *round = overview_take(i->server, i->client->asked_us);
+	answer->code = round ? 200 : HTTP_LATER;
+	if (!round)
+		return;
+	refresh(i);
+	const struct catalog *catalog = shard_catalog(i->server->shards[0]);
+	answer->type = "application/json";
+	overview_json(round, &i->model, catalog, http_gate_shows_details(i->client), &answer->body);
+	catalog_unref(catalog);
 }
 
 static void get_page(struct insight *i, struct http_answer *answer)
@@ -123,11 +138,13 @@ static void on_request(void *owner, struct http_client *client, const struct htt
 	} pages[] = {{"/", get_page, false},
 		     {"/metrics", get_metrics, false},
 		     {"/status.json", get_status, false},
+		     {"/cluster.json", get_cluster, false},
 		     {"/healthz", get_health, true},
 		     {"/readyz", get_readiness, true},
 		     {"/ok-to-stop", get_stop_check, true}};
 	struct insight *i = owner;
 	i->request = request;
+	i->client = client;
 	for (size_t k = 0; k < ARRAY_SIZE(pages); k++) {
 		if (slice_equal(request->path, slice_str(pages[k].path)) &&
 		    (pages[k].open || http_gate_admit(i->server, client, request, answer)))

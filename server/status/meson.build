@@ -8,6 +8,8 @@ server_sources += files(
   'metrics_parts.c',
   'otlp.c',
   'otlp_reply.c',
+  'overview.c',
+  'overview_json.c',
   'status.c',
   'status_health.c',
   'status_json.c',
@@ -20,5 +22,5 @@ http_request_sources += files(
 # The status page, put together from its parts.
 page_data = custom_target('page_data.h', output: 'page_data.h',
   input: ['page/page.html', 'page/page.css', 'page/words.js', 'page/chart.js', 'page/map.js', 'page/timeline.js',
-    'page/page.js'],
+    'page/overview.js', 'page/page.js'],
   command: [import('python').find_installation(), '-B', files('page/embed.py'), '@OUTPUT@', '@INPUT@'])

@@ -342,6 +342,14 @@ const struct map_node *status_node(const struct status *s, node_id index)
 	return s->map && index < s->map->node_count ? &s->map->nodes[index] : NULL;
 }
 
+uint32_t status_partitions_held(const struct map_desc *map, node_id node)
+{
+	uint32_t held = 0;
+	for (size_t i = 0; i < map_cells(map); i++)
+		held += map->rows[i] == node;
+	return held;
+}
+
 const char *status_peer_state_name(uint32_t state)
 {
 	static const char *const names[] = {"unknown", "up", "suspect", "down", "myself"};

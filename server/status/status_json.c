@@ -110,14 +110,6 @@ static void put_archive(struct jsonw *w, const struct core_stats *core)
 	jsonw_object_end(w);
 }
 
-static uint32_t count_held(const struct map_desc *map, node_id node)
-{
-	uint32_t held = 0;
-	for (size_t i = 0; i < map_cells(map); i++)
-		held += map->rows[i] == node;
-	return held;
-}
-
 static void put_peer(struct jsonw *w, const struct status *s, node_id index)
 {
 	const struct core_stats *core = &s->core;
@@ -158,7 +150,7 @@ static void put_nodes(struct jsonw *w, const struct status *s)
 		jsonw_text(w, "peer_address", node->peer_address);
 		jsonw_text(w, "client_address", node->client_address);
 		jsonw_text(w, "http_address", s->pages[node->index]);
-		jsonw_u64(w, "partitions", count_held(s->map, node->index));
+		jsonw_u64(w, "partitions", status_partitions_held(s->map, node->index));
 		put_peer(w, s, node->index);
 		jsonw_object_end(w);
 	}
@@ -356,7 +348,7 @@ static void put_history(struct jsonw *w, const struct trend *t)
 	jsonw_object_end(w);
 }
 
-static void put_slow(struct jsonw *w, const struct status *s)
+static void put_slow(struct jsonw *w, const struct status *s, bool details)
 {
 	char trace[33];
 	jsonw_array(w, "slow");
@@ -376,12 +368,15 @@ static void put_slow(struct jsonw *w, const struct status *s)
 		jsonw_u64(w, "epoch", op->epoch);
 		jsonw_str(w, "trace", trace);
 		jsonw_str(w, "phases", op->timeline);
+		if (details && op->client[0] != '\0')
+			jsonw_str(w, "client", op->client);
 		jsonw_object_end(w);
 	}
 	jsonw_array_end(w);
 }
 
-void status_json(const struct metrics_view *view, const struct trend *trend, usec_t now_us, struct buf *out)
+void status_json(const struct metrics_view *view, const struct trend *trend, usec_t now_us, bool details,
+		 struct buf *out)
 {
 	struct jsonw w = JSONW_INIT(out);
 	jsonw_object(&w, NULL);
@@ -392,7 +387,7 @@ void status_json(const struct metrics_view *view, const struct trend *trend, use
 	put_requests(&w, view, trend);
 	put_counters(&w, view->now);
 	put_history(&w, trend);
-	put_slow(&w, view->now);
+	put_slow(&w, view->now, details);
 	jsonw_object_end(&w);
 	buf_append_str(out, "\n");
 }

@@ -8,7 +8,8 @@
 #include "server/status/metrics.h"
 #include "server/status/trend.h"
 
-/** Appends one object. NOW_US: the wall clock. */
-void status_json(const struct metrics_view *view, const struct trend *trend, usec_t now_us, struct buf *out);
+/** Appends one object. NOW_US: the wall clock. Without DETAILS it names no client. */
+void status_json(const struct metrics_view *view, const struct trend *trend, usec_t now_us, bool details,
+		 struct buf *out);
 
 #endif

@@ -16,7 +16,7 @@ from access import add_user, certify_user, enable, password_file
 from cluster import contains, equal, run_tests, wait_for
 from tls import Encrypted
 
-GUARDED, OPEN = ('/', '/metrics', '/status.json'), ('/healthz', '/readyz')
+GUARDED, OPEN = ('/', '/metrics', '/status.json', '/cluster.json'), ('/healthz', '/readyz')
 
 
 def address(c):

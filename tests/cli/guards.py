@@ -27,7 +27,7 @@ BUCKETLESS = {'TXN_OUTCOME', 'ARCHIVE', 'CATALOG_EXPORT'}
 KEYLESS = {'ping', 'echo', 'auth', 'hello', 'select', 'kv.consistency', 'kv.order',
            'quit', 'reset', 'multi', 'exec', 'discard', 'role', 'sentinel',
            'unwatch', 'unsubscribe', 'punsubscribe', 'sunsubscribe',
-           'time', 'wait', 'client', 'info', 'config', 'command', 'script'}
+           'time', 'wait', 'client', 'info', 'config', 'command', 'script', 'slowlog'}
 # Channels count as keys of database 0, whichever is selected.
 CHANNELS = {'publish', 'spublish', 'ssubscribe', 'pubsub'}
 # Where a key followed by numbers is not valid. Several forms take several paths.
@@ -35,6 +35,7 @@ SCRIPT = "return(redis.call('get','k'))"
 BY_SHA = [hashlib.sha1(SCRIPT.encode()).hexdigest() + ' 1 k']
 ARGUMENTS = {'eval': [SCRIPT + ' 0', SCRIPT + ' 1 k'], 'eval_ro': [SCRIPT + ' 1 k'],
              'evalsha': BY_SHA, 'evalsha_ro': BY_SHA,
+             'memory': ['USAGE k'],
              'scan': ['0', '0 MATCH k*'], 'keys': ['*', 'k*'], 'dbsize': [''], 'flushdb': [''], 'flushall': [''],
              'subscribe': ['__keyspace@{}__:k'], 'psubscribe': ['__keyspace@{}__:k*'],
              'pubsub': ['CHANNELS', 'NUMSUB k', 'NUMPAT', 'SHARDCHANNELS', 'SHARDNUMSUB k'],

@@ -49,6 +49,7 @@ cli_tests = {
   'access_redis': [files('access_redis.py'), kvctl, kvd],
   'access_http': [files('access_http.py'), kvctl, kvd],
   'audit': [files('audit.py'), kvctl, kvd],
+  'clients': [files('clients.py'), kvctl, kvd],
   'guards': [files('guards.py'), kvctl, kvd, files('../../proto/opcodes.h')],
   'rates': [files('rates.py'), kvctl, kvd],
   'encryption': [files('encryption.py'), kvctl, kvd],

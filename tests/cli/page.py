@@ -6,10 +6,12 @@ KV_SCREENSHOTS=DIRECTORY in the environment keeps pictures of it there.
 """
 
 import os
+import re
 import sys
 
 from browser import Browser, find_chromium
 from cluster import Cluster, contains, equal, run_tests, wait_for
+from resp import Connection, addresses
 
 SHOTS = os.environ.get('KV_SCREENSHOTS')
 WIDTH, NARROW = 1180, 390
@@ -99,8 +101,28 @@ def requests_show_as_rates_and_latencies(ctl, browser):
 
 def keys_and_bytes_are_shown(ctl, browser):
     figures = '[...document.querySelectorAll("#figures div")].map(e => e.textContent)'
-    wait_for('the keys that were put', lambda: 'keys on this node20' in browser.run(figures))
-    contains(browser.run(figures)[-1], 'B')
+    wait_for('the keys that were put', lambda: 'keys20' in browser.run(figures))
+    contains(browser.run(figures)[3], 'B')
+
+
+def every_node_reports_its_version_cpu_and_memory(ctl, browser):
+    row = r'n\d\t\d+\.\d+\S*\t\d+ %\t[\d.]+ [MG]iB\t.*\t20\t'
+    wait_for('three rows', lambda: len(re.findall(row, text(browser, '#load tbody'))) == 3)
+
+
+def buckets_and_the_busiest_client_of_another_node_are_shown(ctl, browser):
+    ctl.must('bucket', 'create', 'photos', '--quota', '100KiB')
+    ctl.must('put', 'k', 'x' * 51200, '--bucket', 'photos', '--acks', 'all')
+    wait_for('the quota', lambda: 'photos\t1\t50 KiB\t100 KiB\t50 %' in text(browser, '#buckets'))
+    name = '<b>report</b>' * 19
+    with Connection(addresses(ctl)[2]) as redis:
+        redis('CLIENT', 'SETNAME', name)
+        wait_for('the client', lambda: redis.pipeline([['PING']] * 50) and text(browser, '#clients tbody').startswith(
+            '%s\t%s:%d\t–\tn3\tredis\tping' % (name, *redis.socket.getsockname())))
+        for width in NARROW, WIDTH:
+            browser.look(width, 900)
+            equal(browser.run('document.documentElement.scrollWidth') <= width, True)
+    wait_for('it to go', lambda: name not in text(browser, '#clients'))
 
 
 def old_failures_are_not_shown_as_recent(ctl, browser):
@@ -122,7 +144,7 @@ def nothing_comes_from_elsewhere(ctl, browser):
 def it_is_worked_by_keyboard(ctl, browser):
     reached = []
     browser.run('document.activeElement.blur()')
-    for _ in range(14):
+    for _ in range(15):
         browser.press('Tab', number=9)
         reached.append(browser.run('document.activeElement.id || document.activeElement.innerText'))
     for expected in ('Skip to cluster health', 'pause', 'n2', 'n3', 'all', 'map', 'rate', 'latency', 'metrics'):
@@ -173,9 +195,11 @@ def text_is_legible_in_light_and_dark(ctl, browser):
 
 
 def moves_that_are_paused_say_how_to_go_on(ctl, browser):
-    contains(text(browser, '#moves-note'), 'No partitions need to move')
+    visible = 'document.getElementById("moves-panel").checkVisibility()'
+    equal(browser.run(visible), False)
     ctl.must('cluster', 'pause')
     wait_for('the page tells the pause', lambda: 'kvctl cluster resume' in text(browser, '#moves-note'))
+    equal(browser.run(visible), True)
     ctl.must('cluster', 'resume')
     wait_for('and its end', lambda: 'paused' not in text(browser, '#moves-note'))
 
@@ -216,7 +240,7 @@ def slow_operations_and_old_comparisons_are_listed(ctl, browser):
         for i in range(6):  # to each node
             ctl.must('put', '-c', 'strong', f'slow/{i}', 'value')
         rows = text(browser, '#slow')
-        return 'put' in rows and 'strong' in rows and 'sync' in rows
+        return 'put' in rows and 'strong' in rows and 'sync' in rows and '(kvctl)' in rows
     wait_for('a slow put with what it spent its time on', listed)
     ctl.must('config', 'set', 'trace.slow', '100ms')
     equal('@' in text(browser, '#slow'), False)
@@ -247,6 +271,7 @@ def a_dead_node_is_said_at_once(ctl, browser):
     for i in range(50):
         ctl.must('put', f'missed/{i}', 'value')
     wait_for('the row of n3', lambda: 'down for ' in text(browser, '#nodes tbody tr:nth-child(3)'))
+    contains(text(browser, '#load tbody tr:nth-child(3)'), 'No response')
     wait_for('what waits for it', lambda: text(browser, '#nodes tbody tr:nth-child(3) td[data-label="Pending hints"]') not in ('0', '–', ''))
     equal(browser.run('document.querySelectorAll("#nodes tbody tr:nth-child(3) a").length'), 0)
     wait_for('squares short of a replica', lambda: '16 under-replicated' in browser.run(
@@ -302,6 +327,7 @@ def a_page_whose_node_is_gone_says_so(ctl, browser):
 
 TESTS = [the_verdict_comes_first, every_node_and_partition_is_shown, a_node_leads_to_its_own_page, requests_show_as_rates_and_latencies,
          keys_and_bytes_are_shown, old_failures_are_not_shown_as_recent,
+         every_node_reports_its_version_cpu_and_memory, buckets_and_the_busiest_client_of_another_node_are_shown,
          nothing_comes_from_elsewhere, it_is_worked_by_keyboard, a_screen_reader_finds_names,
          moves_that_are_paused_say_how_to_go_on, a_move_shows_its_progress, slow_operations_and_old_comparisons_are_listed,
          a_timeline_has_a_lane_for_each_node, a_missing_archive_is_shown_until_a_mark_is_stored,

@@ -22,10 +22,11 @@ from cluster import contains, equal
 # The caller states the size of these.
 SIZED = ['kv_options', 'kv_scan_options', 'kv_ledger_options', 'kv_cluster_spec', 'kv_bucket_policy', 'kv_update',
          'kv_watch_options', 'kv_lock_options', 'kv_rate_options', 'kv_once_options', 'kv_saga_type',
-         'kv_archive_options', 'kv_archive_info']
+         'kv_archive_options', 'kv_archive_info', 'kv_connection_filter']
 # The library allocates these one at a time, and callers only hold pointers to them.
 ALLOCATED = ['kv_receipt', 'kv_timeline', 'kv_node_status', 'kv_plan', 'kv_moves', 'kv_repair', 'kv_settings',
-             'kv_hot_keys', 'kv_backups', 'kv_traces', 'kv_catalog', 'kv_usage', 'kv_login', 'kv_saga', 'kv_change']
+             'kv_hot_keys', 'kv_backups', 'kv_traces', 'kv_catalog', 'kv_usage', 'kv_login', 'kv_saga', 'kv_change',
+             'kv_connection', 'kv_connections']
 ABIDIFF_ERROR, ABIDIFF_CHANGE = 3, 12  # bits of its exit code
 
 

@@ -311,6 +311,59 @@ static const char *differ_auth(const struct msg_auth *a, const struct msg_auth *
 	return NULL;
 }
 
+static const char *differ_client_rows(const struct client_rows *a, const struct client_rows *b)
+{
+	SAME(count);
+	for (uint32_t i = 0; i < a->count; i++) {
+		SAME(items[i].id);
+		SAME(items[i].redis);
+		SAME_BYTES(items[i].address);
+		SAME_BYTES(items[i].name);
+		SAME_BYTES(items[i].user);
+		SAME_BYTES(items[i].command);
+		SAME(items[i].age_ms);
+		SAME(items[i].idle_ms);
+		SAME(items[i].requests);
+		SAME(items[i].rate);
+	}
+	return NULL;
+}
+
+static const char *differ_client_query(const struct msg_client_query *a, const struct msg_client_query *b)
+{
+	SAME(id);
+	SAME_BYTES(address);
+	SAME_BYTES(name);
+	SAME_BYTES(user);
+	SAME(cursor);
+	return NULL;
+}
+
+static const char *differ_clients(const struct msg_clients *a, const struct msg_clients *b)
+{
+	SAME(status);
+	SAME_BYTES(message);
+	SAME_PART(differ_client_rows(&a->rows, &b->rows));
+	SAME(cursor);
+	SAME(killed);
+	return NULL;
+}
+
+static const char *differ_node_report(const struct msg_node_report *a, const struct msg_node_report *b)
+{
+	SAME_BYTES(version);
+	SAME(cpu_milli);
+	SAME(memory_bytes);
+	SAME(connections);
+	SAME(connections_max);
+	SAME(rate);
+	SAME(counted);
+	SAME(keys);
+	SAME(data_bytes);
+	SAME_PART(differ_client_rows(&a->busiest, &b->busiest));
+	return NULL;
+}
+
 static const char *differ_trace_query(const struct msg_trace_query *a, const struct msg_trace_query *b)
 {
 	SAME(trace_hi);
@@ -325,6 +378,7 @@ static const char *differ_traces(const struct msg_traces *a, const struct msg_tr
 	for (uint32_t i = 0; i < a->count; i++) {
 		SAME(traces[i].wall_us);
 		SAME(traces[i].slow);
+		SAME_BYTES(traces[i].client);
 		SAME_PART(differ_timeline(a->traces[i].timeline, b->traces[i].timeline));
 	}
 	return NULL;
@@ -612,6 +666,12 @@ const char *msg_difference(const struct msg *a, const struct msg *b)
 		return differ_mark(&a->mark, &b->mark);
 	case BODY_USAGE:
 		return differ_usage(&a->usage, &b->usage);
+	case BODY_CLIENT_QUERY:
+		return differ_client_query(&a->client_query, &b->client_query);
+	case BODY_CLIENTS:
+		return differ_clients(&a->clients, &b->clients);
+	case BODY_NODE_REPORT:
+		return differ_node_report(&a->node_report, &b->node_report);
 	case BODY_TRACE_QUERY:
 		return differ_trace_query(&a->trace_query, &b->trace_query);
 	case BODY_TRACES:

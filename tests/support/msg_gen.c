@@ -333,6 +333,57 @@ static void gen_timeline(struct rng *rng, struct arena *arena, struct msg_timeli
 	t->spans = spans;
 }
 
+static struct client_rows gen_client_rows(struct rng *rng, struct arena *arena)
+{
+	uint32_t count = length(rng, 0, CLIENTS_BUSIEST);
+	struct client_row *rows = allocate(arena, (count + 1) * sizeof *rows);
+	for (uint32_t i = 0; i < count; i++) {
+		rows[i].id = number(rng, 64);
+		rows[i].redis = coin(rng);
+		rows[i].address = bytes(rng, arena, 0, CLIENT_TEXT_SIZE_MAX);
+		rows[i].name = bytes(rng, arena, 0, CLIENT_NAME_SIZE_MAX);
+		rows[i].user = bytes(rng, arena, 0, CLIENT_TEXT_SIZE_MAX);
+		rows[i].command = bytes(rng, arena, 0, CLIENT_TEXT_SIZE_MAX);
+		rows[i].age_ms = number(rng, 64);
+		rows[i].idle_ms = number(rng, 64);
+		rows[i].requests = number(rng, 64);
+		rows[i].rate = number(rng, 64);
+	}
+	return (struct client_rows){count, rows};
+}
+
+static void gen_client_query(struct rng *rng, struct arena *arena, struct msg_client_query *m)
+{
+	m->id = number(rng, 64);
+	m->address = bytes(rng, arena, 0, CLIENT_TEXT_SIZE_MAX);
+	m->name = bytes(rng, arena, 0, CLIENT_NAME_SIZE_MAX);
+	m->user = bytes(rng, arena, 0, CLIENT_TEXT_SIZE_MAX);
+	m->cursor = number(rng, 64);
+}
+
+static void gen_clients(struct rng *rng, struct arena *arena, struct msg_clients *m)
+{
+	m->status = status(rng);
+	m->message = bytes(rng, arena, 0, MESSAGE_SIZE_MAX);
+	m->rows = gen_client_rows(rng, arena);
+	m->cursor = number(rng, 64);
+	m->killed = number(rng, 64);
+}
+
+static void gen_node_report(struct rng *rng, struct arena *arena, struct msg_node_report *m)
+{
+	m->version = bytes(rng, arena, 0, NAME_SIZE_MAX);
+	m->cpu_milli = number(rng, 64);
+	m->memory_bytes = number(rng, 64);
+	m->connections = number(rng, 64);
+	m->connections_max = number(rng, 64);
+	m->rate = number(rng, 64);
+	m->counted = coin(rng);
+	m->keys = number(rng, 64);
+	m->data_bytes = number(rng, 64);
+	m->busiest = gen_client_rows(rng, arena);
+}
+
 static void gen_traces(struct rng *rng, struct arena *arena, struct msg_traces *t)
 {
 	t->status = status(rng);
@@ -343,6 +394,7 @@ static void gen_traces(struct rng *rng, struct arena *arena, struct msg_traces *
 		gen_timeline(rng, arena, timeline);
 		traces[i] =
 			(struct kept_timeline){.wall_us = number(rng, 64), .slow = coin(rng), .timeline = timeline};
+		traces[i].client = bytes(rng, arena, 0, CLIENT_LABEL_SIZE);
 	}
 	t->traces = traces;
 }
@@ -643,6 +695,15 @@ void msg_gen(struct rng *rng, struct msg_kind kind, struct arena *arena, struct 
 		return;
 	case BODY_USAGE:
 		gen_usage(rng, arena, &ret->usage);
+		return;
+	case BODY_CLIENT_QUERY:
+		gen_client_query(rng, arena, &ret->client_query);
+		return;
+	case BODY_CLIENTS:
+		gen_clients(rng, arena, &ret->clients);
+		return;
+	case BODY_NODE_REPORT:
+		gen_node_report(rng, arena, &ret->node_report);
 		return;
 	case BODY_TRACE_QUERY:
 		ret->trace_query.trace_hi = number(rng, 64);

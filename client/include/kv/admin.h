@@ -424,6 +424,52 @@ enum kv_status kv_traces_get(struct kv_client *client, const char *target, const
 			     unsigned timeout_ms, struct kv_traces **ret_traces, struct kv_error *err);
 void kv_traces_free(struct kv_traces *traces);
 
+/* ---- Clients ------------------------------------------------------------------------------------------------- */
+
+/** A client's connection to a node. Texts are printable ASCII without spaces, and "" if absent. Fields may be added. */
+struct kv_connection {
+	uint64_t id;         /* unique until the node restarts */
+	const char *port;    /* "native" or "redis" */
+	const char *address; /* the client's host:port */
+	const char *name;    /* the library's setting "name", or CLIENT SETNAME */
+	const char *user;
+	const char *command; /* the last one */
+	uint64_t age_ms;
+	uint64_t idle_ms;  /* up to 2 s too low */
+	uint64_t requests; /* since it connected */
+	uint64_t rate;     /* requests per second, over a recent 2 s */
+};
+
+struct kv_connections {
+	size_t count;
+	const struct kv_connection *const *connections; /* in no particular order */
+};
+
+/** A connection must match every field that is not 0, NULL or empty. */
+struct kv_connection_filter {
+	uint32_t size; /* sizeof(struct kv_connection_filter) */
+	uint64_t id;
+	const char *address; /* host:port, or a host */
+	const char *name, *user;
+};
+
+/**
+ * Lists the connections to both client ports of TARGET that match FILTER, which may be NULL. It needs the role monitor. Free
+ * *ret_connections with kv_connections_free. KV_INVALID: TARGET is NULL. KV_UNSUPPORTED: the node is older than 0.4.0.
+ */
+enum kv_status kv_connections_get(struct kv_client *client, const char *target,
+				  const struct kv_connection_filter *filter, unsigned timeout_ms,
+				  struct kv_connections **ret_connections, struct kv_error *err);
+void kv_connections_free(struct kv_connections *connections);
+
+/**
+ * Closes those connections, except the one that carries this request, and returns their number. Their requests in flight may
+ * still take effect. It needs the role admin. KV_INVALID also if FILTER is empty.
+ */
+enum kv_status kv_connections_kill(struct kv_client *client, const char *target,
+				   const struct kv_connection_filter *filter, unsigned timeout_ms,
+				   uint64_t *ret_count, struct kv_error *err);
+
 #pragma GCC visibility pop
 
 #ifdef __cplusplus

@@ -378,6 +378,7 @@ struct kv_timeline {
 	uint32_t left_out;  /* events dropped for lack of space */
 	uint32_t span_count;
 	const struct kv_span *spans; /* the first covers the request; parents precede children */
+	const char *client; /* from kv_traces_get: who sent a slow request, as "user@address (name)"; or NULL */
 };
 
 struct kv_memory;

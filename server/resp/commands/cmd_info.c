@@ -43,17 +43,6 @@ static void put_clients(struct resp_session *s, struct buf *text)
 	put_number(text, "blocked_clients", blocked);
 }
 
-/** 0 without /proc. */
-static uint64_t resident_size(void)
-{
-	char line[128] = "";
-	FILE *file = fopen("/proc/self/statm", "re");
-	const char *second = file && fgets(line, sizeof line, file) ? strchr(line, ' ') : NULL;
-	if (file)
-		fclose(file);
-	return second ? strtoull(second, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
-}
-
 static void put_size(struct buf *text, const char *name, uint64_t size)
 {
 	put_number(text, name, size);
@@ -64,7 +53,7 @@ static void put_memory(struct resp_session *s, struct buf *text)
 {
 	struct rusage usage = {0};
 	getrusage(RUSAGE_SELF, &usage);
-	uint64_t size = resident_size();
+	uint64_t size = process_resident_size();
 	put_size(text, "used_memory", size);
 	put_size(text, "used_memory_rss", size);
 	put_size(text, "used_memory_peak", MAX((uint64_t)usage.ru_maxrss << 10, size));
@@ -103,7 +92,7 @@ static void put_stats(struct resp_session *s, struct buf *text)
 		misses += stats_get(&port->shards[i].stats.misses);
 		errors += stats_get(&port->shards[i].stats.errors);
 	}
-	put_number(text, "total_connections_received", stats_get(&port->last_id));
+	put_number(text, "total_connections_received", stats_get(&port->accepted));
 	put_number(text, "total_commands_processed", stats_get(&all.calls));
 	put_number(text, "rejected_connections", stats_get(&server->stats.connections_refused));
 	put_number(text, "evicted_keys", 0);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Commands that read keys. Each takes what it needs from the value or its expiry. */
+#include "collection/page.h"
 #include "server/resp/commands/resp_update.h"
 
 static void append_value(struct buf *out, bool resp3, const struct msg_result *result)
@@ -93,6 +94,32 @@ void cmd_type(struct resp_call *call)
 {
 	static const struct resp_plan plan = {.take = reply_type};
 	ask_about(call, &plan);
+}
+
+/* The root of a large collection has its size, so no page is read. */
+static void reply_usage(struct resp_call *call, const struct msg_result *result)
+{
+	struct coll_root root;
+	bool is_large = coll_is_root(result->type, result->value) && coll_root_read(result->value, &root);
+	if (result->status == KV_OK)
+		resp_reply_integer(resp_out(call),
+				   (int64_t)(call->argv[2].size + (is_large ? root.size : result->value.size)));
+	else
+		resp_reply_null(resp_out(call), call->session->resp3);
+}
+
+void cmd_memory(struct resp_call *call)
+{
+	static const struct resp_subcommand subcommands[] = {{"usage", 3, 5}, {NULL, 0, 0}};
+	static const struct resp_plan plan = {.take = reply_usage};
+	int64_t samples;
+	if (!resp_command_check_sub(call, subcommands))
+		return;
+	if (call->argc > 3 && (call->argc != 5 || !resp_is(call->argv[3], "samples") ||
+			       !resp_call_integer(call, 4, &samples) || samples < 0))
+		resp_call_fail(call, RESP_SYNTAX_ERROR);
+	resp_steps_add(call, call->argv[2], (struct txn_step){.kind = STEP_READ});
+	resp_steps_end(call, &plan);
 }
 
 static void reply_expiry(struct resp_call *call, const struct msg_result *result)

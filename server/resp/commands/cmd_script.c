@@ -216,12 +216,8 @@ static void flush(struct resp_call *call)
 		resp_call_fail(call, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
 		return;
 	}
-	if (!resp_gate_require(call, PERMIT_ADMIN))
+	if (!resp_gate_admit_act(call))
 		return;
-	if (!audit_admits_act(&s->caller, catalog)) {
-		resp_call_fail(call, "TRYAGAIN " AUDIT_FULL_TEXT);
-		return;
-	}
 	struct audit_line *line = audit_act_on_bucket(&s->caller, catalog, "script.flush", s->bucket.number);
 	resp_scripts_flush(scripts_of(call));
 	if (line)

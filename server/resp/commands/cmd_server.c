@@ -33,7 +33,9 @@ void cmd_config(struct resp_call *call)
 			       RESP_PATTERN_SIZE_MAX);
 		return;
 	}
-	char databases[16], value_size[16], clients[24];
+	char databases[16], value_size[16], clients[24], slow[24], slow_count[16];
+	snprintf(slow, sizeof slow, "%" PRIu64, s->shard->node.slow_us);
+	snprintf(slow_count, sizeof slow_count, "%u", RESP_SLOWLOG_ENTRIES);
 	snprintf(databases, sizeof databases, "%u", RESP_DATABASES);
 	snprintf(value_size, sizeof value_size, "%u", node_core_value_size_max(s->shard->node.core));
 	snprintf(clients, sizeof clients, "%" PRIu64, stats_get(&s->shard->server->connections_max));
@@ -48,6 +50,8 @@ void cmd_config(struct resp_call *call)
 		{"notify-keyspace-events", "g$xKE"},
 		{"proto-max-bulk-len", value_size},
 		{"save", ""},
+		{"slowlog-log-slower-than", slow},
+		{"slowlog-max-len", slow_count},
 		{"timeout", "0"},
 	};
 	CLEANUP(buf_release) struct buf pairs = BUF_INIT;
@@ -74,9 +78,9 @@ static void describe(struct buf *out, bool resp3, const struct resp_command *com
 	bool pops = (command->flags & RESP_BLOCKING_POP) == RESP_BLOCKING_POP;
 	const struct coll_command *pure = coll_command_find(slice_str(command->name + pops));
 	enum coll_keys keys = pure ? pure->keys : command->flags & RESP_BLOCKS ? COLL_COUNTED : COLL_ALL;
-	int step = command->flags & RESP_SCRIPT || keys == COLL_COUNTED ? -1
-		   : keys == COLL_INTO                                  ? 0
-									: command->key_step;
+	int step = command->flags & (RESP_SCRIPT | RESP_SUBCOMMAND) || keys == COLL_COUNTED ? -1
+		   : keys == COLL_INTO                                                      ? 0
+											    : command->key_step;
 	resp_reply_array(out, 10);
 	resp_reply_text(out, command->name);
 	resp_reply_integer(out, command->arity);

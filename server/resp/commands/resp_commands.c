@@ -28,7 +28,7 @@ static const struct {
 	{"copy move swapdb lcs", "use GET, SET and DEL, with WATCH and MULTI if they must be atomic", false},
 	{"asking cluster failover psync readonly readwrite replconf replicaof slaveof sync",
 	 "any node serves any key, so connect as to a standalone server", true},
-	{"acl bgrewriteaof bgsave debug lastsave latency memory monitor object save shutdown slowlog",
+	{"acl bgrewriteaof bgsave debug lastsave latency monitor object save shutdown",
 	 "use kvctl for administration", true},
 	{"dump migrate restore", "use kvctl export and kvctl load", false},
 	{"randomkey", "use SCAN", false},

@@ -96,6 +96,8 @@
 	X("time",           cmd_time,        1, -1, RESP_QUEUES | RESP_IN_SCRIPT) \
 	X("wait",           cmd_wait,        3, -1, RESP_ALONE | RESP_QUEUES) \
 	X("client",         cmd_client,     -2, -1, RESP_ALONE | RESP_QUEUES) \
+	X("slowlog",        cmd_slowlog,     -2, -1, RESP_ALONE | RESP_QUEUES) \
+	X("memory",         cmd_memory,      -2,  1, RESP_READ | RESP_SUBCOMMAND) \
 	X("info",           cmd_info,       -1, -1, RESP_ALONE | RESP_QUEUES | RESP_IN_SCRIPT) \
 	X("role",           cmd_role,        1, -1, RESP_QUEUES) \
 	X("sentinel",       cmd_sentinel,   -2, -1, RESP_QUEUES) \
@@ -110,6 +112,11 @@ RESP_COMMANDS(RESP_COMMAND_DECLARE)
 
 /** The table also has a row with this function for each of COLL_COMMANDS (collection/command.h). */
 void cmd_collection(struct resp_call *call);
+
+/** Subcommands of cmd_client. */
+void cmd_client_info(struct resp_call *call);
+void cmd_client_list(struct resp_call *call);
+void cmd_client_kill(struct resp_call *call);
 
 extern const struct resp_command resp_commands[];
 extern const size_t resp_command_count;

@@ -29,8 +29,9 @@ struct resp_queue {
 struct resp_pipeline {
 	/* The owner may change these while the pipeline is empty. */
 	struct resp_level level;
-	uint64_t user; /* request_owner */
-	bool by_key;   /* only the operations of one key are ordered */
+	uint64_t user;   /* request_owner */
+	uint64_t client; /* by which the host names the sender of a slow request */
+	bool by_key;     /* only the operations of one key are ordered */
 
 	/* read-only */
 	struct resp_engine *engine;

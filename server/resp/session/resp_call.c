@@ -7,6 +7,7 @@
 #include "server/access/audit.h"
 #include "server/resp/session/resp_block.h"
 #include "server/resp/session/resp_multi.h"
+#include "server/resp/session/resp_slowlog.h"
 
 static void charge(struct resp_call *call, size_t size)
 {
@@ -36,6 +37,7 @@ struct resp_call *resp_call_new(struct resp_session *s, struct slice command, ui
 		uint8_t *bytes = memcpy(call->argv + argc, command.data, command.size);
 		resp_split(bytes, command.size, argc, call->argv);
 		call->command = s->shard->server->resp->table.find(call->argv[0]);
+		clients_count(&s->shard->clients, s->conn->client, call->command ? call->command->name : "unknown");
 	}
 	call->arrived_us = clock_mono_us();
 	call->muted = argc > 0 && s->replies != REPLIES_ON;
@@ -278,7 +280,10 @@ static void count(const struct resp_call *call)
 	}
 	resp_stats_add(&own->calls, 1);
 	resp_stats_add(&own->failed, call->failed);
-	resp_stats_add(&own->took_us, clock_mono_us() - call->arrived_us);
+	usec_t took_us = clock_mono_us() - call->arrived_us;
+	resp_stats_add(&own->took_us, took_us);
+	if (MAX(took_us, (usec_t)1) >= call->session->shard->node.slow_us) /* a trace.slow of 0 is kept as 1 */
+		resp_slowlog_add(call, took_us);
 }
 
 void resp_call_complete(struct resp_call *call)

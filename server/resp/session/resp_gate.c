@@ -2,6 +2,7 @@
 #include "server/resp/session/resp_gate.h"
 
 #include "proto/msg_check.h"
+#include "server/access/audit_event.h"
 #include "server/access/check.h"
 #include "server/shard/gate.h"
 #include "server/shard/throttle.h"
@@ -40,6 +41,15 @@ bool resp_gate_require(struct resp_call *call, enum opcode_permission permission
 	const struct catalog *catalog = node_core_catalog(s->shard->node.core);
 	struct error err;
 	return settle(call, access_require(&s->caller, catalog, permission, call->command->name, &err), &err);
+}
+
+bool resp_gate_admit_act(struct resp_call *call)
+{
+	struct resp_session *s = call->session;
+	if (resp_gate_require(call, PERMIT_ADMIN) &&
+	    !audit_admits_act(&s->caller, node_core_catalog(s->shard->node.core)))
+		resp_call_fail(call, "TRYAGAIN " AUDIT_FULL_TEXT);
+	return !call->failed;
 }
 
 /** The empty key stands for the whole bucket. */

@@ -16,6 +16,9 @@ bool resp_gate_is_guest(struct resp_session *s);
 /** Whether the connection has PERMISSION, as for access_require. */
 MUST_USE bool resp_gate_require(struct resp_call *call, enum opcode_permission permission);
 
+/** Whether it is an admin, and the audit log has room for its act. */
+MUST_USE bool resp_gate_admit_act(struct resp_call *call);
+
 /** Whether its user has the grants for what its row and its steps say. Nothing is charged or counted. */
 bool resp_gate_permits(struct resp_call *call);
 

@@ -41,12 +41,14 @@ struct resp_session *resp_session_new(struct resp_port *port, struct shard *shar
 	s->shard = shard;
 	s->shared = &port->shards[shard->index];
 	s->conn = c;
-	s->id = atomic_fetch_add(&port->last_id, 1) + 1;
-	s->opened_us = clock_mono_us();
+	stats_add(&port->accepted, 1);
+	clients_enter(shard, c, &s->caller);
+	s->id = c->client->id;
 	ilist_init(&s->calls);
 	ilist_init(&s->requests);
 	ilist_push_back(&s->shared->sessions, &s->link);
 	resp_pipeline_init(&s->pipeline, &s->shared->engine, is_congested);
+	s->pipeline.client = s->id;
 	loop_timer_init(&s->pause, &shard->loop, on_pause, s);
 	resp_notify_init(s);
 	loop_timer_init(&s->silence, &shard->loop, on_silence, s);
@@ -72,7 +74,6 @@ void resp_session_free(struct resp_session *s)
 	resp_notify_release(s);
 	loop_timer_release(&s->silence);
 	loop_timer_release(&s->pause);
-	buf_release(&s->name);
 	free(s);
 }
 
@@ -86,7 +87,7 @@ void resp_session_reset(struct resp_session *s)
 	resp_multi_end(s);
 	s->bucket = (struct resp_bucket){0};
 	resp_notify_remove_all(s);
-	buf_release(&s->name);
+	client_set_name(s->conn->client, slice_of(NULL, 0));
 	resp_level_release(&s->pipeline.level);
 	s->pipeline.by_key = !s->shard->server->config->redis_ordered;
 }

@@ -28,7 +28,6 @@ struct resp_session {
 	struct resp_shard *shared;
 	struct conn *conn;
 	uint64_t id;
-	usec_t opened_us;
 	struct ilink link; /* in shared->sessions, until resp_session_stop */
 
 	/* Settings. RESET clears them. */
@@ -39,7 +38,6 @@ struct resp_session {
 	bool setting_denied;       /* a RESP_SETS command was refused for lack of a login, and none has followed */
 	struct resp_multi *multi;  /* watched keys and queued commands; NULL: none */
 	enum resp_replies replies; /* CLIENT REPLY */
-	struct buf name;
 	struct resp_bucket bucket;
 	struct resp_notify notify;
 

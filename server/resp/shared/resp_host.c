@@ -2,6 +2,7 @@
 #include "server/resp/shared/resp_host.h"
 
 #include "base/clock.h"
+#include "server/resp/engine/resp_pipeline.h"
 #include "server/resp/engine/resp_request.h"
 #include "server/resp/shared/resp_share.h"
 #include "server/shard/gate.h"
@@ -83,6 +84,7 @@ static void send_request(struct resp_request *r, const struct msg *m)
 	struct node_origin origin = gate_enter(s, NULL, m, r->retries == RETRIES_NONE ? 0 : r->opcode, sent_us);
 	h->waiter.answered = on_answered;
 	origin.waiter = &h->waiter;
+	origin.client = r->pipeline ? r->pipeline->client : 0;
 	origin.audit = TAKE_PTR(h->audit);
 	shard_route_built(s, &origin, m, sent_us);
 }

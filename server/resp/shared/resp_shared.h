@@ -12,6 +12,7 @@
 struct channel_hub;
 struct resp_command;
 struct resp_scripts;
+struct resp_slowlog;
 struct script_pool;
 
 /**
@@ -54,12 +55,13 @@ struct resp_table {
 struct resp_port {
 	struct conn_stream stream; /* for the door; the owner of its connections is their shard */
 	struct resp_table table;
-	_Atomic uint64_t last_id; /* of a connection */
+	_Atomic uint64_t accepted; /* connections */
 	uint32_t shard_count;
 	struct resp_shard *shards;
 	struct resp_cursors *cursors;
 	struct channel_hub *channels;
 	struct resp_scripts *scripts;
+	struct resp_slowlog *slowlog;
 	struct resp_claims *claims;
 };
 

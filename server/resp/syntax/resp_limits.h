@@ -13,7 +13,6 @@
 #define RESP_INLINE_SIZE_MAX    (64u << 10)
 #define RESP_GUEST_ARGS_MAX     10u /* before a login that is required; as in Redis */
 #define RESP_GUEST_ARG_SIZE_MAX (16u << 10)
-#define RESP_NAME_SIZE_MAX      256u        /* CLIENT SETNAME */
 #define RESP_LIST_SIZE_MAX      (16u << 20) /* the reply to MGET, SCAN or KEYS */
 #define RESP_KEYS_MAX           100000u     /* keys in the reply to KEYS */
 
@@ -120,5 +119,8 @@
 #define RESP_CURSORS           1024u                 /* SCANs with a prefix whose position a node remembers */
 #define RESP_DATABASES         16u                   /* as CONFIG GET reports it; SELECT accepts more */
 #define RESP_CREATION_CLAIM_US USEC_PER_SEC          /* a silent connection keeps its turn at creating database 0 */
+
+#define RESP_SLOWLOG_ENTRIES  128u
+#define RESP_SLOWLOG_WORD_MAX 128u /* bytes of a key in the slow log */
 
 #endif

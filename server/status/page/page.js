@@ -62,18 +62,17 @@ function figure(name, value, kind) {
 	return element('div', {}, element('dt', {}, name), element('dd', {className: kind || ''}, value));
 }
 
-function showFigures(s) {
+function showFigures(s, c) {
 	const last = s.history.failed_milli_per_sec.length - 1;
 	const total = last < 0 ? null : GROUPS.reduce((sum, g) => sum + s.history[g.id + '_milli_per_sec'][last], 0);
 	const failed = last < 0 ? null : s.history.failed_milli_per_sec[last];
-	const v = s.verdict, counted = s.counters.trees_building === 0;
+	const v = s.verdict;
 	fill($('figures'),
 		figure('nodes up', `${v.members_up} of ${v.members}`, v.members_up < v.members ? 'is-warn' : ''),
 		figure('can be lost', s.rows.length ? plural(v.losable, 'node') : '–', v.without_quorum ? 'is-bad' : v.losable === 0 ? 'is-warn' : ''),
+		...totalFigures(s, c),
 		figure('requests/s here', total === null ? '–' : rate(total)),
-		figure('failures/s', failed === null ? '–' : rate(failed), failed > 0 ? 'is-bad' : ''),
-		figure('keys on this node', counted ? count(s.counters.keys) : '–'),
-		figure('data on this node', counted ? size(s.counters.data_bytes) : '–'));
+		figure('failures/s here', failed === null ? '–' : rate(failed), failed > 0 ? 'is-bad' : ''));
 }
 
 function showBar(s) {
@@ -232,6 +231,7 @@ function moveRow(move, nodes) {
 
 function showMoves(s) {
 	const {items, waiting, paused: held} = s.moves;
+	$('moves-panel').hidden = items.length === 0 && waiting === 0 && !held;
 	$('moves-note').textContent = (items.length === 0 && waiting === 0 ? 'No partitions need to move.' :
 		`${items.length} in progress, ${waiting} waiting.`) + (held ? ' Moves are paused; resume them with kvctl cluster resume.' : '');
 	fill($('moves'), ...items.slice(0, MOVES_SHOWN).map(move => moveRow(move, s.nodes)));
@@ -267,7 +267,8 @@ function showSlow(s) {
 		element('th', {scope: 'row'}, long(Math.max(s.at_ms - one.at_ms, 0) / 1000) + ' ago'), cell('Operation', one.op.toLowerCase()),
 		cell('Level', one.level), cell('Partition', String(one.partition), 'n'), cell('Duration', duration(one.took_us), 'n'),
 		cell('Queued', duration(one.queue_us), 'n'), cell('Result', one.result.toLowerCase().replace(/_/g, ' ')),
-		element('td', {className: 'full', 'data-label': 'Timeline'}, timelineOf(one, s))));
+		element('td', {className: 'full', 'data-label': 'Timeline'}, timelineOf(one, s),
+			one.client ? element('div', {className: 'sender dim'}, 'from ' + one.client) : null)));
 	if (rows.length === 0)
 		rows.push(element('tr', {}, element('td', {colSpan: 8, className: 'dim full'}, 'No recent slow operations.')));
 	fill($('slow').tBodies[0], ...rows);
@@ -275,7 +276,7 @@ function showSlow(s) {
 
 /* ---- Asking ---- */
 
-function show(s) {
+function show(s, c) {
 	for (const node of s.nodes) {
 		if (node.liveness === 'myself')
 			node.serves = s.node.ready;
@@ -283,7 +284,8 @@ function show(s) {
 	showBar(s);
 	showVerdict(s);
 	showArchive(s.archive);
-	showFigures(s);
+	showFigures(s, c);
+	showOverview(s, c);
 	showNodes(s.nodes);
 	showZones(s.zones, s.nodes);
 	partitionMap.set(s.rows, s.nodes, s.moves.items);
@@ -304,6 +306,11 @@ function showFailure() {
 		`The node has not responded since ${clockTime(answeredAt)}. The page shows data from that time.`;
 }
 
+async function fetchJson(name) {
+	const answer = await fetch(new URL(name, location.origin + location.pathname), {cache: 'no-store', signal: AbortSignal.timeout(POLL_SLOW_MS)});
+	return answer.json();
+}
+
 async function ask() {
 	if (asking)
 		return;
@@ -311,13 +318,12 @@ async function ask() {
 	clearTimeout(timer);
 	let good = false;
 	try {
-		const answer = await fetch(new URL('status.json', location.origin + location.pathname), {cache: 'no-store', signal: AbortSignal.timeout(POLL_SLOW_MS)});
-		const s = await answer.json();
+		const [s, c] = await Promise.all([fetchJson('status.json'), fetchJson('cluster.json').catch(() => null)]);
 		good = true;
 		answeredAt = new Date();
 		$('stale').hidden = true;
 		$('clock').textContent = paused ? 'paused' : clockTime(answeredAt);
-		show(s);
+		show(s, c);
 	} catch (error) {
 		if (good)
 			throw error; /* a mistake of this page, not of the node */

@@ -238,6 +238,9 @@ static void rules_about_settings(void **state)
 	nodes[1].waiting_settings = "shards=4";
 	assert_found("settings.waiting", DOCTOR_NOTE, "n2",
 		     "n2's configuration file has changes that need a restart: shards=4", "restart n2");
+	nodes[0].connections = 11000;
+	assert_found("connections.limit", DOCTOR_WARNING, "n1",
+		     "n1 has 11000 client connections, and its limit is 12000", "kvctl client ls");
 	nodes[2].connections_max = 500;
 	nodes[2].open_files_max = 1024;
 	assert_found("files.limit", DOCTOR_WARNING, "n3",

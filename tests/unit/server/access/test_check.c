@@ -86,8 +86,8 @@ static bool is_for_monitors(const struct msg *m)
 	uint16_t op = m->opcode;
 	return is_for_users(m) || op == OP_STATUS || op == OP_CLUSTER_PLAN || op == OP_MOVE_LIST ||
 	       op == OP_CONFIG_GET || op == OP_HOT_KEYS || op == OP_BUCKET_USAGE || op == OP_TRACES ||
-	       (op == OP_ARCHIVE && m->archive.work == ARCHIVE_INFO) || op == OP_CATALOG_LIST ||
-	       (op == OP_REPAIR && !m->repair.run && !m->repair.scrub);
+	       op == OP_CLIENT_LIST || (op == OP_ARCHIVE && m->archive.work == ARCHIVE_INFO) ||
+	       op == OP_CATALOG_LIST || (op == OP_REPAIR && !m->repair.run && !m->repair.scrub);
 }
 
 static bool is_for_archivers(const struct msg *m)

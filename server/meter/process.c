@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "server/meter/process.h"
+
+#include <stdio.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "proto/limits.h"
+
+uint64_t process_resident_size(void)
+{
+	char line[128] = "";
+	FILE *file = fopen("/proc/self/statm", "re");
+	const char *second = file && fgets(line, sizeof line, file) ? strchr(line, ' ') : NULL;
+	if (file)
+		fclose(file);
+	return second ? strtoull(second, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
+}
+
+void cpu_meter_turn(struct cpu_meter *m, usec_t now_us)
+{
+	struct rusage usage;
+	if (now_us < m->since_us + CLIENT_WINDOW_US || getrusage(RUSAGE_SELF, &usage) != 0)
+		return;
+	usec_t used_us = (usec_t)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * USEC_PER_SEC +
+			 (usec_t)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec);
+	if (m->since_us != 0)
+		atomic_store(&m->milli, (used_us - m->used_us) * 1000 / (now_us - m->since_us));
+	m->since_us = now_us;
+	m->used_us = used_us;
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/** What this process uses of the machine. The processes that run scripts do not count. */
+#ifndef KV_SERVER_METER_PROCESS_H
+#define KV_SERVER_METER_PROCESS_H
+
+#include <stdatomic.h>
+
+#include "base/types.h"
+
+/** In bytes; 0 without /proc. */
+uint64_t process_resident_size(void);
+
+/** Zeroed at first. One thread turns it. */
+struct cpu_meter {
+	_Atomic uint64_t milli;   /* for any thread: thousandths of one core, in the last window */
+	usec_t since_us, used_us; /* private */
+};
+
+/** Begins a new window if CLIENT_WINDOW_US have passed. */
+void cpu_meter_turn(struct cpu_meter *m, usec_t now_us);
+
+#endif
